@@ -169,7 +169,7 @@ killed_writer_stays_dead() {
 	chmod 777 "$work/killed"
 	as_user dd if=/dev/zero of="$work/killed/f" bs=1M count=1
 	dmg system set-limit --user "$user1" --bytes 12kB
-	sleep 1
+	sleep 1 # the engines learn a limit with their next heartbeat, and tell nobody
 	not as_user timeout -s KILL 8 sh -c 'tr "\0" o </dev/zero | while dd of="$0" bs=30K count=1 iflag=fullblock conv=notrunc status=none; do :; done' "$work/killed/f"
 	printf new | dd of="$work/killed/f" conv=notrunc
 	dmg system del-limit --user "$user1"
@@ -213,7 +213,7 @@ common_file_holds_up_nobody() { # at this rate, the file would take hours
 	site_mount common
 	run_as "$user3" ls "$work/common"
 	dmg system set-limit --user "$user3" --bytes 1kB
-	sleep 1
+	sleep 1 # the engines learn a limit with their next heartbeat, and tell nobody
 	run_as "$user3" cmp -n 8M /dev/zero "$work/common/f" &
 	eventually is_put_off "$user3"
 	as_user timeout 60 cmp -n 8M /dev/zero "$work/common/f"

@@ -46,7 +46,7 @@ write_kind() { # write_kind KIND OPTION...: a container of that name, and the sa
 
 has_shrunk() { # has_shrunk KIND...
 	local kind name nr bytes limit
-	sleep 3
+	sleep 3 # a pause between attempts
 	daos -j container list -v tank >"$work/usage"
 	for kind; do
 		IFS=: read -r name nr bytes limit <<<"$kind"

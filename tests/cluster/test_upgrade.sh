@@ -48,7 +48,7 @@ restart_meets_trouble() {
 	dmg system set-attr rolling_restart:3
 	dmg system stop --ranks=3
 	eventually redundancy_is tank degraded
-	sleep 5
+	sleep 5 # no rebuild may begin in this time
 	never_rebuilt
 	has_finding rolling_restart
 	says "An earlier restart ended at ranks 3" dmg system restart --rolling --ranks=3

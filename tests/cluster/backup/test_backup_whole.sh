@@ -518,7 +518,7 @@ backup_parts_beside_encoding() { # the servers encode the files meanwhile, which
 	as_user python3 "$helpers/backup/churn.py" "$home1/encoded" 1.1 60
 	user_fs backup "$home1/encoded" "$home1/encoded.backup"
 	for _ in 1 2 3 4; do
-		sleep 4
+		sleep 4 # the backups meet several stages of aggregation
 		user_fs backup "$home1/encoded" "$home1/encoded.backup" --part 3/3 | grep "Successfully backed up"
 	done
 }

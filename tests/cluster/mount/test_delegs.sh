@@ -301,17 +301,17 @@ delegs_regained() { # a mount that has been idle confirms hard-linked files with
 	cp -al "$mnt/packages" "$mnt/environment"
 	mount_as reader tank home
 	is_cheap() {
-		sleep 6
+		sleep 6 # the files must be quiet for a delegation
 		before=$(requests)
 		cat reader/environment/{1..100}/{a,b,c} >/dev/null
 		[ $(($(requests) - before)) -lt 100 ]
 	}
 	eventually is_cheap
 	# One pair of changes comes before the delegations are regained, and one after.
-	sleep 6
+	sleep 6 # the delegations lapse
 	echo new >"$mnt/packages/70/a"
 	rm "$mnt/environment/71/a"
-	sleep 3
+	sleep 3 # the changed files become quiet again
 	cat reader/environment/{1..30}/a >/dev/null
 	echo new >"$mnt/packages/99/a"
 	rm "$mnt/environment/98/a"
@@ -371,7 +371,7 @@ delegs_dead_writer() { # what was synced stays, a renamed file is whole, and the
 		sync "dying/$signal"
 		replace_for_ever "dying/$signal" &
 		eventually not grep -q ' 0$' "dying/$signal/file"
-		sleep 1
+		sleep 1 # the signal meets a later replacement
 		echo last >"dying/$signal/unsynced"
 		kill -$signal "$pid"
 		[ "$(timeout 15 cat "$mnt/$signal/synced")" = kept ] || { kill -CONT "$pid" && false; }

@@ -63,7 +63,7 @@ export_cost() { # with hints, the requests for a handle do not grow with the con
 		sleep 2 # the engines report their counters once a second
 		before=$(metric daos_target_requests_total)
 		handles check cost counted
-		sleep 2
+		sleep 2 # the engines report their counters once a second
 		costs+=($(($(metric daos_target_requests_total) - before)))
 	done
 	echo "requests: ${costs[*]}"

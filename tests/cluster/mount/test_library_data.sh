@@ -110,7 +110,7 @@ library_killed_in_outage() {
 		cat step
 		dmg system stop --ranks $rank
 		: >step
-		sleep 2
+		sleep 2 # the job gets into its write, which shows nowhere
 		kill -KILL $job
 		not wait $job
 		kill -STOP $dfuse

@@ -141,7 +141,7 @@ os.pwrite(data, b"later", 0)'
 	for name in "${!scripts[@]}"; do on c2 flock "/srv/home/$name.lock" sh -c "echo newer >/srv/home/$name"; done
 	touch "$work/taken"
 	for name in library bystander; do eventually test -e "$work/$name.writes"; done
-	sleep 1
+	sleep 1 # their writes must not get through in this time
 	kill -CONT "$(pid_of c1 dfuse)" "$(pid_of c1 daos_agent)"
 	on c1 flock /srv/home/successor.lock sh -c 'echo newer >/srv/home/successor'
 	touch "$work/successor.ended"
@@ -182,7 +182,7 @@ hard_mount_waits() { # for longer than another mount would, and a signal ends th
 	[ $status = 124 ]
 	on c1 cat /srv/home/f >"$work/read" &
 	reader=$!
-	sleep 15
+	sleep 15 # the length of the outage
 	heal
 	wait $reader
 	[ "$(cat "$work/read")" = text ]

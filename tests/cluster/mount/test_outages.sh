@@ -94,7 +94,7 @@ servers_away() { # with all engines stopped, what is killed or asked to end does
 	pids+=($!)
 	df "$mnt" &
 	pids+=($!)
-	sleep 1
+	sleep 1 # none of them may end in this time
 	left=$(for p in "${pids[@]}"; do [ ! -e "/proc/$p/exe" ] || echo "$p"; done)
 	kill -9 "${pids[@]}"
 	[ "$(wc -w <<<"$left")" -eq ${#pids[@]} ] || said=1 # they did not have to wait
@@ -155,7 +155,7 @@ stood_still() { # all engines at once, for longer than a silent one is waited fo
 	mkdir "$m"
 	DAOS_SILENCE_TIMEOUT=20 dfuse -m "$m" --pool tank --cont home
 	signal_engines STOP
-	sleep 17
+	sleep 17 # most of the timeout passes without a request
 	cp -a "$tree" "$m/still" &
 	sleep 5 # the engines have now stood for 22 s, but the client has waited for only 5
 	signal_engines CONT

@@ -53,7 +53,7 @@ idle() { # under 1 % of one core in total, under 64 MiB per engine
 	ticks() { local t=0 u; for p in $pids; do u=$(awk '{print $14 + $15}' "/proc/$p/stat"); t=$((t + u)); done; echo $t; }
 	for _ in $(seq 14); do # until aggregation is done with what was written
 		before=$(ticks)
-		sleep 10
+		sleep 10 # the time over which the CPU is measured
 		after=$(ticks)
 		echo "idle: $((after - before)) of 1000 ticks"
 		[ $((after - before)) -ge 10 ] || break

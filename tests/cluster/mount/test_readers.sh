@@ -198,7 +198,7 @@ open_file_outlives_its_home() { # without redundancy, while a rank is down
 	pair single
 	files_open single
 	rm single.w/{1..16}
-	sleep 5
+	sleep 5 # the servers must not free the open files in this time
 	dmg system stop --ranks 2
 	sweep_for 30 single.w
 	dmg system start

@@ -40,7 +40,7 @@ job_signals() {
 	for signal in TERM INT HUP QUIT USR1 USR2 XCPU ALRM TSTP RTMIN ABRT SEGV; do
 		for pid in $(pgrep -f -- "dfuse.* $dir( |\$)"); do kill -$signal "$pid"; done
 	done
-	sleep 1
+	sleep 1 # no signal may end it in this time
 	not has_ended "$first"
 	as_user touch "$dir/checkpoint"
 	unmount "$dir"
@@ -250,7 +250,7 @@ purge_by_atime() {
 	old_files 100000 scratch/{a/large,kept/late}
 	ln scratch/a/large scratch/a/link
 	cat scratch/kept/used >/dev/null
-	sleep 1
+	sleep 1 # the two reads fall into different seconds
 	cat scratch/kept/late >/dev/null # find lists it before the mount has stored that
 	daos filesystem find scratch -type f -atime +30 ! -regex '.*\.\(log\|txt\)' -delete -printf '%f\n' >deleted
 	[ "$(sort deleted | xargs)" = "large link small" ]
@@ -320,7 +320,7 @@ atimes_are_no_change() {
 	rm changed/file
 	unmount "$work/changed"
 	eventually has_snapshots changed 2
-	sleep 7
+	sleep 7 # no snapshot of the idle container may come in this time
 	has_snapshots idle 1
 }
 

@@ -116,7 +116,7 @@ archive_is_fetched_once() {
 ranks_load_together() {
 	daos filesystem copy --src "$mnt/zeros" --dst daos://tank/home/model
 	daos filesystem copy --src "$mnt/zeros" --dst daos://tank/home/layers
-	sleep 3
+	sleep 3 # a file that has just changed gets no delegation
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((60 << 20)) request_bytes fetch \
 		xargs -P 8 -I N dd if="$mnt/model" of=/dev/null bs=24M status=none < <(seq 8)
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((12 << 20)) request_bytes fetch \

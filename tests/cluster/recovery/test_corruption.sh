@@ -168,7 +168,7 @@ flipped_metadata() { # under load bits change in small files on the metadata tie
 	dmg pool set-prop rot6 scrub:lazy,scrub_freq:1
 	for i in $(seq 20); do # until passes find nothing more
 		n=$(bad)
-		sleep 3
+		sleep 3 # several passes of the scrubber
 		[ "$n" -eq 0 ] || [ "$(bad)" -ne "$n" ] || break
 	done
 	[ "$i" -lt 20 ]

@@ -44,7 +44,7 @@ part_histories() { # part_histories [COMMAND]: it runs while there is one histor
 	kill -CONT "$(engine_pid s2)"
 	rewrite second
 	on c1 daos container create tank later
-	sleep 3
+	sleep 3 # the service logs the marks
 	rewrite second # an engine stores with its next write which of its marks are logged
 	kill_server s1
 	kill_server s2
