@@ -37,6 +37,7 @@ struct ctx_private {
 	struct ctx ctx;                     /* first, so that freeing it frees all */
 	struct rpc_ep *eps[CLIENT_NET_MAX]; /* by the client's networks; ctx.ep is one of them */
 	uint32_t own_idx;
+	pthread_t driver;     /* while it is busy */
 	_Atomic bool in_call; /* its thread waits in a blocking call */
 	uint64_t check_ns;    /* when a request next looks at the links */
 };
@@ -626,6 +627,13 @@ op_start_msg(struct xs_msg *msg)
 	op_spawn(container_of(msg, struct op, msg));
 }
 
+static void
+driver_set_locked(struct ctx *ctx)
+{
+	ctx->busy = true;
+	container_of(ctx, struct ctx_private, ctx)->driver = pthread_self();
+}
+
 static bool
 ctx_try_enter(struct ctx *ctx)
 {
@@ -633,7 +641,8 @@ ctx_try_enter(struct ctx *ctx)
 
 	pthread_mutex_lock(&ctx->lock);
 	entered = !ctx->busy;
-	ctx->busy = true;
+	if (entered)
+		driver_set_locked(ctx);
 	pthread_mutex_unlock(&ctx->lock);
 	return entered;
 }
@@ -876,6 +885,10 @@ ctx_enter(struct ctx *ctx, bool (*done)(void *arg), void *arg, uint64_t deadline
 			rc = 1;
 		} else if (poll_once) {
 			rc = -DER_TIMEDOUT;
+		} else if (deadline_ns == 0 &&
+			   pthread_equal(container_of(ctx, struct ctx_private, ctx)->driver,
+					 pthread_self())) {
+			rc = -DER_BUSY; /* a callback or a signal handler would wait for itself */
 		} else {
 			int err = 0;
 
@@ -890,7 +903,7 @@ ctx_enter(struct ctx *ctx, bool (*done)(void *arg), void *arg, uint64_t deadline
 		}
 	}
 	if (rc == 0)
-		ctx->busy = true;
+		driver_set_locked(ctx);
 	pthread_mutex_unlock(&ctx->lock);
 	return rc;
 }

@@ -974,11 +974,12 @@ daos_eq_destroy(daos_handle_t eqh, int flags)
 			eq_abort_locked(eq);
 	}
 	pthread_mutex_unlock(&eq->lock);
+	if (rc == 0 && !stale) {
+		ctx_kick(eq->ctx);
+		rc = ctx_drive(eq->ctx, eq_is_quiet, eq, 0, false);
+		eq->closing = rc == 0;
+	}
 	if (rc == 0) {
-		if (!stale) {
-			ctx_kick(eq->ctx);
-			ctx_drive(eq->ctx, eq_is_quiet, eq, 0, false);
-		}
 		pthread_mutex_lock(&eq->lock);
 		while (!list_empty(&eq->completed)) {
 			struct ev *ev = list_first(&eq->completed, struct ev, link);

@@ -31,6 +31,25 @@ fini_in_callback(void *arg, daos_event_t *ev, int rc)
 	return rc;
 }
 
+static int
+destroy_in_callback(void *eq, daos_event_t *ev, int rc)
+{
+	assert(daos_eq_destroy(*(daos_handle_t *)eq, DAOS_EQ_DESTROY_FORCE) == -DER_BUSY);
+	return rc;
+}
+
+static void
+queue_outlives_callback(void)
+{
+	daos_event_t ev, *done;
+	daos_handle_t eq;
+
+	assert(daos_eq_create(&eq) == 0 && daos_event_init(&ev, eq, NULL) == 0);
+	assert(daos_event_register_comp_cb(&ev, destroy_in_callback, &eq) == 0);
+	assert(query(&ev) == 0 && daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &done) == 1);
+	assert(daos_event_fini(&ev) == 0 && daos_eq_destroy(eq, 0) == 0);
+}
+
 static void
 fini_in_handler(int number)
 {
@@ -81,6 +100,7 @@ main(int argc, char **argv)
 	assert(daos_event_init(&ev, DAOS_HDL_INVAL, NULL) == 0);
 	assert(daos_event_register_comp_cb(&ev, fini_in_callback, NULL) == 0);
 	assert(query(&ev) == 0 && daos_event_test(&ev, DAOS_EQ_WAIT, &done) == 0 && done);
+	queue_outlives_callback();
 
 	assert(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = fini_in_handler}, NULL) == 0);
 	engines_signal(argv + 2, SIGSTOP);
