@@ -82,7 +82,7 @@ append_guarded(void *arg)
 		named = object_open(dfs, &object);
 	if (named == NULL)
 		return;
-	if (libdfs.dfs_reopen(named, DFS_REOPEN_READ, &a->obj) == 0) {
+	if (libdfs.dfs_reopen(named, DFS_REOPEN_KNOWN, &a->obj) == 0) {
 		session_run(m, session, write_run, a);
 		if (a->err == 0)
 			a->err = libdfs.dfs_obj_flush(a->obj);
