@@ -388,7 +388,7 @@ from_packages() { # a new, encrypted system, which then loses most replicas of i
 	said 'recover the management service'
 	data_is_intact
 	deploy --destroy daos_server --yes
-	for name in srv{1..3}; do on $name rm /etc/daos/storage.key; done
+	for name in srv{1..3}; do on "$name" rm /etc/daos/storage.key; done
 }
 
 from_archive() { # a new system, with firewalld on one server
