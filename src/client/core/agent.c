@@ -281,6 +281,13 @@ agent_try_credential(const char *system, Mgmt__Credential **ret_cred)
 /* --- holds --- */
 
 static void (*hold_watcher)(const void *hold, int fd);
+static _Atomic bool hold_missed;
+
+bool
+dc_holds_missed(void)
+{
+	return hold_missed;
+}
 
 void
 dc_holds_watch(void (*fn)(const void *hold, int fd))
@@ -330,6 +337,8 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 	err = agent_exchange(path, &req, only_try ? TRY_TIMEOUT_MS : HOLD_TIMEOUT_MS, &fd, &rep);
 	if (err == 0 && rep->status == 0)
 		err = hold_map(rep, fd, hold);
+	if (err != 0 && !only_try)
+		hold_missed = true;
 	if (err == 0 && rep->status == -DER_NOSYS)
 		log_every(60000, LOG_LVL_ERR,
 			  "the agent at %s is of release " RELEASE_FIRST ", with which "

@@ -2,8 +2,12 @@
 #ifndef CLIENT_HOLD_WATCH_H
 #define CLIENT_HOLD_WATCH_H
 
+#include <stdbool.h>
+
 /* Have fn called with the descriptor of each new hold, and with -1 when that hold ends. A copy of
  * the descriptor keeps the hold. Call it before daos_init(). Any thread may run fn. */
 __attribute__((visibility("default"))) void dc_holds_watch(void (*fn)(const void *hold, int fd));
+/* Has this process gone on without a hold, because the agent did not answer? */
+__attribute__((visibility("default"))) bool dc_holds_missed(void);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "client/cont/adopt.h"
+#include "client/core/hold_watch.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -248,6 +249,8 @@ mount_resume(struct dfuse *d)
 
 	volumes_resume(d);
 	sessions_resume(d);
+	if (dc_holds_missed()) /* the predecessor's holds are about to end */
+		successor_fail(d, "the agent has not answered");
 	rc = nodes_resume();
 	if (rc == 0)
 		rc = handles_resume(d);

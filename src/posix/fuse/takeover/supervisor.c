@@ -16,6 +16,7 @@ enum {
 	HOLDS_IDX,
 	FD_MAX = 253, /* of one message */
 	HOLD_MAX = FD_MAX - HOLDS_IDX,
+	EXIT_ENDED = 3, /* no successor can serve this mount */
 	POLL_MS = 5,
 	THREADS_WAIT_MS = 1000,
 };
@@ -182,6 +183,8 @@ mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
 				  "has to be made again",
 				  conf->mountpoint);
 	others_await();
+	if (state_get()->ending || state_get()->init.in.len == 0)
+		exit(EXIT_ENDED);
 	byte_lock(getpid(), F_UNLCK); /* the successor takes it again */
 	memcpy(state_get()->program, program, PATH_MAX);
 	keeper_become(conf);
