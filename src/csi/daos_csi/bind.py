@@ -1,4 +1,4 @@
-"""bind.py MOUNT DEVICE TARGET ro|rw GROUP NAME...: show the directory MOUNT/NAME/... at TARGET.
+"""bind.py MOUNT DEVICE TARGET [ro,noexec] GROUP NAME...: show the directory MOUNT/NAME/... at TARGET.
 
 This is a program of its own, because each step can wait for the servers. A failure prints a gRPC status and a reason.
 """
@@ -9,7 +9,8 @@ import struct
 import sys
 
 OPEN_TREE, MOVE_MOUNT, MOUNT_SETATTR = 428, 429, 442  # on all architectures
-OPEN_TREE_CLONE, AT_EMPTY_PATH, MOUNT_ATTR_RDONLY, MOVE_MOUNT_F_EMPTY_PATH, AT_FDCWD = 1, 0x1000, 1, 4, -100
+OPEN_TREE_CLONE, AT_EMPTY_PATH, MOVE_MOUNT_F_EMPTY_PATH, AT_FDCWD = 1, 0x1000, 4, -100
+MOUNT_ATTRS = {"ro": 1, "noexec": 8}
 GROUP_MODE = 0o2070
 
 
@@ -47,13 +48,14 @@ def give_to_group(fd: int, group: int) -> None:
             raise
 
 
-def bind(mount: str, device: str, target: str, access: str, group: str, *names: str) -> None:
+def bind(mount: str, device: str, target: str, limits: str, group: str, *names: str) -> None:
     fd = descend(mount, device, list(names))
-    if group and access == "rw":
+    if group and "ro" not in limits:
         give_to_group(fd, int(group))
     tree = syscall(OPEN_TREE, fd, b"", OPEN_TREE_CLONE | AT_EMPTY_PATH)
-    if access == "ro":  # before it is attached, because a later change would not reach the node's mount namespace
-        syscall(MOUNT_SETATTR, tree, b"", AT_EMPTY_PATH, struct.pack("4Q", MOUNT_ATTR_RDONLY, 0, 0, 0), 32)
+    if limits:  # before it is attached, because a later change would not reach the node's mount namespace
+        attributes = sum(MOUNT_ATTRS[word] for word in limits.split(","))
+        syscall(MOUNT_SETATTR, tree, b"", AT_EMPTY_PATH, struct.pack("4Q", attributes, 0, 0, 0), 32)
     syscall(MOVE_MOUNT, tree, b"", AT_FDCWD, os.fsencode(target), MOVE_MOUNT_F_EMPTY_PATH)
 
 

@@ -70,6 +70,8 @@ def create_options(request: Message) -> list[str]:
     for key in PARAMETERS:
         if key in parameters and not re.fullmatch(r"[ -~]{1,1000}", parameters[key]):
             raise invalid(f"the parameter '{key}' cannot be {shown(parameters[key])}")
+        if key.endswith("oclass") and "XSF" in parameters.get(key, "").upper():
+            raise invalid(f"the parameter '{key}' needs a class with a fixed number of replicas, or no quota would fit the size")
     for pair in parameters.get("properties", "").split(","):
         if (name := pair.partition(":")[0].strip().lower()) in OWN_PROPERTIES:
             raise invalid(f"the driver sets the property '{name}' itself; leave it out")

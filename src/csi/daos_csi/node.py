@@ -16,12 +16,13 @@ from .volume import Volume, check_keys, mount_group, mount_options
 STAGE_UNSTAGE_VOLUME, GET_VOLUME_STATS, VOLUME_MOUNT_GROUP = 1, 2, 6
 BYTES, INODES = 1, 2
 DFUSE = ["--foreground", "--keeper", "--job", "--multi-user", "--disable-handle-sharing", "--disable-links"]
+OF_BINDS = {"ro", "noexec"}  # a bind can add these to its mount
 END_WAIT_S = 5
 
 
 class Mounted(NamedTuple):
     device: str
-    read_only: bool
+    limits: set[str]  # those of OF_BINDS that it has
     ours: bool
 
 
@@ -31,7 +32,8 @@ def mounted(path: str) -> Optional[Mounted]:
     for line in reversed(Path("/proc/self/mountinfo").read_bytes().split(b"\n")[:-1]):
         fields = line.split(b" ")
         if fields[4] == listed:
-            return Mounted(fields[2].decode(), fields[5].startswith(b"ro"), fields[fields.index(b"-") + 1] == b"fuse.daos")
+            limits = OF_BINDS.intersection(fields[5].decode().split(","))
+            return Mounted(fields[2].decode(), limits, fields[fields.index(b"-") + 1] == b"fuse.daos")
     return None
 
 
@@ -48,6 +50,14 @@ def dfuse_arguments(volume: Volume, options: list[str]) -> list[str]:
     if re.fullmatch(r"0x[0-9a-f]{1,16}", volume.snapshot):
         return [*arguments, f"--snap-epoch={volume.snapshot}"]
     return [*arguments, f"--snap={volume.snapshot}"] if volume.snapshot else arguments
+
+
+def check_options(volume_id: str, arguments: list[str], options: list[str]) -> None:
+    """Volumes with one handle share a dfuse, whatever their options are."""
+    staged = {argument[2:] for argument in arguments if argument.startswith("-o")}
+    if differing := (staged - set(options)) | (set(options) - staged - OF_BINDS):
+        raise Refusal("ALREADY_EXISTS", f"this node has mounted {shown(volume_id)} with other options ({', '.join(sorted(differing))}); "
+                                        "end the pods that use it, or give this volume a handle of its own by appending '/'")
 
 
 class Node:
@@ -81,6 +91,7 @@ class Node:
                 mount = self.supervisor.start(request.volume_id, path, dfuse_arguments(volume, options))
             if mount.volume_id != request.volume_id:
                 raise Refusal("ALREADY_EXISTS", f"the volume {shown(mount.volume_id)} is staged at {path}")
+            check_options(mount.volume_id, mount.arguments, options)
             self.supervisor.await_start(mount, self.timeout_s)
             found = mounted(path)
         if found is None or not found.ours:
@@ -91,14 +102,14 @@ class Node:
         staged = [mounted(path) for path in self.supervisor.paths()]
         return any(other is not None and other.device == found.device for other in staged)
 
-    def bind(self, request: Message, source: str, device: str, target: str) -> None:
+    def bind(self, request: Message, source: str, device: str, target: str, limits: set[str]) -> None:
         with contextlib.suppress(FileExistsError):
             os.mkdir(target, 0)
         if os.path.islink(target):
             raise invalid(f"the target path {target} is a symbolic link")
         try:
             done = run([sys.executable, "-IS", str(Path(__file__).with_name("bind.py")), source, device, target,
-                        "ro" if request.readonly else "rw", mount_group(request.volume_capability),
+                        ",".join(limits), mount_group(request.volume_capability),
                         *Volume.parse(request.volume_id).directory], self.timeout_s)
             if done.returncode != 0:
                 code, _, reason = done.stderr.partition(" ")
@@ -138,14 +149,15 @@ class Node:
         mount_group(request.volume_capability)
         target = place(request.target_path)
         source, staged = self.stage(request)  # the kubelet does not stage again after a mount has died
+        limits = staged.limits | OF_BINDS.intersection(mount_options(request.volume_capability) + ["ro"] * request.readonly)
         with self.turns.take(target):
             found = mounted(target)
-            if found is not None and (found.device, found.read_only) == (staged.device, staged.read_only or request.readonly):
+            if found is not None and (found.device, found.limits) == (staged.device, limits):
                 return {}
             if found is not None and self.is_live(found):
-                raise Refusal("ALREADY_EXISTS", f"{target} has another volume, or another value of readOnly")
+                raise Refusal("ALREADY_EXISTS", f"{target} has another volume, or other options")
             self.unmount(target)
-            self.bind(request, source, staged.device, target)
+            self.bind(request, source, staged.device, target, limits)
         return {}
 
     def NodeUnpublishVolume(self, request: Message) -> Reply:

@@ -16,8 +16,9 @@ from .calls import Refusal, log, run, shown, silence
 from .link import Link, close_all, receive
 
 CONNECT_PAUSE_S = 0.2
-REPLACE_PAUSE_S = 1
+RETRY_PAUSE_S = 1
 REPLACE_WAIT_S = 60
+MOUNT_HAS_ENDED = 3  # an exit status of dfuse
 CODES = {"DER_NONEXIST": "NOT_FOUND", "no such snapshot": "NOT_FOUND", "DER_NO_PERM": "PERMISSION_DENIED"}
 
 
@@ -81,8 +82,12 @@ class Supervisor:
                 raise Refusal(code, f"cannot mount {shown(mount.volume_id)}: {mount.error or 'dfuse has ended'}")
 
     def await_end(self, mount: Mount, timeout_s: float) -> None:
+        """Call after the unmount. If a program still has a file open, that lasts only as long as its dfuse."""
         with self.changed:
-            self.changed.wait_for(lambda: mount.key not in self.mounts, timeout_s)
+            if not self.changed.wait_for(lambda: mount.key not in self.mounts, timeout_s) and not mount.is_unmounted():
+                self.tell("gone", mount)
+                self.forget(mount)
+                self.advance()
 
     def begin(self) -> None:
         """Connect to the other supervisor from now on. The standby returns when it knows the mounts of the primary."""
@@ -138,7 +143,7 @@ class Supervisor:
 
     def forget(self, mount: Mount) -> None:
         self.keep(mount, [])
-        del self.mounts[mount.key]
+        self.mounts.pop(mount.key, None)
 
     def advance(self) -> None:
         """Call after each change."""
@@ -219,7 +224,7 @@ class Supervisor:
             reason = str(refusal)
         if reason:
             log(f"cannot hand over {shown(mount.volume_id)} yet: {reason}")
-        time.sleep(REPLACE_PAUSE_S)
+        time.sleep(RETRY_PAUSE_S)
         with self.changed:
             mount.replacing = False
             self.advance()
@@ -240,13 +245,19 @@ class Supervisor:
             while last != b"L" and (news := receive(ours))[0]:
                 last = news[0]
                 with self.changed:
+                    if mount.key not in self.mounts:
+                        close_all(news[1])
+                        continue
                     self.keep(mount, news[1])
                     self.tell("keep", mount)
                     self.advance()
         if not last:
             reader.join()
+            if child.wait() != MOUNT_HAS_ENDED and mount.fds:
+                log(f"no dfuse serves {shown(mount.volume_id)}; trying again")
+                time.sleep(RETRY_PAUSE_S)
         with self.changed:
-            if last and not mount.is_unmounted():  # it has left, or has died together with its keeper
+            if mount.fds and not mount.is_unmounted() and child.returncode != MOUNT_HAS_ENDED:
                 self.place(mount)
             else:
                 self.tell("gone", mount)

@@ -6,11 +6,14 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
+import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -52,6 +55,23 @@ def process_status(pid):
 def dfuses(container):
     found = {int(pid): process_status(pid) for pid in os.listdir("/proc") if pid.isdigit()}
     return [pid for pid, (name, state, session) in found.items() if (name, session) == ("dfuse", container.pid) and state != "Z"]
+
+
+def relay_to_agent(listener, agent_dir, hold_nrs):
+    """Drops the requests for holds that have these numbers, and removes each number when it has done so."""
+    number = 0
+    while True:
+        with contextlib.suppress(ConnectionError), listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as agent:
+            request = client.recv(4096)
+            if request[6:8] == b"\x10\x03" and (number := number + 1) in hold_nrs:
+                hold_nrs.remove(number)
+                continue
+            agent.connect(f"{agent_dir}/daos_agent.sock")
+            agent.sendall(request)
+            reply, fds, _, _ = socket.recv_fds(agent, 1 << 16, 1)
+            socket.send_fds(client, [reply], fds)
+            for fd in fds:
+                os.close(fd)
 
 
 class Case(unittest.TestCase):
@@ -188,7 +208,8 @@ class Controller(Case):
         for parameters, text in [({"colour": "red"}, "unknown parameter 'colour'"), ({"pool": HOSTILE}, "'pool'"), ({"pool": ""}, "'pool'"),
                                  ({"pool": "--help"}, "no pool '--help'"), ({"properties": "colour:red"}, "colour"),
                                  ({"properties": "rd_fac:1,label:home"}, "'label'"), ({"properties": "quota:1"}, "'quota'"),
-                                 ({"file-oclass": "--help"}, "--help"), ({"chunk-size": "1\0"}, "'chunk-size'")]:
+                                 ({"file-oclass": "--help"}, "--help"), ({"chunk-size": "1\0"}, "'chunk-size'"),
+                                 ({"file-oclass": "RP_XSF"}, "number of replicas")]:
             with self.subTest(parameters), self.refuses(f"INVALID_ARGUMENT.*{text}"):
                 self.create("bad", parameters=parameters)
         for how, text in [({"block": {}, "access_mode": {"mode": 1}}, "Filesystem"), (capability(0), "access mode"),
@@ -254,6 +275,18 @@ class Node(Case):
                 self.publish(volume, "static", "pod")
             self.assertNotIn("pod", os.listdir(self.dir))
             self.release(volume, "static", "pod")
+
+    def test_one_handle_with_other_options(self):
+        self.publish("tank/home", "handle", "first")
+        for how, flag in [(capability(3), os.ST_RDONLY), (capability(mount_flags=["noexec"]), os.ST_NOEXEC)]:
+            self.assertEqual(os.statvfs(self.publish("tank/home", "handle", f"{flag}", how)).f_flag & (os.ST_RDONLY | os.ST_NOEXEC), flag)
+        with self.refuses(r"ALREADY_EXISTS.*\(sync\)"):
+            self.publish("tank/home", "handle", "second", capability(mount_flags=["sync"]))
+        self.release("tank/home", "handle", "first", f"{os.ST_RDONLY}", f"{os.ST_NOEXEC}")
+        self.stage("tank/home", "handle", capability(3))
+        with self.refuses(r"ALREADY_EXISTS.*\(ro\)"):
+            self.publish("tank/home", "handle", "first")
+        self.release("tank/home", "handle")
 
     def test_root_in_a_pod(self):
         volume = self.create("confined")
@@ -333,6 +366,24 @@ class Takeover(Case):
         os.fsync(self.locked)
         self.assertEqual(Path(f"mnt/{self.name}").read_bytes(), b"delayed" * self.count)
 
+    def test_agent_misses_a_hold(self):
+        """The first successor lacks the hold of its pool, and the second that of its session."""
+        listener, missing = socket.socket(socket.AF_UNIX), [1, 6]
+        listener.bind(str(self.dir / "daos_agent.sock"))
+        listener.listen()
+        threading.Thread(target=relay_to_agent, args=(listener, os.environ["DAOS_AGENT_DRPC_DIR"], missing), daemon=True).start()
+        self.kill("node")
+        with unittest.mock.patch.dict(os.environ, DAOS_AGENT_DRPC_DIR=str(self.dir)):
+            self.start("node")
+        self.containers["mounts"].terminate()
+        self.containers["mounts"].wait()
+        self.kill("mounts")
+        self.check()
+        self.assertEqual(missing, [])
+        self.start("mounts")
+        self.served_by("mounts")
+        self.check()
+
     def test_kills(self):
         self.kill("node")
         self.check()
@@ -344,6 +395,23 @@ class Takeover(Case):
             self.served_by("mounts")
         os.kill(eventually(lambda: dfuses(self.containers["mounts"]))[0], signal.SIGKILL)
         self.check(locked=False)
+
+    def test_successor_killed(self):
+        """It dies while it waits for its predecessor, and so before it has a keeper."""
+        predecessor, = dfuses(self.containers["mounts"])
+        os.kill(predecessor, signal.SIGSTOP)
+        self.containers["mounts"].kill()
+        os.kill(eventually(lambda: dfuses(self.containers["node"]))[0], signal.SIGKILL)
+        self.kill("mounts")
+        self.check(locked=False)
+        self.start("mounts")
+
+    def test_open_after_unstaging(self):
+        self.release("tank/home", "stage", "pod")
+        self.containers["mounts"].terminate()
+        self.assertEqual(eventually(lambda: [status for status in [self.containers["mounts"].poll()] if status is not None]), [0])
+        self.kill("mounts")
+        self.start("mounts")
 
     def test_both_killed(self):
         for container in self.containers.values():

@@ -47,13 +47,13 @@ dfuse_within_cgroup() { # more names and small files than fit; their reader is o
 	group=/sys/fs/cgroup/memory$(sed -n 's/^[0-9]*:memory://p' /proc/self/cgroup)/daos-test-$$
 	mkdir "$group" || skip "it needs the memory controller of cgroup v1"
 	trap 'fusermount3 -uqz small; eventually rmdir "$group"' EXIT
-	echo 96M >"$group/memory.limit_in_bytes"
+	echo 48M >"$group/memory.limit_in_bytes"
 	mkdir small
 	daos container create --type=POSIX tank many
 	for kernel in "" 6.17; do
 		(echo 0 >"$group/cgroup.procs" && DAOS_TEST_KERNEL=$kernel dfuse --no-keeper --write-behind=all -m small --pool tank --cont many)
 		python3 -c 'import os
-for d in range(80):
+for d in range(36):
     os.makedirs(f"small/{d}", exist_ok=True)
     for name in (f"small/{d}/{n}" for n in range(1000)):
         if not os.path.exists(name):
