@@ -37,21 +37,28 @@ struct commit {
 
 /* --- the list --- */
 
+/* The data of an update is the end of its body, and goes straight into the list. */
 static int
 body_put(struct commit *cm, const struct tx_change *c, struct codec_wr *body)
 {
+	const uint64_t bytes = c->punch ? 0 : c->bytes;
 	struct tx_op op = {
 	    .kind = c->punch ? TX_OP_PUNCH : TX_OP_UPDATE,
 	    .number = c->number,
-	    .body = body->base,
-	    .len = (uint32_t)body->len,
+	    .len = (uint32_t)(body->len + bytes),
 	};
 	int rc = codec_wr_err(body);
+	uint8_t *data = NULL;
 
 	if (rc == 0 && cm->op_nr++ == TX_OPS_MAX)
 		rc = -DER_OVERFLOW;
-	if (rc == 0)
+	if (rc == 0) {
 		tx_op_encode(&cm->list, &op);
+		codec_wr_bytes(&cm->list, body->base, body->len);
+		data = bytes > 0 ? codec_wr_ref(&cm->list, bytes) : NULL;
+	}
+	if (data != NULL)
+		iov_to_buf(c->iov, (int)c->iov_nr, 0, data, bytes);
 	codec_wr_fini(body);
 	return rc;
 }
@@ -111,7 +118,6 @@ update_encode(const struct tx_change *c, struct obj_rw *m, struct codec_wr *body
 	    .iov_nr = c->iov_nr,
 	};
 	struct rw_sums sums;
-	uint8_t *data;
 	int rc = rw_sums_make(&sums, c->obj, &io);
 
 	if (rc == 0 && sums.total > 0) {
@@ -121,9 +127,6 @@ update_encode(const struct tx_change *c, struct obj_rw *m, struct codec_wr *body
 	if (rc == 0) {
 		codec_wr_init(body, 2 * TX_BYTES_MAX);
 		obj_rw_encode(body, m);
-		data = c->bytes > 0 ? codec_wr_ref(body, c->bytes) : NULL;
-		if (data != NULL)
-			iov_to_buf(c->iov, (int)c->iov_nr, 0, data, c->bytes);
 	}
 	rw_sums_fini(&sums);
 	return rc;

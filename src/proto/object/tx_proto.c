@@ -162,7 +162,9 @@ tx_op_encode(struct codec_wr *w, const struct tx_op *op)
 {
 	codec_wr_u8(w, op->kind);
 	codec_wr_u16(w, op->number);
-	codec_wr_blob(w, op->body, op->len);
+	codec_wr_varint(w, op->len);
+	if (op->body != NULL)
+		codec_wr_bytes(w, op->body, op->len);
 }
 
 void

@@ -96,6 +96,7 @@ uint32_t tx_msg_places(const struct tx_msg *m, uint8_t *list, bool rest,
 void tx_rep_encode(struct codec_wr *w, const struct tx_rep *m);
 int tx_rep_decode(const uint8_t *buf, size_t len, struct tx_rep *ret_m);
 
+/* Without a body it writes only the length, and the caller adds that many bytes. */
 void tx_op_encode(struct codec_wr *w, const struct tx_op *op);
 void tx_read_encode(struct codec_wr *w, const struct tx_read *read);
 /* All of a list; what comes out points into it. Bodies are not looked into. */
