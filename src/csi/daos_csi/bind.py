@@ -65,4 +65,6 @@ if __name__ == "__main__":
     except OSError as failure:
         if failure.errno == errno.ENOSYS:
             sys.exit("FAILED_PRECONDITION the node needs Linux 5.12 or later")
+        if failure.errno == errno.ESHUTDOWN:
+            sys.exit("FAILED_PRECONDITION its mount was evicted; delete all its pods on this node")
         sys.exit(f"UNAVAILABLE {failure.strerror}")

@@ -1,5 +1,6 @@
 """Running dfuse, and keeping its mounts alive when a container ends. ../README.md has the protocol."""
 import contextlib
+import errno
 import os
 import select
 import socket
@@ -85,8 +86,7 @@ class Supervisor:
         """Call after the unmount. If a program still has a file open, that lasts only as long as its dfuse."""
         with self.changed:
             if not self.changed.wait_for(lambda: mount.key not in self.mounts, timeout_s) and not mount.is_unmounted():
-                self.tell("gone", mount)
-                self.forget(mount)
+                self.give_up(mount)
                 self.advance()
 
     def begin(self) -> None:
@@ -144,6 +144,10 @@ class Supervisor:
     def forget(self, mount: Mount) -> None:
         self.keep(mount, [])
         self.mounts.pop(mount.key, None)
+
+    def give_up(self, mount: Mount) -> None:
+        self.tell("gone", mount)
+        self.forget(mount)
 
     def advance(self) -> None:
         """Call after each change."""
@@ -227,6 +231,8 @@ class Supervisor:
         time.sleep(RETRY_PAUSE_S)
         with self.changed:
             mount.replacing = False
+            if reason.endswith(os.strerror(errno.ESHUTDOWN)):  # it is evicted, and no successor could serve it
+                self.give_up(mount)
             self.advance()
 
     def supervise(self, mount: Mount) -> None:
@@ -260,8 +266,7 @@ class Supervisor:
             if mount.fds and not mount.is_unmounted() and child.returncode != MOUNT_HAS_ENDED:
                 self.place(mount)
             else:
-                self.tell("gone", mount)
-                self.forget(mount)
+                self.give_up(mount)
             self.advance()
         child.wait()
 

@@ -413,6 +413,18 @@ class Takeover(Case):
         self.kill("mounts")
         self.start("mounts")
 
+    def test_evicted(self):
+        daos("container", "create", "--type=POSIX", "tank", "evicted")
+        pod = self.publish("tank/evicted", "evicted", "evicted pod")
+        daos("container", "evict", "--all", "tank", "evicted")
+        self.fails(errno.ESHUTDOWN, eventually, lambda: (pod / str(time.monotonic())).mkdir())
+        self.containers["mounts"].terminate()
+        eventually(lambda: self.containers["mounts"].poll() is not None)
+        self.kill("mounts")
+        self.start("mounts")
+        self.release("tank/evicted", "evicted", "evicted pod")
+        self.check()
+
     def test_both_killed(self):
         for container in self.containers.values():
             os.killpg(container.pid, signal.SIGSTOP)
