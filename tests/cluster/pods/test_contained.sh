@@ -7,7 +7,7 @@ full_tests agent_container_replaced dfuse_within_cgroup
 contained_agent() { # contained_agent [SETTING]: with a new /dev/shm
 	{ grep -vE '^(log_file|runtime_dir)' "$work/sys/etc/daos_agent.yml" && echo "${1:-}"; } >agent.yml
 	# shellcheck disable=SC2016
-	unshare --mount sh -c 'mount -t tmpfs tmpfs /dev/shm && exec daos_agent -o agent.yml -s "$0"' "$work/volume" 9>&- &
+	unshare --mount sh -c 'umount -ql node; mount -t tmpfs tmpfs /dev/shm && exec daos_agent -o agent.yml -s "$0"' "$work/volume" 9>&- &
 	agent=$!
 	eventually env DAOS_AGENT_DRPC_DIR="$work/volume" daos pool query tank
 }
@@ -43,10 +43,10 @@ agent_container_replaced() {
 }
 
 dfuse_within_cgroup() { # more names and small files than fit; their reader is outside of the group
-	local group kernel
+	local kernel
 	group=/sys/fs/cgroup/memory$(sed -n 's/^[0-9]*:memory://p' /proc/self/cgroup)/daos-test-$$
 	mkdir "$group" || skip "it needs the memory controller of cgroup v1"
-	trap 'fusermount3 -uqz small; eventually rmdir "$group"' EXIT
+	trap 'fusermount3 -uqz small || true; eventually rmdir "$group"' EXIT
 	echo 48M >"$group/memory.limit_in_bytes"
 	mkdir small
 	daos container create --type=POSIX tank many
