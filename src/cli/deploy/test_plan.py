@@ -417,6 +417,12 @@ class Plans(unittest.TestCase):
         self.refused("add --renew-certificates")
         self.assertIn("certificates", self.plan(certificates="renew")["system"])
 
+    def test_destruction_of_a_cleared_member(self):
+        self.deploy()
+        self.given["formatted"] = self.given["servers"]
+        self.hosts["s2"] = {key: value for key, value in bare("s2").items() if key != "drives"}
+        self.assertIn("s2: it has no daos_server.yml", str(self.plan(destroy="daos_server")["notes"]))
+
     def test_destruction(self):
         self.deploy()
         plan = self.plan(destroy="daos_server")

@@ -13,6 +13,8 @@ def clear_host(site: Site, host: str, steps: Remarks) -> Json:
                                                                                for name in ("agent", "server")}}
     units = {unit: path for unit, path in units.items() if path in survey["texts"]}
     erase = []
+    if host in site.choices["formatted"] and SERVER_YML not in survey["texts"]:
+        site.notes.add(host, "it has no daos_server.yml, so its drives are left alone; if it was reinstalled, they still hold data")
     for drive in survey.get("configured_drives", []):
         if drive["own"]:
             erase.append(drive["name"])

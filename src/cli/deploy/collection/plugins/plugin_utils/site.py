@@ -60,7 +60,7 @@ class Site:
         self.new = [host for host in self.servers if host not in self.members]
         self.lost = [host for host in self.members if not surveys[host]["formatted"]]
         self.returning = [host for host in self.members if surveys[host]["restored"] or
-                          host in self.lost and any(drive.get("has_mirror") for drive in surveys[host]["drives"])]
+                          host in self.lost and any(drive.get("has_mirror") for drive in surveys[host].get("drives", []))]
         self.with_replica = [host for host in self.members if "replicas" in surveys[host]]
         self.needs_recovery = bool(self.returning) and not self.system and self.has_lost_most_replicas()
         self.clients = [host for host in choices["clients"] if host in self.changeable]
