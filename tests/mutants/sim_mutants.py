@@ -235,7 +235,7 @@ MUTANTS = [
      "le64toh(word) != guard->value", "le64toh(word) != guard->value && word == 1", "direct"),
     ("the guard of a bulk outlives it", "../net/rpc/rpc_bulk.c", "atomic_store(&bulk->guard, 0);", "", "direct"),
     ("a coordinator goes on sending participants to a client that they cannot reach", OT,
-     "if (cm->direct) obj_direct_ended(svc, in, rc);", "if (cm->direct && rc == 0) obj_direct_ended(svc, in, rc);", "direct"),
+     "if (cm->direct) obj_direct_ended(svc, in, NULL, rc);", "if (cm->direct && rc == 0) obj_direct_ended(svc, in, NULL, rc);", "direct"),
     ("what a participant pulled from the client is not compared", OT,
      "return rc == 0 && m->crc !=", "return rc == 0 && m->direct.nr == 0 && m->crc !=", "direct"),
     ("parts of stripes are not compared with what the leader got", "../server/object/obj_ec.c",

@@ -540,6 +540,8 @@ rma_arrive(struct flight *f, struct sim_ep *to)
 			rma_flip(sn, to, f->rma);
 		if (rc == 0)
 			rma_tell(to, f->rma);
+		if (rc == 0 && f->unconfirmed) /* a handler may have been waiting for it */
+			sim_notify(to->base.xs);
 		if (rc != 0)
 			sn->stats.rma_refused_nr++;
 	}
