@@ -37,6 +37,10 @@ def mounted(path: str) -> Optional[Mounted]:
     return None
 
 
+def mount_count(device: str) -> int:
+    return sum(line.split(b" ")[2] == device.encode() for line in Path("/proc/self/mountinfo").read_bytes().split(b"\n")[:-1])
+
+
 def place(path: str) -> str:
     """Return a path as the table of mounts has it."""
     parent, name = os.path.split(path.rstrip("/"))
@@ -67,11 +71,13 @@ class Node:
         self.timeout_s = timeout_s
         self.turns = Turns(timeout_s)
 
-    def unmount(self, path: str) -> None:
+    def unmount(self, path: str, staged: bool = False) -> None:
+        """The last unmount of a staged volume also ends the calls that wait in it, so that dfuse stores its changes and exits."""
         while found := mounted(path):
             if not found.ours:
                 raise Refusal("FAILED_PRECONDITION", f"another file system is mounted at {path}")
-            done = run(["umount", "--no-canonicalize", "--internal-only", "--lazy", "--no-mtab", path], self.timeout_s)
+            force = ["--force"] if staged and mount_count(found.device) == 1 else []
+            done = run(["umount", "--no-canonicalize", "--internal-only", "--lazy", *force, "--no-mtab", path], self.timeout_s)
             if done.returncode != 0 and mounted(path):
                 raise Refusal("INTERNAL", done.stderr)
 
@@ -139,7 +145,7 @@ class Node:
                 return {}
             if mount is not None and not mount.fds:
                 raise Refusal("ABORTED", f"dfuse is still trying to mount {path}; try again")
-            self.unmount(path)
+            self.unmount(path, staged=True)
             if mount is not None:  # it stores what it has delayed, and closes the container
                 self.supervisor.await_end(mount, min(END_WAIT_S, self.timeout_s))
         return {}

@@ -83,7 +83,7 @@ class Supervisor:
                 raise Refusal(code, f"cannot mount {shown(mount.volume_id)}: {mount.error or 'dfuse has ended'}")
 
     def await_end(self, mount: Mount, timeout_s: float) -> None:
-        """Call after the unmount. If a program still has a file open, that lasts only as long as its dfuse."""
+        """Call after the unmount. A volume that is still published lasts only as long as its dfuse."""
         with self.changed:
             if not self.changed.wait_for(lambda: mount.key not in self.mounts, timeout_s) and not mount.is_unmounted():
                 self.give_up(mount)

@@ -407,7 +407,10 @@ class Takeover(Case):
         self.start("mounts")
 
     def test_open_after_unstaging(self):
+        self.check()
         self.release("tank/home", "stage", "pod")
+        eventually(lambda: not dfuses(self.containers["mounts"]))
+        self.assertEqual(Path(f"mnt/{self.name}").read_bytes(), b"delayed")
         self.containers["mounts"].terminate()
         self.assertEqual(eventually(lambda: [status for status in [self.containers["mounts"].poll()] if status is not None]), [0])
         self.kill("mounts")
