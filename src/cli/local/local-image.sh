@@ -31,7 +31,7 @@ if [ $# = 0 ]; then
 	wait $!
 	exit
 fi
-"$@" <&0 8<&- &
+env --default-signal=INT,QUIT -- "$@" <&0 8<&- & # the shell would have it ignore them
 child=$!
 while wait "$child"; status=$?; kill -0 "$child" 2>/dev/null; do :; done
 exit "$status"

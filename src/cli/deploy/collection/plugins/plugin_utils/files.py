@@ -164,15 +164,23 @@ def for_mount(site: Site) -> list[Json]:
     return [text_file(f"/etc/systemd/system/{mount_unit(site.choices['mount'])}", MOUNT_UNIT.format(**site.choices))]
 
 
+def make_public_directory(root: Path, directory: Path) -> None:
+    """The image gets the modes of these directories, so the administrator's umask must not close them."""
+    directory.mkdir(parents=True, exist_ok=True)
+    for path in directory, *directory.parents:
+        if root in path.parents:
+            path.chmod(0o755)
+
+
 def export(files: list[Json], root: Path) -> None:
     """Writes a client's files below root, with their units enabled. Only the image knows the number of the agent's user."""
     owners = text_file("/etc/tmpfiles.d/daos-deploy.conf", f"z {CERTS}/agent.key 0400 daos_agent daos_agent\n")
     for file in [*files, owners]:
         path = root / file["path"][1:]
-        path.parent.mkdir(parents=True, exist_ok=True)
+        make_public_directory(root, path.parent)
         replace_file(path, file.get("content") or Path(file["source"]).read_text(), file["mode"])
         if path.suffix == ".mount":  # it starts the agent
             link = path.parent / "remote-fs.target.wants" / path.name
-            link.parent.mkdir(exist_ok=True)
+            make_public_directory(root, link.parent)
             link.unlink(missing_ok=True)
             link.symlink_to(file["path"])
