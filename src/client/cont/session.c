@@ -446,13 +446,7 @@ dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
 bool
 dc_cont_has_sessions(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool has = cont != NULL && (pool_features(cont->pool) & FEAT_FENCING) != 0;
-
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return has;
+	return cont_hdl_has_feature(coh, FEAT_FENCING);
 }
 
 int

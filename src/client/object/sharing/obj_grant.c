@@ -14,13 +14,7 @@ enum { ANSWER_MS = 1500, MAPS_MAX = 4 };
 bool
 dc_grant_possible(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool has = cont != NULL && (pool_features(cont->pool) & FEAT_RESERVATIONS) != 0;
-
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return has;
+	return cont_hdl_has_feature(coh, FEAT_RESERVATIONS);
 }
 
 static int
