@@ -20,6 +20,7 @@ enum {
 	RNODE_MSG_ROOM = 256,               /* for the envelope in an inline body */
 	RNODE_STATE_BYTES_PER_ENTRY = 1024, /* a larger state waits for more entries */
 	RNODE_LOG_BYTES_MAX = 32 << 20,     /* snapshot before the log grows beyond it */
+	RNODE_TRIM_EVERY_S = 60,            /* between two returns of free memory, at least */
 };
 
 /*
@@ -144,6 +145,7 @@ struct rnode {
 	uint32_t write_tick_nr; /* 1 + the ticks since the write under way began; 0 = none is */
 	int write_rc;           /* first failed write: nothing is written or sent any more */
 	size_t state_bytes;     /* of the last snapshot */
+	uint64_t trimmed_ns;    /* when free memory last went back to the kernel */
 	bool snap_writing;      /* libraft waits for the write of a snapshot */
 	const struct raft_snapshot
 	    *snap_sending;    /* index and term of the one that libraft is given */

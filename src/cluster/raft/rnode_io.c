@@ -13,6 +13,7 @@
  */
 #define LOG_FACILITY "raft"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -178,6 +179,21 @@ snapshot_get_done(struct rnode *node, struct rnode_write *w)
 	node->snap_sending = NULL;
 }
 
+/*
+ * A snapshot frees its own copies and the entries before it, which lie between the records of the
+ * state. The C library would keep those pages. Returning them holds up other threads for a moment.
+ */
+static void
+memory_return(struct rnode *node)
+{
+	uint64_t now = xs_now_ns(node->xs);
+
+	if (now - node->trimmed_ns < RNODE_TRIM_EVERY_S * 1000000000ull)
+		return;
+	node->trimmed_ns = now;
+	malloc_trim(0);
+}
+
 static void
 write_done(struct rnode *node, struct rnode_ev *ev)
 {
@@ -194,6 +210,7 @@ write_done(struct rnode *node, struct rnode_ev *ev)
 	case WRITE_SNAP_PUT:
 		node->snap_writing = false;
 		w->put_cb(w->put, node->closing ? RAFT_CANCELED : w->status);
+		memory_return(node);
 		break;
 	case WRITE_SNAP_GET:
 		snapshot_get_done(node, w);
