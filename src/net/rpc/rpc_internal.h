@@ -283,6 +283,8 @@ int rpc_peer_queue(struct rpc_peer *peer, const struct wire_frame *frame, const 
 /* An empty ping, whose answer brings the peer's incarnation and proof. */
 void rpc_peer_greet(struct rpc_peer *peer);
 void rpc_peer_doubted(const struct rpc_peer *peer);
+/* Nothing is under way with the peer, and only the caller's references hold it. */
+bool rpc_peer_is_idle(const struct rpc_peer *peer, uint32_t own_refs);
 void rpc_peer_heard(struct rpc_peer *peer);
 /* Something went wrong on the way to the peer: find out now whether it is there. */
 void rpc_peer_suspect(struct rpc_peer *peer);

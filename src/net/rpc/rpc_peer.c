@@ -71,10 +71,10 @@ peer_find(struct rpc_ep *ep, const char *addr, size_t len)
 	return NULL;
 }
 
-static bool
-peer_idle(const struct rpc_peer *peer)
+bool
+rpc_peer_is_idle(const struct rpc_peer *peer, uint32_t own_refs)
 {
-	return peer->ref == 0 && peer->tx_nr == 0 && peer->unsettled_nr == 0 &&
+	return peer->ref == own_refs && peer->tx_nr == 0 && peer->unsettled_nr == 0 &&
 	       list_empty(&peer->txq) && list_empty(&peer->calls) && list_empty(&peer->ins);
 }
 
@@ -113,7 +113,7 @@ peers_trim(struct rpc_ep *ep)
 	for (uint32_t i = 0; i < RPC_PEER_TRIM_NR && ep->peer_nr >= RPC_PEER_IDLE_MAX; i++) {
 		struct rpc_peer *peer = list_entry(ep->peers.next, struct rpc_peer, link);
 
-		if (peer_idle(peer) && !fab_peer_watched(ep->fab, peer->fab)) {
+		if (rpc_peer_is_idle(peer, 0) && !fab_peer_watched(ep->fab, peer->fab)) {
 			peer_unhash(peer);
 			free(peer);
 		} else {

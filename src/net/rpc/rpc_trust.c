@@ -205,7 +205,9 @@ is_impostor(const struct rpc_peer *peer, enum rpc_role role)
 			  peer->uri);
 		return true;
 	}
-	return role < peer->role && xs_now_ns(ep->xs) - peer->heard_ns < ADDRESS_HELD_NS;
+	/* An idle peer has nothing to lose: its next proof takes the address back. */
+	return role < peer->role && !rpc_peer_is_idle(peer, 1) &&
+	       xs_now_ns(ep->xs) - peer->heard_ns < ADDRESS_HELD_NS;
 }
 
 bool

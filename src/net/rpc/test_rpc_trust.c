@@ -254,6 +254,21 @@ claimed_server(void)
 	close(to_client);
 }
 
+/* The kernel gives the port of a command with a key to the next program, which has none. */
+static void co_fn
+reused_port(void)
+{
+	struct rpc_ep *server = ep_open(&system_key, true, 0),
+		      *other = ep_open(&system_key, true, 0);
+	union ip_addr addr = address_of(other);
+
+	assert_int_equal(call(other, server, OPC_MEMBER), RPC_MEMBER);
+	rpc_ep_close(w.eps[--w.ep_nr]);
+	other = ep_open(NULL, true, ip_port(&addr));
+	assert_int_equal(call(other, server, OPC_MEMBER), -DER_NO_PERM);
+	assert_int_equal(call(other, server, OPC_ANYONE), RPC_ANYONE);
+}
+
 /* Behind NAT, a server sees another address than the agent's own. The secret decides. */
 static void co_fn
 translated_agent(void)
@@ -344,8 +359,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    SCENE(roles),          SCENE(restart),   SCENE(claimed_client),
-	    SCENE(claimed_server), SCENE(strangers), SCENE(translated_agent),
+	    SCENE(roles),     SCENE(restart),          SCENE(claimed_client), SCENE(claimed_server),
+	    SCENE(strangers), SCENE(translated_agent), SCENE(reused_port),
 	};
 
 	log_set_level(LOG_LVL_NONE);
