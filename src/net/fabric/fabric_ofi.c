@@ -16,6 +16,8 @@
  *    endpoint under it (but at the very end).
  *  - A request to connect whose sender falls silent after the header would block the whole thread
  *    in recv(): accepted sockets inherit a receive time-out from the listening one.
+ *  - While a connection from some address is open, a new process at that address is refused. The
+ *    library's sockets outlive exec, so closing an endpoint shuts them down, also in its children.
  *  - Nothing reports the death of a peer. See rpc_peer.c, and peer_probe() here.
  */
 #define LOG_FACILITY "net"
@@ -50,6 +52,7 @@
 #include "base/mem.h"
 #include "base/sanitize.h"
 #include "net/fabric/ofi_internal.h"
+#include "net/fabric/tcp_sock.h"
 #include "runtime/fork_gen.h"
 
 enum {
@@ -789,8 +792,7 @@ listener_tune(const struct ofi_ep *ep, int fd, void *arg)
 		return;
 	/* Inherited by what it accepts. */
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv));
-	val = 1;
-	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &val, sizeof(val));
+	tcp_sock_keep_alive(fd);
 	(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
 }
 
@@ -892,6 +894,16 @@ tx_list_free(struct list *pool)
 }
 
 static void
+socket_end(const struct ofi_ep *ep, int fd, void *arg)
+{
+	union ip_addr here = {.v6 = {0}};
+	socklen_t len = sizeof(here);
+
+	if (getsockname(fd, &here.sa, &len) == 0 && here.sa.sa_family == ep->sin.sa.sa_family)
+		shutdown(fd, SHUT_RDWR);
+}
+
+static void
 ofi_ep_close(struct fab_ep *base)
 {
 	struct ofi_ep *ep = ofi_ep(base);
@@ -902,6 +914,8 @@ ofi_ep_close(struct fab_ep *base)
 	/* In the child of a fork the library's descriptors are the parent's: leave them alone. */
 	if (ep->fork_gen != fork_gen())
 		return;
+	if (ep->src_added && ep->net->sockets)
+		ep_fds(ep, ep->src.fd, socket_end, NULL);
 	fid_close(ep->ep);
 	tx_list_free(&ep->tx_small);
 	tx_list_free(&ep->tx_large);

@@ -25,6 +25,8 @@ int tcp_sock_accept(int listen_fd);
  */
 int tcp_sock_connect(const union ip_addr *from, const union ip_addr *to, bool local, int *ret_fd,
 		     bool *ret_connecting);
+/* Let the kernel end a connection whose other host has gone. Accepted sockets inherit that. */
+void tcp_sock_keep_alive(int fd);
 bool tcp_sock_is_local(int fd);
 /* Does poll() report that event, or an error, right now? */
 bool tcp_sock_shows(int fd, short event);

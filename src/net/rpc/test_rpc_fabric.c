@@ -933,6 +933,33 @@ test_crowd(void **state)
 	with_threads(body_crowd);
 }
 
+/* A child keeps the sockets of an endpoint that its parent closes. Another then takes the port. */
+static void
+body_inherited(struct side *s)
+{
+	struct rpc_ep_conf conf = {.xs = s->xs, .net = s->net};
+	struct t_client c = {.xs = s->xs};
+	struct proc child = {.pid = 0};
+
+	for (int round = 0; round < 2; round++) {
+		assert_int_equal(rpc_ep_open(&conf, &c.ep), 0);
+		assert_int_equal(rpc_peer_get(c.ep, s->uri, &c.peer), 0);
+		assert_int_equal(t_check_echo(&c, 500, (uint8_t)round), 0);
+		if (round == 0)
+			proc_start(&child, "server", "0");
+		conf.port = (uint16_t)uri_port(rpc_ep_uri(c.ep));
+		rpc_peer_put(c.peer);
+		rpc_ep_close(c.ep);
+	}
+	proc_kill(&child);
+}
+
+static void
+test_inherited(void **state)
+{
+	with_threads(body_inherited);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -943,6 +970,7 @@ main(int argc, char **argv)
 	    cmocka_unit_test(test_client_stopped), cmocka_unit_test(test_client_killed),
 	    cmocka_unit_test(test_fork),           cmocka_unit_test(test_garbage),
 	    cmocka_unit_test(test_malformed),      cmocka_unit_test(test_crowd),
+	    cmocka_unit_test(test_inherited),
 	};
 
 	log_set_level(LOG_LVL_CRIT);
