@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Encryption at rest, as docs/setup/storage-encryption.md describes it.
+# Encryption at rest, as docs/setup/encryption.md describes it.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests nothing_stored_plain

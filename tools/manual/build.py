@@ -43,13 +43,15 @@ def page_of(path: Path) -> Path:
 
 
 def copy_pages() -> None:
-    """README.md and all that it leads to. A linked source file becomes a page too."""
+    """README.md and all that it leads to. A linked source file becomes a page too, except a man page, which has one."""
     found = [ROOT / "README.md"]
 
     def follow(link: re.Match[str]) -> str:
         target = (path.parent / link[1]).resolve()
         if not target.exists() or not target.is_relative_to(ROOT):
             sys.exit(f"{path.relative_to(ROOT)}: the link to {link[1]} leads nowhere")
+        if target.parent == ROOT / "docs/man":
+            return "](" + os.path.relpath(ROOT / f"man/{target.name}.md", path.parent)
         if target.is_dir() and page_of(target).exists():
             target = page_of(target)
         if target not in found:

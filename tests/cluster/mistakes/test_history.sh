@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The history of changes (docs/operation/history.md), and how dmg guards against mistakes.
+# The history of changes (docs/man/dmg.8), and how dmg guards against mistakes.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# File handles, offsets in listings, and the recipes of docs/setup/exporting.md.
+# File handles, offsets in listings, and the recipes of docs/setup/site-mounts.md.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 full_tests export_handles export_offsets export_cost export_nfs export_smb
@@ -72,7 +72,7 @@ export_cost() { # with hints, the requests for a handle do not grow with the con
 }
 
 recipe() { # recipe KIND DIR: that block of the manual
-	sed -n "/^\`\`\`$1/,/^\`\`\`\$/p" "$root/docs/setup/exporting.md" | sed -e '1d;$d' -e "s,/srv/home,$2," -e 's,192.0.2.0/24,127.0.0.1,'
+	sed -n "/^\`\`\`$1/,/^\`\`\`\$/p" "$root/docs/setup/site-mounts.md" | sed -e '1d;$d' -e "s,/srv/home,$2," -e 's,192.0.2.0/24,127.0.0.1,'
 }
 network_start() { # a network that has only loopback; "${inside[@]}" COMMAND runs there
 	unshare -n true || skip "this machine does not allow a network namespace"

@@ -1,4 +1,4 @@
-/* The report of `daos container bench`, whose JSON docs/operation/benchmarks.md describes. */
+/* The report of `daos container bench`, whose JSON docs/man/daos.1 describes. */
 #ifndef CLI_DAOS_BENCH_REPORT_H
 #define CLI_DAOS_BENCH_REPORT_H
 

@@ -1,6 +1,6 @@
 /*
  * The decisions of `dmg system bench`, which need no server. Drives and links are the objects of
- * the command's JSON report (docs/operation/benchmarks.md).
+ * the command's JSON report (docs/man/dmg.8).
  */
 #ifndef CLI_DMG_BENCH_JUDGE_H
 #define CLI_DMG_BENCH_JUDGE_H

@@ -1,4 +1,30 @@
-"""POSIX containers as an fsspec file system, with URLs of the form `daos://pool/container/path`."""
+"""POSIX containers as an fsspec file system, with URLs of the form `daos://pool/container/path`.
+
+The modes are `r`, `w`, `x` and `a`, also with `+`. A file appears whole when it is closed, and missing directories are created for it.
+
+- Except in mode `a`, if an exception leaves the `with` block, the old file stays, also behind text mode and compression. That includes
+  `sys.exit()`, which gives a warning. An explicit `close()` saves the file.
+- Of several writers in mode `x`, the first to close succeeds. The others get `FileExistsError`.
+- Writing replaces a file, so you need write permission for both the file and its directory. The file keeps its mode and ACL, and its
+  group and owner if you may set them. New files and directories follow the umask. A symbolic link is followed, and other hard links
+  keep the old contents.
+- Writers can seek, read and truncate, so h5py and xarray can write to them. Mode `r+` changes a copy. If the file has changed
+  meanwhile, `close()` fails with ESTALE and leaves it as it is.
+- A file that is open for reading can be pickled, as xarray does for Dask's workers. The copy fails with ESTALE if the file has changed.
+- `blockcache::`, `filecache::` and `simplecache::` work in front of a URL.
+
+Mode `a` adds its data to the file at `flush()` and `close()`, so many processes can append at once. Each MiB is atomic.
+
+- If an exception leaves the `with` block, the file keeps what was written. Ctrl-C lets a flush finish, and the file stays open.
+- A compressed stream is appended whole, at its end. An exception drops an unfinished gzip, bz2 or xz stream, with a warning.
+- `io.BufferedWriter` does not pass `flush()` on, so others see its data when the file itself is flushed or closed.
+- In a transaction only the commit appends. If the file is renamed or removed, the next flush creates it again.
+- Threads may share the file. Forked children may append too, if you flush before the fork. A child that does not close the file
+  leaves an empty hidden file.
+
+`ls("")` lists the pools, and `ls("tank")` a pool's containers. Listings leave out the reserved names of the manual.
+The file system stays connected to each container that it has used, until you call its `close()`.
+"""
 from __future__ import annotations
 
 import datetime

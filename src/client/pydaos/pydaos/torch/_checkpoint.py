@@ -60,7 +60,11 @@ class Checkpoint:
         return BufferedReader(self._mount, self._path(file), self._options)
 
     def writer(self, file: str | os.PathLike[str], ensure_path: bool = True) -> WriteBuffer:
-        """A stream for `torch.save()`. The file appears when the stream is closed. `ensure_path` creates missing directories."""
+        """A stream for `torch.save()`. The file appears when the stream is closed. `ensure_path` creates missing directories.
+
+        The stream sends large tensors in parallel chunks from their own memory. It copies small writes and the last 64 MiB of a large
+        one, and stores them while PyTorch prepares the next tensor. That takes up to 136 MiB, and a later call may raise an error.
+        """
         path = self._path(file)
         if ensure_path:
             self._mount.makedirs(posixpath.dirname(path))

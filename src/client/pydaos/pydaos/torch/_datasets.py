@@ -125,6 +125,12 @@ class _Files:
 class Dataset(_Files, torch.utils.data.Dataset):
     """A map-style dataset of all files below a directory of a POSIX container.
 
+    `objects` has the paths and sizes of the files, sorted by path. The listing follows relative symbolic links to files, and skips
+    reserved names. A `RuntimeWarning` names what else it leaves out: other symbolic links, links to containers, and special files.
+
+    The files of a batch are read in two round trips, up to 256 at a time. A subclass may override `__getitem__`, for example to add
+    labels. It then reads one file at a time, unless it overrides `__getitems__` too.
+
     Args:
         pool, cont: labels or UUIDs. `CONTAINER@SNAPSHOT` reads the files as they were in that snapshot.
         path: the directory, from the container's root. The default is the root.
