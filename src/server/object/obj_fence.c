@@ -18,6 +18,7 @@
 
 #include <daos_errno.h>
 
+#include "base/invariant.h"
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_absence.h"
@@ -101,6 +102,7 @@ struct fence {
 struct post {
 	const struct fence *f;
 	const struct place_shard *member;
+	bool sent;
 };
 
 static int co_fn
@@ -140,16 +142,29 @@ post_send(const struct post *p, struct rpc_peer *peer)
 static int co_fn
 post_run(void *arg)
 {
-	const struct post *p = arg;
+	struct post *p = arg;
 	struct rpc_peer *peer;
 	int rc = dtx_peer(p->f->svc->dtx, p->f->cont, p->member->target_id, &peer);
 
 	if (rc != 0)
 		return rc;
 	rc = post_send(p, peer);
+	p->sent = true;
 	rpc_peer_put(peer);
 	/* Its part of the pool cannot be opened: it decides nothing, and commits nothing. */
 	return rc == -DER_CSUM ? 0 : rc;
+}
+
+/* Does a member with the fence remain, whoever else the class allows to go away? */
+static bool
+outlasts_losses(const struct fence *f, const struct dtx_group *group, const struct post *posts)
+{
+	uint32_t fenced_or_away = 0;
+
+	for (uint32_t i = 0; i < group->shape.group_size; i++)
+		fenced_or_away += posts[i].sent || !dtx_takes_part(&group->members[i]) ||
+				  group->members[i].shard == f->m.head.shard;
+	return fenced_or_away > group->shape.group_size - group->shape.data_nr;
 }
 
 /* At all members from `first` on that are not away, but for ourselves. */
@@ -169,6 +184,7 @@ fence_put(struct fence *f, const struct dtx_group *group, uint32_t first)
 			rc = co_group_spawn(&g, post_run, &posts[i]);
 	}
 	theirs = co_group_join(&g);
+	INVARIANT(rc != 0 || theirs != 0 || outlasts_losses(f, group, posts));
 	free(posts);
 	if (theirs == -DER_INVAL || theirs == -DER_KEY2BIG) /* the object has no such keys */
 		return theirs;

@@ -247,6 +247,34 @@ ref_of(const struct attempt *at)
 	};
 }
 
+/* A coordinator with a newer map may prepare or abort an attempt here at any time. */
+static bool
+is_overtaken(const struct attempt *at)
+{
+	const struct cont_shard *cont = at->tx->c.cont;
+
+	return cont->pool->map_ver != at->tx->plan->map_ver || cont->losses.nr > 0;
+}
+
+static bool
+holds_own(const struct attempt *at)
+{
+	const struct vos_dtx_id id = id_of(&at->tx->c);
+
+	return at->tx->c.cont->vos != NULL && vos_dtx_is_prepared(at->tx->c.cont->vos, &id);
+}
+
+/* No participant hears of an abort while the coordinator's own part could still commit. */
+static void co_fn
+check_abandoned(const struct attempt *at)
+{
+	const struct vos_dtx_id id = id_of(&at->tx->c);
+	bool abandoned;
+
+	if (holds_own(at) && vos_dtx_is_abandoned(at->tx->c.cont->vos, &id, &abandoned) == 0)
+		INVARIANT(abandoned || !holds_own(at) || is_overtaken(at));
+}
+
 static int co_fn
 member_abort(void *arg)
 {
@@ -254,6 +282,8 @@ member_abort(void *arg)
 	struct dtx_ref ref = ref_of(m->at);
 	int rc;
 
+	if (invariants_are_checked())
+		check_abandoned(m->at);
 	ref.epoch = UINT64_MAX; /* every attempt, also those of an earlier request */
 	rc = dtx_resolve_call(m->at->svc, m->at->tx->c.cont, m->part->target_id, DTX_ABORT, &ref, 1,
 			      m->at->tx->plan->map_ver, m->at->tx->c.in->deadline_ns, NULL);
@@ -311,23 +341,6 @@ refuse(struct attempt *at, int rc)
 		return -DER_AGAIN;
 	at->svc->stats.abort_nr++;
 	return at->damaged ? -DER_CSUM : rc == -DER_MISMATCH ? -DER_TX_RESTART : rc;
-}
-
-/* A coordinator with a newer map may prepare or abort an attempt here at any time. */
-static bool
-is_overtaken(const struct attempt *at)
-{
-	const struct cont_shard *cont = at->tx->c.cont;
-
-	return cont->pool->map_ver != at->tx->plan->map_ver || cont->losses.nr > 0;
-}
-
-static bool
-holds_own(const struct attempt *at)
-{
-	const struct vos_dtx_id id = id_of(&at->tx->c);
-
-	return at->tx->c.cont->vos != NULL && vos_dtx_is_prepared(at->tx->c.cont->vos, &id);
 }
 
 static bool
