@@ -183,6 +183,10 @@ failed_start() { # it ends what it began, and nothing else
 	daos-local start "${own[@]}"
 	fails_with 'the trial copy failed' daos-local start "${own[@]}" --copy unfit
 	daos-local status "${own[@]}"
+	# Without its only engine, the service cannot report the failure.
+	daos-local stop --dir "$work/failed"
+	truncate -s 0 "$work"/failed/storage/*/scm/engine.sb
+	fails_with 'a rank has failed' daos-local start "${own[@]}"
 }
 
 compiler_warns() { # a project of one file with a warning stands for this one

@@ -491,13 +491,16 @@ if ! running "$agent_pid_file" daos_agent; then
 	rm -f "$DAOS_AGENT_DRPC_DIR/daos_agent.sock" # of one that was killed
 	launch "$agent_pid_file" "$log/daos_agent.out" daos_agent -o "$dir/etc/daos_agent.yml"
 fi
+engine_gave_up() { # the service may need that engine to tell of it
+	grep -s "daos_server\[$(head -n 1 "$server_pid_file")/.* engine [0-9]*: st" "$log/daos_server.log" | tail -n 1 | grep -q ': stopped: '
+}
 began_at=$SECONDS sound_at=$SECONDS
 while true; do
 	states=$(dmg -j system query 2>/dev/null)
 	joined=$(grep -c '"state": "joined"' <<<"$states")
 	[ "${joined:-0}" -ge "$n" ] && break
 	running "$server_pid_file" daos_server || die "daos_server ended" "$log/daos_server.out"
-	[[ $states = *'"state": "errored"'* ]] || sound_at=$SECONDS
+	[[ $states = *'"state": "errored"'* ]] || engine_gave_up || sound_at=$SECONDS
 	[ $((SECONDS - sound_at)) -lt 15 ] || ranks_fail "a rank has failed"
 	[ $((SECONDS - began_at)) -lt 90 ] || ranks_fail "only ${joined:-0} of $n ranks joined within 90 s"
 	sleep 0.05
