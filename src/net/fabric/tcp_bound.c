@@ -170,11 +170,19 @@ tcp_free_descriptor(struct tcp_ep *ep)
 	return ep->budget != NULL && close_one(ep, 0);
 }
 
+/* Clients that keep trying again must not take the descriptors for which their requests wait. */
+static bool
+crowds_out_files(const struct tcp_ep *ep, uint32_t max)
+{
+	return ep->budget->max == NET_CONN_AUTO && max < CONNS_AUTO &&
+	       ep->net->net.conn_nr >= max + max / 4;
+}
+
 static void
 server_trim(struct tcp_ep *ep, uint32_t max)
 {
 	while (ep->net->net.conn_nr >= max && exceeds_share(ep, max) &&
-	       close_one(ep, UNUSED_MS * MS))
+	       close_one(ep, crowds_out_files(ep, max) ? 0 : UNUSED_MS * MS))
 		;
 }
 

@@ -97,12 +97,6 @@ is_pool_file(const char *name, uint64_t size, void *arg)
 	return pool_of_name(name, uuid) ? 1 : 0;
 }
 
-static bool co_fn
-has_pool_files(struct engine *e)
-{
-	return e->dir->ops->list(e->dir, is_pool_file, NULL) == 1;
-}
-
 static int co_fn
 open_superblock(struct engine *e)
 {
@@ -129,7 +123,12 @@ open_superblock(struct engine *e)
 	e->sb = sb;
 	sb->pools_doubtful |= e->conf.restored;
 	atomic_store(&e->features, sb->features);
-	if (is_new && !e->conf.replace && has_pool_files(e)) {
+	rc = is_new && !e->conf.replace ? e->dir->ops->list(e->dir, is_pool_file, NULL) : 0;
+	if (rc == -DER_NOMEM) {
+		life_fail(e, "storage cannot be listed: %s (%d)", err_text(rc), rc);
+		return rc;
+	}
+	if (rc == 1) {
 		await_format(
 		    e, "storage has files of pools, but no superblock; mount all of it, or give "
 		       "the files up with 'dmg storage format --replace'");

@@ -15,9 +15,10 @@
 enum {
 	MEMORY_SHARE = 4, /* the engines divide one part in so many; tmpfs and programs need more */
 	DEFAULT_CACHES_LEAST = 32 << 20, /* of a target */
-	/* Of a pool on one target. A quarter of each limit stays for connections and stacks. */
-	SHARD_FILES = 3,
+	SHARD_FILES = 3,                 /* of a pool on one target */
 	SHARD_MAPPINGS = 8,
+	ENGINE_FILES = 24, /* the log, the superblock, a replica of the service, mirrors */
+	TARGET_FILES = 8,  /* its event loop, its listening sockets and a drive */
 };
 
 uint64_t
@@ -53,12 +54,14 @@ machine_mappings_left(void)
 uint32_t
 machine_pool_max(uint32_t target_nr, uint64_t budget)
 {
-	uint64_t shard_nr = machine_mappings_left() / SHARD_MAPPINGS;
+	uint64_t shard_nr = machine_mappings_left() / SHARD_MAPPINGS / 4 * 3;
+	uint64_t own_nr = ENGINE_FILES + (uint64_t)TARGET_FILES * target_nr;
 	struct rlimit files;
 
+	/* Connections get half of the descriptors, and stacks a part of the mappings. */
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
-		shard_nr = MIN(shard_nr, files.rlim_cur / SHARD_FILES);
-	shard_nr = shard_nr / 4 * 3 / target_nr;
+		shard_nr = MIN(shard_nr, (MAX(files.rlim_cur / 2, own_nr) - own_nr) / SHARD_FILES);
+	shard_nr /= target_nr;
 	if (budget != 0)
 		shard_nr =
 		    MIN(shard_nr, (budget - MEMORY_ENGINE_BYTES) / target_nr / MEMORY_POOL_BYTES);

@@ -102,8 +102,10 @@ shard_copy(struct pool_shard *shard, void *arg)
 	uuid_copy(copy->pool, shard->uuid);
 	msg->pool = msg_uuid(copy->pool);
 	msg->open = pool_shard_space(shard, &space, &undersized);
-	msg->failed = shard->state == POOL_SHARD_FAILED ||
-		      (shard->state == POOL_SHARD_LOST && !pool_shard_grows(shard));
+	msg->blocked_by = pool_shard_blocked_by(shard);
+	msg->failed =
+	    msg->blocked_by == 0 && (shard->state == POOL_SHARD_FAILED ||
+				     (shard->state == POOL_SHARD_LOST && !pool_shard_grows(shard)));
 	msg->scm_bytes = shard->conf.scm_bytes;
 	msg->nvme_bytes = shard->conf.nvme_bytes;
 	msg->undersized = undersized;

@@ -36,6 +36,14 @@ is_damage(int rc)
 	return rc == -DER_CSUM || rc == -DER_DF_INVAL || rc == -DER_NONEXIST;
 }
 
+int
+pool_shard_blocked_by(const struct pool_shard *shard)
+{
+	if (shard->state == POOL_SHARD_LOST)
+		return shard->open_rc == -DER_NOMEM ? -DER_NOMEM : 0;
+	return shard->state == POOL_SHARD_FAILED && !is_damage(shard->open_rc) ? shard->open_rc : 0;
+}
+
 /* A drive that returned garbage may now be dead. Its groups would wait for the shard for ever. */
 static void
 report_device(struct pool_shard *shard)

@@ -8,4 +8,7 @@
  * the management service has refused its rebuild. Its open_rc is then -DER_CSUM. */
 bool pool_shard_stays_corrupt(const struct pool_shard *shard);
 
+/* Return the error that keeps a shard closed although its files may be intact, or 0. */
+int pool_shard_blocked_by(const struct pool_shard *shard);
+
 #endif

@@ -52,6 +52,9 @@ void pool_room_init(struct pool_tab *tab);
 /* Before a VOS pool is opened. -DER_SHUTDOWN: the shard is being closed. */
 int co_fn pool_room_take(struct pool_shard *shard);
 void pool_room_give(struct pool_tab *tab);
+/* This attempt to open or create a shard has ended with rc. If the process lacks descriptors,
+ * mappings or memory, close another shard. True: try again. */
+bool co_fn pool_room_make(struct pool_shard *shard, int rc, uint32_t attempt);
 
 /* --- pool_stamp.c --- */
 

@@ -207,6 +207,7 @@ pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf
 	    .discard = conf->discard,
 	    .stamp = conf->stamp,
 	};
+	uint32_t attempt = 0;
 	int rc;
 
 	shard_name(shard->tab, shard->uuid, name);
@@ -214,7 +215,9 @@ pool_shard_vos_open(struct pool_shard *shard, const struct pool_shard_conf *conf
 	rc = pool_room_take(shard);
 	if (rc != 0)
 		return rc;
-	rc = vos_pool_open(shard->tab->dir, shard->tab->xs, &vc, &shard->vos);
+	do
+		rc = vos_pool_open(shard->tab->dir, shard->tab->xs, &vc, &shard->vos);
+	while (pool_room_make(shard, rc, attempt++));
 	if (rc != 0) {
 		shard->vos = NULL;
 		pool_room_give(shard->tab);
@@ -300,6 +303,7 @@ int co_fn
 pool_shard_create(struct pool_tab *tab, const uuid_t uuid, const struct pool_shard_conf *conf)
 {
 	struct pool_shard *shard;
+	uint32_t attempt = 0;
 	int rc;
 
 	rc = shard_add(tab, uuid, &shard);
@@ -310,7 +314,9 @@ pool_shard_create(struct pool_tab *tab, const uuid_t uuid, const struct pool_sha
 	shard->is_new = true;
 	/* what may be there is left over from a creation that a crash interrupted: nothing ever
 	 * referred to it */
-	rc = pool_shard_format(tab, uuid, conf);
+	do
+		rc = pool_shard_format(tab, uuid, conf);
+	while (pool_room_make(shard, rc, attempt++));
 	if (rc == 0) {
 		rc = pool_shard_vos_open(shard, conf);
 		if (rc != 0)

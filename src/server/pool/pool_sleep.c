@@ -24,6 +24,9 @@ enum {
 	POLL_MIN_MS = 20,
 	POLL_URGENT_MS = 100,
 	POLL_MAX_MS = 10000,
+	/* Together they exceed STAY_NS. A shard that can never open must not close all others. */
+	MAKE_ROOM_NR = 8,
+	MAKE_ROOM_MS = 250,
 };
 #define NS_PER_MS 1000000ull
 #define STAY_NS   (1000 * NS_PER_MS)   /* whoever has woken a shard tries again within this */
@@ -379,6 +382,24 @@ pool_room_take(struct pool_shard *shard)
 	}
 	room->open_nr++;
 	return 0;
+}
+
+/* The bound is an estimate, because connections and other processes use the same limits. */
+bool co_fn
+pool_room_make(struct pool_shard *shard, int rc, uint32_t attempt)
+{
+	struct pool_tab *tab = shard->tab;
+	struct census c = {.now_ns = xs_now_ns(tab->xs)};
+	struct pool_shard *other;
+
+	if (rc != -DER_NOMEM || tab->room.open_max == 0 || attempt >= MAKE_ROOM_NR)
+		return false;
+	pool_tab_walk_all(tab, count, &c);
+	other = least_needed(&c, NEED_REQUESTS);
+	if (other != NULL)
+		change(other);
+	co_sleep_ns(MAKE_ROOM_MS * NS_PER_MS);
+	return shard->state != POOL_SHARD_CLOSING;
 }
 
 void

@@ -545,6 +545,8 @@ dev_block_probe(const char *path, struct dev_block_info *ret_info)
 	}
 	if (rc == 1)
 		strcpy(ret_info->foreign, sig.type);
+	if (rc == -DER_NOMEM)
+		ret_info->label_rc = rc;
 	ret_info->probed = rc >= 0;
 	block_label_fini(&label);
 }

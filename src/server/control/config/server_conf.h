@@ -79,6 +79,7 @@ struct conf_engine {
 	struct dev_roles listed_roles;
 	bool restorable;          /* scm_dir is empty, and the drives can restore it */
 	const char *unrestorable; /* why they cannot, if they have mirrors; or NULL */
+	bool unread;              /* that reason is a lack of memory or open files */
 	uint64_t nvme_bytes;
 	bool nvme_discard;
 	bool has_vmd;           /* an address in bdev_list has no drive, so it may be a VMD */

@@ -75,7 +75,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "Target {{ $labels.target }} of rank {{ $labels.rank }} cannot open its part of pool {{ $labels.pool }}."
-      description: "Restore the files that its log names, or run 'dmg storage format --replace'."
+      description: "Run 'dmg system query', which tells a full or failed device from lost files, and names the remedy."
   - alert: DaosQuotaNearlyFull
     expr: max by (job, pool, type) (daos_quota_fullest_percent) >= 90
     labels: {severity: warning}

@@ -64,6 +64,9 @@ storage_formatted(const char *dir)
 	struct dirent *e;
 	bool found = false;
 
+	/* A directory that counts as empty leads to a format, so a shortage must not decide. */
+	if (d == NULL && (errno == EMFILE || errno == ENFILE || errno == ENOMEM))
+		return access(dir, F_OK) == 0;
 	while (d != NULL && !found && (e = readdir(d)) != NULL)
 		found = e->d_name[0] != '.' && strcmp(e->d_name, "lost+found") != 0 &&
 			strncmp(e->d_name, LAYOUT_DIR, strlen(LAYOUT_DIR)) != 0 &&
@@ -139,6 +142,12 @@ device_probe(const char *name, struct device *d, char err[CONF_ERR_LEN])
 			      d->path);
 	d->number = st.st_rdev;
 	dev_block_probe(d->path, &d->info);
+	if (d->info.label_rc == -DER_NOMEM)
+		return refuse(
+		    err, -DER_NOMEM,
+		    "%.200s was not read, because daos_server lacks memory or open files; "
+		    "correct that, and try again",
+		    d->path);
 	return 0;
 }
 

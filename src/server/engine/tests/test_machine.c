@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <ftw.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <cmocka.h>
 
@@ -76,10 +77,24 @@ test_neighbours(void **state)
 	assert_int_equal(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 
+/* Connections take half of the limit, and the engine has files of its own. */
+static void
+test_pools_leave_descriptors(void **state)
+{
+	struct rlimit old;
+
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &old), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){128, old.rlim_max}), 0);
+	assert_int_equal(machine_pool_max(2, 0), 4);
+	assert_int_equal(machine_pool_max(16, 0), 1);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &old), 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(test_control_groups),
+					   cmocka_unit_test(test_pools_leave_descriptors),
 					   cmocka_unit_test(test_neighbours)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

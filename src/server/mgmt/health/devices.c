@@ -1,4 +1,7 @@
 /* Devices that fail, and data that they have corrupted. The engines' answers tell of both. */
+#include <daos_errno.h>
+
+#include "base/err.h"
 #include "server/mgmt/health/health.h"
 #include "store/dev/roles.h"
 
@@ -214,13 +217,49 @@ failed_target_judge(struct health *h, const struct health_rank *r)
 	health_add(h, &f);
 }
 
+/* Returns the error that keeps one of the rank's shards closed, or 0. */
+static int
+blocked_by(const struct health_rank *r)
+{
+	for (size_t t = 0; r->engine != NULL && !r->explained && t < r->engine->n_targets; t++)
+		for (size_t s = 0; s < r->engine->targets[t]->n_shards; s++)
+			if (r->engine->targets[t]->shards[s]->blocked_by != 0)
+				return r->engine->targets[t]->shards[s]->blocked_by;
+	return 0;
+}
+
+static void
+blocked_target_judge(struct health *h, const struct health_rank *r, int rc)
+{
+	const char *remedy =
+	    rc == -DER_NOMEM
+		? "The engine lacks open files, memory mappings or memory. If that lasts, raise "
+		  "'ulimit -n' or vm.max_map_count, or free memory, and restart daos_server"
+		: health_text(h, "Remove the cause that its log names (%s), and restart the rank",
+			      err_text(rc));
+
+	health_add(h, &(struct finding){
+			  .kind = "target_blocked",
+			  .severity = HEALTH_WARNING,
+			  .ranks = &r->rank->rank,
+			  .rank_nr = 1,
+			  .text = health_text(h,
+					      "Rank %u cannot open its part of a pool for now. %s. "
+					      "Keep its storage.",
+					      r->rank->rank, remedy),
+		      });
+}
+
 /* One finding for each rank, because the command gives data up on every server that it goes to. */
 void
 health_failed_targets(struct health *h)
 {
-	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++)
+	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
+		if (blocked_by(r) != 0)
+			blocked_target_judge(h, r, blocked_by(r));
 		if (has_failed_target(r))
 			failed_target_judge(h, r);
+	}
 }
 
 static bool

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "cluster.h"
 #include "drives.h"
+#include "findings.h"
 #include "proto/snap_schedule.h"
 #include "server/engine/engine_internal.h"
 #include "server/engine/storage/stamps.h"
@@ -331,6 +332,65 @@ stamps(uint64_t seed)
 	free(sc);
 }
 
+/* Something else has taken descriptors, so that only so many shards of a target can be open. */
+static struct {
+	struct site *site;
+	const struct dev_dir_ops *real;
+	struct dev_dir_ops ops;
+	uint32_t open_max;
+} shortage;
+
+static int co_fn
+open_if_room(struct dev_dir *dir, struct xs *xs, const char *name, bool read_only,
+	     struct dev **ret_dev)
+{
+	uint32_t open_nr = 0;
+
+	for (uint32_t t = 0; t < ENGINE_NR * TARGET_NR; t++)
+		for (uint32_t i = 0; i < POOL_NR && shard_of(shortage.site, t, i)->tab->xs == xs;
+		     i++)
+			open_nr += shard_of(shortage.site, t, i)->vos != NULL;
+	return open_nr < shortage.open_max ? shortage.real->open(dir, xs, name, read_only, ret_dev)
+					   : -DER_NOMEM;
+}
+
+static void
+shortage_set_ops(struct site *s, const struct dev_dir_ops *ops)
+{
+	for (uint32_t t = 0; t < ENGINE_NR * TARGET_NR; t++)
+		shard_of(s, t, 0)->tab->dir->ops = ops;
+}
+
+static int co_fn
+wake(void *shard)
+{
+	pool_shard_use(shard);
+	return 0;
+}
+
+static void
+few_descriptors(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	shortage.site = s;
+	shortage.real = shard_of(s, 0, 0)->tab->dir->ops;
+	shortage.ops = *shortage.real;
+	shortage.ops.open = open_if_room;
+	shortage.open_max = 1;
+	shortage_set_ops(s, &shortage.ops);
+	for (uint32_t i = 0; i < 2 * POOL_NR; i++)
+		change(&s->pools[i % POOL_NR]);
+	shortage.open_max = 0;
+	for (uint32_t i = 0; i < POOL_NR; i++)
+		SC_RC(xs_call(shard_of(s, 0, i)->tab->xs, wake, shard_of(s, 0, i)));
+	SC_CHECK(sc_wait_finding(&s->sc, "target_blocked", 0, true, MINUTE_NS));
+	SC_CHECK(sc_finding_nr(&s->sc, "target_failed", SC_ANY_NODE) == 0);
+	shortage_set_ops(s, shortage.real);
+	SC_CHECK(sc_wait_finding(&s->sc, "target_blocked", SC_ANY_NODE, false, 2 * MINUTE_NS));
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -338,6 +398,7 @@ main(int argc, char **argv)
 						 {"idle", idle},
 						 {"containers", containers},
 						 {"stamps", stamps},
+						 {"few_descriptors", few_descriptors},
 						 {0}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
