@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """Plans for surveys of imagined hosts."""
+import os
 import tempfile
 import unittest
 from pathlib import Path
@@ -7,7 +8,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 from collection.plugins.module_utils import drives, packaging
-from collection.plugins.module_utils.common import CERTS, MARK, SERVER_YML, Refusal, confirm_file
+from collection.plugins.module_utils.common import CERTS, CHOICES_YML, MARK, SERVER_YML, Refusal, confirm_file
 from collection.plugins.plugin_utils import certificates, choices, files, restore
 from collection.plugins.plugin_utils.plan import make_plan
 from collection.plugins.plugin_utils.site import Options
@@ -212,6 +213,44 @@ class Plans(unittest.TestCase):
         self.assertEqual((plan["hosts"]["s1"]["recover"], plan["hosts"]["c1"]["mount"]["remount"]), (True, True))
         self.assertNotIn("format", plan["system"])
 
+    def test_the_choices_come_back_from_the_drives(self):
+        self.hosts["s2"]["drives"] = [drive(i, node=min(i - 1, 1), write_bytes=65536) for i in (1, 2, 3)]
+        self.hosts["s2"]["drives"] += [drive(i, node=i - 4, size=10**11) for i in (4, 5)]
+        self.deploy(name="site", targets=3)
+        before, authority = {host: self.hosts[host]["texts"][SERVER_YML] for host in ("s1", "s2", "s3")}, self.hosts["c1"]["ca"]
+        ranks = iter(range(9))
+        for host, text in before.items():
+            self.hosts[host] = {**bare(host), "drives": self.hosts[host]["drives"]}
+            for engine in choices.from_yaml(text)["engines"]:
+                roles = {name: ",".join(sorted(tier["bdev_roles"])) for tier in engine["storage"][1:] for name in tier["bdev_list"]}
+                facts = {"system": "site", "host": host, "rank": next(ranks), "targets": 3, "roles": [*roles.values()], "encrypted": False}
+                for one in (one for one in self.hosts[host]["drives"] if one["name"] in roles):
+                    one.update(holds="data of pools", has_mirror=True, set=str(facts["rank"]),
+                               engine={**facts, "only_logs": roles[one["name"]] == "wal"})
+        (self.base / "daos-certs").rename(self.base / "lost")
+        self.given = {"servers": "s[1-3]", "clients": "c1"}
+        for named in (None, "0000:0[1-2]:00.0"):
+            self.refused(r"s\[1-3\]: its drives hold a system .* --restore --servers 's\[1-3\]'", drives=named)
+        restore.replace_certificates({"c1": {f"{CERTS}/daosCA.crt": authority}}, self.base / "daos-certs")
+        fresh, self.given = self.given, self.plan(from_drives=True)["choices"]
+        plan = self.plan()
+        self.assertEqual({host: plan["hosts"][host]["server"]["files"][-1]["content"] for host in before},
+                         {host: "".join(line for line in text.splitlines(True) if not line.startswith(("telemetry", "status_page")))
+                          for host, text in before.items()})
+        self.assertEqual((plan["system"]["recover"], plan["system"]["pool"]["label"], "format" in plan["system"]), ("s1", "", False))
+        self.assertIn("agent.key", str(plan["hosts"]["c1"]["agent"]))
+        self.hosts["s2"]["drives"][0]["engine"]["encrypted"] = True
+        self.refused("^s2: its storage is encrypted")
+        self.given = fresh
+        self.hosts["s2"]["drives"][2] = {"name": "0000:03:00.0", "error": "it is dead"}
+        self.assertEqual(self.plan(from_drives=True)["choices"]["hardware"]["s2"]["drives"][2:],
+                         ["/dev/nvme5n1", "/dev/missing-2-0", "/dev/nvme2n1"])
+        for one in self.hosts["s3"]["drives"]:
+            one["engine"]["system"] = "other"
+        self.refused("systems other and site", from_drives=True)
+        self.hosts = {host: bare(host) for host in ADDRESSES}
+        self.refused("nor drives with a mirror", from_drives=True)
+
     def test_a_restored_label_is_not_erased(self):
         (self.base / "daos_engine0").mkdir()
         (self.base / "daos_engine0/.bdev_set").write_bytes(bytes(16))
@@ -363,6 +402,30 @@ class Plans(unittest.TestCase):
             survey.update(version="7", packages=["p.deb"])
         plan = self.plan(limit=["s2"])
         self.assertEqual(([host for host, parts in plan["hosts"].items() if parts], plan["system"]["restart"]["ranks"]), (["s2"], [1]))
+
+    def test_a_limit_keeps_the_copies_of_the_choices_current(self):
+        self.deploy()
+        old = self.hosts["s1"]["texts"][CHOICES_YML]
+        plan = self.plan(users="physics", limit=["c1"], absent="s3")
+        self.assertEqual([list(plan["hosts"][host]) for host in ("s1", "s2")], [["choices"]] * 2)
+        found = {"s3": {CHOICES_YML: old, "written": 1},
+                 "s2": {CHOICES_YML: plan["hosts"]["s2"]["choices"]["files"][0]["content"], "written": 2},
+                 "s1": {CHOICES_YML: old, "written": 3, f"{CERTS}/server.key": "of another system"}}
+        self.assertEqual(restore.stored_choices(found, ["s3"])["users"], ["physics"])
+
+    def test_a_removal_names_the_drives_that_it_cannot_erase(self):
+        self.deploy()
+        self.hosts["s3"] = {key: value for key, value in bare("s3").items() if key != "drives"}
+        for absent in ("", "s3"):
+            self.assertRegex(str(self.plan(remove=["s3"], absent=absent)["notes"]), "s3: .*its drives 0000:01:00.0, 0000:02:00.0")
+
+    def test_an_image_does_not_depend_on_the_umask(self):
+        self.deploy()
+        self.addCleanup(os.umask, os.umask(0o077))
+        files.export(self.plan()["image"], self.base / "image")
+        modes = {path.name: path.stat().st_mode & 0o777 for path in (self.base / "image").rglob("*") if not path.is_symlink()}
+        self.assertEqual({modes[name] for name in ("etc", "daos", "certs", "system", "remote-fs.target.wants")}, {0o755})
+        self.assertEqual((modes["daos_agent.yml"], modes["agent.key"]), (0o644, 0o400))
 
     def test_removal(self):
         self.deploy()

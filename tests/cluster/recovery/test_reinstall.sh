@@ -4,6 +4,7 @@
 
 full_tests server_reinstalled all_reinstalled reinstalled_with_older_drives reinstalled_with_other_drives
 full_tests keys_on_every_drive mirrors_after_upgrade updates_write_no_mirror replica_without_log system_disk_from_backup
+full_tests drives_describe_their_engine
 
 target_nr=2 drive_size=200M
 conf=/etc/daos/daos_server.yml
@@ -307,6 +308,16 @@ updates_write_no_mirror() { # no target uses the second drive, so it gets only t
 	on c1 dd if=/dev/zero of=/srv/plain/file bs=4k count=5000 oflag=sync
 	echo "$(($(writes) - before)) writes in $((SECONDS - began)) s"
 	[ $(($(writes) - before)) -le $((10 * (SECONDS - began + 2))) ]
+}
+
+drives_describe_their_engine() { # daos-deploy makes a lost configuration again from this
+	make_servers 1
+	on s1 sed -i "s|, ${b[s1]}], bdev_roles: .*|], bdev_roles: [wal]}\n  - {class: kdev, bdev_list: [${b[s1]}], bdev_roles: [meta, data]}|" $conf
+	set_keys "$(openssl rand -hex 32)"
+	format_cluster
+	dmg pool create --meta-size=32MiB --data-size=64MiB tank
+	on s1 daos_server -j nvme inspect "${a[s1]}" "${b[s1]}" | jq -e '[.response[].engine] == ([true, false] |
+		map({system: "daos_server", host: "s1", rank: 0, targets: 2, roles: ["wal", "data,meta"], only_logs: ., encrypted: true}))'
 }
 
 replica_without_log() { # its term, its vote and its id are still there

@@ -2,7 +2,7 @@
 # The steps of run.sh, which follow one system through its life. The administrator works on the machine "admin".
 steps=(machines ansible_lint unfit_hosts used_drives closed_ports dry_run old_system unhealthy_upgrade upgrade second_run dead_mount
 	faster_network added_server users lost_first_server lost_directory reboot_all own_playbook one_reinstalled all_reinstalled
-	removed_server new_keys unrecorded_member destroyed from_packages from_archive node_image archive_upgrade)
+	nothing_but_drives removed_server new_keys unrecorded_member destroyed from_packages from_archive node_image archive_upgrade)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/new {{ 1 + 1 }} $(x)')
 last_release=d372f110
 
@@ -341,6 +341,22 @@ all_reinstalled() {
 	data_is_intact
 	plain_is_intact
 	as_alice daos container destroy tank plain
+}
+
+nothing_but_drives() { # the directory is lost together with all system disks
+	local options=(--servers 'srv[1-4]' --clients cn1 --packages /srv/shared/new)
+	reinstall srv{1..4}
+	forbid_root srv3
+	on admin sh -ec 'mkdir lost2; mv daos-deploy.yml daos-certs lost2'
+	refused "${options[@]}" --yes
+	said 'can come back with its data.*--restore'
+	deploy --restore "${options[@]}"
+	said 'srv2: its drives hold rank'
+	deploy --yes
+	said 'recover the management service'
+	data_is_intact
+	on admin cp lost2/daos-deploy.yml .
+	deploy --yes
 }
 
 unrecorded_member() { # srv1 has lost all its disks, dmg works nowhere, and the file does not say that srv1 was formatted

@@ -12,6 +12,7 @@
 #include "client/control/hostlist.h"
 #include "client/hardware/hardware.h"
 #include "server/control/storage/disks.h"
+#include "server/control/storage/restore.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
 #include "server/topo/topo.h"
@@ -61,6 +62,7 @@ device_inspect(FILE *out, const char *name)
 {
 	char why[CONF_ERR_LEN], set[37] = "";
 	const char *holds;
+	json_t *engine;
 	struct device d;
 	bool busy, mirror;
 	int rc = device_probe(name, &d, why);
@@ -80,10 +82,11 @@ device_inspect(FILE *out, const char *name)
 	fprintf(out, "%s: %s%s%s%s\n", name, holds[0] != '\0' ? "holds " : "blank", holds,
 		mirror ? ", and a mirror of the engine's files" : "",
 		busy ? "; mounted or in use" : "");
-	return json_pack("{s:o,s:o,s:I,s:o,s:b,s:b,s:b,s:s}", "name", cli_json_text(name), "path",
-			 cli_json_text(d.path), "size", (json_int_t)d.info.size_bytes, "holds",
-			 cli_json_text(holds), "in_use", busy, "has_pools", d.info.has_files,
-			 "has_mirror", mirror, "set", set);
+	engine = mirror ? restore_describe(name) : NULL;
+	return json_pack("{s:o,s:o,s:I,s:o,s:b,s:b,s:b,s:s,s:o?}", "name", cli_json_text(name),
+			 "path", cli_json_text(d.path), "size", (json_int_t)d.info.size_bytes,
+			 "holds", cli_json_text(holds), "in_use", busy, "has_pools",
+			 d.info.has_files, "has_mirror", mirror, "set", set, "engine", engine);
 }
 
 static int

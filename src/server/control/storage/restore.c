@@ -10,14 +10,17 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "client/cmdline/cli.h"
 #include "client/control/host.h"
 #include "runtime/xs.h"
+#include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"
 #include "server/engine/storage/mirror_file.h"
 #include "server/engine/storage/superblock.h"
 #include "store/crypt/crypt.h"
+#include "store/dev/spread.h"
 
 #define RESTORED_FILE ".restored" /* a line for the log; written before the other files */
 
@@ -66,10 +69,15 @@ has_set(const Rec__Mirror *mirror, const uuid_t set)
 static int co_fn
 drive_read(struct arena *a, const char *name, enum mirror_kind kind, Rec__Mirror **ret_msg)
 {
-	struct dev_dir *dir = storage_bulk_open(name);
+	char path[PATH_MAX];
+	struct dev_dir *dir;
 	uint32_t slot;
-	int rc = dir != NULL ? mirror_read(a, dir, kind, ret_msg, &slot) : -DER_NONEXIST;
+	int rc =
+	    disks_path("/sys", name, path) ? dev_dir_open_part(path, true, &dir) : -DER_NONEXIST;
 
+	if (rc != 0)
+		return rc == -DER_NOMEM ? rc : -DER_NONEXIST;
+	rc = mirror_read(a, dir, kind, ret_msg, &slot);
 	dev_dir_close(dir);
 	return rc;
 }
@@ -82,8 +90,8 @@ engine_read(struct holdings *h, const struct conf_bulk *b, struct drive *d)
 
 	d->name = b->name;
 	if (b->device) {
-		if (device_probe(b->name, &device, why) != 0 || device.info.label_rc != 0 ||
-		    device.info.foreign[0] != '\0')
+		d->rc = device_probe(b->name, &device, why);
+		if (d->rc != 0 || device.info.label_rc != 0 || device.info.foreign[0] != '\0')
 			return;
 		uuid_copy(d->set, device.info.id.set);
 		d->in_use = volume_idle(device.path) == -EBUSY;
@@ -95,13 +103,15 @@ engine_read(struct holdings *h, const struct conf_bulk *b, struct drive *d)
 
 /* A state can be large, so only the newest stays in memory. */
 static void co_fn
-service_read(struct holdings *h, const struct drive *d)
+service_read(struct holdings *h, struct drive *d)
 {
 	struct arena arena = {0};
 	Rec__Mirror *msg;
+	int rc = drive_read(&arena, d->name, MIRROR_SERVICE, &msg);
 
-	if (drive_read(&arena, d->name, MIRROR_SERVICE, &msg) != 0 ||
-	    !same_engine(msg, h->newest->mirror) ||
+	if (rc == -DER_NOMEM)
+		d->rc = rc;
+	if (rc != 0 || !same_engine(msg, h->newest->mirror) ||
 	    (h->service != NULL && msg->seq <= h->service->seq)) {
 		arena_fini(&arena);
 		return;
@@ -125,7 +135,7 @@ holdings_read(void *arg)
 }
 
 static int
-holdings_load(struct holdings *h)
+call_in_xstream(int co_fn (*fn)(void *arg), void *arg)
 {
 	struct env env;
 	struct xs *xs;
@@ -135,9 +145,15 @@ holdings_load(struct holdings *h)
 	rc = xs_create(&(struct xs_conf){.name = "restore", .env = &env, .cpu = -1}, &xs);
 	if (rc != 0)
 		return rc;
-	rc = xs_call(xs, holdings_read, h);
+	rc = xs_call(xs, fn, arg);
 	xs_destroy(xs);
 	return rc;
+}
+
+static int
+holdings_load(struct holdings *h)
+{
+	return call_in_xstream(holdings_read, h);
 }
 
 /* --- judging --- */
@@ -292,15 +308,74 @@ restore(const struct server_conf *conf, const struct conf_engine *e, bool only_c
 		if (h.drives[i].rc == -DER_DF_INCOMPT || h.drives[i].rc == -DER_NOMEM)
 			rc = h.drives[i].rc;
 	if (rc != 0)
-		return refuse(why, rc, "cannot read the engine's drives: %s",
+		return refuse(why, rc, "cannot read the engine's drives: %s%s",
 			      rc == -DER_DF_INCOMPT ? "a later release wrote them; install that one"
-						    : err_text(rc));
+						    : err_text(rc),
+			      rc == -DER_DF_INCOMPT ? ""
+						    : "; correct that and restart daos_server");
 	if (h.newest == NULL)
 		return 0;
 	rc = holdings_check(conf, &h, why);
 	if (rc == 0 && !only_check)
 		rc = directory_write(conf, &h, why);
 	return rc != 0 ? rc : 1;
+}
+
+/* --- describing --- */
+
+struct description {
+	const char *name;
+	struct arena arena;
+	Rec__Mirror *mirror;
+	uint32_t file_roles;
+};
+
+static int
+role_note(const char *name, uint64_t size, void *arg)
+{
+	*(uint32_t *)arg |= dev_role_of(name);
+	return 0;
+}
+
+static int co_fn
+description_read(void *arg)
+{
+	struct description *d = arg;
+	struct dev_dir *dir = storage_bulk_open(d->name);
+	int rc = dir != NULL ? dir->ops->list(dir, role_note, &d->file_roles) : -DER_NONEXIST;
+
+	dev_dir_close(dir);
+	return rc != 0 ? rc : drive_read(&d->arena, d->name, MIRROR_ENGINE, &d->mirror);
+}
+
+static bool
+is_missing(const Rec__Mirror *own, const char *name)
+{
+	const Rec__MirrorPiece *piece = mirror_piece(own, name);
+
+	return piece == NULL || piece->file_bytes == 0;
+}
+
+json_t *
+restore_describe(const char *name)
+{
+	struct description d = {.name = name};
+	json_t *facts = NULL;
+
+	if (call_in_xstream(description_read, &d) == 0) {
+		struct dev_roles roles = roles_of(d.mirror);
+		json_t *names = json_array();
+
+		for (uint32_t i = 0; i < roles.nr; i++)
+			json_array_append_new(names, json_string(dev_role_names(roles.of[i])));
+		facts = json_pack(
+		    "{s:o,s:o,s:I,s:I,s:o,s:b,s:b}", "system", cli_json_text(d.mirror->system_name),
+		    "host", cli_json_text(d.mirror->host), "rank", (json_int_t)d.mirror->rank,
+		    "targets", (json_int_t)d.mirror->target_nr, "roles", names, "only_logs",
+		    d.file_roles == DEV_ROLE_WAL, "encrypted", !is_missing(d.mirror, KEYRING_FILE));
+	}
+	arena_fini(&d.arena);
+	return facts;
 }
 
 /* --- the calls --- */
@@ -335,19 +410,12 @@ restore_all(struct server_conf *conf, bool only_check)
 		rc = restore(conf, e, only_check, why);
 		e->restorable = rc == 1;
 		e->unrestorable = rc < 0 ? conf_printf(conf->file, "%s", why) : NULL;
+		e->unread = rc == -DER_NOMEM;
 		if (rc < 0)
 			conf_warn(conf->file, e->bulk[0].key, "%s", why);
 		any |= e->restorable && !only_check;
 	}
 	return any;
-}
-
-static bool
-is_missing(const Rec__Mirror *own, const char *name)
-{
-	const Rec__MirrorPiece *piece = mirror_piece(own, name);
-
-	return piece == NULL || piece->file_bytes == 0;
 }
 
 static int
@@ -380,7 +448,9 @@ restore_check_complete(const struct server_conf *conf, char why[CONF_ERR_LEN])
 
 	for (const struct conf_engine *e = conf->engines;
 	     rc == 0 && e < conf->engines + conf->engines_count; e++)
-		if ((dev_roles_any(&e->roles) & DEV_ROLE_META) != 0 && !is_empty(e))
+		if (e->unread)
+			rc = refuse(why, -DER_NOMEM, "%.400s", e->unrestorable);
+		else if ((dev_roles_any(&e->roles) & DEV_ROLE_META) != 0 && !is_empty(e))
 			rc = complete_check(e, why);
 	return rc;
 }

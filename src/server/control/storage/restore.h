@@ -7,14 +7,20 @@
 #ifndef SERVER_CONTROL_RESTORE_H
 #define SERVER_CONTROL_RESTORE_H
 
+#include <jansson.h>
+
 #include "server/control/storage/storage.h"
 
 /* Restore the empty directories of all engines, when the server starts. Sets conf_engine.restorable
  * or .unrestorable; with only_check that is all. True: load the configuration again. */
 bool restore_all(struct server_conf *conf, bool only_check);
 
-/* Refuse a directory that has lost its superblock or its key ring, if the drives have them. The
- * engine could only advise to give the data up. */
+/* Return what a drive's mirror says of its engine, for a new configuration; NULL: it has none. */
+json_t *restore_describe(const char *name);
+
+/* Refuse a directory that has lost its superblock or its key ring, if the drives have them. Also
+ * refuse an empty one whose drives were not read. The engine could only advise to give the data up.
+ */
 int restore_check_complete(const struct server_conf *conf, char why[CONF_ERR_LEN]);
 
 /* Tell whether the directory counts as restored. text, unless NULL, gets a line for the log. */

@@ -1,4 +1,4 @@
-"""Returns the files from which a lost directory of daos-deploy can be made again."""
+"""Returns the files from which a lost directory of daos-deploy can be made again, and when the choices were written."""
 from pathlib import Path
 
 from ansible_collections.daos.deploy.plugins.module_utils.common import AGENT_YML, CERTS, CHOICES_YML, MARK, SERVER_YML, Json
@@ -8,7 +8,8 @@ from ansible_collections.daos.deploy.plugins.module_utils.module import Unlogged
 
 def collect() -> Json:
     paths = [path for path in (CHOICES_YML, SERVER_YML, AGENT_YML) if read(path).startswith(MARK)]
-    return {"files": {str(path): read(path) for path in [*paths, *Path(CERTS).glob("*.crt"), *Path(CERTS).glob("*.key")]}}
+    files: Json = {str(path): read(path) for path in [*paths, *Path(CERTS).glob("*.crt"), *Path(CERTS).glob("*.key")]}
+    return {"files": {**files, "written": Path(CHOICES_YML).stat().st_mtime if CHOICES_YML in files else 0}}
 
 
 if __name__ == "__main__":

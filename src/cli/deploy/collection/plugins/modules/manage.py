@@ -109,6 +109,7 @@ def grant(label: str, users: list[str]) -> None:
 
 
 def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int, users: list[str], leaving: list[int]) -> Json:
+    """Without a label, it only waits for the engines."""
     def missing(system: Json) -> list[str]:
         if outage(system):
             return faults(system)
@@ -116,6 +117,8 @@ def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int
         return [f"only {nr} of {engine_nr} engines have joined; see /var/log/daos_server on the servers"] if nr < engine_nr else []
 
     joined = {member["rank"] for member in await_system(missing)["members"] if member["state"] == "joined"}
+    if not label:
+        return {}
     if all(one["label"] != label for one in pools()):
         health()
         run("dmg", "system", "set-attr", f"{attribute('size', label)}:{size}")

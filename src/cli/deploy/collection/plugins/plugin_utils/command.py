@@ -37,7 +37,7 @@ def make_parser() -> Parser:
     mode.add_argument("-n", "--dry-run", action="store_true", help="check the hosts and show the plan, but change nothing")
     mode.add_argument("--save", action="store_true", help="the same, but write the file of choices")
     mode.add_argument("--export", metavar="DIR", help="only write the files of a client node there, for a node image")
-    mode.add_argument("--restore", action="store_true", help="only make lost choices and certificates again, from the named servers")
+    mode.add_argument("--restore", action="store_true", help="only make lost choices and certificates again, from servers or drives")
     parser.add_argument("-y", "--yes", action="store_true", help="do not ask")
     parser.add_argument("--force", action="store_true", help="erase what the named drives of new servers hold")
     parser.add_argument("--allow-pause", action="store_true", help="restart servers even if I/O pauses meanwhile")
@@ -171,6 +171,9 @@ class Deployment:
                     raise Refusal(f"{error}\nto go on without {fold(sorted(needed, key=hosts.index))}, add --skip-absent") from None
                 self.absent.update(error.hosts)
 
+    def variables(self, options: Options) -> Json:
+        return {f"daos_{key}": value for key, value in {"choices": self.chosen, **options._asdict()}.items()}
+
     def list_absent(self) -> None:
         remarks = Remarks()
         for host in sorted(self.absent, key=lambda host: (len(host), host)):
@@ -187,11 +190,23 @@ class Deployment:
             self.visit(runner, "collect", [host for host in hosts if not (directory / host).exists()], {"daos_directory": str(directory)})
             return {host: json.loads((directory / host).read_text()) for host in hosts if host not in self.absent}
 
-        if not self.file.exists():
-            stored = restore.stored_choices(collect(self.chosen), self.chosen["servers"])
-            self.chosen = choices.complete(merged(stored, given_choices(self.args)), self.file.parent)
+        named = self.chosen["servers"]
+        asked: set[str] = set()
+        found = collect(self.chosen)
+        reinstalled = restore.are_all_reinstalled(found) and not self.absent.keys() & named
+        if reinstalled and not self.chosen["formatted"]:
+            self.visit(runner, "check", named, self.variables(self.options._replace(from_drives=True)))
+            self.chosen = self.plan["choices"]
+            self.say(*(f"NOTE: {one}" for one in self.plan["notes"]))
+        elif not self.file.exists():
+            # A server that was absent during a run has an older copy, so all servers are asked.
+            while not asked.issuperset(self.chosen["servers"]):
+                asked.update(self.chosen["servers"])
+                stored = restore.stored_choices(collect({**self.chosen, "clients": [], "admins": []}), named)
+                self.chosen = choices.complete(merged(stored, given_choices(self.args)), self.file.parent)
         if certificates.are_missing(Path(self.chosen["certificates"])):
-            restore.restore_certificates(collect(self.chosen), Path(self.chosen["certificates"]))
+            make = restore.replace_certificates if reinstalled else restore.restore_certificates
+            make(collect(self.chosen), Path(self.chosen["certificates"]))
         choices.save(self.file, self.chosen)
         self.list_absent()
         self.say(f"{self.file} and {self.chosen['certificates']} are back. No host was changed; run daos-deploy now, and read its plan.")
@@ -207,8 +222,7 @@ class Deployment:
         if args.restore:
             return self.restore(runner)
         hosts = [host for host in choices.all_hosts(chosen) if limit is None or host in limit + chosen["servers"] + chosen["admins"]]
-        variables = {f"daos_{key}": value for key, value in {"choices": chosen, **self.options._asdict()}.items()}
-        self.visit(runner, "check", hosts, variables)
+        self.visit(runner, "check", hosts, self.variables(self.options))
         if args.export:
             return self.export()
         steps = self.plan["steps"]

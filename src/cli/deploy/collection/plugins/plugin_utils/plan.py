@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Optional
 
 from ..module_utils.common import Json, faults, mount_unit
-from . import certificates, checks, engines, files, ports, retire
+from . import certificates, checks, engines, files, from_drives, ports, retire
 from .engines import size_text
 from .hostlist import fold
 from .pool import PoolPlanner
@@ -53,7 +53,8 @@ class Planner:
 
     def service(self, host: str, part: str, wanted: list[Json], unit: Optional[str], rolling: bool = False) -> bool:
         """Plans the files and the unit of one part of a host. Returns whether the running unit needs a restart."""
-        if host not in self.site.changeable:
+        # --restore needs current copies of the choices, so a limit does not apply to them.
+        if host not in self.site.changeable and not (part == "choices" and host in self.site.configs):
             return False
         survey, changed = self.site.surveys[host], files.outdated(self.site, host, wanted)
         doings = ["write " + ", ".join(os.path.basename(file["path"]) for file in changed)] if changed else []
@@ -162,6 +163,9 @@ class Planner:
         for host in site.returning:
             if host in site.lost and host in site.changeable:
                 self.steps.add(host, "bring it back from its drives, without a format")
+            if any((drive.get("engine") or {}).get("encrypted") for drive in site.surveys[host].get("drives", [])) and \
+                    not all(files.encrypts(self.configs[host])):
+                site.problems.add(host, "its storage is encrypted; put its master key back, and name that under 'server_options'")
         if site.needs_recovery and site.changeable.issuperset(site.listed):
             source = next(iter(site.with_replica or site.returning))
             self.system["recover"] = source
@@ -193,7 +197,8 @@ class Planner:
             hardware[host] = {**hardware.get(host, {}), **engines.record(some)}
         targets = {one["targets"] for some in self.engines.values() for one in some}
         common = None if len(targets) > 1 else targets.pop() if site.servers == site.listed else self.choices["targets"]
-        return {**self.choices, "admins": self.choices["admins"] or site.admins, "provider": self.provider, "rd_fac": self.pool.rd_fac,
+        return {**self.choices, "admins": self.choices["admins"] or site.admins, "provider": self.provider,
+                "rd_fac": self.choices["rd_fac"] if site.needs_recovery else self.pool.rd_fac,
                 "targets": common, "status_page": files.status_page(site),
                 "hardware": {host: hardware[host] for host in self.choices["servers"] if host in hardware},
                 "formatted": list(dict.fromkeys(self.choices["formatted"] + site.members))}
@@ -202,6 +207,10 @@ class Planner:
 def make_plan(choices: Json, surveys: Json, options: Options = Options()) -> Json:
     """Returns the plan, or raises a Refusal with one line for each problem."""
     site = Site(choices, surveys, options)
+    if options.from_drives:
+        return from_drives.plan(site)
+    if not options.destroy:
+        from_drives.advise(site)
     certificates.check(site)
     if options.destroy:
         checks.membership(site)

@@ -82,6 +82,10 @@ class PoolPlanner:
     def plan(self) -> Json:
         """Returns the settings of the step "pool", if it has work."""
         site, step_nr = self.site, len(self.steps)
+        if site.needs_recovery and not site.new:  # choices that were made again may be wrong, and no plan could show that
+            site.notes.add("", f"pool {self.label} stays as it is; the next run compares it with the choices")
+            return {"label": "", "size": "", "rd_fac": 0, "users": [], "keep_destroyed": "", "leaving": [],
+                    "engine_nr": sum(map(len, self.engines.values()))}
         if self.pool and "enabled_ranks" not in self.pool:
             site.problems.add("", f"pool {self.label} does not answer; run on {site.dmg_host}: dmg pool query {self.label}")
         elif self.pool:

@@ -5,11 +5,17 @@ from ..module_utils.common import AGENT_YML, CERTS, CHOICES_YML, SERVER_YML, Jso
 from . import certificates, choices
 
 
+def are_all_reinstalled(found: dict[str, Json]) -> bool:
+    return not any(some.keys() & {CHOICES_YML, SERVER_YML, f"{CERTS}/server.key"} for some in found.values())
+
+
 def stored_choices(found: dict[str, Json], servers: list[str]) -> Json:
-    """Returns the copy on the first server that has one. 6.0.0 stored none, so its choices are read from the configuration."""
-    for host in servers:
-        if CHOICES_YML in found.get(host, {}):
-            return choices.check(choices.from_yaml(found[host][CHOICES_YML]), Path())
+    """Returns the newest copy in the system of the named servers. 6.0.0 stored none, so its choices are read from the configuration."""
+    copies = [found[host] for host in dict.fromkeys(servers + list(found)) if CHOICES_YML in found.get(host, {})]
+    if copies:
+        key = f"{CERTS}/server.key"
+        newest = max((some for some in copies if some.get(key) == copies[0].get(key)), key=lambda some: some.get("written", 0))
+        return choices.check(choices.from_yaml(newest[CHOICES_YML]), Path())
     configs = {host: choices.from_yaml(some[SERVER_YML]) for host, some in found.items() if SERVER_YML in some}
     if not configs:
         raise Refusal("daos-deploy has set up none of these servers; correct --servers")
@@ -23,6 +29,12 @@ def stored_choices(found: dict[str, Json], servers: list[str]) -> Json:
         "agent_options": {key: value for key, value in agent.items() if key not in choices.AGENT_KEYS},
         "hardware": {host: {"fault_path": one["fault_path"]} for host, one in configs.items() if "fault_path" in one},
     }, Path())
+
+
+def replace_certificates(found: dict[str, Json], directory: Path) -> None:
+    """Makes new keys, because the servers' are lost. The next run replaces those that other hosts still have."""
+    former = {some.get(f"{CERTS}/{certificates.CA}", "") for some in found.values()}
+    certificates.generate(directory, {certificates.FORMER: "".join(sorted(former))})
 
 
 def restore_certificates(found: dict[str, Json], directory: Path) -> None:

@@ -6,6 +6,10 @@ from .hostlist import fold
 from .site import Remarks, Site
 
 
+def drives_text(site: Site, host: str) -> str:
+    return f"its drives {', '.join(site.setting(host, 'drives'))}".rstrip()
+
+
 def clear_host(site: Site, host: str, steps: Remarks) -> Json:
     """Returns the settings of the module "retire". It takes only the files of daos-deploy, and the drives with this system's label."""
     survey, mount = site.surveys[host], site.choices["mount"]
@@ -13,8 +17,9 @@ def clear_host(site: Site, host: str, steps: Remarks) -> Json:
                                                                                for name in ("agent", "server")}}
     units = {unit: path for unit, path in units.items() if path in survey["texts"]}
     erase = []
-    if host in site.choices["formatted"] and SERVER_YML not in survey["texts"]:
-        site.notes.add(host, "it has no daos_server.yml, so its drives are left alone; if it was reinstalled, they still hold data")
+    if host in site.ranks and site.is_member(host) and SERVER_YML not in survey["texts"]:
+        site.notes.add(host, f"it has no daos_server.yml, so {drives_text(site, host)} are not erased; if it was reinstalled, "
+                       "they still hold data, so erase them yourself, or bring it back first")
     for drive in survey.get("configured_drives", []):
         if drive["own"]:
             erase.append(drive["name"])
@@ -57,7 +62,8 @@ def remove(site: Site, steps: Remarks, hosts: Json, system: Json) -> None:
         if host in site.surveys:
             hosts[host]["retire"] = clear_host(site, host, steps)
         else:
-            site.notes.add(host, "it does not answer, so it keeps its keys and data; erase it, or run --replace-certificates afterwards")
+            data = f", and the data on {drives_text(site, host)}" * (host in site.ranks)
+            site.notes.add(host, f"it does not answer, so it keeps its keys{data}; erase it, or run --replace-certificates afterwards")
         steps.add(host, "drop it from the choices")
         system["retired"] = True
     if members and len(site.listed) < 3:
@@ -80,7 +86,7 @@ def destroy(site: Site) -> Json:
         steps.add("", f"DESTROY pool {pool} with all its data")
     hosts = {host: {"retire": clear_host(site, host, steps)} for host in site.surveys}
     for host in absent:
-        site.notes.add(host, "it keeps its keys and data, and is dropped from the choices")
+        site.notes.add(host, f"it keeps its keys, and the data on {drives_text(site, host)}; it is dropped from the choices")
     site.stop_on_problems()
     if not steps and site.choices["formatted"]:
         steps.add("", "note in the choices that no server is formatted")

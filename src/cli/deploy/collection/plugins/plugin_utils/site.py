@@ -18,6 +18,7 @@ class Options(NamedTuple):
     remove: list[str] = []
     destroy: str = ""  # the name of the system
     certificates: str = ""  # "renew" or "replace"
+    from_drives: bool = False  # only make the choices again
 
 
 class Remarks(dict[str, list[str]]):
@@ -93,8 +94,8 @@ class Site:
         return bool(self.surveys.get(host, {}).get("formatted") or self.ranks[host] or host in self.choices["formatted"])
 
     def default_admins(self) -> list[str]:
-        """An existing system hands out no further key unasked."""
-        if not any(map(self.is_member, self.choices["servers"])):
+        """An existing system hands out no further key unasked, unless no server has kept any."""
+        if not any(map(self.is_member, self.choices["servers"])) or self.lost == self.listed:
             return self.servers[:ADMIN_NR]
         return [host for host in self.servers if f"{CERTS}/admin.key" in self.surveys[host]["files"]] or self.choices["servers"][:1]
 

@@ -7,3 +7,4 @@ daos_limit: null
 daos_remove: []
 daos_destroy: ""
 daos_certificates: ""
+daos_from_drives: false

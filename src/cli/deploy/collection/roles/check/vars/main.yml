@@ -7,3 +7,4 @@ daos_options:
   remove: "{{ daos_remove }}"
   destroy: "{{ daos_destroy }}"
   certificates: "{{ daos_certificates }}"
+  from_drives: "{{ daos_from_drives | bool }}"
