@@ -23,6 +23,7 @@ SETTINGS = {".clang-tidy": "c", ".flake8": "python", ".shellcheckrc": "shell"}
 ROOT = Path(__file__).resolve().parent.parent
 # A sixth of the analyzer's default budget for one function, so that a file takes about a second.
 TIDY_FLAGS = ["-xc", "-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
+TIDY_BATCH = 12  # files in one run
 MYPY = ["mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--ignore-missing-imports", "--follow-imports=silent",
         "--no-site-packages", "--scripts-are-modules", "--no-error-summary", "--cache-dir=build/mypy"]
 
@@ -141,11 +142,15 @@ def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
         preferred = set(c)
         for name in c:
             by_unit.setdefault(includer(name, preferred), []).append(name)
+        alike: dict[tuple[str, ...], list[str]] = {}  # units with the same options share the start of clang-tidy
         for unit in sorted(by_unit, key=os.path.getsize, reverse=True):
-            only = ["--header-filter=.*", f"--line-filter={json.dumps([{'name': name} for name in by_unit[unit]])}"]
-            if not analyzer or unit not in by_unit[unit]:
-                only.append("--checks=-clang-analyzer-*")
-            result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", *only, unit, "--", *TIDY_FLAGS, *flags.of(unit)])
+            checks = [] if analyzer and unit in by_unit[unit] else ["--checks=-clang-analyzer-*"]
+            alike.setdefault((*checks, "--", *TIDY_FLAGS, *flags.of(unit)), []).append(unit)
+        for options, units in alike.items():
+            for batch in (units[i:i + TIDY_BATCH] for i in range(0, len(units), TIDY_BATCH)):
+                only = json.dumps([{"name": name} for unit in batch for name in by_unit[unit]])
+                result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", "--header-filter=.*", f"--line-filter={only}",
+                               *batch, *options])
     if python:
         result.append(["flake8", *python])
     typed = [name for name in python if not name.startswith("tests/") and not Path(name).name.startswith("test_")]
