@@ -22,20 +22,23 @@ agent:
   resources:
     requests: {cpu: 10m, memory: 32Mi}
 
-# For the two pods of each node that can run dfuse. All volumes of the node share a limit.
+# For the two pods of each node that can run dfuse. All volumes of the node share a limit on memory.
+# If you set one, allow at least 80 MiB for each busy volume. With less, the kernel may kill dfuse, and delayed writes are lost.
 resources:
   requests: {cpu: 100m, memory: 256Mi}
 
 controller:
   # Without the controller, there are only static volumes.
   enabled: true
-  # An empty name leaves that sidecar out.
-  provisionerImage: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
-  resizerImage: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+  # The registry that has the Kubernetes project's sidecars: the project's own, or your mirror of it. It is required.
+  sidecarRegistry: ""
+  # Their names in that registry. An empty name leaves that sidecar out.
+  provisionerImage: sig-storage/csi-provisioner:v5.3.0
+  resizerImage: sig-storage/csi-resizer:v1.14.0
   # For the sidecars.
   env: []
 
-# The chart creates a StorageClass if parameters.pool is set.
+# The chart creates a StorageClass if there are parameters. daos-csi(8) lists them; pool is required.
 storageClass:
   name: daos
   reclaimPolicy: Delete

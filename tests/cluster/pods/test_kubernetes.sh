@@ -20,13 +20,20 @@ need_cluster() { # need_cluster NODES
 
 chart_is_valid() {
 	need_kubernetes
-	local chart=$prefix/share/daos/csi/chart helm=(env HOME="$work" "$KUBE/helm") needed=(--set 'image=daos,agent.config.access_points={s1}')
+	local chart=$prefix/share/daos/csi/chart helm=(env HOME="$work" "$KUBE/helm") value
+	local needed=(--set 'image=daos,agent.config.access_points={s1},controller.sidecarRegistry=example.org')
 	"${helm[@]}" lint "$chart"
 	"${helm[@]}" lint --strict "$chart" "${needed[@]}" --set storageClass.parameters.pool=tank
-	fails_with "set image" "${helm[@]}" template "$chart" --set agent.hostDir=/run/daos_agent
-	fails_with access_points "${helm[@]}" template "$chart" --set image=daos
+	for value in image agent.config.access_points controller.sidecarRegistry; do
+		fails_with "set $value to" "${helm[@]}" template "$chart" "${needed[@]}" --set $value=null
+	done
+	fails_with "set agent.config.access_points to" "${helm[@]}" template "$chart" --set image=daos,controller.enabled=false
+	fails_with "set controller.sidecarRegistry to" "${helm[@]}" template "$chart" --set image=daos,agent.hostDir=/run/daos_agent
 	fails_with colour "${helm[@]}" template "$chart" "${needed[@]}" --set agent.colour=red
-	omits daos_agent.yml "${helm[@]}" template "$chart" --set image=daos,agent.hostDir=/run/daos_agent
+	fails_with Pool "${helm[@]}" template "$chart" "${needed[@]}" --set storageClass.parameters.Pool=tank
+	fails_with "set storageClass.parameters.pool" "${helm[@]}" template "$chart" "${needed[@]}" --set storageClass.parameters.chunk-size=1MiB
+	"${helm[@]}" template "$chart" "${needed[@]}" | grep 'image: "example.org/sig-storage/csi-provisioner:'
+	omits daos_agent.yml "${helm[@]}" template "$chart" --set image=daos,agent.hostDir=/run/daos_agent,controller.enabled=false
 }
 
 # --- the image ---
@@ -49,7 +56,8 @@ image_runs_a_system() {
 	need_cluster 1
 	rig on hub mkdir -m 1777 "$RIG/data"
 	install -m 644 "$root"/tests/cluster/{pods/in_image.py,s3/client.py} "$RIG/data"
-	run_image first "$plain" 'python3 /data/in_image.py write'
+	run_image first "$plain" 'grep -x "SigIgn:.*[0189]" /proc/self/status # SIGINT and SIGQUIT are not ignored
+		python3 /data/in_image.py write'
 	run_image second "$plain" 'python3 /data/in_image.py read && exit 7' || status=$?
 	[ $status = 7 ]
 	rig on hub find "$RIG/data" -mindepth 1 -delete

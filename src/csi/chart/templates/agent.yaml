@@ -1,5 +1,5 @@
 {{- if not .Values.agent.hostDir }}
-{{- $_ := required "set agent.config.access_points to the servers of the system" (first .Values.agent.config.access_points) }}
+{{- $_ := required "set agent.config.access_points to the servers of the system" ((.Values.agent.config).access_points | default list | first) }}
 {{- $transport := dict "allow_insecure" true }}
 {{- if .Values.agent.secret }}
 {{- $transport = dict "ca_cert" "/certs/daosCA.crt" "cert" "/certs/agent.crt" "key" "/certs/agent.key" }}

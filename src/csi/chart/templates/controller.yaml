@@ -30,7 +30,8 @@ spec:
         {{- range $sidecar, $image := dict "provisioner" .Values.controller.provisionerImage "resizer" .Values.controller.resizerImage }}
         {{- if $image }}
         - name: {{ $sidecar }}
-          image: {{ quote $image }}
+          {{- $registry := required (printf "set controller.sidecarRegistry to the registry that has %s" $image) $.Values.controller.sidecarRegistry }}
+          image: {{ printf "%s/%s" ($registry | default "" | trimSuffix "/") $image | quote }}
           imagePullPolicy: {{ $.Values.imagePullPolicy }}
           args: [--csi-address=/csi/controller.sock, --timeout=90s, --leader-election]
           env: {{ toJson $.Values.controller.env }}

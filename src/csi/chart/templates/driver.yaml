@@ -6,7 +6,8 @@ spec:
   attachRequired: false
   fsGroupPolicy: File
 {{- with .Values.storageClass }}
-{{- if .parameters.pool }}
+{{- if .parameters }}
+{{- $_ := required "set storageClass.parameters.pool to the label of a pool" .parameters.pool }}
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
