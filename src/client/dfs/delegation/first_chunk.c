@@ -2,6 +2,7 @@
  * The beginnings of files, from the lookup of an open() until the program reads them. Each belongs
  * to one answer about its file's size, and is as valid as that.
  */
+#include "client/dfs/core/cache_size.h"
 #include "client/dfs/delegation/table.h"
 
 enum { CHUNKS_BYTES = 16 << 20, KEPT_MS = 1000 };
@@ -30,9 +31,9 @@ first_chunks_trim(struct delegs *r, bool all)
 	struct first_chunk *k;
 
 	pthread_mutex_lock(&r->use_lock);
-	while (
-	    (k = list_first(&r->first_chunks, struct first_chunk, link)) != NULL &&
-	    (all || r->first_chunk_bytes > CHUNKS_BYTES || now_ns > k->asked_ns + KEPT_MS * MS_NS))
+	while ((k = list_first(&r->first_chunks, struct first_chunk, link)) != NULL &&
+	       (all || r->first_chunk_bytes > dfs_cache_bytes(CHUNKS_BYTES) ||
+		now_ns > k->asked_ns + KEPT_MS * MS_NS))
 		chunk_free_locked(r, k);
 	pthread_mutex_unlock(&r->use_lock);
 }
@@ -61,7 +62,7 @@ first_chunk_keep(struct dfs_inode *inode, uint64_t asked_ns, char *data, size_t 
 	list_push_back(&r->first_chunks, &k->link);
 	r->first_chunk_bytes += FIRST_CHUNK_BYTES;
 	pthread_mutex_unlock(&r->use_lock);
-	if (r->first_chunk_bytes > CHUNKS_BYTES)
+	if (r->first_chunk_bytes > dfs_cache_bytes(CHUNKS_BYTES))
 		first_chunks_trim(r, false);
 }
 
