@@ -38,8 +38,8 @@ def require(request: Message, *names: str) -> None:
             raise invalid(f"the request lacks {name}")
 
 
-def run(command: Sequence[str], timeout_s: float) -> "subprocess.CompletedProcess[str]":
-    """Run a program. This does not wait for the end of a killed one, which may be stuck in a mount."""
+def run(command: Sequence[str], timeout_s: float, lines: int = 1) -> "subprocess.CompletedProcess[str]":
+    """Run a program, and keep the last lines of its errors. This does not wait for the end of a killed one, which may be stuck in a mount."""
     child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace")
     try:
         out, err = child.communicate(timeout=timeout_s)
@@ -47,7 +47,7 @@ def run(command: Sequence[str], timeout_s: float) -> "subprocess.CompletedProces
         child.kill()
         threading.Thread(target=child.communicate, daemon=True).start()
         raise silence(timeout_s) from None
-    return subprocess.CompletedProcess(command, child.returncode, out, err.strip().rpartition("\n")[2])
+    return subprocess.CompletedProcess(command, child.returncode, out, "\n".join(err.strip().split("\n")[-lines:]))
 
 
 def silence(timeout_s: float) -> Refusal:

@@ -14,7 +14,8 @@ OWN_PROPERTIES = ("label", "quota", "status")
 ATTRIBUTE = "csi-volume"  # the size of the volume, and a digest of its parameters
 DEFAULT_BYTES = 1 << 30
 MAX_BYTES = 1 << 59
-CODES = {-1001: "PERMISSION_DENIED", -1003: "INVALID_ARGUMENT", -1004: "ALREADY_EXISTS", -1005: "NOT_FOUND",
+DER_INVAL = -1003
+CODES = {-1001: "PERMISSION_DENIED", DER_INVAL: "INVALID_ARGUMENT", -1004: "ALREADY_EXISTS", -1005: "NOT_FOUND",
          -1007: "RESOURCE_EXHAUSTED", -1012: "FAILED_PRECONDITION", -1025: "INVALID_ARGUMENT", -2037: "INVALID_ARGUMENT"}
 
 
@@ -84,13 +85,15 @@ class Controller:
         self.turns = Turns(timeout_s)
 
     def daos(self, command: list[str], volume: Volume, *operands: str) -> Any:
-        done = run(["daos", "-j", *command, "--", volume.pool, volume.container, *operands], self.timeout_s)
+        done = run(["daos", "-j", *command, "--", volume.pool, volume.container, *operands], self.timeout_s, lines=2)
         try:
             answer = json.loads(done.stdout)
         except ValueError:
             raise Refusal("INTERNAL", f"daos has ended with status {done.returncode}: {done.stderr}") from None
         if answer["status"] != 0:
-            raise Refusal(CODES.get(answer["status"], "UNAVAILABLE"), f"{volume.pool}/{volume.container}: {answer['error']}")
+            logged = re.search(r"\w\(\) (.+?)(: DER_\S+)?$", done.stderr, re.MULTILINE)  # only the library's log says what is invalid
+            reason = logged[1] if logged and answer["status"] == DER_INVAL else answer["error"]
+            raise Refusal(CODES.get(answer["status"], "UNAVAILABLE"), f"{volume.pool}/{volume.container}: {reason}")
         return answer["response"]
 
     def query(self, volume: Volume) -> Any:
