@@ -641,6 +641,25 @@ harms_others(const struct request *r, const struct standing *s)
 	       (r->new_dir != NULL && name_changed_by_others(r->new_dir, r->new_name, false, s));
 }
 
+/* The program sees EIO for a file that it has never locked, so the log explains that, once. */
+static void
+harm_tell(const struct request *r, const struct standing *s)
+{
+	static _Atomic uint64_t told_ns;
+	char name[NAME_BYTES] = "", text[1024];
+
+	if (atomic_exchange(&told_ns, s->lost_ns) == s->lost_ns)
+		return;
+	if (r->name == NULL)
+		node_parent_id(r->node, name);
+	snprintf(text, sizeof(text),
+		 "process %u gets EIO for '%s', which somebody else may have changed, because it "
+		 "or an ancestor still has a descriptor that has lost a lock; close that "
+		 "descriptor, or run the program again",
+		 r->in->pid, r->name != NULL ? r->name : name);
+	user_tell(r->node->vol->d, text);
+}
+
 int
 session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission *ret_admission)
 {
@@ -664,7 +683,11 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 	s = standing_of(&r);
 	if (!s.refused && session_lost(r.node->vol, s.session, true))
 		s = standing_of(&r);
-	if (s.refused || (!s.locked && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)))
+	if (!s.refused && !s.locked && s.lost_ns != 0 && !s.same_file && harms_others(&r, &s)) {
+		harm_tell(&r, &s);
+		s.refused = true;
+	}
+	if (s.refused)
 		return r.handle != NULL && delay_error(r.handle) != 0 ? delay_error(r.handle) : EIO;
 	*ret_admission = (struct admission){
 	    .handle = r.handle,
