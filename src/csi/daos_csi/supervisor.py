@@ -20,7 +20,9 @@ CONNECT_PAUSE_S = 0.2
 RETRY_PAUSE_S = 1
 REPLACE_WAIT_S = 60
 MOUNT_HAS_ENDED = 3  # an exit status of dfuse
-CODES = {"DER_NONEXIST": "NOT_FOUND", "no such snapshot": "NOT_FOUND", "DER_NO_PERM": "PERMISSION_DENIED"}
+ROOT_HAS_GONE = (errno.ESHUTDOWN, errno.ESTALE, errno.ENOENT)  # the volume is evicted or destroyed, so its dfuse cannot be asked to leave
+CODES = {"DER_NONEXIST": "NOT_FOUND", "no such snapshot": "NOT_FOUND", "DER_NO_PERM": "PERMISSION_DENIED",
+         os.strerror(errno.EPERM): "PERMISSION_DENIED"}
 
 
 @dataclass(eq=False)
@@ -231,7 +233,7 @@ class Supervisor:
         time.sleep(RETRY_PAUSE_S)
         with self.changed:
             mount.replacing = False
-            if reason.endswith(os.strerror(errno.ESHUTDOWN)):  # it is evicted, and no successor could serve it
+            if any(reason.endswith(f"{mount.path}: {os.strerror(number)}") for number in ROOT_HAS_GONE):
                 self.give_up(mount)
             self.advance()
 
@@ -248,7 +250,7 @@ class Supervisor:
         reader.start()
         last = b""
         with ours:
-            while last != b"L" and (news := receive(ours))[0]:
+            while (news := receive(ours))[0]:
                 last = news[0]
                 with self.changed:
                     if mount.key not in self.mounts:
@@ -262,6 +264,8 @@ class Supervisor:
             if child.wait() != MOUNT_HAS_ENDED and mount.fds:
                 log(f"no dfuse serves {shown(mount.volume_id)}; trying again")
                 time.sleep(RETRY_PAUSE_S)
+            elif mount.fds:
+                log(f"the mount of {shown(mount.volume_id)} has ended; delete the pods that use it on this node")
         with self.changed:
             if mount.fds and not mount.is_unmounted() and child.returncode != MOUNT_HAS_ENDED:
                 self.place(mount)

@@ -223,6 +223,8 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 		rc = errno;
 	if (rc == 0)
 		rc = session_open(d, err, err_len);
+	if (rc == ESTALE && d->resuming)
+		successor_give_up(d, err[0] != '\0' ? err : strerror(rc));
 	if (rc != 0 && d->resuming)
 		successor_fail(d, err[0] != '\0' ? err : strerror(rc));
 	if (rc == 0)

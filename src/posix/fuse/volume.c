@@ -83,6 +83,13 @@ fail_der(char *err, size_t len, const char *what, const char *name, int rc)
 	return rc == -DER_NO_PERM ? EACCES : daos_der2errno(rc);
 }
 
+/* ERESTART: aggregation has passed the epoch of a snapshot. */
+static bool
+is_gone(int rc)
+{
+	return rc == ENOENT || rc == ERESTART;
+}
+
 /* The right to write a pool is that to create containers: a mount does without it. */
 static int
 pool_connect(struct volume *vol, const char *pool)
@@ -102,6 +109,8 @@ static int
 cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 {
 	const struct dfuse_conf *conf = &vol->d->conf;
+	bool of_snapshot =
+	    vol == vol->d->home && (conf->snap_name != NULL || conf->snap_epoch != 0);
 	bool is_home = vol == vol->d->home, read_only = conf->read_only;
 	int rc = -DER_NO_PERM;
 
@@ -118,7 +127,7 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 			"dfuse: you may not write container %s, so %s is read-only; its owner can "
 			"change that with `daos container update-acl`\n",
 			cont, conf->mountpoint);
-	if (is_home && (conf->snap_name != NULL || conf->snap_epoch != 0))
+	if (of_snapshot)
 		rc = dfs_mount_snap(vol->poh, vol->coh, O_RDONLY, conf->snap_epoch, conf->snap_name,
 				    &vol->dfs);
 	else
@@ -126,9 +135,9 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 		    dfs_mount_as_made(vol->poh, vol->coh, read_only ? O_RDONLY : O_RDWR, &vol->dfs);
 	if (rc != 0)
 		snprintf(err, err_len, "cannot mount container %s: %s", cont,
-			 rc == EINVAL                              ? "it is not of type POSIX"
-			 : rc == ENOENT && conf->snap_name != NULL ? "it has no such snapshot"
-								   : strerror(rc));
+			 rc == EINVAL                 ? "it is not of type POSIX"
+			 : of_snapshot && is_gone(rc) ? "it has no such snapshot"
+						      : strerror(rc));
 	return rc;
 }
 
@@ -227,10 +236,15 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 		return rc;
 	}
 	if (rc != 0) {
+		const bool closed = !held || rc == EINVAL;
+
 		volume_disconnect(vol);
 		if (vol == d->home)
 			d->conf.snap_epoch = s->epoch;
 		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
+		/* While the handle may be open, the fault may be this node's certificate. */
+		if ((rc == EACCES || rc == EPERM) && closed)
+			rc = ESTALE;
 	}
 	if (rc == 0)
 		dfs_resume(vol->dfs, s->mount_id, state_get()->start_nr);
@@ -313,6 +327,7 @@ link_refuse(const struct volume *vol, const char *path, char *err, size_t err_le
 	return EREMOTE;
 }
 
+/* A successor gets ESTALE if the container or the snapshot has gone, or the right to open it. */
 int
 volume_home(struct dfuse *d, char *err, size_t err_len)
 {
@@ -354,7 +369,7 @@ volume_home(struct dfuse *d, char *err, size_t err_len)
 	if (rc == 0 && vol->dfs != NULL && vol->dfs->epoch != 0)
 		conf->local_locks = true;
 	volume_put(vol);
-	return rc;
+	return d->resuming && is_gone(rc) ? ESTALE : rc;
 }
 
 /* --- further containers --- */

@@ -127,6 +127,12 @@ class Case(unittest.TestCase):
             function(*args)
         self.assertEqual(raised.exception.errno, number)
 
+    def succeeds(self, function, *args, unless=csi.Failed):
+        with contextlib.suppress(unless):
+            function(*args)
+            return True
+        return False
+
     def create(self, name, size=8 * MIB, parameters=None, call=None, **fields):
         fields = {"volume_capabilities": [capability()], "capacity_range": {"required_bytes": size}, **fields}
         parameters = {"pool": "tank", **(parameters or {})}
@@ -209,7 +215,10 @@ class Controller(Case):
                                  ({"pool": "--help"}, "no pool '--help'"), ({"properties": "colour:red"}, "colour"),
                                  ({"properties": "rd_fac:1,label:home"}, "'label'"), ({"properties": "quota:1"}, "'quota'"),
                                  ({"file-oclass": "--help"}, "--help"), ({"chunk-size": "1\0"}, "'chunk-size'"),
-                                 ({"file-oclass": "RP_XSF"}, "number of replicas")]:
+                                 ({"file-oclass": "RP_XSF"}, "number of replicas"),
+                                 ({"properties": "rd_fac:4"}, "rd_fac 4 needs 5 fault domains"),
+                                 ({"file-oclass": "EC_8P2GX"}, "EC_8P2GX needs 10 fault domains"),
+                                 ({"file-oclass": "S1", "properties": "rd_fac:1"}, "rd_fac asks for 1: choose another class")]:
             with self.subTest(parameters), self.refuses(f"INVALID_ARGUMENT.*{text}"):
                 self.create("bad", parameters=parameters)
         for how, text in [({"block": {}, "access_mode": {"mode": 1}}, "Filesystem"), (capability(0), "access mode"),
@@ -270,6 +279,7 @@ class Node(Case):
         for volume, text in [("tank/home/out/etc", "NOT_FOUND.*'out'"), ("tank/home/up", "NOT_FOUND.*'up'"),
                              ("tank/home/data set/../..", r"INVALID_ARGUMENT.*'\.\.'"), ("tank/home/data set/file", "NOT_FOUND.*'file'"),
                              ("tank/absent", "NOT_FOUND"), ("tank/home@absent", "NOT_FOUND"), ("tank", "INVALID_ARGUMENT"),
+                             ("tank/home@0x10", "NOT_FOUND.*no such snapshot"),
                              ("tank/home,pool=x", "INVALID_ARGUMENT"), (HOSTILE, "INVALID_ARGUMENT")]:
             with self.subTest(volume), self.refuses(text):
                 self.publish(volume, "static", "pod")
@@ -337,6 +347,12 @@ class Takeover(Case):
     def served_by(self, command):
         eventually(lambda: all(bool(dfuses(container)) == (name == command) for name, container in self.containers.items()))
 
+    def upgrade(self, command):
+        self.containers[command].terminate()
+        eventually(lambda: self.containers[command].poll() is not None)
+        self.kill(command)
+        self.start(command)
+
     def check(self, locked=True):
         self.count += 1
         os.pwrite(self.plain, b"x" * self.count, 0)
@@ -365,6 +381,14 @@ class Takeover(Case):
             self.check()
         os.fsync(self.locked)
         self.assertEqual(Path(f"mnt/{self.name}").read_bytes(), b"delayed" * self.count)
+
+    def test_slow_to_leave(self):
+        """dfuse gets no CPU after it has sent its descriptors. Its container must not end before dfuse has finished."""
+        dfuse, = dfuses(self.containers["mounts"])
+        with subprocess.Popen(["strace", "-qq", "-o/dev/null", "-einject=sendmsg:delay_exit=1s", f"-p{dfuse}"]):
+            eventually(lambda: "TracerPid:\t0" not in Path(f"/proc/{dfuse}/status").read_text())
+            self.upgrade("mounts")
+        self.check()
 
     def test_agent_misses_a_hold(self):
         """The first successor lacks the hold of its pool, and the second that of its session."""
@@ -421,12 +445,85 @@ class Takeover(Case):
         pod = self.publish("tank/evicted", "evicted", "evicted pod")
         daos("container", "evict", "--all", "tank", "evicted")
         self.fails(errno.ESHUTDOWN, eventually, lambda: (pod / str(time.monotonic())).mkdir())
+        self.upgrade("mounts")
+        self.release("tank/evicted", "evicted", "evicted pod")
+        self.check()
+
+    def test_destroyed_or_revoked(self):
+        """No successor can open these volumes, so their calls fail. The other volume goes on."""
+        pods = {}
+        for name in ("destroyed", "revoked"):
+            daos("container", "create", "--type=POSIX", "tank", name)
+            pods[name] = self.publish(f"tank/{name}", name, f"{name} pod")
+        daos("container", "destroy", "--force", "tank", "destroyed")
+        daos("container", "evict", "--all", "tank", "revoked")
+        daos("container", "update-acl", "tank", "revoked", "--entry=A::OWNER@:tT")
+        self.kill("mounts")
+        for (name, pod), code in zip(pods.items(), ("NOT_FOUND", "PERMISSION_DENIED")):
+            eventually(lambda: f"the mount of 'tank/{name}' has ended" in (self.dir / "node.log").read_text())
+            self.assertFalse(self.succeeds((pod / "waiting").mkdir, unless=OSError))
+            self.fails(errno.ENOTCONN, (pod / "new").mkdir)
+            with self.refuses(code):
+                self.publish(f"tank/{name}", name, "new pod")
+            self.release(f"tank/{name}", name, f"{name} pod")
+        self.start("mounts")
+        self.upgrade("node")
+        self.check(locked=False)
+
+    def test_snapshot_destroyed(self):
+        daos("container", "create", "--type=POSIX", "tank", "scheduled")
+        writer = self.publish("tank/scheduled", "writing", "writer")
+        daos("container", "create-snap", "--snap=monday", "tank", "scheduled")
+        pod = self.publish("tank/scheduled@monday", "snapshot", "reader")
+        daos("container", "destroy-snap", "--snap=monday", "tank", "scheduled")
+
+        def outdate():
+            writer.chmod(writer.stat().st_mode ^ 1)
+            os.listdir(pod)
+        self.fails(errno.ESTALE, eventually, outdate)
+        self.upgrade("mounts")
+        self.release("tank/scheduled@monday", "snapshot", "reader")
+        self.release("tank/scheduled", "writing", "writer")
+        self.check()
+
+    def test_rollback(self):
+        """The new pod's dfuse cannot start. That pod ends when it is told to, although the mount is `hard`."""
+        pod = self.publish("tank/home/", "hard", "hard pod", capability(mount_flags=["hard"]))
+        self.containers["mounts"].terminate()
+        self.containers["mounts"].wait()
+        self.kill("mounts")
+        self.check()
+        with unittest.mock.patch.dict(os.environ, DAOS_AGENT_DRPC_DIR=str(self.dir / "absent")):
+            self.start("mounts")
+        eventually(lambda: all(f"no dfuse serves '{name}'" in (self.dir / "mounts.log").read_text() for name in ("tank/home", "tank/home/")))
         self.containers["mounts"].terminate()
         eventually(lambda: self.containers["mounts"].poll() is not None)
         self.kill("mounts")
-        self.start("mounts")
-        self.release("tank/evicted", "evicted", "evicted pod")
         self.check()
+        self.assertIn(self.name, os.listdir(pod))
+        self.start("mounts")
+        self.release("tank/home/", "hard", "hard pod")
+
+    def test_change_under_way(self):
+        """A successor cannot tell whose change it is. The process may make none until it has closed the descriptor of its lost lock."""
+        os.pwrite(self.plain, bytes(MIB), 0)
+        dfuse, = dfuses(self.containers["mounts"])
+        engines = [int(pid) for pid in os.environ["ENGINES"].split()]
+        with open(f"mnt/{self.name}.plain", "rb", 0) as other, ThreadPoolExecutor() as pool:
+            for pid in engines:
+                os.kill(pid, signal.SIGSTOP)
+            write = pool.submit(os.pwrite, self.plain, b"under way", 0)
+            time.sleep(1)
+            os.kill(dfuse, signal.SIGSTOP)
+            for pid in engines:
+                os.kill(pid, signal.SIGCONT)
+            eventually(lambda: os.pread(other.fileno(), 9, 0) == b"under way")
+            os.kill(dfuse, signal.SIGKILL)
+            write.exception()
+        self.fails(errno.EIO, (self.pod / f"{self.name}.plain").write_text, "again")
+        self.assertIn(f"gets EIO for '{self.name}.plain'", (self.dir / "mounts.log").read_text())
+        os.dup2(self.plain, self.locked)
+        eventually(lambda: self.succeeds(os.pwrite, self.plain, b"again", 0, unless=OSError))
 
     def test_both_killed(self):
         for container in self.containers.values():
@@ -464,12 +561,6 @@ class WithoutServers(Case):
         eventually(lambda: self.succeeds(self.release, "tank/home", "other"))
         eventually(lambda: self.succeeds(self.publish, volume, "stage", "pod"))
         self.assertEqual((pod / "file").read_text(), "kept")
-
-    def succeeds(self, function, *args):
-        with contextlib.suppress(csi.Failed):
-            function(*args)
-            return True
-        return False
 
 
 if __name__ == "__main__":

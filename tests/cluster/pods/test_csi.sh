@@ -12,7 +12,10 @@ csi_controller() {
 	driver Controller
 }
 csi_node() { driver Node; }
-csi_takeover() { driver Takeover; }
+csi_takeover() {
+	no_rebuilds
+	ENGINES=$(engines) driver Takeover
+}
 csi_without_servers() {
 	no_rebuilds
 	ENGINES=$(engines) driver WithoutServers

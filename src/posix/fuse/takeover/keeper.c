@@ -159,8 +159,8 @@ successor_exec(const char *program, enum dfuse_role role)
 		 strerror(errno));
 }
 
-void
-successor_fail(const struct dfuse *d, const char *reason)
+static void __attribute__((noreturn))
+successor_exit(const struct dfuse *d, const char *reason, int status)
 {
 	char text[2 * REASON_BYTES];
 
@@ -168,7 +168,19 @@ successor_fail(const struct dfuse *d, const char *reason)
 	if (strcmp(reason, state_get()->reason) != 0)
 		user_tell(d, text);
 	snprintf(state_get()->reason, REASON_BYTES, "%s", reason);
-	_exit(1);
+	_exit(status);
+}
+
+void
+successor_fail(const struct dfuse *d, const char *reason)
+{
+	successor_exit(d, reason, 1);
+}
+
+void
+successor_give_up(const struct dfuse *d, const char *reason)
+{
+	successor_exit(d, reason, EXIT_ENDED);
 }
 
 /* --- the keeper --- */
@@ -213,6 +225,8 @@ is_needed(bool hard)
 		return false;
 	if (state->failure_nr++ == 0)
 		state->failing_ns = dfuse_now_ns();
+	else if (supervisor_takes_over())
+		return false;
 	failing = state->failure_nr > QUICK_TRY_NR;
 	if (failing && !hard && dfuse_now_ns() - state->failing_ns > GIVE_UP_S * SECOND_NS)
 		return false;

@@ -323,6 +323,7 @@ replace_finish(struct dfuse *d)
 	if (is_supervised()) {
 		keeper_appoint(0);
 		state_get()->clean = supervisor_tell(NEWS_LEAVING) && clean;
+		supervisor_takes_over();
 		_exit(0);
 	}
 	keeper = keeper_fork(&d->conf);

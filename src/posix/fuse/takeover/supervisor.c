@@ -16,7 +16,6 @@ enum {
 	HOLDS_IDX,
 	FD_MAX = 253, /* of one message */
 	HOLD_MAX = FD_MAX - HOLDS_IDX,
-	EXIT_ENDED = 3, /* no successor can serve this mount */
 	POLL_MS = 5,
 	THREADS_WAIT_MS = 1000,
 };
@@ -164,6 +163,13 @@ supervisor_tell(enum supervisor_news news)
 	sent = sendmsg(STDIN_FILENO, &msg, MSG_NOSIGNAL) == 1 && !holds.incomplete;
 	pthread_mutex_unlock(&holds.lock);
 	return sent;
+}
+
+/* Closing the socket would not do, because a dead dfuse may still have a thread. */
+bool
+supervisor_takes_over(void)
+{
+	return is_supervised() && shutdown(STDIN_FILENO, SHUT_WR) == 0;
 }
 
 /* The state names the device by its number. */

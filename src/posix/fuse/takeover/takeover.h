@@ -84,10 +84,13 @@ void keeper_become(const struct dfuse_conf *conf);
 void successor_exec(const char *program, enum dfuse_role role);
 /* End this successor or trial, and leave the mount as it is. */
 void successor_fail(const struct dfuse *d, const char *reason) __attribute__((noreturn));
+/* The same, but tell a supervisor that no later one can succeed. */
+void successor_give_up(const struct dfuse *d, const char *reason) __attribute__((noreturn));
 
 /* --- supervisor.c: without a supervisor, these do nothing --- */
 
 enum supervisor_news { NEWS_SERVING = 'S', NEWS_LEAVING = 'L' };
+enum { EXIT_ENDED = 3 }; /* no successor can serve this mount */
 
 bool is_supervised(void);
 /* Wait until no other dfuse uses the state. Call before the records or the library are used. */
@@ -99,6 +102,9 @@ void supervision_sessions_begin(void);
 int supervisor_ask(const struct dfuse_conf *conf);
 /* Send the device, the state and the holds. False: the supervisor lacks some. */
 bool supervisor_tell(enum supervisor_news news);
+/* Have the supervisor start the next successor. It may then end this container at once. False:
+ * there is no supervisor. */
+bool supervisor_takes_over(void);
 
 /* --- replace.c --- */
 
