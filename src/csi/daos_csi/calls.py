@@ -39,7 +39,7 @@ def require(request: Message, *names: str) -> None:
 
 
 def run(command: Sequence[str], timeout_s: float, lines: int = 1) -> "subprocess.CompletedProcess[str]":
-    """Run a program, and keep the last lines of its errors. This does not wait for the end of a killed one, which may be stuck in a mount."""
+    """Run a program, and keep its last lines of errors. This does not wait for a killed one, which may be stuck in a mount."""
     child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace")
     try:
         out, err = child.communicate(timeout=timeout_s)

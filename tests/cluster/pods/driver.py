@@ -495,7 +495,8 @@ class Takeover(Case):
         self.check()
         with unittest.mock.patch.dict(os.environ, DAOS_AGENT_DRPC_DIR=str(self.dir / "absent")):
             self.start("mounts")
-        eventually(lambda: all(f"no dfuse serves '{name}'" in (self.dir / "mounts.log").read_text() for name in ("tank/home", "tank/home/")))
+        log = self.dir / "mounts.log"
+        eventually(lambda: all(f"no dfuse serves '{name}'" in log.read_text() for name in ("tank/home", "tank/home/")))
         self.containers["mounts"].terminate()
         eventually(lambda: self.containers["mounts"].poll() is not None)
         self.kill("mounts")
