@@ -355,8 +355,8 @@ nothing_but_drives() { # the directory is lost together with all system disks
 	deploy --yes
 	said 'recover the management service'
 	data_is_intact
-	on admin cp lost2/daos-deploy.yml .
-	deploy --yes
+	deploy --users physics --keep-destroyed 2w --yes
+	not said 'keep_destroyed|let group' # the recovery has left the pool as it was
 }
 
 unrecorded_member() { # srv1 has lost all its disks, dmg works nowhere, and the file does not say that srv1 was formatted
