@@ -2,7 +2,8 @@
  * Placement: which targets hold the shards of one redundancy group. A pure function of pool map and
  * object id. Slots, walks and domains are version 1. Version 2 (ring.c) makes the first choice of
  * targets instead, and offers spares before a walk. All else is the same for both.
- * Version 3 also limits the members in one rack (racks.c).
+ * Version 3 also limits the members in one rack (racks.c), and has a table for objects with one
+ * group (rows.c).
  *
  * Slots. There are 2^n slots; the target with id t is in slot t; n is fixed when the pool is made,
  * with room for at least four times its targets. Each object has its own pseudo-random permutation
@@ -55,7 +56,7 @@
 #include "base/hash.h"
 #include "cluster/map/bypass.h"
 #include "cluster/map/possible.h"
-#include "cluster/map/ring.h"
+#include "cluster/map/rows.h"
 #include "proto/object/summary_defs.h"
 
 enum {
@@ -358,12 +359,31 @@ static void __attribute__((noinline)) members_mix(struct placer *pl, uint32_t *i
 	pl->id_end = pl->map->id_nr;
 }
 
+/* For the members whose targets have not entered. The limit rises until there is a place. */
+static bool __attribute__((noinline))
+members_complete(struct placer *pl, uint32_t group, uint32_t *ids)
+{
+	const uint32_t size = pl->shape->group_size;
+	bool found = false;
+
+	if (pl->map->by_racks) {
+		pl->avoided_rack = UINT32_MAX;
+		pl->rack_limit = pool_map_rack_limit(pl->map, size, pl->shape->rank_level);
+		for (; !found && pl->rack_limit < size; pl->rack_limit++)
+			found = members_find(pl, group, ids, true);
+		pl->rack_limit = 0;
+	}
+	return found || members_find(pl, group, ids, true);
+}
+
 /* The targets before any departure. Returns as members_find(). */
 static bool
 members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 {
 	if (pl->by_ring)
 		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
+	else if (rows_place(pl->map, pl->shape))
+		rows_group((struct ring_object){pl->map, pl->shape, pl->seed}, ids);
 	else if (pl->map->rings[pl->lvl]->unequal_id < pl->id_end && pl->shape->group_nr == 1 &&
 		 pl->shape->group_size > 1)
 		members_mix(pl, ids);
@@ -371,7 +391,7 @@ members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 		return members_find(pl, group, ids, false);
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
 		if (ids[i] == MAP_NO_TARGET)
-			return members_find(pl, group, ids, true);
+			return members_complete(pl, group, ids);
 	return true;
 }
 
@@ -781,7 +801,8 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.perm.sbox = NULL;
 	pl.rack_limit = 0;
 	pl.id_end = map->id_nr;
-	pl.by_ring = map->by_racks ? shape->group_size > 1 : ring_places(oid, shape);
+	pl.by_ring =
+	    map->by_racks ? shape->group_size > 1 && shape->group_nr > 1 : ring_places(oid, shape);
 	pl.used_nr = 0;
 	pl.replay = pl.part = pl.no_object = false;
 	pl.seq = pl.first_rule = pl.rule_end = 0;

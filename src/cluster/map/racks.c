@@ -205,11 +205,10 @@ rack_is_depleted(const struct pool_map *map, uint32_t rack, uint32_t seq)
 	return 2 * gone_nr > map->rack_member_nr[rack];
 }
 
-/* Does a lost member always find a place in its own rack? */
-static bool
-rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uint32_t limit)
+static uint32_t
+usable_dom_nr(const struct pool_map *map, uint32_t rack, enum map_level lvl)
 {
-	uint32_t usable_nr = 0, dom_nr = 0;
+	uint32_t nr = 0;
 
 	for (const struct map_domain *d = map->doms[lvl]; d < map->doms[lvl] + map->dom_nr[lvl];
 	     d++) {
@@ -217,10 +216,22 @@ rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uin
 
 		for (uint32_t i = 0; d->rack == rack && i < d->run_nr; i++)
 			usable |= map->runs[d->runs[i]].first.role == TGT_ROLE_IN;
-		dom_nr += d->rack == rack && d->run_nr > 0;
-		usable_nr += usable;
+		nr += usable;
 	}
-	return usable_nr >= MIN(limit, dom_nr) && !rack_is_depleted(map, rack, UINT32_MAX);
+	return nr;
+}
+
+/* Does a lost member always find a place in its own rack? */
+static bool
+rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uint32_t limit)
+{
+	uint32_t dom_nr = 0;
+
+	for (const struct map_domain *d = map->doms[lvl]; d < map->doms[lvl] + map->dom_nr[lvl];
+	     d++)
+		dom_nr += d->rack == rack && d->run_nr > 0;
+	return usable_dom_nr(map, rack, lvl) >= MIN(limit, dom_nr) &&
+	       !rack_is_depleted(map, rack, UINT32_MAX);
 }
 
 /* Replacements for a rack's own targets never add to its members. */
@@ -255,6 +266,33 @@ departures_have_room(const struct pool_map *map, bool rank_level, uint32_t limit
 	return true;
 }
 
+/* The plans also count servers that have not entered, if later ones have. Others stand in for those
+ * within the limit if the rack has enough, and if no limit since has counted on them. */
+static bool
+absentees_have_room(const struct pool_map *map, uint32_t group_size, bool rank_level,
+		    uint32_t limit)
+{
+	const struct rings *t = rings_of(map, rank_level);
+	const enum map_level lvl = rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
+	uint32_t first = t->nr;
+
+	for (uint32_t r = 0, ring = 0; r < map->run_nr && ring <= t->entered;
+	     ring += ring_ends_at(map, r++)) {
+		if (map->runs[r].first.role != TGT_ROLE_NEW)
+			continue;
+		first = MIN(first, MAX(ring, 1) - 1);
+		if (usable_dom_nr(map, map->runs[r].rack, lvl) < limit)
+			return false;
+	}
+	for (uint32_t ring = first; ring <= t->entered; ring++) {
+		const struct rack_plan *plan = rack_plan_of(t, ring, group_size);
+
+		if (plan != NULL && plan->limit > limit)
+			return false;
+	}
+	return true;
+}
+
 bool
 pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool rank_level,
 			  uint32_t target_id)
@@ -265,7 +303,8 @@ pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool 
 		return false;
 	for (; map != NULL; map = map->rest) {
 		for (const struct pool_map *layout = map; layout != NULL; layout = layout->before) {
-			if (pool_map_rack_limit(layout, group_size, rank_level) > limit)
+			if (pool_map_rack_limit(layout, group_size, rank_level) > limit ||
+			    !absentees_have_room(layout, group_size, rank_level, limit))
 				return false;
 			if (target_id != RACK_ANY &&
 			    all_have_left_from(layout, map_run_of(layout, target_id)->rack))

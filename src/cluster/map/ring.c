@@ -17,8 +17,8 @@
  * Departures. The offsets that no group has give spare targets. Lost targets with neighbouring ids,
  * such as those of one server, try different spares.
  *
- * Version 3 samples a ring that lists the racks one after the other (racks.c), also for objects
- * with one group.
+ * Version 3 samples a ring that lists the racks one after the other (racks.c). Its objects with
+ * one group have a table instead (rows.c).
  */
 #include "cluster/map/ring.h"
 
@@ -28,8 +28,6 @@
 #include "base/hash.h"
 
 enum { SHUFFLE_ROUNDS = 3, KEY_BITS = 21, SPARE_ATTEMPTS = 8, TOGETHER_NR = 2 };
-
-#define DRAW_FACTOR 0x5851f42d4c957f2dull /* of a linear congruential generator */
 
 /* One group on one ring. */
 struct sample {
@@ -48,12 +46,6 @@ struct point {
 	bool added; /* by the ring's extension */
 	bool has_old_domain;
 };
-
-static inline uint32_t
-scale(uint32_t hash, uint32_t nr)
-{
-	return (uint32_t)((uint64_t)hash * nr >> 32);
-}
 
 /* A permutation of the numbers below nr: one of the next power of two, with cycle walking. */
 static inline uint32_t
@@ -78,7 +70,7 @@ shuffle(uint32_t x, uint32_t nr, uint64_t key)
 static inline uint32_t
 rotate(uint32_t x, uint32_t nr, uint64_t key)
 {
-	x += scale((uint32_t)(key >> 32), nr);
+	x += ring_scale((uint32_t)(key >> 32), nr);
 	return x < nr ? x : x - nr;
 }
 
@@ -147,7 +139,8 @@ sample_of(const struct ring_object *obj, uint32_t ring_idx, uint32_t group)
 	}
 	/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): a ring has enough domains */
 	s.lap = group / s.stride;
-	s.start = shuffle(group % s.stride, s.stride, ~s.key) + scale((uint32_t)rotation, s.length);
+	s.start =
+	    shuffle(group % s.stride, s.stride, ~s.key) + ring_scale((uint32_t)rotation, s.length);
 	s.first_member = ((uint32_t)(rotation >> 32) + group) % obj->shape->group_size;
 	return s;
 }
@@ -158,7 +151,8 @@ static uint32_t
 window_turn(const struct sample *s, const struct rack_window *w, uint32_t listed)
 {
 	const uint32_t drawn =
-	    (scale((uint32_t)hash_u64(s->key - w->first_arc - 1), w->length) + s->lap * listed) %
+	    (ring_scale((uint32_t)hash_u64(s->key - w->first_arc - 1), w->length) +
+	     s->lap * listed) %
 	    w->length;
 	uint32_t rest = drawn;
 
@@ -220,7 +214,7 @@ point_in(const struct sample *s, const struct ring_arc *a, uint32_t pos)
 	/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): no domain is empty */
 	const uint32_t dom = s->plan != NULL ? rotate(pos / listed, a->dom_nr, key)
 					     : shuffle(pos / listed, a->dom_nr, key);
-	const uint32_t idx0 = scale((uint32_t)hash_u64(key + dom + 1), a->size);
+	const uint32_t idx0 = ring_scale((uint32_t)hash_u64(key + dom + 1), a->size);
 	uint32_t idx = (idx0 + pos % listed + s->lap * s->stride) % a->size;
 	struct point p = {.added = idx >= a->old_size, .has_old_domain = a->old_size > 0};
 	const struct ring_span *span = &s->rings->spans[s->rings->first_span[a->first_dom + dom]];
@@ -567,7 +561,7 @@ ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t atte
 	if (attempt >= MIN(spare_nr / step, SPARE_ATTEMPTS) ||
 	    spares_crowded(obj.map, t, seq, MAX(step, spare_nr / 2), step))
 		return MAP_NO_TARGET;
-	spare = (lost_id + attempt * step + scale((uint32_t)obj.seed, spare_nr)) % spare_nr;
+	spare = (lost_id + attempt * step + ring_scale((uint32_t)obj.seed, spare_nr)) % spare_nr;
 	spare = shuffle(spare, spare_nr, obj.seed);
 	for (uint32_t r = t->nr; r-- > first;) {
 		const struct sample s = sample_of(&obj, r, obj.shape->group_nr + spare / size);
@@ -587,7 +581,7 @@ ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id)
 	const struct map_rank *rank = &obj.map->ranks[run->dom[MAP_LVL_RANK]];
 	const uint64_t rotation = hash_combine(obj.seed, map_run_of(obj.map, lost_id)->first.rank);
 	const uint32_t index =
-	    (lost_id + scale((uint32_t)rotation, rank->target_nr)) % rank->target_nr;
+	    (lost_id + ring_scale((uint32_t)rotation, rank->target_nr)) % rank->target_nr;
 	const struct map_target t =
 	    pool_map_target_find(obj.map, run->first.id - run->first.index + index);
 

@@ -63,7 +63,17 @@ struct rings {
 	uint32_t unequal, unequal_id;
 	struct rack_plan *plans; /* NULL in version 2 */
 	struct rack_window *windows;
+	struct rows *rows; /* rows.h; NULL in version 2 */
 };
+
+#define DRAW_FACTOR 0x5851f42d4c957f2dull /* of a linear congruential generator */
+
+/* Turn a hash into a number below nr. */
+static inline uint32_t
+ring_scale(uint32_t hash, uint32_t nr)
+{
+	return (uint32_t)((uint64_t)hash * nr >> 32);
+}
 
 /* --- racks.c --- */
 
@@ -92,6 +102,8 @@ rack_plan_of(const struct rings *t, uint32_t ring_idx, uint32_t group_size)
 /* Set map->rings. Call rings_destroy() also after an error. */
 int rings_create(struct pool_map *map);
 void rings_destroy(struct pool_map *map);
+/* Is run number r the last one of its ring? */
+bool ring_ends_at(const struct pool_map *map, uint32_t r);
 
 /* --- ring.c --- */
 

@@ -13,7 +13,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "cluster/map/ring.h"
+#include "cluster/map/rows.h"
 #include "proto/feature.h"
 
 struct domain {
@@ -34,8 +34,8 @@ struct builder {
 	uint32_t span_nr, arc_room;
 };
 
-static bool
-ends_ring(const struct pool_map *map, uint32_t r)
+bool
+ring_ends_at(const struct pool_map *map, uint32_t r)
 {
 	return r + 1 == map->run_nr ||
 	       MAX(map->runs[r].first.in_ver, 1) != MAX(map->runs[r + 1].first.in_ver, 1);
@@ -84,7 +84,7 @@ domains_sort(struct builder *b)
 			d->first_size += run->nr;
 		d->span_nr += begins_span(d, run);
 		d->end_id = run->first.id + run->nr;
-		b->rings->nr += ends_ring(b->map, r);
+		b->rings->nr += ring_ends_at(b->map, r);
 		b->rings->departed_nr += has_departed(run);
 	}
 	qsort(b->doms, b->dom_nr, sizeof(*b->doms), domain_cmp);
@@ -180,7 +180,7 @@ static void
 unequal_find(const struct pool_map *map, struct rings *t)
 {
 	for (uint32_t r = 0; r < map->run_nr && !differs_in_size(map, &map->runs[r]); r++) {
-		if (ends_ring(map, r)) {
+		if (ring_ends_at(map, r)) {
 			t->unequal++;
 			t->unequal_id = map->runs[r].first.id + map->runs[r].nr;
 		}
@@ -207,10 +207,12 @@ rings_fill(struct builder *b)
 			t->v[ring_nr].has_entered = true;
 			t->entered = ring_nr;
 		}
-		if (ends_ring(b->map, r))
+		if (ring_ends_at(b->map, r))
 			rc = ring_end(b, &t->v[ring_nr++]);
 	}
-	return rc == 0 && b->map->by_racks ? rack_plans_create(t) : rc;
+	if (rc != 0 || !b->map->by_racks)
+		return rc;
+	return rack_plans_create(t) ?: rows_create(b->map, b->lvl, &t->rows);
 }
 
 static int
@@ -259,6 +261,7 @@ level_destroy(struct rings *t)
 	free(t->departed);
 	free(t->plans);
 	free(t->windows);
+	rows_destroy(t->rows);
 	free(t);
 }
 

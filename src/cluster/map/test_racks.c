@@ -65,11 +65,20 @@ server_leave(struct site *s, uint32_t rank)
 	for (size_t i = 0; i < s->tm.msg->n_targets; i++) {
 		Mgmt__Target *t = s->tm.msg->targets[i];
 
-		if (t->rank == rank) {
+		if (t->rank == rank && t->role != TGT_ROLE_NEW) {
 			t->role = t->goal = TGT_ROLE_OUT;
 			t->out_seq = s->out_seq;
 		}
 	}
+}
+
+/* Its extension was called off. */
+static void
+server_stay_out(struct site *s, uint32_t rank)
+{
+	for (size_t i = 0; i < s->tm.msg->n_targets; i++)
+		if (s->tm.msg->targets[i]->rank == rank)
+			test_map_state(&s->tm, s->tm.msg->targets[i]->id, TGT_ST_NEW, 0);
 }
 
 struct survey {
@@ -244,6 +253,80 @@ test_extension_moves_its_share(void **state)
 	test_map_fini(&s.tm);
 }
 
+/* How many of the members that the map moves go to its old targets, over all that move. */
+static double
+needless_moves(const struct pool_map *before, const struct pool_map *after, daos_oclass_id_t class)
+{
+	uint32_t moved_nr = 0, needless_nr = 0;
+	struct oclass_shape shape;
+
+	assert_int_equal(oclass_shape(before, class, 0, &shape), 0);
+	for (uint64_t n = 0; n < OBJECT_NR; n++) {
+		struct place_shard old[PLACE_SHARD_MAX], new[PLACE_SHARD_MAX];
+
+		assert_int_equal(place_group(before, (daos_obj_id_t){.lo = n}, &shape, 0, old), 0);
+		assert_int_equal(place_group(after, (daos_obj_id_t){.lo = n}, &shape, 0, new), 0);
+		for (uint32_t m = 0; m < shape.group_size; m++) {
+			const bool moved = new[m].target_id != old[m].target_id;
+
+			moved_nr += moved;
+			needless_nr += moved && new[m].target_id < pool_map_target_nr(before);
+		}
+	}
+	assert_true(moved_nr > 0);
+	return (double)needless_nr / moved_nr;
+}
+
+/* The racks grow by a server each, and then by whole racks. The rows double several times. */
+static void
+test_rows_through_extensions(void **state)
+{
+	static const daos_oclass_id_t of_one_group[] = {OC_RP_2G1, OC_RP_3G1, OC_EC_4P2G1};
+	struct site s;
+
+	site_init(&s);
+	racks_add(&s, 0, 3, 2, 2);
+	for (uint32_t step = 0; step < 10; step++) {
+		struct pool_map *before = test_map_make(&s.tm), *after;
+
+		if (step < 6)
+			racks_add(&s, 0, 3, 1, 2);
+		else
+			racks_add(&s, step - 3, step - 2, 8, 2);
+		after = test_map_make(&s.tm);
+		for (size_t c = 0; c < sizeof(of_one_group) / sizeof(*of_one_group); c++) {
+			const bool limit_falls = step == 8 && of_one_group[c] == OC_EC_4P2G1;
+
+			assert_true(needless_moves(before, after, of_one_group[c]) <
+				    (limit_falls ? 0.5 : 0.02));
+			assert_true(step % 4 != 1 ||
+				    survey(&s, of_one_group[c], 200000).fullest < 1.07);
+		}
+		pool_map_put(before);
+		pool_map_put(after);
+	}
+	assert_least_in_a_rack(&s, 7);
+	test_map_fini(&s.tm);
+}
+
+/* Servers whose extension was called off get nothing, and the later extensions keep to the limit.
+ */
+static void
+test_servers_that_never_entered(void **state)
+{
+	struct site s;
+
+	site_init(&s);
+	racks_add(&s, 0, 3, 3, 4);
+	racks_add(&s, 0, 1, 1, 4);
+	racks_add(&s, 0, 3, 1, 4);
+	racks_add(&s, 0, 3, 1, 4);
+	server_stay_out(&s, 9);
+	server_stay_out(&s, 10);
+	assert_least_in_a_rack(&s, 3);
+	test_map_fini(&s.tm);
+}
+
 static void
 test_rebuilds(void **state)
 {
@@ -306,6 +389,8 @@ test_random_sites(void **state)
 			else
 				servers_add(&s, (draw >> 8) % (2 + seed % 5), 1 + (draw >> 16) % 3,
 					    1 + (draw >> 24) % 8);
+			if (step > 8 && draw % 16 == 1 && seed % 2 == 0)
+				server_stay_out(&s, s.rank_nr - 1);
 			s.in_ver += step >= 8;
 			if (step >= 8)
 				survey(&s, classes[(draw >> 32) % CLASS_NR], 300);
@@ -330,7 +415,7 @@ test_fixed_results(void **state)
 			digest = hash_combine(digest, survey(&s, *c, 200).digest);
 		server_leave(&s, rank);
 	}
-	assert_int_equal(digest, 0xceb77c3fd941de74);
+	assert_int_equal(digest, 0xb7154974f6879a72);
 	test_map_fini(&s.tm);
 }
 
@@ -342,6 +427,8 @@ main(void)
 	    cmocka_unit_test(test_even),
 	    cmocka_unit_test(test_grows_by_single_servers),
 	    cmocka_unit_test(test_extension_moves_its_share),
+	    cmocka_unit_test(test_rows_through_extensions),
+	    cmocka_unit_test(test_servers_that_never_entered),
 	    cmocka_unit_test(test_rebuilds),
 	    cmocka_unit_test(test_unequal_racks),
 	    cmocka_unit_test(test_random_sites),
