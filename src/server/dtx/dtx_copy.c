@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "server/dtx/dtx.h"
-#include "store/vos/vos.h"
+#include "store/vos/vos_reserve.h"
 
 static int co_fn
 write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
@@ -10,7 +10,7 @@ write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 	const struct iovec *iov;
 	struct vos_update *up;
 	uint32_t nr;
-	int rc = vos_update_begin(vos, io, &up);
+	int rc = vos_copy_begin(vos, io, &up);
 
 	if (rc != 0)
 		return rc;

@@ -15,6 +15,7 @@
 #include "proto/opcodes.h"
 #include "server/cont/cont_pins.h"
 #include "server/ec/ec_internal.h"
+#include "store/vos/vos_reserve.h"
 
 enum {
 	REPLICA_PARTS = 16, /* replicas over parity may take this part of its length */
@@ -287,7 +288,7 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 			 ec_short_has_room(s->b.g.pool, true);
 	ec_fold_io(s->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr, iods,
 		   &io);
-	rc = vos_update_begin(s->b.g.vos, &io, &up);
+	rc = vos_copy_begin(s->b.g.vos, &io, &up);
 	if (rc != 0)
 		return rc;
 	iov = vos_update_iov(up, 0, &nr);

@@ -17,6 +17,7 @@
 #include "server/rebuild/resync_pass.h"
 #include "server/rebuild/position.h"
 #include "proto/feature.h"
+#include "store/vos/vos_reserve.h"
 
 static bool
 pass_begin(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
@@ -237,7 +238,10 @@ catch_round(struct dtx_svc *svc, bool late, uint32_t round_nr)
 		pool_tab_walk(svc->conts->pools, pick_behind, &pick);
 		if (pick.pool == NULL)
 			break;
+		/* By now, deletions and aggregation have made what room they can. */
+		vos_pool_overflow_set(pick.pool->vos, late && pick.pool->resync.full);
 		rc = pass_begin(&p, svc, pick.pool) ? pass_run(&p) : 0;
+		vos_pool_overflow_set(pick.pool->vos, false);
 		if (rc != 0)
 			pass_failed(&p, rc, late);
 		pool_shard_leave(pick.pool);

@@ -130,6 +130,7 @@ struct vos_pool {
 	/* extents that aggregation merged since the pool was opened, and what it copied for that */
 	uint64_t merged_nr;
 	uint64_t merged_bytes;
+	bool overflows; /* vos_pool_overflow_set() */
 	bool log_from_tier;
 	bool read_only;
 	bool data_optional;

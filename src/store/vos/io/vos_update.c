@@ -7,6 +7,7 @@
  */
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/io/vos_update.h"
+#include "store/vos/vos_reserve.h"
 
 enum {
 	UPDATE_FREE_MAX = 256,
@@ -149,7 +150,7 @@ goes_inline(const struct vos_update *up, uint64_t bytes)
 {
 	const struct vos_cont *cont = up->cont;
 
-	return vos_goes_inline(cont, bytes) &&
+	return (up->overflows || vos_goes_inline(cont, bytes)) &&
 	       (cont->pool->space == NULL || up->buf_bytes + bytes <= VOS_UPDATE_INLINE_MAX);
 }
 
@@ -579,8 +580,9 @@ update_prepare(struct vos_update *up)
 	return iovs_build(up);
 }
 
-int co_fn
-vos_update_begin(struct vos_cont *cont, const struct vos_io *io, struct vos_update **ret_up)
+static int co_fn
+update_begin(struct vos_cont *cont, const struct vos_io *io, bool overflows,
+	     struct vos_update **ret_up)
 {
 	struct vos_update *up;
 	int rc;
@@ -594,6 +596,7 @@ vos_update_begin(struct vos_cont *cont, const struct vos_io *io, struct vos_upda
 	if (up == NULL)
 		return -DER_NOMEM;
 	up->io = *io;
+	up->overflows = overflows;
 	if (io->lost && cont->csum.len == 0)
 		up->io.op_nr = VOS_OP_LOST;
 	up->owner = vos_order_owner(cont, io->order);
@@ -606,6 +609,33 @@ vos_update_begin(struct vos_cont *cont, const struct vos_io *io, struct vos_upda
 	}
 	*ret_up = up;
 	return 0;
+}
+
+int co_fn
+vos_update_begin(struct vos_cont *cont, const struct vos_io *io, struct vos_update **ret_up)
+{
+	return update_begin(cont, io, false, ret_up);
+}
+
+void
+vos_pool_overflow_set(struct vos_pool *pool, bool on)
+{
+	pool->overflows = on && pool->space != NULL;
+}
+
+int co_fn
+vos_copy_begin(struct vos_cont *cont, const struct vos_io *io, struct vos_update **ret_up)
+{
+	int rc = vos_update_begin(cont, io, ret_up);
+	uint64_t free_bytes, total;
+
+	if (rc != -DER_NOSPACE || !cont->pool->overflows)
+		return rc;
+	free_bytes = heap_free_bytes(cont->pool->heap, &total);
+	if (free_bytes <= total / 2)
+		return rc;
+	rc = update_begin(cont, io, true, ret_up);
+	return rc == -DER_REC2BIG ? -DER_NOSPACE : rc;
 }
 
 const struct iovec *

@@ -45,6 +45,7 @@ struct vos_update {
 	struct vos_io io;
 	struct vos_key dkey;
 	bool replay;    /* VOS_ORDER_REPLAY */
+	bool overflows; /* its values go to the heap, whatever their size */
 	bool written;   /* the data are on the device */
 	bool evicts;    /* vos_update_evict() */
 	uint64_t owner; /* of read timestamps, with io.order */

@@ -111,7 +111,43 @@ blob_is_on(struct site *s, uint64_t object, uint32_t node)
 	return (file_nodes(&f) >> node & 1) != 0;
 }
 
-/* More is written for a server that is off than it can hold. Health says so until there is room. */
+static void
+blobs_on(struct site *s, uint32_t node, uint32_t nr, enum blob_op op)
+{
+	sc_use(&s->sc, 0);
+	for (uint32_t i = 0; nr > 0; i++) {
+		if (blob_is_on(s, i, node)) {
+			SC_RC(blob(s, i, 0, op));
+			nr--;
+		}
+	}
+}
+
+/* A little more is written for a server that is off than its bulk tier holds. */
+void
+scene_resync_overflows(uint64_t seed)
+{
+	enum { BLOB_NR = 140 };
+	struct site *s = site_create(seed, 5, 1, 0);
+	const uint32_t node = s->order[0];
+
+	SC_CHECK(BLOB_NR * BLOB_BYTES > space_of(s, node).nvme_total);
+	sc_stop(&s->sc, node);
+	blobs_on(s, node, BLOB_NR, BLOB_PUT);
+	sc_start(&s->sc, node);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	for (uint32_t i = 1; i < 5; i++) {
+		sc_stop(&s->sc, s->order[i]);
+		blobs_on(s, node, BLOB_NR, BLOB_GET);
+		sc_start(&s->sc, s->order[i]);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	}
+	blobs_on(s, node, BLOB_NR, BLOB_PUNCH);
+	site_pass_ms(s, 20000);
+	site_finish(s);
+}
+
+/* Much more is written. Half of the metadata tier stays free, and health asks for room. */
 void
 scene_resync_full(uint64_t seed)
 {
@@ -119,16 +155,11 @@ scene_resync_full(uint64_t seed)
 	uint32_t node = s->order[0];
 
 	sc_stop(&s->sc, node);
-	sc_use(&s->sc, 0);
-	for (uint32_t i = 0, nr = 0; nr < 140; i++) {
-		if (blob_is_on(s, i, node)) {
-			SC_RC(blob(s, i, 0, BLOB_PUT));
-			nr++;
-		}
-	}
+	blobs_on(s, node, 220, BLOB_PUT);
 	sc_start(&s->sc, node);
 	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", node, true, 30 * SC_SEC));
-	site_pass_ms(s, roll(s, 8000));
+	site_pass_ms(s, 15000 + roll(s, 8000));
+	SC_CHECK(space_of(s, node).scm_free > space_of(s, node).scm_total / 3);
 	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_waits", node) == 1);
 	SC_RC(sc_resize(&s->sc, "tank", 16 << 20, 32 << 20, 30 * SC_SEC));
 	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", node, false, 30 * SC_SEC));

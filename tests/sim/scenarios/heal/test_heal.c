@@ -312,6 +312,7 @@ main(int argc, char **argv)
 	    {"crawling", scene_crawling},
 	    {"second-failure", scene_second_failure},
 	    {"no-room", scene_no_room},
+	    {"resync-overflows", scene_resync_overflows},
 	    {"resync-full", scene_resync_full},
 	    {"refill", scene_refill},
 	    {"refill-missed", scene_refill_missed},
