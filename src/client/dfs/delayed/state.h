@@ -78,7 +78,7 @@ struct buffer_ops {
 	void (*recalled)(struct delay *dl);
 };
 
-enum { VERDICT_NR = 64 };
+enum { VERDICT_NR = 64, OUTLOOK_NR = 16 };
 
 struct behind {
 	dfs_t *dfs;
@@ -109,6 +109,12 @@ struct behind {
 		uint64_t until_ns;
 		bool limited; /* the user has a limit of rates, and so may delay nothing */
 	} verdicts[VERDICT_NR];
+	/* Without grants: what the service last said about the pool, and about some projects. */
+	struct outlook {
+		uint32_t project;
+		uint64_t due_ns;
+		bool has_room;
+	} of_pool, of_quotas[OUTLOOK_NR];
 
 	struct htable losses;
 	struct list losses_by_age;
@@ -161,8 +167,9 @@ int behind_pass(dfs_t *dfs);
 
 /* --- grant.c; without the lock --- */
 
-/* Add room for one update to *room. False: the servers grant none. A pool that lacks the feature
- * needs none. bytes are those of its values, and with inserts it adds a name. */
+/* Add room for one update to *room. False: the servers grant none. In a pool that lacks the
+ * feature: the pool or a quota is nearly full. bytes are those of its values, and with inserts it
+ * adds a name. */
 bool room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_t *dkey,
 	       size_t bytes, bool inserts, struct room **room);
 bool room_take_slot(struct behind *b, uint64_t session, daos_obj_id_t oid, const char *name,

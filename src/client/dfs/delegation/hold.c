@@ -401,8 +401,6 @@ obtain(struct slot s, enum want want, uint64_t key)
 		a.deleg.name = s.key[0] != '\0' && strcmp(s.key, ".") != 0 ? s.key : NULL;
 		a.s.oid = a.deleg.name != NULL ? slot_object(s) : s.oid;
 	}
-	if (want == WANT_WRITE)
-		log_room_check(r);
 	if (want == WANT_WRITE || want == WANT_EXTENSION)
 		a.extension = extension_known(s.dir);
 	if (!may_be_worth_asking(r, id, &a))

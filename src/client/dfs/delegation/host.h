@@ -19,9 +19,8 @@ struct dfs_host {
 	/* Is the running job the lookup of a file that its caller opens for reading? May be NULL.
 	 */
 	bool (*opens_to_read)(void *host);
-	/* These are needed only by a mount that delays changes. */
+	/* This is needed only by a mount that delays changes. */
 	bool (*waits_without_limit)(void *host);
-	bool (*has_room)(void *host);
 };
 
 /* The delegations under which the host may keep something, until then or until it is recalled. */

@@ -7,7 +7,6 @@
 
 #include "base/hash.h"
 #include "client/dfs/delegation/delegation.h"
-#include "client/lib/grant.h"
 #include "client/object/caller.h"
 
 enum {
@@ -15,8 +14,6 @@ enum {
 	BATCH_BYTES = 3 << 20, /* so that a batch fits the credit of net/rpc/rpc_credit.h */
 	LOG_NR = 4 * BATCH_NR, /* beyond these, callers wait */
 	LOG_BYTES = 12 << 20,
-	ROOM_MS = 10000,
-	ROOM_BYTES = 64 << 20,
 	ACL_INDEX_BYTES = 512, /* for its key and its trees on a target */
 	CLAIMS_MS = 60000,
 	AGAIN_MS = 1000,
@@ -113,32 +110,9 @@ change_bytes(const struct change *c)
 bool
 log_may_grow(const struct delegs *r)
 {
-	return r->delays && r->dfs->behind != NULL && !r->ending && !r->full &&
-	       r->failing_ns == 0 && r->change_nr < 2 * LOG_NR &&
-	       r->change_bytes < 2 * (size_t)LOG_BYTES &&
+	return r->delays && r->dfs->behind != NULL && !r->ending && r->failing_ns == 0 &&
+	       r->change_nr < 2 * LOG_NR && r->change_bytes < 2 * (size_t)LOG_BYTES &&
 	       (r->direct_ns == 0 || mono_ns() > r->direct_ns);
-}
-
-void
-log_room_check(struct delegs *r)
-{
-	uint64_t now_ns = mono_ns();
-	bool due, room;
-
-	delegs_lock(r);
-	due = r->delays && (r->room_ns == 0 || now_ns > r->room_ns + ROOM_MS * MS_NS ||
-			    r->room_bytes > ROOM_BYTES);
-	if (due) {
-		r->room_ns = now_ns;
-		r->room_bytes = 0;
-	}
-	delegs_unlock(r);
-	if (!due)
-		return;
-	room = dc_grant_possible(r->dfs->coh) || r->ops->has_room(r->host);
-	delegs_lock(r);
-	r->full = !room;
-	delegs_unlock(r);
 }
 
 static bool
@@ -595,7 +569,6 @@ log_cut(struct delegs *r, struct change *last, bool lost)
 		INVARIANT(lost || !makes_dir(ch) || !is_unclaimed(r, ch->e.oid));
 		r->change_nr--;
 		r->change_bytes -= change_bytes(ch);
-		r->room_bytes += change_bytes(ch);
 		if (lost)
 			object_forget(r, ch->oid);
 		if (lost && makes_dir(ch))
@@ -709,7 +682,6 @@ log_store(struct delegs *r)
 		first = log_cut(r, last, false);
 		delegs_unlock(r);
 		changes_free(r->dfs, first);
-		log_room_check(r);
 	} else if (dc_session_ended(r->dfs->coh, session, false)) {
 		log_lose(r, session, ESTALE);
 	} else if (is_refusal(rc) && first->seq != last->seq) {

@@ -263,12 +263,10 @@ struct delegs {
 	_Atomic int loss_err; /* of the last, for programs */
 	uint64_t failing_ns;  /* since when the servers do not answer; 0: they do */
 	uint64_t direct_ns;   /* until then nothing is delayed */
-	bool full;
 	/* Of the job that stores it: the last array, whose handle knows the groups that are in use.
 	 */
 	daos_obj_id_t array_oid;
 	daos_handle_t array_oh;
-	uint64_t room_ns, room_bytes; /* when it asked for room, and what it has stored since */
 };
 
 /* --- locks.c --- */
@@ -550,8 +548,6 @@ bool log_append(struct delegs *r, struct change *first);
 /* Start the jobs after log_append(), and wait if the log is too long. The caller must not hold the
  * lock. */
 void log_throttle(struct delegs *r);
-/* Without FEAT_RESERVATIONS, let the log take nothing while the pool is nearly full. */
-void log_room_check(struct delegs *r);
 bool log_may_grow(const struct delegs *r);
 bool log_is_due(const struct delegs *r);
 /* Wait until the change seq is stored or lost. EIO: the servers do not answer. */

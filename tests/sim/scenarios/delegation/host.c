@@ -44,12 +44,6 @@ host_says_no(void *host)
 	return false;
 }
 
-static bool
-host_has_room(void *host)
-{
-	return true;
-}
-
 static void
 host_tell(void *host, const char *line)
 {
@@ -75,8 +69,7 @@ static const struct dfs_host host_ops = {.start = host_start,
 					 .recall = host_recall,
 					 .sleep = host_sleep,
 					 .ending = host_says_no,
-					 .waits_without_limit = host_says_no,
-					 .has_room = host_has_room};
+					 .waits_without_limit = host_says_no};
 
 static int
 host_wait(const void *key, uint64_t ns)

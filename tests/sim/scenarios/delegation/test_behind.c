@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "client/quota/quota.h"
 #include "host.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 
@@ -80,10 +81,14 @@ mount_open(struct site *s, struct mount *m, dfs_attr_t *attr)
 }
 
 static struct site *
-site_open(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes)
+site_open_without(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes, uint64_t features)
 {
-	const struct sc_conf conf = {
-	    .seed = seed, .engine_nr = 3, .target_nr = 1, .client_nr = 1, .node_lease_s = 60};
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = 3,
+				     .target_nr = 1,
+				     .client_nr = 1,
+				     .node_lease_s = 60,
+				     .features_held_back = features};
 	struct site *s = calloc(1, sizeof(*s));
 	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2G1};
 
@@ -96,6 +101,12 @@ site_open(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes)
 	mount_open(s, &s->other, NULL);
 	sim_run_for(s->sc.sim, 3 * SC_SEC);
 	return s;
+}
+
+static struct site *
+site_open(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes)
+{
+	return site_open_without(seed, mode, bulk_bytes, 0);
 }
 
 static void
@@ -650,6 +661,53 @@ full_quota(uint64_t seed)
 	site_close(s);
 }
 
+static int
+is_delayed(void *arg)
+{
+	return dfs_delay_session(((struct site *)arg)->writer.dirs[0], "new") != 0;
+}
+
+static int
+fill_steadily(void *arg)
+{
+	int rc;
+
+	while ((rc = fill_next(arg)) == 0)
+		dc_sleep(100 * SC_MS);
+	return rc;
+}
+
+/* A pool that reserves nothing gets delayed changes only while it and the quota are far from full.
+ */
+static void
+full_without_grants(uint64_t seed)
+{
+	struct site *s = site_open_without(seed, seed % 2 != 0 ? HOST_ALL : HOST_ON, 16 << 20,
+					   FEAT_RESERVATIONS);
+	const bool by_quota = seed % 4 < 2;
+	struct call own = {.fn = fill_steadily, .arg = s};
+	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	Quota__Limit limit = QUOTA__LIMIT__INIT;
+
+	limit.kind = QUOTA_CONTAINER;
+	limit.bytes = 1ull << 40;
+	req.limit = &limit;
+	process_use(&s->other.host.process);
+	SC_RC(dc_cont_quota_set(s->other.host.process.coh, &req, &(uint32_t){0}));
+	SC_CHECK(host_run(&s->writer.host, is_delayed, s));
+	limit.bytes = by_quota ? 2 * MIB : limit.bytes;
+	process_use(&s->other.host.process);
+	SC_RC(dc_cont_quota_set(s->other.host.process.coh, &req, &(uint32_t){0}));
+	sim_run_for(s->sc.sim, 4 * SC_SEC);
+	s->fill_bytes = MIB / 8;
+	host_spawn(&s->writer.host, &own);
+	SC_CHECK(host_await(&s->writer.host, &own, 120) == (by_quota ? EDQUOT : ENOSPC));
+	OK(host_run(&s->writer.host, sync_root, s));
+	SC_CHECK(s->writer.host.loss_nr == 0);
+	OK(host_run(&s->other.host, filled_check, s));
+	site_close(s);
+}
+
 /* --- planned restarts --- */
 
 static int
@@ -776,6 +834,7 @@ main(int argc, char **argv)
 						 {"rolling_restart", rolling_restart},
 						 {"full_pool", full_pool},
 						 {"full_quota", full_quota},
+						 {"full_without_grants", full_without_grants},
 						 {"silent_holder", silent_holder},
 						 {NULL, NULL}};
 
