@@ -412,7 +412,7 @@ struct stage {
 
 /* The fullest ranks give first. The later stages act only where the limit was in the way. */
 static const struct stage stages[] = {
-    {INT32_MAX, ONE},       {INT32_MAX, 0}, {TOLERANCE, 0},
+    {INT32_MAX, ONE},        {INT32_MAX, 0}, {TOLERANCE, 0},
     {TOLERANCE, ANY_FULLER}, {TOLERANCE, 0}, {0, TOLERANCE},
 };
 

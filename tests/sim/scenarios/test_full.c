@@ -24,7 +24,8 @@ enum {
 	SCM_BYTES = 24 << 20, /* per target */
 	NVME_BYTES = 8 << 20,
 	LARGE = 32 << 10,
-	BLOCK = 4096, /* what takes less is in the other tier */
+	BLOCK = 4096,  /* what takes less is in the other tier */
+	RESYNC_S = 10, /* after that, a resync may use the metadata tier for what does not fit */
 };
 
 struct world {
@@ -198,7 +199,7 @@ scene_back(uint64_t seed)
 	for (uint64_t n = 0; n < nr * 3 / 4; n++)
 		SC_RC(put(w, new, n, LARGE));
 	sc_start(&w->sc, away);
-	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", RESYNC_S * SC_SEC));
 	SC_RC(daos_obj_close(old, NULL));
 	SC_RC(daos_obj_close(new, NULL));
 	world_close(w);
@@ -257,7 +258,7 @@ restart_full(uint64_t seed, uint64_t rest_ns)
 	sc_stop(&w->sc, full);
 	sim_run_for(w->sc.sim, 8 * SC_SEC);
 	sc_start(&w->sc, full);
-	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", RESYNC_S * SC_SEC));
 	SC_RC(daos_obj_close(ballast, NULL));
 	world_close(w);
 }
@@ -471,7 +472,7 @@ scene_late(uint64_t seed)
 	sim_run_for(w->sc.sim, 20 * SC_SEC);
 	SC_CHECK(get(w, w->oh, 0) == 0);
 	sc_start(&w->sc, lost);
-	SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_wait_whole(&w->sc, "tank", RESYNC_S * SC_SEC));
 	SC_RC(daos_obj_close(w->oh, NULL));
 	SC_RC(daos_obj_close(ballast, NULL));
 	world_close(w);
@@ -521,7 +522,7 @@ scene_prepared(uint64_t seed)
 		daos_handle_t ballast = crash_prepared(w, cases[i].class, cases[i].position);
 
 		sc_start(&w->sc, w->deaf);
-		SC_CHECK(sc_wait_whole(&w->sc, "tank", 120 * SC_SEC));
+		SC_CHECK(sc_wait_whole(&w->sc, "tank", RESYNC_S * SC_SEC));
 		SC_CHECK(get(w, w->oh, 0) == LARGE);
 		SC_RC(daos_obj_close(w->oh, NULL));
 		SC_RC(daos_obj_close(ballast, NULL));
@@ -529,8 +530,8 @@ scene_prepared(uint64_t seed)
 	}
 }
 
-/* Later writes do not fit, so the resync cannot end. When the source then loses its disk, the
- * prepared write is the last copy. */
+/* Later writes fit into neither tier, so the resync cannot end. When the source then loses its
+ * disk, the prepared write is the last copy. */
 static void
 scene_last_copy(uint64_t seed)
 {
@@ -540,10 +541,13 @@ scene_last_copy(uint64_t seed)
 	struct world *w = world_open(seed);
 	uint32_t source = w->nodes[2];
 	daos_handle_t later = open_at(w, OC_RP_2G1, (uint32_t[]){w->nodes[1], w->nodes[3]}, 2);
+	daos_handle_t more = open_at(w, OC_RP_2G1, (uint32_t[]){w->nodes[0], w->nodes[3]}, 2);
 	daos_handle_t ballast = crash_prepared(w, OC_RP_2G1, 1);
 
-	for (uint64_t n = 0; n < 40; n++)
+	for (uint64_t n = 0; n < (SCM_BYTES / 4 + (1 << 20) / 2) / LARGE; n++) {
 		SC_RC(put(w, later, n, LARGE));
+		SC_RC(put(w, more, n, LARGE));
+	}
 	sc_start(&w->sc, w->deaf);
 	SC_CHECK(!sc_wait_whole(&w->sc, "tank", 20 * SC_SEC));
 	sc_crash(&w->sc, source);
@@ -558,6 +562,7 @@ scene_last_copy(uint64_t seed)
 	SC_CHECK(get(w, w->oh, 0) == LARGE);
 	SC_RC(daos_obj_close(w->oh, NULL));
 	SC_RC(daos_obj_close(later, NULL));
+	SC_RC(daos_obj_close(more, NULL));
 	SC_RC(daos_obj_close(ballast, NULL));
 	world_close(w);
 }
