@@ -234,7 +234,7 @@ first_fill(struct filler *f)
 	lengths_find(f, false);
 	for (uint32_t i = 0; i < f->holder_nr; i++)
 		next[i] = &f->rows->holders[i];
-	qsort(next, f->holder_nr, sizeof(*next), holder_cmp);
+	qsort(next, f->holder_nr, sizeof(struct holder *), holder_cmp);
 	for (uint32_t start = 0, pos = 0; start < f->length;) {
 		const uint64_t length = f->rows->rack_length[(*next)->rack];
 		const uint32_t listed = rack_listed(f, (*next)->rack), first = pos;
