@@ -252,13 +252,21 @@ all_have_left_from(const struct pool_map *map, uint32_t rack)
 }
 
 static bool
+rebuild_is_half_done(const struct pool_map *map)
+{
+	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
+		if (rule->kind == RULE_PART || rule->kind == RULE_BYPASS)
+			return true;
+	return false;
+}
+
+static bool
 departures_have_room(const struct pool_map *map, bool rank_level, uint32_t limit)
 {
 	const struct rings *t = rings_of(map, rank_level);
 
-	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
-		if (rule->kind == RULE_PART || rule->kind == RULE_BYPASS)
-			return false; /* a rebuild is half done */
+	if (rebuild_is_half_done(map))
+		return false;
 	for (uint32_t i = 0; i < t->departed_nr; i++)
 		if (!rack_has_room(map, map->runs[t->departed[i]].rack,
 				   rank_level ? MAP_LVL_RANK : MAP_LVL_NODE, limit))
@@ -344,6 +352,28 @@ was_ever_narrow(const struct rings *t, uint32_t group_size, uint32_t tolerated)
 	return false;
 }
 
+/* Does a group survive even if it has a member in every domain of the rack? Then the limit does not
+ * matter. That is so for wide groups of replicas on small racks. */
+static bool
+survives_any_layout(const struct pool_map *map, uint32_t group_size, uint32_t tolerated,
+		    bool rank_level, uint32_t target_id)
+{
+	const enum map_level lvl = rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
+	const uint32_t vacant_nr = group_size - MIN(group_size, map->usable_dom_nr[lvl]);
+	const uint32_t lost = target_id != RACK_ANY ? map_run_of(map, target_id)->rack : RACK_ANY;
+	uint32_t last_rack = 0;
+
+	if (map->rest != NULL || map->before != NULL || rebuild_is_half_done(map))
+		return false;
+	for (uint32_t r = 0; r < map->run_nr; r++)
+		last_rack = MAX(last_rack, map->runs[r].rack);
+	for (uint32_t rack = 0; rack <= last_rack; rack++)
+		if ((lost == RACK_ANY || rack == lost) &&
+		    vacant_nr + usable_dom_nr(map, rack, lvl) > tolerated)
+			return false;
+	return true;
+}
+
 bool
 pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, bool rank_level,
 			     uint32_t target_id)
@@ -354,7 +384,8 @@ pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, boo
 		for (uint32_t p = tolerated; p <= most; p++)
 			if (was_ever_narrow(rings_of(map, rank_level), data_nr + p, p) &&
 			    (pool_map_rack_limit(map, data_nr + p, rank_level) > p ||
-			     !pool_map_rack_limit_holds(map, data_nr + p, rank_level, target_id)))
+			     !pool_map_rack_limit_holds(map, data_nr + p, rank_level, target_id)) &&
+			    !survives_any_layout(map, data_nr + p, p, rank_level, target_id))
 				return false;
 	}
 	return map->by_racks;

@@ -345,6 +345,27 @@ test_rebuilds(void **state)
 	test_map_fini(&s.tm);
 }
 
+/* A rack of three has no room for the third member of RP_8 once a server has left, but RP_8 bears
+ * that. EC_4P2 does not bear it after a second server. */
+static void
+test_small_racks_after_rebuilds(void **state)
+{
+	struct site s;
+
+	site_init(&s);
+	racks_add(&s, 0, 3, 3, 4);
+	for (uint32_t rank = 0; rank < 2; rank++) {
+		struct pool_map *map;
+
+		server_leave(&s, rank);
+		map = test_map_make(&s.tm);
+		assert_int_equal(pool_map_rack_narrow_survive(map, 2, false, RACK_ANY), rank == 0);
+		assert_int_equal(survey(&s, OC_EC_4P2G1, OBJECT_NR).most, 2 + rank);
+		pool_map_put(map);
+	}
+	test_map_fini(&s.tm);
+}
+
 static void
 test_unequal_racks(void **state)
 {
@@ -430,6 +451,7 @@ main(void)
 	    cmocka_unit_test(test_rows_through_extensions),
 	    cmocka_unit_test(test_servers_that_never_entered),
 	    cmocka_unit_test(test_rebuilds),
+	    cmocka_unit_test(test_small_racks_after_rebuilds),
 	    cmocka_unit_test(test_unequal_racks),
 	    cmocka_unit_test(test_random_sites),
 	    cmocka_unit_test(test_fixed_results),

@@ -191,7 +191,7 @@ rack_lose(struct site *s, uint32_t rack, uint32_t gone)
 }
 
 static struct site *
-site_open(uint64_t seed, uint32_t server_nr)
+site_open(uint64_t seed, uint32_t server_nr, uint32_t delay_s)
 {
 	struct sc_conf conf = sc_conf_large(RACK_NR * server_nr, 1, 1);
 	struct site *s = calloc(1, sizeof(*s));
@@ -199,6 +199,7 @@ site_open(uint64_t seed, uint32_t server_nr)
 	SC_CHECK(s != NULL);
 	conf.seed = seed;
 	conf.rack_nr = RACK_NR;
+	conf.rebuild_delay_s = delay_s;
 	sc_open_tank(&s->sc, &conf, SC_LARGE_TIER_BYTES / 2, SC_LARGE_TIER_BYTES / 2);
 	sc_connect(&s->sc, "tank", "first",
 		   &(daos_prop_t){.dpp_nr = 1,
@@ -233,7 +234,8 @@ site_close(struct site *s)
 static void
 racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
 {
-	struct site *s = site_open(seed, server_nr);
+	enum { DELAY_S = 60 }; /* after which the service moves a replica that was there */
+	struct site *s = site_open(seed, server_nr, gone != SC_ANY_NODE ? DELAY_S : 0);
 	Mgmt__PoolQueryRep *rep;
 
 	if (gone != SC_ANY_NODE) {
@@ -241,6 +243,7 @@ racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
 		sim_run_for(s->sc.sim, 10 * SC_SEC);
 		SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXCLUDE, 1u << gone, false, LIMIT_NS));
 		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", LIMIT_NS));
+		sim_run_for(s->sc.sim, DELAY_S * SC_SEC);
 	}
 	for (uint32_t rack = 0; rack < RACK_NR; rack++) {
 		rep = sc_pool_query(&s->sc, "tank");
@@ -289,7 +292,7 @@ static void
 scene_burnt(uint64_t seed)
 {
 	enum { RACK_0 = 1 << 0 | 1 << 3 | 1 << 6 };
-	struct site *s = site_open(seed, 3);
+	struct site *s = site_open(seed, 3, 0);
 	struct sc *sc = &s->sc;
 	struct sc_whole whole;
 
