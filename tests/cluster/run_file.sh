@@ -11,13 +11,16 @@ mkdir "$work" && cd "$work" || exit 1
 seed=${DAOS_TEST_SHAPE:-0}
 draw_shape "$seed" "$file"
 
-fuse_mounts() { awk '$3 ~ /^fuse(blk)?(\.|$)/ { print $2 }' /proc/mounts; }
+fuse_mounts() { # each ends with NUL; the kernel writes a space as \040
+	local m
+	awk '$3 ~ /^fuse(blk)?(\.|$)/ { print $2 }' /proc/mounts | tac | while read -r m; do printf '%b\0' "${m//\\/\\0}"; done
+}
 
 # Gives this mount namespace a /dev/fuse that everyone may open, and three more users. The machine's own files stay as they are.
 add_users() {
 	local private=$shared/$file.private name id=60000 m
 	# The namespace began with copies of all mounts. A copy would keep another system's dfuse alive after its unmount.
-	for m in $(fuse_mounts); do [[ $root/ = "$m"/* ]] || umount --lazy --no-canonicalize "$m"; done
+	fuse_mounts | while IFS= read -r -d '' m; do [[ $root/ = "$m"/* ]] || umount --lazy --no-canonicalize "$m"; done
 	mkdir "$private" && mount -t tmpfs -o mode=755 tmpfs "$private" && cp /etc/passwd /etc/group "$private" &&
 		mknod -m 666 "$private/fuse" c 10 229 || return
 	for name in "$user1" "$user2" "$user3"; do
@@ -40,7 +43,7 @@ cleanup() {
 	trap '' INT TERM HUP # an interrupt may come from both the terminal and run.sh
 	interrupt_test
 	end_group
-	for m in $(fuse_mounts); do # what a failed test left mounted
+	fuse_mounts | while IFS= read -r -d '' m; do # what a failed test left mounted
 		[[ $m = "$mnt" || $root/ = "$m"/* ]] || [[ $isolated = 0 && $m != "$work"/* ]] || fusermount3 -uz "$m"
 	done
 	resume_engines
