@@ -4,7 +4,7 @@
 
 default_tests rolling_restart
 full_tests restart_meets_trouble restart_is_careful upgrade_while_running upgrade_from_5e59c7e2 upgrade_from_4_0_0 upgrade_from_5_0_0
-full_tests shared_with_5_0_0 back_to_5_0_0 shared_with_6_0_0
+full_tests upgrade_from_6_0_0 shared_with_5_0_0 back_to_5_0_0 shared_with_6_0_0
 
 last_release=750b0af9
 
@@ -190,7 +190,7 @@ upgrade_while_running() {
 	replace_server s5 "$prefix"
 }
 
-feature_names() { sed -n 's/^ *{FEAT_[A-Z_]*, "\([^"]*\)".*/\1/p' | sort; } # in a version of feature.c
+feature_names() { sed -n 's/^ *{FEAT_[A-Z_0-9]*, "\([^"]*\)".*/\1/p' | sort; } # in a version of feature.c
 
 upgrade_from_5e59c7e2() { # the steps of docs/operation/upgrade.md, with mounts that cache
 	local old new sums
@@ -282,6 +282,7 @@ upgrade_under_writers() { # upgrade_under_writers RELEASE COMMIT PREFIX: no writ
 }
 upgrade_from_4_0_0() { upgrade_under_writers 4.0.0 55226260 "${DAOS_TEST_4_0_0:-}"; }
 upgrade_from_5_0_0() { upgrade_under_writers 5.0.0 1cfd71b3 "${DAOS_TEST_5_0_0:-}"; }
+upgrade_from_6_0_0() { upgrade_under_writers 6.0.0 d372f110 "${DAOS_TEST_6_0_0:-}"; }
 
 write_across_replacement() { # write_across_replacement FROM TO: the library is suspended for longer than its lease, mostly in a write
 	on c1 env LD_PRELOAD="$1/lib64/libpil4dfs.so" python3 "$helpers/programs/suspended_writer.py" /srv/rp/suspended \
