@@ -73,6 +73,8 @@ scene_replicas(uint64_t seed)
 
 /* --- a rack fails --- */
 
+enum { DELAY_S = 60 }; /* after which the service replaces a replica that is gone */
+
 struct writer {
 	struct site *s;
 	uint32_t idx;
@@ -234,7 +236,6 @@ site_close(struct site *s)
 static void
 racks_fail(uint64_t seed, uint32_t server_nr, uint32_t gone)
 {
-	enum { DELAY_S = 60 }; /* after which the service moves a replica that was there */
 	struct site *s = site_open(seed, server_nr, gone != SC_ANY_NODE ? DELAY_S : 0);
 	Mgmt__PoolQueryRep *rep;
 
@@ -292,7 +293,7 @@ static void
 scene_burnt(uint64_t seed)
 {
 	enum { RACK_0 = 1 << 0 | 1 << 3 | 1 << 6 };
-	struct site *s = site_open(seed, 3, 0);
+	struct site *s = site_open(seed, 3, DELAY_S);
 	struct sc *sc = &s->sc;
 	struct sc_whole whole;
 
@@ -305,7 +306,7 @@ scene_burnt(uint64_t seed)
 		SC_RC(sc_ask_whole(sc, "tank", &whole));
 		SC_CHECK(!whole.degraded &&
 			 sc_finding_nr(sc, "container_unreadable", SC_ANY_NODE) == 0);
-		sim_run_for(sc->sim, 120 * SC_SEC);
+		sim_run_for(sc->sim, 2 * DELAY_S * SC_SEC);
 		sc_crash(sc, 8);
 		work(s);
 		sc_start(sc, 8);
