@@ -953,7 +953,7 @@ MUTANTS = [
     ("many pools: nothing wakes for background work", "../server/pool/pool_sleep.c",
      "return c->due[SHARD_WORK];", "return NULL;", "many-pools"),
     ("many pools: shards open beyond the bound", "../server/pool/pool_sleep.c",
-     "room->open_nr >= room->open_max)", "room->open_nr >= 2 * room->open_max)", "many-pools"),
+     "room->open_nr >= room->open_max ||", "room->open_nr >= 2 * room->open_max ||", "many-pools"),
     ("losses: the copy of a rank that was away is given up", SC,
      "if ((st->features & FEAT_LAST_COPIES) == 0)\n\t\treturn 0;", "if (st != NULL)\n\t\treturn 0;", "last-copy"),
     ("losses: older data is served before anybody has accepted it", "../server/dtx/move_loss.c",

@@ -91,6 +91,7 @@ struct pool_room {
 	uint32_t open_max; /* 0 = no bound, and no shard sleeps */
 	uint32_t open_nr;
 	uint32_t waiting_nr; /* for room */
+	struct list waiters; /* in the order in which they came */
 	struct co_waitq freed;
 	struct xs_timer timer;
 	uint32_t look_ms;

@@ -5,6 +5,9 @@
  * A shard falls asleep and wakes as one whose device has failed and returns (pool_return.c), but
  * the pool goes on counting on it, and requests are told to try again. One timer chooses the
  * shards. It runs only while the target has more pools than it keeps open.
+ *
+ * A write needs its pool open on several targets at once. If each target took its own turns, they
+ * might never meet. So all targets prefer the same pools, in an order that changes with the time.
  */
 #define LOG_FACILITY "pool"
 
@@ -15,6 +18,8 @@
 
 #include <daos_errno.h>
 
+#include "base/hash.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "store/vos/aggregate/vos_compact.h"
 
@@ -28,11 +33,20 @@ enum {
 	MAKE_ROOM_NR = 8,
 	MAKE_ROOM_MS = 250,
 };
-#define NS_PER_MS 1000000ull
-#define STAY_NS   (1000 * NS_PER_MS)   /* whoever has woken a shard tries again within this */
-#define IDLE_NS   (10000 * NS_PER_MS)  /* without a request */
-#define TURN_NS   (120000 * NS_PER_MS) /* for background work, while others wait */
-#define AWAIT_NS  (3000 * NS_PER_MS)
+#define NS_PER_MS  1000000ull
+#define STAY_NS    (1000 * NS_PER_MS)   /* whoever has woken a shard tries again within this */
+#define IDLE_NS    (10000 * NS_PER_MS)  /* without a request */
+#define TURN_NS    (120000 * NS_PER_MS) /* for background work, while others wait */
+#define AWAIT_NS   (3000 * NS_PER_MS)
+#define RETRY_NS   (1500 * NS_PER_MS)  /* a client that waits asks again within this */
+#define ORDER_NS   (4000 * NS_PER_MS)  /* the order of the pools lasts for several retries */
+#define OVERDUE_NS (20000 * NS_PER_MS) /* then a shard gets room whatever the order is */
+
+struct waiter {
+	struct list link;
+	const struct pool_shard *shard;
+	uint64_t since_ns;
+};
 
 struct sleep_cont {
 	uuid_t uuid;
@@ -226,15 +240,69 @@ pool_shard_sleep_if_crowded(struct pool_shard *shard)
 		change_await(shard, 0);
 }
 
+/* --- the order --- */
+
+/* The higher one is preferred. The engines' clocks show the system's time, so they agree. */
+static uint64_t
+priority_of(const struct pool_shard *shard)
+{
+	uint64_t period = env_real_ns(xs_env(shard->tab->xs)) / ORDER_NS;
+
+	return hash_bytes(shard->uuid, sizeof(uuid_t), hash_u64(period));
+}
+
+/* A shard that is created, or returns from a failure, has no turn to wait for. */
+static uint64_t
+waiter_priority(const struct waiter *w)
+{
+	bool overdue = xs_now_ns(w->shard->tab->xs) >= w->since_ns + OVERDUE_NS;
+
+	return overdue || w->shard->state != POOL_SHARD_ASLEEP ? UINT64_MAX : priority_of(w->shard);
+}
+
+static const struct waiter *
+waiter_next(struct pool_room *room)
+{
+	const struct waiter *best = NULL;
+	struct list *pos;
+
+	list_for_each (pos, &room->waiters) {
+		const struct waiter *w = list_entry(pos, struct waiter, link);
+
+		if (best == NULL || waiter_priority(w) > waiter_priority(best))
+			best = w;
+	}
+	return best;
+}
+
+static uint32_t
+waiters_above(struct pool_room *room, uint64_t priority)
+{
+	struct list *pos;
+	uint32_t nr = 0;
+
+	list_for_each (pos, &room->waiters)
+		nr += waiter_priority(list_entry(pos, struct waiter, link)) > priority;
+	return nr;
+}
+
 /* --- choosing --- */
 
 /* How much an open shard is needed. */
-enum need { NEED_NONE, NEED_TURN_OVER, NEED_WORK, NEED_URGENT_WORK, NEED_REQUESTS, NEED_NR };
+enum need {
+	NEED_NONE,
+	NEED_TURN_OVER,
+	NEED_WORK,
+	NEED_URGENT_WORK,
+	NEED_REQUESTS,
+	NEED_BUSY,
+	NEED_NR
+};
 
 struct census {
 	uint64_t now_ns;
 	uint32_t nr[NEED_NR];
-	struct pool_shard *oldest[NEED_NR]; /* of those that may fall asleep */
+	struct pool_shard *oldest[NEED_NR]; /* the first to fall asleep, of those that may */
 	struct pool_shard
 	    *due[SHARD_URGENT_WORK + 1]; /* has slept longest of those with such work */
 	uint32_t open_nr, falling_nr, waking_nr, asleep_nr;
@@ -247,7 +315,7 @@ need_of(struct pool_shard *shard, uint64_t now_ns)
 	enum shard_work work = tab->return_ops->work(shard, tab->return_arg);
 
 	if (shard->sleep.used_ns != 0 && now_ns < shard->sleep.used_ns + IDLE_NS)
-		return NEED_REQUESTS;
+		return now_ns < shard->sleep.used_ns + RETRY_NS ? NEED_BUSY : NEED_REQUESTS;
 	if (shard->user_nr == shard->scrubbing && work == SHARD_NO_WORK)
 		return NEED_NONE;
 	if (now_ns >= shard->sleep.since_ns + TURN_NS)
@@ -263,8 +331,11 @@ count_open(struct pool_shard *shard, struct census *c)
 
 	c->open_nr++;
 	c->nr[need]++;
-	if ((need == NEED_NONE || c->now_ns >= shard->sleep.since_ns + STAY_NS) &&
-	    (*oldest == NULL || shard->sleep.used_ns < (*oldest)->sleep.used_ns))
+	if (need != NEED_NONE && c->now_ns < shard->sleep.since_ns + STAY_NS)
+		return;
+	if (*oldest == NULL ||
+	    (need == NEED_BUSY ? priority_of(shard) < priority_of(*oldest)
+			       : shard->sleep.used_ns < (*oldest)->sleep.used_ns))
 		*oldest = shard;
 }
 
@@ -300,15 +371,33 @@ least_needed(const struct census *c, enum need most)
 	return NULL;
 }
 
+/* A busy shard gives way only to those that are preferred to it. */
+static struct pool_shard *
+giving_way(struct pool_room *room, const struct census *c)
+{
+	struct pool_shard *shard = least_needed(c, NEED_BUSY);
+
+	if (shard == NULL || shard != c->oldest[NEED_BUSY])
+		return shard;
+	log_every(3600000, LOG_LVL_WARN,
+		  "more pools are in use than the %u that a target can keep open, so they take "
+		  "turns; raise 'ulimit -n', vm.max_map_count or memory_budget",
+		  room->open_max);
+	if (room->open_nr + waiters_above(room, priority_of(shard)) <=
+	    room->open_max + c->falling_nr)
+		return NULL;
+	return shard;
+}
+
 /* The shard that is to fall asleep or to wake next, or NULL. */
 static struct pool_shard *
-choose(const struct pool_room *room, const struct census *c)
+choose(struct pool_room *room, const struct census *c)
 {
 	uint32_t urgent_nr = c->nr[NEED_URGENT_WORK] + c->waking_nr;
 	uint32_t working_nr = c->nr[NEED_TURN_OVER] + c->nr[NEED_WORK] + urgent_nr;
 
 	if (room->open_nr + room->waiting_nr > room->open_max + c->falling_nr)
-		return least_needed(c, NEED_REQUESTS);
+		return giving_way(room, c);
 	if (c->open_nr > kept_max(room) && c->oldest[NEED_NONE] != NULL)
 		return c->oldest[NEED_NONE];
 	if (c->due[SHARD_URGENT_WORK] != NULL && urgent_nr < working_max(room))
@@ -332,6 +421,8 @@ look(struct xs_timer *timer)
 
 	pool_tab_walk_all(tab, count, &c);
 	shard = choose(room, &c);
+	if (room->open_nr < room->open_max)
+		co_waitq_wake_all(&room->freed); /* another waiter may be the next by now */
 	if (shard != NULL && change(shard))
 		room->look_ms = 1;
 	else if (room->waiting_nr > 0)
@@ -363,6 +454,7 @@ pool_tab_poll_soon(struct pool_tab *tab)
 void
 pool_room_init(struct pool_tab *tab)
 {
+	list_init(&tab->room.waiters);
 	co_waitq_init(&tab->room.freed);
 	xs_timer_init(&tab->room.timer, look, tab);
 }
@@ -371,17 +463,26 @@ int co_fn
 pool_room_take(struct pool_shard *shard)
 {
 	struct pool_room *room = &shard->tab->room;
+	struct waiter self = {.shard = shard, .since_ns = xs_now_ns(shard->tab->xs)};
+	int rc = 0;
 
-	while (room->open_max != 0 && room->open_nr >= room->open_max) {
-		if (shard->state == POOL_SHARD_CLOSING)
-			return -DER_SHUTDOWN;
-		room->waiting_nr++;
+	list_push_back(&room->waiters, &self.link);
+	room->waiting_nr++;
+	while (room->open_max != 0 &&
+	       (room->open_nr >= room->open_max || waiter_next(room) != &self)) {
+		if (shard->state == POOL_SHARD_CLOSING) {
+			rc = -DER_SHUTDOWN;
+			break;
+		}
 		pool_tab_poll_soon(shard->tab);
 		co_waitq_wait(&room->freed, 0);
-		room->waiting_nr--;
 	}
-	room->open_nr++;
-	return 0;
+	room->waiting_nr--;
+	list_del(&self.link);
+	room->open_nr += rc == 0;
+	if (room->open_nr < room->open_max)
+		co_waitq_wake_all(&room->freed);
+	return rc;
 }
 
 /* The bound is an estimate, because connections and other processes use the same limits. */
@@ -395,7 +496,7 @@ pool_room_make(struct pool_shard *shard, int rc, uint32_t attempt)
 	if (rc != -DER_NOMEM || tab->room.open_max == 0 || attempt >= MAKE_ROOM_NR)
 		return false;
 	pool_tab_walk_all(tab, count, &c);
-	other = least_needed(&c, NEED_REQUESTS);
+	other = least_needed(&c, NEED_BUSY);
 	if (other != NULL)
 		change(other);
 	co_sleep_ns(MAKE_ROOM_MS * NS_PER_MS);

@@ -86,13 +86,13 @@ cont_close(const struct place *p)
 }
 
 static struct site *
-site_open(uint64_t seed)
+site_open_with(uint64_t seed, uint32_t open_max)
 {
 	struct sc_conf conf = {.seed = seed,
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = TARGET_NR,
 			       .client_nr = 1,
-			       .open_pool_max = OPEN_MAX};
+			       .open_pool_max = open_max};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
@@ -113,6 +113,12 @@ site_open(uint64_t seed)
 		change(p);
 	}
 	return s;
+}
+
+static struct site *
+site_open(uint64_t seed)
+{
+	return site_open_with(seed, OPEN_MAX);
 }
 
 static void
@@ -391,6 +397,35 @@ few_descriptors(uint64_t seed)
 	site_close(s);
 }
 
+static void co_fn
+keep_changing(void *place)
+{
+	for (int i = 0; i < 60; i++) {
+		change(place);
+		co_sleep_ns(100 * SC_MS);
+	}
+}
+
+/* More pools are written at once than fit, and each write needs its pool open on three targets. */
+static void
+turns(uint64_t seed)
+{
+	uint32_t open_max = 1 + seed % 2, busy_nr = 3 * open_max + 1;
+	struct site *s = site_open_with(seed, open_max);
+
+	for (struct place *p = s->pools; p < s->pools + busy_nr; p++) {
+		daos_obj_id_t oid = {.lo = seed + (p - s->pools)};
+
+		SC_RC(daos_obj_close(p->oh, NULL));
+		SC_RC(daos_obj_generate_oid(p->coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_3G1, 0, 0));
+		SC_RC(daos_obj_open(p->coh, oid, DAOS_OO_RW, &p->oh, NULL));
+	}
+	for (struct place *p = s->pools; p < s->pools + busy_nr; p++)
+		sc_spawn(&s->sc, 0, keep_changing, p);
+	SC_CHECK(sc_join(&s->sc, (open_max == 1 ? 2 : 1) * MINUTE_NS));
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -399,6 +434,7 @@ main(int argc, char **argv)
 						 {"containers", containers},
 						 {"stamps", stamps},
 						 {"few_descriptors", few_descriptors},
+						 {"turns", turns},
 						 {0}};
 
 	sc_run_scenes(argc, argv, 1, scenes);
