@@ -4,7 +4,7 @@
  * snapshots take effect before a copy has them, so they are stored at once, as news.
  *
  * One coroutine does the writing, beside the heartbeats. A failure holds up nothing, because the
- * other engines have copies too.
+ * mirrors and the other engines have copies too.
  */
 #define LOG_FACILITY "engine"
 
@@ -104,7 +104,7 @@ news_write(struct engine *e)
 	}
 	arena_fini(&arena);
 	if (rc == 0)
-		rc = sealed_write(e->sys, e->conf.dir, NEWS_FILE, &sealed);
+		rc = engine_mirror_store(e, NEWS_FILE, &sealed);
 	if (rc == 0)
 		e->copy.news_version = news.sys_version;
 	e->copy.news_after_ns = xs_now_ns(e->sys) + sealed.len * NEWS_NS_PER_BYTE;
@@ -159,7 +159,7 @@ copy_renew(struct engine *e)
 	if (rc == 0 && generation_of(image->sys_version) < generation_of(engine_copy_version(e)))
 		rc = -DER_STALE;
 	if (rc == 0)
-		rc = sealed_write(e->sys, e->conf.dir, COPY_FILE, &sealed);
+		rc = engine_mirror_store(e, COPY_FILE, &sealed);
 	if (rc == 0) {
 		c->term = image->term;
 		c->index = image->index;
@@ -200,10 +200,8 @@ copy_work(void *arg)
 			news_pause(e);
 		*due = false;
 		rc = due == &c->news_due ? news_write(e) : copy_renew(e);
-		if (rc == 0) {
-			engine_mirror_changed(e, MIRROR_SERVICE);
+		if (rc == 0)
 			continue;
-		}
 		if (e->stopping)
 			break;
 		if (has_lease(e))

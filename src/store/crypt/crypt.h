@@ -111,6 +111,8 @@ int keyring_check(const char *path, const struct master_keys *keys, char err[CRY
  * the ring gives -DER_BAD_CERT.
  */
 int dev_dir_crypt(struct dev_dir *lower, struct keyring *ring, struct dev_dir **ret_dir);
+/* Encrypt whole blocks in place, as such a directory would store them in a file of this name. */
+int dev_dir_encrypt(struct dev_dir *dir, const char *name, void *buf, size_t len);
 /*
  * Unlock a directory for a tool. If *dir has a key ring, load the master keys and replace *dir by a
  * directory that decrypts it, and that closes it in the end. The ring is only read. Plain storage

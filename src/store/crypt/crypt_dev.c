@@ -345,6 +345,19 @@ dev_dir_crypt(struct dev_dir *lower, struct keyring *ring, struct dev_dir **ret_
 }
 
 int
+dev_dir_encrypt(struct dev_dir *dir, const char *name, void *buf, size_t len)
+{
+	struct crypt_dev *c;
+	int rc = crypt_dev_create(dir, name, &c);
+
+	if (rc != 0)
+		return rc;
+	rc = encrypt_into(c, 0, &(struct iovec){buf, len}, 1, buf);
+	crypt_close(&c->dev);
+	return rc;
+}
+
+int
 dev_dir_unlock(struct dev_dir **dir, struct key_source source, char err[CRYPT_ERR_LEN])
 {
 	struct keyring *ring;

@@ -66,7 +66,16 @@ struct series {
 	struct writer writers[DEV_ROLES_DEVICE_MAX];
 };
 
+/* A file that the directory has not taken, as it would be stored there. */
+struct unstored {
+	const char *name;
+	struct blob bytes; /* empty: the directory's file is current, or rc is set */
+	int rc;            /* of making the bytes */
+};
+enum { UNSTORED_COPY, UNSTORED_NEWS, UNSTORED_NR };
+
 struct engine_mirror {
+	struct unstored unstored[UNSTORED_NR];
 	struct series series[MIRROR_KIND_NR];
 	struct co_group work;
 	struct co_waitq progress;
@@ -219,7 +228,6 @@ gather_blocking(void *arg)
 {
 	struct reading *r = arg;
 
-	r->msg.n_pieces = 0;
 	return mirror_gather(&r->arena, r->series->e->conf.dir_path, r->series->kind, &r->msg);
 }
 
@@ -229,6 +237,22 @@ seal_blocking(void *arg)
 	const struct reading *r = arg;
 
 	return seal(&r->msg.base, r->sealed);
+}
+
+static int
+unstored_gather(struct reading *r)
+{
+	const struct unstored *all = r->series->e->mirror->unstored;
+	int rc = 0;
+
+	for (const struct unstored *u = all; rc == 0 && u < all + UNSTORED_NR; u++) {
+		uint8_t *buf = arena_dup(&r->arena, u->bytes.data, u->bytes.len);
+
+		rc = buf != NULL ? u->rc : -DER_NOMEM;
+		if (rc == 0)
+			rc = mirror_add(&r->arena, u->name, buf, u->bytes.len, &r->msg);
+	}
+	return rc;
 }
 
 /*
@@ -248,7 +272,10 @@ gather(struct reading *r)
 		co_mutex_lock(&e->sb->lock);
 		seq = e->sb->seq;
 		co_mutex_unlock(&e->sb->lock);
-		rc = io_thread_call(gather_blocking, r);
+		r->msg.n_pieces = 0;
+		rc = r->series->kind == MIRROR_SERVICE ? unstored_gather(r) : 0;
+		if (rc == 0)
+			rc = io_thread_call(gather_blocking, r);
 		if (rc != 0 || r->series->kind != MIRROR_ENGINE)
 			return rc;
 		if (e->keys != NULL && mirror_piece(&r->msg, KEYRING_FILE) == NULL)
@@ -410,6 +437,47 @@ engine_mirror_changed(struct engine *e, enum mirror_kind kind)
 	series_go_on(&e->mirror->series[kind]);
 }
 
+static int
+bytes_make(struct engine *e, const char *name, const struct blob *sealed, struct blob *ret_bytes)
+{
+	size_t len = roundup(sealed->len, DEV_BLOCK);
+	struct blob bytes = {.data = mem_calloc(1, len), .len = len};
+	int rc = 0;
+
+	if (bytes.data == NULL)
+		return -DER_NOMEM;
+	memcpy(bytes.data, sealed->data, sealed->len);
+	if (e->keys != NULL)
+		rc = dev_dir_encrypt(e->conf.dir, name, bytes.data, len);
+	if (rc == 0)
+		*ret_bytes = bytes;
+	else
+		blob_fini(&bytes);
+	return rc;
+}
+
+int co_fn
+engine_mirror_store(struct engine *e, const char *name, const struct blob *sealed)
+{
+	int rc = sealed_write(e->sys, e->conf.dir, name, sealed);
+	struct blob bytes = {0};
+	struct unstored *u;
+	bool is_repeated;
+
+	if (e->mirror == NULL)
+		return rc;
+	u = &e->mirror->unstored[strcmp(name, COPY_FILE) == 0 ? UNSTORED_COPY : UNSTORED_NEWS];
+	u->name = name;
+	u->rc = rc != 0 ? bytes_make(e, name, sealed, &bytes) : 0;
+	is_repeated = bytes.len > 0 && bytes.len == u->bytes.len &&
+		      memcmp(bytes.data, u->bytes.data, bytes.len) == 0;
+	blob_fini(&u->bytes);
+	u->bytes = bytes;
+	if (!is_repeated)
+		engine_mirror_changed(e, MIRROR_SERVICE);
+	return rc;
+}
+
 /* What has already lasted for that long is not waited for again. */
 static bool
 is_busy(const struct series *s, uint32_t ms)
@@ -566,5 +634,7 @@ engine_mirror_fini(struct engine *e)
 {
 	for (int kind = 0; e->mirror != NULL && kind < MIRROR_KIND_NR; kind++)
 		image_put(e->mirror->series[kind].image);
+	for (int i = 0; e->mirror != NULL && i < UNSTORED_NR; i++)
+		blob_fini(&e->mirror->unstored[i].bytes);
 	free(e->mirror);
 }

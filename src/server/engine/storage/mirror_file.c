@@ -64,8 +64,8 @@ piece_add(struct arena *a, Rec__Mirror *msg)
 }
 
 /* Most blocks of the superblock and the ring are zero. Large files are taken whole. */
-static int
-pieces_cut(struct arena *a, const char *name, uint8_t *buf, size_t len, Rec__Mirror *msg)
+int
+mirror_add(struct arena *a, const char *name, uint8_t *buf, size_t len, Rec__Mirror *msg)
 {
 	Rec__MirrorPiece *piece = NULL;
 
@@ -111,7 +111,7 @@ file_gather(struct arena *a, int dir, const char *name, Rec__Mirror *msg)
 	buf += -(uintptr_t)buf % DEV_BLOCK;
 	if (pread(fd, buf, st.st_size, 0) != st.st_size)
 		return -DER_IO;
-	return pieces_cut(a, name, buf, st.st_size, msg);
+	return mirror_add(a, name, buf, st.st_size, msg);
 }
 
 int
@@ -122,7 +122,8 @@ mirror_gather(struct arena *a, const char *path, enum mirror_kind kind, Rec__Mir
 	int rc = dir < 0 ? err_from_errno(errno) : 0;
 
 	for (const char *const *name = kinds[kind].files; rc == 0 && *name != NULL; name++)
-		rc = file_gather(a, dir, *name, msg);
+		if (mirror_piece(msg, *name) == NULL)
+			rc = file_gather(a, dir, *name, msg);
 	if (rc == 0 && faccessat(dir, SB_DEV_NAME, F_OK, 0) != 0)
 		rc = -DER_NONEXIST;
 	return rc;
@@ -148,6 +149,21 @@ mirror_crc(const Rec__Mirror *msg, const char *name, bool others)
 	return crc;
 }
 
+int
+mirror_join(const Rec__Mirror *msg, const char *name, uint8_t *buf, uint64_t bytes)
+{
+	for (size_t i = 0; i < msg->n_pieces; i++) {
+		const Rec__MirrorPiece *piece = msg->pieces[i];
+
+		if (strcmp(piece->name, name) != 0 || piece->data.len == 0)
+			continue;
+		if (piece->offset > bytes || piece->data.len > bytes - piece->offset)
+			return -DER_CSUM;
+		memcpy(buf + piece->offset, piece->data.data, piece->data.len);
+	}
+	return 0;
+}
+
 static int
 file_scatter(int dir, const char *name, uint64_t bytes, const Rec__Mirror *msg)
 {
@@ -159,15 +175,8 @@ file_scatter(int dir, const char *name, uint64_t bytes, const Rec__Mirror *msg)
 
 	if (buf == NULL)
 		return bytes <= SEALED_MAX ? -DER_NOMEM : -DER_CSUM;
-	for (size_t i = 0; i < msg->n_pieces; i++) {
-		const Rec__MirrorPiece *piece = msg->pieces[i];
-
-		if (strcmp(piece->name, name) != 0 || piece->data.len == 0)
-			continue;
-		if (piece->offset > bytes || piece->data.len > bytes - piece->offset)
-			return -DER_CSUM;
-		memcpy(buf + piece->offset, piece->data.data, piece->data.len);
-	}
+	if (mirror_join(msg, name, buf, bytes) != 0)
+		return -DER_CSUM;
 	errno = ENOSPC; /* for a short write */
 	fd = openat(dir, temp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (fd < 0 || write(fd, buf, bytes) != (ssize_t)bytes || fsync(fd) != 0 ||

@@ -24,12 +24,16 @@ enum mirror_kind {
 
 /* --- the directory; these block --- */
 
-/* Read the files of a kind into msg->pieces. -DER_NONEXIST: the superblock is missing. */
+/* Add a file to msg->pieces, which then point into buf. */
+int mirror_add(struct arena *a, const char *name, uint8_t *buf, size_t len, Rec__Mirror *msg);
+/* Read the files of a kind that msg->pieces lacks. -DER_NONEXIST: the superblock is missing. */
 int mirror_gather(struct arena *a, const char *path, enum mirror_kind kind, Rec__Mirror *msg);
 /* Create them from msg, durably. The superblock comes last. */
 int mirror_scatter(const char *path, enum mirror_kind kind, const Rec__Mirror *msg);
 /* Return the first piece of a file, or NULL. */
 const Rec__MirrorPiece *mirror_piece(const Rec__Mirror *msg, const char *name);
+/* Copy the pieces of a file into a zeroed buffer. -DER_CSUM: they do not fit. */
+int mirror_join(const Rec__Mirror *msg, const char *name, uint8_t *buf, uint64_t bytes);
 /* Return a checksum of the file with this name, or with `others` of all but that one. */
 uint32_t mirror_crc(const Rec__Mirror *msg, const char *name, bool others);
 
