@@ -267,7 +267,8 @@ call_end(CURLM *multi, struct transfer *t, CURLcode code, struct http_answer *a)
 {
 	curl_multi_remove_handle(multi, t->curl);
 	a->rc = transfer_end(t, code, a->err);
-	a->turned_away = code == CURLE_SSL_CONNECT_ERROR || (a->rc == 0 && t->code == 403);
+	a->turned_away = code == CURLE_SSL_CONNECT_ERROR ||
+			 code == CURLE_PEER_FAILED_VERIFICATION || (a->rc == 0 && t->code == 403);
 	if (a->rc == 0)
 		a->rc = answer_parse(t, a);
 	free(t->body.data);

@@ -269,13 +269,22 @@ child_exec(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, char *
 }
 
 static void
-failed_to_start(struct sup *sup, struct child *c, const char *what, int err)
+start_fail(struct sup *sup, struct child *c, const char *why)
 {
 	pthread_mutex_lock(&sup->lock);
 	c->pub.state = SYS_ST_ERRORED;
-	snprintf(c->pub.error, sizeof(c->pub.error), "%s: %s", what, strerror(err));
+	snprintf(c->pub.error, sizeof(c->pub.error), "%s", why);
 	pthread_mutex_unlock(&sup->lock);
-	log_err("engine %u: %s: %s", (unsigned)(c - sup->children), what, strerror(err));
+	log_err("engine %u: %s", (unsigned)(c - sup->children), why);
+}
+
+static void
+failed_to_start(struct sup *sup, struct child *c, const char *what, int err)
+{
+	char why[CONF_ERR_LEN];
+
+	snprintf(why, sizeof(why), "%.400s: %s", what, strerror(err));
+	start_fail(sup, c, why);
 }
 
 static void
@@ -311,9 +320,13 @@ storage_prepare(struct sup *sup, struct child *c)
 		log_warn("engine %u: its directory was empty, so %s", (unsigned)(c - sup->children),
 			 why);
 	for (unsigned i = 0; i < e->bulk_nr; i++) {
-		int rc = 0;
+		int rc = 0, usable = bulk_usable(e, i, why);
 
-		c->detached[i] = !bulk_usable(e, i, why);
+		if (usable < 0) {
+			start_fail(sup, c, why);
+			return false;
+		}
+		c->detached[i] = !usable;
 		if (c->detached[i])
 			log_err("engine %u starts without a device: %s",
 				(unsigned)(c - sup->children), why);

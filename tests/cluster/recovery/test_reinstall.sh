@@ -4,7 +4,7 @@
 
 full_tests server_reinstalled all_reinstalled reinstalled_with_older_drives reinstalled_with_other_drives
 full_tests keys_on_every_drive mirrors_after_upgrade updates_write_no_mirror replica_without_log system_disk_from_backup
-full_tests drives_describe_their_engine
+full_tests drives_describe_their_engine full_system_disk reinstalled_with_another_ca
 
 target_nr=2 drive_size=200M
 conf=/etc/daos/daos_server.yml
@@ -317,7 +317,53 @@ drives_describe_their_engine() { # daos-deploy makes a lost configuration again 
 	format_cluster
 	dmg pool create --meta-size=32MiB --data-size=64MiB tank
 	on s1 daos_server -j nvme inspect "${a[s1]}" "${b[s1]}" | jq -e '[.response[].engine] == ([true, false] |
-		map({system: "daos_server", host: "s1", rank: 0, targets: 2, roles: ["wal", "data,meta"], only_logs: ., encrypted: true}))'
+		map({system: "daos_server", host: "s1", rank: 0, targets: 2, roles: ["wal", "data,meta"], only_logs: ., encrypted: true, copy: null}))'
+}
+
+full_system_disk() { # the drives get the service's state although the directory does not; it stays encrypted
+	local disk
+	make_servers 1
+	set_keys "$(openssl rand -hex 32)"
+	make_device disk 200M
+	mkfs.ext4 -q -m0 "$disk"
+	on s1 mkdir -p /srv/control
+	on s1 mount "$disk" /srv/control
+	format_cluster
+	make_pool plain
+	not on s1 sh -c 'fallocate -l 300M /srv/control/log; cat /dev/zero >>/srv/control/log'
+	not on s1 sh -ec 'sync -f /srv/control; for i in $(seq 9999); do head -c 1024 /dev/zero >/srv/control/log$i; done'
+	on c1 daos container create --type=POSIX tank made_while_full
+	mount_on c1 tank made_while_full --disable-caching
+	write made_while_full
+	eventually logged s1 "cannot keep a copy"
+	eventually finding file_system_full
+	sleep 10 # nothing shows when the encrypted copy has the container
+	not finding drives_not_enough
+	stop_server s1
+	not grep -qa made_while_full "$(file_of "${a[s1]}")"
+	on s1 umount /srv/control
+	reinstall s1
+	recover_on s1
+	eventually healthy
+	is_whole made_while_full
+}
+
+reinstalled_with_another_ca() { # the other servers go on, and nothing advises a recovery by force
+	describes() { on s1 daos_server -j nvme inspect "${a[s1]}" | jq -e '.response[0].engine.copy | .ranks == "0-2" and .fault_path == "/r1/s1"'; }
+	make_servers 3
+	for i in 1 2 3; do on s$i sed -i "1a fault_path: /r$i/s$i" $conf; done
+	format_cluster
+	eventually healthy
+	eventually describes
+	stop_server s1
+	on s1 rm -r /etc/daos/certs /srv/control
+	on s1 daos_server generate-certs --dir /etc/daos/certs
+	launch s1 daos_server start
+	eventually logged s1 "was restored from its drives"
+	eventually dmg -l s1,s2 pool list
+	says "certificates do not fit" on s1 daos_server ms status
+	stop_server s1
+	fails_with "may still be running on ranks 1-2; give all servers" on s1 daos_server ms recover
 }
 
 replica_without_log() { # its term, its vote and its id are still there

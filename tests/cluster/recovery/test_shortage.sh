@@ -1,8 +1,8 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2016
 # A server whose limits are too low for its work.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-full_tests few_descriptors
+full_tests few_descriptors drive_not_probed
 
 target_nr=2
 
@@ -36,4 +36,30 @@ few_descriptors() { # the pools take turns, although their clients' connections 
 	for_each_pool copy_in
 	for_each_pool copy_out
 	dmg -j system query | jq -e .response.healthy
+}
+
+drive_not_probed() { # a drive that daos_server cannot open for a shortage is neither missing nor in need of a format
+	local a b tracer
+	command -v strace >/dev/null || skip "strace is not installed"
+	make_cluster 2
+	make_device a 200M
+	make_device b 200M
+	on s2 sed -i '/^  - /,$d' /etc/daos/daos_server.yml
+	on s2 tee -a /etc/daos/daos_server.yml <<-END
+		  - {class: ram, scm_mount: /srv/daos0}
+		  - {class: kdev, bdev_list: [$a, $b]}
+	END
+	format_cluster
+	dmg system stop --ranks=1
+	strace -f -o "$work/trace" -p "$(server_pid s2)" -P "$b" -e trace=openat -e inject=openat:error=ENFILE 2>"$work/attached" &
+	tracer=$!
+	eventually grep -q attached "$work/attached"
+	dmg system start --ranks=1 || true
+	eventually grep -q "$b was not read, because daos_server lacks" "$(log_of s2 daos_server)"
+	not grep "without a device" "$(log_of s2 daos_server)"
+	kill "$tracer"
+	wait "$tracer" || true
+	dmg system start --ranks=1
+	eventually rank_is 1 joined
+	omits device_failed dmg -j system query
 }

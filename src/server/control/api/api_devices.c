@@ -197,7 +197,7 @@ place_probe(struct call *call, const struct rank *r, unsigned idx, struct place 
 	device_uuid(r, idx, p->mark.generation, p->uuid);
 	device_uuid(r, idx, bulk_next_generation(r->conf, idx), p->next_uuid);
 	p->normal = r->reply != NULL ? !p->sum.bulk_failed && !p->mark.faulty
-				     : bulk_usable(r->conf, idx, p->why);
+				     : bulk_usable(r->conf, idx, p->why) != 0;
 	if (p->normal)
 		return;
 	bulk_name_in_file(call->api->c.conf, r->idx, idx, p->name);
@@ -225,7 +225,7 @@ place_list(const struct rank *r, const struct place *p, json_t *devices, json_t 
 	    .uuid = p->uuid,
 	    .name = r->conf->bulk[p->idx].name,
 	    .rank = r->process.rank == MGMT_RANK_NONE ? -1 : (int64_t)r->process.rank,
-	    .state = p->kind == BULK_OWN ? "EVICTED" : "UNPLUGGED",
+	    .state = p->kind == BULK_OWN || p->kind == BULK_UNKNOWN ? "EVICTED" : "UNPLUGGED",
 	    .place = p->idx,
 	};
 	json_t *device;
@@ -523,6 +523,8 @@ replace(struct call *call)
 		    call, -DER_BUSY,
 		    "device %s is in service; take it out with 'dmg storage set nvme-faulty'",
 		    p.uuid);
+	if (p.kind == BULK_UNKNOWN)
+		return fail(call, -DER_NOMEM, "%s", p.why);
 	if (p.kind == BULK_MISSING)
 		return fail(call, -DER_INVAL, "%s; put the new device there, or name it in %s",
 			    p.why, conf_path(call->api->c.conf->file));

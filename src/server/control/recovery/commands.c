@@ -133,6 +133,10 @@ verdict_of(struct survey *s, struct quorum q, const char **ret_advice)
 	*ret_advice = "The service is stopped. Start its servers and ranks.";
 	if (q.intact_nr > q.nr / 2)
 		return "stopped";
+	*ret_advice = "Some servers run, but their certificates do not fit this server's CA. Give "
+		      "all servers valid certificates of one CA.";
+	if (s->untrusted != NULL && q.silent_nr > 0)
+		return "unknown";
 	*ret_advice = "Start the servers that do not answer. If they are lost, run 'daos_server ms "
 		      "recover --force'.";
 	if (q.intact_nr + q.silent_nr > q.nr / 2)

@@ -314,6 +314,13 @@ silent_doubt(struct recovery *r)
 	list = ranks != NULL ? cli_ranks_text(ranks, r->silent_nr, false) : NULL;
 	if (list == NULL || r->silent_nr == 0)
 		return list == NULL ? -DER_NOMEM : 0;
+	if (s->untrusted != NULL) {
+		snprintf(what, sizeof(what),
+			 "a server runs at %.100s, but its certificate does not fit this server's "
+			 "CA, so the service may still be running on ranks %.200s",
+			 s->untrusted, list);
+		return doubt(r, what, "give all servers valid certificates of one CA");
+	}
 	snprintf(
 	    what, sizeof(what),
 	    "the servers of %u of the %u ranks (%.200s) do not answer, and they may hold newer "

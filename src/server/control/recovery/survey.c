@@ -202,6 +202,8 @@ inventory_take(struct survey *s, const struct http_answer *a)
 	if (host == NULL)
 		return -DER_NOMEM;
 	json_object_set_new(s->asked, host, rc == 0 ? json_true() : json_false());
+	if (a->rc == -DER_BAD_CERT && s->untrusted == NULL)
+		s->untrusted = host;
 	json_array_extend(s->callers, json_object_get(a->response, "callers"));
 	for (size_t i = 0; rc == 0 && i < inventory->n_engines; i++) {
 		Rec__Holding *h = inventory->engines[i];

@@ -31,6 +31,7 @@ struct survey {
 	json_t *asked;           /* by host: whether it has answered */
 	json_t *callers;         /* the hosts that have called those, as an array */
 	const char *service_at;  /* a server through which the service answers, or NULL */
+	const char *untrusted;   /* one that runs, but whose certificate is refused, or NULL */
 	struct candidate newest; /* image NULL: there is none */
 	struct state *st;        /* of newest */
 	char err[SURVEY_ERR_LEN];

@@ -165,31 +165,34 @@ enum bulk_kind
 bulk_identify(const struct conf_engine *e, unsigned idx, const char *name, char why[CONF_ERR_LEN])
 {
 	struct device d;
-	int rc;
+	int rc = e->bulk[idx].device ? device_probe(name, &d, why) : 0;
 
-	if (e->bulk[idx].device && device_probe(name, &d, why) != 0)
-		return BULK_MISSING;
+	if (rc != 0)
+		return rc == -DER_NOMEM ? BULK_UNKNOWN : BULK_MISSING;
 	if (e->bulk[idx].device && d.info.label_rc == -DER_IO)
 		return refuse(why, BULK_MISSING, "%.200s cannot be read", name);
 	if (e->bulk[idx].device)
 		return bulk_is_own(e, idx, &d, why) ? BULK_OWN : BULK_OTHER;
 	rc = places_first(e, name);
 	if (rc < 0)
-		return refuse(why, BULK_MISSING, "%.200s: %s", name, err_text(rc));
+		return refuse(why, rc == -DER_NOMEM ? BULK_UNKNOWN : BULK_MISSING, "%.200s: %s",
+			      name, err_text(rc));
 	if (rc == 0 && has_pools(e))
 		return refuse(why, BULK_OTHER, "%.200s has no files of this engine", name);
 	return BULK_OWN;
 }
 
 /* The engine itself finds out what a directory lacks. */
-bool
+int
 bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN])
 {
 	const char *name = e->bulk[idx].name;
+	enum bulk_kind kind;
 
 	if (bulk_mark(e, idx).faulty)
-		return refuse(why, false, "%.200s is marked as faulty", name);
-	return !e->bulk[idx].device || bulk_identify(e, idx, name, why) == BULK_OWN;
+		return refuse(why, 0, "%.200s is marked as faulty", name);
+	kind = e->bulk[idx].device ? bulk_identify(e, idx, name, why) : BULK_OWN;
+	return kind == BULK_UNKNOWN ? -DER_NOMEM : kind == BULK_OWN;
 }
 
 /* --- places --- */
@@ -204,35 +207,41 @@ bulk_name_for(const struct conf_engine *e, uint32_t role, uint32_t target)
 	return role == DEV_ROLE_DATA ? "" : e->scm_dir;
 }
 
-/* bulk_nr: nothing tells. */
-static unsigned
+/* bulk_nr: nothing tells. -DER_NOMEM. */
+static int
 place_of(const struct conf_engine *e, const struct conf_bulk *b)
 {
 	char why[CONF_ERR_LEN];
 	struct device d;
-	int first;
+	int first, rc = b->device ? device_probe(b->name, &d, why) : 0;
 
-	if (b->device && (device_probe(b->name, &d, why) != 0 || !device_is_of(&d, e)))
-		return e->bulk_nr;
+	if (rc == -DER_NOMEM)
+		return rc;
+	if (b->device && (rc != 0 || !device_is_of(&d, e)))
+		return (int)e->bulk_nr;
 	if (b->device && d.info.id.generation != 0)
-		return (d.info.id.generation - 1) % SERVER_BULK_MAX;
+		return (int)((d.info.id.generation - 1) % SERVER_BULK_MAX);
 	first = places_first(e, b->device ? d.path : b->name);
-	return first > 0 ? (unsigned)(first - 1) : e->bulk_nr;
+	if (first == -DER_NOMEM)
+		return first;
+	return first > 0 ? first - 1 : (int)e->bulk_nr;
 }
 
-void
-bulk_sort(struct conf_engine *e)
+int
+bulk_sort(struct conf_engine *e, char err[CONF_ERR_LEN])
 {
 	struct conf_bulk listed[SERVER_BULK_MAX];
 	bool taken[SERVER_BULK_MAX] = {false}, placed[SERVER_BULK_MAX] = {false};
 
 	if (e->bulk_nr < 2 || !storage_formatted(e->scm_dir))
-		return;
+		return 0;
 	memcpy(listed, e->bulk, sizeof(listed));
 	for (unsigned i = 0; i < e->bulk_nr; i++) {
-		unsigned place = place_of(e, &listed[i]);
+		int place = place_of(e, &listed[i]);
 
-		if (place >= e->bulk_nr || taken[place])
+		if (place < 0)
+			return device_unread(listed[i].name, err);
+		if (place >= (int)e->bulk_nr || taken[place])
 			continue;
 		e->bulk[place] = listed[i];
 		taken[place] = placed[i] = true;
@@ -243,6 +252,7 @@ bulk_sort(struct conf_engine *e)
 		if (!placed[i])
 			e->bulk[place++] = listed[i];
 	}
+	return 0;
 }
 
 /* --- another device for a place --- */

@@ -25,12 +25,13 @@ enum bulk_kind {
 	BULK_OWN,     /* the one that belongs there */
 	BULK_OTHER,   /* blank, or somebody else's */
 	BULK_MISSING, /* or unreadable */
+	BULK_UNKNOWN, /* daos_server lacks the memory or the descriptors to read it */
 };
 /* Return what is at the name. why: set unless it is BULK_OWN. */
 enum bulk_kind bulk_identify(const struct conf_engine *e, unsigned idx, const char *name,
 			     char why[CONF_ERR_LEN]);
-/* May the engine open the device at its start? */
-bool bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN]);
+/* May the engine open the device at its start? 1 or 0, or -DER_NOMEM as with BULK_UNKNOWN. */
+int bulk_usable(const struct conf_engine *e, unsigned idx, char why[CONF_ERR_LEN]);
 
 /* Return where the target has its files of this role; "" if it has none. */
 const char *bulk_name_for(const struct conf_engine *e, uint32_t role, uint32_t target);

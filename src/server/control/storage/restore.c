@@ -326,7 +326,7 @@ restore(const struct server_conf *conf, const struct conf_engine *e, bool only_c
 struct description {
 	const char *name;
 	struct arena arena;
-	Rec__Mirror *mirror;
+	Rec__Mirror *mirror, *service;
 	uint32_t file_roles;
 };
 
@@ -345,7 +345,52 @@ description_read(void *arg)
 	int rc = dir != NULL ? dir->ops->list(dir, role_note, &d->file_roles) : -DER_NONEXIST;
 
 	dev_dir_close(dir);
+	if (rc == 0 && drive_read(&d->arena, d->name, MIRROR_SERVICE, &d->service) != 0)
+		d->service = NULL;
 	return rc != 0 ? rc : drive_read(&d->arena, d->name, MIRROR_ENGINE, &d->mirror);
+}
+
+/* NULL: the drive has no copy of the service's state, or an encrypted one. */
+static Rec__Image *
+copy_unseal(struct description *d)
+{
+	const Rec__MirrorPiece *first =
+	    d->service != NULL ? mirror_piece(d->service, COPY_FILE) : NULL;
+	uint64_t len = first != NULL ? first->file_bytes : 0;
+	uint8_t *buf = len > 0 && len <= SEALED_MAX ? arena_alloc(&d->arena, len) : NULL;
+	Rec__Image *image;
+
+	if (buf == NULL || mirror_join(d->service, COPY_FILE, buf, len) != 0 ||
+	    unseal(&d->arena, buf, len, &rec__image__descriptor, &image) != 0)
+		return NULL;
+	return image;
+}
+
+/* The ranks that the system had and this one's fault path, according to the drive's copy. */
+static json_t *
+copy_describe(struct description *d)
+{
+	const Rec__Image *image = copy_unseal(d);
+	CLEANUP(freep)
+	char *list = NULL;
+	uint32_t *ranks, nr = 0;
+	const struct st_rank *own;
+	struct state *st;
+	json_t *facts;
+
+	if (image == NULL || image_state(image, &st) != 0)
+		return NULL;
+	ranks = arena_alloc(&d->arena, st->rank_nr * sizeof(*ranks));
+	for (uint32_t i = 0; ranks != NULL && i < st->rank_nr; i++)
+		if (st->ranks[i]->state != SYS_ST_REMOVED)
+			ranks[nr++] = st->ranks[i]->rank;
+	list = nr > 0 ? cli_ranks_text(ranks, nr, false) : NULL;
+	own = state_rank(st, d->mirror->rank);
+	facts = json_pack("{s:I,s:I,s:s,s:o}", "term", (json_int_t)image->term, "index",
+			  (json_int_t)image->index, "ranks", list, "fault_path",
+			  cli_json_text(own != NULL ? own->fault_domain : ""));
+	state_destroy(st);
+	return facts;
 }
 
 static bool
@@ -368,11 +413,12 @@ restore_describe(const char *name)
 
 		for (uint32_t i = 0; i < roles.nr; i++)
 			json_array_append_new(names, json_string(dev_role_names(roles.of[i])));
-		facts = json_pack(
-		    "{s:o,s:o,s:I,s:I,s:o,s:b,s:b}", "system", cli_json_text(d.mirror->system_name),
-		    "host", cli_json_text(d.mirror->host), "rank", (json_int_t)d.mirror->rank,
-		    "targets", (json_int_t)d.mirror->target_nr, "roles", names, "only_logs",
-		    d.file_roles == DEV_ROLE_WAL, "encrypted", !is_missing(d.mirror, KEYRING_FILE));
+		facts = json_pack("{s:o,s:o,s:I,s:I,s:o,s:b,s:b,s:o?}", "system",
+				  cli_json_text(d.mirror->system_name), "host",
+				  cli_json_text(d.mirror->host), "rank", (json_int_t)d.mirror->rank,
+				  "targets", (json_int_t)d.mirror->target_nr, "roles", names,
+				  "only_logs", d.file_roles == DEV_ROLE_WAL, "encrypted",
+				  !is_missing(d.mirror, KEYRING_FILE), "copy", copy_describe(&d));
 	}
 	arena_fini(&d.arena);
 	return facts;

@@ -142,13 +142,16 @@ device_probe(const char *name, struct device *d, char err[CONF_ERR_LEN])
 			      d->path);
 	d->number = st.st_rdev;
 	dev_block_probe(d->path, &d->info);
-	if (d->info.label_rc == -DER_NOMEM)
-		return refuse(
-		    err, -DER_NOMEM,
-		    "%.200s was not read, because daos_server lacks memory or open files; "
-		    "correct that, and try again",
-		    d->path);
-	return 0;
+	return d->info.label_rc == -DER_NOMEM ? device_unread(d->path, err) : 0;
+}
+
+int
+device_unread(const char *name, char err[CONF_ERR_LEN])
+{
+	return refuse(err, -DER_NOMEM,
+		      "%.200s was not read, because daos_server lacks memory or open files; "
+		      "correct that, and try again",
+		      name);
 }
 
 bool
@@ -167,7 +170,7 @@ storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN])
 		return STORAGE_EMPTY;
 	/* Only a running engine can take a faulty device back. */
 	for (unsigned i = 0; i < e->bulk_nr; i++)
-		if (bulk_usable(e, i, why) || bulk_mark(e, i).faulty)
+		if (bulk_usable(e, i, why) != 0 || bulk_mark(e, i).faulty)
 			return STORAGE_READY;
 	return e->bulk_nr == 0 ? STORAGE_READY : STORAGE_INCOMPLETE;
 }
@@ -418,8 +421,9 @@ scm_attach(struct server_conf *conf, struct conf_engine *e, struct seen *seen,
 	}
 	if (e->scm_device == NULL)
 		return 0;
-	if (device_probe(e->scm_device, &d, why) != 0) {
-		if (e->scm_device_required)
+	rc = device_probe(e->scm_device, &d, why);
+	if (rc != 0) {
+		if (e->scm_device_required || rc == -DER_NOMEM)
 			return conf_bad(err, conf->file, e->scm_key, "%s", why);
 		conf_warn(conf->file, e->scm_key, "%s; %.200s is used as it is", why, e->scm_dir);
 		e->scm_device = NULL;
@@ -493,7 +497,7 @@ storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN])
 		for (unsigned k = 0; rc == 0 && k < e->bulk_nr; k++)
 			rc = bulk_attach(conf, e, &e->bulk[k], &seen, err);
 		if (rc == 0)
-			bulk_sort(e);
+			rc = bulk_sort(e, err);
 	}
 	return rc;
 }

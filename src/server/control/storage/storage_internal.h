@@ -20,6 +20,8 @@ struct device {
 
 /* --- storage.c --- */
 int device_probe(const char *name, struct device *d, char err[CONF_ERR_LEN]);
+/* Say that a shortage has kept a device from being read, and return -DER_NOMEM. */
+int device_unread(const char *name, char err[CONF_ERR_LEN]);
 /* Does it have the label of this engine? */
 bool device_is_of(const struct device *d, const struct conf_engine *e);
 int device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e,
@@ -52,7 +54,7 @@ int device_check_size(const struct conf_engine *e, unsigned idx, const struct de
 bool bulk_is_own(const struct conf_engine *e, unsigned idx, const struct device *d,
 		 char why[CONF_ERR_LEN]);
 /* Put the devices at the places that they had, whatever their names are now. */
-void bulk_sort(struct conf_engine *e);
+int bulk_sort(struct conf_engine *e, char err[CONF_ERR_LEN]);
 /* Remove the marks of the engine's devices, because it starts with empty storage. */
 void bulk_marks_forget(const struct conf_engine *e);
 
