@@ -251,6 +251,43 @@ class Plans(unittest.TestCase):
         self.hosts = {host: bare(host) for host in ADDRESSES}
         self.refused("nor drives with a mirror", from_drives=True)
 
+    def test_the_drives_tell_the_other_ranks_and_the_fault_paths(self):
+        def mirrored(host, rank, *copies):
+            facts = {"system": "site", "host": host, "rank": rank, "targets": 2, "roles": ["data,meta,wal"] * 2, "encrypted": False}
+            self.hosts[host]["drives"] = [drive(i + 1, holds="data of pools", has_mirror=True, set=host, engine={**facts, "copy": copy})
+                                          for i, copy in enumerate(copies)]
+
+        old, new = {"term": 1, "index": 9, "ranks": "0-2"}, {"term": 2, "index": 12, "ranks": "1-2"}
+        mirrored("s1", 0, *[{**old, "fault_path": "/s1"}] * 2)
+        mirrored("s2", 1, {**new, "fault_path": "/r2/s2"}, {**old, "fault_path": "/s2"})
+        mirrored("s3", 2, None, None)
+        self.refused("also has ranks 1, 2, .* add the other servers", servers="s1", from_drives=True)
+        alone = self.plan(servers="s1", from_drives=True, without_lost=True)
+        self.assertIn("also has ranks 1, 2", str(alone["notes"]))
+        self.assertNotIn("fault_path", alone["choices"]["hardware"]["s1"])
+        self.refused("^s1: its drives hold rank 0, which the system no longer had", from_drives=True)
+        self.assertEqual(self.plan(servers="s[2-3]", from_drives=True)["choices"]["hardware"]["s2"]["fault_path"], "/r2/s2")
+        self.assertIn("do not show whether these are all", str(self.plan(servers="s3", from_drives=True)["notes"]))
+
+        self.hosts["s3"] = bare("s3")
+        self.given = self.plan(servers="s[2-3]", from_drives=True, without_lost=True)["choices"]
+        restore.replace_certificates({}, self.base / "daos-certs")
+        plan = self.plan()
+        self.assertEqual((plan["system"]["recover"], plan["system"]["pool"]["label"], "format" in plan["system"]), ("s2", "", False))
+        self.assertRegex(str(plan["notes"]), "s3: this member has lost its storage.*format --replace")
+        self.refused("^s3: it may be a member, which only the recovered service", formatted="s2")
+
+    def test_most_servers_are_reinstalled_and_the_directory_is_lost(self):
+        self.deploy()
+        for host in ("s1", "s2"):
+            self.hosts[host] = {**bare(host), "drives": [drive(i, holds="data of pools", has_mirror=True) for i in (1, 2)]}
+        self.hosts["s3"].update(system={"error": "no service"}, replicas=[ADDRESSES[host] for host in ("s1", "s2", "s3")])
+        self.given = {**self.given, **restore.stored_choices({"s1": {}, "s2": {}, "s3": self.hosts["s3"]["texts"]}, ["s3"])}
+        self.assertEqual(self.given["formatted"], ["s1", "s2"])
+        system = self.plan()["system"]
+        self.assertEqual((system["recover"], "format" in system), ("s3", False))
+        self.refused(r"^s\[1-2\]: .*may be a member.*'formatted'$", formatted=[])
+
     def test_a_restored_label_is_not_erased(self):
         (self.base / "daos_engine0").mkdir()
         (self.base / "daos_engine0/.bdev_set").write_bytes(bytes(16))
@@ -463,6 +500,14 @@ class Plans(unittest.TestCase):
         self.assertEqual([one["targets"] for one in self.config(plan, "s4")["engines"]], ["2"])
         self.assertIsNone(plan["choices"]["targets"])
         self.assertIn("s4: it has no fault_path", str(plan["notes"]))
+
+    def test_a_fault_path_changes_only_to_the_one_in_force(self):
+        self.deploy()
+        self.hosts["s1"]["system"]["members"][1]["fault_domain"] = "/r2/s2"
+        hardware = {path: {**self.given["hardware"], "s2": {**self.given["hardware"]["s2"], "fault_path": path}}
+                    for path in ("/r1/s2", "/r2/s2")}
+        self.refused("^s2: it was formatted with 'fault_path", hardware=hardware["/r1/s2"])
+        self.assertEqual(self.config(self.plan(hardware=hardware["/r2/s2"]), "s2")["fault_path"], "/r2/s2")
 
     def test_a_master_key_goes_to_the_server(self):
         self.hosts["s2"]["root_keys"] = ["/etc/daos/storage.key"]

@@ -195,7 +195,7 @@ class Deployment:
         found = collect(self.chosen)
         reinstalled = restore.are_all_reinstalled(found) and not self.absent.keys() & named
         if reinstalled and not self.chosen["formatted"]:
-            self.visit(runner, "check", named, self.variables(self.options._replace(from_drives=True)))
+            self.visit(runner, "check", named, self.variables(self.options._replace(from_drives=True, without_lost=self.args.skip_absent)))
             self.chosen = self.plan["choices"]
             self.say(*(f"NOTE: {one}" for one in self.plan["notes"]))
         elif not self.file.exists():

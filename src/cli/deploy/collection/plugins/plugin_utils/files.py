@@ -130,7 +130,8 @@ def server_config(site: Site, host: str, provider: str, engines: list[Json], fir
 
 def for_server(site: Site, host: str, config: Json) -> list[Json]:
     present = site.configs.get(host)
-    if present and present.get("fault_path") != config.get("fault_path"):
+    in_force = {one["fault_domain"] for one in site.ranks[host]}  # differs if the file was made again without the path
+    if present and present.get("fault_path") != config.get("fault_path") and in_force != {config.get("fault_path")}:
         site.problems.add(host, f"it was formatted with 'fault_path: {present.get('fault_path', '')}'; restore that choice")
     if present and site.surveys[host]["formatted"] and encrypts(present) != encrypts(config):
         site.problems.add(host, f"it was formatted {'with' if any(encrypts(present)) else 'without'} a key for its storage; "

@@ -136,9 +136,6 @@ class Planner:
             for drive in self.drives[host]:
                 if drive["unknown_data"]:
                     self.steps.add(host, f"ERASE {drive['name']}, which has no signature but is not empty")
-            if site.members and not site.system and any(drive.get("holds") == "data of pools" for drive in site.surveys[host]["drives"]):
-                site.problems.add(host, "it holds data of pools and may be a member, but the system does not answer; start that first, "
-                                  "or add a member to 'formatted'")
             listed = engines.drives_of(self.engines[host])
             self.hosts[host]["drives"] = {"planned": [{"name": drive["name" if drive["name"] in listed else "path"], "size": drive["size"],
                                                        "holds": drive["holds"], "set": drive["set"]} for drive in self.drives[host]]}

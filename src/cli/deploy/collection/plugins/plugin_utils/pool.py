@@ -82,7 +82,7 @@ class PoolPlanner:
     def plan(self) -> Json:
         """Returns the settings of the step "pool", if it has work."""
         site, step_nr = self.site, len(self.steps)
-        if site.needs_recovery and not site.new:  # choices that were made again may be wrong, and no plan could show that
+        if site.needs_recovery:  # choices that were made again may be wrong, and no plan could show that
             site.notes.add("", f"pool {self.label} stays as it is; the next run compares it with the choices")
             return {"label": "", "size": "", "rd_fac": 0, "users": [], "keep_destroyed": "", "leaving": [],
                     "engine_nr": sum(map(len, self.engines.values()))}

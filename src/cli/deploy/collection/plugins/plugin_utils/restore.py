@@ -15,7 +15,10 @@ def stored_choices(found: dict[str, Json], servers: list[str]) -> Json:
     if copies:
         key = f"{CERTS}/server.key"
         newest = max((some for some in copies if some.get(key) == copies[0].get(key)), key=lambda some: some.get("written", 0))
-        return choices.check(choices.from_yaml(newest[CHOICES_YML]), Path())
+        stored = choices.check(choices.from_yaml(newest[CHOICES_YML]), Path())
+        # A server that has been set up and has lost its files no longer knows that it is formatted.
+        return {**stored, "formatted": [host for host, one in stored.get("hardware", {}).items()
+                                        if "layout" in one and host in found and SERVER_YML not in found[host]]}
     configs = {host: choices.from_yaml(some[SERVER_YML]) for host, some in found.items() if SERVER_YML in some}
     if not configs:
         raise Refusal("daos-deploy has set up none of these servers; correct --servers")

@@ -19,6 +19,7 @@ class Options(NamedTuple):
     destroy: str = ""  # the name of the system
     certificates: str = ""  # "renew" or "replace"
     from_drives: bool = False  # only make the choices again
+    without_lost: bool = False  # do that although ranks are missing
 
 
 class Remarks(dict[str, list[str]]):

@@ -8,3 +8,4 @@ daos_remove: []
 daos_destroy: ""
 daos_certificates: ""
 daos_from_drives: false
+daos_without_lost: false

@@ -8,3 +8,4 @@ daos_options:
   destroy: "{{ daos_destroy }}"
   certificates: "{{ daos_certificates }}"
   from_drives: "{{ daos_from_drives | bool }}"
+  without_lost: "{{ daos_without_lost | bool }}"
