@@ -323,11 +323,73 @@ test_common(void **state)
 	tpool_fini(&d.t);
 }
 
+/* The object, its dkey and its akey each get a list of punches, and each list is damaged in turn.
+ */
+static int
+punches(void *arg)
+{
+	static const enum vos_key_kind kinds[] = {VOS_KEY_OBJ, VOS_KEY_DKEY, VOS_KEY_AKEY};
+	const daos_key_t dkey = skey("d"), akey = skey("a");
+	const struct vos_oid oid = oid_of(1);
+	struct damage *d = arg;
+	struct tpool *t = &d->t;
+	uint8_t data[LEN] = {1};
+	uint64_t offs[3];
+	struct heap *heap;
+
+	check_rc(vos_pool_create(t->dir, t->xs, &t->conf), 0);
+	check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
+	check_rc(vos_cont_create(t->pool, uuid), 0);
+	check_rc(vos_cont_open(t->pool, uuid, &d->cont), 0);
+	check_rc(vos_cont_set_keep(d->cont, 1, NULL, 0), 0);
+	heap = t->pool->heap;
+	for (int level = 0; level < 3; level++) {
+		check_rc(tput(d->cont, oid, ++d->epoch, 0, dkey, "a", NULL, LEN, data, LEN, NULL),
+			 0);
+		check_rc(vos_punch(d->cont, &oid, ++d->epoch, 0, level > 0 ? &dkey : NULL,
+				   level > 1 ? &akey : NULL, level > 1, NULL),
+			 0);
+	}
+	check_rc(vos_obj_find(d->cont, &oid, &offs[0]), 0);
+	check_rc(vos_child_find(heap, offs[0], VOS_KEY_OBJ, vos_dkey_kind(oid.id),
+				&(struct vos_key){.buf = (void *)"d", .len = 1}, &offs[1]),
+		 0);
+	check_rc(vos_child_find(heap, offs[1], VOS_KEY_DKEY, vos_akey_kind(oid.id),
+				&(struct vos_key){.buf = (void *)"a", .len = 1}, &offs[2]),
+		 0);
+	for (int level = 0; level < 3; level++) {
+		struct vos_punches_df *list;
+		struct vos_krec k;
+
+		check_rc(vos_krec_get(heap, offs[level], kinds[level], &k), 0);
+		check(k.punch != 0);
+		list = (struct vos_punches_df *)heap_ptr(heap, k.punch);
+		list->nr += list->cap;
+		check_rc(vos_obj_check(d->cont, &oid), -DER_CSUM);
+		list->nr -= list->cap;
+		check_rc(vos_obj_check(d->cont, &oid), 0);
+	}
+	vos_cont_close(d->cont);
+	vos_pool_close(t->pool);
+	return 0;
+}
+
+static void
+test_punches(void **state)
+{
+	struct damage d = {.epoch = 100};
+
+	tpool_init(&d.t, 64 << 20, 8 << 20);
+	tpool_run(&d.t, punches, &d);
+	tpool_fini(&d.t);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(test_damaged),
-					   cmocka_unit_test(test_common)};
+					   cmocka_unit_test(test_common),
+					   cmocka_unit_test(test_punches)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

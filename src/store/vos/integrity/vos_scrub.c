@@ -286,6 +286,18 @@ scan_array(struct vos_scrub *s, const struct vos_krec *k)
 	}
 }
 
+/* A key's list of punches may lie on another page, and a rebuild needs it. */
+static int
+record_read(struct vos_scrub *s, uint64_t off, enum vos_key_kind kind, struct vos_krec *ret_k)
+{
+	const struct vos_punches_df *punches;
+	int rc = vos_krec_get(s->cont->pool->heap, off, kind, ret_k);
+
+	if (rc != 0 || ret_k->punch == 0)
+		return rc;
+	return vos_punches_get(s->cont->pool->heap, ret_k, &punches);
+}
+
 /* The child where the walk is, or the next one; its key is copied. */
 static int
 child_at(struct vos_scrub *s, int level, uint64_t parent, enum vos_key_kind parent_kind,
@@ -309,15 +321,17 @@ scan_akeys(struct vos_scrub *s, uint64_t dkey)
 {
 	struct vos_krec k;
 	uint64_t akey;
-	int rc;
+	int rc = record_read(s, dkey, VOS_KEY_DKEY, &k);
 
+	if (rc != 0)
+		return rc;
 	for (;;) {
 		rc = child_at(s, SCRUB_AKEY, dkey, VOS_KEY_DKEY, vos_akey_kind(s->oid.id), &akey);
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
 		if (!visit(s))
 			return PAUSED;
-		rc = vos_krec_get(s->cont->pool->heap, akey, VOS_KEY_AKEY, &k);
+		rc = record_read(s, akey, VOS_KEY_AKEY, &k);
 		if (rc == 0 && k.child != 0)
 			rc = k.tag == VOS_CHILD_SV ? scan_single(s, &k) : scan_array(s, &k);
 		if (rc != 0)
@@ -330,9 +344,12 @@ static int
 scan_dkeys(struct vos_scrub *s, uint64_t obj)
 {
 	const struct vos_keybuf *key = &s->level[SCRUB_DKEY].key;
+	struct vos_krec k;
 	uint64_t dkey;
-	int rc;
+	int rc = record_read(s, obj, VOS_KEY_OBJ, &k);
 
+	if (rc != 0)
+		return rc;
 	for (;;) {
 		rc = child_at(s, SCRUB_DKEY, obj, VOS_KEY_OBJ, vos_dkey_kind(s->oid.id), &dkey);
 		if (rc == -DER_NONEXIST && s->skip_to != 0) {
