@@ -49,8 +49,12 @@ shard_try(struct pool_shard *shard)
 	uint64_t begin_ns = xs_now_ns(shard->tab->xs);
 
 	/* After want of memory the devices need not prove anything: a full one can be read. */
-	if (rc == 0 && shard->open_rc != -DER_NOMEM)
+	if (rc == 0 && shard->open_rc != -DER_NOMEM) {
 		rc = vos_pool_probe(shard->vos);
+		/* Such a device served until the shard was closed to grow, so it serves on. */
+		if (rc == -DER_NOSPACE && pool_shard_grows(shard))
+			rc = 0;
+	}
 	/* A slow device is better than none only while the pool counts on it. */
 	if (rc == 0 && shard->written_off &&
 	    xs_now_ns(shard->tab->xs) - begin_ns > DEV_WATCH_SLOW_MS * 1000000ull)

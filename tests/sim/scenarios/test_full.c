@@ -787,17 +787,46 @@ scene_reader(uint64_t seed)
 	world_close(w);
 }
 
+/* The pool grows while the disk under a bulk tier takes no values. What it has stays readable. */
+static void
+scene_grown(uint64_t seed)
+{
+	struct world *w = world_open(seed);
+	struct mem_disk *disk = w->sc.nodes[w->nodes[3]].disk;
+	daos_handle_t oh = open_at(w, OC_S1, &w->nodes[3], 1);
+
+	SC_RC(put(w, oh, 0, LARGE));
+	mem_disk_thin(disk);
+	mem_disk_break(disk, ".data", -DER_NOSPACE);
+	SC_RC(sc_resize(&w->sc, "tank", SCM_BYTES, 2 * NVME_BYTES, 30 * SC_SEC));
+	SC_CHECK(get(w, oh, 0) == LARGE);
+	sim_run_for(w->sc.sim, 3 * SC_SEC);
+	SC_CHECK(get(w, oh, 0) == LARGE);
+	mem_disk_break(disk, NULL, 0);
+	SC_RC(daos_obj_close(oh, NULL));
+	world_close(w);
+}
+
 /* --- */
 
 static const struct sc_scene scenes[] = {
-    {"member", scene_member},     {"back", scene_back},
-    {"cut", scene_cut},           {"marks", scene_marks},
-    {"late", scene_late},         {"twice", scene_twice},
-    {"beside", scene_beside},     {"crowd", scene_crowd},
-    {"viewed", scene_viewed},     {"kept", scene_kept},
-    {"futile", scene_futile},     {"reader", scene_reader},
-    {"prepared", scene_prepared}, {"last-copy", scene_last_copy},
-    {"again", scene_again},       {NULL, NULL},
+    {"member", scene_member},
+    {"back", scene_back},
+    {"cut", scene_cut},
+    {"marks", scene_marks},
+    {"late", scene_late},
+    {"twice", scene_twice},
+    {"beside", scene_beside},
+    {"crowd", scene_crowd},
+    {"viewed", scene_viewed},
+    {"kept", scene_kept},
+    {"futile", scene_futile},
+    {"reader", scene_reader},
+    {"prepared", scene_prepared},
+    {"last-copy", scene_last_copy},
+    {"again", scene_again},
+    {"grown", scene_grown},
+    {NULL, NULL},
 };
 
 int
