@@ -177,8 +177,11 @@ struct opened {
 	uint32_t unanswered_nr; /* such writes that have ended, and whose answer is not sent yet */
 	struct list raises;     /* those that raise_nr counts */
 	uint32_t lowering_nr;   /* jobs that are lowering the kernel's size (pages/lower.c) */
+	struct list lowerings;  /* their threads */
 	uint64_t lower_to;
-	pid_t reader; /* the last thread that has asked for the size through a descriptor */
+	uint64_t dropped_end; /* a size whose last page was dropped since the file shrank, or 0 */
+	bool unreached;       /* the last attempt to lower the size has found no path to the file */
+	pid_t reader;         /* the last thread that has asked for the size through a descriptor */
 	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size for that, and when */
 	_Atomic uint64_t lowered_ns;
 	uint32_t conflict_nr;       /* writebacks that have failed for a write of another node */

@@ -486,6 +486,7 @@ node_open(struct node *n)
 		list_init(&o->page_ios);
 		list_init(&o->zeroings);
 		list_init(&o->raises);
+		list_init(&o->lowerings);
 		n->opened = o;
 	}
 	if (n->opened != NULL) {

@@ -439,7 +439,7 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 			rc = size_check_read(h, &pio, off + got, asked_ns);
 			again = rc == EAGAIN;
 		} else if (rc == 0 && loads) {
-			size_check_full_read(n, off + got);
+			size_check_full_read(n, &pio);
 		}
 		if (rc == 0 && !pio.stale)
 			rc = load_record(n, &pio, buf, got);

@@ -2,7 +2,7 @@
 # Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own, or may not trace them.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests held_directories_move_on
+default_tests held_directories_move_on spliced_page_keeps_its_bytes
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced
@@ -79,6 +79,15 @@ mount_end() {
 uninspected() { # uninspected MOUNT CASE...
 	local case
 	for case in "${@:2}"; do python3 "$helpers/programs/uninspected.py" "$case" "$work/$1" "$mnt"; done
+}
+
+spliced_page_keeps_its_bytes() {
+	mount_untraced untraced
+	DFUSE_PID=$pid uninspected untraced page_in_pipe
+	mount_end untraced
+	mount_hidden hidden --disable-caching
+	DFUSE_PID=$(pgrep -P "$pid") uninspected hidden page_in_pipe
+	mount_end hidden
 }
 
 is_safe() { # is_safe SETTING [CASE...]: also tries each remedy of the manual, on this kernel and on one before 6.6

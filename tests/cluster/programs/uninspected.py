@@ -7,6 +7,7 @@ import mmap
 import multiprocessing
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -166,6 +167,38 @@ def copies():
     make(b"a" * BYTES)
     is_cached(os.O_RDONLY, 3)
     at_once((copy,), (copy,), (copy,), (rewrite,))
+
+
+def page_in_pipe():
+    """A page that splice() has lent out keeps its bytes, while several requests find the file truncated within it."""
+    page, dfuse = mmap.PAGESIZE, int(os.environ["DFUSE_PID"])
+    (out, pipe), (_, other_pipe) = os.pipe(), os.pipe()
+
+    def load_beyond(fd):
+        with contextlib.suppress(InterruptedError):
+            os.splice(fd, other_pipe, 1, 20 * page)
+
+    def look_up(_):
+        os.close(os.open(here, os.O_PATH))
+
+    def seek(fd):
+        os.lseek(fd, 0, os.SEEK_END)
+
+    for calls in [*itertools.permutations((os.fstat, seek, load_beyond, look_up))] * 2:
+        make(b"x" * 24 * page)
+        with open(here, "rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
+            assert os.splice(file.fileno(), pipe, page, 16 * page) == page
+            os.truncate(there, 16 * page + 100)
+            threads = [threading.Thread(target=call, args=[file.fileno()]) for call in calls]
+            os.kill(dfuse, signal.SIGSTOP)
+            for thread in threads:
+                thread.start()
+                time.sleep(0.002)
+            os.kill(dfuse, signal.SIGCONT)
+            for thread in threads:
+                thread.join()
+            assert os.read(out, page) == b"x" * page, [call.__name__ for call in calls]
 
 
 def extension_remedy(flags=os.O_WRONLY):

@@ -35,10 +35,13 @@ struct probe {
 	long position;   /* in their directory, where the search goes on; 0: it has ended */
 	uint64_t ino, size;
 	fuse_ino_t id;
+	_Atomic pid_t *runner; /* gets the id of the thread that asks dfuse */
 };
 
 /* One stat() that asks dfuse. */
 struct lowering {
+	struct list link; /* in lowerings of struct opened */
+	_Atomic pid_t runner;
 	struct node *node;
 	struct probe probe;
 	bool *done; /* of the request that waits for it, on the same thread; NULL: none does */
@@ -202,6 +205,7 @@ size_refresh(const struct dfuse *d, void *data)
 {
 	struct probe *p = data;
 
+	*p->runner = gettid();
 	if (p->tid != 0)
 		descriptor_stat(d, p, p->fd, AT_STATX_FORCE_SYNC);
 	else
@@ -212,16 +216,47 @@ static void
 lowering_run(void *arg)
 {
 	struct lowering *l = arg;
+	int rc;
 
-	call_with_inode_lock(l->node->vol->d, size_refresh, &l->probe, sizeof(l->probe),
-			     UINT64_MAX);
+	l->probe.runner = &l->runner;
+	rc = call_with_inode_lock(l->node->vol->d, size_refresh, &l->probe, sizeof(l->probe),
+				  UINT64_MAX);
+	node_lock(l->node);
+	list_del(&l->link);
+	node_unlock(l->node);
 	if (l->done != NULL) {
 		*l->done = true;
 		job_wake(&l->node->opened->lowered_ns);
 	}
 	lowering_end(l->node);
 	node_close(l->node);
-	free(l);
+	if (rc != EIO) /* else dfuse is ending, and the thread may still start */
+		free(l);
+}
+
+static bool
+has_running_lowerer_locked(const struct node *n)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &n->opened->lowerings)
+		if (own_thread_may_run(n->vol->d,
+				       list_entry(pos, const struct lowering, link)->runner))
+			return true;
+	return false;
+}
+
+int
+lowerings_await_locked(struct node *n)
+{
+	int rc = 0;
+
+	while (rc == 0 && has_running_lowerer_locked(n)) {
+		node_unlock(n);
+		rc = job_wait(&n->opened->lowering_nr, 10 * MS_NS);
+		node_lock(n);
+	}
+	return rc;
 }
 
 /* Have the kernel ask for the size. Wait until the thread has applied the answer, or waits for a
@@ -243,6 +278,7 @@ lower_once(struct node *n, const struct probe *p)
 	node_open(n);
 	node_lock(n);
 	lowering_begin_locked(n);
+	list_push_back(&o->lowerings, &l->link);
 	node_unlock(n);
 	for (uint64_t i = 1; rc == 0 && !done && o->lowered_ns < began_ns; i++)
 		rc = i < POLL_NR ? job_wait(&o->lowered_ns, i * POLL_NS) : EBUSY;
@@ -253,6 +289,48 @@ lower_once(struct node *n, const struct probe *p)
 	return rc == 0;
 }
 
+static uint64_t
+target_locked(const struct node *n)
+{
+	return MIN(n->size.newest, n->opened->lower_to);
+}
+
+/*
+ * With a smaller size the kernel clears the rest of the last page, which a reader may be copying or
+ * may have in a pipe. It leaves a page alone that has been dropped. A later load of that page waits
+ * for the size, and nobody can read the page meanwhile.
+ */
+static bool
+end_may_be_in_use_locked(const struct node *n, uint64_t size)
+{
+	const struct opened *o = n->opened;
+	const struct list *pos;
+
+	list_for_each (pos, &o->page_ios) {
+		const struct page_io *load = list_entry(pos, const struct page_io, link);
+
+		if (load->lowers && size - load->off < load->size)
+			return false;
+	}
+	return n->paged && size % getpagesize() != 0 && size != o->dropped_end;
+}
+
+/* Drop len bytes from the new end on, or all with 0. The lock is released meanwhile. */
+static int
+end_drop_locked(struct node *n, off_t len)
+{
+	const uint64_t size = target_locked(n), shrunk_ns = n->size.shrunk_ns;
+	int rc;
+
+	node_unlock(n);
+	rc = notify_range(n, (off_t)size, len);
+	node_lock(n);
+	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)
+		n->opened->dropped_end = size;
+	return rc;
+}
+
+/* The kernel would ignore an answer after a drop, so the thread's job has to try again. */
 bool
 size_lower_answer(fuse_req_t req, struct node *n)
 {
@@ -267,12 +345,18 @@ size_lower_answer(fuse_req_t req, struct node *n)
 		return false;
 	node_stat_known(n, &st);
 	node_lock(n);
-	st.st_size = (off_t)MIN(s->newest, n->opened->lower_to);
+	st.st_size = (off_t)target_locked(n);
 	s->least = MIN(s->least, (uint64_t)st.st_size);
-	if (n->opened->cached_writer_nr > 0)
+	lowers = !end_may_be_in_use_locked(n, st.st_size);
+	if (!lowers)
+		end_drop_locked(n, 1);
+	else if (n->opened->cached_writer_nr > 0)
 		zeroing_begin_locked(n, st.st_size);
 	node_unlock(n);
-	fuse_reply_attr(req, &st, 0);
+	if (lowers)
+		fuse_reply_attr(req, &st, 0);
+	else
+		fuse_reply_err(req, EAGAIN);
 	n->opened->lowerer = request_tid();
 	n->opened->lowered_ns = dfuse_now_ns();
 	job_wake(&n->opened->lowered_ns);
@@ -315,28 +399,33 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 	return followed;
 }
 
-/* With the smaller size the kernel clears the rest of the last page, which a reader may be copying.
- * It leaves a page alone that has been dropped. */
 static void
 lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 {
 	uint64_t probed_ns = dfuse_now_ns();
-	bool visible = probe_run(n, p);
+	bool visible = probe_run(n, p) || (p->tid != 0 && alias_probe_run(n, p));
 
 	if (visible)
 		size_inherit(n, p, size);
-	if (is_news && p->allowed && (!visible || p->size > n->size.newest) && n->paged &&
-	    n->opened->reader_nr > 0) {
-		notify_range(n, (off_t)n->size.newest, 0);
-		node_lock(n);
-		n->size.too_large = false; /* without a descriptor, the next read lowers it */
-		node_unlock(n);
-	}
+	node_lock(n);
+	if (is_news && visible && p->size > n->size.newest && n->paged && n->opened->reader_nr > 0)
+		end_drop_locked(n, 0);
+	node_unlock(n);
 	for (int i = 0; visible && !has_followed(n, p, probed_ns) && i < ATTEMPT_NR; i++) {
 		visible = lower_once(n, p);
 		probed_ns = dfuse_now_ns();
 		visible = visible && probe_run(n, p);
 	}
+	node_lock(n);
+	n->opened->unreached = !visible;
+	node_unlock(n);
+}
+
+bool
+size_lower_is_due_locked(const struct node *n)
+{
+	return n->size.too_large && n->vol->d->device != 0 && n->opened != NULL &&
+	       n->opened->reader_nr > 0 && !n->opened->unreached;
 }
 
 void
@@ -354,7 +443,7 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 		if (has_handle)
 			n->opened->reader = p.tid;
 		lowers = has_handle ? s->unchecked || s->most == SIZE_UNKNOWN
-				    : is_news && n->opened->cached_nr > 0;
+				    : is_news && n->opened->cached_nr + n->opened->reader_nr > 0;
 	}
 	if (lowers) {
 		n->opened->handle_nr++;
@@ -437,8 +526,9 @@ probe_run_any(struct node *n, struct probe *p)
 	return alias_probe_run(n, p);
 }
 
-int
-size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
+/* The file may have been shorter than the load has found it, and the kernel is to get that size. */
+static int
+lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 {
 	struct probe p = probe_of(n, request_tid(), true);
 	struct opened *o = n->opened;
@@ -454,15 +544,26 @@ size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 			return EAGAIN;
 		node_unlock(n);
 		visible = probe_run_any(n, &p);
-		lowered = p.size <= end;
 		if (visible)
 			size_inherit(n, &p, end);
+		lowered = p.size <= MIN(end, n->size.newest);
 		rc = !visible ? ENOENT : lowered || lower_once(n, &p) ? 0 : EBUSY;
 		node_lock(n);
 		if (rc != 0)
 			return rc;
-		if (lowered && wrote_ns == o->wrote_ns)
+		if (lowered && p.size <= n->size.newest && wrote_ns == o->wrote_ns)
 			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
 	}
 	return n->vol->d->device != 0 ? EBUSY : ENOENT;
+}
+
+int
+size_lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, uint64_t asked_ns)
+{
+	int rc;
+
+	load->lowers = true;
+	rc = lower_for_load_locked(n, end, asked_ns);
+	load->lowers = false;
+	return rc;
 }

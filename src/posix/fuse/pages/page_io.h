@@ -31,6 +31,7 @@ struct page_io {
 	uint32_t generation;  /* of the delegation under which such a load has begun */
 	bool counted;         /* in unanswered_nr of struct opened */
 	bool awaited;         /* only for a load */
+	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */
 };
 

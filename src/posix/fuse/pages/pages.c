@@ -102,20 +102,19 @@ pages_evict(struct node *n, off_t off, off_t len)
 static bool
 is_left_to_answer_locked(const struct node *n, uint64_t size)
 {
-	return n->size.too_large && size >= n->size.newest && size < n->size.most &&
-	       n->changed_ns < request_began_ns() && n->opened->drop_nr == 0 &&
-	       list_empty(&n->opened->page_ios);
+	return n->size.too_large && !size_lower_is_due_locked(n) && size >= n->size.newest &&
+	       size < n->size.most && n->changed_ns < request_began_ns() &&
+	       n->opened->drop_nr == 0 && list_empty(&n->opened->page_ios);
 }
 
 /* With the smaller size the kernel would clear the rest of the last page, which sendfile() may have
- * in its pipe. lower.c drops that page only for cached handles, and only if it reaches the mount.
- */
+ * in its pipe. */
 static bool
 must_cut_locked(const struct node *n)
 {
 	return n->size.too_large && n->paged && n->opened->reader_nr > 0 &&
 	       (n->opened->cached_nr == 0 ||
-		(n->vol->d->device == 0 && n->size.newest % getpagesize() != 0));
+		(!size_lower_is_due_locked(n) && n->size.newest % getpagesize() != 0));
 }
 
 /* The version counts only once the pages are gone, because other requests rely on it at once. */

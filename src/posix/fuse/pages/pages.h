@@ -89,7 +89,7 @@ void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len
 int size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns);
 /* Lower the kernel's size if a read ends beyond the file. Call before the answer to any other read
  * of pages. */
-void size_check_full_read(struct node *n, uint64_t end);
+void size_check_full_read(struct node *n, struct page_io *load);
 
 /* --- zeroing.c --- */
 
@@ -111,7 +111,14 @@ void size_lower(struct node *n, const struct file_state *state, bool has_handle)
 /* Make sure, with the lock released, that the kernel's size is at most the end that a load has
  * found. EAGAIN: the file has grown. ENOENT: dfuse cannot reach the file. EBUSY: the kernel keeps
  * its size. */
-int size_lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns);
+int size_lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end,
+			       uint64_t asked_ns);
+/* Has the file shrunk under its readers, and is size_lower() yet to deal with that? No answer to a
+ * program may then lower the size, because dfuse cannot tell when that has cleared the last page.
+ */
+bool size_lower_is_due_locked(const struct node *n);
+/* Wait, with the lock released, while a thread that lowers the size only lacks a processor. */
+int lowerings_await_locked(struct node *n);
 /* Answer a request for attributes if one of those two has caused it. */
 bool size_lower_answer(fuse_req_t req, struct node *n);
 /* For call_with_inode_lock(): wait until the present holder has released the lock of an open file.

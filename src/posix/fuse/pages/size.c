@@ -39,6 +39,7 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 	if (n->opened != NULL) {
 		n->opened->shrunk = true;
 		n->opened->lower_to = MIN(n->opened->lower_to, size);
+		n->opened->dropped_end = 0;
 	}
 }
 
@@ -184,6 +185,8 @@ size_raise(struct node *n, uint64_t size, uint64_t asked_ns)
 
 	node_lock(n);
 	rc = size_await_locked(n);
+	if (rc == 0)
+		rc = lowerings_await_locked(n);
 	if (rc == 0 && size > n->size.newest && asked_ns <= n->size.shrunk_ns)
 		rc = EAGAIN;
 	if (rc == 0 && size > n->size.least)
@@ -305,7 +308,8 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 	}
 	raising = n->opened != NULL && n->opened->raise_nr > 0;
 	same = (uint64_t)*size == s->newest;
-	ignored = raising || (!same && (shown || s->most == SIZE_UNKNOWN));
+	ignored = raising || (!same && (shown || s->most == SIZE_UNKNOWN)) ||
+		  (size_lower_is_due_locked(n) && n->opened->setter_nr == 0);
 	if (!shown && (s->most != SIZE_UNKNOWN || (uint64_t)*size < s->newest))
 		*size = (off_t)s->newest;
 	if (!ignored)
@@ -421,12 +425,12 @@ short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t e
 
 /* The data of a page that the kernel is about to cut must not reach a reader before the size. */
 void
-size_check_full_read(struct node *n, uint64_t end)
+size_check_full_read(struct node *n, struct page_io *load)
 {
 	node_lock(n);
-	if (n->size.unchecked && n->size.most != SIZE_UNKNOWN && end > n->size.newest &&
-	    n->opened->cached_nr > 0)
-		size_lower_for_load_locked(n, n->size.newest, dfuse_now_ns());
+	if (n->size.unchecked && n->size.most != SIZE_UNKNOWN &&
+	    load->off + load->size > n->size.newest)
+		size_lower_for_load_locked(n, load, n->size.newest, dfuse_now_ns());
 	node_unlock(n);
 }
 
@@ -449,7 +453,7 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 		size_found_locked(n, end, asked_ns);
 	}
 	if (rc == 0 && (end < s->most || s->unchecked)) {
-		rc = size_lower_for_load_locked(n, end, asked_ns);
+		rc = size_lower_for_load_locked(n, load, end, asked_ns);
 		too_large = s->most != SIZE_UNKNOWN ? end < s->most : found;
 		unsure = rc == EBUSY || (rc == ENOENT && found);
 		if (rc == EBUSY || (rc == ENOENT && too_large))
