@@ -22,6 +22,8 @@ enum {
 
 #define OK(call)    SC_CHECK((call) == 0)
 #define PATIENCE_NS (10 * SC_SEC) /* the longest that a dead client may hold up another */
+/* A new leader of the service first gives the agents this long to find it. */
+#define NEW_LEADER_NS (5 * SC_SEC)
 
 struct site;
 
@@ -306,8 +308,9 @@ victim_dies(struct site *s, struct victim *v)
 	return sim_now_ns(s->sc.sim);
 }
 
+/* The node dies at once after a failure of an engine, or when it has found the leader. */
 static void
-holder_dies(uint64_t seed)
+holder_dies_after(uint64_t seed, uint64_t rest_ns)
 {
 	struct site *s = site_open(seed);
 	uint64_t died_ns;
@@ -322,14 +325,22 @@ holder_dies(uint64_t seed)
 		engine_fails(s);
 		SC_CHECK(whole_set(observer(s)->file, true) == EAGAIN);
 	}
+	sim_run_for(s->sc.sim, rest_ns);
 	died_ns = victim_dies(s, &v);
 	while ((rc = whole_set(observer(s)->file, true)) == EAGAIN) {
-		SC_CHECK(sim_now_ns(s->sc.sim) - died_ns < PATIENCE_NS);
+		SC_CHECK(sim_now_ns(s->sc.sim) - died_ns < PATIENCE_NS + NEW_LEADER_NS - rest_ns);
 		sim_run_for(s->sc.sim, 100 * SC_MS);
 	}
 	OK(rc);
 	node_close(v.node);
 	site_close(s);
+}
+
+static void
+holder_dies(uint64_t seed)
+{
+	holder_dies_after(seed, NEW_LEADER_NS);
+	holder_dies_after(seed, 0);
 }
 
 static void
