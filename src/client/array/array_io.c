@@ -453,41 +453,67 @@ io_announce(struct array_io *io)
 	return obj_will_write(io->op, io->array->obj, first + 1, last + 1);
 }
 
-/* May a truncation have removed some chunks, while others have arrived after it? */
-static bool
-is_overtaken(const struct array_io *io)
+/* Return an epoch above all that truncations may have removed of a write that has been stored. */
+static int co_fn
+truncated_get(const struct array_io *io, uint64_t *ret_truncated)
 {
-	uint64_t oldest = UINT64_MAX, truncated = 0;
+	struct obj *obj = io->array->obj;
+	uint64_t truncated = obj_truncated(obj), asked = 0;
+	bool at_home = true;
+	int rc;
 
 	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++) {
-		if (req->stored.epoch != 0)
-			oldest = MIN(oldest, req->stored.epoch);
 		truncated = MAX(truncated, req->stored.truncated);
+		at_home = at_home && obj_is_in_home_group(obj, req->chunk + 1);
 	}
-	return oldest < truncated;
+	rc = at_home ? obj_truncated_ask(io->op, obj, &asked) : 0;
+	*ret_truncated = MAX(truncated, asked);
+	return rc;
+}
+
+static int co_fn
+unwritten_send(void *arg, uint32_t i)
+{
+	const struct array_io *io = arg;
+
+	return io->reqs[i].written ? 0 : array_io_send(arg, i);
+}
+
+/* A truncation may have removed the chunks that were stored before its end. Returns whether there
+ * are any. */
+static bool
+overtaken_unmark(struct array_io *io, uint64_t truncated)
+{
+	bool any = false;
+
+	for (struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++) {
+		req->written = req->stored.epoch == 0 || req->stored.epoch > truncated;
+		any |= !req->written;
+	}
+	return any;
 }
 
 /* The write then counts as the later call. Truncations take the lock too, so one round is enough
  * unless a client has stalled. */
 static int co_fn
-write_repeat(struct array_io *io)
+overtaken_repeat(struct array_io *io)
 {
-	uint64_t owner = 0, pause_ms = 0;
+	uint64_t owner = 0, pause_ms = 0, truncated;
 	int rc;
 
-	do {
+	while ((rc = truncated_get(io, &truncated)) == 0 && overtaken_unmark(io, truncated)) {
 		rc = pause_ms > 0 ? op_sleep(io->op, pause_ms * 1000000) : 0;
 		pause_ms = MIN(4 * pause_ms + 1, OBJ_APPEND_LOCK_MS);
 		if (rc == 0)
 			rc = obj_append_lock(io->op, io->array->obj, OBJ_APPEND_LOCK_MS, &owner);
 		if (rc == 0)
 			rc = io_announce(io);
-		for (uint32_t i = 0; rc == 0 && i < io->req_nr; i++)
-			io->reqs[i].written = false;
 		if (rc == 0)
-			rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, array_io_send, io);
+			rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, unwritten_send, io);
 		obj_append_unlock(io->op, io->array->obj, owner);
-	} while (rc == 0 && is_overtaken(io));
+		if (rc != 0)
+			break;
+	}
 	return rc;
 }
 
@@ -608,8 +634,8 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = op_for_each(io.req_nr + 1, CHUNK_PAR_MAX, dense_part, &io);
 	else if (rc == 0 && io.req_nr > 0)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, array_io_send, &io);
-	if (rc == 0 && io.undoable && is_overtaken(&io))
-		rc = write_repeat(&io);
+	if (rc == 0 && io.undoable)
+		rc = overtaken_repeat(&io);
 	if (rc != 0 && io.undoable)
 		array_io_undo(&io);
 	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && io.reqs->span.end != 0)

@@ -44,6 +44,7 @@ struct obj {
 	struct summary summary;
 	uint32_t summary_map_ver;
 	uint64_t refused;
+	uint64_t truncated; /* the newest end of a truncation that has come with a proof */
 };
 
 /* Open: no request is made. -DER_INVAL for a class that this pool cannot hold, or that bears fewer
@@ -145,6 +146,7 @@ struct obj_found {
 	bool found;
 	struct obj_groups set; /* of a query for the dkey: the groups that may hold something */
 	bool summarized;       /* the set is that of a stored summary */
+	uint64_t truncation;   /* from obj_truncation_begin(): its name, or 0 */
 	uint32_t asked_nr;     /* not 0: all of the set were asked, so many */
 	struct obj_span span;  /* with OBJ_QUERY_SPAN: as in struct obj_query_rep */
 	uint64_t punch_stamp;
@@ -172,6 +174,7 @@ int co_fn obj_truncation_begin(struct op *op, struct obj *obj, uint64_t size,
 /* Tell those groups that it has ended, also if it has failed. */
 void co_fn obj_truncation_end(struct op *op, struct obj *obj, const struct obj_found *found);
 
+bool obj_is_in_home_group(const struct obj *obj, uint64_t dkey);
 /* May the group of this dkey hold something, according to a query's result? */
 bool obj_found_has(const struct obj *obj, const struct obj_found *found, uint64_t dkey);
 
@@ -186,6 +189,10 @@ int co_fn obj_append_lock(struct op *op, struct obj *obj, uint32_t hold_ms, uint
 void co_fn obj_append_unlock(struct op *op, struct obj *obj, uint64_t owner);
 /* obj_will_write() at the end of an array, which keeps a limit exact. */
 int co_fn obj_will_extend(struct op *op, struct obj *obj, uint64_t first, uint64_t last);
+/* Return obj_stored.truncated of the home group, as it has come with the proofs of this handle. */
+uint64_t obj_truncated(struct obj *obj);
+/* Ask for that value, after updates of the home group alone. */
+int co_fn obj_truncated_ask(struct op *op, struct obj *obj, uint64_t *ret_truncated);
 /* The array seems to end in this dkey. Make that its limit, unless somebody writes beyond it. */
 int co_fn obj_limit_lower(struct op *op, struct obj *obj, uint64_t dkey);
 

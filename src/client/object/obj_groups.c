@@ -199,6 +199,7 @@ set_enter(struct op *op, struct obj *obj, uint32_t first, uint32_t last, uint64_
 		return 0;
 	rc = obj_rpc_run(&e.rpc);
 	if (rc == 0) {
+		obj_truncated_note(obj, e.rep.truncated);
 		known_set(obj, &e.rep.set, e.rep.proof);
 		*ret_proof = e.rep.proof;
 	}
@@ -256,6 +257,12 @@ obj_groups_span(const struct obj *obj, uint64_t first, uint64_t last, uint32_t *
 		*ret_from = 0;
 		*ret_to = total - 1;
 	}
+}
+
+bool
+obj_is_in_home_group(const struct obj *obj, uint64_t dkey)
+{
+	return number_of(obj, dkey) == 0;
 }
 
 bool

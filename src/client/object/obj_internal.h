@@ -162,6 +162,8 @@ void obj_groups_note(struct obj *obj, const struct obj_groups *set);
 /* Have the dkey's group in the set: *ret_proof shows it to that group; 0: it needs no proof. */
 int co_fn obj_groups_enter(struct op *op, struct obj *obj, const daos_key_t *dkey,
 			   uint64_t *ret_proof);
+/* Record obj_stored.truncated from a reply of the home group. */
+void obj_truncated_note(struct obj *obj, uint64_t truncated);
 /* A group refused the proof. UINT64_MAX: the latest one. */
 void obj_groups_forget(struct obj *obj, uint64_t proof);
 /* The groups of the integer dkeys first .. last are among *ret_from .. *ret_to. */

@@ -278,10 +278,10 @@ punch_set(struct punch_all *all)
 static int co_fn
 condition_replace(struct punch_all *all)
 {
-	struct obj_found found = {0};
+	struct obj_found found = all->told;
 	int rc = 0;
 
-	if (all->flags & DAOS_COND_PUNCH)
+	if ((all->flags & DAOS_COND_PUNCH) != 0 && !found.found)
 		rc = obj_query(all->op, all->obj, DAOS_GET_MAX | DAOS_GET_DKEY | OBJ_QUERY_ANY,
 			       NULL, NULL, &found);
 	all->flags = 0;
@@ -377,21 +377,6 @@ punch_obj(struct op *op, struct obj *obj, uint64_t flags)
 	return rc == 0 && (flags & DAOS_COND_PUNCH) && !all.found ? -DER_NONEXIST : rc;
 }
 
-/* The punch is one request, but it can come between two of a write. */
-static int co_fn
-punch_only_group(struct op *op, struct obj *obj, uint64_t flags)
-{
-	struct punch_all all = {.op = op, .obj = obj, .flags = flags};
-	struct punch p;
-	int rc = obj_has_names(obj) ? truncation_announce(&all) : 0;
-
-	punch_init(&p, op, obj, 0, flags);
-	if (rc == 0)
-		rc = punch_run(&p);
-	obj_truncation_end(op, obj, &all.told);
-	return rc;
-}
-
 /* --- keys --- */
 
 static int co_fn
@@ -420,12 +405,16 @@ int co_fn
 obj_punch(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey, uint32_t akey_nr,
 	  daos_key_t *akeys)
 {
+	struct punch p;
+
 	if (tx_rw_of(op) != NULL)
 		return tx_punch(op, obj, flags, dkey, akey_nr, akeys);
 	if (dkey != NULL)
 		return punch_keys(op, obj, flags, dkey, akey_nr, akeys);
-	return obj->shape.group_nr > 1 ? punch_obj(op, obj, flags)
-				       : punch_only_group(op, obj, flags);
+	if (obj->shape.group_nr > 1)
+		return punch_obj(op, obj, flags);
+	punch_init(&p, op, obj, 0, flags);
+	return punch_run(&p);
 }
 
 int co_fn

@@ -377,7 +377,7 @@ obj_has_names(const struct obj *obj)
 static int co_fn
 punch_announce(struct query_all *all, struct obj_found *ret_found)
 {
-	struct obj_found found = {.set = obj_groups_first(1)};
+	struct obj_found found = {.set = obj_groups_first(1), .truncation = all->m.truncation};
 	int rc;
 
 	*ret_found = (struct obj_found){0};
@@ -386,6 +386,7 @@ punch_announce(struct query_all *all, struct obj_found *ret_found)
 	rc = all->obj->shape.group_nr == 1 ? query_group(all, 0, &all->best)
 					   : query_used(all, 0, &found);
 	found.dkey = all->best.found ? all->best.dkey : 0;
+	found.found = rc == 0 && all->best.found;
 	if (rc != -DER_NO_PERM)
 		*ret_found = found;
 	return rc == -DER_NO_PERM || rc == -DER_DATA_LOSS || rc == -DER_CSUM ? 0 : rc;
@@ -407,6 +408,8 @@ obj_truncation_begin(struct op *op, struct obj *obj, uint64_t size, struct obj_f
 				      .punches = true,
 				      .span = {size, UINT64_MAX}}};
 
+	if (obj_has_names(obj))
+		all.m.truncation = env_rand_below(xs_env(op->ctx->xs), UINT64_MAX) + 1;
 	return punch_announce(&all, ret_found);
 }
 
@@ -417,10 +420,12 @@ obj_truncation_end(struct op *op, struct obj *obj, const struct obj_found *found
 {
 	struct query_all all = {.op = op,
 				.obj = obj,
-				.m = {.punches = true, .span.first = client_hlc(op->ctx->client)}};
+				.m = {.punches = true,
+				      .span.first = client_hlc(op->ctx->client),
+				      .truncation = found->truncation}};
 	const uint64_t deadline_ns = op->deadline_ns;
 
-	if (found->set.prefix == 0 || !obj_has_names(obj))
+	if (found->truncation == 0)
 		return;
 	op->deadline_ns = xs_now_ns(op->ctx->xs) + OBJ_SPAN_MS * 1000000ull;
 	(void)query_set(&all, &found->set);

@@ -112,11 +112,47 @@ obj_summary_drop(struct op *op, struct obj *obj, uint64_t generation)
 	return rc;
 }
 
+/* --- truncations that have told only the leader of the summary --- */
+
+void
+obj_truncated_note(struct obj *obj, uint64_t truncated)
+{
+	pthread_mutex_lock(obj->lock);
+	if (truncated > obj->truncated && truncated != UINT64_MAX)
+		obj->truncated = truncated;
+	pthread_mutex_unlock(obj->lock);
+}
+
+uint64_t
+obj_truncated(struct obj *obj)
+{
+	uint64_t truncated;
+
+	pthread_mutex_lock(obj->lock);
+	truncated = obj->truncated;
+	pthread_mutex_unlock(obj->lock);
+	return truncated;
+}
+
+/* Without redundancy, that leader has answered the updates. This confirmation changes nothing. */
+int co_fn
+obj_truncated_ask(struct op *op, struct obj *obj, uint64_t *ret_truncated)
+{
+	struct summary summary = {0};
+	int rc = 0;
+
+	if (obj_has_names(obj) && obj_has_summary(obj) && obj->shape.group_size > 1)
+		rc = change_run(op, obj, (struct summary_req){.verb = SUMMARY_CONFIRM}, &summary);
+	*ret_truncated = summary.truncated;
+	return rc;
+}
+
 /* --- proofs --- */
 
 static void
 summary_note(struct obj *obj, const struct summary *summary, uint32_t map_ver)
 {
+	obj_truncated_note(obj, summary->truncated);
 	pthread_mutex_lock(obj->lock);
 	if (map_ver > obj->summary_map_ver ||
 	    (map_ver == obj->summary_map_ver && summary->generation > obj->summary.generation)) {

@@ -65,7 +65,8 @@ enum query_bits { /* releases without FEAT_WIDE_FILES know only the first of eac
 		  QUERY_REVOKE = 4,
 		  QUERY_SPAN = 8,
 		  QUERY_PUNCHES = 16,
-		  QUERY_ALL = 31,
+		  QUERY_TRUNCATION = 32,
+		  QUERY_ALL = 63,
 };
 enum query_rep_bits {
 	QUERY_REP_FOUND = 1,
@@ -978,11 +979,24 @@ obj_enter_decode(const uint8_t *buf, size_t len, struct obj_enter *ret_m)
 	return codec_rd_end(&rd);
 }
 
+/* A number that is sent only if it is not 0. */
+static uint64_t
+rd_u64_if(struct codec_rd *rd, bool present)
+{
+	uint64_t v = present ? codec_rd_u64(rd) : 0;
+
+	if (present && v == 0)
+		codec_rd_fail(rd);
+	return v;
+}
+
 void
 obj_enter_rep_encode(struct codec_wr *w, const struct obj_enter_rep *m)
 {
 	codec_wr_u64(w, m->proof);
 	wr_set(w, &m->set);
+	if (m->truncated != 0)
+		codec_wr_u64(w, m->truncated);
 }
 
 int
@@ -995,6 +1009,7 @@ obj_enter_rep_decode(const uint8_t *buf, size_t len, struct obj_enter_rep *ret_m
 	rd_set(&rd, &ret_m->set);
 	if (ret_m->set.prefix == 0)
 		codec_rd_fail(&rd);
+	ret_m->truncated = rd_u64_if(&rd, codec_rd_left(&rd) > 0);
 	return codec_rd_end(&rd);
 }
 
@@ -1162,17 +1177,6 @@ obj_list_rep_decode(const uint8_t *buf, size_t len, uint8_t kind, struct obj_scr
 
 /* --- key query --- */
 
-/* A number that is sent only if it is not 0. */
-static uint64_t
-rd_u64_if(struct codec_rd *rd, bool present)
-{
-	uint64_t v = present ? codec_rd_u64(rd) : 0;
-
-	if (present && v == 0)
-		codec_rd_fail(rd);
-	return v;
-}
-
 void
 obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 {
@@ -1182,9 +1186,12 @@ obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 	wr_key(w, &m->akey);
 	codec_wr_u8(w, (m->want_set ? QUERY_SET : 0) | (m->want_summary ? QUERY_SUMMARY : 0) |
 			   (m->revoke != 0 ? QUERY_REVOKE : 0) | (m->want_span ? QUERY_SPAN : 0) |
-			   (m->punches ? QUERY_PUNCHES : 0));
+			   (m->punches ? QUERY_PUNCHES : 0) |
+			   (m->truncation != 0 ? QUERY_TRUNCATION : 0));
 	if (m->punches)
 		wr_span(w, m->span);
+	if (m->truncation != 0)
+		codec_wr_u64(w, m->truncation);
 	if (m->revoke != 0)
 		codec_wr_u64(w, m->revoke);
 	codec_wr_bool(w, m->want_dkey_nr);
@@ -1209,6 +1216,7 @@ obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 	m->want_span = (bits & QUERY_SPAN) != 0;
 	m->punches = (bits & QUERY_PUNCHES) != 0;
 	m->span = rd_span_if(&rd, m->punches, true);
+	m->truncation = rd_u64_if(&rd, (bits & QUERY_TRUNCATION) != 0);
 	m->revoke = rd_u64_if(&rd, (bits & QUERY_REVOKE) != 0);
 	m->want_dkey_nr = codec_rd_bool(&rd);
 	return codec_rd_end(&rd);

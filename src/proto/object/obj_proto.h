@@ -321,6 +321,7 @@ struct obj_query { /* OPC_OBJ_QUERY_KEY */
 	bool want_span;
 	bool punches;         /* the client is about to punch cells, so earlier spans end */
 	struct obj_span span; /* with punches: that of a truncation */
+	uint64_t truncation;  /* with punches and FEAT_LEVEL_7: its random name, or 0 */
 };
 struct obj_query_rep {
 	uint64_t dkey;
@@ -345,6 +346,7 @@ struct obj_enter { /* OPC_OBJ_GROUPS, to the home group: have these groups in th
 struct obj_enter_rep {
 	uint64_t proof; /* that all of the set were in it at this moment */
 	struct obj_groups set;
+	uint64_t truncated; /* as in struct summary */
 };
 
 /* Memory for decoded arrays. Zero-initialise, or obj_scratch_init() (which leaves the fixed part

@@ -33,6 +33,7 @@ struct summary {
 	uint64_t limit;      /* the highest dkey outside the home group that this proof covers */
 	uint64_t lowering;   /* not 0: proofs below this generation may cover more than limit */
 	bool closed;         /* a punch of the array has begun */
+	uint64_t truncated; /* only in a reply: when the leader's last truncation has ended, or 0 */
 };
 
 static inline bool

@@ -98,11 +98,13 @@ summary_rep_encode(struct codec_wr *w, const struct summary *s)
 
 	if (s->set.prefix == 0) {
 		codec_wr_u8(w, STATE_NONE);
-		return;
+	} else {
+		summary_store(s, bytes);
+		codec_wr_u8(w, s->closed ? STATE_CLOSED : STATE_OPEN);
+		codec_wr_bytes(w, bytes, sizeof(bytes));
 	}
-	summary_store(s, bytes);
-	codec_wr_u8(w, s->closed ? STATE_CLOSED : STATE_OPEN);
-	codec_wr_bytes(w, bytes, sizeof(bytes));
+	if (s->truncated != 0)
+		codec_wr_u64(w, s->truncated);
 }
 
 int
@@ -115,12 +117,14 @@ summary_rep_decode(const uint8_t *buf, size_t len, struct summary *ret_s)
 	*ret_s = (struct summary){0};
 	codec_rd_init(&rd, buf, len);
 	state = codec_rd_u8(&rd);
-	if (state == STATE_NONE)
-		return codec_rd_end(&rd);
-	bytes = codec_rd_ref(&rd, SUMMARY_BYTES);
-	if (state > STATE_CLOSED || bytes == NULL || summary_load(bytes, ret_s) != 0)
-		codec_rd_fail(&rd);
+	if (state != STATE_NONE) {
+		bytes = codec_rd_ref(&rd, SUMMARY_BYTES);
+		if (state > STATE_CLOSED || bytes == NULL || summary_load(bytes, ret_s) != 0)
+			codec_rd_fail(&rd);
+	}
 	ret_s->closed = state == STATE_CLOSED;
+	if (codec_rd_left(&rd) > 0 && (ret_s->truncated = codec_rd_u64(&rd)) == 0)
+		codec_rd_fail(&rd);
 	return codec_rd_end(&rd);
 }
 

@@ -20,8 +20,9 @@
 
 /*
  * With FEAT_LEVEL_7, spans also have these uses (server/object/wide/README.md):
- * - A query that `punches` ends a truncation if its span has no end, and an epoch as its beginning.
+ * - A query that names a truncation ends it if its span has no end, and an epoch as its beginning.
  * - The reply to OBJ_RW_FORMER_END may have that epoch in sizes[1], or UINT64_MAX before the end.
+ *   The replies to OPC_OBJ_SUMMARY and OPC_OBJ_GROUPS may end with the same.
  * - OBJ_RW_ABANDON with a span holds up the shard's queries for a dkey, and without one ends that.
  *
  * A call may have to outlast the lease of a failed engine. Others wait as long for a client that

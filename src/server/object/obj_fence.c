@@ -208,6 +208,7 @@ fence_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	    .m.revoke = like->revoke,
 	    .m.punches = like->punches,
 	    .m.span = like->span,
+	    .m.truncation = like->truncation,
 	    .map_ver = cont->pool->map_ver,
 	    .deadline_ns = xs_now_ns(svc->xs) + FENCE_MS * 1000000ull,
 	};

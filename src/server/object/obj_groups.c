@@ -278,7 +278,8 @@ enter_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_enter *m,
 	map_ver = pool_plain_begin((*ret_cont)->pool);
 	co_mutex_lock(&slot->lock);
 	rc = enter_run(svc, m, *ret_cont, rep);
-	if (rc == 0 && obj_span_truncated(svc, *ret_cont, &m->head) == UINT64_MAX)
+	rep->truncated = obj_span_truncated(svc, *ret_cont, &m->head);
+	if (rc == 0 && rep->truncated == UINT64_MAX)
 		rc = -DER_AGAIN; /* the truncation has told only the groups that it has found */
 	if (rc == 0) {
 		/* After the set is durable: who looked before this moment may not have seen it. */
@@ -300,7 +301,7 @@ obj_groups_handle(struct rpc_in *in, void *arg)
 	struct obj_enter m;
 	struct codec_wr wr;
 	struct iovec body;
-	uint8_t buf[96];
+	uint8_t buf[104];
 	int rc;
 
 	rc = obj_enter_decode(in->body, in->body_len, &m);

@@ -5,7 +5,6 @@
 
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_alive.h"
-#include "proto/feature.h"
 #include "server/cont/cont_change.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
@@ -113,23 +112,18 @@ obj_punch_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch
 }
 
 static int co_fn
-punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
-	    struct cont_shard **ret_cont, struct obj_punch_rep *rep)
+punch_in_group(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
+	       struct cont_shard *cont, struct obj_punch_rep *rep)
 {
-	int rc;
-
-	obj_changes_only(in, m->has_dkey ? &m->dkey : NULL);
-	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
-	if (rc != 0)
-		return rc;
 	if (m->groups == OBJ_PUNCH_ALONE && summary_possible(m->head.oid)) {
 		struct summary summary;
+		int rc;
 
 		/* A lost group does not know whether there was a summary. */
-		rc = move_check_loss(*ret_cont, m->head.oid, m->head.shard);
+		rc = move_check_loss(cont, m->head.oid, m->head.shard);
 		if (rc != 0)
 			return rc == -DER_DATA_LOSS ? 0 : rc;
-		rc = obj_summary_read(svc, in, *ret_cont, &m->head, &summary);
+		rc = obj_summary_read(svc, in, cont, &m->head, &summary);
 		if (rc == -DER_CSUM && dtx_redundant(m->head.oid))
 			return -DER_AGAIN; /* for its repair */
 		if (rc != 0 || summary.set.prefix != 0)
@@ -138,7 +132,24 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 	/* Before the epoch is chosen, which is thus above those of the updates let in here. */
 	if (m->groups == OBJ_PUNCH_REVOKE)
 		(void)obj_groups_revoke(svc, &m->head, m->seen);
-	return obj_punch_entered(svc, in, m, *ret_cont, rep);
+	return obj_punch_entered(svc, in, m, cont, rep);
+}
+
+static int co_fn
+punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
+	    struct cont_shard **ret_cont, struct obj_punch_rep *rep)
+{
+	uint64_t truncation = 0;
+	int rc;
+
+	obj_changes_only(in, m->has_dkey ? &m->dkey : NULL);
+	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
+	if (rc == 0 && obj_punch_is_truncation(*ret_cont, m))
+		rc = obj_truncation_enter(svc, in, *ret_cont, m, &truncation);
+	if (rc == 0)
+		rc = punch_in_group(svc, in, m, *ret_cont, rep);
+	obj_truncation_leave(svc, in, *ret_cont, m, truncation, rep->done && rc != -DER_NONEXIST);
+	return rc;
 }
 
 void
@@ -250,18 +261,6 @@ query_run(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	return 0;
 }
 
-static int co_fn
-punch_note(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
-	   const struct obj_query *m)
-{
-	const int rc = obj_span_punch(svc, cont, m);
-
-	return rc != 0 || !dtx_redundant(m->head.oid) || (m->span.first | m->span.end) == 0 ||
-		       (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) == 0
-		   ? rc
-		   : obj_fence_punching(svc, in, cont, m);
-}
-
 /* A query that revokes proofs reads at an epoch above all that they have let in. */
 static int co_fn
 query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
@@ -275,7 +274,7 @@ query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
 	    obj_span_is_held(svc, *ret_cont, &m->head))
 		rc = -DER_BUSY;
 	if (rc == 0 && m->punches)
-		rc = punch_note(svc, in, *ret_cont, m);
+		rc = obj_truncation_note(svc, in, *ret_cont, m);
 	if (rc != 0)
 		return rc;
 	if (m->revoke == 0)

@@ -69,8 +69,7 @@ punch(daos_handle_t coh, daos_obj_id_t oid, const char *key)
 		rc = daos_obj_punch_dkeys(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL);
 	} else if (daos_obj_id2type(oid) == DAOS_OT_ARRAY_BYTE &&
 		   (oid.hi >> OID_FMT_META_SHIFT & OID_FMT_META_MAX) == 1) {
-		/* For an array of one group, the condition would add the queries of a truncation.
-		 */
+		/* With the condition, the leader would announce a truncation. */
 		rc = daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL);
 	} else {
 		/* With the condition, groups that hold nothing write nothing. A lost group refuses

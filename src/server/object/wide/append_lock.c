@@ -137,8 +137,9 @@ lock_take(struct obj_svc *svc, struct lock *lock, const struct append_lock_req *
 	return taken ? 0 : -DER_BUSY;
 }
 
-static int co_fn
-lock_serve(struct obj_svc *svc, const struct cont_shard *cont, const struct append_lock_req *m)
+int co_fn
+obj_append_lock_serve(struct obj_svc *svc, const struct cont_shard *cont,
+		      const struct append_lock_req *m)
 {
 	struct lock *lock = lock_find(svc, cont, m->head.oid);
 
@@ -164,7 +165,7 @@ obj_append_lock_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	if (rc == 0)
-		rc = oid_is_summary(m.head.oid) ? lock_serve(svc, cont, &m) : -DER_INVAL;
+		rc = oid_is_summary(m.head.oid) ? obj_append_lock_serve(svc, cont, &m) : -DER_INVAL;
 	obj_reply(svc, in, cont, rc, NULL, 0);
 	if (cont != NULL)
 		cont_leave(cont);

@@ -2,8 +2,8 @@
  * The spans of the writes and truncations that may still be in progress. README.md has the
  * protocol.
  *
- * The table has one entry for each chunk whose last update had a span, and two for each shard in
- * which a client has announced a truncation. It is set-associative, and the oldest entry makes
+ * The table has one entry for each chunk whose last update had a span, and two for each shard that
+ * has been truncated. It is set-associative, and the oldest entry makes
  * room.
  */
 #define LOG_FACILITY "object"
@@ -21,11 +21,11 @@
 enum {
 	SET_NR = 2048,
 	WAY_NR = 8,
-	HOLD_NR = 256,
+	HOLD_NR = 4096,
 };
 
-/* In place of a dkey; those of chunks begin with 1. The span of TRUNCATION has no end once that is
- * over, and an epoch as its beginning. */
+/* In place of a dkey; those of chunks begin with 1. The span of TRUNCATION begins with the epoch
+ * at which the last one has ended. */
 #define WHOLE_SHARD 0
 #define TRUNCATION  UINT64_MAX
 
@@ -37,7 +37,8 @@ struct span_entry {
 	struct obj_span span;
 };
 
-/* A client is cutting the array after the death of a writer. */
+/* With the key of TRUNCATION, one is in progress. With that of WHOLE_SHARD, a client is cutting the
+ * array after the death of a writer. */
 struct hold {
 	uint64_t key, name;
 	uint64_t until_ns;
@@ -136,60 +137,89 @@ obj_span_update(struct obj_svc *svc, const struct cont_shard *cont, const struct
 	return entry_put(svc, key, span);
 }
 
+/* Begin, renew or end a hold. Returns false if there is no room. */
+static bool
+hold_set(struct obj_svc *svc, uint64_t key, uint64_t name, bool holds)
+{
+	struct span_table *t = holds ? table_get(svc) : svc->wide.spans;
+	const uint64_t now_ns = xs_now_ns(svc->xs);
+	uint32_t nr = 0;
+
+	if (t == NULL)
+		return !holds;
+	for (const struct hold *h = t->holds; h < t->holds + t->hold_nr; h++)
+		if (now_ns < h->until_ns && (h->key != key || h->name != name))
+			t->holds[nr++] = *h;
+	if (holds && nr == HOLD_NR)
+		return false;
+	if (holds)
+		t->holds[nr++] =
+		    (struct hold){.key = key, .name = name, .until_ns = now_ns + SPAN_NS};
+	t->hold_nr = nr;
+	return true;
+}
+
+static bool
+is_held(const struct obj_svc *svc, uint64_t key)
+{
+	const struct span_table *t = svc->wide.spans;
+
+	for (uint32_t i = 0; t != NULL && i < t->hold_nr; i++)
+		if (t->holds[i].key == key && xs_now_ns(svc->xs) < t->holds[i].until_ns)
+			return true;
+	return false;
+}
+
+/* Several truncations can be in progress, and their ends arrive in any order. */
+int
+obj_span_truncation(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m)
+{
+	const uint64_t key = key_of(cont, &m->head, TRUNCATION);
+	const struct span_entry *last = entry_find(svc->wide.spans, key);
+
+	if (!summary_possible(m->head.oid) ||
+	    (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) == 0)
+		return -DER_INVAL;
+	if (!hold_set(svc, key, m->truncation, m->span.end != 0))
+		return -DER_AGAIN;
+	return m->span.end == 0 && m->span.first > (last != NULL ? last->span.first : 0)
+		   ? entry_put(svc, key, m->span)
+		   : 0;
+}
+
 int
 obj_span_punch(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m)
 {
-	const bool ends = m->span.end == 0 && m->span.first != 0;
-	int rc = ends ? 0 : entry_put(svc, key_of(cont, &m->head, WHOLE_SHARD), m->span);
+	const int rc = m->truncation != 0 ? obj_span_truncation(svc, cont, m) : 0;
 
-	if (rc != 0 || (m->span.end == 0 && !ends) || !summary_possible(m->head.oid) ||
-	    (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) == 0)
-		return rc;
-	return entry_put(svc, key_of(cont, &m->head, TRUNCATION), m->span);
+	return rc != 0 || (m->truncation != 0 && m->span.end == 0)
+		   ? rc
+		   : entry_put(svc, key_of(cont, &m->head, WHOLE_SHARD), m->span);
 }
 
 uint64_t
 obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head)
 {
-	const struct span_entry *e = entry_find(svc->wide.spans, key_of(cont, head, TRUNCATION));
+	const uint64_t key = key_of(cont, head, TRUNCATION);
+	const struct span_entry *e = entry_find(svc->wide.spans, key);
 
-	if (e != NULL && e->span.end == 0)
-		return e->span.first;
-	return is_current(svc, e, NULL) ? UINT64_MAX : 0;
+	if (is_held(svc, key))
+		return UINT64_MAX;
+	return e != NULL ? e->span.first : 0;
 }
 
 /* A full table only lets queries pass. */
 void
 obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m)
 {
-	const struct hold hold = {.key = key_of(cont, &m->head, WHOLE_SHARD),
-				  .name = m->name,
-				  .until_ns = xs_now_ns(svc->xs) + SPAN_NS};
-	struct span_table *t = m->span.end != 0 ? table_get(svc) : svc->wide.spans;
-	uint32_t nr = 0;
-
-	if (t == NULL)
-		return;
-	for (const struct hold *h = t->holds; h < t->holds + t->hold_nr; h++)
-		if (xs_now_ns(svc->xs) < h->until_ns &&
-		    (h->key != hold.key || h->name != hold.name))
-			t->holds[nr++] = *h;
-	if (m->span.end != 0 && nr < HOLD_NR)
-		t->holds[nr++] = hold;
-	t->hold_nr = nr;
+	(void)hold_set(svc, key_of(cont, &m->head, WHOLE_SHARD), m->name, m->span.end != 0);
 }
 
 bool
 obj_span_is_held(const struct obj_svc *svc, const struct cont_shard *cont,
 		 const struct obj_head *head)
 {
-	const struct span_table *t = svc->wide.spans;
-
-	for (uint32_t i = 0; t != NULL && i < t->hold_nr; i++)
-		if (xs_now_ns(svc->xs) < t->holds[i].until_ns &&
-		    t->holds[i].key == key_of(cont, head, WHOLE_SHARD))
-			return true;
-	return false;
+	return is_held(svc, key_of(cont, head, WHOLE_SHARD));
 }
 
 void

@@ -253,22 +253,28 @@ request_check(const struct summary_req *m)
 		   : -DER_INVAL;
 }
 
-/* A truncation has told only the groups that were used when it began. */
-static bool
-must_wait(const struct call *c)
+static uint64_t
+truncated(const struct call *c)
 {
 	const struct obj_head array = {.oid = summary_array(c->m.head.oid),
 				       .shard = c->m.head.shard};
 
+	return obj_span_truncated(c->svc, c->cont, &array);
+}
+
+/* A truncation has told only the groups that were used when it began. */
+static bool
+must_wait(const struct call *c)
+{
 	return (c->m.verb == SUMMARY_ENTER || c->m.verb == SUMMARY_EXTEND) &&
-	       obj_span_truncated(c->svc, c->cont, &array) == UINT64_MAX;
+	       truncated(c) == UINT64_MAX;
 }
 
 void
 obj_summary_handle(struct rpc_in *in, void *arg)
 {
 	struct call c = {.svc = arg, .in = in};
-	uint8_t buf[SUMMARY_BYTES + 1];
+	uint8_t buf[1 + SUMMARY_BYTES + sizeof(uint64_t)];
 	struct codec_wr w;
 	int rc = summary_req_decode(in->body, in->body_len, &c.m);
 
@@ -285,6 +291,8 @@ obj_summary_handle(struct rpc_in *in, void *arg)
 	}
 	if (rc == 0 && must_wait(&c))
 		rc = -DER_AGAIN;
+	if (rc == 0)
+		c.summary.truncated = truncated(&c);
 	codec_wr_init_fixed(&w, buf, sizeof(buf));
 	summary_rep_encode(&w, &c.summary);
 	obj_reply(c.svc, in, c.cont, rc, &(struct iovec){.iov_base = w.base, .iov_len = w.len},

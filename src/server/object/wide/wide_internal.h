@@ -36,10 +36,13 @@ void obj_span_query(struct obj_svc *svc, const struct cont_shard *cont, const st
 		    struct obj_query_rep *rep);
 /* Record what a query that `punches` tells. Call before it reads. */
 int obj_span_punch(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_query *m);
+/* Record only the beginning or the end of the truncation that it names. */
+int obj_span_truncation(struct obj_svc *svc, const struct cont_shard *cont,
+			const struct obj_query *m);
 /* Pass such a query on to the members that may lead updates (obj_fence.c). */
 int co_fn obj_fence_punching(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			     const struct obj_query *m);
-/* Return the epoch with which the last truncation of the shard has ended, or 0. UINT64_MAX: it is
+/* Return the epoch with which the last truncation of the shard has ended, or 0. UINT64_MAX: one is
  * in progress. */
 uint64_t obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont,
 			    const struct obj_head *head);
@@ -47,5 +50,23 @@ uint64_t obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont,
 void obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
 bool obj_span_is_held(const struct obj_svc *svc, const struct cont_shard *cont,
 		      const struct obj_head *head);
+
+/* Take, renew or release an append lock. -DER_BUSY: ask again. */
+int co_fn obj_append_lock_serve(struct obj_svc *svc, const struct cont_shard *cont,
+				const struct append_lock_req *m);
+
+/* obj_span_punch() on all members that have to know. */
+int co_fn obj_truncation_note(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+			      const struct obj_query *m);
+/* May this punch be a whole truncation, which no client has announced? */
+bool obj_punch_is_truncation(const struct cont_shard *cont, const struct obj_punch *m);
+/* Begin and end such a truncation. The second has to follow a failure too. *ret_name is 0 at first.
+ */
+int co_fn obj_truncation_enter(struct obj_svc *svc, const struct rpc_in *in,
+			       struct cont_shard *cont, const struct obj_punch *m,
+			       uint64_t *ret_name);
+void co_fn obj_truncation_leave(struct obj_svc *svc, const struct rpc_in *in,
+				struct cont_shard *cont, const struct obj_punch *m, uint64_t name,
+				bool has_punched);
 
 #endif

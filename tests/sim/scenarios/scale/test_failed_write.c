@@ -20,12 +20,14 @@ enum {
 	FAILURE_NR = 12,
 	KILL_NR = 30,
 	TRUNCATION_NR = 40,
+	HEAD_CELLS = 100,
 	KILL_NS = 1000000,
 	FILLER = 0x5a,
 };
 
 struct writer {
 	daos_handle_t oh;
+	daos_obj_id_t oid;
 	daos_range_t range;
 	int rc;
 	struct dc_job *job; /* while a doomed call runs */
@@ -406,6 +408,68 @@ truncate_beside(struct sc *sc, struct writer *w, struct writer *cutter)
 	SC_CHECK(kept_nr > 0);
 }
 
+/* As O_TRUNC does on another node: the writer's handle learns nothing of it. */
+static void co_fn
+emptying_run(void *arg)
+{
+	const struct writer *w = arg;
+	int rc;
+
+	SC_RC(dc_sleep(w->delay_ns));
+	rc = daos_obj_punch(w->oh, DAOS_TX_NONE, DAOS_COND_PUNCH, NULL);
+	SC_CHECK(rc == 0 || rc == -DER_NONEXIST);
+}
+
+/* It writes a few cells at the beginning too, which arrive sooner. */
+static void co_fn
+two_parts_run(void *arg)
+{
+	struct writer *w = arg;
+	daos_range_t ranges[] = {{.rg_len = HEAD_CELLS}, w->range};
+	d_iov_t iov;
+
+	memset(w->buf, FILLER, HEAD_CELLS + w->range.rg_len);
+	d_iov_set(&iov, w->buf, HEAD_CELLS + w->range.rg_len);
+	SC_RC(dc_sleep(w->delay_ns));
+	SC_RC(daos_array_write(w->oh, DAOS_TX_NONE,
+			       &(daos_array_iod_t){.arr_nr = 2, .arr_rgs = ranges},
+			       &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL));
+}
+
+/* Two others empty the array. The writer's proof is often outdated, and some writes use only the
+ * home group. */
+static void
+empty_beside(struct sc *sc, struct writer *w, struct writer *cutter)
+{
+	const uint64_t group_nr = daos_obj_id2grp_nr(w->oid);
+	static struct writer second;
+
+	SC_RC(daos_obj_open(sc->clients[0].coh, w->oid, DAOS_OO_RW, &cutter->oh, NULL));
+	second.oh = cutter->oh;
+	for (int round = 0; round < 2 * TRUNCATION_NR; round++) {
+		const uint64_t within_ns = KILL_NS >> sim_rand_below(sc->sim, 5);
+		daos_size_t size;
+
+		w->range = (daos_range_t){.rg_idx = (round % 2 == 0 ? 1 : group_nr) * CHUNK_CELLS,
+					  .rg_len = CHUNK_CELLS / 4};
+		w->delay_ns = 1 + sim_rand_below(sc->sim, within_ns);
+		cutter->delay_ns = 1 + sim_rand_below(sc->sim, within_ns);
+		second.delay_ns = cutter->delay_ns + sim_rand_below(sc->sim, within_ns);
+		sc_spawn(sc, 0, two_parts_run, w);
+		sc_spawn(sc, 0, emptying_run, cutter);
+		sc_spawn(sc, 0, emptying_run, &second);
+		SC_CHECK(sc_join(sc, 5 * SC_SEC));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size == 0 || size == w->range.rg_idx + w->range.rg_len);
+		if (size > 0) {
+			is_filled(w, 0, HEAD_CELLS);
+			is_filled(w, w->range.rg_idx, size);
+		}
+		emptying_run(cutter);
+	}
+	SC_RC(daos_obj_close(cutter->oh, NULL));
+}
+
 static void
 run(uint64_t seed, daos_oclass_id_t class,
     void (*play)(struct sc *, struct writer *, struct writer *))
@@ -422,6 +486,7 @@ run(uint64_t seed, daos_oclass_id_t class,
 	SC_RC(daos_obj_generate_oid(sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));
 	SC_RC(daos_array_open_with_attr(sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
 					CHUNK_CELLS, &writer.oh, NULL));
+	writer.oid = oid;
 	rival.oh = writer.oh;
 	play(&sc, &writer, &rival);
 	SC_RC(daos_array_close(writer.oh, NULL));
@@ -479,6 +544,15 @@ truncated(uint64_t seed)
 		run(seed, classes[i], truncate_beside);
 }
 
+static void
+emptied(uint64_t seed)
+{
+	const daos_oclass_id_t classes[] = {OC_S1, OC_SX, OC_RP_2G1, OC_RP_3GX, OC_EC_2P2GX};
+
+	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
+		run(seed, classes[i], empty_beside);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -489,6 +563,7 @@ main(int argc, char **argv)
 						 {"killed_in_outage", killed_in_outage},
 						 {"threads", threads},
 						 {"truncated", truncated},
+						 {"emptied", emptied},
 						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
