@@ -43,6 +43,7 @@ change_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 
 	c->m.head = *head;
 	c->m.head.oid = summary_oid(head->oid);
+	c->m.want_truncated = obj_has_names(r->obj);
 	c->attempt_nr++;
 	summary_req_encode(w, &c->m);
 	return 0;

@@ -958,6 +958,8 @@ obj_enter_encode(struct codec_wr *w, const struct obj_enter *m)
 	wr_var(w, m->first);
 	wr_var(w, m->last);
 	codec_wr_bool(w, m->dense);
+	if (m->want_truncated)
+		codec_wr_bool(w, true);
 }
 
 int
@@ -973,6 +975,9 @@ obj_enter_decode(const uint8_t *buf, size_t len, struct obj_enter *ret_m)
 	m->first = (uint32_t)rd_var_max(&rd, UINT32_MAX);
 	m->last = (uint32_t)rd_var_max(&rd, UINT32_MAX);
 	m->dense = codec_rd_bool(&rd);
+	m->want_truncated = codec_rd_left(&rd) > 0;
+	if (m->want_truncated && !codec_rd_bool(&rd))
+		codec_rd_fail(&rd);
 	if (m->first > m->last || m->last >= m->total || m->set.prefix == 0 ||
 	    obj_groups_at(&m->set, obj_groups_nr(&m->set) - 1) >= m->total)
 		codec_rd_fail(&rd);

@@ -342,6 +342,7 @@ struct obj_enter { /* OPC_OBJ_GROUPS, to the home group: have these groups in th
 	struct obj_groups set; /* what it has from the beginning */
 	uint32_t first, last;
 	bool dense;
+	bool want_truncated; /* needs FEAT_LEVEL_7 */
 };
 struct obj_enter_rep {
 	uint64_t proof; /* that all of the set were in it at this moment */

@@ -72,6 +72,8 @@ summary_req_encode(struct codec_wr *w, const struct summary_req *m)
 	codec_wr_u32(w, m->last);
 	codec_wr_u64(w, m->dkey);
 	codec_wr_u64(w, m->generation);
+	if (m->want_truncated)
+		codec_wr_bool(w, true);
 }
 
 int
@@ -86,6 +88,9 @@ summary_req_decode(const uint8_t *buf, size_t len, struct summary_req *ret_m)
 	ret_m->last = codec_rd_u32(&rd);
 	ret_m->dkey = codec_rd_u64(&rd);
 	ret_m->generation = codec_rd_u64(&rd);
+	ret_m->want_truncated = codec_rd_left(&rd) > 0;
+	if (ret_m->want_truncated && !codec_rd_bool(&rd))
+		codec_rd_fail(&rd);
 	if (ret_m->verb >= SUMMARY_VERB_NR || ret_m->first > ret_m->last)
 		codec_rd_fail(&rd);
 	return codec_rd_end(&rd);

@@ -22,7 +22,7 @@
  * With FEAT_LEVEL_7, spans also have these uses (server/object/wide/README.md):
  * - A query that names a truncation ends it if its span has no end, and an epoch as its beginning.
  * - The reply to OBJ_RW_FORMER_END may have that epoch in sizes[1], or UINT64_MAX before the end.
- *   The replies to OPC_OBJ_SUMMARY and OPC_OBJ_GROUPS may end with the same.
+ *   The replies to OPC_OBJ_SUMMARY and OPC_OBJ_GROUPS end with the same on request.
  * - OBJ_RW_ABANDON with a span holds up the shard's queries for a dkey, and without one ends that.
  *
  * A call may have to outlast the lease of a failed engine. Others wait as long for a client that
@@ -49,6 +49,7 @@ struct summary_req {
 	uint32_t first, last; /* counted from the home group */
 	uint64_t dkey;
 	uint64_t generation;
+	bool want_truncated; /* needs FEAT_LEVEL_7 */
 };
 void summary_req_encode(struct codec_wr *w, const struct summary_req *m);
 int summary_req_decode(const uint8_t *buf, size_t len, struct summary_req *ret_m);

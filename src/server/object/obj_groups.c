@@ -281,6 +281,8 @@ enter_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_enter *m,
 	rep->truncated = obj_span_truncated(svc, *ret_cont, &m->head);
 	if (rc == 0 && rep->truncated == UINT64_MAX)
 		rc = -DER_AGAIN; /* the truncation has told only the groups that it has found */
+	if (!m->want_truncated)
+		rep->truncated = 0;
 	if (rc == 0) {
 		/* After the set is durable: who looked before this moment may not have seen it. */
 		slot->entered = hlc_now(&svc->hlc, env_real_ns(xs_env(svc->xs)));

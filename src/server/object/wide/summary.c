@@ -291,7 +291,7 @@ obj_summary_handle(struct rpc_in *in, void *arg)
 	}
 	if (rc == 0 && must_wait(&c))
 		rc = -DER_AGAIN;
-	if (rc == 0)
+	if (rc == 0 && c.m.want_truncated)
 		c.summary.truncated = truncated(&c);
 	codec_wr_init_fixed(&w, buf, sizeof(buf));
 	summary_rep_encode(&w, &c.summary);
