@@ -375,7 +375,7 @@ struct dfuse {
 	_Atomic int found_fds[THREAD_SLOT_NR]; /* see pages/lower.c */
 	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
-	struct notifier notifier, range_notifier, call_threads, inode_lock_threads;
+	struct notifier notifier, range_notifier, call_threads, inode_lock_threads, stat_threads;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	_Atomic enum leaving leaving;

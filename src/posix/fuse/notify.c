@@ -123,6 +123,8 @@ notifier_start(struct dfuse *d)
 		thread_stop(&d->notifier);
 	if (rc == 0)
 		rc = thread_start(d, &d->inode_lock_threads, NOTIFIER_THREADS_MAX);
+	if (rc == 0)
+		rc = thread_start(d, &d->stat_threads, NOTIFIER_THREADS_MAX);
 	return rc != 0 ? rc : thread_start(d, &d->call_threads, NOTIFIER_THREADS_MAX);
 }
 
@@ -133,6 +135,7 @@ notifier_stop(struct dfuse *d)
 	thread_stop(&d->range_notifier);
 	thread_stop(&d->call_threads);
 	thread_stop(&d->inode_lock_threads);
+	thread_stop(&d->stat_threads);
 }
 
 static void
@@ -232,7 +235,7 @@ call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), vo
 	if (call == NULL)
 		return ENOMEM;
 	*call = (struct call){.notice.send = call_send, .fn = fn, .d = t->d, .bytes = bytes};
-	if (t == &t->d->inode_lock_threads)
+	if (t != &t->d->call_threads)
 		call->notice.send = call_send_apart;
 	memcpy(call->data, data, bytes);
 	return enqueue_until(t, &call->notice, until_ns, data) ? 0 : EIO;
@@ -258,6 +261,14 @@ call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *da
 		     size_t bytes, uint64_t until_ns)
 {
 	return call_until(&d->inode_lock_threads, fn, data, bytes, until_ns);
+}
+
+/* One stalled writer can occupy all threads that wait for its lock. */
+int
+call_for_stat(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+	      size_t bytes, uint64_t until_ns)
+{
+	return call_until(&d->stat_threads, fn, data, bytes, until_ns);
 }
 
 /* Not every libfuse can send the flag. */

@@ -164,8 +164,7 @@ alias_probe_run(struct node *n, struct probe *p)
 	p->tid = 0;
 	p->allowed = false;
 	if (n->vol->d->device != 0)
-		call_with_inode_lock(n->vol->d, alias_size_get, p, sizeof(*p),
-				     dfuse_now_ns() + SECOND_NS);
+		call_for_stat(n->vol->d, alias_size_get, p, sizeof(*p), dfuse_now_ns() + SECOND_NS);
 	return p->allowed;
 }
 
@@ -219,8 +218,7 @@ lowering_run(void *arg)
 	int rc;
 
 	l->probe.runner = &l->runner;
-	rc = call_with_inode_lock(l->node->vol->d, size_refresh, &l->probe, sizeof(l->probe),
-				  UINT64_MAX);
+	rc = call_for_stat(l->node->vol->d, size_refresh, &l->probe, sizeof(l->probe), UINT64_MAX);
 	node_lock(l->node);
 	list_del(&l->link);
 	node_unlock(l->node);
