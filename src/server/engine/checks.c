@@ -233,7 +233,7 @@ check_key(struct engine *e)
 	struct key_ask ask = {.conf = &e->conf};
 	int rc = e->conf.check_keys != NULL ? io_thread_call(key_ask_run, &ask) : 0;
 
-	if (rc != -DER_ALREADY)
+	if (rc != -DER_ALREADY && rc != -DER_NOMEM) /* a shortage leaves the last answer */
 		strcpy(e->checks->key_error, rc != 0 ? ask.error : "");
 }
 

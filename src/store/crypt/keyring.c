@@ -391,8 +391,9 @@ read_with(struct dev_dir *dir, const struct master_keys *keys, struct keyring **
 
 	env_init_real(&env);
 	crypt_fail(err, 0, "cannot read " KEYRING_FILE ": out of resources");
-	if (rc == 0)
-		rc = xs_create(&(struct xs_conf){.name = "keys", .env = &env, .cpu = -1}, &xs);
+	if (rc == 0 &&
+	    xs_create(&(struct xs_conf){.name = "keys", .env = &env, .cpu = -1}, &xs) != 0)
+		rc = -DER_NOMEM;
 	if (rc == 0) {
 		r.ring->xs = xs;
 		r.ring->dir = dir;

@@ -150,6 +150,15 @@ text_read(int fd, struct text *text)
 	return (int)n;
 }
 
+/* A shortage says nothing about the key. */
+static int
+status_of(int cause)
+{
+	return cause == ENOMEM || cause == EMFILE || cause == ENFILE || cause == EAGAIN
+		   ? -DER_NOMEM
+		   : -DER_BAD_CERT;
+}
+
 static int
 file_read(const char *path, struct text *text, char err[CRYPT_ERR_LEN])
 {
@@ -164,7 +173,8 @@ file_read(const char *path, struct text *text, char err[CRYPT_ERR_LEN])
 				  "a key stands in the place of the key file's name; put it in a "
 				  "file, and name that");
 	if (fd < 0 || fstat(fd, &st) != 0)
-		return crypt_fail(err, -DER_BAD_CERT, "cannot read the key file %.200s: %s", path,
+		return crypt_fail(err, status_of(fd < 0 ? cause : errno),
+				  "cannot read the key file %.200s: %s", path,
 				  strerror(fd < 0 ? cause : errno));
 	if (!S_ISREG(st.st_mode))
 		return crypt_fail(err, -DER_BAD_CERT, "the key file %.200s is not a regular file",
@@ -237,14 +247,14 @@ command_read(const char *command, struct text *text, char err[CRYPT_ERR_LEN])
 	pid_t pid = 0;
 
 	if (pipe2(ends, O_CLOEXEC) != 0)
-		return crypt_fail(err, -DER_BAD_CERT, "cannot run " COMMAND ": %s",
+		return crypt_fail(err, status_of(errno), "cannot run " COMMAND ": %s",
 				  strerror(errno));
 	fd = ends[0];
 	fcntl(fd, F_SETFL, O_NONBLOCK);
 	rc = command_spawn(command, ends[1], &pid);
 	close(ends[1]);
 	if (rc != 0)
-		return crypt_fail(err, -DER_BAD_CERT, "cannot run " COMMAND ": %s", strerror(rc));
+		return crypt_fail(err, status_of(rc), "cannot run " COMMAND ": %s", strerror(rc));
 	if (!command_wait(pid, fd, text, &status))
 		return text->len > TEXT_MAX
 			   ? 0 /* the parser refuses it */
