@@ -74,6 +74,36 @@ file_settle(dfs_t *dfs, struct dfs_inode *inode)
 	return rc;
 }
 
+static int
+keep_fn(struct edit *ed, void *arg)
+{
+	const struct stat *st = arg;
+	struct dfs_entry *e = &ed->e;
+
+	if ((e->flags & (E_SMALL | E_SETTLED)) != 0 || ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
+	    time_after(e->ctime, st->st_ctim) ||
+	    (!time_after(st->st_mtim, e->mtime) && !time_after(e->mtime, st->st_mtim)))
+		return EDIT_NOTHING;
+	e->mtime = st->st_mtim;
+	e->ctime = st->st_ctim;
+	e->obj_hlc = 0;
+	return 0;
+}
+
+/* The write may have taken back what it had stored, and the epoch of such a hole does not outlive
+ * aggregation. A file that settles, or whose changes are delayed, stores its time later anyway. */
+void
+file_times_keep(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct stat st;
+
+	if (file_settles(dfs, inode_array(inode)) || inode->delay != NULL ||
+	    inode_refresh(dfs, inode, NULL) != 0)
+		return;
+	inode_stat(dfs, inode, &st);
+	(void)inode_edit(dfs, inode, 0, keep_fn, &st);
+}
+
 void
 file_settle_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
 {

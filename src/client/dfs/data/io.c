@@ -149,6 +149,8 @@ array_io(daos_handle_t oh, struct io *io)
 	dc_job_data_next();
 	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
 	rc = array_changed(io->dfs, io->inode, oh, daos_der2errno(der));
+	if (no_room(daos_der2errno(der)))
+		file_times_keep(io->dfs, io->inode);
 	return der != 0 ? der : daos_errno2der(rc);
 }
 

@@ -81,18 +81,14 @@ mount_open(struct site *s, struct mount *m, dfs_attr_t *attr)
 }
 
 static struct site *
-site_open_without(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes, uint64_t features)
+site_open_with(struct sc_conf conf, enum host_mode mode, uint64_t bulk_bytes)
 {
-	const struct sc_conf conf = {.seed = seed,
-				     .engine_nr = 3,
-				     .target_nr = 1,
-				     .client_nr = 1,
-				     .node_lease_s = 60,
-				     .features_held_back = features};
 	struct site *s = calloc(1, sizeof(*s));
 	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2G1};
 
 	SC_CHECK(s != NULL);
+	conf.target_nr = conf.client_nr = 1;
+	conf.node_lease_s = 60;
 	sc_open_tank(&s->sc, &conf, 16 << 20, bulk_bytes);
 	attr.da_file_oclass_id = roll(s, 3) != 0 ? OC_RP_2G1 : OC_EC_2P1G1;
 	s->large = roll(s, 10) == 0;
@@ -106,7 +102,7 @@ site_open_without(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes, uint6
 static struct site *
 site_open(uint64_t seed, enum host_mode mode, uint64_t bulk_bytes)
 {
-	return site_open_without(seed, mode, bulk_bytes, 0);
+	return site_open_with((struct sc_conf){.seed = seed, .engine_nr = 3}, mode, bulk_bytes);
 }
 
 static void
@@ -682,8 +678,9 @@ fill_steadily(void *arg)
 static void
 full_without_grants(uint64_t seed)
 {
-	struct site *s = site_open_without(seed, seed % 2 != 0 ? HOST_ALL : HOST_ON, 16 << 20,
-					   FEAT_RESERVATIONS);
+	const struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 3, .features_held_back = FEAT_RESERVATIONS};
+	struct site *s = site_open_with(conf, seed % 2 != 0 ? HOST_ALL : HOST_ON, 16 << 20);
 	const bool by_quota = seed % 4 < 2;
 	struct call own = {.fn = fill_steadily, .arg = s};
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
@@ -705,6 +702,48 @@ full_without_grants(uint64_t seed)
 	OK(host_run(&s->writer.host, sync_root, s));
 	SC_CHECK(s->writer.host.loss_nr == 0);
 	OK(host_run(&s->other.host, filled_check, s));
+	site_close(s);
+}
+
+/* A refused write takes back its later chunks. Their holes go by aggregation, but the time stays.
+ */
+static void
+refused_keeps_time(uint64_t seed)
+{
+	enum { FILE_NR = 12, CHUNK_BYTES = 32 << 10 };
+	static uint8_t bytes[3 * CHUNK_BYTES];
+	struct site *s =
+	    site_open_with((struct sc_conf){.seed = seed, .engine_nr = 4}, HOST_PLAIN, 16 << 20);
+	struct mem_disk *disk = s->sc.nodes[seed % 4].disk;
+	d_iov_t iov = {bytes, sizeof(bytes), sizeof(bytes)};
+	dfs_t *dfs = s->writer.host.dfs;
+	struct stat before[FILE_NR], after;
+	uint32_t empty_nr = 0;
+	dfs_obj_t *obj;
+
+	mem_disk_thin(disk);
+	mem_disk_break(disk, ".data", -DER_NOSPACE);
+	process_use(&s->writer.host.process);
+	for (int i = 0; i < FILE_NR; i++) {
+		const char name[] = {(char)('a' + i), '\0'};
+		int rc;
+
+		OK(dfs_open(dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, OC_RP_2GX,
+			    CHUNK_BYTES, NULL, &obj));
+		rc = dfs_write(dfs, obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, 0, NULL);
+		SC_CHECK(rc == 0 || rc == ENOSPC);
+		OK(dfs_release(obj));
+		OK(dfs_stat(dfs, NULL, name, &before[i]));
+		empty_nr += before[i].st_size == 0;
+	}
+	SC_CHECK(empty_nr > 0);
+	mem_disk_break(disk, NULL, 0);
+	sim_run_for(s->sc.sim, 120 * SC_SEC);
+	process_use(&s->other.host.process);
+	for (int i = 0; i < FILE_NR; i++) {
+		OK(dfs_stat(s->other.host.dfs, NULL, (char[]){(char)('a' + i), '\0'}, &after));
+		SC_CHECK(memcmp(&after.st_mtim, &before[i].st_mtim, sizeof(after.st_mtim)) == 0);
+	}
 	site_close(s);
 }
 
@@ -835,6 +874,7 @@ main(int argc, char **argv)
 						 {"full_pool", full_pool},
 						 {"full_quota", full_quota},
 						 {"full_without_grants", full_without_grants},
+						 {"refused_keeps_time", refused_keeps_time},
 						 {"silent_holder", silent_holder},
 						 {NULL, NULL}};
 
