@@ -215,6 +215,13 @@ volume_save(struct volume *vol)
 	return rc == 0 && s == NULL ? ENOMEM : rc;
 }
 
+static bool
+may_pass(int rc)
+{
+	return rc == EIO || rc == ETIMEDOUT || rc == EHOSTUNREACH || rc == EAGAIN || rc == EBUSY ||
+	       rc == ENOMEM;
+}
+
 /* After a crash, only the handles of the mount's own container have been held all along. A label
  * may name another container by now. */
 static int
@@ -236,12 +243,15 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 		return rc;
 	}
 	if (rc != 0) {
-		const bool closed = !held || rc == EINVAL;
+		const bool closed = !held || rc == EINVAL, unanswered = may_pass(rc);
 
 		volume_disconnect(vol);
 		if (vol == d->home)
 			d->conf.snap_epoch = s->epoch;
 		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
+		/* New handles would cost the locks, and the next successor gets the old ones. */
+		if (rc == 0 && unanswered)
+			successor_fail(d, "the agent or the servers have answered too late");
 		/* While the handle may be open, the fault may be this node's certificate. */
 		if ((rc == EACCES || rc == EPERM) && closed)
 			rc = ESTALE;

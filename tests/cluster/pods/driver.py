@@ -58,12 +58,13 @@ def dfuses(container):
 
 
 def relay_to_agent(listener, agent_dir, hold_nrs):
-    """Drops the requests for holds that have these numbers, and removes each number when it has done so."""
+    """Drops the requests for holds that have these numbers, and removes each number when it has done so. 0 is the very first request."""
     number = 0
     while True:
         with contextlib.suppress(ConnectionError), listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as agent:
             request = client.recv(4096)
-            if request[6:8] == b"\x10\x03" and (number := number + 1) in hold_nrs:
+            number += request[6:8] == b"\x10\x03"
+            if number in hold_nrs:
                 hold_nrs.remove(number)
                 continue
             agent.connect(f"{agent_dir}/daos_agent.sock")
@@ -392,7 +393,15 @@ class Takeover(Case):
 
     def test_agent_misses_a_hold(self):
         """The first successor lacks the hold of its pool, and the second that of its session."""
-        listener, missing = socket.socket(socket.AF_UNIX), [1, 6]
+        self.upgrade_while_agent_misses([1, 6])
+
+    def test_agent_misses_the_import(self):
+        """The first successor cannot use its handles, although they are open and it could get new ones."""
+        self.upgrade_while_agent_misses([0])
+
+    def upgrade_while_agent_misses(self, missing):
+        listener = socket.socket(socket.AF_UNIX)
+        (self.dir / "daos_agent.sock").unlink(missing_ok=True)
         listener.bind(str(self.dir / "daos_agent.sock"))
         listener.listen()
         threading.Thread(target=relay_to_agent, args=(listener, os.environ["DAOS_AGENT_DRPC_DIR"], missing), daemon=True).start()
@@ -562,6 +571,50 @@ class WithoutServers(Case):
         eventually(lambda: self.succeeds(self.release, "tank/home", "other"))
         eventually(lambda: self.succeeds(self.publish, volume, "stage", "pod"))
         self.assertEqual((pod / "file").read_text(), "kept")
+
+
+class Delayed(Case):
+    """Closed files with write-behind all outlast servers that stall for longer than a call waits."""
+    CALL_S = 5
+
+    def setUp(self):
+        self.name = self._testMethodName
+        with unittest.mock.patch.dict(os.environ, DAOS_OP_TIMEOUT=str(self.CALL_S), DAOS_SILENCE_TIMEOUT=str(self.CALL_S)):
+            self.start("mounts", "node")
+        self.addCleanup(self.clean)
+        self.addCleanup(self.signal_engines, signal.SIGCONT)
+        self.pod = self.publish("tank/home", "stage", "pod", capability(mount_flags=["write-behind=all"]))
+        eventually(lambda: self.succeeds(self.write_and_stall, unless=OSError))
+
+    def signal_engines(self, number):
+        for pid in os.environ["ENGINES"].split():
+            os.kill(int(pid), number)
+
+    def write_and_stall(self):
+        """It fails if the mount has not delayed the last file."""
+        self.signal_engines(signal.SIGCONT)
+        self.written = Path(tempfile.mkdtemp(dir=self.pod))
+        for number in range(20):
+            (self.written / str(number)).write_text("early")
+        self.signal_engines(signal.SIGSTOP)
+        (self.written / "last").write_text("kept")
+
+    def check(self):
+        self.signal_engines(signal.SIGCONT)
+        eventually(lambda: not dfuses(self.containers["mounts"]))
+        self.assertEqual(Path("mnt", self.written.name, "last").read_text(), "kept")
+        self.assertNotIn("lost", (self.dir / "mounts.log").read_text())
+
+    def test_upgrade(self):
+        self.containers["mounts"].terminate()
+        eventually(lambda: "cannot hand over" in (self.dir / "mounts.log").read_text())
+        self.check()
+        self.assertEqual((self.written / "last").read_text(), "kept")
+
+    def test_unstaging(self):
+        self.release("tank/home", "stage", "pod")
+        time.sleep(3 * self.CALL_S)
+        self.check()
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests csi_controller csi_node
-full_tests csi_takeover csi_without_servers
+full_tests csi_takeover csi_without_servers csi_delayed
 
 driver() { GRPC_ENABLE_FORK_SUPPORT=0 /usr/bin/python3 -B "$helpers/pods/driver.py" -v "$1"; }
 
@@ -19,4 +19,8 @@ csi_takeover() {
 csi_without_servers() {
 	no_rebuilds
 	ENGINES=$(engines) driver WithoutServers
+}
+csi_delayed() {
+	no_rebuilds
+	ENGINES=$(engines) driver Delayed
 }

@@ -623,7 +623,8 @@ log_lose(struct delegs *r, uint64_t session, int err)
 	changes_free(r->dfs, first);
 }
 
-/* The servers have not said whether they have the batch. Returns whether to try again. */
+/* The servers have not said whether they have the batch. Returns whether to try again. The end of
+ * the mount makes no difference, because the calls have succeeded. */
 static bool
 silence_note(struct delegs *r)
 {
@@ -634,8 +635,7 @@ silence_note(struct delegs *r)
 	r->failure_nr++;
 	if (r->failing_ns == 0)
 		r->failing_ns = now_ns;
-	again = r->ops->waits_without_limit(r->host) ||
-		(!r->ending && now_ns - r->failing_ns < GIVE_UP_MS * MS_NS);
+	again = r->ops->waits_without_limit(r->host) || now_ns - r->failing_ns < GIVE_UP_MS * MS_NS;
 	delegs_unlock(r);
 	if (again)
 		dc_sleep(AGAIN_MS * MS_NS);

@@ -182,6 +182,21 @@ requests_drain(struct dfuse *d)
 	return "calls are waiting for the servers";
 }
 
+/* Once dfuse has begun to leave, no call is served until its changes are stored. */
+static const char *
+changes_store(struct dfuse *d)
+{
+	struct volume *vol;
+	int rc = 0;
+
+	for (ino_t bits = 0; rc == 0 && (vol = volume_from(d, bits)) != NULL;) {
+		rc = dfs_obj_settle(vol->dfs->root);
+		bits = vol->ino_bits + 1;
+		volume_put(vol);
+	}
+	return rc != 0 ? "delayed changes are waiting for the servers" : NULL;
+}
+
 /* A successor inherits the handles without connecting, so the service does not check its release.
  */
 static const char *
@@ -255,7 +270,11 @@ way_make(struct dfuse *d, const char *program)
 	if (reason != NULL)
 		return reason;
 	kernel_cache_await(d);
-	reason = requests_drain(d);
+	reason = changes_store(d); /* calls go on meanwhile */
+	if (reason == NULL)
+		reason = requests_drain(d);
+	if (reason == NULL)
+		reason = changes_store(d);
 	if (reason == NULL && !is_supervised())
 		reason = volumes_hand_over(d);
 	if (reason != NULL)
