@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/mount/resume.h"
 #include "posix/fuse/dfuse.h"
 
 enum { POOL, CONT, DFS, HANDLE_NR, HANDLE_BYTES_MAX = 16 << 20 };
@@ -97,6 +98,8 @@ handle_read(struct volume *vol, int which, bool read_only, FILE *f)
 		rc = daos_der2errno(daos_pool_global2local(global, &vol->poh));
 	else if (which == CONT)
 		rc = daos_der2errno(daos_cont_global2local(vol->poh, global, &vol->coh));
+	else if (vol == vol->d->home && vol->d->conf.role == ROLE_SUCCESSOR)
+		rc = dfs_inherit(vol->poh, vol->coh, global, &vol->dfs);
 	else /* flags of 0 mean "as exported" */
 		rc = dfs_global2local(vol->poh, vol->coh, read_only ? O_RDONLY | DFS_BALANCED : 0,
 				      global, &vol->dfs);

@@ -152,12 +152,26 @@ volume_connect(struct volume *vol, const char *pool, const char *cont, char *err
 	return cont != NULL ? cont_mount(vol, cont, err, err_len) : 0;
 }
 
+/* An attribute that has become invalid must not keep a successor from serving. */
+static int
+attribute_excuse(struct dfuse *d, int rc, char *err)
+{
+	char text[2 * ERR_BYTES];
+
+	if (rc != EINVAL || !d->resuming || d->conf.role != ROLE_SUCCESSOR)
+		return rc;
+	snprintf(text, sizeof(text), "%.*s; the mount goes on without it", ERR_BYTES, err);
+	user_tell(d, text);
+	err[0] = '\0';
+	return 0;
+}
+
 static int
 volume_ready(struct volume *vol, char *err, size_t err_len)
 {
 	char pool[DAOS_UUID_STR_SIZE], cont[DAOS_UUID_STR_SIZE];
 	uuid_t pool_uuid, cont_uuid;
-	int rc = catalog_create(vol, err, err_len);
+	int rc = attribute_excuse(vol->d, catalog_create(vol, err, err_len), err);
 
 	if (rc != 0)
 		return rc;
@@ -173,7 +187,8 @@ volume_ready(struct volume *vol, char *err, size_t err_len)
 	if (vol != vol->d->home)
 		vol->id_bits = hash_u64(il_name_hash(
 		    hash_u64(il_name_hash(vol->generation_bits, vol->pool)), vol->cont));
-	if (cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len) != 0)
+	rc = cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len);
+	if (attribute_excuse(vol->d, rc, err) != 0)
 		return EINVAL;
 	delegs_begin(vol);
 	behind_begin(vol);
@@ -320,7 +335,11 @@ root_get(struct volume *vol, struct node **ret_node)
 
 	if (vol->dfs == NULL)
 		return node_of_frame(vol, ret_node);
-	rc = dfs_lookup(vol->dfs, "/", vol->dfs->amode | O_PATH, &obj, NULL, &st);
+	if (vol == vol->d->home && vol->d->conf.role == ROLE_SUCCESSOR) /* it may be unreadable */
+		rc =
+		    dfs_obj_at(vol->dfs, vol->dfs->root_oid, S_IFDIR, (daos_obj_id_t){0}, "", &obj);
+	else
+		rc = dfs_lookup(vol->dfs, "/", vol->dfs->amode | O_PATH, &obj, NULL, &st);
 	return rc == 0 ? node_get(vol, obj, ret_node) : rc;
 }
 

@@ -4,6 +4,7 @@ import errno
 import fcntl
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -514,6 +515,17 @@ class Takeover(Case):
         self.start("mounts")
         self.release("tank/home/", "hard", "hard pod")
 
+    def test_invalid_attributes(self):
+        daos("container", "create", "--type=POSIX", "tank", "mistyped")
+        pod = self.publish("tank/mistyped", "mistyped", "mistyped pod")
+        daos("container", "set-attr", "tank", "mistyped", "dfuse-attr-time:5min,dfuse-snapshot-dir:a/b")
+        self.upgrade("mounts")
+        for name in ("attr-time", "snapshot-dir"):
+            eventually(lambda: re.search(f"dfuse-{name}.*goes on without it", (self.dir / "node.log").read_text()))
+        (pod / "file").write_text("served")
+        self.release("tank/mistyped", "mistyped", "mistyped pod")
+        self.check()
+
     def test_change_under_way(self):
         """A successor cannot tell whose change it is. The process may make none until it has closed the descriptor of its lost lock."""
         os.pwrite(self.plain, bytes(MIB), 0)
@@ -615,6 +627,26 @@ class Delayed(Case):
         self.release("tank/home", "stage", "pod")
         time.sleep(3 * self.CALL_S)
         self.check()
+
+
+class Unreadable(Case):
+    def rank(self, verb):
+        subprocess.run(["dmg", "-o", os.environ["DMG_CONFIG"], "system", verb, "--ranks=3"], check=True)
+
+    def test_successor_serves(self):
+        """Calls fail while the rank with the top directory is away, and work again when it is back."""
+        with unittest.mock.patch.dict(os.environ, DAOS_OP_TIMEOUT="5", DAOS_SILENCE_TIMEOUT="5"):
+            self.start("mounts", "node")
+        pod = self.publish("lonely/fragile", "stage", "pod")
+        (pod / "file").write_text("kept")
+        self.rank("stop")
+        self.kill("mounts")
+        eventually(lambda: "a new one has taken over" in (self.dir / "node.log").read_text())
+        self.fails(errno.EIO, (pod / "file").read_text)
+        self.rank("start")
+        eventually(lambda: self.succeeds((pod / "file").read_text, unless=OSError))
+        self.assertEqual((pod / "file").read_text(), "kept")
+        (pod / "new").mkdir()
 
 
 if __name__ == "__main__":

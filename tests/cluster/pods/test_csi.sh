@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests csi_controller csi_node
-full_tests csi_takeover csi_without_servers csi_delayed
+full_tests csi_takeover csi_without_servers csi_delayed csi_unreadable
 
 driver() { GRPC_ENABLE_FORK_SUPPORT=0 /usr/bin/python3 -B "$helpers/pods/driver.py" -v "$1"; }
 
@@ -23,4 +23,10 @@ csi_without_servers() {
 csi_delayed() {
 	no_rebuilds
 	ENGINES=$(engines) driver Delayed
+}
+csi_unreadable() {
+	dmg pool create --ranks=3 --size=256MiB lonely
+	daos container create --type=POSIX lonely fragile
+	no_rebuilds
+	DMG_CONFIG=$work/sys/etc/daos_control.yml driver Unreadable
 }

@@ -16,6 +16,7 @@
 #include "client/dfs/core/idmap.h"
 #include "client/dfs/core/exit.h"
 #include "client/dfs/mount/mount.h"
+#include "client/dfs/mount/resume.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 #include "client/dfs/core/layout.h"
@@ -456,8 +457,9 @@ dfs_local2global(dfs_t *dfs, d_iov_t *glob)
 	return 0;
 }
 
-int
-dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, dfs_t **ret_dfs)
+static int
+mount_import(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, bool needs_root,
+	     dfs_t **ret_dfs)
 {
 	struct mount_glob g;
 	dfs_t *dfs;
@@ -494,10 +496,22 @@ dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, 
 	dfs->attr.da_mode = g.mode;
 	memcpy(dfs->attr.da_hints, g.hints, sizeof(g.hints));
 	rc = mount_roots(dfs, true);
-	if (rc != 0) {
+	if (rc != 0 && (needs_root || rc != EIO || dfs->root == NULL)) {
 		dfs_free(dfs);
 		return rc;
 	}
 	*ret_dfs = dfs;
 	return 0;
+}
+
+int
+dfs_global2local(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, dfs_t **ret_dfs)
+{
+	return mount_import(poh, coh, flags, glob, true, ret_dfs);
+}
+
+int
+dfs_inherit(daos_handle_t poh, daos_handle_t coh, d_iov_t glob, dfs_t **ret_dfs)
+{
+	return mount_import(poh, coh, 0, glob, false, ret_dfs);
 }

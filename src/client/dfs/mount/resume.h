@@ -26,6 +26,9 @@ bool dfs_build_matches(const char *release, uint64_t sizes);
 /* Take over the mount with this dfs->id, which at most predecessor_nr processes have had. Call it
  * first. */
 void dfs_resume(dfs_t *dfs, uint64_t id, uint32_t predecessor_nr);
+/* As dfs_global2local(), but it succeeds even if reading the root gives EIO. The caller must call
+ * dfs_obj_load() for the root before it uses it. */
+int dfs_inherit(daos_handle_t poh, daos_handle_t coh, d_iov_t glob, dfs_t **ret_dfs);
 /* Keep the mount's files open on the servers when this process ends. */
 void dfs_hand_over(dfs_t *dfs);
 
