@@ -282,7 +282,7 @@ member_abort(void *arg)
 	struct dtx_ref ref = ref_of(m->at);
 	int rc;
 
-	if (invariants_are_checked())
+	if (invariants_are_checked() && dtx_is_lean(m->at->tx->c.cont))
 		check_abandoned(m->at);
 	ref.epoch = UINT64_MAX; /* every attempt, also those of an earlier request */
 	rc = dtx_resolve_call(m->at->svc, m->at->tx->c.cont, m->part->target_id, DTX_ABORT, &ref, 1,
