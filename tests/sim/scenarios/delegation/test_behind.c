@@ -711,7 +711,7 @@ static void
 refused_keeps_time(uint64_t seed)
 {
 	enum { FILE_NR = 12, CHUNK_BYTES = 32 << 10 };
-	static uint8_t bytes[3 * CHUNK_BYTES];
+	static uint8_t bytes[2 * CHUNK_BYTES + 100]; /* the last chunk is in the metadata tier */
 	struct site *s =
 	    site_open_with((struct sc_conf){.seed = seed, .engine_nr = 4}, HOST_PLAIN, 16 << 20);
 	struct mem_disk *disk = s->sc.nodes[seed % 4].disk;
@@ -728,7 +728,7 @@ refused_keeps_time(uint64_t seed)
 		const char name[] = {(char)('a' + i), '\0'};
 		int rc;
 
-		OK(dfs_open(dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, OC_RP_2GX,
+		OK(dfs_open(dfs, NULL, name, S_IFREG | 0644, O_RDWR | O_CREAT, OC_RP_2G1,
 			    CHUNK_BYTES, NULL, &obj));
 		rc = dfs_write(dfs, obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, 0, NULL);
 		SC_CHECK(rc == 0 || rc == ENOSPC);
@@ -738,7 +738,13 @@ refused_keeps_time(uint64_t seed)
 	}
 	SC_CHECK(empty_nr > 0);
 	mem_disk_break(disk, NULL, 0);
-	sim_run_for(s->sc.sim, 120 * SC_SEC);
+	for (uint32_t i = 0; i < s->sc.conf.engine_nr; i++) { /* each then aggregates everything */
+		sim_run_for(s->sc.sim, 30 * SC_SEC);
+		sc_stop(&s->sc, i);
+		sc_start(&s->sc, i);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	}
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
 	process_use(&s->other.host.process);
 	for (int i = 0; i < FILE_NR; i++) {
 		OK(dfs_stat(s->other.host.dfs, NULL, (char[]){(char)('a' + i), '\0'}, &after));
