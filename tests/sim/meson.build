@@ -259,7 +259,7 @@ test('sim_salvage_new_seeds', test_sim_salvage, args: 'loss', env: long_run + {'
   suite: ['sim', 'long'], timeout: 3600)
 test_sim_migrate = executable('test_sim_migrate', 'scenarios/delegation/test_migrate.c',
   objects: [libdfs.extract_objects('find/filtered.c', 'find/walk.c'),
-    dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'core/space.c')],
+    dfs_cold.extract_objects('migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c')],
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_migrate', test_sim_migrate, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_migrate_many', test_sim_migrate, env: long_run + {'SIM_RUNS': '150'}, suite: ['sim', 'long'], timeout: 3600)
@@ -420,7 +420,7 @@ test('sim_scale_lock', test_sim_scale, args: ['lock', '8', '2', '2'], suite: 'si
 test('sim_scale_lock_4096', test_sim_scale, args: ['lock', '128', '32', '2'], env: unperturbed, suite: ['sim', 'long'], timeout: 1200)
 test('sim_scale_maps_1024', test_sim_scale, args: ['maps', '1024', '32'], env: unperturbed, suite: ['sim', 'long'], timeout: 1200)
 test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c',
-  opc_names, objects: dfs_cold.extract_objects('core/space.c'),
+  opc_names,
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c', 'harness/seeds.c',
   dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), base_dep, libdfs_dep, libdaos_dep, threads_dep])

@@ -1,7 +1,7 @@
 dfs_sources = files(
   '../../base/htable.c',
   'core/acl.c', 'core/basics.c', 'core/cache_size.c', 'core/class.c', 'core/fork.c', 'core/homes.c', 'core/idmap.c', 'core/ids.c', 'core/jobs.c', 'core/layout.c',
-  'core/series.c', 'core/snapshots.c', 'core/value.c',
+  'core/series.c', 'core/snapshots.c', 'core/space.c', 'core/value.c',
   'atime/atime.c', 'atime/blocks.c', 'atime/prune.c',
   'widen/budget.c', 'widen/layout.c', 'widen/record.c', 'widen/route.c', 'widen/widen.c',
   'entry/dir_writes.c', 'entry/entry.c', 'entry/inode_table.c', 'entry/listing.c', 'entry/to_stat.c',
@@ -30,7 +30,7 @@ dfs_check_sources = files('check/array.c', 'check/check.c', 'check/fix.c', 'chec
   'check/reset.c', 'check/torn.c', 'check/tree.c', 'check/unnamed.c', 'check/extension.c')
 dfs_cold = static_library('dfs_cold', dfs_check_sources,
   'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
-  'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c', 'core/space.c',
+  'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c',
   'inode/released.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)

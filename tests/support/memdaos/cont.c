@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/quota/room.h"
 #include "client/lib/cont_private.h"
 #include "client/lib/losses.h"
 #include "client/lib/closing.h"
@@ -564,4 +565,23 @@ int
 daos_cont_del_attr(daos_handle_t coh, int n, char const *const names[], daos_event_t *ev)
 {
 	return -DER_NOSYS;
+}
+
+/* The pool is large and empty, and no container has a quota. */
+int
+dc_pool_space(daos_handle_t poh, struct daos_pool_space *ret_space)
+{
+	*ret_space = (struct daos_pool_space){.ps_ntargets = 1};
+	ret_space->ps_space.s_total[DAOS_MEDIA_SCM] = 1ull << 50;
+	ret_space->ps_space.s_free[DAOS_MEDIA_SCM] = 1ull << 50;
+	ret_space->ps_free_min[DAOS_MEDIA_SCM] = ret_space->ps_free_mean[DAOS_MEDIA_SCM] = 1ull
+											   << 50;
+	return 0;
+}
+
+int
+dc_cont_room(daos_handle_t coh, uint32_t project, struct dc_room *ret_room)
+{
+	*ret_room = (struct dc_room){0};
+	return 0;
 }
