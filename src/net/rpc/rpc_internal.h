@@ -35,7 +35,7 @@ enum {
 	RPC_PEER_TX_MAX = 8, /* messages to one peer that the fabric works on at a time */
 	RPC_PEER_QUEUE_MAX = 8 << 20,          /* bytes queued for one peer */
 	RPC_PEER_IDLE_MAX = 4096,              /* peers kept, besides those in use or connected */
-	RPC_PEER_TRIM_NR = 16,                 /* looked at for each new one beyond that */
+	RPC_PEER_TRIM_NR = 16,                 /* looked at for each new one */
 	RPC_STRANGER_MAX = 256,                /* peers that are not admitted */
 	RPC_STRANGER_QUEUE_MAX = 256 << 10,    /* bytes queued for one of them */
 	RPC_CALL_NR_MAX = 1 << WIRE_SLOT_BITS, /* calls under way of one endpoint */
@@ -52,6 +52,7 @@ enum {
 #define RPC_PING_FIRST_NS  (250 * MSEC)
 #define RPC_PING_EVERY_NS  (1 * SEC)
 #define RPC_PING_DEAD_NS   (3 * SEC)
+#define RPC_PEER_KEPT_NS   (600 * SEC) /* an idle peer whose connection has ended */
 #define RPC_HASTY_FOR_NS   (2500 * MSEC)
 #define RPC_HASTY_DEAD_NS  (150 * MSEC)
 #define RPC_BLOCKED_NS     (1 * SEC)
@@ -190,6 +191,7 @@ struct rpc_peer {
 	struct rpc_allowance *allowances; /* granted by it, oldest first */
 	uint32_t allowance_nr, allowance_room;
 
+	uint64_t put_ns;         /* when its last reference went */
 	uint64_t heard_ns;       /* last time anything came from it */
 	uint64_t ping_ns;        /* last ping sent, 0 = none */
 	uint64_t ping_silent_ns; /* first ping since it was last heard, 0 = none */

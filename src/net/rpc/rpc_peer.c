@@ -26,6 +26,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -105,15 +106,26 @@ peer_unhash(struct rpc_peer *peer)
 	ep->peer_nr--;
 }
 
-/* Forget the peers that have been idle longest. The fabric has its own bound on those that are
- * connected, and they would only connect again. */
+/* For an idle peer that is not watched. Only a fabric that watches knows of connections. */
+static bool
+peer_has_left(const struct rpc_peer *peer)
+{
+	return peer->ep->fab->ops->peer_watched != NULL &&
+	       xs_now_ns(peer->ep->xs) - peer->put_ns >= RPC_PEER_KEPT_NS;
+}
+
+/* Forget the peers that have been idle longest, if there are too many or they have left.
+ * The fabric has its own bound on those that are connected, and they would only connect
+ * again. */
 static void
 peers_trim(struct rpc_ep *ep)
 {
-	for (uint32_t i = 0; i < RPC_PEER_TRIM_NR && ep->peer_nr >= RPC_PEER_IDLE_MAX; i++) {
+	for (uint32_t left = MIN(RPC_PEER_TRIM_NR, ep->peer_nr); left > 0; left--) {
 		struct rpc_peer *peer = list_entry(ep->peers.next, struct rpc_peer, link);
 
 		if (rpc_peer_is_idle(peer, 0) && !fab_peer_watched(ep->fab, peer->fab)) {
+			if (ep->peer_nr < RPC_PEER_IDLE_MAX && !peer_has_left(peer))
+				return;
 			peer_unhash(peer);
 			free(peer);
 		} else {
@@ -141,8 +153,7 @@ rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer)
 	}
 	if (len == 0 || len > WIRE_ADDR_MAX)
 		return -DER_INVAL;
-	if (ep->peer_nr >= RPC_PEER_IDLE_MAX)
-		peers_trim(ep);
+	peers_trim(ep);
 	peer = mem_new(struct rpc_peer);
 	if (peer == NULL)
 		return -DER_NOMEM;
@@ -220,6 +231,7 @@ rpc_peer_put(struct rpc_peer *peer)
 		free(peer);
 		return;
 	}
+	peer->put_ns = xs_now_ns(peer->ep->xs);
 	list_del(&peer->link);
 	list_push_back(&peer->ep->peers, &peer->link);
 }

@@ -269,6 +269,35 @@ reused_port(void)
 	assert_int_equal(call(other, server, OPC_ANYONE), RPC_ANYONE);
 }
 
+/* A server remembers the jobs of the last minutes, and every client that is still connected. */
+static void co_fn
+departed_clients(void)
+{
+	struct rpc_ep *server = ep_open(&system_key, true, 0);
+	struct rpc_peer *peer;
+	struct list *pos;
+	uint32_t watched_nr;
+
+	for (int i = 0; i < 5; i++)
+		assert_int_equal(call(ep_open(NULL, false, 0), server, OPC_ANYONE), RPC_ANYONE);
+	while (w.ep_nr > 2)
+		rpc_ep_close(w.eps[--w.ep_nr]);
+	do {
+		co_sleep_ns(MSEC);
+		watched_nr = 0;
+		list_for_each (pos, &server->peers) {
+			peer = list_entry(pos, struct rpc_peer, link);
+			watched_nr += fab_peer_watched(server->fab, peer->fab);
+		}
+	} while (watched_nr > 1);
+	assert_int_equal(call(ep_open(NULL, false, 0), server, OPC_ANYONE), RPC_ANYONE);
+	assert_int_equal(server->peer_nr, 6);
+	list_for_each (pos, &server->peers)
+		list_entry(pos, struct rpc_peer, link)->put_ns -= RPC_PEER_KEPT_NS;
+	assert_int_equal(call(ep_open(NULL, false, 0), server, OPC_ANYONE), RPC_ANYONE);
+	assert_int_equal(server->peer_nr, 3);
+}
+
 /* Behind NAT, a server sees another address than the agent's own. The secret decides. */
 static void co_fn
 translated_agent(void)
@@ -359,8 +388,9 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    SCENE(roles),     SCENE(restart),          SCENE(claimed_client), SCENE(claimed_server),
-	    SCENE(strangers), SCENE(translated_agent), SCENE(reused_port),
+	    SCENE(roles),          SCENE(restart),          SCENE(claimed_client),
+	    SCENE(claimed_server), SCENE(strangers),        SCENE(translated_agent),
+	    SCENE(reused_port),    SCENE(departed_clients),
 	};
 
 	log_set_level(LOG_LVL_NONE);
