@@ -387,6 +387,7 @@ dir_change(struct call *c)
 	if (r == NULL || file_deleg_add(&c->svc->delegs, &like, now_ns) == NULL)
 		return -DER_NOMEM;
 	r->asked = true;
+	r->sole_asker = 0;
 	visit_note(&r->changes, c->m.head.holder, now_ns);
 	if (c->m.key != 0) {
 		r->noted_ns = now_ns;

@@ -69,6 +69,13 @@ is_calm_part(const struct call *c, const struct record *r)
 	       r->oid.lo != deleg_part_id(c->m.head.oid, ".", 1).lo;
 }
 
+/* A mount that works alone needs no recall, so its changes do not show that others would. */
+static bool
+was_changed_alone(const struct record *r, uint64_t now_ns)
+{
+	return r->sole_asker != 0 && !others_lately(&r->changes, r->sole_asker, now_ns);
+}
+
 static bool
 may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 {
@@ -86,7 +93,7 @@ may_grant(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 		return false;
 	return may_add(c, own) && (unknown & (write ? SESSION_KINDS : SESSION_MAY_DELAY)) == 0 &&
 	       (!r->asked || !others_lately(write ? &r->uses : &r->changes, c->session, now_ns) ||
-		is_calm_part(c, r));
+		(!write && was_changed_alone(r, now_ns)) || is_calm_part(c, r));
 }
 
 /* The caller's copy has followed its own changes. */
@@ -177,6 +184,7 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	/* The base does not see the delayed changes of the extension, which outdate all copies. */
 	if (asks_all && (c->rep.flags & DELEG_GRANTED) != 0)
 		record_changed(&c->svc->delegs, r, c->session);
+	r->sole_asker = !r->asked || r->sole_asker == c->session ? c->session : 0;
 	r->asked = true;
 	if (c->m.tag != DELEG_AHEAD)
 		visit_note(&r->uses, c->session, now_ns);

@@ -57,6 +57,7 @@ struct record {
 	union {
 		struct { /* directories */
 			struct visits uses, changes;
+			uint64_t sole_asker;  /* the session of all GETs so far, or 0 */
 			uint64_t widening_ns; /* of the last request of a widening */
 			uint64_t lapsed_ns;   /* when a delegation last ended without a release */
 			/* The time of the last change of names, and when that was noted. */

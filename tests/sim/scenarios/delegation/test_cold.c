@@ -187,6 +187,34 @@ cold_directory_takes_one_trip(uint64_t seed)
 	site_close(s);
 }
 
+static int
+writer_visit(void *arg)
+{
+	struct site *s = arg;
+	dfs_obj_t *dir = dir_open(&s->writer, s->idx, 0);
+
+	free(dfs_listing_get(dir));
+	return dfs_release(dir);
+}
+
+/* One node fills the directories, and the other reads them at once. */
+static void
+new_directory_takes_few_trips(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_CACHES, 0);
+
+	(void)visit_trips(s, 0, DIR_NR / 2);
+	for (s->idx = DIR_NR / 2; s->idx < DIR_NR; s->idx++) {
+		OK(host_run(&s->writer, writer_visit, s));
+		OK(host_run(&s->writer, name_add, s));
+	}
+	/* A member has to ask its leader about the latest changes. */
+	SC_CHECK(visit_trips(s, DIR_NR / 2, DIR_NR) <= DIR_NR / 2 * 3 / 2);
+	s->idx = DIR_NR - 1;
+	OK(host_run(&s->reader, name_check_seen, s));
+	site_close(s);
+}
+
 /* The other node has a delayed change in the last directory, which the walk does not reach. */
 static void
 walk_fetches_ahead(uint64_t seed)
@@ -450,6 +478,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {
 	    {"first_page_is_current", first_page_is_current},
 	    {"cold_directory_takes_one_trip", cold_directory_takes_one_trip},
+	    {"new_directory_takes_few_trips", new_directory_takes_few_trips},
 	    {"walk_fetches_ahead", walk_fetches_ahead},
 	    {"first_chunk_comes_with_size", first_chunk_comes_with_size},
 	    {"overwrite_is_seen", overwrite_is_seen},
