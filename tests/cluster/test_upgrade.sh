@@ -142,7 +142,7 @@ upgrade_while_running() {
 	fails_with "rank 4 ($last_release)" dmg pool upgrade tank
 	fails_with "dmg pool upgrade tank" dmg pool resize tank --size=2GiB
 	replace_server s5 "$prefix"
-	says "1->5" dmg pool list
+	says "1->6" dmg pool list
 	has_finding pool_not_upgraded
 
 	# A rolling restart goes back to the release that is installed.

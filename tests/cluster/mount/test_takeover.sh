@@ -212,9 +212,11 @@ takeover_late() { # another node makes the same change as the dying dfuse, whose
 	deliver
 	unmount "$other"
 	unmount "$m"
-	DYING_NO_SESSION=1 DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at unfenced --disable-caching
+	touch no_session
+	DYING_NO_SESSION=$PWD/no_session DYING=$PWD LD_PRELOAD=$PWD/dying.so mount_at unfenced --disable-caching
 	append_fails() { { append 2>&1 || true; } | grep 'Input/output error'; }
-	dies_in same-bytes append_fails true
+	agent_returns() { rm no_session; } # no successor takes over without its holds
+	dies_in same-bytes append_fails agent_returns
 	deliver
 	unmount "$m"
 }

@@ -16,15 +16,18 @@
 enum { WAIT_MS = 120000, PAUSE_MS = 10 };
 
 /* Without the descriptors that the engines offer, no connection moves to shared memory. Without
- * those of the agent, dfuse gets no session. */
+ * those of the agent, which it lacks while the file $DYING_NO_SESSION exists, dfuse gets no
+ * session. */
 ssize_t
 recvmsg(int fd, struct msghdr *msg, int flags)
 {
+	const char *no_session = getenv("DYING_NO_SESSION");
 	struct sockaddr_un peer = {0};
 
 	getpeername(fd, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer) - 1});
 	if ((flags & MSG_CMSG_CLOEXEC) != 0 &&
-	    (strstr(peer.sun_path, "daos_agent") == NULL || getenv("DYING_NO_SESSION") != NULL))
+	    (strstr(peer.sun_path, "daos_agent") == NULL ||
+	     (no_session != NULL && access(no_session, F_OK) == 0)))
 		msg->msg_controllen = 0;
 	return syscall(SYS_recvmsg, fd, msg, flags);
 }
