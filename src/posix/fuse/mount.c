@@ -125,8 +125,9 @@ session_open(struct dfuse *d, char *err, size_t err_len)
 		return fuse_session_mount(d->session, opts) == 0 ? 0 : EBADF;
 	}
 	if (mountpoint_mount(d->session, d->conf.mountpoint) != 0) {
-		snprintf(err, err_len, "cannot mount %s (is /dev/fuse usable by you?)",
-			 d->conf.mountpoint);
+		snprintf(err, err_len, "cannot mount %s%s", d->conf.mountpoint,
+			 access("/dev/fuse", R_OK | W_OK) != 0 ? " (is /dev/fuse usable by you?)"
+							       : "");
 		return EIO;
 	}
 	state_get()->device_fd = fuse_session_fd(d->session);

@@ -326,6 +326,7 @@ unclean() { # more is lost than rd_fac covers: the container must be opened on p
 	eventually eval 'daos container get-prop lossy c | grep "Health.*UNAVAILABLE"'
 	dmg pool exclude lossy --ranks="$ranks" --force --wait
 	daos health check | grep 'Container c: UNCLEAN'
+	says "'daos filesystem check lossy c' finds" daos -j health check
 	daos cont get-prop lossy c | grep '^Health (status) *UNCLEAN'
 	fails_with DER_RF dfuse -m "$work/m" --pool lossy --cont c
 	not daos filesystem check lossy c 2>"$work/said"

@@ -148,11 +148,15 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 		what = "some of its data is lost, and gives errors. Accept that to use the rest. "
 		       "What is left of a damaged object may be outdated";
 	f.text = health_text(h, "Container %s of pool %s is UNCLEAN: %s.", name, pool_name, what);
+	if (prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
+		f.text = health_text(
+		    h, "%s After a loss, 'daos filesystem check %s %s' finds the damaged files.",
+		    f.text, pool_name, name);
 	f.command = health_text(h, "daos container set-prop %s %s status:HEALTHY", pool_name, name);
 	if (state_exclusions_hit(h->st, cont)) {
 		exclusion_judge(h, cont, &f);
 	} else if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {
-		f.text = health_text(h, "%s To accept it, run '%s'.", f.text, f.command);
+		f.text = health_text(h, "%s To accept the loss, run '%s'.", f.text, f.command);
 		f.command = start_keepers(h, cont);
 	}
 	health_add(h, &f);

@@ -39,7 +39,8 @@ def make_parser() -> Parser:
     mode.add_argument("--export", metavar="DIR", help="only write the files of a client node there, for a node image")
     mode.add_argument("--restore", action="store_true", help="only make lost choices and certificates again, from servers or drives")
     parser.add_argument("-y", "--yes", action="store_true", help="do not ask")
-    parser.add_argument("--force", action="store_true", help="erase what the named drives of new servers hold")
+    parser.add_argument("--force", action="store_true",
+                        help="erase what the named drives of new servers hold; with --destroy, also destroy a system that does not answer")
     parser.add_argument("--allow-pause", action="store_true", help="restart servers even if I/O pauses meanwhile")
     parser.add_argument("-j", "--json", action="store_true", help="print one JSON document")
     parser.add_argument("--skip-absent", action="store_true", help="go on without the hosts that ssh cannot log in to, and list them")
