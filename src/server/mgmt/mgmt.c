@@ -521,7 +521,7 @@ beats_reset(struct mgmt *mgmt)
 		b->heard_ns = now;
 		b->seen_ns = b->served_ns = 0;
 		b->died_ns = 0;
-		b->going = false;
+		b->going = b->has_heartbeat = false;
 		b->restart = (struct rank_restart){0};
 		b->steady = (struct rank_steady){0};
 	}

@@ -48,6 +48,7 @@ struct beat {
 	uint64_t slow_ns; /* when it was last allowed to take slow targets out; 0 = never */
 	bool device_failed;
 	bool lost_files;
+	bool has_heartbeat; /* in this leadership; a join does not tell the next three fields */
 	bool listed;
 	bool unfit_for_replica; /* with its neighbours as in Mgmt.HeartbeatReq */
 	uint64_t damaged_raft_id;

@@ -437,7 +437,7 @@ step_moves(struct mgmt *mgmt, const struct rnode_server *servers, uint32_t nr)
 		const struct beat *b = rank != NULL ? ms_beat(mgmt, rank->rank, false) : NULL;
 		uint64_t cost;
 
-		if (b == NULL || b->seen_ns == 0 || !ms_rank_runs(mgmt, rank) ||
+		if (b == NULL || !b->has_heartbeat || !ms_rank_runs(mgmt, rank) ||
 		    !ms_replica_answers(mgmt, s))
 			return -DER_NONEXIST;
 		cost = b->unfit_for_replica || b->damaged_raft_id == s->id

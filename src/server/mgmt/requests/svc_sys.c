@@ -290,6 +290,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	b->nvme_free = msg->nvme_free;
 	b->device_failed = msg->device_failed;
 	b->lost_files = msg->lost_files;
+	b->has_heartbeat = true;
 	b->listed = msg->listed;
 	b->unfit_for_replica = msg->unfit_for_replica;
 	b->damaged_raft_id = msg->damaged_raft_id;

@@ -10,6 +10,7 @@
 #include "base/code_probe.h"
 #include "findings.h"
 #include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
 
 enum { RACK_NR = 3, WRITER_NR = 4, FILE_NR = 24, FILE_BYTES = 40000, PAUSE_MS = 300 };
 
@@ -68,6 +69,40 @@ scene_replicas(uint64_t seed)
 	strcpy(sc.nodes[1].domain, "/rack2/node1");
 	restart(&sc, 1);
 	SC_CHECK(sc_wait_finding(&sc, "fault_path_changed", 1, true, LIMIT_NS));
+	sc_close(&sc);
+}
+
+static bool
+is_heartbeat_of(const struct sim_net_msg *msg, void *arg)
+{
+	return msg->from_node == *(const uint32_t *)arg && sc_msg_has(msg, OPC_MS_HEARTBEAT, 0);
+}
+
+/* A new leader hears a rank join before a heartbeat tells it that the rank's server is listed. */
+static void
+scene_restarted(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = 4, .target_nr = 1, .client_nr = 1};
+	uint64_t nodes;
+	struct sc sc;
+
+	sc_open_tank(&sc, &conf, 16 << 20, 0);
+	for (uint32_t node = 0; node < conf.engine_nr; node++) {
+		sc.nodes[node].listed = true;
+		restart(&sc, node);
+	}
+	sim_run_for(sc.sim, 90 * SC_SEC);
+	nodes = replica_nodes(&sc);
+	for (uint32_t node = 0; node < conf.engine_nr; node++) {
+		sc_stop(&sc, node);
+		sim_run_for(sc.sim, 10 * SC_SEC);
+		sim_net_lose_if(sc.sn, is_heartbeat_of, &node);
+		sc_start(&sc, node);
+		sim_run_for(sc.sim, 2 * SC_SEC);
+		sim_net_lose_if(sc.sn, NULL, NULL);
+		sim_run_for(sc.sim, 20 * SC_SEC);
+		SC_CHECK(replica_nodes(&sc) == nodes);
+	}
 	sc_close(&sc);
 }
 
@@ -515,10 +550,15 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"replicas", scene_replicas}, {"nine", scene_nine},
-	    {"rebuilt", scene_rebuilt},   {"large", scene_large},
-	    {"promises", scene_promises}, {"burnt", scene_burnt},
-	    {"marked", scene_marked},     {NULL, NULL},
+	    {"replicas", scene_replicas},
+	    {"nine", scene_nine},
+	    {"rebuilt", scene_rebuilt},
+	    {"large", scene_large},
+	    {"promises", scene_promises},
+	    {"burnt", scene_burnt},
+	    {"marked", scene_marked},
+	    {"restarted", scene_restarted},
+	    {NULL, NULL},
 	};
 
 	sc_run_scenes(argc, argv, 1, scenes);
