@@ -204,7 +204,7 @@ test('sim_clocks',
 
 test_sim_racks = executable('test_sim_racks', 'scenarios/scale/test_racks.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_racks', test_sim_racks, args: ['replicas', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_racks', test_sim_racks, args: ['replicas', 'restarted', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
 test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test('sim_files',
@@ -331,8 +331,8 @@ endforeach
 test('sim_mixed_sample', test_sim_storm, args: ['--load', 'mixed', '--runs', '2', '--jobs', '1'], env: unperturbed,
   suite: ['sim', 'sanitized'], timeout: 300, priority: 20)
 if sim_plain
-  test('sim_mixed', test_sim_storm, args: ['--load', 'mixed', '--runs', '100', '--all-pairs'], env: unperturbed,
-    suite: ['sim', 'full'], timeout: 900, priority: 30)
+  test('sim_mixed', test_sim_storm, args: ['--load', 'mixed', '--runs', '200', '--all-pairs'], env: unperturbed,
+    suite: ['sim', 'full'], timeout: 1800, priority: 30)
 endif
 # Disks that cannot be written beside engines that are away.
 test('sim_storm_disks', test_sim_storm,

@@ -5,6 +5,7 @@
 #include "moments.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
 #include "stores.h"
 
 static uint8_t cells[2 * CELL_REC];
@@ -223,6 +224,17 @@ scene_parity_overtaken(uint64_t seed)
 	stage_close(s);
 }
 
+/* The engine can then give out epochs for a while without writing to its disk. */
+static void
+ceiling_renew(struct stage *s, uint32_t node)
+{
+	struct engine *e = s->sc.nodes[node].engine;
+
+	if (!atomic_exchange(&e->ceiling_asked, true))
+		xs_post(e->sys, &e->ceiling_msg);
+	sim_run_for(s->sc.sim, 50 * SC_MS);
+}
+
 /* One is behind, and gets a whole stripe from the other, who is lost before it has it itself. */
 void
 scene_parity_passed(uint64_t seed)
@@ -237,9 +249,10 @@ scene_parity_passed(uint64_t seed)
 	sim_net_lose_if(s->sc.sn, catches_up, NULL);
 	sc_start(&s->sc, nodes[PARITY_A]);
 	sim_run_for(s->sc.sim, 5 * SC_SEC);
-	write_part(s, 0, 2 * CELL_REC, 3);   /* B has epochs to give without a write */
+	write_part(s, 0, 2 * CELL_REC, 3);
 	sim_run_for(s->sc.sim, 800 * SC_MS); /* the commit arrives, and is stored */
 	SC_CHECK(!stores_undecided(&s->sc, nodes[PARITY_A]));
+	ceiling_renew(s, nodes[PARITY_B]);
 	mem_disk_stop(s->sc.nodes[nodes[PARITY_B]].disk);
 	sc_spawn(&s->sc, 0, stripe_writer, s);
 	sim_run_for(s->sc.sim, 100 * SC_MS);
