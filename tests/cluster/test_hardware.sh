@@ -208,9 +208,9 @@ stop_with_logs() { # stop_with_logs LARGE-POOL OTHER-POOL DEVICE...: stops the s
 	done
 	[ "${sizes[*]}" = "128 32" ]
 }
-log_from_tier() { # two pools fill the drive to its last MiB, with 32 MiB for each log
+log_from_tier() { # two pools fill the drive to its last MiB, with 2 MiB for the mirrors and 32 MiB for each log
 	local ssd
-	one_drive $((2 + 9216 + 1024 + 2 * (32 + 64)))M
+	one_drive $((2 + 2 + 9216 + 1024 + 2 * (32 + 64)))M
 	restart --auto-format
 	fill --meta-size=8GiB --data-size=64MiB
 	on srv1 dmg pool resize tank --scm-size=9GiB --nvme-size=64MiB
