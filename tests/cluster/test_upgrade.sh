@@ -255,7 +255,10 @@ upgrade_under_writers() { # upgrade_under_writers RELEASE COMMIT PREFIX: no writ
 	releases_are "$1"{,,,,}
 
 	ln -sfn "$prefix" "$work/installed"
-	dmg system restart --rolling
+	dmg system restart --rolling --ranks=4
+	fails_with "$1" dmg -l s1 system upgrade
+	fails_with "$1" dmg -l s1 pool upgrade tank
+	dmg system restart --rolling --ranks=0-3
 	releases_are "$(dmg -j version | jq -r .response.release)"{,,,,}
 	dmg -j system upgrade >gained
 	for node in c1 c2; do

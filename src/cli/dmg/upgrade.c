@@ -1,4 +1,6 @@
 /* dmg system upgrade and dmg pool upgrade: enabling the features of the installed release. */
+#include <stdlib.h>
+
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
@@ -48,6 +50,46 @@ gained(const json_t *rep, const char *key)
 	return json_array_size(json_object_get(rep, key)) > 0;
 }
 
+/* Return 0 for a release that is named by its commit. */
+static unsigned long
+major_of(const char *release)
+{
+	char *end;
+	const unsigned long major = strtoul(release, &end, 10);
+
+	return *end == '.' ? major : 0;
+}
+
+/* A server and a leader of an earlier release find nothing to enable, whatever the others run. */
+static int
+upgrade_call(struct cli *cli, json_t *req, json_t **ret_rep)
+{
+	json_auto_t *system = NULL;
+	int rc = dmg_call(cli, "upgrade", req, DMG_CHANGE_MS, NULL, ret_rep);
+	const char *leader;
+	json_t *m;
+	size_t i;
+
+	if (rc != 0 || gained(*ret_rep, "system_features_enabled") ||
+	    gained(*ret_rep, "pool_features_enabled"))
+		return rc;
+	leader = json_str(*ret_rep, "release");
+	system = dmg_ask("system-query", NULL);
+	json_array_foreach(json_object_get(system, "members"), i, m)
+	{
+		if (major_of(json_str(m, "release")) <= major_of(leader))
+			continue;
+		rc = cli_fail(
+		    cli, -DER_BUSY,
+		    "upgrade failed: the leader of the management service runs release %s; install "
+		    "release %s on every server first ('dmg system query -v' shows them)",
+		    leader, json_str(m, "release"));
+		json_decref(*ret_rep);
+		break;
+	}
+	return rc;
+}
+
 static void
 print_system_upgraded(struct cli *cli, const json_t *rep)
 {
@@ -66,7 +108,7 @@ run_pool_upgrade(struct cli *cli)
 
 	if (pool[0] == '\0')
 		return cli_fail(cli, -DER_INVAL, "name the pool by its label or UUID");
-	rc = dmg_call(cli, "upgrade", json_pack("{s:s}", "pool", pool), DMG_CHANGE_MS, NULL, &rep);
+	rc = upgrade_call(cli, json_pack("{s:s}", "pool", pool), &rep);
 	if (rc != 0)
 		return rc;
 	if (gained(rep, "system_features_enabled"))
@@ -88,7 +130,7 @@ int
 run_system_upgrade(struct cli *cli)
 {
 	json_t *rep = NULL;
-	int rc = dmg_call(cli, "upgrade", NULL, DMG_CHANGE_MS, NULL, &rep);
+	int rc = upgrade_call(cli, NULL, &rep);
 
 	if (rc != 0)
 		return rc;
