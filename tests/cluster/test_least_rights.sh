@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests data_without_properties private_containers
-full_tests misplaced_data_is_read
+full_tests misplaced_data_is_read misplaced_by_4_0_0
 
 setup() { DAOS_LOCAL_TARGETS=3 qs --ranks 4 --size 1GiB --no-copy; } # with few targets, the versions of placement often agree
 
@@ -39,22 +39,46 @@ private_containers() { # a colleague has the owner's primary group
 	dmg pool set-prop tank private_containers:off
 }
 
-misplaced_data_is_read() { # what such a user has written with the servers of 6.0.0
-	local old dir=$work/older i
+older_dmg() { command dmg -o "$work/older/etc/daos_control.yml" "$@"; }
+older_start() { # older_start COMMIT PREFIX: a system of that release, on which such a user has mounted $home2/m and written to it
+	local i
 	need_users
-	need_release d372f110 "${DAOS_TEST_6_0_0:-}"
-	trap 'daos-local remove --dir "$work/older"' EXIT
+	need_release "$@"
+	trap 'umount -l "$home2/m" || true; daos-local remove --dir "$work/older"' EXIT
+	rm -rf given release rescued
+	cp -a "$old" release # the user may be unable to read the original
 	mkdir -m 755 given
 	for i in 1 2 3 4 5 6; do head -c $((i * 900000)) /dev/urandom >"given/$i"; done
-	"$old/bin/daos-local" start --dir "$dir" --mount "$dir.mnt" --port $((port + 1)) --ranks 7 --size 1GiB
-	local -x DAOS_AGENT_DRPC_DIR=$dir/run/agent
-	command dmg -o "$dir/etc/daos_control.yml" pool update-acl tank -e "A::$user2@:r"
+	"$old/bin/daos-local" start --dir "$work/older" --mount "$work/older.mnt" --port $((port + 1)) --ranks 7 --size 1GiB
+	export DAOS_AGENT_DRPC_DIR=$work/older/run/agent
+	older_dmg pool update-acl tank -e "A::$user2@:r"
 	daos container update-acl tank home -e "A::$user2@:rw"
-	chmod 777 "$dir.mnt"
-	as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home
-	"$old/bin/daos-local" stop --dir "$dir"
-	daos-local start --dir "$dir"
-	not diff -r given "$dir.mnt/given"
+	chmod 777 older.mnt
+	as_other_user mkdir -p "$home2/m"
+	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" release/bin/dfuse -m "$home2/m" --pool tank --cont home
+	as_other_user cp -r given "$home2/m"
+}
+older_upgrade() { # that mount does not get past the upgrade, and its files can be rescued
+	"$old/bin/daos-local" stop --dir "$work/older"
+	daos-local start --dir "$work/older"
+	fails_with "misplaces data" as_other_user dfuse --replace "$home2/m"
+	as_other_user diff -r given "$home2/m/given"
+	fails_with "$user2@" older_dmg pool upgrade tank
+	not diff -r given older.mnt/given
 	DAOS_READ_OBJ_VERSION_1=1 daos filesystem copy --src daos://tank/home/given --dst rescued
 	diff -r given rescued
+}
+
+misplaced_data_is_read() {
+	local old
+	older_start d372f110 "${DAOS_TEST_6_0_0:-}"
+	as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home/by_new_client
+	diff -r given older.mnt/by_new_client
+	older_upgrade
+}
+
+misplaced_by_4_0_0() { # there the data is in its place, but no summary names it
+	local old
+	older_start 55226260 "${DAOS_TEST_4_0_0:-}"
+	older_upgrade
 }

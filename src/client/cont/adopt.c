@@ -3,9 +3,47 @@
 
 #include "base/err.h"
 #include "client/cont/cont_internal.h"
+#include "client/event/event.h"
 #include "client/pool/pool.h"
 #include "proto/feature.h"
+#include "proto/msg.h"
+#include "proto/object/summary_defs.h"
+#include "proto/opcodes.h"
 #include "proto/session.h"
+
+static int co_fn
+verify_op(struct op *op, void *arg)
+{
+	const daos_handle_t coh = *(daos_handle_t *)arg;
+	struct cont *cont = cont_hdl_get(op->ctx->client, coh);
+	Mgmt__ContQueryReq req = MGMT__CONT_QUERY_REQ__INIT;
+	Mgmt__ContQueryRep *rep = NULL;
+	int rc;
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	req.pool = msg_uuid(cont->pool->uuid);
+	req.cont_handle = msg_uuid(cont->handle);
+	rc = cont_request(op, cont,
+			  &(struct ms_request){.opc = OPC_MS_CONT_QUERY,
+					       .msg = &req.base,
+					       .rep_desc = &mgmt__cont_query_rep__descriptor,
+					       .ret_rep = &rep});
+	if (rc == 0) {
+		if (!cont->summaries &&
+		    cont_obj_version(cont, rep->props, rep->n_props) >= SUMMARY_OBJ_VERSION)
+			rc = -DER_MISMATCH;
+		mgmt__cont_query_rep__free_unpacked(rep, NULL);
+	}
+	cont_hdl_put(op->ctx->client, coh);
+	return rc;
+}
+
+int
+dc_cont_verify(daos_handle_t coh)
+{
+	return op_run(NULL, verify_op, &coh, sizeof(coh));
+}
 
 int
 dc_cont_adopt(daos_handle_t coh, bool handles, uint64_t session)

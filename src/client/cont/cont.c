@@ -564,20 +564,24 @@ struct open_args {
 };
 
 /* Servers before 7.0.0 hid the version from some users, who then stored their data by version 1. */
-static uint64_t
-obj_version_of(const struct cont *cont, Mgmt__Prop *const *props, size_t nr)
+uint64_t
+cont_obj_version(const struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 {
 	const char *first = getenv("DAOS_READ_OBJ_VERSION_1");
+	uint64_t least;
 
-	return first != NULL && strcmp(first, "1") == 0 && (cont->open_flags & DAOS_COO_RO) != 0
-		   ? 1
-		   : prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1);
+	if (first != NULL && strcmp(first, "1") == 0 && (cont->open_flags & DAOS_COO_RO) != 0)
+		return 1;
+	pthread_mutex_lock(cont->lock);
+	least = cap_has_placement_2(cont->cap) ? PLACE_2_OBJ_VERSION : 1;
+	pthread_mutex_unlock(cont->lock);
+	return prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, least);
 }
 
 static void
 cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 {
-	const uint64_t version = obj_version_of(cont, props, nr);
+	const uint64_t version = cont_obj_version(cont, props, nr);
 
 	cont->redun_fac = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_FAC, 0);
 	cont->redun_lvl =
@@ -637,10 +641,10 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 		cont->hold = hold_steal(&args->hold);
 		cont->flags = cont->open_flags = args->flags;
 		cont->rights = rep->rights;
-		cont_take_props(cont, rep->props, rep->n_props);
 		if (args->info != NULL)
 			cont_info_from_msg(rep->info, args->info);
 		rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
+		cont_take_props(cont, rep->props, rep->n_props);
 	}
 	client_time_heard(op->ctx->client, rep->time, sent_ns);
 	mgmt__cont_open_rep__free_unpacked(rep, NULL);

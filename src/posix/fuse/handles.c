@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/cont/adopt.h"
 #include "client/dfs/mount/resume.h"
 #include "posix/fuse/dfuse.h"
 
@@ -114,10 +115,11 @@ handles_import(struct volume *vol, bool read_only, FILE *f)
 
 	for (int which = 0; rc == 0 && which < HANDLE_NR; which++)
 		rc = handle_read(vol, which, read_only, f);
+	if (rc != 0)
+		return rc;
 	/* The engines would accept a closed handle until its capability expires. */
-	if (rc == 0)
-		rc = daos_der2errno(daos_cont_query(vol->coh, &(daos_cont_info_t){0}, NULL, NULL));
-	return rc;
+	rc = dc_cont_verify(vol->coh);
+	return rc == -DER_MISMATCH ? EMEDIUMTYPE : daos_der2errno(rc);
 }
 
 int
@@ -140,6 +142,9 @@ handles_read(struct volume *vol, const char *path, bool read_only, char *err, si
 			 "--read-handles %s: %s; write it with --dump-handles of the same release, "
 			 "and keep "
 			 "that dfuse running",
-			 path, rc == EINVAL ? "it holds no open handles" : strerror(rc));
+			 path,
+			 rc == EINVAL        ? "it holds no open handles"
+			 : rc == EMEDIUMTYPE ? "its handles misplace data"
+					     : strerror(rc));
 	return rc;
 }

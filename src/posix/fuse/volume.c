@@ -252,9 +252,19 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 	if (s->cont_uuid[0] == '\0')
 		return volume_connect(vol, s->pool[0] != '\0' ? s->pool : NULL, NULL, err, err_len);
 	vol->inherited = rc == 0;
+	/* With new handles, an open file would have its data in two places. */
+	if (rc == EMEDIUMTYPE) {
+		snprintf(err, err_len,
+			 "the mount misplaces data in container %s, because its user lacked the "
+			 "permission t; unmount it, mount it again, and see the manual's page on "
+			 "upgrades",
+			 s->cont_uuid);
+		return ESTALE;
+	}
 	if (rc != 0 && d->conf.role == ROLE_TRIAL) {
-		snprintf(err, err_len, "the new dfuse cannot use the container's handle: %s",
-			 strerror(rc));
+		snprintf(err, err_len, "the new dfuse cannot use the container's handle: %s%s",
+			 strerror(rc),
+			 may_pass(rc) ? "; check that daos_agent and the servers run" : "");
 		return rc;
 	}
 	if (rc != 0) {
