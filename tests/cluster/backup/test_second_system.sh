@@ -69,7 +69,7 @@ site_is_lost() {
 	start_sshd
 	unmount "$mnt"
 	dmg pool destroy --recursive --force tank
-	dmg pool create --size 100% "$pool"
+	dmg pool create --size 4GiB "$pool"
 	allow_users "$pool"
 	as_user daos container create --type=POSIX --chunk-size=2097152 --file-oclass=EC_16P3GX --dir-oclass=RP_4G1 \
 		--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on "$pool" results

@@ -37,6 +37,9 @@ readdress() { # readdress NODE ADDRESS
 all_joined() { eventually joined adm "$1"; }
 
 # No replica of the service is on the only server that the files name. Addresses and host names change.
+without_replica() { printf '%s\n' "${servers[@]}" | grep -vxF "$(replica_servers)" | sed -n '1s/s//p'; } # the number of such a server
+is_one_of_three() { replica_servers | xargs | grep -x 's. s. s.' | grep -w "$1"; }
+
 servers_moved() {
 	local node n
 	make_cluster 5
@@ -46,12 +49,13 @@ servers_moved() {
 	fill
 	on c1 cp -r "$work/in" /srv/rp
 	on c1 cp -r "$work/in" /srv/ec
+	eventually is_one_of_three s1
+	n=$(without_replica)
 	dmg system stop
 	stop_servers "${servers[@]}"
 	for node in "${servers[@]}" c1 c2 adm; do
 		for n in 1 2 3 4 5; do echo "10.0.0.10$n new$n"; done >>"$nodes/$node/etc/hosts"
 	done
-	n=$(for node in "${servers[@]}"; do [ -e "$nodes/$node/srv/daos/scm/ms.meta" ] || echo "${node#s}"; done | head -n 1)
 	for node in "${servers[@]}"; do
 		readdress "$node" "10.0.0.10${node#s}"
 		on "$node" hostname "new${node#s}"
@@ -69,10 +73,15 @@ servers_moved() {
 	dmg system query -v | grep -E '10\.0\.0\.105:10001 +/s5 '
 	on c2 diff -r --no-dereference "$work/in" /srv/rp/in
 	on c2 diff -r --no-dereference "$work/in" /srv/ec/in
+	eventually is_one_of_three "s$n"
 
 	# The replicas remember each other, without the listed server and without the leader.
+	n=$(without_replica)
 	stop_servers "${servers[@]}"
-	for node in "${servers[@]}"; do [ "$node" = "s$n" ] || launch "$node" daos_server start; done
+	for node in "${servers[@]}"; do
+		on "$node" sed -i "s/\[new.\]/[new$n]/" /etc/daos/daos_server.yml
+		[ "$node" = "s$n" ] || launch "$node" daos_server start
+	done
 	all_joined 4
 	n=$(dmg -j system leader-query | jq -r '.response.current_leader' | grep -o '0\.10[1-5]')
 	kill_server "s${n#0.10}"

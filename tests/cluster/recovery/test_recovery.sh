@@ -87,19 +87,16 @@ copies_stalled() {
 
 has_replica() { [ -e "$nodes/$1/srv/daos/scm/ms.meta" ]; }
 has_replicas() { [ "$(dmg -j system leader-query | jq '.response.replicas | length')" = "$1" ]; }
+replicas_are_on() { [ "$(replica_servers | xargs)" = "$*" ]; }
 rank_list() { # rank_list SERVER...
 	local node list=""
 	for node; do list+=,$((${node#s} - 1)); done
 	echo "${list#,}"
 }
 start_five() { # sets with and without: the servers that have a replica, and the two others
-	local node
 	start_cluster 5
-	eventually has_replicas 3
-	with=() without=()
-	for node in "${servers[@]}"; do
-		if has_replica "$node"; then with+=("$node"); else without+=("$node"); fi
-	done
+	with=(s1 s2 s3) without=(s4 s5)
+	eventually replicas_are_on "${with[@]}"
 	new_files a
 	new_files b
 }
