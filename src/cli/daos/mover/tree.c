@@ -24,6 +24,7 @@
 #include "cli/daos/mover/copy.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "cli/daos/mover/side.h"
+#include "client/lib/for_dfs.h"
 
 enum {
 	TICK_MS = 250,
@@ -560,6 +561,9 @@ worker_start(struct tree *t, struct worker *w)
 {
 	int rc;
 
+	/* libdfs frees the files that this thread has removed only while this thread calls it. */
+	if (t->copy->makes_room)
+		(void)dc_later_wait(0);
 	w->tree = t;
 	w->buf = aligned_alloc(LANE_BYTES, (size_t)t->copy->lane_nr * LANE_BYTES);
 	rc = w->buf == NULL ? ENOMEM : pthread_create(&w->thread, NULL, worker_run, w);

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "cli/daos/mover/backup/backup.h"
+#include "client/lib/for_dfs.h"
 
 enum { TICK_NS = 250000000 };
 
@@ -322,6 +323,8 @@ workers_run(struct sender *s)
 	int rc = workers == NULL ? ENOMEM : 0;
 	uint64_t started = 0;
 
+	if (s->b->copy.makes_room) /* that of the files which this thread has removed */
+		(void)dc_later_wait(0);
 	while (rc == 0 && started < nr) {
 		struct worker *w = &workers[started];
 
