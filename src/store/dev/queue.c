@@ -252,10 +252,16 @@ dev_queue_cancel(struct dev_queue *q)
 }
 
 bool
+dev_queue_is_shared(const struct dev_queue *q)
+{
+	return q->shared_until_ns != 0 && xs_now_ns(q->xs) < q->shared_until_ns;
+}
+
+bool
 dev_queue_use(struct dev_queue *q)
 {
 	owner_note(q, fair_self());
-	return q->shared_until_ns != 0 && xs_now_ns(q->xs) < q->shared_until_ns;
+	return dev_queue_is_shared(q);
 }
 
 bool

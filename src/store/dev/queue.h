@@ -64,6 +64,8 @@ void co_fn dev_queue_enter(struct dev_queue *q, bool write, uint64_t bytes,
 void dev_queue_leave(struct dev_queue *q, const struct dev_ticket *ticket);
 /* Leave the queue without having made a request, in place of dev_queue_leave(). */
 void dev_queue_cancel(struct dev_queue *q);
+/* Have several jobs used the drive lately? */
+bool dev_queue_is_shared(const struct dev_queue *q);
 /* fair_self() uses the drive without a ticket. Have others used it lately? */
 bool dev_queue_use(struct dev_queue *q);
 /* Do requests wait, while fair_self() is not alone on the drive? */

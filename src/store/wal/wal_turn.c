@@ -118,6 +118,7 @@ void
 wal_turn_written(struct wal *wal, uint32_t bytes, bool alone, uint64_t took_ns)
 {
 	struct dev_logs *t = &wal->dev->queue->logs;
+	bool slow;
 
 	if (wal->writing_nr == 0)
 		list_del(&wal->of_writing);
@@ -130,9 +131,11 @@ wal_turn_written(struct wal *wal, uint32_t bytes, bool alone, uint64_t took_ns)
 		t->slow_nr += SAMPLE_NR / DOUBT_NR;
 	else
 		t->slow_nr += took_ns > ACCEPTED_NS || t->slow_nr >= SAMPLE_NR;
-	if (!t->waited)
+	slow = took_ns > MAX(ACCEPTED_NS, t->alone_ns * ALONE_PCT / 100);
+	/* Nobody waits for a window that has outgrown all requests, but it must shrink again. */
+	if (!t->waited && !(slow && dev_queue_is_shared(wal->dev->queue)))
 		return;
-	if (took_ns > MAX(ACCEPTED_NS, t->alone_ns * ALONE_PCT / 100))
+	if (slow)
 		t->window = MAX(t->window - t->window / 8, WINDOW_MIN);
 	else if (!alone || bytes > DEV_BLOCK)
 		t->window = MIN(t->window + t->window / 8, WINDOW_MAX);
