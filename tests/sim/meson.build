@@ -43,7 +43,7 @@ test('sim_busy_shared', test_sim_busy, args: 'shared-drive', env: unperturbed, s
 test('sim_busy', test_sim_busy, args: ['reads', 'slow', 'slow-unprotected'],
   env: unperturbed, suite: 'sim', timeout: 300)
 test_sim_fair = executable('test_sim_fair', 'scenarios/fair/test_fair.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
-test('sim_fair_checkpoints', test_sim_fair, args: ['checkpoints', 'pages-beside-log'], env: [unperturbed, 'SIM_RUNS=8'], suite: ['sim', 'full', 'bulk'], timeout: 600)
+test('sim_fair_checkpoints', test_sim_fair, args: ['one-log', 'checkpoints', 'pages-beside-log'], env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test('sim_fair', test_sim_fair, env: unperturbed, suite: ['sim', 'full'], timeout: 600)
 test_sim_rebuild_share = executable('test_sim_rebuild_share', 'scenarios/fair/test_rebuild_share.c', 'scenarios/fair/jobs.c', dependencies: sim_cluster_dep)
 test('sim_rebuild_share', test_sim_rebuild_share, args: 'usual', env: unperturbed, suite: 'sim', timeout: 600)

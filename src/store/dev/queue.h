@@ -44,10 +44,12 @@ struct dev_queue {
 		struct fair_mutex next;
 		struct co_waitq written;
 		struct list writing;
-		uint64_t window;   /* bytes */
-		uint64_t alone_ns; /* what a small batch takes by itself */
-		uint32_t slow_nr;  /* batches since that was sampled */
-		bool waited;       /* for the window, since the last batch was written */
+		uint64_t window;    /* bytes */
+		uint64_t alone_ns;  /* what a small batch takes by itself */
+		uint64_t least_ns;  /* of the latest samples that were all above that */
+		uint32_t higher_nr; /* their number */
+		uint32_t slow_nr;   /* batches since the last sample */
+		bool waited;        /* for the window, since the last batch was written */
 	} logs;
 };
 

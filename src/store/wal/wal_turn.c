@@ -19,6 +19,7 @@ enum {
 	ACCEPTED_NS = 2000000,
 	ALONE_PCT = 250,
 	DOUBT_NR = 16,
+	HIGHER_NR = 4,
 	FAR_TIMES = 8,
 	OVERTAKEN_NR = 3 * WAL_WRITER_NR, /* batches */
 };
@@ -104,14 +105,19 @@ wal_turn_writing(struct wal *wal)
 	return alone;
 }
 
-/* A sample may have waited behind a checkpoint, so one that differs is soon checked. */
+/* A sample may have waited behind a checkpoint, so one that differs is soon checked. The estimate
+ * rises only to the least of several samples. */
 static void
 sample_take(struct dev_logs *t, uint64_t took_ns)
 {
 	bool differs = took_ns > t->alone_ns * 5 / 4 || took_ns < t->alone_ns * 3 / 4;
 
 	t->slow_nr = differs ? SAMPLE_NR - DOUBT_NR : 0;
-	t->alone_ns = MIN(took_ns, MAX(2 * t->alone_ns, ACCEPTED_NS));
+	t->least_ns = t->higher_nr == 0 ? took_ns : MIN(t->least_ns, took_ns);
+	if (took_ns > t->alone_ns && ++t->higher_nr < HIGHER_NR)
+		return;
+	t->alone_ns = t->least_ns;
+	t->higher_nr = 0;
 }
 
 void
