@@ -288,7 +288,7 @@ test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, su
 scene_samples = {
   'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
-    'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
+    'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'wiped', 'removed']],
   'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],

@@ -490,6 +490,16 @@ move_went_back_without(const struct cont_shard *cont, const struct vos_oid *oid,
 	return false;
 }
 
+/* Does the member empty its shard, now that the group goes on with older copies? */
+static bool
+starts_empty(const struct then *g, uint32_t member)
+{
+	struct map_target t = target_of(g, member);
+
+	return t.state == TGT_ST_UP &&
+	       (t.lacks_from == 0 || (g->members[member].absent && !g->members[member].vacant));
+}
+
 enum move_copy
 move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_t target_id)
 {
@@ -510,7 +520,7 @@ move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_
 		t = target_of(&g, m);
 		if (t.id != target_id || t.state != TGT_ST_UP)
 			was = MOVE_COPY_PLAIN;
-		else if (t.lacks_from == 0 || (g.members[m].absent && !g.members[m].vacant))
+		else if (starts_empty(&g, m))
 			was = MOVE_COPY_HALF;
 		else
 			was = (t.copy & TGT_COPY_MIXED) != 0 ? MOVE_COPY_MIXED : MOVE_COPY_PLAIN;
@@ -578,7 +588,11 @@ move_last_copy(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 			continue;
 		m = shard % g.shape.group_size;
 		t = target_of(&g, m);
-		if (t.id == self_id && t.lacks_from != 0 && !g.members[m].absent)
+		if (t.id != self_id)
+			continue;
+		if (starts_empty(&g, m)) /* an earlier loss may have counted on its cells */
+			folded_to = 0;
+		else if (t.lacks_from != 0 && !g.members[m].absent)
 			folded_to = t.lacks_unsure ? t.lacks_from : UINT64_MAX;
 	}
 	return folded_to;

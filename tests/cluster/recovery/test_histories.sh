@@ -2,7 +2,7 @@
 # Servers from older copies form a service of their own, and a recovery has to choose. See docs/operation/recovery.md.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-full_tests newer_history_kept history_chosen history_of_silent_servers cells_not_mixed
+full_tests newer_history_kept history_chosen history_of_silent_servers cells_not_mixed cells_accepted_in_turn
 
 rewrite() { # rewrite WORD
 	# shellcheck disable=SC2016
@@ -123,8 +123,8 @@ coded_check() { # a file has the kept history's contents, or gives an error if t
 	done'
 }
 # Each stripe needs a rank of the history that is given up, which has overwritten, changed or removed files.
-cells_not_mixed() {
-	pause_s=6 part_histories coded_store # an election follows, so both histories usually get the same term
+coded_recover() { # coded_recover COMMAND: it stores the files
+	pause_s=6 part_histories "$@" # an election follows, so both histories usually get the same term
 	# shellcheck disable=SC2016
 	with_mount c1 tank coded sh -ec 'cd /srv/mnt; for i in $(seq 6); do
 		yes third | head -c 1M | dd of="$i" bs=1M iflag=fullblock conv=notrunc status=none
@@ -135,6 +135,8 @@ cells_not_mixed() {
 	stop_server s1
 	on s1 daos_server ms recover --keep-rank=0
 	go_on s1
+}
+coded_repair() {
 	eventually accepted
 	finds 'coded.*UNCLEAN' >"$work/unclean" || true
 	on c1 daos container set-prop tank coded status:HEALTHY
@@ -145,4 +147,21 @@ cells_not_mixed() {
 	says "The repair is complete" on c1 daos filesystem check --flags=evict,remove tank coded
 	kill_server s3
 	coded_check
+}
+cells_not_mixed() {
+	coded_recover coded_store
+	coded_repair
+}
+
+aggregated_store() {
+	coded_store
+	sleep 6 # EC aggregation encodes the partial writes
+}
+# The rank with the older copy has joined when the other is accepted, so it empties its shards.
+cells_accepted_in_turn() {
+	coded_recover aggregated_store
+	eventually finds 'Rank 2 has returned with older storage'
+	dmg system accept-storage --ranks=2
+	eventually rank_is 2 joined
+	coded_repair
 }

@@ -125,6 +125,7 @@ void scene_idle_reverted(uint64_t seed);
 void scene_reverted_running(uint64_t seed);
 void scene_restored_pools(uint64_t seed);
 void scene_two_restored(uint64_t seed);
+void scene_restored_in_turn(uint64_t seed);
 void scene_restored_beside_down(uint64_t seed);
 void scene_given_up_restored(uint64_t seed);
 void scene_restored_at_once(uint64_t seed);

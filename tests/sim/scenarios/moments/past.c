@@ -517,6 +517,52 @@ scene_two_restored(uint64_t seed)
 	stage_close(s);
 }
 
+/* Two ranks return from copies of different ages, and one has joined when the other is accepted. If
+ * it has the older copy, it empties its shards, and with them the cells of aggregated stripes. */
+static void
+restored_in_turn(uint64_t seed, uint32_t first_idx)
+{
+	static const daos_oclass_id_t coded = OC_EC_2P1G1;
+	struct stage *s = stage_open(seed, 5, 1, &coded, 1, OBJ_NR);
+	struct sc *sc = &s->sc;
+	const uint32_t nodes[] = {node_of(s, 3), node_of(s, 4)};
+	struct mem_disk *copies[2];
+
+	for (uint8_t piece = 0; piece < 3; piece++)
+		pieces_write(s, piece);
+	sim_run_for(sc->sim, 10 * SC_SEC);
+	SC_CHECK(sc->nodes[nodes[0]].engine->targets[0].ec.stats.folded_nr > 0);
+	put_all(s, 0, 1);
+	for (uint32_t i = 0; i < 2; i++) {
+		sim_run_for(sc->sim, 4 * SC_SEC);
+		copies[i] = copy_of(s, nodes[i]);
+		put_all(s, 0, 1);
+	}
+	for (uint32_t i = 0; i < 2; i++) {
+		sim_run_for(sc->sim, 8 * SC_SEC);
+		revert(s, nodes[i], copies[i]);
+	}
+	for (uint32_t i = 0; i < 2; i++)
+		sc_start(sc, nodes[i]);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+	for (uint32_t i = 0; i < 2; i++) {
+		accept_storage(sc, nodes[i ^ first_idx]);
+		sim_run_for(sc->sim, 5 * SC_SEC);
+		SC_CHECK(serves(sc, nodes[i ^ first_idx]));
+	}
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	expect_pieces(s);
+	without_each(s, expect_pieces);
+	stage_close(s);
+}
+
+void
+scene_restored_in_turn(uint64_t seed)
+{
+	restored_in_turn(seed, 0);
+	restored_in_turn(seed, 1);
+}
+
 /* As EC aggregation does, which needs no lease to begin. */
 static int co_fn
 draw_epoch(void *arg)

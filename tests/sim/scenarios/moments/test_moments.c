@@ -81,6 +81,7 @@ static const struct sc_scene scenes[] = {
     {"reverted-running", scene_reverted_running},
     {"restored-pools", scene_restored_pools},
     {"two-restored", scene_two_restored},
+    {"restored-in-turn", scene_restored_in_turn},
     {"restored-beside-down", scene_restored_beside_down},
     {"given-up-restored", scene_given_up_restored},
     {"restored-at-once", scene_restored_at_once},
