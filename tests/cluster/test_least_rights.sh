@@ -44,7 +44,7 @@ older_start() { # older_start COMMIT PREFIX: a system of that release, on which 
 	local i
 	need_users
 	need_release "$@"
-	trap 'umount -l "$home2/m" || true; daos-local remove --dir "$work/older"' EXIT
+	trap 'umount -l "$home2"/{m,pool} || true; daos-local remove --dir "$work/older"' EXIT
 	rm -rf given release rescued
 	cp -a "$old" release # the user may be unable to read the original
 	mkdir -m 755 given
@@ -54,14 +54,18 @@ older_start() { # older_start COMMIT PREFIX: a system of that release, on which 
 	older_dmg pool update-acl tank -e "A::$user2@:r"
 	daos container update-acl tank home -e "A::$user2@:rw"
 	chmod 777 older.mnt
-	as_other_user mkdir -p "$home2/m"
+	as_other_user mkdir -p "$home2"/{m,pool}
 	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" release/bin/dfuse -m "$home2/m" --pool tank --cont home
+	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" release/bin/dfuse -m "$home2/pool" --pool tank
 	as_other_user cp -r given "$home2/m"
+	as_other_user sh -c "exec 3<$home2/pool/home/given/1 && touch $home2/opened && exec sleep infinity" &
+	eventually rm "$home2/opened"
 }
 older_upgrade() { # that mount does not get past the upgrade, and its files can be rescued
 	"$old/bin/daos-local" stop --dir "$work/older"
 	daos-local start --dir "$work/older"
-	fails_with "misplaces data" as_other_user dfuse --replace "$home2/m"
+	fails_with "may misplace data" as_other_user dfuse --replace "$home2/m"
+	fails_with "may misplace data" as_other_user dfuse --replace "$home2/pool"
 	as_other_user diff -r given "$home2/m/given"
 	fails_with "$user2@" older_dmg pool upgrade tank
 	not diff -r given older.mnt/given
@@ -80,5 +84,6 @@ misplaced_data_is_read() {
 misplaced_by_4_0_0() { # there the data is in its place, but no summary names it
 	local old
 	older_start 55226260 "${DAOS_TEST_4_0_0:-}"
+	fails_with DER_NO_PERM as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home/by_new_client
 	older_upgrade
 }

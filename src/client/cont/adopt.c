@@ -7,7 +7,6 @@
 #include "client/pool/pool.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
-#include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
 #include "proto/session.h"
 
@@ -30,8 +29,7 @@ verify_op(struct op *op, void *arg)
 					       .rep_desc = &mgmt__cont_query_rep__descriptor,
 					       .ret_rep = &rep});
 	if (rc == 0) {
-		if (!cont->summaries &&
-		    cont_obj_version(cont, rep->props, rep->n_props) >= SUMMARY_OBJ_VERSION)
+		if (!cont->summaries && cont_obj_version(cont, rep->props, rep->n_props) != 1)
 			rc = -DER_MISMATCH;
 		mgmt__cont_query_rep__free_unpacked(rep, NULL);
 	}

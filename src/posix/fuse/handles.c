@@ -144,7 +144,7 @@ handles_read(struct volume *vol, const char *path, bool read_only, char *err, si
 			 "that dfuse running",
 			 path,
 			 rc == EINVAL        ? "it holds no open handles"
-			 : rc == EMEDIUMTYPE ? "its handles misplace data"
+			 : rc == EMEDIUMTYPE ? "its handles may misplace data"
 					     : strerror(rc));
 	return rc;
 }

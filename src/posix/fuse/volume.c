@@ -237,6 +237,47 @@ may_pass(int rc)
 	       rc == ENOMEM;
 }
 
+static int
+saved_import(struct volume *vol, struct saved_volume *s)
+{
+	FILE *f = fmemopen(
+	    s->data, min(s->data_bytes, s->head.bytes - offsetof(struct saved_volume, data)), "r");
+	const int rc = f != NULL ? handles_import(vol, false, f) : ENOENT;
+
+	if (f != NULL)
+		fclose(f);
+	return rc;
+}
+
+/* With new handles, an open file would have its data in two places. */
+static int
+misplacing_refuse(const struct saved_volume *s, char *err, size_t err_len)
+{
+	snprintf(err, err_len,
+		 "the mount may misplace data in container %.36s, because its user lacked the "
+		 "permission t; unmount it, mount it again, and see the manual's page on upgrades",
+		 s->cont_uuid);
+	return ESTALE;
+}
+
+/* In a trial. The running dfuse may close these containers meanwhile, so no other error counts. */
+static int
+further_verify(struct dfuse *d, char *err, size_t err_len)
+{
+	for (struct saved_volume *s = NULL; (s = record_next(s, RECORD_VOLUME)) != NULL;) {
+		struct volume vol = {.d = d};
+		int rc;
+
+		if (s->base != 0 || s->data_bytes == 0 || record_off(s) == state_get()->home)
+			continue;
+		rc = saved_import(&vol, s);
+		volume_disconnect(&vol);
+		if (rc == EMEDIUMTYPE)
+			return misplacing_refuse(s, err, err_len);
+	}
+	return 0;
+}
+
 /* After a crash, only the handles of the mount's own container have been held all along. A label
  * may name another container by now. */
 static int
@@ -244,23 +285,13 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 {
 	struct dfuse *d = vol->d;
 	bool held = s->data_bytes > 0 && (vol == d->home || state_get()->clean);
-	FILE *f = held ? fmemopen(s->data, s->data_bytes, "r") : NULL;
-	int rc = f != NULL ? handles_import(vol, false, f) : ENOENT;
+	int rc = held ? saved_import(vol, s) : ENOENT;
 
-	if (f != NULL)
-		fclose(f);
 	if (s->cont_uuid[0] == '\0')
 		return volume_connect(vol, s->pool[0] != '\0' ? s->pool : NULL, NULL, err, err_len);
 	vol->inherited = rc == 0;
-	/* With new handles, an open file would have its data in two places. */
-	if (rc == EMEDIUMTYPE) {
-		snprintf(err, err_len,
-			 "the mount misplaces data in container %s, because its user lacked the "
-			 "permission t; unmount it, mount it again, and see the manual's page on "
-			 "upgrades",
-			 s->cont_uuid);
-		return ESTALE;
-	}
+	if (rc == EMEDIUMTYPE)
+		return misplacing_refuse(s, err, err_len);
 	if (rc != 0 && d->conf.role == ROLE_TRIAL) {
 		snprintf(err, err_len, "the new dfuse cannot use the container's handle: %s%s",
 			 strerror(rc),
@@ -388,6 +419,8 @@ volume_home(struct dfuse *d, char *err, size_t err_len)
 		rc = handles_read(vol, conf->read_handles, conf->read_only, err, err_len);
 	else
 		rc = volume_connect(vol, conf->pool, conf->cont, err, err_len);
+	if (rc == 0 && conf->role == ROLE_TRIAL)
+		rc = further_verify(d, err, err_len);
 	if (rc == 0)
 		rc = volume_ready(vol, err, err_len);
 	if (rc == 0 && !d->resuming)
