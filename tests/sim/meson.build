@@ -179,7 +179,7 @@ test('sim_midway', executable('test_sim_midway', 'scenarios/test_midway.c', depe
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
 test_sim_moments = executable('test_sim_moments', 'scenarios/moments/test_moments.c', 'scenarios/moments/coded.c', 'scenarios/moments/damage.c', 'scenarios/moments/large.c', 'scenarios/moments/load.c', 'scenarios/moments/move.c',
     'scenarios/moments/memory.c', 'scenarios/moments/missed.c', 'scenarios/moments/order.c', 'scenarios/moments/return.c', 'scenarios/moments/snapshot.c',
-    'scenarios/moments/parity.c', 'scenarios/moments/partial.c', 'scenarios/moments/size.c', 'scenarios/moments/stage.c',
+    'scenarios/moments/parity.c', 'scenarios/moments/last_parity.c', 'scenarios/moments/partial.c', 'scenarios/moments/size.c', 'scenarios/moments/stage.c',
     'scenarios/moments/clock.c', 'scenarios/moments/coordinator.c', 'scenarios/moments/past.c',
     dependencies: sim_cluster_dep)
 test('sim_moments', test_sim_moments, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200, priority: 10)
@@ -287,6 +287,7 @@ test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, su
 # The default tier runs these short scenes of programs that the full tier runs whole.
 scene_samples = {
   'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
+    'fold-salvaged', 'fold-disputed',
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'wiped', 'removed']],

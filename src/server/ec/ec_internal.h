@@ -49,6 +49,9 @@ int co_fn ec_local_pin(const struct ec_group *g, const struct vos_range *cell, u
  * changed since, and no snapshot keeps it. */
 int co_fn ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,
 			 struct vos_part **ret_parts, uint32_t *ret_nr);
+/* A member that got its cell from a later fold has nothing between that and the last snapshot.
+ * -DER_NONEXIST: the epoch lies in that gap, so a read there finds the snapshot's records. */
+int co_fn ec_local_vouch(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch);
 
 /* Tell whether a stripe with these records is better stored as parity than as replicas. */
 bool ec_suits_parity(const struct ec_group *g, uint64_t stripe, const struct ec_extents *records,

@@ -165,6 +165,16 @@ ec_interval_of(const struct vos_cont *vos, uint64_t epoch)
 }
 
 int co_fn
+ec_local_vouch(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch)
+{
+	const struct ec_interval in = ec_interval_of(vos, epoch);
+	struct vos_successor fold = {.older_to = in.after, .until = in.until, .op_min = EC_OP_FOLD};
+	int rc = vos_successor_find(vos, range, epoch, &fold);
+
+	return rc == 0 && fold.found ? -DER_NONEXIST : rc;
+}
+
+int co_fn
 ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,
 	       struct vos_part **ret_parts, uint32_t *ret_nr)
 {

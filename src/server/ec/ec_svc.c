@@ -505,6 +505,7 @@ read_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, 
 	struct ec_bound b = {.svc = svc, .cont = cont};
 	struct vos_oid oid = {.id = m->oid, .shard = m->shard};
 	struct ec_key key = {.dkey = &m->dkey, .akey = &m->akey};
+	struct vos_range range = {.oid = oid, .dkey = key.dkey, .akey = key.akey, .recx = m->recx};
 	struct vos_cont *vos;
 	int rc = cont_vos(cont, false, &vos);
 
@@ -516,12 +517,13 @@ read_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, 
 		return ec_local_part(vos, &oid, &key, m->epoch, m->whole, m->rec_size, buf, &ec_ops,
 				     &b);
 	rc = ec_local_read(vos, &oid, &key, &m->recx, m->epoch, m->rec_size, buf, &ec_ops, &b);
+	/* Only after a loss can the asker's newest parity be older than another member's. */
+	if (rc == 0 &&
+	    (!move_losses_known(cont) || move_went_back(cont, m->oid, m->shard, m->epoch)))
+		rc = ec_local_vouch(vos, &range, m->epoch);
 	if (rc != 0 || (m->flags & EC_READ_UNCHANGED) == 0)
 		return rc;
-	return ec_local_parts(
-	    vos,
-	    &(struct vos_range){.oid = oid, .dkey = key.dkey, .akey = key.akey, .recx = m->recx},
-	    m->epoch, NULL, NULL);
+	return ec_local_parts(vos, &range, m->epoch, NULL, NULL);
 }
 
 /* Push them, and have their checksum as the reply. */

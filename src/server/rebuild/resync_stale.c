@@ -185,7 +185,10 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 	if (s->nr == STALE_NR)
 		return 1;
 	s->v[s->nr].ref = info->ref;
-	s->v[s->nr].kind = salvaged ? STALE_SALVAGED : stale_kind(s, info);
+	s->v[s->nr].kind = stale_kind(s, info);
+	/* Parity members can compute cells together only if they agree about each fold. */
+	if (salvaged && s->v[s->nr].kind != STALE_FOLD_KNOWN)
+		s->v[s->nr].kind = STALE_SALVAGED;
 	s->v[s->nr].fold = is_fold(s, info);
 	s->v[s->nr].doubtful = doubtful;
 	s->v[s->nr++].oid = doubtful ? *witness : info->keys[0].oid;
@@ -324,9 +327,9 @@ any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Commit what another member has entered, and new parity that no data member votes on. Parity that
- * came later would escape the check against the others' cells. The group's next leader decides the
- * rest. */
+/* Commit what another member has entered, and a fold that no up-to-date member has voted on. Parity
+ * that came later would escape the check against the others' cells. The group's next leader decides
+ * the rest. */
 static int co_fn
 settle_salvaged(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {

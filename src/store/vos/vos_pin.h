@@ -9,4 +9,17 @@
  * so the caller must read them afterwards. */
 int co_fn vos_hold_kept(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch);
 
+/* A version that directly follows the one that a read finds. */
+struct vos_successor {
+	uint64_t older_to; /* the highest epoch of the version that is read */
+	uint64_t until;    /* the highest epoch of its successor */
+	uint32_t op_min;   /* the lowest operation number of its successor */
+	bool found;
+};
+
+/* Set q->found if any record of the range, read at this epoch, has such a successor. The history
+ * need not be complete there. */
+int co_fn vos_successor_find(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+			     struct vos_successor *q);
+
 #endif

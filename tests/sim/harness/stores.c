@@ -235,6 +235,39 @@ stores_undecided(struct sc *sc, uint32_t node)
 	return at.undecided;
 }
 
+static int
+first_ref_get(const struct vos_dtx_info *info, void *ret_ref)
+{
+	*(struct vos_dtx_ref *)ret_ref = info->ref;
+	return 1;
+}
+
+static int co_fn
+first_commit(void *target)
+{
+	struct vos_cont *vos = first_cont(target);
+	struct vos_dtx_ref ref = {0};
+	int rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &(struct vos_dtx_id){{0}}, first_ref_get,
+			      &ref);
+
+	return rc != 0 ? rc : vos_dtx_commit(vos, &ref);
+}
+
+static int co_fn
+first_commit_on(struct sc *sc, void *arg)
+{
+	struct target *t = arg;
+
+	return xs_call_remote(t->xs, first_commit, t);
+}
+
+void
+stores_commit_undecided(struct sc *sc, uint32_t node)
+{
+	while (stores_undecided(sc, node))
+		SC_RC(sc_admin(sc, first_commit_on, &sc->nodes[node].engine->targets[0]));
+}
+
 /* --- copies --- */
 
 /* What a shard has beneath a dkey. */

@@ -28,6 +28,8 @@ enum { STORES_LONG_KEY = 12000 };
 void stores_spoil_key(struct sc *sc, uint32_t node, daos_obj_id_t oid, daos_key_t *dkey);
 /* Has that container intents that are not decided? */
 bool stores_undecided(struct sc *sc, uint32_t node);
+/* Commit them on this engine alone, whatever their leaders decide. */
+void stores_commit_undecided(struct sc *sc, uint32_t node);
 
 /*
  * All engines are stopped: each target's part of the pool is verified as vos_dump does it. Without

@@ -378,7 +378,8 @@ struct since {
 	struct names n;
 	uint64_t lo, hi;
 	uint32_t max;
-	bool gaps; /* history may have gaps */
+	bool gaps;                       /* history may have gaps */
+	struct vos_successor *successor; /* to look for; may be NULL */
 	const struct vos_order *order;
 	struct vos_part *part;
 	uint32_t nr, cap;
@@ -417,6 +418,18 @@ part_add(struct since *s, uint64_t a, uint64_t b, struct vos_ord at, uint64_t re
 	return 0;
 }
 
+static bool
+is_successor(const struct vos_successor *q, const struct vos_ver_df *ver,
+	     const struct vos_ver_df *next)
+{
+	const struct vos_ord ord = vos_ver_ord(next);
+
+	/* The number of a lost value says nothing about its origin. */
+	if (ord.op == VOS_OP_LOST && (next->op_kept & VOS_VER_PART) != 0)
+		return false;
+	return ver->epoch <= q->older_to && ord.epoch <= q->until && ord.op >= q->op_min;
+}
+
 /* Records [a, b) of a segment. */
 static int
 since_seg(struct since *s, const struct vos_seg *seg, uint64_t a, uint64_t b, struct vos_ord hidden)
@@ -426,15 +439,24 @@ since_seg(struct since *s, const struct vos_seg *seg, uint64_t a, uint64_t b, st
 
 	if (ver.epoch > s->hi) {
 		struct vos_hist h = {.heap = heap, .older = ver.older};
-		uint64_t off;
+		uint64_t off, next = 0;
 		int rc;
 
-		rc = vos_hist_near(&h, (struct vos_ord){s->hi, UINT32_MAX}, NULL, &off);
+		rc = vos_hist_near(&h, (struct vos_ord){s->hi, UINT32_MAX},
+				   s->successor != NULL ? &next : NULL, &off);
 		if (rc != 0)
 			return rc;
 		if (off == 0)
 			return part_add(s, a, b, hidden, 0, true);
 		ver = *(const struct vos_ver_df *)heap_ptr(heap, off);
+		if (s->successor != NULL) {
+			const struct vos_ver_df *p =
+			    next != 0 ? heap_try_df(heap, next, sizeof(*p)) : &seg->df.ver;
+
+			if (p == NULL)
+				return HEAP_MISS;
+			s->successor->found |= is_successor(s->successor, &ver, p);
+		}
 	}
 	if (vos_ord_cmp(vos_ver_ord(&ver), hidden) < 0)
 		return part_add(s, a, b, hidden, 0, true);
@@ -614,6 +636,23 @@ vos_written_at(struct vos_cont *cont, const struct vos_range *range, uint64_t ep
 	int rc = vos_first_at(cont, range, epoch, order, &part);
 
 	return rc == 0 && (part.hole || part.recx.rx_nr != range->recx.rx_nr) ? -DER_NONEXIST : rc;
+}
+
+int co_fn
+vos_successor_find(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+		   struct vos_successor *q)
+{
+	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
+	/* No part lies between these bounds, so none is allocated. */
+	struct since s = {.cont = cont,
+			  .range = range,
+			  .lo = epoch,
+			  .hi = epoch,
+			  .gaps = true,
+			  .successor = q,
+			  .order = &blind};
+
+	return since_run(&s);
 }
 
 const uint64_t *

@@ -165,6 +165,10 @@ void scene_fold_alone(uint64_t seed);
 void scene_parity_punched(uint64_t seed);
 void scene_parity_overtaken(uint64_t seed);
 
+/* last_parity.c */
+void scene_fold_salvaged(uint64_t seed);
+void scene_fold_disputed(uint64_t seed);
+
 /* damage.c */
 void scene_log_fails(uint64_t seed);
 void scene_asked_member_fails(uint64_t seed);

@@ -49,6 +49,8 @@ static const struct sc_scene scenes[] = {
     {"parity-punched", scene_parity_punched},
     {"parity-overtaken", scene_parity_overtaken},
     {"fold-alone", scene_fold_alone},
+    {"fold-salvaged", scene_fold_salvaged},
+    {"fold-disputed", scene_fold_disputed},
     {"stale-intent", scene_stale_intent},
     {"fold-untold", scene_fold_untold},
     {"starved-full", scene_starved_full},
