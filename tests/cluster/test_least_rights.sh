@@ -55,8 +55,8 @@ older_start() { # older_start COMMIT PREFIX: a system of that release, on which 
 	daos container update-acl tank home -e "A::$user2@:rw"
 	chmod 777 older.mnt
 	as_other_user mkdir -p "$home2"/{m,pool}
-	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" release/bin/dfuse -m "$home2/m" --pool tank --cont home
-	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" release/bin/dfuse -m "$home2/pool" --pool tank
+	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/m" --pool tank --cont home
+	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/pool" --pool tank --keeper
 	as_other_user cp -r given "$home2/m"
 	as_other_user sh -c "exec 3<$home2/pool/home/given/1 && touch $home2/opened && exec sleep infinity" &
 	eventually rm "$home2/opened"
@@ -79,6 +79,17 @@ misplaced_data_is_read() {
 	as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home/by_new_client
 	diff -r given older.mnt/by_new_client
 	older_upgrade
+
+	# After a crash, the new release opens the containers of a pool's mount again.
+	as_other_user sh -c "exec 3<$home2/pool/home/given/6 && touch $home2/opened && until [ -e crashed ]; do sleep 0.1; done; cat <&3" >/dev/null 2>said &
+	eventually rm "$home2/opened"
+	rm -r release
+	cp -a "$prefix" release
+	kill -KILL "$(pgrep -o -f -- "^[^ ]*/dfuse -m $home2/pool ")"
+	eventually as_other_user stat -f "$home2/pool"
+	touch crashed
+	not wait $!
+	grep 'Stale file handle' said
 }
 
 misplaced_by_4_0_0() { # there the data is in its place, but no summary names it

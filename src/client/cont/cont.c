@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cont/adopt.h"
 #include "client/cont/cont.h"
 #include "client/core/clock.h"
 #include "client/core/locks.h"
@@ -869,6 +870,23 @@ daos_cont_global2local(daos_handle_t poh, d_iov_t glob, daos_handle_t *coh)
 	}
 	pool_hdl_put(client, poh);
 	return rc;
+}
+
+bool
+dc_cont_misplaced_by(daos_handle_t coh, d_iov_t glob)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	struct codec_rd rd;
+	bool misplaced;
+
+	if (cont == NULL)
+		return false;
+	codec_rd_init(&rd, glob.iov_buf, glob.iov_len);
+	misplaced =
+	    cont->summaries && codec_rd_u32(&rd) == GLOB_MAGIC && codec_rd_u32(&rd) == GLOB_VERSION;
+	cont_hdl_put(client, coh);
+	return misplaced;
 }
 
 /* --- the past --- */

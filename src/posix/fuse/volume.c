@@ -305,6 +305,8 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 		if (vol == d->home)
 			d->conf.snap_epoch = s->epoch;
 		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
+		if (rc == 0 && handles_have_misplaced(vol, s->data, s->data_bytes))
+			return misplacing_refuse(s, err, err_len);
 		/* New handles would cost the locks, and the next successor gets the old ones. */
 		if (rc == 0 && unanswered)
 			successor_fail(d, "the agent or the servers have answered too late");
