@@ -81,7 +81,8 @@ find_data() {
 
 fetch_upgrade() { install --download-only /srv/new/*.deb; }
 upgrade_services() { # as docs/operation/upgrade.md describes it
-	local mount=/home/user/mine
+	local mount=/home/user/mine old
+	old=$(dpkg-query -Wf '${Version}' daos-server)
 	trap 'journalctl -n 40 -u daos_server -u daos_agent' EXIT
 	echo '# edited' >>/etc/daos/daos_server.yml
 	daos_server generate-certs
@@ -95,7 +96,7 @@ upgrade_services() { # as docs/operation/upgrade.md describes it
 
 	install -o Dpkg::Options::=--force-confold /srv/new/*.deb
 	grep -x '# edited' /etc/daos/daos_server.yml
-	dmg system query -v | grep -F 5.0.0
+	dmg system query -v | grep -F "$old"
 	dmg system restart --rolling --force
 	dmg system query -v | grep -F "$(dpkg-query -Wf '${Version}' daos-server)"
 	systemctl restart daos_agent

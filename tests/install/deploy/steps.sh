@@ -340,7 +340,6 @@ all_reinstalled() {
 	said 'recover the management service'
 	data_is_intact
 	plain_is_intact
-	as_alice daos container destroy tank plain
 }
 
 nothing_but_drives() { # the directory is lost together with all system disks
@@ -357,6 +356,8 @@ nothing_but_drives() { # the directory is lost together with all system disks
 	data_is_intact
 	deploy --users physics --keep-destroyed 2w --yes
 	not said 'keep_destroyed|let group' # the recovery has left the pool as it was
+	plain_is_intact
+	as_alice daos container destroy tank plain
 }
 
 unrecorded_member() { # srv1 has lost all its disks, dmg works nowhere, and the file does not say that srv1 was formatted
