@@ -419,6 +419,8 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	if (rank->incarnation != msg->incarnation && !ms_rank_gone(mgmt, rank_nr))
 		return 0;
 	b->lost_raft_id = rank->raft_id;
+	/* The recorded loss must end after all that another history has written there. */
+	ms_clock_heard(mgmt, rank_nr, msg->clock, true);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
 	cmd.rank = rank_nr;
 	cmd_args_set(&cmd, (struct cmd_args){.epoch = outdated_since(rank, msg->storage)});
