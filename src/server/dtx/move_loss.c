@@ -7,6 +7,7 @@
 
 #include "base/code_probe.h"
 #include "base/oid_range.h"
+#include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 
 enum fate {
@@ -95,6 +96,19 @@ target_of(const struct then *g, uint32_t member)
 	return t;
 }
 
+/* A record names the loss before it, and the targets that have waited since. Older pools look back
+ * by only one loss, because their targets have acted on that answer. */
+static bool
+had_no_turn(const struct then *g, const struct pool_map *earlier, uint32_t member)
+{
+	for (const struct cont_loss *loss = g->loss; loss->map != earlier; loss--)
+		if ((place_record(loss->map, &g->members[member]).copy & TGT_COPY_WAITS) == 0 ||
+		    pool_map_move(loss->map)->loss_ver != pool_map_version(loss[-1].map) ||
+		    (loss != g->loss && (pool_map_features(g->loss->map) & FEAT_LEVEL_7) == 0))
+			return false;
+	return true;
+}
+
 /* Has the target waited since that earlier loss for a member whose resync comes first? It has then
  * emptied nothing yet. */
 static bool
@@ -103,9 +117,7 @@ has_waited(const struct then *g, const struct pool_map *earlier, uint32_t member
 	uint32_t fseq_then = place_record(earlier, &g->members[member]).fseq;
 	uint32_t fseq_now = place_record(g->loss->map, &g->members[member]).fseq;
 
-	/* A record names the loss before it, and the targets that have waited since. */
-	if ((target_of(g, member).copy & TGT_COPY_WAITS) != 0 &&
-	    pool_map_move(g->loss->map)->loss_ver == pool_map_version(earlier)) {
+	if (had_no_turn(g, earlier, member)) {
 		CODE_PROBE("copy-had-no-turn", true);
 		return true;
 	}

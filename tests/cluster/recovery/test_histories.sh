@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 full_tests newer_history_kept history_chosen history_of_silent_servers cells_not_mixed cells_accepted_in_turn
+full_tests three_ranks_given_up
 
 rewrite() { # rewrite WORD
 	# shellcheck disable=SC2016
@@ -164,4 +165,61 @@ cells_accepted_in_turn() {
 	dmg system accept-storage --ranks=2
 	eventually rank_is 2 joined
 	coded_repair
+}
+
+# The other history removes open files, while its clocks are ahead. Some of its orphans have no replica on the rank that is kept.
+# shellcheck disable=SC2016
+three_ranks_given_up() {
+	local node rank faketime
+	faketime=$(compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1') || skip "libfaketime is not installed"
+	server_yml="rebuild_delay: 0" target_nr=2
+	start_cluster 4
+	dmg pool create --size=800MiB --tier-ratio=40,60 tank
+	eventually eval '[ "$(replica_servers | xargs)" = "s1 s2 s3" ]'
+	on c1 daos container create --type=POSIX --properties=rd_fac:1 --dir-oclass=RP_3G1 --file-oclass=RP_3G1 tank c
+	with_mount c1 tank c sh -ec 'cd /srv/mnt; for i in $(seq 24); do mkdir "d$i"; yes first | head -c 200000 >"d$i/f"; done'
+	kill_server s3
+	eventually redundancy_is tank degraded
+	sleep 3 # the service logs the marks
+	kill -STOP "$(engine_pid s2)" "$(engine_pid s4)"
+	for node in s2 s4; do cp -a --sparse=always "$nodes/$node/srv/daos" "$nodes/$node/srv/copy"; done
+	kill -CONT "$(engine_pid s2)" "$(engine_pid s4)"
+	rewrite second
+	on c1 daos container create tank later
+	sleep 3
+	rewrite second
+	for node in s1 s2 s4; do kill_server $node; done
+	for node in s2 s4; do
+		rm -r "$nodes/$node/srv/daos"
+		mv "$nodes/$node/srv/copy" "$nodes/$node/srv/daos"
+	done
+
+	for node in s2 s3 s4; do LD_PRELOAD=$faketime DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 FAKETIME=+240 launch $node daos_server start; done
+	for rank in 1 2 3; do eventually rank_is $rank joined; done
+	mount_on c1 tank c
+	on c1 bash -ec 'for file in /srv/c/d*/f; do exec {fd}<"$file"; done; rm /srv/c/d*/f; touch removed; exec sleep infinity' &
+	eventually rm removed
+	sleep 3 # the service logs the marks
+	for node in s2 s3 s4; do kill_server $node; done
+	on c1 umount --force --lazy /srv/c
+	boot s2 s3 s4
+	eventually rank_is 2 joined
+	meet s1
+	stop_server s1
+	on s1 daos_server ms recover --keep-rank=0
+	go_on s1
+
+	# All three ask to join at one moment, so that no join has moved the system time before their losses are recorded.
+	for node in s2 s3 s4; do kill -STOP "$(engine_pid $node)"; done
+	dmg system accept-storage --ranks=1-3
+	sleep 1
+	kill -STOP "$(engine_pid s1)"
+	for node in s2 s3 s4; do kill -CONT "$(engine_pid $node)"; done
+	sleep 0.4
+	kill -CONT "$(engine_pid s1)"
+	eventually joined adm 4
+	eventually redundancy_is tank normal
+	on c2 daos filesystem check --flags=evict,unlink,relink tank c
+	on c2 daos filesystem check --flags=evict,remove tank c
+	with_mount c2 tank c sh -ec 'for file in /srv/mnt/d*/f; do yes first | head -c 200000 | cmp - "$file"; done'
 }

@@ -547,6 +547,16 @@ renumber(struct st_pool *pool, const struct loss *loss)
 	}
 }
 
+/* A rank of a history that was given up has only an older copy, however late it went down. */
+static bool
+has_other_history(const struct loss *loss, const struct st_target *t)
+{
+	const struct st_rank *rank = state_rank(loss->st, t->rank);
+
+	return (loss->st->features & FEAT_LEVEL_7) != 0 && loss->reverted_to != 0 && rank != NULL &&
+	       rank->diverged_at != 0 && is_other_absent(loss, t) && copy_of(loss->st, t) != 0;
+}
+
 /* The pool waits for the older copies, also for those that it was about to rebuild elsewhere. */
 static void
 need_copies(struct st_pool *pool, const struct loss *loss)
@@ -554,7 +564,7 @@ need_copies(struct st_pool *pool, const struct loss *loss)
 	struct st_target *end = st_records_end(pool);
 
 	for (struct st_target *t = pool->targets; t < end; t++) {
-		if (older_copy(loss, t) != 0)
+		if (older_copy(loss, t) != 0 || has_other_history(loss, t))
 			st_target_on(t, EV_NEEDED);
 		if (!is_ordered(t) || in_set(loss, t))
 			continue;
