@@ -55,7 +55,7 @@ older_start() { # older_start COMMIT PREFIX: a system of that release, on which 
 	daos container update-acl tank home -e "A::$user2@:rw"
 	chmod 777 older.mnt
 	as_other_user mkdir -p "$home2"/{m,pool}
-	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/m" --pool tank --cont home
+	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/m" --pool tank --cont home --keeper --hard
 	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/pool" --pool tank --keeper
 	as_other_user cp -r given "$home2/m"
 	as_other_user sh -c "exec 3<$home2/pool/home/given/1 && touch $home2/opened && exec sleep infinity" &
@@ -90,6 +90,8 @@ misplaced_data_is_read() {
 	touch crashed
 	not wait $!
 	grep 'Stale file handle' said
+	kill -KILL "$(pgrep -o -f -- "^[^ ]*/dfuse -m $home2/m ")"
+	eventually fails_with 'not connected' as_other_user timeout -s KILL 10 stat -f "$home2/m"
 }
 
 misplaced_by_4_0_0() { # there the data is in its place, but no summary names it

@@ -251,8 +251,10 @@ saved_import(struct volume *vol, struct saved_volume *s)
 
 /* With new handles, an open file would have its data in two places. */
 static int
-misplacing_refuse(const struct saved_volume *s, char *err, size_t err_len)
+misplacing_refuse(const struct volume *vol, const struct saved_volume *s, char *err, size_t err_len)
 {
+	if (vol == vol->d->home && vol->d->conf.role == ROLE_SUCCESSOR)
+		state_get()->ending = true; /* or the keeper would try again while programs wait */
 	snprintf(err, err_len,
 		 "the mount may misplace data in container %.36s, because its user lacked the "
 		 "permission t; unmount it, mount it again, and see the manual's page on upgrades",
@@ -273,7 +275,7 @@ further_verify(struct dfuse *d, char *err, size_t err_len)
 		rc = saved_import(&vol, s);
 		volume_disconnect(&vol);
 		if (rc == EMEDIUMTYPE)
-			return misplacing_refuse(s, err, err_len);
+			return misplacing_refuse(&vol, s, err, err_len);
 	}
 	return 0;
 }
@@ -291,7 +293,7 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 		return volume_connect(vol, s->pool[0] != '\0' ? s->pool : NULL, NULL, err, err_len);
 	vol->inherited = rc == 0;
 	if (rc == EMEDIUMTYPE)
-		return misplacing_refuse(s, err, err_len);
+		return misplacing_refuse(vol, s, err, err_len);
 	if (rc != 0 && d->conf.role == ROLE_TRIAL) {
 		snprintf(err, err_len, "the new dfuse cannot use the container's handle: %s%s",
 			 strerror(rc),
@@ -306,7 +308,7 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 			d->conf.snap_epoch = s->epoch;
 		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
 		if (rc == 0 && handles_have_misplaced(vol, s->data, s->data_bytes))
-			return misplacing_refuse(s, err, err_len);
+			return misplacing_refuse(vol, s, err, err_len);
 		/* New handles would cost the locks, and the next successor gets the old ones. */
 		if (rc == 0 && unanswered)
 			successor_fail(d, "the agent or the servers have answered too late");
