@@ -6,8 +6,6 @@
 #include "client/event/event.h"
 #include "client/pool/pool.h"
 #include "proto/feature.h"
-#include "proto/msg.h"
-#include "proto/opcodes.h"
 #include "proto/session.h"
 
 static int co_fn
@@ -15,19 +13,12 @@ verify_op(struct op *op, void *arg)
 {
 	const daos_handle_t coh = *(daos_handle_t *)arg;
 	struct cont *cont = cont_hdl_get(op->ctx->client, coh);
-	Mgmt__ContQueryReq req = MGMT__CONT_QUERY_REQ__INIT;
 	Mgmt__ContQueryRep *rep = NULL;
 	int rc;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	req.pool = msg_uuid(cont->pool->uuid);
-	req.cont_handle = msg_uuid(cont->handle);
-	rc = cont_request(op, cont,
-			  &(struct ms_request){.opc = OPC_MS_CONT_QUERY,
-					       .msg = &req.base,
-					       .rep_desc = &mgmt__cont_query_rep__descriptor,
-					       .ret_rep = &rep});
+	rc = cont_query_send(op, cont, &rep);
 	if (rc == 0) {
 		if (!cont->summaries && cont_obj_version(cont, rep->props, rep->n_props) != 1)
 			rc = -DER_MISMATCH;

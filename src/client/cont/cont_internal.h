@@ -26,6 +26,8 @@ uint64_t co_fn session_try(struct op *op, struct cont *cont);
 int co_fn session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *ret_cap);
 int co_fn session_renew_cap(struct op *op, struct cont *cont, uint64_t id, uint64_t renewed_nr);
 
+/* Ask the service about the container. The caller frees the reply. */
+int co_fn cont_query_send(struct op *op, struct cont *cont, Mgmt__ContQueryRep **ret_rep);
 /* Return the obj_version that this handle must use, by these properties and its capability. 0: they
  * do not tell it. */
 uint64_t cont_obj_version(const struct cont *cont, Mgmt__Prop *const *props, size_t nr);

@@ -39,20 +39,26 @@ props_withheld(const struct cont *cont, const daos_prop_t *prop, const Mgmt__Con
 	return prop->dpp_nr == 0;
 }
 
-static int co_fn
-cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t *prop)
+int co_fn
+cont_query_send(struct op *op, struct cont *cont, Mgmt__ContQueryRep **ret_rep)
 {
 	Mgmt__ContQueryReq req = MGMT__CONT_QUERY_REQ__INIT;
-	Mgmt__ContQueryRep *rep = NULL;
-	int rc;
 
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
-	rc = cont_request(op, cont,
-			  &(struct ms_request){.opc = OPC_MS_CONT_QUERY,
-					       .msg = &req.base,
-					       .rep_desc = &mgmt__cont_query_rep__descriptor,
-					       .ret_rep = &rep});
+	return cont_request(op, cont,
+			    &(struct ms_request){.opc = OPC_MS_CONT_QUERY,
+						 .msg = &req.base,
+						 .rep_desc = &mgmt__cont_query_rep__descriptor,
+						 .ret_rep = ret_rep});
+}
+
+static int co_fn
+cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t *prop)
+{
+	Mgmt__ContQueryRep *rep = NULL;
+	int rc = cont_query_send(op, cont, &rep);
+
 	if (rc != 0)
 		return rc;
 	if (info != NULL && rep->info == NULL)
