@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "client/dfs/data/seek.h"
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/pages/pages.h"
@@ -726,7 +727,7 @@ op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file
 	int rc = off < 0 ? ENXIO : delay_drain(h->node);
 
 	if (rc == 0)
-		rc = dfs_seek(h->node->vol->dfs, h->obj, off, whence, &found);
+		rc = dfs_seek_blocks(h->node->vol->dfs, h->obj, off, whence, &found);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else

@@ -7,6 +7,7 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/found.h"
+#include "client/dfs/data/seek.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/core/space.h"
@@ -23,7 +24,7 @@
 	X(dfs_lookup_rel) X(dfs_stat) X(dfs_ostat) X(dfs_osetattr) X(dfs_create_as) \
 	X(dfs_entry_get) X(dfs_unlink) X(dfs_rmdir) X(dfs_rename) X(dfs_readdir_entries) X(d_errdesc) \
 	X(dfs_helper_run) X(dfs_closings_send) X(dfs_obj_describe) X(dfs_obj_known) \
-	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek) \
+	X(dfs_obj_parent) X(dfs_reopen) X(dfs_get_symlink_value) X(dfs_append) X(dfs_seek_blocks) \
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
 	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) X(dc_caller_job_default) \
 	X(dc_session_ended) X(dc_session_join) X(dc_session_run) X(dc_wait_without_limit) X(dc_thread_end) \

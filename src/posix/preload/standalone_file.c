@@ -347,7 +347,7 @@ work_seek(struct target *t, struct call *c)
 	if (c->numbers[1] != SEEK_END) {
 		if (!S_ISREG(t->obj->mode))
 			return ENXIO;
-		err = libdfs.dfs_seek(t->dfs, t->obj, off, (int)c->numbers[1], &found);
+		err = libdfs.dfs_seek_blocks(t->dfs, t->obj, off, (int)c->numbers[1], &found);
 		off = 0;
 	} else if (S_ISREG(t->obj->mode)) {
 		err = libdfs.dfs_get_size(t->dfs, t->obj, &found);

@@ -2,8 +2,11 @@
  * SEEK_DATA and SEEK_HOLE, from the extents of a file's chunks. The answers may count holes as
  * data, as POSIX allows: in a small file, and in a long file of which every chunk exists.
  */
+#include "client/dfs/data/seek.h"
+
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include <daos/common.h>
@@ -11,6 +14,7 @@
 #include "client/dfs/data/data.h"
 
 enum {
+	SEEK_BLOCK_BYTES = 4096,
 	EXTENT_PAGE = 64,
 	KEY_PAGE = 512,
 	PROBES_MAX = 8,    /* empty chunks in a row, before the chunks are listed instead */
@@ -20,14 +24,16 @@ enum {
 struct seeker {
 	daos_handle_t oh;
 	uint64_t chunk_bytes, size;
-	bool data; /* what is sought */
+	bool data;            /* what is sought */
+	uint64_t block_bytes; /* a hole consists of whole blocks */
+	uint64_t at;          /* the answer, or the place before which it is not */
 };
 
-/* Move *off to the first sought byte of its chunk, or else to the next chunk. */
+/* Search the chunk of *off, and move *off to the next chunk that can matter. */
 static int
-chunk_search(const struct seeker *s, uint64_t *off, bool *ret_found)
+chunk_search(struct seeker *s, uint64_t *off, bool *ret_found)
 {
-	uint64_t base = *off - *off % s->chunk_bytes, at = *off - base;
+	uint64_t base = *off - *off % s->chunk_bytes, end = base + s->chunk_bytes;
 	uint64_t number = base / s->chunk_bytes + 1;
 	daos_recx_t recxs[EXTENT_PAGE];
 	daos_anchor_t anchor = {0};
@@ -47,19 +53,19 @@ chunk_search(const struct seeker *s, uint64_t *off, bool *ret_found)
 		if (rc != 0)
 			return daos_der2errno(rc);
 		for (uint32_t i = 0; !found && i < nr; i++) {
-			uint64_t from = recxs[i].rx_idx, to = from + recxs[i].rx_nr;
+			uint64_t from = base + recxs[i].rx_idx, to = from + recxs[i].rx_nr;
 
-			if (to <= at)
+			if (to <= s->at)
 				continue;
-			found = s->data || from > at;
-			if (s->data && from > at)
-				at = from;
+			found = s->data || from >= s->at + s->block_bytes;
+			if (s->data)
+				s->at = MAX(s->at, from - from % s->block_bytes);
 			else if (!found)
-				at = to;
+				s->at = roundup(to, s->block_bytes);
 		}
 	}
-	*ret_found = found || (!s->data && at < s->chunk_bytes);
-	*off = base + (*ret_found ? at : s->chunk_bytes);
+	*ret_found = found || (!s->data && end >= s->at + s->block_bytes);
+	*off = MAX(end, s->at);
 	return 0;
 }
 
@@ -96,11 +102,13 @@ chunks_skip(const struct seeker *s, uint64_t *off)
 static int
 search(dfs_t *dfs, daos_obj_id_t oid, struct seeker *s, uint64_t *off)
 {
+	const uint64_t from = *off;
 	bool found = false;
 	int rc = object_open(dfs, oid, &s->oh);
 
 	if (rc != 0)
 		return rc;
+	s->at = *off -= *off % s->block_bytes;
 	for (uint32_t nr = 1; rc == 0 && !found && *off < s->size; nr++) {
 		if (s->data && nr % PROBES_MAX == 0)
 			rc = chunks_skip(s, off);
@@ -108,6 +116,7 @@ search(dfs_t *dfs, daos_obj_id_t oid, struct seeker *s, uint64_t *off)
 			rc = chunk_search(s, off, &found);
 	}
 	daos_obj_close(s->oh, NULL);
+	*off = s->data && !found ? s->size : MAX(from, s->at);
 	return rc;
 }
 
@@ -129,10 +138,11 @@ hole_is_certain(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, const struct stat *b
 	       st.st_ctim.tv_nsec == before->st_ctim.tv_nsec;
 }
 
-int
-dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off)
+static int
+seek_by_blocks(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, uint64_t block_bytes,
+	       daos_off_t *ret_off)
 {
-	struct seeker s = {.data = whence == SEEK_DATA};
+	struct seeker s = {.data = whence == SEEK_DATA, .block_bytes = block_bytes};
 	const daos_off_t from = off;
 	struct stat st;
 	bool dense;
@@ -155,7 +165,19 @@ dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret
 	if (rc == 0 && s.data && off > from && !hole_is_certain(dfs, obj, from, &st))
 		off = from;
 	else if (rc == 0 && !s.data && off == from && !hole_is_certain(dfs, obj, from, &st))
-		off += s.chunk_bytes - off % s.chunk_bytes;
+		off = roundup(off + s.chunk_bytes - off % s.chunk_bytes, block_bytes);
 	*ret_off = off < s.size ? off : s.size;
 	return rc == 0 && s.data && off >= s.size ? ENXIO : rc;
+}
+
+int
+dfs_seek(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off)
+{
+	return seek_by_blocks(dfs, obj, off, whence, 1, ret_off);
+}
+
+int
+dfs_seek_blocks(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, int whence, daos_off_t *ret_off)
+{
+	return seek_by_blocks(dfs, obj, off, whence, SEEK_BLOCK_BYTES, ret_off);
 }

@@ -1,4 +1,5 @@
 /* File data: reads and writes, waiting and with events, sizes, holes. */
+#include "client/dfs/data/seek.h"
 #include "client/dfs/test_dfs.h"
 
 static dfs_obj_t *file;
@@ -545,6 +546,40 @@ test_sparse(void **state)
 	assert_in_range(st.st_blocks * 512, 9, 4 * CHUNK);
 }
 
+/* Blocks and chunks have different borders here. */
+static void
+test_sparse_blocks(void **state)
+{
+	enum { BLOCK = 4096, BLOCK_NR = 40, SIZE = BLOCK_NR * BLOCK - 7 };
+	static const daos_size_t chunks[] = {2500, 10000, 1 << 20};
+	static const daos_off_t written[] = {5,     4095,  9000,  12287, 20480,
+					     29999, 30000, 49151, 53248, SIZE - 1};
+	bool has_data[BLOCK_NR] = {0};
+
+	for (size_t c = 0; c < sizeof(chunks) / sizeof(*chunks); c++) {
+		char name[] = {'b', (char)('0' + c), '\0'};
+		dfs_obj_t *obj;
+
+		ok(dfs_open(t_dfs, NULL, name, S_IFREG | 0600, O_RDWR | O_CREAT, 0, chunks[c], NULL,
+			    &obj));
+		for (size_t i = sizeof(written) / sizeof(*written); i-- > 0;) {
+			ok(dfs_write(t_dfs, obj, list("x", 1), written[i], NULL));
+			has_data[written[i] / BLOCK] = true;
+		}
+		for (daos_off_t from = 0; from < SIZE; from += BLOCK / 2 + from % 3)
+			for (int data = 0; data < 2; data++) {
+				daos_off_t wanted = from, found;
+
+				while (wanted < SIZE && has_data[wanted / BLOCK] != data)
+					wanted += BLOCK - wanted % BLOCK;
+				ok(dfs_seek_blocks(t_dfs, obj, from, data ? SEEK_DATA : SEEK_HOLE,
+						   &found));
+				assert_int_equal(found, wanted < SIZE ? wanted : SIZE);
+			}
+		ok(dfs_release(obj));
+	}
+}
+
 static int
 setup(void **state)
 {
@@ -578,13 +613,11 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_read_write),      T(test_bad_io),
-	    T(test_ranges),          T(test_events),
-	    T(test_events_deferred), T(test_event_errors),
-	    T(test_truncate),        T(test_holes),
-	    T(test_by_oid),          T(test_zero_when_full),
-	    T(test_append),          T(test_two_writers),
-	    T(test_sparse),          T(test_replace_beside_append),
+	    T(test_read_write),     T(test_bad_io),          T(test_ranges),
+	    T(test_events),         T(test_events_deferred), T(test_event_errors),
+	    T(test_truncate),       T(test_holes),           T(test_by_oid),
+	    T(test_zero_when_full), T(test_append),          T(test_two_writers),
+	    T(test_sparse),         T(test_sparse_blocks),   T(test_replace_beside_append),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
