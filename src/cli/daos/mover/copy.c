@@ -252,7 +252,7 @@ summary(struct run *r)
 				"without verification and missing ones are not known; `daos "
 				"filesystem backup --full` writes a new one",
 				r->src.text);
-	if (c->failed_nr > 0 && c->from_backup)
+	if (c->failed_nr > 0 && (c->from_backup || r->holds_backups))
 		return cli_fail(
 		    r->cli, 0,
 		    "%" PRIu64
@@ -268,12 +268,12 @@ summary(struct run *r)
 				c->has_io_errors && (r->src.fs.dfs != NULL || r->dst.fs.dfs != NULL)
 				    ? ", unless " DAMAGE_ADVICE
 				    : "");
-	if (r->incomplete)
+	if (r->incomplete || r->holds_incomplete)
 		return cli_fail(
 		    r->cli, -DER_INPROGRESS,
-		    "%s is an incomplete backup: all that it holds was copied, but some "
+		    "%s %s an incomplete backup: all that it holds was copied, but some "
 		    "files may be older or missing",
-		    r->src.text);
+		    r->src.text, r->incomplete ? "is" : "holds");
 	if (r->unverified && c->dry && c->verify)
 		return cli_fail(r->cli, 0,
 				"%s cannot be verified without its manifest; `daos filesystem "

@@ -22,6 +22,9 @@ enum {
 };
 
 struct cli;
+struct copy_dir;
+struct mounts;
+struct side;
 
 /* One run of the command. */
 struct copy {
@@ -52,6 +55,9 @@ struct copy {
 	struct manifest *manifest;        /* may be NULL */
 	const struct fs *src_fs, *dst_fs; /* the first may be NULL */
 	void (*tick)(struct copy *c);     /* called now and then in the first thread; may be NULL */
+	/* Called between walks, for a directory below the top that has a BACKUP_DIR. It sets the
+	 * manifest and the flags for copying that directory. NULL: it is like any other. */
+	void (*backup_take)(struct copy *c, struct copy_dir *dir);
 	uint32_t thread_nr;
 	uint32_t lane_nr; /* of each thread */
 
@@ -201,6 +207,14 @@ bool whole_send(struct file_pair *pair, const char *temp);
  * on. */
 bool inode_is_shared(struct copy *c, const struct stat *src, const struct stat *there);
 void inodes_fini(struct copy *c);
+
+/* --- copy_source.c --- */
+
+#define INNER_BACKUP   "it is a backup inside another, and is not verified with its own manifest"
+#define MOUNT_LEFT_OUT "it is a mount point, so neither the mount nor what it covers is copied"
+
+/* Find the record of the path that lies before end. */
+bool record_at(struct manifest *m, const char *path, const char *end, struct record *ret);
 
 /* --- links.c --- */
 

@@ -19,8 +19,9 @@ struct run {
 	const char *snap; /* of the source; NULL: none */
 	char url[PATH_MAX];
 	bool restores;
-	bool incomplete;      /* the source is a backup whose last run did not complete */
-	bool unverified;      /* it is a backup without a manifest for this user */
+	bool incomplete; /* the source is a backup whose last run did not complete */
+	bool holds_backups, holds_incomplete; /* below the source's top */
+	bool unverified;                      /* it is a backup without a manifest for this user */
 	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
 	/* With --snap in a bucket: that backup, and the length of its top's path. */
 	struct backup_state earlier;

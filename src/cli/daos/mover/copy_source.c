@@ -2,10 +2,16 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/list.h"
 #include "cli/daos/mover/copy_run.h"
 #include "client/dfs/dfs_ext.h"
 
-#define UNVERIFIED "so this copy verifies no checksums and may lack object classes"
+#define UNVERIFIED     "so this copy verifies no checksums and may lack object classes"
+#define BAD_STATE      "the state of the backup is missing, damaged or of a later release, " UNVERIFIED
+#define OTHER_SNAPSHOT "the backup has not made this snapshot, " UNVERIFIED
+#define SUSPECT_COPY                                                                               \
+	SUSPECT_TEXT                                                                               \
+	", so this copy may be wrong; check the files that were renamed or have hard links"
 
 const char *
 absolute_split(const char *path, char parent[PATH_MAX])
@@ -58,8 +64,7 @@ manifest_of(const struct backup_state *s)
 	return s->target != 0 ? s->draft : s->manifest;
 }
 
-/* Find the record of the path that lies before end. */
-static bool
+bool
 record_at(struct manifest *m, const char *path, const char *end, struct record *ret)
 {
 	bool found = manifest_find(m, 0, "", ret);
@@ -75,30 +80,36 @@ record_at(struct manifest *m, const char *path, const char *end, struct record *
 	return found;
 }
 
-/* path leads from the top of the backup to the source. */
-static void
-manifest_take(struct run *r, const struct fs_node *top, const struct backup_state *s,
-	      const char *path)
+/* Verify the copy with the manifest of the backup in top. Returns a notice if there is none. */
+static const char *
+manifest_take(struct copy *c, const struct fs_node *top, const struct backup_state *s)
 {
 	const uint64_t id = manifest_of(s);
-	const char *end = r->top.only != NULL ? path_name(path) : path + strlen(path);
-	struct copy *c = &r->copy;
 
-	r->unverified =
-	    c->manifest == NULL &&
-	    (id == 0 || manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL);
-	if (r->unverified) {
-		copy_notice(
-		    c, &r->top.dir, r->src.text,
-		    id == 0 ? "the backup has no manifest yet, " UNVERIFIED
-			    : "only the owner of the backup can read its manifest, " UNVERIFIED);
+	if (c->manifest == NULL &&
+	    (id == 0 || manifest_open(top, id, &c->manifest) == EACCES || c->manifest == NULL)) {
 		manifest_close(c->manifest);
 		c->manifest = NULL;
-		return;
+		return id == 0 ? "the backup has no manifest yet, " UNVERIFIED
+			       : "only the owner of the backup can read its manifest, " UNVERIFIED;
 	}
 	c->from_backup = true;
 	c->all_recorded = state_is_complete(s);
-	if (!record_at(c->manifest, path, end, &r->record))
+	return NULL;
+}
+
+/* path leads from the top of the backup to the source. */
+static void
+top_record_take(struct run *r, const struct fs_node *top, const struct backup_state *s,
+		const char *path)
+{
+	const char *end = r->top.only != NULL ? path_name(path) : path + strlen(path);
+	const char *notice = manifest_take(&r->copy, top, s);
+
+	r->unverified = notice != NULL;
+	if (r->unverified)
+		copy_notice(&r->copy, &r->top.dir, r->src.text, notice);
+	else if (!record_at(r->copy.manifest, path, end, &r->record))
 		r->record.type = 0;
 }
 
@@ -173,11 +184,11 @@ backup_notice(struct run *r)
 	nearest = state;
 	if (rc == 0 && r->earlier_len == 0)
 		outer_prefer(r, path, &top, &state);
+	if (rc == 0 && strcmp(state.id, nearest.id) != 0)
+		copy_notice(&r->copy, &r->top.dir, r->src.text, INNER_BACKUP);
 	if (rc == EBADMSG || rc == EUCLEAN) {
 		r->unverified = true;
-		copy_notice(&r->copy, &r->top.dir, r->src.text,
-			    "the state of the backup is missing, damaged or of a later "
-			    "release, " UNVERIFIED);
+		copy_notice(&r->copy, &r->top.dir, r->src.text, BAD_STATE);
 	}
 	if (rc == EIO) {
 		r->unverified = true;
@@ -185,15 +196,16 @@ backup_notice(struct run *r)
 			    "an error hides whether it is part of a backup, " UNVERIFIED);
 	}
 	if (rc == 0 && (state.is_suspect || nearest.is_suspect))
-		copy_notice(&r->copy, &r->top.dir, r->src.text,
-			    SUSPECT_TEXT ", so this copy may be wrong; check the files that were "
-					 "renamed or have hard links");
+		copy_notice(&r->copy, &r->top.dir, r->src.text, SUSPECT_COPY);
 	/* Somebody may have changed a backup in a container on purpose, and taken a snapshot of
 	 * that. */
-	if (is_literal && rc != ETIMEDOUT && (rc != 0 || !snapshot_is_named(r, state.name)))
+	if (is_literal && rc != ETIMEDOUT && (rc != 0 || !snapshot_is_named(r, state.name))) {
+		if (rc == 0)
+			copy_notice(&r->copy, &r->top.dir, r->src.text, OTHER_SNAPSHOT);
 		rc = ENOENT;
+	}
 	if (rc == 0) {
-		manifest_take(r, &top, &state, real + strlen(path));
+		top_record_take(r, &top, &state, real + strlen(path));
 		r->version = hash_bytes(state.name, strlen(state.name), 0);
 	}
 	fs_close(&top);
@@ -208,6 +220,47 @@ backup_notice(struct run *r)
 		    &r->copy, &r->top.dir, r->src.text,
 		    "if it is part of a backup, these keys cannot read the manifest, " UNVERIFIED);
 	return rc == ETIMEDOUT ? cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text) : 0;
+}
+
+/* A backup below the source is restored as it would be by itself, but together with its state. */
+static void
+inner_backup_take(struct copy *c, struct copy_dir *dir)
+{
+	struct run *r = container_of(c, struct run, copy);
+	const char *notice = NULL;
+	struct backup_state state;
+	struct record top;
+	int rc = state_load(&dir->src, &state);
+
+	if (rc == ENOTDIR || rc == ELOOP)
+		return;
+	if (rc == ETIMEDOUT) {
+		copy_fail(c, dir, BACKUP_DIR, "read it", rc);
+		return;
+	}
+	s3_trouble_forget(dir->src.fs);
+	if (rc != 0)
+		notice = rc == ENOENT || rc == EBADMSG
+			     ? BAD_STATE
+			     : "the state of the backup cannot be read, " UNVERIFIED;
+	else if (r->restores && !r->src.is_bucket && !snapshot_is_named(r, state.name))
+		notice = OTHER_SNAPSHOT;
+	else
+		notice = manifest_take(c, &dir->src, &state);
+	r->holds_backups = c->compare = c->exact = c->keeps_layout = true;
+	r->unverified |= notice != NULL;
+	if (c->from_backup && manifest_find(c->manifest, 0, "", &top))
+		(void)dir_describe(c, dir, &top);
+	if (c->skips_files)
+		return;
+	if (notice != NULL)
+		copy_notice(c, dir, "", notice);
+	if (rc == 0 && state.is_suspect)
+		copy_notice(c, dir, "", SUSPECT_COPY);
+	if (rc == 0 && !state_is_complete(&state) && (!r->restores || c->from_backup)) {
+		copy_notice(c, dir, "", "it is an incomplete backup");
+		r->holds_incomplete = true;
+	}
 }
 
 static int
@@ -284,6 +337,7 @@ run_source_open(struct run *r)
 	if (r->top.only != NULL && r->copy.part_nr > 1)
 		return cli_fail(r->cli, -DER_INVAL, "--part divides a directory, but %s is none",
 				r->src.text);
+	r->copy.backup_take = inner_backup_take;
 	rc = backup_notice(r);
 	source_name(r);
 	if (rc == 0 && r->top.only == NULL && !r->src.is_root)

@@ -9,6 +9,9 @@
  * The entries of a backup come from its manifest, because a listing can be incomplete. The listing
  * follows, and adds only what the manifest lacks.
  *
+ * A backup below the top needs its own manifest. Its directory is put aside when its listing shows
+ * that, and becomes the top of a further walk after all other jobs have ended.
+ *
  * Every job holds a reference to its directory, and a directory holds one to its parent. A
  * directory gets its attributes when the last reference goes, because nothing changes it then.
  */
@@ -44,6 +47,9 @@ struct dir {
 	/* From a backup: its manifest has given the names up to this one, and perhaps all. */
 	char last_recorded[NAME_MAX + 1];
 	bool records_ended;
+	bool is_begun;  /* a page has been copied */
+	bool is_backup; /* it waits for a walk of its own */
+	struct dir *next_backup;
 	uint32_t depth;
 	struct stat st;
 	struct job page_job;
@@ -69,11 +75,13 @@ struct tree {
 	struct copy *copy;
 	const struct copy_top *top;
 	struct dir top_dir;
-	struct stat dst_st; /* of the top */
+	struct stat dst_st;                /* of the top */
+	bool compare, exact, keeps_layout; /* of the copy, outside of the backups below the top */
 
 	pthread_mutex_t lock; /* guards the rest */
 	pthread_cond_t work, end;
 	struct job *jobs;
+	struct dir *backups; /* that have been put aside */
 	_Atomic bool ended;
 	struct htable inodes;
 };
@@ -176,20 +184,84 @@ dir_finish(struct copy *c, struct dir *dir)
 }
 
 static void
+inner_walk_begin(struct tree *t, struct dir *dir)
+{
+	struct copy *c = t->copy;
+	struct fs_node again = {0};
+	int rc = c->stopped ? 0 : fs_open_below(&dir->pair.src, "", 0, &again);
+
+	if (rc != 0)
+		copy_fail(c, &dir->pair, "", "list it", rc);
+	if (again.fs != NULL) {
+		fs_close(&dir->pair.src);
+		dir->pair.src = again;
+		c->backup_take(c, &dir->pair);
+		if (again.fs->s3 != NULL)
+			s3_top_prepare(&dir->pair.src);
+	}
+	dir->pair.is_new &= !dir->is_begun;
+	dir->records_ended = false;
+	page_push(t, dir);
+}
+
+static void
+inner_walk_end(struct tree *t, struct dir *dir)
+{
+	struct copy *c = t->copy;
+
+	if (manifest_error(c->manifest) != 0)
+		copy_fail(c, &dir->pair, BACKUP_DIR "/" MANIFEST_DIR, "verify the backup with it",
+			  manifest_error(c->manifest));
+	dir_finish(c, dir);
+	manifest_close(c->manifest);
+	c->manifest = NULL;
+	c->from_backup = c->all_recorded = false;
+	c->compare = t->compare;
+	c->exact = t->exact;
+	c->keeps_layout = t->keeps_layout;
+}
+
+/* No job is left, so this thread has the copy to itself. */
+static void
+walk_end(struct tree *t, struct dir *top)
+{
+	struct dir *next;
+
+	if (top != &t->top_dir)
+		inner_walk_end(t, top);
+	pthread_mutex_lock(&t->lock);
+	next = t->backups;
+	if (next != NULL) {
+		t->backups = next->next_backup;
+	} else {
+		t->ended = true;
+		pthread_cond_broadcast(&t->work);
+		pthread_cond_signal(&t->end);
+	}
+	pthread_mutex_unlock(&t->lock);
+	if (next != NULL)
+		inner_walk_begin(t, next);
+}
+
+static void
 dir_put(struct tree *t, struct dir *dir)
 {
 	while (--dir->ref_nr == 0) {
 		struct dir *parent = dir->parent;
 
 		if (parent == NULL) {
-			pthread_mutex_lock(&t->lock);
-			t->ended = true;
-			pthread_cond_broadcast(&t->work);
-			pthread_cond_signal(&t->end);
-			pthread_mutex_unlock(&t->lock);
+			walk_end(t, dir);
 			return;
 		}
-		dir_finish(t->copy, dir);
+		if (dir->is_backup) {
+			dir->parent = NULL;
+			pthread_mutex_lock(&t->lock);
+			dir->next_backup = t->backups;
+			t->backups = dir;
+			pthread_mutex_unlock(&t->lock);
+		} else {
+			dir_finish(t->copy, dir);
+		}
 		dir = parent;
 	}
 }
@@ -287,6 +359,9 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 	}
 	*dir = (struct dir){
 	    .pair.path = path, .parent = parent, .depth = parent->depth + 1, .st = e->st};
+	if (t->copy->from_backup && !t->copy->skips_files && parent->parent != NULL &&
+	    strcmp(e->name, BACKUP_DIR) == 0)
+		copy_notice(t->copy, &parent->pair, "", INNER_BACKUP);
 	if (is_destination(t, src, e)) {
 		step = "copy it into itself";
 		rc = EINVAL;
@@ -511,6 +586,26 @@ page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 	return dir->pair.src.fs->ops->list(&dir->pair.src, w->page, ret_nr);
 }
 
+/* A later page may show the state, after files have been copied without verification. Those are
+ * verified then, but must not have replaced anything. A bucket lists the state early. */
+static bool
+page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
+{
+	const struct copy *c = w->tree->copy;
+	const struct fs_node *src = &dir->pair.src;
+
+	if (c->backup_take == NULL || c->from_backup || dir->parent == NULL)
+		return false;
+	for (uint32_t i = 0; i < nr; i++)
+		if (strcmp(w->page[i].name, BACKUP_DIR) == 0)
+			return true;
+	return !dir->is_begun && src->s3 == NULL &&
+	       (src->obj != NULL ? !daos_anchor_is_eof((daos_anchor_t *)&src->anchor)
+				 : nr == FS_PAGE_NR) &&
+	       (!dir->pair.is_new || src->fs->ops == fs_kernel.ops) &&
+	       src->fs->ops->stat(src, BACKUP_DIR, &(struct stat){0}) == 0;
+}
+
 static void
 page_copy(struct worker *w, struct dir *dir)
 {
@@ -522,6 +617,10 @@ page_copy(struct worker *w, struct dir *dir)
 		copy_fail(c, &dir->pair, "", "list it", rc);
 	if (rc != 0 || nr == 0)
 		return;
+	dir->is_backup = page_shows_backup(w, dir, nr);
+	if (dir->is_backup)
+		return;
+	dir->is_begun = true;
 	page_push(w->tree, dir);
 	w->dir = dir;
 	lanes_run(nr, c->makes_room ? 1 : c->lane_nr, page_entry, w);
@@ -649,6 +748,9 @@ tree_copy(struct copy *c, struct copy_top *top)
 	    .copy = c,
 	    .top = top,
 	    .top_dir = {.pair = top->dir, .ref_nr = 1},
+	    .compare = c->compare,
+	    .exact = c->exact,
+	    .keeps_layout = c->keeps_layout,
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	    .work = PTHREAD_COND_INITIALIZER,
 	};
