@@ -177,8 +177,6 @@ int run_fs_evict(struct cli *cli);
  * .snapshots/NAME, in the mount of a snapshot, and of the form daos://POOL/CONTAINER@SNAPSHOT.
  */
 int place_resolve(const char *path, struct duns_attr_t *attr, struct snapshot_id *ret_snap);
-/* Return the snapshot that dfuse shows at a path, or 0. */
-daos_epoch_t place_epoch(const char *path);
 /* What an error of place_resolve() means. */
 const char *place_error_text(int rc);
 /* As target_cont(), but --path may lead into a snapshot. */

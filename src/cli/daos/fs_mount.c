@@ -12,20 +12,11 @@
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/links.h"
 #include "client/dfs/core/snapshots.h"
-#include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 
 /* --- paths into snapshots --- */
 
 #define URL_PREFIX "daos://"
-
-daos_epoch_t
-place_epoch(const char *path)
-{
-	daos_epoch_t epoch;
-
-	return getxattr(path, SNAPSHOT_XATTR, &epoch, sizeof(epoch)) == sizeof(epoch) ? epoch : 0;
-}
 
 static int
 url_resolve(const char *url, struct duns_attr_t *attr, struct snapshot_id *snap)
@@ -48,58 +39,18 @@ url_resolve(const char *url, struct duns_attr_t *attr, struct snapshot_id *snap)
 	return duns_resolve_path(plain, attr);
 }
 
-/* The length of the parent of the first len bytes of an absolute path; 0 for the root. */
-static size_t
-parent_len(const char *real, size_t len)
-{
-	return len == 0 ? 0 : (size_t)((const char *)memrchr(real, '/', len) - real);
-}
-
-static const char *
-prefix_of(const char *real, size_t len, char buf[PATH_MAX])
-{
-	snprintf(buf, PATH_MAX, "%.*s", len == 0 ? 1 : (int)len, real);
-	return buf;
-}
-
-/* The uppermost directory of the snapshot is a mount point or DIR/.snapshots/NAME. */
-static int
-snapshot_resolve(const char *real, daos_epoch_t epoch, struct duns_attr_t *attr)
-{
-	char buf[PATH_MAX], *rel;
-	size_t top = strlen(real), above;
-	int rc;
-
-	while (top > 0 && place_epoch(prefix_of(real, parent_len(real, top), buf)) == epoch)
-		top = parent_len(real, top);
-	above = parent_len(real, top);
-	rc = duns_resolve_path(prefix_of(real, above, buf), attr);
-	duns_destroy_attr(attr);
-	/* Only a .snapshots gives EXDEV. */
-	rc = duns_resolve_path(prefix_of(real, rc == EXDEV ? parent_len(real, above) : top, buf),
-			       attr);
-	if (rc != 0)
-		return rc;
-	rc = asprintf(&rel, "%s%s", attr->da_rel_path != NULL ? attr->da_rel_path : "", real + top);
-	duns_destroy_attr(attr);
-	if (rc < 0)
-		return ENOMEM;
-	attr->da_rel_path = rel;
-	return 0;
-}
-
 int
 place_resolve(const char *path, struct duns_attr_t *attr, struct snapshot_id *ret_snap)
 {
-	char real[PATH_MAX];
+	struct duns_place place;
+	int rc;
 
 	*ret_snap = (struct snapshot_id){0};
 	if (strncasecmp(path, URL_PREFIX, strlen(URL_PREFIX)) == 0)
 		return url_resolve(path, attr, ret_snap);
-	ret_snap->epoch = place_epoch(path);
-	if (ret_snap->epoch == 0)
-		return path_to_container(path, attr);
-	return realpath(path, real) == NULL ? errno : snapshot_resolve(real, ret_snap->epoch, attr);
+	rc = path_to_place(path, attr, &place);
+	ret_snap->epoch = place.epoch;
+	return rc;
 }
 
 const char *
@@ -107,6 +58,10 @@ place_error_text(int rc)
 {
 	if (rc == ENODATA)
 		return "not in a container; give a path in a mount, or daos://POOL/CONTAINER";
+	if (rc == ESTALE)
+		return "its full name leads elsewhere, after a rename or because of a mount; give "
+		       "the "
+		       "present path, or daos://POOL/CONTAINER/PATH";
 	if (rc == EREMOTE)
 		return "a link to a container, which is not part of the snapshot; name a snapshot "
 		       "of that container";

@@ -193,14 +193,12 @@ rel_path_of(const struct duns_attr_t *attr)
 static int
 entry_resolve(const char *top, struct duns_attr_t *outer, char path[PATH_MAX])
 {
-	struct stat above, st;
 	const char *parent;
 	int rc;
 
 	snprintf(path, PATH_MAX, "%s", top);
 	parent = dirname(path);
-	if (strlen(top) <= 1 || stat(parent, &above) != 0 || stat(top, &st) != 0 ||
-	    above.st_dev != st.st_dev)
+	if (strlen(top) <= 1 || !paths_share_mount(parent, top))
 		return ENODATA;
 	rc = path_to_container(parent, outer);
 	if (rc == 0 &&
@@ -210,34 +208,17 @@ entry_resolve(const char *top, struct duns_attr_t *outer, char path[PATH_MAX])
 	return rc;
 }
 
-static bool
-parent_is_in_snapshot(const char *path)
-{
-	char copy[PATH_MAX];
-
-	snprintf(copy, sizeof(copy), "%s", path);
-	return place_epoch(path) != 0 && place_epoch(dirname(copy)) != 0;
-}
-
 int
-path_to_container(const char *path, struct duns_attr_t *attr)
+path_to_place(const char *path, struct duns_attr_t *attr, struct duns_place *ret_place)
 {
 	struct duns_attr_t outer = {0};
 	struct dfs_link_path found;
 	struct fs_target f = {0};
-	char top[PATH_MAX];
-	int rc = duns_resolve_path(path, attr);
+	int rc = duns_place_find(path, attr, ret_place);
 
-	if (rc != 0 || path_is_url(path) || realpath(path, top) == NULL ||
-	    strlen(top) < strlen(rel_path_of(attr)))
+	if (rc != 0 || ret_place->epoch != 0 || attr->da_type != DAOS_PROP_CO_LAYOUT_POSIX ||
+	    entry_resolve(ret_place->link, &outer, f.path) != 0)
 		return rc;
-	top[strlen(top) - strlen(rel_path_of(attr))] = '\0';
-	if (parent_is_in_snapshot(top)) {
-		duns_destroy_attr(attr);
-		return EREMOTE;
-	}
-	if (attr->da_type != DAOS_PROP_CO_LAYOUT_POSIX || entry_resolve(top, &outer, f.path) != 0)
-		return 0;
 	names_set(&f.t, outer.da_pool, outer.da_cont);
 	if (mount_quietly(NULL, &f) == 0 &&
 	    dfs_cont_link_find(f.dfs, f.path, 0, &found) == ENODATA) {
@@ -249,6 +230,21 @@ path_to_container(const char *path, struct duns_attr_t *attr)
 	}
 	fs_target_close(&f);
 	return rc;
+}
+
+int
+path_to_container(const char *path, struct duns_attr_t *attr)
+{
+	struct duns_place place;
+	int rc;
+
+	if (path_is_url(path))
+		return duns_resolve_path(path, attr);
+	rc = path_to_place(path, attr, &place);
+	if (rc != 0 || !(place.is_old_link || place.in_list))
+		return rc;
+	duns_destroy_attr(attr);
+	return place.is_old_link ? EREMOTE : EXDEV;
 }
 
 /* --- fix-link --- */
@@ -351,7 +347,7 @@ link_open(struct cli *cli, struct fs_target *f)
 	struct duns_attr_t outer = {0};
 	char real[PATH_MAX];
 
-	if (path == NULL || cli_value(cli, "dfs-path") != NULL || realpath(path, real) == NULL ||
+	if (path == NULL || cli_value(cli, "dfs-path") != NULL || path_real(path, real) != 0 ||
 	    entry_resolve(real, &outer, f->path) != 0)
 		return fs_target_open(cli, f, DAOS_COO_RW);
 	names_set(&f->t, outer.da_pool, outer.da_cont);

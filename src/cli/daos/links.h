@@ -3,10 +3,14 @@
 #define CLI_DAOS_LINKS_H
 
 #include "cli/daos/daos_cmd.h"
+#include "client/duns/place.h"
 
 bool path_is_url(const char *path);
-/* Resolve a path as duns_resolve_path() does, but pass over a link in whose place a mount shows the
- * directory's own files. EREMOTE: the link is in a snapshot, and would lead to the present. */
+/* Do what duns_place_find() does, but pass over a link in whose place a mount shows the directory's
+ * own files. */
+int path_to_place(const char *path, struct duns_attr_t *attr, struct duns_place *ret_place);
+/* The same for a command that does not use the snapshot, and also for a daos:// path. EREMOTE: the
+ * path is a link in a snapshot, and would lead to the present. EXDEV: it is below .snapshots. */
 int path_to_container(const char *path, struct duns_attr_t *attr);
 /* Follow the links on a path in the container of t, which is not connected yet, and change both.
  * flags: 0, or O_NOFOLLOW for a symbolic link at the end. It reports its errors. */

@@ -50,7 +50,7 @@ take_path(struct cli *cli, struct target *t)
 	rc = path_to_container(path, &attr);
 	if (rc == ENOENT && t->path_may_be_new)
 		rc = resolve_new_path(path, &attr);
-	if (rc == EREMOTE)
+	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s", path, place_error_text(rc));
 	if (rc == ENODATA)
 		return cli_fail(cli, 0, "path %s leads to no container", path);

@@ -1,9 +1,8 @@
 /*
  * The unified namespace: from paths to containers (see <daos_uns.h>).
  *
- * A direct path such as "daos://pool/container/path" is only parsed. Any other path must exist; its
- * components are searched from the last one upwards for the attribute "user.daos", which names a
- * container. dfuse answers that attribute on the root of its mount.
+ * A direct path such as "daos://pool/container/path" is only parsed. Any other path must exist, and
+ * place.c finds its container.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +19,7 @@
 #include <daos_uns.h>
 #include <daos/common.h>
 
+#include "client/duns/place.h"
 #include "client/lib/cont_private.h"
 
 #define DIRECT_PREFIX "daos://"
@@ -172,39 +172,19 @@ duns_parse_attr(char *str, daos_size_t len, struct duns_attr_t *attr)
 	return 0;
 }
 
-static int
-attr_read(const char *path, struct duns_attr_t *attr)
-{
-	char text[DUNS_MAX_XATTR_LEN];
-	ssize_t n = lgetxattr(path, DUNS_XATTR_NAME, text, sizeof(text));
-
-	if (n < 0)
-		return errno == ENOTSUP ? ENODATA : errno == ERANGE ? EINVAL : errno;
-	return duns_parse_attr(text, n, attr);
-}
-
 /* --- resolve --- */
 
+/* The result cannot name a snapshot, so its caller would read the present state instead. */
 static int
-resolve_walk(const char *path, struct duns_attr_t *attr, bool upwards)
+resolve_in_mount(const char *path, struct duns_attr_t *attr, bool upwards)
 {
-	char real[PATH_MAX];
-	size_t len;
-	int rc;
+	struct duns_place place;
+	int rc = duns_place_find(path, attr, &place);
 
-	if (realpath(path, real) == NULL)
-		return errno;
-	for (len = strlen(real);;) {
-		char c = real[len];
-
-		real[len] = '\0';
-		rc = attr_read(len == 0 ? "/" : real, attr);
-		real[len] = c;
-		if (rc != ENODATA || !upwards || len == 0)
-			break;
-		len = (char *)memrchr(real, '/', len) - real;
-	}
-	return rc != 0 ? rc : rel_path_set(attr, real + len);
+	if (rc != 0 || (place.epoch == 0 && (upwards || attr->da_rel_path == NULL)))
+		return rc;
+	duns_destroy_attr(attr);
+	return place.epoch != 0 ? EXDEV : ENODATA;
 }
 
 int
@@ -226,7 +206,7 @@ duns_resolve_path(const char *path, struct duns_attr_t *attr)
 	}
 	if ((attr->da_flags & DUNS_NO_CHECK_PATH) != 0)
 		return EINVAL;
-	return resolve_walk(path, attr, (attr->da_flags & DUNS_NO_REVERSE_LOOKUP) == 0);
+	return resolve_in_mount(path, attr, (attr->da_flags & DUNS_NO_REVERSE_LOOKUP) == 0);
 }
 
 void

@@ -1,4 +1,4 @@
-/* How the `daos` command learns from dfuse that a path shows a snapshot. */
+/* How libduns learns from dfuse that a path shows a snapshot. */
 #ifndef CLIENT_DUNS_SNAPSHOT_H
 #define CLIENT_DUNS_SNAPSHOT_H
 

@@ -19,7 +19,6 @@ struct find {
 	struct search s;
 	struct program program;
 	struct conds conds;
-	size_t top_len;
 	bool pruned; /* the present entry */
 	bool trial;  /* actions do nothing, and -delete ends the evaluation by setting doomed */
 	bool doomed;
@@ -130,7 +129,7 @@ print(struct find *k, const struct expr *e, struct dfs_found *f)
 	} else if (e->op == EXPR_PRINTF) {
 		if (strstr(e->text, "%n") != NULL)
 			links_count(k, f);
-		format_print(out, e->text, f, k->top_len);
+		format_print(out, e->text, f, k->s.top_len);
 	} else {
 		fputs(f->path, out);
 		fputc(e->op == EXPR_PRINT ? '\n' : '\0', out);
@@ -254,8 +253,6 @@ visit(struct dfs_walk *w, struct dfs_found *f)
 	struct find *k = container_of(w, struct find, s.walk);
 	const bool deletes = k->program.deletes;
 
-	if (f->depth == 0)
-		k->top_len = strlen(f->path);
 	if (deletes && search_leads_away(&k->s, f))
 		return DFS_WALK_PRUNE;
 	k->pruned = f->depth >= k->program.max_depth;

@@ -67,6 +67,22 @@ search_leads_away(struct search *s, const struct dfs_found *f)
 	return true;
 }
 
+static enum dfs_walk_next
+walk_visit(struct dfs_walk *w, struct dfs_found *f)
+{
+	struct search *s = container_of(w, struct search, walk);
+	const char *below;
+
+	if (f->depth == 0)
+		s->top_len = strlen(f->path);
+	below = f->path + s->top_len;
+	if (!mounts_have(&s->mounts, below + strspn(below, "/")))
+		return s->visit(w, f);
+	progress_clear(&s->progress);
+	fprintf(stderr, "NOTE: daos: '%s' is another mount, which is left out\n", f->path);
+	return DFS_WALK_PRUNE;
+}
+
 static void
 walk_fail(struct dfs_walk *w, const char *path, int rc)
 {
@@ -83,7 +99,7 @@ walk_progress(struct dfs_walk *w)
 
 /* A symbolic link at the end of the path is not followed. Returns an errno value. */
 static int
-path_resolve(const char *path, struct fs_target *f)
+path_resolve(const char *path, struct fs_target *f, struct mounts *ret_mounts)
 {
 	char dir[PATH_MAX], name[PATH_MAX] = "";
 	struct duns_attr_t attr = {0};
@@ -105,6 +121,9 @@ path_resolve(const char *path, struct fs_target *f)
 		     is_link ? basename(name) : "") >= (int)sizeof(f->path))
 		rc = ENAMETOOLONG;
 	duns_destroy_attr(&attr);
+	mounts_fini(ret_mounts);
+	if (rc == 0 && !is_link && !path_is_url(path))
+		rc = mounts_list(path, ret_mounts);
 	return rc == 0 && f->t.cont[0] == '\0' ? ENODATA : rc;
 }
 
@@ -143,7 +162,7 @@ path_walk(struct search *s, const char *path)
 {
 	struct fs_target f = {0};
 	dfs_obj_t *top;
-	int rc = path_resolve(path, &f);
+	int rc = path_resolve(path, &f, &s->mounts);
 
 	if (rc != 0) {
 		search_fail(s, path, rc);
@@ -183,6 +202,8 @@ search_run(struct search *s, uint32_t arg_nr)
 
 	setlocale(LC_CTYPE, ""); /* for patterns */
 	s->walk.fail = walk_fail;
+	s->visit = s->walk.visit;
+	s->walk.visit = walk_visit;
 	if (s->progress.what == NULL) {
 		s->walk.progress = walk_progress;
 		s->progress = progress_begin(s->cli, "searching", "entries");
@@ -193,6 +214,7 @@ search_run(struct search *s, uint32_t arg_nr)
 		rc = path_walk(s, ".");
 	for (uint32_t i = 0; rc == 0 && i < s->path_nr && !s->stopped; i++)
 		rc = path_walk(s, path_nth(s->cli, arg_nr, i));
+	mounts_fini(&s->mounts);
 	end_rc = unmount(s);
 	rc = rc != 0 ? rc : end_rc;
 	progress_clear(&s->progress);

@@ -3,6 +3,7 @@
 #define CLI_DAOS_SEARCH_H
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/mounts.h"
 #include "client/dfs/find/find.h"
 
 struct search {
@@ -18,6 +19,9 @@ struct search {
 	/* After the last of the paths in a row that are in one container; the same holds. */
 	int (*end)(struct search *s);
 	struct fs_target mounted;
+	struct mounts mounts; /* inside the path that is being walked */
+	size_t top_len;       /* of that path */
+	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f); /* the command's */
 	uint32_t path_nr;
 	uint64_t failed_nr;
 	struct progress progress; /* a command that sets it also tells it */

@@ -38,6 +38,7 @@ struct clone {
 static int
 source_open(struct clone *c)
 {
+	const bool is_named = cli_value(c->cli, "snap") != NULL || cli_value(c->cli, "epc") != NULL;
 	int rc = side_resolve(c->cli, "src", &c->src);
 
 	if (rc != 0)
@@ -47,11 +48,19 @@ source_open(struct clone *c)
 		    c->cli, -DER_INVAL,
 		    "--src: %s is not a whole container; `daos filesystem copy` copies files",
 		    c->src.text);
-	c->own_snapshot = cli_value(c->cli, "snap") == NULL && cli_value(c->cli, "epc") == NULL;
-	rc = target_connect(c->cli, &c->src.t, DAOS_PC_RO, 0);
+	if (c->src.mounts.nr > 0)
+		return cli_fail(c->cli, -DER_INVAL,
+				"--src: a clone would have the files that the mount at %s/%s "
+				"covers; give daos://%s/%s for that, or use `daos filesystem copy`",
+				c->src.text, c->src.mounts.paths[0], c->src.t.pool, c->src.t.cont);
+	c->epoch = c->src.shown_epoch;
+	c->own_snapshot = !is_named && c->epoch == 0;
+	rc = side_mounts_require(c->cli, &c->src);
+	if (rc == 0)
+		rc = target_connect(c->cli, &c->src.t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(c->cli, &c->src.t, c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO);
-	if (rc == 0 && !c->own_snapshot)
+	if (rc == 0 && is_named)
 		rc = snap_of_options(c->cli, &c->src.t, &c->epoch);
 	return rc;
 }

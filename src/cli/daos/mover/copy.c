@@ -95,7 +95,7 @@ containers_prepare(struct run *r)
 	else if (from && !side_has_container(&r->dst) &&
 		 (rc = settings_get(r->src.t.coh, &settings)) != 0)
 		rc = cli_fail_der(r->cli, rc, "failed to read the properties of %s", r->src.text);
-	if (settings != NULL && from && r->copy.keeps_layout)
+	if (settings != NULL && r->src.fs.dfs != NULL && r->copy.keeps_layout)
 		side_defaults_add(&r->src, settings);
 	if (file == NULL && r->copy.from_backup)
 		settings = settings_recorded(r->copy.manifest, settings);
@@ -356,6 +356,51 @@ copy_resolve(struct run *r)
 	return rc;
 }
 
+/* A snapshot has only what the mounts cover. Otherwise the kernel shows their files. */
+static int
+source_side_open(struct run *r)
+{
+	struct side *src = &r->src;
+	int rc = r->snap != NULL ? run_snapshot_open(r, r->snap) : side_open(r->cli, src, false);
+
+	if (rc == 0 && r->snap != NULL)
+		rc = side_mounts_require(r->cli, src);
+	if (rc != 0)
+		return rc;
+	rc = copy_mounts_take(&r->copy, src, r->snap != NULL);
+	if (rc != 0)
+		return cli_fail_errno(r->cli, rc, "cannot read %s", src->text);
+	copy_mounts_name(&r->copy, &src->mounts,
+			 r->snap != NULL
+			     ? MOUNT_LEFT_OUT
+			     : "it is a mount point, and the copy gets the files of that mount");
+	if (r->snap == NULL && src->mounts.nr > 0)
+		side_use_kernel(src);
+	return 0;
+}
+
+/* Only the kernel can write into a mount. One that the source has no name for does not matter. */
+static void
+destination_mounts_take(struct run *r)
+{
+	const struct fs_node *top = &r->top.dir.src;
+
+	for (uint32_t i = 0; !r->copy.in_place && i < r->dst.mounts.nr; i++) {
+		const char *point = r->dst.mounts.paths[i];
+		char name[NAME_MAX + 1];
+
+		snprintf(name, sizeof(name), "%.*s", (int)strcspn(point, "/"), point);
+		if (strcmp(name, r->name) != 0 &&
+		    (r->top.only != NULL ||
+		     top->fs->ops->stat(top, name, &(struct stat){0}) == ENOENT))
+			continue;
+		copy_notice(&r->copy, &r->top.dir, point,
+			    "in the destination it is a mount point, so what belongs there goes "
+			    "into that mount");
+		side_use_kernel(&r->dst);
+	}
+}
+
 static int
 copy_run(struct run *r)
 {
@@ -368,12 +413,13 @@ copy_run(struct run *r)
 	if (rc == 0)
 		rc = r->restores ? restore_resolve(r) : copy_resolve(r);
 	if (rc == 0)
-		rc = r->snap != NULL ? run_snapshot_open(r, r->snap)
-				     : side_open(r->cli, &r->src, false);
+		rc = source_side_open(r);
 	if (rc == 0)
 		rc = run_source_open(r);
 	if (rc == 0)
 		rc = side_open(r->cli, &r->dst, true);
+	if (rc == 0)
+		destination_mounts_take(r);
 	if (rc == 0 && r->copy.in_place && r->src.local[0] == '\0')
 		rc = side_links_check(r->cli, &r->src, &r->src.fs, &r->dst.fs, true);
 	if (rc == 0)

@@ -170,6 +170,8 @@ void copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *na
 void copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const char *text);
 void copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name,
 		   enum note_kind why);
+/* Return the mount point that a note stands for, or NULL. */
+const char *note_mount_point(const struct note *n);
 /* Name all that a backup has left out, and add it to the response. */
 void left_out_print(struct cli *cli, const struct notes *notes, json_t *response);
 /* Add a line to the result of a dry run or a check. */
@@ -235,6 +237,12 @@ int link_guard(const struct copy *c, const struct copy_dir *dir);
 enum omission { OMIT_NOT, OMIT_EXCLUDED, OMIT_RESERVED };
 /* Is the entry left out? The directories above it are not tested. */
 enum omission copy_omits(const struct copy *c, const char *dir_path, const char *name, bool is_dir);
+/* The same for a path. All below an omitted directory counts as excluded. */
+enum omission copy_omits_path(const struct copy *c, const char *path, bool is_dir);
+/* Forget the source's mounts that are omitted anyway. With leaves_out, omit the others too. */
+int copy_mounts_take(struct copy *c, struct side *src, bool leaves_out);
+/* Print this notice for each mount. */
+void copy_mounts_name(struct copy *c, const struct mounts *m, const char *text);
 uint64_t dir_id_of(daos_obj_id_t oid);
 /* Fill in what follows from dir->src and from its record, which may be NULL. */
 int dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded);

@@ -24,6 +24,8 @@ within_source(const struct run *r, bool is_new)
 		return false;
 	if (r->dst.is_bucket)
 		return s3_is_below(fs, r->dst.path, &r->src.fs, r->src.path);
+	if ((fs->dfs == NULL || r->src.fs.dfs == NULL) && side_is_within(&r->dst, &r->src))
+		return true;
 	if (len > 0 && strncmp(r->dst.local, r->src.local, len) == 0 &&
 	    (len == 1 || r->dst.local[len] == '/' || r->dst.local[len] == '\0'))
 		return true;

@@ -213,12 +213,26 @@ is_replacement(const struct dfs_diff *diff, uint64_t idx)
 	       c[0].type == c[1].type && strcmp(c[0].path, c[1].path) == 0;
 }
 
+static bool
+is_covered(const struct differ *d, const char *path)
+{
+	for (uint32_t i = 0; i < d->side.mounts.nr; i++)
+		if (path_is_within(path, d->side.mounts.paths[i]))
+			return true;
+	return false;
+}
+
 static int
 changes_print(struct differ *d)
 {
+	for (uint32_t i = 0; i < d->side.mounts.nr; i++)
+		fprintf(stderr, "NOTE: daos: '%s/%s' is another mount, which is left out\n",
+			d->side.text, d->side.mounts.paths[i]);
 	for (uint64_t i = 0; i < d->diff.nr && !end_is_deferred(); i++) {
 		const struct dfs_change *c = &d->diff.changes[i];
 
+		if (is_covered(d, c->path))
+			continue;
 		if (is_replacement(&d->diff, i)) {
 			row_add(d, "changed", &d->diff.changes[++i]);
 			continue;
@@ -246,6 +260,8 @@ diff_run(struct differ *d)
 	const char *path = cli_arg_nr(d->cli) > 0 ? cli_arg(d->cli, 0) : cli_value(d->cli, "path");
 	int rc = side_parse(d->cli, "a path", path, false, &d->side);
 
+	if (rc == 0)
+		rc = side_mounts_require(d->cli, &d->side);
 	if (rc == 0)
 		rc = epochs_find(d);
 	if (rc == 0)

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "cli/daos/mover/s3/s3.h"
+#include "cli/daos/mover/side.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/duns/place.h"
 
 static bool
 is_reserved(const struct copy *c, const char *path, bool is_dir)
@@ -26,6 +28,61 @@ copy_omits(const struct copy *c, const char *dir_path, const char *name, bool is
 		why = OMIT_RESERVED;
 	free(path);
 	return why;
+}
+
+enum omission
+copy_omits_path(const struct copy *c, const char *path, bool is_dir)
+{
+	char *above = calloc(1, strlen(path) + 1), name[NAME_MAX + 1];
+	enum omission why = OMIT_NOT;
+
+	for (size_t at = 0; above != NULL && why == OMIT_NOT && path[at] != '\0';) {
+		const size_t len = strcspn(path + at, "/");
+		const bool goes_on = path[at + len] == '/';
+
+		snprintf(name, sizeof(name), "%.*s", (int)len, path + at);
+		why = copy_omits(c, above, name, is_dir || goes_on);
+		if (why != OMIT_NOT && goes_on)
+			why = OMIT_EXCLUDED;
+		memcpy(above + at, path + at, len + goes_on);
+		at += len + goes_on;
+	}
+	free(above);
+	return why;
+}
+
+int
+copy_mounts_take(struct copy *c, struct side *src, bool leaves_out)
+{
+	struct mounts *m = &src->mounts;
+	uint32_t nr = 0;
+	int rc = 0;
+
+	for (uint32_t i = 0; i < m->nr; i++) {
+		char path[2 * PATH_MAX];
+		struct file_id id;
+		bool is_dir;
+
+		snprintf(path, sizeof(path), "%s/%s", src->local, m->paths[i]);
+		is_dir = file_id_get(AT_FDCWD, path, 0, &id) != 0 || id.is_dir;
+		if (copy_omits_path(c, m->paths[i], is_dir) != OMIT_NOT) {
+			free(m->paths[i]);
+			continue;
+		}
+		snprintf(path, sizeof(path), MOUNT_PATTERN "%s", m->paths[i]);
+		m->paths[nr++] = m->paths[i];
+		if (leaves_out && rc == 0)
+			rc = excludes_add(&c->excludes, path);
+	}
+	m->nr = nr;
+	return rc;
+}
+
+void
+copy_mounts_name(struct copy *c, const struct mounts *m, const char *text)
+{
+	for (uint32_t i = 0; i < m->nr; i++)
+		copy_notice(c, &(struct copy_dir){.path = ""}, m->paths[i], text);
 }
 
 uint64_t

@@ -107,8 +107,22 @@ exclude_matches(const struct exclude *e, const char *path, bool is_dir)
 }
 
 bool
+excludes_have_mount(const struct excludes *x, const char *dir_path, const char *name)
+{
+	const size_t len = strlen(dir_path);
+
+	for (uint32_t i = 0; i < x->nr; i++)
+		if (x->v[i].is_mount && strncmp(x->v[i].glob, dir_path, len) == 0 &&
+		    strcmp(x->v[i].glob + len, name) == 0)
+			return true;
+	return false;
+}
+
+bool
 excludes_match(const struct excludes *x, const char *path, bool is_dir)
 {
+	if (excludes_have_mount(x, "", path))
+		return true;
 	for (uint32_t i = 0; i < x->nr; i++)
 		if (exclude_matches(&x->v[i], path, is_dir))
 			return !x->v[i].includes;
@@ -143,6 +157,11 @@ static int
 exclude_parse(const char *text, struct exclude *e)
 {
 	*e = (struct exclude){.text = strdup(text), .has_wildcards = strpbrk(text, "*?[") != NULL};
+	e->is_mount = strncmp(text, MOUNT_PATTERN, strlen(MOUNT_PATTERN)) == 0;
+	if (e->is_mount) {
+		text += strlen(MOUNT_PATTERN) - 1;
+		e->has_wildcards = false;
+	}
 	e->includes = strncmp(text, "+ ", 2) == 0;
 	if (e->includes || strncmp(text, "- ", 2) == 0)
 		text += 2;
@@ -154,7 +173,7 @@ exclude_parse(const char *text, struct exclude *e)
 		return ENOMEM;
 	e->only_dirs = suffix_cut(e->glob, "/");
 	e->sees_path = strchr(e->glob, '/') != NULL || strstr(e->glob, "**") != NULL;
-	e->with_contents = suffix_cut(e->glob, "/***");
+	e->with_contents = !e->is_mount && suffix_cut(e->glob, "/***");
 	for (const char *at = e->glob; e->has_wildcards && *at != '\0'; at += token_len(at))
 		if (token_len(at) == 0)
 			return EINVAL;

@@ -5,12 +5,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* With this before it, a path is a pattern that stands for a mount point. It precedes all others. A
+ * release before 7.0.1 takes it for one that matches nothing, and so notices that it is gone. */
+#define MOUNT_PATTERN "//mount/"
+
 /* Zero-initialise. */
 struct excludes {
 	struct exclude {
 		char *text; /* as typed */
 		char *glob; /* without the marks that the flags stand for */
 		bool includes, anchored, only_dirs, with_contents, has_wildcards;
+		bool is_mount;  /* glob is the path itself */
 		bool sees_path; /* more than the last name decides */
 	} * v;
 	uint32_t nr;
@@ -21,6 +26,8 @@ int excludes_add(struct excludes *x, const char *text);
 void excludes_fini(struct excludes *x);
 /* Does a pattern exclude the path? The directories above the path are not tested. */
 bool excludes_match(const struct excludes *x, const char *path, bool is_dir);
+/* Is the entry a mount point? dir_path is "", or ends with a slash. */
+bool excludes_have_mount(const struct excludes *x, const char *dir_path, const char *name);
 /* Can the result for something below a directory depend on this path of the directory? */
 bool excludes_depend_on(const struct excludes *x, const char *dir);
 

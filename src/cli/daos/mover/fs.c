@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "cli/daos/mover/remote/remote.h"
+#include "client/duns/place.h"
 #include "client/event/event.h"
 
 uid_t
@@ -287,12 +288,24 @@ leaf_remove(const struct fs_level *l, struct fs_entry *e)
 	return r->count_only ? 0 : ops->unlink(&l->dir, e->name);
 }
 
+static bool
+is_mount_point(const struct fs_node *dir, const char *name)
+{
+	struct file_id above, id;
+
+	return dir->fs->ops == fs_kernel.ops &&
+	       file_id_get(dir->fd, "", AT_EMPTY_PATH, &above) == 0 &&
+	       file_id_get(dir->fd, name, AT_SYMLINK_NOFOLLOW, &id) == 0 && id.mount != above.mount;
+}
+
 static int
 dir_remove(const struct fs_level *l, const struct fs_entry *e)
 {
 	const struct removal *r = l->visitor->arg;
 	int rc;
 
+	if (is_mount_point(&l->dir, e->name))
+		return r->count_only ? 0 : EBUSY;
 	if (!r->count_only)
 		fs_permit(&l->dir, e->name, S_IRWXU);
 	rc = fs_walk_into(l, e);

@@ -158,7 +158,8 @@ int fs_path_resolve(const struct fs *fs, const char *path, char ret[PATH_MAX]);
 void fs_permit(const struct fs_node *node, const char *name, mode_t permissions);
 /* Open a directory, and give its owner all permissions on it. */
 int fs_open_permitted(const struct fs_node *parent, const char *name, struct fs_node *ret);
-/* Remove an entry with all that is below it, unless count_only. *nr counts all but directories. */
+/* Remove an entry with all that is below it, unless count_only. *nr counts all but directories.
+ * EBUSY: it has met a mount, and has left that alone. */
 int fs_remove(const struct fs_node *dir, const char *name, bool count_only, uint64_t *nr);
 
 /* Return where the last component of a relative path begins. */
@@ -168,6 +169,15 @@ path_name(const char *path)
 	const char *slash = strrchr(path, '/');
 
 	return slash != NULL ? slash + 1 : path;
+}
+
+/* Is the path that of top, or below it? */
+static inline bool
+path_is_within(const char *path, const char *top)
+{
+	const size_t len = strlen(top);
+
+	return strncmp(path, top, len) == 0 && (path[len] == '\0' || path[len] == '/');
 }
 
 /* Is it a name that an entry can have? */

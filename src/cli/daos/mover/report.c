@@ -202,7 +202,16 @@ copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name, enum
 	free(path);
 }
 
-/* The user has not asked to leave a container out, so that goes to stderr. */
+const char *
+note_mount_point(const struct note *n)
+{
+	const size_t len = strlen(MOUNT_PATTERN);
+
+	return n->kind == NOTE_PATTERN && strncmp(n->text, MOUNT_PATTERN, len) == 0 ? n->text + len
+										    : NULL;
+}
+
+/* The user has not asked to leave a container or a mount out, so that goes to stderr. */
 void
 left_out_print(struct cli *cli, const struct notes *notes, json_t *response)
 {
@@ -210,16 +219,20 @@ left_out_print(struct cli *cli, const struct notes *notes, json_t *response)
 
 	for (uint32_t i = 0; i < notes->nr; i++) {
 		const struct note *n = &notes->v[i];
+		const char *point = note_mount_point(n), *path = point != NULL ? point : n->text;
+		const char *why =
+		    point != NULL
+			? "it was a mount point, so the backup has only its earlier copy, if any"
+			: omissions[n->kind];
 
-		if (omissions[n->kind] == NULL ||
-		    (n->kind == NOTE_PATTERN && strncmp(n->text, "+ ", 2) == 0))
+		if (why == NULL || (n->kind == NOTE_PATTERN && strncmp(n->text, "+ ", 2) == 0))
 			continue;
-		if (n->kind == NOTE_LINK)
-			shown_print(stderr, "NOTICE: daos:", n->text, omissions[n->kind]);
+		if (n->kind == NOTE_LINK || point != NULL)
+			shown_print(stderr, "NOTICE: daos:", path, why);
 		else
-			shown_print(cli_out(cli), "    Left out:   ", n->text, omissions[n->kind]);
-		json_array_append_new(list, json_pack("{s:o,s:s}", "path", path_json(n->text),
-						      "reason", omissions[n->kind]));
+			shown_print(cli_out(cli), "    Left out:   ", path, why);
+		json_array_append_new(
+		    list, json_pack("{s:o,s:s}", "path", path_json(path), "reason", why));
 	}
 	json_object_set_new(response, "left_out", list);
 }

@@ -26,21 +26,40 @@
 
 #define DIRECT_PREFIX "daos://"
 
+/* Where the path has no name without links, the kernel must follow the given one each time. */
+static int
+full_name(const char *path, char real[PATH_MAX])
+{
+	struct file_id id;
+	struct stat st;
+	int rc = path_real(path, real);
+
+	if (rc != ESTALE || file_id_get(AT_FDCWD, path, 0, &id) != 0 ||
+	    (!id.is_dir && (lstat(path, &st) != 0 || S_ISLNK(st.st_mode))))
+		return rc;
+	return snprintf(real, PATH_MAX, "%s%s%s", path[0] == '/' ? "" : "/proc/self/cwd/", path,
+			id.is_dir ? "/." : "") < PATH_MAX
+		   ? 0
+		   : ENAMETOOLONG;
+}
+
 /* Resolve the longest beginning of text that exists. *ret_rest is what follows it, or "". */
 static int
 existing_part(const char *text, char real[PATH_MAX], const char **ret_rest)
 {
 	char head[PATH_MAX];
 	size_t len = strlen(text);
+	int rc;
 
 	if (len >= sizeof(head))
 		return ENAMETOOLONG;
 	for (;;) {
 		snprintf(head, sizeof(head), "%.*s", (int)len, text);
-		if (realpath(len > 0 ? head : ".", real) != NULL)
+		rc = full_name(len > 0 ? head : ".", real);
+		if (rc == 0)
 			break;
-		if (errno != ENOENT || len == 0)
-			return errno;
+		if (rc != ENOENT || len == 0)
+			return rc;
 		while (len > 0 && text[len - 1] == '/')
 			len--;
 		while (len > 0 && text[len - 1] != '/')
@@ -70,6 +89,8 @@ container_take(struct side *s, struct duns_attr_t *attr, const char *rest)
 
 	snprintf(s->t.pool, sizeof(s->t.pool), "%s", attr->da_pool);
 	snprintf(s->t.cont, sizeof(s->t.cont), "%s", attr->da_cont);
+	(void)uuid_parse(attr->da_cont, s->named_cont);
+	memcpy(s->named_path, s->path, sizeof(s->path));
 	s->layout = s->local[0] != '\0' ? attr->da_type : DAOS_PROP_CO_LAYOUT_POSIX;
 	s->is_root = strcmp(s->path, "/") == 0;
 	duns_destroy_attr(attr);
@@ -88,7 +109,7 @@ entry_part(const char *text, char real[PATH_MAX], const char **ret_rest)
 		return existing_part(text, real, ret_rest);
 	snprintf(parent, sizeof(parent), "%.*s.", (int)(name - text), text);
 	*ret_rest = name;
-	return realpath(parent, real) != NULL ? 0 : errno;
+	return full_name(parent, real);
 }
 
 static int
@@ -97,6 +118,7 @@ local_resolve(struct side *s, bool entry)
 	struct duns_attr_t attr = {0};
 	char real[PATH_MAX];
 	const char *rest = "";
+	struct duns_place place;
 	struct statfs st;
 	int rc = (entry ? entry_part : existing_part)(s->text, real, &rest);
 
@@ -110,8 +132,17 @@ local_resolve(struct side *s, bool entry)
 		s->in_mount = true;
 		s->read_only = (st.f_flags & ST_RDONLY) != 0;
 	}
-	rc = path_to_container(real, &attr);
-	return rc == 0 ? container_take(s, &attr, rest) : rc == EREMOTE ? rc : 0;
+	rc = path_to_place(real, &attr, &place);
+	/* The directory of a link in another file system is not what the container has. */
+	if (rc != 0 || s->in_mount)
+		s->mounts_err = mounts_list(real, &s->mounts);
+	if (!s->exists)
+		mounts_fini(&s->mounts);
+	s->shown_epoch = place.epoch;
+	if (rc == 0 && !place.in_list && !place.is_old_link)
+		return container_take(s, &attr, rest);
+	duns_destroy_attr(&attr);
+	return place.is_old_link ? EREMOTE : 0;
 }
 
 static bool
@@ -154,7 +185,7 @@ side_parse(struct cli *cli, const char *what, const char *text, bool entry, stru
 		return cli_fail(cli, -DER_INVAL,
 				"%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", what,
 				text);
-	if (rc == EREMOTE)
+	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s: %s", what, text, place_error_text(rc));
 	if (rc != 0)
 		return cli_fail_errno(cli, rc, "%s: %s", what, text);
@@ -176,14 +207,36 @@ side_resolve(struct cli *cli, const char *opt, struct side *s)
 }
 
 int
+side_refuse_snapshot(struct cli *cli, const struct side *s)
+{
+	return cli_fail(
+	    cli, -DER_INVAL,
+	    "%s is in a snapshot already; give the path %s, or copy this one with `daos filesystem "
+	    "copy`",
+	    s->text, s->read_only ? "in a mount of the present state" : "without .snapshots/NAME");
+}
+
+int
+side_mounts_require(struct cli *cli, const struct side *s)
+{
+	return s->mounts_err == 0
+		   ? 0
+		   : cli_fail(cli, -DER_INVAL, "cannot list the mounts inside %s: %s", s->text,
+			      place_error_text(s->mounts_err));
+}
+
+int
 side_open_container(struct cli *cli, struct side *s, unsigned flags)
 {
 	int rc;
 
-	if (s->t.cont[0] == '\0' && s->in_mount && strstr(s->local, "/.snapshots") != NULL)
-		return cli_fail(
-		    cli, -DER_INVAL,
-		    "%s is in a snapshot already; give the path without .snapshots/NAME", s->text);
+	if (s->shown_epoch != 0 && (s->t.cont[0] == '\0' || flags == DAOS_COO_RW))
+		return side_refuse_snapshot(cli, s);
+	if (s->t.cont[0] == '\0' && s->in_mount && (s->mounts.in_bind || s->mounts_err != 0))
+		return cli_fail(cli, -DER_INVAL,
+				"the mount of %s does not tell which directory of a container it "
+				"shows; give daos://POOL/CONTAINER[/PATH]",
+				s->text);
 	if (s->t.cont[0] == '\0')
 		return cli_fail(
 		    cli, -DER_INVAL,
@@ -297,7 +350,9 @@ link_has_changed(const struct links *l, const char *path, const char *target)
 	int rc;
 
 	if (l->now == &fs_kernel) {
-		if (local_resolve(&link, true) != 0 || strcmp(link.t.pool, l->side->t.pool) != 0 ||
+		rc = local_resolve(&link, true);
+		mounts_fini(&link.mounts);
+		if (rc != 0 || strcmp(link.t.pool, l->side->t.pool) != 0 ||
 		    strcmp(link.t.cont, l->side->t.cont) != 0)
 			return false;
 		path = link.path;
@@ -350,12 +405,19 @@ side_links_check(struct cli *cli, const struct side *s, const struct fs *snapsho
 
 /* --- opening --- */
 
+void
+side_use_kernel(struct side *s)
+{
+	side_unmount(s);
+	s->fs = fs_kernel;
+	snprintf(s->path, sizeof(s->path), "%s", s->local);
+}
+
 static int
 use_kernel(struct side *s)
 {
 	target_close(&s->t);
-	s->fs = fs_kernel;
-	snprintf(s->path, sizeof(s->path), "%s", s->local);
+	side_use_kernel(s);
 	return 0;
 }
 
@@ -374,6 +436,7 @@ side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t epo
 /*
  * A path in a mount goes through libdfs where that gives the same result. A read-only mount may
  * show a snapshot, and the mount of another user may give access that the container's ACL does not.
+ * A bind gives access to a directory whatever the modes above it are.
  */
 int
 side_open(struct cli *cli, struct side *s, bool write)
@@ -389,7 +452,8 @@ side_open(struct cli *cli, struct side *s, bool write)
 			   ? rc
 			   : side_mount_checked(cli, s, write ? O_RDWR : O_RDONLY, 0);
 	}
-	if (t->pool[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX || s->read_only)
+	if (t->pool[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX || s->read_only ||
+	    s->mounts.in_bind || s->mounts_err != 0)
 		return use_kernel(s);
 	rc = daos_pool_connect(t->pool, cli_value(cli, "sys-name"), write ? DAOS_PC_RW : DAOS_PC_RO,
 			       &t->poh, NULL, NULL);
@@ -541,16 +605,31 @@ container_dev(const uuid_t uuid)
 	return hash_bytes(uuid, sizeof(uuid_t), 0);
 }
 
+static const uint8_t *
+uuid_of(const struct side *s)
+{
+	return s->t.opened ? s->t.cont_info.ci_uuid : s->named_cont;
+}
+
+bool
+side_is_within(const struct side *s, const struct side *top)
+{
+	return !s->is_remote && !top->is_remote && top->shown_epoch == 0 &&
+	       !uuid_is_null(uuid_of(s)) && uuid_compare(uuid_of(s), uuid_of(top)) == 0 &&
+	       (top->is_root || path_is_within(s->fs.dfs != NULL ? s->path : s->named_path,
+					       top->fs.dfs != NULL ? top->path : top->named_path));
+}
+
 bool
 side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const char *name)
 {
-	char path[PATH_MAX], real[PATH_MAX];
+	char path[PATH_MAX];
 	struct duns_attr_t attr = {0};
 	uuid_t uuid;
 	bool is;
 
 	snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", dir->fd, name);
-	if (realpath(path, real) == NULL || path_to_container(real, &attr) != 0)
+	if (path_to_container(path, &attr) != 0)
 		return false;
 	is = uuid_parse(attr.da_cont, uuid) == 0 && container_dev(uuid) == container->dev;
 	duns_destroy_attr(&attr);
@@ -608,6 +687,7 @@ void
 side_close(struct side *s)
 {
 	side_unmount(s);
+	mounts_fini(&s->mounts);
 	s3_close(&s->fs);
 	target_close(&s->t);
 	remote_close(s->remote);

@@ -3,6 +3,7 @@
 #define CLI_MOVER_SIDE_H
 
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/mounts.h"
 #include "cli/daos/mover/fs.h"
 #include "client/dfs/core/snapshots.h"
 
@@ -12,18 +13,23 @@
 
 /* Zero-initialise; side_close() in every case. */
 struct side {
-	const char *text;         /* as typed */
-	char local[PATH_MAX];     /* absolute and without links; "" for daos://... */
-	bool exists;              /* local does */
-	bool in_mount, read_only; /* local is in a FUSE mount; in a read-only one */
-	struct target t;          /* t.pool is "" if the path leads to no container */
-	uint64_t layout;          /* that a link to a container names; POSIX for daos://... */
-	char path[PATH_MAX];      /* within the container */
-	bool is_root;             /* path names the whole container */
-	struct fs fs;             /* after side_mount() */
-	bool is_bucket;           /* s3://BUCKET/PREFIX, and path is /PREFIX */
-	bool created;             /* the container, by this run */
-	bool may_be_remote;       /* set before side_parse(), if the command allows that */
+	const char *text;          /* as typed */
+	char local[PATH_MAX];      /* absolute, and if possible without links; "" for daos://... */
+	bool exists;               /* local does */
+	bool in_mount, read_only;  /* local is in a FUSE mount; in a read-only one */
+	daos_epoch_t shown_epoch;  /* of the snapshot that dfuse shows at local; 0: none */
+	struct mounts mounts;      /* inside local, */
+	int mounts_err;            /* or why they are not known */
+	struct target t;           /* t.pool is "" if the path leads to no container */
+	uint64_t layout;           /* that a link to a container names; POSIX for daos://... */
+	char path[PATH_MAX];       /* within the container */
+	uuid_t named_cont;         /* t.cont if that is a UUID, and path; */
+	char named_path[PATH_MAX]; /* they stay when the side goes through the kernel */
+	bool is_root;              /* path names the whole container */
+	struct fs fs;              /* after side_mount() */
+	bool is_bucket;            /* s3://BUCKET/PREFIX, and path is /PREFIX */
+	bool created;              /* the container, by this run */
+	bool may_be_remote;        /* set before side_parse(), if the command allows that */
 	bool is_remote; /* HOST:daos://...; t has the names and the uuid, but no handles */
 	struct remote *remote;
 	uint64_t remote_pool, remote_cont; /* the child's handles; 0: none */
@@ -44,6 +50,10 @@ int side_resolve(struct cli *cli, const char *opt, struct side *s);
 int side_parse(struct cli *cli, const char *what, const char *text, bool entry, struct side *s);
 /* Open the container of a path whose snapshots are needed, with DAOS_COO_RO or _RW. */
 int side_open_container(struct cli *cli, struct side *s, unsigned flags);
+/* Refuse a path that shows a snapshot, for a command that would take the present state. */
+int side_refuse_snapshot(struct cli *cli, const struct side *s);
+/* Refuse a path whose mounts are not known, for a command that must leave them out. */
+int side_mounts_require(struct cli *cli, const struct side *s);
 /* Find the snapshot of that container with this name or epoch. */
 int side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
 /*
@@ -55,6 +65,8 @@ int side_links_check(struct cli *cli, const struct side *s, const struct fs *sna
 		     const struct fs *now, bool entry);
 /* Choose between the kernel and libdfs, and open the container if it exists. */
 int side_open(struct cli *cli, struct side *s, bool write);
+/* Go through the kernel after all. The container stays open, for its settings. */
+void side_use_kernel(struct side *s);
 /* Create the POSIX container that side_open() did not find. settings may be NULL. */
 int side_create(struct cli *cli, struct side *s, const json_t *settings);
 /* Add the mounted container's default classes and chunk size. Of such settings side_create() leaves
@@ -68,6 +80,8 @@ int side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t
 int side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret);
 void side_unmount(struct side *s);
 void side_close(struct side *s);
+/* Is the first side the second, or below it, by their paths in one container? */
+bool side_is_within(const struct side *s, const struct side *top);
 /* Does a name in a directory of the kernel lie in a mount of this container? */
 bool side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const char *name);
 /* Return the names of both sides, for -j. */

@@ -275,6 +275,8 @@ is_destination(const struct tree *t, const struct fs_node *parent, const struct 
 		return false;
 	if (t->copy->dst_fs->dfs != NULL && parent->fs->ops == fs_kernel.ops)
 		return side_is_mounted_at(t->copy->dst_fs, parent, e->name);
+	if (parent->fs->dfs != NULL && t->copy->dst_fs->ops == fs_kernel.ops)
+		return side_is_mounted_at(parent->fs, &t->top->dir.dst, ".");
 	return e->st.st_dev == t->dst_st.st_dev;
 }
 

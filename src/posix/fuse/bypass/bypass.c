@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/duns/place.h"
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 #include "posix/fuse/charge.h"
@@ -183,6 +184,8 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		bypass_reply(req, NULL, 0, size);
 	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {
 		usage_getxattr(req, n, name, size);
+	} else if (strcmp(name, PLACE_XATTR) == 0) {
+		place_getxattr(req, n, size);
 	} else if (strcmp(name, SNAPSHOT_XATTR) == 0) {
 		daos_epoch_t epoch = n->vol->dfs != NULL ? n->vol->dfs->epoch : 0;
 

@@ -90,6 +90,10 @@ void bypass_unmounted(struct dfuse *d);
 
 void usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size);
 
+/* --- place.c: client/duns/place.h --- */
+
+void place_getxattr(fuse_req_t req, struct node *n, size_t size);
+
 /* --- names.c: names that libraries change --- */
 
 /* Answer a request of intercept_names.h. False: it is another one. */

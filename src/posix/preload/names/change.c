@@ -89,6 +89,7 @@ finish(const struct name *n, const struct dfs_entry *lost)
 	const bool is_left = lost != NULL && lost->mode != 0 && !S_ISDIR(lost->mode);
 	const daos_obj_id_t dir = n->dir->info.oid, oid = is_left ? lost->oid : (daos_obj_id_t){0};
 	struct dfs_known known;
+	struct statx top;
 	char request[128];
 
 	if (!is_left && n->dir->info.stores_time)
@@ -96,8 +97,11 @@ finish(const struct name *n, const struct dfs_entry *lost)
 	libdfs.dfs_obj_known(n->parent, &known);
 	snprintf(request, sizeof(request), IL_XATTR_FINISH IL_FINISH_FORMAT, dir.lo, dir.hi,
 		 known.changed_ns, oid.lo, oid.hi);
-	/* The directory may have been renamed meanwhile. */
-	if (!dfuse_tell(n->spot, request))
+	/* The directory may have been renamed meanwhile. Another mount can have dfuse's path here.
+	 */
+	if (!dfuse_tell(n->spot, request) &&
+	    REAL(statx)(AT_FDCWD, n->mount->info.path, AT_STATX_DONT_SYNC, 0, &top) == 0 &&
+	    dev_of(&top) == n->mount->dev)
 		dfuse_tell((struct spot){AT_FDCWD, n->mount->info.path}, request);
 }
 

@@ -48,8 +48,17 @@ static int
 source_open(struct backup *b)
 {
 	struct fs_node top = {0};
-	int rc = side_open_container(b->cli, &b->src, b->copy.checks ? DAOS_COO_RO : DAOS_COO_RW);
+	int rc =
+	    b->src.shown_epoch != 0
+		? side_refuse_snapshot(b->cli, &b->src)
+		: side_open_container(b->cli, &b->src, b->copy.checks ? DAOS_COO_RO : DAOS_COO_RW);
 
+	if (rc == 0)
+		rc = side_mounts_require(b->cli, &b->src);
+	if (rc == 0 && (rc = copy_mounts_take(&b->copy, &b->src, true)) != 0)
+		return cli_fail_errno(b->cli, rc, "cannot back up %s", b->src.text);
+	if (rc == 0 && b->copy.dry) /* a run names them at its end */
+		copy_mounts_name(&b->copy, &b->src.mounts, MOUNT_LEFT_OUT);
 	if (rc == 0)
 		rc = side_mount(b->cli, &b->src, O_RDONLY, 0);
 	if (rc != 0)
@@ -147,6 +156,14 @@ destination_open(struct backup *b)
 		    b->cli, -DER_INVAL,
 		    "%s is in the container that it would back up; choose another place",
 		    b->dst.text);
+	if (fs_is_container(&b->dst.fs) && b->dst.mounts.nr > 0)
+		return cli_fail(b->cli, -DER_INVAL,
+				"%s/%s is another mount, so the destination would not show all of "
+				"the backup; unmount it, or choose another place",
+				b->dst.text, b->dst.mounts.paths[0]);
+	copy_mounts_name(&b->copy, &b->dst.mounts,
+			 "in the destination it is a mount point; the backup writes there, but "
+			 "removes only its own files");
 	if (!fs_is_container(&b->dst.fs) && cli_value(b->cli, "keep") != NULL)
 		return cli_fail(
 		    b->cli, -DER_INVAL,

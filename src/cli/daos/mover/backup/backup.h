@@ -105,8 +105,13 @@ uint64_t plan_count_files(const struct backup *b, enum dfs_change_kind kind);
 /* Refuse to remove most of the destination, unless the user forces that. */
 int removals_allow(struct backup *b, bool by_walk);
 void base_drop(struct backup_state *s);
-/* copy_omits() that counts all below an omitted directory as excluded. */
-enum omission path_omitted(const struct backup *b, const char *path, bool is_dir);
+
+/* --- covered.c: what mounts cover in the source --- */
+
+/* Give the draft the records of the earlier copies that stay, from the copy's manifest. */
+int covered_records_keep(const struct backup *b, struct manifest *draft);
+/* Was the path a mount point in the run of this manifest? */
+bool covered_before(struct manifest *m, const char *path);
 
 /* --- draft.c: the manifest of a run --- */
 

@@ -85,7 +85,7 @@ record_prune(void *arg, const struct record *r)
 	if (asprintf(&path, "%s%s%s", p.path, p.path[0] != '\0' ? "/" : "", r->name) < 0)
 		return ENOMEM;
 	p.path = path;
-	if (path_omitted(p.b, path, S_ISDIR(r->type)) != OMIT_NOT)
+	if (copy_omits_path(&p.b->copy, path, S_ISDIR(r->type)) != OMIT_NOT)
 		removal_add(p.batch, r->dir, r->name);
 	if (S_ISDIR(r->type) && ++p.depth <= FS_DEPTH_MAX)
 		rc = manifest_each(p.m, r->sum, record_prune, &p);
@@ -141,7 +141,7 @@ note_carry(const struct backup *b, const struct note *n, struct notes *to)
 	}
 	if (asprintf(&path, "%s%s", new_head, n->text + head_len) < 0)
 		return ENOMEM;
-	if (path_omitted(b, path, n->kind == NOTE_LINK) != OMIT_EXCLUDED)
+	if (copy_omits_path(&b->copy, path, n->kind == NOTE_LINK) != OMIT_EXCLUDED)
 		rc = notes_add(to, n->kind, path);
 	free(path);
 	return rc;
@@ -182,7 +182,7 @@ notes_renew(const struct backup *b, struct notes *old)
 		const struct dfs_change *c = &b->diff.changes[i];
 
 		if (c->kind != DFS_REMOVED &&
-		    path_omitted(b, c->path, S_ISDIR(c->type)) == OMIT_RESERVED)
+		    copy_omits_path(&b->copy, c->path, S_ISDIR(c->type)) == OMIT_RESERVED)
 			rc = notes_add(&notes, NOTE_RESERVED, c->path);
 	}
 	notes_fini(old);
@@ -202,6 +202,8 @@ draft_begin(struct backup *b)
 		rc = changes_remove(b, m);
 	if (rc == 0 && walks_all(&b->state))
 		rc = omitted_remove(b, m);
+	if (rc == 0)
+		rc = covered_records_keep(b, m);
 	if (rc == 0)
 		rc = notes_renew(b, manifest_notes(m));
 	if (rc == 0)

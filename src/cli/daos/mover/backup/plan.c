@@ -7,39 +7,19 @@
 #include "cli/daos/mover/backup/backup.h"
 #include "client/dfs/dfs_ext.h"
 
-enum omission
-path_omitted(const struct backup *b, const char *path, bool is_dir)
-{
-	char *above = calloc(1, strlen(path) + 1), name[NAME_MAX + 1];
-	enum omission why = OMIT_NOT;
-
-	for (size_t at = 0; above != NULL && why == OMIT_NOT && path[at] != '\0';) {
-		const size_t len = strcspn(path + at, "/");
-		const bool goes_on = path[at + len] == '/';
-
-		snprintf(name, sizeof(name), "%.*s", (int)len, path + at);
-		why = copy_omits(&b->copy, above, name, is_dir || goes_on);
-		if (why != OMIT_NOT && goes_on)
-			why = OMIT_EXCLUDED;
-		memcpy(above + at, path + at, len + goes_on);
-		at += len + goes_on;
-	}
-	free(above);
-	return why;
-}
-
 /* A rename can move entries into or out of the backup that the diff does not list. A walk finds
  * them. */
 static bool
 change_counts(struct backup *b, struct dfs_change *c)
 {
 	const struct excludes *x = &b->copy.excludes;
-	const bool is_dir = S_ISDIR(c->type), is_in = path_omitted(b, c->path, is_dir) == OMIT_NOT;
+	const bool is_dir = S_ISDIR(c->type),
+		   is_in = copy_omits_path(&b->copy, c->path, is_dir) == OMIT_NOT;
 	bool was_in;
 
 	if (c->old_path == NULL || c->old_path == c->path)
 		return is_in;
-	was_in = path_omitted(b, c->old_path, is_dir) == OMIT_NOT;
+	was_in = copy_omits_path(&b->copy, c->old_path, is_dir) == OMIT_NOT;
 	if (is_in && !was_in && !is_dir && c->kind == DFS_RENAMED) {
 		c->kind = DFS_ADDED;
 		return true;

@@ -136,6 +136,11 @@ older_find(const struct backup *b, const struct dfs_change *c, const struct copy
 		return rc;
 	if (!looks_copied(&was, &there) || (b->dst.is_bucket && key_is_reused(b, c, &was, &there)))
 		return ESTALE;
+	/* The copy that a mount has kept can be older than the base, and its other names must not
+	 * change with this one. */
+	if ((b->old_manifest != NULL && covered_before(b->old_manifest, c->old_path)) ||
+	    (c->data && there.st_nlink > 1 && b->src.mounts.nr > 0 && fs_is_container(&b->dst.fs)))
+		return ESTALE;
 	o->patch.ino = there.st_ino;
 	o->patch.size = (uint64_t)was.st_size;
 	if (c->data)

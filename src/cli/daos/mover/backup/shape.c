@@ -403,7 +403,7 @@ path_remove(struct backup *b, struct cursor *at, const char *path)
 
 	if (rc == 0 &&
 	    ((rc = at->dir.src.fs->ops->stat(&at->dir.src, path_name(path), &st)) == ENOENT ||
-	     (rc == 0 && path_omitted(b, path, S_ISDIR(st.st_mode)) != OMIT_NOT)))
+	     (rc == 0 && copy_omits_path(&b->copy, path, S_ISDIR(st.st_mode)) != OMIT_NOT)))
 		rc = fs_remove(&at->dir.dst, path_name(path), false, &b->removed_nr);
 	if (rc != 0 && !is_absence(rc))
 		backup_fail(b, path, "remove its copy", rc);

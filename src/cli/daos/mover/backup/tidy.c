@@ -18,13 +18,36 @@ struct tidy {
 	uint64_t shared_nr, extra_nr; /* files */
 };
 
+/* Does the entry lead to a mount in the destination, or lie in one without being the backup's? */
+static bool
+belongs_to_mount(const struct backup *b, const struct fs_level *l, const char *name)
+{
+	const size_t len = strlen(l->path);
+	struct record r;
+
+	for (uint32_t i = 0; i < b->dst.mounts.nr; i++) {
+		const char *point = b->dst.mounts.paths[i];
+
+		if (strncmp(point, l->path, len) == 0 && path_is_within(point + len, name))
+			return true;
+		if (path_is_within(l->path, point) && !is_temp_name(name) &&
+		    (b->old_manifest == NULL ||
+		     !manifest_find(b->old_manifest, dir_id_of(l->twin.obj->oid), name, &r)))
+			return true;
+	}
+	return false;
+}
+
 /* What cannot be read in the source stays. The copy reports it. */
 static enum verdict
 entry_judge(struct backup *b, const struct fs_level *l, const struct fs_entry *e)
 {
 	struct stat st;
-	int rc = l->twin.fs->ops->stat(&l->twin, e->name, &st);
+	int rc;
 
+	if (excludes_have_mount(&b->copy.excludes, l->path, e->name))
+		return LEFT_ALONE;
+	rc = l->twin.fs->ops->stat(&l->twin, e->name, &st);
 	if (rc == ETIMEDOUT)
 		b->copy.stopped = rc;
 	if (rc == ENOENT && l->path[0] == '\0' && S_ISDIR(e->st.st_mode) &&
@@ -32,7 +55,7 @@ entry_judge(struct backup *b, const struct fs_level *l, const struct fs_entry *e
 		return LEFT_ALONE;
 	if (rc == ENOENT ||
 	    copy_omits(&b->copy, l->path, e->name, rc == 0 && S_ISDIR(st.st_mode)) != OMIT_NOT)
-		return EXTRA;
+		return belongs_to_mount(b, l, e->name) ? LEFT_ALONE : EXTRA;
 	if (rc != 0)
 		return LEFT_ALONE;
 	return S_ISDIR(st.st_mode) == S_ISDIR(e->st.st_mode) ? SHARED : CONFLICT;
