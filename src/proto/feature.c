@@ -10,6 +10,7 @@ enum { LEVEL_SCOPE = FEATURE_OF_SYSTEM | FEATURE_OF_POOL | FEATURE_OF_CLIENTS };
 
 const struct feature feature_rows[] = {
     {FEAT_LEVEL_7, "release 7", LEVEL_SCOPE, 6},
+    {FEAT_LEVEL_8, "release 8", LEVEL_SCOPE, 7},
 
     {FEAT_NEGOTIATION, "negotiation", FEATURE_OF_SYSTEM},
 

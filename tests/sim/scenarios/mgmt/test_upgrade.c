@@ -170,11 +170,11 @@ body_new(struct sc *sc)
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
 	assert_true(pool_features(sc, pool) & FEAT_FENCING);
-	assert_int_equal(features_layout(pool_features(sc, pool)), 6);
+	assert_int_equal(features_layout(pool_features(sc, pool)), 7);
 	assert_int_equal(features_layout(0), 1);
 	/* What release 6.0.0 has stored keeps its meaning, and only levels were added since. */
 	assert_int_equal(features_layout(FEATURES_OF_6_0_0), 5);
-	assert_int_equal(features_supported(), FEATURES_OF_6_0_0 | FEAT_LEVEL_7);
+	assert_int_equal(features_supported(), FEATURES_OF_6_0_0 | FEAT_LEVEL_7 | FEAT_LEVEL_8);
 	/* A leader of an earlier release does not know a later request. */
 	assert_int_equal(ms_call(sc->admin_ms, OPC_MS_POOL_CREATE - 1, NULL, NULL, NULL, 0),
 			 -DER_NOTSUPPORTED);
