@@ -64,7 +64,7 @@ run=$(mktemp -d "/tmp/$DAOS_POOL/$DAOS_CONT/run.XXXXXX")
 
 # --env preloads the library into the ranks only.
 echo "Running $NRANKS ranks in $run"
-"$mpiexec" -np "$NRANKS" --env LD_PRELOAD="$DAOS_PREFIX/lib64/libpil4dfs.so" "$run/posix_io" "$run" $records
+"$mpiexec" -np "$NRANKS" --env LD_PRELOAD="$DAOS_PRELOAD" "$run/posix_io" "$run" $records
 
 # Read the files again, through the mount. Together they hold consecutive numbers.
 for ((rank = 0; rank < NRANKS; rank++)); do

@@ -2,7 +2,7 @@
 # What a site puts around a job: modules, launch scripts, prologue and epilogue, and the examples.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests modules job_nodes launch_on_nodes
+default_tests modules job_nodes launch_on_nodes clean_up_forms
 full_tests launch_options launch_two_users job_hooks
 default_tests example_job example_programs
 full_tests job_hooks_busy
@@ -65,6 +65,7 @@ modules() {
 		with_modules "module load $module
 			[ \$DAOS_AGENT_DRPC_DIR = $DAOS_AGENT_DRPC_DIR ]
 			[ \$DAOS_PREFIX = $prefix ]
+			[ \$DAOS_PRELOAD -ef $prefix/lib64/libpil4dfs.so ]
 			daos pool query $pool
 			module unload $module
 			[ -z \"\$(env | grep DAOS_ | grep -v -e DAOS_TEST_ -e DAOS_CHECK_INVARIANTS)\$(command -v daos)\" ]"
@@ -173,6 +174,25 @@ launch_on_nodes() { # two nodes, each a mount namespace
 	on a test -e "$dir/ssh"
 	fails_with 'down.invalid' clean-dfuse.sh "$pool:root"
 	not on a mountpoint -q "$dir"
+}
+
+clean_up_forms() { # as the job scripts of other sites end
+	need_users
+	trap leave_tmp_clean EXIT
+	local dir=/tmp/$pool/one form
+	for form in "$pool:one" .. ""; do
+		as_user bash -ec 'launch-dfuse-with-caching.sh "$1:one" --write-behind=all
+			mkdir -p "$2/in"; cd "$2/in"; echo "form $3" >>forms
+			clean-dfuse.sh $3' - "$pool" "$dir" "$form"
+		[ -z "$(mounts_below "/tmp/$pool")" ]
+	done
+	as_user start-dfuse.sh oneScratch --pool "$pool" --cont one -m "$home1/a b/"
+	[ "$(as_user cat "$home1/a b/in/forms" | wc -l)" = 3 ]
+	refuses "name $home1/a b, which holds it" as_user clean-dfuse.sh "$home1/a b/in"
+	refuses "not a mount point of dfuse" clean-dfuse.sh /proc
+	refuses "1 open file" as_user bash -c 'exec 3<"$1/in/forms"; clean-dfuse.sh "$1" 3<&-; exit' - "$home1/a b"
+	as_user bash -ec 'cd "$1"; clean-dfuse.sh "$1"; daos container check "$2" one' - "$home1/a b" "$pool"
+	[ -z "$(mounts_below "$home1")" ]
 }
 
 launch_options() {

@@ -172,6 +172,7 @@ int run_fs_fix_sb(struct cli *cli);
 int run_fs_upgrade(struct cli *cli);
 int run_fs_query(struct cli *cli);
 int run_fs_evict(struct cli *cli);
+int run_fs_unmount(struct cli *cli);
 /*
  * As duns_resolve_path(), which knows only the latest state. This also takes paths below
  * .snapshots/NAME, in the mount of a snapshot, and of the form daos://POOL/CONTAINER@SNAPSHOT.

@@ -559,6 +559,8 @@ const struct cli_cmd daos_fs_cmds[] = {
      fs_set_quota_opts, NULL, run_fs_set_quota, 0, 2},
     {"unlink", NULL, "remove the name of a file or directory that is damaged",
      "[<pool> <container>]", get_opts, NULL, run_unlink, 0, 2},
+    {"unmount", NULL, "make dfuse end, also if working directories are in its mount", "<path>",
+     NULL, NULL, run_fs_unmount, 1, 1},
     {"upgrade", NULL, "give a container the present layout", FS_ARGS, fix_root_opts, NULL,
      run_fs_upgrade, 0, 2},
     {0},

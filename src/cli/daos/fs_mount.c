@@ -1,5 +1,5 @@
 /* Questions to the dfuse that serves a path: which snapshot it shows, and the commands daos
- * filesystem query and evict. */
+ * filesystem query, evict and unmount. */
 #include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
@@ -141,7 +141,7 @@ target_cont_or_snapshot(struct cli *cli, struct target *t)
 	return links_follow_rel_path(cli, t, path);
 }
 
-/* --- query and evict --- */
+/* --- query, evict and unmount --- */
 
 static int
 usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_resident)
@@ -211,4 +211,23 @@ run_fs_evict(struct cli *cli)
 	json_object_set_new(response, "inode", json_integer((json_int_t)st.st_ino));
 	cli_respond(cli, response);
 	return 0;
+}
+
+int
+run_fs_unmount(struct cli *cli)
+{
+	const char *path = cli_arg(cli, 0);
+	struct dfuse_usage u = {0};
+
+	if (getxattr(path, USAGE_XATTR_END, &u, sizeof(u)) < 0)
+		return errno == ENOTSUP || errno == ENODATA
+			   ? cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path)
+			   : cli_fail_errno(cli, errno, "failed to unmount %s%s", path,
+					    errno == EPERM ? ", which another user has mounted"
+							   : "");
+	if (u.open_nr == 0)
+		return 0;
+	return cli_fail(cli, -DER_BUSY,
+			"%s has %" PRIu64 " open file%s; end the programs that use it", path,
+			u.open_nr, u.open_nr == 1 ? "" : "s");
 }

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Unmount what launch-dfuse.sh or start-dfuse.sh mounted: clean-dfuse.sh POOL:CONT [POOL:CONT...]
-# Looks at /tmp/POOL/CONT and /tmp/daos/POOL/CONT, on every node of the job (see job-nodes.sh).
+# Unmount what launch-dfuse.sh or start-dfuse.sh mounted, on every node of the job (see job-nodes.sh).
+# POOL:CONT stands for /tmp/POOL/CONT and /tmp/daos/POOL/CONT. Without an argument, the mount of the working directory is meant.
 set -uo pipefail
 complain() { echo "ERROR: clean-dfuse.sh: $1" >&2; rc=1; }
-usage() { echo "Usage: clean-dfuse.sh POOL:CONT [POOL:CONT...]"; }
-case ${1:-} in -h | --help) usage; exit 0 ;; "") usage >&2; exit 1 ;; esac
+usage() { echo "Usage: clean-dfuse.sh [POOL:CONT | MOUNT-POINT]..."; }
+case ${1:-} in -h | --help) usage; exit 0 ;; esac
 # A copy of this script in another folder uses the installed programs.
 bin=$(dirname "$(realpath "$0")")
 [ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
@@ -12,13 +12,37 @@ bin=$(dirname "$(realpath "$0")")
 # shellcheck source=mount-points.sh
 . "$bin/../share/daos/mount-points.sh" || exit 1
 
+# Print the line of /proc/mounts for a mount of dfuse at the directory $1. It asks no dfuse.
+mount_entry() {
+	local listed
+	listed=$(realpath -m -- "${1%/*}/")/${1##*/}
+	listed=${listed//\\/\\134}
+	grep -sF " ${listed// /\\040} fuse.daos " /proc/mounts
+}
+# Print the mount point of the dfuse mount that holds the absolute path $1.
+mount_above() {
+	local dir=$1
+	while [ -n "$dir" ] && ! mount_entry "$dir" >/dev/null; do dir=${dir%/*}; done
+	[ -n "$dir" ] && echo "$dir"
+}
+
 rc=0
-if [ "$1" != --here ]; then
-	for pc in "$@"; do
-		[[ $pc =~ ^[^:/]+:[^:/]+$ ]] || complain "'$pc' is not of the form POOL:CONT"
+if [ "${1:-}" != --here ]; then
+	if [ $# = 0 ] && here=$(mount_above "$(pwd -P)"); then set -- "$here"; fi
+	[ -n "${1:-}" ] || { usage >&2; exit 1; }
+	mounts=()
+	for arg in "$@"; do
+		if [[ $arg =~ ^[^:/]+:[^:/]+$ ]]; then
+			mounts+=("$arg")
+		elif [[ $arg = */* || -d $arg ]]; then
+			mounts+=("$(realpath -m -- "$arg")")
+		else
+			complain "'$arg' is neither a mount point nor of the form POOL:CONT"
+		fi
 	done
 	[ $rc = 0 ] || exit 1
-	exec "$bin/job-nodes.sh" "$bin/clean-dfuse.sh" --here "$@"
+	[ -z "${PBS_NODEFILE:-}" ] || PBS_NODEFILE=$(realpath -ms -- "$PBS_NODEFILE")
+	cd / && exec "$bin/job-nodes.sh" "$bin/clean-dfuse.sh" --here "${mounts[@]}"
 fi
 shift
 
@@ -28,6 +52,25 @@ servers() {
 	for proc in $(dfuse_processes "$1"); do
 		[ -O "$proc" ] && [ "$proc/ns/mnt" -ef /proc/self/ns/mnt ] && echo "$proc"
 	done
+}
+# Working directories keep the mount $1 busy, and would keep the container open after a lazy unmount. So dfuse is asked to end, which
+# it does only if no file is open. The kernel tells it of a closed file a moment late. Prints the reason of a failure.
+unmount_busy() {
+	local listed=${1//\\/\\134} err holders
+	! grep -qF " ${listed// /\\040}/" /proc/mounts || { echo "another file system is mounted inside it; unmount that first"; return 1; }
+	for _ in {1..10}; do
+		err=$("$bin/daos" filesystem unmount "$1" 2>&1) && break
+		sleep 0.1
+	done
+	for _ in {1..1500}; do
+		mount_entry "$1" >/dev/null || return 0
+		[ -z "$err" ] || break
+		sleep 0.02
+	done
+	holders=$(find /proc/[0-9]*/fd -lname "$1/*" 2>/dev/null | cut -d / -f 3 | uniq | head -n 5 | xargs)
+	err=${err#ERROR: daos: }
+	echo "${err:-it is busy; leave its directories}${holders:+ (process ${holders// /, })}"
+	return 1
 }
 # Unmount $1 and wait until dfuse has closed the container, so that the caller can destroy it at once.
 unmount() {
@@ -39,7 +82,8 @@ unmount() {
 	elif [[ $("$bin/daos" filesystem query "$1" 2>/dev/null) = *Losses:* ]]; then # another sync has got the error
 		complain "delayed changes in $1 are lost; the log of dfuse, or syslog, names the files"
 	fi
-	err=$(fusermount3 -u "$1" 2>&1) || { complain "cannot unmount $1: $err"; return; }
+	err=$(LC_ALL=C fusermount3 -u "$1" 2>&1) || { [[ $err = *busy* ]] && err=$(unmount_busy "$1"); } ||
+		{ complain "cannot unmount $1: $err"; return; }
 	for proc in $procs; do
 		for _ in {1..100}; do [ ! -e "$proc/exe" ] || sleep 0.02; done
 		if [ -e "$proc/exe" ] && err=$(mount_survivor "$1" "$device"); then
@@ -52,10 +96,15 @@ unmount() {
 	mount_point_remove "$1"
 }
 
-for pc in "$@"; do
-	pool=${pc%%:*} cont=${pc#*:} found=0 reason=""
-	for dir in "/tmp/$pool/$cont" "/tmp/daos/$pool/$cont"; do
-		entry=$(grep -sF " $(realpath -m "${dir%/*}")/$cont fuse" /proc/mounts) || continue
+for arg in "$@"; do
+	dirs=("/tmp/${arg/://}" "/tmp/daos/${arg/://}") found=0
+	reason="$arg is mounted neither at ${dirs[0]} nor at ${dirs[1]}; name its mount point if it is elsewhere"
+	if [[ $arg = /* ]]; then
+		dirs=("$arg") reason="$arg is not a mount point of dfuse; 'mount | grep dfuse' lists those"
+		if top=$(mount_above "$arg"); then reason="$arg is not a mount point; name $top, which holds it"; fi
+	fi
+	for dir in "${dirs[@]}"; do
+		entry=$(mount_entry "$dir") || continue
 		if [[ $EUID != 0 && $entry =~ user_id=([0-9]+) && ${BASH_REMATCH[1]} != "$EUID" ]]; then
 			reason="$dir is a mount of user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); only that user can unmount it"
 			continue
@@ -63,6 +112,6 @@ for pc in "$@"; do
 		found=1
 		unmount "$dir"
 	done
-	[ $found = 1 ] || complain "${reason:-$pc is mounted neither at /tmp/$pool/$cont nor at /tmp/daos/$pool/$cont}"
+	[ $found = 1 ] || complain "$reason"
 done
 exit $rc

@@ -5,8 +5,8 @@ set -uo pipefail
 # Options for every mount. In your own copy of this script, write for example (-o multi-user --write-behind=all).
 dfuse_options=()
 
-die() { echo "ERROR: launch-dfuse.sh: $1" >&2; exit 1; }
-usage() { echo "Usage: launch-dfuse.sh POOL:CONT [POOL:CONT...] [further dfuse options]"; }
+die() { echo "ERROR: ${0##*/}: $1" >&2; exit 1; }
+usage() { echo "Usage: ${0##*/} POOL:CONT [POOL:CONT...] [further dfuse options]"; }
 # A copy of this script in another folder uses the installed programs.
 bin=$(dirname "$(realpath "$0")")
 [ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||

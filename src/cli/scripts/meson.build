@@ -7,6 +7,11 @@ foreach script : [
   configure_file(input: script, output: script, configuration: paths,
     install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
 endforeach
+# Other sites' names of the same script. Its mounts cache, and allow shared mappings.
+foreach name : ['launch-dfuse-with-caching.sh', 'launch-dfuse_user_clush.sh']
+  configure_file(input: 'launch-dfuse.sh', output: name, configuration: paths,
+    install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
+endforeach
 install_data('job-nodes.sh', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
 install_data('job-hooks.sh', 'mount-points.sh', install_dir: 'share/daos', install_mode: 'rw-r--r--')
 

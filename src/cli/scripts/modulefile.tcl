@@ -4,7 +4,7 @@
 module-whatis "DAOS in C @version@: commands, libraries and the address of the agent"
 proc ModulesHelp {} {
     puts stderr "Puts the DAOS commands, manual pages, headers, libraries and pydaos into the search paths,"
-    puts stderr "and sets DAOS_PREFIX and DAOS_AGENT_DRPC_DIR. See daos-agent-dir.sh(1)."
+    puts stderr "and sets DAOS_PREFIX, DAOS_PRELOAD and DAOS_AGENT_DRPC_DIR. See daos-agent-dir.sh(1)."
 }
 
 # An installation that was moved as a whole is found from this file.
@@ -20,6 +20,7 @@ if {[module-info mode load] && [is-loaded @other@]} {
 }
 
 setenv DAOS_PREFIX $prefix
+setenv DAOS_PRELOAD $prefix/@libdir@/libpil4dfs.so
 # PYTHONPATH would hide the wheel in an active virtual environment.
 set has_wheel [expr {[module-info mode load] && [info exists env(VIRTUAL_ENV)] &&
     [llength [glob -nocomplain -directory $env(VIRTUAL_ENV) lib/python*/site-packages/pydaos]] > 0}]

@@ -3,11 +3,20 @@
 # Creates DIR if missing, write-protected, so that it takes no files without the mount. Exit 0 once the mount works.
 set -uo pipefail
 die() { echo "ERROR: start-dfuse.sh: $1" >&2; exit 1; }
-usage() { echo "Usage: start-dfuse.sh [--shared-dir] -m DIR --pool POOL --cont CONT [further dfuse options]"; }
+usage() { echo "Usage: start-dfuse.sh [SYSTEM] [--shared-dir] -m DIR --pool POOL --cont CONT [further dfuse options]"; }
 # A copy of this script in another folder uses the installed programs.
 bin=$(dirname "$(realpath "$0")")
 [ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
 	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
+
+# Some sites name the agent first, which is then the one in /run/daos_agent_SYSTEM or that of a module.
+if [[ ${1:-} =~ ^[[:alnum:]][[:alnum:]_-]*$ ]]; then
+	case $1 in perf | daos_perf) module=daos_perf ;; *) module=daos ;; esac
+	agent=/run/daos_agent_$1
+	[ -d "$agent" ] || agent=$("$bin/daos-agent-dir.sh" $module) || exit 1
+	export DAOS_AGENT_DRPC_DIR=$agent
+	shift
+fi
 
 dir="" pool="" cont="" shared=0
 rest=()
@@ -69,4 +78,5 @@ else
 	# shellcheck disable=SC2174 # the mode is for the mount point alone
 	mkdir -p -m "$(printf %o $((0555 & ~0$(umask))))" -- "$dir" || die "cannot create $dir"
 fi
+[[ $dir = /*[!/] ]] || dir=$real # clean-dfuse.sh finds the process by this argument
 exec "$bin/dfuse" -m "$dir" --pool "$pool" --cont "$cont" "${rest[@]}"

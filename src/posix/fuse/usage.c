@@ -1,11 +1,13 @@
-/* dfuse's side of `daos filesystem query` and `daos filesystem evict`. */
+/* dfuse's side of `daos filesystem query`, `evict` and `unmount`. */
 #include "client/duns/usage.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/takeover/takeover.h"
 
 struct eviction {
 	struct notice notice;
@@ -27,7 +29,8 @@ node_add(struct node *n, void *arg)
 	c->usage->resident |= node_ino(n) == c->ino;
 }
 
-static void
+/* Returns the number of open files. */
+static uint64_t
 usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size)
 {
 	struct dfuse_usage u = {.loss_nr = d->loss_nr};
@@ -38,6 +41,7 @@ usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size)
 	nodes_visit(d, node_add, &(struct census){&u, ino});
 	fuse_reply_buf(req, (const char *)&u,
 		       size < sizeof(u) ? offsetof(struct dfuse_usage, loss_nr) : sizeof(u));
+	return u.open_nr;
 }
 
 static void
@@ -53,6 +57,20 @@ evict(struct dfuse *d, struct notice *notice)
 	usage_reply(d, notice->req, 0, 0);
 }
 
+/* As SIGTERM does, which the mount of a job ignores. */
+static void
+end_unless_used(struct dfuse *d, fuse_req_t req, size_t size)
+{
+	uid_t caller = fuse_req_ctx(req)->uid;
+
+	if (caller != 0 && caller != geteuid()) {
+		fuse_reply_err(req, EPERM);
+	} else if (usage_reply(d, req, 0, size) == 0) {
+		state_get()->ending = true;
+		serve_end(d);
+	}
+}
+
 void
 usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 {
@@ -61,6 +79,8 @@ usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 
 	if (size < offsetof(struct dfuse_usage, loss_nr)) {
 		fuse_reply_err(req, ERANGE);
+	} else if (strcmp(name, USAGE_XATTR_END) == 0) {
+		end_unless_used(d, req, size);
 	} else if (strcmp(name, USAGE_XATTR_EVICT) != 0) {
 		usage_reply(d, req, strtoull(name + strlen(USAGE_XATTR), NULL, 10), size);
 	} else if ((e = malloc(sizeof(*e))) == NULL) {
