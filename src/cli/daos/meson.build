@@ -13,7 +13,7 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'mover/manifest/read.c', 'mover/manifest/record.c', 'mover/manifest/write.c',
   'mover/backup/draft.c', 'mover/backup/inspect.c', 'mover/backup/plan.c', 'mover/backup/run.c', 'mover/backup/snapshots.c',
   'mover/backup/backup.c', 'mover/backup/lock.c', 'mover/backup/send.c', 'mover/backup/shape.c', 'mover/backup/state.c',
-  'mover/backup/tidy.c', 'mover/links.c',
+  'mover/backup/tidy.c', 'mover/links.c', 'mover/owners.c',
   remote_link_files, 'mover/remote/spawn.c', 'mover/side_remote.c', 'mover/whole.c',
   'mover/backup/claim.c', 'mover/backup/history.c', 'mover/copy_place.c', 'mover/copy_source.c', 'mover/inodes.c', 'mover/parts.c', 'mover/s3/list.c', 'mover/s3/source.c', 'mover/s3/versions.c',
   'mover/move/attributes.c', 'mover/move/container.c', 'mover/move/destination.c', 'mover/move/files.c', 'mover/move/ledger.c',

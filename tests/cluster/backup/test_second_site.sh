@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests far_backup
-full_tests far_stale_child
+full_tests far_stale_child far_owners far_owners_added stored_owners
 full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
 
 far=site2.invalid:daos://tank
@@ -211,7 +211,94 @@ far_other_user() {
 	said '.copy_stats.bytes_written == 0'
 	daos filesystem copy --src "$far/theirs" --dst theirs --remote-program "$there"
 	diff -r owned theirs
-	[ "$(stat -c '%U %G %a' theirs/program)" = "$user2 $user2 755" ]
+	[ "$(stat -c '%U %G %a' theirs/program)" = "$user1 $user1 755" ]
+}
+
+lab_fill() { # lab_fill DIRECTORY
+	chown 4000:7000 "$1"
+	install -d -o 4001 -g 7000 -m 2770 "$1/lab"
+	install -d -o 4003 -g 7001 -m 0 "$1/shut"
+	echo data >"$1/lab/data"
+	chown 4002:7000 "$1/lab/data"
+	chmod 200 "$1/lab/data"
+	ln "$1/lab/data" "$1/second_name"
+	ln -s lab "$1/link"
+	mkfifo "$1/fifo"
+	chown -h 4004:7002 "$1"/{link,fifo}
+	install -m 6755 /dev/null "$1/program"
+}
+owners() { (cd "$1" && find . -name .daos-backup -prune -o -printf '%p %U:%G %m\n' | sort); }
+as_account() { export DAOS_REMOTE_PROGRAM="setpriv --reuid=$user2 --regid=$user2 --init-groups ${1:-}daos_remote"; }
+owners_come_back() { # owners_come_back DIRECTORY SOURCE
+	rm -rf back
+	daos filesystem copy --src "$2" --dst back --keep-set-id -j >said
+	said '.notices == []'
+	diff <(owners "$1") <(owners back)
+}
+
+far_owners() {
+	local first
+	need_users
+	as_account
+	mounted tank lab
+	lab_fill lab
+	first=$(backup -j lab "$far/lab_far" | jq -r .response.snapshot)
+	owners_come_back lab "$far/lab_far"
+	chown 4005 lab/second_name lab/shut
+	chgrp 7003 lab
+	mv lab/lab lab/renamed
+	backup lab "$far/lab_far"
+	backup lab "$far/lab_far" --check
+	owners_come_back lab "$far/lab_far"
+	owners_come_back lab/renamed "$far/lab_far/renamed"
+	daos filesystem restore --snap "$first" --path "$far/lab_far/lab/data" --dst data
+	[ "$(stat -c '%u:%g %a' data)" = "4002:7000 200" ]
+
+	says 'program: the copy gets no set-id bits' daos filesystem copy --src "$far/lab_far" --dst wary
+	[ "$(stat -c %a wary/{program,renamed} | xargs)" = "755 2770" ]
+	# Without a manifest, the other site must not get further.
+	unset DAOS_REMOTE_PROGRAM
+	install -m 6755 /dev/null program
+	setfattr -n security.capability -v 0x0100000280000000000000000000000000000000 program
+	daos filesystem copy --src program --dst "$far/home"
+	says 'gets no capabilities' daos filesystem copy --src "$far/home/program" --dst planted
+	[ "$(stat -c %a planted)" = 755 ]
+	not getfattr -n security.capability planted
+	unmount "$work/lab"
+}
+
+far_owners_added() { # the second site has release 7, which also makes two runs and verifies the result
+	local uid
+	need_users
+	need_release e77f1351 "${DAOS_TEST_7_0_0:-}"
+	cp -a "$old" release # the account may be unable to read the original
+	trap 'release/bin/daos-local remove --dir "$work/older"' EXIT
+	release/bin/daos-local start --dir "$work/older" --mount "$work/aged" --port $((port + 1)) --ranks 1 --size 1GiB
+	command dmg -o older/etc/daos_control.yml pool update-acl tank -e "A::$user2@:rw"
+	export DAOS_AGENT_DRPC_DIR=$work/older/run/agent
+	as_account "$work/release/bin/"
+	lab_fill aged
+	for uid in 5001 5002; do
+		chown $uid aged/second_name
+		"$old/bin/daos" filesystem backup aged "$far/aged_far"
+		says 'does not record owners' backup aged "$far/aged_far" --check
+		backup -j aged "$far/aged_far" >said
+		said '.complete and .copy_stats.bytes_written == 0'
+		owners_come_back aged "$far/aged_far"
+		"$old/bin/daos" -j filesystem copy --src "$far/aged_far" --dst nowhere --dry-run --verify >said
+		said '.notices == []'
+	done
+	backup -j aged "$far/aged_far" >said
+	said '.copy_stats.num_files == 0'
+}
+
+stored_owners() {
+	mkdir sample expected
+	tar -C sample --numeric-owner -xpf "$root/tests/formats/backup/owners.tar.xz"
+	lab_fill expected
+	chmod 755 expected
+	owners_come_back expected sample
+	says 'gets no set-id bits' daos filesystem copy --src sample --dst sample.back
 }
 
 far_public_api() { # DAOS's libraries must have every symbol that the child needs

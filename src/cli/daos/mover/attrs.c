@@ -129,6 +129,12 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 
 		if (!(p->copy->moves || xattr_travels(name)) || source_drops(p, name))
 			continue;
+		if (strcmp(name, "security.capability") == 0 &&
+		    privileges_are_withheld(p->copy, p->src->fs, p->record)) {
+			copy_notice(p->copy, p->dir, p->name,
+				    "the copy gets no capabilities" SET_ID_ADVICE);
+			continue;
+		}
 		if (link_would_hide(p->dst, name) && !link_would_hide(p->src, name)) {
 			copy_notice(p->copy, p->dir, p->name,
 				    "the link is not copied, because it would hide the files that "

@@ -77,6 +77,8 @@ attrs_check(const struct attr_pair *p)
 {
 	int rc = p->copy->ignore_unsupported ? 0 : attrs_compare(p->copy, p->st, p->src, p->dst);
 
+	if (rc == 0 && S_ISDIR(p->st->st_mode) && owner_differs(p->dir->owner, p->st))
+		rc = EBADMSG;
 	if (rc == EBADMSG)
 		copy_finding(p->copy, "altered", p->dir->path, p->name);
 	return rc == EBADMSG ? 0 : rc;
@@ -125,7 +127,9 @@ item_check(struct file_pair *pair, const struct stat *there, const char *target)
 		copy_finding(c, "unlisted", item->dir->path, item->entry->name);
 		return 0;
 	}
-	if (rc == 0 && inode_is_shared(c, &item->entry->st, there)) {
+	if (rc == 0 &&
+	    (inode_is_shared(c, &item->entry->st, there) ||
+	     (item->record != NULL && owner_differs(item->record->owner, &item->entry->st)))) {
 		copy_finding(c, "altered", item->dir->path, item->entry->name);
 		return 0;
 	}

@@ -361,6 +361,7 @@ copy_run(struct run *r)
 {
 	int rc = copy_init(r->cli, &r->copy);
 
+	r->copy.keeps_set_id = cli_flag(r->cli, "keep-set-id");
 	r->copy.src_fs = &r->src.fs;
 	r->copy.dst_fs = &r->dst.fs;
 	if (rc == 0)

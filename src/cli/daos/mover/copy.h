@@ -36,6 +36,7 @@ struct copy {
 	bool corrects;     /* an earlier release may have confused the files of the destination */
 	bool moves;        /* every owner, attribute and name arrives, or that is an error */
 	bool keeps_layout; /* struct fs_layout */
+	bool keeps_set_id; /* also of files from another site */
 	bool
 	    dry; /* nothing is written; a node of the destination that is not open does not exist */
 	bool checks; /* with dry: every difference is a finding */
@@ -62,6 +63,7 @@ struct copy {
 	_Atomic uint64_t done_nr;     /* entries, whatever became of them */
 	_Atomic uint64_t moved_bytes; /* written */
 	_Atomic uint64_t done_bytes;  /* also in holes and unchanged files */
+	_Atomic bool told_of_owners;  /* that the backup lacks them */
 	_Atomic int stopped;          /* the error after which no entry is begun; 0: none */
 
 	pthread_mutex_t report_lock; /* guards the rest */
@@ -79,10 +81,11 @@ struct copy {
 /* A directory of the source, and its counterpart. */
 struct copy_dir {
 	struct fs_node src, dst;
-	char *path;              /* below the top, with a slash at its end; "" for the top */
-	bool is_new;             /* this run has created dst, so it holds nothing yet */
-	uint64_t id;             /* in the manifest; 0: none */
-	struct fs_layout layout; /* of the source */
+	char *path;                /* below the top, with a slash at its end; "" for the top */
+	bool is_new;               /* this run has created dst, so it holds nothing yet */
+	uint64_t id;               /* in the manifest; 0: none */
+	struct fs_layout layout;   /* of the source */
+	struct record_owner owner; /* in the manifest */
 };
 
 /* An older version of a file that the destination has, and where the two differ. */
@@ -195,6 +198,22 @@ bool whole_may_fit(const struct copy_item *item);
 /* Try that with the open source. After false the destination is as it was. */
 bool whole_send(struct file_pair *pair, const char *temp);
 
+/* --- owners.c --- */
+
+#define SET_ID_ADVICE                                                                              \
+	", because the other site could have added them; --keep-set-id trusts that site"
+
+/* Return what a backup records of an entry's owner, group and mode. */
+struct record_owner owner_to_record(const struct copy *c, const struct stat *st);
+/* Tell whether an owner is recorded, and st has another owner, group or mode. */
+bool owner_differs(struct record_owner recorded, const struct stat *st);
+/* Replace the attributes that an entry has in a backup with the recorded ones. */
+void owner_restore(const struct copy *c, struct record_owner recorded, struct stat *st);
+/* The same for an item, which also loses the set-id bits that it must not get. */
+void item_owner_restore(const struct copy_item *item, struct stat *st);
+/* Tell whether a copy of this file must lack set-id bits and capabilities. r may be NULL. */
+bool privileges_are_withheld(const struct copy *c, const struct fs *src, const struct record *r);
+
 /* --- inodes.c --- */
 
 /* Is the destination's file already the copy of another? If not, it counts as src's copy from now
@@ -285,6 +304,7 @@ struct attr_pair {
 	const struct stat *st;
 	const struct fs_node *src, *dst;
 	const char *special;
+	const struct record *record; /* of a file; may be NULL */
 };
 /* Give dst the owner, extended attributes, mode and times of the source. */
 int attrs_copy(const struct attr_pair *pair);

@@ -37,6 +37,13 @@ dir_id_of(daos_obj_id_t oid)
 int
 dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded)
 {
+	struct record top;
+
+	if (c->checks && c->manifest != NULL && dir->path[0] == '\0' &&
+	    manifest_find(c->manifest, 0, "", &top))
+		recorded = &top;
+	if (recorded != NULL && S_ISDIR(recorded->type))
+		dir->owner = recorded->owner;
 	if (c->from_backup && recorded != NULL && S_ISDIR(recorded->type)) {
 		dir->id = recorded->sum;
 		dir->layout = recorded->layout;
@@ -55,7 +62,16 @@ dir_record(struct copy *c, const struct copy_dir *dir)
 	struct record r = {.type = S_IFDIR, .sum = dir->id, .layout = dir->layout};
 	const size_t len = strlen(dir->path);
 	struct dfs_known known;
+	struct stat st;
+	int rc;
 
+	if (c->dst_fs->remote != NULL) {
+		rc = dir->src.fs->ops->stat(&dir->src, NULL, &st);
+		if (rc == 0)
+			r.owner = owner_to_record(c, &st);
+		else
+			copy_fail(c, dir, "", "read its attributes", rc);
+	}
 	if (len > 0) {
 		const char *slash = memrchr(dir->path, '/', len - 1);
 		const char *name = slash != NULL ? slash + 1 : dir->path;
@@ -89,11 +105,13 @@ dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct 
 int
 dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st)
 {
+	struct stat wanted = *st;
 	const struct attr_pair pair = {
-	    .copy = c, .dir = dir, .name = "", .st = st, .src = &dir->src, .dst = &dir->dst};
+	    .copy = c, .dir = dir, .name = "", .st = &wanted, .src = &dir->src, .dst = &dir->dst};
 	struct fs_layout layout = dir->layout;
 	int rc = 0;
 
+	owner_restore(c, dir->owner, &wanted);
 	if (c->dry)
 		return c->checks && dir->dst.fs != NULL ? attrs_check(&pair) : 0;
 	layout.oclass = 0; /* that of an existing directory cannot change */

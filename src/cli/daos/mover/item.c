@@ -50,6 +50,7 @@ attrs_of(struct file_pair *pair, const char *special)
 	    .src = &pair->src,
 	    .dst = special != NULL ? &item->dir->dst : &pair->dst,
 	    .special = special,
+	    .record = item->record,
 	});
 }
 
@@ -505,10 +506,13 @@ item_finish(struct file_pair *pair)
 {
 	const struct copy_item *item = pair->item;
 	const struct stat *st = &item->entry->st;
+	struct record r = {.dir = item->dir->id,
+			   .type = st->st_mode & S_IFMT,
+			   .size = (uint64_t)st->st_size,
+			   .owner = owner_to_record(item->copy, st)};
 	const bool records = item->copy->backs_up && !item->unrecorded &&
-			     (item->record == NULL || pair->version[0] != '\0');
-	struct record r = {
-	    .dir = item->dir->id, .type = st->st_mode & S_IFMT, .size = (uint64_t)st->st_size};
+			     (item->record == NULL || pair->version[0] != '\0' ||
+			      (r.owner.known && !item->record->owner.known));
 	int rc = records && S_ISREG(st->st_mode) ? source_open(pair) : 0;
 
 	if (rc != 0)
@@ -529,13 +533,18 @@ item_finish(struct file_pair *pair)
 }
 
 bool
-item_copy(const struct copy_item *item)
+item_copy(const struct copy_item *found)
 {
-	const struct stat *st = &item->entry->st;
+	struct fs_entry entry = *found->entry;
+	struct copy_item wanted = *found, *item = &wanted;
+	const struct stat *st = &entry.st;
 	struct file_pair pair = {.item = item};
 	struct copy *c = item->copy;
-	int rc = item_run(&pair);
+	int rc;
 
+	item_owner_restore(found, &entry.st);
+	item->entry = &entry;
+	rc = item_run(&pair);
 	if (rc == 0 && !c->dry)
 		rc = item_finish(&pair);
 	fs_close(&pair.src);

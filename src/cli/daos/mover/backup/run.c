@@ -58,6 +58,7 @@ state_lock(struct backup *b, struct lock *lock)
 		b->state = known;
 		return cli_fail(b->cli, -DER_BUSY, "another backup has taken over %s", b->dst.text);
 	}
+	b->state.has_owners &= b->dst.is_remote;
 	if (b->keep_nr != 0)
 		b->state.keep_nr = (uint32_t)b->keep_nr;
 	return rc == 0 ? 0 : dst_fail(b, rc);
@@ -102,6 +103,9 @@ run_create(struct backup *b)
 	const struct backup_state before = *s;
 	int rc = b->copy.part_nr == 1 ? destination_snapshot(b) : 0;
 
+	if (b->dst.is_remote && !s->has_owners && s->base != 0) /* a walk adds them */
+		s->doubt = MAX(s->doubt, DOUBT_NAMES);
+	s->has_owners = b->dst.is_remote;
 	s->step = STEP_DETACH;
 	s->target_doubt = DOUBT_NONE;
 	s->parts[0] = '\0';

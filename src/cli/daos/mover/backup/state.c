@@ -33,10 +33,11 @@ state_encode(const struct backup_state *s)
 		      (json_int_t)s->file_nr, "target", hex_json(s->target), "step", (int)s->step,
 		      "target_doubt", (int)s->target_doubt, "parts", s->parts, "keep",
 		      (int)s->keep_nr);
-	json_object_update_new(
-	    o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b}", "manifest", hex_json(s->manifest), "draft",
-			 hex_json(s->draft), "saved", (json_int_t)time(NULL), "overdue", s->overdue,
-			 "suspect", s->is_suspect, "unversioned", s->lacks_versions));
+	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b,s:b}", "manifest",
+					    hex_json(s->manifest), "draft", hex_json(s->draft),
+					    "saved", (json_int_t)time(NULL), "overdue", s->overdue,
+					    "suspect", s->is_suspect, "unversioned",
+					    s->lacks_versions, "owners", s->has_owners));
 	text = json_dumps(o, JSON_INDENT(2));
 	json_decref(o);
 	return text;
@@ -89,6 +90,7 @@ state_decode(json_t *o, struct backup_state *s)
 				  .version = version < STATE_VERSION ? version : 0,
 				  .is_suspect = suspect,
 				  .lacks_versions = json_is_true(json_object_get(o, "unversioned")),
+				  .has_owners = json_is_true(json_object_get(o, "owners")),
 				  .step = step,
 				  .target_doubt = target_doubt};
 	snprintf(s->source, sizeof(s->source), "%s", source);

@@ -47,6 +47,8 @@ struct backup_state {
 	uint64_t draft;                   /* the manifest of what the destination has of target */
 	int64_t saved_s;                  /* wall-clock time */
 	bool overdue; /* its parts have stayed away, and those of the next backup have come */
+	bool
+	    has_owners; /* in the records of the draft or the manifest; release 7 drops this flag */
 	bool lacks_versions; /* it is in such a bucket, and the user has been told */
 
 	/* That of an earlier release, until a run of this one begins; else 0. A release refuses the

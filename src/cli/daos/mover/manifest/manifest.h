@@ -12,6 +12,14 @@
 
 enum { RECORD_VERSION_SIZE = 128 };
 
+/* Only a backup to a second site records this. */
+struct record_owner {
+	bool known;
+	uid_t uid;
+	gid_t gid;
+	mode_t mode; /* without the type */
+};
+
 /* The key is dir and name. That of the top is 0 and "". */
 struct record {
 	uint64_t dir; /* an id that a rename does not change */
@@ -21,6 +29,7 @@ struct record {
 	uint64_t sum; /* of a file's data or a link's target; of a directory its id */
 	struct fs_layout layout;
 	char version[RECORD_VERSION_SIZE]; /* of its object in a bucket; "": not known */
+	struct record_owner owner;         /* a record with a version has none */
 };
 
 /* Records in any order. Of two with one key, the later counts. Zero-initialise. */

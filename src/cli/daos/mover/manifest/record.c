@@ -1,25 +1,59 @@
 /* Records and notes in memory. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cli/daos/mover/manifest/manifest_internal.h"
 
-enum { HAS_VERSION = 0x80 }; /* in the byte of the type */
+/* The owner is stored as text in place of a version, where release 7 ignores it. A second site with
+ * that release can therefore still verify and restore the backup. */
+#define OWNER_PREFIX "owner"
+
+enum { HAS_TEXT = 0x80 }; /* in the byte of the type */
+
+static struct record_owner
+owner_parse(const char *text)
+{
+	static const struct record_owner none;
+	unsigned long v[3];
+
+	if (strncmp(text, OWNER_PREFIX, strlen(OWNER_PREFIX)) != 0)
+		return none;
+	text += strlen(OWNER_PREFIX);
+	for (int i = 0; i < 3; i++) {
+		char *end;
+
+		if (*text != ':')
+			return none;
+		v[i] = strtoul(text + 1, &end, i < 2 ? 10 : 8);
+		if (end == text + 1 || v[i] > UINT32_MAX)
+			return none;
+		text = end;
+	}
+	return (struct record_owner){
+	    .known = true, .uid = v[0], .gid = v[1], .mode = v[2] & ALLPERMS};
+}
 
 void
 record_encode(struct codec_wr *w, const struct record *r)
 {
+	char owner[RECORD_VERSION_SIZE];
+	const char *text = r->owner.known ? owner : r->version;
+
+	if (r->owner.known)
+		snprintf(owner, sizeof(owner), OWNER_PREFIX ":%u:%u:%o", r->owner.uid, r->owner.gid,
+			 r->owner.mode);
 	codec_wr_u64(w, r->dir);
 	codec_wr_str(w, r->name);
-	codec_wr_u8(w, IFTODT(r->type) | (r->version[0] != '\0' ? HAS_VERSION : 0));
+	codec_wr_u8(w, IFTODT(r->type) | (text[0] != '\0' ? HAS_TEXT : 0));
 	codec_wr_varint(w, r->size);
 	codec_wr_u64(w, r->sum);
 	codec_wr_varint(w, r->layout.oclass);
 	codec_wr_varint(w, r->layout.default_oclass);
 	codec_wr_varint(w, r->layout.chunk_bytes);
 	codec_wr_varint(w, r->layout.ctime_ns);
-	if (r->version[0] != '\0')
-		codec_wr_str(w, r->version);
+	if (text[0] != '\0')
+		codec_wr_str(w, text);
 }
 
 void
@@ -30,7 +64,7 @@ record_decode(struct codec_rd *rd, struct record *ret)
 	ret->dir = codec_rd_u64(rd);
 	codec_rd_str(rd, ret->name, sizeof(ret->name));
 	type = codec_rd_u8(rd);
-	ret->type = DTTOIF(type & ~HAS_VERSION);
+	ret->type = DTTOIF(type & ~HAS_TEXT);
 	ret->size = codec_rd_varint(rd);
 	ret->sum = codec_rd_u64(rd);
 	ret->layout.oclass = (uint32_t)codec_rd_varint_max(rd, UINT32_MAX);
@@ -38,8 +72,11 @@ record_decode(struct codec_rd *rd, struct record *ret)
 	ret->layout.chunk_bytes = codec_rd_varint(rd);
 	ret->layout.ctime_ns = codec_rd_varint(rd);
 	ret->version[0] = '\0';
-	if ((type & HAS_VERSION) != 0)
+	if ((type & HAS_TEXT) != 0)
 		codec_rd_str(rd, ret->version, sizeof(ret->version));
+	ret->owner = owner_parse(ret->version);
+	if (ret->owner.known)
+		ret->version[0] = '\0';
 }
 
 int
