@@ -43,7 +43,7 @@ struct il_directory {
 	struct il_object object;
 	daos_obj_id_t oid;
 	uint32_t mode, uid, gid;
-	bool may_change;  /* the pool lets libraries change them */
+	bool may_change;  /* the mount is writable */
 	bool stores_time; /* the request of a change also stores the directory's time */
 	/* The directory and its ancestors, as far as delegations cover their entries. */
 	uint32_t step_nr;

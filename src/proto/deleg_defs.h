@@ -44,7 +44,7 @@ enum deleg_req_flags {
 	DELEG_NEW = 1 << 1,      /* GET: nobody else knows of the directory yet */
 	DELEG_RECLAIM = 1 << 2,  /* GET: the session had the delegation, and has changes to store */
 	DELEG_AT_ONCE = 1 << 3,  /* WAIT: only renew */
-	DELEG_EXTENDED = 1 << 4, /* request and reply have the fields of FEAT_DELEGATIONS */
+	DELEG_EXTENDED = 1 << 4, /* request and reply have the fields that name a user */
 	DELEG_BRIEF = 1 << 5,    /* GET at a home: for DELEG_BRIEF_MS, without WAIT or RELEASE */
 	DELEG_PART = 1 << 6,     /* GET: only that part of a directory whose key is given */
 	/* GET with DELEG_WRITE: the caller asks every group of a widened directory. */
@@ -102,7 +102,7 @@ deleg_is_home(daos_obj_id_t oid)
 
 /*
  * Return the id of a part. A part of a directory is one entry, with the name "" its time, or with
- * "." the number of its subdirectories (FEAT_DIRECTORIES). It has an id, whose lo is its key. The
+ * "." the number of its subdirectories. It has an id, whose lo is its key. The
  * base and the extension of a directory give the same ids.
  */
 static inline daos_obj_id_t

@@ -1,6 +1,6 @@
 /*
  * What a request about a directory entry tells the target's table of delegations, at no further
- * cost (server/object/delegation/README.md). It needs FEAT_DELEGATIONS.
+ * cost (server/object/delegation/README.md).
  */
 #ifndef PROTO_DELEG_NOTE_H
 #define PROTO_DELEG_NOTE_H
@@ -10,15 +10,15 @@
 enum deleg_note_flags {
 	/* A fetch or an update: grant the open delegation of the dkey, whatever the outcome. */
 	NOTE_OPENS = 1 << 0,
-	/* A punch or a commit: -DER_EXIST if another user may have a punched dkey open. With
-	 * FEAT_LEVEL_7 the same holds for the dkey of a conditional update. */
+	/* A punch or a commit: -DER_EXIST if another user may have a punched dkey open. The
+	 * same holds for the dkey of a conditional update. */
 	NOTE_UNOPENED = 1 << 1,
 	/* A commit that removes a name: its updates may use the room that is kept for removals. */
 	NOTE_REMOVES = 1 << 2,
 	NOTE_RENAMES = 1 << 3,  /* the same, but only in the data tier */
-	NOTE_OF_FILES = 1 << 4, /* none of its names is that of a directory (FEAT_DIRECTORIES) */
+	NOTE_OF_FILES = 1 << 4, /* none of its names is that of a directory */
 	/* A read of a directory or its header: -DER_BUSY unless the target has given the caller's
-	 * session a delegation of the directory, by this grant or a later one (FEAT_LEVEL_7). */
+	 * session a delegation of the directory, by this grant or a later one. */
 	NOTE_COVERED = 1 << 5,
 	NOTE_FLAGS = 63,
 };

@@ -84,12 +84,8 @@ _Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
 #define SET_ID_LEASE_MS (DELEG_LEASE_MS * 5 / 3)
 /* Without delegations: an orphan with E_WATCHED stays this long, so that its users can register. */
 #define DFS_WATCHED_MS (LEASE_MS * 10 / 3)
-/* Without delegations: a target keeps a watch this long, and then until it needs the room. */
-#define WATCH_LEASE_MS (5 * LEASE_MS)
-
 /* NOLINTBEGIN(misc-redundant-expression): some of these times are equal */
-_Static_assert(DELEG_REOPEN_MS > 2 * DFS_USE_RENEW_MS && DFS_WATCHED_MS > 2 * DFS_USE_RENEW_MS &&
-		   WATCH_LEASE_MS > 2 * DFS_USE_RENEW_MS,
+_Static_assert(DELEG_REOPEN_MS > 2 * DFS_USE_RENEW_MS && DFS_WATCHED_MS > 2 * DFS_USE_RENEW_MS,
 	       "an open file survives one lost renewal");
 _Static_assert(ARRAY_TRUST_MS > DFS_USE_RENEW_MS, "a renewal comes before the array is in doubt");
 _Static_assert(SET_ID_LEASE_MS > DFS_USE_RENEW_MS, "a renewal comes before the mode is in doubt");

@@ -1,5 +1,5 @@
 /*
- * The session by which a mount says that it has open files, and its reports (FEAT_LEVEL_7).
+ * The session by which a mount says that it has open files, and its reports.
  * server/object/delegation/README.md explains them.
  */
 #ifndef PROTO_OPENS_DEFS_H

@@ -18,7 +18,7 @@
 
 #include "proto/leases.h"
 
-/* Pools without FEAT_FENCING store a client_token() instead, which always has this bit. */
+/* The first releases stored a client_token() instead, which always has this bit. */
 #define SESSION_CLEAR_BIT (1ull << 24)
 
 static inline bool

@@ -637,11 +637,8 @@ run_set_prop(struct cli *cli)
 				      "protect off",
 				      t.cont);
 		else if (rc != 0)
-			rc = cli_fail_der(
-			    cli, rc, "failed to set properties on container %s%s", t.cont,
-			    rc == -DER_NOTSUPPORTED
-				? " (the administrator has yet to run `dmg system upgrade`)"
-				: ms_records_advice(rc == -DER_QUOTA_LIMIT));
+			rc = cli_fail_der(cli, rc, "failed to set properties on container %s%s",
+					  t.cont, ms_records_advice(rc == -DER_QUOTA_LIMIT));
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Properties were successfully set\n");

@@ -198,9 +198,7 @@ destroyed_show(struct cli *cli, struct target *t)
 	json_auto_t *list = NULL, *report = NULL;
 	int rc = kept_fetch(page_fetch, &t->poh, "", false, &list);
 
-	if (rc == -DER_NOTSUPPORTED) /* a system that is not upgraded keeps none */
-		list = json_array();
-	else if (rc != 0)
+	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to list the destroyed containers");
 	report = json_array_size(list) > 0 ? pool_usage_fetch(t) : NULL;
 	kept_sizes_add(list, report);

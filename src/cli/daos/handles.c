@@ -85,9 +85,7 @@ run_list_handles(struct cli *cli)
 	if (rc == 0 && (rc = dc_cont_handles(t.poh, t.cont, &rep)) != 0)
 		rc = cli_fail_der(
 		    cli, rc, "failed to list the handles of container \"%s\"%s", t.cont,
-		    rc == -DER_NO_PERM        ? " (that is for those who may destroy it)"
-		    : rc == -DER_NOTSUPPORTED ? " (the servers run an earlier release)"
-					      : "");
+		    rc == -DER_NO_PERM ? " (that is for those who may destroy it)" : "");
 	if (rep != NULL) {
 		handles_show(cli, rep);
 		protobuf_c_message_free_unpacked(&rep->base, NULL);

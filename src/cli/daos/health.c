@@ -335,10 +335,9 @@ run_health_check(struct cli *cli)
 	uint32_t bad_nr = 0;
 	int rc = dc_mgmt_health(cli_value(cli, "sys-name"), &rep);
 
-	if (rc != 0 && rc != -DER_NOTSUPPORTED)
+	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to check the health of the system");
-	findings = rc == 0 ? findings_json(rep->findings, rep->n_findings)
-			   : json_pack("[o]", finding_json(&health_old_leader));
+	findings = findings_json(rep->findings, rep->n_findings);
 	findings_print(cli_out(cli), findings);
 	fflush(cli_out(cli));
 	rc = pools_query(cli, false, conts_add, pools);

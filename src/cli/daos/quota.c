@@ -72,10 +72,7 @@ usage_merge(json_t *cont, json_t *row)
 static const char *
 why_text(int der)
 {
-	if (der == -DER_NO_PERM)
-		return " (that is for the container's owner)";
-	return der == -DER_NOTSUPPORTED ? " (the administrator has yet to run `dmg pool upgrade`)"
-					: "";
+	return der == -DER_NO_PERM ? " (that is for the container's owner)" : "";
 }
 
 const char *

@@ -171,7 +171,7 @@ writes_abandon(struct abandon *a)
 		appends |= range.rg_len == 0;
 	}
 	io->cells = a->cut->cell; /* the requests also cover what lies behind it */
-	if (rc == 0 && io->req_nr > 0 && obj_has_names(io->array->obj))
+	if (rc == 0 && io->req_nr > 0 && obj_has_append(io->array->obj))
 		rc = chunks_abandon(a);
 	else if (rc == 0)
 		array_io_undo(io); /* it only finds the gap */

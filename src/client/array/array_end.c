@@ -4,7 +4,7 @@
  * An appender takes the append lock, finds the end, and writes there on the condition that this is
  * still the end. Within one chunk the chunk's leader checks that. Across chunks a transaction does,
  * which reads only those chunks. The condition makes an append atomic; the lock only spares
- * appenders their conflicts. Without FEAT_WIDE_FILES there is no lock, and always a transaction.
+ * appenders their conflicts.
  */
 #define LOG_FACILITY "array"
 
@@ -23,7 +23,6 @@
 #include "client/lib/for_dfs.h"
 #include "client/object/receipt.h"
 #include "client/tx/tx_rw.h"
-#include "proto/feature.h"
 #include "proto/object/obj_text.h"
 #include "proto/object/wide_proto.h"
 
@@ -152,8 +151,7 @@ static uint64_t
 part_len(const struct append *a)
 {
 	const struct obj *obj = a->array->obj;
-	bool large = (pool_features(obj->cont->pool) & FEAT_LARGE_TX) != 0;
-	uint64_t len = MIN(a->bytes - a->done, (large ? TX_BYTES_MAX : TX_BYTES_SMALL) / 8 * 7);
+	uint64_t len = MIN(a->bytes - a->done, TX_BYTES_MAX / 8 * 7);
 	uint64_t groups =
 	    TX_PARTS_MAX / obj->shape.group_size - 2; /* for check(), and the one before */
 	uint64_t chunks = obj->shape.group_nr <= groups ? TX_OPS_MAX / 2 : groups;

@@ -264,7 +264,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 	array_akey(&iod.iod_name);
 	if (io->undoable && !req->answered)
 		oio.ret_stored = &req->stored;
-	if (req->name != 0 && io->op->tx == NULL && obj_has_names(io->array->obj))
+	if (req->name != 0 && io->op->tx == NULL && obj_has_append(io->array->obj))
 		oio.name = req->name;
 	if (io->args->kind != IO_READ) {
 		rc = obj_update(io->op, io->array->obj, &oio);
@@ -626,7 +626,7 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = array_io_cut(&io, args->iod, args->sgl == NULL ? NULL : &it);
 	if (rc == 0 && args->kind == IO_WRITE && io.req_nr > 1) {
 		io.undoable = op->tx == NULL && obj_has_append(array->obj);
-		if (op->tx == NULL && obj_has_spans(array->obj))
+		if (op->tx == NULL)
 			spans_set(&io);
 		rc = io_announce(&io);
 	}

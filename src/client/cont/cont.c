@@ -96,18 +96,6 @@ cont_hdl_put(struct client *client, daos_handle_t coh)
 	handle_put(client_handles(client), coh);
 }
 
-bool
-cont_hdl_has_feature(daos_handle_t coh, uint64_t feature)
-{
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool has = cont != NULL && (pool_features(cont->pool) & feature) != 0;
-
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return has;
-}
-
 static int
 cont_new(struct pool *pool, const uint8_t *uuid, struct cont **ret_cont)
 {
@@ -222,27 +210,10 @@ dc_cont_orphan_targets(daos_handle_t coh)
 	if (cont == NULL)
 		return 0;
 	map = pool_cur_map(cont->pool);
-	nr = (pool_map_features(map) & FEAT_ORPHAN_OBJECTS) != 0 ? pool_map_member_nr(map) : 0;
+	nr = pool_map_member_nr(map);
 	pool_map_put(map);
 	cont_hdl_put(client, coh);
 	return nr;
-}
-
-bool
-dc_cont_has_atimes(daos_handle_t coh)
-{
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	struct pool_map *map;
-	bool has;
-
-	if (cont == NULL)
-		return false;
-	map = pool_cur_map(cont->pool);
-	has = (pool_map_features(map) & FEAT_ATIMES) != 0;
-	pool_map_put(map);
-	cont_hdl_put(client, coh);
-	return has;
 }
 
 int
@@ -411,10 +382,6 @@ cont_create_op(struct op *op, void *arg)
 
 	if (pool != NULL) {
 		rc = cont_create(op, pool, args);
-		if (rc == -DER_NOTSUPPORTED)
-			log_err(
-			    "pool %s lacks a feature for these properties; run `dmg pool upgrade`",
-			    pool->uuid_str);
 		pool_hdl_put(op->ctx->client, args->poh);
 	}
 	prop_msgs_free(args->props, args->prop_nr);
@@ -569,8 +536,7 @@ uint64_t
 cont_obj_version(const struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 {
 	const char *first = getenv("DAOS_READ_OBJ_VERSION_1");
-	const bool hidden = (cont->rights & DAOS_ACL_PERM_GET_PROP) == 0 &&
-			    (pool_features(cont->pool) & FEAT_WIDE_FILES) != 0;
+	const bool hidden = (cont->rights & DAOS_ACL_PERM_GET_PROP) == 0;
 	uint64_t unstated = hidden ? 0 : 1;
 
 	if (first != NULL && strcmp(first, "1") == 0 && (cont->open_flags & DAOS_COO_RO) != 0)

@@ -9,8 +9,6 @@
 #include "proto/mgmt_defs.h"
 
 void cont_info_from_msg(const Mgmt__ContInfo *msg, daos_cont_info_t *info);
-/* Does the pool of a handle have this feature? False if the handle is not valid. */
-bool cont_hdl_has_feature(daos_handle_t coh, uint64_t feature);
 
 /* The session that the running operation is bound to, or 0. */
 static inline uint64_t

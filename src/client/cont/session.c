@@ -18,7 +18,6 @@
 #include "client/event/event.h"
 #include "client/lib/delegation.h"
 #include "client/lib/opens.h"
-#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "proto/deleg_defs.h"
@@ -242,8 +241,6 @@ session_try(struct op *op, struct cont *cont)
 	struct cont_session *s = session_at(cont, 0);
 	int rc = 0;
 
-	if ((pool_features(cont->pool) & FEAT_FENCING) == 0)
-		return 0;
 	for (;;) {
 		uint64_t now_ns = xs_now_ns(op->ctx->xs), id;
 		bool done, opens;
@@ -294,8 +291,6 @@ opens_report_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	if ((pool_features(cont->pool) & FEAT_LEVEL_7) == 0)
-		rc = -DER_NOSYS;
 	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + 2 * BRIEF_MS * MS;
 	for (int try = 0; rc == -DER_EVICTED && try < 2; try++) {
 		const struct cont_session *s = session_at(cont, SESSION_OF_OPENS);
@@ -372,8 +367,7 @@ session_abandon(struct op *op, struct cont *cont, uint64_t id)
 int co_fn
 cont_sessions_end(struct op *op, struct cont *cont)
 {
-	return (pool_features(cont->pool) & FEAT_FENCING) != 0 ? session_fence(op, cont, 0, true)
-							       : 0;
+	return session_fence(op, cont, 0, true);
 }
 
 /* --- for libdfs and dfuse --- */
@@ -404,11 +398,9 @@ ask_op(struct op *op, void *arg)
 				   xs_now_fresh_ns(op->ctx->xs) + BRIEF_MS * MS, a->report);
 	else if (a->what == ASK_CHECK)
 		rc = session_check(op, cont, a->token);
-	else if ((pool_features(cont->pool) & FEAT_FENCING) != 0)
+	else
 		rc = session_get(op, cont, a->what == ASK_HOLDER ? cont->session_kinds : 0,
 				 &a->token);
-	else
-		rc = dc_cont_token(a->coh, &a->token);
 	cont_hdl_put(op->ctx->client, a->coh);
 	return rc;
 }
@@ -441,12 +433,6 @@ dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
 	struct asking a = {.what = ASK_REPORT, .coh = coh, .token = session, .report = report};
 
 	return op_run(NULL, ask_op, &a, sizeof(a));
-}
-
-bool
-dc_cont_has_sessions(daos_handle_t coh)
-{
-	return cont_hdl_has_feature(coh, FEAT_FENCING);
 }
 
 int

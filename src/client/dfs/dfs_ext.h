@@ -118,8 +118,6 @@ void dfs_dir_changed(dfs_obj_t *dir, uint64_t ns);
 void dfs_dir_store_time(dfs_obj_t *dir);
 /* Do other mounts see the directory's time before it is stored? */
 bool dfs_dir_time_is_noted(dfs_obj_t *dir);
-/* Record that a helper has removed a directory of this name. */
-void dfs_name_vacated(dfs_obj_t *dir, const char *name);
 /* Get the number of subdirectories, or -1 if one request cannot list the directory. */
 int dfs_subdirs_count(dfs_t *dfs, dfs_obj_t *obj, int *ret_nr);
 
@@ -148,8 +146,7 @@ int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
 void dfs_obj_lend_end(dfs_obj_t *obj);
 /* Make the changes of the inode that the first write of the array needs. */
 int dfs_obj_prepare_array(dfs_obj_t *obj);
-/* Record that a helper uses an open file, and that it has written the file. */
-void dfs_obj_share(dfs_obj_t *obj);
+/* Record that a helper has written an open file. */
 void dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns);
 /* Is an access ACL no more than these permission bits? */
 bool dfs_acl_is_mode(const void *acl, size_t len, mode_t *ret_mode);
@@ -177,8 +174,8 @@ int dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj);
 int dfs_obj_check(dfs_obj_t *obj);
 /* Read the size and time of its array alone. */
 int dfs_obj_measure(dfs_obj_t *obj);
-/* Renew the registration of an open file if that is due. With ret_others, register in any case and
- * tell whether somebody else has. */
+/* Renew the open delegation of a file if that is due. With ret_others, call file_others_ask()
+ * instead. */
 int dfs_obj_renew(dfs_obj_t *obj, bool *ret_others);
 /* Tell the servers of the files that were closed. Returns whether that has to be repeated.
  * *ret_orphans: dfs_orphans_tend() has new work. */

@@ -42,7 +42,7 @@ enum entry_flags {
 	E_STAMPED = 1 << 8,     /* a directory whose side object has the time of its last change */
 	E_SETTLED = 1 << 9,     /* mtime holds, whatever epochs the array has */
 	E_DELAYED = 1 << 10,    /* the client delayer may have writes that are not stored yet */
-	E_WATCHED = 1 << 11,    /* it has changed while it was small, and perhaps open elsewhere */
+	E_WATCHED = 1 << 11,    /* as an orphan, it is kept until DFS_WATCHED_MS after its ctime */
 	E_OPENED = 1 << 12,     /* it has left an entry while it was open; OPENED_AKEY says which */
 	E_HANDED_OUT = 1 << 13, /* a program with the array's handle may write at any time */
 	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen: it never widens */
@@ -90,8 +90,6 @@ enum {
 	DFS_LAYOUT_NR = 16,
 	DFS_SHARD_NR = 256,
 	DFS_BUDGET_SLOTS = 64,
-	/* A client may rely on a directory's name for this long after it has read the entry. */
-	DFS_DIR_NAME_MS = 20,
 };
 
 #define MS_NS 1000000ULL
@@ -131,7 +129,6 @@ struct dfs {
 	struct delegs *delegs;         /* dfs_rights_begin(), else NULL */
 	struct helpers *helpers;       /* dfs_helpers_begin(), else NULL */
 	struct behind *behind;         /* dfs_behind_begin(), else NULL */
-	_Atomic bool delegates;        /* dfs_delegates() has said so */
 	_Atomic uint64_t user_process; /* of dfs_user() */
 	_Atomic bool hands_over;       /* dfs_hand_over() */
 	uint32_t predecessor_nr;       /* processes that have had this mount (mount/resume.h) */
@@ -165,8 +162,6 @@ struct dfs {
 	uint32_t widen_names;                           /* DFS_WIDEN_NAMES, or 0 */
 	/* By name_slot(): how many files that were opened under such a name are open. */
 	_Atomic uint32_t open_names[DFS_NAME_SLOTS];
-	/* By name_slot() too: when a directory last lost such a name. */
-	_Atomic uint64_t vacated_ns[DFS_NAME_SLOTS];
 	/* Versions of directories that link to no container (names/cont_link.c). */
 	_Atomic uint64_t plain_dirs[DFS_NAME_SLOTS];
 	struct atimes *_Atomic atimes;         /* NULL until it is needed */
@@ -215,18 +210,17 @@ struct dfs_open {
 	uint32_t name_slot;    /* of dfs->open_names, while user_nr is not 0 */
 	uint32_t shared_idx;   /* the same for dfs_shared.open_nr */
 	bool lost;             /* the file was freed although it was open */
-	bool shared;           /* another process does its I/O, so the copy does not protect it */
 	_Atomic bool delaying; /* this mount has set E_DELAYED */
 	_Atomic bool exported; /* other processes, or a refused write, may have changed the array */
 	_Atomic bool settled;  /* as E_SETTLED */
 	_Atomic uint64_t array;    /* the cookie of the array's handle, once the data is there */
-	_Atomic uint64_t renew_ns; /* when to renew the registration; 0: there is none */
+	_Atomic uint64_t renew_ns; /* when to renew the open delegation; 0: there is none */
 	_Atomic uint64_t wrote_ns; /* wall clock of the last write that is not settled; 0: none */
-	uint64_t user;             /* the registration's id, 0 if none, */
-	_Atomic uint64_t user_process; /* and whose it is */
+	uint64_t user;             /* of file_others_ask(), or 0 */
+	_Atomic uint64_t user_process; /* whose that and the open delegation are */
 	_Atomic uint64_t asked_ns;     /* of the last request that got the open delegation */
 	_Atomic uint64_t unheard_ns;   /* when its home last did not answer */
-	uint64_t watch_ns;             /* when to renew the watch of a small file */
+	uint64_t watch_ns;             /* when a process that is no user reads the inode again */
 	struct file_grant at_entry, at_home, writing;
 	_Atomic uint64_t write_ns; /* when it last asked for the write delegation; 0: it has none */
 	_Atomic bool kept;         /* it has had an open delegation since it had a name */

@@ -14,7 +14,6 @@ dfs_sources = files(
   'inode/closing.c', 'inode/edit.c', 'inode/entry_copy.c', 'inode/guard.c', 'inode/lock.c', 'inode/opens.c', 'inode/orphan.c', 'inode/place.c',
   'inode/recall.c', 'inode/rollback.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',
   'inode/writes.c',
-  'inode/older_pools/copies.c', 'inode/older_pools/delays.c', 'inode/older_pools/names.c', 'inode/older_pools/users.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/file_times.c', 'attr/permit.c', 'attr/stat.c', 'attr/xattr.c',
   'data/ahead.c', 'data/changes.c', 'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
   'names/batch.c', 'names/cont_link.c', 'names/dir.c', 'names/dir_grow.c', 'names/lookup.c', 'names/move.c', 'names/obj.c', 'names/open.c',

@@ -17,7 +17,7 @@ enum { DELEG_FURTHER_MAX = 64 };
 
 struct dc_deleg {
 	uint64_t session, grant;
-	uint64_t user;    /* as in struct deleg_note; 0 without FEAT_DELEGATIONS, here and below */
+	uint64_t user;    /* as in struct deleg_note */
 	uint64_t key;     /* at a home: the file that it is for; with DELEG_PART: the part */
 	const char *name; /* of an entry whose group is to be asked; NULL: that of `group` */
 	uint32_t group;
@@ -39,7 +39,7 @@ struct dc_deleg {
 };
 
 /* Declare that the handle's future sessions in this process may have delegations of these
- * SESSION_KINDS. -DER_NOSYS: the pool lacks the feature. */
+ * SESSION_KINDS. */
 int dc_rights_intend(daos_handle_t coh, uint64_t kinds);
 /* Can an object with this id have such a delegation? */
 bool dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write);
@@ -72,11 +72,7 @@ int dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *repo
  * -DER_NO_PERM if the session has lost one of them. */
 #define DC_TF_RELIES (1ull << 61)
 
-/* --- of any user, in a pool with FEAT_DELEGATIONS --- */
-
-bool dc_delegs_enabled(daos_handle_t coh);
-/* Has the pool FEAT_LEVEL_7, which deleg_note.h and DELEG_AHEAD need? */
-bool dc_delegs_have_level_7(daos_handle_t coh);
+/* --- of any user --- */
 
 struct dc_note {
 	struct deleg_note m; /* libdaos fills in the client */
@@ -102,8 +98,7 @@ struct dc_deleg_call {
 	const char *name; /* FREE at an entry: its dkey; else NULL */
 	uint64_t user, grant, key;
 	uint32_t tag;
-	/* FREE at a home, with FEAT_DIRECTORIES: bits in place of key; then those that are unused
-	 */
+	/* FREE at a home: bits in place of key; then those that are unused */
 	uint64_t files;
 	/* The answer: */
 	uint8_t flags; /* enum deleg_rep_flags */

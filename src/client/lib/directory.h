@@ -7,8 +7,6 @@
 
 #pragma GCC visibility push(default)
 
-/* Has the pool FEAT_DIRECTORIES? */
-bool dc_dirs_enabled(daos_handle_t coh);
 /*
  * Set the layout that the handle expects its directory to have. Call it before the handle is used.
  * If the directory has another layout, a listing and a fetch that finds nothing fail with

@@ -50,26 +50,18 @@ void dc_thread_end(void);
 /* A flag of daos_tx_open(): nobody will read at the epoch of the commit. */
 #define DC_TF_NO_HISTORY (1ull << 62)
 
-/* The users of an array object (server/object/older_pools/users.c). */
+/* The users of an array (proto/object/use_proto.h). */
 struct dc_use {
-	bool others;  /* other users exist */
-	bool freed;   /* this target may have let the object be freed since sure_ns */
-	bool new_map; /* the target has started or got a new map since then */
+	bool others; /* other users exist */
 };
 /* Register or renew a user. sure_ns: a monotonic time at which the object existed. */
 int dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
 		     struct dc_use *ret_use);
-/* End this user's use of an object. *ret_wanted: the caller was the last user of an object that
- * waits to be freed. */
+/* End this user's use of an object. *ret_wanted becomes false. */
 int dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted);
-/* Ask whether an object may be freed. -DER_BUSY: a live client uses it. */
-int dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid);
 
-/* Return over how many targets a new container spreads its orphans, or 0 without
- * FEAT_ORPHAN_OBJECTS. */
+/* Return over how many targets a new container spreads its orphans. */
 uint32_t dc_cont_orphan_targets(daos_handle_t coh);
-/* Has the pool FEAT_ATIMES? */
-bool dc_cont_has_atimes(daos_handle_t coh);
 /* Get the effective ids of this process, as its agent sees them. */
 int dc_agent_ids(uint32_t *ret_uid, uint32_t *ret_gid);
 /* Does the pool map show no member of the object's first group in service? */
@@ -84,12 +76,8 @@ int dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms);
 /* Has the handle turned out to be closed for good? It makes no request. */
 bool dc_cont_evicted(daos_handle_t coh);
 
-/*
- * Has the pool sessions (proto/session.h)? A session's id is a token too. In a pool without
- * FEAT_FENCING the next functions use dc_cont_token() instead, which never ends and cannot be
- * fenced.
- */
-bool dc_cont_has_sessions(daos_handle_t coh);
+/* --- sessions (proto/session.h), whose ids are tokens too --- */
+
 /* Get a session that nobody can fence for its silence at this moment; opened if there is none.
  * -DER_AGAIN: the node's agent does not renew its lease. */
 int dc_session_get(daos_handle_t coh, uint64_t *ret_token);

@@ -21,8 +21,6 @@ struct dc_members {
 
 #pragma GCC visibility push(default)
 
-/* Does the pool have FEAT_RESERVATIONS? */
-bool dc_grant_possible(daos_handle_t coh);
 /* Get the targets in service that store a dkey. It makes no request. */
 int dc_members_get(daos_handle_t coh, daos_obj_id_t oid, const daos_key_t *dkey,
 		   struct dc_members *ret_members);

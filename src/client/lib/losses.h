@@ -13,9 +13,8 @@ struct dc_losses {
 	uint32_t absence_ver; /* the last map version in which a target went down or returned */
 	uint64_t gave_up_ns;  /* when a request last failed because a rank was silent */
 	bool whole;           /* no target is down or resyncs */
-	/* What a reset would give now. -DER_NOTSUPPORTED: the system needs an upgrade.
-	 * -DER_UNREACH: a target is down, or a rebuild waits. -DER_BUSY: a rebuild or resync runs.
-	 */
+	/* What a reset would give now. -DER_UNREACH: a target is down, or a rebuild waits.
+	 * -DER_BUSY: a rebuild or resync runs. */
 	int reset_rc;
 };
 

@@ -8,7 +8,6 @@
 #include <daos_types.h>
 
 struct dc_placement {
-	bool enabled;        /* the pool has FEAT_PLACEMENT */
 	bool needs_mark;     /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
 	uint64_t cell_bytes; /* of erasure codes */
 };

@@ -2,7 +2,6 @@
 #include "client/lib/placement.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/fills.h"
-#include "proto/feature.h"
 
 /* The size of a new file is not known. Each of these chunks counts half as much as the last. */
 enum { FIRST_CHUNKS = 4 };
@@ -16,8 +15,7 @@ dc_cont_placement(daos_handle_t coh)
 
 	if (cont == NULL)
 		return p;
-	p.enabled = (pool_features(cont->pool) & FEAT_PLACEMENT) != 0;
-	p.needs_mark = p.enabled && (cont->place_flags & PLACE_VERSION_1) != 0;
+	p.needs_mark = (cont->place_flags & PLACE_VERSION_1) != 0;
 	p.cell_bytes = cont->ec_cell_bytes;
 	cont_hdl_put(client, coh);
 	return p;

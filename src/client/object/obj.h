@@ -102,7 +102,7 @@ struct obj_io {
 	bool want_part;           /* fetch: of single values that are cut, what the member keeps */
 	uint64_t unchanged_since; /* update: the epoch of OBJ_COND_UNCHANGED */
 	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
-	struct obj_span span;          /* update, with obj_has_spans() */
+	struct obj_span span;          /* update of an array */
 	uint64_t name;                 /* not 0: OBJ_RW_NAMED */
 	bool abandons;                 /* OBJ_RW_ABANDON */
 	bool no_wait;                  /* a target that is away gives -DER_UNREACH */
@@ -160,12 +160,8 @@ struct obj_found {
 int co_fn obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey,
 		    const daos_key_t *akey, struct obj_found *ret_found);
 
-/* Do the targets keep the spans of this object? */
-bool obj_has_spans(const struct obj *obj);
-/* Do they remember its named writes, and tell writers of its truncations? */
-bool obj_has_names(const struct obj *obj);
 /* End the spans in all used groups, before a hole is punched or left in one. It does nothing in a
- * transaction, or without obj_has_spans(). */
+ * transaction, or if the object is no array. */
 int co_fn obj_spans_end(struct op *op, struct obj *obj);
 /* Tell all used groups of a truncation, before its first punch. *ret_found gets the groups and the
  * last dkey, which the truncation has to cover. Its set is empty if no group was told. */

@@ -28,7 +28,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
-#include "proto/feature.h"
 
 enum {
 	MAGIC_BYTES = 16,
@@ -207,30 +206,13 @@ aliases_fini(struct aliases *a)
 }
 
 static int co_fn
-feature_check(const struct aliases *a)
-{
-	struct pool *pool = a->obj->cont->pool;
-	int rc;
-
-	if ((pool_features(pool) & FEAT_LONG_KEYS) != 0)
-		return 0;
-	rc = pool_refresh(a->op, pool, atomic_load(&pool->map_ver));
-	if (rc != 0 || (pool_features(pool) & FEAT_LONG_KEYS) != 0)
-		return rc;
-	log_every(1000, LOG_LVL_ERR,
-		  "a key has at most %u bytes before `dmg pool upgrade %s`: " ERR_F, OBJ_KEY_MAX,
-		  pool->uuid_str, ERR_P(-DER_KEY2BIG));
-	return -DER_KEY2BIG;
-}
-
-static int co_fn
 key_replace(struct aliases *a, daos_key_t *key, size_t alias_len)
 {
 	uint8_t *alias = aliases_dup(a, key->iov_buf, alias_len);
-	int rc = alias == NULL ? -DER_NOMEM : feature_check(a);
+	int rc = alias == NULL
+		     ? -DER_NOMEM
+		     : tail_make(key->iov_buf, key->iov_len, alias + alias_len - TAIL_BYTES);
 
-	if (rc == 0)
-		rc = tail_make(key->iov_buf, key->iov_len, alias + alias_len - TAIL_BYTES);
 	if (rc == 0 && a->store)
 		rc = key_store(a, key, alias + alias_len - TAIL_BYTES);
 	if (rc == 0)

@@ -20,7 +20,7 @@ void aliases_fini(struct aliases *a);
 
 /*
  * If any of the keys needs an alias, point *keys at a copy that has the aliases and lives until
- * aliases_fini(). The keys have been checked. -DER_KEY2BIG: the pool lacks FEAT_LONG_KEYS.
+ * aliases_fini(). The keys have been checked.
  */
 int co_fn alias_dkeys(struct aliases *a, daos_key_t **keys, uint32_t nr);
 int co_fn alias_akeys(struct aliases *a, daos_key_t **keys, uint32_t nr);

@@ -9,33 +9,8 @@
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
-#include "proto/feature.h"
 
 enum { CANDIDATE_NR = 16, ANSWER_MS = 3000 };
-
-static bool
-is_enabled(const struct cont *cont)
-{
-	return (pool_features(cont->pool) & FEAT_DIRECTORIES) != 0;
-}
-
-bool
-dc_dirs_enabled(daos_handle_t coh)
-{
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool enabled = cont != NULL && is_enabled(cont);
-
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return enabled;
-}
-
-struct dir_view
-obj_dir_view(const struct obj *obj)
-{
-	return obj->dir.generation != 0 && is_enabled(obj->cont) ? obj->dir : (struct dir_view){0};
-}
 
 void
 dc_dir_view_set(daos_handle_t oh, struct dir_view view)
@@ -210,8 +185,7 @@ expect(struct tx_rw *rw, const struct obj *obj, const daos_key_t *dkey, const da
 	list_for_each (pos, &rw->changes) {
 		struct tx_change *c = list_entry(pos, struct tx_change, link);
 
-		if (c->has_dkey && tx_touches(c, obj, dkey) &&
-		    obj_dir_view(c->obj).generation != 0) {
+		if (c->has_dkey && tx_touches(c, obj, dkey) && c->obj->dir.generation != 0) {
 			c->cond = seen != NULL ? DAOS_COND_DKEY_UPDATE : DAOS_COND_DKEY_INSERT;
 			return obj_seen_make(obj, seen, bytes, &c->seen);
 		}

@@ -38,7 +38,6 @@
 #include "client/object/obj_layout.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "proto/feature.h"
 
 #define ASK_AFTER_NS 500000000ull
 #define PUT_OFF_NS   5000000000ull
@@ -68,7 +67,7 @@ say_gone(const struct obj *obj, const struct pool_gone *gone, const char *what,
 		obj->oid.hi, obj->oid.lo, class, what, list, list);
 }
 
-/* With recovery by groups, every returned member gets its turn unless it is in a gap. */
+/* Every returned member gets its turn unless it is in a gap. */
 static bool
 resync_waits(const struct obj *obj, const struct pool_map *map, uint32_t group, uint32_t member)
 {
@@ -78,8 +77,7 @@ resync_waits(const struct obj *obj, const struct pool_map *map, uint32_t group, 
 	if (place_group(map, obj->oid, &obj->shape, group, members) != 0)
 		return true;
 	t = place_record(map, &members[member]);
-	return !map_target_resyncs(&t) || ((pool_map_features(map) & FEAT_GROUP_RECOVERY) == 0 &&
-					   pool_map_others_first(map, &t));
+	return !map_target_resyncs(&t);
 }
 
 bool

@@ -151,7 +151,7 @@ enter_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .first = e->first,
 	    .last = e->last,
 	    .dense = is_dense(r->obj),
-	    .want_truncated = obj_has_names(r->obj),
+	    .want_truncated = obj_has_append(r->obj),
 	};
 
 	m.head.epoch = DAOS_EPOCH_MAX; /* the set as it is now, whatever the operation reads at */

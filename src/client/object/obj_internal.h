@@ -234,7 +234,6 @@ void obj_note_put_off(const struct obj_rpc *r);
 bool obj_read_is_covered(const struct obj_rpc *r);
 
 /* obj_dir.c: what a request says of its directory, and what the reply has advised. */
-struct dir_view obj_dir_view(const struct obj *obj);
 void obj_dir_advised(struct obj *obj, uint8_t advice);
 
 /* obj_use.c: dc_cont_token(), and dc_cont_silence() for several clients. */

@@ -13,7 +13,6 @@
 #include "client/object/obj_moved.h"
 
 #include "base/cleanup.h"
-#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/object/executed.h"
 #include "proto/opcodes.h"
@@ -161,8 +160,8 @@ obj_moved_check(struct obj_rpc *r, const struct op_ident *ident, struct obj_sent
 	if (sent->layout == NULL) {
 		sent->first_ver = pool_map_version(map);
 		sent->first_real_ns = env_real_ns(xs_env(r->op->ctx->xs));
-	} else if (!sent->executed && (pool_map_features(map) & FEAT_LEAN_REBUILD) != 0 &&
-		   is_old(r, ident, sent) && group_has_moved(r, sent->layout, *layout)) {
+	} else if (!sent->executed && is_old(r, ident, sent) &&
+		   group_has_moved(r, sent->layout, *layout)) {
 		rc = former_members_ask(r, ident, sent, map);
 	}
 	if (rc == 0 && sent->executed)

@@ -18,7 +18,6 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "runtime/co_share.h"
 
@@ -295,7 +294,7 @@ query_once(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dke
 	    .m = {.query_flags = flags & ~OBJ_QUERY_OWN,
 		  .dkey = dkey != NULL ? *dkey : (daos_key_t){0},
 		  .akey = akey != NULL ? *akey : (daos_key_t){0},
-		  .want_span = (flags & OBJ_QUERY_SPAN) != 0 && obj_has_spans(obj),
+		  .want_span = (flags & OBJ_QUERY_SPAN) != 0 && daos_is_array(obj->oid),
 		  .want_dkey_nr = (flags & OBJ_QUERY_COUNT) != 0},
 	};
 	struct tx_rw *rw = tx_rw_of(op);
@@ -361,18 +360,6 @@ obj_query_revoking(struct op *op, struct obj *obj, const struct obj_groups *set,
 	return rc;
 }
 
-bool
-obj_has_spans(const struct obj *obj)
-{
-	return daos_is_array(obj->oid) && (pool_features(obj->cont->pool) & FEAT_SPANS) != 0;
-}
-
-bool
-obj_has_names(const struct obj *obj)
-{
-	return obj_has_append(obj) && (pool_features(obj->cont->pool) & FEAT_LEVEL_7) != 0;
-}
-
 /* A handle that may only write cannot query, and a damaged array must still be removable. */
 static int co_fn
 punch_announce(struct query_all *all, struct obj_found *ret_found)
@@ -381,7 +368,7 @@ punch_announce(struct query_all *all, struct obj_found *ret_found)
 	int rc;
 
 	*ret_found = (struct obj_found){0};
-	if (all->op->tx != NULL || !obj_has_spans(all->obj))
+	if (all->op->tx != NULL || !daos_is_array(all->obj->oid))
 		return 0;
 	rc = all->obj->shape.group_nr == 1 ? query_group(all, 0, &all->best)
 					   : query_used(all, 0, &found);
@@ -408,7 +395,7 @@ obj_truncation_begin(struct op *op, struct obj *obj, uint64_t size, struct obj_f
 				      .punches = true,
 				      .span = {size, UINT64_MAX}}};
 
-	if (obj_has_names(obj))
+	if (obj_has_append(obj))
 		all.m.truncation = env_rand_below(xs_env(op->ctx->xs), UINT64_MAX) + 1;
 	return punch_announce(&all, ret_found);
 }

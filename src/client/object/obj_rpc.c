@@ -160,7 +160,7 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	head->waits_since_ns = r->op->tx != NULL ? r->op->tx->waits_since_ns : 0;
 	head->flags = r->flags;
 	head->seen = r->seen;
-	head->dir = obj_dir_view(r->obj);
+	head->dir = r->obj->dir;
 	head->holder = r->obj->cont->holder;
 	if (outermost != NULL && outermost->deputy != NULL && !deleg_is_home(head->oid))
 		head->holder = outermost->deputy->holder;

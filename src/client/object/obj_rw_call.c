@@ -15,8 +15,6 @@
 #include "base/cleanup.h"
 #include "base/iov.h"
 #include "base/mem.h"
-#include "proto/feature.h"
-#include "proto/watch.h"
 
 enum { SINGLE_NR = 16 }; /* akeys of a call that need no allocation */
 
@@ -85,7 +83,7 @@ static int
 args_check(struct op *op, const struct obj *obj, const struct rw_args *args)
 {
 	const uint64_t allowed =
-	    DAOS_COND_MASK | (daos_handle_is_inval(args->th) ? watch_part(args->flags) : 0) |
+	    DAOS_COND_MASK |
 	    (args->change && daos_handle_is_inval(args->th) ? DAOS_COND_NOT_PUNCHED : 0);
 	uint32_t i;
 	int rc;
@@ -465,15 +463,6 @@ rw_io_run(struct op *op, struct obj *obj, const struct rw_args *args, struct obj
 	return rw_large(op, obj, args, io);
 }
 
-static uint64_t
-flags_to_send(const struct obj *obj, uint64_t flags)
-{
-	if (watch_part(flags) == 0 ||
-	    (!obj_is_ec(obj) && (pool_features(obj->cont->pool) & FEAT_FENCING) != 0))
-		return flags;
-	return flags & ~watch_part(flags);
-}
-
 static int co_fn
 rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 {
@@ -484,7 +473,7 @@ rw_args_run(struct op *op, struct obj *obj, struct rw_args *args)
 	struct sgl_vec vec;
 	struct fetch_out out = {.sgls = args->sgls, .ioms = args->ioms};
 	struct obj_io io = {
-	    .flags = flags_to_send(obj, args->flags),
+	    .flags = args->flags,
 	    .dkey = args->dkey,
 	    .iod_nr = args->nr,
 	    .iods = args->iods,

@@ -16,7 +16,6 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 enum { SLICE_MIN = 8 };
@@ -171,8 +170,7 @@ obj_spread_run(struct obj_spread *s)
 	all.states = (uint8_t *)(groups + most);
 	for (uint32_t i = 0; i < most; i++)
 		entry_add(&all, i);
-	if (all.nr > OBJ_SPREAD_MAX && !s->obj->one_witness &&
-	    (pool_features(s->obj->cont->pool) & FEAT_WIDE_FILES) != 0)
+	if (all.nr > OBJ_SPREAD_MAX && !s->obj->one_witness)
 		all.slice_nr = MIN(howmany(all.nr, SLICE_MIN), OBJ_SPREAD_MAX);
 	if (all.nr == 0)
 		return 0;

@@ -7,7 +7,6 @@
 
 #include "base/err.h"
 #include "client/object/obj_internal.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 enum { UNLOCK_MS = 1000, BUSY_PAUSE_MIN_MS = 2, BUSY_PAUSE_MAX_MS = 2000 };
@@ -43,7 +42,7 @@ change_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 
 	c->m.head = *head;
 	c->m.head.oid = summary_oid(head->oid);
-	c->m.want_truncated = obj_has_names(r->obj);
+	c->m.want_truncated = obj_has_append(r->obj);
 	c->attempt_nr++;
 	summary_req_encode(w, &c->m);
 	return 0;
@@ -142,7 +141,7 @@ obj_truncated_ask(struct op *op, struct obj *obj, uint64_t *ret_truncated)
 	struct summary summary = {0};
 	int rc = 0;
 
-	if (obj_has_names(obj) && obj_has_summary(obj) && obj->shape.group_size > 1)
+	if (obj_has_append(obj) && obj_has_summary(obj) && obj->shape.group_size > 1)
 		rc = change_run(op, obj, (struct summary_req){.verb = SUMMARY_CONFIRM}, &summary);
 	*ret_truncated = summary.truncated;
 	return rc;
@@ -309,8 +308,7 @@ locking_run(struct op *op, struct obj *obj, uint64_t owner, uint32_t hold_ms)
 bool
 obj_has_append(const struct obj *obj)
 {
-	return summary_possible(obj->oid) &&
-	       (pool_features(obj->cont->pool) & FEAT_WIDE_FILES) != 0;
+	return summary_possible(obj->oid);
 }
 
 int co_fn

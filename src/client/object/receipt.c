@@ -9,7 +9,6 @@
 #include "client/object/obj_moved.h"
 #include "client/object/receipt_rpc.h"
 #include "proto/deleg_defs.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 #define REMEMBERED_NS 300000000000ull /* targets keep a silent client's request ids for longer */
@@ -149,8 +148,6 @@ members_ask(struct op *op, struct obj *obj, struct obj_layout *layout,
 	const struct pool_map *map = obj_layout_map(layout);
 	bool sure = pool_map_version(map) == u->map_ver;
 
-	if ((pool_map_features(map) & FEAT_LEAN_REBUILD) == 0)
-		return -DER_NOSYS;
 	for (uint32_t m = 0; m < obj->shape.group_size; m++) {
 		struct obj_target target;
 		int rc = obj_layout_target(obj, layout, u->group, m, &target);

@@ -24,7 +24,6 @@
 #include "client/object/obj_internal.h"
 #include "client/pipeline/pipeline.h"
 #include "client/tx/tx_rw.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "proto/pipeline/pipeline_proto.h"
 
@@ -218,8 +217,7 @@ remote_possible(const struct run *r)
 
 	for (uint32_t i = 0; i < r->iod_nr; i++)
 		bytes += r->iods[i].iod_name.iov_len;
-	return (pool_features(obj->cont->pool) & FEAT_PIPELINES) != 0 && !obj_is_ec(obj) &&
-	       tx_rw_of(r->aliases.op) == NULL && bytes <= RPC_INLINE_MAX &&
+	return !obj_is_ec(obj) && tx_rw_of(r->aliases.op) == NULL && bytes <= RPC_INLINE_MAX &&
 	       pipeline_row_bytes(r->iods, r->iod_nr) != UINT64_MAX;
 }
 

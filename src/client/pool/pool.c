@@ -25,8 +25,7 @@
 
 enum {
 	GLOB_MAGIC = 0x4c4f4f50, /* "POOL" */
-	GLOB_VERSION = 1,
-	GLOB_VERSION_REENTRY = 2, /* the same format, which releases without FEAT_REENTRY refuse */
+	GLOB_VERSION = 2,        /* version 1 has the same format */
 	REFRESH_WAIT_NS = 5 * 1000 * 1000,
 	REFRESH_DEADLINE_NS = 1000 * 1000 * 1000, /* the caller has better things to do … */
 	REFRESH_STALE_NS = 1500 * 1000 * 1000,    /* … so a longer one is not being driven */
@@ -382,8 +381,7 @@ pool_encode(struct pool *pool, struct codec_wr *w)
 	if (rc != 0)
 		return rc;
 	codec_wr_u32(w, GLOB_MAGIC);
-	codec_wr_u32(w, (pool_features(pool) & FEAT_REENTRY) != 0 ? GLOB_VERSION_REENTRY
-								  : GLOB_VERSION);
+	codec_wr_u32(w, GLOB_VERSION);
 	codec_wr_uuid(w, pool->uuid);
 	codec_wr_uuid(w, pool->handle);
 	codec_wr_u64(w, pool->flags);
@@ -448,7 +446,7 @@ pool_decode(struct client *client, const d_iov_t *glob, struct pool **ret_pool)
 	if (codec_rd_u32(&rd) != GLOB_MAGIC)
 		return -DER_INVAL;
 	version = codec_rd_u32(&rd);
-	if (version != GLOB_VERSION && version != GLOB_VERSION_REENTRY)
+	if (version == 0 || version > GLOB_VERSION)
 		return -DER_INVAL;
 	codec_rd_uuid(&rd, uuid);
 	rc = pool_new(client, uuid, &pool);

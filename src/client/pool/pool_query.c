@@ -20,7 +20,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/engine.pb-c.h"
-#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -127,8 +126,8 @@ svc_list_from_rep(const Mgmt__PoolQueryRep *rep, daos_prop_t *prop)
 static void
 rebuild_space_deduct(const Mgmt__PoolQueryRep *rep, struct daos_space *s)
 {
-	s->s_total[DAOS_MEDIA_SCM] -= rebuild_reserve_of(rep, rep->scm);
-	s->s_total[DAOS_MEDIA_NVME] -= rebuild_reserve_of(rep, rep->nvme);
+	s->s_total[DAOS_MEDIA_SCM] -= rebuild_reserve_of(rep->scm);
+	s->s_total[DAOS_MEDIA_NVME] -= rebuild_reserve_of(rep->nvme);
 }
 
 static int co_fn
@@ -165,8 +164,8 @@ query_run(struct op *op, struct pool *pool, bool for_df, d_rank_list_t **ranks,
 	if (rc == 0 && info != NULL && for_df)
 		rebuild_space_deduct(rep, &info->pi_space.ps_space);
 	if (rc == 0 && reserves != NULL) {
-		reserves[DAOS_MEDIA_SCM] = rebuild_reserve_of(rep, rep->scm);
-		reserves[DAOS_MEDIA_NVME] = rebuild_reserve_of(rep, rep->nvme);
+		reserves[DAOS_MEDIA_SCM] = rebuild_reserve_of(rep->scm);
+		reserves[DAOS_MEDIA_NVME] = rebuild_reserve_of(rep->nvme);
 	}
 	mgmt__pool_query_rep__free_unpacked(rep, NULL);
 	return rc;

@@ -14,7 +14,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "client/pool/pool.h"
-#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -89,7 +88,7 @@ pool_relay(struct op *op, struct pool *pool, const struct ms_request *r, uint32_
 	uint8_t *inner = NULL;
 	bool answered;
 
-	if ((pool_features(pool) & FEAT_RELAY) == 0 || atomic_load(&pool->evicted))
+	if (atomic_load(&pool->evicted))
 		return false;
 	inner = mem_alloc(protobuf_c_message_get_packed_size(r->msg) + 1);
 	if (inner == NULL)

@@ -82,7 +82,7 @@ pool_resume(struct op *op, struct pool *pool, uint64_t deadline_ns)
 	int rc = -DER_NO_HDL;
 
 	if (!atomic_load(&pool->evicted) && hold_node(&pool->hold).len != 0 &&
-	    (pool->flags & DAOS_PC_EX) == 0 && (pool_features(pool) & FEAT_FENCING) != 0)
+	    (pool->flags & DAOS_PC_EX) == 0)
 		rc = connect_again(op, pool, release_own(), true, deadline_ns);
 	return rc == -DER_NO_PERM || rc == -DER_NONEXIST ? -DER_NO_HDL : rc;
 }

@@ -106,7 +106,7 @@ dc_cont_room(daos_handle_t coh, uint32_t project, struct dc_room *ret_room)
 	req.project = project;
 	rc = op_run(NULL, cont_ask_op, &a, sizeof(a));
 	if (rc != 0)
-		return rc == -DER_NOTSUPPORTED ? 0 : rc;
+		return rc;
 	for (size_t i = 0; i < rep->n_rows && rep->rows[i]->limit != NULL; i++) {
 		const Quota__Usage *u = rep->rows[i];
 

@@ -1,5 +1,5 @@
 /* Usage, quotas and lists of handles: exported by libdaos for `daos` and libdfs. Results are DER
- * codes; -DER_NOTSUPPORTED says that the system or the pool has to be upgraded first. */
+ * codes. */
 #ifndef CLIENT_QUOTA_H
 #define CLIENT_QUOTA_H
 

@@ -21,7 +21,6 @@
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
 #include "net/rpc/rpc_credit.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 struct commit {
@@ -71,7 +70,7 @@ head_of(const struct tx_change *c, uint32_t group)
 	    .shard = group * c->obj->shape.group_size,
 	    .flags = c->cond,
 	    .seen = c->seen,
-	    .dir = obj_dir_view(c->obj),
+	    .dir = c->obj->dir,
 	};
 }
 
@@ -187,22 +186,15 @@ put_punch(struct commit *cm, const struct tx_change *c)
 static int co_fn
 list_make(struct commit *cm)
 {
-	const uint32_t map_ver = obj_map_ver(cm->rpc.obj);
 	struct list *l;
 	int rc = 0;
 
-	codec_wr_init(&cm->list, (pool_features(cm->rw->tx.cont->pool) & FEAT_LARGE_TX)
-				     ? TX_BYTES_MAX
-				     : TX_BYTES_SMALL);
+	codec_wr_init(&cm->list, TX_BYTES_MAX);
 	cm->op_nr = 0;
 	cm->proof_map_ver = 0;
 	for (l = cm->rw->changes.next; rc == 0 && l != &cm->rw->changes; l = l->next) {
 		const struct tx_change *c = list_entry(l, struct tx_change, link);
 
-		/* The next map may enable FEAT_DIRECTORIES. */
-		if (c->obj->dir.generation != obj_dir_view(c->obj).generation &&
-		    cm->proof_map_ver == 0)
-			cm->proof_map_ver = map_ver;
 		rc = c->punch ? put_punch(cm, c) : put_update(cm, c);
 	}
 	for (l = cm->rw->read_list.next; rc == 0 && l != &cm->rw->read_list; l = l->next)

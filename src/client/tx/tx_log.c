@@ -16,7 +16,6 @@
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
-#include "proto/feature.h"
 
 enum { ENTRY_BYTES = 128 }; /* of a change or a read in the message, beside keys and data */
 
@@ -116,9 +115,6 @@ bytes_room(const struct tx_rw *rw, uint64_t bytes, int rc)
 {
 	if (bytes > TX_BYTES_MAX || rw->bytes + bytes > TX_BYTES_MAX)
 		return too_much(rc, TX_BYTES_MAX, "bytes");
-	if (rw->bytes + bytes > TX_BYTES_SMALL &&
-	    (pool_features(rw->tx.cont->pool) & FEAT_LARGE_TX) == 0)
-		return too_much(rc, TX_BYTES_SMALL, "bytes before `dmg pool upgrade`");
 	return 0;
 }
 
@@ -359,7 +355,7 @@ tx_add_read(struct tx_rw *rw, const struct obj *obj, uint32_t group, const daos_
 	const daos_key_t layout = dir_key_make(&key, DIR_KEY_LAYOUT, group);
 	int rc = read_add(rw, obj->oid, shard, dkey, akey);
 
-	if (rc == 0 && obj->shape.group_nr == 1 && obj_dir_view(obj).generation != 0)
+	if (rc == 0 && obj->shape.group_nr == 1 && obj->dir.generation != 0)
 		rc = read_add(rw, dir_header_oid(obj->oid), shard, &layout, NULL);
 	return rc;
 }

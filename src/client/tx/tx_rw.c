@@ -17,7 +17,6 @@
 #include "client/lib/for_dfs.h"
 #include "client/lib/delegation.h"
 #include "client/tx/tx_rw.h"
-#include "proto/feature.h"
 
 enum { BACKOFF_MAX_MS = 64, PRECEDENCE_RESTARTS = 3 };
 
@@ -218,8 +217,7 @@ restart_fn(struct op *op, struct tx_rw *rw)
 		rw->restarted_ns = client_time_ns(rw->tx.client);
 		return 0;
 	}
-	if (rw->restart_nr >= PRECEDENCE_RESTARTS && (rw->flags & DC_TF_NO_HISTORY) != 0 &&
-	    (pool_features(rw->tx.cont->pool) & FEAT_TX_PRECEDENCE) != 0)
+	if (rw->restart_nr >= PRECEDENCE_RESTARTS && (rw->flags & DC_TF_NO_HISTORY) != 0)
 		rw->tx.waits_since_ns = rw->restarted_ns;
 	return op_sleep(op, env_rand_below(env, ms * 1000000ull));
 }

@@ -6,7 +6,6 @@
 #include "client/object/obj_internal.h"
 #include "client/object/obj_layout.h"
 #include "client/tx/tx_rw.h"
-#include "proto/feature.h"
 
 struct short_args {
 	daos_handle_t th, oh;
@@ -30,8 +29,7 @@ home_is_complete(struct obj *obj)
 static bool
 is_possible(struct obj *obj)
 {
-	return (pool_features(obj->cont->pool) & FEAT_DIRECTORIES) != 0 &&
-	       obj->shape.group_size > 1 && (obj->shape.group_nr == 1 || obj_has_summary(obj)) &&
+	return obj->shape.group_size > 1 && (obj->shape.group_nr == 1 || obj_has_summary(obj)) &&
 	       home_is_complete(obj);
 }
 

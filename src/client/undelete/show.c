@@ -114,8 +114,6 @@ kept_error_text(int rc)
 		return "only its owner or an administrator may do that";
 	case -DER_INVAL:
 		return "--label is not a valid label";
-	case -DER_NOTSUPPORTED:
-		return "the administrator has yet to run `dmg system upgrade`";
 	default:
 		return NULL;
 	}

@@ -61,6 +61,6 @@ delegs_begin(struct volume *vol)
 	    !vol->cache.delays_all)
 		return;
 	vol->cache.delays_all = false;
-	user_tell(vol->d, "write-behind 'all' needs `dmg pool upgrade` and `daos filesystem "
-			  "upgrade`; only the writes to new files are delayed");
+	user_tell(vol->d, "write-behind 'all' needs `daos filesystem upgrade`; only the writes to "
+			  "new files are delayed");
 }

@@ -384,7 +384,7 @@ lock_resume(struct handle *h, const struct saved_lock *s)
 
 	if (o->locks == NULL && (o->locks = calloc(1, sizeof(*o->locks))) == NULL)
 		return ENOMEM;
-	if (s == NULL) { /* in an older pool nobody fences them */
+	if (s == NULL) { /* the servers may still have locks that the handle has lost */
 		o->locks->session = h->holder.session;
 		o->locks->unstored = true;
 		return 0;
@@ -542,12 +542,11 @@ struct refusal {
 	struct dfs_range_lock other;
 };
 
-/* Nobody changes a snapshot, and a pool of an earlier release stores no locks of readers. */
+/* Nobody changes a snapshot. */
 static bool
 locks_are_local(const struct volume *vol)
 {
-	return vol->dfs->amode == O_RDONLY &&
-	       (vol->dfs->epoch != 0 || !dc_cont_has_reader_locks(vol->coh));
+	return vol->dfs->epoch != 0;
 }
 
 /* Local locks have no session. */
@@ -564,7 +563,6 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 	const struct lock *blocker;
 	struct locks *locks, next;
 	uint64_t session;
-	bool upgrades;
 	int rc = session_of(h->node->vol, &session);
 
 	*r = (struct refusal){.by = BY_SILENCE};
@@ -575,11 +573,8 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		rc = locks_enter(h->node, &locks);
 	if (rc != 0)
 		return rc;
-	/* Locks from before an upgrade of the pool are stored together with this one. */
-	upgrades = locks->nr > 0 && locks->session == 0 && session != 0;
-	if (upgrades || (locks->nr == 0 && !locks->unstored))
+	if (locks->nr == 0 && !locks->unstored)
 		locks->session = session;
-	locks->unstored |= upgrades;
 	if (session != 0)
 		h->node->vol->saved->lock_session = session;
 	blocker = blocker_of(locks, wanted);
@@ -594,10 +589,6 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		rc = EAGAIN;
 	} else if ((rc = locks_after(locks, *wanted, true, &next)) == 0) {
 		rc = locks_change(h, locks, &next, &wanted->range, &r->other);
-	}
-	if (upgrades && rc == EAGAIN) {
-		locks->session = 0;
-		locks->unstored = false;
 	}
 	locks_leave(h->node, locks);
 	if (rc == ESHUTDOWN)

@@ -41,10 +41,10 @@ report_send(struct volume *vol, enum opens_report report)
 	int rc = dc_opens_report(vol->coh, report, &o->ticket);
 
 	o->reported_ns = dfuse_now_ns();
-	o->reports = rc == 0 || (o->reports && rc != -DER_NOSYS);
+	o->reports |= rc == 0;
 	o->retry_ns = rc == 0 ? 0 : o->reported_ns + RETRY_MS * MS_NS;
 	o->counted = o->ticket != 0;
-	o->idle = rc == -DER_NOSYS || (rc == 0 && o->ticket == 0);
+	o->idle = rc == 0 && o->ticket == 0;
 }
 
 static void

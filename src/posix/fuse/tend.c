@@ -156,8 +156,7 @@ tend_dir(struct node *dir)
 	struct due_time *due;
 
 	/* Other nodes see the time of a wide directory only once it is stored. */
-	if (dir->vol->dfs->delegates && !dfs_dir_time_is_noted(dir->obj) &&
-	    now_ns - dir->stamped_ns > WIDE_TICK_MS * MS_NS) {
+	if (!dfs_dir_time_is_noted(dir->obj) && now_ns - dir->stamped_ns > WIDE_TICK_MS * MS_NS) {
 		dfs_dir_store_time(dir->obj);
 		dir->stamped_ns = dfuse_now_ns();
 		return;

@@ -1,5 +1,5 @@
 /*
- * What targets know about the directories of libdfs, with FEAT_DIRECTORIES.
+ * What targets know about the directories of libdfs.
  * server/object/directory/README.md has the protocol.
  */
 #ifndef PROTO_DIR_DEFS_H

@@ -1,7 +1,6 @@
 /*
  * OPC_OBJ_LOCK, which goes to the leader of a file's entry. server/object/locks/README.md explains
- * the protocol. -DER_NONEXIST: the entry is not that file's, or has changed. Without FEAT_LEVEL_7
- * it also needs LOCK_INODE_FLAG.
+ * the protocol. -DER_NONEXIST: the entry is not that file's, or has changed.
  */
 #ifndef PROTO_LOCK_PROTO_H
 #define PROTO_LOCK_PROTO_H

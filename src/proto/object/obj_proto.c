@@ -59,14 +59,14 @@ enum rw_rep_bits {
 	REP_FILL = 64,
 	REP_ALL = 127,
 };
-enum query_bits { /* releases without FEAT_WIDE_FILES know only the first of each */
-		  QUERY_SET = 1,
-		  QUERY_SUMMARY = 2,
-		  QUERY_REVOKE = 4,
-		  QUERY_SPAN = 8,
-		  QUERY_PUNCHES = 16,
-		  QUERY_TRUNCATION = 32,
-		  QUERY_ALL = 63,
+enum query_bits {
+	QUERY_SET = 1,
+	QUERY_SUMMARY = 2,
+	QUERY_REVOKE = 4,
+	QUERY_SPAN = 8,
+	QUERY_PUNCHES = 16,
+	QUERY_TRUNCATION = 32,
+	QUERY_ALL = 63,
 };
 enum query_rep_bits {
 	QUERY_REP_FOUND = 1,

@@ -145,9 +145,9 @@ enum obj_rw_flags {
 	OBJ_RW_PART = 1 << 13,
 	/* Update, from the leader: the bulk is the client's; see origin */
 	OBJ_RW_DIRECT = 1 << 14,
-	/* Update of one array, with FEAT_WIDE_FILES: sizes[0] of the reply is its former end. */
+	/* Update of one array: sizes[0] of the reply is its former end. */
 	OBJ_RW_FORMER_END = 1 << 15,
-	/* With FORMER_END and FEAT_LEVEL_7: the leader remembers the reply under `name`. */
+	/* With FORMER_END: the leader remembers the reply under `name`. */
 	OBJ_RW_NAMED = 1 << 16,
 	/* With NAMED: it changes nothing. The leader refuses that update from now on, and repeats
 	 * its reply; the epoch is 0 if it knows of none. */
@@ -185,7 +185,7 @@ obj_sums_in_packet(uint32_t csum_type, bool bulk)
 	return !bulk && csum_type == DAOS_PROP_CO_CSUM_CRC32;
 }
 
-/* With FEAT_SPANS: the cells of an array that a call of several requests writes or truncates. Until
+/* The cells of an array that a call of several requests writes or truncates. Until
  * all of them have arrived, it leaves holes there (server/object/wide/README.md). */
 struct obj_span {
 	uint64_t first, end; /* end 0: there is none */
@@ -321,7 +321,7 @@ struct obj_query { /* OPC_OBJ_QUERY_KEY */
 	bool want_span;
 	bool punches;         /* the client is about to punch cells, so earlier spans end */
 	struct obj_span span; /* with punches: that of a truncation */
-	uint64_t truncation;  /* with punches and FEAT_LEVEL_7: its random name, or 0 */
+	uint64_t truncation;  /* with punches: its random name, or 0 */
 };
 struct obj_query_rep {
 	uint64_t dkey;
@@ -342,7 +342,7 @@ struct obj_enter { /* OPC_OBJ_GROUPS, to the home group: have these groups in th
 	struct obj_groups set; /* what it has from the beginning */
 	uint32_t first, last;
 	bool dense;
-	bool want_truncated; /* needs FEAT_LEVEL_7 */
+	bool want_truncated;
 };
 struct obj_enter_rep {
 	uint64_t proof; /* that all of the set were in it at this moment */

@@ -1,5 +1,5 @@
 /*
- * The reset of lost groups in a POSIX container, with FEAT_LOSS_RESET. A group that is reset
+ * The reset of lost groups in a POSIX container. A group that is reset
  * serves again. client/dfs/check/README.md has the protocol.
  *
  * OPC_OBJ_RESET has a target delete its shards of lost groups. The request is a struct obj_query:

@@ -21,11 +21,10 @@
 enum {
 	TX_OPS_MAX = 4096,
 	TX_READS_MAX = 16384,
-	TX_PARTS_MAX = 1024,              /* participants */
-	TX_WHO_MAX = 16 * 1024,           /* bytes that name those who keep changes */
-	TX_BYTES_MAX = 64 * 1024 * 1024,  /* of the list, data included */
-	TX_BYTES_SMALL = 8 * 1024 * 1024, /* the same in a pool without FEAT_LARGE_TX */
-	TX_LIST_INLINE_MAX = 32 * 1024,   /* more is pulled by the receiver */
+	TX_PARTS_MAX = 1024,             /* participants */
+	TX_WHO_MAX = 16 * 1024,          /* bytes that name those who keep changes */
+	TX_BYTES_MAX = 64 * 1024 * 1024, /* of the list, data included */
+	TX_LIST_INLINE_MAX = 32 * 1024,  /* more is pulled by the receiver */
 	TX_RUNS_MAX = 128,
 };
 

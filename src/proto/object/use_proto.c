@@ -21,26 +21,6 @@ client_token(const uuid_t handle, const uuid_t node)
 	return node == NULL ? high : high | uuid_digest(node) >> (64 - TOKEN_NODE_BITS) | 1;
 }
 
-static void
-clients_encode(struct codec_wr *w, const struct use_clients *c)
-{
-	codec_wr_u8(w, (uint8_t)c->nr);
-	for (uint32_t i = 0; i < c->nr; i++)
-		codec_wr_u64(w, c->tokens[i]);
-}
-
-static void
-clients_decode(struct codec_rd *rd, struct use_clients *c)
-{
-	c->nr = codec_rd_u8(rd);
-	if (c->nr > USE_CLIENTS_MAX) {
-		c->nr = 0;
-		codec_rd_fail(rd);
-	}
-	for (uint32_t i = 0; i < c->nr; i++)
-		c->tokens[i] = codec_rd_u64(rd);
-}
-
 void
 obj_use_encode(struct codec_wr *w, const struct obj_use *m)
 {
@@ -49,7 +29,7 @@ obj_use_encode(struct codec_wr *w, const struct obj_use *m)
 	codec_wr_u64(w, m->client);
 	codec_wr_u64(w, m->user);
 	codec_wr_u64(w, m->age_ms);
-	clients_encode(w, &m->ended);
+	codec_wr_u8(w, 0); /* unused */
 }
 
 int
@@ -63,7 +43,7 @@ obj_use_decode(const uint8_t *buf, size_t len, struct obj_use *ret_m)
 	ret_m->client = codec_rd_u64(&rd);
 	ret_m->user = codec_rd_u64(&rd);
 	ret_m->age_ms = codec_rd_u64(&rd);
-	clients_decode(&rd, &ret_m->ended);
+	codec_rd_u8(&rd);
 	if (ret_m->op >= USE_OP_NR)
 		codec_rd_fail(&rd);
 	return codec_rd_end(&rd) != 0 ? -DER_PROTO : 0;
@@ -73,7 +53,7 @@ void
 obj_use_rep_encode(struct codec_wr *w, const struct obj_use_rep *m)
 {
 	codec_wr_u8(w, m->flags);
-	clients_encode(w, &m->clients);
+	codec_wr_u8(w, 0); /* unused */
 }
 
 int
@@ -83,6 +63,6 @@ obj_use_rep_decode(const uint8_t *buf, size_t len, struct obj_use_rep *ret_m)
 
 	codec_rd_init(&rd, buf, len);
 	ret_m->flags = codec_rd_u8(&rd);
-	clients_decode(&rd, &ret_m->clients);
+	codec_rd_u8(&rd);
 	return codec_rd_end(&rd) != 0 ? -DER_PROTO : 0;
 }

@@ -1,5 +1,5 @@
 /*
- * OPC_OBJ_USE: who has an object open. server/object/older_pools/users.c explains the protocol.
+ * OPC_OBJ_USE: who has an object open. server/object/obj_users.c explains the protocol.
  *
  * A client is a container handle on one node, named by client_token(). A user is one open file of a
  * client, named by a random number.
@@ -16,16 +16,12 @@ enum { USE_CLIENTS_MAX = 64, TOKEN_NODE_BITS = 24 };
 enum use_op {
 	USE_BEGIN, /* also renews a use */
 	USE_END,
-	USE_FREE, /* the caller wants to free the object */
 	USE_OP_NR,
 };
 
 enum use_flags {
-	USE_OTHERS = 1 << 0, /* other users exist; for USE_FREE also if they may exist */
-	USE_FREED = 1 << 1,  /* USE_BEGIN: the target may have granted a USE_FREE within age_ms */
-	USE_WANTED = 1 << 2, /* USE_END: this was the last user, and a USE_FREE was refused */
-	USE_NEW_MAP =
-	    1 << 3, /* USE_BEGIN: another target, or an earlier run, may have granted one */
+	USE_OTHERS = 1 << 0,  /* other users exist */
+	USE_NEW_MAP = 1 << 3, /* USE_BEGIN: the target has got a new map within age_ms */
 };
 
 struct use_clients {
@@ -37,13 +33,11 @@ struct obj_use {
 	struct obj_head head;
 	uint8_t op;
 	uint64_t client, user;
-	uint64_t age_ms;          /* USE_BEGIN: how long ago the object surely existed */
-	struct use_clients ended; /* USE_FREE: clients whose uses the target is to drop first */
+	uint64_t age_ms; /* USE_BEGIN: how long ago the object surely existed */
 };
 
 struct obj_use_rep {
 	uint8_t flags;
-	struct use_clients clients; /* USE_FREE: some of the clients that use the object */
 };
 
 /* Return a client's token. The high bits name the handle and the low bits the node, which are 0 for

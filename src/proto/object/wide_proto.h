@@ -1,5 +1,5 @@
 /*
- * The messages of FEAT_WIDE_FILES: an array's summary, its append lock, and requests that a target
+ * The messages for wide files: an array's summary, its append lock, and requests that a target
  * spreads over many groups. They use the codec and the statuses of obj_proto.h.
  */
 #ifndef PROTO_WIDE_PROTO_H
@@ -19,7 +19,7 @@
 #define OBJ_COND_END_MASK  (OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED)
 
 /*
- * With FEAT_LEVEL_7, spans also have these uses (server/object/wide/README.md):
+ * Spans also have these uses (server/object/wide/README.md):
  * - A query that names a truncation ends it if its span has no end, and an epoch as its beginning.
  * - The reply to OBJ_RW_FORMER_END may have that epoch in sizes[1], or UINT64_MAX before the end.
  *   The replies to OPC_OBJ_SUMMARY and OPC_OBJ_GROUPS end with the same on request.
@@ -49,7 +49,7 @@ struct summary_req {
 	uint32_t first, last; /* counted from the home group */
 	uint64_t dkey;
 	uint64_t generation;
-	bool want_truncated; /* needs FEAT_LEVEL_7 */
+	bool want_truncated;
 };
 void summary_req_encode(struct codec_wr *w, const struct summary_req *m);
 int summary_req_decode(const uint8_t *buf, size_t len, struct summary_req *ret_m);

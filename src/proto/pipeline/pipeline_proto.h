@@ -1,6 +1,6 @@
 /*
- * OPC_OBJ_PIPELINE: a listing of dkeys with their values, through filters (filter.h). It needs
- * FEAT_PIPELINES. The engine examines a bounded number of dkeys, so a reply can be empty before the
+ * OPC_OBJ_PIPELINE: a listing of dkeys with their values, through filters (filter.h). The
+ *  engine examines a bounded number of dkeys, so a reply can be empty before the
  * end. Its anchor is that of OPC_OBJ_LIST.
  *
  * Results besides those of obj_proto.h: -DER_INVAL for filters that do not pass the check,

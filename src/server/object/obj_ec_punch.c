@@ -14,7 +14,6 @@
 #include <daos_errno.h>
 
 #include "cluster/map/ec_layout.h"
-#include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_extents.h"
 #include "server/object/obj_internal.h"
@@ -126,9 +125,8 @@ obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_s
 	int rc;
 
 	if (m->has_dkey || m->groups == OBJ_PUNCH_REVOKE || !obj_is_ec(m->head.oid) ||
-	    obj_ec_layout(cont, m->head.oid, &ec) != 0 ||
-	    (pool_map_features(cont->pool->map) & FEAT_LEAN_WRITES) == 0 ||
-	    obj_joint_needed(cont, &m->head) || cont_vos(cont, true, &vos) != 0)
+	    obj_ec_layout(cont, m->head.oid, &ec) != 0 || obj_joint_needed(cont, &m->head) ||
+	    cont_vos(cont, true, &vos) != 0)
 		return 0;
 	/* The parity of a group that has lost too much does not know who has the remains. */
 	if (move_check_loss(cont, m->head.oid, m->head.shard) != 0)

@@ -163,18 +163,6 @@ int co_fn obj_seen_compare(struct vos_cont *vos, const struct obj_head *head,
 /* The refusal, or 0 if an earlier copy of the request was committed. */
 int co_fn obj_unless_committed(struct cont_shard *cont, const struct obj_head *head, int refusal);
 
-/* --- watches (older_pools/watches.c) --- */
-
-/* Does the request have OBJ_UNWATCHED, and may somebody else be watching? */
-bool obj_watch_refuses(struct obj_svc *svc, const struct cont_shard *cont,
-		       const struct obj_head *head, const daos_key_t *dkey);
-/* Before a fetch, from which it removes the flags. -DER_EXIST: it is refused. */
-int co_fn obj_watch_fetch(struct obj_svc *svc, const struct rpc_in *in,
-			  const struct cont_shard *cont, struct obj_rw *m);
-/* After an update that has succeeded. */
-void obj_watch_inserted(struct obj_svc *svc, const struct rpc_in *in, const struct cont_shard *cont,
-			const struct obj_rw *m);
-
 /* --- sets of groups (obj_groups.c) --- */
 
 void obj_group_tab_init(struct obj_group_tab *tab);

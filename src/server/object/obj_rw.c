@@ -302,10 +302,8 @@ obj_update_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		pool_plain_end(cont->pool, map_ver);
 	if (refused_for_room(rc))
 		rc = obj_refuse(svc, cont, &m->head, rc, ret_epoch);
-	if (rc == 0) {
+	if (rc == 0)
 		obj_count_bytes(in, cont, bytes);
-		obj_watch_inserted(svc, in, cont, m);
-	}
 	return rc;
 }
 
@@ -329,8 +327,8 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct co
 	m->rw_flags &= ~(uint32_t)(OBJ_RW_FORMER_END | OBJ_RW_NAMED); /* they concern the leader */
 	if ((asked & OBJ_RW_FORMER_END) != 0)
 		*ret_former_end = obj_end_at(svc, in, cont, m, DAOS_EPOCH_MAX);
-	rc = obj_locks_bypassed(cont, m) ? -DER_NONEXIST
-					 : obj_update_entered(svc, in, m, cont, ret_epoch);
+	rc =
+	    obj_locks_bypassed(m) ? -DER_NONEXIST : obj_update_entered(svc, in, m, cont, ret_epoch);
 	obj_named_end(named, rc == 0 ? *ret_epoch : 0, *ret_former_end);
 	return rc;
 }
@@ -902,8 +900,6 @@ obj_fetch_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)
 		rc = obj_delegs_open(svc, in, cont, &m.head, &m.dkey);
-	if (rc == 0 && m.head.flags != 0)
-		rc = obj_watch_fetch(svc, in, cont, &m);
 	if (rc == 0)
 		rc = obj_read_begin(svc, in, cont, &m.head, &m.dkey, only_akey(&m));
 	if (rc == 0)

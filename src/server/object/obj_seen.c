@@ -99,10 +99,7 @@ obj_seen_holds(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	if (rc != 0)
 		return rc;
 	if (holds)
-		return obj_delegs_refuse(svc, in, cont, head, head->oid, dkey) ||
-			       obj_watch_refuses(svc, cont, head, dkey)
-			   ? -DER_EXIST
-			   : 0;
+		return obj_delegs_refuse(svc, in, cont, head, head->oid, dkey) ? -DER_EXIST : 0;
 	/* It may be this very change that has changed it, and its answer was lost. */
 	return obj_unless_committed(cont, head, -DER_NONEXIST);
 }

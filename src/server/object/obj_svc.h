@@ -18,7 +18,7 @@
 #include "server/object/directory/tables.h"
 #include "server/object/locks/locks.h"
 #include "server/object/obj_repair.h"
-#include "server/object/older_pools/users.h"
+#include "server/object/obj_users.h"
 #include "server/object/delegation/delegation.h"
 #include "server/object/wide/wide.h"
 #include "server/share/share.h"
@@ -99,8 +99,6 @@ struct obj_svc {
 	struct obj_repair repair;
 	struct obj_users users;
 	struct obj_delegs delegs;
-	struct obj_watch_bucket
-	    *watches;      /* older_pools/watches.c; NULL until the first; to be freed */
 	struct ec_svc *ec; /* erasure-coded ones */
 	struct obj_svc_stats stats;
 	struct quota_target *quota;

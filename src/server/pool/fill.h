@@ -4,7 +4,6 @@
 
 #include <sys/param.h>
 
-#include "proto/feature.h"
 #include "proto/fill_defs.h"
 #include "server/pool/pool_shard.h"
 
@@ -19,8 +18,7 @@ pool_shard_fill(const struct pool_shard *shard)
 {
 	struct vos_space s;
 
-	if (shard->state != POOL_SHARD_OPEN || shard->map == NULL ||
-	    (pool_map_features(shard->map) & FEAT_PLACEMENT) == 0)
+	if (shard->state != POOL_SHARD_OPEN || shard->map == NULL)
 		return FILL_UNKNOWN;
 	vos_pool_space(shard->vos, &s);
 	return (uint8_t)MAX(MAX(tier_fill(s.scm_total, s.scm_free), 1),

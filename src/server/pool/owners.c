@@ -1,6 +1,5 @@
 /* Comparing two maps: may the second give this target delegations to enforce that it does not know?
  */
-#include "proto/feature.h"
 #include "server/pool/pool_shard.h"
 
 bool
@@ -78,18 +77,9 @@ pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t
 	struct pool_owners *o = &shard->owners;
 	struct difference d =
 	    old != NULL ? maps_compare(old, next) : (struct difference){true, true};
-	bool reads, drops;
+	const bool reads = d.members || (d.layout && !is_handed_over(shard, next));
+	const bool drops = d.layout && (reads || !pool_owners_present(old));
 
-	/* Earlier engines hand nothing over. Earlier clients delay changes without an absent
-	 * member, which the table would then hide from that member for good. */
-	if (old == NULL || (pool_map_features(old) & FEAT_DELEGATIONS) == 0) {
-		reads = drops = d.members || d.layout ||
-				pool_map_move(next)->phase == MOVE_SWITCH ||
-				pool_map_move(old)->phase == MOVE_SWITCH;
-	} else {
-		reads = d.members || (d.layout && !is_handed_over(shard, next));
-		drops = d.layout && (reads || !pool_owners_present(old));
-	}
 	if (old == NULL || reads || drops || pool_map_features(old) != pool_map_features(next))
 		o->opens_ns = old == NULL && shard->is_new ? 0 : now_ns;
 	else if (d.layout)
@@ -104,8 +94,6 @@ pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t
 		o->writes_ns = now_ns;
 		o->unknown_ver = pool_map_version(next);
 		/* Before a restart, the target may have granted by the same map. */
-		o->confirm_ver = old != NULL && (pool_map_features(old) & FEAT_DELEGATIONS) != 0
-				     ? o->unknown_ver
-				     : 0;
+		o->confirm_ver = old != NULL ? o->unknown_ver : 0;
 	}
 }

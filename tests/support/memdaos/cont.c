@@ -10,7 +10,6 @@
 #include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"
 #include "client/object/class_fit.h"
-#include "client/object/sharing/obj_lock.h"
 #include "client/object/receipt.h"
 #include "memdaos_internal.h"
 
@@ -427,16 +426,10 @@ dc_cont_orphan_targets(daos_handle_t coh)
 	return 20;
 }
 
-bool
-dc_cont_has_atimes(daos_handle_t coh)
-{
-	return true;
-}
-
 struct dc_placement
 dc_cont_placement(daos_handle_t coh)
 {
-	return (struct dc_placement){.enabled = true, .cell_bytes = 128 << 10};
+	return (struct dc_placement){.cell_bytes = 128 << 10};
 }
 
 uint32_t
@@ -498,19 +491,6 @@ bool
 dc_obj_is_down(daos_handle_t oh)
 {
 	return false;
-}
-
-/* As in a pool whose clients swap the locks of a file themselves. */
-bool
-dc_cont_has_target_locks(daos_handle_t coh)
-{
-	return false;
-}
-
-int
-dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struct lock_rep *ret_rep)
-{
-	return -DER_NOTSUPPORTED;
 }
 
 int

@@ -1,19 +1,16 @@
-/* This double is a pool whose directories do not widen. The simulator tests those that do. */
+/* The directories of this double do not widen. The simulator tests those that do. */
 #include "memdaos_internal.h"
 
 #include "client/lib/directory.h"
 #include "client/lib/short_punch.h"
 #include "client/object/obj_position.h"
 
-bool
-dc_dirs_enabled(daos_handle_t coh)
-{
-	return false;
-}
-
 void
 dc_dir_view_set(daos_handle_t oh, struct dir_view view)
 {
+	pthread_mutex_lock(&mem.lock);
+	handle_locked(oh, DAOS_HTYPE_OBJ)->dir = view.generation != 0;
+	pthread_mutex_unlock(&mem.lock);
 }
 
 uint8_t
@@ -38,7 +35,16 @@ int
 dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
 	     const void *bytes)
 {
-	return -DER_NOSYS;
+	const struct handle *h;
+	struct dkey *d;
+
+	pthread_mutex_lock(&mem.lock);
+	h = handle_locked(oh, DAOS_HTYPE_OBJ);
+	d = dkey_locked(object_locked(h->cont, h->oid, false), dkey, false);
+	if (seen != NULL ? seen_check(d, seen, bytes) != 0 : d != NULL)
+		handle_locked(th, DAOS_HTYPE_TX)->tx->outdated = true;
+	pthread_mutex_unlock(&mem.lock);
+	return 0;
 }
 
 int

@@ -37,6 +37,8 @@ call_make(const struct call *c)
 		rc = -DER_NO_PERM;
 		goto out;
 	}
+	if (c->dkey != NULL)
+		note_open_locked(h, c->dkey);
 	switch (c->op) {
 	case MEM_OP_UPDATE:
 		rc = update_locked(h, c);
@@ -366,6 +368,9 @@ void
 memdaos_pause(uint64_t ns)
 {
 	paused_ns += ns;
+	pthread_mutex_lock(&mem.lock);
+	opens_clear_locked();
+	pthread_mutex_unlock(&mem.lock);
 }
 
 uint64_t

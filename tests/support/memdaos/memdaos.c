@@ -2,6 +2,7 @@
  * The double of libdaos (memdaos.h): its one world, the controls that tests have over it, and
  * handles.
  */
+#include "base/dir_header.h"
 #include "client/lib/changes.h"
 #include "memdaos_internal.h"
 
@@ -40,8 +41,7 @@ memdaos_reset(const char *pool_label)
 	mem.groups = 4;
 	mem.refused = 0;
 	mem.inits = 0;
-	mem.freed_ns = 0;
-	users_clear_locked();
+	opens_clear_locked();
 }
 
 uint32_t
@@ -203,8 +203,9 @@ memdaos_objects(daos_handle_t coh)
 
 	pthread_mutex_lock(&mem.lock);
 	for (o = handle_locked(coh, DAOS_HTYPE_CO)->cont->objects; o != NULL; o = o->next)
-		nr += o->dkeys != NULL &&
-		      (daos_obj_id2type(o->oid) != DAOS_OT_DKEY_LEXICAL || o->oid.lo != 0);
+		nr += o->dkeys != NULL && ((daos_obj_id2type(o->oid) != DAOS_OT_DKEY_LEXICAL &&
+					    !oid_is_dir_header(o->oid)) ||
+					   o->oid.lo != 0);
 	pthread_mutex_unlock(&mem.lock);
 	return nr;
 }

@@ -27,7 +27,7 @@ enum mem_op {
 	MEM_OP_LIST_DKEY,
 	MEM_OP_LIST_AKEY,
 	MEM_OP_MAX_EPOCH,
-	MEM_OP_USE,       /* of the users of an object */
+	MEM_OP_DELEG,     /* about the delegations or the locks of a file */
 	MEM_OP_LATER,     /* any call of a job that nobody waits for; only counted as this */
 	MEM_OP_TX_COMMIT, /* of a transaction with changes, which make no requests before */
 	MEM_OP_ARRAY_READ,
@@ -56,7 +56,7 @@ void memdaos_set_hook(memdaos_hook_t hook, void *arg);
 /* Operations with an event run when somebody polls. */
 void memdaos_set_deferred(bool on);
 
-/* The monotonic clock jumps, as for a node that was paused. */
+/* The monotonic clock jumps, as for a node that was paused, and open delegations lapse. */
 void memdaos_pause(uint64_t ns);
 
 /* Most keys of one page of a listing, 0: no limit; pages without a key in between. */
@@ -68,7 +68,7 @@ void memdaos_forget(daos_handle_t coh);
 /* Objects of this class cannot be opened; 0: all can. */
 void memdaos_refuse_class(daos_oclass_id_t cid);
 
-/* Objects that have something in them, but for the root's side object. */
+/* Objects that have something in them, but for the root's header and side object. */
 uint32_t memdaos_objects(daos_handle_t coh);
 /* Does an object have anything in it? */
 bool memdaos_object_exists(daos_handle_t coh, daos_obj_id_t oid);

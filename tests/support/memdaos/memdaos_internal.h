@@ -43,6 +43,7 @@ struct object {
 	bool touched;     /* copies: changed */
 	bool looked;      /* copies: more than punched, which does not need to know what is there */
 	bool punched;     /* ever */
+	bool dir;         /* copies: a directory */
 	struct dkey *dkeys;
 };
 
@@ -52,6 +53,8 @@ struct tx {
 	struct container *cont;
 	struct object *copies; /* version: the original's when it was copied */
 	bool over;             /* committed, or refused */
+	bool outdated;         /* a condition of dc_tx_expect() does not hold */
+	struct dkey *punched;  /* the names of the dkeys that it punches */
 };
 
 struct container {
@@ -73,6 +76,8 @@ struct handle {
 	int type; /* DAOS_HTYPE_*, 0: free */
 	struct container *cont;
 	daos_obj_id_t oid;
+	daos_handle_t coh; /* objects */
+	bool dir;          /* dc_dir_view_set() */
 	unsigned mode;
 	uint64_t cell, chunk; /* arrays */
 	struct event *queue;  /* queues: completed or deferred events, oldest first */
@@ -139,8 +144,6 @@ struct memdaos {
 	daos_oclass_id_t refused;
 	uint64_t version_nr;
 	int inits;
-	daos_obj_id_t freed; /* the last object that was allowed to be freed, and when */
-	uint64_t freed_ns;
 };
 
 /* --- memdaos.c --- */
@@ -186,6 +189,8 @@ struct object *view_locked(const struct handle *h, daos_handle_t th, bool make);
 uint64_t sgl_bytes(const d_sg_list_t *sgl, bool room);
 void sgl_copy(const d_sg_list_t *sgl, bool room, uint64_t off, uint8_t *buf, uint64_t len, bool in);
 int update_locked(struct handle *h, const struct call *c);
+/* Does the array still have these bytes? */
+int seen_check(struct dkey *d, const daos_iod_t *seen, const uint8_t *bytes);
 int fetch_locked(struct handle *h, const struct call *c);
 int mem_object_open(daos_handle_t coh, int type, daos_obj_id_t oid, unsigned mode, uint64_t cell,
 		    uint64_t chunk, daos_handle_t *oh);
@@ -196,9 +201,17 @@ uint64_t array_size_locked(struct object *o, uint64_t chunk);
 int array_io_locked(struct handle *h, const struct call *c);
 int array_set_size_locked(struct handle *h, uint64_t size);
 
-/* --- use.c --- */
+/* --- deleg.c --- */
 
-void users_clear_locked(void);
+void opens_clear_locked(void);
+/* Grant what the note of a request about this dkey asks for. */
+void note_open_locked(const struct handle *h, const daos_key_t *dkey);
+/* Does the note forbid the change, because another user has the dkey open? With dkey NULL, the note
+ * is that of a commit. */
+bool note_refuses_locked(const struct container *c, daos_obj_id_t oid, const daos_key_t *dkey,
+			 const daos_key_t *changed);
+/* Store the note's time in the header of the directory that has changed. */
+void note_time_locked(struct container *c, daos_obj_id_t dir, const daos_key_t *dkey);
 
 /* --- event.c --- */
 

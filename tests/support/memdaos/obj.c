@@ -83,8 +83,7 @@ cond_check(const struct object *o, struct dkey *d, const struct call *c, bool ch
 	return 0;
 }
 
-/* Does the array still have these bytes? */
-static int
+int
 seen_check(struct dkey *d, const daos_iod_t *seen, const uint8_t *bytes)
 {
 	const daos_recx_t *rx = seen == NULL ? NULL : seen->iod_recxs;
@@ -150,6 +149,8 @@ update_locked(struct handle *h, const struct call *c)
 	rc = cond_check(o, d, c, true);
 	if (rc == 0)
 		rc = seen_check(d, c->seen, c->seen_bytes);
+	if (rc == 0 && c->seen != NULL && note_refuses_locked(h->cont, h->oid, c->dkey, c->dkey))
+		rc = -DER_EXIST;
 	for (i = 0; rc == 0 && i < c->nr; i++) {
 		const daos_iod_t *iod = &c->iods[i];
 		struct akey *a = akey_locked(d, &iod->iod_name, false);
@@ -187,6 +188,8 @@ update_locked(struct handle *h, const struct call *c)
 	}
 	changed_locked(o, daos_handle_is_valid(c->th));
 	prune_locked(o);
+	if (h->dir && daos_handle_is_inval(c->th))
+		note_time_locked(h->cont, h->oid, c->dkey);
 	return 0;
 }
 
@@ -302,6 +305,7 @@ mem_object_open(daos_handle_t coh, int type, daos_obj_id_t oid, unsigned mode, u
 	} else {
 		*oh = handle_new_locked(type, c->cont, &h);
 		h->oid = oid;
+		h->coh = coh;
 		h->mode = mode;
 		h->cell = cell;
 		h->chunk = chunk;
@@ -352,6 +356,16 @@ daos_obj_query_max_epoch(daos_handle_t oh, daos_handle_t th, daos_epoch_t *epoch
 	return mem_run(&c, ev);
 }
 
+static void
+tx_punch_note(struct tx *tx, const daos_key_t *dkey)
+{
+	struct dkey *d = mem_must(calloc(1, sizeof(*d)));
+
+	key_set(&d->name, dkey);
+	d->next = tx->punched;
+	tx->punched = d;
+}
+
 enum punch_kind { PUNCH_OBJ, PUNCH_DKEYS, PUNCH_AKEYS };
 
 static int
@@ -391,6 +405,11 @@ punch(daos_handle_t oh, daos_handle_t th, enum punch_kind kind, uint64_t flags, 
 				rc = -DER_NONEXIST;
 			if (rc == 0)
 				rc = seen_check(d, seen, seen_bytes);
+			if (daos_handle_is_valid(th))
+				tx_punch_note(handle_locked(th, DAOS_HTYPE_TX)->tx, &keys[i]);
+			else if (rc == 0 &&
+				 note_refuses_locked(h->cont, h->oid, &keys[i], &keys[i]))
+				rc = -DER_EXIST;
 			if (rc != 0)
 				break;
 			for (a = d == NULL ? NULL : d->akeys; a != NULL; a = a->next)
@@ -406,6 +425,8 @@ punch(daos_handle_t oh, daos_handle_t th, enum punch_kind kind, uint64_t flags, 
 	if (rc == 0)
 		changed_locked(o, daos_handle_is_valid(th));
 	prune_locked(o);
+	if (rc == 0 && kind == PUNCH_DKEYS && h->dir && daos_handle_is_inval(th))
+		note_time_locked(h->cont, h->oid, keys);
 out:
 	pthread_mutex_unlock(&mem.lock);
 	return rc;

@@ -58,6 +58,7 @@ copy_locked(const struct handle *h, daos_handle_t th, bool make)
 			return o;
 	o = mem_must(calloc(1, sizeof(*o)));
 	o->oid = h->oid;
+	o->dir = h->dir;
 	o->next = t->tx->copies;
 	t->tx->copies = o;
 	from = object_locked(h->cont, h->oid, false);
@@ -89,7 +90,14 @@ tx_clear(struct tx *tx)
 		object_clear(o);
 		free(o);
 	}
-	tx->over = false;
+	while (tx->punched != NULL) {
+		struct dkey *d = tx->punched;
+
+		tx->punched = d->next;
+		free(d->name.iov_buf);
+		free(d);
+	}
+	tx->over = tx->outdated = false;
 }
 
 /* --- the interface: transactions --- */
@@ -123,9 +131,13 @@ tx_commit_locked(struct tx *tx)
 
 	for (o = tx->copies; o != NULL; o = o->next) {
 		to = object_locked(tx->cont, o->oid, false);
-		if (o->looked && (to == NULL ? 0 : to->version) != o->version)
+		if (tx->outdated || (o->looked && (to == NULL ? 0 : to->version) != o->version))
 			return -DER_TX_RESTART;
 	}
+	for (o = tx->copies; o != NULL; o = o->next)
+		for (const struct dkey *d = tx->punched; o->touched && d != NULL; d = d->next)
+			if (note_refuses_locked(tx->cont, o->oid, NULL, &d->name))
+				return -DER_EXIST;
 	for (o = tx->copies; o != NULL; o = o->next) {
 		if (!o->touched)
 			continue;
@@ -135,6 +147,8 @@ tx_commit_locked(struct tx *tx)
 		to->punched = o->punched;
 		o->dkeys = NULL;
 		changed_locked(to, false);
+		if (o->dir && !o->punched)
+			note_time_locked(tx->cont, o->oid, NULL);
 	}
 	return 0;
 }

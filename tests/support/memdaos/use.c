@@ -1,22 +1,8 @@
-/* The users of objects, and the clients of a container. A container handle is a client. */
+/* The clients of a container, and their locks. A container handle is a client and its session. */
 #include "memdaos_internal.h"
 
 #include "client/lib/for_dfs.h"
-
-struct user {
-	struct user *next;
-	daos_obj_id_t oid;
-	uint64_t client, id;
-	bool wanted;
-};
-
-static struct user *users;
-
-static bool
-is_of(const struct user *u, daos_obj_id_t oid)
-{
-	return u->oid.lo == oid.lo && u->oid.hi == oid.hi;
-}
+#include "client/object/sharing/obj_lock.h"
 
 static bool
 alive_locked(uint64_t client)
@@ -24,81 +10,86 @@ alive_locked(uint64_t client)
 	return handle_locked((daos_handle_t){client}, DAOS_HTYPE_CO) != NULL;
 }
 
-void
-users_clear_locked(void)
-{
-	while (users != NULL) {
-		struct user *u = users;
-
-		users = u->next;
-		free(u);
-	}
-}
-
+/* Nobody else uses a file that is delayed in a container of layout 3. */
 int
 dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
 		 struct dc_use *ret_use)
 {
-	struct user *own = NULL;
-	int rc = mem_enter(MEM_OP_USE);
-
-	*ret_use = (struct dc_use){0};
-	if (rc != 0)
-		return rc;
-	pthread_mutex_lock(&mem.lock);
-	for (struct user *u = users; u != NULL; u = u->next) {
-		if (is_of(u, oid) && u->id == user)
-			own = u;
-		else if (is_of(u, oid))
-			ret_use->others = true;
-	}
-	ret_use->freed = own == NULL && mem.freed_ns >= sure_ns && mem.freed.lo == oid.lo &&
-			 mem.freed.hi == oid.hi;
-	if (own == NULL) {
-		own = mem_must(malloc(sizeof(*own)));
-		*own = (struct user){.next = users, .oid = oid, .client = coh.cookie, .id = user};
-		users = own;
-	}
-	pthread_mutex_unlock(&mem.lock);
+	ret_use->others = false;
 	return 0;
 }
 
 int
 dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted)
 {
-	int rc = mem_enter(MEM_OP_USE);
-
-	*ret_wanted = false;
-	pthread_mutex_lock(&mem.lock);
-	for (struct user **p = &users, *u; rc == 0 && (u = *p) != NULL; p = &u->next) {
-		if (is_of(u, oid) && u->id == user) {
-			*ret_wanted = u->wanted;
-			*p = u->next;
-			free(u);
-			break;
-		}
-	}
-	pthread_mutex_unlock(&mem.lock);
-	return rc;
+	return 0;
 }
 
-int
-dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid)
+static bool
+entry_is_of(struct dkey *d, daos_obj_id_t file)
 {
-	int rc = mem_enter(MEM_OP_USE);
+	const uint64_t id[2] = {htole64(file.lo), htole64(file.hi)};
+	daos_iod_t iod = {.iod_recxs = &(daos_recx_t){LOCK_INODE_OID_OFF, sizeof(id)}};
+
+	d_iov_set(&iod.iod_name, LOCK_INODE_AKEY, strlen(LOCK_INODE_AKEY));
+	return seen_check(d, &iod, (const uint8_t *)id) == 0;
+}
+
+static void
+locks_merge(struct akey *a, const struct lock_req *req, struct lock_rep *rep)
+{
+	const struct lock_record *stored = (const struct lock_record *)a->value;
+	const size_t stored_nr = a->size / sizeof(*stored);
+	struct lock_record *all = mem_must(calloc(stored_nr + req->record_nr + 1, sizeof(*all)));
+	size_t nr = 0;
+
+	*rep = (struct lock_rep){.result = LOCK_DONE};
+	for (size_t i = 0; i < stored_nr; i++) {
+		if (lock_same_holder(&stored[i], &req->wanted) ||
+		    le64toh(stored[i].session) == req->fenced)
+			continue;
+		if (req->op == LOCK_OP_TAKE && lock_conflict(&stored[i], &req->wanted)) {
+			*rep = (struct lock_rep){.result = LOCK_HELD_ASK, .other = stored[i]};
+			free(all);
+			return;
+		}
+		all[nr++] = stored[i];
+	}
+	for (uint32_t i = 0; i < req->record_nr; i++)
+		all[nr++] = req->records[i];
+	akey_clear(a);
+	a->type = DAOS_IOD_SINGLE;
+	a->size = nr * sizeof(*all);
+	if (nr > 0)
+		a->value = (uint8_t *)all;
+	else
+		free(all);
+}
+
+/* The double has no queue of waiters. */
+int
+dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struct lock_rep *ret_rep)
+{
+	const struct handle *h;
+	daos_key_t dkey, akey;
+	struct object *o;
+	struct dkey *d;
+	int rc = req->op == LOCK_OP_WAIT ? -DER_NOSYS : mem_enter(MEM_OP_DELEG);
 
 	if (rc != 0)
 		return rc;
+	d_iov_set(&dkey, (void *)key, strlen(key));
+	d_iov_set(&akey, LOCK_RECORDS_AKEY, strlen(LOCK_RECORDS_AKEY));
 	pthread_mutex_lock(&mem.lock);
-	for (struct user *u = users; u != NULL; u = u->next) {
-		if (is_of(u, oid) && alive_locked(u->client)) {
-			u->wanted = true;
-			rc = -DER_BUSY;
-		}
-	}
-	if (rc == 0) {
-		mem.freed = oid;
-		mem.freed_ns = dc_clock_ns(false);
+	h = handle_locked(oh, DAOS_HTYPE_OBJ);
+	o = object_locked(h->cont, h->oid, false);
+	d = dkey_locked(o, &dkey, false);
+	if (entry_is_of(d, req->file)) {
+		locks_merge(akey_locked(d, &akey, true), req, ret_rep);
+		changed_locked(o, false);
+		prune_locked(o);
+	} else {
+		rc = -DER_NONEXIST;
 	}
 	pthread_mutex_unlock(&mem.lock);
 	return rc;
@@ -122,13 +113,6 @@ dc_cont_silence(daos_handle_t coh, uint64_t token, uint32_t *ret_ms)
 
 bool
 dc_cont_evicted(daos_handle_t coh)
-{
-	return false;
-}
-
-/* As in a pool without fencing, a session is its container handle. */
-bool
-dc_cont_has_sessions(daos_handle_t coh)
 {
 	return false;
 }

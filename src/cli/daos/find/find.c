@@ -272,8 +272,7 @@ static int
 atimes_check(struct search *s, const char *path)
 {
 	const struct program *p = &container_of(s, struct find, s)->program;
-	char gap[128] =
-	    "are not recorded (`dmg pool upgrade` and `daos filesystem upgrade` turn them on)";
+	char gap[128] = "are not recorded (`daos filesystem upgrade` turns them on)";
 	uint64_t since_ns;
 	struct tm tm;
 	int rc = dfs_atimes_since(s->dfs, &since_ns);

@@ -168,10 +168,10 @@ container_begin(struct search *s, const char *path)
 		return 0;
 	rc = dfs_migration_begin(s->dfs, &k->m);
 	if (rc == ENOTSUP)
-		return cli_fail(s->cli, -DER_NOTSUPPORTED, "'%s' cannot be migrated before %s",
-				path,
-				s->dfs->layout < 4 ? "`daos filesystem upgrade` of its container"
-						   : "`dmg pool upgrade` of its pool");
+		return cli_fail(s->cli, -DER_NOTSUPPORTED,
+				"'%s' cannot be migrated before `daos filesystem upgrade` of its "
+				"container",
+				path);
 	if (rc == EINVAL)
 		return cli_fail(s->cli, -DER_INVAL,
 				"object class %s does not fit '%s': choose one that is no wider "

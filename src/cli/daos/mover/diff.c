@@ -144,9 +144,8 @@ changes_find(struct differ *d)
 				d->side.text);
 	if (rc == ENOTSUP)
 		return cli_fail(d->cli, -DER_NOTSUPPORTED,
-				"the servers cannot list the changes of %s: the pool needs `dmg "
-				"pool upgrade`, or the "
-				"container has lost data",
+				"the servers cannot list the changes of %s, because the container "
+				"has lost data",
 				d->side.text);
 	return rc == 0
 		   ? 0

@@ -270,9 +270,7 @@ static bool
 header_fits(const struct objects_copy *copy, daos_obj_id_t header)
 {
 	daos_handle_t oh;
-	int rc = dc_dirs_enabled(copy->dst_coh)
-		     ? daos_obj_open(copy->dst_coh, header, DAOS_OO_RW, &oh, NULL)
-		     : -DER_INVAL;
+	int rc = daos_obj_open(copy->dst_coh, header, DAOS_OO_RW, &oh, NULL);
 
 	if (rc == 0)
 		daos_obj_close(oh, NULL);

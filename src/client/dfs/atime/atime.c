@@ -166,7 +166,7 @@ gap_read(dfs_t *dfs, uint64_t *ret_ns)
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
 }
 
-/* A rollback discards the records since its snapshot. A clone may be in an older pool. */
+/* A rollback discards the records since its snapshot. */
 int
 dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns)
 {
@@ -176,8 +176,6 @@ dfs_atimes_since(dfs_t *dfs, uint64_t *ret_ns)
 	if (rc == 0)
 		rc = gap_read(dfs, &gap_ns);
 	gap_ns = max(gap_ns, rollback_ns);
-	*ret_ns = dfs->atimes_since_ns != 0 && dc_cont_has_atimes(dfs->coh)
-		      ? max(dfs->atimes_since_ns, gap_ns)
-		      : UINT64_MAX;
+	*ret_ns = dfs->atimes_since_ns != 0 ? max(dfs->atimes_since_ns, gap_ns) : UINT64_MAX;
 	return rc;
 }

@@ -198,8 +198,7 @@ is_kept(const struct dfs_inode *inode)
 	bool kept;
 
 	inode_lock(inode);
-	kept = inode->open != NULL && inode->open->user_nr > 0 &&
-	       (inode->open->kept || inode->open->user != 0);
+	kept = inode->open != NULL && inode->open->user_nr > 0 && inode->open->kept;
 	inode_unlock(inode);
 	return kept;
 }
@@ -363,7 +362,6 @@ dfs_obj_measure(dfs_obj_t *obj)
 	return inode_measure(obj->dfs, obj->inode);
 }
 
-/* In an older pool, a small file that is gone answers from its copy. */
 int
 dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 {
@@ -373,11 +371,8 @@ dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 		return EINVAL;
 	(void)buffered_flush(obj);
 	rc = inode_refresh(dfs, obj->inode, NULL);
-	if (rc == ENOENT && S_ISREG(obj->mode) && (obj->is_open || file_has_users(dfs, obj->oid)) &&
-	    (dfs->delegates || file_rolled_back(dfs, obj->inode) == ESTALE))
+	if (rc == ENOENT && S_ISREG(obj->mode) && (obj->is_open || file_has_users(dfs, obj->oid)))
 		return ESTALE;
-	if (rc == ENOENT && obj->is_open && (inode_entry(obj->inode).flags & E_SMALL) != 0)
-		rc = 0;
 	if (rc == 0)
 		inode_stat(dfs, obj->inode, stbuf);
 	return rc;

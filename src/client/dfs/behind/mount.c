@@ -19,7 +19,7 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 	if (b == NULL)
 		return ENOMEM;
 	/* Grants need a holder's session, also in a container that is too old for delegations. */
-	if (dfs->delegs == NULL && dc_grant_possible(dfs->coh))
+	if (dfs->delegs == NULL)
 		dc_rights_intend(dfs->coh, SESSION_MAY_CACHE);
 	*b = (struct behind){.dfs = dfs,
 			     .buffers = &buffers,

@@ -46,8 +46,7 @@ dfs_delay_overwrite(dfs_obj_t *obj)
 	bool marked;
 
 	if (dfs->behind == NULL || !may_delay(&e) || dfs_is_delaying(obj) ||
-	    !delays_are_recalled(dfs) || !dc_delegs_have_level_7(dfs->coh) ||
-	    place_last(dfs, obj->inode, &p) != 0)
+	    !delays_are_recalled(dfs) || place_last(dfs, obj->inode, &p) != 0)
 		return false;
 	if (p.at == AT_NAME)
 		m.session = delay_session(dfs->behind, p.slot);

@@ -2,7 +2,7 @@
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
+#include "client/dfs/inode/inode.h"
 
 enum {
 	CLAIM_MS = 10, /* most files are closed by then */
@@ -112,9 +112,11 @@ static bool
 is_wanted(struct delay *dl)
 {
 	dfs_t *dfs = dl->behind->dfs;
+	bool others = false;
 
-	return dfs->delegs != NULL && delays_are_recalled(dfs) ? !home_keep(dl)
-							       : older_delay_is_wanted(dl->obj);
+	if (dfs->delegs != NULL)
+		return !home_keep(dl);
+	return file_others_ask(dfs, dl->obj->inode, &others) != 0 || others;
 }
 
 /* Tell those who wait that the mount is alive. The delegation ends with its lease. */

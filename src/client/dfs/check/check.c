@@ -126,10 +126,6 @@ directories_repair(struct walk *w)
 
 	if (is_pending(w, RESET_METADATA)) {
 		rc = reset_await(w);
-		if (rc == ENOTSUP) {
-			walk_print(w, "Directories are not repaired before `dmg system upgrade`");
-			return 0;
-		}
 		w->only_dirs = true;
 		if (rc == 0)
 			rc = objects_list(w);
@@ -148,13 +144,9 @@ static int
 repair_finish(struct walk *w)
 {
 	const char *need = "the flags unlink,relink and then remove have left no damage";
-	int rc = w->losses.reset_rc == -DER_NOTSUPPORTED ? ENOTSUP : EUCLEAN;
+	int rc = w->n.damaged_nr + w->n.unsafe_nr == 0 ? reset_await(w) : EUCLEAN;
 
-	if (rc == EUCLEAN && w->n.damaged_nr + w->n.unsafe_nr == 0)
-		rc = reset_await(w);
-	if (rc == ENOTSUP)
-		need = "a check has run after `dmg system upgrade`";
-	else if (rc == EHOSTDOWN)
+	if (rc == EHOSTDOWN)
 		need = "a check has run while no rank is down";
 	else if (rc != EUCLEAN && rc != 0)
 		return rc;

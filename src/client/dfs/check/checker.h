@@ -180,7 +180,7 @@ int leaks_handle(struct walk *w);
 int losses_renew(struct walk *w);
 /* Confirm that the I/O errors since then are not those of ranks that may return. Else EHOSTDOWN. */
 int damage_confirm(const struct walk *w);
-/* Wait until the pool allows a reset. ENOTSUP, EHOSTDOWN: waiting does not help. */
+/* Wait until the pool allows a reset. EHOSTDOWN: waiting does not help. */
 int reset_await(const struct walk *w);
 /* Restore the sets of used groups of directories and arrays, and the layouts of widened
  * directories. After a reset, also remove incomplete entries. */

@@ -70,8 +70,7 @@ generation_find(dfs_t *dfs, daos_obj_id_t extension, uint32_t *ret_generation_le
 int
 dir_extension_test(dfs_t *dfs, daos_obj_id_t oid)
 {
-	if (dir_group_nr(oid) == 1 || dir_group_nr(oid) > DIR_GROUPS_MAX ||
-	    !dc_dirs_enabled(dfs->coh))
+	if (dir_group_nr(oid) == 1 || dir_group_nr(oid) > DIR_GROUPS_MAX)
 		return ENOENT;
 	return generation_find(dfs, oid, &(uint32_t){0});
 }
@@ -114,7 +113,7 @@ dir_base_repair(dfs_t *dfs, daos_obj_id_t extension)
 {
 	uint32_t generation_le = 0;
 	bool blank = false;
-	int rc = dir_group_nr(extension) <= DIR_GROUPS_MAX && dc_dirs_enabled(dfs->coh)
+	int rc = dir_group_nr(extension) <= DIR_GROUPS_MAX
 		     ? generation_find(dfs, extension, &generation_le)
 		     : ENOENT;
 

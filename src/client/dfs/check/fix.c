@@ -87,9 +87,7 @@ sb_groups_reset(daos_handle_t coh, const struct dc_losses *before)
 		do
 			rc = dc_losses_reset(coh, 1 << RESET_SUPERBLOCK, losses.loss_ver);
 		while (rc == -DER_BUSY && (rc = dc_sleep(REBUILD_POLL_MS * MS_NS)) == 0);
-	if (rc == -DER_UNREACH)
-		return EHOSTDOWN;
-	return rc == -DER_NOTSUPPORTED ? 0 : daos_der2errno(rc);
+	return rc == -DER_UNREACH ? EHOSTDOWN : daos_der2errno(rc);
 }
 
 /* Unless a class is named, new directories get that of the root. */

@@ -14,7 +14,7 @@ reset_errno(int der)
 {
 	if (der == -DER_UNREACH || der == -DER_BUSY || der == -DER_RF)
 		return EHOSTDOWN;
-	return der == -DER_NOTSUPPORTED ? ENOTSUP : daos_der2errno(der);
+	return daos_der2errno(der);
 }
 
 int

@@ -38,7 +38,6 @@ leak_judge(struct walk *w, struct object *obj)
 	if (rc == EIO)
 		rc = is_asked(w, DFS_CHECK_REPAIRS) ? damage_confirm(w) : 0;
 	if (rc != 0 || !is_pending(w, reset_scope_of(obj->oid)) ||
-	    w->losses.reset_rc == -DER_NOTSUPPORTED ||
 	    (kind != LEAK_FOREIGN &&
 	     (kind != LEAK_DIRECTORY || !is_asked(w, DFS_CHECK_REMOVE) || w->only_dirs)))
 		return rc;

@@ -156,8 +156,13 @@ const char *orphan_key(daos_obj_id_t oid, char key[ORPHAN_KEY_BYTES]);
 
 /* --- homes.c --- */
 
-/* Does the pool have the feature, and is this no snapshot? */
-bool dfs_delegates(dfs_t *dfs);
+/* A snapshot never changes, so its files need no delegations. */
+static inline bool
+dfs_delegates(const dfs_t *dfs)
+{
+	return dfs->epoch == 0;
+}
+
 /* Return the id of this mount and process, for deleg_note.user. */
 uint64_t dfs_user(dfs_t *dfs);
 /* Return a hash of the file's id, for deleg_note.tag. It is never 0. */

@@ -7,14 +7,6 @@
 /* daos_obj_oid_cycle() adds 999,999,937. This is the inverse of that number modulo 2^32. */
 #define CYCLE_INVERSE 0x5c884641u
 
-bool
-dfs_delegates(dfs_t *dfs)
-{
-	if (!dfs->delegates && dfs->epoch == 0 && !dfs->unmounted && dc_delegs_enabled(dfs->coh))
-		dfs->delegates = true;
-	return dfs->delegates;
-}
-
 uint64_t
 dfs_user(dfs_t *dfs)
 {

@@ -26,11 +26,8 @@ automatic_guess(const struct sb *sb, uint64_t cell)
 uint8_t
 automatic_of(daos_handle_t coh, const struct sb *sb)
 {
-	const struct dc_placement p = dc_cont_placement(coh);
-
-	if (!p.enabled)
-		return 0;
-	return sb->automatic != 0 ? sb->automatic : automatic_guess(sb, p.cell_bytes);
+	return sb->automatic != 0 ? sb->automatic
+				  : automatic_guess(sb, dc_cont_placement(coh).cell_bytes);
 }
 
 daos_oclass_id_t
@@ -73,13 +70,11 @@ chunk_for_file(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_
 	return chunk_fit(dfs, cid, dfs->attr.da_chunk_size);
 }
 
-/* On one parity member. A pool that was not upgraded keeps a replica of a partial stripe. */
+/* Return the bytes that a chunk takes on one parity member. */
 static uint64_t
-chunk_parity(struct dc_placement p, uint64_t stripe, uint64_t bytes)
+chunk_parity(uint64_t cell, uint64_t stripe, uint64_t bytes)
 {
-	const uint64_t rest = bytes % stripe;
-
-	return bytes / stripe * p.cell_bytes + (p.enabled ? min(rest, p.cell_bytes) : rest);
+	return bytes / stripe * cell + min(bytes % stripe, cell);
 }
 
 uint64_t
@@ -89,10 +84,10 @@ dfs_raw_bytes(daos_handle_t coh, daos_oclass_id_t cid, daos_size_t chunk, uint64
 	uint64_t each = bytes;
 
 	if (stripe != 0) {
-		const struct dc_placement p = dc_cont_placement(coh);
+		const uint64_t cell = dc_cont_placement(coh).cell_bytes;
 
-		each = bytes / chunk * chunk_parity(p, stripe, chunk) +
-		       chunk_parity(p, stripe, bytes % chunk);
+		each = bytes / chunk * chunk_parity(cell, stripe, chunk) +
+		       chunk_parity(cell, stripe, bytes % chunk);
 	}
 	return bytes + each * class_failures(cid);
 }

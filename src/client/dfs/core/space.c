@@ -11,7 +11,6 @@
 #include "client/quota/room.h"
 
 enum { ENTRY_BYTES = 512 }; /* about what an empty file takes of a metadata tier */
-enum { ENOUGH_PARTS = 64, ENOUGH_BYTES = 1 << 30, ENOUGH_FILES = 1 << 16, VAST_FACTOR = 8 };
 
 static uint64_t
 scaled(uint64_t total, uint64_t part, uint64_t whole)
@@ -74,38 +73,4 @@ dfs_space_get(daos_handle_t poh, dfs_t *dfs, daos_obj_id_t oid, struct dfs_space
 		ret_space->free_files = room.files.left;
 	}
 	return 0;
-}
-
-/* A quarter suffices in a small pool, which would otherwise never have enough. */
-enum space_left
-space_left_in_pool(dfs_t *dfs, daos_obj_id_t oid)
-{
-	struct daos_pool_space ps;
-	struct dfs_space s;
-	uint64_t enough;
-
-	if (dc_pool_space(dfs->poh, &ps) != 0)
-		return SPACE_SCARCE;
-	s = pool_space(dfs, &ps, &(struct dc_room){0});
-	enough = MIN(MAX(s.bytes / ENOUGH_PARTS, ENOUGH_BYTES), s.bytes / 4);
-	if (s.available_bytes < enough)
-		return SPACE_SCARCE;
-	return s.available_bytes / VAST_FACTOR < enough ? SPACE_ENOUGH : SPACE_VAST;
-}
-
-static bool
-quota_is_near(const struct dc_quota *q, uint64_t enough)
-{
-	return q->limit != 0 && q->left < MAX(q->limit / ENOUGH_PARTS, enough);
-}
-
-enum space_left
-space_left_by_quotas(dfs_t *dfs, daos_obj_id_t oid)
-{
-	struct dc_room room;
-
-	if (dc_cont_room(dfs->coh, project_of(oid), &room) != 0 ||
-	    quota_is_near(&room.bytes, ENOUGH_BYTES) || quota_is_near(&room.files, ENOUGH_FILES))
-		return SPACE_SCARCE;
-	return SPACE_ENOUGH;
 }

@@ -24,14 +24,4 @@ int dfs_project_begin(dfs_t *dfs, dfs_obj_t *parent, const char *name, uint32_t 
 
 #pragma GCC visibility pop
 
-/* For a pool that reserves nothing: does the fullest target, or do the quotas of such an object,
- * leave room for the changes of some seconds? */
-enum space_left {
-	SPACE_SCARCE, /* or the service does not tell */
-	SPACE_ENOUGH,
-	SPACE_VAST, /* several times that; never of a quota, which its owner may lower */
-};
-enum space_left space_left_in_pool(dfs_t *dfs, daos_obj_id_t oid);
-enum space_left space_left_by_quotas(dfs_t *dfs, daos_obj_id_t oid);
-
 #endif

@@ -102,7 +102,7 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 	int rc = write ? small_promote(dfs, inode) : 0;
 
 	if (rc == 0)
-		rc = file_register(dfs, inode, false, NULL);
+		rc = file_register(dfs, inode);
 	if (rc == 0 && !dfs->helps) /* its open delegation may have lapsed */
 		rc = file_recall(dfs, inode);
 	if (rc == 0 && write) /* the renewal may have found it small again, after a rollback */
@@ -171,9 +171,8 @@ io_steps(struct io *io)
 	daos_handle_t oh;
 	int rc = ranges_check(io, &bytes);
 
-	if (rc == 0 && bytes != 0 &&
-	    (io->dfs->delegates || (inode_entry(io->inode).flags & E_SMALL) == 0))
-		rc = file_register(io->dfs, io->inode, false, NULL);
+	if (rc == 0 && bytes != 0)
+		rc = file_register(io->dfs, io->inode);
 	if (rc != 0 || bytes == 0)
 		return rc;
 	if ((inode_entry(io->inode).flags & E_SMALL) == 0)
@@ -199,7 +198,7 @@ io_confirm(const struct io *io)
 			       : io->oh.cookie != 0 && array_is_doubtful(io->inode);
 
 	if (due)
-		return file_register(io->dfs, io->inode, false, NULL);
+		return file_register(io->dfs, io->inode);
 	/* The exporter of a handle may have closed the file, and a freed array looks empty. */
 	if (!io->is_user && !io->write && io->oh.cookie != 0 && io->iod.arr_nr_read == 0 &&
 	    io->iod.arr_nr > 0 && !io->dfs->helps && io->dfs->epoch == 0)

@@ -19,13 +19,13 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 	struct dfs_entry e = inode_entry(inode);
 	daos_handle_t oh;
 	struct stat st;
-	int rc = (e.flags & E_SMALL) == 0 ? file_register(dfs, inode, false, NULL) : 0;
+	int rc = (e.flags & E_SMALL) == 0 ? file_register(dfs, inode) : 0;
 
 	e = inode_entry(inode);
 	if (rc == 0 && (e.flags & E_SMALL) != 0)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
 	if (rc == ENOENT)
-		rc = dfs->delegates ? ESTALE : file_rolled_back(dfs, inode);
+		rc = ESTALE;
 	if (rc != 0)
 		return rc;
 	if ((e.flags & E_SMALL) != 0) {
@@ -37,8 +37,7 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 	if (rc == 0)
 		rc = daos_der2errno(daos_array_get_size(oh, DAOS_TX_NONE, ret_size, NULL));
 	if (rc == 0)
-		rc = array_is_doubtful(inode) ? file_register(dfs, inode, false, NULL)
-					      : read_guard(dfs, inode);
+		rc = array_is_doubtful(inode) ? file_register(dfs, inode) : read_guard(dfs, inode);
 	return rc == 0 && !array_is_current(inode, oh) ? size_get(dfs, inode, ret_size) : rc;
 }
 

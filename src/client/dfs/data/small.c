@@ -11,7 +11,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/data/data.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
+#include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/rollback.h"
 #include "client/lib/writes.h"
 
@@ -94,8 +94,6 @@ body_load(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body, uint32_t *ret_len)
 		rc = EDIT_ARRAY;
 	else if (rc == 0)
 		*ret_len = e.body_len;
-	else if (rc == ENOENT && !dfs_delegates(dfs) && (rc = file_rolled_back(dfs, inode)) == 0)
-		rc = small_copy(inode, body, ret_len, &serial) ? 0 : ESTALE;
 	return rc;
 }
 
@@ -314,18 +312,15 @@ promote(dfs_t *dfs, struct dfs_inode *inode)
 		if (rc != EDIT_ARRAY || !has_data)
 			return rc == EDIT_ARRAY ? 0 : rc;
 		rc = promote_data(dfs, inode);
-		if (rc == 0 && dfs_delegates(dfs))
+		if (rc == 0)
 			rc = inode_read(dfs, inode, DAOS_TX_NONE,
 					&(struct entry_more){.fresh = true}, &(struct dfs_entry){0},
 					NULL);
-		else if (rc == 0)
-			rc = older_promoted(dfs, inode);
-		if (rc != ENOENT) /* the next round revives a file that is gone */
+		if (rc != ENOENT) /* the next round finds out why the file is gone */
 			return rc;
 	}
 }
 
-/* In an older pool the copy stops protecting the file, so the registration has to come first. */
 int
 small_promote(dfs_t *dfs, struct dfs_inode *inode)
 {
@@ -333,7 +328,7 @@ small_promote(dfs_t *dfs, struct dfs_inode *inode)
 
 	if ((inode_entry(inode).flags & E_SMALL) == 0)
 		return 0;
-	rc = file_register(dfs, inode, true, NULL);
+	rc = file_register(dfs, inode);
 	if (rc == 0)
 		rc = write_begin(dfs, inode);
 	return rc == 0 ? write_end(dfs, inode, promote(dfs, inode)) : rc;

@@ -257,7 +257,7 @@ test_events_deferred(void **state)
 static int
 fail_writes(enum mem_op op, void *arg)
 {
-	return op == MEM_OP_POOL || op == MEM_OP_CONT || op == MEM_OP_USE ? 0 : -DER_NOSPACE;
+	return op == MEM_OP_POOL || op == MEM_OP_CONT || op == MEM_OP_DELEG ? 0 : -DER_NOSPACE;
 }
 
 /* Errors of dfs calls are errno values, also in events; the next user of the event has his own. */

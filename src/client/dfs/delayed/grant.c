@@ -6,7 +6,6 @@
 #include "client/dfs/delayed/state.h"
 
 #include "base/usage.h"
-#include "client/dfs/core/space.h"
 #include "client/lib/grant.h"
 #include "client/object/caller.h"
 
@@ -19,8 +18,6 @@ enum {
 	TICK_MS = 100,
 	PAUSE_NS = 100000, /* while another call is asking */
 	AT_ONCE = 32,
-	OUTLOOK_MS = 1000,
-	OUTLOOK_VAST_MS = 10000, /* because the service asks every engine */
 };
 
 /* A mount asks for twice what it has spent of the last grant, within these bounds. */
@@ -311,41 +308,6 @@ cost_of(const daos_key_t *dkey, size_t bytes, bool inserts)
 	     [GRANT_FILES] = inserts}};
 }
 
-/* One call asks. The others go by the last answer meanwhile, unless that was due long ago. */
-static bool
-outlook_has_room(struct behind *b, struct outlook *o, daos_obj_id_t oid,
-		 enum space_left (*ask)(dfs_t *dfs, daos_obj_id_t oid))
-{
-	const uint32_t project = project_of(oid);
-	const uint64_t now_ns = mono_ns(), period_ns = OUTLOOK_MS * MS_NS;
-	enum space_left left;
-	bool due, has_room;
-
-	behind_lock(b);
-	due = o->project != project || now_ns >= o->due_ns;
-	has_room = o->project == project && o->has_room && now_ns < o->due_ns + period_ns;
-	if (due)
-		*o = (struct outlook){project, now_ns + period_ns, has_room};
-	behind_unlock(b);
-	if (!due)
-		return has_room;
-	left = ask(b->dfs, oid);
-	behind_lock(b);
-	*o = (struct outlook){
-	    project, mono_ns() + (left == SPACE_VAST ? OUTLOOK_VAST_MS * MS_NS : period_ns),
-	    left != SPACE_SCARCE};
-	behind_unlock(b);
-	return left != SPACE_SCARCE;
-}
-
-static bool
-room_is_likely(struct behind *b, daos_obj_id_t oid)
-{
-	return outlook_has_room(b, &b->of_quotas[project_of(oid) % OUTLOOK_NR], oid,
-				space_left_by_quotas) &&
-	       outlook_has_room(b, &b->of_pool, (daos_obj_id_t){0}, space_left_in_pool);
-}
-
 bool
 room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_t *dkey,
 	  size_t bytes, bool inserts, struct room **chain)
@@ -354,8 +316,6 @@ room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_
 	struct room *room;
 	bool has = true;
 
-	if (!dc_grant_possible(b->dfs->coh))
-		return room_is_likely(b, oid);
 	if (dc_session_ended(b->dfs->coh, session, false) ||
 	    dc_members_get(b->dfs->coh, oid, dkey, &members) != 0 ||
 	    (room = malloc(sizeof(*room) + members.nr * sizeof(struct grant *))) == NULL)

@@ -78,7 +78,7 @@ struct buffer_ops {
 	void (*recalled)(struct delay *dl);
 };
 
-enum { VERDICT_NR = 64, OUTLOOK_NR = 16 };
+enum { VERDICT_NR = 64 };
 
 struct behind {
 	dfs_t *dfs;
@@ -109,13 +109,6 @@ struct behind {
 		uint64_t until_ns;
 		bool limited; /* the user has a limit of rates, and so may delay nothing */
 	} verdicts[VERDICT_NR];
-	/* Without grants: what the service last said about the pool, and about some projects. */
-	struct outlook {
-		uint32_t project;
-		uint64_t due_ns;
-		bool has_room;
-	} of_pool, of_quotas[OUTLOOK_NR];
-
 	struct htable losses;
 	struct list losses_by_age;
 	_Atomic bool has_lost;

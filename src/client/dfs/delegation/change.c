@@ -5,7 +5,6 @@
  */
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
-#include "proto/watch.h"
 
 enum { READS_MAX = 16, ATTEMPTS_MAX = 8, DOUBT_MS = 10000 };
 
@@ -343,11 +342,10 @@ condition_check(const struct request *q, const struct dfs_entry *known)
 	return same_oid(known->oid, q->old->oid) && known->serial == q->old->serial ? 0 : ENOENT;
 }
 
-enum { NEEDS_WATCHERS = DELEGS_MISS + 1, NEEDS_ITEM, NEEDS_ROOM };
+enum { NEEDS_ITEM = DELEGS_MISS + 1, NEEDS_ROOM };
 
-/* asked: the tenure in which the servers have said that nobody watches the entry. */
 static int
-delay_attempt(struct delegs *r, const struct request *q, struct change *ch, uint32_t *asked)
+delay_attempt(struct delegs *r, const struct request *q, struct change *ch)
 {
 	struct dfs_entry known;
 	struct probe probe;
@@ -365,14 +363,6 @@ delay_attempt(struct delegs *r, const struct request *q, struct change *ch, uint
 		rc = condition_check(q, rc == 0 ? &known : NULL);
 	if (rc == 0 && q->s.note != NULL && (q->s.note->m.flags & NOTE_UNOPENED) != 0 && c->opened)
 		rc = DELEGS_MISS;
-	if (rc == 0 && q->old != NULL && q->more != NULL && (q->more->watch & OBJ_UNWATCHED) != 0) {
-		struct item *item = item_find(r, c, q->s.key, false);
-
-		if (*asked == c->tenure)
-			item->unwatched_in = c->tenure;
-		rc = item->unwatched_in == c->tenure ? 0 : NEEDS_WATCHERS;
-		*asked = c->tenure;
-	}
 	if (rc == 0 && !ch->has_room)
 		rc = NEEDS_ROOM;
 	if (rc == 0 && !log_append(r, ch))
@@ -385,27 +375,20 @@ delay_attempt(struct delegs *r, const struct request *q, struct change *ch, uint
 static int
 request_delay(struct delegs *r, const struct request *q, struct change *ch)
 {
-	uint32_t asked = 0;
 	struct dfs_entry e;
 	int rc;
 
 	if (!r->delays || q->s.dir == NULL || !request_is_plain(q))
 		return DELEGS_MISS;
-	rc = delay_attempt(r, q, ch, &asked);
+	rc = delay_attempt(r, q, ch);
 	if (rc == DELEGS_MISS && deleg_obtain(q->s, WANT_WRITE))
-		rc = delay_attempt(r, q, ch, &asked);
+		rc = delay_attempt(r, q, ch);
 	if (rc == NEEDS_ITEM) {
 		slot_read(r, q->s, NULL, &e);
-		rc = delay_attempt(r, q, ch, &asked);
-	}
-	if (rc == NEEDS_WATCHERS && q->more != NULL) {
-		rc = entry_fetch(q->s, DAOS_TX_NONE, &(struct entry_more){.watch = q->more->watch},
-				 &e);
-		if (rc == 0 || rc == ENOENT)
-			rc = delay_attempt(r, q, ch, &asked);
+		rc = delay_attempt(r, q, ch);
 	}
 	if (rc == NEEDS_ROOM && changes_reserve(r, ch))
-		rc = delay_attempt(r, q, ch, &asked);
+		rc = delay_attempt(r, q, ch);
 	if (rc == 0)
 		log_throttle(r);
 	return rc > DELEGS_MISS ? DELEGS_MISS : rc;
@@ -545,7 +528,7 @@ entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs_
 
 	if (t != NULL && t->delayed)
 		return delayed_read(r, t, s, more, ret_e);
-	if (r != NULL && t == NULL && (more == NULL || (more->watch & OBJ_UNWATCHED) == 0))
+	if (r != NULL && t == NULL)
 		return slot_read(r, s, more, ret_e);
 	rc = r != NULL ? delegs_settle(s.dfs, s.oid) : 0;
 	return rc != 0 ? rc : entry_fetch(s, th, more, ret_e);

@@ -157,8 +157,8 @@ int entry_read(struct slot s, daos_handle_t th, struct entry_more *more, struct 
 /* Create an entry. Outside a transaction: EEXIST, and ENOENT if the directory was removed. */
 int entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 		 const struct entry_more *more);
-/* Replace an entry. Outside a transaction: ENOENT unless the stored inode is still old; EEXIST for
- * OBJ_UNWATCHED. */
+/* Replace an entry. Outside a transaction: ENOENT unless the stored inode is still old. EEXIST for
+ * NOTE_UNOPENED. */
 int entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 		  const struct dfs_entry *e, const struct entry_more *more);
 /* Remove an entry. Outside a transaction: ENOENT unless the stored inode is old or, with old NULL,

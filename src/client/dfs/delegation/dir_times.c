@@ -5,10 +5,9 @@
  * that changes a name therefore carries a time, at most once per tick, and the name's group stores
  * it in the directory's header. The directory's time is the latest of its groups.
  *
- * In an older pool, and for a directory of more than DIR_GROUPS_MAX groups, the client writes the
- * time into the side object instead, without waiting. A wide directory has several such stamps, so
- * that its writers do not meet. The target tells the time to other mounts until the stamp is
- * stored.
+ * For a directory of more than DIR_GROUPS_MAX groups, the client writes the time into the side
+ * object instead, without waiting. There are several such stamps, so that the writers do not meet.
+ * A directory without E_HEADER may also still have its time there.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -36,16 +35,10 @@ stamp_nr(daos_obj_id_t dir)
 	return groups == 0 ? 1 : groups < STAMPS_MAX ? groups : STAMPS_MAX;
 }
 
-static bool
-has_header(const dfs_t *dfs, daos_obj_id_t dir)
-{
-	return dir_groups_store_time(dir) && dc_dirs_enabled(dfs->coh);
-}
-
 daos_obj_id_t
 dir_stamp_object(const dfs_t *dfs, daos_obj_id_t dir)
 {
-	return has_header(dfs, dir) ? dir_header_oid(dir) : side_oid(dfs->super_oid, dir);
+	return dir_groups_store_time(dir) ? dir_header_oid(dir) : side_oid(dfs->super_oid, dir);
 }
 
 enum stamp_op { STAMP_READ, STAMP_WRITE, STAMP_WRITE_UNLESS_PUNCHED };
@@ -167,7 +160,7 @@ dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns)
 	}
 	inode_unlock(dir);
 	delegs_stamp_note(dir, ns, 0);
-	if (!dfs->serves && !dfs->helps && !has_header(dfs, dir->oid) &&
+	if (!dfs->serves && !dfs->helps && !dir_groups_store_time(dir->oid) &&
 	    (s = stamp_new(dfs, dir, ns)) != NULL)
 		later_run(stamp_job, s);
 }
@@ -179,7 +172,7 @@ dir_stamp(dfs_t *dfs, struct dfs_inode *dir)
 	struct stamp *s;
 
 	dir_stamp_at(dfs, dir, ns);
-	if (ns != 0 && has_header(dfs, dir->oid) && (s = stamp_new(dfs, dir, ns)) != NULL)
+	if (ns != 0 && dir_groups_store_time(dir->oid) && (s = stamp_new(dfs, dir, ns)) != NULL)
 		stamp_job(s);
 }
 
@@ -195,7 +188,7 @@ time_is_stored(struct dfs_inode *dir, uint64_t ns)
 {
 	uint64_t stored_ns;
 
-	return has_header(dir->dfs, dir->oid) &&
+	return dir_groups_store_time(dir->oid) &&
 	       (!delegs_has_delayed(dir) ||
 		(dir_stamps_read(dir->dfs, dir->oid, &stored_ns) == 0 && stored_ns >= ns));
 }
@@ -208,7 +201,7 @@ time_store(struct dfs_inode *dir, bool exclusive)
 	bool due;
 
 	/* Only a delayed change has not stored it. */
-	if (has_header(dir->dfs, dir->oid) && !delegs_delays(dir->dfs))
+	if (dir_groups_store_time(dir->oid) && !delegs_delays(dir->dfs))
 		return;
 	inode_lock(dir);
 	ns = dir->measure.changed;
@@ -231,17 +224,10 @@ dfs_dir_store_time(dfs_obj_t *dir)
 	time_store(dir->inode, false);
 }
 
-/* Asking every group of a wide directory would cost more than storing its time at once. */
-static bool
-time_is_noted(dfs_t *dfs, daos_obj_id_t dir)
-{
-	return stamp_nr(dir) == 1 && dfs_delegates(dfs);
-}
-
 bool
 dfs_dir_time_is_noted(dfs_obj_t *dir)
 {
-	return has_header(dir->dfs, dir->oid) || time_is_noted(dir->dfs, dir->oid);
+	return dir_groups_store_time(dir->oid);
 }
 
 struct stamps {
@@ -312,7 +298,7 @@ dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns)
 	bool in_side = true;
 	int rc = 0;
 
-	if (has_header(dfs, oid) && (rc = inode_get(dfs, oid, S_IFDIR, &dir)) == 0) {
+	if (dir_groups_store_time(oid) && (rc = inode_get(dfs, oid, S_IFDIR, &dir)) == 0) {
 		rc = daos_der2errno(dir_call(dir, DAOS_TX_NONE, headers_read, &s));
 		in_side = s.newest_ns == 0 && (inode_entry(dir).flags & E_HEADER) == 0;
 		inode_put(dfs, dir);
@@ -329,7 +315,7 @@ dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns)
 	struct dc_deleg_call call = {.op = DELEG_GET_TIME, .oid = oid};
 	int rc = 0;
 
-	if (dfs->serves && time_is_noted(dfs, oid)) {
+	if (dfs->serves && stamp_nr(oid) == 1 && dfs_delegates(dfs)) {
 		call.user = dfs_user(dfs);
 		rc = dc_deleg_call(dfs->coh, &call);
 	}

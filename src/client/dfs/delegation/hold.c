@@ -215,8 +215,8 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 		c->wide = deleg->wide;
 	}
 	/* The target would still know the time of any change in so young a directory. */
-	if (deleg->user != 0 && deleg->time_ns == 0 && !deleg->opened && c->version == 0 &&
-	    !c->wide && c->born_ns != 0 && mono_ns() - c->born_ns < YOUNG_MS * MS_NS)
+	if (deleg->time_ns == 0 && !deleg->opened && c->version == 0 && !c->wide &&
+	    c->born_ns != 0 && mono_ns() - c->born_ns < YOUNG_MS * MS_NS)
 		c->complete = c->stamp_known = true;
 	if (deleg->time_ns != 0 && !c->wide) {
 		c->stamp_ns = max(c->stamp_ns, deleg->time_ns);
@@ -298,12 +298,6 @@ further_note(struct delegs *r, const struct dc_deleg *first, uint64_t sent_ns, i
 	}
 }
 
-uint64_t
-delegs_user(const struct delegs *r)
-{
-	return dfs_delegates(r->dfs) ? dfs_user(r->dfs) : 0;
-}
-
 /* Send the GETs. Returns whether the mount has the delegation, and with the lock. */
 static bool
 ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
@@ -319,7 +313,7 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 		rc = extension_learn(r, c, a->s.dir, &a->extension);
 	deleg.further = &further;
 	delegs_lock(r);
-	if (rc == 0 && deleg.flags == 0 && deleg.user != 0 && !extends)
+	if (rc == 0 && deleg.flags == 0 && !extends)
 		regain_choose(r, c, &further);
 	if (further.nr > 0) /* above that of any release of them */
 		deleg.grant = ++r->grant;
@@ -381,7 +375,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 	    .s = s,
 	    .want = want,
 	    .deleg = {.flags = want == WANT_WRITE ? DELEG_WRITE : 0,
-		      .user = delegs_user(r),
+		      .user = dfs_user(r->dfs),
 		      .ahead = want == WANT_AHEAD,
 		      .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME : NULL,
 		      .key = key}};
@@ -405,8 +399,8 @@ obtain(struct slot s, enum want want, uint64_t key)
 		a.extension = extension_known(s.dir);
 	if (!may_be_worth_asking(r, id, &a))
 		return false;
-	reads = want < WANT_WRITE && s.dir != NULL && !dir_is_widened(s.dir) && a.deleg.user != 0 &&
-		dc_delegs_have_level_7(s.dfs->coh);
+	reads =
+	    want < WANT_WRITE && s.dir != NULL && !dir_is_widened(s.dir) && dfs_delegates(s.dfs);
 	delegs_lock(r);
 	c = cached_find(r, id, want != WANT_KNOWN);
 	a.kind = kind_choose(c, &a);
@@ -457,7 +451,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 bool
 deleg_obtain(struct slot s, enum want want)
 {
-	if (want >= WANT_PART && (s.dir == NULL || !dc_dirs_enabled(s.dfs->coh)))
+	if (want >= WANT_PART && s.dir == NULL)
 		return false;
 	return obtain(s, want, 0);
 }
@@ -498,7 +492,7 @@ claim_make(void *arg, uint32_t i)
 	struct claiming *cl = arg;
 	struct delegs *r = cl->delegs;
 	struct cached *c = cl->v[i];
-	struct dc_deleg deleg = {.user = delegs_user(r)};
+	struct dc_deleg deleg = {.user = dfs_user(r->dfs)};
 	uint64_t sent_ns = mono_ns();
 	int rc = -DER_BUSY;
 	struct extension_get *groups = NULL;

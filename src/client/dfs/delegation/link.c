@@ -141,8 +141,8 @@ link_renew(struct link *l, bool waits, uint32_t map_ver)
 	delegs_unlock(r);
 	jobs_start(r);
 	if (rep.recalled.nr > 0)
-		dc_rights_release(r->dfs->coh, l->session, delegs_user(r), l->target, &rep.recalled,
-				  0);
+		dc_rights_release(r->dfs->coh, l->session, dfs_user(r->dfs), l->target,
+				  &rep.recalled, 0);
 	if (rc != 0 || (rep.flags & DELEG_POLL) != 0)
 		r->ops->sleep(r->host, (rc != 0 ? FAILED_MS : POLL_MS) * MS_NS);
 	if (rc != 0 || (rep.flags & DELEG_GRANTED) == 0)
@@ -157,8 +157,8 @@ doubt_end(struct link *l, uint64_t up_to)
 {
 	struct delegs *r = l->delegs;
 	int rc = up_to == 0 ? -DER_AGAIN
-			    : dc_rights_release(r->dfs->coh, l->session, delegs_user(r), l->target,
-						&(struct deleg_list){0}, up_to);
+			    : dc_rights_release(r->dfs->coh, l->session, dfs_user(r->dfs),
+						l->target, &(struct deleg_list){0}, up_to);
 
 	if (rc != 0 && rc != -DER_NONEXIST && rc != -DER_EVICTED && rc != -DER_NO_HDL) {
 		r->ops->sleep(r->host, DOUBT_MS * MS_NS);
@@ -260,13 +260,12 @@ struct releasing {
 
 /* With the lock: take the leases that the objects have at one target. NULL: none are left. */
 static struct link *
-target_leases_take(const struct releasing *rel, struct deleg_list *list, bool *ret_write)
+target_leases_take(const struct releasing *rel, struct deleg_list *list)
 {
 	struct link *l = NULL;
 	struct list *pos, *next;
 
 	list->nr = 0;
-	*ret_write = false;
 	for (uint32_t i = 0; i < rel->nr; i++) {
 		list_for_each_safe (pos, next, &rel->v[i]->target_leases) {
 			struct target_lease *s = list_entry(pos, struct target_lease, of_cached);
@@ -275,7 +274,6 @@ target_leases_take(const struct releasing *rel, struct deleg_list *list, bool *r
 			if (s->link != l || list->nr == DELEG_LIST_MAX)
 				continue;
 			list->v[list->nr++] = (struct deleg_ref){s->oid, rel->v[i]->grant};
-			*ret_write |= rel->v[i]->write;
 			target_lease_free(s);
 		}
 	}
@@ -289,19 +287,18 @@ release_worker(void *arg, uint32_t worker)
 	struct delegs *r = rel->delegs;
 	struct deleg_list list;
 	struct link *l;
-	bool write;
 
 	delegs_lock(r);
-	while ((l = target_leases_take(rel, &list, &write)) != NULL) {
+	while ((l = target_leases_take(rel, &list)) != NULL) {
 		int rc;
 
 		l->pin_nr++;
 		delegs_unlock(r);
-		rc =
-		    dc_rights_release(r->dfs->coh, l->session, delegs_user(r), l->target, &list, 0);
+		rc = dc_rights_release(r->dfs->coh, l->session, dfs_user(r->dfs), l->target, &list,
+				       0);
 		delegs_lock(r);
 		l->pin_nr--;
-		l->doubt |= rc != 0 && (write || r->dfs->delegates);
+		l->doubt |= rc != 0;
 	}
 	delegs_unlock(r);
 	return 0;

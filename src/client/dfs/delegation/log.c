@@ -209,8 +209,6 @@ change_apply(struct delegs *r, struct change *ch)
 	ch->of_widened = c->extended != NULL;
 	item->seq = ch->seq;
 	item_change(r, item, ch);
-	if (ch->born)
-		item->unwatched_in = c->tenure;
 	if (makes_dir(ch))
 		deleg_of_new(r, cached_find(r, ch->e.oid, false), ch->seq);
 }

@@ -94,8 +94,6 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 		blob_assign(r, &item->body, body);
 	if (!same || (e->flags & E_XATTRS) == 0)
 		xattrs_reset(r, item, e != NULL && (e->flags & E_XATTRS) == 0);
-	if (!same)
-		item->unwatched_in = 0;
 	if (e != NULL)
 		item->e = *e;
 	state_set(item, e != NULL ? ITEM_PRESENT : ITEM_ABSENT);

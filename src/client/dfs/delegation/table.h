@@ -41,11 +41,10 @@ struct item {
 	struct list link;
 	struct cached *of;
 	uint8_t state;
-	bool torn;             /* changes of the servers have overlapped, in an unknown order */
-	uint8_t absent;        /* extended attributes, as in xattrs.c */
-	uint32_t busy_nr;      /* such changes under way */
-	uint32_t unwatched_in; /* the tenure in which no other mount watches it */
-	uint64_t seq;          /* of its last delayed change */
+	bool torn;        /* changes of the servers have overlapped, in an unknown order */
+	uint8_t absent;   /* extended attributes, as in xattrs.c */
+	uint32_t busy_nr; /* such changes under way */
+	uint64_t seq;     /* of its last delayed change */
 	uint32_t shared_idx,
 	    shared_seq;        /* of its copy for the helpers; the second is 0 without one */
 	uint64_t shared_atime; /* the access time of that copy, and how long it holds */
@@ -373,8 +372,6 @@ enum want {
 
 /* With the lock: use this session from now on. The mount must hold nothing of another one. */
 void delegs_session_set(struct delegs *r, uint64_t session);
-/* Return the mount's value for dc_deleg.user. */
-uint64_t delegs_user(const struct delegs *r);
 /* Get a delegation of the slot's object if that is worth a request. True: there is a new one. */
 bool deleg_obtain(struct slot s, enum want want);
 /* The same for a file of a home. */

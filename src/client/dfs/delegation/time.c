@@ -84,8 +84,7 @@ delegs_stamp(struct dfs_inode *dir, uint64_t *ret_ns)
 static void
 stamp_note(struct delegs *r, struct cached *c, uint64_t ns, uint64_t asked_ns)
 {
-	if (deleg_holds(r, c) &&
-	    asked_ns > c->known_ns + (r->dfs->delegates ? 0 : STAMP_LATE_MS * MS_NS)) {
+	if (deleg_holds(r, c) && asked_ns > c->known_ns) {
 		c->stamp_ns = max(c->stamp_ns, ns);
 		c->stamp_known = true;
 	} else if (c != NULL && asked_ns == 0) {

@@ -101,7 +101,7 @@ walk_obtain(struct dfs_inode *dir, enum want want)
 	cold = dir->dfs->epoch == 0 && is_cold(r, dir->oid);
 	object_unlock(r, dir->oid);
 	parent = cold ? inode_parent(dir, name) : NULL;
-	if (parent != NULL && was_listed(r, parent->oid) && dc_delegs_have_level_7(r->dfs->coh)) {
+	if (parent != NULL && was_listed(r, parent->oid)) {
 		delegs_lock(r);
 		c = cached_find(r, parent->oid, false);
 		if (c != NULL)

@@ -120,8 +120,6 @@ dir_write_begin(dfs_t *dfs, daos_obj_id_t dir, bool of_names)
 	struct dir_write *w;
 	bool due = false;
 
-	if (!dc_dirs_enabled(dfs->coh) || !dfs_delegates(dfs))
-		return 0;
 	dfs_lock(DFS_LOCK_MOUNTS);
 	w = find_locked(dfs, dir, of_names);
 	if (w != NULL) {

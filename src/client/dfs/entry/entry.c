@@ -186,12 +186,6 @@ request_init(struct request *r, struct slot s, const struct dfs_entry *e,
 	r->nr++;
 }
 
-static uint64_t
-watch_of(const struct entry_more *more, daos_handle_t th)
-{
-	return more != NULL && daos_handle_is_inval(th) ? more->watch : 0;
-}
-
 /* One call of libdaos. */
 struct sending {
 	struct slot s;
@@ -265,7 +259,7 @@ entry_fetch(struct slot s, daos_handle_t th, struct entry_more *more, struct dfs
 	int rc;
 
 	request_init(&r, s, NULL, more);
-	rc = send_noted((struct sending){.s = s, .th = th, .flags = watch_of(more, th), .r = &r});
+	rc = send_noted((struct sending){.s = s, .th = th, .r = &r});
 	if (rc != 0 && rc != -DER_REC2BIG)
 		return daos_der2errno(rc);
 	for (uint32_t i = 0; more != NULL && i < more->value_nr; i++)
@@ -286,8 +280,8 @@ entry_store_new(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 	struct request r;
 
 	request_init(&r, s, e, more);
-	return daos_der2errno(send_noted((struct sending){
-	    .s = s, .th = th, .flags = cond | watch_of(more, th), .r = &r, .write = true}));
+	return daos_der2errno(
+	    send_noted((struct sending){.s = s, .th = th, .flags = cond, .r = &r, .write = true}));
 }
 
 /* The bytes of the inode that a change depends on. */
@@ -323,13 +317,12 @@ entry_store_over(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 		return entry_store_new(s, th, e, more);
 	request_init(&r, s, e, more);
 	bytes = condition_init(&c, old);
-	return daos_der2errno(
-	    send_noted((struct sending){.s = s,
-					.flags = DAOS_COND_DKEY_UPDATE | watch_of(more, th),
-					.r = &r,
-					.write = true,
-					.seen = &c.iod,
-					.bytes = bytes}));
+	return daos_der2errno(send_noted((struct sending){.s = s,
+							  .flags = DAOS_COND_DKEY_UPDATE,
+							  .r = &r,
+							  .write = true,
+							  .seen = &c.iod,
+							  .bytes = bytes}));
 }
 
 int

@@ -32,7 +32,6 @@ struct entry_more {
 	uint32_t from, to;
 	uint32_t room;           /* entry_fetch(): not 0 if body is shorter than that */
 	bool cut;                /* remove those bytes instead */
-	uint64_t watch;          /* flags of proto/watch.h; only outside transactions */
 	struct opening *opening; /* inode_read(): it asks for that where the inode was last seen */
 	bool fresh;              /* inode_read(): no generation may answer */
 	uint32_t value_nr;

@@ -10,7 +10,6 @@
 #include <daos/common.h>
 
 #include "client/dfs/inode/inode.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/object/receipt.h"
@@ -59,10 +58,7 @@ load_stored(struct editor *r)
 
 	if (rc != ENOENT || !S_ISREG(r->inode->type))
 		return rc;
-	if (dfs_delegates(dfs))
-		return dfs->helps || file_has_users(dfs, r->inode->oid) ? ESTALE : ENOENT;
-	rc = older_revive(dfs, r->inode);
-	return rc == 0 ? EDIT_AGAIN : rc;
+	return dfs->helps || file_has_users(dfs, r->inode->oid) ? ESTALE : ENOENT;
 }
 
 /* The delegations of a directory cover the inodes in it, but not one with hard links. */
@@ -93,10 +89,7 @@ store(struct editor *r, const struct dfs_entry *old)
 	entry_advance(&ed->e);
 	if (r->tracked)
 		dc_receipt_track(true);
-	if (dfs_delegates(ed->dfs))
-		rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
-	else
-		rc = older_replace(r->inode, ed, old, r->place.at);
+	rc = entry_replace(ed->slot, DAOS_TX_NONE, old, &ed->e, &ed->more);
 	if (r->tracked)
 		dc_receipt_track(false);
 	if (rc == 0)

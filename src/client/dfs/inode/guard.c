@@ -149,7 +149,7 @@ write_guard(dfs_t *dfs, struct dfs_inode *inode)
 	if (!needed)
 		return 0;
 	began_ns = mono_ns();
-	rc = dc_cont_placement(dfs->coh).enabled ? inode_reread(dfs, inode) : 0;
+	rc = inode_reread(dfs, inode);
 	if (rc != 0)
 		return rc;
 	inode_lock(inode);

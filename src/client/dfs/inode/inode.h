@@ -4,7 +4,6 @@
 
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/delegation/delegation.h"
-#include "proto/watch.h"
 
 /* --- tx.c: several changes as one --- */
 
@@ -41,13 +40,6 @@ int name_read(struct name_change *nc, struct slot s, daos_handle_t th, struct en
 void slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc);
 
 /* --- place.c: finding an inode by its id --- */
-
-/* Return the flags for entry_more.watch, or 0 if the mount needs no watch. */
-static inline uint64_t
-mount_watch(dfs_t *dfs, uint64_t kind)
-{
-	return dfs->epoch != 0 || dfs_delegates(dfs) ? 0 : watch_flags(kind, (uint32_t)dfs->id | 1);
-}
 
 struct place {
 	uint8_t at; /* enum place_kind */
@@ -128,9 +120,12 @@ int inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 /* Count an open object or a running call. user: it keeps the file from being freed. */
 int file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user);
 void file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
-/* Keep the file from being freed, if that is due. ESTALE: it was freed. force and ret_others, which
- * may be NULL, are those of older_register(). */
-int file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others);
+/* Renew the open delegation that keeps the file from being freed, if that is due. ESTALE: it was
+ * freed. */
+int file_register(dfs_t *dfs, struct dfs_inode *inode);
+/* Register as a user of the file, and tell whether another mount has. In a container of layout 3,
+ * that is how mounts ask each other for delayed writes. */
+int file_others_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_others);
 /* After a lookup: register, and wait for the delayed writes of another mount. */
 int file_opened(dfs_t *dfs, struct dfs_inode *inode);
 /* Before a change: wait for the delayed writes of another mount, if it may have any. */
@@ -150,11 +145,9 @@ bool orphan_home_is_lost(dfs_t *dfs, daos_obj_id_t oid);
 void orphan_try(dfs_t *dfs, const struct dfs_entry *e);
 /* Try to free a file that this mount has just closed, if it is an orphan. */
 void orphan_closed(dfs_t *dfs, daos_obj_id_t oid);
-/* Return 0 if no other mount has a delegation or registration that keeps the file in s from being
- * freed, other than at that entry. ENOENT: the file has left the entry. */
+/* Return 0 if no other mount has a delegation that keeps the file in s from being freed, other than
+ * at that entry. ENOENT: the file has left the entry. */
 int file_unused(dfs_t *dfs, struct slot s, const struct dfs_entry *e);
-/* May it have users that are yet to register? Then nobody frees it. */
-bool orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms);
 /* Try that for all orphans. With force they are freed in any case. */
 int orphans_sweep(dfs_t *dfs, bool force);
 /* Free the objects of a file that could not become an orphan. */
@@ -175,7 +168,7 @@ void entry_copy_free(struct entry_copy *c); /* accepts NULL */
 
 /* --- recall.c --- */
 
-/* Does the pool recall delayed files? */
+/* Does a client recall a delayed file? Otherwise it calls file_others_ask(). */
 bool delays_are_recalled(dfs_t *dfs);
 /* Return a call to the home that stands for the delay of a file. */
 struct dc_deleg_call delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op);

@@ -16,7 +16,7 @@
 #include "client/object/sharing/obj_lock.h"
 #include "proto/session.h"
 
-enum { FIRST_BYTES = 4096, CROWDED_MS = 1000, SWAP_REFUSED = -100 };
+enum { FIRST_BYTES = 4096, CROWDED_MS = 1000 };
 
 static_assert((int)LOCK_INODE_FLAG == E_LOCKS && LOCK_INODE_ELSEWHERE == (E_LINK | E_FORWARD) &&
 		  (int)LOCK_INODE_BYTES == DFS_INODE_BYTES,
@@ -51,7 +51,7 @@ struct locking {
 	struct dfs_locks own;
 	const struct dfs_range_lock *wanted;
 	bool takes;                  /* else it only asks, and fences nobody */
-	struct lock_record *records; /* those of other holders, then this one's */
+	struct lock_record *records; /* those of other holders */
 	uint32_t record_nr;
 	struct dfs_range_lock other; /* the lock that is in the way */
 };
@@ -107,37 +107,6 @@ others_check(dfs_t *dfs, struct locking *l, const struct value *v)
 		i = 0;
 	}
 	return rc;
-}
-
-/* Until a pool has FEAT_TARGET_LOCKS, its clients change the value by compare and swap. */
-static int
-swap_fn(struct edit *ed, void *arg)
-{
-	struct locking *l = arg;
-	struct lock_record *all;
-	struct value v = {.akey = LOCKS_AKEY};
-	int rc = dc_cont_has_target_locks(ed->dfs->coh) ? SWAP_REFUSED : 0;
-
-	if (rc == 0 && (ed->e.flags & E_LOCKS) != 0)
-		rc = entry_value_read(ed->slot, DAOS_TX_NONE, &v);
-	if (rc == 0)
-		rc = others_check(ed->dfs, l, &v);
-	if (rc != 0)
-		return rc;
-	if (l->wanted != NULL && l->record_nr + l->own.nr > LOCKS_MAX)
-		return ENOLCK;
-	if (l->own.nr == 0 && (ed->e.flags & E_LOCKS) == 0)
-		return EDIT_NOTHING;
-	all = reallocarray(l->records, l->record_nr + l->own.nr + 1, sizeof(*all));
-	if (all == NULL)
-		return ENOLCK;
-	l->records = all;
-	for (uint32_t i = 0; i < l->own.nr; i++)
-		all[l->record_nr++] = record_of(&l->own.v[i], l->own.session, ed->dfs);
-	ed->more.values[0] = (struct value){LOCKS_AKEY, all, l->record_nr * sizeof(*all)};
-	ed->more.value_nr = 1;
-	ed->e.flags = l->record_nr > 0 ? ed->e.flags | E_LOCKS : ed->e.flags & ~E_LOCKS;
-	return 0;
 }
 
 /* With a value, the change is never delayed. */
@@ -222,9 +191,10 @@ merge_send(struct locking *l, struct lock_req *req)
 }
 
 static int
-merge(struct locking *l)
+merge(void *arg)
 {
 	static const struct dfs_range_lock none;
+	struct locking *l = arg;
 	const struct dfs_locks *own = &l->own;
 	const dfs_t *dfs = l->obj->dfs;
 	struct lock_record *records =
@@ -251,17 +221,6 @@ merge(struct locking *l)
 	return rc;
 }
 
-static int
-set_bound(void *arg)
-{
-	struct locking *l = arg;
-	dfs_t *dfs = l->obj->dfs;
-	int rc = dc_cont_has_target_locks(dfs->coh) ? SWAP_REFUSED
-						    : inode_edit(dfs, l->obj->inode, 0, swap_fn, l);
-
-	return rc == SWAP_REFUSED ? merge(l) : rc;
-}
-
 int
 dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 	      uint32_t waited_ms)
@@ -271,7 +230,7 @@ dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wan
 				     .wanted = record_of(wanted, session, obj->dfs),
 				     .waited_ms = waited_ms};
 	struct lock_rep rep = {0};
-	int rc = dc_cont_has_target_locks(obj->dfs->coh) ? leader_ask(obj, &req, &rep) : ENOTSUP;
+	int rc = leader_ask(obj, &req, &rep);
 
 	if (rc == 0 && rep.result == LOCK_TOO_MANY)
 		rc = daos_der2errno(
@@ -285,10 +244,10 @@ dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks, const struct dfs_ra
 {
 	struct locking l = {.obj = obj, .own = *locks, .wanted = wanted, .takes = true};
 	/* A locked file must outlive its name, or a second locker would not meet the first. */
-	int rc = wanted != NULL ? file_register(obj->dfs, obj->inode, true, NULL) : 0;
+	int rc = wanted != NULL ? file_register(obj->dfs, obj->inode) : 0;
 
 	if (rc == 0)
-		rc = dc_session_run(locks->session, set_bound, &l);
+		rc = dc_session_run(locks->session, merge, &l);
 	free(l.records);
 	if (ret_other != NULL)
 		*ret_other = l.other;

@@ -393,7 +393,7 @@ inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s
 	int rc;
 
 	*ret_opened = false;
-	if (!S_ISREG(e->mode) || (e->flags & E_LINK) != 0 || !dfs_delegates(dfs))
+	if (!S_ISREG(e->mode) || (e->flags & E_LINK) != 0)
 		return 0;
 	nc->leaving[nc->leaving_nr] = file_tag(e->oid) >> 1;
 	leaving_begin(dfs, nc->leaving[nc->leaving_nr++]);

@@ -1,6 +1,6 @@
 /*
- * The open and write delegations of files, in a pool with FEAT_DELEGATIONS. Every mount has them,
- * with or without a cache. ../delegation/README.md explains them.
+ * The open and write delegations of files. Every mount has them, with or without a cache.
+ * ../delegation/README.md explains them.
  */
 #ifndef CLIENT_DFS_INODE_OPENS_H
 #define CLIENT_DFS_INODE_OPENS_H

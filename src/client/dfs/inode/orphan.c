@@ -37,7 +37,7 @@ struct freeing {
 	struct dfs_entry e;           /* its inode, once that is known */
 	daos_obj_id_t home;           /* the object that has its inode; nil: none */
 	daos_obj_id_t side;           /* nil: it has no side object */
-	struct dc_deleg_call at_home; /* the FREE; its user is 0 in an older pool */
+	struct dc_deleg_call at_home; /* the FREE */
 	bool ask;                     /* whether it has users */
 	bool read;                    /* its inode first: it may be fresh, or freed already */
 	bool delayed;                 /* its inode may not be stored yet */
@@ -82,14 +82,13 @@ punch(daos_handle_t coh, daos_obj_id_t oid, const char *key)
 	return rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* Its ctime is that of the removal or later, by the clock of another node. */
-bool
-orphan_is_fresh(const struct dfs_entry *e, uint32_t margin_ms)
+/* Does a migration still keep this array for readers? The ctime is by another node's clock. */
+static bool
+orphan_is_fresh(const struct dfs_entry *e)
 {
 	int64_t age_ns = (int64_t)(dc_clock_ns(true) - ns_of_time(e->ctime));
 
-	return (e->flags & E_WATCHED) != 0 &&
-	       (uint64_t)llabs(age_ns) < (DFS_WATCHED_MS - margin_ms) * MS_NS;
+	return (e->flags & E_WATCHED) != 0 && (uint64_t)llabs(age_ns) < DFS_WATCHED_MS * MS_NS;
 }
 
 static int
@@ -113,8 +112,6 @@ unused(const struct freeing *f, const struct value *opened)
 	uint64_t id[2];
 	int rc = 0;
 
-	if (call.user == 0)
-		return daos_der2errno(dc_obj_may_free(f->coh, f->oid));
 	if (opened != NULL && opened->len > sizeof(id)) {
 		memcpy(id, opened->buf, sizeof(id));
 		memcpy(name, (char *)opened->buf + sizeof(id), opened->len - sizeof(id));
@@ -141,8 +138,7 @@ inode_check(struct freeing *f, struct entry_more *more)
 	daos_obj_close(s.oh, NULL);
 	if (rc != 0)
 		return rc;
-	return orphan_is_fresh(&f->e, 0) || (f->inode != NULL && !opens_exclude(f->inode)) ? EBUSY
-											   : 0;
+	return orphan_is_fresh(&f->e) || (f->inode != NULL && !opens_exclude(f->inode)) ? EBUSY : 0;
 }
 
 /* ENOENT: the file is no orphan. */
@@ -150,8 +146,7 @@ static int
 may_free(struct freeing *f)
 {
 	uint8_t place[OPENED_BYTES];
-	struct entry_more more = {.value_nr = f->at_home.user != 0,
-				  .values = {{OPENED_AKEY, place, sizeof(place)}}};
+	struct entry_more more = {.value_nr = 1, .values = {{OPENED_AKEY, place, sizeof(place)}}};
 	int rc = f->read ? inode_check(f, &more) : 0;
 
 	if (rc == 0 && f->ask)
@@ -226,10 +221,9 @@ freeing_of(dfs_t *dfs, daos_obj_id_t oid)
 			    .oid = oid,
 			    .super = dfs->super_oid,
 			    .home = orphan_home(dfs, oid),
+			    .at_home = home_call(dfs, oid, DELEG_FREE),
 			    .ask = true};
 
-	if (dfs_delegates(dfs))
-		f.at_home = home_call(dfs, oid, DELEG_FREE);
 	/* Until its removal is stored, the file has a name on the servers. */
 	f.read = f.delayed = delegs_is_delayed(dfs, f.home);
 	return f;
@@ -433,7 +427,7 @@ struct batch {
 static bool
 asks_only_home(const struct freeing *f, daos_obj_id_t home)
 {
-	return f->ask && !f->read && f->at_home.user != 0 && same_oid(f->at_home.oid, home);
+	return f->ask && !f->read && same_oid(f->at_home.oid, home);
 }
 
 /* An orphan that was never open at its entry can then join the request to its home. */
@@ -553,11 +547,9 @@ batch_free(struct orphans *t)
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (b.nr == 0)
 		return 0;
-	if (dc_dirs_enabled(b.v[0]->f.coh)) {
-		together(min(b.nr, ORPHANS_AT_ONCE), read_worker, &b);
-		b.next = 0;
-		together(min(b.nr, ORPHANS_AT_ONCE), home_worker, &b);
-	}
+	together(min(b.nr, ORPHANS_AT_ONCE), read_worker, &b);
+	b.next = 0;
+	together(min(b.nr, ORPHANS_AT_ONCE), home_worker, &b);
 	b.next = 0;
 	together(min(b.nr, ORPHANS_AT_ONCE), data_worker, &b);
 	b.next = 0;
@@ -731,7 +723,7 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 		return;
 	o->f.e = *e;
 	o->f.read |= (e->flags & E_OPENED) != 0;
-	if (o->f.delayed || orphan_is_fresh(e, 0) || (!has_timer && may_free(&o->f) != 0)) {
+	if (o->f.delayed || orphan_is_fresh(e) || (!has_timer && may_free(&o->f) != 0)) {
 		orphan_end(o, false);
 		return;
 	}

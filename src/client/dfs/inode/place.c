@@ -298,8 +298,6 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 		return rc;
 	if (daos_handle_is_inval(th) && s.p->at == AT_SIDE && S_ISREG(inode->type) && !asked.fresh)
 		probe = generation_probe(inode);
-	if (asked.body != NULL && file_has_users(dfs, inode->oid))
-		asked.watch = mount_watch(dfs, OBJ_WATCH);
 	rc = SEARCH_ON;
 	for (uint32_t step = 0; rc == SEARCH_ON && step < STEPS_MAX; step++) {
 		seen.began_ns = mono_ns();
@@ -393,8 +391,7 @@ inode_of_name(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct for_op
 	uint8_t *body = open != NULL ? open->body : NULL;
 	struct slot s = slot_in(dir, name);
 	struct sighting seen = {.at = AT_NAME, .dir = dir, .name = name, .body = body};
-	struct entry_more more = {.body = body,
-				  .watch = body != NULL ? mount_watch(dfs, OBJ_WATCH) : 0};
+	struct entry_more more = {.body = body};
 	daos_obj_id_t missed = {0};
 	int rc;
 

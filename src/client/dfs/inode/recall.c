@@ -3,7 +3,6 @@
 #include "client/dfs/delayed/state.h"
 
 #include "client/dfs/inode/inode.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
 #include "proto/session.h"
 
 enum {
@@ -28,7 +27,7 @@ delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op)
 bool
 delays_are_recalled(dfs_t *dfs)
 {
-	return dfs->layout >= 4 && dfs_delegates(dfs);
+	return dfs->layout >= 4;
 }
 
 /* *ret_busy: the mount has given a sign that it is storing the changes. */
@@ -39,7 +38,7 @@ delay_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_busy)
 	int rc;
 
 	if (!delays_are_recalled(dfs))
-		return older_delay_ask(dfs, inode, ret_busy);
+		return file_others_ask(dfs, inode, ret_busy);
 	rc = dc_deleg_call(dfs->coh, &call);
 	*ret_busy = rc == -DER_NONEXIST || (call.flags & DELEG_OPENED) != 0;
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
@@ -172,7 +171,7 @@ file_opened(dfs_t *dfs, struct dfs_inode *inode)
 	int rc = EBUSY;
 
 	if (!is_delayed_elsewhere(dfs, inode, &e))
-		return file_register(dfs, inode, false, NULL);
+		return file_register(dfs, inode);
 	w.began_ns = w.claimed_ns = mono_ns();
 	w.body = malloc(DFS_SMALL_MAX);
 	if (w.body == NULL)
@@ -180,7 +179,7 @@ file_opened(dfs_t *dfs, struct dfs_inode *inode)
 	while (rc == EBUSY)
 		rc = delay_wait(dfs, inode, &w, &e);
 	free(w.body);
-	return rc == 0 ? file_register(dfs, inode, false, NULL) : rc;
+	return rc == 0 ? file_register(dfs, inode) : rc;
 }
 
 /* A file gets E_DELAYED only while no other client has it open. One that has not must read the

@@ -7,8 +7,20 @@
 
 /* The object by which the file's delegations are recalled. */
 __attribute__((visibility("default"))) daos_obj_id_t dfs_obj_home(dfs_obj_t *obj);
-/* Recall the read delegations that other mounts have of a file. ENOTSUP: the pool has none. */
+/* Recall the read delegations that other mounts have of a file. ENOTSUP: it is in a snapshot. */
 __attribute__((visibility("default"))) int dfs_obj_recall(dfs_obj_t *obj);
+__attribute__((visibility("default"))) void dfs_obj_share(dfs_obj_t *obj);
+__attribute__((visibility("default"))) void dfs_name_vacated(dfs_obj_t *dir, const char *name);
+
+void
+dfs_obj_share(dfs_obj_t *obj)
+{
+}
+
+void
+dfs_name_vacated(dfs_obj_t *dir, const char *name)
+{
+}
 
 daos_obj_id_t
 dfs_obj_home(dfs_obj_t *obj)

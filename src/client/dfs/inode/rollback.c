@@ -16,23 +16,6 @@
 
 #include "client/dfs/core/snapshots.h"
 
-int
-file_rolled_back(dfs_t *dfs, struct dfs_inode *inode)
-{
-	uint64_t time_ns, sure_ns;
-	int rc = dfs_rollback_time(dfs, &time_ns);
-
-	if (rc != 0 || time_ns == 0)
-		return rc;
-	inode_lock(inode);
-	sure_ns = inode->sure_ns;
-	inode_unlock(inode);
-	/* dfuse decides for a library, which may have received the file after the rollback. */
-	if (sure_ns == 0 || (dfs->helps && !file_has_users(dfs, inode->oid)))
-		return ESTALE;
-	return time_ns > dc_clock_ns(true) - (mono_ns() - sure_ns) ? ESTALE : 0;
-}
-
 void
 dfs_obj_doubt(dfs_obj_t *obj)
 {
@@ -48,7 +31,5 @@ file_confirm(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dfs_entry e;
 
-	if (inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL) != ENOENT)
-		return 0;
-	return dfs->delegates || file_rolled_back(dfs, inode) == ESTALE ? ESTALE : 0;
+	return inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL) == ENOENT ? ESTALE : 0;
 }

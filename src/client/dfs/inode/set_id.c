@@ -24,7 +24,6 @@ others_may_have_open(dfs_t *dfs, struct dfs_inode *inode)
 	return rc != 0 || (call.flags & DELEG_OPENED) != 0;
 }
 
-/* A home of an earlier release does not note the bit. */
 static bool
 others_may_write(dfs_t *dfs, const struct dfs_inode *inode)
 {
@@ -40,8 +39,8 @@ set_id_await_expiry(dfs_t *dfs, struct dfs_inode *inode)
 	const uint64_t lease_ns = LEASE_EXPIRED_MS(DELEG_WRITE_MS) * MS_NS;
 	uint64_t began_ns, waited_ns = 0;
 
-	if (!dfs_delegates(dfs) || inode_entry(inode).nlink == 0 ||
-	    !others_may_have_open(dfs, inode) || !others_may_write(dfs, inode))
+	if (inode_entry(inode).nlink == 0 || !others_may_have_open(dfs, inode) ||
+	    !others_may_write(dfs, inode))
 		return 0;
 	began_ns = mono_ns();
 	do {

@@ -113,7 +113,7 @@ dfs_sb_upgrade(dfs_t *dfs)
 		return rc;
 	sb.layout_version = LAYOUT_VERSION;
 	sb.orphan_object_nr = orphan_objects_for(dfs->coh, dfs->super_oid);
-	if (sb.atimes_since_ns == 0 && dc_cont_has_atimes(dfs->coh))
+	if (sb.atimes_since_ns == 0)
 		sb.atimes_since_ns = dc_clock_ns(true);
 	return sb_update(dfs, &sb);
 }
@@ -139,8 +139,7 @@ dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_o
 			      .uid = geteuid(),
 			      .gid = getegid(),
 			      .nlink = 1,
-			      .flags =
-				  E_EXTENDED | E_STAMPED | (dc_dirs_enabled(coh) ? E_HEADER : 0)};
+			      .flags = E_EXTENDED | E_STAMPED | E_HEADER};
 	struct sb copy = *sb;
 	struct sb_io io;
 	daos_handle_t oh;
@@ -157,7 +156,7 @@ dfs_sb_write(daos_handle_t coh, const struct sb *sb, daos_obj_id_t super, daos_o
 	rc = entry_insert((struct slot){oh, ROOT_NAME}, DAOS_TX_NONE, &e, NULL);
 	if (rc == 0 || rc == EEXIST) {
 		copy.orphan_object_nr = orphan_objects_for(coh, super);
-		copy.atimes_since_ns = dc_cont_has_atimes(coh) ? ATIMES_ALWAYS : 0;
+		copy.atimes_since_ns = ATIMES_ALWAYS;
 		sb_io_init(&io, &copy);
 		rc = daos_obj_update(oh, DAOS_TX_NONE, DAOS_COND_DKEY_INSERT, &io.dkey, SB_NR,
 				     io.iods, io.sgls, NULL);

@@ -245,13 +245,10 @@ delay_end_hook(enum mem_op op, void *arg)
 {
 	daos_range_t rg = {.rg_len = 4};
 	d_iov_t iov;
-	bool others;
 
 	if (op != MEM_OP_FETCH || --*(int *)arg > 0)
 		return 0;
 	memdaos_set_hook(NULL, NULL);
-	ok(dfs_obj_renew(delayed, &others));
-	assert_true(others);
 	d_iov_set(&iov, "late", 4);
 	ok(dfs_delay_end(other, delayed, &(dfs_iod_t){1, &rg}, &(d_sg_list_t){1, 0, &iov},
 			 &(struct stat){.st_mode = 0600}, DFS_SET_ATTR_MODE));
@@ -296,7 +293,7 @@ test_requests_of_a_small_file(void **state)
 	ok(dfs_delay_end(t_dfs, f, &(dfs_iod_t){1, &rg}, &(d_sg_list_t){1, 0, &iov}, &st,
 			 DFS_SET_ATTR_MODE | DFS_SET_ATTR_MTIME));
 	ok(dfs_release(f));
-	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 3 : 2);
+	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 4 : 2);
 	ok(dfs_lookup(other, "/f", O_RDONLY | O_PATH, &f, NULL, NULL));
 	memdaos_count_reset();
 	ok(dfs_reopen(f, DFS_REOPEN_READ, &opened));
@@ -326,9 +323,12 @@ teardown(void **state)
 static int
 pause_in_read(enum mem_op op, void *arg)
 {
-	if (op == MEM_OP_ARRAY_READ)
-		memdaos_pause(60000000000ull);
-	return op == MEM_OP_USE ? -DER_IO : 0;
+	if (op != MEM_OP_ARRAY_READ)
+		return 0;
+	memdaos_set_hook(NULL, NULL);
+	memdaos_pause(60000000000ull);
+	ok(dfs_remove(other, NULL, "f", false, NULL));
+	return 0;
 }
 
 /* Others may have freed the file meanwhile, so the bytes count only if it can be claimed again. */
@@ -338,15 +338,15 @@ test_paused_in_read(void **state)
 	char buf[8];
 	daos_size_t got;
 	daos_event_t ev;
-	dfs_obj_t *obj;
 	bool done;
 
-	t_array_file(NULL, "f", "content");
-	obj = file_open(t_dfs, "/f");
 	ok(daos_event_init(&ev, DAOS_HDL_INVAL, NULL));
 	for (int async = 0; async < 2; async++) {
+		dfs_obj_t *obj;
 		int rc;
 
+		t_array_file(NULL, "f", "content");
+		obj = file_open(t_dfs, "/f");
 		holds(obj, "content", 1);
 		memdaos_set_hook(pause_in_read, NULL);
 		rc = io_buffer(t_dfs, obj, buf, sizeof(buf), 0, &got, false, async ? &ev : NULL);
@@ -355,11 +355,10 @@ test_paused_in_read(void **state)
 			ok(daos_event_test(&ev, DAOS_EQ_WAIT, &done));
 			rc = ev.ev_error;
 		}
-		memdaos_set_hook(NULL, NULL);
-		assert_int_equal(rc, EIO);
+		assert_int_equal(rc, async ? EIO : ESTALE); /* an event carries a DER code */
+		ok(dfs_release(obj));
 	}
 	ok(daos_event_fini(&ev));
-	ok(dfs_release(obj));
 }
 
 /* Each test runs on files in their entries, and on files in their arrays. */

@@ -35,13 +35,11 @@ note_time_set(struct dc_note *note, struct name_change *nc)
 void
 slot_note(struct slot *s, struct dc_note *note, uint8_t flags, struct name_change *nc)
 {
-	if (!dfs_delegates(s->dfs))
-		return;
 	if (s->note == NULL) {
 		*note = (struct dc_note){.m.user = dfs_user(s->dfs)};
 		s->note = note;
 	}
-	s->note->m.flags |= dc_dirs_enabled(s->dfs->coh) ? flags : flags & ~NOTE_OF_FILES;
+	s->note->m.flags |= flags;
 	note_time_set(s->note, nc);
 }
 
@@ -56,7 +54,7 @@ commit(dfs_t *dfs, daos_handle_t th, struct name_change *nc)
 {
 	struct dc_note note = {0};
 
-	if (nc == NULL || !dfs_delegates(dfs))
+	if (nc == NULL)
 		return commit_now(&th);
 	note.m = (struct deleg_note){.user = dfs_user(dfs),
 				     .flags = (nc->checks ? NOTE_UNOPENED : 0) |
@@ -64,7 +62,7 @@ commit(dfs_t *dfs, daos_handle_t th, struct name_change *nc)
 					      (nc->renames ? NOTE_RENAMES : 0),
 				     .tag = nc->dir_tag};
 	note_time_set(&note, nc);
-	if (nc->of_files && !nc->of_dirs && dc_dirs_enabled(dfs->coh))
+	if (nc->of_files && !nc->of_dirs)
 		note.m.flags |= NOTE_OF_FILES;
 	return dc_noted(&note, commit_now, &th);
 }
@@ -184,7 +182,7 @@ tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 	struct changing c = {.fn = fn, .arg = arg, .nc = nc};
 	int rc;
 
-	nc->conditional &= dfs->layout >= 4 && dc_dirs_enabled(dfs->coh);
+	nc->conditional &= dfs->layout >= 4;
 	rc = nc->may_delay ? delegs_tx_delay(dfs, attempt, &c) : DELEGS_MISS;
 	if (rc == DELEGS_MISS && (rc = delegs_settle_all(dfs)) == 0)
 		rc = run(dfs, attempt, &c, nc);

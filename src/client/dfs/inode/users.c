@@ -1,7 +1,5 @@
-/*
- * Open files: counting their users, and keeping them from being freed. opens.c does that with a
- * delegation, and older_pools/ in a pool that has none for files.
- */
+/* Open files: counting their users, and keeping them from being freed, which opens.c does with a
+ * delegation. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -12,7 +10,6 @@
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/inode.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/rollback.h"
 
@@ -77,34 +74,28 @@ static void
 user_leave(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dfs_open *o = inode->open;
-	bool wanted = false, orphan = false, later = false;
+	bool wanted, orphan = false, later = false;
 	uint64_t user = 0;
-	struct dfs_entry e;
 
 	inode_lock(inode);
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
 		helpers_open_count(inode, -1);
 		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
-		orphan = inode->at == AT_ORPHAN && !inode->gone && (user != 0 || o->user == 0);
+		orphan = inode->at == AT_ORPHAN && !inode->gone;
 		later = series_closed_locked(inode);
 		o->user = 0;
 		o->kept = false;
 		atomic_store(&o->renew_ns, 0);
 	}
-	e = inode->e;
 	inode_unlock(inode);
-	if (dfs->unmounted)
+	if (dfs->unmounted || !dfs_delegates(dfs))
 		return;
 	if (user != 0)
 		dc_obj_use_end(dfs->coh, inode->oid, user, &wanted);
-	if (dfs->delegates) {
-		write_close(dfs, inode, later);
-		if (open_end(dfs, inode, later) || orphan || wanted)
-			orphan_closed(dfs, inode->oid);
-	} else if ((orphan || wanted) && dfs->amode != O_RDONLY) {
-		orphan_try(dfs, &e);
-	}
+	write_close(dfs, inode, later);
+	if (open_end(dfs, inode, later) || orphan)
+		orphan_closed(dfs, inode->oid);
 }
 
 void
@@ -114,7 +105,7 @@ file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user)
 
 	if (user)
 		user_leave(dfs, inode);
-	else if (dfs->delegates)
+	else if (dfs_delegates(dfs))
 		write_close(dfs, inode, false);
 	inode_lock(inode);
 	o = --inode->open->open_nr == 0 ? inode->open : NULL;
@@ -195,7 +186,7 @@ unregistered_confirm(dfs_t *dfs, struct dfs_inode *inode, uint64_t now_ns)
 }
 
 int
-file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others)
+file_register(dfs_t *dfs, struct dfs_inode *inode)
 {
 	const struct dfs_open *o = inode->open;
 	uint64_t now_ns = mono_ns();
@@ -207,29 +198,47 @@ file_register(dfs_t *dfs, struct dfs_inode *inode, bool force, bool *ret_others)
 	used = o->user_nr > 0 || o->lost;
 	due = (inode->e.flags & E_SMALL) == 0 && now_ns >= o->watch_ns;
 	inode_unlock(inode);
-	if (!used)
-		return due ? unregistered_confirm(dfs, inode, now_ns) : 0;
-	if (dfs_delegates(dfs) && ret_others == NULL)
+	if (used)
 		return open_keep(dfs, inode, NULL);
-	return older_register(dfs, inode, force, false, ret_others);
+	return due ? unregistered_confirm(dfs, inode, now_ns) : 0;
+}
+
+int
+file_others_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_others)
+{
+	struct dfs_open *o = inode->open;
+	struct dc_use use = {0};
+	uint64_t user;
+	bool lost;
+	int rc;
+
+	inode_lock(inode);
+	/* The parent may end its registration at any time, so a child of fork() makes its own. */
+	if (o->user_nr > 0 && (o->user == 0 || is_of_a_parent(o->user_process))) {
+		if (is_of_a_parent(o->user_process))
+			o->renew_ns = 0;
+		o->user = dc_random() | 1;
+		o->user_process = this_process();
+	}
+	user = o->user;
+	lost = o->lost;
+	inode_unlock(inode);
+	if (lost || user == 0)
+		return lost ? ESTALE : 0;
+	rc = dc_obj_use_begin(dfs->coh, inode->oid, user, mono_ns(), &use);
+	/* While the target is absent, another mount may be waiting unheard. */
+	*ret_others = use.others || rc == -DER_UNREACH;
+	return rc == -DER_UNREACH ? 0 : daos_der2errno(rc);
 }
 
 /* --- for dfuse --- */
 
-void
-dfs_obj_share(dfs_obj_t *obj)
-{
-	inode_lock(obj->inode);
-	obj->inode->open->shared = true;
-	inode_unlock(obj->inode);
-}
-
 int
 dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
 {
-	if (!dfs_delegates(obj->dfs))
-		older_watch_renew(obj->dfs, obj->inode);
-	return file_register(obj->dfs, obj->inode, ret_others != NULL, ret_others);
+	return ret_others != NULL && dfs_delegates(obj->dfs)
+		   ? file_others_ask(obj->dfs, obj->inode, ret_others)
+		   : file_register(obj->dfs, obj->inode);
 }
 
 /* --- files that were opened under a delegation --- */
@@ -268,8 +277,6 @@ announce_worker(void *arg, uint32_t worker)
 
 		if (dfs_delegates(a->dfs))
 			open_announce(a->dfs, inode);
-		else
-			older_announce(a->dfs, inode);
 		file_leave(a->dfs, inode, true);
 	}
 	return 0;
@@ -279,7 +286,7 @@ static bool
 is_among_locked(const struct dfs_inode *inode, bool (*among)(daos_obj_id_t oid, void *arg),
 		void *arg)
 {
-	if (inode->dfs->delegates && (inode->open->at_home_asked || open_lacks_home_locked(inode)))
+	if (inode->open->at_home_asked || open_lacks_home_locked(inode))
 		return !inode->open->at_home_asked;
 	return (inode->dir != NULL && among(inode->dir->oid, arg)) ||
 	       (inode->at == AT_SIDE && among(file_home(inode->dfs, inode->oid, NULL), arg));

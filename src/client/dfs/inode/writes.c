@@ -64,7 +64,7 @@ is_younger(dfs_t *dfs, const struct dfs_inode *inode, uint64_t age_ns)
 	const struct dfs_open *o = inode->open;
 	uint64_t write_ns = o->write_ns;
 
-	return (dfs->helps && o->user_nr == 0) || !dfs_delegates(dfs) ||
+	return (dfs->helps && o->user_nr == 0) ||
 	       (write_ns != 0 && mono_ns() - write_ns < age_ns && o->writing.user == dfs_user(dfs));
 }
 
@@ -155,7 +155,7 @@ side_announce(dfs_t *dfs, daos_obj_id_t oid, bool *ret_opened)
 int
 side_change_begin(dfs_t *dfs, daos_handle_t th, struct name_change *nc, const struct dfs_entry *e)
 {
-	if (!S_ISREG(e->mode) || !dfs_delegates(dfs))
+	if (!S_ISREG(e->mode))
 		return 0;
 	nc->sides[nc->side_nr++] = e->oid;
 	if (delegs_tx_is_delayed(dfs, th))

@@ -255,7 +255,7 @@ dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m)
 
 	if (rc != 0)
 		return rc;
-	if (!dc_cont_placement(dfs->coh).enabled || dfs->layout < 4 || !dfs_delegates(dfs))
+	if (dfs->layout < 4)
 		return ENOTSUP;
 	if (m->oclass != 0 && !dc_class_fits(dfs->coh, m->oclass))
 		return EINVAL;

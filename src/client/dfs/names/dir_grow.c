@@ -79,13 +79,13 @@ dir_grown(struct dfs_inode *dir)
 
 	/* A delayed change has no reply. */
 	if (delegs_delays(dfs) && ++dir->grown_nr % PROBE_EVERY == 0 &&
-	    delegs_is_delayed(dfs, dir->oid) && dc_dirs_enabled(dfs->coh))
+	    delegs_is_delayed(dfs, dir->oid))
 		(void)entry_fetch(slot_in(dir, DIR_PROBE_NAME), DAOS_TX_NONE, NULL,
 				  &(struct dfs_entry){0});
 	if (dir_is_widened(dir) || dir_group_nr(dir->oid) != 1 || dfs->layout < 4)
 		return;
 	if (dfs->widen_names != 0) {
-		if (dc_random() % (dfs->widen_names / 8 + 1) == 0 && dc_dirs_enabled(dfs->coh))
+		if (dc_random() % (dfs->widen_names / 8 + 1) == 0)
 			widen_start(dir, dfs->widen_names);
 	} else if (atomic_exchange(&dir->should_widen, false) && has_default_class(dir)) {
 		widen_start(dir, DIR_WIDEN_NAMES / 2);

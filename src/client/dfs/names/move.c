@@ -15,7 +15,6 @@
 
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
@@ -186,8 +185,6 @@ arrived(dfs_t *dfs, const struct mover *from, const struct mover *to)
 
 	if ((from->e.flags & E_LINK) == 0)
 		inode_note_by_id(dfs, &from->e, &from->old, &seen);
-	if (S_ISDIR(from->e.mode))
-		name_vacated(dfs, from->dir, from->name);
 	paths_changed(dfs, from->e.mode);
 }
 
@@ -408,14 +405,8 @@ static void
 move_finish(dfs_t *dfs, const struct move *m)
 {
 	arrived(dfs, &m->from, &m->to);
-	if (m->flags == RENAME_EXCHANGE) {
+	if (m->flags == RENAME_EXCHANGE)
 		arrived(dfs, &m->to, &m->from);
-		name_vacated_wait(dfs, m->from.dir, m->from.name);
-	}
-	if (S_ISDIR(m->replaced.e.mode))
-		name_vacated(dfs, m->to.dir, m->to.name);
-	if (!S_ISREG(m->from.e.mode) || m->flags == RENAME_EXCHANGE)
-		name_vacated_wait(dfs, m->to.dir, m->to.name);
 	if (m->replaced.e.mode != 0)
 		dropped_finish(dfs, &m->replaced);
 	dir_stamp_at(dfs, m->from.dir, m->change.time_ns);
@@ -470,7 +461,7 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	rc = whites_out ? whiteout_prepare(dfs, m) : 0;
 	if (rc == 0)
 		rc = tx_run_names(dfs, move_tx, m, &m->change);
-	if (rc == ENOSPC && dfs_delegates(dfs)) {
+	if (rc == ENOSPC) {
 		m->change.renames = true;
 		rc = tx_run_names(dfs, move_tx, m, &m->change);
 	}

@@ -471,8 +471,7 @@ dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 	}
 	if (rc == 0)
 		rc = dfs_obj_describe(dfs, obj, glob);
-	if (rc == 0 && glob->iov_buf != NULL && S_ISREG(obj->mode) &&
-	    dc_cont_placement(dfs->coh).enabled) {
+	if (rc == 0 && glob->iov_buf != NULL && S_ISREG(obj->mode)) {
 		const uint32_t ms =
 		    wall_ms() -
 		    (!obj->is_user || array_is_doubtful(obj->inode) ? ARRAY_TRUST_MS : 0);

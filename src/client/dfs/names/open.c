@@ -11,7 +11,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/layout.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
+#include "client/dfs/inode/opens.h"
 #include "client/dfs/dfs_ext.h"
 
 /* Something new, with all that its entry will hold. */
@@ -132,7 +132,7 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 		return rc;
 	daos_obj_close(oh, NULL);
 	if (dfs->layout >= 4 && is_dir)
-		e->flags |= E_STAMPED | (dc_dirs_enabled(dfs->coh) ? E_HEADER : 0) |
+		e->flags |= E_STAMPED | E_HEADER |
 			    (own == c->cid || own == parent->oclass ? E_NAMED_CLASS : 0);
 	/* The entry must survive as many failures as the user has asked of the data. */
 	else if (dfs->layout >= 4 && !dir_is_over_budget(c->dir) &&
@@ -237,7 +237,7 @@ insert_one(dfs_t *dfs, struct creation *c)
 	struct opening op = {0};
 	int rc;
 
-	if (c->opened != NULL && dfs_delegates(dfs))
+	if (c->opened != NULL)
 		opening_begin(dfs, &op, &s, c->e.oid);
 	slot_note(&s, &op.note, S_ISDIR(c->e.mode) ? 0 : NOTE_OF_FILES, &c->change);
 	rc = entry_insert(s, DAOS_TX_NONE, &c->e, &c->more);
@@ -251,9 +251,7 @@ insert_one(dfs_t *dfs, struct creation *c)
 static int
 insert_tx(dfs_t *dfs, struct creation *c)
 {
-	int rc = c->opened != NULL && dfs_delegates(dfs) && !delegs_delays(dfs)
-		     ? open_announce(dfs, c->opened)
-		     : 0;
+	int rc = c->opened != NULL && !delegs_delays(dfs) ? open_announce(dfs, c->opened) : 0;
 
 	c->change.may_delay = dfs->balanced;
 	return rc == 0 ? tx_run_names(dfs, insert_fn, c, &c->change) : rc;
@@ -283,10 +281,6 @@ insert(dfs_t *dfs, struct creation *c)
 {
 	int rc;
 
-	if (S_ISDIR(c->e.mode) || S_ISLNK(c->e.mode))
-		name_vacated_wait(dfs, c->dir, c->name);
-	if ((c->e.flags & E_SMALL) != 0 && !dfs_delegates(dfs))
-		c->more.watch = mount_watch(dfs, OBJ_WATCH);
 	if (c->what.chosen_oid != NULL)
 		*c->what.chosen_oid = c->e.oid;
 	c->more.born = true;
@@ -296,7 +290,7 @@ insert(dfs_t *dfs, struct creation *c)
 		dir_stamp_at(dfs, c->dir, c->change.time_ns);
 	/* Nobody can have freed it yet: the request has its open delegation, or the directory's
 	 * has. */
-	if (rc == 0 && c->opened != NULL && dfs->delegates)
+	if (rc == 0 && c->opened != NULL)
 		c->opened->open->kept = true;
 	if (rc == 0)
 		dir_grown(c->dir);
@@ -321,7 +315,6 @@ obj_of_new(dfs_t *dfs, const struct creation *c, int flags, dfs_obj_t **ret_obj)
 	return obj_new(dfs, inode, flags, ret_obj);
 }
 
-/* In an older pool, a file that is not small is registered before anybody can remove it. */
 static int
 file_begin(dfs_obj_t *obj, bool delayed)
 {
@@ -331,8 +324,7 @@ file_begin(dfs_obj_t *obj, bool delayed)
 		return rc;
 	obj->inode->open->delaying = delayed;
 	obj->inode->open->created = true;
-	return dfs_delegates(obj->dfs) ? 0
-				       : older_register(obj->dfs, obj->inode, false, true, NULL);
+	return 0;
 }
 
 /* The first write reports an error of the write delegation. */
@@ -372,7 +364,7 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 	if (rc == 0)
 		rc = entry_prepare(dfs, c);
 	if (rc == 0 && ret_obj != NULL && (c->e.flags & (E_SMALL | E_DELAYED)) == E_SMALL &&
-	    dfs_delegates(dfs) && (large = series_take(c->dir)))
+	    (large = series_take(c->dir)))
 		c->e.flags &= ~E_SMALL;
 	if (rc == 0 && ret_obj != NULL)
 		rc = obj_of_new(dfs, c, flags, &obj);
@@ -410,7 +402,7 @@ static int
 open_existing(dfs_t *dfs, struct dfs_inode *dir, const char *name, mode_t mode, int flags,
 	      dfs_obj_t **obj)
 {
-	/* Every read asks the servers, so only a write, a buffered mount or an older pool has a use
+	/* Every read asks the servers, so only a write, a buffered mount or a snapshot has a use
 	 * for the data. */
 	struct for_open *open = for_open_create(!S_ISREG(mode) || (flags & O_ACCMODE) != O_RDONLY ||
 						dfs->buffered || !dfs_delegates(dfs));

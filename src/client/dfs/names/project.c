@@ -7,7 +7,6 @@
 
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
 #include "client/dfs/core/space.h"
 
 struct beginning {
@@ -61,7 +60,5 @@ dfs_project_begin(dfs_t *dfs, dfs_obj_t *parent, const char *name, uint32_t proj
 		return rc;
 	dropped_finish(dfs, &b.dropped);
 	dir_stamp(dfs, b.dir);
-	name_vacated(dfs, b.dir, name);
-	name_vacated_wait(dfs, b.dir, name);
 	return 0;
 }

@@ -16,7 +16,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
+#include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/short.h"
 #include "client/dfs/stream/buffered.h"
 
@@ -252,7 +252,7 @@ dropped_finish(dfs_t *dfs, const struct dropped *d)
 		inode_note(dfs, inode, &d->e, &d->old, &seen);
 	if (d->at == AT_ORPHAN && inode != NULL && file_enter(dfs, inode, false) == 0) {
 		used = file_has_users(dfs, d->e.oid);
-		file_register(dfs, inode, true, NULL);
+		file_register(dfs, inode);
 		file_leave(dfs, inode, false);
 	}
 	if (d->at == AT_ORPHAN && !used)
@@ -320,8 +320,7 @@ remove_unopened(struct removal *r, const struct dfs_entry *old)
 	return entry_remove(s, DAOS_TX_NONE, old);
 }
 
-/* A file goes without becoming an orphan. In an older pool its users lose it. EEXIST: it may have
- * some, and stays. */
+/* A file goes without becoming an orphan. EEXIST: it may have users, and stays. */
 static int
 remove_directly(dfs_t *dfs, struct removal *r)
 {
@@ -331,7 +330,7 @@ remove_directly(dfs_t *dfs, struct removal *r)
 	if (!S_ISREG(r->e.mode) || (r->e.flags & E_LINK) != 0)
 		return EEXIST;
 	leaving_begin(dfs, slot);
-	if (!dfs_delegates(dfs) || !file_has_users(dfs, r->e.oid)) {
+	if (!file_has_users(dfs, r->e.oid)) {
 		rc = (r->e.flags & E_OPENED) != 0
 			 ? file_unused(dfs, slot_in(r->dir, r->name), &r->e)
 			 : 0;
@@ -374,7 +373,7 @@ remove_from_full(dfs_t *dfs, struct removal *r, int err)
 
 	if (rc != EEXIST)
 		return rc;
-	if (r->change.removes || !dfs_delegates(dfs))
+	if (r->change.removes)
 		return err == ENOSPC && r->contested ? opens_await(r) : err;
 	r->change.removes = true;
 	return EAGAIN;
@@ -430,8 +429,6 @@ remove_name(dfs_t *dfs, struct removal *r)
 			else if (rc == EIO)
 				rc = remove_homeless(dfs, r);
 		} while (rc == EAGAIN);
-		if (rc == 0 && S_ISDIR(r->e.mode))
-			name_vacated(dfs, r->dir, r->name);
 		if (rc == 0)
 			dropped_finish(dfs, &r->dropped);
 	}

@@ -3,22 +3,13 @@
 
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/names/names.h"
-#include "client/dfs/inode/older_pools/older_pools.h"
+#include "client/dfs/inode/opens.h"
 
 struct reopening {
 	dfs_t *dfs;
 	struct dfs_inode *inode;
 	uint8_t *body;
 };
-
-static int
-reopen_part(void *arg, uint32_t i)
-{
-	struct reopening *r = arg;
-
-	return i == 0 ? inode_refresh(r->dfs, r->inode, r->body)
-		      : file_register(r->dfs, r->inode, false, NULL);
-}
 
 /* The kernel mostly has the pages of a file that a generation vouches for. */
 static int
@@ -65,12 +56,10 @@ reopen(dfs_obj_t *obj, bool known)
 
 	if (dfs_delegates(r.dfs)) {
 		rc = reopen_delegated(&r, known);
-	} else if (small && (!known || e.body_len > 0)) {
-		r.body = malloc(DFS_SMALL_MAX);
-		rc = r.body == NULL ? ENOMEM : reopen_part(&r, 0);
+	} else if (!known || (small && e.body_len > 0)) {
+		r.body = small ? malloc(DFS_SMALL_MAX) : NULL;
+		rc = small && r.body == NULL ? ENOMEM : inode_refresh(r.dfs, r.inode, r.body);
 		free(r.body);
-	} else if (!known) {
-		rc = together(2, reopen_part, &r);
 	}
 	e = inode_entry(r.inode);
 	if (rc == 0)
@@ -83,11 +72,8 @@ reopen(dfs_obj_t *obj, bool known)
 static int
 reopen_new(dfs_t *dfs, struct dfs_inode *inode)
 {
-	int rc;
+	int rc = inode->open->kept ? 0 : open_announce(dfs, inode);
 
-	if (!dfs_delegates(dfs))
-		return older_register(dfs, inode, false, true, NULL);
-	rc = inode->open->kept ? 0 : open_announce(dfs, inode);
 	if (rc == 0)
 		inode->open->kept = true;
 	return rc;

@@ -482,11 +482,13 @@ test_attr_race(void **state)
 	int rc;
 
 	t_file(NULL, "dst", "old");
+	dfs_closings_send(t_dfs, &(bool){false});
 	with(&o, act_replace_dst);
 	rc = dfs_chown(t_dfs, NULL, "dst", 7, 7, 0);
 	without(&o);
 	rc_is(rc, ENOENT);
 	t_content(NULL, "dst", "theirs");
+	dfs_closings_send(t_dfs, &(bool){false});
 	with(&o, act_link_dst);
 	rc = dfs_chmod(t_dfs, NULL, "dst", 0600);
 	without(&o);
@@ -634,7 +636,9 @@ test_fill_removed_long_ago(void **state)
 	rc = dfs_open(t_dfs, o_dir, "f", S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &f);
 	without(&o);
 	rc_is(rc, ENOENT);
-	assert_int_equal(memdaos_objects(t_coh), 1);
+	assert_false(memdaos_object_exists(t_coh, o_dir->oid));
+	/* The time that came with the name stays in the directory's header. */
+	assert_int_equal(memdaos_objects(t_coh), t_dfs->balanced ? 1 : 2);
 	ok(dfs_release(o_dir));
 	/* one that another mount renamed is there */
 	o_dir = t_dir(NULL, "d");

@@ -195,8 +195,9 @@ test_open(void **state)
 	memdaos_count_reset();
 	ok(dfs_open(t_dfs, NULL, "f", S_IFREG | 0640, O_RDWR | O_CREAT | O_EXCL, OC_S2, 8192, NULL,
 		    &obj));
-	/* a creation is one request; balanced, one to see that the name is free, and the commit */
-	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 2 : 1);
+	/* a creation is one request; balanced, one to open the name, one to see that it is free,
+	 * and the commit */
+	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 3 : 1);
 	ok(dfs_get_chunk_size(obj, &chunk));
 	assert_int_equal(chunk, 8192);
 	assert_int_equal(daos_obj_id2class(obj->oid), OC_S2);

@@ -191,7 +191,7 @@ test_io(void **state)
 	/* create */
 	memdaos_count_reset();
 	ok(dfs_sys_open(s, "/dir1/new", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &obj));
-	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 3 : 1);
+	assert_int_equal(memdaos_count_all(), t_dfs->balanced ? 4 : 1);
 	ok(dfs_sys_close(obj));
 	rc_is(dfs_sys_open(s, "/dir1/new", S_IFREG | 0644, O_RDWR | O_CREAT | O_EXCL, 0, 0, NULL,
 			   &obj),

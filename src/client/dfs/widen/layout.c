@@ -129,7 +129,7 @@ record_fetch(dfs_t *dfs, daos_handle_t th, daos_obj_id_t dir, struct layout_df *
 	int rc;
 
 	*ret_record = NULL;
-	if (dir_group_nr(dir) != 1 || !dc_dirs_enabled(dfs->coh))
+	if (dir_group_nr(dir) != 1)
 		return 0;
 	rc = dir_object_open(dfs, dir_header_oid(dir), 0, &oh);
 	if (rc != 0)

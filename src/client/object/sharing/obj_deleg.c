@@ -9,7 +9,6 @@
 #include "client/event/event.h"
 #include "client/lib/delegation.h"
 #include "client/object/obj_internal.h"
-#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/object/use_proto.h"
 #include "proto/opcodes.h"
@@ -126,13 +125,9 @@ static bool
 shape_fits(const struct obj *obj, daos_obj_id_t oid, uint8_t flags)
 {
 	const struct oclass_shape *shape = &obj->shape;
-	const uint64_t features = pool_features(obj->cont->pool);
 	const bool write = (flags & DELEG_WRITE) != 0, asks_all = (flags & DELEG_ALL_GROUPS) != 0;
-	bool may_be_wide =
-	    (!write || asks_all) && deleg_possible(oid) && (features & FEAT_DIRECTORIES) != 0;
+	const bool may_be_wide = (!write || asks_all) && deleg_possible(oid);
 
-	if (asks_all && (features & FEAT_WIDE_DELEGATIONS) == 0)
-		return false;
 	return (deleg_possible(oid) || (deleg_is_home(oid) && !write)) &&
 	       !oclass_is_ec(daos_obj_id2class(oid)) && (shape->group_nr == 1 || may_be_wide) &&
 	       (!write || shape->group_size <= DELEG_MEMBERS_MAX);
@@ -212,8 +207,7 @@ members_choose(struct getting *g)
 
 		if (rc != 0)
 			return rc;
-		if (target.absent &&
-		    (deleg_is_home(c->oid) || (most > 1 && optional && deleg->user != 0)))
+		if (target.absent && (deleg_is_home(c->oid) || (most > 1 && optional)))
 			return -DER_BUSY;
 		if (target.absent)
 			continue;
@@ -301,19 +295,14 @@ dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write)
 int
 dc_rights_intend(daos_handle_t coh, uint64_t kinds)
 {
-	const uint64_t needed = FEAT_FENCING | FEAT_RIGHTS;
 	struct client *client = client_default();
 	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	int rc = 0;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	if ((pool_features(cont->pool) & needed) == needed)
-		cont->session_kinds = kinds;
-	else
-		rc = -DER_NOSYS;
+	cont->session_kinds = kinds;
 	cont_hdl_put(client, coh);
-	return rc;
+	return 0;
 }
 
 uint32_t
@@ -419,7 +408,7 @@ dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user, struct dc_
 	};
 
 	/* That has to work after the session has ended, too. */
-	if (up_to != 0 && user != 0) {
+	if (up_to != 0) {
 		t.session = 0;
 		t.ask.m.op = DELEG_CLOSE;
 		t.ask.m.version = session;
@@ -491,18 +480,6 @@ dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
 }
 
 /* --- requests of any user about one file or directory --- */
-
-bool
-dc_delegs_enabled(daos_handle_t coh)
-{
-	return cont_hdl_has_feature(coh, FEAT_DELEGATIONS);
-}
-
-bool
-dc_delegs_have_level_7(daos_handle_t coh)
-{
-	return cont_hdl_has_feature(coh, FEAT_LEVEL_7);
-}
 
 struct asking {
 	struct call call;

@@ -5,17 +5,10 @@
 #include "client/event/event.h"
 #include "client/lib/grant.h"
 #include "client/object/obj_internal.h"
-#include "proto/feature.h"
 #include "proto/object/reserve_proto.h"
 #include "proto/opcodes.h"
 
 enum { ANSWER_MS = 1500, MAPS_MAX = 4 };
-
-bool
-dc_grant_possible(daos_handle_t coh)
-{
-	return cont_hdl_has_feature(coh, FEAT_RESERVATIONS);
-}
 
 static int
 members_find(struct obj *obj, const daos_key_t *dkey, struct dc_members *members)

@@ -6,7 +6,6 @@
 #include "client/cont/cont_internal.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
-#include "proto/feature.h"
 #include "proto/object/lock_proto.h"
 #include "proto/opcodes.h"
 
@@ -86,16 +85,4 @@ dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struc
 
 	d_iov_set(&l.m.dkey, (void *)key, strlen(key));
 	return op_run(NULL, lock_op, &l, sizeof(l));
-}
-
-bool
-dc_cont_has_target_locks(daos_handle_t coh)
-{
-	return cont_hdl_has_feature(coh, FEAT_TARGET_LOCKS);
-}
-
-bool
-dc_cont_has_reader_locks(daos_handle_t coh)
-{
-	return cont_hdl_has_feature(coh, FEAT_LEVEL_7);
 }

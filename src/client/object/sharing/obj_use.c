@@ -1,4 +1,4 @@
-/* Telling the servers which objects are open here (server/object/older_pools/users.c). */
+/* The users of arrays (proto/object/use_proto.h), and the tokens of clients. */
 #define LOG_FACILITY "object"
 
 #include "base/err.h"
@@ -68,30 +68,6 @@ use_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	return status != 0 ? status : obj_use_rep_decode(buf, len, &u->rep);
 }
 
-/* Repeat a refused USE_FREE as long as all the users that the target names have ended. */
-static int co_fn
-free_again(struct use *u, struct cont *cont)
-{
-	uint32_t silent_ms[USE_CLIENTS_MAX] = {0};
-	int rc = 0;
-
-	while (rc == 0 && u->rep.clients.nr > 0) {
-		struct use_clients *clients = &u->rep.clients;
-
-		if (clients->nr == 1 && clients->tokens[0] == u->m.client)
-			return 0;
-		rc = cont_silences(u->rpc.op, cont, clients, silent_ms);
-		u->m.ended.nr = 0;
-		for (uint32_t i = 0; rc == 0 && i < clients->nr; i++)
-			if (silent_ms[i] == DC_CLIENT_ENDED)
-				u->m.ended.tokens[u->m.ended.nr++] = clients->tokens[i];
-		if (rc != 0 || u->m.ended.nr == 0)
-			break;
-		rc = obj_rpc_run(&u->rpc);
-	}
-	return rc;
-}
-
 /* The request counts as a change, because only the leader may answer it. */
 static int co_fn
 use_send(struct op *op, struct use *u, struct obj *obj)
@@ -108,12 +84,10 @@ use_send(struct op *op, struct use *u, struct obj *obj)
 				  .dkey = &dkey,
 				  .opc = OPC_OBJ_USE,
 				  .change = true,
-				  .no_wait = u->m.op != USE_FREE,
+				  .no_wait = true,
 				  .build = use_build,
 				  .reply = use_reply};
 	rc = obj_rpc_run(&u->rpc);
-	if (rc == 0 && u->m.op == USE_FREE)
-		rc = free_again(u, obj->cont);
 	u->rpc.dkey = NULL;
 	return rc;
 }
@@ -146,8 +120,6 @@ dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t s
 	int rc = op_run(NULL, use_op, &u, sizeof(u));
 
 	ret_use->others = (u.rep.flags & USE_OTHERS) != 0;
-	ret_use->freed = (u.rep.flags & USE_FREED) != 0;
-	ret_use->new_map = (u.rep.flags & USE_NEW_MAP) != 0;
 	return rc;
 }
 
@@ -157,17 +129,8 @@ dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wa
 	struct use u = {.coh = coh, .oid = oid, .m = {.op = USE_END, .user = user}};
 	int rc = op_run(NULL, use_op, &u, sizeof(u));
 
-	*ret_wanted = (u.rep.flags & USE_WANTED) != 0;
+	*ret_wanted = false;
 	return rc;
-}
-
-int
-dc_obj_may_free(daos_handle_t coh, daos_obj_id_t oid)
-{
-	struct use u = {.coh = coh, .oid = oid, .m = {.op = USE_FREE}};
-	int rc = op_run(NULL, use_op, &u, sizeof(u));
-
-	return rc == 0 && (u.rep.flags & USE_OTHERS) != 0 ? -DER_BUSY : rc;
 }
 
 int

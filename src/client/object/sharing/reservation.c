@@ -6,7 +6,6 @@
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/pool_internal.h"
-#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 
@@ -166,7 +165,7 @@ reservation_run(struct op *op, struct cont *cont, struct reserved_target *target
 	struct reservation r = {.op = op, .targets = targets, .nr = nr, .fn = fn, .arg = arg};
 	int rc;
 
-	if (nr == 0 || (pool_features(cont->pool) & FEAT_RESERVATIONS) == 0)
+	if (nr == 0)
 		return fn(arg);
 	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RW, &r.any);
 	if (rc != 0)

@@ -15,7 +15,7 @@ struct reserved_target {
 
 /*
  * Reserve all of it, run fn, and give back what is left. fn does not run if there is too little:
- * -DER_NOSPACE or -DER_QUOTA_LIMIT. A pool without FEAT_RESERVATIONS reserves nothing.
+ * -DER_NOSPACE or -DER_QUOTA_LIMIT.
  */
 int co_fn reservation_run(struct op *op, struct cont *cont, struct reserved_target *targets,
 			  uint32_t nr, int co_fn (*fn)(void *arg), void *arg);

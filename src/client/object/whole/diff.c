@@ -14,7 +14,6 @@
 #include "client/object/obj_internal.h"
 #include "client/object/whole/oit.h"
 #include "proto/object/diff_proto.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 enum { NARROW_SHARDS_MAX = 64 }; /* for a wider object all targets are asked */
@@ -170,9 +169,7 @@ diff_op(struct op *op, void *arg)
 		return -DER_NO_HDL;
 	if (daos_obj_id_is_nil(oid))
 		oid = oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0);
-	rc = (pool_features(cont->pool) & FEAT_SNAPSHOT_DIFF) == 0
-		 ? -DER_NOTSUPPORTED
-		 : obj_open_any(cont, oid, DAOS_OO_RO, &l->obj);
+	rc = obj_open_any(cont, oid, DAOS_OO_RO, &l->obj);
 	cont_hdl_put(op->ctx->client, l->coh);
 	if (rc != 0)
 		return rc;

@@ -24,7 +24,7 @@ struct dc_diff {
 /*
  * Report every difference at least once, in any order. What was written without a change may be
  * reported too. -DER_TX_RESTART: a snapshot is gone. -DER_NOTSUPPORTED: the servers cannot tell,
- * because the pool lacks FEAT_SNAPSHOT_DIFF or the container has lost data.
+ * because the container has lost data.
  */
 __attribute__((visibility("default"))) int dc_cont_diff(daos_handle_t coh,
 							const struct dc_diff *diff);

@@ -68,7 +68,6 @@ map_judge(const struct pool_map *map, const struct cont *cont, struct dc_losses 
 		l->reset_rc = resyncs ? -DER_BUSY : 0;
 }
 
-/* A service of an earlier release does not know the request, and has reset nothing. */
 static int co_fn
 losses_read(struct reset *r)
 {
@@ -81,8 +80,6 @@ losses_read(struct reset *r)
 		rep = *got;
 		chunk_max = got->id_use != NULL ? got->id_use->chunk_max : 0;
 		mgmt__loss_reset_rep__free_unpacked(got, NULL);
-	} else if (rc == -DER_NOTSUPPORTED) {
-		rc = 0;
 	}
 	while (rc == 0 && atomic_load(&pool->map_ver) < rep.map_version)
 		rc = pool_refresh(r->op, pool, atomic_load(&pool->map_ver));
@@ -96,8 +93,6 @@ losses_read(struct reset *r)
 				       .older_to = rep.older_to,
 				       .chunk_max = chunk_max};
 	map_judge(r->map, r->cont, &r->losses);
-	if (!rep.enabled)
-		r->losses.reset_rc = -DER_NOTSUPPORTED;
 	return 0;
 }
 

@@ -491,7 +491,7 @@ quota_compare(const struct demand *d, const Quota__Usage *u, bool counts_files,
 	return 0;
 }
 
-/* The container's row comes first. Servers that cannot answer have no quotas. */
+/* The container's row comes first. */
 int co_fn
 demand_check_quotas(struct op *op, const struct demand *d, struct rollback_excess *ret_excess)
 {
@@ -510,7 +510,7 @@ demand_check_quotas(struct op *op, const struct demand *d, struct rollback_exces
 						       .rep_desc = &quota__usage_rep__descriptor,
 						       .ret_rep = &rep});
 		if (rc != 0)
-			return rc == -DER_NOTSUPPORTED ? 0 : rc;
+			return rc;
 		for (size_t i = 0; rc == 0 && i < rep->n_rows; i++, req.skip++) {
 			counts_files |= req.skip == 0 && rep->rows[i]->has_files;
 			if (rep->rows[i]->limit != NULL)

@@ -135,7 +135,6 @@ adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *obje
 	count_locked(h, 1);
 	publish_locked(h->node);
 	atomic_store(&b->file->ino, node_ino(h->node));
-	dfs_obj_share(h->obj);
 	handle_save_locked(h);
 	object->file_idx = (uint32_t)(b->file - segment->files);
 	return true;
@@ -184,7 +183,6 @@ bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx)
 		b->written |= (h->flags & O_ACCMODE) != O_RDONLY &&
 			      (il_before(b->file->write_ms, IL_LEASE_MS) ||
 			       bypass_has_write(segment, h->node));
-		dfs_obj_share(h->obj);
 	}
 	bypass_busy(h->node, 1);
 	count_locked(h, 1);
@@ -411,13 +409,10 @@ caches_drop(fuse_req_t req, struct node *n)
 	notify(n->vol->d, &drop->notice);
 }
 
-/* In an older pool the library may move a small file to its array, which only a registration
- * protects. */
 static void
 ioctl_write(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
-	dfs_obj_t *obj = NULL;
 	uint64_t until_ns;
 	mode_t mode;
 	int rc = h->user == HANDLE_KERNEL || (h->flags & O_ACCMODE) == O_RDONLY
@@ -435,12 +430,7 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	if (n->opened->bypass.file != NULL)
 		n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
 	node_unlock(n);
-	dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj);
 	caches_drop(req, n);
-	if (obj != NULL) {
-		dfs_obj_renew(obj, NULL);
-		dfs_release(obj);
-	}
 }
 
 static void

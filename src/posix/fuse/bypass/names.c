@@ -238,8 +238,8 @@ reply_directory(fuse_req_t req, struct node *n, size_t size)
 	dfs_dir_time_cover(n->obj);
 	/* This publishes the lease of the directory, if the mount has one. */
 	(void)dfs_name_trust(n->obj, NULL, reply.oid, &(struct dfs_trust){0});
-	reply.may_change = dfs->delegates && dfs->amode != O_RDONLY && !d->conf.read_only;
-	reply.stores_time = dc_dirs_enabled(dfs->coh) && dfs_dir_time_is_noted(n->obj);
+	reply.may_change = dfs->amode != O_RDONLY && !d->conf.read_only;
+	reply.stores_time = dfs_dir_time_is_noted(n->obj);
 	d->bypass.described_ns = dfuse_now_ns();
 	tend_soon(d, false);
 	bypass_reply(req, &reply, sizeof(reply), size);

@@ -88,7 +88,7 @@ bypass_opens_early(fuse_req_t req, struct node *dir)
 	const struct il_mailbox *mailbox = bypass_opener(req);
 
 	return mailbox != NULL && (mailbox->call_nr & IL_CALL_NUMBERED) != 0 &&
-	       dir->vol == dir->vol->d->home && dir->vol->dfs->delegates && is_shared(dir);
+	       dir->vol == dir->vol->d->home && dir->vol->dfs->epoch == 0 && is_shared(dir);
 }
 
 /* Other calls reach a file that is new to the kernel only by a lookup, which replaces the time of

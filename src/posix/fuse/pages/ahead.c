@@ -57,9 +57,8 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 	allows = n->size.newest > (h->direct ? DFS_SMALL_MAX : DFUSE_MAX_IO) &&
 		 !n->opened->bypass.written &&
 		 (!n->size.unchecked || rd->off + rd->len <= rd->file_bytes) &&
-		 (delegated
-		      ? n->changed_ns <= h->read_ns || h->read_ns == 0
-		      : n->generation != 0 || !others_may_write(n->vol) || !n->vol->dfs->delegates);
+		 (delegated ? n->changed_ns <= h->read_ns || h->read_ns == 0
+			    : n->generation != 0 || !others_may_write(n->vol));
 	h->read_ns = request_began_ns();
 	node_unlock(n);
 	return allows;

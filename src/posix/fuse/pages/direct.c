@@ -5,7 +5,6 @@
 
 enum { TRUNCATED_S = 60 }; /* a node that has truncated a file is likely to do so again */
 
-/* A pool without delegations cannot tell who writes, so there only readers use the cache. */
 static bool
 is_quiet(const struct node *n, bool writes)
 {
@@ -16,7 +15,7 @@ is_quiet(const struct node *n, bool writes)
 		return true;
 	if (truncated_s != 0 && dfuse_now_ns() / SECOND_NS < truncated_s + TRUNCATED_S)
 		return false;
-	if (!n->vol->dfs->delegates || dfs_is_delaying(n->obj))
+	if (n->vol->dfs->epoch != 0 || dfs_is_delaying(n->obj))
 		return !writes;
 	dfs_obj_known(n->obj, &known);
 	if ((known.e.flags & E_SMALL) == 0)

@@ -138,7 +138,7 @@ mapping_synced(struct node *n)
 	node_unlock(n);
 	if (!may_be_mapped)
 		return 0;
-	if (!others_may_write(n->vol) || !n->vol->dfs->delegates || n->vol->dfs->delegs == NULL)
+	if (!others_may_write(n->vol) || n->vol->dfs->delegs == NULL)
 		return written_pages_drop(n);
 	generation = pages_generation(n, true);
 	if (m.in_doubt || generation == 0 || generation != (m.generation ?: n->generation))

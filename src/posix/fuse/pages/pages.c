@@ -24,8 +24,7 @@ file_state_known(struct node *n, uint64_t asked_ns)
 
 /*
  * The version of an array is its size and its newest epoch. Without a generation that misses a
- * write whose target has a slower clock. An older pool has no generations, and takes that risk for
- * files that are open only for reading.
+ * write whose target has a slower clock.
  */
 static bool
 is_same_locked(const struct node *n, const struct dfs_known *known)
@@ -34,8 +33,6 @@ is_same_locked(const struct node *n, const struct dfs_known *known)
 
 	if ((known->e.flags & E_SMALL) != 0 || !others_may_write(n->vol))
 		return same;
-	if (!n->vol->dfs->delegates)
-		return same && (n->opened == NULL || n->opened->mapper_nr == 0);
 	return n->generation != 0 && known->generation != 0 &&
 	       (same || n->generation == known->generation);
 }

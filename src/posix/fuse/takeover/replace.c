@@ -22,9 +22,6 @@ enum {
 	SERVE_MS = 10, /* between two pauses */
 	NOTIFIERS_MS = 1000,
 	AT_ONCE = 16,
-	LAYOUT_UNSTATED = 1,
-	LAYOUT_OF_4_0 = 3,
-	LAYOUT_OF_5_0 = 4,
 };
 
 int
@@ -95,33 +92,6 @@ child_await(struct dfuse *d, pid_t pid, uint64_t until_ns)
 	}
 }
 
-/* The trial of a release before 6.0.0 does not say which pools it supports, but --version does. */
-static uint32_t
-layout_by_version(struct dfuse *d, const char *program)
-{
-	char text[REASON_BYTES] = "";
-	int fds[2];
-	pid_t pid;
-
-	if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
-		return LAYOUT_OF_4_0;
-	pid = fork();
-	if (pid == 0) {
-		dup2(fds[1], STDOUT_FILENO);
-		dup2(fds[1], STDERR_FILENO);
-		unsetenv("LD_PRELOAD");
-		execl(program, program, "--version", NULL);
-		_exit(1);
-	}
-	if (pid > 0)
-		child_await(d, pid, dfuse_now_ns() + TRIAL_S * SECOND_NS);
-	if (read(fds[0], text, sizeof(text) - 1) < 0)
-		text[0] = '\0';
-	close(fds[0]);
-	close(fds[1]);
-	return strstr(text, "DAOS in C 5.") != NULL ? LAYOUT_OF_5_0 : LAYOUT_OF_4_0;
-}
-
 static const char *
 trial_run(struct dfuse *d, const char *program)
 {
@@ -139,8 +109,6 @@ trial_run(struct dfuse *d, const char *program)
 		_exit(1);
 	}
 	child_await(d, pid, until_ns);
-	if (state->trial_layout == LAYOUT_UNSTATED)
-		state->trial_layout = layout_by_version(d, program);
 	if (state->trial_layout != 0)
 		return NULL;
 	if (state->reason[0] != '\0')

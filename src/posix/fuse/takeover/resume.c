@@ -156,13 +156,13 @@ handles_resume(struct dfuse *d)
 	return 0;
 }
 
-/* Release 4.0.0 gives up its read delegations without getting the open ones that they include. */
+/* A file that only a read delegation has kept open has no open delegation yet. */
 static void
 unprotected_renew(struct handle *h)
 {
 	struct dfs_open_grants grants = dfs_obj_grants(h->obj);
 
-	if (grants.at_entry.grant == 0 && grants.at_home.grant == 0 && h->obj->dfs->delegates)
+	if (grants.at_entry.grant == 0 && grants.at_home.grant == 0)
 		dfs_obj_renew(h->obj, NULL);
 }
 

@@ -1,6 +1,7 @@
 /* Methods of the management API on pools: create, resize, destroy, evict, list, query. */
 #define LOG_FACILITY "control"
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <jansson.h>
 #include <uuid/uuid.h>
@@ -64,7 +65,7 @@ tier_stats(const Mgmt__PoolQueryRep *rep, const Mgmt__TierSpace *t, const char *
 	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:s,s:I}", "total", (json_int_t)t->total, "free",
 			 (json_int_t)t->free, "min", (json_int_t)t->min, "max", (json_int_t)t->max,
 			 "mean", (json_int_t)t->mean, "media_type", media, "reserve",
-			 (json_int_t)rebuild_reserve_of(rep, t));
+			 (json_int_t)rebuild_reserve_of(t));
 }
 
 /* Imbalance: how far the emptiest target is from the fullest, in percent of a target's size. */

@@ -149,8 +149,8 @@ pool_json(const Mgmt__PoolQueryRep *p)
 	char uuid[37];
 
 	uuid_text(&p->info->uuid, uuid);
-	tier_add(tiers, "scm", p->scm, rebuild_reserve_of(p, p->scm));
-	tier_add(tiers, "nvme", p->nvme, rebuild_reserve_of(p, p->nvme));
+	tier_add(tiers, "scm", p->scm, rebuild_reserve_of(p->scm));
+	tier_add(tiers, "nvme", p->nvme, rebuild_reserve_of(p->nvme));
 	return json_pack("{s:o,s:s,s:I,s:I,s:I,s:b,s:o,s:o,s:o}", "label",
 			 cli_json_text(p->info->label[0] != '\0' ? p->info->label : uuid), "uuid",
 			 uuid, "ranks", (json_int_t)p->rank_nr, "targets", (json_int_t)p->target_nr,

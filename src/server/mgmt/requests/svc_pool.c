@@ -19,7 +19,6 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "proto/rebuild_reserve.h"
 #include "runtime/answers.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/racks.h"
@@ -493,19 +492,12 @@ struct space {
 	struct ms_progress resynced;
 };
 
-/* The bulk tier has the reserve, or else the only tier. Older engines do not tell it. */
+/* The bulk tier has the reserve, or else the only tier. */
 static void
-reserve_add(struct space *sum, const Eng__TargetSpace *t, uint32_t pct)
+reserve_add(struct space *sum, const Eng__TargetSpace *t)
 {
-	bool bulk = t->nvme_total != 0;
-	uint64_t *reserve = bulk ? &sum->nvme.reserve : &sum->scm.reserve;
-
 	if (t->told_case == ENG__TARGET_SPACE__TOLD_RESERVE)
-		*reserve += t->reserve;
-	else if (bulk)
-		*reserve += rebuild_reserve_bytes(t->nvme_total, t->nvme_free, pct);
-	else
-		*reserve += rebuild_reserve_bytes(t->scm_total, t->scm_free, pct);
+		(t->nvme_total != 0 ? &sum->nvme : &sum->scm)->reserve += t->reserve;
 }
 
 /* The first return of a target that still resyncs, or UINT32_MAX. */
@@ -535,7 +527,7 @@ space_fetch(void *arg, struct answer *answer)
 	struct ms_answer *answers;
 	struct space *sum;
 	uint32_t asked = 0, resync_ver;
-	uint32_t targets = 0, pct;
+	uint32_t targets = 0;
 	uint32_t i;
 	size_t k;
 
@@ -561,7 +553,6 @@ space_fetch(void *arg, struct answer *answer)
 	ms_fanout(mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
 		  asked, MS_POOL_QUERY_CALL_MS);
 	pool = state_pool(mgmt->st, uuid);
-	pct = pool != NULL ? state_rebuild_space_pct(pool) : 0;
 	resync_ver = pool != NULL ? resync_begin_ver(pool) : 0;
 	for (i = 0; pool != NULL && i < asked; i++) {
 		const Eng__PoolQueryRep *r = (const Eng__PoolQueryRep *)answers[i].rep;
@@ -585,7 +576,7 @@ space_fetch(void *arg, struct answer *answer)
 				continue;
 			tier_add(&sum->scm, t->scm_total, t->scm_free, targets);
 			tier_add(&sum->nvme, t->nvme_total, t->nvme_free, targets);
-			reserve_add(sum, t, pct);
+			reserve_add(sum, t);
 			targets++;
 		}
 	}

@@ -3,8 +3,6 @@
 
 #include <daos_errno.h>
 
-#include "proto/feature.h"
-#include "proto/watch.h"
 #include "base/dir_header.h"
 #include "base/hash.h"
 #include "server/dtx/dtx_internal.h"
@@ -57,8 +55,7 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited, u
 	struct domain *d;
 
 	*ret_kinds = 0;
-	if (cont->pool->map_ns == 0 || !is_within(now_ns, o->writes_ns, SESSION_SILENT_MS) ||
-	    (pool_map_features(cont->pool->map) & FEAT_RIGHTS) == 0)
+	if (cont->pool->map_ns == 0 || !is_within(now_ns, o->writes_ns, SESSION_SILENT_MS))
 		return 0;
 	while ((d = domain_find(svc, cont, true)) != NULL && d->asking && !d->asked) {
 		if (xs_now_ns(svc->xs) - now_ns >= PATIENCE_MS * MS)
@@ -470,13 +467,4 @@ delegs_recall(struct call *c, uint64_t files)
 		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + POLL_MS * MS);
 	}
 	return rc;
-}
-
-bool
-obj_delegs_watched(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid)
-{
-	const struct record *r = record_of(svc, cont, oid, false);
-
-	return r != NULL && r->lapsed_ns != 0 &&
-	       xs_now_ns(svc->xs) - r->lapsed_ns <= WATCH_LEASE_MS * MS;
 }

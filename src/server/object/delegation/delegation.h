@@ -91,7 +91,5 @@ int co_fn obj_delegs_open(struct obj_svc *svc, struct rpc_in *in, struct cont_sh
 /* Does the request have NOTE_UNOPENED, and may another user have the dkey open? NULL: any dkey. */
 bool obj_delegs_refuse(struct obj_svc *svc, struct rpc_in *in, const struct cont_shard *cont,
 		       const struct obj_head *head, daos_obj_id_t oid, const daos_key_t *dkey);
-/* May a holder that could not release its delegation have one of the object's small files open? */
-bool obj_delegs_watched(struct obj_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid);
 
 #endif

@@ -2,7 +2,6 @@
  * target has to wait for them to expire. */
 #include <daos_errno.h>
 
-#include "proto/feature.h"
 #include "server/dtx/dtx.h"
 #include "server/object/delegation/table.h"
 
@@ -61,7 +60,7 @@ move_is_near(const struct pool_shard *pool, uint64_t now_ns)
 {
 	const struct map_move *move;
 
-	if (pool->map == NULL || (pool_map_features(pool->map) & FEAT_DELEGATIONS) == 0)
+	if (pool->map == NULL)
 		return false;
 	move = pool_map_move(pool->map);
 	return move->phase == MOVE_SWITCH ||

@@ -5,7 +5,6 @@
  */
 #include <sys/param.h>
 
-#include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/delegation/table.h"
 
@@ -15,12 +14,11 @@ enum knowledge { KNOWN, UNCONFIRMED, RECENTLY_LOST };
 
 /* The former owner of a group may have granted for one more lease. */
 static enum knowledge
-since_loss(struct obj_svc *svc, const struct cont_shard *cont, const struct domain *d,
-	   uint64_t lost_ns)
+since_loss(struct obj_svc *svc, const struct domain *d, uint64_t lost_ns)
 {
 	if (is_within(xs_now_ns(svc->xs), lost_ns, DELEG_REOPEN_MS))
 		return RECENTLY_LOST;
-	if (lost_ns == 0 || (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) == 0)
+	if (lost_ns == 0)
 		return KNOWN;
 	return d != NULL && d->opens_renewed_ns > lost_ns + LEASE_MS * MS ? KNOWN : UNCONFIRMED;
 }
@@ -53,13 +51,13 @@ knowledge_of(struct obj_svc *svc, const struct cont_shard *cont, const struct ob
 	const struct pool_owners *o = &cont->pool->owners;
 	const struct domain *d = domain_find(svc, cont, false);
 	const uint64_t crowded_ns = d != NULL ? d->crowded_ns : 0;
-	enum knowledge k = since_loss(svc, cont, d, MAX(cont->pool->map_ns, crowded_ns));
+	enum knowledge k = since_loss(svc, d, MAX(cont->pool->map_ns, crowded_ns));
 
 	if (k == KNOWN || head == NULL || cont->losses.nr > 0)
 		return k;
-	k = since_loss(svc, cont, d, MAX(o->opens_ns, crowded_ns));
+	k = since_loss(svc, d, MAX(o->opens_ns, crowded_ns));
 	for (const struct former_layout *f = o->former; f < o->former + FORMER_LAYOUTS; f++) {
-		const enum knowledge of_move = since_loss(svc, cont, d, f->until_ns);
+		const enum knowledge of_move = since_loss(svc, d, f->until_ns);
 
 		if (f->map != NULL && of_move > k && !group_was_same(cont, head, f->map))
 			k = of_move;

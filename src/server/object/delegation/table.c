@@ -200,8 +200,6 @@ opens_keep(struct obj_delegs *t, const struct deleg *deleg, uint64_t now_ns)
 
 	if (deleg_is_part(r->oid))
 		return;
-	if (!deleg_is_home(r->oid))
-		r->lapsed_ns = now_ns;
 	if (all.user != 0 && !deleg_is_super(r->oid) && file_deleg_add(t, &all, now_ns) == NULL)
 		r->domain->crowded_ns = now_ns;
 }

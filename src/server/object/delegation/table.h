@@ -59,7 +59,6 @@ struct record {
 			struct visits uses, changes;
 			uint64_t sole_asker;  /* the session of all GETs so far, or 0 */
 			uint64_t widening_ns; /* of the last request of a widening */
-			uint64_t lapsed_ns;   /* when a delegation last ended without a release */
 			/* The time of the last change of names, and when that was noted. */
 			uint64_t time_ns, noted_ns;
 		};

@@ -30,6 +30,6 @@ bool obj_locks_exempt(const struct rpc_in *in, const struct obj_rw *m);
 bool obj_locks_have_room(const struct rpc_in *in, const struct cont_shard *cont,
 			 const struct obj_rw *m);
 /* Does the update swap a file's locks, although the targets of this pool merge them? */
-bool obj_locks_bypassed(const struct cont_shard *cont, const struct obj_rw *m);
+bool obj_locks_bypassed(const struct obj_rw *m);
 
 #endif

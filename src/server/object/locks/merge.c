@@ -6,7 +6,6 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "server/object/locks/locks_internal.h"
 
 static struct lock_file *
@@ -226,8 +225,7 @@ reader_check(struct lock_call *c)
 	const uint64_t session = cont_cap_session(c->svc->conts, c->m.head.cap_id);
 	int rc;
 
-	if ((pool_map_features(c->cont->pool->map) & FEAT_LEVEL_7) == 0 ||
-	    needs_write_access(&req->wanted))
+	if (needs_write_access(&req->wanted))
 		return -DER_NO_PERM;
 	if (req->op == LOCK_OP_WAIT)
 		return 0;
@@ -258,8 +256,7 @@ call_begin(struct lock_call *c)
 		return rc;
 	if (c->in->map_ver > c->cont->pool->map_ver) /* this target may not know that it leads */
 		return -DER_AGAIN;
-	if ((pool_map_features(c->cont->pool->map) & FEAT_TARGET_LOCKS) == 0 ||
-	    obj_is_ec(c->m.head.oid))
+	if (obj_is_ec(c->m.head.oid))
 		return -DER_NOTSUPPORTED;
 	c->file = file_get(&c->svc->locks, c->cont, c->m.req.file);
 	return c->file == NULL ? -DER_NOMEM : 0;

@@ -8,7 +8,6 @@
 #include "base/csum.h"
 #include "base/iov.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "server/object/locks/locks_internal.h"
 #include "store/vos/vos_reserve.h"
@@ -127,8 +126,7 @@ inode_fits(const struct lock_call *c)
 	const uint64_t id[2] = {htole64(c->m.req.file.lo), htole64(c->m.req.file.hi)};
 
 	return memcmp(c->inode + LOCK_INODE_OID_OFF, id, sizeof(id)) == 0 &&
-	       (c->inode[LOCK_INODE_FLAGS_OFF] & LOCK_INODE_ELSEWHERE) == 0 &&
-	       (is_flagged(c) || (pool_map_features(c->cont->pool->map) & FEAT_LEVEL_7) != 0);
+	       (c->inode[LOCK_INODE_FLAGS_OFF] & LOCK_INODE_ELSEWHERE) == 0;
 }
 
 static int
@@ -322,10 +320,9 @@ obj_locks_have_room(const struct rpc_in *in, const struct cont_shard *cont, cons
 }
 
 bool
-obj_locks_bypassed(const struct cont_shard *cont, const struct obj_rw *m)
+obj_locks_bypassed(const struct obj_rw *m)
 {
 	return m->head.seen.len != 0 && m->iod_nr == 2 &&
 	       is_named(&m->iods[1], LOCK_RECORDS_AKEY) && m->head.seen.len == LOCK_INODE_BYTES &&
-	       (m->head.seen.bytes[LOCK_INODE_FLAGS_OFF] & LOCK_INODE_FLAG) != 0 &&
-	       (pool_map_features(cont->pool->map) & FEAT_TARGET_LOCKS) != 0;
+	       (m->head.seen.bytes[LOCK_INODE_FLAGS_OFF] & LOCK_INODE_FLAG) != 0;
 }

@@ -15,7 +15,6 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "server/object/wide/wide_internal.h"
 
 enum {
@@ -177,8 +176,7 @@ obj_span_truncation(struct obj_svc *svc, const struct cont_shard *cont, const st
 	const uint64_t key = key_of(cont, &m->head, TRUNCATION);
 	const struct span_entry *last = entry_find(svc->wide.spans, key);
 
-	if (!summary_possible(m->head.oid) ||
-	    (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) == 0)
+	if (!summary_possible(m->head.oid))
 		return -DER_INVAL;
 	if (!hold_set(svc, key, m->truncation, m->span.end != 0))
 		return -DER_AGAIN;

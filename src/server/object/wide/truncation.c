@@ -5,7 +5,6 @@
  */
 #include <daos_errno.h>
 
-#include "proto/feature.h"
 #include "server/object/wide/wide_internal.h"
 
 enum { LOCK_MS = 1000 };
@@ -24,12 +23,11 @@ obj_truncation_note(struct obj_svc *svc, const struct rpc_in *in, struct cont_sh
 /* libdfs sets the condition to empty a file that may have readers, and not to free a removed one.
  */
 bool
-obj_punch_is_truncation(const struct cont_shard *cont, const struct obj_punch *m)
+obj_punch_is_truncation(const struct obj_punch *m)
 {
 	return !m->has_dkey && (m->head.flags & DAOS_COND_PUNCH) != 0 &&
 	       summary_possible(m->head.oid) &&
-	       (m->groups == OBJ_PUNCH_ALONE || daos_obj_id2grp_nr(m->head.oid) == 1) &&
-	       (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) != 0;
+	       (m->groups == OBJ_PUNCH_ALONE || daos_obj_id2grp_nr(m->head.oid) == 1);
 }
 
 /* A writer of an array with several groups hears of it from the leader of the summary. */

@@ -59,7 +59,7 @@ int co_fn obj_append_lock_serve(struct obj_svc *svc, const struct cont_shard *co
 int co_fn obj_truncation_note(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			      const struct obj_query *m);
 /* May this punch be a whole truncation, which no client has announced? */
-bool obj_punch_is_truncation(const struct cont_shard *cont, const struct obj_punch *m);
+bool obj_punch_is_truncation(const struct obj_punch *m);
 /* Begin and end such a truncation. The second has to follow a failure too. *ret_name is 0 at first.
  */
 int co_fn obj_truncation_enter(struct obj_svc *svc, const struct rpc_in *in,

@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "proto/feature.h"
-
 struct started {
 	void (*fn)(void *arg);
 	void *arg;
@@ -170,8 +168,7 @@ host_open(struct host *h, struct sc *sc, uint32_t idx, dfs_attr_t *attr)
 void
 host_delegate(struct host *h, enum host_mode mode)
 {
-	/* The oldest pools have no delegations, and dfuse does without them. */
-	if (mode != HOST_PLAIN && (h->sc->conf.features_held_back & FEAT_RIGHTS) == 0)
+	if (mode != HOST_PLAIN)
 		OK(dfs_rights_begin(h->dfs, &host_ops, h, mode == HOST_ALL));
 	if (mode >= HOST_ON)
 		OK(dfs_behind_begin(h->dfs, &behind_ops, h));

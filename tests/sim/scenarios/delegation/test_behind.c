@@ -15,7 +15,6 @@
 #include "base/hash.h"
 #include "client/quota/quota.h"
 #include "host.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 
@@ -673,13 +672,11 @@ fill_steadily(void *arg)
 	return rc;
 }
 
-/* A pool that reserves nothing gets delayed changes only while it and the quota are far from full.
- */
+/* A steady writer loses no delayed change when the pool fills, or when its quota is lowered. */
 static void
-full_without_grants(uint64_t seed)
+full_steadily(uint64_t seed)
 {
-	const struct sc_conf conf = {
-	    .seed = seed, .engine_nr = 3, .features_held_back = FEAT_RESERVATIONS};
+	const struct sc_conf conf = {.seed = seed, .engine_nr = 3};
 	struct site *s = site_open_with(conf, seed % 2 != 0 ? HOST_ALL : HOST_ON, 16 << 20);
 	const bool by_quota = seed % 4 < 2;
 	struct call own = {.fn = fill_steadily, .arg = s};
@@ -879,7 +876,7 @@ main(int argc, char **argv)
 						 {"rolling_restart", rolling_restart},
 						 {"full_pool", full_pool},
 						 {"full_quota", full_quota},
-						 {"full_without_grants", full_without_grants},
+						 {"full_steadily", full_steadily},
 						 {"refused_keeps_time", refused_keeps_time},
 						 {"silent_holder", silent_holder},
 						 {NULL, NULL}};

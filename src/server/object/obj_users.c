@@ -1,11 +1,9 @@
 /*
- * Which clients have an object open, so that libdfs frees a file only after its last close.
+ * Which mounts use an array. In a container of layout 3, a mount that delays the writes of a file
+ * learns here that another client wants them (client/dfs/behind/README.md).
  *
- * The leader of an array's first chunk keeps the list, in memory. Opening a file therefore writes
- * nothing to disk and needs no right to write. A restart or a new leader loses the list. Users
- * renew their entries, so for RECOVERY_MS after a start or a new pool map the target lets nothing
- * be freed. Entries do not expire: the client that wants to free an object asks the management
- * service whether the remaining users are alive.
+ * The leader of the array's first chunk keeps the list, in memory. A restart or a new leader loses
+ * the list, so the users keep renewing their entries.
  */
 #define LOG_FACILITY "object"
 
@@ -18,7 +16,6 @@
 #include "server/object/obj_internal.h"
 
 enum {
-	RECOVERY_MS = 15000,
 	TRANSIT_MS = 1000,   /* added to the age that a request states */
 	USERS_MAX = 1 << 18, /* beyond this, the target forgets the least recently renewed user */
 };
@@ -28,16 +25,15 @@ struct used {
 	uuid_t cont;
 	daos_obj_id_t oid;
 	struct list users; /* never empty */
-	bool wanted;       /* a USE_FREE was refused */
 };
 
 struct user {
 	struct hnode node;
 	struct list of_object, by_age;
 	struct used *object;
-	uint64_t client, id;
+	uint64_t id;
 	uint64_t since_ns;
-	uint8_t doubts; /* USE_FREED and USE_NEW_MAP, as they were at since_ns */
+	uint8_t doubts; /* USE_NEW_MAP, as it was at since_ns */
 };
 
 static uint64_t
@@ -80,8 +76,8 @@ user_find(const struct obj_users *t, const struct used *o, uint64_t id)
 	return NULL;
 }
 
-/* Returns whether it was the last user, in which case the object's record is freed too. */
-static bool
+/* The object's record is freed with its last user. */
+static void
 user_drop(struct obj_users *t, struct user *u)
 {
 	struct used *o = u->object;
@@ -91,10 +87,9 @@ user_drop(struct obj_users *t, struct user *u)
 	list_del(&u->by_age);
 	free(u);
 	if (!list_empty(&o->users))
-		return false;
+		return;
 	htable_remove(&t->objects, &o->node);
 	free(o);
-	return true;
 }
 
 static struct user *
@@ -119,7 +114,7 @@ user_add(struct obj_users *t, const uuid_t cont, const struct obj_use *m)
 		list_init(&o->users);
 		htable_insert(&t->objects, &o->node, object_hash(cont, o->oid));
 	}
-	*u = (struct user){.object = o, .client = m->client, .id = m->user};
+	*u = (struct user){.object = o, .id = m->user};
 	htable_insert(&t->users, &u->node, mix(o->node.hash, u->id));
 	list_push_back(&o->users, &u->of_object);
 	list_push_back(&t->by_age, &u->by_age);
@@ -130,12 +125,6 @@ static bool
 within(uint64_t now_ns, uint64_t then_ns, uint64_t ms)
 {
 	return then_ns != 0 && (now_ns - then_ns) / 1000000 <= ms;
-}
-
-static uint64_t *
-freed_slot(struct obj_users *t, const struct cont_shard *cont, daos_obj_id_t oid)
-{
-	return &t->freed_ns[object_hash(cont->uuid, oid) % OBJ_FREED_SLOTS];
 }
 
 static int
@@ -150,8 +139,6 @@ use_begin(struct obj_users *t, const struct cont_shard *cont, const struct obj_u
 		if (u == NULL)
 			return -DER_NOMEM;
 		u->since_ns = now_ns;
-		if (within(now_ns, *freed_slot(t, cont, m->head.oid), age_ms))
-			u->doubts |= USE_FREED;
 		if (within(now_ns, cont->pool->map_ns, age_ms))
 			u->doubts |= USE_NEW_MAP;
 	}
@@ -166,49 +153,12 @@ use_begin(struct obj_users *t, const struct cont_shard *cont, const struct obj_u
 }
 
 static void
-use_end(struct obj_users *t, const struct cont_shard *cont, const struct obj_use *m,
-	struct obj_use_rep *rep)
+use_end(struct obj_users *t, const struct cont_shard *cont, const struct obj_use *m)
 {
 	struct user *u = user_find(t, used_find(t, cont->uuid, m->head.oid), m->user);
-	bool wanted = u != NULL && u->object->wanted;
 
-	if (u != NULL && user_drop(t, u) && wanted)
-		rep->flags |= USE_WANTED;
-}
-
-static bool
-among(const struct use_clients *c, uint64_t token)
-{
-	for (uint32_t i = 0; i < c->nr; i++)
-		if (c->tokens[i] == token)
-			return true;
-	return false;
-}
-
-static void
-use_free(struct obj_users *t, const struct cont_shard *cont, const struct obj_use *m,
-	 uint64_t now_ns, struct obj_use_rep *rep)
-{
-	struct used *o = used_find(t, cont->uuid, m->head.oid);
-	struct list *pos = o == NULL ? NULL : o->users.next;
-
-	while (o != NULL && pos != &o->users) {
-		struct user *u = list_entry(pos, struct user, of_object);
-
-		pos = pos->next;
-		if (among(&m->ended, u->client)) {
-			if (user_drop(t, u))
-				o = NULL;
-		} else if (rep->clients.nr < USE_CLIENTS_MAX && !among(&rep->clients, u->client)) {
-			rep->clients.tokens[rep->clients.nr++] = u->client;
-		}
-	}
-	if (o != NULL)
-		o->wanted = true;
-	if (o != NULL || within(now_ns, cont->pool->map_ns, RECOVERY_MS))
-		rep->flags |= USE_OTHERS;
-	else
-		*freed_slot(t, cont, m->head.oid) = now_ns;
+	if (u != NULL)
+		user_drop(t, u);
 }
 
 void
@@ -224,14 +174,11 @@ obj_use_handle(struct rpc_in *in, void *arg)
 	int rc = obj_use_decode(in->body, in->body_len, &m);
 
 	if (rc == 0)
-		rc = obj_begin_cont(svc, in, &m.head, m.op == USE_FREE ? CAP_WRITE : CAP_READ,
-				    &cont);
+		rc = obj_begin_cont(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0 && m.op == USE_BEGIN)
 		rc = use_begin(&svc->users, cont, &m, xs_now_ns(svc->xs), &rep);
-	else if (rc == 0 && m.op == USE_END)
-		use_end(&svc->users, cont, &m, &rep);
 	else if (rc == 0)
-		use_free(&svc->users, cont, &m, xs_now_ns(svc->xs), &rep);
+		use_end(&svc->users, cont, &m);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_use_rep_encode(&wr, &rep);
 	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
