@@ -646,7 +646,6 @@ target_close(struct target *t)
 	share_target_fini(&t->objs.share);
 	obj_users_fini(&t->objs.users);
 	obj_delegs_fini(&t->objs.delegs);
-	free(t->objs.watches);
 	obj_wide_fini(&t->objs.wide);
 	while ((n = pool_tab_first(&t->pools)) != NULL) {
 		uuid_t uuid;
