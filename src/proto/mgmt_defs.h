@@ -7,9 +7,8 @@
 #include "proto/leases.h"
 
 /* Of a pool on one target; the store addresses no more. */
-#define MS_SCM_MAX        (1ull << 40)
-#define MS_NVME_MAX       (512ull << 40)
-#define MS_NVME_SMALL_MAX (8ull << 40) /* without FEAT_LARGE_TARGETS */
+#define MS_SCM_MAX  (1ull << 40)
+#define MS_NVME_MAX (512ull << 40)
 
 enum sys_rank_state { /* of a rank in the system, as shown by dmg */
 		      SYS_ST_UNKNOWN = 0,
@@ -69,7 +68,6 @@ enum targets_op { /* of a PoolTargetsReq. Stored. */
 enum outdated_verdict {
 	OUTDATED_WAIT = 0,
 	OUTDATED_DISCARD = 1, /* everything with redundancy; the pool maps say that it lacks that */
-	OUTDATED_KEEP = 2,    /* an administrator has accepted it */
 	OUTDATED_SPARE = 3,   /* discard, except the shards that the last recorded loss needs */
 };
 enum { CEILING_AHEAD_MS = 600 }; /* an engine's epoch ceiling, when it is stored */

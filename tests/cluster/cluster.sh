@@ -82,7 +82,7 @@ make_containers() { # pool tank with the containers rp (two replicas) and ec (2+
 
 server_pid() { cat "$nodes/$1.daos_server.pid"; }
 engine_pid() { ps -o pid= --ppid "$(server_pid "$1")" | xargs; }
-replica_servers() { # prints those with a replica of the management service; files also stay where one has left
+replica_servers() { # prints those with a replica of the management service
 	dmg -j system leader-query | jq -r '.response.replicas[] | "s\(split(":")[0] | split(".")[3] | tonumber % 100)"' | sort
 }
 rank_is() { # rank_is RANK STATE: in the spelling of dmg -j system query

@@ -45,14 +45,10 @@ upgrade() {
 
 usage_is() { daos -j container query tank "$1" | jq -e ".response.usage | $2"; }
 
-# Bytes need no new format. Files are counted once, when the pool is upgraded.
+# Bytes need no new format. Files are counted once, after the conversion.
 stored_usage() {
 	local n
-	dmg system upgrade
-	usage_is layout3 '.bytes > 0 and .files == null'
-	not daos container set-prop tank layout3 quota:1GiB 2>"$work/said"
-	grep 'dmg pool upgrade' "$work/said"
-	dmg pool upgrade tank
+	eventually usage_is layout3 '.bytes > 0'
 	for n in 3 4; do
 		start-dfuse.sh -m "$work/m" --pool tank --cont "layout$n"
 		eventually usage_is "layout$n" ".files == $(find "$work/m" -mindepth 1 -printf x | wc -c)"

@@ -40,11 +40,11 @@ private_containers() { # a colleague has the owner's primary group
 }
 
 older_dmg() { command dmg -o "$work/older/etc/daos_control.yml" "$@"; }
-older_start() { # older_start COMMIT PREFIX: a system of that release, on which such a user has mounted $home2/m and written to it
+older_start() { # older_start COMMIT PREFIX: a system of that release, on which such a user has written files
 	local i
 	need_users
 	need_release "$@"
-	trap 'umount -l "$home2"/{m,pool} || true; daos-local remove --dir "$work/older"' EXIT
+	trap 'umount -l "$home2/m" || true; daos-local remove --dir "$work/older"' EXIT
 	rm -rf given release rescued
 	cp -a "$old" release # the user may be unable to read the original
 	mkdir -m 755 given
@@ -54,20 +54,14 @@ older_start() { # older_start COMMIT PREFIX: a system of that release, on which 
 	older_dmg pool update-acl tank -e "A::$user2@:r"
 	daos container update-acl tank home -e "A::$user2@:rw"
 	chmod 777 older.mnt
-	as_other_user mkdir -p "$home2"/{m,pool}
-	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/m" --pool tank --cont home --keeper --hard
-	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/pool" --pool tank --keeper
+	as_other_user mkdir -p "$home2/m"
+	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/m" --pool tank --cont home
 	as_other_user cp -r given "$home2/m"
-	as_other_user sh -c "exec 3<$home2/pool/home/given/1 && touch $home2/opened && exec sleep infinity" &
-	eventually rm "$home2/opened"
+	as_other_user fusermount3 -u "$home2/m"
 }
-older_upgrade() { # that mount does not get past the upgrade, and its files can be rescued
+older_convert() { # that user's files can be rescued
 	"$old/bin/daos-local" stop --dir "$work/older"
 	daos-local start --dir "$work/older"
-	fails_with "may misplace data" as_other_user dfuse --replace "$home2/m"
-	fails_with "may misplace data" as_other_user dfuse --replace "$home2/pool"
-	as_other_user diff -r given "$home2/m/given"
-	fails_with "$user2@" older_dmg pool upgrade tank
 	not diff -r given older.mnt/given
 	DAOS_READ_OBJ_VERSION_1=1 daos filesystem copy --src daos://tank/home/given --dst rescued
 	diff -r given rescued
@@ -76,27 +70,11 @@ older_upgrade() { # that mount does not get past the upgrade, and its files can 
 misplaced_data_is_read() {
 	local old
 	older_start d372f110 "${DAOS_TEST_6_0_0:-}"
-	as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home/by_new_client
-	diff -r given older.mnt/by_new_client
-	older_upgrade
-
-	# After a crash, the new release opens the containers of a pool's mount again.
-	as_other_user sh -c "exec 3<$home2/pool/home/given/6 && touch $home2/opened && until [ -e crashed ]; do sleep 0.1; done; cat <&3" >/dev/null 2>said &
-	eventually rm "$home2/opened"
-	rm -r release
-	cp -a "$prefix" release
-	kill -KILL "$(pgrep -o -f -- "^[^ ]*/dfuse -m $home2/pool ")"
-	eventually as_other_user stat -f "$home2/pool"
-	touch crashed
-	not wait $!
-	grep 'Stale file handle' said
-	kill -KILL "$(pgrep -o -f -- "^[^ ]*/dfuse -m $home2/m ")"
-	eventually fails_with 'not connected' as_other_user timeout -s KILL 10 stat -f "$home2/m"
+	older_convert
 }
 
 misplaced_by_4_0_0() { # there the data is in its place, but no summary names it
 	local old
 	older_start 55226260 "${DAOS_TEST_4_0_0:-}"
-	fails_with DER_NO_PERM as_other_user daos filesystem copy --src "$work/given" --dst daos://tank/home/by_new_client
-	older_upgrade
+	older_convert
 }

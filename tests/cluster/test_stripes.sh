@@ -66,7 +66,7 @@ read_kinds() { # read_kinds KIND...
 	done
 }
 
-stripes_of_4_0_0() { # they shrink after the pool's upgrade, and not before
+stripes_of_4_0_0() { # they shrink after the conversion
 	local old kind kinds=(short:8:250000:1.65 gaps:1:4194304:1.55)
 	need_release 55226260 "${DAOS_TEST_4_0_0:-}"
 	PATH=$old/bin:$PATH daos-local start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 4 --size 2GiB
@@ -77,10 +77,7 @@ stripes_of_4_0_0() { # they shrink after the pool's upgrade, and not before
 	PATH=$old/bin:$PATH daos-local stop --dir "$work/sys"
 	qs --no-copy
 	whole tank
-	dmg system upgrade
 	read_kinds "${kinds[@]}"
-	for kind in "${kinds[@]}"; do not has_shrunk "$kind"; done
-	eventually dmg pool upgrade tank
 	eventually has_shrunk "${kinds[@]}"
 	without stopped "$(dispensable | cut -d ' ' -f 1)" read_kinds "${kinds[@]}"
 	qs --clean

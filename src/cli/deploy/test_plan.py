@@ -373,6 +373,26 @@ class Plans(unittest.TestCase):
         self.hosts["s1"]["system"]["findings"] = [STOPPED]
         self.refused("needs a healthy system: Rank 1")
 
+    def test_conversion(self):
+        self.deploy()
+        for survey in self.hosts.values():
+            survey.update(installed="7.0.0", version="8.0.0", packages=["p.deb"])
+        self.assertEqual(self.plan(convert=True)["system"].keys() & {"restart", "convert"}, {"restart"})
+        self.hosts["s1"]["system"]["below_level_7"] = {"pool tank": "dmg pool upgrade tank"}
+        self.refused("below level 7: pool tank; add --convert.*7.0.0 first and run 'dmg pool upgrade tank'")
+        plan = self.plan(convert=True)
+        self.assertEqual(plan["system"].keys() & {"restart", "convert", "client_upgrade"}, {"convert"})
+        self.assertTrue(all(plan["hosts"][host]["stop"] and not plan["hosts"][host]["server"]["rolling"] for host in ("s1", "s2", "s3")))
+        self.assertEqual((plan["hosts"]["c1"]["unmount"], plan["hosts"]["c1"]["mount"]["remount"]), ("scratch.mount", True))
+
+        # An interrupted run has left the servers waiting.
+        for survey in self.hosts.values():
+            survey.update(installed="8.0.0", packages=[])
+        self.hosts["s1"]["system"] = {"error": "it waits", "awaits_conversion": True}
+        self.refused("add --convert")
+        plan = self.plan(convert=True)
+        self.assertEqual(("convert" in plan["system"], "stop" in plan["hosts"]["s1"]), (True, False))
+
     def test_an_unfinished_restart_without_redundancy(self):
         self.deploy(rd_fac=0)
         self.hosts["s3"]["units"]["daos_server"]["restart"] = True

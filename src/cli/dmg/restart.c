@@ -32,12 +32,10 @@
 enum {
 	POLL_MS = 100,
 	PROGRESS_S = 10,
-	SERVER_S = 60,  /* for daos_server to answer again */
-	STUCK_S = 15,   /* for a degraded pool to begin its resync */
-	ALIVE_S = 3,    /* between two writes of a run that waits */
-	SILENT_S = 10,  /* after which another run counts as killed */
-	RECLAIM_S = 10, /* mounts claim their delegations for 7 s, and then work for a while */
-	LAYOUT_WITHOUT_HANDOVER = 2,
+	SERVER_S = 60, /* for daos_server to answer again */
+	STUCK_S = 15,  /* for a degraded pool to begin its resync */
+	ALIVE_S = 3,   /* between two writes of a run that waits */
+	SILENT_S = 10, /* after which another run counts as killed */
 	FULL_PERCENT = 98,
 	NAMED_MAX = 10,
 };
@@ -548,38 +546,14 @@ pauses_check(struct restart *r)
 	return 0;
 }
 
-/* Without file delegations, engines hand nothing over, and changes wait after every restart.
- * Restarts that followed each other at once would hold them until they fail. */
-static int
-wait_for_mounts(struct restart *r)
-{
-	double begin_s = now_s(), said_s = begin_s;
-	json_auto_t *rep = NULL;
-	bool needed = false;
-	json_t *pool;
-	size_t i;
-	int rc = dmg_call(r->cli, "pool-list", NULL, DMG_QUERY_MS, "system restart failed", &rep);
-
-	json_array_foreach(json_object_get(rep, "pools"), i, pool) needed |=
-	    json_u64(pool, "pool_layout_ver") == LAYOUT_WITHOUT_HANDOVER;
-	if (rc != 0 || !needed)
-		return rc;
-	fprintf(cli_out(r->cli), "  waiting %d s for the mounts of pools that are not upgraded\n",
-		RECLAIM_S);
-	while (rc == 0 && !interrupted && now_s() - begin_s < RECLAIM_S) {
-		poll_pause(r, &said_s);
-		if (now_s() - r->alive_s > ALIVE_S)
-			rc = run_assert(r);
-	}
-	return rc != 0 ? rc : wait_for_redundancy(r);
-}
-
 static int
 run_steps(struct restart *r, const json_t *ranks)
 {
 	const json_t *steps, *skipped;
-	int rc = run_begin(r);
+	int rc = dmg_levels_check(r->cli);
 
+	if (rc == 0)
+		rc = run_begin(r);
 	if (rc == 0)
 		rc = resume(r);
 	if (rc == 0)
@@ -601,11 +575,8 @@ run_steps(struct restart *r, const json_t *ranks)
 		fprintf(cli_out(r->cli), "Leaving out the ranks that are not joined: %s\n", text);
 	}
 	rc = wait_for_redundancy(r);
-	for (size_t i = 0; rc == 0 && i < json_array_size(steps); i++) {
+	for (size_t i = 0; rc == 0 && i < json_array_size(steps); i++)
 		rc = step_run(r, json_array_get(steps, i));
-		if (rc == 0 && i + 1 < json_array_size(steps))
-			rc = wait_for_mounts(r);
-	}
 	if (rc == 0)
 		fprintf(cli_out(r->cli), "Rolling restart complete\n");
 	return rc;

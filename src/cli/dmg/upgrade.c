@@ -1,9 +1,13 @@
 /* dmg system upgrade and dmg pool upgrade: enabling the features of the installed release. */
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
+#include "proto/conversion.h"
 #include "proto/feature.h"
 
 enum { VERSION_MS = 3000 };
@@ -31,9 +35,11 @@ dmg_releases_add(struct cli *cli, json_t *members)
 		const struct http_answer *a = &answers.all[i];
 		const char *name = json_str(a->response, "release");
 
-		if (a->rc == 0)
+		if (a->rc == 0 || a->rc == -DER_NOSYS)
 			json_object_set_new(releases, a->host,
-					    json_string(name[0] != '\0' ? name : RELEASE_UNNAMED));
+					    json_string(a->rc != 0        ? RELEASE_FIRST
+							: name[0] != '\0' ? name
+									  : RELEASE_UNNAMED));
 	}
 	dmg_answers_free(&answers);
 	json_array_foreach(members, i, m)
@@ -58,6 +64,107 @@ major_of(const char *release)
 	const unsigned long major = strtoul(release, &end, 10);
 
 	return *end == '.' ? major : 0;
+}
+
+static bool
+has_finding(const json_t *system, const char *kind)
+{
+	const json_t *findings = json_object_get(system, "findings");
+
+	for (size_t i = 0; i < json_array_size(findings); i++)
+		if (strcmp(json_str(json_array_get(findings, i), "kind"), kind) == 0)
+			return true;
+	return false;
+}
+
+/* The finding compares the system with the release of the leader. */
+static bool
+is_below_level_7(struct cli *cli, json_t *system)
+{
+	json_t *members = json_object_get(system, "members"), *m;
+	unsigned long oldest = ULONG_MAX, newest = 0;
+	size_t i;
+
+	dmg_releases_add(cli, members);
+	json_array_foreach(members, i, m)
+	{
+		if (strcmp(json_str(m, "state"), "joined") != 0 ||
+		    json_str(m, "release")[0] == '\0')
+			continue;
+		oldest = MIN(oldest, major_of(json_str(m, "release")));
+		newest = MAX(newest, major_of(json_str(m, "release")));
+	}
+	return oldest < 7 || (newest == 7 && has_finding(system, "system_not_upgraded"));
+}
+
+int
+dmg_levels_check(struct cli *cli)
+{
+	json_auto_t *system = NULL, *list = NULL;
+	CLEANUP(freep)
+	char *names = NULL;
+	CLEANUP(freep)
+	char *commands = NULL;
+	size_t names_len = 0, commands_len = 0, i, nr = 0;
+	FILE *to_names, *to_commands;
+	json_t *pool;
+	int rc =
+	    dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "system restart failed", &system);
+
+	if (rc == 0)
+		rc = dmg_call(cli, "pool-list", json_pack("{s:b}", "no_query", true), DMG_QUERY_MS,
+			      "system restart failed", &list);
+	if (rc != 0)
+		return rc;
+	if (has_finding(system, CONVERSION_FINDING))
+		return cli_fail(cli, -DER_DF_INCOMPT, "system restart failed: " CONVERSION_TEXT);
+	to_names = open_memstream(&names, &names_len);
+	to_commands = open_memstream(&commands, &commands_len);
+	if (to_names == NULL || to_commands == NULL)
+		abort();
+	if (is_below_level_7(cli, system)) {
+		fputs("the system", to_names);
+		fputs("'dmg system upgrade'", to_commands);
+		nr++;
+	}
+	json_array_foreach(json_object_get(list, "pools"), i, pool)
+	{
+		const char *name =
+		    json_str(pool, json_str(pool, "label")[0] != '\0' ? "label" : "uuid");
+
+		if (json_u64(pool, "pool_layout_ver") >= LEVEL_7_LAYOUT ||
+		    strcmp(json_str(pool, "state"), "Destroying") == 0)
+			continue;
+		fprintf(to_names, "%spool %s", nr > 0 ? ", " : "", name);
+		fprintf(to_commands, "%s'dmg pool upgrade %s'", nr > 0 ? ", " : "", name);
+		nr++;
+	}
+	fclose(to_names);
+	fclose(to_commands);
+	return nr == 0 ? 0
+		       : cli_fail(cli, -DER_DF_INCOMPT, ROLLING_REFUSAL_FORMAT, names, commands);
+}
+
+/* The leader cannot hear a server whose engines are stopped, or one of the first release. */
+static int
+older_servers_refuse(struct cli *cli, json_t *system)
+{
+	json_t *members = json_object_get(system, "members"), *m;
+	size_t i;
+
+	dmg_releases_add(cli, members);
+	json_array_foreach(members, i, m)
+	{
+		const char *release = json_str(m, "release");
+
+		if (release[0] != '\0' && major_of(release) < major_of(RELEASE_NAME))
+			return cli_fail(
+			    cli, -DER_BUSY,
+			    "system upgrade failed: an older release runs on rank %u (%s) "
+			    "at %s; install release " RELEASE_NAME " there and restart daos_server",
+			    (unsigned)json_u64(m, "rank"), release, json_str(m, "addr"));
+	}
+	return 0;
 }
 
 /* A server and a leader of an earlier release find nothing to enable, whatever the others run. */
@@ -129,11 +236,22 @@ run_pool_upgrade(struct cli *cli)
 int
 run_system_upgrade(struct cli *cli)
 {
+	json_auto_t *system = NULL;
+	int rc =
+	    dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "system upgrade failed", &system);
+	bool converts = has_finding(system, CONVERSION_FINDING);
 	json_t *rep = NULL;
-	int rc = upgrade_call(cli, NULL, &rep);
 
+	if (converts)
+		rc = older_servers_refuse(cli, system);
+	if (rc == 0)
+		rc = upgrade_call(cli, NULL, &rep);
 	if (rc != 0)
 		return rc;
+	if (converts)
+		fprintf(cli_out(cli),
+			"System and pools converted; the leader of the management service "
+			"has saved its earlier state as " UNCONVERTED_FILE "\n");
 	if (gained(rep, "system_features_enabled")) {
 		print_system_upgraded(cli, rep);
 		fprintf(cli_out(cli), "'dmg pool list' shows the pools that can be upgraded\n");

@@ -499,6 +499,11 @@ while true; do
 	states=$(dmg -j system query 2>/dev/null)
 	joined=$(grep -c '"state": "joined"' <<<"$states")
 	[ "${joined:-0}" -ge "$n" ] && break
+	if [[ $states = *'"kind": "conversion_needed"'* ]]; then
+		say "this system is from a release before 7.0.0; converting it, after which no earlier release can start it"
+		said=$(dmg system upgrade 2>&1) || die "cannot convert the system: ${said#ERROR: dmg: }"
+		say "converted; the earlier state of its management service is in $(echo "$dir"/storage/*/scm/service.unconverted)"
+	fi
 	running "$server_pid_file" daos_server || die "daos_server ended" "$log/daos_server.out"
 	[[ $states = *'"state": "errored"'* ]] || engine_gave_up || sound_at=$SECONDS
 	[ $((SECONDS - sound_at)) -lt 15 ] || ranks_fail "a rank has failed"

@@ -85,6 +85,8 @@ int co_fn rnode_read(struct xs *xs, struct dev_dir *dir, const char *prefix,
 int co_fn rnode_format_from(struct xs *xs, struct dev_dir *dir, const char *prefix,
 			    const uint8_t group[16], const struct rnode_stored *stored,
 			    const char *uri, const void *state, size_t len);
+/* Delete a stopped replica, or what is left of one. */
+int co_fn rnode_erase(struct xs *xs, struct dev_dir *dir, const char *prefix);
 /* Delete a stopped replica that has seen a term, but not this one. -DER_NONEXIST: there is none. */
 int co_fn rnode_discard_before(struct xs *xs, struct dev_dir *dir, const char *prefix,
 			       uint64_t term);

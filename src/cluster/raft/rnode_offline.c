@@ -84,6 +84,12 @@ rnode_format_from(struct xs *xs, struct dev_dir *dir, const char *prefix, const 
 }
 
 int co_fn
+rnode_erase(struct xs *xs, struct dev_dir *dir, const char *prefix)
+{
+	return rlog_destroy(xs, dir, prefix);
+}
+
+int co_fn
 rnode_discard_before(struct xs *xs, struct dev_dir *dir, const char *prefix, uint64_t term)
 {
 	struct rlog *log;

@@ -28,6 +28,7 @@
 #include "server/control/certs/identity.h"
 #include "server/control/listen.h"
 #include "server/control/monitor/monitor.h"
+#include "server/control/recovery/levels.h"
 #include "server/control/peers.h"
 #include "server/control/pinning.h"
 #include "server/control/recovery/commands.h"
@@ -353,6 +354,8 @@ start_check(struct cli *cli, struct server *s)
 		rc = restore_check_complete(s->conf, s->err);
 	if (rc == 0)
 		rc = storage_attach_check(s->conf, s->err);
+	if (rc == 0)
+		rc = levels_check_restart(s->conf, s->err);
 	if (rc == 0)
 		pinning_plan(s->conf); /* for its warnings */
 	listen_check_subnets(s->conf);

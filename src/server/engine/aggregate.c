@@ -196,18 +196,11 @@ struct survey {
 	bool opening;
 };
 
-static uint64_t
-formats_wanted(const struct pool_shard *shard)
-{
-	uint64_t features = shard->map != NULL ? pool_map_features(shard->map) : 0;
-
-	return features & (FEAT_CHANGE_INDEX | FEAT_DTX_SLOTS) & ~shard->formats;
-}
-
+/* A shard is created in an old format, and an earlier release may have left it so. */
 static bool
 wants_index(const struct pool_shard *shard)
 {
-	return formats_wanted(shard) != 0;
+	return shard->map != NULL && shard->formats == 0;
 }
 
 static void
@@ -251,11 +244,8 @@ agg_survey(struct target *t)
 		if (s.next == NULL)
 			break;
 		if (wants_index(s.next)) {
-			uint64_t wanted = formats_wanted(s.next);
-
-			rc = wanted & FEAT_DTX_SLOTS ? vos_pool_add_slots(s.next->vos)
-						     : vos_pool_index_changes(s.next->vos);
-			s.next->formats |= rc != -DER_NOMEM ? wanted : 0;
+			rc = vos_pool_add_slots(s.next->vos);
+			s.next->formats = rc != -DER_NOMEM;
 		} else {
 			s.next->surveyed = true;
 			rc = cont_tab_survey(&t->conts, s.next);

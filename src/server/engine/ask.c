@@ -128,9 +128,8 @@ engine_absence_confirm(struct engine *e, const struct confirmation *c)
 	uint32_t nr = e->absence.nr;
 	int rc = -DER_AGAIN;
 
-	if (c->epoch != 0 &&
-	    ((engine_features(e) & FEAT_ABSENCES) == 0 ||
-	     (!was_interrupted(e, c->epoch) && c->tolerated == ABSENCE_COVER_ESTIMATE)))
+	if (c->epoch != 0 && !was_interrupted(e, c->epoch) &&
+	    c->tolerated == ABSENCE_COVER_ESTIMATE)
 		return rc;
 	req.pool = msg_uuid(c->pool);
 	req.map_version = c->map_ver;

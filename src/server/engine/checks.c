@@ -19,6 +19,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/conversion.h"
 #include "runtime/io_thread.h"
 #include "server/engine/storage/devices.h"
 #include "server/engine/storage/mirror.h"
@@ -180,6 +181,7 @@ note_lost(const char *name, void *arg)
 	l->copy |= copy;
 	l->replica |= replica;
 	if (copy || replica || mirror || strcmp(name, STAMPS_FILE) == 0 ||
+	    strcmp(name, UNCONVERTED_FILE) == 0 ||
 	    strncmp(name, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0)
 		return true;
 	if (l->name[0] == '\0' || strcmp(name, l->name) < 0)

@@ -254,7 +254,7 @@ engine_ceiling_raise(struct engine *e, uint64_t epoch)
 	clock = hlc_from_ns(env_real_ns(e->env));
 	want = (epoch > clock ? epoch : clock) + ms_to_hlc(CEILING_AHEAD_MS);
 	/* A mark is above the ceiling of every copy that was made before the write. */
-	marks = (engine_features(e) & FEAT_STORAGE_MARKS) != 0 && atomic_exchange(&e->wrote, false);
+	marks = atomic_exchange(&e->wrote, false);
 	if (e->sb == NULL)
 		rc = -DER_SHUTDOWN;
 	else if (!e->storage_passed)

@@ -327,7 +327,7 @@ stop_sys(struct engine *e, bool life)
 		e->sb->whole_to = whole_to;
 	/* This also stores the newest marks. If it fails, the next start waits a little. */
 	if (whole || e->mark != 0) {
-		e->sb->closing = (engine_features(e) & FEAT_LAST_COPIES) != 0;
+		e->sb->closing = e->sb->features != 0;
 		sb_write(e->sb);
 	}
 	engine_mirror_stop(e);

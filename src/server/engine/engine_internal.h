@@ -160,9 +160,10 @@ struct engine {
 	/* life_join() sleeps until the service has an address. */
 	bool awaits_uri;
 	struct ms_conn *ms;
-	struct mgmt *mgmt;       /* NULL: no replica here */
-	uint64_t ms_revive_ns;   /* one that failed may be started again; 0: none did */
-	struct mgmt_hints hints; /* where else to ask */
+	struct mgmt *mgmt;        /* NULL: no replica here */
+	uint32_t member_start_nr; /* requests of the leader to start a replica */
+	uint64_t ms_revive_ns;    /* one that failed may be started again; 0: none did */
+	struct mgmt_hints hints;  /* where else to ask */
 	struct reach *reach;
 	struct answers *answers; /* of the service (relay.c) */
 	struct engine_usage *usage;

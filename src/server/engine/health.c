@@ -2,9 +2,7 @@
  * Looking for devices that hang, are too slow, or keep failing.
  *
  * The targets of such a device take their shards out of service, as they do by themselves when a
- * write stops the store (server/pool). A system that has not been upgraded cannot take a target in
- * again, so there the whole engine withdraws: it stops its heartbeats, and joins again when the
- * device works.
+ * write stops the store (server/pool).
  *
  * A slow device still has its data. It leaves only with the consent of the management service,
  * which knows whether every container can do without it.
@@ -14,8 +12,6 @@
 #include "server/engine/life.h"
 
 #include "base/log.h"
-#include "net/rpc/rpc_stuck.h"
-#include "proto/feature.h"
 #include "server/engine/storage/devices.h"
 
 enum {
@@ -24,10 +20,6 @@ enum {
 	 * well below MS_LACKS_MS (server/mgmt): the others cannot decide an update without this
 	 * rank if it is older than that when the heartbeats end. */
 	HANG_POLL_NR = 12000 / POLL_MS,
-	/* The time away doubles with each relapse, so that it soon exceeds rebuild_delay. */
-	AWAY_MIN_MS = 10000,
-	AWAY_MAX_MS = 3600000,
-	RELAPSE_MS = 600000,
 };
 
 static const char too_slow[] = "is too slow";
@@ -103,8 +95,6 @@ superblock_poll(struct engine *e)
 	return tier_poll(&e->watch.tiers[DEV_TIER_META], &e->seen);
 }
 
-/* --- one target --- */
-
 void
 target_device_changed(struct target *t)
 {
@@ -151,112 +141,23 @@ take_out_troubled(struct target *t, const char *of_superblock, enum consent *con
 	}
 }
 
-/* --- the whole engine --- */
-
-static const char *
-target_poll(struct target *t)
-{
-	const char *trouble = atomic_load(&t->pools.failing_nr) > 0 ? "keeps failing" : NULL;
-
-	for (int tier = 0; tier < DEV_TIER_NR; tier++) {
-		const char *found = tier_poll(&t->watch.tiers[tier], &t->seen[tier]);
-
-		trouble = worse_of(found, trouble);
-	}
-	return trouble;
-}
-
-static const char *
-look(struct engine *e, uint32_t *ret_idx)
-{
-	const char *trouble = superblock_poll(e);
-
-	for (uint32_t i = 0; i < e->target_nr; i++) {
-		const char *found = target_poll(&e->targets[i]);
-
-		if (worse_of(trouble, found) != trouble) {
-			trouble = found;
-			*ret_idx = i;
-		}
-	}
-	return trouble;
-}
-
-/* After a hang, other requests may be as old as the one that has ended. */
-static bool
-any_request_waits(const struct engine *e)
-{
-	for (uint32_t i = 0; i < e->target_nr; i++)
-		if (e->targets[i].seen[DEV_TIER_META].same_nr > 0 ||
-		    e->targets[i].seen[DEV_TIER_BULK].same_nr > 0)
-			return true;
-	return e->seen.same_nr > 0;
-}
-
-static int co_fn
-stuck_there(struct target *t, void *arg)
-{
-	rpc_ep_set_stuck(t->ep, *(const bool *)arg);
-	return 0;
-}
-
-static void co_fn
-set_withdrawn(struct engine *e, bool yes)
-{
-	e->withdrawn = yes;
-	(void)engine_each_target(e, stuck_there, &yes);
-}
-
 static void co_fn
 await_poll(struct engine *e)
 {
 	life_sleep(e, life_next_period_ns(e, xs_now_ns(e->sys), POLL_MS));
 }
 
-static void co_fn
-stay_away(struct engine *e, uint32_t least_ms)
-{
-	uint64_t until = xs_now_ns(e->sys) + least_ms * 1000000ull;
-	bool well = false;
-	uint32_t idx;
-
-	set_withdrawn(e, true);
-	while (!e->stopping && (!well || xs_now_ns(e->sys) < until)) {
-		await_poll(e);
-		well = look(e, &idx) == NULL && !any_request_waits(e);
-	}
-	if (e->stopping)
-		return;
-	log_note("no device fails any more; this rank returns to service");
-	set_withdrawn(e, false);
-}
-
 void co_fn
 life_watch_devices(void *arg)
 {
 	struct engine *e = arg;
-	uint64_t back_ns = 0;
-	uint32_t away_ms = 0, idx = 0;
 
 	for (await_poll(e); !e->stopping; await_poll(e)) {
-		bool alone = (engine_features(e) & FEAT_TARGET_OUT) != 0;
-		const char *trouble = alone ? superblock_poll(e) : look(e, &idx);
+		const char *trouble = superblock_poll(e);
 		enum consent consent = UNASKED;
 
-		for (uint32_t i = 0; alone && i < e->target_nr; i++)
+		for (uint32_t i = 0; i < e->target_nr; i++)
 			take_out_troubled(&e->targets[i], trouble, &consent);
-		if (alone || !has_to_go(e, trouble, &consent))
-			continue;
-		if (back_ns == 0 || xs_now_ns(e->sys) - back_ns > RELAPSE_MS * 1000000ull)
-			away_ms = AWAY_MIN_MS;
-		else
-			away_ms = away_ms < AWAY_MAX_MS / 2 ? 2 * away_ms : AWAY_MAX_MS;
-		log_err(
-		    "a device of target %u %s; this rank is out of service until the device works, "
-		    "and for at least %u s",
-		    idx, trouble, away_ms / 1000);
-		stay_away(e, away_ms);
-		back_ns = xs_now_ns(e->sys);
 	}
 	engine_helper_end(e);
 }

@@ -18,6 +18,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/conversion.h"
 #include "proto/leases.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -239,6 +240,8 @@ engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked, size_t n
 static void
 take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
 {
+	bool votes = false;
+
 	if (nr == 0)
 		return;
 	if (sb_set_uris(e->sb, uris, nr))
@@ -246,8 +249,12 @@ take_uris(struct engine *e, char *const *uris, size_t nr, bool *ret_changed)
 	if (e->conf.on_replicas != NULL && (*ret_changed || atomic_load(&e->lease_until_ns) == 0))
 		e->conf.on_replicas(uris, nr, e->conf.cb_arg);
 	ms_conn_set_uris(e->ms, (const char *const *)uris, (uint32_t)nr);
-	for (size_t i = 0; i < nr; i++)
+	for (size_t i = 0; i < nr; i++) {
 		mgmt_greet(e->mgmt, uris[i]);
+		votes |= strcmp(uris[i], e->uri) == 0;
+	}
+	if (!votes)
+		life_replica_doubt(e);
 }
 
 /* The service may be at other addresses now, which daos_server can find. */
@@ -385,8 +392,7 @@ join_once(struct engine *e)
 	Mgmt__Encryption encryption;
 	Mgmt__ClockReport clock;
 	ProtobufCMessage *rep = NULL;
-	int rc =
-	    (engine_features(e) & FEAT_TARGET_OUT) != 0 ? engine_unopened(e, &req.unopened) : 0;
+	int rc = engine_unopened(e, &req.unopened);
 
 	req.uuid = msg_uuid(e->sb->uuid);
 	req.rank = e->sb->rank != MGMT_RANK_NONE ? e->sb->rank : e->conf.rank;
@@ -480,8 +486,10 @@ life_join(struct engine *e)
 		co_waitq_wait(&e->wake, 0);
 	e->awaits_uri = false;
 	while (in_service(e)) {
-		int rc = join_once(e);
+		int rc = life_conversion_check(e);
 
+		if (rc == 0)
+			rc = join_once(e);
 		if (rc == 0) {
 			log_note("joined as rank %u", e->sb->rank);
 			e->down = false; /* its maps have the rank back */
@@ -498,6 +506,9 @@ life_join(struct engine *e)
 			    60000, LOG_LVL_ERR,
 			    "this rank is out of service, because other ranks cannot work with "
 			    "it; 'dmg system query' says why");
+		else if (rc == -DER_DF_INCOMPT)
+			log_every(60000, LOG_LVL_ERR,
+				  "this engine waits, because " CONVERSION_TEXT);
 		else if (!e->stopping)
 			log_every(10000, LOG_LVL_ERR,
 				  "this engine cannot join the system, and tries again: " ERR_F,
@@ -525,7 +536,7 @@ take_shares(struct engine *e, const Mgmt__HeartbeatRep *rep)
 
 	for (uint32_t i = 0; i < e->target_nr; i++) {
 		e->targets[i].steps.rebuild_pct = pct;
-		e->targets[i].steps.peers_share = (rep->features & FEAT_JOB_LIMITS) != 0;
+		e->targets[i].steps.peers_share = true;
 	}
 	return share_limits_set(&e->limits, rep->rates, rep->n_rates, xs_now_ns(e->sys));
 }

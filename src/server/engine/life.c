@@ -14,8 +14,10 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "proto/opcodes.h"
 #include "server/engine/usage.h"
 #include "base/mem.h"
 #include "server/engine/checks.h"
@@ -505,10 +507,48 @@ life_drop_outdated_replica(struct engine *e)
 
 	co_mutex_lock(&e->ms_start);
 	if (e->replica_outdated && e->mgmt == NULL)
-		rc = mgmt_erase(e->conf.dir);
+		rc = mgmt_erase(e->sys, e->conf.dir);
 	e->replica_outdated &= rc != 0;
 	co_mutex_unlock(&e->ms_start);
 	return rc;
+}
+
+/* The leader records a new replica before it has the engine start it. So if the record has none
+ * for this rank, the one that was here before the question has been removed. */
+static void co_fn
+replica_doubt_run(void *arg)
+{
+	struct engine *e = arg;
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *rep = NULL;
+	uint32_t start_nr = e->member_start_nr;
+	char rank[16];
+	int rc;
+
+	snprintf(rank, sizeof(rank), "%u", e->sb->rank);
+	req.ranks = rank;
+	if (ms_call(e->ms, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
+		    (ProtobufCMessage **)&rep, xs_now_ns(e->sys) + LEASE_MS * 1000000ull) == 0) {
+		co_mutex_lock(&e->ms_start);
+		if (rep->n_ranks == 1 && !rep->ranks[0]->ms_replica &&
+		    e->member_start_nr == start_nr && !e->stopping) {
+			mgmt_stop(steal_ptr(e->mgmt));
+			e->ms_revive_ns = 0;
+			rc = mgmt_erase(e->sys, e->conf.dir);
+			log_note("this rank has no replica any more, and deletes its files: " ERR_F,
+				 ERR_P(rc));
+		}
+		co_mutex_unlock(&e->ms_start);
+		mgmt__system_query_rep__free_unpacked(rep, NULL);
+	}
+	engine_helper_end(e);
+}
+
+void
+life_replica_doubt(struct engine *e)
+{
+	if (e->mgmt != NULL ? !mgmt_is_leader(e->mgmt) : e->ms_revive_ns != 0)
+		(void)engine_helper(e, replica_doubt_run, e);
 }
 
 void co_fn
@@ -525,6 +565,7 @@ engine_start_member(struct engine *e, uint64_t raft_id, char *const *uris, size_
 
 	mc.bootstrap = false;
 	co_mutex_lock(&e->ms_start);
+	e->member_start_nr++;
 	if (e->mgmt != NULL && mgmt_raft_id(e->mgmt) != raft_id) {
 		struct mgmt *old = e->mgmt;
 

@@ -24,6 +24,13 @@ void co_fn life_end_mgmt(struct engine *e, bool only_failed);
 void co_fn life_revive_mgmt(struct engine *e);
 /* Erase the replica if it was not started for being outdated. */
 int co_fn life_drop_outdated_replica(struct engine *e);
+/* The service names no voter at this address: delete the replica here if it has been removed. */
+void life_replica_doubt(struct engine *e);
+
+/* --- conversion.c --- */
+
+/* Call it before a join. -DER_DF_INCOMPT: the system or a pool is below level 7. */
+int co_fn life_conversion_check(struct engine *e);
 
 /* --- clock.c --- */
 

@@ -18,12 +18,6 @@
 
 enum { PAUSE_MS = 750, COARSE_MS = 50 };
 
-static bool
-has_marks(const struct engine *e)
-{
-	return (engine_features(e) & FEAT_STORAGE_MARKS) != 0;
-}
-
 /* After a failure the next heartbeat tries again. */
 static void co_fn
 filing_run(void *arg)
@@ -39,7 +33,7 @@ filing_run(void *arg)
 void co_fn
 life_mark(struct engine *e)
 {
-	if (!has_marks(e) || !e->time_is_final)
+	if (!e->time_is_final)
 		return;
 	/* A new map may tell of a resync or a rebuild that has stored something here. */
 	if (e->mark == 0 || e->marked_version != e->sys_version)
@@ -99,7 +93,7 @@ target_mark_soon(struct target *t)
 		return;
 	atomic_store(&e->wrote_ns, now);
 	if (now < last + PAUSE_MS * 1000000ull || t->stopping ||
-	    (engine_features(e) & FEAT_LAST_COPIES) == 0 || atomic_exchange(&e->telling_mark, true))
+	    atomic_exchange(&e->telling_mark, true))
 		return;
 	e->telling_msg.fn = telling_arrived;
 	xs_post(e->sys, &e->telling_msg);
@@ -145,8 +139,6 @@ target_may_stamp(void *arg)
 {
 	const struct target *t = arg;
 
-	if (!has_marks(t->engine))
-		return -DER_NOTSUPPORTED;
 	return atomic_load(&t->engine->has_joined) ? 0 : -DER_AGAIN;
 }
 

@@ -293,10 +293,9 @@ life_outdated(struct engine *e, const Mgmt__Outdated *outdated)
 		life_vetting_fail(e, outdated->mark);
 		return 0;
 	}
-	if (outdated->verdict == OUTDATED_DISCARD || outdated->verdict == OUTDATED_SPARE)
-		rc = discard(e, outdated);
-	else if (outdated->verdict != OUTDATED_KEEP)
+	if (outdated->verdict != OUTDATED_DISCARD && outdated->verdict != OUTDATED_SPARE)
 		return -DER_AGAIN;
+	rc = discard(e, outdated);
 	if (rc == 0)
 		rc = life_drop_outdated_replica(e);
 	if (rc == 0)

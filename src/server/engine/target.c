@@ -409,14 +409,6 @@ shard_failed(struct pool_shard *shard, void *arg)
 	return rc;
 }
 
-static bool
-shard_may_go_alone(void *arg)
-{
-	const struct target *t = arg;
-
-	return (engine_features(t->engine) & FEAT_TARGET_OUT) != 0;
-}
-
 static void co_fn
 shard_out(struct pool_shard *shard, void *arg)
 {
@@ -485,8 +477,7 @@ shard_work(struct pool_shard *shard, void *arg)
 
 	if (shard->map == NULL || t->stopping || !target_may_serve(t))
 		return shard->state == POOL_SHARD_OPEN ? SHARD_WORK : SHARD_NO_WORK;
-	if (map_has_work(t, shard) ||
-	    (shard->usage_ver != shard->map_ver && (engine_features(t->engine) & FEAT_USAGE) != 0))
+	if (map_has_work(t, shard) || shard->usage_ver != shard->map_ver)
 		return SHARD_URGENT_WORK;
 	if (!shard->surveyed || shard->sleep.unfinished || shard->queued_nr > 0 ||
 	    (shard->folded_ver != shard->map_ver && dtx_is_whole(&t->dtx, shard)) ||
@@ -502,7 +493,6 @@ static const struct pool_return_ops return_ops = {
     .back = shard_back,
     .anew = shard_anew,
     .failed = shard_failed,
-    .may_go_alone = shard_may_go_alone,
     .out = shard_out,
     .in = shard_in,
     .is_down = shard_is_down,

@@ -572,8 +572,6 @@ engine_usage_beat(struct engine *e, const Mgmt__HeartbeatRep *rep)
 	struct list *pos;
 
 	u->has_maps = true;
-	if ((engine_features(e) & FEAT_USAGE) == 0)
-		return;
 	list_for_each (pos, &u->active) {
 		const struct account *a = list_entry(pos, struct account, active);
 

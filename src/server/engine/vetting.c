@@ -159,7 +159,7 @@ is_on_trial(const struct engine *e)
 int co_fn
 life_vetting_begin(struct engine *e)
 {
-	if ((engine_features(e) & FEAT_STORAGE_MARKS) == 0 || !mgmt_is_stored(e->sys, e->conf.dir))
+	if (!mgmt_is_stored(e->sys, e->conf.dir))
 		return 0;
 	e->vetting = mem_new(struct vetting);
 	if (e->vetting == NULL)

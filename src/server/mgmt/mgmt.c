@@ -27,6 +27,7 @@
 #include "proto/relay.pb-c.h"
 #include "runtime/answers.h"
 #include "runtime/io_thread.h"
+#include "server/mgmt/conversion/conversion.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
@@ -42,10 +43,8 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_SYSTEM_QUERY, &mgmt__system_query_req__descriptor, svc_system_query, MS_READ},
     {OPC_MS_SYSTEM_STOP, &mgmt__system_stop_req__descriptor, svc_system_stop, MS_CHANGE},
     {OPC_MS_UPGRADE, &mgmt__upgrade_req__descriptor, svc_upgrade, MS_READ},
-    {OPC_MS_STORAGE_MARK, &mgmt__heartbeat_req__descriptor, svc_storage_mark, MS_CHANGE,
-     FEAT_LAST_COPIES},
-    {OPC_MS_STORAGE_ACCEPT, &mgmt__storage_accept_req__descriptor, svc_storage_accept, MS_READ,
-     FEAT_STORAGE_MARKS},
+    {OPC_MS_STORAGE_MARK, &mgmt__heartbeat_req__descriptor, svc_storage_mark, MS_CHANGE},
+    {OPC_MS_STORAGE_ACCEPT, &mgmt__storage_accept_req__descriptor, svc_storage_accept, MS_READ},
     {OPC_MS_COPY_GET, &rec__copy_get_req__descriptor, svc_copy_get, MS_READ},
     {OPC_MS_ATTACH_INFO, &mgmt__attach_info_req__descriptor, svc_attach_info, MS_READ},
     {OPC_MS_SYSTEM_SET_ATTR, &mgmt__attr_req__descriptor, svc_system_set_attr, MS_CHANGE},
@@ -55,15 +54,14 @@ const struct ms_row ms_rows[] = {
      MS_READ | MS_LAZY},
 
     {OPC_MS_CAUGHT_UP, &mgmt__caught_up_req__descriptor, svc_caught_up, MS_CHANGE},
-    {OPC_MS_ABSENCE_CONFIRM, &mgmt__absence_confirm_req__descriptor, svc_absence_confirm, MS_CHANGE,
-     FEAT_ABSENCES},
-    {OPC_MS_CONT_WIDE, &mgmt__cont_conf_req__descriptor, svc_cont_wide, MS_CHANGE, FEAT_LEVEL_7},
+    {OPC_MS_ABSENCE_CONFIRM, &mgmt__absence_confirm_req__descriptor, svc_absence_confirm,
+     MS_CHANGE},
+    {OPC_MS_CONT_WIDE, &mgmt__cont_conf_req__descriptor, svc_cont_wide, MS_CHANGE},
     {OPC_MS_RANK_DIED, &mgmt__rank_died_req__descriptor, svc_rank_died, MS_CHANGE},
     {OPC_MS_TARGET_ANEW, &mgmt__target_anew_req__descriptor, svc_target_anew, MS_CHANGE},
-    {OPC_MS_TARGET_OUT, &mgmt__target_out_req__descriptor, svc_target_out, MS_CHANGE,
-     FEAT_TARGET_OUT},
+    {OPC_MS_TARGET_OUT, &mgmt__target_out_req__descriptor, svc_target_out, MS_CHANGE},
 
-    {OPC_MS_RELAYED, &relay__req__descriptor, svc_relayed, 0, FEAT_RELAY},
+    {OPC_MS_RELAYED, &relay__req__descriptor, svc_relayed, 0},
     {OPC_MS_NODE_RENEW, &mgmt__node_renew_req__descriptor, svc_node_renew, MS_READ | MS_LAZY},
     {OPC_MS_NODE_HOLD, &mgmt__node_hold_req__descriptor, svc_node_hold, MS_READ},
     {OPC_MS_SESSION_OPEN, &mgmt__session_req__descriptor, svc_session_open, MS_CHANGE},
@@ -71,25 +69,20 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_SESSION_FENCE, &mgmt__session_fence_req__descriptor, svc_session_fence, MS_READ},
     {OPC_MS_CONT_SESSIONS, &delegs__sessions_req__descriptor, svc_cont_sessions, MS_READ},
 
-    {OPC_MS_USAGE_REPORT, &quota__report_req__descriptor, svc_usage_report, 0, FEAT_USAGE},
-    {OPC_MS_USAGE_QUERY, &quota__usage_req__descriptor, svc_usage_query, MS_READ, FEAT_USAGE},
-    {OPC_MS_QUOTA_SET, &quota__set_req__descriptor, svc_quota_set, MS_CHANGE, FEAT_USAGE},
+    {OPC_MS_USAGE_REPORT, &quota__report_req__descriptor, svc_usage_report, 0},
+    {OPC_MS_USAGE_QUERY, &quota__usage_req__descriptor, svc_usage_query, MS_READ},
+    {OPC_MS_QUOTA_SET, &quota__set_req__descriptor, svc_quota_set, MS_CHANGE},
     {OPC_MS_CONT_HANDLES, &quota__handles_req__descriptor, svc_cont_handles, MS_READ},
 
-    {OPC_MS_TOP, &share__top_req__descriptor, svc_top, MS_READ, FEAT_JOB_LIMITS},
-    {OPC_MS_LIMITS, &share__limits_req__descriptor, svc_limits, MS_READ, FEAT_JOB_LIMITS},
-    {OPC_MS_EVICT_JOB, &share__evict_req__descriptor, svc_evict_job, MS_READ, FEAT_JOB_LIMITS},
+    {OPC_MS_TOP, &share__top_req__descriptor, svc_top, MS_READ},
+    {OPC_MS_LIMITS, &share__limits_req__descriptor, svc_limits, MS_READ},
+    {OPC_MS_EVICT_JOB, &share__evict_req__descriptor, svc_evict_job, MS_READ},
 
-    {OPC_MS_CONT_LIST_KEPT, &undelete__list_req__descriptor, svc_cont_list_kept, MS_READ,
-     FEAT_UNDELETE},
-    {OPC_MS_CONT_UNDELETE, &undelete__change_req__descriptor, svc_cont_undelete, MS_CHANGE,
-     FEAT_UNDELETE},
-    {OPC_MS_CONT_PURGE, &undelete__change_req__descriptor, svc_cont_purge, MS_CHANGE,
-     FEAT_UNDELETE},
-    {OPC_MS_HISTORY_ADD, &history__add_req__descriptor, svc_history_add, MS_CHANGE,
-     FEAT_CHANGE_HISTORY},
-    {OPC_MS_HISTORY_LIST, &history__list_req__descriptor, svc_history_list, MS_READ,
-     FEAT_CHANGE_HISTORY},
+    {OPC_MS_CONT_LIST_KEPT, &undelete__list_req__descriptor, svc_cont_list_kept, MS_READ},
+    {OPC_MS_CONT_UNDELETE, &undelete__change_req__descriptor, svc_cont_undelete, MS_CHANGE},
+    {OPC_MS_CONT_PURGE, &undelete__change_req__descriptor, svc_cont_purge, MS_CHANGE},
+    {OPC_MS_HISTORY_ADD, &history__add_req__descriptor, svc_history_add, MS_CHANGE},
+    {OPC_MS_HISTORY_LIST, &history__list_req__descriptor, svc_history_list, MS_READ},
 
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},
@@ -110,8 +103,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_SYSTEM_EXCLUDE, &mgmt__system_exclude_req__descriptor, svc_system_exclude, MS_READ},
     {OPC_MS_POOL_TARGETS, &mgmt__pool_targets_req__descriptor, svc_pool_targets, MS_READ},
     {OPC_MS_POOL_RESIZE, &mgmt__pool_resize_req__descriptor, svc_pool_resize, MS_READ},
-    {OPC_MS_SYSTEM_REMOVE, &mgmt__system_remove_req__descriptor, svc_system_remove, MS_READ,
-     FEAT_RANK_REMOVAL},
+    {OPC_MS_SYSTEM_REMOVE, &mgmt__system_remove_req__descriptor, svc_system_remove, MS_READ},
 
     {OPC_MS_CONT_CREATE, &mgmt__cont_create_req__descriptor, svc_cont_create, MS_CHANGE},
     {OPC_MS_CONT_DESTROY, &mgmt__cont_destroy_req__descriptor, svc_cont_destroy, MS_CHANGE},
@@ -267,6 +259,8 @@ sm_apply(void *arg, const void *cmd, size_t len, void **ret_reply, size_t *ret_l
 	mgmt->applying = true;
 	rc = state_apply(mgmt->st, cmd, len, ret_reply, ret_len);
 	mgmt->applying = false;
+	if (mgmt->awaits_conversion)
+		ms_conversion_judge(mgmt, true);
 	if (mgmt->conf.check_state && !state_check(mgmt->st, version))
 		abort();
 	return rc;
@@ -314,9 +308,8 @@ sm_leader(void *arg, bool ready, uint64_t epoch)
 {
 	struct mgmt *mgmt = arg;
 
-	mgmt->leading = ready;
 	mgmt->epoch = epoch;
-	ms_kick(mgmt);
+	ms_conversion_judge(mgmt, ready);
 }
 
 static void
@@ -324,7 +317,7 @@ sm_failed(void *arg, int rc)
 {
 	struct mgmt *mgmt = arg;
 
-	mgmt->leading = false;
+	mgmt->leading = mgmt->awaits_conversion = false;
 	mgmt->failed_rc = rc;
 }
 
@@ -422,6 +415,10 @@ ms_request_run(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req,
 {
 	int rc;
 
+	if (mgmt->awaits_conversion) {
+		rc = ms_admit(mgmt, req, in);
+		return rc != 0 ? rc : ms_conversion_request(mgmt, req);
+	}
 	if (!mgmt->leading && row->opc == OPC_MS_RANK_DIED)
 		ms_follower_hears_of_end(mgmt, req->msg);
 	if (!mgmt->leading || mgmt->failed_rc != 0)
@@ -657,6 +654,7 @@ mgmt_free(struct mgmt *mgmt)
 	free(mgmt->beats);
 	ms_map_logs_forget(mgmt);
 	ms_copies_forget(mgmt);
+	ms_conversion_forget(mgmt);
 	ms_schedules_forget(mgmt);
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
@@ -845,11 +843,9 @@ mgmt_is_stored(struct xs *xs, struct dev_dir *dir)
 }
 
 int co_fn
-mgmt_erase(struct dev_dir *dir)
+mgmt_erase(struct xs *xs, struct dev_dir *dir)
 {
-	int rc = dir->ops->unlink(dir, MS_PREFIX ".meta"); /* a new replica removes the rest */
-
-	return rc == -DER_NONEXIST ? 0 : rc;
+	return rnode_erase(xs, dir, MS_PREFIX);
 }
 
 void

@@ -70,10 +70,10 @@ bool mgmt_misses_rank(struct mgmt *mgmt);
 bool mgmt_is_alone(const struct mgmt *mgmt);
 /* Is there a replica to start? */
 bool co_fn mgmt_is_stored(struct xs *xs, struct dev_dir *dir);
-/* The replica that is stored here, and does not run, never starts again. */
-int co_fn mgmt_erase(struct dev_dir *dir);
+/* Delete the files of the replica that is stored here. It must not be running. */
+int co_fn mgmt_erase(struct xs *xs, struct dev_dir *dir);
 uint64_t mgmt_raft_id(const struct mgmt *mgmt);
-/* Let its log use the format of FEAT_LEVEL_7. */
+/* Let its log use the present format, which releases before 7.0.0 cannot read. */
 void mgmt_upgrade_log(struct mgmt *mgmt);
 /* Is it a replica of a service that a recovery has replaced by this generation? */
 bool mgmt_is_before(const struct mgmt *mgmt, uint64_t generation);

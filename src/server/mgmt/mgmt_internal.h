@@ -163,6 +163,8 @@ struct mgmt {
 	bool applying;         /* a command, which cannot do without memory: tests leave it that */
 	uint64_t dead_rank_nr; /* for metrics */
 	bool leading;
+	bool awaits_conversion; /* it leads, but only conversion/conversion.c knows that */
+	struct uvec callers;    /* of that file */
 	bool stopping;
 	int failed_rc;
 	uint64_t epoch;
@@ -420,6 +422,8 @@ void ms_health_forget(struct mgmt *mgmt);
 
 /* --- members.c ------------------------------------------------------------------------------- */
 void co_fn ms_members_look_after(struct mgmt *mgmt);
+/* Remove a replica from the Raft group and from the state. */
+int co_fn ms_replica_drop(struct mgmt *mgmt, uint64_t id);
 /* How many replicas the joined ranks should have. */
 uint32_t ms_replicas_wanted(struct mgmt *mgmt);
 /* Does the replica run and answer? */

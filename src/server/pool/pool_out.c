@@ -117,7 +117,7 @@ look(struct pool_shard *shard, uint32_t *ask_ms)
 		return 0;
 	if (!out->urgent && now < since + GRACE_MS * NS_PER_MS)
 		return since + GRACE_MS * NS_PER_MS;
-	if (!cannot_write(shard) || !tab->return_ops->may_go_alone(tab->return_arg))
+	if (!cannot_write(shard))
 		return now + ASK_MAX_MS * NS_PER_MS;
 	if (shard->user_nr > 0 && !out->stuck) {
 		if (now < since + (out->urgent ? URGENT_STUCK_MS : STUCK_MS) * NS_PER_MS)

@@ -65,9 +65,8 @@ struct pool_return_ops {
 	/* It cannot be opened, and the pool shall go on without it; sets written_off once it does.
 	 * 0: as above, because an administrator has given up what it had. */
 	int co_fn (*failed)(struct pool_shard *shard, void *arg);
-	/* Can the system take a target out for its device, and in again? */
-	bool (*may_go_alone)(void *arg);
-	/* Ask for that. Only 0 from in() is sure: the shard then has a map by which it may serve.
+	/* Ask the system to take the target out for its device, and in again. Only 0 from in() is
+	 * sure: the shard then has a map by which it may serve.
 	 */
 	void co_fn (*out)(struct pool_shard *shard, void *arg);
 	int co_fn (*in)(struct pool_shard *shard, void *arg);

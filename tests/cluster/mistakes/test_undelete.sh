@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests destroy_is_undone protected_ones_stay
-full_tests leftovers_are_not_kept undeleted_links kept_space_is_charged kept_through_recovery kept_after_upgrade
+full_tests leftovers_are_not_kept undeleted_links kept_space_is_charged kept_through_recovery kept_after_conversion
 
 mounted() { # mounted POOL CONTAINER COMMAND...: at m
 	mkdir -p "$work/m"
@@ -145,7 +145,7 @@ kept_through_recovery() {
 	daos container check moving data
 }
 
-kept_after_upgrade() {
+kept_after_conversion() {
 	local old
 	need_release 1cfd71b3 "${DAOS_TEST_5_0_0:-}"
 	qs --clean
@@ -158,19 +158,15 @@ kept_after_upgrade() {
 	"$old/bin/daos-local" stop --dir "$work/sys"
 
 	qs --no-copy
-	refusal 'dmg system upgrade' dmg pool set-prop tank keep_destroyed:1h
-	refusal 'dmg system upgrade' daos container set-prop tank data protect:on
-	refusal 'dmg system upgrade' dmg system history
-	grep -r 'refused change.*protect:on' "$work/sys/log"
-	dmg system upgrade
 	"$old/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool set-prop tank scrub:timed
 	dmg pool set-prop tank keep_destroyed:1h
-	"$old/bin/daos" container destroy tank data
+	fails_with "install the release of the servers" "$old/bin/daos" container destroy tank data
+	daos container destroy tank data
 	history_is 'map(.operation) == ["system upgrade", "pool set-prop", "pool set-prop", "container destroy"]'
 	eventually has_replicas 3
 	dmg system restart --rolling --force
 	daos container undelete tank data
-	PATH=$old/bin:$PATH is_whole tank data
+	is_whole tank data
 }
 
 leftovers_are_not_kept() {

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
 full_tests server_reinstalled all_reinstalled reinstalled_with_older_drives reinstalled_with_other_drives
-full_tests keys_on_every_drive mirrors_after_upgrade updates_write_no_mirror replica_without_log system_disk_from_backup
+full_tests keys_on_every_drive mirrors_after_conversion updates_write_no_mirror replica_without_log system_disk_from_backup
 full_tests drives_describe_their_engine full_system_disk reinstalled_with_another_ca
 
 target_nr=2 drive_size=200M
@@ -271,7 +271,7 @@ print(*sorted({m.group(1).hex() for m in re.finditer(b"DAOSENV1.{8}(.{8})", data
 	is_whole plain
 }
 
-mirrors_after_upgrade() { # of release 6.0.0, whose pools have filled the drives
+mirrors_after_conversion() { # of release 6.0.0, whose pools have filled the drives
 	local mib
 	need_release d372f110 "${DAOS_TEST_6_0_0:-}"
 	make_servers 1
@@ -282,9 +282,8 @@ mirrors_after_upgrade() { # of release 6.0.0, whose pools have filled the drives
 	for mib in {80..40}; do dmg pool create --meta-size=32MiB --data-size=$((2 * mib))MiB rest && break; done
 	stop_server s1
 	start_server s1
-	eventually joined adm 1
+	eventually finding conversion_needed
 	omits "a mirror" on s1 daos_server nvme inspect "${a[s1]}"
-	eventually says "needs 'dmg system upgrade'" finding drives_not_enough
 	dmg system upgrade
 	eventually says "has no room" finding drives_not_enough
 	dmg pool destroy rest

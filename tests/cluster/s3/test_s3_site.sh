@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests s3_key_limits s3_unversioned s3_cors s3_recipe s3_users s3_older_gateway s3_new_certificate s3_strict_server s3_health
+full_tests s3_key_limits s3_unversioned s3_cors s3_recipe s3_users s3_new_certificate s3_strict_server s3_health
 
 site_check() { python3 "$helpers/s3/site_checks.py" "$@"; }
 refused() { not "${@:2}" 2>said && cat said && [ "$(wc -l <said)" = 1 ] && grep -q -- "$1" said; }
@@ -103,26 +103,6 @@ s3_users() {
 	use_gateway
 	eval "$(daos s3 key create tank --buckets home --user "$user3")"
 	check answers GET /home/own/d/parts 403 AccessDenied
-}
-
-s3_older_gateway() { # that release knows no limits
-	local old
-	need_release 5e59c7e2
-	local work=$work/older port=$((port + 1))
-	local mnt=$work/mnt
-	mkdir "$work"
-	# shellcheck disable=SC2064 # the variables are local
-	trap "'$old/bin/daos-local' remove --dir '$work/sys'" EXIT
-	PATH=$old/bin:$PATH local_system start --ranks 1 --size 1GiB --s3
-	use_gateway
-	export DAOS_AGENT_DRPC_DIR=$work/sys/run/agent PATH=$prefix/bin:$PATH
-	daos s3 key list tank --secrets | grep "$AWS_SECRET_ACCESS_KEY"
-	for limit in --prefix=a/ --expires=1d --user=root; do
-		eval "$(daos s3 key create tank --buckets home "$limit")"
-		check answers GET /home 403 InvalidAccessKeyId
-	done
-	eval "$(daos s3 key create tank --buckets home)"
-	check answers HEAD /home 200
 }
 
 s3_new_certificate() {

@@ -4,7 +4,7 @@ steps=(machines ansible_lint unfit_hosts used_drives closed_ports dry_run old_sy
 	faster_network added_server users lost_first_server lost_directory reboot_all own_playbook one_reinstalled all_reinstalled
 	nothing_but_drives removed_server new_keys unrecorded_member destroyed from_packages from_archive node_image archive_upgrade)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/new {{ 1 + 1 }} $(x)')
-last_release=d372f110
+last_release=e77f1351
 
 deploy() { on admin daos-deploy "$@" 2>&1 | tee "$work/said"; }
 said() { grep -qE -- "$1" "$work/said" || { echo "it did not say: $1" && return 1; }; }
@@ -38,7 +38,7 @@ machines() {
 	mkdir "$new" "$work/shared/archive"
 	cp "$packages"/*.deb "$new"
 	ln -s "${new##*/}" "$work/shared/new"
-	package_installation "${DAOS_TEST_6_0_0:-$("$top/tools/build-commit.sh" $last_release)}" "$work/shared/old" $last_release
+	package_installation "${DAOS_TEST_7_0_0:-$("$top/tools/build-commit.sh" $last_release)}" "$work/shared/old" $last_release
 	make_machine srv1 ready 3
 	for name in srv2 srv3; do make_machine $name ready 2; done
 	make_machine srv4 bare 2
@@ -120,10 +120,11 @@ dry_run() { # srv4 lacks the libraries that the check of its drives needs
 	state srv{1..4} cn1 admin | diff "$work/before" -
 }
 
-old_system() { # 6.0.0 deploys itself
+old_system() { # 7.0.0 deploys itself
 	on admin sh -c 'dpkg --install /srv/shared/old/daos-deploy_*.deb'
 	drive_sum srv1 /dev/nvme2n1 >"$work/foreign"
-	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/old --targets 2 --yes
+	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/old --targets 2 --yes \
+		--interfaces eth0 --status-page off --admins srv1
 	as_alice cp /usr/bin/python3 /scratch/first
 	on admin sh -c 'dpkg --install /srv/shared/new/daos-deploy_*.deb'
 }
@@ -189,7 +190,7 @@ upgrade() { # cn2 never runs
 	interrupt all_have_new_packages --packages /srv/shared/new --clients cn2 --skip-absent
 	deploy --yes --skip-absent
 	said '^ABSENT: cn2: ssh does not reach it'
-	for name in srv{1..3} cn1; do on "$name" dpkg-query -W daos-client | grep -v '\s6\.'; done
+	for name in srv{1..3} cn1; do on "$name" dpkg-query -W daos-client | grep -v '\s7\.'; done
 	runs_no_old_program srv{1..3} cn1
 	stop_writer
 	[ "$(keys_on srv{1..3} cn1)" = "$keys" ]

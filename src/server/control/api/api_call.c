@@ -14,6 +14,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "proto/conversion.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
@@ -34,6 +35,8 @@ fail(struct call *call, int rc, const char *fmt, ...)
 int
 fail_der(struct call *call, int rc, const char *what)
 {
+	if (rc == -DER_DF_INCOMPT)
+		return fail(call, rc, "%s: " CONVERSION_TEXT, what);
 	if (rc == -DER_NOTSUPPORTED)
 		return fail(
 		    call, rc,

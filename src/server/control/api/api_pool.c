@@ -484,19 +484,11 @@ do_pool_create(struct call *call)
 		return fail_create_inval(call);
 	if (rc == -DER_NOSPACE)
 		return fail_create_nospace(call, &req);
-	if (rc == -DER_MISMATCH)
-		return fail(call, -DER_INVAL,
-			    "pool create failed: the ranks differ in their numbers of targets; run "
-			    "'dmg system upgrade' first, or choose equal ones with --ranks");
 	if (rc == -DER_REC2BIG)
 		return fail(
 		    call, -DER_INVAL,
 		    "pool create failed: a pool has at most 1 TiB of SCM and 512 TiB of NVMe "
 		    "on each target; give a smaller --scm-size or --nvme-size");
-	if (rc == -DER_NOTSUPPORTED)
-		return fail_der(call, rc,
-				"cannot give a target more than 8 TiB of NVMe, or set protect, "
-				"keep_destroyed, by_racks or private_containers");
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool create failed: a rank holds at most 1,024 pools, and a system "

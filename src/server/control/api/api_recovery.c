@@ -178,11 +178,6 @@ backup_make(struct call *call)
 	uint32_t key_id = 0;
 	int rc = image_fetch(true, page_ask, call, &sealed);
 
-	if (rc == -DER_NOTSUPPORTED || rc == -DER_UNREG)
-		return fail(
-		    call, -DER_BUSY,
-		    "system backup failed: the management service runs release " RELEASE_UNNAMED
-		    "; install release " RELEASE_NAME " on every server first");
 	if (rc != 0)
 		return call->error[0] != '\0' ? rc : fail_der(call, rc, "system backup failed");
 	rc = backup_describe(&sealed, about);

@@ -20,8 +20,6 @@ destroyed_fetch(struct call *call, json_t **ret_list)
 {
 	int rc = kept_fetch(page_fetch, call, str_of(call, "cont"), false, ret_list);
 
-	if (rc == -DER_NOTSUPPORTED)
-		return fail_der(call, rc, "no pool keeps destroyed containers");
 	return rc == 0 ? 0 : fail_pool(call, rc, "query", str_of(call, "pool"));
 }
 
@@ -42,8 +40,6 @@ do_cont_list_protected(struct call *call)
 {
 	int rc = kept_fetch(page_fetch, call, "", true, &call->response);
 
-	if (rc == -DER_NOTSUPPORTED) /* the system does not have the property yet */
-		call->response = json_array();
 	return call->response != NULL ? 0 : fail_pool(call, rc, "query", str_of(call, "pool"));
 }
 

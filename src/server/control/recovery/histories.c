@@ -295,7 +295,7 @@ history_give_up(const struct survey *s, const struct histories *h, const struct 
 		if (rank == NULL)
 			continue;
 		rank->diverged_at = MAX(MIN(rank->mark, h->common_to), 1);
-		if (one->changed != 0 && (st->features & FEAT_HISTORIES) != 0)
+		if (one->changed != 0)
 			rank->parted_at = MAX(parted_at(h, one, rank->rank), 1);
 		rank->mark_flags = 0;
 		if (f != NULL)
@@ -318,7 +318,7 @@ histories_take_marks(const struct survey *s, struct state *st)
 			continue;
 		if (f == NULL) {
 			still_unseen |= (rank->mark_flags & MARK_UNSEEN) != 0;
-			rank->mark_flags |= (st->features & FEAT_HISTORIES) != 0 ? MARK_UNSEEN : 0;
+			rank->mark_flags |= MARK_UNSEEN;
 			continue;
 		}
 		rank->mark_flags &= ~(uint32_t)MARK_UNSEEN;
@@ -328,6 +328,6 @@ histories_take_marks(const struct survey *s, struct state *st)
 	}
 	witness.after =
 	    mark_of_ms(MAX(st->now_ms, hlc_to_ns(witness.mark) / 1000000) + HEARTBEAT_MS);
-	if (!still_unseen && (st->features & FEAT_HISTORIES) != 0)
+	if (!still_unseen)
 		st->witness = witness;
 }

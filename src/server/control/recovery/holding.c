@@ -58,7 +58,7 @@ identity_take(struct reading *r, const struct superblock *sb)
 	h->features = sb->features;
 	h->ceiling = sb->epoch_ceiling;
 	h->recorded = sb->recorded;
-	h->changed = (sb->features & FEAT_HISTORIES) != 0 ? sb->changed : sb->epoch_ceiling;
+	h->changed = sb->changed;
 	h->n_mark_ranks = h->n_marks = sb_marks_list(sb, h->mark_ranks, h->marks);
 	return 0;
 }

@@ -26,6 +26,7 @@
 #include "client/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/control/recovery/histories.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/history/record.h"
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/recovery/reconcile.h"
@@ -241,6 +242,7 @@ state_assemble(struct recovery *r)
 	struct notes newer = {line_add, r->newer}, warnings = {line_add, r->warnings};
 	struct survey *s = r->s;
 	struct state *source = NULL;
+	uint64_t features = 0;
 	int rc = survey_state(s, &r->chosen, &r->st);
 
 	r->rebirth.known_version = r->chosen.image->sys_version;
@@ -252,6 +254,7 @@ state_assemble(struct recovery *r)
 		 */
 		if (h->copy != NULL && h->features != 0)
 			r->rebirth.maps_doubtful = false;
+		features |= h->features;
 		if (version_known(h) > r->rebirth.known_version)
 			r->rebirth.known_version = version_known(h);
 		rc = h->news != NULL && !is_given_up(r, h)
@@ -271,6 +274,9 @@ state_assemble(struct recovery *r)
 		if (r->given_up != NULL)
 			history_give_up(s, &r->histories, r->given_up, r->st);
 		histories_take_marks(s, r->st);
+		/* An administrator has converted the system since this state was saved. */
+		if ((features & FEAT_LEVEL_8) != 0 && state_needs_conversion(r->st))
+			state_convert(r->st);
 	}
 	state_destroy(source);
 	return rc;
@@ -459,8 +465,6 @@ change_record_add(const struct recovery *r)
 	const struct passwd *user = getpwuid(getuid());
 	struct change_record change;
 
-	if ((r->st->features & FEAT_CHANGE_HISTORY) == 0)
-		return 0;
 	record_init(&change);
 	change.msg.id = r->rebirth.raft_id;
 	change.msg.time_ms = (uint64_t)time(NULL) * 1000;

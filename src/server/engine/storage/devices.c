@@ -191,8 +191,6 @@ static int co_fn
 detach(struct engine *e, Eng__DeviceReq *req)
 {
 	if (dev_spread_has(e->conf.bulk_dir, req->index)) {
-		if (req->works && (engine_features(e) & FEAT_TARGET_OUT) == 0)
-			return -DER_NOTSUPPORTED;
 		log_warn("device %s is detached", e->device_paths[req->index]);
 		dev_spread_detach(e->conf.bulk_dir, req->index);
 	}

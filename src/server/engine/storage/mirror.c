@@ -411,7 +411,7 @@ engine_mirror_check(struct engine *e)
 static bool
 is_on(const struct engine *e)
 {
-	return e->mirror != NULL && e->storage_passed && (engine_features(e) & FEAT_LEVEL_7) != 0;
+	return e->mirror != NULL && e->storage_passed;
 }
 
 static void
@@ -586,8 +586,6 @@ engine_mirror_describe(struct engine *e, Met__Checks *msg)
 	if (m == NULL && e->conf.dir_path != NULL &&
 	    (dev_roles_any(engine_roles(e)) & DEV_ROLE_WAL) != 0)
 		msg->unmirrored = "no drive has the role 'meta'";
-	if (m != NULL && (engine_features(e) & FEAT_LEVEL_7) == 0)
-		msg->unmirrored = "that needs 'dmg system upgrade'";
 	if (!is_on(e) || own == NULL)
 		return;
 	m->why[0] = '\0';

@@ -30,7 +30,7 @@ marks_encode(const struct superblock *sb, struct codec_wr *wr)
 {
 	codec_wr_u64(wr, sb->whole_to);
 	codec_wr_u64(wr, sb->recorded);
-	if ((sb->features & FEAT_HISTORIES) != 0)
+	if ((sb->features & SB_HAS_CHANGED) != 0)
 		codec_wr_u64(wr, sb->changed);
 	codec_wr_varint(wr, sb->mark_nr);
 	for (uint32_t i = 0; i < sb->mark_nr; i++) {
@@ -44,7 +44,7 @@ marks_decode(struct superblock *sb, struct codec_rd *rd)
 {
 	sb->whole_to = codec_rd_u64(rd);
 	sb->recorded = codec_rd_u64(rd);
-	if ((sb->features & FEAT_HISTORIES) != 0)
+	if ((sb->features & SB_HAS_CHANGED) != 0)
 		sb->changed = codec_rd_u64(rd);
 	sb->mark_nr = (uint32_t)codec_rd_varint_max(rd, SB_MARK_MAX);
 	for (uint32_t i = 0; i < sb->mark_nr; i++) {
@@ -104,7 +104,7 @@ body_encode(const struct superblock *sb, struct codec_wr *wr)
 		codec_wr_str(wr, sb->uris[i]);
 	if (sb->features != 0)
 		codec_wr_u64(wr, sb->features);
-	if ((sb->features & FEAT_STORAGE_MARKS) != 0)
+	if ((sb->features & SB_HAS_MARKS) != 0)
 		marks_encode(sb, wr);
 	stamps_encode(sb, wr);
 }
@@ -142,9 +142,10 @@ body_decode(struct superblock *sb, uint32_t version, const uint8_t *buf, size_t 
 		sb->features = codec_rd_u64(&rd);
 	if ((sb->features & ~features_supported()) != 0)
 		return -DER_DF_INCOMPT;
-	if ((sb->features & FEAT_STORAGE_MARKS) != 0)
+	sb->changed = sb->epoch_ceiling; /* unless it is stored */
+	if ((sb->features & SB_HAS_MARKS) != 0)
 		marks_decode(sb, &rd);
-	if ((sb->features & FEAT_STORAGE_MARKS) != 0 && stamps_decode(sb, &rd) != 0)
+	if ((sb->features & SB_HAS_MARKS) != 0 && stamps_decode(sb, &rd) != 0)
 		return -DER_NOMEM;
 	return codec_rd_end(&rd) != 0 ? -DER_CSUM : 0;
 }
@@ -409,7 +410,7 @@ sb_stamp_set(struct superblock *sb, const struct sb_stamp *stamp)
 	struct sb_stamp *all = sb->stamps;
 	uint32_t i = stamp_pos(all, sb->stamp_nr, stamp->pool, stamp->target);
 
-	if ((sb->features & FEAT_STORAGE_MARKS) == 0 || sb_pool_find(sb, stamp->pool) == NULL)
+	if ((sb->features & SB_HAS_MARKS) == 0 || sb_pool_find(sb, stamp->pool) == NULL)
 		return 0;
 	if (sb_stamp_find(all, sb->stamp_nr, stamp->pool, stamp->target) == NULL) {
 		all = mem_realloc(all, sb->stamp_nr + 1, sizeof(*all));

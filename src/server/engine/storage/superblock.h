@@ -51,10 +51,10 @@ struct superblock {
 	char uris[SB_URI_MAX][RPC_URI_MAX]; /* replicas of the management service */
 	uint32_t uri_nr;
 	uint64_t features; /* of the system (proto/feature.h) */
-	/* stored only with FEAT_STORAGE_MARKS (marks.c) */
-	uint64_t whole_to; /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
-	uint64_t recorded; /* as in Mgmt.StorageReport */
-	uint64_t changed;  /* the first ceiling after a user's last write; FEAT_HISTORIES */
+	/* stored only with SB_HAS_MARKS (marks.c) */
+	uint64_t whole_to;                 /* as in Mgmt.JoinReq; 0: it follows from the ceiling */
+	uint64_t recorded;                 /* as in Mgmt.StorageReport */
+	uint64_t changed;                  /* the first ceiling after a user's last write */
 	struct sb_mark marks[SB_MARK_MAX]; /* of the ranks with a replica */
 	uint32_t mark_nr;
 	struct sb_stamp *stamps; /* by pool and target */

@@ -6,7 +6,7 @@
  *	body:	uuid 16 | system uuid 16 | system name str | rank 4 | target_nr 4 | epoch_ceiling 8
  *		| v pool_nr, (uuid 16, scm 8, nvme 8, data_thresh 4) each | v uri_nr, str each
  *		| features 8 (not in version 1)
- *		| with FEAT_STORAGE_MARKS: whole_to 8, recorded 8, changed 8 (with FEAT_HISTORIES),
+ *		| with SB_HAS_MARKS: whole_to 8, recorded 8, changed 8 (with SB_HAS_CHANGED),
  *		  v mark_nr, (rank 4, mark 8) each,
  *		  and up to the end as many stamps as fit: (v pool index, v target, v stamp) each
  *
@@ -16,6 +16,10 @@
 #define SERVER_SUPERBLOCK_FORMAT_H
 
 #define SB_MAGIC 0x31424e4745534f44ull /* "DOSEGNB1" */
+
+/* Bits of the features that show which fields follow. Storage has both once it has joined. */
+#define SB_HAS_MARKS   (1ull << 13)
+#define SB_HAS_CHANGED (1ull << 17)
 
 enum {
 	SB_VERSION = 3,
@@ -28,7 +32,7 @@ enum {
 
 enum sb_flags {
 	SB_TWICE = 1, /* what was acknowledged is in both slots; earlier versions: in one of them */
-	SB_CLOSED = 2, /* with FEAT_LAST_COPIES: an orderly stop wrote this, after all shards */
+	SB_CLOSED = 2, /*  an orderly stop wrote this, after all shards */
 };
 
 #endif

@@ -65,7 +65,7 @@ round_trip(void *arg)
 	sb_pool_del(sb, pool.uuid);
 	assert_true(sb_set_uris(sb, uris, 3));
 	assert_false(sb_set_uris(sb, uris, 3));
-	sb->features = FEAT_NEGOTIATION | FEAT_STORAGE_MARKS;
+	sb->features = SB_HAS_MARKS;
 	sb->whole_to = 11;
 	sb->recorded = 12;
 	sb->marks[0] = (struct sb_mark){.rank = 0, .mark = 13};

@@ -18,6 +18,7 @@
 
 #include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/state/prop.h"
@@ -138,7 +139,7 @@ time_advance(struct state *st, uint64_t now_ms)
 	enum { GAP_MAX_MS = ST_SESSION_LIFE_MS / 6 };
 	struct list *pos;
 
-	if ((st->features & FEAT_SYSTEM_TIME) != 0 && now_ms - st->now_ms > GAP_MAX_MS)
+	if (!old_system_rule(st, OLD_PLAIN_AGES) && now_ms - st->now_ms > GAP_MAX_MS)
 		list_for_each (pos, &st->session_lru)
 			list_entry(pos, struct st_session, link)->last_ms +=
 			    now_ms - st->now_ms - GAP_MAX_MS;
@@ -168,7 +169,8 @@ apply_and_record(struct ap *a)
 	const ProtobufCBinaryData *packed = &a->cmd->change;
 	History__Entry *entry =
 	    packed->len > 0 ? history__entry__unpack(NULL, packed->len, packed->data) : NULL;
-	int rc = apply_fns[a->cmd->kind](a);
+	apply_fn fn = apply_fns[a->cmd->kind];
+	int rc = state_needs_conversion(a->st) ? old_apply(a, fn) : fn(a);
 
 	if (entry == NULL)
 		return rc;

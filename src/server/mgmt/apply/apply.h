@@ -116,6 +116,7 @@ int apply_sys_changed(struct ap *a);
 
 int apply_sys_upgrade(struct ap *a);
 int apply_pool_upgrade(struct ap *a);
+void ap_pool_enable(struct state *st, struct st_pool *pool, uint64_t features);
 
 /* --- apply_marks.c --- */
 

@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 
 static int
@@ -72,7 +73,7 @@ change_attrs(struct ap *a, struct blob *list, enum attrs_op op)
 
 	if (list == NULL)
 		return -DER_NONEXIST;
-	if (op == ATTRS_DEL && (a->st->features & FEAT_API_RESULTS) == 0)
+	if (op == ATTRS_DEL && old_system_rule(a->st, OLD_STRICT_RESULTS))
 		op = ATTRS_DEL_ALL;
 	REQ(Mgmt__AttrReq, mgmt__attr_req);
 	rc = attrs_change(list, req->attrs, req->n_attrs, op);

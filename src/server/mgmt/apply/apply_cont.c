@@ -323,8 +323,7 @@ apply_cont_close(struct ap *a)
 		return 0; /* gone already */
 	if (h->cont == NULL)
 		return -DER_NO_HDL;
-	if ((h->flags & DAOS_COO_RO_MDSTATS) == 0 &&
-	    ((h->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 || (a->st->features & FEAT_API_RESULTS)))
+	if ((h->flags & DAOS_COO_RO_MDSTATS) == 0)
 		h->cont->modify_hlc = a->cmd->now_hlc;
 	state_handle_free(a->st, h);
 	return 0;

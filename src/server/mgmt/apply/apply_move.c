@@ -8,6 +8,7 @@
 
 #include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_bypass.h"
@@ -68,8 +69,7 @@ static int
 retire(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
 	bool yes = op == TARGETS_EXCLUDE || op == TARGETS_DRAIN;
-	/* The snapshots of releases without that feature do not tell it from a drain. */
-	bool excluded = op == TARGETS_EXCLUDE && (st->features & FEAT_LAST_COPIES) != 0;
+	bool excluded = op == TARGETS_EXCLUDE && !old_system_rule(st, OLD_NO_OLDER_COPIES);
 
 	if (!yes)
 		retake(pool, &(struct target_set){.ranks = set->ranks, .rank_nr = set->rank_nr});
@@ -315,7 +315,7 @@ apply_move_step(struct ap *a)
 		pool->move.rec_nr = step->rec_nr;
 		pool->move.bytes = step->bytes;
 	}
-	if (step->width > pool->move.goal_width && (pool->features & FEAT_PARTIAL_REBUILD) != 0)
+	if (step->width > pool->move.goal_width)
 		pool->move.goal_width = step->width;
 	state_move_step(a->st, pool, step->phase, step->copied_to);
 	return 0;

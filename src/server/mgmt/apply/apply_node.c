@@ -55,7 +55,7 @@ apply_node_expire(struct ap *a)
 	while ((node = state_node(a->st, uuid)) != NULL) {
 		struct st_handle *h = node->handles.v[node->handles.nr - 1];
 
-		h->lapsed = (h->pool->features & FEAT_FENCING) != 0;
+		h->lapsed = true;
 		state_handle_release(a->st, h, node);
 	}
 	return 0;

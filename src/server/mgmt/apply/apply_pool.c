@@ -308,7 +308,7 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	h->opened_ms = a->cmd->now_ms;
 	h->features = a->cmd->features;
 	ap_handle_take_cred(h, req->cred);
-	if ((a->st->features & FEAT_USAGE) != 0 && req->job[0] != '\0')
+	if (req->job[0] != '\0')
 		h->job = must(mem_strndup(req->job, HANDLE_JOB_MAX));
 	state_handle_link(a->st, h);
 	ap_handle_lease(a, h);
@@ -345,8 +345,6 @@ apply_pool_disconnect(struct ap *a)
 	if (h->cont != NULL)
 		return -DER_NO_HDL;
 	if (!list_empty(&h->children)) { /* opened through copies of the handle */
-		if ((a->st->features & FEAT_API_RESULTS) == 0)
-			return -DER_BUSY;
 		h->pool->revoked_at = ++a->st->sys_version;
 		ap_reply_rep(a, 1, NULL);
 	}
@@ -422,8 +420,7 @@ pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
 		state_pool_set_label(a->st, pool, label->str);
 	/* what engines need to know goes to them like a new map */
 	if (rc == 0 && (prop_for_engines(req->props, req->n_props) ||
-			((a->st->features & FEAT_ABSENCES) != 0 &&
-			 prop_find(req->props, req->n_props, DAOS_PROP_PO_SPACE_RB) != NULL)))
+			prop_find(req->props, req->n_props, DAOS_PROP_PO_SPACE_RB) != NULL))
 		pool->changed_at = ++a->st->sys_version;
 	return rc;
 }

@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_move.h"
 
 int
@@ -103,7 +104,7 @@ unopened_keep_down(struct state *st, uint32_t rank, const ProtobufCBinaryData *l
 		uint32_t index = shards[i].index[0] | (uint32_t)shards[i].index[1] << 8;
 		struct st_target *t = pool != NULL ? state_target(pool, rank, index) : NULL;
 
-		if (t != NULL && (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
+		if (t != NULL && !old_pool_rule(pool, OLD_NO_GROUPS) &&
 		    t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN && !st_target_blank(t))
 			state_target_failed(st, pool, t, 0);
 	}
@@ -314,6 +315,9 @@ apply_replica_del(struct ap *a)
 	if (rank == NULL)
 		return 0;
 	rank->raft_id = 0;
+	/* Otherwise the first rank gets that id back whenever it joins, as it does in release 7. */
+	if (a->args.raft_id == a->st->boot_raft_id && (a->st->features & FEAT_LEVEL_8) != 0)
+		a->st->boot_uri[0] = '\0';
 	a->st->sys_version++;
 	return 0;
 }

@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_move.h"
-#include "server/mgmt/older_pools/stalled.h"
 #include "server/mgmt/state/pool_size.h"
 
 static bool
@@ -114,17 +113,11 @@ roomless_judge(struct health *h, const struct st_pool *pool, const struct st_tar
 			    .pool = pool,
 			    .ranks = &t->rank,
 			    .rank_nr = 1};
-	const struct beat *b = ms_beat(h->mgmt, t->rank, false);
 	struct tiers share = tiers_times(pool->size, state_rank(h->st, t->rank)->target_nr);
 	char scm[BYTES_STR_LEN], nvme[BYTES_STR_LEN];
 
-	if (b == NULL || !serves(h, t->rank) || health_rank(h, t->rank)->engine == NULL ||
-	    health_shard(h, pool, t) != NULL)
-		return;
-	/* The target counts as failed only after an upgrade of the system. */
-	if (!st_target_failed(t) && (h->st->features & FEAT_ABSENCES) != 0)
-		return;
-	if (!st_target_failed(t) && b->scm_free >= share.scm && b->nvme_free >= share.nvme)
+	if (!st_target_failed(t) || !serves(h, t->rank) ||
+	    health_rank(h, t->rank)->engine == NULL || health_shard(h, pool, t) != NULL)
 		return;
 	f.text =
 	    health_text(h,
@@ -170,14 +163,6 @@ ranks_too_full(struct health *h, const struct st_pool *pool,
 	return nr;
 }
 
-static const char *
-upgrade_hint(const struct st_pool *pool)
-{
-	return (pool->features & FEAT_LEAN_RESYNC) != 0
-		   ? ""
-		   : " After 'dmg pool upgrade', erasure-coded data needs less room for it.";
-}
-
 static void
 too_full_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 {
@@ -189,9 +174,8 @@ too_full_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 	f->text = health_text(
 	    h,
 	    "%s no room for the resync of pool %s, which stays degraded. Delete data, or enlarge "
-	    "the pool. The resync then goes on by itself.%s",
-	    findings_of_ranks(h->findings, f->ranks, f->rank_nr, "has", "have"), name,
-	    upgrade_hint(pool));
+	    "the pool. The resync then goes on by itself.",
+	    findings_of_ranks(h->findings, f->ranks, f->rank_nr, "has", "have"), name);
 	f->command = health_text(h, "dmg pool resize %s --size=SIZE", name);
 }
 
@@ -210,9 +194,8 @@ full_repairs_judge(struct health *h, const struct st_pool *pool)
 	f.text =
 	    health_text(h,
 			"%s no room to repair corrupt objects of pool %s, which lack redundancy. "
-			"Delete data, or enlarge the pool. The repair then goes on by itself.%s",
-			findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"), name,
-			upgrade_hint(pool));
+			"Delete data, or enlarge the pool. The repair then goes on by itself.",
+			findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"), name);
 	f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
 	health_add(h, &f);
 }
@@ -269,8 +252,6 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		corrupt |= corrupt_judge(h, pool, t);
 	}
 	full_repairs_judge(h, pool);
-	if (older_health(h, pool))
-		return;
 	if (pool->move.status != 0) {
 		f.kind = "rebuild_failed";
 		f.severity = HEALTH_CRITICAL;

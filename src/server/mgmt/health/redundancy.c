@@ -61,11 +61,7 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 	f.ranks = h->scratch;
 	list = health_ranks_text(h, f.ranks, f.rank_nr);
 	f.command = health_text(h, "dmg pool rebuild start %s", name);
-	if (!state_may_leave(h->st, pool) && (pool->features & FEAT_PARTIAL_REBUILD) == 0) {
-		why = "too many ranks are down for its layout version. Start them, or upgrade the "
-		      "pool";
-		f.command = health_start_command(h, f.ranks, f.rank_nr);
-	} else if (!state_may_leave(h->st, pool)) {
+	if (!state_may_leave(h->st, pool)) {
 		why = "too few ranks are left to take the data. Start the others, or add some";
 		f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
 	} else if (!ms_heals_itself(pool)) {

@@ -38,24 +38,21 @@ void
 health_pool_upgrade(struct health *h, const struct st_pool *pool)
 {
 	uint64_t lacking = features_of(FEATURE_OF_POOL) & ~pool->features;
-	bool unsafe = (lacking & FEAT_FENCING) != 0;
-	char text[FEATURES_TEXT_LEN];
 	const char *name;
 
 	if (lacking == 0)
 		return;
 	name = health_pool_name(h, pool);
 	health_add(
-	    h, &(struct finding){
-		   .kind = "pool_not_upgraded",
-		   .severity = unsafe ? HEALTH_WARNING : HEALTH_NOTICE,
-		   .pool = pool,
-		   .text = health_text(h, "Pool %s lacks %s.%s", name, features_text(lacking, text),
-				       unsafe ? " A client node that pauses or is cut off can "
-						"overwrite what others have written."
-					      : ""),
-		   .command = health_text(h, "dmg pool upgrade %s", name),
-	       });
+	    h,
+	    &(struct finding){
+		.kind = "pool_not_upgraded",
+		.severity = HEALTH_NOTICE,
+		.pool = pool,
+		.text = health_text(
+		    h, "Pool %s does not use the features of release " RELEASE_NAME " yet.", name),
+		.command = health_text(h, "dmg pool upgrade %s", name),
+	    });
 }
 
 void

@@ -14,14 +14,8 @@ enum { MERGE_MS = 60000 }; /* equal requests without an id of their own share an
 struct ms_change {
 	struct change_record record;
 	uint8_t packed[RECORD_PACKED_MAX];
-	bool enabled, attached;
+	bool attached;
 };
-
-static bool
-is_enabled(const struct mgmt *mgmt)
-{
-	return (mgmt->st->features & FEAT_CHANGE_HISTORY) != 0;
-}
 
 static void
 stamp(struct mgmt *mgmt, struct change_record *r, const Mgmt__CmdId *id)
@@ -63,7 +57,7 @@ ms_history_attach(struct ms_req *req, Ms__Cmd *cmd)
 {
 	struct ms_change *c = req->change;
 
-	if (c == NULL || !c->enabled)
+	if (c == NULL)
 		return;
 	entry_attach(cmd, &c->record.msg, c->packed);
 	c->attached = true;
@@ -77,8 +71,7 @@ ms_history_commit(struct mgmt *mgmt, const Ms__Cmd *cmd, struct change_record *r
 	int rc;
 
 	stamp(mgmt, r, NULL);
-	if (is_enabled(mgmt))
-		entry_attach(&with_entry, &r->msg, packed);
+	entry_attach(&with_entry, &r->msg, packed);
 	rc = ms_commit(mgmt, &with_entry, NULL);
 	if (rc == 0)
 		record_log(r);
@@ -100,7 +93,7 @@ change_end(struct mgmt *mgmt, struct ms_req *req, struct ms_change *c, int rc)
 	if (rc == -DER_NOTLEADER || rc == -DER_AGAIN || rc == -DER_SHUTDOWN)
 		return rc;
 	c->record.msg.status = rc;
-	if (c->enabled && !c->attached) {
+	if (!c->attached) {
 		if (state_result_known(mgmt->st, id_of(req)) ||
 		    state_history_has(mgmt->st, &c->record.msg))
 			return rc;
@@ -118,7 +111,6 @@ ms_history_handle(struct mgmt *mgmt, struct ms_req *req)
 	bool described = history_describe(mgmt->st, req, &c.record);
 	int rc;
 
-	c.enabled = is_enabled(mgmt);
 	c.attached = false;
 	if (described) {
 		stamp(mgmt, &c.record, id_of(req));

@@ -43,12 +43,6 @@
 
 enum { RECORD_EVERY_MS = 2000, TEST_EVERY_MS = 2000 };
 
-static bool
-is_enabled(const struct mgmt *mgmt)
-{
-	return (mgmt->st->features & FEAT_STORAGE_MARKS) != 0;
-}
-
 /* NULL: there is no memory, or without `make` nothing is known. */
 static struct rank_storage *
 storage_of(struct mgmt *mgmt, uint32_t rank, bool make)
@@ -209,8 +203,8 @@ ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	struct rank_storage *s;
 	enum storage_age age;
 
-	if (!is_enabled(mgmt) || report == NULL || rank == NULL ||
-	    rank->incarnation != msg->incarnation || rank->state == SYS_ST_ADMIN_EXCLUDED)
+	if (report == NULL || rank == NULL || rank->incarnation != msg->incarnation ||
+	    rank->state == SYS_ST_ADMIN_EXCLUDED)
 		return 0;
 	s = storage_of(mgmt, rank->rank, true);
 	if (s == NULL)
@@ -241,7 +235,7 @@ ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t rank_nr)
 		Mgmt__StorageMarks msg;
 		uint32_t ranks[RNODE_SERVERS_MAX];
 		uint64_t marks[RNODE_SERVERS_MAX];
-	} *m = is_enabled(mgmt) ? arena_alloc(a, sizeof(*m)) : NULL;
+	} *m = arena_alloc(a, sizeof(*m));
 	size_t nr = 0;
 
 	if (m == NULL)
@@ -341,8 +335,8 @@ static bool
 is_accepted(struct mgmt *mgmt, const struct st_rank *rank)
 {
 	return (rank->mark_flags & MARK_ACCEPTED) != 0 ||
-	       ((mgmt->st->features & FEAT_HISTORIES) != 0 && rank->diverged_at != 0 &&
-		rank->parted_at == 0 && cost_from(mgmt, rank->rank, 1) == 0);
+	       (rank->diverged_at != 0 && rank->parted_at == 0 &&
+		cost_from(mgmt, rank->rank, 1) == 0);
 }
 
 static bool
@@ -411,10 +405,6 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	cost = ms_storage_cost(mgmt, rank_nr);
 	if (cost != 0 && !is_accepted(mgmt, rank))
 		return 0;
-	if (cost != 0 && (mgmt->st->features & FEAT_LAST_COPIES) == 0) {
-		out->verdict = OUTDATED_KEEP;
-		return ms_confirm(mgmt, false) == 0 ? 0 : -DER_NOTLEADER;
-	}
 	/* The engine with the newer storage may be running elsewhere. */
 	if (rank->incarnation != msg->incarnation && !ms_rank_gone(mgmt, rank_nr))
 		return 0;
@@ -499,7 +489,7 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 	enum storage_age age;
 	int rc;
 
-	if (!is_enabled(mgmt) || msg->storage == NULL)
+	if (msg->storage == NULL)
 		return 0;
 	s = storage_of(mgmt, rank_nr, true);
 	if (s == NULL)

@@ -147,7 +147,7 @@ place_cost(struct mgmt *mgmt, const struct holders *all, const struct st_rank *r
 {
 	enum { LEVEL_NR = 8, DIGIT_BITS = 6 };
 	const struct beat *b = ms_beat(mgmt, rank->rank, false);
-	uint64_t cost = (mgmt->st->features & FEAT_LEVEL_7) != 0 && !b->listed;
+	uint64_t cost = !b->listed;
 
 	for (uint32_t i = 0; i < all->nr; i++) {
 		const char *other = all->v[i]->fault_domain;
@@ -216,8 +216,8 @@ candidate(struct mgmt *mgmt)
 	return candidate_for(mgmt, NULL);
 }
 
-static int co_fn
-drop(struct mgmt *mgmt, uint64_t id)
+int co_fn
+ms_replica_drop(struct mgmt *mgmt, uint64_t id)
 {
 	Ms__Cmd cmd;
 	int rc;
@@ -378,7 +378,7 @@ step_leavers(struct mgmt *mgmt)
 		return -DER_NONEXIST;
 	if (next->rank == self)
 		return mgmt_hand_over(mgmt) ? 0 : -DER_AGAIN;
-	return drop(mgmt, next->raft_id);
+	return ms_replica_drop(mgmt, next->raft_id);
 }
 
 bool
@@ -395,7 +395,7 @@ take_from(struct mgmt *mgmt, const struct st_rank *rank)
 {
 	if (rank->rank == ms_leader_rank(mgmt))
 		return mgmt_hand_over(mgmt) ? 0 : -DER_AGAIN;
-	return drop(mgmt, rank->raft_id);
+	return ms_replica_drop(mgmt, rank->raft_id);
 }
 
 /* The rank for this one's replica, if any costs less than that. */
@@ -503,12 +503,12 @@ step(struct mgmt *mgmt)
 		if (rank == NULL) { /* the first replica's rank is known when that joins */
 			if (s->id == mgmt->st->boot_raft_id)
 				continue;
-			return drop(mgmt, s->id);
+			return ms_replica_drop(mgmt, s->id);
 		}
 		if (s->role != RNODE_VOTER)
-			return drop(mgmt, s->id);
+			return ms_replica_drop(mgmt, s->id);
 		if (was_replaced(mgmt, rank))
-			return drop(mgmt, s->id);
+			return ms_replica_drop(mgmt, s->id);
 		if (is_lost(mgmt, rank))
 			lost_id = s->id;
 		if (ms_rank_alive(mgmt, rank) && silent_long(mgmt, s)) {
@@ -516,7 +516,7 @@ step(struct mgmt *mgmt)
 
 			if (!is_running(mgmt, rank_nr)) {
 				note_failure(mgmt, rank_nr);
-				return drop(mgmt, s->id);
+				return ms_replica_drop(mgmt, s->id);
 			}
 		}
 	}
@@ -524,11 +524,11 @@ step(struct mgmt *mgmt)
 		const struct st_rank *rank = mgmt->st->ranks[i];
 
 		if (rank->raft_id != 0 && server_find(servers, nr, rank->raft_id) == NULL)
-			return drop(mgmt, rank->raft_id);
+			return ms_replica_drop(mgmt, rank->raft_id);
 	}
 	/* Its successor comes first: if that fails, the lost one may still return and vote. */
 	if (lost_id != 0 && voters % 2 == 0 && voters > ms_replicas_wanted(mgmt))
-		return drop(mgmt, lost_id);
+		return ms_replica_drop(mgmt, lost_id);
 	if ((lost_id != 0 || voters < ms_replicas_wanted(mgmt)) && may_grow(mgmt)) {
 		const struct st_rank *lost =
 		    lost_id != 0 ? state_rank_by_raft_id(mgmt->st, lost_id) : NULL;

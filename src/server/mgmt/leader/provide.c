@@ -16,17 +16,16 @@
 #include "server/mgmt/state/state_move.h"
 
 static bool
-was_refused(const struct mgmt *mgmt, const struct st_target *t)
+was_refused(const struct st_target *t)
 {
-	return t != NULL && t->part == PART_REPLACEABLE &&
-	       (mgmt->st->features & FEAT_ABSENCES) != 0;
+	return t != NULL && t->part == PART_REPLACEABLE;
 }
 
 bool
 ms_provide_pending(struct mgmt *mgmt, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (was_refused(mgmt, t) && !ms_rank_gone(mgmt, t->rank))
+		if (was_refused(t) && !ms_rank_gone(mgmt, t->rank))
 			return true;
 	return false;
 }
@@ -78,8 +77,7 @@ create(struct mgmt *mgmt, const uuid_t uuid, uint32_t rank)
 		log_every(60000, LOG_LVL_ERR,
 			  "rank %u cannot create its part of pool " UUID_F ": " ERR_F, rank,
 			  UUID_P(uuid), ERR_P(rc));
-	if ((rc != -DER_NOSPACE && rc != -DER_OVERFLOW && rc != -DER_IO) ||
-	    (mgmt->st->features & FEAT_ABSENCES) == 0)
+	if (rc != -DER_NOSPACE && rc != -DER_OVERFLOW && rc != -DER_IO)
 		return false;
 	for (uint32_t i = 0; (t = target_find(mgmt, uuid, rank, i)) != NULL; i++)
 		if (t->part == PART_BLANK)
@@ -96,15 +94,14 @@ ms_provide(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer,
 
 	if (answer->rc == -DER_NONEXIST) {
 		t = target_find(mgmt, pool, answer->rank, 0);
-		if (was_refused(mgmt, t)
-			? retry
-			: t != NULL && t->part == PART_BLANK && t->state != TGT_ST_DOWN)
+		if (was_refused(t) ? retry
+				   : t != NULL && t->part == PART_BLANK && t->state != TGT_ST_DOWN)
 			changed = create(mgmt, pool, answer->rank);
 	}
 	/* The answer lists only the targets whose part is in service. */
 	for (size_t i = 0; rep != NULL && i < rep->n_targets; i++) {
 		t = target_find(mgmt, pool, answer->rank, rep->targets[i]->index);
-		if (was_refused(mgmt, t) && !ms_snap_blocks(mgmt, answer->rank, true))
+		if (was_refused(t) && !ms_snap_blocks(mgmt, answer->rank, true))
 			changed |= target_commit(mgmt, pool, t, 0, 0);
 	}
 	if (changed)

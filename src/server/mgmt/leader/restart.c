@@ -73,7 +73,7 @@ ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	uint64_t now = xs_now_fresh_ns(mgmt->xs);
 	struct beat *b = ms_beat(mgmt, rank->rank, false);
 
-	if ((mgmt->st->features & FEAT_LAST_COPIES) == 0 || rank->incarnation == msg->incarnation)
+	if (rank->incarnation == msg->incarnation)
 		return 0;
 	if (mgmt->watch_epoch != mgmt->epoch || b == NULL)
 		return -DER_AGAIN; /* a new leader is about to forget all that it has heard */

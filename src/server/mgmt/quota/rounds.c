@@ -110,7 +110,7 @@ round_hurry(struct mgmt *mgmt, struct ledger *l)
 uint64_t
 ms_usage_round(struct mgmt *mgmt, const struct st_rank *rank)
 {
-	struct ledger *l = (mgmt->st->features & FEAT_USAGE) != 0 ? ledger_of(mgmt) : NULL;
+	struct ledger *l = ledger_of(mgmt);
 	const struct ledger_rank *r;
 
 	if (l == NULL)

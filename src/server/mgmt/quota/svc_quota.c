@@ -86,8 +86,6 @@ svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
 
 	if (rc != 0)
 		return rc;
-	if ((pool->features & FEAT_QUOTAS) == 0)
-		return -DER_NOTSUPPORTED;
 	if (rep == NULL || l == NULL)
 		return -DER_NOMEM;
 	if (msg->limit->kind == QUOTA_PROJECT && msg->limit->project == 0)

@@ -92,8 +92,7 @@ account_row(struct listing *s, const struct st_cont *cont, const struct st_limit
 	u->destroyed = st_cont_is_destroyed(cont);
 	u->cont_label = u->destroyed ? "" : (char *)cont->label;
 	u->snapshot_nr = cont->snap_nr;
-	u->has_files = posix && (cont->pool->features & FEAT_QUOTAS) != 0 &&
-		       (whole == NULL || whole->uncounted_nr == 0);
+	u->has_files = posix && (whole == NULL || whole->uncounted_nr == 0);
 	if (a != NULL) {
 		u->bytes = a->own.used[QUOTA_BYTES];
 		u->scm_bytes = a->scm_bytes < u->bytes ? a->scm_bytes : u->bytes;
@@ -159,7 +158,7 @@ owners_list(struct listing *s, const struct st_pool *pool, struct charged *all, 
 		limit += c >= 0;
 		if (u == NULL)
 			return;
-		u->has_files = (pool->features & FEAT_QUOTAS) != 0;
+		u->has_files = true;
 		for (; i < nr && strcmp(all[i].names[which], name) == 0; i++) {
 			u->bytes += all[i].usage->bytes;
 			u->scm_bytes += all[i].usage->scm_bytes;

@@ -452,9 +452,8 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct rebirth *
 		cont->wide = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 		cont->oid_next +=
 		    cont->oid_next < UINT64_MAX - OID_LEAP ? OID_LEAP : UINT64_MAX - cont->oid_next;
-		if ((pool->features & FEAT_QUOTAS) != 0)
-			cont->limits.last_project =
-			    (cont->limits.last_project + PROJECT_LEAP) % PROJECT_MAX;
+		cont->limits.last_project =
+		    (cont->limits.last_project + PROJECT_LEAP) % PROJECT_MAX;
 		if (cont->snaps_at != 0)
 			cont->snaps_at = st->sys_version;
 	}

@@ -118,8 +118,6 @@ svc_loss_parted(struct mgmt *mgmt, struct ms_req *req)
 	Ms__Cmd cmd;
 	int rc;
 
-	if ((mgmt->st->features & FEAT_HISTORIES) == 0)
-		return -DER_NOTSUPPORTED;
 	if (msg->pool.len != sizeof(uuid_t) || msg->cont.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_LOSS_PARTED);
@@ -190,8 +188,6 @@ reset_commit(struct mgmt *mgmt, const struct st_handle *h, const Mgmt__LossReset
 	Ms__Cmd cmd;
 	int rc;
 
-	if ((mgmt->st->features & FEAT_LOSS_RESET) == 0)
-		return -DER_NOTSUPPORTED;
 	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0 || (h->flags & DAOS_COO_EX) == 0)
 		return -DER_NO_PERM;
 	if ((msg->scopes != 0 && msg->epoch == 0) || msg->scopes > RESET_ALL)
@@ -237,7 +233,7 @@ svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
 	}
 	rep->loss_ver = h->cont->loss_ver;
 	rep->map_version = h->pool->map_version;
-	rep->enabled = (mgmt->st->features & FEAT_LOSS_RESET) != 0;
+	rep->enabled = true;
 	req->reply = &rep->base;
 	return (msg->scopes & rep->pending) != 0 || msg->n_program_objects > 0
 		   ? reset_commit(mgmt, h, msg)

@@ -60,8 +60,7 @@ racks_default(const struct state *st, struct arena *a, const uint32_t *ranks, si
 
 	if (props == NULL || on == NULL)
 		return -DER_NOMEM;
-	if ((st->features & FEAT_LEVEL_7) == 0 ||
-	    prop_find(msg->props, msg->n_props, PROP_PO_BY_RACKS) != NULL ||
+	if (prop_find(msg->props, msg->n_props, PROP_PO_BY_RACKS) != NULL ||
 	    racks_count(st, a, ranks, rank_nr) < 2)
 		return 0;
 	mgmt__prop__init(on);

@@ -117,8 +117,7 @@ user_bits(struct mgmt *mgmt, const struct st_handle *h)
 {
 	while (h->up != NULL)
 		h = h->up;
-	if ((mgmt->st->features & FEAT_JOB_LIMITS) != 0 && h->user != NULL &&
-	    strcmp(h->user, "root@") == 0)
+	if (h->user != NULL && strcmp(h->user, "root@") == 0)
 		return ms_names_note(mgmt, h) | CAP_CALLERS;
 	return ms_names_note(mgmt, h);
 }
@@ -127,7 +126,6 @@ static uint64_t
 atime_bit(const struct st_handle *h)
 {
 	bool has_atimes =
-	    (h->pool->features & FEAT_ATIMES) != 0 &&
 	    prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
 
 	return (h->rights & (has_atimes ? CAP_READ | CAP_WRITE : CAP_WRITE)) != 0 ? CAP_ATIME : 0;
@@ -139,8 +137,7 @@ ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 {
 	struct capability cap = {
 	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
-		      atime_bit(h) | user_bits(mgmt, h) |
-		      ((mgmt->st->features & FEAT_CALLER_JOBS) != 0 ? CAP_JOBS : 0),
+		      atime_bit(h) | user_bits(mgmt, h) | CAP_JOBS,
 	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
 	    .generation = mgmt->st->sys_version,
 	};
@@ -219,9 +216,6 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		}
 		if (p->type == DAOS_PROP_CO_STATUS)
 			continue; /* a new one is healthy */
-		if (p->type == DAOS_PROP_CO_CSUM_CHUNK_SIZE && p->num < CSUM_CHUNK_MIN &&
-		    (ph->pool->features & FEAT_SMALL_CHUNKS) == 0)
-			return -DER_NOTSUPPORTED;
 		if (p->type == DAOS_PROP_CO_ENCRYPT && p->num != DAOS_PROP_CO_ENCRYPT_OFF)
 			p->num = PROP_ENCRYPT_KEPT;
 		if (p->type == DAOS_PROP_CO_ALLOCED_OID && p->num > 0)
@@ -238,10 +232,8 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 	rc = prop_complete(props, nr, true, &ph->pool->props, ret_props);
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
-	if (rc == 0 && (ph->pool->features & FEAT_WIDE_FILES) != 0)
-		rc = prop_set_num(ret_props, DAOS_PROP_CO_OBJ_VERSION,
-				  (ph->pool->features & FEAT_PLACEMENT) != 0 ? PLACE_2_OBJ_VERSION
-									     : SUMMARY_OBJ_VERSION);
+	if (rc == 0)
+		rc = prop_set_num(ret_props, DAOS_PROP_CO_OBJ_VERSION, PLACE_2_OBJ_VERSION);
 	if (rc == 0)
 		rc = prop_set_num(
 		    ret_props, DAOS_PROP_CO_STATUS,
@@ -703,8 +695,7 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 	cmd.cont.data = cont;
 	cmd.cont.len = sizeof(cont);
 	cmd_args_set(&cmd, (struct cmd_args){.oid_nr = msg->nr});
-	if ((mgmt->st->features & FEAT_LOSS_RESET) != 0 &&
-	    prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
+	if (prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
 		cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};
 	rc = ms_commit(mgmt, &cmd, &rep);
 	if (rc == 0) {

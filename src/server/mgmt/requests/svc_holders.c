@@ -30,8 +30,7 @@ may_store_idle(struct mgmt *mgmt)
 {
 	const uint64_t each_ns = 20000000, burst_ns = 1000 * each_ns, now_ns = xs_now_ns(mgmt->xs);
 
-	if ((mgmt->st->features & FEAT_HOLDER_REPORTS) == 0 ||
-	    mgmt->idle_paid_ns > now_ns + burst_ns)
+	if (mgmt->idle_paid_ns > now_ns + burst_ns)
 		return false;
 	mgmt->idle_paid_ns = (mgmt->idle_paid_ns > now_ns ? mgmt->idle_paid_ns : now_ns) + each_ns;
 	return true;
@@ -130,8 +129,7 @@ has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t
 	bool reported = has_reported(mgmt, session);
 	uint64_t heard_ns = reported ? report->heard_ns : mgmt->lead_since_ns;
 
-	if (map_ver == 0 || (mgmt->st->features & FEAT_HOLDER_REPORTS) == 0 ||
-	    (session_of_uuid(session->uuid) & SESSION_UNREPORTED) != 0 ||
+	if (map_ver == 0 || (session_of_uuid(session->uuid) & SESSION_UNREPORTED) != 0 ||
 	    mgmt->watch_epoch != mgmt->epoch)
 		return false;
 	return (session->idle && !report->storing) ||
@@ -154,8 +152,7 @@ ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_m
 	Ms__Cmd now;
 
 	ms_cmd_start(mgmt, &now, 0);
-	if ((cont->pool->features & FEAT_DELEGATIONS) != 0 &&
-	    now.now_ms > cont->pool->unsettled_ms + SETTLED_MS)
+	if (now.now_ms > cont->pool->unsettled_ms + SETTLED_MS)
 		return 0;
 	list_for_each (pos, &cont->sessions) {
 		const struct st_handle *h = list_entry(pos, const struct st_handle, link);

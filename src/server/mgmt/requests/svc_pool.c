@@ -183,8 +183,6 @@ size_asked(const struct state *st, const uint32_t *ranks, size_t nr, const Mgmt_
 	for (size_t i = 0; i < nr; i++) {
 		const struct st_rank *rank = state_rank(st, ranks[i]);
 
-		if (rank->target_nr != first_nr && (st->features & FEAT_LEVEL_7) == 0)
-			return -DER_MISMATCH;
 		target_nr += rank->target_nr;
 		has_nvme &= rank->nvme_total != 0;
 	}
@@ -213,8 +211,6 @@ choose_sizes(struct mgmt *mgmt, const uint32_t *ranks, size_t nr, Mgmt__PoolCrea
 	size = tiers_round(size);
 	if (size.scm > MS_SCM_MAX || size.nvme > MS_NVME_MAX)
 		return fits_ranks(mgmt, ranks, nr, size) ? -DER_REC2BIG : -DER_NOSPACE;
-	if (size.nvme > MS_NVME_SMALL_MAX && (mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
-		return fits_ranks(mgmt, ranks, nr, size) ? -DER_NOTSUPPORTED : -DER_NOSPACE;
 	share = tiers_times(size, state_rank(mgmt->st, ranks[0])->target_nr);
 	msg->scm_bytes = share.scm;
 	msg->nvme_bytes = share.nvme;
@@ -913,11 +909,6 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
-	if (msg->release == NULL && msg->node.len == 0 && msg->cred != NULL)
-		log_every(60000, LOG_LVL_WARN,
-			  "a client on %s has no agent's lease. If it is of release " RELEASE_FIRST
-			  ", it cannot work with release " RELEASE_NAME "; upgrade it",
-			  msg->cred->machine);
 	ms_client_clock_heard(mgmt, msg->cred);
 	rc = connect_rights(pool, msg, &rights);
 	if (rc == 0)

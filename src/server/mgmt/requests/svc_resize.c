@@ -126,10 +126,6 @@ choose_sizes(struct resize *r, const Mgmt__PoolResizeReq *msg)
 	r->size = tiers_round(r->size);
 	if (rc == 0)
 		rc = check_tier(r, "SCM", r->was.scm, r->size.scm, MS_SCM_MAX);
-	if (rc == 0 && r->size.nvme > MS_NVME_SMALL_MAX &&
-	    (r->mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
-		return refuse(r, -DER_NOTSUPPORTED,
-			      "a target can have 8 TiB of NVMe until you run 'dmg system upgrade'");
 	if (rc == 0)
 		rc = check_tier(r, "NVMe", r->was.nvme, r->size.nvme, MS_NVME_MAX);
 	if (rc == 0) {
@@ -285,8 +281,6 @@ svc_pool_resize(struct mgmt *mgmt, struct ms_req *req)
 
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
-	if ((pool->features & FEAT_POOL_RESIZE) == 0)
-		return -DER_NOTSUPPORTED;
 	if (rep == NULL)
 		return -DER_NOMEM;
 	rep->reason = arena_alloc(r.arena, REASON_BYTES);

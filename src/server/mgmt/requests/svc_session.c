@@ -40,9 +40,7 @@ static int
 cont_handle_get(struct mgmt *mgmt, const ProtobufCBinaryData *handle, struct st_handle **ret_h)
 {
 	*ret_h = ms_cont_handle(mgmt, handle);
-	if (*ret_h == NULL)
-		return -DER_NO_HDL;
-	return ((*ret_h)->pool->features & FEAT_FENCING) != 0 ? 0 : -DER_NOTSUPPORTED;
+	return *ret_h != NULL ? 0 : -DER_NO_HDL;
 }
 
 int co_fn

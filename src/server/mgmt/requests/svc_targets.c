@@ -80,7 +80,7 @@ extends_anyway(const struct change *c, const struct st_pool *pool)
 {
 	if (c->msg->op == TARGETS_REINTEGRATE)
 		return state_move_may_rejoin(pool);
-	return c->msg->op == TARGETS_EXTEND && (pool->features & FEAT_PARTIAL_REBUILD) != 0;
+	return c->msg->op == TARGETS_EXTEND;
 }
 
 static int
@@ -169,13 +169,6 @@ check_new_ranks(struct change *c, const struct st_pool *pool)
 		if (t != NULL && t->role != TGT_ROLE_NEW && t->part != PART_RELEASED)
 			return refuse(c, -DER_ALREADY, "rank %u is in this pool already",
 				      rank->rank);
-		if (rank->target_nr != state_pool_first_nr(pool) &&
-		    (pool->features & FEAT_LEVEL_7) == 0)
-			return refuse(c, -DER_INVAL,
-				      "rank %u has %u targets, the pool's ranks have %u; run 'dmg "
-				      "pool upgrade %s' first",
-				      rank->rank, rank->target_nr, state_pool_first_nr(pool),
-				      c->msg->pool);
 	}
 	return 0;
 }
@@ -219,8 +212,6 @@ check_parts(struct change *c, const struct st_pool *pool)
 static int
 check_release(struct change *c, const struct st_pool *pool)
 {
-	if ((c->mgmt->st->features & FEAT_LEVEL_7) == 0)
-		return refuse(c, -DER_NOTSUPPORTED, "run 'dmg system upgrade' first");
 	if (c->set.index_nr != 0)
 		return refuse(c, -DER_INVAL, "only a whole rank can give its space back");
 	for (uint32_t i = 0; i < c->set.rank_nr; i++)
@@ -479,15 +470,13 @@ static int co_fn
 leave_now(struct change *c)
 {
 	const struct st_pool *pool = pool_of(c);
-	bool partly = pool != NULL && (pool->features & FEAT_PARTIAL_REBUILD) != 0;
 	int rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
 
 	if (rc == -DER_RF)
-		return refuse(c, rc,
-			      "too many ranks are down to rebuild them; bring them back, %s, "
-			      "or give them up with 'dmg pool exclude --force'",
-			      partly ? "add others with 'dmg pool extend'"
-				     : "run 'dmg pool upgrade'");
+		return refuse(
+		    c, rc,
+		    "too many ranks are down to rebuild them; bring them back, add others "
+		    "with 'dmg pool extend', or give them up with 'dmg pool exclude --force'");
 	return rc == -DER_ALREADY ? 0 : rc;
 }
 

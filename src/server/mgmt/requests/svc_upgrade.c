@@ -1,14 +1,11 @@
 /*
  * Enabling features (proto/feature.h), and refusing programs that lack an enabled one.
  *
- * Ranks state their release in every join and heartbeat, and only the leader remembers it. The
- * replicated state cannot hold it, because a replica of release 750b0af9 would drop it. An upgrade
- * therefore needs every rank to be running, unless an administrator has excluded it or it
- * stalls a pool (older_pools/stalled.h).
+ * Ranks state their release in every join and heartbeat, and only the leader remembers it. An
+ * upgrade therefore needs every rank to be running, unless an administrator has excluded it.
  *
- * A handle records the features of its client. A replica that has once run the earlier release may
- * lack that record, and then takes the client for an old one. Replicas can differ in this, so the
- * leader decides before it commits, and no command depends on the record.
+ * A handle records the features of its client. The leader decides by them before it commits, and no
+ * command depends on them.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -22,13 +19,7 @@
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/older_pools/stalled.h"
-
-enum {
-	REASON_LEN = 900,
-	NAMED_MAX = 8, /* ranks or clients in one refusal */
-	NAME_LEN = 80,
-};
+#include "server/mgmt/requests/refusal.h"
 
 /* --- programs that lack a feature --- */
 
@@ -43,14 +34,13 @@ int
 ms_release_check_engine(const struct mgmt *mgmt, const Mgmt__JoinReq *msg)
 {
 	uint64_t lacking = mgmt->st->features & ~release_features(msg->release);
-	char text[FEATURES_TEXT_LEN];
 
 	if (lacking == 0)
 		return 0;
 	log_every(10000, LOG_LVL_ERR,
-		  "the engine at %s may not join: its release %s lacks features of this system "
-		  "(%s). Install release " RELEASE_NAME " there",
-		  msg->uri, release_name(msg->release), features_text(lacking, text));
+		  "the engine at %s may not join: its release %s is older than the system. "
+		  "Install release " RELEASE_NAME " there",
+		  msg->uri, release_name(msg->release));
 	return -DER_NOTSUPPORTED;
 }
 
@@ -59,14 +49,14 @@ ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool, con
 			const char *machine, const Mgmt__Release *release)
 {
 	uint64_t lacking = features_of(FEATURE_OF_CLIENTS) & ~release_features(release);
-	char text[FEATURES_TEXT_LEN];
 
 	if ((lacking & pool->features) != 0) {
 		log_every(1000, LOG_LVL_ERR,
-			  "pool %s refuses %s on %s: its release %s lacks %s. Install "
-			  "release " RELEASE_NAME " there",
+			  "pool %s refuses %s on %s: its release %s is too old. Install "
+			  "release " RELEASE_NAME
+			  " there, restart daos_agent, and start the client again",
 			  pool->label, program, machine != NULL ? machine : "an unnamed machine",
-			  release_name(release), features_text(lacking & pool->features, text));
+			  release_name(release));
 		return -DER_NOTSUPPORTED;
 	}
 	return lacking != 0 && mgmt->upgrade_nr > 0 ? -DER_AGAIN : 0;
@@ -74,16 +64,23 @@ ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool, con
 
 /* --- refusals --- */
 
-/* Up to NAMED_MAX different names, separated by commas. */
-struct names {
-	char v[NAMED_MAX][NAME_LEN];
-	uint32_t nr;
-	bool more;
-};
-
-static void __attribute__((format(printf, 2, 3))) names_add(struct names *n, const char *fmt, ...)
+Mgmt__UpgradeRep *
+refusal_reply_new(struct ms_req *req)
 {
-	char name[NAME_LEN];
+	Mgmt__UpgradeRep *rep = ms_new(req, Mgmt__UpgradeRep, mgmt__upgrade_rep__init);
+
+	if (rep == NULL || (rep->reason = arena_alloc(&req->arena, REFUSAL_LEN)) == NULL)
+		return NULL;
+	rep->reason[0] = '\0';
+	rep->release = release_own();
+	req->reply = &rep->base;
+	return rep;
+}
+
+void
+names_add(struct names *n, const char *fmt, ...)
+{
+	char name[REFUSAL_NAME_LEN];
 	va_list ap;
 
 	va_start(ap, fmt);
@@ -92,57 +89,70 @@ static void __attribute__((format(printf, 2, 3))) names_add(struct names *n, con
 	for (uint32_t i = 0; i < n->nr; i++)
 		if (strcmp(n->v[i], name) == 0)
 			return;
-	if (n->nr < NAMED_MAX)
+	if (n->nr < REFUSAL_NAME_MAX)
 		memcpy(n->v[n->nr++], name, sizeof(name));
 	else
 		n->more = true;
 }
 
-/* Returns whether there was a name to refuse for. */
-static bool
-refuse(Mgmt__UpgradeRep *rep, const struct names *n, const char *before, const char *after)
+void
+names_add_client(struct names *n, const struct st_handle *h)
+{
+	const struct st_handle *named = h->up != NULL ? h->up : h;
+
+	if (named->user != NULL)
+		names_add(n, "%s%s", named->user, named->machine);
+	else
+		names_add(n, "an unnamed client");
+}
+
+bool
+names_refuse(Mgmt__UpgradeRep *rep, const struct names *n, const char *before, const char *after)
 {
 	size_t len;
 
 	if (n->nr == 0)
 		return false;
-	len = snprintf(rep->reason, REASON_LEN, "%s", before);
-	for (uint32_t i = 0; i < n->nr && len < REASON_LEN; i++)
-		len += snprintf(rep->reason + len, REASON_LEN - len, "%s%s", i > 0 ? ", " : "",
+	len = snprintf(rep->reason, REFUSAL_LEN, "%s", before);
+	for (uint32_t i = 0; i < n->nr && len < REFUSAL_LEN; i++)
+		len += snprintf(rep->reason + len, REFUSAL_LEN - len, "%s%s", i > 0 ? ", " : "",
 				n->v[i]);
-	if (len < REASON_LEN)
-		snprintf(rep->reason + len, REASON_LEN - len, "%s%s", n->more ? " and others" : "",
+	if (len < REFUSAL_LEN)
+		snprintf(rep->reason + len, REFUSAL_LEN - len, "%s%s", n->more ? " and others" : "",
 			 after);
 	rep->status = -DER_BUSY;
 	return true;
+}
+
+bool
+names_refuse_ranks(Mgmt__UpgradeRep *rep, const struct names *n)
+{
+	return names_refuse(rep, n, "an older release runs on ",
+			    "; install release " RELEASE_NAME " there and restart daos_server");
 }
 
 static bool
 ranks_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 {
 	struct names old = {0}, away = {0};
-	bool stalls = older_system_stalls(mgmt);
 
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];
 		const struct beat *b = ms_beat(mgmt, rank->rank, false);
 
 		/* Its next join is checked. A replica could lead without joining. */
-		if ((rank->state == SYS_ST_ADMIN_EXCLUDED ||
-		     (stalls && ms_rank_gone(mgmt, rank->rank))) &&
-		    rank->raft_id == 0)
+		if (rank->state == SYS_ST_ADMIN_EXCLUDED && rank->raft_id == 0)
 			continue;
 		if (!ms_rank_alive(mgmt, rank) || b->seen_ns == 0)
 			names_add(&away, "%u", rank->rank);
 		else if ((features_supported() & ~b->features) != 0)
 			names_add(&old, "rank %u (%s)", rank->rank, b->release);
 	}
-	return refuse(rep, &old, "an older release runs on ",
-		      "; install release " RELEASE_NAME " there and restart daos_server") ||
-	       refuse(rep, &away,
-		      "the release of these ranks is not known, as they are not joined: ",
-		      "; start them. If one is lost, run 'dmg system exclude' and wait until its "
-		      "replica of the management service has moved");
+	return names_refuse_ranks(rep, &old) ||
+	       names_refuse(
+		   rep, &away, "the release of these ranks is not known, as they are not joined: ",
+		   "; start them. If one is lost, run 'dmg system exclude' and wait until its "
+		   "replica of the management service has moved");
 }
 
 static void
@@ -152,14 +162,9 @@ old_clients_add(struct names *n, const struct list *handles)
 
 	list_for_each (pos, handles) {
 		const struct st_handle *h = list_entry(pos, struct st_handle, link);
-		const struct st_handle *named = h->up != NULL ? h->up : h;
 
-		if ((features_of(FEATURE_OF_CLIENTS) & ~h->features) == 0)
-			continue;
-		if (named->user != NULL)
-			names_add(n, "%s%s", named->user, named->machine);
-		else
-			names_add(n, "an unnamed client");
+		if ((features_of(FEATURE_OF_CLIENTS) & ~h->features) != 0)
+			names_add_client(n, h);
 	}
 }
 
@@ -171,10 +176,11 @@ clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 	old_clients_add(&old, &pool->handles);
 	for (uint32_t i = 0; i < pool->conts.nr; i++)
 		old_clients_add(&old, &((const struct st_cont *)pool->conts.v[i])->handles);
-	return refuse(rep, &old, "these clients connected with an older release: ",
-		      "; install release " RELEASE_NAME
-		      " there, restart daos_agent and then any daos_s3, and mount again or run "
-		      "'dfuse --replace'; or close their handles with 'dmg pool evict'");
+	return names_refuse(
+	    rep, &old, "these clients connected with an older release: ",
+	    "; install release " RELEASE_NAME
+	    " there, restart daos_agent and then any daos_s3, and mount again or run "
+	    "'dfuse --replace'; or close their handles with 'dmg pool evict'");
 }
 
 /* --- upgrades --- */
@@ -240,22 +246,17 @@ int co_fn
 svc_upgrade(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__UpgradeReq *msg = req->msg;
-	Mgmt__UpgradeRep *rep = ms_new(req, Mgmt__UpgradeRep, mgmt__upgrade_rep__init);
+	Mgmt__UpgradeRep *rep = refusal_reply_new(req);
 	const struct st_pool *pool;
 	uuid_t uuid;
 	int rc;
 
-	if (rep == NULL || (rep->reason = arena_alloc(&req->arena, REASON_LEN)) == NULL)
+	if (rep == NULL)
 		return -DER_NOMEM;
-	rep->reason[0] = '\0';
-	rep->release = release_own();
-	req->reply = &rep->base;
 	/* A new leader needs a moment to hear from every rank. */
 	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns < LEASE_MS * 1000000ull &&
 	    mgmt->st->features != features_supported())
 		return -DER_AGAIN;
-	if (older_system_stalls(mgmt))
-		older_replicas_drop(mgmt);
 	if (msg->pool[0] == '\0')
 		return mgmt->st->features == features_supported() || ranks_refuse(mgmt, rep)
 			   ? 0

@@ -12,7 +12,7 @@
  * state_resync_order.c has the exceptions to that order.
  *
  * Every rank without a lease is marked, except the last one, and except in pools whose property
- * self_heal does not say "exclude". older_pools/ has a further bound.
+ * self_heal does not say "exclude".
  *
  * A target that has lost its part of a pool goes from UPIN to UP at once, and lacks everything.
  * That is for pools in which everything has copies, while no other rank is DOWN. Others that are UP
@@ -32,9 +32,9 @@
 #include <daos_prop.h>
 
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_move.h"
-#include "server/mgmt/older_pools/older.h"
 
 static bool
 target_behind(const struct st_target *t)
@@ -138,8 +138,8 @@ may_go(const struct state *st, const struct st_pool *pool, uint32_t rank)
 		return false;
 	if (!rank_has(pool, rank, target_member))
 		return true;
-	if ((st->features & FEAT_ABSENCES) == 0)
-		return excludes(pool) && older_can_do_without(st, pool, &rank, 1);
+	if (old_system_rule(st, OLD_BOUNDED_ABSENCES))
+		return excludes(pool) && old_can_do_without(st, pool, rank);
 	return excludes(pool) && others_run(pool, rank);
 }
 
@@ -170,14 +170,6 @@ groups_go_on(const struct state *st, const struct st_pool *pool, const uint32_t 
 	return others_serve;
 }
 
-static bool
-may_take_out(const struct state *st, const struct st_pool *pool, const uint32_t *ranks, uint32_t nr)
-{
-	if ((st->features & FEAT_ABSENCES) == 0)
-		return excludes(pool) && older_can_do_without(st, pool, ranks, nr);
-	return excludes(pool) && groups_go_on(st, pool, ranks, nr);
-}
-
 bool
 state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr)
 {
@@ -195,7 +187,7 @@ state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr)
 				return false;
 			needed[needed_nr++] = ranks[k];
 		}
-		if (needed_nr > 0 && !may_take_out(st, pool, needed, needed_nr))
+		if (needed_nr > 0 && !(excludes(pool) && groups_go_on(st, pool, needed, needed_nr)))
 			return false;
 	}
 	return true;
@@ -252,11 +244,11 @@ go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint6
 		t->fseq = pool->map_version;
 		t->lacks_from = lacks_from != 0 ? lacks_from : 1;
 		t->lacks_unsure = unsure;
-		if ((st->features & FEAT_LAST_COPIES) != 0) {
+		if (!old_system_rule(st, OLD_NO_OLDER_COPIES)) {
 			t->copy_to = t->lacks_from;
 			t->first_down_ms = st->now_ms;
 		}
-		if ((st->features & FEAT_ABSENCES) != 0)
+		if (!old_system_rule(st, OLD_BOUNDED_ABSENCES))
 			absence_begin(&t->absence);
 		share_lack(pool, t);
 	}
@@ -389,9 +381,10 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 			if (t->rank != rank->rank || !st_target_broken(t))
 				continue;
 			/* A consent to format a copy ends here, but a part may be yet to create. */
-			st_target_on(t, t->copy_to == 0 && (st->features & FEAT_ABSENCES) != 0
-					    ? EV_RETRIED
-					    : EV_REPAIRED);
+			st_target_on(t,
+				     t->copy_to == 0 && !old_system_rule(st, OLD_BOUNDED_ABSENCES)
+					 ? EV_RETRIED
+					 : EV_REPAIRED);
 			any = true;
 		}
 		if (any) {
@@ -494,7 +487,8 @@ borne(const struct state *st, const struct st_pool *pool)
 static bool
 may_start_empty(const struct state *st, const struct st_target *t)
 {
-	bool waits = st_target_failed(t) && t->leave == 0 && (st->features & FEAT_LAST_COPIES) != 0;
+	bool waits =
+	    st_target_failed(t) && t->leave == 0 && !old_system_rule(st, OLD_NO_OLDER_COPIES);
 
 	return target_member(t) && (target_may_go(t) || waits);
 }
@@ -552,7 +546,7 @@ mark_up_to_date(const struct st_pool *pool, struct st_target *t)
 	t->lacks_from = 0;
 	if (!awaits_kept(pool, t))
 		st_target_forget_copy(t);
-	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && t->gap == 0 &&
+	return !old_pool_rule(pool, OLD_NO_GROUPS) && t->gap == 0 &&
 	       t->up_ver < pool->move.kept_ver;
 }
 

@@ -293,7 +293,6 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 	m.rights = h->rights;
 	m.opened_ms = h->opened_ms;
 	m.features = h->features;
-	m.features_exact = (h->features & ~h->pool->features & FEAT_REENTRY) != 0;
 	if (h->user != NULL) {
 		m.user = h->user;
 		m.group = h->group;
@@ -724,8 +723,6 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 	h->rights = m->rights;
 	h->opened_ms = m->opened_ms;
 	h->features = m->features;
-	if (!m->features_exact && (h->pool->features & FEAT_REENTRY) == 0)
-		h->features &= ~FEAT_REENTRY;
 	state_handle_link(st, h);
 	rc = get_handle_nodes(st, h, m);
 	if (rc != 0 || h->cont != NULL || m->user[0] == '\0')

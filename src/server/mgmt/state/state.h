@@ -371,7 +371,7 @@ struct state {
 	uint64_t features; /* that are enabled; a pool's feature here is one that new pools get */
 	uint64_t recovered_version; /* the highest that the last recovery knew of; 0: none was */
 	struct st_witness witness;
-	uint64_t changed_ms; /* of the last command that changed what users store; FEAT_HISTORIES */
+	uint64_t changed_ms; /* of the last command that changed what users store */
 	uint64_t raft_id_next;
 	uint64_t boot_raft_id; /* of the first replica, whose rank becomes known when it joins */
 	char *boot_uri;

@@ -5,6 +5,7 @@
 
 #include <daos_errno.h>
 
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
 
@@ -143,7 +144,7 @@ state_bypass_due(const struct st_pool *pool, uint64_t down_by_ms)
 	bool stands_still = pool->move.status == 0 ? s.awaited : pool->move.status == -DER_RF;
 	bool any = false, gains = false;
 
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || !stands_still || s.impossible ||
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || !stands_still || s.impossible ||
 	    pool->move.stopped || state_bypasses(pool))
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {

@@ -19,6 +19,7 @@
 #include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_exclusion.h"
@@ -78,9 +79,9 @@ in_set(const struct loss *loss, const struct st_target *t)
 static uint64_t
 copy_of(const struct state *st, const struct st_target *t)
 {
-	if ((st->features & FEAT_LAST_COPIES) == 0)
+	if (old_system_rule(st, OLD_NO_OLDER_COPIES))
 		return 0;
-	/* It may have gone before the feature was enabled. */
+	/* It may have gone before the system was converted. */
 	return t->copy_to != 0 ? t->copy_to : t->lacks_from > 1 ? t->lacks_from : 0;
 }
 
@@ -91,7 +92,7 @@ is_behind(const struct loss *loss, const struct st_target *t)
 	if (in_set(loss, t))
 		return false;
 	if (t->role == TGT_ROLE_PARTIAL)
-		return (loss->st->features & FEAT_LAST_COPIES) != 0 && loss->kept != NULL &&
+		return !old_system_rule(loss->st, OLD_NO_OLDER_COPIES) && loss->kept != NULL &&
 		       t->out_seq == loss->kept->out_seq && t->fseq <= loss->kept->fseq;
 	return t->role == TGT_ROLE_IN && st_target_absent(t) && t->fseq <= loss->last_fseq;
 }
@@ -393,7 +394,7 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
 		    reaches(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
-	if (fseq == t->fseq || (pool->features & FEAT_GROUP_RECOVERY) == 0)
+	if (fseq == t->fseq || old_pool_rule(pool, OLD_NO_GROUPS))
 		return fseq;
 	CODE_PROBE("empty-target-goes-first", loss->reverted_to == 0 && fseq > 0);
 	/* An empty one must not share its place with storage from the past that follows it there.
@@ -410,8 +411,7 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 		return vacant_fseq(pool, loss, t);
 	/* The same for one that was empty when it left. */
 	if (loss->reverted_to != 0 && loss->kept != NULL && t->copy_to == 0 &&
-	    (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
-	    t->fseq == vacant_fseq(pool, loss, loss->kept))
+	    !old_pool_rule(pool, OLD_NO_GROUPS) && t->fseq == vacant_fseq(pool, loss, loss->kept))
 		return earliest_fseq(pool, t);
 	return t->fseq;
 }
@@ -553,7 +553,7 @@ has_other_history(const struct loss *loss, const struct st_target *t)
 {
 	const struct st_rank *rank = state_rank(loss->st, t->rank);
 
-	return (loss->st->features & FEAT_LEVEL_7) != 0 && loss->reverted_to != 0 && rank != NULL &&
+	return !old_system_rule(loss->st, OLD_RECLAIMS) && loss->reverted_to != 0 && rank != NULL &&
 	       rank->diverged_at != 0 && is_other_absent(loss, t) && copy_of(loss->st, t) != 0;
 }
 
@@ -619,7 +619,7 @@ has_had_no_turn(const struct st_pool *pool, const struct st_target *t)
 	for (const struct st_target *o = pool->targets;
 	     st_target_needed(t) && o < st_records_end(pool); o++)
 		if (st_target_needed(o) && is_ordered(o) && o->fseq > t->fseq && o->rank != t->rank)
-			return (pool->features & FEAT_GROUP_RECOVERY) != 0;
+			return !old_pool_rule(pool, OLD_NO_GROUPS);
 	return false;
 }
 
@@ -630,10 +630,10 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 {
 	const struct loss *loss = arg;
 
-	if ((pool->features & FEAT_PARTIAL_REBUILD) != 0)
+	if (!old_pool_rule(pool, OLD_WHOLE_REBUILDS))
 		m->fseq = fseq_after(pool, loss, t);
 	/* A member that is not away has taken part in all attempts so far (move_took_part()). */
-	if ((loss->st->features & FEAT_LAST_COPIES) != 0 && t->role == TGT_ROLE_IN &&
+	if (!old_system_rule(loss->st, OLD_NO_OLDER_COPIES) && t->role == TGT_ROLE_IN &&
 	    !st_target_absent(t))
 		m->fseq = pool->map_version;
 	m->state = TGT_ST_UPIN;
@@ -670,7 +670,7 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 {
 	Mgmt__PoolMap *map = state_layout_msg(a, loss->st, pool, target_describe, loss);
 
-	for (uint32_t i = 0; (pool->features & FEAT_GROUP_RECOVERY) != 0 && i < pool->conts.nr; i++)
+	for (uint32_t i = 0; !old_pool_rule(pool, OLD_NO_GROUPS) && i < pool->conts.nr; i++)
 		map->loss_ver =
 		    MAX(map->loss_ver, ((const struct st_cont *)pool->conts.v[i])->loss_ver);
 	return map;
@@ -812,7 +812,7 @@ state_loss_accept(struct state *st, struct st_cont *cont)
 		state_exclusions_complete(st, cont->pool);
 		state_cont_status_set(cont, DAOS_PROP_CO_HEALTHY);
 	}
-	if ((st->features & FEAT_LAST_COPIES) == 0 || cont->accepted_ver >= cont->loss_ver)
+	if (old_system_rule(st, OLD_NO_OLDER_COPIES) || cont->accepted_ver >= cont->loss_ver)
 		return;
 	cont->accepted_ver = cont->loss_ver;
 	state_map_changed(st, cont->pool);

@@ -8,6 +8,7 @@
 #include <daos_prop.h>
 
 #include "proto/undelete.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_groups.h"
@@ -50,7 +51,7 @@ may_defer(const struct st_pool *pool)
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_in_loss(t))
 			return false;
-	return (pool->features & FEAT_REENTRY) != 0 && pool->move.status != -DER_RF &&
+	return !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) && pool->move.status != -DER_RF &&
 	       pool->move.status != -DER_CSUM;
 }
 

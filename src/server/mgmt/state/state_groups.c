@@ -11,6 +11,7 @@
 #include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_held.h"
 #include "server/mgmt/state/state_move.h"
@@ -231,7 +232,7 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	struct arena arena = {0};
 
 	/* With a RULE_HELD or too few fault domains, any group may lack a member. */
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || state_rules_vacate(pool) ||
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rules_vacate(pool) ||
 	    state_pool_narrow(st, pool) || !suspects_find(&w))
 		return false;
 	must0(

@@ -1,6 +1,7 @@
 /* The groups that a rebuild leaves where they are: see state_held.h. */
 #include "server/mgmt/state/state_held.h"
 
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_bypass.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
@@ -30,7 +31,7 @@ state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 		nr++;
 	}
 	if (nr < SINGLE_MAX || like == NULL || !state_bypasses(pool)) {
-		uint32_t until = (pool->features & FEAT_REENTRY) != 0 ? HELD_UNTIL_ENTRY : 0;
+		uint32_t until = !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) ? HELD_UNTIL_ENTRY : 0;
 
 		state_rule_add(
 		    pool,

@@ -14,11 +14,11 @@
 #include <daos_prop.h>
 
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_racks.h"
 #include "server/mgmt/state/state_rule.h"
-#include "server/mgmt/older_pools/older.h"
 #include "server/mgmt/state/state_groups.h"
 
 /* --- what containers can do without --- */
@@ -199,7 +199,7 @@ least_tolerated(const struct st_pool *pool)
 bool
 state_may_leave(const struct state *st, const struct st_pool *pool)
 {
-	bool partly = (pool->features & FEAT_PARTIAL_REBUILD) != 0, grows = false;
+	bool grows = false;
 	uint32_t left = 0, last_rank = MGMT_RANK_NONE;
 
 	/* the targets of a rank are adjacent */
@@ -216,9 +216,9 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 			left++;
 		}
 	}
-	if (partly)
-		return left > least_tolerated(pool) || (grows && left > 0);
-	return older_may_leave(st, pool, left);
+	if (old_pool_rule(pool, OLD_WHOLE_REBUILDS))
+		return left > state_pool_tolerated(pool) && state_all_tolerate_absent(st, pool);
+	return left > least_tolerated(pool) || (grows && left > 0);
 }
 
 /* --- the status of containers --- */
@@ -302,8 +302,8 @@ may_hold_up_resync(const struct st_pool *pool, const struct target_set *set)
 {
 	uint32_t last_fseq = 0, first_other = UINT32_MAX;
 
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0)
-		return older_writes_off(pool, set);
+	if (old_pool_rule(pool, OLD_NO_GROUPS))
+		return old_writes_off(pool, set);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (target_set_has(set, t))
 			last_fseq =
@@ -369,7 +369,7 @@ state_partials_release(const struct state *st, struct st_pool *pool)
 	uint32_t *facs = pool->move.partial_fac;
 	bool any = false;
 
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || facs[true] == 0)
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || facs[true] == 0)
 		return false;
 	/* After a bypass they have yet to leave, so no group shows a vacant member. */
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
@@ -475,8 +475,7 @@ reverted_record(const struct state *st, struct st_pool *pool, struct loss_questi
 {
 	struct target_set set = *q.set;
 
-	/* Without the level, such a target is reclaimed, and resyncs until it is excluded again. */
-	if ((st->features & FEAT_LEVEL_7) != 0)
+	if (!old_system_rule(st, OLD_RECLAIMS))
 		set.only = state_copy_counts;
 	q.set = &set;
 	if (state_census(st, pool, BY_RANK, is_in_set, &set) > 0)

@@ -14,11 +14,11 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_held.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/state_rule.h"
-#include "server/mgmt/older_pools/older.h"
 #include "server/mgmt/state/state_bypass.h"
 
 void
@@ -36,7 +36,7 @@ state_map_count(const struct state *st, struct st_pool *pool, const struct targe
 
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		nr += target_set_has(set, &pool->targets[i]);
-	if (nr > 1 && (st->features & FEAT_API_RESULTS) != 0)
+	if (nr > 1 && !old_system_rule(st, OLD_STRICT_RESULTS))
 		pool->map_version += nr - 1;
 }
 
@@ -109,11 +109,9 @@ is_replaced(const struct st_target *t)
 uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
-	uint32_t pct = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
-
 	if (any_target(pool, is_replaced))
 		return 0;
-	return (pool->features & FEAT_GROUP_RECOVERY) != 0 ? pct : older_space_pct(pct);
+	return (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
 }
 
 static uint32_t
@@ -210,7 +208,7 @@ parts_plan(struct st_pool *pool)
 bool
 state_move_may_shrink(const struct st_pool *pool)
 {
-	return (pool->features & FEAT_EXTEND_IN_PARTS) != 0 && !state_bypasses(pool) &&
+	return !old_pool_rule(pool, OLD_WHOLE_EXTENSIONS) && !state_bypasses(pool) &&
 	       parts_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, holds_layout);
 }
 
@@ -238,7 +236,7 @@ is_partial_down(const struct st_target *t)
 bool
 state_move_may_rejoin(const struct st_pool *pool)
 {
-	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && any_target(pool, is_partial_down);
+	return !old_pool_rule(pool, OLD_NO_GROUPS) && any_target(pool, is_partial_down);
 }
 
 static void
@@ -283,7 +281,7 @@ void
 state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
 	bool bypasses = state_bypasses(pool);
-	bool always_extends = (pool->features & FEAT_PARTIAL_REBUILD) != 0, all_there, rejoins;
+	bool always_extends = !old_pool_rule(pool, OLD_WHOLE_REBUILDS), all_there, rejoins;
 	/* Such a move may relocate any group, so it also drains the excluded targets that are
 	 * back. */
 	bool reshuffles = any_target(pool, st_target_wants_move);
@@ -347,8 +345,8 @@ state_move_divisible(const struct st_pool *pool)
 {
 	uint32_t end = next_part_end(pool);
 
-	return (pool->features & FEAT_GROUP_RECOVERY) != 0 && pool->move.phase == MOVE_COPY &&
-	       pool->move.copied_to == 0 && pool->move.goal_rest == pool->move.rest &&
+	return pool->move.phase == MOVE_COPY && pool->move.copied_to == 0 &&
+	       pool->move.goal_rest == pool->move.rest &&
 	       (end == BYPASS_PART_END ||
 		(end == 0 && any_target(pool, has_goal) && !any_target(pool, has_other_goal)));
 }
@@ -367,8 +365,7 @@ state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end)
 bool
 state_move_may_hold(const struct st_pool *pool)
 {
-	return (pool->features & FEAT_GROUP_RECOVERY) != 0 &&
-	       (state_bypasses(pool) || any_target(pool, ends_keeping));
+	return state_bypasses(pool) || any_target(pool, ends_keeping);
 }
 
 int
@@ -519,7 +516,7 @@ reach_goals(const struct state *st, struct st_pool *pool)
 				st_target_on(t, EV_UP_TO_DATE);
 			/* Only a return from now on makes vacant members delete their shards. */
 			if (t->goal == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN &&
-			    (st->features & FEAT_LAST_COPIES) != 0)
+			    !old_system_rule(st, OLD_NO_OLDER_COPIES))
 				t->up_ver = MIN(t->up_ver, t->fseq);
 		}
 		if (t->goal != TGT_ROLE_PARTIAL && !st_target_former(t))
@@ -571,13 +568,6 @@ reach_rest(struct st_pool *pool)
 		pool->targets[i].entering &= pool->move.rest != 0;
 }
 
-static void
-note_step(const struct state *st, struct st_move *move)
-{
-	if ((st->features & FEAT_LAST_COPIES) != 0)
-		move->step_ms = st->now_ms;
-}
-
 uint64_t
 state_move_ran_ms(const struct st_move *move, uint64_t now_ms)
 {
@@ -590,7 +580,7 @@ void
 state_move_stop(const struct state *st, struct st_move *move, bool stop)
 {
 	if (move->phase != MOVE_NONE && stop && !move->stopped)
-		note_step(st, move);
+		move->step_ms = st->now_ms;
 	move->stopped = stop;
 }
 
@@ -601,7 +591,7 @@ plan_after_switch(const struct state *st, struct st_pool *pool)
 	struct st_move *move = &pool->move, done = *move;
 
 	state_move_plan(st, pool, false);
-	if ((pool->features & FEAT_GROUP_RECOVERY) == 0 || state_move_has_goal(pool))
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_move_has_goal(pool))
 		return;
 	if (state_partials_release(st, pool))
 		state_move_plan(st, pool, false);
@@ -618,14 +608,14 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	bool cut_over = move->phase == MOVE_SWITCH && next == MOVE_PURGE;
 
 	state_map_changed(st, pool);
-	note_step(st, move);
+	move->step_ms = st->now_ms;
 	/* Each of these has done a phase, so it has its storage. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (st_target_works(&pool->targets[i]))
 			st_target_on(&pool->targets[i], EV_FILLED);
 	if (move->phase != MOVE_PURGE || !release_formers(pool))
 		move->phase = next;
-	if (move->phase == MOVE_COPY && move->kept_ver == 0 && (st->features & FEAT_ABSENCES) != 0)
+	if (move->phase == MOVE_COPY && move->kept_ver == 0)
 		move->kept_ver = pool->map_version;
 	if (copied_to > move->copied_to)
 		move->copied_to = copied_to;

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "cluster/map/bypass.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_move.h"
@@ -203,7 +204,7 @@ counts_as_empty(const struct st_target *t)
 static bool
 may_fill_gaps(const struct st_pool *pool)
 {
-	return (pool->features & FEAT_LEAN_RESYNC) != 0 && state_pool_tolerated(pool) > 1;
+	return !old_pool_rule(pool, OLD_EMPTY_WAITS) && state_pool_tolerated(pool) > 1;
 }
 
 void
@@ -253,7 +254,7 @@ turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
 	const struct st_target *next = NULL;
 	bool later = false;
 
-	turn->may_split = (pool->features & FEAT_GROUP_RECOVERY) != 0;
+	turn->may_split = !old_pool_rule(pool, OLD_NO_GROUPS);
 	turn->fills_gaps = may_fill_gaps(pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_UP && t->turn != TURN_WAITS &&
@@ -390,8 +391,7 @@ state_rank_has_current(const struct state *st, const struct st_pool *pool, uint3
 
 	while (r.own < span.end && !may_be_current(r.own))
 		r.own++;
-	if (r.own == span.end || (pool->features & FEAT_GROUP_RECOVERY) == 0 ||
-	    pool->rule_nr >= BYPASS_RULE_MAX / 2)
+	if (r.own == span.end || pool->rule_nr >= BYPASS_RULE_MAX / 2)
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_in_loss(t))
@@ -490,7 +490,7 @@ state_resync_order_plan(const struct state *st, struct st_pool *pool)
 {
 	uint32_t last_fseq = 0;
 
-	if ((st->features & FEAT_ABSENCES) == 0)
+	if (old_system_rule(st, OLD_BOUNDED_ABSENCES))
 		return;
 	members_plan(st, pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {

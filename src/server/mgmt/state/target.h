@@ -51,7 +51,7 @@ enum target_need {
 	NEED_NONE,
 	NEED_LAST_COPY, /* it is the last copy of some groups, and has not resynced since */
 	NEED_GIVEN_UP,  /* an older copy has taken its place, so it must not serve again */
-	NEED_RECLAIMED, /* before FEAT_LEVEL_7: given up, then accepted as storage from the past */
+	NEED_RECLAIMED, /* before level 7: given up, then accepted as storage from the past */
 };
 
 /* A forced exclusion that can be taken back (state_exclusion.h). Stored. */

@@ -350,5 +350,6 @@ main(void)
 	failed += history_tests();
 	failed += kept_tests();
 	failed += target_tests();
+	failed += old_rules_tests();
 	return failed;
 }

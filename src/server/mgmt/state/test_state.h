@@ -88,5 +88,6 @@ int news_tests(void);
 int history_tests(void);
 int kept_tests(void);
 int target_tests(void);
+int old_rules_tests(void);
 
 #endif

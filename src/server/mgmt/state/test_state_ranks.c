@@ -260,30 +260,6 @@ test_anew(void **state)
 	assert_int_equal(target_of(t, 1)[1].lacks_from, 4000);
 }
 
-static uint64_t
-rd_fac_of(struct twin *t, const uint8_t *uuid)
-{
-	return prop_num(&state_cont(state_pool(t->a, P1), uuid)->props, DAOS_PROP_CO_REDUN_FAC, 0);
-}
-
-static void
-test_s3_keys_upgrade(void **state)
-{
-	struct twin *t = *state;
-	Ms__Cmd cmd;
-
-	joined(t);
-	assert_int_equal(pool_begin(t, P1, "tank", GIB), 0);
-	assert_int_equal(pool_cmd(t, MS_CMD_POOL_READY, P1, 0), 0);
-	assert_int_equal(cont_create(t, P1, C1, "s3_keys:1000"), 0);
-	assert_int_equal(cont_create(t, P1, C2, "s3_keys:mine"), 0);
-	start(&cmd, t, MS_CMD_SYS_UPGRADE);
-	cmd.features = FEAT_LAST_COPIES;
-	assert_int_equal(apply(t, &cmd, NULL), 0);
-	assert_int_equal(rd_fac_of(t, C1), 1);
-	assert_int_equal(rd_fac_of(t, C2), 0);
-}
-
 static int
 confirm(struct twin *t, uint32_t versions_back, uint32_t tolerated)
 {
@@ -326,7 +302,7 @@ test_overtaking(void **state)
 	struct twin *t = *state;
 
 	joined(t);
-	t->a->features = t->b->features = FEAT_LAST_COPIES | FEAT_ABSENCES;
+	t->a->features = t->b->features = 1ull << 27 | 1ull << 28;
 	assert_int_equal(pool_begin(t, P1, "tank", GIB), 0);
 	assert_int_equal(pool_cmd(t, MS_CMD_POOL_READY, P1, 0), 0);
 	/* They share one fault domain, but the groups of this container do not mind. */
@@ -346,7 +322,6 @@ ranks_tests(void)
 	    cmocka_unit_test_setup_teardown(test_overtaking, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_order, setup, teardown),
 	    cmocka_unit_test_setup_teardown(test_anew, setup, teardown),
-	    cmocka_unit_test_setup_teardown(test_s3_keys_upgrade, setup, teardown),
 	};
 
 	return cmocka_run_group_tests_name("ranks", tests, NULL, NULL);

@@ -53,6 +53,16 @@ def address_of(member: Json) -> str:
     return member["addr"].rpartition(":")[0].strip("[]")
 
 
+def major(release: object) -> int:
+    """Returns 0 for a release that is named by its commit."""
+    number, dot, _ = str(release).partition(".")
+    return int(number) if dot and number.isdigit() else 0
+
+
+def has_finding(system: Json, kind: str) -> bool:
+    return any(finding["kind"] == kind for finding in system["findings"])
+
+
 def outage(system: Json) -> list[str]:
     """Returns the finding that the management service does not answer. "members" then has only the ranks of one server."""
     return [finding["text"] for finding in system["findings"] if finding["kind"] == "service_down"]

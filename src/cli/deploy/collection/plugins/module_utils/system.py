@@ -1,8 +1,10 @@
 """What dmg tells of the system."""
 from pathlib import Path
 
-from .common import STATE, Json, Refusal, address_of
+from .common import STATE, Json, Refusal, address_of, has_finding, major
 from .host import ask, attempt
+
+LEVEL_7_LAYOUT = 6
 
 
 def attribute(kind: str, label: str) -> str:
@@ -49,16 +51,26 @@ def replicas() -> list[str]:
         return []
 
 
+def below_level_7(system: Json, listed: list[Json]) -> dict[str, str]:
+    """Returns what release 8 cannot take over while it runs, each with the command of 7.0.0 that raises it."""
+    majors = {major(member.get("release", "")) for member in system["members"] if member["state"] == "joined"}
+    old = majors and (min(majors) < 7 or max(majors) == 7 and has_finding(system, "system_not_upgraded"))
+    names = [one["label"] or one["uuid"] for one in listed if one["pool_layout_ver"] < LEVEL_7_LAYOUT and one["state"] != "Destroying"]
+    return {**({"the system": "dmg system upgrade"} if old else {}), **{f"pool {name}": f"dmg pool upgrade {name}" for name in names}}
+
+
 def state(label: str, destroying: bool) -> Json:
     try:
         listed = pools()  # this comes first, because it waits for the election of a leader
         system, pool = ask("dmg", "system", "query", "-v"), next((one for one in listed if one["label"] == label), None)
+        if has_finding(system, "conversion_needed"):
+            return {"error": "the system waits for its conversion", "awaits_conversion": True}
         if pool:
             noted = attributes()
             pool.update(properties=properties(label), size=noted.get(attribute("size", label)),
                         users=noted.get(attribute("users", label), "").split(),
                         acl=ask("dmg", "pool", "get-acl", label)["ACL"]["entries"])
         return {**system, "pool": pool, "pools": [one["label"] or one["uuid"] for one in listed],
-                "protections": protections() if destroying else []}
+                "protections": protections() if destroying else [], "below_level_7": below_level_7(system, listed)}
     except (Refusal, FileNotFoundError) as error:
         return {"error": str(error)}

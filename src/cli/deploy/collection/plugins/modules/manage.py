@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from typing import Callable
 
 from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall
-from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults, outage
+from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults, has_finding, outage
 from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 from ansible_collections.daos.deploy.plugins.module_utils.system import attribute, attributes, pools, protections
@@ -40,12 +40,20 @@ def numbers(ranks: Iterable[int]) -> str:
 
 def restart(allow_pause: bool, ranks: list[int]) -> Json:
     # After an interruption, dmg itself starts the ranks that it has stopped.
-    await_system(lambda system: [] if any(one["kind"] == "rolling_restart" for one in system["findings"]) else faults(system))
+    await_system(lambda system: [] if has_finding(system, "rolling_restart") else faults(system))
     try:
         run("dmg", "system", "restart", "--rolling", *["--force"] * allow_pause, *[numbers(ranks)] * bool(ranks))
     except Refusal as error:
         raise Refusal(str(error).replace("--force", "--allow-pause")) from None
     return {**health(), "changed": True}
+
+
+def convert() -> Json:
+    """dmg refuses while an older server or client runs."""
+    if not has_finding(await_system(outage), "conversion_needed"):
+        return {}
+    run("dmg", "system", "upgrade")
+    return {"changed": True}
 
 
 def recover() -> Json:
@@ -174,6 +182,6 @@ def container(pool: str, label: str, file_class: str) -> Json:
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
                    "container": container, "remove": remove, "destroy": destroy, "evict": evict, "firewall": firewall.open_ports,
-                   "unlabel": drives.unlabel, "recover": recover}
+                   "unlabel": drives.unlabel, "recover": recover, "convert": convert}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))

@@ -18,9 +18,9 @@ from .site import Options, Remarks
 
 DEFAULT_FILE = "daos-deploy.yml"
 # The tasks for each entry of a plan have the tag "daos_" and its name.
-STEPS = ("remove_first", "server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin", "recover",
-         "evict", "restart", "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade", "client_packages",
-         "agent", "container", "mount", "health")
+STEPS = ("remove_first", "unmount", "server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin",
+         "recover", "convert", "evict", "restart", "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade",
+         "client_packages", "agent", "container", "mount", "health")
 
 
 class Parser(argparse.ArgumentParser):
@@ -48,6 +48,7 @@ def make_parser() -> Parser:
     task = parser.add_mutually_exclusive_group()
     task.add_argument("--remove", metavar="HOSTS", action="extend", nargs="+", help="move the data off these hosts, and clear them")
     task.add_argument("--destroy", metavar="NAME", help="destroy the system of this name with all its data, and clear its hosts")
+    task.add_argument("--convert", action="store_true", help="stop a system from before release 7.0.0 and convert it, for good")
     task.add_argument("--renew-certificates", action="store_true", help="issue new certificates for the same keys")
     task.add_argument("--replace-certificates", action="store_true", help="make new keys too, which stops the system and its programs")
     group = parser.add_argument_group("choices, which the file keeps")
@@ -104,6 +105,7 @@ def hosts_of(args: argparse.Namespace, option: str, chosen: Json) -> Optional[li
 def run_options(args: argparse.Namespace, chosen: Json) -> Options:
     how = "renew" if args.renew_certificates else "replace" if args.replace_certificates else ""
     task = "--remove" if args.remove else "--destroy" if args.destroy is not None else f"--{how}-certificates" if how else ""
+    task = task or "--convert" * args.convert
     other = next((name for name in ("save", "export", "restore", "limit") if getattr(args, name) not in (None, False)), "")
     if task and other:
         raise Refusal(f"{task} and --{other} cannot be combined; run them one after the other")
@@ -114,7 +116,7 @@ def run_options(args: argparse.Namespace, chosen: Json) -> Options:
     if args.restore and Path(args.file).exists() and not certificates.are_missing(Path(chosen["certificates"])):
         raise Refusal(f"--restore: neither {args.file} nor {chosen['certificates']} is missing")
     return Options(args.force, args.allow_pause, True, [] if args.export else hosts_of(args, "limit", chosen),
-                   hosts_of(args, "remove", chosen) or [], args.destroy or "", how)
+                   hosts_of(args, "remove", chosen) or [], args.destroy or "", how, convert=args.convert)
 
 
 class Deployment:
@@ -262,7 +264,9 @@ class Deployment:
         self.say(f"The system is healthy. Root can run dmg on {fold(chosen['admins'])}.")
         if clients := [host for host in chosen["clients"] if host in self.plan["hosts"]]:
             self.say(f"Container {chosen['pool']}/{chosen['container']} is mounted at {chosen['mount']} on {fold(clients)}.")
-        if "client_upgrade" in needed or needed >= {"restart", "server_packages"}:
+        if "convert" in needed:
+            self.say(f"The system is converted. New features of the pool stay off until you run 'dmg pool upgrade {chosen['pool']}'.")
+        elif "client_upgrade" in needed or needed >= {"restart", "server_packages"}:
             self.say(f"New features stay off until you run 'dmg system upgrade' and 'dmg pool upgrade {chosen['pool']}'.")
         if self.absent.keys() - self.options.remove:
             self.say(f"Run daos-deploy again for {fold(host for host in choices.all_hosts(chosen) if host in self.absent)}.")

@@ -3,7 +3,7 @@ import os
 from pathlib import Path
 from typing import Optional
 
-from ..module_utils.common import Json, faults, mount_unit
+from ..module_utils.common import Json, faults, major, mount_unit
 from . import certificates, checks, engines, files, from_drives, ports, retire
 from .engines import size_text
 from .hostlist import fold
@@ -51,6 +51,33 @@ class Planner:
         if how == "replace" and not site.options.allow_pause:
             site.problems.add("", "new keys need a stop of the system, and running programs fail; add --allow-pause to accept that")
 
+    def conversion(self) -> None:
+        """Release 8 takes over a running system only at level 7. Anything older is stopped and converted."""
+        site = self.site
+        surveys = {host: site.surveys[host] for host in site.members if host not in site.lost}
+        if not any(major(survey["version"]) >= 8 for survey in surveys.values()):
+            return
+        below = site.system.get("below_level_7", {})
+        is_old = below or any(survey.get("system", {}).get("awaits_conversion") for survey in site.surveys.values()) or \
+            any(survey["installed"] and major(survey["installed"]) < 7 for survey in surveys.values())
+        if is_old and not site.options.convert:
+            commands = ", ".join(f"'{command}'" for command in below.values())
+            rolling = f"; or, to keep it running, deploy release 7.0.0 first and run {commands}" * bool(below)
+            site.problems.add("", f"below level 7: {', '.join(below) or 'the system'}; add --convert to stop the system and convert it, "
+                              f"which cannot be undone{rolling}")
+        if not site.options.convert or not is_old and site.system:
+            return
+        self.system["convert"] = True
+        self.system.pop("client_upgrade", None)  # an older client cannot use the converted system, healthy or not
+        for host in site.clients:
+            if site.surveys[host]["units"][unit := mount_unit(self.choices["mount"])]["active"]:
+                self.hosts[host]["unmount"] = unit
+                self.steps.add(host, f"unmount {self.choices['mount']}, which no program may be using")
+        for host, survey in surveys.items():
+            if survey["installed"] != survey["version"] or survey["units"]["daos_server"]["restart"]:
+                self.hosts[host]["stop"] = True
+        self.steps.add("", "stop all servers, and convert the system and its pools; this CANNOT BE UNDONE")
+
     def service(self, host: str, part: str, wanted: list[Json], unit: Optional[str], rolling: bool = False) -> bool:
         """Plans the files and the unit of one part of a host. Returns whether the running unit needs a restart."""
         # --restore needs current copies of the choices, so a limit does not apply to them.
@@ -61,7 +88,7 @@ class Planner:
         root_keys = survey["root_keys"] if part == "server" and not survey["units"]["daos_server"]["active"] else []
         doings += [f"give {path} to the user daos_server" for path in root_keys]
         stale = False
-        remount = part == "mount" and (certificates.are_replaced(self.site, host) or "recover" in self.system)
+        remount = part == "mount" and (certificates.are_replaced(self.site, host) or bool(self.system.keys() & {"recover", "convert"}))
         if unit:
             state = survey["units"][unit]
             stale = state["active"] and (state["restart"] or survey["installed"] != survey["version"] or
@@ -221,6 +248,7 @@ def make_plan(choices: Json, surveys: Json, options: Options = Options()) -> Jso
     after = retire.without({**final, "formatted": final["formatted"] + site.new}, options.remove)
     checks.shared_drives(site, planner.drives)
     planner.packages()
+    planner.conversion()
     planner.certificates()
     trials = planner.firewalls()
     planner.servers(after)

@@ -20,6 +20,7 @@ class Options(NamedTuple):
     certificates: str = ""  # "renew" or "replace"
     from_drives: bool = False  # only make the choices again
     without_lost: bool = False  # do that although ranks are missing
+    convert: bool = False
 
 
 class Remarks(dict[str, list[str]]):

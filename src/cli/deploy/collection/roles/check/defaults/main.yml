@@ -2,6 +2,7 @@
 # daos_choices has no default. It has the keys of daos-deploy.yml.
 daos_force: false
 daos_allow_pause: false
+daos_convert: false
 daos_skip_absent: false
 daos_limit: null
 daos_remove: []

@@ -2,6 +2,7 @@
 daos_options:
   force: "{{ daos_force | bool }}"
   allow_pause: "{{ daos_allow_pause | bool }}"
+  convert: "{{ daos_convert | bool }}"
   skip_absent: "{{ daos_skip_absent | bool }}"
   limit: "{{ daos_limit }}"
   remove: "{{ daos_remove }}"

@@ -10,6 +10,13 @@
       when: daos_system.remove_first is defined and inventory_hostname == daos_system.dmg_host
       tags: [daos_remove_first]
 
+    - name: Unmount the container before the conversion
+      ansible.builtin.systemd:
+        name: "{{ daos_host.unmount }}"
+        state: stopped
+      when: daos_host.unmount is defined
+      tags: [daos_unmount]
+
     - name: Install the packages on the servers
       daos.deploy.packages:
         directory: "{{ daos_host.server_packages.directory }}"

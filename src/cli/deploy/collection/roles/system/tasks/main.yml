@@ -9,6 +9,12 @@
       when: daos_host.recover is defined
       tags: [daos_recover]
 
+    - name: Convert the system
+      daos.deploy.manage:
+        step: convert
+      when: daos_system.convert is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_convert]
+
     - name: Close the handles from before the new keys
       daos.deploy.manage:
         step: evict

@@ -1,0 +1,27 @@
+/* The refusal of an upgrade or a conversion, which names the ranks or clients that stand in its
+ * way. */
+#ifndef MGMT_REQUESTS_REFUSAL_H
+#define MGMT_REQUESTS_REFUSAL_H
+
+#include "server/mgmt/mgmt_internal.h"
+
+enum { REFUSAL_LEN = 900, REFUSAL_NAME_MAX = 8, REFUSAL_NAME_LEN = 80 };
+
+/* Up to REFUSAL_NAME_MAX different names. Start with zeros. */
+struct names {
+	char v[REFUSAL_NAME_MAX][REFUSAL_NAME_LEN];
+	uint32_t nr;
+	bool more;
+};
+
+/* Make the reply of the request, with room for a reason. Returns NULL without memory. */
+Mgmt__UpgradeRep *refusal_reply_new(struct ms_req *req);
+void names_add(struct names *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void names_add_client(struct names *n, const struct st_handle *h);
+/* Put the names between two texts as the reason. Returns false if there are none. */
+bool names_refuse(Mgmt__UpgradeRep *rep, const struct names *n, const char *before,
+		  const char *after);
+/* The same for ranks that run an older release. */
+bool names_refuse_ranks(Mgmt__UpgradeRep *rep, const struct names *n);
+
+#endif

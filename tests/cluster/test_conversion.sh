@@ -1,0 +1,292 @@
+# shellcheck shell=bash
+# Converting the stopped systems of releases before 7.0.0.
+#
+# A sample is a system of four ranks on one server, with the containers plain, rp2 and ec21 in pool tank. Each release is built to
+# write its sample, unless the directory $DAOS_TEST_SAMPLES has it as COMMIT.tar.xz. $DAOS_TEST_SEED repeats the points of the kills.
+. "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
+
+full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 rank_returns_later
+full_tests older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup
+
+releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110)
+containers=(plain rp2 ec21)
+sys=$work/sample
+
+here() { on host env DAOS_AGENT_DRPC_DIR="$sys/run/agent" "$@"; }
+dmg() { here dmg -o "$sys/etc/daos_control.yml" "$@"; }
+serve() { launch host daos_server start -o "${1:-$sys/etc/daos_server.yml}" "${@:2}"; }
+serve_agent() {
+	rm -f "$sys/run/agent/daos_agent.sock"
+	launch host daos_agent -o "$sys/etc/daos_agent.yml"
+	eventually test -S "$sys/run/agent/daos_agent.sock"
+}
+stop_agent() {
+	kill "$(cat "$nodes/host.daos_agent.pid")"
+	wait "$(cat "$nodes/host.daos_agent.pid")"
+}
+kill_all() {
+	local all
+	all="$(server_pid host) $(engine_pid host)"
+	# shellcheck disable=SC2086
+	kill -KILL $all || true
+	wait "$(server_pid host)" || true
+	eventually not listens_at_all
+}
+listens_at_all() { [ -n "$(on host ss -Hltn)" ]; }
+ranks_are() { [ "$(dmg -j system query | grep -c "\"state\": \"$1\"")" = "$2" ]; } # ranks_are STATE NUMBER
+awaits_conversion() { dmg -j system query | grep -q conversion_needed; }
+mount_it() { here start-dfuse.sh -m "$work/m" --pool tank --cont "$1"; }
+unmount_it() { here fusermount3 -u "$work/m"; }
+sums() { # sums [CONTAINER...]: prints the checksums of all files
+	local cont
+	[ $# -gt 0 ] || set -- "${containers[@]}"
+	for cont; do
+		mount_it "$cont" >&2
+		here sh -c 'cd m && find . -type f -print0 | sort -z | xargs -0 md5sum'
+		unmount_it
+	done
+}
+
+write_config() {
+	local i common=$'name: daos_server\nport: 10001\ntransport_config:\n  allow_insecure: true'
+	printf '%s\n' "$common" "hostlist: [localhost]" >"$sys/etc/daos_control.yml"
+	printf '%s\n' "$common" "access_points: [localhost]" "runtime_dir: $sys/run/agent" >"$sys/etc/daos_agent.yml"
+	{
+		printf '%s\n' "$common" "mgmt_svc_replicas: [localhost]" "provider: ofi+tcp" "socket_dir: $sys/run" engines:
+		for i in 0 1 2 3; do
+			cat <<-END
+				- targets: 1
+				  fault_path: /local/rank$i
+				  fabric_iface: lo
+				  fabric_iface_port: $((31416 + 4 * i))
+				  storage:
+				  - class: file
+				    scm_mount: $sys/storage/engine$i/scm
+				  - class: file
+				    bdev_list: [$sys/storage/engine$i/nvme]
+			END
+		done
+	} >"$sys/etc/daos_server.yml"
+}
+write_sample() { # write_sample COMMIT
+	local old cont PATH=$PATH
+	local -A classes=([plain]=SX [rp2]=RP_2GX [ec21]=EC_2P1GX)
+	need_release "$1"
+	PATH=$old/bin:$PATH
+	rm -rf "$sys"
+	mkdir -p "$sys"/{etc,storage,run/agent}
+	write_config
+	serve "" --auto-format
+	eventually ranks_are joined 4
+	serve_agent
+	dmg pool create --scm-size=32MiB --nvme-size=128MiB tank
+	for cont in "${containers[@]}"; do
+		here daos container create --type=POSIX --file-oclass="${classes[$cont]}" \
+			--properties="rd_fac:$([ "$cont" = plain ] && echo 0 || echo 1)" tank "$cont"
+		mount_it "$cont"
+		here cp -r "$small_tree" /bin/bash "$work/m"
+		unmount_it
+	done
+	sums >"$sys/sums"
+	stop_agent
+	stop_server host
+	sed -i "s|$sys|@DIR@|" "$sys"/etc/*.yml
+	tar -C "$sys" --sparse -cJf "$work/$1.tar.xz" etc storage sums
+}
+unpack() { # unpack COMMIT
+	local archive=${DAOS_TEST_SAMPLES:-$work}/$1.tar.xz
+	[ -e "$archive" ] || archive=$work/$1.tar.xz
+	[ -e "$archive" ] || write_sample "$1"
+	rm -rf "$sys"
+	mkdir -p "$sys"/{log,run/agent} "$work/m"
+	tar -C "$sys" -xf "$archive"
+	sed -i "s|@DIR@|$sys|" "$sys"/etc/*.yml
+}
+make_host() {
+	families=4
+	mkdir -p "$work/m"
+	make_nodes host
+}
+is_converted() { # and the data is as it was
+	eventually ranks_are joined 4
+	says "needs no upgrade" dmg system upgrade
+	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 6)'
+	compgen -G "$sys/storage/*/scm/service.unconverted"
+	serve_agent
+	sums | diff "$work/want" -
+	stop_agent
+}
+convert_undisturbed() { # convert_undisturbed COMMIT: it notes the checksums, and sets $took_ms
+	local began
+	unpack "$1"
+	serve
+	eventually ranks_are ready 4
+	says "dmg system upgrade" dmg system query
+	fails_with "dmg system upgrade" dmg pool query tank
+	fails_with "dmg system upgrade" dmg pool upgrade tank
+	began=${EPOCHREALTIME/./}
+	says converted dmg system upgrade
+	eventually ranks_are joined 4
+	took_ms=$(((${EPOCHREALTIME/./} - began) / 1000))
+	serve_agent
+	sums >"$work/want"
+	[ ! -e "$sys/sums" ] || diff "$sys/sums" "$work/want"
+	[ "$(wc -l <"$work/want")" -ge 30 ]
+	stop_agent
+	stop_server host
+}
+
+killed() { # killed COMMIT: half of the points are in the first tenth of the time, where the service converts
+	local seed=${DAOS_TEST_SEED:-$SRANDOM} took_ms i ms asker
+	make_host
+	convert_undisturbed "$1"
+	echo "DAOS_TEST_SEED=$seed"
+	RANDOM=$seed
+	for i in {1..20}; do
+		ms=$((RANDOM % (i % 2 ? took_ms + 200 : took_ms / 10 + 100)))
+		unpack "$1"
+		serve
+		eventually ranks_are ready 4
+		dmg system upgrade &
+		asker=$!
+		sleep "${ms}e-3"
+		kill_all
+		wait $asker || true
+		serve
+		eventually dmg system upgrade
+		is_converted
+		stop_server host
+	done
+}
+killed_384feaa() { killed 384feaa; }
+killed_750b0af9() { killed 750b0af9; }
+killed_5e59c7e2() { killed 5e59c7e2; }
+killed_4_0_0() { killed 55226260; }
+killed_5_0_0() { killed 1cfd71b3; }
+killed_6_0_0() { killed d372f110; }
+
+replica_nr() { dmg -j system leader-query | jq '.response.replicas | length'; }
+replicas_are_stored() { [ "$(replica_nr)" = 3 ] && [ "$(compgen -G "$sys/storage/*/scm/ms.meta" | wc -l)" = 3 ]; }
+
+rank_returns_later() { # engine 1 has a replica of the service
+	local release took_ms
+	make_host
+	for release in "${releases[@]}"; do
+		convert_undisturbed "$release"
+		unpack "$release"
+		awk '/^- targets/ { n++ } n != 2' "$sys/etc/daos_server.yml" >three.yml
+		serve "$work/three.yml"
+		eventually ranks_are ready 3
+		dmg system upgrade
+		eventually ranks_are joined 3
+		serve_agent
+		mount_it rp2
+		here cp /bin/bash "$work/m/later"
+		unmount_it
+		stop_server host
+
+		serve
+		eventually ranks_are joined 4
+		eventually redundancy_is tank normal
+		eventually replicas_are_stored
+		sums | grep -v ' ./later$' | diff "$work/want" -
+		mount_it rp2
+		here cmp /bin/bash "$work/m/later"
+		unmount_it
+		stop_agent
+		stop_server host
+	done
+}
+
+older_programs_are_refused() { # 7.0.0 still serves a system of 6.0.0
+	local old took_ms other
+	need_release e77f1351 "${DAOS_TEST_7_0_0:-}"
+	make_host
+	convert_undisturbed d372f110
+	unpack d372f110
+	PATH=$old/bin:$PATH serve
+	PATH=$old/bin:$PATH eventually ranks_are joined 4
+	PATH=$old/bin:$PATH serve_agent
+	PATH=$old/bin:$PATH mount_it rp2
+	stop_server host
+
+	# The last engine runs under a server of its own. It has no replica, so it cannot lead.
+	awk '/^- targets/ { n++ } n != 4' "$sys/etc/daos_server.yml" >three.yml
+	mkdir -p "$sys/run/other"
+	awk '/^- targets/ { n++ } n == 0 || n == 4' "$sys/etc/daos_server.yml" |
+		sed "s/^port:.*/port: 10002/; /^telemetry_port/d; s|^socket_dir:.*|&/other|" >last.yml
+	PATH=$old/bin:$PATH serve "$work/last.yml"
+	other=$(server_pid host)
+	serve "$work/three.yml"
+	eventually awaits_conversion
+	fails_with "an older release runs on rank" dmg system upgrade
+	kill "$other"
+	wait "$other"
+	stop_server host
+	serve
+	eventually awaits_conversion
+	fails_with "still run: root@" dmg system upgrade
+
+	# The refusals have left the way back open.
+	stop_server host
+	PATH=$old/bin:$PATH serve
+	PATH=$old/bin:$PATH eventually ranks_are joined 4
+	unmount_it
+	stop_agent
+	stop_server host
+	serve
+	eventually dmg system upgrade
+	PATH=$old/bin:$PATH serve_agent
+	PATH=$old/bin:$PATH sums | diff "$work/want" -
+}
+
+rolling_upgrade_is_refused() {
+	local old program
+	need_release e77f1351 "${DAOS_TEST_7_0_0:-}"
+	make_host
+	unpack d372f110
+	ln -sfn "$old" installed
+	PATH=$work/installed/bin:$PATH serve
+	eventually ranks_are joined 4
+	ln -sfn "$prefix" installed
+	for program in "$prefix" "$old"; do
+		PATH=$program/bin:$PATH fails_with "level 7: the system, pool tank;" dmg system restart --rolling --force
+	done
+	eventually dmg system upgrade
+	fails_with "level 7: pool tank; with release 7.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
+	ranks_are joined 4
+
+	# Only the pool is left to convert.
+	stop_server host
+	serve
+	eventually awaits_conversion
+	eventually says converted dmg system upgrade
+	eventually ranks_are joined 4
+	eventually redundancy_is tank normal
+}
+
+old_storage_and_backup() {
+	local took_ms
+	make_host
+	unpack d372f110
+	rm -rf before
+	cp -a "$sys/storage" before
+	convert_undisturbed d372f110
+
+	# One rank returns with its storage from before the conversion.
+	rm -r "$sys/storage/engine1"
+	cp -a before/engine1 "$sys/storage"
+	serve
+	accepted() { ranks_are joined 4 || { dmg system accept-storage --ranks=1 --force && false; }; }
+	eventually accepted
+	eventually redundancy_is tank normal
+	is_converted
+	stop_server host
+
+	# Nothing is left of the service but the state from before the conversion.
+	cp "$sys"/storage/*/scm/service.unconverted backup
+	rm "$sys"/storage/*/scm/{ms.*,service.copy,service.news}
+	here daos_server ms restore -o "$sys/etc/daos_server.yml" -p backup --force
+	serve
+	is_converted
+}
