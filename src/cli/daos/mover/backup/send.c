@@ -15,7 +15,7 @@
 enum { TICK_NS = 250000000 };
 
 /* Changes that belong to one file. */
-struct group {
+struct file_changes {
 	const struct dfs_change **names;
 	uint32_t nr;
 	bool is_large; /* it waits until it can have all lanes */
@@ -25,7 +25,7 @@ struct sender {
 	struct backup *b;
 	const struct dfs_change **names;
 	uint64_t name_nr;
-	struct group *groups;
+	struct file_changes *groups;
 	uint64_t group_nr, batch_nr;
 	_Atomic uint64_t next;
 };
@@ -34,7 +34,7 @@ struct worker {
 	struct sender *sender;
 	pthread_t thread;
 	uint8_t *buf;
-	struct group *batch;
+	struct file_changes *batch;
 	struct cursor cursors[FS_LANE_NR];
 };
 
@@ -190,7 +190,7 @@ entry_read(struct backup *b, struct cursor *at, const char *path, struct fs_entr
 
 /* With lane_nr of the worker's buffers, from `lane` on. */
 static void
-group_send(struct worker *w, struct group *g, uint32_t lane, uint32_t lane_nr)
+group_send(struct worker *w, struct file_changes *g, uint32_t lane, uint32_t lane_nr)
 {
 	struct backup *b = w->sender->b;
 	const char *same_path = NULL;
@@ -214,7 +214,7 @@ group_send(struct worker *w, struct group *g, uint32_t lane, uint32_t lane_nr)
 		if (entry_read(b, &w->cursors[lane], g->names[i]->path, &entry) != 0)
 			continue;
 		if (lane_nr == 1 && file_is_large(&b->dst.fs, &entry.st)) {
-			*g = (struct group){
+			*g = (struct file_changes){
 			    .names = g->names + i, .nr = g->nr - i, .is_large = true};
 			return;
 		}
@@ -296,7 +296,8 @@ groups_make(struct sender *s)
 		if (i > 0 && file_cmp(s->names[i], s->names[i - 1]) == 0 && !b->dst.is_bucket)
 			s->groups[s->group_nr - 1].nr++;
 		else
-			s->groups[s->group_nr++] = (struct group){.names = &s->names[i], .nr = 1};
+			s->groups[s->group_nr++] =
+			    (struct file_changes){.names = &s->names[i], .nr = 1};
 	}
 	s->batch_nr = MIN(howmany(s->group_nr, 2 * (uint64_t)b->copy.thread_nr), FS_PAGE_NR);
 }
@@ -349,7 +350,7 @@ changes_send(struct backup *b)
 	struct sender s = {
 	    .b = b,
 	    .names = calloc(b->diff.nr + 1, sizeof(struct dfs_change *)),
-	    .groups = calloc(b->diff.nr + 1, sizeof(struct group)),
+	    .groups = calloc(b->diff.nr + 1, sizeof(struct file_changes)),
 	};
 	int rc = s.names == NULL || s.groups == NULL ? ENOMEM : 0;
 
