@@ -118,7 +118,11 @@ part_lint() {
 }
 gcc_units() { run_tests gcc "unit tests" "${units[@]}" "${in_tier[@]}"; }
 gcc_searches() { niceness=19 run_tests gcc "simulator and crash tests" "${searches[@]}" "${in_tier[@]}"; }
-gcc_rest() { [ $full = 0 ] || step "gcc: all other programs" "${idly[@]}" ninja -C build/quick; }
+gcc_rest() {
+	[ $full = 1 ] || return 0
+	step "gcc: all other programs" "${idly[@]}" tools/build.py build/quick
+	step "gcc: each file compiles alone" "${idly[@]}" tools/build.py --each build/quick
+}
 part_gcc() {
 	gcc_units
 	[ "$tier" = quick ] || gcc_searches
@@ -142,7 +146,7 @@ part_tsan() {
 	run_tests tsan tests --tier={default,full} --suite={base,runtime,net,client,gurt,common,dfs,api}
 }
 part_fuzz() {
-	configure fuzz && journal="" step "fuzz: build" "${idly[@]}" ninja -C build/fuzz fuzzers &&
+	configure fuzz && journal="" step "fuzz: build" "${idly[@]}" tools/build.py build/fuzz fuzzers &&
 		results fuzz nice -n 19 tests/fuzz/run.sh build/fuzz
 }
 part_mutants() { results mutants "${idly[@]}" tests/mutants/run.py --all --except "$(passed_in mutants)"; }

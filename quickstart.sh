@@ -61,25 +61,7 @@ mkdir -p build || die "cannot create $here/build"
 tools/install-packages.sh || exit 1
 [ -n "${DAOS_TEST_PREFIX:-}" ] || tools/forget-moved-builds.sh
 built_state() { { git rev-parse HEAD || date +%N; git status --porcelain -uno; git diff HEAD; } 2>/dev/null | sha256sum; }
-build_installed() { # what is installed, and not the tests
-	local -a files
-	local line
-	ninja -C build/quick build.ninja >>build/quick.log 2>&1 || return 1 # the targets of what is there now
-	mapfile -t files < <(meson introspect build/quick --targets | python3 -c '
-import json, os, sys
-for target in json.load(sys.stdin):
-    if target["installed"]:
-        print(*(os.path.relpath(name, "build/quick") for name in target["filename"]), sep="\n")')
-	# With huge pages, and with freed memory kept in the process, the compiler has far fewer page faults.
-	local -x GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000
-	ninja -C build/quick "${files[@]}" 2>&1 | tee -a build/quick.log | while read -r line; do
-		[[ -t 1 && $line =~ ^\[([0-9]+)/([0-9]+)\] ]] &&
-			printf '\r  built %d of %d files   ' "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
-	done
-	local rc=${PIPESTATUS[0]}
-	[ -t 1 ] && echo
-	return "$rc"
-}
+build_installed() { tools/build.py --install build/quick 2>>build/quick.log; } # what is installed, and not the tests
 build_despite_warnings() { # another compiler or other headers find other things to warn of
 	build_installed && return
 	grep -qF '[-Werror' build/quick.log || return
@@ -90,8 +72,7 @@ out=${DAOS_TEST_PREFIX:-$here/out} # the tests name an installation that they ha
 if [ -z "${DAOS_TEST_PREFIX:-}" ] && { [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$(built_state)" ]; }; then
 	say "building (log: build/quick.log)"
 	{ [ -f build/quick/build.ninja ] || CC=gcc meson setup build/quick --prefix="$here/out" --buildtype=release; } \
-		>build/quick.log 2>&1 && build_despite_warnings && meson install -C build/quick --no-rebuild --quiet >>build/quick.log 2>&1 ||
-		die "the build failed" "$here/build/quick.log"
+		>build/quick.log 2>&1 && build_despite_warnings || die "the build failed" "$here/build/quick.log"
 	ln -sfn lib64 out/lib
 	built_state >build/quick.stamp
 	say "built into out/"

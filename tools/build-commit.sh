@@ -3,7 +3,7 @@
 # An unoptimized build is ready much sooner. The exit status is 77 if this clone lacks the commit.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-suffix="" options=(--buildtype=release)
+builder=$PWD/tools/build.py suffix="" options=(--buildtype=release)
 if [ "${1:-}" = --unoptimized ]; then
 	suffix=-O0 options=(-Doptimization=0 -Ddebug=false -Dwerror=false)
 	shift
@@ -23,9 +23,7 @@ if [ ! -e "$top/installed" ]; then
 	trap '[ -e installed ] || tail -n 20 log >&2' EXIT
 	! grep -qs "^option(.quick." source/meson_options.txt || options+=(-Dquick=enabled) # like the build that it is compared with
 	meson setup build source --prefix="$top/out" "${options[@]}" >log 2>&1
-	meson introspect build --targets | jq -r --arg dir "$top/build/" '.[] | select(.installed).filename[] | ltrimstr($dir)' |
-		xargs ninja -C build >>log 2>&1
-	meson install -C build --no-rebuild --quiet >>log 2>&1
+	"$builder" --install build >>log 2>&1
 	touch installed
 fi
 echo "$top/out"

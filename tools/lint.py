@@ -84,10 +84,7 @@ class CFlags:
         if not (build / "build.ninja").exists():
             fail(f"{build} is not configured; run ./check.sh --only lint")
         # The generated headers must exist. Making them also brings compile_commands.json up to date.
-        ninja = ["ninja", "-C", str(build)]
-        self.run([*ninja, "build.ninja"])
-        generated = re.findall(r"^(\S+\.(?:h|inc)): CUSTOM_COMMAND", self.run([*ninja, "-t", "targets", "all"]), re.M)
-        self.run([*ninja, "build.ninja", *generated])
+        self.run(["tools/build.py", "--headers", str(build)])
         self.by_file: dict[Path, list[str]] = {}
         for entry in json.loads((build / "compile_commands.json").read_text()):
             words = [w for w in shlex.split(entry["command"]) if re.match(r"-(I|D|U|std=|isystem.|pthread)", w)]

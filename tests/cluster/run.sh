@@ -127,7 +127,7 @@ prepare() { # build, and put what the tests need where ordinary users can read i
 		"$root/quickstart.sh" --dir "$shared/build" --no-mount --port "$first_port" --ranks 1 --size 1GiB --no-copy &&
 		"$root/quickstart.sh" --dir "$shared/build" --clean &&
 		cp -a "$out" "$shared/out" && cp -a "$here" "$shared/helpers" &&
-		ninja -C "$root/build/quick" tests/cluster/outsider && cp "$root/build/quick/tests/cluster/outsider" "$shared/helpers" &&
+		"$root/tools/build.py" "$root/build/quick" tests/cluster/outsider && cp "$root/build/quick/tests/cluster/outsider" "$shared/helpers" &&
 		{ grep -rlIZF "$out" "$shared/out" || true; } | xargs -0r sed -i "s|$out|$shared/out|g" &&
 		python3 "$here/programs/make_tree.py" "$shared/tree" 800 && python3 "$here/programs/make_tree.py" "$shared/small_tree" 40 &&
 		chmod -R a+rX "$shared"

@@ -23,7 +23,7 @@ for ((n = 1; ; n++)); do
 		exit 1
 	fi
 done
-ninja -C "$build" tests/formats/format_sample src/server/vos_dump/vos_dump >/dev/null
+"$here/../../tools/build.py" "$build" tests/formats/format_sample src/server/vos_dump/vos_dump >/dev/null
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/formats.XXXXXX")
 trap 'rm -rf "$dir"' EXIT
 mkdir "$dir/scm" "$dir/sample"

@@ -50,10 +50,10 @@ class Program:
         return self.path.split("/")[1]
 
 
-def candidates(build: Path, paths: set[str]) -> list[Program]:
+def candidates(build: Path, paths: set[str], manifest: str) -> list[Program]:
     """Return the test programs among these targets whose linker options would not affect other members."""
     programs = []
-    for entry in json.loads(subprocess.check_output(["ninja", "-t", "compdb", "c_LINKER"], cwd=build)):
+    for entry in json.loads(subprocess.check_output(["ninja", "-f", manifest, "-t", "compdb", "c_LINKER"], cwd=build)):
         path, command = entry["output"], entry["command"]
         if path not in paths or not re.search(r"/(test|fuzz)_\w+$", path) or re.search("--wrap|-export-dynamic|--whole-archive", command):
             continue

@@ -21,10 +21,13 @@ from typing import Any, NoReturn
 import bundles
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tools"))
+from build import make, ninja  # noqa: E402
+from unity import MANIFEST  # noqa: E402
+
 TIERS = ["default", "full", "long", "new-seeds"]
 MARKS = {"", "full", "long", "bulk", "sanitized"}  # suites that are no area
 TIMEOUT_FACTOR = 10  # a timeout only ends a test that hangs
-PROGRESS_S = 15
 SKIPPED = 77
 SANITIZER_OPTIONS = {"UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
                      "TSAN_OPTIONS": f"halt_on_error=1:suppressions={ROOT}/tools/tsan.supp"}
@@ -65,38 +68,25 @@ def introspect(build: Path, what: str) -> Any:
     return json.loads((build / f"meson-info/intro-{what}.json").read_text())
 
 
-def ninja(build: Path, *arguments: str) -> None:
-    """Run ninja with a line of progress now and then. Exit if it fails."""
-    shown = time.monotonic()
-    messages = []
-    command = ["ninja", *arguments]
-    with subprocess.Popen(command, cwd=build, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace") as process:
-        try:
-            for line in process.stdout or []:
-                step = re.match(r"\[(\d+)/(\d+)\]", line)
-                if step is None:
-                    messages.append(line)
-                elif time.monotonic() - shown > PROGRESS_S:
-                    shown = time.monotonic()
-                    print(f"built {step[1]} of {step[2]} files", flush=True)
-        except SystemExit:
-            process.terminate()
-            raise
-    if process.returncode != 0:
-        print("".join(f"| {line}" for line in messages[-40:]) + "fail build")
+def built(failure: str | None) -> None:
+    """Exit if a step of the build has failed."""
+    if failure is not None:
+        print("".join(f"| {line}\n" for line in failure.splitlines()[-40:]) + "fail build")
         sys.exit(1)
 
 
 def build_targets(build: Path, ids: set[str], bundled: bool) -> dict[str, Path]:
     """Build these targets of meson. Return the replacement of each program that is in a bundle."""
     paths = {os.path.relpath(name, build) for target in introspect(build, "targets") if target["id"] in ids for name in target["filename"]}
-    programs = bundles.candidates(build, paths) if bundled else []
+    members = {program.path for program in bundles.candidates(build, paths, "build.ninja")} if bundled else set()
     links = {}
-    if programs:
-        ninja(build, *sorted({file for program in programs for file in program.objects + program.libraries}))
-        links = bundles.prepare(build, programs)
-        ninja(build, "-f", f"{bundles.FOLDER}/build.ninja")
-    ninja(build, "build.ninja", *sorted(paths - links.keys()))
+    if members:
+        built(make(build, sorted(f"{path}.inputs" if path in members else path for path in paths)))
+        links = bundles.prepare(build, bundles.candidates(build, paths, MANIFEST))
+        built(ninja(build, "-f", f"{bundles.FOLDER}/build.ninja"))
+        paths = members - links.keys()
+    if paths:
+        built(make(build, sorted(paths)))
     return links
 
 
@@ -235,7 +225,7 @@ def main() -> int:
         signal.signal(number, interrupt)
     options = parse_options()
     build = options.build.resolve()
-    ninja(build, "build.ninja")
+    built(ninja(build, "build.ninja"))
     tests = select([Test(declared) for declared in introspect(build, "tests")], options)
     if options.list:
         for test in tests:

@@ -50,7 +50,7 @@ prepare() {
 	if [ "$building" = 1 ]; then
 		"$root/tools/install-packages.sh" --vm
 		[ -f "$build/build.ninja" ] || CC=gcc meson setup "$build" "$root" --prefix="$root/out" --buildtype=release
-		meson install -C "$build" --quiet
+		"$root/tools/build.py" --install "$build"
 	fi
 	image_make
 }

@@ -27,7 +27,7 @@ libraries_build() { # libraries_build DIR: the client's libraries, for the sysro
 	local build=$root/build/old-glibc name
 	[ -f "$build/build.ninja" ] || CC=gcc meson setup "$build" "$root" -Dtests=false -Dpython=false -Doptimization=0 -Ddebug=false \
 		-Dc_args="${for_old[*]}" -Dc_link_args="${for_old[*]} -Wl,--allow-shlib-undefined"
-	nice -n 19 ninja -C "$build" src/client/dfs/libdfs.so src/posix/preload/lib{pil4dfs,ioil}.so
+	nice -n 19 "$root/tools/build.py" "$build" src/client/dfs/libdfs.so src/posix/preload/lib{pil4dfs,ioil}.so
 	find "$build/src" -name 'lib*.so*' -not -name '*.p' -not -path '*.p/*' -xtype f -exec cp -L {} "$1" \;
 	for name in lib common gurt; do ln -s "$1" "$1/../$name"; done # where libraries that are not installed look for each other
 }
