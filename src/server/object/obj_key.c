@@ -144,7 +144,7 @@ punch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m,
 
 	obj_changes_only(in, m->has_dkey ? &m->dkey : NULL);
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
-	if (rc == 0 && obj_punch_is_truncation(*ret_cont, m))
+	if (rc == 0 && obj_punch_is_truncation(m))
 		rc = obj_truncation_enter(svc, in, *ret_cont, m, &truncation);
 	if (rc == 0)
 		rc = punch_in_group(svc, in, m, *ret_cont, rep);
