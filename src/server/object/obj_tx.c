@@ -35,6 +35,8 @@
 #include "server/object/wide/short.h"
 #include "server/object/wide/wide_internal.h"
 
+enum { TX_BYTES_SMALL = 8 * 1024 * 1024 }; /* the data of a longer list bypasses the cache */
+
 enum { DIRECT_RUN_MIN = 4096 }; /* bytes that are worth a transfer of their own */
 
 /* --- a list, decoded --- */
