@@ -99,6 +99,18 @@ dc_cont_release_tell(daos_handle_t coh)
 	return release_tell(coh, release_own());
 }
 
+bool
+dc_cont_has_feature(daos_handle_t coh, uint64_t feature)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	const bool has = cont != NULL && (pool_features(cont->pool) & feature) != 0;
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return has;
+}
+
 uint32_t
 dc_layout_supported(void)
 {

@@ -17,6 +17,9 @@ __attribute__((visibility("default"))) int dc_cont_adopt(daos_handle_t coh, bool
 /* Tell the service that no older program uses these handles any more, so that they do not block an
  * upgrade of the pool. */
 __attribute__((visibility("default"))) int dc_cont_release_tell(daos_handle_t coh);
+/* Has the container's pool enabled this feature of proto/feature.h? */
+__attribute__((visibility("default"))) bool dc_cont_has_feature(daos_handle_t coh,
+								uint64_t feature);
 /* Return the latest layout version of pools that this release supports. */
 __attribute__((visibility("default"))) uint32_t dc_layout_supported(void);
 /* Tell the service that a program which supports this layout version will get these handles. They

@@ -16,6 +16,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 
@@ -79,14 +80,16 @@ caller_is_gone(pid_t tid)
 int
 caller_in_group(fuse_req_t req, gid_t gid)
 {
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	const struct fuse_ctx ctx = caller_of(req);
 	int nr = -1, found = 0;
 	gid_t *groups;
 
-	if (gid == ctx->gid)
+	if (gid == ctx.gid)
 		return 1;
+	if (caller_is_stranger(req))
+		return -1;
 	groups = malloc(NGROUPS_MAX * sizeof(*groups));
-	if (groups != NULL && caller_id(dfuse_of(req), ctx->pid) != 0)
+	if (groups != NULL && caller_id(dfuse_of(req), ctx.pid) != 0)
 		nr = fuse_req_getgroups(req, NGROUPS_MAX, groups);
 	for (int i = 0; i < nr && i < NGROUPS_MAX; i++)
 		found |= groups[i] == gid;

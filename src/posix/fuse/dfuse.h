@@ -353,6 +353,7 @@ struct dfuse {
 	bool direct_maps;   /* handles without a page cache stay coherent with it */
 	bool async_direct;  /* it sends asynchronous I/O in the background even without O_DIRECT */
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
+	bool may_map_ids;   /* this dfuse or an earlier one may have allowed id-mapped mounts */
 	_Atomic bool told_of_appends;
 	bool sees_callers;     /* the ids in requests are those of /proc */
 	dev_t device;          /* of the mount; 0: dfuse does not know where that is */
@@ -604,6 +605,8 @@ bool request_is_repeated(void);
 void request_replay(const struct fuse_in_header *in);
 /* The thread that has sent it; -1: one that dfuse cannot see. */
 pid_t request_tid(void);
+/* The result of caller_to_charge() for this request. */
+uid_t request_charged_uid(void);
 /* Is that a thread of dfuse? Only a mount that dfuse has made itself can tell. */
 bool request_is_own(void);
 /* What its answer lets the kernel keep (kernel_cache.h). */

@@ -5,7 +5,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "client/cont/adopt.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "proto/feature.h"
 
 /* With this flag, FUSE_INIT has a second word of flags (Linux 5.17). Older headers lack both. */
 #define INIT_EXT (1U << 30)
@@ -20,6 +22,9 @@ enum { OFFER_FLAGS2_IDX = 4, ANSWER_FLAGS2_IDX = 8 };
 /* The same for resending requests (Linux 6.9). */
 #define HAS_RESEND (1U << 7)
 
+/* The same for id-mapped mounts (Linux 6.12), which idmap.h explains. */
+#define ALLOW_IDMAP (1U << 8)
+
 /* In open_flags: direct writes within the size share the file's lock (Linux 6.2). */
 #define PARALLEL_DIRECT_WRITES (1U << 6)
 
@@ -33,7 +38,8 @@ hidden_flags2(void)
 		return 0;
 	return (strverscmp(version, "6.2") < 0 ? HAS_EXPIRE_ONLY : 0) |
 	       (strverscmp(version, "6.6") < 0 ? DIRECT_IO_ALLOW_MMAP : 0) |
-	       (strverscmp(version, "6.9") < 0 ? HAS_RESEND : 0);
+	       (strverscmp(version, "6.9") < 0 ? HAS_RESEND : 0) |
+	       (strverscmp(version, "6.12") < 0 ? ALLOW_IDMAP : 0);
 }
 
 void
@@ -42,6 +48,7 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	const struct fuse_init_in *offer = (const struct fuse_init_in *)(in + 1);
 	uint32_t flags2 =
 	    (offer->flags & INIT_EXT) != 0 ? ((const uint32_t *)offer)[OFFER_FLAGS2_IDX] : 0;
+	uint32_t wanted2 = DIRECT_IO_ALLOW_MMAP;
 
 	flags2 &= ~hidden_flags2();
 	state_get()->resends = (flags2 & HAS_RESEND) != 0;
@@ -50,6 +57,10 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
 	d->async_direct = offer->minor >= 42; /* Linux 6.14 */
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
+	d->may_map_ids = (flags2 & ALLOW_IDMAP) != 0 && is_supervised() && d->sees_callers;
+	/* A dfuse of release 7 needs the ids in all requests, and may take over an older pool. */
+	if (d->may_map_ids && dc_cont_has_feature(d->home->coh, FEAT_LEVEL_8))
+		wanted2 |= ALLOW_IDMAP;
 	/* libfuse stops at 1 MiB. The kernel lowers this to fs.fuse.max_pages_limit. A buffer that
 	 * is not aligned has one page more, and each buffer of a writev() takes a page. */
 	out->max_write = DFUSE_WRITE_MAX;
@@ -57,9 +68,9 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	out->flags |= offer->flags & FUSE_PARALLEL_DIROPS; /* before 3.17, libfuse drops it */
 	if (d->kills_suid)
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
-	if (d->direct_maps) {
+	if ((flags2 & wanted2) != 0) {
 		out->flags |= INIT_EXT;
-		((uint32_t *)out)[ANSWER_FLAGS2_IDX] |= DIRECT_IO_ALLOW_MMAP;
+		((uint32_t *)out)[ANSWER_FLAGS2_IDX] |= flags2 & wanted2;
 	}
 }
 

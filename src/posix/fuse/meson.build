@@ -10,7 +10,7 @@ dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c
   'export.c', 'pages/ahead.c', 'pages/alias.c', 'pages/eof_hole.c', 'pages/lower.c', 'pages/mapped_read.c', 'pages/pages.c', 'pages/size.c', 'pages/page_io.c',
   'pages/zeroing.c', 'pages/direct.c', 'pages/mapped.c', 'pages/originals.c', 'pages/writeback.c', '../../base/htable.c', '../../base/invariant.c',
   'takeover/journal.c', 'takeover/state.c',
-  'atime.c', 'bypass/appends.c', 'bypass/killed.c', 'bypass/memory.c', 'charge.c', 'charge_job.c', 'path_walk.c',
+  'atime.c', 'bypass/appends.c', 'bypass/killed.c', 'bypass/memory.c', 'charge.c', 'charge_job.c', 'idmap.c', 'path_walk.c',
   link_whole: dfuse_cold,
   c_args: warm_args,
   include_directories: inc,

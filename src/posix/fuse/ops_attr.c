@@ -3,6 +3,7 @@
 
 #include "client/dfs/attr/removed.h"
 #include "client/dfs/inode/set_id.h"
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/moved.h"
 #include "posix/fuse/pages/pages.h"
@@ -442,14 +443,18 @@ flags_of(struct node *n, int to_set, struct stat *st)
 static int
 owner_flag(fuse_req_t req, const struct node *n, int to_set, struct stat *st)
 {
-	uid_t caller = fuse_req_ctx(req)->uid;
+	uid_t caller;
 	bool owners_only =
 	    (to_set & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) != 0 ||
 	    (to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_ATIME_NOW)) == FUSE_SET_ATTR_ATIME ||
 	    (to_set & (FUSE_SET_ATTR_MTIME | FUSE_SET_ATTR_MTIME_NOW)) == FUSE_SET_ATTR_MTIME;
 
-	if (!owners_only || caller == 0 || caller != n->told_uid ||
-	    (to_set & FUSE_SET_ATTR_SIZE) != 0 ||
+	if (!owners_only || (to_set & FUSE_SET_ATTR_SIZE) != 0)
+		return 0;
+	caller = caller_of(req).uid;
+	if (caller != 0 && fuse_req_ctx(req)->uid == UNKNOWN_ID)
+		caller = n->told_uid; /* a map may have made it the owner */
+	if (caller == 0 || caller != n->told_uid ||
 	    ((to_set & FUSE_SET_ATTR_UID) != 0 && st->st_uid != caller))
 		return 0;
 	st->st_uid = caller;

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/page_io.h"
 #include "posix/fuse/renew.h"
@@ -142,7 +143,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 			     .flags = fi->flags,
 			     .direct = opens_direct(n, fi->flags),
 			     .opener = fuse_req_ctx(req)->pid,
-			     .uid = fuse_req_ctx(req)->uid,
+			     .uid = request_charged_uid(),
 			     .opened_ns = dfuse_now_ns(),
 			     .name = name_remember(n)};
 	if (delayed)
@@ -471,7 +472,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	if (loads && h->direct)
 		n->vol->d->mapping_ns = dfuse_now_ns();
 	if (loads && n->vol->d->conf.multi_user)
-		charge_pages_to(fuse_req_ctx(req)->uid, ino, false);
+		charge_pages_to(request_charged_uid(), ino, false);
 	bypass_page_io(n, loads);
 	while (!read_answer(req, h, size, off, loads))
 		;
@@ -686,7 +687,7 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 	else if (rc == 0)
 		rc = ENOTSUP;
 	/* The kernel has judged by a mode that may be old. */
-	if (rc == 0 && fuse_req_ctx(req)->uid != 0)
+	if (rc == 0 && caller_of(req).uid != 0)
 		rc = node_kill_suid(h->node);
 	if (rc == 0 && !keep_size)
 		dfs_delay_resized(h->node->obj, offset + length, true);

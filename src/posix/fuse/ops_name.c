@@ -7,6 +7,7 @@
 
 #include "posix/fuse/charge.h"
 #include "posix/fuse/atime.h"
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/moved.h"
 #include "posix/fuse/pages/pages.h"
@@ -112,7 +113,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	held = rc == 0 && contested && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
 		if (!S_ISDIR(n->mode) && vol->d->conf.multi_user)
-			charge_visit(fuse_req_ctx(req)->uid, node_id(n), false);
+			charge_visit(request_charged_uid(), node_id(n), false);
 		node_count(n);
 		size_fall_await(n);
 		if (early && obj->is_open) {
@@ -414,6 +415,11 @@ existing_permits(fuse_req_t req, const char *name, dfs_obj_t *obj, int flags)
 		return 0;
 	if (!name_is_contested(dfuse_of(req), name))
 		return ESTALE;
+	if (uid == 0 && caller_is_stranger(req)) /* it has no rights over owners outside its map */
+		return (known.e.flags & E_XATTRS) == 0 &&
+			       (wanted & ~(known.e.mode & known.e.mode >> 3)) == 0
+			   ? 0
+			   : ESTALE;
 	/* As in Linux, an ACL does not count while its mask is empty. */
 	if (uid != 0 && uid != known.e.uid && (known.e.flags & E_XATTRS) != 0 &&
 	    (known.e.mode & S_IRWXG) != 0 &&

@@ -25,6 +25,7 @@
 #include "client/object/caller.h"
 #include "client/lib/interfaces.h"
 #include "posix/fuse/charge.h"
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -70,6 +71,7 @@ struct job {
 	struct node *node;             /* that in names, or NULL */
 	struct request_buffer *buffer; /* that in points into; NULL: the job has a copy */
 	uint64_t unique, began_ns;
+	uid_t charged_uid;
 	uint32_t absence_nr;      /* dc_absence_nr() at the last look */
 	bool optional;            /* it may end when its caller has left */
 	bool interruptible;       /* request_interruptible() */
@@ -243,6 +245,12 @@ pid_t
 request_tid(void)
 {
 	return job_self()->in != NULL && job_self()->in->pid != 0 ? (pid_t)job_self()->in->pid : -1;
+}
+
+uid_t
+request_charged_uid(void)
+{
+	return job_self()->charged_uid;
 }
 
 bool
@@ -491,11 +499,11 @@ request_admit(struct dfuse *d, struct job *job)
 }
 
 static void
-request_charge(const struct fuse_in_header *in)
+request_charge(const struct fuse_in_header *in, uid_t uid)
 {
-	charge_to(in->uid);
+	charge_to(uid);
 	if (in->opcode == FUSE_OPEN || in->opcode == FUSE_GETATTR)
-		charge_visit(in->uid, in->nodeid, in->opcode == FUSE_OPEN);
+		charge_visit(uid, in->nodeid, in->opcode == FUSE_OPEN);
 	if (in->opcode == FUSE_LOOKUP || in->opcode == FUSE_GETATTR)
 		charge_name_call(false);
 }
@@ -507,9 +515,10 @@ request_run(struct job *job)
 	struct fuse_buf buf = {.mem = job->in, .size = job->in->len};
 	int refusal = request_admit(d, job);
 
+	job->charged_uid = caller_to_charge(d, job->in);
 	if (d->conf.multi_user)
-		request_charge(job->in);
-	charge_to_job(d->uid, job->in->uid, job->in->pid);
+		request_charge(job->in, job->charged_uid);
+	charge_to_job(d->uid, job->charged_uid, job->in->pid);
 	if (refusal != 0)
 		reply_raw(job->in, refusal == REPEAT_DONE ? 0 : job->given_up ? EINTR : refusal);
 	else

@@ -10,19 +10,20 @@
 #include <string.h>
 
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/idmap.h"
 
 /* The root of a user namespace has capabilities, but not over these files. */
 static bool
 is_privileged(fuse_req_t req)
 {
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	const struct fuse_ctx ctx = caller_of(req);
 	unsigned long long set = ~0ULL;
 	char path[32], line[256];
 	FILE *status;
 
-	if (ctx->uid != 0)
+	if (ctx.uid != 0)
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/status", caller_id(dfuse_of(req), ctx->pid));
+	snprintf(path, sizeof(path), "/proc/%d/status", caller_id(dfuse_of(req), ctx.pid));
 	status = fopen(path, "re");
 	while (status != NULL && fgets(line, sizeof(line), status) != NULL)
 		if (strncmp(line, "CapEff:", strlen("CapEff:")) == 0)

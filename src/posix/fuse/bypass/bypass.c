@@ -178,7 +178,7 @@ bypass_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 	} else if (strcmp(name, IL_XATTR_CALLER) == 0) {
 		bypass_reply(req, &fuse_req_ctx(req)->pid, sizeof(pid_t), size);
 	} else if (strncmp(name, IL_XATTR_JOB, strlen(IL_XATTR_JOB)) == 0) {
-		charge_job_note(fuse_req_ctx(req)->uid, fuse_req_ctx(req)->pid,
+		charge_job_note(request_charged_uid(), fuse_req_ctx(req)->pid,
 				name + strlen(IL_XATTR_JOB));
 		bypass_reply(req, NULL, 0, size);
 	} else if (strncmp(name, USAGE_XATTR, strlen(USAGE_XATTR)) == 0) {

@@ -11,12 +11,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/snapshots/internal.h"
 
 enum { SEARCH_BY_ALL = S_IXUSR | S_IXGRP | S_IXOTH };
 
 struct caller {
 	fuse_req_t req;
+	uid_t uid;
 	bool unknown; /* its groups were needed, and cannot be known */
 };
 
@@ -44,7 +46,7 @@ acl_lets_search(struct caller *c, const struct dfs_entry *e, const void *acl, si
 		    (le16toh(entries[i].e_perm) & ACL_EXECUTE) != 0 && (e->mode & S_IXGRP) != 0;
 		uint32_t tag = le16toh(entries[i].e_tag), id = le32toh(entries[i].e_id);
 
-		if (tag == ACL_USER && id == fuse_req_ctx(c->req)->uid)
+		if (tag == ACL_USER && id == c->uid)
 			return grants;
 		if ((tag == ACL_GROUP_OBJ || tag == ACL_GROUP) &&
 		    in_group(c, tag == ACL_GROUP ? id : e->gid)) {
@@ -77,7 +79,7 @@ dir_permits(struct caller *c, dfs_obj_t *dir)
 	int rc = ENODATA;
 
 	dfs_obj_known(dir, &known);
-	if (e->uid == fuse_req_ctx(c->req)->uid)
+	if (e->uid == c->uid)
 		return (e->mode & S_IXUSR) != 0 ? 0 : EACCES;
 	if ((e->flags & E_XATTRS) != 0 && (e->mode & S_IRWXG) != 0)
 		rc = acl_permits(c, dir, e);
@@ -107,20 +109,22 @@ is_unchanged(dfs_obj_t *dir, struct volume *base, const char *path)
 }
 
 /* The kernel has let the caller through the present directories. That decides for one whose groups
- * are unknown, unless a directory has changed since. */
+ * are unknown, unless a directory has changed since. It does not for a stranger, whose bind may
+ * begin below them, and who could hide its groups on purpose. */
 int
 ancestors_permit(fuse_req_t req, dfs_obj_t *dir, struct volume *base, const char *path)
 {
+	const uid_t uid = caller_of(req).uid;
 	char above[PATH_MAX];
 	char name[DFS_MAX_NAME + 1];
 	dfs_obj_t *at = dir;
 	int rc = 0;
 
-	if (fuse_req_ctx(req)->uid == 0)
+	if (uid == 0)
 		return 0;
 	snprintf(above, sizeof(above), "/%s", path);
 	while (rc == 0 && !same_oid(at->oid, dir->dfs->root_oid)) {
-		struct caller c = {.req = req};
+		struct caller c = {.req = req, .uid = uid};
 		dfs_obj_t *parent;
 
 		rc = dfs_obj_parent(at, &parent, name);
@@ -131,7 +135,8 @@ ancestors_permit(fuse_req_t req, dfs_obj_t *dir, struct volume *base, const char
 		at = parent;
 		rc = dir_permits(&c, at);
 		above[MAX(strrchr(above, '/') - above, 1)] = '\0';
-		if (rc == EACCES && c.unknown && is_unchanged(at, base, above))
+		if (rc == EACCES && c.unknown && !caller_is_stranger(req) &&
+		    is_unchanged(at, base, above))
 			rc = 0;
 	}
 	if (at != dir)

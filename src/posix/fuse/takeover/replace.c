@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/cont/adopt.h"
+#include "posix/fuse/idmap.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -259,7 +260,8 @@ replace_serve(fuse_req_t req, const char *program)
 {
 	const struct fuse_in_header *in = (const struct fuse_in_header *)request_body() - 1;
 	struct dfuse *d = dfuse_of(req);
-	const char *reason = request_check(d, fuse_req_ctx(req), program);
+	const struct fuse_ctx caller = caller_of(req);
+	const char *reason = request_check(d, &caller, program);
 	enum leaving none = LEAVING_NOT;
 
 	request_insist();
