@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.sh"
 
 full_tests logs_reopened
-full_tests logrotate_files site_certificates agent_certificate_expires options_first odd_paths json_of_any_bytes
+full_tests logrotate_files site_certificates agent_certificate_expires agent_secret_renewed options_first odd_paths json_of_any_bytes
 
 certs=$work/sys/etc/certs
 
@@ -125,6 +125,27 @@ agent_certificate_expires() { # while the agent runs
 	kill -HUP "$(pid_of agent)"
 	daos pool query tank
 	[ "$(all_pids)" = "$before" ]
+}
+
+agent_secret_renewed() { # the kubelet replaces the file, and sends no signal
+	local dir=$work/secret agent
+	mkdir "$dir"
+	cp "$certs/agent.crt" "$dir/valid.crt"
+	openssl req -new -key "$certs/agent.key" -subj /O=DAOS/CN=agent |
+		openssl x509 -req -days -1 -CA "$certs/daosCA.crt" -CAkey "$certs/private/daosCA.key" -out "$dir/expired.crt"
+	ln -s valid.crt "$dir/agent.crt"
+	sed -E "/^(log_file|telemetry|cache_expiration)/d; s|[^ \"']*/agent.crt|$dir/agent.crt|; \$a cache_expiration: 600" \
+		"$work/sys/etc/daos_agent.yml" >"$work/sys/etc/secret.yml"
+	daos_agent -o "$work/sys/etc/secret.yml" -s "$dir" -l "$dir/log" start &
+	agent=$!
+	# shellcheck disable=SC2064
+	trap "kill $agent" EXIT
+	DAOS_AGENT_DRPC_DIR=$dir eventually daos pool list
+	ln -sf expired.crt "$dir/agent.crt"
+	DAOS_AGENT_DRPC_DIR=$dir daos pool list || true
+	grep "$dir/agent.crt: the certificate expired on" "$dir/log" # so it has read the new file
+	ln -sf valid.crt "$dir/agent.crt"
+	DAOS_AGENT_DRPC_DIR=$dir daos pool list
 }
 
 options_first() {

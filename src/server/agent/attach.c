@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include <daos_errno.h>
 
@@ -33,6 +34,7 @@ struct attach {
 	struct mac_key key;
 	uint64_t asked_at_ms;
 	uint64_t took_ms; /* the last question */
+	struct stat cert; /* the file at the last question */
 	bool doubted;
 };
 
@@ -121,6 +123,26 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 		   : -DER_UNREACH;
 }
 
+/* Returns zeros if there is no such file. */
+static struct stat
+cert_status(const struct attach *attach)
+{
+	struct stat st;
+
+	return attach->certs != NULL && stat(attach->certs->cert, &st) == 0 ? st : (struct stat){0};
+}
+
+/* Kubernetes replaces the files of a Secret, and sends no signal. */
+static bool
+cert_has_changed_locked(const struct attach *attach)
+{
+	const struct stat now = cert_status(attach);
+
+	return now.st_ino != attach->cert.st_ino ||
+	       now.st_mtim.tv_sec != attach->cert.st_mtim.tv_sec ||
+	       now.st_mtim.tv_nsec != attach->cert.st_mtim.tv_nsec;
+}
+
 static int
 refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 {
@@ -132,6 +154,7 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 	int rc;
 
 	attach->doubted = false;
+	attach->cert = cert_status(attach);
 	pthread_mutex_unlock(&attach->lock);
 	rc = info_fetch(attach, &buf, &len, &key, &refused, err);
 	pthread_mutex_lock(&attach->lock);
@@ -155,7 +178,7 @@ static bool
 is_due_locked(const struct attach *attach)
 {
 	/* The key expires with the certificate, which may have been renewed since. */
-	return attach->info == NULL || attach->doubted ||
+	return attach->info == NULL || attach->doubted || cert_has_changed_locked(attach) ||
 	       (attach->certs != NULL && attach->key.expires_s <= (uint64_t)time(NULL) &&
 		agent_now_ms() - attach->asked_at_ms >= DOUBT_AGE_MS) ||
 	       agent_now_ms() - attach->asked_at_ms >= attach->cache_ms;
