@@ -1,11 +1,12 @@
 """The controller service: it creates, enlarges and deletes containers with the daos command, and keeps no state."""
 import base64
-import hashlib
+import errno
 import json
 import re
 from typing import Any
 
-from .calls import Message, Refusal, Reply, Turns, invalid, require, run, shown
+from .calls import Message, Refusal, Reply, Turns, invalid, require, shown
+from .containers import Containers, digest, is_own, label_of
 from .volume import LABEL, Volume, check_keys, mount_options
 
 CREATE_DELETE_VOLUME, EXPAND_VOLUME = 1, 9
@@ -14,26 +15,6 @@ OWN_PROPERTIES = ("label", "quota", "status")
 ATTRIBUTE = "csi-volume"  # the size of the volume, and a digest of its parameters
 DEFAULT_BYTES = 1 << 30
 MAX_BYTES = 1 << 59
-DER_INVAL = -1003
-CODES = {-1001: "PERMISSION_DENIED", DER_INVAL: "INVALID_ARGUMENT", -1004: "ALREADY_EXISTS", -1005: "NOT_FOUND",
-         -1007: "RESOURCE_EXHAUSTED", -1012: "FAILED_PRECONDITION", -1025: "INVALID_ARGUMENT", -2037: "INVALID_ARGUMENT"}
-
-
-def digest(text: str, digits: int) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()[:digits]
-
-
-def sealed(start: str) -> str:
-    return f"{start}-{digest('daos-csi ' + start, 8)}"
-
-
-def label_of(name: str) -> str:
-    """The label ends in its own checksum, which marks a container as the driver's from the moment of its creation."""
-    return sealed("csi-" + (name if re.fullmatch(r"[A-Za-z0-9.-]{1,64}", name) else "_" + digest(name, 32)))
-
-
-def is_own(volume: Volume) -> bool:
-    return volume.container == sealed(volume.container.rpartition("-")[0]) and not volume.snapshot and not volume.directory
 
 
 def existing(volume_id: str) -> Volume:
@@ -79,25 +60,10 @@ def create_options(request: Message) -> list[str]:
     return [f"--{key}={parameters[key]}" for key in PARAMETERS if key in parameters and key != "pool"]
 
 
-class Controller:
+class Controller(Containers):
     def __init__(self, timeout_s: float) -> None:
-        self.timeout_s = timeout_s
+        super().__init__(timeout_s)
         self.turns = Turns(timeout_s)
-
-    def daos(self, command: list[str], volume: Volume, *operands: str) -> Any:
-        done = run(["daos", "-j", *command, "--", volume.pool, volume.container, *operands], self.timeout_s, lines=2)
-        try:
-            answer = json.loads(done.stdout)
-        except ValueError:
-            raise Refusal("INTERNAL", f"daos has ended with status {done.returncode}: {done.stderr}") from None
-        if answer["status"] != 0:
-            logged = re.search(r"\w\(\) (.+?)(: DER_\S+)?$", done.stderr, re.MULTILINE)  # only the library's log says what is invalid
-            reason = logged[1] if logged and answer["status"] == DER_INVAL else answer["error"]
-            raise Refusal(CODES.get(answer["status"], "UNAVAILABLE"), f"{volume.pool}/{volume.container}: {reason}")
-        return answer["response"]
-
-    def query(self, volume: Volume) -> Any:
-        return self.daos(["container", "query"], volume)
 
     def record(self, volume: Volume) -> tuple[int, str]:
         """Return the size and the digest of the parameters, or 0 if the container lacks them."""
@@ -144,17 +110,16 @@ class Controller:
             if not container.get("usage", {}).get("quota_bytes"):
                 self.daos(["filesystem", "chmod", "--dfs-path=/", "--mode=0777"], volume)
                 self.daos(["container", "set-prop"], volume, f"quota:{quota_of(size, container)}")
-        return {"volume": {"volume_id": f"{volume.pool}/{volume.container}", "capacity_bytes": size}}
+        return {"volume": {"volume_id": f"{volume.pool}/{container['container_uuid']}", "capacity_bytes": size}}
 
     def DeleteVolume(self, request: Message) -> Reply:
         require(request, "volume_id")
         try:
-            volume = existing(request.volume_id)
-            if not is_own(volume):
-                self.query(volume)
+            volume, container = self.locate(existing(request.volume_id))
+            if not is_own(container) or volume.snapshot or volume.directory:
                 raise Refusal("FAILED_PRECONDITION", f"the driver has not created {shown(request.volume_id)}, and so does not "
                                                      "delete it; set the reclaim policy to Retain")
-            with self.turns.take(volume.container):
+            with self.turns.take(container["container_label"]):
                 self.destroy(volume)
         except Refusal as refusal:
             if refusal.code != "NOT_FOUND":
@@ -171,11 +136,14 @@ class Controller:
 
     def ControllerExpandVolume(self, request: Message) -> Reply:
         require(request, "volume_id", "capacity_range")
-        volume, size = existing(request.volume_id), size_of(request.capacity_range)
-        with self.turns.take(volume.container):
+        size = size_of(request.capacity_range)
+        volume, container = self.locate(existing(request.volume_id))
+        with self.turns.take(container.get("container_label", volume.container)):
             former_size, kind = self.record(volume)
-            if not is_own(volume) or former_size == 0:
+            if not is_own(container) or volume.snapshot or volume.directory or former_size == 0:
                 raise invalid(f"the driver has not created {shown(request.volume_id)}; raise its quota with `daos container set-prop`")
+            if 0 < request.capacity_range.limit_bytes < former_size:
+                raise Refusal("OUT_OF_RANGE", f"{shown(request.volume_id)} has {former_size} bytes already, and cannot shrink")
             if not request.capacity_range.required_bytes > former_size:
                 return {"capacity_bytes": former_size}
             container = self.query(volume)
@@ -184,13 +152,33 @@ class Controller:
             self.daos(["container", "set-attr"], volume, f"{ATTRIBUTE}:{size}-{kind}")
         return {"capacity_bytes": size}
 
+    def check_parts(self, volume: Volume) -> None:
+        """Refuse a snapshot or a directory that does not exist. Only a mount can look into a snapshot."""
+        if volume.snapshot:
+            if not any(snapshot["epoch"] == volume.epoch() if volume.epoch() else snapshot.get("name") == volume.snapshot
+                       for snapshot in self.daos(["container", "list-snap"], volume) or []):
+                raise Refusal("NOT_FOUND", f"{volume.pool}/{volume.container} has no snapshot {shown(volume.snapshot)}")
+        elif volume.directory:
+            path = "/" + "/".join(volume.directory)
+            try:
+                if "directory" in self.daos(["filesystem", "get-attr", f"--dfs-path={path}"], volume):
+                    return
+            except Refusal as refusal:
+                if not re.search(rf"errno ({errno.ENOENT}|{errno.ENOTDIR}) \(.*\)$", str(refusal)):
+                    raise
+            raise Refusal("NOT_FOUND", f"{volume.pool}/{volume.container} has no directory {shown(path)}")
+
     def ValidateVolumeCapabilities(self, request: Message) -> Reply:
         require(request, "volume_id", "volume_capabilities")
-        self.query(existing(request.volume_id))
+        volume, container = self.locate(existing(request.volume_id))
+        if container["container_type"] != "POSIX":
+            return {"message": f"{volume.pool}/{volume.container} is not of type POSIX"}
+        self.check_parts(volume)
         try:
             check_keys(request.volume_context, (), "volume attribute")
             for capability in request.volume_capabilities:
-                mount_options(capability)
+                if "ro" not in mount_options(capability) and volume.snapshot:
+                    raise invalid("a snapshot cannot be written; use the access mode ReadOnlyMany")
         except Refusal as refusal:
             return {"message": str(refusal)}
         return {"confirmed": {"volume_capabilities": request.volume_capabilities}}

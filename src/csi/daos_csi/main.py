@@ -11,9 +11,10 @@ import threading
 import traceback
 from pathlib import Path
 
-from .calls import log
+from .calls import Refusal, log
 from .controller import Controller
 from .node import Node
+from .ready import Readiness, check, check_with_agent
 from .supervisor import Supervisor
 
 COMMANDS = {"controller": "create, enlarge and delete volumes", "node": "serve the kubelet of this node",
@@ -39,6 +40,11 @@ def parse(version: str) -> argparse.Namespace:
         if name == "node":
             command.add_argument("--node-id", default=socket.gethostname(), help="the node's name (default: the host name)")
             command.add_argument("--registry", help="register with the kubelet through this directory, its plugins_registry")
+    text = "succeed if the servers answer"
+    command = commands.add_parser("check", help=text, description=text)
+    command.add_argument("--fuse", action="store_true", help="and if this process can mount with FUSE")
+    command.add_argument("--agent-config", metavar="FILE", help="ask through a temporary agent with this configuration")
+    command.add_argument("--timeout", type=seconds, default=20, help="of each step, in seconds (default: %(default)s)")
     return parser.parse_args()
 
 
@@ -68,7 +74,8 @@ def work(args: argparse.Namespace, version: str) -> None:
             if args.command == "node" and args.registry:
                 sockets.append(f"{args.registry}/{args.name}-reg.sock")
             service = Node(args.node_id, supervisor, args.timeout) if args.command == "node" else Controller(args.timeout)
-            server = serve(sockets, Identity(args.name, version, sockets[0]), service)
+            readiness = Readiness(args.timeout, fuse=args.command == "node")
+            server = serve(sockets, Identity(args.name, version, sockets[0], readiness), service)
             stack.callback(lambda: server.stop(0).wait(1))
         log(f"{args.command} of release {version} has started")
         os.read(wake, 1)
@@ -83,8 +90,13 @@ def main(programs: Path, version: str) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
     threading.excepthook = die
     try:
-        work(args, version)
-    except (OSError, ImportError) as failure:
+        if args.command != "check":
+            work(args, version)
+        elif args.agent_config:
+            check_with_agent(args.timeout, args.fuse, args.agent_config)
+        else:
+            check(args.timeout, args.fuse)
+    except (OSError, ImportError, Refusal) as failure:
         advice = "; install python3-grpcio and python3-protobuf" if isinstance(failure, ImportError) else ""
         print(f"ERROR: daos-csi: {failure}{advice}", file=sys.stderr)
         os._exit(1)

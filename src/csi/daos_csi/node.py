@@ -10,13 +10,15 @@ from pathlib import Path
 from typing import NamedTuple, Optional
 
 from .calls import Message, Refusal, Reply, Turns, invalid, require, run, shown
+from .containers import UUID, Containers, is_own, is_sealed
 from .supervisor import Supervisor
 from .volume import Volume, check_keys, mount_group, mount_options
 
 STAGE_UNSTAGE_VOLUME, GET_VOLUME_STATS, VOLUME_MOUNT_GROUP = 1, 2, 6
 BYTES, INODES = 1, 2
 DFUSE = ["--foreground", "--keeper", "--job", "--multi-user", "--disable-handle-sharing", "--disable-links"]
-OF_BINDS = {"ro", "noexec"}  # a bind can add these to its mount
+OF_BINDS = {"ro", "noexec"}  # only binds get these, so that pods with and without them share a mount
+ALWAYS = {"rw", "nosuid", "nodev"}  # these change nothing
 END_WAIT_S = 5
 
 
@@ -50,16 +52,17 @@ def place(path: str) -> str:
 
 
 def dfuse_arguments(volume: Volume, options: list[str]) -> list[str]:
-    arguments = [*DFUSE, f"--pool={volume.pool}", f"--container={volume.container}", *(f"-o{word}" for word in options)]
-    if re.fullmatch(r"0x[0-9a-f]{1,16}", volume.snapshot):
+    arguments = [*DFUSE, f"--pool={volume.pool}", f"--container={volume.container}",
+                 *(f"-o{word}" for word in options if word not in OF_BINDS | ALWAYS)]
+    if volume.epoch():
         return [*arguments, f"--snap-epoch={volume.snapshot}"]
     return [*arguments, f"--snap={volume.snapshot}"] if volume.snapshot else arguments
 
 
 def check_options(volume_id: str, arguments: list[str], options: list[str]) -> None:
-    """Volumes with one handle share a dfuse, whatever their options are."""
+    """Volumes with one handle share a dfuse, whatever their options are. Release 7 has staged with all options."""
     staged = {argument[2:] for argument in arguments if argument.startswith("-o")}
-    if differing := (staged - set(options)) | (set(options) - staged - OF_BINDS):
+    if differing := ((staged - set(options)) | (set(options) - staged - OF_BINDS)) - ALWAYS:
         raise Refusal("ALREADY_EXISTS", f"this node has mounted {shown(volume_id)} with other options ({', '.join(sorted(differing))}); "
                                         "end the pods that use it, or give this volume a handle of its own by appending '/'")
 
@@ -70,6 +73,24 @@ class Node:
         self.supervisor = supervisor
         self.timeout_s = timeout_s
         self.turns = Turns(timeout_s)
+
+    def locate(self, volume: Volume) -> tuple[Volume, bool]:
+        """Return the volume with its present pool, and whether the driver has created its container."""
+        if not UUID.fullmatch(volume.container):
+            return volume, is_sealed(volume.container)
+        try:
+            volume, container = Containers(self.timeout_s).locate(volume)
+        except Refusal as refusal:
+            if refusal.code != "PERMISSION_DENIED":  # a mount needs fewer permissions than a query
+                raise
+            return volume, False
+        return volume, is_own(container)
+
+    def sharing_group(self, request: Message, limits: set[str]) -> str:
+        """Return the group that gets the volume, or an empty text. Only a handle as CreateVolume gives it is not static."""
+        volume, group = Volume.parse(request.volume_id), mount_group(request.volume_capability)
+        is_whole = request.volume_id == f"{volume.pool}/{volume.container}"
+        return group if group and "ro" not in limits and is_whole and self.locate(volume)[1] else ""
 
     def unmount(self, path: str, staged: bool = False) -> None:
         """The last unmount of a staged volume also ends the calls that wait in it, so that dfuse stores its changes and exits."""
@@ -84,7 +105,7 @@ class Node:
     def stage(self, request: Message) -> tuple[str, Mounted]:
         """Make sure that a dfuse serves the volume at its staging path."""
         volume, path = Volume.parse(request.volume_id), place(request.staging_target_path)
-        options = mount_options(request.volume_capability)
+        options = mount_options(request.volume_capability, "FAILED_PRECONDITION")
         check_keys(request.volume_context, (), "volume attribute")
         with self.turns.take(path):
             mount = self.supervisor.find(path)
@@ -94,7 +115,7 @@ class Node:
                 self.unmount(path)  # its dfuse has gone for good
                 if os.path.islink(path) or not os.path.isdir(path):
                     raise Refusal("FAILED_PRECONDITION", f"the staging path {path} is not a directory")
-                mount = self.supervisor.start(request.volume_id, path, dfuse_arguments(volume, options))
+                mount = self.supervisor.start(request.volume_id, path, dfuse_arguments(self.locate(volume)[0], options))
             if mount.volume_id != request.volume_id:
                 raise Refusal("ALREADY_EXISTS", f"the volume {shown(mount.volume_id)} is staged at {path}")
             check_options(mount.volume_id, mount.arguments, options)
@@ -115,7 +136,7 @@ class Node:
             raise invalid(f"the target path {target} is a symbolic link")
         try:
             done = run([sys.executable, "-IS", str(Path(__file__).with_name("bind.py")), source, device, target,
-                        ",".join(limits), mount_group(request.volume_capability),
+                        ",".join(limits), self.sharing_group(request, limits),
                         *Volume.parse(request.volume_id).directory], self.timeout_s)
             if done.returncode != 0:
                 code, _, reason = done.stderr.partition(" ")
@@ -151,7 +172,9 @@ class Node:
         return {}
 
     def NodePublishVolume(self, request: Message) -> Reply:
-        require(request, "volume_id", "target_path", "volume_capability", "staging_target_path")
+        require(request, "volume_id", "target_path", "volume_capability")
+        if not request.staging_target_path:
+            raise Refusal("FAILED_PRECONDITION", "the request lacks staging_target_path; stage the volume first")
         mount_group(request.volume_capability)
         target = place(request.target_path)
         source, staged = self.stage(request)  # the kubelet does not stage again after a mount has died

@@ -7,6 +7,7 @@ import grpc
 from google.protobuf import descriptor_pb2, message_factory
 
 from .calls import Message, Refusal, Reply, log
+from .ready import Readiness
 
 FILE = descriptor_pb2.FileDescriptorSet.FromString(Path(__file__).with_name("csi.desc").read_bytes()).file[0]
 MESSAGES = {f".{name}": kind for name, kind in message_factory.GetMessages([FILE]).items()}
@@ -15,8 +16,8 @@ THREADS = 256
 
 
 class Identity:
-    def __init__(self, name: str, version: str, endpoint: str) -> None:
-        self.name, self.version, self.endpoint = name, version, endpoint
+    def __init__(self, name: str, version: str, endpoint: str, readiness: Readiness) -> None:
+        self.name, self.version, self.endpoint, self.readiness = name, version, endpoint, readiness
 
     def GetPluginInfo(self, request: Message) -> Reply:
         return {"name": self.name, "vendor_version": self.version}
@@ -25,7 +26,7 @@ class Identity:
         return {"capabilities": [{"service": {"type": CONTROLLER_SERVICE}}, {"volume_expansion": {"type": ONLINE_EXPANSION}}]}
 
     def Probe(self, request: Message) -> Reply:
-        return {}
+        return {"ready": {"value": self.readiness.holds()}}
 
     def GetInfo(self, request: Message) -> Reply:
         return {"type": "CSIPlugin", "name": self.name, "endpoint": self.endpoint, "supported_versions": ["1.0.0"]}

@@ -3,7 +3,7 @@ import re
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from .calls import Message, invalid, shown
+from .calls import Message, Refusal, invalid, shown
 
 LABEL = r"[A-Za-z0-9._:-]{1,127}"
 ID = re.compile(rf"({LABEL})/({LABEL})(?:@([^/\0]{{1,255}}))?(?:/([^\0]{{0,4000}}))?")
@@ -31,6 +31,10 @@ class Volume(NamedTuple):
             raise invalid(f"the directory of the volume {shown(volume_id)} must not contain '..'")
         return Volume(found[1], found[2], found[3] or "", directory)
 
+    def epoch(self) -> int:
+        """Return the epoch by which the id names its snapshot, or 0."""
+        return int(self.snapshot, 16) if re.fullmatch(r"0x[0-9a-f]{1,16}", self.snapshot) else 0
+
 
 def check_keys(given: Mapping[str, str], known: Collection[str], what: str) -> None:
     for key in sorted(given):
@@ -38,14 +42,14 @@ def check_keys(given: Mapping[str, str], known: Collection[str], what: str) -> N
             raise invalid(f"unknown {what} {shown(key)}; " + (f"use {', '.join(known)}" if known else "the driver takes none"))
 
 
-def mount_options(capability: Message) -> list[str]:
-    """Check a capability, and return the words for dfuse's -o."""
+def mount_options(capability: Message, unsupported: str = "INVALID_ARGUMENT") -> list[str]:
+    """Check a capability, and return its mount options. unsupported is the status for a valid one that no volume has."""
     if not capability.HasField("mount"):
-        raise invalid("the driver serves only volumeMode Filesystem")
-    if capability.access_mode.mode not in ACCESS_MODES:
-        raise invalid(f"unknown access mode {capability.access_mode.mode}")
+        raise Refusal(unsupported if capability.HasField("block") else "INVALID_ARGUMENT", "the driver serves only volumeMode Filesystem")
+    if (mode := capability.access_mode.mode) not in ACCESS_MODES:
+        raise Refusal(unsupported if mode > 0 else "INVALID_ARGUMENT", f"unknown access mode {mode}")
     if capability.mount.fs_type not in ("", "daos"):
-        raise invalid(f"the fsType is {shown(capability.mount.fs_type)}; leave it out")
+        raise Refusal(unsupported, f"the fsType is {shown(capability.mount.fs_type)}; leave it out")
     options = [word for flags in capability.mount.mount_flags for word in flags.split(",")]
     for word in options:
         if not OPTIONS.fullmatch(word):

@@ -1,5 +1,6 @@
 """driver.py CLASS: test daos-csi without Kubernetes, on the system of lib.sh. A session of processes stands for a container."""
 import contextlib
+import ctypes
 import errno
 import fcntl
 import json
@@ -8,6 +9,7 @@ import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -35,6 +37,19 @@ def daos(*words):
 
 def labels(*options):
     return sorted(container["label"] for container in daos("container", "list", *options, "tank") or [])
+
+
+def label_of(volume):
+    return daos("container", "query", *volume.split("/"))["container_label"]
+
+
+def dmg(*words):
+    subprocess.run(["dmg", "-o", os.environ["DMG_CONFIG"], *words], check=True)
+
+
+def shell(directory, script, user, *groups):
+    """Whether the script succeeds for this user."""
+    return subprocess.call(["sh", "-ec", f'cd "$0"; {script}', directory], user=user, group=user, extra_groups=groups, umask=0o22) == 0
 
 
 def eventually(condition):
@@ -169,7 +184,7 @@ class Controller(Case):
     def test_life(self):
         before = labels()
         volume = self.create(HOSTILE, parameters={"properties": "rd_fac:1,protect:on"}, call=self.twice)
-        label = volume.removeprefix("tank/")
+        label = label_of(volume)
         self.assertEqual(labels(), sorted([*before, label]))
         self.assertFalse(os.path.exists("made"))
         self.assertTrue(16 * MIB < daos("container", "query", "tank", label)["usage"]["quota_bytes"] <= 24 * MIB)
@@ -180,6 +195,8 @@ class Controller(Case):
         for size in (64 * MIB, 32 * MIB):
             reply = self.twice("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": size})
             self.assertEqual(int(reply["capacity_bytes"]), 64 * MIB)
+        with self.refuses("OUT_OF_RANGE.*cannot shrink"):
+            self.call("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": MIB, "limit_bytes": 32 * MIB})
         self.assertTrue(128 * MIB < daos("container", "query", "tank", label)["usage"]["quota_bytes"] <= 160 * MIB)
         with self.refuses("FAILED_PRECONDITION.*protect:on"):
             self.call("DeleteVolume", volume_id=volume)
@@ -193,18 +210,45 @@ class Controller(Case):
 
     def test_interrupted_creation(self):
         volume = self.create("interrupted")
+        label = label_of(volume)
         self.call("DeleteVolume", volume_id=volume)
-        daos("container", "create", *volume.split("/"))
+        daos("container", "create", "tank", label)
         with ThreadPoolExecutor() as pool:
-            self.assertEqual(set(pool.map(self.create, ["interrupted"] * 3)), {volume})
+            volume, = set(pool.map(self.create, ["interrupted"] * 3))
+        self.assertEqual(label_of(volume), label)
         self.assertEqual(daos("container", "query", *volume.split("/"))["container_type"], "POSIX")
+
+    def test_handle_of_release_7(self):
+        volume = "tank/" + label_of(self.create("earlier"))
+        reply = self.call("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": 9 * MIB})
+        self.assertEqual(int(reply["capacity_bytes"]), 9 * MIB)
+        self.twice("DeleteVolume", volume_id=volume)
+        self.assertNotIn(volume.removeprefix("tank/"), labels())
+
+    def test_validation(self):
+        def validate(volume, mode):
+            reply = self.call("ValidateVolumeCapabilities", volume_id=volume, volume_capabilities=[capability(mode)])
+            return "confirmed" if "confirmed" in reply else reply["message"]
+        Path("mnt/valid").mkdir()
+        Path("mnt/valid/file").touch()
+        daos("container", "create", "tank", "untyped")
+        daos("container", "create-snap", "--snap=valid", "tank", "home")
+        for snapshot in ("valid", hex(daos("container", "list-snap", "tank", "home")[-1]["epoch"])):
+            self.assertEqual(validate(f"tank/home@{snapshot}", 3), "confirmed")
+            self.assertIn("cannot be written", validate(f"tank/home@{snapshot}", 5))
+        self.assertEqual(validate("tank/home/valid", 5), "confirmed")
+        self.assertIn("POSIX", validate("tank/untyped", 5))
+        for part in ("@absent", "@0x10", "/absent", "/valid/file", "/valid/file/below"):
+            with self.subTest(part), self.refuses("NOT_FOUND"):
+                validate(f"tank/home{part}", 5)
 
     def test_other_containers(self):
         for label in ("home", "csi-claim-01234567"):
             if label != "home":
                 daos("container", "create", "--attrs=csi-volume:1-0", "tank", label)
-            with self.refuses("FAILED_PRECONDITION.*not created"):
-                self.call("DeleteVolume", volume_id=f"tank/{label}")
+            for name in (label, daos("container", "query", "tank", label)["container_uuid"]):
+                with self.refuses("FAILED_PRECONDITION.*not created"):
+                    self.call("DeleteVolume", volume_id=f"tank/{name}")
             with self.refuses("INVALID_ARGUMENT.*not created"):
                 self.call("ControllerExpandVolume", volume_id=f"tank/{label}", capacity_range={"required_bytes": MIB})
             self.assertIn(label, labels())
@@ -295,10 +339,40 @@ class Node(Case):
         with self.refuses(r"ALREADY_EXISTS.*\(sync\)"):
             self.publish("tank/home", "handle", "second", capability(mount_flags=["sync"]))
         self.release("tank/home", "handle", "first", f"{os.ST_RDONLY}", f"{os.ST_NOEXEC}")
-        self.stage("tank/home", "handle", capability(3))
-        with self.refuses(r"ALREADY_EXISTS.*\(ro\)"):
-            self.publish("tank/home", "handle", "first")
-        self.release("tank/home", "handle")
+        for how in (capability(3), capability(mount_flags=["ro,noexec,nosuid"])):
+            self.stage("tank/home", "handle", how)
+            reader = self.publish("tank/home", "handle", "first", how)
+            writer = self.publish("tank/home", "handle", "second", capability(mount_flags=["rw"]))
+            (writer / "written").write_text(str(how))
+            self.assertEqual((reader / "written").read_text(), str(how))
+            self.fails(errno.EROFS, (reader / "written").unlink)
+            self.assertEqual(os.statvfs(writer).f_flag & os.ST_NOEXEC, 0)
+            self.release("tank/home", "handle", "first", "second")
+
+    def test_sharing_by_group(self):
+        for name, handle in [("new", lambda volume: volume), ("earlier", lambda volume: f"tank/{label_of(volume)}")]:
+            volume = handle(self.create(name))
+            pod = self.publish(volume, "group", "one", capability(volume_mount_group="5000"))
+            self.assertTrue(shell(pod, "mkdir -p a/b; echo 1 >a/b/file; mkdir -m 700 private", 1000, 5000))
+            self.assertTrue(shell(pod, "echo 2 >>a/b/file; touch a/b/new; ! test -r private", 1001, 5000))
+            self.assertTrue(shell(pod, "test -r a/b/file && ! test -w a/b/file && ! test -w a", 1002, 6000))
+            self.publish(volume, "group", "two", capability(volume_mount_group="6000"))
+            for user, group in [(1000, 5000), (1002, 6000)]:
+                self.assertTrue(shell(pod, f"mkdir {group}; touch {group}/file", user, group))
+                self.assertTrue(shell(pod, f"echo 2 >>{group}/file; touch {group}/new", 1001, group))
+            self.release(volume, "group", "one", "two")
+
+    def test_static_volumes_keep_their_permissions(self):
+        Path("mnt/lab").mkdir()
+        os.chown("mnt/lab", 0, 7000)
+        os.chmod("mnt/lab", 0o2750)
+        own = self.create("handed on")
+        for volume in ("tank/home/lab", "tank/home", "tank/" + daos("container", "query", "tank", "home")["container_uuid"], own + "/"):
+            def permissions(name, how=None):
+                pod = self.publish(volume, "lab", name, how)
+                return pod.stat().st_mode, pod.stat().st_gid, os.listxattr(pod)
+            self.assertEqual(permissions("plain"), permissions("grouped", capability(volume_mount_group="1000")), volume)
+            self.release(volume, "lab", "plain", "grouped")
 
     def test_root_in_a_pod(self):
         volume = self.create("confined")
@@ -324,7 +398,159 @@ class Node(Case):
             self.publish("tank/home", "bad", "pod", capability(volume_mount_group="-1"))
         with self.refuses("INVALID_ARGUMENT.*absolute"):
             self.call("NodeUnpublishVolume", volume_id="tank/home", target_path="mnt")
+        for how in ({"block": {}, "access_mode": {"mode": 1}}, capability(8)):
+            with self.refuses("FAILED_PRECONDITION"):
+                self.stage("tank/home", "bad", how)
+            with self.refuses("FAILED_PRECONDITION"):
+                self.publish("tank/home", "bad", "pod", how)
+        with self.refuses("FAILED_PRECONDITION.*staging_target_path"):
+            self.call("NodePublishVolume", volume_id="tank/home", target_path=str(self.dir / "pod"), volume_capability=capability())
         self.assertEqual(os.listdir(self.dir / "bad"), [])
+
+
+class Administration(Case):
+    commands = ["mounts", "node", "controller"]
+
+    def test_pool_with_a_new_label(self):
+        volume, kept = self.create("renamed"), self.create("kept")
+        label, earlier = label_of(volume), f"tank/{label_of(kept)}"
+        dmg("pool", "set-prop", "tank", "label:lake")
+        self.addCleanup(dmg, "pool", "set-prop", "lake", "label:tank")
+        self.assertEqual(self.publish(volume, "renamed", "pod", capability(volume_mount_group="5")).stat().st_gid, 5)
+        self.release(volume, "renamed", "pod")
+        self.call("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": 9 * MIB})
+        eventually(lambda: self.succeeds(lambda: self.twice("DeleteVolume", volume_id=volume)))
+        with self.refuses("FAILED_PRECONDITION.*'lake'"):
+            self.call("DeleteVolume", volume_id=earlier)
+        left = {"tank/" + container["label"] for container in daos("container", "list", "lake")}
+        self.assertEqual(left & {earlier, f"tank/{label}"}, {earlier})
+
+    def test_readiness(self):
+        def check(*options, before="true"):
+            return subprocess.run(["unshare", "--mount", "sh", "-ec", f'{before}; exec daos-csi check "$@"', "sh", *options],
+                                  stderr=subprocess.PIPE, text=True)
+        for name in ("node", "controller"):
+            self.assertEqual(csi.call(PREFIX, self.dir / f"{name}.sock", "Probe", {}), {"ready": {"value": True}})
+        self.assertEqual(check("--fuse").returncode, 0)
+        no_agent = "export DAOS_AGENT_DRPC_DIR=absent"
+        config = Path("sys/etc/daos_agent.yml")
+        settings = re.sub(r"(?m)^(log_file|telemetry\w*|name):.*\n", "", config.read_text())
+        trial, mistyped = config.with_name("trial.yml"), config.with_name("mistyped.yml")
+        trial.write_text(settings)
+        mistyped.write_text(settings + "name: other\n")
+        self.assertEqual(check(f"--agent-config={trial}", before=no_agent).returncode, 0)
+        for failed, text in [(check("--fuse", before="mount --bind /dev/null /dev/fuse"), "/dev/fuse"), (check(before=no_agent), "agent"),
+                             (check(f"--agent-config={mistyped}"), "not 'other'")]:
+            self.assertEqual(failed.returncode, 1)
+            self.assertIn(text, failed.stderr)
+
+
+class UserNamespaces(Case):
+    """Pods with hostUsers: false get an id-mapped bind. Those without must have the same rights as on any mount."""
+    commands = ["mounts", "node", "controller"]
+    FIRST_ID = 200000
+
+    def setUp(self):
+        self.volume = self.create(self._testMethodName)
+        self.plain = self.publish(self.volume, "stage", "plain", capability(volume_mount_group="5000"))
+        self.addCleanup(self.release, self.volume, "stage", "plain")
+        self.sandbox = subprocess.Popen(["unshare", "--user", "cat"], stdin=subprocess.PIPE)
+        self.addCleanup(self.sandbox.communicate)
+        self.namespace = f"/proc/{self.sandbox.pid}/ns/user"
+        eventually(lambda: os.readlink(self.namespace) != os.readlink("/proc/self/ns/user"))
+        for kind in ("uid", "gid"):
+            Path(f"/proc/{self.sandbox.pid}/{kind}_map").write_text(f"0 {self.FIRST_ID} 65536")
+        self.tree = self.map_ids(self.plain)
+
+    def map_ids(self, path):
+        def syscall(*args):
+            result = ctypes.CDLL(None, use_errno=True).syscall(*(ctypes.c_long(arg) if isinstance(arg, int) else arg for arg in args))
+            if result < 0:
+                raise OSError(ctypes.get_errno(), "syscall")
+            return result
+        tree = syscall(428, -100, bytes(path), 1)  # open_tree, a clone
+        self.addCleanup(os.close, tree)
+        with open(self.namespace) as namespace:
+            syscall(442, tree, b"", 0x1000, struct.pack("4Q", 0x100000, 0, 0, namespace.fileno()), 32)  # mount_setattr, MOUNT_ATTR_IDMAP
+        return tree
+
+    def in_pod(self, script, user, group=5000):
+        return subprocess.run(["nsenter", f"--user={self.namespace}", "setpriv", f"--reuid={user}", f"--regid={user}", f"--groups={group}",
+                               "sh", "-ec", f"cd -P /proc/self/fd/{self.tree}; {script}"], pass_fds=[self.tree], umask=0o22).returncode == 0
+
+    def test_files(self):
+        self.assertTrue(self.in_pod("mkdir dir; echo 1 >dir/file; ln -s file dir/link; mkfifo dir/fifo", 1000))
+        self.assertTrue(self.in_pod("chmod 660 dir/file; touch -d @5 dir", 1000))
+        self.assertEqual({(path.lstat().st_uid, path.lstat().st_gid) for path in self.plain.rglob("*")}, {(1000, 5000)})
+        self.assertTrue(self.in_pod("echo 2 >>dir/file; ! chmod 666 dir/file", 1001))
+        self.assertTrue(shell(self.plain, "echo 3 >>dir/file", 1002, 5000))
+        self.assertFalse(self.in_pod("cat dir/file", 1003, 6000))
+        self.assertTrue(self.in_pod("chown 7:8 dir/file; chmod 600 dir/file; test $(wc -l <dir/file) = 3", 0))
+        os.chown(self.plain / "dir/file", 70000, 70000)
+        self.assertFalse(self.in_pod("cat dir/file", 0))
+
+    def test_directories_above_a_snapshot(self):
+        self.assertTrue(shell(self.plain, "for d in open closed denied opened; do mkdir -p $d/below; touch $d/below/file; done;"
+                                          "chmod 750 closed; chmod 705 denied; chmod 700 opened", 1000, 5000))
+        daos("container", "create-snap", "--snap=then", *self.volume.split("/"))
+        for name in ("denied", "opened"):
+            (self.plain / name).chmod(0o755)
+
+        def sees(name, user, group, prefix=""):
+            return shell(self.plain, f"{prefix} ls {name}/below/.snapshots/then/file", user, group)
+        for case in [("opened", 0, 0), ("opened", 1000, 5000), ("closed", 1001, 5000), ("denied", 1001, 6000)]:
+            self.assertTrue(sees(*case), case)
+        for prefix in ("", "unshare --user --map-root-user"):
+            self.assertTrue(sees("open", 1001, 5000, prefix))
+            for case in [("opened", 1001, 5000), ("denied", 1001, 5000), ("denied", 5000, 1)]:
+                self.assertFalse(sees(*case, prefix), case)
+        for name in ("open", "denied", "opened"):
+            self.assertEqual(self.in_pod(f"ls {name}/below/.snapshots/then/file", 1001), name == "open", name)
+        self.assertTrue(self.in_pod("ls .snapshots/then/opened/below/file", 1000))
+        self.tree = self.map_ids(self.plain / "closed/below")
+        self.assertTrue(self.in_pod("ls file; ! ls .snapshots/then/file", 1001, 6000))
+
+    def test_set_id_bits(self):
+        file = self.plain / "program"
+        file.touch()
+        os.chown(file, 1000, 7000)
+        for run, command, mode in [(lambda script: shell(self.plain, script, 0), "fallocate -l 1", 0o6777),
+                                   (lambda script: shell(self.plain, script, 0), "setfacl -m u:1:r", 0o6777),
+                                   (lambda script: shell(self.plain, script, 1000, 7000), "setfacl -m u:2:r", 0o6777),
+                                   (lambda script: shell(self.plain, script, 1000), "setfacl -m u:3:r", 0o4777),
+                                   (lambda script: self.in_pod(script, 1000), "setfacl -m u:4:r", 0o4777),
+                                   (lambda script: self.in_pod(script, 1001), "fallocate -l 2", 0o777)]:
+            file.chmod(0o6777)
+            self.assertTrue(run(f"{command} program"))
+            self.assertEqual(oct(file.stat().st_mode & 0o7777), oct(mode), command)
+
+    def test_former_owner(self):
+        """The kernel has not heard that another node gave the file away."""
+        other = self.publish(self.volume + "/", "other stage", "other")
+        self.addCleanup(self.release, self.volume + "/", "other stage", "other")
+        (self.plain / "file").touch()
+        for user in (1000, self.FIRST_ID + 1000):
+            os.chown(self.plain / "file", 1000, 5000)
+            fd = os.open(self.plain / "file", os.O_RDONLY) if user == 1000 else os.open("file", os.O_RDONLY, dir_fd=self.tree)
+            self.addCleanup(os.close, fd)
+            os.chown(other / "file", 1001, 5000)
+            failed = subprocess.run([sys.executable, "-IS", "-c", f"import os; os.fchmod({fd}, 0o666)"], user=user, group=user,
+                                    extra_groups=[], pass_fds=[fd], stderr=subprocess.PIPE, text=True)
+            self.assertIn("PermissionError", failed.stderr)
+
+    def test_upgrade(self):
+        self.assertFalse(self.in_pod(f"{PREFIX}/bin/dfuse --replace .", 0))
+        self.assertFalse(shell(self.plain, f"{PREFIX}/bin/dfuse --replace .", 1000))
+        self.containers["mounts"].terminate()
+        eventually(lambda: self.containers["mounts"].poll() is not None)
+        self.kill("mounts")
+        self.assertTrue(self.in_pod("touch file", 1000))
+        self.assertEqual((self.plain / "file").stat().st_uid, 1000)
+        self.start("mounts")
+
+    def test_other_mounts_have_no_map(self):
+        """The interception libraries need the caller's ids in every request."""
+        self.fails(errno.EINVAL, self.map_ids, Path("mnt"))
 
 
 class Takeover(Case):
@@ -567,9 +793,14 @@ class WithoutServers(Case):
         for command in ("node", "controller"):
             self.kill(command)
         self.start("node", "controller", timeout=2)
+
+        def is_ready(name):
+            return csi.call(PREFIX, self.dir / f"{name}.sock", "Probe", {})["ready"].get("value", False)
+        eventually(lambda: is_ready("node"))
         for pid in os.environ["ENGINES"].split():
             os.kill(int(pid), signal.SIGSTOP)
             self.addCleanup(os.kill, int(pid), signal.SIGCONT)
+        self.assertEqual([is_ready("node"), is_ready("controller")], [True, False])
         for attempt in [lambda: self.create("never"), lambda: self.call("DeleteVolume", volume_id=volume),
                         lambda: self.call("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": 9 * MIB}),
                         lambda: self.call("NodeGetVolumeStats", volume_id=volume, volume_path=str(pod)),
@@ -580,6 +811,7 @@ class WithoutServers(Case):
             self.assertNotIn("second", os.listdir(self.dir))
         eventually(lambda: self.succeeds(self.release, volume, "stage", "pod"))
         self.doCleanups()
+        eventually(lambda: is_ready("controller"))
         eventually(lambda: self.succeeds(self.release, "tank/home", "other"))
         eventually(lambda: self.succeeds(self.publish, volume, "stage", "pod"))
         self.assertEqual((pod / "file").read_text(), "kept")
@@ -631,7 +863,7 @@ class Delayed(Case):
 
 class Unreadable(Case):
     def rank(self, verb):
-        subprocess.run(["dmg", "-o", os.environ["DMG_CONFIG"], "system", verb, "--ranks=3"], check=True)
+        dmg("system", verb, "--ranks=3")
 
     def test_successor_serves(self):
         """Calls fail while the rank with the top directory is away, and work again when it is back."""

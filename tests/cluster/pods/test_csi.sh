@@ -3,15 +3,20 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests csi_controller csi_node
-full_tests csi_takeover csi_without_servers csi_delayed csi_unreadable
+full_tests csi_administration csi_user_namespaces csi_takeover csi_without_servers csi_delayed csi_unreadable
 
-driver() { GRPC_ENABLE_FORK_SUPPORT=0 /usr/bin/python3 -B "$helpers/pods/driver.py" -v "$1"; }
+driver() { DMG_CONFIG=$work/sys/etc/daos_control.yml GRPC_ENABLE_FORK_SUPPORT=0 /usr/bin/python3 -B "$helpers/pods/driver.py" -v "$1"; }
 
 csi_controller() {
 	dmg pool set-prop tank keep_destroyed:1d
 	driver Controller
 }
 csi_node() { driver Node; }
+csi_administration() { driver Administration; }
+csi_user_namespaces() {
+	need_kernel 6.12
+	driver UserNamespaces
+}
 csi_takeover() {
 	no_rebuilds
 	ENGINES=$(engines) driver Takeover
@@ -28,5 +33,5 @@ csi_unreadable() {
 	dmg pool create --ranks=3 --size=256MiB lonely
 	daos container create --type=POSIX lonely fragile
 	no_rebuilds
-	DMG_CONFIG=$work/sys/etc/daos_control.yml driver Unreadable
+	driver Unreadable
 }

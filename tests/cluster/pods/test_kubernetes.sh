@@ -99,8 +99,28 @@ restart_server() {
 	rig on hub sh -c 'PATH=$0:$PATH setsid -f daos_server start -o "$RIG/daos/server.yml" </dev/null >>"$RIG/log/daos_server" 2>&1' "$prefix/bin"
 }
 
+agents() { kubectl get pods -l app.kubernetes.io/component=agent -o json | jq -c "[.items[] | select(.status.containerStatuses[0].ready == $1).metadata.name]"; }
+probe_has_failed() { kubectl get events | grep "/$(agents false | jq -r '.[0]') .*Startup probe failed"; }
+has_config() { kubectl exec "$1" -c agent -- grep -x "port: $2" /config/daos_agent.yml; }
+wrong_upgrade() { # no server has this port
+	local before old
+	before=$(agents true)
+	rig on hub helm upgrade daos "$prefix/share/daos/csi/chart" --reuse-values --set agent.config.port=$((RIG_PORT + 19))
+	eventually probe_has_failed
+	pods_go_on lossless
+	[[ $(agents true) = "$before" && $(agents false | jq length) = 1 ]]
+
+	old=$(jq -r '.[0]' <<<"$before")
+	eventually has_config "$old" $((RIG_PORT + 19))
+	[ "$(kubectl exec "$old" -c agent -- cat /run/daos_agent.d/daos_agent.yml | grep -x 'port: .*')" = "port: $((RIG_PORT + 10))" ]
+	rig on hub helm rollback daos
+	eventually has_pods 9
+	[ "$(agents true)" = "$before" ]
+}
+restarts() { kubectl get pods -o json | jq '[.items[].status.containerStatuses[].restartCount] | add'; }
+
 pods_share_a_volume() {
-	local volume node
+	local volume node before
 	need_cluster 2
 	install_chart
 	volume=$(eventually csi_call CreateVolume '{"name": "shared", "parameters": {"pool": "tank"}, "capacity_range": {"required_bytes": 64000000},
@@ -119,6 +139,7 @@ pods_share_a_volume() {
 	kubectl wait --for condition=Ready --timeout 5m pod/one pod/two
 	pods_go_on lossless
 
+	wrong_upgrade
 	for node in node1 node2; do rig on $node ctr -n k8s.io images tag $image localhost/daos:2; done
 	install_chart --set image=localhost/daos:2
 	eventually has_pods 9
@@ -133,8 +154,11 @@ pods_share_a_volume() {
 	pods_go_on
 	kill_container mounts node2
 	pods_go_on
+	eventually has_pods 9
+	before=$(restarts)
 	restart_server
 	pods_go_on
+	[ "$(restarts)" = "$before" ]
 
 	csi_call ControllerExpandVolume "{\"volume_id\": \"$volume\", \"capacity_range\": {\"required_bytes\": 300000000}}"
 	fill # far more than the first size

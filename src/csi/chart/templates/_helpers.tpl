@@ -18,3 +18,15 @@ imagePullPolicy: {{ .Values.imagePullPolicy }}
 {{- define "daos.agentVolume" -}}
 {name: agent, hostPath: {path: {{ .Values.agent.hostDir | default (printf "/run/%s/agent" .Values.driverName) | quote }}, type: DirectoryOrCreate}}
 {{- end }}
+
+{{/*
+The pod is ready once this command has succeeded, and the kubelet then runs it no more. It never gives up, so no outage restarts a pod.
+A readinessProbe would fail on all nodes in an outage, and a DaemonSet replaces all pods that are not ready at once.
+*/}}
+{{- define "daos.probe" -}}
+startupProbe:
+  exec: {command: {{ concat (list "daos-csi" "check") . | toJson }}}
+  periodSeconds: 5
+  timeoutSeconds: 70
+  failureThreshold: 2147483647
+{{- end }}

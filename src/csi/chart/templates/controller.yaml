@@ -21,6 +21,7 @@ spec:
           command: [daos-csi, controller, --dir=/csi, --name={{ .Values.driverName }}]
           env:
             - {name: DAOS_AGENT_DRPC_DIR, value: /run/daos_agent}
+          {{- include "daos.probe" list | nindent 10 }}
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}

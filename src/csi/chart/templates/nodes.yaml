@@ -7,6 +7,7 @@ kind: DaemonSet
 metadata:
   name: {{ .Release.Name }}-{{ $command }}
 spec:
+  minReadySeconds: 5
   selector:
     matchLabels: {{ include "daos.labels" (list .Release.Name $command) }}
   template:
@@ -34,6 +35,7 @@ spec:
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: DAOS_AGENT_DRPC_DIR, value: /run/daos_agent}
+          {{- include "daos.probe" (list "--fuse") | nindent 10 }}
           resources: {{ toJson .Values.resources }}
           securityContext: {privileged: true}
           volumeMounts:
