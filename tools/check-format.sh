@@ -9,8 +9,7 @@ if [ "${1:-}" = --fix ]; then
 	[ $# = 1 ] || files=("${@:2}")
 	exec clang-format -i "${files[@]}"
 fi
-release=$(sed -n 's/^LATEST_RELEASE = "\(.*\)".*/\1/p' tools/lint.py)
-if [ "${1:-}" = --unreleased ] && git diff --quiet "$release" -- .clang-format 2>/dev/null; then
+if [ "${1:-}" = --unreleased ] && release=$(tools/last-release.sh) && git diff --quiet "$release" -- .clang-format; then
 	mapfile -t files < <(git diff --name-only --diff-filter=d "$release" -- '*.c' '*.h')
 	[ ${#files[@]} -gt 0 ] || exit 0
 fi

@@ -17,8 +17,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NoReturn
 
+import unity
+
 FIRST_RELEASE = "384feaa"
-LATEST_RELEASE = "d372f110"  # its files had no findings
 SETTINGS = {".clang-tidy": "c", ".flake8": "python", ".shellcheckrc": "shell"}
 ROOT = Path(__file__).resolve().parent.parent
 # A sixth of the analyzer's default budget for one function, so that a file takes about a second.
@@ -71,8 +72,8 @@ def language(name: str) -> str:
 
 def unreleased(files: list[str]) -> list[str]:
     """Those of the files that differ from the latest release, or whose linter's settings do."""
-    require_commit(LATEST_RELEASE)
-    changed = {*git("diff", "--name-only", "--no-renames", LATEST_RELEASE), *git("ls-files", "--others", "--exclude-standard")}
+    release = subprocess.run(["tools/last-release.sh"], stdout=subprocess.PIPE, text=True).stdout.strip() or FIRST_RELEASE
+    changed = {*git("diff", "--name-only", "--no-renames", release), *git("ls-files", "--others", "--exclude-standard")}
     languages = {SETTINGS[name] for name in changed & SETTINGS.keys()}
     return [name for name in files if name in changed or language(name) in languages]
 
@@ -130,6 +131,18 @@ def includer(name: str, preferred: set[str]) -> str:
     return name
 
 
+def combine(by_unit: dict[str, list[str]], flags: CFlags, build: Path) -> None:
+    """Replace the C files that the build groups by a file that includes them, so that clang-tidy reads their headers once."""
+    for obj, group in unity.write(build, set()).items():
+        members = [(unit, os.path.relpath(build / unit.source)) for unit in group]
+        members = [(unit, name) for unit, name in members if name in by_unit]
+        if len(members) > 1:
+            path = build / unity.FOLDER / "lint" / obj.removesuffix(".o")
+            unity.write_if_changed(path, unity.group_text([unit for unit, _ in members]))
+            flags.by_file[path] = [*flags.of(members[0][1]), "-iquote", str(build)]
+            by_unit[str(path)] = [file for _, name in members for file in by_unit.pop(name)]
+
+
 def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
     c, python, shell = ([name for name in files if language(name) == wanted] for wanted in ("c", "python", "shell"))
     result = []
@@ -139,6 +152,8 @@ def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
         preferred = set(c)
         for name in c:
             by_unit.setdefault(includer(name, preferred), []).append(name)
+        if not analyzer:  # the analyzer skips the functions of included files
+            combine(by_unit, flags, build)
         alike: dict[tuple[str, ...], list[str]] = {}  # units with the same options share the start of clang-tidy
         for unit in sorted(by_unit, key=os.path.getsize, reverse=True):
             checks = [] if analyzer and unit in by_unit[unit] else ["--checks=-clang-analyzer-*"]

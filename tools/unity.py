@@ -10,7 +10,7 @@ import os
 import re
 from collections import Counter
 from pathlib import Path
-from typing import NamedTuple, Optional
+from typing import NamedTuple, Optional, Sequence
 
 FOLDER = "unity"  # in the build directory. It has ninja's log too, because meson deletes the outputs that it finds in its own.
 MANIFEST = f"{FOLDER}/build.ninja"
@@ -41,6 +41,7 @@ class Unit(NamedTuple):
     source: str
     dependencies: str
     arguments: str
+    macros: Sequence[str] = ()
 
 
 def declared_names(text: str) -> set[str]:
@@ -135,20 +136,19 @@ def pack(units: list[Unit], sources: Sources) -> list[list[Unit]]:
                 and all(group[1].get(name, home) == home for name, home in homes.items()))
         group = next(fits, None)
         if group is None:
-            groups.append(group := ([], {}, []))
+            groups.append(([], {}, []))
+            group = groups[-1]
         group[0].append(unit)
         group[1].update(homes)
         group[2].append(size)
     return [group[0] for group in groups]
 
 
-def group_text(group: list[Unit], sources: Sources) -> str:
+def group_text(group: list[Unit]) -> str:
     lines = []
     for unit in group:
-        source = sources.get(unit.source)
-        macros = source.macros if source else []
-        lines += [] if FACILITY in macros else [f'#define {FACILITY} "daos"']
-        lines += [f'#include "{unit.source}"', *(f"#undef {macro}" for macro in sorted({FACILITY, *macros}))]
+        lines += [] if FACILITY in unit.macros else [f'#define {FACILITY} "daos"']
+        lines += [f'#include "{unit.source}"', *(f"#undef {macro}" for macro in sorted({FACILITY, *unit.macros}))]
     return "\n".join(lines) + "\n"
 
 
@@ -168,7 +168,7 @@ def write(build: Path, alone: set[str]) -> dict[str, list[Unit]]:
         source, targets = sources.get(unit.source), users.get(unit.obj, [])
         copied = compiled[os.path.normpath(unit.source)] > 1 and ".a.p/" in unit.obj
         if source and wrapped.isdisjoint(source.exported) and not copied and not unit.obj.startswith(UNGROUPED):
-            alike.setdefault((unit.arguments, unit.dependencies, source.preamble, *targets), []).append(unit)
+            alike.setdefault((unit.arguments, unit.dependencies, source.preamble, *targets), []).append(unit._replace(macros=source.macros))
 
     # A variable of one file may have the name of another file's function, and inlining across files misleads gcc's guesses.
     warnings = " " if re.search(r"rule c_COMPILER\n.*clang", text) else " -Wshadow=local -Wno-maybe-uninitialized "
@@ -179,7 +179,7 @@ def write(build: Path, alone: set[str]) -> dict[str, list[Unit]]:
             continue
         stem = f"{group[0].obj.removesuffix('.c.o')}.unity.c"
         groups[f"{stem}.o"] = group
-        write_if_changed(build / stem, group_text(group, sources))
+        write_if_changed(build / stem, group_text(group))
         arguments = group[0].arguments.replace(" -Wshadow ", warnings)
         statements.append(f"build {stem}.o: c_COMPILER {stem}{group[0].dependencies}\n DEPFILE = {stem}.o.d\n"
                           f" DEPFILE_UNQUOTED = {stem}.o.d\n ARGS = {arguments} -iquote .\n")
