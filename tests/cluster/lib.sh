@@ -36,6 +36,8 @@ not() { # not COMMAND...: it exists, and fails without a crash. `! command` alon
 	0) return 1 ;;
 	127 | 132 | 134 | 136 | 139) echo "status $not_status is a crash or an unknown command: $*" >&2 && return 1 ;;
 	esac
+	# grep fails in the same way if its file is missing, and then it has proved nothing.
+	[[ $1 != grep || $not_status = 1 ]] || { echo "grep could not search (status $not_status): $*" >&2 && return 1; }
 }
 fails_with() { # fails_with TEXT COMMAND...: its status is 1, or 2 as for wrong usage, and its output contains the text
 	local said status=0

@@ -23,8 +23,9 @@ end() { # end NAME: kill the program, and wait until the kernel has released all
 	local pid
 	pid=$(cat "$work/h/$1.pid")
 	kill -KILL "$pid"
-	eventually not grep -qs '^State:\s*[^Z[:space:]]' "/proc/$pid/status"
+	eventually not is_running "$pid"
 }
+is_running() { grep -qs '^State:\s*[^Z[:space:]]' "/proc/$1/status"; }
 stores() { # stores NAME RESULT: the program stores a value, with that result
 	rm -f "$work/h/$1.result"
 	kill -USR1 "$(cat "$work/h/$1.pid")"

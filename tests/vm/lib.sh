@@ -5,7 +5,7 @@ declared=() # "PLACE NAME", in the order in which they run
 guest_tests() { declared+=("${@/#/guest }"); }
 host_tests() { declared+=("${@/#/host }"); }
 
-not() { ! "$@"; }
+not() { ! "$@" && [[ $1 != grep || ${PIPESTATUS[0]} = 1 ]]; } # grep has status 2 if its file is missing
 eventually() { # eventually COMMAND...: for a minute of the guest's time
 	local give_up_at=$((SECONDS + 60))
 	until "$@"; do

@@ -7,7 +7,7 @@
 set -Eeuo pipefail
 trap 'echo "workload.sh:$LINENO: $BASH_COMMAND" >&2' ERR
 prefix=$(dirname "$(dirname "$(command -v daos)")")
-not() { ! "$@"; }
+not() { ! "$@" && [[ $1 != grep || ${PIPESTATUS[0]} = 1 ]]; } # grep has status 2 if its file is missing
 refused() { # refused TEXT COMMAND...
 	local said
 	{ ! said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected a failure with '$1' in: $said" >&2; return 1; }

@@ -8,7 +8,7 @@ last_release=e77f1351
 
 deploy() { on admin daos-deploy "$@" 2>&1 | tee "$work/said"; }
 said() { grep -qE -- "$1" "$work/said" || { echo "it did not say: $1" && return 1; }; }
-not() { ! "$@"; }
+not() { ! "$@" && [[ $1 != grep || ${PIPESTATUS[0]} = 1 ]]; } # grep has status 2 if its file is missing
 refused() { not deploy "$@" && said '^No host was changed'; }
 as_alice() { on cn1 runuser -u alice -- "$@"; }
 dmg() { on "${dmg_host:-srv1}" dmg "$@"; }
