@@ -16,7 +16,7 @@ enum held_scope {
 	HELD_ALL, /* in a part: also every group that has all of those bits */
 };
 
-/* With this in `nr`, the rule of a bypass also ends when targets enter again. FEAT_REENTRY. */
+/* With this in `nr`, the rule of a bypass also ends when targets enter again. */
 enum { HELD_UNTIL_ENTRY = 1 };
 
 static inline uint32_t

@@ -167,7 +167,7 @@ ring_end(struct builder *b, struct ring *ring)
 	return rc;
 }
 
-/* Older pools have no such ranks. */
+/* The maps that record the losses of a pool before level 7 keep the placement of their time. */
 static bool
 differs_in_size(const struct pool_map *map, const struct map_run *run)
 {

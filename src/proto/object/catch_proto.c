@@ -41,7 +41,7 @@ catch_req_decode(const uint8_t *buf, size_t len, struct catch_req *ret_m)
 
 	codec_rd_init(&rd, buf, len);
 	m->verb = codec_rd_u8(&rd);
-	if (m->verb < CATCH_CONTS || m->verb >= CATCH_VERB_END)
+	if (m->verb < CATCH_OBJS || m->verb >= CATCH_VERB_END)
 		codec_rd_fail(&rd);
 	codec_rd_uuid(&rd, m->pool);
 	codec_rd_uuid(&rd, m->cont);

@@ -15,14 +15,13 @@
  *		  RECX: epoch 8, v op, index 8, v nr, v record size, data; size 0: punched
  *		  HELD: the same; a punch that members with parity remember (VOS_HOLD_PUNCHED)
  *		  PARITY: the same without data: parity was written here at this epoch
- *		  SHORT_PARITY: as PARITY, then a blob with its extent list; FEAT_SHORT_STRIPES
+ *		  SHORT_PARITY: as PARITY, then a blob with its extent list
  *		  PART: as SINGLE, without data: a value of so many bytes was written, of which
  *		  each member keeps a part of its own
  *		  LOST, LOST_SINGLE: as RECX and SINGLE, without data: it is damaged here
  *		  PINNING: as RECX, with an epoch 8 before the data: this write has dropped no cell
  *		  for parity up to that epoch. Only in a group that uses older copies
- *		  MODIFIED: epoch 8, of the shard's last change. It ends a stream from epoch 0;
- *		  FEAT_LEVEL_7
+ *		  MODIFIED: epoch 8, of the shard's last change. It ends a stream from epoch 0
  *		AKEY lies below the last DKEY, values below the last AKEY. A value whose op is an
  *		encoding (vos_modified.h) has the modification epoch 8 before its data or blob.
  *	HEADS	the same, and
@@ -42,17 +41,15 @@
 #include "base/codec.h"
 
 enum catch_verb {
-	CATCH_CONTS = 1, /* containers, by uuid; pos: the last one of the page before */
-	CATCH_CLEAN,     /* is nothing undecided that is older than up_ver? -DER_AGAIN: it is */
-	CATCH_OBJS,      /* object shards that changed since lo */
-	CATCH_PULL,      /* what changed of one */
-	CATCH_IDS,       /* identities of operations */
-	CATCH_WAS,       /* was a value written at lo, of which something is left? (found) */
-	CATCH_SETTLE,    /* have everything up to lo decided, and folds of the object */
-	CATCH_HEADS,     /* as CATCH_PULL, but without the data; needs FEAT_PARTIAL_REBUILD */
-	/* These need FEAT_LEVEL_7. */
-	CATCH_CLEAN_ALL, /* CATCH_CLEAN for all containers; pos as for CATCH_CONTS */
-	CATCH_CHANGED,   /* as CATCH_CONTS, but only those that changed since lo */
+	CATCH_OBJS = 3, /* object shards that changed since lo */
+	CATCH_PULL,     /* what changed of one */
+	CATCH_IDS,      /* identities of operations */
+	CATCH_WAS,      /* was a value written at lo, of which something is left? (found) */
+	CATCH_SETTLE,   /* have everything up to lo decided, and folds of the object */
+	CATCH_HEADS,    /* as CATCH_PULL, but without the data */
+	/* These go through the containers by uuid; pos is the last one of the page before. */
+	CATCH_CLEAN_ALL, /* is nothing undecided that is older than up_ver? -DER_AGAIN: it is */
+	CATCH_CHANGED,   /* the containers that changed since lo */
 	CATCH_VERB_END,
 };
 enum catch_rec {
@@ -90,7 +87,7 @@ struct catch_req {
 	const uint8_t *bulk;
 	uint32_t bulk_len;
 	/* OBJS, PULL, HEADS: the asker has the versions above it. For OBJS, `to` is then the
-	 * asker's id. 0 is no bound, and is not sent. It needs FEAT_LEVEL_7. */
+	 * asker's id. 0 is no bound, and is not sent. */
 	uint64_t hi;
 };
 struct catch_rep {

@@ -61,7 +61,7 @@ void dtx_resolve_rep_encode(struct codec_wr *w, const struct dtx_resolve_rep *m)
 int dtx_resolve_rep_decode(const uint8_t *buf, size_t len, uint8_t *states,
 			   struct dtx_resolve_rep *ret_m);
 
-/* With FEAT_LEAN_WRITES, earlier commits in the same container may come in front of the body of
+/* Earlier commits in the same container may come in front of the body of
  * OPC_DTX_UPDATE, OPC_DTX_PUNCH or OPC_EC_FOLD. */
 enum { DTX_COMMITS_MAX = 32, DTX_COMMITS_BYTES = 1280 };
 struct dtx_commits {

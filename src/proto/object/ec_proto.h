@@ -33,7 +33,7 @@
  *
  * OPC_EC_PIN: as OPC_EC_HOLD, also at the epoch of a snapshot. The reply is the record size as a
  * varint, and the extent list of the cell, which may be empty. -DER_MISMATCH: no list can describe
- * the cell. It needs FEAT_LEAN_RESYNC.
+ * the cell.
  */
 #ifndef PROTO_EC_PROTO_H
 #define PROTO_EC_PROTO_H
@@ -52,14 +52,14 @@ enum {
 
 enum {
 	EC_GIVES_BACK = 1 << 0,
-	EC_FOR_REBUILD = 1 << 1,  /* it counts toward the share of rebuilds; FEAT_JOB_LIMITS */
-	EC_READ_EXTENTS = 1 << 2, /* FEAT_SHORT_STRIPES */
+	EC_FOR_REBUILD = 1 << 1, /* it counts toward the share of rebuilds */
+	EC_READ_EXTENTS = 1 << 2,
 	/* The read fails with -DER_AGAIN if the records have changed since the epoch, unless that
-	 * is a snapshot's. It needs FEAT_LEAN_RESYNC. */
+	 * is a snapshot's. */
 	EC_READ_UNCHANGED = 1 << 3,
 	/* The group's only absent member resyncs, and has copied the dkey under this map. With
 	 * OPC_EC_RELEASE that member asks the leader to aggregate the dkey; the reply has no body.
-	 * The leader sets it in its requests to that member. It needs FEAT_LEAN_RESYNC. */
+	 * The leader sets it in its requests to that member. */
 	EC_COPIED = 1 << 4,
 };
 

@@ -114,8 +114,6 @@ int co_fn dtx_prepare_start(struct dtx_svc *svc, const struct cont_shard *cont, 
 			    struct rpc_peer *peer, struct dtx_prepare *p, struct iovec *first);
 int co_fn dtx_prepare_wait(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 			   struct dtx_prepare *p);
-/* Has the pool FEAT_LEAN_WRITES? */
-bool dtx_is_lean(const struct cont_shard *cont);
 void dtx_tell_now(struct dtx_svc *svc);
 void co_fn dtx_tell_run(struct dtx_svc *svc);
 /* Tell all that is left; waits a moment for it to arrive. */

@@ -54,8 +54,7 @@ int move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint3
 uint32_t move_decoded_members(const struct dtx_group *now, const struct place_shard *goal);
 /* Return the member whose future owner encodes the group's stripes, because no parity member is
  * left. The future owners of the other parity copy from it. PLACE_NONE: nobody encodes. */
-uint32_t move_encoder(const struct cont_shard *cont, const struct dtx_group *now,
-		      const struct place_shard *goal);
+uint32_t move_encoder(const struct dtx_group *now, const struct place_shard *goal);
 /* Tell whether this target is one of those others, for this shard. If so, name its source. */
 bool move_follows_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
 			  struct place_shard *ret_source);

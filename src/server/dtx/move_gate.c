@@ -6,7 +6,6 @@
 
 #include <string.h>
 
-#include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/dtx/dtx_internal.h"
 
@@ -60,8 +59,6 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 		absent_nr += now->members[m].absent;
 		vacant_nr += ret_members[m].vacant;
 	}
-	if ((pool_map_features(cont->pool->map) & FEAT_PARTIAL_REBUILD) == 0)
-		absent_nr = 0;
 	return rc == 0 && vacant_nr > absent_nr ? -DER_DOMAIN : rc;
 }
 
@@ -112,8 +109,7 @@ move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t 
 		    !now->members[m].absent)
 			giver = m;
 	/* One source orders the offers for all lost members (server/ec/ec_give.c). */
-	if (now->shape.parity_nr > 0 && now->members[to].absent && giver != PLACE_NONE &&
-	    (pool_map_features(cont->pool->map) & FEAT_LEAN_REBUILD) != 0)
+	if (now->shape.parity_nr > 0 && now->members[to].absent && giver != PLACE_NONE)
 		for (giver = now->shape.data_nr; now->members[giver].absent;)
 			giver++;
 	/* The service starts no rebuild in which that happens; never end with a shard missing. */
@@ -142,13 +138,11 @@ has_goal(const struct cont_shard *cont)
 }
 
 uint32_t
-move_encoder(const struct cont_shard *cont, const struct dtx_group *now,
-	     const struct place_shard *goal)
+move_encoder(const struct dtx_group *now, const struct place_shard *goal)
 {
-	const uint64_t needed = FEAT_LEAN_RESYNC | FEAT_LEAN_REBUILD;
 	const uint32_t moving = move_decoded_members(now, goal);
 
-	if (moving == 0 || (pool_map_features(cont->pool->map) & needed) != needed)
+	if (moving == 0)
 		return PLACE_NONE;
 	for (uint32_t m = 0; m < now->shape.group_size; m++)
 		if (now->members[m].absent != (m >= now->shape.data_nr) ||
@@ -169,7 +163,7 @@ move_follows_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
 	    move_group_now(cont, oid, &now, &member) != 0 || member <= now.shape.data_nr ||
 	    move_group_goal(cont, oid->id, &now, goal) != 0)
 		return false;
-	encoder = move_encoder(cont, &now, goal);
+	encoder = move_encoder(&now, goal);
 	if (encoder == PLACE_NONE || encoder == member ||
 	    goal[member].target_id != cont->pool->self_id)
 		return false;
@@ -266,8 +260,7 @@ form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t m
 	bool has_parity = catch_giver_after(now, member, member) != PLACE_NONE;
 
 	/* Another target may encode now, with other epochs. */
-	if (!has_parity && now->shape.parity_nr > 1 &&
-	    (pool_map_features(map) & FEAT_LEAN_RESYNC) != 0)
+	if (!has_parity && now->shape.parity_nr > 1)
 		return false;
 	for (uint32_t m = 0; m < now->shape.group_size; m++) {
 		struct map_target t = place_record(map, &now->members[m]);

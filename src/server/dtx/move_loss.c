@@ -96,8 +96,8 @@ target_of(const struct then *g, uint32_t member)
 	return t;
 }
 
-/* A record names the loss before it, and the targets that have waited since. Older pools look back
- * by only one loss, because their targets have acted on that answer. */
+/* A record names the loss before it, and the targets that have waited since. A record from before
+ * level 7 looks back by only one loss, because the targets have acted on that answer. */
 static bool
 had_no_turn(const struct then *g, const struct pool_map *earlier, uint32_t member)
 {

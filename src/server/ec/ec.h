@@ -57,7 +57,6 @@ struct ec_stats {
 
 /* Which incomplete stripes a fold encodes, of those that take less space with parity. */
 enum ec_short {
-	EC_SHORT_NEVER,   /* the pool lacks FEAT_SHORT_STRIPES */
 	EC_SHORT_PUNCHED, /* the dkey is being written: those whose parity has lost records */
 	EC_SHORT_RESTING, /* also those that have changed enough */
 	EC_SHORT_ALL,     /* all that have changed */

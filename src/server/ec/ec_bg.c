@@ -23,7 +23,6 @@
 #include "base/invariant.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
@@ -45,13 +44,6 @@ static bool
 is_short(const daos_recx_t *recxs, uint32_t nr)
 {
 	return nr > 0 && recxs[nr - 1].rx_idx >= EC_EXTENTS_IDX;
-}
-
-static uint16_t
-fold_op(const struct cont_shard *cont)
-{
-	return pool_map_features(cont->pool->map) & FEAT_SHORT_STRIPES ? VOS_OP_ENCODING
-								       : EC_OP_FOLD;
 }
 
 /* --- one fold, leader --- */
@@ -108,7 +100,7 @@ fold_ready(struct fold *x)
 	x->io = (struct vos_io){
 	    .oid = b->g.oid,
 	    .epoch = 1, /* replaced at the commit */
-	    .op_nr = fold_op(b->cont),
+	    .op_nr = VOS_OP_ENCODING,
 	    .dkey = x->key->dkey,
 	    .opid = &x->opid,
 	    .order = &x->order,
@@ -330,13 +322,6 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	return rc;
 }
 
-static void
-encode_at_least(struct ec_bound *b, enum ec_short which)
-{
-	if (b->g.encodes != EC_SHORT_NEVER)
-		b->g.encodes = which;
-}
-
 /* Small changes of an incomplete stripe wait for more, and keep what they hide pinned. */
 static int co_fn
 fold_small_changes(struct ec_bound *b, const struct ec_key *key, uint64_t stripe)
@@ -344,7 +329,7 @@ fold_small_changes(struct ec_bound *b, const struct ec_key *key, uint64_t stripe
 	enum ec_step usual = EC_STEP_NONE, forced = EC_STEP_NONE;
 	int rc = ec_fold_peek(&b->g, key, stripe, &usual, NULL);
 
-	encode_at_least(b, EC_SHORT_ALL);
+	b->g.encodes = EC_SHORT_ALL;
 	if (rc == 0)
 		rc = ec_fold_peek(&b->g, key, stripe, &forced, NULL);
 	return rc == 0 && forced != usual ? fold_stripe(b, key, stripe, false) : rc;
@@ -476,7 +461,7 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 			    .dkey = &m->dkey,
 			    .gives_back = m->flags & EC_GIVES_BACK};
 	struct vos_op op = {
-	    .kind = VOS_OP_UPDATE, .op_nr = fold_op(cont), .oid = io.oid, .dkey = &m->dkey};
+	    .kind = VOS_OP_UPDATE, .op_nr = VOS_OP_ENCODING, .oid = io.oid, .dkey = &m->dkey};
 	uint32_t parts = 0;
 	struct dtx_group group;
 	struct vos_cont *vos;
@@ -585,7 +570,7 @@ int co_fn
 ec_fold_dkey(struct ec_bound *b, const daos_key_t *dkey, bool written, bool rests)
 {
 	if (rests)
-		encode_at_least(b, EC_SHORT_RESTING);
+		b->g.encodes = EC_SHORT_RESTING;
 	return ec_each_array(b, dkey, fold_akey, &written);
 }
 

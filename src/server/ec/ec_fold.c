@@ -114,8 +114,8 @@ gains_over(const struct plan *p, uint64_t rec_nr)
 static bool
 suits_parity(const struct ec_group *g, const struct plan *p)
 {
-	return g->encodes != EC_SHORT_NEVER && gains_over(p, p->now.rec_nr) &&
-	       p->now.nr <= EC_EXTENTS_MAX && p->stripe < ec_stripe_of(&g->l, EC_EXTENTS_REC_MAX) &&
+	return gains_over(p, p->now.rec_nr) && p->now.nr <= EC_EXTENTS_MAX &&
+	       p->stripe < ec_stripe_of(&g->l, EC_EXTENTS_REC_MAX) &&
 	       p->now.parity.rx_nr * p->rec_size <= SHORT_PARITY_BYTES_MAX;
 }
 

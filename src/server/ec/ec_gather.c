@@ -495,7 +495,7 @@ ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx
 	uint8_t *cells[EC_CELL_MAX] = {NULL};
 	CLEANUP(ec_extents_fini)
 	struct ec_extents extents = {0};
-	int rc = g->encodes == EC_SHORT_NEVER ? 0 : -DER_AGAIN;
+	int rc = -DER_AGAIN;
 
 	if (x.off + x.nr > g->l.cell_rec)
 		return -DER_INVAL;

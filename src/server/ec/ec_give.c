@@ -11,7 +11,6 @@
 
 #include "base/cleanup.h"
 #include "base/crc.h"
-#include "proto/feature.h"
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
@@ -26,7 +25,6 @@ ec_give_members(const struct ec_bound *b, uint32_t *ret_targets)
 	uint32_t lost;
 
 	if (!b->coming || b->cont->pool->map_ver != b->map_ver ||
-	    (pool_map_features(b->cont->pool->map) & FEAT_LEAN_REBUILD) == 0 ||
 	    dtx_group_of(b->cont, b->oid, b->first, &now) != 0 ||
 	    move_group_goal(b->cont, b->oid, &now, goal) != 0)
 		return 0;

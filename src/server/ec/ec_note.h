@@ -35,7 +35,7 @@ uint64_t ec_room_bytes(const struct pool_shard *pool);
 /* May a dkey of the pool wait that was not written in the last half minute? */
 bool ec_notes_wait_long(const struct ec_svc *svc, const uuid_t pool);
 
-/* The key of vos_pool_folded(). It changes when shards move, and with FEAT_SHORT_STRIPES. */
+/* The key of vos_pool_folded(). It changes when shards move. */
 uint32_t ec_folded_key(const struct pool_shard *pool);
 
 #endif

@@ -18,7 +18,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "server/cont/cont_pins.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/pool/cont_list.h"
@@ -63,9 +62,8 @@ scan_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 uint32_t
 ec_folded_key(const struct pool_shard *pool)
 {
-	bool encodes = (pool_map_features(pool->map) & FEAT_SHORT_STRIPES) != 0;
-
-	return pool_map_move(pool->map)->layout_ver ^ (encodes ? 1u << 31 : 0);
+	/* Without that bit, the stored key is of a pool that did not encode incomplete stripes. */
+	return pool_map_move(pool->map)->layout_ver ^ 1u << 31;
 }
 
 static int co_fn

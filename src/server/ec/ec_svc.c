@@ -19,7 +19,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
@@ -102,7 +101,7 @@ ec_msg_of(const struct ec_bound *b, uint32_t member, const struct ec_key *key,
 
 	uuid_copy(m.pool, b->cont->pool->uuid);
 	uuid_copy(m.cont, b->cont->uuid);
-	if (fair_class_of(fair_self()) == FAIR_REBUILD && b->svc->dtx->steps->peers_share)
+	if (fair_class_of(fair_self()) == FAIR_REBUILD)
 		m.flags = EC_FOR_REBUILD;
 	if ((b->copied & 1u << member) != 0 && b->map_ver == b->cont->pool->map_ver)
 		m.flags |= EC_COPIED;
@@ -247,10 +246,10 @@ hold_member(void *arg, uint32_t member, const struct ec_key *key, const daos_rec
 {
 	struct ec_bound *b = arg;
 	struct ec_msg m = ec_msg_of(b, member, key, cell, epoch);
-	bool tells = (pool_map_features(b->cont->pool->map) & FEAT_LEAN_WRITES) != 0;
 	uint8_t has_older = 1;
-	int rc = b->away & 1u << member ? -DER_UNREACH
-					: ec_call(b, member, OPC_EC_HOLD, &m, &has_older, tells);
+	int rc = b->away & 1u << member
+		     ? -DER_UNREACH
+		     : ec_call(b, member, OPC_EC_HOLD, &m, &has_older, sizeof(has_older));
 
 	if (rc == 0 && has_older == 0)
 		b->unpinned |= 1u << member;
@@ -371,8 +370,7 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 		rc = -DER_NONEXIST;
 	if (rc != 0)
 		return rc;
-	if ((pool_map_features(cont->pool->map) & FEAT_SHORT_STRIPES) != 0)
-		b->g.encodes = EC_SHORT_PUNCHED;
+	b->g.encodes = EC_SHORT_PUNCHED;
 	b->g.pool = cont->pool->vos;
 	b->g.vos = vos;
 	b->g.oid = (struct vos_oid){.id = oid, .shard = shard};

@@ -64,7 +64,7 @@ struct group {
 	uint64_t rnd, seed;
 	uint32_t ops;
 	uint32_t nest;
-	enum ec_short encodes;
+	bool has_holes;
 	bool racing;                      /* a degraded read may be overtaken */
 	bool overtake;                    /* the next one is, by a new stripe */
 	uint32_t damaged, behind, silent; /* masks; the latter as in struct ec_group */
@@ -223,7 +223,7 @@ view(struct group *g, uint32_t member)
 	    .me = member,
 	    .behind = g->behind,
 	    .silent = g->silent,
-	    .encodes = g->encodes,
+	    .encodes = EC_SHORT_ALL,
 	    .pool = g->shard[member].pool,
 	    .vos = g->shard[member].cont,
 	    .oid = oid_of(member),
@@ -582,7 +582,7 @@ random_change(struct group *g)
 		return 0;
 	recx.rx_idx = rnd(g, g->recs);
 	recx.rx_nr = 1 + rnd(g, g->recs - recx.rx_idx < 20 ? g->recs - recx.rx_idx : 20);
-	if (g->encodes != EC_SHORT_NEVER && what < 45) { /* many holes, and writes beside them */
+	if (g->has_holes && what < 45) { /* many holes, and writes beside them */
 		recx.rx_nr = 1 + (recx.rx_nr - 1) % g->l.cell_rec;
 		return change(g, &recx, what < 10);
 	}
@@ -758,7 +758,7 @@ wants_parity(struct group *g, uint32_t stripe)
 		if (i % g->l.cell_rec >= longest)
 			longest = i % g->l.cell_rec + 1;
 	}
-	return g->encodes == EC_SHORT_NEVER ? nr == size : nr > longest;
+	return nr > longest;
 }
 
 static int co_fn
@@ -856,7 +856,7 @@ walk(void *arg)
 static int
 walk_short(void *arg)
 {
-	((struct group *)arg)->encodes = EC_SHORT_ALL;
+	((struct group *)arg)->has_holes = true;
 	return walk(arg);
 }
 

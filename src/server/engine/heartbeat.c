@@ -534,10 +534,8 @@ take_shares(struct engine *e, const Mgmt__HeartbeatRep *rep)
 	uint32_t pct =
 	    rep->rebuild_pct > 0 && rep->rebuild_pct < 100 ? rep->rebuild_pct : FAIR_REBUILD_PCT;
 
-	for (uint32_t i = 0; i < e->target_nr; i++) {
+	for (uint32_t i = 0; i < e->target_nr; i++)
 		e->targets[i].steps.rebuild_pct = pct;
-		e->targets[i].steps.peers_share = true;
-	}
 	return share_limits_set(&e->limits, rep->rates, rep->n_rates, xs_now_ns(e->sys));
 }
 

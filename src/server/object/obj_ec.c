@@ -567,8 +567,8 @@ parity_drop_if_empty(const struct update *u, struct cont_shard *cont)
 	struct ec_bound b;
 
 	if (cont_vos(cont, false, &vos) == 0 && vos != NULL && empties_array(u, vos) &&
-	    ec_bind(u->svc->ec, cont, head->oid, head->shard, 0, &b) == 0 &&
-	    b.g.encodes != EC_SHORT_NEVER && b.away == 0 && !b.moves)
+	    ec_bind(u->svc->ec, cont, head->oid, head->shard, 0, &b) == 0 && b.away == 0 &&
+	    !b.moves)
 		(void)ec_fold_dkey(&b, &u->m->dkey, false, false); /* else its note does it later */
 }
 

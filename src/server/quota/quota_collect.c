@@ -16,7 +16,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "runtime/xs.h"
 
 enum { COUNT_MS = 50, COUNT_STEPS = 256 };
@@ -169,7 +168,7 @@ pool_read(struct collection *c, struct pool_shard *shard)
 	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
 	if (rc != 0 || !c->pool->listed)
 		rc = pool_list(c, shard->vos);
-	if (rc == 0 && (pool_map_features(shard->map) & FEAT_QUOTAS) != 0)
+	if (rc == 0)
 		rc = pool_count(c->pool, shard);
 	return rc;
 }

@@ -19,7 +19,6 @@
 #include "base/mem.h"
 #include "base/usage.h"
 #include "proto/deleg_defs.h"
-#include "proto/feature.h"
 #include "proto/leases.h"
 #include "runtime/xs.h"
 
@@ -65,12 +64,6 @@ static uint64_t
 less(uint64_t a, uint64_t b)
 {
 	return a > b ? a - b : 0;
-}
-
-static bool
-is_enabled(const struct pool_shard *pool)
-{
-	return pool->map != NULL && (pool_map_features(pool->map) & FEAT_RESERVATIONS) != 0;
 }
 
 /* --- the table --- */
@@ -341,7 +334,7 @@ quota_grant(struct quota_target *qt, const struct cont_shard *cont, const struct
 	struct tiers s = tiers_of(cont->pool);
 	struct grant *g;
 
-	if (!is_enabled(cont->pool))
+	if (cont->pool->map == NULL)
 		return -DER_NOSYS;
 	if ((session & SESSION_KINDS) == 0)
 		return -DER_NO_PERM;
@@ -373,9 +366,7 @@ quota_change_kind(const struct quota_target *qt, const struct cont_shard *cont,
 {
 	uint64_t session = head->holder != 0 ? cont_cap_session(cont->tab, head->cap_id) : 0;
 
-	/* A mount of an earlier release, in an older pool, has one session, which its locks use
-	 * too. */
-	if ((session & SESSION_KINDS) == 0 || !is_enabled(cont->pool))
+	if ((session & SESSION_KINDS) == 0 || cont->pool->map == NULL)
 		return QUOTA_DIRECT;
 	for (struct hnode *n = htable_first(&qt->grants_by_session, session >> 8); n != NULL;
 	     n = htable_next(n)) {
@@ -404,7 +395,7 @@ quota_grants_unknown(struct quota_target *qt, const struct pool_shard *pool)
 
 	if (qt->serving_ns == 0)
 		qt->serving_ns = now_ns;
-	return now_ns - qt->serving_ns < GRANT_RESTART_MS * MS && !pool->is_new && is_enabled(pool)
+	return now_ns - qt->serving_ns < GRANT_RESTART_MS * MS && !pool->is_new && pool->map != NULL
 		   ? MOST_SHARE
 		   : 0;
 }

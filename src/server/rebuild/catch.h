@@ -80,7 +80,6 @@ struct catch_walk {
 	uint64_t head_bytes; /* of the values whose heads are in the stream */
 	uint64_t modified;   /* the shard's modification epoch, which goes with each encoding */
 	bool tells_pins;     /* CATCH_PINNING is understood, and of use */
-	bool tells_modified; /* CATCH_MODIFIED is understood */
 	bool more;
 	bool gave;     /* the stream has data */
 	bool left_out; /* parity that is not in force */

@@ -19,7 +19,6 @@
  */
 #define LOG_FACILITY "dtx"
 
-#include "proto/feature.h"
 #include "server/dtx/move.h"
 #include "server/ec/ec_extents.h"
 #include "server/rebuild/catch.h"
@@ -54,7 +53,6 @@ catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 	struct dtx_group g;
 
 	if (c->l.p == 0 || !ec_is_parity(&c->l, c->to) || ec_is_parity(&c->l, c->from) ||
-	    (pool_map_features(map) & FEAT_LEAN_RESYNC) == 0 ||
 	    dtx_group_of(cont, to->id, vos_anew_shard(to), &g) != 0)
 		return false;
 	if (vos_anew_is(to))
@@ -75,7 +73,7 @@ catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 		return false;
 	return c->l.p == 1 ||
 	       (pool_map_goal(map) != NULL && move_group_goal(cont, to->id, &g, goal) == 0 &&
-		move_encoder(cont, &g, goal) == c->to);
+		move_encoder(&g, goal) == c->to);
 }
 
 bool

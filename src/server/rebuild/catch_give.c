@@ -19,7 +19,6 @@
 #include "base/code_probe.h"
 #include "base/crc.h"
 #include "cluster/map/bypass.h"
-#include "proto/feature.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/resync_pass.h"
@@ -74,7 +73,7 @@ cont_visit(struct give *g, const uuid_t uuid, give_cont_fn *fn)
 	return rc == -DER_NO_HDL ? 0 : rc;
 }
 
-/* Go through one page of the pool's containers. Without fn, the stream gets each of them. */
+/* Go through one page of the pool's containers. */
 static int co_fn
 conts_page(struct give *g, struct pool_shard *pool, give_cont_fn *fn)
 {
@@ -91,10 +90,7 @@ conts_page(struct give *g, struct pool_shard *pool, give_cont_fn *fn)
 			      (g->rep.pos_len > 0 && xs_now_ns(g->svc->xs) >= until_ns);
 		if (g->rep.more)
 			break;
-		if (fn != NULL)
-			rc = cont_visit(g, c.v[i], fn);
-		else
-			codec_wr_uuid(&g->w, c.v[i]);
+		rc = cont_visit(g, c.v[i], fn);
 		memcpy(g->pos, c.v[i], sizeof(uuid_t));
 		g->rep.pos_len = sizeof(uuid_t);
 		if (i % CONT_TURN_NR == CONT_TURN_NR - 1)
@@ -522,7 +518,6 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 	if (rc != 0)
 		return rc;
 	k.tells_pins = move_went_back(cont, k.oid.id, k.oid.shard, 0);
-	k.tells_modified = (pool_map_features(cont->pool->map) & FEAT_LEVEL_7) != 0;
 	if (g->m->pos_len == sizeof(k.pos))
 		memcpy(&k.pos, g->m->pos, sizeof(k.pos));
 	if (g->room > CATCH_BUF_BYTES && !k.heads && codec_wr_ref(&g->w, g->room) != NULL)
@@ -649,7 +644,7 @@ give_admit(const struct give *g, struct pool_shard *pool, const struct cont_shar
 {
 	/* By an older map, this target would pass over the attempts of groups that have since
 	 * become available, and from which the asker copies. */
-	const bool cleans = g->m->verb == CATCH_CLEAN || g->m->verb == CATCH_CLEAN_ALL;
+	const bool cleans = g->m->verb == CATCH_CLEAN_ALL;
 	uint32_t needed_ver = cleans && g->map_ver > g->m->up_ver ? g->map_ver : g->m->up_ver;
 	struct dtx_svc *svc = g->svc;
 
@@ -670,10 +665,10 @@ give_of_pool(struct give *g)
 
 	if (rc != 0)
 		return rc;
-	rc = g->m->verb == CATCH_CONTS ? conts_page(g, pool, NULL) : give_admit(g, pool, NULL);
+	rc = give_admit(g, pool, NULL);
 	if (rc == 0 && g->m->verb == CATCH_CLEAN_ALL) {
 		rc = give_clean_all(g, pool);
-	} else if (rc == 0 && g->m->verb == CATCH_CHANGED) {
+	} else if (rc == 0) {
 		g->rep.exact_from = MAX(vos_pool_max_epoch(pool->vos), position_horizon(g->svc));
 		rc = conts_page(g, pool, changed_add);
 	}
@@ -684,7 +679,6 @@ give_of_pool(struct give *g)
 static int co_fn
 give_of_cont(struct give *g, struct cont_shard *cont)
 {
-	struct dtx_svc *svc = g->svc;
 	struct vos_cont *vos;
 	int rc = give_admit(g, cont->pool, cont);
 
@@ -693,13 +687,9 @@ give_of_cont(struct give *g, struct cont_shard *cont)
 	if (g->m->verb == CATCH_SETTLE)
 		return give_settled(g, cont);
 	rc = cont_vos(cont, false, &vos);
-	if (rc == 0 && g->m->verb == CATCH_CLEAN)
-		g->rep.exact_from = position_settle(svc, vos);
 	if (rc != 0 || vos == NULL)
 		return rc; /* nothing was ever written here */
 	switch (g->m->verb) {
-	case CATCH_CLEAN:
-		return catch_clean(svc, cont, vos, g->m->up_ver, purpose_of(g, cont->pool));
 	case CATCH_OBJS:
 		return give_objs(g, cont, vos);
 	case CATCH_IDS:
@@ -724,8 +714,7 @@ give_serve(struct give *g, struct rpc_in *in)
 	g->room = g->m->bulk_len > 0 ? rpc_bulk_desc_size(&desc) : 0;
 	if (g->room > CATCH_BUF_MAX)
 		g->room = CATCH_BUF_MAX;
-	if (g->m->verb == CATCH_CONTS || g->m->verb == CATCH_CLEAN_ALL ||
-	    g->m->verb == CATCH_CHANGED) {
+	if (g->m->verb == CATCH_CLEAN_ALL || g->m->verb == CATCH_CHANGED) {
 		rc = give_of_pool(g);
 	} else {
 		rc = cont_enter_known(g->svc->conts, g->m->pool, g->m->cont, &cont);

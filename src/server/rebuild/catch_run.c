@@ -16,7 +16,6 @@
 
 #include "server/rebuild/resync_pass.h"
 #include "server/rebuild/position.h"
-#include "proto/feature.h"
 #include "store/vos/vos_reserve.h"
 
 static bool
@@ -161,8 +160,7 @@ pass_run(struct pass *p)
 		return -DER_AGAIN;
 	if (p->pool->caught_ver != p->up_ver) {
 		rc = steps_run(p);
-		if (rc == -DER_TX_BUSY && !over(p) &&
-		    (pool_map_features(p->pool->map) & FEAT_GROUP_RECOVERY) != 0)
+		if (rc == -DER_TX_BUSY && !over(p))
 			(void)p->svc->ops->caught_up(p->svc->ops_arg, p->pool, p->up_ver, true);
 		if (rc == 0)
 			rc = p->svc->ops->clock(p->svc->ops_arg, vos_pool_max_epoch(p->pool->vos));

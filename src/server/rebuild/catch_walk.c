@@ -671,7 +671,7 @@ catch_walk(struct catch_walk *k)
 		}
 		item_fini(&it);
 	}
-	if (rc == 0 && !full && k->tells_modified && k->lo == 0)
+	if (rc == 0 && !full && k->lo == 0)
 		rc = modified_give(k, &full);
 	k->more = full;
 	return rc != 0 ? rc : codec_wr_err(k->w);

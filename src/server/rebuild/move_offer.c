@@ -12,7 +12,6 @@
 #include "base/hash.h"
 #include "base/invariant.h"
 #include "cluster/map/bypass.h"
-#include "proto/feature.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
@@ -27,7 +26,6 @@ enum {
 	POSITION_LAG_MS = 5000,
 	OFFER_AGAIN_MIN_MS = 5,
 	OFFER_AGAIN_MAX_MS = 2000,
-	ALL_TAKERS_MAX = 256, /* targets; see ids_go_to_all() */
 };
 
 /* The takers that need this target's request ids of a container. They are collected over all
@@ -282,12 +280,6 @@ width_note(struct pool_shard *pool, const struct oclass_shape *shape)
 }
 
 static bool
-is_lean(const struct source *s)
-{
-	return (pool_map_features(s->p->pool->map) & FEAT_LEAN_REBUILD) != 0;
-}
-
-static bool
 page_is_full(const struct source *s)
 {
 	return s->page.len >= PAGE_BYTES ||
@@ -327,7 +319,7 @@ object_see(const struct vos_change *ch, void *arg)
 		return 0;
 	width_note(s->p->pool, &now.shape);
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
-	if (rc == 0 && is_lean(s))
+	if (rc == 0)
 		later = move_decoded_members(&now, goal);
 	later &= later - 1;
 	for (uint32_t m = 0; rc == 0 && m < now.shape.group_size; m++) {
@@ -339,7 +331,7 @@ object_see(const struct vos_change *ch, void *arg)
 		/* What is left of a lost group moves as it is. */
 		rc = rc == 0 ? move_gives(s->cont, &now, member, m) : m == member;
 		/* A source has taken part in every change of the group. */
-		s->cont->takers->by_id[goal[m].target_id] |= rc > 0 || !is_lean(s);
+		s->cont->takers->by_id[goal[m].target_id] |= rc > 0;
 		if (s->goal == SCAN_TAKERS || is_copied(s, ch))
 			rc = 0;
 		s->given_nr[margin_of(&now)] += rc > 0;
@@ -403,7 +395,7 @@ scan(struct source *s, uint64_t lo, enum scan_goal goal)
 static uint64_t
 states_hash(const struct pool_map *map)
 {
-	uint64_t hash = pool_map_features(map);
+	uint64_t hash = 0;
 
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++)
 		hash = hash_combine(hash, pool_map_target(map, i).state);
@@ -432,26 +424,17 @@ takers_recall(struct source *s)
 }
 
 /* A request id does not name its object, which may be gone once any history has been dropped. A
- * client with so old a request asks the former members (client/object/obj_moved.c). For clients
- * that do not, a small pool sends the ids everywhere. */
-static bool
-ids_go_to_all(const struct source *s)
-{
-	return !is_lean(s) && vos_cont_exact_from(s->vos) != 0 &&
-	       pool_map_target_nr(s->p->pool->map) <= ALL_TAKERS_MAX;
-}
-
+ * client with so old a request asks the former members (client/object/obj_moved.c). */
 static int co_fn
 ids_offer(struct source *s)
 {
 	const struct pool_map *map = s->p->pool->map;
-	bool all = ids_go_to_all(s);
 	int rc = 0;
 
 	for (uint32_t i = 0; rc == 0 && i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
-		if (s->cont->takers->by_id[t.id] || (all && t.goal == TGT_ROLE_IN))
+		if (s->cont->takers->by_id[t.id])
 			rc = entry_add(s, t.id, 0, false);
 	}
 	return rc != 0 ? rc : page_offer(s);

@@ -13,7 +13,6 @@
 
 #include "base/code_probe.h"
 #include "base/invariant.h"
-#include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
@@ -282,7 +281,6 @@ resync_make_room(struct pass *p)
 	struct pool_shard *pool = p->pool;
 
 	if (!outdated(p) && pool_map_move(pool->map)->phase == MOVE_WAIT &&
-	    (pool_map_features(pool->map) & FEAT_GROUP_RECOVERY) != 0 &&
 	    pool->move.done_ver != p->map_ver && step_run(p, STEP_PURGE) == 0) {
 		CODE_PROBE("full-resync-purges", true);
 		pool->move.done_ver = p->map_ver;

@@ -11,7 +11,6 @@
 #include "base/hlc.h"
 #include "base/invariant.h"
 #include "cluster/map/bypass.h"
-#include "proto/feature.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
@@ -118,7 +117,7 @@ holds_some(const struct fetch *f, const struct catch_into *into)
 				      xs_now_ns(f->p->svc->xs) + CATCH_SEARCH_MS * 1000000ull};
 	const struct pool_map *map = f->p->pool->map;
 
-	if (f->p->stats == NULL || (pool_map_features(map) & FEAT_PARTIAL_REBUILD) == 0)
+	if (f->p->stats == NULL)
 		return false;
 	/* In the last round, the further request costs more. */
 	if (f->p->wants != NULL && pool_map_move(map)->phase == MOVE_SWITCH)
@@ -179,7 +178,7 @@ own_parity_drop(const struct fetch *f, const struct catch_into *into)
 	int rc;
 
 	if (c->l.p < 2 || !ec_is_parity(&c->l, c->to) || f->p->listing == NULL || into->encodes ||
-	    into->folded_to != 0 || (pool_map_features(f->p->pool->map) & FEAT_LEAN_RESYNC) == 0)
+	    into->folded_to != 0)
 		return 0;
 	rc = catch_has_encoded(into->vos, &f->to, f->p->lo, &encoded);
 	if (rc == -DER_CSUM)
@@ -222,8 +221,7 @@ fetch_obj(struct fetch *f)
 		f->p->pool->resync.coded = true;
 	into.encodes = into.folded_to == 0 && catch_may_encode(&into.coded, f->cont, &f->to);
 	if (f->p->listing != NULL && into.coded.resyncs &&
-	    ec_is_parity(&into.coded.l, into.coded.from) &&
-	    (pool_map_features(f->p->pool->map) & FEAT_LEAN_RESYNC) != 0)
+	    ec_is_parity(&into.coded.l, into.coded.from))
 		into.folds_ver = f->p->map_ver;
 	rc = own_parity_drop(f, &into);
 	if (rc != 0)

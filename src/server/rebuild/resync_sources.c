@@ -13,7 +13,6 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/invariant.h"
-#include "proto/feature.h"
 #include "server/rebuild/position.h"
 #include "server/rebuild/resync_pass.h"
 
@@ -146,31 +145,6 @@ each_source(struct pass *p, int co_fn (*fn)(struct pass *p))
 
 /* --- containers --- */
 
-static bool
-has_bounds(const struct pass *p)
-{
-	return (pool_map_features(p->pool->map) & FEAT_LEVEL_7) != 0;
-}
-
-/* Append the source's containers to the list. *ret_hi: the bound of CATCH_CHANGED. */
-static int co_fn
-conts_ask(struct pass *p, uint8_t verb, struct catch_conts *list, uint64_t *ret_hi)
-{
-	struct ask a;
-	int rc = ask_init(&a, p, p->source->id, verb, NULL);
-
-	*ret_hi = 0;
-	for (a.more = true; rc == 0 && a.more;) {
-		rc = ask_next(&a);
-		if (rc == 0 && *ret_hi == 0)
-			*ret_hi = a.exact_from;
-		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16)
-			rc = catch_conts_add(a.buf + off, list);
-	}
-	ask_fini(&a);
-	return rc;
-}
-
 /* A container that is gone is no error. */
 static int co_fn
 cont_visit(struct pass *p, const uuid_t uuid, resync_cont_fn *fn)
@@ -193,7 +167,7 @@ source_conts(struct pass *p)
 	struct resync_source *s = p->source;
 
 	/* The source has named its bound, and no position passes over the writes above that. */
-	INVARIANT(over(p) || !has_bounds(p) || (s->hi != 0 && p->pool->resync.settled <= s->hi));
+	INVARIANT(over(p) || (s->hi != 0 && p->pool->resync.settled <= s->hi));
 	p->hi = s->hi;
 	for (; s->at.cont_idx < s->cont_nr; s->at.cont_idx++) {
 		int rc = cont_visit(p, p->pool->resync.conts.v[s->first_cont + s->at.cont_idx],
@@ -216,11 +190,11 @@ each_cont(struct pass *p, resync_cont_fn *fn)
 /* --- undecided attempts --- */
 
 static int co_fn
-clean_ask(struct pass *p, uint8_t verb, const uuid_t cont)
+source_clean(struct pass *p)
 {
 	struct resync_pos *pos = &p->pool->resync;
 	struct ask a;
-	int rc = ask_init(&a, p, p->source->id, verb, cont);
+	int rc = ask_init(&a, p, p->source->id, CATCH_CLEAN_ALL, NULL);
 
 	for (a.more = true; rc == 0 && a.more;) {
 		rc = ask_next(&a);
@@ -228,23 +202,6 @@ clean_ask(struct pass *p, uint8_t verb, const uuid_t cont)
 			pos->settled = MIN(pos->settled, a.exact_from);
 	}
 	ask_fini(&a);
-	return rc;
-}
-
-static int co_fn
-source_clean(struct pass *p)
-{
-	struct catch_conts list = {0};
-	int rc;
-
-	if (has_bounds(p))
-		return clean_ask(p, CATCH_CLEAN_ALL, NULL);
-	rc = conts_ask(p, CATCH_CONTS, &list, &(uint64_t){0});
-	for (uint32_t i = 0; rc == 0 && i < list.nr; i++) {
-		rc = clean_ask(p, CATCH_CLEAN, list.v[i]);
-		rc = rc == -DER_NO_HDL ? 0 : rc;
-	}
-	free(list.v);
 	return rc;
 }
 
@@ -256,6 +213,25 @@ resync_all_clean(struct pass *p)
 
 /* --- what has changed --- */
 
+/* Append the source's changed containers to the list. *ret_hi: the bound of its changes. */
+static int co_fn
+conts_ask(struct pass *p, struct catch_conts *list, uint64_t *ret_hi)
+{
+	struct ask a;
+	int rc = ask_init(&a, p, p->source->id, CATCH_CHANGED, NULL);
+
+	*ret_hi = 0;
+	for (a.more = true; rc == 0 && a.more;) {
+		rc = ask_next(&a);
+		if (rc == 0 && *ret_hi == 0)
+			*ret_hi = a.exact_from;
+		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16)
+			rc = catch_conts_add(a.buf + off, list);
+	}
+	ask_fini(&a);
+	return rc;
+}
+
 static int co_fn
 source_survey(struct pass *p)
 {
@@ -263,7 +239,7 @@ source_survey(struct pass *p)
 	struct resync_source *s = p->source;
 	struct catch_conts list = {0};
 	uint64_t hi;
-	int rc = conts_ask(p, has_bounds(p) ? CATCH_CHANGED : CATCH_CONTS, &list, &hi);
+	int rc = conts_ask(p, &list, &hi);
 
 	s->first_cont = pos->conts.nr;
 	s->cont_nr = list.nr;

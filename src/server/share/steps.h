@@ -8,7 +8,6 @@ struct share_steps {
 	struct xs *xs;
 	uint64_t asked_ns;            /* when a client's request last came or was answered */
 	_Atomic uint32_t rebuild_pct; /* any thread may set it */
-	_Atomic bool peers_share;     /* likewise: FEAT_JOB_LIMITS is enabled */
 	struct share_class {
 		struct co_mutex next;
 		uint64_t sent_ns;    /* the processor time that its transfers have cost */

@@ -106,7 +106,7 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 	req.props = props;
 	if (!sc->conf.reserve)
 		props[req.n_props++] = &reserve;
-	if (sc->conf.large && sc->conf.rack_nr == 0 && sc->conf.features_held_back == 0)
+	if (sc->conf.large && sc->conf.rack_nr == 0)
 		props[req.n_props++] =
 		    &by_racks; /* off: their budgets are for the widest classes */
 	req.label = (char *)label;
@@ -117,6 +117,24 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 	rc = sc_call(sc, OPC_MS_POOL_CREATE, &req.base, &req.id, NULL, NULL,
 		     sc->sim != NULL ? 60 * SC_SEC : SC_PATIENCE_NS);
 	free(req.ranks);
+	return rc;
+}
+
+int
+sc_upgrade(struct sc *sc, const char *pool, uint64_t limit_ns)
+{
+	Mgmt__UpgradeReq req = MGMT__UPGRADE_REQ__INIT;
+	Mgmt__UpgradeRep *rep = NULL;
+	int rc;
+
+	req.pool = (char *)pool;
+	rc = sc_call(sc, OPC_MS_UPGRADE, &req.base, NULL, &mgmt__upgrade_rep__descriptor, &rep,
+		     limit_ns);
+	if (rc != 0)
+		return rc;
+	rc = rep->status;
+	SC_CHECK(rc == 0 || rc == -DER_BUSY);
+	mgmt__upgrade_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 

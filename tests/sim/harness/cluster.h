@@ -209,6 +209,8 @@ int sc_call(struct sc *sc, uint32_t opc, const ProtobufCMessage *req, Mgmt__CmdI
 int co_fn sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes,
 			    uint64_t nvme_bytes);
 int sc_pool_create(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes);
+/* Raise the system to this release's level, and also the pool unless its label is empty. */
+int sc_upgrade(struct sc *sc, const char *pool, uint64_t limit_ns);
 /* Set a numeric property. */
 void sc_pool_set(struct sc *sc, const char *pool, uint32_t type, uint64_t value);
 /* With all that is in it; for sc_admin(), or in a coroutine of the administrator. */

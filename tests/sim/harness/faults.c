@@ -5,7 +5,6 @@
 #include "storm.h"
 
 #include "base/hash.h"
-#include "proto/feature.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 #include "store/dev/dev.h"
@@ -713,12 +712,12 @@ const struct fault fault_atlas[] = {
      "the wall clock of one engine, of all engines or of a client steps by 5 s to 20 years, either "
      "way, for 5 to 20 s or, of all engines, for good; beside mild faults alone, I/O returns and "
      "health tells of it meanwhile",
-     clock_step, FAULT_MILD, FEAT_SYSTEM_TIME},
+     clock_step, FAULT_MILD},
     {"past",
      "shapes with rd_fac: an engine comes back with a copy of its disk that is at least 4 s old, "
      "when nobody is away; I/O returns and health tells of it meanwhile; beside faults that take a "
      "rank out only with rd_fac 2",
-     storage_past, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW, FEAT_STORAGE_MARKS},
+     storage_past, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
     {"severed", "one direction between two engines, for up to 12 s or until I/O has returned",
      sever, 0},
     {"narrow",
@@ -729,9 +728,9 @@ const struct fault fault_atlas[] = {
      "the bulk device of one target fails for good, once, when nobody is away and nothing rots; "
      "other "
      "faults pause until the pool goes on without it",
-     fault_dead_drive, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW, FEAT_TARGET_OUT},
+     fault_dead_drive, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
     {"slow-drive", "the same, but each request takes seconds, or hangs; not beside \"stop\"",
-     fault_slow_drive, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW, FEAT_TARGET_OUT},
+     fault_slow_drive, FAULT_LOSS | FAULT_COPIES | FAULT_NAME | FAULT_ANEW},
     {"resize", "the pool grows by a few MiB on each target", resize, FAULT_NAME},
 };
 const uint32_t fault_nr = sizeof(fault_atlas) / sizeof(fault_atlas[0]);

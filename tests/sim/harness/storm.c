@@ -9,9 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "base/hash.h"
 #include "churn.h"
 #include "leaks.h"
+#include "proto/feature.h"
 #include "stores.h"
 
 enum {
@@ -240,6 +243,15 @@ storm_store_widest(struct storm *st)
 	SC_RC(daos_obj_close(oh, NULL));
 }
 
+/* The levels of the system and its pool. Half of the seeds have those of this release. */
+enum levels { BOTH_PREVIOUS, POOL_PREVIOUS, BOTH_PRESENT };
+
+static enum levels
+levels_of_seed(uint64_t seed)
+{
+	return MIN(hash_bytes("levels", strlen("levels"), hash_u64(seed)) % 4, BOTH_PRESENT);
+}
+
 static void
 make_pool(struct storm *st)
 {
@@ -250,6 +262,10 @@ make_pool(struct storm *st)
 	st->nvme_bytes = nvme;
 	SC_RC(sc_pool_create(&st->sc, "tank", scm * st->sc.conf.target_nr,
 			     nvme * st->sc.conf.target_nr));
+	if (levels_of_seed(st->sc.conf.seed) == POOL_PREVIOUS) {
+		SC_CHECK(sc_wait_joined(&st->sc, 60 * SC_SEC));
+		SC_RC(sc_upgrade(&st->sc, "", 60 * SC_SEC));
+	}
 	stores_pool(&st->sc, 0, st->pool);
 }
 
@@ -265,6 +281,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	    .client_nr = load->client_nr,
 	    .skew_ns = 200 * SC_MS,
 	    .secure = conf->secure,
+	    .features_held_back = levels_of_seed(conf->seed) != BOTH_PRESENT ? FEAT_LEVEL_8 : 0,
 	};
 	struct storm *st = calloc(1, sizeof(*st));
 	struct churn churn;

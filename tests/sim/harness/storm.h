@@ -231,7 +231,6 @@ struct fault {
 	const char *limit;
 	void (*strike)(struct storm *st);
 	uint32_t needs;
-	uint64_t features; /* FEAT_*, without which a system makes no promise for it */
 };
 extern const struct fault fault_atlas[];
 extern const uint32_t fault_nr;

@@ -293,11 +293,14 @@ decode_resolve(struct codec_rd *rd, struct body *b, struct call *c)
 static int
 decode_catch(struct codec_rd *rd, struct body *b, struct call *c)
 {
-	static const char *const verbs[CATCH_VERB_END] = {
-	    [CATCH_CONTS] = "conts",    [CATCH_CLEAN] = "clean", [CATCH_OBJS] = "objs",
-	    [CATCH_PULL] = "pull",      [CATCH_IDS] = "ids",     [CATCH_WAS] = "was",
-	    [CATCH_SETTLE] = "settle",  [CATCH_HEADS] = "heads", [CATCH_CLEAN_ALL] = "clean-all",
-	    [CATCH_CHANGED] = "changed"};
+	static const char *const verbs[CATCH_VERB_END] = {[CATCH_OBJS] = "objs",
+							  [CATCH_PULL] = "pull",
+							  [CATCH_IDS] = "ids",
+							  [CATCH_WAS] = "was",
+							  [CATCH_SETTLE] = "settle",
+							  [CATCH_HEADS] = "heads",
+							  [CATCH_CLEAN_ALL] = "clean-all",
+							  [CATCH_CHANGED] = "changed"};
 	int rc = catch_req_decode(rd->p, codec_rd_left(rd), &b->catch);
 
 	if (rc != 0)

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "mixed.h"
-#include "proto/feature.h"
 
 void
 filler_data(uint32_t idx, uint8_t buf[FILLER_BYTES])
@@ -170,14 +169,12 @@ check_fillers(struct mixed *mx)
 	actor_run(&mx->actors[OWNER], fillers_check);
 }
 
-/* Aggregation changes the figures, and the count after an upgrade takes a while. */
+/* Aggregation changes the figures, so they may take a while to agree. */
 void
 check_usage(struct mixed *mx, uint64_t name_nr)
 {
 	struct usage usage;
 
-	if ((mx->held_back & FEAT_QUOTAS) != 0)
-		return;
 	process_use(&mx->actors[OWNER].host.process);
 	for (uint32_t i = 0; i < PATIENCE_S; i++) {
 		usage = owner_usage(&mx->actors[OWNER]);

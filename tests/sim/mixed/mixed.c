@@ -7,7 +7,6 @@
 
 #include "cluster/map/racks.h"
 #include "leaks.h"
-#include "proto/feature.h"
 #include "server/pool/pool_shard.h"
 #include "stores.h"
 #include "trace.h"
@@ -138,7 +137,6 @@ containers_create(struct mixed *mx)
 	daos_prop_free(prop);
 }
 
-/* The pool of an older release ignores racks, but the service spreads over them. */
 static void
 racks_check(struct mixed *mx)
 {
@@ -146,7 +144,7 @@ racks_check(struct mixed *mx)
 
 	if (!plan_has(&mx->plan, WITH_RACKS))
 		return;
-	SC_CHECK(pool_map_rack_nr(shard->map) == (mx->held_back == 0 ? mx->st.sc.conf.rack_nr : 0));
+	SC_CHECK(pool_map_rack_nr(shard->map) == mx->st.sc.conf.rack_nr);
 	took_effect(mx, WITH_RACKS);
 }
 
@@ -166,7 +164,6 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 			     .nvme_bytes = NVME_BYTES,
 			     .more_client_nr = ACTOR_NR,
 			     .faults = mx->plan.faults[0]};
-	mx->held_back = mx->plan.cluster.features_held_back;
 	mx->met = mx->plan.features &
 		  (1u << WITH_RD_FAC_2 | 1u << WITH_CHECKSUMS | 1u << WITH_ENCRYPTION |
 		   1u << WITH_ROLES | 1u << WITH_UNEQUAL | 1u << WITH_OLD_RELEASE);
@@ -332,7 +329,7 @@ check_space_returns(struct mixed *mx)
 		SC_RC(orphans_sweep(owner->host.dfs, false));
 	}
 	check_usage(mx, 0);
-	if (can_use(mx, WITH_QUOTAS, FEAT_QUOTAS))
+	if (plan_has(&mx->plan, WITH_QUOTAS))
 		actor_run(owner, owner_reach_quota);
 	actor_close(owner);
 }
@@ -344,7 +341,8 @@ system_check(struct mixed *mx, uint64_t baseline)
 	const struct sc_client *client = &st->sc.clients[0];
 	uint64_t name_nr = DIR_NR + 1 + mx->filler_nr;
 
-	SC_CHECK(!plan_has(&mx->plan, WITH_UPGRADE) || mx->held_back == 0);
+	SC_CHECK(has_met(mx, WITH_SYSTEM_UPGRADE) == plan_has(&mx->plan, WITH_SYSTEM_UPGRADE) &&
+		 has_met(mx, WITH_POOL_UPGRADE) == plan_has(&mx->plan, WITH_POOL_UPGRADE));
 	sc_use(&st->sc, 0);
 	SC_RC(daos_cont_close(client->coh, NULL));
 	SC_RC(daos_cont_destroy(client->poh, "probes", 0, NULL));

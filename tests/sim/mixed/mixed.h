@@ -58,7 +58,6 @@ struct mixed {
 	bool taken[NAME_NR]; /* by an actor, until its changes are durable */
 	struct snapshot snapshots[SNAPSHOT_NR];
 	uint32_t filler_nr; /* files that only fill the pool */
-	uint64_t held_back; /* the features that are not enabled yet */
 	uint32_t round;
 	bool stop, pause; /* the actors are to end; the users are to take no name */
 	bool tight;       /* a target has been short of space */
@@ -81,11 +80,10 @@ took_effect(struct mixed *mx, enum plan_feature feature)
 	mx->met |= 1u << feature;
 }
 
-/* Return whether the plan has a feature, and the system has enabled what that needs. */
 static inline bool
-can_use(const struct mixed *mx, enum plan_feature feature, uint64_t needed)
+has_met(const struct mixed *mx, enum plan_feature feature)
 {
-	return plan_has(&mx->plan, feature) && (mx->held_back & needed) == 0;
+	return (mx->met >> feature & 1) != 0;
 }
 
 #define FILE_NAME(i) ((char[]){'f', (char)('0' + (i) / 10), (char)('0' + (i) % 10), '\0'})

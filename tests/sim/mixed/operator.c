@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "mixed.h"
-#include "proto/feature.h"
 #include "proto/health_defs.h"
 #include "proto/opcodes.h"
 #include "proto/share.pb-c.h"
@@ -56,25 +55,6 @@ fullness_of(struct mixed *mx)
 }
 
 static void
-upgrade_try(struct mixed *mx, uint64_t limit_ns)
-{
-	Mgmt__UpgradeReq req = MGMT__UPGRADE_REQ__INIT;
-	Mgmt__UpgradeRep *rep = NULL;
-
-	req.pool = "tank";
-	if (sc_call(&mx->st.sc, OPC_MS_UPGRADE, &req.base, NULL, &mgmt__upgrade_rep__descriptor,
-		    &rep, limit_ns) != 0)
-		return;
-	trace_note(&mx->st, "upgrade: %d %s", rep->status, rep->reason);
-	SC_CHECK(rep->status == 0 || rep->status == -DER_BUSY);
-	if (rep->status == 0) {
-		mx->held_back = 0;
-		took_effect(mx, WITH_UPGRADE);
-	}
-	mgmt__upgrade_rep__free_unpacked(rep, NULL);
-}
-
-static void
 limit_try(struct mixed *mx, uint64_t limit_ns)
 {
 	Share__LimitsReq req = SHARE__LIMITS_REQ__INIT;
@@ -91,13 +71,31 @@ limit_try(struct mixed *mx, uint64_t limit_ns)
 		took_effect(mx, WITH_LIMITS);
 }
 
+static bool
+upgrade_is_due(const struct mixed *mx, enum plan_feature upgrade, uint32_t round)
+{
+	return plan_has(&mx->plan, upgrade) && !has_met(mx, upgrade) && mx->round >= round;
+}
+
+static void
+upgrade_try(struct mixed *mx, enum plan_feature upgrade, uint64_t limit_ns)
+{
+	const bool of_pool = upgrade == WITH_POOL_UPGRADE;
+	const int rc = sc_upgrade(&mx->st.sc, of_pool ? "tank" : "", limit_ns);
+
+	trace_note(&mx->st, "upgrade of the %s: %d", of_pool ? "pool" : "system", rc);
+	if (rc == 0)
+		took_effect(mx, upgrade);
+}
+
 void
 operator_configure(struct mixed *mx, uint64_t limit_ns)
 {
-	if (plan_has(&mx->plan, WITH_UPGRADE) && mx->held_back != 0 &&
-	    mx->round >= mx->plan.upgrade_round)
-		upgrade_try(mx, limit_ns);
-	else if (can_use(mx, WITH_LIMITS, FEAT_JOB_LIMITS) && !mx->has_limit)
+	if (upgrade_is_due(mx, WITH_SYSTEM_UPGRADE, mx->plan.system_round))
+		upgrade_try(mx, WITH_SYSTEM_UPGRADE, limit_ns);
+	else if (upgrade_is_due(mx, WITH_POOL_UPGRADE, mx->plan.pool_round))
+		upgrade_try(mx, WITH_POOL_UPGRADE, limit_ns);
+	else if (plan_has(&mx->plan, WITH_LIMITS) && !mx->has_limit)
 		limit_try(mx, limit_ns);
 }
 
@@ -144,11 +142,6 @@ pool_grow(struct mixed *mx, const Health__Finding *f)
 	if (!plan_has(&mx->plan, WITH_REBUILD) && !st->hoard.open &&
 	    strcmp(f->kind, "repair_waits") != 0 && fullness_of(mx).median_pct < ROOMLESS_PCT)
 		return;
-	/* The command would refuse, and name the upgrade. */
-	if ((mx->held_back & FEAT_POOL_RESIZE) != 0) {
-		upgrade_try(mx, CALL_S * SC_SEC);
-		return;
-	}
 	operator_grow(mx);
 }
 
@@ -171,10 +164,6 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 		targets_ask(mx, TARGETS_REINTEGRATE, f);
 	else if (strcmp(f->kind, "rebuild_failed") == 0)
 		rebuild_resume(mx, f);
-	else if (strstr(f->text, "dmg pool upgrade") != NULL)
-		upgrade_try(mx, CALL_S * SC_SEC);
-	else if (strcmp(f->kind, "target_failed") == 0 && (mx->held_back & FEAT_LAST_COPIES) != 0)
-		targets_ask(mx, TARGETS_REPLACE, f); /* a later release does that by itself */
 	else if (strstr(f->text, "has not grown to its size") != NULL)
 		size_apply(&mx->st);
 	else if (strstr(f->command, "pool resize") != NULL)
@@ -197,7 +186,7 @@ is_expected(struct mixed *mx, const Health__Finding *f)
 	if (strncmp(f->kind, "quota_", strlen("quota_")) == 0)
 		return mx->has_quota;
 	if (strstr(f->kind, "_not_upgraded") != NULL)
-		return mx->held_back != 0;
+		return plan_has(&mx->plan, WITH_OLD_RELEASE) && !has_met(mx, WITH_POOL_UPGRADE);
 	if (strcmp(f->kind, "system_time_differs") == 0 ||
 	    strcmp(f->kind, "client_clock_wrong") == 0)
 		return mx->st.time.all_stepped;

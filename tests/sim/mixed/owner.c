@@ -5,7 +5,6 @@
 #include "client/lib/placement.h"
 #include "client/quota/quota.h"
 #include "mixed.h"
-#include "proto/feature.h"
 #include "proto/quota_defs.h"
 
 enum { QUOTA_ROOM_BYTES = 6 << 20, AFTER_ROLLBACK_S = 4, LOOK_MS = 50 };
@@ -75,10 +74,6 @@ directory_migrate(struct actor *a)
 	    .mx = mx};
 
 	g.m.chunk_bytes = (uint64_t)mx->plan.chunk_bytes << roll(mx, 2);
-	/* The command would connect anew. This mount learns of an upgrade from a reply. */
-	SC_RC(dfs_stat(a->host.dfs, NULL, DIR_NAME(0), &(struct stat){0}));
-	if (!dc_cont_placement(a->host.process.coh).enabled)
-		return;
 	SC_RC(dfs_migration_begin(a->host.dfs, &g.m));
 	SC_RC(dfs_walk(a->host.dfs, a->dirs[roll(mx, DIR_NR)], "", &g.walk));
 	g.rc = dfs_migration_end(&g.m) ?: g.rc;
@@ -91,7 +86,7 @@ migrator_run(void *actor)
 	struct actor *a = actor;
 
 	for (think(a->mx, 4); !a->mx->stop; think(a->mx, 4))
-		if (can_use(a->mx, WITH_MIGRATION, FEAT_PLACEMENT))
+		if (plan_has(&a->mx->plan, WITH_MIGRATION))
 			directory_migrate(a);
 	return dc_later_wait(0);
 }
@@ -212,7 +207,7 @@ owner_run(void *actor)
 {
 	struct actor *a = actor;
 
-	if (can_use(a->mx, WITH_QUOTAS, FEAT_QUOTAS))
+	if (plan_has(&a->mx->plan, WITH_QUOTAS))
 		quota_draw(a);
 	for (think(a->mx, 9); !a->mx->stop; think(a->mx, 9))
 		if (plan_has(&a->mx->plan, WITH_SNAPSHOTS))

@@ -4,11 +4,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "proto/feature.h"
 
-enum { SOON_S = 6, NEVER_S = 36000, OLDEST_LAYOUT = 1 };
+enum { SOON_S = 6, NEVER_S = 36000 };
 
 static const struct {
 	const char *name;
@@ -32,10 +33,9 @@ static const struct {
     [WITH_MIGRATION] = {"migration", 50},
     [WITH_LIMITS] = {"limits", 30},
     [WITH_FULL_POOL] = {"full-pool", 45},
-    [WITH_OLD_RELEASE] = {"old-release", 35,
-			  .excludes = 1u << WITH_UNEQUAL | 1u << WITH_DEAD_DRIVE},
-    [WITH_UPGRADE] = {"upgrade", 75, .needs = 1u << WITH_OLD_RELEASE,
-		      .excludes = 1u << WITH_UNEQUAL | 1u << WITH_DEAD_DRIVE},
+    [WITH_OLD_RELEASE] = {"old-release", 45},
+    [WITH_SYSTEM_UPGRADE] = {"system-upgrade", 75, .needs = 1u << WITH_OLD_RELEASE},
+    [WITH_POOL_UPGRADE] = {"pool-upgrade", 60, .needs = 1u << WITH_SYSTEM_UPGRADE},
     [WITH_REBUILD] = {"rebuild", 45},
     [WITH_UNEQUAL] = {"unequal-engines", 50},
     [WITH_DEAD_DRIVE] = {"dead-drive", 75, .needs = 1u << WITH_REBUILD},
@@ -67,30 +67,6 @@ features_draw(uint64_t seed, uint32_t without)
 	return features;
 }
 
-/* Return the features that the release with this layout of pools did not have. */
-static uint64_t
-features_after(uint32_t layout)
-{
-	/* The features of the system that came with each layout. */
-	static const uint64_t of_system[] = {
-	    [2] = FEAT_NEGOTIATION | FEAT_RANK_REMOVAL | FEAT_SYSTEM_TIME | FEAT_STORAGE_MARKS |
-		  FEAT_SNAP_SCHEDULE | FEAT_API_RESULTS | FEAT_TARGET_OUT | FEAT_USAGE,
-	    [3] = FEAT_LAST_COPIES | FEAT_LARGE_TARGETS,
-	    [4] = FEAT_HOLDER_REPORTS | FEAT_ABSENCES | FEAT_JOB_LIMITS,
-	    [5] = FEAT_HISTORIES | FEAT_UNDELETE | FEAT_CHANGE_HISTORY | FEAT_CALLER_JOBS |
-		  FEAT_LOSS_RESET,
-	};
-	uint64_t later = features_supported();
-
-	SC_CHECK(layout < sizeof(of_system) / sizeof(of_system[0]));
-	for (uint32_t i = 0; i <= layout; i++)
-		later &= ~of_system[i];
-	for (const struct feature *f = feature_rows; f->bit != 0; f++)
-		if ((f->scope & FEATURE_OF_POOL) != 0 && f->layout <= layout)
-			later &= ~f->bit;
-	return later;
-}
-
 /* Is the fault within what the plan's system promises to survive? */
 static bool
 fault_fits(const struct plan *p, const struct fault *f)
@@ -99,9 +75,7 @@ fault_fits(const struct plan *p, const struct fault *f)
 		return false;
 	if ((f->needs & FAULT_SUMS) != 0 && !plan_has(p, WITH_CHECKSUMS))
 		return false;
-	if ((f->needs & (FAULT_MOVES | FAULT_LOSS)) == FAULT_MOVES && !plan_has(p, WITH_REBUILD))
-		return false;
-	return (f->features & p->cluster.features_held_back) == 0;
+	return (f->needs & (FAULT_MOVES | FAULT_LOSS)) != FAULT_MOVES || plan_has(p, WITH_REBUILD);
 }
 
 /* The faults of LOSS_ROUND destroy one copy, so only mild ones strike beside them. */
@@ -145,10 +119,6 @@ cluster_draw(struct plan *p, uint64_t seed)
 	p->shape = shapes[plan_has(p, WITH_RD_FAC_2)][draw(seed, "stripe", 2)];
 	if (plan_has(p, WITH_UNPROTECTED))
 		p->shape.rd_fac = 0;
-	if (plan_has(p, WITH_OLD_RELEASE))
-		p->layout =
-		    OLDEST_LAYOUT +
-		    draw(seed, "layout", features_layout(features_supported()) - OLDEST_LAYOUT);
 	*c = (struct sc_conf){
 	    .seed = seed,
 	    .client_nr = 1,
@@ -160,7 +130,7 @@ cluster_draw(struct plan *p, uint64_t seed)
 	    .secure = plan_has(p, WITH_ENCRYPTION),
 	    .encrypted = plan_has(p, WITH_ENCRYPTION),
 	    .roles = plan_has(p, WITH_ROLES) ? roles[draw(seed, "devices", 4)] : NULL,
-	    .features_held_back = p->layout != 0 ? features_after(p->layout) : 0,
+	    .features_held_back = plan_has(p, WITH_OLD_RELEASE) ? FEAT_LEVEL_8 : 0,
 	};
 	c->engine_nr = p->shape.engine_nr +
 		       (draw(seed, "one more engine", 4) < (rebuilds ? 3 : 1)) + c->spare_nr;
@@ -184,7 +154,9 @@ plan_draw(const struct storm_conf *conf, struct plan *ret_plan)
 			 : draw(seed, "fill", 1 + draw(seed, "most", FULL_PCT));
 	p.cell_bytes = 8192 << draw(seed, "cell", 3);
 	p.chunk_bytes = p.cell_bytes * p.shape.data_nr << draw(seed, "chunk", 3);
-	p.upgrade_round = draw(seed, "moment of the upgrade", ROUND_NR);
+	/* The system's upgrade is mostly early, so that many rounds have the two levels differ. */
+	p.pool_round = draw(seed, "moment of the upgrade", ROUND_NR);
+	p.system_round = draw(seed, "moment of the system's upgrade", MAX(p.pool_round, 1));
 	*ret_plan = p;
 }
 
@@ -223,11 +195,10 @@ plan_print(const struct plan *plan, FILE *to)
 
 	plan_features_text(plan->features, features, sizeof(features));
 	fprintf(to,
-		"system: %u engines of %u targets, doubled %#x, %s, layout %u, %u %% "
+		"system: %u engines of %u targets, doubled %#x, %s, %u %% "
 		"full\nfeatures: %s\nfaults:",
 		plan->cluster.engine_nr, plan->cluster.target_nr, plan->cluster.doubled,
-		plan->shape.name, features_layout(~plan->cluster.features_held_back),
-		plan->fill_pct, features);
+		plan->shape.name, plan->fill_pct, features);
 	for (uint32_t i = 0, nr = 0; i < fault_nr; i++)
 		if ((faults >> i & 1) != 0)
 			fprintf(to, "%c%s", nr++ > 0 ? ',' : ' ', fault_atlas[i].name);

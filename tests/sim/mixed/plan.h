@@ -24,7 +24,8 @@ enum plan_feature {
 	WITH_LIMITS,
 	WITH_FULL_POOL,
 	WITH_OLD_RELEASE,
-	WITH_UPGRADE,
+	WITH_SYSTEM_UPGRADE,
+	WITH_POOL_UPGRADE,
 	WITH_REBUILD,
 	WITH_UNEQUAL,
 	WITH_DEAD_DRIVE,
@@ -39,11 +40,10 @@ struct plan {
 	uint32_t features; /* a bit for each enum plan_feature */
 	struct sc_conf cluster;
 	struct shape shape;
-	uint32_t layout;   /* of an older release's pools; 0 = this release */
 	uint32_t fill_pct; /* of the fullest target */
 	uint32_t cell_bytes, chunk_bytes;
-	uint32_t upgrade_round;
-	uint64_t faults[ROUND_NR]; /* masks of the atlas */
+	uint32_t system_round, pool_round; /* from which on each is to be upgraded */
+	uint64_t faults[ROUND_NR];         /* masks of the atlas */
 };
 
 static inline bool

@@ -8,7 +8,6 @@
 
 #include "client/object/whole/diff.h"
 #include "drives.h"
-#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/storage/devices.h"
@@ -350,27 +349,6 @@ one_unreported(uint64_t seed)
 	}
 }
 
-/* Before the system is upgraded, the whole engine withdraws. */
-static void
-not_upgraded(uint64_t seed)
-{
-	struct run *r = begin(seed);
-
-	for (uint32_t i = 0; i < ENGINE_NR; i++) {
-		struct engine *e = r->sc.nodes[i].engine;
-
-		e->features = e->sb->features &= ~FEAT_TARGET_OUT;
-		if (e->mgmt != NULL)
-			e->mgmt->st->features &= ~FEAT_TARGET_OUT;
-	}
-	drive_set(&r->sc, r->drive, seed % 2 == 1 ? DRIVE_DEAD : DRIVE_HANGS);
-	await_out(r);
-	SC_CHECK(r->sc.nodes[r->drive.node].engine->withdrawn);
-	await_rebuilt(r);
-	drive_set(&r->sc, r->drive, DRIVE_WORKS);
-	end(r);
-}
-
 /* A shard cannot be opened at its new size. The resize must not keep its engine from stopping. */
 static void
 scene_fails_to_grow(uint64_t seed)
@@ -400,7 +378,6 @@ main(int argc, char **argv)
 						 {"slow", one_slow},
 						 {"late", one_reported_late},
 						 {"unreported", one_unreported},
-						 {"not-upgraded", not_upgraded},
 						 {"garbled", one_garbled},
 						 {0}};
 

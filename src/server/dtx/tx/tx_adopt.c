@@ -247,7 +247,7 @@ int co_fn
 tx_abandon(struct cont_shard *cont, const struct vos_dtx_id *id)
 {
 	struct vos_cont *vos = NULL;
-	int rc = dtx_is_lean(cont) ? cont_vos(cont, false, &vos) : 0;
+	int rc = cont_vos(cont, false, &vos);
 
 	return rc != 0 || vos == NULL ? rc : vos_dtx_abandon(vos, id);
 }
@@ -387,8 +387,6 @@ adopt(struct orphan *o, bool leading)
 	if (!dtx_is_self(o->svc, o->cont, tx_decider(o->cont, o->who, o->who_len, o->ref.map_ver)))
 		return -DER_AGAIN;
 	o->begun_here = dtx_is_self(o->svc, o->cont, tx_who_at(o->who, 0));
-	/* In an older pool the coordinator's commit is durable before it counts. */
-	o->abandoned |= o->begun_here && !dtx_is_lean(o->cont);
 	rc = fellows_make(o);
 	return rc != 0 ? rc : decide(o);
 }

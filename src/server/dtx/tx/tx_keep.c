@@ -214,7 +214,7 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 		rc = cont_vos(cont, true, &vos);
 		if (rc != 0)
 			return rc;
-		rc = (k->own && dtx_is_lean(cont) ? vos_dtx_prepare_unsynced : vos_dtx_prepare)(
+		rc = (k->own ? vos_dtx_prepare_unsynced : vos_dtx_prepare)(
 		    vos, &ref, head->low_seq, k->who, k->who_len, k->ops, k->op_nr, &conflict);
 	} while (rc == -DER_INPROGRESS && (rc = wait_for(&wait, &conflict)) == 0);
 	if (rc != 0)

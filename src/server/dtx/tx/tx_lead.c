@@ -282,7 +282,7 @@ member_abort(void *arg)
 	struct dtx_ref ref = ref_of(m->at);
 	int rc;
 
-	if (invariants_are_checked() && dtx_is_lean(m->at->tx->c.cont))
+	if (invariants_are_checked())
 		check_abandoned(m->at);
 	ref.epoch = UINT64_MAX; /* every attempt, also those of an earlier request */
 	rc = dtx_resolve_call(m->at->svc, m->at->tx->c.cont, m->part->target_id, DTX_ABORT, &ref, 1,
@@ -370,7 +370,7 @@ decide(struct attempt *at)
 	INVARIANT(c->epoch > at->tx->since && all_have_prepared(at));
 	rc = cont_vos(c->cont, true, &vos);
 	if (rc == 0)
-		rc = dtx_is_lean(c->cont) ? vos_dtx_enter(vos, &vref) : vos_dtx_commit(vos, &vref);
+		rc = vos_dtx_enter(vos, &vref);
 	INVARIANT(rc != -DER_NOSPACE);
 	INVARIANT((rc != -DER_NONEXIST && rc != -DER_MISMATCH) || is_overtaken(at));
 	dtx_log_state(&vref, "committed by its coordinator", rc);

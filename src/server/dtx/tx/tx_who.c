@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 
@@ -27,8 +26,7 @@ was_emptied(const struct tx_group *g, uint32_t id)
 static void
 emptied_find(struct tx_group *g)
 {
-	bool moved = g->attempt_ver < pool_map_move(g->map)->layout_ver &&
-		     (pool_map_features(g->map) & FEAT_GROUP_RECOVERY) != 0;
+	bool moved = g->attempt_ver < pool_map_move(g->map)->layout_ver;
 	uint32_t nr = 0, vote_nr = 0;
 
 	for (uint32_t i = 0; i < g->nr; i++) {
@@ -122,8 +120,7 @@ tx_group_is_lost(const struct tx_group *g)
 {
 	uint32_t lost_nr = 0, vote_nr = 0;
 
-	if (pool_map_move(g->map)->loss_ver == 0 ||
-	    (pool_map_features(g->map) & FEAT_GROUP_RECOVERY) == 0)
+	if (pool_map_move(g->map)->loss_ver == 0)
 		return false;
 	for (uint32_t i = 0; i < g->nr; i++) {
 		struct map_target t = tx_group_member(g, i);
@@ -186,9 +183,7 @@ tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
 			continue;
 		if (g.nr > 1 && (speaker_of(&g) == PLACE_NONE || tx_group_absent_nr(&g) > g.bears))
 			return true;
-		/* An engine of an earlier release would not keep its part of this one. */
-		if (g.nr == 1 && tx_group_member(&g, 0).state == TGT_ST_DOWN &&
-		    (pool_map_features(g.map) & FEAT_GROUP_RECOVERY) != 0)
+		if (g.nr == 1 && tx_group_member(&g, 0).state == TGT_ST_DOWN)
 			return true;
 	}
 	return false;

@@ -13,7 +13,6 @@
 
 #include "base/iov.h"
 #include "net/rpc/rpc_start.h"
-#include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 
 enum { REFS_FIXED = 4 };
@@ -188,13 +187,6 @@ outq_flush(struct outq *q)
 	}
 }
 
-bool
-dtx_is_lean(const struct cont_shard *cont)
-{
-	return cont->pool->map != NULL &&
-	       (pool_map_features(cont->pool->map) & FEAT_LEAN_WRITES) != 0;
-}
-
 static void
 enqueue(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 	const struct dtx_ref *ref, bool patient)
@@ -228,7 +220,7 @@ void
 dtx_tell_later(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id,
 	       const struct dtx_ref *ref)
 {
-	enqueue(svc, cont, target_id, ref, dtx_is_lean(cont));
+	enqueue(svc, cont, target_id, ref, true);
 }
 
 bool
@@ -251,7 +243,7 @@ static size_t
 commits_take(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id, uint8_t *buf,
 	     size_t room)
 {
-	struct outq *q = dtx_is_lean(cont) ? outq_find(svc, cont, target_id) : NULL;
+	struct outq *q = outq_find(svc, cont, target_id);
 	struct codec_wr w;
 	uint32_t nr;
 

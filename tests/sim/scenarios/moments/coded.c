@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "moments.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
@@ -451,11 +450,8 @@ void
 scene_parity_outdated(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P2G1};
-	const struct sc_conf conf = {.seed = seed,
-				     .engine_nr = 5,
-				     .target_nr = 1,
-				     .client_nr = CLIENT_NR,
-				     .features_held_back = seed % 2 == 1 ? FEAT_LEAN_RESYNC : 0};
+	const struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 5, .target_nr = 1, .client_nr = CLIENT_NR};
 	struct stage *s = stage_open_conf(&conf, 2, classes, 1, 1, 16 << 20);
 	uint32_t nodes[SC_ENGINES_MAX];
 	daos_key_t dkey;
