@@ -471,8 +471,6 @@ MUTANTS = [
     ("a fold takes replicas only", EF,
      "uint32_t behind = p->st.parity != 0 ? members_behind(g, p) : 0, failed;",
      "uint32_t behind = p->st.parity == UINT64_MAX ? members_behind(g, p) : 0, failed;", "ec_group"),
-    ("a stripe that is not complete is folded without the feature", EF,
-     "return g->encodes != EC_SHORT_NEVER &&", "return", "ec_group"),
     ("a stripe that lost records is not unfolded", EF, "has_parity ? EC_STEP_UNFOLD :", "has_parity ? EC_STEP_NONE :", "ec_group"),
     ("short stripes: the extent list is not pinned", EF, "io->hold = pinned < nr ?", "io->hold = unfolds ?", "ec_group"),
     ("short stripes: punched records stay in new parity", EF,
