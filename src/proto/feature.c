@@ -6,76 +6,66 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LEVEL_SCOPE = FEATURE_OF_SYSTEM | FEATURE_OF_POOL | FEATURE_OF_CLIENTS };
+enum {
+	CLIENT_SCOPE = FEATURE_OF_POOL | FEATURE_OF_CLIENTS,
+	LEVEL_SCOPE = FEATURE_OF_SYSTEM | CLIENT_SCOPE,
+};
 
 const struct feature feature_rows[] = {
     {FEAT_LEVEL_7, "release 7", LEVEL_SCOPE, 6},
     {FEAT_LEVEL_8, "release 8", LEVEL_SCOPE, 7},
 
-    {FEAT_NEGOTIATION, "negotiation", FEATURE_OF_SYSTEM},
-
-    {FEAT_FENCING, "fencing", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
-    {FEAT_RIGHTS, "rights", FEATURE_OF_POOL, 2},
-    {FEAT_DELEGATIONS, "file delegations", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
-    {FEAT_HOLDER_REPORTS, "holder reports", FEATURE_OF_SYSTEM},
-
-    {FEAT_PARTIAL_REBUILD, "partial rebuild", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
-    {FEAT_POOL_RESIZE, "resize", FEATURE_OF_POOL, 2},
-    {FEAT_RANK_REMOVAL, "rank removal", FEATURE_OF_SYSTEM},
-    {FEAT_LAST_COPIES, "last copies", FEATURE_OF_SYSTEM},
-    {FEAT_ABSENCES, "absences", FEATURE_OF_SYSTEM},
-    {FEAT_EXTEND_IN_PARTS, "extension in parts", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
-    {FEAT_GROUP_RECOVERY, "recovery by groups", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
-    {FEAT_LEAN_RESYNC, "parity in resyncs", FEATURE_OF_POOL, 5},
-    {FEAT_REENTRY, "return of targets", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 5},
-    {FEAT_SYSTEM_TIME, "system time", FEATURE_OF_SYSTEM},
-    {FEAT_STORAGE_MARKS, "storage marks", FEATURE_OF_SYSTEM},
-    {FEAT_HISTORIES, "histories", FEATURE_OF_SYSTEM},
-
-    {FEAT_PIPELINES, "pipelines", FEATURE_OF_POOL, 2},
-    {FEAT_SNAP_SCHEDULE, "snapshot schedules", FEATURE_OF_SYSTEM},
-    {FEAT_SNAPSHOT_DIFF, "snapshot diff", FEATURE_OF_POOL, 2},
-
-    {FEAT_LONG_KEYS, "long keys", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
-    {FEAT_LARGE_TX, "large transactions", FEATURE_OF_POOL, 2},
-    {FEAT_SMALL_CHUNKS, "small cksum_size", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
-    {FEAT_API_RESULTS, "API results", FEATURE_OF_SYSTEM},
-
-    {FEAT_WIDE_FILES, "wide files", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
-    {FEAT_SPANS, "changes in progress", FEATURE_OF_POOL, 5},
-
-    {FEAT_ORPHAN_OBJECTS, "orphan objects", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
-    {FEAT_TARGET_LOCKS, "lock queues", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
-
-    {FEAT_ATIMES, "access times", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
-
-    {FEAT_RELAY, "relayed requests", FEATURE_OF_POOL, 3},
-    {FEAT_LEAN_WRITES, "write traffic", FEATURE_OF_POOL, 3},
-    {FEAT_DTX_SLOTS, "transaction slots", FEATURE_OF_POOL, 4},
-    {FEAT_SHORT_STRIPES, "short stripes", FEATURE_OF_POOL, 4},
-    {FEAT_LEAN_REBUILD, "rebuild traffic", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 3},
-
-    {FEAT_TARGET_OUT, "single-devices", FEATURE_OF_SYSTEM},
-
-    {FEAT_USAGE, "usage", FEATURE_OF_SYSTEM},
-    {FEAT_QUOTAS, "quotas", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 2},
-    {FEAT_RESERVATIONS, "reservations", FEATURE_OF_POOL, 3},
-
-    {FEAT_JOB_LIMITS, "job limits", FEATURE_OF_SYSTEM},
-    {FEAT_UNDELETE, "undelete", FEATURE_OF_SYSTEM},
-    {FEAT_CHANGE_HISTORY, "history of changes", FEATURE_OF_SYSTEM},
-    {FEAT_CALLER_JOBS, "job ids", FEATURE_OF_SYSTEM},
-
-    {FEAT_LARGE_TARGETS, "large targets", FEATURE_OF_SYSTEM},
-    {FEAT_LOSS_RESET, "salvage", FEATURE_OF_SYSTEM},
-
-    {FEAT_DIRECTORIES, "directories", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
-    {FEAT_WIDE_DELEGATIONS, "wide delegations", FEATURE_OF_POOL, 5},
-    {FEAT_TX_PRECEDENCE, "precedence", FEATURE_OF_POOL, 5},
-    {FEAT_PLACEMENT, "even placement", FEATURE_OF_POOL | FEATURE_OF_CLIENTS, 4},
-
-    {FEAT_CHANGE_INDEX, "index of changes", FEATURE_OF_POOL, 3},
-
+    /* Up to release 6.0.0, each feature had a bit of its own. Level 7 implies them all. They are
+     * still stored and sent, because release 7 tests them. */
+    {1ull << 0, "negotiation", FEATURE_OF_SYSTEM},
+    {1ull << 4, "fencing", CLIENT_SCOPE, 2},
+    {1ull << 5, "rights", FEATURE_OF_POOL, 2},
+    {1ull << 6, "file delegations", CLIENT_SCOPE, 3},
+    {1ull << 7, "holder reports", FEATURE_OF_SYSTEM},
+    {1ull << 12, "system time", FEATURE_OF_SYSTEM},
+    {1ull << 13, "storage marks", FEATURE_OF_SYSTEM},
+    {1ull << 14, "reservations", FEATURE_OF_POOL, 3},
+    {1ull << 16, "single-devices", FEATURE_OF_SYSTEM},
+    {1ull << 17, "histories", FEATURE_OF_SYSTEM},
+    {1ull << 18, "return of targets", CLIENT_SCOPE, 5},
+    {1ull << 21, "job limits", FEATURE_OF_SYSTEM},
+    {1ull << 22, "undelete", FEATURE_OF_SYSTEM},
+    {1ull << 23, "history of changes", FEATURE_OF_SYSTEM},
+    {1ull << 24, "partial rebuild", CLIENT_SCOPE, 2},
+    {1ull << 25, "resize", FEATURE_OF_POOL, 2},
+    {1ull << 26, "rank removal", FEATURE_OF_SYSTEM},
+    {1ull << 27, "last copies", FEATURE_OF_SYSTEM},
+    {1ull << 28, "absences", FEATURE_OF_SYSTEM},
+    {1ull << 29, "extension in parts", CLIENT_SCOPE, 4},
+    {1ull << 30, "recovery by groups", CLIENT_SCOPE, 4},
+    {1ull << 31, "parity in resyncs", FEATURE_OF_POOL, 5},
+    {1ull << 32, "long keys", CLIENT_SCOPE, 2},
+    {1ull << 33, "large transactions", FEATURE_OF_POOL, 2},
+    {1ull << 34, "small cksum_size", CLIENT_SCOPE, 2},
+    {1ull << 35, "API results", FEATURE_OF_SYSTEM},
+    {1ull << 36, "wide files", CLIENT_SCOPE, 3},
+    {1ull << 37, "write traffic", FEATURE_OF_POOL, 3},
+    {1ull << 38, "transaction slots", FEATURE_OF_POOL, 4},
+    {1ull << 39, "short stripes", FEATURE_OF_POOL, 4},
+    {1ull << 40, "orphan objects", CLIENT_SCOPE, 3},
+    {1ull << 41, "lock queues", CLIENT_SCOPE, 3},
+    {1ull << 42, "relayed requests", FEATURE_OF_POOL, 3},
+    {1ull << 43, "rebuild traffic", CLIENT_SCOPE, 3},
+    {1ull << 44, "usage", FEATURE_OF_SYSTEM},
+    {1ull << 45, "quotas", CLIENT_SCOPE, 2},
+    {1ull << 46, "changes in progress", FEATURE_OF_POOL, 5},
+    {1ull << 47, "pipelines", FEATURE_OF_POOL, 2},
+    {1ull << 49, "snapshot schedules", FEATURE_OF_SYSTEM},
+    {1ull << 50, "wide delegations", FEATURE_OF_POOL, 5},
+    {1ull << 51, "snapshot diff", FEATURE_OF_POOL, 2},
+    {1ull << 52, "index of changes", FEATURE_OF_POOL, 3},
+    {1ull << 53, "large targets", FEATURE_OF_SYSTEM},
+    {1ull << 54, "directories", CLIENT_SCOPE, 4},
+    {1ull << 55, "even placement", CLIENT_SCOPE, 4},
+    {1ull << 56, "salvage", FEATURE_OF_SYSTEM},
+    {1ull << 57, "precedence", FEATURE_OF_POOL, 5},
+    {1ull << 58, "access times", CLIENT_SCOPE, 3},
+    {1ull << 59, "job ids", FEATURE_OF_SYSTEM},
     {0},
 };
 

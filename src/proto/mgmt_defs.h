@@ -62,7 +62,7 @@ enum targets_op { /* of a PoolTargetsReq. Stored. */
 		  TARGETS_REPLACE = 5, /* shards that cannot be opened may be formatted */
 		  TARGETS_REBUILD_START = 6,
 		  TARGETS_REBUILD_STOP = 7,
-		  TARGETS_RELEASE = 8, /* drained ranks give their space back; FEAT_LEVEL_7 */
+		  TARGETS_RELEASE = 8, /* drained ranks give their space back */
 };
 /* What an engine is to do with storage that is older than what its rank has had. */
 enum outdated_verdict {

@@ -7,6 +7,7 @@
 #include "cluster/raft/rlog.h"
 #include "proto/object/reset_defs.h"
 #include "server/engine/storage/stamps.h"
+#include "server/engine/storage/superblock_format.h"
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
@@ -23,7 +24,9 @@ static const char system_name[] = "sample_system";
 /* Samples with features have higher numbers here than the earlier ones, so that a check knows what
  * to expect. */
 enum { PLAIN_CEILING = 1000, PLAIN_SYS_VERSION = 12 };
-#define SAMPLE_FEATURES (FEAT_NEGOTIATION | FEAT_FENCING | FEAT_STORAGE_MARKS)
+/* Bits of releases before 7.0.0, as the samples have them. */
+#define POOL_FEATURES   (1ull << 4)
+#define SAMPLE_FEATURES (1ull << 0 | POOL_FEATURES | SB_HAS_MARKS)
 
 /* --- superblock ------------------------------------------------------------------------------ */
 
@@ -43,7 +46,7 @@ superblock_make(struct dev_dir *dir, struct xs *xs)
 	sb->rank = 3;
 	sb->target_nr = 1;
 	sb->epoch_ceiling = PLAIN_CEILING + 2;
-	sb->features = SAMPLE_FEATURES | FEAT_HISTORIES;
+	sb->features = SAMPLE_FEATURES | SB_HAS_CHANGED;
 	sb->changed = 750;
 	sb->whole_to = 700;
 	sb->recorded = 800;
@@ -68,7 +71,7 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 		check(sb->features == 0 && sb->mark_nr == 0);
 	} else {
 		if (sb->epoch_ceiling == PLAIN_CEILING + 2)
-			check(sb->features == (SAMPLE_FEATURES | FEAT_HISTORIES) &&
+			check(sb->features == (SAMPLE_FEATURES | SB_HAS_CHANGED) &&
 			      sb->changed == 750);
 		else
 			check(sb->epoch_ceiling == PLAIN_CEILING + 1 &&
@@ -120,7 +123,7 @@ features_fill(struct state *st, struct st_handle *h)
 
 	st->features = SAMPLE_FEATURES;
 	h->features = SAMPLE_FEATURES;
-	h->pool->features = FEAT_FENCING;
+	h->pool->features = POOL_FEATURES;
 	state_rank(st, 1)->mark = 900;
 	uuid_copy(fence.uuid, fenced_session);
 	uuid_copy(fence.pool, h->pool->uuid);
@@ -144,7 +147,7 @@ features_look(const struct state *st, const struct st_pool *pool)
 		return 0;
 	}
 	check(st->sys_version == PLAIN_SYS_VERSION + 1 && st->features == SAMPLE_FEATURES);
-	check(pool->features == FEAT_FENCING && state_rank(st, 1)->mark == 900);
+	check(pool->features == POOL_FEATURES && state_rank(st, 1)->mark == 900);
 	check(list_first(&pool->handles, struct st_handle, link)->features == SAMPLE_FEATURES);
 	check(fence != NULL && fence->ended && fence->fenced_at == 9 && fence->confirmed);
 	check(lapsed != NULL && strcmp(lapsed->machine, "host1") == 0 &&

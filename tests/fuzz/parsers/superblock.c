@@ -7,7 +7,6 @@
 #include "base/codec.h"
 #include "base/crc.h"
 #include "parser.h"
-#include "proto/feature.h"
 #include "runtime/xs.h"
 #include "server/engine/storage/superblock.h"
 #include "server/engine/storage/superblock_format.h"
@@ -31,7 +30,7 @@ sample_write(void *arg)
 	must(sb_open(dir, xs, &sb, &is_new) == 0);
 	snprintf(sb->system_name, sizeof(sb->system_name), "daos_server");
 	sb->target_nr = 4;
-	sb->features = FEAT_NEGOTIATION | FEAT_STORAGE_MARKS | FEAT_HISTORIES;
+	sb->features = 1 | SB_HAS_MARKS | SB_HAS_CHANGED;
 	sb->mark_nr = 2;
 	sb_set_uris(sb, uris, 2);
 	for (uint8_t i = 1; i <= 3; i++) {

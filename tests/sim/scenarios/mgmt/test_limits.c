@@ -102,31 +102,17 @@ test_records(void **state)
 static void
 body_large_target(struct sc *sc)
 {
-	Mgmt__UpgradeReq upgrade = MGMT__UPGRADE_REQ__INIT;
-	Mgmt__PoolResizeReq resize = MGMT__POOL_RESIZE_REQ__INIT;
-	Mgmt__PoolResizeRep *rep = NULL;
 	uuid_t pool;
 
 	tc_settle(sc, 1, 1);
-	assert_int_equal(tc_pool_create(sc, "small", SC_GIB, pool), 0);
-	resize.pool = "small";
-	resize.nvme_bytes = tc_pool_nvme = MS_NVME_MAX;
-	assert_int_equal(
-	    TC_CALL(sc, OPC_MS_POOL_RESIZE, &resize, &mgmt__pool_resize_rep__descriptor, &rep), 0);
-	assert_int_equal(rep->status, -DER_NOTSUPPORTED);
-	mgmt__pool_resize_rep__free_unpacked(rep, NULL);
-	assert_int_equal(tc_pool_create(sc, "large", SC_GIB, pool), -DER_NOTSUPPORTED);
-	assert_int_equal(ms_call(sc->admin_ms, OPC_MS_UPGRADE, &upgrade.base, NULL, NULL, 0), 0);
+	tc_pool_nvme = MS_NVME_MAX;
 	assert_int_equal(tc_pool_create(sc, "large", SC_GIB, pool), 0);
 }
 
 static void
 test_large_target(void **state)
 {
-	tc_run((struct sc_conf){.seed = 1,
-				.engine_nr = 1,
-				.nvme_bytes = 2 * MS_NVME_MAX,
-				.features_held_back = FEAT_LARGE_TARGETS},
+	tc_run((struct sc_conf){.seed = 1, .engine_nr = 1, .nvme_bytes = 2 * MS_NVME_MAX},
 	       body_large_target);
 }
 

@@ -153,9 +153,7 @@ body_stalled(struct sc *sc)
 static void
 test_stalled(void **state)
 {
-	tc_run((struct sc_conf){.seed = 1,
-				.engine_nr = 5,
-				.features_held_back = FEAT_ABSENCES | FEAT_GROUP_RECOVERY},
+	tc_run((struct sc_conf){.seed = 1, .engine_nr = 5, .features_held_back = FEAT_LEVEL_8},
 	       body_stalled);
 }
 
@@ -169,7 +167,6 @@ body_new(struct sc *sc)
 	tc_settle(sc, 1, 1);
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
-	assert_true(pool_features(sc, pool) & FEAT_FENCING);
 	assert_int_equal(features_layout(pool_features(sc, pool)), 7);
 	assert_int_equal(features_layout(0), 1);
 	/* What release 6.0.0 has stored keeps its meaning, and only levels were added since. */

@@ -293,7 +293,7 @@ stamps_run(struct sc *sc, void *dir)
 	bool is_new;
 
 	SC_RC(sb_open(dir, co_xs(), &sb, &is_new));
-	sb->features = FEAT_STORAGE_MARKS;
+	sb->features = features_supported();
 	sb->target_nr = SHARD_NR;
 	for (uint32_t i = 0; i < SB_POOL_MAX * SHARD_NR; i++) {
 		struct sb_stamp stamp = {.pool = {i / SHARD_NR >> 8, i / SHARD_NR & 255},
