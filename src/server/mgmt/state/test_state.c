@@ -105,6 +105,7 @@ setup(void **state)
 	cmd.name = "daos_server";
 	cmd.user = "uri0";
 	cmd.number = 77;
+	cmd.features = features_supported();
 	assert_int_equal(apply(t, &cmd, NULL), 0);
 	assert_int_equal(apply(t, &cmd, NULL), -DER_ALREADY);
 	*state = t;
@@ -169,6 +170,7 @@ pool_begin_id(struct twin *t, const uint8_t *uuid, const char *label, uint64_t s
 	int rc;
 
 	start(&cmd, t, MS_CMD_POOL_BEGIN);
+	cmd.features = t->a->features & features_of(FEATURE_OF_POOL);
 	if (client != NULL) {
 		bytes16(&cmd.client, client);
 		cmd.seq = seq;

@@ -53,10 +53,13 @@ test_once(void **state)
 	assert_int_equal(apply(t, &cmd, NULL), -DER_NOSPACE);
 	assert_int_equal(pool_begin_id(t, C1, "p2", GIB, client, 5), -DER_NOSPACE);
 
-	/* Silent clients are forgotten. */
+	/* Silent clients are forgotten, but not by one step of the time. */
 	start(&cmd, t, MS_CMD_SYS_CHANGED);
-	cmd.now_ms += ST_SESSION_LIFE_MS + 1000;
-	assert_int_equal(apply(t, &cmd, NULL), 0);
+	for (int i = 0; i < 7; i++) {
+		assert_true(i > 1 || state_session(t->a, client) != NULL);
+		cmd.now_ms += ST_SESSION_LIFE_MS + 1000;
+		assert_int_equal(apply(t, &cmd, NULL), 0);
+	}
 	assert_null(state_session(t->a, client));
 }
 

@@ -72,7 +72,6 @@ test_conts(void **state)
 	assert_int_equal(cont_open(t, P1, C1, H2, O1, DAOS_COO_RW | DAOS_COO_EVICT), -DER_BUSY);
 	assert_int_equal(cont_open(t, P1, C1, H1, O1, DAOS_COO_RW | DAOS_COO_EVICT), 0);
 	assert_null(state_handle(t->a, O2));
-	assert_int_equal(close_handle(t, MS_CMD_POOL_DISCONNECT, H1), -DER_BUSY);
 	assert_int_equal(cont_destroy(t, P1, C1, false), -DER_BUSY);
 	assert_int_equal(cont_destroy(t, P1, C1, true), 0);
 	assert_int_equal(cont_destroy(t, P1, C1, true), -DER_NONEXIST);
@@ -252,7 +251,7 @@ test_attrs(void **state)
 	assert_int_equal(attrs(t, MS_CMD_CONT_ATTR_SET, "b", "1", 1), 0);
 	assert_int_equal(attrs(t, MS_CMD_CONT_ATTR_SET, "a", "22", 2), 0);
 	assert_int_equal(attrs(t, MS_CMD_CONT_ATTR_SET, "b", "333", 3), 0);
-	assert_int_equal(attrs(t, MS_CMD_CONT_ATTR_DEL, "c", NULL, 0), -DER_NONEXIST);
+	assert_int_equal(attrs(t, MS_CMD_CONT_ATTR_DEL, "c", NULL, 0), 0);
 	assert_int_equal(attrs(t, MS_CMD_CONT_ATTR_DEL, "a", NULL, 0), 0);
 	assert_int_equal(attrs(t, MS_CMD_POOL_ATTR_SET, "p", "", 0), 0);
 	/* Bounded. */

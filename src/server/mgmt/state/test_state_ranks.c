@@ -27,6 +27,22 @@ test_join(void **state)
 	assert_int_equal(state_pool(t->a, P1)->changed_at, t->a->sys_version);
 }
 
+static void
+test_a_removed_first_replica_stays_removed(void **state)
+{
+	struct twin *t = *state;
+	Ms__Cmd cmd;
+
+	joined(t);
+	assert_int_equal(state_rank(t->a, 0)->raft_id, 77);
+	start(&cmd, t, MS_CMD_REPLICA_DEL);
+	cmd.number = 77;
+	assert_int_equal(apply(t, &cmd, NULL), 0);
+	through_snapshot(t);
+	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
+	assert_int_equal(state_rank(t->a, 0)->raft_id, 0);
+}
+
 static int
 rank_down(struct twin *t, uint32_t rank, uint64_t since, bool unsure)
 {
@@ -302,9 +318,10 @@ test_overtaking(void **state)
 	struct twin *t = *state;
 
 	joined(t);
-	t->a->features = t->b->features = 1ull << 27 | 1ull << 28;
 	assert_int_equal(pool_begin(t, P1, "tank", GIB), 0);
 	assert_int_equal(pool_cmd(t, MS_CMD_POOL_READY, P1, 0), 0);
+	/* Without gaps a target overtakes with all its groups or with none. */
+	state_pool(t->a, P1)->features = state_pool(t->b, P1)->features = 0;
 	/* They share one fault domain, but the groups of this container do not mind. */
 	assert_int_equal(cont_create(t, P1, C1, "home"), 0);
 	assert_int_equal(set_prop(t, C1, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_RANK), 0);
@@ -313,15 +330,28 @@ test_overtaking(void **state)
 	assert_true(first_overtakes(t, 2));
 }
 
+/* These count the versions and absences of releases before 7.0.0, whose logs still replay. */
+static int
+setup_unconverted(void **state)
+{
+	struct twin *t = setup(state) == 0 ? *state : NULL;
+
+	assert_non_null(t);
+	t->a->features = t->b->features = 0;
+	return 0;
+}
+
 int
 ranks_tests(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(test_join, setup, teardown),
-	    cmocka_unit_test_setup_teardown(test_away, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_a_removed_first_replica_stays_removed, setup,
+					    teardown),
+	    cmocka_unit_test_setup_teardown(test_away, setup_unconverted, teardown),
 	    cmocka_unit_test_setup_teardown(test_overtaking, setup, teardown),
-	    cmocka_unit_test_setup_teardown(test_order, setup, teardown),
-	    cmocka_unit_test_setup_teardown(test_anew, setup, teardown),
+	    cmocka_unit_test_setup_teardown(test_order, setup_unconverted, teardown),
+	    cmocka_unit_test_setup_teardown(test_anew, setup_unconverted, teardown),
 	};
 
 	return cmocka_run_group_tests_name("ranks", tests, NULL, NULL);
