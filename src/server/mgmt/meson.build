@@ -148,3 +148,5 @@ test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/te
   'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c', 'state/test_target.c',
   'conversion/test_old_rules.c', 'history/test_store.c', 'undelete/test_kept.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
+test('mgmt_replay', executable('test_mgmt_replay', 'conversion/test_replay.c',
+  dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
