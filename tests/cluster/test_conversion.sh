@@ -33,7 +33,7 @@ kill_all() {
 	eventually not listens_at_all
 }
 listens_at_all() { [ -n "$(on host ss -Hltn)" ]; }
-ranks_are() { [ "$(dmg -j system query | grep -c "\"state\": \"$1\"")" = "$2" ]; } # ranks_are STATE NUMBER
+ranks_are() { [ "$(dmg -j system query 2>&1 | grep -c "\"state\": \"$1\"")" = "$2" ]; } # ranks_are STATE NUMBER
 awaits_conversion() { dmg -j system query | grep -q conversion_needed; }
 mount_it() { here start-dfuse.sh -m "$work/m" --pool tank --cont "$1"; }
 unmount_it() { here fusermount3 -u "$work/m"; }
@@ -111,7 +111,6 @@ is_converted() { # and the data is as it was
 	eventually ranks_are joined 4
 	says "needs no upgrade" dmg system upgrade
 	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 6)'
-	compgen -G "$sys/storage/*/scm/service.unconverted"
 	serve_agent
 	sums | diff "$work/want" -
 	stop_agent
@@ -155,6 +154,7 @@ killed() { # killed COMMIT: half of the points are in the first tenth of the tim
 		serve
 		eventually dmg system upgrade
 		is_converted
+		compgen -G "$sys/storage/*/scm/service.unconverted"
 		stop_server host
 	done
 }
@@ -272,19 +272,19 @@ old_storage_and_backup() {
 	rm -rf before
 	cp -a "$sys/storage" before
 	convert_undisturbed d372f110
+	cp "$sys"/storage/*/scm/service.unconverted backup
 
 	# One rank returns with its storage from before the conversion.
 	rm -r "$sys/storage/engine1"
 	cp -a before/engine1 "$sys/storage"
 	serve
-	accepted() { ranks_are joined 4 || { dmg system accept-storage --ranks=1 --force && false; }; }
+	accepted() { ranks_are joined 4 || { dmg system accept-storage --ranks=1 && false; }; }
 	eventually accepted
 	eventually redundancy_is tank normal
 	is_converted
 	stop_server host
 
 	# Nothing is left of the service but the state from before the conversion.
-	cp "$sys"/storage/*/scm/service.unconverted backup
 	rm "$sys"/storage/*/scm/{ms.*,service.copy,service.news}
 	here daos_server ms restore -o "$sys/etc/daos_server.yml" -p backup --force
 	serve

@@ -77,6 +77,18 @@ has_finding(const json_t *system, const char *kind)
 	return false;
 }
 
+/* The list of pools comes first, because that request waits for the election of a leader. */
+static int
+system_get(struct cli *cli, const char *what, json_t **ret_system, json_t **ret_pools)
+{
+	int rc = dmg_call(cli, "pool-list", json_pack("{s:b}", "no_query", true), DMG_QUERY_MS,
+			  what, ret_pools);
+
+	return rc != 0 ? rc
+		       : dmg_call(cli, "system-query", json_pack("{s:b}", "health", true),
+				  DMG_QUERY_MS, what, ret_system);
+}
+
 /* The finding compares the system with the release of the leader. */
 static bool
 is_below_level_7(struct cli *cli, json_t *system)
@@ -108,12 +120,8 @@ dmg_levels_check(struct cli *cli)
 	size_t names_len = 0, commands_len = 0, i, nr = 0;
 	FILE *to_names, *to_commands;
 	json_t *pool;
-	int rc =
-	    dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "system restart failed", &system);
+	int rc = system_get(cli, "system restart failed", &system, &list);
 
-	if (rc == 0)
-		rc = dmg_call(cli, "pool-list", json_pack("{s:b}", "no_query", true), DMG_QUERY_MS,
-			      "system restart failed", &list);
 	if (rc != 0)
 		return rc;
 	if (has_finding(system, CONVERSION_FINDING))
@@ -236,9 +244,8 @@ run_pool_upgrade(struct cli *cli)
 int
 run_system_upgrade(struct cli *cli)
 {
-	json_auto_t *system = NULL;
-	int rc =
-	    dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "system upgrade failed", &system);
+	json_auto_t *system = NULL, *list = NULL;
+	int rc = system_get(cli, "system upgrade failed", &system, &list);
 	bool converts = has_finding(system, CONVERSION_FINDING);
 	json_t *rep = NULL;
 
