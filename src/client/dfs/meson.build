@@ -14,7 +14,6 @@ dfs_sources = files(
   'inode/closing.c', 'inode/edit.c', 'inode/entry_copy.c', 'inode/guard.c', 'inode/lock.c', 'inode/opens.c', 'inode/orphan.c', 'inode/place.c',
   'inode/recall.c', 'inode/rollback.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',
   'inode/writes.c',
-  'inode/older_pools/copies.c', 'inode/older_pools/delays.c', 'inode/older_pools/names.c', 'inode/older_pools/users.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/file_times.c', 'attr/permit.c', 'attr/stat.c', 'attr/xattr.c',
   'data/ahead.c', 'data/changes.c', 'data/io.c', 'data/seek.c', 'data/size.c', 'data/small.c',
   'names/batch.c', 'names/cont_link.c', 'names/dir.c', 'names/dir_grow.c', 'names/lookup.c', 'names/move.c', 'names/obj.c', 'names/open.c',
@@ -60,7 +59,9 @@ endforeach
 dfs_test_lib = static_library('dfs_test', memdaos_sources, objects: dfs_objects,
   include_directories: [inc, memdaos_inc],
   dependencies: [daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), tests_only])
+# The double lacks some functions of libdaos. A unity build links their callers even if a test never reaches them.
 dfs_test_dep = declare_dependency(link_with: dfs_test_lib, include_directories: [inc, memdaos_inc],
+  link_args: ['-Wl,--unresolved-symbols=ignore-in-object-files', '-Wl,-z,lazy'],
   dependencies: [base_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), cmocka_dep])
 foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'move': 'names', 'dir': 'names', 'links': 'names',
     'atime': 'atime', 'file': 'data', 'attr': 'attr', 'xattr': 'attr', 'permit': 'attr', 'shared': 'inode', 'open': 'inode', 'sys': 'sys'}

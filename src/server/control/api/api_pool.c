@@ -1,6 +1,7 @@
 /* Methods of the management API on pools: create, resize, destroy, evict, list, query. */
 #define LOG_FACILITY "control"
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <jansson.h>
 #include <uuid/uuid.h>
@@ -64,7 +65,7 @@ tier_stats(const Mgmt__PoolQueryRep *rep, const Mgmt__TierSpace *t, const char *
 	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:s,s:I}", "total", (json_int_t)t->total, "free",
 			 (json_int_t)t->free, "min", (json_int_t)t->min, "max", (json_int_t)t->max,
 			 "mean", (json_int_t)t->mean, "media_type", media, "reserve",
-			 (json_int_t)rebuild_reserve_of(rep, t));
+			 (json_int_t)rebuild_reserve_of(t));
 }
 
 /* Imbalance: how far the emptiest target is from the fullest, in percent of a target's size. */
@@ -483,19 +484,11 @@ do_pool_create(struct call *call)
 		return fail_create_inval(call);
 	if (rc == -DER_NOSPACE)
 		return fail_create_nospace(call, &req);
-	if (rc == -DER_MISMATCH)
-		return fail(call, -DER_INVAL,
-			    "pool create failed: the ranks differ in their numbers of targets; run "
-			    "'dmg system upgrade' first, or choose equal ones with --ranks");
 	if (rc == -DER_REC2BIG)
 		return fail(
 		    call, -DER_INVAL,
 		    "pool create failed: a pool has at most 1 TiB of SCM and 512 TiB of NVMe "
 		    "on each target; give a smaller --scm-size or --nvme-size");
-	if (rc == -DER_NOTSUPPORTED)
-		return fail_der(call, rc,
-				"cannot give a target more than 8 TiB of NVMe, or set protect, "
-				"keep_destroyed, by_racks or private_containers");
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool create failed: a rank holds at most 1,024 pools, and a system "

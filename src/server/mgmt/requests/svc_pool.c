@@ -19,7 +19,6 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "proto/rebuild_reserve.h"
 #include "runtime/answers.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/racks.h"
@@ -184,8 +183,6 @@ size_asked(const struct state *st, const uint32_t *ranks, size_t nr, const Mgmt_
 	for (size_t i = 0; i < nr; i++) {
 		const struct st_rank *rank = state_rank(st, ranks[i]);
 
-		if (rank->target_nr != first_nr && (st->features & FEAT_LEVEL_7) == 0)
-			return -DER_MISMATCH;
 		target_nr += rank->target_nr;
 		has_nvme &= rank->nvme_total != 0;
 	}
@@ -214,8 +211,6 @@ choose_sizes(struct mgmt *mgmt, const uint32_t *ranks, size_t nr, Mgmt__PoolCrea
 	size = tiers_round(size);
 	if (size.scm > MS_SCM_MAX || size.nvme > MS_NVME_MAX)
 		return fits_ranks(mgmt, ranks, nr, size) ? -DER_REC2BIG : -DER_NOSPACE;
-	if (size.nvme > MS_NVME_SMALL_MAX && (mgmt->st->features & FEAT_LARGE_TARGETS) == 0)
-		return fits_ranks(mgmt, ranks, nr, size) ? -DER_NOTSUPPORTED : -DER_NOSPACE;
 	share = tiers_times(size, state_rank(mgmt->st, ranks[0])->target_nr);
 	msg->scm_bytes = share.scm;
 	msg->nvme_bytes = share.nvme;
@@ -493,19 +488,12 @@ struct space {
 	struct ms_progress resynced;
 };
 
-/* The bulk tier has the reserve, or else the only tier. Older engines do not tell it. */
+/* The bulk tier has the reserve, or else the only tier. */
 static void
-reserve_add(struct space *sum, const Eng__TargetSpace *t, uint32_t pct)
+reserve_add(struct space *sum, const Eng__TargetSpace *t)
 {
-	bool bulk = t->nvme_total != 0;
-	uint64_t *reserve = bulk ? &sum->nvme.reserve : &sum->scm.reserve;
-
 	if (t->told_case == ENG__TARGET_SPACE__TOLD_RESERVE)
-		*reserve += t->reserve;
-	else if (bulk)
-		*reserve += rebuild_reserve_bytes(t->nvme_total, t->nvme_free, pct);
-	else
-		*reserve += rebuild_reserve_bytes(t->scm_total, t->scm_free, pct);
+		(t->nvme_total != 0 ? &sum->nvme : &sum->scm)->reserve += t->reserve;
 }
 
 /* The first return of a target that still resyncs, or UINT32_MAX. */
@@ -535,7 +523,7 @@ space_fetch(void *arg, struct answer *answer)
 	struct ms_answer *answers;
 	struct space *sum;
 	uint32_t asked = 0, resync_ver;
-	uint32_t targets = 0, pct;
+	uint32_t targets = 0;
 	uint32_t i;
 	size_t k;
 
@@ -561,7 +549,6 @@ space_fetch(void *arg, struct answer *answer)
 	ms_fanout(mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
 		  asked, MS_POOL_QUERY_CALL_MS);
 	pool = state_pool(mgmt->st, uuid);
-	pct = pool != NULL ? state_rebuild_space_pct(pool) : 0;
 	resync_ver = pool != NULL ? resync_begin_ver(pool) : 0;
 	for (i = 0; pool != NULL && i < asked; i++) {
 		const Eng__PoolQueryRep *r = (const Eng__PoolQueryRep *)answers[i].rep;
@@ -585,7 +572,7 @@ space_fetch(void *arg, struct answer *answer)
 				continue;
 			tier_add(&sum->scm, t->scm_total, t->scm_free, targets);
 			tier_add(&sum->nvme, t->nvme_total, t->nvme_free, targets);
-			reserve_add(sum, t, pct);
+			reserve_add(sum, t);
 			targets++;
 		}
 	}
@@ -922,11 +909,6 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
-	if (msg->release == NULL && msg->node.len == 0 && msg->cred != NULL)
-		log_every(60000, LOG_LVL_WARN,
-			  "a client on %s has no agent's lease. If it is of release " RELEASE_FIRST
-			  ", it cannot work with release " RELEASE_NAME "; upgrade it",
-			  msg->cred->machine);
 	ms_client_clock_heard(mgmt, msg->cred);
 	rc = connect_rights(pool, msg, &rights);
 	if (rc == 0)
