@@ -60,7 +60,6 @@ enum {
 #define IL_IOC_DISOWN _IO(0xA3, 2)                    /* from now on the kernel does it */
 #define IL_IOC_WRITE  _IO(0xA3, 3)                    /* clear IL_FILE_CACHED, and renew write_ms */
 #define IL_IOC_READ   _IO(0xA3, 4)                    /* renew read_ms */
-#define IL_IOC_KEEP   _IO(0xA3, 5)                    /* sent by release 4.0.0; it does nothing */
 
 /* For a write that the library makes as a client of its own. EBUSY: only the mount may make it. */
 #define IL_IOC_DESCRIBE _IOR(0xA3, 6, struct il_object)

@@ -21,7 +21,7 @@ enum {
 #define SESSION_MAY_CACHE (1ull << 1)
 #define SESSION_MAY_DELAY (1ull << 2)
 #define SESSION_KINDS     (SESSION_MAY_CACHE | SESSION_MAY_DELAY)
-/* Its holder sends no reports. Release 4.0.0 and earlier ones always set this bit. */
+/* The session holds no delegations, and sends no reports. */
 #define SESSION_UNREPORTED 1ull
 
 enum deleg_op {

@@ -531,34 +531,23 @@ struct open_args {
 	daos_cont_info_t *info;
 };
 
-/* Servers before 7.0.0 hid the version from some users, who then stored their data by version 1. */
+/* Servers before 7.0.0 hid the version from some users, who then stored their data by version 1.
+ * The variable lets a reader find that data. */
 uint64_t
 cont_obj_version(const struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 {
 	const char *first = getenv("DAOS_READ_OBJ_VERSION_1");
-	const bool hidden = (cont->rights & DAOS_ACL_PERM_GET_PROP) == 0;
-	uint64_t unstated = hidden ? 0 : 1;
 
 	if (first != NULL && strcmp(first, "1") == 0 && (cont->open_flags & DAOS_COO_RO) != 0)
 		return 1;
-	pthread_mutex_lock(cont->lock);
-	if (cap_has_placement_2(cont->cap))
-		unstated = PLACE_2_OBJ_VERSION;
-	pthread_mutex_unlock(cont->lock);
-	return prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, unstated);
+	return prop_msg_num(props, nr, DAOS_PROP_CO_OBJ_VERSION, 1);
 }
 
-static int
+static void
 cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 {
 	const uint64_t version = cont_obj_version(cont, props, nr);
 
-	if (version == 0) {
-		log_err(
-		    "servers before 7.0.0 do not tell the placement of this container to a user "
-		    "without the permission t; upgrade them, or add t to the user's ACL entry");
-		return -DER_NO_PERM;
-	}
 	cont->redun_fac = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_FAC, 0);
 	cont->redun_lvl =
 	    (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_DEFAULT);
@@ -569,7 +558,6 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	cont->summaries = version >= SUMMARY_OBJ_VERSION;
 	cont->place_flags = place_flags_of(cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK,
 					   version >= PLACE_2_OBJ_VERSION);
-	return 0;
 }
 
 static int co_fn
@@ -623,7 +611,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 		rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
 	}
 	if (rc == 0)
-		rc = cont_take_props(cont, rep->props, rep->n_props);
+		cont_take_props(cont, rep->props, rep->n_props);
 	client_time_heard(op->ctx->client, rep->time, sent_ns);
 	mgmt__cont_open_rep__free_unpacked(rep, NULL);
 	if (rc == 0)

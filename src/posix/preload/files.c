@@ -83,17 +83,16 @@ struct use {
 static bool
 adoption_ask(struct use *u, const struct mount *m, struct il_object *ret_object)
 {
-	if (u->call != NULL && mount_keeps_files(m)) {
-		uint32_t flags = (u->call->write ? IL_ADOPT_WRITER : 0) |
-				 (call_is_small(u->call) ? IL_ADOPT_UNLESS_DELAYED : 0);
+	uint32_t flags = 0;
 
-		if (ioctl(u->fd, IL_IOC_ADOPT | flags, ret_object) == 0)
-			return true;
+	if (u->call != NULL && mount_keeps_files(m))
+		flags = (u->call->write ? IL_ADOPT_WRITER : 0) |
+			(call_is_small(u->call) ? IL_ADOPT_UNLESS_DELAYED : 0);
+	if (ioctl(u->fd, IL_IOC_ADOPT | flags, ret_object) == 0)
+		return true;
+	if (flags != 0)
 		u->delayed = errno == EAGAIN;
-		if (errno != ENOTTY) /* release 4.0 has no flags */
-			return false;
-	}
-	return ioctl(u->fd, IL_IOC_ADOPT, ret_object) == 0;
+	return false;
 }
 
 static struct file *

@@ -36,7 +36,6 @@ job_name(void)
 	return request + PREFIX_LEN;
 }
 
-/* An older dfuse refuses the request. */
 static void
 tell(void *spot)
 {

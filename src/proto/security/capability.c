@@ -117,12 +117,6 @@ cap_rights(const uint8_t *encoded)
 	return le64toh(rights);
 }
 
-bool
-cap_has_placement_2(const uint8_t *encoded)
-{
-	return (encoded[82] & VERSION_2) != 0;
-}
-
 void
 cap_id(const uint8_t *encoded, uint8_t ret_id[16])
 {

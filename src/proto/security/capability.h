@@ -65,8 +65,6 @@ int cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	       struct capability *ret_cap);
 /* The rights that an encoded capability claims. */
 uint64_t cap_rights(const uint8_t *encoded);
-/* Whether it claims placement_2. */
-bool cap_has_placement_2(const uint8_t *encoded);
 /* Short name of an encoded capability: the first 16 bytes of its signature. */
 void cap_id(const uint8_t *encoded, uint8_t ret_id[16]);
 

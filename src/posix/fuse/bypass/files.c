@@ -481,8 +481,6 @@ op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fus
 		ioctl_cut(req, handle_of(fi));
 	else if (ours && cmd == IL_IOC_READ)
 		ioctl_read(req, handle_of(fi));
-	else if (ours && cmd == IL_IOC_KEEP)
-		fuse_reply_ioctl(req, 0, NULL, 0);
 	else if (cmd == REPLACE_IOC && in_bytes == PATH_MAX)
 		replace_serve(req, in_buf);
 	else
