@@ -108,27 +108,49 @@ source_fini(struct source *s)
 	free(s->path);
 }
 
+/* Set the path and the key, and return the name of the bucket. */
+static const char *
+source_parse(struct source *s, const char *text, size_t len, bool plus_is_space)
+{
+	char *rest, *name;
+
+	free(s->path);
+	s->path = url_decode(text, len, plus_is_space);
+	rest = s->path != NULL ? s->path + (s->path[0] == '/') : NULL;
+	name = strsep(&rest, "/");
+	s->key = rest;
+	return name;
+}
+
+/* Some clients write a space as "+", and others leave a real "+" unescaped. The literal key wins
+ * if it exists within the prefix of the access key. */
 static int
 source_open(struct request *r, struct source *s)
 {
-	const char *text = header(r, "x-amz-copy-source");
+	const char *text = header(r, "x-amz-copy-source"), *name;
 	size_t len = strcspn(text, "?");
-	char *rest, *name;
+	bool has_plus = memchr(text, '+', len) != NULL;
 	int rc;
 
 	if (text[len] != '\0' && !equal(text + len, "?versionId=null"))
 		return fail(r, "InvalidArgument", ONLY_VERSION);
-	s->path = url_decode(text, len, false);
-	rest = s->path != NULL ? s->path + (s->path[0] == '/') : NULL;
-	name = strsep(&rest, "/");
-	s->key = rest;
-	if (rest == NULL)
+	name = source_parse(s, text, len, false);
+	if (s->key == NULL)
 		return fail(r, "InvalidArgument",
 			    "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
+	if (has_plus && !starts_with(s->key, r->access.prefix)) {
+		name = source_parse(s, text, len, true);
+		has_plus = false;
+	}
 	if (auth_permits(r, name, false) != 0 || key_verify(r, s->key) != 0 ||
 	    fail_errno(r, bucket_get(r->gw, r->user, name, &s->bucket), "NoSuchBucket") != 0)
 		return FAILED;
 	rc = object_follow(s->bucket, r->access.prefix, s->key, true, &s->object);
+	if (rc == ENOENT && has_plus) {
+		source_parse(s, text, len, true);
+		if (starts_with(s->key, r->access.prefix) && key_verify(r, s->key) == 0)
+			rc = object_follow(s->bucket, r->access.prefix, s->key, true, &s->object);
+	}
 	if (rc == LINKED)
 		fault_of_link(&r->fault, s->bucket, s->key);
 	if (rc == LINKED || fail_errno(r, rc, "NoSuchKey") != 0)

@@ -204,6 +204,13 @@ def bad_keys():
     for name in names[:1] + names[2:]:
         s3.put("/home/" + name, b"1").ok()
     assert s3("GET", "/home", {"prefix": "k/"}).all("Contents/Key") == names
+    s3.put("/home/plus/a b+c", b"space").ok()
+    s3.put("/home/plus/copy", b"", {"x-amz-copy-source": "home/plus/a+b%2Bc"}).ok()
+    assert s3.get("/home/plus/copy") == b"space"
+    s3.put("/home/plus/copy", b"", {"x-amz-copy-source": "home/plus/a%2Bb%2Bc"}).fails(404, "NoSuchKey")
+    s3.put("/home/plus/a+b+c", b"plus").ok()
+    s3.put("/home/plus/copy", b"", {"x-amz-copy-source": "home/plus/a+b%2Bc"}).ok()
+    assert s3.get("/home/plus/copy") == b"plus"
     (mnt / "k/\x01\udcff").write_text("odd")
     assert s3("GET", "/home", {"prefix": "k/"}).one("Contents/Key") == "k/\ufffd\ufffd"
     assert s3("GET", "/home", {"prefix": "k/", "encoding-type": "url"}).one("Contents/Key") == "k/%01%FF"
