@@ -5,6 +5,7 @@
 
 default_tests dataset_comes_in
 full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart parts_read_one_state
+full_tests versioning_suspended changed_object_comes_in
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -46,6 +47,59 @@ states_come_back() { # states_come_back CONTAINER
 }
 earlier_states() { moody_s3 && states_come_back moody; }
 earlier_states_on_minio() { minio_s3 && states_come_back real; }
+
+versioning_set() { s3 "$1?versioning=" -X PUT -H content-type:text/xml -d "<VersioningConfiguration><Status>$2</Status></VersioningConfiguration>"; }
+versioning_suspended() {
+	local bucket name
+	minio_s3
+	mounted tank paused
+	mkdir paused/dir
+	echo small >paused/dir/small
+	head -c 9M /dev/urandom >paused/large
+	chmod 640 paused/{dir/small,large}
+	backup paused s3://bucket/paused # these objects have no versions
+	versioning_set bucket Enabled
+	echo more >paused/more
+	cp -a paused paused.then
+	for bucket in bucket versioned; do backup -j paused s3://$bucket/paused | jq -r .response.snapshot >$bucket.name; done
+	chmod 666 paused/{dir/small,large}
+	for bucket in bucket versioned; do
+		versioning_set $bucket Suspended
+		says 'keeps only the last state' backup paused s3://$bucket/paused
+		comes_back paused s3://$bucket/paused
+	done
+	copy s3://versioned/paused paused.kept --snap "$(<versioned.name)"
+	equal paused.then paused.kept
+
+	not copy s3://bucket/paused paused.lost --snap "$(<bucket.name)" 2>said
+	cat said
+	[ "$(grep -c 'cannot restore its attributes.*suspended' said)" = 3 ] # with the directory
+	diff -r -x '.daos-copy.*' paused.then paused.lost
+	[ "$(stat -c %a paused.lost/{dir/small,large} | xargs)" = "600 600" ]
+	fails_with suspended copy s3://bucket/paused/large paused.one --snap "$(<bucket.name)"
+	name=$(daos -j filesystem list-backups s3://bucket/paused | jq -r '.response[-1].snapshot')
+	copy s3://bucket/paused paused.last --snap "$name"
+	equal paused paused.last
+	unmount "$work/paused"
+}
+
+changed_object_comes_in() { # its size and the time in its metadata stay the same
+	local to text
+	moody_s3
+	for to in imported "$mnt/imported"; do
+		for text in one two; do
+			eventually s3 public/changing/file -X PUT -H x-amz-meta-mtime:1500000000 -H x-amz-meta-mode:100444 -d $text
+			mkdir -p "$to"
+			copy s3://public/changing/. "$to" --no-sign-request --dry-run | grep '^copy  *file'
+			copy s3://public/changing/. "$to" --no-sign-request
+			[ "$(<"$to/file")" = $text ]
+		done
+		setfattr -x user.daos-copy.etag "$to/file" # as release 7 left it
+		says 'Unchanged:   1' copy s3://public/changing/. "$to" --no-sign-request
+		getfattr -n user.daos-copy.etag "$to/file"
+		[ "$(stat -c '%a %Y' "$to/file")" = "444 1500000000" ]
+	done
+}
 
 hidden_keys_on_minio() { # it lists nothing below a key that was an object's
 	minio_s3

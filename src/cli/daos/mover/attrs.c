@@ -147,7 +147,9 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 			continue;
 		}
 		rc = p->dst->fs->ops->set_xattr(p->dst, name, value, size);
-		if (is_refusal(rc)) {
+		if (is_refusal(rc) && strcmp(name, ETAG_XATTR) == 0) {
+			rc = 0; /* the next copy compares the data instead */
+		} else if (is_refusal(rc)) {
 			copy_unsupported(p->copy, p->dir, p->name,
 					 has_prefix(name, "system.") ? "keep its ACL"
 								     : "keep an extended attribute",

@@ -166,8 +166,9 @@ item_compare(struct file_pair *pair, const char *target)
 		return EISDIR;
 	if (rc == 0 && !looks_copied(st, &there))
 		rc = EBADMSG;
-	if (rc == 0 && (c->verify || item_is_doubted(item) || S_ISLNK(st->st_mode) ||
-			(c->base_ns != 0 && time_ns(st->st_ctim) > c->base_ns)))
+	if (rc == 0 &&
+	    (c->verify || item_is_doubted(item) || S_ISLNK(st->st_mode) ||
+	     (c->base_ns != 0 && time_ns(st->st_ctim) > c->base_ns) || item_has_other_etag(pair)))
 		rc = contents_compare(pair, &there, target);
 	c->unchanged_nr += rc == 0;
 	if (rc != ENOENT && rc != EBADMSG)

@@ -198,6 +198,8 @@ bool item_copy(const struct copy_item *item);
 struct file_pair;
 /* Compare the source with its record, and read it unless its sum is known. EUCLEAN: they differ. */
 int item_verify(struct file_pair *pair);
+/* Tell whether the source is an object of a bucket whose ETag the existing copy does not have. */
+bool item_has_other_etag(struct file_pair *pair);
 
 /* --- whole.c --- */
 

@@ -129,6 +129,15 @@ has_other_links(const struct copy_item *item, const struct stat *there)
 	       !s3_links_match(&item->entry->st, there);
 }
 
+bool
+item_has_other_etag(struct file_pair *pair)
+{
+	const struct copy_item *item = pair->item;
+
+	return item->dir->src.s3 != NULL && S_ISREG(item->entry->st.st_mode) &&
+	       (source_open(pair) != 0 || s3_etag_differs(item, &pair->src));
+}
+
 /* Can the file that looks copied stay? Its mode and owner are then brought up to date. */
 static bool
 file_stays(struct file_pair *pair, const struct stat *there)
@@ -139,8 +148,9 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	const bool lacks_ctime = dir->obj != NULL && item->record != NULL &&
 				 item->record->layout.ctime_ns != 0 &&
 				 item->record->layout.ctime_ns != time_ns(there->st_ctim);
-	const bool compare = item->copy->verify || item_is_doubted(item) || lacks_ctime;
-	bool differ = attrs_differ(item->copy, &item->entry->st, there) || item_is_doubted(item);
+	const bool is_doubted = item_is_doubted(item) || item_has_other_etag(pair);
+	const bool compare = item->copy->verify || is_doubted || lacks_ctime;
+	bool differ = attrs_differ(item->copy, &item->entry->st, there) || is_doubted;
 	int rc;
 
 	if (!differ && !compare)
@@ -159,7 +169,7 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
 		differ = has_other_links(item, there) ||
 			 attrs_compare(item->copy, &item->entry->st, &pair->src, &pair->dst) != 0;
-	if (rc == 0 && item->copy->compare && !item->copy->exact) /* for the extended attributes */
+	if (rc == 0 && is_doubted && !item->copy->exact) /* for the extended attributes */
 		fs_permit(dir, item->dst_name, S_IWUSR);
 	if (rc == 0 && differ)
 		rc = attrs_of(pair, NULL);
@@ -547,6 +557,9 @@ item_copy(const struct copy_item *found)
 	rc = item_run(&pair);
 	if (rc == 0 && !c->dry)
 		rc = item_finish(&pair);
+	if (rc == 0)
+		s3_later_report(item, pair.src.fs == NULL && item->opened != NULL ? item->opened
+										  : &pair.src);
 	fs_close(&pair.src);
 	fs_close(&pair.dst);
 	c->done_nr++;

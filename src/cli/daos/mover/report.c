@@ -68,6 +68,9 @@ reason(int err)
 	if (err == ENOTNAM)
 		return "its name is reserved for unfinished copies and uploads; rename it, or give "
 		       "--exclude";
+	if (err == ETIME)
+		return "a later backup has replaced its object while the bucket's versioning was "
+		       "suspended, so only its owner gets access";
 	if (err == ENOLINK)
 		return "it is missing from the backup";
 	if (err == EUCLEAN)

@@ -763,7 +763,7 @@ tree_copy(struct copy *c, struct copy_top *top)
 	if (rc == 0 && top->dir.dst.fs != NULL)
 		rc = top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
 	if (top->only == NULL && top->dir.src.fs->s3 != NULL)
-		s3_top_prepare(&t.top_dir.pair.src);
+		s3_top_prepare(c, &t.top_dir.pair);
 	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
 	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))

@@ -243,6 +243,26 @@ head_take(struct s3_head *head, const char *name, char *value)
 	head->damaged |= !valid || head->st.st_size < 0;
 }
 
+bool
+head_needs_etag(const struct s3_head *head)
+{
+	return !head->is_ours && head->has_mtime && head->etag[0] != '\0';
+}
+
+void
+head_add_etag(struct s3_head *head)
+{
+	struct codec_wr w;
+
+	if (!head_needs_etag(head))
+		return;
+	codec_wr_init_fixed(&w, head->xattrs, sizeof(head->xattrs));
+	codec_wr_blob(&w, ETAG_XATTR, strlen(ETAG_XATTR));
+	codec_wr_blob(&w, head->etag, strlen(head->etag));
+	head->xattrs_len = w.len;
+	head->xattrs_outside = false;
+}
+
 /* --- writing --- */
 
 /* A sequence of names and values, each behind its length (codec_wr_blob()). */

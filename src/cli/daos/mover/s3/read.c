@@ -38,6 +38,7 @@ object_read(struct s3 *s3, const char *key, const char *version, struct fs_range
 		st->st_ino =
 		    hash_bytes(key, strlen(key), hash_bytes(s3->bucket, strlen(s3->bucket), 0));
 	st->st_dev = version_dev(st->st_dev, st);
+	head_add_etag(ret);
 	return rc == 0 && ret->damaged ? EPROTO : rc;
 }
 

@@ -651,7 +651,8 @@ s3_request_run(struct s3 *s3, struct s3_request *r)
 	if (rc == EAGAIN || (rc != 0 && rc != ENOMEM && !r->has_fallback &&
 			     ((rc != ENOENT && rc != EREMOTE) || r->is_probe)))
 		trouble_note(s3, &a, rc);
-	if (rc == 0 && r->head.version[0] != '\0' && strcmp(r->head.version, "null") != 0)
+	/* A read can name a version from the time before versioning was suspended. */
+	if (rc == 0 && strcmp(r->method, "PUT") == 0 && version_is_lasting(r->head.version))
 		s3->has_versions = true;
 	return rc == EAGAIN ? ETIMEDOUT : rc;
 }

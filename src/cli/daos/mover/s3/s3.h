@@ -4,7 +4,8 @@
 
 #include "cli/daos/mover/copy.h"
 
-#define S3_SCHEME "s3://"
+#define S3_SCHEME  "s3://"
+#define ETAG_XATTR "user.daos-copy.etag" /* of a copy: the ETag of its object */
 
 enum { S3_BUCKET_SIZE = 256 };
 
@@ -42,7 +43,7 @@ bool s3_is_below(const struct fs *fs, const char *path, const struct fs *other,
 
 enum { S3_PASSED = -1 };
 /* Prepare the top of the walk. */
-void s3_top_prepare(struct fs_node *dir);
+void s3_top_prepare(struct copy *c, struct copy_dir *top);
 /* Open a directory of the walk and get its attributes. recorded: a manifest names it. S3_PASSED: it
  * is only a prefix that the server goes on listing. */
 int s3_dir_open(struct copy *c, const struct copy_dir *parent, struct fs_entry *e, bool recorded,
@@ -51,6 +52,11 @@ int s3_dir_open(struct copy *c, const struct copy_dir *parent, struct fs_entry *
  * manifest. S3_PASSED: the copy has it already, or it belongs to another part. */
 int s3_entry_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e,
 		  struct fs_node *ret);
+/* Tell whether the item's open object may have changed since it was copied, although its size and
+ * time have not. */
+bool s3_etag_differs(const struct copy_item *item, const struct fs_node *object);
+/* Report an object that is newer than the state that is restored. It accepts any node or none. */
+void s3_later_report(const struct copy_item *item, const struct fs_node *object);
 int s3_link_read(const struct fs_node *link, char target[PATH_MAX]);
 
 /* --- versions.c: the earlier states of a backup --- */

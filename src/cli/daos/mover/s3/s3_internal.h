@@ -10,6 +10,7 @@
 #define DIR_OBJECT    ".daos-dir"     /* in a directory: its attributes */
 #define NAME_PREFIX   ".daos-name."   /* and a hash: stands for a name that a key cannot hold */
 #define XATTRS_PREFIX ".daos-xattrs." /* and a hash: extended attributes that are too long */
+#define NULL_VERSION  "null"          /* the next write without versioning replaces it */
 
 enum {
 	KEY_SIZE = 1025,
@@ -43,10 +44,11 @@ struct s3 {
 	bool is_unsigned;
 	mode_t umask;
 	_Atomic uint64_t fetched_bytes; /* in all nodes */
-	_Atomic bool has_versions;      /* an answer has named one */
+	_Atomic bool has_versions;      /* the answer to a write has named one */
 
 	/* The earlier state of a backup that is shown. */
-	uint64_t shown_ms; /* when the server stored it; 0: the present objects are shown */
+	uint64_t shown_ms;      /* when the server stored it; 0: the present objects are shown */
+	uint64_t null_state_ms; /* likewise of a state that has the version NULL_VERSION */
 	struct manifest *shown;
 	char shown_top[KEY_SIZE];
 };
@@ -61,8 +63,9 @@ struct s3_head {
 	uint8_t xattrs[INLINE_XATTRS_BYTES + 2];
 	bool damaged;
 	bool is_ours;
-	bool has_mtime;                                           /* in its metadata */
-	time_t stored;                                            /* by the server's clock */
+	bool is_later;  /* than the shown state, whose version it has replaced */
+	bool has_mtime; /* in its metadata */
+	time_t stored;  /* by the server's clock */
 	char version[VERSION_SIZE], xattrs_version[VERSION_SIZE]; /* "": not known */
 };
 
@@ -135,6 +138,10 @@ int key_of_xattrs(const char *key, char ret[KEY_SIZE]);
 bool time_parse(const char *text, struct timespec *ret);
 void head_begin(const struct s3 *s3, struct s3_head *head);
 void head_take(struct s3_head *head, const char *name, char *value);
+/* Tell whether another program has chosen the object's time, which then proves nothing. */
+bool head_needs_etag(const struct s3_head *head);
+/* Give a complete head the extended attribute ETAG_XATTR, if its copies need that. */
+void head_add_etag(struct s3_head *head);
 /* Add the headers that describe an entry; store long extended attributes. node may be NULL. */
 int meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct stat *st,
 	     const struct fs_node *node);
@@ -166,6 +173,8 @@ int object_get(struct s3 *s3, const char *key, const char *version, struct fs_ra
 int node_place(struct s3 *s3, const struct s3_node *dir, struct s3_node *node);
 /* Is it a directory in the shown manifest? */
 bool is_shown_dir(struct s3 *s3, const struct s3_node *dir, const char *name);
+/* Tell whether later writes leave this version as it is. */
+bool version_is_lasting(const char *version);
 /* Keep the version that a write was given. Without versions, an object has the version "null". */
 void version_keep(char to[VERSION_SIZE], const struct s3_head *answer);
 

@@ -29,9 +29,10 @@ dir_prepare(const struct s3_node *parent, struct fs_node *dir, bool recorded)
 }
 
 void
-s3_top_prepare(struct fs_node *dir)
+s3_top_prepare(struct copy *c, struct copy_dir *top)
 {
-	dir_prepare(NULL, dir, true);
+	if (dir_prepare(NULL, &top->src, true) == 0 && top->src.s3->head.is_later)
+		copy_fail(c, top, "", "restore its attributes", ETIME);
 }
 
 int
@@ -47,7 +48,35 @@ s3_dir_open(struct copy *c, const struct copy_dir *parent, struct fs_entry *e, b
 	e->st = ret->s3->head.st;
 	if (recorded && ret->s3->is_foreign && c->all_recorded)
 		copy_fail(c, parent, e->name, "restore its attributes", ENOLINK);
+	else if (ret->s3->head.is_later)
+		copy_fail(c, parent, e->name, "restore its attributes", ETIME);
 	return 0;
+}
+
+void
+s3_later_report(const struct copy_item *item, const struct fs_node *object)
+{
+	if (object->fs != NULL && object->s3 != NULL && object->s3->head.is_later)
+		copy_fail(item->copy, item->dir, item->entry->name, "restore its attributes",
+			  ETIME);
+}
+
+bool
+s3_etag_differs(const struct copy_item *item, const struct fs_node *object)
+{
+	const struct fs_node *dir = &item->dir->dst;
+	struct fs_node copy = {0};
+	char etag[ETAG_SIZE] = "";
+	size_t size = sizeof(etag) - 1;
+	bool is_same;
+
+	if (!head_needs_etag(&object->s3->head))
+		return false;
+	is_same = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &copy) == 0 &&
+		  dir->fs->ops->get_xattr(&copy, ETAG_XATTR, etag, &size) == 0 &&
+		  strcmp(etag, object->s3->head.etag) == 0;
+	fs_close(&copy);
+	return !is_same;
 }
 
 /* The lanes that hold data wait for nothing that holds none, so room always comes. */

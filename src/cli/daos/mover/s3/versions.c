@@ -134,6 +134,35 @@ version_get(struct s3 *s3, const char *key, const char *version, struct fs_range
 		   : rc;
 }
 
+bool
+version_is_lasting(const char *version)
+{
+	return version[0] != '\0' && strcmp(version, NULL_VERSION) != 0;
+}
+
+/* An object from the time before versioning was enabled is replaced once it is suspended. A state
+ * from those times is replaced as well, so it never meets such an object. */
+static int
+null_version_judge(struct s3 *s3, const char *key, struct s3_head *head)
+{
+	const uint64_t stored_s = (uint64_t)head->stored, shown_s = s3->shown_ms / 1000;
+	CLEANUP(versions_fini)
+	struct versions l = {.s3 = s3, .key = key};
+	int rc = 0;
+
+	if (s3->shown_ms == s3->null_state_ms)
+		return 0;
+	head->is_later = stored_s > shown_s;
+	while (rc == 0 && stored_s == shown_s && !l.ended) /* only a listing has the fraction */
+		rc = page_read(&l, FEW_VERSIONS);
+	for (size_t i = 0; i < l.nr; i++)
+		if (strcmp(l.v[i].id, NULL_VERSION) == 0)
+			head->is_later = l.v[i].stored_ms > s3->shown_ms;
+	if (head->is_later) /* the earlier mode may have shut others out */
+		head->st.st_mode &= S_IFMT | S_IRWXU;
+	return rc;
+}
+
 int
 object_get(struct s3 *s3, const char *key, const char *version, struct fs_range into,
 	   struct s3_head *ret)
@@ -146,6 +175,8 @@ object_get(struct s3 *s3, const char *key, const char *version, struct fs_range 
 
 	if (s3->shown_ms == 0 || takes_any || version[0] != '\0')
 		rc = version_get(s3, key, s3->shown_ms != 0 ? version : "", into, ret);
+	if (rc == 0 && s3->shown_ms != 0 && strcmp(version, NULL_VERSION) == 0)
+		return null_version_judge(s3, key, ret);
 	if (s3->shown_ms == 0 || rc != ENOENT)
 		return rc;
 	for (uint32_t max = FEW_VERSIONS; !l.ended; max = MANY_VERSIONS) {
@@ -164,7 +195,8 @@ object_get(struct s3 *s3, const char *key, const char *version, struct fs_range 
 void
 version_keep(char to[VERSION_SIZE], const struct s3_head *answer)
 {
-	snprintf(to, VERSION_SIZE, "%s", answer->version[0] != '\0' ? answer->version : "null");
+	snprintf(to, VERSION_SIZE, "%s",
+		 answer->version[0] != '\0' ? answer->version : NULL_VERSION);
 }
 
 int
@@ -259,6 +291,8 @@ version_read(void *arg, uint32_t lane, uint64_t idx)
 	struct s3_request r = {.method = "GET", .key = reading->versions.key};
 	int rc;
 
+	if (!version_is_lasting(v->id))
+		reading->versions.s3->null_state_ms = v->stored_ms;
 	s3_request_pin(&r, v->id);
 	rc = s3_request_run(reading->versions.s3, &r);
 	if (rc == 0 && r.text.len <= FILE_BYTES_MAX)

@@ -37,6 +37,7 @@ struct upload {
 	const struct copy_patch *patch; /* NULL: there is no older version */
 	char *older;                    /* as x-amz-copy-source names it */
 	char older_etag[ETAG_SIZE];
+	bool spares_older; /* the server must not copy it as a whole */
 
 	char *id; /* of a multipart upload */
 	uint64_t part_bytes, part_nr, next_idx;
@@ -63,14 +64,19 @@ version_note(const struct upload *u, struct s3_request *r, int rc)
 	return rc;
 }
 
+/* While versioning is suspended, MinIO answers a copy of an object onto itself by changing the
+ * metadata of its last version, which an earlier state of the backup still needs. */
 static int
-older_name(struct upload *u, const char *key, const char *etag)
+older_name(struct upload *u, const struct fs_node *older)
 {
-	char *encoded = url_encode(key, true);
+	const struct s3_head *head = &older->s3->head;
+	char *encoded = url_encode(older->s3->key, true);
 	int len = asprintf(&u->older, "/%s/%s", u->s3->bucket, encoded);
 
 	free(encoded);
-	snprintf(u->older_etag, ETAG_SIZE, "%s", etag);
+	snprintf(u->older_etag, ETAG_SIZE, "%s", head->etag);
+	u->spares_older = strcmp(u->key, older->s3->key) == 0 &&
+			  version_is_lasting(head->version) && !s3_has_versions(older->fs);
 	if (len < 0)
 		u->older = NULL;
 	return len < 0 ? ENOMEM : 0;
@@ -86,7 +92,7 @@ older_open(struct upload *u, const struct copy_patch *patch)
 	if (rc == 0 && older.s3->head.st.st_ino == patch->ino && older.s3->head.etag[0] != '\0' &&
 	    (uint64_t)older.s3->head.st.st_size == patch->size) {
 		u->patch = patch;
-		rc = older_name(u, older.s3->key, older.s3->head.etag);
+		rc = older_name(u, &older);
 	}
 	fs_close(&older);
 	return rc == ENOENT ? 0 : rc;
@@ -346,7 +352,8 @@ file_send(struct upload *u)
 
 	if (size > OBJECT_BYTES_MAX)
 		return EFBIG;
-	if (older_has(u, 0, size) && u->patch->size == size && size <= COPY_BYTES_MAX)
+	if (older_has(u, 0, size) && u->patch->size == size && size <= COPY_BYTES_MAX &&
+	    !u->spares_older)
 		rc = whole_copy(u);
 	if (rc == 0 || rc == ETIMEDOUT)
 		return rc;
@@ -410,7 +417,7 @@ s3_attrs_set(const struct attr_pair *pair)
 		return rc != 0 ? rc : whole_put(&u, (struct fs_range){0});
 	}
 	u.patch = &same;
-	rc = older_name(&u, node->key, node->head.etag);
+	rc = older_name(&u, pair->dst);
 	if (rc == 0)
 		rc = file_send(&u);
 	free(u.older);
