@@ -1,5 +1,5 @@
 s3_config_files = files('mover/s3/credentials.c', 'mover/s3/endpoint.c', 'mover/s3/profile.c')
-remote_link_files = files('mover/remote/container.c', 'mover/remote/fs_remote.c', 'mover/remote/link.c', 'mover/remote/wire.c')
+remote_link_files = files('mover/remote/container.c', 'mover/remote/fs_remote.c', 'mover/remote/link.c', 'mover/remote/session.c', 'mover/remote/wire.c')
 daos_deps = [client_cmdline_dep, client_health_dep, client_quota_dep, client_undelete_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
   s3_keys_dep, hardware_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')]
 daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'snap_check.c', 'fs.c',
@@ -26,7 +26,8 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
 
 # The mover's child in another system. It must also run on the libraries of DAOS.
 remote_child_files = files('mover/backup/claim.c',
-  'mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/serve.c',
+  'mover/remote/child/containers.c', 'mover/remote/child/files.c', 'mover/remote/child/holes.c',
+  'mover/remote/child/invitation.c', 'mover/remote/child/serve.c',
   'mover/move/child.c', 'mover/objects_source.c')
 daos_remote = executable('daos_remote', 'mover/remote/child/main.c', remote_child_files, 'mover/remote/wire.c', '../../base/codec.c',
   c_args: cold_args, include_directories: inc,

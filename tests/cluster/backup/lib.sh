@@ -68,7 +68,7 @@ minio_s3() { # with the buckets "bucket" and "versioned"
 }
 comes_back() { # comes_back DIRECTORY URL
 	rm -rf back
-	daos filesystem copy --src "$2" --dst back
+	daos filesystem copy --src "$2" --dst back --keep-set-id
 	equal "$1" back
 }
 s3() { # s3 PATH [OPTION of curl]...

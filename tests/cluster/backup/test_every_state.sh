@@ -53,7 +53,7 @@ every_state_comes_back() {
 			[ "$(wc -l <kept)" = $round ]
 			while read -r name; do
 				rm -rf back
-				daos filesystem copy --src "$to" --snap "$name" --dst back
+				daos filesystem copy --src "$to" --snap "$name" --dst back --keep-set-id
 				equal "was${round_of[$name]}" back
 			done <kept
 		done

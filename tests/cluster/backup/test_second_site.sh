@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests far_backup
+full_tests far_sessions far_silence far_holes
 full_tests far_stale_child far_owners far_owners_added stored_owners
 full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
 
@@ -43,7 +44,7 @@ far_copies() {
 	cp -a "$small_tree" plain
 	churn plain 3 40
 	daos filesystem copy --src plain/. --dst "$far/plain" --verify
-	daos filesystem copy --src "$far/plain" --dst daos://tank/near_again
+	daos filesystem copy --src "$far/plain" --dst daos://tank/near_again --keep-set-id
 	comes_back plain daos://tank/near_again
 }
 
@@ -160,7 +161,7 @@ far_interruptions() {
 	done
 	rm -rf back
 	refused 'lost the connection.*same command' daos filesystem copy --src "$far/shaky_far" --dst back --rsh "$relay --cut 3000000"
-	daos filesystem copy --src "$far/shaky_far" --dst back
+	daos filesystem copy --src "$far/shaky_far" --dst back --keep-set-id
 	equal shaky back
 }
 
@@ -319,6 +320,82 @@ far_public_api() { # DAOS's libraries must have every symbol that the child need
 	rm public/fifo
 	diff -r public public_again
 	refused 'cannot keep backups' backup daos://tank/public "$far/public_backup"
+}
+
+far_holes() { # the child finds them without our extensions, also in a snapshot
+	local sent received
+	mounted tank holey
+	truncate -s 1T holey/huge
+	for sent in 0 7 1048575; do echo data | dd of=holey/huge bs=1M seek=$sent conv=notrunc status=none; done
+	for sent in $(seq 40); do echo data | dd of=holey/scattered bs=1M seek="$sent" conv=notrunc status=none; done
+	daos container create-snap tank holey --snap then
+	truncate -s 0 holey/huge
+	echo 'void *dlsym(void *handle, const char *name) { return 0; }' | cc -shared -fPIC -o plain.so -x c -
+	timeout 100 daos filesystem copy --src "$far/holey@then" --dst daos://tank/holey/back --rsh "$relay --count $work/count" \
+		--remote-program "LD_PRELOAD=$work/plain.so daos_remote"
+	read -r sent received <count
+	[ "$received" -lt $((1 << 20)) ]
+	eventually cmp holey/{,back/}scattered
+	[ "$(stat -c %s holey/back/huge)" = $((1 << 40)) ]
+	for sent in 0 7 1048575; do [ "$(dd if=holey/back/huge bs=1M skip=$sent count=1 status=none | tr -d '\0')" = data ]; done
+	unmount "$work/holey"
+}
+
+far_sessions() {
+	local run=(backup wide "$far/wide_far" --rsh "$work/bin/ssh")
+	mounted tank wide
+	mkdir bin
+	cat >bin/ssh <<-END
+		#!/bin/bash
+		echo "\$*" >>$work/logins
+		if [ "\$2" = BatchMode=yes ]; then shift 2; eval "\${FURTHER:-}"; fi
+		exec $relay --delay-ms 40 --count $work/count.\$\$ \${CUT:-} "\$@"
+	END
+	chmod +x bin/ssh
+	for FURTHER in '' 'exit 255' 'exec sleep infinity' "set -- \$1 'unshare -n daos_remote'"; do
+		export FURTHER
+		rm -f logins count.*
+		head -c 12M /dev/urandom >wide/file
+		"${run[@]}"
+		cat logins count.*
+		if [ -z "$FURTHER" ]; then
+			[ "$(awk '$1 > 2 ^ 20' count.* | wc -l)" -ge 3 ]
+		else
+			[ "$(wc -l <logins)" = 2 ]
+		fi
+		comes_back wide local:daos://tank/wide_far
+	done
+	head -c 12M /dev/urandom >wide/file
+	FURTHER='CUT="--cut 500000"' refused 'lost the connection.*same command' "${run[@]}"
+	FURTHER='' eventually "${run[@]}"
+	rm logins
+	DAOS_REMOTE_SESSIONS=1 "${run[@]}" --check
+	[ "$(wc -l <logins)" = 1 ]
+	DAOS_REMOTE_SESSIONS=0 refused 'DAOS_REMOTE_SESSIONS.*from 1 to 12' "${run[@]}"
+	unmount "$work/wide"
+}
+
+far_silence() {
+	local mover
+	export DAOS_REMOTE_TIMEOUT=3 DAOS_REMOTE_SESSIONS=1
+	mounted tank quiet
+	head -c 2M /dev/urandom >quiet/file
+	refused 'cannot start.*not answered within 3 seconds' backup quiet "$far/quiet_far" --remote-program 'cat >/dev/null'
+	refused 'lost the connection.*not answered within 3 seconds' backup quiet "$far/quiet_far" \
+		--remote-program '{ dd bs=1 count=20000 status=none; cat >/dev/null; } | daos_remote'
+	eventually backup quiet "$far/quiet_far"
+	restores quiet quiet_far
+
+	# The child gives up too, or it would keep every later run out.
+	head -c 2M /dev/urandom >quiet/file
+	daos filesystem backup quiet "$far/quiet_far" --rsh "$relay --delay-ms 200" --remote-program 'echo $$ >child; exec daos_remote' &
+	mover=$!
+	eventually test -s child
+	kill -STOP $mover
+	eventually not kill -0 "$(<child)"
+	kill -CONT $mover
+	not wait $mover
+	unmount "$work/quiet"
 }
 
 far_stale_child() { # the link stalls, the mover is killed, and its requests arrive later

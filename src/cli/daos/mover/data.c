@@ -19,7 +19,7 @@
 enum {
 	RECORD_BYTES = 64 << 20, /* from one record to the next */
 	SECOND_THREAD_BYTES = 64 << 20,
-	BLOCK_LANES_MAX = 16,
+	BLOCK_LANES_MAX = 16, /* with another system all lanes work, because they mostly wait */
 	BLOCK_MAX_BYTES = 8 << 20,
 	PAGE_BYTES = 4096,
 	HOLE_MIN_BYTES = 64 << 10, /* between data; fewer zeros are not worth another write */
@@ -38,7 +38,7 @@ struct pass {
 
 	pthread_mutex_t lock; /* guards the rest, and pair's step and passed_bytes */
 	uint64_t next_off, range_idx;
-	uint64_t lane_off[BLOCK_LANES_MAX]; /* no block before the lowest of these is unfinished */
+	uint64_t lane_off[FS_LANE_NR]; /* no block before the lowest of these is unfinished */
 	uint64_t written_end, recorded_off;
 	bool recording, recorded;
 	int rc;
@@ -354,11 +354,12 @@ pass_run(struct pass *p)
 {
 	const uint64_t left_bytes = size_of(p->pair) - p->next_off;
 	const uint64_t buffer_nr = (uint64_t)p->pair->item->lane_nr * LANE_BYTES / p->lane_bytes;
+	const bool is_far = p->pair->src.remote != NULL || p->pair->dst.remote != NULL;
+	const uint64_t lane_max = is_far ? FS_LANE_NR : BLOCK_LANES_MAX;
 	struct crew first = {.pass = p}, second = {.pass = p};
 	pthread_t thread;
 
-	p->lane_nr =
-	    (uint32_t)MIN(MIN(buffer_nr, BLOCK_LANES_MAX), howmany(left_bytes, p->block_bytes));
+	p->lane_nr = (uint32_t)MIN(MIN(buffer_nr, lane_max), howmany(left_bytes, p->block_bytes));
 	memset(p->lane_off, 0xff, sizeof(p->lane_off));
 	second.lane_nr = left_bytes >= SECOND_THREAD_BYTES ? p->lane_nr / 2 : 0;
 	if (second.lane_nr > 0 && pthread_create(&thread, NULL, crew_run, &second) != 0)

@@ -53,7 +53,7 @@ op_containers(struct request *q)
 {
 	const struct handle *pool = request_handle(q, HANDLE_POOL);
 	struct daos_pool_cont_info *v = NULL;
-	daos_pool_info_t info = {0};
+	daos_pool_info_t *info = WITH_ROOM(daos_pool_info_t);
 	struct codec_wr list;
 	daos_size_t nr = 0;
 	size_t len;
@@ -61,7 +61,7 @@ op_containers(struct request *q)
 	int rc = request_end(q);
 
 	if (rc == 0)
-		rc = daos_pool_query(pool->poh, NULL, &info, NULL, NULL);
+		rc = daos_pool_query(pool->poh, NULL, info, NULL, NULL);
 	while ((rc == 0 && v == NULL) || rc == -DER_TRUNC) {
 		free(v);
 		nr += CONTAINERS_SPARE;
@@ -69,7 +69,7 @@ op_containers(struct request *q)
 		rc = v == NULL ? -DER_NOMEM : daos_pool_list_cont(pool->poh, &nr, v, NULL);
 	}
 	codec_wr_init(&list, 0);
-	codec_wr_uuid(&list, info.pi_uuid);
+	codec_wr_uuid(&list, info->pi_uuid);
 	for (daos_size_t i = 0; rc == 0 && i < nr; i++) {
 		codec_wr_uuid(&list, v[i].pci_uuid);
 		codec_wr_str(&list, v[i].pci_label);
@@ -116,16 +116,16 @@ op_query(struct request *q)
 	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	struct daos_prop_entry entries[WIRE_PROPS_MAX] = {0};
 	daos_prop_t props = {.dpp_entries = entries};
-	daos_cont_info_t info = {0};
+	daos_cont_info_t *info = WITH_ROOM(daos_cont_info_t);
 	int rc;
 
 	while (props.dpp_nr < WIRE_PROPS_MAX && codec_rd_left(&q->args) > 0)
 		entries[props.dpp_nr++].dpe_type = codec_rd_u32(&q->args);
 	rc = request_end(q);
 	if (rc == 0)
-		rc = daos_cont_query(cont->coh, &info, props.dpp_nr > 0 ? &props : NULL, NULL);
-	codec_wr_u32(&q->reply, info.ci_nhandles);
-	codec_wr_u64(&q->reply, info.ci_md_otime);
+		rc = daos_cont_query(cont->coh, info, props.dpp_nr > 0 ? &props : NULL, NULL);
+	codec_wr_u32(&q->reply, info->ci_nhandles);
+	codec_wr_u64(&q->reply, info->ci_md_otime);
 	for (uint32_t i = 0; rc == 0 && i < props.dpp_nr; i++) {
 		prop_reply(q, &entries[i]);
 		if (prop_is_pointer(entries[i].dpe_type))
@@ -148,7 +148,7 @@ static int
 op_defaults(struct request *q)
 {
 	const struct handle *cont = request_handle(q, HANDLE_CONT);
-	dfs_attr_t attr = {0};
+	dfs_attr_t *attr = WITH_ROOM(dfs_attr_t);
 	dfs_t *dfs;
 	int rc = request_end(q);
 
@@ -156,17 +156,17 @@ op_defaults(struct request *q)
 		rc = dfs_mount(cont->poh, cont->coh, O_RDONLY | DFS_BALANCED, &dfs);
 	if (rc != 0)
 		return rc;
-	rc = dfs_query(dfs, &attr);
+	rc = dfs_query(dfs, attr);
 	dfs_umount(dfs);
-	attr.da_hints[sizeof(attr.da_hints) - 1] = '\0';
-	codec_wr_u64(&q->reply, attr.da_id);
-	codec_wr_u64(&q->reply, attr.da_chunk_size);
-	codec_wr_bool(&q->reply, (attr.da_mode & DFS_BALANCED) != 0);
-	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_MULTI_HASHED, attr.da_dir_oclass_id));
-	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_ARRAY_BYTE, attr.da_file_oclass_id));
-	codec_wr_str(&q->reply, attr.da_hints);
-	codec_wr_u32(&q->reply, attr.da_dir_oclass_id);
-	codec_wr_u32(&q->reply, attr.da_file_oclass_id);
+	attr->da_hints[sizeof(attr->da_hints) - 1] = '\0';
+	codec_wr_u64(&q->reply, attr->da_id);
+	codec_wr_u64(&q->reply, attr->da_chunk_size);
+	codec_wr_bool(&q->reply, (attr->da_mode & DFS_BALANCED) != 0);
+	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_MULTI_HASHED, attr->da_dir_oclass_id));
+	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_ARRAY_BYTE, attr->da_file_oclass_id));
+	codec_wr_str(&q->reply, attr->da_hints);
+	codec_wr_u32(&q->reply, attr->da_dir_oclass_id);
+	codec_wr_u32(&q->reply, attr->da_file_oclass_id);
 	return rc;
 }
 

@@ -317,9 +317,32 @@ pieces_run(const struct fs_node *file, struct fs_range r,
 	return rc;
 }
 
+/* Decode a reply to WIRE_READ_SPARSE, and return the number of bytes that it stands for. */
+static size_t
+sparse_take(struct codec_rd *rd, struct fs_range into)
+{
+	uint8_t *buf = into.buf;
+	size_t at = 0;
+
+	while (rd->err == 0 && codec_rd_left(rd) > 0) {
+		const size_t zero_nr = codec_rd_varint_max(rd, into.len - at);
+		size_t len = 0;
+		const void *data = codec_rd_blob(rd, into.len - at - zero_nr, &len);
+
+		if (rd->err != 0)
+			break;
+		memset(buf + at, 0, zero_nr);
+		if (len > 0)
+			memcpy(buf + at + zero_nr, data, len);
+		at += zero_nr + len;
+	}
+	return at;
+}
+
 static int
 piece_read(const struct fs_node *file, struct fs_range r)
 {
+	const bool is_sparse = (remote_hello(file->fs->remote)->caps & WIRE_CAP_READ_SPARSE) != 0;
 	struct remote_call c;
 	size_t len = 0;
 	int rc;
@@ -331,8 +354,11 @@ piece_read(const struct fs_node *file, struct fs_range r)
 	call_begin(&c, file, NULL);
 	codec_wr_u64(&c.args, r.off);
 	codec_wr_varint(&c.args, r.len);
-	rc = call_send(&c, WIRE_READ);
-	if (rc == 0) {
+	c.expected_bytes = r.len;
+	rc = call_send(&c, is_sparse ? WIRE_READ_SPARSE : WIRE_READ);
+	if (rc == 0 && is_sparse) {
+		len = sparse_take(&c.reply, r);
+	} else if (rc == 0) {
 		len = MIN(r.len, codec_rd_left(&c.reply));
 		codec_rd_bytes(&c.reply, r.buf, len);
 	}

@@ -59,6 +59,10 @@ results_write(struct codec_wr *wr, int32_t op)
 		codec_wr_str(wr, "target");
 	if (op == WIRE_READ || op == WIRE_GET_XATTR)
 		codec_wr_bytes(wr, data, DATA_BYTES);
+	if (op == WIRE_READ_SPARSE) {
+		codec_wr_varint(wr, DATA_BYTES / 2);
+		codec_wr_blob(wr, data, DATA_BYTES / 2);
+	}
 	if (op == WIRE_LIST_XATTR)
 		codec_wr_bytes(wr, "user.a\0user.b", sizeof("user.a\0user.b"));
 }
@@ -201,9 +205,9 @@ input_run(const uint8_t *data, size_t size)
 	f = (struct fake){.in = requests[1], .out = replies[1]};
 	codec_rd_init(&f.input, data, size);
 	assert(pthread_create(&thread, NULL, fake_run, &f) == 0);
-	is_whole =
-	    remote_attach("fake", (struct remote_pipes){requests[0], replies[0], -1}, &r) == 0 &&
-	    link_use(r);
+	is_whole = remote_attach("fake", (struct remote_pipes){requests[0], replies[0], -1}, 120,
+				 &r) == 0 &&
+		   link_use(r);
 	remote_close(r);
 	pthread_join(thread, NULL);
 	return is_whole;

@@ -2,11 +2,13 @@
  * Requests to the child, and their replies.
  *
  * One thread does all I/O on the pipes, and it alone completes calls. A caller queues its call and
- * waits on an eventfd, so a slow link stalls no event loop. Nothing that arrives is trusted: the
- * first byte that does not fit the protocol breaks the link, and fails every call.
+ * waits on an eventfd, so a slow link stalls no event loop.
+ *
+ * OpenSSH keeps at most 2 MiB of a session in flight, so a link with a long delay gets further
+ * sessions to the same child. They carry only calls with much data. A session that fails to join
+ * is dropped, but the loss of any other breaks the link and fails every call.
  */
 #include <errno.h>
-#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -15,31 +17,34 @@
 #include <sys/eventfd.h>
 #include <sys/param.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
-#include "cli/daos/mover/remote/remote.h"
+#include "cli/daos/mover/remote/session.h"
 #include "client/lib/for_dfs.h"
 
-#define MALFORMED "its reply is malformed"
-
 enum {
-	LINE_BYTES = 200, /* of the child's own words in a message */
-	READ_BYTES = 64 << 10,
-	SEND_CALLS_MAX = 64,
-	ERRNO_MAX = 4095,
-	EXIT_WAIT_MS = 10000, /* for a child that closes its handles, after which it is killed */
-	EXIT_STEP_MS = 5,
-	STATUS_NOT_FOUND = 127, /* of a shell */
+	TICK_NR = 8,                  /* in the time after which a silent session is given up */
+	LOGINS_MAX = 6,               /* at once; by default, sshd begins to refuse at ten */
+	BULK_BYTES = 16 << 10,        /* a call with less data stays in the first session */
+	SESSION_LOAD_BYTES = 4 << 20, /* further calls wait for the sessions that are joining */
+	TRIP_MS_PER_SESSION = 5,      /* 2 MiB in this time are about what one ssh can encrypt */
+	NEAR_TRIP_MS = 10,            /* a shorter round trip gets one session */
+	TRIP_SAMPLES = 3,
 };
 
 struct remote {
 	char host[256];
-	struct remote_pipes pipes;
+	uint32_t timeout_s;
 	struct wire_hello hello;
 	pthread_t thread;
 	bool has_thread;
 	int wake_fd;
+
+	/* The caller sets these before wanted_nr, and the thread reads them afterwards. */
+	struct remote_login login;
+	uuid_t invitation;
+	_Atomic uint32_t wanted_nr; /* of sessions */
 
 	pthread_mutex_t lock; /* guards these, and the completion of a call */
 	struct list queued;
@@ -51,27 +56,26 @@ struct remote {
 	char trouble[768];
 
 	/* The rest belongs to the thread. */
-	struct list sending, sent;
-	size_t sent_bytes; /* of the first call in `sending` */
-	bool greeted;      /* the magic has come */
-	uint8_t head[WIRE_HEADER_BYTES];
-	size_t got_bytes; /* of the magic, of head, or of the body of `filling` */
-	struct remote_call *filling;
-	size_t body_bytes;
-	char words[LINE_BYTES]; /* the last line of the child's standard error */
-	bool words_ended;
-	uint8_t buf[READ_BYTES];
+	struct list waiting; /* for a session */
+	char silence[64];    /* the reason for giving up */
+	uint32_t session_nr; /* that have been started */
+	struct session sessions[WIRE_SESSIONS_MAX];
 };
 
-static struct remote_call *
-first_call(struct list *calls)
+static uint64_t
+now_ms(void)
 {
-	return container_of(calls->next, struct remote_call, link);
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return time_ns(t) / 1000000;
 }
 
-static void
-call_complete(struct remote *r, struct remote_call *c, int status)
+void
+remote_call_complete(struct remote_call *c, int status)
 {
+	struct remote *r = c->remote;
+
 	list_del(&c->link);
 	if (c->wake_fd < 0) {
 		codec_wr_fini(&c->args);
@@ -86,253 +90,207 @@ call_complete(struct remote *r, struct remote_call *c, int status)
 	pthread_mutex_unlock(&r->lock);
 }
 
-/* --- the child's own words --- */
+static void
+calls_fail(struct list *calls)
+{
+	while (!list_empty(calls))
+		remote_call_complete(first_call(calls), ETIMEDOUT);
+}
 
 static void
-words_add(struct remote *r, const uint8_t *bytes, size_t nr)
+call_frame_locked(struct remote_call *c, uint32_t op)
 {
-	for (size_t i = 0; i < nr; i++) {
-		const bool ends = bytes[i] == '\n' || bytes[i] == '\r';
-		const size_t len = r->words_ended ? 0 : strlen(r->words);
+	c->id = ++c->remote->last_id;
+	wire_header_encode(
+	    (struct wire_header){(uint32_t)(c->args.len + c->data_len), c->id, (int32_t)op},
+	    c->header);
+}
 
-		if (!ends && len + 1 < sizeof(r->words)) {
-			r->words[len] = (char)(bytes[i] >= ' ' && bytes[i] < 0x7f ? bytes[i] : '?');
-			r->words[len + 1] = '\0';
+/* --- sessions --- */
+
+/* Send WIRE_PING or WIRE_JOIN, for which nobody waits. Without memory the session times out. */
+static void
+session_ask(struct remote *r, struct session *s, uint32_t op)
+{
+	struct remote_call *c = malloc(sizeof(*c));
+
+	if (c == NULL)
+		return;
+	remote_call_init(c, r);
+	if (op == WIRE_JOIN)
+		codec_wr_uuid(&c->args, r->invitation);
+	pthread_mutex_lock(&r->lock);
+	call_frame_locked(c, op);
+	pthread_mutex_unlock(&r->lock);
+	session_add(s, c);
+}
+
+static uint32_t
+joining_nr(const struct remote *r)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 1; i < r->session_nr; i++)
+		nr += r->sessions[i].state == SESSION_JOINING;
+	return nr;
+}
+
+/* The second session goes alone, so that a server which wants a password sees only one attempt. */
+static void
+sessions_start(struct remote *r)
+{
+	while (r->session_nr < r->wanted_nr && r->sessions[1].state != SESSION_JOINING &&
+	       joining_nr(r) < LOGINS_MAX) {
+		struct session *s = &r->sessions[r->session_nr];
+		struct remote_pipes pipes;
+
+		if (r->login.spawn(r->login.cli, r->host, &pipes) != 0) {
+			r->wanted_nr = 0;
+			return;
 		}
-		r->words_ended = ends;
+		r->session_nr++;
+		session_init(s, pipes);
+		s->state = SESSION_JOINING;
+		session_ask(r, s, WIRE_JOIN);
 	}
 }
 
-/* False: nothing more is there now. */
-static bool
-words_read(struct remote *r)
-{
-	const ssize_t nr = r->pipes.err < 0 ? 0 : read(r->pipes.err, r->buf, sizeof(r->buf));
-
-	if (nr > 0) {
-		words_add(r, r->buf, (size_t)nr);
-	} else if (r->pipes.err >= 0 && (nr == 0 || (errno != EAGAIN && errno != EINTR))) {
-		close(r->pipes.err);
-		r->pipes.err = -1;
-	}
-	return nr > 0;
-}
-
-/* --- sending and receiving; each returns why the link has broken, "" for its end, or NULL --- */
-
-static size_t
-call_bytes(const struct remote_call *c)
-{
-	return WIRE_HEADER_BYTES + c->args.len + c->data_len;
-}
-
-static const char *
-calls_send(struct remote *r)
-{
-	struct iovec iov[3 * SEND_CALLS_MAX];
-	struct msghdr msg = {.msg_iov = iov};
-	size_t skip = r->sent_bytes;
-	ssize_t nr;
-
-	for (struct list *at = r->sending.next;
-	     at != &r->sending && msg.msg_iovlen + 3 <= sizeof(iov) / sizeof(*iov); at = at->next) {
-		struct remote_call *c = container_of(at, struct remote_call, link);
-		const struct iovec parts[] = {{c->header, WIRE_HEADER_BYTES},
-					      {c->args.base, c->args.len},
-					      {(void *)c->data, c->data_len}};
-
-		for (int i = 0; i < 3; i++) {
-			if (skip < parts[i].iov_len)
-				iov[msg.msg_iovlen++] = (struct iovec){
-				    (uint8_t *)parts[i].iov_base + skip, parts[i].iov_len - skip};
-			skip -= MIN(skip, parts[i].iov_len);
-		}
-	}
-	nr = sendmsg(r->pipes.in, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
-	if (nr < 0)
-		return errno == EAGAIN || errno == EINTR ? NULL : "";
-	r->sent_bytes += (size_t)nr;
-	while (!list_empty(&r->sending) && r->sent_bytes >= call_bytes(first_call(&r->sending))) {
-		struct remote_call *c = first_call(&r->sending);
-
-		r->sent_bytes -= call_bytes(c);
-		list_del(&c->link);
-		list_push_back(&r->sent, &c->link);
-	}
-	return NULL;
-}
-
-/* Replies come nearly in the order of their requests, so the search is short. */
-static const char *
-reply_begin(struct remote *r)
-{
-	struct wire_header h;
-
-	if (!wire_header_decode(r->head, &h) || h.code > ERRNO_MAX)
-		return MALFORMED;
-	for (struct list *at = r->sent.next; at != &r->sent; at = at->next) {
-		struct remote_call *c = container_of(at, struct remote_call, link);
-
-		if (c->id != h.id)
-			continue;
-		c->body = malloc(h.body_bytes + 1);
-		if (c->body == NULL)
-			return "there is no memory for its reply";
-		codec_rd_init(&c->reply, c->body, h.body_bytes);
-		c->status = h.code;
-		r->filling = c;
-		r->body_bytes = h.body_bytes;
-		return NULL;
-	}
-	return MALFORMED;
-}
-
-static const char *
-bytes_take(struct remote *r, const uint8_t *bytes, size_t nr)
-{
-	while (nr > 0 || (r->filling != NULL && r->body_bytes == 0)) {
-		uint8_t *into = r->filling != NULL ? r->filling->body : r->head;
-		const size_t want = r->filling != NULL ? r->body_bytes
-				    : r->greeted       ? WIRE_HEADER_BYTES
-						       : WIRE_MAGIC_BYTES;
-		const size_t len = MIN(nr, want - r->got_bytes);
-		const char *why = NULL;
-
-		if (!r->greeted && memcmp(bytes, &WIRE_MAGIC[r->got_bytes], len) != 0) {
-			r->words_ended = true;
-			words_add(r, bytes, strcspn((const char *)bytes, "\n\177"));
-			return "something else than daos_remote has printed text; the login "
-			       "scripts "
-			       "there must print nothing when there is no terminal";
-		}
-		memcpy(into + r->got_bytes, bytes, len);
-		bytes += len;
-		nr -= len;
-		r->got_bytes += len;
-		if (r->got_bytes < want)
-			break;
-		r->got_bytes = 0;
-		if (r->filling != NULL) {
-			call_complete(r, r->filling, r->filling->status);
-			r->filling = NULL;
-		} else if (r->greeted) {
-			why = reply_begin(r);
-		}
-		r->greeted = true;
-		if (why != NULL)
-			return why;
-	}
-	return NULL;
-}
-
-static const char *
-replies_read(struct remote *r)
-{
-	const ssize_t nr = read(r->pipes.out, r->buf, sizeof(r->buf) - 1);
-	size_t blank_nr = 0; /* an empty line would make a message that quotes nothing */
-
-	if (nr <= 0)
-		return nr < 0 && (errno == EAGAIN || errno == EINTR) ? NULL : "";
-	r->buf[nr] = '\0';
-	if (!r->greeted && r->got_bytes == 0)
-		blank_nr = strspn((const char *)r->buf, "\r\n");
-	return bytes_take(r, r->buf + blank_nr, (size_t)nr - blank_nr);
-}
-
-/* --- the end --- */
-
-/* Returns the status of waitpid(), or -1. The child ends when its input does. */
+/* End a session other than the first. Its remote shell leads a process group of its own. */
 static int
-child_end(struct remote *r, bool kills)
+session_drop(struct session *s, bool kills)
 {
-	int status = -1;
+	if (kills || s->state == SESSION_JOINING)
+		kill(-s->pipes.pid, SIGKILL);
+	return session_end(s, false);
+}
 
-	close(r->pipes.in);
-	close(r->pipes.out);
-	if (r->pipes.pid == 0)
-		return -1;
-	if (kills)
-		kill(r->pipes.pid, SIGTERM);
-	for (int ms = 0; waitpid(r->pipes.pid, &status, WNOHANG) == 0; ms += EXIT_STEP_MS) {
-		if (ms == EXIT_WAIT_MS)
-			kill(r->pipes.pid, SIGKILL);
-		if (!kills)
-			words_read(r);
-		poll(NULL, 0, EXIT_STEP_MS);
+static void
+calls_assign(struct remote *r)
+{
+	const bool more_come = joining_nr(r) > 0;
+
+	for (struct list *at = r->waiting.next; at != &r->waiting;) {
+		struct remote_call *c = container_of(at, struct remote_call, link);
+		const bool is_bulk = call_load_bytes(c) >= BULK_BYTES;
+		struct session *best = &r->sessions[0];
+
+		at = at->next;
+		for (uint32_t i = 1; is_bulk && i < r->session_nr; i++)
+			if (r->sessions[i].state == SESSION_READY &&
+			    r->sessions[i].load_bytes <= best->load_bytes)
+				best = &r->sessions[i];
+		if (is_bulk && more_come && best->load_bytes >= SESSION_LOAD_BYTES)
+			continue;
+		list_del(&c->link);
+		session_add(best, c);
 	}
-	if (!kills)
-		words_read(r);
-	return status;
 }
 
-static void
-trouble_describe(struct remote *r, const char *why, int status)
+/* Silence is counted in ticks, so the time for which this process was stopped does not count. */
+static const char *
+session_tick(struct remote *r, struct session *s)
 {
-	char end[128] = "it has ended";
-
-	if (status != -1 && WIFSIGNALED(status))
-		snprintf(end, sizeof(end), "it was ended by signal %d", WTERMSIG(status));
-	else if (status != -1 && !r->greeted && WEXITSTATUS(status) == STATUS_NOT_FOUND)
-		snprintf(end, sizeof(end),
-			 "a program was not found; install daos_remote there, or check --rsh and "
-			 "--remote-program");
-	else if (status != -1)
-		snprintf(end, sizeof(end), "it has ended with status %d", WEXITSTATUS(status));
-	snprintf(r->trouble, sizeof(r->trouble), "%s daos_remote on %s: %s%s%s%s",
-		 r->greeted ? "lost the connection to" : "cannot start", r->host,
-		 why[0] != '\0' ? why : end, r->words[0] != '\0' ? " (\"" : "", r->words,
-		 r->words[0] != '\0' ? "\")" : "");
+	if (++s->silent_nr == TICK_NR)
+		return r->silence;
+	if (s->cannot_send && s->silent_nr > 1)
+		return "it reads no requests";
+	if (s->state == SESSION_READY && s->greeted)
+		session_ask(r, s, WIRE_PING);
+	return NULL;
 }
 
-static void
-link_break(struct remote *r, const char *why)
+/* Wait for the sessions, and serve them. Returns the one that breaks the link, or NULL. */
+static struct session *
+sessions_serve(struct remote *r, uint64_t *tick_ms, const char **ret_why)
 {
-	trouble_describe(r, why, child_end(r, why[0] != '\0'));
+	struct pollfd fds[1 + WIRE_SESSIONS_MAX * SESSION_FDS] = {{r->wake_fd, POLLIN}};
+	const uint64_t before_ms = now_ms();
+	eventfd_t count;
+	nfds_t nr = 1;
+	bool ticks;
+
+	for (struct session *s = r->sessions; s < r->sessions + r->session_nr; s++)
+		if (s->state != SESSION_UNUSED) {
+			session_send(s, fds + nr);
+			nr += SESSION_FDS;
+		}
+	poll(fds, nr, *tick_ms > before_ms ? (int)(*tick_ms - before_ms) : 0);
+	if (fds[0].revents != 0)
+		eventfd_read(r->wake_fd, &count);
+	ticks = now_ms() >= *tick_ms;
+	if (ticks)
+		*tick_ms = now_ms() + r->timeout_s * 1000ULL / TICK_NR;
+	nr = 1;
+	for (struct session *s = r->sessions; s < r->sessions + r->session_nr; s++) {
+		if (s->state == SESSION_UNUSED)
+			continue;
+		*ret_why = session_receive(s, fds + nr);
+		nr += SESSION_FDS;
+		if (*ret_why == NULL && ticks)
+			*ret_why = session_tick(r, s);
+		if (*ret_why != NULL && s->state == SESSION_READY)
+			return s;
+		if (*ret_why != NULL) {
+			session_drop(s, true);
+			r->wanted_nr = 0;
+		}
+	}
+	return NULL;
+}
+
+/* The child ends only after all its sessions, so the first one is closed last. broken is NULL if
+ * a caller has ended the link. */
+static void
+link_break(struct remote *r, struct session *broken, const char *why)
+{
+	struct session *first = &r->sessions[0];
+	const bool kills = why[0] != '\0';
+	int status = -1, first_status;
+
+	for (struct session *s = first + 1; s < first + r->session_nr; s++)
+		if (s->state != SESSION_UNUSED) /* so that they all end in one round trip */
+			shutdown(s->pipes.in, SHUT_WR);
+	for (struct session *s = first + 1; s < first + r->session_nr; s++)
+		if (s == broken)
+			status = session_drop(s, kills);
+		else if (s->state != SESSION_UNUSED)
+			session_drop(s, kills || broken != NULL);
+	first_status = session_end(first, kills);
+	broken = broken != NULL ? broken : first;
+	session_describe(broken, r->host, why, broken == first ? first_status : status, r->trouble,
+			 sizeof(r->trouble));
 	pthread_mutex_lock(&r->lock);
 	r->broken = true;
 	pthread_cond_broadcast(&r->broke);
-	list_splice_back(&r->sent, &r->queued);
+	list_splice_back(&r->waiting, &r->queued);
 	pthread_mutex_unlock(&r->lock);
-	list_splice_back(&r->sent, &r->sending);
-	while (!list_empty(&r->sent))
-		call_complete(r, first_call(&r->sent), ETIMEDOUT);
+	calls_fail(&r->waiting);
+	for (struct session *s = first; s < first + r->session_nr; s++) {
+		calls_fail(&s->sent);
+		calls_fail(&s->sending);
+	}
 }
 
-/* After a failure to send, what the child has printed still says why. */
 static void *
 link_run(void *arg)
 {
 	struct remote *r = arg;
+	uint64_t tick_ms = now_ms() + r->timeout_s * 1000ULL / TICK_NR;
+	struct session *broken = NULL;
 	const char *why = NULL;
-	bool sends = true;
 
-	while (why == NULL) {
-		struct pollfd fds[] = {{.fd = r->wake_fd, .events = POLLIN},
-				       {.fd = r->pipes.out, .events = POLLIN},
-				       {.fd = r->pipes.err, .events = POLLIN},
-				       {.fd = -1, .events = POLLOUT}};
-		eventfd_t count;
-
+	while (broken == NULL) {
 		pthread_mutex_lock(&r->lock);
-		list_splice_back(&r->sending, &r->queued);
+		list_splice_back(&r->waiting, &r->queued);
 		why = r->misread ? MALFORMED : r->closing ? "" : NULL;
 		pthread_mutex_unlock(&r->lock);
 		if (why != NULL)
 			break;
-		if (sends && !list_empty(&r->sending))
-			sends = calls_send(r) == NULL;
-		if (sends && !list_empty(&r->sending))
-			fds[3].fd = r->pipes.in;
-		if (poll(fds, sizeof(fds) / sizeof(*fds), sends ? -1 : EXIT_WAIT_MS) == 0)
-			why = "it reads no requests";
-		if (fds[0].revents != 0)
-			eventfd_read(r->wake_fd, &count);
-		if (fds[2].revents != 0)
-			words_read(r);
-		if (fds[1].revents != 0)
-			why = replies_read(r);
+		sessions_start(r);
+		calls_assign(r);
+		broken = sessions_serve(r, &tick_ms, &why);
 	}
-	link_break(r, why);
+	link_break(r, broken, why);
 	return NULL;
 }
 
@@ -357,9 +315,7 @@ call_queue(struct remote_call *c, uint32_t op)
 	pthread_mutex_lock(&r->lock);
 	broken = r->broken;
 	if (!broken) {
-		c->id = ++r->last_id;
-		wire_header_encode((struct wire_header){(uint32_t)body_bytes, c->id, (int32_t)op},
-				   c->header);
+		call_frame_locked(c, op);
 		wakes = list_empty(&r->queued);
 		list_push_back(&r->queued, &c->link);
 	}
@@ -442,6 +398,7 @@ greet(struct remote *r)
 
 	remote_call_init(&c, r);
 	codec_wr_u32(&c.args, WIRE_VERSION);
+	codec_wr_u32(&c.args, 2 * r->timeout_s); /* so that the mover is the first to give up */
 	rc = remote_call(&c, WIRE_HELLO);
 	if (rc == 0)
 		wire_rd_hello(&c.reply, &r->hello);
@@ -450,7 +407,7 @@ greet(struct remote *r)
 }
 
 int
-remote_attach(const char *host, struct remote_pipes pipes, struct remote **ret)
+remote_attach(const char *host, struct remote_pipes pipes, uint32_t timeout_s, struct remote **ret)
 {
 	struct remote *r = calloc(1, sizeof(*r));
 	int rc;
@@ -459,18 +416,60 @@ remote_attach(const char *host, struct remote_pipes pipes, struct remote **ret)
 	if (r == NULL)
 		return ENOMEM;
 	snprintf(r->host, sizeof(r->host), "%s", host);
-	r->pipes = pipes;
+	snprintf(r->silence, sizeof(r->silence), "it has not answered within %u seconds",
+		 timeout_s);
+	r->timeout_s = timeout_s;
 	pthread_mutex_init(&r->lock, NULL);
 	pthread_cond_init(&r->broke, NULL);
 	list_init(&r->queued);
-	list_init(&r->sending);
-	list_init(&r->sent);
-	if (pipes.err >= 0)
-		fcntl(pipes.err, F_SETFL, O_NONBLOCK);
+	list_init(&r->waiting);
+	session_init(&r->sessions[r->session_nr++], pipes);
+	r->sessions[0].state = SESSION_READY;
 	r->wake_fd = eventfd(0, EFD_CLOEXEC);
 	rc = r->wake_fd < 0 ? errno : pthread_create(&r->thread, NULL, link_run, r);
 	r->has_thread = rc == 0;
 	return rc != 0 ? rc : greet(r);
+}
+
+/* A busy machine delays some replies, so the shortest round trip counts. */
+static uint64_t
+trip_measure_ms(struct remote *r)
+{
+	uint64_t trip_ms = UINT64_MAX;
+
+	for (int i = 0; i < TRIP_SAMPLES && trip_ms >= NEAR_TRIP_MS; i++) {
+		const uint64_t sent_ms = now_ms();
+		struct remote_call c;
+		uint64_t took_ms;
+
+		remote_call_init(&c, r);
+		if (remote_call_end(&c, remote_call(&c, WIRE_PING)) != 0)
+			return 0; /* a child of release 7 knows neither this nor WIRE_INVITE */
+		took_ms = now_ms() - sent_ms;
+		trip_ms = MIN(trip_ms, took_ms);
+	}
+	return trip_ms;
+}
+
+void
+remote_sessions_add(struct remote *r, struct remote_login login)
+{
+	const uint64_t trip_ms = login.session_max > 1 ? trip_measure_ms(r) : 0;
+	const uint32_t nr = (uint32_t)MIN(1 + trip_ms / TRIP_MS_PER_SESSION, login.session_max);
+	struct remote_call c;
+	int rc;
+
+	if (trip_ms < NEAR_TRIP_MS)
+		return;
+	remote_call_init(&c, r);
+	rc = remote_call(&c, WIRE_INVITE);
+	if (rc == 0)
+		codec_rd_uuid(&c.reply, r->invitation);
+	if (remote_call_end(&c, rc) != 0)
+		return;
+	r->login = login;
+	r->wanted_nr = nr;
+	eventfd_write(r->wake_fd, 1);
 }
 
 void
@@ -485,12 +484,10 @@ remote_close(struct remote *r)
 		eventfd_write(r->wake_fd, 1);
 		pthread_join(r->thread, NULL);
 	} else {
-		child_end(r, true);
+		session_end(&r->sessions[0], true);
 	}
 	if (r->wake_fd >= 0)
 		close(r->wake_fd);
-	if (r->pipes.err >= 0)
-		close(r->pipes.err);
 	free(r);
 }
 

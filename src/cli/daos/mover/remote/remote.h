@@ -33,8 +33,18 @@ struct remote_pipes {
 	int in, out, err;
 	pid_t pid; /* 0: there is no process to wait for */
 };
-/* Take over the pipes, and greet the child. Close *ret in every case. Returns an errno value. */
-int remote_attach(const char *host, struct remote_pipes pipes, struct remote **ret);
+/* Take over the pipes, and greet the child. The link breaks when the child is silent for timeout_s.
+ * Close *ret in every case. Returns an errno value. */
+int remote_attach(const char *host, struct remote_pipes pipes, uint32_t timeout_s,
+		  struct remote **ret);
+/* How the link's thread starts a further session, which must lead a process group. */
+struct remote_login {
+	int (*spawn)(const struct cli *cli, char *host, struct remote_pipes *ret);
+	const struct cli *cli;
+	uint32_t session_max; /* with the first; at most WIRE_SESSIONS_MAX */
+};
+/* Measure the delay, and start as many sessions in the background as it calls for. */
+void remote_sessions_add(struct remote *r, struct remote_login login);
 /* End the child, which releases its handles. No call may be under way. r may be NULL. */
 void remote_close(struct remote *r);
 /* Return why the link is broken, or NULL. All calls then fail with ETIMEDOUT. r may be NULL. */
@@ -46,6 +56,7 @@ struct remote_call {
 	struct codec_wr args;
 	const void *data; /* follows the arguments */
 	size_t data_len;
+	size_t expected_bytes; /* of data in the reply; it only helps to choose a session */
 	struct codec_rd reply;
 
 	/* The rest belongs to link.c. */

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <spawn.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -13,7 +14,7 @@
 #define DEFAULT_PROGRAM "daos_remote"
 #define HOST_CHARS      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@:%"
 
-enum { HOST_SIZE = 256 };
+enum { HOST_SIZE = 256, TIMEOUT_DEFAULT_S = 120, TIMEOUT_MAX_S = 86400 };
 
 const char *
 remote_url(const char *text)
@@ -49,11 +50,14 @@ setting(const struct cli *cli, const char *opt, const char *variable, const char
 
 /* Sockets, because a write to a pipe whose reader is gone would raise SIGPIPE. */
 static int
-shell_spawn(char *const argv[], struct remote_pipes *ret)
+shell_spawn(char *const argv[], short flags, struct remote_pipes *ret)
 {
 	int ends[3][2], nr = 0, rc = 0;
 	posix_spawn_file_actions_t actions;
+	posix_spawnattr_t attr;
 
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setflags(&attr, flags);
 	posix_spawn_file_actions_init(&actions);
 	for (; rc == 0 && nr < 3; nr++) {
 		if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends[nr]) != 0) {
@@ -63,8 +67,9 @@ shell_spawn(char *const argv[], struct remote_pipes *ret)
 		rc = posix_spawn_file_actions_adddup2(&actions, ends[nr][1], nr);
 	}
 	if (rc == 0)
-		rc = posix_spawn(&ret->pid, "/bin/sh", &actions, NULL, argv, environ);
+		rc = posix_spawn(&ret->pid, "/bin/sh", &actions, &attr, argv, environ);
 	posix_spawn_file_actions_destroy(&actions);
+	posix_spawnattr_destroy(&attr);
 	for (int i = 0; i < nr; i++) {
 		close(ends[i][1]);
 		if (rc != 0)
@@ -75,27 +80,83 @@ shell_spawn(char *const argv[], struct remote_pipes *ret)
 	return rc;
 }
 
+/* Return the length of the command's first word if that runs ssh, and otherwise 0. */
 static int
-child_spawn(const struct cli *cli, char *host, struct remote_pipes *ret)
+ssh_word_len(const char *rsh)
+{
+	const size_t begin = strspn(rsh, " \t"), end = begin + strcspn(rsh + begin, " \t");
+	const size_t name = end - MIN(end - begin, strlen("ssh"));
+
+	return strncmp(rsh + name, "ssh", strlen("ssh")) == 0 &&
+		       (name == begin || rsh[name - 1] == '/')
+		   ? (int)end
+		   : 0;
+}
+
+/* A further session must not ask the user anything, so it gets no terminal and no askpass program.
+ * Without BatchMode, ssh would then try empty passwords. */
+static int
+child_spawn(const struct cli *cli, char *host, bool is_further, struct remote_pipes *ret)
 {
 	const char *rsh = setting(cli, "rsh", "DAOS_RSH", DEFAULT_RSH);
+	const int ssh_len = is_further ? ssh_word_len(rsh) : 0;
 	char *program =
 	    (char *)setting(cli, "remote-program", "DAOS_REMOTE_PROGRAM", DEFAULT_PROGRAM);
 	char *script;
 	int rc;
 
 	if (strcmp(host, LOCAL_HOST) == 0)
-		return shell_spawn((char *[]){"sh", "-c", program, NULL}, ret);
-	if (asprintf(&script, "exec %s \"$@\"", rsh) < 0)
+		return shell_spawn((char *[]){"sh", "-c", program, NULL}, 0, ret);
+	if (asprintf(&script, "%sexec %.*s%s%s \"$@\"",
+		     is_further ? "export SSH_ASKPASS_REQUIRE=never SSH_ASKPASS=false; " : "",
+		     ssh_len, rsh, ssh_len > 0 ? " -o BatchMode=yes" : "", rsh + ssh_len) < 0)
 		return ENOMEM;
-	rc = shell_spawn((char *[]){"sh", "-c", script, "sh", host, program, NULL}, ret);
+	rc = shell_spawn((char *[]){"sh", "-c", script, "sh", host, program, NULL},
+			 is_further ? POSIX_SPAWN_SETSID : 0, ret);
 	free(script);
 	return rc;
+}
+
+static int
+further_spawn(const struct cli *cli, char *host, struct remote_pipes *ret)
+{
+	return child_spawn(cli, host, true, ret);
+}
+
+/* *value stays as it is if the variable is empty. */
+static int
+variable_take(struct cli *cli, const char *name, uint32_t max, uint32_t *value)
+{
+	const char *text = getenv(name);
+	unsigned long number;
+	char *end;
+
+	if (text == NULL || text[0] == '\0')
+		return 0;
+	number = strtoul(text, &end, 10);
+	if (*end != '\0' || number < 1 || number > max)
+		return cli_fail(cli, -DER_INVAL, "%s: \"%s\" is not a number from 1 to %u", name,
+				text, max);
+	*value = (uint32_t)number;
+	return 0;
+}
+
+/* The parts of a command share the sessions. Their logins could otherwise crowd out another part's
+ * first one, which has no fall-back. */
+static uint32_t
+sessions_default(const struct cli *cli)
+{
+	const char *part = cli_value(cli, "part"), *slash = part != NULL ? strchr(part, '/') : NULL;
+	const unsigned long part_nr = slash != NULL ? strtoul(slash + 1, NULL, 10) : 1;
+
+	return part_nr < 1 || part_nr > WIRE_SESSIONS_MAX ? 1 : WIRE_SESSIONS_MAX / part_nr;
 }
 
 int
 remote_open(struct cli *cli, const char *address, struct remote **ret)
 {
+	struct remote_login login = {further_spawn, cli, sessions_default(cli)};
+	uint32_t timeout_s = TIMEOUT_DEFAULT_S;
 	struct remote_pipes pipes = {0};
 	struct remote *r = NULL;
 	char host[HOST_SIZE];
@@ -106,9 +167,17 @@ remote_open(struct cli *cli, const char *address, struct remote **ret)
 				"\"%s\" does not begin with [USER@]HOST:, or with " LOCAL_HOST
 				": for a child on this node",
 				address);
-	rc = child_spawn(cli, host, &pipes);
+	rc = variable_take(cli, "DAOS_REMOTE_TIMEOUT", TIMEOUT_MAX_S, &timeout_s);
 	if (rc == 0)
-		rc = remote_attach(host, pipes, &r);
+		rc = variable_take(cli, "DAOS_REMOTE_SESSIONS", WIRE_SESSIONS_MAX,
+				   &login.session_max);
+	if (rc != 0)
+		return rc;
+	rc = child_spawn(cli, host, false, &pipes);
+	if (rc == 0)
+		rc = remote_attach(host, pipes, timeout_s, &r);
+	if (rc == 0 && strcmp(host, LOCAL_HOST) != 0)
+		remote_sessions_add(r, login);
 	if (rc == 0) {
 		*ret = r;
 		return 0;

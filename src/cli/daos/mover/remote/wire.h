@@ -21,12 +21,14 @@ enum {
 	WIRE_GROUPS_MAX = 1024,
 	WIRE_PROPS_MAX = 64,
 	WIRE_SNAPSHOTS_MAX = 50000,
+	WIRE_SESSIONS_MAX = 12,
 };
 
 /* Arguments -> results. Handles and numbers have 64 bits, and flags, modes and counts 32. */
 enum wire_op {
-	WIRE_HELLO = 1, /* version -> struct wire_hello */
-	WIRE_RELEASE,   /* handle of any kind */
+	WIRE_HELLO =
+	    1,        /* version, perhaps the seconds of silence that end it -> struct wire_hello */
+	WIRE_RELEASE, /* handle of any kind */
 
 	/* These fail with -DER_*. */
 	WIRE_POOL_OPEN,        /* name, DAOS_PC_* -> pool */
@@ -64,6 +66,12 @@ enum wire_op {
 	WIRE_CLAIM, /* container, family, part, parts -> name, or "" where locks are unknown */
 	WIRE_CLAIM_RELEASE, /* container, name */
 
+	/* These are new in release 8, and fail with errno values. */
+	WIRE_PING,
+	WIRE_INVITE,      /* -> an invitation of 16 bytes, with which further sessions join */
+	WIRE_JOIN,        /* invitation; it is the only request to the process of such a session */
+	WIRE_READ_SPARSE, /* node, offset, length -> {number of zeros, blob of data} */
+
 	WIRE_OP_MOVE = 64, /* up to 127: ../move */
 };
 
@@ -80,7 +88,8 @@ enum wire_cap {
 	WIRE_CAP_OURS = 1, /* they are this project's, and libdfs can check permissions */
 	WIRE_CAP_HARD_LINKS = 2,
 	WIRE_CAP_SPECIAL = 4, /* FIFOs, sockets and devices */
-	WIRE_CAP_HOLES = 8,   /* it can find and make them */
+	WIRE_CAP_HOLES = 8,   /* it may find them */
+	WIRE_CAP_READ_SPARSE = 16,
 };
 
 /* code: the operation of a request, or the status of a reply. */

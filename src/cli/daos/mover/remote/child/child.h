@@ -6,6 +6,7 @@
 #define CLI_MOVER_REMOTE_CHILD_H
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -13,6 +14,15 @@
 #include <daos_fs.h>
 
 #include "cli/daos/mover/remote/wire.h"
+
+/* A pointer to a zeroed structure with spare room behind it. The libraries of a later DAOS may have
+ * longer structures, which they would read or write beyond ours. */
+#define WITH_ROOM(type)                                                                            \
+	(&(union {                                                                                 \
+		  uint8_t room[sizeof(type) + 4096];                                               \
+		  type value;                                                                      \
+	  }){{0}}                                                                                  \
+	      .value)
 
 struct dfs_new;
 
@@ -38,6 +48,15 @@ enum handle_kind {
 	HANDLE_VALUE = 16,
 };
 
+/* The chunks of a file that hold data, for libraries without dfs_seek(). */
+struct chunks {
+	pthread_mutex_t lock; /* guards the listing; nothing changes afterwards */
+	bool is_tried, is_valid;
+	daos_size_t chunk_bytes;
+	uint64_t *keys; /* ascending */
+	size_t nr;
+};
+
 /* Something that the mover has opened. It keeps its parent open. */
 struct handle {
 	enum handle_kind kind;
@@ -45,8 +64,10 @@ struct handle {
 	int (*release)(struct handle *h); /* after its last use; returns a status */
 	daos_handle_t poh, coh;           /* poh, coh, dfs and access are those of the parent */
 	dfs_t *dfs;
-	int access; /* O_RDONLY or O_RDWR */
+	int access;         /* O_RDONLY or O_RDWR */
+	daos_epoch_t epoch; /* of a mount's snapshot; 0: none */
 	dfs_obj_t *obj;
+	struct chunks chunks;
 	d_iov_t value;
 	daos_anchor_t anchor; /* of the listing of a node, for one request at a time */
 	atomic_bool listing;
@@ -74,6 +95,34 @@ struct child_op {
 
 /* Tables end with {0}. */
 extern const struct child_op container_ops[], file_ops[], move_ops[];
+
+/* --- holes.c --- */
+
+/* Advance *off to the next chunk with data. ENOTSUP: the holes of this file are not known. */
+int chunks_next_data(struct handle *file, daos_off_t *off);
+
+/* --- invitation.c. Results are 0 or an errno value. --- */
+
+typedef void guest_fn(struct child *child, FILE *in, int out_fd);
+
+/* The socket through which further sessions reach the first child. Zero-initialise. */
+struct invitation {
+	uuid_t id;
+	bool is_open;
+	int fd;
+	pthread_t thread;
+	uint32_t guest_nr;
+	struct child *child;
+	guest_fn *serve;
+};
+/* Call serve in a thread of its own for each session that joins. */
+int invitation_open(struct invitation *inv, struct child *child, guest_fn *serve);
+/* Admit no more sessions, and wait until all have ended. */
+void invitation_close(struct invitation *inv);
+/* Pass a session's input and output to the child that has this invitation. */
+int invitation_follow(const uuid_t id, int in_fd, int out_fd, int *ret_fd);
+/* Wait until that child has ended the session. */
+void invitation_leave(int fd);
 
 /* --- serve.c --- */
 

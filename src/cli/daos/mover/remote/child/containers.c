@@ -40,7 +40,7 @@ op_cont_open(struct request *q)
 {
 	struct handle cont = {
 	    .kind = HANDLE_CONT, .parent = request_handle(q, HANDLE_POOL), .release = cont_release};
-	daos_cont_info_t info = {0};
+	daos_cont_info_t *info = WITH_ROOM(daos_cont_info_t);
 	char name[LABEL_SIZE];
 	uint32_t flags;
 	int rc;
@@ -49,10 +49,10 @@ op_cont_open(struct request *q)
 	flags = codec_rd_u32(&q->args);
 	rc = request_end(q);
 	if (rc == 0)
-		rc = daos_cont_open(cont.parent->poh, name, flags, &cont.coh, &info, NULL);
+		rc = daos_cont_open(cont.parent->poh, name, flags, &cont.coh, info, NULL);
 	if (rc == 0)
 		rc = handle_reply(q, &cont);
-	codec_wr_uuid(&q->reply, info.ci_uuid);
+	codec_wr_uuid(&q->reply, info->ci_uuid);
 	return rc;
 }
 
@@ -63,14 +63,14 @@ op_cont_create(struct request *q)
 	struct daos_prop_entry entries[WIRE_PROPS_MAX] = {0};
 	daos_prop_t props = {.dpp_entries = entries};
 	char label[LABEL_SIZE];
-	dfs_attr_t attr = {0};
+	dfs_attr_t *attr = WITH_ROOM(dfs_attr_t);
 	uuid_t uuid = {0};
 	int rc;
 
 	codec_rd_str(&q->args, label, sizeof(label));
-	attr.da_dir_oclass_id = codec_rd_u32(&q->args);
-	attr.da_file_oclass_id = codec_rd_u32(&q->args);
-	attr.da_chunk_size = codec_rd_u64(&q->args);
+	attr->da_dir_oclass_id = codec_rd_u32(&q->args);
+	attr->da_file_oclass_id = codec_rd_u32(&q->args);
+	attr->da_chunk_size = codec_rd_u64(&q->args);
 	for (uint32_t i = 0; i < WIRE_PROPS_MAX && codec_rd_left(&q->args) > 0;
 	     props.dpp_nr = ++i) {
 		entries[i].dpe_type = codec_rd_u32(&q->args);
@@ -78,12 +78,12 @@ op_cont_create(struct request *q)
 		if (!wire_prop_is_number(entries[i].dpe_type))
 			codec_rd_fail(&q->args);
 	}
-	attr.da_props = props.dpp_nr > 0 ? &props : NULL;
+	attr->da_props = props.dpp_nr > 0 ? &props : NULL;
 	rc = request_end(q);
 	if (rc == 0 && label[0] == '\0')
-		rc = dfs_cont_create(pool->poh, &uuid, &attr, NULL, NULL);
+		rc = dfs_cont_create(pool->poh, &uuid, attr, NULL, NULL);
 	else if (rc == 0)
-		rc = dfs_cont_create_with_label(pool->poh, label, &attr, &uuid, NULL, NULL);
+		rc = dfs_cont_create_with_label(pool->poh, label, attr, &uuid, NULL, NULL);
 	codec_wr_uuid(&q->reply, uuid);
 	return rc;
 }
@@ -233,6 +233,7 @@ op_mount(struct request *q)
 
 	if (rc != 0)
 		return rc;
+	mount.epoch = epoch;
 	mount.access = writes ? O_RDWR : O_RDONLY;
 	rc = mount_as(mount.parent, mount.access, epoch, &mount.dfs);
 	if (rc == EPERM)

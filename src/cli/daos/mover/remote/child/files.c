@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <linux/limits.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "cli/daos/mover/remote/child/child.h"
@@ -12,6 +13,7 @@
 enum {
 	SET_ATTR_BITS = DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME |
 			DFS_SET_ATTR_SIZE | DFS_SET_ATTR_UID | DFS_SET_ATTR_GID,
+	ZERO_BLOCK_BYTES = 4096,
 };
 
 /* A node, and a name in it. */
@@ -46,6 +48,7 @@ lookup(const struct place *p, int flags, dfs_obj_t **ret, struct stat *ret_st)
 static int
 node_release(struct handle *h)
 {
+	free(h->chunks.keys);
 	return dfs_release(h->obj);
 }
 
@@ -65,14 +68,15 @@ node_reply(struct request *q, struct handle *from, dfs_obj_t *obj, mode_t type)
 				   .parent = from->kind == HANDLE_MOUNT ? from : from->parent,
 				   .release = node_release,
 				   .obj = obj,
+				   .chunks.lock = PTHREAD_MUTEX_INITIALIZER,
 			       });
 }
 
 /* --- data --- */
 
-/* Add at most len bytes of the file to the reply. */
+/* Append at most len bytes of the file. */
 static int
-data_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj, uint64_t off, size_t len)
+data_append(struct codec_wr *wr, dfs_t *dfs, dfs_obj_t *obj, uint64_t off, size_t len)
 {
 	d_iov_t iov = {.iov_buf_len = len, .iov_len = len};
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
@@ -81,12 +85,12 @@ data_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj, uint64_t off, size_t l
 
 	if (len == 0)
 		return 0;
-	iov.iov_buf = codec_wr_ref(&q->reply, len);
+	iov.iov_buf = codec_wr_ref(wr, len);
 	if (iov.iov_buf == NULL)
 		return ENOMEM;
 	rc = dfs_read(dfs, obj, &sgl, off, &got, NULL);
 	if (rc == 0)
-		q->reply.len -= len - got;
+		wr->len -= len - got;
 	return rc;
 }
 
@@ -108,7 +112,43 @@ op_read(struct request *q)
 	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
 	const int rc = request_end(q);
 
-	return rc != 0 ? rc : data_reply(q, h->dfs, h->obj, off, len);
+	return rc != 0 ? rc : data_append(&q->reply, h->dfs, h->obj, off, len);
+}
+
+/* Return the end of the blocks from `at` on that are all zeros, or that are all not. */
+static size_t
+blocks_end(const struct codec_wr *data, size_t at, bool are_zero)
+{
+	static const uint8_t zeros[ZERO_BLOCK_BYTES];
+
+	while (at < data->len && (memcmp(data->base + at, zeros,
+					 MIN(sizeof(zeros), data->len - at)) == 0) == are_zero)
+		at += sizeof(zeros);
+	return MIN(at, data->len);
+}
+
+static int
+op_read_sparse(struct request *q)
+{
+	const struct handle *h = request_handle(q, HANDLE_NODE);
+	const uint64_t off = codec_rd_u64(&q->args);
+	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
+	int rc = request_end(q);
+	struct codec_wr data;
+
+	codec_wr_init(&data, WIRE_BODY_MAX);
+	if (rc == 0)
+		rc = data_append(&data, h->dfs, h->obj, off, len);
+	for (size_t at = 0; rc == 0 && at < data.len;) {
+		const size_t begin = blocks_end(&data, at, true),
+			     end = blocks_end(&data, begin, false);
+
+		codec_wr_varint(&q->reply, begin - at);
+		codec_wr_blob(&q->reply, data.base + begin, end - begin);
+		at = end;
+	}
+	codec_wr_fini(&data);
+	return rc;
 }
 
 static int
@@ -144,13 +184,13 @@ op_zero(struct request *q)
 static int
 op_next_data(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
+	struct handle *h = request_handle(q, HANDLE_NODE);
 	daos_off_t off = codec_rd_u64(&q->args);
 	int rc = request_end(q);
 
 	if (rc == 0)
 		rc = q->extras->seek == NULL
-			 ? ENOTSUP
+			 ? chunks_next_data(h, &off)
 			 : q->extras->seek(h->dfs, h->obj, off, SEEK_DATA, &off);
 	codec_wr_u64(&q->reply, off);
 	return rc;
@@ -192,7 +232,7 @@ head_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj)
 	codec_wr_bool(&q->reply, dfs_listxattr(dfs, obj, NULL, &names_len) != 0 || names_len > 0);
 	codec_wr_u32(&q->reply, 0);
 	len = q->reply.len;
-	if (data_reply(q, dfs, obj, 0, WIRE_HEAD_BYTES) != 0)
+	if (data_append(&q->reply, dfs, obj, 0, WIRE_HEAD_BYTES) != 0)
 		q->reply.len = len;
 	codec_wr_patch_u32(&q->reply, len - sizeof(uint32_t), (uint32_t)(q->reply.len - len));
 }
@@ -455,14 +495,14 @@ static int
 op_layout(struct request *q)
 {
 	const struct handle *h = request_handle(q, HANDLE_NODE);
-	dfs_obj_info_t info = {0};
+	dfs_obj_info_t *info = WITH_ROOM(dfs_obj_info_t);
 	int rc = request_end(q);
 
 	if (rc == 0)
-		rc = dfs_obj_get_info(h->dfs, h->obj, &info);
-	codec_wr_u32(&q->reply, info.doi_oclass_id);
-	codec_wr_u32(&q->reply, info.doi_file_oclass_id);
-	codec_wr_u64(&q->reply, info.doi_chunk_size);
+		rc = dfs_obj_get_info(h->dfs, h->obj, info);
+	codec_wr_u32(&q->reply, info->doi_oclass_id);
+	codec_wr_u32(&q->reply, info->doi_file_oclass_id);
+	codec_wr_u64(&q->reply, info->doi_chunk_size);
 	return rc;
 }
 
@@ -538,6 +578,7 @@ const struct child_op file_ops[] = {
     {WIRE_RENAME, op_rename},
     {WIRE_REMOVE, op_remove},
     {WIRE_READ, op_read},
+    {WIRE_READ_SPARSE, op_read_sparse},
     {WIRE_WRITE, op_write},
     {WIRE_ZERO, op_zero},
     {WIRE_NEXT_DATA, op_next_data},

@@ -62,6 +62,7 @@ main(int argc, char **argv)
 	/* After Ctrl-C the mover may still have to remove its snapshots. */
 	signal(SIGINT, SIG_IGN);
 	signal(SIGPIPE, SIG_IGN);
+	signal(SIGALRM, SIG_DFL);
 	umask(0);
 	setenv("DAOS_OP_TIMEOUT", "60", 0);
 	rc = daos_init();

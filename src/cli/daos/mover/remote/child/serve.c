@@ -1,8 +1,8 @@
 /*
  * The child's threads and handles.
  *
- * The threads take turns at the input: each reads one request, executes it and writes the reply.
- * No queue exists, so the child holds at most one request and one reply for each thread.
+ * The threads of a session take turns at its input: each reads one request, executes it and writes
+ * the reply. No queue exists, so the child holds at most one request and one reply for each thread.
  */
 #include <pthread.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 
 #include "cli/daos/mover/remote/child/child.h"
 
-enum { THREADS_MAX = 16, HANDLES_MAX = 1 << 20, SLOTS_MIN = 64 };
+enum { THREADS_MAX = 16, GUEST_THREADS_MAX = 3, HANDLES_MAX = 1 << 20, SLOTS_MIN = 64 };
 
 /* A handle's number is the slot's index, with its generation in the upper half. */
 struct slot {
@@ -19,18 +19,29 @@ struct slot {
 	uint32_t generation, next_free;
 };
 
-struct child {
-	const struct extras *extras;
+/* The input and output of one session. */
+struct stream {
+	struct child *child;
 	int out_fd;
 	pthread_mutex_t out_lock;
 	atomic_bool ended;
 	atomic_uint idle_nr;
+	uint32_t thread_max;
 
 	pthread_mutex_t in_lock; /* guards these */
 	FILE *in;
 	bool malformed;
 	pthread_t threads[THREADS_MAX - 1];
 	uint32_t thread_nr;
+};
+
+struct child {
+	const struct extras *extras;
+	struct stream first;   /* its end is that of the child */
+	atomic_uint timeout_s; /* of the mover's silence; 0: none */
+	atomic_bool invites;
+	struct invitation invitation;
+	atomic_int host_fd; /* a socket to the child that this process has joined, or -1 */
 
 	pthread_mutex_t slot_lock; /* guards the rest */
 	struct slot *slots;
@@ -173,8 +184,8 @@ op_hello(struct request *q)
 	    .version = WIRE_VERSION,
 	    .caps = (x->check_permissions != NULL ? WIRE_CAP_OURS : 0) |
 		    (x->link != NULL ? WIRE_CAP_HARD_LINKS : 0) |
-		    (x->create_as != NULL ? WIRE_CAP_SPECIAL : 0) |
-		    (x->seek != NULL && x->zero != NULL ? WIRE_CAP_HOLES : 0),
+		    (x->create_as != NULL ? WIRE_CAP_SPECIAL : 0) | WIRE_CAP_HOLES |
+		    WIRE_CAP_READ_SPARSE,
 	    .uid = geteuid(),
 	    .gid = getegid(),
 	};
@@ -183,6 +194,9 @@ op_hello(struct request *q)
 	/* A later version may add arguments. */
 	if (codec_rd_u32(&q->args) < WIRE_VERSION)
 		return EPROTONOSUPPORT;
+	if (codec_rd_left(&q->args) > 0)
+		q->child->timeout_s = codec_rd_u32(&q->args);
+	alarm(q->child->timeout_s);
 	hello.group_nr = group_nr > 0 ? (uint32_t)group_nr : 0;
 	wire_wr_hello(&q->reply, &hello);
 	return 0;
@@ -197,7 +211,49 @@ op_release(struct request *q)
 	return h != NULL ? handle_put(h) : EPROTO;
 }
 
-static const struct child_op link_ops[] = {{WIRE_HELLO, op_hello}, {WIRE_RELEASE, op_release}, {0}};
+static int
+op_ping(struct request *q)
+{
+	return request_end(q);
+}
+
+static void guest_serve(struct child *c, FILE *in, int out_fd);
+
+static int
+op_invite(struct request *q)
+{
+	struct child *c = q->child;
+	int rc = request_end(q);
+
+	if (rc == 0)
+		rc = atomic_exchange(&c->invites, true)
+			 ? EALREADY
+			 : invitation_open(&c->invitation, c, guest_serve);
+	codec_wr_uuid(&q->reply, c->invitation.id);
+	return rc;
+}
+
+/* From now on the other child reads this input, and this process only waits for its end. */
+static int
+op_join(struct request *q)
+{
+	struct child *c = q->child;
+	int rc, fd = -1;
+	uuid_t id;
+
+	codec_rd_uuid(&q->args, id);
+	rc = request_end(q);
+	if (rc == 0)
+		rc = invitation_follow(id, fileno(c->first.in), c->first.out_fd, &fd);
+	c->host_fd = fd;
+	c->first.ended = true;
+	return rc;
+}
+
+static const struct child_op link_ops[] = {
+    {WIRE_HELLO, op_hello},   {WIRE_RELEASE, op_release}, {WIRE_PING, op_ping},
+    {WIRE_INVITE, op_invite}, {WIRE_JOIN, op_join},       {0},
+};
 static const struct child_op *const op_tables[] = {link_ops, container_ops, file_ops, move_ops};
 
 /* The handles are put before the reply, so that a release which follows it is their last use. */
@@ -237,33 +293,38 @@ all_write(int fd, struct iovec *iov, int nr)
 
 /* Once a reply cannot be written the mover is gone, and what it has still sent is not executed. */
 static void
-reply_write(struct child *c, uint32_t id, int status, const struct codec_wr *reply)
+reply_write(struct stream *s, uint32_t id, int status, const struct codec_wr *reply)
 {
 	const size_t len = status == 0 ? reply->len : 0;
 	uint8_t header[WIRE_HEADER_BYTES];
 
 	wire_header_encode((struct wire_header){(uint32_t)len, id, status}, header);
-	pthread_mutex_lock(&c->out_lock);
-	if (!all_write(c->out_fd, (struct iovec[]){{header, sizeof(header)}, {reply->base, len}},
+	pthread_mutex_lock(&s->out_lock);
+	if (!all_write(s->out_fd, (struct iovec[]){{header, sizeof(header)}, {reply->base, len}},
 		       2))
-		c->ended = true;
-	pthread_mutex_unlock(&c->out_lock);
+		s->ended = true;
+	pthread_mutex_unlock(&s->out_lock);
 }
 
 /* Returns the body, or NULL at the end. */
 static void *
-request_read_locked(struct child *c, struct wire_header *ret)
+request_read_locked(struct stream *s, struct wire_header *ret)
 {
 	uint8_t header[WIRE_HEADER_BYTES];
 	void *body = NULL;
 
-	if (!c->ended && fread(header, sizeof(header), 1, c->in) == 1) {
-		c->malformed = !wire_header_decode(header, ret);
-		body = c->malformed ? NULL : malloc(ret->body_bytes + 1);
+	if (!s->ended && fread(header, sizeof(header), 1, s->in) == 1) {
+		s->malformed = !wire_header_decode(header, ret);
+		body = s->malformed ? NULL : malloc(ret->body_bytes + 1);
 	}
-	if (body != NULL && fread(body, 1, ret->body_bytes, c->in) == ret->body_bytes)
+	if (body != NULL && fread(body, 1, ret->body_bytes, s->in) == ret->body_bytes &&
+	    !s->child->first.ended) {
+		/* The signal ends a child whose mover is gone, even if all its threads are blocked.
+		 */
+		alarm(s->child->timeout_s);
 		return body;
-	c->ended = true;
+	}
+	s->ended = true;
 	free(body);
 	return NULL;
 }
@@ -271,31 +332,50 @@ request_read_locked(struct child *c, struct wire_header *ret)
 static void *
 thread_run(void *arg)
 {
-	struct child *c = arg;
+	struct stream *s = arg;
 
 	for (;;) {
-		struct request q = {.extras = c->extras, .child = c};
+		struct request q = {.extras = s->child->extras, .child = s->child};
 		struct wire_header h = {0};
 		void *body;
 
-		c->idle_nr++;
-		pthread_mutex_lock(&c->in_lock);
-		body = request_read_locked(c, &h);
-		if (--c->idle_nr == 0 && body != NULL && c->thread_nr < THREADS_MAX - 1 &&
-		    pthread_create(&c->threads[c->thread_nr], NULL, thread_run, c) == 0)
-			c->thread_nr++;
-		pthread_mutex_unlock(&c->in_lock);
+		s->idle_nr++;
+		pthread_mutex_lock(&s->in_lock);
+		body = request_read_locked(s, &h);
+		if (--s->idle_nr == 0 && body != NULL && h.code != WIRE_JOIN &&
+		    s->thread_nr + 1 < s->thread_max &&
+		    pthread_create(&s->threads[s->thread_nr], NULL, thread_run, s) == 0)
+			s->thread_nr++;
+		pthread_mutex_unlock(&s->in_lock);
 		if (body == NULL)
 			return NULL;
 		codec_rd_init(&q.args, body, h.body_bytes);
 		codec_wr_init(&q.reply, WIRE_BODY_MAX);
-		reply_write(c, h.id, request_run(&q, (uint32_t)h.code), &q.reply);
+		reply_write(s, h.id, request_run(&q, (uint32_t)h.code), &q.reply);
 		codec_wr_fini(&q.reply);
 		free(body);
 		/* What libdfs has left for later stands still while this thread waits for input. */
-		if (c->extras->later_wait != NULL)
-			c->extras->later_wait(0);
+		if (s->child->extras->later_wait != NULL)
+			s->child->extras->later_wait(0);
 	}
+}
+
+static void
+stream_serve(struct stream *s)
+{
+	pthread_mutex_init(&s->out_lock, NULL);
+	pthread_mutex_init(&s->in_lock, NULL);
+	thread_run(s);
+	for (uint32_t i = 0; i < s->thread_nr; i++)
+		pthread_join(s->threads[i], NULL);
+}
+
+/* The window of ssh admits only two large requests at a time, so a few threads are enough. */
+static void
+guest_serve(struct child *c, FILE *in, int out_fd)
+{
+	stream_serve(&(struct stream){
+	    .child = c, .in = in, .out_fd = out_fd, .thread_max = GUEST_THREADS_MAX});
 }
 
 bool
@@ -303,19 +383,20 @@ child_serve(FILE *in, int out_fd, const struct extras *extras)
 {
 	struct child c = {
 	    .extras = extras,
-	    .in = in,
-	    .out_fd = out_fd,
-	    .out_lock = PTHREAD_MUTEX_INITIALIZER,
-	    .in_lock = PTHREAD_MUTEX_INITIALIZER,
+	    .first = {.child = &c, .in = in, .out_fd = out_fd, .thread_max = THREADS_MAX},
+	    .host_fd = -1,
 	    .slot_lock = PTHREAD_MUTEX_INITIALIZER,
 	};
 
-	c.ended = !all_write(out_fd, &(struct iovec){(void *)WIRE_MAGIC, WIRE_MAGIC_BYTES}, 1);
-	thread_run(&c);
-	for (uint32_t i = 0; i < c.thread_nr; i++)
-		pthread_join(c.threads[i], NULL);
+	c.first.ended =
+	    !all_write(out_fd, &(struct iovec){(void *)WIRE_MAGIC, WIRE_MAGIC_BYTES}, 1);
+	stream_serve(&c.first);
+	invitation_close(&c.invitation);
+	if (c.host_fd >= 0)
+		invitation_leave(c.host_fd);
 	for (uint32_t i = 0; i < c.slot_nr; i++)
 		handle_put(c.slots[i].handle);
 	free(c.slots);
-	return !c.malformed;
+	alarm(0);
+	return !c.first.malformed;
 }
