@@ -4,6 +4,7 @@
 
 default_tests move_whole_pool
 full_tests move_into_tight_pool move_names_other_objects move_unlisted_akeys move_unreadable_source move_refused_link_target move_keeps_etags
+full_tests move_from_later_daos
 full_tests move_refusals move_interrupted move_in_parts move_by_user move_between_pools clone_into_small_pool
 
 setup() {
@@ -38,6 +39,31 @@ uuid_of() { "$@" | jq -er .response.container_uuid; }
 unfinished() { echo "unfinished-move.$(uuid_of old daos -j container query "$pool" "$1")"; }
 snapshot_nr() { "$@" | jq '.response | length'; }
 property() { "${@:2}" | jq -e --arg name "$1" '.response[] | select(.name == $name).value'; }
+
+move_from_later_daos() { # its structures are longer than ours
+	old_system later
+	old daos container create --type=POSIX later files
+	old daos filesystem copy --src "$small_tree/." --dst daos://later/files
+	cc -shared -fPIC -I"$prefix/include" -o later.so -x c - <<-'END'
+		#define _GNU_SOURCE
+		#include <dlfcn.h>
+		#include <string.h>
+		#include <daos.h>
+		#include <daos_fs.h>
+		int dfs_query(dfs_t *dfs, dfs_attr_t *attr) {
+			memset(attr + 1, 0xff, 512);
+			return ((typeof(dfs_query) *)dlsym(RTLD_NEXT, "dfs_query"))(dfs, attr);
+		}
+		int dfs_obj_get_info(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_info_t *info) {
+			memset(info + 1, 0xff, 512);
+			return ((typeof(dfs_obj_get_info) *)dlsym(RTLD_NEXT, "dfs_obj_get_info"))(dfs, obj, info);
+		}
+	END
+	local remote=(--remote-program "env DAOS_AGENT_DRPC_DIR=$work/old/run/agent LD_PRELOAD=$work/later.so daos_remote")
+	move --final
+	daos filesystem copy --src daos://later/files --dst later.back
+	diff -r "$small_tree" later.back
+}
 
 move_whole_pool() {
 	local at=$work/at-old

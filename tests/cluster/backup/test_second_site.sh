@@ -328,10 +328,10 @@ far_holes() { # the child finds them without our extensions, also in a snapshot
 	truncate -s 1T holey/huge
 	for sent in 0 7 1048575; do echo data | dd of=holey/huge bs=1M seek=$sent conv=notrunc status=none; done
 	for sent in $(seq 40); do echo data | dd of=holey/scattered bs=1M seek="$sent" conv=notrunc status=none; done
-	daos container create-snap tank holey --snap then
+	daos container create-snap tank holey --snap before
 	truncate -s 0 holey/huge
 	echo 'void *dlsym(void *handle, const char *name) { return 0; }' | cc -shared -fPIC -o plain.so -x c -
-	timeout 100 daos filesystem copy --src "$far/holey@then" --dst daos://tank/holey/back --rsh "$relay --count $work/count" \
+	timeout 100 daos filesystem copy --src "$far/holey@before" --dst daos://tank/holey/back --rsh "$relay --count $work/count" \
 		--remote-program "LD_PRELOAD=$work/plain.so daos_remote"
 	read -r sent received <count
 	[ "$received" -lt $((1 << 20)) ]
@@ -342,7 +342,7 @@ far_holes() { # the child finds them without our extensions, also in a snapshot
 }
 
 far_sessions() {
-	local run=(backup wide "$far/wide_far" --rsh "$work/bin/ssh")
+	local further run=(backup wide "$far/wide_far" --rsh "$work/bin/ssh")
 	mounted tank wide
 	mkdir bin
 	cat >bin/ssh <<-END
@@ -352,13 +352,12 @@ far_sessions() {
 		exec $relay --delay-ms 40 --count $work/count.\$\$ \${CUT:-} "\$@"
 	END
 	chmod +x bin/ssh
-	for FURTHER in '' 'exit 255' 'exec sleep infinity' "set -- \$1 'unshare -n daos_remote'"; do
-		export FURTHER
+	for further in '' 'exit 255' 'exec sleep infinity' "set -- \$1 'unshare -n daos_remote'"; do
 		rm -f logins count.*
 		head -c 12M /dev/urandom >wide/file
-		"${run[@]}"
+		FURTHER=$further "${run[@]}"
 		cat logins count.*
-		if [ -z "$FURTHER" ]; then
+		if [ -z "$further" ]; then
 			[ "$(awk '$1 > 2 ^ 20' count.* | wc -l)" -ge 3 ]
 		else
 			[ "$(wc -l <logins)" = 2 ]
@@ -367,7 +366,7 @@ far_sessions() {
 	done
 	head -c 12M /dev/urandom >wide/file
 	FURTHER='CUT="--cut 500000"' refused 'lost the connection.*same command' "${run[@]}"
-	FURTHER='' eventually "${run[@]}"
+	eventually "${run[@]}"
 	rm logins
 	DAOS_REMOTE_SESSIONS=1 "${run[@]}" --check
 	[ "$(wc -l <logins)" = 1 ]
