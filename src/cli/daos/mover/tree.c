@@ -197,7 +197,7 @@ inner_walk_begin(struct tree *t, struct dir *dir)
 		dir->pair.src = again;
 		c->backup_take(c, &dir->pair);
 		if (again.fs->s3 != NULL)
-			s3_top_prepare(&dir->pair.src);
+			s3_top_prepare(c, &dir->pair);
 	}
 	dir->pair.is_new &= !dir->is_begun;
 	dir->records_ended = false;
