@@ -7,8 +7,9 @@
 #   ./quickstart.sh --mount DIR mount there (default: where it was last; at first /tmp/daos/tank/home)
 #   ./quickstart.sh --no-mount  mount nothing; the default where this machine allows no mount, as in plain Docker
 #   ./quickstart.sh --port N    management API on port N (default: 10001); each N has its own ports for engines
-#   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
-#   ./quickstart.sh --no-copy   without the first run's work through the mount and under libpil4dfs.so
+#   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: about 6 GiB, or half of what is free)
+#   ./quickstart.sh --no-copy   without the first run's copies, and without the engine that it then kills
+#   ./quickstart.sh --no-narrow refuse a class or rd_fac that is too wide for the pool, instead of narrowing it
 #   ./quickstart.sh --insecure  create the system without certificates; any user can then administer it
 #   ./quickstart.sh --encrypt   create the system with encrypted storage and fabric
 #   ./quickstart.sh --stop      unmount and stop; everything stored stays
@@ -19,9 +20,9 @@ set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd) caller=$PWD
 source_command=$here/src/cli/local/daos-local.sh # all but "start" works without a build
 
-dir=$here/local action=start options=() copy=(--copy "$here/src" --copy "$here/include")
+dir=$here/local action=start options=(--narrow) copy=(--copy "$here/src" --copy "$here/include")
 
-usage() { sed -n '2,17p' "$0" | sed 's/^# \{0,1\}//'; }
+usage() { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: quickstart: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -40,7 +41,7 @@ while [ $# -gt 0 ]; do
 	--ranks | --mount | --port | --size) options+=("$1" "${2:-}"); shift ;;
 	--dir) dir=${2:-}; shift ;;
 	--no-copy) copy=() ;;
-	--insecure | --encrypt | --no-mount) options+=("$1") ;;
+	--insecure | --encrypt | --no-mount | --narrow | --no-narrow) options+=("$1") ;;
 	--stop) [ $action = remove ] || action=stop ;;
 	--clean) action=remove ;;
 	-h | --help) usage; exit 0 ;;

@@ -37,7 +37,7 @@ class Cluster:
 
     def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
         self.bin, self.dir, self.server_nr = os.path.join(prefix, "bin"), directory, server_nr
-        self.env = dict(os.environ, DAOS_AGENT_DRPC_DIR=self.path("agent"))
+        self.env = dict(os.environ, DAOS_AGENT_DRPC_DIR=self.path("agent"), DAOS_DEFAULT_RD_FAC="0")
         self.procs: dict[str, subprocess.Popen[bytes]] = {}
         self.namespaces: list[str] = []
         self.number = next(self.numbers)

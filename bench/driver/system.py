@@ -34,6 +34,7 @@ class System:
         self.procs = []  # (name, Popen), in the order of their start
         self.mounts = {}  # directory -> Popen
         self.env = dict(os.environ, PATH=self.bin + ":" + os.environ["PATH"],
+                        DAOS_DEFAULT_RD_FAC="0",  # each row names the redundancy that it measures
                         DAOS_AGENT_DRPC_DIR=os.path.join(directory, "agent"))
         if not io_uring:
             self.env["DAOS_IO_URING"] = "0"

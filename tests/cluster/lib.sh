@@ -13,6 +13,8 @@ helpers=$shared/helpers                          # a copy of this directory
 tree=$shared/tree small_tree=$shared/small_tree # generated: 800 files with 6 MiB, and 40 files
 user1=user1 user2=user2 user3=user3 home1=$work/user1 home2=$work/user2 home3=$work/user3
 export PATH=$prefix/bin:$PATH DAOS_AGENT_DRPC_DIR=$work/sys/run/agent DAOS_CHECK_INVARIANTS=$work/violations
+export DAOS_DEFAULT_RD_FAC=0 # a test names the redundancy that it needs, or unsets this to get the default
+unset DAOS_CONTROL_CONFIG
 . "$(dirname "${BASH_SOURCE[0]}")/shape.sh"
 
 # --- how a file declares its tests ---
@@ -102,7 +104,8 @@ need_users() { [ -d "$home1" ] || skip "this machine does not allow a private mo
 run_as() { # run_as USER COMMAND...: in a clean environment
 	# shellcheck disable=SC2046
 	setpriv --reuid="$1" --regid="$1" --init-groups env -i $(shape) HOME="$work/$1" USER="$1" LOGNAME="$1" LANG=C.UTF-8 \
-		PATH="$prefix/bin:/usr/local/bin:/usr/bin:/bin" DAOS_AGENT_DRPC_DIR="$DAOS_AGENT_DRPC_DIR" DAOS_CHECK_INVARIANTS="$DAOS_CHECK_INVARIANTS" "${@:2}"
+		PATH="$prefix/bin:/usr/local/bin:/usr/bin:/bin" DAOS_AGENT_DRPC_DIR="$DAOS_AGENT_DRPC_DIR" DAOS_CHECK_INVARIANTS="$DAOS_CHECK_INVARIANTS" \
+		${DAOS_DEFAULT_RD_FAC:+"DAOS_DEFAULT_RD_FAC=$DAOS_DEFAULT_RD_FAC"} "${@:2}"
 }
 as_user() { run_as "$user1" "$@"; }
 as_other_user() { run_as "$user2" "$@"; }
@@ -118,7 +121,7 @@ qs() {
 	local where=(--mount "$mnt")
 	[ -z "${DAOS_TEST_NO_MOUNT:-}" ] || where=(--no-mount)
 	[[ ${DAOS_TEST_TRANSPORT:-} != libfabric || " $* " = *" --encrypt "* ]] || local -x DAOS_LOCAL_PROVIDER=ofi+net
-	"$root/quickstart.sh" --dir "$work/sys" "${where[@]}" --port "$port" "$@"
+	"$root/quickstart.sh" --dir "$work/sys" "${where[@]}" --port "$port" --no-narrow "$@"
 }
 start_system() {
 	DAOS_LOCAL_TARGETS=${DAOS_TEST_TARGETS:-1} qs --ranks 4 --size 4GiB --no-copy

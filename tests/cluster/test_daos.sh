@@ -24,28 +24,25 @@ daos_first_look() {
 	[ "$(daos container get-prop tank home | wc -L)" -le 100 ]
 }
 
-notices() { # notices COMMAND: how often it speaks of missing redundancy on a terminal
-	as_user script -qec "$1" /dev/null >said && awk '/NOTICE: .* no redundancy.*rd_fac:1/ { nr++ } END { print nr + 0 }' said
+notices() { # notices OPTION...: how often the creation of a container speaks of missing redundancy
+	daos container create --type=POSIX "$@" 2>said >/dev/null && awk '/NOTICE: .* no redundancy.*rd_fac:1/ { nr++ } END { print nr + 0 }' said
 }
 
 daos_redundancy_notice() {
-	local create="daos container create --type=POSIX" pool
-	need_users
-	for pool in bare second; do dmg pool create --size 256MiB --user "$user1@" $pool; done
-	dmg pool create --size 256MiB --user "$user1@" --properties rd_fac:1 safe
-	[ -z "$(as_user sh -c "$create bare" 2>&1 >/dev/null)" ]
-	[ "$(notices "$create -j bare")" = 0 ]
-	[ "$(notices "$create safe")" = 0 ]
-	[ "$(notices "$create --properties=rd_fac:1 bare")" = 0 ]
-	[ "$(notices "$create --properties=rd_fac:0 bare")" = 0 ]
-	[ "$(notices "$create --oclass=RP_2G1 bare")" = 0 ]
-	[ "$(notices "$create bare")" = 1 ]
-	[ "$(notices "$create bare")" = 0 ]
-	[ "$(notices "$create --file-oclass=RP_2G1 second")" = 1 ]
+	local pool
+	dmg pool create --size 256MiB bare
+	dmg pool create --size 256MiB --ranks 0 single
+	dmg pool create --size 256MiB --properties rd_fac:1 safe
+	[ "$(notices -j bare)" = 0 ]
+	[ "$(notices safe)" = 0 ]
+	[ "$(notices single)" = 0 ]
+	[ "$(notices --properties=rd_fac:1 bare)" = 0 ]
+	[ "$(notices --oclass=RP_2G1 bare)" = 0 ]
+	[ "$(notices --properties=rd_fac:0 safe)" = 1 ]
+	[ "$(notices bare)" = 1 ]
+	[ "$(notices --file-oclass=RP_2G1 bare)" = 1 ]
 	grep 'the directories of' said
-	[ "$(notices "export XDG_STATE_HOME=$home1/state; daos container create bare && $create bare")" = 1 ]
-	[ "$(notices "export HOME=$home2; $create bare && $create bare")" = 2 ] # which this user cannot write
-	for pool in bare second safe; do dmg pool destroy --recursive $pool; done
+	for pool in bare single safe; do dmg pool destroy --recursive $pool; done
 }
 
 daos_system() {

@@ -10,6 +10,7 @@ setup() { :; }
 tutorial() {
 	local status=0
 	need_users
+	unset DAOS_DEFAULT_RD_FAC
 	sed "s/daos-local start/& --port $port --size 1GiB/" "$root/docs/tutorial.md" |
 		as_user /usr/bin/python3 "$helpers/programs/transcript.py" || status=$?
 	if [ $status != 0 ]; then

@@ -2,9 +2,11 @@
 # quickstart.sh and daos-local: the first run, stopping and starting, and two systems on one machine.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+unset DAOS_DEFAULT_RD_FAC # these tests see what a user sees
+
 default_tests first_run stop_start socket_means_ready
 full_tests two_systems no_right_to_mount two_starts trial_is_ended moved_while_running other_namespaces unfit_places failed_start compiler_warns
-full_tests ordinary_user twenty_ranks
+full_tests closed_pipe ordinary_user twenty_ranks
 
 setup() { # first_run starts the system itself
 	[ "$1" != first_run ] || return 0
@@ -13,7 +15,14 @@ setup() { # first_run starts the system itself
 }
 
 first_run() { # a system from nothing, with several thousand files copied and compared
-	qs --ranks 4 --size 4GiB
+	qs --ranks 4 --size 4GiB | tee said
+	grep 'rd_fac 1, the default for 4 fault domains' said
+	grep 'ranks share one disk' said
+	grep 'killing the engine of rank' said
+	grep 'no write failed; the longest pause was' said
+	grep 'files of that program equal their source' said
+	whole tank
+	not ls "$mnt/killed-engine"
 	[ "$(dmg -j system query | grep -c '"state": "joined"')" -eq 4 ]
 	daos pool query tank | grep -q 'ntarget=4, disabled=0'
 	cp -a "$tree" "$mnt/tree" # for the tests that follow
@@ -59,7 +68,7 @@ ordinary_user() { # the installed command needs no root, and keeps its files in 
 	as_user daos-local start --ranks 2 --size 1GiB --port $((port + 1)) --mount "$home1/mnt" --copy "$small_tree"
 	as_user daos-local status | grep "mounted at $home1/mnt"
 	# shellcheck disable=SC2016
-	as_user bash -c 'eval "$(daos-local env)" && daos pool query tank' | grep 'ntarget=2,'
+	as_user bash -c 'eval "$(daos-local env)" && daos pool query tank && dmg pool query tank' | grep -c 'ntarget=2,' | grep -x 2
 	fails_with 'belongs to user' as_other_user daos-local stop --dir "$dir"
 	as_user daos-local stop
 	as_user daos-local status || status=$?
@@ -121,6 +130,17 @@ two_starts() { # of one system at once; then with a foreign interface, and of a 
 	DAOS_AGENT_DRPC_DIR=$work/twice/run/agent daos container query tank home
 }
 
+closed_pipe() { # the start goes on without its reader. A trial kills no engine of a system that has data
+	local own=(--dir "$work/piped" --no-mount --port $((port + 1)) --ranks 3 --size 1GiB)
+	trap 'daos-local remove --dir "$work/piped"' EXIT
+	daos-local start "${own[@]}" | head -n 1
+	daos-local status "${own[@]}"
+	daos-local stop "${own[@]}"
+	daos-local start "${own[@]}" | command grep -q ready
+	DAOS_AGENT_DRPC_DIR=$work/piped/run/agent daos container create tank other
+	omits killing daos-local start "${own[@]}" --copy "$small_tree"
+}
+
 trial_is_ended() { # by a signal to daos-local alone. The lines of a log do not pass for stored files
 	trap 'daos-local remove --dir "$work/ended"' EXIT
 	D_LOG_MASK=INFO daos-local start --dir "$work/ended" --mount "$work/ended.mnt" --port $((port + 1)) --ranks 1 --size 1GiB \
@@ -154,7 +174,12 @@ other_namespaces() { # a start from another container, a foreign dfuse at the sa
 	done
 	says "mounted at $dir.mnt" daos-local status --dir "$dir"
 	DAOS_AGENT_DRPC_DIR=$dir/run/agent start-dfuse.sh -m "$dir.second" --pool tank --cont home
-	says "unmounted $dir.second" daos-local remove --dir "$dir"
+	mkdir "$dir.a third"
+	DAOS_AGENT_DRPC_DIR=$dir/run/agent dfuse --mountpoint="./shared.a third/" --pool tank --cont home
+	daos-local remove --dir "$dir" >said
+	grep "unmounted $dir.second" said
+	grep "unmounted $dir.a third" said
+	mountpoint "$mnt" # of another system
 	not grep "$dir" /proc/mounts
 }
 

@@ -29,7 +29,8 @@ class System:
         self.top = top
         self.port = port
         self.home = top / "home"
-        self.env = dict(os.environ, PATH=f"{prefix}/bin:{os.environ['PATH']}", DAOS_AGENT_DRPC_DIR=f"{top}/sys/run/agent")
+        self.env = dict(os.environ, PATH=f"{prefix}/bin:{os.environ['PATH']}", DAOS_AGENT_DRPC_DIR=f"{top}/sys/run/agent",
+                        DAOS_DEFAULT_RD_FAC="0")
 
     def run(self, *command, **env):
         done = subprocess.run([str(word) for word in command], env=self.env | env, capture_output=True, text=True)

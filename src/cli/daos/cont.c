@@ -488,7 +488,7 @@ run_create(struct cli *cli)
 			str_of(o, "container_uuid"), str_of(o, "container_type"));
 		query_print(cli, &t, o, false, NULL);
 		if (!cli_json(cli))
-			redundancy_notice(prop, o);
+			redundancy_notice(t.coh, o);
 		cli_respond(cli, o);
 	}
 	daos_prop_free(prop);

@@ -4,8 +4,8 @@
 #include <daos.h>
 #include <jansson.h>
 
-/* Tell a user at a terminal that a new container has no redundancy, once for each pool. `asked` has
- * the properties that the user gave, or is NULL. `created` is the result of `container query`. */
-void redundancy_notice(daos_prop_t *asked, const json_t *created);
+/* Say so if a new container has no redundancy although its pool has several fault domains.
+ * `created` is the result of `container query`. */
+void redundancy_notice(daos_handle_t coh, const json_t *created);
 
 #endif

@@ -11,6 +11,7 @@ from collection.plugins.module_utils import drives, packaging
 from collection.plugins.module_utils.common import CERTS, CHOICES_YML, MARK, SERVER_YML, Refusal, confirm_file
 from collection.plugins.plugin_utils import certificates, choices, files, restore
 from collection.plugins.plugin_utils.plan import make_plan
+from collection.plugins.plugin_utils.pool import default_rd_fac
 from collection.plugins.plugin_utils.site import Options
 
 ADDRESSES = {**{f"s{i}": f"10.0.0.{i}" for i in range(1, 7)}, "c1": "10.0.1.1"}
@@ -71,10 +72,11 @@ class Plans(unittest.TestCase):
                 if "content" in file:
                     survey["texts"][file["path"]] = file["content"]
         self.given = plan["choices"]
+        rd_fac = plan["system"]["pool"]["rd_fac"] if "pool" in plan["system"] else self.hosts["s1"]["system"]["pool"]["properties"]["rd_fac"]
         members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host, "uuid": f"of {host}"}
                    for i, host in enumerate(self.given["servers"])]
         self.hosts["s1"]["system"] = {"members": members, "findings": [], "pools": ["tank"], "pool": {
-            "properties": {"rd_fac": str(self.given["rd_fac"]), "keep_destroyed": "7d"}, "size": "90%", "acl": [], "users": [],
+            "properties": {"rd_fac": str(rd_fac), "keep_destroyed": "7d"}, "size": "90%", "acl": [], "users": [],
             "total_targets": 6 * len(members), "tier_stats": [{"total": 18 * 10**11 * len(members)}],
             "enabled_ranks": list(range(len(members))), "disabled_ranks": []}}
 
@@ -85,6 +87,14 @@ class Plans(unittest.TestCase):
         self.assertEqual([self.plan(servers=f"s[1-{n}]")["system"]["pool"]["rd_fac"] for n in range(1, 7)], [0, 1, 1, 1, 2, 2])
         self.assertEqual(self.plan(servers="s[1-6]", hardware={"s[1-3]": {"fault_path": "/a"}})["system"]["pool"]["rd_fac"], 1)
         self.refused("needs 4 fault domains", rd_fac=3)
+        self.assertEqual([default_rd_fac(n) for n in (7, 100)], [3, 3])
+
+    def test_default_redundancy_stays_a_default(self):
+        plan = self.plan()
+        self.assertIsNone(plan["choices"]["rd_fac"])
+        self.assertTrue(plan["system"]["pool"]["is_default"])
+        self.assertRegex(str(plan["notes"]), "default for 3 fault domains.* 67% .*--rd-fac 0")
+        self.assertFalse(self.plan(rd_fac=1)["system"]["pool"]["is_default"])
 
     def test_each_host_gets_its_own_keys(self):
         keys = {host: [role for role in ("server", "agent", "admin", "daosCA") if f"{role}.key" in str(parts)]

@@ -69,7 +69,8 @@ begin(struct cli *cli)
 }
 
 static const struct cli_opt global_opts[] = {
-    {"config-path", 'o', "FILE", "configuration (default " CONF_DIR_DEFAULT "/daos_control.yml)",
+    {"config-path", 'o', "FILE",
+     "configuration (default $DAOS_CONTROL_CONFIG, or " CONF_DIR_DEFAULT "/daos_control.yml)",
      false},
     {"insecure", 'i', NULL, "talk to servers without certificates", false},
     {"host-list", 'l', "HOSTS",

@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
+#include "cli/dmg/default_redundancy.h"
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
 #include "cli/props/props.h"
@@ -513,6 +514,7 @@ run_create(struct cli *cli)
 	json_t *req, *rep = NULL;
 	json_t *acl = NULL;
 	char joined[300];
+	bool is_default = false;
 	int rc;
 
 	if (cli_arg_nr(cli) > 1 || !daos_label_is_valid(label)) {
@@ -526,6 +528,8 @@ run_create(struct cli *cli)
 		rc = create_sizes(cli, req);
 	if (rc == 0 && cli_value(cli, "properties") != NULL)
 		rc = create_props(cli, req, label);
+	if (rc == 0)
+		rc = default_redundancy_ask(cli, req, &is_default);
 	if (rc == 0 && cli_value(cli, "acl-file") != NULL) {
 		rc = dmg_acl_file(cli, cli_value(cli, "acl-file"), &acl);
 		if (rc == 0)
@@ -541,6 +545,8 @@ run_create(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	create_print(cli, rep);
+	if (is_default)
+		default_redundancy_print(cli_out(cli), rep);
 	create_note_absent(cli, rep);
 	cli_respond(cli, rep);
 	return 0;

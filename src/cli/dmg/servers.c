@@ -38,9 +38,12 @@ static int
 conf_read(struct cli *cli)
 {
 	const char *path = cli_value(cli, "config-path");
+	const char *from_env = getenv("DAOS_CONTROL_CONFIG");
 	char err[CONF_ERR_LEN];
 	int rc;
 
+	if (path == NULL && from_env != NULL && from_env[0] != '\0')
+		path = from_env;
 	if (path == NULL) {
 		path = CONF_DIR_DEFAULT "/daos_control.yml";
 		if (access(path, F_OK) != 0 && !cli_flag(cli, "insecure") &&

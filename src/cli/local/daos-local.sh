@@ -13,12 +13,16 @@
 #   --mount DIR   mount there (default: where it was last; at first /tmp/daos/tank/home)
 #   --no-mount    mount nothing; the default where this machine allows no mount
 #   --port N      management API on port N (default: 10001); each N has its own ports for engines
-#   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs, or half of what is free)
+#   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs and more for redundancy, or half of what is free)
 #   --insecure    create the system without certificates; any user can then administer it
 #   --encrypt     create the system with encrypted storage and fabric; the key is DIR/etc/storage.key
 #   --s3          also start an S3 gateway for the pool, and print the settings for aws
-#   --copy DIR    if the container is empty, copy DIR into it and print the rates; may be repeated
+#   --narrow      from now on, narrow a class or rd_fac that is too wide for its pool, with a notice
+#   --no-narrow   refuse those again, as other systems do
+#   --copy DIR    if the container is empty, copy DIR into it and print the rates; may be repeated.
+#                 If the system has no other data, then kill an engine under a writer
 #
+# The pool gets rd_fac 1 from two ranks, 2 from five and 3 from seven, or DAOS_DEFAULT_RD_FAC if that is set.
 # A later start finds the system as it was left: same ranks, same files.
 set -uo pipefail
 # Only "start" needs installed files. quickstart.sh runs the other commands from the source tree, before there is a build.
@@ -29,9 +33,9 @@ default_dir=$(realpath -m -- "${XDG_DATA_HOME:-${HOME:-}/.local/share}/daos/loca
 ranks="" dir=$default_dir action=""
 pool=tank cont=home mnt="" port=""
 must_mount=false no_mount="" # if set, why nothing is mounted
-stride=4 size="" insecure=false encrypt=false s3=false sources=()
+stride=4 size="" insecure=false encrypt=false s3=false narrow="" sources=()
 
-usage() { sed -n '2,22s/^# \{0,1\}//p' "$0"; }
+usage() { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; }
 die() { # die WHAT [LOG]: one clear line, and where to look
 	printf 'ERROR: daos-local: %s\n' "$1" >&2
 	if [ $# -ge 2 ] && [ -s "$2" ]; then
@@ -42,7 +46,7 @@ die() { # die WHAT [LOG]: one clear line, and where to look
 }
 t0=$(date +%s.%N)
 since() { awk -v a="$t0" -v b="$(date +%s.%N)" 'BEGIN { printf "%5.1f s", b - a }'; }
-say() { printf '[%s] %s\n' "$(since)" "$*"; }
+say() { (printf '[%s] %s\n' "$(since)" "$*") 2>/dev/null || :; } # a pipe that its reader has closed ends only the subshell
 
 needs() { [ -n "${3:-}" ] || die "$2 needs $1"; }
 while [ $# -gt 0 ]; do
@@ -63,6 +67,8 @@ while [ $# -gt 0 ]; do
 	--insecure) insecure=true ;;
 	--encrypt) encrypt=true ;;
 	--s3) s3=true ;;
+	--narrow) narrow=true ;;
+	--no-narrow) narrow=false ;;
 	-h | --help) usage; exit 0 ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	start | stop | remove | status | env | check)
@@ -98,7 +104,7 @@ where="" # the option that finds this system again
 [ "$dir" = "$default_dir" ] || where=" --dir $(printf %q "$dir")"
 
 export PATH=$bin:$PATH
-export DAOS_AGENT_DRPC_DIR=$dir/run/agent
+export DAOS_AGENT_DRPC_DIR=$dir/run/agent DAOS_CONTROL_CONFIG=$dir/etc/daos_control.yml
 log=$dir/log certs=$dir/etc/certs storage_key=$dir/etc/storage.key
 server_pid_file=$dir/run/daos_server.pid server_lock=$dir/run/daos_server.lock
 agent_pid_file=$dir/run/daos_agent.pid
@@ -139,15 +145,22 @@ ours() { # is the dfuse there this system's? One that has ended is nobody's
 	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
 	return $rc
 }
-other_mounts() { # prints where users have mounted containers of this system
-	local p word
-	while read -r p; do
-		[ "$(dir_of "${p//[^0-9]/}")" -ef "$dir" ] || continue
-		while IFS= read -rd '' word; do
-			[[ $word != /* ]] || ! mounted "$word" || echo "$word"
-		done <"${p%comm}cmdline"
-	done 2>/dev/null < <(grep -lsx dfuse /proc/[0-9]*/comm)
+mount_paths() { # mount_paths /proc/PID: prints strings of that dfuse, among which is its mount point. Each ends in a NUL
+	# The state that dfuse keeps for its successor has the resolved path. Under a low "ulimit -f" there is no such file.
+	find "$1/fd" -lname '/memfd:dfuse-state*' -exec head -c 64K {} \; -quit
+	sed -zE 's/^(--mountpoint=|-m)//; s,/+$,,' "$1/cmdline"
 }
+other_mounts() { # prints where users have mounted containers of this system
+	local p at type own=()
+	while read -r p; do
+		[ ! "$(dir_of "${p//[^0-9]/}")" -ef "$dir" ] || own+=("${p%/comm}")
+	done < <(grep -lsx dfuse /proc/[0-9]*/comm)
+	while read -r _ at type _; do
+		[ "$type" = fuse.daos ] || continue
+		printf -v at %b "${at//\\/\\0}" # the table has octal escapes
+		if grep -qzxF -- "$at" < <(for p in "${own[@]}"; do mount_paths "$p"; done); then echo "$at"; fi
+	done <<<"$(</proc/mounts)"
+} 2>/dev/null
 this_place() { cat /proc/sys/kernel/random/boot_id && readlink /proc/self/ns/pid; } 2>/dev/null
 check_not_elsewhere() { # the server holds a lock, which is visible where its process is not
 	[[ -s $server_lock && $(<"$server_lock") != "$(this_place)" ]] || return 0
@@ -221,6 +234,21 @@ nearest() { # nearest DIR: prints it, or the nearest path above it that exists
 creatable() { [[ -d $(nearest "$1") && -w $(nearest "$1") ]]; }
 mib_free() { echo $(($(df -B1 --output=avail "$(nearest "$dir")" | tail -n 1) / 1048576)); }
 need_room() { [ $(($(mib_free) / 2 / $1)) -ge 192 ] || die "$dir has only $(mib_free) MiB free; $1 ranks need $(($1 * 400))"; }
+default_sizes() { # default_sizes RANKS: sets scm and nvme, in MiB for each rank, so that redundancy costs no usable space
+	local rd_fac=${DAOS_DEFAULT_RD_FAC:-$((($1 >= 2) + ($1 >= 5) + ($1 >= 7)))} data=16 most=$(($(mib_free) / 2 / $1 - 40)) plain
+	rd_fac=$((rd_fac < $1 ? rd_fac : $1 - 1))
+	# The data members of the default class of files, as in cluster/map/default_class.h
+	while ((data > 2 && data + 2 * rd_fac > $1)); do data=$((data / 2)); done
+	((rd_fac < 4 && (data > 2 || (rd_fac < 3 && 2 + rd_fac <= $1)))) || data=1
+	plain=$((4096 / $1 - 40 < most ? 4096 / $1 - 40 : most)) # the logs take the rest
+	scm=$((plain / 8 > 64 ? plain / 8 : 64))
+	nvme=$(((plain - scm) * (data + rd_fac) / data))
+	scm=$((scm * (1 + rd_fac))) # metadata is replicated
+	if ((scm + nvme > most)); then
+		scm=$((scm * most / (scm + nvme) > 64 ? scm * most / (scm + nvme) : 64))
+		nvme=$((most - scm))
+	fi
+}
 check_place() { # the configuration has absolute paths, so a copy would run on the files of the original
 	local was
 	was=$(sed -nE "s/^runtime_dir: *'?(\/.*)\/run\/agent'?\$/\1/p" "$dir/etc/daos_agent.yml" 2>/dev/null | sed "s/''/'/g")
@@ -251,6 +279,7 @@ check_start() { # what can be known before anything is started
 		[[ ${size,,} =~ ^([0-9]+\.?[0-9]*|\.[0-9]+)\ *([kmgtpe]?i?b?|%)$ ]] || die "--size takes a size such as 8GiB, not '$size'"
 		[ -e "$dir/etc/daos_server.yml" ] || check_size "${BASH_REMATCH[@]:1}"
 	fi
+	[[ ${DAOS_DEFAULT_RD_FAC:-0} = [0-4] ]] || die "DAOS_DEFAULT_RD_FAC is '$DAOS_DEFAULT_RD_FAC'; set it to a number from 0 to 4, or unset it"
 	check_place
 	[ -n "$no_mount" ] || no_mount=$(mount_obstacle)
 	! $must_mount || [ -z "$no_mount" ] || die "$no_mount"
@@ -262,7 +291,8 @@ check_start() { # what can be known before anything is started
 	creatable "$dir" || die "cannot create $dir; choose another directory with --dir"
 	if [[ -z $size && ! -e $dir/etc/daos_server.yml ]]; then
 		need_room "${ranks:-4}"
-		[[ $(ulimit -f) = unlimited || $(ulimit -f) -ge $((4096 * 1024 / ${ranks:-4})) ]] ||
+		default_sizes "${ranks:-4}"
+		[[ $(ulimit -f) = unlimited || $(ulimit -f) -ge $(((scm + nvme + 40) * 1024)) ]] ||
 			die "files may have only $(ulimit -f) KiB; raise the limit with 'ulimit -f unlimited', or give a --size that stays below it on each rank"
 	fi
 	# "remove" deletes what is there
@@ -324,7 +354,8 @@ status)
 env)
 	[ -e "$dir/etc/daos_server.yml" ] || die "there is no system in $dir; 'daos-local start$where' creates one"
 	# shellcheck disable=SC2016 # the caller's shell expands it
-	printf 'export PATH=%q:$PATH\nexport DAOS_AGENT_DRPC_DIR=%q\n' "$bin" "$DAOS_AGENT_DRPC_DIR"
+	printf 'export PATH=%q:$PATH\nexport DAOS_AGENT_DRPC_DIR=%q\nexport DAOS_CONTROL_CONFIG=%q\n' \
+		"$bin" "$DAOS_AGENT_DRPC_DIR" "$DAOS_CONTROL_CONFIG"
 	! running "$s3_pid_file" daos_s3 || [ ! -r "$s3_settings" ] || cat "$s3_settings"
 	exit 0
 	;;
@@ -436,14 +467,13 @@ elif grep -qF -e "$certs/" -e "$(yaml "$certs/server.crt")" "$dir/etc/daos_serve
 		die "cannot generate the certificates" "$log/daos-local.log"
 fi
 n=$(grep -c '^- targets' "$dir/etc/daos_server.yml")
-dmg() { command dmg -o "$dir/etc/daos_control.yml" "$@"; }
 
 # --- start -------------------------------------------------------------------------------------------------------------
 has_mounted=false
 undo_start() { # ends what this command has started, and leaves what was running before
 	local program trial
 	trap '' INT TERM HUP PIPE
-	if trial=$(pgrep -o -P $$ -f /local-trial.sh) && kill "$trial"; then # it needs the servers to end its step and to unmount
+	if trial=$(pgrep -o -P $$ -f '/local-trial(-failure)?\.sh') && kill "$trial"; then # it needs the servers to end its step and to unmount
 		for _ in {1..600}; do [ ! -e "/proc/$trial/exe" ] || sleep 0.1; done
 	fi
 	unmount_trial
@@ -533,18 +563,27 @@ if ! has_pool; then
 	if [ -n "$size" ]; then
 		sizes=(--size="$size" "--tier-ratio=12.5,87.5")
 	else
-		# per rank, in MiB: at most half of what is free now, and no more than a trial needs
 		need_room "$n"
-		nvme=$(((free_mib / 2 < 4096 ? free_mib / 2 : 4096) / n - 40)) # the logs take the rest
-		scm=$((nvme / 8 > 64 ? nvme / 8 : 64))
-		nvme=$((nvme - scm))
+		default_sizes "$n"
 		sizes=(--scm-size="${scm}MiB" --nvme-size="${nvme}MiB")
 		size="$(((scm + nvme) * n)) MiB"
 	fi
 	dmg pool create "${sizes[@]}" "$pool" >"$step_log" 2>&1 || die "cannot create pool $pool" "$step_log"
 	say "created pool $pool: $size reserved on $n ranks; $free_mib MiB were free"
+	sed -n '/^The pool has rd_fac/,$p' "$step_log" | while read -r line; do
+		say "${line/create the pool with --properties=rd_fac:0, or set DAOS_DEFAULT_RD_FAC=0/remove the system, and start it with DAOS_DEFAULT_RD_FAC=0}"
+	done
+	[ "$n" = 1 ] || say "All $n ranks share one disk, so this system does not survive the failure of that disk."
 elif [ -n "$size" ]; then
 	say "pool $pool is there already; --size has no effect"
+fi
+if [[ $narrow = true && ! -e $dir/etc/narrow ]]; then
+	dmg system set-attr local_narrow_classes:on >"$step_log" 2>&1 || die "cannot turn on --narrow" "$step_log"
+	: >"$dir/etc/narrow"
+	say "a class or rd_fac that is too wide for its pool will be narrowed; a start with --no-narrow ends that"
+elif [[ $narrow = false && -e $dir/etc/narrow ]]; then
+	dmg system del-attr local_narrow_classes >"$step_log" 2>&1 || die "cannot turn off --narrow" "$step_log"
+	rm "$dir/etc/narrow"
 fi
 if ! daos container query "$pool" "$cont" >"$step_log" 2>&1; then
 	is_missing || die "cannot look for container $cont" "$step_log"
@@ -597,20 +636,32 @@ start_s3() { # the key is made once; no engine takes the port
 running "$s3_pid_file" daos_s3 || rm -f "$s3_pid_file" # of one that was killed
 
 stored() { daos filesystem find "daos://$pool/$cont" -mindepth 1 "$@"; }
+has_only_home() { # is the container the only one of the only pool, and without snapshots?
+	[ "$(dmg -j pool list --no-query | grep -c '"uuid":')" = 1 ] && [ "$(daos -j container list "$pool" | grep -ci '"uuid":')" = 1 ] &&
+		[[ $(daos -j container query "$pool" "$cont") = *'"num_snapshots": 0'* ]]
+} 2>/dev/null
+trial() { # trial SCRIPT WHAT ARGUMENT...
+	"$prefix/share/daos/$1" "$pool" "$cont" "$mnt" "$dir/run/stream" "${@:3}" 2>"$step_log" 9<&- |
+		while read -r line; do say "$line"; done || die "$2 failed" "$step_log"
+}
 if [ ${#sources[@]} -eq 0 ]; then
-	say "ready"
+	outcome=ready
 elif [ -e "$dir/etc/copying" ] || { entry=$(stored -print -quit 2>"$step_log") && [ -z "$entry" ]; }; then
+	outcome=ready unused=false
+	[ -e "$dir/etc/copying" ] || ! has_only_home || unused=true
 	: >"$dir/etc/copying" # an interrupted trial starts again
-	"$prefix/share/daos/local-trial.sh" "$pool" "$cont" "$mnt" "$dir/run/stream" "${sources[@]}" 2>"$step_log" 9<&- |
-		while read -r line; do say "$line"; done || die "the trial copy failed" "$step_log"
+	trial local-trial.sh "the trial copy" "${sources[@]}"
 	rm "$dir/etc/copying"
+	! $unused || trial local-trial-failure.sh "the trial of a killed engine" "$(cat "$server_pid_file")"
 else
 	file_nr=$(stored -type f -printf . 2>"$step_log" | wc -c) || die "cannot list the files of container $cont" "$step_log"
-	say "found $file_nr files"
+	outcome="found $file_nr files"
 fi
-echo
-daos pool query "$pool" || die "cannot query pool $pool"
+pool_state=$(daos pool query "$pool" 2>"$step_log") || die "cannot query pool $pool" "$step_log"
 trap - EXIT
+trap 'exit 0' PIPE # a reader such as "grep -q ready" has seen enough
+say "$outcome"
+printf '\n%s\n' "$pool_state" 2>/dev/null
 q() { printf %q "$1"; }
 preload="LD_PRELOAD=$(q "$prefix")/lib64/libpil4dfs.so"
 [[ $prefix != *' '* ]] || preload="LD_LIBRARY_PATH=$(q "$prefix")/lib64 LD_PRELOAD=libpil4dfs.so" # spaces separate its libraries
@@ -622,18 +673,19 @@ else
   daos filesystem find daos://$pool/$cont   list them"
 	intercept="D_IL_MOUNT_POINT=/daos D_IL_POOL=$pool D_IL_CONTAINER=$cont $preload PROGRAM   run a program that finds them in /daos"
 fi
-cat <<TXT
+cat <<TXT || exit 0
 
 The system is up. What you can do next:
   export PATH=$(q "$prefix")/bin:\$PATH
   export DAOS_AGENT_DRPC_DIR=$(q "$DAOS_AGENT_DRPC_DIR")
+  export DAOS_CONTROL_CONFIG=$(q "$DAOS_CONTROL_CONFIG")
   $store
   module use $(q "$prefix")/share/modulefiles; module load daos   with Environment Modules: headers, libraries and pydaos
-  dmg -o $(q "$dir")/etc/daos_control.yml pool update-acl $pool -e A::USER@:rc   let USER create containers
+  dmg pool update-acl $pool -e A::USER@:rc   let USER create containers
   daos container create --type=POSIX $pool mine   another container
   daos container list $pool
   $intercept
-  dmg -o $(q "$dir")/etc/daos_control.yml system query   state of the ranks
+  dmg system query   state of the ranks
 $(printf '  %-47s' "daos-local stop$where") stop it (files are kept); "remove" deletes everything
 Logs: $log
 TXT

@@ -10,6 +10,7 @@
  */
 #define LOG_FACILITY "cont"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,6 +31,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/lib/cont_private.h"
+#include "proto/default_redundancy.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
@@ -356,6 +358,7 @@ static int co_fn
 cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 {
 	Mgmt__ContCreateReq req = MGMT__CONT_CREATE_REQ__INIT;
+	Mgmt__ContInfo *narrowed = NULL;
 	uuid_t uuid;
 	int rc;
 
@@ -365,9 +368,28 @@ cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 	req.uuid = msg_uuid(uuid);
 	req.props = args->props;
 	req.n_props = args->prop_nr;
-	rc = pool_request(
-	    op, pool,
-	    &(struct ms_request){.opc = OPC_MS_CONT_CREATE, .msg = &req.base, .id = &req.id});
+	/* A copy in a pool of release 7 gets the rd_fac of its source as if a user had named it. */
+	if ((pool_features(pool) & FEAT_LEVEL_8) == 0)
+		for (size_t i = req.n_props; i-- > 0;)
+			if (req.props[i]->type == PROP_CO_DEFAULT_RD_FAC) {
+				Mgmt__Prop *left_out = req.props[i];
+
+				req.props[i] = req.props[--req.n_props];
+				req.props[req.n_props] = left_out;
+			}
+	rc = pool_request(op, pool,
+			  &(struct ms_request){.opc = OPC_MS_CONT_CREATE,
+					       .msg = &req.base,
+					       .id = &req.id,
+					       .rep_desc = &mgmt__cont_info__descriptor,
+					       .ret_rep = &narrowed});
+	if (rc == 0 && narrowed->uuid.len != 0)
+		fprintf(stderr,
+			"NOTICE: the pool has too few fault domains for the container's rd_fac, so "
+			"that is narrowed to %u.\n",
+			narrowed->redun_fac);
+	if (rc == 0)
+		mgmt__cont_info__free_unpacked(narrowed, NULL);
 	if (rc == 0 && args->uuid != NULL)
 		uuid_copy(*args->uuid, uuid);
 	return rc;
@@ -549,6 +571,8 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	const uint64_t version = cont_obj_version(cont, props, nr);
 
 	cont->redun_fac = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_FAC, 0);
+	cont->default_fac = (uint32_t)prop_msg_num(props, nr, PROP_CO_DEFAULT_RD_FAC, 0);
+	cont->narrows = prop_msg_num(props, nr, PROP_CO_NARROWS, 0) != 0;
 	cont->redun_lvl =
 	    (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_DEFAULT);
 	cont->csum_type = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_CSUM, 0);
@@ -727,6 +751,10 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	codec_wr_u64(w, life_ms);
 	codec_wr_blob(w, cont->cap, cont->cap_len);
 	pthread_mutex_unlock(cont->lock);
+	/* Release 7 ends here, and a caller's buffer may have other bytes behind its handle. */
+	codec_wr_u32(w, GLOB_MAGIC);
+	codec_wr_u8(w, (uint8_t)cont->default_fac);
+	codec_wr_u8(w, cont->narrows);
 	return codec_wr_err(w);
 }
 
@@ -790,6 +818,10 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 	cont->read_epoch = codec_rd_u64(&rd);
 	life_ms = codec_rd_u64(&rd);
 	cap = codec_rd_blob(&rd, CAP_BYTES, &len);
+	if (rd.err == 0 && codec_rd_left(&rd) >= 6 && codec_rd_u32(&rd) == GLOB_MAGIC) {
+		cont->default_fac = codec_rd_u8(&rd);
+		cont->narrows = codec_rd_u8(&rd) != 0;
+	}
 	if (rd.err != 0)
 		return -DER_INVAL;
 	rc = cap_set(cont, cap, len, life_ms);

@@ -50,7 +50,9 @@ struct cont {
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */
-	uint32_t redun_fac;
+	_Atomic uint32_t redun_fac; /* with default_fac, it may have become 0 in the service */
+	uint32_t default_fac;       /* PROP_CO_DEFAULT_RD_FAC */
+	bool narrows;               /* PROP_CO_NARROWS */
 	uint32_t redun_lvl;
 	uint32_t csum_type;
 	uint32_t csum_chunk; /* bytes under one checksum */
@@ -88,6 +90,18 @@ void cont_hdl_put(struct client *client, daos_handle_t coh);
 int co_fn cont_request(struct op *op, struct cont *cont, const struct ms_request *r);
 /* End the sessions of all clients, whose locks and delayed writes are then lost. */
 int co_fn cont_sessions_end(struct op *op, struct cont *cont);
+
+/* The rd_fac by which classes and their numbers of groups are chosen. It never changes. */
+static inline uint32_t
+cont_class_fac(const struct cont *cont)
+{
+	return cont->default_fac > cont->redun_fac ? cont->default_fac : cont->redun_fac;
+}
+/* Prepare for storing an object of this class. If that is weaker than an rd_fac which the container
+ * has only by default, this sets the rd_fac to 0 and waits for the service. */
+int cont_admit_class(struct cont *cont, daos_oclass_id_t cid);
+/* Learn whether another client has done that. */
+int co_fn cont_rd_fac_refresh(struct op *op, struct cont *cont);
 
 /* Is there a snapshot of this epoch? -DER_NONEXIST. */
 int co_fn cont_snap_find(struct op *op, struct cont *cont, uint64_t epoch);

@@ -6,5 +6,9 @@
 
 /* Do the pool's width and the container's rd_fac allow the class? It logs and asks nothing. */
 __attribute__((visibility("default"))) bool dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid);
+/* Return the class, unless it is too wide for the pool and the system narrows such classes. Then
+ * return the nearest one that fits, and print a notice once. */
+__attribute__((visibility("default"))) daos_oclass_id_t dc_class_narrow(daos_handle_t coh,
+									daos_oclass_id_t cid);
 
 #endif

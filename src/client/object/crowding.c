@@ -16,6 +16,7 @@ dc_cont_placement(daos_handle_t coh)
 	if (cont == NULL)
 		return p;
 	p.needs_mark = (cont->place_flags & PLACE_VERSION_1) != 0;
+	p.any_class = cont->default_fac != 0;
 	p.cell_bytes = cont->ec_cell_bytes;
 	cont_hdl_put(client, coh);
 	return p;

@@ -107,7 +107,7 @@ obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_o
 	if (rc != 0)
 		return rc;
 	bears = obj->shape.group_size - obj->shape.data_nr;
-	if (bears >= cont->redun_fac) {
+	if (bears >= cont->redun_fac || cont->default_fac != 0) { /* see obj_check_writable() */
 		*ret_obj = obj;
 		return 0;
 	}
@@ -125,7 +125,11 @@ obj_check_writable(const struct obj *obj)
 	bool cont_rw =
 	    (obj->cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 || oid_holds_atimes(obj->oid);
 
-	return cont_rw && !(obj->mode & DAOS_OO_RO) ? 0 : -DER_NO_PERM;
+	if (!cont_rw || (obj->mode & DAOS_OO_RO) != 0)
+		return -DER_NO_PERM;
+	return obj->shape.group_size - obj->shape.data_nr >= obj->cont->redun_fac
+		   ? 0
+		   : cont_admit_class(obj->cont, daos_obj_id2class(obj->oid));
 }
 
 int

@@ -56,7 +56,8 @@ struct obj *obj_ref(struct obj *obj);
 void obj_unref(struct obj *obj);
 struct obj *obj_hdl_get(struct client *client, daos_handle_t oh);
 void obj_hdl_put(struct client *client, daos_handle_t oh);
-/* -DER_NO_PERM when the object or its container is open for reading only. */
+/* -DER_NO_PERM when the object or its container is open for reading only. It may wait in
+ * cont_admit_class(). */
 int obj_check_writable(const struct obj *obj);
 
 /* --- read and write --- */

@@ -55,13 +55,13 @@ static struct oclass_env
 env_of(const struct cont *cont, const struct pool_map *map)
 {
 	bool rank_level = cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK;
+	uint32_t rd_fac = cont_class_fac(cont);
 
 	return (struct oclass_env){
-	    .rd_fac = cont->redun_fac,
+	    .rd_fac = rd_fac,
 	    .domain_nr = pool_map_usable_domain_nr(map, rank_level),
 	    .target_nr = pool_map_member_nr(map),
-	    .rack_width =
-		pool_map_rack_width(map, cont->redun_fac > 0 ? cont->redun_fac : 1, rank_level),
+	    .rack_width = pool_map_rack_width(map, rd_fac > 0 ? rd_fac : 1, rank_level),
 	};
 }
 
@@ -84,8 +84,7 @@ oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t
 			return rc;
 	}
 	if ((*cid & CLASS_GROUPS) == MAX_NUM_GROUPS) {
-		rc = oclass_max_groups(map, *cid, rank_level, cont->redun_fac, gx_reserved(),
-				       &group_nr);
+		rc = oclass_max_groups(map, *cid, rank_level, env.rd_fac, gx_reserved(), &group_nr);
 		if (rc != 0)
 			return rc;
 		*cid = (*cid & ~CLASS_GROUPS) | group_nr;
@@ -126,6 +125,7 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 		       daos_oclass_id_t cid, daos_oclass_hints_t hints, uint32_t args)
 {
 	struct client *client = client_default();
+	daos_oclass_id_t named;
 	struct pool_map *map;
 	struct cont *cont;
 	int rc;
@@ -137,13 +137,16 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
+	named = cid = cont->narrows ? dc_class_narrow(coh, cid) : cid;
 	map = pool_cur_map(cont->pool);
 	rc = oid_class(cont, map, type, hints, &cid);
-	if (rc == 0)
-		oid->hi = (uint32_t)oid->hi | oid_make(type, cid, 0).hi;
-	else
+	if (rc != 0)
 		refused_log(cont, map, type, hints, cid, rc);
 	pool_map_put(map);
+	if (rc == 0 && named != OC_UNKNOWN && named != OC_RP_XSF)
+		rc = cont_admit_class(cont, named);
+	if (rc == 0)
+		oid->hi = (uint32_t)oid->hi | oid_make(type, cid, 0).hi;
 	cont_hdl_put(client, coh);
 	return rc;
 }

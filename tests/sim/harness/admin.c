@@ -91,7 +91,8 @@ int co_fn
 sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t nvme_bytes)
 {
 	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
-	Mgmt__Prop reserve = MGMT__PROP__INIT, by_racks = MGMT__PROP__INIT, *props[2];
+	Mgmt__Prop reserve = MGMT__PROP__INIT, by_racks = MGMT__PROP__INIT, *props[3];
+	Mgmt__Prop rd_fac = MGMT__PROP__INIT; /* 0: a scenario names the redundancy that it needs */
 	uint8_t uuid[16];
 	int rc;
 
@@ -103,7 +104,10 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 	reserve.kind = PROP_KIND_NUM;
 	by_racks.type = PROP_PO_BY_RACKS;
 	by_racks.kind = PROP_KIND_NUM;
+	rd_fac.type = DAOS_PROP_PO_REDUN_FAC;
+	rd_fac.kind = PROP_KIND_NUM;
 	req.props = props;
+	props[req.n_props++] = &rd_fac;
 	if (!sc->conf.reserve)
 		props[req.n_props++] = &reserve;
 	if (sc->conf.large && sc->conf.rack_nr == 0)

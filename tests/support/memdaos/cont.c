@@ -444,6 +444,12 @@ dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
 	return true;
 }
 
+daos_oclass_id_t
+dc_class_narrow(daos_handle_t coh, daos_oclass_id_t cid)
+{
+	return cid;
+}
+
 /* The double has room for one attribute, which all containers share. */
 static struct {
 	char name[64], value[64];

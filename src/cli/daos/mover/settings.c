@@ -6,6 +6,7 @@
 
 #include "cli/daos/mover/side.h"
 #include "client/common/prop_desc.h"
+#include "proto/default_redundancy.h"
 
 /* The label, the owner and what depends on the pool or the objects stay behind. */
 static const uint32_t numbers[] = {
@@ -20,7 +21,13 @@ static const uint32_t numbers[] = {
     DAOS_PROP_CO_SNAPSHOT_MAX,
     DAOS_PROP_CO_SCRUBBER_DISABLED,
 };
-enum { NUMBER_NR = sizeof(numbers) / sizeof(numbers[0]), GROUP_IDX = NUMBER_NR, ACL_IDX, PROP_NR };
+enum {
+	NUMBER_NR = sizeof(numbers) / sizeof(numbers[0]),
+	GROUP_IDX = NUMBER_NR,
+	ACL_IDX,
+	DEFAULT_IDX,
+	PROP_NR
+};
 
 bool
 settings_keep_number(uint32_t type)
@@ -66,7 +73,12 @@ props_get(daos_handle_t coh, json_t *settings)
 		e[i].dpe_type = numbers[i];
 	e[GROUP_IDX].dpe_type = DAOS_PROP_CO_OWNER_GROUP;
 	e[ACL_IDX].dpe_type = DAOS_PROP_CO_ACL;
+	e[DEFAULT_IDX].dpe_type = PROP_CO_DEFAULT_RD_FAC;
 	rc = daos_cont_query(coh, NULL, prop, NULL);
+	/* It is not among the properties, because release 7 refuses unknown ones. */
+	if (rc == 0 && e[DEFAULT_IDX].dpe_val != 0)
+		json_object_set_new(settings, "default_rd_fac",
+				    json_integer((json_int_t)e[DEFAULT_IDX].dpe_val));
 	for (size_t i = 0; rc == 0 && i < NUMBER_NR; i++)
 		json_object_set_new(json_object_get(settings, "properties"),
 				    prop_desc_of(numbers[i])->name,
@@ -204,6 +216,8 @@ settings_props(const json_t *settings, daos_prop_t **ret)
 {
 	const json_t *group = json_object_get(settings, "group");
 	const json_t *acl = json_object_get(settings, "acl");
+	const json_int_t default_fac =
+	    json_integer_value(json_object_get(settings, "default_rd_fac"));
 	daos_prop_t *prop = daos_prop_alloc(PROP_NR);
 	int rc;
 
@@ -211,6 +225,9 @@ settings_props(const json_t *settings, daos_prop_t **ret)
 		return -DER_NOMEM;
 	prop->dpp_nr = 0;
 	rc = numbers_parse(json_object_get(settings, "properties"), prop);
+	if (rc == 0 && default_fac != 0)
+		prop->dpp_entries[prop->dpp_nr++] = (struct daos_prop_entry){
+		    .dpe_type = PROP_CO_DEFAULT_RD_FAC, .dpe_val = (uint64_t)default_fac};
 	if (rc == 0 && group != NULL && !json_is_string(group))
 		rc = -DER_INVAL;
 	if (rc == 0 && group != NULL)

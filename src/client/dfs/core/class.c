@@ -10,6 +10,7 @@
 
 #include "client/dfs/core/layout.h"
 #include "client/dfs/core/superblock.h"
+#include "client/lib/placement.h"
 
 enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
 
@@ -170,7 +171,7 @@ cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell)
 	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
 	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
 	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
-	*ret_rd_fac = prop->dpp_entries[0].dpe_val;
+	*ret_rd_fac = dc_cont_placement(coh).any_class ? 0 : prop->dpp_entries[0].dpe_val;
 	*ret_cell = prop->dpp_entries[1].dpe_val;
 	if (*ret_cell == 0)
 		*ret_cell = EC_CELL_DEFAULT;

@@ -12,6 +12,7 @@
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/mount/mount.h"
 #include "client/lib/cont_private.h"
+#include "client/object/class_fit.h"
 
 static int
 root_oids(daos_handle_t coh, daos_oclass_id_t dir_class, daos_obj_id_t *super, daos_obj_id_t *root)
@@ -99,7 +100,7 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 	sb->sb_version = SB_VERSION;
 	sb->layout_version = LAYOUT_VERSION;
 	sb->mode = attr->da_mode;
-	sb->oclass = attr->da_oclass_id;
+	sb->oclass = dc_class_narrow(coh, attr->da_oclass_id);
 	memcpy(sb->hints, attr->da_hints, sizeof(sb->hints) - 1);
 	dir = attr->da_dir_oclass_id != 0 ? attr->da_dir_oclass_id : attr->da_oclass_id;
 	file = attr->da_file_oclass_id != 0 ? attr->da_file_oclass_id : attr->da_oclass_id;
@@ -107,6 +108,8 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 		D_WARN("an erasure code is not for directories: using the default class\n");
 		dir = OC_UNKNOWN;
 	}
+	dir = dc_class_narrow(coh, dir);
+	file = dc_class_narrow(coh, file);
 	sb->dir_class_named = dir != OC_UNKNOWN;
 	rc = cont_redundancy(coh, &rd_fac, &cell);
 	if (rc == 0)

@@ -13,6 +13,7 @@
 #include "client/dfs/names/names.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/object/class_fit.h"
 
 /* Something new, with all that its entry will hold. */
 struct creation {
@@ -113,6 +114,8 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	daos_handle_t oh;
 	int rc = c->cid != OC_UNKNOWN && own == c->cid ? class_allowed(dfs, c->cid) : 0;
 
+	if (own == c->cid)
+		own = dc_class_narrow(dfs->coh, own);
 	/* A directory's defaults are its parent's, whatever its own class. */
 	e->oclass = is_dir ? parent->oclass : own;
 	e->chunk_size = is_dir ? parent->chunk_size : chunk_for_file(dfs, parent, own, c->chunk);

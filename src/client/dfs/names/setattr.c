@@ -14,6 +14,7 @@
 #include "client/dfs/inode/set_id.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/stream/buffered.h"
+#include "client/object/class_fit.h"
 
 enum {
 	ENTRY_ATTRS = DFS_SET_ATTR_MODE | DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME |
@@ -381,6 +382,7 @@ dfs_obj_set_oclass(dfs_t *dfs, dfs_obj_t *obj, int flags, daos_oclass_id_t cid)
 
 	if (dfs == NULL || (cid != OC_UNKNOWN && daos_oclass_id2name(cid, name) < 0))
 		return EINVAL;
+	cid = dc_class_narrow(dfs->coh, cid);
 	if (cid != OC_UNKNOWN)
 		rc = class_usable(dfs->coh, cid);
 	return rc == 0 ? set_default(dfs, obj, &cid, NULL) : rc;

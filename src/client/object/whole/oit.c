@@ -114,9 +114,9 @@ oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit)
 	oit->epoch = epoch;
 	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);
 	if (rc == 0)
-		rc = obj_open(cont,
-			      oid_make(DAOS_OT_OIT_V2, oid_class_bearing(cont->redun_fac), epoch),
-			      DAOS_OO_RW, &oit->marks);
+		rc = obj_open(
+		    cont, oid_make(DAOS_OT_OIT_V2, oid_class_bearing(cont_class_fac(cont)), epoch),
+		    DAOS_OO_RW, &oit->marks);
 	if (rc == 0)
 		*ret_oit = oit;
 	else
@@ -295,6 +295,18 @@ oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
 	return has_shards(map, t, cont) && target_lost(map, t);
 }
 
+int co_fn
+oit_rd_fac_check(struct op *op, const struct pool_map *map, struct cont *cont)
+{
+	for (uint32_t i = 0; cont->default_fac != 0 && i < pool_map_target_nr(map); i++) {
+		const struct map_target t = pool_map_target(map, i);
+
+		if (map_role_keeps(t.role) || (t.role == TGT_ROLE_IN && target_lost(map, &t)))
+			return cont_rd_fac_refresh(op, cont);
+	}
+	return 0;
+}
+
 uint32_t
 oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_target *ret_v,
 	    bool *ret_degraded)
@@ -324,7 +336,7 @@ scan_fini(struct scan *scan)
 	free(scan->shares);
 }
 
-static int
+static int co_fn
 scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after, uint32_t want)
 {
 	struct pool_map *map = pool_cur_map(oit->cont->pool);
@@ -341,6 +353,8 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 	if (scan->shares == NULL || targets == NULL)
 		rc = -DER_NOMEM;
 	else
+		rc = oit_rd_fac_check(op, map, oit->cont);
+	if (rc == 0)
 		nr = oit_targets(map, oit->cont, targets, &degraded);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		struct share *s = &scan->shares[scan->share_nr];
@@ -361,13 +375,17 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 }
 
 /* Do without the share of a target that has met a corrupt index, if the others list all of it. */
-static int
+static int co_fn
 share_leave_out(struct scan *scan, struct share *s)
 {
-	const struct cont *cont = scan->oit->cont;
-	struct pool_map *map = pool_cur_map(cont->pool);
-	int rc = -DER_STALE;
+	struct cont *cont = scan->oit->cont;
+	struct pool_map *map;
+	int rc = cont_rd_fac_refresh(scan->op, cont);
 
+	if (rc != 0)
+		return rc;
+	map = pool_cur_map(cont->pool);
+	rc = -DER_STALE;
 	s->corrupt = s->eof = true;
 	s->nr = 0;
 	if (pool_map_version(map) == scan->map_ver)

@@ -489,6 +489,8 @@ do_pool_create(struct call *call)
 		    call, -DER_INVAL,
 		    "pool create failed: a pool has at most 1 TiB of SCM and 512 TiB of NVMe "
 		    "on each target; give a smaller --scm-size or --nvme-size");
+	if (rc == -DER_NOTSUPPORTED)
+		return fail_der(call, rc, "pool create failed: cannot follow DAOS_DEFAULT_RD_FAC");
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool create failed: a rank holds at most 1,024 pools, and a system "
@@ -513,6 +515,13 @@ do_pool_create(struct call *call)
 	    (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
 	counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
 	racks_add(call->response, rep->racks);
+	if (rep->redundancy != NULL)
+		json_object_set_new(call->response, "redundancy",
+				    json_pack("{s:i,s:i,s:i,s:I}", "rd_fac",
+					      (int)rep->redundancy->rd_fac, "fault_domains",
+					      (int)rep->redundancy->domain_nr, "data_members",
+					      (int)rep->redundancy->data_nr, "usable_bytes",
+					      (json_int_t)rep->redundancy->usable_bytes));
 	mgmt__pool_create_rep__free_unpacked(rep, NULL);
 	return 0;
 }

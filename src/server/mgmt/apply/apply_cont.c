@@ -329,6 +329,24 @@ apply_cont_close(struct ap *a)
 	return 0;
 }
 
+/* See proto/default_redundancy.h. It is refused while an exclusion is pending, because placement
+ * would put objects without redundancy on the excluded targets. */
+static int
+cont_rd_fac_drop(struct ap *a, struct st_cont *cont)
+{
+	const uint64_t rd_fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+
+	if (rd_fac == 0)
+		return -DER_ALREADY;
+	must0(prop_set_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0));
+	if (state_exclusions_hit(a->st, cont)) {
+		must0(prop_set_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, rd_fac));
+		return -DER_BUSY;
+	}
+	cont->modify_hlc = a->cmd->now_hlc;
+	return 0;
+}
+
 static int
 cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 {
@@ -336,6 +354,8 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 	const bool accepts_loss = prop_find(req->props, req->n_props, DAOS_PROP_CO_STATUS) != NULL;
 	int rc;
 
+	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
+		return cont_rd_fac_drop(a, cont);
 	if (accepts_loss && state_exclusions_hit(a->st, cont) &&
 	    state_exclusions_hit_protected(a->st, cont->pool, user_of(a->st, &req->cont_handle)))
 		return -DER_BUSY;

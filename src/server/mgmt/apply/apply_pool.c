@@ -11,6 +11,7 @@
 #include <daos_pool.h>
 #include <daos_prop.h>
 
+#include "proto/default_redundancy.h"
 #include "server/mgmt/state/prop.h"
 #include "proto/quota_defs.h"
 #include "server/mgmt/apply/apply.h"
@@ -416,6 +417,9 @@ pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
 			return -DER_EXIST;
 	}
 	rc = ap_props_set(&pool->props, req);
+	if (rc == 0 && prop_find(req->props, req->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL &&
+	    prop_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0) != 0)
+		must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0));
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);
 	/* what engines need to know goes to them like a new map */

@@ -26,6 +26,7 @@
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/state_exclusion.h"
@@ -192,8 +193,8 @@ roots_default(struct blob *props)
 }
 
 static int
-create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_handle *ph,
-	     const char **ret_label, struct blob *ret_props)
+create_props(const struct state *st, struct arena *a, const Mgmt__ContCreateReq *msg,
+	     const struct st_handle *ph, const char **ret_label, struct blob *ret_props)
 {
 	Mgmt__Prop **props = arena_alloc(a, (msg->n_props + 2) * sizeof(*props));
 	size_t nr = 0;
@@ -216,6 +217,8 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		}
 		if (p->type == DAOS_PROP_CO_STATUS)
 			continue; /* a new one is healthy */
+		if (p->type == PROP_CO_DEFAULT_RD_FAC && (ph->pool->features & FEAT_LEVEL_8) == 0)
+			return -DER_NOTSUPPORTED;
 		if (p->type == DAOS_PROP_CO_ENCRYPT && p->num != DAOS_PROP_CO_ENCRYPT_OFF)
 			p->num = PROP_ENCRYPT_KEPT;
 		if (p->type == DAOS_PROP_CO_ALLOCED_OID && p->num > 0)
@@ -230,6 +233,13 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		if (props[i] == NULL)
 			return -DER_NOMEM;
 	rc = prop_complete(props, nr, true, &ph->pool->props, ret_props);
+	if (rc == 0 && (ph->pool->features & FEAT_LEVEL_8) != 0 &&
+	    prop_find(props, nr, DAOS_PROP_CO_CSUM_SERVER_VERIFY) == NULL &&
+	    prop_num(ret_props, DAOS_PROP_CO_CSUM, 0) != DAOS_PROP_CO_CSUM_OFF)
+		rc = prop_set_num(ret_props, DAOS_PROP_CO_CSUM_SERVER_VERIFY,
+				  DAOS_PROP_CO_CSUM_SV_ON);
+	if (rc == 0)
+		rc = cont_rd_fac_choose(st, ph->pool, msg, ret_props);
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
 	if (rc == 0)
@@ -239,6 +249,26 @@ create_props(struct arena *a, const Mgmt__ContCreateReq *msg, const struct st_ha
 		    ret_props, DAOS_PROP_CO_STATUS,
 		    DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, ph->pool->map_version));
 	return rc;
+}
+
+/* The reply is empty unless the container has got a lower rd_fac than it asked for or inherited. */
+static void
+narrowed_reply(struct ms_req *req, const struct st_pool *pool, const struct blob *props)
+{
+	const Mgmt__ContCreateReq *msg = req->msg;
+	const Mgmt__Prop *asked = prop_find(msg->props, msg->n_props, DAOS_PROP_CO_REDUN_FAC);
+	const uint64_t rd_fac = prop_num(props, DAOS_PROP_CO_REDUN_FAC, 0);
+	Mgmt__ContInfo *rep;
+
+	if (rd_fac ==
+	    (asked != NULL ? asked->num : prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0)))
+		return;
+	rep = ms_new(req, Mgmt__ContInfo, mgmt__cont_info__init);
+	if (rep == NULL)
+		return;
+	rep->uuid = msg->uuid;
+	rep->redun_fac = (uint32_t)rd_fac;
+	req->reply = &rep->base;
 }
 
 int co_fn
@@ -259,7 +289,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_PERM;
 	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, true))
 		return -DER_NOTSUPPORTED;
-	rc = create_props(&req->arena, msg, ph, &label, &props);
+	rc = create_props(mgmt->st, &req->arena, msg, ph, &label, &props);
 	if (rc == 0 &&
 	    state_exclusions_hit(mgmt->st, &(struct st_cont){.pool = ph->pool, .props = props}))
 		ms_history_warn(req, "accept-exclusion");
@@ -271,6 +301,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 				  ROOM_CONT_BYTES + strlen(label) + props.len +
 				      room_of_schedule(&props));
 	if (rc == 0) {
+		narrowed_reply(req, ph->pool, &props);
 		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CREATE);
 		ms_history_attach(req, &cmd);
 		ms_cmd_ident(&cmd, msg->id);
@@ -429,6 +460,7 @@ rights_to_see(uint32_t type)
 	case DAOS_PROP_CO_LAYOUT_VER:
 	case DAOS_PROP_CO_ROOTS:
 	case DAOS_PROP_CO_REDUN_FAC:
+	case PROP_CO_DEFAULT_RD_FAC:
 	case DAOS_PROP_CO_REDUN_LVL:
 	case DAOS_PROP_CO_CSUM:
 	case DAOS_PROP_CO_CSUM_CHUNK_SIZE:
@@ -449,6 +481,21 @@ ms_props_hide(uint64_t rights, Mgmt__Prop **props, size_t *nr)
 		if ((rights & rights_to_see(props[i]->type)) != 0)
 			props[kept++] = props[i];
 	*nr = kept;
+}
+
+static int
+narrows_add(struct arena *a, Mgmt__ContOpenRep *rep)
+{
+	Mgmt__Prop **props = arena_alloc(a, (rep->n_props + 1) * sizeof(*props));
+	Mgmt__Prop on = MGMT__PROP__INIT;
+
+	on.type = PROP_CO_NARROWS;
+	on.kind = PROP_KIND_NUM;
+	on.num = 1;
+	if (props == NULL || (props[rep->n_props] = arena_dup(a, &on, sizeof(on))) == NULL)
+		return -DER_NOMEM;
+	rep->props = memcpy(props, rep->props, rep->n_props++ * sizeof(*props));
+	return 0;
 }
 
 static int
@@ -474,6 +521,8 @@ open_reply(struct mgmt *mgmt, struct ms_req *req, const ProtobufCBinaryData *han
 		rc = ms_props_msg(a, h->pool, h->cont, &rep->props, &rep->n_props);
 	if (rc == 0)
 		ms_props_hide(h->rights, rep->props, &rep->n_props);
+	if (rc == 0 && system_narrows(mgmt->st))
+		rc = narrows_add(a, rep);
 	req->reply = &rep->base;
 	return rc;
 }

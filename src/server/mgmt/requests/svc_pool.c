@@ -21,6 +21,7 @@
 #include "proto/opcodes.h"
 #include "runtime/answers.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/racks.h"
 #include "server/mgmt/state/state_move.h"
 #include "server/mgmt/state/pool_size.h"
@@ -287,6 +288,7 @@ create_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid)
 		return -DER_NOMEM;
 	rep->svc_leader = ms_leader_rank(mgmt);
 	rep->racks = racks_describe(mgmt, a, pool);
+	rep->redundancy = pool_redundancy_describe(mgmt->st, a, pool, rep->racks);
 	return ms_replica_ranks(mgmt, a, &rep->svc_ranks, &rep->n_svc_ranks);
 }
 
@@ -360,6 +362,8 @@ svc_pool_create(struct mgmt *mgmt, struct ms_req *req)
 			rc = racks_default(mgmt->st, &req->arena, cmd.ranks, cmd.n_ranks, &msg);
 		if (rc == 0)
 			rc = create_props(&req->arena, &msg, &props);
+		if (rc == 0)
+			rc = pool_rd_fac_choose(mgmt->st, cmd.ranks, cmd.n_ranks, &msg, &props);
 		if (rc == 0)
 			rc = ms_room_take_pool(mgmt, cmd.ranks, cmd.n_ranks, props.len);
 		if (rc != 0) {

@@ -19,6 +19,7 @@
 #include "proto/undelete.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
@@ -142,6 +143,9 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 			need = DAOS_ACL_PERM_SET_OWNER;
 		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE) /* it destroys snapshots */
 			need |= DAOS_ACL_PERM_WRITE;
+		if (msg->props[i]->type ==
+		    DAOS_PROP_CO_REDUN_FAC) /* every writer may name a class */
+			need = DAOS_ACL_PERM_WRITE;
 		if (msg->props[i]->type == PROP_CO_PROTECT) /* the group has SET_PROP by default */
 			need |= DAOS_ACL_PERM_SET_ACL;
 		if (!may(t, need))
@@ -184,14 +188,17 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	if (msg->n_props == 0)
 		return -DER_INVAL;
-	rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
+	if (!cont_drops_rd_fac(t.cont, msg))
+		rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
+	else if (prop_num(&t.cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0)
+		rc = -DER_ALREADY; /* every process of a job asks, and only one needs a commit */
 	if (rc != 0)
 		return rc;
 	if (!may_set(&t, msg))
 		return -DER_NO_PERM;
 	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, t.cont != NULL))
 		return -DER_NOTSUPPORTED;
-	if (t.cont == NULL && !carries_rd_fac(mgmt->st, t.pool, msg))
+	if (t.cont == NULL && !carries_rd_fac(mgmt->st, t.pool, msg) && !system_narrows(mgmt->st))
 		return -DER_DOMAIN;
 	rc = room_take(mgmt, msg->id, &t,
 		       room_of_props(t.cont != NULL ? &t.cont->props : &t.pool->props, msg->props,

@@ -1,11 +1,9 @@
 /*
  * The table of properties and operations on lists of them.
  *
- * The redundancy factor of a new pool is publicly 3 by default. As long as only classes without
- * redundancy can be placed, that would make every object with an automatic class fail, so the
- * default is 0 until then; a factor that is asked for is kept.
+ * The default rd_fac of a pool depends on its fault domains (requests/default_redundancy.c).
  *
- * Two more defaults differ from public DAOS, so that damage never passes silently: new containers
+ * Two defaults differ from public DAOS, so that damage never passes silently: new containers
  * have crc32 checksums, and new pools scrub.
  */
 #include "server/mgmt/state/prop.h"
@@ -20,6 +18,7 @@
 #include "base/codec.h"
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "proto/default_redundancy.h"
 #include "proto/mgmt_defs.h"
 #include "proto/snap_schedule.h"
 #include "proto/undelete.h"
@@ -53,6 +52,11 @@ struct prop_def {
 	{                                                                                          \
 		.type = (type_), .kind = PROP_KIND_NUM, .flags = PF_CREATE | PF_SET | PF_RARE,     \
 		.max = (max_), .feature = (feature_)                                               \
+	}
+#define DEFAULT_RD_FAC(type_)                                                                      \
+	{                                                                                          \
+		.type = (type_), .kind = PROP_KIND_NUM, .flags = PF_CREATE | PF_RARE,              \
+		.max = DAOS_RF_MAX, .feature = FEAT_LEVEL_8                                        \
 	}
 #define INHERITED(type_, from_, def_, min_, max_)                                                  \
 	{                                                                                          \
@@ -105,6 +109,7 @@ static const struct prop_def pool_defs[] = {
     OWN(PROP_PO_PROTECT, 1, 0),
     OWN(PROP_PO_PRIVATE, 1, 0),
     {.type = PROP_PO_BY_RACKS, .kind = PROP_KIND_NUM, .flags = PF_CREATE | PF_RARE, .max = 1},
+    DEFAULT_RD_FAC(PROP_PO_DEFAULT_RD_FAC),
 };
 
 static const struct prop_def cont_defs[] = {
@@ -117,6 +122,7 @@ static const struct prop_def cont_defs[] = {
     NUM(DAOS_PROP_CO_CSUM_SERVER_VERIFY, PF_CREATE, DAOS_PROP_CO_CSUM_SV_OFF, 0,
 	DAOS_PROP_CO_CSUM_SV_ON),
     INHERITED(DAOS_PROP_CO_REDUN_FAC, DAOS_PROP_PO_REDUN_FAC, 0, 0, DAOS_RF_MAX),
+    DEFAULT_RD_FAC(PROP_CO_DEFAULT_RD_FAC),
     NUM(DAOS_PROP_CO_REDUN_LVL, PF_CREATE, DAOS_PROP_CO_REDUN_DEFAULT, DAOS_PROP_CO_REDUN_MIN,
 	DAOS_PROP_CO_REDUN_NODE),
     NUM(DAOS_PROP_CO_SNAPSHOT_MAX, PF_CREATE | PF_SET, 0, 0, UINT32_MAX),

@@ -63,8 +63,13 @@ tc_pool_create(struct sc *sc, const char *label, uint64_t scm, uuid_t ret_uuid)
 {
 	Mgmt__PoolCreateReq req = MGMT__POOL_CREATE_REQ__INIT;
 	Mgmt__PoolCreateRep *rep = NULL;
+	Mgmt__Prop rd_fac = MGMT__PROP__INIT, *props = &rd_fac;
 	int rc;
 
+	rd_fac.type = DAOS_PROP_PO_REDUN_FAC; /* 0 instead of the default */
+	rd_fac.kind = PROP_KIND_NUM;
+	req.props = &props;
+	req.n_props = 1;
 	req.label = (char *)label;
 	req.scm_bytes = scm;
 	req.nvme_bytes = tc_pool_nvme;

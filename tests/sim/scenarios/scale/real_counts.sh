@@ -36,7 +36,7 @@ until dmg -i system query 2>&1 | grep -F '0-21] Joined' >/dev/null; do
 	[ $SECONDS -lt 90 ] || { tail "$work/server.log" && exit 1; }
 	sleep 1
 done
-dmg -i pool create --scm-size=1GiB --ranks=0-21 tank >/dev/null
+dmg -i pool create --scm-size=1GiB --ranks=0-21 --properties=rd_fac:0 tank >/dev/null
 
 # Without what an idle system sends too.
 cat >"$work/count" <<'END'

@@ -116,7 +116,8 @@ def grant(label: str, users: list[str]) -> None:
         run("dmg", "pool", "update-acl", label, f"--entry=A:G:{group}@:rc")
 
 
-def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int, users: list[str], leaving: list[int]) -> Json:
+def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: str, engine_nr: int, users: list[str],
+         leaving: list[int]) -> Json:
     """Without a label, it only waits for the engines."""
     def missing(system: Json) -> list[str]:
         if outage(system):
@@ -130,7 +131,10 @@ def pool(label: str, size: str, rd_fac: int, keep_destroyed: str, engine_nr: int
     if all(one["label"] != label for one in pools()):
         health()
         run("dmg", "system", "set-attr", f"{attribute('size', label)}:{size}")
-        run("dmg", "pool", "create", f"--size={size}", f"--properties=rd_fac:{rd_fac},keep_destroyed:{keep_destroyed}", label)
+        named = "" if is_default else f"rd_fac:{rd_fac},"  # the containers of a pool with a named one refuse weaker classes
+        made = ask("dmg", "pool", "create", f"--size={size}", f"--properties={named}keep_destroyed:{keep_destroyed}", label)
+        if is_default and made.get("redundancy", {}).get("rd_fac", 0) != rd_fac:  # release 7 has no default
+            run("dmg", "pool", "set-prop", label, f"rd_fac:{rd_fac}")
     else:
         run("dmg", "pool", "set-prop", label, f"keep_destroyed:{keep_destroyed}")
         found = ask("dmg", "pool", "query", "--show-enabled", label)  # the list lacks the ranks of a pool that is slow to answer

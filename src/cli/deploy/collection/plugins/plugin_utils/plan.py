@@ -222,7 +222,6 @@ class Planner:
         targets = {one["targets"] for some in self.engines.values() for one in some}
         common = None if len(targets) > 1 else targets.pop() if site.servers == site.listed else self.choices["targets"]
         return {**self.choices, "admins": self.choices["admins"] or site.admins, "provider": self.provider,
-                "rd_fac": self.choices["rd_fac"] if site.needs_recovery else self.pool.rd_fac,
                 "targets": common, "status_page": files.status_page(site),
                 "hardware": {host: hardware[host] for host in self.choices["servers"] if host in hardware},
                 "formatted": list(dict.fromkeys(self.choices["formatted"] + site.members))}

@@ -9,6 +9,17 @@ def size_bytes(size: str) -> float:
     return float(number) * (1024 if "i" in size else 1000) ** (2 + "MGTP".index(size[len(number)]))
 
 
+def default_rd_fac(domain_nr: int) -> int:
+    """Predicts the choice of the management service (proto/default_redundancy.h)."""
+    return (domain_nr >= 2) + (domain_nr >= 5) + (domain_nr >= 7)
+
+
+def usable_share(rd_fac: int, domain_nr: int) -> float:
+    """Returns the share of data in files of the default class (cluster/map/default_class.h)."""
+    data_nr = next((nr for nr in (16, 8, 4) if nr + 2 * rd_fac <= domain_nr), 2 if rd_fac < 3 and 2 + rd_fac <= domain_nr else 1)
+    return data_nr / (data_nr + rd_fac)
+
+
 class PoolPlanner:
     def __init__(self, site: Site, steps: Remarks, engines: Json, drives: Json) -> None:
         self.site, self.steps, self.engines, self.drives = site, steps, engines, drives
@@ -17,7 +28,7 @@ class PoolPlanner:
         self.domain_nr = len({self.choices["hardware"].get(host, {}).get("fault_path", host) for host in site.listed})
         self.rd_fac = self.choices["rd_fac"]
         if self.rd_fac is None:
-            self.rd_fac = int(self.pool["properties"]["rd_fac"]) if self.pool else (self.domain_nr >= 2) + (self.domain_nr >= 5)
+            self.rd_fac = int(self.pool["properties"]["rd_fac"]) if self.pool else default_rd_fac(self.domain_nr)
 
     def extend(self) -> None:
         site, pool, label, keep = self.site, self.pool, self.label, self.choices["keep_destroyed"]
@@ -56,6 +67,12 @@ class PoolPlanner:
                        f"{self.choices['keep_destroyed']}{unless}")
         if self.rd_fac == 0:
             site.notes.add("", f"pool {label} has no redundancy, so one failed drive loses data")
+        elif self.choices["rd_fac"] is None:
+            share = usable_share(self.rd_fac, self.domain_nr)
+            raw = room * float(size[:-1]) / 100 if size.endswith("%") else size_bytes(size)
+            amount = f" (about {size_text(int(raw * share))})" if raw else ""
+            site.notes.add("", f"rd_fac {self.rd_fac} is the default for {self.domain_nr} fault domains, and leaves at most {share:.0%} "
+                           f"of pool {label} usable for files{amount}; to decline it, add --rd-fac 0")
 
     def has_level_7(self) -> bool:
         surveys = [self.site.surveys[host] for host in self.site.servers]
@@ -84,7 +101,7 @@ class PoolPlanner:
         site, step_nr = self.site, len(self.steps)
         if site.needs_recovery:  # choices that were made again may be wrong, and no plan could show that
             site.notes.add("", f"pool {self.label} stays as it is; the next run compares it with the choices")
-            return {"label": "", "size": "", "rd_fac": 0, "users": [], "keep_destroyed": "", "leaving": [],
+            return {"label": "", "size": "", "rd_fac": 0, "is_default": False, "users": [], "keep_destroyed": "", "leaving": [],
                     "engine_nr": sum(map(len, self.engines.values()))}
         if self.pool and "enabled_ranks" not in self.pool:
             site.problems.add("", f"pool {self.label} does not answer; run on {site.dmg_host}: dmg pool query {self.label}")
@@ -99,4 +116,5 @@ class PoolPlanner:
         if len(self.steps) == step_nr:
             return {}
         return {"label": self.label, "size": self.choices["pool_size"], "rd_fac": self.rd_fac, "users": self.choices["users"] or [],
+                "is_default": self.choices["rd_fac"] is None,
                 "keep_destroyed": self.choices["keep_destroyed"], "engine_nr": engine_nr + others, "leaving": leaving}

@@ -1,0 +1,120 @@
+/* See default_redundancy.h. */
+#include "server/mgmt/requests/default_redundancy.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include <daos_errno.h>
+#include <daos_prop.h>
+
+#include "cluster/map/default_class.h"
+#include "proto/feature.h"
+#include "proto/mgmt_defs.h"
+#include "server/mgmt/state/census.h"
+#include "server/mgmt/state/prop.h"
+
+enum { DOMAINS_ENOUGH = 8 }; /* more do not change a default */
+
+static uint32_t
+domains_of_ranks(const struct state *st, const uint32_t *ranks, size_t rank_nr)
+{
+	const char *seen[DOMAINS_ENOUGH];
+	uint32_t nr = 0;
+
+	for (size_t i = 0; i < rank_nr && nr < DOMAINS_ENOUGH; i++) {
+		const char *path = state_rank(st, ranks[i])->fault_domain;
+		uint32_t k = 0;
+
+		while (k < nr && (path[0] == '\0' || strcmp(seen[k], path) != 0))
+			k++;
+		if (k == nr)
+			seen[nr++] = path;
+	}
+	return nr;
+}
+
+int
+pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr,
+		   const Mgmt__PoolCreateReq *msg, struct blob *props)
+{
+	const uint32_t domain_nr = domains_of_ranks(st, ranks, rank_nr);
+	const uint64_t rd_fac = MIN(
+	    prop_num(props, PROP_PO_DEFAULT_RD_FAC, pool_default_rd_fac(domain_nr)), domain_nr - 1);
+	int rc;
+
+	/* Clients of release 7 would refuse weaker classes. The level keeps them out. */
+	if ((st->features & FEAT_LEVEL_8) == 0)
+		return 0;
+	if (prop_find(msg->props, msg->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL)
+		return prop_num(props, PROP_PO_DEFAULT_RD_FAC, 0) == 0 ? 0 : -DER_INVAL;
+	rc = prop_set_num(props, DAOS_PROP_PO_REDUN_FAC, rd_fac);
+	return rc != 0 ? rc : prop_set_num(props, PROP_PO_DEFAULT_RD_FAC, rd_fac);
+}
+
+static bool
+stays_member(const void *arg, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && t->goal == TGT_ROLE_IN;
+}
+
+Mgmt__PoolRedundancy *
+pool_redundancy_describe(const struct state *st, struct arena *a, const struct st_pool *pool,
+			 const Mgmt__Racks *racks)
+{
+	Mgmt__PoolRedundancy r = MGMT__POOL_REDUNDANCY__INIT;
+	uint64_t bytes = (pool->size.nvme ?: pool->size.scm) * pool->target_nr;
+
+	r.rd_fac = (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
+	r.domain_nr = state_census(st, pool, BY_DOMAIN, stays_member, NULL);
+	r.data_nr = oclass_default_data_nr(r.rd_fac, r.domain_nr, 0);
+	if (racks != NULL && r.rd_fac > 0 && r.rd_fac <= racks->n_classes) {
+		r.data_nr = racks->classes[r.rd_fac - 1]->data_nr;
+		bytes = bytes / 100 * racks->classes[r.rd_fac - 1]->usable_pct;
+	}
+	bytes = bytes / 100 * (100 - prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0));
+	r.usable_bytes = bytes / (r.data_nr + r.rd_fac) * r.data_nr;
+	return arena_dup(a, &r, sizeof(r));
+}
+
+int
+cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
+		   const Mgmt__ContCreateReq *msg, struct blob *props)
+{
+	const bool by_rank = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
+	const uint64_t rd_fac = prop_num(props, DAOS_PROP_CO_REDUN_FAC, 0);
+	uint64_t dflt = prop_num(props, PROP_CO_DEFAULT_RD_FAC, 0); /* a copy has its source's */
+	uint32_t most;
+	int rc = 0;
+
+	if (prop_find(msg->props, msg->n_props, DAOS_PROP_CO_REDUN_FAC) == NULL)
+		dflt = prop_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0);
+	if (dflt == 0 && (rd_fac == 0 || !system_narrows(st)))
+		return 0;
+	most =
+	    MAX(state_census(st, pool, by_rank ? BY_RANK : BY_DOMAIN, stays_member, NULL), 1) - 1;
+	if (dflt != 0)
+		rc = prop_set_num(props, PROP_CO_DEFAULT_RD_FAC, MIN(dflt, most));
+	return rc != 0 ? rc : prop_set_num(props, DAOS_PROP_CO_REDUN_FAC, MIN(rd_fac, most));
+}
+
+bool
+cont_drops_rd_fac(const struct st_cont *cont, const Mgmt__PropSetReq *msg)
+{
+	return cont != NULL && msg->n_props == 1 && msg->props[0]->type == DAOS_PROP_CO_REDUN_FAC &&
+	       msg->props[0]->kind == PROP_KIND_NUM && msg->props[0]->num == 0 &&
+	       msg->props[0]->how == ACL_REPLACE &&
+	       prop_num(&cont->props, PROP_CO_DEFAULT_RD_FAC, 0) != 0;
+}
+
+bool
+system_narrows(const struct state *st)
+{
+	Mgmt__AttrRep *all = mgmt__attr_rep__unpack(NULL, st->attrs.len, st->attrs.data);
+	bool narrows;
+
+	if (all == NULL)
+		return false;
+	narrows = attr_find(all->attrs, all->n_attrs, NARROW_CLASSES_ATTR) != NULL;
+	mgmt__attr_rep__free_unpacked(all, NULL);
+	return narrows;
+}

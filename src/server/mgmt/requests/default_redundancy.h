@@ -1,0 +1,25 @@
+/* How the service chooses the rd_fac of pools and containers (proto/default_redundancy.h). */
+#ifndef MGMT_REQUESTS_DEFAULT_REDUNDANCY_H
+#define MGMT_REQUESTS_DEFAULT_REDUNDANCY_H
+
+#include "proto/default_redundancy.h"
+#include "server/mgmt/arena.h"
+#include "server/mgmt/state/state.h"
+
+/* Give the properties of a new pool on these ranks their rd_fac, unless the request has one. */
+int pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr,
+		       const Mgmt__PoolCreateReq *msg, struct blob *props);
+/* Describe the redundancy and the usable space of a pool. Returns NULL without memory. */
+Mgmt__PoolRedundancy *pool_redundancy_describe(const struct state *st, struct arena *a,
+					       const struct st_pool *pool,
+					       const Mgmt__Racks *racks);
+/* Record whether the rd_fac of a new container is a default. Lower it if it is too wide for the
+ * pool, and either is a default or the system narrows. */
+int cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
+		       const Mgmt__ContCreateReq *msg, struct blob *props);
+/* Does the request only set rd_fac to 0, in a container that has it by default? */
+bool cont_drops_rd_fac(const struct st_cont *cont, const Mgmt__PropSetReq *msg);
+/* Does the system have NARROW_CLASSES_ATTR? */
+bool system_narrows(const struct state *st);
+
+#endif

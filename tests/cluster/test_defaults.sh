@@ -1,0 +1,188 @@
+# shellcheck shell=bash
+# Redundancy that nobody has asked for, and classes that are too wide for the quickstart's system.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+unset DAOS_DEFAULT_RD_FAC
+
+default_tests guides_job weaker_classes
+full_tests weaker_classes_elsewhere weakened_is_unprotected named_rd_fac_is_kept narrowing default_by_domains default_needs_level
+
+guides_options=(--type=POSIX --chunk-size=2097152 "--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on"
+	--file-oclass=EC_16P3GX --dir-oclass=RP_4G1)
+
+setup() {
+	DAOS_LOCAL_TARGETS=${DAOS_TEST_TARGETS:-1} qs --size 2GiB --no-copy --narrow
+	eventually has_replicas 3
+	gcc -o named_class "$helpers/programs/named_class.c" -I"$prefix/include" -L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos -ldfs
+}
+
+rd_fac_of() { daos -j container query "$1" "$2" | jq .response.redundancy_factor; }
+pool_rd_fac() { dmg -j pool get-prop "$1" rd_fac | jq -r '.response[0].value'; }
+weakens() { # weakens CONTAINER COMMAND...: the command succeeds with one notice, and leaves the container with rd_fac 0
+	"${@:2}" 2>said || { cat said && false; }
+	[ "$(grep -c NOTICE said)" = 1 ]
+	grep 'has less redundancy than the default rd_fac 1' said
+	[ "$(rd_fac_of tank "$1")" = 0 ]
+}
+plain() { daos container create --type=POSIX tank "$1" && [ "$(rd_fac_of tank "$1")" = 1 ]; }
+
+guides_job() { # an engine is killed between the job's first and last write
+	local job
+	need_users
+	allow_users tank
+	cat >job.sh <<-'JOB'
+		set -e
+		daos container create "$@" tank "$DAOS_CONT"
+		launch-dfuse.sh "tank:$DAOS_CONT"
+		cd "/tmp/tank/$DAOS_CONT"
+		round=0
+		until [ -e "$HOME/killed" ] && ((++round > 2)); do
+			if command -v ior; then
+				LD_PRELOAD=$DAOS_PRELOAD ior -a POSIX -t 1m -b 4m -w -W -r -R -e -o file
+			else
+				head -c 4M /dev/urandom >"$HOME/source"
+				LD_PRELOAD=$DAOS_PRELOAD dd if="$HOME/source" of=file bs=1M conv=fsync
+				LD_PRELOAD=$DAOS_PRELOAD cmp "$HOME/source" file
+			fi
+			touch "$HOME/writing"
+		done
+		clean-dfuse.sh "tank:$DAOS_CONT"
+	JOB
+	as_user env DAOS_CONT="job$$" DAOS_PRELOAD="$prefix/lib64/libpil4dfs.so" bash job.sh "${guides_options[@]}" 2>said &
+	job=$!
+	eventually test -e "$home1/writing" -o ! -e "/proc/$job/exe"
+	kill -KILL "$(engine_process "$(dispensable | cut -d ' ' -f 2)")"
+	touch "$home1/killed"
+	wait $job || { cat said && false; }
+	grep 'EC_16P3GX is too wide for this pool, so it is narrowed to RP_4GX' said
+	not grep "/tmp/tank/job$$" /proc/mounts
+	as_user daos container destroy tank "job$$"
+	whole tank
+}
+
+weaker_classes() { # as in the scripts and programs of 7.0.0
+	[ "$(rd_fac_of tank home)" = 1 ]
+	says ' on' daos container get-prop tank home srv_cksum
+	weakens striped daos container create --type=POSIX --file-oclass=SX --dir-oclass=S1 tank striped
+	daos filesystem copy --src "$small_tree" --dst daos://tank/striped
+	daos container create tank objects
+	weakens objects ./named_class tank objects put
+	omits NOTICE ./named_class tank objects get # the same ids, although rd_fac has changed
+	plain files
+	weakens files ./named_class tank files SX
+	says ' S' daos filesystem get-attr tank files --dfs-path=/SX
+}
+
+weaker_classes_elsewhere() {
+	need_users
+	daos container create tank by_id
+	weakens by_id ./named_class tank by_id stored-id
+	plain mounted
+	start-dfuse.sh -m "$work/mounted" --pool tank --cont mounted
+	mkdir mounted/dir
+	weakens mounted daos filesystem set-attr --path mounted/dir --oclass S1
+	cp -r "$small_tree" mounted/dir # through a handle that is older than the change
+	diff -r --no-dereference "$small_tree" mounted/dir/small_tree
+	unmount "$work/mounted"
+	daos container create --type=PYTHON tank python
+	weakens python env PYTHONPATH="$(echo "$prefix"/lib64/python3*/site-packages)" /usr/bin/python3 -c 'import pydaos
+pydaos.DCont("tank", "python").dict("d", {"k": b"v"}, cid="OC_SX")'
+	allow_users tank
+	plain shared # a user who may write, but not set properties
+	daos container update-acl tank shared -e "A::$user1@:rw"
+	daos filesystem chmod tank shared --dfs-path=/ --mode=0777
+	weakens shared as_user ./named_class tank shared S1
+	daos container create tank source # a clone inherits both the default and its loss
+	daos container clone --src daos://tank/source --dst daos://tank/clone
+	weakens clone ./named_class tank clone put
+	daos container clone --src daos://tank/clone --dst daos://tank/second_clone
+	./named_class tank second_clone get
+}
+
+weakened_is_unprotected() { # for health, for the guard of a restart, and for a listing through an older handle
+	local epoch
+	dmg pool create --size 1GiB --properties self_heal:exclude weak
+	daos container create weak objects
+	mkfifo epoch
+	DAOS_SILENCE_TIMEOUT=2 ./named_class weak objects list <>epoch >listed 2>&1 &
+	eventually grep open listed
+	./named_class weak objects put
+	fails_with 'weak/objects (its rd_fac is 0)' dmg system restart --rolling
+	epoch=$(daos -j container create-snap weak objects | jq -r .response.epoch)
+	dmg system stop --ranks=3
+	eventually health_says 'objects of pool weak has data without redundancy'
+	printf '%x\n' "$epoch" >epoch
+	sleep 1
+	dmg system start --ranks=3
+	wait $! || grep 'daos_oit_list' listed
+	not grep -vx '22 objects' <(grep objects listed)
+	dmg pool destroy --recursive --force weak
+	whole tank
+}
+
+named_rd_fac_is_kept() {
+	fails_with rd_fac daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=SX tank strict
+	daos container create --properties=rd_fac:1 tank strict
+	not ./named_class tank strict put
+	omits 'the default for' dmg pool create --size 1GiB --properties=rd_fac:1 named
+	fails_with rd_fac daos container create --type=POSIX --file-oclass=SX named strict
+	dmg pool create --size 1GiB later
+	dmg pool set-prop later rd_fac:1
+	fails_with rd_fac daos container create --type=POSIX --file-oclass=SX later strict
+	dmg pool destroy --recursive named
+	dmg pool destroy --recursive later
+}
+
+narrowing() {
+	dmg pool create --size 1GiB --ranks 0,1 two
+	daos container create "${guides_options[@]}" two guide 2>said
+	[ "$(grep -c NOTICE said)" = 3 ]
+	[ "$(rd_fac_of two guide)" = 1 ]
+	says RP_2GX daos container query two guide
+	daos filesystem copy --src "$small_tree" --dst daos://two/guide
+	daos container create --type=POSIX --properties=rd_fac:2 tank wide
+	says 'narrowed to EC_2P2GX' daos filesystem set-attr tank wide --dfs-path=/ --oclass=EC_16P2G32
+	says 'narrowed to RP_3GX' ./named_class tank wide RP_3G32
+	qs --no-copy
+	not daos container create "${guides_options[@]}" tank refused
+	not daos container create --type=POSIX --properties=rd_fac:3 two refused
+	dmg pool destroy --recursive two
+}
+
+default_by_domains() { # and a local system has as much usable space as one without redundancy
+	local pair plain_bytes
+	trap 'qs --clean' EXIT
+	qs --clean
+	qs --ranks 7 --size 1GiB --no-copy
+	for pair in 1:0 2:1 4:1 5:2 6:2 7:3; do
+		says "rd_fac ${pair#*:}, the default for ${pair%:*} fault domain" dmg pool create --size 1GiB --nranks "${pair%:*}" "p${pair%:*}"
+		[ "$(pool_rd_fac "p${pair%:*}")" = "${pair#*:}" ]
+		dmg pool destroy "p${pair%:*}"
+	done
+	DAOS_DEFAULT_RD_FAC=4 dmg pool create --size 1GiB --nranks 3 asked
+	[ "$(pool_rd_fac asked)" = 2 ]
+	daos container create --type=POSIX --oclass=S1 asked weak
+	DAOS_DEFAULT_RD_FAC=x fails_with 'from 0 to 4' dmg pool create --size 1GiB wrong
+	qs --clean
+	plain_bytes=$(DAOS_DEFAULT_RD_FAC=0 qs --no-copy | grep -o 'About .* are usable')
+	qs --clean
+	says "$plain_bytes" qs --no-copy
+}
+
+default_needs_level() { # until the upgrade, clients of release 7 can use every pool, and they refuse weaker classes
+	need_release e77f1351 "${DAOS_TEST_7_0_0:-}"
+	trap 'qs --clean' EXIT
+	qs --clean
+	"$old/bin/daos-local" start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 3 --size 1GiB
+	qs --stop
+	qs --no-copy
+	says 'dmg system upgrade' dmg pool create --size 1GiB before
+	"$old/bin/daos" container create --type=POSIX --oclass=SX before old
+	says ' off' daos container get-prop before old srv_cksum
+	dmg system upgrade
+	"$old/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool create --size 1GiB after
+	[ "$(pool_rd_fac after)$(pool_rd_fac before)" = 10 ]
+	fails_with DER_NOTSUPPORTED "$old/bin/daos" container create after old
+	daos container create --type=POSIX after source
+	daos filesystem copy --src daos://after/source --dst daos://before/copy
+	[ "$(rd_fac_of before copy)" = 1 ]
+}
