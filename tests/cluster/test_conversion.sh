@@ -165,8 +165,9 @@ killed_4_0_0() { killed 55226260; }
 killed_5_0_0() { killed 1cfd71b3; }
 killed_6_0_0() { killed d372f110; }
 
-replica_nr() { dmg -j system leader-query | jq '.response.replicas | length'; }
-replicas_are_stored() { [ "$(replica_nr)" = 3 ] && [ "$(compgen -G "$sys/storage/*/scm/ms.meta" | wc -l)" = 3 ]; }
+replicas_are_stored() { # and no file is left of the one that was removed
+	omits service_degraded dmg -j system query && [ "$(compgen -G "$sys/storage/*/scm/ms.*" | xargs dirname | sort -u | wc -l)" = 3 ]
+}
 
 rank_returns_later() { # engine 1 has a replica of the service
 	local release took_ms
