@@ -8,8 +8,8 @@
 const Health__Finding health_old_leader = {
     .kind = "old_leader",
     .severity = HEALTH_NOTICE,
-    .text = "The leader of the management service runs an older release. Until it is upgraded, "
-	    "only the states of ranks and the redundancy of pools are checked.",
+    .text = "The leader of the management service runs an older release. Until the system is "
+	    "converted, not all of its health is checked.",
 };
 
 static json_t *

@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/conversion.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -286,6 +287,8 @@ pool_connect_op(struct op *op, void *arg)
 			") or its agent (release %s) lacks; install the release of the servers, "
 			"and restart daos_agent",
 			args->name, release_name(args->cred->agent));
+	if (rc == -DER_DF_INCOMPT)
+		log_err("pool %s is not available, because " CONVERSION_TEXT, args->name);
 	mgmt__credential__free_unpacked(args->cred, NULL);
 	if (rc == 0) {
 		client_time_heard(op->ctx->client, rep->time, sent_ns);

@@ -25,7 +25,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "cluster/map/bypass.h"
-#include "proto/feature.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_unpin.h"
 #include "server/engine/backlog.h"
@@ -200,7 +199,7 @@ struct survey {
 static bool
 wants_index(const struct pool_shard *shard)
 {
-	return shard->map != NULL && shard->formats == 0;
+	return shard->map != NULL && !shard->format_raised;
 }
 
 static void
@@ -245,7 +244,7 @@ agg_survey(struct target *t)
 			break;
 		if (wants_index(s.next)) {
 			rc = vos_pool_add_slots(s.next->vos);
-			s.next->formats = rc != -DER_NOMEM;
+			s.next->format_raised = rc != -DER_NOMEM;
 		} else {
 			s.next->surveyed = true;
 			rc = cont_tab_survey(&t->conts, s.next);

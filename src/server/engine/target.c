@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
 #include "net/rpc/rpc_stuck.h"
-#include "proto/feature.h"
 #include "proto/security/senders.h"
 #include "server/engine/aggregate.h"
 #include "server/engine/backlog.h"
@@ -347,7 +346,7 @@ shard_back(struct pool_shard *shard, void *arg)
 
 	obj_svc_floor(&t->objs, vos_pool_max_epoch(shard->vos));
 	shard->surveyed = false;
-	shard->formats = 0;
+	shard->format_raised = false;
 	shard->folded_ver = shard->usage_ver = 0;
 	target_agg_wake(t);
 	target_index_soon(t);

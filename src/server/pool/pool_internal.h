@@ -7,7 +7,6 @@
 enum {
 	POOL_PAUSE_MIN_MS = 100,
 	POOL_PAUSE_MAX_MS = 30000,
-	POOL_FAILING_MS = 6400, /* when pauses have grown to this, a device keeps failing */
 	POOL_STEADY_MS = 2 * POOL_PAUSE_MAX_MS, /* after so long without trouble they begin anew */
 };
 

@@ -101,14 +101,9 @@ pool_shard_back(struct pool_shard *shard, uint64_t lost_ns)
 static int co_fn
 try_until_back(struct pool_shard *shard)
 {
-	bool failing = false;
 	int rc = -DER_IO;
 
 	while (may_pass(rc)) {
-		if (!failing && shard->open_rc == -DER_IO && shard->pause_ms >= POOL_FAILING_MS) {
-			failing = true;
-			atomic_fetch_add(&shard->tab->failing_nr, 1);
-		}
 		pool_out_begin(shard);
 		if (!pool_shard_pause(shard))
 			break;
@@ -118,7 +113,6 @@ try_until_back(struct pool_shard *shard)
 		if (rc != 0) /* a resize waits only for a shard whose devices work */
 			co_waitq_wake_all(&shard->idle);
 	}
-	atomic_fetch_sub(&shard->tab->failing_nr, failing);
 	return rc;
 }
 

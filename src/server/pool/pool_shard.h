@@ -112,7 +112,6 @@ struct pool_tab {
 	/* NULL: shards that are lost stay so. */
 	const struct pool_return_ops *return_ops;
 	void *return_arg;
-	_Atomic uint32_t failing_nr; /* shards whose devices keep failing; any thread may read it */
 	_Atomic uint32_t lost_nr;    /* likewise, from their first failure on */
 	_Atomic uint32_t damaged_nr; /* likewise, shards that wait to be created again */
 	uint32_t stuck_nr;           /* shards with requests that do not end: no shard may answer */
@@ -278,7 +277,7 @@ struct pool_shard {
 	struct resync_pos resync;
 	uint32_t folded_ver;   /* by this map all stripes led here were looked at (server/ec) */
 	bool unnoted;          /* since that scan began, something was written that nobody noted */
-	uint64_t formats;      /* the features whose formats its store has been told to use */
+	bool format_raised;    /* its store has been told to use the present formats */
 	bool surveyed;         /* aggregation knows what was left to do when it was opened */
 	uint64_t settled_ns;   /* monotonic: when EC aggregation last heard what is settled */
 	uint64_t frag_told_ns; /* monotonic: the log said how its free space is cut up; 0 = never */

@@ -116,7 +116,7 @@ change_create(const struct call *call, const struct change_method *method,
 
 /* --- getting it to the service --- */
 
-/* Returns false if the service has not answered. One that is not upgraded yet keeps no history. */
+/* Returns false if the service has not answered.  */
 static bool
 change_send(struct api *api, struct change *c)
 {
@@ -130,7 +130,7 @@ change_send(struct api *api, struct change *c)
 	rc = ms_ask(&call, OPC_MS_HISTORY_ADD, &req.base, &history__add_rep__descriptor,
 		    (ProtobufCMessage **)&rep, MS_SHORT_MS);
 	if (rc != 0)
-		return rc == -DER_NOTSUPPORTED || rc == -DER_INVAL;
+		return rc == -DER_INVAL;
 	record_name(c->record.pool, rep->pool);
 	record_name(c->record.container, rep->container);
 	history__add_rep__free_unpacked(rep, NULL);

@@ -4,7 +4,6 @@
 #include "base/cleanup.h"
 #include "client/control/base64.h"
 #include "client/control/http.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/recovery/survey.h"

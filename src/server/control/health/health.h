@@ -36,8 +36,7 @@ const char *rank_state_name(uint32_t state);
  * its members into line. s: the session in which the service answered, or NULL. */
 void verdict_add(struct api *api, struct session *s, json_t *system);
 /* Return the findings without a judgement. rc: why there is none. no_system: all other servers have
- * said that they have none. pools: as in ask_pools(), or NULL. */
-json_t *verdict_of_own(const json_t *system, int rc, bool no_system,
-		       Mgmt__PoolQueryRep *const *pools);
+ * said that they have none.  */
+json_t *verdict_of_own(const json_t *system, int rc, bool no_system);
 
 #endif

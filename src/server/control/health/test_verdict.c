@@ -30,7 +30,7 @@ check(int rc, const char *states, const char *expected)
 				      json_pack("{s:i,s:s%}", "rank", rank, "state", states, len));
 		states += len + (states[len] == ' ');
 	}
-	findings = verdict_of_own(system, rc, no_system, NULL);
+	findings = verdict_of_own(system, rc, no_system);
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		snprintf(found + strlen(found), sizeof(found) - strlen(found), "%s %s;",
 			 text_at(json_array_get(findings, i), "kind"),

@@ -77,24 +77,8 @@ empty_nr(const json_t *members)
 	return nr;
 }
 
-static void
-pool_judge(struct findings *f, const Mgmt__PoolQueryRep *pool)
-{
-	char uuid[37], *name = pool->info->label[0] != '\0' ? pool->info->label : uuid;
-
-	uuid_text(&pool->info->uuid, uuid);
-	if (pool->degraded)
-		findings_add(f, &(Health__Finding){
-				    .kind = "pool_degraded",
-				    .severity = HEALTH_WARNING,
-				    .pool = name,
-				    .text = findings_text(f, "Pool %s is degraded.", name),
-				    .command = findings_text(f, "dmg pool query %s", uuid),
-				});
-}
-
 json_t *
-verdict_of_own(const json_t *system, int rc, bool no_system, Mgmt__PoolQueryRep *const *pools)
+verdict_of_own(const json_t *system, int rc, bool no_system)
 {
 	static const Health__Finding empty = {
 	    .kind = "server_empty",
@@ -139,8 +123,6 @@ verdict_of_own(const json_t *system, int rc, bool no_system, Mgmt__PoolQueryRep 
 			findings_add(&f, &lost);
 		members_judge(&f, members, up);
 	}
-	for (size_t i = 0; pools != NULL && pools[i] != NULL; i++)
-		pool_judge(&f, pools[i]);
 	list = findings_json(f.list, f.nr);
 	arena_fini(&arena);
 	return list;
@@ -170,18 +152,13 @@ original_explain(const struct api *api, json_t *finding)
 static json_t *
 judge_here(struct api *api, const json_t *system, int rc)
 {
-	Mgmt__PoolListRep *list = rc == -DER_NOTSUPPORTED ? ask_pool_list(api) : NULL;
-	Mgmt__PoolQueryRep **pools = list != NULL ? ask_pools(api, list, false) : NULL;
 	struct peers_view others;
 	json_t *findings;
 
 	peers_view(api->c.peers, &others);
-	findings =
-	    verdict_of_own(system, rc, others.member[0] == '\0' && others.silent[0] == '\0', pools);
+	findings = verdict_of_own(system, rc, others.member[0] == '\0' && others.silent[0] == '\0');
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		original_explain(api, json_array_get(findings, i));
-	pools_free(pools);
-	protobuf_c_message_free_unpacked((ProtobufCMessage *)list, NULL);
 	return findings;
 }
 

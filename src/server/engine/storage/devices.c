@@ -14,7 +14,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "runtime/io_thread.h"
 #include "runtime/uring.h"
@@ -364,7 +363,6 @@ target_tell_out(struct target *t, struct pool_shard *shard, bool back)
 	return rc == 0 && shard->map_ver < tell.version ? -DER_AGAIN : rc;
 }
 
-/* The service of an earlier release refuses the question, because it names no pool. */
 bool co_fn
 engine_may_drop_slow(struct engine *e)
 {

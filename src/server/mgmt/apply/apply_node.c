@@ -5,7 +5,6 @@
 #include <daos_errno.h>
 #include <daos_pool.h>
 
-#include "proto/feature.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/state_fence.h"
 

@@ -259,8 +259,7 @@ ap_handle_take_cred(struct st_handle *h, const Mgmt__Credential *cred)
 		replace_str(&h->groups[h->group_nr++], cred->groups[i]);
 }
 
-/* Another release has taken the handle over, as after `dfuse --replace`. A replica of release 5.0
- * only adds features. Replicas may thus differ here, so no command may depend on them. */
+/* Another release has taken the handle over, as after `dfuse --replace`.  */
 static void
 handle_features_set(struct st_handle *h, uint64_t features)
 {

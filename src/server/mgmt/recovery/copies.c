@@ -181,8 +181,7 @@ copies_round(struct mgmt *mgmt)
 	for (uint32_t i = 0; i < nr; i++) {
 		struct beat *b = ms_beat(mgmt, answers[i].rank, false);
 
-		/* -DER_UNREG: release 750b0af9 keeps no copy */
-		if (b != NULL && (answers[i].rc == 0 || answers[i].rc == -DER_UNREG))
+		if (b != NULL && answers[i].rc == 0)
 			b->copy_index = image.index;
 	}
 	return nr;

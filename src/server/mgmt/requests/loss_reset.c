@@ -6,7 +6,6 @@
 
 #include <daos_cont.h>
 
-#include "proto/feature.h"
 #include "proto/object/reset_defs.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/mgmt_internal.h"

@@ -9,7 +9,6 @@
 #include "cluster/map/default_class.h"
 #include "proto/fault_path.h"
 #include "cluster/map/racks.h"
-#include "proto/feature.h"
 #include "proto/undelete.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/census.h"

@@ -13,7 +13,6 @@
 #include <daos_errno.h>
 
 #include "proto/deleg_defs.h"
-#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/opens_defs.h"
 #include "proto/session.h"
