@@ -195,8 +195,8 @@ shared_with_7_0_0() { # a client that gets its handles from a mount does not con
 	PATH=$old/bin:$PATH make_containers
 	ln -sfn "$prefix" "$work/installed"
 	dmg system restart --rolling
-	write_across_replacement "$old" "$prefix"
-	write_across_replacement "$prefix" "$old"
+	says "a dfuse of another version" write_across_replacement "$old" "$prefix"
+	says "a dfuse of another version" write_across_replacement "$prefix" "$old"
 	fails_with root@c1 dmg pool upgrade tank
 	replace_client c1 "$prefix" --enable-caching
 	replace_client c2 "$prefix"
