@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Converting the stopped systems of releases before 7.0.0.
 #
-# A sample is a system of four ranks on one server, with the containers plain, rp2 and ec21 in pool tank. Each release is built to
+# A sample is a system of several ranks on one server, with the containers plain, rp2 and ec21 in pool tank. Each release is built to
 # write its sample, unless the directory $DAOS_TEST_SAMPLES has it as COMMIT.tar.xz. $DAOS_TEST_SEED repeats the points of the kills.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
@@ -33,7 +33,9 @@ kill_all() {
 	eventually not listens_at_all
 }
 listens_at_all() { [ -n "$(on host ss -Hltn)" ]; }
-ranks_are() { [ "$(dmg -j system query 2>&1 | grep -c "\"state\": \"$1\"")" = "$2" ]; } # ranks_are STATE NUMBER
+ranks_are() { # ranks_are STATE [NUMBER-OF-OTHERS]
+	[ "$(dmg -j system query 2>&1 | grep -c "\"state\": \"$1\"")" = $(($(grep -c '^- targets' "$sys/etc/daos_server.yml") - ${2:-0})) ]
+}
 awaits_conversion() { dmg -j system query | grep -q conversion_needed; }
 mount_it() { here start-dfuse.sh -m "$work/m" --pool tank --cont "$1"; }
 unmount_it() { here fusermount3 -u "$work/m"; }
@@ -77,7 +79,7 @@ write_sample() { # write_sample COMMIT
 	mkdir -p "$sys"/{etc,storage,run/agent}
 	write_config
 	serve "" --auto-format
-	eventually ranks_are joined 4
+	eventually ranks_are joined
 	serve_agent
 	dmg pool create --scm-size=32MiB --nvme-size=128MiB tank
 	for cont in "${containers[@]}"; do
@@ -108,7 +110,7 @@ make_host() {
 	make_nodes host
 }
 is_converted() { # and the data is as it was
-	eventually ranks_are joined 4
+	eventually ranks_are joined
 	says "needs no upgrade" dmg system upgrade
 	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 6)'
 	serve_agent
@@ -119,13 +121,13 @@ convert_undisturbed() { # convert_undisturbed COMMIT: it notes the checksums, an
 	local began
 	unpack "$1"
 	serve
-	eventually ranks_are ready 4
+	eventually ranks_are ready
 	says "dmg system upgrade" dmg system query
 	fails_with "dmg system upgrade" dmg pool query tank
 	fails_with "dmg system upgrade" dmg pool upgrade tank
 	began=${EPOCHREALTIME/./}
 	says converted dmg system upgrade
-	eventually ranks_are joined 4
+	eventually ranks_are joined
 	took_ms=$(((${EPOCHREALTIME/./} - began) / 1000))
 	serve_agent
 	sums >"$work/want"
@@ -145,7 +147,7 @@ killed() { # killed COMMIT: half of the points are in the first tenth of the tim
 		ms=$((RANDOM % (i % 2 ? took_ms + 200 : took_ms / 10 + 100)))
 		unpack "$1"
 		serve
-		eventually ranks_are ready 4
+		eventually ranks_are ready
 		dmg system upgrade &
 		asker=$!
 		sleep "${ms}e-3"
@@ -175,11 +177,11 @@ rank_returns_later() { # engine 1 has a replica of the service
 	for release in "${releases[@]}"; do
 		convert_undisturbed "$release"
 		unpack "$release"
-		awk '/^- targets/ { n++ } n != 2' "$sys/etc/daos_server.yml" >three.yml
-		serve "$work/three.yml"
-		eventually ranks_are ready 3
+		awk '/^- targets/ { n++ } n != 2' "$sys/etc/daos_server.yml" >others.yml
+		serve "$work/others.yml"
+		eventually ranks_are ready 1
 		dmg system upgrade
-		eventually ranks_are joined 3
+		eventually ranks_are joined 1
 		serve_agent
 		mount_it rp2
 		here cp /bin/bash "$work/m/later"
@@ -187,7 +189,7 @@ rank_returns_later() { # engine 1 has a replica of the service
 		stop_server host
 
 		serve
-		eventually ranks_are joined 4
+		eventually ranks_are joined
 		eventually redundancy_is tank normal
 		eventually replicas_are_stored
 		sums | grep -v ' ./later$' | diff "$work/want" -
@@ -206,19 +208,19 @@ older_programs_are_refused() { # 7.0.0 still serves a system of 6.0.0
 	convert_undisturbed d372f110
 	unpack d372f110
 	PATH=$old/bin:$PATH serve
-	PATH=$old/bin:$PATH eventually ranks_are joined 4
+	PATH=$old/bin:$PATH eventually ranks_are joined
 	PATH=$old/bin:$PATH serve_agent
 	PATH=$old/bin:$PATH mount_it rp2
 	stop_server host
 
 	# The last engine runs under a server of its own. It has no replica, so it cannot lead.
-	awk '/^- targets/ { n++ } n != 4' "$sys/etc/daos_server.yml" >three.yml
+	awk '/^- targets/ { n++ } n != 4' "$sys/etc/daos_server.yml" >others.yml
 	mkdir -p "$sys/run/other"
 	awk '/^- targets/ { n++ } n == 0 || n == 4' "$sys/etc/daos_server.yml" |
 		sed "s/^port:.*/port: 10002/; /^telemetry_port/d; s|^socket_dir:.*|&/other|" >last.yml
 	PATH=$old/bin:$PATH serve "$work/last.yml"
 	other=$(server_pid host)
-	serve "$work/three.yml"
+	serve "$work/others.yml"
 	eventually awaits_conversion
 	fails_with "an older release runs on rank" dmg system upgrade
 	kill "$other"
@@ -231,7 +233,7 @@ older_programs_are_refused() { # 7.0.0 still serves a system of 6.0.0
 	# The refusals have left the way back open.
 	stop_server host
 	PATH=$old/bin:$PATH serve
-	PATH=$old/bin:$PATH eventually ranks_are joined 4
+	PATH=$old/bin:$PATH eventually ranks_are joined
 	unmount_it
 	stop_agent
 	stop_server host
@@ -248,21 +250,21 @@ rolling_upgrade_is_refused() {
 	unpack d372f110
 	ln -sfn "$old" installed
 	PATH=$work/installed/bin:$PATH serve
-	eventually ranks_are joined 4
+	eventually ranks_are joined
 	ln -sfn "$prefix" installed
 	for program in "$prefix" "$old"; do
 		PATH=$program/bin:$PATH fails_with "level 7: the system, pool tank;" dmg system restart --rolling --force
 	done
 	eventually dmg system upgrade
 	fails_with "level 7: pool tank; with release 7.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
-	ranks_are joined 4
+	ranks_are joined
 
 	# Only the pool is left to convert.
 	stop_server host
 	serve
 	eventually awaits_conversion
 	eventually says converted dmg system upgrade
-	eventually ranks_are joined 4
+	eventually ranks_are joined
 	eventually redundancy_is tank normal
 }
 
@@ -279,7 +281,7 @@ old_storage_and_backup() {
 	rm -r "$sys/storage/engine1"
 	cp -a before/engine1 "$sys/storage"
 	serve
-	accepted() { ranks_are joined 4 || { dmg system accept-storage --ranks=1 && false; }; }
+	accepted() { ranks_are joined || { dmg system accept-storage --ranks=1 && false; }; }
 	eventually accepted
 	eventually redundancy_is tank normal
 	is_converted
