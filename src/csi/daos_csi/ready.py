@@ -1,5 +1,6 @@
 """Proving that a pod of the chart can do its work. Each check raises a Refusal that says what is wrong."""
 import os
+import re
 import subprocess
 import tempfile
 import time
@@ -41,14 +42,18 @@ def check(timeout_s: float, fuse: bool) -> None:
 
 def check_with_agent(timeout_s: float, fuse: bool, config: str) -> None:
     """Use an agent of its own, because during an upgrade the node's socket still belongs to the old one."""
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory() as directory, open(f"{directory}/log", "a+", errors="replace") as errors:
         os.environ["DAOS_AGENT_DRPC_DIR"] = directory
         give_up_at = time.monotonic() + timeout_s
-        with subprocess.Popen(["daos_agent", "-o", config, "-s", directory, "start"]) as agent:
+        with subprocess.Popen(["daos_agent", "-o", config, "-s", directory, "start"], stderr=errors) as agent:
             try:
                 while not os.path.exists(f"{directory}/daos_agent.sock") and agent.poll() is None and time.monotonic() < give_up_at:
                     time.sleep(POLL_S)
                 check(timeout_s, fuse)
+            except Refusal as refusal:  # an event of Kubernetes shows only the first line
+                errors.seek(0)
+                reasons = re.findall(r"^(?:ERROR:|.* (?:WARN|ERR) .*?\(\)) (.+)", errors.read(), re.MULTILINE)
+                raise Refusal(refusal.code, f"{reasons[-1]} ({refusal})" if reasons else str(refusal)) from None
             finally:
                 agent.terminate()
 

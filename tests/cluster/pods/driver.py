@@ -442,7 +442,7 @@ class Administration(Case):
         for failed, text in [(check("--fuse", before="mount --bind /dev/null /dev/fuse"), "/dev/fuse"), (check(before=no_agent), "agent"),
                              (check(f"--agent-config={mistyped}"), "not 'other'")]:
             self.assertEqual(failed.returncode, 1)
-            self.assertIn(text, failed.stderr)
+            self.assertIn(text, failed.stderr.splitlines()[0])
 
 
 class UserNamespaces(Case):
