@@ -1,9 +1,10 @@
 # shellcheck shell=bash disable=SC2119
 # The random test of backups: after each run, every kept state of every kind of destination comes back. rsync judges them.
+# A second one draws mounts inside and above the trees, and has an ordinary account at the second site.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests every_state_comes_back
+full_tests every_state_comes_back mounts_are_seen
 
 job() { # job NAME: a new mount, whose first files have the numbers that those of all others have
 	local classes=(S1 S2 SX RP_2GX) class file
@@ -58,4 +59,145 @@ every_state_comes_back() {
 			done <kept
 		done
 	done
+}
+
+# --- the same with mounts: plain reads through the source's path are the model ---
+
+mount_undo=() # the mount points of a round
+mount_at() { # mount_at POINT ARGUMENT of mount...
+	mount "${@:2}" "$1"
+	mount_undo=("$1" "${mount_undo[@]}")
+}
+dfuse_at() { # dfuse_at POINT CONTAINER [OPTION...]
+	dfuse -m "$1" --pool tank --cont "${@:2}"
+	mount_undo=("$1" "${mount_undo[@]}")
+}
+
+source_draw() { # mount the container at $view, and set $from to one of several ways to its directory "top"
+	view=$work/view
+	[ $((RANDOM % 2)) = 0 ] || view=$mnt/view # in another container
+	dfuse_at "$view" drawn
+	from=$view/top
+	case $((RANDOM % 4)) in
+	0) mount_at "$mnt/bind" --bind "$from" && from=$mnt/bind ;;
+	1) mount_at "$work/bind" -t tmpfs below && mount_at "$work/bind" --bind "$view" && from=$work/bind/top ;;
+	2) ln -sfn "$from" "$mnt/link" && from=$mnt/link/ ;;
+	esac
+}
+
+points_draw() { # cover some entries of $from, also those of the last round, and set $points to their paths in it
+	local point other drawn=() all
+	mapfile -d '' all < <(cd "$from" && find . -mindepth 1 \( -type d -o -type f -size 1 \) -printf '%P\0' | sort -z)
+	for point in "${points[@]}"; do [ $((RANDOM % 3)) = 0 ] || drawn+=("$point"); done
+	drawn+=("${all[RANDOM % ${#all[@]}]}" "${all[RANDOM % ${#all[@]}]}")
+	points=()
+	for point in "${drawn[@]}"; do
+		[[ $(realpath -m "$from/$point") = "$(realpath "$from")/$point" && (-d $from/$point || -f $from/$point) ]] || continue
+		for other in "${points[@]}"; do [[ $point/ != "$other"/* && $other != "$point"/* ]] || continue 2; done
+		points+=("$point")
+		if [ -f "$from/$point" ]; then
+			mount_at "$from/$point" --bind "$work/elsewhere/file"
+			continue
+		fi
+		case $((RANDOM % 4)) in
+		0) mount_at "$from/$point" -t tmpfs disk && echo "$round" >"$from/$point/shown" ;;
+		1) mount_at "$from/$point" --bind "$work/elsewhere" ;;
+		2) mount_at "$from/$point" --bind "$view/beside" ;;
+		3) dfuse_at "$from/$point" drawn --snap "round$((round - 1))" ;;
+		esac
+	done
+}
+
+ancestors() { # ancestors PATH now|before: the inode numbers of the directories above it, from the list of this or the last round
+	local path=$1
+	while [[ $path = */* ]]; do
+		path=${path%/*}
+		if [ "$2" = now ]; then echo "${inodes[$path]}"; else echo "${old_inodes[$path]:-none}"; fi
+	done
+}
+
+kept_as_before() { # kept_as_before POINT RESTORE LAST_RESTORE
+	[ "$(ancestors "$1" now)" = "$(ancestors "$1" before)" ] || return 0
+	if [[ -e $3/$1 || -L $3/$1 ]]; then
+		rsync -rlDn --checksum --delete -i "$3/$1" "$2/${1%"${1##*/}"}" | tee differences
+		[ ! -s differences ]
+	else
+		[[ ! -e $2/$1 && ! -L $2/$1 ]]
+	fi
+}
+
+mounts_are_seen() {
+	local seed=${DAOS_TEST_SEED:-1} round view from point points=() nr to omitted inode path
+	local places=("$mnt/archive/all/drawn" daos://tank/drawn.shelf local:daos://tank/drawn.far s3://bucket/all/drawn)
+	local -A inodes=() old_inodes
+	local LC_ALL=C # some names are not UTF-8
+	RANDOM=$seed
+	need_users
+	export DAOS_REMOTE_PROGRAM="setpriv --reuid=$user2 --regid=$user2 --init-groups daos_remote" # an ordinary account at the second site
+	if command -v minio >/dev/null; then minio_s3; else moody_s3; fi
+	daos container create --type=POSIX tank drawn
+	mkdir -p changes view bind elsewhere published "$mnt"/{archive,view,bind} last.{0,1,2,3}
+	echo elsewhere >elsewhere/file
+	mount -t tmpfs archive "$mnt/archive" || skip "cannot mount a tmpfs"
+	mkdir "$mnt/archive/all"
+	dfuse -m "$work/changes" --pool tank --cont drawn
+	mkdir changes/{top,beside}
+	echo beside >changes/beside/file
+	churn changes/top "$seed.0" 20
+	for round in $(seq "$([ "${DAOS_TEST_LONG:-0}" = 0 ] && echo 6 || echo 30)"); do
+		daos container create-snap tank drawn --snap "round$((round - 1))"
+		churn changes/top "$seed.$round" 10
+		mkdir -p changes/top/lasting
+		old_inodes=()
+		for path in "${!inodes[@]}"; do old_inodes[$path]=${inodes[$path]}; done
+		inodes=()
+		while IFS=' ' read -r -d '' inode path; do inodes[$path]=$inode; done < <(find changes/top -mindepth 1 -type d -printf '%i %P\0')
+		source_draw
+		if [ $((round % 5)) = 1 ]; then points=(); else points_draw; fi
+		echo "seed $seed, round $round: from $from, mounts at ${points[*]@Q}"
+		omitted=()
+		for point in "${points[@]}"; do omitted+=("--exclude=/$point"); done
+
+		rm -rf seen
+		daos filesystem copy --src "$from/." --dst seen
+		rsync -rlDn --checksum --delete -i "$from/" seen/ | tee differences
+		[ ! -s differences ]
+		diff <(daos filesystem find "$from" -type f -printf '%P\0' | sort -z | tr '\0' '\n') \
+			<(find "$from" -type f -printf '%P\0' | sort -z | while IFS= read -r -d '' path; do
+				for point in "${points[@]}"; do [[ $path/ != "$point"/* ]] || continue 2; done
+				echo "$path"
+			done)
+
+		for nr in "${!places[@]}"; do
+			to=${places[nr]}
+			backup -j "$from" "$to" --force >said
+			said ".left_out | length == ${#points[@]}"
+			backup "$from" "$to" --check
+			rm -rf back
+			if [[ $to = */all/* ]]; then # from one level higher
+				daos filesystem copy --src "${to%/*}" --dst above
+				rm -r above/drawn/.daos-backup
+				touch -r "$from" above/drawn
+				mv above/drawn back
+				rm -r above
+			else
+				daos filesystem copy --src "$to" --dst back --keep-set-id
+			fi
+			rsync -aHAXn --checksum --delete --modify-window=-1 -i "${omitted[@]}" "$from/" back/ | tee differences
+			[ ! -s differences ]
+			for point in "${points[@]}"; do kept_as_before "$point" back "last.$nr"; done
+			rm -rf "last.$nr"
+			mv back "last.$nr"
+		done
+		rsync -rlDn --checksum --delete -i --exclude=/.daos-backup "last.0/" "${places[0]}/" | tee differences
+		[ ! -s differences ]
+
+		dfuse_at "$work/published" drawn --snap "round$((round - 1))"
+		rm -rf archived
+		if backup published/top archived; then equal published/top archived; else [ ! -e archived ]; fi
+		for point in "${mount_undo[@]}"; do umount "$point"; done
+		mount_undo=()
+	done
+	umount "$mnt/archive"
+	unmount "$work/changes"
 }
