@@ -80,6 +80,7 @@ binds_resolve() {
 	backup bound/over over.backup
 	equal bound/over over.backup
 	refused 'into itself' copy daos://tank/bound/part outside/deep
+	refused 'in the container that it would back up' backup bound/part/deep outside --full --force
 	refused 'into itself' copy outside daos://tank/bound/part/deep
 
 	mount --bind outside bound/inner # on top of the other container

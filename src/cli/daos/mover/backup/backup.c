@@ -150,8 +150,9 @@ destination_open(struct backup *b)
 		return rc;
 	if (b->dst.is_remote)
 		copy_threads_far(b->cli, &b->copy);
-	if (side_has_container(&b->dst) &&
-	    uuid_compare(b->dst.t.cont_info.ci_uuid, b->src.t.cont_info.ci_uuid) == 0)
+	if (uuid_compare(side_has_container(&b->dst) ? b->dst.t.cont_info.ci_uuid
+						     : b->dst.named_cont,
+			 b->src.t.cont_info.ci_uuid) == 0)
 		return cli_fail(
 		    b->cli, -DER_INVAL,
 		    "%s is in the container that it would back up; choose another place",
