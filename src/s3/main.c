@@ -9,6 +9,7 @@
 
 #include "base/duration.h"
 #include "client/cmdline/cli.h"
+#include "client/cmdline/units.h"
 #include "client/core/advice.h"
 #include "s3/http/certificate.h"
 #include "s3/ops/ops.h"
@@ -115,8 +116,8 @@ number_option(struct cli *cli, const char *name, uint32_t most, uint32_t *value)
 	uint64_t nr = *value;
 
 	if (text != NULL && (!decimal_parse(text, &nr) || nr == 0 || nr > most))
-		return cli_fail(cli, -DER_INVAL, "--%s takes 1 to %u, not \"%s\"", name, most,
-				text);
+		return cli_fail(cli, -DER_INVAL, "--%s takes 1 to %u%s, not \"%s\"", name, most,
+				strcmp(name, "timeout") == 0 ? " seconds" : "", text);
 	*value = nr;
 	return 0;
 }
@@ -130,6 +131,8 @@ expiry_option(struct cli *cli, uint64_t *ret_s)
 		return cli_fail(cli, -DER_INVAL,
 				"--upload-expiry takes a time such as 90m, 12h or 7d, not \"%s\"",
 				text);
+	if (text != NULL)
+		cli_time_tell(cli, "--upload-expiry", text, (double)*ret_s, 3600);
 	return 0;
 }
 
@@ -264,8 +267,12 @@ gateway_connect(struct cli *cli, struct gateway *gw)
 	gw->metrics = metrics_create(operation_name);
 	if (rc == 0)
 		rc = buckets_start(gw);
-	if (rc != 0)
-		return cli_fail_der(cli, rc, "cannot connect to pool %s", gw->conf.pool);
+	if (rc != 0) {
+		char advice[ADVICE_LEN];
+
+		cli_fail_der(cli, rc, "cannot connect to pool %s", gw->conf.pool);
+		return cli_explain(cli, "%s", pool_advice(rc, gw->conf.pool, false, advice));
+	}
 	rc = keyring_read(gw, NULL, &keys);
 	if (rc != 0)
 		return cli_fail_der(cli, rc,

@@ -5,10 +5,13 @@
  * entry that it refuses is looked at once more, field by field, for the first thing that is wrong.
  */
 #include "cli/acl/acl_file.h"
+#include "client/cmdline/units.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -189,6 +192,10 @@ line_read(FILE *in, char line[LINE_BYTES_MAX], size_t *total_bytes)
 			return "it has a zero byte; save the file as UTF-8 text";
 		if (++*total_bytes > FILE_BYTES_MAX)
 			return "the file is larger than 2 MiB";
+		if (c == '\r' && (c = getc_unlocked(in)) != '\n') {
+			ungetc(c, in);
+			break;
+		}
 		if (c == '\n')
 			break;
 		if (len == LINE_BYTES_MAX - 1)
@@ -254,6 +261,48 @@ acl_lines_parse(FILE *in, const char *name, enum acl_of of, struct daos_acl **re
 
 /* --- for commands --- */
 
+/* Names with a domain are not looked up. hint: how a group of this name would be written. */
+static void
+name_check(const struct cli *cli, const char *principal, bool is_group, const char *hint)
+{
+	char name[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
+	const int len = (int)strcspn(principal, "@");
+	bool user, group;
+
+	snprintf(name, sizeof(name), "%.*s", len, principal);
+	if (strcmp(principal + len, "@") != 0)
+		return;
+	user = getpwnam(name) != NULL;
+	group = getgrnam(name) != NULL;
+	if (is_group ? group : user)
+		return;
+	cli_warn(cli, "this machine knows no %s \"%s\"; %s", is_group ? "group" : "user", name,
+		 (user || group) && hint != NULL            ? hint
+		 : name[strspn(name, "0123456789")] == '\0' ? "write the name, not the number"
+							    : "check the spelling");
+}
+
+void
+acl_name_check(const struct cli *cli, const char *principal, bool is_group)
+{
+	name_check(cli, principal, is_group, NULL);
+}
+
+/* Other nodes may know more names, so this only warns. */
+static void
+names_check(const struct cli *cli, struct daos_acl *acl)
+{
+	for (struct daos_ace *e = daos_acl_get_next_ace(acl, NULL); e != NULL;
+	     e = daos_acl_get_next_ace(acl, e))
+		if (e->dae_principal_type == DAOS_ACL_USER)
+			name_check(
+			    cli, e->dae_principal, false,
+			    "that is a group, whose entry needs the flag G, as in A:G:NAME@:r");
+		else if (e->dae_principal_type == DAOS_ACL_GROUP)
+			name_check(cli, e->dae_principal, true,
+				   "that is a user, whose entry has no flag G");
+}
+
 int
 acl_file_read(struct cli *cli, const char *path, enum acl_of of, struct daos_acl **ret_acl)
 {
@@ -266,6 +315,8 @@ acl_file_read(struct cli *cli, const char *path, enum acl_of of, struct daos_acl
 				strerror(errno));
 	rc = acl_lines_parse(in, path, of, ret_acl, err);
 	fclose(in);
+	if (rc == 0)
+		names_check(cli, *ret_acl);
 	return rc == 0 ? 0 : cli_fail(cli, rc, "%s", err);
 }
 
@@ -281,6 +332,8 @@ entry_read(struct cli *cli, const char *text, enum acl_of of, struct daos_acl **
 				cli_is_utf8(text) ? text : "...", fault);
 	*ret_acl = daos_acl_create(&ace, 1);
 	daos_ace_free(ace);
+	if (*ret_acl != NULL)
+		names_check(cli, *ret_acl);
 	return *ret_acl != NULL ? 0 : cli_fail(cli, -DER_NOMEM, "out of memory");
 }
 
@@ -387,7 +440,7 @@ acl_show(struct cli *cli, const json_t *acl, bool verbose, const char *outfile, 
 	}
 	fd = open(outfile, O_WRONLY | O_CREAT | O_CLOEXEC | (force ? O_TRUNC : O_EXCL), 0644);
 	if (fd < 0 && errno == EEXIST)
-		return cli_fail(cli, 0, "file already exists: %s", outfile);
+		return cli_fail(cli, 0, "file already exists: %s; --force overwrites it", outfile);
 	out = fd < 0 ? NULL : fdopen(fd, "w");
 	if (out == NULL) {
 		int en = errno;

@@ -31,6 +31,8 @@ int acl_principal_parse(struct cli *cli, const char *text, enum daos_acl_princip
 			char **ret_name);
 /* "name" is "name@". Into buf; reported when it is no principal. */
 int acl_owner_value(struct cli *cli, const char *text, char buf[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN]);
+/* Warns if this machine does not know "name@". */
+void acl_name_check(const struct cli *cli, const char *principal, bool is_group);
 
 /* {"entries": [...], "owner_user": ..., "owner_group": ...}; NULL: no memory. */
 json_t *acl_json(struct daos_acl *acl, const char *user, const char *group);

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "cli/daos/daos_cmd.h"
+#include "base/duration.h"
+#include "client/cmdline/units.h"
 #include "proto/ms_limits.h"
 
 enum { ATTR_NR_MAX = 4096, ATTR_VALUE_MAX = 32 << 10, PAIR_NR_MAX = 256 };
@@ -84,6 +86,28 @@ values_free(char **values, int nr)
 	free(values);
 }
 
+static bool
+is_missing(const struct attr_target *t, const char *name)
+{
+	size_t size = 0;
+	int rc = t->get(t->h, 1, &name, NULL, &size, NULL);
+
+	return rc == -DER_NONEXIST || (rc == 0 && size == 0);
+}
+
+static int
+missing_explain(struct cli *cli, const struct attr_target *t, const struct names *n)
+{
+	for (int i = 0; i < n->nr; i++) {
+		if (is_missing(t, n->v[i]))
+			return cli_explain(cli,
+					   "; it has no attribute \"%s\"; `daos %s list-attr` "
+					   "shows those that exist",
+					   n->v[i], t->kind);
+	}
+	return -DER_NONEXIST;
+}
+
 /* Values of the named attributes; sizes[] their lengths. */
 static int
 values_fetch(struct cli *cli, const struct attr_target *t, const struct names *n,
@@ -99,9 +123,8 @@ values_fetch(struct cli *cli, const struct attr_target *t, const struct names *n
 		rc = sizes[i] == 0 ? -DER_NONEXIST : 0;
 	if (rc != 0) {
 		free(values);
-		return cli_fail_der(
-		    cli, rc, "failed to get attributes for %s %s: failed to get %s attribute sizes",
-		    t->kind, t->name, t->kind);
+		cli_fail_der(cli, rc, "failed to get attributes for %s %s", t->kind, t->name);
+		return rc == -DER_NONEXIST ? missing_explain(cli, t, n) : rc;
 	}
 	for (i = 0; i < n->nr && rc == 0; i++) {
 		values[i] = calloc(1, sizes[i] + 1);
@@ -310,6 +333,30 @@ attr_check(struct cli *cli, const char *pairs)
 	return rc;
 }
 
+/* Only the next mount reads these attributes, and it fails if one is not a time. */
+static void
+cache_time_tell(struct cli *cli, const char *name, const char *value)
+{
+	static const char *const names[] = {"dfuse-attr-time", "dfuse-dentry-time",
+					    "dfuse-dentry-dir-time", "dfuse-ndentry-time",
+					    "dfuse-data-cache"};
+	static const char *const switches[] = {"on", "off", "true", "false", "otoc"};
+	bool known = false;
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		known |= strcmp(name, names[i]) == 0;
+	for (size_t i = 0; i < sizeof(switches) / sizeof(switches[0]); i++)
+		known &=
+		    strcmp(name, "dfuse-data-cache") != 0 || strcasecmp(value, switches[i]) != 0;
+	if (known && duration_seconds(value) < 0)
+		cli_warn(cli,
+			 "%s \"%s\" is not a time, so the container cannot be mounted; write one "
+			 "such as 30s or 5min",
+			 name, value);
+	else if (known)
+		cli_time_tell(cli, name, value, duration_seconds(value), 0);
+}
+
 static int
 pairs_set(struct cli *cli, const struct attr_target *t, const struct pairs *p)
 {
@@ -318,6 +365,8 @@ pairs_set(struct cli *cli, const struct attr_target *t, const struct pairs *p)
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to set attributes on %s %s%s", t->kind,
 				    t->name, ms_records_advice(rc == -DER_QUOTA_LIMIT));
+	for (int i = 0; strcmp(t->kind, "container") == 0 && i < p->n.nr; i++)
+		cache_time_tell(cli, p->n.v[i], p->values[i]);
 	fprintf(cli_out(cli), "Attributes successfully set on %s \"%s\"\n", t->kind, t->name);
 	return 0;
 }
@@ -356,6 +405,9 @@ attr_del(struct cli *cli, const struct attr_target *t, const char *keys)
 	if (n == NULL)
 		return cli_fail(cli, -DER_NOMEM, "out of memory");
 	rc = names_split(cli, keys, n);
+	for (int i = 0; rc == 0 && i < n->nr; i++)
+		if (is_missing(t, n->v[i]))
+			cli_warn(cli, "%s %s has no attribute \"%s\"", t->kind, t->name, n->v[i]);
 	if (rc == 0) {
 		rc = t->del(t->h, n->nr, n->v, NULL);
 		if (rc != 0)

@@ -9,6 +9,7 @@
 #include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/cont_destroy.h"
+#include "cli/daos/explain.h"
 #include "client/lib/cont_private.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
@@ -291,6 +292,7 @@ create_props(struct cli *cli, const char *label, const char *list, uint64_t layo
 		rc = acl_owner_value(cli, cli_value(cli, "group"), group);
 	if (rc != 0)
 		return rc;
+	acl_name_check(cli, group, true);
 	if (list != NULL) {
 		rc = cont_props_parse(cli, list, false, ret);
 		if (rc != 0)
@@ -399,6 +401,19 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 	return 0;
 }
 
+static void
+explain_label_taken(struct cli *cli, const struct target *t, daos_prop_t *prop)
+{
+	const struct daos_prop_entry *e =
+	    prop != NULL ? daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL) : NULL;
+
+	if (e != NULL)
+		cli_explain(cli,
+			    "; pool \"%s\" has a container \"%s\" already; use that one, or choose "
+			    "another label",
+			    t->pool, e->dpe_str);
+}
+
 /* With --path: a directory (or file) whose attribute names the container. */
 static int
 create_path(struct cli *cli, struct target *t)
@@ -412,7 +427,8 @@ create_path(struct cli *cli, struct target *t)
 	if (rc == 0)
 		return 0;
 	dc_cont_discard(t->poh, t->cont, true);
-	return cli_fail_errno(cli, rc, "failed to create container: path %s", path);
+	cli_fail_errno(cli, rc, "failed to create container: path %s", path);
+	return explain_path(cli, rc, path);
 }
 
 static int
@@ -432,7 +448,10 @@ run_create(struct cli *cli)
 	int rc;
 
 	if (type != NULL && !cont_layout_parse(type, &layout))
-		return cli_fail(cli, 0, "unknown container type \"%s\"", type);
+		return cli_fail(cli, 0,
+				"unknown container type \"%s\"; write POSIX for files, or HDF5, "
+				"PYTHON, SPARK, DATABASE, ROOT, SEISMIC or METEO",
+				type);
 	if (pool == NULL)
 		pool = cli_arg(cli, arg++);
 	if (pool == NULL)
@@ -443,7 +462,7 @@ run_create(struct cli *cli)
 	if (label == NULL)
 		label = cli_arg(cli, arg) != NULL ? cli_arg(cli, arg) : "";
 	if (label[0] != '\0' && !daos_label_is_valid(label))
-		return cli_fail(cli, 0, "invalid label \"%s\"", label);
+		return cli_fail_label(cli, 0, label);
 	rc = cont_posix_options(cli, layout == DAOS_PROP_CO_LAYOUT_POSIX, &attr);
 	if (rc == 0 && cli_value(cli, "attrs") != NULL)
 		rc = attr_check(cli, cli_value(cli, "attrs"));
@@ -456,8 +475,8 @@ run_create(struct cli *cli)
 		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
 	if (rc == 0)
 		rc = cell_fit(cli, t.poh, &attr, &prop);
-	if (rc == 0)
-		rc = create_in_pool(cli, &t, layout, &attr, prop);
+	if (rc == 0 && (rc = create_in_pool(cli, &t, layout, &attr, prop)) == -DER_EXIST)
+		explain_label_taken(cli, &t, prop);
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0 && (rc = quota_props_set(cli, &t, &quota)) != 0)
@@ -514,8 +533,10 @@ run_link(struct cli *cli)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
-	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0)
-		rc = cli_fail_errno(cli, rc, "failed to link container %s at %s", t.cont, path);
+	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0) {
+		cli_fail_errno(cli, rc, "failed to link container %s at %s", t.cont, path);
+		rc = explain_path(cli, rc, path);
+	}
 	target_close(&t);
 	return rc;
 }
@@ -545,6 +566,8 @@ run_evict(struct cli *cli)
 			rc = cli_fail_der(cli, rc,
 					  "failed to evict the handles of container \"%s\"%s",
 					  t.cont, why);
+		if (rc == -DER_NONEXIST)
+			explain_cont(cli, rc, &t);
 	}
 	target_close(&t);
 	return rc;
@@ -639,6 +662,8 @@ run_set_prop(struct cli *cli)
 		else if (rc != 0)
 			rc = cli_fail_der(cli, rc, "failed to set properties on container %s%s",
 					  t.cont, ms_records_advice(rc == -DER_QUOTA_LIMIT));
+		if (rc == -DER_EXIST)
+			explain_label_taken(cli, &t, prop);
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Properties were successfully set\n");

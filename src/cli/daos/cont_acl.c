@@ -5,6 +5,7 @@
 #include "cli/acl/acl_file.h"
 #include "cli/daos/daos_cmd.h"
 #include "cli/daos/quota.h"
+#include "client/core/advice.h"
 
 static int
 acl_open(struct cli *cli, struct target *t, unsigned flags)
@@ -138,6 +139,11 @@ run_delete_acl(struct cli *cli)
 		rc = rc != 0
 			 ? cli_fail_der(cli, rc, "failed to delete ACL for container %s", t.cont)
 			 : show_changed(cli, &t);
+		if (rc == -DER_NONEXIST)
+			cli_explain(cli,
+				    "; \"%s\" has no entry; `daos container get-acl %s %s` shows "
+				    "the entries",
+				    principal, t.pool, t.cont);
 	}
 	free(name);
 	target_close(&t);
@@ -189,10 +195,14 @@ posix_ids(struct cli *cli, struct owner *o)
 		return rc;
 	}
 	if (o->user[0] != '\0' && daos_acl_principal_to_uid(o->user, &o->uid) != 0)
-		return cli_fail(cli, 0, "there is no user \"%s\" on this system (--no-check)",
+		return cli_fail(cli, 0,
+				"there is no user \"%s\" on this system (--no-check); check the "
+				"spelling, or give --no-check with its number",
 				o->user);
 	if (o->group[0] != '\0' && daos_acl_principal_to_gid(o->group, &o->gid) != 0)
-		return cli_fail(cli, 0, "there is no group \"%s\" on this system (--no-check)",
+		return cli_fail(cli, 0,
+				"there is no group \"%s\" on this system (--no-check); check the "
+				"spelling, or give --no-check with its number",
 				o->group);
 	return 0;
 }
@@ -204,6 +214,7 @@ owner_change(struct cli *cli, struct target *t, struct owner *o)
 	     *group = o->group[0] != '\0' ? o->group : NULL;
 	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_LAYOUT_TYPE};
 	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &entry};
+	char advice[ADVICE_LEN];
 	int rc;
 
 	rc = daos_cont_query(t->coh, NULL, &prop, NULL);
@@ -214,18 +225,28 @@ owner_change(struct cli *cli, struct target *t, struct owner *o)
 		if (rc != 0)
 			return rc;
 		rc = dfs_cont_set_owner(t->coh, user, o->uid, group, o->gid);
-		return rc == 0
-			   ? 0
-			   : cli_fail_errno(cli, rc, "failed to set owner for POSIX container %s%s",
-					    t->cont, quota_owner_advice(rc == EPERM));
+		if (rc == 0)
+			return 0;
+		cli_fail_errno(cli, rc, "failed to set owner for POSIX container %s%s", t->cont,
+			       quota_owner_advice(rc == EPERM));
+		return cli_explain(cli, "%s",
+				   cont_advice(rc == EPERM ? -DER_NO_PERM : 0, t->pool, t->cont,
+					       "o (change the owner)", advice));
 	}
 	if (cli_value(cli, "uid") != NULL || cli_value(cli, "gid") != NULL)
 		return cli_fail(cli, 0, "--uid and --gid options apply for POSIX containers only");
 	rc = cli_flag(cli, "no-check") ? daos_cont_set_owner_no_check(t->coh, user, group, NULL)
 				       : daos_cont_set_owner(t->coh, user, group, NULL);
-	return rc == 0 ? 0
-		       : cli_fail_der(cli, rc, "failed to set owner for container %s%s", t->cont,
-				      quota_owner_advice(rc == -DER_NO_PERM));
+	if (rc == 0)
+		return 0;
+	cli_fail_der(cli, rc, "failed to set owner for container %s%s", t->cont,
+		     quota_owner_advice(rc == -DER_NO_PERM));
+	if (rc == -DER_NONEXIST)
+		cli_explain(
+		    cli,
+		    "; this machine does not know %s%s%s; check the spelling, or give --no-check",
+		    o->user, user != NULL && group != NULL ? " or " : "", o->group);
+	return rc;
 }
 
 int

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "cli/daos/links.h"
 #include "cli/daos/quota.h"
+#include "client/core/advice.h"
 #include "client/undelete/show.h"
 #include "client/undelete/undelete.h"
 #include "proto/undelete.h"
@@ -63,7 +64,7 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 {
 	int rc = path != NULL ? duns_destroy_path(t->poh, path)
 			      : daos_cont_destroy(t->poh, t->cont, cli_flag(cli, "force"), NULL);
-	char busy[BUSY_TEXT_LEN];
+	char busy[BUSY_TEXT_LEN], advice[ADVICE_LEN];
 
 	if (rc == 0)
 		return 0;
@@ -87,9 +88,11 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 	if (path != NULL)
 		return cli_fail_errno(cli, rc, "failed to destroy container at path %s%s", path,
 				      busy_advice(rc == EBUSY ? -DER_BUSY : 0, t, busy));
-	return cli_fail_der(cli, rc,
-			    "failed to destroy container %s: failed to destroy container \"%s\"%s",
-			    t->cont, t->cont, busy_advice(rc, t, busy));
+	cli_fail_der(cli, rc, "failed to destroy container %s%s", t->cont,
+		     busy_advice(rc, t, busy));
+	if (rc == -DER_BUSY)
+		return cli_explain(cli, "; unmount it and end its programs, or give --force");
+	return cli_explain(cli, "%s", cont_advice(rc, t->pool, t->cont, "d (destroy)", advice));
 }
 
 /* Scripts read the standard output, so this goes to standard error. */
@@ -167,7 +170,7 @@ run_undelete(struct cli *cli)
 	int rc;
 
 	if (label != NULL && !daos_label_is_valid(label))
-		return cli_fail(cli, -DER_INVAL, "invalid label \"%s\"", label);
+		return cli_fail_label(cli, -DER_INVAL, label);
 	if (path != NULL && lstat(path, &st) == 0)
 		return cli_fail(cli, -DER_EXIST,
 				"%s exists; a link that is still there needs no --path", path);

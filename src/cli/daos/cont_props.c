@@ -104,12 +104,17 @@ pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entr
 	if (rc != 0)
 		return rc;
 	desc = prop_desc_named(false, pair, strlen(pair));
-	if (desc == NULL || (desc->flags & flag) == 0)
-		return fail_unknown(cli, pair, flag);
+	if (desc == NULL || (desc->flags & flag) == 0) {
+		rc = fail_unknown(cli, pair, flag);
+		if (desc != NULL && (desc->flags & PROP_CREATE))
+			cli_explain(cli, "; it is fixed at creation, so create a container with "
+					 "it, and copy the data");
+		return rc;
+	}
 	e->dpe_type = desc->type;
 	if (desc->kind == PROP_STR) {
 		if (!daos_label_is_valid(value))
-			return cli_fail(cli, 0, "invalid label \"%s\"", value);
+			return cli_fail_label(cli, 0, value);
 		e->dpe_str = strdup(value);
 		return e->dpe_str == NULL ? cli_fail(cli, -DER_NOMEM, "out of memory") : 0;
 	}
@@ -118,6 +123,7 @@ pair_parse(struct cli *cli, char *pair, unsigned int flag, struct daos_prop_entr
 	if (!prop_num_is_done(desc, e->dpe_val))
 		return cli_fail(cli, -DER_NOTSUPPORTED, "%s:%s is not supported", desc->name,
 				value);
+	props_value_tell(cli, desc, value, e->dpe_val);
 	return 0;
 }
 

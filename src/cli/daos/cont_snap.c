@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/explain.h"
 #include "cli/daos/mover/side.h"
 #include "cli/daos/snap_advice.h"
 #include "cli/daos/snap_check.h"
@@ -114,8 +115,10 @@ snap_by_name(struct cli *cli, const struct target *t, const char *name, uint64_t
 {
 	int rc = snap_find(cli, t, name, ret_epoch);
 
-	return rc == 0 && *ret_epoch == 0 ? cli_fail(cli, 0, "snapshot \"%s\" not found", name)
-					  : rc;
+	if (rc != 0 || *ret_epoch != 0)
+		return rc;
+	cli_fail(cli, 0, "snapshot \"%s\" not found in container %s", name, t->cont);
+	return explain_snapshots(cli, -DER_NONEXIST, t);
 }
 
 static int
@@ -127,8 +130,11 @@ snap_exists(struct cli *cli, const struct target *t, uint64_t epoch)
 	while (rc == 0 && i < s.nr && s.epochs[i] != epoch)
 		i++;
 	if (rc == 0 && i == s.nr)
-		rc = cli_fail_der(cli, -DER_NONEXIST, "container %s has no snapshot at 0x%" PRIx64,
-				  t->cont, epoch);
+		rc = explain_snapshots(cli,
+				       cli_fail_der(cli, -DER_NONEXIST,
+						    "container %s has no snapshot at 0x%" PRIx64,
+						    t->cont, epoch),
+				       t);
 	snaps_free(&s);
 	return rc;
 }
@@ -206,6 +212,11 @@ run_create_snap(struct cli *cli)
 		if (rc != 0)
 			rc = cli_fail_der(cli, rc, "failed to create snapshot of container %s%s",
 					  t.cont, snap_advice(rc));
+		if (rc == -DER_EXIST && name != NULL)
+			cli_explain(cli,
+				    "; it has a snapshot \"%s\" already; choose another name, or "
+				    "destroy that one",
+				    name);
 	}
 	if (rc == 0) {
 		fprintf(cli_out(cli),
@@ -316,6 +327,10 @@ run_destroy_snap(struct cli *cli)
 		if (rc != 0)
 			rc = cli_fail_der(cli, rc, "failed to destroy snapshots of container %s",
 					  t.cont);
+		if (rc == -DER_NONEXIST)
+			cli_explain(cli, "; it has no snapshot at %s", name ?: epc ?: range);
+		if (rc != 0)
+			explain_snapshots(cli, rc, &t);
 	}
 	if (rc == 0 && t.pool_info.pi_ndisabled == 0) /* a mount might wait for an absent rank */
 		orphans_free(&t);
@@ -446,6 +461,8 @@ run_rollback(struct cli *cli)
 		rc = open_cont(cli, &t, true);
 	if (rc == 0 && name != NULL)
 		rc = snap_by_name(cli, &t, name, &epoch);
+	else if (rc == 0)
+		rc = snap_of_options(cli, &t, &epoch);
 	if (rc == 0) {
 		struct rollback_watch w = {.progress = progress_begin(cli, counting, "objects")};
 		bool has_older;

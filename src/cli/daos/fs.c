@@ -7,6 +7,7 @@
 
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/explain.h"
 #include "cli/daos/links.h"
 #include "cli/daos/find/search.h"
 #include "cli/daos/quota.h"
@@ -98,7 +99,13 @@ fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
 	/* The container's owner repairs it with an exclusive handle, whatever the modes are. */
 	if (rc == 0 && flags != DAOS_COO_EX)
 		dfs_check_permissions(f->dfs);
-	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to mount container %s", f->t.cont);
+	if (rc == 0)
+		return 0;
+	cli_fail_errno(cli, rc, "failed to mount container %s", f->t.cont);
+	return cli_explain(cli, "%s",
+			   rc == EINVAL ? "; only a container of type POSIX has files, and `daos "
+					  "container query` shows the type"
+					: "");
 }
 
 int
@@ -154,7 +161,8 @@ run_get_attr(struct cli *cli)
 	if (rc == 0 && S_ISDIR(mode) && (rc = dfs_extension_class(obj, &extension)) == EIO)
 		rc = 0;
 	if (rc != 0) {
-		rc = cli_fail_errno(cli, rc, "failed to get attributes of %s", f.path);
+		cli_fail_errno(cli, rc, "failed to get attributes of %s", f.path);
+		rc = explain_inner_path(cli, rc, &f.t);
 		goto out;
 	}
 	snprintf(oid, sizeof(oid), "%llu.%llu", (unsigned long long)info.doi_oid.hi,
@@ -217,7 +225,10 @@ create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t
 		dfs_release(obj);
 	if (parent != NULL)
 		dfs_release(parent);
-	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to create %s", f->path);
+	if (rc == 0)
+		return 0;
+	cli_fail_errno(cli, rc, "failed to create %s", f->path);
+	return explain_inner_path(cli, rc, &f->t);
 }
 
 /*

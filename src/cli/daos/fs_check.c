@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/explain.h"
 #include "cli/daos/links.h"
 #include "client/dfs/check/check.h"
 
@@ -160,6 +161,7 @@ run_walk(struct cli *cli, struct walk_args a)
 {
 	struct target t = {0};
 	char path[PATH_MAX];
+	int opened = 0;
 	int rc = a.scans ? target_cont_or_snapshot(cli, &t) : target_cont(cli, &t);
 
 	if (rc == 0 && target_is_snapshot(&t))
@@ -174,7 +176,14 @@ run_walk(struct cli *cli, struct walk_args a)
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
 	/* An errno would not say that the container is UNCLEAN. */
-	if (rc == 0 && daos_cont_open(t.poh, t.cont, DAOS_COO_RO, &t.coh, NULL, NULL) == -DER_RF)
+	if (rc == 0)
+		opened = daos_cont_open(t.poh, t.cont, DAOS_COO_RO, &t.coh, NULL, NULL);
+	if (opened == -DER_NONEXIST) {
+		cli_fail_errno(cli, ENOENT, "%s of container %s failed", a.scans ? "scan" : "check",
+			       t.cont);
+		rc = explain_cont(cli, opened, &t);
+	}
+	if (opened == -DER_RF)
 		rc = cli_fail(
 		    cli, -DER_RF,
 		    "container %s is UNCLEAN; ask the administrator whether its ranks can return, "

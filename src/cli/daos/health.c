@@ -133,8 +133,14 @@ targets_query(struct cli *cli, struct target *t, uint32_t rank, const uint32_t *
 		int rc = daos_pool_query_target(t->poh, index, rank, &info, NULL);
 
 		if (rc != 0)
-			return cli_fail_der(cli, rc, "failed to query target %u of rank %u", index,
-					    rank);
+			cli_fail_der(cli, rc, "failed to query target %u of rank %u", index, rank);
+		if (rc == -DER_NONEXIST)
+			cli_explain(cli,
+				    "; pool %s has no such rank or target; `daos pool query -e %s` "
+				    "shows its ranks",
+				    t->pool, t->pool);
+		if (rc != 0)
+			return rc;
 		json_array_append_new(infos, target_json(&info));
 	}
 	return 0;
@@ -325,6 +331,17 @@ health_print(FILE *out, const Health__Reply *rep, const json_t *pool)
 	return bad_nr;
 }
 
+static int
+fail_on_critical(struct cli *cli, const json_t *findings)
+{
+	json_auto_t *groups = findings_group(findings, true);
+	const json_t *worst = json_array_get(groups, 0);
+
+	if (strcmp(text_of(worst, "severity"), "critical") != 0)
+		return 0;
+	return cli_fail(cli, 0, "a finding is critical: %s", text_of(worst, "text"));
+}
+
 /* The findings come first, because they may say why a pool cannot be opened. */
 static int
 run_health_check(struct cli *cli)
@@ -338,7 +355,7 @@ run_health_check(struct cli *cli)
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to check the health of the system");
 	findings = findings_json(rep->findings, rep->n_findings);
-	findings_print(cli_out(cli), findings);
+	findings_print(cli_out(cli), findings, cli_flag(cli, "verbose"));
 	fflush(cli_out(cli));
 	rc = pools_query(cli, false, conts_add, pools);
 	for (size_t i = 0; rc == 0 && i < json_array_size(pools); i++)
@@ -348,15 +365,15 @@ run_health_check(struct cli *cli)
 	if (rc == 0)
 		cli_respond(cli, json_pack("{s:O,s:O,s:b}", "pools", pools, "findings", findings,
 					   "healthy", bad_nr == 0 && findings_healthy(findings)));
+	if (rc == 0 && cli_flag(cli, "fail-on-critical"))
+		rc = fail_on_critical(cli, findings);
 	protobuf_c_message_free_unpacked((ProtobufCMessage *)rep, NULL);
 	return rc;
 }
 
 static const struct cli_opt check_opts[] = {
-    {.name = "verbose",
-     .letter = 'v',
-     .help = "show more",
-     .no_effect = "every pool and container is shown"},
+    {"verbose", 'v', NULL, "show each effect of a cause on a line of its own", false},
+    {"fail-on-critical", 0, NULL, "exit with status 1 if a finding is critical", false},
     {0},
 };
 static const struct cli_opt net_test_opts[] = {

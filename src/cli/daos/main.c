@@ -11,9 +11,11 @@
 
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
+#include "cli/daos/explain.h"
 #include "cli/daos/quota.h"
 #include "cli/daos/links.h"
 #include "cli/daos/s3_key.h"
+#include "client/cmdline/units.h"
 #include "client/core/advice.h"
 
 /* --- targets --- */
@@ -53,9 +55,14 @@ take_path(struct cli *cli, struct target *t)
 	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s", path, place_error_text(rc));
 	if (rc == ENODATA)
-		return cli_fail(cli, 0, "path %s leads to no container", path);
-	if (rc != 0)
-		return cli_fail_errno(cli, rc, "failed to resolve path %s", path);
+		return cli_fail(cli, 0,
+				"path %s leads to no container; give a path in a mount, or "
+				"daos://POOL/CONTAINER",
+				path);
+	if (rc != 0) {
+		cli_fail_errno(cli, rc, "failed to resolve path %s", path);
+		return explain_path(cli, rc, path);
+	}
 	snprintf(t->pool, sizeof(t->pool), "%s", attr.da_pool);
 	snprintf(t->cont, sizeof(t->cont), "%s", attr.da_cont);
 	t->rel_path = attr.da_rel_path;
@@ -66,7 +73,7 @@ int
 target_name(struct cli *cli, const char *text, char *name, size_t len)
 {
 	if (strlen(text) >= len || text[0] == '\0')
-		return cli_fail(cli, 0, "invalid label \"%s\"", text);
+		return cli_fail_label(cli, 0, text);
 	strcpy(name, text);
 	return 0;
 }
@@ -128,8 +135,10 @@ target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t info_
 			       NULL);
 	if (rc == -DER_NO_PERM && either)
 		rc = daos_pool_connect(t->pool, sys, DAOS_PC_RO, &t->poh, &t->pool_info, NULL);
-	if (rc != 0)
-		return cli_fail_der(cli, rc, "failed to connect to pool");
+	if (rc != 0) {
+		cli_fail_der(cli, rc, "failed to connect to pool");
+		return explain_pool(cli, rc, t->pool, flags == DAOS_PC_RW);
+	}
 	t->connected = true;
 	return 0;
 }
@@ -141,10 +150,13 @@ target_open(struct cli *cli, struct target *t, unsigned flags)
 	int rc;
 
 	rc = daos_cont_open(t->poh, t->cont, flags, &t->coh, &t->cont_info, NULL);
-	if (rc != 0)
-		return cli_fail_der(cli, rc, "failed to open container \"%s\"%s", t->cont,
-				    busy_advice(rc, t, busy));
-	t->opened = true;
+	t->opened = rc == 0;
+	explain_target(t, (flags & DAOS_COO_RO) == 0);
+	if (rc != 0) {
+		cli_fail_der(cli, rc, "failed to open container \"%s\"%s", t->cont,
+			     busy_advice(rc, t, busy));
+		return explain_cont(cli, rc, t);
+	}
 	return 0;
 }
 
@@ -198,12 +210,22 @@ int
 size_value(struct cli *cli, const char *opt, uint64_t *ret)
 {
 	const char *text = cli_value(cli, opt);
+	char what[32];
 
 	*ret = 0;
 	if (text == NULL)
 		return 0;
 	if (bytes_parse(text, ret) != 0 || *ret == 0)
-		return cli_fail(cli, 0, "--%s: invalid size \"%s\"", opt, text);
+		return cli_fail(cli, 0,
+				"--%s: invalid size \"%s\"; write one such as 128KiB or 2MiB", opt,
+				text);
+	snprintf(what, sizeof(what), "--%s", opt);
+	cli_block_check(cli, what, text, *ret, 4096);
+	if (*ret > 64ULL << 30)
+		cli_warn(cli,
+			 "%s %s means that a smaller file is not spread over targets; usual sizes "
+			 "are 1MiB to 16MiB",
+			 what, text);
 	return 0;
 }
 
@@ -217,7 +239,10 @@ oclass_value(struct cli *cli, const char *opt, daos_oclass_id_t *ret)
 		return 0;
 	*ret = daos_oclass_name2id(text);
 	if (*ret == OC_UNKNOWN)
-		return cli_fail(cli, 0, "--%s: unknown object class \"%s\"", opt, text);
+		return cli_fail(cli, 0,
+				"--%s: unknown object class \"%s\"; classes are written in "
+				"capitals, as in SX, RP_2G1 or EC_2P1GX",
+				opt, text);
 	return 0;
 }
 
@@ -239,6 +264,7 @@ begin(struct cli *cli)
 	 * to know */
 	setenv("DAOS_OP_TIMEOUT", "60", 0);
 	advice_log_quiet();
+	explain_begin();
 	rc = daos_init();
 	return rc == 0 ? 0 : cli_fail_der(cli, rc, "failed to start the client library");
 }
@@ -284,6 +310,7 @@ static const struct cli_tool tool = {
     .cmds = cmds,
     .begin = begin,
     .advice = advice,
+    .end = explain_end,
 };
 
 int

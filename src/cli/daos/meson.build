@@ -5,7 +5,7 @@ daos_deps = [client_cmdline_dep, client_health_dep, client_quota_dep, client_und
 daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'snap_check.c', 'fs.c',
   'fs_check.c', 'fs_fix.c', 'fs_mount.c', 'health.c', 'long_work.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
-  'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'links.c', 'mounts.c', 'quota.c', 'redundancy_notice.c', 's3_key.c',
+  'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'explain.c', 'handles.c', 'links.c', 'mounts.c', 'quota.c', 'redundancy_notice.c', 's3_key.c',
   'bench/command.c', 'bench/processes.c', 'bench/report.c', 'bench/scratch.c', 'bench/watchdog.c',
   'mover/attrs.c', 'mover/clone.c', 'mover/copy.c', 'mover/data.c', 'mover/fs.c', 'mover/fs_container.c',
   'mover/fs_kernel.c', 'mover/item.c', 'mover/objects.c', 'mover/objects_source.c', 'mover/report.c', 'mover/settings.c', 'mover/side.c',

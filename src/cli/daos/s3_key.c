@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/duration.h"
+#include "client/cmdline/units.h"
 #include "client/s3_keys/keys.h"
 #include "client/s3_wire/text.h"
 
@@ -67,7 +68,7 @@ expiry_take(struct cli *cli, const char *text, struct s3_key *key)
 {
 	char full[TIME_TEXT_BYTES], again[TIME_TEXT_BYTES];
 	const time_t now = time(NULL);
-	uint64_t life_s;
+	uint64_t life_s = 0;
 	time_t end = 0;
 
 	snprintf(full, sizeof(full), "%s%s", text, strchr(text, 'T') == NULL ? "T00:00:00Z" : "");
@@ -78,6 +79,8 @@ expiry_take(struct cli *cli, const char *text, struct s3_key *key)
 				"--expires takes a time such as 90m, 12h or 30d, or a future date "
 				"in UTC as YYYY-MM-DD[THH:MM:SSZ], not \"%s\"",
 				text);
+	if (life_s != 0)
+		cli_time_tell(cli, "--expires", text, (double)life_s, 0);
 	key->expires = end;
 	return 0;
 }
@@ -233,7 +236,9 @@ run_delete(struct cli *cli)
 	int rc = keys_connect(cli, &t);
 
 	if (rc == 0 && (rc = s3_key_delete(t.poh, id)) == -DER_NONEXIST)
-		rc = cli_fail(cli, rc, "you have no key \"%s\" in pool %s", id, t.pool);
+		rc = cli_fail(cli, rc,
+			      "you have no key \"%s\" in pool %s; `daos s3 key list` shows yours",
+			      id, t.pool);
 	else if (rc != 0 && t.connected)
 		rc = keys_fail(cli, rc, "delete the key");
 	if (rc == 0)

@@ -25,7 +25,7 @@ enum { DMG_QUERY_MS = 20000, DMG_CHANGE_MS = 180000 };
  */
 int dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms,
 	     const char *what, json_t **ret);
-/* After a dmg_call() that succeeded: one more question to that host. NULL if it fails. */
+/* After a call that a host has answered: one more question to that host. NULL if it fails. */
 json_t *dmg_ask(const char *method, const json_t *req);
 /* The hosts to talk to, as a JSON array: --host-list, else the configuration's, else localhost. */
 int dmg_hosts(struct cli *cli, json_t **ret_hosts);
@@ -49,6 +49,11 @@ int dmg_answers_status(struct cli *cli, const struct dmg_answers *answers);
 
 /* --ranks as a JSON array, or NULL in *ret when not given. */
 int dmg_ranks_opt(struct cli *cli, json_t **ret);
+
+/* The ranks of --ranks that the system lacks, malloced; NULL if there are none, or no server has
+ * answered. */
+char *dmg_unknown_ranks(struct cli *cli);
+#define DMG_UNKNOWN_RANKS_F "the system has no rank %s; 'dmg system query' shows its ranks"
 
 /* Array of integers to ranks; malloced. */
 uint32_t *json_ranks(const json_t *a, uint32_t *ret_nr);

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "cli/dmg/dmg.h"
 #include "client/cmdline/times.h"
+#include "client/cmdline/units.h"
 
 const struct cli_opt dmg_history_opts[] = {
     {"user", 'u', "NAME", "only those of this user, or of this certificate or role", false},
@@ -38,6 +39,8 @@ time_opt(struct cli *cli, const char *opt, time_t *when)
 	if (!duration_parse(text, &age_s))
 		return cli_fail(cli, -DER_INVAL,
 				"--%s must be an age such as 90m, 12h or 7d, " CLI_TIME_FORMS, opt);
+	if (text[strlen(text) - 1] == 'm' && !cli_json(cli))
+		cli_time_tell(cli, opt, text, (double)age_s, 0);
 	*when = time(NULL) - (time_t)age_s;
 	return 0;
 }

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
 #include "cli/dmg/dmg.h"
+#include "client/cmdline/units.h"
 
 #define USER_HELP "all jobs of this user together, or with --job the user of that job"
 #define JOB_HELP  "this job, as 'dmg system top' shows it"
@@ -45,8 +46,8 @@ dmg_number_opt(struct cli *cli, const char *opt, const char *unit, uint64_t max,
 	*number = strtoull(text, &end, 10);
 	if (!isdigit((unsigned char)text[0]) || (*end != '\0' && strcmp(end, unit) != 0) ||
 	    *number == 0 || *number > max)
-		return cli_fail(cli, -DER_INVAL, "--%s must be a number from 1 to %" PRIu64, opt,
-				max);
+		return cli_fail(cli, -DER_INVAL, "--%s must be a number from 1 to %" PRIu64 "%s%s",
+				opt, max, unit[0] != '\0' ? ", in the unit " : "", unit);
 	return 0;
 }
 
@@ -74,17 +75,24 @@ rate_add(struct cli *cli, json_t *req, const char *opt)
 {
 	const char *text = cli_value(cli, opt);
 	uint64_t rate = 0;
+	char size[64];
+	size_t len;
 	int rc = 0;
 
 	if (text == NULL)
 		return 0;
+	len = strlen(text);
+	len -= len > 2 && strcmp(text + len - 2, "/s") == 0 ? 2 : 0;
+	snprintf(size, sizeof(size), "%.*s", (int)(len < sizeof(size) ? len : 0), text);
 	if (strcasecmp(text, "none") == 0)
 		rate = 0;
 	else if (strcmp(opt, "requests") == 0)
 		rc = dmg_number_opt(cli, opt, "/s", UINT32_MAX, &rate);
-	else if (bytes_parse(text, &rate) != 0 || rate == 0 || rate > INT64_MAX)
+	else if (bytes_parse(size, &rate) != 0 || rate == 0 || rate > INT64_MAX)
 		rc = cli_fail(cli, -DER_INVAL,
 			      "--bytes must be a size above 0, such as 100MB, or none");
+	else
+		cli_size_check(cli, "--bytes", size, rate, 10000);
 	json_object_set_new(req, opt, json_integer((json_int_t)rate));
 	return rc;
 }

@@ -68,6 +68,44 @@ begin(struct cli *cli)
 	return 0;
 }
 
+char *
+dmg_unknown_ranks(struct cli *cli)
+{
+	json_auto_t *req = json_object(), *system = NULL;
+	const char *text = cli_value(cli, "ranks") ?: cli_value(cli, "rank");
+	uint32_t *ranks = NULL, nr = 0, unknown_nr = 0;
+	const json_t *members;
+	char *list = NULL;
+
+	if (text == NULL || cli_ranks_parse(text, &ranks, &nr) != 0)
+		return NULL;
+	system = dmg_ask("system-query", req);
+	members = json_object_get(system, "members");
+	for (uint32_t i = 0; json_is_true(json_object_get(system, "service_up")) && i < nr; i++) {
+		size_t k = 0;
+
+		while (k < json_array_size(members) &&
+		       json_u64(json_array_get(members, k), "rank") != ranks[i])
+			k++;
+		if (k == json_array_size(members))
+			ranks[unknown_nr++] = ranks[i];
+	}
+	if (unknown_nr > 0)
+		list = cli_ranks_text(ranks, unknown_nr, false);
+	free(ranks);
+	return list;
+}
+
+static void
+end(struct cli *cli, const char *command, int der)
+{
+	char *unknown = der != 0 && der != -DER_TIMEDOUT ? dmg_unknown_ranks(cli) : NULL;
+
+	if (unknown != NULL)
+		cli_explain(cli, "; " DMG_UNKNOWN_RANKS_F, unknown);
+	free(unknown);
+}
+
 static const struct cli_opt global_opts[] = {
     {"config-path", 'o', "FILE",
      "configuration (default $DAOS_CONTROL_CONFIG, or " CONF_DIR_DEFAULT "/daos_control.yml)",
@@ -106,6 +144,7 @@ static const struct cli_tool tool = {
     .opts = global_opts,
     .cmds = cmds,
     .begin = begin,
+    .end = end,
 };
 
 int

@@ -17,6 +17,7 @@
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
 #include "cli/props/props.h"
+#include "client/cmdline/units.h"
 #include "proto/fault_path.h"
 
 #define SCM_RATIO_DEFAULT 0.06
@@ -51,6 +52,9 @@ ratio_parse(struct cli *cli, const char *text, double *ret)
 	if (*end != '\0' || a > 100)
 		goto bad;
 	*ret = a / 100;
+	if (a > 0 && a < 1 && end[-1] != '%')
+		cli_warn(cli, "--tier-ratio %s means %g %% for the first tier; write %g for %g %%",
+			 text, a, 100 * a, 100 * a);
 	return 0;
 bad:
 	return cli_fail(cli, -DER_INVAL,
@@ -70,6 +74,8 @@ size_opt(struct cli *cli, const char *opt, uint64_t *ret)
 	if (rc != 0)
 		return cli_fail(cli, rc, "--%s: '%s' is not a size (as in 50GB or 4TiB)", opt,
 				text);
+	if (*ret != 0)
+		cli_size_check(cli, opt, text, *ret, 1 << 20);
 	return 0;
 }
 
@@ -425,6 +431,8 @@ create_owner(struct cli *cli, json_t *req, const char *opt, const char *own_name
 	if (text == NULL)
 		text = own_name != NULL ? own_name : number;
 	rc = acl_owner_value(cli, text, name);
+	if (rc == 0 && cli_value(cli, opt) != NULL)
+		acl_name_check(cli, name, strcmp(opt, "group") == 0);
 	if (rc == 0)
 		json_object_set_new(req, opt, json_string(name));
 	return rc;
@@ -520,7 +528,7 @@ run_create(struct cli *cli)
 	if (cli_arg_nr(cli) > 1 || !daos_label_is_valid(label)) {
 		snprintf(joined, sizeof(joined), "%s%s%s", label, cli_arg_nr(cli) > 1 ? " " : "",
 			 cli_arg_nr(cli) > 1 ? cli_arg(cli, 1) : "");
-		return cli_fail(cli, -DER_INVAL, "invalid label \"%s\"", joined);
+		return cli_fail_label(cli, -DER_INVAL, joined);
 	}
 	req = json_pack("{s:s}", "label", label);
 	rc = create_ranks(cli, req);

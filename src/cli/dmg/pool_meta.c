@@ -29,13 +29,22 @@ int
 run_pool_set_prop(struct cli *cli)
 {
 	json_t *props = NULL, *rep = NULL;
+	const char *fixed = NULL;
 	int rc;
 
 	rc = pool_props_parse(cli, cli_arg(cli, 1), &props);
+	for (size_t i = 0; i < json_array_size(props); i++) {
+		const struct prop_desc *desc =
+		    prop_desc_of(json_u64(json_array_get(props, i), "type"));
+
+		fixed = desc->flags & PROP_SET ? fixed : desc->name;
+	}
 	if (rc == 0)
 		rc = dmg_call(cli, "pool-set-prop",
 			      json_pack("{s:s,s:o}", "pool", cli_arg(cli, 0), "props", props),
 			      DMG_CHANGE_MS, "pool set-prop failed", &rep);
+	if (rc == -DER_INVAL && fixed != NULL)
+		cli_explain(cli, "; only `dmg pool create` takes %s", fixed);
 	json_decref(rep);
 	if (rc == 0)
 		fprintf(cli_out(cli), "pool set-prop succeeded\n");
@@ -162,6 +171,10 @@ run_set_owner(struct cli *cli)
 		rc = acl_owner_value(cli, cli_value(cli, "user"), user);
 	if (rc == 0 && cli_value(cli, "group") != NULL)
 		rc = acl_owner_value(cli, cli_value(cli, "group"), group);
+	if (rc == 0) {
+		acl_name_check(cli, user, false);
+		acl_name_check(cli, group, true);
+	}
 	if (rc == 0)
 		rc = dmg_call(cli, "cont-set-owner",
 			      json_pack("{s:s,s:s,s:s,s:s}", "pool", cli_arg(cli, 0), "cont",

@@ -283,8 +283,9 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 	json_decref(req);
 	if (rc != 0)
 		return rc;
-	if (a.rc == 0) {
+	if (a.rc == 0 || a.system[0] != '\0')
 		site.answered = a.host;
+	if (a.rc == 0) {
 		*ret = a.response;
 		return 0;
 	}
@@ -298,7 +299,8 @@ dmg_ask(const char *method, const json_t *req)
 {
 	struct http_answer a = {.host = site.answered};
 
-	http_call(&a, 1, site.port, method, req, DMG_QUERY_MS);
+	if (a.host != NULL)
+		http_call(&a, 1, site.port, method, req, DMG_QUERY_MS);
 	return a.response;
 }
 
@@ -321,6 +323,8 @@ dmg_call_all(struct cli *cli, json_t *hosts, const char *method, const json_t *r
 		ret->all[i].host = json_string_value(json_array_get(ret->hosts, i));
 	servers_call(ret->all, ret->nr, method, req, timeout_ms);
 	for (uint32_t i = 0; i < ret->nr; i++) {
+		if (ret->all[i].rc == 0 && hosts == NULL && site.answered == NULL)
+			site.answered = ret->all[i].host;
 		if (ret->all[i].rc == 0)
 			return 0;
 		if (ret->all[i].rc == -DER_INVAL && is_foreign(&ret->all[i]))

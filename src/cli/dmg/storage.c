@@ -307,7 +307,7 @@ format_print(FILE *out, const char *host, const json_t *rep)
 	if (json_u64(rep, "pool_targets") > 0)
 		fprintf(out, "%s: formatted %u damaged targets of pools\n", host,
 			(unsigned)json_u64(rep, "pool_targets"));
-	findings_print(out, json_object_get(rep, "unclean"));
+	findings_print(out, json_object_get(rep, "unclean"), true);
 	if (json_u64(rep, "waiting") > 0)
 		fprintf(stderr,
 			"NOTE: %s: %u engines have not joined yet. They join once they reach the "

@@ -6,6 +6,7 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
+#include "client/cmdline/units.h"
 #include "client/control/hostlist.h"
 #include "client/health/show.h"
 
@@ -325,7 +326,7 @@ run_query(struct cli *cli)
 	/* Not among the tables, which scripts read. */
 	fflush(cli_out(cli));
 	if (!cli_json(cli))
-		findings_print(stderr, json_object_get(rep, "findings"));
+		findings_print(stderr, json_object_get(rep, "findings"), cli_flag(cli, "verbose"));
 	json_object_del(rep, "replicas");
 	json_object_del(rep, "leader");
 	json_object_del(rep, "formatted");
@@ -356,6 +357,8 @@ run_change(struct cli *cli, int (*call)(struct cli *cli, json_t *req, json_t **r
 	json_t *ranks = NULL;
 	json_t *rep = NULL;
 	json_t *results;
+	char *unknown = NULL;
+	size_t rank_nr;
 	int rc;
 
 	rc = ranks_wanted(cli, &ranks);
@@ -363,6 +366,7 @@ run_change(struct cli *cli, int (*call)(struct cli *cli, json_t *req, json_t **r
 		json_decref(req);
 		return rc;
 	}
+	rank_nr = json_array_size(ranks);
 	if (ranks != NULL)
 		json_object_set_new(req, "ranks", ranks);
 	rc = call(cli, req, &rep);
@@ -375,6 +379,10 @@ run_change(struct cli *cli, int (*call)(struct cli *cli, json_t *req, json_t **r
 		print_grouped(cli, results, titles, 3, cells_result);
 	if (rc == 0)
 		rc = fail_for_results(cli, results);
+	if (rc == 0 && json_array_size(results) < rank_nr &&
+	    (unknown = dmg_unknown_ranks(cli)) != NULL)
+		cli_warn(cli, DMG_UNKNOWN_RANKS_F, unknown);
+	free(unknown);
 	cli_respond(cli, rep);
 	return rc;
 }

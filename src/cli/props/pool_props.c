@@ -76,12 +76,15 @@ one_parse(struct cli *cli, char *pair, json_t *list)
 		if (strlen(value) > DAOS_PROP_LABEL_MAX_LEN)
 			return cli_fail(cli, 0, "invalid value for \"%s\": longer than %u bytes",
 					desc->name, DAOS_PROP_LABEL_MAX_LEN);
+		if (!daos_label_is_valid(value))
+			return cli_fail_label(cli, -DER_INVAL, value);
 		json_array_append_new(
 		    list, json_pack("{s:I,s:s}", "type", (json_int_t)row->type, "str", value));
 		return 0;
 	}
 	if (prop_num_parse(desc, value, strlen(value), &num) != 0)
 		return props_bad_value(cli, desc, value);
+	props_value_tell(cli, desc, value, num);
 	json_array_append_new(
 	    list, json_pack("{s:I,s:I}", "type", (json_int_t)row->type, "num", (json_int_t)num));
 	return 0;

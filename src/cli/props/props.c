@@ -1,9 +1,11 @@
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/bytes.h"
 #include "cli/props/props.h"
+#include "client/cmdline/units.h"
 #include "client/common/schedule_text.h"
 #include "proto/undelete.h"
 
@@ -81,22 +83,95 @@ form_of(uint32_t type)
 	case PROP_CO_SNAP_SCHEDULE:
 		return "; " SCHEDULE_FORM;
 	case PROP_PO_KEEP_DESTROYED:
-		return "; write off, or a time such as 90m, 12h or 7d, up to 3650d";
+		return "; write off, or a time such as 90min, 12h or 7d, up to 3650d";
 	case PROP_PO_BY_RACKS:
 	case PROP_PO_PRIVATE:
 	case PROP_PO_PROTECT:
 	case PROP_CO_PROTECT:
 		return "; write on or off";
 	default:
-		return "";
+		return NULL;
 	}
 }
 
 int
 props_bad_value(struct cli *cli, const struct prop_desc *desc, const char *value)
 {
-	return cli_fail(cli, 0, "invalid value \"%s\" for property \"%s\"%s", value, desc->name,
-			form_of(desc->type));
+	char least[BYTES_STR_LEN], most[BYTES_STR_LEN];
+	int rc = cli_fail(cli, 0, "invalid value \"%s\" for property \"%s\"", value, desc->name);
+
+	if (form_of(desc->type) != NULL)
+		return cli_explain(cli, "%s", form_of(desc->type));
+	for (const struct prop_word *w = desc->words; w != NULL && w->word != NULL; w++)
+		cli_explain(cli, "%s%s",
+			    w == desc->words    ? "; write "
+			    : w[1].word != NULL ? ", "
+						: " or ",
+			    w->word);
+	if (desc->words != NULL)
+		return cli_explain(
+		    cli, "%s", desc->flags & PROP_FLAGS ? ", or several with ; between them" : "");
+	if (desc->flags & PROP_BYTES)
+		cli_explain(cli, "; write a size from %s to %s, with its unit",
+			    bytes_fmt_bin(desc->min, least), bytes_fmt_bin(desc->max, most));
+	else
+		cli_explain(cli, "; write a number from %" PRIu64 " to %" PRIu64 "%s", desc->min,
+			    desc->max,
+			    desc->flags & PROP_SECONDS
+				? " in seconds, or a time such as 5min or 7d in that range"
+			    : desc->flags & PROP_PERCENT ? " in percent"
+							 : "");
+	return desc->multiple == 0
+		   ? rc
+		   : cli_explain(cli, "; it must be a multiple of %" PRIu64 " bytes",
+				 desc->multiple);
+}
+
+static void
+schedule_tell(const struct cli *cli, const char *text, uint64_t schedule)
+{
+	static const char *const periods[] = {"minute", "hour", "day", "week", "month"};
+	const uint32_t months = schedule_count(schedule, SCHEDULE_MONTH);
+	const char *separator = "";
+
+	fprintf(stderr, "NOTE: %s: snap_schedule %s means ", cli_tool(cli)->name, text);
+	for (uint32_t unit = 0; unit < SCHEDULE_UNIT_NR; unit++) {
+		const uint32_t nr = schedule_count(schedule, unit);
+
+		if (nr == 0)
+			continue;
+		fprintf(stderr, "%sone snapshot every %s, kept for %u %s%s", separator,
+			periods[unit], nr, periods[unit], nr == 1 ? "" : "s");
+		separator = "; ";
+	}
+	fputc('\n', stderr);
+	if (months != 0 && strcasestr(text, "mo") == NULL)
+		cli_warn(
+		    cli,
+		    "in snap_schedule, m means months; write %umin for minutes, or %umo for months",
+		    months, months);
+}
+
+void
+props_value_tell(const struct cli *cli, const struct prop_desc *desc, const char *text,
+		 uint64_t val)
+{
+	if (desc->type == PROP_CO_SNAP_SCHEDULE && val != 0)
+		schedule_tell(cli, text, val);
+	else if (desc->type == PROP_PO_KEEP_DESTROYED && val != 0) /* 12m may be meant as a year */
+		cli_time_tell(cli, desc->name, text, (double)val,
+			      text[strlen(text) - 1] == 'm' ? 3600 : 60);
+	else if (desc->flags & PROP_SECONDS)
+		cli_time_tell(cli, desc->name, text, (double)val,
+			      desc->type == DAOS_PROP_PO_SCRUB_FREQ ? 3600 : 0);
+	else if ((desc->flags & PROP_BYTES) && (val != 0 || desc->type != DAOS_PROP_PO_DATA_THRESH))
+		cli_block_check(cli, desc->name, text, val, 512);
+	else if (desc->type == DAOS_PROP_PO_SPACE_RB && val > 50)
+		cli_warn(cli,
+			 "space_rb %s keeps %" PRIu64
+			 " %% of the pool free for rebuilds, and leaves writers only %" PRIu64
+			 " %%",
+			 text, val, 100 - val);
 }
 
 json_t *

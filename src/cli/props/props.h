@@ -34,6 +34,9 @@ int props_check(struct cli *cli, const struct prop_table *t, const char *names);
 int props_split(struct cli *cli, char *pair, char **ret_value);
 /* Reports that the value is not one of the property's. */
 int props_bad_value(struct cli *cli, const struct prop_desc *desc, const char *value);
+/* Says on standard error what a time means, and warns of a value that is probably a mistake. */
+void props_value_tell(const struct cli *cli, const struct prop_desc *desc, const char *text,
+		      uint64_t val);
 
 /* A number as JSON and, in text, as people read it. */
 json_t *props_num_json(const struct prop_row *row, uint64_t val, char *text, size_t size);

@@ -50,6 +50,7 @@ struct cli {
 	bool items_begun; /* the response is being printed */
 	char *error;
 	int status;
+	int unexplained; /* the error as a DER number, or 0 once it has an explanation */
 	bool failed;
 };
 
@@ -188,8 +189,36 @@ fail_v(struct cli *cli, int der, const char *tail, const char *fmt, va_list ap)
 	free(cli->error);
 	cli->error = all;
 	cli->status = der != 0 ? der : -1025;
+	cli->unexplained = cli->status;
 	cli->failed = true;
 	return cli->status;
+}
+
+int
+cli_explain(struct cli *cli, const char *fmt, ...)
+{
+	char text[1024], *all;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	if (text[0] != '\0' && cli->error != NULL &&
+	    asprintf(&all, "%s%s", cli->error, text) >= 0) {
+		free(cli->error);
+		cli->error = all;
+		cli->unexplained = 0;
+	}
+	return cli->status;
+}
+
+int
+cli_fail_label(struct cli *cli, int der, const char *text)
+{
+	return cli_fail(cli, der,
+			"invalid label \"%s\"; a label has 1 to 127 letters, digits or characters "
+			"of \"._:-\", and is not a UUID",
+			text);
 }
 
 int
@@ -237,6 +266,8 @@ cli_fail_errno(struct cli *cli, int en, const char *fmt, ...)
 	va_start(ap, fmt);
 	rc = fail_v(cli, 0, tail, fmt, ap);
 	va_end(ap);
+	if (en == EINVAL)
+		cli->unexplained = -DER_INVAL;
 	return rc;
 }
 
@@ -319,6 +350,10 @@ parse_word(struct cli *cli, const char *word)
 		return 0;
 	}
 	cmd = cmd_find(choices, word);
+	if (cmd == NULL && strcmp(word, "help") == 0) {
+		cli->help = true;
+		return 0;
+	}
 	if (cmd == NULL) {
 		choices_text(choices, text, sizeof(text));
 		return cli_fail(cli, 0, "Unknown command `%s'. Please specify one command of: %s",
@@ -355,6 +390,9 @@ parse(struct cli *cli, int argc, char **argv)
 
 		if (!words_only && strcmp(w, "--") == 0)
 			words_only = true;
+		else if (!words_only && cli->path_nr == 0 && strcmp(w, "--version") == 0 &&
+			 cmd_find(cli->tool->cmds, "version") != NULL)
+			rc = parse_word(cli, "version");
 		else if (is_own_word(cli, w))
 			rc = parse_word(cli, w);
 		else if (!words_only && w[0] == '-' && w[1] == '-')
@@ -608,6 +646,8 @@ cli_main(const struct cli_tool *tool, int argc, char **argv)
 			rc = cmd_current(cli)->run(cli);
 		if (rc != 0 && !cli->failed)
 			cli_fail_der(cli, rc, "%s failed", cmd_current(cli)->name);
+		if (tool->end != NULL)
+			tool->end(cli, cmd_current(cli)->name, cli->failed ? cli->unexplained : 0);
 		if (cli->out != stdout)
 			fclose(cli->out);
 	}

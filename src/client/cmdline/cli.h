@@ -70,6 +70,8 @@ struct cli_tool {
 	const char *default_cmd;
 	/* what to do about an error (-DER_...): appended to it, "" = nothing; may be NULL */
 	const char *(*advice)(int der);
+	/* after any command; der is 0, or its error if that may need cli_explain(); may be NULL */
+	void (*end)(struct cli *cli, const char *command, int der);
 };
 
 /* Parse, run, report. Returns the exit status. */
@@ -106,6 +108,11 @@ int cli_fail_der(struct cli *cli, int der, const char *fmt, ...)
 /* The same with ": errno N (text)" appended; en is a positive errno. */
 int cli_fail_errno(struct cli *cli, int en, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Append to the error that was reported last, as in "; the reason; the remedy". Returns its status.
+ * Unless the text is empty, the tool's function `end` then adds nothing. */
+int cli_explain(struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Report that this is no label, with the rule. */
+int cli_fail_label(struct cli *cli, int der, const char *text);
 
 /* --- text from users --- */
 bool cli_is_utf8(const char *text);

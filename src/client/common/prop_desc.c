@@ -96,7 +96,7 @@ static const struct prop_word status_words[] = {
 static const struct prop_desc pool_descs[] = {
     {.type = DAOS_PROP_PO_LABEL, .name = "label", .kind = PROP_STR, .flags = RW},
     {.type = DAOS_PROP_PO_ACL, .name = "acl", .kind = PROP_ACL, .flags = RW},
-    {.type = DAOS_PROP_PO_SPACE_RB, .name = "space_rb", .flags = RW, .max = 100, .dflt = 5},
+    {.type = DAOS_PROP_PO_SPACE_RB, .name = "space_rb", .flags = RW | PROP_PERCENT, .max = 100, .dflt = 5},
     {.type = DAOS_PROP_PO_SELF_HEAL, .name = "self_heal", .flags = RW | PROP_FLAGS,
      .words = self_heal_words, .max = 7,
      .dflt = DAOS_SELF_HEAL_AUTO_EXCLUDE | DAOS_SELF_HEAL_AUTO_REBUILD},
@@ -120,7 +120,7 @@ static const struct prop_desc pool_descs[] = {
      .max = DAOS_UPGRADE_STATUS_FAILED},
     {.type = DAOS_PROP_PO_SCRUB_MODE, .name = "scrub", .flags = RW, .words = scrub_words,
      .max = DAOS_SCRUB_MODE_TIMED, .dflt = DAOS_PROP_PO_SCRUB_MODE_DEFAULT},
-    {.type = DAOS_PROP_PO_SCRUB_FREQ, .name = "scrub_freq", .flags = RW, .min = 1, .max = UINT32_MAX,
+    {.type = DAOS_PROP_PO_SCRUB_FREQ, .name = "scrub_freq", .flags = RW | PROP_SECONDS, .min = 1, .max = UINT32_MAX,
      .dflt = DAOS_PROP_PO_SCRUB_FREQ_DEFAULT},
     {.type = DAOS_PROP_PO_SCRUB_THRESH, .name = "scrub_thresh", .flags = RW, .max = UINT64_MAX,
      .dflt = DAOS_PROP_PO_SCRUB_THRESH_DEFAULT},
@@ -133,17 +133,17 @@ static const struct prop_desc pool_descs[] = {
     {.type = DAOS_PROP_PO_CHECKPOINT_MODE, .name = "checkpoint", .flags = RW,
      .words = checkpoint_words, .max = DAOS_CHECKPOINT_LAZY,
      .dflt = DAOS_PROP_PO_CHECKPOINT_MODE_DEFAULT},
-    {.type = DAOS_PROP_PO_CHECKPOINT_FREQ, .name = "checkpoint_freq", .flags = RW,
+    {.type = DAOS_PROP_PO_CHECKPOINT_FREQ, .name = "checkpoint_freq", .flags = RW | PROP_SECONDS,
      .min = DAOS_PROP_PO_CHECKPOINT_FREQ_MIN, .max = DAOS_PROP_PO_CHECKPOINT_FREQ_MAX,
      .dflt = DAOS_PROP_PO_CHECKPOINT_FREQ_DEFAULT},
-    {.type = DAOS_PROP_PO_CHECKPOINT_THRESH, .name = "checkpoint_thresh", .flags = RW,
+    {.type = DAOS_PROP_PO_CHECKPOINT_THRESH, .name = "checkpoint_thresh", .flags = RW | PROP_PERCENT,
      .min = DAOS_PROP_PO_CHECKPOINT_THRESH_MIN, .max = DAOS_PROP_PO_CHECKPOINT_THRESH_MAX,
      .dflt = DAOS_PROP_PO_CHECKPOINT_THRESH_DEFAULT},
     {.type = DAOS_PROP_PO_REINT_MODE, .name = "reintegration", .flags = RW, .words = reint_words,
      .max = DAOS_REINT_MODE_INCREMENTAL, .dflt = DAOS_PROP_PO_REINT_MODE_DEFAULT},
     {.type = DAOS_PROP_PO_SVC_OPS_ENABLED, .name = "svc_ops_enabled", .flags = RW, .max = 1,
      .dflt = DAOS_PROP_PO_SVC_OPS_ENABLED_DEFAULT},
-    {.type = DAOS_PROP_PO_SVC_OPS_ENTRY_AGE, .name = "svc_ops_entry_age", .flags = RW,
+    {.type = DAOS_PROP_PO_SVC_OPS_ENTRY_AGE, .name = "svc_ops_entry_age", .flags = RW | PROP_SECONDS,
      .min = DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MIN, .max = DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MAX,
      .dflt = DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_DEFAULT},
 };
@@ -364,8 +364,11 @@ prop_num_parse(const struct prop_desc *desc, const char *text, size_t text_len, 
 	if (desc->flags & PROP_BYTES) {
 		end += strspn(end, " ");
 		factor = suffix_factor(end, strlen(end));
-	} else if (desc->type == DAOS_PROP_PO_SPACE_RB && strcmp(end, "%") == 0) {
+	} else if ((desc->flags & PROP_PERCENT) && strcmp(end, "%") == 0) {
 		end++;
+	} else if ((desc->flags & PROP_SECONDS) && *end != '\0') {
+		factor = duration_unit_named(end);
+		end += strlen(end);
 	}
 	if (!(desc->flags & PROP_BYTES) && *end != '\0')
 		return -DER_INVAL;

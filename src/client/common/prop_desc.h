@@ -22,11 +22,13 @@ enum prop_desc_kind {
 
 /* Who may set a property. */
 enum {
-	PROP_CREATE = 1 << 0, /* given at creation */
-	PROP_SET = 1 << 1,    /* changed later */
-	PROP_FLAGS = 1 << 2,  /* the words are flags, or-ed, separated by ';' */
-	PROP_BYTES = 1 << 3,  /* a size: text may have a suffix */
-	PROP_UNDONE = 1 << 4, /* what it asks for does not exist: only the default may be given */
+	PROP_CREATE = 1 << 0,  /* given at creation */
+	PROP_SET = 1 << 1,     /* changed later */
+	PROP_FLAGS = 1 << 2,   /* the words are flags, or-ed, separated by ';' */
+	PROP_BYTES = 1 << 3,   /* a size: text may have a suffix */
+	PROP_UNDONE = 1 << 4,  /* what it asks for does not exist: only the default may be given */
+	PROP_SECONDS = 1 << 5, /* a time: text may have a unit */
+	PROP_PERCENT = 1 << 6, /* text may end in % */
 };
 
 struct prop_word {

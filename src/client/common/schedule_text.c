@@ -25,7 +25,8 @@ term_parse(const char *text, size_t len, uint64_t *schedule)
 	for (; at < len && text[at] >= '0' && text[at] <= '9' && count <= SCHEDULE_KEEP_MAX; at++)
 		count = 10 * count + (text[at] - '0');
 	for (uint32_t unit = 0; unit < SCHEDULE_UNIT_NR; unit++) {
-		if (!is_word(text + at, len - at, unit_names[unit]))
+		if (!is_word(text + at, len - at, unit_names[unit]) &&
+		    !(unit == SCHEDULE_MONTH && is_word(text + at, len - at, "mo")))
 			continue;
 		if (count == 0 || count > SCHEDULE_KEEP_MAX || schedule_count(*schedule, unit) != 0)
 			return false;

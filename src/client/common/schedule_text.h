@@ -8,7 +8,7 @@
 
 #define SCHEDULE_FORM                                                                              \
 	"write off, or up to 2000 snapshots to keep as in 24h+7d+4w; the units are min, h, d, w "  \
-	"and m (months)"
+	"and mo (months)"
 
 /* Parse a schedule. Returns 0 or -DER_INVAL. */
 int schedule_parse(const char *text, size_t len, uint64_t *ret_schedule);

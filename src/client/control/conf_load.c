@@ -259,6 +259,10 @@ take_number(struct loader *l, const char *text, const struct conf_field *f, uint
 		conf_warn(l->file, key,
 			  "'%.64s' is read as %llu, and '%.32s' has no effect; write %s", text,
 			  value, end, f->what);
+	else if (text[0] == '0' && text[1] != 'x' && value != strtoull(text, NULL, 10))
+		conf_warn(l->file, key,
+			  "'%.64s' is read as an octal number, which is %llu; remove the leading 0",
+			  text, value);
 	*ret = conf_alloc(l->file, sizeof(**ret));
 	if (*ret == NULL)
 		return -DER_NOMEM;

@@ -5,7 +5,11 @@
 #ifndef CLIENT_ADVICE_H
 #define CLIENT_ADVICE_H
 
+#include <pwd.h>
+#include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <daos_errno.h>
 
@@ -32,6 +36,60 @@ agent_advice(int der)
 	default:
 		return "";
 	}
+}
+
+enum { ADVICE_LEN = 640 };
+
+static inline const char *
+advice_user(void)
+{
+	const struct passwd *user = getpwuid(geteuid());
+
+	return user != NULL ? user->pw_name : "USER";
+}
+
+/* Likewise for a failed connection to a pool. Returns text. */
+static inline const char *
+pool_advice(int der, const char *pool, bool write, char text[ADVICE_LEN])
+{
+	const char *user = der == -DER_NO_PERM ? advice_user() : NULL;
+
+	text[0] = '\0';
+	if (der == -DER_NONEXIST)
+		snprintf(text, ADVICE_LEN,
+			 "; there is no pool \"%s\"; `daos pool list` shows those that you may use",
+			 pool);
+	else if (user != NULL)
+		snprintf(
+		    text, ADVICE_LEN,
+		    "; user %s needs the permission %s in the ACL of pool \"%s\"; an administrator "
+		    "can give it with `dmg pool update-acl %s -e A::%s@:%s`",
+		    user, write ? "w (write), or c to create containers," : "r (read)", pool, pool,
+		    user, write ? "rw" : "r");
+	return text;
+}
+
+/* Likewise for a container. permission: what the call needs; NULL if that is not known. */
+static inline const char *
+cont_advice(int der, const char *pool, const char *cont, const char *permission,
+	    char text[ADVICE_LEN])
+{
+	text[0] = '\0';
+	if (der == -DER_NONEXIST)
+		snprintf(text, ADVICE_LEN,
+			 "; pool \"%s\" has no container \"%s\"; `daos container list %s` shows "
+			 "its containers",
+			 pool, cont, pool);
+	else if (der == -DER_NO_PERM && permission != NULL)
+		snprintf(
+		    text, ADVICE_LEN,
+		    "; user %s needs the permission %s in the ACL of container \"%s\"; its owner "
+		    "can add it with `daos container update-acl %s %s`",
+		    advice_user(), permission, cont, pool, cont);
+	else if (der == -DER_RF)
+		snprintf(text, ADVICE_LEN,
+			 "; the container is UNCLEAN, and `daos health check` says what to do");
+	return text;
 }
 
 /* Before daos_init(): the library leaves that line to the tool, unless somebody set up a log. */

@@ -210,6 +210,19 @@ client_set_static(struct client *client, const struct client_conf *conf)
 	return rc;
 }
 
+/* Earlier releases ignored what follows the number, so a unit must not change its meaning. */
+static void
+seconds_check(const char *name)
+{
+	const char *text = getenv(name);
+	char *end;
+	unsigned long long seconds = strtoull(text != NULL ? text : "", &end, 10);
+
+	if (*end != '\0' && strcmp(end, "s") != 0)
+		log_err("%s='%s' is read as %llu seconds; write a number of seconds", name, text,
+			seconds);
+}
+
 /* $CRT_TIMEOUT only lengthens the wait: DAOS repeats a request that has timed out. */
 static uint64_t
 silence_default_s(void)
@@ -267,6 +280,8 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	client->hold_arg = conf->hold_arg;
 	client->net = conf->net;
 	client->net_fork_gen = fork_gen();
+	seconds_check("CRT_TIMEOUT");
+	seconds_check("DAOS_OP_TIMEOUT");
 	timeout = getenv("DAOS_OP_TIMEOUT");
 	if (timeout != NULL)
 		client->op_timeout_ns = strtoull(timeout, NULL, 10) * 1000000000ull;

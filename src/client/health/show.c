@@ -57,16 +57,22 @@ findings_healthy(const json_t *findings)
 }
 
 void
-findings_print(FILE *out, const json_t *findings)
+findings_print(FILE *out, const json_t *findings, bool verbose)
 {
-	for (size_t i = 0; i < json_array_size(findings); i++) {
-		const char *command = member(findings, i, "command");
+	json_auto_t *groups = findings_group(findings, !verbose);
 
-		fprintf(out, "%s: %s\n", member(findings, i, "severity"),
-			member(findings, i, "text"));
-		if (command[0] != '\0')
-			fprintf(out, "  Run: %s\n", command);
-		if (member(findings, i, "hosts")[0] != '\0')
-			fprintf(out, "  Where: %s\n", member(findings, i, "hosts"));
+	for (size_t i = 0; i < json_array_size(groups); i++) {
+		const json_t *effects = json_object_get(json_array_get(groups, i), "effects");
+
+		fprintf(out, "%s: %s\n", member(groups, i, "severity"), member(groups, i, "text"));
+		if (member(groups, i, "command")[0] != '\0')
+			fprintf(out, "  Run: %s\n", member(groups, i, "command"));
+		if (member(groups, i, "hosts")[0] != '\0')
+			fprintf(out, "  Where: %s\n", member(groups, i, "hosts"));
+		for (size_t k = 0; k < json_array_size(effects); k++) {
+			fprintf(out, "  Effect: %s\n", member(effects, k, "text"));
+			if (member(effects, k, "command")[0] != '\0')
+				fprintf(out, "    Or run: %s\n", member(effects, k, "command"));
+		}
 	}
 }

@@ -11,4 +11,10 @@ __attribute__((visibility("default"))) bool dc_class_fits(daos_handle_t coh, dao
 __attribute__((visibility("default"))) daos_oclass_id_t dc_class_narrow(daos_handle_t coh,
 									daos_oclass_id_t cid);
 
+enum { DC_REFUSAL_LEN = 256 };
+/* From now on the reason for a refused class goes into `text`, and not into the log. */
+__attribute__((visibility("default"))) void dc_refusals_keep(char text[DC_REFUSAL_LEN]);
+/* Returns false if no program keeps the reason, so that the caller must log it. */
+__attribute__((visibility("default"))) bool dc_refusal_give(const char *reason);
+
 #endif

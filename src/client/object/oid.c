@@ -7,6 +7,8 @@
  */
 #define LOG_FACILITY "object"
 
+#include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/common/oclass.h"
@@ -92,6 +94,50 @@ oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t
 	return oclass_shape(map, *cid, cont->place_flags, &shape);
 }
 
+static char *kept_refusal;
+
+void
+dc_refusals_keep(char text[DC_REFUSAL_LEN])
+{
+	kept_refusal = text;
+}
+
+bool
+dc_refusal_give(const char *reason)
+{
+	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+	if (kept_refusal == NULL)
+		return false;
+	pthread_mutex_lock(&lock);
+	snprintf(kept_refusal, DC_REFUSAL_LEN, "%s", reason);
+	pthread_mutex_unlock(&lock);
+	return true;
+}
+
+/* Names a class that tolerates as many failures as `cid`, or as many as the pool allows. */
+static void
+fitting_text(struct oclass_env env, enum daos_otype_t type, daos_oclass_id_t cid, char *text,
+	     size_t len)
+{
+	const uint32_t most = env.domain_nr > 0 ? env.domain_nr - 1 : 0;
+	const bool too_high = env.rd_fac > most;
+	char name[MAX_OBJ_CLASS_NAME_LEN];
+	struct daos_oclass_attr attr;
+	uint32_t wanted = 0;
+
+	if (oclass_attr(cid, &attr) == 0)
+		wanted = attr.ca_resil == DAOS_RES_EC ? attr.u.ec.e_p : attr.u.rp.r_num - 1;
+	env.rd_fac = wanted > env.rd_fac ? wanted : env.rd_fac;
+	env.rd_fac = env.rd_fac < most ? env.rd_fac : most;
+	if (oclass_choose(&env, type, 0, &cid) != 0 || oclass_to_name(cid, name) != 0)
+		text[0] = '\0';
+	else if (too_high)
+		snprintf(text, len, "; rd_fac:%u with the class %s fits", env.rd_fac, name);
+	else
+		snprintf(text, len, "; the class %s fits", name);
+}
+
 /* Say why oid_class() refused. cid: as far as it was decided. */
 static void
 refused_log(const struct cont *cont, const struct pool_map *map, enum daos_otype_t type,
@@ -100,24 +146,32 @@ refused_log(const struct cont *cont, const struct pool_map *map, enum daos_otype
 	const char *level = cont->redun_lvl == DAOS_PROP_CO_REDUN_RANK ? "ranks" : "nodes";
 	struct oclass_env env = env_of(cont, map);
 	uint32_t size = oclass_group_size(cid);
-	char name[MAX_OBJ_CLASS_NAME_LEN];
+	char name[MAX_OBJ_CLASS_NAME_LEN], fitting[80], why[DC_REFUSAL_LEN];
 	daos_oclass_id_t unhinted;
 
 	(void)oclass_to_name(cid, name);
+	fitting_text(env, type, cid, fitting, sizeof(fitting));
 	if (cid == OC_UNKNOWN && oclass_choose(&env, type, 0, &unhinted) == 0)
-		log_err("object class hints %#x contradict each other: " ERR_F, hints, ERR_P(rc));
+		snprintf(why, sizeof(why), "object class hints %#x contradict each other", hints);
 	else if (cid == OC_UNKNOWN)
-		log_err("rd_fac %u needs %u fault domains (%s); the pool has %u: " ERR_F,
-			env.rd_fac, env.rd_fac + 1, level, env.domain_nr, ERR_P(rc));
+		snprintf(why, sizeof(why),
+			 "rd_fac %u needs %u fault domains (%s); the pool has %u%s", env.rd_fac,
+			 env.rd_fac + 1, level, env.domain_nr, fitting);
 	else if (size == 0)
-		log_err("there is no object class %#x: " ERR_F, cid, ERR_P(rc));
+		snprintf(why, sizeof(why), "there is no object class %#x", cid);
 	else if (size > env.domain_nr)
-		log_every(1000, LOG_LVL_ERR,
-			  "object class %s needs %u fault domains (%s); the pool has %u: " ERR_F,
-			  name, size, level, env.domain_nr, ERR_P(rc));
+		snprintf(why, sizeof(why),
+			 "object class %s needs %u fault domains (%s); the pool has %u%s", name,
+			 size, level, env.domain_nr, fitting);
 	else
-		log_err("object class %s needs %u targets; the pool has %u: " ERR_F, name,
-			size * (cid & CLASS_GROUPS), env.target_nr, ERR_P(rc));
+		snprintf(why, sizeof(why), "object class %s needs %u targets; the pool has %u%s",
+			 name, size * (cid & CLASS_GROUPS), env.target_nr, fitting);
+	if (dc_refusal_give(why))
+		return;
+	if (size > env.domain_nr)
+		log_every(1000, LOG_LVL_ERR, "%s: " ERR_F, why, ERR_P(rc));
+	else
+		log_err("%s: " ERR_F, why, ERR_P(rc));
 }
 
 int

@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/bytes.h"
+#include "client/cmdline/units.h"
 
 static const char *const used_members[] = {"bytes", "files"};
 static const char *const limit_members[] = {"quota_bytes", "quota_files"};
@@ -236,6 +237,8 @@ quota_value_parse(struct cli *cli, const char *what, const char *text, enum quot
 	if (rc == -DER_OVERFLOW || (rc == 0 && *ret_value > QUOTA_MAX))
 		return cli_fail(cli, -DER_INVAL, "%s: \"%s\" is too large; write none for no limit",
 				what, text);
+	if (rc == 0 && *ret_value > 1 && unit == QUOTA_BYTES) /* 1 stops all growth */
+		cli_size_check(cli, what, text, *ret_value, 100000);
 	if (rc == 0 && *ret_value != 0)
 		return 0;
 	if (rc == 0 && strpbrk(text, "123456789") == NULL) /* the servers would take it for none */

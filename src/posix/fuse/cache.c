@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "posix/fuse/dfuse.h"
+#include "base/duration.h"
 
 static const struct {
 	const char *name;
@@ -30,34 +31,13 @@ switch_parse(const char *text)
 	return strcasecmp(text, "off") == 0 || strcasecmp(text, "false") == 0 ? 0 : -1;
 }
 
-/* "30", "5m", "2h", "1d". Negative: not a time. */
-static double
-time_parse(const char *text)
-{
-	static const struct {
-		char unit;
-		double seconds;
-	} units[] = {{'\0', 1}, {'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
-	char *end;
-	double v;
-	size_t i;
-
-	v = strtod(text, &end);
-	if (end == text || v < 0)
-		return -1;
-	for (i = 0; i < sizeof(units) / sizeof(units[0]); i++)
-		if (*end == units[i].unit && (*end == '\0' || end[1] == '\0'))
-			return v * units[i].seconds;
-	return -1;
-}
-
 /* A time, a switch, or "otoc": from open to close. */
 static double
 data_parse(const char *text, bool *ret_pages)
 {
 	int on = switch_parse(text);
 	bool otoc = strcasecmp(text, "otoc") == 0;
-	double v = otoc ? 0 : on >= 0 ? on * DATA_SECONDS : time_parse(text);
+	double v = otoc ? 0 : on >= 0 ? on * DATA_SECONDS : duration_seconds(text);
 
 	*ret_pages = otoc || v > 0;
 	return v;
@@ -132,9 +112,11 @@ times_read(daos_handle_t coh, struct dfuse_cache *cache, char *err, size_t err_l
 
 		if (!attr_text(coh, cache_attrs[i].name, text, sizeof(text)))
 			continue;
-		v = is_data ? data_parse(text, &own.pages) : time_parse(text);
+		v = is_data ? data_parse(text, &own.pages) : duration_seconds(text);
 		if (v < 0) {
-			snprintf(err, err_len, "container attribute %s: '%s' is not a time",
+			snprintf(err, err_len,
+				 "container attribute %s: '%s' is not a time; set it to one such "
+				 "as 30s or 5min with `daos container set-attr`",
 				 cache_attrs[i].name, text);
 			return EINVAL;
 		}

@@ -76,10 +76,10 @@ volume_put(struct volume *vol)
 /* --- connecting --- */
 
 static int
-fail_der(char *err, size_t len, const char *what, const char *name, int rc)
+fail_der(char *err, size_t len, const char *what, const char *name, int rc, const char *advice)
 {
-	snprintf(err, len, "%s %s: %s(%d): %s%s", what, name, d_errstr(rc), rc, d_errdesc(rc),
-		 agent_advice(rc));
+	snprintf(err, len, "%s %s: %s(%d): %s%s%s", what, name, d_errstr(rc), rc, d_errdesc(rc),
+		 agent_advice(rc), advice);
 	return rc == -DER_NO_PERM ? EACCES : daos_der2errno(rc);
 }
 
@@ -112,6 +112,7 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 	bool of_snapshot =
 	    vol == vol->d->home && (conf->snap_name != NULL || conf->snap_epoch != 0);
 	bool is_home = vol == vol->d->home, read_only = conf->read_only;
+	char advice[ADVICE_LEN];
 	int rc = -DER_NO_PERM;
 
 	if (!read_only)
@@ -121,7 +122,8 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 		rc = daos_cont_open(vol->poh, cont, DAOS_COO_RO, &vol->coh, NULL, NULL);
 	}
 	if (rc != 0)
-		return fail_der(err, err_len, "cannot open container", cont, rc);
+		return fail_der(err, err_len, "cannot open container", cont, rc,
+				cont_advice(rc, vol->pool, cont, "r (read)", advice));
 	if (is_home && read_only && !conf->read_only)
 		fprintf(stderr,
 			"dfuse: you may not write container %s, so %s is read-only; its owner can "
@@ -133,11 +135,16 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 	else
 		rc =
 		    dfs_mount_as_made(vol->poh, vol->coh, read_only ? O_RDONLY : O_RDWR, &vol->dfs);
-	if (rc != 0)
+	if (of_snapshot && is_gone(rc))
+		snprintf(err, err_len,
+			 "cannot mount container %s: it has no such snapshot%s%s; `daos container "
+			 "list-snaps %s %s` shows those that exist",
+			 cont, conf->snap_name != NULL ? " as " : "", conf->snap_name ?: "",
+			 vol->pool, cont);
+	else if (rc != 0)
 		snprintf(err, err_len, "cannot mount container %s: %s", cont,
-			 rc == EINVAL                 ? "it is not of type POSIX"
-			 : of_snapshot && is_gone(rc) ? "it has no such snapshot"
-						      : strerror(rc));
+			 rc == EINVAL ? "it is not of type POSIX; create one with --type=POSIX"
+				      : strerror(rc));
 	return rc;
 }
 
@@ -146,9 +153,11 @@ static int
 volume_connect(struct volume *vol, const char *pool, const char *cont, char *err, size_t err_len)
 {
 	int rc = pool != NULL ? pool_connect(vol, pool) : 0;
+	char advice[ADVICE_LEN];
 
 	if (rc != 0)
-		return fail_der(err, err_len, "cannot connect to pool", pool, rc);
+		return fail_der(err, err_len, "cannot connect to pool", pool, rc,
+				pool_advice(rc, pool, false, advice));
 	return cont != NULL ? cont_mount(vol, cont, err, err_len) : 0;
 }
 
@@ -412,7 +421,7 @@ volume_home(struct dfuse *d, char *err, size_t err_len)
 	advice_log_quiet();
 	rc = daos_init();
 	if (rc != 0)
-		return fail_der(err, err_len, "cannot start", "the client library", rc);
+		return fail_der(err, err_len, "cannot start", "the client library", rc, "");
 	vol = d->home = volume_new(d, conf->pool, conf->cont);
 	if (vol == NULL)
 		return ENOMEM;

@@ -109,6 +109,10 @@ def a_stopped_rank():
     dmg("system", "stop", "--ranks=3")
     await_all(page_stopped=page_says("Rank 3 is stopped"), alert_stopped=lambda: engines_down() == ["3"])
     await_all(page_degraded=page_says("Pool tank is degraded"), event=lambda: "rank 3 is down" in page.texts("#events")[0])
+    assert page.texts("#problems li > p")[0] == "Rank 3 is stopped." and "is degraded" in page.texts(".effects")[0]
+    page.resize(360, 740)
+    assert page.evaluate("[...document.querySelectorAll('main *')].every(node => node.getBoundingClientRect().right <= 360)")
+    page.resize(1366, 768)
     dmg(*page.texts("#problems code")[0].split()[1:])
     await_health()
 

@@ -2,9 +2,9 @@
 # One judgement of the system's health, whoever shows it.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests one_judgement
+default_tests one_judgement the_cause_comes_first
 full_tests certificates_end
-mountless_tests one_judgement
+mountless_tests one_judgement the_cause_comes_first
 
 # The kinds, ranks and commands of the findings in a command's JSON.
 findings() {
@@ -18,13 +18,35 @@ one_judgement() {
 	local start='dmg system start --ranks=3'
 	eventually judged True
 	no_rebuilds
+	daos filesystem copy --src "$small_tree" --dst daos://tank/home
 	dmg system stop --ranks=3
 	eventually judged "False container_unprotected [3] $start; rank_stopped [3] $start; pool_degraded [3] dmg pool rebuild start tank;"
-	health_says '^warning: Rank 3 is stopped.$'
+	health_says '^critical: Rank 3 is stopped.$'
 	dmg system query 2>&1 >/dev/null | grep -x '  Run: dmg system start --ranks=3'
-	dmg system query 2>&1 >/dev/null | grep -A 2 -x 'warning: Rank 3 is stopped.' | grep '^  Where: rank 3 on [^ ]* .127.0.0.1:'
+	dmg system query 2>&1 >/dev/null | grep -A 2 -x 'critical: Rank 3 is stopped.' | grep '^  Where: rank 3 on [^ ]* .127.0.0.1:'
 	dmg support collect-log -t "$work/collected"
 	grep -rh '^daos_health_finding{kind="rank_stopped",severity="warning"' "$work/collected"
+	dmg system start --ranks=3
+	eventually judged True
+}
+
+the_cause_comes_first() {
+	local name
+	for name in a b empty; do daos container create --type=POSIX --properties=rd_fac:0 tank $name; done
+	for name in a b; do daos filesystem copy --src "$small_tree" --dst daos://tank/$name; done
+	daos health check --fail-on-critical
+	no_rebuilds
+	dmg system stop --ranks=3
+	eventually health_says 'Effect: Pool tank is degraded'
+	eventually health_says 'Effect: Container .* has data without redundancy.* It also affects [12] more container'
+	daos health check >report
+	[ "$(head -n 1 report)" = 'critical: Rank 3 is stopped.' ]
+	[ "$(grep -cE '^(critical|warning)' report)" = 1 ]
+	grep -x '  Effect: Container empty of pool tank is empty. Its use may wait for rank 3.' report
+	grep -x '  Container empty: HEALTHY' report
+	daos health check -v | grep -c 'Effect: Container [ab] .* has data' | grep -x 2
+	findings daos -j health check | grep -o container_unprotected | wc -l | grep -x 4
+	fails_with 'a finding is critical: Rank 3 is stopped' daos health check --fail-on-critical
 	dmg system start --ranks=3
 	eventually judged True
 }

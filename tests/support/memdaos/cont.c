@@ -439,6 +439,12 @@ dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid)
 }
 
 bool
+dc_refusal_give(const char *reason)
+{
+	return false;
+}
+
+bool
 dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
 {
 	return true;

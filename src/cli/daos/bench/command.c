@@ -95,8 +95,9 @@ options_take(struct run *r)
 	r->seconds = time != NULL ? strtod(time, &end) : TIME_S;
 	if ((*end != '\0' && strcmp(end, "s") != 0) ||
 	    !(r->seconds >= TIME_MIN_S && r->seconds <= TIME_MAX_S))
-		return cli_fail(r->cli, -DER_INVAL, "--time must be a number from %g to %d",
-				TIME_MIN_S, TIME_MAX_S);
+		return cli_fail(r->cli, -DER_INVAL,
+				"--time must be a number from %g to %d, in seconds", TIME_MIN_S,
+				TIME_MAX_S);
 	if ((processes != NULL && !number_parse(processes, '\0', &nr, &rest)) || nr == 0 ||
 	    nr > BENCH_PROCESS_MAX)
 		return cli_fail(r->cli, -DER_INVAL, "--processes must be a number from 1 to %d",

@@ -172,11 +172,18 @@ container_begin(struct search *s, const char *path)
 				"'%s' cannot be migrated before `daos filesystem upgrade` of its "
 				"container",
 				path);
-	if (rc == EINVAL)
+	if (rc == EINVAL) {
+		char name[MAX_OBJ_CLASS_NAME_LEN] = "";
+		daos_oclass_id_t fitting;
+
+		if (dfs_suggest_oclass(s->dfs, "file:max", &fitting) == 0)
+			(void)daos_oclass_id2name(fitting, name);
 		return cli_fail(s->cli, -DER_INVAL,
 				"object class %s does not fit '%s': choose one that is no wider "
-				"than the pool, and tolerates the container's rd_fac",
-				cli_value(s->cli, "oclass"), path);
+				"than the pool, and tolerates the container's rd_fac%s%s",
+				cli_value(s->cli, "oclass"), path,
+				name[0] != '\0' ? ", such as " : "", name);
+	}
 	if (rc != 0)
 		return cli_fail_errno(s->cli, rc, "failed to migrate '%s'", path);
 	k->warned = k->warned || chunk_warn(s->dfs->coh, k->m.oclass, k->m.chunk_bytes);

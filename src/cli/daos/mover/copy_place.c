@@ -7,6 +7,7 @@
  *
  * A restore is a copy out of a snapshot whose destination is always the copy itself.
  */
+#include <libgen.h>
 #include <errno.h>
 
 #include "cli/daos/mover/copy_run.h"
@@ -70,13 +71,18 @@ int
 run_dst_fail(struct run *r, int err)
 {
 	char words[1024] = "";
+	int rc;
 
 	if (err == EREMOTE)
 		return cli_fail(r->cli, -DER_INVAL, "cannot copy %s to %s: " LINK_IN_DESTINATION,
 				r->src.text, r->dst.text);
 	s3_refusal_append(&r->dst.fs, NULL, err, words, sizeof(words));
-	return cli_fail_errno(r->cli, err, "cannot copy %s to %s%s", r->src.text, r->dst.text,
-			      words);
+	rc = cli_fail_errno(r->cli, err, "cannot copy %s to %s%s", r->src.text, r->dst.text, words);
+	if (err != ENOENT || words[0] != '\0')
+		return rc;
+	snprintf(words, sizeof(words), "%s", r->dst.text);
+	return cli_explain(r->cli, "; the directory %s does not exist; create it first",
+			   dirname(words));
 }
 
 /* Keys that are limited to an empty prefix cannot ask whether its name is that of an object. */

@@ -331,9 +331,13 @@ run_source_open(struct run *r)
 	if (rc != 0 && s3_trouble(fs) != NULL)
 		return cli_fail_errno(r->cli, rc, "cannot read %s: %s", r->src.text,
 				      s3_trouble(fs));
-	if (rc != 0)
-		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
-				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
+	if (rc != 0) {
+		cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
+			       rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
+		return cli_explain(r->cli, "%s",
+				   rc == ENOENT ? "; the source does not exist; check its path"
+						: "");
+	}
 	if (r->top.only != NULL && r->copy.part_nr > 1)
 		return cli_fail(r->cli, -DER_INVAL, "--part divides a directory, but %s is none",
 				r->src.text);

@@ -13,6 +13,7 @@
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
+#include "cli/daos/explain.h"
 #include "cli/daos/links.h"
 #include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/s3/s3.h"
@@ -472,13 +473,17 @@ side_open(struct cli *cli, struct side *s, bool write)
 	if (s->in_mount)
 		return use_kernel(s);
 	if (!t->connected)
-		return cli_fail_der(cli, rc, "%s: failed to connect to pool \"%s\"", s->text,
-				    t->pool);
+		return explain_pool(
+		    cli,
+		    cli_fail_der(cli, rc, "%s: failed to connect to pool \"%s\"", s->text, t->pool),
+		    t->pool, false);
 	if (rc == -DER_NONEXIST && write && (t->cont[0] == '\0' || daos_label_is_valid(t->cont)))
 		return 0;
-	return cli_fail_der(
-	    cli, rc, "%s: failed to open container \"%s\"%s", s->text, t->cont,
-	    rc == -DER_RF ? ", which is UNCLEAN; `daos health check` says what to do" : "");
+	explain_target(t, write);
+	cli_fail_der(cli, rc, "%s: failed to open container \"%s\"%s", s->text, t->cont,
+		     rc == -DER_RF ? ", which is UNCLEAN; `daos health check` says what to do"
+				   : "");
+	return rc == -DER_NONEXIST ? explain_cont(cli, rc, t) : rc;
 }
 
 static int

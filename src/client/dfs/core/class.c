@@ -3,6 +3,7 @@
  * and whether they give the redundancy that the container promises.
  */
 #include <errno.h>
+#include <stdarg.h>
 #include <string.h>
 #include <strings.h>
 
@@ -11,17 +12,26 @@
 #include "client/dfs/core/layout.h"
 #include "client/dfs/core/superblock.h"
 #include "client/lib/placement.h"
+#include "client/object/class_fit.h"
 
 enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
 
 /* Why something is refused: where libdaos says such things, in the log if there is one. */
-#define tell(...)                                                                                  \
-	do {                                                                                       \
-		if (d_log_xst.tag != NULL)                                                         \
-			D_ERROR(__VA_ARGS__);                                                      \
-		else                                                                               \
-			D_PRINT_ERR(__VA_ARGS__);                                                  \
-	} while (0)
+static void __attribute__((format(printf, 1, 2))) tell(const char *fmt, ...)
+{
+	char why[DC_REFUSAL_LEN];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(why, sizeof(why), fmt, ap);
+	va_end(ap);
+	if (dc_refusal_give(why))
+		return;
+	if (d_log_xst.tag != NULL)
+		D_ERROR("%s\n", why);
+	else
+		D_PRINT_ERR("%s\n", why);
+}
 
 /* "file:single,dir:max" and the like: the hint for one kind. */
 static int
@@ -74,7 +84,7 @@ class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hin
 
 	if (rc != 0) {
 		tell("hints \"%s\": expected are file: or dir: with single or max, separated by "
-		     "a comma\n",
+		     "a comma",
 		     hints);
 		return rc;
 	}
@@ -155,7 +165,7 @@ needs_layout_4(const dfs_t *dfs, const char *feature)
 	if (dfs->layout >= 4)
 		return 0;
 	tell("%s need a newer layout than this container has: unmount it everywhere and run "
-	     "`daos fs upgrade POOL CONTAINER`\n",
+	     "`daos fs upgrade POOL CONTAINER`",
 	     feature);
 	return ENOTSUP;
 }
@@ -188,8 +198,8 @@ class_check(daos_oclass_id_t cid, uint64_t rd_fac)
 	if (cid == OC_UNKNOWN || cid == OC_RP_XSF || failures >= rd_fac)
 		return 0;
 	tell("the object class bears %u failures, the container's rd_fac asks for %u: choose "
-	     "another class, or none\n",
-	     failures, (unsigned)rd_fac);
+	     "another class, such as RP_%uGX for files and RP_%uG1 for directories, or none",
+	     failures, (unsigned)rd_fac, (unsigned)rd_fac + 1, (unsigned)rd_fac + 1);
 	return EINVAL;
 }
 

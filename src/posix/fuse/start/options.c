@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/duration.h"
 #include "base/release.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -334,6 +335,7 @@ value_set(struct parser *p, int opt, char *value)
 {
 	struct dfuse_conf *c = p->conf;
 	uint32_t unused;
+	uint64_t seconds;
 
 	switch (opt) {
 	case 'm':
@@ -362,8 +364,10 @@ value_set(struct parser *p, int opt, char *value)
 			return "is not within 1 and 256";
 		break;
 	case OPT_WAIT:
-		if (!number(value, 0, INT32_MAX, &c->wait_s))
-			return "is not a number of seconds";
+		if (duration_parse(value, &seconds) && seconds <= INT32_MAX)
+			c->wait_s = seconds;
+		else if (!number(value, 0, INT32_MAX, &c->wait_s))
+			return "is not a number of seconds, or a time such as 90s or 5min";
 		p->has_wait = true;
 		break;
 	case OPT_WRITE_BEHIND:

@@ -170,8 +170,10 @@ fail_pool(struct call *call, int rc, const char *verb, const char *pool)
 	if (call->error[0] != '\0')
 		return rc;
 	if (rc == -DER_NONEXIST)
-		return fail(call, -DER_MISC, "unable to find pool service with %s \"%s\"",
-			    uuid_parse(pool, uuid) == 0 ? "uuid" : "label", pool);
+		return fail(
+		    call, -DER_MISC,
+		    "unable to find pool service with %s \"%s\"; 'dmg pool list' shows the pools",
+		    uuid_parse(pool, uuid) == 0 ? "uuid" : "label", pool);
 	if (rc == -DER_NOTSUPPORTED)
 		return fail(call, rc,
 			    "pool %s failed: the pool has not been upgraded yet; install "

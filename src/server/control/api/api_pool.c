@@ -585,8 +585,11 @@ do_pool_destroy(struct call *call)
 	if (rc == -DER_BUSY)
 		return fail(call, rc,
 			    "pool destroy failed: it has open handles (--force) or containers "
-			    "(--recursive): %s(%d)",
-			    err_name(rc), rc);
+			    "(--recursive): %s(%d); %s pool %s, or give the option",
+			    err_name(rc), rc,
+			    req.recursive ? "end the mounts and programs that use"
+					  : "destroy the containers of",
+			    req.pool);
 	return rc == 0 ? 0 : fail_pool(call, rc, "destroy", req.pool);
 }
 

@@ -382,8 +382,10 @@ static int
 fail_cont_prop(struct call *call, int rc, const char *pool, const char *cont)
 {
 	if (rc == -DER_NONEXIST)
-		return fail(call, rc, "there is no pool \"%s\" with a container \"%s\"", pool,
-			    cont);
+		return fail(call, rc,
+			    "there is no pool \"%s\" with a container \"%s\"; 'dmg pool list' and "
+			    "'daos container list %s' show what exists",
+			    pool, cont, pool);
 	return fail_prop(call, rc, pool);
 }
 

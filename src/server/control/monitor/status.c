@@ -11,6 +11,7 @@
 #include "base/release.h"
 #include "client/cmdline/cli.h"
 #include "proto/rebuild_reserve.h"
+#include "client/health/show.h"
 #include "server/control/monitor/monitor_internal.h"
 #include "store/dev/roles.h"
 
@@ -216,6 +217,8 @@ document_make(struct status *status, struct api *api)
 			json_object_get(system, "client_nodes") ?: json_null());
 	if (json_object_set(doc, "problems", json_object_get(system, "findings")) != 0)
 		return NULL;
+	json_object_set_new(doc, "causes",
+			    findings_group(json_object_get(system, "findings"), true));
 	json_object_set_new(doc, "jobs", service_up ? jobs_json(api) : json_null());
 	json_object_set_new(doc, "usage", service_up ? usage_json(api) : json_null());
 	return json_dumps(doc, JSON_COMPACT | JSON_REAL_PRECISION(5));

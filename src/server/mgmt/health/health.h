@@ -115,6 +115,7 @@ void health_rebuild(struct health *h, const struct st_pool *pool);
  * f->loses. Every such remedy calls it. */
 struct ms_cost health_cost(struct health *h, const struct target_set *set, struct finding *f);
 void health_empty_ranks(struct health *h);
+bool health_never_had_files(const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */

@@ -6,6 +6,14 @@
 
 enum { HOSTS_MAX = 32 }; /* in one command */
 
+/* Every file, directory and link takes an object id from the service. */
+bool
+health_never_had_files(const struct st_cont *cont)
+{
+	return prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX &&
+	       cont->oid_next <= 1;
+}
+
 struct ms_cost
 health_cost(struct health *h, const struct target_set *set, struct finding *f)
 {
@@ -158,6 +166,18 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 	} else if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {
 		f.text = health_text(h, "%s To accept the loss, run '%s'.", f.text, f.command);
 		f.command = start_keepers(h, cont);
+	}
+	/* Its status still keeps users out. After a forced exclusion, clearing it costs others
+	 * data. */
+	if (health_never_had_files(cont) && !state_exclusions_hit(h->st, cont)) {
+		f.severity = HEALTH_WARNING;
+		f.text = health_text(h,
+				     "Container %s of pool %s is empty, so it has lost no data. It "
+				     "stays UNCLEAN until %s.",
+				     name, pool_name,
+				     start_keepers(h, cont) != NULL
+					 ? "the ranks that have left are back"
+					 : "you replace it, or set its status");
 	}
 	health_add(h, &f);
 }

@@ -1,6 +1,7 @@
 /* What a rebuild cannot repair: why it does not begin, and the data that stays out of reach. */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_racks.h"
@@ -251,11 +252,23 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	return true;
 }
 
+/* Says how far the container is known to be empty, or returns NULL. */
+static const char *
+emptiness_of(struct health *h, const struct st_cont *cont)
+{
+	if (health_never_had_files(cont))
+		return "is empty";
+	/* The reports lack the latest writes, so they do not count for an open container. */
+	if (cont->handle_nr == 0 && cont->snap_nr == 0 && ms_cont_reported_empty(h->mgmt, cont))
+		return "was empty when its ranks last reported";
+	return NULL;
+}
+
 static void
 cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited)
 {
 	struct finding f = {.severity = HEALTH_CRITICAL, .cont = cont, .ranks = h->scratch};
-	const char *list, *names;
+	const char *list, *names, *empty;
 
 	if (awaited->known) {
 		f.ranks = awaited->ranks;
@@ -278,6 +291,12 @@ cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 					    (unsigned)rd_fac(cont)),
 	    f.rank_nr > 1 ? "s" : "", list,
 	    f.rank_nr > 1 ? "their targets are" : "its targets are");
+	empty = emptiness_of(h, cont);
+	if (empty != NULL) {
+		f.severity = HEALTH_NOTICE;
+		f.text = health_text(h, "%s %s. Its use may wait for rank%s %s.", names, empty,
+				     f.rank_nr > 1 ? "s" : "", list);
+	}
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 }

@@ -15,6 +15,8 @@ uint64_t ms_usage_round(struct mgmt *mgmt, const struct st_rank *rank);
 void ms_usage_forget(struct mgmt *mgmt);
 /* Returns the raw bytes of a container, as far as the ranks have reported them. */
 uint64_t ms_cont_bytes(struct mgmt *mgmt, const struct st_cont *cont);
+/* Have all ranks of its pool reported, and none of them any file or value of the container? */
+bool ms_cont_reported_empty(struct mgmt *mgmt, const struct st_cont *cont);
 /* Describe how full a pool's targets are, or return NULL if nothing is known. */
 Mgmt__Fills *ms_fills_msg(struct mgmt *mgmt, struct arena *a, const uuid_t pool_uuid);
 

@@ -352,3 +352,24 @@ ms_cont_bytes(struct mgmt *mgmt, const struct st_cont *cont)
 
 	return a != NULL ? a->own.used[QUOTA_BYTES] : 0;
 }
+
+bool
+ms_cont_reported_empty(struct mgmt *mgmt, const struct st_cont *cont)
+{
+	struct ledger *l = ledger_of(mgmt);
+	const struct account *a = l != NULL ? ledger_find(l, cont, 0) : NULL;
+
+	for (uint32_t i = 0; l != NULL && i < cont->pool->target_nr; i++) {
+		const struct st_target *t = &cont->pool->targets[i];
+		const struct ledger_rank *r = ledger_rank(l, t->rank, false);
+
+		/* The ledger has nothing of a target that has left, although it may keep data. */
+		if (r == NULL || !r->known || !quota_target_counts(t->role, t->state))
+			return false;
+	}
+	if (a == NULL)
+		return l != NULL;
+	if (prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) != DAOS_PROP_CO_LAYOUT_POSIX)
+		return a->own.used[QUOTA_BYTES] == 0;
+	return a->uncounted_nr == 0 && a->own.used[QUOTA_FILES] == 0;
+}

@@ -66,7 +66,9 @@ function drawHealth(problems, summary) {
     el("span", "badge", problem.severity),
     el("p", "", problem.text),
     problem.hosts ? el("p", "dim", problem.hosts) : null,
-    problem.command ? el("code", "", problem.command) : null)));
+    problem.command ? el("code", "", problem.command) : null,
+    problem.effects?.length > 0 ? el("div", "effects", ...problem.effects.map((effect) => el("p", effect.severity,
+      effect.text, effect.command ? " Or run " : null, effect.command ? el("code", "", effect.command) : null))) : null)));
 }
 
 function summaryOf(status) {
@@ -342,7 +344,7 @@ function draw(status) {
   show("system", status.system);
   show("source", `${status.server} · release ${status.release} · API ${status.version} · ${clock(status.time_ms)}`);
   document.getElementById("details").className = "";
-  drawHealth(status.problems, summaryOf(status));
+  drawHealth(status.causes, summaryOf(status));
   drawPlots(status);
   drawPools(status.pools);
   drawJobs(status.jobs);

@@ -1,0 +1,20 @@
+/* What a command says on standard error about a time or size that its user may have meant
+ * otherwise. */
+#ifndef CLIENT_CMDLINE_UNITS_H
+#define CLIENT_CMDLINE_UNITS_H
+
+#include "client/cmdline/cli.h"
+
+/* Prints "WARNING: tool: text", also with -j. */
+void cli_warn(const struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Says in words what `text` means as the value of `what`. It warns if that is less than least_s. */
+void cli_time_tell(const struct cli *cli, const char *what, const char *text, double seconds,
+		   uint64_t least_s);
+/* Warns if the size is less than `least`, or if its unit looks like one of bits. */
+void cli_size_check(const struct cli *cli, const char *what, const char *text, uint64_t bytes,
+		    uint64_t least);
+/* The same for a size of blocks, which also gets a warning if a decimal unit makes it uneven. */
+void cli_block_check(const struct cli *cli, const char *what, const char *text, uint64_t bytes,
+		     uint64_t least);
+
+#endif
