@@ -4,7 +4,7 @@
 
 default_tests modules job_nodes launch_on_nodes clean_up_forms
 full_tests launch_options launch_two_users job_hooks
-default_tests example_job example_programs
+default_tests script_of_the_manual example_job example_programs
 full_tests job_hooks_busy
 mountless_tests job_nodes
 
@@ -193,6 +193,14 @@ clean_up_forms() { # as the job scripts of other sites end
 	refuses "1 open file" as_user bash -c 'exec 3<"$1/in/forms"; clean-dfuse.sh "$1" 3<&-; exit' - "$home1/a b"
 	as_user bash -ec 'cd "$1"; clean-dfuse.sh "$1"; daos container check "$2" one' - "$home1/a b" "$pool"
 	[ -z "$(mounts_below "$home1")" ]
+}
+
+script_of_the_manual() {
+	need_users
+	trap leave_tmp_clean EXIT
+	sed "s/=tank$/=$pool/" "$root/docs/other-sites.md" >page.md
+	sed -n '/^```sh$/,/^```$/{/^```/!p}' page.md >"$home1/job.sh"
+	with_modules "export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR; python3 $helpers/programs/transcript.py" <page.md
 }
 
 launch_options() {
