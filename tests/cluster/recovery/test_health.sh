@@ -33,12 +33,12 @@ one_judgement() {
 the_cause_comes_first() {
 	local name
 	for name in a b empty; do daos container create --type=POSIX --properties=rd_fac:0 tank $name; done
-	for name in a b; do daos filesystem copy --src "$small_tree" --dst daos://tank/$name; done
+	for name in a b home; do daos filesystem copy --src "$small_tree" --dst daos://tank/$name; done
 	daos health check --fail-on-critical
 	no_rebuilds
 	dmg system stop --ranks=3
 	eventually health_says 'Effect: Pool tank is degraded'
-	eventually health_says 'Effect: Container .* has data without redundancy.* It also affects [12] more container'
+	eventually health_says 'Effect: Container .* has data without redundancy.* It also affects 2 more containers'
 	daos health check >report
 	[ "$(head -n 1 report)" = 'critical: Rank 3 is stopped.' ]
 	[ "$(grep -cE '^(critical|warning)' report)" = 1 ]
