@@ -255,6 +255,10 @@ far_owners() {
 	daos filesystem restore --snap "$first" --path "$far/lab_far/lab/data" --dst data
 	[ "$(stat -c '%u:%g %a' data)" = "4002:7000 200" ]
 
+	backup lab "$far/labs/first"
+	daos filesystem copy --src "$far/labs" --dst labs --keep-set-id
+	diff <(owners lab) <(owners labs/first)
+
 	says 'program: the copy gets no set-id bits' daos filesystem copy --src "$far/lab_far" --dst wary
 	[ "$(stat -c %a wary/{program,renamed} | xargs)" = "755 2770" ]
 	# Without a manifest, the other site must not get further.
