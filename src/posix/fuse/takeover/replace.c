@@ -13,6 +13,7 @@
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
+#include "proto/feature.h"
 
 enum {
 	TRIAL_S = 30,
@@ -251,7 +252,10 @@ way_make(struct dfuse *d, const char *program)
 	bypass_unmounted(d);
 	handles_each(d, handle_hand_over);
 	closings_send(d);
-	state_get()->version = is_supervised() ? STATE_VERSION : STATE_VERSION_REPLACING;
+	/* A supervisor runs no trial. It may go back to release 7 until the pool is upgraded. */
+	state_get()->version = is_supervised() && dc_cont_has_feature(d->home->coh, FEAT_LEVEL_8)
+				   ? STATE_VERSION
+				   : STATE_VERSION_REPLACING;
 	return NULL;
 }
 
