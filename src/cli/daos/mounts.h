@@ -2,6 +2,7 @@
 #ifndef CLI_DAOS_MOUNTS_H
 #define CLI_DAOS_MOUNTS_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -9,7 +10,9 @@
 struct mounts {
 	char **paths; /* of the mount points, below the tree's top; sorted */
 	uint32_t nr;
-	bool in_bind; /* the tree's own mount shows only a part of its file system */
+	bool in_bind;          /* the tree's own mount shows only a part of its file system */
+	char origin[PATH_MAX]; /* in a bind: the same tree in the mount that shows most above it, or
+				  "" */
 };
 
 /* List the mounts that stand directly on the tree at a path, and return an errno value. ESTALE:

@@ -5,7 +5,7 @@
 
 default_tests disk_in_container
 full_tests binds_resolve snapshot_mounts_resolve names_that_mislead covered_copy_stays mount_in_destination older_mount_resolves
-full_tests backups_below_are_verified holes_are_blocks
+full_tests backups_below_are_verified bound_backup_is_verified holes_are_blocks
 
 setup() { qs --ranks 1 --size 2GiB --no-copy; }
 copy() { daos filesystem copy --src "$1" --dst "$2" "${@:3}"; }
@@ -206,8 +206,11 @@ mount_in_destination() {
 	umount "$mnt/shelf/large"
 }
 
-older_mount_resolves() {
+older_mount_resolves() { # in a system of that release, whose pools admit its dfuse
 	need_release e77f1351 "${DAOS_TEST_7_0_0:-}"
+	trap '"$old/bin/daos-local" remove --dir "$work/old"' EXIT
+	"$old/bin/daos-local" start --dir "$work/old" --no-mount --port $((port + 1)) --ranks 1 --size 1GiB
+	export DAOS_AGENT_DRPC_DIR=$work/old/run/agent
 	daos container create --type=POSIX tank elder
 	mkdir elder elder.v1 elder.bind
 	"$old/bin/dfuse" -m "$work/elder" --pool tank --cont elder
@@ -225,6 +228,8 @@ older_mount_resolves() {
 	copy elder/disk elder.copy
 	[ "$(ls elder.copy)" = later ]
 	umount elder/disk
+	unmount "$work/elder.v1"
+	unmount "$work/elder"
 }
 
 backups_below_are_verified() {
@@ -259,6 +264,23 @@ backups_below_are_verified() {
 	says 'two/: it is a backup inside another' copy outer back4
 	daos container create-snap tank all --snap mine
 	says 'verifies no checksums' daos filesystem restore --path daos://tank/all --snap mine --dst back5
+}
+
+bound_backup_is_verified() { # the bind shows a directory of the backup, but not its top
+	local to
+	mounted tank notes
+	mkdir notes/dir notes.bind
+	echo right | tee notes/dir/{file,other}
+	for to in notes.dir "$mnt/notes.shelf"; do
+		backup notes "$to"
+		mount --bind "$to/dir" notes.bind
+		omits NOTICE copy notes.bind/. notes.back
+		echo wrong >notes.bind/file
+		fails_with 'file: cannot restore it: it is damaged' copy notes.bind/. notes.back
+		fails_with 'file: cannot restore it: it is damaged' copy notes.bind/file notes.back
+		diff -r notes/dir notes.back
+		umount notes.bind
+	done
 }
 
 holes_are_blocks() {

@@ -158,6 +158,23 @@ snapshot_is_named(const struct run *r, const char *name)
 	return is;
 }
 
+/* A bind can show a part of a backup, whose top only another mount shows. */
+static bool
+origin_is_in_backup(const struct run *r)
+{
+	struct backup_state state;
+	struct fs_node top = {0};
+	char path[PATH_MAX];
+	int rc = ENOENT;
+
+	memcpy(path, r->src.mounts.origin, PATH_MAX);
+	if (r->src.fs.ops == fs_kernel.ops && r->src.exists && path[0] != '\0' &&
+	    (r->top.only == NULL || strcmp(path_name(path), r->source.name) == 0))
+		rc = state_find(&r->src.fs, path, &top, &state);
+	fs_close(&top);
+	return rc == 0 || rc == EUCLEAN;
+}
+
 /* Is the source a backup, or inside one? The top of a backup stands for its contents. */
 static int
 backup_notice(struct run *r)
@@ -172,6 +189,8 @@ backup_notice(struct run *r)
 	snprintf(path, sizeof(path), "%s%s", r->src.path, r->top.only == NULL ? "/" : "");
 	if (!fs_is_container(&r->src.fs) || fs_path_resolve(&r->src.fs, path, real) != 0)
 		memcpy(real, r->src.path, PATH_MAX);
+	if (origin_is_in_backup(r))
+		memcpy(real, r->src.mounts.origin, PATH_MAX);
 	memcpy(path, real, PATH_MAX);
 	if (r->earlier_len > 0) {
 		path[r->earlier_len] = '\0';
