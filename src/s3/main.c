@@ -273,6 +273,7 @@ gateway_connect(struct cli *cli, struct gateway *gw)
 		cli_fail_der(cli, rc, "cannot connect to pool %s", gw->conf.pool);
 		return cli_explain(cli, "%s", pool_advice(rc, gw->conf.pool, false, advice));
 	}
+	cli_notes_flush(cli);
 	rc = keyring_read(gw, NULL, &keys);
 	if (rc != 0)
 		return cli_fail_der(cli, rc,

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "client/cmdline/units.h"
 #include "client/core/advice.h"
 #include "client/object/class_fit.h"
 
@@ -64,7 +63,7 @@ explain_end(struct cli *cli, const char *command, int der)
 	if (refusal[0] != '\0' && der == -DER_INVAL)
 		cli_explain(cli, "; %s", refusal);
 	else if (refusal[0] != '\0')
-		cli_warn(cli, "%s", refusal);
+		fprintf(stderr, "WARNING: daos: %s\n", refusal);
 	if (der == -DER_NO_PERM && tried.cont[0] != '\0')
 		cli_explain(cli, "%s",
 			    cont_advice(der, tried.pool, tried.cont, permission_of(command), text));

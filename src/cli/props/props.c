@@ -134,17 +134,17 @@ schedule_tell(const struct cli *cli, const char *text, uint64_t schedule)
 	const uint32_t months = schedule_count(schedule, SCHEDULE_MONTH);
 	const char *separator = "";
 
-	fprintf(stderr, "NOTE: %s: snap_schedule %s means ", cli_tool(cli)->name, text);
+	fprintf(cli_notes(cli), "NOTE: %s: snap_schedule %s means ", cli_tool(cli)->name, text);
 	for (uint32_t unit = 0; unit < SCHEDULE_UNIT_NR; unit++) {
 		const uint32_t nr = schedule_count(schedule, unit);
 
 		if (nr == 0)
 			continue;
-		fprintf(stderr, "%sone snapshot every %s, kept for %u %s%s", separator,
+		fprintf(cli_notes(cli), "%sone snapshot every %s, kept for %u %s%s", separator,
 			periods[unit], nr, periods[unit], nr == 1 ? "" : "s");
 		separator = "; ";
 	}
-	fputc('\n', stderr);
+	fputc('\n', cli_notes(cli));
 	if (months != 0 && strcasestr(text, "mo") == NULL)
 		cli_warn(
 		    cli,

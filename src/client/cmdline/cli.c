@@ -21,6 +21,7 @@
 #include "client/cmdline/exit.h"
 #include "base/release.h"
 #include "client/cmdline/cli.h"
+#include "client/cmdline/units.h"
 
 enum {
 	GIVEN_MAX = 256,
@@ -46,6 +47,9 @@ struct cli {
 	bool json;
 	bool help;
 	FILE *out;
+	FILE *notes; /* in memory; NULL if there is none */
+	char *notes_text;
+	size_t notes_len;
 	json_t *response;
 	bool items_begun; /* the response is being printed */
 	char *error;
@@ -576,6 +580,21 @@ items_end(const struct cli *cli)
 	json_decref(error);
 }
 
+FILE *
+cli_notes(const struct cli *cli)
+{
+	return cli->notes != NULL ? cli->notes : stderr;
+}
+
+void
+cli_notes_flush(const struct cli *cli)
+{
+	if (cli->notes == NULL || fflush(cli->notes) != 0)
+		return;
+	fwrite(cli->notes_text, 1, cli->notes_len, stderr);
+	rewind(cli->notes);
+}
+
 static int
 report(struct cli *cli)
 {
@@ -600,6 +619,8 @@ report(struct cli *cli)
 	if (cli->failed)
 		fprintf(stderr, "ERROR: %s: %s\n", cli->tool->name,
 			cli->error == NULL ? "out of memory" : cli->error);
+	else
+		cli_notes_flush(cli);
 	return cli->failed ? 1 : 0;
 }
 
@@ -625,6 +646,7 @@ cli_main(const struct cli_tool *tool, int argc, char **argv)
 			open("/dev/null", O_RDWR);
 	cli->tool = tool;
 	cli->out = stdout;
+	cli->notes = open_memstream(&cli->notes_text, &cli->notes_len);
 	rc = parse_line(cli, argc, argv);
 	if (rc == 0 && cli->path_nr == 0 && tool->default_cmd != NULL && !cli->help)
 		rc = parse_word(cli, tool->default_cmd);
@@ -653,6 +675,9 @@ cli_main(const struct cli_tool *tool, int argc, char **argv)
 	}
 	rc = report(cli);
 out:
+	if (cli->notes != NULL)
+		fclose(cli->notes);
+	free(cli->notes_text);
 	free(cli->error);
 	free(cli);
 	return rc;

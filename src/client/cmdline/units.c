@@ -13,9 +13,9 @@ cli_warn(const struct cli *cli, const char *fmt, ...)
 	va_list ap;
 
 	va_start(ap, fmt);
-	fprintf(stderr, "WARNING: %s: ", cli_tool(cli)->name);
-	vfprintf(stderr, fmt, ap);
-	fputc('\n', stderr);
+	fprintf(cli_notes(cli), "WARNING: %s: ", cli_tool(cli)->name);
+	vfprintf(cli_notes(cli), fmt, ap);
+	fputc('\n', cli_notes(cli));
 	va_end(ap);
 }
 
@@ -32,8 +32,8 @@ cli_time_tell(const struct cli *cli, const char *what, const char *text, double 
 			 "(months)",
 			 what, text, words);
 	else
-		fprintf(stderr, "NOTE: %s: %s %s means %s\n", cli_tool(cli)->name, what, text,
-			words);
+		fprintf(cli_notes(cli), "NOTE: %s: %s %s means %s\n", cli_tool(cli)->name, what,
+			text, words);
 }
 
 void

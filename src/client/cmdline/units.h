@@ -5,7 +5,11 @@
 
 #include "client/cmdline/cli.h"
 
-/* Prints "WARNING: tool: text", also with -j. */
+/* Notes and warnings wait in this stream until the command has succeeded, because a failure gets
+ * one line. A command that runs for long prints them earlier, with cli_notes_flush(). */
+FILE *cli_notes(const struct cli *cli);
+void cli_notes_flush(const struct cli *cli);
+/* Adds "WARNING: tool: text" to them, also with -j. */
 void cli_warn(const struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Says in words what `text` means as the value of `what`. It warns if that is less than least_s. */
 void cli_time_tell(const struct cli *cli, const char *what, const char *text, double seconds,

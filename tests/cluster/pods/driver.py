@@ -744,7 +744,7 @@ class Takeover(Case):
     def test_invalid_attributes(self):
         daos("container", "create", "--type=POSIX", "tank", "mistyped")
         pod = self.publish("tank/mistyped", "mistyped", "mistyped pod")
-        daos("container", "set-attr", "tank", "mistyped", "dfuse-attr-time:5min,dfuse-snapshot-dir:a/b")
+        daos("container", "set-attr", "tank", "mistyped", "dfuse-attr-time:5mn,dfuse-snapshot-dir:a/b")
         self.upgrade("mounts")
         for name in ("attr-time", "snapshot-dir"):
             eventually(lambda: re.search(f"dfuse-{name}.*goes on without it", (self.dir / "node.log").read_text()))

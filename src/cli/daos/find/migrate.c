@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/find/search.h"
+#include "client/cmdline/units.h"
 #include "client/dfs/dfs_types.h"
 #include "client/dfs/migrate/migrate.h"
 #include "client/dfs/core/snapshots.h"
@@ -186,6 +187,7 @@ container_begin(struct search *s, const char *path)
 	}
 	if (rc != 0)
 		return cli_fail_errno(s->cli, rc, "failed to migrate '%s'", path);
+	cli_notes_flush(s->cli);
 	k->warned = k->warned || chunk_warn(s->dfs->coh, k->m.oclass, k->m.chunk_bytes);
 	snapshots_warn(k, path);
 	return 0;

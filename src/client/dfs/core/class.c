@@ -3,7 +3,7 @@
  * and whether they give the redundancy that the container promises.
  */
 #include <errno.h>
-#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -17,14 +17,9 @@
 enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
 
 /* Why something is refused: where libdaos says such things, in the log if there is one. */
-static void __attribute__((format(printf, 1, 2))) tell(const char *fmt, ...)
+static void
+reason_tell(const char *why)
 {
-	char why[DC_REFUSAL_LEN];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(why, sizeof(why), fmt, ap);
-	va_end(ap);
 	if (dc_refusal_give(why))
 		return;
 	if (d_log_xst.tag != NULL)
@@ -32,6 +27,13 @@ static void __attribute__((format(printf, 1, 2))) tell(const char *fmt, ...)
 	else
 		D_PRINT_ERR("%s\n", why);
 }
+
+#define tell(...)                                                                                  \
+	do {                                                                                       \
+		char why[DC_REFUSAL_LEN];                                                          \
+		snprintf(why, sizeof(why), __VA_ARGS__);                                           \
+		reason_tell(why);                                                                  \
+	} while (0)
 
 /* "file:single,dir:max" and the like: the hint for one kind. */
 static int
