@@ -11,7 +11,7 @@
 
 #include "proto/object/obj_proto.h"
 
-enum { USE_CLIENTS_MAX = 64, TOKEN_NODE_BITS = 24 };
+enum { USE_CLIENTS_MAX = 64, USE_REP_BYTES = 2, TOKEN_NODE_BITS = 24 };
 
 enum use_op {
 	USE_BEGIN, /* also renews a use */

@@ -167,7 +167,7 @@ obj_use_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_use_rep rep = {0};
-	uint8_t buf[sizeof(rep)];
+	uint8_t buf[USE_REP_BYTES];
 	struct codec_wr wr;
 	struct iovec body;
 	struct obj_use m;
