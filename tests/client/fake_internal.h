@@ -109,6 +109,8 @@ void co_fn h_update(struct rpc_in *in, void *arg);
 void co_fn h_fetch(struct rpc_in *in, void *arg);
 void co_fn h_punch(struct rpc_in *in, void *arg);
 void h_groups(struct rpc_in *in, void *arg);
+void h_append_lock(struct rpc_in *in, void *arg);
+void h_spread(struct rpc_in *in, void *arg);
 void co_fn h_list(struct rpc_in *in, void *arg);
 void co_fn h_query(struct rpc_in *in, void *arg);
 

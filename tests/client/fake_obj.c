@@ -3,6 +3,7 @@
  * map of which are there, up to 64 MiB; records are not told apart beyond their size.
  */
 #include "fake_internal.h"
+#include "proto/object/wide_proto.h"
 
 struct akey {
 	struct list link;
@@ -553,6 +554,38 @@ h_punch(struct rpc_in *in, void *arg)
 	fake_reply(in, t->fake, rc, w.base, rc == 0 ? w.len : 0);
 	codec_wr_fini(&w);
 	obj_scratch_fini(&s);
+}
+
+/* No test has two appenders, so the lock is always free. */
+void
+h_append_lock(struct rpc_in *in, void *arg)
+{
+	struct target *t = arg;
+
+	if (!fake_arrived(in, t->fake))
+		fake_reply(in, t->fake, 0, NULL, 0);
+}
+
+/* A target of the fake reaches no other, so it leaves all groups to the client. */
+void
+h_spread(struct rpc_in *in, void *arg)
+{
+	struct target *t = arg;
+	struct spread_req m;
+	struct codec_wr w;
+	uint8_t *states;
+	int rc;
+
+	if (fake_arrived(in, t->fake))
+		return;
+	rc = spread_req_decode(in->body, in->body_len, &m);
+	assert(rc == 0);
+	states = memset(malloc(m.nr), SPREAD_LEFT, m.nr);
+	codec_wr_init(&w, 0);
+	spread_rep_encode(&w, &(struct spread_rep){.nr = m.nr, .states = states});
+	fake_reply(in, t->fake, rc, w.base, w.len);
+	codec_wr_fini(&w);
+	free(states);
 }
 
 void

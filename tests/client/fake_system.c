@@ -154,8 +154,9 @@ static const struct {
 	{OPC_MS_CONT_RENEW, h_cont_renew},
 },
   obj_handlers[] = {
-      {OPC_OBJ_UPDATE, h_update},   {OPC_OBJ_PUNCH, h_punch},   {OPC_OBJ_LIST, h_list},
-      {OPC_OBJ_QUERY_KEY, h_query}, {OPC_OBJ_GROUPS, h_groups},
+      {OPC_OBJ_UPDATE, h_update},           {OPC_OBJ_PUNCH, h_punch},   {OPC_OBJ_LIST, h_list},
+      {OPC_OBJ_QUERY_KEY, h_query},         {OPC_OBJ_GROUPS, h_groups}, {OPC_OBJ_SPREAD, h_spread},
+      {OPC_OBJ_APPEND_LOCK, h_append_lock},
 };
 
 int co_fn

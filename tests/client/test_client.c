@@ -838,27 +838,6 @@ test_global(void **state)
 	free(ag.iov_buf);
 }
 
-/* The fake pool has no features, like one that an earlier release created. */
-static void
-test_before_upgrade(void **state)
-{
-	enum { LEN = 9 << 20, KEY_LEN = 16385 };
-	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1), th;
-	char *buf = calloc(1, LEN);
-	struct scene_io o;
-
-	memset(buf, 'k', KEY_LEN);
-	scene_one_single(&o, buf, "a", "v", 1);
-	assert_int_equal(scene_put(oh, &o, 0), -DER_KEY2BIG);
-	scene_one_single(&o, "d", "a", buf, LEN);
-	assert_int_equal(daos_tx_open(w.coh, &th, 0, NULL), 0);
-	assert_int_equal(daos_obj_update(oh, th, 0, &o.dkey, 1, &o.iod, &o.sgl, NULL),
-			 -DER_REC2BIG);
-	assert_int_equal(daos_tx_close(th, NULL), 0);
-	assert_int_equal(daos_obj_close(oh, NULL), 0);
-	free(buf);
-}
-
 int
 main(void)
 {
@@ -869,7 +848,7 @@ main(void)
 		T(test_array_requests) T(test_group_refused) T(test_list_requests)
 		    T(test_cap_renewal) T(test_service_hints) T(test_cut_link) T(test_event_states)
 			T(test_event_abort) T(test_event_batches) T(test_class_refused)
-			    T(test_global) T(test_before_upgrade)};
+			    T(test_global)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

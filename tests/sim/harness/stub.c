@@ -21,6 +21,16 @@ replica_hint(uint32_t i, void *sc)
 	return i < sc_uris(sc, NULL, uris) ? uris[i] : NULL;
 }
 
+Mgmt__Release *
+sc_release_7(void)
+{
+	static Mgmt__Release release = MGMT__RELEASE__INIT;
+
+	release.name = "7.0.0";
+	release.features = features_supported() & ~FEAT_LEVEL_8;
+	return &release;
+}
+
 static struct mgmt_conf
 replica_conf(struct stub *s)
 {
@@ -261,7 +271,7 @@ join(struct stub *s)
 	req.control_addr = control;
 	req.scm_total = n->sc->conf.scm_bytes;
 	req.nvme_total = n->sc->conf.nvme_bytes;
-	req.release = s->old ? NULL : release_own();
+	req.release = s->old ? sc_release_7() : release_own();
 	s->join_rc = ms_call(s->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor,
 			     (ProtobufCMessage **)&rep, 0);
 	if (s->join_rc != 0)
@@ -284,7 +294,7 @@ heartbeat(struct stub *s)
 	req.incarnation = s->node->start_nr;
 	req.scm_free = 1;
 	req.sys_version = s->sys_version;
-	req.release = s->old ? NULL : release_own();
+	req.release = s->old ? sc_release_7() : release_own();
 	rc = ms_call(s->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor,
 		     (ProtobufCMessage **)&rep, xs_now_ns(s->xs) + HEARTBEAT_LIMIT_MS * SC_MS);
 	s->lapse_nr += s->up && (rc != 0 || rep->rejoin);

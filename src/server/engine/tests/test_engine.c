@@ -6,6 +6,8 @@
  */
 #include "server/engine/tests/test_engine.h"
 
+#include "proto/feature.h"
+
 /* --- the service's side --- */
 
 static void
@@ -44,6 +46,15 @@ ms_join(struct rpc_in *in, void *arg)
 	}
 	reply_pb(in, &rep.base);
 	mgmt__join_req__free_unpacked(req, NULL);
+}
+
+static void
+ms_system_query(struct rpc_in *in, void *arg)
+{
+	Mgmt__SystemQueryRep rep = MGMT__SYSTEM_QUERY_REP__INIT;
+
+	rep.features = features_supported();
+	reply_pb(in, &rep.base);
 }
 
 static void
@@ -99,6 +110,13 @@ ms_cont_conf(struct rpc_in *in, void *arg)
 	mgmt__cont_conf_req__free_unpacked(req, NULL);
 }
 
+/* No container has sessions, and an empty message says so. */
+static void
+ms_sessions(struct rpc_in *in, void *arg)
+{
+	rpc_reply(in, 0, NULL, 0);
+}
+
 static int
 ms_open(void *arg)
 {
@@ -108,9 +126,11 @@ ms_open(void *arg)
 
 	assert_int_equal(rpc_ep_open(&conf, &w->ms_ep), 0);
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_JOIN, ms_join, w), 0);
+	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_SYSTEM_QUERY, ms_system_query, w), 0);
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_HEARTBEAT, ms_heartbeat, w), 0);
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_POOL_MAP_GET, ms_map_get, w), 0);
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_CONT_CONF, ms_cont_conf, w), 0);
+	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_CONT_SESSIONS, ms_sessions, w), 0);
 	return 0;
 }
 

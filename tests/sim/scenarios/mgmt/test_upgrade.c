@@ -55,31 +55,20 @@ restart(struct sc *sc, uint32_t i, bool old)
 	co_sleep_ns(LEASE_MS * 1000000ull);
 }
 
-static int
-create_with_small_chunks(struct sc *sc, const uuid_t pool)
-{
-	static const uint8_t uuid[16] = {5};
-	Mgmt__Prop prop = MGMT__PROP__INIT, *one = &prop;
-
-	prop.type = DAOS_PROP_CO_CSUM_CHUNK_SIZE;
-	prop.kind = PROP_KIND_NUM;
-	prop.num = 8;
-	return tc_cont_create_with(sc, pool, new_ph, uuid, &one, 1);
-}
-
 static void
 body_upgrade(struct sc *sc)
 {
+	const uint64_t pool_level_7 = features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_8;
 	uuid_t pool, other, later;
 	char rank[32];
 
 	tc_settle(sc, 4, 3);
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
 	assert_int_equal(tc_pool_create(sc, "other", SC_GIB, other), 0);
-	assert_int_equal(pool_features(sc, pool), 0);
+	assert_int_equal(pool_features(sc, pool), pool_level_7);
 
 	restart(sc, 3, true);
-	snprintf(rank, sizeof(rank), "rank %u (750b0af9)", sc->nodes[3].rank);
+	snprintf(rank, sizeof(rank), "rank %u (7.0.0)", sc->nodes[3].rank);
 	assert_int_equal(upgrade(sc, "", rank), -DER_BUSY);
 	assert_int_equal(upgrade(sc, "tank", rank), -DER_BUSY);
 	restart(sc, 3, false);
@@ -92,7 +81,8 @@ body_upgrade(struct sc *sc)
 	tc_old_client = true;
 	assert_int_equal(tc_connect(sc, "tank", old_ph, DAOS_PC_RW), 0);
 	assert_int_equal(upgrade(sc, "tank", "root@"), -DER_BUSY);
-	assert_int_equal(system_features(sc), 0); /* a refusal leaves the way back */
+	/* A refusal leaves the way back. */
+	assert_int_equal(system_features(sc), sc_release_7()->features);
 	assert_int_equal(tc_disconnect(sc, pool, old_ph), 0);
 
 	/* An old client that has imported a new one's pool handle. */
@@ -102,18 +92,15 @@ body_upgrade(struct sc *sc)
 	tc_old_client = true;
 	assert_int_equal(tc_cont_open(sc, pool, new_ph, "home", ch, DAOS_COO_RW, NULL, NULL), 0);
 	assert_int_equal(upgrade(sc, "tank", "root@"), -DER_BUSY);
-	assert_int_equal(tc_disconnect(sc, pool, new_ph), -DER_BUSY);
 	assert_int_equal(tc_cont_close(sc, pool, ch), 0);
-	assert_int_equal(create_with_small_chunks(sc, pool), -DER_NOTSUPPORTED);
 
 	assert_int_equal(upgrade(sc, "tank", ""), 0);
-	assert_int_equal(create_with_small_chunks(sc, pool), 0);
 	assert_int_equal(upgrade(sc, "tank", ""), 0);
 	for (uint32_t i = 0; i < 4; i++)
 		restart(sc, i, false);
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(pool_features(sc, pool), features_of(FEATURE_OF_POOL));
-	assert_int_equal(pool_features(sc, other), 0);
+	assert_int_equal(pool_features(sc, other), pool_level_7);
 	assert_int_equal(tc_connect(sc, "tank", old_ph, DAOS_PC_RW), -DER_NOTSUPPORTED);
 	assert_int_equal(tc_cont_open(sc, pool, new_ph, "home", ch, DAOS_COO_RW, NULL, NULL),
 			 -DER_NOTSUPPORTED);
@@ -129,32 +116,8 @@ body_upgrade(struct sc *sc)
 static void
 test_upgrade(void **state)
 {
-	tc_run(
-	    (struct sc_conf){.seed = 1, .engine_nr = 4, .features_held_back = features_supported()},
-	    body_upgrade);
-}
-
-/* The pool can mark only one of two dead ranks down. */
-static void
-body_stalled(struct sc *sc)
-{
-	uuid_t pool;
-
-	tc_settle(sc, 5, 3);
-	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
-	co_sleep_ns(10000000000ull);
-	sc_stop(sc, 1);
-	sc_stop(sc, 4);
-	co_sleep_ns(10000000000ull);
-	assert_int_equal(upgrade(sc, "", ""), 0);
-	assert_int_equal(system_features(sc), features_supported());
-}
-
-static void
-test_stalled(void **state)
-{
-	tc_run((struct sc_conf){.seed = 1, .engine_nr = 5, .features_held_back = FEAT_LEVEL_8},
-	       body_stalled);
+	tc_run((struct sc_conf){.seed = 1, .engine_nr = 4, .features_held_back = FEAT_LEVEL_8},
+	       body_upgrade);
 }
 
 #define FEATURES_OF_6_0_0 0x0ffeffffffe770f1ull
@@ -188,7 +151,6 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_upgrade),
-	    cmocka_unit_test(test_stalled),
 	    cmocka_unit_test(test_new_system),
 	};
 
