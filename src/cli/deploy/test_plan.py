@@ -72,7 +72,7 @@ class Plans(unittest.TestCase):
                 if "content" in file:
                     survey["texts"][file["path"]] = file["content"]
         self.given = plan["choices"]
-        rd_fac = plan["system"]["pool"]["rd_fac"] if "pool" in plan["system"] else self.hosts["s1"]["system"]["pool"]["properties"]["rd_fac"]
+        rd_fac = (plan["system"].get("pool") or self.hosts["s1"]["system"]["pool"]["properties"])["rd_fac"]
         members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host, "uuid": f"of {host}"}
                    for i, host in enumerate(self.given["servers"])]
         self.hosts["s1"]["system"] = {"members": members, "findings": [], "pools": ["tank"], "pool": {
