@@ -358,6 +358,7 @@ static int co_fn
 cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 {
 	Mgmt__ContCreateReq req = MGMT__CONT_CREATE_REQ__INIT;
+	static atomic_flag told = ATOMIC_FLAG_INIT; /* a copy tries several classes in turn */
 	Mgmt__ContInfo *narrowed = NULL;
 	uuid_t uuid;
 	int rc;
@@ -383,7 +384,7 @@ cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 					       .id = &req.id,
 					       .rep_desc = &mgmt__cont_info__descriptor,
 					       .ret_rep = &narrowed});
-	if (rc == 0 && narrowed->uuid.len != 0)
+	if (rc == 0 && narrowed->uuid.len != 0 && !atomic_flag_test_and_set(&told))
 		fprintf(stderr,
 			"NOTICE: the pool has too few fault domains for the container's rd_fac, so "
 			"that is narrowed to %u.\n",
