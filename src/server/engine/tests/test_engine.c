@@ -110,9 +110,9 @@ ms_cont_conf(struct rpc_in *in, void *arg)
 	mgmt__cont_conf_req__free_unpacked(req, NULL);
 }
 
-/* No container has sessions, and an empty message says so. */
+/* An empty message: no container has sessions, and no report of a target changes the map. */
 static void
-ms_sessions(struct rpc_in *in, void *arg)
+ms_nothing(struct rpc_in *in, void *arg)
 {
 	rpc_reply(in, 0, NULL, 0);
 }
@@ -130,7 +130,8 @@ ms_open(void *arg)
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_HEARTBEAT, ms_heartbeat, w), 0);
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_POOL_MAP_GET, ms_map_get, w), 0);
 	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_CONT_CONF, ms_cont_conf, w), 0);
-	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_CONT_SESSIONS, ms_sessions, w), 0);
+	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_TARGET_OUT, ms_nothing, w), 0);
+	assert_int_equal(rpc_register(w->ms_ep, OPC_MS_CONT_SESSIONS, ms_nothing, w), 0);
 	return 0;
 }
 
