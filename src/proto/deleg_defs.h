@@ -36,6 +36,9 @@ enum deleg_op {
 	DELEG_RECALL,   /* only recall its read delegations; with a tag, it has got a set-id bit */
 	DELEG_CLOSE,    /* end open and write delegations of files */
 	DELEG_FREE,     /* may a file be freed? */
+	/* With FEAT_LEVEL_8: */
+	DELEG_RENEW,     /* renew all open delegations of the user at this target */
+	DELEG_EXECUTORS, /* which other users are executing a file of this home? */
 	DELEG_OP_NR,
 };
 
@@ -69,6 +72,14 @@ enum deleg_rep_flags {
 enum { DELEG_ONLY_ASK = 1 }; /* as the grant of a FREE: the file is not going to be freed */
 enum { DELEG_AHEAD = 1 };    /* as the tag of a GET: no call waits for it, so it recalls nothing */
 
+/* Tags of requests to a home, which need FEAT_LEVEL_8: */
+enum {
+	DELEG_EXECUTES = 1,   /* OPEN: the user is executing the file */
+	DELEG_INODE_ONLY = 1, /* CHANGE: the caller does not change the array yet */
+	DELEG_FOR_WRITER =
+	    1, /* EXECUTORS: recall the file, whose readers may execute it unannounced */
+};
+
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */
 struct deleg_ref {
 	daos_obj_id_t oid;
@@ -85,11 +96,20 @@ struct deleg_rep {
 	/* It changes when the target drops a delegation that the holder has not released. */
 	uint64_t era;
 	uint64_t version;
-	/* WAIT: the recalled. CLOSE: those that a FREE was waiting for. FREE: as grants, the client
-	 * tokens of some users. */
+	/* WAIT: the recalled. CLOSE: those that a FREE was waiting for. FREE, EXECUTORS: as grants,
+	 * the client tokens of some users. */
 	struct deleg_list recalled;
 	uint64_t files;   /* GET at a home: a bit for each file that the delegation covers */
 	uint64_t time_ns; /* GET, LOOK: of a recent change of names in the directory, or 0 */
+	bool level_8;     /* the reply has the following fields */
+	uint64_t
+	    unchanged;   /* GET at a home: the files that nobody has changed since that version */
+	uint32_t age_ms; /* RENEW: the target has all open delegations that it has granted since */
+	/* WAIT, for each recalled home: the files to give up, and those whose arrays will change.
+	 */
+	struct recalled_files {
+		uint64_t all, changing;
+	} recalled_files[DELEG_LIST_MAX];
 };
 
 /* Is the object a home? That is an object without contents, whose group keeps the delegations of

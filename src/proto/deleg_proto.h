@@ -14,12 +14,14 @@
 struct deleg_req {
 	struct obj_head head;
 	uint8_t op;
+	bool level_8;  /* the reply is to have the fields of FEAT_LEVEL_8 */
 	uint8_t flags; /* enum deleg_req_flags */
 	/* GET, OPEN, CHANGE: the number of this grant. RELEASE, CLOSE: the session's delegations up
-	 * to this number go too. */
+	 * to this number go too. WAIT: the homes of the list have no later grant. */
 	uint64_t grant;
 	uint64_t version; /* GET: what the holder has a copy of, or 0. CLOSE: its session */
-	/* RELEASE, CLOSE. FREE: as grants, the tokens of clients that have ended. GET: further
+	/* RELEASE, CLOSE. WAIT: recalled homes, with the files that the holder keeps as grants.
+	 * FREE, EXECUTORS: as grants, the tokens of clients that no longer count. GET: further
 	 * objects to read, with the versions of the copies as grants; the reply lists those that
 	 * are granted, with their positions. */
 	struct deleg_list delegs;

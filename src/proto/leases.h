@@ -76,6 +76,8 @@ _Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
 
 /* A mount renews its use of an open file this often. */
 #define DFS_USE_RENEW_MS (DELEG_LEASE_MS * 4 / 3)
+/* It asks a target this often whether that still has its open files, unless one is running. */
+#define TARGET_RENEW_MS (DELEG_LEASE_MS * 2)
 /* A mount uses a file's array without asking if it has read the inode within this time. */
 #define ARRAY_TRUST_MS (DELEG_LEASE_MS * 5 / 3)
 /* A migration to another array lasts at least this long. */
@@ -87,6 +89,9 @@ _Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
 /* NOLINTBEGIN(misc-redundant-expression): some of these times are equal */
 _Static_assert(DELEG_REOPEN_MS > 2 * DFS_USE_RENEW_MS && DFS_WATCHED_MS > 2 * DFS_USE_RENEW_MS,
 	       "an open file survives one lost renewal");
+_Static_assert(DELEG_REOPEN_MS > 2 * TARGET_RENEW_MS, "a mount reports in time after a loss");
+_Static_assert(SESSION_SILENT_MS > DFS_USE_RENEW_MS,
+	       "a new home hears of programs before a writer");
 _Static_assert(ARRAY_TRUST_MS > DFS_USE_RENEW_MS, "a renewal comes before the array is in doubt");
 _Static_assert(SET_ID_LEASE_MS > DFS_USE_RENEW_MS, "a renewal comes before the mode is in doubt");
 _Static_assert(MIGRATION_MIN_MS > ARRAY_TRUST_MS,

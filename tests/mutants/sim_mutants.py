@@ -915,7 +915,7 @@ MUTANTS = [
     ("widened: delayed changes leave the version of the base", "../server/object/delegation/serve.c",
      "asks_all && (c->rep.flags & DELEG_GRANTED) != 0", "false", "widened"),
     ("delegations: a writer recalls no reader", "../server/object/delegation/files.c",
-     "record_changed(t, r, c->m.head.holder); rc = delegs_recall(c, 1ull << c->m.key);", "record_changed(t, r, c->m.head.holder); rc = 0;", "file-delegs"),
+     "rc = delegs_recall(c, c->m.tag != DELEG_INODE_ONLY);", "rc = 0;", "file-delegs"),
     ("delegations: a holder confirms a map before its kernel has dropped what was lost", "../client/dfs/delegation/report.c",
      "r->draining_nr > 0 ||", "", "waits"),
     ("delegations: a reader may cache beside a writer", "../server/object/delegation/files.c",

@@ -232,6 +232,11 @@ test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_file_delegs_many', test_sim_file_delegs, env: long_run + {'SIM_RUNS': '250'}, suite: ['sim', 'long'], timeout: 3600)
+test_sim_watches = executable('test_sim_watches', 'scenarios/delegation/test_watches.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_watches', test_sim_watches, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_watches_many', test_sim_watches, env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
+test('sim_watches_1000_nodes', test_sim_watches, args: 'many_nodes', env: {'SIM_NODES': '1000'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 600)

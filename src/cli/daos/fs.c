@@ -14,6 +14,7 @@
 #include "client/dfs/check/check.h"
 #include "cli/daos/mover/remote/remote.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/inode/execution.h"
 #include "client/dfs/widen/extension.h"
 
 static int
@@ -138,6 +139,23 @@ class_json(daos_oclass_id_t cid, char text[MAX_OBJ_CLASS_NAME_LEN])
 	return json_string(text);
 }
 
+/* The other attributes are still of use if the caller may not know this, or its server is away. */
+static void
+executors_show(dfs_obj_t *obj, FILE *out, json_t *o)
+{
+	char machines[DC_MACHINES_BYTES], *rest;
+	json_t *list;
+
+	if (dfs_obj_executors(obj, machines) != 0 || machines[0] == '\0')
+		return;
+	fprintf(out, "Running On = %s\n", machines);
+	list = json_array();
+	for (char *name = strtok_r(machines, ",", &rest); name != NULL;
+	     name = strtok_r(NULL, ",", &rest))
+		json_array_append_new(list, json_string(name));
+	json_object_set_new(o, "running_on", list);
+}
+
 static int
 run_get_attr(struct cli *cli)
 {
@@ -188,6 +206,7 @@ run_get_attr(struct cli *cli)
 		json_object_set_new(json_object_get(o, "object"), "chunk_size",
 				    json_integer(info.doi_chunk_size));
 		fprintf(out, "Object Chunk Size = %llu\n", (unsigned long long)info.doi_chunk_size);
+		executors_show(obj, out, o);
 	}
 	cli_respond(cli, o);
 out:

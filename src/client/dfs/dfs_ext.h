@@ -165,9 +165,10 @@ bool dfs_acl_grants(const void *acl, size_t len, gid_t file_gid, int access,
  * the file is gone. */
 enum dfs_reopen {
 	DFS_REOPEN_READ,
-	DFS_REOPEN_KNOWN, /* the caller has just read the inode */
-	DFS_REOPEN_NEW,   /* another process is creating the file at this moment */
-	DFS_REOPEN_LOCAL, /* without a request; the caller has it open */
+	DFS_REOPEN_KNOWN,   /* the caller has just read the inode */
+	DFS_REOPEN_NEW,     /* another process is creating the file at this moment */
+	DFS_REOPEN_LOCAL,   /* without a request; the caller has it open */
+	DFS_REOPEN_EXECUTE, /* as DFS_REOPEN_READ, with dfs_obj_execute() in the same round trip */
 };
 int dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj);
 /* Read the inode alone. */

@@ -48,10 +48,11 @@ enum entry_flags {
 	E_NAMED_CLASS = 1 << 16, /* a directory whose class a user has chosen: it never widens */
 	E_HEADER = 1 << 17,      /* a directory whose side object has never had its time */
 	/* migrate/README.md: */
-	E_MIGRATED = 1 << 20,     /* the file's array has another id than the file */
-	E_ARRAY_MARKED = 1 << 21, /* that id has OID_FMT_PLACEMENT_MARK */
-	E_MIGRATING = 1 << 22,    /* a writer has to cancel a migration first */
-	E_STAGED = 1 << 23,       /* an orphan whose array may yet become that of a file */
+	E_MIGRATED = 1 << 20,       /* the file's array has another id than the file */
+	E_ARRAY_MARKED = 1 << 21,   /* that id has OID_FMT_PLACEMENT_MARK */
+	E_MIGRATING = 1 << 22,      /* a writer has to cancel a migration first */
+	E_STAGED = 1 << 23,         /* an orphan whose array may yet become that of a file */
+	E_WAS_EXECUTABLE = 1 << 24, /* it has lost its execute bits, perhaps while it was running */
 	/* Such an entry can be removed without being read. */
 	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
 };
@@ -103,8 +104,9 @@ struct leaving_slot {
 /* A part of a mount's inodes, under shard_lock() of its index. */
 struct inode_shard {
 	struct htable inodes;
-	struct list opens; /* struct dfs_open, if the mount has delegations */
-	_Atomic bool has_opens;
+	struct list opens; /* struct dfs_open, if the mount has delegations or serves */
+	struct list due;   /* those that inode/keep.c has to look at */
+	_Atomic bool has_opens, has_due;
 };
 
 struct dfs {
@@ -168,8 +170,9 @@ struct dfs {
 	uint64_t atimes_since_ns;              /* 0: the container records no accesses */
 	struct dir_writes *_Atomic dir_writes; /* NULL until it is needed */
 	struct orphans *orphans;
-	uint32_t orphan_object_nr;   /* 0: the superblock has the orphans */
-	_Atomic uint64_t rd_fac;     /* of the container, plus 1; 0: not known yet */
+	struct open_target *open_targets; /* only dfs_opens_renew() changes the list */
+	uint32_t orphan_object_nr;        /* 0: the superblock has the orphans */
+	_Atomic uint64_t rd_fac;          /* of the container, plus 1; 0: not known yet */
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
 	uint8_t automatic;           /* enum dfs_automatic */
@@ -201,6 +204,17 @@ struct file_grant {
 	struct dc_deleg_target target;
 };
 
+/* A target at which the mount renews open delegations all at once (inode/keep.c). */
+struct open_target {
+	struct open_target *next;
+	struct dc_deleg_target target;
+	_Atomic uint32_t grant_nr;
+	uint64_t sure_ns; /* the target had all of them at this time */
+	bool has_executions;
+};
+
+enum { OPEN_GRANT_NR = 3 }; /* at the entry, at the home, and of an execution */
+
 /* What exists only while a regular file is open. */
 struct dfs_open {
 	struct list link;
@@ -222,6 +236,15 @@ struct dfs_open {
 	_Atomic uint64_t unheard_ns;   /* when its home last did not answer */
 	uint64_t watch_ns;             /* when a process that is no user reads the inode again */
 	struct file_grant at_entry, at_home, writing;
+	/* For inode/keep.c: */
+	struct list of_due;
+	struct open_target *counted[OPEN_GRANT_NR];
+	uint64_t
+	    granted_ns; /* when it asked for its open delegation; 0: a target may not have that */
+	/* For inode/execution.c: */
+	uint32_t execution_nr;
+	struct file_grant executing;
+	uint64_t executing_ns;     /* as granted_ns */
 	_Atomic uint64_t write_ns; /* when it last asked for the write delegation; 0: it has none */
 	_Atomic bool kept;         /* it has had an open delegation since it had a name */
 	_Atomic bool lent;         /* other processes write under that write delegation */
@@ -253,6 +276,11 @@ struct dfs_inode {
 	bool gone;             /* the last look did not find it */
 	struct dfs_entry e;    /* the newest version known */
 	struct measure measure;
+	struct body_version { /* of the last data of a small file that a serving mount has seen */
+		uint64_t inode_version; /* with which it was last seen, */
+		uint64_t version;       /* and first */
+		uint64_t hash, shape;   /* of the data; of its length and time */
+	} body;
 	struct dfs_inode
 	    *dir; /* the directory and name that it last had; counted; NULL: not known */
 	char *name;
@@ -280,8 +308,8 @@ struct dfs_obj {
 	struct dfs_inode *inode; /* counted */
 	daos_obj_id_t oid;
 	mode_t mode;
-	int flags : 30;
-	bool is_open : 1, is_user : 1; /* counted in struct dfs_open */
+	int flags : 29;
+	bool is_open : 1, is_user : 1, executes : 1; /* counted in struct dfs_open */
 };
 
 /* --- small helpers --- */

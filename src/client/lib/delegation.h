@@ -28,6 +28,7 @@ struct dc_deleg {
 	bool unchanged, wide;
 	bool opened;             /* DELEG_OPENED, of any member */
 	uint64_t files, time_ns; /* as in struct deleg_rep */
+	uint64_t unchanged_files;
 	/* Further objects with their versions, or NULL. Bit i: the target has granted number i. */
 	const struct deleg_list *further;
 	uint64_t further_granted;
@@ -48,10 +49,12 @@ int dc_right_get(daos_handle_t coh, daos_obj_id_t oid, struct dc_deleg *deleg);
 /*
  * Wait for a target's recalls. *map_ver is the pool map of the last WAIT, and becomes that of this
  * one; with a newer map it returns at once. -DER_NONEXIST, also from the next function: the target
- * is down, and has no delegations any more.
+ * is down, and has no delegations any more. kept and last_grant are the list and the grant of a
+ * WAIT.
  */
 int dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
-		   uint32_t *map_ver, struct deleg_rep *ret_rep);
+		   const struct deleg_list *kept, uint64_t last_grant, uint32_t *map_ver,
+		   struct deleg_rep *ret_rep);
 /* Release those of the list, and all whose grant is at most up_to. */
 int dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user,
 		      struct dc_deleg_target target, const struct deleg_list *list, uint64_t up_to);
@@ -74,6 +77,8 @@ int dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *repo
 
 /* --- of any user --- */
 
+bool dc_delegs_have_level_8(daos_handle_t coh);
+
 struct dc_note {
 	struct deleg_note m; /* libdaos fills in the client */
 	/* The requests that carry it are about this dkey; with NULL, they are fn's own commits.
@@ -91,7 +96,9 @@ struct dc_note {
 /* Call fn, whose requests carry the note. */
 int dc_noted(struct dc_note *note, dc_job_fn_t fn, void *arg);
 
-/* LOOK, OPEN, CHANGE, RECALL or FREE. */
+enum { DC_MACHINES_BYTES = 256 };
+
+/* LOOK, OPEN, CHANGE, RECALL, FREE or EXECUTORS. */
 struct dc_deleg_call {
 	uint8_t op; /* enum deleg_op */
 	daos_obj_id_t oid;
@@ -100,6 +107,8 @@ struct dc_deleg_call {
 	uint32_t tag;
 	/* FREE at a home: bits in place of key; then those that are unused */
 	uint64_t files;
+	char
+	    *machines; /* EXECUTORS: DC_MACHINES_BYTES for the names of nodes that are not silent */
 	/* The answer: */
 	uint8_t flags; /* enum deleg_rep_flags */
 	uint64_t time_ns;
@@ -113,6 +122,10 @@ int dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *call);
  * waiting for. -DER_NONEXIST: the target is down. */
 int dc_deleg_close(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
 		   struct deleg_list *list);
+/* Send RENEW. The target still has the open delegations that it has granted in the last
+ * *ret_age_ms. */
+int dc_deleg_renew(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
+		   uint32_t *ret_age_ms);
 /* End the open delegations of the user's nr predecessors, at all targets of the pool. */
 int dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr);
 

@@ -236,10 +236,11 @@ bool obj_read_is_covered(const struct obj_rpc *r);
 /* obj_dir.c: what a request says of its directory, and what the reply has advised. */
 void obj_dir_advised(struct obj *obj, uint8_t advice);
 
-/* obj_use.c: dc_cont_token(), and dc_cont_silence() for several clients. */
+/* obj_use.c: dc_cont_token(), and dc_cont_silence() for several clients. ret_machines is as in
+ * struct dc_deleg_call, or NULL. */
 struct use_clients;
 uint64_t cont_token(struct cont *cont);
 int co_fn cont_silences(struct op *op, struct cont *cont, struct use_clients *clients,
-			uint32_t *ret_ms);
+			uint32_t *ret_ms, char *ret_machines);
 
 #endif

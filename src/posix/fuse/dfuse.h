@@ -45,6 +45,7 @@ enum {
 };
 
 #define SECOND_NS 1000000000ULL
+#define O_EXECUTE 040 /* the kernel's __FMODE_EXEC, which only execve() can set */
 
 /* How long the kernel may believe what it was told, in seconds. */
 struct dfuse_cache {
@@ -101,14 +102,12 @@ struct dfuse_conf {
 /* What a volume has told the management service of its open files (renew.c). */
 struct opens {
 	_Atomic bool counted; /* the service knows that it may have some */
-	_Atomic bool reports; /* its pool takes reports */
+	_Atomic uint32_t handle_nr;
 	_Atomic uint64_t used_ns, retry_ns;
 	_Atomic bool sending; /* whoever has set it may use the next three */
 	bool idle;            /* no report is needed until a file is opened */
 	uint64_t ticket, reported_ns;
-	/* Of the last round: */
-	_Atomic bool has_files;
-	uint64_t renewed_ns; /* all were renewed after this time */
+	uint64_t renewed_ns; /* all open files were renewed after this time */
 };
 
 /* A container within the mount. One without dfs is a directory above containers: the root, or a
@@ -143,12 +142,36 @@ struct volume {
 	uint64_t rollback_ns, rollback_read_ns;
 };
 
+/* How dfuse keeps the pages of an open file current, in case they are mapped (pages/coherence.c).
+ */
+struct coherence {
+	struct node *node;
+	struct dfs_watch watch;
+	_Atomic bool tracked;  /* it has a watch, or is in a list of unchecked files */
+	_Atomic bool writable; /* it is in that list of the mount */
+	_Atomic bool listed;   /* it may be in one of the other lists */
+	/* Under the lock of the mount's mappings: */
+	struct list of_unchecked, of_recalled, of_writable;
+	_Atomic uint32_t doubt_nr;
+	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
+};
+
+struct mappings {
+	pthread_mutex_t lock;
+	struct list unchecked;    /* no delegation vouches for their pages */
+	struct list until_locked; /* the same, but only a lock may drop those pages */
+	struct list recalled;     /* their files are about to change */
+	struct list writable;     /* they may have dirty pages */
+	uint32_t drop_nr;         /* jobs that drop the pages of recalled files */
+};
+
 /* What a node has only while it is open. It changes under the node's lock. */
 struct opened {
 	struct list handles; /* of a file, oldest first */
 	uint32_t handle_nr;
-	struct locks *locks;           /* NULL: there have been none */
-	int page_error;                /* of the last mapped page that could not be written */
+	struct locks *locks; /* NULL: there have been none */
+	int page_error;      /* of the last mapped page that could not be written */
+	uint32_t page_error_nr;
 	_Atomic uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	_Atomic uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
 	struct list page_ios;                     /* what is under way (page_io.h), oldest first */
@@ -184,10 +207,10 @@ struct opened {
 	pid_t reader;         /* the last thread that has asked for the size through a descriptor */
 	_Atomic pid_t lowerer; /* the thread of dfuse that last got a size for that, and when */
 	_Atomic uint64_t lowered_ns;
-	uint32_t conflict_nr;       /* writebacks that have failed for a write of another node */
-	uint64_t mapped_generation; /* see pages/mapped.c, also for the next two */
-	uint64_t ended_generation;
-	uint64_t polled_ns;      /* UINT64_MAX: a job is at it */
+	uint32_t conflict_nr; /* writebacks that have failed for a write of another node */
+	struct coherence coherence;
+	uint32_t flush_nr;          /* threads of dfuse that are opening it (pages/flush.c) */
+	uint64_t synced_generation; /* that covered all pages at the last fsync(), or 0 */
 	uint32_t mapped_drop_nr; /* requests for a drop of all pages that its job has yet to meet */
 	struct mapped_pages {    /* what was loaded or written back since the last fsync() */
 		uint64_t generation;
@@ -360,6 +383,7 @@ struct dfuse {
 	uint64_t alias_secret; /* see pages/alias.c */
 	struct server *server;
 	struct kernel_cache *kernel_cache;
+	struct mappings mappings;
 	pthread_mutex_t lock; /* of all below */
 	struct list volumes, lock_waiters;
 	struct list due_times;                 /* see tend.c */
@@ -372,9 +396,9 @@ struct dfuse {
 	_Atomic uint64_t contested_ns[NAME_SLOT_NR]; /* until when; see gone.c */
 	_Atomic uint64_t mapping_ns; /* when a writable mapping last loaded or stored a page */
 	_Atomic uint64_t plain_readers[THREAD_SLOT_NR]; /* see mapped_read.c */
-	uint32_t mapping_check_nr;             /* jobs that may drop the pages of a mapping */
-	_Atomic int found_fds[THREAD_SLOT_NR]; /* see pages/lower.c */
-	_Atomic uint32_t loss_nr;              /* how often delayed changes were lost */
+	_Atomic int found_fds[THREAD_SLOT_NR];          /* see pages/lower.c */
+	_Atomic uint32_t loss_nr;                       /* how often delayed changes were lost */
+	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
 	struct notifier notifier, range_notifier, call_threads, inode_lock_threads, stat_threads;
 	_Atomic uint32_t range_waiter_nr;

@@ -402,44 +402,28 @@ lock_resume(struct handle *h, const struct saved_lock *s)
 
 /* --- releasing --- */
 
-/* Would the owner give up an exclusive lock by this change? */
+/* Would the owner give up a lock by this change? A new shared lock ends only an exclusive one. */
 static bool
-ends_exclusive(struct handle *h, const struct lock *change)
+ends_lock(struct handle *h, const struct lock *change, bool only_exclusive)
 {
+	struct dfs_range_lock range = change->range;
 	struct locks *locks;
 	bool ends = false;
 
 	if (locks_enter(h->node, &locks) != 0)
 		return true;
+	range.exclusive = !only_exclusive;
 	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
-		ends |= l->owner == change->owner && l->range.exclusive &&
-			dfs_locks_conflict(&l->range, &change->range);
+		ends |= l->owner == change->owner && dfs_locks_conflict(&l->range, &range);
 	locks_leave(h->node, locks);
 	return ends;
 }
 
-static int
-pages_write(struct node *n)
-{
-	bool dirty;
-	int rc;
-
-	node_lock(n);
-	dirty = n->paged && n->opened->bypass.kernel_writer_nr > 0;
-	n->opened->page_error = 0;
-	node_unlock(n);
-	rc = dirty ? pages_evict(n, 0, 0) : 0;
-	node_lock(n);
-	rc = rc != 0 ? rc : n->opened->page_error;
-	node_unlock(n);
-	return rc;
-}
-
 /* What was written under a lock is there for its next holder. */
 static int
-writes_publish(struct handle *h, bool pages)
+writes_publish(struct handle *h, bool mappings)
 {
-	int rc = pages ? pages_write(h->node) : 0;
+	int rc = mappings ? mappings_flush(h->node->vol->d, NULL) : 0;
 
 	if (rc == 0)
 		rc = delay_end(h->node);
@@ -482,7 +466,7 @@ release(struct handle *h, const struct lock *range)
 	int rc;
 
 	late_changes_await(h);
-	rc = writes_publish(h, ends_exclusive(h, range));
+	rc = writes_publish(h, ends_lock(h, range, false));
 	if (locks_enter(h->node, &locks) != 0)
 		return ENOLCK;
 	if (locks_after(locks, *range, false, &next) == 0)
@@ -495,6 +479,21 @@ release(struct handle *h, const struct lock *range)
 	return rc == 0 ? delay_error(h) : rc;
 }
 
+static bool
+has_lock(struct handle *h, const uint64_t *owner)
+{
+	struct locks *locks;
+	bool has = false;
+
+	if (locks_enter(h->node, &locks) != 0)
+		return true;
+	for (const struct lock *l = locks->v; l < locks->v + locks->nr; l++)
+		has |= l->handle == h || (owner != NULL && l->owner == *owner);
+	locks_leave(h->node, locks);
+	return has;
+}
+
+/* The kernel has stored the pages of the closed file itself. */
 void
 locks_drop(struct handle *h, const uint64_t *owner)
 {
@@ -508,6 +507,8 @@ locks_drop(struct handle *h, const uint64_t *owner)
 	if (locks == NULL)
 		return;
 	late_changes_await(h);
+	if (has_lock(h, owner))
+		mappings_flush(h->node->vol->d, h->node);
 	while (locks_enter(h->node, &locks) != 0)
 		request_insist();
 	next.v = calloc(locks->nr + 1, sizeof(*next.v));
@@ -767,8 +768,8 @@ take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 	uint64_t pause_ns = PAUSE_MIN_NS;
 	struct refusal r = {0};
 	bool released = false;
-	int rc = !wanted->range.exclusive && ends_exclusive(h, wanted) ? writes_publish(h, true)
-								       : delay_end(h->node);
+	int rc = !wanted->range.exclusive && ends_lock(h, wanted, true) ? writes_publish(h, true)
+									: delay_end(h->node);
 
 	while (rc == 0 && (rc = take_once(h, wanted, &r)) == EAGAIN) {
 		/* flock() gives up the old lock before it asks for the new one. */
@@ -861,6 +862,7 @@ reply_taken(fuse_req_t req, struct handle *h)
 	size_lower(n, &state, true);
 	pages_refresh(n, &state, FOR_MAPPING);
 	eof_hole_drop(n, true);
+	mappings_refresh(n);
 	if (others_may_write(n->vol)) {
 		fuse_reply_err(req, 0);
 		return;

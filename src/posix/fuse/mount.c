@@ -209,6 +209,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	node_table_init(d);
 	list_init(&d->due_times);
 	list_init(&d->lock_waiters);
+	mappings_init(&d->mappings);
 	for (uint32_t i = 0; i < HOLDER_BUCKET_NR; i++)
 		list_init(&d->holders[i]);
 	if (conf->role != ROLE_TRIAL)

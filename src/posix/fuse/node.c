@@ -487,6 +487,7 @@ node_open(struct node *n)
 		list_init(&o->zeroings);
 		list_init(&o->raises);
 		list_init(&o->lowerings);
+		mapping_init(&o->coherence, n);
 		n->opened = o;
 	}
 	if (n->opened != NULL) {
@@ -521,6 +522,7 @@ node_outdated_locked(struct node *n)
 {
 	n->changed_ns = dfuse_now_ns();
 	bypass_node_changed_locked(n);
+	mapping_follow_locked(n);
 }
 
 void

@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "client/dfs/attr/removed.h"
+#include "client/dfs/inode/execution.h"
 #include "client/dfs/inode/set_id.h"
 #include "posix/fuse/idmap.h"
 #include "posix/fuse/kernel_cache.h"
@@ -262,7 +263,9 @@ size_is_enough(struct handle *h, struct file_state *state)
 	if ((state->known.e.flags & (E_SMALL | E_DELAYED)) != 0)
 		return false;
 	if (dfs_obj_cover(n->obj, true) == 0 && !n->vol->cache.delays_all) {
-		state->known.generation = 0;
+		if (n->paged && n->generation != 0 && !h->direct)
+			return false; /* the version may show that the pages are still good */
+		state->known.generation = state->known.version = 0;
 		return dfs_get_size(n->vol->dfs, h->obj, &state->size) == 0;
 	}
 	if (dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) || dfs_obj_measure(n->obj) != 0)
@@ -482,7 +485,9 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	int flags = flags_of(n, to_set, &st), rc;
 
 	flags |= owner_flag(req, n, to_set, &st);
-	rc = change_result(n, attrs_set(n, &st, flags));
+	rc = (to_set & FUSE_SET_ATTR_SIZE) != 0 && fi == NULL ? dfs_obj_may_write(n->obj) : 0;
+	if (rc == 0)
+		rc = change_result(n, attrs_set(n, &st, flags));
 	if (rc == ENOENT)
 		rc = dfs_removed_setattr(n->obj, &st, flags);
 	if (rc == 0) {

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "client/dfs/data/seek.h"
+#include "client/dfs/inode/execution.h"
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/idmap.h"
@@ -53,6 +54,7 @@ handle_count_locked(const struct handle *h, int delta)
 {
 	struct opened *o = h->node->opened;
 
+	h->node->vol->opens.handle_nr += delta;
 	if (reads(h->flags))
 		o->reader_nr += delta;
 	if (reads(h->flags) && writes(h->flags))
@@ -86,6 +88,7 @@ handle_unlink(struct handle *h)
 	node_lock(h->node);
 	list_del(&h->link);
 	handle_count_locked(h, -1);
+	mapping_track_locked(h->node, false);
 	if (list_empty(&o->handles)) {
 		ahead = o->ahead;
 		o->ahead = NULL;
@@ -115,8 +118,11 @@ handle_resume(struct node *n, const struct saved_handle *s)
 			     .opened_ns = s->opened_ns,
 			     .name = name_remember(n)};
 	handle_link(h);
+	if ((h->flags & O_EXECUTE) != 0)
+		dfs_obj_execute(obj, false);
 	dfuse_lock(n->vol->d);
 	node_lock(n);
+	mapping_track_locked(n, false);
 	bypass_resume_locked(h, s->shm_id, s->file_idx);
 	holder_resume_locked(h, s);
 	node_unlock(n);
@@ -249,6 +255,9 @@ open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj,
 {
 	const struct dfuse_cache *cache = &n->vol->cache;
 	bool asks = cache->data > 0 && (flags & O_TRUNC) == 0;
+	const enum dfs_reopen how = !asks                      ? DFS_REOPEN_KNOWN
+				    : (flags & O_EXECUTE) != 0 ? DFS_REOPEN_EXECUTE
+							       : DFS_REOPEN_READ;
 	uint64_t asked_ns;
 	dfs_obj_t *early;
 	int rc = bypass_open_take(req, n, &early, &asked_ns);
@@ -257,12 +266,14 @@ open_now(fuse_req_t req, struct node *n, int flags, dfs_obj_t **ret_obj,
 		*ret_obj = early;
 	} else if (rc == 0) {
 		asked_ns = request_began_ns();
-		rc = dfs_reopen(n->obj, asks ? DFS_REOPEN_READ : DFS_REOPEN_KNOWN, ret_obj);
+		rc = dfs_reopen(n->obj, how, ret_obj);
 		if (early != NULL)
 			dfs_release(early);
 	}
 	if (rc != 0)
 		return rc == ENOENT ? gone_error(n, ESTALE) : rc;
+	if ((flags & O_EXECUTE) != 0)
+		dfs_obj_execute(*ret_obj, true);
 	*ret_state = file_state_known(n, asks ? asked_ns : 0);
 	if (!cache->coherent) {
 		size_fall_await(n);
@@ -292,8 +303,12 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	dfs_obj_t *obj;
 	int rc = EROFS;
 
+	if (flush_open(req, n, fi))
+		return;
 	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
 		rc = open_now(req, n, fi->flags, &obj, &state);
+	if (rc == 0 && (writes(fi->flags) || truncates) && (rc = dfs_obj_may_write(obj)) != 0)
+		dfs_release(obj);
 	if (rc == 0 && truncates && (rc = open_truncate(n, obj, &setting)) != 0)
 		dfs_release(obj);
 	if (rc == 0)
@@ -303,6 +318,9 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (rc == 0 && !truncates && (rc = open_pages(handle_of(fi), &state, fi)) != 0)
 		handle_release(handle_of(fi));
 	if (rc == 0) {
+		node_lock(n);
+		mapping_track_locked(n, false);
+		node_unlock(n);
 		access_note(n->vol, n->obj, fi->flags);
 		handle_of(fi)->ready_ns = dfuse_now_ns();
 		handle_of(fi)->opening = false;
@@ -331,6 +349,10 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct handle *h = handle_of(fi);
 	int rc = 0;
 
+	if (fi->fh == 0) { /* see flush_open() */
+		fuse_reply_err(req, 0);
+		return;
+	}
 	bypass_killed_finish(h, false);
 	if (dfuse_of(req)->conf.local_locks)
 		bypass_killed_closing(req);
@@ -367,7 +389,8 @@ void
 op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	request_insist();
-	handle_release(handle_of(fi));
+	if (fi->fh != 0)
+		handle_release(handle_of(fi));
 	fuse_reply_err(req, 0);
 }
 
@@ -474,6 +497,8 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 		n->vol->d->mapping_ns = dfuse_now_ns();
 	if (loads && n->vol->d->conf.multi_user)
 		charge_pages_to(request_charged_uid(), ino, false);
+	if (loads)
+		mapping_load_begin(n);
 	bypass_page_io(n, loads);
 	while (!read_answer(req, h, size, off, loads))
 		;
@@ -501,6 +526,7 @@ pages_failed(struct node *n, int rc)
 {
 	node_lock(n);
 	n->opened->page_error = rc;
+	n->opened->page_error_nr++;
 	node_unlock(n);
 	pages_distrust(n);
 	node_attrs_drop(n);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/dfs/inode/execution.h"
 #include "posix/fuse/charge.h"
 #include "posix/fuse/atime.h"
 #include "posix/fuse/idmap.h"
@@ -351,6 +352,9 @@ reply_created(fuse_req_t req, struct node *dir, const char *name, struct node *n
 	if (n->told != 0 && (fi->flags & O_TRUNC) == 0)
 		state.asked_ns = request_began_ns();
 	pages_refresh(n, &state, FOR_MAPPING);
+	node_lock(n);
+	mapping_track_locked(n, false);
+	node_unlock(n);
 	setting = n->told != 0 ? size_set_begin(n) : NULL;
 	entry_fill(dir, name, n, request_began_ns(), &e);
 	if ((fi->flags & O_TRUNC) != 0)
@@ -445,6 +449,8 @@ create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
 	rc = existing_permits(req, name, *ret_obj, flags);
 	if (rc == ESTALE)
 		name_contest(dir->vol->d, name_slot(name));
+	if (rc == 0 && ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0))
+		rc = dfs_obj_may_write(*ret_obj);
 	if (rc == 0)
 		rc = node_of_obj(dir->vol, *ret_obj, ret_node);
 	if (rc == 0 && (flags & O_TRUNC) != 0 && (rc = node_truncate(*ret_node, *ret_obj)) != 0)

@@ -97,7 +97,7 @@ renewer(void *arg)
 
 	while (more && job_wait(&d->renewing, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
 		d->renew_due = false;
-		mappings_maintain(d, false);
+		mappings_check_due(d);
 		more = renew_all(d);
 		dfuse_lock(d);
 		d->renewing = more = more || d->renew_due;

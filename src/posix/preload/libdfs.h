@@ -11,6 +11,7 @@
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/delegation/helper/helper.h"
 #include "client/dfs/core/space.h"
+#include "client/dfs/inode/execution.h"
 #include "client/dfs/stream/ahead.h"
 #include "client/lib/writes.h"
 #include "client/object/caller.h"
@@ -28,7 +29,7 @@
 	X(dfs_accessed) X(dfs_help) X(dfs_obj_check) X(dfs_subdirs_count) X(dfs_stat_found) \
 	X(dfs_ahead_note) X(dfs_ahead_copy) X(dfs_ahead_destroy) X(dfs_readx) X(dc_caller_job_default) \
 	X(dc_session_ended) X(dc_session_join) X(dc_session_run) X(dc_wait_without_limit) X(dc_thread_end) \
-	X(dfs_obj_flush) X(dc_random) X(dc_array_write_name)
+	X(dfs_obj_flush) X(dc_random) X(dc_array_write_name) X(dfs_obj_may_write)
 /* clang-format on */
 
 #define LIBDFS_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */

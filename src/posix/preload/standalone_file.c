@@ -165,6 +165,8 @@ open_existing(struct target *t, int flags)
 		err = owner_check(&t->entry);
 	if (err == 0)
 		err = object_keep(&t->obj, DFS_REOPEN_KNOWN);
+	if (err == 0 && writes)
+		err = libdfs.dfs_obj_may_write(t->obj);
 	if (err == 0 && (flags & O_TRUNC) != 0)
 		err = libdfs.dfs_osetattr(t->dfs, t->obj, &(struct stat){0}, DFS_SET_ATTR_SIZE);
 	if (err == 0)

@@ -230,6 +230,8 @@ work_truncate(struct target *t, struct call *c)
 	if (err == 0 && (uint64_t)c->numbers[0] > size_limit() &&
 	    (libdfs.dfs_get_size(t->dfs, t->obj, &size) != 0 || size < (uint64_t)c->numbers[0]))
 		err = size_exceeded();
+	if (err == 0 && t->file == NULL && libdfs.dfs_permits(t->obj, W_OK, false) == 0)
+		err = libdfs.dfs_obj_may_write(t->obj);
 	return err == 0 ? attrs_set(t, &(struct stat){.st_size = c->numbers[0]}, DFS_SET_ATTR_SIZE)
 			: err;
 }

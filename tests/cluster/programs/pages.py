@@ -511,5 +511,130 @@ def writes_run_in_parallel():
     assert there.read_bytes() == b"+" * 400_000
 
 
+def mapped(path, size, flags=os.O_RDONLY):
+    """Return the address of a shared mapping that has no descriptor."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    fd = os.open(path, flags)
+    address = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    os.close(fd)
+    return address
+
+
+def is_resident(address, size):
+    flags = (ctypes.c_ubyte * -(-size // mmap.PAGESIZE))()
+    assert ctypes.CDLL(None).mincore(ctypes.c_void_p(address), ctypes.c_size_t(size), flags) == 0
+    return all(flag & 1 for flag in flags)
+
+
+def unchanged_pages_stay():
+    """Other nodes change neighbours, names, links and modes; this one takes locks; the servers restart."""
+    kinds = {"large": (300_000, os.O_RDONLY), "small": (9000, os.O_RDONLY), "writable": (300_000, os.O_RDWR)}
+    there.mkdir()
+    for name, size in [(name, size) for name, (size, _) in kinds.items()] + [("log", 100_000)]:
+        (there / name).write_bytes(b"a" * size)
+    time.sleep(9)  # a target that has started lately grants no delegation
+    addresses = {name: mapped(here / name, size, flags) for name, (size, flags) in kinds.items()}
+    for name, (size, _) in kinds.items():
+        assert ctypes.string_at(addresses[name], size) == b"a" * size
+
+    def append():
+        (here / "log").read_bytes()
+        os.write(opened(there / "log", os.O_WRONLY | os.O_APPEND), b"more")
+
+    def lock():
+        with open(here / "lock", "w") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+
+    def rename():
+        for name in kinds:
+            os.rename(there / name, there / "moved")
+            os.rename(there / "moved", there / name)
+
+    def link():
+        for name in kinds:
+            os.link(there / name, there / f"{name}.link")
+            os.chmod(there / name, 0o600)
+            os.unlink(there / f"{name}.link")
+
+    def restart():
+        for verb in "stop", "start":
+            subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", verb], check=True)
+        time.sleep(12)
+
+    for step in append, lock, rename, link, lock, restart, lock:
+        step()
+        time.sleep(2)
+        for name, (size, _) in kinds.items():
+            assert os.read(opened(here / name, os.O_RDONLY), 1) == b"a"
+            assert is_resident(addresses[name], size), (step.__name__, name)
+    for name in kinds:
+        os.pwrite(opened(there / name, os.O_WRONLY), b"b", 0)
+    lock()
+    assert [ctypes.string_at(address, 1) for address in addresses.values()] == [b"b"] * len(kinds)
+
+
+def lock_orders_other_mappings():
+    """Each way to end a lock stores the changes in a mapping of another file."""
+    def by_flock(fd, mode):
+        fcntl.flock(fd, mode)
+        yield
+        fcntl.flock(fd, fcntl.LOCK_UN)
+
+    def by_lockf(fd, mode):
+        fcntl.lockf(fd, mode)
+        yield
+        fcntl.lockf(fd, fcntl.LOCK_UN)
+
+    def by_close(fd, mode):
+        fcntl.lockf(fd, mode)
+        yield
+        os.close(os.dup(fd))
+
+    for size in 300_000, 5000:
+        Path(f"{here}.{size}").write_bytes(bytes(size))
+        nodes = [(opened(path), mmap.mmap(opened(f"{path}.{size}"), size)) for path in (here, there)]
+        turn = 0
+        for way in by_flock, by_lockf, by_close:
+            for (fd, mapping), mode in zip(nodes * 2, [fcntl.LOCK_EX, fcntl.LOCK_SH, fcntl.LOCK_EX, fcntl.LOCK_EX]):
+                with contextlib.contextmanager(way)(fd, mode):
+                    assert mapping[0] == turn, (size, way.__name__, turn)
+                    mapping[0] = turn = turn + 1
+
+
+def is_busy(call, *args):
+    try:
+        call(*args)
+    except OSError as error:
+        assert error.errno == errno.ETXTBSY, error
+        return True
+    return False
+
+
+def running_program_is_protected():
+    here.mkdir()
+    program, other = here / "program", there / "program"
+    program.write_bytes(Path("/bin/cat").read_bytes())
+    program.chmod(0o755)
+    descriptor = opened(other, os.O_WRONLY)
+    job = subprocess.Popen(["cat"], executable=program, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    for flags in os.O_WRONLY, os.O_RDWR, os.O_RDONLY | os.O_TRUNC, os.O_WRONLY | os.O_CREAT:
+        assert is_busy(os.open, other, flags), flags
+    assert is_busy(os.truncate, other, 0)
+    os.ftruncate(descriptor, other.stat().st_size)
+    shown = subprocess.check_output(["daos", "filesystem", "get-attr", f"--path={other}"], text=True)
+    assert f"Running On = {os.uname().nodename.split('.')[0]}" in shown, shown
+    for library in os.environ["LIBRARIES"].split():
+        said = subprocess.run(["cp", "/bin/true", other], env={**os.environ, "LD_PRELOAD": library}, stderr=subprocess.PIPE)
+        assert b"Text file busy" in said.stderr, said
+    other = other.rename(there / "renamed")
+    assert is_busy(os.open, other, os.O_WRONLY)
+    assert job.communicate(b"alive")[0] == b"alive"
+    give_up_at = time.monotonic() + 30
+    while is_busy(os.open, other, os.O_WRONLY):
+        assert time.monotonic() < give_up_at
+        time.sleep(0.05)
+
+
 next_off = multiprocessing.Value("l")
 globals()[case]()

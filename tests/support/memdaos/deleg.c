@@ -6,6 +6,7 @@
 
 #include "client/lib/for_dfs.h"
 #include "client/lib/delegation.h"
+#include "client/lib/opens.h"
 #include "client/lib/grant.h"
 #include "proto/object/dir_defs.h"
 
@@ -155,7 +156,8 @@ dc_right_get(daos_handle_t coh, daos_obj_id_t oid, struct dc_deleg *deleg)
 
 int
 dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
-	       uint32_t *map_ver, struct deleg_rep *ret_rep)
+	       const struct deleg_list *kept, uint64_t last_grant, uint32_t *map_ver,
+	       struct deleg_rep *ret_rep)
 {
 	return -DER_NOSYS;
 }
@@ -238,6 +240,24 @@ dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *call)
 		free_answer_locked(like, call);
 	pthread_mutex_unlock(&mem.lock);
 	return h != NULL ? 0 : -DER_NO_HDL;
+}
+
+bool
+dc_delegs_have_level_8(daos_handle_t coh)
+{
+	return false;
+}
+
+int
+dc_deleg_renew(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
+	       uint32_t *ret_age_ms)
+{
+	return -DER_NOSYS;
+}
+
+void
+dc_impatient(bool on)
+{
 }
 
 int

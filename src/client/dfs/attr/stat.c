@@ -356,6 +356,18 @@ dfs_obj_check(dfs_obj_t *obj)
 	return inode_read(obj->dfs, obj->inode, DAOS_TX_NONE, NULL, &e, NULL);
 }
 
+/* Let the data of a small file keep its version if only its inode has changed. */
+static void
+body_compare(struct dfs_inode *inode)
+{
+	struct entry_more more = {.body = malloc(DFS_SMALL_MAX)};
+
+	if (more.body != NULL)
+		(void)inode_read(inode->dfs, inode, DAOS_TX_NONE, &more, &(struct dfs_entry){0},
+				 NULL);
+	free(more.body);
+}
+
 int
 dfs_obj_measure(dfs_obj_t *obj)
 {
@@ -371,6 +383,8 @@ dfs_ostat(dfs_t *dfs, dfs_obj_t *obj, struct stat *stbuf)
 		return EINVAL;
 	(void)buffered_flush(obj);
 	rc = inode_refresh(dfs, obj->inode, NULL);
+	if (rc == 0 && dfs->serves && inode_body_may_be_same(obj->inode))
+		body_compare(obj->inode);
 	if (rc == ENOENT && S_ISREG(obj->mode) && (obj->is_open || file_has_users(dfs, obj->oid)))
 		return ESTALE;
 	if (rc == 0)

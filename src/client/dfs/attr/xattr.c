@@ -64,7 +64,7 @@ set_fn(struct edit *ed, void *arg)
 		e->flags |= E_XATTRS;
 	}
 	if (s->is_access)
-		e->mode = (e->mode & ~(mode_t)0777) | s->mode;
+		edit_set_mode(ed, (e->mode & ~(mode_t)0777) | s->mode);
 	if (s->is_access && (e->mode & S_ISGID) != 0 && !may_keep_setgid(ed->dfs, e->gid))
 		e->mode &= ~(mode_t)S_ISGID;
 	if (s->is_default)

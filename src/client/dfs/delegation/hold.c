@@ -90,6 +90,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 	if (r->dfs->epoch != 0)
 		return;
 	lease_publish(r, c, 0);
+	watches_end(r, c, (struct recalled_files){.all = UINT64_MAX});
 	if (lost && c->write && c->claim == 0 && c->seq > r->stored_seq)
 		claim_add(r, c, DELEG_RECLAIM, 0);
 	if (lost)
@@ -167,7 +168,7 @@ is_worth_asking(struct delegs *r, struct cached *c, const struct asking *a)
 		return false;
 	if (want == WANT_PART)
 		return r->link_nr < LINKS_MANY && ++c->miss_nr >= PART_MISSES_MIN;
-	if (want == WANT_AHEAD)
+	if (want == WANT_AHEAD || want == WANT_ENTRY)
 		return r->link_nr < LINKS_MANY;
 	if (c->version != 0 || want == WANT_ALL || write)
 		return true;
@@ -207,8 +208,27 @@ session_choose(struct delegs *r, bool write, uint64_t *session)
 }
 
 static void
-granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64_t until_ns)
+generations_advance(struct delegs *r, struct cached *home, const struct dc_deleg *deleg,
+		    uint64_t held)
 {
+	const uint64_t same = home->version == 0 ? 0
+			      : deleg->unchanged ? UINT64_MAX
+						 : deleg->unchanged_files | held;
+	const uint64_t generation = ++r->counter;
+
+	for (uint32_t key = 0; key < DELEG_HOME_FILES; key++)
+		if ((same >> key & 1) == 0)
+			home->generations[key] = generation;
+}
+
+static void
+granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64_t held,
+	uint64_t until_ns)
+{
+	if (deleg_is_home(c->oid)) {
+		generations_advance(r, c, deleg, held);
+		watches_end(r, c, (struct recalled_files){.all = ~held});
+	}
 	if (!deleg->unchanged || c->version == 0) {
 		cached_clear(r, c);
 		c->known_ns = mono_ns();
@@ -253,6 +273,7 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 	bool write = (deleg->flags & DELEG_WRITE) != 0;
 	uint64_t lease_ns = (deleg->flags & DELEG_BRIEF) != 0 ? BRIEF_NS : LEASE_NS;
 	uint64_t until_ns = report_limit(r, deleg->map_ver, sent_ns + lease_ns);
+	const uint64_t held = files_held_throughout(c, deleg);
 
 	if (rc == 0 && until_ns == 0)
 		rc = -DER_BUSY;
@@ -266,7 +287,7 @@ answer_note(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, ui
 	if (!target_leases_add(r, c, c->oid, deleg))
 		rc = -DER_NOMEM;
 	if (rc == 0)
-		granted(r, c, deleg, until_ns);
+		granted(r, c, deleg, held, until_ns);
 	else
 		refused(c, deleg, kind, rc);
 	if (c->recalled || (rc != 0 && deleg->target_nr > 0))
@@ -388,7 +409,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 
 	if (dc_job_self() == NULL)
 		return false;
-	if (want == WANT_PART) {
+	if (want == WANT_PART || want == WANT_ENTRY) {
 		id = deleg_part_id(s.oid, s.key, strlen(s.key));
 		a.deleg.flags = DELEG_PART;
 		a.deleg.key = id.lo;
@@ -651,6 +672,18 @@ delegs_leave(struct delegs *r, bool write)
 	}
 	r->draining_nr -= l.nr;
 	delegs_unlock(r);
+}
+
+void
+homes_narrow(struct delegs *r, const struct deleg_list *homes)
+{
+	struct leaving l = {.dfs = r->dfs, .nr = homes->nr};
+
+	for (uint32_t i = 0; i < l.nr; i++)
+		l.oids[i] = homes->v[i].oid;
+	if (r->ops->recall != NULL)
+		r->ops->recall(r->host, l.oids, l.nr);
+	r->inodes->announce(r->dfs, is_leaving, &l);
 }
 
 /* Others may change the objects, or see them, as soon as the targets hear of the release. */

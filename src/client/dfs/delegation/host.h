@@ -7,6 +7,14 @@
 
 #include "client/dfs/dfs_types.h"
 
+/* It keeps the delegation of a file's data in use, and tells the host when that ends (watch.c). The
+ * host must not make two calls on one watch at the same time. */
+struct dfs_watch {
+	struct list link; /* empty: it has ended */
+	daos_obj_id_t by; /* the delegation's object */
+	uint64_t file;    /* the file's bit at a home */
+};
+
 struct dfs_host {
 	/* Run fn as a job that is never cancelled. It ends by itself soon after ending(). */
 	int (*start)(void *host, void (*fn)(void *arg), void *arg);
@@ -16,6 +24,9 @@ struct dfs_host {
 	/* The mount is giving up the delegations of these directories and homes. Return when the
 	 * host keeps nothing under them. May be NULL. */
 	void (*recall)(void *host, const daos_obj_id_t *oids, uint32_t nr);
+	/* A watch has ended, and recall() follows. is_changing: another client is about to change
+	 * the file's array. The caller holds a lock, so this must not call libdfs. */
+	void (*watch_ended)(void *host, struct dfs_watch *watch, bool is_changing);
 	/* Is the running job the lookup of a file that its caller opens for reading? May be NULL.
 	 */
 	bool (*opens_to_read)(void *host);
@@ -54,6 +65,15 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
 /* Return a number that stays the same while no other client can have changed the file's array. 0:
  * the mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
+/* Ask for a delegation that a watch of an open file can use. */
+void dfs_watch_prepare(dfs_obj_t *obj);
+/* Begin a watch, or move it to where the file is now, unless the mount lacks the delegation. It
+ * vouches for what the mount reads afterwards if it is then still current. None makes a request. */
+bool dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch);
+bool dfs_watch_is_current(dfs_obj_t *obj, const struct dfs_watch *watch);
+void dfs_watch_end(dfs_t *dfs, struct dfs_watch *watch);
+/* End the watches whose leases have run out before the mount's jobs have noticed. */
+void dfs_watches_expire(dfs_t *dfs);
 /* Read bytes that have come with the file's size, if the mount has all of them. */
 bool dfs_read_first_chunk(dfs_obj_t *obj, void *buf, size_t len, uint64_t off);
 /* Ask for a delegation that covers a directory's time. False: each look at it costs requests. */

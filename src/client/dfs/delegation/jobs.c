@@ -35,7 +35,10 @@ keep(struct delegs *r, uint32_t tick)
 		c = list_entry(pos, struct cached, of_state);
 		if (!all && (tick % EXPIRE_TICKS != 0 || c->used_ns + IDLE_MS * MS_NS > now_ns))
 			break;
-		deleg_leave(r, c, false);
+		if (!all && !c->write && !list_empty(&c->watches))
+			cached_use(r, c);
+		else
+			deleg_leave(r, c, false);
 	}
 	delegs_unlock(r);
 	if (all)

@@ -103,38 +103,69 @@ recalled_find(const struct link *l, daos_obj_id_t oid)
 	return c != NULL && (c->getting || target_lease_find(c, l, oid) != NULL) ? c : NULL;
 }
 
-/* What is left in the list are delegations that the mount does not know of. */
-static void
-recalls_leave(const struct link *l, struct deleg_list *list)
-{
-	uint32_t kept = 0;
+/* The recalled homes of which the mount keeps some files. The next WAIT tells the target. */
+struct narrowed {
+	struct deleg_list homes;
+	uint64_t last_grant;
+};
 
+/* A home keeps only its watched files, so that a writer of the next files does not meet it again.
+ */
+static void
+recall_follow(struct delegs *r, struct cached *c, struct recalled_files files,
+	      struct narrowed *narrowed)
+{
+	uint64_t kept;
+
+	if (!deleg_is_home(c->oid))
+		files = (struct recalled_files){.all = UINT64_MAX};
+	watches_end(r, c, files);
+	kept = c->getting ? 0 : watched_files(c);
+	if (kept == 0) {
+		deleg_leave(r, c, false);
+		return;
+	}
+	c->files &= kept;
+	narrowed->homes.v[narrowed->homes.nr++] = (struct deleg_ref){c->oid, kept};
+	narrowed->last_grant = r->grant;
+}
+
+/* What is left in the reply's list are delegations that the mount does not know of. */
+static void
+recalls_leave(const struct link *l, struct deleg_rep *rep, struct narrowed *narrowed)
+{
+	struct deleg_list *list = &rep->recalled;
+	uint32_t unknown_nr = 0;
+
+	narrowed->homes.nr = 0;
 	for (uint32_t i = 0; i < list->nr; i++) {
 		struct cached *c = recalled_find(l, list->v[i].oid);
 
 		if (c != NULL)
-			deleg_leave(l->delegs, c, false);
+			recall_follow(l->delegs, c, rep->recalled_files[i], narrowed);
 		else
-			list->v[kept++] = list->v[i];
+			list->v[unknown_nr++] = list->v[i];
 	}
-	list->nr = kept;
+	list->nr = unknown_nr;
 }
 
 /* Returns whether the next request may wait at the target. */
 static bool
-link_renew(struct link *l, bool waits, uint32_t map_ver)
+link_renew(struct link *l, bool waits, uint32_t map_ver, struct narrowed *narrowed)
 {
 	struct delegs *r = l->delegs;
 	struct deleg_rep rep = {0};
 	uint64_t sent_ns = mono_ns();
-	int rc = dc_rights_wait(r->dfs->coh, l->session, l->target, !waits, &map_ver, &rep);
+	int rc = dc_rights_wait(r->dfs->coh, l->session, l->target, !waits, &narrowed->homes,
+				narrowed->last_grant, &map_ver, &rep);
 
 	delegs_lock(r);
-	recalls_leave(l, &rep.recalled);
+	recalls_leave(l, &rep, narrowed);
 	if (rc != 0 || l->era != rep.era)
 		l->until_ns = 0;
 	l->era = rep.era;
-	if (rc == 0 && (rep.flags & DELEG_GRANTED) != 0)
+	/* The target renews no home that it has recalled. */
+	if (rc == 0 && (rep.flags & DELEG_GRANTED) != 0 && narrowed->homes.nr == 0)
 		l->until_ns = report_limit(r, map_ver, sent_ns + LEASE_NS);
 	losses_leave(l, sent_ns, map_ver, rc);
 	links_follow_map(r);
@@ -143,6 +174,10 @@ link_renew(struct link *l, bool waits, uint32_t map_ver)
 	if (rep.recalled.nr > 0)
 		dc_rights_release(r->dfs->coh, l->session, dfs_user(r->dfs), l->target,
 				  &rep.recalled, 0);
+	if (narrowed->homes.nr > 0) {
+		homes_narrow(r, &narrowed->homes);
+		return false;
+	}
 	if (rc != 0 || (rep.flags & DELEG_POLL) != 0)
 		r->ops->sleep(r->host, (rc != 0 ? FAILED_MS : POLL_MS) * MS_NS);
 	if (rc != 0 || (rep.flags & DELEG_GRANTED) == 0)
@@ -174,6 +209,7 @@ link_run(void *arg)
 {
 	struct link *l = arg;
 	struct delegs *r = l->delegs;
+	struct narrowed narrowed = {0};
 	bool waits = true;
 
 	delegs_lock(r);
@@ -185,7 +221,7 @@ link_run(void *arg)
 
 		delegs_unlock(r);
 		if (renews)
-			waits = link_renew(l, waits, map_ver);
+			waits = link_renew(l, waits, map_ver, &narrowed);
 		else if (releasing)
 			dc_sleep(MS_NS);
 		else
@@ -250,6 +286,18 @@ target_leases_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
 		s->since_ns = mono_ns();
 	}
 	return true;
+}
+
+/* A target begins a new era when it revokes a delegation, or has had none of the session. */
+uint64_t
+files_held_throughout(const struct cached *c, const struct dc_deleg *deleg)
+{
+	const struct target_lease *s =
+	    list_first(&c->target_leases, struct target_lease, of_cached);
+
+	return s != NULL && deleg->target_nr > 0 && s->era == deleg->eras[0]
+		   ? c->files & deleg->files
+		   : 0;
 }
 
 struct releasing {

@@ -134,6 +134,13 @@ item_tidy(struct delegs *r, struct item *item)
 
 /* --- objects --- */
 
+static size_t
+cached_bytes(daos_obj_id_t oid)
+{
+	return sizeof(struct cached) +
+	       (deleg_is_home(oid) ? DELEG_HOME_FILES * sizeof(uint64_t) : 0);
+}
+
 struct cached *
 cached_find(struct delegs *r, daos_obj_id_t oid, bool create)
 {
@@ -145,18 +152,19 @@ cached_find(struct delegs *r, daos_obj_id_t oid, bool create)
 		if (same_oid(c->oid, oid))
 			return c;
 	}
-	c = create ? calloc(1, sizeof(*c)) : NULL;
+	c = create ? calloc(1, cached_bytes(oid)) : NULL;
 	if (c == NULL)
 		return NULL;
 	c->oid = oid;
 	c->change_nr = c->content_nr = ++r->counter;
 	list_init(&c->items);
 	list_init(&c->target_leases);
+	list_init(&c->watches);
 	list_init(&c->of_state);
 	list_init(&c->of_claims);
 	htable_insert(&r->objects, &c->node, hash);
 	list_push_back(&r->by_use, &c->by_use);
-	r->bytes += sizeof(*c);
+	r->bytes += cached_bytes(oid);
 	return c;
 }
 
@@ -247,7 +255,7 @@ cached_free(struct delegs *r, struct cached *c)
 	htable_remove(&r->objects, &c->node);
 	list_del(&c->by_use);
 	list_del(&c->of_state);
-	r->bytes -= sizeof(*c);
+	r->bytes -= cached_bytes(c->oid);
 	free(c->anchor);
 	free(c->group_versions);
 	free(c);

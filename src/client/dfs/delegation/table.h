@@ -115,7 +115,9 @@ struct cached {
 	uint64_t until_ns;  /* of the last GET; without a tenure, that of a brief delegation */
 	uint64_t retry_ns[GET_KIND_NR];
 	struct list target_leases;
-	struct delay *delay; /* a home that stands for this; it is held until that has ended */
+	struct list watches;
+	struct delay *delay;    /* a home that stands for this; it is held until that has ended */
+	uint64_t generations[]; /* a home: one for each file */
 };
 
 /* A delegation at one target. */
@@ -364,6 +366,7 @@ enum want {
 	WANT_WRITE,
 	WANT_FILE,
 	WANT_PART,
+	WANT_ENTRY, /* such a part, without waiting for misses */
 	/* These extend the read delegation of a widened directory: after some misses, and at once.
 	 */
 	WANT_EXTENSION,
@@ -386,6 +389,8 @@ bool deleg_lets_delay(const struct delegs *r, const struct cached *c);
 void deleg_of_new(struct delegs *r, struct cached *c, uint64_t seq);
 /* With the lock: give up the delegation. lost: a target may no longer know of it. */
 void deleg_leave(struct delegs *r, struct cached *c, bool lost);
+/* Stop relying on the files that these homes no longer cover, before their target is told. */
+void homes_narrow(struct delegs *r, const struct deleg_list *homes);
 void claims_make(struct delegs *r);
 /* Stop relying on some delegations; then tell their targets. The first step never waits for the
  * second, whose requests the targets may hold up until the mount has reported. */
@@ -416,6 +421,13 @@ void regain_choose(struct delegs *r, const struct cached *c, struct deleg_list *
 /* Count a GET that has confirmed a cached copy. */
 void regain_count(struct delegs *r);
 
+/* --- watch.c; with the lock --- */
+
+/* Return the files of a home that have watches. */
+uint64_t watched_files(const struct cached *c);
+/* End the watches of these files of a home. A directory or a part counts as all files. */
+void watches_end(struct delegs *r, struct cached *c, struct recalled_files files);
+
 /* --- report.c --- */
 
 /* Register with the service as a holder, before a new delegation is used. Returns false if the
@@ -435,6 +447,9 @@ bool target_leases_add(struct delegs *r, struct cached *c, daos_obj_id_t oid,
 		       const struct dc_deleg *deleg);
 /* With the lock: give up what the targets have granted that are down in a new pool map. */
 void links_follow_map(struct delegs *r);
+/* With the lock: return the files of a home that the mount has held without a break up to this
+ * grant. Call before target_leases_add(). */
+uint64_t files_held_throughout(const struct cached *c, const struct dc_deleg *deleg);
 /* Tell the targets of these objects, and remove their leases. */
 void target_leases_release(struct delegs *r, struct cached **v, uint32_t nr);
 

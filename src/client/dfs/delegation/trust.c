@@ -38,7 +38,7 @@ generation_get(struct delegs *r, daos_obj_id_t home, uint64_t key, enum generati
 	c = cached_find(r, home, false);
 	generation =
 	    file_until(r, c, key) != 0 && (kind != GENERATION_OPENS || c->state != DELEG_NONE)
-		? c->content_nr
+		? c->generations[key]
 		: 0;
 	*ret_getting = c != NULL && c->getting;
 	object_unlock(r, home);
@@ -169,8 +169,8 @@ file_trust(struct delegs *r, const struct remembered *m, bool measured, struct d
 	object_lock(r, home);
 	c = cached_find(r, home, false);
 	sure = trust_add(t, c, file_until(r, c, key)) &&
-	       (m->at != AT_SIDE || m->generation == c->content_nr) &&
-	       (!measured || m->measure.generation == c->content_nr);
+	       (m->at != AT_SIDE || m->generation == c->generations[key]) &&
+	       (!measured || m->measure.generation == c->generations[key]);
 	object_unlock(r, home);
 	return sure;
 }

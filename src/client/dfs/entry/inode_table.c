@@ -194,6 +194,61 @@ rename_locked(struct dfs_inode *inode, struct dfs_inode *dir, const char *name)
 	return former;
 }
 
+/* A rollback lowers the serial number, so it can come twice. */
+static uint64_t
+inode_version(const struct dfs_entry *e)
+{
+	return e->serial * 31 + ns_of_time(e->ctime);
+}
+
+static uint64_t
+body_shape(const struct dfs_entry *e)
+{
+	return hash_combine(ns_of_time(e->mtime), e->body_len);
+}
+
+/* Every change of a name, a link or a mode gives a new inode, but the data keeps its version. */
+static void
+body_version_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body)
+{
+	struct body_version *b = &inode->body;
+	uint64_t hash;
+
+	if (b->inode_version == inode_version(e))
+		return;
+	hash = hash_bytes(body, e->body_len, 0);
+	b->inode_version = inode_version(e);
+	if (hash != b->hash || body_shape(e) != b->shape)
+		*b = (struct body_version){b->inode_version, b->inode_version, hash, body_shape(e)};
+}
+
+bool
+inode_body_may_be_same(const struct dfs_inode *inode)
+{
+	bool may;
+
+	inode_lock(inode);
+	may = (inode->e.flags & E_SMALL) != 0 && inode->open != NULL && inode->body.version != 0 &&
+	      inode->body.inode_version != inode_version(&inode->e) &&
+	      inode->body.shape == body_shape(&inode->e);
+	inode_unlock(inode);
+	return may;
+}
+
+/* A hole keeps its epoch only until aggregation, but it changes mtime, and so obj_hlc if a program
+ * sets that time back. */
+static uint64_t
+data_version_locked(const struct dfs_inode *inode)
+{
+	const struct dfs_entry *e = &inode->e;
+
+	if ((e->flags & E_SMALL) != 0)
+		return inode->body.inode_version == inode_version(e) ? inode->body.version
+								     : inode_version(e);
+	return hash_combine(hash_combine(inode->measure.changed, inode->measure.size),
+			    hash_combine(ns_of_time(e->mtime), e->obj_hlc));
+}
+
 static void
 body_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const struct dfs_entry *old,
 		 const uint8_t *body)
@@ -205,6 +260,8 @@ body_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const struc
 		inode->target = strndup((const char *)body, e->body_len);
 	if (o == NULL)
 		return;
+	if (inode->dfs->serves && (e->flags & E_SMALL) != 0 && body != NULL)
+		body_version_note_locked(inode, e, body);
 	atomic_store(&o->settled, (e->flags & E_SETTLED) != 0);
 	if ((e->flags & E_SMALL) == 0 || e->body_len == 0) {
 		free(o->copy);
@@ -403,19 +460,14 @@ dfs_obj_known(dfs_obj_t *obj, struct dfs_known *ret_known)
 	const struct dfs_inode *inode = obj->inode;
 
 	inode_lock(inode);
-	*ret_known = (struct dfs_known){
-	    .e = inode->e,
-	    .version = (inode->e.flags & E_SMALL) != 0
-			   /* a rollback lowers the serial number, so it can come twice */
-			   ? inode->e.serial * 31 + ns_of_time(inode->e.ctime)
-			   : (inode->measure.changed + inode->measure.size) * 31 +
-				 ns_of_time(inode->e.ctime),
-	    .changed_ns = inode->measure.changed,
-	    .generation = inode->measure.generation,
-	    .sure_ns = inode->sure_ns,
-	    .strayed_ns = inode->strayed_ns,
-	    .linked = inode->at == AT_SIDE,
-	    .gone = inode->gone || inode->at == AT_ORPHAN};
+	*ret_known = (struct dfs_known){.e = inode->e,
+					.version = data_version_locked(inode),
+					.changed_ns = inode->measure.changed,
+					.generation = inode->measure.generation,
+					.sure_ns = inode->sure_ns,
+					.strayed_ns = inode->strayed_ns,
+					.linked = inode->at == AT_SIDE,
+					.gone = inode->gone || inode->at == AT_ORPHAN};
 	if (inode->dir != NULL)
 		ret_known->parent = inode->dir->oid;
 	inode_unlock(inode);
@@ -481,6 +533,10 @@ mount_free(dfs_t *dfs)
 {
 	for (int i = 0; i < DFS_SHARD_NR; i++)
 		htable_fini(&dfs->shards[i].inodes);
+	for (struct open_target *t = dfs->open_targets, *next; t != NULL; t = next) {
+		next = t->next;
+		free(t);
+	}
 	free(dfs->prefix);
 	free(dfs);
 }

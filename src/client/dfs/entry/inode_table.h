@@ -36,6 +36,9 @@ void inode_note(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 void inode_note_by_id(dfs_t *dfs, const struct dfs_entry *e, const struct dfs_entry *old,
 		      const struct sighting *seen);
 void inode_note_body(struct dfs_inode *inode, const struct dfs_entry *e, const uint8_t *body);
+/* Has an open small file got an inode with the same size and time, whose data the mount has not
+ * read? */
+bool inode_body_may_be_same(const struct dfs_inode *inode);
 void inode_note_gone(struct dfs_inode *inode, bool own);
 struct dfs_entry inode_entry(const struct dfs_inode *inode);
 daos_obj_id_t inode_array(const struct dfs_inode *inode); /* entry_array() of that */

@@ -61,17 +61,20 @@ load_stored(struct editor *r)
 	return dfs->helps || file_has_users(dfs, r->inode->oid) ? ESTALE : ENOENT;
 }
 
-/* The delegations of a directory cover the inodes in it, but not one with hard links. */
+/* The delegations of a directory cover the inodes in it, but not one with hard links, nor the data
+ * of a small orphan. */
 static int
 side_prepare(struct editor *r)
 {
+	const bool of_orphan =
+	    r->place.at == AT_ORPHAN && wants_body(r) && dc_delegs_have_level_8(r->ed.dfs->coh);
 	int rc = 0;
 
-	if (r->place.at != AT_SIDE || !S_ISREG(r->inode->type))
+	if ((r->place.at != AT_SIDE && !of_orphan) || !S_ISREG(r->inode->type))
 		return 0;
 	if (!r->entered)
 		r->entered = (rc = file_enter(r->ed.dfs, r->inode, false)) == 0;
-	return rc == 0 ? write_begin(r->ed.dfs, r->inode) : rc;
+	return rc == 0 ? inode_write_begin(r->ed.dfs, r->inode) : rc;
 }
 
 static int

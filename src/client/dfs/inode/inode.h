@@ -115,6 +115,13 @@ enum {
 int inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 	       int (*fn)(struct edit *ed, void *arg), void *arg);
 
+/* --- execution.c: running programs --- */
+
+/* Change the mode in an edit function. */
+void edit_set_mode(struct edit *ed, mode_t mode);
+/* Undo dfs_obj_execute(), before the object is closed. */
+void execution_end(dfs_obj_t *obj);
+
 /* --- users.c: open files --- */
 
 /* Count an open object or a running call. user: it keeps the file from being freed. */

@@ -6,8 +6,13 @@
 
 #pragma GCC visibility push(default)
 
-/* Like dfs_obj_renew(), but for a job under dc_impatient(). Returns the monotonic time at which the
- * last successful renewal began, or the present if no target in service could keep the file. */
+/*
+ * Renew the open delegations that are due, after dfs_serve(). One job has to call this every
+ * second. It waits for no target that is away. Returns the monotonic time after which all open
+ * files were renewed, or UINT64_MAX if there are none.
+ */
+uint64_t dfs_opens_renew(dfs_t *dfs);
+/* The same for one file, in a job under dc_impatient(). */
 uint64_t dfs_obj_keep(dfs_obj_t *obj);
 
 #pragma GCC visibility pop

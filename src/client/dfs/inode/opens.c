@@ -15,7 +15,6 @@
 #include <daos/common.h>
 
 #include "client/dfs/delegation/table.h"
-#include "client/dfs/inode/keep.h"
 #include "client/dfs/inode/orphan.h"
 
 enum { MOVES_MAX = 100, LEAVING_PAUSE_NS = 100000 };
@@ -133,6 +132,18 @@ kept_note(struct dfs_inode *inode, uint64_t began_ns)
 	inode->open->renew_ns = began_ns + DFS_USE_RENEW_MS * MS_NS;
 }
 
+/* asked_ns is 0 if the file's open delegation may be missing, or in the wrong place. */
+static void
+granted_note(struct dfs_inode *inode, uint64_t asked_ns)
+{
+	if (!inode->dfs->serves)
+		return;
+	inode_lock(inode);
+	inode->open->granted_ns = asked_ns;
+	keep_due_locked(inode->open);
+	inode_unlock(inode);
+}
+
 static struct file_grant
 grant_of(const struct opening *op)
 {
@@ -148,8 +159,12 @@ opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 		return;
 	op->note.sent = false;
 	if (inode != NULL && op->found) {
+		bool keeps;
+
 		g = entry_grant_swap(inode, g);
-		if (!needs_home(inode) && !may_have_left(dfs, inode, &op->left_nr)) {
+		keeps = !needs_home(inode) && !may_have_left(dfs, inode, &op->left_nr);
+		granted_note(inode, keeps ? op->began_ns : 0);
+		if (keeps) {
 			kept_note(inode, op->began_ns);
 			inode->open->asked_ns = op->began_ns;
 		}
@@ -166,6 +181,7 @@ entry_ask(dfs_t *dfs, struct dfs_inode *inode)
 	uint64_t renew_ns;
 	int rc;
 
+	granted_note(inode, 0);
 	rc = place_last(dfs, inode, &p);
 	if (rc != 0)
 		return rc;
@@ -193,6 +209,7 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 {
 	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_OPEN);
 	struct file_grant *g = &inode->open->at_home, old;
+	const uint64_t asked_ns = mono_ns();
 	int rc;
 
 	inode_lock(inode);
@@ -212,6 +229,7 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	inode->open->at_home_asked = true;
 	inode_unlock(inode);
 	grant_close_later(dfs, inode->oid, old);
+	granted_note(inode, rc == 0 ? asked_ns : 0);
 	*ret_freed = (call.flags & DELEG_FREED) != 0;
 	if (rc == -DER_UNREACH)
 		inode->open->unheard_ns = mono_ns();
@@ -295,6 +313,8 @@ keep_if_due(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body, bool for_use)
 	inode_unlock(inode);
 	if (lost || !due)
 		return lost ? ESTALE : 0;
+	if (o->resumed) /* before the predecessor's delegations end */
+		execution_announce(inode);
 	rc = keep_now(dfs, inode, body);
 	if (rc == 0 || rc == ENOENT)
 		resumed_end(dfs, o);
@@ -318,10 +338,10 @@ open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 }
 
 uint64_t
-dfs_obj_keep(dfs_obj_t *obj)
+open_renew(dfs_t *dfs, struct dfs_inode *inode)
 {
-	const struct dfs_open *o = obj->inode->open;
-	int rc = keep_if_due(obj->dfs, obj->inode, NULL, false);
+	const struct dfs_open *o = inode->open;
+	int rc = keep_if_due(dfs, inode, NULL, false);
 
 	/* EIO: its group is lost or down. One that returns waits for a later renewal. */
 	return rc == ESTALE || (rc == EIO && o->unheard_ns <= o->asked_ns) ? mono_ns()

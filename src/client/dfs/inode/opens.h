@@ -29,6 +29,9 @@ void opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode);
 /* Get or renew the open delegation of a file that has users, if that is due. With body it reads the
  * inode in any case. ESTALE: the file is gone. */
 int open_keep(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body);
+/* The same for a job under dc_impatient(). Returns the monotonic time at which the last successful
+ * renewal began, or the present if no target in service could keep the file. */
+uint64_t open_renew(dfs_t *dfs, struct dfs_inode *inode);
 /* Get it where the inode was last seen, or will be, without looking for the inode. */
 int open_announce(dfs_t *dfs, struct dfs_inode *inode);
 /* With the inode's lock: does it need one at its home, and lack that? */
@@ -48,12 +51,31 @@ int inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct sl
 /* Store with the inode that it may have open delegations at that slot. */
 int opened_record(struct entry_copy *copy, struct dfs_entry *e, struct slot s);
 
+/* --- keep.c --- */
+
+/* This is delegs_inodes.announce. */
+void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg);
+/* With the inode's lock: have the next dfs_opens_renew() look at a file, because its delegations or
+ * users have changed. */
+void keep_due_locked(struct dfs_open *o);
+/* With the inode's lock: stop renewing a file whose last user has left. */
+void keep_end_locked(struct dfs_open *o);
+
+/* --- execution.c --- */
+
+/* With the inode's lock: is the file running, and may its home not know that? */
+bool execution_is_unknown_locked(const struct dfs_open *o);
+/* Tell the home if so. */
+void execution_announce(struct dfs_inode *inode);
+
 /* --- writes.c --- */
 
 /* Take or renew the write delegation of an entered file. Call these before and after a change of
  * its array, or of its inode in the side object. */
 int write_begin(dfs_t *dfs, struct dfs_inode *inode);
 int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
+/* write_begin() for a change of the inode alone, for which other mounts keep their pages. */
+int inode_write_begin(dfs_t *dfs, struct dfs_inode *inode);
 /* Would write_begin() do nothing? */
 bool write_is_covered(dfs_t *dfs, const struct dfs_inode *inode);
 void write_close(dfs_t *dfs, struct dfs_inode *inode, bool later);

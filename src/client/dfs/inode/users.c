@@ -30,7 +30,8 @@ open_new(dfs_t *dfs, struct dfs_inode *inode)
 		return NULL;
 	o->inode = inode;
 	list_init(&o->link);
-	if (dfs->delegs != NULL) {
+	list_init(&o->of_due);
+	if (dfs->delegs != NULL || dfs->serves) {
 		list_push_back(&inode_shard(inode)->opens, &o->link);
 		inode_shard(inode)->has_opens = true;
 	}
@@ -62,6 +63,7 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 		o->name_slot = inode->name != NULL ? name_slot(inode->dir, inode->name) : 0;
 		atomic_fetch_add(&dfs->open_names[o->name_slot], 1);
 		helpers_open_count(inode, 1);
+		keep_due_locked(o);
 	}
 	inode_unlock(inode);
 	if (user)
@@ -81,6 +83,7 @@ user_leave(dfs_t *dfs, struct dfs_inode *inode)
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
 		helpers_open_count(inode, -1);
+		keep_end_locked(o);
 		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
 		orphan = inode->at == AT_ORPHAN && !inode->gone;
 		later = series_closed_locked(inode);
@@ -239,84 +242,6 @@ dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
 	return ret_others != NULL && dfs_delegates(obj->dfs)
 		   ? file_others_ask(obj->dfs, obj->inode, ret_others)
 		   : file_register(obj->dfs, obj->inode);
-}
-
-/* --- files that were opened under a delegation --- */
-
-struct announcing {
-	dfs_t *dfs;
-	struct dfs_inode **inodes;
-	size_t nr, next, capacity;
-};
-
-static void
-announcing_add_locked(struct announcing *a, struct dfs_open *o)
-{
-	if (a->nr == a->capacity) {
-		size_t capacity = 2 * a->capacity + 16;
-		struct dfs_inode **more =
-		    reallocarray(a->inodes, capacity, sizeof(struct dfs_inode *));
-
-		if (more == NULL)
-			return;
-		a->inodes = more;
-		a->capacity = capacity;
-	}
-	o->open_nr++;
-	o->user_nr++;
-	a->inodes[a->nr++] = inode_ref(o->inode);
-}
-
-static int
-announce_worker(void *arg, uint32_t worker)
-{
-	struct announcing *a = arg;
-
-	while (a->next < a->nr) {
-		struct dfs_inode *inode = a->inodes[a->next++];
-
-		if (dfs_delegates(a->dfs))
-			open_announce(a->dfs, inode);
-		file_leave(a->dfs, inode, true);
-	}
-	return 0;
-}
-
-static bool
-is_among_locked(const struct dfs_inode *inode, bool (*among)(daos_obj_id_t oid, void *arg),
-		void *arg)
-{
-	if (inode->open->at_home_asked || open_lacks_home_locked(inode))
-		return !inode->open->at_home_asked;
-	return (inode->dir != NULL && among(inode->dir->oid, arg)) ||
-	       (inode->at == AT_SIDE && among(file_home(inode->dfs, inode->oid, NULL), arg));
-}
-
-static void
-files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *arg)
-{
-	enum { AT_ONCE = 16 };
-	struct announcing a = {.dfs = dfs};
-	struct list *pos;
-
-	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
-		struct inode_shard *shard = &dfs->shards[i];
-
-		if (!shard->has_opens)
-			continue;
-		shard_lock(i);
-		shard->has_opens = !list_empty(&shard->opens);
-		list_for_each (pos, &shard->opens) {
-			struct dfs_open *o = list_entry(pos, struct dfs_open, link);
-
-			if (o->user_nr > 0 && is_among_locked(o->inode, among, arg))
-				announcing_add_locked(&a, o);
-		}
-		shard_unlock(i);
-	}
-	if (a.nr > 0 && together(min(a.nr, AT_ONCE), announce_worker, &a) != 0)
-		announce_worker(&a, 0);
-	free(a.inodes);
 }
 
 int

@@ -28,7 +28,7 @@ own_change_note(struct dfs_inode *inode)
 /* --- files that are entered --- */
 
 static int
-write_renew(dfs_t *dfs, struct dfs_inode *inode)
+write_renew(dfs_t *dfs, struct dfs_inode *inode, uint32_t tag)
 {
 	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_CHANGE);
 	struct dfs_open *o = inode->open;
@@ -40,6 +40,7 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode)
 	if (o->writing.grant == 0 || o->writing.user != call.user)
 		o->writing = (struct file_grant){.user = call.user, .grant = dc_random() | 1};
 	call.grant = o->writing.grant;
+	call.tag = tag;
 	inode_unlock(inode);
 	rc = change_send(dfs, &call);
 	/* A migration can have begun only while the mount had no delegation. */
@@ -77,7 +78,13 @@ write_is_covered(dfs_t *dfs, const struct dfs_inode *inode)
 int
 write_begin(dfs_t *dfs, struct dfs_inode *inode)
 {
-	return write_is_covered(dfs, inode) ? 0 : write_renew(dfs, inode);
+	return write_is_covered(dfs, inode) ? 0 : write_renew(dfs, inode, 0);
+}
+
+int
+inode_write_begin(dfs_t *dfs, struct dfs_inode *inode)
+{
+	return write_is_covered(dfs, inode) ? 0 : write_renew(dfs, inode, DELEG_INODE_ONLY);
 }
 
 /* A change that has outlasted the lease may have come after another mount's grant. A failed one may
@@ -87,7 +94,7 @@ write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 {
 	int rc2 = is_younger(dfs, inode, VALID_NS) || (rc != 0 && !no_room(rc))
 		      ? 0
-		      : write_renew(dfs, inode);
+		      : write_renew(dfs, inode, 0);
 
 	if (dfs->delegs != NULL)
 		own_change_note(inode);
@@ -146,6 +153,7 @@ side_announce(dfs_t *dfs, daos_obj_id_t oid, bool *ret_opened)
 	int rc;
 
 	call.grant = hash_combine(oid.lo, oid.hi) & ~1ULL;
+	call.tag = DELEG_INODE_ONLY;
 	rc = change_send(dfs, &call);
 	*ret_opened |= (call.flags & DELEG_OPENED) != 0;
 	return rc;

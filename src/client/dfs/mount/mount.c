@@ -124,6 +124,7 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 	for (int i = 0; i < DFS_SHARD_NR; i++) {
 		htable_init(&dfs->shards[i].inodes);
 		list_init(&dfs->shards[i].opens);
+		list_init(&dfs->shards[i].due);
 	}
 	dfs->refs = 1;
 	dfs->poh = poh;

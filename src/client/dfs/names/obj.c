@@ -15,6 +15,7 @@
 #include "client/dfs/core/exit.h"
 #include "client/dfs/core/layout.h"
 #include "client/dfs/inode/opens.h"
+#include "client/dfs/inode/execution.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/lib/placement.h"
@@ -135,6 +136,8 @@ dfs_release(dfs_obj_t *obj)
 	shard_unlock(live_shard(obj));
 	if (live == NULL)
 		return EINVAL;
+	if (obj->executes)
+		execution_end(obj);
 	rc = obj->is_open ? buffered_release(obj) : 0;
 	if (obj->is_open)
 		file_settle_leave(obj->dfs, obj->inode, obj->is_user);
@@ -156,6 +159,9 @@ obj_opened(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e, struc
 		opening_end(dfs, &open->opening, inode);
 	if (rc == 0)
 		rc = file_opened(dfs, inode);
+	/* Programs also pass O_RDWR for files that they only read. */
+	if (rc == 0 && ((flags & O_TRUNC) != 0 || (flags & O_ACCMODE) == O_WRONLY))
+		rc = dfs_obj_may_write(*ret_obj);
 	if (rc == 0 && (flags & O_TRUNC) != 0)
 		rc = dfs_punch(dfs, *ret_obj, 0, DFS_MAX_FSIZE);
 	if (rc == 0 && !dfs->serves && !dfs->helps)

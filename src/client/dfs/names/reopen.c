@@ -1,6 +1,7 @@
 /* Opening a file that an object only names, for dfuse. */
 #include <stdlib.h>
 
+#include "client/dfs/inode/execution.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/inode/opens.h"
@@ -70,6 +71,15 @@ reopen(dfs_obj_t *obj, bool known)
 }
 
 static int
+execute_part(void *obj, uint32_t i)
+{
+	if (i == 0)
+		return reopen(obj, false);
+	dfs_obj_execute(obj, true);
+	return 0;
+}
+
+static int
 reopen_new(dfs_t *dfs, struct dfs_inode *inode)
 {
 	int rc = inode->open->kept ? 0 : open_announce(dfs, inode);
@@ -88,7 +98,9 @@ dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj)
 	if (rc != 0)
 		return rc;
 	rc = obj_enter(*ret_obj, true, NULL, NULL);
-	if (rc == 0 && how != DFS_REOPEN_NEW && how != DFS_REOPEN_LOCAL)
+	if (rc == 0 && how == DFS_REOPEN_EXECUTE)
+		rc = together(2, execute_part, *ret_obj);
+	else if (rc == 0 && how != DFS_REOPEN_NEW && how != DFS_REOPEN_LOCAL)
 		rc = reopen(*ret_obj, how == DFS_REOPEN_KNOWN);
 	else if (rc == 0 && how == DFS_REOPEN_NEW)
 		rc = reopen_new(obj->dfs, obj->inode);

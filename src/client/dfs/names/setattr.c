@@ -55,7 +55,7 @@ attrs_apply(struct edit *ed, const struct stat *st, int flags, uint64_t changed)
 	if ((flags & DFS_SET_ATTR_KILL_SUID) != 0)
 		e->mode = without_suid(e->mode);
 	if ((flags & DFS_SET_ATTR_MODE) != 0)
-		e->mode = (e->mode & S_IFMT) | (st->st_mode & 07777);
+		edit_set_mode(ed, (e->mode & S_IFMT) | (st->st_mode & 07777));
 	if ((flags & DFS_SET_ATTR_UID) != 0)
 		e->uid = st->st_uid;
 	if ((flags & DFS_SET_ATTR_GID) != 0)

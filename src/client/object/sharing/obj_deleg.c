@@ -9,6 +9,7 @@
 #include "client/event/event.h"
 #include "client/lib/delegation.h"
 #include "client/object/obj_internal.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/object/use_proto.h"
 #include "proto/opcodes.h"
@@ -58,6 +59,7 @@ ask_send(struct op *op, struct obj *obj, uint64_t session, uint32_t map_ver, str
 		a->m.flags |= DELEG_EXTENDED;
 		a->m.client = cont_token(obj->cont);
 	}
+	a->m.level_8 = (pool_features(obj->cont->pool) & FEAT_LEVEL_8) != 0;
 	a->rpc = (struct obj_rpc){.op = op,
 				  .obj = obj,
 				  .fixed = &a->target,
@@ -176,6 +178,7 @@ member_ask(void *arg, uint32_t i)
 		deleg->further_granted |= 1ull << rep.recalled.v[k].grant % DELEG_FURTHER_MAX;
 	if (i == 0) {
 		deleg->files = rep.files;
+		deleg->unchanged_files = rep.unchanged;
 		deleg->time_ns = rep.time_ns;
 		deleg->version = rep.version;
 		deleg->wide = (rep.flags & DELEG_WIDE) != 0;
@@ -383,12 +386,17 @@ tell(daos_handle_t coh, struct dc_deleg_target target, uint32_t ms, struct telli
 
 int
 dc_rights_wait(daos_handle_t coh, uint64_t session, struct dc_deleg_target target, bool at_once,
-	       uint32_t *map_ver, struct deleg_rep *ret_rep)
+	       const struct deleg_list *kept, uint64_t last_grant, uint32_t *map_ver,
+	       struct deleg_rep *ret_rep)
 {
 	struct telling t = {
 	    .waited_ver = *map_ver,
 	    .session = session,
-	    .ask = {.m = {.op = DELEG_WAIT, .flags = at_once ? DELEG_AT_ONCE : 0}, .rep = ret_rep},
+	    .ask = {.m = {.op = DELEG_WAIT,
+			  .flags = at_once ? DELEG_AT_ONCE : 0,
+			  .grant = last_grant,
+			  .delegs = *kept},
+		    .rep = ret_rep},
 	};
 	int rc = tell(coh, target, DELEG_WAIT_MS + ANSWER_MS, &t);
 
@@ -427,6 +435,19 @@ dc_deleg_close(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
 
 	if (rc == 0)
 		*list = rep.recalled;
+	return rc;
+}
+
+int
+dc_deleg_renew(daos_handle_t coh, uint64_t user, struct dc_deleg_target target,
+	       uint32_t *ret_age_ms)
+{
+	struct deleg_rep rep;
+	struct telling t = {.ask = {.m = {.op = DELEG_RENEW, .user = user}, .rep = &rep}};
+	int rc = tell(coh, target, ANSWER_MS, &t);
+
+	if (rc == 0)
+		*ret_age_ms = rep.age_ms;
 	return rc;
 }
 
@@ -481,6 +502,18 @@ dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
 
 /* --- requests of any user about one file or directory --- */
 
+bool
+dc_delegs_have_level_8(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	const bool has = cont != NULL && (pool_features(cont->pool) & FEAT_LEVEL_8) != 0;
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return has;
+}
+
 struct asking {
 	struct call call;
 	struct dc_deleg_call *q;
@@ -488,10 +521,12 @@ struct asking {
 	struct deleg_rep rep;
 };
 
-/* Repeat a refused FREE for as long as some of the users that the target names have ended. */
+/* Repeat FREE or EXECUTORS for as long as some of the users that the target names have ended. A
+ * silent node keeps its open files, but loses the protection of its programs. */
 static int co_fn
-free_again(struct asking *g)
+users_sift(struct asking *g)
 {
+	const bool frees = g->q->op == DELEG_FREE;
 	const struct call *c = &g->call;
 	struct deleg_list *ended = &g->ask.m.delegs;
 	int rc = 0;
@@ -503,15 +538,15 @@ free_again(struct asking *g)
 		for (; clients.nr < USE_CLIENTS_MAX && clients.nr < g->rep.recalled.nr;
 		     clients.nr++)
 			clients.tokens[clients.nr] = g->rep.recalled.v[clients.nr].grant;
-		if (clients.nr == 1 && clients.tokens[0] == g->ask.m.client)
+		if (frees && clients.nr == 1 && clients.tokens[0] == g->ask.m.client)
 			break;
-		rc = cont_silences(c->op, c->obj->cont, &clients, silent_ms);
+		rc = cont_silences(c->op, c->obj->cont, &clients, silent_ms, g->q->machines);
 		ended->nr = 0;
 		for (uint32_t i = 0; rc == 0 && i < clients.nr; i++)
-			if (silent_ms[i] == DC_CLIENT_ENDED)
+			if (silent_ms[i] >= (frees ? DC_CLIENT_ENDED : SESSION_SILENT_MS))
 				ended->v[ended->nr++] =
 				    (struct deleg_ref){.grant = clients.tokens[i]};
-		if (ended->nr == 0)
+		if (ended->nr == 0 || (!frees && g->q->tag != DELEG_FOR_WRITER))
 			break;
 		rc = ask_send(c->op, c->obj, 0, c->map_ver, &g->ask);
 	}
@@ -537,8 +572,8 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 		rc = ask_send(c->op, c->obj, 0, c->map_ver, &g->ask);
 		g->ask.waits = false;
 	}
-	if (rc == 0 && q->op == DELEG_FREE)
-		rc = free_again(g);
+	if (rc == 0 && (q->op == DELEG_FREE || q->op == DELEG_EXECUTORS))
+		rc = users_sift(g);
 	if (rc == 0) {
 		q->flags = g->rep.flags;
 		q->time_ns = g->rep.time_ns;

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
+#include "client/lib/delegation.h"
 #include "client/object/obj_internal.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
@@ -24,8 +25,22 @@ cont_token(struct cont *cont)
 	return client_token(cont->handle, hold_node(&cont->hold).len != 0 ? cont->hold.node : NULL);
 }
 
+static void
+machines_print(const Mgmt__ContClientsRep *rep, char text[DC_MACHINES_BYTES])
+{
+	size_t len = 0;
+
+	text[0] = '\0';
+	for (size_t i = 0; i < rep->n_machines && i < rep->n_silent_ms; i++)
+		if (rep->silent_ms[i] < SESSION_SILENT_MS &&
+		    len + strlen(rep->machines[i]) + 2 <= DC_MACHINES_BYTES)
+			len += snprintf(text + len, DC_MACHINES_BYTES - len, "%s%s",
+					len > 0 ? "," : "", rep->machines[i]);
+}
+
 int co_fn
-cont_silences(struct op *op, struct cont *cont, struct use_clients *clients, uint32_t *ret_ms)
+cont_silences(struct op *op, struct cont *cont, struct use_clients *clients, uint32_t *ret_ms,
+	      char *ret_machines)
 {
 	Mgmt__ContClientsReq req = MGMT__CONT_CLIENTS_REQ__INIT;
 	Mgmt__ContClientsRep *rep = NULL;
@@ -45,6 +60,8 @@ cont_silences(struct op *op, struct cont *cont, struct use_clients *clients, uin
 		rc = -DER_PROTO;
 	for (uint32_t i = 0; rc == 0 && i < clients->nr; i++)
 		ret_ms[i] = rep->silent_ms[i];
+	if (rc == 0 && ret_machines != NULL)
+		machines_print(rep, ret_machines);
 	mgmt__cont_clients_rep__free_unpacked(rep, NULL);
 	return rc;
 }
@@ -176,7 +193,7 @@ silence_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	rc = cont_silences(op, cont, &s->clients, &s->ms);
+	rc = cont_silences(op, cont, &s->clients, &s->ms, NULL);
 	cont_hdl_put(op->ctx->client, s->coh);
 	return rc;
 }

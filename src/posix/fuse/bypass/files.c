@@ -8,6 +8,7 @@
 
 #include "client/dfs/inode/set_id.h"
 #include "posix/fuse/kernel_cache.h"
+#include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
 static struct il_file *
@@ -232,8 +233,11 @@ bypass_page_io(struct node *n, bool cached)
 	struct il_file *file;
 
 	node_lock(n);
-	if (cached)
-		n->paged = true;
+	if (cached) {
+		const bool was_paged = atomic_exchange(&n->paged, true);
+
+		mapping_track_locked(n, !was_paged);
+	}
 	n->opened->bypass.page_io_nr++;
 	publish_locked(n);
 	file = n->opened->bypass.file;

@@ -6,7 +6,18 @@
 enum { TRUNCATED_S = 60 }; /* a node that has truncated a file is likely to do so again */
 
 static bool
-is_quiet(const struct node *n, bool writes)
+has_good_pages(struct node *n)
+{
+	bool has;
+
+	node_lock(n);
+	has = n->paged && pages_are_good_locked(n);
+	node_unlock(n);
+	return has;
+}
+
+static bool
+is_quiet(struct node *n, bool writes)
 {
 	uint32_t truncated_s = n->size.truncated_s;
 	struct dfs_known known;
@@ -22,7 +33,8 @@ is_quiet(const struct node *n, bool writes)
 		dfs_obj_cover(n->obj, true);
 	else if (!writes)
 		return true; /* a small file has only the delegation of its whole directory */
-	return dfs_data_trust(n->obj, &(struct dfs_trust){0});
+	/* The kernel drops all pages of a file when a direct descriptor is mapped. */
+	return dfs_data_trust(n->obj, &(struct dfs_trust){0}) || (!writes && has_good_pages(n));
 }
 
 /* fcntl() can still add O_APPEND. */

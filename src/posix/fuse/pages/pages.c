@@ -23,8 +23,9 @@ file_state_known(struct node *n, uint64_t asked_ns)
 }
 
 /*
- * The version of an array is its size and its newest epoch. Without a generation that misses a
- * write whose target has a slower clock.
+ * The version of an array is its size and its newest epoch, which can miss a write whose target has
+ * a slower clock. It therefore counts only if it was noted under a delegation, which every later
+ * writer has had to recall.
  */
 static bool
 is_same_locked(const struct node *n, const struct dfs_known *known)
@@ -33,7 +34,7 @@ is_same_locked(const struct node *n, const struct dfs_known *known)
 
 	if ((known->e.flags & E_SMALL) != 0 || !others_may_write(n->vol))
 		return same;
-	return n->generation != 0 && known->generation != 0 &&
+	return n->generation != 0 && (known->e.flags & E_HANDED_OUT) == 0 &&
 	       (same || n->generation == known->generation);
 }
 
@@ -49,9 +50,10 @@ pages_are_good_locked(struct node *n)
 static void
 version_note_locked(struct node *n, const struct dfs_known *known)
 {
+	if (known->generation != 0 || !is_same_locked(n, known))
+		n->generation = known->generation;
 	n->data_ns = dfuse_now_ns();
 	n->version = known->version;
-	n->generation = known->generation;
 }
 
 bool
@@ -75,6 +77,7 @@ pages_distrust(struct node *n)
 	node_lock(n);
 	n->generation = n->data_ns = 0;
 	n->opened->distrust_nr++;
+	mapping_track_locked(n, true);
 	node_unlock(n);
 }
 

@@ -178,9 +178,37 @@ uint64_t pages_generation(struct node *n, bool obtain);
 void mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t written_len);
 /* At fsync(), drop the pages unless one delegation covers them all. */
 int mapping_synced(struct node *n);
-/* Keep those delegations in use, and those of files that are open only for reading. Drop the pages
- * of the ones that have ended. A recall waits for that, for a second at most. */
-void mappings_maintain(struct dfuse *d, bool of_recall);
+/* Drop the pages of a writable mapping, without waiting long for the dirty ones. */
+int mapping_drop(struct node *n);
+
+/* --- coherence.c --- */
+
+void mappings_init(struct mappings *all);
+void mapping_init(struct coherence *m, struct node *n);
+/* Call before a load gives the kernel a page. */
+void mapping_load_begin(struct node *n);
+/* Begin or end the tracking of an open file, after its pages or handles have changed. With again,
+ * decide anew whether its pages need a check. */
+void mapping_track_locked(struct node *n, bool again);
+/* Call after a change of this mount, which may have moved a small file. */
+void mapping_follow_locked(struct node *n);
+/* This is dfs_host.watch_ended. */
+void mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing);
+/* Drop the pages of the files that are about to change. It waits for a second at most. */
+void mappings_drop_recalled(struct dfuse *d);
+/* Start the checks of the files that no delegation vouches for. Call every second. */
+void mappings_check_due(struct dfuse *d);
+/* For a new lock on n: drop the outdated pages of all other files. */
+void mappings_refresh(struct node *n);
+/* Call fn for each file that may have dirty pages. Returns one of the errors. */
+int mappings_each_writable(struct dfuse *d, int (*fn)(struct node *n, void *arg), void *arg);
+
+/* --- flush.c --- */
+
+/* Store the changes in all mappings of the mount, except those of one file, which may be NULL. */
+int mappings_flush(struct dfuse *d, const struct node *except);
+/* Answer an open request if that has caused it. Its handle is 0. */
+bool flush_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi);
 
 /* --- mapped_read.c --- */
 

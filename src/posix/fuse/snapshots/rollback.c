@@ -9,35 +9,6 @@
 
 enum { CHECK_MS = DFS_USE_RENEW_MS - 2500 }; /* the tick comes once a second, and may be late */
 
-struct turn {
-	uint64_t now_ns;
-	struct volume *vol; /* with a reference */
-};
-
-static void
-turn_take(struct handle *h, void *arg)
-{
-	struct volume *vol = h->node->vol;
-	struct turn *t = arg;
-
-	if (t->vol == NULL && vol->dfs->epoch == 0 &&
-	    t->now_ns - vol->rollback_read_ns >= CHECK_MS * MS_NS) {
-		t->vol = vol;
-		vol->rollback_read_ns = t->now_ns;
-		vol->refs++;
-	}
-}
-
-/* A volume with open files whose turn it is, with a reference. */
-static struct volume *
-volume_due(struct dfuse *d, uint64_t now_ns)
-{
-	struct turn t = {.now_ns = now_ns};
-
-	handles_visit(d, turn_take, &t);
-	return t.vol;
-}
-
 static void
 pages_drop(struct handle *h, void *vol)
 {
@@ -54,11 +25,15 @@ rollbacks_poll(struct dfuse *d)
 	uint64_t now_ns = dfuse_now_ns(), time_ns;
 	struct volume *vol;
 
-	while ((vol = volume_due(d, now_ns)) != NULL) {
+	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL; volume_put(vol)) {
+		bits = vol->ino_bits + 1;
+		if (vol->opens.handle_nr == 0 || vol->dfs->epoch != 0 ||
+		    now_ns - vol->rollback_read_ns < CHECK_MS * MS_NS)
+			continue;
+		vol->rollback_read_ns = now_ns;
 		if (dfs_rollback_time(vol->dfs, &time_ns) == 0 && time_ns != vol->rollback_ns) {
 			handles_visit(d, pages_drop, vol);
 			vol->rollback_ns = time_ns;
 		}
-		volume_put(vol);
 	}
 }

@@ -130,17 +130,24 @@ ms_session_silence(struct mgmt *mgmt, const struct st_handle *session)
 	return session->nodes.nr > 0 ? node_silence(mgmt, session->nodes.v[0]) : 0;
 }
 
-const char *
-ms_session_machine(struct mgmt *mgmt, const struct st_handle *session)
+static const char *
+node_machine(struct mgmt *mgmt, const struct st_node *node)
 {
-	const struct st_node *node = session->nodes.nr > 0 ? session->nodes.v[0] : NULL;
 	const struct node_lease *lease = node != NULL ? lease_get(mgmt, node->uuid) : NULL;
 
 	return lease != NULL && lease->machine[0] != '\0' ? lease->machine : "name unknown";
 }
 
+const char *
+ms_session_machine(struct mgmt *mgmt, const struct st_handle *session)
+{
+	return node_machine(mgmt, session->nodes.nr > 0 ? session->nodes.v[0] : NULL);
+}
+
+/* *ret_node is set only if the token names a handle and its node. */
 static uint32_t
-client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token)
+client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token,
+	       const struct st_node **ret_node)
 {
 	const struct list *pos;
 
@@ -157,8 +164,10 @@ client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token)
 		for (uint32_t i = 0; i < h->nodes.nr; i++) {
 			const struct st_node *node = h->nodes.v[i];
 
-			if (client_token(h->uuid, node->uuid) == token)
+			if (client_token(h->uuid, node->uuid) == token) {
+				*ret_node = node;
 				return node_silence(mgmt, node);
+			}
 		}
 	}
 	return UINT32_MAX;
@@ -175,13 +184,19 @@ svc_cont_clients(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	if (msg->n_tokens > USE_CLIENTS_MAX)
 		return -DER_INVAL;
-	if (rep != NULL)
-		rep->silent_ms = arena_alloc(&req->arena, USE_CLIENTS_MAX * sizeof(uint32_t));
-	if (rep == NULL || rep->silent_ms == NULL)
+	if (rep == NULL)
 		return -DER_NOMEM;
-	rep->n_silent_ms = msg->n_tokens;
-	for (size_t i = 0; i < msg->n_tokens; i++)
-		rep->silent_ms[i] = client_silence(mgmt, h->cont, msg->tokens[i]);
+	rep->silent_ms = arena_alloc(&req->arena, USE_CLIENTS_MAX * sizeof(uint32_t));
+	rep->machines = arena_alloc(&req->arena, USE_CLIENTS_MAX * sizeof(char *));
+	if (rep->silent_ms == NULL || rep->machines == NULL)
+		return -DER_NOMEM;
+	rep->n_silent_ms = rep->n_machines = msg->n_tokens;
+	for (size_t i = 0; i < msg->n_tokens; i++) {
+		const struct st_node *node = NULL;
+
+		rep->silent_ms[i] = client_silence(mgmt, h->cont, msg->tokens[i], &node);
+		rep->machines[i] = (char *)node_machine(mgmt, node);
+	}
 	req->reply = &rep->base;
 	return 0;
 }

@@ -421,10 +421,11 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	return 0;
 }
 
-/* Returns whether a delegation of another session still covers one of the files. */
+/* Returns whether a delegation of another session still covers the file. */
 static bool
-home_recall(struct call *c, struct record *r, uint64_t files)
+home_recall(struct call *c, struct record *r, bool changes_array)
 {
+	const uint64_t files = 1ull << c->m.key;
 	uint64_t now_ns = xs_now_ns(c->svc->xs), session = c->m.head.holder;
 	bool found = is_within(now_ns, r->brief_ns, DELEG_BRIEF_MS) && (r->brief & files) != 0 &&
 		     (r->brief_by == 0 || r->brief_by != session);
@@ -438,7 +439,8 @@ home_recall(struct call *c, struct record *r, uint64_t files)
 		if (deleg_lapsed(deleg, now_ns)) {
 			deleg_revoke(&c->svc->delegs, deleg, now_ns);
 		} else {
-			deleg_recall(deleg);
+			deleg_recall_files(
+			    deleg, (struct recalled_files){files, changes_array ? files : 0});
 			found = true;
 		}
 	}
@@ -451,7 +453,7 @@ home_recall(struct call *c, struct record *r, uint64_t files)
 }
 
 int co_fn
-delegs_recall(struct call *c, uint64_t files)
+delegs_recall(struct call *c, bool changes_array)
 {
 	struct obj_svc *svc = c->svc;
 	uint64_t until_ns = xs_now_ns(svc->xs) + PATIENCE_MS * MS, unknown;
@@ -460,7 +462,8 @@ delegs_recall(struct call *c, uint64_t files)
 	while ((rc = delegs_unknown(svc, c->cont, SESSION_MAY_CACHE, &unknown)) == 0) {
 		struct record *r = record_of(svc, c->cont, c->m.head.oid, false);
 
-		if (!(r != NULL && home_recall(c, r, files)) && (unknown & SESSION_MAY_CACHE) == 0)
+		if (!(r != NULL && home_recall(c, r, changes_array)) &&
+		    (unknown & SESSION_MAY_CACHE) == 0)
 			return c->in->map_ver < c->cont->pool->map_ver ? -DER_STALE : 0;
 		if (xs_now_ns(svc->xs) >= until_ns)
 			return -DER_AGAIN;

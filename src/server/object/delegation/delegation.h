@@ -26,8 +26,9 @@ struct obj_delegs {
 	struct list changes;      /* struct delegs_pass */
 	struct co_waitq released; /* a delegation has gone */
 	uint32_t unheld_nr, deleg_nr, waiter_nr;
-	uint64_t brief_ns;  /* of the last brief delegation */
-	uint64_t set_id_ns; /* when a file of one of its homes last got a set-id bit */
+	uint64_t brief_ns;   /* of the last brief delegation */
+	uint64_t renewed_ns; /* when a RENEW last stood for all open delegations of its user */
+	uint64_t set_id_ns;  /* when a file of one of its homes last got a set-id bit */
 	bool handing_over; /* the engine is about to stop, and grants nothing that needs a recall */
 	uint64_t counter;  /* of versions and eras; it begins at a random number */
 };

@@ -5,6 +5,7 @@
 #define LOG_FACILITY "object"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -14,8 +15,10 @@
 #include "server/object/delegation/table.h"
 
 enum {
-	FILES_MAX = 1 << 18, /* beyond this, the one that was renewed longest ago goes */
-	REMOVAL_MS = 10000,  /* no removal stays undecided for longer while its entry can be read */
+	FILES_MAX = 1 << 20, /* beyond this, the one that was renewed longest ago goes */
+	/* From here on users renew file by file, so that those of dead clients are the oldest. */
+	FILES_MANY = FILES_MAX / 8 * 7,
+	REMOVAL_MS = 10000, /* no removal stays undecided for longer while its entry can be read */
 	CLIENTS_TOLD = 16,
 	/* A target that has not heard of a new map may grant for as long as its own lease. */
 	WRITES_UNKNOWN_MS = DELEG_WRITE_MS + DELEG_LEASE_MS,
@@ -95,6 +98,7 @@ static void
 room_make(struct obj_delegs *t, uint64_t now_ns)
 {
 	struct file_deleg *f;
+	uint64_t renewed_ns;
 
 	while ((f = list_first(&t->files_by_age[FILE_WRITE], struct file_deleg, by_age)) != NULL &&
 	       write_lapsed(f, now_ns))
@@ -105,10 +109,11 @@ room_make(struct obj_delegs *t, uint64_t now_ns)
 		f = list_first(&t->files_by_age[FILE_OPEN], struct file_deleg, by_age);
 	if (f == NULL)
 		return;
-	if (is_within(now_ns, f->renewed_ns, DELEG_REOPEN_MS))
+	renewed_ns = MAX(f->renewed_ns, t->renewed_ns);
+	if (is_within(now_ns, renewed_ns, DELEG_REOPEN_MS))
 		f->record->domain->crowded_ns = now_ns;
-	else if (f->renewed_ns > f->record->domain->crowded_ns) /* its mount may be paused */
-		f->record->domain->crowded_ns = f->renewed_ns;
+	else if (renewed_ns > f->record->domain->crowded_ns) /* its mount may be paused */
+		f->record->domain->crowded_ns = renewed_ns;
 	file_deleg_free(t, f);
 }
 
@@ -308,8 +313,10 @@ static int
 home_open(struct call *c, struct record *r)
 {
 	struct obj_delegs *t = &c->svc->delegs;
-	const struct file_deleg like = asked_for(c, r, FILE_OPEN);
+	struct file_deleg like = asked_for(c, r, FILE_OPEN);
 
+	if (c->m.tag == DELEG_EXECUTES)
+		like.key = execution_key(like.key);
 	if (t->freed[file_hash(c) % DELEG_REMOVAL_SLOTS] == file_hash(c))
 		c->rep.flags |= DELEG_FREED;
 	return file_deleg_add(t, &like, xs_now_ns(c->svc->xs)) != NULL ? 0 : -DER_NOMEM;
@@ -335,13 +342,13 @@ home_change(struct call *c, struct record *r)
 
 	if (file_deleg_add(t, &like, xs_now_ns(c->svc->xs)) == NULL)
 		return -DER_NOMEM;
-	record_changed(t, r, c->m.head.holder);
-	rc = delegs_recall(c, 1ull << c->m.key);
+	rc = delegs_recall(c, c->m.tag != DELEG_INODE_ONLY);
+	r = record_of(c->svc, c->cont, c->m.head.oid, false);
 	INVARIANT(rc != 0 ||
-		  !record_is_held_by_others(record_of(c->svc, c->cont, c->m.head.oid, false),
-					    c->m.head.holder, 1ull << c->m.key, false));
-	if (others_open(t, record_of(c->svc, c->cont, c->m.head.oid, false), DELEG_KEY_ALL,
-			c->m.user))
+		  !record_is_held_by_others(r, c->m.head.holder, 1ull << c->m.key, false));
+	if (r != NULL) /* only now is the version above all that a reader of the file knows */
+		home_changed(t, r, c->m.key, c->m.head.holder);
+	if (others_open(t, r, DELEG_KEY_ALL, c->m.user))
 		c->rep.flags |= DELEG_OPENED;
 	if (is_within(xs_now_ns(c->svc->xs), t->set_id_ns, WRITES_UNKNOWN_MS) || writes_unknown(c))
 		c->rep.flags |= DELEG_SET_ID;
@@ -353,7 +360,7 @@ home_change(struct call *c, struct record *r)
 static int co_fn
 home_recall_tell(struct call *c)
 {
-	int rc = c->m.tag == 0 ? delegs_recall(c, 1ull << c->m.key) : 0;
+	int rc = c->m.tag == 0 ? delegs_recall(c, true) : 0;
 	struct record *r = record_of(c->svc, c->cont, c->m.head.oid, false);
 
 	if (c->m.tag != 0) {
@@ -427,6 +434,41 @@ users_tell(struct call *c, struct record *r, uint64_t key)
 				tokens->v[tokens->nr++] = (struct deleg_ref){.grant = f->client};
 		}
 	}
+}
+
+/* A home that has lost its table waits for the nodes that run programs, as long as for a lock. */
+static int co_fn
+executors_tell(struct call *c)
+{
+	const struct pool_owners *o = &c->cont->pool->owners;
+	int rc = 0;
+
+	if (c->m.tag != DELEG_FOR_WRITER)
+		c->m.delegs.nr = 0;
+	else if (is_within(xs_now_ns(c->svc->xs), MAX(o->opens_ns, o->former[0].until_ns),
+			   SESSION_SILENT_MS))
+		rc = -DER_AGAIN;
+	else
+		rc = delegs_recall(c, false);
+	if (rc == 0)
+		users_tell(c, record_of(c->svc, c->cont, c->m.head.oid, false),
+			   execution_key(c->m.key));
+	return rc;
+}
+
+/* Open delegations do not expire, so their user only has to learn when the table has last lost any.
+ * As in reopen.c, every new map counts as a loss. */
+static void
+opens_renew(struct call *c)
+{
+	const struct domain *d = domain_find(c->svc, c->cont, false);
+	const uint64_t lost_ns = MAX(c->cont->pool->map_ns, d != NULL ? d->crowded_ns : 0);
+	const uint64_t now_ns = xs_now_ns(c->svc->xs);
+
+	if (htable_nr(&c->svc->delegs.file_grants) >= FILES_MANY)
+		return;
+	c->svc->delegs.renewed_ns = now_ns;
+	c->rep.age_ms = lost_ns != 0 ? MIN((now_ns - lost_ns) / MS, UINT32_MAX) : UINT32_MAX;
 }
 
 static void
@@ -508,12 +550,18 @@ files_serve(struct call *c)
 		(m->version != 0 ? may_free_several : may_free)(c);
 		return 0;
 	}
+	if (m->op == DELEG_RENEW) {
+		opens_renew(c);
+		return 0;
+	}
 	if (m->op == DELEG_CHANGE && deleg_possible(m->head.oid) && m->key <= 1)
 		return dir_change(c);
 	if (!deleg_is_home(m->head.oid) || m->key >= DELEG_HOME_FILES)
 		return -DER_INVAL;
 	if (m->op == DELEG_RECALL)
 		return home_recall_tell(c);
+	if (m->op == DELEG_EXECUTORS)
+		return executors_tell(c);
 	r = record_of(c->svc, c->cont, m->head.oid, true);
 	if (r == NULL)
 		return -DER_NOMEM;

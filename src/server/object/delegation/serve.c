@@ -245,6 +245,8 @@ home_get(struct call *c, struct record *r, uint64_t now_ns)
 	files = files_unwritten(c, r, brief ? files & asked : files);
 	if ((files & asked) == 0 || !may_add(c, deleg_find(r, c->session)))
 		return;
+	r->asked = true;
+	c->rep.unchanged = home_unchanged(r, c->m.version);
 	if (!brief) {
 		grant(c, r, files, now_ns);
 		return;
@@ -366,8 +368,23 @@ recalls_tell(struct holder *h, struct deleg_rep *rep)
 			h->news = true;
 			return;
 		}
+		rep->recalled_files[rep->recalled.nr] = deleg->recalled_files;
 		rep->recalled.v[rep->recalled.nr++] =
 		    (struct deleg_ref){.oid = deleg->record->oid, .grant = deleg->grant};
+	}
+}
+
+static void
+homes_narrow(struct call *c, struct holder *h)
+{
+	for (const struct deleg_ref *ref = c->m.delegs.v; ref < c->m.delegs.v + c->m.delegs.nr;
+	     ref++) {
+		struct record *r = record_find(&c->svc->delegs, h->domain, ref->oid, false);
+		struct deleg *deleg =
+		    r != NULL && deleg_is_home(r->oid) ? deleg_find(r, c->session) : NULL;
+
+		if (deleg != NULL && deleg->grant <= c->m.grant)
+			deleg_narrow(&c->svc->delegs, deleg, ref->grant);
 	}
 }
 
@@ -380,6 +397,7 @@ wait_for_recall(struct call *c)
 
 	if (h == NULL)
 		return;
+	homes_narrow(c, h);
 	holder_renew(&c->svc->delegs, h, now_ns);
 	h->waiter_nr++;
 	co_waitq_wake_all(&h->recalls); /* a session occupies one handler */
@@ -427,8 +445,9 @@ call_serve(struct call *c)
 {
 	const struct deleg_req *m = &c->m;
 	bool write = (m->flags & (DELEG_WRITE | DELEG_NEW | DELEG_RECLAIM)) != 0;
-	uint64_t rights =
-	    write || m->op == DELEG_CHANGE || m->op == DELEG_FREE ? CAP_WRITE : CAP_READ;
+	bool of_writer = m->op == DELEG_CHANGE || m->op == DELEG_FREE ||
+			 (m->op == DELEG_EXECUTORS && m->tag == DELEG_FOR_WRITER);
+	uint64_t rights = write || of_writer ? CAP_WRITE : CAP_READ;
 	int rc = m->op == DELEG_GET && !deleg_is_home(m->head.oid)
 		     ? obj_begin(c->svc, c->in, &m->head, rights, &c->cont)
 		     : obj_begin_cont(c->svc, c->in, &m->head, rights, &c->cont);
@@ -473,6 +492,7 @@ obj_deleg_handle(struct rpc_in *in, void *arg)
 
 	if (rc == 0)
 		rc = call_serve(&c);
+	c.rep.level_8 = c.m.level_8;
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	deleg_rep_encode(&wr, c.m.flags, &c.rep);
 	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};

@@ -32,7 +32,18 @@ record_free(struct obj_delegs *t, struct record *r)
 	list_del(&r->of_domain);
 	list_del(&r->unheld);
 	t->unheld_nr--;
+	if (deleg_is_home(r->oid))
+		free(r->file_versions);
 	free(r);
+}
+
+/* No version that the target has given so far confirms a copy any more. */
+static void
+record_outdate(struct obj_delegs *t, struct record *r)
+{
+	r->version = r->changer_from = ++t->counter;
+	if (deleg_is_home(r->oid))
+		r->files_from = r->version;
 }
 
 struct record *
@@ -53,7 +64,7 @@ record_find(struct obj_delegs *t, struct domain *d, daos_obj_id_t oid, bool crea
 		record_free(t, list_entry(t->unheld.next, struct record, unheld));
 	r->domain = d;
 	r->oid = oid;
-	r->version = r->changer_from = ++t->counter;
+	record_outdate(t, r);
 	list_init(&r->delegs);
 	list_init(&r->parts);
 	htable_insert(&t->records, &r->node, hash);
@@ -102,6 +113,32 @@ record_changed(struct obj_delegs *t, struct record *r, uint64_t session)
 		r->changer_from = r->version;
 	}
 	r->version = ++t->counter;
+}
+
+/* Most homes have no reader while their files are written. */
+void
+home_changed(struct obj_delegs *t, struct record *r, uint64_t key, uint64_t session)
+{
+	record_changed(t, r, session);
+	if (r->file_versions == NULL && r->asked)
+		r->file_versions = calloc(DELEG_HOME_FILES, sizeof(*r->file_versions));
+	if (r->file_versions != NULL)
+		r->file_versions[key] = r->version;
+	else
+		r->files_from = r->version;
+}
+
+uint64_t
+home_unchanged(const struct record *r, uint64_t version)
+{
+	uint64_t files = 0;
+
+	if (version < r->files_from || version > r->version)
+		return 0;
+	for (uint32_t key = 0; key < DELEG_HOME_FILES; key++)
+		files |= (uint64_t)(r->file_versions == NULL || r->file_versions[key] <= version)
+			 << key;
+	return files;
 }
 
 void
@@ -228,10 +265,12 @@ deleg_lapsed(const struct deleg *deleg, uint64_t now_ns)
 }
 
 void
-deleg_recall(struct deleg *deleg)
+deleg_recall_files(struct deleg *deleg, struct recalled_files files)
 {
 	struct holder *h = deleg->holder;
 
+	deleg->recalled_files.all |= files.all;
+	deleg->recalled_files.changing |= files.changing;
 	if (deleg->recalled)
 		return;
 	deleg->until_ns = deleg_until(deleg);
@@ -239,6 +278,29 @@ deleg_recall(struct deleg *deleg)
 	list_del(&deleg->of_holder);
 	list_push_front(&h->delegs, &deleg->of_holder);
 	co_waitq_wake_all(&h->recalls);
+}
+
+void
+deleg_recall(struct deleg *deleg)
+{
+	deleg_recall_files(deleg, (struct recalled_files){.all = UINT64_MAX});
+}
+
+void
+deleg_narrow(struct obj_delegs *t, struct deleg *deleg, uint64_t kept)
+{
+	struct holder *h = deleg->holder;
+
+	deleg->files &= kept;
+	deleg->recalled_files.all &= kept;
+	deleg->recalled_files.changing &= kept;
+	deleg->recalled = deleg->recalled_files.all != 0;
+	h->news |= deleg->recalled;
+	if (!deleg->recalled) {
+		list_del(&deleg->of_holder);
+		list_push_back(&h->delegs, &deleg->of_holder);
+	}
+	co_waitq_wake_all(&t->released);
 }
 
 struct deleg *
@@ -331,7 +393,7 @@ versions_outdate(struct obj_delegs *t, struct domain *d)
 	list_for_each_safe (pos, next, &d->records) {
 		struct record *r = list_entry(pos, struct record, of_domain);
 
-		r->version = r->changer_from = ++t->counter;
+		record_outdate(t, r);
 		if (!list_empty(&r->unheld))
 			record_free(t, r);
 	}

@@ -66,6 +66,9 @@ struct record {
 			uint64_t recalled, recalled_ns;
 			uint64_t brief, brief_ns;
 			uint64_t brief_by; /* the session of all brief delegations, or 0 */
+			/* No file has changed since files_from, except at its entry of
+			 * file_versions. That array is NULL until it is needed. */
+			uint64_t files_from, *file_versions;
 		};
 	};
 	bool asked;   /* a mount has wanted the directory, so a recall may have been needed */
@@ -101,6 +104,7 @@ struct deleg {
 	uint64_t epoch;    /* no delayed change is older */
 	uint64_t until_ns; /* the end of its lease; renewals extend it unless it is recalled */
 	uint64_t files;    /* that it covers: all of a directory, or some of a home */
+	struct recalled_files recalled_files;
 	bool write, recalled;
 };
 
@@ -111,7 +115,7 @@ struct file_deleg {
 	struct list ring;    /* of those with the same record, key and mode */
 	struct list by_age;
 	struct record *record;
-	uint64_t key; /* as in struct deleg_req, or DELEG_KEY_ALL */
+	uint64_t key; /* as in struct deleg_req, or DELEG_KEY_ALL, or an execution_key() */
 	uint64_t user, client, grant;
 	uint64_t renewed_ns;
 	uint32_t tag;
@@ -122,6 +126,13 @@ struct file_deleg {
 
 _Static_assert(sizeof(struct deleg) <= 120 && sizeof(struct file_deleg) <= 120,
 	       "a delegation takes at most 128 bytes of the allocator");
+
+/* The key of the open delegations whose users are executing that file of a home. */
+static inline uint64_t
+execution_key(uint64_t key)
+{
+	return DELEG_HOME_FILES + key;
+}
 
 static inline bool
 is_within(uint64_t now_ns, uint64_t then_ns, uint64_t ms)
@@ -155,6 +166,10 @@ struct record *record_of(struct obj_svc *svc, const struct cont_shard *cont, dao
 void record_update(struct obj_delegs *t, struct record *r);
 /* Advance the record's version for a change by the session, or with 0 by a client without one. */
 void record_changed(struct obj_delegs *t, struct record *r, uint64_t session);
+/* The same for one file of a home. */
+void home_changed(struct obj_delegs *t, struct record *r, uint64_t key, uint64_t session);
+/* Return the files of a home that nobody has changed since that version. */
+uint64_t home_unchanged(const struct record *r, uint64_t version);
 /* Find or create a session's holder. A new holder must get a delegation or be put. */
 struct holder *holder_find(struct obj_delegs *t, struct domain *d, uint64_t session, bool create);
 /* Free it if it has neither delegations nor waiters. */
@@ -171,6 +186,9 @@ void deleg_release(struct obj_delegs *t, struct deleg *deleg);
  */
 void deleg_revoke(struct obj_delegs *t, struct deleg *deleg, uint64_t now_ns);
 void deleg_recall(struct deleg *deleg);
+/* Recall only some files of a home. The holder may keep the others with deleg_narrow(). */
+void deleg_recall_files(struct deleg *deleg, struct recalled_files files);
+void deleg_narrow(struct obj_delegs *t, struct deleg *deleg, uint64_t kept);
 bool deleg_lapsed(const struct deleg *deleg, uint64_t now_ns);
 
 void visit_note(struct visits *v, uint64_t by, uint64_t now_ns);
@@ -181,9 +199,9 @@ void visit_note(struct visits *v, uint64_t by, uint64_t now_ns);
  * The caller waits for the awaited kinds, so the service is asked about them again. */
 int co_fn delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited,
 			 uint64_t *ret_kinds);
-/* Recall the read delegations of these files at the call's home, and wait until they have ended.
+/* Recall the read delegations of the call's file at its home, and wait until they have ended.
  * -DER_AGAIN: they have not yet. */
-int co_fn delegs_recall(struct call *c, uint64_t files);
+int co_fn delegs_recall(struct call *c, bool changes_array);
 /* Wait for the changes of the object that were admitted so far: with dkey for removals of that, and
  * otherwise for those of others than the session. -DER_BUSY: they take too long. */
 int co_fn changes_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
@@ -220,7 +238,7 @@ void file_delegs_clear(struct obj_delegs *t, const struct domain *d);
 uint64_t files_unwritten(struct call *c, struct record *r, uint64_t files);
 /* May the table lack write delegations of wide directories? */
 bool dir_writes_unknown(struct call *c);
-/* Serve OPEN, CHANGE, RECALL, CLOSE and FREE. */
+/* Serve OPEN, CHANGE, RECALL, CLOSE, FREE, RENEW and EXECUTORS. */
 int co_fn files_serve(struct call *c);
 
 #endif

@@ -56,6 +56,12 @@ host_recall(void *host, const daos_obj_id_t *oids, uint32_t nr)
 		h->recall(h, oids, nr);
 }
 
+static void
+host_watch_ended(void *host, struct dfs_watch *watch, bool is_changing)
+{
+	((struct host *)host)->watch_ended(host, watch, is_changing);
+}
+
 static bool
 host_opens_to_read(void *host)
 {
@@ -65,6 +71,7 @@ host_opens_to_read(void *host)
 static const struct dfs_host host_ops = {.start = host_start,
 					 .opens_to_read = host_opens_to_read,
 					 .recall = host_recall,
+					 .watch_ended = host_watch_ended,
 					 .sleep = host_sleep,
 					 .ending = host_says_no,
 					 .waits_without_limit = host_says_no};

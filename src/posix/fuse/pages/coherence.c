@@ -1,0 +1,476 @@
+/*
+ * Keeping the pages of open files current, in case they are mapped.
+ *
+ * The kernel asks for nothing before it uses a mapped page, and does not say which files are
+ * mapped. Every open file with pages therefore has a watch on its delegation. If a recall says that
+ * the file will change, its pages go at once. After any other end of the watch the file is
+ * *unchecked*: dfuse gets the delegation again, and keeps the pages if their generation or version
+ * is the same.
+ *
+ * Only a lock drops the pages of a writable mapping, unless msync() has ended the node's turn. The
+ * kernel would also drop the pages that a direct read or an adapter is filling.
+ */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "posix/fuse/pages/pages.h"
+
+enum {
+	AGAIN_MS = 3000, /* between the checks of a file whose delegation is refused */
+	CHECK_JOBS_MAX = 1024,
+	AT_ONCE = 16,
+};
+
+void
+mappings_init(struct mappings *all)
+{
+	all->lock = BRIEF_LOCK;
+	list_init(&all->unchecked);
+	list_init(&all->until_locked);
+	list_init(&all->recalled);
+	list_init(&all->writable);
+}
+
+void
+mapping_init(struct coherence *m, struct node *n)
+{
+	m->node = n;
+	list_init(&m->of_unchecked);
+	list_init(&m->of_recalled);
+	list_init(&m->of_writable);
+}
+
+/* --- tracking --- */
+
+static struct mappings *
+mappings_lock(const struct node *n)
+{
+	pthread_mutex_lock(&n->vol->d->mappings.lock);
+	return &n->vol->d->mappings;
+}
+
+static void
+mappings_unlock(struct mappings *all)
+{
+	pthread_mutex_unlock(&all->lock);
+}
+
+static void
+list_move(struct list *to, struct list *link)
+{
+	list_del(link);
+	list_push_back(to, link);
+}
+
+static void
+doubt(struct coherence *m, bool is_changing)
+{
+	struct mappings *all = mappings_lock(m->node);
+
+	m->listed = true;
+	m->doubt_nr++;
+	list_move(&all->unchecked, &m->of_unchecked);
+	if (is_changing)
+		list_move(&all->recalled, &m->of_recalled);
+	mappings_unlock(all);
+}
+
+void
+mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
+{
+	doubt(container_of(watch, struct coherence, watch), is_changing);
+}
+
+/* With cache times, the user has given up seeing the changes of other nodes in time. */
+static bool
+is_coherent(const struct volume *vol)
+{
+	return others_may_write(vol) || (vol->d->conf.disable_caching && vol->dfs->epoch == 0);
+}
+
+static bool
+is_small(const struct node *n)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return (known.e.flags & E_SMALL) != 0;
+}
+
+/* Does a delegation vouch for the pages, and does dfuse know their version for when it ends? */
+static bool
+is_vouched_for_locked(struct node *n)
+{
+	if (is_small(n))
+		return dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) &&
+		       pages_are_good_locked(n);
+	return n->data_ns != 0 && n->generation != 0 &&
+	       n->generation == dfs_obj_cover(n->obj, false);
+}
+
+static void
+untrack_locked(struct coherence *m)
+{
+	struct mappings *all;
+
+	dfs_watch_end(m->node->vol->dfs, &m->watch);
+	if (!atomic_exchange(&m->listed, false))
+		return;
+	all = mappings_lock(m->node);
+	list_del(&m->of_unchecked);
+	list_del(&m->of_recalled);
+	mappings_unlock(all);
+}
+
+void
+mapping_track_locked(struct node *n, bool again)
+{
+	struct opened *o = n->opened;
+	struct coherence *m = &o->coherence;
+	const bool writable = n->paged && o->mapper_nr > 0;
+	const bool tracked = n->paged && o->reader_nr > 0 && is_coherent(n->vol);
+
+	if (writable != m->writable) {
+		struct mappings *all = mappings_lock(n);
+
+		list_del(&m->of_writable);
+		if (writable)
+			list_push_back(&all->writable, &m->of_writable);
+		mappings_unlock(all);
+		m->writable = writable;
+		again = true;
+	}
+	if (tracked == m->tracked && !again)
+		return;
+	m->tracked = tracked;
+	if (!tracked)
+		untrack_locked(m);
+	else if (!others_may_write(n->vol) || !dfs_watch_begin(n->obj, &m->watch) ||
+		 !is_vouched_for_locked(n))
+		doubt(m, false);
+}
+
+void
+mapping_follow_locked(struct node *n)
+{
+	struct coherence *m = n->opened != NULL ? &n->opened->coherence : NULL;
+
+	if (m != NULL && m->tracked && !daos_obj_id_is_nil(m->watch.by) &&
+	    !deleg_is_home(m->watch.by) && !dfs_watch_is_current(n->obj, &m->watch))
+		doubt(m, false);
+}
+
+/* All pages that follow the first are at least of its generation. A writeback would also trust the
+ * size of that generation, so a writable mapping waits for the next check. */
+void
+mapping_load_begin(struct node *n)
+{
+	const uint64_t generation =
+	    !n->paged && n->opened->mapper_nr == 0 ? pages_generation(n, true) : 0;
+
+	if (generation == 0 || generation == n->generation)
+		return;
+	node_lock(n);
+	if (!n->paged) {
+		n->generation = generation;
+		n->data_ns = 0;
+		node_outdated_locked(n);
+	}
+	node_unlock(n);
+}
+
+/* --- jobs for the files of a list --- */
+
+/* Nodes, each with a reference. */
+struct node_set {
+	struct node **v;
+	size_t nr, next;
+	int (*fn)(struct node *n, void *arg);
+	void *arg;
+	int rc;
+};
+
+static void
+set_add(struct node_set *set, struct node *n)
+{
+	struct node **v = set->v;
+
+	if ((set->nr & (set->nr - 1)) == 0)
+		v = reallocarray(v, MAX(2 * set->nr, 1), sizeof(struct node *));
+	if (v == NULL) {
+		set->rc = ENOMEM;
+		return;
+	}
+	node_ref(n);
+	v[set->nr++] = n;
+	set->v = v;
+}
+
+static int
+set_worker(void *arg, uint32_t worker)
+{
+	struct node_set *set = arg;
+
+	while (set->next < set->nr) {
+		struct node *n = set->v[set->next++];
+		int rc = node_open(n);
+
+		if (rc == 0) {
+			rc = set->fn(n, set->arg);
+			node_close(n);
+		}
+		set->rc = rc != 0 ? rc : set->rc;
+		node_forget(n, 1);
+	}
+	return 0;
+}
+
+static int
+set_run(struct node_set *set)
+{
+	if (set->nr <= 1 || dc_together(MIN(set->nr, AT_ONCE), set_worker, set) != 0)
+		set_worker(set, 0);
+	free(set->v);
+	return set->rc;
+}
+
+int
+mappings_each_writable(struct dfuse *d, int (*fn)(struct node *n, void *arg), void *arg)
+{
+	struct node_set set = {.fn = fn, .arg = arg};
+	struct list *pos;
+
+	pthread_mutex_lock(&d->mappings.lock);
+	list_for_each (pos, &d->mappings.writable)
+		set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
+	mappings_unlock(&d->mappings);
+	return set_run(&set);
+}
+
+/* --- dropping and checking --- */
+
+static int
+pages_discard(struct node *n)
+{
+	uint32_t io_nr;
+	int rc;
+
+	node_lock(n);
+	io_nr = n->opened->bypass.page_io_nr;
+	node_unlock(n);
+	pages_distrust(n);
+	rc = pages_evict(n, 0, 0);
+	node_lock(n);
+	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr && list_empty(&n->opened->page_ios))
+		n->paged = false;
+	mapping_track_locked(n, false);
+	node_unlock(n);
+	return rc;
+}
+
+static void
+synced_mapping_drop(struct node *n)
+{
+	bool was_synced;
+
+	node_lock(n);
+	was_synced = n->opened->synced_generation != 0;
+	n->opened->synced_generation = 0;
+	node_unlock(n);
+	if (was_synced)
+		mapping_drop(n);
+}
+
+/* The change is still to come, so a check would not find it. */
+static void
+recalled_drop(void *arg)
+{
+	struct node *n = arg;
+	struct mappings *all;
+
+	if (node_open(n) == 0) {
+		if (n->opened->mapper_nr > 0)
+			synced_mapping_drop(n);
+		else
+			pages_discard(n);
+		node_close(n);
+	}
+	all = mappings_lock(n);
+	all->drop_nr--;
+	mappings_unlock(all);
+	job_wake(&all->drop_nr);
+	node_forget(n, 1);
+}
+
+void
+mappings_drop_recalled(struct dfuse *d)
+{
+	struct mappings *all = &d->mappings;
+	struct coherence *m;
+
+	pthread_mutex_lock(&all->lock);
+	while ((m = list_first(&all->recalled, struct coherence, of_recalled)) != NULL) {
+		list_del(&m->of_recalled);
+		if (d->leaving == LEAVING_NOT && job_start(recalled_drop, m->node) == 0) {
+			node_ref(m->node);
+			all->drop_nr++;
+		}
+	}
+	none_await_locked(&all->lock, &all->drop_nr);
+	mappings_unlock(all);
+}
+
+/* Compare the pages with the file. Returns whether they are current afterwards. Without a
+ * generation the version can miss a write (pages.c), so a lock or a new delegation then drops the
+ * pages too. */
+static bool
+pages_compare(struct node *n, bool for_lock)
+{
+	const uint64_t asked_ns = dfuse_now_ns();
+	struct file_state state;
+	bool changed, good;
+
+	if (dfs_ostat(n->vol->dfs, n->obj, &(struct stat){0}) != 0)
+		return for_lock && pages_discard(n) == 0;
+	state = file_state_known(n, asked_ns);
+	node_lock(n);
+	changed = n->data_ns == 0 || n->version != state.known.version;
+	good = pages_are_good_locked(n);
+	node_unlock(n);
+	if (!for_lock && n->opened->mapper_nr > 0 && !good) {
+		synced_mapping_drop(n);
+		return false;
+	}
+	if (!others_may_write(n->vol)) {
+		if ((changed || for_lock) && !pages_still_good(n))
+			pages_evict(n, 0, 0);
+		return true;
+	}
+	if (!changed && !good && !for_lock && state.known.generation == 0)
+		return false;
+	return pages_refresh(n, &state, FOR_MAPPING) == 0;
+}
+
+/* The watch comes first, so that no change can fall between the comparison and the watch. */
+static void
+check(struct node *n, bool for_lock)
+{
+	struct coherence *m = &n->opened->coherence;
+	struct mappings *all;
+	uint32_t doubt_nr;
+	bool watched, current;
+
+	if (others_may_write(n->vol) && m->tracked && n->paged)
+		dfs_watch_prepare(n->obj);
+	node_lock(n);
+	mapping_track_locked(n, false);
+	doubt_nr = m->doubt_nr;
+	watched = m->tracked && others_may_write(n->vol) && dfs_watch_begin(n->obj, &m->watch);
+	current = !m->tracked || (watched && is_vouched_for_locked(n)) || dfs_is_delaying(n->obj);
+	node_unlock(n);
+	current = current || pages_compare(n, for_lock);
+	node_lock(n);
+	mapping_track_locked(n, false);
+	watched = watched && current && m->tracked && dfs_watch_is_current(n->obj, &m->watch);
+	if (watched && n->opened->synced_generation != 0)
+		n->opened->synced_generation = n->generation;
+	all = mappings_lock(n);
+	if (watched && doubt_nr == m->doubt_nr)
+		list_del(&m->of_unchecked);
+	if (!for_lock)
+		m->check_ns = watched ? 0 : dfuse_now_ns() + AGAIN_MS * MS_NS;
+	mappings_unlock(all);
+	node_unlock(n);
+}
+
+/* A writable mapping waits for a lock unless it is synced, and has lost that generation. */
+static bool
+check_is_put_off(struct node *n)
+{
+	struct opened *o = n->opened;
+	struct coherence *m = &o->coherence;
+	struct mappings *all;
+	uint32_t doubt_nr;
+	bool is_put_off;
+
+	if (o->mapper_nr > 0 && o->synced_generation != 0)
+		dfs_watch_prepare(n->obj);
+	node_lock(n);
+	doubt_nr = m->doubt_nr;
+	is_put_off =
+	    m->tracked && o->mapper_nr > 0 &&
+	    (o->synced_generation == 0 || (dfs_watch_begin(n->obj, &m->watch) &&
+					   o->synced_generation == dfs_obj_cover(n->obj, false)));
+	all = mappings_lock(n);
+	if (is_put_off && doubt_nr == m->doubt_nr && !list_empty(&m->of_unchecked))
+		list_move(&all->until_locked, &m->of_unchecked);
+	if (is_put_off)
+		m->check_ns = 0;
+	mappings_unlock(all);
+	node_unlock(n);
+	return is_put_off;
+}
+
+static void
+check_job(void *arg)
+{
+	struct node *n = arg;
+
+	if (node_open(n) == 0) {
+		if (!check_is_put_off(n))
+			check(n, false);
+		node_close(n);
+	}
+	node_forget(n, 1);
+}
+
+void
+mappings_check_due(struct dfuse *d)
+{
+	const uint64_t now_ns = dfuse_now_ns();
+	uint32_t job_nr = 0;
+	struct list *pos;
+
+	pthread_mutex_lock(&d->mappings.lock);
+	list_for_each (pos, &d->mappings.unchecked) {
+		struct coherence *m = list_entry(pos, struct coherence, of_unchecked);
+
+		if (d->leaving != LEAVING_NOT || job_nr == CHECK_JOBS_MAX)
+			break;
+		if (now_ns < m->check_ns || job_start(check_job, m->node) != 0)
+			continue;
+		node_ref(m->node);
+		m->check_ns = UINT64_MAX;
+		job_nr++;
+	}
+	mappings_unlock(&d->mappings);
+}
+
+static int
+check_for_lock(struct node *n, void *locked)
+{
+	if (n != locked)
+		check(n, true);
+	return 0;
+}
+
+void
+mappings_refresh(struct node *n)
+{
+	struct node_set set = {.fn = check_for_lock, .arg = n};
+	struct mappings *all;
+	struct volume *vol;
+	struct list *pos;
+
+	for (ino_t bits = 0; (vol = volume_from(n->vol->d, bits)) != NULL; volume_put(vol)) {
+		dfs_watches_expire(vol->dfs);
+		bits = vol->ino_bits + 1;
+	}
+	all = mappings_lock(n);
+	list_for_each (pos, &all->unchecked)
+		set_add(&set, list_entry(pos, struct coherence, of_unchecked)->node);
+	list_for_each (pos, &all->until_locked)
+		set_add(&set, list_entry(pos, struct coherence, of_unchecked)->node);
+	mappings_unlock(all);
+	set_run(&set);
+}
