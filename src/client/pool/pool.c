@@ -26,7 +26,9 @@
 
 enum {
 	GLOB_MAGIC = 0x4c4f4f50, /* "POOL" */
-	GLOB_VERSION = 2,        /* version 1 has the same format */
+	/* All versions have the same format. Release 7 refuses 3, which a pool of level 8 needs. */
+	GLOB_VERSION = 3,
+	GLOB_VERSION_LEVEL_7 = 2,
 	REFRESH_WAIT_NS = 5 * 1000 * 1000,
 	REFRESH_DEADLINE_NS = 1000 * 1000 * 1000, /* the caller has better things to do … */
 	REFRESH_STALE_NS = 1500 * 1000 * 1000,    /* … so a longer one is not being driven */
@@ -384,7 +386,8 @@ pool_encode(struct pool *pool, struct codec_wr *w)
 	if (rc != 0)
 		return rc;
 	codec_wr_u32(w, GLOB_MAGIC);
-	codec_wr_u32(w, GLOB_VERSION);
+	codec_wr_u32(w, (pool_features(pool) & FEAT_LEVEL_8) != 0 ? GLOB_VERSION
+								  : GLOB_VERSION_LEVEL_7);
 	codec_wr_uuid(w, pool->uuid);
 	codec_wr_uuid(w, pool->handle);
 	codec_wr_u64(w, pool->flags);
