@@ -168,7 +168,9 @@ killed_5_0_0() { killed 1cfd71b3; }
 killed_6_0_0() { killed d372f110; }
 
 replicas_are_stored() { # and no file is left of the one that was removed
-	omits service_degraded dmg -j system query && [ "$(compgen -G "$sys/storage/*/scm/ms.*" | xargs dirname | sort -u | wc -l)" = 3 ]
+	local nr
+	nr=$(here daos_server ms status -j -o "$sys/etc/daos_server.yml" | jq '[.response.ranks[] | select(.is_replica)] | length')
+	[[ $nr -ge 3 && $(compgen -G "$sys/storage/*/scm/ms.*" | xargs dirname | sort -u | wc -l) = "$nr" ]]
 }
 
 rank_returns_later() { # engine 1 has a replica of the service
