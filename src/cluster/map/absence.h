@@ -1,7 +1,12 @@
 /*
- * What a target may have missed while it was absent, and whom it therefore needs for its resync.
- * server/rebuild/README.md, "Who resyncs when", has the argument. tests/model runs these very
- * functions, so they depend on nothing.
+ * Decides whether a returned target may have missed writes, and which other absent targets it must
+ * therefore wait for before it can resync. A target is absent while it is down or resyncing.
+ *
+ * Before a group first writes without an absent member, its engine confirms that to the management
+ * service, which records the map version (struct absence). A target cannot have missed a write from
+ * before that version. server/rebuild/README.md, "Who resyncs when", has the argument.
+ *
+ * tests/model runs these same functions, so they depend on no other header.
  */
 #ifndef CLUSTER_MAP_ABSENCE_H
 #define CLUSTER_MAP_ABSENCE_H
@@ -12,10 +17,10 @@
 enum { ABSENCE_TOLERATED_MAX = 4 }; /* a group that tolerates more counts as tolerating this */
 #define ABSENCE_NEVER UINT32_MAX
 
-/* All zero means that nothing is known. */
+/* The confirmations for one absent target. All zero means that it may have missed any write. */
 struct absence {
-	/* [n - 1]: the first map version by which a group that tolerates at most n failures may
-	 * have gone on without the target. */
+	/* [n - 1]: the first map version in which a group that tolerates at most n failures may
+	 * have written without the target, or ABSENCE_NEVER. */
 	uint32_t missed_ver[ABSENCE_TOLERATED_MAX];
 };
 
@@ -26,6 +31,7 @@ absence_begin(struct absence *a)
 		a->missed_ver[i] = ABSENCE_NEVER;
 }
 
+/* Record that groups that tolerate so many failures, or more, may write without the target. */
 static inline void
 absence_confirm(struct absence *a, uint32_t tolerated, uint32_t map_ver)
 {
@@ -34,7 +40,7 @@ absence_confirm(struct absence *a, uint32_t tolerated, uint32_t map_ver)
 			a->missed_ver[i] = map_ver;
 }
 
-/* Return the largest n such that no group that tolerates at most n failures has gone on without the
+/* Return the largest n such that no group that tolerates at most n failures has written without the
  * target. */
 static inline uint32_t
 absence_unconfirmed(const struct absence *a)
@@ -46,26 +52,28 @@ absence_unconfirmed(const struct absence *a)
 	return nr;
 }
 
-/* How the service may make the resync of a target cover an older attempt. Sent. */
+/* How far the service may lower a target's lacks_from, so that its resync includes an older
+ * attempt. The values are sent in messages. */
 enum absence_cover {
 	ABSENCE_COVER_ANY = 1,
-	ABSENCE_COVER_EVERYTHING = 2, /* the attempt's history may be gone */
-	ABSENCE_COVER_ESTIMATE = 3,   /* the attempt is not worth comparing everything */
+	ABSENCE_COVER_EVERYTHING = 2, /* to the start, because the attempt's history may be gone */
+	ABSENCE_COVER_ESTIMATE = 3,   /* not to the start, which would cost too much */
 };
 
-/* What a resyncing target needs of another one that is absent. From 1 to ABSENCE_TOLERATED_MAX, the
- * other may have had a write that the target lacks in groups that tolerate at least so much. */
+/* The need of a resyncing target for another absent target. A value n from 1 to
+ * ABSENCE_TOLERATED_MAX means that the other may have writes that the target lacks, in groups that
+ * tolerate at least n failures. These are the remaining values. */
 enum {
 	ABSENCE_NEED_ALWAYS = 0, /* the target waits for it in all common groups */
 	ABSENCE_NEED_NONE = ABSENCE_TOLERATED_MAX + 1,
-	/* In a RULE_ABSENT of the target itself: its gap gets all groups in which it is not
-	 * current.
-	 */
+	/* Only in a RULE_ABSENT that names the resyncing target itself. Its gap then gets every
+	 * group in which it may have missed a write. */
 	ABSENCE_NEED_RESYNC,
 };
 
-/* Return the lowest tolerance of a group that has gone on without the target before another target
- * left, or ABSENCE_NEED_NONE. They left at own_ver and other_ver. */
+/* Return the target's need for another target: the lowest tolerance of a group that wrote without
+ * it while the other was still up, or ABSENCE_NEED_NONE. The two went down in the map versions
+ * own_ver and other_ver. */
 static inline uint32_t
 absence_need(const struct absence *a, uint32_t own_ver, uint32_t other_ver)
 {
@@ -75,36 +83,40 @@ absence_need(const struct absence *a, uint32_t own_ver, uint32_t other_ver)
 	return ABSENCE_NEED_NONE;
 }
 
-/* The judgement of a group for one returned member. Begin with only `tolerated` set. */
+/* Counts the other absent members of one group, for one returned member. Set `tolerated`, and call
+ * absence_group_add() with the need for each of them. */
 struct absence_group {
-	uint32_t tolerated; /* absent members, besides the vacant ones */
-	uint32_t away_nr;   /* other members that are absent now, */
-	uint32_t early_nr;  /* and that were so at every write which the member may have missed */
-	bool blocked;
+	uint32_t tolerated; /* how many members may be absent, besides the vacant ones */
+	uint32_t absent_nr; /* other members that are absent now */
+	uint32_t
+	    /* Those of them that were also absent at every write that the member may have
+	     * missed. */
+	    always_absent_nr;
+	bool blocked; /* one of them has ABSENCE_NEED_ALWAYS */
 };
 
 static inline void
 absence_group_add(struct absence_group *g, uint32_t need)
 {
-	g->away_nr++;
-	g->early_nr += need == ABSENCE_NEED_NONE || need > g->tolerated;
+	g->absent_nr++;
+	g->always_absent_nr += need == ABSENCE_NEED_NONE || need > g->tolerated;
 	g->blocked |= need == ABSENCE_NEED_ALWAYS;
 }
 
-/* Is it certain that the group has not gone on without the member? Then the member has nothing to
- * copy. */
+/* Return whether the member cannot have missed a write. That is so if the group would have had too
+ * many absent members to write without it. */
 static inline bool
-absence_group_current(const struct absence_group *g)
+absence_group_missed_nothing(const struct absence_group *g)
 {
-	return !g->blocked && g->early_nr >= g->tolerated;
+	return !g->blocked && g->always_absent_nr >= g->tolerated;
 }
 
-/* Must the member wait? It must if the group has too few sources now, and may have gone on without
- * it. */
+/* Return whether the member must wait for another one before it resyncs. It must if it may have
+ * missed a write, and the group has too few up-to-date members to copy from. */
 static inline bool
 absence_group_waits(const struct absence_group *g)
 {
-	return g->blocked || (g->away_nr >= g->tolerated && g->early_nr < g->tolerated);
+	return g->blocked || (g->absent_nr >= g->tolerated && g->always_absent_nr < g->tolerated);
 }
 
 #endif

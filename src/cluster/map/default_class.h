@@ -1,4 +1,6 @@
-/* The erasure code that arrays get by default. Clients choose by it, and the service describes it.
+/*
+ * Chooses the erasure code that arrays get by default. Clients use it to choose an object class,
+ * and the management service uses it to tell administrators which class that is.
  */
 #ifndef CLUSTER_MAP_DEFAULT_CLASS_H
 #define CLUSTER_MAP_DEFAULT_CLASS_H
@@ -6,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Return the data members of the widest code that fits, or 1 for replicas. rack_width is the result
- * of pool_map_rack_width(). */
+/* Return the number of data members of the widest code that fits a pool with so many fault domains,
+ * or 1 for replication. rack_width is the result of pool_map_rack_width(). */
 static inline uint32_t
 oclass_default_data_nr(uint32_t rd_fac, uint32_t domain_nr, uint32_t rack_width)
 {

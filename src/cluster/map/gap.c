@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cluster/map/absence.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "cluster/map/map_internal.h"
 
 static bool
@@ -28,14 +28,14 @@ map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, u
 		if (rule->out_seq != out_seq)
 			continue;
 		for (uint32_t m = 0; m < nr; m++) {
-			if (!map_rule_names(rule, ids[m]) || rule->gap != ret_gaps[m])
+			if (!map_rule_has_target(rule, ids[m]) || rule->gap != ret_gaps[m])
 				continue;
 			if (rule->kind == RULE_ABSENT && rule->value == ABSENCE_NEED_RESYNC)
 				resyncs = true;
 			else if (rule->kind == RULE_ABSENT)
 				absence_group_add(&group, rule->value);
 			else if (rule->kind == RULE_SPLIT &&
-				 (resyncs ? !absence_group_current(&group)
+				 (resyncs ? !absence_group_missed_nothing(&group)
 					  : absence_group_waits(&group)))
 				ret_gaps[m] = rule->value;
 			else if (rule->kind == RULE_MERGE)
@@ -112,7 +112,7 @@ pool_map_resyncing(const struct pool_map *map, uint32_t id)
 /* Targets of one rank share no group, so none waits for another's failed device while all other
  * ranks are up to date. */
 bool
-pool_map_others_first(const struct pool_map *map, const struct map_target *own)
+pool_map_waits_for_later(const struct pool_map *map, const struct map_target *own)
 {
 	bool later = false, needed = false;
 
@@ -134,13 +134,13 @@ bool
 pool_map_may_skip(const struct pool_map *map)
 {
 	for (uint32_t i = 0; i < map->rule_nr; i++)
-		if (map->rules[i].kind == RULE_BYPASS && map->rules[i].out_seq == 0)
-			return map->rule_nr < BYPASS_RULE_MAX;
+		if (map->rules[i].kind == RULE_INTERIM && map->rules[i].out_seq == 0)
+			return map->rule_nr < SKIP_RULE_MAX;
 	return false;
 }
 
 uint32_t
-pool_map_bypassed_nr(const struct pool_map *map)
+pool_map_interim_rank_nr(const struct pool_map *map)
 {
 	uint32_t nr = 0, last = UINT32_MAX;
 
@@ -148,7 +148,7 @@ pool_map_bypassed_nr(const struct pool_map *map)
 		const struct map_rule *rule = &map->rules[i];
 
 		for (uint32_t k = 0;
-		     rule->kind == RULE_BYPASS && rule->out_seq == 0 && k < rule->nr; k++) {
+		     rule->kind == RULE_INTERIM && rule->out_seq == 0 && k < rule->nr; k++) {
 			uint32_t rank = pool_map_target_find(map, rule->id + k).rank;
 
 			nr += rank != last;
@@ -159,10 +159,10 @@ pool_map_bypassed_nr(const struct pool_map *map)
 }
 
 bool
-pool_map_has_held(const struct pool_map *map)
+pool_map_has_skipped(const struct pool_map *map)
 {
 	for (uint32_t i = 0; i < map->rule_nr; i++)
-		if (map->rules[i].kind == RULE_HELD)
+		if (map->rules[i].kind == RULE_SKIP)
 			return true;
 	return false;
 }

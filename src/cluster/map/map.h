@@ -73,8 +73,8 @@ struct map_move {
 	 * a member (absence.h). A later copy of the same map version may have a lower number. */
 	uint32_t unconfirmed;
 	uint32_t kept_ver; /* not 0: copies made since this map version may outlast a PURGE */
-	/* Of MAP_PART_NR parts of all groups, so many are placed without the entering targets, now
-	 * and when the rebuild ends. */
+	/* Of MAP_BUCKET_NR parts of all groups, so many are placed without the entering targets,
+	 * now and when the rebuild ends. */
 	uint32_t rest, goal_rest;
 };
 struct map_rank {
@@ -130,7 +130,7 @@ struct map_target pool_map_lagging(const struct pool_map *map, uint32_t id);
 /* The record of the target that resyncs next, or else the target. */
 struct map_target pool_map_resyncing(const struct pool_map *map, uint32_t id);
 /* Must its resync wait for a target that went down later? */
-bool pool_map_others_first(const struct pool_map *map, const struct map_target *own);
+bool pool_map_waits_for_later(const struct pool_map *map, const struct map_target *own);
 
 static inline bool
 map_target_resyncs(const struct map_target *t)

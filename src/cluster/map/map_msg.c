@@ -52,15 +52,15 @@ struct runs {
 
 /* The part of a run with the ids from `from` up to `end`. */
 static void
-part_add(struct runs *out, const Mgmt__Target *run, uint64_t from, uint64_t end)
+slice_add(struct runs *out, const Mgmt__Target *run, uint64_t from, uint64_t end)
 {
-	Mgmt__Target part = *run;
+	Mgmt__Target slice = *run;
 
-	part.id = (uint32_t)from;
-	part.index += part.id - run->id;
-	part.more = (uint32_t)(end - from - 1);
-	if (out->nr == 0 || !map_run_extend(&out->v[out->nr - 1], &part))
-		out->v[out->nr++] = part;
+	slice.id = (uint32_t)from;
+	slice.index += slice.id - run->id;
+	slice.more = (uint32_t)(end - from - 1);
+	if (out->nr == 0 || !map_run_extend(&out->v[out->nr - 1], &slice))
+		out->v[out->nr++] = slice;
 }
 
 /* Each part ends where a run of either message begins or ends. */
@@ -85,7 +85,7 @@ targets_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, struct runs 
 			d += changed && end <= run_end(old);
 			if (end > run_end(old))
 				end = run_end(old);
-			part_add(out, changed ? new : old, at, end);
+			slice_add(out, changed ? new : old, at, end);
 			at = end;
 		}
 	}
@@ -112,20 +112,20 @@ map_msg_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, uint8_t **re
 {
 	size_t max = base->n_targets + 2 * diff->n_targets + 1;
 	CLEANUP(freep)
-	Mgmt__Target *parts = mem_calloc(max, sizeof(*parts));
+	Mgmt__Target *slices = mem_calloc(max, sizeof(*slices));
 	CLEANUP(freep)
 	Mgmt__Target **targets = mem_calloc(max, sizeof(Mgmt__Target *));
 	CLEANUP(freep)
 	Mgmt__Rank **ranks = mem_calloc(base->n_ranks + 1, sizeof(Mgmt__Rank *));
-	struct runs runs = {.v = parts};
+	struct runs runs = {.v = slices};
 	Mgmt__PoolMap whole = *diff;
 
-	if (parts == NULL || targets == NULL || ranks == NULL)
+	if (slices == NULL || targets == NULL || ranks == NULL)
 		return -DER_NOMEM;
 	if (targets_merge(base, diff, &runs) != 0 || ranks_merge(base, diff, ranks) != 0)
 		return -DER_INVAL;
 	for (size_t i = 0; i < runs.nr; i++)
-		targets[i] = &parts[i];
+		targets[i] = &slices[i];
 	whole.base_version = 0;
 	whole.targets = targets;
 	whole.n_targets = runs.nr;

@@ -15,13 +15,13 @@
 
 #include "proto/mgmt.pb-c.h"
 
-/* Equal in everything but id, index and more? */
+/* Return whether two targets are equal in all fields but id, index and more. */
 bool map_targets_alike(const Mgmt__Target *a, const Mgmt__Target *b);
-/* Lengthen a run by another one, if that continues it. */
+/* Append `next` to `run` if it continues that run. Return whether it did. */
 bool map_run_extend(Mgmt__Target *run, const Mgmt__Target *next);
 
-/* Build the whole map of diff's version, packed and malloced. -DER_INVAL: they do not fit
- * together. */
+/* Apply a difference to a map, and return the whole new map as a packed message, which the caller
+ * frees. -DER_INVAL: the difference does not fit the base. */
 int map_msg_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, uint8_t **ret_buf,
 		  size_t *ret_len);
 

@@ -54,7 +54,7 @@
 #include "base/code_probe.h"
 #include "base/dir_header.h"
 #include "base/hash.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "cluster/map/possible.h"
 #include "cluster/map/rows.h"
 #include "proto/object/summary_defs.h"
@@ -88,7 +88,7 @@ struct placer {
 	uint32_t used_nr;
 	bool replay;                   /* only targets that had not left by ... */
 	uint32_t seq;                  /* ... this departure */
-	bool part;                     /* which is only of some groups (RULE_PART) */
+	bool part;                     /* which is only of some groups (RULE_BATCH) */
 	uint32_t first_rule, rule_end; /* no rule outside these indexes is of that departure */
 	uint32_t order_seq;            /* not 0: by the RULE_ORDER of this departure */
 	bool no_object;                /* for place_possible(), which chooses no target */
@@ -177,7 +177,7 @@ part_rule(const struct placer *pl, uint32_t kind, uint32_t id)
 	for (uint32_t i = pl->first_rule; i < pl->rule_end; i++) {
 		const struct map_rule *rule = &pl->map->rules[i];
 
-		if (rule->kind == kind && rule->out_seq == pl->seq && map_rule_names(rule, id))
+		if (rule->kind == kind && rule->out_seq == pl->seq && map_rule_has_target(rule, id))
 			return rule;
 	}
 	return NULL;
@@ -187,7 +187,7 @@ static inline bool
 misses_part(const struct placer *pl, uint32_t id)
 {
 	return pl->part &&
-	       (part_rule(pl, RULE_PART, id) != NULL || part_rule(pl, RULE_BYPASS, id) != NULL);
+	       (part_rule(pl, RULE_BATCH, id) != NULL || part_rule(pl, RULE_INTERIM, id) != NULL);
 }
 
 static inline bool
@@ -459,7 +459,7 @@ enum outcome { OUTCOME_OPEN, OUTCOME_VACANT, OUTCOME_KEPT };
 /* A group while its departures are replayed. */
 struct members {
 	uint32_t first_shard, hash;
-	uint32_t held_seq; /* the first departure whose RULE_HELD still counts, or UINT32_MAX */
+	uint32_t held_seq; /* the first departure whose RULE_SKIP still counts, or UINT32_MAX */
 	uint32_t ids[PLACE_SHARD_MAX];
 	uint32_t gaps[PLACE_SHARD_MAX];
 	uint8_t outcomes[PLACE_SHARD_MAX];
@@ -532,9 +532,9 @@ failure_order(const struct placer *pl, const struct members *g, uint32_t member)
 		const struct map_rule *rule = &pl->map->rules[i];
 
 		if (rule->kind == RULE_ORDER && rule->out_seq == pl->order_seq &&
-		    map_rule_names(rule, g->ids[member]) &&
+		    map_rule_has_target(rule, g->ids[member]) &&
 		    rule->gap ==
-			(g->gaps[member] != 0 ? g->gaps[member] : map_rule_own(t->out_seq)))
+			(g->gaps[member] != 0 ? g->gaps[member] : map_rule_own_record(t->out_seq)))
 			return (uint64_t)rule->value << 32 | ORDER_PARTIAL | member;
 	}
 	return (uint64_t)t->fseq << 32 | (t->role == TGT_ROLE_PARTIAL ? ORDER_PARTIAL : 0) | member;
@@ -610,7 +610,7 @@ is_in_part(const struct placer *pl, const struct members *g)
 	bool awaits = false, same_form = pl->shape->parity_nr == 0;
 
 	for (uint32_t i = 0; i < pl->shape->group_size; i++) {
-		const struct map_rule *rule = part_rule(pl, RULE_PART, g->ids[i]);
+		const struct map_rule *rule = part_rule(pl, RULE_BATCH, g->ids[i]);
 		bool vacant = g->outcomes[i] == OUTCOME_VACANT,
 		     away = !vacant && misses_part(pl, g->ids[i]);
 
@@ -621,7 +621,7 @@ is_in_part(const struct placer *pl, const struct members *g)
 			end = rule->value;
 	}
 	return absent_nr <= most && (same_form || !awaits) &&
-	       map_part_key(most - absent_nr, g->hash) < end;
+	       map_batch_key(most - absent_nr, g->hash) < end;
 }
 
 /* The members decide whether a group is in a gap, so no move may change that answer. */
@@ -634,7 +634,7 @@ part_replay(struct placer *pl, struct members *g)
 		return;
 	before = *g;
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		if (g->outcomes[i] == OUTCOME_OPEN && part_rule(pl, RULE_PART, g->ids[i]) != NULL)
+		if (g->outcomes[i] == OUTCOME_OPEN && part_rule(pl, RULE_BATCH, g->ids[i]) != NULL)
 			(void)replace(pl, g, i);
 	if (!has_gap_then(pl, *g))
 		return;
@@ -647,10 +647,10 @@ is_held_by(const struct placer *pl, const struct members *g, const struct map_ru
 {
 	uint32_t ranks = 0;
 
-	if (rule->id != HELD_ALL || pl->no_object)
+	if (rule->id != SKIP_BY_RANKS || pl->no_object)
 		return rule->value == g->hash;
 	for (uint32_t i = 0; i < pl->shape->group_size; i++)
-		ranks |= held_rank_bit(own_record(pl, g, i)->rank);
+		ranks |= skip_rank_bit(own_record(pl, g, i)->rank);
 	return (rule->gap & ~ranks) == 0;
 }
 
@@ -669,11 +669,11 @@ departure_replay(struct placer *pl, struct members *g)
 		if (pl->rule_end == 0)
 			pl->first_rule = i;
 		pl->rule_end = i + 1;
-		pl->part |= rule->kind == RULE_PART;
-		bypass |= rule->kind == RULE_BYPASS;
-		if (rule->kind == RULE_HELD && !final && is_held_by(pl, g, rule)) {
+		pl->part |= rule->kind == RULE_BATCH;
+		bypass |= rule->kind == RULE_INTERIM;
+		if (rule->kind == RULE_SKIP && !final && is_held_by(pl, g, rule)) {
 			held = true;
-			lasts |= rule->nr != HELD_UNTIL_ENTRY;
+			lasts |= rule->nr != SKIP_UNTIL_ENTRY;
 		}
 	}
 	/* Targets that enter again may have decided the transaction. If not, it gets a new rule.
@@ -706,10 +706,10 @@ rules_concern(const struct placer *pl, const struct members *g, uint32_t *idx)
 	bool part = false, named = false;
 
 	for (; r < rules + pl->map->rule_nr && r->out_seq == rules[*idx].out_seq; r++) {
-		part |= r->kind == RULE_PART;
-		named |= r->kind == RULE_HELD;
-		for (uint32_t i = 0; r->kind == RULE_PART && i < pl->shape->group_size; i++)
-			named |= map_rule_names(r, g->ids[i]);
+		part |= r->kind == RULE_BATCH;
+		named |= r->kind == RULE_SKIP;
+		for (uint32_t i = 0; r->kind == RULE_BATCH && i < pl->shape->group_size; i++)
+			named |= map_rule_has_target(r, g->ids[i]);
 	}
 	*idx = (uint32_t)(r - rules);
 	return named || !part;
@@ -767,7 +767,7 @@ stays_before(const struct placer *pl, const struct members *g, uint32_t join_seq
 			const struct map_rule *rule = &pl->map->rules[i];
 
 			stays |= rule->kind == RULE_STAYS && rule->out_seq == pl->order_seq &&
-				 map_rule_names(rule, g->ids[m]);
+				 map_rule_has_target(rule, g->ids[m]);
 		}
 	}
 	return stays;
@@ -852,7 +852,7 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 	if (group >= shape->group_nr || shape->group_size == 0 ||
 	    shape->group_size > PLACE_SHARD_MAX)
 		return -DER_INVAL;
-	if (map->rest != NULL && place_group_hash(oid, group) % MAP_PART_NR < map->rest_nr)
+	if (map->rest != NULL && place_group_hash(oid, group) % MAP_BUCKET_NR < map->rest_nr)
 		map = map->rest;
 	for (layout = map; layout->before != NULL;)
 		layout = layout->before;

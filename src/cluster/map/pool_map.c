@@ -351,7 +351,7 @@ reach_goals(struct pool_map *map, bool drops_rules, uint32_t below_seq)
 		if (map->rules[i].out_seq != 0)
 			continue;
 		map->rules[i].out_seq = last_seq + 1;
-		part |= map->rules[i].kind == RULE_PART;
+		part |= map->rules[i].kind == RULE_BATCH;
 		stay_out |= map->rules[i].kind == RULE_STAYS && below_seq <= last_seq + 2;
 	}
 	if (drops_rules && !part)
@@ -652,7 +652,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 			map->runs[i].first.role = TGT_ROLE_NEW;
 	/* A part without an end is that which an extension has moved. */
 	for (uint32_t i = 0; rc == 0 && at.of_rest && i < map->rule_nr; i++)
-		if (map->rules[i].kind == RULE_PART && map->rules[i].value == UINT32_MAX)
+		if (map->rules[i].kind == RULE_BATCH && map->rules[i].value == UINT32_MAX)
 			map->rules[i].nr = 0;
 	if (rc == 0) {
 		map->join_seq = undo_entries(map, below_seq);

@@ -13,7 +13,7 @@
 
 #include "base/ec.h"
 #include "base/mem.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "cluster/map/ring.h"
 
 enum { CLASS_PARITY_MAX = 3 };
@@ -56,7 +56,7 @@ stride_find(const struct rings *t, const struct ring *ring, struct rack_plan *pl
 }
 
 static void
-added_mark(struct rack_plan *plan, uint32_t from, uint32_t to)
+added_sectors_set(struct rack_plan *plan, uint32_t from, uint32_t to)
 {
 	for (uint32_t i = rack_sector_of(plan, from); i <= rack_sector_of(plan, to - 1); i++)
 		plan->may_be_added[i] = true;
@@ -79,7 +79,8 @@ added_find(const struct rings *t, const struct ring *ring, struct rack_plan *pla
 		if (a->size > a->old_size) {
 			const bool whole = w[1].start - w->start == w->length;
 
-			added_mark(plan, whole ? pos : w->start, whole ? pos + length : w[1].start);
+			added_sectors_set(plan, whole ? pos : w->start,
+					  whole ? pos + length : w[1].start);
 		}
 		pos += length;
 	}
@@ -190,19 +191,19 @@ bool
 rack_is_depleted(const struct pool_map *map, uint32_t rack, uint32_t seq)
 {
 	const struct rings *t = rings_of(map, false);
-	uint32_t gone_nr = 0;
+	uint32_t left_nr = 0;
 
 	for (uint32_t i = 0; i < t->departed_nr; i++) {
 		const struct map_run *run = &map->runs[t->departed[i]];
 
-		gone_nr += run->rack == rack && run->first.out_seq <= seq ? run->nr : 0;
+		left_nr += run->rack == rack && run->first.out_seq <= seq ? run->nr : 0;
 	}
 	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
-		if (rule->kind == RULE_PART && rule->out_seq == seq && rule->id < map->id_nr &&
+		if (rule->kind == RULE_BATCH && rule->out_seq == seq && rule->id < map->id_nr &&
 		    map->run_of_id[rule->id] != MAP_NO_RUN &&
 		    map_run_of(map, rule->id)->rack == rack)
-			gone_nr += rule->nr;
-	return 2 * gone_nr > map->rack_member_nr[rack];
+			left_nr += rule->nr;
+	return 2 * left_nr > map->rack_member_nr[rack];
 }
 
 static uint32_t
@@ -244,7 +245,7 @@ all_have_left_from(const struct pool_map *map, uint32_t rack)
 		if (run->first.role != TGT_ROLE_IN && run->first.role != TGT_ROLE_NEW)
 			return false;
 		for (const struct map_rule *r = map->rules; r < map->rules + map->rule_nr; r++)
-			if (r->kind == RULE_PART && r->id < run->first.id + run->nr &&
+			if (r->kind == RULE_BATCH && r->id < run->first.id + run->nr &&
 			    r->id + r->nr > run->first.id)
 				return false;
 	}
@@ -255,7 +256,7 @@ static bool
 rebuild_is_half_done(const struct pool_map *map)
 {
 	for (const struct map_rule *rule = map->rules; rule < map->rules + map->rule_nr; rule++)
-		if (rule->kind == RULE_PART || rule->kind == RULE_BYPASS)
+		if (rule->kind == RULE_BATCH || rule->kind == RULE_INTERIM)
 			return true;
 	return false;
 }
@@ -277,8 +278,8 @@ departures_have_room(const struct pool_map *map, bool rank_level, uint32_t limit
 /* The plans also count servers that have not entered, if later ones have. Others stand in for those
  * within the limit if the rack has enough, and if no limit since has counted on them. */
 static bool
-absentees_have_room(const struct pool_map *map, uint32_t group_size, bool rank_level,
-		    uint32_t limit)
+new_servers_have_stand_ins(const struct pool_map *map, uint32_t group_size, bool rank_level,
+			   uint32_t limit)
 {
 	const struct rings *t = rings_of(map, rank_level);
 	const enum map_level lvl = rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
@@ -302,8 +303,8 @@ absentees_have_room(const struct pool_map *map, uint32_t group_size, bool rank_l
 }
 
 bool
-pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool rank_level,
-			  uint32_t target_id)
+pool_map_rack_limit_is_met(const struct pool_map *map, uint32_t group_size, bool rank_level,
+			   uint32_t target_id)
 {
 	const uint32_t limit = pool_map_rack_limit(map, group_size, rank_level);
 
@@ -312,7 +313,7 @@ pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool 
 	for (; map != NULL; map = map->rest) {
 		for (const struct pool_map *layout = map; layout != NULL; layout = layout->before) {
 			if (pool_map_rack_limit(layout, group_size, rank_level) > limit ||
-			    !absentees_have_room(layout, group_size, rank_level, limit))
+			    !new_servers_have_stand_ins(layout, group_size, rank_level, limit))
 				return false;
 			if (target_id != RACK_ANY &&
 			    all_have_left_from(layout, map_run_of(layout, target_id)->rack))
@@ -326,10 +327,10 @@ pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool 
 
 bool
 pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t tolerated,
-		       uint32_t away_nr, bool rank_level)
+		       uint32_t down_nr, bool rank_level)
 {
-	return pool_map_rack_limit(map, data_nr + tolerated, rank_level) + away_nr <= tolerated &&
-	       pool_map_rack_limit_holds(map, data_nr + tolerated, rank_level, RACK_ANY);
+	return pool_map_rack_limit(map, data_nr + tolerated, rank_level) + down_nr <= tolerated &&
+	       pool_map_rack_limit_is_met(map, data_nr + tolerated, rank_level, RACK_ANY);
 }
 
 bool
@@ -384,7 +385,8 @@ pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, boo
 		for (uint32_t p = tolerated; p <= most; p++)
 			if (was_ever_narrow(rings_of(map, rank_level), data_nr + p, p) &&
 			    (pool_map_rack_limit(map, data_nr + p, rank_level) > p ||
-			     !pool_map_rack_limit_holds(map, data_nr + p, rank_level, target_id)) &&
+			     !pool_map_rack_limit_is_met(map, data_nr + p, rank_level,
+							 target_id)) &&
 			    !survives_any_layout(map, data_nr + p, p, rank_level, target_id))
 				return false;
 	}

@@ -1,4 +1,7 @@
-/* What version 3 of placement promises about racks (README.md). fault_path.h says what a rack is.
+/*
+ * Queries about racks under version 3 of placement, which limits how many members of a group share
+ * a rack. Health, rebuild and the choice of default classes use them to tell whether data survives
+ * the loss of a whole rack. See README.md, "Version 3". proto/fault_path.h says what a rack is.
  */
 #ifndef CLUSTER_MAP_RACKS_H
 #define CLUSTER_MAP_RACKS_H
@@ -12,16 +15,16 @@ uint32_t pool_map_rack_nr(const struct pool_map *map);
 /* Return the most members that a group of this size gets in one rack while no target has left. */
 uint32_t pool_map_rack_limit(const struct pool_map *map, uint32_t group_size, bool rank_level);
 #define RACK_ANY UINT32_MAX
-/* Tell whether every group of this size keeps to that limit now, also after rebuilds. target_id: in
- * the rack of that target, or RACK_ANY. */
-bool pool_map_rack_limit_holds(const struct pool_map *map, uint32_t group_size, bool rank_level,
-			       uint32_t target_id);
+/* Return whether every group of this size is still within that limit, after all rebuilds so far.
+ * The answer is for the rack of target_id, or for all racks with RACK_ANY. */
+bool pool_map_rack_limit_is_met(const struct pool_map *map, uint32_t group_size, bool rank_level,
+				uint32_t target_id);
 /* Return how many percent of the pool's space such groups can fill. */
 uint32_t pool_map_rack_usable_pct(const struct pool_map *map, uint32_t group_size, bool rank_level);
-/* Tell whether all groups with so many data and further members survive the loss of one rack
- * and of away_nr further fault domains. */
+/* Return whether all groups with data_nr data members and `tolerated` redundant ones survive the
+ * loss of one rack and of down_nr further fault domains. */
 bool pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t tolerated,
-			    uint32_t away_nr, bool rank_level);
+			    uint32_t down_nr, bool rank_level);
 /* A redundant class is wide if one rack may get more members than a group can lose, and otherwise
  * narrow. In a pool that ignores racks, no class is either. */
 bool pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape);

@@ -148,7 +148,7 @@ sample_of(const struct ring_object *obj, uint32_t ring_idx, uint32_t group)
 /* Where the listed part of a longer rack begins. That is the start of a domain, so that none lies
  * at both of its ends. */
 static uint32_t
-window_turn(const struct sample *s, const struct rack_window *w, uint32_t listed)
+window_offset(const struct sample *s, const struct rack_window *w, uint32_t listed)
 {
 	const uint32_t drawn =
 	    (ring_scale((uint32_t)hash_u64(s->key - w->first_arc - 1), w->length) +
@@ -179,7 +179,7 @@ window_enter(const struct sample *s, uint32_t *pos)
 	*pos -= w->start;
 	listed = w[1].start - w->start;
 	if (listed < w->length)
-		*pos = (*pos + window_turn(s, w, listed)) % w->length;
+		*pos = (*pos + window_offset(s, w, listed)) % w->length;
 	return w;
 }
 
@@ -237,7 +237,7 @@ point_at(const struct sample *s, uint32_t i, uint32_t arc_nr)
 
 /* The group size if no member is in the target's domain. */
 static uint32_t
-member_beside(const struct ring_object *obj, const uint32_t *ids, uint32_t id)
+member_in_domain(const struct ring_object *obj, const uint32_t *ids, uint32_t id)
 {
 	const enum map_level lvl = level_of(obj);
 	const uint32_t dom = map_run_of(obj->map, id)->dom[lvl];
@@ -256,7 +256,7 @@ rack_of(const struct ring_object *obj, uint32_t id)
 }
 
 /* How many members of a group are in which rack. It lasts through all extensions. */
-struct crowd {
+struct rack_tally {
 	uint32_t limit;   /* that the members keep to in each rack */
 	uint32_t rack_nr; /* 0: nobody has been counted yet */
 	uint32_t racks[2 * RACK_GROUP_MAX];
@@ -265,11 +265,11 @@ struct crowd {
 };
 
 /* A member's score is its rack's count, then 20 random bits, and then its number. */
-enum { MEMBER_BITS = 5, MEMBER_MASK = 31, COUNT_SHIFT = 25, STAYS = INT32_MIN };
+enum { MEMBER_BITS = 5, MEMBER_MASK = 31, COUNT_SHIFT = 25, NOT_REPLACEABLE = INT32_MIN };
 
 /* Return the index of the rack, which is added if need be. */
 static inline uint32_t
-crowd_find(struct crowd *c, uint32_t rack)
+tally_find(struct rack_tally *c, uint32_t rack)
 {
 	uint32_t i;
 
@@ -288,9 +288,9 @@ crowd_find(struct crowd *c, uint32_t rack)
 }
 
 static inline uint32_t
-crowd_enter(struct crowd *c, uint32_t rack)
+tally_add(struct rack_tally *c, uint32_t rack)
 {
-	const uint32_t i = crowd_find(c, rack);
+	const uint32_t i = tally_find(c, rack);
 
 	c->counts[i]++;
 	return i;
@@ -299,7 +299,7 @@ crowd_enter(struct crowd *c, uint32_t rack)
 /* Return the member whose rack has the highest count, and that count. ties decides among equals.
  * The count is negative if all members stay. */
 static inline uint32_t
-most_crowded(const struct crowd *c, const int32_t *ties, uint32_t size, int32_t *ret_count)
+most_crowded(const struct rack_tally *c, const int32_t *ties, uint32_t size, int32_t *ret_count)
 {
 	int32_t most = INT32_MIN;
 
@@ -313,7 +313,7 @@ most_crowded(const struct crowd *c, const int32_t *ties, uint32_t size, int32_t 
 /* The members of racks above the limit move to the old targets of the sample, which keeps to it. */
 static void
 excess_move(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
-	    struct crowd *c, int32_t *ties, uint32_t *ids)
+	    struct rack_tally *c, int32_t *ties, uint32_t *ids)
 {
 	const uint32_t size = obj->shape->group_size;
 	int32_t count;
@@ -321,13 +321,13 @@ excess_move(const struct ring_object *obj, const struct sample *s, const struct 
 
 	for (uint32_t i = 0; count > (int32_t)s->plan->limit && i < size; i++) {
 		const uint32_t id = point_at(s, i, ring->arc_nr).id;
-		const uint32_t from = c->of_member[m], to = crowd_find(c, rack_of(obj, id));
+		const uint32_t from = c->of_member[m], to = tally_find(c, rack_of(obj, id));
 
 		if (!is_member(obj, id) || c->counts[to] >= s->plan->limit ||
-		    member_beside(obj, ids, id) != size)
+		    member_in_domain(obj, ids, id) != size)
 			continue;
 		ids[m] = id;
-		ties[m] = STAYS;
+		ties[m] = NOT_REPLACEABLE;
 		c->counts[from]--;
 		c->counts[to]++;
 		c->of_member[m] = (uint8_t)to;
@@ -336,7 +336,7 @@ excess_move(const struct ring_object *obj, const struct sample *s, const struct 
 }
 
 static inline bool
-has_excess(const struct crowd *c, uint32_t limit)
+has_excess(const struct rack_tally *c, uint32_t limit)
 {
 	for (uint32_t i = 0; i < c->rack_nr; i++)
 		if (c->counts[i] > limit)
@@ -347,9 +347,9 @@ has_excess(const struct crowd *c, uint32_t limit)
 /* Version 3: the added targets replace members of the most crowded racks. replaced has a bit for
  * each member that stays. */
 static inline __attribute__((always_inline)) void
-racks_level(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
-	    uint32_t size, uint32_t *ids, struct crowd *c, uint32_t replaced, const uint32_t *added,
-	    uint32_t added_nr)
+racks_balance(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
+	      uint32_t size, uint32_t *ids, struct rack_tally *c, uint32_t replaced,
+	      const uint32_t *added, uint32_t added_nr)
 {
 	uint64_t draw = s->key + s->start;
 	uint32_t of_added[RACK_GROUP_MAX];
@@ -357,21 +357,21 @@ racks_level(const struct ring_object *obj, const struct sample *s, const struct 
 
 	if (c->rack_nr == 0)
 		for (uint32_t m = 0; m < size; m++)
-			c->of_member[m] = (uint8_t)crowd_enter(c, rack_of(obj, ids[m]));
+			c->of_member[m] = (uint8_t)tally_add(c, rack_of(obj, ids[m]));
 	for (uint32_t i = 0; i < added_nr; i++)
-		of_added[i] = crowd_enter(c, map_run_of(obj->map, added[i])->rack);
+		of_added[i] = tally_add(c, map_run_of(obj->map, added[i])->rack);
 #pragma GCC unroll 19
 	for (uint32_t m = 0; m < size; m++) {
 		draw = draw * DRAW_FACTOR + 1;
 		ties[m] = (int32_t)(draw >> 44 << MEMBER_BITS | (MEMBER_MASK - m));
 	}
 	for (; replaced != 0; replaced &= replaced - 1)
-		ties[__builtin_ctz(replaced)] = STAYS;
+		ties[__builtin_ctz(replaced)] = NOT_REPLACEABLE;
 	for (uint32_t i = 0; i < added_nr; i++) {
 		const uint32_t m = most_crowded(c, ties, size, &count);
 
 		ids[m] = added[i];
-		ties[m] = STAYS;
+		ties[m] = NOT_REPLACEABLE;
 		c->counts[c->of_member[m]]--;
 		c->of_member[m] = (uint8_t)of_added[i];
 	}
@@ -394,7 +394,7 @@ added_at(const struct ring_object *obj, const struct sample *s, const struct rin
 	p = point_in(s, a, pos);
 	if (!p.added || !is_member(obj, p.id))
 		return MAP_NO_TARGET;
-	*ret_member = p.has_old_domain ? member_beside(obj, ids, p.id) : obj->shape->group_size;
+	*ret_member = p.has_old_domain ? member_in_domain(obj, ids, p.id) : obj->shape->group_size;
 	return p.id;
 }
 
@@ -425,7 +425,8 @@ extension_apply(const struct ring_object *obj, const struct sample *s, const str
 /* The same with a limit for each rack. The plan's sectors rule most targets out at little cost. */
 static inline __attribute__((always_inline)) void
 extension_apply_by_racks(const struct ring_object *obj, const struct sample *s,
-			 const struct ring *ring, uint32_t size, uint32_t *ids, struct crowd *c)
+			 const struct ring *ring, uint32_t size, uint32_t *ids,
+			 struct rack_tally *c)
 {
 	uint32_t candidates[RACK_GROUP_MAX], *end = candidates;
 	uint32_t others[RACK_GROUP_MAX], other_nr = 0, replaced = 0;
@@ -447,7 +448,7 @@ extension_apply_by_racks(const struct ring_object *obj, const struct sample *s,
 		}
 	}
 	if (ring->has_entered && (other_nr > 0 || s->plan->limit < c->limit))
-		racks_level(obj, s, ring, size, ids, c, replaced, others, other_nr);
+		racks_balance(obj, s, ring, size, ids, c, replaced, others, other_nr);
 	c->limit = ring->has_entered ? s->plan->limit : c->limit;
 }
 
@@ -456,7 +457,7 @@ extensions_apply(const struct ring_object *obj, uint32_t from, uint32_t group, u
 		 uint32_t *ids, uint32_t limit)
 {
 	const struct rings *t = obj->map->rings[level_of(obj)];
-	struct crowd c;
+	struct rack_tally c;
 
 	c.limit = limit;
 	c.rack_nr = 0;
@@ -541,7 +542,7 @@ spares_crowded(const struct pool_map *map, const struct rings *t, uint32_t seq, 
 		now_nr += run->first.out_seq == seq ? run->nr : 0;
 	}
 	for (uint32_t i = 0; i < map->rule_nr; i++)
-		if (map->rules[i].kind == RULE_PART && map->rules[i].out_seq == seq)
+		if (map->rules[i].kind == RULE_BATCH && map->rules[i].out_seq == seq)
 			now_nr += map->rules[i].nr;
 	return before_nr >= most || now_nr > MAX(most, TOGETHER_NR * step);
 }

@@ -1,4 +1,9 @@
-/* Versions 2 and 3 of placement, which give the shards of one object different targets (README.md).
+/*
+ * The data structures of versions 2 and 3 of placement, which give the shards of one object
+ * different targets. A ring lists the pool's targets, one fault domain after the other, and a group
+ * takes targets from it at equal distances (the stride). The map has one ring for the pool's
+ * creation and one for each extension. ring_table.c builds the rings, racks.c adds the limits for
+ * racks, and ring.c samples them.
  */
 #ifndef CLUSTER_MAP_RING_H
 #define CLUSTER_MAP_RING_H
@@ -11,12 +16,15 @@ struct ring_span {
 	uint32_t first_id, nr;
 };
 
-/* Neighbours in rings.first_span that have the same size, and had the same in the ring before. */
+/* Consecutive fault domains of a ring that have the same number of targets, and also had the same
+ * number in the previous ring. */
 struct ring_arc {
 	uint32_t first_dom, dom_nr;
-	uint32_t size, old_size; /* targets of each */
+	uint32_t size, old_size; /* targets of each domain, now and in the previous ring */
 	uint32_t rack;
-	uint64_t key_factor; /* so that equal racks do not always pair the same servers; else 1 */
+	/* Varies the hash by arc, so that equal racks do not always pair the same servers. It is 1
+	 * in version 2. */
+	uint64_t key_factor;
 };
 
 /* All targets that the pool had after its creation or after one extension, whatever their role. */
@@ -28,7 +36,7 @@ struct ring {
 	bool has_entered; /* its extension has ended */
 };
 
-/* The part of a ring that one rack takes, up to the start of the next window. */
+/* The section of a ring that one rack takes, up to the start of the next window. */
 struct rack_window {
 	uint32_t start;
 	uint32_t length; /* that the rack would take without a limit */
@@ -57,7 +65,7 @@ struct rings {
 	struct ring_span *spans;
 	uint32_t *departed; /* the runs that have left the layout */
 	uint32_t departed_nr;
-	uint32_t entered; /* the last ring that has */
+	uint32_t entered; /* the last ring whose extension has ended */
 	/* The first ring whose ranks differ in size, and its first new id. Without one: nr, and the
 	 * end of the ids. */
 	uint32_t unequal, unequal_id;
@@ -78,7 +86,7 @@ ring_scale(uint32_t hash, uint32_t nr)
 /* --- racks.c --- */
 
 int rack_plans_create(struct rings *t);
-/* Has the rack lost more than half of its targets by this departure? */
+/* Return whether the rack has lost more than half of its targets in the departures up to seq. */
 bool rack_is_depleted(const struct pool_map *map, uint32_t rack, uint32_t seq);
 
 static inline uint32_t
@@ -87,7 +95,7 @@ rack_sector_of(const struct rack_plan *plan, uint32_t pos)
 	return (uint32_t)(pos * plan->sectors_per_target >> 32);
 }
 
-/* NULL if racks set no limit for such groups. */
+/* Return the ring's plan for groups of this size, or NULL if racks set no limit for them. */
 static inline const struct rack_plan *
 rack_plan_of(const struct rings *t, uint32_t ring_idx, uint32_t group_size)
 {
@@ -107,7 +115,7 @@ bool ring_ends_at(const struct pool_map *map, uint32_t r);
 
 /* --- ring.c --- */
 
-/* Does the object have version 2, and does that make a difference? */
+/* Return whether the object is placed by the ring, in a pool that ignores racks. */
 bool ring_places(daos_obj_id_t oid, const struct oclass_shape *shape);
 
 struct ring_object {
@@ -119,16 +127,16 @@ struct ring_object {
 /* Compute the group's targets before any departure. A member whose target is NEW gets
  * MAP_NO_TARGET. */
 void ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids);
-/* For an object of version 1 with one group. Return the id from which its targets are sampled and
- * not found by a walk. */
+/* For an object with one group, which version 1 places by a walk (place.c): return the first target
+ * id that is sampled from the rings instead, because the ranks differ in size from there on. */
 uint32_t ring_sampled_from(struct ring_object obj);
-/* Put those of them into the group whose other members a walk has found. */
+/* Let the targets from that id on replace their share of the members that the walk has found. */
 void ring_extend(struct ring_object obj, uint32_t *ids);
 /* Return a target that ring_group() gives to no group, for the shard that lost_id gives up in the
  * departure seq. Callers count the attempt from 0. MAP_NO_TARGET: there is no further one. */
 uint32_t ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t attempt);
-/* Choose a target in the rank of found_id, for lack of a spare. Each target of a lost rank gets a
- * different one. */
+/* Choose a replacement in the rank of found_id, when there is no spare. Each target of a lost rank
+ * gets a different one, which spreads the load. */
 uint32_t ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id);
 
 #endif

@@ -28,14 +28,14 @@
 enum {
 	RANK_SLOTS_MIN = 128, /* of the smallest rank, unless the table has ENOUGH_SLOTS */
 	ENOUGH_SLOTS = 1 << 20,
-	ONE = 256,           /* one slot, in quotas and excesses */
-	TOLERANCE = 2 * ONE, /* no slot moves between older ranks for less */
-	NEEDY_DRAWS = 16,
+	ONE_SLOT = 256,           /* one slot, in quotas and excesses */
+	TOLERANCE = 2 * ONE_SLOT, /* no slot moves between older ranks for less */
+	UNDERFULL_DRAWS = 16,
 	ANY_FULLER = INT32_MIN,
 };
 
 /* The targets of one rank. */
-struct holder {
+struct row_rank {
 	uint32_t first_id, nr;
 	uint32_t dom, rack, ring;
 	bool is_member;
@@ -51,11 +51,11 @@ struct table {
 
 struct rows {
 	struct table tables[RACK_GROUP_MAX + 1];
-	struct holder *holders; /* by id, and thus by ring */
-	uint32_t holder_nr, dom_nr, rack_nr;
+	struct row_rank *ranks; /* by id, and thus by ring */
+	uint32_t rank_nr, dom_nr, rack_nr;
 	uint32_t *slots;      /* of all tables */
 	pthread_mutex_t lock; /* for filling a table; it guards the quotas and the rest */
-	struct holder **list;
+	struct row_rank **list;
 	uint32_t *dom_size, *rack_length;
 };
 
@@ -65,9 +65,9 @@ struct filler {
 	const struct rack_plan *plan;
 	uint32_t *slots;
 	uint32_t size, row_nr;
-	uint32_t ring, holder_nr;
-	uint32_t length;   /* of the ring */
-	uint32_t needy_nr; /* in rows->list */
+	uint32_t ring, rank_nr;
+	uint32_t length;       /* of the ring */
+	uint32_t underfull_nr; /* in rows->list */
 	uint32_t cursor;
 	uint64_t random;
 };
@@ -79,22 +79,22 @@ draw(struct filler *f, uint32_t below)
 	return ring_scale((uint32_t)(f->random >> 32), below);
 }
 
-static inline struct holder *
-holder_in(const struct filler *f, const uint32_t *row, uint32_t m)
+static inline struct row_rank *
+rank_in(const struct filler *f, const uint32_t *row, uint32_t m)
 {
-	return &f->rows->holders[row[m]];
+	return &f->rows->ranks[row[m]];
 }
 
 /* --- quotas --- */
 
 /* The number of rows for the first so many holders. It never falls as they become more. */
 static uint32_t
-row_nr_for(const struct rows *rows, uint32_t holder_nr, uint32_t size)
+row_nr_for(const struct rows *rows, uint32_t rank_nr, uint32_t size)
 {
 	uint64_t target_nr = 0, smallest = UINT32_MAX;
 	uint32_t row_nr = 1;
 
-	for (const struct holder *h = rows->holders; h < rows->holders + holder_nr; h++) {
+	for (const struct row_rank *h = rows->ranks; h < rows->ranks + rank_nr; h++) {
 		target_nr += h->nr;
 		smallest = MIN(smallest, h->nr);
 	}
@@ -123,7 +123,7 @@ lengths_find(struct filler *f, bool only_members)
 
 	memset(rows->dom_size, 0, rows->dom_nr * sizeof(*rows->dom_size));
 	memset(rows->rack_length, 0, rows->rack_nr * sizeof(*rows->rack_length));
-	for (const struct holder *h = rows->holders; h < rows->holders + f->holder_nr; h++) {
+	for (const struct row_rank *h = rows->ranks; h < rows->ranks + f->rank_nr; h++) {
 		const uint32_t before = dom_listed(f, h->dom);
 
 		rows->dom_size[h->dom] += h->is_member || !only_members ? h->nr : 0;
@@ -140,11 +140,11 @@ quotas_set(struct filler *f)
 	struct rows *rows = f->rows;
 
 	lengths_find(f, true);
-	for (struct holder *h = rows->holders; h < rows->holders + f->holder_nr; h++) {
+	for (struct row_rank *h = rows->ranks; h < rows->ranks + f->rank_nr; h++) {
 		uint64_t quota = 0;
 
 		if (h->is_member) {
-			quota = (uint64_t)f->row_nr * f->size * ONE;
+			quota = (uint64_t)f->row_nr * f->size * ONE_SLOT;
 			/* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): h counts in it */
 			quota = quota * rack_listed(f, h->rack) / f->length;
 			quota = quota * dom_listed(f, h->dom) / rows->rack_length[h->rack];
@@ -169,7 +169,7 @@ static inline bool
 meets_domain(const struct filler *f, uint32_t pos, uint32_t first, uint32_t end, uint32_t dom)
 {
 	for (uint32_t p = first + ((pos - first) & (f->row_nr - 1)); p < end; p += f->row_nr)
-		if (p != pos && f->rows->holders[*slot_at(f, p)].dom == dom)
+		if (p != pos && f->rows->ranks[*slot_at(f, p)].dom == dom)
 			return true;
 	return false;
 }
@@ -183,8 +183,8 @@ rack_shuffle(struct filler *f, uint32_t first, uint32_t end)
 		const uint32_t a = *slot_at(f, pos), b = *slot_at(f, other);
 
 		if (end - first > f->row_nr &&
-		    (meets_domain(f, other, first, end, f->rows->holders[a].dom) ||
-		     meets_domain(f, pos, first, end, f->rows->holders[b].dom)))
+		    (meets_domain(f, other, first, end, f->rows->ranks[a].dom) ||
+		     meets_domain(f, pos, first, end, f->rows->ranks[b].dom)))
 			continue;
 		*slot_at(f, pos) = b;
 		*slot_at(f, other) = a;
@@ -192,8 +192,8 @@ rack_shuffle(struct filler *f, uint32_t first, uint32_t end)
 }
 
 /* Share the positions out among the ranks of the domain that begins at next. Returns its end. */
-static struct holder **
-domain_fill(struct filler *f, struct holder **next, uint32_t first, uint32_t end)
+static struct row_rank **
+domain_fill(struct filler *f, struct row_rank **next, uint32_t first, uint32_t end)
 {
 	const uint32_t size = f->rows->dom_size[(*next)->dom];
 
@@ -202,17 +202,18 @@ domain_fill(struct filler *f, struct holder **next, uint32_t first, uint32_t end
 
 		done += (*next)->nr;
 		rank_end = first + (uint32_t)((uint64_t)(end - first) * done / size);
-		(*next)->excess = (int32_t)(rank_end - pos) * ONE;
+		(*next)->excess = (int32_t)(rank_end - pos) * ONE_SLOT;
 		for (; pos < rank_end; pos++)
-			*slot_at(f, pos) = (uint32_t)(*next - f->rows->holders);
+			*slot_at(f, pos) = (uint32_t)(*next - f->rows->ranks);
 	}
 	return next;
 }
 
 static int
-holder_cmp(const void *left, const void *right)
+row_rank_cmp(const void *left, const void *right)
 {
-	const struct holder *a = *(struct holder *const *)left, *b = *(struct holder *const *)right;
+	const struct row_rank *a = *(struct row_rank *const *)left,
+			      *b = *(struct row_rank *const *)right;
 
 	if (a->rack != b->rack)
 		return a->rack < b->rack ? -1 : 1;
@@ -228,13 +229,13 @@ holder_cmp(const void *left, const void *right)
 static void
 first_fill(struct filler *f)
 {
-	struct holder **next = f->rows->list;
+	struct row_rank **next = f->rows->list;
 
-	f->row_nr = row_nr_for(f->rows, f->holder_nr, f->size);
+	f->row_nr = row_nr_for(f->rows, f->rank_nr, f->size);
 	lengths_find(f, false);
-	for (uint32_t i = 0; i < f->holder_nr; i++)
-		next[i] = &f->rows->holders[i];
-	qsort(next, f->holder_nr, sizeof(struct holder *), holder_cmp);
+	for (uint32_t i = 0; i < f->rank_nr; i++)
+		next[i] = &f->rows->ranks[i];
+	qsort(next, f->rank_nr, sizeof(struct row_rank *), row_rank_cmp);
 	for (uint32_t start = 0, pos = 0; start < f->length;) {
 		const uint64_t length = f->rows->rack_length[(*next)->rack];
 		const uint32_t listed = rack_listed(f, (*next)->rack), first = pos;
@@ -261,7 +262,7 @@ rows_double(struct filler *f)
 
 	memcpy(f->slots + slot_nr, f->slots, slot_nr * sizeof(*f->slots));
 	f->row_nr *= 2;
-	for (struct holder *h = f->rows->holders; h < f->rows->holders + f->holder_nr; h++) {
+	for (struct row_rank *h = f->rows->ranks; h < f->rows->ranks + f->rank_nr; h++) {
 		h->quota *= 2;
 		h->excess *= 2;
 	}
@@ -281,7 +282,7 @@ rack_count(const struct filler *f, const uint32_t *row, uint32_t rack)
 	uint32_t nr = 0;
 
 	for (uint32_t m = 0; m < f->size; m++)
-		nr += holder_in(f, row, m)->rack == rack;
+		nr += rank_in(f, row, m)->rack == rack;
 	return nr;
 }
 
@@ -291,38 +292,38 @@ member_in(const struct filler *f, const uint32_t *row, uint32_t dom)
 {
 	uint32_t m = 0;
 
-	while (m < f->size && holder_in(f, row, m)->dom != dom)
+	while (m < f->size && rank_in(f, row, m)->dom != dom)
 		m++;
 	return m;
 }
 
 static inline void
-slot_give(struct filler *f, uint32_t *row, uint32_t m, struct holder *to)
+slot_assign(struct filler *f, uint32_t *row, uint32_t m, struct row_rank *to)
 {
-	holder_in(f, row, m)->excess -= ONE;
-	to->excess += ONE;
-	row[m] = (uint32_t)(to - f->rows->holders);
+	rank_in(f, row, m)->excess -= ONE_SLOT;
+	to->excess += ONE_SLOT;
+	row[m] = (uint32_t)(to - f->rows->ranks);
 }
 
-/* List the members that lack more than half a slot, or more than old_lack if they are older. */
+/* List the members that lack more than half a slot, or more than old_deficit if they are older. */
 static void
-needy_list(struct filler *f, int32_t old_lack)
+underfull_list(struct filler *f, int32_t old_deficit)
 {
-	f->needy_nr = 0;
-	for (struct holder *h = f->rows->holders; h < f->rows->holders + f->holder_nr; h++)
-		if (h->is_member && -h->excess > (h->ring == f->ring ? ONE / 2 : old_lack))
-			f->rows->list[f->needy_nr++] = h;
+	f->underfull_nr = 0;
+	for (struct row_rank *h = f->rows->ranks; h < f->rows->ranks + f->rank_nr; h++)
+		if (h->is_member && -h->excess > (h->ring == f->ring ? ONE_SLOT / 2 : old_deficit))
+			f->rows->list[f->underfull_nr++] = h;
 }
 
 static void
-needy_drop_if_served(struct filler *f, uint32_t i)
+underfull_drop_if_full(struct filler *f, uint32_t i)
 {
-	if (-f->rows->list[i]->excess <= ONE / 2)
-		f->rows->list[i] = f->rows->list[--f->needy_nr];
+	if (-f->rows->list[i]->excess <= ONE_SLOT / 2)
+		f->rows->list[i] = f->rows->list[--f->underfull_nr];
 }
 
 static bool
-fits_in(const struct filler *f, const uint32_t *row, const struct holder *h)
+fits_in(const struct filler *f, const uint32_t *row, const struct row_rank *h)
 {
 	return h->is_member && member_in(f, row, h->dom) == f->size &&
 	       rack_count(f, row, h->rack) < f->plan->limit;
@@ -330,22 +331,22 @@ fits_in(const struct filler *f, const uint32_t *row, const struct holder *h)
 
 /* Give the slot to a rank in another rack. False: only ranks that have not entered would fit. */
 static bool
-slot_give_away(struct filler *f, uint32_t *row, uint32_t m)
+slot_move_to_other_rack(struct filler *f, uint32_t *row, uint32_t m)
 {
-	for (uint32_t n = 0; n < NEEDY_DRAWS && f->needy_nr > 0; n++) {
-		const uint32_t i = draw(f, f->needy_nr);
+	for (uint32_t n = 0; n < UNDERFULL_DRAWS && f->underfull_nr > 0; n++) {
+		const uint32_t i = draw(f, f->underfull_nr);
 
 		if (fits_in(f, row, f->rows->list[i])) {
-			slot_give(f, row, m, f->rows->list[i]);
-			needy_drop_if_served(f, i);
+			slot_assign(f, row, m, f->rows->list[i]);
+			underfull_drop_if_full(f, i);
 			return true;
 		}
 	}
-	for (uint32_t n = 0, from = draw(f, f->holder_nr); n < f->holder_nr; n++) {
-		struct holder *h = &f->rows->holders[(from + n) % f->holder_nr];
+	for (uint32_t n = 0, from = draw(f, f->rank_nr); n < f->rank_nr; n++) {
+		struct row_rank *h = &f->rows->ranks[(from + n) % f->rank_nr];
 
 		if (fits_in(f, row, h)) {
-			slot_give(f, row, m, h);
+			slot_assign(f, row, m, h);
 			return true;
 		}
 	}
@@ -354,14 +355,14 @@ slot_give_away(struct filler *f, uint32_t *row, uint32_t m)
 
 /* The fullest member of the racks above the limit, or the group's size. */
 static uint32_t
-member_too_many(const struct filler *f, const uint32_t *row)
+member_over_limit(const struct filler *f, const uint32_t *row)
 {
 	uint32_t found = f->size;
 
 	for (uint32_t m = 0; m < f->size; m++)
 		if ((found == f->size ||
-		     holder_in(f, row, m)->excess > holder_in(f, row, found)->excess) &&
-		    rack_count(f, row, holder_in(f, row, m)->rack) > f->plan->limit)
+		     rank_in(f, row, m)->excess > rank_in(f, row, found)->excess) &&
+		    rack_count(f, row, rank_in(f, row, m)->rack) > f->plan->limit)
 			found = m;
 	return found;
 }
@@ -372,13 +373,13 @@ limit_enforce(struct filler *f)
 {
 	bool kept = true;
 
-	needy_list(f, TOLERANCE);
+	underfull_list(f, TOLERANCE);
 	for (uint32_t n = 0; n < f->row_nr; n++) {
 		uint32_t *row = row_next(f), m;
 
 		do
-			m = member_too_many(f, row);
-		while (m < f->size && slot_give_away(f, row, m));
+			m = member_over_limit(f, row);
+		while (m < f->size && slot_move_to_other_rack(f, row, m));
 		kept &= m == f->size;
 	}
 	return kept;
@@ -386,7 +387,7 @@ limit_enforce(struct filler *f)
 
 /* The fullest member that the rank may replace. */
 static inline uint32_t
-member_for(const struct filler *f, const uint32_t *row, const struct holder *to)
+member_for(const struct filler *f, const uint32_t *row, const struct row_rank *to)
 {
 	const bool rack_is_full = rack_count(f, row, to->rack) >= f->plan->limit;
 	uint32_t found = member_in(f, row, to->dom);
@@ -395,7 +396,7 @@ member_for(const struct filler *f, const uint32_t *row, const struct holder *to)
 	if (found < f->size)
 		return found;
 	for (uint32_t m = 0; m < f->size; m++) {
-		const struct holder *h = holder_in(f, row, m);
+		const struct row_rank *h = rank_in(f, row, m);
 
 		if (h->excess > most && (!rack_is_full || h->rack == to->rack)) {
 			most = h->excess;
@@ -406,13 +407,13 @@ member_for(const struct filler *f, const uint32_t *row, const struct holder *to)
 }
 
 struct stage {
-	int32_t old_lack; /* for needy_list() */
-	int32_t above;    /* only ranks with a greater excess give slots; or ANY_FULLER */
+	int32_t old_deficit; /* for underfull_list() */
+	int32_t above;       /* only ranks with a greater excess give slots; or ANY_FULLER */
 };
 
 /* The fullest ranks give first. The later stages act only where the limit was in the way. */
 static const struct stage stages[] = {
-    {INT32_MAX, ONE},        {INT32_MAX, 0}, {TOLERANCE, 0},
+    {INT32_MAX, ONE_SLOT},   {INT32_MAX, 0}, {TOLERANCE, 0},
     {TOLERANCE, ANY_FULLER}, {TOLERANCE, 0}, {0, TOLERANCE},
 };
 
@@ -420,24 +421,25 @@ static const struct stage stages[] = {
 static void
 stage_run(struct filler *f, const struct stage *s)
 {
-	uint32_t giver_nr = 0;
+	uint32_t overfull_nr = 0;
 
-	needy_list(f, s->old_lack);
-	for (const struct holder *h = f->rows->holders; h < f->rows->holders + f->holder_nr; h++)
-		giver_nr += h->excess > s->above;
-	for (uint32_t vain = 0; f->needy_nr > 0 && giver_nr > 0 && vain < f->row_nr; vain++) {
-		const uint32_t i = draw(f, f->needy_nr);
-		struct holder *to = f->rows->list[i];
+	underfull_list(f, s->old_deficit);
+	for (const struct row_rank *h = f->rows->ranks; h < f->rows->ranks + f->rank_nr; h++)
+		overfull_nr += h->excess > s->above;
+	for (uint32_t idle_nr = 0; f->underfull_nr > 0 && overfull_nr > 0 && idle_nr < f->row_nr;
+	     idle_nr++) {
+		const uint32_t i = draw(f, f->underfull_nr);
+		struct row_rank *to = f->rows->list[i];
 		uint32_t *row = row_next(f);
 		const uint32_t m = member_for(f, row, to);
-		const struct holder *from = holder_in(f, row, m);
+		const struct row_rank *from = rank_in(f, row, m);
 
-		if (from->excess <= (s->above == ANY_FULLER ? to->excess + ONE : s->above))
+		if (from->excess <= (s->above == ANY_FULLER ? to->excess + ONE_SLOT : s->above))
 			continue;
-		slot_give(f, row, m, to);
-		giver_nr -= from->excess <= s->above;
-		needy_drop_if_served(f, i);
-		vain = 0;
+		slot_assign(f, row, m, to);
+		overfull_nr -= from->excess <= s->above;
+		underfull_drop_if_full(f, i);
+		idle_nr = 0;
 	}
 }
 
@@ -449,12 +451,11 @@ table_fill(const struct rings *t, struct table *table, uint32_t size)
 	struct filler f = {.rows = t->rows, .slots = table->slots, .size = size, .random = size};
 	uint32_t kept_limit = 0;
 
-	for (uint32_t i = 0; i < f.rows->holder_nr; i++)
-		f.rows->holders[i].quota = f.rows->holders[i].excess = 0;
+	for (uint32_t i = 0; i < f.rows->rank_nr; i++)
+		f.rows->ranks[i].quota = f.rows->ranks[i].excess = 0;
 	for (; f.ring < t->nr; f.ring++) {
-		while (f.holder_nr < f.rows->holder_nr &&
-		       f.rows->holders[f.holder_nr].ring == f.ring)
-			f.holder_nr++;
+		while (f.rank_nr < f.rows->rank_nr && f.rows->ranks[f.rank_nr].ring == f.ring)
+			f.rank_nr++;
 		f.plan = rack_plan_of(t, f.ring, size);
 		if (f.plan == NULL || !t->v[f.ring].has_entered)
 			continue;
@@ -463,7 +464,7 @@ table_fill(const struct rings *t, struct table *table, uint32_t size)
 			kept_limit = f.plan->limit;
 			continue;
 		}
-		for (const uint32_t nr = row_nr_for(f.rows, f.holder_nr, size); f.row_nr < nr;)
+		for (const uint32_t nr = row_nr_for(f.rows, f.rank_nr, size); f.row_nr < nr;)
 			rows_double(&f);
 		quotas_set(&f);
 		if (f.plan->limit >= kept_limit || limit_enforce(&f))
@@ -502,7 +503,7 @@ rows_group(struct ring_object obj, uint32_t *ret_ids)
 	row = &table->slots[(hash & (table->row_nr - 1)) * size];
 	/* Objects begin in different columns, so that parity is everywhere. */
 	for (uint32_t i = 0, m = ring_scale((uint32_t)(hash >> 32), size); i < size; i++) {
-		const struct holder *h = &t->rows->holders[row[i]];
+		const struct row_rank *h = &t->rows->ranks[row[i]];
 		const uint32_t index = ring_scale((uint32_t)hash_u64(hash + h->first_id), h->nr);
 
 		ret_ids[m] = h->is_member ? h->first_id + index : MAP_NO_TARGET;
@@ -511,9 +512,9 @@ rows_group(struct ring_object obj, uint32_t *ret_ids)
 }
 
 static void
-holders_list(const struct pool_map *map, enum map_level lvl, struct rows *rows)
+row_ranks_list(const struct pool_map *map, enum map_level lvl, struct rows *rows)
 {
-	struct holder *h = NULL;
+	struct row_rank *h = NULL;
 
 	for (uint32_t r = 0, ring = 0; r < map->run_nr; ring += ring_ends_at(map, r++)) {
 		const struct map_run *run = &map->runs[r];
@@ -521,13 +522,13 @@ holders_list(const struct pool_map *map, enum map_level lvl, struct rows *rows)
 
 		if (h == NULL || run->first.rank != run[-1].first.rank || h->ring != ring ||
 		    h->first_id + h->nr != run->first.id || h->is_member != is_member) {
-			h = &rows->holders[rows->holder_nr++];
-			*h = (struct holder){.first_id = run->first.id,
-					     .dom = run->dom[lvl],
-					     .rack = run->rack,
-					     .ring = ring,
-					     .is_member = is_member,
-					     .dom_key = map->doms[lvl][run->dom[lvl]].key};
+			h = &rows->ranks[rows->rank_nr++];
+			*h = (struct row_rank){.first_id = run->first.id,
+					       .dom = run->dom[lvl],
+					       .rack = run->rack,
+					       .ring = ring,
+					       .is_member = is_member,
+					       .dom_key = map->doms[lvl][run->dom[lvl]].key};
 		}
 		h->nr += run->nr;
 		rows->rack_nr = MAX(rows->rack_nr, run->rack + 1);
@@ -542,7 +543,7 @@ slots_reserve(struct rows *rows)
 	const uint32_t largest = MIN(rows->dom_nr, RACK_GROUP_MAX);
 
 	for (uint32_t size = 2; size <= largest; size++)
-		first[size + 1] = first[size] + row_nr_for(rows, rows->holder_nr, size) * size;
+		first[size + 1] = first[size] + row_nr_for(rows, rows->rank_nr, size) * size;
 	rows->slots = mem_alloc((first[largest + 1] + 1) * sizeof(*rows->slots));
 	if (rows->slots == NULL)
 		return -DER_NOMEM;
@@ -560,11 +561,11 @@ rows_create(const struct pool_map *map, enum map_level lvl, struct rows **ret_ro
 		return -DER_NOMEM;
 	pthread_mutex_init(&rows->lock, NULL);
 	rows->dom_nr = map->dom_nr[lvl];
-	rows->holders = mem_calloc(map->run_nr, sizeof(*rows->holders));
-	rows->list = mem_calloc(map->run_nr, sizeof(struct holder *));
+	rows->ranks = mem_calloc(map->run_nr, sizeof(*rows->ranks));
+	rows->list = mem_calloc(map->run_nr, sizeof(struct row_rank *));
 	rows->dom_size = mem_calloc(rows->dom_nr, sizeof(*rows->dom_size));
-	if (rows->holders != NULL && rows->list != NULL && rows->dom_size != NULL) {
-		holders_list(map, lvl, rows);
+	if (rows->ranks != NULL && rows->list != NULL && rows->dom_size != NULL) {
+		row_ranks_list(map, lvl, rows);
 		rows->rack_length = mem_calloc(rows->rack_nr, sizeof(*rows->rack_length));
 	}
 	if (rows->rack_length == NULL || slots_reserve(rows) != 0) {
@@ -581,7 +582,7 @@ rows_destroy(struct rows *rows)
 	if (rows == NULL)
 		return;
 	pthread_mutex_destroy(&rows->lock);
-	free(rows->holders);
+	free(rows->ranks);
 	free(rows->slots);
 	free(rows->list);
 	free(rows->dom_size);

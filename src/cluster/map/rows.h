@@ -1,4 +1,6 @@
-/* Version 3 of placement for objects with one group: a table of rows (README.md). */
+/*
+ * Version 3 of placement for objects with one group, which look their ranks up in a table (rows.c).
+ */
 #ifndef CLUSTER_MAP_ROWS_H
 #define CLUSTER_MAP_ROWS_H
 
@@ -15,8 +17,8 @@ rows_place(const struct pool_map *map, const struct oclass_shape *shape)
 	       shape->group_size <= RACK_GROUP_MAX;
 }
 
-/* As ring_group(). The first call for a size of groups fills its table, and other threads wait for
- * that. */
+/* Compute the group's targets before any departure, as ring_group() does. The first call for a size
+ * of groups fills its table, and other threads wait for that. */
 void rows_group(struct ring_object obj, uint32_t *ret_ids);
 
 #endif

@@ -1,13 +1,14 @@
 /*
- * What a pool map says about some groups of a target, and not about all. README.md, "Gaps" and
- * "A departure in parts".
+ * Rules are the entries of a pool map that apply to only some redundancy groups of a target. The
+ * map lists no groups. Placement replays the rules in their order for one group at a time, and so
+ * finds out which of them apply to it. See README.md, "Gaps" and "A departure in batches".
  *
- * A gap is a further record of a target, with its own state, role and place in the order of
- * failures. It stands for the target in the groups that wait for other members. The rules select
- * those groups, and the groups that a departure treats specially.
+ * A gap is an additional record of a returned target, with its own state, role and place in the
+ * order of failures. It stands for the target in the groups whose resync must wait for other
+ * members, so that the target can serve its other groups meanwhile.
  *
- * A gap with an in_seq is what its target was before it entered again. It stands for the target in
- * the layouts before that.
+ * A gap with an in_seq is the record that its target had before it was reintegrated. It stands for
+ * the target in the layouts from before that.
  */
 #ifndef CLUSTER_MAP_RULE_H
 #define CLUSTER_MAP_RULE_H
@@ -15,20 +16,22 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum map_rule_kind { /* stored and sent */
-		     RULE_ABSENT =
-			 1, /* these were absent at the next RULE_SPLIT; value: absence_need() */
-		     RULE_SPLIT = 2, /* where these had to wait, the gap `value` stands for them */
-		     RULE_MERGE =
-			 3, /* this gap has resynced, so the target's own record counts again */
-		     RULE_PART =
-			 4, /* these have left the groups whose map_part_key() is below `value` */
-		     RULE_HELD =
-			 5, /* the group whose place_group_hash() is `value` got no new member */
-		     /* Targets entered again at out_seq + 1, while others stayed away with shards:
-		      */
-		     RULE_STAYS = 6, /* these stayed away */
-		     RULE_ORDER = 7, /* these were PARTIAL, with the fseq `value` */
+/* What a rule says about its targets. The values are stored and sent. interim.h has one more. */
+enum map_rule_kind {
+	/* They were absent when the next RULE_SPLIT was made. value: absence_need(). */
+	RULE_ABSENT = 1,
+	/* The gap number `value` stands for them in the groups in which they had to wait. */
+	RULE_SPLIT = 2,
+	/* This gap has resynced, so the target's own record counts again. */
+	RULE_MERGE = 3,
+	/* A rebuild has replaced them in the groups whose map_batch_key() is below `value`. */
+	RULE_BATCH = 4,
+	/* No targets: the rebuild skipped the group whose place_group_hash() is `value`. */
+	RULE_SKIP = 5,
+	/* They stayed absent with their shards when others were reintegrated, at out_seq + 1. */
+	RULE_STAYS = 6,
+	/* They were PARTIAL at that reintegration, and their fseq was `value`. */
+	RULE_ORDER = 7,
 };
 
 struct map_rule {
@@ -36,46 +39,47 @@ struct map_rule {
 	uint32_t out_seq; /* the departure that it belongs to; 0: the next one */
 	uint32_t id, nr;  /* consecutive targets */
 	union {
-		uint32_t gap;     /* which record of them; 0: their own */
-		uint32_t map_ver; /* RULE_PART: when it was chosen */
+		uint32_t gap;     /* which record of those targets; 0: their own */
+		uint32_t map_ver; /* RULE_BATCH: the map version in which it was chosen */
 	};
 	uint32_t value;
 };
 
 enum {
 	MAP_RULE_WORDS = sizeof(struct map_rule) / sizeof(uint32_t),
-	MAP_PART_NR = 1 << 16,
-	MAP_MARGIN_NR = 4, /* a larger margin counts as the last of these */
+	MAP_BUCKET_NR = 1 << 16, /* groups hash to so many buckets, of which batches consist */
+	MAP_MARGIN_NR = 4,       /* margins from MAP_MARGIN_NR - 1 on count as equal */
 };
 
 static inline bool
-map_rule_names(const struct map_rule *rule, uint32_t id)
+map_rule_has_target(const struct map_rule *rule, uint32_t id)
 {
 	return id - rule->id < rule->nr;
 }
 
-/* Return the `gap` by which a RULE_ORDER names the record with which a target itself left at
- * out_seq. */
+/* Return the value of `gap` with which a RULE_ORDER refers to a target's own record, if the target
+ * left in the departure out_seq. */
 static inline uint32_t
-map_rule_own(uint32_t out_seq)
+map_rule_own_record(uint32_t out_seq)
 {
 	return UINT32_MAX - out_seq;
 }
 
-/* Return the last number in the sequence of departures and entries that it takes. */
+/* Departures and reintegrations are numbered in one sequence. Return the highest number that the
+ * rule uses. */
 static inline uint32_t
 map_rule_seq(const struct map_rule *rule)
 {
 	return rule->out_seq + (rule->out_seq != 0 && rule->kind == RULE_STAYS);
 }
 
-/* Return the key that orders groups for a rebuild. The margin is how many more members the group
- * may lose. */
+/* Return the key by which a rebuild orders groups into batches, the most endangered ones first. The
+ * margin is how many more members the group may lose. */
 static inline uint32_t
-map_part_key(uint32_t margin, uint32_t hash)
+map_batch_key(uint32_t margin, uint32_t hash)
 {
-	return (margin < MAP_MARGIN_NR ? margin : MAP_MARGIN_NR - 1) * MAP_PART_NR +
-	       hash % MAP_PART_NR;
+	return (margin < MAP_MARGIN_NR ? margin : MAP_MARGIN_NR - 1) * MAP_BUCKET_NR +
+	       hash % MAP_BUCKET_NR;
 }
 
 #endif

@@ -136,12 +136,12 @@ survey(const struct site *s, daos_oclass_id_t class, uint32_t object_nr)
 	for (uint32_t id = 0; shape.group_size > 0 && id < pool_map_target_nr(map); id++) {
 		const struct map_target t = pool_map_target_find(map, id);
 
-		if (t.index == 0 && pool_map_rack_limit_holds(map, shape.group_size, false, id))
+		if (t.index == 0 && pool_map_rack_limit_is_met(map, shape.group_size, false, id))
 			assert_in_range(most_in[s->rack_of[t.rank]], 0,
 					pool_map_rack_limit(map, shape.group_size, false));
 	}
 	if (shape.group_size > 0 &&
-	    pool_map_rack_limit_holds(map, shape.group_size, false, RACK_ANY))
+	    pool_map_rack_limit_is_met(map, shape.group_size, false, RACK_ANY))
 		assert_in_range(found.most, 1, pool_map_rack_limit(map, shape.group_size, false));
 	pool_map_put(map);
 	return found;

@@ -176,7 +176,7 @@ cont_put(struct cont_shard *cont)
 	list_del(&cont->age);
 	cont_losses_fini(&cont->losses);
 	pool_shard_put(cont->pool);
-	free(cont->takers);
+	free(cont->destinations);
 	free(cont);
 }
 

@@ -73,7 +73,7 @@ struct cont_loss {
 	struct loss_list program_ranges, program_objects, parted_groups;
 	uint64_t parted_at;
 	bool parted_all;
-	/* Working space of dtx/move_loss.c: what this loss meant for the group in question. */
+	/* Working space of dtx/loss_outcome.c: what this loss meant for the group in question. */
 	struct {
 		bool spared; /* storage from the past kept its shard */
 		bool older;  /* the group went on with older copies, but without these members: */
@@ -123,7 +123,8 @@ struct cont_shard {
 		bool runs;
 	} merge;
 	const struct vos_oid *replaced; /* the shard that is being copied anew, or NULL */
-	struct move_takers *takers;     /* of server/rebuild/move_offer.c; one allocation */
+	struct move_destinations
+	    *destinations; /* of server/rebuild/rebuild_source.c; one allocation */
 	/* server/object/obj_atime.c: readers' updates since the blocks were counted, and until when
 	 * they are refused. */
 	uint64_t atime_update_nr, atimes_full_ns;

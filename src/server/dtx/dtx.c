@@ -103,7 +103,7 @@ dtx_group_of(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 	g->first = shard / g->shape.group_size * g->shape.group_size;
 	rc = members_place(cont, oid, g);
 	if (rc == 0 && cont->losses.nr > 0)
-		move_recall(cont, oid, g);
+		loss_recall_owners(cont, oid, g);
 	return rc;
 }
 
@@ -202,13 +202,13 @@ dtx_others_first(struct dtx_svc *svc, struct pool_shard *pool)
 {
 	struct map_target own = dtx_resyncing(svc, pool);
 
-	return pool_map_others_first(pool->map, &own);
+	return pool_map_waits_for_later(pool->map, &own);
 }
 
 int co_fn
 dtx_know(struct dtx_svc *svc, struct cont_shard *cont)
 {
-	return cont->known && move_losses_known(cont) ? 0 : svc->ops->learn(svc->ops_arg, cont);
+	return cont->known && loss_all_known(cont) ? 0 : svc->ops->learn(svc->ops_arg, cont);
 }
 
 bool

@@ -137,11 +137,11 @@ void dtx_map_changed(struct dtx_svc *svc);
 /* Enter a version that was missed: an update of one iod with one extent, or of a single value. An
  * extent that cuts too much of what is here for one transaction is entered in parts. io->lost: no
  * data are read. */
-int co_fn dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data);
+int co_fn dtx_copy_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data);
 /* Must a version be copied although the index has it? Neither a stamp nor a checksum would show
  * that its bytes are missing from the data file. */
-bool dtx_resync_doubts(const struct cont_shard *cont, struct vos_cont *vos,
-		       const struct vos_io *io);
+bool dtx_must_copy_again(const struct cont_shard *cont, struct vos_cont *vos,
+			 const struct vos_io *io);
 
 /* The index of an object shard seems to be damaged here: have it made anew from another member.
  * True: that is under way, and may help. */

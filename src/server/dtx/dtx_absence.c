@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 uint32_t
-dtx_absence_of(const struct dtx_group *g)
+dtx_absence_tolerance(const struct dtx_group *g)
 {
 	uint32_t tolerated = g->shape.parity_nr > 0 ? g->shape.parity_nr : g->shape.group_size - 1;
 	uint32_t absent_nr = 0, vacant_nr = 0;

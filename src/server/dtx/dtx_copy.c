@@ -25,30 +25,30 @@ write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 }
 
 int co_fn
-dtx_catch_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
+dtx_copy_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 {
 	int rc = write_once(vos, io, data);
 	daos_iod_t iod = *io->iods;
-	struct vos_io part = *io;
+	struct vos_io half_io = *io;
 	daos_recx_t half;
 
 	if (rc != -DER_REC2BIG || iod.iod_type != DAOS_IOD_ARRAY || iod.iod_recxs->rx_nr < 2)
 		return rc;
 	half = (daos_recx_t){.rx_idx = iod.iod_recxs->rx_idx, .rx_nr = iod.iod_recxs->rx_nr / 2};
 	iod.iod_recxs = &half;
-	part.iods = &iod;
-	rc = dtx_catch_write(vos, &part, data);
+	half_io.iods = &iod;
+	rc = dtx_copy_write(vos, &half_io, data);
 	if (rc != 0)
 		return rc;
 	if (data != NULL)
 		data += half.rx_nr * iod.iod_size;
 	half.rx_idx += half.rx_nr;
 	half.rx_nr = io->iods->iod_recxs->rx_nr - half.rx_nr;
-	return dtx_catch_write(vos, &part, data);
+	return dtx_copy_write(vos, &half_io, data);
 }
 
 bool
-dtx_resync_doubts(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
+dtx_must_copy_again(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
 {
 	struct vos_cont_conf conf;
 

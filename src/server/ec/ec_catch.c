@@ -129,7 +129,7 @@ later_member_may_help(const struct ec_bound *b)
 
 	if ((b->away & ~(1u << b->g.me)) != 0)
 		own.copy &= ~TGT_COPY_OVERTAKES;
-	return pool_map_others_first(b->cont->pool->map, &own);
+	return pool_map_waits_for_later(b->cont->pool->map, &own);
 }
 
 /* Is there no hope? Where there are no checksums what is damaged is no value but the index. Who
@@ -156,23 +156,23 @@ went_back(const struct ec_bound *b, const struct vos_io *io)
 {
 	/* A rebuild runs only while all targets are there that the pool still waits for. */
 	return !is_over(b) && (b->coming || !dtx_others_first(b->svc->dtx, b->cont->pool)) &&
-	       move_went_back(b->cont, b->oid, b->first, io->epoch);
+	       loss_rolled_back(b->cont, b->oid, b->first, io->epoch);
 }
 
 /* Only a group that has all its data can check a member's bytes. */
 static bool
 is_doubted(const struct ec_bound *b, const struct vos_io *io)
 {
-	return !b->coming && dtx_resync_doubts(b->cont, b->g.vos, io) &&
-	       !move_went_back(b->cont, b->oid, b->first, io->epoch);
+	return !b->coming && dtx_must_copy_again(b->cont, b->g.vos, io) &&
+	       !loss_rolled_back(b->cont, b->oid, b->first, io->epoch);
 }
 
 static int co_fn
 write_unless_kept(const struct ec_bound *b, const struct vos_io *io, const uint8_t *data)
 {
-	if (io->lost && move_misses_good_copy(b->svc->dtx, b->cont, io))
+	if (io->lost && loss_awaits_good_copy(b->svc->dtx, b->cont, io))
 		return -DER_RF;
-	return dtx_catch_write(b->g.vos, io, data);
+	return dtx_copy_write(b->g.vos, io, data);
 }
 
 static int co_fn
@@ -198,11 +198,11 @@ recx_of(const struct ec_layout *l, uint64_t stripe, uint32_t member)
 				       : ec_cell_recx(l, stripe, member);
 }
 
-/* Compute the cells of the other lost members with this one, and hand them over (ec_give.c). */
+/* Compute the cells of the other lost members with this one, and hand them over (ec_forward.c). */
 static int co_fn
 cells_share(const struct cell *c, struct ec_gather x, uint8_t *own)
 {
-	uint32_t targets[EC_CELL_MAX], others = ec_give_members(c->b, targets), nr = 0;
+	uint32_t targets[EC_CELL_MAX], others = ec_forward_members(c->b, targets), nr = 0;
 	uint64_t len = c->at.recx.rx_nr * c->io->iods[0].iod_size;
 	uint8_t *cells[EC_CELL_MAX] = {NULL};
 	uint8_t *buf = others != 0 ? mem_alloc(__builtin_popcount(others) * len) : NULL;
@@ -220,7 +220,7 @@ cells_share(const struct cell *c, struct ec_gather x, uint8_t *own)
 		if ((others & 1u << m) != 0) {
 			daos_recx_t recx = recx_of(&c->b->g.l, c->stripe, m);
 
-			ec_give(c->b, m, targets[m], c->io, &recx, cells[m]);
+			ec_forward_cell(c->b, m, targets[m], c->io, &recx, cells[m]);
 		}
 	}
 	free(buf);
@@ -291,14 +291,14 @@ cell_beside(const struct cell *c, uint8_t *buf)
 	return rc == 0 ? DTX_COMPUTED : rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* Has this data member a whole cell from before a fold that it has missed (ec_void.c)? */
+/* Has this data member a whole cell from before a fold that it has missed (ec_invalidate.c)? */
 static bool co_fn
 keeps_own(const struct cell *c, uint8_t *buf)
 {
 	const struct ec_bound *b = c->b;
 
 	return !b->coming && !ec_is_parity(&b->g.l, b->g.me) && c->io->op_nr >= EC_OP_FOLD &&
-	       move_last_copy(b->cont, b->oid, c->at.oid.shard, 0) != 0 &&
+	       loss_older_copy_epoch(b->cont, b->oid, c->at.oid.shard, 0) != 0 &&
 	       ec_local_read(b->g.vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch,
 			     (uint32_t)c->io->iods[0].iod_size, buf, NULL, NULL) == 0;
 }
@@ -336,7 +336,7 @@ cell_catch(const struct cell *c)
 			break;
 		}
 		if ((released || rc == -DER_DATA_LOSS) && went_back(c->b, c->io)) {
-			rc = keeps_own(c, buf) ? ec_void(c->b, c->io, c->stripe)
+			rc = keeps_own(c, buf) ? ec_invalidate_parity(c->b, c->io, c->stripe)
 					       : enter(c, buf, true);
 			break;
 		}
@@ -414,13 +414,13 @@ holes_enter(const struct cell *c)
 	io.op_nr = VOS_OP_ENCODING;
 	io.hold = 0;
 	io.lost = false;
-	while (rc == 0 && ec_extents_next_gap(c->extents, &left, &recx))
-		rc = dtx_catch_write(g->vos, &io, NULL);
+	while (rc == 0 && ec_extents_next_hole(c->extents, &left, &recx))
+		rc = dtx_copy_write(g->vos, &io, NULL);
 	io.hold = VOS_HOLD_PUNCHED;
 	for (uint32_t i = 0; rc == 0 && ec_is_parity(&g->l, g->me) && i < c->extents->nr; i++) {
 		recx = c->extents->v[i];
 		recx.rx_idx += EC_EXTENTS_IDX;
-		rc = dtx_catch_write(g->vos, &io, NULL);
+		rc = dtx_copy_write(g->vos, &io, NULL);
 	}
 	return rc;
 }

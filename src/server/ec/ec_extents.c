@@ -93,7 +93,7 @@ ec_extents_next(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_
 }
 
 bool
-ec_extents_next_gap(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx)
+ec_extents_next_hole(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx)
 {
 	while (left->rx_nr > 0) {
 		uint64_t pos = left->rx_idx, end = end_of(left);
@@ -125,9 +125,10 @@ ec_extents_load(struct vos_cont *vos, const struct vos_range *array, const struc
 		uint64_t stripe, uint64_t epoch, struct ec_extents *ret_e)
 {
 	/* The caller has seen the parity, and the list is never entered after it. */
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
+	static const struct vos_order ignore_prepared = {.flags =
+							     VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 	struct vos_range range = *array;
-	struct vos_part *parts = NULL;
+	struct vos_part *tombstones = NULL;
 	uint32_t nr = 0;
 	int rc;
 
@@ -136,12 +137,12 @@ ec_extents_load(struct vos_cont *vos, const struct vos_range *array, const struc
 		return 0;
 	range.recx = ec_stripe_recx(l, stripe);
 	range.recx.rx_idx += EC_EXTENTS_IDX;
-	rc = vos_all_at(vos, &range, epoch, &blind, &parts, &nr);
+	rc = vos_all_at(vos, &range, epoch, &ignore_prepared, &tombstones, &nr);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-		parts[i].recx.rx_idx -= EC_EXTENTS_IDX;
-		rc = ec_extents_add(ret_e, l, parts[i].recx);
+		tombstones[i].recx.rx_idx -= EC_EXTENTS_IDX;
+		rc = ec_extents_add(ret_e, l, tombstones[i].recx);
 	}
-	free(parts);
+	free(tombstones);
 	/* A punch of the key at the epoch of a full-stripe write covers the whole range. */
 	if (rc != 0 || ret_e->rec_nr == ec_stripe_rec(l))
 		ec_extents_fini(ret_e);

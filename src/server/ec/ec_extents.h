@@ -16,18 +16,18 @@
 #define EC_EXTENTS_REC_MAX (1ull << 60)
 
 enum {
-	EC_EXTENTS_MAX = 1024,                          /* of a stored list */
-	EC_EXTENTS_BYTES_MAX = 2 + EC_EXTENTS_MAX * 10, /* of an encoded one */
+	EC_EXTENTS_MAX = 1024,                          /* extents of a stored list */
+	EC_EXTENTS_BYTES_MAX = 2 + EC_EXTENTS_MAX * 10, /* bytes of a list in a message */
 };
 
-/* The operation number of parity that a member has encoded without the other parity members
- * (ec_encode.c). Its repairs have the following numbers. */
-enum { EC_OP_ALONE = VOS_OP_ENCODING_APART };
+/* The operation number of parity that one member has computed locally, without the other parity
+ * members (ec_parity_rebuild.c). Repairs of that parity use the following numbers. */
+enum { EC_OP_LOCAL_PARITY = VOS_OP_ENCODING_APART };
 
 static inline bool
-ec_op_is_alone(uint32_t op)
+ec_op_is_local_parity(uint32_t op)
 {
-	return op >= EC_OP_ALONE && op < VOS_OP_ENCODING_END;
+	return op >= EC_OP_LOCAL_PARITY && op < VOS_OP_ENCODING_END;
 }
 
 /* A list without extents stands for a complete stripe, and so does NULL. */
@@ -35,23 +35,24 @@ struct ec_extents {
 	daos_recx_t *v; /* ascending and not adjacent, all in one stripe */
 	uint32_t nr, cap;
 	uint64_t rec_nr;    /* of all extents */
-	daos_recx_t parity; /* the stored part of the parity cell */
+	daos_recx_t parity; /* the range of the parity cell that is stored */
 };
 
 void ec_extents_fini(struct ec_extents *e);
 /* Append an extent that is not empty. */
 int ec_extents_add(struct ec_extents *e, const struct ec_layout *l, daos_recx_t recx);
 
-/* Walk over the stored records of `left`, which lies in the stripe or in its parity cell. `left`
- * loses everything up to the end of the result. False: there are no more. */
+/* Return the next stored extent within `left`, which lies in the stripe or in its parity cell, and
+ * advance `left` past it. Return false if there is none. */
 bool ec_extents_next(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx);
-/* The same for the records that are not stored. */
-bool ec_extents_next_gap(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx);
+/* Do the same for the holes between the stored extents. */
+bool ec_extents_next_hole(const struct ec_extents *e, daos_recx_t *left, daos_recx_t *ret_recx);
 /* Return how many of these records are stored. */
 uint64_t ec_extents_count(const struct ec_extents *e, daos_recx_t recx);
 
 /* On a parity member, read the list of a stripe's parity of that epoch. array->recx is ignored. VOS
- * drops a list with its parity, so the result counts only if the parity is in force afterwards. */
+ * drops a list together with its parity, so the caller must check afterwards that the parity still
+ * exists. */
 int co_fn ec_extents_load(struct vos_cont *vos, const struct vos_range *array,
 			  const struct ec_layout *l, uint64_t stripe, uint64_t epoch,
 			  struct ec_extents *ret_e);

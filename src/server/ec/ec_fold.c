@@ -253,7 +253,7 @@ changes_load(const struct ec_group *g, const struct ec_key *key, const struct pl
 		daos_recx_t left = ec_cell_recx(&g->l, p->stripe, m), gap;
 
 		left.rx_nr = c->width;
-		while (ec_extents_next_gap(&p->now, &left, &gap))
+		while (ec_extents_next_hole(&p->now, &left, &gap))
 			memset(record_at(&g->l, c, gap.rx_idx), 0, gap.rx_nr * c->rec_size);
 	}
 	/* A replica that crosses the end of a cell makes the width a whole cell. */
@@ -280,7 +280,7 @@ holes_are_zeros(const struct ec_layout *l, const struct ec_extents *records, con
 	for (uint32_t m = 0; m < l->k; m++) {
 		daos_recx_t left = {ec_cell_recx(l, stripe, m).rx_idx, c->width}, gap;
 
-		while (ec_extents_next_gap(records, &left, &gap)) {
+		while (ec_extents_next_hole(records, &left, &gap)) {
 			const uint8_t *hole = record_at(l, c, gap.rx_idx);
 
 			if (hole[0] != 0 ||
@@ -314,7 +314,7 @@ fold_encode(const struct ec_group *g, const struct plan *p, const struct cells *
 	ec_encode(g->code, f->data_bytes, data, parity);
 	f->recxs[f->data_nr++] = p->now.parity;
 	punch_add(f, ec_stripe_recx(&g->l, f->stripe));
-	if (ec_extents_next_gap(&p->now, &cell, &unused))
+	if (ec_extents_next_hole(&p->now, &cell, &unused))
 		punch_add(f, unused);
 	for (uint32_t i = 0; p->now.rec_nr < ec_stripe_rec(&g->l) && i < p->now.nr; i++)
 		punch_add(f, (daos_recx_t){EC_EXTENTS_IDX + p->now.v[i].rx_idx, p->now.v[i].rx_nr});
@@ -348,7 +348,7 @@ unfold_encode(const struct ec_group *g, const struct plan *p, const struct cells
 	left = ec_stripe_recx(&g->l, f->stripe);
 	if (p->now.nr == 0)
 		punch_add(f, left);
-	while (ec_extents_next_gap(&p->now, &left, &recx))
+	while (ec_extents_next_hole(&p->now, &left, &recx))
 		punch_add(f, recx);
 	return 0;
 }

@@ -175,7 +175,7 @@ ask_run(void *arg)
 	const struct ec_gather *x = a->x;
 	daos_recx_t all = recs_of(x, a->member), left = all, recx;
 
-	while (ec_extents_next_gap(x->extents, &left, &recx))
+	while (ec_extents_next_hole(x->extents, &left, &recx))
 		memset(a->buf + (recx.rx_idx - all.rx_idx) * x->rec_size, 0,
 		       recx.rx_nr * x->rec_size);
 	a->rc = 0;
@@ -322,7 +322,7 @@ cell_agrees(const struct ec_gather *x, uint32_t member, const uint8_t *cell)
 	daos_recx_t all = recs_of(x, member), left = all, recx;
 	int rc = 0;
 
-	while (ec_extents_next_gap(x->extents, &left, &recx))
+	while (ec_extents_next_hole(x->extents, &left, &recx))
 		for (uint64_t i = 0; i < recx.rx_nr * x->rec_size; i++)
 			if (cell[(recx.rx_idx - all.rx_idx) * x->rec_size + i] != 0)
 				return -DER_CSUM;

@@ -44,7 +44,7 @@ ec_send(struct ec_bound *b, uint32_t member, const struct ec_msg *m, struct rpc_
 	int rc;
 
 	/* A scrub stays bound for long. A former owner would say that the cell does not exist. */
-	if (move_since(b->cont, b->map_ver) ||
+	if (move_happened_since(b->cont, b->map_ver) ||
 	    (b->copied != 0 && b->map_ver != b->cont->pool->map_ver))
 		return -DER_STALE;
 	rc = dtx_peer(b->svc->dtx, b->cont, b->target[member], &peer);
@@ -348,13 +348,13 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 	b->map_ver = cont->pool->map_ver;
 	b->g.me = shard - group.first;
 	/* In a lost group, EC aggregation would drop replicas that are the last copies. */
-	b->moves = move_concerns(cont, oid, shard) || move_is_lost(cont, oid, shard);
+	b->moves = move_affects_group(cont, oid, shard) || loss_group_is_lost(cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
 		if (cont->losses.v[i].to > b->g.older_to)
 			b->g.older_to = cont->losses.v[i].to;
-	if (b->g.older_to != 0 && !move_went_back(cont, oid, shard, 0))
+	if (b->g.older_to != 0 && !loss_rolled_back(cont, oid, shard, 0))
 		b->g.older_to = 0;
-	b->coming = or_coming && move_comes_here(svc->dtx, cont, oid, shard);
+	b->coming = or_coming && move_is_incoming(svc->dtx, cont, oid, shard);
 	if (b->g.me >= b->g.l.k + b->g.l.p ||
 	    !(b->coming || dtx_is_self(svc->dtx, cont, group.members[b->g.me].target_id)))
 		return -DER_INVAL;
@@ -517,7 +517,7 @@ read_local(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m, 
 	rc = ec_local_read(vos, &oid, &key, &m->recx, m->epoch, m->rec_size, buf, &ec_ops, &b);
 	/* Only after a loss can the asker's newest parity be older than another member's. */
 	if (rc == 0 &&
-	    (!move_losses_known(cont) || move_went_back(cont, m->oid, m->shard, m->epoch)))
+	    (!loss_all_known(cont) || loss_rolled_back(cont, m->oid, m->shard, m->epoch)))
 		rc = ec_local_vouch(vos, &range, m->epoch);
 	if (rc != 0 || (m->flags & EC_READ_UNCHANGED) == 0)
 		return rc;
@@ -560,7 +560,7 @@ read_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, uint8_
 	*ret_buf = mem_alloc(len);
 	*ret_len = m->bulk_len > 0 ? sizeof(uint32_t) : len;
 	rc = *ret_buf == NULL ? -DER_NOMEM : read_local(svc, cont, m, *ret_buf);
-	if (move_since(cont, in->map_ver))
+	if (move_happened_since(cont, in->map_ver))
 		rc = -DER_STALE;
 	if (rc == -DER_CSUM)
 		damaged(svc, cont, m);
@@ -668,7 +668,7 @@ release_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, str
 		uint64_t parity = 0;
 
 		if ((m->flags & EC_COPIED) != 0) {
-			rc = ec_copied_serve(svc, cont, m, in);
+			rc = ec_resync_aggregate_serve(svc, cont, m, in);
 		} else {
 			ec_note(svc, cont, m->oid, m->shard, &m->dkey, 0);
 			rc = ec_release_again(svc, cont, m, in->deadline_ns, &parity);
@@ -762,14 +762,14 @@ ec_svc_init(struct ec_svc *svc, struct rpc_ep *ep, struct dtx_svc *dtx)
 	if (rc == 0)
 		rc = rpc_register(ep, OPC_EC_AGREE, ec_agree_handle, svc);
 	if (rc == 0)
-		rc = rpc_register(ep, OPC_EC_GIVE, ec_give_handle, svc);
+		rc = rpc_register(ep, OPC_EC_GIVE, ec_forward_handle, svc);
 	if (rc == 0)
-		rc = rpc_register(ep, OPC_EC_VOID, ec_void_handle, svc);
+		rc = rpc_register(ep, OPC_EC_VOID, ec_invalidate_handle, svc);
 	if (rc == 0)
 		rc = rpc_register(ep, OPC_EC_PIN, ec_pin_handle, svc);
 	dtx->compute = ec_catch;
-	dtx->encode = ec_encode_copy;
-	dtx->copied = ec_copied_tell;
+	dtx->encode = ec_parity_rebuild;
+	dtx->copied = ec_resync_aggregate_request;
 	dtx->compute_arg = svc;
 	return rc != 0 ? rc : ec_bg_init(svc);
 }

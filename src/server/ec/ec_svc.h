@@ -142,32 +142,32 @@ int co_fn ec_call(struct ec_bound *b, uint32_t member, uint32_t opc, const struc
 void co_fn ec_bytes_get(struct ec_svc *svc, uint64_t bytes);
 void ec_bytes_put(struct ec_svc *svc, uint64_t bytes);
 
-/* --- ec_encode.c --- */
+/* --- ec_parity_rebuild.c --- */
 /* As dtx_svc.encode. */
-int co_fn ec_encode_copy(void *arg, struct cont_shard *cont, const struct vos_io *io);
+int co_fn ec_parity_rebuild(void *arg, struct cont_shard *cont, const struct vos_io *io);
 void co_fn ec_pin_handle(struct rpc_in *in, void *arg);
 
-/* --- ec_copied.c --- */
+/* --- ec_resync_aggregate.c --- */
 /* As dtx_svc.copied. */
-void co_fn ec_copied_tell(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
-			  const daos_key_t *dkey);
+void co_fn ec_resync_aggregate_request(void *arg, struct cont_shard *cont,
+				       const struct vos_oid *oid, const daos_key_t *dkey);
 /* Aggregate the dkey on its leader, for such a request. */
-int co_fn ec_copied_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
-			  const struct rpc_in *in);
+int co_fn ec_resync_aggregate_serve(struct ec_svc *svc, struct cont_shard *cont,
+				    const struct ec_msg *m, const struct rpc_in *in);
 
-/* --- ec_give.c --- */
+/* --- ec_forward.c --- */
 /* The mask of the other members whose cells this future owner computes too. If there are any,
  * ret_targets has the future owners of all members. */
-uint32_t ec_give_members(const struct ec_bound *b, uint32_t *ret_targets);
+uint32_t ec_forward_members(const struct ec_bound *b, uint32_t *ret_targets);
 /* Try to store a computed cell of the version that io describes on its future owner. */
-void co_fn ec_give(const struct ec_bound *b, uint32_t member, uint32_t target_id,
-		   const struct vos_io *io, const daos_recx_t *cell, uint8_t *data);
-void co_fn ec_give_handle(struct rpc_in *in, void *arg);
+void co_fn ec_forward_cell(const struct ec_bound *b, uint32_t member, uint32_t target_id,
+			   const struct vos_io *io, const daos_recx_t *cell, uint8_t *data);
+void co_fn ec_forward_handle(struct rpc_in *in, void *arg);
 
-/* --- ec_void.c --- */
+/* --- ec_invalidate.c --- */
 /* Have the parity members store their cells of the version that io describes as lost. */
-int co_fn ec_void(struct ec_bound *b, const struct vos_io *io, uint64_t stripe);
-void co_fn ec_void_handle(struct rpc_in *in, void *arg);
+int co_fn ec_invalidate_parity(struct ec_bound *b, const struct vos_io *io, uint64_t stripe);
+void co_fn ec_invalidate_handle(struct rpc_in *in, void *arg);
 
 /* --- between ec_svc.c, ec_bg.c and ec_scan.c --- */
 void co_fn ec_scan_run(struct ec_svc *svc);

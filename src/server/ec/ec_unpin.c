@@ -18,9 +18,9 @@
 #include "server/share/steps.h"
 
 enum {
-	TOLD_MS = 2000,  /* by then the leaders know of the destruction too */
-	SLICE_MS = 5000, /* of searching, before other containers get their turn */
-	ASK_MS = 10000,
+	LEADERS_KNOW_MS = 2000, /* by then the leaders know of the destruction too */
+	SLICE_MS = 5000,        /* of searching, before other containers get their turn */
+	REQUEST_MS = 10000,
 };
 
 struct search {
@@ -35,27 +35,28 @@ struct search {
 
 static int co_fn
 next_find(struct search *s, enum vos_list_kind kind, struct vos_anchor *anchor,
-	  int (*take)(const struct vos_change *, void *))
+	  int (*visit)(const struct vos_change *, void *))
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
+	static const struct vos_order ignore_prepared = {.flags =
+							     VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 	const struct vos_changes q = {.kind = kind,
 				      .oid = s->at.oid,
 				      .hi = UINT64_MAX,
 				      .dkey = &s->at.dkey,
 				      .akey = &s->at.akey,
-				      .order = &blind,
+				      .order = &ignore_prepared,
 				      .skip_to = s->state.skip_to};
 
 	share_step(s->svc->dtx->steps);
 	s->found = false;
 	if (s->svc->stopping || cont_closing(s->cont))
 		return -DER_CANCELED;
-	return anchor->state == 2 ? 0 : vos_changes(s->vos, &q, anchor, take, s);
+	return anchor->state == VOS_ANCHOR_END ? 0 : vos_changes(s->vos, &q, anchor, visit, s);
 }
 
 /* Take the first version of a further stripe that hides a pinned one from all reads. */
 static int
-pin_take(const struct vos_change *c, void *arg)
+pin_visit(const struct vos_change *c, void *arg)
 {
 	struct search *s = arg;
 
@@ -79,9 +80,9 @@ array_search(struct search *s)
 	int rc = 0;
 
 	s->at.recx.rx_nr = 0;
-	while (rc == 0 && (rc = next_find(s, VOS_LIST_RECX, &anchor, pin_take)) == 0 && s->found) {
+	while (rc == 0 && (rc = next_find(s, VOS_LIST_RECX, &anchor, pin_visit)) == 0 && s->found) {
 		rc = ec_look_again(s->svc, s->cont, &s->at,
-				   xs_now_ns(s->svc->xs) + ASK_MS * 1000000ull, &parity);
+				   xs_now_ns(s->svc->xs) + REQUEST_MS * 1000000ull, &parity);
 		if (rc == -DER_NONEXIST) /* the leader is about to aggregate it */
 			rc = 0;
 	}
@@ -89,7 +90,7 @@ array_search(struct search *s)
 }
 
 static int
-key_take(struct search *s, const struct vos_change *c, daos_key_t *key)
+key_visit(struct search *s, const struct vos_change *c, daos_key_t *key)
 {
 	if (s->found)
 		return 1;
@@ -100,19 +101,19 @@ key_take(struct search *s, const struct vos_change *c, daos_key_t *key)
 }
 
 static int
-akey_take(const struct vos_change *c, void *arg)
+akey_visit(const struct vos_change *c, void *arg)
 {
 	struct search *s = arg;
 
-	return c->array ? key_take(s, c, &s->at.akey) : 0;
+	return c->array ? key_visit(s, c, &s->at.akey) : 0;
 }
 
 static int
-dkey_take(const struct vos_change *c, void *arg)
+dkey_visit(const struct vos_change *c, void *arg)
 {
 	struct search *s = arg;
 
-	return key_take(s, c, &s->at.dkey);
+	return key_visit(s, c, &s->at.dkey);
 }
 
 static int co_fn
@@ -125,10 +126,10 @@ shard_search(struct search *s)
 	if (rc != 0 || ec_is_parity(&b.g.l, b.g.me))
 		return rc;
 	s->layout = b.g.l;
-	while (rc == 0 && (rc = next_find(s, VOS_LIST_DKEY, &dkeys, dkey_take)) == 0 && s->found) {
+	while (rc == 0 && (rc = next_find(s, VOS_LIST_DKEY, &dkeys, dkey_visit)) == 0 && s->found) {
 		struct vos_anchor akeys = {0};
 
-		while (rc == 0 && (rc = next_find(s, VOS_LIST_AKEY, &akeys, akey_take)) == 0 &&
+		while (rc == 0 && (rc = next_find(s, VOS_LIST_AKEY, &akeys, akey_visit)) == 0 &&
 		       s->found)
 			rc = array_search(s);
 	}
@@ -136,7 +137,7 @@ shard_search(struct search *s)
 }
 
 static int
-shard_take(const struct vos_change *c, void *arg)
+shard_visit(const struct vos_change *c, void *arg)
 {
 	struct search *s = arg;
 
@@ -159,7 +160,7 @@ slice_run(struct search *s)
 	if (!daos_obj_id_is_nil(from))
 		vos_anchor_after(
 		    &anchor, (daos_obj_id_t){.hi = from.hi - (from.lo == 0), .lo = from.lo - 1});
-	while ((rc = next_find(s, VOS_LIST_OBJ, &anchor, shard_take)) == 0 && s->found) {
+	while ((rc = next_find(s, VOS_LIST_OBJ, &anchor, shard_visit)) == 0 && s->found) {
 		daos_obj_id_t id = s->state.next = s->at.oid.id;
 
 		if (xs_now_ns(s->svc->xs) >= until_ns && (id.hi != from.hi || id.lo != from.lo))
@@ -205,7 +206,7 @@ ec_unpin_step(struct ec_svc *svc, struct cont_shard *cont, uint64_t settled)
 
 	if (pins == NULL || (!pins->search.running && pins->destroyed == 0 && !pins->restarted))
 		return false;
-	if (xs_now_ns(svc->xs) < pins->destroyed_ns + TOLD_MS * 1000000ull)
+	if (xs_now_ns(svc->xs) < pins->destroyed_ns + LEADERS_KNOW_MS * 1000000ull)
 		return true;
 	if (!pins->search.running)
 		search_begin(pins, cont->pool, settled);

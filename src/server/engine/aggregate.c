@@ -24,7 +24,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_unpin.h"
 #include "server/engine/backlog.h"
@@ -120,7 +120,7 @@ somebody_lacks(const struct pool_shard *pool)
 static bool
 needs_sweep(const struct pool_shard *pool)
 {
-	return backlog_presses(pool) || (pool->map != NULL && pool_map_has_held(pool->map));
+	return backlog_presses(pool) || (pool->map != NULL && pool_map_has_skipped(pool->map));
 }
 
 /* If that is needed, drop what is kept for nobody any more; the container is entered. Returns

@@ -53,7 +53,8 @@ is_discarded(const struct batch *b, const struct vos_oid *oid)
 {
 	return dtx_redundant(oid->id) &&
 	       (b->spared == NULL ||
-		!move_spares(b->spared, atomic_load(&b->t->engine->rank), b->t->idx, oid));
+		!loss_keeps_reverted_shard(b->spared, atomic_load(&b->t->engine->rank), b->t->idx,
+					   oid));
 }
 
 static int
@@ -155,7 +156,7 @@ objects_drop(struct target *t, struct vos_cont *vos, struct batch *b)
 	struct vos_anchor anchor = {0};
 	int rc = 0;
 
-	while (rc == 0 && anchor.state != 2) {
+	while (rc == 0 && anchor.state != VOS_ANCHOR_END) {
 		b->nr = 0;
 		rc = atomic_load(&t->engine->ending)
 			 ? -DER_SHUTDOWN
@@ -180,7 +181,7 @@ cont_discard(struct target *t, struct cont_shard *cont, bool spare)
 		b->spared = cont;
 		rc = t->dtx.ops->learn(t->dtx.ops_arg, cont);
 		b->parted_at =
-		    move_parted_at(cont, atomic_load(&t->engine->rank), t->idx, &b->loss_idx);
+		    loss_forked_at(cont, atomic_load(&t->engine->rank), t->idx, &b->loss_idx);
 	}
 	if (rc == 0 && vos != NULL)
 		rc = intents_abort(vos, b);

@@ -119,7 +119,7 @@ tail_encode(struct codec_wr *w, const struct vos_diff_pos *pos)
 	codec_wr_u64(w, pos->in.id.hi);
 	codec_wr_u64(w, pos->in.id.lo);
 	codec_wr_u32(w, pos->in.shard);
-	codec_wr_bool(w, pos->obj.state == 2);
+	codec_wr_bool(w, pos->obj.state == VOS_ANCHOR_END);
 }
 
 /* The reports of all targets add up only under one map, and a lost group reports nothing. */
@@ -131,7 +131,7 @@ may_report(const struct differ *d, const struct rpc_in *in)
 	if (in->map_ver < cont->pool->map_ver)
 		return -DER_STALE;
 	if (in->map_ver > cont->pool->map_ver || !dtx_is_whole(d->svc->dtx, cont->pool) ||
-	    !move_losses_known(cont))
+	    !loss_all_known(cont))
 		return -DER_AGAIN;
 	return cont->losses.nr > 0 ? -DER_NOTSUPPORTED : 0;
 }

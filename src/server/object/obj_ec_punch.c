@@ -129,7 +129,7 @@ obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in, struct cont_s
 	    cont_vos(cont, true, &vos) != 0)
 		return 0;
 	/* The parity of a group that has lost too much does not know who has the remains. */
-	if (move_check_loss(cont, m->head.oid, m->head.shard) != 0)
+	if (loss_check_access(cont, m->head.oid, m->head.shard) != 0)
 		return 0;
 	/* With the first data member, a participant survives any failure that the class tolerates.
 	 */

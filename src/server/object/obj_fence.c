@@ -217,7 +217,8 @@ fence_run(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	int rc = dtx_group_of(cont, head->oid, head->shard, &group);
 
 	if (rc == 0)
-		rc = dtx_absence_confirm(svc->dtx, cont->pool, f.map_ver, dtx_absence_of(&group));
+		rc = dtx_absence_confirm(svc->dtx, cont->pool, f.map_ver,
+					 dtx_absence_tolerance(&group));
 	if (rc != 0)
 		return rc;
 	if (dkey != NULL)

@@ -120,7 +120,7 @@ punch_in_group(struct obj_svc *svc, struct rpc_in *in, const struct obj_punch *m
 		int rc;
 
 		/* A lost group does not know whether there was a summary. */
-		rc = move_check_loss(cont, m->head.oid, m->head.shard);
+		rc = loss_check_access(cont, m->head.oid, m->head.shard);
 		if (rc != 0)
 			return rc == -DER_DATA_LOSS ? 0 : rc;
 		rc = obj_summary_read(svc, in, cont, &m->head, &summary);

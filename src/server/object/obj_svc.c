@@ -92,15 +92,16 @@ of_group(const struct rpc_in *in, const struct obj_head *head, const struct cont
 
 	if (is_handed(in->opc))
 		return 0;
-	if (move_blocks(cont, head->oid, head->shard))
+	if (move_blocks_requests(cont, head->oid, head->shard))
 		return -DER_AGAIN;
 	if (in->opc == OPC_OBJ_PUNCH && head->flags == 0)
 		return 0;
-	rc = move_check_loss(cont, head->oid, head->shard);
-	if (rc == 0 && head->epoch != 0 && move_was_lost(cont, head->oid, head->shard, head->epoch))
+	rc = loss_check_access(cont, head->oid, head->shard);
+	if (rc == 0 && head->epoch != 0 &&
+	    loss_was_reset_since(cont, head->oid, head->shard, head->epoch))
 		return -DER_DATA_LOSS;
 	frame->remains = rc == -DER_DATA_LOSS && in->opc == OPC_OBJ_FETCH && head->flags == 0 &&
-			 !move_loss_is_open(cont) && dtx_redundant(head->oid) &&
+			 !loss_is_unaccepted(cont) && dtx_redundant(head->oid) &&
 			 !oid_is_summary(head->oid);
 	return frame->remains ? 0 : rc;
 }
@@ -307,7 +308,7 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 			status = -DER_AGAIN;
 		if (needs_this_member(in->opc))
 			status = obj_unless_anew(cont, status);
-		if (move_since(cont, in->map_ver)) {
+		if (move_happened_since(cont, in->map_ver)) {
 			status = -DER_STALE;
 			body_nr = 0;
 		}

@@ -152,7 +152,7 @@ struct scrub_stats {
 	uint64_t quiet_ns; /* monotonic: until then further damage does not make it urgent again */
 };
 
-/* What this target has done for the pool's rebuild; kept by server/rebuild/move_run.c. */
+/* What this target has done for the pool's rebuild; kept by server/rebuild/rebuild_phases.c. */
 struct move_stats {
 	uint32_t
 	    ready_ver; /* it has no write from before this map version under way or undecided */

@@ -138,17 +138,17 @@ struct catch_into {
 	struct vos_oid oid;
 	struct catch_coded coded;
 	bool was_there;      /* this member lacks only what changed while it was away */
-	uint64_t folded_to;  /* move_last_copy() */
+	uint64_t folded_to;  /* loss_older_copy_epoch() */
 	uint64_t stamped_to; /* with was_there: its storage may have lost what came later */
 	bool encodes;        /* catch_may_encode() */
-	bool follows;        /* move_follows_encoder() */
+	bool follows;        /* move_copies_from_encoder() */
 	/* Not 0: under this map, the leader may aggregate each dkey that has been copied. */
 	uint32_t folds_ver;
 	bool more;         /* the stream's last dkey may continue in the next one */
 	bool computed;     /* something came of it that is DTX_COMPUTED */
 	bool full;         /* there was no room for something */
 	bool leaves_room;  /* as in struct pass */
-	bool missed;       /* out: a value was left out, see move_misses_good_copy() */
+	bool missed;       /* out: a value was left out, see loss_awaits_good_copy() */
 	bool from_others;  /* out: something was to be computed from what other members keep */
 	uint64_t modified; /* of CATCH_MODIFIED, or 0 */
 	uint64_t computed_bytes; /* out: of cells, which are not in the stream */
@@ -194,9 +194,9 @@ struct pass {
 		uint64_t ns;            /* 0: none */
 	} reached;                      /* by a source of a rebuild, and not stored yet */
 	char at[80];                    /* for the log: the step, or the object that failed */
-	uint64_t diverged_from;         /* during resync_diverged() */
-	bool before_copy, keeps_recent; /* during drop_old_stale() */
-	bool asks_recent;               /* during settle_uncopied() */
+	uint64_t diverged_from;         /* during resync_fetch_diverged() */
+	bool before_copy, keeps_recent; /* during resync_resolve_old() */
+	bool asks_recent;               /* during resync_resolve_uncopied() */
 };
 /* Copy those of a source's listed objects that the pass wants. The pass has a budget. */
 int co_fn resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont,
@@ -204,22 +204,22 @@ int co_fn resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *c
 /* Copy a source's request ids, if anything of the container is stored here. */
 int co_fn resync_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont);
 /* The steps of a resync, each with all targets that can give. */
-int co_fn resync_all_clean(struct pass *p);
-int co_fn resync_all_survey(struct pass *p);
+int co_fn resync_await_decisions(struct pass *p);
+int co_fn resync_list_containers(struct pass *p);
 int co_fn resync_all_objects(struct pass *p);
 int co_fn resync_all_ids(struct pass *p);
 
 void co_fn dtx_catch_run(struct dtx_svc *svc);
 /* Does member `self` copy from the others although the group does not go on? It does if it has one
  * of the last cells, because the others' newer parity does not fit its old ones. */
-bool resync_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
-		     const struct dtx_group *g, uint32_t self);
+bool resync_copies_unavailable(const struct pass *p, const struct cont_shard *cont,
+			       daos_obj_id_t oid, const struct dtx_group *g, uint32_t self);
 /* Have what changed after lo of the shard of member `from` of its group entered into `to` here,
  * with everything up to `settled` decided there. self: this target's member. DTX_COMPUTED: all of
  * it, some of it so. */
-int co_fn catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
-		       uint32_t from, uint32_t self, daos_obj_id_t id, const struct vos_oid *to,
-		       uint64_t settled, uint64_t lo);
+int co_fn resync_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+			uint32_t from, uint32_t self, daos_obj_id_t id, const struct vos_oid *to,
+			uint64_t settled, uint64_t lo);
 /* catch_mend.c: empty a shard of an available group, beside writes. Its source has then entered all
  * writes of the group that the shard had. */
 int co_fn catch_empty(struct dtx_svc *svc, struct cont_shard *cont, struct vos_cont *vos,
@@ -229,8 +229,9 @@ int co_fn catch_replace(struct dtx_svc *svc, struct cont_shard *cont, struct vos
 			const struct vos_oid *oid);
 /* Only have everything up to `settled` decided there. Of coded data also every fold that is led
  * there, and everything up to that member's own clock. */
-int co_fn catch_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
-		       uint32_t from, daos_obj_id_t id, uint64_t settled);
+int co_fn resync_resolve_on_source(struct dtx_svc *svc, struct cont_shard *cont,
+				   const struct dtx_group *g, uint32_t from, daos_obj_id_t id,
+				   uint64_t settled);
 
 /* --- catch_mend.c: objects whose index is damaged here --- */
 /* Queue a shard for repair. This implements dtx_mend(). */
@@ -240,9 +241,9 @@ void co_fn dtx_mend_run(struct dtx_svc *svc);
 void dtx_mend_again(struct dtx_svc *svc); /* the map has changed: try all of them at once */
 
 /* Sets the class of this coroutine, which copies for the pool. */
-void resync_work_for(const struct dtx_svc *svc, const struct pool_shard *pool);
+void resync_set_work_class(const struct dtx_svc *svc, const struct pool_shard *pool);
 
-/* --- move_offer.c: the source of a round --- */
+/* --- rebuild_source.c: the source of a round --- */
 
 /* Return when the future owners have what changed of the container after p->lo, and in the last
  * round its request ids. What they had no room for sets p->full. */
@@ -250,11 +251,11 @@ int co_fn move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_co
 /* Add to p->work an estimate of what the first round will offer of the container. */
 int co_fn move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos);
 
-/* --- move_take.c: the future owner --- */
+/* --- rebuild_destination.c: the future owner --- */
 
 void move_offer_handle(struct rpc_in *in, void *arg);
 
-/* --- catch_merge.c --- */
+/* --- replica_merge.c --- */
 
 /* Copy all other replicas into the shard if it is that of the member `first`. Otherwise replace it
  * with a copy of the merged one. */

@@ -270,7 +270,7 @@ parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct 
 	io.op_nr = EC_OP_FOLD - 1; /* above repairs */
 	io.hold = VOS_HOLD_PUNCHED;
 	io.lost = false;
-	return dtx_catch_write(vos, &io, NULL);
+	return dtx_copy_write(vos, &io, NULL);
 }
 
 /* Return the epoch of the last snapshot below this one, or 0. */
@@ -327,7 +327,7 @@ static bool
 snapshot_needs(const struct catch_into *into, const struct vos_part *old, uint64_t epoch)
 {
 	return old->op < CATCH_OP_VOID && snapshot_before(into->vos, epoch - 1) >= old->epoch &&
-	       move_went_back_without(into->cont, &into->oid, epoch, into->coded.l.k);
+	       loss_rolled_back_without(into->cont, &into->oid, epoch, into->coded.l.k);
 }
 
 /*
@@ -357,13 +357,13 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 	int rc;
 
 	if (into->folded_to == 0 || pins_to >= copy->epoch || !cont_snaps_ever(into->cont) ||
-	    !move_went_back(into->cont, io.oid.id, io.oid.shard, io.epoch))
+	    !loss_rolled_back(into->cont, io.oid.id, io.oid.shard, io.epoch))
 		return 0;
 	replica.recx = *iod.iod_recxs;
 	/* A replica shows a partial write, unless an interrupted resync may have brought it. */
 	has_replica = vos_first_at(into->vos, &replica, io.epoch, &blind, &part) == 0;
 	if (into->folded_to == UINT64_MAX && has_replica &&
-	    move_copy_then(into->cont, &io.oid, into->cont->pool->self_id) != MOVE_COPY_MIXED)
+	    loss_copy_of(into->cont, &io.oid, into->cont->pool->self_id) != LOSS_COPY_MIXED)
 		return 0;
 	rc = parity_find(into, parity, copy->epoch, has_replica, &old);
 	if (rc == 0 && !old.hole && old.epoch < copy->epoch && old.epoch > pins_to) {
@@ -377,7 +377,7 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 		io.op_nr = CATCH_OP_VOID;
 		io.hold = 0;
 		io.lost = true;
-		rc = dtx_catch_write(into->vos, &io, NULL);
+		rc = dtx_copy_write(into->vos, &io, NULL);
 	}
 	return rc == -DER_INVAL ? 0 : rc;
 }
@@ -475,9 +475,10 @@ version_is_here(const struct apply *a, const struct change *c, const struct vos_
 static int co_fn
 value_write(const struct apply *a, const struct change *c, const struct vos_io *io)
 {
-	int rc = dtx_catch_write(a->into->vos, io, c->data);
+	int rc = dtx_copy_write(a->into->vos, io, c->data);
 
-	if (rc != -DER_NOSPACE || c->len == 0 || dtx_resync_doubts(a->into->cont, a->into->vos, io))
+	if (rc != -DER_NOSPACE || c->len == 0 ||
+	    dtx_must_copy_again(a->into->cont, a->into->vos, io))
 		return rc;
 	return version_is_here(a, c, io) ? 0 : rc;
 }
@@ -531,7 +532,7 @@ parity_renew(const struct apply *a, const struct vos_range *parity, const struct
 	int rc;
 
 	if (into->coded.from != 0 || into->svc->compute == NULL ||
-	    !dtx_resync_doubts(into->cont, into->vos, copy))
+	    !dtx_must_copy_again(into->cont, into->vos, copy))
 		return 0;
 	iod.iod_recxs = &recx;
 	io.iods = &iod;
@@ -570,7 +571,7 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 		rc = parity_punch(into->vos, parity, io);
 	if (io->lost && io->op_nr == 0) /* else the hole would stay, as what is here already */
 		io->op_nr = 1;
-	return rc != 0 ? rc : dtx_catch_write(into->vos, io, c->data);
+	return rc != 0 ? rc : dtx_copy_write(into->vos, io, c->data);
 }
 
 /* As it was kept when it was new (server/object/obj_ec.c). */
@@ -616,7 +617,7 @@ apply_computed(struct apply *a, const struct change *c, const struct vos_io *io,
 		return 0;
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
 		return -DER_AGAIN;
-	if (move_is_lost(a->into->cont, io->oid.id, vos_anew_shard(&io->oid)))
+	if (loss_group_is_lost(a->into->cont, io->oid.id, vos_anew_shard(&io->oid)))
 		return 0;
 	if (c->list_len > 0) {
 		struct codec_rd rd;
@@ -733,11 +734,12 @@ apply_value(struct apply *a, struct change *c)
 		if (rc != 0)
 			return rc > 0 ? 0 : rc;
 	}
-	if (c->rec == CATCH_PARITY && ec_op_is_alone(io.op_nr))
+	if (c->rec == CATCH_PARITY && ec_op_is_local_parity(io.op_nr))
 		io.op_nr = VOS_OP_ENCODING;
 	if (is_head(c->rec))
-		return dtx_resync_doubts(a->into->cont, a->into->vos, &io) ? RESYNC_MISSING
-									   : apply_head(a, c, &io);
+		return dtx_must_copy_again(a->into->cont, a->into->vos, &io)
+			   ? RESYNC_MISSING
+			   : apply_head(a, c, &io);
 	if (c->rec == CATCH_PARITY && io.op_nr > CATCH_OP_VOID)
 		io.op_nr = CATCH_OP_VOID; /* the store would take a computed cell for lost too */
 	if (is_computed(c->rec))
@@ -745,7 +747,7 @@ apply_value(struct apply *a, struct change *c)
 	if (lost && vos_anew_is(&io.oid))
 		return -DER_CSUM; /* the object that it would replace may still have that */
 	if (lost && !between_parity(&a->into->coded) &&
-	    move_misses_good_copy(a->into->svc, a->into->cont, &io)) {
+	    loss_awaits_good_copy(a->into->svc, a->into->cont, &io)) {
 		if (apply_head(a, c, &io) != 0) /* or another source has given it */
 			a->into->missed = true;
 		return 0;

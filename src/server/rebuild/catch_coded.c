@@ -8,7 +8,7 @@
  *	parity to parity	copies and holes as they are; parity, too, is computed
  *	data to parity	everything, as copies: nobody who holds parity is left, so all data
  *			members together have everything, and the receiver encodes it
- *			(server/ec/ec_encode.c), or the group folds it later
+ *			(server/ec/ec_parity_rebuild.c), or the group folds it later
  *	data to the same	in a rebuild of a group without parity: what the present owner keeps
  *	data to data	punches and holes, to an older copy in a group that has lost its parity. The
  *			next parity member applies them to the cells of all members
@@ -56,9 +56,9 @@ catch_may_encode(const struct catch_coded *c, const struct cont_shard *cont,
 	    dtx_group_of(cont, to->id, vos_anew_shard(to), &g) != 0)
 		return false;
 	if (vos_anew_is(to))
-		return c->l.p == 1 && !move_concerns(cont, to->id, g.first) &&
-		       !move_is_lost(cont, to->id, g.first) &&
-		       !move_went_back(cont, to->id, g.first, 0);
+		return c->l.p == 1 && !move_affects_group(cont, to->id, g.first) &&
+		       !loss_group_is_lost(cont, to->id, g.first) &&
+		       !loss_rolled_back(cont, to->id, g.first, 0);
 	for (uint32_t m = 0; m < g.shape.group_size; m++) {
 		if (g.members[m].absent != ec_is_parity(&c->l, m))
 			return false;

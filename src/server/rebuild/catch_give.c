@@ -18,7 +18,7 @@
 
 #include "base/code_probe.h"
 #include "base/crc.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch.h"
 #include "server/rebuild/resync_pass.h"
@@ -160,7 +160,7 @@ resync_misses(const struct cont_shard *cont, const struct vos_dtx_info *info,
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target t = place_record(cont->pool->map, &g->members[m]);
 
-		if (map_target_resyncs(&t) && !pool_map_others_first(cont->pool->map, &t) &&
+		if (map_target_resyncs(&t) && !pool_map_waits_for_later(cont->pool->map, &t) &&
 		    (t.lacks_from == 1 || !tx_who_names(info->part, info->part_len, t.id)))
 			return true;
 	}
@@ -168,7 +168,7 @@ resync_misses(const struct cont_shard *cont, const struct vos_dtx_info *info,
 }
 
 void
-catch_group_hold(struct pool_shard *pool, daos_obj_id_t oid, const struct dtx_group *g)
+move_group_skip(struct pool_shard *pool, daos_obj_id_t oid, const struct dtx_group *g)
 {
 	uint32_t hash = place_group_hash(oid, g->first / g->shape.group_size), ranks = 0;
 	struct move_stats *move = &pool->move;
@@ -180,7 +180,7 @@ catch_group_hold(struct pool_shard *pool, daos_obj_id_t oid, const struct dtx_gr
 		return;
 	for (uint32_t m = 0; m < g->shape.group_size; m++)
 		if (!g->members[m].vacant)
-			ranks |= held_rank_bit(place_record(pool->map, &g->members[m]).rank);
+			ranks |= skip_rank_bit(place_record(pool->map, &g->members[m]).rank);
 	move->held[move->held_nr++] = hash;
 	move->held[move->held_nr++] = ranks;
 }
@@ -199,7 +199,7 @@ undecidable_see(struct older *o, const struct vos_dtx_info *info)
 		if (o->purpose == CLEAN_FOR_RESYNC && resync_misses(o->cont, info, &g))
 			o->rc = -DER_TX_BUSY;
 		if (o->purpose == CLEAN_FOR_REBUILD && move_adds_member(o->cont, oid->id, &g)) {
-			catch_group_hold(o->cont->pool, oid->id, &g);
+			move_group_skip(o->cont->pool, oid->id, &g);
 			o->rc = -DER_AGAIN;
 		}
 	}
@@ -265,9 +265,9 @@ is_orphaned(const struct vos_dtx_info *info, void *arg)
 	o->id = info->ref.id;
 	o->found = info->ref.map_ver < o->than && !decidable(o->cont, info) &&
 		   is_member(o->cont, &info->keys[0].oid) &&
-		   (move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard) ||
-		    move_went_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard,
-				   info->ref.epoch));
+		   (loss_group_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard) ||
+		    loss_rolled_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard,
+				     info->ref.epoch));
 	return 0;
 }
 
@@ -346,7 +346,7 @@ purpose_of(const struct give *g, const struct pool_shard *pool)
 static int co_fn
 clean_add(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 {
-	const uint64_t settled = position_settle(g->svc, vos);
+	const uint64_t settled = position_stable_epoch(g->svc, vos);
 	bool prepared;
 	int rc = catch_has_prepared(vos, &prepared);
 
@@ -517,7 +517,7 @@ give_pull(struct give *g, struct cont_shard *cont, struct vos_cont *vos)
 		rc = catch_coded_init(&k.coded, cont, k.oid.id, k.oid.shard, g->m->to);
 	if (rc != 0)
 		return rc;
-	k.tells_pins = move_went_back(cont, k.oid.id, k.oid.shard, 0);
+	k.tells_pins = loss_rolled_back(cont, k.oid.id, k.oid.shard, 0);
 	if (g->m->pos_len == sizeof(k.pos))
 		memcpy(&k.pos, g->m->pos, sizeof(k.pos));
 	if (g->room > CATCH_BUF_BYTES && !k.heads && codec_wr_ref(&g->w, g->room) != NULL)
@@ -626,7 +626,8 @@ give_was(struct give *g, struct vos_cont *vos)
 
 /* --- frame --- */
 
-/* A target with the same map knows that this one is behind, and asks only in resync_diverged(). */
+/* A target with the same map knows that this one is behind, and asks only in
+ * resync_fetch_diverged(). */
 static bool
 gives_diverged(const struct give *g, const struct cont_shard *cont)
 {
@@ -753,7 +754,8 @@ catch_handle(struct rpc_in *in, void *arg)
 		g->map_ver = in->map_ver;
 		codec_wr_init(&g->w, (size_t)CATCH_BUF_MAX + (1 << 20));
 		if (m.verb == CATCH_PULL || m.verb == CATCH_HEADS || m.verb == CATCH_OBJS)
-			resync_work_for(g->svc, pool_shard_find(g->svc->conts->pools, m.pool));
+			resync_set_work_class(g->svc,
+					      pool_shard_find(g->svc->conts->pools, m.pool));
 		share_step(g->svc->steps);
 		rc = give_serve(g, in);
 		share_step_moved(g->svc->steps, g->w.len);

@@ -23,7 +23,7 @@
  * was in force afterwards; so the copy is good when one more look at the giver leaves nothing to be
  * computed. And a data member holds cells for parity that is not decided yet, of which the copy
  * does not know: so it holds no more from vos_anew_begin() on, and has those folds decided that it
- * said yes to before it looks (catch_settle()).
+ * said yes to before it looks (resync_resolve_on_source()).
  */
 #define LOG_FACILITY "dtx"
 
@@ -93,12 +93,12 @@ folds_end(const struct copy *c)
 
 	for (uint32_t m = shape->data_nr; rc == 0 && m < shape->group_size; m++)
 		if (shape->parity_nr > 0 && m != c->self && !c->g.members[m].absent)
-			rc = catch_settle(c->svc, c->cont, &c->g, m, c->oid.id, 0);
+			rc = resync_resolve_on_source(c->svc, c->cont, &c->g, m, c->oid.id, 0);
 	return rc;
 }
 
 /* What changed since c->lo, with everything up to `upto` decided. DTX_COMPUTED: as
- * catch_object(). */
+ * resync_object(). */
 static int co_fn
 copy_changes(const struct copy *c, uint64_t upto)
 {
@@ -108,10 +108,10 @@ copy_changes(const struct copy *c, uint64_t upto)
 
 	for (; rc == 0 && m < end; m++) {
 		if (c->empty)
-			rc = catch_settle(c->svc, c->cont, &c->g, m, c->oid.id, upto);
+			rc = resync_resolve_on_source(c->svc, c->cont, &c->g, m, c->oid.id, upto);
 		else
-			rc = catch_object(c->svc, c->cont, &c->g, m, c->self, c->oid.id, &c->beside,
-					  upto, c->lo);
+			rc = resync_object(c->svc, c->cont, &c->g, m, c->self, c->oid.id,
+					   &c->beside, upto, c->lo);
 		computed = computed || rc == DTX_COMPUTED;
 		rc = rc == DTX_COMPUTED ? 0 : rc;
 	}
@@ -203,14 +203,14 @@ copy_from_others(struct copy *c)
 	const struct oclass_shape *shape = &c->g.shape;
 	int rc = -DER_CSUM;
 
-	c->from = catch_giver_after(&c->g, c->self, c->self);
+	c->from = move_next_source(&c->g, c->self, c->self);
 	if (c->from == PLACE_NONE && shape->parity_nr > 0)
 		/* What others with parity have, who are away now, must fit to what is here. */
 		return shape->parity_nr == 1 && c->self >= shape->data_nr ? copy_make(c)
 									  : -DER_AGAIN;
 	while (rc == -DER_CSUM && c->from != PLACE_NONE) {
 		rc = copy_make(c);
-		c->from = catch_giver_after(&c->g, c->self, c->from);
+		c->from = move_next_source(&c->g, c->self, c->from);
 	}
 	return rc;
 }
@@ -223,7 +223,7 @@ copy_in_resync(struct copy c)
 	if (rc != 0 || !place_goes_on(&c.g.shape, c.g.members))
 		return rc;
 	c.self = c.oid.shard - c.g.first;
-	c.from = catch_giver_after(&c.g, c.self, c.self);
+	c.from = move_next_source(&c.g, c.self, c.self);
 	rc = changes_end(&c);
 	return rc != 0 ? rc : copy_make(&c);
 }

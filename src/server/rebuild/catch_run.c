@@ -99,7 +99,7 @@ copy_objects(struct pass *p)
 	int rc = resync_all_objects(p);
 
 	if (rc == -DER_NOSPACE) {
-		(void)settle_uncopied(p);
+		(void)resync_resolve_uncopied(p);
 		resync_make_room(p);
 	}
 	return rc;
@@ -113,13 +113,13 @@ steps_run(struct pass *p)
 		const char *name;
 		int co_fn (*run)(struct pass *p);
 	} steps[] = {
-	    {"undecided changes of others", resync_all_clean},
-	    {"undecided changes here", drop_old_stale},
-	    {"half-filled shards", undo_half_filled},
-	    [SURVEY_STEP] = {"list of containers", resync_all_survey},
+	    {"undecided changes of others", resync_await_decisions},
+	    {"undecided changes here", resync_resolve_old},
+	    {"half-filled shards", resync_discard_incomplete},
+	    [SURVEY_STEP] = {"list of containers", resync_list_containers},
 	    {"list of objects", copy_objects},
-	    {"later writes of older copies", copy_diverged},
-	    {"undecided changes here", drop_all_stale},
+	    {"later writes of older copies", resync_copy_diverged},
+	    {"undecided changes here", resync_resolve_all},
 	    {"identities of operations", resync_all_ids},
 	};
 	struct resync_pos *pos = &p->pool->resync;
@@ -155,12 +155,12 @@ pass_run(struct pass *p)
 	uint64_t begin = xs_now_ns(p->svc->xs);
 	int rc;
 
-	if (over(at(p, "no lease")) ||
+	if (pass_is_over(at(p, "no lease")) ||
 	    dtx_others_first(p->svc, at(p, "ranks that went later come first")->pool))
 		return -DER_AGAIN;
 	if (p->pool->caught_ver != p->up_ver) {
 		rc = steps_run(p);
-		if (rc == -DER_TX_BUSY && !over(p))
+		if (rc == -DER_TX_BUSY && !pass_is_over(p))
 			(void)p->svc->ops->caught_up(p->svc->ops_arg, p->pool, p->up_ver, true);
 		if (rc == 0)
 			rc = p->svc->ops->clock(p->svc->ops_arg, vos_pool_max_epoch(p->pool->vos));

@@ -723,7 +723,7 @@ static int
 alone_see(const struct vos_change *ch, void *found)
 {
 	*(bool *)found =
-	    ch->recx.rx_idx >= EC_PARITY_BIT && !ch->punched && ec_op_is_alone(ch->at.op);
+	    ch->recx.rx_idx >= EC_PARITY_BIT && !ch->punched && ec_op_is_local_parity(ch->at.op);
 	return *(bool *)found ? 1 : 0;
 }
 

@@ -23,7 +23,7 @@ position_horizon(const struct dtx_svc *svc)
 }
 
 uint64_t
-position_settle(const struct dtx_svc *svc, struct vos_cont *vos)
+position_stable_epoch(const struct dtx_svc *svc, struct vos_cont *vos)
 {
 	uint64_t epoch = position_horizon(svc);
 
@@ -98,7 +98,7 @@ position_covers(const struct vos_copied_df *at, uint32_t source_idx, const uuid_
 
 /* The source of the wave that has come least far. */
 static const struct resync_source *
-wave_last(const struct resync_pos *pos, uint32_t first, const struct resync_source *last)
+wave_slowest(const struct resync_pos *pos, uint32_t first, const struct resync_source *last)
 {
 	for (uint32_t i = first; i < MIN(first + CATCH_WAVE_NR, pos->source_nr); i++) {
 		const struct resync_source *s = &pos->sources[i];
@@ -116,14 +116,14 @@ position_store(const struct pass *p, enum vos_copy_kind kind, const uuid_t cont,
 	const struct resync_pos *pos = &p->pool->resync;
 	struct vos_copied_df was, at = {.epoch = p->pool->move.settled};
 
-	if (over(p) || p->full)
+	if (pass_is_over(p) || p->full)
 		return;
 	was = position_load(p, kind);
 	if (kind == VOS_COPY_RESYNC) {
 		const struct resync_source *last;
 
 		at.source = (uint32_t)(p->source - pos->sources) / CATCH_WAVE_NR * CATCH_WAVE_NR;
-		last = wave_last(pos, at.source, p->source);
+		last = wave_slowest(pos, at.source, p->source);
 		cont = last->at.cont;
 		id = last->at.id;
 		at.epoch = pos->settled;

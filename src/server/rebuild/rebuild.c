@@ -4,14 +4,14 @@
 #include "server/rebuild/catch.h"
 
 static int co_fn
-catch_entry(void *arg)
+resync_entry(void *arg)
 {
 	dtx_catch_run(arg);
 	return 0;
 }
 
 static int co_fn
-mend_entry(void *arg)
+repair_entry(void *arg)
 {
 	dtx_mend_run(arg);
 	return 0;
@@ -35,8 +35,8 @@ rebuild_start(struct dtx_svc *svc)
 	if (rc == 0)
 		rc = rpc_register(svc->ep, OPC_MOVE_OFFER, move_offer_handle, svc);
 	if (rc == 0)
-		rc = co_group_spawn(&svc->background, catch_entry, svc);
+		rc = co_group_spawn(&svc->background, resync_entry, svc);
 	if (rc == 0)
-		rc = co_group_spawn(&svc->background, mend_entry, svc);
+		rc = co_group_spawn(&svc->background, repair_entry, svc);
 	return rc;
 }

@@ -7,7 +7,7 @@
 /* Register the handlers and start the background work. Call it right after dtx_svc_init(). The work
  * ends with that service. */
 int rebuild_start(struct dtx_svc *svc);
-/* Begin or continue this target's part in each pool that is being rebuilt. */
+/* Begin or continue this target's work for each pool that is being rebuilt. */
 void move_poll(struct dtx_svc *svc);
 /* Return whether the repair of a corrupt object of the pool waits for space. */
 bool rebuild_repair_is_full(struct dtx_svc *svc, const uuid_t pool);

@@ -53,15 +53,15 @@ copy_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 		if ((t.copy & TGT_COPY_DIVERGED) == 0 || !starts_over_with_copy(p, t.id))
 			continue;
-		rc = resync_diverged(p, t.id, cont,
-				     pool_map_target_find(map, p->pool->self_id).lacks_from);
+		rc = resync_fetch_diverged(p, t.id, cont,
+					   pool_map_target_find(map, p->pool->self_id).lacks_from);
 		map = reverted_map(cont); /* the records may have been loaded again */
 	}
 	return rc;
 }
 
 int co_fn
-copy_diverged(struct pass *p)
+resync_copy_diverged(struct pass *p)
 {
 	if (pool_map_move(p->pool->map)->loss_ver == 0 ||
 	    !starts_over_with_copy(p, p->pool->self_id))

@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/invariant.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "proto/object/obj_groups.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
@@ -21,7 +21,8 @@ enum {
 	HEADS_TRIES = 4,
 	STORE_OBJ_NR = 32, /* a resync stores its position after so many objects, */
 	STORE_MS = 1000,   /* or after this time */
-	HEARD_MS = 20000,  /* a resync begins at least this long before the rank was last heard */
+	LAST_HEARD_MS =
+	    20000, /* a resync begins at least this long before the rank was last heard */
 };
 
 /* --- objects --- */
@@ -45,8 +46,8 @@ struct listing {
 };
 
 struct fetch {
-	struct list link; /* of the pass's listing */
-	struct list turn; /* in resync_shared.waiting */
+	struct list link;      /* of the pass's listing */
+	struct list wait_link; /* in resync_shared.waiting */
 	struct co_waitq admitted;
 	struct pass *p;
 	struct cont_shard *cont;
@@ -64,7 +65,7 @@ static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
  * asked for the data. In a rebuild a stripe that it names may be overwritten before it is computed;
  * the same question then brings what replaced it. */
 static int co_fn
-fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
+fetch_reply(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
 	uint32_t pos_len = a->m.pos_len;
 	uint8_t pos[CATCH_POS_MAX];
@@ -72,7 +73,7 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 	memcpy(pos, a->pos, pos_len);
 	a->m.verb = f->heads_left > 0 ? CATCH_HEADS : CATCH_PULL;
 	for (uint32_t n = 0;; n++) {
-		int rc = ask_next(a);
+		int rc = source_req_next(a);
 
 		if (rc != 0)
 			return rc;
@@ -106,7 +107,7 @@ fetch_answer(struct fetch *f, struct ask *a, struct catch_into *into)
 /* May some of the versions to copy be here already? An earlier attempt at the same copy leaves
  * some, and a resync starts at an epoch from before the target went down. */
 static bool co_fn
-holds_some(const struct fetch *f, const struct catch_into *into)
+may_have_versions(const struct fetch *f, const struct catch_into *into)
 {
 	struct catch_walk walk = {.cont = f->cont,
 				  .vos = into->vos,
@@ -132,7 +133,7 @@ holds_some(const struct fetch *f, const struct catch_into *into)
 
 /* The later rounds of a rebuild must outrun the writers, who wait for the last one. */
 void
-resync_work_for(const struct dtx_svc *svc, const struct pool_shard *pool)
+resync_set_work_class(const struct dtx_svc *svc, const struct pool_shard *pool)
 {
 	if (pool != NULL && pool->map != NULL && pool_map_goal(pool->map) != NULL &&
 	    (pool_map_move(pool->map)->copied_to != 0 ||
@@ -143,16 +144,16 @@ resync_work_for(const struct dtx_svc *svc, const struct pool_shard *pool)
 }
 
 static int co_fn
-fetch_in_turn(struct fetch *f, struct ask *a, struct catch_into *into)
+fetch_throttled(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
 	struct share_steps *steps = f->p->svc->steps;
 	struct share_copy copy;
-	int rc = ask_grow(a); /* first, because those who wait for the window hold memory */
+	int rc = source_req_grow(a); /* first, because those who wait for the window hold memory */
 
 	if (rc != 0)
 		return rc;
 	copy = share_copy_begin(steps, &steps->answers, a->size);
-	rc = fetch_answer(f, a, into);
+	rc = fetch_reply(f, a, into);
 	share_copy_end(steps, copy);
 	share_step_moved(steps, a->len + into->computed_bytes);
 	return rc;
@@ -163,7 +164,7 @@ fetch_in_turn(struct fetch *f, struct ask *a, struct catch_into *into)
 static uint64_t
 stamped_to(const struct pass *p)
 {
-	uint64_t heard = p->lo + HEARD_MS * 1000000ull * HLC_UNITS_PER_NS;
+	uint64_t heard = p->lo + LAST_HEARD_MS * 1000000ull * HLC_UNITS_PER_NS;
 
 	return p->pool->unstamped_from <= heard ? p->pool->unstamped_from : 0;
 }
@@ -171,7 +172,7 @@ stamped_to(const struct pass *p)
 /* This member may have encoded stripes before another parity member went ahead of it. The two
  * would never agree, so it takes that member's form of the whole shard. */
 static int co_fn
-own_parity_drop(const struct fetch *f, const struct catch_into *into)
+local_parity_replace(const struct fetch *f, const struct catch_into *into)
 {
 	const struct catch_coded *c = &into->coded;
 	bool encoded;
@@ -186,7 +187,7 @@ own_parity_drop(const struct fetch *f, const struct catch_into *into)
 	if (rc != 0 || !encoded)
 		return rc;
 	co_mutex_lock(&f->p->budget->shared->replacing);
-	rc = over(f->p) ? -DER_AGAIN : catch_replace(f->p->svc, f->cont, into->vos, &f->to);
+	rc = pass_is_over(f->p) ? -DER_AGAIN : catch_replace(f->p->svc, f->cont, into->vos, &f->to);
 	co_mutex_unlock(&f->p->budget->shared->replacing);
 	/* Beside corrupt cells, its own parity may be what can repair them. */
 	return rc == -DER_CSUM ? 0 : rc;
@@ -205,7 +206,7 @@ fetch_obj(struct fetch *f)
 				      f->p->lo > 0 && !vos_anew_is(&f->to) && f->p->wants == NULL};
 	struct move_stats *stats = f->p->stats;
 	bool copied = false;
-	struct ask a;
+	struct source_req a;
 	int rc = cont_vos(f->cont, true, &into.vos);
 
 	if (rc == 0)
@@ -213,7 +214,7 @@ fetch_obj(struct fetch *f)
 	if (rc != 0)
 		return rc;
 	if (f->p->wants == NULL && !vos_anew_is(&f->to)) {
-		into.folded_to = move_last_copy(f->cont, f->to.id, f->to.shard, f->p->lo);
+		into.folded_to = loss_older_copy_epoch(f->cont, f->to.id, f->to.shard, f->p->lo);
 		into.stamped_to = stamped_to(f->p);
 		into.was_there |= into.folded_to == UINT64_MAX;
 	}
@@ -223,17 +224,17 @@ fetch_obj(struct fetch *f)
 	if (f->p->listing != NULL && into.coded.resyncs &&
 	    ec_is_parity(&into.coded.l, into.coded.from))
 		into.folds_ver = f->p->map_ver;
-	rc = own_parity_drop(f, &into);
+	rc = local_parity_replace(f, &into);
 	if (rc != 0)
 		return rc;
-	f->heads_left = holds_some(f, &into) ? HEADS_TRIES : 0;
-	rc = ask_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
+	f->heads_left = may_have_versions(f, &into) ? HEADS_TRIES : 0;
+	rc = source_req_init(&a, f->p, f->target_id, CATCH_PULL, f->cont->uuid);
 	a.m.oid = f->from.id;
 	a.m.shard = f->from.shard;
 	a.m.to = f->member;
 	do {
 		if (rc == 0)
-			rc = fetch_in_turn(f, &a, &into);
+			rc = fetch_throttled(f, &a, &into);
 		/* What the source remembers beside snapshots, the others may have let go of. */
 		if (rc == 0 && into.from_others &&
 		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
@@ -248,7 +249,7 @@ fetch_obj(struct fetch *f)
 		copied |= a.m.verb == CATCH_PULL;
 		into.computed_bytes = 0;
 	} while (rc == 0 && a.more);
-	ask_fini(&a);
+	source_req_fini(&a);
 	if (rc == 0 && !into.full)
 		log_debug(SHARD_F ": caught up since @%lx, from shard %u",
 			  SHARD_P(f->to.id, f->to.shard), f->p->lo, f->from.shard);
@@ -270,24 +271,24 @@ fetch_obj(struct fetch *f)
 }
 
 bool
-resync_salvages(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
-		const struct dtx_group *g, uint32_t self)
+resync_copies_unavailable(const struct pass *p, const struct cont_shard *cont, daos_obj_id_t oid,
+			  const struct dtx_group *g, uint32_t self)
 {
 	return g->shape.parity_nr > 0 &&
-	       (self >= g->shape.data_nr || catch_giver_after(g, self, self) != PLACE_NONE) &&
-	       move_last_copy(cont, oid, g->first + self, p->lo) != 0;
+	       (self >= g->shape.data_nr || move_next_source(g, self, self) != PLACE_NONE) &&
+	       loss_older_copy_epoch(cont, oid, g->first + self, p->lo) != 0;
 }
 
 /* The source's copy is damaged: is there another one? */
 static bool
-other_giver(struct fetch *f)
+source_switch(struct fetch *f)
 {
 	struct dtx_group g;
 	uint32_t m;
 
-	if (over(f->p) || dtx_group_of(f->cont, f->from.id, f->from.shard, &g) != 0)
+	if (pass_is_over(f->p) || dtx_group_of(f->cont, f->from.id, f->from.shard, &g) != 0)
 		return false;
-	m = catch_giver_after(&g, f->member, f->from.shard - g.first);
+	m = move_next_source(&g, f->member, f->from.shard - g.first);
 	if (m == PLACE_NONE)
 		return false;
 	f->from.shard = g.first + m;
@@ -296,9 +297,9 @@ other_giver(struct fetch *f)
 }
 
 static void
-turn_offer(struct resync_shared *shared)
+admission_wake(struct resync_shared *shared)
 {
-	struct fetch *first = list_first(&shared->waiting, struct fetch, turn);
+	struct fetch *first = list_first(&shared->waiting, struct fetch, wait_link);
 
 	if (first != NULL && shared->free_nr > 0)
 		co_waitq_wake_all(&first->admitted);
@@ -308,7 +309,7 @@ turn_offer(struct resync_shared *shared)
  * covers nearly all that was copied. A source that is woken looks again, because the one before it
  * may have come back with a lower object. */
 static void co_fn
-turn_take(struct fetch *f)
+admission_wait(struct fetch *f)
 {
 	struct resync_shared *shared = f->p->budget->shared;
 	struct list *l = shared != NULL ? shared->waiting.next : NULL;
@@ -318,29 +319,29 @@ turn_take(struct fetch *f)
 		return;
 	}
 	for (; l != &shared->waiting; l = l->next) {
-		const struct fetch *other = list_entry(l, struct fetch, turn);
+		const struct fetch *other = list_entry(l, struct fetch, wait_link);
 
 		if (position_is_before(f->cont->uuid, f->from.id, other->cont->uuid,
 				       other->from.id))
 			break;
 	}
-	list_push_back(l, &f->turn);
+	list_push_back(l, &f->wait_link);
 	co_waitq_init(&f->admitted);
-	while (shared->free_nr == 0 || shared->waiting.next != &f->turn)
+	while (shared->free_nr == 0 || shared->waiting.next != &f->wait_link)
 		co_waitq_wait(&f->admitted, 0);
-	list_del(&f->turn);
+	list_del(&f->wait_link);
 	shared->free_nr--;
-	turn_offer(shared);
+	admission_wake(shared);
 }
 
 static void
-turn_give(struct catch_budget *budget)
+admission_release(struct catch_budget *budget)
 {
 	if (budget->shared == NULL) {
 		co_sem_put(&budget->objects);
 	} else {
 		budget->shared->free_nr++;
-		turn_offer(budget->shared);
+		admission_wake(budget->shared);
 	}
 }
 
@@ -377,14 +378,14 @@ listing_leave(struct listing *l, struct fetch *f, int rc)
 
 /* The only good copy of a value may be on a member that is down, so the group has to stay there. */
 static void
-group_skip(const struct fetch *f)
+fetch_group_skip(const struct fetch *f)
 {
 	struct dtx_group g;
 	uint32_t m;
 
-	if (!over(f->p) && pool_map_may_skip(f->p->pool->map) &&
+	if (!pass_is_over(f->p) && pool_map_may_skip(f->p->pool->map) &&
 	    move_group_now(f->cont, &f->from, &g, &m) == 0)
-		catch_group_hold(f->p->pool, f->from.id, &g);
+		move_group_skip(f->p->pool, f->from.id, &g);
 }
 
 static int co_fn
@@ -394,7 +395,7 @@ fetch_run(void *arg)
 	struct co_mutex *lock = NULL;
 	int rc;
 
-	resync_work_for(f->p->svc, f->p->pool);
+	resync_set_work_class(f->p->svc, f->p->pool);
 	if (f->p->listing != NULL && oclass_is_ec(daos_obj_id2class(f->to.id))) {
 		lock = &f->p->budget->shared
 			    ->coded[hash_bytes(&f->to.id, sizeof(f->to.id), f->to.shard) %
@@ -404,32 +405,32 @@ fetch_run(void *arg)
 	}
 	do
 		rc = fetch_obj(f);
-	while ((rc == -DER_CSUM || rc == -DER_RF) && other_giver(f));
+	while ((rc == -DER_CSUM || rc == -DER_RF) && source_switch(f));
 	if (lock != NULL) {
 		co_sem_put(&f->p->budget->objects);
 		co_mutex_unlock(lock);
 	}
 	if (rc == -DER_RF && f->p->wants != NULL)
-		group_skip(f);
+		fetch_group_skip(f);
 	if (f->p->listing != NULL)
 		listing_leave(f->p->listing, f, rc);
-	turn_give(f->p->budget);
+	admission_release(f->p->budget);
 	free(f);
 	return rc;
 }
 
 /* Is the shard there ours to fetch, and is it for us? */
 static bool
-wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
-       const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
+resync_wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
+	     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
 {
-	uint32_t self = PLACE_NONE, giver, m;
+	uint32_t self = PLACE_NONE, source_member, m;
 	struct dtx_group g;
 
 	if (!dtx_redundant(from->id) || dtx_group_of(cont, from->id, from->shard, &g) != 0)
 		return false;
 	for (uint32_t i = 0; i < g.shape.group_size; i++) {
-		if (pass_covers(p, place_record(p->pool->map, &g.members[i])))
+		if (pass_is_for_record(p, place_record(p->pool->map, &g.members[i])))
 			self = i;
 	}
 	m = from->shard - g.first;
@@ -437,20 +438,21 @@ wanted(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	*ret_member = self;
 	if (self != PLACE_NONE && p->diverged_from != 0)
 		return g.shape.parity_nr > 0 && MAX(self, m) >= g.shape.data_nr &&
-		       move_copy_then(cont, from, target_id) == MOVE_COPY_MIXED &&
-		       move_last_copy(cont, from->id, *ret_shard, p->lo) != 0;
+		       loss_copy_of(cont, from, target_id) == LOSS_COPY_MIXED &&
+		       loss_older_copy_epoch(cont, from->id, *ret_shard, p->lo) != 0;
 	if (self == PLACE_NONE)
 		return false;
 	/* A group that is unavailable has had no writes without this member, except before a loss.
 	 */
 	if (!place_goes_on(&g.shape, g.members) &&
-	    (g.shape.parity_nr == 0 || move_last_copy(cont, from->id, *ret_shard, p->lo) == 0))
+	    (g.shape.parity_nr == 0 ||
+	     loss_older_copy_epoch(cont, from->id, *ret_shard, p->lo) == 0))
 		return false;
-	if (move_is_lost(cont, from->id, from->shard))
+	if (loss_group_is_lost(cont, from->id, from->shard))
 		return false;
-	giver = catch_giver_after(&g, self, self);
+	source_member = move_next_source(&g, self, self);
 	return g.members[m].target_id == target_id && !g.members[m].absent &&
-	       (giver == m || giver == PLACE_NONE);
+	       (source_member == m || source_member == PLACE_NONE);
 }
 
 static uint32_t
@@ -466,7 +468,7 @@ is_not_serving(const struct pass *p, const struct cont_shard *cont, const struct
 	struct dtx_group g;
 
 	if (p->wants != NULL)
-		return move_comes_here(p->svc, cont, oid->id, oid->shard);
+		return move_is_incoming(p->svc, cont, oid->id, oid->shard);
 	return dtx_group_of(cont, oid->id, oid->shard, &g) == 0 &&
 	       g.members[oid->shard - g.first].target_id == p->pool->self_id &&
 	       g.members[oid->shard - g.first].absent;
@@ -491,7 +493,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 	if (rc != 0)
 		return rc;
 	to = from;
-	if (rd->err != 0 || over(p))
+	if (rd->err != 0 || pass_is_over(p))
 		want = rd->err != 0 ? -DER_PROTO : -DER_AGAIN;
 	else if (p->wants != NULL)
 		want = p->wants(p, cont, target_id, &from, &to.shard, &member);
@@ -499,7 +501,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		 !position_covers(p->listing->end, source_idx(p), cont->uuid, from.id))
 		want = 0;
 	else
-		want = wanted(p, cont, target_id, &from, &to.shard, &member);
+		want = resync_wants(p, cont, target_id, &from, &to.shard, &member);
 	if (want <= 0) {
 		free(punch);
 		return want;
@@ -515,7 +517,7 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		return rc != 0 ? rc : -DER_NOMEM;
 	*f = (struct fetch){
 	    .p = p, .cont = cont, .target_id = target_id, .from = from, .to = to, .member = member};
-	if (p->wants != NULL && move_follows_encoder(cont, &to, &encoder)) {
+	if (p->wants != NULL && move_copies_from_encoder(cont, &to, &encoder)) {
 		f->target_id = encoder.target_id;
 		f->from.shard = encoder.shard;
 		f->follows = true;
@@ -525,13 +527,13 @@ obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, str
 		list_push_back(&p->listing->fetches, &f->link);
 	if (p->source != NULL)
 		source_advance(p, f);
-	turn_take(f);
+	admission_wait(f);
 	rc = co_group_spawn(group, fetch_run, f);
 	if (rc != 0) {
 		list_del(&f->link);
 		if (p->listing != NULL)
 			p->listing->failed = true;
-		turn_give(p->budget);
+		admission_release(p->budget);
 		free(f);
 	}
 	return rc;
@@ -567,7 +569,7 @@ resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const
 
 /* A write after the bound may have made the source drop a version that was missed here. */
 static int co_fn
-history_limit(struct cont_shard *cont, uint64_t exact_from)
+exact_from_copy(struct cont_shard *cont, uint64_t exact_from)
 {
 	struct vos_cont *vos = NULL;
 	int rc = exact_from != 0 ? cont_vos(cont, false, &vos) : 0;
@@ -578,7 +580,8 @@ history_limit(struct cont_shard *cont, uint64_t exact_from)
 /* Copy the objects of some lists. The position moves when all of them are here, so that they
  * overlap until then. */
 static int co_fn
-fetch_lists(struct pass *p, struct cont_shard *cont, struct ask *a, struct vos_anchor *anchor)
+fetch_lists(struct pass *p, struct cont_shard *cont, struct source_req *a,
+	    struct vos_anchor *anchor)
 {
 	struct co_group group;
 	int ask_rc = 0, rc = 0, rc2;
@@ -588,12 +591,12 @@ fetch_lists(struct pass *p, struct cont_shard *cont, struct ask *a, struct vos_a
 		struct vos_anchor before;
 
 		memcpy(&before, a->pos, sizeof(before));
-		ask_rc = ask_next(a);
+		ask_rc = source_req_next(a);
 		if (ask_rc != 0) {
 			memcpy(a->pos, &before, sizeof(before));
 			break;
 		}
-		rc = history_limit(cont, a->exact_from);
+		rc = exact_from_copy(cont, a->exact_from);
 		if (rc == 0)
 			rc = list_begin_fetch(p, a->target_id, cont, a->buf, a->len, &group);
 	}
@@ -611,8 +614,8 @@ fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct v
 	   const struct vos_copied_df *end)
 {
 	struct listing listing = {.end = end};
-	struct ask a;
-	int rc = ask_init(&a, p, target_id, CATCH_OBJS, cont->uuid);
+	struct source_req a;
+	int rc = source_req_init(&a, p, target_id, CATCH_OBJS, cont->uuid);
 
 	list_init(&listing.fetches);
 	p->listing = &listing;
@@ -624,7 +627,7 @@ fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct v
 	a.more = true;
 	while (rc == 0 && a.more)
 		rc = fetch_lists(p, cont, &a, anchor);
-	ask_fini(&a);
+	source_req_fini(&a);
 	p->listing = NULL;
 	return rc;
 }
@@ -641,12 +644,12 @@ anchor_before(daos_obj_id_t id)
 }
 
 static int co_fn
-fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
+fetch_cont(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	const struct vos_copied_df at = position_load(p, VOS_COPY_RESYNC);
 	struct resync_progress *pos = &p->source->at;
 
-	if (!pos->beyond && position_covers(&at, source_idx(p), cont->uuid, DAOS_OBJ_NIL)) {
+	if (!pos->past_position && position_covers(&at, source_idx(p), cont->uuid, DAOS_OBJ_NIL)) {
 		bool inside = at.source / CATCH_WAVE_NR == source_idx(p) / CATCH_WAVE_NR &&
 			      uuid_compare(at.cont, cont->uuid) == 0;
 		int rc = fetch_from(p, target_id, cont, &pos->objs, &at);
@@ -659,10 +662,10 @@ fetch_one(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 			pos->objs = (struct vos_anchor){0};
 		else
 			return rc;
-	} else if (!pos->beyond) {
+	} else if (!pos->past_position) {
 		pos->objs = (struct vos_anchor){0};
 	}
-	pos->beyond = true;
+	pos->past_position = true;
 	return fetch_from(p, target_id, cont, &pos->objs, NULL);
 }
 
@@ -708,13 +711,13 @@ resync_all_objects(struct pass *p)
 	if (shared == NULL)
 		return -DER_NOMEM;
 	p->budget = &budget;
-	rc = each_cont(p, fetch_one);
+	rc = each_cont(p, fetch_cont);
 	p->budget = NULL;
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
 int co_fn
-resync_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uint64_t from)
+resync_fetch_diverged(struct pass *p, uint32_t target_id, struct cont_shard *cont, uint64_t from)
 {
 	struct vos_anchor anchor = {0};
 	struct catch_budget budget;
@@ -737,17 +740,17 @@ resync_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
 	uint64_t now = hlc_from_ns(env_real_ns(xs_env(p->svc->xs)));
 	struct vos_cont *vos;
-	struct ask a;
+	struct source_req a;
 	int rc = cont_vos(cont, false, &vos);
 
 	if (rc != 0 || vos == NULL)
 		return rc; /* no shard of it is here */
-	rc = ask_init(&a, p, target_id, CATCH_IDS, cont->uuid);
+	rc = source_req_init(&a, p, target_id, CATCH_IDS, cont->uuid);
 	do {
 		struct codec_rd rd;
 
 		if (rc == 0)
-			rc = ask_next(&a);
+			rc = source_req_next(&a);
 		if (rc != 0)
 			break;
 		codec_rd_init(&rd, a.buf, a.len);
@@ -761,7 +764,7 @@ resync_ids(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 			rc = rd.err != 0 ? -DER_PROTO : vos_ids_merge(vos, &ids, now);
 		}
 	} while (rc == 0 && a.more);
-	ask_fini(&a);
+	source_req_fini(&a);
 	return rc;
 }
 
@@ -779,14 +782,14 @@ fetch_punches(const struct fetch *f, struct vos_cont *vos)
 {
 	struct vos_anchor before = anchor_before(f->from.id);
 	struct codec_rd rd;
-	struct ask a;
-	int rc = ask_init(&a, f->p, f->target_id, CATCH_OBJS, f->cont->uuid);
+	struct source_req a;
+	int rc = source_req_init(&a, f->p, f->target_id, CATCH_OBJS, f->cont->uuid);
 
 	memcpy(a.pos, &before, sizeof(before));
 	a.m.pos = a.pos;
 	a.m.pos_len = sizeof(before);
 	if (rc == 0)
-		rc = ask_next(&a);
+		rc = source_req_next(&a);
 	codec_rd_init(&rd, a.buf, rc == 0 ? a.len : 0);
 	while (rc == 0 && codec_rd_left(&rd) > 0) {
 		struct vos_epoch_op *punch;
@@ -807,12 +810,12 @@ fetch_punches(const struct fetch *f, struct vos_cont *vos)
 			rc = catch_punch(vos, &f->to, NULL, NULL, punch, nr);
 		free(punch);
 	}
-	ask_fini(&a);
+	source_req_fini(&a);
 	return rc;
 }
 
 static struct pass
-pass_alone(struct dtx_svc *svc, const struct cont_shard *cont, uint64_t lo)
+pass_for_object(struct dtx_svc *svc, const struct cont_shard *cont, uint64_t lo)
 {
 	return (struct pass){.svc = svc,
 			     .pool = cont->pool,
@@ -822,27 +825,27 @@ pass_alone(struct dtx_svc *svc, const struct cont_shard *cont, uint64_t lo)
 }
 
 int co_fn
-catch_settle(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g, uint32_t from,
-	     daos_obj_id_t id, uint64_t settled)
+resync_resolve_on_source(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+			 uint32_t from, daos_obj_id_t id, uint64_t settled)
 {
-	struct pass p = pass_alone(svc, cont, settled);
-	struct ask a;
-	int rc = ask_init(&a, &p, g->members[from].target_id, CATCH_SETTLE, cont->uuid);
+	struct pass p = pass_for_object(svc, cont, settled);
+	struct source_req a;
+	int rc = source_req_init(&a, &p, g->members[from].target_id, CATCH_SETTLE, cont->uuid);
 
 	a.m.oid = id;
 	a.m.shard = g->first + from;
 	if (rc == 0)
-		rc = ask_next(&a);
-	ask_fini(&a);
+		rc = source_req_next(&a);
+	source_req_fini(&a);
 	return rc;
 }
 
 int co_fn
-catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g, uint32_t from,
-	     uint32_t self, daos_obj_id_t id, const struct vos_oid *to, uint64_t settled,
-	     uint64_t lo)
+resync_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_group *g,
+	      uint32_t from, uint32_t self, daos_obj_id_t id, const struct vos_oid *to,
+	      uint64_t settled, uint64_t lo)
 {
-	struct pass p = pass_alone(svc, cont, lo);
+	struct pass p = pass_for_object(svc, cont, lo);
 	struct fetch f = {.p = &p,
 			  .cont = cont,
 			  .target_id = g->members[from].target_id,
@@ -851,7 +854,7 @@ catch_object(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 			  .member = self};
 	struct catch_budget budget;
 	struct vos_cont *vos;
-	int rc = catch_settle(svc, cont, g, from, id, settled);
+	int rc = resync_resolve_on_source(svc, cont, g, from, id, settled);
 
 	resync_budget_init(&budget, 1);
 	p.budget = &budget;

@@ -30,7 +30,7 @@ is_source(const struct pass *p, const struct map_target *t)
 
 /* While this stays the same, the target misses no write, and no source gets new shards. */
 static uint64_t
-return_of(const struct pass *p)
+return_hash_of(const struct pass *p)
 {
 	const struct map_move *move = pool_map_move(p->pool->map);
 	const uint64_t facts[] = {p->lo,      p->up_ver,      p->own.fseq,
@@ -47,7 +47,7 @@ resync_begin(struct pass *p)
 	struct resync_pos next = {.map_ver = p->map_ver,
 				  .up_ver = p->up_ver,
 				  .from_empty = p->lo == 0,
-				  .return_hash = return_of(p),
+				  .return_hash = return_hash_of(p),
 				  .settled = position_horizon(p->svc),
 				  .sources = mem_calloc(nr, sizeof(*next.sources)),
 				  .source_nr = nr};
@@ -60,9 +60,9 @@ resync_begin(struct pass *p)
 
 		s->id = is_source(p, &t) ? t.id : MAP_NO_TARGET;
 		if (s->id != MAP_NO_TARGET && pool_map_lagging(p->pool->map, t.id).lacks_from == 0)
-			s->whole_since = t.up_ver + 1;
+			s->complete_since = t.up_ver + 1;
 		if (i < pos->source_nr && pos->return_hash == next.return_hash &&
-		    s->whole_since != 0 && s->whole_since == pos->sources[i].whole_since)
+		    s->complete_since != 0 && s->complete_since == pos->sources[i].complete_since)
 			s->hi = pos->sources[i].hi;
 	}
 	if (pos->up_ver == p->up_ver)
@@ -138,9 +138,9 @@ each_source(struct pass *p, int co_fn (*fn)(struct pass *p))
 	struct resync_pos *pos = &p->pool->resync;
 	int rc = 0;
 
-	for (uint32_t i = 0; rc == 0 && !over(p) && i < pos->source_nr; i += CATCH_WAVE_NR)
+	for (uint32_t i = 0; rc == 0 && !pass_is_over(p) && i < pos->source_nr; i += CATCH_WAVE_NR)
 		rc = wave_run(p, &pos->sources[i], MIN(CATCH_WAVE_NR, pos->source_nr - i), fn);
-	return rc == 0 && over(p) ? -DER_AGAIN : rc;
+	return rc == 0 && pass_is_over(p) ? -DER_AGAIN : rc;
 }
 
 /* --- containers --- */
@@ -167,7 +167,7 @@ source_conts(struct pass *p)
 	struct resync_source *s = p->source;
 
 	/* The source has named its bound, and no position passes over the writes above that. */
-	INVARIANT(over(p) || (s->hi != 0 && p->pool->resync.settled <= s->hi));
+	INVARIANT(pass_is_over(p) || (s->hi != 0 && p->pool->resync.settled <= s->hi));
 	p->hi = s->hi;
 	for (; s->at.cont_idx < s->cont_nr; s->at.cont_idx++) {
 		int rc = cont_visit(p, p->pool->resync.conts.v[s->first_cont + s->at.cont_idx],
@@ -190,56 +190,56 @@ each_cont(struct pass *p, resync_cont_fn *fn)
 /* --- undecided attempts --- */
 
 static int co_fn
-source_clean(struct pass *p)
+source_await_decisions(struct pass *p)
 {
 	struct resync_pos *pos = &p->pool->resync;
-	struct ask a;
-	int rc = ask_init(&a, p, p->source->id, CATCH_CLEAN_ALL, NULL);
+	struct source_req a;
+	int rc = source_req_init(&a, p, p->source->id, CATCH_CLEAN_ALL, NULL);
 
 	for (a.more = true; rc == 0 && a.more;) {
-		rc = ask_next(&a);
+		rc = source_req_next(&a);
 		if (rc == 0)
 			pos->settled = MIN(pos->settled, a.exact_from);
 	}
-	ask_fini(&a);
+	source_req_fini(&a);
 	return rc;
 }
 
 int co_fn
-resync_all_clean(struct pass *p)
+resync_await_decisions(struct pass *p)
 {
-	return each_source(p, source_clean);
+	return each_source(p, source_await_decisions);
 }
 
 /* --- what has changed --- */
 
 /* Append the source's changed containers to the list. *ret_hi: the bound of its changes. */
 static int co_fn
-conts_ask(struct pass *p, struct catch_conts *list, uint64_t *ret_hi)
+changed_conts_request(struct pass *p, struct catch_conts *list, uint64_t *ret_hi)
 {
-	struct ask a;
-	int rc = ask_init(&a, p, p->source->id, CATCH_CHANGED, NULL);
+	struct source_req a;
+	int rc = source_req_init(&a, p, p->source->id, CATCH_CHANGED, NULL);
 
 	*ret_hi = 0;
 	for (a.more = true; rc == 0 && a.more;) {
-		rc = ask_next(&a);
+		rc = source_req_next(&a);
 		if (rc == 0 && *ret_hi == 0)
 			*ret_hi = a.exact_from;
 		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16)
 			rc = catch_conts_add(a.buf + off, list);
 	}
-	ask_fini(&a);
+	source_req_fini(&a);
 	return rc;
 }
 
 static int co_fn
-source_survey(struct pass *p)
+source_list_conts(struct pass *p)
 {
 	struct resync_pos *pos = &p->pool->resync;
 	struct resync_source *s = p->source;
 	struct catch_conts list = {0};
 	uint64_t hi;
-	int rc = conts_ask(p, &list, &hi);
+	int rc = changed_conts_request(p, &list, &hi);
 
 	s->first_cont = pos->conts.nr;
 	s->cont_nr = list.nr;
@@ -255,7 +255,7 @@ source_survey(struct pass *p)
 }
 
 int co_fn
-resync_all_survey(struct pass *p)
+resync_list_containers(struct pass *p)
 {
 	struct resync_pos *pos = &p->pool->resync;
 	bool begun = false;
@@ -264,5 +264,5 @@ resync_all_survey(struct pass *p)
 		begun |= pos->sources[i].at.done;
 	if (!begun)
 		pos->conts.nr = 0;
-	return each_source(p, source_survey);
+	return each_source(p, source_list_conts);
 }

@@ -8,7 +8,7 @@ static const char *const akeys[] = {"a", "b"};
 
 /* One answer; returns its length. */
 static int64_t co_fn
-answer(struct with_pool *w, struct vos_oid oid, struct catch_pos *pos, bool *ret_more)
+reply_next(struct with_pool *w, struct vos_oid oid, struct catch_pos *pos, bool *ret_more)
 {
 	struct codec_wr wr;
 	struct catch_walk k = {
@@ -41,12 +41,12 @@ rest_without(struct with_pool *w, uint32_t gone, int64_t *ret_rest)
 		check_rc(tput(w->cont, oid, WRITTEN, 0, dkey, akeys[i], &recx, 1, data, ARRAY_BYTES,
 			      NULL),
 			 0);
-	check(answer(w, oid, &pos, &more) > 0 && more);
+	check(reply_next(w, oid, &pos, &more) > 0 && more);
 	check_rc(vos_punch(w->cont, &oid, PUNCHED, 0, &dkey, &akey, 1, NULL), 0);
 	for (bool left = true; left;)
 		check_rc(vos_aggregate(w->cont, PUNCHED + 1, NULL, 0, 1000000, &left), 0);
 	for (*ret_rest = 0; more;) {
-		int64_t len = answer(w, oid, &pos, &more);
+		int64_t len = reply_next(w, oid, &pos, &more);
 
 		check(len >= 0);
 		*ret_rest += len;
@@ -70,7 +70,7 @@ without_b(struct with_pool *w)
 
 /* Nothing says which array comes first. When that one goes, all of the other is still to come. */
 static void
-test_array_goes_while_given(void **state)
+test_array_removed_between_replies(void **state)
 {
 	run_with_pool(without_a, 16 << 20, 16 * ARRAY_BYTES);
 	run_with_pool(without_b, 16 << 20, 16 * ARRAY_BYTES);
@@ -80,7 +80,7 @@ test_array_goes_while_given(void **state)
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_array_goes_while_given)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(test_array_removed_between_replies)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

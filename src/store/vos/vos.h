@@ -427,6 +427,7 @@ struct vos_anchor {
 	uint8_t len;
 	uint8_t bytes[94];
 };
+enum { VOS_ANCHOR_START = 0, VOS_ANCHOR_INSIDE = 1, VOS_ANCHOR_END = 2 };
 /* A position of VOS_LIST_RECX: from record idx on (descending: below it). */
 void vos_anchor_set_u64(struct vos_anchor *anchor, uint64_t idx);
 /* For VOS_LIST_OBJ: behind all shards of an object; id 0 = the start. */

@@ -33,7 +33,7 @@ struct tx_part {
 };
 struct tx_plan {
 	uint32_t map_ver;
-	uint32_t absence; /* the least dtx_absence_of() of its groups */
+	uint32_t absence; /* the least dtx_absence_tolerance() of its groups */
 	bool wide;        /* it changes an object of a wide class (cluster/map/racks.h) */
 	uint32_t nr, cap;
 	struct tx_part *part; /* the coordinator's own is the first */

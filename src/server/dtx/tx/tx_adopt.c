@@ -230,7 +230,7 @@ fate_of(const struct orphan *o)
 	return fate;
 }
 
-/* The least dtx_absence_of() of its groups, whether they go on or not. */
+/* The least dtx_absence_tolerance() of its groups, whether they go on or not. */
 static uint32_t
 absence_of(const struct orphan *o)
 {

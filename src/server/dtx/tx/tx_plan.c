@@ -107,11 +107,11 @@ place_of(const struct cont_shard *cont, const struct tx_item *item, struct place
 	const daos_key_t *dkey = item->dkey;
 	int rc = dtx_group_of(cont, item->oid, item->shard, &ret_p->group);
 
-	if (rc == 0 && move_blocks(cont, item->oid, item->shard))
+	if (rc == 0 && move_blocks_requests(cont, item->oid, item->shard))
 		rc = -DER_AGAIN;
 	/* Without a dkey the change is a punch of the object, which a lost group accepts. */
 	if (rc == 0 && (item->read || dkey != NULL))
-		rc = move_check_loss(cont, item->oid, item->shard);
+		rc = loss_check_access(cont, item->oid, item->shard);
 	ret_p->among = item->among;
 	if (rc == 0)
 		ret_p->first = place_leader(item->oid, &ret_p->group.shape,
@@ -257,8 +257,8 @@ tx_plan_create(struct dtx_svc *svc, const struct cont_shard *cont, const struct 
 		rc = lead_add(plan, &p);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		rc = place_of(cont, &items[i], &p);
-		if (rc == 0 && dtx_absence_of(&p.group) < plan->absence)
-			plan->absence = dtx_absence_of(&p.group);
+		if (rc == 0 && dtx_absence_tolerance(&p.group) < plan->absence)
+			plan->absence = dtx_absence_tolerance(&p.group);
 		if (rc == 0 && !items[i].read)
 			plan->wide |= pool_map_rack_is_wide(cont->pool->map, &p.group.shape);
 		if (rc == 0)

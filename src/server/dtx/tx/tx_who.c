@@ -144,7 +144,7 @@ tx_who_names(const void *who, uint32_t len, uint32_t id)
 
 /* The first voter that is up to date, or PLACE_NONE. */
 static uint32_t
-speaker_of(const struct tx_group *g)
+first_voter_of(const struct tx_group *g)
 {
 	for (uint32_t i = 0; i < g->nr; i++) {
 		struct map_target t = tx_group_member(g, i);
@@ -161,7 +161,7 @@ tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len, uin
 	struct tx_group g = {.map = cont->pool->map, .attempt_ver = attempt_ver};
 
 	while (g.map != NULL && tx_who_valid(who, who_len) && tx_group_next(&g, who, who_len)) {
-		uint32_t id = speaker_of(&g);
+		uint32_t id = first_voter_of(&g);
 
 		if (id != PLACE_NONE || !tx_group_is_lost(&g))
 			return g.nr == 1 ? g.words[0] : id;
@@ -181,7 +181,8 @@ tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
 	while (tx_group_next(&g, info->part, info->part_len)) {
 		if (tx_group_is_lost(&g))
 			continue;
-		if (g.nr > 1 && (speaker_of(&g) == PLACE_NONE || tx_group_absent_nr(&g) > g.bears))
+		if (g.nr > 1 &&
+		    (first_voter_of(&g) == PLACE_NONE || tx_group_absent_nr(&g) > g.bears))
 			return true;
 		if (g.nr == 1 && tx_group_member(&g, 0).state == TGT_ST_DOWN)
 			return true;

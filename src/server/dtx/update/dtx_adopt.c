@@ -141,11 +141,11 @@ orphan_see(const struct vos_dtx_info *info, void *arg)
 	o->rc = group_of(o->cont, info, &o->group, &o->among, &o->leader);
 	if (o->rc == 0)
 		o->oid = info->keys[0].oid.id;
-	o->lost =
-	    o->rc == 0 && move_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard);
-	o->went_back =
-	    o->rc == 0 && o->group.shape.parity_nr > 0 &&
-	    move_went_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard, info->ref.epoch);
+	o->lost = o->rc == 0 &&
+		  loss_group_is_lost(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard);
+	o->went_back = o->rc == 0 && o->group.shape.parity_nr > 0 &&
+		       loss_rolled_back(o->cont, info->keys[0].oid.id, info->keys[0].oid.shard,
+					info->ref.epoch);
 	o->dispensable = o->rc == 0 && is_dispensable(o, info);
 	/* kept by an older version, which did not say whom it concerns: its leader knows */
 	if (o->rc == 0 && o->group.shape.parity_nr > 0 && info->part_len != sizeof(struct dtx_part))
@@ -203,7 +203,7 @@ fate_by(const struct map_target *t, bool behind, const struct dtx_ref *ref, uint
 static bool
 is_excused(const struct orphan *o, const struct place_shard *m)
 {
-	if (o->dispensable || (o->went_back && move_took_part(o->cont, m, o->ref.map_ver)))
+	if (o->dispensable || (o->went_back && loss_member_kept_writes(o->cont, m, o->ref.map_ver)))
 		return false;
 	return m->behind || o->lost;
 }
@@ -246,7 +246,7 @@ collect(struct dtx_svc *svc, struct orphan *o, uint32_t map_ver, enum fate *ret_
 				return 0;
 			}
 			if (state == DTX_ST_UNKNOWN &&
-			    move_lost_since(cont, o->oid, o->group.first + i, o->ref.map_ver))
+			    loss_shard_lost_since(cont, o->oid, o->group.first + i, o->ref.map_ver))
 				continue;
 			shared |= state == DTX_ST_PREPARED;
 			one = fate_by(&t, is_excused(o, m), &o->ref, state);
@@ -283,7 +283,7 @@ decide(struct dtx_svc *svc, struct orphan *o, struct vos_cont *vos, uint32_t map
 {
 	struct vos_dtx_ref vref = dtx_vos_ref(&o->ref);
 	enum fate fate = FATE_WAIT;
-	int rc = dtx_absence_confirm(svc, o->cont->pool, map_ver, dtx_absence_of(&o->group));
+	int rc = dtx_absence_confirm(svc, o->cont->pool, map_ver, dtx_absence_tolerance(&o->group));
 
 	if (rc == 0)
 		rc = collect(svc, o, map_ver, &fate);

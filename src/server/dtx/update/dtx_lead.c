@@ -169,7 +169,7 @@ struct attempt {
 	struct dtx_svc *svc;
 	struct dtx_change *c;
 	uint32_t map_ver;
-	uint32_t absence;  /* dtx_absence_of() */
+	uint32_t absence;  /* dtx_absence_tolerance() */
 	bool wide;         /* pool_map_rack_is_wide() */
 	bool outsider;     /* the change does not concern the leader */
 	bool damaged;      /* somebody cannot even look for what is to be aborted */
@@ -657,15 +657,15 @@ members_find(struct attempt *at)
 	if (c->head->shard != group.first + leader ||
 	    !dtx_is_self(at->svc, c->cont, group.members[leader].target_id))
 		return c->in->map_ver > c->cont->pool->map_ver ? -DER_AGAIN : -DER_STALE;
-	if (c->whole ? move_concerns(c->cont, c->head->oid, c->head->shard)
-		     : move_blocks(c->cont, c->head->oid, c->head->shard))
+	if (c->whole ? move_affects_group(c->cont, c->head->oid, c->head->shard)
+		     : move_blocks_requests(c->cont, c->head->oid, c->head->shard))
 		return -DER_AGAIN;
 	at->members = mem_alloc(group.shape.group_size * sizeof(*at->members));
 	if (at->members == NULL)
 		return -DER_NOMEM;
 	at->map_ver = c->cont->pool->map_ver;
 	c->map_ver = at->map_ver;
-	at->absence = dtx_absence_of(&group);
+	at->absence = dtx_absence_tolerance(&group);
 	at->wide = pool_map_rack_is_wide(c->cont->pool->map, &group.shape);
 	at->outsider = !dtx_concerns(c->parts, leader);
 	if (at->outsider)
@@ -741,7 +741,7 @@ may_be_incomplete(const struct dtx_svc *svc, const struct dtx_change *c)
 	uint64_t since_ns = env_real_ns(xs_env(svc->xs)) - REPEATED_MS * 1000000ull;
 
 	return oclass_is_ec(daos_obj_id2class(c->head->oid)) &&
-	       move_went_back(c->cont, c->head->oid, c->head->shard, hlc_from_ns(since_ns));
+	       loss_rolled_back(c->cont, c->head->oid, c->head->shard, hlc_from_ns(since_ns));
 }
 
 /* An attempt that was given up: our own part stays in the way of reads until it is decided. */

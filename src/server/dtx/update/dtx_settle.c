@@ -238,7 +238,7 @@ leader_is_emptied(const struct cont_shard *cont, const struct vos_dtx_info *info
 		return false;
 	oid = &info->keys[0].oid;
 	return info->ref.map_ver < pool_map_target_find(cont->pool->map, leader).up_ver &&
-	       move_is_lost(cont, oid->id, oid->shard) &&
+	       loss_group_is_lost(cont, oid->id, oid->shard) &&
 	       dtx_group_of(cont, oid->id, oid->shard, &g) == 0 &&
 	       g.members[oid->shard - g.first].target_id == cont->pool->self_id;
 }

@@ -417,13 +417,13 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 	}
 }
 
-/* The map_part_key() at which the next part ends, or 0 if all the rest moves at once. Each part
+/* The map_batch_key() at which the next part ends, or 0 if all the rest moves at once. Each part
  * costs scans of all objects, so less than an eighth of one target is not divided. */
 static uint32_t
 part_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
 	uint64_t least = (pool->size.scm + pool->size.nvme) / PART_NR;
-	uint32_t margin = pool->move.part_end / MAP_PART_NR, from, end;
+	uint32_t margin = pool->move.part_end / MAP_BUCKET_NR, from, end;
 	uint64_t nr;
 
 	d->whole_work = MAX(d->whole_work, poll->work);
@@ -434,8 +434,8 @@ part_choose(struct driver *d, const struct st_pool *pool, const struct poll *pol
 		return 0;
 	nr = 1 + poll->margin_work[margin] / (MAX(least, d->whole_work / PART_NR) + 1);
 	d->later_work = poll->work - poll->margin_work[margin] / nr;
-	from = MAX(pool->move.part_end, margin * MAP_PART_NR);
-	end = (margin + 1) * MAP_PART_NR;
+	from = MAX(pool->move.part_end, margin * MAP_BUCKET_NR);
+	end = (margin + 1) * MAP_BUCKET_NR;
 	return d->later_work == 0 ? 0 : from + (uint32_t)((end - from + nr - 1) / nr);
 }
 

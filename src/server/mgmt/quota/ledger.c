@@ -559,8 +559,8 @@ is_partly_rebuilt(const struct st_pool *pool)
 		if (t->role != TGT_ROLE_IN || t->state == TGT_ST_UPIN)
 			continue;
 		for (uint32_t i = 0; i < pool->rule_nr; i++)
-			if (pool->rules[i].kind == RULE_PART && pool->rules[i].out_seq != 0 &&
-			    map_rule_names(&pool->rules[i], t->id))
+			if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].out_seq != 0 &&
+			    map_rule_has_target(&pool->rules[i], t->id))
 				return true;
 	}
 	return false;

@@ -170,7 +170,7 @@ struct st_move {
 	uint32_t kept_ver;        /* as in struct map_move */
 	uint32_t rest, goal_rest; /* likewise */
 	uint32_t stride;          /* parts that an extension moves at a time; 0: all */
-	uint32_t part_end;        /* of the last RULE_PART of this rebuild */
+	uint32_t part_end;        /* of the last RULE_BATCH of this rebuild */
 	uint32_t goal_width;      /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms;        /* wall clock */
 	uint64_t step_ms;         /* when its last phase ended, or it was stopped; 0: unknown */

@@ -12,7 +12,7 @@
 bool
 state_bypasses(const struct st_pool *pool)
 {
-	return state_rules_have(pool, RULE_BYPASS, RULES_NEXT);
+	return state_rules_have(pool, RULE_INTERIM, RULES_NEXT);
 }
 
 /* All zero if that departure has none for the target. */
@@ -22,8 +22,8 @@ rule_of(const struct st_pool *pool, uint32_t out_seq, const struct st_target *t)
 	for (uint32_t i = pool->rule_nr; t->gap == 0 && i-- > 0;) {
 		const struct map_rule *rule = &pool->rules[i];
 
-		if (rule->kind == RULE_BYPASS && rule->out_seq == out_seq &&
-		    map_rule_names(rule, t->id))
+		if (rule->kind == RULE_INTERIM && rule->out_seq == out_seq &&
+		    map_rule_has_target(rule, t->id))
 			return *rule;
 	}
 	return (struct map_rule){0};
@@ -32,7 +32,7 @@ rule_of(const struct st_pool *pool, uint32_t out_seq, const struct st_target *t)
 bool
 state_bypass_replaces(const struct st_pool *pool, const struct st_target *t)
 {
-	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == BYPASS_REPLACED;
+	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == INTERIM_REPLACED;
 }
 
 /* Has a gap taken over its resync? Most shards that it got would then belong to that gap. */
@@ -48,7 +48,7 @@ resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 		const struct map_rule *rule = &pool->rules[i];
 
 		if (rule->kind == RULE_ABSENT && rule->value == ABSENCE_NEED_RESYNC &&
-		    rule->out_seq == 0 && map_rule_names(rule, t->id))
+		    rule->out_seq == 0 && map_rule_has_target(rule, t->id))
 			return true;
 	}
 	return false;
@@ -67,8 +67,8 @@ state_bypass_holds(const struct st_pool *pool)
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		struct map_rule rule = rule_of(pool, 0, t);
 
-		if (is_absent(pool, t) != (rule.value != BYPASS_NONE) ||
-		    (rule.value == BYPASS_REPLACED && t->up_ver > rule.map_ver))
+		if (is_absent(pool, t) != (rule.value != INTERIM_NONE) ||
+		    (rule.value == INTERIM_REPLACED && t->up_ver > rule.map_ver))
 			return false;
 	}
 	return pool->move.status == 0 || pool->move.status == -DER_RF;
@@ -105,7 +105,7 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 	return s;
 }
 
-static enum map_bypass
+static enum interim_reason
 treatment(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {
 	bool stuck = t->state == TGT_ST_DOWN
@@ -113,11 +113,11 @@ treatment(const struct st_pool *pool, const struct survey *s, const struct st_ta
 			 : t->turn == TURN_WAITS || (s->needed && t->fseq < s->stuck_fseq);
 
 	if (!is_absent(pool, t))
-		return BYPASS_NONE;
+		return INTERIM_NONE;
 	return t->role == TGT_ROLE_IN && t->state != TGT_ST_UPIN && t->recalled == 0 &&
 		       (t->leave != 0 || (stuck && s->down_by_ms != 0))
-		   ? BYPASS_REPLACED
-		   : BYPASS_AWAITED;
+		   ? INTERIM_REPLACED
+		   : INTERIM_AWAITED;
 }
 
 /* The last part of the last bypass, unless a gap has changed since; or 0. */
@@ -127,7 +127,7 @@ last_finished(const struct st_pool *pool)
 	uint32_t seq = 0, then_nr = 0, now_nr = 0;
 
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
-		if (pool->rules[i].kind == RULE_PART && pool->rules[i].value == BYPASS_PART_END)
+		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].value == BYPASS_PART_END)
 			seq = pool->rules[i].out_seq;
 	for (uint32_t i = 0; i < pool->rule_nr; i++) {
 		then_nr += pool->rules[i].kind <= RULE_MERGE && pool->rules[i].out_seq == seq;
@@ -148,12 +148,12 @@ state_bypass_due(const struct st_pool *pool, uint64_t down_by_ms)
 	    pool->move.stopped || state_bypasses(pool))
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		enum map_bypass now = treatment(pool, &s, t);
+		enum interim_reason now = treatment(pool, &s, t);
 		struct map_rule then = rule_of(pool, seq, t);
 
-		any |= now == BYPASS_REPLACED;
-		gains |= now != BYPASS_AWAITED && now != then.value;
-		gains |= now == BYPASS_REPLACED && t->fseq > then.map_ver;
+		any |= now == INTERIM_REPLACED;
+		gains |= now != INTERIM_AWAITED && now != then.value;
+		gains |= now == INTERIM_REPLACED && t->fseq > then.map_ver;
 	}
 	return any && gains;
 }
@@ -168,7 +168,7 @@ state_bypass_begin(struct state *st, struct st_pool *pool, uint64_t down_by_ms)
 	state_map_changed(st, pool);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (is_absent(pool, t))
-			state_rule_add(pool, (struct map_rule){.kind = RULE_BYPASS,
+			state_rule_add(pool, (struct map_rule){.kind = RULE_INTERIM,
 							       .id = t->id,
 							       .nr = 1,
 							       .map_ver = pool->map_version,

@@ -4,7 +4,7 @@
 #define MGMT_STATE_BYPASS_H
 
 #include "server/mgmt/state/state.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 
 /* The end of a part that has all remaining groups. UINT32_MAX is that of an extension. */
 #define BYPASS_PART_END (UINT32_MAX - 1)

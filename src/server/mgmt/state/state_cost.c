@@ -4,8 +4,9 @@
  * Of the members of a group that are absent, the last one to go has every change (away.c). So the
  * loss of a target takes with it what those that went before it cannot supply. If a container's
  * rd_fac covers them all, the loss costs nothing. If not, the container is UNCLEAN, and keeps the
- * pool map of that moment. From that map engines tell the outcome for each group (dtx/move_loss.c):
- * it goes on with the older copies of the targets that went before, or it is lost.
+ * pool map of that moment. From that map engines tell the outcome for each group
+ * (dtx/loss_outcome.c): it goes on with the older copies of the targets that went before, or it is
+ * lost.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -632,7 +633,8 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 
 	if (!old_pool_rule(pool, OLD_WHOLE_REBUILDS))
 		m->fseq = fseq_after(pool, loss, t);
-	/* A member that is not away has taken part in all attempts so far (move_took_part()). */
+	/* A member that is not away has taken part in all attempts so far
+	 * (loss_member_kept_writes()). */
 	if (!old_system_rule(loss->st, OLD_NO_OLDER_COPIES) && t->role == TGT_ROLE_IN &&
 	    !st_target_absent(t))
 		m->fseq = pool->map_version;

@@ -151,7 +151,7 @@ suspects_find(struct walk *w)
 				hash = hash_combine(hash, record_hash(w, g, partial_seq));
 		for (uint32_t i = 0; i < pool->rule_nr; i++)
 			if (pool->rules[i].kind <= RULE_SPLIT &&
-			    map_rule_names(&pool->rules[i], t->id))
+			    map_rule_has_target(&pool->rules[i], t->id))
 				hash = hash_combine(hash, (uint64_t)(i + 1) << 32 | t->rank);
 		if (hash == 0 || hash == last)
 			continue;
@@ -231,7 +231,7 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	struct walk w = {.pool = pool, .search = search, .complete = true};
 	struct arena arena = {0};
 
-	/* With a RULE_HELD or too few fault domains, any group may lack a member. */
+	/* With a RULE_SKIP or too few fault domains, any group may lack a member. */
 	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rules_vacate(pool) ||
 	    state_pool_narrow(st, pool) || !suspects_find(&w))
 		return false;

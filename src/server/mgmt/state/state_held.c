@@ -18,37 +18,38 @@ state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_absent(t))
-			down |= held_rank_bit(t->rank);
+			down |= skip_rank_bit(t->rank);
 	for (uint32_t i = 0; i < pool->rule_nr; i++) {
 		struct map_rule *rule = &pool->rules[i];
 
-		if (rule->kind != RULE_HELD || rule->out_seq != 0)
+		if (rule->kind != RULE_SKIP || rule->out_seq != 0)
 			continue;
-		if (rule->id == HELD_ALL ? (rule->gap & ~ranks) == 0 : rule->value == hash)
+		if (rule->id == SKIP_BY_RANKS ? (rule->gap & ~ranks) == 0 : rule->value == hash)
 			return false;
 		if (like == NULL && (rule->gap == ranks || (rule->gap & ranks & ~down) != 0))
 			like = rule;
 		nr++;
 	}
 	if (nr < SINGLE_MAX || like == NULL || !state_bypasses(pool)) {
-		uint32_t until = !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) ? HELD_UNTIL_ENTRY : 0;
+		uint32_t until = !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) ? SKIP_UNTIL_ENTRY : 0;
 
 		state_rule_add(
 		    pool,
-		    (struct map_rule){.kind = RULE_HELD, .nr = until, .gap = ranks, .value = hash});
+		    (struct map_rule){.kind = RULE_SKIP, .nr = until, .gap = ranks, .value = hash});
 		return true;
 	}
-	like->id = HELD_ALL;
+	like->id = SKIP_BY_RANKS;
 	like->gap &= ranks;
 	return true;
 }
 
-/* The first past RULE_BYPASS that names the target, or NULL. */
+/* The first past RULE_INTERIM that names the target, or NULL. */
 static const struct map_rule *
 bypass_of(const struct st_pool *pool, const struct st_target *t)
 {
 	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++)
-		if (pool->rules[i].kind == RULE_BYPASS && map_rule_names(&pool->rules[i], t->id))
+		if (pool->rules[i].kind == RULE_INTERIM &&
+		    map_rule_has_target(&pool->rules[i], t->id))
 			return &pool->rules[i];
 	return NULL;
 }
@@ -70,10 +71,10 @@ state_bypasses_fit(const struct state *st, const struct st_pool *pool, bool rank
 	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++) {
 		const struct map_rule *rule = &pool->rules[i];
 
-		if (rule->kind != RULE_PART && rule->kind != RULE_HELD &&
-		    (rule->kind != RULE_BYPASS || rule->value != BYPASS_REPLACED))
+		if (rule->kind != RULE_BATCH && rule->kind != RULE_SKIP &&
+		    (rule->kind != RULE_INTERIM || rule->value != INTERIM_REPLACED))
 			return false;
-		if (rule->kind == RULE_BYPASS && first_ver == 0)
+		if (rule->kind == RULE_INTERIM && first_ver == 0)
 			first_ver = rule->map_ver;
 		last_seq = rule->out_seq;
 	}
@@ -102,16 +103,17 @@ moved_in(const struct st_pool *pool, uint32_t out_seq, const struct st_group *g)
 	uint32_t ranks = 0, replaced_nr = 0;
 
 	for (uint32_t m = 0; m < g->nr; m++)
-		ranks |= held_rank_bit(g->members[m].own->rank);
+		ranks |= skip_rank_bit(g->members[m].own->rank);
 	for (uint32_t i = 0; i < pool->rule_nr; i++) {
 		const struct map_rule *rule = &pool->rules[i];
 
 		if (rule->out_seq != out_seq)
 			continue;
-		if (rule->kind == RULE_HELD && (rule->id == HELD_ALL || (ranks & ~rule->gap) == 0))
+		if (rule->kind == RULE_SKIP &&
+		    (rule->id == SKIP_BY_RANKS || (ranks & ~rule->gap) == 0))
 			return false;
-		for (uint32_t m = 0; rule->kind == RULE_PART && m < g->nr; m++)
-			replaced_nr += map_rule_names(rule, g->members[m].own->id);
+		for (uint32_t m = 0; rule->kind == RULE_BATCH && m < g->nr; m++)
+			replaced_nr += map_rule_has_target(rule, g->members[m].own->id);
 	}
 	return replaced_nr > 0 && replaced_nr <= g->tolerated;
 }
@@ -120,7 +122,7 @@ bool
 state_group_has_moved(const struct st_pool *pool, const struct st_group *g)
 {
 	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++)
-		if (pool->rules[i].kind == RULE_PART && pool->rules[i].value == BYPASS_PART_END &&
+		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].value == BYPASS_PART_END &&
 		    moved_in(pool, pool->rules[i].out_seq, g))
 			return true;
 	return false;

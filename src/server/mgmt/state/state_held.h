@@ -4,7 +4,7 @@
 
 #include "server/mgmt/state/state_groups.h"
 
-/* Give the goal a RULE_HELD for the group. False: it has one. */
+/* Give the goal a RULE_SKIP for the group. False: it has one. */
 bool state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks);
 /* Have the bypasses so far moved all groups that were available and not held? stored_only: judge
  * only by the classes that their sources have found. */

@@ -85,8 +85,8 @@ bool
 state_move_drops_rules(const struct st_pool *pool)
 {
 	bool held = state_rules_have(pool, RULE_STAYS, RULES_PAST) ||
-		    state_rules_have(pool, RULE_HELD, RULES_PAST) ||
-		    state_rules_have(pool, RULE_HELD, RULES_NEXT);
+		    state_rules_have(pool, RULE_SKIP, RULES_PAST) ||
+		    state_rules_have(pool, RULE_SKIP, RULES_NEXT);
 
 	return state_rules_have(pool, RULE_ANY, RULES_PAST) && pool->move.status == 0 &&
 	       !any_target(pool, held ? ends_keeping : ends_partial);
@@ -177,7 +177,8 @@ holds_layout(const struct st_target *t)
 static uint32_t
 parts_left(const struct st_pool *pool)
 {
-	return pool->move.rest == 0 && any_target(pool, is_joining) ? MAP_PART_NR : pool->move.rest;
+	return pool->move.rest == 0 && any_target(pool, is_joining) ? MAP_BUCKET_NR
+								    : pool->move.rest;
 }
 
 /* Choose the parts that move next. Returns whether they have changed. */
@@ -217,10 +218,10 @@ part_rules_add(struct st_pool *pool, uint32_t end)
 {
 	bool bypasses = state_bypasses(pool);
 
-	state_rules_cancel(pool, RULE_PART);
+	state_rules_cancel(pool, RULE_BATCH);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (bypasses ? state_bypass_replaces(pool, t) : is_leaving(t))
-			state_rule_add(pool, (struct map_rule){.kind = RULE_PART,
+			state_rule_add(pool, (struct map_rule){.kind = RULE_BATCH,
 							       .id = t->id,
 							       .nr = 1,
 							       .map_ver = pool->map_version,
@@ -244,7 +245,7 @@ begin(const struct state *st, struct st_pool *pool)
 {
 	struct st_move *move = &pool->move;
 
-	state_rules_cancel(pool, RULE_PART);
+	state_rules_cancel(pool, RULE_BATCH);
 	move->part_end = 0;
 	/* Failed targets leave with each part of an extension, which makes the room for that. */
 	if (move->goal_rest != 0 && move->goal_rest != move->rest)
@@ -271,7 +272,7 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 	state_exclusions_judge(st, pool);
 	if (state_bypasses(pool) && (restart || rule_nr != pool->rule_nr ||
 				     gap_nr != pool->gap_nr || !state_bypass_holds(pool))) {
-		state_rules_cancel(pool, RULE_BYPASS);
+		state_rules_cancel(pool, RULE_INTERIM);
 		restart = true;
 	}
 	state_goals_plan(st, pool, restart);
@@ -316,7 +317,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 	if (pool->rule_nr > 0 && move->phase != MOVE_PURGE)
 		restart |= state_move_has_goal(pool) == (move->phase == MOVE_NONE);
 	if (restart) {
-		state_rules_cancel(pool, RULE_HELD);
+		state_rules_cancel(pool, RULE_SKIP);
 		begin(st, pool);
 	} else if (move->phase == MOVE_SWITCH) {
 		move->phase = MOVE_COPY; /* requests shall not wait for whoever has changed */
@@ -335,7 +336,7 @@ static uint32_t
 next_part_end(const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
-		if (pool->rules[i].kind == RULE_PART && pool->rules[i].out_seq == 0)
+		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].out_seq == 0)
 			return pool->rules[i].value;
 	return 0;
 }
@@ -446,7 +447,8 @@ static bool
 has_purged_part(const struct st_pool *pool, const struct st_target *t)
 {
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
-		if (pool->rules[i].kind == RULE_PART && map_rule_names(&pool->rules[i], t->id) &&
+		if (pool->rules[i].kind == RULE_BATCH &&
+		    map_rule_has_target(&pool->rules[i], t->id) &&
 		    t->up_ver > pool->rules[i].map_ver)
 			return true;
 	return false;
@@ -542,7 +544,7 @@ reach_part(struct st_pool *pool)
 
 		if (rule.out_seq == out_seq &&
 		    (rule.kind <= RULE_MERGE ||
-		     ((rule.kind == RULE_BYPASS || rule.kind == RULE_HELD) && bypasses &&
+		     ((rule.kind == RULE_INTERIM || rule.kind == RULE_SKIP) && bypasses &&
 		      goes_on))) {
 			rule.out_seq = 0;
 			state_rule_add(pool, rule);
@@ -563,7 +565,7 @@ reach_rest(struct st_pool *pool)
 	if (pool->move.rest != pool->move.goal_rest)
 		pool->move.kept_ver = 0;
 	pool->move.rest = pool->move.goal_rest;
-	pool->move.stride = MIN(2 * pool->move.stride, MAP_PART_NR);
+	pool->move.stride = MIN(2 * pool->move.stride, MAP_BUCKET_NR);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		pool->targets[i].entering &= pool->move.rest != 0;
 }
@@ -621,7 +623,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 		move->copied_to = copied_to;
 	if (!cut_over)
 		return;
-	if (state_rules_have(pool, RULE_PART, RULES_NEXT))
+	if (state_rules_have(pool, RULE_BATCH, RULES_NEXT))
 		reach_part(pool);
 	else
 		reach_goals(st, pool);
@@ -642,7 +644,7 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 	}
 	/* The target that has met the corrupt value names its group in the next round. */
 	if (rc == -DER_RF && state_bypasses(pool)) {
-		if (pool->rule_nr < BYPASS_RULE_MAX)
+		if (pool->rule_nr < SKIP_RULE_MAX)
 			return;
 		rc = -DER_CSUM;
 	}

@@ -150,7 +150,7 @@ bool state_move_may_rejoin(const struct st_pool *pool);
 bool state_move_may_shrink(const struct st_pool *pool);
 /* Can the round that is about to begin be limited to a part? */
 bool state_move_divisible(const struct st_pool *pool);
-/* Give new members first to the groups whose map_part_key() is below `end`. */
+/* Give new members first to the groups whose map_batch_key() is below `end`. */
 int state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end);
 /* May the rebuild leave groups as they are? The second function does so; its words are pairs as in
  * Eng.TargetSpace.move_held. */

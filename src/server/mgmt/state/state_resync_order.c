@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
@@ -391,7 +391,7 @@ state_rank_has_current(const struct state *st, const struct st_pool *pool, uint3
 
 	while (r.own < span.end && !may_be_current(r.own))
 		r.own++;
-	if (r.own == span.end || pool->rule_nr >= BYPASS_RULE_MAX / 2)
+	if (r.own == span.end || pool->rule_nr >= SKIP_RULE_MAX / 2)
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_in_loss(t))

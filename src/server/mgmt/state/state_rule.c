@@ -29,8 +29,8 @@ state_rules_vacate(const struct st_pool *pool)
 	bool held = false, part = false;
 
 	for (uint32_t i = 0; i < pool->rule_nr && rules[i].out_seq != 0; i++) {
-		held |= rules[i].kind == RULE_HELD;
-		part |= rules[i].kind == RULE_PART;
+		held |= rules[i].kind == RULE_SKIP;
+		part |= rules[i].kind == RULE_BATCH;
 		if (i + 1 < pool->rule_nr && rules[i + 1].out_seq == rules[i].out_seq)
 			continue;
 		if (held && !part)
@@ -106,7 +106,7 @@ state_rules_rejoin(struct st_pool *pool, bool any)
 	for (const struct st_target *t = pool->targets; any && t < st_records_end(pool); t++) {
 		struct map_rule rule = {.kind = RULE_ORDER, .id = t->id, .nr = 1, .value = t->fseq};
 
-		rule.gap = t->gap != 0 && t->in_seq == 0 ? t->gap : map_rule_own(t->out_seq);
+		rule.gap = t->gap != 0 && t->in_seq == 0 ? t->gap : map_rule_own_record(t->out_seq);
 		if (t->role == TGT_ROLE_PARTIAL)
 			state_rule_add(pool, rule);
 	}

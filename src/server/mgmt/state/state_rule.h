@@ -16,7 +16,7 @@ st_target_rejoins(const struct st_target *t)
 }
 
 bool state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age);
-/* Has a RULE_HELD left members vacant? In a part it leaves them where they are. */
+/* Has a RULE_SKIP left members vacant? In a part it leaves them where they are. */
 bool state_rules_vacate(const struct st_pool *pool);
 /* Add a rule for the next departure. It merges with the last rule if that is for the preceding
  * targets. */

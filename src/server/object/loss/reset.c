@@ -34,9 +34,9 @@ is_lost(const struct page *p, const struct vos_oid *oid)
 	uint32_t member;
 
 	return (p->scopes >> reset_scope_of(oid->id) & 1) != 0 &&
-	       !move_is_of_program(p->cont, oid->id) &&
+	       !loss_is_program_object(p->cont, oid->id) &&
 	       move_group_now(p->cont, oid, &group, &member) == 0 &&
-	       move_is_lost(p->cont, oid->id, group.first + member);
+	       loss_group_is_lost(p->cont, oid->id, group.first + member);
 }
 
 /* The reset comes with a new map, so a late request deletes nothing that was written after it. */
@@ -45,9 +45,9 @@ map_check(const struct page *p)
 {
 	if (p->map_ver < p->cont->pool->map_ver)
 		return -DER_STALE;
-	if (p->map_ver > p->cont->pool->map_ver || !move_losses_known(p->cont))
+	if (p->map_ver > p->cont->pool->map_ver || !loss_all_known(p->cont))
 		return -DER_AGAIN;
-	return move_loss_is_open(p->cont) ? -DER_RF : 0;
+	return loss_is_unaccepted(p->cont) ? -DER_RF : 0;
 }
 
 static int
@@ -140,7 +140,7 @@ serve(struct obj_svc *svc, const struct obj_query *m, struct page *p, struct cod
 		rc = obj_epoch_next(svc, &epoch);
 	codec_wr_bytes(reply, &anchor, sizeof(anchor));
 	codec_wr_u64(reply, epoch);
-	codec_wr_bool(reply, vos == NULL || anchor.state == 2);
+	codec_wr_bool(reply, vos == NULL || anchor.state == VOS_ANCHOR_END);
 	return rc != 0 ? rc : codec_wr_err(reply);
 }
 

@@ -39,7 +39,7 @@ covers_all(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont
 	uint32_t storing;
 
 	if (dtx_group_of(cont, head->oid, head->shard, &g) != 0 ||
-	    move_check_loss(cont, head->oid, head->shard) != 0)
+	    loss_check_access(cont, head->oid, head->shard) != 0)
 		return false;
 	for (uint32_t i = 0; i < g.shape.group_size; i++)
 		if (g.members[i].absent)

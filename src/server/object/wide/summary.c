@@ -187,8 +187,8 @@ reaches_lost_group(const struct call *c)
 	for (uint32_t i = 0; i < obj_groups_nr(set); i++) {
 		const uint32_t number = obj_groups_at(set, i), size = home.shape.group_size;
 
-		if (move_is_lost(c->cont, head->oid,
-				 (home.first / size + number) % home.shape.group_nr * size))
+		if (loss_group_is_lost(c->cont, head->oid,
+				       (home.first / size + number) % home.shape.group_nr * size))
 			return true;
 	}
 	return false;

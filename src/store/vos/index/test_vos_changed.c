@@ -91,7 +91,7 @@ list_changes(enum level level, uint64_t lo)
 
 	memset(world.seen, 0, sizeof(world.seen));
 	world.seen_nr = 0;
-	for (; anchor.state != 2; call_nr++)
+	for (; anchor.state != VOS_ANCHOR_END; call_nr++)
 		check_rc(vos_changes(world.w->cont, &q, &anchor, see, &level), 0);
 	return call_nr;
 }

@@ -13,8 +13,6 @@
 
 #include "store/vos/aggregate/vos_trim.h"
 
-enum { VOS_ANCHOR_START = 0, VOS_ANCHOR_INSIDE = 1, VOS_ANCHOR_END = 2 };
-
 /* -DER_INVAL for bytes that no listing of this kind made. */
 int vos_anchor_check(const struct vos_anchor *anchor, const struct vos_list *list);
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "heal.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "server/engine/engine_internal.h"
 
 enum { SETTLE_MS = 9000, NODE_NR = 8, VICTIM_NR = 4 };
@@ -326,7 +326,7 @@ scene_held_by_bypass(uint64_t seed)
 		}
 	}
 	site_pass_ms(s, 15000);
-	SC_CHECK(!shares_one || pool_map_has_held(site_map(s)));
+	SC_CHECK(!shares_one || pool_map_has_skipped(site_map(s)));
 	site_pass_ms(s, 45000);
 	sc_start(&s->sc, __builtin_ctz(both));
 	sc_start(&s->sc, 31 - __builtin_clz(both));

@@ -154,7 +154,7 @@ vm_compare_diff(const struct vm_model *m, struct vos_cont *cont, daos_epoch_rang
 	r->rng = rng;
 	for (uint32_t i = 0; i < VM_OBJS; i++)
 		r->depth[i] = vm_below(rng, 2) ? VOS_DIFF_RECX : VOS_DIFF_OBJ + vm_below(rng, 2);
-	while (rc == 0 && pos.obj.state != 2)
+	while (rc == 0 && pos.obj.state != VOS_ANCHOR_END)
 		rc = vos_diff(cont, &diff, &pos);
 	for (uint32_t i = 0; rc == 0 && i < VM_OBJS; i++) {
 		if (only < VM_OBJS && i != only)

@@ -11,7 +11,7 @@
 
 #include "base/hash.h"
 #include "base/invariant.h"
-#include "cluster/map/bypass.h"
+#include "cluster/map/interim.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
@@ -24,13 +24,13 @@ enum {
 	ENTRY_PUNCH_NR = 1024,   /* more punches of an object take several entries */
 	OFFER_WIDTH = 8,         /* offers under way */
 	POSITION_LAG_MS = 5000,
-	OFFER_AGAIN_MIN_MS = 5,
-	OFFER_AGAIN_MAX_MS = 2000,
+	OFFER_RETRY_MIN_MS = 5,
+	OFFER_RETRY_MAX_MS = 2000,
 };
 
 /* The takers that need this target's request ids of a container. They are collected over all
  * rounds, so that the last one need not compute the placement of every object again. */
-struct move_takers {
+struct move_destinations {
 	uint32_t map_ver; /* of the last complete scan; 0: there was none */
 	uint64_t states;  /* of all targets at that time, which decide who gives to whom */
 	uint32_t id_nr;
@@ -39,24 +39,28 @@ struct move_takers {
 
 /* An object for one taker. Without bytes it stands for the request ids. */
 struct entry {
-	uint32_t taker;
-	uint32_t off, len; /* in the page */
-	bool later;        /* another taker decodes its cells, so that one comes first */
+	uint32_t dest_id;
+	uint32_t off, len;  /* in the page */
+	bool after_decoder; /* another taker decodes its cells, so that one comes first */
 };
 
-enum scan_goal { SCAN_TAKERS, SCAN_COUNT, SCAN_OFFER }; /* each includes the note of the takers */
+enum scan_purpose {
+	SCAN_DESTINATIONS,
+	SCAN_COUNT,
+	SCAN_OFFER
+}; /* each includes the note of the takers */
 
 struct source {
 	struct pass *p;
 	struct cont_shard *cont;
 	struct vos_cont *vos;
 	uint32_t self_id;
-	enum scan_goal goal;
+	enum scan_purpose purpose;
 	uint64_t stored_nr,
-	    given_nr[MAP_MARGIN_NR]; /* SCAN_COUNT: shards here, and entries to be offered */
-	uint32_t seen_nr;            /* since the last yield */
-	struct vos_copied_df copied; /* the stored position at the start of the scan */
-	daos_obj_id_t last;          /* that the scan has seen */
+	    offered_nr[MAP_MARGIN_NR]; /* SCAN_COUNT: shards here, and entries to be offered */
+	uint32_t seen_nr;              /* since the last yield */
+	struct vos_copied_df copied;   /* the stored position at the start of the scan */
+	daos_obj_id_t last;            /* that the scan has seen */
 	struct codec_wr page;
 	struct entry *entries;
 	uint32_t entry_nr, entry_cap;
@@ -68,13 +72,13 @@ struct source {
 static int
 interrupted(const struct source *s)
 {
-	return over(s->p) ? -DER_AGAIN : cont_closing(s->cont) ? -DER_NO_HDL : s->rc;
+	return pass_is_over(s->p) ? -DER_AGAIN : cont_closing(s->cont) ? -DER_NO_HDL : s->rc;
 }
 
 /* --- offers --- */
 
 static int co_fn
-offer_send(const struct source *s, uint32_t taker, struct move_offer *m)
+offer_send(const struct source *s, uint32_t dest_id, struct move_offer *m)
 {
 	struct dtx_svc *svc = s->p->svc;
 	struct rpc_call call = {.opc = OPC_MOVE_OFFER,
@@ -83,7 +87,7 @@ offer_send(const struct source *s, uint32_t taker, struct move_offer *m)
 	struct rpc_peer *peer;
 	struct codec_wr w;
 	struct iovec body;
-	int rc = dtx_peer(svc, s->cont, taker, &peer);
+	int rc = dtx_peer(svc, s->cont, dest_id, &peer);
 
 	if (rc != 0)
 		return rc;
@@ -116,17 +120,17 @@ offer_pause(const struct source *s, uint64_t ms)
 
 /* One taker's trouble does not make the source scan again: the offer alone is repeated. */
 static int co_fn
-offer_repeat(const struct source *s, uint32_t taker, const uint8_t *objs, uint32_t len)
+offer_until_done(const struct source *s, uint32_t dest_id, const uint8_t *objs, uint32_t len)
 {
 	struct move_offer m = {
 	    .map_ver = s->p->map_ver, .source_id = s->self_id, .objs = objs, .objs_len = len};
-	uint64_t ms = OFFER_AGAIN_MIN_MS;
+	uint64_t ms = OFFER_RETRY_MIN_MS;
 	int rc;
 
 	uuid_copy(m.pool, s->p->pool->uuid);
 	uuid_copy(m.cont, s->cont->uuid);
 	while ((rc = interrupted(s)) == 0) {
-		rc = offer_send(s, taker, &m);
+		rc = offer_send(s, dest_id, &m);
 		s->p->full |= rc == -DER_NOSPACE;
 		if (rc == 0 || rc == -DER_NOSPACE)
 			return 0;
@@ -135,11 +139,11 @@ offer_repeat(const struct source *s, uint32_t taker, const uint8_t *objs, uint32
 			return rc;
 		if (rc == -DER_INPROGRESS)
 			continue;
-		if (ms > OFFER_AGAIN_MAX_MS && rc != -DER_AGAIN)
+		if (ms > OFFER_RETRY_MAX_MS && rc != -DER_AGAIN)
 			log_every(60000, LOG_LVL_WARN, "rebuild is held up: target %u: " ERR_F,
-				  taker, ERR_P(rc));
-		offer_pause(s, ms > OFFER_AGAIN_MAX_MS ? OFFER_AGAIN_MAX_MS : ms);
-		if (ms <= OFFER_AGAIN_MAX_MS)
+				  dest_id, ERR_P(rc));
+		offer_pause(s, ms > OFFER_RETRY_MAX_MS ? OFFER_RETRY_MAX_MS : ms);
+		if (ms <= OFFER_RETRY_MAX_MS)
 			ms *= 2;
 	}
 	return rc;
@@ -149,7 +153,7 @@ offer_repeat(const struct source *s, uint32_t taker, const uint8_t *objs, uint32
 static int co_fn
 offer_next(struct source *s)
 {
-	uint32_t taker = s->entries[s->next].taker;
+	uint32_t dest_id = s->entries[s->next].dest_id;
 	struct codec_wr w;
 	int rc;
 
@@ -157,20 +161,20 @@ offer_next(struct source *s)
 	for (; s->next < s->end; s->next++) {
 		const struct entry *e = &s->entries[s->next];
 
-		if (e->taker != taker || w.len + e->len > MOVE_OFFER_BYTES)
+		if (e->dest_id != dest_id || w.len + e->len > MOVE_OFFER_BYTES)
 			break;
 		if (e->len > 0)
 			codec_wr_bytes(&w, s->page.base + e->off, e->len);
 	}
 	rc = codec_wr_err(&w);
 	if (rc == 0)
-		rc = offer_repeat(s, taker, w.base, (uint32_t)w.len);
+		rc = offer_until_done(s, dest_id, w.base, (uint32_t)w.len);
 	codec_wr_fini(&w);
 	return rc;
 }
 
 static int co_fn
-offer_work(void *arg)
+offer_worker(void *arg)
 {
 	struct source *s = arg;
 
@@ -190,10 +194,10 @@ cmp_entry(const void *a, const void *b, void *arg)
 	const struct entry *x = a, *y = b;
 	uint32_t self_id = ((const struct source *)arg)->self_id;
 
-	if (x->later != y->later)
-		return x->later ? 1 : -1;
-	if (x->taker != y->taker)
-		return x->taker - self_id < y->taker - self_id ? -1 : 1;
+	if (x->after_decoder != y->after_decoder)
+		return x->after_decoder ? 1 : -1;
+	if (x->dest_id != y->dest_id)
+		return x->dest_id - self_id < y->dest_id - self_id ? -1 : 1;
 	return x->off < y->off ? -1 : x->off > y->off;
 }
 
@@ -205,8 +209,8 @@ entries_offer(struct source *s, uint32_t end)
 	s->end = end;
 	co_group_init(&group);
 	for (uint32_t i = 1; i < OFFER_WIDTH && s->next + i < end; i++)
-		(void)co_group_spawn(&group, offer_work, s); /* fewer do the same work */
-	offer_work(s);
+		(void)co_group_spawn(&group, offer_worker, s); /* fewer do the same work */
+	offer_worker(s);
 	co_group_join(&group);
 }
 
@@ -218,7 +222,7 @@ page_offer(struct source *s)
 	if (s->entry_nr == 0)
 		return 0;
 	qsort_r(s->entries, s->entry_nr, sizeof(*s->entries), cmp_entry, s);
-	while (first_nr < s->entry_nr && !s->entries[first_nr].later)
+	while (first_nr < s->entry_nr && !s->entries[first_nr].after_decoder)
 		first_nr++;
 	entries_offer(s, first_nr);
 	entries_offer(s, s->entry_nr);
@@ -228,7 +232,7 @@ page_offer(struct source *s)
 
 /* The entry is what was written to the page from off on. */
 static int
-entry_add(struct source *s, uint32_t taker, size_t off, bool later)
+entry_add(struct source *s, uint32_t dest_id, size_t off, bool after_decoder)
 {
 	if (s->entry_nr == s->entry_cap) {
 		uint32_t cap = s->entry_cap == 0 ? 64 : 2 * s->entry_cap;
@@ -239,17 +243,17 @@ entry_add(struct source *s, uint32_t taker, size_t off, bool later)
 		s->entries = v;
 		s->entry_cap = cap;
 	}
-	s->entries[s->entry_nr++] = (struct entry){.taker = taker,
+	s->entries[s->entry_nr++] = (struct entry){.dest_id = dest_id,
 						   .off = (uint32_t)off,
 						   .len = (uint32_t)(s->page.len - off),
-						   .later = later};
+						   .after_decoder = after_decoder};
 	return codec_wr_err(&s->page);
 }
 
 /* --- objects --- */
 
 static int
-object_add(struct source *s, uint32_t taker, const struct vos_change *ch, bool later)
+object_add(struct source *s, uint32_t dest_id, const struct vos_change *ch, bool after_decoder)
 {
 	uint32_t done = 0;
 	int rc;
@@ -260,7 +264,7 @@ object_add(struct source *s, uint32_t taker, const struct vos_change *ch, bool l
 		size_t off = s->page.len;
 
 		catch_obj_put(&s->page, &ch->oid, nr > 0 ? ch->punch + done : NULL, nr);
-		rc = entry_add(s, taker, off, later);
+		rc = entry_add(s, dest_id, off, after_decoder);
 		done += nr;
 	} while (rc == 0 && done < ch->punch_nr);
 	return rc;
@@ -269,11 +273,11 @@ object_add(struct source *s, uint32_t taker, const struct vos_change *ch, bool l
 /* The pool must go on allowing a class that is too wide for the goal. A bypass leaves such a group
  * where it is. */
 static void
-width_note(struct pool_shard *pool, const struct oclass_shape *shape)
+width_record(struct pool_shard *pool, const struct oclass_shape *shape)
 {
 	const struct pool_map *goal = pool_map_goal(pool->map);
 
-	if (shape->group_size + pool_map_bypassed_nr(pool->map) >
+	if (shape->group_size + pool_map_interim_rank_nr(pool->map) >
 		pool_map_usable_domain_nr(goal, shape->rank_level) &&
 	    shape->group_size > pool->move.width)
 		pool->move.width = shape->group_size;
@@ -298,16 +302,16 @@ margin_of(const struct dtx_group *g)
 {
 	int margin = place_margin(&g->shape, g->members);
 
-	return map_part_key(margin < 0 ? MAP_MARGIN_NR : margin, 0) / MAP_PART_NR;
+	return map_batch_key(margin < 0 ? MAP_MARGIN_NR : margin, 0) / MAP_BUCKET_NR;
 }
 
 static int
-object_see(const struct vos_change *ch, void *arg)
+object_visit(const struct vos_change *ch, void *arg)
 {
 	struct place_shard goal[PLACE_SHARD_MAX];
 	struct source *s = arg;
 	struct dtx_group now;
-	uint32_t member, later = 0;
+	uint32_t member, after_decoder = 0;
 	int rc;
 
 	if (s->seen_nr++ == SCAN_NR || page_is_full(s))
@@ -317,28 +321,29 @@ object_see(const struct vos_change *ch, void *arg)
 	if (move_group_now(s->cont, &ch->oid, &now, &member) != 0 ||
 	    now.members[member].target_id != s->self_id)
 		return 0;
-	width_note(s->p->pool, &now.shape);
+	width_record(s->p->pool, &now.shape);
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
 	if (rc == 0)
-		later = move_decoded_members(&now, goal);
-	later &= later - 1;
+		after_decoder = move_decoded_members(&now, goal);
+	after_decoder &= after_decoder - 1;
 	for (uint32_t m = 0; rc == 0 && m < now.shape.group_size; m++) {
 		if (goal[m].vacant || goal[m].target_id == now.members[m].target_id)
 			continue;
-		rc = move_check_copies(s->cont, ch->oid.id, now.first);
+		rc = loss_check_copies(s->cont, ch->oid.id, now.first);
 		if (rc != 0 && rc != -DER_DATA_LOSS)
 			return rc;
 		/* What is left of a lost group moves as it is. */
-		rc = rc == 0 ? move_gives(s->cont, &now, member, m) : m == member;
+		rc = rc == 0 ? move_is_source(s->cont, &now, member, m) : m == member;
 		/* A source has taken part in every change of the group. */
-		s->cont->takers->by_id[goal[m].target_id] |= rc > 0;
-		if (s->goal == SCAN_TAKERS || is_copied(s, ch))
+		s->cont->destinations->by_id[goal[m].target_id] |= rc > 0;
+		if (s->purpose == SCAN_DESTINATIONS || is_copied(s, ch))
 			rc = 0;
-		s->given_nr[margin_of(&now)] += rc > 0;
+		s->offered_nr[margin_of(&now)] += rc > 0;
 		if (rc > 0)
-			rc = s->goal == SCAN_OFFER ? object_add(s, goal[m].target_id, ch,
-								later != 0 && (later >> m & 1) != 0)
-						   : 0;
+			rc = s->purpose == SCAN_OFFER
+				 ? object_add(s, goal[m].target_id, ch,
+					      after_decoder != 0 && (after_decoder >> m & 1) != 0)
+				 : 0;
 	}
 	return rc;
 }
@@ -346,7 +351,7 @@ object_see(const struct vos_change *ch, void *arg)
 /* Nobody notices if a taker's storage is set back by its last seconds. So the stored position stays
  * that far behind. */
 static void co_fn
-position_follow(const struct source *s)
+position_advance(const struct source *s)
 {
 	struct pass *p = s->p;
 	uint64_t now_ns = xs_now_ns(p->svc->xs);
@@ -362,26 +367,28 @@ position_follow(const struct source *s)
 
 /* Look at the objects that changed after lo. */
 static int co_fn
-scan(struct source *s, uint64_t lo, enum scan_goal goal)
+scan(struct source *s, uint64_t lo, enum scan_purpose purpose)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
-	struct vos_changes q = {.kind = VOS_LIST_OBJ, .lo = lo, .hi = UINT64_MAX, .order = &blind};
+	static const struct vos_order ignore_prepared = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes q = {
+	    .kind = VOS_LIST_OBJ, .lo = lo, .hi = UINT64_MAX, .order = &ignore_prepared};
 	struct vos_anchor anchor = {0};
 	int rc = 0;
 
-	s->goal = goal;
-	resync_work_for(s->p->svc, s->p->pool);
+	s->purpose = purpose;
+	resync_set_work_class(s->p->svc, s->p->pool);
 	s->copied = position_load(s->p, VOS_COPY_REBUILD);
-	while (rc == 0 && anchor.state != 2) {
+	while (rc == 0 && anchor.state != VOS_ANCHOR_END) {
 		s->seen_nr = 0;
 		rc = interrupted(s);
 		if (rc == 0)
-			rc = vos_changes(s->vos, &q, &anchor, object_see, s);
+			rc = vos_changes(s->vos, &q, &anchor, object_visit, s);
 		INVARIANT(rc != -DER_TX_RESTART); /* aggregation has stayed below copied_to */
-		if (rc == 0 && s->entry_nr > 0 && (page_is_full(s) || anchor.state == 2)) {
+		if (rc == 0 && s->entry_nr > 0 &&
+		    (page_is_full(s) || anchor.state == VOS_ANCHOR_END)) {
 			rc = page_offer(s);
 			if (rc == 0)
-				position_follow(s);
+				position_advance(s);
 		}
 		co_yield();
 		share_step(s->p->svc->steps);
@@ -404,23 +411,26 @@ states_hash(const struct pool_map *map)
 
 /* Make cont->takers complete for all objects that have not changed after p->lo. */
 static int co_fn
-takers_recall(struct source *s)
+destinations_load(struct source *s)
 {
 	const struct pool_map *map = s->p->pool->map;
 	uint32_t id_nr = pool_map_target(map, pool_map_target_nr(map) - 1).id + 1, up_ver;
-	struct move_takers *takers = s->cont->takers;
+	struct move_destinations *destinations = s->cont->destinations;
 
 	dtx_self_of(s->p->svc, s->p->pool, &up_ver);
-	if (takers != NULL && takers->id_nr == id_nr && takers->states == states_hash(map) &&
-	    takers->map_ver >= pool_map_move(map)->begin_ver && takers->map_ver > up_ver)
+	if (destinations != NULL && destinations->id_nr == id_nr &&
+	    destinations->states == states_hash(map) &&
+	    destinations->map_ver >= pool_map_move(map)->begin_ver &&
+	    destinations->map_ver > up_ver)
 		return 0;
-	free(takers);
-	s->cont->takers = takers = mem_calloc(1, sizeof(*takers) + id_nr * sizeof(bool));
-	if (takers == NULL)
+	free(destinations);
+	s->cont->destinations = destinations =
+	    mem_calloc(1, sizeof(*destinations) + id_nr * sizeof(bool));
+	if (destinations == NULL)
 		return -DER_NOMEM;
-	takers->id_nr = id_nr;
-	takers->states = states_hash(map);
-	return s->p->lo == 0 ? 0 : scan(s, 0, SCAN_TAKERS);
+	destinations->id_nr = id_nr;
+	destinations->states = states_hash(map);
+	return s->p->lo == 0 ? 0 : scan(s, 0, SCAN_DESTINATIONS);
 }
 
 /* A request id does not name its object, which may be gone once any history has been dropped. A
@@ -434,7 +444,7 @@ ids_offer(struct source *s)
 	for (uint32_t i = 0; rc == 0 && i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
-		if (s->cont->takers->by_id[t.id])
+		if (s->cont->destinations->by_id[t.id])
 			rc = entry_add(s, t.id, 0, false);
 	}
 	return rc != 0 ? rc : page_offer(s);
@@ -449,7 +459,7 @@ move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	int rc = interrupted(&s);
 
 	if (rc == 0)
-		rc = takers_recall(&s);
+		rc = destinations_load(&s);
 	if (rc == 0)
 		rc = scan(&s, 0, SCAN_COUNT);
 	if (rc != 0 || s.stored_nr == 0)
@@ -457,7 +467,7 @@ move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	vos_cont_space(vos, &space);
 	for (uint32_t i = 0; i < MAP_MARGIN_NR; i++)
 		p->work[i] +=
-		    move_work(space.scm_used, space.nvme_used) / s.stored_nr * s.given_nr[i];
+		    move_work(space.scm_used, space.nvme_used) / s.stored_nr * s.offered_nr[i];
 	return 0;
 }
 
@@ -471,11 +481,11 @@ move_offer_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 		return rc;
 	s.self_id = p->pool->self_id;
 	codec_wr_init(&s.page, CATCH_BUF_MAX);
-	rc = takers_recall(&s);
+	rc = destinations_load(&s);
 	if (rc == 0)
 		rc = scan(&s, p->lo, SCAN_OFFER);
 	if (rc == 0)
-		cont->takers->map_ver = p->map_ver;
+		cont->destinations->map_ver = p->map_ver;
 	if (rc == 0 && pool_map_move(p->pool->map)->phase == MOVE_SWITCH)
 		rc = ids_offer(&s);
 	codec_wr_fini(&s.page);

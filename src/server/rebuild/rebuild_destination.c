@@ -71,7 +71,7 @@ wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 /* The offer of the request ids is a source's last one. What it gave may lie below the epoch up to
  * which the container is aggregated here. */
 static int co_fn
-take_over(struct job *job, struct vos_cont *vos)
+request_ids_copy(struct job *job, struct vos_cont *vos)
 {
 	struct dtx_svc *svc = job->p.svc;
 	int rc = resync_ids(&job->p, job->source_id, job->cont);
@@ -86,7 +86,7 @@ take_over(struct job *job, struct vos_cont *vos)
 }
 
 static bool
-is_copy(void *arg, const struct vos_pool *vos, const uuid_t uuid, const struct vos_oid *oid)
+is_stray_shard(void *arg, const struct vos_pool *vos, const uuid_t uuid, const struct vos_oid *oid)
 {
 	const struct dtx_svc *svc = arg;
 	const struct cont_shard *cont;
@@ -99,18 +99,18 @@ is_copy(void *arg, const struct vos_pool *vos, const uuid_t uuid, const struct v
 }
 
 static int co_fn
-take(struct job *job)
+offer_copy(struct job *job)
 {
 	struct pool_shard *pool = job->p.pool;
 	struct vos_cont *vos = NULL;
 	int rc = cont_vos(job->cont, true, &vos);
 
 	/* The present owners count these shards toward the quotas. */
-	if (rc == 0 && !over(&job->p))
-		rc = vos_strays_watch(pool->vos, pool_map_move(pool->map)->layout_ver, is_copy,
-				      job->p.svc);
+	if (rc == 0 && !pass_is_over(&job->p))
+		rc = vos_strays_watch(pool->vos, pool_map_move(pool->map)->layout_ver,
+				      is_stray_shard, job->p.svc);
 	if (rc == 0 && job->objs_len == 0)
-		rc = take_over(job, vos);
+		rc = request_ids_copy(job, vos);
 	else if (rc == 0)
 		rc = resync_listed(&job->p, job->source_id, job->cont, job->objs, job->objs_len);
 	return rc != 0 ? rc : vos_dtx_sync(vos);
@@ -159,12 +159,13 @@ static int co_fn
 job_run(void *arg)
 {
 	struct job *job = arg;
-	int rc = take(job);
+	int rc = offer_copy(job);
 
-	if (rc != 0 && rc != -DER_NOSPACE && !over(&job->p))
+	if (rc != 0 && rc != -DER_NOSPACE && !pass_is_over(&job->p))
 		log_debug("offer of target %u: %s: " ERR_F, job->source_id, job->p.at, ERR_P(rc));
 	/* The source takes these two for something else: a destroyed container, a running job. */
-	job->rc = over(&job->p) || rc == -DER_NO_HDL || rc == -DER_INPROGRESS ? -DER_AGAIN : rc;
+	job->rc =
+	    pass_is_over(&job->p) || rc == -DER_NO_HDL || rc == -DER_INPROGRESS ? -DER_AGAIN : rc;
 	intake_remove(job->p.pool, job);
 	cont_leave(job->cont);
 	co_waitq_wake_all(&job->ended);
@@ -205,8 +206,8 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 			   .budget = &pool->intake->budget,
 			   .stats = &pool->move};
 	/* A part of an extension soon frees more than it takes. */
-	p->leaves_room =
-	    move->phase == MOVE_COPY && move_restores(pool->map) && move->goal_rest == move->rest;
+	p->leaves_room = move->phase == MOVE_COPY && move_replaces_failed(pool->map) &&
+			 move->goal_rest == move->rest;
 }
 
 static int
@@ -246,14 +247,14 @@ job_start(struct dtx_svc *svc, struct pool_shard *pool, const struct move_offer 
 /* --- requests --- */
 
 static bool
-may_take(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver)
+may_accept(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver)
 {
 	struct pass p = {.svc = svc, .pool = pool, .map_ver = map_ver};
 	uint32_t phase;
 
 	if (pool->map_ver < map_ver)
 		svc->ops->map_behind(svc->ops_arg, pool, map_ver);
-	if (pool->map == NULL || over(&p) || dtx_self_of(svc, pool, NULL) != DTX_SELF_LIVE)
+	if (pool->map == NULL || pass_is_over(&p) || dtx_self_of(svc, pool, NULL) != DTX_SELF_LIVE)
 		return false;
 	phase = pool_map_move(pool->map)->phase;
 	return pool_map_goal(pool->map) != NULL && (phase == MOVE_COPY || phase == MOVE_SWITCH);
@@ -266,7 +267,7 @@ offer_serve(struct dtx_svc *svc, struct cont_shard *cont, const struct move_offe
 	struct job *job;
 	int rc = dtx_know(svc, cont);
 
-	if (rc != 0 || !may_take(svc, cont->pool, m->map_ver))
+	if (rc != 0 || !may_accept(svc, cont->pool, m->map_ver))
 		return rc != 0 ? rc : -DER_AGAIN;
 	job = job_find(cont, m);
 	if (job == NULL)

@@ -10,15 +10,15 @@
 #include "proto/feature.h"
 #include "server/dtx/dtx_internal.h"
 
-enum fate {
+enum outcome {
 	OUTCOME_INTACT,
-	OUTCOME_OLDER, /* it goes on with copies that may lack writes */
+	OUTCOME_ROLLED_BACK, /* it goes on with copies that may lack writes */
 	OUTCOME_LOST,
 };
 
-/* A group as it was at one loss after another. Begin with then_first(), and pass every loss in
+/* A group as it was at one loss after another. Begin with replay_begin(), and pass every loss in
  * order without yielding, because each leaves its result in cont_loss.group for the later ones. */
-struct then {
+struct loss_replay {
 	const struct cont_shard *cont;
 	daos_obj_id_t oid;
 	uint32_t shard;
@@ -30,7 +30,8 @@ struct then {
 };
 
 static void
-then_first(struct then *g, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+replay_begin(struct loss_replay *g, const struct cont_shard *cont, daos_obj_id_t oid,
+	     uint32_t shard)
 {
 	g->cont = cont;
 	g->oid = oid;
@@ -40,7 +41,7 @@ then_first(struct then *g, const struct cont_shard *cont, daos_obj_id_t oid, uin
 
 /* They stand in until a rebuild gives them their former roles, which no part of one does. */
 static bool
-recall_holds(const struct then *g, const struct pool_map *map)
+recall_is_active(const struct loss_replay *g, const struct pool_map *map)
 {
 	for (uint32_t m = 0; g->recall != NULL && m < g->shape.group_size; m++) {
 		struct map_target t = pool_map_target_find(map, g->stand_ins[m]);
@@ -53,9 +54,10 @@ recall_holds(const struct then *g, const struct pool_map *map)
 }
 
 static void
-stand_ins_apply(const struct then *g, const struct pool_map *map, struct place_shard *members)
+stand_ins_apply(const struct loss_replay *g, const struct pool_map *map,
+		struct place_shard *members)
 {
-	if (!recall_holds(g, map))
+	if (!recall_is_active(g, map))
 		return;
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target t = pool_map_target_find(map, g->stand_ins[m]);
@@ -69,7 +71,7 @@ stand_ins_apply(const struct then *g, const struct pool_map *map, struct place_s
 }
 
 static bool
-then_place(struct then *g, uint32_t idx)
+replay_place(struct loss_replay *g, uint32_t idx)
 {
 	const struct cont_loss *loss = &g->cont->losses.v[idx];
 
@@ -87,7 +89,7 @@ then_place(struct then *g, uint32_t idx)
 
 /* With the copy that it has left after the loss. */
 static struct map_target
-target_of(const struct then *g, uint32_t member)
+target_of(const struct loss_replay *g, uint32_t member)
 {
 	struct map_target t = place_record(g->loss->map, &g->members[member]);
 
@@ -99,7 +101,7 @@ target_of(const struct then *g, uint32_t member)
 /* A record names the loss before it, and the targets that have waited since. A record from before
  * level 7 looks back by only one loss, because the targets have acted on that answer. */
 static bool
-had_no_turn(const struct then *g, const struct pool_map *earlier, uint32_t member)
+never_began_resync(const struct loss_replay *g, const struct pool_map *earlier, uint32_t member)
 {
 	for (const struct cont_loss *loss = g->loss; loss->map != earlier; loss--)
 		if ((place_record(loss->map, &g->members[member]).copy & TGT_COPY_WAITS) == 0 ||
@@ -112,23 +114,23 @@ had_no_turn(const struct then *g, const struct pool_map *earlier, uint32_t membe
 /* Has the target waited since that earlier loss for a member whose resync comes first? It has then
  * emptied nothing yet. */
 static bool
-has_waited(const struct then *g, const struct pool_map *earlier, uint32_t member)
+has_waited(const struct loss_replay *g, const struct pool_map *earlier, uint32_t member)
 {
 	uint32_t fseq_then = place_record(earlier, &g->members[member]).fseq;
 	uint32_t fseq_now = place_record(g->loss->map, &g->members[member]).fseq;
 
-	if (had_no_turn(g, earlier, member)) {
+	if (never_began_resync(g, earlier, member)) {
 		CODE_PROBE("copy-had-no-turn", true);
 		return true;
 	}
 
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
-		struct map_target then = place_record(earlier, &g->members[m]);
+		struct map_target past = place_record(earlier, &g->members[m]);
 		struct map_target now = place_record(g->loss->map, &g->members[m]);
 
-		if (then.state == TGT_ST_UP && then.role == TGT_ROLE_IN && then.lacks_from > 1 &&
-		    (now.copy & TGT_COPY_KEPT) != 0 && now.lacks_from == then.lacks_from &&
-		    then.fseq > fseq_then && now.fseq > fseq_now)
+		if (past.state == TGT_ST_UP && past.role == TGT_ROLE_IN && past.lacks_from > 1 &&
+		    (now.copy & TGT_COPY_KEPT) != 0 && now.lacks_from == past.lacks_from &&
+		    past.fseq > fseq_then && now.fseq > fseq_now)
 			return true;
 	}
 	return false;
@@ -136,7 +138,7 @@ has_waited(const struct then *g, const struct pool_map *earlier, uint32_t member
 
 /* May one of the earlier losses have made the member give up the copy that it still claims? */
 static bool
-was_dropped(const struct then *g, uint32_t member)
+was_dropped(const struct loss_replay *g, uint32_t member)
 {
 	struct map_target now = target_of(g, member);
 	const struct cont_loss *first = g->cont->losses.v;
@@ -156,7 +158,7 @@ was_dropped(const struct then *g, uint32_t member)
 
 /* Can the group go on with the members that are known to have newer data? */
 static bool
-newer_copies_suffice(const struct then *g)
+newer_copies_suffice(const struct loss_replay *g)
 {
 	struct place_shard newer[PLACE_SHARD_MAX];
 
@@ -170,7 +172,7 @@ newer_copies_suffice(const struct then *g)
 
 /* Did the target, whose storage was from the past, keep its shard? */
 static bool
-was_spared(const struct then *g, uint32_t target_id)
+kept_reverted_shard(const struct loss_replay *g, uint32_t target_id)
 {
 	const struct cont_loss *first = g->cont->losses.v;
 
@@ -186,7 +188,7 @@ was_spared(const struct then *g, uint32_t target_id)
 /* Have former owners stand in for the members without any copy, the newest first and no more than
  * the group needs. False: there are too few. */
 static bool
-recall(struct then *g)
+recall(struct loss_replay *g)
 {
 	uint32_t size = g->shape.group_size;
 	const struct pool_map *former = g->loss->map;
@@ -218,7 +220,7 @@ recall(struct then *g)
 /* Can the group go on with the members that went later than this target, and so resync before it?
  */
 static bool
-later_ones_suffice(const struct then *g, const struct map_target *t)
+later_ones_suffice(const struct loss_replay *g, const struct map_target *t)
 {
 	struct place_shard later[PLACE_SHARD_MAX];
 
@@ -239,7 +241,7 @@ later_ones_suffice(const struct then *g, const struct map_target *t)
  * then serve as if nothing had been written.
  */
 static bool
-drop_diverged(struct then *g)
+drop_diverged(struct loss_replay *g)
 {
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
 		struct map_target t = target_of(g, m);
@@ -255,7 +257,7 @@ drop_diverged(struct then *g)
 
 /* A target that was lost while it waited in this group had no write that the later ones lack. */
 static bool
-outlives_gaps(const struct then *g)
+lost_only_gaps(const struct loss_replay *g)
 {
 	struct place_shard left[PLACE_SHARD_MAX];
 	uint32_t fseq = 0;
@@ -282,7 +284,7 @@ outlives_gaps(const struct then *g)
 
 /* Cells of two histories cannot be combined, and a member cannot take its later writes back. */
 static bool
-has_parted(const struct then *g)
+has_forked(const struct loss_replay *g)
 {
 	return g->loss->group.spared && g->shape.parity_nr > 0 &&
 	       (g->loss->parted_all ||
@@ -291,14 +293,14 @@ has_parted(const struct then *g)
 }
 
 /* *g then has as absent only the members without any copy. */
-static enum fate
-outcome_then(struct then *g, uint32_t idx)
+static enum outcome
+outcome_at_loss(struct loss_replay *g, uint32_t idx)
 {
 	struct cont_loss *loss = &g->cont->losses.v[idx];
-	bool hit = false;
+	bool lost_member = false;
 
 	loss->group.spared = loss->group.older = false;
-	if (!then_place(g, idx) || place_goes_on(&g->shape, g->members) || outlives_gaps(g))
+	if (!replay_place(g, idx) || place_goes_on(&g->shape, g->members) || lost_only_gaps(g))
 		return OUTCOME_INTACT;
 	loss->group.spared = !newer_copies_suffice(g);
 	for (uint32_t m = 0; m < g->shape.group_size; m++) {
@@ -306,59 +308,60 @@ outcome_then(struct then *g, uint32_t idx)
 		struct map_target t = target_of(g, m);
 
 		/* Members that were only behind come back with what they have. */
-		hit |= t.state == TGT_ST_DOWN && (!member->vacant || g->loss->to != 0);
+		lost_member |= t.state == TGT_ST_DOWN && (!member->vacant || g->loss->to != 0);
 		if (member->absent && !member->vacant && t.lacks_from != 0 && g->loss->to != 0)
 			member->absent = was_dropped(g, m) ||
 					 (t.lacks_unsure && (t.copy & TGT_COPY_FORMER) == 0 &&
-					  !was_spared(g, t.id));
+					  !kept_reverted_shard(g, t.id));
 	}
-	if (!hit)
+	if (!lost_member)
 		return OUTCOME_INTACT;
-	if (has_parted(g) || !drop_diverged(g))
+	if (has_forked(g) || !drop_diverged(g))
 		return OUTCOME_LOST;
 	loss->group.older = place_goes_on(&g->shape, g->members) ||
 			    (g->shape.group_size > 1 && loss->to != 0 && recall(g));
 	for (uint32_t m = 0; m < g->shape.group_size; m++)
 		loss->group.absent[m] = g->members[m].absent;
-	return loss->group.older ? OUTCOME_OLDER : OUTCOME_LOST;
+	return loss->group.older ? OUTCOME_ROLLED_BACK : OUTCOME_LOST;
 }
 
 static bool
-is_of_program(const struct cont_loss *loss, daos_obj_id_t oid)
+is_program_object(const struct cont_loss *loss, daos_obj_id_t oid)
 {
 	return program_ranges_have(loss->program_ranges, oid) ||
 	       loss_list_has(loss->program_objects, loss_hash(dir_of_header(oid), 0));
 }
 
 bool
-move_is_of_program(const struct cont_shard *cont, daos_obj_id_t oid)
+loss_is_program_object(const struct cont_shard *cont, daos_obj_id_t oid)
 {
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
-		if (is_of_program(&cont->losses.v[i], oid))
+		if (is_program_object(&cont->losses.v[i], oid))
 			return true;
 	return false;
 }
 
 /* The same, but a lost group that was reset since is whole. */
-static enum fate
-outcome_next(struct then *g, uint32_t idx)
+static enum outcome
+outcome_after_resets(struct loss_replay *g, uint32_t idx)
 {
-	enum fate fate = outcome_then(g, idx);
+	enum outcome outcome = outcome_at_loss(g, idx);
 
-	return fate == OUTCOME_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 &&
-		       !is_of_program(g->loss, g->oid)
+	return outcome == OUTCOME_LOST && g->loss->reset_epochs[reset_scope_of(g->oid)] != 0 &&
+		       !is_program_object(g->loss, g->oid)
 		   ? OUTCOME_INTACT
-		   : fate;
+		   : outcome;
 }
 
 bool
-move_was_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
+loss_was_reset_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+		     uint64_t epoch)
 {
-	struct then g;
+	struct loss_replay g;
 
-	then_first(&g, cont, oid, shard);
+	replay_begin(&g, cont, oid, shard);
 	for (uint32_t i = 0; epoch < OBJ_EPOCH_NOW && i < cont->losses.nr; i++)
-		if (outcome_then(&g, i) == OUTCOME_LOST &&
+		if (outcome_at_loss(&g, i) == OUTCOME_LOST &&
 		    epoch <= g.loss->reset_epochs[reset_scope_of(oid)])
 			return true;
 	return false;
@@ -366,38 +369,38 @@ move_was_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, 
 
 /* Pass over the losses before this one. */
 static void
-then_skip_to(struct then *g, uint32_t idx)
+replay_skip_to(struct loss_replay *g, uint32_t idx)
 {
 	for (uint32_t i = 0; i < idx; i++)
-		outcome_next(g, i);
+		outcome_after_resets(g, i);
 }
 
 bool
-move_recall(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *group)
+loss_recall_owners(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group *group)
 {
 	const struct pool_map *map = cont->pool->map;
 	uint32_t nr = cont->losses.nr;
-	struct then g;
+	struct loss_replay g;
 
 	if (!pool_map_move(map)->recalls)
 		return false;
 	while (nr > 0 && pool_map_version(cont->losses.v[nr - 1].map) > pool_map_version(map))
 		nr--;
-	then_first(&g, cont, oid, group->first);
-	then_skip_to(&g, nr);
+	replay_begin(&g, cont, oid, group->first);
+	replay_skip_to(&g, nr);
 	stand_ins_apply(&g, map, group->members);
-	return recall_holds(&g, map);
+	return recall_is_active(&g, map);
 }
 
 bool
-move_losses_known(const struct cont_shard *cont)
+loss_all_known(const struct cont_shard *cont)
 {
 	return cont->pool->map == NULL ||
 	       cont->losses.loss_ver >= pool_map_move(cont->pool->map)->loss_ver;
 }
 
 bool
-move_loss_is_open(const struct cont_shard *cont)
+loss_is_unaccepted(const struct cont_shard *cont)
 {
 	const struct cont_losses *all = &cont->losses;
 
@@ -405,49 +408,51 @@ move_loss_is_open(const struct cont_shard *cont)
 }
 
 static int
-check(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint32_t accepted_ver)
+losses_check(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+	     uint32_t accepted_ver)
 {
-	struct then g;
+	struct loss_replay g;
 
-	if (!move_losses_known(cont))
+	if (!loss_all_known(cont))
 		return -DER_AGAIN;
-	then_first(&g, cont, oid, shard);
+	replay_begin(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		enum fate fate = outcome_next(&g, i);
+		enum outcome outcome = outcome_after_resets(&g, i);
 
-		if (fate == OUTCOME_LOST ||
-		    (fate == OUTCOME_OLDER && pool_map_version(g.loss->map) > accepted_ver))
+		if (outcome == OUTCOME_LOST || (outcome == OUTCOME_ROLLED_BACK &&
+						pool_map_version(g.loss->map) > accepted_ver))
 			return -DER_DATA_LOSS;
 	}
 	return 0;
 }
 
 int
-move_check_loss(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+loss_check_access(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
-	return check(cont, oid, shard, cont->losses.accepted_ver);
+	return losses_check(cont, oid, shard, cont->losses.accepted_ver);
 }
 
 int
-move_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+loss_check_copies(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
-	return check(cont, oid, shard, UINT32_MAX);
+	return losses_check(cont, oid, shard, UINT32_MAX);
 }
 
 bool
-move_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+loss_group_is_lost(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
-	return move_check_copies(cont, oid, shard) == -DER_DATA_LOSS;
+	return loss_check_copies(cont, oid, shard) == -DER_DATA_LOSS;
 }
 
 bool
-move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint32_t map_ver)
+loss_shard_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+		      uint32_t map_ver)
 {
-	struct then g;
+	struct loss_replay g;
 
-	then_first(&g, cont, oid, shard);
+	replay_begin(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
-		if (outcome_next(&g, i) == OUTCOME_LOST &&
+		if (outcome_after_resets(&g, i) == OUTCOME_LOST &&
 		    pool_map_version(g.loss->map) > map_ver &&
 		    g.members[shard % g.shape.group_size].absent)
 			return true;
@@ -455,15 +460,15 @@ move_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard
 }
 
 uint32_t
-move_survivor(const struct cont_shard *cont, const struct vos_oid *oid)
+loss_survivor(const struct cont_shard *cont, const struct vos_oid *oid)
 {
-	struct then g;
+	struct loss_replay g;
 
-	then_first(&g, cont, oid->id, oid->shard);
+	replay_begin(&g, cont, oid->id, oid->shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
 		uint32_t m;
 
-		if (outcome_next(&g, i) != OUTCOME_LOST)
+		if (outcome_after_resets(&g, i) != OUTCOME_LOST)
 			continue;
 		m = oid->shard % g.shape.group_size;
 		return !g.members[m].vacant && target_of(&g, m).state == TGT_ST_UPIN
@@ -474,26 +479,26 @@ move_survivor(const struct cont_shard *cont, const struct vos_oid *oid)
 }
 
 bool
-move_went_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
+loss_rolled_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t epoch)
 {
-	struct then g;
+	struct loss_replay g;
 
-	then_first(&g, cont, oid, shard);
+	replay_begin(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++)
-		if (outcome_next(&g, i) == OUTCOME_OLDER && epoch <= g.loss->to)
+		if (outcome_after_resets(&g, i) == OUTCOME_ROLLED_BACK && epoch <= g.loss->to)
 			return true;
 	return false;
 }
 
 bool
-move_went_back_without(const struct cont_shard *cont, const struct vos_oid *oid, uint64_t epoch,
-		       uint32_t nr)
+loss_rolled_back_without(const struct cont_shard *cont, const struct vos_oid *oid, uint64_t epoch,
+			 uint32_t nr)
 {
-	struct then g;
+	struct loss_replay g;
 
-	then_first(&g, cont, oid->id, oid->shard);
+	replay_begin(&g, cont, oid->id, oid->shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		if (outcome_next(&g, i) != OUTCOME_OLDER || epoch > g.loss->to)
+		if (outcome_after_resets(&g, i) != OUTCOME_ROLLED_BACK || epoch > g.loss->to)
 			continue;
 		for (uint32_t m = 0; m < nr; m++)
 			if (g.members[m].absent)
@@ -504,7 +509,7 @@ move_went_back_without(const struct cont_shard *cont, const struct vos_oid *oid,
 
 /* Does the member empty its shard, now that the group goes on with older copies? */
 static bool
-starts_empty(const struct then *g, uint32_t member)
+starts_empty(const struct loss_replay *g, uint32_t member)
 {
 	struct map_target t = target_of(g, member);
 
@@ -512,36 +517,37 @@ starts_empty(const struct then *g, uint32_t member)
 	       (t.lacks_from == 0 || (g->members[member].absent && !g->members[member].vacant));
 }
 
-enum move_copy
-move_copy_then(const struct cont_shard *cont, const struct vos_oid *oid, uint32_t target_id)
+enum loss_copy_kind
+loss_copy_of(const struct cont_shard *cont, const struct vos_oid *oid, uint32_t target_id)
 {
-	enum move_copy was = MOVE_COPY_PLAIN;
-	struct then g;
+	enum loss_copy_kind was = LOSS_COPY_PLAIN;
+	struct loss_replay g;
 
-	then_first(&g, cont, oid->id, oid->shard);
+	replay_begin(&g, cont, oid->id, oid->shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
-		enum fate fate = outcome_next(&g, i);
+		enum outcome outcome = outcome_after_resets(&g, i);
 		struct map_target t;
 		uint32_t m;
 
-		if (fate == OUTCOME_LOST)
-			return MOVE_COPY_PLAIN;
-		if (fate == OUTCOME_INTACT)
+		if (outcome == OUTCOME_LOST)
+			return LOSS_COPY_PLAIN;
+		if (outcome == OUTCOME_INTACT)
 			continue;
 		m = oid->shard % g.shape.group_size;
 		t = target_of(&g, m);
 		if (t.id != target_id || t.state != TGT_ST_UP)
-			was = MOVE_COPY_PLAIN;
+			was = LOSS_COPY_PLAIN;
 		else if (starts_empty(&g, m))
-			was = MOVE_COPY_HALF;
+			was = LOSS_COPY_INCOMPLETE;
 		else
-			was = (t.copy & TGT_COPY_MIXED) != 0 ? MOVE_COPY_MIXED : MOVE_COPY_PLAIN;
+			was = (t.copy & TGT_COPY_MIXED) != 0 ? LOSS_COPY_MIXED : LOSS_COPY_PLAIN;
 	}
 	return was;
 }
 
 bool
-move_took_part(const struct cont_shard *cont, const struct place_shard *member, uint32_t map_ver)
+loss_member_kept_writes(const struct cont_shard *cont, const struct place_shard *member,
+			uint32_t map_ver)
 {
 	bool any = false;
 
@@ -558,15 +564,15 @@ move_took_part(const struct cont_shard *cont, const struct place_shard *member, 
 }
 
 bool
-move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
+loss_awaits_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 		      const struct vos_io *io)
 {
 	bool kept = false;
 	struct dtx_group g;
 
-	if (!move_comes_here(svc, cont, io->oid.id, io->oid.shard) ||
-	    move_went_back(cont, io->oid.id, io->oid.shard, io->epoch) ||
-	    move_is_lost(cont, io->oid.id, io->oid.shard) ||
+	if (!move_is_incoming(svc, cont, io->oid.id, io->oid.shard) ||
+	    loss_rolled_back(cont, io->oid.id, io->oid.shard, io->epoch) ||
+	    loss_group_is_lost(cont, io->oid.id, io->oid.shard) ||
 	    dtx_group_of(cont, io->oid.id, io->oid.shard, &g) != 0)
 		return false;
 	for (struct place_shard *m = g.members; m < g.members + g.shape.group_size; m++) {
@@ -580,58 +586,59 @@ move_misses_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 }
 
 uint64_t
-move_last_copy(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t lo)
+loss_older_copy_epoch(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard, uint64_t lo)
 {
 	uint32_t self_id = cont->pool->self_id;
-	uint64_t folded_to = 0;
-	struct then g;
+	uint64_t aggregated_to = 0;
+	struct loss_replay g;
 
 	/* The records outlast the storage that they speak of. */
 	if ((pool_map_resyncing(cont->pool->map, self_id).copy & TGT_COPY_KEPT) == 0)
 		return 0;
-	then_first(&g, cont, oid, shard);
+	replay_begin(&g, cont, oid, shard);
 	for (uint32_t i = 0; i < cont->losses.nr; i++) {
 		struct map_target t;
 		uint32_t m;
 
 		if (pool_map_target_find(cont->losses.v[i].map, self_id).state == TGT_ST_DOWN)
-			folded_to = 0;
-		if (outcome_next(&g, i) != OUTCOME_OLDER || lo >= g.loss->to)
+			aggregated_to = 0;
+		if (outcome_after_resets(&g, i) != OUTCOME_ROLLED_BACK || lo >= g.loss->to)
 			continue;
 		m = shard % g.shape.group_size;
 		t = target_of(&g, m);
 		if (t.id != self_id)
 			continue;
 		if (starts_empty(&g, m)) /* an earlier loss may have counted on its cells */
-			folded_to = 0;
+			aggregated_to = 0;
 		else if (t.lacks_from != 0 && !g.members[m].absent)
-			folded_to = t.lacks_unsure ? t.lacks_from : UINT64_MAX;
+			aggregated_to = t.lacks_unsure ? t.lacks_from : UINT64_MAX;
 	}
-	return folded_to;
+	return aggregated_to;
 }
 
 bool
-move_spares(const struct cont_shard *cont, uint32_t rank, uint32_t index, const struct vos_oid *oid)
+loss_keeps_reverted_shard(const struct cont_shard *cont, uint32_t rank, uint32_t index,
+			  const struct vos_oid *oid)
 {
 	const struct pool_map *map;
-	struct then g;
+	struct loss_replay g;
 
 	if (cont->losses.nr == 0)
 		return false;
-	then_first(&g, cont, oid->id, oid->shard);
-	then_skip_to(&g, cont->losses.nr);
+	replay_begin(&g, cont, oid->id, oid->shard);
+	replay_skip_to(&g, cont->losses.nr);
 	map = g.loss->map;
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
 		if (t.rank == rank && t.index == index)
-			return was_spared(&g, t.id);
+			return kept_reverted_shard(&g, t.id);
 	}
 	return false;
 }
 
 uint64_t
-move_parted_at(const struct cont_shard *cont, uint32_t rank, uint32_t index, uint32_t *ret_loss_idx)
+loss_forked_at(const struct cont_shard *cont, uint32_t rank, uint32_t index, uint32_t *ret_loss_idx)
 {
 	for (uint32_t idx = cont->losses.nr; idx-- > 0;) {
 		const struct cont_loss *loss = &cont->losses.v[idx];

@@ -13,7 +13,7 @@ resync_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 
 	for (uint32_t m = 0; rc == 0 && m < g->shape.group_size; m++)
 		if (m != self && !g->members[m].absent && (self == first || m == first))
-			rc = catch_object(svc, cont, g, m, self, oid->id, oid, 0, 0);
+			rc = resync_object(svc, cont, g, m, self, oid->id, oid, 0, 0);
 	if (rc != 0)
 		return rc;
 	/* The first member may have aggregated a punch away. Only the copy above takes corrupt

@@ -73,7 +73,7 @@ is_lost_after(const char *first, const char *between, uint32_t between_nr, const
 		loss_add(&cont, between);
 	loss_add(&cont, last);
 	placed_nr = 0;
-	lost = move_is_lost(&cont, oid, 0);
+	lost = loss_group_is_lost(&cont, oid, 0);
 	assert_int_equal(placed_nr, cont.losses.nr);
 	cont_losses_fini(&cont.losses);
 	return lost;
@@ -99,25 +99,25 @@ test_diverged_copy(void **state)
 }
 
 static bool
-is_spared_after(const char *first, const char *last)
+keeps_shard_after(const char *first, const char *last)
 {
 	struct cont_shard cont = {0};
-	bool spared;
+	bool kept;
 
 	loss_add(&cont, first);
 	loss_add(&cont, last);
-	spared = move_spares(&cont, 1, 0, &(struct vos_oid){.id = oid});
+	kept = loss_keeps_reverted_shard(&cont, 1, 0, &(struct vos_oid){.id = oid});
 	cont_losses_fini(&cont.losses);
-	return spared;
+	return kept;
 }
 
 static void
-test_storage_from_the_past(void **state)
+test_reverted_storage(void **state)
 {
-	assert_true(is_spared_after("OOL", "ORE"));
-	assert_false(is_spared_after("OOL", "NRE"));
+	assert_true(keeps_shard_after("OOL", "ORE"));
+	assert_false(keeps_shard_after("OOL", "NRE"));
 	/* The newer copy does not count, because its target has given it up. */
-	assert_true(is_spared_after("DOL", "NRE"));
+	assert_true(keeps_shard_after("DOL", "NRE"));
 }
 
 int
@@ -125,7 +125,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_diverged_copy),
-	    cmocka_unit_test(test_storage_from_the_past),
+	    cmocka_unit_test(test_reverted_storage),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

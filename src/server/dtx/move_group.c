@@ -28,11 +28,11 @@ move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 
 /* A rebuild that bypasses a former owner leaves the groups with such members alone. */
 static bool
-awaits_former(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group group)
+awaits_former_owner(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group group)
 {
 	const struct pool_map *map = cont->pool->map;
 
-	if (!move_recall(cont, oid, &group))
+	if (!loss_recall_owners(cont, oid, &group))
 		return false;
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
@@ -53,7 +53,7 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	uint32_t absent_nr = 0, vacant_nr = 0;
 	int rc = dtx_place(goal, oid, shape, now->first / shape->group_size, ret_members);
 
-	if (pool_map_move(cont->pool->map)->recalls && awaits_former(cont, oid, *now))
+	if (pool_map_move(cont->pool->map)->recalls && awaits_former_owner(cont, oid, *now))
 		memcpy(ret_members, now->members, shape->group_size * sizeof(*ret_members));
 	for (uint32_t m = 0; rc == 0 && m < shape->group_size; m++) {
 		absent_nr += now->members[m].absent;
@@ -65,7 +65,7 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 /* Who gives to a member: the first after `from` in the circle that lacks nothing; of erasure-coded
  * data the first that has parity, or if there is none (PLACE_NONE) every one that has data. */
 uint32_t
-catch_giver_after(const struct dtx_group *g, uint32_t self, uint32_t from)
+move_next_source(const struct dtx_group *g, uint32_t self, uint32_t from)
 {
 	uint32_t size = g->shape.group_size,
 		 data_nr = g->shape.parity_nr > 0 ? g->shape.data_nr : 0;
@@ -83,40 +83,41 @@ static uint32_t
 source_member_of(const struct dtx_group *g, uint32_t member)
 {
 	bool knows_all = g->shape.parity_nr == 0 || member >= g->shape.data_nr;
-	uint32_t giver;
+	uint32_t source;
 
 	if (knows_all && !g->members[member].absent)
 		return member;
-	giver = catch_giver_after(g, member, member);
-	return giver == PLACE_NONE && !g->members[member].absent ? member : giver;
+	source = move_next_source(g, member, member);
+	return source == PLACE_NONE && !g->members[member].absent ? member : source;
 }
 
 static bool
-stands_in(const struct cont_shard *cont, const struct place_shard *member)
+is_recalled(const struct cont_shard *cont, const struct place_shard *member)
 {
 	return (pool_map_target_find(cont->pool->map, member->target_id).copy &
 		TGT_COPY_RECALLED) != 0;
 }
 
 int
-move_gives(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from, uint32_t to)
+move_is_source(const struct cont_shard *cont, const struct dtx_group *now, uint32_t from,
+	       uint32_t to)
 {
-	uint32_t giver = source_member_of(now, to);
+	uint32_t source = source_member_of(now, to);
 
 	/* A replica that has resynced from a former owner may have been half filled with more. */
 	for (uint32_t m = 0; now->shape.parity_nr == 0 && m < now->shape.group_size; m++)
-		if (giver != PLACE_NONE && stands_in(cont, &now->members[giver]) &&
+		if (source != PLACE_NONE && is_recalled(cont, &now->members[source]) &&
 		    !now->members[m].absent)
-			giver = m;
-	/* One source orders the offers for all lost members (server/ec/ec_give.c). */
-	if (now->shape.parity_nr > 0 && now->members[to].absent && giver != PLACE_NONE)
-		for (giver = now->shape.data_nr; now->members[giver].absent;)
-			giver++;
+			source = m;
+	/* One source orders the offers for all lost members (server/ec/ec_forward.c). */
+	if (now->shape.parity_nr > 0 && now->members[to].absent && source != PLACE_NONE)
+		for (source = now->shape.data_nr; now->members[source].absent;)
+			source++;
 	/* The service starts no rebuild in which that happens; never end with a shard missing. */
 	if (!place_goes_on(&now->shape, now->members) ||
-	    (giver == PLACE_NONE && to < now->shape.data_nr))
+	    (source == PLACE_NONE && to < now->shape.data_nr))
 		return -DER_DATA_LOSS;
-	return giver == from || giver == PLACE_NONE;
+	return source == from || source == PLACE_NONE;
 }
 
 uint32_t
@@ -152,8 +153,8 @@ move_encoder(const struct dtx_group *now, const struct place_shard *goal)
 }
 
 bool
-move_follows_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
-		     struct place_shard *ret_source)
+move_copies_from_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
+			 struct place_shard *ret_source)
 {
 	struct place_shard goal[PLACE_SHARD_MAX];
 	struct dtx_group now;
@@ -173,7 +174,7 @@ move_follows_encoder(const struct cont_shard *cont, const struct vos_oid *oid,
 }
 
 bool
-move_concerns(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+move_affects_group(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
 	struct place_shard goal[PLACE_SHARD_MAX];
 	struct dtx_group now;
@@ -202,7 +203,7 @@ move_adds_member(const struct cont_shard *cont, daos_obj_id_t oid, const struct 
 }
 
 bool
-move_blocks(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
+move_blocks_requests(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 {
 	const struct map_move *move = has_goal(cont) ? pool_map_move(cont->pool->map) : NULL;
 	struct dtx_group now;
@@ -210,16 +211,15 @@ move_blocks(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard)
 	if (move == NULL)
 		return false;
 	/* Clients do not know of former owners. */
-	if (move->recalls &&
-	    (!move_losses_known(cont) ||
-	     (dtx_group_of(cont, oid, shard, &now) == 0 && move_recall(cont, oid, &now))))
+	if (move->recalls && (!loss_all_known(cont) || (dtx_group_of(cont, oid, shard, &now) == 0 &&
+							loss_recall_owners(cont, oid, &now))))
 		return true;
-	return move->phase == MOVE_SWITCH && move_concerns(cont, oid, shard);
+	return move->phase == MOVE_SWITCH && move_affects_group(cont, oid, shard);
 }
 
 bool
-move_comes_here(const struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
-		uint32_t shard)
+move_is_incoming(const struct dtx_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
+		 uint32_t shard)
 {
 	struct place_shard goal[PLACE_SHARD_MAX];
 	struct dtx_group now;
@@ -242,7 +242,7 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
 	if (move_group_now(cont, oid, &now, &member) != 0)
 		return false;
 	/* A former owner may have the last bytes of a lost group. */
-	if (move_loss_is_open(cont) && move_is_lost(cont, oid->id, oid->shard))
+	if (loss_is_unaccepted(cont) && loss_group_is_lost(cont, oid->id, oid->shard))
 		return false;
 	/* It is the last copy if the members that the group has kept are lost. */
 	if (now.members[member].vacant && !place_goes_on(&now.shape, now.members))
@@ -254,10 +254,10 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
  * if the member was down all the time. The form also depends on the kind of source, and on its
  * resyncs. */
 static bool
-form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t member)
+ec_form_is_unchanged(const struct pool_map *map, const struct dtx_group *now, uint32_t member)
 {
 	uint32_t kept_ver = pool_map_move(map)->kept_ver;
-	bool has_parity = catch_giver_after(now, member, member) != PLACE_NONE;
+	bool has_parity = move_next_source(now, member, member) != PLACE_NONE;
 
 	/* Another target may encode now, with other epochs. */
 	if (!has_parity && now->shape.parity_nr > 1)
@@ -277,13 +277,13 @@ form_is_kept(const struct pool_map *map, const struct dtx_group *now, uint32_t m
 /* Nobody could rebuild what this target had of a lost group. It brings that back when it enters
  * again, if it had all writes at the time of the loss. */
 static bool
-brings_remains(const struct cont_shard *cont, const struct vos_oid *oid)
+has_lost_group_shard(const struct cont_shard *cont, const struct vos_oid *oid)
 {
 	struct place_shard goal[PLACE_SHARD_MAX];
 	struct dtx_group now;
 	uint32_t member;
 
-	return move_survivor(cont, oid) == cont->pool->self_id &&
+	return loss_survivor(cont, oid) == cont->pool->self_id &&
 	       move_group_now(cont, oid, &now, &member) == 0 &&
 	       move_group_goal(cont, oid->id, &now, goal) == 0 &&
 	       goal[member].target_id == cont->pool->self_id;
@@ -298,24 +298,24 @@ move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid)
 	struct dtx_group now;
 	uint32_t member;
 
-	if (has_goal(cont) && brings_remains(cont, oid))
+	if (has_goal(cont) && has_lost_group_shard(cont, oid))
 		return true;
 	/* A target that was down may have missed a purge, or rounds whose history is gone. */
 	if (!has_goal(cont) || self.up_ver >= pool_map_move(map)->kept_ver)
 		return false;
 	/* The first purge spares former owners, lost groups and vacant members. */
 	if ((self.role != TGT_ROLE_IN && self.role != TGT_ROLE_NEW) ||
-	    move_is_lost(cont, oid->id, oid->shard))
+	    loss_group_is_lost(cont, oid->id, oid->shard))
 		return false;
 	if (move_group_now(cont, oid, &now, &member) != 0 || now.members[member].vacant ||
 	    move_group_goal(cont, oid->id, &now, goal) != 0 ||
 	    goal[member].target_id != cont->pool->self_id)
 		return false;
-	return now.shape.parity_nr == 0 || form_is_kept(map, &now, member);
+	return now.shape.parity_nr == 0 || ec_form_is_unchanged(map, &now, member);
 }
 
 bool
-move_restores(const struct pool_map *map)
+move_replaces_failed(const struct pool_map *map)
 {
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);

@@ -30,13 +30,14 @@ batch_add(const struct vos_change *ch, void *arg)
 }
 
 static int co_fn
-undo_shard(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const struct vos_oid *oid)
+incomplete_shard_empty(struct pass *p, struct cont_shard *cont, struct vos_cont *vos,
+		       const struct vos_oid *oid)
 {
 	int rc = 0;
 
 	if (!dtx_redundant(oid->id) || oid->shard == OBJ_SHARD_GROUPS ||
-	    move_copy_then(cont, oid, p->pool->self_id) != MOVE_COPY_HALF ||
-	    !pass_covers(p, dtx_owner_of(cont, oid)))
+	    loss_copy_of(cont, oid, p->pool->self_id) != LOSS_COPY_INCOMPLETE ||
+	    !pass_is_for_record(p, dtx_owner_of(cont, oid)))
 		return 0;
 	/* A later map could make the stored position valid again. */
 	if (vos_copied_get(p->pool->vos, VOS_COPY_RESYNC).epoch != 0)
@@ -45,38 +46,42 @@ undo_shard(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const 
 }
 
 static int co_fn
-parted_replace(struct pass *p, struct cont_shard *cont, struct vos_cont *vos,
-	       const struct vos_oid *oid, uint64_t parted_at)
+forked_shard_replace(struct pass *p, struct cont_shard *cont, struct vos_cont *vos,
+		     const struct vos_oid *oid, uint64_t forked_at)
 {
 	uint64_t modified = 0;
 	int rc;
 
 	if (usage_replica_nr(oid->id) < 2 || oid->shard == OBJ_SHARD_GROUPS ||
-	    !pass_covers(p, dtx_owner_of(cont, oid)) || move_is_lost(cont, oid->id, oid->shard))
+	    !pass_is_for_record(p, dtx_owner_of(cont, oid)) ||
+	    loss_group_is_lost(cont, oid->id, oid->shard))
 		return 0;
 	rc = vos_modified_get(vos, oid, &modified);
-	return rc == 0 && modified > parted_at ? catch_replace(p->svc, cont, vos, oid) : rc;
+	return rc == 0 && modified > forked_at ? catch_replace(p->svc, cont, vos, oid) : rc;
 }
 
 static int co_fn
-undo_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+discard_in_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
-	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
+	static const struct vos_order ignore_prepared = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes all = {
+	    .kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &ignore_prepared};
 	const struct map_target own = pool_map_target_find(p->pool->map, p->pool->self_id);
-	const uint64_t parted_at = move_parted_at(cont, own.rank, own.index, &(uint32_t){0});
+	const uint64_t forked_at = loss_forked_at(cont, own.rank, own.index, &(uint32_t){0});
 	struct vos_anchor anchor = {0};
 	int rc = 0;
 
-	while (rc == 0 && cont->losses.nr > 0 && anchor.state != 2) {
+	while (rc == 0 && cont->losses.nr > 0 && anchor.state != VOS_ANCHOR_END) {
 		struct batch b = {.nr = 0};
 
 		rc = vos_changes(vos, &all, &anchor, batch_add, &b);
 		for (uint32_t i = 0; rc == 0 && i < b.nr; i++)
-			rc = over(p) ? -DER_AGAIN : undo_shard(p, cont, vos, &b.oids[i]);
-		for (uint32_t i = 0; rc == 0 && parted_at != 0 && i < b.nr; i++)
-			rc = over(p) ? -DER_AGAIN
-				     : parted_replace(p, cont, vos, &b.oids[i], parted_at);
+			rc = pass_is_over(p) ? -DER_AGAIN
+					     : incomplete_shard_empty(p, cont, vos, &b.oids[i]);
+		for (uint32_t i = 0; rc == 0 && forked_at != 0 && i < b.nr; i++)
+			rc = pass_is_over(p)
+				 ? -DER_AGAIN
+				 : forked_shard_replace(p, cont, vos, &b.oids[i], forked_at);
 		co_yield();
 	}
 	return rc;
@@ -84,11 +89,11 @@ undo_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 /* A position that holds was stored after the last loss, and thus after this step. */
 int co_fn
-undo_half_filled(struct pass *p)
+resync_discard_incomplete(struct pass *p)
 {
 	if (p->lo != 0 || pool_map_move(p->pool->map)->loss_ver == 0 ||
 	    position_load(p, VOS_COPY_RESYNC).epoch != 0)
 		return 0;
 	resync_rewind(p, true); /* the writes since the return go too */
-	return each_own_cont(p, undo_cont);
+	return each_own_cont(p, discard_in_cont);
 }

@@ -42,7 +42,7 @@ outdated(const struct pass *p)
 /* --- purge --- */
 
 static bool
-is_former(const struct pass *p)
+is_former_owner(const struct pass *p)
 {
 	return (pool_map_target_find(p->pool->map, p->pool->self_id).copy & TGT_COPY_FORMER) != 0;
 }
@@ -57,7 +57,7 @@ struct strays {
 /* Nobody decides the intents of a group that does not go on. Such a group does not move either,
  * until a later rebuild, which begins with a purge. */
 static int
-stray_intent(const struct vos_dtx_info *info, void *arg)
+stray_prepared_check(const struct vos_dtx_info *info, void *arg)
 {
 	struct strays *s = arg;
 
@@ -77,13 +77,13 @@ stray_intent(const struct vos_dtx_info *info, void *arg)
 /* Outside a purge, the rounds so far count on every copy. Only the step of an extension starts over
  * after each resync (state_rank_caught_up()). */
 static bool
-is_kept(const struct strays *s, const struct vos_oid *oid)
+stray_is_needed(const struct strays *s, const struct vos_oid *oid)
 {
 	const struct map_move *move = pool_map_move(s->p->pool->map);
 
 	if (move->phase == MOVE_WAIT && move->goal_rest == move->rest &&
 	    (oid->shard == OBJ_SHARD_GROUPS ||
-	     move_comes_here(s->p->svc, s->cont, oid->id, oid->shard)))
+	     move_is_incoming(s->p->svc, s->cont, oid->id, oid->shard)))
 		return true;
 	return move_keeps_copy(s->cont, oid);
 }
@@ -95,7 +95,7 @@ stray_add(const struct vos_change *ch, void *arg)
 
 	if (s->seen_nr++ == STRAY_NR)
 		return 1;
-	if (move_is_stray(s->p->svc, s->cont, &ch->oid) && !is_kept(s, &ch->oid))
+	if (move_is_stray(s->p->svc, s->cont, &ch->oid) && !stray_is_needed(s, &ch->oid))
 		s->v[s->nr++] = ch->oid;
 	return 0;
 }
@@ -108,7 +108,7 @@ stray_drop(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const 
 
 	co_mutex_lock(&cont->opening);
 	INVARIANT(outdated(p) || (move_is_stray(p->svc, cont, oid) && !move_keeps_copy(cont, oid) &&
-				  !is_former(p)));
+				  !is_former_owner(p)));
 	rc = outdated(p) ? -DER_AGAIN : vos_obj_drop(vos, oid);
 	co_mutex_unlock(&cont->opening);
 	return rc;
@@ -118,8 +118,9 @@ stray_drop(struct pass *p, struct cont_shard *cont, struct vos_cont *vos, const 
 static int co_fn
 purge_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE};
-	struct vos_changes all = {.kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &blind};
+	static const struct vos_order ignore_prepared = {.flags = VOS_ORDER_IGNORE};
+	struct vos_changes all = {
+	    .kind = VOS_LIST_OBJ, .hi = UINT64_MAX, .order = &ignore_prepared};
 	struct strays *s = mem_new(struct strays);
 	struct vos_dtx_id after = {{0}};
 	struct vos_anchor anchor = {0};
@@ -130,12 +131,12 @@ purge_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	s->p = p;
 	s->cont = cont;
 	/* An intent that is committed later would bring its shard back. */
-	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stray_intent, s);
+	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stray_prepared_check, s);
 	if (rc == 0 && s->nr > 0) {
 		dtx_intents_there(p->svc, cont);
 		rc = -DER_AGAIN;
 	}
-	while (rc == 0 && anchor.state != 2) {
+	while (rc == 0 && anchor.state != VOS_ANCHOR_END) {
 		s->seen_nr = s->nr = 0;
 		rc = outdated(p) ? -DER_AGAIN : vos_changes(vos, &all, &anchor, stray_add, s);
 		for (uint32_t i = 0; rc == 0 && i < s->nr; i++)
@@ -164,9 +165,9 @@ has_older_writes(const struct pass *p)
 }
 
 static int co_fn
-clean_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+await_decisions(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
-	uint64_t settled = position_settle(p->svc, vos);
+	uint64_t settled = position_stable_epoch(p->svc, vos);
 
 	if (settled < p->pool->move.settled)
 		p->pool->move.settled = settled;
@@ -175,7 +176,7 @@ clean_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 /* The service chooses the next part by this, and estimates the time left. */
 static int co_fn
-count(struct pass *p)
+work_count(struct pass *p)
 {
 	struct move_stats *move = &p->pool->move;
 	int rc = each_own_cont(p, move_count_cont);
@@ -203,15 +204,15 @@ get_ready(struct pass *p)
 	if (rc != 0)
 		return rc;
 	snprintf(p->at, sizeof(p->at), "changes under way");
-	if (over(p) || has_older_writes(p))
+	if (pass_is_over(p) || has_older_writes(p))
 		return -DER_AGAIN;
 	p->pool->move.settled = position_horizon(p->svc);
 	rc = p->svc->ops->epoch(p->svc->ops_arg, &clock);
 	if (rc == 0)
-		rc = each_own_cont(p, clean_cont);
+		rc = each_own_cont(p, await_decisions);
 	if (rc == 0 && pool_map_move(p->pool->map)->copied_to == 0)
-		rc = count(p);
-	if (rc != 0 || over(p))
+		rc = work_count(p);
+	if (rc != 0 || pass_is_over(p))
 		return rc != 0 ? rc : -DER_AGAIN;
 	p->pool->move.ready_ver = p->map_ver;
 	p->pool->move.ready_clock = clock;
@@ -219,7 +220,7 @@ get_ready(struct pass *p)
 }
 
 static int co_fn
-copy(struct pass *p)
+round_copy(struct pass *p)
 {
 	const struct map_move *move = pool_map_move(p->pool->map);
 	int rc = 0;
@@ -262,8 +263,8 @@ static int co_fn
 step_run(struct pass *p, enum step step)
 {
 	if (step != STEP_PURGE)
-		return step == STEP_READY ? get_ready(p) : copy(p);
-	if (is_former(p))
+		return step == STEP_READY ? get_ready(p) : round_copy(p);
+	if (is_former_owner(p))
 		return 0;
 	/* A copy for an earlier map that still waits for its source would store a shard afterwards.
 	 */
@@ -287,7 +288,7 @@ resync_make_room(struct pass *p)
 	}
 }
 
-struct mover {
+struct phase_runner {
 	struct dtx_svc *svc;
 	struct pool_shard *pool; /* entered */
 	uint32_t failed_nr;      /* passes in a row, by this map version */
@@ -298,15 +299,15 @@ struct mover {
 
 /* Would another pass by the same map fail in the same way? */
 static bool
-is_final(struct mover *m, int rc)
+is_final(struct phase_runner *m, int rc)
 {
 	m->full_nr += rc == -DER_NOSPACE;
 	return rc == -DER_DOMAIN || rc == -DER_RF ||
-	       (m->full_nr == FULL_TRIES && !move_restores(m->pool->map));
+	       (m->full_nr == FULL_TRIES && !move_replaces_failed(m->pool->map));
 }
 
 static void co_fn
-pause_after(struct mover *m, const struct pass *p, int rc)
+pause_after(struct phase_runner *m, const struct pass *p, int rc)
 {
 	uint64_t now = xs_now_ns(m->svc->xs);
 	uint64_t until = now + catch_pause_ns(m->failed_nr, rc);
@@ -327,7 +328,7 @@ pause_after(struct mover *m, const struct pass *p, int rc)
 }
 
 static void co_fn
-mover_pass(struct mover *m, enum step step)
+runner_pass(struct phase_runner *m, enum step step)
 {
 	struct pool_shard *pool = m->pool;
 	struct pass p = {.svc = m->svc, .pool = pool, .map_ver = pool->map_ver};
@@ -348,14 +349,14 @@ mover_pass(struct mover *m, enum step step)
 }
 
 static int co_fn
-mover_run(void *arg)
+runner_main(void *arg)
 {
-	struct mover *m = arg;
+	struct phase_runner *m = arg;
 	enum step step;
 
 	while (m->pool->state == POOL_SHARD_OPEN &&
 	       (step = next_step(m->svc, m->pool)) != STEP_NONE)
-		mover_pass(m, step);
+		runner_pass(m, step);
 	m->pool->moving = false;
 	pool_shard_leave(m->pool);
 	free(m);
@@ -364,7 +365,7 @@ mover_run(void *arg)
 
 /* Copies count toward the quotas once they are in the layout. */
 static void
-copies_follow(struct pool_shard *pool)
+quota_strays_update(struct pool_shard *pool)
 {
 	if (pool->state != POOL_SHARD_OPEN || pool->map == NULL)
 		return;
@@ -377,18 +378,18 @@ copies_follow(struct pool_shard *pool)
 /* Each pool has its own coroutine: the last round of one must not wait for a long copy in another.
  */
 static void
-look_at(struct pool_shard *pool, void *arg)
+pool_poll(struct pool_shard *pool, void *arg)
 {
 	struct dtx_svc *svc = arg;
-	struct mover *m;
+	struct phase_runner *m;
 
-	copies_follow(pool);
+	quota_strays_update(pool);
 	if (pool->moving || next_step(svc, pool) == STEP_NONE || pool_shard_reenter(pool) != 0)
 		return;
-	m = mem_new(struct mover);
+	m = mem_new(struct phase_runner);
 	if (m != NULL) {
-		*m = (struct mover){.svc = svc, .pool = pool};
-		pool->moving = co_group_spawn(&svc->background, mover_run, m) == 0;
+		*m = (struct phase_runner){.svc = svc, .pool = pool};
+		pool->moving = co_group_spawn(&svc->background, runner_main, m) == 0;
 	}
 	if (!pool->moving) { /* the next poll tries again */
 		free(m);
@@ -399,5 +400,5 @@ look_at(struct pool_shard *pool, void *arg)
 void
 move_poll(struct dtx_svc *svc)
 {
-	pool_tab_walk(svc->conts->pools, look_at, svc);
+	pool_tab_walk(svc->conts->pools, pool_poll, svc);
 }

@@ -2,7 +2,7 @@
  * A stripe that has lost several members is decoded once in a rebuild.
  *
  * The source offers the object to the future owner of the first lost member, and to the others only
- * after that one has confirmed (server/rebuild/move_offer.c). The first computes all lost cells
+ * after that one has confirmed (server/rebuild/rebuild_source.c). The first computes all lost cells
  * from the same k, and gives the others theirs (OPC_EC_GIVE). They then find their cells in their
  * indexes. This only saves traffic: a future owner that has not got its cell computes it.
  */
@@ -18,7 +18,7 @@
 #include "server/dtx/move.h"
 
 uint32_t
-ec_give_members(const struct ec_bound *b, uint32_t *ret_targets)
+ec_forward_members(const struct ec_bound *b, uint32_t *ret_targets)
 {
 	struct place_shard goal[PLACE_SHARD_MAX];
 	struct dtx_group now;
@@ -37,8 +37,8 @@ ec_give_members(const struct ec_bound *b, uint32_t *ret_targets)
 }
 
 void co_fn
-ec_give(const struct ec_bound *b, uint32_t member, uint32_t target_id, const struct vos_io *io,
-	const daos_recx_t *cell, uint8_t *data)
+ec_forward_cell(const struct ec_bound *b, uint32_t member, uint32_t target_id,
+		const struct vos_io *io, const daos_recx_t *cell, uint8_t *data)
 {
 	struct ec_key key = {.dkey = io->dkey, .akey = &io->iods[0].iod_name};
 	struct ec_msg m = ec_msg_of(b, member, &key, cell, io->epoch);
@@ -64,10 +64,10 @@ ec_give(const struct ec_bound *b, uint32_t member, uint32_t target_id, const str
 /* --- the other future owners --- */
 
 static int co_fn
-cell_enter(struct cont_shard *cont, const struct ec_msg *m, const uint8_t *data)
+cell_store(struct cont_shard *cont, const struct ec_msg *m, const uint8_t *data)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY |
-							VOS_ORDER_ANEW};
+	static const struct vos_order ignore_prepared = {
+	    .flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
 	daos_recx_t recx = m->recx;
 	daos_iod_t iod = {.iod_name = m->akey,
 			  .iod_type = DAOS_IOD_ARRAY,
@@ -80,20 +80,20 @@ cell_enter(struct cont_shard *cont, const struct ec_msg *m, const uint8_t *data)
 			    .dkey = &m->dkey,
 			    .iods = &iod,
 			    .iod_nr = 1,
-			    .order = &blind};
+			    .order = &ignore_prepared};
 	struct vos_cont *vos;
 	int rc = cont_vos(cont, true, &vos);
 
 	if (rc == 0)
-		rc = dtx_catch_write(vos, &io, data);
+		rc = dtx_copy_write(vos, &io, data);
 	if (rc == 0)
 		cont->pool->move.bytes += recx.rx_nr * m->rec_size;
 	return rc;
 }
 
 static int co_fn
-cell_take(struct ec_svc *svc, struct rpc_in *in, struct cont_shard *cont, const struct ec_msg *m,
-	  uint64_t len)
+cell_receive(struct ec_svc *svc, struct rpc_in *in, struct cont_shard *cont, const struct ec_msg *m,
+	     uint64_t len)
 {
 	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
 	CLEANUP(freep)
@@ -107,13 +107,13 @@ cell_take(struct ec_svc *svc, struct rpc_in *in, struct cont_shard *cont, const 
 	if (crc32c(0, data, len) != m->crc || cont->pool->map_ver != in->map_ver ||
 	    !svc->dtx->ops->may_serve(svc->dtx->ops_arg))
 		return -DER_AGAIN;
-	if (!move_comes_here(svc->dtx, cont, m->oid, m->shard))
+	if (!move_is_incoming(svc->dtx, cont, m->oid, m->shard))
 		return -DER_INVAL;
-	return cell_enter(cont, m, data);
+	return cell_store(cont, m, data);
 }
 
 static int co_fn
-give_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
+forward_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 {
 	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
 	struct cont_shard *cont;
@@ -128,19 +128,19 @@ give_serve(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m)
 	if (rc != 0)
 		return rc;
 	ec_bytes_get(svc, len);
-	rc = cell_take(svc, in, cont, m, len);
+	rc = cell_receive(svc, in, cont, m, len);
 	cont_leave(cont);
 	ec_bytes_put(svc, len);
 	return rc;
 }
 
 void co_fn
-ec_give_handle(struct rpc_in *in, void *arg)
+ec_forward_handle(struct rpc_in *in, void *arg)
 {
 	CLEANUP(freep)
 	uint64_t *needed = mem_calloc(EC_NEEDED_MAX, sizeof(*needed));
 	struct ec_msg m;
 	int rc = needed == NULL ? -DER_NOMEM : ec_msg_decode(in->body, in->body_len, needed, &m);
 
-	rpc_reply(in, rc != 0 ? rc : give_serve(arg, in, &m), NULL, 0);
+	rpc_reply(in, rc != 0 ? rc : forward_serve(arg, in, &m), NULL, 0);
 }

@@ -15,7 +15,7 @@
 #include "server/dtx/move.h"
 
 int co_fn
-ec_void(struct ec_bound *b, const struct vos_io *io, uint64_t stripe)
+ec_invalidate_parity(struct ec_bound *b, const struct vos_io *io, uint64_t stripe)
 {
 	struct ec_key key = {.dkey = io->dkey, .akey = &io->iods[0].iod_name};
 	daos_recx_t recx = ec_parity_recx(&b->g.l, stripe);
@@ -32,10 +32,10 @@ ec_void(struct ec_bound *b, const struct vos_io *io, uint64_t stripe)
 }
 
 static int co_fn
-void_enter(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
+lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
 {
-	static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY |
-							VOS_ORDER_ANEW};
+	static const struct vos_order ignore_prepared = {
+	    .flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
 	daos_iod_t iod = {.iod_name = m->akey,
 			  .iod_type = DAOS_IOD_ARRAY,
 			  .iod_size = m->rec_size,
@@ -48,20 +48,20 @@ void_enter(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
 			    .iods = &iod,
 			    .iod_nr = 1,
 			    .lost = true,
-			    .order = &blind};
+			    .order = &ignore_prepared};
 	struct ec_bound b;
 	int rc = ec_bind(svc, cont, m->oid, m->shard, 0, &b);
 
 	if (rc != 0)
 		return rc;
 	if (m->recx.rx_idx < EC_PARITY_BIT || m->recx.rx_nr != b.g.l.cell_rec || m->rec_size == 0 ||
-	    !move_went_back(cont, m->oid, m->shard, m->epoch))
+	    !loss_rolled_back(cont, m->oid, m->shard, m->epoch))
 		return -DER_INVAL;
-	return dtx_catch_write(b.g.vos, &io, NULL);
+	return dtx_copy_write(b.g.vos, &io, NULL);
 }
 
 void co_fn
-ec_void_handle(struct rpc_in *in, void *arg)
+ec_invalidate_handle(struct rpc_in *in, void *arg)
 {
 	CLEANUP(freep)
 	uint64_t *needed = mem_calloc(EC_NEEDED_MAX, sizeof(*needed));
@@ -72,7 +72,7 @@ ec_void_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = ec_admit(arg, in, &m, &cont);
 	if (rc == 0) {
-		rc = void_enter(arg, cont, &m);
+		rc = lost_parity_store(arg, cont, &m);
 		cont_leave(cont);
 	}
 	rpc_reply(in, rc, NULL, 0);

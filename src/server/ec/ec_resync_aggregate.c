@@ -25,7 +25,7 @@ may_aggregate(const struct ec_bound *b)
 }
 
 static void co_fn
-leader_tell(struct ec_bound *b, const daos_key_t *dkey)
+leader_request(struct ec_bound *b, const daos_key_t *dkey)
 {
 	const struct ec_key key = {.dkey = dkey, .akey = &(daos_key_t){"*", 1, 1}};
 	struct dtx_group group;
@@ -44,8 +44,8 @@ leader_tell(struct ec_bound *b, const daos_key_t *dkey)
 }
 
 void co_fn
-ec_copied_tell(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
-	       const daos_key_t *dkey)
+ec_resync_aggregate_request(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
+			    const daos_key_t *dkey)
 {
 	const uint32_t map_ver = cont->pool->map_ver;
 	CLEANUP(freep)
@@ -58,14 +58,14 @@ ec_copied_tell(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
 	if (ec_bind_any(svc, cont, oid->id, oid->shard, xs_now_ns(svc->xs) + CALL_MS * 1000000ull,
 			b) == 0 &&
 	    cont->pool->map_ver == map_ver && may_aggregate(b) && b->away == 1u << b->g.me)
-		leader_tell(b, dkey);
+		leader_request(b, dkey);
 	svc->catching_nr--;
 	co_waitq_wake_all(&svc->work);
 }
 
 int co_fn
-ec_copied_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
-		const struct rpc_in *in)
+ec_resync_aggregate_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
+			  const struct rpc_in *in)
 {
 	CLEANUP(freep)
 	struct ec_bound *b = mem_new(struct ec_bound);

@@ -11,10 +11,16 @@
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/resync_pass.h"
 
-enum { STALE_NR = 64 };
+enum { STALE_BATCH_NR = 64 };
 
-/* See stale_kind() and is_salvaged(). */
-enum stale_kind { STALE_ANY, STALE_PARITY, STALE_FOLD, STALE_FOLD_KNOWN, STALE_SALVAGED };
+/* See stale_kind() and copies_unavailable(). */
+enum stale_kind {
+	STALE_PLAIN,
+	STALE_FIRST_PARITY,
+	STALE_AGG_COMMIT,
+	STALE_AGG_ASK_SOURCE,
+	STALE_UNAVAILABLE
+};
 
 /* A value that an intent writes. The keys lie in one piece of memory. */
 struct stale_value {
@@ -32,11 +38,11 @@ struct stale {
 		struct vos_oid oid;
 		struct stale_value *values; /* of old ones, and those that are asked for */
 		uint32_t value_nr;
-		bool mute; /* there is more in it, for which nobody can be asked: punches */
-		bool fold;
-		bool doubtful; /* it stays if the group of `oid` has not decided it either */
+		bool unverifiable; /* there is more in it, for which nobody can be asked: punches */
+		bool aggregation;
+		bool maybe_undecided; /* it stays if the group of `oid` has not decided it either */
 		enum stale_kind kind;
-	} v[STALE_NR];
+	} v[STALE_BATCH_NR];
 };
 
 static void
@@ -53,7 +59,7 @@ stale_fini(struct stale *s)
 /* Is there anybody who has what came of it? If the group does not go on now it did not go on
  * without this target either: the group would belong to a gap otherwise. */
 static bool
-known_elsewhere(const struct stale *s, const struct vos_dtx_key *key)
+group_knows_outcome(const struct stale *s, const struct vos_dtx_key *key)
 {
 	struct dtx_group group;
 
@@ -76,7 +82,7 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
 		uint8_t *keys;
 
 		if (k->punch || k->akey == NULL || k->dkey_len + k->akey_len > CATCH_KEYS_MAX) {
-			s->v[s->nr - 1].mute = true;
+			s->v[s->nr - 1].unverifiable = true;
 			continue;
 		}
 		keys = mem_alloc(k->dkey_len + k->akey_len);
@@ -96,7 +102,7 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
 }
 
 static bool
-is_fold(const struct stale *s, const struct vos_dtx_info *info)
+is_aggregation(const struct stale *s, const struct vos_dtx_info *info)
 {
 	struct dtx_group g;
 	uint32_t among;
@@ -124,37 +130,37 @@ stale_kind(const struct stale *s, const struct vos_dtx_info *info)
 
 	if (!dtx_of_group(info, &among) || among == 0 ||
 	    dtx_group_of(s->cont, oid->id, oid->shard, &g) != 0 || g.shape.parity_nr < 2)
-		return STALE_ANY;
+		return STALE_PLAIN;
 	self = oid->shard - g.first;
 	if (self < g.shape.data_nr)
-		return STALE_ANY;
-	first = catch_giver_after(&g, self, self) == PLACE_NONE;
-	if (is_fold(s, info))
-		return first ? STALE_FOLD : STALE_FOLD_KNOWN;
-	return first ? STALE_PARITY : STALE_ANY;
+		return STALE_PLAIN;
+	first = move_next_source(&g, self, self) == PLACE_NONE;
+	if (is_aggregation(s, info))
+		return first ? STALE_AGG_COMMIT : STALE_AGG_ASK_SOURCE;
+	return first ? STALE_FIRST_PARITY : STALE_PLAIN;
 }
 
 /* Is it of a group that does not go on, from which this target copies nevertheless? A cell that is
  * only prepared here would then count as lost. */
 static bool
-is_salvaged(const struct stale *s, const struct vos_dtx_key *key)
+copies_unavailable(const struct stale *s, const struct vos_dtx_key *key)
 {
 	struct dtx_group g;
 
 	return dtx_group_of(s->cont, key->oid.id, key->oid.shard, &g) == 0 &&
-	       resync_salvages(s->p, s->cont, key->oid.id, &g, key->oid.shard - g.first);
+	       resync_copies_unavailable(s->p, s->cont, key->oid.id, &g, key->oid.shard - g.first);
 }
 
 static int
-stale_see(const struct vos_dtx_info *info, void *arg)
+stale_collect(const struct vos_dtx_info *info, void *arg)
 {
 	struct stale *s = arg;
-	bool known = s->p->lo == 0 || !tx_awaits_group(s->cont, info), salvaged = false;
-	bool kept = false, doubtful;
+	bool known = s->p->lo == 0 || !tx_awaits_group(s->cont, info), unavailable = false;
+	bool kept = false, maybe_undecided;
 	const struct vos_oid *witness = NULL;
 
 	/* A fold during this resync has lost its leader, and no other member can decide it. */
-	if (info->ref.map_ver >= s->p->up_ver && stale_kind(s, info) != STALE_FOLD)
+	if (info->ref.map_ver >= s->p->up_ver && stale_kind(s, info) != STALE_AGG_COMMIT)
 		return 0;
 	for (uint32_t i = 0; i < info->key_nr; i++) {
 		const struct vos_dtx_key *key = &info->keys[i];
@@ -165,34 +171,34 @@ stale_see(const struct vos_dtx_info *info, void *arg)
 		if (t.state ==
 		    TGT_ST_UPIN) /* an earlier resync has kept it, or it is newer than that */
 			return 0;
-		if (!pass_covers(s->p, t)) {
+		if (!pass_is_for_record(s->p, t)) {
 			known = false;
-		} else if (known_elsewhere(s, key)) {
+		} else if (group_knows_outcome(s, key)) {
 			witness = &key->oid;
 		} else {
 			known = false;
 			kept = true;
-			salvaged |= is_salvaged(s, key);
+			unavailable |= copies_unavailable(s, key);
 		}
 	}
 	/* Its other groups may have been available when the transaction was decided. */
-	doubtful = !known && !kept && witness != NULL && s->p->before_copy;
-	if (!known && !salvaged && !doubtful)
+	maybe_undecided = !known && !kept && witness != NULL && s->p->before_copy;
+	if (!known && !unavailable && !maybe_undecided)
 		return 0;
 	if (known && s->p->keeps_recent && info->ref.epoch > s->p->lo &&
-	    stale_kind(s, info) == STALE_ANY)
+	    stale_kind(s, info) == STALE_PLAIN)
 		return 0;
-	if (s->nr == STALE_NR)
+	if (s->nr == STALE_BATCH_NR)
 		return 1;
 	s->v[s->nr].ref = info->ref;
 	s->v[s->nr].kind = stale_kind(s, info);
 	/* Parity members can compute cells together only if they agree about each fold. */
-	if (salvaged && s->v[s->nr].kind != STALE_FOLD_KNOWN)
-		s->v[s->nr].kind = STALE_SALVAGED;
-	s->v[s->nr].fold = is_fold(s, info);
-	s->v[s->nr].doubtful = doubtful;
-	s->v[s->nr++].oid = doubtful ? *witness : info->keys[0].oid;
-	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_ANY && !s->p->asks_recent)
+	if (unavailable && s->v[s->nr].kind != STALE_AGG_ASK_SOURCE)
+		s->v[s->nr].kind = STALE_UNAVAILABLE;
+	s->v[s->nr].aggregation = is_aggregation(s, info);
+	s->v[s->nr].maybe_undecided = maybe_undecided;
+	s->v[s->nr++].oid = maybe_undecided ? *witness : info->keys[0].oid;
+	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_PLAIN && !s->p->asks_recent)
 		return 0;
 	return stale_values(s, info);
 }
@@ -202,8 +208,8 @@ static int co_fn
 has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value,
 	  const struct dtx_group *g, uint32_t m, bool *ret_yes)
 {
-	struct ask a;
-	int rc = ask_init(&a, s->p, g->members[m].target_id, CATCH_WAS, s->cont->uuid);
+	struct source_req a;
+	int rc = source_req_init(&a, s->p, g->members[m].target_id, CATCH_WAS, s->cont->uuid);
 
 	a.m.oid = value->oid.id;
 	a.m.shard = g->first + m;
@@ -213,8 +219,8 @@ has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value
 	a.m.akey = value->keys + value->dkey_len;
 	a.m.akey_len = value->akey_len;
 	if (rc == 0)
-		rc = ask_next(&a);
-	ask_fini(&a);
+		rc = source_req_next(&a);
+	source_req_fini(&a);
 	/* it has, as far as anybody still knows, if it is aggregated there */
 	*ret_yes = (rc == -DER_TX_RESTART && !s->p->asks_recent) || a.found;
 	return rc == -DER_TX_RESTART ? 0 : rc;
@@ -230,11 +236,11 @@ has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value
  * attempt too many is hidden by the one that counted, one too few is lost.
  */
 static int co_fn
-was_this_one(const struct stale *s, uint32_t i, bool *ret_yes)
+attempt_matches(const struct stale *s, uint32_t i, bool *ret_yes)
 {
 	int rc = 0;
 
-	*ret_yes = s->v[i].mute;
+	*ret_yes = s->v[i].unverifiable;
 	for (uint32_t k = 0; rc == 0 && !*ret_yes && k < s->v[i].value_nr; k++) {
 		const struct stale_value *value = &s->v[i].values[k];
 		struct dtx_group g;
@@ -281,7 +287,7 @@ old_committed(const struct stale *s, uint32_t i, bool *ret_yes)
 			rc = -DER_AGAIN;
 		*ret_yes = rc == 0 && state == DTX_ST_COMMITTED;
 		if (*ret_yes && s->v[i].value_nr > 0)
-			return was_this_one(s, i, ret_yes);
+			return attempt_matches(s, i, ret_yes);
 	}
 	return rc;
 }
@@ -289,19 +295,19 @@ old_committed(const struct stale *s, uint32_t i, bool *ret_yes)
 /* Has one of those who give a value of exactly this attempt? They are clean, and aggregate nothing
  * that this target lacks; what none of them has any more is hidden by what is fetched. */
 static int co_fn
-givers_have(const struct stale *s, uint32_t i, bool *ret_yes)
+sources_have(const struct stale *s, uint32_t i, bool *ret_yes)
 {
 	struct dtx_group g;
-	uint32_t self, giver, first, end;
+	uint32_t self, source, first, end;
 	int rc = dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g);
 
 	*ret_yes = false;
 	if (rc != 0)
 		return rc;
 	self = s->v[i].oid.shard - g.first;
-	giver = catch_giver_after(&g, self, self);
-	first = giver == PLACE_NONE ? 0 : giver;
-	end = giver == PLACE_NONE ? g.shape.data_nr : giver + 1;
+	source = move_next_source(&g, self, self);
+	first = source == PLACE_NONE ? 0 : source;
+	end = source == PLACE_NONE ? g.shape.data_nr : source + 1;
 	for (uint32_t k = 0; rc == 0 && k < s->v[i].value_nr; k++)
 		for (uint32_t m = first; rc == 0 && !*ret_yes && m < end; m++)
 			rc = has_value(s, s->v[i].ref.epoch, &s->v[i].values[k], &g, m, ret_yes);
@@ -331,9 +337,9 @@ any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
  * that came later would escape the check against the others' cells. The group's next leader decides
  * the rest. */
 static int co_fn
-settle_salvaged(const struct stale *s, struct vos_cont *vos, uint32_t i)
+resolve_unavailable(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
-	bool committed = s->v[i].fold;
+	bool committed = s->v[i].aggregation;
 	int rc = committed ? 0 : old_committed(s, i, &committed);
 
 	if (rc == 0 && !committed)
@@ -369,30 +375,30 @@ is_undecided(const struct stale *s, uint32_t i, bool *ret_yes)
 }
 
 static int co_fn
-settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
+resolve_one(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
 	const struct vos_dtx_ref *ref = &s->v[i].ref;
-	bool uncopied = s->p->asks_recent && s->v[i].kind == STALE_ANY && ref->epoch > s->p->lo;
+	bool uncopied = s->p->asks_recent && s->v[i].kind == STALE_PLAIN && ref->epoch > s->p->lo;
 	bool committed = false, undecided = false;
-	int rc = s->v[i].doubtful ? is_undecided(s, i, &undecided) : 0;
+	int rc = s->v[i].maybe_undecided ? is_undecided(s, i, &undecided) : 0;
 
 	if (rc != 0 || undecided)
 		return rc;
-	if (s->v[i].kind == STALE_FOLD)
+	if (s->v[i].kind == STALE_AGG_COMMIT)
 		committed = true; /* as it would have done as the next leader */
 	else if (ref->epoch <= s->p->lo)
 		rc = old_committed(s, i, &committed);
-	else if (s->v[i].kind != STALE_ANY)
-		rc = givers_have(s, i, &committed);
+	else if (s->v[i].kind != STALE_PLAIN)
+		rc = sources_have(s, i, &committed);
 	else if (uncopied)
 		rc = any_member_has(s, i, &committed);
 	if (rc == 0 && uncopied && s->v[i].value_nr == 0)
 		return 0; /* nobody can be asked for its punches, so it stays until they are copied
 			   */
 	if (rc == 0 && !committed && s->p->keeps_recent && ref->epoch > s->p->lo &&
-	    s->v[i].kind == STALE_PARITY)
+	    s->v[i].kind == STALE_FIRST_PARITY)
 		return 0; /* what has overwritten it is not here yet */
-	if (rc == -DER_CSUM && s->v[i].kind == STALE_FOLD_KNOWN)
+	if (rc == -DER_CSUM && s->v[i].kind == STALE_AGG_ASK_SOURCE)
 		rc = 0; /* fetching has that source repaired, and finds another */
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
@@ -404,20 +410,20 @@ settle_stale(const struct stale *s, struct vos_cont *vos, uint32_t i)
 }
 
 static int co_fn
-drop_stale(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
+resolve_in_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
 	struct stale *s = mem_new(struct stale);
 	struct vos_dtx_id after = {{0}};
 	bool full = true;
 	int rc = s == NULL ? -DER_NOMEM : 0;
 
-	while (rc == 0 && full && !over(p)) {
+	while (rc == 0 && full && !pass_is_over(p)) {
 		*s = (struct stale){.p = p, .cont = cont};
-		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stale_see, s);
+		rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stale_collect, s);
 		for (uint32_t i = 0; rc == 0 && i < s->nr; i++)
-			rc = s->v[i].kind == STALE_SALVAGED ? settle_salvaged(s, vos, i)
-							    : settle_stale(s, vos, i);
-		full = s->nr == STALE_NR;
+			rc = s->v[i].kind == STALE_UNAVAILABLE ? resolve_unavailable(s, vos, i)
+							       : resolve_one(s, vos, i);
+		full = s->nr == STALE_BATCH_NR;
 		stale_fini(s);
 	}
 	free(s);
@@ -425,34 +431,34 @@ drop_stale(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 }
 
 int co_fn
-drop_all_stale(struct pass *p)
+resync_resolve_all(struct pass *p)
 {
-	int rc = each_prepared_cont(p, drop_stale);
+	int rc = each_prepared_cont(p, resolve_in_cont);
 
-	return rc == 0 && over(p) ? -DER_AGAIN : rc;
+	return rc == 0 && pass_is_over(p) ? -DER_AGAIN : rc;
 }
 
 /* Should the source be lost before the copy has ended, these are all that is left of their writes.
  */
 int co_fn
-drop_old_stale(struct pass *p)
+resync_resolve_old(struct pass *p)
 {
 	int rc;
 
 	p->keeps_recent = (p->own.copy & TGT_COPY_KEPT) != 0;
 	p->before_copy = true;
-	rc = drop_all_stale(p);
+	rc = resync_resolve_all(p);
 	p->keeps_recent = p->before_copy = false;
 	return rc;
 }
 
 int co_fn
-settle_uncopied(struct pass *p)
+resync_resolve_uncopied(struct pass *p)
 {
 	int rc;
 
 	p->asks_recent = true;
-	rc = drop_all_stale(p);
+	rc = resync_resolve_all(p);
 	p->asks_recent = false;
 	return rc;
 }

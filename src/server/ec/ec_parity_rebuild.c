@@ -18,14 +18,14 @@
 #include "store/vos/vos_reserve.h"
 
 enum {
-	REPLICA_PARTS = 16, /* replicas over parity may take this part of its length */
-	TRIES_MAX = 4,      /* while programs write the stripe */
+	REPLICA_DIVISOR = 16, /* replicas over parity may take this part of its length */
+	TRIES_MAX = 4,        /* while programs write the stripe */
 	SNAPSHOT_WAIT_MS = 1000,
 	PAUSE_MS = 10,
 	CALL_MS = 10000,
 };
 
-static const struct vos_order blind = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
+static const struct vos_order ignore_prepared = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 
 /* The records of a cell or a stripe. Here an empty list means none. */
 struct records {
@@ -57,13 +57,13 @@ cell_describe(const struct ec_group *g, const struct vos_range *cell, uint64_t e
 	CLEANUP(records_fini)
 	struct records r = {0};
 	CLEANUP(freep)
-	struct vos_part *parts = NULL;
+	struct vos_part *stored = NULL;
 	uint32_t nr = 0;
-	int rc = ec_local_parts(g->vos, cell, epoch, &parts, &nr);
+	int rc = ec_local_parts(g->vos, cell, epoch, &stored, &nr);
 
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
-		if (!parts[i].hole)
-			rc = records_add(&r, &g->l, parts[i].recx, parts[i].rec_size);
+		if (!stored[i].hole)
+			rc = records_add(&r, &g->l, stored[i].recx, stored[i].rec_size);
 	if (rc != 0 || r.extents.nr > EC_EXTENTS_MAX)
 		return rc != 0 ? rc : -DER_MISMATCH;
 	codec_wr_varint(reply, r.rec_size);
@@ -133,18 +133,19 @@ struct stripe {
 	/* What this member has of the stripe from that interval: */
 	struct vos_part parity; /* epoch 0: none */
 	uint64_t replica_rec;
-	uint64_t new_rec;         /* of the version, over which nothing newer lies here */
-	struct ec_extents joined; /* only the counts of the replicas together with the version */
+	uint64_t new_rec;           /* of the version, over which nothing newer lies here */
+	struct ec_extents combined; /* only the counts of the replicas together with the version */
 };
 
 static int co_fn
-parts_list(const struct stripe *s, daos_recx_t recx, struct vos_part **ret_parts, uint32_t *ret_nr)
+stored_list(const struct stripe *s, daos_recx_t recx, struct vos_part **ret_stored,
+	    uint32_t *ret_nr)
 {
 	const struct vos_range range = {
 	    .oid = s->io->oid, .dkey = s->key.dkey, .akey = s->key.akey, .recx = recx};
 
-	return vos_since(s->b.g.vos, &range, s->interval.after, s->interval.until, 0, &blind,
-			 ret_parts, ret_nr);
+	return vos_since(s->b.g.vos, &range, s->interval.after, s->interval.until, 0,
+			 &ignore_prepared, ret_stored, ret_nr);
 }
 
 static uint64_t
@@ -157,13 +158,13 @@ overlap_of(daos_recx_t a, daos_recx_t b)
 
 /* Count an extent, of which so many records are counted already. */
 static void
-joined_add(struct stripe *s, daos_recx_t recx, uint64_t counted_rec)
+combined_add(struct stripe *s, daos_recx_t recx, uint64_t counted_rec)
 {
 	uint64_t cell_rec = s->b.g.l.cell_rec;
 	uint64_t reach = MIN(recx.rx_idx % cell_rec + recx.rx_nr, cell_rec);
 
-	s->joined.rec_nr += recx.rx_nr - counted_rec;
-	s->joined.parity.rx_nr = MAX(s->joined.parity.rx_nr, reach);
+	s->combined.rec_nr += recx.rx_nr - counted_rec;
+	s->combined.parity.rx_nr = MAX(s->combined.parity.rx_nr, reach);
 }
 
 static int co_fn
@@ -173,24 +174,24 @@ stripe_examine(struct stripe *s)
 	CLEANUP(freep)
 	struct vos_part *parity = NULL;
 	CLEANUP(freep)
-	struct vos_part *parts = NULL;
+	struct vos_part *stored = NULL;
 	uint32_t nr = 0;
-	int rc = parts_list(s, ec_parity_recx(&s->b.g.l, s->idx), &parity, &nr);
+	int rc = stored_list(s, ec_parity_recx(&s->b.g.l, s->idx), &parity, &nr);
 
 	if (rc == 0 && nr > 0 && !parity->hole)
 		s->parity = *parity;
 	if (rc == 0)
-		rc = parts_list(s, ec_stripe_recx(&s->b.g.l, s->idx), &parts, &nr);
+		rc = stored_list(s, ec_stripe_recx(&s->b.g.l, s->idx), &stored, &nr);
 	s->new_rec = version.rx_nr;
-	joined_add(s, version, 0);
+	combined_add(s, version, 0);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-		uint64_t common = overlap_of(parts[i].recx, version);
+		uint64_t common = overlap_of(stored[i].recx, version);
 
-		if (parts[i].epoch >= s->io->epoch)
+		if (stored[i].epoch >= s->io->epoch)
 			s->new_rec -= common;
-		if (!parts[i].hole) {
-			s->replica_rec += parts[i].recx.rx_nr;
-			joined_add(s, parts[i].recx, common);
+		if (!stored[i].hole) {
+			s->replica_rec += stored[i].recx.rx_nr;
+			combined_add(s, stored[i].recx, common);
 		}
 	}
 	return rc;
@@ -203,8 +204,8 @@ saves_space(const struct stripe *s)
 	if (s->new_rec == 0 && (s->replica_rec == 0 || !s->b.cont->pool->resync.full))
 		return false;
 	if (s->parity.epoch != 0)
-		return s->joined.rec_nr > s->parity.recx.rx_nr / REPLICA_PARTS;
-	return ec_suits_parity(&s->b.g, s->idx, &s->joined, (uint32_t)s->io->iods->iod_size);
+		return s->combined.rec_nr > s->parity.recx.rx_nr / REPLICA_DIVISOR;
+	return ec_suits_parity(&s->b.g, s->idx, &s->combined, (uint32_t)s->io->iods->iod_size);
 }
 
 /* --- the parity member: encoding --- */
@@ -217,7 +218,7 @@ struct pin {
 };
 
 static int co_fn
-pin_ask(void *arg)
+pin_request(void *arg)
 {
 	struct pin *p = arg;
 	struct ec_bound *b = &p->s->b;
@@ -255,7 +256,7 @@ cells_pin(struct stripe *s, uint64_t epoch, struct records *all)
 	co_group_init(&group);
 	for (; rc == 0 && nr < l->k; nr++) {
 		pins[nr] = (struct pin){.s = s, .member = nr, .epoch = epoch};
-		rc = co_group_spawn(&group, pin_ask, &pins[nr]);
+		rc = co_group_spawn(&group, pin_request, &pins[nr]);
 	}
 	join_rc = co_group_join(&group);
 	rc = rc != 0 ? rc : join_rc;
@@ -283,7 +284,7 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
 	INVARIANT(ec_fold_punches_stripe(&s->b.g.l, f));
 	io.epoch = f->epoch;
-	io.op_nr = EC_OP_ALONE;
+	io.op_nr = EC_OP_LOCAL_PARITY;
 	io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&
 			 ec_short_has_room(s->b.g.pool, true);
 	ec_fold_io(s->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr, iods,
@@ -352,7 +353,7 @@ stripe_encode(struct stripe *s)
 }
 
 static int co_fn
-version_take(struct stripe *s)
+version_encode(struct stripe *s)
 {
 	const daos_recx_t *recx = s->io->iods->iod_recxs;
 	int rc = -DER_AGAIN;
@@ -363,7 +364,7 @@ version_take(struct stripe *s)
 	    stripe_examine(s) != 0)
 		return 0;
 	if (s->parity.epoch >= s->io->epoch)
-		return ec_op_is_alone(s->parity.op) ? DTX_THERE : 0;
+		return ec_op_is_local_parity(s->parity.op) ? DTX_THERE : 0;
 	if (!saves_space(s))
 		return 0;
 	for (uint32_t i = 0; (rc == -DER_AGAIN || rc == -DER_UNREACH) && i < TRIES_MAX; i++)
@@ -375,7 +376,7 @@ version_take(struct stripe *s)
 }
 
 int co_fn
-ec_encode_copy(void *arg, struct cont_shard *cont, const struct vos_io *io)
+ec_parity_rebuild(void *arg, struct cont_shard *cont, const struct vos_io *io)
 {
 	CLEANUP(freep)
 	struct stripe *s = mem_new(struct stripe);
@@ -389,7 +390,7 @@ ec_encode_copy(void *arg, struct cont_shard *cont, const struct vos_io *io)
 	svc->catching_nr++;
 	rc = ec_bind_fetching(svc, cont, &io->oid, &s->b);
 	if (rc == 0)
-		rc = version_take(s);
+		rc = version_encode(s);
 	svc->catching_nr--;
 	co_waitq_wake_all(&svc->work);
 	return rc;

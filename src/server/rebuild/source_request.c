@@ -8,15 +8,16 @@
 #include "server/rebuild/resync_pass.h"
 
 void
-ask_fini(struct ask *a)
+source_req_fini(struct source_req *a)
 {
 	free(a->buf);
-	if (a->taken != 0)
-		byte_sem_put(&a->p->budget->bytes, a->taken);
+	if (a->budget_bytes != 0)
+		byte_sem_put(&a->p->budget->bytes, a->budget_bytes);
 }
 
 int
-ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const uuid_t cont)
+source_req_init(struct source_req *a, struct pass *p, uint32_t target_id, uint8_t verb,
+		const uuid_t cont)
 {
 	memset(a, 0, sizeof(*a));
 	a->p = p;
@@ -35,12 +36,12 @@ ask_init(struct ask *a, struct pass *p, uint32_t target_id, uint8_t verb, const 
 }
 
 static int
-ask_taken(struct ask *a, const struct catch_rep *rep)
+reply_accept(struct source_req *a, const struct catch_rep *rep)
 {
 	if (rep->len > a->size || (rep->more && rep->pos_len == 0))
 		return -DER_PROTO;
-	a->garbled = rep->crc != crc32c(0, a->buf, rep->len);
-	if (a->garbled)
+	a->bad_crc = rep->crc != crc32c(0, a->buf, rep->len);
+	if (a->bad_crc)
 		return -DER_AGAIN;
 	memcpy(a->pos, rep->pos, rep->pos_len);
 	a->m.pos = a->pos;
@@ -53,7 +54,7 @@ ask_taken(struct ask *a, const struct catch_rep *rep)
 }
 
 static int co_fn
-ask_send(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
+request_send(struct source_req *a, struct rpc_peer *peer, uint64_t *ret_need)
 {
 	struct dtx_svc *svc = a->p->svc;
 	struct rpc_call call = {.opc = OPC_CATCH,
@@ -88,7 +89,7 @@ ask_send(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
 	if (rc == 0)
 		rc = catch_rep_decode(call.reply, call.reply_len, &rep);
 	if (rc == 0)
-		rc = ask_taken(a, &rep);
+		rc = reply_accept(a, &rep);
 	if (rc == 0)
 		*ret_need = rep.need;
 	rpc_call_fini(&call);
@@ -97,34 +98,35 @@ ask_send(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
 
 /* A pass is thousands of requests: it would never end if each that the network loses ended it. */
 static int co_fn
-ask_repeat(struct ask *a, struct rpc_peer *peer, uint64_t *ret_need)
+request_retry(struct source_req *a, struct rpc_peer *peer, uint64_t *ret_need)
 {
 	uint32_t tries = 0;
 	int rc;
 
 	do {
-		a->garbled = false;
-		rc = ask_send(a, peer, ret_need);
-	} while ((rc == -DER_UNREACH || a->garbled) && ++tries < CATCH_TRIES && !over(a->p));
+		a->bad_crc = false;
+		rc = request_send(a, peer, ret_need);
+	} while ((rc == -DER_UNREACH || a->bad_crc) && ++tries < CATCH_TRIES &&
+		 !pass_is_over(a->p));
 	return rc;
 }
 
 int co_fn
-ask_grow(struct ask *a)
+source_req_grow(struct source_req *a)
 {
 	if (a->need <= a->size)
 		return 0;
 	if (a->need > CATCH_BUF_MAX)
 		return -DER_NOMEM;
-	ask_fini(a); /* nobody waits for memory while holding some */
-	a->taken = byte_sem_get(&a->p->budget->bytes, a->need);
+	source_req_fini(a); /* nobody waits for memory while holding some */
+	a->budget_bytes = byte_sem_get(&a->p->budget->bytes, a->need);
 	a->buf = mem_alloc(a->need);
 	a->size = a->buf != NULL ? a->need : 0;
 	return a->buf != NULL ? 0 : -DER_NOMEM;
 }
 
 int co_fn
-ask_next(struct ask *a)
+source_req_next(struct source_req *a)
 {
 	struct dtx_svc *svc = a->p->svc;
 	struct map_target t;
@@ -132,9 +134,9 @@ ask_next(struct ask *a)
 	struct rpc_peer *peer;
 	char uri[RPC_URI_MAX];
 	uint64_t need = 0;
-	int rc = ask_grow(a);
+	int rc = source_req_grow(a);
 
-	if (rc != 0 || over(a->p))
+	if (rc != 0 || pass_is_over(a->p))
 		return rc != 0 ? rc : -DER_AGAIN;
 	t = pool_map_target_find(a->p->pool->map, a->target_id);
 	rank = t.id == MAP_NO_TARGET ? NULL : pool_map_rank_find(a->p->pool->map, t.rank);
@@ -145,9 +147,9 @@ ask_next(struct ask *a)
 		rc = rpc_peer_get(svc->ep, uri, &peer);
 	if (rc != 0)
 		return rc;
-	rc = ask_repeat(a, peer, &need);
+	rc = request_retry(a, peer, &need);
 	rpc_peer_put(peer);
-	if (rc == 0 && over(a->p))
+	if (rc == 0 && pass_is_over(a->p))
 		rc = -DER_AGAIN;
 	/* Large answers let few large objects be copied at once. The indexes of many would evict
 	 * each other from the source's cache, because hashed keys are read in no order of place. */
