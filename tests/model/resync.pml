@@ -66,7 +66,7 @@ inline judge()
 						absence_group_add(&group, absence_need(
 						    now.blank[g] & BIT(m) ? &(struct absence){{0}} : ABSENCE(g, m),
 						    now.FSEQ(g, m), now.FSEQ(g, o)));
-				if (absence_group_current(&group))
+				if (absence_group_missed_nothing(&group))
 					now.current[g] |= now.away[g] & ~now.down & BIT(m);
 				if ((now.may_resync[g] & BIT(m)) && absence_group_waits(&group)) {
 					waiting |= BIT(m);

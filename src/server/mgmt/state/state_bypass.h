@@ -1,5 +1,5 @@
-/* A rebuild beside targets that the pool still waits for: server/rebuild/README.md, "Bypassing a
- * target". Like state.h, all of this is pure. */
+/* A rebuild beside targets that the pool still waits for: server/rebuild/README.md, "Interim
+ * rebuilds". Like state.h, all of this is pure. */
 #ifndef MGMT_STATE_BYPASS_H
 #define MGMT_STATE_BYPASS_H
 
