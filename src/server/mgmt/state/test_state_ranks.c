@@ -265,7 +265,11 @@ test_anew(void **state)
 	assert_int_equal(target_anew(t, 0, 0, NULL), -DER_NO_PERM);
 	/* Beside a rank that went before its own: it goes first, and the others keep their order.
 	 */
-	assert_int_equal(set_prop(t, C1, DAOS_PROP_CO_REDUN_FAC, 2), 0);
+	for (int i = 0; i < 2; i++)
+		assert_int_equal(
+		    prop_set_num(&state_cont(state_pool(i == 0 ? t->a : t->b, P1), C1)->props,
+				 DAOS_PROP_CO_REDUN_FAC, 2),
+		    0);
 	assert_int_equal(rank_down(t, 0, 3000, false), 1);
 	assert_int_equal(rank_down(t, 1, 4000, false), 1);
 	assert_int_equal(join(t, 0, 0, "uri0", NULL), 0);
