@@ -993,7 +993,7 @@ MUTANTS = [
     ("unrepaired: a repair without room is forgotten", "../server/rebuild/catch_mend.c", "else if (it->lack_ms != 0)", "else if (false)", "unrepaired"),
     ("unrepaired: health does not hear of corrupt metadata", "../server/pool/pool_anew.c", "shard->open_rc = -DER_CSUM;", "shard->open_rc = 0;", "unrepaired"),
     ("losses: a corrupt value replaces the good copy while another rank is away", "../server/dtx/loss_outcome.c",
-     "(t.lacks_from > 1 || (t.copy & TGT_COPY_KEPT) != 0)", "t.lacks_from > 1", "corrupt"),
+     "(t.lacks_from > LACKS_FROM_START || (t.copy & TGT_COPY_KEPT) != 0)", "t.lacks_from > LACKS_FROM_START", "corrupt"),
     ("losses: health recommends a loss in silence", "../server/mgmt/health/losses.c",
      "if (cost.flags != 0)", "if (cost.flags == UINT32_MAX)", "last-copy"),
     ("losses: storage from the past discards the last copy", "../server/engine/outdated.c",

@@ -1,4 +1,11 @@
-/* Which record of a target counts in a group, and which one resyncs next: see rule.h. */
+/*
+ * Queries about the gaps and rules of a pool map (rule.h).
+ *
+ * A target has its own record, and one more for each gap. A gap stands for the target in the groups
+ * whose resync must wait for other members. This file finds the record that counts in a given
+ * group, and the record that resyncs next. The last functions look for the rules of an interim
+ * rebuild (interim.h).
+ */
 #include <string.h>
 
 #include "cluster/map/absence.h"
@@ -11,12 +18,15 @@ has_gap(const struct pool_map *map, uint32_t id)
 	return map->gap_nr > 0 && id < map->id_nr && map->has_gap[id];
 }
 
+/* Replay the rules for one group. The RULE_ABSENT rules describe the members that were absent, and
+ * the RULE_SPLIT after them moves a member into a gap if it had to wait in this group. A RULE_MERGE
+ * moves it back. */
 void
 map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, uint32_t nr,
 	    uint32_t tolerated, uint32_t *ret_gaps)
 {
 	struct absence_group group = {.tolerated = tolerated};
-	bool any = out_seq != 0; /* those gaps may have resynced since */
+	bool any = out_seq != 0; /* the gaps of an earlier departure may be gone by now */
 	bool resyncs = false;
 
 	memset(ret_gaps, 0, nr * sizeof(*ret_gaps));
@@ -109,8 +119,9 @@ pool_map_resyncing(const struct pool_map *map, uint32_t id)
 	return next;
 }
 
-/* Targets of one rank share no group, so none waits for another's failed device while all other
- * ranks are up to date. */
+/* A resync waits for the targets that failed later, because they may have newer writes. Targets of
+ * one rank share no group, so none waits for another's failed device while all other ranks are up
+ * to date. */
 bool
 pool_map_waits_for_later(const struct pool_map *map, const struct map_target *own)
 {

@@ -1,4 +1,8 @@
-/* Runs of targets, and differences between maps: see map_msg.h. */
+/*
+ * Joins equal targets into runs, and applies a difference to the message of a pool map (map_msg.h).
+ * Both messages list their runs by id, so one pass merges them. It cuts the base's runs where a
+ * changed run begins or ends, and joins the slices again where they have become equal.
+ */
 #include "cluster/map/map_msg.h"
 
 #include <stdlib.h>
@@ -9,7 +13,8 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 
-/* By the descriptor, so that a new field counts too. All fields are numbers of 32 or 64 bits. */
+/* Compare by the protobuf descriptor, so that a new field counts too. All fields are numbers of 32
+ * or 64 bits. */
 bool
 map_targets_alike(const Mgmt__Target *a, const Mgmt__Target *b)
 {
@@ -50,7 +55,7 @@ struct runs {
 	size_t nr;
 };
 
-/* The part of a run with the ids from `from` up to `end`. */
+/* Append the slice of a run with the ids from `from` up to `end`. */
 static void
 slice_add(struct runs *out, const Mgmt__Target *run, uint64_t from, uint64_t end)
 {
@@ -63,7 +68,7 @@ slice_add(struct runs *out, const Mgmt__Target *run, uint64_t from, uint64_t end
 		out->v[out->nr++] = slice;
 }
 
-/* Each part ends where a run of either message begins or ends. */
+/* Each slice ends where a run of either message begins or ends. */
 static int
 targets_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, struct runs *out)
 {

@@ -1,9 +1,14 @@
 /*
  * Version 3 of placement: how many members of a group one rack may get (README.md).
  *
- * The ring lists the targets rack after rack. A rack that is longer than `limit` strides lists only
- * so many targets, so no sample meets it more often. That shortens the ring, and with it the
- * stride. A plan holds the result for one ring and one size of groups.
+ * A group takes one target from the ring (ring.c) at every stride, and the ring lists the targets
+ * rack after rack. Each rack gets a window of at most `limit` strides, so no group has more members
+ * there. A larger rack lists only some of its targets for each object. That shortens the ring, and
+ * with it the stride. The first half of this file computes a plan, which has the limit, stride and
+ * windows for one ring and one size of groups.
+ *
+ * The second half answers the queries of racks.h. Mostly they ask whether the limit is still met
+ * after targets have left and their shards have been rebuilt elsewhere.
  */
 #include "cluster/map/racks.h"
 
@@ -37,7 +42,7 @@ windows_fill(const struct rings *t, const struct ring *ring, struct rack_plan *p
 	return w->start;
 }
 
-/* The longest stride that the limit allows, or 0. */
+/* Return the longest stride with which a group still fits on the ring under this limit, or 0. */
 static uint32_t
 stride_find(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
 	    uint32_t group_size, uint32_t limit)
@@ -62,7 +67,9 @@ added_sectors_set(struct rack_plan *plan, uint32_t from, uint32_t to)
 		plan->may_be_added[i] = true;
 }
 
-/* A rack that is listed whole has its arcs at fixed positions. */
+/* Flag the sectors of the ring that may have a target of this extension, so that placement can skip
+ * the others. A rack that is listed whole has its arcs at fixed positions. In any other, a new
+ * target can be anywhere in the window. */
 static void
 added_find(const struct rings *t, const struct ring *ring, struct rack_plan *plan)
 {
@@ -86,7 +93,7 @@ added_find(const struct rings *t, const struct ring *ring, struct rack_plan *pla
 	}
 }
 
-/* The share of all members that the fullest target gets, with the windows of that stride. */
+/* Return the share of all members that the fullest target gets, with the windows of that stride. */
 static double
 largest_share(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
 	      uint32_t stride)
@@ -106,7 +113,7 @@ largest_share(const struct rings *t, const struct ring *ring, struct rack_plan *
 	return most / plan->length;
 }
 
-/* The limit is the lowest one that costs at most half of the space. */
+/* Choose the lowest limit that costs at most half of the usable space. */
 static void
 plan_make(const struct rings *t, const struct ring *ring, struct rack_plan *plan,
 	  uint32_t group_size)
@@ -153,7 +160,7 @@ rack_plans_create(struct rings *t)
 	return 0;
 }
 
-/* --- questions --- */
+/* --- queries --- */
 
 static const struct rings *
 rings_of(const struct pool_map *map, bool rank_level)
@@ -222,7 +229,7 @@ usable_dom_nr(const struct pool_map *map, uint32_t rack, enum map_level lvl)
 	return nr;
 }
 
-/* Does a lost member always find a place in its own rack? */
+/* Return whether a lost member always finds a replacement in its own rack. */
 static bool
 rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uint32_t limit)
 {
@@ -235,7 +242,8 @@ rack_has_room(const struct pool_map *map, uint32_t rack, enum map_level lvl, uin
 	       !rack_is_depleted(map, rack, UINT32_MAX);
 }
 
-/* Replacements for a rack's own targets never add to its members. */
+/* Return whether all targets that have left were in this rack. Their replacements then never add to
+ * the rack's members. */
 static bool
 all_have_left_from(const struct pool_map *map, uint32_t rack)
 {
@@ -275,8 +283,9 @@ departures_have_room(const struct pool_map *map, bool rank_level, uint32_t limit
 	return true;
 }
 
-/* The plans also count servers that have not entered, if later ones have. Others stand in for those
- * within the limit if the rack has enough, and if no limit since has counted on them. */
+/* The plans also count servers whose extension was called off, if later ones have entered. Other
+ * servers take their members. Return whether that stays within the limit, which needs enough
+ * servers in the rack, and no higher limit in any ring since. */
 static bool
 new_servers_have_stand_ins(const struct pool_map *map, uint32_t group_size, bool rank_level,
 			   uint32_t limit)
@@ -353,8 +362,8 @@ was_ever_narrow(const struct rings *t, uint32_t group_size, uint32_t tolerated)
 	return false;
 }
 
-/* Does a group survive even if it has a member in every domain of the rack? Then the limit does not
- * matter. That is so for wide groups of replicas on small racks. */
+/* Return whether a group survives even if it has a member in every domain of the rack, so that the
+ * limit does not matter. That is so for large groups of replicas on small racks. */
 static bool
 survives_any_layout(const struct pool_map *map, uint32_t group_size, uint32_t tolerated,
 		    bool rank_level, uint32_t target_id)

@@ -1,5 +1,6 @@
 /*
- * Version 2 of placement: systematic sampling on a ring of targets.
+ * Version 2 of placement: chooses the targets of a redundancy group by systematic sampling on a
+ * ring, so that an object uses no target twice and a group no fault domain twice.
  *
  * The ring lists N targets, domain after domain, in an order that depends on the object. For groups
  * of g members, the stride is N / g. A group takes the target at some offset below the stride, and
@@ -29,7 +30,8 @@
 
 enum { SHUFFLE_ROUNDS = 3, KEY_BITS = 21, SPARE_ATTEMPTS = 8, TOGETHER_NR = 2 };
 
-/* One group on one ring. */
+/* The targets that one group takes from one ring: one at `start`, and one at each further
+ * stride. */
 struct sample {
 	const struct rings *rings;
 	const struct ring_arc *arcs;
@@ -37,17 +39,18 @@ struct sample {
 	uint64_t key;
 	uint32_t stride, length;
 	uint32_t start, lap;
-	uint32_t first_member; /* that gets the target at start, so that parity is everywhere */
+	uint32_t first_member; /* gets the target at `start`; it varies, to spread the parity */
 };
 
 /* A target of a sample. */
 struct point {
 	uint32_t id;
-	bool added; /* by the ring's extension */
+	bool added; /* the ring's extension has added it */
 	bool has_old_domain;
 };
 
-/* A permutation of the numbers below nr: one of the next power of two, with cycle walking. */
+/* Map x by a keyed permutation of the numbers below nr. It permutes the next power of two, and
+ * repeats that until the result is in range (cycle walking). */
 static inline uint32_t
 shuffle(uint32_t x, uint32_t nr, uint64_t key)
 {
@@ -66,7 +69,8 @@ shuffle(uint32_t x, uint32_t nr, uint64_t key)
 	return x;
 }
 
-/* This suffices within a rack, because most members of a group are in different ones. */
+/* A cheaper permutation. It suffices within a rack, because most members of a group are in
+ * different racks. */
 static inline uint32_t
 rotate(uint32_t x, uint32_t nr, uint64_t key)
 {
@@ -86,7 +90,8 @@ is_member(const struct ring_object *obj, uint32_t id)
 	return map_run_of(obj->map, id)->first.role != TGT_ROLE_NEW;
 }
 
-/* The number of rings if none is large enough, as in a map that is older than the object. */
+/* Return the oldest ring that is large enough for the object. Return the number of rings if there
+ * is none, as in a map that is older than the object. */
 static uint32_t
 first_ring(const struct rings *t, const struct oclass_shape *shape)
 {
@@ -98,7 +103,8 @@ first_ring(const struct rings *t, const struct oclass_shape *shape)
 	return r;
 }
 
-/* Each domain that is longer than the stride has one member, and the others share the rest. */
+/* Shorten the stride for a ring with large domains. Each domain that is longer than the stride gets
+ * exactly one member, and the other domains share the remaining members. */
 static void
 stride_shorten(struct sample *s, const struct ring *ring, uint32_t group_size)
 {
@@ -145,8 +151,8 @@ sample_of(const struct ring_object *obj, uint32_t ring_idx, uint32_t group)
 	return s;
 }
 
-/* Where the listed part of a longer rack begins. That is the start of a domain, so that none lies
- * at both of its ends. */
+/* Return the offset in a rack at which its window begins, if the rack is longer than the window.
+ * That is the start of a domain, so that no domain lies at both ends of the window. */
 static uint32_t
 window_offset(const struct sample *s, const struct rack_window *w, uint32_t listed)
 {
@@ -225,7 +231,8 @@ point_in(const struct sample *s, const struct ring_arc *a, uint32_t pos)
 	return p;
 }
 
-/* The sample's target number i. Its id is MAP_NO_TARGET if it lies beyond the first arc_nr arcs. */
+/* Return the sample's target number i. Its id is MAP_NO_TARGET if it lies beyond the first arc_nr
+ * arcs. */
 static inline __attribute__((always_inline)) struct point
 point_at(const struct sample *s, uint32_t i, uint32_t arc_nr)
 {
@@ -235,7 +242,7 @@ point_at(const struct sample *s, uint32_t i, uint32_t arc_nr)
 	return a != NULL ? point_in(s, a, pos) : (struct point){.id = MAP_NO_TARGET};
 }
 
-/* The group size if no member is in the target's domain. */
+/* Return the member in the target's fault domain, or the group's size if there is none. */
 static uint32_t
 member_in_domain(const struct ring_object *obj, const uint32_t *ids, uint32_t id)
 {
@@ -255,9 +262,9 @@ rack_of(const struct ring_object *obj, uint32_t id)
 	return id != MAP_NO_TARGET ? map_run_of(obj->map, id)->rack : UINT32_MAX;
 }
 
-/* How many members of a group are in which rack. It lasts through all extensions. */
+/* How many members of a group are in each rack. It is kept up to date through all extensions. */
 struct rack_tally {
-	uint32_t limit;   /* that the members keep to in each rack */
+	uint32_t limit;   /* that the members meet in each rack */
 	uint32_t rack_nr; /* 0: nobody has been counted yet */
 	uint32_t racks[2 * RACK_GROUP_MAX];
 	uint32_t counts[2 * RACK_GROUP_MAX];
@@ -296,8 +303,8 @@ tally_add(struct rack_tally *c, uint32_t rack)
 	return i;
 }
 
-/* Return the member whose rack has the highest count, and that count. ties decides among equals.
- * The count is negative if all members stay. */
+/* Return the member whose rack has the highest count, and that count. `ties` decides among equals.
+ * The count is negative if no member can be replaced. */
 static inline uint32_t
 most_crowded(const struct rack_tally *c, const int32_t *ties, uint32_t size, int32_t *ret_count)
 {
@@ -310,7 +317,8 @@ most_crowded(const struct rack_tally *c, const int32_t *ties, uint32_t size, int
 	return MEMBER_MASK - (most & MEMBER_MASK);
 }
 
-/* The members of racks above the limit move to the old targets of the sample, which keeps to it. */
+/* An extension has lowered the limit. Move the members of racks above it to older targets of the
+ * new sample, which meets the limit. */
 static void
 excess_move(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
 	    struct rack_tally *c, int32_t *ties, uint32_t *ids)
@@ -344,8 +352,8 @@ has_excess(const struct rack_tally *c, uint32_t limit)
 	return false;
 }
 
-/* Version 3: the added targets replace members of the most crowded racks. replaced has a bit for
- * each member that stays. */
+/* Version 3: let the added targets replace members of the most crowded racks. `replaced` has a bit
+ * for each member that this extension has replaced already, and that therefore stays. */
 static inline __attribute__((always_inline)) void
 racks_balance(const struct ring_object *obj, const struct sample *s, const struct ring *ring,
 	      uint32_t size, uint32_t *ids, struct rack_tally *c, uint32_t replaced,
@@ -422,7 +430,8 @@ extension_apply(const struct ring_object *obj, const struct sample *s, const str
 			ids[m] = others[--other_nr];
 }
 
-/* The same with a limit for each rack. The plan's sectors rule most targets out at little cost. */
+/* Apply an extension with a limit for each rack. The plan's sectors rule most targets out at little
+ * cost. */
 static inline __attribute__((always_inline)) void
 extension_apply_by_racks(const struct ring_object *obj, const struct sample *s,
 			 const struct ring *ring, uint32_t size, uint32_t *ids,
@@ -471,7 +480,8 @@ extensions_apply(const struct ring_object *obj, uint32_t from, uint32_t group, u
 	}
 }
 
-/* Version 1 has no repeats in an object with one group, or with one member in each. */
+/* Version 1 already uses no target twice in an object with one group, or with one member in
+ * each. */
 bool
 ring_places(daos_obj_id_t oid, const struct oclass_shape *shape)
 {
@@ -527,8 +537,9 @@ ring_extend(struct ring_object obj, uint32_t *ids)
 	extensions_apply(&obj, t->unequal, 0, obj.shape->group_size, ids, obj.shape->group_size);
 }
 
-/* Would the shards of so many targets pile up on the spares? Two servers that leave together
- * count as one, so that a further failure does not move what a rebuild has already copied. */
+/* Return whether so many targets have left that their shards would pile up on the spares. Two
+ * servers that leave together count as one, so that a second failure does not move what a rebuild
+ * has already copied. */
 static bool
 spares_crowded(const struct pool_map *map, const struct rings *t, uint32_t seq, uint32_t most,
 	       uint32_t step)

@@ -1,6 +1,7 @@
 /*
- * The rings of a pool map (ring.h). A ring depends only on the ids and fault domains of the targets
- * up to its extension, so no later map changes it.
+ * Builds the rings (ring.h) when a pool map is created: one for the pool's first targets, and one
+ * more for each extension. A ring depends only on the ids and fault domains of the targets up to
+ * its extension, so no later map changes it.
  *
  * All rings share one list of domains, sorted by the size with which each entered the pool and then
  * by its first id. A pool of equal servers therefore needs two arcs for each extension. Version 3
@@ -65,7 +66,8 @@ domain_cmp(const void *left, const void *right)
 	return (a->first_id > b->first_id) - (a->first_id < b->first_id);
 }
 
-/* It also counts the rings, the spans and the departed runs. */
+/* Sort the domains into the order of the rings. This also counts the rings, the spans and the runs
+ * that have left. */
 static void
 domains_sort(struct builder *b)
 {
@@ -110,7 +112,8 @@ run_add(struct builder *b, const struct map_run *run)
 	d->size += run->nr;
 }
 
-/* Those of the domains that have grown, or of the others. Version 3 counts all as grown. */
+/* Add the arcs of the domains that have grown in this ring, or those of the others. Version 3
+ * counts all as grown. */
 static int
 arcs_add(struct builder *b, bool grown)
 {
@@ -167,7 +170,8 @@ ring_end(struct builder *b, struct ring *ring)
 	return rc;
 }
 
-/* The maps that record the losses of a pool before level 7 keep the placement of their time. */
+/* Return whether the run's rank has another size than the first rank. Maps from before level 7
+ * ignore that. Records of losses still contain such maps, which must keep their placement. */
 static bool
 differs_in_size(const struct pool_map *map, const struct map_run *run)
 {

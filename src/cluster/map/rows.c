@@ -1,5 +1,6 @@
 /*
- * Version 3 of placement for objects with one group.
+ * Version 3 of placement for objects with one group. They look their ranks up in a table, so their
+ * cost does not grow with the number of extensions.
  *
  * The ring replays every extension for every group. Here the extensions are replayed once, on a
  * table for each size of groups. A row has one slot for each member, and a slot names a rank. An
@@ -28,7 +29,7 @@
 enum {
 	RANK_SLOTS_MIN = 128, /* of the smallest rank, unless the table has ENOUGH_SLOTS */
 	ENOUGH_SLOTS = 1 << 20,
-	ONE_SLOT = 256,           /* one slot, in quotas and excesses */
+	ONE_SLOT = 256,           /* quotas and excesses count in 1/256 of a slot */
 	TOLERANCE = 2 * ONE_SLOT, /* no slot moves between older ranks for less */
 	UNDERFULL_DRAWS = 16,
 	ANY_FULLER = INT32_MIN,
@@ -40,13 +41,13 @@ struct row_rank {
 	uint32_t dom, rack, ring;
 	bool is_member;
 	uint64_t dom_key;
-	int32_t quota, excess; /* in the table that is being filled */
+	int32_t quota, excess; /* the slots that it should have, and how many more it has */
 };
 
 struct table {
 	_Atomic bool filled;
 	uint32_t row_nr; /* a power of two; 0: the pool has too few domains */
-	uint32_t *slots; /* indices of holders, row by row */
+	uint32_t *slots; /* indices into rows.ranks, row by row */
 };
 
 struct rows {
@@ -87,7 +88,7 @@ rank_in(const struct filler *f, const uint32_t *row, uint32_t m)
 
 /* --- quotas --- */
 
-/* The number of rows for the first so many holders. It never falls as they become more. */
+/* Return the number of rows for the first rank_nr ranks. It never falls as ranks are added. */
 static uint32_t
 row_nr_for(const struct rows *rows, uint32_t rank_nr, uint32_t size)
 {
@@ -115,7 +116,7 @@ rack_listed(const struct filler *f, uint32_t rack)
 	return MIN(f->rows->rack_length[rack], f->plan->limit * f->plan->stride);
 }
 
-/* Find what the domains, the racks and all of them take on the ring. */
+/* Compute the length on the ring of each domain, of each rack, and of all together. */
 static void
 lengths_find(struct filler *f, bool only_members)
 {
@@ -157,7 +158,7 @@ quotas_set(struct filler *f)
 
 /* --- the first table --- */
 
-/* Positions count column by column. */
+/* Return the slot at a position. Positions count column by column. */
 static inline uint32_t *
 slot_at(const struct filler *f, uint32_t pos)
 {
@@ -174,7 +175,7 @@ meets_domain(const struct filler *f, uint32_t pos, uint32_t first, uint32_t end,
 	return false;
 }
 
-/* So that a rank shares its groups with many others. */
+/* Shuffle a rack's slots, so that each rank shares its groups with many others. */
 static void
 rack_shuffle(struct filler *f, uint32_t first, uint32_t end)
 {
@@ -224,8 +225,8 @@ row_rank_cmp(const void *left, const void *right)
 	return (a > b) - (a < b);
 }
 
-/* The end of each domain is exact before it is rounded down. So no domain gets more positions than
- * a column has, and no rack more than the limit allows. */
+/* Fill the table for the first ring. The end of each domain is exact before it is rounded down, so
+ * no domain gets more positions than a column has, and no rack more than the limit allows. */
 static void
 first_fill(struct filler *f)
 {
@@ -286,7 +287,7 @@ rack_count(const struct filler *f, const uint32_t *row, uint32_t rack)
 	return nr;
 }
 
-/* The group's size if no member is in the domain. */
+/* Return the row's member in the domain, or the group's size if there is none. */
 static inline uint32_t
 member_in(const struct filler *f, const uint32_t *row, uint32_t dom)
 {
@@ -305,7 +306,8 @@ slot_assign(struct filler *f, uint32_t *row, uint32_t m, struct row_rank *to)
 	row[m] = (uint32_t)(to - f->rows->ranks);
 }
 
-/* List the members that lack more than half a slot, or more than old_deficit if they are older. */
+/* List the ranks below their quota: new ones that lack more than half a slot, and older ones that
+ * lack more than old_deficit. */
 static void
 underfull_list(struct filler *f, int32_t old_deficit)
 {
@@ -329,7 +331,8 @@ fits_in(const struct filler *f, const uint32_t *row, const struct row_rank *h)
 	       rack_count(f, row, h->rack) < f->plan->limit;
 }
 
-/* Give the slot to a rank in another rack. False: only ranks that have not entered would fit. */
+/* Move the slot to a rank in another rack. Return false if only ranks that have not entered would
+ * fit. */
 static bool
 slot_move_to_other_rack(struct filler *f, uint32_t *row, uint32_t m)
 {
@@ -353,7 +356,7 @@ slot_move_to_other_rack(struct filler *f, uint32_t *row, uint32_t m)
 	return false;
 }
 
-/* The fullest member of the racks above the limit, or the group's size. */
+/* Return the row's fullest member in a rack above the limit, or the group's size. */
 static uint32_t
 member_over_limit(const struct filler *f, const uint32_t *row)
 {
@@ -367,7 +370,7 @@ member_over_limit(const struct filler *f, const uint32_t *row)
 	return found;
 }
 
-/* Returns whether all rows keep to the limit now. */
+/* Move slots out of the racks above a lowered limit. Return whether all rows meet it now. */
 static bool
 limit_enforce(struct filler *f)
 {
@@ -385,7 +388,8 @@ limit_enforce(struct filler *f)
 	return kept;
 }
 
-/* The fullest member that the rank may replace. */
+/* Return the member that the rank may replace in the row: the one in its domain, or else the
+ * fullest. */
 static inline uint32_t
 member_for(const struct filler *f, const uint32_t *row, const struct row_rank *to)
 {
@@ -411,13 +415,15 @@ struct stage {
 	int32_t above;       /* only ranks with a greater excess give slots; or ANY_FULLER */
 };
 
-/* The fullest ranks give first. The later stages act only where the limit was in the way. */
+/* The stages of rebalancing after an extension. The fullest ranks give slots first. The later
+ * stages act only where the limit was in the way. */
 static const struct stage stages[] = {
     {INT32_MAX, ONE_SLOT},   {INT32_MAX, 0}, {TOLERANCE, 0},
     {TOLERANCE, ANY_FULLER}, {TOLERANCE, 0}, {0, TOLERANCE},
 };
 
-/* It ends when nobody needs or offers a slot, or when no row has one to move. */
+/* Move slots from overfull to underfull ranks, until either kind runs out or no row has a slot to
+ * move. */
 static void
 stage_run(struct filler *f, const struct stage *s)
 {
@@ -501,7 +507,7 @@ rows_group(struct ring_object obj, uint32_t *ret_ids)
 		return;
 	}
 	row = &table->slots[(hash & (table->row_nr - 1)) * size];
-	/* Objects begin in different columns, so that parity is everywhere. */
+	/* Objects begin in different columns, which spreads the parity over all ranks. */
 	for (uint32_t i = 0, m = ring_scale((uint32_t)(hash >> 32), size); i < size; i++) {
 		const struct row_rank *h = &t->rows->ranks[row[i]];
 		const uint32_t index = ring_scale((uint32_t)hash_u64(hash + h->first_id), h->nr);

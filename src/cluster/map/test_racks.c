@@ -309,8 +309,8 @@ test_rows_through_extensions(void **state)
 	test_map_fini(&s.tm);
 }
 
-/* Servers whose extension was called off get nothing, and the later extensions keep to the limit.
- */
+/* Servers whose extension was called off get nothing, and the later extensions stay within the
+ * limit. */
 static void
 test_servers_that_never_entered(void **state)
 {
@@ -345,8 +345,8 @@ test_rebuilds(void **state)
 	test_map_fini(&s.tm);
 }
 
-/* A rack of three has no room for the third member of RP_8 once a server has left, but RP_8 bears
- * that. EC_4P2 does not bear it after a second server. */
+/* A rack of three has no room for the third member of RP_8 once a server has left, but RP_8
+ * tolerates that. EC_4P2 does not after a second server has left. */
 static void
 test_small_racks_after_rebuilds(void **state)
 {

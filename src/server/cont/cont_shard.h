@@ -122,9 +122,8 @@ struct cont_shard {
 		uint32_t map_ver; /* 0: it has failed */
 		bool runs;
 	} merge;
-	const struct vos_oid *replaced; /* the shard that is being copied anew, or NULL */
-	struct move_destinations
-	    *destinations; /* of server/rebuild/rebuild_source.c; one allocation */
+	const struct vos_oid *replaced;         /* the shard that is being copied anew, or NULL */
+	struct move_destinations *destinations; /* of rebuild_source.c; one allocation */
 	/* server/object/obj_atime.c: readers' updates since the blocks were counted, and until when
 	 * they are refused. */
 	uint64_t atime_update_nr, atimes_full_ns;

@@ -1,4 +1,9 @@
-/* Telling the management service that groups go on without members: see dtx_absence.h. */
+/*
+ * Tells the management service before a group works without an absent member, or stores an object
+ * of a wide class (dtx_absence.h). The target remembers each confirmation, so only the first write
+ * after a failure waits for the service. Every request yields, so the map version is checked again
+ * afterwards.
+ */
 #define LOG_FACILITY "dtx"
 
 #include "server/dtx/dtx_absence.h"
@@ -20,6 +25,8 @@ dtx_absence_tolerance(const struct dtx_group *g)
 	return MIN(tolerated - vacant_nr, ABSENCE_TOLERATED_MAX);
 }
 
+/* The map itself may show the confirmation, or this target may have obtained it under the same
+ * map. */
 static bool
 is_confirmed(const struct pool_shard *pool, uint32_t tolerated)
 {
@@ -61,6 +68,7 @@ void co_fn
 dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool, const struct map_target *t,
 		  uint64_t epoch, enum absence_cover how)
 {
+	/* With an epoch, the request carries `how` in place of the tolerance. */
 	if (t->state == TGT_ST_DOWN && epoch <= t->lacks_from)
 		(void)svc->ops->confirm(svc->ops_arg, pool, how, epoch);
 }

@@ -1,9 +1,14 @@
-/* Stores a version that this member missed. Resync copies it, or erasure coding computes it. */
+/*
+ * Stores a version that this member missed, with its original epoch and outside any transaction.
+ * The version comes from a source (server/rebuild) or is computed from other members' cells
+ * (server/ec). Both modules use this file, so it lies below them.
+ */
 #include <string.h>
 
 #include "server/dtx/dtx.h"
 #include "store/vos/vos_reserve.h"
 
+/* A lost version has no data. It is stored as zeros, and VOS flags it as corrupt. */
 static int co_fn
 write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 {
@@ -24,6 +29,7 @@ write_once(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 	return vos_update_end(up);
 }
 
+/* An extent that overlaps too many others for one VOS transaction is split in halves. */
 int co_fn
 dtx_copy_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *data)
 {
@@ -47,6 +53,8 @@ dtx_copy_write(struct vos_cont *vos, const struct vos_io *io, const uint8_t *dat
 	return dtx_copy_write(vos, &half_io, data);
 }
 
+/* A version after the shard's last stamp (server/pool/README.md) may be in the index while the data
+ * file lacks its bytes. Without checksums, no read would notice that. */
 bool
 dtx_must_copy_again(const struct cont_shard *cont, struct vos_cont *vos, const struct vos_io *io)
 {

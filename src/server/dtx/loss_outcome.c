@@ -1,7 +1,16 @@
 /*
- * What a container's recorded losses mean for one redundancy group. Each record has the pool map of
- * its moment (Mgmt.Loss), so every target comes to the same answer, wherever the group is placed
- * later. ../rebuild/README.md, "When data is lost".
+ * Computes what the recorded losses of a container mean for one redundancy group. See
+ * ../rebuild/README.md, "When data is lost".
+ *
+ * When more targets are lost than a container's rd_fac covers, the management service stores the
+ * pool map of that moment (Mgmt.Loss). It knows no objects, so each target works out the outcome
+ * for a group when it needs it. It replays the losses in order, places the group by each loss's
+ * map, and looks at what its members had. All targets thus agree, wherever the group is placed
+ * later.
+ *
+ * In the map of a loss, the lost targets are DOWN. Targets that had missed writes are UP, and have
+ * an older copy unless their lacks_from is 0. lacks_unsure means reverted storage. fseq is the
+ * order of failures, and the target that failed last has the newest copy and resyncs first.
  */
 #include "server/dtx/move.h"
 
@@ -11,13 +20,13 @@
 #include "server/dtx/dtx_internal.h"
 
 enum outcome {
-	OUTCOME_INTACT,
-	OUTCOME_ROLLED_BACK, /* it goes on with copies that may lack writes */
-	OUTCOME_LOST,
+	OUTCOME_INTACT,      /* enough members had every write */
+	OUTCOME_ROLLED_BACK, /* it continues with older copies, which may lack writes */
+	OUTCOME_LOST,        /* even the older copies are too few */
 };
 
-/* A group as it was at one loss after another. Begin with replay_begin(), and pass every loss in
- * order without yielding, because each leaves its result in cont_loss.group for the later ones. */
+/* A group while its losses are replayed. Begin with replay_begin(), and visit every loss in order
+ * without yielding, because each leaves its result in cont_loss.group for the later ones. */
 struct loss_replay {
 	const struct cont_shard *cont;
 	daos_obj_id_t oid;
@@ -25,8 +34,9 @@ struct loss_replay {
 	const struct cont_loss *loss;
 	struct oclass_shape shape;
 	struct place_shard members[PLACE_SHARD_MAX];
-	const struct pool_map *recall; /* of the loss since which former owners stand in, or NULL */
-	uint32_t stand_ins[PLACE_SHARD_MAX]; /* by member, or MAP_NO_TARGET */
+	/* the map of the loss that recalled former owners, or NULL */
+	const struct pool_map *recall;
+	uint32_t stand_ins[PLACE_SHARD_MAX]; /* the former owner of each member, or MAP_NO_TARGET */
 };
 
 static void
@@ -39,7 +49,8 @@ replay_begin(struct loss_replay *g, const struct cont_shard *cont, daos_obj_id_t
 	g->recall = NULL;
 }
 
-/* They stand in until a rebuild gives them their former roles, which no part of one does. */
+/* Return whether the former owners still stand in under that map. They do until a whole rebuild has
+ * given them their former roles; a batch does not. */
 static bool
 recall_is_active(const struct loss_replay *g, const struct pool_map *map)
 {
@@ -70,13 +81,14 @@ stand_ins_apply(const struct loss_replay *g, const struct pool_map *map,
 	}
 }
 
+/* Place the group by the map of a loss. Return false if the object is newer than that loss. */
 static bool
 replay_place(struct loss_replay *g, uint32_t idx)
 {
 	const struct cont_loss *loss = &g->cont->losses.v[idx];
 
 	g->loss = loss;
-	/* A class that did not fit the pool at that time is of a newer object. */
+	/* An object whose class did not fit the pool at that time must be newer too. */
 	if (oid_is_from(g->oid, loss->oid_from) ||
 	    oclass_shape(loss->map, daos_obj_id2class(g->oid), g->cont->place_flags, &g->shape) !=
 		0 ||
@@ -87,7 +99,7 @@ replay_place(struct loss_replay *g, uint32_t idx)
 	return true;
 }
 
-/* With the copy that it has left after the loss. */
+/* Return a member's record at the loss. Its lacks_from is 0 if it has no copy left afterwards. */
 static struct map_target
 target_of(const struct loss_replay *g, uint32_t member)
 {
@@ -98,8 +110,9 @@ target_of(const struct loss_replay *g, uint32_t member)
 	return t;
 }
 
-/* A record names the loss before it, and the targets that have waited since. A record from before
- * level 7 looks back by only one loss, because the targets have acted on that answer. */
+/* Return whether the member has waited for its resync ever since the earlier loss. Each record
+ * names the loss before it, and flags the targets that have waited since. A record from before
+ * level 7 looks back by only one loss, because targets have already acted on that answer. */
 static bool
 never_began_resync(const struct loss_replay *g, const struct pool_map *earlier, uint32_t member)
 {
@@ -111,8 +124,8 @@ never_began_resync(const struct loss_replay *g, const struct pool_map *earlier, 
 	return true;
 }
 
-/* Has the target waited since that earlier loss for a member whose resync comes first? It has then
- * emptied nothing yet. */
+/* Return whether the member has waited since the earlier loss for another one that resyncs first.
+ * If so, it has not emptied its shard yet. */
 static bool
 has_waited(const struct loss_replay *g, const struct pool_map *earlier, uint32_t member)
 {
@@ -128,15 +141,17 @@ has_waited(const struct loss_replay *g, const struct pool_map *earlier, uint32_t
 		struct map_target past = place_record(earlier, &g->members[m]);
 		struct map_target now = place_record(g->loss->map, &g->members[m]);
 
-		if (past.state == TGT_ST_UP && past.role == TGT_ROLE_IN && past.lacks_from > 1 &&
-		    (now.copy & TGT_COPY_KEPT) != 0 && now.lacks_from == past.lacks_from &&
-		    past.fseq > fseq_then && now.fseq > fseq_now)
+		if (past.state == TGT_ST_UP && past.role == TGT_ROLE_IN &&
+		    past.lacks_from > LACKS_FROM_START && (now.copy & TGT_COPY_KEPT) != 0 &&
+		    now.lacks_from == past.lacks_from && past.fseq > fseq_then &&
+		    now.fseq > fseq_now)
 			return true;
 	}
 	return false;
 }
 
-/* May one of the earlier losses have made the member give up the copy that it still claims? */
+/* Return whether an earlier loss may have made the member empty the copy that its record still
+ * shows. */
 static bool
 was_dropped(const struct loss_replay *g, uint32_t member)
 {
@@ -156,7 +171,8 @@ was_dropped(const struct loss_replay *g, uint32_t member)
 	return false;
 }
 
-/* Can the group go on with the members that are known to have newer data? */
+/* Return whether the group is available with only the copies that are known to be at least as new
+ * as those of the lost targets. The record of a loss gives those an up_ver of 1. */
 static bool
 newer_copies_suffice(const struct loss_replay *g)
 {
@@ -170,7 +186,7 @@ newer_copies_suffice(const struct loss_replay *g)
 	return place_goes_on(&g->shape, newer);
 }
 
-/* Did the target, whose storage was from the past, keep its shard? */
+/* Return whether the target kept its shard at the last loss that accepted its reverted storage. */
 static bool
 kept_reverted_shard(const struct loss_replay *g, uint32_t target_id)
 {
@@ -185,8 +201,8 @@ kept_reverted_shard(const struct loss_replay *g, uint32_t target_id)
 	return false;
 }
 
-/* Have former owners stand in for the members without any copy, the newest first and no more than
- * the group needs. False: there are too few. */
+/* Let former owners stand in for the members without any copy, the newest first and no more than
+ * the group needs. Return false if there are too few. */
 static bool
 recall(struct loss_replay *g)
 {
@@ -217,8 +233,8 @@ recall(struct loss_replay *g)
 	return true;
 }
 
-/* Can the group go on with the members that went later than this target, and so resync before it?
- */
+/* Return whether the group is available with the members that failed later than this target, and so
+ * resync before it. */
 static bool
 later_ones_suffice(const struct loss_replay *g, const struct map_target *t)
 {
@@ -234,11 +250,11 @@ later_ones_suffice(const struct loss_replay *g, const struct map_target *t)
 }
 
 /*
- * A diverged copy counts as empty if the members that went later suffice. Otherwise the group has
- * taken no write since that member went, and its shard is a plain older copy.
+ * A diverged copy is an older one with some later writes. It counts as empty if the members that
+ * failed later suffice. Otherwise the group has taken no write since, and it is a plain older copy.
  *
- * False: a member that an earlier loss has emptied finds no source when its turn comes. It would
- * then serve as if nothing had been written.
+ * Return false if an empty member would find no source when its turn to resync comes. It would then
+ * serve as if nothing had been written, so the group is lost.
  */
 static bool
 drop_diverged(struct loss_replay *g)
@@ -255,7 +271,8 @@ drop_diverged(struct loss_replay *g)
 	return true;
 }
 
-/* A target that was lost while it waited in this group had no write that the later ones lack. */
+/* Return whether the lost members were only gaps that waited in this group, and the members that
+ * failed later suffice. Such a gap had no write that those lack, so nothing is lost. */
 static bool
 lost_only_gaps(const struct loss_replay *g)
 {
@@ -282,7 +299,8 @@ lost_only_gaps(const struct loss_replay *g)
 	return fseq != 0 && place_goes_on(&g->shape, left);
 }
 
-/* Cells of two histories cannot be combined, and a member cannot take its later writes back. */
+/* Return whether an erasure-coded group needs reverted storage with writes of a forked history. It
+ * is then lost, because cells of two histories cannot be decoded together. */
 static bool
 has_forked(const struct loss_replay *g)
 {
@@ -292,7 +310,8 @@ has_forked(const struct loss_replay *g)
 			      loss_hash(g->oid, g->shard / g->shape.group_size)));
 }
 
-/* *g then has as absent only the members without any copy. */
+/* Compute the group's outcome at one loss. Unless it is intact, only the members without any usable
+ * copy are absent in *g afterwards. */
 static enum outcome
 outcome_at_loss(struct loss_replay *g, uint32_t idx)
 {
@@ -307,7 +326,8 @@ outcome_at_loss(struct loss_replay *g, uint32_t idx)
 		struct place_shard *member = &g->members[m];
 		struct map_target t = target_of(g, m);
 
-		/* Members that were only behind come back with what they have. */
+		/* Only a lost member can harm the group. One that missed writes has its older
+		 * copy. */
 		lost_member |= t.state == TGT_ST_DOWN && (!member->vacant || g->loss->to != 0);
 		if (member->absent && !member->vacant && t.lacks_from != 0 && g->loss->to != 0)
 			member->absent = was_dropped(g, m) ||
@@ -341,7 +361,7 @@ loss_is_program_object(const struct cont_shard *cont, daos_obj_id_t oid)
 	return false;
 }
 
-/* The same, but a lost group that was reset since is whole. */
+/* As outcome_at_loss(), but a lost group counts as intact once the checker has reset it. */
 static enum outcome
 outcome_after_resets(struct loss_replay *g, uint32_t idx)
 {
@@ -367,7 +387,7 @@ loss_was_reset_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t 
 	return false;
 }
 
-/* Pass over the losses before this one. */
+/* Replay the losses before this one, for their effect on *g. */
 static void
 replay_skip_to(struct loss_replay *g, uint32_t idx)
 {
@@ -507,7 +527,7 @@ loss_rolled_back_without(const struct cont_shard *cont, const struct vos_oid *oi
 	return false;
 }
 
-/* Does the member empty its shard, now that the group goes on with older copies? */
+/* Return whether the member has an empty shard after the rollback, or must empty it. */
 static bool
 starts_empty(const struct loss_replay *g, uint32_t member)
 {
@@ -580,7 +600,7 @@ loss_awaits_good_copy(const struct dtx_svc *svc, const struct cont_shard *cont,
 
 		if (m->absent && !m->vacant)
 			kept |= t.state == TGT_ST_DOWN &&
-				(t.lacks_from > 1 || (t.copy & TGT_COPY_KEPT) != 0);
+				(t.lacks_from > LACKS_FROM_START || (t.copy & TGT_COPY_KEPT) != 0);
 	}
 	return kept;
 }
@@ -592,7 +612,7 @@ loss_older_copy_epoch(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t
 	uint64_t aggregated_to = 0;
 	struct loss_replay g;
 
-	/* The records outlast the storage that they speak of. */
+	/* The records of losses may describe storage that has been replaced since. */
 	if ((pool_map_resyncing(cont->pool->map, self_id).copy & TGT_COPY_KEPT) == 0)
 		return 0;
 	replay_begin(&g, cont, oid, shard);
@@ -608,7 +628,7 @@ loss_older_copy_epoch(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t
 		t = target_of(&g, m);
 		if (t.id != self_id)
 			continue;
-		if (starts_empty(&g, m)) /* an earlier loss may have counted on its cells */
+		if (starts_empty(&g, m)) /* this cancels the result of an earlier loss */
 			aggregated_to = 0;
 		else if (t.lacks_from != 0 && !g.members[m].absent)
 			aggregated_to = t.lacks_unsure ? t.lacks_from : UINT64_MAX;

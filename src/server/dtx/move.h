@@ -12,6 +12,9 @@
 
 #include "server/dtx/dtx.h"
 
+/* The lacks_from of a target whose resync must cover all epochs. */
+enum { LACKS_FROM_START = 1 };
+
 /* --- move_group.c: the present layout and the goal --- */
 
 /* Return whether any member of the shard's group moves. */

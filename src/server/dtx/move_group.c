@@ -1,6 +1,11 @@
 /*
- * Questions about one redundancy group that compare layouts: the present one, and the goal of a
- * rebuild. In a pool that was never rebuilt they compute no placement.
+ * Compares the present layout of one redundancy group with the goal of a rebuild (move.h). That
+ * tells which members move, which member is the source of each, whether requests must wait, and
+ * which stored shards a purge may delete.
+ *
+ * The answers come from the pool map and the recorded losses alone, so all targets agree without
+ * messages. In a pool that was never rebuilt, the checks on the path of a request compute no
+ * placement.
  */
 #include "server/dtx/move.h"
 
@@ -16,7 +21,8 @@ move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 	uint32_t shard = oid->shard == OBJ_SHARD_GROUPS ? 0 : oid->shard;
 	int rc = dtx_group_of(cont, oid->id, shard, ret_group);
 
-	/* The set of used groups lives with the home group. */
+	/* The shard that records which groups of the object are in use is stored with its home
+	 * group. */
 	if (rc == 0 && oid->shard == OBJ_SHARD_GROUPS) {
 		shard = place_home_group(oid->id, &ret_group->shape) * ret_group->shape.group_size;
 		rc = dtx_group_of(cont, oid->id, shard, ret_group);
@@ -26,7 +32,8 @@ move_group_now(const struct cont_shard *cont, const struct vos_oid *oid,
 	return rc;
 }
 
-/* A rebuild that bypasses a former owner leaves the groups with such members alone. */
+/* Return whether the group has a recalled former owner while one of those has yet to resync. An
+ * interim rebuild does not move such a group. */
 static bool
 awaits_former_owner(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx_group group)
 {
@@ -62,8 +69,6 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	return rc == 0 && vacant_nr > absent_nr ? -DER_DOMAIN : rc;
 }
 
-/* Who gives to a member: the first after `from` in the circle that lacks nothing; of erasure-coded
- * data the first that has parity, or if there is none (PLACE_NONE) every one that has data. */
 uint32_t
 move_next_source(const struct dtx_group *g, uint32_t self, uint32_t from)
 {
@@ -77,8 +82,8 @@ move_next_source(const struct dtx_group *g, uint32_t self, uint32_t from)
 	return PLACE_NONE;
 }
 
-/* The present owner gives if it can. Of erasure-coded data only members with parity know every
- * change, so they give if there are any. */
+/* Return the source for a member's future owner, which is the present owner if possible. In an
+ * erasure-coded group only parity members have seen every write, so they are preferred. */
 static uint32_t
 source_member_of(const struct dtx_group *g, uint32_t member)
 {
@@ -104,16 +109,19 @@ move_is_source(const struct cont_shard *cont, const struct dtx_group *now, uint3
 {
 	uint32_t source = source_member_of(now, to);
 
-	/* A replica that has resynced from a former owner may have been half filled with more. */
+	/* Prefer another replica to a recalled former owner. It has resynced from that one, and may
+	 * also have newer writes from an unfinished resync. */
 	for (uint32_t m = 0; now->shape.parity_nr == 0 && m < now->shape.group_size; m++)
 		if (source != PLACE_NONE && is_recalled(cont, &now->members[source]) &&
 		    !now->members[m].absent)
 			source = m;
-	/* One source orders the offers for all lost members (server/ec/ec_forward.c). */
+	/* All absent members get the same source, which orders their offers
+	 * (server/ec/ec_forward.c). */
 	if (now->shape.parity_nr > 0 && now->members[to].absent && source != PLACE_NONE)
 		for (source = now->shape.data_nr; now->members[source].absent;)
 			source++;
-	/* The service starts no rebuild in which that happens; never end with a shard missing. */
+	/* The service starts no rebuild without sources. If it did, failing is better than a
+	 * missing shard. */
 	if (!place_goes_on(&now->shape, now->members) ||
 	    (source == PLACE_NONE && to < now->shape.data_nr))
 		return -DER_DATA_LOSS;
@@ -210,7 +218,8 @@ move_blocks_requests(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t 
 
 	if (move == NULL)
 		return false;
-	/* Clients do not know of former owners. */
+	/* Clients cannot find recalled former owners, so those groups wait until the rebuild
+	 * ends. */
 	if (move->recalls && (!loss_all_known(cont) || (dtx_group_of(cont, oid, shard, &now) == 0 &&
 							loss_recall_owners(cont, oid, &now))))
 		return true;
@@ -244,22 +253,24 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
 	/* A former owner may have the last bytes of a lost group. */
 	if (loss_is_unaccepted(cont) && loss_group_is_lost(cont, oid->id, oid->shard))
 		return false;
-	/* It is the last copy if the members that the group has kept are lost. */
+	/* The last owner of a vacant member keeps its shard while the group is unavailable, because
+	 * it would be the last copy if the other members were lost. */
 	if (now.members[member].vacant && !place_goes_on(&now.shape, now.members))
 		return false;
 	return !dtx_is_self(svc, cont, now.members[member].target_id);
 }
 
-/* Will the rest of an erasure-coded shard come in the same form? The group has not been aggregated
- * if the member was down all the time. The form also depends on the kind of source, and on its
- * resyncs. */
+/* Return whether a partial copy of an erasure-coded shard can be continued. Its remainder must come
+ * in the same form, as replicas or as parity. That is so if the member has been absent since the
+ * copy began, which stops EC aggregation, and if the sources are of the same kind and have not
+ * resynced since. */
 static bool
 ec_form_is_unchanged(const struct pool_map *map, const struct dtx_group *now, uint32_t member)
 {
 	uint32_t kept_ver = pool_map_move(map)->kept_ver;
 	bool has_parity = move_next_source(now, member, member) != PLACE_NONE;
 
-	/* Another target may encode now, with other epochs. */
+	/* Another target may be the encoder now, and would give the parity other epochs. */
 	if (!has_parity && now->shape.parity_nr > 1)
 		return false;
 	for (uint32_t m = 0; m < now->shape.group_size; m++) {
@@ -274,8 +285,9 @@ ec_form_is_unchanged(const struct pool_map *map, const struct dtx_group *now, ui
 	return true;
 }
 
-/* Nobody could rebuild what this target had of a lost group. It brings that back when it enters
- * again, if it had all writes at the time of the loss. */
+/* Return whether this target has what is left of a lost group, and is about to own that shard
+ * again. No rebuild could copy it, so it keeps the shard if it had all writes at the time of the
+ * loss. */
 static bool
 has_lost_group_shard(const struct cont_shard *cont, const struct vos_oid *oid)
 {
@@ -303,7 +315,8 @@ move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid)
 	/* A target that was down may have missed a purge, or rounds whose history is gone. */
 	if (!has_goal(cont) || self.up_ver >= pool_map_move(map)->kept_ver)
 		return false;
-	/* The first purge spares former owners, lost groups and vacant members. */
+	/* The first purge does not delete the old shards of former owners, lost groups and vacant
+	 * members, so such a shard need not be a copy of this rebuild. */
 	if ((self.role != TGT_ROLE_IN && self.role != TGT_ROLE_NEW) ||
 	    loss_group_is_lost(cont, oid->id, oid->shard))
 		return false;

@@ -1,4 +1,5 @@
-/* The fate of a group of three replicas after several losses, and what it costs to compute. */
+/* Tests the outcome for a group of three replicas after several losses, and its cost in
+ * placements. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,11 +30,9 @@ counted_place_group(const struct pool_map *map, daos_obj_id_t id, const struct o
 	return real_place_group(map, id, shape, group, ret_members);
 }
 
-/*
- * One letter for each target, in the order of their failures. L: lost now. E: empty. O: an older
- * copy. D: a diverged copy. R: storage from the past. N: a copy that is newer than that storage.
- * W: an older copy that is lost now, before its resync.
- */
+/* Record a loss, with one letter for each target in the order of their failures. L: lost now. E:
+ * empty. O: an older copy. D: a diverged copy. R: reverted storage. N: a copy that is newer than
+ * that storage. W: an older copy that is lost now, before its resync. */
 static void
 loss_add(struct cont_shard *cont, const char *targets)
 {
@@ -83,14 +82,15 @@ static void
 test_diverged_copy(void **state)
 {
 	for (uint32_t nr = 10; nr <= 1000; nr *= 100) {
-		/* The diverged copy gave way to a later one, and cannot replace that. */
+		/* The diverged copy was emptied in favour of a later one, so it cannot replace that
+		 * one. */
 		assert_true(is_lost_after("DOL", "DOE", nr, "DLE"));
 		assert_false(is_lost_after("ODL", "ODE", nr, "LDE"));
 		assert_false(is_lost_after("OOL", "OOE", nr, "OLE"));
-		/* It is intact as long as it waits for that one. */
+		/* It is not emptied while it waits for that one's resync. */
 		assert_false(is_lost_after("DOL", "DOE", nr, "OWE"));
 		assert_false(is_lost_after("DOL", "OWE", nr, "OEL"));
-		/* It gives way only to storage from the past that is newer. */
+		/* It is emptied in favour of reverted storage only if that is newer. */
 		assert_true(is_lost_after("DRE", "DOE", nr, "OLE"));
 		assert_false(is_lost_after("RDE", "ODE", nr, "LOE"));
 		/* The emptied member would resync before the only copy that is left. */

@@ -1,9 +1,11 @@
 /*
- * Extent lists of incomplete stripes.
+ * Builds, searches, loads and sends the extent lists of incomplete stripes. Such a list says which
+ * records existed when the stripe's parity was computed, so that a reconstruction can tell a hole
+ * from zeros.
  *
- * A list is stored as tombstones because they need only the index: size queries read no data, and
- * nothing needs a checksum or a repair. They lie apart from the users' records, where later writes
- * would replace them.
+ * A list is stored as tombstones, because they need only the index: size queries read no data, and
+ * nothing needs a checksum or a repair. They lie at EC_EXTENTS_IDX, because among the users'
+ * records later writes would replace them.
  *
  * In a message, a list is its length, and then each extent's offset in the stripe and its length,
  * all as varints.
@@ -60,7 +62,7 @@ ec_extents_add(struct ec_extents *e, const struct ec_layout *l, daos_recx_t recx
 	return 0;
 }
 
-/* The first stored extent that ends above a record, or NULL. */
+/* Return the first stored extent that ends above a record, or NULL. */
 static const daos_recx_t *
 first_above(const struct ec_extents *e, uint64_t idx)
 {
@@ -124,7 +126,8 @@ int co_fn
 ec_extents_load(struct vos_cont *vos, const struct vos_range *array, const struct ec_layout *l,
 		uint64_t stripe, uint64_t epoch, struct ec_extents *ret_e)
 {
-	/* The caller has seen the parity, and the list is never entered after it. */
+	/* The caller has seen the parity, and its list is never stored later, so prepared
+	 * transactions do not matter. */
 	static const struct vos_order ignore_prepared = {.flags =
 							     VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 	struct vos_range range = *array;
@@ -143,7 +146,8 @@ ec_extents_load(struct vos_cont *vos, const struct vos_range *array, const struc
 		rc = ec_extents_add(ret_e, l, tombstones[i].recx);
 	}
 	free(tombstones);
-	/* A punch of the key at the epoch of a full-stripe write covers the whole range. */
+	/* Tombstones over the whole stripe are no list. They come from a punch of the key at the
+	 * epoch of a full-stripe write. */
 	if (rc != 0 || ret_e->rec_nr == ec_stripe_rec(l))
 		ec_extents_fini(ret_e);
 	return rc;

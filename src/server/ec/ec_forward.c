@@ -1,10 +1,12 @@
 /*
- * A stripe that has lost several members is decoded once in a rebuild.
+ * Forwards decoded cells between the future owners in a rebuild, so that a stripe that has lost
+ * several members is read and decoded only once.
  *
  * The source offers the object to the future owner of the first lost member, and to the others only
- * after that one has confirmed (server/rebuild/rebuild_source.c). The first computes all lost cells
- * from the same k, and gives the others theirs (OPC_EC_GIVE). They then find their cells in their
- * indexes. This only saves traffic: a future owner that has not got its cell computes it.
+ * after that one has confirmed (server/rebuild/rebuild_source.c). The first one computes all lost
+ * cells from the same k cells, and sends the others theirs (OPC_EC_GIVE). When their own offers
+ * arrive, they find those cells stored. This only saves traffic, so errors are ignored: a future
+ * owner that has not received its cell computes it.
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
@@ -61,7 +63,7 @@ ec_forward_cell(const struct ec_bound *b, uint32_t member, uint32_t target_id,
 	rpc_bulk_destroy(bulk);
 }
 
-/* --- the other future owners --- */
+/* --- the receiving side --- */
 
 static int co_fn
 cell_store(struct cont_shard *cont, const struct ec_msg *m, const uint8_t *data)
@@ -91,6 +93,7 @@ cell_store(struct cont_shard *cont, const struct ec_msg *m, const uint8_t *data)
 	return rc;
 }
 
+/* Pull the cell, and store it if the map is still the sender's and the shard moves here. */
 static int co_fn
 cell_receive(struct ec_svc *svc, struct rpc_in *in, struct cont_shard *cont, const struct ec_msg *m,
 	     uint64_t len)

@@ -1,9 +1,11 @@
 /*
- * Giving up parity that may not fit an older cell.
+ * Invalidates parity that may not match a data member's older cell, after a loss of data.
  *
- * A data member with storage from the past cannot tell whether its cell was written before a fold
- * that it has missed. If the others cannot compute the cell, the member keeps its own, which is the
- * newest that is left. The parity must then never be combined with it.
+ * A data member with reverted storage may have missed an EC aggregation, and cannot tell whether
+ * that encoded the cell that it has. If the other members cannot compute the cell, it keeps its
+ * own, which is the newest that is left. Decoding with that cell and that parity could return wrong
+ * data. So the member has each parity member overwrite the parity with a version that is flagged as
+ * lost (OPC_EC_VOID).
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
@@ -14,6 +16,7 @@
 #include "server/ec/ec_internal.h"
 #include "server/dtx/move.h"
 
+/* The data member's side: send the request to all parity members that are up to date. */
 int co_fn
 ec_invalidate_parity(struct ec_bound *b, const struct vos_io *io, uint64_t stripe)
 {
@@ -31,6 +34,8 @@ ec_invalidate_parity(struct ec_bound *b, const struct vos_io *io, uint64_t strip
 	return rc;
 }
 
+/* The parity member's side. The version has the parity's epoch and a higher operation number, so it
+ * hides the parity. Only a group that was rolled back to older copies accepts it. */
 static int co_fn
 lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
 {

@@ -1,9 +1,18 @@
 /*
- * Parity for a member that copies from the data members, because no other parity member is up to
- * date. Replicas of all their data would take k times its share. README.md, "Encoding during a
- * copy", has the steps.
+ * Computes parity on a parity member that is being resynced, rebuilt or repaired while no other
+ * parity member is up to date. See README.md, "Encoding during a copy".
  *
- * A replica is always correct. So the member stores one whenever a stripe cannot be encoded now.
+ * Such a member copies from the k data members. Storing their versions as replicas is always
+ * correct, but takes k times the space of parity. So the copy calls ec_parity_rebuild() for each
+ * version, and the member does this:
+ *
+ * 1. It looks at what it has of the version's stripe, and decides whether parity would save space.
+ * 2. It chooses an epoch, and has every data member pin its cell as of that epoch (OPC_EC_PIN).
+ * 3. It reads the cells, computes its parity, and stores that in place of the stripe's replicas.
+ *
+ * If the stripe cannot be encoded now, the caller stores the version as a replica. Each interval
+ * between two snapshots is encoded separately, because each snapshot needs its own parity. The file
+ * begins with the data member's side of step 2.
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
@@ -18,8 +27,8 @@
 #include "store/vos/vos_reserve.h"
 
 enum {
-	REPLICA_DIVISOR = 16, /* replicas over parity may take this part of its length */
-	TRIES_MAX = 4,        /* while programs write the stripe */
+	REPLICA_DIVISOR = 16, /* replicas on top of parity may take 1/16 of its length */
+	TRIES_MAX = 4,        /* attempts at a stripe that programs keep writing */
 	SNAPSHOT_WAIT_MS = 1000,
 	PAUSE_MS = 10,
 	CALL_MS = 10000,
@@ -50,6 +59,7 @@ records_add(struct records *r, const struct ec_layout *l, daos_recx_t recx, uint
 
 /* --- the data member --- */
 
+/* Write the record size and the extents of a cell, as of that epoch, into the reply. */
 static int co_fn
 cell_describe(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch,
 	      struct codec_wr *reply)
@@ -71,6 +81,7 @@ cell_describe(const struct ec_group *g, const struct vos_range *cell, uint64_t e
 	return codec_wr_err(reply);
 }
 
+/* Refuse further writes up to the epoch, pin the cell, and describe it. */
 static int co_fn
 pin_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
 	  struct codec_wr *reply)
@@ -91,7 +102,8 @@ pin_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
 		return -DER_MISMATCH;
 	cell.recx = ec_cell_recx(&b.g.l, ec_stripe_of(&b.g.l, m->recx.rx_idx), b.g.me);
 	rc = ec_local_pin(&b.g, &cell, m->epoch);
-	/* No EC aggregation will come to release what was pinned for the former parity. */
+	/* No EC aggregation will release the versions that were pinned for the lost parity, so
+	 * ec_unpin.c must find them. */
 	if (rc == 0 && vos_has_older(vos, &cell))
 		rc = cont_pins_search_all(cont);
 	svc->dtx->ops->wrote(svc->dtx->ops_arg, cont);
@@ -126,17 +138,19 @@ ec_pin_handle(struct rpc_in *in, void *arg)
 
 struct stripe {
 	struct ec_bound b;
-	const struct vos_io *io; /* the version that has come */
+	const struct vos_io *io; /* the version that is being copied */
 	struct ec_key key;
 	uint64_t idx;
-	struct ec_interval interval; /* of that version */
+	struct ec_interval interval; /* the snapshots before and after that version */
 	/* What this member has of the stripe from that interval: */
 	struct vos_part parity; /* epoch 0: none */
 	uint64_t replica_rec;
-	uint64_t new_rec;           /* of the version, over which nothing newer lies here */
-	struct ec_extents combined; /* only the counts of the replicas together with the version */
+	uint64_t new_rec; /* records of the version that nothing newer hides here */
+	/* the replicas and the version together; only the counts are set */
+	struct ec_extents combined;
 };
 
+/* List what this member stores of a range, from the version's interval. */
 static int co_fn
 stored_list(const struct stripe *s, daos_recx_t recx, struct vos_part **ret_stored,
 	    uint32_t *ret_nr)
@@ -156,7 +170,7 @@ overlap_of(daos_recx_t a, daos_recx_t b)
 	return to > from ? to - from : 0;
 }
 
-/* Count an extent, of which so many records are counted already. */
+/* Add an extent to s->combined. counted_rec of its records are included there already. */
 static void
 combined_add(struct stripe *s, daos_recx_t recx, uint64_t counted_rec)
 {
@@ -197,7 +211,8 @@ stripe_examine(struct stripe *s)
 	return rc;
 }
 
-/* A full member also encodes the replicas that programs have written during its resync. */
+/* Return whether to encode the stripe. A version that adds nothing is a reason only on a full
+ * target, which then also encodes the replicas that programs have written during its resync. */
 static bool
 saves_space(const struct stripe *s)
 {
@@ -268,6 +283,7 @@ cells_pin(struct stripe *s, uint64_t epoch, struct records *all)
 	return rc;
 }
 
+/* Store the parity and its extent list, and punch the stripe's replicas, in one local update. */
 static int co_fn
 parity_write(const struct stripe *s, const struct ec_fold *f)
 {
@@ -279,7 +295,7 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	uint32_t nr;
 	int rc;
 
-	/* The parity covers the version that it replaces, and all data members have given cells. */
+	/* The parity includes the version that it replaces, and no data member is absent. */
 	INVARIANT(f->epoch >= s->io->epoch && f->epoch > s->parity.epoch);
 	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
 	INVARIANT(ec_fold_punches_stripe(&s->b.g.l, f));
@@ -304,8 +320,8 @@ is_over(const struct ec_bound *b)
 	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
 }
 
-/* The parity gets the epoch of the snapshot that follows the version, or else the present one. A
- * snapshot that begins after this call has a higher epoch. */
+/* Choose the parity's epoch: that of the snapshot that follows the version, or else the present
+ * one. Wait while a snapshot is being taken. One that begins after this call has a higher epoch. */
 static int co_fn
 epoch_choose(const struct stripe *s, uint64_t *ret_epoch)
 {
@@ -352,6 +368,8 @@ stripe_encode(struct stripe *s)
 	return rc;
 }
 
+/* Return DTX_COMPUTED if the stripe is encoded now, DTX_THERE if an earlier call has encoded the
+ * version, and 0 if the caller is to store a replica. */
 static int co_fn
 version_encode(struct stripe *s)
 {
@@ -371,7 +389,8 @@ version_encode(struct stripe *s)
 		rc = stripe_encode(s);
 	if (rc == 0)
 		return DTX_COMPUTED;
-	/* These failures would turn all following stripes into replicas too. */
+	/* These failures would recur and turn all following stripes into replicas, so the copy is
+	 * retried. */
 	return rc == -DER_UNREACH || rc == -DER_STALE || is_over(&s->b) ? -DER_AGAIN : 0;
 }
 

@@ -1,10 +1,13 @@
 /*
- * EC aggregation during a resync. A member that has missed partial writes stores them beside the
- * old cells or as replicas, which takes a multiple of its share. Once it has copied a dkey, it has
- * all that an up-to-date member has of it, so the leader can aggregate that dkey as usual.
+ * Lets EC aggregation run during a resync, when it would otherwise wait for the absent member.
  *
- * That knowledge holds for one map version. Every request of the aggregation is refused under
- * another.
+ * A member that has missed partial writes stores them beside its old cells or as replicas, which
+ * can take several times its normal space. Once it has copied a whole dkey, it is up to date in
+ * that dkey. It then sends the dkey's leader a request with EC_COPIED. The leader counts the member
+ * as present, and aggregates the dkey as usual, which frees that space.
+ *
+ * The member is known to be up to date under only one map version, so every request of the
+ * aggregation is refused under another.
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"
@@ -14,9 +17,10 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_internal.h"
 
-enum { CALL_MS = 2000 }; /* the leader goes on afterwards, and so does the resync */
+enum { CALL_MS = 2000 }; /* after this the resync continues without the reply */
 
-/* Members with older copies may disagree about a dkey even after a copy. */
+/* The group's only absent member must be resyncing, and no member may be moving. The group must not
+ * have been rolled back to older copies, whose members may disagree even after a copy. */
 static bool
 may_aggregate(const struct ec_bound *b)
 {
@@ -39,10 +43,11 @@ leader_request(struct ec_bound *b, const daos_key_t *dkey)
 		return;
 	m = ec_msg_of(b, leader, &key, &(daos_recx_t){.rx_nr = 1}, 1);
 	m.flags |= EC_COPIED;
-	(void)ec_call(b, leader, OPC_EC_RELEASE, &m, NULL,
-		      0); /* or it waits for the resync's end */
+	/* After an error, the dkey is aggregated when the resync has ended. */
+	(void)ec_call(b, leader, OPC_EC_RELEASE, &m, NULL, 0);
 }
 
+/* The resyncing member's side. */
 void co_fn
 ec_resync_aggregate_request(void *arg, struct cont_shard *cont, const struct vos_oid *oid,
 			    const daos_key_t *dkey)
@@ -63,6 +68,7 @@ ec_resync_aggregate_request(void *arg, struct cont_shard *cont, const struct vos
 	co_waitq_wake_all(&svc->work);
 }
 
+/* The leader's side. */
 int co_fn
 ec_resync_aggregate_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
 			  const struct rpc_in *in)

@@ -1,11 +1,14 @@
 /*
- * Releasing the cells that were pinned for a destroyed snapshot.
+ * Releases the cells that were pinned for a destroyed snapshot.
  *
- * EC aggregation leaves the cells of a snapshot's parity pinned, and never returns to a stripe at
- * rest. So after a snapshot has gone, each data member searches its index for pinned versions that
- * no read sees, and asks their leaders for a release. The leader alone decides what may go.
+ * Data members keep the old cells that a snapshot's parity encodes. EC aggregation releases pins,
+ * but never returns to a stripe that nobody writes. So after a snapshot is destroyed, each data
+ * member searches its index for pinned versions that no read can see, and asks their leaders for a
+ * release. Only the leader decides what may go.
  *
- * The search uses vos_changes(), because a listing leaves out a key whose records are all punched.
+ * The search walks objects, dkeys, akeys and extents, in slices of a few seconds, and keeps its
+ * position in struct cont_pins. It uses vos_changes(), because a listing leaves out a key whose
+ * records are all punched.
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_unpin.h"
@@ -18,7 +21,7 @@
 #include "server/share/steps.h"
 
 enum {
-	LEADERS_KNOW_MS = 2000, /* by then the leaders know of the destruction too */
+	LEADERS_KNOW_MS = 2000, /* after a destruction, until the leaders know of it too */
 	SLICE_MS = 5000,        /* of searching, before other containers get their turn */
 	REQUEST_MS = 10000,
 };
@@ -33,6 +36,7 @@ struct search {
 	bool found;
 };
 
+/* Advance the anchor to the next item of one level. `visit` sets s->found if there is one. */
 static int co_fn
 next_find(struct search *s, enum vos_list_kind kind, struct vos_anchor *anchor,
 	  int (*visit)(const struct vos_change *, void *))
@@ -54,7 +58,8 @@ next_find(struct search *s, enum vos_list_kind kind, struct vos_anchor *anchor,
 	return anchor->state == VOS_ANCHOR_END ? 0 : vos_changes(s->vos, &q, anchor, visit, s);
 }
 
-/* Take the first version of a further stripe that hides a pinned one from all reads. */
+/* Stop at the next stripe with a pinned version that a newer one hides, with no snapshot between
+ * the two. */
 static int
 pin_visit(const struct vos_change *c, void *arg)
 {
@@ -148,7 +153,7 @@ shard_visit(const struct vos_change *c, void *arg)
 	return 0;
 }
 
-/* Returns whether the search has reached the container's end. */
+/* Search for at most SLICE_MS. Return whether the search has reached the container's end. */
 static bool co_fn
 slice_run(struct search *s)
 {
@@ -167,18 +172,20 @@ slice_run(struct search *s)
 			return false;
 		if (oclass_is_ec(daos_obj_id2class(id)))
 			rc = shard_search(s);
-		else /* nor is any other of its type and class */
+		else /* skip all objects of this type and class */
 			vos_anchor_after(
 			    &anchor,
 			    (daos_obj_id_t){.hi = id.hi | ((1ull << OID_FMT_META_SHIFT) - 1),
 					    .lo = UINT64_MAX});
-		/* A shard that has moved or is corrupt must not hold up the others. */
+		/* A shard that has moved or is corrupt must not stop the search. */
 		if (rc != 0 && rc != -DER_INVAL && rc != -DER_NONEXIST && rc != -DER_CSUM)
 			return false;
 	}
 	return rc == 0 || rc == -DER_CSUM;
 }
 
+/* Begin a search. It can skip the keys that have not changed since the destroyed snapshot, if the
+ * previous search found nothing to release there. */
 static void
 search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t settled)
 {
@@ -189,7 +196,8 @@ search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t set
 					   .skip_to = MIN(clean_to, pins->destroyed),
 					   .clean_to = settled,
 					   .layout_ver = layout_ver};
-	/* That epoch does not advance while a member is absent, or while a search is due. */
+	/* After a restart, search the keys that changed since EC aggregation last had nothing to
+	 * do. That epoch does not advance while a member is absent, or while a search is due. */
 	if (pins->destroyed == 0) {
 		pins->search.skip_to = vos_pool_folded(pool->vos, ec_folded_key(pool));
 		pins->search.clean_to = 1;

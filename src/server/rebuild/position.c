@@ -1,4 +1,8 @@
-/* Storing the position of a copy, and deciding whether a stored one still holds (position.h). */
+/*
+ * Stores the position of a resync or rebuild, and decides whether a stored position is still valid
+ * (position.h). A position includes a hash of everything in the pool map that determines what is
+ * copied. It is ignored once that hash differs.
+ */
 #include "server/rebuild/position.h"
 
 #include <string.h>
@@ -10,10 +14,11 @@
 #include "server/rebuild/resync_pass.h"
 
 enum {
-	/* It is also well before the lacks_from of a source that fails from now on. */
+	/* How far a position's epoch lies in the past. No write is accepted that late. The epoch is
+	 * also well before the lacks_from of any source that fails from now on. */
 	HORIZON_MS = 6 * DTX_AGE_MS,
-	POSITION_EC = 1,   /* the flag for resync_pos.coded */
-	POSITION_WAVE = 2, /* without it, a resync's position is that of a single source */
+	POSITION_EC = 1,   /* the resync has copied erasure-coded objects */
+	POSITION_WAVE = 2, /* it is the position of a wave; older ones without this are ignored */
 };
 
 uint64_t
@@ -34,11 +39,9 @@ position_stable_epoch(const struct dtx_svc *svc, struct vos_cont *vos)
 	return epoch;
 }
 
-/*
- * Everything in the map that decides what is copied, from where and to where. A rank that has left
- * and returned changes none of that. But its own resync may have given it erasure-coded data in
- * another form, which a resyncing member then needs too.
- */
+/* Hash everything in the map that decides what is copied, from where and to where. A source that
+ * has gone down and returned changes none of that. But its own resync may have stored erasure-coded
+ * data in another form (replicas or parity), so its return counts with POSITION_EC. */
 static uint64_t
 context_of(const struct pass *p, enum vos_copy_kind kind, uint32_t flags)
 {
@@ -96,7 +99,7 @@ position_covers(const struct vos_copied_df *at, uint32_t source_idx, const uuid_
 				  (daos_obj_id_t){.hi = at->obj_hi, .lo = at->obj_lo});
 }
 
-/* The source of the wave that has come least far. */
+/* Return the source of the wave that has made the least progress. */
 static const struct resync_source *
 wave_slowest(const struct resync_pos *pos, uint32_t first, const struct resync_source *last)
 {
@@ -136,5 +139,6 @@ position_store(const struct pass *p, enum vos_copy_kind kind, const uuid_t cont,
 	at.obj_hi = id.hi;
 	at.obj_lo = id.lo;
 	at.context = context_of(p, kind, at.flags);
-	(void)vos_copied_set(p->pool->vos, kind, at); /* else the earlier one still holds */
+	/* after an error the earlier position stays valid */
+	(void)vos_copied_set(p->pool->vos, kind, at);
 }

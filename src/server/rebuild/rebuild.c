@@ -1,4 +1,8 @@
-/* Attaches resync, rebuild and repair to a target's transaction service. */
+/*
+ * Starts resync, rebuild and repair on one target. It registers their request handlers, and starts
+ * one background coroutine for resyncs and one for repairs of corrupt objects. The transaction
+ * service (server/dtx) lies below this module, so it calls it through struct dtx_rebuild_ops.
+ */
 #include "server/rebuild/rebuild.h"
 
 #include "server/rebuild/catch.h"

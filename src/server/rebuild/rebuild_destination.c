@@ -1,9 +1,12 @@
 /*
- * The future owner's side of a round of copying: it copies what a source offers.
+ * The destination's side of a round of a rebuild. A destination is the future owner of a shard. It
+ * receives offers, which are lists of objects, from the sources (rebuild_source.c). It pulls their
+ * versions as a resync does (resync_fetch.c), and replies when the copies are durable.
  *
- * An offer can take longer than a call may, so it runs as a job in its own coroutine. The handler
- * waits for the job for a moment. The source then repeats the offer, and finds the same job by the
- * offer's contents. A job that nobody waits for ends unheard, and the next offer does it again.
+ * Copying can take longer than a request may, so each offer runs as a job in its own coroutine. The
+ * handler waits for the job for a second, and otherwise replies -DER_INPROGRESS. The source then
+ * repeats the offer, and the handler finds the same job by the offer's contents. If a job ends
+ * while no handler waits, its result is dropped, and the repeated offer runs it again.
  */
 #define LOG_FACILITY "rebuild"
 
@@ -16,7 +19,7 @@
 #include "store/vos/usage/vos_usage.h"
 
 enum {
-	JOB_MAX = 32, /* of a pool; more sources are told to come back */
+	JOB_MAX = 32, /* jobs of one pool; further sources get -DER_AGAIN */
 	JOB_WAIT_MS = 1000,
 };
 
@@ -34,7 +37,7 @@ struct job {
 	int rc;        /* -DER_INPROGRESS until it ends */
 	struct co_waitq ended;
 	struct pass p;
-	struct cont_shard *cont; /* entered */
+	struct cont_shard *cont; /* entered until the job ends */
 	uint32_t source_id;
 	uint32_t objs_len;
 	uint8_t objs[];
@@ -42,6 +45,8 @@ struct job {
 
 /* --- copying --- */
 
+/* Find the shard of this target that is to be copied from the offered shard `from` of target_id.
+ * Return 1, or an error. */
 static int
 wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
       const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
@@ -68,8 +73,8 @@ wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	return -DER_PROTO; /* both have the same map */
 }
 
-/* The offer of the request ids is a source's last one. What it gave may lie below the epoch up to
- * which the container is aggregated here. */
+/* Copy the source's request ids, which are its last offer. Then restart aggregation, because the
+ * copied versions may lie below the epoch that it had reached here. */
 static int co_fn
 request_ids_copy(struct job *job, struct vos_cont *vos)
 {
@@ -163,7 +168,8 @@ job_run(void *arg)
 
 	if (rc != 0 && rc != -DER_NOSPACE && !pass_is_over(&job->p))
 		log_debug("offer of target %u: %s: " ERR_F, job->source_id, job->p.at, ERR_P(rc));
-	/* The source takes these two for something else: a destroyed container, a running job. */
+	/* Two codes must not reach the source, which would read them as "the container is
+	 * destroyed" and "the job is still running". */
 	job->rc =
 	    pass_is_over(&job->p) || rc == -DER_NO_HDL || rc == -DER_INPROGRESS ? -DER_AGAIN : rc;
 	intake_remove(job->p.pool, job);
@@ -191,7 +197,7 @@ job_find(const struct cont_shard *cont, const struct move_offer *m)
 	return NULL;
 }
 
-/* The pool's map is that of the offer. */
+/* Set up the pass of a job. The caller has checked that the pool's map is that of the offer. */
 static void
 job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 {
@@ -205,7 +211,8 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 			   .wants = wants,
 			   .budget = &pool->intake->budget,
 			   .stats = &pool->move};
-	/* A part of an extension soon frees more than it takes. */
+	/* Only a rebuild of failed targets leaves space for writers. A batch of an extension need
+	 * not, because it soon frees more than it takes. */
 	p->leaves_room = move->phase == MOVE_COPY && move_replaces_failed(pool->map) &&
 			 move->goal_rest == move->rest;
 }

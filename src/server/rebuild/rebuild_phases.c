@@ -1,9 +1,17 @@
 /*
- * One target's part in a rebuild. The pool map names a phase; the target does what the phase asks
- * once for each map version, and notes that version for the management service, which polls it.
- * A round of copying has two steps. The target gets ready, and waits until a poll says that all
- * are. Then it offers its shards to their future owners. After a restart the target does the
- * current phase again, but for the offers before its stored position (position.h).
+ * Runs the phases of a rebuild on one target (README.md, "Rebuilding to other targets").
+ *
+ * The pool map names the phase. One coroutine for each pool does what the phase asks, once for each
+ * map version, and records that version in pool->move. The management service polls it, and begins
+ * the next phase when all targets are done.
+ *
+ * In MOVE_PURGE the target deletes its strays, which are the shards that the layout has on other
+ * targets. MOVE_COPY and MOVE_SWITCH are rounds of copying, with two steps. First the target gets
+ * ready, by waiting for all writes of older maps. When a poll says that all targets are ready, it
+ * offers its shards to their future owners (rebuild_source.c).
+ *
+ * A step that fails is repeated after a pause. After a restart the target runs the phase again, but
+ * skips the offers before its stored position (position.h).
  */
 #define LOG_FACILITY "rebuild"
 
@@ -22,9 +30,10 @@
 #include "server/dtx/tx/tx.h"
 
 enum {
-	FULL_TRIES = 4,       /* passes in a row without room, after which the rebuild fails */
-	FULL_PAUSE_MS = 5000, /* at least, between the later passes of one that waits instead */
-	STRAY_NR = 256,       /* objects that are looked at between two yields */
+	FULL_TRIES = 4, /* passes in a row without space, after which the rebuild fails */
+	/* the least pause between later passes, if the rebuild waits for space */
+	FULL_PAUSE_MS = 5000,
+	STRAY_NR = 256, /* objects that are looked at between two yields */
 };
 
 static bool
@@ -41,6 +50,8 @@ outdated(const struct pass *p)
 
 /* --- purge --- */
 
+/* A target that was rebuilt elsewhere while it was down deletes nothing yet, because its shards may
+ * be needed after a further loss. */
 static bool
 is_former_owner(const struct pass *p)
 {
@@ -54,8 +65,9 @@ struct strays {
 	struct vos_oid v[STRAY_NR];
 };
 
-/* Nobody decides the intents of a group that does not go on. Such a group does not move either,
- * until a later rebuild, which begins with a purge. */
+/* Count the prepared transactions that write to a stray, because the purge must wait for them.
+ * Those of an unavailable group stay undecided, so they do not count. Such a group moves only in a
+ * later rebuild, which begins with another purge. */
 static int
 stray_prepared_check(const struct vos_dtx_info *info, void *arg)
 {
@@ -74,8 +86,9 @@ stray_prepared_check(const struct vos_dtx_info *info, void *arg)
 	return s->nr > 0 ? 1 : 0;
 }
 
-/* Outside a purge, the rounds so far count on every copy. Only the step of an extension starts over
- * after each resync (state_rank_caught_up()). */
+/* Return whether the purge must keep a stray. A full target also purges in MOVE_WAIT, and then
+ * keeps all incoming shards, because the finished rounds will not copy them again. The exception is
+ * a batch of an extension, which starts over after each resync (state_rank_caught_up()). */
 static bool
 stray_is_needed(const struct strays *s, const struct vos_oid *oid)
 {
@@ -130,7 +143,7 @@ purge_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 		return -DER_NOMEM;
 	s->p = p;
 	s->cont = cont;
-	/* An intent that is committed later would bring its shard back. */
+	/* A prepared transaction that commits later would create its shard again. */
 	rc = vos_dtx_list(vos, 1u << VOS_DTX_PREPARED, &after, stray_prepared_check, s);
 	if (rc == 0 && s->nr > 0) {
 		dtx_intents_there(p->svc, cont);
@@ -149,7 +162,7 @@ purge_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 
 /* --- copy --- */
 
-/* Is a change under way that an older map admitted? */
+/* Return whether a write that began under an older map is still in progress. */
 static bool
 has_older_writes(const struct pass *p)
 {
@@ -164,6 +177,7 @@ has_older_writes(const struct pass *p)
 	return p->pool->plain_old_nr > 0;
 }
 
+/* Return -DER_AGAIN while a transaction from an older map is undecided in the container. */
 static int co_fn
 await_decisions(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {
@@ -174,7 +188,8 @@ await_decisions(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	return catch_clean(p->svc, cont, vos, p->map_ver, CLEAN_FOR_REBUILD);
 }
 
-/* The service chooses the next part by this, and estimates the time left. */
+/* Estimate the work of the first round. The service chooses the next batch by it, and computes the
+ * time left. */
 static int co_fn
 work_count(struct pass *p)
 {
@@ -192,7 +207,8 @@ work_count(struct pass *p)
 	return 0;
 }
 
-/* Afterwards the index here has every write of older maps, and a crash does not change that. */
+/* The first step of a round: recall the clients' delegations, and wait for the writes of older
+ * maps. Afterwards the index has all of them durably, so the scan cannot miss one. */
 static int co_fn
 get_ready(struct pass *p)
 {
@@ -219,6 +235,7 @@ get_ready(struct pass *p)
 	return 0;
 }
 
+/* The second step of a round: offer what has changed since the previous round. */
 static int co_fn
 round_copy(struct pass *p)
 {
@@ -266,8 +283,8 @@ step_run(struct pass *p, enum step step)
 		return step == STEP_READY ? get_ready(p) : round_copy(p);
 	if (is_former_owner(p))
 		return 0;
-	/* A copy for an earlier map that still waits for its source would store a shard afterwards.
-	 */
+	/* A copy for an earlier map may still be waiting for its source, and would store a shard
+	 * after the purge. */
 	snprintf(p->at, sizeof(p->at), "copies under way");
 	CODE_PROBE("purge-awaits-copy", p->pool->intake != NULL);
 	if (p->pool->intake != NULL)
@@ -288,16 +305,17 @@ resync_make_room(struct pass *p)
 	}
 }
 
+/* The coroutine that runs the phases for one pool. */
 struct phase_runner {
 	struct dtx_svc *svc;
-	struct pool_shard *pool; /* entered */
-	uint32_t failed_nr;      /* passes in a row, by this map version */
+	struct pool_shard *pool; /* entered until the coroutine ends */
+	uint32_t failed_nr;      /* failed passes in a row, under this map version */
 	uint32_t full_nr;
 	uint64_t since_ns; /* of the first of them */
 	uint64_t begin_ns; /* of the last pass */
 };
 
-/* Would another pass by the same map fail in the same way? */
+/* Return whether the rebuild fails for good, because another pass would end in the same way. */
 static bool
 is_final(struct phase_runner *m, int rc)
 {
@@ -312,7 +330,7 @@ pause_after(struct phase_runner *m, const struct pass *p, int rc)
 	uint64_t now = xs_now_ns(m->svc->xs);
 	uint64_t until = now + catch_pause_ns(m->failed_nr, rc);
 
-	/* Each pass also brings the deletions, which make room among the copies. */
+	/* Keep trying, because each pass also copies deletions, which free space. */
 	if (rc == -DER_NOSPACE && m->full_nr >= FULL_TRIES) {
 		m->pool->move.rc = rc;
 		until = now + MAX(FULL_PAUSE_MS * 1000000ull, 4 * (now - m->begin_ns));
@@ -363,7 +381,8 @@ runner_main(void *arg)
 	return 0;
 }
 
-/* Copies count toward the quotas once they are in the layout. */
+/* Copies count toward the quotas only once the layout has them here, so VOS must know the layout's
+ * version. */
 static void
 quota_strays_update(struct pool_shard *pool)
 {
@@ -375,8 +394,8 @@ quota_strays_update(struct pool_shard *pool)
 		vos_strays_follow(pool->vos, pool_map_move(pool->map)->layout_ver);
 }
 
-/* Each pool has its own coroutine: the last round of one must not wait for a long copy in another.
- */
+/* Start a pool's coroutine if it has work. Each pool has its own, because the last round of one
+ * must not wait for a long copy in another. */
 static void
 pool_poll(struct pool_shard *pool, void *arg)
 {

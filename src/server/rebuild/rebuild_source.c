@@ -1,8 +1,19 @@
 /*
- * The source's side of a round of copying. The source scans its own objects once, a page at a time,
- * and offers each to the targets that are going to own a shard of it (the takers). A taker copies
- * what it is offered and then answers, so the source knows when its part of the round is complete.
- * Targets without anything in common exchange no message.
+ * The source's side of a round of a rebuild. A source is a target that stores shards which other
+ * targets, the destinations, are going to own. It only tells them what to copy, and they pull the
+ * data themselves (rebuild_destination.c). For each container, the source runs these steps:
+ *
+ * 1. It scans its index for the objects that have changed since the previous round.
+ * 2. For each object it compares the group's present layout with the goal. For each destination
+ *    whose source it is, it adds an entry to a page in memory.
+ * 3. When the page is full, it sends each destination its entries as an offer (OPC_MOVE_OFFER). A
+ *    destination replies once its copies are durable.
+ * 4. It stores its position, so that a restart does not repeat these offers.
+ * 5. In the last round it also offers its request ids, by which a destination recognizes a request
+ *    that a client repeats.
+ *
+ * Before the first round, the same scan only counts the entries, to estimate the work. Targets that
+ * have no group in common exchange no message.
  */
 #define LOG_FACILITY "rebuild"
 
@@ -20,7 +31,7 @@
 enum {
 	SCAN_NR = 256,           /* objects that are looked at between two yields */
 	PAGE_BYTES = 256 * 1024, /* of entries that are collected before they are offered */
-	PAGE_TARGET_NR = 256,    /* or so many for each target of a small pool */
+	PAGE_TARGET_NR = 256,    /* or so many entries for each target of a small pool */
 	ENTRY_PUNCH_NR = 1024,   /* more punches of an object take several entries */
 	OFFER_WIDTH = 8,         /* offers under way */
 	POSITION_LAG_MS = 5000,
@@ -28,44 +39,42 @@ enum {
 	OFFER_RETRY_MAX_MS = 2000,
 };
 
-/* The takers that need this target's request ids of a container. They are collected over all
- * rounds, so that the last one need not compute the placement of every object again. */
+/* The destinations that need this target's request ids of a container. They are collected over all
+ * rounds, so that the last round need not compute the placement of every object again. */
 struct move_destinations {
 	uint32_t map_ver; /* of the last complete scan; 0: there was none */
-	uint64_t states;  /* of all targets at that time, which decide who gives to whom */
+	uint64_t states;  /* a hash of all targets' states then, which decide who is a source */
 	uint32_t id_nr;
 	bool by_id[];
 };
 
-/* An object for one taker. Without bytes it stands for the request ids. */
+/* One object for one destination. An entry of length 0 offers the request ids. */
 struct entry {
 	uint32_t dest_id;
 	uint32_t off, len;  /* in the page */
-	bool after_decoder; /* another taker decodes its cells, so that one comes first */
+	bool after_decoder; /* another destination decodes its EC cells, and gets its offer first */
 };
 
-enum scan_purpose {
-	SCAN_DESTINATIONS,
-	SCAN_COUNT,
-	SCAN_OFFER
-}; /* each includes the note of the takers */
+/* A scan always records the destinations. It may also count the entries, or offer them. */
+enum scan_purpose { SCAN_DESTINATIONS, SCAN_COUNT, SCAN_OFFER };
 
+/* The state of the scan of one container. */
 struct source {
 	struct pass *p;
 	struct cont_shard *cont;
 	struct vos_cont *vos;
 	uint32_t self_id;
 	enum scan_purpose purpose;
-	uint64_t stored_nr,
-	    offered_nr[MAP_MARGIN_NR]; /* SCAN_COUNT: shards here, and entries to be offered */
-	uint32_t seen_nr;              /* since the last yield */
-	struct vos_copied_df copied;   /* the stored position at the start of the scan */
-	daos_obj_id_t last;            /* that the scan has seen */
+	uint64_t stored_nr;                 /* shards that the scan has found here */
+	uint64_t offered_nr[MAP_MARGIN_NR]; /* entries, by the margin of their group */
+	uint32_t seen_nr;                   /* objects since the last yield */
+	struct vos_copied_df copied;        /* the stored position at the start of the scan */
+	daos_obj_id_t last;                 /* the last object that the scan has seen */
 	struct codec_wr page;
 	struct entry *entries;
 	uint32_t entry_nr, entry_cap;
 	uint32_t next; /* the first entry that is not offered yet */
-	uint32_t end;  /* of those that may be offered now */
+	uint32_t end;  /* the end of the entries that may be offered now */
 	int rc;        /* of the first offer that failed */
 };
 
@@ -118,7 +127,9 @@ offer_pause(const struct source *s, uint64_t ms)
 		co_waitq_wait(&s->p->pool->changed, until);
 }
 
-/* One taker's trouble does not make the source scan again: the offer alone is repeated. */
+/* Repeat one offer until the destination has copied it, so that an error does not restart the scan.
+ * If the destination is full, the scan continues, because later deletions may free space. The round
+ * is then repeated. */
 static int co_fn
 offer_until_done(const struct source *s, uint32_t dest_id, const uint8_t *objs, uint32_t len)
 {
@@ -149,7 +160,7 @@ offer_until_done(const struct source *s, uint32_t dest_id, const uint8_t *objs, 
 	return rc;
 }
 
-/* Offer the next entries that are for the same taker. */
+/* Send one offer with the next entries that are for the same destination. */
 static int co_fn
 offer_next(struct source *s)
 {
@@ -187,7 +198,8 @@ offer_worker(void *arg)
 	return 0;
 }
 
-/* All sources offer at the same time, so each begins with the taker after itself. */
+/* Order the entries by destination. All sources offer at the same time, so each begins with the
+ * destination after its own id, which spreads the load. */
 static int
 cmp_entry(const void *a, const void *b, void *arg)
 {
@@ -209,11 +221,14 @@ entries_offer(struct source *s, uint32_t end)
 	s->end = end;
 	co_group_init(&group);
 	for (uint32_t i = 1; i < OFFER_WIDTH && s->next + i < end; i++)
-		(void)co_group_spawn(&group, offer_worker, s); /* fewer do the same work */
+		/* after an error, fewer do the work */
+		(void)co_group_spawn(&group, offer_worker, s);
 	offer_worker(s);
 	co_group_join(&group);
 }
 
+/* Offer all entries of the page, and empty it. Destinations that get their EC cells from another
+ * one come last, so that they find those cells stored (server/ec/ec_forward.c). */
 static int co_fn
 page_offer(struct source *s)
 {
@@ -230,7 +245,7 @@ page_offer(struct source *s)
 	return s->rc;
 }
 
-/* The entry is what was written to the page from off on. */
+/* Add an entry for the bytes that were written to the page from `off` on. */
 static int
 entry_add(struct source *s, uint32_t dest_id, size_t off, bool after_decoder)
 {
@@ -270,8 +285,8 @@ object_add(struct source *s, uint32_t dest_id, const struct vos_change *ch, bool
 	return rc;
 }
 
-/* The pool must go on allowing a class that is too wide for the goal. A bypass leaves such a group
- * where it is. */
+/* Report the widest group for which the goal has too few fault domains, because the pool must still
+ * allow its class afterwards. An interim rebuild leaves such a group where it is. */
 static void
 width_record(struct pool_shard *pool, const struct oclass_shape *shape)
 {
@@ -290,6 +305,8 @@ page_is_full(const struct source *s)
 	       s->entry_nr >= PAGE_TARGET_NR * pool_map_target_nr(s->p->pool->map);
 }
 
+/* Return whether the stored position shows that the object has been offered and has not changed
+ * since. */
 static bool
 is_copied(const struct source *s, const struct vos_change *ch)
 {
@@ -297,6 +314,8 @@ is_copied(const struct source *s, const struct vos_change *ch)
 	       position_covers(&s->copied, 0, s->cont->uuid, ch->oid.id);
 }
 
+/* Return the group's margin as an index below MAP_MARGIN_NR. An unavailable group gets the last
+ * one. */
 static uint32_t
 margin_of(const struct dtx_group *g)
 {
@@ -305,6 +324,8 @@ margin_of(const struct dtx_group *g)
 	return map_batch_key(margin < 0 ? MAP_MARGIN_NR : margin, 0) / MAP_BUCKET_NR;
 }
 
+/* Add an entry for each member of the object's group that moves, if this target is its source.
+ * Return 1 to make the scan pause. */
 static int
 object_visit(const struct vos_change *ch, void *arg)
 {
@@ -325,16 +346,17 @@ object_visit(const struct vos_change *ch, void *arg)
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
 	if (rc == 0)
 		after_decoder = move_decoded_members(&now, goal);
-	after_decoder &= after_decoder - 1;
+	after_decoder &= after_decoder - 1; /* the first of these members is the decoder */
 	for (uint32_t m = 0; rc == 0 && m < now.shape.group_size; m++) {
 		if (goal[m].vacant || goal[m].target_id == now.members[m].target_id)
 			continue;
 		rc = loss_check_copies(s->cont, ch->oid.id, now.first);
 		if (rc != 0 && rc != -DER_DATA_LOSS)
 			return rc;
-		/* What is left of a lost group moves as it is. */
+		/* A lost group cannot be reconstructed, so each owner hands over only its own
+		 * shard. */
 		rc = rc == 0 ? move_is_source(s->cont, &now, member, m) : m == member;
-		/* A source has taken part in every change of the group. */
+		/* A source has seen every write of the group, so it has the request ids. */
 		s->cont->destinations->by_id[goal[m].target_id] |= rc > 0;
 		if (s->purpose == SCAN_DESTINATIONS || is_copied(s, ch))
 			rc = 0;
@@ -348,8 +370,9 @@ object_visit(const struct vos_change *ch, void *arg)
 	return rc;
 }
 
-/* Nobody notices if a taker's storage is set back by its last seconds. So the stored position stays
- * that far behind. */
+/* Store the position that the scan had reached POSITION_LAG_MS ago. If a destination's storage is
+ * reverted by only a few seconds, nobody can detect that, so the newest copies must be offered
+ * again. */
 static void co_fn
 position_advance(const struct source *s)
 {
@@ -365,7 +388,7 @@ position_advance(const struct source *s)
 	p->reached.ns = now_ns;
 }
 
-/* Look at the objects that changed after lo. */
+/* Visit the objects that changed after lo, and yield after every SCAN_NR of them. */
 static int co_fn
 scan(struct source *s, uint64_t lo, enum scan_purpose purpose)
 {
@@ -409,7 +432,8 @@ states_hash(const struct pool_map *map)
 	return hash;
 }
 
-/* Make cont->takers complete for all objects that have not changed after p->lo. */
+/* Make sure that cont->destinations covers the objects that this round will not visit. That takes a
+ * scan of all objects after a restart, a new rebuild or a change of a target's state. */
 static int co_fn
 destinations_load(struct source *s)
 {
@@ -433,8 +457,9 @@ destinations_load(struct source *s)
 	return s->p->lo == 0 ? 0 : scan(s, 0, SCAN_DESTINATIONS);
 }
 
-/* A request id does not name its object, which may be gone once any history has been dropped. A
- * client with so old a request asks the former members (client/object/obj_moved.c). */
+/* Offer the container's request ids to all its destinations. An id does not name its object, so a
+ * destination is missed if aggregation has removed the object. A client with so old a request asks
+ * the former members itself (client/object/obj_moved.c). */
 static int co_fn
 ids_offer(struct source *s)
 {
@@ -450,7 +475,8 @@ ids_offer(struct source *s)
 	return rc != 0 ? rc : page_offer(s);
 }
 
-/* The store does not know the size of an object, so all count as equal. */
+/* VOS does not know the size of an object, so each shard counts as an equal share of the
+ * container. */
 int co_fn
 move_count_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 {

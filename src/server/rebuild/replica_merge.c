@@ -1,4 +1,9 @@
-/* One member's step in merging the replicas of a lost group: see server/object/loss/merge.c. */
+/*
+ * One member's step in merging the replicas of a lost group, which may differ, before the checker
+ * resets that group. The member `first` copies from all the others, and so gets everything that is
+ * left. Each other member then replaces its shard with a copy of the merged one.
+ * server/object/loss/merge.c calls the members in the right order.
+ */
 #include <daos_errno.h>
 
 #include "server/rebuild/catch.h"
@@ -16,10 +21,12 @@ resync_merge(struct dtx_svc *svc, struct cont_shard *cont, const struct dtx_grou
 			rc = resync_object(svc, cont, g, m, self, oid->id, oid, 0, 0);
 	if (rc != 0)
 		return rc;
-	/* The first member may have aggregated a punch away. Only the copy above takes corrupt
-	 * values along, and creates a shard that is missing. */
+	/* Copying alone cannot remove what the first member has punched and aggregated, so the
+	 * shard is replaced too. The copy above is still needed, because only it brings corrupt
+	 * values and creates a missing shard. */
 	if (self != first && (rc = catch_replace(svc, cont, vos, oid)) != 0 && rc != -DER_CSUM)
 		return rc;
+	/* The copied versions may lie below the epoch that aggregation had reached. */
 	co_mutex_lock(&cont->opening);
 	rc = vos_aggregate_again(vos);
 	co_mutex_unlock(&cont->opening);

@@ -1,7 +1,11 @@
 /*
- * Shards that were half filled when their groups went back to older copies. They have some of the
- * writes that were given up, so the members would disagree. The resync empties them first.
- * It replaces a replica with writes of another history, if the group has a source.
+ * A step of the resync after a loss of data. It discards the writes that a group gave up when it
+ * was rolled back to older copies, because the members would otherwise disagree (README.md, "When
+ * data is lost").
+ *
+ * It scans the target's shards for two cases. A shard that an unfinished resync was filling at the
+ * time has some of those writes, and is emptied. A replica on reverted storage can have writes from
+ * a forked history, which the rest of the pool never saw, and is replaced with a source's copy.
  */
 #include <stdlib.h>
 
@@ -11,19 +15,19 @@
 #include "server/rebuild/position.h"
 #include "store/vos/vos_modified.h"
 
-enum { BATCH_NR = 32 };
+enum { OID_LIST_MAX = 32 };
 
-struct batch {
+struct oid_list {
 	uint32_t nr;
-	struct vos_oid oids[BATCH_NR];
+	struct vos_oid oids[OID_LIST_MAX];
 };
 
 static int
-batch_add(const struct vos_change *ch, void *arg)
+oid_list_add(const struct vos_change *ch, void *arg)
 {
-	struct batch *b = arg;
+	struct oid_list *b = arg;
 
-	if (b->nr == BATCH_NR)
+	if (b->nr == OID_LIST_MAX)
 		return 1;
 	b->oids[b->nr++] = ch->oid;
 	return 0;
@@ -39,7 +43,7 @@ incomplete_shard_empty(struct pass *p, struct cont_shard *cont, struct vos_cont 
 	    loss_copy_of(cont, oid, p->pool->self_id) != LOSS_COPY_INCOMPLETE ||
 	    !pass_is_for_record(p, dtx_owner_of(cont, oid)))
 		return 0;
-	/* A later map could make the stored position valid again. */
+	/* Clear the stored position, which a later map could make valid again. */
 	if (vos_copied_get(p->pool->vos, VOS_COPY_RESYNC).epoch != 0)
 		rc = vos_copied_set(p->pool->vos, VOS_COPY_RESYNC, (struct vos_copied_df){0});
 	return rc != 0 ? rc : catch_empty(p->svc, cont, vos, oid);
@@ -72,9 +76,9 @@ discard_in_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	int rc = 0;
 
 	while (rc == 0 && cont->losses.nr > 0 && anchor.state != VOS_ANCHOR_END) {
-		struct batch b = {.nr = 0};
+		struct oid_list b = {.nr = 0};
 
-		rc = vos_changes(vos, &all, &anchor, batch_add, &b);
+		rc = vos_changes(vos, &all, &anchor, oid_list_add, &b);
 		for (uint32_t i = 0; rc == 0 && i < b.nr; i++)
 			rc = pass_is_over(p) ? -DER_AGAIN
 					     : incomplete_shard_empty(p, cont, vos, &b.oids[i]);
@@ -87,13 +91,15 @@ discard_in_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	return rc;
 }
 
-/* A position that holds was stored after the last loss, and thus after this step. */
+/* This step is needed only in a resync from the first epoch. A valid position shows that it has run
+ * already, because the position was stored after the last loss. */
 int co_fn
 resync_discard_incomplete(struct pass *p)
 {
 	if (p->lo != 0 || pool_map_move(p->pool->map)->loss_ver == 0 ||
 	    position_load(p, VOS_COPY_RESYNC).epoch != 0)
 		return 0;
-	resync_rewind(p, true); /* the writes since the return go too */
+	/* new bounds, because the writes since the return are discarded too */
+	resync_rewind(p, true);
 	return each_own_cont(p, discard_in_cont);
 }

@@ -1,11 +1,15 @@
 /*
- * An erasure-coded group can need both storage from the past and an older copy that took later
- * writes during its resync. Each lacks writes of the other, so the storage from the past copies
- * those first.
+ * A step of the resync for a rare case after a loss of data (README.md, "When data is lost").
+ *
+ * An erasure-coded group can need two imperfect members to have enough cells. One has reverted
+ * storage, which an administrator has accepted. The other has a diverged copy: an older copy that
+ * received later writes during an unfinished resync. Each lacks writes of the other, and cells of
+ * different times cannot be decoded together. So the target with the reverted storage copies the
+ * later writes from the diverged one, although that is not up to date.
  */
 #include "server/rebuild/resync_pass.h"
 
-/* The map of the loss in which this target's storage was accepted, or NULL. */
+/* Return the pool map of the loss in which this target's reverted storage was accepted, or NULL. */
 static const struct pool_map *
 reverted_map(const struct cont_shard *cont)
 {
@@ -19,7 +23,8 @@ reverted_map(const struct cont_shard *cont)
 	return NULL;
 }
 
-/* Without such a target, every group that took the later writes can do without the older copy. */
+/* Return whether another target had lost or reverted its storage at that loss. If none had, every
+ * group that received the later writes has enough members without the diverged copy. */
 static bool
 has_emptied_target(const struct pool_map *map)
 {
@@ -32,12 +37,13 @@ has_emptied_target(const struct pool_map *map)
 	return false;
 }
 
+/* Return whether the target resyncs from the first epoch, but has kept its shards. */
 static bool
 starts_over_with_copy(const struct pass *p, uint32_t target_id)
 {
 	struct map_target t = pool_map_resyncing(p->pool->map, target_id);
 
-	return t.lacks_from == 1 && (t.copy & TGT_COPY_KEPT) != 0;
+	return t.lacks_from == LACKS_FROM_START && (t.copy & TGT_COPY_KEPT) != 0;
 }
 
 static int co_fn

@@ -1,4 +1,16 @@
-/* Copying the objects and the request ids of a pass, or a single object. */
+/*
+ * Copies objects from a source to this target. A resync, a rebuild and the repair of a corrupt
+ * object all use it.
+ *
+ * A resync requests lists of changed objects from each source, and a rebuild receives such lists as
+ * offers. Each listed object that this target needs gets a coroutine (struct fetch). That pulls the
+ * object's versions, reply by reply, and catch_apply.c stores them. If some versions may be here
+ * already, it first requests only their heads, which are the versions without their data.
+ *
+ * The pass's budget limits the objects and bytes in progress. A resync starts the objects in the
+ * order of their ids, and stores its position as they complete (position.h). The end of the file
+ * copies request ids, and single objects for a repair.
+ */
 #define LOG_FACILITY "dtx"
 
 #include <stdio.h>
@@ -18,7 +30,7 @@
 #include "server/share/steps.h"
 
 enum {
-	HEADS_TRIES = 4,
+	HEADS_TRIES = 4,   /* replies in a row with missing versions, before heads are given up */
 	STORE_OBJ_NR = 32, /* a resync stores its position after so many objects, */
 	STORE_MS = 1000,   /* or after this time */
 	LAST_HEARD_MS =
@@ -31,20 +43,22 @@ enum {
 struct resync_shared {
 	uint32_t done_nr;
 	uint64_t stored_ns;
-	uint32_t free_nr;          /* objects that may begin */
+	uint32_t free_nr;          /* further objects that may be in progress */
 	struct list waiting;       /* struct fetch, by container and id */
 	struct co_mutex replacing; /* the store replaces one shard of a container at a time */
-	/* By the hash of an object. The data members of a group give it one after the other. */
+	/* By the hash of an erasure-coded object, so that only one of its sources is copied at a
+	 * time. */
 	struct co_mutex coded[CATCH_LOCK_NR];
 };
 
-/* A resync's way through one container of one source. */
+/* The progress of a resync in one container of one source. */
 struct listing {
 	struct list fetches; /* under way, in the order of their ids */
 	bool failed;
 	const struct vos_copied_df *end; /* not NULL: the objects from there on are left out */
 };
 
+/* The copy of one object shard. */
 struct fetch {
 	struct list link;      /* of the pass's listing */
 	struct list wait_link; /* in resync_shared.waiting */
@@ -53,17 +67,17 @@ struct fetch {
 	struct cont_shard *cont;
 	uint32_t target_id;
 	struct vos_oid from, to;
-	uint32_t member;     /* of the group: this target */
+	uint32_t member;     /* this target's index in the group */
 	bool computed;       /* as in struct catch_into */
 	bool follows;        /* likewise */
-	uint32_t heads_left; /* it asks for heads first until so many more answers had gaps */
+	uint32_t heads_left; /* 0: it no longer requests heads first */
 };
 
 static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
 
-/* The next answer, entered. If it had only heads, and a value is missing here, the same question is
- * asked for the data. In a rebuild a stripe that it names may be overwritten before it is computed;
- * the same question then brings what replaced it. */
+/* Fetch the next reply and store its versions. If it had only heads and a version is missing here,
+ * repeat the request for the data. In a rebuild, a stripe may be overwritten before this target has
+ * computed its cell. The repeated request then brings what has replaced it. */
 static int co_fn
 fetch_reply(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
@@ -92,7 +106,7 @@ fetch_reply(struct fetch *f, struct source_req *a, struct catch_into *into)
 			if (a->m.verb == CATCH_HEADS)
 				f->heads_left = HEADS_TRIES;
 			return rc;
-		} else if (n > 0) { /* or the whole object was punched */
+		} else if (n > 0) { /* the whole object may have been punched instead */
 			co_sleep_ns(CATCH_REASK_MS * 1000000ull);
 			rc = fetch_punches(f, into->vos);
 			if (rc != 0)
@@ -104,8 +118,9 @@ fetch_reply(struct fetch *f, struct source_req *a, struct catch_into *into)
 	}
 }
 
-/* May some of the versions to copy be here already? An earlier attempt at the same copy leaves
- * some, and a resync starts at an epoch from before the target went down. */
+/* Return whether some of the versions may be here already, so that requesting heads first pays. An
+ * interrupted copy leaves some, and a resync starts at an epoch from before the target went
+ * down. */
 static bool co_fn
 may_have_versions(const struct fetch *f, const struct catch_into *into)
 {
@@ -120,18 +135,18 @@ may_have_versions(const struct fetch *f, const struct catch_into *into)
 
 	if (f->p->stats == NULL)
 		return false;
-	/* In the last round, the further request costs more. */
+	/* Clients wait for the last round, where a further request costs more than it saves. */
 	if (f->p->wants != NULL && pool_map_move(map)->phase == MOVE_SWITCH)
 		return false;
-	/* A replica that a returning parity member receives can also remove parity (apply_copy()).
-	 */
+	/* A returning parity member needs every replica, because a replica can also remove its
+	 * parity (apply_copy()). */
 	if ((into->was_there || into->folded_to != 0) && into->coded.l.p > 0 &&
 	    ec_is_parity(&into->coded.l, into->coded.to))
 		return false;
 	return catch_may_have_changes(&walk);
 }
 
-/* The later rounds of a rebuild must outrun the writers, who wait for the last one. */
+/* The later rounds of a rebuild are not throttled, because they must outrun the writers. */
 void
 resync_set_work_class(const struct dtx_svc *svc, const struct pool_shard *pool)
 {
@@ -143,12 +158,13 @@ resync_set_work_class(const struct dtx_svc *svc, const struct pool_shard *pool)
 		share_work_as_rebuild(svc->steps);
 }
 
+/* Run fetch_reply() within the share of this target that background copies may use. */
 static int co_fn
 fetch_throttled(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
 	struct share_steps *steps = f->p->svc->steps;
 	struct share_copy copy;
-	int rc = source_req_grow(a); /* first, because those who wait for the window hold memory */
+	int rc = source_req_grow(a); /* first, because those that wait for the share have memory */
 
 	if (rc != 0)
 		return rc;
@@ -159,8 +175,9 @@ fetch_throttled(struct fetch *f, struct source_req *a, struct catch_into *into)
 	return rc;
 }
 
-/* The storage is no copy from before this epoch. A stamp from after the rank went down proves
- * nothing, because a copy gets one too when it is opened. */
+/* Return an epoch up to which the storage is known to be complete, by its last stamp
+ * (server/pool/README.md), or 0. A stamp from after the rank went down proves nothing, because
+ * reverted storage also gets one when it is opened. */
 static uint64_t
 stamped_to(const struct pass *p)
 {
@@ -169,8 +186,9 @@ stamped_to(const struct pass *p)
 	return p->pool->unstamped_from <= heard ? p->pool->unstamped_from : 0;
 }
 
-/* This member may have encoded stripes before another parity member went ahead of it. The two
- * would never agree, so it takes that member's form of the whole shard. */
+/* This parity member may have computed parity locally in an interrupted resync, before another one
+ * became up to date. The two would never agree, so it replaces its whole shard with a copy from
+ * that member. */
 static int co_fn
 local_parity_replace(const struct fetch *f, const struct catch_into *into)
 {
@@ -189,10 +207,11 @@ local_parity_replace(const struct fetch *f, const struct catch_into *into)
 	co_mutex_lock(&f->p->budget->shared->replacing);
 	rc = pass_is_over(f->p) ? -DER_AGAIN : catch_replace(f->p->svc, f->cont, into->vos, &f->to);
 	co_mutex_unlock(&f->p->budget->shared->replacing);
-	/* Beside corrupt cells, its own parity may be what can repair them. */
+	/* If cells are corrupt, it keeps its own parity, which may be needed to repair them. */
 	return rc == -DER_CSUM ? 0 : rc;
 }
 
+/* Copy all versions of one shard from its source. */
 static int co_fn
 fetch_obj(struct fetch *f)
 {
@@ -235,12 +254,13 @@ fetch_obj(struct fetch *f)
 	do {
 		if (rc == 0)
 			rc = fetch_throttled(f, &a, &into);
-		/* What the source remembers beside snapshots, the others may have let go of. */
+		/* Cells were computed from other members, which may have dropped history that the
+		 * source has. Reads of older epochs are then exact only at snapshots. */
 		if (rc == 0 && into.from_others &&
 		    a.exact_from < vos_pool_max_epoch(f->cont->pool->vos))
 			a.exact_from = vos_pool_max_epoch(f->cont->pool->vos);
 		into.from_others = false;
-		if (rc == 0) /* nobody reads here yet */
+		if (rc == 0) /* safe, because this shard serves no reads yet */
 			rc = vos_cont_set_exact_from(into.vos, a.exact_from);
 		if (rc == 0 && stats != NULL) {
 			stats->bytes += a.len + into.computed_bytes;
@@ -279,7 +299,7 @@ resync_copies_unavailable(const struct pass *p, const struct cont_shard *cont, d
 	       loss_older_copy_epoch(cont, oid, g->first + self, p->lo) != 0;
 }
 
-/* The source's copy is damaged: is there another one? */
+/* Switch to the next source, because this one's copy is corrupt. Return false if there is none. */
 static bool
 source_switch(struct fetch *f)
 {
@@ -305,9 +325,9 @@ admission_wake(struct resync_shared *shared)
 		co_waitq_wake_all(&first->admitted);
 }
 
-/* The lowest object of all sources begins first. They thus advance together, and a stored position
- * covers nearly all that was copied. A source that is woken looks again, because the one before it
- * may have come back with a lower object. */
+/* Wait until the budget admits another object. In a resync the lowest id of all sources goes first,
+ * so that they advance together and a stored position covers nearly all that was copied. A waiter
+ * checks again when it is woken, because another source may have queued a lower id. */
 static void co_fn
 admission_wait(struct fetch *f)
 {
@@ -345,7 +365,7 @@ admission_release(struct catch_budget *budget)
 	}
 }
 
-/* The source's position follows its first object that is still under way, or else f. */
+/* Advance the source's position to its first object that is still in progress, or else to f. */
 static void
 source_advance(const struct pass *p, const struct fetch *f)
 {
@@ -376,7 +396,8 @@ listing_leave(struct listing *l, struct fetch *f, int rc)
 	position_store(f->p, VOS_COPY_RESYNC, source->at.cont, source->at.id);
 }
 
-/* The only good copy of a value may be on a member that is down, so the group has to stay there. */
+/* The only good copy of a value may be on a member that is down, so the rebuild must skip the
+ * group. */
 static void
 fetch_group_skip(const struct fetch *f)
 {
@@ -419,7 +440,8 @@ fetch_run(void *arg)
 	return rc;
 }
 
-/* Is the shard there ours to fetch, and is it for us? */
+/* Return whether this resync copies from the listed shard. It does if this target is a resyncing
+ * member of the shard's group, and target_id is its source there. */
 static bool
 resync_wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 	     const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
@@ -442,8 +464,7 @@ resync_wants(const struct pass *p, const struct cont_shard *cont, uint32_t targe
 		       loss_older_copy_epoch(cont, from->id, *ret_shard, p->lo) != 0;
 	if (self == PLACE_NONE)
 		return false;
-	/* A group that is unavailable has had no writes without this member, except before a loss.
-	 */
+	/* An unavailable group has had no writes without this member, except before a loss. */
 	if (!place_goes_on(&g.shape, g.members) &&
 	    (g.shape.parity_nr == 0 ||
 	     loss_older_copy_epoch(cont, from->id, *ret_shard, p->lo) == 0))
@@ -474,6 +495,8 @@ is_not_serving(const struct pass *p, const struct cont_shard *cont, const struct
 	       g.members[oid->shard - g.first].absent;
 }
 
+/* Read one entry of a list. If this target needs the object, store its punches and start its
+ * copy. */
 static int co_fn
 obj_begin_fetch(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct codec_rd *rd,
 		struct co_group *group)
@@ -567,7 +590,8 @@ resync_listed(struct pass *p, uint32_t target_id, struct cont_shard *cont, const
 	return rc == 0 && p->full ? -DER_NOSPACE : rc;
 }
 
-/* A write after the bound may have made the source drop a version that was missed here. */
+/* Take over the epoch from which the source's history is complete. A write after the bound may have
+ * made the source drop a version that this target missed. */
 static int co_fn
 exact_from_copy(struct cont_shard *cont, uint64_t exact_from)
 {
@@ -577,8 +601,8 @@ exact_from_copy(struct cont_shard *cont, uint64_t exact_from)
 	return rc != 0 || vos == NULL ? rc : vos_cont_set_exact_from(vos, exact_from);
 }
 
-/* Copy the objects of some lists. The position moves when all of them are here, so that they
- * overlap until then. */
+/* Copy the objects of up to CATCH_SETTLE_NR lists. The anchor moves only when all have arrived, so
+ * that the copies of several lists can overlap. */
 static int co_fn
 fetch_lists(struct pass *p, struct cont_shard *cont, struct source_req *a,
 	    struct vos_anchor *anchor)
@@ -607,8 +631,8 @@ fetch_lists(struct pass *p, struct cont_shard *cont, struct source_req *a,
 	return ask_rc;
 }
 
-/* Copy the objects behind the anchor, which follows. With a position, only those before it that
- * have changed since its epoch. */
+/* Copy the objects after the anchor, and advance it. With `end`, copy only the objects before that
+ * position that have changed since its epoch. */
 static int co_fn
 fetch_from(struct pass *p, uint32_t target_id, struct cont_shard *cont, struct vos_anchor *anchor,
 	   const struct vos_copied_df *end)
@@ -643,6 +667,8 @@ anchor_before(daos_obj_id_t id)
 	return anchor;
 }
 
+/* Copy one container from one source. Before a stored position only later changes are needed, and
+ * after it everything. */
 static int co_fn
 fetch_cont(struct pass *p, uint32_t target_id, struct cont_shard *cont)
 {
@@ -683,8 +709,8 @@ resync_budget_init(struct catch_budget *b, uint32_t object_nr)
 	b->entering_bytes[0] = b->entering_bytes[1] = 0;
 }
 
-/* The budget's own semaphore then counts the coded objects. The caller frees the result, which is
- * NULL without memory. */
+/* Set up the budget of a resync, whose `objects` semaphore counts only erasure-coded objects. The
+ * caller frees the result, which is NULL without memory. */
 static struct resync_shared *
 budget_share(struct catch_budget *b, bool from_empty)
 {
@@ -776,7 +802,8 @@ resync_all_ids(struct pass *p)
 
 /* --- one object --- */
 
-/* Punches of an object are told of where it is listed: so the list begins in front of it. */
+/* Copy the punches of the whole object. Only the list of objects has them, so this requests a list
+ * that begins at the object. */
 static int co_fn
 fetch_punches(const struct fetch *f, struct vos_cont *vos)
 {

@@ -1,6 +1,16 @@
 /*
- * The transactions that a returning target prepared before it went down. README.md, "Resolving old
- * prepared transactions".
+ * Resolves the stale transactions of a resyncing target: those that it prepared before it went
+ * down, and that its groups have since decided without it. See README.md, "Resolving old prepared
+ * transactions".
+ *
+ * The target lists its prepared transactions, STALE_MAX at a time, and commits or aborts each one:
+ *
+ * 1. A recent one, above the epoch from which the resync copies (p->lo), is aborted once the copy
+ *    has ended. The copy has brought its writes if it committed.
+ * 2. For an old one the target asks the up-to-date members, because the copy does not include it.
+ * 3. One whose group is unavailable stays prepared, because it may be the only copy of its writes.
+ *
+ * Parity members have further cases (enum stale_kind), because parity cannot always be copied.
  */
 #define LOG_FACILITY "dtx"
 
@@ -11,24 +21,25 @@
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/resync_pass.h"
 
-enum { STALE_BATCH_NR = 64 };
+enum { STALE_MAX = 64 };
 
 /* See stale_kind() and copies_unavailable(). */
 enum stale_kind {
 	STALE_PLAIN,
-	STALE_FIRST_PARITY,
-	STALE_AGG_COMMIT,
-	STALE_AGG_ASK_SOURCE,
-	STALE_UNAVAILABLE
+	STALE_FIRST_PARITY,   /* an update, on the first parity member to return */
+	STALE_AGG_COMMIT,     /* an EC aggregation, on that member */
+	STALE_AGG_ASK_SOURCE, /* an EC aggregation, on a parity member that returns later */
+	STALE_UNAVAILABLE,    /* in an unavailable group, from which this target still copies */
 };
 
-/* A value that an intent writes. The keys lie in one piece of memory. */
+/* A value that a prepared transaction writes. `keys` has the dkey and then the akey. */
 struct stale_value {
 	struct vos_oid oid;
 	uint8_t *keys;
 	uint32_t dkey_len, akey_len;
 };
 
+/* The stale transactions that one look at a container has found. */
 struct stale {
 	struct pass *p;
 	struct cont_shard *cont;
@@ -36,13 +47,13 @@ struct stale {
 	struct {
 		struct vos_dtx_ref ref;
 		struct vos_oid oid;
-		struct stale_value *values; /* of old ones, and those that are asked for */
+		struct stale_value *values; /* only if other members will be asked */
 		uint32_t value_nr;
-		bool unverifiable; /* there is more in it, for which nobody can be asked: punches */
+		bool unverifiable; /* it also has punches or long keys, which cannot be checked */
 		bool aggregation;
 		bool maybe_undecided; /* it stays if the group of `oid` has not decided it either */
 		enum stale_kind kind;
-	} v[STALE_BATCH_NR];
+	} v[STALE_MAX];
 };
 
 static void
@@ -56,8 +67,9 @@ stale_fini(struct stale *s)
 	}
 }
 
-/* Is there anybody who has what came of it? If the group does not go on now it did not go on
- * without this target either: the group would belong to a gap otherwise. */
+/* Return whether other members of the key's group know the outcome. They do if the group is
+ * available. If it is not, it has decided nothing without this target, or else it would belong to a
+ * gap. */
 static bool
 group_knows_outcome(const struct stale *s, const struct vos_dtx_key *key)
 {
@@ -101,6 +113,7 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
 	return 0;
 }
 
+/* An EC aggregation is an update whose participants are only parity members. */
 static bool
 is_aggregation(const struct stale *s, const struct vos_dtx_info *info)
 {
@@ -113,12 +126,15 @@ is_aggregation(const struct stale *s, const struct vos_dtx_info *info)
 }
 
 /*
- * This target is the first one of several with parity to come back, so it fetches from those with
- * data, which gives no parity. Another one may have entered the parity that it holds here; without
- * this one's that would be of no use.
+ * Classify a transaction. Only groups with several parity members have special cases.
  *
- * A fold is not left to fetching even if another one gives: should that one lose everything first,
- * the parity before the fold would be all there is here, and its cells are gone.
+ * The first parity member to return copies from the data members, which gives it no parity. Another
+ * parity member may have committed the parity that is only prepared here, and both must end up with
+ * the same.
+ *
+ * An EC aggregation is never left to the copy, even if the source is a parity member. If that
+ * source lost its storage first, this member would have only the older parity, whose cells are
+ * gone.
  */
 static enum stale_kind
 stale_kind(const struct stale *s, const struct vos_dtx_info *info)
@@ -140,8 +156,8 @@ stale_kind(const struct stale *s, const struct vos_dtx_info *info)
 	return first ? STALE_FIRST_PARITY : STALE_PLAIN;
 }
 
-/* Is it of a group that does not go on, from which this target copies nevertheless? A cell that is
- * only prepared here would then count as lost. */
+/* Return whether the key's group is unavailable, but this target copies from it anyway
+ * (resync_copies_unavailable()). A cell that is only prepared here would then count as lost. */
 static bool
 copies_unavailable(const struct stale *s, const struct vos_dtx_key *key)
 {
@@ -151,6 +167,8 @@ copies_unavailable(const struct stale *s, const struct vos_dtx_key *key)
 	       resync_copies_unavailable(s->p, s->cont, key->oid.id, &g, key->oid.shard - g.first);
 }
 
+/* Add a prepared transaction to the list if this step can resolve it. Return 1 if the batch is
+ * full. */
 static int
 stale_collect(const struct vos_dtx_info *info, void *arg)
 {
@@ -159,17 +177,18 @@ stale_collect(const struct vos_dtx_info *info, void *arg)
 	bool kept = false, maybe_undecided;
 	const struct vos_oid *witness = NULL;
 
-	/* A fold during this resync has lost its leader, and no other member can decide it. */
+	/* Transactions since the return are decided as usual. The exception is an EC aggregation
+	 * whose leader has gone down, because no other member can decide it. */
 	if (info->ref.map_ver >= s->p->up_ver && stale_kind(s, info) != STALE_AGG_COMMIT)
 		return 0;
 	for (uint32_t i = 0; i < info->key_nr; i++) {
 		const struct vos_dtx_key *key = &info->keys[i];
 		struct map_target t = dtx_owner_of(s->cont, &key->oid);
 
-		if (t.id != s->p->own.id) /* a shard that it no longer owns */
+		if (t.id != s->p->own.id) /* this target no longer owns the shard */
 			t = pool_map_target_find(s->p->pool->map, s->p->own.id);
-		if (t.state ==
-		    TGT_ST_UPIN) /* an earlier resync has kept it, or it is newer than that */
+		/* An earlier resync of this group has kept it, or it is newer than that resync. */
+		if (t.state == TGT_ST_UPIN)
 			return 0;
 		if (!pass_is_for_record(s->p, t)) {
 			known = false;
@@ -181,18 +200,19 @@ stale_collect(const struct vos_dtx_info *info, void *arg)
 			unavailable |= copies_unavailable(s, key);
 		}
 	}
-	/* Its other groups may have been available when the transaction was decided. */
+	/* A group that is unavailable now may have been available when the transaction was decided,
+	 * so the `witness` group is asked. */
 	maybe_undecided = !known && !kept && witness != NULL && s->p->before_copy;
 	if (!known && !unavailable && !maybe_undecided)
 		return 0;
 	if (known && s->p->keeps_recent && info->ref.epoch > s->p->lo &&
 	    stale_kind(s, info) == STALE_PLAIN)
 		return 0;
-	if (s->nr == STALE_BATCH_NR)
+	if (s->nr == STALE_MAX)
 		return 1;
 	s->v[s->nr].ref = info->ref;
 	s->v[s->nr].kind = stale_kind(s, info);
-	/* Parity members can compute cells together only if they agree about each fold. */
+	/* Parity members can decode cells together only if they agree about each EC aggregation. */
 	if (unavailable && s->v[s->nr].kind != STALE_AGG_ASK_SOURCE)
 		s->v[s->nr].kind = STALE_UNAVAILABLE;
 	s->v[s->nr].aggregation = is_aggregation(s, info);
@@ -203,7 +223,7 @@ stale_collect(const struct vos_dtx_info *info, void *arg)
 	return stale_values(s, info);
 }
 
-/* Does the member of the value's group still have it, exactly as the attempt wrote it? */
+/* Ask member m whether it still has the value, with exactly the attempt's epoch. */
 static int co_fn
 has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value,
 	  const struct dtx_group *g, uint32_t m, bool *ret_yes)
@@ -221,19 +241,20 @@ has_value(const struct stale *s, uint64_t epoch, const struct stale_value *value
 	if (rc == 0)
 		rc = source_req_next(&a);
 	source_req_fini(&a);
-	/* it has, as far as anybody still knows, if it is aggregated there */
+	/* If the member has aggregated that epoch, it cannot tell, and the answer counts as yes. */
 	*ret_yes = (rc == -DER_TX_RESTART && !s->p->asks_recent) || a.found;
 	return rc == -DER_TX_RESTART ? 0 : rc;
 }
 
 /*
- * The change was committed: was it this attempt? The client may have repeated it, and a later one
- * was committed without this target. That one is fetched, and so is what has overwritten this one;
- * but not what is left of it: of a transaction any value may be the one that is. All live members
- * are clean by now, so one of each group can tell.
+ * The request was committed. Find out whether this attempt was, or a later one that the client's
+ * retry began without this target. The resync copies a later attempt, but not this one. So the
+ * target asks one up-to-date member for each value, since any of them may be the one that was not
+ * overwritten.
  *
- * Coded data do not keep their epochs, and punches are not asked for, so they cannot tell. An
- * attempt too many is hidden by the one that counted, one too few is lost.
+ * Erasure-coded data does not keep its epochs, and punches cannot be checked, so both count as a
+ * match. That is the safer error: a surplus attempt is hidden by the committed one, but a missing
+ * one is lost.
  */
 static int co_fn
 attempt_matches(const struct stale *s, uint32_t i, bool *ret_yes)
@@ -261,11 +282,9 @@ attempt_matches(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/*
- * Was a change committed that is older than what is fetched? It was decided while this target was
- * still heard of, but for it. What a live member has forgotten was committed: a refusal would have
- * been answered only after the intent here was gone.
- */
+/* Find out whether an attempt committed that is older than what the resync copies. It was decided
+ * while this target was still running. A request that an up-to-date member has forgotten was
+ * committed, because a refusal would have been answered only after this target had aborted too. */
 static int co_fn
 old_committed(const struct stale *s, uint32_t i, bool *ret_yes)
 {
@@ -292,8 +311,9 @@ old_committed(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Has one of those who give a value of exactly this attempt? They are clean, and aggregate nothing
- * that this target lacks; what none of them has any more is hidden by what is fetched. */
+/* Ask the sources whether one has a value of exactly this attempt. They have decided it by now, and
+ * aggregate nothing that this target lacks. If none has one, it was aborted, or the copy brings
+ * what has overwritten it. */
 static int co_fn
 sources_have(const struct stale *s, uint32_t i, bool *ret_yes)
 {
@@ -314,7 +334,7 @@ sources_have(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Has any up-to-date member a value of exactly this attempt? */
+/* Ask all up-to-date members whether one has a value of exactly this attempt. */
 static int co_fn
 any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
 {
@@ -333,9 +353,9 @@ any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Commit what another member has entered, and a fold that no up-to-date member has voted on. Parity
- * that came later would escape the check against the others' cells. The group's next leader decides
- * the rest. */
+/* Resolve a transaction of an unavailable group. Commit it if another member has, or if it is an EC
+ * aggregation on which no up-to-date member has voted. Parity that committed later would escape the
+ * comparison with the others' cells. The group's next leader decides the rest. */
 static int co_fn
 resolve_unavailable(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
@@ -352,7 +372,7 @@ resolve_unavailable(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	return rc == -DER_MISMATCH || rc == -DER_NONEXIST ? 0 : rc;
 }
 
-/* Does an up-to-date member still hold the attempt? */
+/* Ask whether the attempt is still undecided on an up-to-date member. */
 static int co_fn
 is_undecided(const struct stale *s, uint32_t i, bool *ret_yes)
 {
@@ -385,7 +405,7 @@ resolve_one(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	if (rc != 0 || undecided)
 		return rc;
 	if (s->v[i].kind == STALE_AGG_COMMIT)
-		committed = true; /* as it would have done as the next leader */
+		committed = true; /* a new leader would commit it too */
 	else if (ref->epoch <= s->p->lo)
 		rc = old_committed(s, i, &committed);
 	else if (s->v[i].kind != STALE_PLAIN)
@@ -393,19 +413,18 @@ resolve_one(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	else if (uncopied)
 		rc = any_member_has(s, i, &committed);
 	if (rc == 0 && uncopied && s->v[i].value_nr == 0)
-		return 0; /* nobody can be asked for its punches, so it stays until they are copied
-			   */
+		return 0; /* it has only punches, and stays until they are copied */
 	if (rc == 0 && !committed && s->p->keeps_recent && ref->epoch > s->p->lo &&
 	    s->v[i].kind == STALE_FIRST_PARITY)
-		return 0; /* what has overwritten it is not here yet */
+		return 0; /* it stays until the copy has brought what overwrote it */
 	if (rc == -DER_CSUM && s->v[i].kind == STALE_AGG_ASK_SOURCE)
-		rc = 0; /* fetching has that source repaired, and finds another */
+		rc = 0; /* the copy will have that source repaired, and use another */
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
 	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);
 	if (rc == 0 && committed)
 		s->p->svc->ops->wrote(s->p->svc->ops_arg, s->cont);
-	/* told of in this moment */
+	/* These two codes mean that the leader's decision has arrived meanwhile. */
 	return rc == -DER_MISMATCH || rc == -DER_NONEXIST ? 0 : rc;
 }
 
@@ -423,7 +442,7 @@ resolve_in_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 		for (uint32_t i = 0; rc == 0 && i < s->nr; i++)
 			rc = s->v[i].kind == STALE_UNAVAILABLE ? resolve_unavailable(s, vos, i)
 							       : resolve_one(s, vos, i);
-		full = s->nr == STALE_BATCH_NR;
+		full = s->nr == STALE_MAX;
 		stale_fini(s);
 	}
 	free(s);
@@ -438,8 +457,8 @@ resync_resolve_all(struct pass *p)
 	return rc == 0 && pass_is_over(p) ? -DER_AGAIN : rc;
 }
 
-/* Should the source be lost before the copy has ended, these are all that is left of their writes.
- */
+/* Recent transactions stay, because they would be the last copy of their writes if the source were
+ * lost before the copy ends. */
 int co_fn
 resync_resolve_old(struct pass *p)
 {

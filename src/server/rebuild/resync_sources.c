@@ -1,8 +1,11 @@
 /*
- * The steps of a resync that ask all its sources. README.md, "What a resync copies".
+ * The steps of a resync that ask every source: waiting for undecided attempts, listing the changed
+ * containers, and visiting those containers. See README.md, "What a resync copies".
  *
- * The sources form waves of CATCH_WAVE_NR neighbours in the map. Those of one wave are asked side
- * by side, each with its own copy of the pass. A failed step continues where each source stopped.
+ * A table has the progress of each source, and its bound, which is the highest epoch that the
+ * resync must copy from it. Consecutive sources in the map form waves of CATCH_WAVE_NR. The sources
+ * of one wave are asked concurrently, each with its own copy of the pass. After a failure, the step
+ * continues where each source stopped.
  */
 #define LOG_FACILITY "dtx"
 
@@ -18,7 +21,7 @@
 
 /* --- the table of sources --- */
 
-/* Another target that has all of its shards. */
+/* A source is another target that is up to date and has shards. */
 static bool
 is_source(const struct pass *p, const struct map_target *t)
 {
@@ -28,7 +31,8 @@ is_source(const struct pass *p, const struct map_target *t)
 	       !p->svc->ops->is_self(p->svc->ops_arg, t);
 }
 
-/* While this stays the same, the target misses no write, and no source gets new shards. */
+/* Hash the facts on which the bounds depend. While they stay the same, this target misses no
+ * further write, and no source gets new shards. */
 static uint64_t
 return_hash_of(const struct pass *p)
 {
@@ -84,7 +88,7 @@ resync_rewind(struct pass *p, bool forgets_bounds)
 	}
 }
 
-/* --- side by side --- */
+/* --- asking the sources concurrently --- */
 
 struct visit {
 	struct pass p;
@@ -102,7 +106,8 @@ visit_run(void *arg)
 	return 0;
 }
 
-/* Of several errors, -DER_AGAIN says the least. */
+/* Run fn for all unfinished sources of a wave. If several fail, any other error is preferred to
+ * -DER_AGAIN, because it says more. */
 static int co_fn
 wave_run(struct pass *p, struct resync_source *wave, uint32_t nr, int co_fn (*fn)(struct pass *p))
 {
@@ -145,7 +150,7 @@ each_source(struct pass *p, int co_fn (*fn)(struct pass *p))
 
 /* --- containers --- */
 
-/* A container that is gone is no error. */
+/* Call fn for one container. A destroyed container is skipped. */
 static int co_fn
 cont_visit(struct pass *p, const uuid_t uuid, resync_cont_fn *fn)
 {
@@ -166,7 +171,7 @@ source_conts(struct pass *p)
 {
 	struct resync_source *s = p->source;
 
-	/* The source has named its bound, and no position passes over the writes above that. */
+	/* The source has reported its bound, and no position claims the writes above it. */
 	INVARIANT(pass_is_over(p) || (s->hi != 0 && p->pool->resync.settled <= s->hi));
 	p->hi = s->hi;
 	for (; s->at.cont_idx < s->cont_nr; s->at.cont_idx++) {
@@ -189,6 +194,8 @@ each_cont(struct pass *p, resync_cont_fn *fn)
 
 /* --- undecided attempts --- */
 
+/* Fail with -DER_AGAIN while the source has an undecided attempt from before this target's
+ * return. */
 static int co_fn
 source_await_decisions(struct pass *p)
 {
@@ -213,7 +220,7 @@ resync_await_decisions(struct pass *p)
 
 /* --- what has changed --- */
 
-/* Append the source's changed containers to the list. *ret_hi: the bound of its changes. */
+/* Append the source's changed containers to the list, and return its bound in *ret_hi. */
 static int co_fn
 changed_conts_request(struct pass *p, struct catch_conts *list, uint64_t *ret_hi)
 {
@@ -225,7 +232,8 @@ changed_conts_request(struct pass *p, struct catch_conts *list, uint64_t *ret_hi
 		rc = source_req_next(&a);
 		if (rc == 0 && *ret_hi == 0)
 			*ret_hi = a.exact_from;
-		for (uint64_t off = 0; rc == 0 && off + 16 <= a.len; off += 16)
+		for (uint64_t off = 0; rc == 0 && off + sizeof(uuid_t) <= a.len;
+		     off += sizeof(uuid_t))
 			rc = catch_conts_add(a.buf + off, list);
 	}
 	source_req_fini(&a);
@@ -248,7 +256,8 @@ source_list_conts(struct pass *p)
 	free(list.v);
 	if (rc == 0 && s->hi == 0)
 		s->hi = hi;
-	/* Later writes may be only prepared here, and a position would pass over them. */
+	/* Writes above the bound may still be only prepared here, so a position must not claim
+	 * them. */
 	if (rc == 0 && s->hi != 0)
 		pos->settled = MIN(pos->settled, s->hi);
 	return rc;

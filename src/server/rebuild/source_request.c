@@ -1,4 +1,10 @@
-/* The requests of a pass to its sources. */
+/*
+ * Sends the requests (OPC_CATCH) with which a resync, rebuild or repair reads from a source.
+ *
+ * The source writes its result into a buffer of this target by bulk transfer. The reply gives the
+ * length, a checksum, and a position at which the next request continues. The buffer starts small,
+ * because most objects are, and grows within the memory budget of the pass.
+ */
 #define LOG_FACILITY "dtx"
 
 #include <stdlib.h>
@@ -96,7 +102,8 @@ request_send(struct source_req *a, struct rpc_peer *peer, uint64_t *ret_need)
 	return rc;
 }
 
-/* A pass is thousands of requests: it would never end if each that the network loses ended it. */
+/* Retry a request that was lost or corrupted in transit. A pass has thousands of requests, and
+ * would never finish on a lossy network if each loss ended it. */
 static int co_fn
 request_retry(struct source_req *a, struct rpc_peer *peer, uint64_t *ret_need)
 {
@@ -118,7 +125,7 @@ source_req_grow(struct source_req *a)
 		return 0;
 	if (a->need > CATCH_BUF_MAX)
 		return -DER_NOMEM;
-	source_req_fini(a); /* nobody waits for memory while holding some */
+	source_req_fini(a); /* free first, because waiting with memory in hand could deadlock */
 	a->budget_bytes = byte_sem_get(&a->p->budget->bytes, a->need);
 	a->buf = mem_alloc(a->need);
 	a->size = a->buf != NULL ? a->need : 0;
@@ -151,8 +158,9 @@ source_req_next(struct source_req *a)
 	rpc_peer_put(peer);
 	if (rc == 0 && pass_is_over(a->p))
 		rc = -DER_AGAIN;
-	/* Large answers let few large objects be copied at once. The indexes of many would evict
-	 * each other from the source's cache, because hashed keys are read in no order of place. */
+	/* A large object gets large replies, so that the budget admits only a few such objects at
+	 * once. The indexes of many would evict each other from the source's cache, because hashed
+	 * keys are read in random order. */
 	if (a->m.verb == CATCH_PULL && a->size >= CATCH_BUF_BYTES && need < CATCH_BULK_BYTES)
 		need = CATCH_BULK_BYTES;
 	if (rc == 0 && a->more && (a->m.verb == CATCH_PULL || a->m.verb == CATCH_HEADS))

@@ -1,4 +1,5 @@
-/* The walk that gives an object answer by answer, while the object changes in between. */
+/* Tests the source's stream of an object's versions, while the object changes between two
+ * replies. */
 #include "server/rebuild/catch.h"
 #include "store/vos/test_vos_frame.h"
 
@@ -6,7 +7,7 @@ enum { ARRAY_BYTES = 4 * CATCH_BULK_BYTES, WRITTEN = 10, PUNCHED = 20 };
 
 static const char *const akeys[] = {"a", "b"};
 
-/* One answer; returns its length. */
+/* Produce one reply, and return its length. */
 static int64_t co_fn
 reply_next(struct with_pool *w, struct vos_oid oid, struct catch_pos *pos, bool *ret_more)
 {
@@ -25,8 +26,9 @@ reply_next(struct with_pool *w, struct vos_oid oid, struct catch_pos *pos, bool 
 	return len;
 }
 
-/* Two arrays have the same records at the same epoch. One of them is gone after the first answer,
- * which a repair allows, since it does not hold aggregation back. *ret_rest: what follows. */
+/* Write two arrays with the same records at the same epoch, and remove one after the first reply.
+ * That can happen during a repair, which does not pause aggregation. *ret_rest is the length of the
+ * remaining replies. */
 static int co_fn
 rest_without(struct with_pool *w, uint32_t gone, int64_t *ret_rest)
 {
@@ -68,7 +70,7 @@ without_b(struct with_pool *w)
 	return rest_without(w, 1, &rests[1]);
 }
 
-/* Nothing says which array comes first. When that one goes, all of the other is still to come. */
+/* Either array may come first. If that one is removed, all of the other must still be sent. */
 static void
 test_array_removed_between_replies(void **state)
 {

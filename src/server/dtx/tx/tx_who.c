@@ -1,4 +1,11 @@
-/* What the pool map says about the groups of a transaction: see tx_who.h. */
+/*
+ * Reads the stored list of a transaction's participants (tx_who.h) group by group, and judges each
+ * group by the present pool map.
+ *
+ * The list names the targets as they were at the attempt. Since then some may have gone down, left
+ * the pool or lost their storage. The functions tell which members' votes still count, whether a
+ * group is available or lost, and which target decides the transaction if its coordinator is down.
+ */
 #include "server/dtx/tx/tx_who.h"
 
 #include <sys/param.h>
@@ -6,7 +13,8 @@
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/tx/tx.h"
 
-/* Has the target left the layout after the attempt, and lost the storage that it had then? */
+/* Return whether the target, or a gap of it, has left the layout and lost the storage that it had
+ * at the attempt. */
 static bool
 was_emptied(const struct tx_group *g, uint32_t id)
 {
@@ -21,8 +29,9 @@ was_emptied(const struct tx_group *g, uint32_t id)
 	return yes;
 }
 
-/* Such a member is vacant, and has no resync that would excuse it. If the group cannot do without
- * them, it has gone on with older copies, and their word counts again. */
+/* Find the members that have lost their storage since the attempt. They count as down, because
+ * their "unknown" proves nothing, and being vacant they will not resync. If the group cannot do
+ * without them, it has been rolled back to older copies, and their answers count again. */
 static void
 emptied_find(struct tx_group *g)
 {
@@ -75,7 +84,8 @@ tx_group_member(const struct tx_group *g, uint32_t i)
 	return t;
 }
 
-/* Has the target, or a gap of it, left the layout as one that failed before the other? */
+/* Return whether the target, or a gap of it, has left the layout and failed no later than
+ * `other`. */
 static bool
 left_before(const struct pool_map *map, uint32_t id, const struct map_target *other)
 {
@@ -89,7 +99,8 @@ left_before(const struct pool_map *map, uint32_t id, const struct map_target *ot
 	return yes;
 }
 
-/* A vacant member may run, but it does not stand in for the one that the group has kept. */
+/* A vacant member counts as absent even if its target runs, because it cannot replace the PARTIAL
+ * member that the group has kept. */
 static bool
 is_absent(const struct tx_group *g, uint32_t i)
 {
@@ -142,7 +153,7 @@ tx_who_names(const void *who, uint32_t len, uint32_t id)
 	return false;
 }
 
-/* The first voter that is up to date, or PLACE_NONE. */
+/* Return the first participant that is up to date, or PLACE_NONE. */
 static uint32_t
 first_voter_of(const struct tx_group *g)
 {
@@ -155,6 +166,7 @@ first_voter_of(const struct tx_group *g)
 	return PLACE_NONE;
 }
 
+/* The first group that is not lost decides. The coordinator's group is the first in the list. */
 uint32_t
 tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len, uint32_t attempt_ver)
 {
@@ -169,7 +181,7 @@ tx_decider(const struct cont_shard *cont, const void *who, uint32_t who_len, uin
 	return PLACE_NONE;
 }
 
-/* As fate_of_group() judges it. */
+/* This must agree with fate_of_group() in tx_adopt.c, which decides such transactions. */
 bool
 tx_awaits_group(const struct cont_shard *cont, const struct vos_dtx_info *info)
 {
