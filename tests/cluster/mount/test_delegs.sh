@@ -84,10 +84,17 @@ delegs_stored_at_exit() {
 }
 
 delegs_two_mounts() {
+	local i
 	daos container create --type=POSIX --properties=rd_fac:1 tank both
 	mount_as m1 tank both --write-behind=all --multi-user
 	mount_as m2 tank both --write-behind=all --multi-user
 	python3 "$helpers/programs/consistency.py" "$work/m1" "$work/m2"
+	for i in $(seq 20); do # the maker of a new directory sees what another node has delayed in it
+		mkdir "m1/new$i"
+		ls m2 "m2/new$i" >/dev/null
+		: >"m2/new$i/file"
+		[ "$(ls "m1/new$i")" = file ]
+	done
 	python3 "$helpers/programs/posix.py" "$work/m1/posix"
 	unmount "$work/m1"
 	unmount "$work/m2"

@@ -188,7 +188,11 @@ dir_get(struct call *c, struct record *r, uint64_t unknown, uint64_t now_ns)
 	r->asked = true;
 	if (c->m.tag != DELEG_AHEAD)
 		visit_note(&r->uses, c->session, now_ns);
+	/* Delayed changes leave no time here, so only this flag keeps the maker of a new directory
+	 * from taking it for empty. */
 	if ((r->file_nr[FILE_OPEN] > 0 && r->opener != c->m.user) ||
+	    (r->time_ns == 0 && others_lately(&r->changes, c->session, now_ns) &&
+	     (c->m.flags & DELEG_WRITE) == 0) ||
 	    opens_unknown(c->svc, c->cont, NULL))
 		c->rep.flags |= DELEG_OPENED;
 	if ((c->rep.flags & (DELEG_GRANTED | DELEG_UNCHANGED)) == DELEG_GRANTED &&
