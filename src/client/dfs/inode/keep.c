@@ -289,13 +289,15 @@ targets_tidy(dfs_t *dfs)
 
 /* --- files that are due --- */
 
+/* Only a renewal of the file itself lets the delegations of a predecessor end. */
 static void
 due_file_sort_locked(struct batch *b, struct dfs_open *o, uint64_t now_ns)
 {
 	const bool announces = b->counts && execution_is_unknown_locked(o);
 
 	uncount_locked(o);
-	if (b->counts && o->granted_ns != 0 && o->kept && !announces && count_locked(o))
+	if (b->counts && o->granted_ns != 0 && o->kept && !o->resumed && !announces &&
+	    count_locked(o))
 		list_del(&o->of_due);
 	else if (announces || now_ns >= o->renew_ns || open_lacks_home_locked(o->inode))
 		batch_add_locked(b, o);
