@@ -494,7 +494,7 @@ form_system(struct mgmt *mgmt)
 	cmd.name = mgmt->system_name;
 	cmd.features = features_supported() & ~mgmt->conf.features_held_back;
 	cmd.user = (char *)rpc_ep_uri(mgmt->conf.ep);
-	cmd_args_set(&cmd, (struct cmd_args){.raft_id = rnode_id(rdb_node(mgmt->rdb))});
+	init_args_set(&cmd, (struct init_args){.raft_id = rnode_id(rdb_node(mgmt->rdb))});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0)
 		log_note("system %s formed", mgmt->system_name);

@@ -233,7 +233,6 @@ state_apply(struct state *st, const void *buf, size_t len, void **ret_reply, siz
 			ms__cmd__free_unpacked(cmd, NULL);
 		return -DER_PROTO;
 	}
-	a.args = cmd_args_get(cmd);
 	if (cmd->now_ms > st->now_ms)
 		time_advance(st, cmd->now_ms);
 	sessions_trim(st);

@@ -18,7 +18,6 @@
 struct ap {
 	struct state *st;
 	const Ms__Cmd *cmd;
-	struct cmd_args args;
 	uint8_t *reply; /* packed, malloced */
 	size_t reply_len;
 };

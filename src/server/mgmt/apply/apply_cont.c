@@ -137,7 +137,8 @@ apply_cont_destroy(struct ap *a)
 	cont->pool->cont_destroy_nr++;
 	ap_reply_rep(a, 0, cont->uuid);
 	keep_s = prop_num(&cont->pool->props, PROP_PO_KEEP_DESTROYED, 0);
-	if (keep_s != 0 && a->args.discard == 0) /* otherwise its owner discards it */
+	if (keep_s != 0 &&
+	    !cont_destroy_args_get(a->cmd).discard) /* otherwise its owner discards it */
 		cont_keep(a, cont, keep_s);
 	else
 		cont_remove(a, cont);
@@ -149,7 +150,8 @@ kept_of(struct ap *a)
 {
 	struct st_cont *cont = any_cont_of(a);
 
-	return cont != NULL && st_cont_is_destroyed(cont) && cont->revoked_at == a->args.revoked_at
+	return cont != NULL && st_cont_is_destroyed(cont) &&
+		       cont->revoked_at == cont_kept_args_get(a->cmd).revoked_at
 		   ? cont
 		   : NULL;
 }
@@ -223,7 +225,8 @@ apply_cont_forget(struct ap *a)
 	list_for_each_safe (pos, tmp, &a->st->tombs) {
 		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
 
-		if (tomb->pending_nr == 0 && tomb->died_ms < a->args.ended_before_ms)
+		if (tomb->pending_nr == 0 &&
+		    tomb->died_ms < cont_forget_args_get(a->cmd).ended_before_ms)
 			state_tomb_free(a->st, tomb);
 	}
 	return 0;
@@ -286,7 +289,7 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 	h->cont = cont;
 	h->up = up;
 	h->flags = req->flags;
-	h->rights = a->args.rights;
+	h->rights = cont_open_args_get(a->cmd).rights;
 	h->opened_ms = a->cmd->now_ms;
 	h->features = a->cmd->features;
 	state_handle_link(st, h);
@@ -402,16 +405,16 @@ apply_cont_alloc_oids(struct ap *a)
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
-	if (a->args.oid_nr == 0)
+	if (alloc_oids_args_get(a->cmd).oid_nr == 0)
 		return -DER_INVAL;
-	if (cont->oid_next > UINT64_MAX - a->args.oid_nr)
+	if (cont->oid_next > UINT64_MAX - alloc_oids_args_get(a->cmd).oid_nr)
 		return -DER_NOSPACE;
 	REQ(Mgmt__ContAllocOidsReq,
 	    mgmt__cont_alloc_oids_req); /* empty: it says nothing of their use */
 	rep.chunk_max = id_use_note(cont, req);
 	REQ_FREE();
 	rep.first = cont->oid_next;
-	cont->oid_next += a->args.oid_nr;
+	cont->oid_next += alloc_oids_args_get(a->cmd).oid_nr;
 	ap_reply_msg(a, &rep.base);
 	return 0;
 }
@@ -429,7 +432,7 @@ apply_cont_snap_create(struct ap *a)
 		return a->cmd->rc; /* it could not be taken: what its creator hears */
 	if (cont == NULL)
 		return -DER_NONEXIST;
-	rc = state_snap_add(cont, a->args.epoch, a->cmd->name,
+	rc = state_snap_add(cont, snap_create_args_get(a->cmd).epoch, a->cmd->name,
 			    prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0));
 	must0(rc);
 	if (rc != 0)
@@ -437,7 +440,7 @@ apply_cont_snap_create(struct ap *a)
 	cont->snaps_at = ++a->st->sys_version;
 	cont->modify_hlc = a->cmd->now_hlc;
 	state_absences_confirm(cont->pool, 1);
-	rep.epoch = a->args.epoch;
+	rep.epoch = snap_create_args_get(a->cmd).epoch;
 	ap_reply_msg(a, &rep.base);
 	return 0;
 }
@@ -450,7 +453,7 @@ apply_cont_snap_scheduled(struct ap *a)
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
-	rc = state_snap_add_scheduled(cont, a->args.epoch, a->cmd->name,
+	rc = state_snap_add_scheduled(cont, snap_create_args_get(a->cmd).epoch, a->cmd->name,
 				      prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0),
 				      a->cmd->expired, a->cmd->n_expired);
 	must0(rc);

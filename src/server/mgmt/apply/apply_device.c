@@ -16,7 +16,9 @@ target_of(struct ap *a, struct st_pool **ret_pool, struct st_target **ret_target
 {
 	const struct st_rank *rank = state_rank(a->st, a->cmd->rank);
 	struct st_pool *pool = pool_of(a);
-	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, a->args.index) : NULL;
+	struct st_target *t =
+	    pool != NULL ? state_target(pool, a->cmd->rank, target_device_args_get(a->cmd).index)
+			 : NULL;
 
 	if (rank == NULL || t == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
@@ -43,7 +45,7 @@ apply_target_out(struct ap *a)
 		 * formatted. */
 		if (t->part == PART_BLANK && a->cmd->rc == 0)
 			st_target_on(t, EV_FILLED);
-		state_target_failed(a->st, pool, t, a->args.lacks_from);
+		state_target_failed(a->st, pool, t, target_device_args_get(a->cmd).lacks_from);
 	}
 	ap_reply_rep(a, pool->map_version, NULL);
 	return 0;

@@ -80,21 +80,22 @@ apply_storage_outdated(struct ap *a)
 	struct st_rank *rank = rank_marked(a);
 	struct target_set set = {.ranks = &a->cmd->rank, .rank_nr = 1};
 	struct loss_question q = {.set = &set, .in_doubt = is_listed, .arg = a->cmd};
-	uint64_t epoch = a->args.epoch != 0 ? a->args.epoch : 1;
+	struct storage_outdated_args args = storage_outdated_args_get(a->cmd);
+	uint64_t epoch = args.epoch != 0 ? args.epoch : 1;
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
 	rank->diverged_at = 0; /* its mark is now above its ceiling */
 	if ((rank->mark_flags & MARK_SPARING) != 0)
 		return 0; /* the engine goes on by the first record */
-	rank->mark_flags |= MARK_DISCARDING | a->args.mark_flags;
+	rank->mark_flags |= MARK_DISCARDING | args.flags;
 	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
 		struct st_pool *pool = a->st->pools.v[i];
 
 		if (pool->state == POOL_ST_DESTROYING ||
 		    !u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			continue;
-		state_targets_outdated(a->st, pool, &q, a->args.mark_flags != 0 ? epoch : 0);
+		state_targets_outdated(a->st, pool, &q, args.flags != 0 ? epoch : 0);
 		conts_older(pool, rank->rank, epoch);
 	}
 	rank->parted_at = 0;
@@ -108,7 +109,7 @@ apply_storage_accept(struct ap *a)
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
-	rank->mark_flags |= a->args.mark_flags;
+	rank->mark_flags |= storage_accept_args_get(a->cmd).flags;
 	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
 		struct st_pool *pool = a->st->pools.v[i];
 

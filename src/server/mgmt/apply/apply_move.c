@@ -253,20 +253,21 @@ apply_pool_targets(struct ap *a)
 int
 apply_targets_leave(struct ap *a)
 {
+	struct targets_leave_args args = targets_leave_args_get(a->cmd);
 	struct target_set overdue = {.only = is_marked};
 	struct st_pool *pool = ready_pool_of(a);
 	bool any = false;
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
-	if (a->args.bypass)
-		return state_bypass_begin(a->st, pool, a->args.down_by_ms);
+	if (args.bypass)
+		return state_bypass_begin(a->st, pool, args.down_by_ms);
 	if (!state_may_leave(a->st, pool))
 		return -DER_RF;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		t->marked = st_target_waited_for(t) && t->down_ms <= a->args.down_by_ms;
+		t->marked = st_target_waited_for(t) && t->down_ms <= args.down_by_ms;
 		any |= t->marked;
 	}
 	if (any)
@@ -279,16 +280,17 @@ apply_targets_leave(struct ap *a)
 int
 apply_absence_confirm(struct ap *a)
 {
+	struct absence_cover_args cover = absence_cover_args_get(a->cmd);
 	struct st_pool *pool = ready_pool_of(a);
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
 	if (a->cmd->known_map_version != pool->map_version)
 		return -DER_STALE;
-	if (a->args.epoch != 0)
-		state_absences_cover(a->st, pool, a->args.epoch, a->args.cover);
+	if (cover.epoch != 0)
+		state_absences_cover(a->st, pool, cover.epoch, cover.how);
 	else
-		state_absences_confirm(pool, a->args.tolerated);
+		state_absences_confirm(pool, absence_confirm_args_get(a->cmd).tolerated);
 	return 0;
 }
 
@@ -326,7 +328,7 @@ apply_target_failed(struct ap *a)
 {
 	const struct st_rank *rank = state_rank(a->st, a->cmd->rank);
 	struct st_pool *pool = ready_pool_of(a);
-	uint32_t index = a->args.index;
+	uint32_t index = target_failed_args_get(a->cmd).index;
 	struct target_set set = {
 	    .ranks = &a->cmd->rank, .rank_nr = 1, .indexes = &index, .index_nr = 1};
 	struct st_target *t = pool != NULL ? state_target(pool, a->cmd->rank, index) : NULL;
@@ -336,7 +338,7 @@ apply_target_failed(struct ap *a)
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
 	if (!st_target_blank(t)) {
-		state_target_failed(a->st, pool, t, a->args.lacks_from);
+		state_target_failed(a->st, pool, t, target_failed_args_get(a->cmd).lacks_from);
 		return -DER_BUSY;
 	}
 	state_targets_wiped(a->st, pool, &set);

@@ -104,7 +104,8 @@ apply_orphans_close(struct ap *a)
 	/* In two steps, because a pool handle takes other entries of the list with it. */
 	list_init(&due);
 	list_for_each_safe (pos, tmp, &a->st->orphans) {
-		if (list_entry(pos, struct st_handle, orphan_link)->orphan_seq > a->args.orphan_seq)
+		if (list_entry(pos, struct st_handle, orphan_link)->orphan_seq >
+		    orphans_close_args_get(a->cmd).orphan_seq)
 			continue;
 		orphan_note(a->st, list_entry(pos, struct st_handle, orphan_link));
 		list_del(pos);

@@ -304,7 +304,7 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	h = must(state_handle_new(uuid));
 	h->pool = pool;
 	h->flags = req->flags;
-	h->rights = a->args.rights;
+	h->rights = pool_connect_args_get(a->cmd).rights;
 	h->opened_ms = a->cmd->now_ms;
 	h->features = a->cmd->features;
 	ap_handle_take_cred(h, req->cred);

@@ -17,7 +17,7 @@ apply_session_open(struct ap *a)
 	up = uuid_of(&a->cmd->handle, uuid) ? state_handle(a->st, uuid) : NULL;
 	if (up == NULL || up->cont == NULL)
 		return -DER_NO_HDL;
-	session_uuid(up->cont->uuid, a->args.session, fence.uuid);
+	session_uuid(up->cont->uuid, session_open_args_get(a->cmd).session, fence.uuid);
 	h = state_handle_or_session(a->st, fence.uuid);
 	if (h != NULL)
 		return h->up == up ? 0 : -DER_EXIST;
@@ -85,7 +85,8 @@ apply_sessions_end(struct ap *a)
 int
 apply_ended_forget(struct ap *a)
 {
-	state_ended_forget(a->st, a->args.ended_before_ms, a->cmd->lapsed_before_ms);
+	state_ended_forget(a->st, ended_forget_args_get(a->cmd).ended_before_ms,
+			   a->cmd->lapsed_before_ms);
 	return 0;
 }
 
@@ -99,6 +100,6 @@ apply_session_idle(struct ap *a)
 
 	if (h == NULL || !h->is_session)
 		return -DER_NONEXIST;
-	h->idle = a->args.idle != 0;
+	h->idle = session_idle_args_get(a->cmd).idle;
 	return 0;
 }

@@ -24,7 +24,7 @@ apply_init(struct ap *a)
 	memcpy(st->cap_key, a->cmd->blob.data, CAP_KEY_BYTES);
 	replace_str(&st->name, a->cmd->name);
 	replace_str(&st->boot_uri, a->cmd->user);
-	st->boot_raft_id = a->args.raft_id;
+	st->boot_raft_id = init_args_get(a->cmd).raft_id;
 	st->sys_version = 1;
 	st->features = a->cmd->features;
 	st->inited = true;
@@ -156,8 +156,9 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	rank->state = SYS_ST_JOINED;
 	if (moved)
 		rank_moved(st, rank);
-	if (a->args.lacks_from != 0) /* leader/restart.c */
-		state_rank_doubt(st, rank, a->args.lacks_from, a->args.unsure != 0, a->cmd->ranks,
+	if (rank_absence_args_get(a->cmd).lacks_from != 0) /* leader/restart.c */
+		state_rank_doubt(st, rank, rank_absence_args_get(a->cmd).lacks_from,
+				 rank_absence_args_get(a->cmd).unsure, a->cmd->ranks,
 				 (uint32_t)a->cmd->n_ranks);
 	unopened_keep_down(st, rank->rank, &req->unopened);
 	state_rank_up(st, rank, req->whole_to);
@@ -188,8 +189,9 @@ apply_rank_state(struct ap *a)
 
 		/* Only SYS_ST_EXCLUDED ends an administrator's exclusion, and it changes nothing
 		 * else. */
-		if (rank != NULL && excluded == (a->args.rank_state == SYS_ST_EXCLUDED))
-			rank->state = a->args.rank_state;
+		if (rank != NULL &&
+		    excluded == (rank_state_args_get(a->cmd).state == SYS_ST_EXCLUDED))
+			rank->state = rank_state_args_get(a->cmd).state;
 	}
 	return 0;
 }
@@ -254,7 +256,9 @@ apply_rank_down(struct ap *a)
 	if (rank == NULL || rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
 	rank->handed_over = a->cmd->handed_over;
-	ap_reply_rep(a, state_rank_down(a->st, rank, a->args.lacks_from, a->args.unsure != 0),
+	ap_reply_rep(a,
+		     state_rank_down(a->st, rank, rank_absence_args_get(a->cmd).lacks_from,
+				     rank_absence_args_get(a->cmd).unsure),
 		     NULL);
 	return 0;
 }
@@ -269,11 +273,12 @@ apply_caught_up(struct ap *a)
 		return -DER_NONEXIST;
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
-	if (a->args.report == RESYNC_SLOW)
+	if (caught_up_args_get(a->cmd).report == RESYNC_SLOW)
 		return state_rank_serve_current(a->st, pool, rank->rank);
-	if (a->args.report == RESYNC_BLOCKED)
-		return state_rank_blocked(a->st, pool, rank->rank, (uint32_t)a->args.up_ver);
-	return state_rank_caught_up(a->st, pool, rank->rank, (uint32_t)a->args.up_ver);
+	if (caught_up_args_get(a->cmd).report == RESYNC_BLOCKED)
+		return state_rank_blocked(a->st, pool, rank->rank,
+					  caught_up_args_get(a->cmd).up_ver);
+	return state_rank_caught_up(a->st, pool, rank->rank, caught_up_args_get(a->cmd).up_ver);
 }
 
 int
@@ -287,7 +292,7 @@ apply_target_anew(struct ap *a)
 		return -DER_NONEXIST;
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
-	rc = state_target_anew(a->st, pool, rank->rank, (uint32_t)a->args.anew_index);
+	rc = state_target_anew(a->st, pool, rank->rank, target_anew_args_get(a->cmd).index);
 	if (rc == 0)
 		ap_reply_rep(a, pool->map_version, NULL);
 	return rc;
@@ -301,7 +306,7 @@ apply_replica_add(struct ap *a)
 	if (rank == NULL)
 		return -DER_NONEXIST;
 	if (rank->raft_id == 0)
-		rank->raft_id = a->args.raft_id;
+		rank->raft_id = replica_add_args_get(a->cmd).raft_id;
 	a->st->sys_version++;
 	ap_reply_rep(a, rank->raft_id, NULL);
 	return 0;
@@ -310,13 +315,14 @@ apply_replica_add(struct ap *a)
 int
 apply_replica_del(struct ap *a)
 {
-	struct st_rank *rank = state_rank_by_raft_id(a->st, a->args.raft_id);
+	struct st_rank *rank = state_rank_by_raft_id(a->st, replica_del_args_get(a->cmd).raft_id);
 
 	if (rank == NULL)
 		return 0;
 	rank->raft_id = 0;
 	/* Otherwise the first rank gets that id back whenever it joins, as it does in release 7. */
-	if (a->args.raft_id == a->st->boot_raft_id && (a->st->features & FEAT_LEVEL_8) != 0)
+	if (replica_del_args_get(a->cmd).raft_id == a->st->boot_raft_id &&
+	    (a->st->features & FEAT_LEVEL_8) != 0)
 		a->st->boot_uri[0] = '\0';
 	a->st->sys_version++;
 	return 0;

@@ -1,56 +1,115 @@
-/* The two numbers of a command, by their meaning. The log stores them as Cmd.number and Cmd.state.
+/*
+ * The typed arguments of the service's commands.
+ *
+ * The log stores every command as one message (mscmd.proto), whose fields `number` and `state` mean
+ * something else in each kind of command. Each line below declares a struct NAME with the arguments
+ * of a command, and two functions. The leader calls NAME_set() before it proposes the command, and
+ * the replicas call NAME_get() when they apply it. Both assert the kind of the command.
  */
 #ifndef MGMT_APPLY_ARGS_H
 #define MGMT_APPLY_ARGS_H
 
+#include <assert.h>
+
 #include "server/mgmt/state/state_move.h"
 
-/* A command uses at most one member of each union. The comments name the kinds of command. */
-struct cmd_args {
-	union {
-		uint64_t number;
-		uint64_t raft_id;    /* INIT, REPLICA_ADD, REPLICA_DEL */
-		uint64_t lacks_from; /* JOIN (0: nothing), RANK_DOWN, TARGET_FAILED, TARGET_OUT */
-		uint64_t up_ver;     /* CAUGHT_UP */
-		uint64_t anew_index; /* TARGET_ANEW: the target's index in its rank */
-		uint64_t down_by_ms; /* TARGETS_LEAVE: the targets that went DOWN until then */
-		uint64_t epoch;    /* ABSENCE_CONFIRM, STORAGE_OUTDATED, LOSS_RESET, CONT_SNAP_* */
-		uint64_t loss_idx; /* LOSS_PARTED */
-		uint64_t rights;   /* POOL_CONNECT, CONT_OPEN */
-		uint64_t oid_nr;   /* CONT_ALLOC_OIDS */
-		uint64_t revoked_at;      /* CONT_UNDELETE, CONT_PURGE: that of the container */
-		uint64_t ended_before_ms; /* CONT_FORGET, ENDED_FORGET */
-		uint64_t orphan_seq;      /* ORPHANS_CLOSE: the last orphan to close */
-		uint64_t session;         /* SESSION_OPEN */
-		uint64_t idle;            /* SESSION_IDLE: 0 or 1 */
-		uint64_t last_project;    /* QUOTA_SET: a new project gets the next free number */
-	};
-	union {
-		uint32_t state;
-		enum sys_rank_state rank_state; /* RANK_STATE */
-		uint32_t unsure;                /* JOIN, RANK_DOWN: lacks_from is an estimate */
-		uint32_t index;                 /* TARGET_FAILED, TARGET_OUT, TARGET_BACK */
-		enum resync_report report;      /* CAUGHT_UP */
-		uint32_t bypass;                /* TARGETS_LEAVE: 0 or 1 */
-		uint32_t tolerated;             /* ABSENCE_CONFIRM without an epoch */
-		enum absence_cover cover;       /* ABSENCE_CONFIRM with one */
-		enum mark_flags mark_flags;     /* STORAGE_OUTDATED, STORAGE_ACCEPT */
-		uint32_t scopes;                /* LOSS_RESET */
-		uint32_t discard;               /* CONT_DESTROY: the container is not kept */
-	};
-};
-
-static inline struct cmd_args
-cmd_args_get(const Ms__Cmd *cmd)
+/* The list of kinds ends with 0. */
+static inline bool
+cmd_has_kind(const Ms__Cmd *cmd, const uint32_t *kinds)
 {
-	return (struct cmd_args){.number = cmd->number, .state = cmd->state};
+	while (*kinds != 0 && *kinds != cmd->kind)
+		kinds++;
+	return *kinds != 0;
 }
 
-static inline void
-cmd_args_set(Ms__Cmd *cmd, struct cmd_args args)
-{
-	cmd->number = args.number;
-	cmd->state = args.state;
-}
+/* One argument, which is stored in `field`. The kinds of command follow. */
+#define CMD_ARG(name, field, type, arg, ...)                                                       \
+	struct name {                                                                              \
+		type arg;                                                                          \
+	};                                                                                         \
+	static inline struct name name##_get(const Ms__Cmd *cmd)                                   \
+	{                                                                                          \
+		assert(cmd_has_kind(cmd, (const uint32_t[]){__VA_ARGS__, 0}));                     \
+		return (struct name){(type)cmd->field};                                            \
+	}                                                                                          \
+	static inline void name##_set(Ms__Cmd *cmd, struct name args)                              \
+	{                                                                                          \
+		assert(cmd_has_kind(cmd, (const uint32_t[]){__VA_ARGS__, 0}));                     \
+		cmd->field = args.arg;                                                             \
+	}                                                                                          \
+	struct name
+
+/* Two arguments, which are stored in `number` and `state`. */
+#define CMD_ARGS(name, type1, arg1, type2, arg2, ...)                                              \
+	struct name {                                                                              \
+		type1 arg1;                                                                        \
+		type2 arg2;                                                                        \
+	};                                                                                         \
+	static inline struct name name##_get(const Ms__Cmd *cmd)                                   \
+	{                                                                                          \
+		assert(cmd_has_kind(cmd, (const uint32_t[]){__VA_ARGS__, 0}));                     \
+		return (struct name){(type1)cmd->number, (type2)cmd->state};                       \
+	}                                                                                          \
+	static inline void name##_set(Ms__Cmd *cmd, struct name args)                              \
+	{                                                                                          \
+		assert(cmd_has_kind(cmd, (const uint32_t[]){__VA_ARGS__, 0}));                     \
+		cmd->number = args.arg1;                                                           \
+		cmd->state = args.arg2;                                                            \
+	}                                                                                          \
+	struct name
+
+/* --- the system and its ranks --- */
+
+/* The id of the first replica. */
+CMD_ARG(init_args, number, uint64_t, raft_id, MS_CMD_INIT);
+CMD_ARG(replica_add_args, number, uint64_t, raft_id, MS_CMD_REPLICA_ADD);
+CMD_ARG(replica_del_args, number, uint64_t, raft_id, MS_CMD_REPLICA_DEL);
+CMD_ARG(rank_state_args, state, enum sys_rank_state, state, MS_CMD_RANK_STATE);
+/* The first epoch that the rank may have missed, and whether that is an estimate. A join has one
+ * only if the rank has restarted without being marked down. */
+CMD_ARGS(rank_absence_args, uint64_t, lacks_from, bool, unsure, MS_CMD_RANK_DOWN, MS_CMD_JOIN);
+/* The storage has the writes up to this epoch. */
+CMD_ARGS(storage_outdated_args, uint64_t, epoch, enum mark_flags, flags, MS_CMD_STORAGE_OUTDATED);
+CMD_ARG(storage_accept_args, state, enum mark_flags, flags, MS_CMD_STORAGE_ACCEPT);
+
+/* --- resyncs, rebuilds and losses; an index counts the targets of one rank --- */
+
+/* The resync began in the map version up_ver. */
+CMD_ARGS(caught_up_args, uint32_t, up_ver, enum resync_report, report, MS_CMD_CAUGHT_UP);
+CMD_ARG(target_anew_args, number, uint32_t, index, MS_CMD_TARGET_ANEW);
+CMD_ARGS(target_failed_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_FAILED);
+CMD_ARGS(target_device_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_OUT,
+	 MS_CMD_TARGET_BACK);
+/* The command is about the targets that went down until that time. */
+CMD_ARGS(targets_leave_args, uint64_t, down_by_ms, bool, bypass, MS_CMD_TARGETS_LEAVE);
+/* This command has two forms. It has the second one if the epoch is not 0. */
+CMD_ARG(absence_confirm_args, state, uint32_t, tolerated, MS_CMD_ABSENCE_CONFIRM);
+CMD_ARGS(absence_cover_args, uint64_t, epoch, enum absence_cover, how, MS_CMD_ABSENCE_CONFIRM);
+CMD_ARGS(loss_reset_args, uint64_t, epoch, uint32_t, scopes, MS_CMD_LOSS_RESET,
+	 MS_CMD_LOSS_PROGRAMS);
+CMD_ARG(loss_parted_args, number, uint64_t, loss_idx, MS_CMD_LOSS_PARTED);
+
+/* --- containers --- */
+
+/* With discard, the container is not kept for an undelete. */
+CMD_ARG(cont_destroy_args, state, bool, discard, MS_CMD_CONT_DESTROY);
+/* The container's revoked_at tells one destruction of it from the next. */
+CMD_ARG(cont_kept_args, number, uint64_t, revoked_at, MS_CMD_CONT_UNDELETE, MS_CMD_CONT_PURGE);
+CMD_ARG(cont_forget_args, number, uint64_t, ended_before_ms, MS_CMD_CONT_FORGET);
+CMD_ARG(alloc_oids_args, number, uint64_t, oid_nr, MS_CMD_CONT_ALLOC_OIDS);
+CMD_ARG(snap_create_args, number, uint64_t, epoch, MS_CMD_CONT_SNAP_CREATE,
+	MS_CMD_CONT_SNAP_SCHEDULED);
+/* A new project gets the next free number after this one. */
+CMD_ARG(quota_set_args, number, uint32_t, last_project, MS_CMD_QUOTA_SET);
+
+/* --- handles and sessions --- */
+
+CMD_ARG(pool_connect_args, number, uint64_t, rights, MS_CMD_POOL_CONNECT);
+CMD_ARG(cont_open_args, number, uint64_t, rights, MS_CMD_CONT_OPEN);
+/* The number of the last orphan to close. */
+CMD_ARG(orphans_close_args, number, uint64_t, orphan_seq, MS_CMD_ORPHANS_CLOSE);
+CMD_ARG(session_open_args, number, uint64_t, session, MS_CMD_SESSION_OPEN);
+CMD_ARG(session_idle_args, number, bool, idle, MS_CMD_SESSION_IDLE);
+CMD_ARG(ended_forget_args, number, uint64_t, ended_before_ms, MS_CMD_ENDED_FORGET);
 
 #endif

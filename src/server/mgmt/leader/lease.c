@@ -267,7 +267,8 @@ orphans_age(struct mgmt *mgmt, struct count *count, uint32_t ms)
 		return;
 	if (count->orphan_seq != 0 && !list_empty(&mgmt->st->orphans)) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_ORPHANS_CLOSE);
-		cmd_args_set(&cmd, (struct cmd_args){.orphan_seq = count->orphan_seq});
+		orphans_close_args_set(
+		    &cmd, (struct orphans_close_args){.orphan_seq = count->orphan_seq});
 		if (ms_commit_number(mgmt, &cmd, &nr) != 0)
 			return;
 		if (nr > 0)

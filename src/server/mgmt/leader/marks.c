@@ -354,10 +354,11 @@ spare(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
 {
 	uint64_t since_ns = storage_of(mgmt, cmd->rank, false)->judged_ns;
 	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
-	uint64_t epoch = cmd_args_get(cmd).epoch;
+	uint64_t epoch = storage_outdated_args_get(cmd).epoch;
 
-	cmd_args_set(cmd, (struct cmd_args){.epoch = epoch > ahead ? epoch - ahead : 1,
-					    .mark_flags = MARK_SPARING});
+	storage_outdated_args_set(
+	    cmd, (struct storage_outdated_args){.epoch = epoch > ahead ? epoch - ahead : 1,
+						.flags = MARK_SPARING});
 	cmd->ranks = arena_alloc(a, mgmt->st->rank_nr * sizeof(*cmd->ranks));
 	for (uint32_t i = 0; cmd->ranks != NULL && i < mgmt->st->rank_nr; i++)
 		if (!is_trusted(mgmt, mgmt->st->ranks[i], since_ns) ||
@@ -413,7 +414,8 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	ms_clock_heard(mgmt, rank_nr, msg->clock, true);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
 	cmd.rank = rank_nr;
-	cmd_args_set(&cmd, (struct cmd_args){.epoch = outdated_since(rank, msg->storage)});
+	storage_outdated_args_set(
+	    &cmd, (struct storage_outdated_args){.epoch = outdated_since(rank, msg->storage)});
 	cmd.marks = &out->mark;
 	cmd.n_marks = 1;
 	rc = cost != 0 ? spare(mgmt, &req->arena, &cmd) : 0;
@@ -524,8 +526,8 @@ accept_one(struct mgmt *mgmt, uint32_t rank_nr)
 	cmd.rank = rank_nr;
 	cmd.marks = &mark;
 	cmd.n_marks = 1;
-	cmd_args_set(&cmd,
-		     (struct cmd_args){.mark_flags = age == STORAGE_OUTDATED ? MARK_ACCEPTED : 0});
+	storage_accept_args_set(&cmd, (struct storage_accept_args){
+					  .flags = age == STORAGE_OUTDATED ? MARK_ACCEPTED : 0});
 	if (age == STORAGE_OUTDATED)
 		log_warn("an administrator has accepted the storage of rank %u", rank_nr);
 	return ms_commit(mgmt, &cmd, NULL);

@@ -227,7 +227,7 @@ ms_replica_drop(struct mgmt *mgmt, uint64_t id)
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_REPLICA_DEL);
-	cmd_args_set(&cmd, (struct cmd_args){.raft_id = id});
+	replica_del_args_set(&cmd, (struct replica_del_args){.raft_id = id});
 	return ms_commit(mgmt, &cmd, NULL);
 }
 
@@ -290,7 +290,8 @@ grow(struct mgmt *mgmt, const struct st_rank *rank)
 	rank_nr = rank->rank;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_REPLICA_ADD);
 	cmd.rank = rank_nr;
-	cmd_args_set(&cmd, (struct cmd_args){.raft_id = env_rand_u64(xs_env(mgmt->xs)) >> 1 | 1});
+	replica_add_args_set(
+	    &cmd, (struct replica_add_args){.raft_id = env_rand_u64(xs_env(mgmt->xs)) >> 1 | 1});
 	rc = ms_commit_number(mgmt, &cmd, &id);
 	if (rc != 0)
 		return rc;

@@ -482,7 +482,8 @@ reap_conts(struct mgmt *mgmt)
 			return;
 	if (forget) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_FORGET);
-		cmd_args_set(&cmd, (struct cmd_args){.ended_before_ms = now_ms - MS_TOMB_LIFE_MS});
+		cont_forget_args_set(
+		    &cmd, (struct cont_forget_args){.ended_before_ms = now_ms - MS_TOMB_LIFE_MS});
 		ms_commit(mgmt, &cmd, NULL);
 	}
 }

@@ -51,7 +51,7 @@ target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, i
 	cmd.pool = msg_uuid(uuid);
 	cmd.rank = t->rank;
 	cmd.incarnation = state_rank(mgmt->st, t->rank)->incarnation;
-	cmd_args_set(&cmd, (struct cmd_args){.index = t->index});
+	target_device_args_set(&cmd, (struct target_device_args){.index = t->index});
 	cmd.known_map_version = map_ver;
 	cmd.rc = refusal;
 	return ms_commit(mgmt, &cmd, NULL) == 0;

@@ -569,7 +569,7 @@ ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by
 	uuid_copy(uuid, pool->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
 	cmd.pool = msg_uuid(uuid);
-	cmd_args_set(&cmd, (struct cmd_args){.down_by_ms = down_by_ms});
+	targets_leave_args_set(&cmd, (struct targets_leave_args){.down_by_ms = down_by_ms});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("pool " UUID_F ": targets that are down are rebuilt elsewhere",
@@ -674,7 +674,8 @@ bypass(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
 	uuid_copy(uuid, pool->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
 	cmd.pool = msg_uuid(uuid);
-	cmd_args_set(&cmd, (struct cmd_args){.down_by_ms = down_by_ms, .bypass = true});
+	targets_leave_args_set(
+	    &cmd, (struct targets_leave_args){.down_by_ms = down_by_ms, .bypass = true});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("pool " UUID_F ": the rebuild goes on without the targets that are away",
@@ -718,7 +719,7 @@ serve_current(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
 	cmd.pool = msg_uuid(uuid);
 	cmd.rank = rank;
 	cmd.incarnation = state_rank(mgmt->st, rank)->incarnation;
-	cmd_args_set(&cmd, (struct cmd_args){.report = RESYNC_SLOW});
+	caught_up_args_set(&cmd, (struct caught_up_args){.report = RESYNC_SLOW});
 	if (ms_commit(mgmt, &cmd, NULL) != 0)
 		return false;
 	log_note("pool " UUID_F ": rank %u serves the objects of which it has missed nothing",

@@ -186,7 +186,8 @@ ms_lack_describe(struct mgmt *mgmt, const struct beat *b, Ms__Cmd *cmd)
 		since = hlc_from_ns(
 		    env_unstepped_ns(xs_env(mgmt->xs), led / 1000000 + MS_LACKS_MS) - led);
 	}
-	cmd_args_set(cmd, (struct cmd_args){.lacks_from = since > back ? since - back : 1,
+	rank_absence_args_set(
+	    cmd, (struct rank_absence_args){.lacks_from = since > back ? since - back : 1,
 					    .unsure = b->seen_ns == 0});
 }
 
@@ -285,7 +286,7 @@ ms_watch(void *arg)
 static int co_fn
 target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_version)
 {
-	struct cmd_args args = {.index = msg->index};
+	struct target_failed_args args = {.index = msg->index};
 	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
 	const struct st_target *t = pool != NULL ? state_target(pool, msg->rank, msg->index) : NULL;
 	Ms__Cmd cmd;
@@ -301,7 +302,7 @@ target_failed(struct mgmt *mgmt, const Mgmt__TargetAnewReq *msg, uint64_t *ret_v
 	cmd.pool = msg->pool;
 	args.lacks_from =
 	    hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS) - MS_LACKS_MS * 1000000ull);
-	cmd_args_set(&cmd, args);
+	target_failed_args_set(&cmd, args);
 	rc = ms_commit_number(mgmt, &cmd, ret_version);
 	if (rc == -DER_BUSY) {
 		log_warn("rank %u, target %u: its part of pool " UUID_F " cannot be opened",
@@ -350,7 +351,7 @@ svc_target_anew(struct mgmt *mgmt, struct ms_req *req)
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
-	cmd_args_set(&cmd, (struct cmd_args){.anew_index = msg->index});
+	target_anew_args_set(&cmd, (struct target_anew_args){.index = msg->index});
 	rc = msg->failed ? target_failed(mgmt, msg, &version)
 			 : ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)
@@ -377,9 +378,9 @@ svc_caught_up(struct mgmt *mgmt, struct ms_req *req)
 	cmd.rank = msg->rank;
 	cmd.incarnation = msg->incarnation;
 	cmd.pool = msg->pool;
-	cmd_args_set(&cmd,
-		     (struct cmd_args){.up_ver = msg->up_ver,
-				       .report = msg->blocked ? RESYNC_BLOCKED : RESYNC_DONE});
+	caught_up_args_set(
+	    &cmd, (struct caught_up_args){.up_ver = msg->up_ver,
+					  .report = msg->blocked ? RESYNC_BLOCKED : RESYNC_DONE});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("rank %u %s", msg->rank,

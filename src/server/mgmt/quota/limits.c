@@ -180,7 +180,7 @@ limit_set(struct ap *a, struct st_limits *l, const Quota__SetReq *req)
 	if (limit == NULL && l->nr >= QUOTA_LIMIT_NR_MAX)
 		return -DER_OVERFLOW;
 	if (m->kind == QUOTA_PROJECT && project == 0)
-		project = project_choose(l, (uint32_t)a->args.last_project);
+		project = project_choose(l, quota_set_args_get(a->cmd).last_project);
 	if (limit == NULL)
 		limit = must(limit_add(l, m->kind, project, m->name));
 	else if (m->name[0] != '\0')

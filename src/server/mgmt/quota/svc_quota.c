@@ -101,7 +101,8 @@ svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
 	if (cont != NULL) {
 		uuid_copy(cont_uuid, cont->uuid);
 		cmd.cont = msg_uuid(cont_uuid);
-		cmd_args_set(&cmd, (struct cmd_args){.last_project = project_after(l, cont)});
+		quota_set_args_set(&cmd,
+				   (struct quota_set_args){.last_project = project_after(l, cont)});
 	}
 	cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};
 	rc = ms_commit_number(mgmt, &cmd, &project);

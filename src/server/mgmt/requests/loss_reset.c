@@ -96,7 +96,9 @@ apply_loss_parted(struct ap *a)
 	if (cont == NULL)
 		return -DER_NONEXIST;
 	all = must(losses_unpack(&arena, cont));
-	loss = a->args.loss_idx < all->n_losses ? all->losses[a->args.loss_idx] : NULL;
+	loss = loss_parted_args_get(a->cmd).loss_idx < all->n_losses
+		   ? all->losses[loss_parted_args_get(a->cmd).loss_idx]
+		   : NULL;
 	if (loss != NULL && loss->parted_at != 0) {
 		loss->parted_all |=
 		    !hashes_add(&arena, a->cmd, &loss->parted_groups, &loss->n_parted_groups);
@@ -122,7 +124,7 @@ svc_loss_parted(struct mgmt *mgmt, struct ms_req *req)
 	ms_cmd_start(mgmt, &cmd, MS_CMD_LOSS_PARTED);
 	cmd.pool = msg->pool;
 	cmd.cont = msg->cont;
-	cmd_args_set(&cmd, (struct cmd_args){.loss_idx = msg->loss_idx});
+	loss_parted_args_set(&cmd, (struct loss_parted_args){.loss_idx = msg->loss_idx});
 	cmd.marks = msg->groups;
 	cmd.n_marks = msg->n_groups;
 	rc = ms_commit(mgmt, &cmd, NULL);
@@ -172,9 +174,10 @@ apply_loss_reset(struct ap *a)
 	all = must(losses_unpack(&arena, cont));
 	for (size_t i = 0; i < all->n_losses; i++)
 		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++)
-			if ((a->args.scopes >> scope & 1) != 0 &&
+			if ((loss_reset_args_get(a->cmd).scopes >> scope & 1) != 0 &&
 			    awaits_reset(all->losses[i], scope))
-				all->losses[i]->reset_epochs[scope] = a->args.epoch;
+				all->losses[i]->reset_epochs[scope] =
+				    loss_reset_args_get(a->cmd).epoch;
 	losses_store(a->st, cont, &arena, all);
 	arena_fini(&arena);
 	return 0;
@@ -201,7 +204,8 @@ reset_commit(struct mgmt *mgmt, const struct st_handle *h, const Mgmt__LossReset
 
 	cmd.marks = msg->program_objects;
 	cmd.n_marks = msg->n_program_objects;
-	cmd_args_set(&cmd, (struct cmd_args){.epoch = msg->epoch, .scopes = msg->scopes});
+	loss_reset_args_set(&cmd,
+			    (struct loss_reset_args){.epoch = msg->epoch, .scopes = msg->scopes});
 	cmd.known_map_version = msg->map_version;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0)

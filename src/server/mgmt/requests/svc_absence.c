@@ -43,7 +43,12 @@ confirm_locked(struct mgmt *mgmt, const Mgmt__AbsenceConfirmReq *msg)
 	ms_cmd_start(mgmt, &cmd, MS_CMD_ABSENCE_CONFIRM);
 	cmd.pool = msg->pool;
 	cmd.known_map_version = msg->map_version;
-	cmd_args_set(&cmd, (struct cmd_args){.epoch = msg->epoch, .tolerated = msg->tolerated});
+	if (msg->epoch != 0)
+		absence_cover_args_set(
+		    &cmd, (struct absence_cover_args){.epoch = msg->epoch, .how = msg->tolerated});
+	else
+		absence_confirm_args_set(
+		    &cmd, (struct absence_confirm_args){.tolerated = msg->tolerated});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0 && msg->epoch != 0)
 		ms_map_spread(mgmt, msg->pool.data);

@@ -398,9 +398,9 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 	cmd.cont.len = sizeof(cont_uuid);
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
-	cmd_args_set(&cmd,
-		     (struct cmd_args){.discard = msg->discard && cont != NULL &&
-						  access_is_owner(&cont->props, ph->user ?: "")});
+	cont_destroy_args_set(&cmd, (struct cont_destroy_args){
+					.discard = msg->discard && cont != NULL &&
+						   access_is_owner(&cont->props, ph->user ?: "")});
 	cmd.user = ph->user ?: "";
 	rc = ms_commit_for_cont(mgmt, &cmd, cont_uuid);
 	return rc != 0 ? rc : destroyed_tell(mgmt, msg->pool.data, cont_uuid);
@@ -559,7 +559,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool = msg->pool;
 	cmd.cont.data = uuid;
 	cmd.cont.len = sizeof(uuid);
-	cmd_args_set(&cmd, (struct cmd_args){.rights = rights});
+	cont_open_args_set(&cmd, (struct cont_open_args){.rights = rights});
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	cmd.revoke = (msg->flags & (DAOS_COO_EX | DAOS_COO_EVICT)) != 0;
@@ -743,7 +743,7 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool.len = sizeof(pool);
 	cmd.cont.data = cont;
 	cmd.cont.len = sizeof(cont);
-	cmd_args_set(&cmd, (struct cmd_args){.oid_nr = msg->nr});
+	alloc_oids_args_set(&cmd, (struct alloc_oids_args){.oid_nr = msg->nr});
 	if (prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
 		cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};
 	rc = ms_commit(mgmt, &cmd, &rep);

@@ -95,7 +95,7 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	const struct st_target *t;
 	uint64_t version = 0;
 	uint32_t before;
-	struct cmd_args args;
+	struct target_device_args args;
 	Ms__Cmd cmd;
 	int rc;
 
@@ -124,7 +124,7 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	 * waited for as long as it takes to notice a hang. */
 	args.lacks_from = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), 2ull * MS_LACKS_MS) -
 				      2ull * MS_LACKS_MS * 1000000);
-	cmd_args_set(&cmd, args);
+	target_device_args_set(&cmd, args);
 	rc = ms_commit_number(mgmt, &cmd, &version);
 	if (rc != 0)
 		return rc;

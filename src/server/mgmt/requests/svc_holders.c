@@ -45,7 +45,7 @@ idle_store(struct mgmt *mgmt, struct st_handle *session, bool idle)
 	uuid_copy(uuid, session->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSION_IDLE);
 	cmd.handle = msg_uuid(uuid);
-	cmd_args_set(&cmd, (struct cmd_args){.idle = idle});
+	session_idle_args_set(&cmd, (struct session_idle_args){.idle = idle});
 	session->report.storing = true;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	session = state_handle_or_session(mgmt->st, uuid);

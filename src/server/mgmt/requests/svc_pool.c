@@ -928,7 +928,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.pool.data = uuid;
 	cmd.pool.len = sizeof(uuid);
-	cmd_args_set(&cmd, (struct cmd_args){.rights = rights});
+	pool_connect_args_set(&cmd, (struct pool_connect_args){.rights = rights});
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
 	cmd.revoke = (msg->flags & DAOS_PC_EX) != 0;

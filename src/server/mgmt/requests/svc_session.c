@@ -80,7 +80,7 @@ svc_session_open(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_INVAL;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSION_OPEN);
 	cmd.handle = msg->cont_handle;
-	cmd_args_set(&cmd, (struct cmd_args){.session = msg->session});
+	session_open_args_set(&cmd, (struct session_open_args){.session = msg->session});
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);
 	return rc != 0 ? rc : svc_session_renew(mgmt, req);
 }
@@ -295,10 +295,12 @@ ms_ended_forget(struct mgmt *mgmt)
 	Ms__Cmd cmd;
 
 	ms_cmd_start(mgmt, &cmd, MS_CMD_ENDED_FORGET);
-	cmd_args_set(&cmd, (struct cmd_args){.ended_before_ms = cmd.now_ms > MS_TOMB_LIFE_MS
+	ended_forget_args_set(
+	    &cmd, (struct ended_forget_args){.ended_before_ms = cmd.now_ms > MS_TOMB_LIFE_MS
 								    ? cmd.now_ms - MS_TOMB_LIFE_MS
 								    : 0});
 	cmd.lapsed_before_ms = cmd.now_ms > lapsed_life_ms ? cmd.now_ms - lapsed_life_ms : 0;
-	if (state_ended_due(mgmt->st, cmd_args_get(&cmd).ended_before_ms, cmd.lapsed_before_ms))
+	if (state_ended_due(mgmt->st, ended_forget_args_get(&cmd).ended_before_ms,
+			    cmd.lapsed_before_ms))
 		(void)ms_commit(mgmt, &cmd, NULL);
 }

@@ -352,7 +352,7 @@ record(struct mgmt *mgmt, struct ms_req *req, struct snap_op *op, int failed, ui
 	ms_history_attach(req, &cmd);
 	cmd.pool = msg_uuid(op->pool);
 	cmd.cont = msg_uuid(op->cont);
-	cmd_args_set(&cmd, (struct cmd_args){.epoch = epoch});
+	snap_create_args_set(&cmd, (struct snap_create_args){.epoch = epoch});
 	cmd.name = msg->name;
 	cmd.rc = failed;
 	rc = ms_commit(mgmt, &cmd, &rep);

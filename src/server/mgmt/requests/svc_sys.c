@@ -233,7 +233,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 	ms_clock_heard(mgmt, rank->rank, msg->clock, true);
 	log_info("rank %u joined: %s", rank->rank, rank->uri);
 	rc = join_reply(mgmt, req, rank);
-	if (was_down || cmd_args_get(&cmd).lacks_from != 0 || msg->replace)
+	if (was_down || rank_absence_args_get(&cmd).lacks_from != 0 || msg->replace)
 		ms_maps_spread(mgmt, rank->rank);
 	ms_kick(mgmt);
 	return rc;
@@ -530,8 +530,9 @@ svc_system_exclude(struct mgmt *mgmt, struct ms_req *req)
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_STATE);
 	cmd.ranks = msg->ranks;
 	cmd.n_ranks = msg->n_ranks;
-	cmd_args_set(&cmd, (struct cmd_args){.rank_state = msg->clear ? SYS_ST_EXCLUDED
-								      : SYS_ST_ADMIN_EXCLUDED});
+	rank_state_args_set(&cmd,
+			    (struct rank_state_args){.state = msg->clear ? SYS_ST_EXCLUDED
+									 : SYS_ST_ADMIN_EXCLUDED});
 	return ms_commit(mgmt, &cmd, NULL);
 }
 
@@ -618,7 +619,7 @@ svc_system_stop(struct mgmt *mgmt, struct ms_req *req)
 	ms_cmd_start(mgmt, &cmd, MS_CMD_RANK_STATE);
 	cmd.ranks = ranks;
 	cmd.n_ranks = nr;
-	cmd_args_set(&cmd, (struct cmd_args){.rank_state = SYS_ST_STOPPED});
+	rank_state_args_set(&cmd, (struct rank_state_args){.state = SYS_ST_STOPPED});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0)
 		rc = ms_spawn(mgmt, stop_ranks, s);

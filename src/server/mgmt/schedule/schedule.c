@@ -90,7 +90,7 @@ record(struct mgmt *mgmt, uint64_t epoch, void *arg)
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_SNAP_SCHEDULED);
 	cmd.pool = msg_uuid(plan->pool);
 	cmd.cont = msg_uuid(plan->cont);
-	cmd_args_set(&cmd, (struct cmd_args){.epoch = epoch});
+	snap_create_args_set(&cmd, (struct snap_create_args){.epoch = epoch});
 	cmd.name = name;
 	cmd.expired = mem_calloc(cont->snap_nr + 1, sizeof(*cmd.expired));
 	if (cmd.expired == NULL)

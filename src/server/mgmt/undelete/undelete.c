@@ -117,7 +117,7 @@ cmd_start(struct mgmt *mgmt, Ms__Cmd *cmd, uint32_t kind, const struct kept_id *
 	ms_cmd_start(mgmt, cmd, kind);
 	cmd->pool = msg_uuid(id->pool);
 	cmd->cont = msg_uuid(id->cont);
-	cmd_args_set(cmd, (struct cmd_args){.revoked_at = id->revoked_at});
+	cont_kept_args_set(cmd, (struct cont_kept_args){.revoked_at = id->revoked_at});
 }
 
 /* The repetition of a request needs no container, because it gets the recorded result. */
