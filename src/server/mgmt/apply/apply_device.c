@@ -60,10 +60,11 @@ apply_target_back(struct ap *a)
 
 	if (rc != 0)
 		return rc;
-	st_target_on(t, EV_REPAIRED);
+	if (st_target_broken(t))
+		st_target_on(t, EV_REPAIRED);
 	for (struct st_target *gap = pool->targets + pool->target_nr; gap < st_records_end(pool);
 	     gap++)
-		if (gap->id == t->id)
+		if (gap->id == t->id && st_target_broken(gap))
 			st_target_on(gap, EV_RETRIED);
 	if (t->state == TGT_ST_DOWN) {
 		state_rank_up(a->st, state_rank(a->st, t->rank), 0);
@@ -72,7 +73,7 @@ apply_target_back(struct ap *a)
 		/* A rank reports all of its targets that resync at once. */
 		for (struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 			if (o == t || (o->rank == t->rank && o->state == TGT_ST_UP))
-				o->up_ver = pool->map_version;
+				st_target_restart_resync(o, pool->map_version);
 		state_move_plan(a->st, pool, false);
 	}
 	ap_reply_rep(a, pool->map_version, NULL);

@@ -59,8 +59,8 @@ retake(struct st_pool *pool, const struct target_set *set)
 			continue;
 		st_target_on(t, EV_RETAKE);
 		st_target_on(t, EV_UP_TO_DATE);
-		t->leave = 0;
-		t->up_ver = pool->map_version + 1;
+		st_target_stay(t);
+		st_target_restart_resync(t, pool->map_version + 1);
 	}
 }
 
@@ -135,16 +135,8 @@ rank_add(struct st_pool *pool, const struct st_rank *rank)
 	memmove(pool->targets + pool->target_nr + rank->target_nr, pool->targets + pool->target_nr,
 		pool->gap_nr * sizeof(*pool->targets));
 	for (uint32_t i = 0; i < rank->target_nr; i++)
-		pool->targets[pool->target_nr++] = (struct st_target){
-		    .id = pool->target_id_next++,
-		    .rank = rank->rank,
-		    .index = i,
-		    .state = TGT_ST_UPIN,
-		    .in_ver = pool->map_version + 1,
-		    .role = TGT_ROLE_NEW,
-		    .goal = TGT_ROLE_NEW,
-		    .part = PART_BLANK,
-		};
+		pool->targets[pool->target_nr++] =
+		    st_target_added(pool->target_id_next++, rank->rank, i, pool->map_version + 1);
 }
 
 static int

@@ -85,13 +85,8 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 		uint32_t t;
 
 		for (t = 0; t < state_rank(st, pool->ranks[i])->target_nr; t++) {
-			pool->targets[pool->target_nr++] = (struct st_target){
-			    .id = pool->target_id_next++,
-			    .rank = pool->ranks[i],
-			    .index = t,
-			    .state = TGT_ST_UPIN,
-			    .in_ver = 1,
-			};
+			pool->targets[pool->target_nr++] =
+			    st_target_initial(pool->target_id_next++, pool->ranks[i], t);
 		}
 	}
 	pool->state = POOL_ST_CREATING;

@@ -55,54 +55,10 @@ name_of(const struct st_pool *pool, const struct st_cont *cont, char name[NAME_L
 
 /* --- what engines heard after their copy --- */
 
-/* A map does not say what an administrator wants of a target, so that is concluded from it. */
 static struct st_target
 target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint64_t now_ms)
 {
-	const struct st_target *old = state_target(pool, run->rank, run->index + n);
-	struct st_target t = old != NULL ? *old : (struct st_target){.part = PART_BLANK};
-
-	t.recalled = (run->copy & TGT_COPY_RECALLED) != 0 ? run->role : 0;
-	t.absence = (struct absence){{0}};
-	t.entering = (run->copy & TGT_COPY_ENTERING) != 0;
-	if ((run->copy & TGT_COPY_FORMER) == 0)
-		st_target_on(&t, EV_SUPERSEDED);
-	if (t.fseq != run->fseq ||
-	    (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL && !st_target_former(&t)))
-		st_target_forget_copy(&t);
-	if (t.state != run->state)
-		t.down_ms = now_ms;
-	if (t.recalled == 0 && (t.goal != run->goal || t.role != run->role))
-		st_target_on(&t, run->goal == TGT_ROLE_OUT && run->state == TGT_ST_UPIN
-				     ? EV_KEEP_OUT
-				     : EV_KEEP_IN);
-	if (run->state == TGT_ST_UPIN || t.recalled != 0)
-		t.leave = 0;
-	else if (run->goal != TGT_ROLE_IN && run->goal != TGT_ROLE_NEW)
-		t.leave = run->goal;
-	t.id = run->id + n;
-	t.gap = run->gap;
-	st_target_on(&t, EV_WAKE);
-	t.judged_fseq = 0;
-	t.rank = run->rank;
-	t.index = run->index + n;
-	st_target_on(&t, run->state == TGT_ST_UPIN ? EV_UP_TO_DATE
-			 : run->state == TGT_ST_UP ? EV_RESYNC
-						   : EV_DOWN);
-	t.fseq = run->fseq;
-	t.in_ver = run->in_ver;
-	t.lacks_from = run->lacks_from;
-	t.lacks_unsure = run->lacks_unsure;
-	t.up_ver = run->up_ver;
-	t.role = t.recalled != 0 ? TGT_ROLE_IN : run->role;
-	t.out_seq = run->out_seq;
-	t.in_seq = run->in_seq;
-	t.goal = run->goal;
-	st_target_on(&t, (run->copy & TGT_COPY_RELEASED) != 0 ? EV_RELEASE : EV_RETAKE);
-	st_target_on(&t, run->failed ? EV_FAILED : EV_RETRIED);
-	if (t.role == TGT_ROLE_IN && t.state == TGT_ST_UPIN)
-		st_target_on(&t, EV_FILLED);
-	return t;
+	return st_target_from_map(state_target(pool, run->rank, run->index + n), run, n, now_ms);
 }
 
 static int

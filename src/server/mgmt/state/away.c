@@ -211,10 +211,10 @@ state_resync_again(struct st_pool *pool, uint32_t rank)
 
 	for (struct st_target *t = span.first; t < span.end; t++)
 		if (target_behind(t))
-			t->up_ver = pool->map_version;
+			st_target_restart_resync(t, pool->map_version);
 	for (struct st_target *t = pool->targets + pool->target_nr; t < st_records_end(pool); t++)
 		if (t->rank == rank && target_behind(t))
-			t->up_ver = pool->map_version;
+			st_target_restart_resync(t, pool->map_version);
 }
 
 /* All who went before that target lack what it lacks. Who is catching up begins again. */
@@ -231,7 +231,7 @@ share_lack(struct st_pool *pool, const struct st_target *later)
 
 		if (!target_away(t) || t->fseq >= later->fseq || t->lacks_from <= later->lacks_from)
 			continue;
-		t->lacks_from = later->lacks_from;
+		st_target_lack_from(t, later->lacks_from);
 		state_resync_again(pool, t->rank);
 	}
 }
@@ -241,19 +241,14 @@ go_down(const struct state *st, struct st_pool *pool, struct st_target *t, uint6
 	bool unsure)
 {
 	if (target_in(t)) {
-		t->fseq = pool->map_version;
-		t->lacks_from = lacks_from != 0 ? lacks_from : 1;
-		t->lacks_unsure = unsure;
-		if (!old_system_rule(st, OLD_NO_OLDER_COPIES)) {
-			t->copy_to = t->lacks_from;
-			t->first_down_ms = st->now_ms;
-		}
+		st_target_absence_begin(t, pool->map_version, lacks_from, unsure);
+		if (!old_system_rule(st, OLD_NO_OLDER_COPIES))
+			st_target_copy_begin(t, t->lacks_from, st->now_ms);
 		if (!old_system_rule(st, OLD_BOUNDED_ABSENCES))
-			absence_begin(&t->absence);
+			st_target_confirmations_begin(t);
 		share_lack(pool, t);
 	}
-	st_target_on(t, EV_DOWN);
-	t->down_ms = st->now_ms;
+	st_target_down(t, st->now_ms);
 }
 
 static void
@@ -417,20 +412,14 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 			if (t->rank != rank->rank || !target_down(t))
 				continue;
 			if (t->lacks_unsure && whole_to < t->lacks_from) {
-				t->lacks_from = whole_to != 0 ? whole_to : 1;
-				t->copy_to = t->copy_to != 0 ? t->lacks_from : 0;
+				st_target_correct_estimate(t, whole_to);
 				share_lack(pool, t);
 			}
-			t->lacks_unsure = false;
-			t->up_ver = pool->map_version;
-			st_target_on(t, target_member(t) || st_target_needed(t) ? EV_RESYNC
-										: EV_UP_TO_DATE);
-			if (st_target_needed(t) && !target_member(t))
-				t->lacks_from = 1;
+			st_target_return(t, pool->map_version);
 			if (st_target_given_up(t))
 				continue; /* it leaves, and deletes its shards */
 			was_left |= t->leave != 0;
-			t->leave = 0;
+			st_target_stay(t);
 		}
 		state_resync_again(pool, rank->rank);
 		if (was_left) {
@@ -540,10 +529,7 @@ awaits_kept(const struct st_pool *pool, const struct st_target *t)
 static bool
 mark_up_to_date(const struct st_pool *pool, struct st_target *t)
 {
-	st_target_on(t, EV_UP_TO_DATE);
-	st_target_on(t, EV_FILLED);
-	st_target_on(t, EV_NOT_NEEDED);
-	t->lacks_from = 0;
+	st_target_resynced(t);
 	if (!awaits_kept(pool, t))
 		st_target_forget_copy(t);
 	return !old_pool_rule(pool, OLD_NO_GROUPS) && t->gap == 0 &&
@@ -590,7 +576,8 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		if (t->rank != rank || !target_behind(t) || st_target_given_up(t))
 			continue;
 		if (t->fseq < last_fseq || t->turn == TURN_WAITS) {
-			t->up_ver = pool->map_version; /* a repetition does not speak for it */
+			/* a repetition does not speak for it */
+			st_target_restart_resync(t, pool->map_version);
 			continue;
 		}
 		state_resync_order_refilled(pool, t);
@@ -616,7 +603,7 @@ state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank)
 	/* The resyncs so far have passed over the groups that now go on. */
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_behind(t))
-			t->up_ver = pool->map_version;
+			st_target_restart_resync(t, pool->map_version);
 	plan_with_returned(st, pool, unpurged);
 	return 0;
 }

@@ -427,7 +427,7 @@ move_first(struct st_pool *pool, struct loss loss)
 	kept = *loss.kept; /* its fseq changes below */
 	loss.kept = &kept;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		t->fseq = fseq_after(pool, &loss, t);
+		st_target_reorder(t, fseq_after(pool, &loss, t));
 }
 
 static bool
@@ -503,8 +503,8 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!diverges(pool, loss, t))
 			continue;
-		t->copy_to = copy_of(loss->st, t);
-		t->lacks_from = 1;
+		st_target_set_copy(t, copy_of(loss->st, t));
+		st_target_lack_from(t, 1);
 		if (useless && !st_target_needed(t) && !reaches(loss->st, t, loss->reverted_to))
 			st_target_forget_copy(t);
 	}
@@ -531,7 +531,7 @@ renumber(struct st_pool *pool, const struct loss *loss)
 
 	for (struct st_target *t = pool->targets; t < end; t++)
 		if (is_ordered(t) && t->copy_to == 0)
-			t->fseq = base;
+			st_target_reorder(t, base);
 	for (;;) {
 		struct st_target first = {.copy_to = 0};
 
@@ -544,7 +544,7 @@ renumber(struct st_pool *pool, const struct loss *loss)
 		pool->map_version++;
 		for (struct st_target *t = pool->targets; t < end; t++)
 			if (is_ordered(t) && t->fseq < base && !precedes(loss, &first, t))
-				t->fseq = pool->map_version;
+				st_target_reorder(t, pool->map_version);
 	}
 }
 
@@ -569,9 +569,9 @@ need_copies(struct st_pool *pool, const struct loss *loss)
 			st_target_on(t, EV_NEEDED);
 		if (!is_ordered(t) || in_set(loss, t))
 			continue;
-		t->copy_to = copy_of(loss->st, t);
+		st_target_set_copy(t, copy_of(loss->st, t));
 		if (t->copy_to != 0)
-			t->leave = 0;
+			st_target_stay(t);
 	}
 }
 
@@ -579,7 +579,7 @@ static void
 resync_begin(struct st_pool *pool, struct st_target *t)
 {
 	st_target_on(t, EV_RESYNC);
-	t->lacks_from = 1;
+	st_target_lack_from(t, 1);
 	state_resync_again(pool, t->rank);
 }
 
@@ -601,11 +601,7 @@ recall_formers(struct st_pool *pool, const struct loss *loss)
 		if (!st_target_former(t) || t->copy_to == 0 || t->recalled != 0 ||
 		    in_set(loss, t) || state_rank_is_removed(loss->st, t->rank))
 			continue;
-		t->recalled = t->role;
-		t->role = t->goal = TGT_ROLE_IN;
-		st_target_on(t, EV_REVERT);
-		t->fseq = 0;
-		t->lacks_from = 1;
+		st_target_recall(t);
 		if (t->state == TGT_ST_UPIN)
 			resync_begin(pool, t);
 	}
@@ -746,8 +742,10 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 		if (!in_set(&loss, t))
 			continue;
 		/* A copy that nobody has needed may still be of use after the next loss. */
-		t->copy_to = map != NULL ? 0 : t->copy_to;
-		st_target_on(t, EV_NOT_NEEDED);
+		if (map != NULL)
+			st_target_set_copy(t, 0);
+		if (st_target_needed(t))
+			st_target_on(t, EV_NOT_NEEDED);
 	}
 	if (recent) {
 		renumber(pool, &loss);
@@ -786,16 +784,13 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t) || (t->role != TGT_ROLE_IN && t->role != TGT_ROLE_PARTIAL))
 			continue;
-		t->copy_to = epoch;
-		t->first_down_ms = st->now_ms;
+		st_target_copy_begin(t, epoch, st->now_ms);
 		st_target_on(t, EV_REVERT);
 		st_target_on(t, EV_NEEDED);
 		if (t->role == TGT_ROLE_IN) {
 			st_target_on(t, EV_DOWN);
-			t->fseq = reverted_fseq(pool, &loss);
-			t->lacks_from = 1;
-			t->lacks_unsure = false;
-			t->leave = 0;
+			st_target_absence_begin(t, reverted_fseq(pool, &loss), 1, false);
+			st_target_stay(t);
 		}
 	}
 	renumber(pool, &loss);
@@ -804,7 +799,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 	 * up. */
 	for (struct st_target *t = pool->targets; t < end; t++)
 		if (t->state == TGT_ST_UP)
-			t->up_ver = pool->map_version;
+			st_target_restart_resync(t, pool->map_version);
 }
 
 void

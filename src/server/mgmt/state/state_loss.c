@@ -287,10 +287,8 @@ go_first(struct st_pool *pool, const struct target_set *set)
 
 		if (!st_target_absent(t) || !goes_first(set, t))
 			continue;
-		t->fseq = fseq;
-		t->absence = (struct absence){{0}};
-		t->lacks_from = 1;
-		t->lacks_unsure = false;
+		st_target_absence_begin(t, fseq, 1, false);
+		st_target_confirmations_forget(t);
 	}
 	state_resync_order_reset(pool);
 }
@@ -358,7 +356,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 	}
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t) || (role == TGT_ROLE_PARTIAL && is_half_rebuilt(t)))
-			t->leave = t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role;
+			st_target_leave(t, t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role);
 	pool->move.status = 0;
 	state_move_plan(st, pool, true);
 }
@@ -385,7 +383,7 @@ state_partials_release(const struct state *st, struct st_pool *pool)
 			return false;
 	for (struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		if (t->role == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN) {
-			t->leave = TGT_ROLE_OUT;
+			st_target_leave(t, TGT_ROLE_OUT);
 			any = true;
 		}
 	}
@@ -406,9 +404,10 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 		if (!target_set_has(set, t))
 			continue;
 		st_target_on(t, EV_DOWN);
-		t->leave = TGT_ROLE_OUT;
+		st_target_leave(t, TGT_ROLE_OUT);
 		st_target_on(t, EV_KEEP_OUT);
-		t->copy_to = for_good ? 0 : t->copy_to;
+		if (for_good)
+			st_target_set_copy(t, 0);
 		if (recent && t->role == TGT_ROLE_IN)
 			st_target_on(t, EV_GIVE_UP);
 		written_off |= recent || t->copy_to == 0;
@@ -441,7 +440,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 			continue;
 		st_target_forget_copy(t);
 		st_target_on(t, t->role == TGT_ROLE_IN ? EV_RESYNC : EV_UP_TO_DATE);
-		t->leave = 0;
+		st_target_stay(t);
 		st_target_on(t, EV_EMPTIED);
 	}
 	go_first(pool, set);
@@ -451,7 +450,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 
 		if (u32s_has(set->ranks, set->rank_nr, t->rank) &&
 		    (t->state == TGT_ST_UP || st_target_blank(t)))
-			t->up_ver = pool->map_version;
+			st_target_restart_resync(t, pool->map_version);
 	}
 	pool->move.status = 0;
 	state_move_plan(st, pool, true);
@@ -499,10 +498,9 @@ state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss
 		if (!target_set_has(q->set, t))
 			continue;
 		if (t->state != TGT_ST_DOWN || spared_to != 0)
-			t->down_ms = st->now_ms;
+			st_target_down(t, st->now_ms);
 		if (spared_to == 0)
 			st_target_forget_copy(t);
-		st_target_on(t, EV_DOWN);
 		st_target_on(t, EV_EMPTIED);
 	}
 	if (spared_to == 0)

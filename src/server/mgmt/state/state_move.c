@@ -149,12 +149,14 @@ leave_along(struct st_pool *pool)
 			last_fseq = MAX(last_fseq, t->fseq);
 	if (any_target(pool, overtakes)) /* the resyncs go on */
 		last_fseq = 0;
-	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->state != TGT_ST_DOWN && !st_target_given_up(t))
-			t->leave =
-			    st_target_absent(t) && (t->fseq < last_fseq || waits_for_stranded(t))
-				? TGT_ROLE_PARTIAL
-				: 0;
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->state == TGT_ST_DOWN || st_target_given_up(t))
+			continue;
+		if (st_target_absent(t) && (t->fseq < last_fseq || waits_for_stranded(t)))
+			st_target_leave(t, TGT_ROLE_PARTIAL);
+		else
+			st_target_stay(t);
+	}
 }
 
 static bool
@@ -200,7 +202,7 @@ parts_plan(struct st_pool *pool)
 		    move->stride != 0 && move->stride < left ? left - move->stride : 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->role == TGT_ROLE_NEW)
-			t->entering = is_joining(t) && move->goal_rest != 0;
+			st_target_set_entering(t, is_joining(t) && move->goal_rest != 0);
 	return move->goal_rest != was;
 }
 
@@ -310,7 +312,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 					       (always_extends && t->role == TGT_ROLE_NEW)))
 			goal = wished_role(t);
 		restart |= goal != t->goal;
-		t->goal = goal;
+		st_target_set_goal(t, goal);
 	}
 	restart |= parts_plan(pool);
 	restart |= state_rules_rejoin(pool, rejoins && any_target(pool, st_target_rejoins));
@@ -469,7 +471,10 @@ note_formers(struct st_pool *pool)
 						!has_purged_part(pool, t)
 					  : st_target_former(t);
 
-		st_target_on(t, former && undoable && t->copy_to != 0 ? EV_REBUILT : EV_SUPERSEDED);
+		if (former && undoable && t->copy_to != 0)
+			st_target_on(t, EV_REBUILT);
+		else if (st_target_former(t))
+			st_target_on(t, EV_SUPERSEDED);
 	}
 }
 
@@ -510,22 +515,15 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		pool->rule_nr = pool->gap_nr = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
-			t->out_seq = t->recalled != 0 ? t->out_seq : out_seq;
-			t->recalled = 0;
-			t->lacks_from = 0; /* nobody keeps history for it any longer */
-			t->lacks_unsure = false;
-			if (t->state == TGT_ST_UP)
-				st_target_on(t, EV_UP_TO_DATE);
+			st_target_depart(t, out_seq);
 			/* Only a return from now on makes vacant members delete their shards. */
 			if (t->goal == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN &&
 			    !old_system_rule(st, OLD_NO_OLDER_COPIES))
-				t->up_ver = MIN(t->up_ver, t->fseq);
+				st_target_forget_return(t);
 		}
 		if (t->goal != TGT_ROLE_PARTIAL && !st_target_former(t))
 			st_target_forget_copy(t);
-		if (t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN && kept)
-			t->in_seq = out_seq + 1;
-		t->role = t->goal;
+		st_target_reach_goal(t, is_joining(t) && kept ? out_seq + 1 : t->in_seq);
 	}
 	pool->move.kept_ver = 0;
 }
@@ -556,7 +554,7 @@ reach_part(struct st_pool *pool)
 		pool->move.part_end = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (is_joining(t))
-			t->role = TGT_ROLE_IN;
+			st_target_reach_goal(t, t->in_seq);
 }
 
 static void
@@ -566,8 +564,8 @@ reach_rest(struct st_pool *pool)
 		pool->move.kept_ver = 0;
 	pool->move.rest = pool->move.goal_rest;
 	pool->move.stride = MIN(2 * pool->move.stride, MAP_BUCKET_NR);
-	for (uint32_t i = 0; i < st_record_nr(pool); i++)
-		pool->targets[i].entering &= pool->move.rest != 0;
+	for (uint32_t i = 0; pool->move.rest == 0 && i < st_record_nr(pool); i++)
+		st_target_set_entering(&pool->targets[i], false);
 }
 
 uint64_t

@@ -34,18 +34,6 @@ st_target_absent(const struct st_target *t)
 	return (t->role == TGT_ROLE_IN || t->lacks_from != 0) && t->state != TGT_ST_UPIN;
 }
 
-/* Record that what the target stored while it was absent is gone, or it is up to date again. */
-static inline void
-st_target_forget_copy(struct st_target *t)
-{
-	t->copy_to = t->first_down_ms = 0;
-	t->absence = (struct absence){{0}};
-	t->judged_fseq = 0;
-	st_target_on(t, EV_FORGET_COPY);
-	if (t->role != TGT_ROLE_IN)
-		t->lacks_from = 0;
-}
-
 /* Return the target's role in the map. */
 static inline uint32_t
 st_target_map_role(const struct st_target *t)

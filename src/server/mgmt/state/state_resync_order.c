@@ -30,14 +30,14 @@ void
 state_absences_confirm(struct st_pool *pool, uint32_t tolerated)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		absence_confirm(&t->absence, tolerated, pool->map_version);
+		st_target_confirm(t, tolerated, pool->map_version);
 }
 
 void
 state_absences_forget(struct st_pool *pool)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		t->absence = (struct absence){{0}};
+		st_target_confirmations_forget(t);
 	state_resync_order_reset(pool);
 }
 
@@ -46,9 +46,9 @@ lack_lower(struct st_pool *pool, struct st_target *t, uint64_t lacks_from)
 {
 	if (t->lacks_from <= lacks_from)
 		return;
-	t->lacks_from = lacks_from;
+	st_target_lack_from(t, lacks_from);
 	if (t->lacks_unsure && lacks_from != 1)
-		t->copy_to = MIN(t->copy_to, lacks_from);
+		st_target_set_copy(t, MIN(t->copy_to, lacks_from));
 	state_resync_again(pool, t->rank);
 }
 
@@ -114,8 +114,7 @@ wake(struct st_pool *pool, struct st_target *t)
 {
 	if (t->turn == TURN_WAITS)
 		state_resync_again(pool, t->rank);
-	st_target_on(t, EV_WAKE);
-	t->judged_fseq = 0;
+	st_target_wake(t);
 }
 
 void
@@ -166,7 +165,7 @@ state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32
 		overtook |= t->turn == TURN_OVERTAKES;
 		any = true;
 		st_target_on(t, EV_WAIT);
-		t->judged_fseq = last_fseq;
+		st_target_set_judged(t, last_fseq);
 	}
 	if (!any)
 		return -DER_STALE;
@@ -213,10 +212,8 @@ state_resync_order_refilled(struct st_pool *pool, const struct st_target *own)
 	if (own->gap != 0 || !counts_as_empty(own) || !may_fill_gaps(pool))
 		return;
 	for (struct st_target *t = pool->targets + pool->target_nr; t < st_records_end(pool); t++) {
-		if (t->id == own->id && counts_as_empty(t)) {
-			st_target_on(t, EV_WAKE);
-			t->judged_fseq = 0;
-		}
+		if (t->id == own->id && counts_as_empty(t))
+			st_target_wake(t);
 	}
 }
 
@@ -323,7 +320,7 @@ gaps_open(struct st_pool *pool, const struct turn *turn)
 		gap = like != NULL ? like->gap : unused;
 		if (gap != last)
 			absent_rules_add(pool, turn, t);
-		t->judged_fseq = turn->last_fseq;
+		st_target_set_judged(t, turn->last_fseq);
 		state_gap_open(pool, i, gap);
 		last = gap;
 	}
@@ -347,8 +344,11 @@ members_plan(const struct state *st, struct st_pool *pool)
 
 		if (t->turn == TURN_OVERTAKES && !overtakes && t->state == TGT_ST_UP)
 			state_resync_again(pool, t->rank);
-		st_target_on(t, overtakes ? EV_OVERTAKE : EV_FALL_IN);
-		if (!st_target_absent(t))
+		if (overtakes)
+			st_target_on(t, EV_OVERTAKE);
+		else if (t->turn == TURN_OVERTAKES)
+			st_target_on(t, EV_FALL_IN);
+		if (t->turn == TURN_WAITS && !st_target_absent(t))
 			st_target_on(t, EV_WAKE);
 		if (overtakes && !leaves_common(&turn, t))
 			lacks_from = MIN(lacks_from, t->lacks_from);
@@ -476,10 +476,10 @@ partial_advance(struct st_pool *pool, const struct st_target *back)
 		return false;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (left_with(t, back) && t->fseq == from) {
-			t->fseq = to;
+			st_target_reorder(t, to);
 		} else if (left_with(t, back) && t->fseq == to) {
-			t->fseq = from;
-			t->up_ver = MIN(t->up_ver, from);
+			st_target_reorder(t, from);
+			st_target_forget_return(t);
 		}
 	}
 	return true;

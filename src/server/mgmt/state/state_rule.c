@@ -165,13 +165,11 @@ state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap)
 	    pool,
 	    (struct map_rule){.kind = RULE_SPLIT, .id = t.id, .nr = 1, .gap = t.gap, .value = gap});
 	if (like != NULL) {
-		like->judged_fseq = MAX(like->judged_fseq, t.judged_fseq);
+		st_target_set_judged(like, MAX(like->judged_fseq, t.judged_fseq));
 		return;
 	}
-	t.gap = gap;
 	st_target_on(&t, EV_WAIT);
-	t.in_seq = 0;
-	gap_add(pool, t);
+	gap_add(pool, st_target_gap(&t, gap, 0));
 }
 
 void
@@ -181,9 +179,7 @@ state_gap_resyncing(struct st_pool *pool, uint32_t idx, uint32_t gap)
 
 	state_rule_add(pool,
 		       (struct map_rule){.kind = RULE_SPLIT, .id = t.id, .nr = 1, .value = gap});
-	t.gap = gap;
-	t.in_seq = 0;
-	gap_add(pool, t);
+	gap_add(pool, st_target_gap(&t, gap, 0));
 }
 
 void
@@ -196,10 +192,8 @@ state_gaps_rejoin(struct st_pool *pool, uint32_t in_seq)
 
 		if (!st_target_rejoins(&t))
 			continue;
-		t.gap = gap;
-		t.in_seq = in_seq;
-		t.goal = t.role;
-		gap_add(pool, t);
+		st_target_set_goal(&t, t.role);
+		gap_add(pool, st_target_gap(&t, gap, in_seq));
 	}
 }
 

@@ -2,27 +2,37 @@
 #include "server/mgmt/state/target.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/map/map.h"
 
-/* --- the moves --- */
+/* --- the transitions --- */
 
 enum field { NO_FIELD, STATE, PART, WISH, TURN, COPY, NEED, EXCLUSION };
-enum { ANY = UINT8_MAX, MOVE_MAX = 3 };
+enum { ANY = UINT8_MAX, SAME = UINT8_MAX, TRANSITION_MAX = 4 };
 
-static const struct move {
+/* For each field, the first row that matches its value counts. A row that leads to SAME says that
+ * the event is legal there and changes nothing. Such rows exist because reports are repeated, and
+ * because commands send one event to a whole set of targets. */
+static const struct transition {
 	uint8_t field, from, to;
-} moves[EV_NR][MOVE_MAX] = {
+} transitions[EV_NR][TRANSITION_MAX] = {
     [EV_DOWN] = {{STATE, ANY, TGT_ST_DOWN}},
     [EV_RESYNC] = {{STATE, ANY, TGT_ST_UP}},
     [EV_UP_TO_DATE] = {{STATE, ANY, TGT_ST_UPIN}},
 
-    [EV_FILLED] = {{PART, PART_BLANK, PART_FILLED}, {PART, PART_REPLACEABLE, PART_FAILED}},
-    [EV_EMPTIED] = {{PART, PART_RELEASED, PART_RELEASED}, {PART, ANY, PART_BLANK}},
-    [EV_FAILED] = {{PART, PART_FILLED, PART_FAILED}, {PART, PART_BLANK, PART_REPLACEABLE}},
+    [EV_FILLED] = {{PART, PART_BLANK, PART_FILLED},
+		   {PART, PART_REPLACEABLE, PART_FAILED},
+		   {PART, PART_FILLED, SAME},
+		   {PART, PART_FAILED, SAME}},
+    [EV_EMPTIED] = {{PART, PART_RELEASED, SAME}, {PART, ANY, PART_BLANK}},
+    [EV_FAILED] = {{PART, PART_FILLED, PART_FAILED},
+		   {PART, PART_BLANK, PART_REPLACEABLE},
+		   {PART, PART_FAILED, SAME},
+		   {PART, PART_REPLACEABLE, SAME}},
     [EV_REPAIRED] = {{PART, PART_FAILED, PART_FILLED}, {PART, PART_REPLACEABLE, PART_FILLED}},
     [EV_RETRIED] = {{PART, PART_FAILED, PART_FILLED}, {PART, PART_REPLACEABLE, PART_BLANK}},
-    [EV_REPLACE] = {{PART, PART_FAILED, PART_REPLACEABLE}},
+    [EV_REPLACE] = {{PART, PART_FAILED, PART_REPLACEABLE}, {PART, PART_REPLACEABLE, SAME}},
     [EV_RELEASE] = {{PART, ANY, PART_RELEASED},
 		    {STATE, ANY, TGT_ST_DOWN},
 		    {WISH, ANY, WISH_DRAINED}},
@@ -31,27 +41,43 @@ static const struct move {
     [EV_ADMIT] = {{WISH, ANY, WISH_MEMBER}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
     [EV_DRAIN] = {{WISH, ANY, WISH_DRAINED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
     [EV_EXCLUDE] = {{WISH, ANY, WISH_EXCLUDED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
-    [EV_KEEP_OUT] = {{WISH, WISH_MEMBER, WISH_DRAINED}, {WISH, WISH_WITHDRAWN, WISH_EXCLUDED}},
-    [EV_KEEP_IN] = {{WISH, WISH_DRAINED, WISH_MEMBER}, {WISH, WISH_EXCLUDED, WISH_WITHDRAWN}},
+    [EV_KEEP_OUT] = {{WISH, WISH_MEMBER, WISH_DRAINED},
+		     {WISH, WISH_WITHDRAWN, WISH_EXCLUDED},
+		     {WISH, WISH_DRAINED, SAME},
+		     {WISH, WISH_EXCLUDED, SAME}},
+    [EV_KEEP_IN] = {{WISH, WISH_DRAINED, WISH_MEMBER},
+		    {WISH, WISH_EXCLUDED, WISH_WITHDRAWN},
+		    {WISH, WISH_MEMBER, SAME},
+		    {WISH, WISH_WITHDRAWN, SAME}},
 
-    [EV_OVERTAKE] = {{TURN, TURN_IN_ORDER, TURN_OVERTAKES}},
+    [EV_OVERTAKE] = {{TURN, TURN_IN_ORDER, TURN_OVERTAKES}, {TURN, TURN_OVERTAKES, SAME}},
     [EV_FALL_IN] = {{TURN, TURN_OVERTAKES, TURN_IN_ORDER}},
     [EV_WAIT] = {{TURN, ANY, TURN_WAITS}},
     [EV_WAKE] = {{TURN, TURN_WAITS, TURN_IN_ORDER}},
 
-    [EV_REBUILT] = {{COPY, COPY_OWN, COPY_FORMER}},
+    [EV_REBUILT] = {{COPY, COPY_OWN, COPY_FORMER},
+		    {COPY, COPY_FORMER, SAME},
+		    {COPY, COPY_RECALLED, SAME}},
     [EV_SUPERSEDED] = {{COPY, COPY_FORMER, COPY_OWN}, {COPY, COPY_RECALLED, COPY_REVERTED}},
-    [EV_REVERT] = {{COPY, COPY_OWN, COPY_REVERTED}, {COPY, COPY_FORMER, COPY_RECALLED}},
-    [EV_NEEDED] = {{NEED, NEED_NONE, NEED_LAST_COPY}, {NEED, NEED_GIVEN_UP, NEED_RECLAIMED}},
+    [EV_REVERT] = {{COPY, COPY_OWN, COPY_REVERTED},
+		   {COPY, COPY_FORMER, COPY_RECALLED},
+		   {COPY, COPY_REVERTED, SAME},
+		   {COPY, COPY_RECALLED, SAME}},
+    [EV_NEEDED] = {{NEED, NEED_NONE, NEED_LAST_COPY},
+		   {NEED, NEED_GIVEN_UP, NEED_RECLAIMED},
+		   {NEED, NEED_LAST_COPY, SAME},
+		   {NEED, NEED_RECLAIMED, SAME}},
     [EV_NOT_NEEDED] = {{NEED, NEED_LAST_COPY, NEED_NONE}, {NEED, NEED_RECLAIMED, NEED_GIVEN_UP}},
-    [EV_GIVE_UP] = {{NEED, NEED_NONE, NEED_GIVEN_UP}},
+    [EV_GIVE_UP] = {{NEED, NEED_NONE, NEED_GIVEN_UP}, {NEED, NEED_GIVEN_UP, SAME}},
     [EV_FORGET_COPY] = {{COPY, ANY, COPY_OWN},
 			{NEED, ANY, NEED_NONE},
 			{TURN, TURN_WAITS, TURN_IN_ORDER}},
 
     [EV_DEFER] = {{EXCLUSION, ANY, EXCLUSION_PENDING}},
-    [EV_DEFERRED_BACK] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_RETURNED}},
-    [EV_DEFERRAL_END] = {{EXCLUSION, ANY, EXCLUSION_NONE}},
+    [EV_DEFERRED_BACK] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_RETURNED},
+			  {EXCLUSION, EXCLUSION_RETURNED, SAME}},
+    [EV_DEFERRAL_END] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_NONE},
+			 {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
 };
 
 /* The goals that a target with each role may have, besides that role. */
@@ -63,25 +89,304 @@ static const uint32_t goals[] = {
     [TGT_ROLE_OUT] = 1U << TGT_ROLE_IN,
 };
 
+/* Return the field's value after the event, and set *legal if a row matches. */
 static uint32_t
-next_of(enum target_event event, enum field field, uint32_t value)
+next_of(enum target_event event, enum field field, uint32_t value, bool *legal)
 {
-	for (const struct move *m = moves[event]; m < moves[event] + MOVE_MAX; m++)
-		if (m->field == field && (m->from == ANY || m->from == value))
-			return m->to;
+	for (const struct transition *row = transitions[event];
+	     row < transitions[event] + TRANSITION_MAX; row++) {
+		if (row->field == field && (row->from == ANY || row->from == value)) {
+			*legal = true;
+			return row->to == SAME ? value : row->to;
+		}
+	}
 	return value;
 }
 
 void
 st_target_on(struct st_target *t, enum target_event event)
 {
-	t->state = next_of(event, STATE, t->state);
-	t->part = next_of(event, PART, t->part);
-	t->wish = next_of(event, WISH, t->wish);
-	t->turn = next_of(event, TURN, t->turn);
-	t->copy = next_of(event, COPY, t->copy);
-	t->need = next_of(event, NEED, t->need);
-	t->exclusion = next_of(event, EXCLUSION, t->exclusion);
+	bool legal = false;
+
+	t->state = next_of(event, STATE, t->state, &legal);
+	t->part = next_of(event, PART, t->part, &legal);
+	t->wish = next_of(event, WISH, t->wish, &legal);
+	t->turn = next_of(event, TURN, t->turn, &legal);
+	t->copy = next_of(event, COPY, t->copy, &legal);
+	t->need = next_of(event, NEED, t->need, &legal);
+	t->exclusion = next_of(event, EXCLUSION, t->exclusion, &legal);
+	t->illegal_event |= !legal;
+}
+
+/* --- a new record --- */
+
+struct st_target
+st_target_initial(uint32_t id, uint32_t rank, uint32_t index)
+{
+	return (struct st_target){
+	    .id = id, .rank = rank, .index = index, .state = TGT_ST_UPIN, .in_ver = 1};
+}
+
+struct st_target
+st_target_added(uint32_t id, uint32_t rank, uint32_t index, uint32_t in_ver)
+{
+	struct st_target t = st_target_initial(id, rank, index);
+
+	t.in_ver = in_ver;
+	t.role = t.goal = TGT_ROLE_NEW;
+	t.part = PART_BLANK;
+	return t;
+}
+
+struct st_target
+st_target_gap(const struct st_target *t, uint32_t gap, uint32_t in_seq)
+{
+	struct st_target record = *t;
+
+	record.gap = gap;
+	record.in_seq = in_seq;
+	return record;
+}
+
+struct st_target
+st_target_from_map(const struct st_target *old, const Mgmt__Target *run, uint32_t n,
+		   uint64_t now_ms)
+{
+	struct st_target t = old != NULL ? *old : (struct st_target){.part = PART_BLANK};
+
+	t.recalled = (run->copy & TGT_COPY_RECALLED) != 0 ? run->role : 0;
+	t.absence = (struct absence){{0}};
+	t.entering = (run->copy & TGT_COPY_ENTERING) != 0;
+	if ((run->copy & TGT_COPY_FORMER) == 0 && st_target_former(&t))
+		st_target_on(&t, EV_SUPERSEDED);
+	if (t.fseq != run->fseq ||
+	    (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL && !st_target_former(&t)))
+		st_target_forget_copy(&t);
+	if (t.state != run->state)
+		t.down_ms = now_ms;
+	/* A map does not say what an administrator wants, so that is concluded from the goal. */
+	if (t.recalled == 0 && (t.goal != run->goal || t.role != run->role))
+		st_target_on(&t, run->goal == TGT_ROLE_OUT && run->state == TGT_ST_UPIN
+				     ? EV_KEEP_OUT
+				     : EV_KEEP_IN);
+	if (run->state == TGT_ST_UPIN || t.recalled != 0)
+		t.leave = 0;
+	else if (run->goal != TGT_ROLE_IN && run->goal != TGT_ROLE_NEW)
+		t.leave = run->goal;
+	t.id = run->id + n;
+	t.gap = run->gap;
+	st_target_wake(&t);
+	t.rank = run->rank;
+	t.index = run->index + n;
+	st_target_on(&t, run->state == TGT_ST_UPIN ? EV_UP_TO_DATE
+			 : run->state == TGT_ST_UP ? EV_RESYNC
+						   : EV_DOWN);
+	t.fseq = run->fseq;
+	t.in_ver = run->in_ver;
+	t.lacks_from = run->lacks_from;
+	t.lacks_unsure = run->lacks_unsure;
+	t.up_ver = run->up_ver;
+	t.role = t.recalled != 0 ? TGT_ROLE_IN : run->role;
+	t.out_seq = run->out_seq;
+	t.in_seq = run->in_seq;
+	t.goal = run->goal;
+	if ((run->copy & TGT_COPY_RELEASED) != 0) {
+		st_target_on(&t, EV_RELEASE);
+		return t;
+	}
+	if (t.part == PART_RELEASED)
+		st_target_on(&t, EV_RETAKE);
+	if (run->failed)
+		st_target_on(&t, EV_FAILED);
+	else if (st_target_broken(&t))
+		st_target_on(&t, EV_RETRIED);
+	if (t.role == TGT_ROLE_IN && t.state == TGT_ST_UPIN)
+		st_target_on(&t, EV_FILLED);
+	return t;
+}
+
+/* --- going down and returning --- */
+
+void
+st_target_down(struct st_target *t, uint64_t now_ms)
+{
+	st_target_on(t, EV_DOWN);
+	t->down_ms = now_ms;
+}
+
+void
+st_target_absence_begin(struct st_target *t, uint32_t fseq, uint64_t lacks_from, bool unsure)
+{
+	t->fseq = fseq;
+	t->lacks_from = lacks_from != 0 ? lacks_from : 1;
+	t->lacks_unsure = unsure;
+}
+
+void
+st_target_lack_from(struct st_target *t, uint64_t epoch)
+{
+	t->lacks_from = epoch;
+}
+
+void
+st_target_correct_estimate(struct st_target *t, uint64_t complete_to)
+{
+	t->lacks_from = complete_to != 0 ? complete_to : 1;
+	t->copy_to = t->copy_to != 0 ? t->lacks_from : 0;
+}
+
+void
+st_target_return(struct st_target *t, uint32_t map_version)
+{
+	bool member = t->role == TGT_ROLE_IN;
+
+	t->lacks_unsure = false;
+	t->up_ver = map_version;
+	st_target_on(t, member || st_target_needed(t) ? EV_RESYNC : EV_UP_TO_DATE);
+	if (st_target_needed(t) && !member)
+		t->lacks_from = 1;
+}
+
+void
+st_target_forget_return(struct st_target *t)
+{
+	t->up_ver = MIN(t->up_ver, t->fseq);
+}
+
+void
+st_target_restart_resync(struct st_target *t, uint32_t map_version)
+{
+	t->up_ver = map_version;
+}
+
+void
+st_target_resynced(struct st_target *t)
+{
+	st_target_on(t, EV_UP_TO_DATE);
+	st_target_on(t, EV_FILLED);
+	if (st_target_needed(t))
+		st_target_on(t, EV_NOT_NEEDED);
+	t->lacks_from = 0;
+}
+
+/* --- the order of resyncs --- */
+
+void
+st_target_reorder(struct st_target *t, uint32_t fseq)
+{
+	t->fseq = fseq;
+}
+
+void
+st_target_set_judged(struct st_target *t, uint32_t fseq)
+{
+	t->judged_fseq = fseq;
+}
+
+void
+st_target_wake(struct st_target *t)
+{
+	if (t->turn == TURN_WAITS)
+		st_target_on(t, EV_WAKE);
+	t->judged_fseq = 0;
+}
+
+void
+st_target_confirmations_begin(struct st_target *t)
+{
+	absence_begin(&t->absence);
+}
+
+void
+st_target_confirm(struct st_target *t, uint32_t tolerated, uint32_t map_version)
+{
+	absence_confirm(&t->absence, tolerated, map_version);
+}
+
+void
+st_target_confirmations_forget(struct st_target *t)
+{
+	t->absence = (struct absence){{0}};
+}
+
+/* --- the copy that an absent target has --- */
+
+void
+st_target_copy_begin(struct st_target *t, uint64_t copy_to, uint64_t now_ms)
+{
+	t->copy_to = copy_to;
+	t->first_down_ms = now_ms;
+}
+
+void
+st_target_set_copy(struct st_target *t, uint64_t copy_to)
+{
+	t->copy_to = copy_to;
+}
+
+void
+st_target_forget_copy(struct st_target *t)
+{
+	t->copy_to = t->first_down_ms = 0;
+	st_target_confirmations_forget(t);
+	t->judged_fseq = 0;
+	st_target_on(t, EV_FORGET_COPY);
+	if (t->role != TGT_ROLE_IN)
+		t->lacks_from = 0;
+}
+
+void
+st_target_recall(struct st_target *t)
+{
+	t->recalled = t->role;
+	t->role = t->goal = TGT_ROLE_IN;
+	st_target_on(t, EV_REVERT);
+	t->fseq = 0;
+	t->lacks_from = 1;
+}
+
+/* --- its place in the layout --- */
+
+void
+st_target_leave(struct st_target *t, enum target_role role)
+{
+	t->leave = role;
+}
+
+void
+st_target_stay(struct st_target *t)
+{
+	t->leave = 0;
+}
+
+void
+st_target_set_goal(struct st_target *t, enum target_role goal)
+{
+	t->goal = goal;
+}
+
+void
+st_target_set_entering(struct st_target *t, bool entering)
+{
+	t->entering = entering;
+}
+
+void
+st_target_depart(struct st_target *t, uint32_t out_seq)
+{
+	t->out_seq = t->recalled != 0 ? t->out_seq : out_seq;
+	t->recalled = 0;
+	t->lacks_from = 0;
+	t->lacks_unsure = false;
+	if (t->state == TGT_ST_UP)
+		st_target_on(t, EV_UP_TO_DATE);
+}
+
+void
+st_target_reach_goal(struct st_target *t, uint32_t in_seq)
+{
+	t->in_seq = in_seq;
+	t->role = t->goal;
 }
 
 /* --- the invariants --- */
@@ -116,6 +421,8 @@ st_target_check(const struct st_target *t, uint32_t map_version)
 {
 	if (t->state != TGT_ST_UPIN && t->state != TGT_ST_DOWN && t->state != TGT_ST_UP)
 		return "its state is one that only queries show";
+	if (t->illegal_event)
+		return "it has got an event that is illegal in its state";
 	if (t->marked)
 		return "a command has left it marked";
 	if (t->fseq > map_version || t->up_ver > map_version || t->in_ver > map_version)

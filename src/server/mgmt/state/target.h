@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "cluster/map/absence.h"
+#include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "server/mgmt/mscmd.pb-c.h"
 
@@ -93,7 +94,8 @@ struct st_target {
 	uint64_t down_ms;       /* when it went DOWN last */
 	struct absence absence;
 
-	bool marked; /* the command that is being applied has chosen it */
+	bool illegal_event; /* it has got an event without a transition; not stored */
+	bool marked;        /* the command that is being applied has chosen it */
 };
 
 enum target_event {
@@ -130,8 +132,74 @@ enum target_event {
 	EV_NR
 };
 
-/* Make the moves that the table has for the event. A field that has none keeps its value. */
+/* Make the transitions that the table has for the event. If it has none, the event is illegal: the
+ * target keeps its state, and st_target_check() fails from then on. */
 void st_target_on(struct st_target *t, enum target_event event);
+
+/* --- a new record --- */
+
+/* Return the record of a target with which a pool is created. */
+struct st_target st_target_initial(uint32_t id, uint32_t rank, uint32_t index);
+/* Return the record of a target that an extension adds in this map version. */
+struct st_target st_target_added(uint32_t id, uint32_t rank, uint32_t index, uint32_t in_ver);
+/* Return a copy of the record as the gap with this number (cluster/map/rule.h). */
+struct st_target st_target_gap(const struct st_target *t, uint32_t gap, uint32_t in_seq);
+/* Return the record of target n of a run in an engine's pool map, for a recovery of the service.
+ * What the map does not say comes from the older record, which may be NULL. */
+struct st_target st_target_from_map(const struct st_target *old, const Mgmt__Target *run,
+				    uint32_t n, uint64_t now_ms);
+
+/* --- going down and returning --- */
+
+void st_target_down(struct st_target *t, uint64_t now_ms);
+/* Give the target this place in the order of failures, and the first epoch that it lacks. */
+void st_target_absence_begin(struct st_target *t, uint32_t fseq, uint64_t lacks_from, bool unsure);
+/* Make its resync begin at this epoch. With 1, it compares everything. */
+void st_target_lack_from(struct st_target *t, uint64_t epoch);
+/* Replace an estimated lacks_from by the epoch up to which the rank says that it has all writes. */
+void st_target_correct_estimate(struct st_target *t, uint64_t complete_to);
+/* Its rank has joined again. It resyncs if it is a member, or has the last copy of some group. */
+void st_target_return(struct st_target *t, uint32_t map_version);
+/* Treat it as if it had not run since the failure that its fseq names. */
+void st_target_forget_return(struct st_target *t);
+/* Make its resync begin again in this map version, so that earlier reports are stale. */
+void st_target_restart_resync(struct st_target *t, uint32_t map_version);
+void st_target_resynced(struct st_target *t);
+
+/* --- the order of resyncs --- */
+
+/* Give it another place in the order of failures. */
+void st_target_reorder(struct st_target *t, uint32_t fseq);
+void st_target_set_judged(struct st_target *t, uint32_t fseq);
+/* End its wait for later failures, if it waits, and have its place decided again. */
+void st_target_wake(struct st_target *t);
+/* Record that no group has written without it yet; that some may; and that nothing is known. */
+void st_target_confirmations_begin(struct st_target *t);
+void st_target_confirm(struct st_target *t, uint32_t tolerated, uint32_t map_version);
+void st_target_confirmations_forget(struct st_target *t);
+
+/* --- the copy that an absent target has --- */
+
+/* Record that it is absent from now on, with a copy that has all writes up to this epoch. */
+void st_target_copy_begin(struct st_target *t, uint64_t copy_to, uint64_t now_ms);
+void st_target_set_copy(struct st_target *t, uint64_t copy_to);
+/* Record that the copy is gone, or that the target is up to date again. */
+void st_target_forget_copy(struct st_target *t);
+/* Make a former owner a member again, with the oldest copy of all. */
+void st_target_recall(struct st_target *t);
+
+/* --- its place in the layout --- */
+
+/* Stop waiting for it, so that the next rebuild gives it this role; and take that back. */
+void st_target_leave(struct st_target *t, enum target_role role);
+void st_target_stay(struct st_target *t);
+void st_target_set_goal(struct st_target *t, enum target_role goal);
+void st_target_set_entering(struct st_target *t, bool entering);
+/* A rebuild has replaced this member. It lacks nothing now, so nobody keeps history for it. */
+void st_target_depart(struct st_target *t, uint32_t out_seq);
+void st_target_reach_goal(struct st_target *t, uint32_t in_seq);
+
+/* --- storing, checking and asking --- */
 
 /* Convert to and from the stored form, which has flags for the enums. *m points into *t. */
 void st_target_store(const struct st_target *t, Ms__SnapTarget *m);

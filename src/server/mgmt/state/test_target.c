@@ -35,7 +35,7 @@ test_flags_survive(void **state)
 	}
 }
 
-/* A report may be repeated, and commands apply an event to whole sets of targets. */
+/* No event moves a target a second time. */
 static void
 test_events_are_idempotent(void **state)
 {
@@ -57,9 +57,30 @@ test_events_are_idempotent(void **state)
 					    offsetof(struct st_target, state)) != 0;
 			memcpy(&t, &once, sizeof(t));
 			st_target_on(&t, event);
+			t.illegal_event = once.illegal_event;
 			assert_memory_equal(&once, &t, sizeof(t));
 		}
 		assert_true(moves);
+	}
+}
+
+static void
+test_illegal_events_fail_the_check(void **state)
+{
+	static const enum target_event illegal[] = {
+	    EV_REPAIRED, EV_RETRIED,    EV_REPLACE,    EV_RETAKE,        EV_FALL_IN,
+	    EV_WAKE,     EV_SUPERSEDED, EV_NOT_NEEDED, EV_DEFERRED_BACK, EV_DEFERRAL_END};
+	struct st_target healthy = st_target_initial(0, 0, 0);
+
+	st_target_on(&healthy, EV_FILLED); /* legal, although it changes nothing */
+	assert_null(st_target_check(&healthy, MAP_VERSION));
+	for (size_t i = 0; i < sizeof(illegal) / sizeof(*illegal); i++) {
+		struct st_target t = healthy;
+
+		st_target_on(&t, illegal[i]);
+		assert_non_null(st_target_check(&t, MAP_VERSION));
+		t.illegal_event = false;
+		assert_null(st_target_check(&t, MAP_VERSION));
 	}
 }
 
@@ -98,6 +119,7 @@ target_tests(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_flags_survive),
 	    cmocka_unit_test(test_events_are_idempotent),
+	    cmocka_unit_test(test_illegal_events_fail_the_check),
 	    cmocka_unit_test_setup_teardown(test_invariants, setup, teardown),
 	};
 
