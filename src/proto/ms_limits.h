@@ -1,4 +1,4 @@
-/* What the management service carries (server/mgmt/leader/room.c). */
+/* What the management service carries (server/mgmt/leader/record_limit.c). */
 #ifndef PROTO_MS_LIMITS_H
 #define PROTO_MS_LIMITS_H
 

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/state_groups.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "tests/formats/sample.h"
 
 static void
@@ -57,7 +57,7 @@ groups_check(struct dev_dir *dir, struct xs *xs)
 	check(pool != NULL && pool->gap_nr == 1 && pool->move.kept_ver != 0);
 	gap = &pool->targets[pool->target_nr];
 	last = state_target(pool, 9, 0);
-	check(gap->rank == 8 && gap->turn == TURN_WAITS && gap->judged_fseq == last->fseq);
+	check(gap->rank == 8 && gap->order == ORDER_WAITS && gap->decided_fseq == last->fseq);
 	check(gap->absence.missed_ver[0] == gap->fseq);
 	check_rc(pool_map_from_msg(state_layout_msg(&a, st, pool, describe, NULL), &map), 0);
 	check_rc(placement_check(map), 0);

@@ -520,7 +520,7 @@ beats_reset(struct mgmt *mgmt)
 		b->died_ns = 0;
 		b->going = b->has_heartbeat = false;
 		b->restart = (struct rank_restart){0};
-		b->steady = (struct rank_steady){0};
+		b->stability = (struct rank_stability){0};
 	}
 	for (i = 0; i < mgmt->st->rank_nr; i++) {
 		struct beat *b = ms_beat(mgmt, mgmt->st->ranks[i]->rank, true);

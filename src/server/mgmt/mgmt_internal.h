@@ -14,8 +14,8 @@
 #include "server/mgmt/arena.h"
 #include "server/mgmt/leader/clock.h"
 #include "server/mgmt/leader/marks.h"
-#include "server/mgmt/leader/room.h"
-#include "server/mgmt/leader/steady.h"
+#include "server/mgmt/leader/record_limit.h"
+#include "server/mgmt/leader/stability.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/prop.h"
@@ -70,7 +70,7 @@ struct beat {
 	Mgmt__Encryption encryption; /* all zero: not heard yet */
 	struct rank_clock clock;
 	struct rank_storage storage;
-	struct rank_steady steady;
+	struct rank_stability stability;
 	struct rank_restart { /* the joins of its newest process (leader/restart.c) */
 		uint64_t incarnation;
 		uint64_t first_ns, last_ns; /* 0: it has not restarted under this leader */
@@ -288,7 +288,8 @@ void ms_copies_forget(struct mgmt *mgmt);
 int ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bool joining);
 int co_fn svc_copy_get(struct mgmt *mgmt, struct ms_req *req);
 
-/* --- moved.c --------------------------------------------------------------------------------- */
+/* --- readdress.c ---------------------------------------------------------------------------------
+ */
 /* The join request as it is to be committed. rank: the one that joins, or NULL for a new one. */
 int ms_join_body(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank,
 		 ProtobufCBinaryData *ret_body);
@@ -353,7 +354,7 @@ int ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank 
 /* Word came from a rank. */
 void ms_heard(struct mgmt *mgmt, struct beat *b);
 /* Say which pools count on a silent rank, and since when. */
-void ms_silence_tell(struct mgmt *mgmt, struct arena *a, Mgmt__HeartbeatRep *rep);
+void ms_silence_report(struct mgmt *mgmt, struct arena *a, Mgmt__HeartbeatRep *rep);
 /* Send the map of a pool to those of its ranks that are there, without waiting. */
 void ms_map_spread(struct mgmt *mgmt, const uuid_t pool);
 /* The same for all pools that a rank has targets in. */

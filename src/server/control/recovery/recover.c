@@ -47,7 +47,7 @@ struct recovery {
 	struct candidate chosen;
 	struct state *st;
 	const struct found *home; /* gets the replica */
-	struct rebirth rebirth;
+	struct new_generation new_generation;
 	uint32_t silent_nr;
 	json_t *newer, *warnings;
 };
@@ -245,18 +245,18 @@ state_assemble(struct recovery *r)
 	uint64_t features = 0;
 	int rc = survey_state(s, &r->chosen, &r->st);
 
-	r->rebirth.known_version = r->chosen.image->sys_version;
-	r->rebirth.maps_doubtful = true;
+	r->new_generation.known_version = r->chosen.image->sys_version;
+	r->new_generation.maps_unconfirmed = true;
 	for (uint32_t i = 0; rc == 0 && i < s->found_nr; i++) {
 		const Rec__Holding *h = s->found[i]->h;
 
 		/* Until its upgrade the system may have run on with a release that keeps no copy.
 		 */
 		if (h->copy != NULL && h->features != 0)
-			r->rebirth.maps_doubtful = false;
+			r->new_generation.maps_unconfirmed = false;
 		features |= h->features;
-		if (version_known(h) > r->rebirth.known_version)
-			r->rebirth.known_version = version_known(h);
+		if (version_known(h) > r->new_generation.known_version)
+			r->new_generation.known_version = version_known(h);
 		rc = h->news != NULL && !is_given_up(r, h)
 			 ? reconcile_news(r->st, h->news, &warnings)
 			 : 0;
@@ -300,7 +300,7 @@ home_choose(struct recovery *r)
 		    r->s, -DER_NONEXIST,
 		    "no engine of this server is a rank of the service that was found; "
 		    "run this on another server");
-	r->rebirth.rank = r->home->h->rank;
+	r->new_generation.rank = r->home->h->rank;
 	return 0;
 }
 
@@ -385,7 +385,7 @@ plan(struct recovery *r)
 		rc = home_choose(r);
 	if (rc == 0)
 		rc = strangers_doubt(r);
-	if (rc == 0 && r->rebirth.maps_doubtful)
+	if (rc == 0 && r->new_generation.maps_unconfirmed)
 		rc = doubt(
 		    r,
 		    "no engine of this system has a copy that is sure to be current, so nothing "
@@ -403,8 +403,8 @@ generation_next(const struct recovery *r)
 	uint64_t by_time = (uint64_t)(time(NULL) - GENERATION_FROM_S) / GENERATION_S;
 	uint64_t next = generation_of(r->s->newest.image->sys_version) + 1;
 
-	if (generation_of(r->rebirth.known_version) >= next)
-		next = generation_of(r->rebirth.known_version) + 1;
+	if (generation_of(r->new_generation.known_version) >= next)
+		next = generation_of(r->new_generation.known_version) + 1;
 	return by_time > next && by_time < GENERATION_TIME_MAX ? by_time : next;
 }
 
@@ -466,7 +466,7 @@ change_record_add(const struct recovery *r)
 	struct change_record change;
 
 	record_init(&change);
-	change.msg.id = r->rebirth.raft_id;
+	change.msg.id = r->new_generation.raft_id;
 	change.msg.time_ms = (uint64_t)time(NULL) * 1000;
 	change.msg.destructive = true;
 	if (user != NULL)
@@ -474,7 +474,7 @@ change_record_add(const struct recovery *r)
 	(void)gethostname(change.node, sizeof(change.node) - 1);
 	record_name(change.operation,
 		    r->s->given != NULL && !r->resumed ? "ms restore" : "ms recover");
-	record_detail(&change, "rank=%u", r->rebirth.rank);
+	record_detail(&change, "rank=%u", r->new_generation.rank);
 	if (r->keep_rank != MGMT_RANK_NONE)
 		record_detail(&change, "keep-rank=%u", r->keep_rank);
 	if (r->force)
@@ -491,22 +491,23 @@ service_write(void *arg)
 	Rec__Image *image = NULL;
 	int rc;
 
-	r->rebirth.generation = generation_next(r);
-	r->rebirth.raft_id = env_rand_u64(env) >> 1 | 1;
-	env_rand_fill(env, r->rebirth.cap_key, CAP_KEY_BYTES);
+	r->new_generation.generation = generation_next(r);
+	r->new_generation.raft_id = env_rand_u64(env) >> 1 | 1;
+	env_rand_fill(env, r->new_generation.cap_key, CAP_KEY_BYTES);
 	absent_put_down(r, (uint64_t)time(NULL) * 1000000000);
-	reconcile_begin(r->st, &r->rebirth);
+	reconcile_begin(r->st, &r->new_generation);
 	state_kept_postpone(r->st, (uint64_t)time(NULL) * 1000);
 	rc = change_record_add(r);
 	if (rc == 0)
-		rc = image_make(&r->s->arena, r->st, r->rebirth.generation << GENERATION_SHIFT,
+		rc = image_make(&r->s->arena, r->st,
+				r->new_generation.generation << GENERATION_SHIFT,
 				r->chosen.image->index + 1, &image);
 	if (rc == 0)
-		rc = replica_write(co_xs(), dir, image, state_rank(r->st, r->rebirth.rank));
+		rc = replica_write(co_xs(), dir, image, state_rank(r->st, r->new_generation.rank));
 	/* Old replicas beside the new one would start with it. */
 	for (uint32_t i = 0; rc == 0 && i < SERVER_ENGINE_MAX; i++)
 		if (r->dirs[i] != NULL)
-			(void)replica_retire(co_xs(), r->dirs[i], r->rebirth.generation);
+			(void)replica_retire(co_xs(), r->dirs[i], r->new_generation.generation);
 	return rc != 0 ? rc : pending_remove(r);
 }
 
@@ -584,7 +585,7 @@ report_of(const struct recovery *r)
 			 : r->source.is_replica ? "replica"
 						: "copy",
 			 "source_time", survey_time(r->source.image->time_ms, when), "rank",
-			 (json_int_t)r->rebirth.rank, "complete", r->silent_nr == 0, "newer",
+			 (json_int_t)r->new_generation.rank, "complete", r->silent_nr == 0, "newer",
 			 r->newer, "warnings", r->warnings);
 }
 
@@ -643,7 +644,7 @@ report_log(const struct recovery *r)
 	json_array_foreach(r->newer, i, line)
 	    log_note("newer than the source of the recovery: %s", json_string_value(line));
 	json_array_foreach(r->warnings, i, line) log_warn("recovery: %s", json_string_value(line));
-	log_note("the management service is recovered on rank %u", r->rebirth.rank);
+	log_note("the management service is recovered on rank %u", r->new_generation.rank);
 }
 
 /* -DER_AGAIN: some servers are silent, and may still answer. */

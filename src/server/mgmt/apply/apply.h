@@ -180,7 +180,7 @@ int apply_sessions_end(struct ap *a);
 /* Also forgets the handles that lapsed before lapsed_before_ms. */
 int apply_ended_forget(struct ap *a);
 
-/* --- apply_move.c --- */
+/* --- apply_rebuild.c --- */
 
 int apply_pool_targets(struct ap *a);
 int apply_targets_leave(struct ap *a);

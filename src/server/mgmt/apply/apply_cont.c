@@ -50,9 +50,9 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	cont->oid_next = prop_num(&cont->props, DAOS_PROP_CO_ALLOCED_OID, 0) + 1;
 	cont->modify_hlc = a->cmd->now_hlc;
 	/* Placement would put some of its objects on the excluded targets. */
-	if (state_exclusions_hit(a->st, cont)) {
-		if (state_exclusions_hit_protected(a->st, pool,
-						   user_of(a->st, &req->pool_handle))) {
+	if (state_exclusions_affect(a->st, cont)) {
+		if (state_exclusions_affect_protected(a->st, pool,
+						      user_of(a->st, &req->pool_handle))) {
 			state_cont_free(a->st, cont);
 			return -DER_BUSY;
 		}
@@ -342,7 +342,7 @@ cont_rd_fac_drop(struct ap *a, struct st_cont *cont)
 	if (rd_fac == 0)
 		return -DER_ALREADY;
 	must0(prop_set_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0));
-	if (state_exclusions_hit(a->st, cont)) {
+	if (state_exclusions_affect(a->st, cont)) {
 		must0(prop_set_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, rd_fac));
 		return -DER_BUSY;
 	}
@@ -359,8 +359,8 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 
 	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
 		return cont_rd_fac_drop(a, cont);
-	if (accepts_loss && state_exclusions_hit(a->st, cont) &&
-	    state_exclusions_hit_protected(a->st, cont->pool, user_of(a->st, &req->cont_handle)))
+	if (accepts_loss && state_exclusions_affect(a->st, cont) &&
+	    state_exclusions_affect_protected(a->st, cont->pool, user_of(a->st, &req->cont_handle)))
 		return -DER_BUSY;
 	if (label != NULL) {
 		const struct st_cont *other = state_cont_by_label(cont->pool, label->str);

@@ -8,7 +8,7 @@
 #define LOG_FACILITY "mgmt"
 
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 /* A rank that is DOWN joins again first, because that says from when its targets lack changes. */
 static int
@@ -41,10 +41,10 @@ apply_target_out(struct ap *a)
 	if (rc != 0)
 		return rc;
 	if (a->cmd->known_map_version >= t->up_ver) {
-		/* Only a part that could not be created (leader/provide.c) needs no consent to be
+		/* Only a part that could not be created (leader/provision.c) needs no consent to be
 		 * formatted. */
-		if (t->part == PART_BLANK && a->cmd->rc == 0)
-			st_target_on(t, EV_FILLED);
+		if (t->storage == TGT_STORAGE_BLANK && a->cmd->rc == 0)
+			st_target_on(t, EV_STORAGE_USED);
 		state_target_failed(a->st, pool, t, target_device_args_get(a->cmd).lacks_from);
 	}
 	ap_reply_rep(a, pool->map_version, NULL);
@@ -61,11 +61,11 @@ apply_target_back(struct ap *a)
 	if (rc != 0)
 		return rc;
 	if (st_target_broken(t))
-		st_target_on(t, EV_REPAIRED);
+		st_target_on(t, EV_STORAGE_REPAIRED);
 	for (struct st_target *gap = pool->targets + pool->target_nr; gap < st_records_end(pool);
 	     gap++)
 		if (gap->id == t->id && st_target_broken(gap))
-			st_target_on(gap, EV_RETRIED);
+			st_target_on(gap, EV_STORAGE_RETRY);
 	if (t->state == TGT_ST_DOWN) {
 		state_rank_up(a->st, state_rank(a->st, t->rank), 0);
 	} else {
@@ -74,7 +74,7 @@ apply_target_back(struct ap *a)
 		for (struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 			if (o == t || (o->rank == t->rank && o->state == TGT_ST_UP))
 				st_target_restart_resync(o, pool->map_version);
-		state_move_plan(a->st, pool, false);
+		state_rebuild_plan(a->st, pool, false);
 	}
 	ap_reply_rep(a, pool->map_version, NULL);
 	return 0;

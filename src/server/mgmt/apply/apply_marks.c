@@ -41,7 +41,7 @@ apply_storage_marks(struct ap *a)
 
 /* The command's rank, with the command's mark. */
 static struct st_rank *
-rank_marked(struct ap *a)
+rank_mark_raise(struct ap *a)
 {
 	struct st_rank *rank = a->cmd->n_marks == 1 ? state_rank(a->st, a->cmd->rank) : NULL;
 
@@ -51,7 +51,7 @@ rank_marked(struct ap *a)
 }
 
 static void
-conts_older(struct st_pool *pool, uint32_t rank, uint64_t epoch)
+unprotected_rollback_note(struct st_pool *pool, uint32_t rank, uint64_t epoch)
 {
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
@@ -65,7 +65,7 @@ conts_older(struct st_pool *pool, uint32_t rank, uint64_t epoch)
 }
 
 static bool
-is_listed(const void *arg, const struct st_target *t)
+is_in_doubt(const void *arg, const struct st_target *t)
 {
 	const Ms__Cmd *cmd = arg;
 
@@ -77,9 +77,9 @@ is_listed(const void *arg, const struct st_target *t)
 int
 apply_storage_outdated(struct ap *a)
 {
-	struct st_rank *rank = rank_marked(a);
+	struct st_rank *rank = rank_mark_raise(a);
 	struct target_set set = {.ranks = &a->cmd->rank, .rank_nr = 1};
-	struct loss_question q = {.set = &set, .in_doubt = is_listed, .arg = a->cmd};
+	struct loss_question q = {.set = &set, .in_doubt = is_in_doubt, .arg = a->cmd};
 	struct storage_outdated_args args = storage_outdated_args_get(a->cmd);
 	uint64_t epoch = args.epoch != 0 ? args.epoch : 1;
 
@@ -96,7 +96,7 @@ apply_storage_outdated(struct ap *a)
 		    !u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			continue;
 		state_targets_outdated(a->st, pool, &q, args.flags != 0 ? epoch : 0);
-		conts_older(pool, rank->rank, epoch);
+		unprotected_rollback_note(pool, rank->rank, epoch);
 	}
 	rank->parted_at = 0;
 	return 0;
@@ -105,7 +105,7 @@ apply_storage_outdated(struct ap *a)
 int
 apply_storage_accept(struct ap *a)
 {
-	struct st_rank *rank = rank_marked(a);
+	struct st_rank *rank = rank_mark_raise(a);
 
 	if (rank == NULL)
 		return -DER_NONEXIST;

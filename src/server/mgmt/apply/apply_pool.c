@@ -216,7 +216,7 @@ pool_resize(struct state *st, struct st_pool *pool, const Mgmt__PoolResizeReq *r
 
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
-	size = tiers_each(size, state_pool_first_nr(pool));
+	size = tiers_each(size, state_pool_first_rank_target_nr(pool));
 	if (size.scm < pool->size.scm || size.nvme < pool->size.nvme)
 		return -DER_BUSY; /* another request has come between */
 	if (state_pool_outgrows(st, pool, size) != NULL)

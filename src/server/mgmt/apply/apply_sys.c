@@ -10,7 +10,7 @@
 
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/conversion/old_rules.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 int
 apply_init(struct ap *a)
@@ -274,7 +274,7 @@ apply_caught_up(struct ap *a)
 	if (rank->incarnation != a->cmd->incarnation)
 		return -DER_STALE;
 	if (caught_up_args_get(a->cmd).report == RESYNC_SLOW)
-		return state_rank_serve_current(a->st, pool, rank->rank);
+		return state_rank_serve_early(a->st, pool, rank->rank);
 	if (caught_up_args_get(a->cmd).report == RESYNC_BLOCKED)
 		return state_rank_blocked(a->st, pool, rank->rank,
 					  caught_up_args_get(a->cmd).up_ver);

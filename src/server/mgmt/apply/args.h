@@ -11,7 +11,7 @@
 
 #include <assert.h>
 
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 /* The list of kinds ends with 0. */
 static inline bool
@@ -81,7 +81,7 @@ CMD_ARGS(target_failed_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGE
 CMD_ARGS(target_device_args, uint64_t, lacks_from, uint32_t, index, MS_CMD_TARGET_OUT,
 	 MS_CMD_TARGET_BACK);
 /* The command is about the targets that went down until that time. */
-CMD_ARGS(targets_leave_args, uint64_t, down_by_ms, bool, bypass, MS_CMD_TARGETS_LEAVE);
+CMD_ARGS(targets_leave_args, uint64_t, down_by_ms, bool, interim, MS_CMD_TARGETS_LEAVE);
 /* This command has two forms. It has the second one if the epoch is not 0. */
 CMD_ARG(absence_confirm_args, state, uint32_t, tolerated, MS_CMD_ABSENCE_CONFIRM);
 CMD_ARGS(absence_cover_args, uint64_t, epoch, enum absence_cover, how, MS_CMD_ABSENCE_CONFIRM);

@@ -7,7 +7,7 @@
 
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 /* More numbers of feature bits, whose rules this file has alone. */
 enum {
@@ -143,7 +143,7 @@ pool_convert(struct state *st, struct st_pool *pool)
 	ap_pool_enable(st, pool, features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_8);
 	pool->revoked_at = st->sys_version;
 	if (had_no_groups)
-		state_move_plan(st, pool, false);
+		state_rebuild_plan(st, pool, false);
 }
 
 void
@@ -203,7 +203,7 @@ old_pool_upgrade(struct ap *a, int (*fn)(struct ap *a))
 	int rc = fn(a);
 
 	if (had_no_groups && !lacks(pool->features, OLD_NO_GROUPS))
-		state_move_plan(a->st, pool, false);
+		state_rebuild_plan(a->st, pool, false);
 	return rc;
 }
 

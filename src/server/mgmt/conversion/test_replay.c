@@ -17,7 +17,7 @@
 #include "proto/msg.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 enum { RANK_NR = 6, LOG_NR = 60, COMMAND_NR = 120, SECOND = 1000 };
 
@@ -181,12 +181,12 @@ rebuild_step(struct log *l, const struct st_pool *pool)
 	    [MOVE_PURGE] = MOVE_COPY, [MOVE_COPY] = MOVE_SWITCH, [MOVE_SWITCH] = MOVE_PURGE};
 	Ms__MoveStep step = MS__MOVE_STEP__INIT;
 	Ms__Cmd cmd = command(l, 0);
-	uint32_t phase = state_move_phase(pool);
+	uint32_t phase = state_rebuild_phase(pool);
 
 	if (phase == MOVE_NONE || phase == MOVE_WAIT)
 		return;
 	step.map_version = pool->map_version;
-	step.phase = state_move_has_goal(pool) ? next[phase] : MOVE_NONE;
+	step.phase = state_rebuild_has_goal(pool) ? next[phase] : MOVE_NONE;
 	step.width = draw(l, 4);
 	cmd.step = &step;
 	cmd.rc = draw(l, 12) != 0 ? 0 : draw(l, 2) == 0 ? -DER_NOSPACE : -DER_RF;

@@ -161,7 +161,7 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 		    h, "%s After a loss, 'daos filesystem check %s %s' finds the damaged files.",
 		    f.text, pool_name, name);
 	f.command = health_text(h, "daos container set-prop %s %s status:HEALTHY", pool_name, name);
-	if (state_exclusions_hit(h->st, cont)) {
+	if (state_exclusions_affect(h->st, cont)) {
 		exclusion_judge(h, cont, &f);
 	} else if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {
 		f.text = health_text(h, "%s To accept the loss, run '%s'.", f.text, f.command);
@@ -169,7 +169,7 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 	}
 	/* Its status still keeps users out. After a forced exclusion, clearing it costs others
 	 * data. */
-	if (health_never_had_files(cont) && !state_exclusions_hit(h->st, cont)) {
+	if (health_never_had_files(cont) && !state_exclusions_affect(h->st, cont)) {
 		f.severity = HEALTH_WARNING;
 		f.text = health_text(h,
 				     "Container %s of pool %s is empty, so it has lost no data. It "

@@ -2,7 +2,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/pool_size.h"
 
 static bool
@@ -28,7 +28,7 @@ is_busy(const struct st_pool *pool)
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].state == TGT_ST_UP)
 			return true;
-	return state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
+	return state_rebuild_has_goal(pool) || state_rebuild_phase(pool) == MOVE_PURGE;
 }
 
 /* Ranks that run well, and that the pool does without. */
@@ -68,10 +68,10 @@ static const struct st_target *
 awaited_of(const struct health *h, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if ((st_target_needed(t) && t->state == TGT_ST_DOWN) ||
+		if ((st_target_has_last_copy(t) && t->state == TGT_ST_DOWN) ||
 		    (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN && !serves(h, t->rank)))
 			return t;
-	return state_move_awaited(pool);
+	return state_rebuild_root_blocker(pool);
 }
 
 /* A rebuild does not replace targets that may have the only good copy of something. */
@@ -274,8 +274,9 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.rank_nr = 1;
 		f.text = health_text(
 		    h, "The rebuild of pool %s waits for rank %u%s.", name, awaited->rank,
-		    st_target_needed(awaited) ? ", which has the last copy of some data" : "");
-		if (st_target_needed(awaited))
+		    st_target_has_last_copy(awaited) ? ", which has the last copy of some data"
+						     : "");
+		if (st_target_has_last_copy(awaited))
 			f.text = health_text(h,
 					     "%s If it is gone for good, give that up with 'dmg "
 					     "pool exclude %s --ranks=%u --force'.",

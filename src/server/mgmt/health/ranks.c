@@ -5,15 +5,15 @@ void
 health_unsteady_ranks(struct health *h)
 {
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
-		enum steadiness verdict = ms_steadiness(h->mgmt, r->rank->rank);
+		enum stability verdict = ms_stability(h->mgmt, r->rank->rank);
 		struct finding f = {
 		    .severity = HEALTH_WARNING, .ranks = &r->rank->rank, .rank_nr = 1};
 
-		if (verdict == RANK_STEADY || r->explained ||
+		if (verdict == RANK_STABLE || r->explained ||
 		    (r->state != SYS_ST_JOINED && r->state != SYS_ST_UNRESPONSIVE))
 			continue;
 		f.kind = verdict == RANK_FLAPS ? "rank_flapping" : "rank_slow";
-		f.explains_ranks = ms_beat(h->mgmt, r->rank->rank, false)->steady.kept_out;
+		f.explains_ranks = ms_beat(h->mgmt, r->rank->rank, false)->stability.kept_out;
 		f.text = health_text(
 		    h, "Rank %u %s. %s. Check its log, and its server's memory, load and network.",
 		    r->rank->rank,

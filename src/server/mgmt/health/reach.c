@@ -144,7 +144,7 @@ reports_judge(struct health *h)
 		struct health_rank *known = health_rank(h, r->rank);
 
 		/* One that does not even try to join is silent, or stopped. */
-		if (known == NULL || !ms_reach_wants_in(h->mgmt, r))
+		if (known == NULL || !ms_reach_tries_to_join(h->mgmt, r))
 			continue;
 		if (known->state == SYS_ST_JOINED || known->state == SYS_ST_UNRESPONSIVE)
 			known->state = SYS_ST_EXCLUDED;
@@ -153,7 +153,7 @@ reports_judge(struct health *h)
 			   health_text(h,
 				       "Rank %u is out of service until the fault has been gone "
 				       "for %u s.",
-				       r->rank, r->hold_ms / 1000));
+				       r->rank, r->probation_ms / 1000));
 	}
 	for (struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
 		if (r->state != SYS_ST_UNRESPONSIVE || r->explained ||

@@ -83,7 +83,7 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 static bool
 is_stranded(const struct health *h, const struct st_cont *cont, const struct st_target *t)
 {
-	return st_target_stranded(t);
+	return st_target_down_with_shards(t);
 }
 
 /* Does a drain or a reintegration wait? */
@@ -91,7 +91,7 @@ static bool
 wants_to_move(const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (st_target_wants_move(t))
+		if (st_target_needs_rebuild(t))
 			return true;
 	return false;
 }
@@ -99,7 +99,7 @@ wants_to_move(const struct st_pool *pool)
 static bool
 is_back_with_data(const struct health *h, const struct st_cont *cont, const struct st_target *t)
 {
-	return st_target_retires(t) && st_target_works(t) && map_role_keeps(t->role);
+	return st_target_wanted_out(t) && st_target_works(t) && map_role_keeps(t->role);
 }
 
 bool
@@ -109,7 +109,7 @@ health_excluded_back(struct health *h, const struct st_pool *pool)
 	    .kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool, .ranks = h->scratch};
 	const char *name = health_pool_name(h, pool);
 
-	if (ranks_with(h, pool, NULL, is_stranded) > 0 && !state_move_may_rejoin(pool))
+	if (ranks_with(h, pool, NULL, is_stranded) > 0 && !state_rebuild_may_rejoin(pool))
 		return false;
 	f.rank_nr = ranks_with(h, pool, NULL, is_back_with_data);
 	if (f.rank_nr == 0)
@@ -184,7 +184,7 @@ struct awaited {
 	struct health *h;
 	bool known;
 	bool rack_judged, rack_told; /* once for all containers with this protection */
-	uint32_t ranks[GROUP_SUSPECT_MAX], nr;
+	uint32_t ranks[GROUP_AFFECTED_MAX], nr;
 };
 
 static uint32_t

@@ -3,7 +3,7 @@
 
 #include "proto/object/catch_proto.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 enum { WARNING_PCT = 90, CRITICAL_PCT = 99 };
 
@@ -53,7 +53,7 @@ rebuild_judge(struct health *h, const struct st_pool *pool, uint32_t pct)
 
 		rebuilds |= rd_fac > 0 && nr > rd_fac + 1;
 	}
-	if (!rebuilds || state_move_has_goal(pool) ||
+	if (!rebuilds || state_rebuild_has_goal(pool) ||
 	    (uint64_t)pct * nr <= (100 - move_writers_reserve(100)) * (nr - 1))
 		return;
 	health_add(h,

@@ -23,7 +23,7 @@ outdated(struct health *h, const uint32_t *rank)
 	const char *next = "It discards its redundant data, and is then resynced.";
 
 	/* At first it always waits, for a heartbeat of each other rank. */
-	if (xs_now_ns(h->mgmt->xs) > s->judged_ns + LEASE_MS * 1000000ull &&
+	if (xs_now_ns(h->mgmt->xs) > s->checked_ns + LEASE_MS * 1000000ull &&
 	    ms_storage_cost(h->mgmt, *rank) != 0) {
 		struct ms_cost cost =
 		    health_cost(h, &(struct target_set){.ranks = rank, .rank_nr = 1}, &f);

@@ -329,9 +329,9 @@ health_pool_after_failure(struct health *h, const struct st_pool *pool)
 				     "there, and repeat the change.",
 				     name, f.rank_nr > 1 ? "s" : "",
 				     health_ranks_text(h, f.ranks, f.rank_nr));
-		f.command =
-		    health_text(h, "dmg pool resize %s --scm-size=%llu", name,
-				(unsigned long long)pool->size.scm * state_pool_first_nr(pool));
+		f.command = health_text(h, "dmg pool resize %s --scm-size=%llu", name,
+					(unsigned long long)pool->size.scm *
+					    state_pool_first_rank_target_nr(pool));
 		health_add(h, &f);
 	}
 	f.rank_nr = ranks_with_shard(h, pool, is_absent);

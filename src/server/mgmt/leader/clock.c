@@ -38,7 +38,7 @@ enum {
 	SLEW_MAX_MS = 100,       /* at a time */
 	SMALL_MS = 500,          /* less is no step, and is within the delay of a report */
 	STORED_AHEAD_MS = 1500,  /* a running engine accepts epochs that are ahead by nearly this */
-	STEPS_TOLD_MS = 120000,  /* longer than anybody looks back with env_unstepped_ns() */
+	STEPS_SENT_MS = 120000,  /* longer than anybody looks back with env_unstepped_ns() */
 	WRONG_FOR_MS = 900,      /* a report may have been held up; three in a row were not */
 	CLIENT_WRONG_S = 120,    /* a client may repeat a request for a minute */
 	CLIENT_KEPT_MS = 600000, /* in the health report */
@@ -136,7 +136,7 @@ are_enough(struct mgmt *mgmt, const int64_t *offsets, uint32_t nr)
 
 /* The median. Between the two middle ones of an even number, the system time decides. */
 static bool
-agree(struct mgmt *mgmt)
+agreed_clock_update(struct mgmt *mgmt)
 {
 	const struct system_clock *clock = clock_of(mgmt);
 	int64_t *offsets = mem_calloc(mgmt->beat_nr + 1, sizeof(*offsets));
@@ -187,7 +187,7 @@ steer(struct mgmt *mgmt)
 	int64_t now = now_ns(mgmt), passed = now - (int64_t)c->steered_ns, behind, slew;
 	uint64_t agreed;
 
-	if ((!is_unused(mgmt) && passed < STEER_EVERY_MS * MS) || !agree(mgmt))
+	if ((!is_unused(mgmt) && passed < STEER_EVERY_MS * MS) || !agreed_clock_update(mgmt))
 		return;
 	c->steered_ns = now;
 	agreed = ms_agreed_ns(mgmt);
@@ -220,7 +220,7 @@ error_ms(const struct mgmt *mgmt, int64_t offset_ns)
 }
 
 static void
-rank_judge(struct mgmt *mgmt, struct beat *b, bool was_wrong)
+rank_clock_check(struct mgmt *mgmt, struct beat *b, bool was_wrong)
 {
 	int64_t ms = error_ms(mgmt, b->clock.offset_ns);
 
@@ -244,7 +244,7 @@ has_been_wrong(const struct rank_clock *c)
 /* The engine has its time from an earlier leader, and this one has not or has missed a step. An
  * engine without a lease may instead have missed that the time has been running slow. */
 static void
-time_take(struct mgmt *mgmt, const Mgmt__ClockReport *report)
+time_adopt(struct mgmt *mgmt, const Mgmt__ClockReport *report)
 {
 	struct system_clock *clock = clock_of(mgmt);
 
@@ -281,14 +281,14 @@ ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report
 	}
 	if (report != NULL && report->time_ns != 0 && report->time_ns < WALL_MAX_NS &&
 	    !is_provisional(mgmt) && !joining)
-		time_take(mgmt, report);
+		time_adopt(mgmt, report);
 	/* A join may have waited long for a leader, so its wall clock is of no use. */
 	if (joining)
 		return;
 	b->clock.at_ns = now_ns(mgmt);
 	b->clock.offset_ns = (int64_t)(wall_ns - b->clock.at_ns);
 	steer(mgmt);
-	rank_judge(mgmt, b, was_wrong);
+	rank_clock_check(mgmt, b, was_wrong);
 }
 
 bool
@@ -330,7 +330,7 @@ ms_time_msg(struct mgmt *mgmt, struct arena *a)
 	m->time.wall_ns = mgmt->clock.has_agreed ? ms_agreed_ns(mgmt) : 0;
 	m->time.unset = clock->mode == SYSTEM_CLOCK_UNSET;
 	m->time.provisional = is_provisional(mgmt);
-	m->time.n_step_ago_ms = m->time.n_step_ns = system_clock_steps(clock, STEPS_TOLD_MS, steps);
+	m->time.n_step_ago_ms = m->time.n_step_ns = system_clock_steps(clock, STEPS_SENT_MS, steps);
 	for (size_t i = 0; i < m->time.n_step_ns; i++) {
 		m->ago_ms[i] = steps[i].ago_ms;
 		m->size_ns[i] = steps[i].size_ns;

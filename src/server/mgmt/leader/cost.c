@@ -13,7 +13,7 @@
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_groups.h"
 
-struct witness {
+struct doubt {
 	struct mgmt *mgmt;
 	bool surveyed;
 };
@@ -21,12 +21,12 @@ struct witness {
 static bool
 is_in_doubt(const void *arg, const struct st_target *t)
 {
-	const struct witness *w = arg;
+	const struct doubt *w = arg;
 	struct mgmt *mgmt = w->mgmt;
 	const struct st_rank *rank = state_rank(mgmt->st, t->rank);
 	const struct beat *b = ms_beat(mgmt, t->rank, false);
 
-	if (t->leave == TGT_ROLE_OUT && st_target_retires(t) && t->copy_to == 0)
+	if (t->leave == TGT_ROLE_OUT && st_target_wanted_out(t) && t->copy_to == 0)
 		return false; /* it was given up */
 	return t->state == TGT_ST_DOWN || st_target_failed(t) || rank == NULL || b == NULL ||
 	       !ms_rank_runs(mgmt, rank) || ms_storage_age(mgmt, t->rank) == STORAGE_OUTDATED ||
@@ -49,7 +49,7 @@ void
 ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct target_set *set,
 	    struct ms_cost *cost)
 {
-	struct witness w = {mgmt, cost->surveyed};
+	struct doubt w = {mgmt, cost->surveyed};
 	struct loss_question q = {.set = set, .in_doubt = is_in_doubt, .arg = &w};
 	uint32_t costs[PROTECTION_NR] = {0}, all = 0;
 

@@ -39,7 +39,7 @@ struct node_lease {
 };
 
 /* What the leader counts during one term. */
-struct count {
+struct term_state {
 	uint64_t epoch;
 	uint64_t orphan_seq; /* the orphans up to this one ... */
 	int64_t orphan_ms;   /* ... have waited for so long */
@@ -202,9 +202,9 @@ svc_cont_clients(struct mgmt *mgmt, struct ms_req *req)
 }
 
 static bool
-still_leading(const struct mgmt *mgmt, const struct count *count)
+still_leading(const struct mgmt *mgmt, const struct term_state *term)
 {
-	return mgmt->leading && !mgmt->stopping && mgmt->epoch == count->epoch;
+	return mgmt->leading && !mgmt->stopping && mgmt->epoch == term->epoch;
 }
 
 static void
@@ -232,13 +232,13 @@ leases_age(struct mgmt *mgmt, uint32_t ms)
 
 /* Others may insert leases during a commit; only this coroutine removes them. */
 static void co_fn
-leases_expire(struct mgmt *mgmt, const struct count *count)
+leases_expire(struct mgmt *mgmt, const struct term_state *term)
 {
 	int64_t limit_ms = mgmt->conf.node_lease_s * 1000ll;
 
 	if (limit_ms == 0)
 		return;
-	for (uint32_t i = 0; i < mgmt->leases.nr && still_leading(mgmt, count); i++) {
+	for (uint32_t i = 0; i < mgmt->leases.nr && still_leading(mgmt, term); i++) {
 		struct node_lease *lease = mgmt->leases.v[i];
 		Ms__Cmd cmd;
 
@@ -257,41 +257,40 @@ leases_expire(struct mgmt *mgmt, const struct count *count)
 }
 
 static void co_fn
-orphans_age(struct mgmt *mgmt, struct count *count, uint32_t ms)
+orphans_age(struct mgmt *mgmt, struct term_state *term, uint32_t ms)
 {
 	uint64_t nr = 0;
 	Ms__Cmd cmd;
 
-	count->orphan_ms += ms;
-	if (count->orphan_seq != 0 && count->orphan_ms < ORPHAN_MS)
+	term->orphan_ms += ms;
+	if (term->orphan_seq != 0 && term->orphan_ms < ORPHAN_MS)
 		return;
-	if (count->orphan_seq != 0 && !list_empty(&mgmt->st->orphans)) {
+	if (term->orphan_seq != 0 && !list_empty(&mgmt->st->orphans)) {
 		ms_cmd_start(mgmt, &cmd, MS_CMD_ORPHANS_CLOSE);
-		orphans_close_args_set(
-		    &cmd, (struct orphans_close_args){.orphan_seq = count->orphan_seq});
+		orphans_close_args_set(&cmd,
+				       (struct orphans_close_args){.orphan_seq = term->orphan_seq});
 		if (ms_commit_number(mgmt, &cmd, &nr) != 0)
 			return;
 		if (nr > 0)
 			log_note("closed %lu handles that no process has any more",
 				 (unsigned long)nr);
 	}
-	count->orphan_seq = list_empty(&mgmt->st->orphans) ? 0 : mgmt->st->orphan_seq;
-	if (count->orphan_ms > 0)
-		count->orphan_ms = 0;
+	term->orphan_seq = list_empty(&mgmt->st->orphans) ? 0 : mgmt->st->orphan_seq;
+	if (term->orphan_ms > 0)
+		term->orphan_ms = 0;
 }
 
 /* Wait for one tick; returns how much time counts. */
 static uint32_t co_fn
-tick(struct mgmt *mgmt, const struct count *count)
+tick(struct mgmt *mgmt, const struct term_state *term)
 {
 	uint64_t begin_ns = xs_now_fresh_ns(mgmt->xs);
 	uint64_t end_ns = begin_ns + TICK_MS * 1000000ull;
 	uint64_t ms;
 
-	while (still_leading(mgmt, count) && xs_now_fresh_ns(mgmt->xs) < end_ns)
+	while (still_leading(mgmt, term) && xs_now_fresh_ns(mgmt->xs) < end_ns)
 		co_waitq_wait(&mgmt->lease_wq, end_ns);
-	if (!still_leading(mgmt, count) || ms_confirm(mgmt, true) != 0 ||
-	    !still_leading(mgmt, count))
+	if (!still_leading(mgmt, term) || ms_confirm(mgmt, true) != 0 || !still_leading(mgmt, term))
 		return 0;
 	ms = (xs_now_fresh_ns(mgmt->xs) - begin_ns) / 1000000;
 	return ms < TICK_MAX_MS ? (uint32_t)ms : TICK_MAX_MS;
@@ -301,15 +300,15 @@ void co_fn
 ms_leases_watch(void *arg)
 {
 	struct mgmt *mgmt = arg;
-	struct count count = {0};
+	struct term_state term = {0};
 
 	while (!mgmt->stopping) {
 		uint32_t ms;
 
-		if (!still_leading(mgmt, &count)) {
-			count = (struct count){.epoch = mgmt->leading ? mgmt->epoch : 0};
+		if (!still_leading(mgmt, &term)) {
+			term = (struct term_state){.epoch = mgmt->leading ? mgmt->epoch : 0};
 			if (mgmt->st->nodes.nr > 0 || !list_empty(&mgmt->st->orphans))
-				count.orphan_ms = -NEW_LEADER_MS;
+				term.orphan_ms = -NEW_LEADER_MS;
 			ms_leases_forget(mgmt);
 		}
 		if (!mgmt->leading || (mgmt->st->nodes.nr == 0 && mgmt->leases.nr == 0 &&
@@ -317,13 +316,13 @@ ms_leases_watch(void *arg)
 			co_waitq_wait(&mgmt->lease_wq, 0);
 			continue;
 		}
-		ms = tick(mgmt, &count);
+		ms = tick(mgmt, &term);
 		if (ms == 0)
 			continue;
 		leases_age(mgmt, ms);
-		leases_expire(mgmt, &count);
-		if (still_leading(mgmt, &count))
-			orphans_age(mgmt, &count, ms);
+		leases_expire(mgmt, &term);
+		if (still_leading(mgmt, &term))
+			orphans_age(mgmt, &term, ms);
 	}
 	ms_leave(mgmt);
 }

@@ -78,7 +78,7 @@ ms_storage_age(struct mgmt *mgmt, uint32_t rank_nr)
 }
 
 static enum storage_age
-judge(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__StorageReport *report)
+age_of(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__StorageReport *report)
 {
 	if (report->ceiling < mark_of(mgmt, rank))
 		return STORAGE_OUTDATED;
@@ -93,7 +93,7 @@ judge(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__StorageReport *
 }
 
 bool
-ms_marks_serve(struct mgmt *mgmt)
+ms_marks_allow_leases(struct mgmt *mgmt)
 {
 	bool any = false;
 
@@ -176,11 +176,11 @@ svc_storage_mark(struct mgmt *mgmt, struct ms_req *req)
 	struct rank_storage *s = rank != NULL ? storage_of(mgmt, msg->rank, false) : NULL;
 
 	if (s == NULL || msg->storage == NULL || rank->incarnation != msg->incarnation ||
-	    judge(mgmt, rank, msg->storage) != STORAGE_CURRENT ||
+	    age_of(mgmt, rank, msg->storage) != STORAGE_CURRENT ||
 	    msg->storage->mark <= mark_of(mgmt, rank))
 		return 0;
-	s->overtaken = mark_of(mgmt, rank);
-	s->overtaken_ns = xs_now_ns(mgmt->xs);
+	s->previous = mark_of(mgmt, rank);
+	s->previous_ns = xs_now_ns(mgmt->xs);
 	s->mark = msg->storage->mark;
 	mgmt->marks.unrecorded = mgmt->marks.urgent = true;
 	record_if_due(mgmt);
@@ -189,14 +189,15 @@ svc_storage_mark(struct mgmt *mgmt, struct ms_req *req)
 
 /* A heartbeat waits for the confirmation of the leadership, and a mark does not. */
 static bool
-is_overtaken(struct mgmt *mgmt, const struct rank_storage *s, const Mgmt__StorageReport *report)
+is_late_heartbeat(struct mgmt *mgmt, const struct rank_storage *s,
+		  const Mgmt__StorageReport *report)
 {
-	return s->overtaken_ns != 0 && report->ceiling >= s->overtaken &&
-	       xs_now_ns(mgmt->xs) - s->overtaken_ns < 2 * HEARTBEAT_MS * 1000000ull;
+	return s->previous_ns != 0 && report->ceiling >= s->previous &&
+	       xs_now_ns(mgmt->xs) - s->previous_ns < 2 * HEARTBEAT_MS * 1000000ull;
 }
 
 int co_fn
-ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
+ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 {
 	const struct st_rank *rank = state_rank(mgmt->st, msg->rank);
 	const Mgmt__StorageReport *report = msg->storage;
@@ -209,12 +210,12 @@ ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	s = storage_of(mgmt, rank->rank, true);
 	if (s == NULL)
 		return -DER_NOMEM;
-	age = is_overtaken(mgmt, s, report) ? STORAGE_CURRENT : judge(mgmt, rank, report);
+	age = is_late_heartbeat(mgmt, s, report) ? STORAGE_CURRENT : age_of(mgmt, rank, report);
 	/* It was reverted with its memory, or this heartbeat was overtaken. Its join tells. */
 	if (age == STORAGE_OUTDATED)
 		return -DER_STALE;
 	s->age = age;
-	s->judged_ns = xs_now_fresh_ns(mgmt->xs);
+	s->checked_ns = xs_now_fresh_ns(mgmt->xs);
 	if (age == STORAGE_NEWER)
 		return refuse_newer(mgmt, rank->rank);
 	if (report->mark > s->mark) {
@@ -275,20 +276,20 @@ is_trusted(struct mgmt *mgmt, const struct st_rank *rank, uint64_t since_ns)
 {
 	return ms_storage_age(mgmt, rank->rank) == STORAGE_CURRENT && ms_rank_alive(mgmt, rank) &&
 	       !ms_rank_gone(mgmt, rank->rank) &&
-	       storage_of(mgmt, rank->rank, false)->judged_ns > since_ns;
+	       storage_of(mgmt, rank->rank, false)->checked_ns > since_ns;
 }
 
-struct suspicion {
+struct doubt {
 	struct mgmt *mgmt;
 	uint64_t since_ns;
 };
 
 static bool
-is_suspect(const void *arg, const struct st_target *t)
+is_in_doubt(const void *arg, const struct st_target *t)
 {
-	const struct suspicion *s = arg;
+	const struct doubt *s = arg;
 
-	if (t->leave == TGT_ROLE_OUT && st_target_retires(t) && t->copy_to == 0)
+	if (t->leave == TGT_ROLE_OUT && st_target_wanted_out(t) && t->copy_to == 0)
 		return false; /* it was given up */
 	return t->state == TGT_ST_DOWN || st_target_failed(t) ||
 	       health_device_doubted(s->mgmt, t->rank, t->index) ||
@@ -300,9 +301,9 @@ static uint32_t
 cost_from(struct mgmt *mgmt, uint32_t rank, uint32_t rd_fac)
 {
 	const struct state *st = mgmt->st;
-	struct suspicion s = {mgmt, storage_of(mgmt, rank, false)->judged_ns};
+	struct doubt s = {mgmt, storage_of(mgmt, rank, false)->checked_ns};
 	struct target_set set = {.ranks = &rank, .rank_nr = 1, .only = state_copy_counts};
-	struct loss_question q = {.set = &set, .in_doubt = is_suspect, .arg = &s};
+	struct loss_question q = {.set = &set, .in_doubt = is_in_doubt, .arg = &s};
 	uint32_t cost = 0;
 
 	if ((state_rank(st, rank)->mark_flags & MARK_DISCARDING) != 0)
@@ -350,9 +351,9 @@ has_doubted_device(struct mgmt *mgmt, const struct st_rank *rank)
 
 /* Have the rank spare the last copies, which its storage has up to the command's number. */
 static int
-spare(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
+keep_last_copies(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
 {
-	uint64_t since_ns = storage_of(mgmt, cmd->rank, false)->judged_ns;
+	uint64_t since_ns = storage_of(mgmt, cmd->rank, false)->checked_ns;
 	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
 	uint64_t epoch = storage_outdated_args_get(cmd).epoch;
 
@@ -398,7 +399,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	const Mgmt__JoinReq *msg = req->msg;
 	uint32_t rank_nr = rank->rank;
 	struct beat *b = ms_beat(mgmt, rank_nr, false);
-	bool spares = (rank->mark_flags & MARK_SPARING) != 0;
+	bool keeps = (rank->mark_flags & MARK_SPARING) != 0;
 	uint32_t cost;
 	Ms__Cmd cmd;
 	int rc;
@@ -418,7 +419,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	    &cmd, (struct storage_outdated_args){.epoch = outdated_since(rank, msg->storage)});
 	cmd.marks = &out->mark;
 	cmd.n_marks = 1;
-	rc = cost != 0 ? spare(mgmt, &req->arena, &cmd) : 0;
+	rc = cost != 0 ? keep_last_copies(mgmt, &req->arena, &cmd) : 0;
 	if (rc == 0)
 		rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc != 0)
@@ -427,7 +428,7 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 		 rank_nr);
 	ms_maps_spread(mgmt, rank_nr);
 	ms_kick(mgmt);
-	out->verdict = spares || cost != 0 ? OUTDATED_SPARE : OUTDATED_DISCARD;
+	out->verdict = keeps || cost != 0 ? OUTDATED_SPARE : OUTDATED_DISCARD;
 	return pools_list(mgmt, &req->arena, out);
 }
 
@@ -463,7 +464,8 @@ answer_outdated(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	if (report->outdated != out->mark)
 		return 0;
 	if (s->age != STORAGE_OUTDATED)
-		*s = (struct rank_storage){.mark = s->mark, .judged_ns = xs_now_fresh_ns(mgmt->xs)};
+		*s =
+		    (struct rank_storage){.mark = s->mark, .checked_ns = xs_now_fresh_ns(mgmt->xs)};
 	s->age = STORAGE_OUTDATED;
 	s->ceiling = outdated_since(rank, report);
 	note_death(mgmt, rank, req->msg);
@@ -500,7 +502,7 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 		s->mark = msg->storage->outdated; /* other engines have it from an earlier leader */
 	if (rank->diverged_at != 0 && msg->storage->ceiling >= mark_of(mgmt, rank))
 		s->mark = msg->storage->ceiling + 1;
-	age = judge(mgmt, rank, msg->storage);
+	age = age_of(mgmt, rank, msg->storage);
 	if (age != STORAGE_OUTDATED) {
 		s->age = age;
 		return age == STORAGE_NEWER ? refuse_newer(mgmt, rank_nr) : 0;

@@ -19,10 +19,10 @@ enum storage_age {
 /* What a rank has said of its storage. */
 struct rank_storage {
 	uint64_t mark; /* the highest; the log may not have it yet */
-	uint64_t overtaken,
-	    overtaken_ns; /* the mark before the last OPC_MS_STORAGE_MARK, and when that came */
+	uint64_t previous,
+	    previous_ns; /* the mark before the last OPC_MS_STORAGE_MARK, and when that came */
 	enum storage_age age;
-	uint64_t judged_ns; /* monotonic: its last heartbeat, or since when it is outdated */
+	uint64_t checked_ns; /* monotonic: its last heartbeat, or since when it is outdated */
 	uint64_t tested_ns; /* monotonic: when the engines last tested their devices for its sake */
 	uint64_t ceiling;   /* of outdated storage */
 };
@@ -47,9 +47,9 @@ int co_fn ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank);
 void ms_marks_forget(struct mgmt *mgmt, uint32_t rank);
 /* Check and record a heartbeat's storage report, before the rest is handled. -DER_STALE: the rank
  * must join again. */
-int co_fn ms_marks_beat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg);
+int co_fn ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg);
 /* May an engine get a lease? Not while the state of the service seems to be from the past. */
-bool ms_marks_serve(struct mgmt *mgmt);
+bool ms_marks_allow_leases(struct mgmt *mgmt);
 /* Return the marks for the answer to a heartbeat, or NULL. */
 Mgmt__StorageMarks *ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t rank);
 /* Put the marks that ranks have reported into the log now. */

@@ -29,9 +29,9 @@
 
 enum {
 	REPORT_LIFE_MS = 3000,
-	WITNESS_NR = 8, /* ranks that probe a suspect, besides those that have reported it */
-	HOLD_MIN_MS = 5000,
-	HOLD_MAX_MS = 80000,
+	PROBER_NR = 8, /* ranks that probe a suspect, besides those that have reported it */
+	PROBATION_MIN_MS = 5000,
+	PROBATION_MAX_MS = 80000,
 	RELAPSE_MS = 120000,
 	HAND_OVER_MS = 2000,
 	SILENT_SUSPECT_MS = 20000,
@@ -123,7 +123,7 @@ fault_find(const struct reach_rank *r, uint32_t other)
 }
 
 static struct reach_rank *
-report_take(struct mgmt *mgmt, uint32_t rank, Mgmt__Unreached *const *list, size_t nr)
+report_record(struct mgmt *mgmt, uint32_t rank, Mgmt__Unreached *const *list, size_t nr)
 {
 	struct reach_rank *r = nr > 0 ? rank_get(mgmt, rank) : rank_find(mgmt, rank), old;
 	uint64_t now = xs_now_fresh_ns(mgmt->xs);
@@ -159,7 +159,8 @@ report_take(struct mgmt *mgmt, uint32_t rank, Mgmt__Unreached *const *list, size
 bool
 ms_reach_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg, Mgmt__HeartbeatRep *rep)
 {
-	const struct reach_rank *r = report_take(mgmt, msg->rank, msg->unreached, msg->n_unreached);
+	const struct reach_rank *r =
+	    report_record(mgmt, msg->rank, msg->unreached, msg->n_unreached);
 
 	if (r == NULL || r->bar_id == 0)
 		return false;
@@ -203,7 +204,7 @@ ms_reach_grant(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *rep)
 		uint32_t rank = reach->suspects[i].rank;
 		Mgmt__Unreached *m;
 
-		if (rank == msg->rank || ((msg->rank + span - rank) % span > WITNESS_NR &&
+		if (rank == msg->rank || ((msg->rank + span - rank) % span > PROBER_NR &&
 					  fault_find(rank_find(mgmt, msg->rank), rank) == NULL))
 			continue;
 		m = ms_new(req, Mgmt__Unreached, mgmt__unreached__init);
@@ -227,9 +228,9 @@ bar(struct mgmt *mgmt, uint32_t rank)
 	if (r == NULL)
 		return NULL;
 	if (!within(mgmt, r->bar_ns, RELAPSE_MS))
-		r->hold_ms = HOLD_MIN_MS;
-	else if (r->hold_ms < HOLD_MAX_MS)
-		r->hold_ms *= 2;
+		r->probation_ms = PROBATION_MIN_MS;
+	else if (r->probation_ms < PROBATION_MAX_MS)
+		r->probation_ms *= 2;
 	r->bar_id = env_rand_u64(xs_env(mgmt->xs)) | 2;
 	r->bar_ns = r->quiet_ns = xs_now_fresh_ns(mgmt->xs);
 	r->unleased_ns = 0;
@@ -238,7 +239,7 @@ bar(struct mgmt *mgmt, uint32_t rank)
 }
 
 static void
-let_in(struct mgmt *mgmt, struct reach_rank *r, const char *why)
+unbar(struct mgmt *mgmt, struct reach_rank *r, const char *why)
 {
 	struct beat *b = ms_beat(mgmt, r->rank, false);
 
@@ -251,15 +252,15 @@ let_in(struct mgmt *mgmt, struct reach_rank *r, const char *why)
 int
 ms_reach_join(struct mgmt *mgmt, uint32_t rank, const Mgmt__JoinReq *msg)
 {
-	struct reach_rank *r = report_take(mgmt, rank, msg->unreached, msg->n_unreached);
+	struct reach_rank *r = report_record(mgmt, rank, msg->unreached, msg->n_unreached);
 
 	/* If this leader has a record of a bar, it has let the rank in since. */
 	if (msg->bar_id != 0 && (r == NULL || r->bar_ns == 0))
 		r = bar(mgmt, rank);
 	if (r == NULL || r->bar_id == 0)
 		return 0;
-	if (!within(mgmt, r->quiet_ns, r->hold_ms)) {
-		let_in(mgmt, r, "the other ranks reach it");
+	if (!within(mgmt, r->quiet_ns, r->probation_ms)) {
+		unbar(mgmt, r, "the other ranks reach it");
 		return 0;
 	}
 	if (msg->bar_id == r->bar_id)
@@ -286,7 +287,7 @@ suspect_add(struct reach *reach, uint32_t rank, uint32_t target)
 }
 
 bool
-ms_reach_wants_in(struct mgmt *mgmt, const struct reach_rank *r)
+ms_reach_tries_to_join(struct mgmt *mgmt, const struct reach_rank *r)
 {
 	return r != NULL && r->bar_id != 0 && within(mgmt, r->heard_ns, REPORT_LIFE_MS);
 }
@@ -306,7 +307,7 @@ fault_review(struct mgmt *mgmt, struct reach_rank *r, struct reach_fault *f)
 		return;
 	}
 	f->known_ns = now;
-	if (here && (ms_reach_wants_in(mgmt, other) || f->only_large))
+	if (here && (ms_reach_tries_to_join(mgmt, other) || f->only_large))
 		suspect_add(mgmt->reach, f->rank, f->target);
 	if (barred != NULL && f->failing_s >= REACH_FAULT_S)
 		barred->quiet_ns = now;
@@ -326,14 +327,15 @@ review(struct mgmt *mgmt, struct reach *reach)
 		if (!within(mgmt, r->granted_ns, REPORT_LIFE_MS))
 			r->unleased_ns = 0;
 		if (r->bar_id != 0 && !state_ranks_may_go(mgmt->st, &r->rank, 1))
-			let_in(mgmt, r, "a pool cannot do without it");
-		if (ms_reach_wants_in(mgmt, r))
+			unbar(mgmt, r, "a pool cannot do without it");
+		if (ms_reach_tries_to_join(mgmt, r))
 			suspect_add(reach, r->rank, 0);
 		for (uint32_t i = 0; i < r->fault_nr; i++)
 			fault_review(mgmt, r, &r->faults[i]);
 	}
 	for (struct reach_rank *r = reach->ranks; r < reach->ranks + reach->nr; r++) {
-		bool active = r->fault_nr > 0 || r->unleased_ns != 0 || ms_reach_wants_in(mgmt, r);
+		bool active =
+		    r->fault_nr > 0 || r->unleased_ns != 0 || ms_reach_tries_to_join(mgmt, r);
 
 		any |= active;
 		if (active || r->bar_id != 0 || within(mgmt, r->bar_ns, RELAPSE_MS))
@@ -390,7 +392,8 @@ ms_reach_poll(struct mgmt *mgmt)
 	/* When many faults end together, the last report of one looks like a fault that is left. */
 	if (choice.nr > 0 && !choice.allowed)
 		reach->refused_ns = xs_now_fresh_ns(mgmt->xs);
-	if (choice.ripe && choice.allowed && !within(mgmt, reach->refused_ns, REACH_RIPE_MS)) {
+	if (choice.confirmed && choice.allowed &&
+	    !within(mgmt, reach->refused_ns, REACH_CONFIRM_MS)) {
 		for (uint32_t i = 0; i < choice.nr; i++)
 			if (bar(mgmt, choice.ranks[i]) != NULL)
 				log_warn(

@@ -9,7 +9,7 @@ enum {
 	REACH_FAULT_S = 2, /* of failing probes: a fault; less is a suspicion */
 	/* The leader acts on a fault when it has known it for so long. By then the other ranks have
 	 * probed both ends, and a rank that has died has lost its lease. */
-	REACH_RIPE_MS = 4000,
+	REACH_CONFIRM_MS = 4000,
 	REACH_COVER_MAX = 64,
 };
 
@@ -34,7 +34,7 @@ struct reach_rank {
 	uint64_t bar_id;           /* 0: it is not barred */
 	uint64_t bar_ns;           /* when it was barred, or last let in; 0 = never */
 	uint64_t quiet_ns;         /* barred: since then it has had no fault */
-	uint32_t hold_ms;          /* for how long that must last */
+	uint32_t probation_ms;     /* for how long that must last */
 };
 
 /* What this leader knows. Nothing of it is replicated. */
@@ -56,7 +56,7 @@ struct reach {
 struct reach *ms_reach(struct mgmt *mgmt);
 bool ms_reach_in_service(struct mgmt *mgmt, uint32_t rank);
 /* Is it barred, and does it still try to join? r may be NULL. */
-bool ms_reach_wants_in(struct mgmt *mgmt, const struct reach_rank *r);
+bool ms_reach_tries_to_join(struct mgmt *mgmt, const struct reach_rank *r);
 /* Record a heartbeat's report. Returns true if the rank is barred; rep then says so. */
 bool ms_reach_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg, Mgmt__HeartbeatRep *rep);
 /* Record that the answer grants a lease. */
@@ -73,8 +73,8 @@ void ms_reach_forget(struct mgmt *mgmt);
 struct reach_choice {
 	uint32_t ranks[REACH_COVER_MAX]; /* without these no fault is left */
 	uint32_t nr;
-	bool ripe;    /* one of the faults is */
-	bool allowed; /* all pools can do without all of these ranks */
+	bool confirmed; /* one of the faults is */
+	bool allowed;   /* all pools can do without all of these ranks */
 };
 /* Choose the ranks to bar. all: also for the faults that hold up no request. After an error the
  * choice is empty. */

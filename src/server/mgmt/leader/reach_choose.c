@@ -11,19 +11,19 @@
 #include "base/cleanup.h"
 
 /* With more ranks in faults, only the final choice is judged: each judgement reads all pools. */
-enum { JUDGED_MAX = 32 };
+enum { CHECKED_MAX = 32 };
 
 struct vertex {
 	const struct st_rank *rank;
-	uint32_t degree;   /* of its edges that are not covered */
-	uint32_t accusers; /* ranks that cannot reach it */
+	uint32_t degree;    /* of its edges that are not covered */
+	uint32_t reporters; /* ranks that cannot reach it */
 	bool may_go, chosen;
 };
 
 /* a == b: the rank cannot take its lease. */
 struct edge {
 	struct vertex *a, *b;
-	bool in_use, ripe;
+	bool in_use, confirmed;
 };
 
 struct graph {
@@ -42,7 +42,7 @@ rank_cmp(const void *key, const void *element)
 }
 
 static void
-edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool ripe)
+edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool confirmed)
 {
 	size_t nr = g->mgmt->st->rank_nr;
 	struct vertex *a = bsearch(&from, g->vertices, nr, sizeof(*a), rank_cmp);
@@ -52,7 +52,7 @@ edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool ripe)
 	if (a == NULL || b == NULL || !ms_reach_in_service(g->mgmt, from) ||
 	    !ms_reach_in_service(g->mgmt, to))
 		return;
-	b->accusers++;
+	b->reporters++;
 	while (e < g->edges + g->edge_nr && !(e->a == b && e->b == a))
 		e++;
 	if (e == g->edges + g->edge_nr) {
@@ -61,7 +61,7 @@ edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool ripe)
 		b->degree += a != b;
 	}
 	e->in_use |= in_use;
-	e->ripe |= ripe;
+	e->confirmed |= confirmed;
 }
 
 /* The reports about a rank that has just returned are of its absence. They are never ripe, but
@@ -69,15 +69,15 @@ edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool ripe)
 static void
 edges_add(struct graph *g, const struct reach_rank *r, bool for_health)
 {
-	uint64_t now = xs_now_fresh_ns(g->mgmt->xs), ripe_ns = REACH_RIPE_MS * 1000000ull;
+	uint64_t now = xs_now_fresh_ns(g->mgmt->xs), confirm_ns = REACH_CONFIRM_MS * 1000000ull;
 	uint64_t fault_ns = REACH_FAULT_S * 1000000000ull;
 
 	for (const struct reach_fault *f = r->faults; f < r->faults + r->fault_nr; f++)
 		if (f->failing_s >= REACH_FAULT_S && (!for_health || now - f->known_ns >= fault_ns))
-			edge_add(g, r->rank, f->rank, f->in_use, now - f->known_ns >= ripe_ns);
+			edge_add(g, r->rank, f->rank, f->in_use, now - f->known_ns >= confirm_ns);
 	if (r->unleased_ns != 0 && r->granted_ns >= r->unleased_ns + fault_ns)
 		edge_add(g, r->rank, r->rank, true,
-			 r->granted_ns - r->unleased_ns >= fault_ns + ripe_ns);
+			 r->granted_ns - r->unleased_ns >= fault_ns + confirm_ns);
 }
 
 /* One link that no request needs is not worth the redundancy that a rank provides. A rank with
@@ -94,28 +94,29 @@ drop_harmless(struct graph *g)
 }
 
 /* Compared member by member; the greater goes first. */
-enum { MERIT_NR = 7 };
+enum { PRIORITY_NR = 7 };
 static void
-merits_of(struct graph *g, const struct vertex *v, uint32_t ret_merits[MERIT_NR])
+priorities_of(struct graph *g, const struct vertex *v, uint32_t ret_priorities[PRIORITY_NR])
 {
-	const uint32_t merits[MERIT_NR] = {
+	const uint32_t priorities[PRIORITY_NR] = {
 	    v->may_go,
 	    v->degree,
 	    !state_rank_is_in(g->mgmt->st, v->rank->rank), /* it resyncs, so nothing is lost */
-	    v->accusers,
+	    v->reporters,
 	    v->rank->rank != ms_leader_rank(g->mgmt),
 	    v->rank->raft_id == 0,
 	    v->rank->rank,
 	};
 
-	memcpy(ret_merits, merits, sizeof(merits));
+	memcpy(ret_priorities, priorities, sizeof(priorities));
 }
 
 /* NULL: all edges are covered. */
 static struct vertex *
 next_vertex(struct graph *g)
 {
-	uint32_t nr = g->mgmt->st->rank_nr, best_merits[MERIT_NR] = {0}, merits[MERIT_NR], m;
+	uint32_t nr = g->mgmt->st->rank_nr, best_priorities[PRIORITY_NR] = {0},
+		 priorities[PRIORITY_NR], m;
 	struct vertex *best = NULL;
 
 	for (uint32_t i = 0; i < nr; i++)
@@ -129,12 +130,12 @@ next_vertex(struct graph *g)
 	for (struct vertex *v = g->vertices; v < g->vertices + nr; v++) {
 		if (v->degree == 0)
 			continue;
-		merits_of(g, v, merits);
-		for (m = 0; m < MERIT_NR - 1 && merits[m] == best_merits[m]; m++)
+		priorities_of(g, v, priorities);
+		for (m = 0; m < PRIORITY_NR - 1 && priorities[m] == best_priorities[m]; m++)
 			;
-		if (best == NULL || merits[m] > best_merits[m]) {
+		if (best == NULL || priorities[m] > best_priorities[m]) {
 			best = v;
-			memcpy(best_merits, merits, sizeof(merits));
+			memcpy(best_priorities, priorities, sizeof(priorities));
 		}
 	}
 	return best;
@@ -158,7 +159,7 @@ cover(struct graph *g, struct reach_choice *choice)
 
 	for (v = g->vertices; v < g->vertices + g->mgmt->st->rank_nr; v++)
 		faulty_nr += v->degree > 0;
-	for (v = g->vertices; faulty_nr <= JUDGED_MAX && v < g->vertices + g->mgmt->st->rank_nr;
+	for (v = g->vertices; faulty_nr <= CHECKED_MAX && v < g->vertices + g->mgmt->st->rank_nr;
 	     v++)
 		v->may_go = v->degree > 0 && state_ranks_may_go(g->mgmt->st, &v->rank->rank, 1);
 	while ((v = next_vertex(g)) != NULL && nr < REACH_COVER_MAX) {
@@ -214,7 +215,7 @@ ms_reach_choose(struct mgmt *mgmt, bool all, struct reach_choice *choice)
 	if (!all)
 		drop_harmless(&g);
 	for (uint32_t i = 0; i < g.edge_nr; i++)
-		choice->ripe |= edges[i].ripe;
+		choice->confirmed |= edges[i].confirmed;
 	choice->allowed = g.edge_nr > 0 && cover(&g, choice) && is_allowed(mgmt, reach, choice);
 	return 0;
 }

@@ -19,24 +19,24 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/leader/provide.h"
+#include "server/mgmt/leader/provision.h"
 #include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/state/state_move.h"
-#include "server/mgmt/state/state_bypass.h"
+#include "server/mgmt/state/state_rebuild.h"
+#include "server/mgmt/state/state_interim.h"
 
 enum {
 	POLL_MIN_MS = 10, /* after a new map; it grows with the time that the phase has taken */
 	POLL_MAX_MS = 500,
 	POLL_CALL_MAX_MS = 32000,
-	PROVIDE_MS = 5000,
+	PROVISION_MS = 5000,
 	TOGETHER_MS = 3 * HEARTBEAT_MS,
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
 	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
-	BYPASS_MS = 5000,      /* groups and rebuilds wait so long for a quick restart or resync */
-	PART_NR = 8,   /* a large rebuild has about so many parts, and one more for each margin */
-	HELD_NR = 512, /* two words for each group that one command holds back */
-	RATE_MIN_MS = 2000, /* of copying, before the time left is estimated */
-	RATE_MS = 15000,    /* the rate is that of the last one to two such periods */
+	GRACE_MS = 5000,       /* groups and rebuilds wait so long for a quick restart or resync */
+	BATCH_NR = 8, /* a large rebuild has about so many parts, and one more for each margin */
+	SKIPPED_WORDS = 512, /* two words for each group that one command holds back */
+	RATE_MIN_MS = 2000,  /* of copying, before the time left is estimated */
+	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
 };
 #define NS_PER_MS 1000000ull
 
@@ -58,11 +58,11 @@ struct driver {
 	uint32_t call_ms;   /* of a poll, which needs the answers of overloaded engines too */
 	uint32_t start_ver; /* all targets were ready for the round of this map version */
 	uint64_t start_clock;
-	uint64_t provide_ns; /* when ranks that could not create the pool try again */
-	uint32_t begin_ver;  /* of the rebuild that the following is about */
+	uint64_t provision_ns; /* when ranks that could not create the pool try again */
+	uint32_t begin_ver;    /* of the rebuild that the following is about */
 	struct ms_progress progress;
 	uint32_t width;
-	uint64_t whole_work;        /* the most that the sources have counted */
+	uint64_t total_work;        /* the most that the sources have counted */
 	uint64_t later_work;        /* of the parts after the present one */
 	struct sample older, newer; /* by this map version */
 };
@@ -78,7 +78,7 @@ struct poll {
 	bool all_counted;         /* the sources have said what the first round will copy: */
 	uint64_t work, work_done; /* in units of move_work() */
 	uint64_t margin_work[MAP_MARGIN_NR];
-	uint32_t held[HELD_NR], held_nr;
+	uint32_t skipped[SKIPPED_WORDS], skipped_nr;
 	uint64_t stored_work; /* of the targets in role IN that answered, */
 	uint32_t stored_nr;   /* which are so many */
 };
@@ -117,22 +117,22 @@ ms_rebuild_progress(struct mgmt *mgmt, const struct st_pool *pool)
 static bool
 needs_storage(const struct st_target *t)
 {
-	return t->part == PART_BLANK && t->state != TGT_ST_DOWN;
+	return t->storage == TGT_STORAGE_BLANK && t->state != TGT_ST_DOWN;
 }
 
 static bool
 needs_driver(struct mgmt *mgmt, const struct st_pool *pool)
 {
-	uint32_t phase = state_move_phase(pool);
+	uint32_t phase = state_rebuild_phase(pool);
 
 	for (uint32_t i = 0; phase == MOVE_WAIT && i < pool->target_nr; i++)
 		if (needs_storage(&pool->targets[i]))
 			return true;
-	return (phase != MOVE_NONE && phase != MOVE_WAIT) || ms_provide_pending(mgmt, pool);
+	return (phase != MOVE_NONE && phase != MOVE_WAIT) || ms_provision_pending(mgmt, pool);
 }
 
 static const struct st_pool *
-driven(const struct driver *d)
+driver_pool(const struct driver *d)
 {
 	const struct mgmt *mgmt = d->mgmt;
 	const struct st_pool *pool = state_pool(mgmt->st, d->pool);
@@ -165,45 +165,45 @@ answer_of(const struct ms_answer *answers, uint32_t nr, const struct st_target *
 
 static void
 poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *t,
-	 const Eng__TargetSpace *says)
+	 const Eng__TargetSpace *report)
 {
-	bool done = says != NULL && says->move_done_ver == pool->map_version;
+	bool done = report != NULL && report->move_done_ver == pool->map_version;
 
 	if (st_target_works(t)) {
-		poll->all_ready &= says != NULL && says->move_ready_ver == pool->map_version;
+		poll->all_ready &= report != NULL && report->move_ready_ver == pool->map_version;
 		poll->all_done &= done;
-		poll->all_counted &=
-		    says != NULL && says->map_version == pool->map_version && says->move_counted;
+		poll->all_counted &= report != NULL && report->map_version == pool->map_version &&
+				     report->move_counted;
 	}
-	if (says == NULL)
+	if (report == NULL)
 		return;
-	if (says->move_ready_clock > poll->ready_clock)
-		poll->ready_clock = says->move_ready_clock;
-	if (done && says->move_rc != 0)
-		poll->rc = says->move_rc;
+	if (report->move_ready_clock > poll->ready_clock)
+		poll->ready_clock = report->move_ready_clock;
+	if (done && report->move_rc != 0)
+		poll->rc = report->move_rc;
 	poll->progress.full |=
-	    !done && says->move_ready_ver == pool->map_version && says->move_rc == -DER_NOSPACE;
+	    !done && report->move_ready_ver == pool->map_version && report->move_rc == -DER_NOSPACE;
 	if (t->state == TGT_ST_UPIN && map_role_has_shards(t->role) &&
-	    says->map_clock < poll->copied_to)
-		poll->copied_to = says->map_clock;
-	if (says->move_begin_ver == pool->move.begin_ver) {
-		poll->progress.obj_nr += says->move_objs;
-		poll->progress.rec_nr += says->move_recs;
-		poll->progress.bytes += says->move_bytes;
-		if (says->move_width > poll->width)
-			poll->width = says->move_width;
+	    report->map_clock < poll->copied_to)
+		poll->copied_to = report->map_clock;
+	if (report->move_begin_ver == pool->move.begin_ver) {
+		poll->progress.obj_nr += report->move_objs;
+		poll->progress.rec_nr += report->move_recs;
+		poll->progress.bytes += report->move_bytes;
+		if (report->move_width > poll->width)
+			poll->width = report->move_width;
 	}
-	if (says->map_version == pool->map_version) {
-		poll->work += says->move_counted ? says->move_work : 0;
-		poll->work_done += says->move_work_done;
-		for (size_t i = 0; i < says->n_move_margin_work && i < MAP_MARGIN_NR; i++)
-			poll->margin_work[i] += says->move_margin_work[i];
-		for (size_t i = 0; i < says->n_move_held && poll->held_nr < HELD_NR; i++)
-			poll->held[poll->held_nr++] = says->move_held[i];
+	if (report->map_version == pool->map_version) {
+		poll->work += report->move_counted ? report->move_work : 0;
+		poll->work_done += report->move_work_done;
+		for (size_t i = 0; i < report->n_move_margin_work && i < MAP_MARGIN_NR; i++)
+			poll->margin_work[i] += report->move_margin_work[i];
+		for (size_t i = 0; i < report->n_move_held && poll->skipped_nr < SKIPPED_WORDS; i++)
+			poll->skipped[poll->skipped_nr++] = report->move_held[i];
 	}
 	if (t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN) {
-		poll->stored_work +=
-		    move_work(says->scm_total - says->scm_free, says->nvme_total - says->nvme_free);
+		poll->stored_work += move_work(report->scm_total - report->scm_free,
+					       report->nvme_total - report->nvme_free);
 		poll->stored_nr++;
 	}
 }
@@ -223,7 +223,7 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 	struct ms_answer *answers = mem_calloc(pool->rank_nr + 1, sizeof(*answers));
 	Eng__PoolQueryReq msg = ENG__POOL_QUERY_REQ__INIT;
 	bool valid, pending, spread = false, late = false;
-	bool retry = xs_now_ns(d->mgmt->xs) >= d->provide_ns;
+	bool retry = xs_now_ns(d->mgmt->xs) >= d->provision_ns;
 	uint32_t nr = 0;
 
 	if (answers == NULL)
@@ -240,7 +240,7 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		late |= answers[i].rc == -DER_TIMEDOUT;
 	if (late && d->call_ms < POLL_CALL_MAX_MS)
 		d->call_ms *= 2;
-	pool = driven(d);
+	pool = driver_pool(d);
 	valid = pool != NULL && pool->map_version == d->map_ver;
 	*ret_poll = (struct poll){
 	    .all_ready = true, .all_done = true, .all_counted = true, .copied_to = UINT64_MAX};
@@ -248,11 +248,11 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));
 	if (retry)
-		d->provide_ns = xs_now_ns(d->mgmt->xs) + PROVIDE_MS * NS_PER_MS;
-	pending = valid && ms_provide_pending(d->mgmt, pool);
+		d->provision_ns = xs_now_ns(d->mgmt->xs) + PROVISION_MS * NS_PER_MS;
+	pending = valid && ms_provision_pending(d->mgmt, pool);
 	for (uint32_t i = 0; valid && i < nr; i++) {
 		if (pending || answers[i].rc == -DER_NONEXIST)
-			ms_provide(d->mgmt, d->pool, &answers[i], retry);
+			ms_provision(d->mgmt, d->pool, &answers[i], retry);
 		spread |= has_no_map(&answers[i]);
 	}
 	if (spread)
@@ -270,7 +270,7 @@ work_expected(const struct driver *d, const struct st_pool *pool, const struct p
 {
 	uint32_t blank_nr = 0;
 
-	if (state_move_phase(pool) == MOVE_COPY)
+	if (state_rebuild_phase(pool) == MOVE_COPY)
 		return poll->all_counted ? poll->work + d->later_work : 0;
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		blank_nr +=
@@ -334,7 +334,7 @@ step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 	if (step_commit(d, &msg, failed) != 0)
 		return;
 	pool = state_pool(d->mgmt->st, d->pool);
-	if (failed == -DER_RF && pool != NULL && state_bypasses(pool))
+	if (failed == -DER_RF && pool != NULL && state_interim_runs(pool))
 		log_err("pool " UUID_F
 			": the rebuild has met corrupt data, and goes on with the other objects",
 			UUID_P(d->pool));
@@ -370,14 +370,14 @@ round_ended(struct driver *d, const struct poll *poll, uint64_t took_ms)
 static bool co_fn
 may_need_formers(struct driver *d, const struct st_pool *pool, uint64_t took_ms)
 {
-	enum { LEFT_MS = 60000 };
+	enum { WAIT_MAX_MS = 60000 };
 	bool any = false;
 
 	for (uint32_t i = 0; i < pool->target_nr; i++)
 		any |= st_target_former(&pool->targets[i]) && pool->targets[i].state == TGT_ST_UPIN;
-	if (!any || took_ms > LEFT_MS)
+	if (!any || took_ms > WAIT_MAX_MS)
 		return false;
-	pool = health_survey(d->mgmt) == 0 ? driven(d) : NULL;
+	pool = health_survey(d->mgmt) == 0 ? driver_pool(d) : NULL;
 	if (pool == NULL || pool->map_version != d->map_ver)
 		return true;
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
@@ -391,7 +391,7 @@ static void co_fn
 advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
 	uint64_t took_ms = (xs_now_fresh_ns(d->mgmt->xs) - d->since_ns) / NS_PER_MS;
-	uint32_t phase = state_move_phase(pool);
+	uint32_t phase = state_rebuild_phase(pool);
 
 	if (phase == MOVE_WAIT)
 		return;
@@ -401,7 +401,7 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 		d->switch_ms *= 2;
 		step(d, MOVE_COPY, 0, 0);
 	} else if (poll->all_done && phase == MOVE_PURGE) {
-		uint32_t next = state_move_has_goal(pool) ? MOVE_COPY : MOVE_NONE;
+		uint32_t next = state_rebuild_has_goal(pool) ? MOVE_COPY : MOVE_NONE;
 
 		if (!may_need_formers(d, pool, took_ms))
 			step(d, next, 0, 0);
@@ -411,7 +411,8 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 		/* The layout changes only after a last round, and with no member left to wait for.
 		 */
 		INVARIANT(phase == MOVE_SWITCH && pool->move.copied_to != 0);
-		INVARIANT(d->start_ver == pool->map_version && state_move_waits_for(pool) == NULL);
+		INVARIANT(d->start_ver == pool->map_version &&
+			  state_rebuild_waits_for(pool) == NULL);
 		d->round_ms = 0;
 		step(d, MOVE_PURGE, 0, 0);
 	}
@@ -420,19 +421,19 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 /* The map_batch_key() at which the next part ends, or 0 if all the rest moves at once. Each part
  * costs scans of all objects, so less than an eighth of one target is not divided. */
 static uint32_t
-part_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
+batch_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
-	uint64_t least = (pool->size.scm + pool->size.nvme) / PART_NR;
+	uint64_t least = (pool->size.scm + pool->size.nvme) / BATCH_NR;
 	uint32_t margin = pool->move.part_end / MAP_BUCKET_NR, from, end;
 	uint64_t nr;
 
-	d->whole_work = MAX(d->whole_work, poll->work);
+	d->total_work = MAX(d->total_work, poll->work);
 	d->later_work = 0;
 	while (margin < MAP_MARGIN_NR && poll->margin_work[margin] == 0)
 		margin++;
 	if (margin >= MAP_MARGIN_NR || poll->work <= least)
 		return 0;
-	nr = 1 + poll->margin_work[margin] / (MAX(least, d->whole_work / PART_NR) + 1);
+	nr = 1 + poll->margin_work[margin] / (MAX(least, d->total_work / BATCH_NR) + 1);
 	d->later_work = poll->work - poll->margin_work[margin] / nr;
 	from = MAX(pool->move.part_end, margin * MAP_BUCKET_NR);
 	end = (margin + 1) * MAP_BUCKET_NR;
@@ -445,11 +446,11 @@ goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 {
 	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
 
-	if (poll->held_nr > 0 && state_move_may_hold(pool)) {
-		msg.held = poll->held;
-		msg.n_held = poll->held_nr;
-	} else if (poll->all_ready && d->start_ver != d->map_ver && state_move_divisible(pool)) {
-		msg.part_end = part_choose(d, pool, poll);
+	if (poll->skipped_nr > 0 && state_rebuild_may_skip(pool)) {
+		msg.held = poll->skipped;
+		msg.n_held = poll->skipped_nr;
+	} else if (poll->all_ready && d->start_ver != d->map_ver && state_rebuild_may_batch(pool)) {
+		msg.part_end = batch_choose(d, pool, poll);
 	}
 	if (msg.n_held == 0 && msg.part_end == 0)
 		return false;
@@ -469,7 +470,7 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	if (d->begin_ver != pool->move.begin_ver) {
 		d->begin_ver = pool->move.begin_ver;
 		d->progress = (struct ms_progress){0};
-		d->round_ms = d->whole_work = d->later_work = 0;
+		d->round_ms = d->total_work = d->later_work = 0;
 		d->switch_ms = SWITCH_MS;
 	}
 	if (d->map_ver != pool->map_version) {
@@ -480,10 +481,10 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	}
 	if (!poll_targets(d, pool, &poll))
 		return false;
-	pool = driven(d);
+	pool = driver_pool(d);
 	if (pool == NULL || pool->map_version != d->map_ver || pool->move.phase == MOVE_NONE)
 		return false;
-	if (poll.progress.full && state_move_may_shrink(pool)) {
+	if (poll.progress.full && state_extension_may_split(pool)) {
 		poll.progress.full = false;
 		poll.rc = -DER_NOSPACE;
 	}
@@ -508,12 +509,12 @@ drive(void *arg)
 	struct mgmt *mgmt = d->mgmt;
 	const struct st_pool *pool;
 
-	while ((pool = driven(d)) != NULL) {
+	while ((pool = driver_pool(d)) != NULL) {
 		uint64_t ms;
 
 		if (drive_once(d, pool))
 			continue;
-		pool = driven(d);
+		pool = driver_pool(d);
 		ms = pool != NULL && pool->map_version == d->map_ver
 			 ? (xs_now_fresh_ns(mgmt->xs) - d->since_ns) / NS_PER_MS / 8
 			 : 0;
@@ -645,27 +646,27 @@ is_down_with_rank(const void *arg, const struct st_target *t)
 uint64_t
 ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool)
 {
-	enum { MASS_TIMES = 10 };
+	enum { MASS_FAILURE_FACTOR = 10 };
 	const struct state *st = mgmt->st;
 	uint32_t down_nr = state_census(st, pool, BY_DOMAIN, is_down_with_rank, pool);
 	bool mass = down_nr > 1 && down_nr > state_pool_tolerated(pool) &&
 		    3 * down_nr > state_census(st, pool, BY_DOMAIN, is_member, NULL);
 
-	return delay_s(mgmt) * (mass ? MASS_TIMES : 1);
+	return delay_s(mgmt) * (mass ? MASS_FAILURE_FACTOR : 1);
 }
 
 static bool
-has_waited(const struct st_pool *pool, uint64_t now_ms)
+grace_is_over(const struct st_pool *pool, uint64_t now_ms)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_awaited(t) &&
-		    (t->first_down_ms != 0 ? t->first_down_ms : t->down_ms) + BYPASS_MS <= now_ms)
+		if (st_target_blocks_rebuild(t) &&
+		    (t->first_down_ms != 0 ? t->first_down_ms : t->down_ms) + GRACE_MS <= now_ms)
 			return true;
 	return false;
 }
 
 static int co_fn
-bypass(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
+interim_begin(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
 {
 	uuid_t uuid;
 	Ms__Cmd cmd;
@@ -675,7 +676,7 @@ bypass(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
 	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
 	cmd.pool = msg_uuid(uuid);
 	targets_leave_args_set(
-	    &cmd, (struct targets_leave_args){.down_by_ms = down_by_ms, .bypass = true});
+	    &cmd, (struct targets_leave_args){.down_by_ms = down_by_ms, .interim = true});
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0) {
 		log_note("pool " UUID_F ": the rebuild goes on without the targets that are away",
@@ -701,15 +702,15 @@ rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 	if (down_by_ms > 1 && !has_overdue(pool, down_by_ms) &&
 	    has_overdue(pool, down_by_ms + TOGETHER_MS))
 		return false;
-	return (has_waited(pool, now_ms) || pool->move.status != 0) &&
-	       state_bypass_due(pool, down_by_ms) && bypass(mgmt, pool, down_by_ms) == 0;
+	return (grace_is_over(pool, now_ms) || pool->move.status != 0) &&
+	       state_interim_due(pool, down_by_ms) && interim_begin(mgmt, pool, down_by_ms) == 0;
 }
 
 /* --- slow resyncs --- */
 
 /* Returns whether the map has changed. */
 static bool co_fn
-serve_current(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
+serve_early(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
 {
 	uuid_t uuid;
 	Ms__Cmd cmd;
@@ -741,8 +742,9 @@ slow_rank(struct mgmt *mgmt, const struct st_pool *pool)
 			continue;
 		last = t->rank;
 		b = ms_beat(mgmt, last, false);
-		if (b != NULL && b->steady.heard_ns >= b->steady.since_ns + BYPASS_MS * NS_PER_MS &&
-		    state_rank_has_current(mgmt->st, pool, last))
+		if (b != NULL &&
+		    b->stability.heard_ns >= b->stability.since_ns + GRACE_MS * NS_PER_MS &&
+		    state_rank_may_serve_early(mgmt->st, pool, last))
 			return last;
 	}
 	return MGMT_RANK_NONE;
@@ -762,7 +764,7 @@ ms_rebuilds_poll(struct mgmt *mgmt)
 		if (needs_driver(mgmt, pool) && driver_find(mgmt, pool->uuid) == NULL)
 			driver_start(mgmt, pool);
 		slow = slow_rank(mgmt, pool);
-		if (slow != MGMT_RANK_NONE ? serve_current(mgmt, pool, slow)
+		if (slow != MGMT_RANK_NONE ? serve_early(mgmt, pool, slow)
 					   : rebuild_begin(mgmt, pool))
 			i = UINT32_MAX; /* from the beginning, to start its driver */
 	}

@@ -18,7 +18,7 @@ enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* after an election, for ranks that r
 
 /* Did the service or another rank outlive the rank's last process? */
 static bool
-was_outlived(const struct mgmt *mgmt, const struct beat *own)
+others_kept_running(const struct mgmt *mgmt, const struct beat *own)
 {
 	for (const struct beat *b = mgmt->beats; b < mgmt->beats + mgmt->beat_nr; b++)
 		if (b->seen_ns != 0 && (b == own || b->restart.first_ns == 0))
@@ -33,7 +33,7 @@ is_heard_since(const struct beat *b, uint64_t since_ns)
 }
 
 static bool
-may_yet_be_outlived(struct mgmt *mgmt)
+may_yet_hear_of_others(struct mgmt *mgmt)
 {
 	if (xs_now_fresh_ns(mgmt->xs) - mgmt->lead_since_ns > ALL_HEARD_MS * 1000000ull)
 		return false;
@@ -49,7 +49,7 @@ may_yet_be_outlived(struct mgmt *mgmt)
 
 /* The ranks that are gone, and cannot be marked down. -DER_AGAIN: that is not known yet. */
 static int
-absent_list(struct mgmt *mgmt, struct arena *a, uint64_t since_ns, Ms__Cmd *cmd)
+unmarked_ranks_list(struct mgmt *mgmt, struct arena *a, uint64_t since_ns, Ms__Cmd *cmd)
 {
 	cmd->ranks = arena_alloc(a, mgmt->st->rank_nr * sizeof(*cmd->ranks));
 	if (cmd->ranks == NULL)
@@ -85,8 +85,8 @@ ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	    !state_rank_is_in(mgmt->st, rank->rank))
 		return 0;
 	b->heard_ns = now; /* it must not be marked down in the place of one that it waits for */
-	if (!was_outlived(mgmt, b))
-		return may_yet_be_outlived(mgmt) ? -DER_AGAIN : 0;
+	if (!others_kept_running(mgmt, b))
+		return may_yet_hear_of_others(mgmt) ? -DER_AGAIN : 0;
 	ms_lack_describe(mgmt, b, cmd);
-	return absent_list(mgmt, &req->arena, b->restart.first_ns, cmd);
+	return unmarked_ranks_list(mgmt, &req->arena, b->restart.first_ns, cmd);
 }

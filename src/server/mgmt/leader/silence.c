@@ -55,7 +55,7 @@ survey(struct mgmt *mgmt, struct silence *s, uint64_t now_ns)
 }
 
 void
-ms_silence_tell(struct mgmt *mgmt, struct arena *a, Mgmt__HeartbeatRep *rep)
+ms_silence_report(struct mgmt *mgmt, struct arena *a, Mgmt__HeartbeatRep *rep)
 {
 	uint64_t now_ns = xs_now_fresh_ns(mgmt->xs);
 	struct silence *s = &mgmt->silence;

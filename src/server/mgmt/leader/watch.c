@@ -126,7 +126,7 @@ ms_look_again(struct mgmt *mgmt)
 
 		if (b->heard_ns != 0)
 			b->heard_ns = b->heard_ns + still < now ? b->heard_ns + still : now;
-		b->steady.heard_ns = 0;
+		b->stability.heard_ns = 0;
 	}
 }
 

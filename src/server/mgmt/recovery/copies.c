@@ -21,11 +21,11 @@
 #include "server/mgmt/recovery/image.h"
 
 enum {
-	GATHER_MS = 10, /* changes come in groups */
+	BATCH_MS = 10, /* changes come in groups */
 	PAUSE_MS = 100,
 	BYTES_PER_MS = 8 << 10,
 	ROUND_NR = 16, /* ranks */
-	TELL_MS = 1000,
+	NOTIFY_MS = 1000,
 	PAGE_BYTES = 2 << 20,
 };
 
@@ -146,7 +146,8 @@ svc_copy_get(struct mgmt *mgmt, struct ms_req *req)
 /* --- telling the ranks --- */
 
 static void co_fn
-tell(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *answers, uint32_t nr)
+ranks_notify(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *answers,
+	     uint32_t nr)
 {
 	Rec__CopyDueReq msg = REC__COPY_DUE_REQ__INIT;
 	uuid_t uuid;
@@ -157,7 +158,7 @@ tell(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *answers,
 	msg.leader_uri = (char *)rpc_ep_uri(mgmt->conf.ep);
 	msg.term = image->term;
 	msg.index = image->index;
-	ms_fanout(mgmt, OPC_ENG_COPY_DUE, &msg.base, NULL, answers, nr, TELL_MS);
+	ms_fanout(mgmt, OPC_ENG_COPY_DUE, &msg.base, NULL, answers, nr, NOTIFY_MS);
 }
 
 /* Returns how many ranks it has told, or tried to. */
@@ -177,7 +178,7 @@ copies_round(struct mgmt *mgmt)
 			answers[nr++] = (struct ms_answer){.rank = rank->rank};
 	}
 	if (nr > 0)
-		tell(mgmt, &image, answers, nr);
+		ranks_notify(mgmt, &image, answers, nr);
 	for (uint32_t i = 0; i < nr; i++) {
 		struct beat *b = ms_beat(mgmt, answers[i].rank, false);
 
@@ -218,7 +219,7 @@ ms_copies_watch(void *arg)
 			ms_copies_forget(mgmt);
 		}
 		if (is_leading(mgmt) && c->due)
-			pause_for(mgmt, GATHER_MS);
+			pause_for(mgmt, BATCH_MS);
 		if (is_leading(mgmt) && (!c->due || image_renew(mgmt) == 0))
 			nr = copies_round(mgmt);
 		if (nr > 0 || (is_leading(mgmt) && c->due))
@@ -249,10 +250,10 @@ ms_recovered_call_ranks(void *arg)
 			if (mgmt->st->ranks[i]->incarnation == 0)
 				answers[nr++].rank = mgmt->st->ranks[i]->rank;
 		if (nr > 0)
-			tell(mgmt, &(struct ms_image){0}, answers, nr);
+			ranks_notify(mgmt, &(struct ms_image){0}, answers, nr);
 		free(answers);
 		if (nr > 0)
-			pause_for(mgmt, TELL_MS);
+			pause_for(mgmt, NOTIFY_MS);
 		else if (!mgmt->stopping)
 			co_waitq_wait(&mgmt->copies.wq, 0);
 	}

@@ -268,7 +268,7 @@ sealed_read(struct arena *a, struct xs *xs, struct dev_dir *dir, const char *nam
 /* --- fetching --- */
 
 static int
-page_take(const Rec__CopyGetRep *rep, Rec__CopyGetReq *req, struct blob *sealed)
+page_append(const Rec__CopyGetRep *rep, Rec__CopyGetReq *req, struct blob *sealed)
 {
 	if (req->offset == 0 && rep->total_bytes <= SEALED_MAX) {
 		blob_fini(sealed);
@@ -303,7 +303,7 @@ image_fetch(bool fresh,
 
 			rc = ask(&req, &rep, arg);
 			if (rc == 0) {
-				rc = page_take(rep, &req, &sealed);
+				rc = page_append(rep, &req, &sealed);
 				rec__copy_get_rep__free_unpacked(rep, NULL);
 			}
 		} while (rc == 0 && req.offset < sealed.len);

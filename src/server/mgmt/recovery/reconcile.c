@@ -16,7 +16,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/state/id_use.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
 enum {
@@ -70,7 +70,7 @@ rank_compare(const void *a, const void *b)
 }
 
 static int
-members_take(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *map)
+members_from_map(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *map)
 {
 	struct st_target *targets;
 	uint32_t *ranks;
@@ -133,7 +133,7 @@ losses_unknown(struct st_pool *pool, const struct notes *notes)
 }
 
 static int
-map_take(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
+map_merge(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
 {
 	struct st_pool *pool = state_pool(st, map->pool_uuid.data);
 	bool lost;
@@ -143,7 +143,7 @@ map_take(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
 	    map->version <= pool->map_version ||
 	    generation_of(map->settings->version) != generation_of(st->sys_version))
 		return 0;
-	rc = members_take(st, pool, map);
+	rc = members_from_map(st, pool, map);
 	if (rc != 0)
 		return rc;
 	lost = map->loss_ver > pool->move.loss_ver;
@@ -157,13 +157,13 @@ map_take(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
 	pool->move.partial_fac[false] = map->partial_node_fac;
 	pool->move.partial_fac[true] = map->partial_rank_fac;
 	pool->move.phase = MOVE_NONE;
-	state_move_plan(st, pool, map->move_phase != MOVE_NONE);
+	state_rebuild_plan(st, pool, map->move_phase != MOVE_NONE);
 	return lost ? losses_unknown(pool, notes) : 0;
 }
 
 /* Snapshots that were destroyed meanwhile stay, for their owners to destroy again. */
 static int
-snaps_take(struct state *st, const Mgmt__ContSnaps *list)
+snaps_merge(struct state *st, const Mgmt__ContSnaps *list)
 {
 	const struct st_pool *pool = state_pool(st, list->pool.data);
 	struct st_cont *cont = pool != NULL ? state_cont(pool, list->cont.data) : NULL;
@@ -180,7 +180,7 @@ snaps_take(struct state *st, const Mgmt__ContSnaps *list)
 }
 
 static bool
-map_is_sound(const Mgmt__PoolMap *msg)
+map_is_valid(const Mgmt__PoolMap *msg)
 {
 	struct pool_map *map;
 
@@ -201,7 +201,7 @@ reconcile_news(struct state *st, const Rec__News *news, const struct notes *note
 		const Mgmt__PoolMap *map =
 		    mgmt__pool_map__unpack(&allocator, news->maps[i].len, news->maps[i].data);
 
-		rc = map_is_sound(map) ? map_take(st, map, notes) : -DER_PROTO;
+		rc = map_is_valid(map) ? map_merge(st, map, notes) : -DER_PROTO;
 	}
 	for (size_t i = 0; rc == 0 && i < news->n_snaps; i++) {
 		const Mgmt__ContSnaps *list =
@@ -209,7 +209,7 @@ reconcile_news(struct state *st, const Rec__News *news, const struct notes *note
 
 		rc = list != NULL && list->pool.len == sizeof(uuid_t) &&
 			     list->cont.len == sizeof(uuid_t)
-			 ? snaps_take(st, list)
+			 ? snaps_merge(st, list)
 			 : -DER_PROTO;
 	}
 	arena_fini(&arena);
@@ -227,10 +227,10 @@ reconcile_counters(struct state *st, const struct state *other)
 			pool->map_version = same->map_version;
 		for (uint32_t k = 0; same != NULL && k < pool->conts.nr; k++) {
 			struct st_cont *cont = pool->conts.v[k];
-			const struct st_cont *twin = state_cont(same, cont->uuid);
+			const struct st_cont *other_cont = state_cont(same, cont->uuid);
 
-			if (twin != NULL && twin->oid_next > cont->oid_next)
-				cont->oid_next = twin->oid_next;
+			if (other_cont != NULL && other_cont->oid_next > cont->oid_next)
+				cont->oid_next = other_cont->oid_next;
 		}
 	}
 }
@@ -321,7 +321,7 @@ pool_compare(const struct st_pool *old, const struct st_pool *pool, const struct
 }
 
 static const struct st_pool *
-living_pool(const struct state *st, const uuid_t uuid)
+existing_pool(const struct state *st, const uuid_t uuid)
 {
 	const struct st_pool *pool = state_pool(st, uuid);
 
@@ -351,12 +351,12 @@ reconcile_compare(const struct state *source, const struct state *st, const stru
 		const struct st_pool *pool = st->pools.v[i];
 
 		if (pool->state != POOL_ST_DESTROYING)
-			pool_compare(living_pool(source, pool->uuid), pool, notes);
+			pool_compare(existing_pool(source, pool->uuid), pool, notes);
 	}
 	for (uint32_t i = 0; i < source->pools.nr; i++) {
 		const struct st_pool *old = source->pools.v[i];
 
-		if (old->state != POOL_ST_DESTROYING && living_pool(st, old->uuid) == NULL)
+		if (old->state != POOL_ST_DESTROYING && existing_pool(st, old->uuid) == NULL)
 			notes_add(notes, "pool %s: destroyed", name_of(old, NULL, name));
 	}
 }
@@ -385,7 +385,7 @@ reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t 
 }
 
 static void
-pool_reinit(const struct state *st, struct st_pool *pool, const struct rebirth *r)
+pool_reinit(const struct state *st, struct st_pool *pool, const struct new_generation *r)
 {
 	/* It may have become ready and been written. A creation that fails would delete it. */
 	if (pool->state == POOL_ST_CREATING)
@@ -396,14 +396,14 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct rebirth *
 	state_resync_order_plan(st, pool);
 	pool->move.kept_ver = 0;
 	pool->changed_at = st->sys_version;
-	pool->move.stopped |= r->maps_doubtful;
+	pool->move.stopped |= r->maps_unconfirmed;
 	/* Running engines may hold allowances under later limits, which are lost. */
 	if (pool->limits.version != 0)
 		pool->limits.version = st->sys_version;
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
 
-		id_use_doubt(cont);
+		id_use_set_unknown(cont);
 		/* Engines do not tell that twice. */
 		cont->wide = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 		cont->oid_next +=
@@ -416,7 +416,7 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct rebirth *
 }
 
 void
-reconcile_begin(struct state *st, const struct rebirth *r)
+reconcile_begin(struct state *st, const struct new_generation *r)
 {
 	st->recovered_version = r->known_version;
 	st->sys_version = r->generation << GENERATION_SHIFT;

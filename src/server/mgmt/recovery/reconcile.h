@@ -30,15 +30,15 @@ void reconcile_down(struct state *st, const struct st_rank *rank, uint64_t now_n
 bool reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t recorded,
 			const Mgmt__StorageMarks *heard);
 
-struct rebirth {
+struct new_generation {
 	uint64_t generation;
 	uint64_t known_version; /* the highest that any engine has shown */
 	uint32_t rank;          /* of the only replica */
 	uint64_t raft_id;
 	uint8_t cap_key[CAP_KEY_BYTES];
-	bool maps_doubtful; /* no engine could confirm them, so no rebuild may delete by them */
+	bool maps_unconfirmed; /* no engine could confirm them, so no rebuild may delete by them */
 };
 /* Begin a new generation in a state that comes from an image, and so has no handles. */
-void reconcile_begin(struct state *st, const struct rebirth *r);
+void reconcile_begin(struct state *st, const struct new_generation *r);
 
 #endif

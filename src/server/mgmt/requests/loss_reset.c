@@ -11,7 +11,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/state_cost.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 /* Each loss of the result has an epoch for every scope. NULL: no memory. */
 static Mgmt__Losses *

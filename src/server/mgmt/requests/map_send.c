@@ -17,7 +17,7 @@
 #include "proto/msg.h"
 #include "proto/undelete.h"
 #include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 enum {
 	SMALL_RANK_NR = 8, /* the map of such a pool is hardly larger than a difference */
@@ -64,8 +64,8 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
 	m->goal = t->goal == t->role ? m->role : t->goal;
-	m->copy = st_target_copy(t) | (t->turn == TURN_OVERTAKES ? TGT_COPY_OVERTAKES : 0) |
-		  (t->turn == TURN_WAITS ? TGT_COPY_WAITS : 0);
+	m->copy = st_target_copy_flags(t) | (t->order == ORDER_OVERTAKES ? TGT_COPY_OVERTAKES : 0) |
+		  (t->order == ORDER_WAITS ? TGT_COPY_WAITS : 0);
 	m->gap = t->gap;
 	m->failed = st_target_failed(t);
 }
@@ -107,7 +107,7 @@ rules_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
 	if (runs == NULL || m->gaps == NULL || m->rules == NULL)
 		return false;
 	m->n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
-	m->drops_rules = state_move_drops_rules(pool);
+	m->drops_rules = state_rebuild_drops_rules(pool);
 	for (uint32_t i = pool->target_nr; i < st_record_nr(pool); i++) {
 		Mgmt__Target *next = &runs[m->n_gaps];
 
@@ -152,7 +152,7 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->version = pool->map_version;
 	m->features = pool->features;
 	m->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
-	m->move_phase = state_move_phase(pool);
+	m->move_phase = state_rebuild_phase(pool);
 	m->copied_to = pool->move.copied_to;
 	m->move_begin_ver = pool->move.begin_ver;
 	m->layout_ver = pool->move.layout_ver;
@@ -233,7 +233,7 @@ log_create(struct mgmt *mgmt, const struct st_pool *pool)
 }
 
 static void
-log_catch_up(struct mgmt *mgmt, struct map_log *log, const struct st_pool *pool)
+log_update(struct mgmt *mgmt, struct map_log *log, const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < log->target_nr; i++) {
 		Mgmt__Target now;
@@ -270,7 +270,7 @@ log_of(struct mgmt *mgmt, const struct st_pool *pool)
 	if (log == NULL)
 		log = log_create(mgmt, pool);
 	if (log != NULL && (log->version_nr == 0 || log->versions[0].map_ver != pool->map_version))
-		log_catch_up(mgmt, log, pool);
+		log_update(mgmt, log, pool);
 	return log;
 }
 

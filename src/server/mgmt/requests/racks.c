@@ -14,7 +14,7 @@
 #include "server/mgmt/state/census.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_racks.h"
 
 enum { RD_FAC_SHOWN = 3 };
@@ -81,7 +81,7 @@ is_silent(struct mgmt *mgmt, uint32_t rank)
 
 /* The groups of a PARTIAL target lack members, whatever its state. */
 static bool
-is_away(const void *mgmt, const struct st_target *t)
+is_absent(const void *mgmt, const struct st_target *t)
 {
 	return t->role == TGT_ROLE_PARTIAL ||
 	       (t->role == TGT_ROLE_IN &&
@@ -157,7 +157,7 @@ racks_describe(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 		return NULL;
 	mgmt__racks__init(racks);
 	racks->nr = racks_count(st, a, pool->ranks, pool->rank_nr);
-	racks->away_nr = state_census(st, pool, BY_DOMAIN, is_away, mgmt);
+	racks->away_nr = state_census(st, pool, BY_DOMAIN, is_absent, mgmt);
 	racks->service_survives = service_survives(mgmt);
 	racks->classes = list;
 	wide_describe(a, pool, racks);
@@ -174,7 +174,7 @@ racks_describe(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 }
 
 static int co_fn
-wide_mark(struct mgmt *mgmt, const Mgmt__ContConfReq *msg)
+wide_set(struct mgmt *mgmt, const Mgmt__ContConfReq *msg)
 {
 	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
 	const struct st_cont *cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
@@ -197,7 +197,7 @@ svc_cont_wide(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->pool.len != sizeof(uuid_t) || msg->cont.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	co_mutex_lock(&mgmt->absence_lock); /* all engines ask at once, and one command suffices */
-	rc = wide_mark(mgmt, msg);
+	rc = wide_set(mgmt, msg);
 	co_mutex_unlock(&mgmt->absence_lock);
 	return rc;
 }

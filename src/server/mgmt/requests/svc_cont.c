@@ -291,7 +291,7 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NOTSUPPORTED;
 	rc = create_props(mgmt->st, &req->arena, msg, ph, &label, &props);
 	if (rc == 0 &&
-	    state_exclusions_hit(mgmt->st, &(struct st_cont){.pool = ph->pool, .props = props}))
+	    state_exclusions_affect(mgmt->st, &(struct st_cont){.pool = ph->pool, .props = props}))
 		ms_history_warn(req, "accept-exclusion");
 	encrypted = rc == 0 && prop_num(&props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT;
 	if (encrypted)

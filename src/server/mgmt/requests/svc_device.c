@@ -7,11 +7,11 @@
 #include "proto/msg.h"
 #include "runtime/system_clock.h"
 #include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_groups.h"
 
 /* Within this time after a consent, the rank has reported its targets, or is silent. */
-enum { CONSENT_MS = MS_SILENT_MS + LEASE_MS };
+enum { PERMISSION_MS = MS_SILENT_MS + LEASE_MS };
 
 bool
 ms_device_failed(struct mgmt *mgmt, uint32_t rank)
@@ -36,7 +36,7 @@ struct slow_rank {
 static bool
 is_recent(const struct mgmt *mgmt, uint64_t ns)
 {
-	return ns != 0 && xs_now_ns(mgmt->xs) - ns < CONSENT_MS * 1000000ull;
+	return ns != 0 && xs_now_ns(mgmt->xs) - ns < PERMISSION_MS * 1000000ull;
 }
 
 static bool
@@ -53,7 +53,7 @@ may_be_missing(const void *arg, const struct st_target *t)
 }
 
 static bool
-is_covered(const struct st_cont *cont, const struct slow_rank *slow)
+is_tolerated(const struct st_cont *cont, const struct slow_rank *slow)
 {
 	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) != 0 &&
 	       state_groups_tolerate(slow->mgmt->st, cont, may_be_missing, slow);
@@ -62,7 +62,7 @@ is_covered(const struct st_cont *cont, const struct slow_rank *slow)
 /* Slowness alone never makes data unreadable. Consents are not stored, so a new leader first waits
  * until those of its predecessor have had their effect. */
 static int co_fn
-consent_to_slow(struct mgmt *mgmt, uint32_t rank)
+slow_exclusion_allow(struct mgmt *mgmt, uint32_t rank)
 {
 	struct slow_rank slow = {mgmt, rank};
 	int rc = ms_confirm(mgmt, false);
@@ -79,7 +79,7 @@ consent_to_slow(struct mgmt *mgmt, uint32_t rank)
 
 		for (uint32_t c = 0, seen = 0; c < cont_nr; c++)
 			if (!state_protection_seen(pool->conts.v[c], &seen) &&
-			    !is_covered(pool->conts.v[c], &slow))
+			    !is_tolerated(pool->conts.v[c], &slow))
 				return -DER_BUSY;
 	}
 	b->slow_ns = xs_now_ns(mgmt->xs);
@@ -102,7 +102,7 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	if (rep == NULL)
 		return -DER_NOMEM;
 	if (msg->only_slow)
-		return consent_to_slow(mgmt, msg->rank);
+		return slow_exclusion_allow(mgmt, msg->rank);
 	if (msg->pool.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	t = target_of(mgmt, msg, &pool);

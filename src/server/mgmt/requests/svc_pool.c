@@ -23,7 +23,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/racks.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/pool_size.h"
 
 #define SCM_RATIO_DEFAULT 0.06
@@ -226,7 +226,7 @@ ms_target_counts(struct arena *a, const struct st_pool *pool, uint32_t rank_nr, 
 	Mgmt__TargetCounts counts = MGMT__TARGET_COUNTS__INIT;
 	bool equal;
 
-	counts.first_rank = state_pool_first_nr(pool);
+	counts.first_rank = state_pool_first_rank_target_nr(pool);
 	counts.all = target_nr;
 	equal = target_nr == rank_nr * counts.first_rank;
 	for (uint32_t i = 0; i < pool->target_nr; i++)
@@ -280,8 +280,8 @@ create_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid)
 	rep->uuid = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 	rep->tgt_ranks = arena_dup(a, pool->ranks, pool->rank_nr * sizeof(*pool->ranks));
 	rep->n_tgt_ranks = pool->rank_nr;
-	rep->scm_bytes = pool->size.scm * state_pool_first_nr(pool);
-	rep->nvme_bytes = pool->size.nvme * state_pool_first_nr(pool);
+	rep->scm_bytes = pool->size.scm * state_pool_first_rank_target_nr(pool);
+	rep->nvme_bytes = pool->size.nvme * state_pool_first_rank_target_nr(pool);
 	req->reply = &rep->base;
 	if (rep->uuid.data == NULL || rep->tgt_ranks == NULL ||
 	    ms_target_counts(a, pool, pool->rank_nr, pool->target_nr, &rep->unequal) != 0)
@@ -472,7 +472,7 @@ svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 static bool
 is_excluded(const struct st_target *t)
 {
-	return t->wish == WISH_EXCLUDED;
+	return t->admin == ADMIN_EXCLUDED;
 }
 
 /* Sums and extremes of what the targets say. */
@@ -660,7 +660,7 @@ is_disabled(const struct st_target *t)
 static bool
 only_resyncs(const struct st_pool *pool)
 {
-	const uint32_t phase = state_move_phase(pool);
+	const uint32_t phase = state_rebuild_phase(pool);
 
 	return (phase == MOVE_NONE || phase == MOVE_WAIT) && resync_begin_ver(pool) != UINT32_MAX;
 }
@@ -670,9 +670,9 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	      Mgmt__PoolQueryRep *rep)
 {
 	struct ms_progress done = ms_rebuild_progress(mgmt, pool);
-	const struct st_target *missing = state_move_awaited(pool);
+	const struct st_target *missing = state_rebuild_root_blocker(pool);
 	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
-	bool busy = state_move_has_goal(pool) || state_move_phase(pool) == MOVE_PURGE;
+	bool busy = state_rebuild_has_goal(pool) || state_rebuild_phase(pool) == MOVE_PURGE;
 	bool resynced;
 
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
@@ -696,7 +696,7 @@ query_rebuild(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	}
 	rep->rebuild_stopped = pool->move.stopped;
 	if (pool->move.begin_ver != 0 && (!busy || pool->move.phase != MOVE_NONE))
-		rep->rebuild_seconds = (uint32_t)(state_move_ran_ms(&pool->move, now_ms) / 1000);
+		rep->rebuild_seconds = (uint32_t)(state_rebuild_ran_ms(&pool->move, now_ms) / 1000);
 	if (!busy || pool->move.status != 0)
 		return 0;
 	rep->rebuild_state = DRS_IN_PROGRESS;
@@ -734,7 +734,7 @@ query_ranks(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool, Mgmt
 	for (k = 0; k < pool->target_nr; k++) {
 		const struct st_target *t = &pool->targets[k];
 
-		if (state_rank_is_removed(mgmt->st, t->rank) || t->part == PART_RELEASED)
+		if (state_rank_is_removed(mgmt->st, t->rank) || t->storage == TGT_STORAGE_RELEASED)
 			continue;
 		rep->target_nr++;
 		rep->active_target_nr += is_active(pool, t);

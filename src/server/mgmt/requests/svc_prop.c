@@ -220,10 +220,10 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 			    DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, t.pool->map_version);
 			copy.props[i] = p;
 			accepts_loss = t.cont->accepted_ver < t.cont->loss_ver ||
-				       state_exclusions_hit(mgmt->st, t.cont);
+				       state_exclusions_affect(mgmt->st, t.cont);
 		}
 	}
-	if (accepts_loss && state_exclusions_hit(mgmt->st, t.cont))
+	if (accepts_loss && state_exclusions_affect(mgmt->st, t.cont))
 		ms_history_warn(req, "accept-exclusion");
 	ms_cmd_start(mgmt, &cmd, t.cont != NULL ? MS_CMD_CONT_PROP_SET : MS_CMD_POOL_PROP_SET);
 	ms_cmd_ident(&cmd, msg->id);

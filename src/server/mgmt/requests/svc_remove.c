@@ -193,7 +193,7 @@ remove_members(struct removal *r)
 }
 
 static void
-mark_leaving(struct removal *r, bool yes)
+set_leaving(struct removal *r, bool yes)
 {
 	for (uint32_t i = 0; i < r->rank_nr; i++) {
 		struct beat *b = ms_beat(r->mgmt, r->ranks[i], yes);
@@ -217,9 +217,9 @@ remove_and_stop(struct removal *r)
 	for (uint32_t i = 0; i < r->rank_nr; i++)
 		if (!ms_rank_gone(r->mgmt, r->ranks[i]))
 			answers[nr++].rank = r->ranks[i];
-	mark_leaving(r, true);
+	set_leaving(r, true);
 	rc = remove_members(r);
-	mark_leaving(r, false);
+	set_leaving(r, false);
 	if (rc != 0)
 		return rc;
 	for (uint32_t i = 0; i < r->rank_nr; i++) {

@@ -90,7 +90,7 @@ split_total(struct resize *r, uint64_t total, double ratio)
 }
 
 static const char *
-share_holder(const struct resize *r)
+size_subject(const struct resize *r)
 {
 	return r->rep->unequal != NULL ? "the first rank" : "each rank";
 }
@@ -103,7 +103,7 @@ check_tier(struct resize *r, const char *name, uint64_t was, uint64_t wanted, ui
 	if (wanted < was)
 		return refuse(r, -DER_INVAL,
 			      "a tier cannot shrink: %s has %s of %s, and would get %s",
-			      share_holder(r), bytes_fmt_dec(was * r->first_nr, text[0]), name,
+			      size_subject(r), bytes_fmt_dec(was * r->first_nr, text[0]), name,
 			      bytes_fmt_dec(wanted * r->first_nr, text[1]));
 	if (wanted > was && wanted > max)
 		return refuse(r, -DER_INVAL, "a target can have %s of %s, and would get %s",
@@ -289,7 +289,7 @@ svc_pool_resize(struct mgmt *mgmt, struct ms_req *req)
 	if (rep->reason == NULL || rep->later_ranks == NULL || r.answers == NULL)
 		return -DER_NOMEM;
 	uuid_copy(r.uuid, pool->uuid);
-	r.first_nr = state_pool_first_nr(pool);
+	r.first_nr = state_pool_first_rank_target_nr(pool);
 	r.was = pool->size;
 	shares_count(&r, pool);
 	if (ms_target_counts(r.arena, pool, rep->rank_nr, r.target_nr, &rep->unequal) != 0)

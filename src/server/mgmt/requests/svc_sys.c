@@ -27,7 +27,7 @@
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/requests/news.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 enum { TARGETS_MAX = 1024 }; /* of a rank; configurations allow fewer */
 
@@ -179,7 +179,7 @@ svc_join(struct mgmt *mgmt, struct ms_req *req)
 		return rc < 0 ? rc : 0;
 	if (rank != NULL && ms_reach_join(mgmt, rank->rank, msg) != 0)
 		return -DER_OOG;
-	if (is_known && !ms_steady_admit(mgmt, rank->rank, msg->incarnation, msg->crawls))
+	if (is_known && !ms_stability_admit(mgmt, rank->rank, msg->incarnation, msg->crawls))
 		return -DER_EVICTED;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_JOIN);
 	rc = is_known ? ms_restart_plan(mgmt, req, rank, &cmd) : 0;
@@ -243,7 +243,7 @@ int co_fn
 svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__HeartbeatReq *msg = req->msg;
-	int marks_rc = ms_marks_beat(mgmt, msg);
+	int marks_rc = ms_marks_heartbeat(mgmt, msg);
 	const struct st_rank *rank = state_member(mgmt->st, msg->rank);
 	Mgmt__HeartbeatRep *rep = ms_new(req, Mgmt__HeartbeatRep, mgmt__heartbeat_rep__init);
 	struct news news;
@@ -271,7 +271,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	}
 	if (ms_reach_heartbeat(mgmt, msg, rep))
 		return 0;
-	rep->rejoin = !ms_steady_admit(mgmt, rank->rank, msg->incarnation, msg->crawls);
+	rep->rejoin = !ms_stability_admit(mgmt, rank->rank, msg->incarnation, msg->crawls);
 	if (rep->rejoin)
 		return 0;
 	if (ms_snap_blocks(mgmt, rank->rank, false))
@@ -300,7 +300,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 		ms_kick(mgmt);
 	ms_map_logs_begin(mgmt); /* before the first change under a new leader */
 	ms_clock_heard(mgmt, rank->rank, msg->clock, false);
-	if (!ms_marks_serve(mgmt) || !ms_clock_serves(mgmt))
+	if (!ms_marks_allow_leases(mgmt) || !ms_clock_serves(mgmt))
 		return -DER_AGAIN;
 	rep->marks = ms_marks_msg(mgmt, &req->arena, rank->rank);
 	rep->time = ms_time_msg(mgmt, &req->arena);
@@ -310,7 +310,7 @@ svc_heartbeat(struct mgmt *mgmt, struct ms_req *req)
 	rep->needs_server = ms_needs_server_of(mgmt, rank);
 	rep->features = mgmt->st->features;
 	rep->snap_busy = !list_empty(&mgmt->snap_ops);
-	ms_silence_tell(mgmt, &req->arena, rep);
+	ms_silence_report(mgmt, &req->arena, rep);
 	rep->usage_round = ms_usage_round(mgmt, rank);
 	rep->sys_version = mgmt->st->sys_version;
 	if (msg->sys_version == mgmt->st->sys_version)

@@ -76,10 +76,10 @@ check_members(struct change *c, const struct st_pool *pool)
 
 /* Do the targets enter without waiting for the ranks that are down? */
 static bool
-extends_anyway(const struct change *c, const struct st_pool *pool)
+enters_despite_down(const struct change *c, const struct st_pool *pool)
 {
 	if (c->msg->op == TARGETS_REINTEGRATE)
-		return state_move_may_rejoin(pool);
+		return state_rebuild_may_rejoin(pool);
 	return c->msg->op == TARGETS_EXTEND;
 }
 
@@ -117,7 +117,7 @@ any_returns(const struct change *c, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		if (target_set_has(&c->set, t) && !st_target_broken(t) &&
-		    (t->role != TGT_ROLE_IN || st_target_retires(t)))
+		    (t->role != TGT_ROLE_IN || st_target_wanted_out(t)))
 			return true;
 	return false;
 }
@@ -129,7 +129,7 @@ is_needed(const struct change *c, const struct st_target *t, bool others_return)
 {
 	if (!target_set_has(&c->set, t) || map_role_has_shards(t->role))
 		return target_set_has(&c->set, t);
-	if (c->msg->op == TARGETS_DRAIN || t->part == PART_RELEASED)
+	if (c->msg->op == TARGETS_DRAIN || t->storage == TGT_STORAGE_RELEASED)
 		return false;
 	return !st_target_broken(t) || !others_return ||
 	       !ms_rank_alive(c->mgmt, state_rank(c->mgmt->st, t->rank));
@@ -139,7 +139,7 @@ is_needed(const struct change *c, const struct st_target *t, bool others_return)
 static int
 check_running(struct change *c, const struct st_pool *pool)
 {
-	bool others_return = any_returns(c, pool), anyway = extends_anyway(c, pool);
+	bool others_return = any_returns(c, pool), anyway = enters_despite_down(c, pool);
 
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		const struct st_target *t = &pool->targets[i];
@@ -166,7 +166,7 @@ check_new_ranks(struct change *c, const struct st_pool *pool)
 			return refuse(c, -DER_UNREACH,
 				      "rank %u is not a running member of the system",
 				      c->set.ranks[i]);
-		if (t != NULL && t->role != TGT_ROLE_NEW && t->part != PART_RELEASED)
+		if (t != NULL && t->role != TGT_ROLE_NEW && t->storage != TGT_STORAGE_RELEASED)
 			return refuse(c, -DER_ALREADY, "rank %u is in this pool already",
 				      rank->rank);
 	}
@@ -175,7 +175,7 @@ check_new_ranks(struct change *c, const struct st_pool *pool)
 
 /* Can the rank create its part of the pool? */
 static int
-check_part(struct change *c, const struct st_pool *pool, const struct st_rank *rank)
+check_storage(struct change *c, const struct st_pool *pool, const struct st_rank *rank)
 {
 	struct tiers room = state_rank_room(c->mgmt->st, rank, pool);
 	struct tiers share = tiers_times(pool->size, rank->target_nr);
@@ -199,13 +199,13 @@ check_part(struct change *c, const struct st_pool *pool, const struct st_rank *r
 }
 
 static int
-check_parts(struct change *c, const struct st_pool *pool)
+check_storages(struct change *c, const struct st_pool *pool)
 {
 	int rc = 0;
 
 	for (uint32_t i = 0; rc == 0 && i < c->set.rank_nr; i++)
 		if (c->msg->op == TARGETS_EXTEND || state_rank_released(pool, c->set.ranks[i]))
-			rc = check_part(c, pool, state_rank(c->mgmt->st, c->set.ranks[i]));
+			rc = check_storage(c, pool, state_rank(c->mgmt->st, c->set.ranks[i]));
 	return rc;
 }
 
@@ -227,7 +227,7 @@ check_release(struct change *c, const struct st_pool *pool)
 static bool
 stays(const struct change *c, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && !st_target_retires(t) && t->leave == 0 &&
+	return t->role == TGT_ROLE_IN && !st_target_wanted_out(t) && t->leave == 0 &&
 	       !target_set_has(&c->set, t);
 }
 
@@ -315,7 +315,7 @@ check(struct change *c, const struct st_pool *pool)
 	if (rc == 0 && op == TARGETS_RELEASE)
 		return check_release(c, pool);
 	if (rc == 0 && (op == TARGETS_EXTEND || op == TARGETS_REINTEGRATE))
-		rc = check_parts(c, pool);
+		rc = check_storages(c, pool);
 	if (rc == 0 && op != TARGETS_EXCLUDE)
 		rc = check_running(c, pool);
 	if (rc == 0 && (op == TARGETS_EXCLUDE || op == TARGETS_DRAIN))
@@ -390,13 +390,13 @@ check_cost(struct change *c, const struct target_set *set, uint32_t refused, con
 }
 
 static bool
-is_dead(const void *arg, const struct st_target *t)
+is_unresponsive(const void *arg, const struct st_target *t)
 {
 	const Ms__Cmd *cmd = arg;
 
 	if (t->state != TGT_ST_DOWN && u32s_has(cmd->ranks, (uint32_t)cmd->n_ranks, t->rank))
 		return true;
-	return st_target_dead(t);
+	return st_target_unresponsive(t);
 }
 
 /* An exclusion drains the targets that work. cmd->ranks have no lease. */
@@ -405,15 +405,15 @@ check_exclusion(struct change *c, const Ms__Cmd *cmd)
 {
 	struct target_set dead = c->set;
 
-	dead.only = is_dead;
+	dead.only = is_unresponsive;
 	dead.arg = cmd;
 	return check_cost(c, &dead, UINT32_MAX, "bring the ranks back");
 }
 
 static bool
-awaits_consent(const void *arg, const struct st_target *t)
+is_failed_with_data(const void *arg, const struct st_target *t)
 {
-	return t->part == PART_FAILED;
+	return t->storage == TGT_STORAGE_FAILED;
 }
 
 /* The administrator has said that the missing files are lost. The others may still be the last copy
@@ -423,7 +423,7 @@ check_replacement(struct change *c)
 {
 	struct target_set failed = c->set;
 
-	failed.only = awaits_consent;
+	failed.only = is_failed_with_data;
 	return check_cost(c, &failed, COST_GONE | COST_AT_RISK,
 			  "put the missing files back, bring the other ranks back");
 }
@@ -499,7 +499,7 @@ extend_without_absent(struct change *c)
 	const struct st_pool *pool = pool_of(c);
 	int rc;
 
-	if (pool == NULL || !extends_anyway(c, pool))
+	if (pool == NULL || !enters_despite_down(c, pool))
 		return 0;
 	for (uint32_t ms = 0; pool != NULL && ms < MS_SILENT_MS && any_going(c, pool);
 	     ms += QUIET_PAUSE_MS) {

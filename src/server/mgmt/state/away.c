@@ -34,7 +34,7 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_groups.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 static bool
 target_behind(const struct st_target *t)
@@ -157,7 +157,7 @@ groups_go_on(const struct state *st, const struct st_pool *pool, const uint32_t 
 		others_serve |= target_in(t) && !target_set_has(&set, t);
 	}
 	for (uint32_t i = 0; !serves && i < nr; i++)
-		serves = state_rank_has_current(st, pool, ranks[i]);
+		serves = state_rank_may_serve_early(st, pool, ranks[i]);
 	for (uint32_t i = 0; i < pool->conts.nr; i++)
 		best = MAX(best, state_protection(pool->conts.v[i]).rd_fac);
 	for (uint32_t i = 0, seen = 0; serves && i < pool->conts.nr; i++) {
@@ -270,7 +270,8 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 
 		if (!may_go(st, pool, rank->rank))
 			continue;
-		state_map_count(st, pool, &(struct target_set){.ranks = &rank->rank, .rank_nr = 1});
+		state_map_version_per_target(
+		    st, pool, &(struct target_set){.ranks = &rank->rank, .rank_nr = 1});
 		unsettle(st, pool, rank);
 		pool->map_version++;
 		pool->changed_at = nr == 0 ? ++st->sys_version : st->sys_version;
@@ -281,7 +282,7 @@ state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_fro
 			if (t->rank == rank->rank && target_may_go(t))
 				go_down(st, pool, t, lacks_from, unsure);
 		}
-		state_move_plan(st, pool, false);
+		state_rebuild_plan(st, pool, false);
 	}
 	return nr;
 }
@@ -354,11 +355,11 @@ state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
 	for (struct st_target *record = t; record < st_records_end(pool); record++) {
 		if (record->id != t->id)
 			continue;
-		st_target_on(record, EV_FAILED);
+		st_target_on(record, EV_STORAGE_FAILED);
 		if (goes && target_may_go(record))
 			go_down(st, pool, record, lacks_from, false);
 	}
-	state_move_plan(st, pool, false);
+	state_rebuild_plan(st, pool, false);
 }
 
 void
@@ -378,13 +379,13 @@ state_rank_restarted(struct state *st, const struct st_rank *rank)
 			/* A consent to format a copy ends here, but a part may be yet to create. */
 			st_target_on(t,
 				     t->copy_to == 0 && !old_system_rule(st, OLD_BOUNDED_ABSENCES)
-					 ? EV_RETRIED
-					 : EV_REPAIRED);
+					 ? EV_STORAGE_RETRY
+					 : EV_STORAGE_REPAIRED);
 			any = true;
 		}
 		if (any) {
 			state_map_changed(st, pool);
-			state_move_plan(st, pool, false);
+			state_rebuild_plan(st, pool, false);
 		}
 	}
 }
@@ -427,7 +428,7 @@ state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 			state_unclean_clear(pool);
 		}
 		/* New owners have fetched from others what this rank would give in another form. */
-		state_move_plan(st, pool, was_left && state_move_has_goal(pool));
+		state_rebuild_plan(st, pool, was_left && state_rebuild_has_goal(pool));
 	}
 	return nr;
 }
@@ -543,7 +544,7 @@ plan_with_returned(const struct state *st, struct st_pool *pool, bool unpurged)
 	if (unpurged)
 		pool->move.kept_ver = 0;
 	/* It may have deleted the copies of an extension's step, to make room. */
-	state_move_plan(st, pool, unpurged || pool->move.goal_rest != pool->move.rest);
+	state_rebuild_plan(st, pool, unpurged || pool->move.goal_rest != pool->move.rest);
 }
 
 int
@@ -561,8 +562,8 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 			continue;
 		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
 			return -DER_STALE;
-		nr += target_away(t) && t->turn != TURN_WAITS;
-		if (target_away(t) && t->turn != TURN_WAITS && t->fseq > last_fseq)
+		nr += target_away(t) && t->order != ORDER_WAITS;
+		if (target_away(t) && t->order != ORDER_WAITS && t->fseq > last_fseq)
 			last_fseq = t->fseq;
 	}
 	if (nr == 0)
@@ -575,7 +576,7 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 
 		if (t->rank != rank || !target_behind(t) || st_target_given_up(t))
 			continue;
-		if (t->fseq < last_fseq || t->turn == TURN_WAITS) {
+		if (t->fseq < last_fseq || t->order == ORDER_WAITS) {
 			/* a repetition does not speak for it */
 			st_target_restart_resync(t, pool->map_version);
 			continue;
@@ -589,15 +590,15 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 }
 
 int
-state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank)
+state_rank_serve_early(struct state *st, struct st_pool *pool, uint32_t rank)
 {
 	uint32_t first_gap = st_record_nr(pool);
 	bool unpurged = false;
 
-	if (!state_rank_has_current(st, pool, rank))
+	if (!state_rank_may_serve_early(st, pool, rank))
 		return -DER_STALE;
 	state_map_changed(st, pool);
-	state_current_split(pool, rank);
+	state_early_gaps_open(pool, rank);
 	for (const struct st_target *g = pool->targets + first_gap; g < st_records_end(pool); g++)
 		unpurged |= mark_up_to_date(pool, state_target(pool, rank, g->index));
 	/* The resyncs so far have passed over the groups that now go on. */

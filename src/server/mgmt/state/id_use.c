@@ -53,7 +53,7 @@ id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req)
 }
 
 void
-id_use_doubt(struct st_cont *cont)
+id_use_set_unknown(struct st_cont *cont)
 {
 	id_use_note(cont, &(Mgmt__ContAllocOidsReq)MGMT__CONT_ALLOC_OIDS_REQ__INIT);
 }

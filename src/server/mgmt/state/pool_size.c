@@ -24,7 +24,7 @@ tiers_round(struct tiers size)
 }
 
 uint32_t
-state_pool_first_nr(const struct st_pool *pool)
+state_pool_first_rank_target_nr(const struct st_pool *pool)
 {
 	uint32_t nr = 1;
 
@@ -38,7 +38,7 @@ state_rank_released(const struct st_pool *pool, uint32_t rank)
 {
 	struct target_span span = state_rank_targets(pool, rank);
 
-	return span.first < span.end && span.first->part == PART_RELEASED;
+	return span.first < span.end && span.first->storage == TGT_STORAGE_RELEASED;
 }
 
 static bool

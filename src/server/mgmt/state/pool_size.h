@@ -27,7 +27,7 @@ struct tiers tiers_split(uint64_t bytes, double scm_ratio);
 struct tiers tiers_round(struct tiers size);
 
 /* Return the number of targets of the first rank with which the pool was created. */
-uint32_t state_pool_first_nr(const struct st_pool *pool);
+uint32_t state_pool_first_rank_target_nr(const struct st_pool *pool);
 /* Tell whether the rank has given its space in the pool back. */
 bool state_rank_released(const struct st_pool *pool, uint32_t rank);
 /* Return what the pools other than `except` take of the rank's storage, and what they leave. */

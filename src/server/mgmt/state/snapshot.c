@@ -173,8 +173,8 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	set_bytes(&m.uuid, pool->uuid, sizeof(uuid_t));
 	m.label = (char *)pool->label;
 	m.state = pool->state;
-	m.scm_bytes = pool->size.scm * state_pool_first_nr(pool);
-	m.nvme_bytes = pool->size.nvme * state_pool_first_nr(pool);
+	m.scm_bytes = pool->size.scm * state_pool_first_rank_target_nr(pool);
+	m.nvme_bytes = pool->size.nvme * state_pool_first_rank_target_nr(pool);
 	m.map_version = pool->map_version;
 	m.features = pool->features;
 	m.changed_at = pool->changed_at;
@@ -583,8 +583,8 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		pool->targets[pool->target_nr++] = st_target_load(m->targets[i]);
 	for (; pool->target_nr > 0 && pool->targets[pool->target_nr - 1].gap != 0; pool->gap_nr++)
 		pool->target_nr--;
-	pool->size =
-	    tiers_each((struct tiers){m->scm_bytes, m->nvme_bytes}, state_pool_first_nr(pool));
+	pool->size = tiers_each((struct tiers){m->scm_bytes, m->nvme_bytes},
+				state_pool_first_rank_target_nr(pool));
 	rc = state_rules_load(pool, m->rules, m->n_rules);
 	if (rc != 0)
 		return rc;

@@ -20,7 +20,7 @@
 #include "server/mgmt/history/store.h"
 #include "server/mgmt/state/census.h"
 #include "server/mgmt/quota/limits.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "proto/cont_alias.h"
 
 /* --- small things ---------------------------------------------------------------------------- */

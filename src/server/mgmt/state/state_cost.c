@@ -88,7 +88,7 @@ copy_of(const struct state *st, const struct st_target *t)
 
 /* May it lack writes that only the set has? */
 static bool
-is_behind(const struct loss *loss, const struct st_target *t)
+may_be_older(const struct loss *loss, const struct st_target *t)
 {
 	if (in_set(loss, t))
 		return false;
@@ -102,8 +102,8 @@ is_behind(const struct loss *loss, const struct st_target *t)
 static uint64_t
 older_copy(const struct loss *loss, const struct st_target *t)
 {
-	if (!is_behind(loss, t) || (t->role == TGT_ROLE_PARTIAL && loss->kept != NULL &&
-				    loss->kept->up_ver > loss->kept->fseq))
+	if (!may_be_older(loss, t) || (t->role == TGT_ROLE_PARTIAL && loss->kept != NULL &&
+				       loss->kept->up_ver > loss->kept->fseq))
 		return 0;
 	return copy_of(loss->st, t);
 }
@@ -119,7 +119,7 @@ static bool
 lacks_newest(const void *loss, const struct st_target *t)
 {
 	return t->role == TGT_ROLE_IN && !st_target_former(t) &&
-	       (in_set(loss, t) || is_behind(loss, t));
+	       (in_set(loss, t) || may_be_older(loss, t));
 }
 
 static bool
@@ -168,19 +168,19 @@ oldest_copy(const struct st_pool *pool, const struct loss *loss)
 /* --- the cost --- */
 
 static bool
-is_in_set_or_useless(const void *loss, const struct st_target *t)
+is_partial_without_copy(const void *loss, const struct st_target *t)
 {
 	return t->role == TGT_ROLE_PARTIAL &&
-	       (in_set(loss, t) || (is_behind(loss, t) && older_copy(loss, t) == 0));
+	       (in_set(loss, t) || (may_be_older(loss, t) && older_copy(loss, t) == 0));
 }
 
 /* An upper bound: it supposes that one group has all targets that lack something. */
 static uint32_t
-counted_cost(const struct st_cont *cont, const struct loss *loss)
+cost_bound(const struct st_cont *cont, const struct loss *loss)
 {
 	const struct st_pool *pool = cont->pool;
 	const struct state *st = loss->st;
-	bool plain = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0;
+	bool unprotected = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0;
 	bool member = false, keeps = false, partial, exceeds;
 	uint32_t cost;
 
@@ -190,7 +190,7 @@ counted_cost(const struct st_cont *cont, const struct loss *loss)
 		member |= t->role == TGT_ROLE_IN;
 		keeps |= state_target_keeps(st, cont, t);
 	}
-	cost = plain && (member || keeps) ? COST_UNPROTECTED : 0;
+	cost = unprotected && (member || keeps) ? COST_UNPROTECTED : 0;
 	partial = keeps && loss->kept != NULL && state_cont_is_partial(cont);
 	exceeds = member && !state_cont_tolerates_without(st, cont, lacks_newest, loss);
 	if ((partial || exceeds) && oldest_copy(pool, loss) != 0)
@@ -198,7 +198,7 @@ counted_cost(const struct st_cont *cont, const struct loss *loss)
 	if (exceeds && !state_cont_tolerates_without(st, cont, lacks_all, loss))
 		cost |= COST_GONE;
 	if (partial && ((cost & COST_RECENT) == 0 ||
-			!state_cont_tolerates(st, cont, is_in_set_or_useless, loss)))
+			!state_cont_tolerates(st, cont, is_partial_without_copy, loss)))
 		cost |= COST_GONE;
 	/* A vacant member has the only copy if the kept one does not return. */
 	if (((member && !state_cont_tolerates_without(st, cont, may_lack_newest, loss)) ||
@@ -238,7 +238,7 @@ static bool
 has_missed(const struct loss *loss, const struct st_group *g, const struct st_target *t,
 	   uint32_t until)
 {
-	if (!is_behind(loss, t))
+	if (!may_be_older(loss, t))
 		return false;
 	/* Only the record of a loss keeps a rebuild from giving up its copy. */
 	if (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL)
@@ -278,7 +278,7 @@ cost_visit(void *arg, const struct st_group *g)
 }
 
 static bool
-has_part_in_loss(const void *loss, const struct st_target *t)
+is_in_earlier_loss(const void *loss, const struct st_target *t)
 {
 	return st_target_in_loss(t);
 }
@@ -289,9 +289,9 @@ cost_of(const struct st_cont *cont, const struct loss *loss)
 {
 	struct group_cost c = {.pool = cont->pool, .loss = loss, .cost = COST_UNPROTECTED};
 	struct group_search search = {cost_flags, cost_fseq, cost_visit, &c};
-	uint32_t bound = counted_cost(cont, loss);
+	uint32_t bound = cost_bound(cont, loss);
 
-	if ((bound & ~COST_UNPROTECTED) == 0 || any_target(cont->pool, has_part_in_loss, loss) ||
+	if ((bound & ~COST_UNPROTECTED) == 0 || any_target(cont->pool, is_in_earlier_loss, loss) ||
 	    !state_groups_visit(loss->st, cont->pool, state_protection(cont), &search))
 		return bound;
 	return (c.cost & ~bound & COST_RECENT) != 0 ? bound : bound & c.cost;
@@ -341,14 +341,14 @@ state_loss_cost(const struct state *st, const struct st_pool *pool, const struct
 }
 
 bool
-state_loss_hits(const struct state *st, const struct st_pool *pool, const struct target_set *set)
+state_loss_affects(const struct state *st, const struct st_pool *pool, const struct target_set *set)
 {
 	return state_loss_cost(st, pool, &(struct loss_question){.set = set}, NULL, NULL) != 0;
 }
 
 bool
-state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
-		     const struct target_set *set)
+state_loss_affects_cont(const struct state *st, const struct st_cont *cont,
+			const struct target_set *set)
 {
 	const struct loss_question q = {.set = set};
 	struct loss loss = loss_of(st, cont->pool, &q);
@@ -360,7 +360,7 @@ state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
 
 /* Is the copy of this target, which is absent, at least as new as that epoch? */
 static bool
-reaches(const struct state *st, const struct st_target *t, uint64_t epoch)
+copy_is_as_new(const struct state *st, const struct st_target *t, uint64_t epoch)
 {
 	uint64_t down_ms = t->first_down_ms != 0 ? t->first_down_ms : t->down_ms;
 
@@ -393,7 +393,7 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 
 	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 		if (o->role == TGT_ROLE_PARTIAL && older_copy(loss, o) != 0 && o->fseq <= fseq &&
-		    reaches(loss->st, o, loss->reverted_to))
+		    copy_is_as_new(loss->st, o, loss->reverted_to))
 			fseq = o->fseq > 0 ? o->fseq - 1 : 0;
 	if (fseq == t->fseq || old_pool_rule(pool, OLD_NO_GROUPS))
 		return fseq;
@@ -418,7 +418,7 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 }
 
 static void
-move_first(struct st_pool *pool, struct loss loss)
+partials_reorder(struct st_pool *pool, struct loss loss)
 {
 	struct st_target kept;
 
@@ -431,7 +431,7 @@ move_first(struct st_pool *pool, struct loss loss)
 }
 
 static bool
-is_ordered(const struct st_target *t)
+is_absent_member(const struct st_target *t)
 {
 	return t->role == TGT_ROLE_IN && st_target_absent(t);
 }
@@ -443,7 +443,8 @@ reverted_fseq(const struct st_pool *pool, const struct loss *loss)
 	uint32_t fseq = pool->map_version;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (is_ordered(t) && !in_set(loss, t) && reaches(loss->st, t, loss->reverted_to))
+		if (is_absent_member(t) && !in_set(loss, t) &&
+		    copy_is_as_new(loss->st, t, loss->reverted_to))
 			fseq = MIN(fseq, t->fseq);
 	return fseq;
 }
@@ -453,17 +454,18 @@ static bool
 is_mixed(const struct st_target *t)
 {
 	/* After renumber() its fseq no longer shows that. */
-	bool went_twice = t->first_down_ms != 0 && t->down_ms > t->first_down_ms;
+	bool failed_twice = t->first_down_ms != 0 && t->down_ms > t->first_down_ms;
 
-	CODE_PROBE("mixed-after-renumbering",
-		   went_twice && is_ordered(t) && t->state != TGT_ST_UP && t->up_ver <= t->fseq);
-	return is_ordered(t) && (t->state == TGT_ST_UP || t->up_ver > t->fseq || went_twice);
+	CODE_PROBE("mixed-after-renumbering", failed_twice && is_absent_member(t) &&
+						  t->state != TGT_ST_UP && t->up_ver <= t->fseq);
+	return is_absent_member(t) &&
+	       (t->state == TGT_ST_UP || t->up_ver > t->fseq || failed_twice);
 }
 
 static bool
 is_other_absent(const void *loss, const struct st_target *t)
 {
-	return is_ordered(t) && !in_set(loss, t);
+	return is_absent_member(t) && !in_set(loss, t);
 }
 
 static bool
@@ -471,7 +473,7 @@ was_being_filled(const void *arg, const struct st_target *t)
 {
 	const struct loss *loss = arg;
 
-	return in_set(loss, t) && is_ordered(t) && copy_of(loss->st, t) == 0;
+	return in_set(loss, t) && is_absent_member(t) && copy_of(loss->st, t) == 0;
 }
 
 /* A mixed copy has writes that a newer copy lacks, if that is not up to date either. The two would
@@ -481,8 +483,8 @@ diverges(const struct st_pool *pool, const struct loss *loss, const struct st_ta
 {
 	if (!is_mixed(t) || st_target_former(t) || older_copy(loss, t) == 0)
 		return false;
-	if (loss->reverted_to != 0 && !reaches(loss->st, t, loss->reverted_to))
-		return !st_target_needed(t) || !any_target(pool, was_being_filled, loss);
+	if (loss->reverted_to != 0 && !copy_is_as_new(loss->st, t, loss->reverted_to))
+		return !st_target_has_last_copy(t) || !any_target(pool, was_being_filled, loss);
 	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 		if (o->fseq > t->fseq && o->rank != t->rank && older_copy(loss, o) != 0)
 			return true;
@@ -505,7 +507,8 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 			continue;
 		st_target_set_copy(t, copy_of(loss->st, t));
 		st_target_lack_from(t, 1);
-		if (useless && !st_target_needed(t) && !reaches(loss->st, t, loss->reverted_to))
+		if (useless && !st_target_has_last_copy(t) &&
+		    !copy_is_as_new(loss->st, t, loss->reverted_to))
 			st_target_forget_copy(t);
 	}
 }
@@ -530,20 +533,20 @@ renumber(struct st_pool *pool, const struct loss *loss)
 	uint32_t base = ++pool->map_version;
 
 	for (struct st_target *t = pool->targets; t < end; t++)
-		if (is_ordered(t) && t->copy_to == 0)
+		if (is_absent_member(t) && t->copy_to == 0)
 			st_target_reorder(t, base);
 	for (;;) {
 		struct st_target first = {.copy_to = 0};
 
 		for (const struct st_target *t = pool->targets; t < end; t++)
-			if (is_ordered(t) && t->fseq < base &&
+			if (is_absent_member(t) && t->fseq < base &&
 			    (first.copy_to == 0 || precedes(loss, t, &first)))
 				first = *t;
 		if (first.copy_to == 0)
 			return;
 		pool->map_version++;
 		for (struct st_target *t = pool->targets; t < end; t++)
-			if (is_ordered(t) && t->fseq < base && !precedes(loss, &first, t))
+			if (is_absent_member(t) && t->fseq < base && !precedes(loss, &first, t))
 				st_target_reorder(t, pool->map_version);
 	}
 }
@@ -560,14 +563,14 @@ has_other_history(const struct loss *loss, const struct st_target *t)
 
 /* The pool waits for the older copies, also for those that it was about to rebuild elsewhere. */
 static void
-need_copies(struct st_pool *pool, const struct loss *loss)
+older_copies_await(struct st_pool *pool, const struct loss *loss)
 {
 	struct st_target *end = st_records_end(pool);
 
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (older_copy(loss, t) != 0 || has_other_history(loss, t))
-			st_target_on(t, EV_NEEDED);
-		if (!is_ordered(t) || in_set(loss, t))
+			st_target_on(t, EV_LAST_COPY);
+		if (!is_absent_member(t) || in_set(loss, t))
 			continue;
 		st_target_set_copy(t, copy_of(loss->st, t));
 		if (t->copy_to != 0)
@@ -585,10 +588,10 @@ resync_begin(struct st_pool *pool, struct st_target *t)
 
 /* A PARTIAL target that runs has not resynced, because it was vacant. */
 static void
-resync_needed(struct st_pool *pool)
+last_copies_resync(struct st_pool *pool)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_needed(t) && t->state == TGT_ST_UPIN)
+		if (st_target_has_last_copy(t) && t->state == TGT_ST_UPIN)
 			resync_begin(pool, t);
 }
 
@@ -611,11 +614,12 @@ recall_formers(struct st_pool *pool, const struct loss *loss)
 
 /* Has its older copy waited for a newer one ever since the last loss? */
 static bool
-has_had_no_turn(const struct st_pool *pool, const struct st_target *t)
+never_began_resync(const struct st_pool *pool, const struct st_target *t)
 {
 	for (const struct st_target *o = pool->targets;
-	     st_target_needed(t) && o < st_records_end(pool); o++)
-		if (st_target_needed(o) && is_ordered(o) && o->fseq > t->fseq && o->rank != t->rank)
+	     st_target_has_last_copy(t) && o < st_records_end(pool); o++)
+		if (st_target_has_last_copy(o) && is_absent_member(o) && o->fseq > t->fseq &&
+		    o->rank != t->rank)
 			return !old_pool_rule(pool, OLD_NO_GROUPS);
 	return false;
 }
@@ -637,13 +641,13 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 	m->state = TGT_ST_UPIN;
 	if (in_set(loss, t)) {
 		m->state = TGT_ST_DOWN;
-		m->lacks_from = loss->reverted_to != 0 ? loss->reverted_to
-				: st_target_needed(t)  ? t->copy_to
-						       : 0;
+		m->lacks_from = loss->reverted_to != 0       ? loss->reverted_to
+				: st_target_has_last_copy(t) ? t->copy_to
+							     : 0;
 		m->lacks_unsure = loss->reverted_to != 0;
 		if (m->lacks_unsure && t->role == TGT_ROLE_IN)
 			m->fseq = reverted_fseq(pool, loss);
-	} else if (is_behind(loss, t)) {
+	} else if (may_be_older(loss, t)) {
 		m->state = TGT_ST_UP;
 		m->lacks_from = older_copy(loss, t);
 		m->lacks_unsure = st_target_reverted(t);
@@ -652,10 +656,10 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 			m->copy |= TGT_COPY_MIXED;
 		if (diverges(pool, loss, t))
 			m->copy |= TGT_COPY_DIVERGED;
-		if (is_ordered(t) && has_had_no_turn(pool, t))
+		if (is_absent_member(t) && never_began_resync(pool, t))
 			m->copy |= TGT_COPY_WAITS;
 		m->up_ver = loss->reverted_to != 0 && !is_in_doubt(loss, t) &&
-			    reaches(loss->st, t, loss->reverted_to);
+			    copy_is_as_new(loss->st, t, loss->reverted_to);
 	} else if (is_member_in_doubt(loss, t)) {
 		m->state = TGT_ST_UP;
 		m->lacks_from = loss->reverted_to;
@@ -735,21 +739,21 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 	arena_fini(&arena);
 	if (recent) {
 		restart_diverged(pool, &loss);
-		need_copies(pool, &loss);
+		older_copies_await(pool, &loss);
 	}
-	move_first(pool, loss);
+	partials_reorder(pool, loss);
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t))
 			continue;
 		/* A copy that nobody has needed may still be of use after the next loss. */
 		if (map != NULL)
 			st_target_set_copy(t, 0);
-		if (st_target_needed(t))
-			st_target_on(t, EV_NOT_NEEDED);
+		if (st_target_has_last_copy(t))
+			st_target_on(t, EV_LAST_COPY_END);
 	}
 	if (recent) {
 		renumber(pool, &loss);
-		resync_needed(pool);
+		last_copies_resync(pool);
 	}
 	return recent;
 }
@@ -779,14 +783,14 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 			state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
 	}
 	arena_fini(&arena);
-	need_copies(pool, &loss);
-	move_first(pool, loss);
+	older_copies_await(pool, &loss);
+	partials_reorder(pool, loss);
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t) || (t->role != TGT_ROLE_IN && t->role != TGT_ROLE_PARTIAL))
 			continue;
 		st_target_copy_begin(t, epoch, st->now_ms);
 		st_target_on(t, EV_REVERT);
-		st_target_on(t, EV_NEEDED);
+		st_target_on(t, EV_LAST_COPY);
 		if (t->role == TGT_ROLE_IN) {
 			st_target_on(t, EV_DOWN);
 			st_target_absence_begin(t, reverted_fseq(pool, &loss), 1, false);
@@ -794,7 +798,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 		}
 	}
 	renumber(pool, &loss);
-	resync_needed(pool);
+	last_copies_resync(pool);
 	/* Resyncs begin again, because their targets may have prepared writes that are now given
 	 * up. */
 	for (struct st_target *t = pool->targets; t < end; t++)
@@ -805,7 +809,7 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 void
 state_loss_accept(struct state *st, struct st_cont *cont)
 {
-	if (state_exclusions_hit(st, cont)) {
+	if (state_exclusions_affect(st, cont)) {
 		state_exclusions_complete(st, cont->pool);
 		state_cont_status_set(cont, DAOS_PROP_CO_HEALTHY);
 	}

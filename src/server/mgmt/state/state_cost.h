@@ -5,7 +5,7 @@
 #ifndef MGMT_STATE_COST_H
 #define MGMT_STATE_COST_H
 
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 struct loss_question {
 	const struct target_set *set; /* whose storage is given up */
@@ -36,11 +36,11 @@ uint32_t state_loss_cost(const struct state *st, const struct st_pool *pool,
 			 const struct loss_question *q, uint32_t *ret_costs,
 			 struct loss_span *span);
 /* Would the loss of the set make a container UNCLEAN? */
-bool state_loss_hits(const struct state *st, const struct st_pool *pool,
-		     const struct target_set *set);
+bool state_loss_affects(const struct state *st, const struct st_pool *pool,
+			const struct target_set *set);
 /* The same for one container, which need not be in its pool yet. */
-bool state_loss_hits_cont(const struct state *st, const struct st_cont *cont,
-			  const struct target_set *set);
+bool state_loss_affects_cont(const struct state *st, const struct st_cont *cont,
+			     const struct target_set *set);
 
 /* Record the loss of the set in the containers that it hits, and keep the pool waiting for the
  * older copies. Returns whether there are any. */

@@ -62,14 +62,15 @@ state_exclusion_defer(struct state *st, struct st_pool *pool, const struct targe
 	const struct target_set leaving = {.only = has_to_leave, .arg = set};
 
 	if (!may_defer(pool) ||
-	    !state_loss_hits(st, pool, &(struct target_set){.only = is_pending_or_in, .arg = set}))
+	    !state_loss_affects(st, pool,
+				&(struct target_set){.only = is_pending_or_in, .arg = set}))
 		return false;
 	state_targets_down(st, pool, set, lacks_from);
 	if (any_in(pool, &leaving))
 		state_targets_leave(st, pool, &leaving);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t))
-			st_target_on(t, EV_DEFER);
+			st_target_on(t, EV_EXCLUSION_PENDING);
 	return true;
 }
 
@@ -83,28 +84,28 @@ exclusion_update(struct st_target *t)
 
 	if (t->exclusion == EXCLUSION_NONE)
 		return;
-	if (!st_target_retires(t) || t->leave == TGT_ROLE_OUT)
-		st_target_on(t, EV_DEFERRAL_END);
+	if (!st_target_wanted_out(t) || t->leave == TGT_ROLE_OUT)
+		st_target_on(t, EV_EXCLUSION_END);
 	else if (t->state != TGT_ST_DOWN)
-		st_target_on(t, keeps ? EV_DEFERRED_BACK : EV_DEFERRAL_END);
+		st_target_on(t, keeps ? EV_EXCLUSION_RETURNED : EV_EXCLUSION_END);
 }
 
 /* state_unclean_clear() looks after the containers without redundancy. */
 static void
-status_update(struct st_cont *cont, bool hit)
+status_update(struct st_cont *cont, bool affected)
 {
 	struct daos_co_status status;
 
 	daos_prop_val_2_co_status(prop_num(&cont->props, DAOS_PROP_CO_STATUS, 0), &status);
-	if (hit && status.dcs_status == DAOS_PROP_CO_HEALTHY)
+	if (affected && status.dcs_status == DAOS_PROP_CO_HEALTHY)
 		state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
-	else if (!hit && status.dcs_status == DAOS_PROP_CO_UNCLEAN &&
+	else if (!affected && status.dcs_status == DAOS_PROP_CO_UNCLEAN &&
 		 status.dcs_pm_ver > cont->loss_ver && state_protection(cont).rd_fac != 0)
 		state_cont_status_set(cont, DAOS_PROP_CO_HEALTHY);
 }
 
 void
-state_exclusions_judge(const struct state *st, struct st_pool *pool)
+state_exclusions_update(const struct state *st, struct st_pool *pool)
 {
 	const struct loss_question q = {.set = &state_pending_exclusions};
 	uint32_t costs[PROTECTION_NR] = {0};
@@ -122,14 +123,15 @@ state_exclusions_judge(const struct state *st, struct st_pool *pool)
 /* --- completing --- */
 
 bool
-state_exclusions_hit(const struct state *st, const struct st_cont *cont)
+state_exclusions_affect(const struct state *st, const struct st_cont *cont)
 {
 	return any_in(cont->pool, &state_pending_exclusions) &&
-	       state_loss_hits_cont(st, cont, &state_pending_exclusions);
+	       state_loss_affects_cont(st, cont, &state_pending_exclusions);
 }
 
 bool
-state_exclusions_hit_protected(const struct state *st, const struct st_pool *pool, const char *user)
+state_exclusions_affect_protected(const struct state *st, const struct st_pool *pool,
+				  const char *user)
 {
 	const struct loss_question q = {.set = &state_pending_exclusions};
 	uint32_t costs[PROTECTION_NR] = {0};

@@ -5,7 +5,7 @@
 #ifndef MGMT_STATE_EXCLUSION_H
 #define MGMT_STATE_EXCLUSION_H
 
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 /* The targets with EXCLUSION_PENDING. */
 extern const struct target_set state_pending_exclusions;
@@ -16,23 +16,23 @@ extern const struct target_set state_pending_exclusions;
 bool state_exclusion_defer(struct state *st, struct st_pool *pool, const struct target_set *set,
 			   uint64_t lacks_from);
 /* Update the exclusions and the status of the containers after a target has changed. */
-void state_exclusions_judge(const struct state *st, struct st_pool *pool);
+void state_exclusions_update(const struct state *st, struct st_pool *pool);
 /* Tell whether the pending exclusions would take data from the container. */
-bool state_exclusions_hit(const struct state *st, const struct st_cont *cont);
+bool state_exclusions_affect(const struct state *st, const struct st_cont *cont);
 /* Tell whether they would take data from another user's container that is protected, or whose pool
  * is. */
-bool state_exclusions_hit_protected(const struct state *st, const struct st_pool *pool,
-				    const char *user);
+bool state_exclusions_affect_protected(const struct state *st, const struct st_pool *pool,
+				       const char *user);
 /* Give up the data of the pending exclusions, if there are any. */
 void state_exclusions_complete(struct state *st, struct st_pool *pool);
 
 /* Tell whether a drain or reintegration of this target has yet to happen. */
 static inline bool
-st_target_wants_move(const struct st_target *t)
+st_target_needs_rebuild(const struct st_target *t)
 {
 	return st_target_works(t) && t->role != TGT_ROLE_NEW &&
 	       t->exclusion != EXCLUSION_RETURNED &&
-	       t->role != (st_target_retires(t) ? TGT_ROLE_OUT : TGT_ROLE_IN);
+	       t->role != (st_target_wanted_out(t) ? TGT_ROLE_OUT : TGT_ROLE_IN);
 }
 
 #endif

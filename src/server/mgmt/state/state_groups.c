@@ -13,8 +13,8 @@
 #include "server/mgmt/arena.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/state/state_held.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_skip.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
 struct protection
@@ -56,7 +56,7 @@ record_msg(const struct st_target *t, Mgmt__Target *m)
 	m->gap = t->gap;
 	m->in_ver = t->in_ver;
 	m->role = m->goal = st_target_map_role(t);
-	m->copy = st_target_copy(t);
+	m->copy = st_target_copy_flags(t);
 	m->out_seq = t->out_seq;
 	m->in_seq = t->in_seq;
 }
@@ -108,10 +108,10 @@ struct walk {
 	const struct st_pool *pool;
 	const struct group_search *search;
 	struct pool_map *map;
-	const struct st_target *suspects[GROUP_SUSPECT_MAX];
-	uint32_t suspect_nr;
+	const struct st_target *affected[GROUP_AFFECTED_MAX];
+	uint32_t affected_nr;
 	struct st_group group;
-	bool complete, bypasses_fit;
+	bool complete, interims_complete;
 };
 
 /* 0 for a member that serves, and for a target that has left all of its groups. */
@@ -133,7 +133,7 @@ record_hash(const struct walk *w, const struct st_target *t, uint32_t partial_se
 
 /* Neighbours with the same history stand for each other. False: there are too many others. */
 static bool
-suspects_find(struct walk *w)
+affected_find(struct walk *w)
 {
 	const struct st_pool *pool = w->pool;
 	const struct st_target *gaps = pool->targets + pool->target_nr;
@@ -155,9 +155,9 @@ suspects_find(struct walk *w)
 				hash = hash_combine(hash, (uint64_t)(i + 1) << 32 | t->rank);
 		if (hash == 0 || hash == last)
 			continue;
-		if (w->suspect_nr == GROUP_SUSPECT_MAX)
+		if (w->affected_nr == GROUP_AFFECTED_MAX)
 			return false;
-		w->suspects[w->suspect_nr++] = t;
+		w->affected[w->affected_nr++] = t;
 		last = hash;
 	}
 	return true;
@@ -200,12 +200,12 @@ group_visit(void *arg, const struct place_shard *shards)
 static void
 subset_visit(struct walk *w, uint32_t mask, struct protection of)
 {
-	uint32_t ids[GROUP_SUSPECT_MAX], domains[GROUP_SUSPECT_MAX];
+	uint32_t ids[GROUP_AFFECTED_MAX], domains[GROUP_AFFECTED_MAX];
 	struct st_group *g = &w->group;
 
 	g->nr = 0;
-	for (uint32_t i = 0; i < w->suspect_nr; i++) {
-		const struct st_target *t = w->suspects[i];
+	for (uint32_t i = 0; i < w->affected_nr; i++) {
+		const struct st_target *t = w->affected[i];
 
 		if ((mask >> i & 1) == 0)
 			continue;
@@ -219,7 +219,7 @@ subset_visit(struct walk *w, uint32_t mask, struct protection of)
 	/* All classes that tolerate the loss of all these members fare alike. */
 	g->tolerated = MAX(of.rd_fac, 1);
 	do {
-		if (!w->bypasses_fit || !state_group_has_moved(w->pool, g))
+		if (!w->interims_complete || !state_group_has_moved(w->pool, g))
 			place_possible(w->map, ids, g->nr, g->tolerated, group_visit, w);
 	} while (g->tolerated++ < g->nr);
 }
@@ -232,15 +232,15 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	struct arena arena = {0};
 
 	/* With a RULE_SKIP or too few fault domains, any group may lack a member. */
-	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rules_vacate(pool) ||
-	    state_pool_narrow(st, pool) || !suspects_find(&w))
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rules_leave_vacant(pool) ||
+	    state_pool_narrow(st, pool) || !affected_find(&w))
 		return false;
 	must0(
 	    pool_map_from_msg(state_layout_msg(&arena, st, pool, order_describe, search), &w.map));
 	arena_fini(&arena);
-	w.bypasses_fit = state_bypasses_fit(st, pool, of.rank_level, search->advisory);
+	w.interims_complete = state_interims_complete(st, pool, of.rank_level, search->advisory);
 	w.complete = !pool_map_move(w.map)->recalls;
-	for (uint32_t mask = 1; w.complete && mask < 1u << w.suspect_nr; mask++)
+	for (uint32_t mask = 1; w.complete && mask < 1u << w.affected_nr; mask++)
 		subset_visit(&w, mask, of);
 	pool_map_put(w.map);
 	return w.complete;
@@ -248,40 +248,41 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 
 /* --- questions --- */
 
-struct burden {
+struct tolerance_check {
 	bool (*test)(const void *arg, const struct st_target *t);
 	const void *arg;
-	bool borne;
+	bool tolerates;
 };
 
 static uint32_t
-burden_flags(void *arg, const struct st_target *t)
+tolerance_flags(void *arg, const struct st_target *t)
 {
-	const struct burden *b = arg;
+	const struct tolerance_check *b = arg;
 
 	return b->test(b->arg, t);
 }
 
 static void
-burden_visit(void *arg, const struct st_group *g)
+tolerance_visit(void *arg, const struct st_group *g)
 {
-	struct burden *b = arg;
+	struct tolerance_check *b = arg;
 	uint32_t nr = 0;
 
 	for (const struct st_member *m = g->members; m < g->members + g->nr; m++)
 		nr += m->vacant || b->test(b->arg, m->record) || b->test(b->arg, m->own);
-	b->borne &= nr <= g->tolerated;
+	b->tolerates &= nr <= g->tolerated;
 }
 
 bool
 state_groups_tolerate(const struct state *st, const struct st_cont *cont,
 		      bool (*test)(const void *arg, const struct st_target *t), const void *arg)
 {
-	struct burden b = {.test = test, .arg = arg, .borne = true};
-	struct group_search search = {.flags = burden_flags, .visit = burden_visit, .arg = &b};
+	struct tolerance_check b = {.test = test, .arg = arg, .tolerates = true};
+	struct group_search search = {
+	    .flags = tolerance_flags, .visit = tolerance_visit, .arg = &b};
 
 	return state_cont_tolerates_without(st, cont, test, arg) ||
-	       (state_groups_visit(st, cont->pool, state_protection(cont), &search) && b.borne);
+	       (state_groups_visit(st, cont->pool, state_protection(cont), &search) && b.tolerates);
 }
 
 static void
@@ -294,7 +295,7 @@ vacancy_visit(void *arg, const struct st_group *g)
 }
 
 uint32_t
-state_groups_whole_fac(const struct state *st, const struct st_pool *pool, bool rank_level)
+state_groups_complete_fac(const struct state *st, const struct st_pool *pool, bool rank_level)
 {
 	uint32_t fac = 0;
 	struct group_search search = {.visit = vacancy_visit, .arg = &fac};

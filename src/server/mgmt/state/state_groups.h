@@ -11,7 +11,7 @@
 
 /* Of targets that differ. With more, callers count fault domains, which can only overstate a loss.
  */
-enum { GROUP_SUSPECT_MAX = 8 };
+enum { GROUP_AFFECTED_MAX = 8 };
 
 /* Only the members to which something has happened. */
 struct st_group {
@@ -21,7 +21,7 @@ struct st_group {
 		const struct st_target *record; /* the one that counts in this group */
 		const struct st_target *own;
 		bool vacant;
-	} members[GROUP_SUSPECT_MAX];
+	} members[GROUP_AFFECTED_MAX];
 };
 
 /* Containers with the same protection have the same possible groups. */
@@ -43,7 +43,7 @@ struct group_search {
 	uint32_t (*fseq)(void *arg, const struct st_target *t);
 	void (*visit)(void *arg, const struct st_group *group);
 	void *arg;
-	bool advisory; /* nothing is given up by the answer: see state_bypasses_fit() */
+	bool advisory; /* nothing is given up by the answer: see state_interims_complete() */
 };
 
 /* Visit the groups of a search. False: there may be further groups. */
@@ -55,8 +55,8 @@ bool state_groups_tolerate(const struct state *st, const struct st_cont *cont,
 			   const void *arg);
 /* Return the least rd_fac with which no group has a vacant member, or UINT32_MAX if that is not
  * known. */
-uint32_t state_groups_whole_fac(const struct state *st, const struct st_pool *pool,
-				bool rank_level);
+uint32_t state_groups_complete_fac(const struct state *st, const struct st_pool *pool,
+				   bool rank_level);
 
 /* The present layout as a message. `describe` completes each record. */
 struct arena;

@@ -79,7 +79,7 @@ state_cont_is_partial(const struct st_cont *cont)
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (pool->targets[i].role == TGT_ROLE_PARTIAL)
 			return true;
-	return state_rules_vacate(pool);
+	return state_rules_leave_vacant(pool);
 }
 
 uint32_t
@@ -92,7 +92,7 @@ state_cont_margin(const struct state *st, const struct st_cont *cont)
 
 /* Has it left before this PARTIAL target, or with it but without having failed later? */
 static bool
-went_before(const void *arg, const struct st_target *other)
+failed_no_later(const void *arg, const struct st_target *other)
 {
 	const struct st_target *t = arg;
 
@@ -114,8 +114,8 @@ state_target_keeps(const struct state *st, const struct st_cont *cont, const str
 		    pool->targets[i].out_seq < t->out_seq)
 			return true;
 	/* The groups go on without the first members that failed. */
-	return state_rules_vacate(pool) ||
-	       domains_with(st, pool, rank_level, went_before, t, UINT32_MAX) >
+	return state_rules_leave_vacant(pool) ||
+	       domains_with(st, pool, rank_level, failed_no_later, t, UINT32_MAX) >
 		   margin_of(st, pool, tolerated(cont), rank_level);
 }
 
@@ -169,7 +169,7 @@ state_cont_tolerates(const struct state *st, const struct st_cont *cont,
 }
 
 static bool
-is_away(const void *arg, const struct st_target *t)
+is_absent(const void *arg, const struct st_target *t)
 {
 	return st_target_absent(t);
 }
@@ -179,7 +179,7 @@ state_all_tolerate_absent(const struct state *st, const struct st_pool *pool)
 {
 	for (uint32_t i = 0, seen = 0; i < pool->conts.nr; i++)
 		if (!state_protection_seen(pool->conts.v[i], &seen) &&
-		    !state_cont_tolerates_without(st, pool->conts.v[i], is_away, NULL))
+		    !state_cont_tolerates_without(st, pool->conts.v[i], is_absent, NULL))
 			return false;
 	return true;
 }
@@ -207,7 +207,7 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 		const struct st_target *t = &pool->targets[i];
 
 		/* Its groups would keep an empty member, or skip its resync. */
-		if ((st_target_needed(t) && t->role == TGT_ROLE_IN) || t->recalled != 0)
+		if ((st_target_has_last_copy(t) && t->role == TGT_ROLE_IN) || t->recalled != 0)
 			return false;
 		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 		if (t->gap == 0 && is_in(NULL, t) && t->state != TGT_ST_DOWN &&
@@ -258,9 +258,9 @@ state_unclean_clear(struct st_pool *pool)
 
 /* Empty targets of one rank go together, so that they resync side by side. */
 static bool
-goes_first(const struct target_set *set, const struct st_target *t)
+moves_to_front(const struct target_set *set, const struct st_target *t)
 {
-	if (st_target_needed(t))
+	if (st_target_has_last_copy(t))
 		return false;
 	return target_set_has(set, t) || (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL) ||
 	       (st_target_blank(t) && u32s_has(set->ranks, set->rank_nr, t->rank));
@@ -272,20 +272,20 @@ goes_first(const struct target_set *set, const struct st_target *t)
  * fetches from those that went later. Targets that leave as PARTIAL keep their places in the order.
  */
 static void
-go_first(struct st_pool *pool, const struct target_set *set)
+order_as_empty(struct st_pool *pool, const struct target_set *set)
 {
 	uint32_t fseq = pool->map_version;
 
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (st_target_absent(t) && !goes_first(set, t) && t->fseq <= fseq)
+		if (st_target_absent(t) && !moves_to_front(set, t) && t->fseq <= fseq)
 			fseq = t->fseq > 0 ? t->fseq - 1 : 0;
 	}
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (!st_target_absent(t) || !goes_first(set, t))
+		if (!st_target_absent(t) || !moves_to_front(set, t))
 			continue;
 		st_target_absence_begin(t, fseq, 1, false);
 		st_target_confirmations_forget(t);
@@ -296,7 +296,7 @@ go_first(struct st_pool *pool, const struct target_set *set)
 /* A resync may need any later failure, for an empty disk or a corrupt cell. It would then wait for
  * the set, whose rebuild waits for that resync. */
 static bool
-may_hold_up_resync(const struct st_pool *pool, const struct target_set *set)
+may_block_resync(const struct st_pool *pool, const struct target_set *set)
 {
 	uint32_t last_fseq = 0, first_other = UINT32_MAX;
 
@@ -314,9 +314,9 @@ may_hold_up_resync(const struct st_pool *pool, const struct target_set *set)
 
 /* Note the least rd_fac with which all groups can do without the targets that are absent. */
 static void
-partial_note(const struct state *st, struct st_pool *pool, bool rank_level)
+partial_fac_update(const struct state *st, struct st_pool *pool, bool rank_level)
 {
-	uint32_t nr = domains_with(st, pool, rank_level, is_away, NULL, UINT32_MAX), fac = nr;
+	uint32_t nr = domains_with(st, pool, rank_level, is_absent, NULL, UINT32_MAX), fac = nr;
 
 	while (fac <= DAOS_PROP_CO_REDUN_RF4 && margin_of(st, pool, fac, rank_level) < nr)
 		fac++;
@@ -328,7 +328,8 @@ partial_note(const struct state *st, struct st_pool *pool, bool rank_level)
 static bool
 is_half_rebuilt(const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && t->leave != 0 && !st_target_retires(t) && t->copy_to != 0;
+	return t->role == TGT_ROLE_IN && t->leave != 0 && !st_target_wanted_out(t) &&
+	       t->copy_to != 0;
 }
 
 void
@@ -348,21 +349,21 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 	}
 	if (!state_all_tolerate_absent(st, pool)) {
 		role = TGT_ROLE_PARTIAL;
-		partial_note(st, pool, false);
-		partial_note(st, pool, true);
-	} else if (may_hold_up_resync(pool, set)) {
+		partial_fac_update(st, pool, false);
+		partial_fac_update(st, pool, true);
+	} else if (may_block_resync(pool, set)) {
 		/* Otherwise a target that returns in time still needs only what it missed. */
-		go_first(pool, set);
+		order_as_empty(pool, set);
 	}
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t) || (role == TGT_ROLE_PARTIAL && is_half_rebuilt(t)))
 			st_target_leave(t, t->role == TGT_ROLE_PARTIAL ? TGT_ROLE_PARTIAL : role);
 	pool->move.status = 0;
-	state_move_plan(st, pool, true);
+	state_rebuild_plan(st, pool, true);
 }
 
 bool
-state_partials_release(const struct state *st, struct st_pool *pool)
+state_partials_retire(const struct state *st, struct st_pool *pool)
 {
 	uint32_t *facs = pool->move.partial_fac;
 	bool any = false;
@@ -374,7 +375,7 @@ state_partials_release(const struct state *st, struct st_pool *pool)
 		if (t->role == TGT_ROLE_IN && t->leave == TGT_ROLE_PARTIAL)
 			return false;
 	for (int rank_level = 0; rank_level < 2; rank_level++) {
-		uint32_t fac = state_groups_whole_fac(st, pool, rank_level);
+		uint32_t fac = state_groups_complete_fac(st, pool, rank_level);
 
 		facs[rank_level] = MIN(facs[rank_level], fac);
 	}
@@ -394,7 +395,7 @@ void
 state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,
 		      bool for_good)
 {
-	bool recent, written_off = for_good || may_hold_up_resync(pool, set);
+	bool recent, resync_from_empty = for_good || may_block_resync(pool, set);
 
 	state_map_changed(st, pool);
 	recent = state_loss_record(st, pool, set);
@@ -405,18 +406,18 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 			continue;
 		st_target_on(t, EV_DOWN);
 		st_target_leave(t, TGT_ROLE_OUT);
-		st_target_on(t, EV_KEEP_OUT);
+		st_target_on(t, EV_CANCEL_ENTRY);
 		if (for_good)
 			st_target_set_copy(t, 0);
 		if (recent && t->role == TGT_ROLE_IN)
 			st_target_on(t, EV_GIVE_UP);
-		written_off |= recent || t->copy_to == 0;
+		resync_from_empty |= recent || t->copy_to == 0;
 	}
 	/* Otherwise a target that returns in time needs only what it missed. */
-	if (written_off)
-		go_first(pool, set);
+	if (resync_from_empty)
+		order_as_empty(pool, set);
 	pool->move.status = 0;
-	state_move_plan(st, pool, true);
+	state_rebuild_plan(st, pool, true);
 }
 
 bool
@@ -436,14 +437,14 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (!target_set_has(set, t) || t->part == PART_RELEASED)
+		if (!target_set_has(set, t) || t->storage == TGT_STORAGE_RELEASED)
 			continue;
 		st_target_forget_copy(t);
 		st_target_on(t, t->role == TGT_ROLE_IN ? EV_RESYNC : EV_UP_TO_DATE);
 		st_target_stay(t);
-		st_target_on(t, EV_EMPTIED);
+		st_target_on(t, EV_STORAGE_ERASED);
 	}
-	go_first(pool, set);
+	order_as_empty(pool, set);
 	/* A rank reports all of its targets that resync at once. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
@@ -453,13 +454,13 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 			st_target_restart_resync(t, pool->map_version);
 	}
 	pool->move.status = 0;
-	state_move_plan(st, pool, true);
+	state_rebuild_plan(st, pool, true);
 }
 
 bool
 state_copy_counts(const void *arg, const struct st_target *t)
 {
-	return t->need != NEED_GIVEN_UP;
+	return t->loss != TGT_LOSS_GIVEN_UP;
 }
 
 static bool
@@ -483,28 +484,28 @@ reverted_record(const struct state *st, struct st_pool *pool, struct loss_questi
 
 void
 state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
-		       uint64_t spared_to)
+		       uint64_t kept_to)
 {
 	state_map_changed(st, pool);
 	pool->move.kept_ver = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_former(t) && target_set_has(q->set, t))
 			st_target_forget_copy(t);
-	if (spared_to != 0)
-		reverted_record(st, pool, *q, spared_to);
+	if (kept_to != 0)
+		reverted_record(st, pool, *q, kept_to);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_set_has(q->set, t))
 			continue;
-		if (t->state != TGT_ST_DOWN || spared_to != 0)
+		if (t->state != TGT_ST_DOWN || kept_to != 0)
 			st_target_down(t, st->now_ms);
-		if (spared_to == 0)
+		if (kept_to == 0)
 			st_target_forget_copy(t);
-		st_target_on(t, EV_EMPTIED);
+		st_target_on(t, EV_STORAGE_ERASED);
 	}
-	if (spared_to == 0)
-		go_first(pool, q->set);
+	if (kept_to == 0)
+		order_as_empty(pool, q->set);
 	pool->move.status = 0;
-	state_move_plan(st, pool, true);
+	state_rebuild_plan(st, pool, true);
 }

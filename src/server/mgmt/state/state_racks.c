@@ -10,10 +10,11 @@
 #include "server/mgmt/arena.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 static void
-as_it_is(const struct st_pool *pool, const void *arg, const struct st_target *t, Mgmt__Target *m)
+describe_as_up(const struct st_pool *pool, const void *arg, const struct st_target *t,
+	       Mgmt__Target *m)
 {
 	m->state = TGT_ST_UPIN;
 }
@@ -31,7 +32,8 @@ state_racks_layout(const struct state *st, const struct st_pool *pool)
 	struct arena arena = {0};
 
 	if (is_by_racks(pool))
-		must0(pool_map_from_msg(state_layout_msg(&arena, st, pool, as_it_is, NULL), &map));
+		must0(pool_map_from_msg(state_layout_msg(&arena, st, pool, describe_as_up, NULL),
+					&map));
 	arena_fini(&arena);
 	return map;
 }

@@ -10,7 +10,7 @@
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
 /* --- the facts --- */
@@ -56,15 +56,17 @@ lack_lower(struct st_pool *pool, struct st_target *t, uint64_t lacks_from)
  * since a power cut. Otherwise it compares everything, which after a loss would mean an empty disk.
  */
 void
-state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch, enum absence_cover how)
+state_absences_extend_back(struct state *st, struct st_pool *pool, uint64_t epoch,
+			   enum absence_cover how)
 {
-	bool kept = false, after_loss = false, any = false;
+	bool history_kept = false, after_loss = false, any = false;
 	uint32_t last_fseq = 0;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		after_loss |= st_target_in_loss(t);
-		kept |= t->lacks_from > 1 && (t->lacks_from < epoch ||
-					      (t->lacks_unsure && how != ABSENCE_COVER_EVERYTHING));
+		history_kept |=
+		    t->lacks_from > 1 &&
+		    (t->lacks_from < epoch || (t->lacks_unsure && how != ABSENCE_COVER_EVERYTHING));
 	}
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state != TGT_ST_DOWN || t->lacks_from < epoch ||
@@ -73,30 +75,30 @@ state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch, enu
 		last_fseq = MAX(last_fseq, t->fseq);
 		any = true;
 	}
-	if (!any || (!kept && (after_loss || how == ABSENCE_COVER_ESTIMATE)))
+	if (!any || (!history_kept && (after_loss || how == ABSENCE_COVER_ESTIMATE)))
 		return;
 	state_map_changed(st, pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->fseq > last_fseq)
 			continue;
 		lack_lower(pool, t, epoch - 1);
-		if (!kept)
+		if (!history_kept)
 			lack_lower(pool, t, 1);
 	}
-	state_move_plan(st, pool, false);
+	state_rebuild_plan(st, pool, false);
 }
 
 /* --- members of the layout --- */
 
 static bool
-is_away(const void *arg, const struct st_target *t)
+is_absent(const void *arg, const struct st_target *t)
 {
 	return st_target_absent(t);
 }
 
 /* No group has more members that are absent. */
 static uint32_t
-away_nr(const struct state *st, const struct st_pool *pool)
+absent_nr(const struct state *st, const struct st_pool *pool)
 {
 	enum census_unit unit = BY_DOMAIN;
 
@@ -106,13 +108,13 @@ away_nr(const struct state *st, const struct st_pool *pool)
 		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK)
 			unit = BY_RANK;
 	}
-	return state_census(st, pool, unit, is_away, NULL);
+	return state_census(st, pool, unit, is_absent, NULL);
 }
 
 static void
 wake(struct st_pool *pool, struct st_target *t)
 {
-	if (t->turn == TURN_WAITS)
+	if (t->order == ORDER_WAITS)
 		state_resync_again(pool, t->rank);
 	st_target_wake(t);
 }
@@ -121,7 +123,7 @@ void
 state_resync_order_wake(struct st_pool *pool, uint32_t fseq)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->turn == TURN_WAITS && t->fseq < fseq && fseq <= t->judged_fseq)
+		if (t->order == ORDER_WAITS && t->fseq < fseq && fseq <= t->decided_fseq)
 			wake(pool, t);
 }
 
@@ -153,43 +155,43 @@ state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32
 	bool any = false, overtook = false;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (last_fseq == 0 && st_target_stranded(t))
+		if (last_fseq == 0 && st_target_down_with_shards(t))
 			last_fseq = UINT32_MAX;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->rank != rank || t->up_ver != up_ver || t->fseq >= last_fseq)
 			continue;
 		if (last_fseq == UINT32_MAX ? t->state != TGT_ST_UP || st_target_in_loss(t)
-					    : t->turn != TURN_OVERTAKES)
+					    : t->order != ORDER_OVERTAKES)
 			continue;
-		overtook |= t->turn == TURN_OVERTAKES;
+		overtook |= t->order == ORDER_OVERTAKES;
 		any = true;
 		st_target_on(t, EV_WAIT);
-		st_target_set_judged(t, last_fseq);
+		st_target_set_decided(t, last_fseq);
 	}
 	if (!any)
 		return -DER_STALE;
 	state_map_changed(st, pool);
 	if (overtook)
 		state_resync_again(pool, rank);
-	state_move_plan(st, pool, false);
+	state_rebuild_plan(st, pool, false);
 	return 0;
 }
 
 /* The records of one rank that resync together, ahead of later ones. */
-struct turn {
+struct next_resync {
 	uint32_t rank, fseq;
-	uint32_t last_fseq, away_nr;
+	uint32_t last_fseq, absent_nr;
 	bool may_split;
 	bool after_loss; /* older copies are waiting for their turn */
 	bool fills_gaps; /* may_fill_gaps() */
 };
 
 static bool
-is_in_turn(const struct turn *turn, const struct st_target *t)
+resyncs_next(const struct next_resync *resync, const struct st_target *t)
 {
-	return t->rank == turn->rank && t->fseq == turn->fseq && t->state == TGT_ST_UP &&
-	       t->turn != TURN_WAITS;
+	return t->rank == resync->rank && t->fseq == resync->fseq && t->state == TGT_ST_UP &&
+	       t->order != ORDER_WAITS;
 }
 
 /* A target that only has to compare everything still has its copy and its facts. */
@@ -221,16 +223,16 @@ state_resync_order_refilled(struct st_pool *pool, const struct st_target *own)
  * an empty one, which would make a mere restart slow. So an empty target leaves the common groups
  * to its gap, which goes ahead only when all other groups are done. */
 static bool
-leaves_common(const struct turn *turn, const struct st_target *t)
+defers_shared_groups(const struct next_resync *resync, const struct st_target *t)
 {
-	return counts_as_empty(t) && (t->gap == 0 || !turn->fills_gaps || turn->after_loss);
+	return counts_as_empty(t) && (t->gap == 0 || !resync->fills_gaps || resync->after_loss);
 }
 
 /* After a loss, every target leaves the common groups for later. */
 static uint32_t
-need_of(const struct turn *turn, const struct st_target *t, uint32_t other_fseq)
+need_of(const struct next_resync *resync, const struct st_target *t, uint32_t other_fseq)
 {
-	if ((leaves_common(turn, t) || turn->after_loss) && other_fseq > t->fseq)
+	if ((defers_shared_groups(resync, t) || resync->after_loss) && other_fseq > t->fseq)
 		return ABSENCE_NEED_ALWAYS;
 	return absence_need(counts_as_empty(t) ? &(struct absence){{0}} : &t->absence, t->fseq,
 			    other_fseq);
@@ -238,40 +240,40 @@ need_of(const struct turn *turn, const struct st_target *t, uint32_t other_fseq)
 
 /* May the record stand for groups in which it has to wait? */
 static bool
-needs_gap(const struct turn *turn, const struct st_target *t)
+needs_gap(const struct next_resync *resync, const struct st_target *t)
 {
-	return is_in_turn(turn, t) && turn->last_fseq > t->judged_fseq &&
-	       need_of(turn, t, turn->last_fseq) < MIN(turn->away_nr, ABSENCE_NEED_NONE);
+	return resyncs_next(resync, t) && resync->last_fseq > t->decided_fseq &&
+	       need_of(resync, t, resync->last_fseq) < MIN(resync->absent_nr, ABSENCE_NEED_NONE);
 }
 
 /* The turn is that of the last to have gone of those that are back. False: they overtake nobody. */
 static bool
-turn_find(const struct state *st, const struct st_pool *pool, struct turn *turn)
+next_resync_find(const struct state *st, const struct st_pool *pool, struct next_resync *resync)
 {
 	const struct st_target *next = NULL;
 	bool later = false;
 
-	turn->may_split = !old_pool_rule(pool, OLD_NO_GROUPS);
-	turn->fills_gaps = may_fill_gaps(pool);
+	resync->may_split = !old_pool_rule(pool, OLD_NO_GROUPS);
+	resync->fills_gaps = may_fill_gaps(pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (t->state == TGT_ST_UP && t->turn != TURN_WAITS &&
+		if (t->state == TGT_ST_UP && t->order != ORDER_WAITS &&
 		    (next == NULL || t->fseq > next->fseq))
 			next = t;
-		turn->after_loss |= st_target_absent(t) && st_target_in_loss(t);
-		turn->may_split &= t->recalled == 0; /* placement does not know its groups */
+		resync->after_loss |= st_target_absent(t) && st_target_in_loss(t);
+		resync->may_split &= t->recalled == 0; /* placement does not know its groups */
 	}
 	if (next == NULL)
 		return false;
-	turn->may_split &= !st_target_in_loss(next);
-	turn->rank = next->rank;
-	turn->fseq = next->fseq;
-	turn->last_fseq = last_failure(pool, next->rank);
-	turn->away_nr = away_nr(st, pool);
+	resync->may_split &= !st_target_in_loss(next);
+	resync->rank = next->rank;
+	resync->fseq = next->fseq;
+	resync->last_fseq = last_failure(pool, next->rank);
+	resync->absent_nr = absent_nr(st, pool);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (!st_target_absent(t) || t->fseq < next->fseq)
 			continue;
-		if (!turn->may_split && (!st_target_intact(t) || needs_gap(turn, t) ||
-					 (t->fseq == next->fseq && t->rank != next->rank)))
+		if (!resync->may_split && (!st_target_intact(t) || needs_gap(resync, t) ||
+					   (t->fseq == next->fseq && t->rank != next->rank)))
 			return false;
 		later |= t->fseq > next->fseq;
 	}
@@ -287,7 +289,8 @@ shares_rules(const struct st_target *prev, const struct st_target *t)
 }
 
 static void
-absent_rules_add(struct st_pool *pool, const struct turn *turn, const struct st_target *own)
+absent_rules_add(struct st_pool *pool, const struct next_resync *resync,
+		 const struct st_target *own)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_absent(t) && t->rank != own->rank)
@@ -296,19 +299,19 @@ absent_rules_add(struct st_pool *pool, const struct turn *turn, const struct st_
 							 .id = t->id,
 							 .nr = 1,
 							 .gap = t->gap,
-							 .value = need_of(turn, own, t->fseq)});
+							 .value = need_of(resync, own, t->fseq)});
 }
 
 static void
-gaps_open(struct st_pool *pool, const struct turn *turn)
+gaps_open(struct st_pool *pool, const struct next_resync *resync)
 {
 	uint32_t unused = 0, last = 0;
 
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
-		struct st_target *t = &pool->targets[i], *like;
+		struct st_target *t = &pool->targets[i], *shared;
 		uint32_t gap;
 
-		if (!needs_gap(turn, t)) {
+		if (!needs_gap(resync, t)) {
 			last = 0;
 			continue;
 		}
@@ -316,11 +319,11 @@ gaps_open(struct st_pool *pool, const struct turn *turn)
 			unused = state_gap_number(pool);
 			last = 0;
 		}
-		like = state_gap_like(pool, t);
-		gap = like != NULL ? like->gap : unused;
+		shared = state_gap_to_share(pool, t);
+		gap = shared != NULL ? shared->gap : unused;
 		if (gap != last)
-			absent_rules_add(pool, turn, t);
-		st_target_set_judged(t, turn->last_fseq);
+			absent_rules_add(pool, resync, t);
+		st_target_set_decided(t, resync->last_fseq);
 		state_gap_open(pool, i, gap);
 		last = gap;
 	}
@@ -332,39 +335,39 @@ static void
 members_plan(const struct state *st, struct st_pool *pool)
 {
 	uint64_t lacks_from = UINT64_MAX;
-	struct turn turn = {0};
+	struct next_resync resync = {0};
 	bool any;
 
 	state_gaps_close(pool);
-	any = turn_find(st, pool, &turn);
+	any = next_resync_find(st, pool, &resync);
 	if (any)
-		gaps_open(pool, &turn);
+		gaps_open(pool, &resync);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		bool overtakes = any && is_in_turn(&turn, t);
+		bool overtakes = any && resyncs_next(&resync, t);
 
-		if (t->turn == TURN_OVERTAKES && !overtakes && t->state == TGT_ST_UP)
+		if (t->order == ORDER_OVERTAKES && !overtakes && t->state == TGT_ST_UP)
 			state_resync_again(pool, t->rank);
 		if (overtakes)
 			st_target_on(t, EV_OVERTAKE);
-		else if (t->turn == TURN_OVERTAKES)
-			st_target_on(t, EV_FALL_IN);
-		if (t->turn == TURN_WAITS && !st_target_absent(t))
-			st_target_on(t, EV_WAKE);
-		if (overtakes && !leaves_common(&turn, t))
+		else if (t->order == ORDER_OVERTAKES)
+			st_target_on(t, EV_OVERTAKE_END);
+		if (t->order == ORDER_WAITS && !st_target_absent(t))
+			st_target_on(t, EV_WAIT_END);
+		if (overtakes && !defers_shared_groups(&resync, t))
 			lacks_from = MIN(lacks_from, t->lacks_from);
 	}
 	for (struct st_target *t = pool->targets; any && t < st_records_end(pool); t++)
-		if (t->fseq > turn.fseq)
+		if (t->fseq > resync.fseq)
 			lack_lower(pool, t, lacks_from);
 }
 
 /* --- members that have missed nothing --- */
 
 static bool
-may_be_current(const struct st_target *t)
+may_have_missed_nothing(const struct st_target *t)
 {
 	return t->state == TGT_ST_UP && t->role == TGT_ROLE_IN && t->leave == 0 &&
-	       t->turn != TURN_WAITS && !st_target_failed(t) && t->copy_to != 0 &&
+	       t->order != ORDER_WAITS && !st_target_failed(t) && t->copy_to != 0 &&
 	       !counts_as_empty(t);
 }
 
@@ -384,12 +387,12 @@ was_absent_too(const void *arg, const struct st_target *t)
 }
 
 bool
-state_rank_has_current(const struct state *st, const struct st_pool *pool, uint32_t rank)
+state_rank_may_serve_early(const struct state *st, const struct st_pool *pool, uint32_t rank)
 {
 	struct target_span span = state_rank_targets(pool, rank);
 	struct returned r = {.own = span.first};
 
-	while (r.own < span.end && !may_be_current(r.own))
+	while (r.own < span.end && !may_have_missed_nothing(r.own))
 		r.own++;
 	if (r.own == span.end || pool->rule_nr >= SKIP_RULE_MAX / 2)
 		return false;
@@ -408,7 +411,7 @@ state_rank_has_current(const struct state *st, const struct st_pool *pool, uint3
 }
 
 void
-state_current_split(struct st_pool *pool, uint32_t rank)
+state_early_gaps_open(struct st_pool *pool, uint32_t rank)
 {
 	struct target_span span = state_rank_targets(pool, rank);
 	uint32_t first = span.first - pool->targets, end = span.end - pool->targets, gap = 0;
@@ -416,7 +419,7 @@ state_current_split(struct st_pool *pool, uint32_t rank)
 	for (uint32_t i = first; i < end; i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (!may_be_current(t)) {
+		if (!may_have_missed_nothing(t)) {
 			gap = 0;
 			continue;
 		}
@@ -426,7 +429,7 @@ state_current_split(struct st_pool *pool, uint32_t rank)
 							       .id = t->id,
 							       .nr = end - i,
 							       .value = ABSENCE_NEED_RESYNC});
-			absent_rules_add(pool, &(struct turn){0}, t);
+			absent_rules_add(pool, &(struct next_resync){0}, t);
 		}
 		state_gap_resyncing(pool, i, gap);
 	}
@@ -442,7 +445,7 @@ left_with(const struct st_target *t, const struct st_target *other)
 
 /* The place of the targets that failed next after this one, if it may have that place; or 0. */
 static uint32_t
-next_place(const struct st_pool *pool, const struct st_target *back)
+next_failure_fseq(const struct st_pool *pool, const struct st_target *back)
 {
 	uint32_t fseq = UINT32_MAX;
 
@@ -468,9 +471,9 @@ next_place(const struct st_pool *pool, const struct st_target *back)
  * order is true, so a target that is back takes the place of one that has never returned. That
  * changes only groups which have waited for the latter ever since. */
 static bool
-partial_advance(struct st_pool *pool, const struct st_target *back)
+partial_swap_order(struct st_pool *pool, const struct st_target *back)
 {
-	uint32_t from = back->fseq, to = next_place(pool, back);
+	uint32_t from = back->fseq, to = next_failure_fseq(pool, back);
 
 	if (to == 0)
 		return false;
@@ -497,7 +500,7 @@ state_resync_order_plan(const struct state *st, struct st_pool *pool)
 		if (t->role != TGT_ROLE_PARTIAL || t->state != TGT_ST_UPIN ||
 		    t->up_ver != pool->map_version || t->fseq == last_fseq)
 			continue;
-		while (partial_advance(pool, t))
+		while (partial_swap_order(pool, t))
 			;
 		last_fseq = t->fseq;
 	}

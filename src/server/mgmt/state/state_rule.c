@@ -10,7 +10,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "base/hash.h"
 #include "cluster/map/map.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 bool
 state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age)
@@ -23,19 +23,19 @@ state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age)
 }
 
 bool
-state_rules_vacate(const struct st_pool *pool)
+state_rules_leave_vacant(const struct st_pool *pool)
 {
 	const struct map_rule *rules = pool->rules;
-	bool held = false, part = false;
+	bool skips = false, is_batch = false;
 
 	for (uint32_t i = 0; i < pool->rule_nr && rules[i].out_seq != 0; i++) {
-		held |= rules[i].kind == RULE_SKIP;
-		part |= rules[i].kind == RULE_BATCH;
+		skips |= rules[i].kind == RULE_SKIP;
+		is_batch |= rules[i].kind == RULE_BATCH;
 		if (i + 1 < pool->rule_nr && rules[i + 1].out_seq == rules[i].out_seq)
 			continue;
-		if (held && !part)
+		if (skips && !is_batch)
 			return true;
-		held = part = false;
+		skips = is_batch = false;
 	}
 	return false;
 }
@@ -139,10 +139,10 @@ state_gap_number(const struct st_pool *pool)
 }
 
 struct st_target *
-state_gap_like(const struct st_pool *pool, const struct st_target *t)
+state_gap_to_share(const struct st_pool *pool, const struct st_target *t)
 {
 	for (struct st_target *g = pool->targets + pool->target_nr; g < st_records_end(pool); g++)
-		if (g->id == t->id && g->turn == TURN_WAITS && g->fseq == t->fseq &&
+		if (g->id == t->id && g->order == ORDER_WAITS && g->fseq == t->fseq &&
 		    g->lacks_from == t->lacks_from && g->copy_to == t->copy_to &&
 		    memcmp(&g->absence, &t->absence, sizeof(t->absence)) == 0)
 			return g;
@@ -159,13 +159,13 @@ gap_add(struct st_pool *pool, struct st_target t)
 void
 state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap)
 {
-	struct st_target t = pool->targets[idx], *like = state_gap_like(pool, &t);
+	struct st_target t = pool->targets[idx], *shared = state_gap_to_share(pool, &t);
 
 	state_rule_add(
 	    pool,
 	    (struct map_rule){.kind = RULE_SPLIT, .id = t.id, .nr = 1, .gap = t.gap, .value = gap});
-	if (like != NULL) {
-		st_target_set_judged(like, MAX(like->judged_fseq, t.judged_fseq));
+	if (shared != NULL) {
+		st_target_set_decided(shared, MAX(shared->decided_fseq, t.decided_fseq));
 		return;
 	}
 	st_target_on(&t, EV_WAIT);

@@ -17,7 +17,7 @@ st_target_rejoins(const struct st_target *t)
 
 bool state_rules_have(const struct st_pool *pool, uint32_t kind, enum rules_age age);
 /* Has a RULE_SKIP left members vacant? In a part it leaves them where they are. */
-bool state_rules_vacate(const struct st_pool *pool);
+bool state_rules_leave_vacant(const struct st_pool *pool);
 /* Add a rule for the next departure. It merges with the last rule if that is for the preceding
  * targets. */
 void state_rule_add(struct st_pool *pool, struct map_rule rule);
@@ -35,7 +35,7 @@ int state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr);
 uint32_t state_gap_number(const struct st_pool *pool);
 /* Return a gap of the same absence that waits, and can take further groups of the record; or
  * NULL. */
-struct st_target *state_gap_like(const struct st_pool *pool, const struct st_target *t);
+struct st_target *state_gap_to_share(const struct st_pool *pool, const struct st_target *t);
 /* Split the record with this index into that gap, or into a new one with this number. */
 void state_gap_open(struct st_pool *pool, uint32_t idx, uint32_t gap);
 /* Split off a new gap that takes over the resync of the target with this index. */

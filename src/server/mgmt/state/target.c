@@ -8,7 +8,7 @@
 
 /* --- the transitions --- */
 
-enum field { NO_FIELD, STATE, PART, WISH, TURN, COPY, NEED, EXCLUSION };
+enum field { NO_FIELD, STATE, STORAGE, ADMIN, ORDER, COPY, LOSS, EXCLUSION };
 enum { ANY = UINT8_MAX, SAME = UINT8_MAX, TRANSITION_MAX = 4 };
 
 /* For each field, the first row that matches its value counts. A row that leads to SAME says that
@@ -21,63 +21,68 @@ static const struct transition {
     [EV_RESYNC] = {{STATE, ANY, TGT_ST_UP}},
     [EV_UP_TO_DATE] = {{STATE, ANY, TGT_ST_UPIN}},
 
-    [EV_FILLED] = {{PART, PART_BLANK, PART_FILLED},
-		   {PART, PART_REPLACEABLE, PART_FAILED},
-		   {PART, PART_FILLED, SAME},
-		   {PART, PART_FAILED, SAME}},
-    [EV_EMPTIED] = {{PART, PART_RELEASED, SAME}, {PART, ANY, PART_BLANK}},
-    [EV_FAILED] = {{PART, PART_FILLED, PART_FAILED},
-		   {PART, PART_BLANK, PART_REPLACEABLE},
-		   {PART, PART_FAILED, SAME},
-		   {PART, PART_REPLACEABLE, SAME}},
-    [EV_REPAIRED] = {{PART, PART_FAILED, PART_FILLED}, {PART, PART_REPLACEABLE, PART_FILLED}},
-    [EV_RETRIED] = {{PART, PART_FAILED, PART_FILLED}, {PART, PART_REPLACEABLE, PART_BLANK}},
-    [EV_REPLACE] = {{PART, PART_FAILED, PART_REPLACEABLE}, {PART, PART_REPLACEABLE, SAME}},
-    [EV_RELEASE] = {{PART, ANY, PART_RELEASED},
+    [EV_STORAGE_USED] = {{STORAGE, TGT_STORAGE_BLANK, TGT_STORAGE_VALID},
+			 {STORAGE, TGT_STORAGE_FAILED_BLANK, TGT_STORAGE_FAILED},
+			 {STORAGE, TGT_STORAGE_VALID, SAME},
+			 {STORAGE, TGT_STORAGE_FAILED, SAME}},
+    [EV_STORAGE_ERASED] = {{STORAGE, TGT_STORAGE_RELEASED, SAME},
+			   {STORAGE, ANY, TGT_STORAGE_BLANK}},
+    [EV_STORAGE_FAILED] = {{STORAGE, TGT_STORAGE_VALID, TGT_STORAGE_FAILED},
+			   {STORAGE, TGT_STORAGE_BLANK, TGT_STORAGE_FAILED_BLANK},
+			   {STORAGE, TGT_STORAGE_FAILED, SAME},
+			   {STORAGE, TGT_STORAGE_FAILED_BLANK, SAME}},
+    [EV_STORAGE_REPAIRED] = {{STORAGE, TGT_STORAGE_FAILED, TGT_STORAGE_VALID},
+			     {STORAGE, TGT_STORAGE_FAILED_BLANK, TGT_STORAGE_VALID}},
+    [EV_STORAGE_RETRY] = {{STORAGE, TGT_STORAGE_FAILED, TGT_STORAGE_VALID},
+			  {STORAGE, TGT_STORAGE_FAILED_BLANK, TGT_STORAGE_BLANK}},
+    [EV_ALLOW_FORMAT] = {{STORAGE, TGT_STORAGE_FAILED, TGT_STORAGE_FAILED_BLANK},
+			 {STORAGE, TGT_STORAGE_FAILED_BLANK, SAME}},
+    [EV_RELEASE] = {{STORAGE, ANY, TGT_STORAGE_RELEASED},
 		    {STATE, ANY, TGT_ST_DOWN},
-		    {WISH, ANY, WISH_DRAINED}},
-    [EV_RETAKE] = {{PART, PART_RELEASED, PART_BLANK}},
+		    {ADMIN, ANY, ADMIN_DRAINED}},
+    [EV_REALLOCATE] = {{STORAGE, TGT_STORAGE_RELEASED, TGT_STORAGE_BLANK}},
 
-    [EV_ADMIT] = {{WISH, ANY, WISH_MEMBER}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
-    [EV_DRAIN] = {{WISH, ANY, WISH_DRAINED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
-    [EV_EXCLUDE] = {{WISH, ANY, WISH_EXCLUDED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
-    [EV_KEEP_OUT] = {{WISH, WISH_MEMBER, WISH_DRAINED},
-		     {WISH, WISH_WITHDRAWN, WISH_EXCLUDED},
-		     {WISH, WISH_DRAINED, SAME},
-		     {WISH, WISH_EXCLUDED, SAME}},
-    [EV_KEEP_IN] = {{WISH, WISH_DRAINED, WISH_MEMBER},
-		    {WISH, WISH_EXCLUDED, WISH_WITHDRAWN},
-		    {WISH, WISH_MEMBER, SAME},
-		    {WISH, WISH_WITHDRAWN, SAME}},
+    [EV_INCLUDE] = {{ADMIN, ANY, ADMIN_IN}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
+    [EV_DRAIN] = {{ADMIN, ANY, ADMIN_DRAINED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
+    [EV_EXCLUDE] = {{ADMIN, ANY, ADMIN_EXCLUDED}, {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
+    [EV_CANCEL_ENTRY] = {{ADMIN, ADMIN_IN, ADMIN_DRAINED},
+			 {ADMIN, ADMIN_EXCLUDE_CANCELED, ADMIN_EXCLUDED},
+			 {ADMIN, ADMIN_DRAINED, SAME},
+			 {ADMIN, ADMIN_EXCLUDED, SAME}},
+    [EV_CANCEL_DEPARTURE] = {{ADMIN, ADMIN_DRAINED, ADMIN_IN},
+			     {ADMIN, ADMIN_EXCLUDED, ADMIN_EXCLUDE_CANCELED},
+			     {ADMIN, ADMIN_IN, SAME},
+			     {ADMIN, ADMIN_EXCLUDE_CANCELED, SAME}},
 
-    [EV_OVERTAKE] = {{TURN, TURN_IN_ORDER, TURN_OVERTAKES}, {TURN, TURN_OVERTAKES, SAME}},
-    [EV_FALL_IN] = {{TURN, TURN_OVERTAKES, TURN_IN_ORDER}},
-    [EV_WAIT] = {{TURN, ANY, TURN_WAITS}},
-    [EV_WAKE] = {{TURN, TURN_WAITS, TURN_IN_ORDER}},
+    [EV_OVERTAKE] = {{ORDER, ORDER_NORMAL, ORDER_OVERTAKES}, {ORDER, ORDER_OVERTAKES, SAME}},
+    [EV_OVERTAKE_END] = {{ORDER, ORDER_OVERTAKES, ORDER_NORMAL}},
+    [EV_WAIT] = {{ORDER, ANY, ORDER_WAITS}},
+    [EV_WAIT_END] = {{ORDER, ORDER_WAITS, ORDER_NORMAL}},
 
-    [EV_REBUILT] = {{COPY, COPY_OWN, COPY_FORMER},
-		    {COPY, COPY_FORMER, SAME},
-		    {COPY, COPY_RECALLED, SAME}},
-    [EV_SUPERSEDED] = {{COPY, COPY_FORMER, COPY_OWN}, {COPY, COPY_RECALLED, COPY_REVERTED}},
+    [EV_FORMER_BEGIN] = {{COPY, COPY_OWN, COPY_FORMER},
+			 {COPY, COPY_FORMER, SAME},
+			 {COPY, COPY_RECALLED, SAME}},
+    [EV_FORMER_END] = {{COPY, COPY_FORMER, COPY_OWN}, {COPY, COPY_RECALLED, COPY_REVERTED}},
     [EV_REVERT] = {{COPY, COPY_OWN, COPY_REVERTED},
 		   {COPY, COPY_FORMER, COPY_RECALLED},
 		   {COPY, COPY_REVERTED, SAME},
 		   {COPY, COPY_RECALLED, SAME}},
-    [EV_NEEDED] = {{NEED, NEED_NONE, NEED_LAST_COPY},
-		   {NEED, NEED_GIVEN_UP, NEED_RECLAIMED},
-		   {NEED, NEED_LAST_COPY, SAME},
-		   {NEED, NEED_RECLAIMED, SAME}},
-    [EV_NOT_NEEDED] = {{NEED, NEED_LAST_COPY, NEED_NONE}, {NEED, NEED_RECLAIMED, NEED_GIVEN_UP}},
-    [EV_GIVE_UP] = {{NEED, NEED_NONE, NEED_GIVEN_UP}, {NEED, NEED_GIVEN_UP, SAME}},
+    [EV_LAST_COPY] = {{LOSS, TGT_LOSS_NONE, TGT_LOSS_LAST_COPY},
+		      {LOSS, TGT_LOSS_GIVEN_UP, TGT_LOSS_GIVEN_UP_LAST_COPY},
+		      {LOSS, TGT_LOSS_LAST_COPY, SAME},
+		      {LOSS, TGT_LOSS_GIVEN_UP_LAST_COPY, SAME}},
+    [EV_LAST_COPY_END] = {{LOSS, TGT_LOSS_LAST_COPY, TGT_LOSS_NONE},
+			  {LOSS, TGT_LOSS_GIVEN_UP_LAST_COPY, TGT_LOSS_GIVEN_UP}},
+    [EV_GIVE_UP] = {{LOSS, TGT_LOSS_NONE, TGT_LOSS_GIVEN_UP}, {LOSS, TGT_LOSS_GIVEN_UP, SAME}},
     [EV_FORGET_COPY] = {{COPY, ANY, COPY_OWN},
-			{NEED, ANY, NEED_NONE},
-			{TURN, TURN_WAITS, TURN_IN_ORDER}},
+			{LOSS, ANY, TGT_LOSS_NONE},
+			{ORDER, ORDER_WAITS, ORDER_NORMAL}},
 
-    [EV_DEFER] = {{EXCLUSION, ANY, EXCLUSION_PENDING}},
-    [EV_DEFERRED_BACK] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_RETURNED},
-			  {EXCLUSION, EXCLUSION_RETURNED, SAME}},
-    [EV_DEFERRAL_END] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_NONE},
-			 {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
+    [EV_EXCLUSION_PENDING] = {{EXCLUSION, ANY, EXCLUSION_PENDING}},
+    [EV_EXCLUSION_RETURNED] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_RETURNED},
+			       {EXCLUSION, EXCLUSION_RETURNED, SAME}},
+    [EV_EXCLUSION_END] = {{EXCLUSION, EXCLUSION_PENDING, EXCLUSION_NONE},
+			  {EXCLUSION, EXCLUSION_RETURNED, EXCLUSION_NONE}},
 };
 
 /* The goals that a target with each role may have, besides that role. */
@@ -109,11 +114,11 @@ st_target_on(struct st_target *t, enum target_event event)
 	bool legal = false;
 
 	t->state = next_of(event, STATE, t->state, &legal);
-	t->part = next_of(event, PART, t->part, &legal);
-	t->wish = next_of(event, WISH, t->wish, &legal);
-	t->turn = next_of(event, TURN, t->turn, &legal);
+	t->storage = next_of(event, STORAGE, t->storage, &legal);
+	t->admin = next_of(event, ADMIN, t->admin, &legal);
+	t->order = next_of(event, ORDER, t->order, &legal);
 	t->copy = next_of(event, COPY, t->copy, &legal);
-	t->need = next_of(event, NEED, t->need, &legal);
+	t->loss = next_of(event, LOSS, t->loss, &legal);
 	t->exclusion = next_of(event, EXCLUSION, t->exclusion, &legal);
 	t->illegal_event |= !legal;
 }
@@ -134,7 +139,7 @@ st_target_added(uint32_t id, uint32_t rank, uint32_t index, uint32_t in_ver)
 
 	t.in_ver = in_ver;
 	t.role = t.goal = TGT_ROLE_NEW;
-	t.part = PART_BLANK;
+	t.storage = TGT_STORAGE_BLANK;
 	return t;
 }
 
@@ -152,13 +157,13 @@ struct st_target
 st_target_from_map(const struct st_target *old, const Mgmt__Target *run, uint32_t n,
 		   uint64_t now_ms)
 {
-	struct st_target t = old != NULL ? *old : (struct st_target){.part = PART_BLANK};
+	struct st_target t = old != NULL ? *old : (struct st_target){.storage = TGT_STORAGE_BLANK};
 
 	t.recalled = (run->copy & TGT_COPY_RECALLED) != 0 ? run->role : 0;
 	t.absence = (struct absence){{0}};
 	t.entering = (run->copy & TGT_COPY_ENTERING) != 0;
 	if ((run->copy & TGT_COPY_FORMER) == 0 && st_target_former(&t))
-		st_target_on(&t, EV_SUPERSEDED);
+		st_target_on(&t, EV_FORMER_END);
 	if (t.fseq != run->fseq ||
 	    (run->lacks_from == 0 && run->role != TGT_ROLE_PARTIAL && !st_target_former(&t)))
 		st_target_forget_copy(&t);
@@ -167,8 +172,8 @@ st_target_from_map(const struct st_target *old, const Mgmt__Target *run, uint32_
 	/* A map does not say what an administrator wants, so that is concluded from the goal. */
 	if (t.recalled == 0 && (t.goal != run->goal || t.role != run->role))
 		st_target_on(&t, run->goal == TGT_ROLE_OUT && run->state == TGT_ST_UPIN
-				     ? EV_KEEP_OUT
-				     : EV_KEEP_IN);
+				     ? EV_CANCEL_ENTRY
+				     : EV_CANCEL_DEPARTURE);
 	if (run->state == TGT_ST_UPIN || t.recalled != 0)
 		t.leave = 0;
 	else if (run->goal != TGT_ROLE_IN && run->goal != TGT_ROLE_NEW)
@@ -194,14 +199,14 @@ st_target_from_map(const struct st_target *old, const Mgmt__Target *run, uint32_
 		st_target_on(&t, EV_RELEASE);
 		return t;
 	}
-	if (t.part == PART_RELEASED)
-		st_target_on(&t, EV_RETAKE);
+	if (t.storage == TGT_STORAGE_RELEASED)
+		st_target_on(&t, EV_REALLOCATE);
 	if (run->failed)
-		st_target_on(&t, EV_FAILED);
+		st_target_on(&t, EV_STORAGE_FAILED);
 	else if (st_target_broken(&t))
-		st_target_on(&t, EV_RETRIED);
+		st_target_on(&t, EV_STORAGE_RETRY);
 	if (t.role == TGT_ROLE_IN && t.state == TGT_ST_UPIN)
-		st_target_on(&t, EV_FILLED);
+		st_target_on(&t, EV_STORAGE_USED);
 	return t;
 }
 
@@ -242,8 +247,8 @@ st_target_return(struct st_target *t, uint32_t map_version)
 
 	t->lacks_unsure = false;
 	t->up_ver = map_version;
-	st_target_on(t, member || st_target_needed(t) ? EV_RESYNC : EV_UP_TO_DATE);
-	if (st_target_needed(t) && !member)
+	st_target_on(t, member || st_target_has_last_copy(t) ? EV_RESYNC : EV_UP_TO_DATE);
+	if (st_target_has_last_copy(t) && !member)
 		t->lacks_from = 1;
 }
 
@@ -263,9 +268,9 @@ void
 st_target_resynced(struct st_target *t)
 {
 	st_target_on(t, EV_UP_TO_DATE);
-	st_target_on(t, EV_FILLED);
-	if (st_target_needed(t))
-		st_target_on(t, EV_NOT_NEEDED);
+	st_target_on(t, EV_STORAGE_USED);
+	if (st_target_has_last_copy(t))
+		st_target_on(t, EV_LAST_COPY_END);
 	t->lacks_from = 0;
 }
 
@@ -278,17 +283,17 @@ st_target_reorder(struct st_target *t, uint32_t fseq)
 }
 
 void
-st_target_set_judged(struct st_target *t, uint32_t fseq)
+st_target_set_decided(struct st_target *t, uint32_t fseq)
 {
-	t->judged_fseq = fseq;
+	t->decided_fseq = fseq;
 }
 
 void
 st_target_wake(struct st_target *t)
 {
-	if (t->turn == TURN_WAITS)
-		st_target_on(t, EV_WAKE);
-	t->judged_fseq = 0;
+	if (t->order == ORDER_WAITS)
+		st_target_on(t, EV_WAIT_END);
+	t->decided_fseq = 0;
 }
 
 void
@@ -329,7 +334,7 @@ st_target_forget_copy(struct st_target *t)
 {
 	t->copy_to = t->first_down_ms = 0;
 	st_target_confirmations_forget(t);
-	t->judged_fseq = 0;
+	t->decided_fseq = 0;
 	st_target_on(t, EV_FORGET_COPY);
 	if (t->role != TGT_ROLE_IN)
 		t->lacks_from = 0;
@@ -406,8 +411,9 @@ layout_check(const struct st_target *t)
 		return "it is recalled, but is no member";
 	if (st_target_former(t) && t->role == TGT_ROLE_IN && t->recalled == 0)
 		return "it is a member, and has a former copy";
-	if (t->part == PART_RELEASED && (t->state != TGT_ST_DOWN || map_role_has_shards(t->role) ||
-					 t->goal != t->role || t->copy_to != 0))
+	if (t->storage == TGT_STORAGE_RELEASED &&
+	    (t->state != TGT_ST_DOWN || map_role_has_shards(t->role) || t->goal != t->role ||
+	     t->copy_to != 0))
 		return "it has given its space back, but the pool counts on it";
 	if (st_target_given_up(t) && t->state == TGT_ST_UPIN)
 		return "it was given up, and serves";
@@ -423,15 +429,15 @@ st_target_check(const struct st_target *t, uint32_t map_version)
 		return "its state is one that only queries show";
 	if (t->illegal_event)
 		return "it has got an event that is illegal in its state";
-	if (t->marked)
+	if (t->selected)
 		return "a command has left it marked";
 	if (t->fseq > map_version || t->up_ver > map_version || t->in_ver > map_version)
 		return "it names a later map version";
 	if (t->role == TGT_ROLE_IN && (t->state == TGT_ST_UPIN) != (t->lacks_from == 0))
 		return "it is a member whose state contradicts what it lacks";
-	if (t->turn == TURN_OVERTAKES && t->state != TGT_ST_UP)
+	if (t->order == ORDER_OVERTAKES && t->state != TGT_ST_UP)
 		return "it overtakes, but does not resync";
-	if (t->turn == TURN_WAITS && t->lacks_from == 0)
+	if (t->order == ORDER_WAITS && t->lacks_from == 0)
 		return "it waits for its turn, but lacks nothing";
 	return layout_check(t);
 }
@@ -449,14 +455,14 @@ st_target_store(const struct st_target *t, Ms__SnapTarget *m)
 	m->state = t->state;
 	m->failed = st_target_failed(t);
 	m->blank = st_target_blank(t);
-	m->released = t->part == PART_RELEASED;
-	m->retire = st_target_retires(t);
-	m->excluded = t->wish == WISH_EXCLUDED || t->wish == WISH_WITHDRAWN;
-	m->overtakes = t->turn == TURN_OVERTAKES;
-	m->waits = t->turn == TURN_WAITS;
+	m->released = t->storage == TGT_STORAGE_RELEASED;
+	m->retire = st_target_wanted_out(t);
+	m->excluded = t->admin == ADMIN_EXCLUDED || t->admin == ADMIN_EXCLUDE_CANCELED;
+	m->overtakes = t->order == ORDER_OVERTAKES;
+	m->waits = t->order == ORDER_WAITS;
 	m->reverted = st_target_reverted(t);
 	m->former = st_target_former(t);
-	m->needed = st_target_needed(t);
+	m->needed = st_target_has_last_copy(t);
 	m->given_up = st_target_given_up(t);
 	m->exclusion = t->exclusion;
 	m->role = t->role;
@@ -469,7 +475,7 @@ st_target_store(const struct st_target *t, Ms__SnapTarget *m)
 	m->entering = t->entering;
 	m->fseq = t->fseq;
 	m->up_ver = t->up_ver;
-	m->judged_fseq = t->judged_fseq;
+	m->judged_fseq = t->decided_fseq;
 	m->lacks_from = t->lacks_from;
 	m->lacks_unsure = t->lacks_unsure;
 	m->copy_to = t->copy_to;
@@ -482,27 +488,27 @@ st_target_store(const struct st_target *t, Ms__SnapTarget *m)
 struct st_target
 st_target_load(const Ms__SnapTarget *m)
 {
-	static const uint8_t parts[2][2] = {{PART_FILLED, PART_BLANK},
-					    {PART_FAILED, PART_REPLACEABLE}};
-	static const uint8_t wishes[2][2] = {{WISH_MEMBER, WISH_WITHDRAWN},
-					     {WISH_DRAINED, WISH_EXCLUDED}};
-	static const uint8_t turns[2][2] = {{TURN_IN_ORDER, TURN_OVERTAKES},
-					    {TURN_WAITS, TURN_WAITS}};
+	static const uint8_t storages[2][2] = {{TGT_STORAGE_VALID, TGT_STORAGE_BLANK},
+					       {TGT_STORAGE_FAILED, TGT_STORAGE_FAILED_BLANK}};
+	static const uint8_t admins[2][2] = {{ADMIN_IN, ADMIN_EXCLUDE_CANCELED},
+					     {ADMIN_DRAINED, ADMIN_EXCLUDED}};
+	static const uint8_t orders[2][2] = {{ORDER_NORMAL, ORDER_OVERTAKES},
+					     {ORDER_WAITS, ORDER_WAITS}};
 	static const uint8_t copies[2][2] = {{COPY_OWN, COPY_REVERTED},
 					     {COPY_FORMER, COPY_RECALLED}};
-	static const uint8_t needs[2][2] = {{NEED_NONE, NEED_LAST_COPY},
-					    {NEED_GIVEN_UP, NEED_RECLAIMED}};
+	static const uint8_t losses[2][2] = {{TGT_LOSS_NONE, TGT_LOSS_LAST_COPY},
+					     {TGT_LOSS_GIVEN_UP, TGT_LOSS_GIVEN_UP_LAST_COPY}};
 	struct st_target t = {
 	    .id = m->id,
 	    .rank = m->rank,
 	    .index = m->index,
 	    .gap = m->gap,
 	    .state = m->state,
-	    .part = m->released ? PART_RELEASED : parts[m->failed != 0][m->blank != 0],
-	    .wish = wishes[m->retire != 0][m->excluded != 0],
-	    .turn = turns[m->waits != 0][m->overtakes != 0],
+	    .storage = m->released ? TGT_STORAGE_RELEASED : storages[m->failed != 0][m->blank != 0],
+	    .admin = admins[m->retire != 0][m->excluded != 0],
+	    .order = orders[m->waits != 0][m->overtakes != 0],
 	    .copy = copies[m->former != 0][m->reverted != 0],
-	    .need = needs[m->given_up != 0][m->needed != 0],
+	    .loss = losses[m->given_up != 0][m->needed != 0],
 	    .exclusion = m->exclusion,
 	    .role = m->role,
 	    .goal = m->goal,
@@ -514,7 +520,7 @@ st_target_load(const Ms__SnapTarget *m)
 	    .entering = m->entering,
 	    .fseq = m->fseq,
 	    .up_ver = m->up_ver,
-	    .judged_fseq = m->judged_fseq,
+	    .decided_fseq = m->judged_fseq,
 	    .lacks_from = m->lacks_from,
 	    .lacks_unsure = m->lacks_unsure,
 	    .copy_to = m->copy_to,

@@ -15,28 +15,29 @@
 #include "server/mgmt/mscmd.pb-c.h"
 
 /* The target's part of the pool on its device. */
-enum target_part {
-	PART_FILLED,
-	PART_BLANK,       /* nothing that it stores counts, so its engine may create it anew */
-	PART_FAILED,      /* its engine runs, but cannot use it */
-	PART_REPLACEABLE, /* failed, and an administrator lets it be formatted or it never existed
-			   */
-	PART_RELEASED,    /* it has left the layout, and has given its space back */
+enum target_storage {
+	TGT_STORAGE_VALID,
+	TGT_STORAGE_BLANK,  /* nothing that it stores counts, so its engine may create it anew */
+	TGT_STORAGE_FAILED, /* its engine runs, but cannot use it */
+	TGT_STORAGE_FAILED_BLANK, /* failed, and an administrator lets it be formatted or it never
+				   * existed
+				   */
+	TGT_STORAGE_RELEASED,     /* it has left the layout, and has given its space back */
 };
 
 /* Where an administrator wants the target. Only queries tell a drain from an exclusion. */
-enum target_wish {
-	WISH_MEMBER,
-	WISH_DRAINED,
-	WISH_EXCLUDED,
-	WISH_WITHDRAWN, /* as WISH_MEMBER, after an exclusion whose rebuild has failed */
+enum target_admin {
+	ADMIN_IN,
+	ADMIN_DRAINED,
+	ADMIN_EXCLUDED,
+	ADMIN_EXCLUDE_CANCELED, /* as ADMIN_IN, after an exclusion whose rebuild has failed */
 };
 
 /* Its place in the order of resyncs (state_resync_order.c). */
-enum target_turn {
-	TURN_IN_ORDER,
-	TURN_OVERTAKES, /* it resyncs without the targets that went down after it */
-	TURN_WAITS,     /* it waits for one of the failures up to judged_fseq */
+enum target_order {
+	ORDER_NORMAL,
+	ORDER_OVERTAKES, /* it resyncs without the targets that went down after it */
+	ORDER_WAITS,     /* it waits for one of the failures up to decided_fseq */
 };
 
 /* Where the copy of an absent target comes from (state_cost.c). */
@@ -48,11 +49,12 @@ enum target_copy {
 };
 
 /* What a loss has made of that copy. */
-enum target_need {
-	NEED_NONE,
-	NEED_LAST_COPY, /* it is the last copy of some groups, and has not resynced since */
-	NEED_GIVEN_UP,  /* an older copy has taken its place, so it must not serve again */
-	NEED_RECLAIMED, /* before level 7: given up, then accepted as storage from the past */
+enum target_loss {
+	TGT_LOSS_NONE,
+	TGT_LOSS_LAST_COPY, /* it is the last copy of some groups, and has not resynced since */
+	TGT_LOSS_GIVEN_UP,  /* an older copy has taken its place, so it must not serve again */
+	TGT_LOSS_GIVEN_UP_LAST_COPY, /* before level 7: given up, then accepted as storage from the
+					past */
 };
 
 /* A forced exclusion that can be taken back (state_exclusion.h). Stored. */
@@ -69,14 +71,14 @@ struct st_target {
 	uint32_t gap; /* as in struct map_target */
 
 	enum target_state state; /* UPIN, DOWN or UP */
-	enum target_part part;
-	enum target_wish wish;
-	enum target_turn turn;
+	enum target_storage storage;
+	enum target_admin admin;
+	enum target_order order;
 	enum target_copy copy;
-	enum target_need need;
+	enum target_loss loss;
 	enum target_exclusion exclusion;
 
-	/* Its place in the layout. state_move.c derives the goal from the other fields. */
+	/* Its place in the layout. state_rebuild.c derives the goal from the other fields. */
 	enum target_role role, goal;
 	enum target_role leave;    /* not 0: it is no longer waited for, and is to get this role */
 	enum target_role recalled; /* not 0: its role in the map, while the service counts it IN */
@@ -86,7 +88,7 @@ struct st_target {
 	/* Its absence. */
 	uint32_t fseq;          /* map version at which it went DOWN first since it was whole */
 	uint32_t up_ver;        /* map version at which its resync began */
-	uint32_t judged_fseq;   /* the failures up to this one are settled for its resync */
+	uint32_t decided_fseq;  /* the failures up to this one are settled for its resync */
 	uint64_t lacks_from;    /* as in Mgmt.Target */
 	bool lacks_unsure;      /* that is an estimate: the rank knows better when it comes back */
 	uint64_t copy_to;       /* its copy has all writes up to this epoch; 0: it has no copy */
@@ -95,40 +97,40 @@ struct st_target {
 	struct absence absence;
 
 	bool illegal_event; /* it has got an event without a transition; not stored */
-	bool marked;        /* the command that is being applied has chosen it */
+	bool selected;      /* the command that is being applied has chosen it */
 };
 
 enum target_event {
-	EV_DOWN,          /* its rank has lost its lease, or its storage was given up */
-	EV_RESYNC,        /* it runs, and lacks writes */
-	EV_UP_TO_DATE,    /* it runs, and lacks nothing that its role needs */
-	EV_FILLED,        /* its part has begun to count */
-	EV_EMPTIED,       /* its part was formatted or discarded */
-	EV_FAILED,        /* its engine cannot use the part */
-	EV_REPAIRED,      /* its device works again, which ends a consent to format it */
-	EV_RETRIED,       /* the same, but a part that never existed is still to be created */
-	EV_REPLACE,       /* an administrator consents to formatting the part */
-	EV_RELEASE,       /* ... gives its space back */
-	EV_RETAKE,        /* ... wants it to have a part again */
-	EV_ADMIT,         /* ... reintegrates it, or extends the pool by it */
-	EV_DRAIN,         /* ... drains it */
-	EV_EXCLUDE,       /* ... excludes it */
-	EV_KEEP_OUT,      /* its entry has failed, or its data was given up */
-	EV_KEEP_IN,       /* its departure has failed */
-	EV_OVERTAKE,      /* its resync goes ahead of later failures */
-	EV_FALL_IN,       /* ... no longer */
-	EV_WAIT,          /* its resync needs a later failure */
-	EV_WAKE,          /* ... no longer */
-	EV_REBUILT,       /* it was rebuilt elsewhere while it was down */
-	EV_SUPERSEDED,    /* the layout of its former copy cannot be restored any more */
-	EV_REVERT,        /* the pool falls back on its older storage */
-	EV_NEEDED,        /* a newer copy was lost */
-	EV_NOT_NEEDED,    /* it has resynced, or its copy was lost too */
-	EV_GIVE_UP,       /* the pool goes on with an older copy than this one */
-	EV_FORGET_COPY,   /* its copy is gone, or is up to date again */
-	EV_DEFER,         /* a forced exclusion leaves its data in place */
-	EV_DEFERRED_BACK, /* it has returned with that data */
-	EV_DEFERRAL_END,  /* the exclusion is complete, or was taken back */
+	EV_DOWN,               /* its rank has lost its lease, or its storage was given up */
+	EV_RESYNC,             /* it runs, and lacks writes */
+	EV_UP_TO_DATE,         /* it runs, and lacks nothing that its role needs */
+	EV_STORAGE_USED,       /* its part has begun to count */
+	EV_STORAGE_ERASED,     /* its part was formatted or discarded */
+	EV_STORAGE_FAILED,     /* its engine cannot use the part */
+	EV_STORAGE_REPAIRED,   /* its device works again, which ends a consent to format it */
+	EV_STORAGE_RETRY,      /* the same, but a part that never existed is still to be created */
+	EV_ALLOW_FORMAT,       /* an administrator consents to formatting the part */
+	EV_RELEASE,            /* ... gives its space back */
+	EV_REALLOCATE,         /* ... wants it to have a part again */
+	EV_INCLUDE,            /* ... reintegrates it, or extends the pool by it */
+	EV_DRAIN,              /* ... drains it */
+	EV_EXCLUDE,            /* ... excludes it */
+	EV_CANCEL_ENTRY,       /* its entry has failed, or its data was given up */
+	EV_CANCEL_DEPARTURE,   /* its departure has failed */
+	EV_OVERTAKE,           /* its resync goes ahead of later failures */
+	EV_OVERTAKE_END,       /* ... no longer */
+	EV_WAIT,               /* its resync needs a later failure */
+	EV_WAIT_END,           /* ... no longer */
+	EV_FORMER_BEGIN,       /* it was rebuilt elsewhere while it was down */
+	EV_FORMER_END,         /* the layout of its former copy cannot be restored any more */
+	EV_REVERT,             /* the pool falls back on its older storage */
+	EV_LAST_COPY,          /* a newer copy was lost */
+	EV_LAST_COPY_END,      /* it has resynced, or its copy was lost too */
+	EV_GIVE_UP,            /* the pool goes on with an older copy than this one */
+	EV_FORGET_COPY,        /* its copy is gone, or is up to date again */
+	EV_EXCLUSION_PENDING,  /* a forced exclusion leaves its data in place */
+	EV_EXCLUSION_RETURNED, /* it has returned with that data */
+	EV_EXCLUSION_END,      /* the exclusion is complete, or was taken back */
 	EV_NR
 };
 
@@ -170,7 +172,7 @@ void st_target_resynced(struct st_target *t);
 
 /* Give it another place in the order of failures. */
 void st_target_reorder(struct st_target *t, uint32_t fseq);
-void st_target_set_judged(struct st_target *t, uint32_t fseq);
+void st_target_set_decided(struct st_target *t, uint32_t fseq);
 /* End its wait for later failures, if it waits, and have its place decided again. */
 void st_target_wake(struct st_target *t);
 /* Record that no group has written without it yet; that some may; and that nothing is known. */
@@ -212,21 +214,21 @@ const char *st_target_check(const struct st_target *t, uint32_t map_version);
 static inline bool
 st_target_broken(const struct st_target *t)
 {
-	return t->part == PART_FAILED || t->part == PART_REPLACEABLE;
+	return t->storage == TGT_STORAGE_FAILED || t->storage == TGT_STORAGE_FAILED_BLANK;
 }
 
 /* Tell whether it answers nobody, even while its rank runs. */
 static inline bool
 st_target_failed(const struct st_target *t)
 {
-	return st_target_broken(t) || t->part == PART_RELEASED;
+	return st_target_broken(t) || t->storage == TGT_STORAGE_RELEASED;
 }
 
 /* Tell whether its part may be formatted. */
 static inline bool
 st_target_blank(const struct st_target *t)
 {
-	return t->part == PART_BLANK || t->part == PART_REPLACEABLE;
+	return t->storage == TGT_STORAGE_BLANK || t->storage == TGT_STORAGE_FAILED_BLANK;
 }
 
 /* Tell whether it answers, and is up to date. */
@@ -238,9 +240,9 @@ st_target_works(const struct st_target *t)
 
 /* Tell whether it is wanted out of the layout. */
 static inline bool
-st_target_retires(const struct st_target *t)
+st_target_wanted_out(const struct st_target *t)
 {
-	return t->wish == WISH_DRAINED || t->wish == WISH_EXCLUDED;
+	return t->admin == ADMIN_DRAINED || t->admin == ADMIN_EXCLUDED;
 }
 
 static inline bool
@@ -256,15 +258,15 @@ st_target_former(const struct st_target *t)
 }
 
 static inline bool
-st_target_needed(const struct st_target *t)
+st_target_has_last_copy(const struct st_target *t)
 {
-	return t->need == NEED_LAST_COPY || t->need == NEED_RECLAIMED;
+	return t->loss == TGT_LOSS_LAST_COPY || t->loss == TGT_LOSS_GIVEN_UP_LAST_COPY;
 }
 
 static inline bool
 st_target_given_up(const struct st_target *t)
 {
-	return t->need == NEED_GIVEN_UP || t->need == NEED_RECLAIMED;
+	return t->loss == TGT_LOSS_GIVEN_UP || t->loss == TGT_LOSS_GIVEN_UP_LAST_COPY;
 }
 
 #endif

@@ -307,10 +307,10 @@ first_overtakes(struct twin *t, uint32_t tolerated)
 	through_snapshot(t);
 	assert_int_equal(join(t, 1, 1, "uri1", NULL), 0);
 	through_snapshot(t);
-	overtakes = target_of(t, 1)->turn == TURN_OVERTAKES;
+	overtakes = target_of(t, 1)->order == ORDER_OVERTAKES;
 	assert_int_equal(target_of(t, 2)->lacks_from, overtakes ? 1000 : 2000);
 	assert_int_equal(join(t, 2, 2, "uri2", NULL), 0);
-	assert_int_equal(target_of(t, 1)->turn, TURN_IN_ORDER);
+	assert_int_equal(target_of(t, 1)->order, ORDER_NORMAL);
 	for (uint32_t rank = 2; rank > 0; rank--)
 		assert_int_equal(caught_up(t, rank, target_of(t, rank)->up_ver), 0);
 	return overtakes;

@@ -68,11 +68,12 @@ static void
 test_illegal_events_fail_the_check(void **state)
 {
 	static const enum target_event illegal[] = {
-	    EV_REPAIRED, EV_RETRIED,    EV_REPLACE,    EV_RETAKE,        EV_FALL_IN,
-	    EV_WAKE,     EV_SUPERSEDED, EV_NOT_NEEDED, EV_DEFERRED_BACK, EV_DEFERRAL_END};
+	    EV_STORAGE_REPAIRED,   EV_STORAGE_RETRY, EV_ALLOW_FORMAT, EV_REALLOCATE,
+	    EV_OVERTAKE_END,       EV_WAIT_END,      EV_FORMER_END,   EV_LAST_COPY_END,
+	    EV_EXCLUSION_RETURNED, EV_EXCLUSION_END};
 	struct st_target healthy = st_target_initial(0, 0, 0);
 
-	st_target_on(&healthy, EV_FILLED); /* legal, although it changes nothing */
+	st_target_on(&healthy, EV_STORAGE_USED); /* legal, although it changes nothing */
 	assert_null(st_target_check(&healthy, MAP_VERSION));
 	for (size_t i = 0; i < sizeof(illegal) / sizeof(*illegal); i++) {
 		struct st_target t = healthy;
@@ -92,15 +93,15 @@ test_invariants(void **state)
 	    {.state = TGT_ST_UPIN, .lacks_from = 1},
 	    {.state = TGT_ST_DOWN},
 	    {.state = TGT_ST_UPIN, .up_ver = MAP_VERSION + 1},
-	    {.state = TGT_ST_UPIN, .marked = true},
-	    {.state = TGT_ST_DOWN, .lacks_from = 1, .turn = TURN_OVERTAKES},
-	    {.state = TGT_ST_UPIN, .turn = TURN_WAITS},
+	    {.state = TGT_ST_UPIN, .selected = true},
+	    {.state = TGT_ST_DOWN, .lacks_from = 1, .order = ORDER_OVERTAKES},
+	    {.state = TGT_ST_UPIN, .order = ORDER_WAITS},
 	    {.state = TGT_ST_UPIN, .role = TGT_ROLE_OUT, .goal = TGT_ROLE_PARTIAL},
 	    {.state = TGT_ST_DOWN, .lacks_from = 1, .leave = TGT_ROLE_NEW},
 	    {.state = TGT_ST_UP, .lacks_from = 1, .leave = TGT_ROLE_OUT},
 	    {.state = TGT_ST_UPIN, .role = TGT_ROLE_OUT, .recalled = TGT_ROLE_OUT},
 	    {.state = TGT_ST_UPIN, .copy = COPY_FORMER},
-	    {.state = TGT_ST_DOWN, .lacks_from = 1, .part = PART_RELEASED},
+	    {.state = TGT_ST_DOWN, .lacks_from = 1, .storage = TGT_STORAGE_RELEASED},
 	    {.state = TGT_ST_UPIN, .exclusion = EXCLUSION_PENDING},
 	};
 	struct twin *t = *state;
@@ -109,7 +110,7 @@ test_invariants(void **state)
 		assert_non_null(st_target_check(&broken[i], MAP_VERSION));
 	furnished(t);
 	assert_true(state_check(t->a, 0));
-	state_pool(t->a, P1)->targets[1].marked = true;
+	state_pool(t->a, P1)->targets[1].selected = true;
 	assert_false(state_check(t->a, 0));
 }
 

@@ -18,24 +18,24 @@
 
 #include "base/log.h"
 #include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_groups.h"
 
 enum {
 	FLAP_NR = 5,
 	SHORT_RUN_MS = 60000,
-	PROOF_MS = 5000, /* besides twice the longest run */
+	PROBATION_MS = 5000, /* besides twice the longest run */
 };
 #define NS_PER_MS 1000000ull
 
 static void
 run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 {
-	struct rank_steady *s = &b->steady;
+	struct rank_stability *s = &b->stability;
 	uint64_t run_ns = s->heard_ns - s->since_ns;
 
 	if (s->heard_ns == 0 || stopped || (b->died_ns != 0 && b->left)) {
-		*s = (struct rank_steady){.since_ns = now_ns};
+		*s = (struct rank_stability){.since_ns = now_ns};
 	} else if (s->incarnation != incarnation || now_ns - s->heard_ns > MS_GONE_MS * NS_PER_MS) {
 		if (run_ns > MAX(SHORT_RUN_MS * NS_PER_MS, 2 * s->longest_ns))
 			s->longest_ns = s->failure_nr = 0;
@@ -50,27 +50,27 @@ run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 
 /* If many crawl, the cause is their load or their common machine. */
 static bool
-few_crawl(const struct mgmt *mgmt)
+few_are_slow(const struct mgmt *mgmt)
 {
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < mgmt->beat_nr; i++)
-		nr += mgmt->beats[i].steady.crawls;
+		nr += mgmt->beats[i].stability.too_slow;
 	return 3 * nr <= mgmt->st->rank_nr;
 }
 
-enum steadiness
-ms_steadiness(struct mgmt *mgmt, uint32_t rank)
+enum stability
+ms_stability(struct mgmt *mgmt, uint32_t rank)
 {
 	const struct beat *b = ms_beat(mgmt, rank, false);
-	const struct rank_steady *s = b != NULL ? &b->steady : NULL;
+	const struct rank_stability *s = b != NULL ? &b->stability : NULL;
 
 	if (s == NULL || xs_now_fresh_ns(mgmt->xs) - s->heard_ns > SHORT_RUN_MS * NS_PER_MS)
-		return RANK_STEADY;
+		return RANK_STABLE;
 	if (s->failure_nr >= FLAP_NR &&
-	    s->heard_ns - s->since_ns < 2 * s->longest_ns + PROOF_MS * NS_PER_MS)
+	    s->heard_ns - s->since_ns < 2 * s->longest_ns + PROBATION_MS * NS_PER_MS)
 		return RANK_FLAPS;
-	return s->crawls && few_crawl(mgmt) ? RANK_CRAWLS : RANK_STEADY;
+	return s->too_slow && few_are_slow(mgmt) ? RANK_TOO_SLOW : RANK_STABLE;
 }
 
 struct candidate {
@@ -84,19 +84,19 @@ would_be_absent(const void *arg, const struct st_target *t)
 	const struct candidate *c = arg;
 	const struct beat *b = ms_beat(c->mgmt, t->rank, false);
 
-	return t->role == TGT_ROLE_IN &&
-	       (t->rank == c->rank || !st_target_works(t) ||
-		(b != NULL && (b->barred || b->steady.kept_out || ms_rank_gone(c->mgmt, t->rank))));
+	return t->role == TGT_ROLE_IN && (t->rank == c->rank || !st_target_works(t) ||
+					  (b != NULL && (b->barred || b->stability.kept_out ||
+							 ms_rank_gone(c->mgmt, t->rank))));
 }
 
 static bool
-pool_spares(const struct candidate *c, const struct st_pool *pool)
+pool_can_do_without(const struct candidate *c, const struct st_pool *pool)
 {
 	struct target_span span = state_rank_targets(pool, c->rank);
 	bool member = false;
 
 	for (const struct st_target *t = span.first; t < span.end; t++) {
-		if (st_target_needed(t) || map_role_keeps(t->role))
+		if (st_target_has_last_copy(t) || map_role_keeps(t->role))
 			return false;
 		member |= t->role == TGT_ROLE_IN;
 	}
@@ -113,37 +113,37 @@ pool_spares(const struct candidate *c, const struct st_pool *pool)
 }
 
 static bool
-all_spare(struct mgmt *mgmt, uint32_t rank)
+all_can_do_without(struct mgmt *mgmt, uint32_t rank)
 {
 	struct candidate c = {mgmt, rank};
 
 	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++)
-		if (!pool_spares(&c, mgmt->st->pools.v[i]))
+		if (!pool_can_do_without(&c, mgmt->st->pools.v[i]))
 			return false;
 	return state_ranks_may_go(mgmt->st, &rank, 1);
 }
 
 bool
-ms_steady_admit(struct mgmt *mgmt, uint32_t rank, uint64_t incarnation, bool crawls)
+ms_stability_admit(struct mgmt *mgmt, uint32_t rank, uint64_t incarnation, bool too_slow)
 {
 	struct beat *b = ms_beat(mgmt, rank, false);
-	enum steadiness verdict;
+	enum stability verdict;
 	bool out;
 
 	if (b == NULL)
 		return true;
 	run_note(b, state_rank(mgmt->st, rank)->state == SYS_ST_STOPPED, incarnation,
 		 xs_now_fresh_ns(mgmt->xs));
-	b->steady.crawls = crawls;
-	verdict = ms_steadiness(mgmt, rank);
+	b->stability.too_slow = too_slow;
+	verdict = ms_stability(mgmt, rank);
 	/* A rank that was let in keeps its lease until it fails again. */
-	out = (verdict == RANK_CRAWLS ||
+	out = (verdict == RANK_TOO_SLOW ||
 	       (verdict == RANK_FLAPS &&
-		(b->steady.kept_out || b->steady.since_ns == b->steady.heard_ns))) &&
-	      all_spare(mgmt, rank);
-	if (out && !b->steady.kept_out)
+		(b->stability.kept_out || b->stability.since_ns == b->stability.heard_ns))) &&
+	      all_can_do_without(mgmt, rank);
+	if (out && !b->stability.kept_out)
 		log_warn("rank %u is kept out of service: it %s", rank,
 			 verdict == RANK_FLAPS ? "fails again and again" : "runs too slowly");
-	b->steady.kept_out = out;
+	b->stability.kept_out = out;
 	return !out;
 }

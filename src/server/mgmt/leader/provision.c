@@ -5,7 +5,7 @@
  */
 #define LOG_FACILITY "mgmt"
 
-#include "server/mgmt/leader/provide.h"
+#include "server/mgmt/leader/provision.h"
 
 #include <daos_errno.h>
 
@@ -13,19 +13,19 @@
 #include "base/log.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 
 static bool
-was_refused(const struct st_target *t)
+creation_failed(const struct st_target *t)
 {
-	return t != NULL && t->part == PART_REPLACEABLE;
+	return t != NULL && t->storage == TGT_STORAGE_FAILED_BLANK;
 }
 
 bool
-ms_provide_pending(struct mgmt *mgmt, const struct st_pool *pool)
+ms_provision_pending(struct mgmt *mgmt, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (was_refused(t) && !ms_rank_gone(mgmt, t->rank))
+		if (creation_failed(t) && !ms_rank_gone(mgmt, t->rank))
 			return true;
 	return false;
 }
@@ -42,18 +42,18 @@ target_find(const struct mgmt *mgmt, const uuid_t uuid, uint32_t rank, uint32_t 
 
 /* refusal: why the target goes out, or 0 if it is back. */
 static bool co_fn
-target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, int refusal,
+target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, int error,
 	      uint32_t map_ver)
 {
 	Ms__Cmd cmd;
 
-	ms_cmd_start(mgmt, &cmd, refusal != 0 ? MS_CMD_TARGET_OUT : MS_CMD_TARGET_BACK);
+	ms_cmd_start(mgmt, &cmd, error != 0 ? MS_CMD_TARGET_OUT : MS_CMD_TARGET_BACK);
 	cmd.pool = msg_uuid(uuid);
 	cmd.rank = t->rank;
 	cmd.incarnation = state_rank(mgmt->st, t->rank)->incarnation;
 	target_device_args_set(&cmd, (struct target_device_args){.index = t->index});
 	cmd.known_map_version = map_ver;
-	cmd.rc = refusal;
+	cmd.rc = error;
 	return ms_commit(mgmt, &cmd, NULL) == 0;
 }
 
@@ -80,13 +80,13 @@ create(struct mgmt *mgmt, const uuid_t uuid, uint32_t rank)
 	if (rc != -DER_NOSPACE && rc != -DER_OVERFLOW && rc != -DER_IO)
 		return false;
 	for (uint32_t i = 0; (t = target_find(mgmt, uuid, rank, i)) != NULL; i++)
-		if (t->part == PART_BLANK)
+		if (t->storage == TGT_STORAGE_BLANK)
 			changed |= target_commit(mgmt, uuid, t, rc, map_ver);
 	return changed;
 }
 
 void co_fn
-ms_provide(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer, bool retry)
+ms_provision(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer, bool retry)
 {
 	const Eng__PoolQueryRep *rep = (const Eng__PoolQueryRep *)answer->rep;
 	const struct st_target *t;
@@ -94,14 +94,15 @@ ms_provide(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer,
 
 	if (answer->rc == -DER_NONEXIST) {
 		t = target_find(mgmt, pool, answer->rank, 0);
-		if (was_refused(t) ? retry
-				   : t != NULL && t->part == PART_BLANK && t->state != TGT_ST_DOWN)
+		if (creation_failed(t)
+			? retry
+			: t != NULL && t->storage == TGT_STORAGE_BLANK && t->state != TGT_ST_DOWN)
 			changed = create(mgmt, pool, answer->rank);
 	}
 	/* The answer lists only the targets whose part is in service. */
 	for (size_t i = 0; rep != NULL && i < rep->n_targets; i++) {
 		t = target_find(mgmt, pool, answer->rank, rep->targets[i]->index);
-		if (was_refused(t) && !ms_snap_blocks(mgmt, answer->rank, true))
+		if (creation_failed(t) && !ms_snap_blocks(mgmt, answer->rank, true))
 			changed |= target_commit(mgmt, pool, t, 0, 0);
 	}
 	if (changed)

@@ -1,16 +1,16 @@
-/* Which targets a rebuild bypasses, and which it replaces meanwhile: see state_bypass.h. */
-#include "server/mgmt/state/state_bypass.h"
+/* Which targets a rebuild bypasses, and which it replaces meanwhile: see state_interim.h. */
+#include "server/mgmt/state/state_interim.h"
 
 #include <sys/param.h>
 
 #include <daos_errno.h>
 
 #include "server/mgmt/conversion/old_rules.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
 bool
-state_bypasses(const struct st_pool *pool)
+state_interim_runs(const struct st_pool *pool)
 {
 	return state_rules_have(pool, RULE_INTERIM, RULES_NEXT);
 }
@@ -30,7 +30,7 @@ rule_of(const struct st_pool *pool, uint32_t out_seq, const struct st_target *t)
 }
 
 bool
-state_bypass_replaces(const struct st_pool *pool, const struct st_target *t)
+state_interim_replaces(const struct st_pool *pool, const struct st_target *t)
 {
 	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == INTERIM_REPLACED;
 }
@@ -43,7 +43,7 @@ resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 
 	for (const struct st_target *g = pool->targets + pool->target_nr; g < st_records_end(pool);
 	     g++)
-		resyncs |= g->id == t->id && g->state == TGT_ST_UP && g->turn != TURN_WAITS;
+		resyncs |= g->id == t->id && g->state == TGT_ST_UP && g->order != ORDER_WAITS;
 	for (uint32_t i = 0; resyncs && i < pool->rule_nr; i++) {
 		const struct map_rule *rule = &pool->rules[i];
 
@@ -55,19 +55,19 @@ resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 }
 
 static bool
-is_absent(const struct st_pool *pool, const struct st_target *t)
+gets_no_shard(const struct st_pool *pool, const struct st_target *t)
 {
 	return t->gap == 0 && map_role_has_shards(t->role) &&
 	       (!st_target_works(t) || resyncs_as_gap(pool, t));
 }
 
 bool
-state_bypass_holds(const struct st_pool *pool)
+state_interim_is_valid(const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		struct map_rule rule = rule_of(pool, 0, t);
 
-		if (is_absent(pool, t) != (rule.value != INTERIM_NONE) ||
+		if (gets_no_shard(pool, t) != (rule.value != INTERIM_NONE) ||
 		    (rule.value == INTERIM_REPLACED && t->up_ver > rule.map_ver))
 			return false;
 	}
@@ -88,14 +88,14 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 	bool overtakes = false, recalls = false, former_absent = false;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		s.awaited |= st_target_awaited(t);
+		s.awaited |= st_target_blocks_rebuild(t);
 		s.impossible |= st_target_failed(t) && t->state == TGT_ST_UPIN &&
-				is_absent(pool, t); /* the map cannot show it */
+				gets_no_shard(pool, t); /* the map cannot show it */
 		recalls |= t->recalled != 0;
 		former_absent |=
 		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
-		s.needed |= st_target_needed(t) && t->role == TGT_ROLE_IN;
-		overtakes |= t->turn == TURN_OVERTAKES;
+		s.needed |= st_target_has_last_copy(t) && t->role == TGT_ROLE_IN;
+		overtakes |= t->order == ORDER_OVERTAKES;
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
 			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
 	}
@@ -106,13 +106,13 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 }
 
 static enum interim_reason
-treatment(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
+reason_for(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {
 	bool stuck = t->state == TGT_ST_DOWN
 			 ? s->needed && t->down_ms <= s->down_by_ms
-			 : t->turn == TURN_WAITS || (s->needed && t->fseq < s->stuck_fseq);
+			 : t->order == ORDER_WAITS || (s->needed && t->fseq < s->stuck_fseq);
 
-	if (!is_absent(pool, t))
+	if (!gets_no_shard(pool, t))
 		return INTERIM_NONE;
 	return t->role == TGT_ROLE_IN && t->state != TGT_ST_UPIN && t->recalled == 0 &&
 		       (t->leave != 0 || (stuck && s->down_by_ms != 0))
@@ -122,12 +122,12 @@ treatment(const struct st_pool *pool, const struct survey *s, const struct st_ta
 
 /* The last part of the last bypass, unless a gap has changed since; or 0. */
 static uint32_t
-last_finished(const struct st_pool *pool)
+last_finished_seq(const struct st_pool *pool)
 {
 	uint32_t seq = 0, then_nr = 0, now_nr = 0;
 
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
-		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].value == BYPASS_PART_END)
+		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].value == INTERIM_LAST_BATCH)
 			seq = pool->rules[i].out_seq;
 	for (uint32_t i = 0; i < pool->rule_nr; i++) {
 		then_nr += pool->rules[i].kind <= RULE_MERGE && pool->rules[i].out_seq == seq;
@@ -137,42 +137,42 @@ last_finished(const struct st_pool *pool)
 }
 
 bool
-state_bypass_due(const struct st_pool *pool, uint64_t down_by_ms)
+state_interim_due(const struct st_pool *pool, uint64_t down_by_ms)
 {
 	struct survey s = survey_of(pool, down_by_ms);
-	uint32_t seq = last_finished(pool);
-	bool stands_still = pool->move.status == 0 ? s.awaited : pool->move.status == -DER_RF;
-	bool any = false, gains = false;
+	uint32_t seq = last_finished_seq(pool);
+	bool is_blocked = pool->move.status == 0 ? s.awaited : pool->move.status == -DER_RF;
+	bool any = false, moves_more = false;
 
-	if (old_pool_rule(pool, OLD_NO_GROUPS) || !stands_still || s.impossible ||
-	    pool->move.stopped || state_bypasses(pool))
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || !is_blocked || s.impossible ||
+	    pool->move.stopped || state_interim_runs(pool))
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		enum interim_reason now = treatment(pool, &s, t);
+		enum interim_reason now = reason_for(pool, &s, t);
 		struct map_rule then = rule_of(pool, seq, t);
 
 		any |= now == INTERIM_REPLACED;
-		gains |= now != INTERIM_AWAITED && now != then.value;
-		gains |= now == INTERIM_REPLACED && t->fseq > then.map_ver;
+		moves_more |= now != INTERIM_AWAITED && now != then.value;
+		moves_more |= now == INTERIM_REPLACED && t->fseq > then.map_ver;
 	}
-	return any && gains;
+	return any && moves_more;
 }
 
 int
-state_bypass_begin(struct state *st, struct st_pool *pool, uint64_t down_by_ms)
+state_interim_begin(struct state *st, struct st_pool *pool, uint64_t down_by_ms)
 {
 	struct survey s = survey_of(pool, down_by_ms);
 
-	if (!state_bypass_due(pool, down_by_ms))
+	if (!state_interim_due(pool, down_by_ms))
 		return -DER_ALREADY;
 	state_map_changed(st, pool);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (is_absent(pool, t))
+		if (gets_no_shard(pool, t))
 			state_rule_add(pool, (struct map_rule){.kind = RULE_INTERIM,
 							       .id = t->id,
 							       .nr = 1,
 							       .map_ver = pool->map_version,
-							       .value = treatment(pool, &s, t)});
+							       .value = reason_for(pool, &s, t)});
 	state_goals_plan(st, pool, true);
 	return 0;
 }

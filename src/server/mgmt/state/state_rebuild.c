@@ -2,7 +2,7 @@
  * The goals and phases of a pool's rebuild.
  *
  * No command sets a goal. Commands record what is wanted of a target (leave, retire), and
- * state_move_plan() derives the goals from that. Targets that are DOWN and no longer waited for
+ * state_rebuild_plan() derives the goals from that. Targets that are DOWN and no longer waited for
  * come first: each shard that moves then has a source. Drain and reintegration may move any shard,
  * so they need every target that has shards. An extension does not, because placement leaves the
  * groups alone that cannot move. Nor does a reintegration beside PARTIAL targets, which restores
@@ -16,10 +16,10 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/state_exclusion.h"
-#include "server/mgmt/state/state_held.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_skip.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
-#include "server/mgmt/state/state_bypass.h"
+#include "server/mgmt/state/state_interim.h"
 
 void
 state_map_changed(struct state *st, struct st_pool *pool)
@@ -30,7 +30,8 @@ state_map_changed(struct state *st, struct st_pool *pool)
 }
 
 void
-state_map_count(const struct state *st, struct st_pool *pool, const struct target_set *set)
+state_map_version_per_target(const struct state *st, struct st_pool *pool,
+			     const struct target_set *set)
 {
 	uint32_t nr = 0;
 
@@ -82,27 +83,27 @@ ends_keeping(const struct st_target *t)
 
 /* Without the rules any group may have other members, so they stay while some cannot move. */
 bool
-state_move_drops_rules(const struct st_pool *pool)
+state_rebuild_drops_rules(const struct st_pool *pool)
 {
-	bool held = state_rules_have(pool, RULE_STAYS, RULES_PAST) ||
-		    state_rules_have(pool, RULE_SKIP, RULES_PAST) ||
-		    state_rules_have(pool, RULE_SKIP, RULES_NEXT);
+	bool skipped = state_rules_have(pool, RULE_STAYS, RULES_PAST) ||
+		       state_rules_have(pool, RULE_SKIP, RULES_PAST) ||
+		       state_rules_have(pool, RULE_SKIP, RULES_NEXT);
 
 	return state_rules_have(pool, RULE_ANY, RULES_PAST) && pool->move.status == 0 &&
-	       !any_target(pool, held ? ends_keeping : ends_partial);
+	       !any_target(pool, skipped ? ends_keeping : ends_partial);
 }
 
 bool
-state_move_has_goal(const struct st_pool *pool)
+state_rebuild_has_goal(const struct st_pool *pool)
 {
 	return pool->move.goal_rest != pool->move.rest || any_target(pool, has_goal) ||
-	       state_move_drops_rules(pool);
+	       state_rebuild_drops_rules(pool);
 }
 
 static bool
 is_replaced(const struct st_target *t)
 {
-	return t->leave != 0 && (!st_target_retires(t) || has_goal(t));
+	return t->leave != 0 && (!st_target_wanted_out(t) || has_goal(t));
 }
 
 /* While the space is in use for its purpose, writers get what is left of it. */
@@ -115,11 +116,11 @@ state_rebuild_space_pct(const struct st_pool *pool)
 }
 
 static uint32_t
-wished_role(const struct st_target *t)
+wanted_role(const struct st_target *t)
 {
 	if (t->gap != 0) /* it ends with its rules */
 		return t->role;
-	if (st_target_retires(t))
+	if (st_target_wanted_out(t))
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
 	return st_target_works(t) ? TGT_ROLE_IN : t->role;
 }
@@ -127,20 +128,20 @@ wished_role(const struct st_target *t)
 static bool
 overtakes(const struct st_target *t)
 {
-	return t->turn == TURN_OVERTAKES;
+	return t->order == ORDER_OVERTAKES;
 }
 
 /* See state_rank_blocked(). */
 static bool
-waits_for_stranded(const struct st_target *t)
+waits_for_departed(const struct st_target *t)
 {
-	return t->turn == TURN_WAITS && t->judged_fseq == UINT32_MAX;
+	return t->order == ORDER_WAITS && t->decided_fseq == UINT32_MAX;
 }
 
 /* A target cannot finish its resync before all that failed after it have returned. If one of those
  * leaves with its place in that order, the target leaves too, or the rebuild would wait for it. */
 static void
-leave_along(struct st_pool *pool)
+dependents_leave(struct st_pool *pool)
 {
 	uint32_t last_fseq = 0;
 
@@ -152,7 +153,7 @@ leave_along(struct st_pool *pool)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_DOWN || st_target_given_up(t))
 			continue;
-		if (st_target_absent(t) && (t->fseq < last_fseq || waits_for_stranded(t)))
+		if (st_target_absent(t) && (t->fseq < last_fseq || waits_for_departed(t)))
 			st_target_leave(t, TGT_ROLE_PARTIAL);
 		else
 			st_target_stay(t);
@@ -160,69 +161,69 @@ leave_along(struct st_pool *pool)
 }
 
 static bool
-is_joining(const struct st_target *t)
+is_being_added(const struct st_target *t)
 {
 	return t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 }
 
 /* Such a target keeps its groups from moving, or needs the layout as it is. */
 static bool
-holds_layout(const struct st_target *t)
+pins_layout(const struct st_target *t)
 {
 	return (is_leaving(t) &&
 		(t->leave != TGT_ROLE_OUT || t->gap != 0 || t->state != TGT_ST_DOWN)) ||
-	       st_target_stranded(t) || (t->gap == 0 && map_role_keeps(t->goal)) ||
+	       st_target_down_with_shards(t) || (t->gap == 0 && map_role_keeps(t->goal)) ||
 	       t->recalled != 0;
 }
 
 /* The parts that an extension has not moved yet. */
 static uint32_t
-parts_left(const struct st_pool *pool)
+buckets_left(const struct st_pool *pool)
 {
-	return pool->move.rest == 0 && any_target(pool, is_joining) ? MAP_BUCKET_NR
-								    : pool->move.rest;
+	return pool->move.rest == 0 && any_target(pool, is_being_added) ? MAP_BUCKET_NR
+									: pool->move.rest;
 }
 
 /* Choose the parts that move next. Returns whether they have changed. */
 static bool
-parts_plan(struct st_pool *pool)
+extension_batch_plan(struct st_pool *pool)
 {
 	struct st_move *move = &pool->move;
 	uint32_t was = move->goal_rest, left;
 
 	if (move->rest == 0 && move->goal_rest == 0 && move->stride == 0)
 		return false;
-	left = parts_left(pool);
+	left = buckets_left(pool);
 	if (left == 0)
 		move->stride = 0;
-	if (move->status != 0 || state_bypasses(pool) || any_target(pool, holds_layout))
+	if (move->status != 0 || state_interim_runs(pool) || any_target(pool, pins_layout))
 		move->goal_rest = move->rest;
 	else
 		move->goal_rest =
 		    move->stride != 0 && move->stride < left ? left - move->stride : 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->role == TGT_ROLE_NEW)
-			st_target_set_entering(t, is_joining(t) && move->goal_rest != 0);
+			st_target_set_entering(t, is_being_added(t) && move->goal_rest != 0);
 	return move->goal_rest != was;
 }
 
 /* Some shards move between the old targets, which may be full. Fewer at a time need less room, and
  * free more than they take. */
 bool
-state_move_may_shrink(const struct st_pool *pool)
+state_extension_may_split(const struct st_pool *pool)
 {
-	return !old_pool_rule(pool, OLD_WHOLE_EXTENSIONS) && !state_bypasses(pool) &&
-	       parts_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, holds_layout);
+	return !old_pool_rule(pool, OLD_WHOLE_EXTENSIONS) && !state_interim_runs(pool) &&
+	       buckets_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, pins_layout);
 }
 
 static void
-part_rules_add(struct st_pool *pool, uint32_t end)
+batch_rules_add(struct st_pool *pool, uint32_t end)
 {
-	bool bypasses = state_bypasses(pool);
+	bool interim = state_interim_runs(pool);
 
 	state_rules_cancel(pool, RULE_BATCH);
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (bypasses ? state_bypass_replaces(pool, t) : is_leaving(t))
+		if (interim ? state_interim_replaces(pool, t) : is_leaving(t))
 			state_rule_add(pool, (struct map_rule){.kind = RULE_BATCH,
 							       .id = t->id,
 							       .nr = 1,
@@ -237,13 +238,13 @@ is_partial_down(const struct st_target *t)
 }
 
 bool
-state_move_may_rejoin(const struct st_pool *pool)
+state_rebuild_may_rejoin(const struct st_pool *pool)
 {
 	return !old_pool_rule(pool, OLD_NO_GROUPS) && any_target(pool, is_partial_down);
 }
 
 static void
-begin(const struct state *st, struct st_pool *pool)
+rebuild_restart(const struct state *st, struct st_pool *pool)
 {
 	struct st_move *move = &pool->move;
 
@@ -251,10 +252,10 @@ begin(const struct state *st, struct st_pool *pool)
 	move->part_end = 0;
 	/* Failed targets leave with each part of an extension, which makes the room for that. */
 	if (move->goal_rest != 0 && move->goal_rest != move->rest)
-		part_rules_add(pool, UINT32_MAX);
-	if (state_bypasses(pool))
-		part_rules_add(pool, BYPASS_PART_END);
-	if (!state_move_has_goal(pool))
+		batch_rules_add(pool, UINT32_MAX);
+	if (state_interim_runs(pool))
+		batch_rules_add(pool, INTERIM_LAST_BATCH);
+	if (!state_rebuild_has_goal(pool))
 		move->kept_ver = 0;
 	move->phase = MOVE_PURGE;
 	move->copied_to = 0;
@@ -265,15 +266,15 @@ begin(const struct state *st, struct st_pool *pool)
 }
 
 void
-state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
+state_rebuild_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
 	uint32_t rule_nr = pool->rule_nr, gap_nr = pool->gap_nr;
 
 	state_resync_order_plan(st, pool);
-	leave_along(pool);
-	state_exclusions_judge(st, pool);
-	if (state_bypasses(pool) && (restart || rule_nr != pool->rule_nr ||
-				     gap_nr != pool->gap_nr || !state_bypass_holds(pool))) {
+	dependents_leave(pool);
+	state_exclusions_update(st, pool);
+	if (state_interim_runs(pool) && (restart || rule_nr != pool->rule_nr ||
+					 gap_nr != pool->gap_nr || !state_interim_is_valid(pool))) {
 		state_rules_cancel(pool, RULE_INTERIM);
 		restart = true;
 	}
@@ -283,16 +284,17 @@ state_move_plan(const struct state *st, struct st_pool *pool, bool restart)
 void
 state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
-	bool bypasses = state_bypasses(pool);
-	bool always_extends = !old_pool_rule(pool, OLD_WHOLE_REBUILDS), all_there, rejoins;
+	bool interim = state_interim_runs(pool);
+	bool always_extends = !old_pool_rule(pool, OLD_WHOLE_REBUILDS), none_missing, rejoins;
 	/* Such a move may relocate any group, so it also drains the excluded targets that are
 	 * back. */
-	bool reshuffles = any_target(pool, st_target_wants_move);
+	bool reshuffles = any_target(pool, st_target_needs_rebuild);
 	struct st_move *move = &pool->move;
 
-	all_there = !any_target(pool, is_leaving) && !any_target(pool, st_target_stranded);
-	rejoins = !bypasses && state_move_may_rejoin(pool) && !any_target(pool, is_leaving);
-	if (state_rules_vacate(pool)) /* any container may have such groups */
+	none_missing =
+	    !any_target(pool, is_leaving) && !any_target(pool, st_target_down_with_shards);
+	rejoins = !interim && state_rebuild_may_rejoin(pool) && !any_target(pool, is_leaving);
+	if (state_rules_leave_vacant(pool)) /* any container may have such groups */
 		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
 	else if (!any_target(pool, is_partial))
 		move->partial_fac[false] = move->partial_fac[true] = 0;
@@ -302,25 +304,26 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 
 		if (move->status == 0 && is_leaving(t))
 			goal = t->leave;
-		else if (bypasses) /* no part changes a role */
-			goal = state_bypass_replaces(pool, t) ? TGT_ROLE_PARTIAL : t->role;
+		else if (interim) /* no part changes a role */
+			goal = state_interim_replaces(pool, t) ? TGT_ROLE_PARTIAL : t->role;
 		else if (move->status == 0 && t->recalled != 0)
 			goal = t->recalled;
 		else if (t->exclusion == EXCLUSION_RETURNED && !reshuffles)
 			goal = t->role;
-		else if (move->status == 0 && (all_there || (rejoins && !st_target_retires(t)) ||
-					       (always_extends && t->role == TGT_ROLE_NEW)))
-			goal = wished_role(t);
+		else if (move->status == 0 &&
+			 (none_missing || (rejoins && !st_target_wanted_out(t)) ||
+			  (always_extends && t->role == TGT_ROLE_NEW)))
+			goal = wanted_role(t);
 		restart |= goal != t->goal;
 		st_target_set_goal(t, goal);
 	}
-	restart |= parts_plan(pool);
+	restart |= extension_batch_plan(pool);
 	restart |= state_rules_rejoin(pool, rejoins && any_target(pool, st_target_rejoins));
 	if (pool->rule_nr > 0 && move->phase != MOVE_PURGE)
-		restart |= state_move_has_goal(pool) == (move->phase == MOVE_NONE);
+		restart |= state_rebuild_has_goal(pool) == (move->phase == MOVE_NONE);
 	if (restart) {
 		state_rules_cancel(pool, RULE_SKIP);
-		begin(st, pool);
+		rebuild_restart(st, pool);
 	} else if (move->phase == MOVE_SWITCH) {
 		move->phase = MOVE_COPY; /* requests shall not wait for whoever has changed */
 	}
@@ -335,7 +338,7 @@ has_other_goal(const struct st_target *t)
 
 /* 0: the goal is not limited to a part. */
 static uint32_t
-next_part_end(const struct st_pool *pool)
+next_batch_end(const struct st_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
 		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].out_seq == 0)
@@ -344,64 +347,64 @@ next_part_end(const struct st_pool *pool)
 }
 
 bool
-state_move_divisible(const struct st_pool *pool)
+state_rebuild_may_batch(const struct st_pool *pool)
 {
-	uint32_t end = next_part_end(pool);
+	uint32_t end = next_batch_end(pool);
 
 	return pool->move.phase == MOVE_COPY && pool->move.copied_to == 0 &&
 	       pool->move.goal_rest == pool->move.rest &&
-	       (end == BYPASS_PART_END ||
+	       (end == INTERIM_LAST_BATCH ||
 		(end == 0 && any_target(pool, has_goal) && !any_target(pool, has_other_goal)));
 }
 
 int
-state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end)
+state_rebuild_batch(struct state *st, struct st_pool *pool, uint32_t end)
 {
-	if (!state_move_divisible(pool) || end <= pool->move.part_end)
+	if (!state_rebuild_may_batch(pool) || end <= pool->move.part_end)
 		return -DER_INVAL;
 	state_map_changed(st, pool);
 	pool->move.part_end = end;
-	part_rules_add(pool, end);
+	batch_rules_add(pool, end);
 	return 0;
 }
 
 bool
-state_move_may_hold(const struct st_pool *pool)
+state_rebuild_may_skip(const struct st_pool *pool)
 {
-	return state_bypasses(pool) || any_target(pool, ends_keeping);
+	return state_interim_runs(pool) || any_target(pool, ends_keeping);
 }
 
 int
-state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr)
+state_rebuild_skip(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr)
 {
 	bool any = false;
 
 	for (uint32_t i = 0; i + 1 < nr; i += 2)
-		any |= state_group_hold(pool, words[i], words[i + 1]);
+		any |= state_group_skip(pool, words[i], words[i + 1]);
 	if (!any)
 		return -DER_ALREADY;
 	state_map_changed(st, pool);
-	begin(st, pool);
+	rebuild_restart(st, pool);
 	return 0;
 }
 
 const struct st_target *
-state_move_waits_for(const struct st_pool *pool)
+state_rebuild_waits_for(const struct st_pool *pool)
 {
-	if (state_bypasses(pool))
+	if (state_interim_runs(pool))
 		return NULL;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_awaited(t))
+		if (st_target_blocks_rebuild(t))
 			return t;
 	return NULL;
 }
 
 const struct st_target *
-state_move_awaited(const struct st_pool *pool)
+state_rebuild_root_blocker(const struct st_pool *pool)
 {
-	const struct st_target *awaited = state_move_waits_for(pool);
+	const struct st_target *awaited = state_rebuild_waits_for(pool);
 
-	if (awaited == NULL || !(awaited->turn == TURN_WAITS ||
+	if (awaited == NULL || !(awaited->order == ORDER_WAITS ||
 				 (awaited->state == TGT_ST_UP && !any_target(pool, overtakes))))
 		return awaited;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
@@ -411,12 +414,12 @@ state_move_awaited(const struct st_pool *pool)
 }
 
 uint32_t
-state_move_phase(const struct st_pool *pool)
+state_rebuild_phase(const struct st_pool *pool)
 {
 	if (pool->move.phase == MOVE_NONE)
 		return MOVE_NONE;
-	return pool->move.stopped || state_move_waits_for(pool) != NULL ? MOVE_WAIT
-									: pool->move.phase;
+	return pool->move.stopped || state_rebuild_waits_for(pool) != NULL ? MOVE_WAIT
+									   : pool->move.phase;
 }
 
 /* Return an upper bound on the width of a group whose members are all absent. No source can
@@ -427,10 +430,10 @@ absent_group_width(const struct st_pool *pool)
 	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		bool away =
+		bool leaves =
 		    t->goal == TGT_ROLE_PARTIAL || (t->role == TGT_ROLE_IN && is_leaving(t));
 
-		if (away && t->rank != last_rank) {
+		if (leaves && t->rank != last_rank) {
 			last_rank = t->rank;
 			nr++;
 		}
@@ -446,7 +449,7 @@ changes_other_role(const struct st_target *t)
 
 /* Has it run since a part was rebuilt elsewhere, and so deleted its shards of that part? */
 static bool
-has_purged_part(const struct st_pool *pool, const struct st_target *t)
+has_purged_batch(const struct st_pool *pool, const struct st_target *t)
 {
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
 		if (pool->rules[i].kind == RULE_BATCH &&
@@ -460,7 +463,7 @@ has_purged_part(const struct st_pool *pool, const struct st_target *t)
  * the departures gives the layout that they belong to (pool_map_former()). PARTIAL members would
  * not resync from them. */
 static void
-note_formers(struct st_pool *pool)
+formers_update(struct st_pool *pool)
 {
 	bool undoable = pool->gap_nr == 0 && !any_target(pool, changes_other_role) &&
 			!any_target(pool, ends_partial) && pool->move.goal_rest == pool->move.rest;
@@ -468,13 +471,13 @@ note_formers(struct st_pool *pool)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		bool former = has_goal(t) ? t->state == TGT_ST_DOWN && !st_target_reverted(t) &&
 						!st_target_given_up(t) && t->recalled == 0 &&
-						!has_purged_part(pool, t)
+						!has_purged_batch(pool, t)
 					  : st_target_former(t);
 
 		if (former && undoable && t->copy_to != 0)
-			st_target_on(t, EV_REBUILT);
+			st_target_on(t, EV_FORMER_BEGIN);
 		else if (st_target_former(t))
-			st_target_on(t, EV_SUPERSEDED);
+			st_target_on(t, EV_FORMER_END);
 	}
 }
 
@@ -483,10 +486,11 @@ note_formers(struct st_pool *pool)
 static bool
 release_formers(struct st_pool *pool)
 {
-	bool whole = !any_target(pool, st_target_absent), any = false;
+	bool none_absent = !any_target(pool, st_target_absent), any = false;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (st_target_former(t) && t->state == TGT_ST_UPIN && (whole || has_goal(t))) {
+		if (st_target_former(t) && t->state == TGT_ST_UPIN &&
+		    (none_absent || has_goal(t))) {
 			st_target_forget_copy(t);
 			any = true;
 		}
@@ -497,9 +501,9 @@ release_formers(struct st_pool *pool)
 /* As cluster/map has computed the goal: those that leave do so after all that left or entered
  * before, and new ones enter after that. */
 static void
-reach_goals(const struct state *st, struct st_pool *pool)
+goals_commit(const struct state *st, struct st_pool *pool)
 {
-	bool kept = false, partial = false, drops = state_move_drops_rules(pool);
+	bool kept = false, partial = false, drops = state_rebuild_drops_rules(pool);
 	bool rejoins = state_rules_have(pool, RULE_STAYS, RULES_NEXT);
 	uint32_t out_seq = state_rules_depart(pool);
 
@@ -508,7 +512,7 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		partial |= ends_partial(t);
 	}
 	pool->move.width = MAX(pool->move.goal_width, partial ? absent_group_width(pool) : 0);
-	note_formers(pool);
+	formers_update(pool);
 	if (rejoins)
 		state_gaps_rejoin(pool, out_seq + 1);
 	if (drops)
@@ -523,18 +527,19 @@ reach_goals(const struct state *st, struct st_pool *pool)
 		}
 		if (t->goal != TGT_ROLE_PARTIAL && !st_target_former(t))
 			st_target_forget_copy(t);
-		st_target_reach_goal(t, is_joining(t) && kept ? out_seq + 1 : t->in_seq);
+		st_target_reach_goal(t, is_being_added(t) && kept ? out_seq + 1 : t->in_seq);
 	}
 	pool->move.kept_ver = 0;
 }
 
 static void
-reach_part(struct st_pool *pool)
+batch_commit(struct st_pool *pool)
 {
-	bool bypasses = state_bypasses(pool), goes_on = next_part_end(pool) != BYPASS_PART_END;
+	bool interim = state_interim_runs(pool),
+	     more_batches = next_batch_end(pool) != INTERIM_LAST_BATCH;
 	uint32_t out_seq = state_rules_depart(pool);
 
-	if (bypasses)
+	if (interim)
 		pool->move.width = MAX(pool->move.width, pool->move.goal_width);
 	/* The gaps stay open. */
 	for (uint32_t i = 0, nr = pool->rule_nr; i < nr; i++) {
@@ -542,23 +547,23 @@ reach_part(struct st_pool *pool)
 
 		if (rule.out_seq == out_seq &&
 		    (rule.kind <= RULE_MERGE ||
-		     ((rule.kind == RULE_INTERIM || rule.kind == RULE_SKIP) && bypasses &&
-		      goes_on))) {
+		     ((rule.kind == RULE_INTERIM || rule.kind == RULE_SKIP) && interim &&
+		      more_batches))) {
 			rule.out_seq = 0;
 			state_rule_add(pool, rule);
 		}
 	}
-	if (bypasses && goes_on)
-		part_rules_add(pool, BYPASS_PART_END);
-	else if (bypasses)
+	if (interim && more_batches)
+		batch_rules_add(pool, INTERIM_LAST_BATCH);
+	else if (interim)
 		pool->move.part_end = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (is_joining(t))
+		if (is_being_added(t))
 			st_target_reach_goal(t, t->in_seq);
 }
 
 static void
-reach_rest(struct st_pool *pool)
+extension_batch_commit(struct st_pool *pool)
 {
 	if (pool->move.rest != pool->move.goal_rest)
 		pool->move.kept_ver = 0;
@@ -569,7 +574,7 @@ reach_rest(struct st_pool *pool)
 }
 
 uint64_t
-state_move_ran_ms(const struct st_move *move, uint64_t now_ms)
+state_rebuild_ran_ms(const struct st_move *move, uint64_t now_ms)
 {
 	uint64_t end_ms = move->phase == MOVE_NONE || move->stopped ? move->step_ms : now_ms;
 
@@ -577,7 +582,7 @@ state_move_ran_ms(const struct st_move *move, uint64_t now_ms)
 }
 
 void
-state_move_stop(const struct state *st, struct st_move *move, bool stop)
+state_rebuild_stop(const struct state *st, struct st_move *move, bool stop)
 {
 	if (move->phase != MOVE_NONE && stop && !move->stopped)
 		move->step_ms = st->now_ms;
@@ -590,11 +595,11 @@ plan_after_switch(const struct state *st, struct st_pool *pool)
 {
 	struct st_move *move = &pool->move, done = *move;
 
-	state_move_plan(st, pool, false);
-	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_move_has_goal(pool))
+	state_rebuild_plan(st, pool, false);
+	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rebuild_has_goal(pool))
 		return;
-	if (state_partials_release(st, pool))
-		state_move_plan(st, pool, false);
+	if (state_partials_retire(st, pool))
+		state_rebuild_plan(st, pool, false);
 	move->begin_ms = done.begin_ms;
 	move->obj_nr = done.obj_nr;
 	move->rec_nr = done.rec_nr;
@@ -602,7 +607,7 @@ plan_after_switch(const struct state *st, struct st_pool *pool)
 }
 
 void
-state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to)
+state_rebuild_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to)
 {
 	struct st_move *move = &pool->move;
 	bool cut_over = move->phase == MOVE_SWITCH && next == MOVE_PURGE;
@@ -612,7 +617,7 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	/* Each of these has done a phase, so it has its storage. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (st_target_works(&pool->targets[i]))
-			st_target_on(&pool->targets[i], EV_FILLED);
+			st_target_on(&pool->targets[i], EV_STORAGE_USED);
 	if (move->phase != MOVE_PURGE || !release_formers(pool))
 		move->phase = next;
 	if (move->phase == MOVE_COPY && move->kept_ver == 0)
@@ -622,26 +627,26 @@ state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t 
 	if (!cut_over)
 		return;
 	if (state_rules_have(pool, RULE_BATCH, RULES_NEXT))
-		reach_part(pool);
+		batch_commit(pool);
 	else
-		reach_goals(st, pool);
-	reach_rest(pool);
+		goals_commit(st, pool);
+	extension_batch_commit(pool);
 	move->layout_ver = pool->map_version;
 	move->copied_to = 0;
 	plan_after_switch(st, pool);
 }
 
 void
-state_move_fail(struct state *st, struct st_pool *pool, int rc)
+state_rebuild_fail(struct state *st, struct st_pool *pool, int rc)
 {
 	state_map_changed(st, pool);
-	if (rc == -DER_NOSPACE && state_move_may_shrink(pool)) {
-		pool->move.stride = MAX((parts_left(pool) - pool->move.goal_rest) / 8, 1);
-		state_move_plan(st, pool, true);
+	if (rc == -DER_NOSPACE && state_extension_may_split(pool)) {
+		pool->move.stride = MAX((buckets_left(pool) - pool->move.goal_rest) / 8, 1);
+		state_rebuild_plan(st, pool, true);
 		return;
 	}
 	/* The target that has met the corrupt value names its group in the next round. */
-	if (rc == -DER_RF && state_bypasses(pool)) {
+	if (rc == -DER_RF && state_interim_runs(pool)) {
 		if (pool->rule_nr < SKIP_RULE_MAX)
 			return;
 		rc = -DER_CSUM;
@@ -651,9 +656,10 @@ state_move_fail(struct state *st, struct st_pool *pool, int rc)
 		struct st_target *t = &pool->targets[i];
 
 		if (has_goal(t) && !is_leaving(t) && t->recalled == 0)
-			st_target_on(t, t->role == TGT_ROLE_IN ? EV_KEEP_IN : EV_KEEP_OUT);
+			st_target_on(t, t->role == TGT_ROLE_IN ? EV_CANCEL_DEPARTURE
+							       : EV_CANCEL_ENTRY);
 	}
 	pool->move.status = rc;
-	if (state_bypass_begin(st, pool, 0) != 0)
-		state_move_plan(st, pool, false);
+	if (state_interim_begin(st, pool, 0) != 0)
+		state_rebuild_plan(st, pool, false);
 }

@@ -1,9 +1,9 @@
-/* The groups that a rebuild leaves where they are: see state_held.h. */
-#include "server/mgmt/state/state_held.h"
+/* The groups that a rebuild leaves where they are: see state_skip.h. */
+#include "server/mgmt/state/state_skip.h"
 
 #include "server/mgmt/conversion/old_rules.h"
-#include "server/mgmt/state/state_bypass.h"
-#include "server/mgmt/state/state_move.h"
+#include "server/mgmt/state/state_interim.h"
+#include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
 enum { SINGLE_MAX = 32 }; /* groups that a bypass holds one by one, since each slows placement */
@@ -11,9 +11,9 @@ enum { SINGLE_MAX = 32 }; /* groups that a bypass holds one by one, since each s
 /* Many corrupt groups mostly share a bad device. Their rule keeps the ranks that they have in
  * common, of which one must run. */
 bool
-state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
+state_group_skip(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 {
-	struct map_rule *like = NULL;
+	struct map_rule *similar = NULL;
 	uint32_t down = 0, nr = 0;
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
@@ -26,11 +26,11 @@ state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 			continue;
 		if (rule->id == SKIP_BY_RANKS ? (rule->gap & ~ranks) == 0 : rule->value == hash)
 			return false;
-		if (like == NULL && (rule->gap == ranks || (rule->gap & ranks & ~down) != 0))
-			like = rule;
+		if (similar == NULL && (rule->gap == ranks || (rule->gap & ranks & ~down) != 0))
+			similar = rule;
 		nr++;
 	}
-	if (nr < SINGLE_MAX || like == NULL || !state_bypasses(pool)) {
+	if (nr < SINGLE_MAX || similar == NULL || !state_interim_runs(pool)) {
 		uint32_t until = !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) ? SKIP_UNTIL_ENTRY : 0;
 
 		state_rule_add(
@@ -38,14 +38,14 @@ state_group_hold(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 		    (struct map_rule){.kind = RULE_SKIP, .nr = until, .gap = ranks, .value = hash});
 		return true;
 	}
-	like->id = SKIP_BY_RANKS;
-	like->gap &= ranks;
+	similar->id = SKIP_BY_RANKS;
+	similar->gap &= ranks;
 	return true;
 }
 
 /* The first past RULE_INTERIM that names the target, or NULL. */
 static const struct map_rule *
-bypass_of(const struct st_pool *pool, const struct st_target *t)
+interim_rule_of(const struct st_pool *pool, const struct st_target *t)
 {
 	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++)
 		if (pool->rules[i].kind == RULE_INTERIM &&
@@ -55,16 +55,16 @@ bypass_of(const struct st_pool *pool, const struct st_target *t)
 }
 
 static bool
-took_shards(const void *pool, const struct st_target *t)
+could_get_shards(const void *pool, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && bypass_of(pool, t) == NULL;
+	return t->role == TGT_ROLE_IN && interim_rule_of(pool, t) == NULL;
 }
 
 /* The answer is no after any history in which groups may have stayed for another reason. Until the
  * bypassed targets have left, programs can create objects that need their fault domains. */
 bool
-state_bypasses_fit(const struct state *st, const struct st_pool *pool, bool rank_level,
-		   bool stored_only)
+state_interims_complete(const struct state *st, const struct st_pool *pool, bool rank_level,
+			bool stored_only)
 {
 	uint32_t first_ver = 0, last_seq = 0;
 
@@ -81,7 +81,7 @@ state_bypasses_fit(const struct state *st, const struct st_pool *pool, bool rank
 	if (first_ver == 0 || pool->move.rest != 0)
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		const struct map_rule *rule = bypass_of(pool, t);
+		const struct map_rule *rule = interim_rule_of(pool, t);
 
 		if (t->in_ver > first_ver || t->in_seq != 0 || t->recalled != 0 ||
 		    (t->role == TGT_ROLE_PARTIAL && t->out_seq < last_seq))
@@ -93,12 +93,12 @@ state_bypasses_fit(const struct state *st, const struct st_pool *pool, bool rank
 			return false;
 	}
 	return pool->move.width <=
-	       state_census(st, pool, rank_level ? BY_RANK : BY_DOMAIN, took_shards, pool);
+	       state_census(st, pool, rank_level ? BY_RANK : BY_DOMAIN, could_get_shards, pool);
 }
 
 /* By the last part of a bypass. */
 static bool
-moved_in(const struct st_pool *pool, uint32_t out_seq, const struct st_group *g)
+moved_in_batch(const struct st_pool *pool, uint32_t out_seq, const struct st_group *g)
 {
 	uint32_t ranks = 0, replaced_nr = 0;
 
@@ -122,8 +122,9 @@ bool
 state_group_has_moved(const struct st_pool *pool, const struct st_group *g)
 {
 	for (uint32_t i = 0; i < pool->rule_nr && pool->rules[i].out_seq != 0; i++)
-		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].value == BYPASS_PART_END &&
-		    moved_in(pool, pool->rules[i].out_seq, g))
+		if (pool->rules[i].kind == RULE_BATCH &&
+		    pool->rules[i].value == INTERIM_LAST_BATCH &&
+		    moved_in_batch(pool, pool->rules[i].out_seq, g))
 			return true;
 	return false;
 }

@@ -1,6 +1,6 @@
 /* The bound on the service's records. Handlers ask before they propose what adds to them. */
-#ifndef MGMT_LEADER_ROOM_H
-#define MGMT_LEADER_ROOM_H
+#ifndef MGMT_LEADER_RECORD_LIMIT_H
+#define MGMT_LEADER_RECORD_LIMIT_H
 
 #include "server/mgmt/state/state.h"
 
@@ -9,10 +9,10 @@ struct mgmt;
 enum { ROOM_CONT_BYTES = 96, ROOM_SNAP_BYTES = 17 }; /* without names and properties */
 
 struct ms_room {
-	uint64_t epoch;        /* of the leadership that has counted */
-	uint64_t counted_ns;   /* monotonic */
-	uint64_t bytes;        /* that count, and all that was admitted since */
-	struct htable holders; /* the same for each pool and owner */
+	uint64_t epoch;       /* of the leadership that has counted */
+	uint64_t counted_ns;  /* monotonic */
+	uint64_t bytes;       /* that count, and all that was admitted since */
+	struct htable usages; /* the same for each pool and owner */
 };
 
 /*

@@ -11,7 +11,7 @@
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_cost.h"
-#include "server/mgmt/state/state_bypass.h"
+#include "server/mgmt/state/state_interim.h"
 #include "server/mgmt/state/state_exclusion.h"
 
 static struct st_pool *
@@ -25,11 +25,11 @@ ready_pool_of(struct ap *a)
 /* --- what an administrator asks for --- */
 
 static void
-replan(struct state *st, struct st_pool *pool)
+plan_again(struct state *st, struct st_pool *pool)
 {
 	state_map_changed(st, pool);
 	pool->move.status = 0;
-	state_move_plan(st, pool, false);
+	state_rebuild_plan(st, pool, false);
 }
 
 /* Would the move of a target have to wait for pending exclusions? The reintegration of a returned
@@ -42,22 +42,22 @@ needs_completion(const struct st_pool *pool, const struct target_set *set, uint3
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		blocks |= t->exclusion == EXCLUSION_PENDING && t->leave == TGT_ROLE_EXCLUDED;
 		if (op == TARGETS_REINTEGRATE)
-			moves |= st_target_wants_move(t) && target_set_has(set, t) &&
+			moves |= st_target_needs_rebuild(t) && target_set_has(set, t) &&
 				 (t->role == TGT_ROLE_OUT || st_target_blank(t));
 		else
-			moves |= st_target_wants_move(t) && st_target_retires(t);
+			moves |= st_target_needs_rebuild(t) && st_target_wanted_out(t);
 	}
 	return op != TARGETS_EXTEND && moves && blocks;
 }
 
 /* As the targets of an extension, they count as running until the leader finds otherwise. */
 static void
-retake(struct st_pool *pool, const struct target_set *set)
+reallocate(struct st_pool *pool, const struct target_set *set)
 {
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (t->part != PART_RELEASED || !target_set_has(set, t))
+		if (t->storage != TGT_STORAGE_RELEASED || !target_set_has(set, t))
 			continue;
-		st_target_on(t, EV_RETAKE);
+		st_target_on(t, EV_REALLOCATE);
 		st_target_on(t, EV_UP_TO_DATE);
 		st_target_stay(t);
 		st_target_restart_resync(t, pool->map_version + 1);
@@ -66,28 +66,29 @@ retake(struct st_pool *pool, const struct target_set *set)
 
 /* Record whether op, an enum targets_op, wants the set out of the layout. */
 static int
-retire(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
+admin_set(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
-	bool yes = op == TARGETS_EXCLUDE || op == TARGETS_DRAIN;
+	bool out = op == TARGETS_EXCLUDE || op == TARGETS_DRAIN;
 	bool excluded = op == TARGETS_EXCLUDE && !old_system_rule(st, OLD_NO_OLDER_COPIES);
 
-	if (!yes)
-		retake(pool, &(struct target_set){.ranks = set->ranks, .rank_nr = set->rank_nr});
+	if (!out)
+		reallocate(pool,
+			   &(struct target_set){.ranks = set->ranks, .rank_nr = set->rank_nr});
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t))
-			st_target_on(t, excluded ? EV_EXCLUDE : yes ? EV_DRAIN : EV_ADMIT);
+			st_target_on(t, excluded ? EV_EXCLUDE : out ? EV_DRAIN : EV_INCLUDE);
 	if (needs_completion(pool, set, op))
 		state_exclusions_complete(st, pool);
-	if (yes)
-		state_map_count(st, pool, set);
-	replan(st, pool);
+	if (out)
+		state_map_version_per_target(st, pool, set);
+	plan_again(st, pool);
 	return 0;
 }
 
 static bool
-is_marked(const void *arg, const struct st_target *t)
+is_selected(const void *arg, const struct st_target *t)
 {
-	return t->marked;
+	return t->selected;
 }
 
 /* Targets that work are drained; the others are given up. cmd->ranks have no lease any more. */
@@ -96,29 +97,29 @@ exclude(struct ap *a, struct st_pool *pool, const struct target_set *set,
 	const Mgmt__PoolTargetsReq *req)
 {
 	uint64_t lacks_from = hlc_from_ns((a->st->now_ms - MS_LACKS_MS) * 1000000);
-	struct target_set dead = {.only = is_marked};
+	struct target_set unresponsive = {.only = is_selected};
 	bool force = req->force, any = false;
 	int rc = 0;
 
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
-		bool gone = u32s_has(a->cmd->ranks, (uint32_t)a->cmd->n_ranks, t->rank);
+		bool no_lease = u32s_has(a->cmd->ranks, (uint32_t)a->cmd->n_ranks, t->rank);
 
-		t->marked = target_set_has(set, t) &&
-			    (st_target_dead(t) || (gone && t->state != TGT_ST_DOWN));
-		any |= t->marked;
+		t->selected = target_set_has(set, t) &&
+			      (st_target_unresponsive(t) || (no_lease && t->state != TGT_ST_DOWN));
+		any |= t->selected;
 	}
-	if (any && !force && state_loss_hits(a->st, pool, &dead))
+	if (any && !force && state_loss_affects(a->st, pool, &unresponsive))
 		rc = -DER_RF;
 	else if (any && !(force && req->revocable &&
-			  state_exclusion_defer(a->st, pool, &dead, lacks_from)))
-		state_targets_abandon(a->st, pool, &dead, force);
+			  state_exclusion_defer(a->st, pool, &unresponsive, lacks_from)))
+		state_targets_abandon(a->st, pool, &unresponsive, force);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		t->marked = false;
+		t->selected = false;
 		if (force && st_target_former(t) && t->recalled == 0 && target_set_has(set, t))
 			st_target_forget_copy(t);
 	}
-	return rc != 0 ? rc : retire(a->st, pool, set, TARGETS_EXCLUDE);
+	return rc != 0 ? rc : admin_set(a->st, pool, set, TARGETS_EXCLUDE);
 }
 
 static void
@@ -148,7 +149,7 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < set->rank_nr; i++)
 		if (!u32s_has(pool->ranks, pool->rank_nr, set->ranks[i]))
 			rank_add(pool, state_rank(st, set->ranks[i]));
-	return retire(st, pool, set, TARGETS_EXTEND);
+	return admin_set(st, pool, set, TARGETS_EXTEND);
 }
 
 /* Engines may format the shards that they cannot open; they ask again with the next settings. */
@@ -161,7 +162,7 @@ replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 		struct st_target *t = &pool->targets[i];
 
 		if (target_set_has(set, t) && st_target_broken(t)) {
-			st_target_on(t, EV_REPLACE);
+			st_target_on(t, EV_ALLOW_FORMAT);
 			nr++;
 		}
 	}
@@ -185,15 +186,15 @@ release(struct state *st, struct st_pool *pool, const struct target_set *set)
 		st_target_forget_copy(t);
 		st_target_on(t, EV_RELEASE);
 	}
-	state_move_plan(st, pool, false);
+	state_rebuild_plan(st, pool, false);
 	return 0;
 }
 
 static int
 rebuild_stop(struct state *st, struct st_pool *pool, bool stop)
 {
-	state_move_stop(st, &pool->move, stop);
-	replan(st, pool);
+	state_rebuild_stop(st, &pool->move, stop);
+	plan_again(st, pool);
 	return 0;
 }
 
@@ -210,7 +211,7 @@ pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req
 		return exclude(a, pool, &set, req);
 	case TARGETS_DRAIN:
 	case TARGETS_REINTEGRATE:
-		return retire(a->st, pool, &set, req->op);
+		return admin_set(a->st, pool, &set, req->op);
 	case TARGETS_EXTEND:
 		return extend(a->st, pool, &set);
 	case TARGETS_REPLACE:
@@ -246,26 +247,26 @@ int
 apply_targets_leave(struct ap *a)
 {
 	struct targets_leave_args args = targets_leave_args_get(a->cmd);
-	struct target_set overdue = {.only = is_marked};
+	struct target_set overdue = {.only = is_selected};
 	struct st_pool *pool = ready_pool_of(a);
 	bool any = false;
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
-	if (args.bypass)
-		return state_bypass_begin(a->st, pool, args.down_by_ms);
+	if (args.interim)
+		return state_interim_begin(a->st, pool, args.down_by_ms);
 	if (!state_may_leave(a->st, pool))
 		return -DER_RF;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		t->marked = st_target_waited_for(t) && t->down_ms <= args.down_by_ms;
-		any |= t->marked;
+		t->selected = st_target_waited_for(t) && t->down_ms <= args.down_by_ms;
+		any |= t->selected;
 	}
 	if (any)
 		state_targets_leave(a->st, pool, &overdue);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
-		pool->targets[i].marked = false;
+		pool->targets[i].selected = false;
 	return any ? 0 : -DER_ALREADY;
 }
 
@@ -280,7 +281,7 @@ apply_absence_confirm(struct ap *a)
 	if (a->cmd->known_map_version != pool->map_version)
 		return -DER_STALE;
 	if (cover.epoch != 0)
-		state_absences_cover(a->st, pool, cover.epoch, cover.how);
+		state_absences_extend_back(a->st, pool, cover.epoch, cover.how);
 	else
 		state_absences_confirm(pool, absence_confirm_args_get(a->cmd).tolerated);
 	return 0;
@@ -297,13 +298,13 @@ apply_move_step(struct ap *a)
 	if (step->map_version != pool->map_version)
 		return -DER_STALE; /* the targets have done their part of another map */
 	if (a->cmd->rc != 0) {
-		state_move_fail(a->st, pool, a->cmd->rc);
+		state_rebuild_fail(a->st, pool, a->cmd->rc);
 		return 0;
 	}
 	if (step->n_held > 0)
-		return state_move_hold(a->st, pool, step->held, (uint32_t)step->n_held);
+		return state_rebuild_skip(a->st, pool, step->held, (uint32_t)step->n_held);
 	if (step->part_end != 0)
-		return state_move_narrow(a->st, pool, step->part_end);
+		return state_rebuild_batch(a->st, pool, step->part_end);
 	if (step->bytes >= pool->move.bytes) { /* an engine that restarts forgets its counts */
 		pool->move.obj_nr = step->obj_nr;
 		pool->move.rec_nr = step->rec_nr;
@@ -311,7 +312,7 @@ apply_move_step(struct ap *a)
 	}
 	if (step->width > pool->move.goal_width)
 		pool->move.goal_width = step->width;
-	state_move_step(a->st, pool, step->phase, step->copied_to);
+	state_rebuild_step(a->st, pool, step->phase, step->copied_to);
 	return 0;
 }
 

@@ -2,8 +2,8 @@
  * Rebuilds and losses in the state of the management service. Like state.h, all of this is pure.
  * server/rebuild/README.md describes the protocol.
  */
-#ifndef MGMT_STATE_MOVE_H
-#define MGMT_STATE_MOVE_H
+#ifndef MGMT_STATE_REBUILD_H
+#define MGMT_STATE_REBUILD_H
 
 #include "cluster/map/map.h"
 #include "server/mgmt/state/census.h"
@@ -43,12 +43,12 @@ st_target_map_role(const struct st_target *t)
 
 /* Return the target's flags of enum tgt_copy. */
 static inline uint32_t
-st_target_copy(const struct st_target *t)
+st_target_copy_flags(const struct st_target *t)
 {
 	return (t->copy_to != 0 ? TGT_COPY_KEPT : 0) |
 	       (t->copy_to != 0 && st_target_former(t) ? TGT_COPY_FORMER : 0) |
 	       (t->recalled != 0 ? TGT_COPY_RECALLED : 0) | (t->entering ? TGT_COPY_ENTERING : 0) |
-	       (t->part == PART_RELEASED ? TGT_COPY_RELEASED : 0);
+	       (t->storage == TGT_STORAGE_RELEASED ? TGT_COPY_RELEASED : 0);
 }
 
 /* Is it DOWN, with shards that wait for its return? */
@@ -60,7 +60,7 @@ st_target_waited_for(const struct st_target *t)
 
 /* Is the target unable to answer, but not yet given up for good? */
 static inline bool
-st_target_dead(const struct st_target *t)
+st_target_unresponsive(const struct st_target *t)
 {
 	return (t->state == TGT_ST_DOWN || st_target_failed(t)) && map_role_has_shards(t->role) &&
 	       (t->leave != TGT_ROLE_OUT || t->copy_to != 0);
@@ -68,7 +68,7 @@ st_target_dead(const struct st_target *t)
 
 /* Is the target down, after it has left the layout with shards of which there is no other copy? */
 static inline bool
-st_target_stranded(const struct st_target *t)
+st_target_down_with_shards(const struct st_target *t)
 {
 	return map_role_keeps(t->role) && t->state == TGT_ST_DOWN;
 }
@@ -77,7 +77,7 @@ st_target_stranded(const struct st_target *t)
 static inline bool
 st_target_in_loss(const struct st_target *t)
 {
-	return t->need != NEED_NONE || st_target_reverted(t) || t->recalled != 0;
+	return t->loss != TGT_LOSS_NONE || st_target_reverted(t) || t->recalled != 0;
 }
 
 /* Does it have the storage with which it went? */
@@ -89,7 +89,7 @@ st_target_intact(const struct st_target *t)
 
 /* Must a change of roles wait until it is up to date, or has been given up? */
 static inline bool
-st_target_awaited(const struct st_target *t)
+st_target_blocks_rebuild(const struct st_target *t)
 {
 	return (map_role_has_shards(t->role) || t->goal == TGT_ROLE_IN) && t->leave == 0 &&
 	       !st_target_works(t);
@@ -102,7 +102,7 @@ enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
 
 /* Let a rank whose resync is slow serve the groups in which it has missed nothing, and resync the
  * others as a gap. -DER_STALE: there are none. */
-int state_rank_serve_current(struct state *st, struct st_pool *pool, uint32_t rank);
+int state_rank_serve_early(struct state *st, struct st_pool *pool, uint32_t rank);
 
 /* Mark the set down, whatever self_heal says. The epoch is an estimate. The caller plans again. */
 void state_targets_down(struct state *st, struct st_pool *pool, const struct target_set *set,
@@ -111,50 +111,51 @@ void state_targets_down(struct state *st, struct st_pool *pool, const struct tar
 /* Restart the resync of all of the rank's targets, because it reports them at once. */
 void state_resync_again(struct st_pool *pool, uint32_t rank);
 
-/* --- state_move.c --- */
+/* --- state_rebuild.c --- */
 
 /* Begin a new version of the pool's map. */
 void state_map_changed(struct state *st, struct st_pool *pool);
 /* Make the map's version rise by one for each of these targets, which programs written for DAOS
  * wait for. Call it before the change that takes them out. */
-void state_map_count(const struct state *st, struct st_pool *pool, const struct target_set *set);
+void state_map_version_per_target(const struct state *st, struct st_pool *pool,
+				  const struct target_set *set);
 /* Choose the goals after a target has changed, within the same map version. restart: what was
  * copied so far does not count. */
-void state_move_plan(const struct state *st, struct st_pool *pool, bool restart);
+void state_rebuild_plan(const struct state *st, struct st_pool *pool, bool restart);
 /* Plan the rebuild when no target has changed. */
 void state_goals_plan(const struct state *st, struct st_pool *pool, bool restart);
-bool state_move_has_goal(const struct st_pool *pool);
+bool state_rebuild_has_goal(const struct st_pool *pool);
 /* Return how much of the tier for large values writers leave free for a rebuild now. */
 uint32_t state_rebuild_space_pct(const struct st_pool *pool);
 /* Return the phase as the map shows it: MOVE_WAIT while the rebuild cannot go on. */
-uint32_t state_move_phase(const struct st_pool *pool);
+uint32_t state_rebuild_phase(const struct st_pool *pool);
 /* Return a target that the rebuild waits for, or NULL. */
-const struct st_target *state_move_waits_for(const struct st_pool *pool);
+const struct st_target *state_rebuild_waits_for(const struct st_pool *pool);
 /* The same for users, who also learn what the resyncs wait for. */
-const struct st_target *state_move_awaited(const struct st_pool *pool);
+const struct st_target *state_rebuild_root_blocker(const struct st_pool *pool);
 /* Do targets enter again although others are down with shards? */
-bool state_move_may_rejoin(const struct st_pool *pool);
+bool state_rebuild_may_rejoin(const struct st_pool *pool);
 /* Can an extension that does not fit go on in smaller parts? */
-bool state_move_may_shrink(const struct st_pool *pool);
+bool state_extension_may_split(const struct st_pool *pool);
 /* Can the round that is about to begin be limited to a part? */
-bool state_move_divisible(const struct st_pool *pool);
+bool state_rebuild_may_batch(const struct st_pool *pool);
 /* Give new members first to the groups whose map_batch_key() is below `end`. */
-int state_move_narrow(struct state *st, struct st_pool *pool, uint32_t end);
+int state_rebuild_batch(struct state *st, struct st_pool *pool, uint32_t end);
 /* May the rebuild leave groups as they are? The second function does so; its words are pairs as in
  * Eng.TargetSpace.move_held. */
-bool state_move_may_hold(const struct st_pool *pool);
-int state_move_hold(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr);
+bool state_rebuild_may_skip(const struct st_pool *pool);
+int state_rebuild_skip(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr);
 /* Has the present layout rules that the goal does without? */
-bool state_move_drops_rules(const struct st_pool *pool);
+bool state_rebuild_drops_rules(const struct st_pool *pool);
 /* Advance the rebuild to the phase next, once all targets have ended the present one. After
  * MOVE_SWITCH, MOVE_PURGE gives the shards to their new owners. */
-void state_move_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to);
-void state_move_stop(const struct state *st, struct st_move *move, bool stop);
+void state_rebuild_step(struct state *st, struct st_pool *pool, uint32_t next, uint64_t copied_to);
+void state_rebuild_stop(const struct state *st, struct st_move *move, bool stop);
 /* Return the time from the beginning of the last rebuild until its end, its stop, or now. */
-uint64_t state_move_ran_ms(const struct st_move *move, uint64_t now_ms);
+uint64_t state_rebuild_ran_ms(const struct st_move *move, uint64_t now_ms);
 /* Handle a target's failure with rc: plan a smaller rebuild if that can help, and otherwise end
  * it. */
-void state_move_fail(struct state *st, struct st_pool *pool, int rc);
+void state_rebuild_fail(struct state *st, struct st_pool *pool, int rc);
 
 /* --- state_resync_order.c --- */
 
@@ -171,17 +172,17 @@ void state_resync_order_reset(struct st_pool *pool);
  * does not. */
 int state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
 /* May some group wait for the rank's resync, although the rank has missed nothing of it? */
-bool state_rank_has_current(const struct state *st, const struct st_pool *pool, uint32_t rank);
+bool state_rank_may_serve_early(const struct state *st, const struct st_pool *pool, uint32_t rank);
 /* Give the rank's resyncing targets a gap each, for all their other groups. */
-void state_current_split(struct st_pool *pool, uint32_t rank);
+void state_early_gaps_open(struct st_pool *pool, uint32_t rank);
 /* As in struct map_move. */
 uint32_t state_unconfirmed(const struct st_pool *pool);
 /* Record that, from this map version on, groups that tolerate so many failures go on without
  * members. */
 void state_absences_confirm(struct st_pool *pool, uint32_t tolerated);
 /* Lower the lacks_from of the targets that are down below this epoch. */
-void state_absences_cover(struct state *st, struct st_pool *pool, uint64_t epoch,
-			  enum absence_cover how);
+void state_absences_extend_back(struct state *st, struct st_pool *pool, uint64_t epoch,
+				enum absence_cover how);
 /* Assume from now on that the targets that are down may have missed anything. */
 void state_absences_forget(struct st_pool *pool);
 
@@ -212,7 +213,7 @@ bool state_may_leave(const struct state *st, const struct st_pool *pool);
 /* Stop waiting for the set, whose targets are DOWN. What cannot be rebuilt stays on them. */
 void state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set);
 /* Stop counting on PARTIAL targets as far as no group has kept them. Returns whether any leave. */
-bool state_partials_release(const struct state *st, struct st_pool *pool);
+bool state_partials_retire(const struct state *st, struct st_pool *pool);
 /* Give up the set with all that it stores. Its targets cannot answer any more. Unless that is
  * for good, the pool falls back on them if it loses a newer copy before it has rebuilt them. */
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,

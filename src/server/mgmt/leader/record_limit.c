@@ -30,11 +30,11 @@ enum {
 	COUNTED_BYTES_PER_US = 256, /* the pause between two counts: a second at the bound */
 	OWNER_TIMES = 3,
 	POOL_TIMES = 7,
-	RESERVE_PART = 16, /* of the bound, like the next */
-	SMALL_POOL_PART = 256,
+	RESERVE_DIVISOR = 16, /* of the bound, like the next */
+	SMALL_POOL_DIVISOR = 256,
 };
 
-struct holder {
+struct usage {
 	struct hnode node; /* the hash of its uuid or name stands for it */
 	uint64_t bytes;
 };
@@ -113,45 +113,44 @@ owner_key(const struct blob *cont_props)
 }
 
 static uint64_t
-held_by(const struct ms_room *room, uint64_t key)
+used_by(const struct ms_room *room, uint64_t key)
 {
-	const struct hnode *n = htable_first(&room->holders, key);
+	const struct hnode *n = htable_first(&room->usages, key);
 
-	return n != NULL ? container_of(n, struct holder, node)->bytes : 0;
+	return n != NULL ? container_of(n, struct usage, node)->bytes : 0;
 }
 
 static void
-held_add(struct ms_room *room, uint64_t key, uint64_t bytes)
+usage_add(struct ms_room *room, uint64_t key, uint64_t bytes)
 {
-	struct hnode *n = htable_first(&room->holders, key);
-	struct holder *h =
-	    n != NULL ? container_of(n, struct holder, node) : mem_new(struct holder);
+	struct hnode *n = htable_first(&room->usages, key);
+	struct usage *h = n != NULL ? container_of(n, struct usage, node) : mem_new(struct usage);
 
 	if (h == NULL) {
 		room->epoch = 0; /* the next request counts again */
 		return;
 	}
 	if (n == NULL)
-		htable_insert(&room->holders, &h->node, key);
+		htable_insert(&room->usages, &h->node, key);
 	h->bytes += bytes;
 }
 
 static int
-holder_free(struct hnode *n, void *arg)
+usage_free(struct hnode *n, void *arg)
 {
 	htable_remove(arg, n);
-	free(container_of(n, struct holder, node));
+	free(container_of(n, struct usage, node));
 	return 0;
 }
 
 void
 ms_room_forget(struct mgmt *mgmt)
 {
-	struct htable *holders = &mgmt->room.holders;
+	struct htable *usages = &mgmt->room.usages;
 
-	if (htable_nr(holders) > 0) {
-		(void)htable_walk(holders, holder_free, holders);
-		htable_fini(holders);
+	if (htable_nr(usages) > 0) {
+		(void)htable_walk(usages, usage_free, usages);
+		htable_fini(usages);
 	}
 	mgmt->room = (struct ms_room){0};
 }
@@ -163,7 +162,7 @@ records_count(struct mgmt *mgmt)
 
 	ms_room_forget(mgmt);
 	*room = (struct ms_room){.epoch = mgmt->epoch, .counted_ns = xs_now_ns(mgmt->xs)};
-	htable_init(&room->holders);
+	htable_init(&room->usages);
 	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
 		uint64_t bytes = POOL_BYTES + (uint64_t)pool->target_nr * TARGET_BYTES +
@@ -173,10 +172,10 @@ records_count(struct mgmt *mgmt)
 			const struct st_cont *cont = pool->conts.v[k];
 			uint64_t its = cont_bytes(cont);
 
-			held_add(room, owner_key(&cont->props), its);
+			usage_add(room, owner_key(&cont->props), its);
 			bytes += its;
 		}
-		held_add(room, pool_key(pool), bytes);
+		usage_add(room, pool_key(pool), bytes);
 		room->bytes += bytes;
 	}
 }
@@ -196,9 +195,9 @@ count_is_old(const struct mgmt *mgmt)
 
 /* How much it may hold while the others keep what they have. */
 static uint64_t
-share_of(const struct mgmt *mgmt, uint64_t held, uint32_t times)
+share_of(const struct mgmt *mgmt, uint64_t used, uint32_t times)
 {
-	uint64_t others = MIN(mgmt->room.bytes - held, bound_of(mgmt));
+	uint64_t others = MIN(mgmt->room.bytes - used, bound_of(mgmt));
 
 	return (bound_of(mgmt) - others) / (times + 1) * times;
 }
@@ -211,11 +210,11 @@ fits(const struct mgmt *mgmt, const struct st_pool *pool, const struct blob *con
 	uint64_t max = bound_of(mgmt), of_pool, of_owner;
 
 	if (pool == NULL)
-		return room->bytes + bytes <= max + max / RESERVE_PART;
-	of_pool = held_by(room, pool_key(pool));
-	if (of_pool + bytes <= max / SMALL_POOL_PART)
-		return room->bytes + bytes <= max + max / RESERVE_PART / 2;
-	of_owner = cont_props != NULL ? held_by(room, owner_key(cont_props)) : 0;
+		return room->bytes + bytes <= max + max / RESERVE_DIVISOR;
+	of_pool = used_by(room, pool_key(pool));
+	if (of_pool + bytes <= max / SMALL_POOL_DIVISOR)
+		return room->bytes + bytes <= max + max / RESERVE_DIVISOR / 2;
+	of_owner = cont_props != NULL ? used_by(room, owner_key(cont_props)) : 0;
 	return of_pool + bytes <= share_of(mgmt, of_pool, POOL_TIMES) &&
 	       of_owner + bytes <= share_of(mgmt, of_owner, OWNER_TIMES);
 }
@@ -237,9 +236,9 @@ ms_room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, const struct st_pool *poo
 	}
 	room->bytes += bytes;
 	if (pool != NULL)
-		held_add(room, pool_key(pool), bytes);
+		usage_add(room, pool_key(pool), bytes);
 	if (cont_props != NULL)
-		held_add(room, owner_key(cont_props), bytes);
+		usage_add(room, owner_key(cont_props), bytes);
 	return 0;
 }
 
@@ -272,13 +271,13 @@ ms_room_used_pct(struct mgmt *mgmt)
 uint32_t
 ms_room_share_pct(struct mgmt *mgmt, const struct st_pool *pool, const struct st_cont *cont)
 {
-	uint64_t held = held_by(&mgmt->room, pool_key(pool));
+	uint64_t used = used_by(&mgmt->room, pool_key(pool));
 
-	if (held < bound_of(mgmt) / SMALL_POOL_PART / 2)
+	if (used < bound_of(mgmt) / SMALL_POOL_DIVISOR / 2)
 		return 0;
 	if (cont != NULL)
-		held = held_by(&mgmt->room, owner_key(&cont->props));
-	return MIN(held * 100 / (share_of(mgmt, held, cont != NULL ? OWNER_TIMES : POOL_TIMES) + 1),
+		used = used_by(&mgmt->room, owner_key(&cont->props));
+	return MIN(used * 100 / (share_of(mgmt, used, cont != NULL ? OWNER_TIMES : POOL_TIMES) + 1),
 		   100);
 }
 
