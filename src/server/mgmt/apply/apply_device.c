@@ -1,9 +1,9 @@
 /*
- * Targets that leave a pool's map alone because their device has failed, and return to it, while
- * their rank runs. The rules of apply.c hold.
+ * Applies the commands that mark one target down because its device has failed, and up again, while
+ * its rank keeps running. Like all commands, these must be deterministic (apply.c).
  *
- * A return raises the target's up_ver. A report that was made with an older map is then void: it
- * may have been delayed, and would mark a target DOWN that serves.
+ * A return raises the target's up_ver. A report of a failure that was made with an older map is
+ * then ignored, because it may have been delayed and would mark a working target down.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -41,8 +41,9 @@ apply_target_out(struct ap *a)
 	if (rc != 0)
 		return rc;
 	if (a->cmd->known_map_version >= t->up_ver) {
-		/* Only a part that could not be created (leader/provision.c) needs no consent to be
-		 * formatted. */
+		/* A device that fails may have data by now, so formatting it needs an
+		 * administrator. The storage stays blank only if it could not be created
+		 * (leader/provision.c), which cmd->rc says. */
 		if (t->storage == TGT_STORAGE_BLANK && a->cmd->rc == 0)
 			st_target_on(t, EV_STORAGE_USED);
 		state_target_failed(a->st, pool, t, target_device_args_get(a->cmd).lacks_from);
@@ -70,7 +71,7 @@ apply_target_back(struct ap *a)
 		state_rank_up(a->st, state_rank(a->st, t->rank), 0);
 	} else {
 		state_map_changed(a->st, pool);
-		/* A rank reports all of its targets that resync at once. */
+		/* One report covers all resyncing targets of a rank, so they all begin again. */
 		for (struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 			if (o == t || (o->rank == t->rank && o->state == TGT_ST_UP))
 				st_target_restart_resync(o, pool->map_version);

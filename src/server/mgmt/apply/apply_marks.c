@@ -1,4 +1,9 @@
-/* Commands about the age of the ranks' storage (leader/marks.c). The rules of apply.c hold. */
+/*
+ * Applies the commands about storage marks. A mark is an epoch that a rank's storage is known to
+ * have reached, so storage below it has been reverted (leader/marks.c). The commands record new
+ * marks, record that a rank has outdated storage, and record that an administrator accepts such
+ * storage. Like all commands, these must be deterministic (apply.c).
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <daos_errno.h>
@@ -8,7 +13,9 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 
-/* Membership, maps, handles and scheduled snapshots change without a user's wish to keep them. */
+/* Record the time of the last command that changed what users store. A recovery uses it to choose
+ * between two histories. Membership, maps, handles and scheduled snapshots do not count, because
+ * they change by themselves. */
 void
 apply_note_change(struct ap *a)
 {
@@ -24,7 +31,8 @@ apply_note_change(struct ap *a)
 			a->st->changed_ms = a->st->now_ms;
 }
 
-/* A higher mark comes from an engine that has joined, so whatever was decided is done. */
+/* A higher mark comes from an engine that has joined, so the decisions in mark_flags have been
+ * carried out. */
 int
 apply_storage_marks(struct ap *a)
 {
@@ -39,7 +47,7 @@ apply_storage_marks(struct ap *a)
 	return 0;
 }
 
-/* The command's rank, with the command's mark. */
+/* Raise the mark of the command's rank to the command's mark, and return the rank or NULL. */
 static struct st_rank *
 rank_mark_raise(struct ap *a)
 {
@@ -50,6 +58,8 @@ rank_mark_raise(struct ap *a)
 	return rank;
 }
 
+/* Record in each container without redundancy that its data on this rank went back to this
+ * epoch. */
 static void
 unprotected_rollback_note(struct st_pool *pool, uint32_t rank, uint64_t epoch)
 {
@@ -73,7 +83,8 @@ is_in_doubt(const void *arg, const struct st_target *t)
 	       u32s_has(cmd->ranks, (uint32_t)cmd->n_ranks, t->rank);
 }
 
-/* With MARK_SPARING, the command lists the ranks that are in doubt. */
+/* With MARK_SPARING, the rank keeps the shards of which it may have the last copy. cmd->ranks then
+ * lists the other ranks whose storage is in doubt. */
 int
 apply_storage_outdated(struct ap *a)
 {
@@ -87,7 +98,7 @@ apply_storage_outdated(struct ap *a)
 		return -DER_NONEXIST;
 	rank->diverged_at = 0; /* its mark is now above its ceiling */
 	if ((rank->mark_flags & MARK_SPARING) != 0)
-		return 0; /* the engine goes on by the first record */
+		return 0; /* a repetition: the first record of the loss stays valid */
 	rank->mark_flags |= MARK_DISCARDING | args.flags;
 	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
 		struct st_pool *pool = a->st->pools.v[i];

@@ -1,4 +1,10 @@
-/* Commands about client nodes and the handles that they hold. The rules of apply.c hold. */
+/*
+ * Applies the commands about client nodes and the handles that they hold. A handle stays open while
+ * some node holds it. When the last node releases it or loses its lease, it becomes an orphan,
+ * which the leader closes soon after. A handle that was closed because a lease expired is
+ * remembered as lapsed, so that its user can open it again. Like all commands, these must be
+ * deterministic (apply.c).
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <daos_cont.h>

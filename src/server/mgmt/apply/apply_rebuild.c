@@ -1,6 +1,11 @@
 /*
- * Commands that take targets out of a pool, bring them in, and step a rebuild. The rules of apply.c
- * hold.
+ * Applies the commands that change which targets a pool uses. An administrator excludes, drains,
+ * reintegrates, adds, replaces or releases targets. The leader stops waiting for targets that are
+ * down, and advances the rebuild through its phases. Engines confirm absences and report storage
+ * that they cannot open.
+ *
+ * Each command records its facts in the targets, and state/state_rebuild.c derives the rebuild from
+ * those. Like all commands, these must be deterministic (apply.c).
  */
 #define LOG_FACILITY "mgmt"
 
@@ -24,6 +29,7 @@ ready_pool_of(struct ap *a)
 
 /* --- what an administrator asks for --- */
 
+/* Publish a new map and plan the rebuild, even if the last one has failed. */
 static void
 plan_again(struct state *st, struct st_pool *pool)
 {
@@ -32,8 +38,9 @@ plan_again(struct state *st, struct st_pool *pool)
 	state_rebuild_plan(st, pool, false);
 }
 
-/* Would the move of a target have to wait for pending exclusions? The reintegration of a returned
- * one may, because the others may follow it. */
+/* Tell whether this drain or reintegration would wait for the targets of pending exclusions, which
+ * must then be made final. Reintegrating one of those that has returned may wait, because the
+ * others may return too. */
 static bool
 needs_completion(const struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
@@ -50,7 +57,8 @@ needs_completion(const struct st_pool *pool, const struct target_set *set, uint3
 	return op != TARGETS_EXTEND && moves && blocks;
 }
 
-/* As the targets of an extension, they count as running until the leader finds otherwise. */
+/* Give released targets blank storage again. Like those of an extension, they count as running
+ * until the leader finds otherwise. */
 static void
 reallocate(struct st_pool *pool, const struct target_set *set)
 {
@@ -64,7 +72,7 @@ reallocate(struct st_pool *pool, const struct target_set *set)
 	}
 }
 
-/* Record whether op, an enum targets_op, wants the set out of the layout. */
+/* Record that an administrator wants the set in or out of the layout. op is an enum targets_op. */
 static int
 admin_set(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
@@ -91,7 +99,9 @@ is_selected(const void *arg, const struct st_target *t)
 	return t->selected;
 }
 
-/* Targets that work are drained; the others are given up. cmd->ranks have no lease any more. */
+/* Exclude the set. The targets that work are drained, and the data of the others is given up.
+ * Without force, the command fails if that would lose data. cmd->ranks lists the ranks without a
+ * lease. */
 static int
 exclude(struct ap *a, struct st_pool *pool, const struct target_set *set,
 	const Mgmt__PoolTargetsReq *req)
@@ -152,7 +162,8 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 	return admin_set(st, pool, set, TARGETS_EXTEND);
 }
 
-/* Engines may format the shards that they cannot open; they ask again with the next settings. */
+/* Allow the engines to format the failed storage of the set. They ask again when they get the
+ * pool's settings. */
 static int
 replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 {
@@ -172,7 +183,8 @@ replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 	return 0;
 }
 
-/* The engines delete their parts when they get the map. A rebuild that has failed stays so. */
+/* Free the space of ranks that have no shards. Their engines delete the storage when they get the
+ * map. A rebuild that has failed is not started again. */
 static int
 release(struct state *st, struct st_pool *pool, const struct target_set *set)
 {
@@ -296,7 +308,7 @@ apply_move_step(struct ap *a)
 	if (pool == NULL || step == NULL)
 		return -DER_NONEXIST;
 	if (step->map_version != pool->map_version)
-		return -DER_STALE; /* the targets have done their part of another map */
+		return -DER_STALE; /* the targets have finished the phase of another map */
 	if (a->cmd->rc != 0) {
 		state_rebuild_fail(a->st, pool, a->cmd->rc);
 		return 0;
@@ -316,6 +328,8 @@ apply_move_step(struct ap *a)
 	return 0;
 }
 
+/* An engine cannot open a target's storage. If that may be formatted, the target starts empty.
+ * Otherwise it is marked down, and the engine gets -DER_BUSY. */
 int
 apply_target_failed(struct ap *a)
 {

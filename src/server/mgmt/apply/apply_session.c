@@ -1,4 +1,8 @@
-/* Commands about sessions and their fences. The rules of apply.c hold. */
+/*
+ * Applies the commands about sessions. A session owns a client's locks and delayed writes in one
+ * container, and fencing it makes all engines refuse its updates (../README.md, "Sessions"). Like
+ * all commands, these must be deterministic (apply.c).
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <daos_errno.h>
@@ -90,7 +94,8 @@ apply_ended_forget(struct ap *a)
 	return 0;
 }
 
-/* number: whether the session is idle. */
+/* Record whether the session uses no delegation, so that a new leader need not wait for its
+ * report. */
 int
 apply_session_idle(struct ap *a)
 {

@@ -1,4 +1,8 @@
-/* Commands that enable features (proto/feature.h). The rules of apply.c hold. */
+/*
+ * Applies the commands that enable features (proto/feature.h) in the system or in one pool. Each
+ * raises a version, so that the engines hear of it. Like all commands, these must be deterministic
+ * (apply.c).
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <daos_errno.h>

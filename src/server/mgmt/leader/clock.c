@@ -62,7 +62,8 @@ is_provisional(const struct mgmt *mgmt)
 	return mgmt->st->pools.nr == 0;
 }
 
-/* Nobody has used the present time, so a change is not a step. */
+/* Tell whether nobody has used the system time yet, so that it may be set without recording a
+ * step. */
 static bool
 is_unused(const struct mgmt *mgmt)
 {
@@ -86,7 +87,7 @@ forward_to(struct mgmt *mgmt, uint64_t time_ns, const char *why)
 	system_clock_step(clock, time_ns);
 }
 
-/* Before anything is done with the time. */
+/* Reset the state at the start of a leadership. Call this before any use of the time. */
 static void
 leadership_begin(struct mgmt *mgmt)
 {
@@ -134,7 +135,9 @@ are_enough(struct mgmt *mgmt, const int64_t *offsets, uint32_t nr)
 	return nr >= mgmt->st->rank_nr || (has_waited(mgmt) && (nr > 1 || mgmt->st->rank_nr <= 2));
 }
 
-/* The median. Between the two middle ones of an even number, the system time decides. */
+/* Compute the agreed clock, which is the median of the ranks' clocks. Of an even number, it takes
+ * the value between the two middle ones that is closest to the system time. Returns false if too
+ * few ranks have reported. */
 static bool
 agreed_clock_update(struct mgmt *mgmt)
 {
@@ -241,8 +244,9 @@ has_been_wrong(const struct rank_clock *c)
 	return c->wrong_since_ns != 0 && c->at_ns - c->wrong_since_ns >= WRONG_FOR_MS * MS;
 }
 
-/* The engine has its time from an earlier leader, and this one has not or has missed a step. An
- * engine without a lease may instead have missed that the time has been running slow. */
+/* Adopt an engine's system time, which it has from an earlier leader, if this leader has none or
+ * has missed a step. An engine without a lease is not trusted for a step, because it may only have
+ * missed that the time was running slow. */
 static void
 time_adopt(struct mgmt *mgmt, const Mgmt__ClockReport *report)
 {

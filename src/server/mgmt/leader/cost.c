@@ -1,7 +1,8 @@
 /*
- * The cost of giving up storage, as the leader sees it. The state knows which targets lack which
- * writes. The leader also knows which ranks are silent, and the pool may still count on those: a
- * disk that is lost looks like a rank that is slow to restart.
+ * Tells an administrator what giving up some storage would cost. state/state_cost.c computes that
+ * from the replicated state. This file adds what only the leader knows: a rank that is silent may
+ * have lost its disk too, although the pool still counts on it. It also words the result for
+ * refusals and for health.
  */
 #include "server/mgmt/leader/cost.h"
 

@@ -1,4 +1,7 @@
-/* Would a command give up data? Every command and every advice of health asks here (cost.c). */
+/*
+ * Tells whether a command would give up data. Every such command, and every advice of health, asks
+ * here first.
+ */
 #ifndef MGMT_LEADER_COST_H
 #define MGMT_LEADER_COST_H
 
@@ -13,7 +16,7 @@ enum {
 /* What giving up some storage costs, over any number of pools. It starts empty, and points into the
  * state. */
 struct ms_cost {
-	bool surveyed;  /* in: the engines have just been asked, and their answers count too */
+	bool surveyed;  /* input: the devices were just tested, so their results count */
 	uint32_t flags; /* enum loss_cost, of all containers */
 	uint32_t cont_nr;
 	const struct st_cont *worst;

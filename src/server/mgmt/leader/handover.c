@@ -1,8 +1,9 @@
 /*
- * Ranks that end, and whose end is known: the service need not wait for their leases.
+ * Handles engines that are known to have ended, so that the service need not wait for their leases
+ * to expire.
  *
- * An engine that is stopped on purpose passes on the leadership, ends its own lease, and says so.
- * A supervisor says the same of a process that it has reaped. Either way the rank cannot answer a
+ * An engine that is stopped on purpose passes on the leadership, ends its own lease, and reports
+ * that. A supervisor reports a process that it has reaped. Either way the rank cannot answer a
  * client any more, and the leader marks it down at once. If the rank was the leader, the report
  * reaches only followers, and these start an election without waiting for their timeouts.
  */

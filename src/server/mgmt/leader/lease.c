@@ -144,7 +144,8 @@ ms_session_machine(struct mgmt *mgmt, const struct st_handle *session)
 	return node_machine(mgmt, session->nodes.nr > 0 ? session->nodes.v[0] : NULL);
 }
 
-/* *ret_node is set only if the token names a handle and its node. */
+/* Return for how many ms the client with this token has been silent, or UINT32_MAX if it has no
+ * handle. *ret_node is set only if the token names a handle and its node. */
 static uint32_t
 client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token,
 	       const struct st_node **ret_node)

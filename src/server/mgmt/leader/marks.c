@@ -1,28 +1,29 @@
 /*
- * Storage from the past: a reverted virtual machine, a restored backup.
+ * Detects reverted storage, such as a restored backup or an earlier snapshot of a virtual machine.
  *
- * After every write an engine raises its stored epoch ceiling, and reports that mark with a
- * heartbeat. Its ceiling never falls below a mark. So storage with a lower ceiling than the rank's
- * highest mark is a copy that lacks writes. The leader logs the marks every RECORD_EVERY_MS while
- * they change, and the first one of each run of an engine before it grants a lease. The mark of the
- * first write after a pause is sent and logged at once. restart.c covers writes after the last
- * mark.
+ * An engine stores an epoch ceiling, which is above all epochs that it has written. After a write
+ * it raises the ceiling, and reports it in a heartbeat as its "mark". Storage whose ceiling is
+ * below the rank's highest mark is therefore outdated: it lacks writes. The leader logs the marks
+ * every RECORD_EVERY_MS while they change. It logs the first mark of each run of an engine before
+ * it grants a lease, and the first one after a pause at once. restart.c covers the writes after the
+ * last mark.
  *
- * A rank with such storage does not join. It goes through these steps, and a crash repeats them:
+ * A rank with outdated storage does not join. It goes through these steps, and repeats them after a
+ * crash:
  *
- *	1. The leader names the mark, and the engine confirms it. A late copy of an old request thus
- *	   changes nothing.
- *	2. When the other ranks are known to have all redundant data, the leader records that the
- *	   rank lacks everything.
- *	3. The engine discards its redundant data, raises its ceiling to the mark, and joins.
+ * 1. The leader names the mark, and the engine confirms it. A delayed duplicate of an old request
+ *    thus changes nothing.
+ * 2. When the other ranks are known to have all redundant data, the leader records that the rank
+ *    lacks everything.
+ * 3. The engine discards its redundant data, raises its ceiling to the mark, and joins.
  *
- * If the others may not have everything, step 2 waits for an administrator. The engine then spares
+ * If the others may not have everything, step 2 waits for an administrator. The engine then keeps
  * the shards of which it may have the last copy (state/state_cost.c).
  *
  * The check also works the other way round. Each engine stores the highest of its marks that the
- * service has logged. If the log lacks that one, the service is from the past, and so may be the
- * data next to its replicas. The leader then grants no lease until the service is recovered.
- * That keeps one of the two histories, and the ranks of the other one count as outdated.
+ * service has logged. If the log lacks that one, the service itself has been reverted, and so may
+ * the data next to its replicas. The leader then grants no lease until the service is recovered.
+ * The recovery keeps one of the two histories, and the ranks of the other one count as outdated.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -43,7 +44,8 @@
 
 enum { RECORD_EVERY_MS = 2000, TEST_EVERY_MS = 2000 };
 
-/* NULL: there is no memory, or without `make` nothing is known. */
+/* Return what this leader knows of the rank's storage. Returns NULL without memory, or if nothing
+ * is known and `make` is false. */
 static struct rank_storage *
 storage_of(struct mgmt *mgmt, uint32_t rank, bool make)
 {
@@ -187,7 +189,8 @@ svc_storage_mark(struct mgmt *mgmt, struct ms_req *req)
 	return 0;
 }
 
-/* A heartbeat waits for the confirmation of the leadership, and a mark does not. */
+/* Tell whether the report is older than the last mark only because it was delayed. A heartbeat
+ * waits until the leadership is confirmed, so a mark that was sent later can be handled first. */
 static bool
 is_late_heartbeat(struct mgmt *mgmt, const struct rank_storage *s,
 		  const Mgmt__StorageReport *report)
@@ -211,7 +214,8 @@ ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	if (s == NULL)
 		return -DER_NOMEM;
 	age = is_late_heartbeat(mgmt, s, report) ? STORAGE_CURRENT : age_of(mgmt, rank, report);
-	/* It was reverted with its memory, or this heartbeat was overtaken. Its join tells. */
+	/* Either the engine was reverted with its memory, or this heartbeat is late. It must join
+	 * again, which shows the difference. */
 	if (age == STORAGE_OUTDATED)
 		return -DER_STALE;
 	s->age = age;
@@ -221,7 +225,8 @@ ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	if (report->mark > s->mark) {
 		s->mark = report->mark;
 		mgmt->marks.unrecorded = true;
-		mgmt->marks.urgent |= rank->rank == ms_leader_rank(mgmt); /* both end together */
+		/* its crash would lose the mark */
+		mgmt->marks.urgent |= rank->rank == ms_leader_rank(mgmt);
 	}
 	if (report->record_now && report->mark > rank->mark)
 		return marks_commit(mgmt, &(uint32_t){msg->rank}, &(uint64_t){report->mark}, 1);
@@ -269,8 +274,8 @@ ms_marks_forget(struct mgmt *mgmt, uint32_t rank)
 
 /* --- outdated storage --- */
 
-/* A rank that is silent, or has not been heard since the other one returned, may have been restored
- * with it. */
+/* Tell whether the rank's storage is known to be current. A rank that has not been heard since the
+ * outdated one returned may have been restored with it. */
 static bool
 is_trusted(struct mgmt *mgmt, const struct st_rank *rank, uint64_t since_ns)
 {
@@ -296,7 +301,8 @@ is_in_doubt(const void *arg, const struct st_target *t)
 	       !is_trusted(s->mgmt, state_rank(s->mgmt->st, t->rank), s->since_ns);
 }
 
-/* What the rank's storage may be needed for, in the containers with at least this rd_fac. */
+/* Return what discarding the rank's redundant data would cost the containers with at least this
+ * rd_fac, as enum loss_cost. */
 static uint32_t
 cost_from(struct mgmt *mgmt, uint32_t rank, uint32_t rd_fac)
 {
@@ -321,7 +327,7 @@ cost_from(struct mgmt *mgmt, uint32_t rank, uint32_t rd_fac)
 				cost |= costs[state_protection_idx(cont)];
 		}
 	}
-	return cost & ~COST_UNPROTECTED; /* the engine keeps that */
+	return cost & ~COST_UNPROTECTED; /* the engine keeps data without redundancy */
 }
 
 uint32_t
@@ -330,8 +336,10 @@ ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
 	return cost_from(mgmt, rank, 0);
 }
 
-/* A recovery has given up a history without changes. Containers with rd_fac 0 go on with older data
- * in any case, under a warning, so they do not keep the others waiting. */
+/* Tell whether the rank may join although data is lost. An administrator can decide that. It also
+ * holds if a recovery has discarded the rank's history, users changed nothing in it, and only
+ * containers with rd_fac 0 are affected. Those go on with older data in any case, under a
+ * warning. */
 static bool
 is_accepted(struct mgmt *mgmt, const struct st_rank *rank)
 {
@@ -349,7 +357,8 @@ has_doubted_device(struct mgmt *mgmt, const struct st_rank *rank)
 	return false;
 }
 
-/* Have the rank spare the last copies, which its storage has up to the command's number. */
+/* Change the command so that the rank keeps the shards that may be the last copies. The command
+ * then also lists the ranks whose storage is in doubt. */
 static int
 keep_last_copies(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
 {
@@ -384,7 +393,7 @@ pools_list(struct mgmt *mgmt, struct arena *a, Mgmt__Outdated *out)
 	return 0;
 }
 
-/* Up to which epoch outdated storage has this history's writes. */
+/* Return the epoch up to which outdated storage has the writes of the service's history. */
 static uint64_t
 outdated_since(const struct st_rank *rank, const Mgmt__StorageReport *report)
 {
@@ -392,7 +401,8 @@ outdated_since(const struct st_rank *rank, const Mgmt__StorageReport *report)
 									     : report->ceiling;
 }
 
-/* The engine has confirmed the mark. */
+/* Do step 2, after the engine has confirmed the mark. out->verdict stays unset while the rank must
+ * wait. */
 static int co_fn
 decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__Outdated *out)
 {
@@ -432,8 +442,8 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	return pools_list(mgmt, &req->arena, out);
 }
 
-/* Another process has its address, so the last one has ended. The sooner the rank is down, the
- * fewer others go down before it and then depend on it. */
+/* If another process joins from the rank's address, the last one has ended. Marking the rank down
+ * early keeps other ranks from going down before it, whose resyncs would then depend on it. */
 static void
 note_death(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__JoinReq *msg)
 {
@@ -544,8 +554,8 @@ svc_storage_accept(struct mgmt *mgmt, struct ms_req *req)
 	for (size_t i = 0; i < msg->n_ranks; i++) {
 		if (state_rank(mgmt->st, msg->ranks[i]) == NULL)
 			return -DER_NONEXIST;
-		/* Its replicas would differ from the others for good, and nothing would show that.
-		 */
+		/* Accepting newer storage would leave its shards different from the other members
+		 * for good, and nothing would show that. */
 		if (ms_storage_age(mgmt, msg->ranks[i]) == STORAGE_NEWER)
 			return -DER_MISMATCH;
 	}

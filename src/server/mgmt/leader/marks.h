@@ -1,4 +1,7 @@
-/* Storage from the past, as the leader detects it (marks.c). */
+/*
+ * What the leader knows about the age of each rank's storage. marks.c explains the marks, by which
+ * it detects reverted storage.
+ */
 #ifndef MGMT_LEADER_MARKS_H
 #define MGMT_LEADER_MARKS_H
 
@@ -18,7 +21,7 @@ enum storage_age {
 
 /* What a rank has said of its storage. */
 struct rank_storage {
-	uint64_t mark; /* the highest; the log may not have it yet */
+	uint64_t mark; /* the highest reported one; the log may not have it yet */
 	uint64_t previous,
 	    previous_ns; /* the mark before the last OPC_MS_STORAGE_MARK, and when that came */
 	enum storage_age age;
@@ -48,9 +51,11 @@ void ms_marks_forget(struct mgmt *mgmt, uint32_t rank);
 /* Check and record a heartbeat's storage report, before the rest is handled. -DER_STALE: the rank
  * must join again. */
 int co_fn ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg);
-/* May an engine get a lease? Not while the state of the service seems to be from the past. */
+/* Tell whether engines may get leases. They may not while the service's state seems to have been
+ * reverted. */
 bool ms_marks_allow_leases(struct mgmt *mgmt);
-/* Return the marks for the answer to a heartbeat, or NULL. */
+/* Return the marks that the answer to a heartbeat carries: the rank's logged one, and those of the
+ * ranks with a replica. NULL: no memory. */
 Mgmt__StorageMarks *ms_marks_msg(struct mgmt *mgmt, struct arena *a, uint32_t rank);
 /* Put the marks that ranks have reported into the log now. */
 int co_fn ms_marks_record(struct mgmt *mgmt);

@@ -1,7 +1,10 @@
 /*
- * A rank with blank targets gets its part of the pool. If it has no room for that, their groups and
- * the rebuild would wait for it. The targets therefore count as failed, and stay blank, until an
- * attempt succeeds. They can be marked down at once, because they have answered nobody.
+ * Creates a pool's storage on a rank whose targets are blank, because the rank is new to the pool
+ * or its storage was replaced. The rebuild's driver calls this with each rank's answer to its poll.
+ *
+ * If the rank has no room, its groups and the rebuild would wait for it. So its targets are marked
+ * as failed, and the leader tries again until an attempt succeeds. They can be marked down at once,
+ * because they have never answered a client.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -40,7 +43,7 @@ target_find(const struct mgmt *mgmt, const uuid_t uuid, uint32_t rank, uint32_t 
 		   : NULL;
 }
 
-/* refusal: why the target goes out, or 0 if it is back. */
+/* Mark the target as failed with this error, or as working again if that is 0. */
 static bool co_fn
 target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, int error,
 	      uint32_t map_ver)
@@ -57,7 +60,8 @@ target_commit(struct mgmt *mgmt, const uuid_t uuid, const struct st_target *t, i
 	return ms_commit(mgmt, &cmd, NULL) == 0;
 }
 
-/* Returns whether the map has changed. */
+/* Ask the rank to create the pool, and mark its targets as failed if it cannot. Returns whether the
+ * map has changed. */
 static bool co_fn
 create(struct mgmt *mgmt, const uuid_t uuid, uint32_t rank)
 {
@@ -99,7 +103,7 @@ ms_provision(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answe
 			: t != NULL && t->storage == TGT_STORAGE_BLANK && t->state != TGT_ST_DOWN)
 			changed = create(mgmt, pool, answer->rank);
 	}
-	/* The answer lists only the targets whose part is in service. */
+	/* The answer lists only the targets whose storage works. */
 	for (size_t i = 0; rep != NULL && i < rep->n_targets; i++) {
 		t = target_find(mgmt, pool, answer->rank, rep->targets[i]->index);
 		if (creation_failed(t) && !ms_snap_blocks(mgmt, answer->rank, true))

@@ -4,7 +4,8 @@
 
 #include "server/mgmt/mgmt_internal.h"
 
-/* Has a running rank targets that may be down only because it could not create the pool? */
+/* Tell whether a running rank has targets that may be down only because it could not create the
+ * pool. */
 bool ms_provision_pending(struct mgmt *mgmt, const struct st_pool *pool);
 /* Act on a rank's answer to OPC_ENG_POOL_QUERY. retry: also ask one that has refused before. */
 void co_fn ms_provision(struct mgmt *mgmt, const uuid_t pool, const struct ms_answer *answer,

@@ -1,23 +1,24 @@
 /*
- * Faults that heartbeats do not show: ranks that cannot reach each other, a link that loses large
- * frames, a target that does not answer, an engine that cannot take its lease.
+ * Takes ranks out of service for faults that heartbeats do not show: ranks that cannot reach each
+ * other, a link that loses large frames, a target that does not answer, or an engine that cannot
+ * take its lease.
  *
- *	1. Engines probe each other (server/engine/reach.c), and report the probes that fail.
- *	2. The leader names both ends as suspects to a few other ranks, which probe them too.
- *	3. When a fault is ripe, the leader chooses the fewest ranks without which none is left
- *	   (reach_choose.c). If the pools can do without all of them, it bars them. Otherwise it
- *	   bars none, and health says so.
- *	4. A barred rank gets no lease. It is marked down when it has confirmed the end of its
- *	   lease, or when that has expired.
- *	5. The probes go on. The rank may join again when they have passed for 5 s. That time
- *	   doubles with each relapse.
+ * 1. Engines probe each other (server/engine/reach.c), and report the probes that fail.
+ * 2. The leader names both ends as suspects to a few other ranks, which probe them too.
+ * 3. When a fault has lasted for REACH_CONFIRM_MS, the leader chooses the fewest ranks whose
+ *    removal ends all faults (reach_choose.c). If the pools can do without all of them, it bars
+ *    them. Otherwise it bars none, and health says so.
+ * 4. A barred rank gets no lease. It is marked down when it has confirmed the end of its lease, or
+ *    when that has expired.
+ * 5. The probes go on. The rank may join again when they have passed for 5 s. That probation
+ *    doubles each time that the fault comes back.
  *
- * A rank that loses large frames may also fall silent: one such frame holds up the TCP connection
- * that its heartbeats use. So a rank that has fallen silent is a suspect too, and health names the
- * cause if only the large probes fail.
+ * A rank that loses large frames may also fall silent, because one such frame blocks the TCP
+ * connection that its heartbeats use. So a silent rank is a suspect too, and health names the cause
+ * if only the large probes fail.
  *
- * Nothing is replicated. A barred engine says so when it tries to join, so a new leader bars it
- * again.
+ * Nothing is replicated. A barred engine says that it is barred when it tries to join, so a new
+ * leader bars it again.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -82,7 +83,7 @@ reach_get(struct mgmt *mgmt)
 	return mgmt->reach;
 }
 
-/* Other records may move. NULL: no memory. */
+/* Find or add the rank's record, which may move the other records. NULL: no memory. */
 static struct reach_rank *
 rank_get(struct mgmt *mgmt, uint32_t rank)
 {
@@ -169,7 +170,8 @@ ms_reach_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg, Mgmt__Heart
 	return true;
 }
 
-/* An engine that fetches changes makes progress, and a silent one is judged by its silence. */
+/* Track for how long an engine has been granted leases without taking one. That time starts again
+ * while it is fetching changes, and after a silence, which is handled elsewhere. */
 static void
 lease_note(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 {
@@ -254,7 +256,8 @@ ms_reach_join(struct mgmt *mgmt, uint32_t rank, const Mgmt__JoinReq *msg)
 {
 	struct reach_rank *r = report_record(mgmt, rank, msg->unreached, msg->n_unreached);
 
-	/* If this leader has a record of a bar, it has let the rank in since. */
+	/* The engine says that it was barred. If this leader has a record of that, it has lifted
+	 * the bar since. Otherwise an earlier leader barred it. */
 	if (msg->bar_id != 0 && (r == NULL || r->bar_ns == 0))
 		r = bar(mgmt, rank);
 	if (r == NULL || r->bar_id == 0)
@@ -313,7 +316,8 @@ fault_review(struct mgmt *mgmt, struct reach_rank *r, struct reach_fault *f)
 		barred->quiet_ns = now;
 }
 
-/* Returns whether anything needs watching. */
+/* Expire old reports, lift the bars of ranks that a pool needs, and list the suspects again.
+ * Returns whether anything needs watching. */
 static bool
 review(struct mgmt *mgmt, struct reach *reach)
 {
@@ -345,7 +349,7 @@ review(struct mgmt *mgmt, struct reach *reach)
 	return any;
 }
 
-/* Returns whether there are any. */
+/* Add the ranks that have lately fallen silent to the suspects. Returns whether there are any. */
 static bool
 suspect_silent(struct mgmt *mgmt)
 {

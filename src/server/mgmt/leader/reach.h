@@ -1,4 +1,6 @@
-/* Ranks that send heartbeats, and cannot reach each other or cannot serve. reach.c has the rules.
+/*
+ * The leader's records of ranks that send heartbeats, but cannot reach each other or cannot serve.
+ * reach.c explains how it bars such ranks.
  */
 #ifndef MGMT_LEADER_REACH_H
 #define MGMT_LEADER_REACH_H
@@ -6,7 +8,7 @@
 #include "server/mgmt/mgmt_internal.h"
 
 enum {
-	REACH_FAULT_S = 2, /* of failing probes: a fault; less is a suspicion */
+	REACH_FAULT_S = 2, /* probes that fail for so long are a fault */
 	/* The leader acts on a fault when it has known it for so long. By then the other ranks have
 	 * probed both ends, and a rank that has died has lost its lease. */
 	REACH_CONFIRM_MS = 4000,
@@ -21,7 +23,7 @@ struct reach_fault {
 	uint64_t known_ns; /* since then the leader has known it, and both ranks were in service */
 };
 
-/* A rank with something to remember. */
+/* A rank that has reported a fault, or that is or was barred. */
 struct reach_rank {
 	uint32_t rank;
 	uint64_t heard_ns; /* its last heartbeat or attempt to join */
@@ -34,7 +36,7 @@ struct reach_rank {
 	uint64_t bar_id;           /* 0: it is not barred */
 	uint64_t bar_ns;           /* when it was barred, or last let in; 0 = never */
 	uint64_t quiet_ns;         /* barred: since then it has had no fault */
-	uint32_t probation_ms;     /* for how long that must last */
+	uint32_t probation_ms;     /* it may join after so long without a fault */
 };
 
 /* What this leader knows. Nothing of it is replicated. */
@@ -73,7 +75,7 @@ void ms_reach_forget(struct mgmt *mgmt);
 struct reach_choice {
 	uint32_t ranks[REACH_COVER_MAX]; /* without these no fault is left */
 	uint32_t nr;
-	bool confirmed; /* one of the faults is */
+	bool confirmed; /* some fault has lasted for REACH_CONFIRM_MS */
 	bool allowed;   /* all pools can do without all of these ranks */
 };
 /* Choose the ranks to bar. all: also for the faults that hold up no request. After an error the

@@ -1,8 +1,8 @@
 /*
- * The fewest ranks without which no fault is left. The faults are the edges of a graph, and these
- * ranks are a vertex cover of it. The choice is greedy: it takes the rank with the most faults
- * until none is left, and then drops those that later ones have made needless. That is exact for
- * what one link, one rank or one server causes.
+ * Chooses which ranks to bar when some cannot reach each other (reach.c). The faults are the edges
+ * of a graph of ranks, and the choice is a vertex cover of it. It is greedy: it takes the rank with
+ * the most faults until none is left, and then drops the ranks that later ones have made needless.
+ * That is optimal for the faults that one link, one rank or one server causes.
  */
 #include "server/mgmt/leader/reach.h"
 
@@ -10,7 +10,8 @@
 
 #include "base/cleanup.h"
 
-/* With more ranks in faults, only the final choice is judged: each judgement reads all pools. */
+/* With more faulty ranks, only the final choice is checked against the pools, because each check
+ * reads them all. */
 enum { CHECKED_MAX = 32 };
 
 struct vertex {
@@ -64,8 +65,9 @@ edge_add(struct graph *g, uint32_t from, uint32_t to, bool in_use, bool confirme
 	e->confirmed |= confirmed;
 }
 
-/* The reports about a rank that has just returned are of its absence. They are never ripe, but
- * health must not advise a restart for them either. */
+/* Add the faults that one rank has reported. Reports about a rank that has just returned stem from
+ * its absence. They are never confirmed, and health ignores them too, or it would advise a
+ * restart. */
 static void
 edges_add(struct graph *g, const struct reach_rank *r, bool for_health)
 {
@@ -93,7 +95,7 @@ drop_harmless(struct graph *g)
 	g->edge_nr = kept;
 }
 
-/* Compared member by member; the greater goes first. */
+/* The rank with the greatest priorities is barred first. They are compared in this order. */
 enum { PRIORITY_NR = 7 };
 static void
 priorities_of(struct graph *g, const struct vertex *v, uint32_t ret_priorities[PRIORITY_NR])
@@ -150,7 +152,7 @@ is_needed(const struct graph *g, const struct vertex *v)
 	return false;
 }
 
-/* False: it takes too many. */
+/* Fill in the ranks of the choice. Returns false if it needs more than REACH_COVER_MAX. */
 static bool
 cover(struct graph *g, struct reach_choice *choice)
 {
@@ -174,7 +176,8 @@ cover(struct graph *g, struct reach_choice *choice)
 	return v == NULL;
 }
 
-/* Ranks that are barred may not be down yet. */
+/* Tell whether the pools can do without the chosen ranks and the barred ones, which may not be down
+ * yet. */
 static bool
 is_allowed(struct mgmt *mgmt, const struct reach *reach, const struct reach_choice *choice)
 {

@@ -1,11 +1,11 @@
 /*
- * The leader's part in rebuilds: it stops waiting for targets that have been DOWN for
- * rebuild_delay, and drives each pool's rebuild through its phases.
+ * The leader's work for rebuilds. It stops waiting for targets that have been down for
+ * rebuild_delay, starts interim rebuilds, and drives each pool's rebuild through its phases.
  *
- * A pool's driver is a coroutine that polls the engines. When all targets have done their part of
- * the current map version, it commits the next phase. The polls are also the barrier at the start
- * of a round of copying, so the targets need not ask each other. The driver keeps nothing that
- * matters: a new leader starts its own, which goes on with the phase in the map.
+ * A pool's driver is a coroutine that polls the engines. When all targets have finished the phase
+ * of the current map version, it commits the next phase. The polls are also the barrier at the
+ * start of a round of copying, so the targets need not ask each other. The driver's state need not
+ * survive: a new leader starts its own driver, which goes on with the phase in the map.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -29,12 +29,12 @@ enum {
 	POLL_MAX_MS = 500,
 	POLL_CALL_MAX_MS = 32000,
 	PROVISION_MS = 5000,
-	TOGETHER_MS = 3 * HEARTBEAT_MS,
+	TOGETHER_MS = 3 * HEARTBEAT_MS, /* failures this close are rebuilt together */
 	SHORT_ROUND_MS = 1000, /* after a round of copying this short, the last one follows */
-	SWITCH_MS = 5000,      /* at least: the last round is given up after it */
+	SWITCH_MS = 5000,      /* the least time that the last round gets before it is given up */
 	GRACE_MS = 5000,       /* groups and rebuilds wait so long for a quick restart or resync */
-	BATCH_NR = 8, /* a large rebuild has about so many parts, and one more for each margin */
-	SKIPPED_WORDS = 512, /* two words for each group that one command holds back */
+	BATCH_NR = 8, /* a large rebuild has about so many batches, and one more per margin */
+	SKIPPED_WORDS = 512, /* one command skips half as many groups */
 	RATE_MIN_MS = 2000,  /* of copying, before the time left is estimated */
 	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
 };
@@ -51,11 +51,11 @@ struct driver {
 	struct mgmt *mgmt;
 	uuid_t pool;
 	uint64_t epoch;     /* of the leadership */
-	uint32_t map_ver;   /* whose phase is under way, */
-	uint64_t since_ns;  /* since then */
+	uint32_t map_ver;   /* the map version whose phase is under way */
+	uint64_t since_ns;  /* when the driver first saw that version */
 	uint64_t round_ms;  /* how long the last round of copying took; 0: there was none */
 	uint64_t switch_ms; /* how long the last round may take */
-	uint32_t call_ms;   /* of a poll, which needs the answers of overloaded engines too */
+	uint32_t call_ms;   /* timeout of a poll; it grows for overloaded engines */
 	uint32_t start_ver; /* all targets were ready for the round of this map version */
 	uint64_t start_clock;
 	uint64_t provision_ns; /* when ranks that could not create the pool try again */
@@ -63,11 +63,11 @@ struct driver {
 	struct ms_progress progress;
 	uint32_t width;
 	uint64_t total_work;        /* the most that the sources have counted */
-	uint64_t later_work;        /* of the parts after the present one */
-	struct sample older, newer; /* by this map version */
+	uint64_t later_work;        /* of the batches after the present one */
+	struct sample older, newer; /* progress within this map version */
 };
 
-/* What the targets say about one map version. */
+/* The sum of the targets' reports about one map version. */
 struct poll {
 	bool all_ready, all_done;
 	uint64_t ready_clock; /* the highest */
@@ -80,7 +80,7 @@ struct poll {
 	uint64_t margin_work[MAP_MARGIN_NR];
 	uint32_t skipped[SKIPPED_WORDS], skipped_nr;
 	uint64_t stored_work; /* of the targets in role IN that answered, */
-	uint32_t stored_nr;   /* which are so many */
+	uint32_t stored_nr;   /* the number of those targets */
 };
 
 static struct driver *
@@ -131,6 +131,7 @@ needs_driver(struct mgmt *mgmt, const struct st_pool *pool)
 	return (phase != MOVE_NONE && phase != MOVE_WAIT) || ms_provision_pending(mgmt, pool);
 }
 
+/* Return the driver's pool, or NULL if the driver is to end. */
 static const struct st_pool *
 driver_pool(const struct driver *d)
 {
@@ -216,7 +217,9 @@ has_no_map(const struct ms_answer *answer)
 	return rep != NULL && rep->n_targets > 0 && rep->targets[0]->map_version == 0;
 }
 
-/* False: the map has changed meanwhile, or there was no memory. */
+/* Ask all running ranks for their progress. Also create the pool on ranks that lack it, and send
+ * the map to those that have none. Returns false if the map has changed meanwhile, or without
+ * memory. */
 static bool co_fn
 poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll)
 {
@@ -263,8 +266,8 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 
 /* --- the time left --- */
 
-/* Of the first round, or of the resync of empty targets, which are taken to get as much as the
- * others have on average. 0: not known. */
+/* Return the expected work of the first round, or 0 if it is not known. While empty targets resync,
+ * each is assumed to get the average of the others. */
 static uint64_t
 work_expected(const struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
@@ -278,7 +281,8 @@ work_expected(const struct driver *d, const struct st_pool *pool, const struct p
 	return poll->stored_nr != 0 ? poll->stored_work / poll->stored_nr * blank_nr : 0;
 }
 
-/* By the recent rate, so that neither waiting nor skipping copied data counts for long. */
+/* Estimate the time left from the recent rate, so that a pause or a skip over copied data soon
+ * stops counting. 0: not known. */
 static uint32_t
 seconds_left(struct driver *d, uint64_t work, uint64_t done)
 {
@@ -365,8 +369,9 @@ round_ended(struct driver *d, const struct poll *poll, uint64_t took_ms)
 	step(d, last ? MOVE_SWITCH : MOVE_COPY, poll->copied_to, 0);
 }
 
-/* Former owners that run delete their shards after a purge. A member whose device has just died
- * still answers, so the devices are tested first. A dead one soon leaves the map. */
+/* Tell whether the end of a purge must wait. Former owners delete their shards after it, which is
+ * safe only if all members work. A member whose device has just died still answers, so the devices
+ * are tested first. A dead one is soon marked down. */
 static bool co_fn
 may_need_formers(struct driver *d, const struct st_pool *pool, uint64_t took_ms)
 {
@@ -418,8 +423,9 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 	}
 }
 
-/* The map_batch_key() at which the next part ends, or 0 if all the rest moves at once. Each part
- * costs scans of all objects, so less than an eighth of one target is not divided. */
+/* Return the map_batch_key() at which the next batch ends, or 0 if all the rest moves at once. The
+ * groups with the least margin come first. Each batch costs a scan of all objects, so less work
+ * than an eighth of one target is not divided. */
 static uint32_t
 batch_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
@@ -440,7 +446,8 @@ batch_choose(struct driver *d, const struct st_pool *pool, const struct poll *po
 	return d->later_work == 0 ? 0 : from + (uint32_t)((end - from + nr - 1) / nr);
 }
 
-/* Before a round begins, its goal may shrink. Returns whether this has yielded for that. */
+/* Before a round begins, skip the groups that the sources have named, or limit the round to a
+ * batch. Returns whether it has proposed a command, and thus yielded. */
 static bool co_fn
 goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 {
@@ -461,7 +468,8 @@ goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 	return true;
 }
 
-/* Returns whether the targets wait for the next poll. */
+/* Poll once, and commit the next phase if it is due. Returns true if the targets are waiting for
+ * the next poll to start their round. */
 static bool co_fn
 drive_once(struct driver *d, const struct st_pool *pool)
 {
@@ -534,7 +542,7 @@ driver_start(struct mgmt *mgmt, const struct st_pool *pool)
 	struct driver *d = mem_new(struct driver);
 
 	if (d == NULL)
-		return; /* the next look tries again */
+		return; /* the next ms_rebuilds_poll() tries again */
 	*d = (struct driver){.mgmt = mgmt, .epoch = mgmt->epoch, .call_ms = MS_POOL_QUERY_CALL_MS};
 	uuid_copy(d->pool, pool->uuid);
 	list_push_back(&mgmt->drivers, &d->link);
@@ -630,8 +638,8 @@ is_member(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN;
 }
 
-/* A target whose rebuild has failed may stay a member for long, and says nothing of later faults.
- */
+/* Tell whether a member is down because its rank is. One whose rebuild has failed does not count,
+ * because it may stay down for long and is unrelated to later faults. */
 static bool
 is_down_with_rank(const void *arg, const struct st_target *t)
 {
@@ -642,7 +650,8 @@ is_down_with_rank(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && !st_target_failed(t);
 }
 
-/* If a third of the ranks is down, the cause is mostly power or a switch, and they return. */
+/* If a third of the fault domains is down, the cause is mostly power or a switch. They will return,
+ * so the delay is longer. */
 uint64_t
 ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool)
 {
@@ -686,7 +695,7 @@ interim_begin(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms
 	return rc;
 }
 
-/* Returns whether a rebuild has begun. */
+/* Begin an ordinary or an interim rebuild if one is due. Returns whether it has. */
 static bool co_fn
 rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 {
@@ -708,7 +717,8 @@ rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 
 /* --- slow resyncs --- */
 
-/* Returns whether the map has changed. */
+/* Let a rank whose resync is slow serve the groups in which it has missed nothing. Returns whether
+ * the map has changed. */
 static bool co_fn
 serve_early(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
 {
@@ -729,7 +739,8 @@ serve_early(struct mgmt *mgmt, const struct st_pool *pool, uint32_t rank)
 	return true;
 }
 
-/* A rank whose resync holds up groups in which it is current, or MGMT_RANK_NONE. */
+/* Return a rank that has been resyncing for GRACE_MS and could serve some groups already, or
+ * MGMT_RANK_NONE. */
 static uint32_t
 slow_rank(struct mgmt *mgmt, const struct st_pool *pool)
 {

@@ -1,12 +1,15 @@
 /*
- * Every replica holds all records in memory, and encodes them in one go, so they need a bound. The
- * leader adds up what it admits, and counts the records again only when that sum reaches the bound.
- * A schedule counts with all the snapshots that it will keep, so it never fails for lack of room.
+ * Limits the total size of the service's records, because every replica holds them all in memory
+ * and encodes them in one go. The leader adds up what it admits, and counts the records again only
+ * when that sum reaches the limit. A snapshot schedule counts with all the snapshots that it will
+ * keep, so it never fails for lack of room.
  *
- * The shares are dynamic thresholds: an owner may hold three times what is free, and a pool seven
- * times. One of them can thus use most of a system, but always leaves room for the others. A
- * reserve lies beyond the bound, so a system that an earlier release has filled has it too. Small
- * pools may use half of it, and the administrator all.
+ * No owner or pool can take all the room. An owner may use three times what is still free, and a
+ * pool seven times. One of them can thus use most of a system, but always leaves room for the
+ * others.
+ *
+ * A reserve lies beyond the limit, so a system that an earlier release has filled has it too. Small
+ * pools may use half of the reserve, and the administrator all.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -30,7 +33,7 @@ enum {
 	COUNTED_BYTES_PER_US = 256, /* the pause between two counts: a second at the bound */
 	OWNER_TIMES = 3,
 	POOL_TIMES = 7,
-	RESERVE_DIVISOR = 16, /* of the bound, like the next */
+	RESERVE_DIVISOR = 16, /* the reserve and a small pool are these fractions of the limit */
 	SMALL_POOL_DIVISOR = 256,
 };
 
@@ -193,7 +196,7 @@ count_is_old(const struct mgmt *mgmt)
 	       bound_of(mgmt) / COUNTED_BYTES_PER_US;
 }
 
-/* How much it may hold while the others keep what they have. */
+/* Return how much an owner or pool may use while the others keep what they have. */
 static uint64_t
 share_of(const struct mgmt *mgmt, uint64_t used, uint32_t times)
 {

@@ -1,14 +1,14 @@
 /*
- * Ranks that restart without having been marked down.
+ * Makes a rank resync if it restarts before anybody has marked it down.
  *
- * Their storage may be a copy that is too recent for the marks (marks.c). So they resync before
- * they serve redundant data, like ranks that were down, and other members decide their attempts.
- * Storage that was closed in order joins with a mark, and needs no resync: the next run logs a
- * higher mark before its first write.
+ * Its storage may have been reverted to a moment after its last mark, which marks.c cannot detect.
+ * So it resyncs before it serves redundant data, like a rank that was down, and other members
+ * decide its undecided writes. Storage that was closed in order joins with a mark and needs no
+ * resync, because the next run logs a higher mark before its first write.
  *
  * A resync needs all ranks that the pool counts on. The join therefore waits until each of them has
- * been heard or marked down, and leaves out the pools that wait for a rank that is gone.
- * When all ranks have restarted together, none is more credible than another, and none resyncs.
+ * been heard or marked down, and leaves out the pools that wait for a silent rank. When all ranks
+ * have restarted together, none is more credible than another, and none resyncs.
  */
 #include <daos_errno.h>
 
@@ -47,7 +47,8 @@ may_yet_hear_of_others(struct mgmt *mgmt)
 	return false;
 }
 
-/* The ranks that are gone, and cannot be marked down. -DER_AGAIN: that is not known yet. */
+/* List in cmd->ranks the ranks that have lost their lease but cannot be marked down. -DER_AGAIN:
+ * some rank may still answer, or is about to be marked down. */
 static int
 unmarked_ranks_list(struct mgmt *mgmt, struct arena *a, uint64_t since_ns, Ms__Cmd *cmd)
 {

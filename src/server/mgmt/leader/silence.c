@@ -1,6 +1,8 @@
 /*
- * Ranks that are silent although a pool's map counts on them. Such a rank may turn out to lack
- * writes, so that pool keeps its history. Other pools do not.
+ * Tells the engines for how long a rank has been silent that a pool's map still shows as up. Such a
+ * rank may turn out to have missed writes, so the engines of its pools stop aggregating and keep
+ * the versions that its resync would need. The answer to a heartbeat names those pools, so that the
+ * others can go on.
  */
 #include <sys/param.h>
 
@@ -9,8 +11,9 @@
 enum { NAMED_AFTER_S = 5 }; /* well before engines stop aggregating */
 #define NS_PER_S 1000000000ull
 
-/* Only an engine with a lease has stored until when it lacks nothing, which a later leader goes by.
- * 0: some rank has had no lease under this leader. */
+/* Return the last time at which all up-to-date ranks of the pool had a lease, or 0 if one has had
+ * none under this leader. The lease matters because only then does an engine store the epoch up to
+ * which it has all writes, on which a later leader relies. */
 static uint64_t
 all_served_ns(struct mgmt *mgmt, const struct st_pool *pool, uint64_t now_ns)
 {

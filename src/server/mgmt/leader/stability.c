@@ -1,14 +1,17 @@
 /*
- * Ranks that fail again and again, or that crawl. Each of their failures holds up the writers for
- * the length of a lease, and each return starts rebuild_delay again.
+ * Keeps ranks out of service that fail again and again, or that run too slowly. Each failure of
+ * such a rank stalls the writers for the length of a lease, and each return starts rebuild_delay
+ * again.
  *
  * A run of a rank ends when its process changes, or when it is silent for longer than its lease. A
- * rank flaps after five short runs in a row, until one has lasted twice as long as the longest of
- * them. An intended stop clears the count. A rank crawls if it says so, and most others do not.
+ * rank is flapping after five short runs in a row, until one run has lasted twice as long as the
+ * longest of them. An intended stop clears the count. A rank is too slow if it reports that its
+ * timers fire late, and most others do not.
  *
  * Such a rank gets no lease while every container can do without it. It is then marked down and
- * rebuilt like any other. The leader decides that at each of its messages, so it returns as soon as
- * another failure makes it necessary. Nothing is replicated: a new leader counts from zero.
+ * rebuilt like any other. The leader decides that anew at each of its messages, so the rank returns
+ * as soon as another failure makes it necessary. Nothing is replicated: a new leader counts from
+ * zero.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -48,7 +51,7 @@ run_note(struct beat *b, bool stopped, uint64_t incarnation, uint64_t now_ns)
 	s->heard_ns = now_ns;
 }
 
-/* If many crawl, the cause is their load or their common machine. */
+/* If many ranks are slow, the cause is their load or their common machine, and none is kept out. */
 static bool
 few_are_slow(const struct mgmt *mgmt)
 {

@@ -1,4 +1,7 @@
-/* Ranks that fail again and again, or that crawl. stability.c has the rules. */
+/*
+ * The leader's record of ranks that fail again and again, or that run too slowly. stability.c has
+ * the rules.
+ */
 #ifndef MGMT_LEADER_STABILITY_H
 #define MGMT_LEADER_STABILITY_H
 
@@ -11,7 +14,7 @@ struct rank_stability {
 	uint64_t since_ns, heard_ns; /* the first and the last message of its present run */
 	uint32_t failure_nr;         /* short runs in a row */
 	uint64_t longest_ns;         /* of those */
-	bool too_slow;               /* by its own word */
+	bool too_slow;               /* as the rank reports */
 	bool kept_out;
 };
 

@@ -1,10 +1,11 @@
 /*
- * The leader's part in recovery: it has every engine keep a copy of the state, and keeps engines
- * and services of different generations apart.
+ * Has every engine keep a copy of the service's state, from which the service can be recovered. It
+ * also keeps engines and services of different generations apart. Each recovery begins a new
+ * generation.
  *
- * After a change the leader makes an image and tells the ranks in turn, which then fetch it. It
- * pauses in proportion to the bytes. In a small system all copies are thus current within 0.1 s.
- * In a large one some are, and one current copy is enough.
+ * After a change the leader makes an image of the state and notifies the ranks in turn, which then
+ * fetch it. It pauses in proportion to the bytes. In a small system all copies are thus current
+ * within 0.1 s. In a large one only some are, but one current copy is enough.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -67,7 +68,7 @@ ms_copies_note(struct mgmt *mgmt, uint32_t kind)
 	co_waitq_wake_all(&c->wq);
 }
 
-/* A recovery leaps over far more ids than this, so an image need not have every allocation. */
+/* A recovery skips far more object ids than this, so an image need not have every allocation. */
 void
 ms_copies_note_oids(struct mgmt *mgmt, uint64_t first, uint64_t nr)
 {
@@ -143,7 +144,7 @@ svc_copy_get(struct mgmt *mgmt, struct ms_req *req)
 	return 0;
 }
 
-/* --- telling the ranks --- */
+/* --- notifying the ranks --- */
 
 static void co_fn
 ranks_notify(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *answers,
@@ -161,7 +162,7 @@ ranks_notify(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *
 	ms_fanout(mgmt, OPC_ENG_COPY_DUE, &msg.base, NULL, answers, nr, NOTIFY_MS);
 }
 
-/* Returns how many ranks it has told, or tried to. */
+/* Notify up to ROUND_NR ranks whose copy is old. Returns how many it has tried. */
 static uint32_t co_fn
 copies_round(struct mgmt *mgmt)
 {
@@ -277,7 +278,7 @@ ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bo
 	if (!joining || generation_of(known_version) == generation_of(st->sys_version) ||
 	    st->recovered_version == 0 || known_version <= st->recovered_version)
 		return 0;
-	/* What it knows has been given up. */
+	/* The rank's newer changes belong to a history that was discarded. */
 	if (known != NULL &&
 	    (known->diverged_at != 0 || (known->mark_flags & MARK_DISCARDING) != 0))
 		return 0;

@@ -1,4 +1,8 @@
-/* Images of the service's state: see image.h. */
+/*
+ * Makes, seals, stores and fetches images of the service's state (image.h). An image is a snapshot
+ * of the state without the records about clients, and sealing adds a header with a checksum. The
+ * last section reads and writes the Raft files of a stopped replica, for a recovery.
+ */
 #include "server/mgmt/recovery/image.h"
 
 #include <stdio.h>

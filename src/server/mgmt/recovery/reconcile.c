@@ -1,4 +1,13 @@
-/* The state of a recovered service: see reconcile.h. */
+/*
+ * Turns the newest surviving image of the state into the state of a recovered service, in three
+ * steps.
+ *
+ * 1. It merges the "news" of each engine: the pool maps and snapshots that the engine learned after
+ *    its copy of the state was made.
+ * 2. It compares the result with the image that the administrator named, and reports what differs.
+ * 3. It begins a new generation. Versions and object ids jump far ahead, because the lost service
+ *    may have used later ones than any image shows.
+ */
 #include "server/mgmt/recovery/reconcile.h"
 
 #include <inttypes.h>
@@ -112,7 +121,8 @@ members_from_map(const struct state *st, struct st_pool *pool, const Mgmt__PoolM
 	return state_rules_load(pool, map->rules, map->n_rules);
 }
 
-/* The record of what was lost is gone with the service. */
+/* Make all containers UNCLEAN. The map shows a loss of data, but its record was lost with the
+ * service. */
 static int
 losses_unknown(struct st_pool *pool, const struct notes *notes)
 {
@@ -404,7 +414,7 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct new_gener
 		struct st_cont *cont = pool->conts.v[i];
 
 		id_use_set_unknown(cont);
-		/* Engines do not tell that twice. */
+		/* Assume wide objects, because an engine reports the first one only once. */
 		cont->wide = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 		cont->oid_next +=
 		    cont->oid_next < UINT64_MAX - OID_LEAP ? OID_LEAP : UINT64_MAX - cont->oid_next;

@@ -1,4 +1,4 @@
-/* Turning a stored state into that of a recovered service. Like state.h, all of this is pure. */
+/* Turns a stored state into that of a recovered service. Nothing here does I/O. */
 #ifndef MGMT_RECOVERY_RECONCILE_H
 #define MGMT_RECOVERY_RECONCILE_H
 
@@ -15,9 +15,10 @@ void notes_add(const struct notes *notes, const char *fmt, ...)
 /* Take over the maps and snapshots of an engine that are newer than the state's. -DER_NONEXIST: a
  * map has a rank that the state lacks; -DER_PROTO; -DER_NOMEM. */
 int reconcile_news(struct state *st, const Rec__News *news, const struct notes *notes);
-/* Use no version of a map and no object id that the other state has used. */
+/* Raise the map versions and the next object ids to those of the other state, so that none is used
+ * twice. */
 void reconcile_counters(struct state *st, const struct state *other);
-/* Say what has changed between the two. */
+/* Write a line for each difference between the two states. */
 void reconcile_compare(const struct state *source, const struct state *st,
 		       const struct notes *notes);
 
@@ -36,7 +37,7 @@ struct new_generation {
 	uint32_t rank;          /* of the only replica */
 	uint64_t raft_id;
 	uint8_t cap_key[CAP_KEY_BYTES];
-	bool maps_unconfirmed; /* no engine could confirm them, so no rebuild may delete by them */
+	bool maps_unconfirmed; /* no engine has confirmed the maps, so rebuilds are stopped */
 };
 /* Begin a new generation in a state that comes from an image, and so has no handles. */
 void reconcile_begin(struct state *st, const struct new_generation *r);

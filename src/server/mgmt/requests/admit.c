@@ -22,8 +22,9 @@ ms_req_field(const struct ms_req *req, const char *name)
 	return field != NULL ? (const char *)req->msg + field->offset : NULL;
 }
 
-/* While clocks are being set, a client may have that of most servers, of this one, or the time that
- * they all had before. -DER_HLC_SYNC: it has none of them, and nothing else is wrong. */
+/* Verify a credential by each clock that the client may have while clocks are being set: that of
+ * most servers, that of this server, and the system time. -DER_HLC_SYNC: only the client's clock is
+ * wrong. */
 static int
 credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const char **ret_why)
 {

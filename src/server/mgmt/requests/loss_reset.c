@@ -1,4 +1,13 @@
-/* Changes of recorded losses: see loss_reset.h. */
+/*
+ * Serves and applies the requests that change a container's recorded losses.
+ *
+ * A lost group answers every request with an error. The checker of POSIX containers can reset such
+ * groups, which makes them empty and usable again, and this file records the epoch of that reset.
+ * The checker also lists the objects that programs created outside the file system.
+ *
+ * After a recovery has discarded one of two histories, the ranks of that history report the groups
+ * that they changed in it. Those are added to the loss, as `parted_groups`.
+ */
 #include "server/mgmt/requests/loss_reset.h"
 
 #include <stdlib.h>
@@ -13,7 +22,7 @@
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_rebuild.h"
 
-/* Each loss of the result has an epoch for every scope. NULL: no memory. */
+/* Unpack the container's losses, and give each a reset epoch for every scope. NULL: no memory. */
 static Mgmt__Losses *
 losses_unpack(struct arena *a, const struct st_cont *cont)
 {
@@ -35,8 +44,9 @@ losses_unpack(struct arena *a, const struct st_cont *cont)
 	return all;
 }
 
-/* Only the losses of a POSIX container have an oid_from. Groups that went on with older copies need
- * no reset. */
+/* Tell whether the loss has groups of this scope that are yet to be reset. Only the losses of a
+ * POSIX container can be reset, and only those have an oid_from. Groups that were merely rolled
+ * back need no reset. */
 static bool
 awaits_reset(const Mgmt__Loss *loss, uint32_t scope)
 {
@@ -62,7 +72,8 @@ hash_cmp(const void *a, const void *b)
 	return *x < *y ? -1 : *x > *y;
 }
 
-/* Add the command's marks to a list. False: they do not fit, and the list is as it was. */
+/* Add the hashes in cmd->marks to a sorted list. Returns false, and leaves the list as it was, if
+ * they do not fit. */
 static bool
 hashes_add(struct arena *a, const Ms__Cmd *cmd, uint64_t **list, size_t *nr)
 {

@@ -11,14 +11,13 @@ struct ms_req;
 
 /* Serve OPC_MS_LOSS_RESET. */
 int co_fn svc_loss_reset(struct mgmt *mgmt, struct ms_req *req);
-/* Record a reset in the container's losses. The command's state has the scopes, and its number the
- * epoch. */
+/* Record a reset in the container's losses. */
 int apply_loss_reset(struct ap *a);
-/* Add the command's marks to Loss.program_objects. */
+/* Add the hashes in cmd->marks to Loss.program_objects. */
 int apply_loss_programs(struct ap *a);
 /* Serve OPC_MS_LOSS_PARTED. */
 int co_fn svc_loss_parted(struct mgmt *mgmt, struct ms_req *req);
-/* Add the command's marks to Loss.parted_groups. Its number is the index of the loss. */
+/* Add the hashes in cmd->marks to Loss.parted_groups. */
 int apply_loss_parted(struct ap *a);
 
 #endif

@@ -1,10 +1,11 @@
 /*
- * Pool maps as the leader sends them: whole, or as differences (cluster/map/map_msg.h).
+ * Builds the messages in which the leader sends a pool map, whole or as a difference
+ * (cluster/map/map_msg.h).
  *
- * For each large pool the leader keeps a log in memory: the map as it was last sent, and the
- * version at which each target and rank was seen to change. Every message is made after the log has
- * caught up, so the log knows all versions that anybody has had since it began. A new leader begins
- * new logs, and so does a pool that grows. Whoever has an older map than that gets a whole one.
+ * For each large pool the leader keeps a log in memory. It has the map as it was last sent, and the
+ * version at which each target and rank last changed. The log is updated before each message, so it
+ * covers every version that was sent since it began. A new leader begins new logs, and so does a
+ * pool that grows. A receiver whose map is older than the log gets a whole one.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +41,7 @@ struct map_log {
 	uint32_t first_ver;
 	struct {
 		uint32_t map_ver;
-		uint64_t sys_version; /* who knows this one has the map */
+		uint64_t sys_version; /* a rank that knows this version has the map */
 	} versions[VERSIONS_KEPT];    /* the newest first */
 	uint32_t version_nr;
 };
@@ -70,8 +71,9 @@ target_msg(const struct st_target *t, Mgmt__Target *m)
 	m->failed = st_target_failed(t);
 }
 
-/* Only what placement and addressing need. A map stays equal while its version does, its settings
- * aside, so it does not say who is silent or was stopped. */
+/* Describe a rank with only what placement and addressing need. Two maps of one version must be
+ * equal, except for their settings, so the message does not say whether the rank is silent or
+ * stopped. */
 static Mgmt__Rank *
 rank_msg(struct arena *a, const struct st_rank *rank)
 {
@@ -118,7 +120,7 @@ rules_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
 	return true;
 }
 
-/* Without targets and ranks. */
+/* Return the map's message without its targets and ranks. */
 static Mgmt__PoolMap *
 header_msg(struct arena *a, const struct st_pool *pool)
 {
@@ -189,7 +191,8 @@ ms_map_logs_forget(struct mgmt *mgmt)
 	}
 }
 
-/* On its way it drops the logs of pools that are gone or have grown. */
+/* Return the pool's log, or NULL. The search also drops the logs of pools that were destroyed or
+ * have grown. */
 static struct map_log *
 log_find(struct mgmt *mgmt, const struct st_pool *wanted)
 {
@@ -257,7 +260,7 @@ log_update(struct mgmt *mgmt, struct map_log *log, const struct st_pool *pool)
 	log->versions[0].sys_version = pool->changed_at;
 }
 
-/* Up to date; NULL for a small pool, or without memory. */
+/* Return the pool's updated log. Returns NULL for a small pool, or without memory. */
 static const struct map_log *
 log_of(struct mgmt *mgmt, const struct st_pool *pool)
 {
@@ -298,7 +301,8 @@ ms_map_version_at(struct mgmt *mgmt, const struct st_pool *pool, uint64_t sys_ve
 
 /* --- messages --- */
 
-/* log NULL: all targets. Without m->targets it only counts the runs. */
+/* Add the targets that have changed since m->base_version as runs of equal ones, or all targets if
+ * log is NULL. If m->targets is NULL, only count the runs. */
 static bool
 runs_add(struct arena *a, const struct st_pool *pool, const struct map_log *log, Mgmt__PoolMap *m)
 {

@@ -1,11 +1,13 @@
 /*
- * News for a rank: maps, destroyed containers, lists of snapshots, revocations and fences.
+ * Collects the changes that a rank has not heard of yet, for the answer to its heartbeat: pool
+ * maps, destroyed containers, lists of snapshots, revocations and fences. The protocol calls them
+ * "news".
  *
- * One version of the system can change any number of them, so pages follow the order in which the
- * state keeps them, and not their versions. The rank keeps its version until the last page. It then
- * knows everything up to the version at which the first page was made. Whatever changed behind the
- * position meanwhile is newer than that, and comes next. The position is in the request, so another
- * leader can continue.
+ * One version of the system can change any number of them, so the pages follow the order in which
+ * the state keeps them, and not their versions. The rank keeps its version until the last page. It
+ * then knows everything up to the version at which the first page was made. An item that changed
+ * after its page was sent is newer than that, and comes with the next heartbeat. The position is in
+ * the request, so another leader can continue.
  */
 #include "server/mgmt/requests/news.h"
 
@@ -149,8 +151,9 @@ add_tombs(struct page *p)
 	return 0;
 }
 
-/* A rank that has no target in the layout may have just entered the pool. It gets all lists with
- * each new map, and it stores nothing before it has had them (Eng.PoolCreateReq.sys_version). */
+/* Tell whether the rank needs the snapshots of all containers, and not only the changes. One that
+ * has no target in the layout may have just entered the pool. It stores nothing before it has had
+ * these lists (Eng.PoolCreateReq.sys_version). */
 static bool
 needs_all_lists(const struct page *p, const struct st_pool *pool)
 {

@@ -1,4 +1,8 @@
-/* See racks.h. */
+/*
+ * Handles the racks of pools. A new pool places by racks if its ranks are in several. For a pool
+ * query, this file works out which default classes and whether the service would survive the loss
+ * of a rack. It also records that a container has an object that would not (state/state_racks.h).
+ */
 #include "server/mgmt/requests/racks.h"
 
 #include <stdlib.h>
@@ -25,7 +29,8 @@ rack_compare(const void *a, const void *b)
 	return fault_path_cmp_racks(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* ranks NULL: all of the system. It returns 0 if no path names a rack, or without memory. */
+/* Count the racks of these ranks, or of the whole system if ranks is NULL. Returns 0 if no fault
+ * path names a rack, or without memory. */
 static uint32_t
 racks_count(const struct state *st, struct arena *a, const uint32_t *ranks, size_t rank_nr)
 {

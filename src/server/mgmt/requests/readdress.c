@@ -1,9 +1,8 @@
 /*
- * Ranks that join from another address or another host.
- *
- * Placement depends on the fault domains, so a rank keeps its domain while it is in a pool. A
- * target does not check that a request without redundancy was meant for it, so no rank serves at an
- * address that the maps still give to another one.
+ * Handles ranks that join from another address or another host. Placement depends on the fault
+ * domains, so a rank keeps its domain while it is in a pool. A target does not check that a request
+ * for an object without redundancy was meant for it. So no rank may serve at an address that the
+ * maps still give to another one.
  */
 #define LOG_FACILITY "mgmt"
 

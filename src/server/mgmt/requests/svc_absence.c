@@ -1,4 +1,9 @@
-/* An engine says that a group is about to go on without a member (cluster/map/absence.h). */
+/*
+ * Serves an engine's confirmation that a group is about to write without an absent member. The
+ * service logs the first one for each absence, and so knows later which targets may have missed
+ * writes (cluster/map/absence.h). A request with an epoch asks instead that the resyncs begin
+ * before that epoch.
+ */
 #include <daos_errno.h>
 
 #include "server/mgmt/mgmt_internal.h"
@@ -6,8 +11,9 @@
 
 enum { DOUBT_MS = MS_GONE_MS - 2 * HEARTBEAT_MS };
 
-/* Ranks that fail together are marked down up to a heartbeat apart. A write between the two marks
- * would make the first one depend on the second, so it waits. */
+/* Tell whether another rank is about to be marked down. Ranks that fail together are marked down up
+ * to a heartbeat apart. A write in between would make the resync of the first depend on the second,
+ * so the confirmation waits. */
 static bool
 another_is_going(struct mgmt *mgmt, const struct st_pool *pool)
 {

@@ -1,4 +1,8 @@
-/* An engine says that the device of one of its targets has failed, is slow, or works again. */
+/*
+ * Serves an engine's report that the device of one of its targets has failed or works again, which
+ * marks that target down or up. An engine whose device is only slow asks for permission first. It
+ * gets that only if every container can do without the rank.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <daos_errno.h>
@@ -10,7 +14,8 @@
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_groups.h"
 
-/* Within this time after a consent, the rank has reported its targets, or is silent. */
+/* Within this time after a permission, the rank has reported its targets as failed, or is
+ * silent. */
 enum { PERMISSION_MS = MS_SILENT_MS + LEASE_MS };
 
 bool
@@ -59,8 +64,9 @@ is_tolerated(const struct st_cont *cont, const struct slow_rank *slow)
 	       state_groups_tolerate(slow->mgmt->st, cont, may_be_missing, slow);
 }
 
-/* Slowness alone never makes data unreadable. Consents are not stored, so a new leader first waits
- * until those of its predecessor have had their effect. */
+/* Allow a rank to report its slow device as failed, unless that could make data unreadable.
+ * Permissions are not stored, so a new leader first waits until those of its predecessor have had
+ * their effect. */
 static int co_fn
 slow_exclusion_allow(struct mgmt *mgmt, uint32_t rank)
 {
@@ -120,8 +126,9 @@ svc_target_out(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool = msg->pool;
 	args.index = msg->index;
 	cmd.known_map_version = msg->map_version;
-	/* No update was decided without the target while it counted as working, but some have
-	 * waited for as long as it takes to notice a hang. */
+	/* No update was decided without the target while it counted as working. But some may have
+	 * waited for as long as it takes to notice a hang, so the resync begins that much
+	 * earlier. */
 	args.lacks_from = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), 2ull * MS_LACKS_MS) -
 				      2ull * MS_LACKS_MS * 1000000);
 	target_device_args_set(&cmd, args);

@@ -1,4 +1,7 @@
-/* Who has a container open. Asking needs no handle of it, because one may be exclusive. */
+/*
+ * Lists who has a container open. The request needs only a pool handle, because another user may
+ * have opened the container exclusively.
+ */
 #include <stdlib.h>
 
 #include <daos_errno.h>
@@ -7,7 +10,8 @@
 
 enum { HANDLES_MAX = 4096 }; /* in one answer */
 
-/* Whoever may evict the handles, by destroying the container or as its owner. */
+/* Tell whether the user may see the handles. That is whoever could evict them: the owner, or a user
+ * who may destroy the container. */
 static bool
 may_list(const struct st_cont *cont, const struct st_handle *h)
 {

@@ -1,10 +1,13 @@
 /*
- * The reports of the mounts that hold delegations, and of those that have open files
- * (server/object/delegation/README.md).
+ * Tracks which mounts may hold delegations, and which have open files
+ * (server/object/delegation/README.md). A target that has lost its list of delegations asks here
+ * whether it must wait for a holder that it does not know.
  *
- * They stay in the leader's memory. A report is a lease, so a new leader knows all holders after
- * DELEG_REPORT_MS. It would have to wait that long for an idle mount, which sends nothing, so the
- * leader stores idleness too. It does that at a bounded rate, because mere readers cause it.
+ * Each such mount reports regularly, and the reports stay in the leader's memory. A mount may use
+ * its delegations only for DELEG_REPORT_MS after a report, so a new leader knows all holders after
+ * that time. An idle mount sends nothing, and the leader would always have to wait that long for
+ * it. So the leader logs that a session is idle. It does that at a bounded rate, because mere
+ * readers cause it.
  */
 #include "server/mgmt/requests/svc_holders.h"
 
@@ -54,7 +57,8 @@ idle_store(struct mgmt *mgmt, struct st_handle *session, bool idle)
 	return rc;
 }
 
-/* Such a report is no lease, so only stored idleness counts. */
+/* Handle the report of a session for open files. Such a report does not expire, so a silent session
+ * counts as idle only if that is logged. */
 static int co_fn
 opens_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
 	     Mgmt__SessionRep *rep)
@@ -120,7 +124,7 @@ ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__Sessi
 		   : 0;
 }
 
-/* Does the session use no delegation that the targets of this map lack? */
+/* Tell whether the targets of this map version know all delegations that the session uses. */
 static bool
 has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver)
 {
@@ -136,8 +140,8 @@ has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t
 	       xs_now_ns(mgmt->xs) > heard_ns + DELEG_REPORT_MS * 1000000ull;
 }
 
-/* A session that is younger than the target's loss has told it of all its delegations. Nothing is
- * lost if all ranks that have lately left or returned had handed over. */
+/* A session that was opened after the target lost its list has told it of all its delegations. No
+ * list was lost if all ranks that lately left or returned had recalled their delegations first. */
 uint64_t
 ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms, uint32_t map_ver)
 {

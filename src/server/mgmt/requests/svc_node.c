@@ -1,4 +1,8 @@
-/* Requests of agents. Neither writes to the log unless it changes what the node holds. */
+/*
+ * Serves the agents of client nodes. An agent renews its node's lease and gets the list of the
+ * handles that the node holds, or it holds and releases handles. Neither request writes to the log
+ * unless it changes what the node holds.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <string.h>

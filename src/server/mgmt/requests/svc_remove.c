@@ -1,7 +1,7 @@
 /*
- * Removing ranks from the system. No pool may have shards on them. Their replicas of the service go
- * first (members.c), then one command removes them, and last their engines are stopped. Each step
- * looks at what is, so the request can be repeated.
+ * Removes ranks from the system. No pool may have shards on them. Their replicas of the service are
+ * removed first (leader/members.c), then one command removes the ranks, and last their engines are
+ * stopped. Each step checks the present state, so the request can be repeated.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -109,7 +109,8 @@ refuse_undrained(struct removal *r, const struct st_pool *pool, uint32_t rank)
 		      rank, text, name, rank);
 }
 
-/* The ranks that do not run are for the caller to exclude, one pool at a time. */
+/* Refuse if a pool still needs one of the ranks. A running rank must be drained. For the others the
+ * reply names one pool, from which the caller can exclude them before it asks again. */
 static int co_fn
 check_pools(struct removal *r)
 {

@@ -46,7 +46,8 @@ refuse(struct resize *r, int rc, const char *fmt, ...)
 
 /* --- sizes --- */
 
-/* The ranks that hold the pool's data or are about to, also with targets that have failed. */
+/* Count the ranks that hold the pool's data or are about to, and all their targets, including
+ * failed ones. */
 static void
 shares_count(struct resize *r, const struct st_pool *pool)
 {
@@ -65,8 +66,9 @@ shares_count(struct resize *r, const struct st_pool *pool)
 	}
 }
 
-/* Without a ratio only the increase is split, so that rounding shrinks no tier. Less than a unit
- * for each tier is what rounding leaves, and no increase: the request can be repeated. */
+/* Divide a new total size between the tiers. Without a ratio only the increase is divided, so that
+ * rounding shrinks no tier. An increase below one unit for each tier is ignored, because rounding
+ * leaves that much when a request is repeated. */
 static int
 split_total(struct resize *r, uint64_t total, double ratio)
 {
@@ -180,7 +182,7 @@ ranks_ask(struct resize *r, struct tiers size, bool only_reserve)
 		  MS_POOL_CREATE_CALL_MS);
 }
 
-/* The first rank that could not, for a reason that does not pass. */
+/* Return the first answer with a permanent error, or NULL. */
 static const struct ms_answer *
 first_failure(const struct resize *r)
 {

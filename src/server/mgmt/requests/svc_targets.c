@@ -1,7 +1,10 @@
 /*
- * An administrator's requests about the targets of a pool: exclude, drain, reintegrate, extend,
- * replace, release, and starting or stopping a rebuild. A refusal is an answer with a line for
- * people.
+ * Serves an administrator's requests about the targets of a pool: exclude, drain, reintegrate,
+ * extend, replace, release, and starting or stopping a rebuild.
+ *
+ * The leader first checks that the ranks run, that the data will fit, and that nothing is lost
+ * without --force. It then commits one command (apply/apply_rebuild.c) and sends the new map. A
+ * refusal is a normal reply, whose `reason` has a line for the administrator.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -122,8 +125,9 @@ any_returns(const struct change *c, const struct st_pool *pool)
 	return false;
 }
 
-/* A drain has nothing to move off a target that has left. One that has failed since does not keep
- * the others from returning, and follows them when it works. */
+/* Tell whether the request cannot go on while this target of the set is down. A drain does not need
+ * a target that has left. A reintegration does not need a failed drive if other targets return, and
+ * brings it in when it works again. */
 static bool
 is_needed(const struct change *c, const struct st_target *t, bool others_return)
 {
@@ -135,7 +139,7 @@ is_needed(const struct change *c, const struct st_target *t, bool others_return)
 	       !ms_rank_alive(c->mgmt, state_rank(c->mgmt->st, t->rank));
 }
 
-/* A move may also need any other target that has shards. */
+/* Refuse if a target is down that the rebuild would need. That can be any target with shards. */
 static int
 check_running(struct change *c, const struct st_pool *pool)
 {
@@ -173,7 +177,7 @@ check_new_ranks(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
-/* Can the rank create its part of the pool? */
+/* Refuse unless the rank can create its storage for the pool. */
 static int
 check_storage(struct change *c, const struct st_pool *pool, const struct st_rank *rank)
 {
@@ -257,7 +261,8 @@ check_ranks_left(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
-/* Targets that do not answer are taken to hold as much as the others. */
+/* Refuse if the data of one tier does not fit on the targets that stay. Those that do not answer
+ * are assumed to hold as much as the others. */
 static int
 check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *tier, uint64_t size,
 	   const char *name)
@@ -325,7 +330,7 @@ check(struct change *c, const struct st_pool *pool)
 
 /* --- committing --- */
 
-/* Is it open whether one of these ranks still works? */
+/* Tell whether one of these ranks has fallen silent, but may still have its lease. */
 static bool
 any_in_doubt(struct change *c, const uint32_t *ranks, uint32_t nr)
 {
@@ -354,8 +359,8 @@ set_going(struct mgmt *mgmt, const Ms__Cmd *cmd, bool going)
 	}
 }
 
-/* The ranks of the set that have no lease. As in watch.c, they get none until the command is
- * applied. */
+/* List in cmd->ranks the ranks of the set that have no lease, after waiting for those in doubt. As
+ * in leader/watch.c, they get none until the command is applied. */
 static int co_fn
 find_gone(struct change *c, Ms__Cmd *cmd)
 {
@@ -399,7 +404,8 @@ is_unresponsive(const void *arg, const struct st_target *t)
 	return st_target_unresponsive(t);
 }
 
-/* An exclusion drains the targets that work. cmd->ranks have no lease. */
+/* Refuse an exclusion that loses data. Only the unresponsive targets count, because the others are
+ * drained. */
 static int
 check_exclusion(struct change *c, const Ms__Cmd *cmd)
 {
@@ -416,8 +422,8 @@ is_failed_with_data(const void *arg, const struct st_target *t)
 	return t->storage == TGT_STORAGE_FAILED;
 }
 
-/* The administrator has said that the missing files are lost. The others may still be the last copy
- * of redundant data, which the command would destroy on the way. */
+/* Refuse a replacement that destroys redundant data. The administrator has accepted the loss of the
+ * missing files, but formatting also deletes the target's other files, which may be a last copy. */
 static int
 check_replacement(struct change *c)
 {
@@ -491,8 +497,8 @@ any_going(struct change *c, const struct st_pool *pool)
 	return any_in_doubt(c, pool->ranks, pool->rank_nr);
 }
 
-/* An extension rebuilds the ranks that are down at that moment. It waits for those that the pool
- * cannot do without, and for those that fail later. */
+/* Stop waiting for the ranks that are down, so that an extension or reintegration can go on without
+ * them. It still waits for ranks that the pool cannot do without, and for those that fail later. */
 static int co_fn
 extend_without_absent(struct change *c)
 {

@@ -1,4 +1,7 @@
-/* Finding and counting the targets of a pool: see census.h. */
+/*
+ * Finds the targets of a rank by binary search, and counts fault domains by sorting their paths.
+ * Both stay fast in pools with thousands of ranks.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include "server/mgmt/state/census.h"

@@ -1,4 +1,7 @@
-/* Finding and counting the targets of a pool without comparing each with all others. Pure. */
+/*
+ * Finds the targets of a rank, and counts the ranks or fault domains whose targets meet a
+ * condition.
+ */
 #ifndef MGMT_STATE_CENSUS_H
 #define MGMT_STATE_CENSUS_H
 

@@ -1,4 +1,8 @@
-/* See id_use.h. */
+/*
+ * Keeps the record of what a POSIX container's object ids are used for (id_use.h). It has the
+ * largest chunk size of any file, and the ranges of ids that programs use for objects of their own.
+ * Once one allocation does not state its chunk size, the largest one stays unknown (0).
+ */
 #include "server/mgmt/state/id_use.h"
 
 #include <sys/param.h>

@@ -1,6 +1,7 @@
 /*
- * The sizes of pools. All targets of a pool are equally large, so a rank gives in proportion to its
- * targets. Requests, commands and snapshots state the share of the pool's first rank. Pure.
+ * The sizes of pools, and the room that they leave on the ranks. All targets of a pool are equally
+ * large, so a rank contributes in proportion to its number of targets. Requests, commands and
+ * snapshots state a size as the total on the pool's first rank.
  */
 #ifndef MGMT_STATE_POOL_SIZE_H
 #define MGMT_STATE_POOL_SIZE_H
@@ -13,7 +14,7 @@ tiers_times(struct tiers size, uint32_t nr)
 	return (struct tiers){size.scm * nr, size.nvme * nr};
 }
 
-/* Return what each of nr gets. */
+/* Divide a size among nr targets. */
 static inline struct tiers
 tiers_each(struct tiers size, uint32_t nr)
 {

@@ -1,12 +1,15 @@
 /*
- * What the loss of some targets costs, and its record.
+ * Computes what the loss of some targets ("the set") costs, and records it.
  *
- * Of the members of a group that are absent, the last one to go has every change (away.c). So the
- * loss of a target takes with it what those that went before it cannot supply. If a container's
- * rd_fac covers them all, the loss costs nothing. If not, the container is UNCLEAN, and keeps the
- * pool map of that moment. From that map engines tell the outcome for each group
- * (dtx/loss_outcome.c): it goes on with the older copies of the targets that went before, or it is
+ * Of the absent members of a group, the one that went down last has every write (away.c). Those
+ * that went down earlier have older copies. If a container's rd_fac covers the set together with
+ * those, the loss costs nothing. Otherwise some groups are rolled back to the older copies, or are
  * lost.
+ *
+ * Recording a loss has three effects. The container becomes UNCLEAN. It stores the pool map of that
+ * moment, from which the engines compute the outcome for each group (server/dtx/loss_outcome.c).
+ * And the absent targets get a new order of failures, so that they resync from the newest copy to
+ * the oldest, and the empty ones last.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -26,16 +29,17 @@
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
 
-enum { EPOCH_AHEAD_MS = 1000 }; /* of the system time, for a write */
+enum { EPOCH_AHEAD_MS = 1000 }; /* how far a write's epoch may be ahead of the system time */
 
 struct loss {
 	const struct state *st;
 	const struct loss_question *q;
-	uint32_t last_fseq; /* at which the last member of the set went */
-	uint64_t last_ms;   /* the same, for all of the set */
-	/* The PARTIAL target of the set that went last, or NULL. */
+	uint32_t last_fseq; /* the highest written_until() of the members in the set */
+	uint64_t last_ms;   /* when the last target of the set went down, or now */
+	/* The PARTIAL target of the set that went down last, or NULL. Its groups have kept it as a
+	 * member. */
 	const struct st_target *kept;
-	uint64_t reverted_to; /* not 0: the set has storage from this epoch */
+	uint64_t reverted_to; /* not 0: the set has reverted storage from this epoch */
 };
 
 static uint64_t
@@ -44,7 +48,7 @@ epoch_of_ms(uint64_t ms)
 	return hlc_from_ns(ms * 1000000);
 }
 
-/* It has the writes of earlier map versions. */
+/* Return the first map version whose writes the target may lack. */
 static uint32_t
 written_until(const struct st_target *t)
 {
@@ -76,17 +80,17 @@ in_set(const struct loss *loss, const struct st_target *t)
 	return target_set_has(loss->q->set, t);
 }
 
-/* Up to which epoch a target that is absent has all writes. 0: its storage is of no use. */
+/* Return the epoch up to which an absent target has all writes, or 0 if it has no usable copy. */
 static uint64_t
 copy_of(const struct state *st, const struct st_target *t)
 {
 	if (old_system_rule(st, OLD_NO_OLDER_COPIES))
 		return 0;
-	/* It may have gone before the system was converted. */
+	/* A target that went down before the system was converted has no copy_to. */
 	return t->copy_to != 0 ? t->copy_to : t->lacks_from > 1 ? t->lacks_from : 0;
 }
 
-/* May it lack writes that only the set has? */
+/* Tell whether the target may lack writes that only the set has. */
 static bool
 may_be_older(const struct loss *loss, const struct st_target *t)
 {
@@ -98,7 +102,8 @@ may_be_older(const struct loss *loss, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && st_target_absent(t) && t->fseq <= loss->last_fseq;
 }
 
-/* Its copy, if it is behind. A vacant member deletes its shard once the kept one has returned. */
+/* Return copy_of() for such a target, and otherwise 0. A vacant member has no copy once the kept
+ * member has returned, because it deletes its shard then. */
 static uint64_t
 older_copy(const struct loss *loss, const struct st_target *t)
 {
@@ -114,7 +119,8 @@ is_in_doubt(const struct loss *loss, const struct st_target *t)
 	return loss->q->in_doubt != NULL && !in_set(loss, t) && loss->q->in_doubt(loss->q->arg, t);
 }
 
-/* A former owner only stands in for one of the others. */
+/* Tell whether a member lacks the newest writes after the loss. A recalled former owner does not
+ * count, because it only replaces another member. */
 static bool
 lacks_newest(const void *loss, const struct st_target *t)
 {
@@ -174,7 +180,8 @@ is_partial_without_copy(const void *loss, const struct st_target *t)
 	       (in_set(loss, t) || (may_be_older(loss, t) && older_copy(loss, t) == 0));
 }
 
-/* An upper bound: it supposes that one group has all targets that lack something. */
+/* Return an upper bound on the cost. It assumes that one group has a member on every target that
+ * lacks something. */
 static uint32_t
 cost_bound(const struct st_cont *cont, const struct loss *loss)
 {
@@ -200,7 +207,7 @@ cost_bound(const struct st_cont *cont, const struct loss *loss)
 	if (partial && ((cost & COST_RECENT) == 0 ||
 			!state_cont_tolerates(st, cont, is_partial_without_copy, loss)))
 		cost |= COST_GONE;
-	/* A vacant member has the only copy if the kept one does not return. */
+	/* If the kept member does not return, a vacant member has the only copy. */
 	if (((member && !state_cont_tolerates_without(st, cont, may_lack_newest, loss)) ||
 	     (loss->kept != NULL && state_cont_is_partial(cont))) &&
 	    any_target(pool, is_member_in_doubt, loss))
@@ -233,14 +240,15 @@ cost_fseq(void *arg, const struct st_target *t)
 	return fseq_after(c->pool, c->loss, t);
 }
 
-/* May the group have gone on without this member, before that map version? */
+/* Tell whether the group may have written without this member, before the map version `until`. */
 static bool
 has_missed(const struct loss *loss, const struct st_group *g, const struct st_target *t,
 	   uint32_t until)
 {
 	if (!may_be_older(loss, t))
 		return false;
-	/* Only the record of a loss keeps a rebuild from giving up its copy. */
+	/* It is being replaced, and only a recorded loss keeps the rebuild from giving up its
+	 * copy. */
 	if (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL)
 		return true;
 	if (t->fseq > until)
@@ -250,6 +258,7 @@ has_missed(const struct loss *loss, const struct st_group *g, const struct st_ta
 		   MIN(g->tolerated, ABSENCE_TOLERATED_MAX);
 }
 
+/* Add the cost for one possible group, by counting the members that lack writes or have no copy. */
 static void
 cost_visit(void *arg, const struct st_group *g)
 {
@@ -283,7 +292,9 @@ is_in_earlier_loss(const void *loss, const struct st_target *t)
 	return st_target_in_loss(t);
 }
 
-/* Older copies may have emptied shards, which only the records of the earlier losses show. */
+/* Return the container's cost: the upper bound, refined by the possible groups. They cannot refine
+ * it while an earlier loss is being repaired, because older copies may have emptied shards that the
+ * map does not show. */
 static uint32_t
 cost_of(const struct st_cont *cont, const struct loss *loss)
 {
@@ -297,7 +308,7 @@ cost_of(const struct st_cont *cont, const struct loss *loss)
 	return (c.cost & ~bound & COST_RECENT) != 0 ? bound : bound & c.cost;
 }
 
-/* Returns the flags of all. */
+/* Compute the cost for each kind of protection in the pool, and return the union of the flags. */
 static uint32_t
 costs_of(const struct st_pool *pool, const struct loss *loss, uint32_t *ret_costs)
 {
@@ -368,9 +379,9 @@ copy_is_as_new(const struct state *st, const struct st_target *t, uint64_t epoch
 	       (st_target_reverted(t) ? t->copy_to : epoch_of_ms(down_ms)) >= epoch;
 }
 
-/* No PARTIAL target may pass one that left with it and was given up. Placement would take their
- * common groups for lost and give them new members, so that no record of the loss would show them.
- */
+/* Return how far a PARTIAL target may move forward in the order of failures. It must not pass a
+ * target that left with it and was given up. Placement would then give their common groups new
+ * members, and the recorded loss would not show that those groups are lost. */
 static uint32_t
 earliest_fseq(const struct st_pool *pool, const struct st_target *t)
 {
@@ -384,8 +395,8 @@ earliest_fseq(const struct st_pool *pool, const struct st_target *t)
 	return fseq;
 }
 
-/* The place of a PARTIAL target of the set. It counts as the first to have failed, so placement
- * makes it vacant and keeps a member that has a newer copy. */
+/* Return the new fseq of a PARTIAL target of the set. It moves before the members with a newer
+ * copy, so that placement makes it vacant and keeps one of those. */
 static uint32_t
 vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
@@ -398,11 +409,12 @@ vacant_fseq(const struct st_pool *pool, const struct loss *loss, const struct st
 	if (fseq == t->fseq || old_pool_rule(pool, OLD_NO_GROUPS))
 		return fseq;
 	CODE_PROBE("empty-target-goes-first", loss->reverted_to == 0 && fseq > 0);
-	/* An empty one must not share its place with storage from the past that follows it there.
-	 */
+	/* An empty target moves to the very front, so that it does not share its fseq with reverted
+	 * storage that moves forward later. */
 	return MAX(loss->reverted_to != 0 ? fseq : 0, earliest_fseq(pool, t));
 }
 
+/* Return the fseq that the target has after the loss. Only those of PARTIAL targets change here. */
 static uint32_t
 fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
@@ -410,7 +422,7 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 		return t->fseq;
 	if (in_set(loss, t))
 		return vacant_fseq(pool, loss, t);
-	/* The same for one that was empty when it left. */
+	/* A target that was empty when it left moves to the front for the same reason. */
 	if (loss->reverted_to != 0 && loss->kept != NULL && t->copy_to == 0 &&
 	    !old_pool_rule(pool, OLD_NO_GROUPS) && t->fseq == vacant_fseq(pool, loss, loss->kept))
 		return earliest_fseq(pool, t);
@@ -436,7 +448,7 @@ is_absent_member(const struct st_target *t)
 	return t->role == TGT_ROLE_IN && st_target_absent(t);
 }
 
-/* The place of storage from the past, which it shares with the first newer copy. */
+/* Return the fseq for reverted storage, which is that of the first member with a newer copy. */
 static uint32_t
 reverted_fseq(const struct st_pool *pool, const struct loss *loss)
 {
@@ -449,11 +461,11 @@ reverted_fseq(const struct st_pool *pool, const struct loss *loss)
 	return fseq;
 }
 
-/* Has a resync added later writes to its copy? */
+/* Tell whether an unfinished resync has added some later writes to the target's copy. */
 static bool
 is_mixed(const struct st_target *t)
 {
-	/* After renumber() its fseq no longer shows that. */
+	/* After renumber(), its fseq no longer shows that it has returned in between. */
 	bool failed_twice = t->first_down_ms != 0 && t->down_ms > t->first_down_ms;
 
 	CODE_PROBE("mixed-after-renumbering", failed_twice && is_absent_member(t) &&
@@ -476,8 +488,8 @@ was_being_filled(const void *arg, const struct st_target *t)
 	return in_set(loss, t) && is_absent_member(t) && copy_of(loss->st, t) == 0;
 }
 
-/* A mixed copy has writes that a newer copy lacks, if that is not up to date either. The two would
- * never agree. */
+/* Tell whether the target has a mixed copy, and a newer copy is not up to date either. Each then
+ * has writes that the other lacks, and an ordinary resync would not make them equal. */
 static bool
 diverges(const struct st_pool *pool, const struct loss *loss, const struct st_target *t)
 {
@@ -491,8 +503,8 @@ diverges(const struct st_pool *pool, const struct loss *loss, const struct st_ta
 	return false;
 }
 
-/* Such a target empties the shards that their groups do not need, and copies them from the
- * beginning. If no group can need any, it counts as empty. */
+/* Make each diverged target resync from the beginning. It empties the shards that their groups do
+ * not need. If no group can need any, the whole target counts as empty. */
 static void
 restart_diverged(struct st_pool *pool, const struct loss *loss)
 {
@@ -513,7 +525,8 @@ restart_diverged(struct st_pool *pool, const struct loss *loss)
 	}
 }
 
-/* Targets that have left may share an fseq, and the set has that of the first newer copy. */
+/* Tell whether a comes before b in the new order. Equal values of fseq occur among targets that
+ * have left, and between reverted storage and the first newer copy. */
 static bool
 precedes(const struct loss *loss, const struct st_target *a, const struct st_target *b)
 {
@@ -524,8 +537,9 @@ precedes(const struct loss *loss, const struct st_target *a, const struct st_tar
 	return a->copy_to < b->copy_to;
 }
 
-/* Renumber the absent targets: first all without a copy, then the others by age. Each one
- * resyncs after all that have a newer copy, and never before one that it needs. */
+/* Give the absent members a new order of failures: first all without a copy, then the others from
+ * the oldest copy to the newest. The last failure resyncs first, so each one finds the newer copies
+ * up to date. */
 static void
 renumber(struct st_pool *pool, const struct loss *loss)
 {
@@ -551,7 +565,8 @@ renumber(struct st_pool *pool, const struct loss *loss)
 	}
 }
 
-/* A rank of a history that was given up has only an older copy, however late it went down. */
+/* Tell whether the target's rank followed a history that a recovery of the service has discarded.
+ * It then has only an older copy, however late it went down. */
 static bool
 has_other_history(const struct loss *loss, const struct st_target *t)
 {
@@ -561,7 +576,8 @@ has_other_history(const struct loss *loss, const struct st_target *t)
 	       rank->diverged_at != 0 && is_other_absent(loss, t) && copy_of(loss->st, t) != 0;
 }
 
-/* The pool waits for the older copies, also for those that it was about to rebuild elsewhere. */
+/* Make the pool wait for the older copies, even for those that it was about to rebuild
+ * elsewhere. */
 static void
 older_copies_await(struct st_pool *pool, const struct loss *loss)
 {
@@ -586,7 +602,8 @@ resync_begin(struct st_pool *pool, struct st_target *t)
 	state_resync_again(pool, t->rank);
 }
 
-/* A PARTIAL target that runs has not resynced, because it was vacant. */
+/* Start the resync of last copies that count as up. Such a target is PARTIAL, and has not resynced
+ * because it was vacant. */
 static void
 last_copies_resync(struct st_pool *pool)
 {
@@ -595,8 +612,8 @@ last_copies_resync(struct st_pool *pool)
 			resync_begin(pool, t);
 }
 
-/* Targets that were rebuilt elsewhere become members with the oldest copies. Like storage from the
- * past, they may have missed EC aggregations. */
+/* Make the former owners members again, with the oldest copies. They count as reverted storage,
+ * because they may have missed EC aggregations too. */
 static void
 recall_formers(struct st_pool *pool, const struct loss *loss)
 {
@@ -612,7 +629,7 @@ recall_formers(struct st_pool *pool, const struct loss *loss)
 
 /* --- the record --- */
 
-/* Has its older copy waited for a newer one ever since the last loss? */
+/* Tell whether the target's older copy has waited for a newer one ever since the last loss. */
 static bool
 never_began_resync(const struct st_pool *pool, const struct st_target *t)
 {
@@ -624,7 +641,8 @@ never_began_resync(const struct st_pool *pool, const struct st_target *t)
 	return false;
 }
 
-/* As Mgmt.Loss describes it. */
+/* Describe a target in the map of a recorded loss. The fields have special meanings there
+ * (Mgmt.Loss): DOWN is a lost target, UP an older copy, and lacks_from the epoch of its copy. */
 static void
 target_describe(const struct st_pool *pool, const void *arg, const struct st_target *t,
 		Mgmt__Target *m)
@@ -633,7 +651,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 
 	if (!old_pool_rule(pool, OLD_WHOLE_REBUILDS))
 		m->fseq = fseq_after(pool, loss, t);
-	/* A member that is not away has taken part in all attempts so far
+	/* A member that is up to date has taken part in all writes so far
 	 * (loss_member_kept_writes()). */
 	if (!old_system_rule(loss->st, OLD_NO_OLDER_COPIES) && t->role == TGT_ROLE_IN &&
 	    !st_target_absent(t))
@@ -666,7 +684,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 	}
 }
 
-/* The layout of this moment. */
+/* Return the pool map that is stored with the loss. */
 static Mgmt__PoolMap *
 loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 {
@@ -678,7 +696,7 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 	return map;
 }
 
-/* Packed messages of one repeated field can be concatenated. */
+/* Append a loss to the container's packed list. Protobuf allows that by concatenation. */
 static void
 loss_append(struct st_cont *cont, Mgmt__Loss *loss)
 {
@@ -689,7 +707,8 @@ loss_append(struct st_cont *cont, Mgmt__Loss *loss)
 	struct arena arena = {0};
 	const Mgmt__IdUse *use = must(id_use_unpack(&arena, cont));
 
-	/* libdfs takes the low word of every new id from the service; other programs need not. */
+	/* Objects with later ids are not affected. That holds only for libdfs, which gets all its
+	 * ids from the service. */
 	loss->oid_from = posix ? cont->oid_next : UINT64_MAX;
 	loss->program_ranges = use->program_ranges;
 	loss->n_program_ranges = use->n_program_ranges;
@@ -745,7 +764,7 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 	for (struct st_target *t = pool->targets; t < end; t++) {
 		if (!in_set(&loss, t))
 			continue;
-		/* A copy that nobody has needed may still be of use after the next loss. */
+		/* If no container records a loss, the copy stays usable for a later one. */
 		if (map != NULL)
 			st_target_set_copy(t, 0);
 		if (st_target_has_last_copy(t))

@@ -1,6 +1,6 @@
 /*
- * What it costs to give up the storage of some targets, and the record of that cost. Like state.h,
- * all of this is pure. server/rebuild/README.md, "When data is lost", has the invariants.
+ * Computes what the containers of a pool would lose if the storage of some targets were given up,
+ * and records that loss when it happens. See server/rebuild/README.md, "When data is lost".
  */
 #ifndef MGMT_STATE_COST_H
 #define MGMT_STATE_COST_H
@@ -8,16 +8,18 @@
 #include "server/mgmt/state/state_rebuild.h"
 
 struct loss_question {
-	const struct target_set *set; /* whose storage is given up */
-	/* Targets that may have lost theirs too, as far as the caller can tell. NULL: none. */
+	const struct target_set *set; /* the targets whose storage is given up */
+	/* Tell whether another target may have lost its storage too, for example because it is
+	 * silent. May be NULL. */
 	bool (*in_doubt)(const void *arg, const struct st_target *t);
 	const void *arg;
 };
 
 /* What a container can lose. These are flags, and a higher one is worse. */
 enum loss_cost {
-	COST_AT_RISK = 1,     /* more than the others say, unless the targets in doubt return */
-	COST_RECENT = 2,      /* recent writes: some groups go on with an older copy */
+	COST_AT_RISK = 1, /* more than the other flags say, if the targets in doubt are lost */
+	/* recent writes, because some groups are rolled back to older copies */
+	COST_RECENT = 2,
 	COST_UNPROTECTED = 4, /* its data without redundancy */
 	COST_GONE = 8,        /* redundant data of which too few copies or cells are left */
 };
@@ -27,11 +29,10 @@ struct loss_span {
 	uint64_t from, to;
 };
 
-/*
- * Judge what a loss costs, as an enum loss_cost; nothing else does. ret_costs, unless NULL, gets it
- * for each container by state_protection_idx(). It widens *span, which may be NULL and is all zero
- * at first.
- */
+/* Return what the loss would cost, as flags of enum loss_cost. Every decision to give up storage
+ * relies on this function. ret_costs may be NULL, and gets the flags of each container at its
+ * state_protection_idx(). *span may be NULL. It must be zero at first, and is widened by each
+ * call. */
 uint32_t state_loss_cost(const struct state *st, const struct st_pool *pool,
 			 const struct loss_question *q, uint32_t *ret_costs,
 			 struct loss_span *span);
@@ -42,11 +43,11 @@ bool state_loss_affects(const struct state *st, const struct st_pool *pool,
 bool state_loss_affects_cont(const struct state *st, const struct st_cont *cont,
 			     const struct target_set *set);
 
-/* Record the loss of the set in the containers that it hits, and keep the pool waiting for the
- * older copies. Returns whether there are any. */
+/* Record the loss of the set in the containers that it affects, and make the pool wait for the
+ * older copies. Returns whether it needs any. */
 bool state_loss_record(const struct state *st, struct st_pool *pool, const struct target_set *set);
-/* Record the loss for a set whose storage is from this epoch, and which an administrator has
- * accepted. It becomes an older copy itself. */
+/* Record that the set has reverted storage with the writes up to this epoch, and that an
+ * administrator has accepted it. That storage becomes an older copy. */
 void state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 				const struct loss_question *q, uint64_t epoch);
 /* Accept a container's losses, because an administrator has set its status to HEALTHY. */
@@ -54,15 +55,14 @@ void state_loss_accept(struct state *st, struct st_cont *cont);
 
 /* --- state_loss.c --- */
 
-/*
- * Mark the targets of the set as DOWN and lacking everything. They keep what has no redundancy.
- * spared_to: not 0 if they also keep what the others may not have; their storage is from that
- * epoch.
- */
+/* Mark the targets of the set as down and lacking everything, because their storage is outdated.
+ * They keep their shards without redundancy. If kept_to is not 0, they also keep the shards of
+ * which they may have the last copy, with the writes up to that epoch. */
 void state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
-			    uint64_t spared_to);
-/* For target_set.only. No storage of a target that was given up counts, not even a backup, because
- * it may have writes that the pool has gone on without. */
+			    uint64_t kept_to);
+/* Tell whether the target's storage may be used as a copy; for target_set.only. That of a target
+ * that was given up may not, even from a backup, because it can have writes that the pool has
+ * rolled back. */
 bool state_copy_counts(const void *arg, const struct st_target *t);
 /* Do its classes tolerate the failure of the targets that pass the test? */
 bool state_cont_tolerates(const struct state *st, const struct st_cont *cont,

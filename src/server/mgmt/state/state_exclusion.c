@@ -1,6 +1,7 @@
 /*
- * See state_exclusion.h. The targets leave as they would after rebuild_delay, so their return needs
- * no rule of its own. Only the status of the containers shows the loss ahead of time.
+ * Begins, updates and completes pending exclusions (state_exclusion.h). The targets leave as they
+ * would after rebuild_delay, so their return needs no rule of its own. Meanwhile the containers
+ * that would lose data are UNCLEAN, and they become HEALTHY again when the targets return.
  */
 #include "server/mgmt/state/state_exclusion.h"
 
@@ -44,7 +45,8 @@ has_to_leave(const void *set, const struct st_target *t)
 	return target_set_has(set, t) && !map_role_keeps(t->leave);
 }
 
-/* An exclusion is also what ends the wait for an older copy, or for the good copy of a value. */
+/* An administrator also uses an exclusion to end the wait for an older copy, or for the good copy
+ * of a corrupt value. It must then be final. */
 static bool
 may_defer(const struct st_pool *pool)
 {
@@ -76,7 +78,9 @@ state_exclusion_defer(struct state *st, struct st_pool *pool, const struct targe
 
 /* --- meanwhile --- */
 
-/* One that is back without its shards is drained, like a target that was excluded while it ran. */
+/* End the exclusion if it was taken back or made final. A target that has returned serves the
+ * shards that it kept. If it kept none, it is drained like a target that was excluded while it
+ * ran. */
 static void
 exclusion_update(struct st_target *t)
 {
@@ -90,7 +94,8 @@ exclusion_update(struct st_target *t)
 		st_target_on(t, keeps ? EV_EXCLUSION_RETURNED : EV_EXCLUSION_END);
 }
 
-/* state_unclean_clear() looks after the containers without redundancy. */
+/* Set the container's status by whether the pending exclusions would cost it data. A recorded loss
+ * keeps it UNCLEAN, and state_unclean_clear() handles the containers without redundancy. */
 static void
 status_update(struct st_cont *cont, bool affected)
 {

@@ -1,6 +1,7 @@
 /*
- * Forced exclusions that can be taken back. Like state.h, all of this is pure.
- * server/rebuild/README.md, "Pending exclusions", has the rules.
+ * Forced exclusions that can be taken back. If an exclusion would lose data, the service first only
+ * stops waiting for the targets. It records the loss when somebody accepts it, so targets that
+ * return before that lose nothing. See server/rebuild/README.md, "Pending exclusions".
  */
 #ifndef MGMT_STATE_EXCLUSION_H
 #define MGMT_STATE_EXCLUSION_H
@@ -11,8 +12,8 @@
 extern const struct target_set state_pending_exclusions;
 
 /* Exclude the set, whose targets do not answer, without giving up their data yet. Those that are
- * not marked down lack the writes from that epoch on. False: the exclusion loses nothing, or cannot
- * wait, and nothing has changed. */
+ * not down yet lack the writes from that epoch on. Returns false, and changes nothing, if the
+ * exclusion loses no data or must be final at once. */
 bool state_exclusion_defer(struct state *st, struct st_pool *pool, const struct target_set *set,
 			   uint64_t lacks_from);
 /* Update the exclusions and the status of the containers after a target has changed. */

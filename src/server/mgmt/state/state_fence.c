@@ -1,4 +1,8 @@
-/* The records of state_fence.h. Both lists are sorted by uuid, so every replica has one order. */
+/*
+ * Adds, finds, expires and stores two kinds of records (state_fence.h): the fence of each session,
+ * and the handles that were closed because their node's lease expired. Both lists are sorted by
+ * uuid, so every replica has the same order.
+ */
 #include "server/mgmt/state/state_fence.h"
 
 #include <stdlib.h>

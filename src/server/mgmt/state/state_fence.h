@@ -14,7 +14,8 @@
 
 enum { ST_LAPSED_MAX = 1 << 18 };
 
-/* It exists from the opening of a session until no capability of the session can be valid. */
+/* The record by which a session can be fenced, which makes all engines refuse its updates. It
+ * exists from the opening of the session until no capability of the session can be valid. */
 struct st_fence {
 	uuid_t uuid; /* of the session; first: uvec */
 	uuid_t pool, cont;

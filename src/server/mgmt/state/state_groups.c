@@ -1,4 +1,13 @@
-/* The groups that a container can have: see state_groups.h. */
+/*
+ * Enumerates the possible groups of a container (state_groups.h).
+ *
+ * 1. affected_find() picks the affected targets. Neighbours with the same history count as one.
+ * 2. subset_visit() takes each subset of them that lies in different fault domains as one group,
+ *    with each tolerance that the container's classes can have.
+ * 3. place_possible() replays the pool's departures and rules for that group, as it does for real
+ *    ones. The caller's function then sees which members are vacant, and which record counts for
+ *    each.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include "server/mgmt/state/state_groups.h"
@@ -114,7 +123,8 @@ struct walk {
 	bool complete, interims_complete;
 };
 
-/* 0 for a member that serves, and for a target that has left all of its groups. */
+/* Hash the history of a record. The result is 0 if the record is not affected: it is a member that
+ * serves, or has left all of its groups. */
 static uint64_t
 record_hash(const struct walk *w, const struct st_target *t, uint32_t partial_seq)
 {
@@ -131,7 +141,7 @@ record_hash(const struct walk *w, const struct st_target *t, uint32_t partial_se
 	return hash;
 }
 
-/* Neighbours with the same history stand for each other. False: there are too many others. */
+/* Fill w->affected. Returns false if there are too many. */
 static bool
 affected_find(struct walk *w)
 {
@@ -163,7 +173,8 @@ affected_find(struct walk *w)
 	return true;
 }
 
-/* Placement names the earlier record of a target only while that is down. */
+/* Describe every record as down, because placement reports the record from before a reintegration
+ * only in that state. */
 static void
 order_describe(const struct st_pool *pool, const void *arg, const struct st_target *t,
 	       Mgmt__Target *m)
@@ -216,7 +227,8 @@ subset_visit(struct walk *w, uint32_t mask, struct protection of)
 		ids[g->nr] = t->id;
 		g->members[g->nr++].own = t;
 	}
-	/* All classes that tolerate the loss of all these members fare alike. */
+	/* Try each tolerance from rd_fac up to the number of affected members. Higher ones give the
+	 * same result. */
 	g->tolerated = MAX(of.rd_fac, 1);
 	do {
 		if (!w->interims_complete || !state_group_has_moved(w->pool, g))

@@ -1,4 +1,12 @@
-/* Which targets a rebuild bypasses, and which it replaces meanwhile: see state_interim.h. */
+/*
+ * Decides when an interim rebuild (state_interim.h) begins and ends, and which targets it replaces.
+ *
+ * It begins when the ordinary rebuild is blocked by an absent target or by corrupt data. A
+ * RULE_INTERIM in the pool map then names each absent target, and says whether the pool waits for
+ * it or replaces it. Those rules are the only record: comparing them with the targets shows whether
+ * the running interim rebuild is still valid, and whether a new one would achieve more than the
+ * last.
+ */
 #include "server/mgmt/state/state_interim.h"
 
 #include <sys/param.h>
@@ -15,7 +23,8 @@ state_interim_runs(const struct st_pool *pool)
 	return state_rules_have(pool, RULE_INTERIM, RULES_NEXT);
 }
 
-/* All zero if that departure has none for the target. */
+/* Return the target's RULE_INTERIM of the batch out_seq, where 0 is the running batch. The result
+ * is all zero if there is none. */
 static struct map_rule
 rule_of(const struct st_pool *pool, uint32_t out_seq, const struct st_target *t)
 {
@@ -35,7 +44,8 @@ state_interim_replaces(const struct st_pool *pool, const struct st_target *t)
 	return t->state != TGT_ST_UPIN && rule_of(pool, 0, t).value == INTERIM_REPLACED;
 }
 
-/* Has a gap taken over its resync? Most shards that it got would then belong to that gap. */
+/* Tell whether the target serves a few groups early, while a gap continues its resync. Most new
+ * shards would then belong to that gap, so the target still counts as absent. */
 static bool
 resyncs_as_gap(const struct st_pool *pool, const struct st_target *t)
 {
@@ -74,11 +84,13 @@ state_interim_is_valid(const struct st_pool *pool)
 	return pool->move.status == 0 || pool->move.status == -DER_RF;
 }
 
+/* What matters about all targets of the pool together. */
 struct survey {
 	uint64_t down_by_ms;
-	bool awaited, impossible;
-	bool needed;         /* an older copy keeps all targets from leaving */
-	uint32_t stuck_fseq; /* earlier resyncs wait for a target that has had its delay */
+	bool awaited;        /* some target blocks the ordinary rebuild */
+	bool impossible;     /* the engines could not tell from the map which groups may move */
+	bool needed;         /* a member has a last copy, so no target may leave */
+	uint32_t stuck_fseq; /* the last failure that has outlasted rebuild_delay */
 };
 
 static struct survey
@@ -90,7 +102,7 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		s.awaited |= st_target_blocks_rebuild(t);
 		s.impossible |= st_target_failed(t) && t->state == TGT_ST_UPIN &&
-				gets_no_shard(pool, t); /* the map cannot show it */
+				gets_no_shard(pool, t); /* failed, but up in the map */
 		recalls |= t->recalled != 0;
 		former_absent |=
 		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
@@ -99,12 +111,16 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
 			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
 	}
-	/* Only then do the engines leave the groups of former owners alone. */
+	/* Engines leave the groups of recalled former owners alone only while one of them is
+	 * absent. */
 	s.impossible |= recalls && !former_absent;
 	s.stuck_fseq = overtakes ? 0 : s.stuck_fseq;
 	return s;
 }
 
+/* Decide whether an interim rebuild waits for the target or replaces it. It replaces one that is
+ * due to leave, and one that is stuck: it would leave but for a last copy, or its resync cannot go
+ * on. */
 static enum interim_reason
 reason_for(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {
@@ -120,7 +136,8 @@ reason_for(const struct st_pool *pool, const struct survey *s, const struct st_t
 		   : INTERIM_AWAITED;
 }
 
-/* The last part of the last bypass, unless a gap has changed since; or 0. */
+/* Return the out_seq of the final batch of the last interim rebuild. It is 0 if there is none, or
+ * if the gaps have changed since, because other groups may be able to move then. */
 static uint32_t
 last_finished_seq(const struct st_pool *pool)
 {

@@ -1,11 +1,14 @@
 /*
- * Targets whose data the pool no longer counts on, and what that means for its containers.
+ * Takes targets out of a pool, and computes how many failures its containers still tolerate.
  *
- * A target that has lost its storage counts as the first one to have gone, and lacks everything.
- * state_cost.c judges and records what that costs.
+ * The first half of the file answers questions. A rebuild can leave groups incomplete, if too few
+ * fault domains are left or too many targets were down. A container that may have such groups
+ * survives fewer failures than its rd_fac says (state_cont_margin()).
  *
- * A rebuild that gives nothing up can leave groups incomplete (cluster/map/place.c). A container
- * that may have such groups survives fewer losses than its rd_fac says: state_cont_margin().
+ * The second half has the four ways in which the pool stops counting on a target: it leaves and is
+ * rebuilt elsewhere, it is abandoned with its data, its storage is wiped, or its storage turns out
+ * to be outdated. A target without data lacks everything and moves to the front of the order of
+ * failures, so that no resync waits for it. state_cost.c records the data that is lost.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -23,7 +26,7 @@
 
 /* --- what containers can do without --- */
 
-/* The fault domains that have a target which passes the test, or `enough` if there are more. */
+/* Count the fault domains that have a target which passes the test, up to `enough`. */
 static uint32_t
 domains_with(const struct state *st, const struct st_pool *pool, bool rank_level,
 	     bool (*test)(const void *arg, const struct st_target *t), const void *arg,
@@ -60,7 +63,8 @@ is_in(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && !t->entering;
 }
 
-/* Of groups that the last rebuild has completed as far as fault domains were left. */
+/* Return how many more failures a group with this rd_fac tolerates, if the last rebuild has given
+ * it as many members as there are fault domains. */
 static uint32_t
 margin_of(const struct state *st, const struct st_pool *pool, uint32_t fac, bool rank_level)
 {
@@ -90,7 +94,8 @@ state_cont_margin(const struct state *st, const struct st_cont *cont)
 		   : margin_of(st, cont->pool, tolerated(cont), is_rank_level(cont));
 }
 
-/* Has it left before this PARTIAL target, or with it but without having failed later? */
+/* Tell whether the other target left in the same departure as this PARTIAL one, and failed no
+ * later. */
 static bool
 failed_no_later(const void *arg, const struct st_target *other)
 {
@@ -113,7 +118,8 @@ state_target_keeps(const struct state *st, const struct st_cont *cont, const str
 		if (pool->targets[i].role == TGT_ROLE_PARTIAL &&
 		    pool->targets[i].out_seq < t->out_seq)
 			return true;
-	/* The groups go on without the first members that failed. */
+	/* A group drops the members that failed first, as many as it tolerates, and keeps the later
+	 * ones. */
 	return state_rules_leave_vacant(pool) ||
 	       domains_with(st, pool, rank_level, failed_no_later, t, UINT32_MAX) >
 		   margin_of(st, pool, tolerated(cont), rank_level);
@@ -184,7 +190,8 @@ state_all_tolerate_absent(const struct state *st, const struct st_pool *pool)
 	return true;
 }
 
-/* With no more ranks than this, no container could get all of its redundancy back. */
+/* Return the lowest tolerance of a redundant container. With no more ranks than that, a rebuild
+ * could restore the redundancy of none. */
 static uint64_t
 least_tolerated(const struct st_pool *pool)
 {
@@ -206,7 +213,8 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		/* Its groups would keep an empty member, or skip its resync. */
+		/* If targets left now, the groups of this older copy would keep an empty member or
+		 * miss its resync. */
 		if ((st_target_has_last_copy(t) && t->role == TGT_ROLE_IN) || t->recalled != 0)
 			return false;
 		grows |= t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
@@ -256,7 +264,8 @@ state_unclean_clear(struct st_pool *pool)
 
 /* --- what becomes of the targets --- */
 
-/* Empty targets of one rank go together, so that they resync side by side. */
+/* Tell whether order_as_empty() moves the target. The empty targets of a rank move together, so
+ * that they resync side by side. */
 static bool
 moves_to_front(const struct target_set *set, const struct st_target *t)
 {
@@ -266,11 +275,9 @@ moves_to_front(const struct target_set *set, const struct st_target *t)
 	       (st_target_blank(t) && u32s_has(set->ranks, set->rank_nr, t->rank));
 }
 
-/*
- * The set, and all targets that are no longer waited for, count as the first to have gone: nobody
- * who resyncs waits for them. For that they must lack everything, because whoever went first
- * fetches from those that went later. Targets that leave as PARTIAL keep their places in the order.
- */
+/* Move the set, and the other targets that are being replaced, to the front of the order of
+ * failures, so that no resync waits for them. They must then lack everything, because an earlier
+ * failure never lacks less than a later one. Targets that leave as PARTIAL keep their places. */
 static void
 order_as_empty(struct st_pool *pool, const struct target_set *set)
 {
@@ -293,8 +300,8 @@ order_as_empty(struct st_pool *pool, const struct target_set *set)
 	state_resync_order_reset(pool);
 }
 
-/* A resync may need any later failure, for an empty disk or a corrupt cell. It would then wait for
- * the set, whose rebuild waits for that resync. */
+/* Tell whether another absent target failed before the set. Its resync might need the set as a
+ * source, and the set's rebuild waits for that resync, so neither would end. */
 static bool
 may_block_resync(const struct st_pool *pool, const struct target_set *set)
 {
@@ -312,7 +319,8 @@ may_block_resync(const struct st_pool *pool, const struct target_set *set)
 	return first_other <= last_fseq;
 }
 
-/* Note the least rd_fac with which all groups can do without the targets that are absent. */
+/* Record the least rd_fac with which every group can do without the absent targets. Containers with
+ * a lower one may have shards on PARTIAL targets. */
 static void
 partial_fac_update(const struct state *st, struct st_pool *pool, bool rank_level)
 {
@@ -323,8 +331,8 @@ partial_fac_update(const struct state *st, struct st_pool *pool, bool rank_level
 	pool->move.partial_fac[rank_level] = MAX(pool->move.partial_fac[rank_level], fac);
 }
 
-/* Its rebuild has begun, and now cannot complete every group. As OUT it would give up copies that
- * may be the last ones. */
+/* Tell whether the target is being replaced and still has its copy. After a further failure it must
+ * become PARTIAL too, because that copy may be the last one of some groups. */
 static bool
 is_half_rebuilt(const struct st_target *t)
 {
@@ -352,7 +360,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		partial_fac_update(st, pool, false);
 		partial_fac_update(st, pool, true);
 	} else if (may_block_resync(pool, set)) {
-		/* Otherwise a target that returns in time still needs only what it missed. */
+		/* Without this, a target that returns in time copies only what it missed. */
 		order_as_empty(pool, set);
 	}
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
@@ -370,7 +378,8 @@ state_partials_retire(const struct state *st, struct st_pool *pool)
 
 	if (old_pool_rule(pool, OLD_NO_GROUPS) || facs[true] == 0)
 		return false;
-	/* After a bypass they have yet to leave, so no group shows a vacant member. */
+	/* After an interim rebuild the targets are still members, so the possible groups would not
+	 * show the vacancies yet. */
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (t->role == TGT_ROLE_IN && t->leave == TGT_ROLE_PARTIAL)
 			return false;
@@ -413,7 +422,7 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 			st_target_on(t, EV_GIVE_UP);
 		resync_from_empty |= recent || t->copy_to == 0;
 	}
-	/* Otherwise a target that returns in time needs only what it missed. */
+	/* Without this, a target that returns in time copies only what it missed. */
 	if (resync_from_empty)
 		order_as_empty(pool, set);
 	pool->move.status = 0;
@@ -445,7 +454,7 @@ state_targets_wiped(struct state *st, struct st_pool *pool, const struct target_
 		st_target_on(t, EV_STORAGE_ERASED);
 	}
 	order_as_empty(pool, set);
-	/* A rank reports all of its targets that resync at once. */
+	/* One report covers all resyncing targets of a rank, so they all begin again. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 

@@ -1,4 +1,8 @@
-/* See state_racks.h. */
+/*
+ * Decides whether a container survives failures within one rack (state_racks.h). The container must
+ * not be wide and must have its full redundancy. Placement then says whether the rack has few
+ * enough members of every group.
+ */
 #include "server/mgmt/state/state_racks.h"
 
 #include <sys/param.h>
@@ -53,7 +57,7 @@ state_rack_tolerates(const struct state *st, const struct st_cont *cont,
 	    state_pool_narrow(st, pool))
 		return false;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		/* Such a former owner stands in for a member of any rack. */
+		/* A recalled former owner may replace a member of any rack. */
 		if (t->recalled != 0)
 			return false;
 		if (!test(arg, t))

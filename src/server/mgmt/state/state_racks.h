@@ -1,6 +1,7 @@
 /*
- * Losses within one rack. An engine has a container marked as wide before it stores an object there
- * that the loss of a rack could cost. Without that mark, the service can vouch for all its objects.
+ * Decides whether a container survives failures that are all in one rack, even if they exceed its
+ * rd_fac. Before an engine stores an object that would not survive the loss of a rack, it has the
+ * service set the container's flag `wide`. Without that flag, all objects of the container survive.
  */
 #ifndef MGMT_STATE_RACKS_H
 #define MGMT_STATE_RACKS_H
@@ -9,7 +10,8 @@
 
 struct pool_map;
 
-/* Return the pool's layout, or NULL unless it places by racks. The caller puts it. */
+/* Return the pool's layout as a map, or NULL unless the pool places by racks. The caller releases
+ * it with pool_map_put(). */
 struct pool_map *state_racks_layout(const struct state *st, const struct st_pool *pool);
 /* Are the targets that pass the test in one rack, without which the container's redundant objects
  * can go on? */

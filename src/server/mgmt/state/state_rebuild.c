@@ -1,12 +1,16 @@
 /*
- * The goals and phases of a pool's rebuild.
+ * Plans a pool's rebuild, and records its progress.
  *
- * No command sets a goal. Commands record what is wanted of a target (leave, retire), and
- * state_rebuild_plan() derives the goals from that. Targets that are DOWN and no longer waited for
- * come first: each shard that moves then has a source. Drain and reintegration may move any shard,
- * so they need every target that has shards. An extension does not, because placement leaves the
- * groups alone that cannot move. Nor does a reintegration beside PARTIAL targets, which restores
- * redundancy.
+ * Commands only record facts about a target: that the pool no longer waits for it (`leave`), or
+ * what an administrator wants (`admin`). From these, state_rebuild_plan() derives each target's
+ * goal, and restarts the rebuild if a goal has changed. The leader calls state_rebuild_step()
+ * through the log whenever all targets have finished a phase. The step after the last round makes
+ * the goals the roles, or commits one batch.
+ *
+ * Failed targets are replaced first, because each shard that moves then has a source. A drain or a
+ * reintegration can move any shard, so it waits until every target with shards is up. An extension
+ * does not wait, because placement leaves the groups alone that cannot move. Nor does a
+ * reintegration while a PARTIAL target is down, because it restores redundancy.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -50,6 +54,8 @@ any_target(const struct st_pool *pool, bool (*test)(const struct st_target *t))
 	return false;
 }
 
+/* Tell whether the pool has stopped waiting for the target, and a rebuild has yet to change its
+ * role. */
 static bool
 is_leaving(const struct st_target *t)
 {
@@ -75,13 +81,15 @@ ends_partial(const struct st_target *t)
 	return t->goal == TGT_ROLE_PARTIAL && t->gap == 0;
 }
 
+/* Tell whether the target will be out of the layout, but keep the shards that cannot be rebuilt. */
 static bool
 ends_keeping(const struct st_target *t)
 {
 	return map_role_keeps(t->goal) && t->gap == 0;
 }
 
-/* Without the rules any group may have other members, so they stay while some cannot move. */
+/* Dropping the rules can change the members of any group. So they stay while some groups must
+ * remain on targets that have left. */
 bool
 state_rebuild_drops_rules(const struct st_pool *pool)
 {
@@ -106,7 +114,8 @@ is_replaced(const struct st_target *t)
 	return t->leave != 0 && (!st_target_wanted_out(t) || has_goal(t));
 }
 
-/* While the space is in use for its purpose, writers get what is left of it. */
+/* The reserve exists for rebuilds. While a failed target is being replaced, it no longer limits the
+ * writers. */
 uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
@@ -115,10 +124,12 @@ state_rebuild_space_pct(const struct st_pool *pool)
 	return (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
 }
 
+/* Return the role that an administrator's last command asks for, as far as the target can take
+ * it. */
 static uint32_t
 wanted_role(const struct st_target *t)
 {
-	if (t->gap != 0) /* it ends with its rules */
+	if (t->gap != 0) /* a gap has no goal, and disappears with the rules */
 		return t->role;
 	if (st_target_wanted_out(t))
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
@@ -131,15 +142,16 @@ overtakes(const struct st_target *t)
 	return t->order == ORDER_OVERTAKES;
 }
 
-/* See state_rank_blocked(). */
+/* Tell whether its resync needs a target that has left the layout (state_rank_blocked()). */
 static bool
 waits_for_departed(const struct st_target *t)
 {
 	return t->order == ORDER_WAITS && t->decided_fseq == UINT32_MAX;
 }
 
-/* A target cannot finish its resync before all that failed after it have returned. If one of those
- * leaves with its place in that order, the target leaves too, or the rebuild would wait for it. */
+/* A target cannot finish its resync before all targets that failed after it have returned. If one
+ * of those leaves as PARTIAL, the resyncing target leaves too. Otherwise the rebuild would wait for
+ * it forever. */
 static void
 dependents_leave(struct st_pool *pool)
 {
@@ -166,7 +178,8 @@ is_being_added(const struct st_target *t)
 	return t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 }
 
-/* Such a target keeps its groups from moving, or needs the layout as it is. */
+/* Tell whether the target keeps an extension from moving in batches, because some of its groups
+ * cannot move or it needs the layout as it is. */
 static bool
 pins_layout(const struct st_target *t)
 {
@@ -176,7 +189,7 @@ pins_layout(const struct st_target *t)
 	       t->recalled != 0;
 }
 
-/* The parts that an extension has not moved yet. */
+/* Return how many of the MAP_BUCKET_NR hash buckets of groups an extension has yet to move. */
 static uint32_t
 buckets_left(const struct st_pool *pool)
 {
@@ -184,7 +197,8 @@ buckets_left(const struct st_pool *pool)
 									: pool->move.rest;
 }
 
-/* Choose the parts that move next. Returns whether they have changed. */
+/* Choose the buckets that the extension moves next: all, or `stride` of them. Returns whether that
+ * choice has changed. */
 static bool
 extension_batch_plan(struct st_pool *pool)
 {
@@ -207,8 +221,8 @@ extension_batch_plan(struct st_pool *pool)
 	return move->goal_rest != was;
 }
 
-/* Some shards move between the old targets, which may be full. Fewer at a time need less room, and
- * free more than they take. */
+/* An extension also moves shards between the old targets, which may be full. A smaller batch needs
+ * less room there, and frees more than it takes. */
 bool
 state_extension_may_split(const struct st_pool *pool)
 {
@@ -216,6 +230,7 @@ state_extension_may_split(const struct st_pool *pool)
 	       buckets_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, pins_layout);
 }
 
+/* Record that the next batch replaces the failed targets in the groups whose key is below `end`. */
 static void
 batch_rules_add(struct st_pool *pool, uint32_t end)
 {
@@ -243,6 +258,7 @@ state_rebuild_may_rejoin(const struct st_pool *pool)
 	return !old_pool_rule(pool, OLD_NO_GROUPS) && any_target(pool, is_partial_down);
 }
 
+/* Begin the rebuild towards the present goals, with its first phase. */
 static void
 rebuild_restart(const struct state *st, struct st_pool *pool)
 {
@@ -250,7 +266,8 @@ rebuild_restart(const struct state *st, struct st_pool *pool)
 
 	state_rules_cancel(pool, RULE_BATCH);
 	move->part_end = 0;
-	/* Failed targets leave with each part of an extension, which makes the room for that. */
+	/* Each batch of an extension also replaces the failed targets in its groups, because it
+	 * makes the room for that. */
 	if (move->goal_rest != 0 && move->goal_rest != move->rest)
 		batch_rules_add(pool, UINT32_MAX);
 	if (state_interim_runs(pool))
@@ -286,15 +303,15 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 {
 	bool interim = state_interim_runs(pool);
 	bool always_extends = !old_pool_rule(pool, OLD_WHOLE_REBUILDS), none_missing, rejoins;
-	/* Such a move may relocate any group, so it also drains the excluded targets that are
-	 * back. */
+	/* A drain or reintegration may move any group, so it also drains the excluded targets that
+	 * have returned. */
 	bool reshuffles = any_target(pool, st_target_needs_rebuild);
 	struct st_move *move = &pool->move;
 
 	none_missing =
 	    !any_target(pool, is_leaving) && !any_target(pool, st_target_down_with_shards);
 	rejoins = !interim && state_rebuild_may_rejoin(pool) && !any_target(pool, is_leaving);
-	if (state_rules_leave_vacant(pool)) /* any container may have such groups */
+	if (state_rules_leave_vacant(pool)) /* any container may have incomplete groups */
 		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
 	else if (!any_target(pool, is_partial))
 		move->partial_fac[false] = move->partial_fac[true] = 0;
@@ -304,7 +321,8 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 
 		if (move->status == 0 && is_leaving(t))
 			goal = t->leave;
-		else if (interim) /* no part changes a role */
+		/* this goal holds only within the batches, and never becomes a role */
+		else if (interim)
 			goal = state_interim_replaces(pool, t) ? TGT_ROLE_PARTIAL : t->role;
 		else if (move->status == 0 && t->recalled != 0)
 			goal = t->recalled;
@@ -325,10 +343,12 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 		state_rules_cancel(pool, RULE_SKIP);
 		rebuild_restart(st, pool);
 	} else if (move->phase == MOVE_SWITCH) {
-		move->phase = MOVE_COPY; /* requests shall not wait for whoever has changed */
+		/* SWITCH blocks requests, and a changed target may delay it */
+		move->phase = MOVE_COPY;
 	}
 }
 
+/* Tell whether the target changes its role for another reason than that it is down. */
 static bool
 has_other_goal(const struct st_target *t)
 {
@@ -336,7 +356,7 @@ has_other_goal(const struct st_target *t)
 	       (t->role != TGT_ROLE_IN || t->state != TGT_ST_DOWN || t->gap != 0 || t->leave == 0);
 }
 
-/* 0: the goal is not limited to a part. */
+/* Return the key at which the next batch ends, or 0 if all groups move at once. */
 static uint32_t
 next_batch_end(const struct st_pool *pool)
 {
@@ -447,7 +467,8 @@ changes_other_role(const struct st_target *t)
 	return has_goal(t) && t->role != TGT_ROLE_IN;
 }
 
-/* Has it run since a part was rebuilt elsewhere, and so deleted its shards of that part? */
+/* Tell whether the target has run since a batch replaced it, and has thus deleted its shards of
+ * that batch. */
 static bool
 has_purged_batch(const struct st_pool *pool, const struct st_target *t)
 {
@@ -459,9 +480,9 @@ has_purged_batch(const struct st_pool *pool, const struct st_target *t)
 	return false;
 }
 
-/* Targets that leave while they are down keep their shards. Those are of use as long as undoing
- * the departures gives the layout that they belong to (pool_map_former()). PARTIAL members would
- * not resync from them. */
+/* Decide which targets are former owners after this rebuild. A target that is replaced while it is
+ * down keeps its shards. They are useful only while the layout that they belong to can be computed
+ * (pool_map_former()), and no target is PARTIAL, because that would not resync from them. */
 static void
 formers_update(struct st_pool *pool)
 {
@@ -498,8 +519,8 @@ release_formers(struct st_pool *pool)
 	return any;
 }
 
-/* As cluster/map has computed the goal: those that leave do so after all that left or entered
- * before, and new ones enter after that. */
+/* Make the goals the roles. The sequence numbers must match those with which cluster/map has placed
+ * the goal: the departures come after all earlier changes, and the entries after the departures. */
 static void
 goals_commit(const struct state *st, struct st_pool *pool)
 {
@@ -520,7 +541,8 @@ goals_commit(const struct state *st, struct st_pool *pool)
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
 			st_target_depart(t, out_seq);
-			/* Only a return from now on makes vacant members delete their shards. */
+			/* Vacant members delete their shards once this target returns. An earlier
+			 * return must not count. */
 			if (t->goal == TGT_ROLE_PARTIAL && t->state == TGT_ST_DOWN &&
 			    !old_system_rule(st, OLD_NO_OLDER_COPIES))
 				st_target_forget_return(t);
@@ -532,6 +554,8 @@ goals_commit(const struct state *st, struct st_pool *pool)
 	pool->move.kept_ver = 0;
 }
 
+/* Make a finished batch part of the layout. Its rules become past ones, and those that still apply
+ * are added again for the next batch. */
 static void
 batch_commit(struct st_pool *pool)
 {
@@ -541,7 +565,7 @@ batch_commit(struct st_pool *pool)
 
 	if (interim)
 		pool->move.width = MAX(pool->move.width, pool->move.goal_width);
-	/* The gaps stay open. */
+	/* The kinds up to RULE_MERGE describe the gaps, which stay open. */
 	for (uint32_t i = 0, nr = pool->rule_nr; i < nr; i++) {
 		struct map_rule rule = pool->rules[i];
 
@@ -562,6 +586,7 @@ batch_commit(struct st_pool *pool)
 			st_target_reach_goal(t, t->in_seq);
 }
 
+/* Record the buckets that an extension has moved, and double the size of its next batch. */
 static void
 extension_batch_commit(struct st_pool *pool)
 {
@@ -589,7 +614,8 @@ state_rebuild_stop(const struct state *st, struct st_move *move, bool stop)
 	move->stopped = stop;
 }
 
-/* For users, the purge after a bypass and the release of PARTIAL targets end the same rebuild. */
+/* Plan what follows a change of the layout. If only cleanup is left, users see it as the end of the
+ * same rebuild, so the start time and the counters stay. */
 static void
 plan_after_switch(const struct state *st, struct st_pool *pool)
 {
@@ -614,7 +640,7 @@ state_rebuild_step(struct state *st, struct st_pool *pool, uint32_t next, uint64
 
 	state_map_changed(st, pool);
 	move->step_ms = st->now_ms;
-	/* Each of these has done a phase, so it has its storage. */
+	/* Each working target has finished a phase, which shows that its storage exists. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (st_target_works(&pool->targets[i]))
 			st_target_on(&pool->targets[i], EV_STORAGE_USED);
@@ -651,7 +677,7 @@ state_rebuild_fail(struct state *st, struct st_pool *pool, int rc)
 			return;
 		rc = -DER_CSUM;
 	}
-	/* A drain, reintegration or extension is withdrawn. */
+	/* A drain, reintegration or extension is canceled. Failed targets stay due to leave. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 

@@ -1,6 +1,7 @@
 /*
- * Rebuilds and losses in the state of the management service. Like state.h, all of this is pure.
- * server/rebuild/README.md describes the protocol.
+ * The interface of the files that plan rebuilds, order resyncs and give up targets. These functions
+ * read and change only the replicated state, so every replica computes the same result. README.md
+ * in this folder defines the terms, and server/rebuild/README.md describes the protocol.
  */
 #ifndef MGMT_STATE_REBUILD_H
 #define MGMT_STATE_REBUILD_H
@@ -27,7 +28,7 @@ target_set_has(const struct target_set *set, const struct st_target *t)
 	       (set->only == NULL || set->only(set->arg, t));
 }
 
-/* Do the redundancy groups of this target have to do without it? */
+/* Tell whether the target is down or resyncing, so that its groups lack a member. */
 static inline bool
 st_target_absent(const struct st_target *t)
 {
@@ -51,14 +52,14 @@ st_target_copy_flags(const struct st_target *t)
 	       (t->storage == TGT_STORAGE_RELEASED ? TGT_COPY_RELEASED : 0);
 }
 
-/* Is it DOWN, with shards that wait for its return? */
+/* Tell whether the target is down, and the pool waits for it instead of rebuilding its shards. */
 static inline bool
 st_target_waited_for(const struct st_target *t)
 {
 	return t->state == TGT_ST_DOWN && map_role_has_shards(t->role) && t->leave == 0;
 }
 
-/* Is the target unable to answer, but not yet given up for good? */
+/* Tell whether the target has shards and cannot answer, but was not given up for good. */
 static inline bool
 st_target_unresponsive(const struct st_target *t)
 {
@@ -66,28 +67,30 @@ st_target_unresponsive(const struct st_target *t)
 	       (t->leave != TGT_ROLE_OUT || t->copy_to != 0);
 }
 
-/* Is the target down, after it has left the layout with shards of which there is no other copy? */
+/* Tell whether the target is down and has left the layout, but keeps shards that could not be
+ * rebuilt. */
 static inline bool
 st_target_down_with_shards(const struct st_target *t)
 {
 	return map_role_keeps(t->role) && t->state == TGT_ST_DOWN;
 }
 
-/* Is the target involved in a loss? Older copies resync strictly in their order (state_cost.c). */
+/* Tell whether a recorded loss involves the target's copy. Such copies resync strictly from the
+ * newest to the oldest (state_cost.c). */
 static inline bool
 st_target_in_loss(const struct st_target *t)
 {
 	return t->loss != TGT_LOSS_NONE || st_target_reverted(t) || t->recalled != 0;
 }
 
-/* Does it have the storage with which it went? */
+/* Tell whether the target still has the data with which it went down, and no loss involves it. */
 static inline bool
 st_target_intact(const struct st_target *t)
 {
 	return t->copy_to != 0 && t->lacks_from != 1 && !st_target_in_loss(t);
 }
 
-/* Must a change of roles wait until it is up to date, or has been given up? */
+/* Tell whether a rebuild that changes roles must wait until this target is up to date or leaves. */
 static inline bool
 st_target_blocks_rebuild(const struct st_target *t)
 {
@@ -97,32 +100,34 @@ st_target_blocks_rebuild(const struct st_target *t)
 
 /* --- away.c --- */
 
-/* What MS_CMD_CAUGHT_UP says. */
+/* What MS_CMD_CAUGHT_UP reports about a rank's resync. BLOCKED means that it needs a target that is
+ * down. SLOW comes from the leader, when groups have waited for the resync for too long. */
 enum resync_report { RESYNC_DONE, RESYNC_BLOCKED, RESYNC_SLOW };
 
 /* Let a rank whose resync is slow serve the groups in which it has missed nothing, and resync the
  * others as a gap. -DER_STALE: there are none. */
 int state_rank_serve_early(struct state *st, struct st_pool *pool, uint32_t rank);
 
-/* Mark the set down, whatever self_heal says. The epoch is an estimate. The caller plans again. */
+/* Mark the set down, whatever the pool's self_heal says. lacks_from is an estimate. The caller must
+ * call state_rebuild_plan() afterwards. */
 void state_targets_down(struct state *st, struct st_pool *pool, const struct target_set *set,
 			uint64_t lacks_from);
 
-/* Restart the resync of all of the rank's targets, because it reports them at once. */
+/* Restart the resync of all of the rank's resyncing targets, because one report covers them all. */
 void state_resync_again(struct st_pool *pool, uint32_t rank);
 
 /* --- state_rebuild.c --- */
 
 /* Begin a new version of the pool's map. */
 void state_map_changed(struct state *st, struct st_pool *pool);
-/* Make the map's version rise by one for each of these targets, which programs written for DAOS
- * wait for. Call it before the change that takes them out. */
+/* Make the map's version rise by one for each of these targets, because programs written for DAOS
+ * wait for that. Call it before the change that takes the targets out. */
 void state_map_version_per_target(const struct state *st, struct st_pool *pool,
 				  const struct target_set *set);
-/* Choose the goals after a target has changed, within the same map version. restart: what was
- * copied so far does not count. */
+/* Decide the order of the resyncs and the goals after a target has changed, within the same map
+ * version. With restart, the rebuild begins again, and what it has copied so far does not count. */
 void state_rebuild_plan(const struct state *st, struct st_pool *pool, bool restart);
-/* Plan the rebuild when no target has changed. */
+/* Do only the second half of that: choose the goals. */
 void state_goals_plan(const struct state *st, struct st_pool *pool, bool restart);
 bool state_rebuild_has_goal(const struct st_pool *pool);
 /* Return how much of the tier for large values writers leave free for a rebuild now. */
@@ -131,21 +136,22 @@ uint32_t state_rebuild_space_pct(const struct st_pool *pool);
 uint32_t state_rebuild_phase(const struct st_pool *pool);
 /* Return a target that the rebuild waits for, or NULL. */
 const struct st_target *state_rebuild_waits_for(const struct st_pool *pool);
-/* The same for users, who also learn what the resyncs wait for. */
+/* The same, but if that target waits for another one's resync, return the other one. */
 const struct st_target *state_rebuild_root_blocker(const struct st_pool *pool);
-/* Do targets enter again although others are down with shards? */
+/* Tell whether targets may be reintegrated now, although a PARTIAL target is down. */
 bool state_rebuild_may_rejoin(const struct st_pool *pool);
-/* Can an extension that does not fit go on in smaller parts? */
+/* Tell whether an extension that has run out of space can go on in smaller batches. */
 bool state_extension_may_split(const struct st_pool *pool);
-/* Can the round that is about to begin be limited to a part? */
+/* Tell whether the round of copying that is about to begin can be limited to one batch. */
 bool state_rebuild_may_batch(const struct st_pool *pool);
-/* Give new members first to the groups whose map_batch_key() is below `end`. */
+/* Limit the goal to the batch of groups whose map_batch_key() is below `end`. */
 int state_rebuild_batch(struct state *st, struct st_pool *pool, uint32_t end);
-/* May the rebuild leave groups as they are? The second function does so; its words are pairs as in
- * Eng.TargetSpace.move_held. */
+/* Tell whether the rebuild may skip groups, and skip some. The words are pairs of a group's hash
+ * and the bits of its ranks, as in Eng.TargetSpace.move_held. */
 bool state_rebuild_may_skip(const struct st_pool *pool);
 int state_rebuild_skip(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr);
-/* Has the present layout rules that the goal does without? */
+/* Tell whether this rebuild ends with a map without rules, which changes the placement of some
+ * groups. */
 bool state_rebuild_drops_rules(const struct st_pool *pool);
 /* Advance the rebuild to the phase next, once all targets have ended the present one. After
  * MOVE_SWITCH, MOVE_PURGE gives the shards to their new owners. */
@@ -159,28 +165,32 @@ void state_rebuild_fail(struct state *st, struct st_pool *pool, int rc);
 
 /* --- state_resync_order.c --- */
 
-/* Decide which returned targets need not wait for those that went down after them. */
+/* Decide which returned targets may resync before those that went down after them. */
 void state_resync_order_plan(const struct state *st, struct st_pool *pool);
-/* Wake the resyncs that wait for the targets with this place in the order of failures, which have
- * resynced. */
+/* End the wait of the resyncs that need the targets with this fseq, which have now resynced. */
 void state_resync_order_wake(struct st_pool *pool, uint32_t fseq);
-/* Let the gaps of an empty target go ahead, because it is about to be marked up to date. */
+/* Let the gaps of a target that was empty resync, because it has copied all its other groups. */
 void state_resync_order_refilled(struct st_pool *pool, const struct st_target *own);
-/* Have every resync judged again, because the order of failures has changed. */
+/* End all waits, so that the order of resyncs is decided again after the order of failures has
+ * changed. */
 void state_resync_order_reset(struct st_pool *pool);
-/* Record that the rank cannot finish its resync without those that it overtakes. -DER_STALE: it
- * does not. */
+/* Make the rank's resync wait, because it cannot finish without the targets that it has overtaken.
+ * -DER_STALE: the report is about an earlier resync. */
 int state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver);
-/* May some group wait for the rank's resync, although the rank has missed nothing of it? */
+/* Tell whether some group may be unavailable only because of this rank's resync, although the rank
+ * has missed no write of that group. */
 bool state_rank_may_serve_early(const struct state *st, const struct st_pool *pool, uint32_t rank);
-/* Give the rank's resyncing targets a gap each, for all their other groups. */
+/* Give each resyncing target of the rank a gap for the groups in which it may have missed
+ * writes. */
 void state_early_gaps_open(struct st_pool *pool, uint32_t rank);
-/* As in struct map_move. */
+/* Return the highest tolerance for which engines must still confirm an absence before they write,
+ * or 0. The map carries it as `unconfirmed`. */
 uint32_t state_unconfirmed(const struct st_pool *pool);
-/* Record that, from this map version on, groups that tolerate so many failures go on without
- * members. */
+/* Record that groups that tolerate so many failures may write without their absent members, from
+ * this map version on. */
 void state_absences_confirm(struct st_pool *pool, uint32_t tolerated);
-/* Lower the lacks_from of the targets that are down below this epoch. */
+/* Make the resyncs of the targets that are down begin before this epoch, so that they include an
+ * old write that is still undecided. */
 void state_absences_extend_back(struct state *st, struct st_pool *pool, uint64_t epoch,
 				enum absence_cover how);
 /* Assume from now on that the targets that are down may have missed anything. */
@@ -194,11 +204,12 @@ uint32_t state_cont_margin(const struct state *st, const struct st_cont *cont);
 /* May the container have shards on this target, which has left the layout? */
 bool state_target_keeps(const struct state *st, const struct st_cont *cont,
 			const struct st_target *t);
-/* Does that margin cover the targets that pass the test? */
+/* Tell whether the targets that pass the test are in no more fault domains than that margin. */
 bool state_cont_margin_covers(const struct state *st, const struct st_cont *cont,
 			      bool (*test)(const void *arg, const struct st_target *t),
 			      const void *arg);
-/* The same, or state_rack_tolerates(). If not, state_groups_tolerate() may still. */
+/* The same, but also true if they are all in one rack that the container can lose. After false, the
+ * more exact state_groups_tolerate() may still return true. */
 bool state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
 				  bool (*test)(const void *arg, const struct st_target *t),
 				  const void *arg);
@@ -212,10 +223,12 @@ bool state_pool_incomplete(const struct state *st, const struct st_pool *pool);
 bool state_may_leave(const struct state *st, const struct st_pool *pool);
 /* Stop waiting for the set, whose targets are DOWN. What cannot be rebuilt stays on them. */
 void state_targets_leave(struct state *st, struct st_pool *pool, const struct target_set *set);
-/* Stop counting on PARTIAL targets as far as no group has kept them. Returns whether any leave. */
+/* Make the PARTIAL targets that are down leave for good, if no group has a shard left on them.
+ * Returns whether there are any. */
 bool state_partials_retire(const struct state *st, struct st_pool *pool);
-/* Give up the set with all that it stores. Its targets cannot answer any more. Unless that is
- * for good, the pool falls back on them if it loses a newer copy before it has rebuilt them. */
+/* Give up the data of the set, whose targets cannot answer any more, and record what is lost.
+ * Without for_good, the pool may still use their copies if it loses a newer one before they are
+ * rebuilt. */
 void state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,
 			   bool for_good);
 /* Tell whether the rank holds nothing of the pool, and is not about to. */

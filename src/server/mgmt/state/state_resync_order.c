@@ -1,7 +1,15 @@
 /*
- * Whose turn it is to resync. By default that is the target that went down last. This file keeps
- * the facts about absences (cluster/map/absence.h), and lets an earlier target go first. The groups
- * in which it needs a later one become a gap. server/rebuild/README.md, "Who resyncs when".
+ * Decides which returned target resyncs next. By default that is the one that went down last,
+ * because it has every write that the others have.
+ *
+ * An earlier target need not always wait, though. Engines confirm to the service before a group
+ * first writes without an absent member (cluster/map/absence.h), and this file records that. It
+ * then lets the earlier target overtake the later ones. The groups in which it may need a later
+ * target go into a gap, which waits.
+ *
+ * The last two sections handle a slow resync, whose target may already serve the groups in which it
+ * has missed nothing, and PARTIAL targets that return out of order. See server/rebuild/README.md,
+ * "Who resyncs when".
  */
 #include <string.h>
 #include <sys/param.h>
@@ -13,7 +21,7 @@
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
-/* --- the facts --- */
+/* --- confirmations --- */
 
 uint32_t
 state_unconfirmed(const struct st_pool *pool)
@@ -41,6 +49,7 @@ state_absences_forget(struct st_pool *pool)
 	state_resync_order_reset(pool);
 }
 
+/* Make the target's resync begin at this epoch, if that is earlier. */
 static void
 lack_lower(struct st_pool *pool, struct st_target *t, uint64_t lacks_from)
 {
@@ -52,9 +61,9 @@ lack_lower(struct st_pool *pool, struct st_target *t, uint64_t lacks_from)
 	state_resync_again(pool, t->rank);
 }
 
-/* A resync may begin earlier only as far as the pool has kept its history: for another absence, or
- * since a power cut. Otherwise it compares everything, which after a loss would mean an empty disk.
- */
+/* A resync can begin earlier only if the sources have kept the history of that time, which they do
+ * for another absence and after a power cut. Otherwise it must compare everything. That is not
+ * allowed after a loss, where lacks_from 1 would mean an empty target. */
 void
 state_absences_extend_back(struct state *st, struct st_pool *pool, uint64_t epoch,
 			   enum absence_cover how)
@@ -96,7 +105,7 @@ is_absent(const void *arg, const struct st_target *t)
 	return st_target_absent(t);
 }
 
-/* No group has more members that are absent. */
+/* Return an upper bound on the absent members of any group. */
 static uint32_t
 absent_nr(const struct state *st, const struct st_pool *pool)
 {
@@ -134,7 +143,7 @@ state_resync_order_reset(struct st_pool *pool)
 		wake(pool, t);
 }
 
-/* The last failure of the other ranks that are absent. */
+/* Return the highest fseq of the absent targets of other ranks, or 0. */
 static uint32_t
 last_failure(const struct st_pool *pool, uint32_t rank)
 {
@@ -146,8 +155,9 @@ last_failure(const struct st_pool *pool, uint32_t rank)
 	return fseq;
 }
 
-/* If no other member is absent, the transaction needs targets that have left. The rank then leaves
- * too, and enters again without the groups of that transaction. */
+/* A resync is blocked by an undecided transaction. If no other member is absent, that transaction
+ * needs targets that have left. The rank then leaves too, and is reintegrated without the groups of
+ * that transaction. */
 int
 state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
@@ -178,13 +188,14 @@ state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32
 	return 0;
 }
 
-/* The records of one rank that resync together, ahead of later ones. */
+/* The targets and gaps that resync next. They belong to one rank and have one fseq. */
 struct next_resync {
 	uint32_t rank, fseq;
-	uint32_t last_fseq, absent_nr;
-	bool may_split;
-	bool after_loss; /* older copies are waiting for their turn */
-	bool fills_gaps; /* may_fill_gaps() */
+	uint32_t last_fseq; /* of the other ranks' absent targets */
+	uint32_t absent_nr; /* the most absent members that a group can have */
+	bool may_split;     /* gaps may be opened */
+	bool after_loss;    /* older copies are waiting for their turn */
+	bool fills_gaps;    /* the gap of an empty target may overtake too */
 };
 
 static bool
@@ -194,14 +205,15 @@ resyncs_next(const struct next_resync *resync, const struct st_target *t)
 	       t->order != ORDER_WAITS;
 }
 
-/* A target that only has to compare everything still has its copy and its facts. */
+/* Tell whether the target has no data. One that merely has to compare everything still has its copy
+ * and its confirmations. */
 static bool
 counts_as_empty(const struct st_target *t)
 {
 	return t->lacks_from == 1 && (t->copy_to == 0 || t->absence.missed_ver[0] == 0);
 }
 
-/* Can a group have sources while it lacks an empty member and another one? */
+/* Tell whether a group can have sources while it lacks both an empty member and another one. */
 static bool
 may_fill_gaps(const struct st_pool *pool)
 {
@@ -219,16 +231,18 @@ state_resync_order_refilled(struct st_pool *pool, const struct st_target *own)
 	}
 }
 
-/* A member that is overtaken compares all that the overtaker has copied. That is everything after
- * an empty one, which would make a mere restart slow. So an empty target leaves the common groups
- * to its gap, which goes ahead only when all other groups are done. */
+/* Tell whether the target leaves the groups that it shares with later failures to its gap. An
+ * overtaken member must later compare all that the overtaker has copied. After an empty overtaker
+ * that is everything, which would make a mere restart slow. So the gap of an empty target goes
+ * ahead only when all its other groups are done. */
 static bool
 defers_shared_groups(const struct next_resync *resync, const struct st_target *t)
 {
 	return counts_as_empty(t) && (t->gap == 0 || !resync->fills_gaps || resync->after_loss);
 }
 
-/* After a loss, every target leaves the common groups for later. */
+/* Return the target's absence_need() for the failure other_fseq. After a loss, a target waits for
+ * every later failure in the groups that they share. */
 static uint32_t
 need_of(const struct next_resync *resync, const struct st_target *t, uint32_t other_fseq)
 {
@@ -238,7 +252,7 @@ need_of(const struct next_resync *resync, const struct st_target *t, uint32_t ot
 			    other_fseq);
 }
 
-/* May the record stand for groups in which it has to wait? */
+/* Tell whether the record may have groups in which it must wait for a later failure. */
 static bool
 needs_gap(const struct next_resync *resync, const struct st_target *t)
 {
@@ -246,7 +260,7 @@ needs_gap(const struct next_resync *resync, const struct st_target *t)
 	       need_of(resync, t, resync->last_fseq) < MIN(resync->absent_nr, ABSENCE_NEED_NONE);
 }
 
-/* The turn is that of the last to have gone of those that are back. False: they overtake nobody. */
+/* Find the returned targets that went down last. Returns whether they overtake a later failure. */
 static bool
 next_resync_find(const struct state *st, const struct st_pool *pool, struct next_resync *resync)
 {
@@ -260,7 +274,8 @@ next_resync_find(const struct state *st, const struct st_pool *pool, struct next
 		    (next == NULL || t->fseq > next->fseq))
 			next = t;
 		resync->after_loss |= st_target_absent(t) && st_target_in_loss(t);
-		resync->may_split &= t->recalled == 0; /* placement does not know its groups */
+		/* placement does not know the groups of a recalled target */
+		resync->may_split &= t->recalled == 0;
 	}
 	if (next == NULL)
 		return false;
@@ -280,7 +295,8 @@ next_resync_find(const struct state *st, const struct st_pool *pool, struct next
 	return later;
 }
 
-/* Can the rules that judge the groups of one record serve the next one too? */
+/* Tell whether two neighbouring records are alike, so that they can share a gap number and its
+ * rules. */
 static bool
 shares_rules(const struct st_target *prev, const struct st_target *t)
 {
@@ -288,6 +304,8 @@ shares_rules(const struct st_target *prev, const struct st_target *t)
 	       memcmp(&t->absence, &prev->absence, sizeof(t->absence)) == 0;
 }
 
+/* Record in the map how much the target needs each absent target of another rank. Placement
+ * computes from these rules which groups belong to the gap. */
 static void
 absent_rules_add(struct st_pool *pool, const struct next_resync *resync,
 		 const struct st_target *own)
@@ -329,8 +347,9 @@ gaps_open(struct st_pool *pool, const struct next_resync *resync)
 	}
 }
 
-/* Those that are overtaken will resync from the overtaker. It may get erasure-coded data in another
- * form than they have, so they copy all that it has copied. */
+/* Decide who overtakes, and open the gaps for that. The overtaken targets get the overtaker's
+ * lacks_from. It may store erasure-coded data in another form than they do, so they must copy all
+ * that it has copied. */
 static void
 members_plan(const struct state *st, struct st_pool *pool)
 {
@@ -376,7 +395,8 @@ struct returned {
 	uint32_t tolerated;
 };
 
-/* Was the record absent at every write that the returned one may have missed? */
+/* Tell whether the record was absent at every write that the returned target may have missed. If a
+ * group cannot do without all such members, it has had no such write. */
 static bool
 was_absent_too(const void *arg, const struct st_target *t)
 {
@@ -443,7 +463,8 @@ left_with(const struct st_target *t, const struct st_target *other)
 	return t->role != TGT_ROLE_IN && t->role != TGT_ROLE_NEW && t->out_seq == other->out_seq;
 }
 
-/* The place of the targets that failed next after this one, if it may have that place; or 0. */
+/* Return the fseq of the targets that failed next after this one, if the two may swap their places,
+ * and otherwise 0. */
 static uint32_t
 next_failure_fseq(const struct st_pool *pool, const struct st_target *back)
 {
@@ -467,9 +488,9 @@ next_failure_fseq(const struct st_pool *pool, const struct st_target *back)
 	return fseq;
 }
 
-/* Placement keeps the members that failed last. If nothing happened between two failures, either
- * order is true, so a target that is back takes the place of one that has never returned. That
- * changes only groups which have waited for the latter ever since. */
+/* Placement keeps the PARTIAL members that failed last. If nothing was written between two
+ * failures, their order does not matter. So a target that has returned swaps places with one that
+ * never has, and the groups that have waited for that one can go on. */
 static bool
 partial_swap_order(struct st_pool *pool, const struct st_target *back)
 {

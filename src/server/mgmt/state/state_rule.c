@@ -1,4 +1,8 @@
-/* A pool's gaps and rules: see state_rule.h. */
+/*
+ * Edits the list of a pool's rules and the records of its gaps (state_rule.h). Rules are only
+ * appended, and placement replays them in that order. Those of the next departure can still be
+ * canceled. Other files decide when a gap or a rule is needed.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include "server/mgmt/state/state_rule.h"
@@ -124,7 +128,8 @@ state_rules_load(struct st_pool *pool, const uint32_t *words, size_t nr)
 	return nr > 0 && pool->rules == NULL ? -DER_NOMEM : 0;
 }
 
-/* The records of losses name the gaps of their time, so the numbers follow the map's version. */
+/* Recorded losses refer to gaps by number, so a number must never be used again. Starting at the
+ * map's version ensures that. */
 uint32_t
 state_gap_number(const struct st_pool *pool)
 {

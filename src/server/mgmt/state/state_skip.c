@@ -1,4 +1,8 @@
-/* The groups that a rebuild leaves where they are: see state_skip.h. */
+/*
+ * Records the groups that a rebuild skips (state_skip.h) as rules of the pool map. It also answers
+ * the reverse question from those rules: which groups have certainly got a new member in an interim
+ * rebuild? state_groups.c leaves such groups out when it judges what a failure would cost.
+ */
 #include "server/mgmt/state/state_skip.h"
 
 #include "server/mgmt/conversion/old_rules.h"
@@ -6,10 +10,11 @@
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
 
-enum { SINGLE_MAX = 32 }; /* groups that a bypass holds one by one, since each slows placement */
+enum { SINGLE_MAX = 32 }; /* rules for single groups; each rule slows placement */
 
-/* Many corrupt groups mostly share a bad device. Their rule keeps the ranks that they have in
- * common, of which one must run. */
+/* Beyond SINGLE_MAX groups, an existing rule is widened instead. Many corrupt groups mostly share
+ * one bad device, so the rule then covers all groups with the ranks that these have in common. One
+ * of those ranks must be up, or the rule would cover every group of the failed rank. */
 bool
 state_group_skip(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 {
@@ -43,7 +48,7 @@ state_group_skip(struct st_pool *pool, uint32_t hash, uint32_t ranks)
 	return true;
 }
 
-/* The first past RULE_INTERIM that names the target, or NULL. */
+/* Return the first RULE_INTERIM of a finished batch that names the target, or NULL. */
 static const struct map_rule *
 interim_rule_of(const struct st_pool *pool, const struct st_target *t)
 {
@@ -60,8 +65,9 @@ could_get_shards(const void *pool, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && interim_rule_of(pool, t) == NULL;
 }
 
-/* The answer is no after any history in which groups may have stayed for another reason. Until the
- * bypassed targets have left, programs can create objects that need their fault domains. */
+/* The answer is false after any history in which groups may have stayed for another reason. It is
+ * also false while the replaced targets are members, unless stored_only is set, because programs
+ * can still create wide objects that need their fault domains. */
 bool
 state_interims_complete(const struct state *st, const struct st_pool *pool, bool rank_level,
 			bool stored_only)
@@ -96,7 +102,8 @@ state_interims_complete(const struct state *st, const struct st_pool *pool, bool
 	       state_census(st, pool, rank_level ? BY_RANK : BY_DOMAIN, could_get_shards, pool);
 }
 
-/* By the last part of a bypass. */
+/* Tell whether the final batch out_seq has given the group a new member. It has if no rule skips
+ * the group, and the group could do without its replaced members. */
 static bool
 moved_in_batch(const struct st_pool *pool, uint32_t out_seq, const struct st_group *g)
 {

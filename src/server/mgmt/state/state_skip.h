@@ -1,16 +1,21 @@
-/* The groups that a rebuild leaves on targets that are down. Like state.h, all of this is pure. */
+/*
+ * The groups that a rebuild skips, because they need a target that is down for an undecided
+ * transaction or for the good copy of a corrupt value. They get no new member for now.
+ */
 #ifndef MGMT_STATE_SKIP_H
 #define MGMT_STATE_SKIP_H
 
 #include "server/mgmt/state/state_groups.h"
 
-/* Give the goal a RULE_SKIP for the group. False: it has one. */
+/* Add a RULE_SKIP for the group with this hash. `ranks` has the skip_rank_bit() of each member.
+ * Returns false if a rule covers the group already. */
 bool state_group_skip(struct st_pool *pool, uint32_t hash, uint32_t ranks);
-/* Have the bypasses so far moved all groups that were available and not held? stored_only: judge
- * only by the classes that their sources have found. */
+/* Tell whether the interim rebuilds so far have moved every group that was available and not
+ * skipped. With stored_only, only the object classes that their sources have found count. */
 bool state_interims_complete(const struct state *st, const struct st_pool *pool, bool rank_level,
 			     bool stored_only);
-/* If so: has one of them replaced a member in every group that had these members? */
+/* If that is so, tell whether one of them has replaced a member in every group with these
+ * members. */
 bool state_group_has_moved(const struct st_pool *pool, const struct st_group *g);
 
 #endif

@@ -1,4 +1,8 @@
-/* The moves of a target's recovery state, its invariants, and its stored form: see target.h. */
+/*
+ * All changes of a target's recovery state (target.h), the invariants of that state, and its stored
+ * form. A table gives the legal transitions for each event. The small functions after it each
+ * record one fact, such as a failure or a return. None of them looks at another target.
+ */
 #include "server/mgmt/state/target.h"
 
 #include <string.h>

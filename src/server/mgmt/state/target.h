@@ -1,7 +1,10 @@
 /*
- * The recovery state of one target of a pool. README.md in this folder draws the states.
+ * The service's record of one target of a pool: whether it is up, whether it has shards, and which
+ * writes it may have missed. README.md in this folder draws the states and defines the terms.
  *
- * Only st_target_on() changes the fields from `state` to `exclusion`, by the table in target.c.
+ * Only target.c writes the recovery fields. The enums from `state` to `exclusion` change by events
+ * (st_target_on()), and the other fields by the functions below. The other files of this folder
+ * decide when that happens.
  */
 #ifndef MGMT_STATE_TARGET_H
 #define MGMT_STATE_TARGET_H
@@ -14,61 +17,64 @@
 #include "proto/mgmt_defs.h"
 #include "server/mgmt/mscmd.pb-c.h"
 
-/* The target's part of the pool on its device. */
+/* The condition of the storage that the target has for this pool. */
 enum target_storage {
 	TGT_STORAGE_VALID,
-	TGT_STORAGE_BLANK,  /* nothing that it stores counts, so its engine may create it anew */
-	TGT_STORAGE_FAILED, /* its engine runs, but cannot use it */
-	TGT_STORAGE_FAILED_BLANK, /* failed, and an administrator lets it be formatted or it never
-				   * existed
-				   */
-	TGT_STORAGE_RELEASED,     /* it has left the layout, and has given its space back */
+	TGT_STORAGE_BLANK,  /* it has no valid data, so its engine may format it */
+	TGT_STORAGE_FAILED, /* its engine runs, but cannot use the storage */
+	/* It has failed and may be formatted, because an administrator allows that or because it
+	 * was never created. */
+	TGT_STORAGE_FAILED_BLANK,
+	TGT_STORAGE_RELEASED, /* the target has no shards, and has freed its space */
 };
 
-/* Where an administrator wants the target. Only queries tell a drain from an exclusion. */
+/* What an administrator has last asked for. A drain and an exclusion both take the target out of
+ * the layout, and only queries tell them apart. */
 enum target_admin {
 	ADMIN_IN,
 	ADMIN_DRAINED,
 	ADMIN_EXCLUDED,
-	ADMIN_EXCLUDE_CANCELED, /* as ADMIN_IN, after an exclusion whose rebuild has failed */
+	ADMIN_EXCLUDE_CANCELED, /* it stays in, because the rebuild of its exclusion has failed */
 };
 
-/* Its place in the order of resyncs (state_resync_order.c). */
+/* When the target may resync. Normally the one that went down last resyncs first
+ * (state_resync_order.c). */
 enum target_order {
 	ORDER_NORMAL,
-	ORDER_OVERTAKES, /* it resyncs without the targets that went down after it */
-	ORDER_WAITS,     /* it waits for one of the failures up to decided_fseq */
+	ORDER_OVERTAKES, /* it resyncs although targets that went down later are still absent */
+	ORDER_WAITS,     /* it waits for a target that went down later, up to decided_fseq */
 };
 
-/* Where the copy of an absent target comes from (state_cost.c). */
+/* Where the data that an absent target still stores comes from (state_cost.c). */
 enum target_copy {
 	COPY_OWN,      /* it is what the target had when it went down */
-	COPY_REVERTED, /* it is storage from the past */
+	COPY_REVERTED, /* it is reverted storage, such as a restored disk image */
 	COPY_FORMER,   /* it is from before the target was rebuilt elsewhere */
-	COPY_RECALLED, /* a former copy that stands in for lost members, and counts as reverted */
+	COPY_RECALLED, /* a former copy that replaces lost members; it counts as reverted */
 };
 
-/* What a loss has made of that copy. */
+/* What a recorded loss of data means for that copy. */
 enum target_loss {
 	TGT_LOSS_NONE,
-	TGT_LOSS_LAST_COPY, /* it is the last copy of some groups, and has not resynced since */
-	TGT_LOSS_GIVEN_UP,  /* an older copy has taken its place, so it must not serve again */
-	TGT_LOSS_GIVEN_UP_LAST_COPY, /* before level 7: given up, then accepted as storage from the
-					past */
+	TGT_LOSS_LAST_COPY, /* some groups have no other copy, until it has resynced */
+	TGT_LOSS_GIVEN_UP,  /* the pool was rolled back to an older copy than this one */
+	/* Only before level 7: it was given up, and later accepted as reverted storage. */
+	TGT_LOSS_GIVEN_UP_LAST_COPY,
 };
 
-/* A forced exclusion that can be taken back (state_exclusion.h). Stored. */
+/* The progress of a forced exclusion that can still be taken back (state_exclusion.h). The values
+ * are stored. */
 enum target_exclusion {
 	EXCLUSION_NONE,
 	EXCLUSION_PENDING,  /* it is down, and keeps the shards that would be lost */
-	EXCLUSION_RETURNED, /* it serves those again, until it is reintegrated or drained */
+	EXCLUSION_RETURNED, /* it serves those shards, until it is reintegrated or drained */
 };
 
 struct st_target {
 	uint32_t id;
 	uint32_t rank;
 	uint32_t index;
-	uint32_t gap; /* as in struct map_target */
+	uint32_t gap; /* not 0: this record is a gap of the target, with this number */
 
 	enum target_state state; /* UPIN, DOWN or UP */
 	enum target_storage storage;
@@ -78,58 +84,61 @@ struct st_target {
 	enum target_loss loss;
 	enum target_exclusion exclusion;
 
-	/* Its place in the layout. state_rebuild.c derives the goal from the other fields. */
+	/* The role says which shards the target has now, and the goal which ones it has after the
+	 * rebuild. state_rebuild.c derives the goal from the other fields. */
 	enum target_role role, goal;
-	enum target_role leave;    /* not 0: it is no longer waited for, and is to get this role */
-	enum target_role recalled; /* not 0: its role in the map, while the service counts it IN */
-	uint32_t in_ver, in_seq, out_seq; /* as in Mgmt.Target */
-	bool entering;                    /* TGT_COPY_ENTERING */
+	enum target_role leave; /* not 0: the next rebuild replaces it, and gives it this role */
+	/* Not 0: it is a recalled former owner. The map shows this role, while `role` is IN. */
+	enum target_role recalled;
+	uint32_t in_ver, in_seq, out_seq; /* when it was added and left, as in Mgmt.Target */
+	/* an extension has given it only some of its groups so far */
+	bool entering;
 
-	/* Its absence. */
-	uint32_t fseq;          /* map version at which it went DOWN first since it was whole */
+	/* The other fields describe the time for which it is absent. */
+	uint32_t fseq;          /* its place in the order of failures: a map version */
 	uint32_t up_ver;        /* map version at which its resync began */
-	uint32_t decided_fseq;  /* the failures up to this one are settled for its resync */
-	uint64_t lacks_from;    /* as in Mgmt.Target */
-	bool lacks_unsure;      /* that is an estimate: the rank knows better when it comes back */
+	uint32_t decided_fseq;  /* its turn to resync was decided against failures up to this */
+	uint64_t lacks_from;    /* the first epoch that it may have missed; 0: none; 1: all */
+	bool lacks_unsure;      /* lacks_from is an estimate, which the rank corrects on return */
 	uint64_t copy_to;       /* its copy has all writes up to this epoch; 0: it has no copy */
 	uint64_t first_down_ms; /* wall clock: when it went DOWN with that copy; 0: unknown */
 	uint64_t down_ms;       /* when it went DOWN last */
 	struct absence absence;
 
-	bool illegal_event; /* it has got an event without a transition; not stored */
-	bool selected;      /* the command that is being applied has chosen it */
+	bool illegal_event; /* it has got an event that has no transition; not stored */
+	bool selected;      /* scratch flag of the command that is being applied */
 };
 
 enum target_event {
 	EV_DOWN,               /* its rank has lost its lease, or its storage was given up */
 	EV_RESYNC,             /* it runs, and lacks writes */
 	EV_UP_TO_DATE,         /* it runs, and lacks nothing that its role needs */
-	EV_STORAGE_USED,       /* its part has begun to count */
-	EV_STORAGE_ERASED,     /* its part was formatted or discarded */
-	EV_STORAGE_FAILED,     /* its engine cannot use the part */
-	EV_STORAGE_REPAIRED,   /* its device works again, which ends a consent to format it */
-	EV_STORAGE_RETRY,      /* the same, but a part that never existed is still to be created */
-	EV_ALLOW_FORMAT,       /* an administrator consents to formatting the part */
-	EV_RELEASE,            /* ... gives its space back */
-	EV_REALLOCATE,         /* ... wants it to have a part again */
-	EV_INCLUDE,            /* ... reintegrates it, or extends the pool by it */
-	EV_DRAIN,              /* ... drains it */
-	EV_EXCLUDE,            /* ... excludes it */
-	EV_CANCEL_ENTRY,       /* its entry has failed, or its data was given up */
-	EV_CANCEL_DEPARTURE,   /* its departure has failed */
-	EV_OVERTAKE,           /* its resync goes ahead of later failures */
-	EV_OVERTAKE_END,       /* ... no longer */
-	EV_WAIT,               /* its resync needs a later failure */
-	EV_WAIT_END,           /* ... no longer */
+	EV_STORAGE_USED,       /* its storage has valid data from now on */
+	EV_STORAGE_ERASED,     /* its storage was formatted or discarded */
+	EV_STORAGE_FAILED,     /* its engine cannot use the storage */
+	EV_STORAGE_REPAIRED,   /* the device works again, and must not be formatted */
+	EV_STORAGE_RETRY,      /* the same, but storage that was never created stays blank */
+	EV_ALLOW_FORMAT,       /* an administrator allows formatting the failed storage */
+	EV_RELEASE,            /* an administrator frees its space */
+	EV_REALLOCATE,         /* an administrator brings a released target back */
+	EV_INCLUDE,            /* an administrator reintegrates it, or extends the pool by it */
+	EV_DRAIN,              /* an administrator drains it */
+	EV_EXCLUDE,            /* an administrator excludes it */
+	EV_CANCEL_ENTRY,       /* the rebuild to bring it in has failed, or it was given up */
+	EV_CANCEL_DEPARTURE,   /* the rebuild to take it out has failed */
+	EV_OVERTAKE,           /* it may resync before targets that failed later */
+	EV_OVERTAKE_END,       /* it no longer overtakes them */
+	EV_WAIT,               /* its resync needs a target that failed later */
+	EV_WAIT_END,           /* it no longer waits for that target */
 	EV_FORMER_BEGIN,       /* it was rebuilt elsewhere while it was down */
-	EV_FORMER_END,         /* the layout of its former copy cannot be restored any more */
-	EV_REVERT,             /* the pool falls back on its older storage */
-	EV_LAST_COPY,          /* a newer copy was lost */
+	EV_FORMER_END,         /* the layout of its former copy cannot be computed any more */
+	EV_REVERT,             /* the pool accepts its older storage as a copy */
+	EV_LAST_COPY,          /* the newer copies of some groups were lost */
 	EV_LAST_COPY_END,      /* it has resynced, or its copy was lost too */
-	EV_GIVE_UP,            /* the pool goes on with an older copy than this one */
+	EV_GIVE_UP,            /* the pool is rolled back to an older copy than this one */
 	EV_FORGET_COPY,        /* its copy is gone, or is up to date again */
 	EV_EXCLUSION_PENDING,  /* a forced exclusion leaves its data in place */
-	EV_EXCLUSION_RETURNED, /* it has returned with that data */
+	EV_EXCLUSION_RETURNED, /* it has returned while its exclusion was pending */
 	EV_EXCLUSION_END,      /* the exclusion is complete, or was taken back */
 	EV_NR
 };
@@ -175,7 +184,8 @@ void st_target_reorder(struct st_target *t, uint32_t fseq);
 void st_target_set_decided(struct st_target *t, uint32_t fseq);
 /* End its wait for later failures, if it waits, and have its place decided again. */
 void st_target_wake(struct st_target *t);
-/* Record that no group has written without it yet; that some may; and that nothing is known. */
+/* These keep the confirmations of its absence (cluster/map/absence.h). At first no group has
+ * written without it. After they are forgotten, it may have missed any write. */
 void st_target_confirmations_begin(struct st_target *t);
 void st_target_confirm(struct st_target *t, uint32_t tolerated, uint32_t map_version);
 void st_target_confirmations_forget(struct st_target *t);
@@ -192,7 +202,8 @@ void st_target_recall(struct st_target *t);
 
 /* --- its place in the layout --- */
 
-/* Stop waiting for it, so that the next rebuild gives it this role; and take that back. */
+/* Stop waiting for it, so that the next rebuild replaces it and gives it this role.
+ * st_target_stay() takes that back. */
 void st_target_leave(struct st_target *t, enum target_role role);
 void st_target_stay(struct st_target *t);
 void st_target_set_goal(struct st_target *t, enum target_role goal);
@@ -203,14 +214,14 @@ void st_target_reach_goal(struct st_target *t, uint32_t in_seq);
 
 /* --- storing, checking and asking --- */
 
-/* Convert to and from the stored form, which has flags for the enums. *m points into *t. */
+/* Convert to and from the stored form, which has flags in place of the enums. *m points into *t. */
 void st_target_store(const struct st_target *t, Ms__SnapTarget *m);
 struct st_target st_target_load(const Ms__SnapTarget *m);
 
 /* Return the invariant that the record breaks between two commands, or NULL. */
 const char *st_target_check(const struct st_target *t, uint32_t map_version);
 
-/* Tell whether it should have a part, but cannot use one. */
+/* Tell whether it should have storage, but cannot use it. */
 static inline bool
 st_target_broken(const struct st_target *t)
 {
@@ -224,7 +235,7 @@ st_target_failed(const struct st_target *t)
 	return st_target_broken(t) || t->storage == TGT_STORAGE_RELEASED;
 }
 
-/* Tell whether its part may be formatted. */
+/* Tell whether its storage may be formatted. */
 static inline bool
 st_target_blank(const struct st_target *t)
 {
@@ -238,7 +249,7 @@ st_target_works(const struct st_target *t)
 	return t->state == TGT_ST_UPIN && !st_target_failed(t);
 }
 
-/* Tell whether it is wanted out of the layout. */
+/* Tell whether an administrator has drained or excluded it. */
 static inline bool
 st_target_wanted_out(const struct st_target *t)
 {

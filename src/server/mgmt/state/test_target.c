@@ -1,4 +1,4 @@
-/* A target's recovery state: its stored form, its moves and its invariants. */
+/* Tests of a target's recovery state: its stored form, its transitions and its invariants. */
 #include "server/mgmt/state/test_state.h"
 
 enum { FLAG_NR = 10, MAP_VERSION = 9 };
