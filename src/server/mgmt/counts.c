@@ -1,10 +1,14 @@
-/* Counters of the management service: see counts.h. */
+/*
+ * Adds the management service's counters for each pool, such as its connections and opened
+ * containers, to the metrics of its engine.
+ */
 #include "server/mgmt/counts.h"
 
 #include "base/mem.h"
 #include "server/mgmt/mgmt_internal.h"
 
-/* What is not open has been closed, be it by its owner, an eviction or the end of a lease. */
+/* Closes are not counted. Every handle that is no longer open was closed, by its owner, an eviction
+ * or the end of a lease. */
 static void
 pool_describe(struct st_pool *pool, Met__PoolCounts *msg)
 {

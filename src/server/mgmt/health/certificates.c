@@ -1,4 +1,7 @@
-/* Certificates that end soon. The servers report their own, and those of their callers. */
+/*
+ * Warns of certificates that expire soon. Each server reports its own certificate and those of its
+ * callers.
+ */
 #include <time.h>
 
 #include "server/mgmt/health/health.h"

@@ -1,9 +1,12 @@
-/* Clocks that are wrong. None of them keeps anybody from serving (leader/clock.c). */
+/*
+ * Reports wrong clocks of servers and client nodes, and a system time that differs from the
+ * servers' clocks. The facts come from leader/clock.c. A wrong clock keeps nobody from serving.
+ */
 #include <stdlib.h>
 
 #include "server/mgmt/health/health.h"
 
-/* Rounded, so that the text does not change with every report. */
+/* Describe a time span, rounded so that the finding's text does not change with every report. */
 static const char *
 about(struct health *h, int64_t ms)
 {

@@ -1,11 +1,16 @@
-/* Destroyed containers that a pool keeps (undelete/README.md). */
+/*
+ * Findings about destroyed containers that a pool keeps for an undelete (undelete/README.md). They
+ * are named when the pool is short of space. Damage to one is only a notice, because nobody can use
+ * it.
+ */
 #include "base/bytes.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/quota/svc.h"
 
 enum { NAMED_NR = 3 };
 
-/* Every finding about a lack of space offers to enlarge the pool. */
+/* Tell whether an earlier finding says that the pool lacks space. Each of those offers to resize
+ * the pool. */
 static bool
 is_short_of_space(struct health *h, const struct st_pool *pool)
 {

@@ -1,4 +1,8 @@
-/* Devices that fail, and data that they have corrupted. The engines' answers tell of both. */
+/*
+ * Findings about storage devices: those that fail or stall, targets whose storage cannot be opened,
+ * corrupt or lost values, and devices that are not used as configured. The facts come from the
+ * engines' answers to the survey (sources.c).
+ */
 #include <daos_errno.h>
 
 #include "base/err.h"
@@ -24,7 +28,7 @@ health_device_faults(struct health *h)
 	    "have devices that hang or keep failing. To replace the devices, stop the ranks.");
 }
 
-/* A device that is still in service, but that the next fault could not rely on. */
+/* Report a device that is still in service, but is not reliable enough for the next failure. */
 static void
 trouble_judge(struct health *h, const struct health_rank *r, const char *device,
 	      Met__Trouble trouble)
@@ -59,9 +63,9 @@ has_failed_device(const void *arg, const struct st_target *t)
 	return t->index < engine->n_targets && engine->targets[t->index]->bulk_failed;
 }
 
-/* The price of a replacement includes bytes that can still be read. */
+/* Add to the finding that replacing the storage also deletes data that can still be read. */
 static void
-warn_of_remains(struct health *h, struct finding *f)
+warn_of_readable_data(struct health *h, struct finding *f)
 {
 	if (f->loses != NULL)
 		f->text = health_text(
@@ -114,7 +118,7 @@ device_judge(struct health *h, struct health_rank *r, size_t device, size_t devi
 		    h, "dmg storage replace nvme --host=%s --old-uuid=OLD --new-uuid=NEW",
 		    r->rank->control_addr);
 	if (dev_roles_any(&roles) == DEV_ROLE_DATA)
-		warn_of_remains(h, &f);
+		warn_of_readable_data(h, &f);
 	health_add(h, &f);
 }
 
@@ -190,7 +194,8 @@ is_failure_recorded(const struct health *h, const struct st_rank *rank)
 	return false;
 }
 
-/* The ranks that could make the replacement harmless come first, if they can be started. */
+/* Report a rank's failed targets. If starting other ranks could make their replacement harmless,
+ * the finding advises that first. */
 static void
 failed_target_judge(struct health *h, const struct health_rank *r)
 {
@@ -213,7 +218,7 @@ failed_target_judge(struct health *h, const struct health_rank *r)
 		f.command =
 		    health_text(h, "dmg -l %s storage format --replace%s", r->rank->control_addr,
 				(cost.flags & (COST_GONE | COST_AT_RISK)) != 0 ? " --force" : "");
-	warn_of_remains(h, &f);
+	warn_of_readable_data(h, &f);
 	health_add(h, &f);
 }
 
@@ -250,7 +255,8 @@ blocked_target_judge(struct health *h, const struct health_rank *r, int rc)
 		      });
 }
 
-/* One finding for each rank, because the command gives data up on every server that it goes to. */
+/* Each rank gets its own finding, because the command gives data up on every server that it
+ * names. */
 void
 health_failed_targets(struct health *h)
 {

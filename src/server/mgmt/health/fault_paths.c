@@ -1,4 +1,7 @@
-/* Fault paths that do not say what their author probably meant. */
+/*
+ * Warns of fault paths that were probably configured by mistake: a path that has changed while its
+ * rank is in a pool, and paths of different depths.
+ */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
 

@@ -1,4 +1,7 @@
-/* A list of findings, and the advice for the states of ranks. */
+/*
+ * Keeps a list of findings in the order of their severity (findings.h), and formats their texts. It
+ * also has the standard finding, with its advice, for each state in which a rank does not serve.
+ */
 #include "server/mgmt/health/findings.h"
 
 #include <stdarg.h>

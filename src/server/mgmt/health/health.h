@@ -1,4 +1,8 @@
-/* What the functions that judge the system's health work with. README.md says how to add one. */
+/*
+ * The context of one evaluation of the system's health, and the functions that add findings to it.
+ * A finding is one problem with its severity, its cause and its remedy. README.md says how to add a
+ * kind.
+ */
 #ifndef MGMT_HEALTH_H
 #define MGMT_HEALTH_H
 
@@ -11,7 +15,7 @@
 struct health_rank {
 	const struct st_rank *rank;
 	const Met__Reply *engine;           /* what it has just answered, or NULL */
-	bool unchecked;                     /* it has not answered, or has no lease */
+	bool unchecked;                     /* it has not answered the survey, or has no lease */
 	const Mgmt__Encryption *encryption; /* NULL: not known */
 	uint32_t state;     /* enum sys_rank_state; SYS_ST_JOINED: it sends heartbeats */
 	const char *reason; /* for the state, or NULL */
@@ -27,7 +31,7 @@ struct health {
 	const struct st_pool **pools; /* those that are ready, and that the caller may read */
 	uint32_t pool_nr;
 	uint64_t surveyed_version; /* of the system, when the engines were asked */
-	bool *troubled;            /* for each of pools */
+	bool *troubled;            /* one flag for each of `pools` */
 	uint32_t *scratch;         /* room for st->rank_nr ranks, for any function */
 };
 
@@ -58,21 +62,22 @@ void health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r
 		      struct finding finding, const char *one, const char *many);
 /* Find a rank, or return NULL. */
 struct health_rank *health_rank(const struct health *h, uint32_t rank);
-/* Return what a command takes for it: the label, or else the uuid. */
+/* Return the name by which a command finds the pool or container: its label, or else its uuid. */
 const char *health_pool_name(struct health *h, const struct st_pool *pool);
 const char *health_cont_name(struct health *h, const struct st_cont *cont);
 
 /* --- sources.c --- */
-/* Asks the engines. Requests that arrive meanwhile share the answers. */
+/* Run a survey: ask every engine to check its storage. Callers that arrive meanwhile share the
+ * answers. */
 int co_fn health_survey(struct mgmt *mgmt);
-/* Has the last survey failed to show that the target's devices work? */
+/* Tell whether the last survey has failed to show that the target's devices work. */
 bool health_device_doubted(struct mgmt *mgmt, uint32_t rank, uint32_t target);
 /* Fills in h->ranks from the state, the heartbeats, the survey and the servers' reports. */
 void health_ranks_fill(struct health *h);
 /* Return what its engine has answered about a target of a pool, or NULL. */
 const Met__Shard *health_shard(const struct health *h, const struct st_pool *pool,
 			       const struct st_target *t);
-int health_report_take(struct mgmt *mgmt, const Health__ServerReport *report);
+int health_report_store(struct mgmt *mgmt, const Health__ServerReport *report);
 /* Return the current report with this index; NULL after the last one. */
 const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
 
@@ -98,7 +103,7 @@ void health_service_after_failure(struct health *h);
 void health_pool_after_failure(struct health *h, const struct st_pool *pool);
 
 /* ranks.c */
-void health_unsteady_ranks(struct health *h);
+void health_unstable_ranks(struct health *h);
 void health_rank_states(struct health *h);
 /* Return the command that starts those of the ranks that it can help. NULL: there are none, and the
  * findings about the ranks or their devices have the remedies. */
@@ -119,10 +124,11 @@ bool health_never_had_files(const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */
-/* Each adds a finding if it can say why nothing moves, and returns whether it has. */
+/* Each of these adds a finding if it knows why the pool is not being rebuilt, and returns whether
+ * it has. */
 bool health_rebuild_delayed(struct health *h, const struct st_pool *pool);
 bool health_excluded_back(struct health *h, const struct st_pool *pool);
-bool health_rebuild_stranded(struct health *h, const struct st_pool *pool);
+bool health_rebuild_blocked(struct health *h, const struct st_pool *pool);
 void health_unreadable(struct health *h, const struct st_pool *pool);
 void health_too_wide(struct health *h, const struct st_pool *pool);
 

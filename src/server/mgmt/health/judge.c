@@ -1,4 +1,8 @@
-/* The request for the system's health: the table of the functions that judge it, and the answer. */
+/*
+ * Serves the request for the system's health. It surveys the engines (sources.c), and then calls
+ * the functions of two tables: one for the system, and one for each pool that the caller may read.
+ * Each function adds the findings of one kind. Nothing is stored.
+ */
 #include <daos_errno.h>
 
 #include "server/mgmt/health/health.h"
@@ -6,7 +10,7 @@
 /* Functions that explain why a rank is out of service come before health_rank_states(). */
 static void (*const system_kinds[])(struct health *h) = {
     health_device_faults, health_metadata_devices, health_reach,
-    health_storage_ages,  health_empty_ranks,      health_unsteady_ranks,
+    health_storage_ages,  health_empty_ranks,      health_unstable_ranks,
     health_rank_states,   health_failed_devices,   health_failed_targets,
     health_damage,        health_lost_values,      health_unchecked,
     health_after_restart, health_after_theft,      health_service_after_failure,
@@ -243,7 +247,7 @@ svc_health(struct mgmt *mgmt, struct ms_req *req)
 	if (rc == 0 && !mgmt->leading)
 		rc = -DER_NOTLEADER;
 	if (rc == 0 && msg->report != NULL && req->from_member)
-		rc = health_report_take(mgmt, msg->report);
+		rc = health_report_store(mgmt, msg->report);
 	h.st = mgmt->st;
 	if (rc == 0)
 		rc = health_begin(&h, msg->cred);

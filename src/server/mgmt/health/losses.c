@@ -1,4 +1,8 @@
-/* Remedies that give up data, and containers that have lost some. */
+/*
+ * Findings about lost data: ranks that have returned with empty storage, and containers that are
+ * UNCLEAN. health_cost() also works out for other files what a remedy would give up, so that no
+ * finding advises a destructive command without saying so.
+ */
 #include <sys/param.h>
 
 #include "server/mgmt/health/health.h"
@@ -6,7 +10,8 @@
 
 enum { HOSTS_MAX = 32 }; /* in one command */
 
-/* Every file, directory and link takes an object id from the service. */
+/* Tell whether a POSIX container has always been empty. Every file, directory and link takes an
+ * object id from the service. */
 bool
 health_never_had_files(const struct st_cont *cont)
 {
@@ -28,7 +33,8 @@ health_cost(struct health *h, const struct target_set *set, struct finding *f)
 	return cost;
 }
 
-/* Without -l, the command would also go to servers about which the finding says nothing. */
+/* Return the command that replaces the storage of these ranks. It names their hosts, or it would
+ * also go to servers about which the finding says nothing. */
 static const char *
 replace_command(struct health *h, const uint32_t *ranks, uint32_t nr)
 {
@@ -69,7 +75,7 @@ health_empty_ranks(struct health *h)
 	health_add(h, &f);
 }
 
-/* What the losses that nobody has accepted yet have taken. */
+/* Sum up the container's losses that nobody has accepted yet. */
 static Mgmt__Loss
 losses_sum(struct health *h, const struct st_cont *cont)
 {
@@ -92,9 +98,10 @@ losses_sum(struct health *h, const struct st_cont *cont)
 	return sum;
 }
 
-/* The command that starts the ranks which have left with data of the container, or NULL. */
+/* Return the command that starts the ranks which have left the layout with data of the container,
+ * or NULL. */
 static const char *
-start_keepers(struct health *h, const struct st_cont *cont)
+start_holders_command(struct health *h, const struct st_cont *cont)
 {
 	const struct st_pool *pool = cont->pool;
 	uint32_t nr = 0, barred_nr = 0;
@@ -115,7 +122,8 @@ start_keepers(struct health *h, const struct st_cont *cont)
 					    health_ranks_text(h, h->scratch, barred_nr));
 }
 
-/* The finding has the command that accepts the loss, and gets a harmless one if there is any. */
+/* Describe a pending exclusion. The finding comes with the command that accepts the loss, and gets
+ * a harmless command instead if there is one. */
 static void
 exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 {
@@ -123,7 +131,7 @@ exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 	const char *start;
 
 	health_cost(h, &state_pending_exclusions, &in_pool);
-	start = start_keepers(h, cont);
+	start = start_holders_command(h, cont);
 	f->text = health_text(
 	    h,
 	    "%s The forced exclusion can still be taken back. Two steps make it final for the "
@@ -163,11 +171,12 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 	f.command = health_text(h, "daos container set-prop %s %s status:HEALTHY", pool_name, name);
 	if (state_exclusions_affect(h->st, cont)) {
 		exclusion_judge(h, cont, &f);
-	} else if (sum.to == 0 && !sum.gone && start_keepers(h, cont) != NULL) {
+	} else if (sum.to == 0 && !sum.gone && start_holders_command(h, cont) != NULL) {
 		f.text = health_text(h, "%s To accept the loss, run '%s'.", f.text, f.command);
-		f.command = start_keepers(h, cont);
+		f.command = start_holders_command(h, cont);
 	}
-	/* Its status still keeps users out. After a forced exclusion, clearing it costs others
+	/* An empty container has lost nothing, but its status still keeps users out. That is only a
+	 * warning, unless clearing the status would complete an exclusion that costs others
 	 * data. */
 	if (health_never_had_files(cont) && !state_exclusions_affect(h->st, cont)) {
 		f.severity = HEALTH_WARNING;
@@ -175,7 +184,7 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 				     "Container %s of pool %s is empty, so it has lost no data. It "
 				     "stays UNCLEAN until %s.",
 				     name, pool_name,
-				     start_keepers(h, cont) != NULL
+				     start_holders_command(h, cont) != NULL
 					 ? "the ranks that have left are back"
 					 : "you replace it, or set its status");
 	}

@@ -1,5 +1,8 @@
-/* Limits of the servers' kernels and drives, and the mirrors on those drives.
- * The engines' answers tell of them. */
+/*
+ * Findings about the servers' kernels and drives, such as a crowded neighbour table, a large write
+ * unit, or mirrors on too few drives. The facts come from the engines' answers to the survey
+ * (sources.c).
+ */
 #include "server/mgmt/health/health.h"
 
 static bool

@@ -1,4 +1,8 @@
-/* The redundancy of a pool, and its rebuild. */
+/*
+ * Findings about a pool's redundancy and its rebuild. health_rebuild() says whether the pool is
+ * degraded, and why a rebuild or resync has failed, was stopped or waits. redundancy.c has further
+ * reasons for a wait.
+ */
 #include "base/bytes.h"
 #include "base/err.h"
 #include "server/mgmt/health/health.h"
@@ -31,7 +35,7 @@ is_busy(const struct st_pool *pool)
 	return state_rebuild_has_goal(pool) || state_rebuild_phase(pool) == MOVE_PURGE;
 }
 
-/* Ranks that run well, and that the pool does without. */
+/* Report ranks that run well, but whose targets the pool does not use. */
 static void
 unused_targets(struct health *h, const struct st_pool *pool)
 {
@@ -63,7 +67,8 @@ unused_targets(struct health *h, const struct st_pool *pool)
 	       });
 }
 
-/* Targets that resync wait for the last copies, and for silent ranks that the pool counts on. */
+/* Return the target that the pool's recovery waits for. That can also be a last copy, or a silent
+ * rank that is not marked down. */
 static const struct st_target *
 awaited_of(const struct health *h, const struct st_pool *pool)
 {
@@ -74,7 +79,8 @@ awaited_of(const struct health *h, const struct st_pool *pool)
 	return state_rebuild_root_blocker(pool);
 }
 
-/* A rebuild does not replace targets that may have the only good copy of something. */
+/* Explain a rebuild that has failed because targets that are down may have the only good copy of
+ * corrupt data. */
 static void
 good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 {
@@ -106,7 +112,7 @@ good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
 }
 
 static void
-roomless_judge(struct health *h, const struct st_pool *pool, const struct st_target *t)
+no_room_judge(struct health *h, const struct st_pool *pool, const struct st_target *t)
 {
 	struct finding f = {.kind = "pool_incomplete",
 			    .severity = HEALTH_WARNING,
@@ -248,7 +254,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
 		if (st_target_blank(t) && t->index == 0)
-			roomless_judge(h, pool, t);
+			no_room_judge(h, pool, t);
 		corrupt |= corrupt_judge(h, pool, t);
 	}
 	full_repairs_judge(h, pool);
@@ -305,8 +311,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		    h, "Pool %s is degraded until its missing targets return or are rebuilt.",
 		    name);
 	} else {
-		if (!degraded && !health_excluded_back(h, pool) &&
-		    !health_rebuild_stranded(h, pool))
+		if (!degraded && !health_excluded_back(h, pool) && !health_rebuild_blocked(h, pool))
 			unused_targets(h, pool);
 		return;
 	}

@@ -1,8 +1,12 @@
-/* Ranks that are unsteady, or that do not serve although no other finding gives a cause. */
+/*
+ * Findings about ranks that fail repeatedly or run too slowly (leader/stability.c), and about ranks
+ * that do not serve although no other finding gives a cause. It also builds the command that starts
+ * ranks, which other findings advise.
+ */
 #include "server/mgmt/health/health.h"
 
 void
-health_unsteady_ranks(struct health *h)
+health_unstable_ranks(struct health *h)
 {
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++) {
 		enum stability verdict = ms_stability(h->mgmt, r->rank->rank);

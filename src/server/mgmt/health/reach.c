@@ -1,4 +1,8 @@
-/* Ranks that cannot reach each other, and ranks that are out of service for that. */
+/*
+ * Findings about ranks that cannot reach each other, and about ranks that the leader has barred for
+ * that (leader/reach.c). diagnose() concludes the likely cause from the pattern of the failed
+ * probes.
+ */
 #include "server/mgmt/health/health.h"
 
 #include "server/mgmt/leader/reach.h"
@@ -106,7 +110,8 @@ serves(const struct health_rank *r)
 	return r != NULL && r->state == SYS_ST_JOINED && r->engine != NULL && !r->unchecked;
 }
 
-/* The first link whose probe has had no answer, before the heartbeats have reported a fault. */
+/* Report the first link whose probe got no answer in the survey. That shows a fault before the
+ * heartbeats do. */
 static void
 links_judge(struct health *h)
 {
@@ -143,7 +148,8 @@ reports_judge(struct health *h)
 	for (const struct reach_rank *r = reach->ranks; r < reach->ranks + reach->nr; r++) {
 		struct health_rank *known = health_rank(h, r->rank);
 
-		/* One that does not even try to join is silent, or stopped. */
+		/* A barred rank that does not even try to join is reported as silent or stopped
+		 * instead. */
 		if (known == NULL || !ms_reach_tries_to_join(h->mgmt, r))
 			continue;
 		if (known->state == SYS_ST_JOINED || known->state == SYS_ST_UNRESPONSIVE)

@@ -1,4 +1,7 @@
-/* Shares of the management service's records that are nearly used up. */
+/*
+ * Warns when the management service's records near their size limit, or a pool or an owner nears
+ * its share of it (leader/record_limit.c).
+ */
 #include "server/mgmt/health/health.h"
 
 enum { WARNING_PCT = 80 };

@@ -1,4 +1,9 @@
-/* What a rebuild cannot repair: why it does not begin, and the data that stays out of reach. */
+/*
+ * Findings about what a rebuild does not repair. The first half says why a degraded pool is not
+ * being rebuilt. The second half names the containers with data that cannot be read, and the ranks
+ * that it waits for. It asks state/state_groups.c which groups are possible, and counts fault
+ * domains if that gives no answer.
+ */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/quota/svc.h"
@@ -9,7 +14,7 @@
 typedef bool target_test(const struct health *h, const struct st_cont *cont,
 			 const struct st_target *t);
 
-/* Into an ascending list. Returns its new length. */
+/* Insert a rank into an ascending list, and return the list's new length. */
 static uint32_t
 rank_insert(uint32_t *ranks, uint32_t nr, uint32_t rank)
 {
@@ -42,7 +47,7 @@ rd_fac(const struct st_cont *cont)
 	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 }
 
-/* --- why nothing moves --- */
+/* --- why the pool is not being rebuilt --- */
 
 static bool
 is_waited_for(const struct health *h, const struct st_cont *cont, const struct st_target *t)
@@ -81,14 +86,14 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 }
 
 static bool
-is_stranded(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+is_down_with_shards(const struct health *h, const struct st_cont *cont, const struct st_target *t)
 {
 	return st_target_down_with_shards(t);
 }
 
-/* Does a drain or a reintegration wait? */
+/* Tell whether a drain or a reintegration is yet to happen. */
 static bool
-wants_to_move(const struct st_pool *pool)
+rebuild_is_wanted(const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		if (st_target_needs_rebuild(t))
@@ -109,7 +114,7 @@ health_excluded_back(struct health *h, const struct st_pool *pool)
 	    .kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool, .ranks = h->scratch};
 	const char *name = health_pool_name(h, pool);
 
-	if (ranks_with(h, pool, NULL, is_stranded) > 0 && !state_rebuild_may_rejoin(pool))
+	if (ranks_with(h, pool, NULL, is_down_with_shards) > 0 && !state_rebuild_may_rejoin(pool))
 		return false;
 	f.rank_nr = ranks_with(h, pool, NULL, is_back_with_data);
 	if (f.rank_nr == 0)
@@ -127,13 +132,13 @@ health_excluded_back(struct health *h, const struct st_pool *pool)
 }
 
 bool
-health_rebuild_stranded(struct health *h, const struct st_pool *pool)
+health_rebuild_blocked(struct health *h, const struct st_pool *pool)
 {
 	struct finding f = {.kind = "rebuild_waits", .severity = HEALTH_WARNING, .pool = pool};
 	const char *name = health_pool_name(h, pool), *list;
 
-	f.rank_nr = ranks_with(h, pool, NULL, is_stranded);
-	if (f.rank_nr == 0 || !wants_to_move(pool))
+	f.rank_nr = ranks_with(h, pool, NULL, is_down_with_shards);
+	if (f.rank_nr == 0 || !rebuild_is_wanted(pool))
 		return false;
 	f.ranks = h->scratch;
 	list = health_ranks_text(h, f.ranks, f.rank_nr);
@@ -172,7 +177,7 @@ is_out_of_reach(const struct health *h, const struct st_cont *cont, const struct
 				      : keeps_out_of_reach(h, cont, t);
 }
 
-/* Also a rank that the pool has not marked down, because too many others are. */
+/* Tell whether a member is absent, or silent although the pool has not marked it down. */
 static bool
 is_missing(const void *h, const struct st_target *t)
 {
@@ -182,8 +187,8 @@ is_missing(const void *h, const struct st_target *t)
 /* The ranks for which some group waits, ascending. */
 struct awaited {
 	struct health *h;
-	bool known;
-	bool rack_judged, rack_told; /* once for all containers with this protection */
+	bool known;                      /* the search of the possible groups was complete */
+	bool rack_judged, rack_reported; /* once for all containers with this protection */
 	uint32_t ranks[GROUP_AFFECTED_MAX], nr;
 };
 
@@ -231,12 +236,12 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	const char *path;
 
 	if (awaited->rack_judged)
-		return awaited->rack_told;
+		return awaited->rack_reported;
 	awaited->rack_judged = true;
 	path = only_rack_missing(h, cont->pool);
 	if (path == NULL || rd_fac(cont) == 0 || !state_rack_tolerates(h->st, cont, is_missing, h))
 		return false;
-	awaited->rack_told = true;
+	awaited->rack_reported = true;
 	f.kind = "rack_down";
 	f.severity = HEALTH_WARNING;
 	f.pool = cont->pool;
@@ -252,7 +257,7 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	return true;
 }
 
-/* Says how far the container is known to be empty, or returns NULL. */
+/* Return words that say how surely the container is empty, or NULL if it may have data. */
 static const char *
 emptiness_of(struct health *h, const struct st_cont *cont)
 {
@@ -326,7 +331,8 @@ health_unreadable(struct health *h, const struct st_pool *pool)
 void
 health_too_wide(struct health *h, const struct st_pool *pool)
 {
-	/* No rebuild has seen the groups whose members are all down. */
+	/* The width is only an estimate if some groups had all members down, because no rebuild has
+	 * seen those. */
 	bool seen = pool->move.width == pool->move.goal_width || pool->move.partial_fac[true] == 0;
 	const char *name;
 

@@ -1,4 +1,7 @@
-/* Schedules whose snapshots are not being taken. */
+/*
+ * Warns of containers whose scheduled snapshots are not being taken, with the reason that
+ * schedule/schedule.c has recorded.
+ */
 #include <daos_errno.h>
 
 #include "base/err.h"

@@ -1,6 +1,10 @@
 /*
- * What the leader knows besides its state: the engines' answers, for which it asks when somebody
- * wants a judgement, and the reports that servers send while they have something to report.
+ * Collects the facts for the findings that are not in the replicated state.
+ *
+ * A survey asks every engine to check its storage and its links, whenever somebody asks for the
+ * system's health. Engines that have not finished are asked again for a short time. Servers also
+ * send reports by themselves, for as long as they have something to report, such as an engine that
+ * has ended. health_ranks_fill() combines both with the heartbeats into one record for each rank.
  */
 #include <daos_errno.h>
 
@@ -25,7 +29,7 @@ struct report {
 
 struct health_sources {
 	struct co_mutex survey_lock;
-	uint64_t survey_nr;        /* that have ended */
+	uint64_t survey_nr;        /* the number of surveys that have ended */
 	uint64_t version;          /* of the system, when the last one began */
 	struct ms_answer *answers; /* by rank */
 	uint32_t answer_nr;
@@ -69,7 +73,8 @@ heard_lately(struct mgmt *mgmt, uint32_t rank)
 	       xs_now_fresh_ns(mgmt->xs) - b->seen_ns <= SLOW_MS * 1000000ull;
 }
 
-/* An engine without a lease may be a new process, on other storage. */
+/* Tell whether the answer says nothing about the rank's storage. An engine without a lease may be a
+ * new process, on other storage. */
 static bool
 lacks_evidence(const struct ms_answer *answer)
 {
@@ -92,7 +97,7 @@ is_pending(struct mgmt *mgmt, const struct ms_answer *answer)
 	       (lacks_evidence(answer) && heard_lately(mgmt, answer->rank));
 }
 
-/* Asks those again whose answer is pending. False: there are none. */
+/* Ask the engines again whose answers are pending. Returns false if there are none. */
 static bool co_fn
 survey_again(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *answers, uint32_t nr)
 {
@@ -132,7 +137,7 @@ page_ask(const Met__Request *req, Met__Reply **ret_page, void *arg)
 			      &met__reply__descriptor, (ProtobufCMessage **)ret_page, SURVEY_MS);
 }
 
-/* Fetches what follows the first pages. */
+/* Fetch the remaining pages of the answers that have several. */
 static void co_fn
 survey_complete(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *answers, uint32_t nr)
 {
@@ -146,7 +151,8 @@ survey_complete(struct mgmt *mgmt, const Met__Request *msg, struct ms_answer *an
 	}
 }
 
-/* A rank that is out of service may run, and can tell why. */
+/* Survey the engines. Ranks that are out of service are asked too, because they may run and can say
+ * why. */
 static int co_fn
 survey_run(struct mgmt *mgmt, struct health_sources *s)
 {
@@ -251,7 +257,7 @@ report_copy(const Health__ServerReport *report)
 }
 
 int
-health_report_take(struct mgmt *mgmt, const Health__ServerReport *report)
+health_report_store(struct mgmt *mgmt, const Health__ServerReport *report)
 {
 	struct health_sources *s = sources_of(mgmt);
 	struct report *grown;
@@ -283,12 +289,13 @@ health_report(const struct health *h, uint32_t idx)
 int co_fn
 svc_server_report(struct mgmt *mgmt, struct ms_req *req)
 {
-	return health_report_take(mgmt, req->msg);
+	return health_report_store(mgmt, req->msg);
 }
 
 /* --- all of it, by rank --- */
 
-/* An engine that has not run since its server started has not told its rank. */
+/* Tell whether an ended engine in a server's report is this rank's. One that has not run since its
+ * server started has no rank number, so its address is compared. */
 static bool
 is_engine_of(const Health__ServerReport *report, const Health__EndedEngine *engine,
 	     const struct st_rank *rank)

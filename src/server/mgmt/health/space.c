@@ -1,4 +1,7 @@
-/* Tiers that are nearly full. One full target stops the writes of all objects that use it. */
+/*
+ * Warns of pools whose tiers are nearly full, or too full for a rebuild after a failure. One full
+ * target stops the writes of all objects that use it.
+ */
 #include <sys/param.h>
 
 #include "proto/object/catch_proto.h"
@@ -39,7 +42,8 @@ is_member(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN;
 }
 
-/* The estimate takes the fault domains as equal, and all data as redundant. */
+/* Warn if the pool could not rebuild the loss of one fault domain. The estimate assumes that the
+ * domains are equally large, and that all data is redundant. */
 static void
 rebuild_judge(struct health *h, const struct st_pool *pool, uint32_t pct)
 {

@@ -1,4 +1,7 @@
-/* Storage that is older or newer than the rest of the system (leader/marks.c). */
+/*
+ * Findings about reverted storage (leader/marks.c): a rank whose storage is outdated, a service
+ * that is older than the ranks, and containers without redundancy whose data has gone back.
+ */
 #include "server/mgmt/health/health.h"
 
 #define ACCEPT "dmg system accept-storage --ranks="
@@ -22,7 +25,8 @@ outdated(struct health *h, const uint32_t *rank)
 			    .explains_ranks = true};
 	const char *next = "It discards its redundant data, and is then resynced.";
 
-	/* At first it always waits, for a heartbeat of each other rank. */
+	/* An outdated rank always waits for one heartbeat of each other rank, so only a longer wait
+	 * needs an administrator. */
 	if (xs_now_ns(h->mgmt->xs) > s->checked_ns + LEASE_MS * 1000000ull &&
 	    ms_storage_cost(h->mgmt, *rank) != 0) {
 		struct ms_cost cost =

@@ -1,7 +1,8 @@
 /*
- * Would the system survive the next fault? The other files judge the faults that have happened.
- * This one takes each fault that the system promises to survive, and demands evidence of what it
- * would then rely on. README.md has the table.
+ * Checks whether the system would survive the next fault, while the other files report faults that
+ * have happened. For each fault that the system promises to survive, it checks what would then be
+ * needed: the files for a restart, a majority of the service's replicas elsewhere, and every pool's
+ * storage on the other ranks. README.md has the table.
  */
 #include "proto/fault_path.h"
 #include "cluster/map/map.h"
@@ -206,7 +207,8 @@ has_three_domains(const struct health *h, uint32_t depth)
 	return false;
 }
 
-/* A domain without which no majority is left, at a level where that need not be. NULL: none. */
+/* Return a fault domain whose failure would leave the service without a majority, although there
+ * are enough domains to avoid that. NULL: there is none. */
 static const char *
 vital_domain(struct health *h, const struct replicas *all)
 {
@@ -268,7 +270,8 @@ health_service_after_failure(struct health *h)
 
 /* --- ranks fail: the other targets must be what the pool counts on --- */
 
-/* NULL: it has not answered, or is a new process on other storage. Another finding says so. */
+/* Return the survey's answer of the target's engine. It is NULL if the engine has not answered, or
+ * is a new process on other storage, which another finding reports. */
 static const Met__Reply *
 engine_of(const struct health *h, const struct st_target *t)
 {

@@ -1,4 +1,7 @@
-/* Findings about an upgrade that is not complete (proto/feature.h). */
+/*
+ * Findings about an upgrade that is not complete: a system or a pool whose new features
+ * (proto/feature.h) are not enabled, and a rolling restart that has not ended.
+ */
 #include "proto/mgmt_defs.h"
 #include "server/mgmt/health/health.h"
 

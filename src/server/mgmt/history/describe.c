@@ -1,7 +1,8 @@
 /*
- * What the history says about the requests of users. A request without a handle comes from a
- * daos_server, which records it with the caller's certificate. The values of attributes may be
- * secrets, and so may the uuids of handles: no entry has either.
+ * Describes a user's request as an entry of the history of changes. A table has one function for
+ * each kind of request that is recorded. A request without a handle comes from a daos_server, which
+ * records it itself with the caller's certificate. No entry has the value of an attribute or the
+ * uuid of a handle, because both may be secrets.
  */
 #include <inttypes.h>
 #include <stdio.h>

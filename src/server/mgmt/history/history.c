@@ -1,4 +1,8 @@
-/* Getting entries into the log of the service, and listing them. */
+/*
+ * Records administrative changes in the service's log, and lists them. The leader describes a
+ * request before its handler runs (describe.c). The entry travels in the request's own command
+ * where that is possible, so both are committed together. Otherwise it gets a command of its own.
+ */
 #include "server/mgmt/history/history.h"
 
 #include <sys/param.h>

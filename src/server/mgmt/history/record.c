@@ -1,4 +1,7 @@
-/* The texts of an entry of the history: see record.h. */
+/*
+ * Formats the fields of an entry of the history (record.h): names, details, properties and ACLs. It
+ * also writes an entry to the process's log as one line.
+ */
 #define LOG_FACILITY HISTORY_FACILITY
 
 #include "server/mgmt/history/record.h"

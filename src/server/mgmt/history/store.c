@@ -1,4 +1,8 @@
-/* The entries in their order, and in queues by caller. README.md says which ones are dropped. */
+/*
+ * Stores the entries of the history in the replicated state, within a fixed size. Each entry is in
+ * one list by age, and in the queue of its caller, so that one busy caller cannot push out the
+ * entries of the others. README.md says which ones are dropped.
+ */
 #include "server/mgmt/history/store.h"
 
 #include <stdlib.h>

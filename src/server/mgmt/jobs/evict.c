@@ -1,4 +1,7 @@
-/* OPC_MS_EVICT_JOB: closes the handles that a user or a job has now, in all pools. */
+/*
+ * Serves OPC_MS_EVICT_JOB, which closes the handles that a user or a job has now. It collects them
+ * from all pools into batches, and commits one eviction for each batch.
+ */
 #include <daos_errno.h>
 
 #include "proto/msg.h"

@@ -38,7 +38,7 @@ struct rate_limit {
 	uint64_t ranks[RATE_RANK_BITS / 64]; /* that have reported in it, by hash */
 	struct rate_control {
 		uint64_t limit;  /* 0: none */
-		double part;     /* of the limit, that each engine may serve */
+		double fraction; /* of the limit, that each engine may serve */
 		double credit_s; /* what was used too little, in seconds of the limit */
 		double used;     /* in this step */
 		bool waited;

@@ -1,4 +1,8 @@
-/* Engines know most users and jobs only as hashes. The pool handles have their names. */
+/*
+ * Translates the hashes by which engines know users and jobs into names, and finds the user and job
+ * that an administrator means. The names come from the open pool handles, and from a small table of
+ * recent ones.
+ */
 #include <stdio.h>
 
 #include <daos_errno.h>
@@ -8,7 +12,8 @@
 
 enum { RECENT_NR = 1024 };
 
-/* A job of short processes may have no handle at the moment of a question. */
+/* A name that was in use lately. A job of short processes may have no handle at the moment of a
+ * query. */
 struct recent_name {
 	uint64_t who;
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN], job[HANDLE_JOB_MAX + 1];
@@ -123,7 +128,8 @@ row_fill(const char *user, const char *job, void *arg)
 	return f->nr > 0;
 }
 
-/* A client states both the name and the hash, so they may not match. */
+/* Remember the job name that a client has sent to an engine, if it matches the hash. The client
+ * supplies both, so they may disagree. */
 static void
 stated_note(struct mgmt *mgmt, Share__Load *row)
 {

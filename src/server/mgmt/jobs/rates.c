@@ -1,7 +1,8 @@
 /*
- * A limit is for the whole system, and a job may use one engine or all. So every engine may serve
- * the same part of the limit, and the leader moves that part until the sum is right. What the job
- * gets too much meanwhile, it gets less afterwards.
+ * Enforces a job's rate limit across all engines. The limit is for the whole system, and a job may
+ * use one engine or all. So every engine may serve the same fraction of the limit. The engines
+ * report with each heartbeat what they have served, and the leader adjusts that fraction until the
+ * sum is right. What the job has got too much meanwhile, it gets less afterwards.
  */
 #include <sys/param.h>
 
@@ -19,15 +20,15 @@ enum {
 static void
 control_step(struct rate_control *c, double seconds, uint32_t engine_nr)
 {
-	double got = c->used / (double)c->limit / seconds, wanted; /* as parts of the limit */
+	double got = c->used / (double)c->limit / seconds, wanted; /* as fractions of the limit */
 
 	c->credit_s += (1 - got) * seconds;
 	c->credit_s = MAX(MIN(c->credit_s, c->waited ? CREDIT_MAX_S : 0), -DEBT_MAX_S);
 	wanted = MAX(1 + c->credit_s / REPAY_S, 0.25);
-	/* Half of the way, because the engines follow a step later. */
+	/* Correct only half of the error, because the engines follow a step later. */
 	if (c->waited || got > wanted)
-		c->part *= 2 * wanted / (wanted + got);
-	c->part = engine_nr > 0 ? MIN(MAX(c->part, wanted / engine_nr), 1) : 0;
+		c->fraction *= 2 * wanted / (wanted + got);
+	c->fraction = engine_nr > 0 ? MIN(MAX(c->fraction, wanted / engine_nr), 1) : 0;
 	c->used = 0;
 	c->waited = false;
 }
@@ -61,11 +62,12 @@ report_take(struct rate_limit *limit, const Mgmt__Rate *rate, uint32_t rank)
 		limit->units[unit].waited |= rate->waited >> unit & 1;
 }
 
-/* A job that was idle may begin on all engines at once. */
+/* Return the rate that each engine may serve. A job that was idle gets an equal share on each,
+ * because it may begin on all at once. */
 static double
 rate_of(const struct mgmt *mgmt, const struct rate_control *c)
 {
-	return (double)c->limit * (c->part > 0 ? c->part : 1.0 / mgmt->st->rank_nr);
+	return (double)c->limit * (c->fraction > 0 ? c->fraction : 1.0 / mgmt->st->rank_nr);
 }
 
 int

@@ -1,4 +1,7 @@
-/* OPC_MS_TOP: the leader adds up the engines' rows, and gives them names. */
+/*
+ * Serves OPC_MS_TOP, which lists the busiest users and jobs. The leader asks all engines for their
+ * load, adds up the rows of each job, and fills in the names (names.c).
+ */
 #include <daos_errno.h>
 
 #include "proto/opcodes.h"

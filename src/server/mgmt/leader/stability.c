@@ -9,9 +9,9 @@
  * timers fire late, and most others do not.
  *
  * Such a rank gets no lease while every container can do without it. It is then marked down and
- * rebuilt like any other. The leader decides that anew at each of its messages, so the rank returns
- * as soon as another failure makes it necessary. Nothing is replicated: a new leader counts from
- * zero.
+ * rebuilt like any other. The leader decides that again at each of its messages, so the rank
+ * returns as soon as another failure makes it necessary. Nothing is replicated: a new leader counts
+ * from zero.
  */
 #define LOG_FACILITY "mgmt"
 

@@ -1,4 +1,7 @@
-/* How full the targets are: from the engines' reports of usage to clients (client/pool/fills.h). */
+/*
+ * Passes on to clients how full a pool's targets are (client/pool/fills.h). The engines send that
+ * with their reports of usage, and the leader keeps it in the ledger.
+ */
 #include <sys/param.h>
 
 #include "base/mem.h"

@@ -1,11 +1,12 @@
 /*
- * An engine's report, and the allowances in the answer.
+ * Handles an engine's report of usage, and computes the allowances in the answer. An allowance is
+ * the amount that an engine may spend without asking again.
  *
- * The *room* under a limit is what is neither used nor reserved. An engine gets a part of the room
- * that shrinks with the number of engines that hold one, so allowances become small as the limit
- * comes near. The room reaches half a percent beyond the limit, and an update that does not fit in
- * it may have the rest up to the *margin*. Usage therefore gets to the limit in a few rounds, and
- * the service refuses only by what was measured, never by what is merely reserved.
+ * The room under a limit is what is neither used nor reserved. An engine gets a fraction of the
+ * room that shrinks with the number of engines that have an allowance, so allowances become small
+ * as the limit comes near. The room reaches half a percent beyond the limit, and an update that
+ * does not fit in it may go up to a small margin beyond that. Usage therefore gets to the limit in
+ * a few rounds. The service refuses only by what was measured, never by what is merely reserved.
  */
 #include "server/mgmt/quota/ledger.h"
 
@@ -31,7 +32,8 @@ less(uint64_t a, uint64_t b)
 	return a > b ? a - b : 0;
 }
 
-/* Lower *allowance and *most to what this tally's limit leaves. */
+/* Lower *allowance to what this tally's limit leaves now, and *most to what it could leave if
+ * nothing were reserved. u is the unit, and m the engine's report. */
 static void
 tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account *m,
 	    uint64_t *allowance, uint64_t *most)
@@ -46,7 +48,8 @@ tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account
 
 	if (room > 0 && part < first)
 		part = first <= less(limit + margin, taken) ? first : 0;
-	/* A large need, such as a reservation, gets what the others hold in advance. */
+	/* If a large need, such as a reservation, fails only because of other engines' allowances,
+	 * those get no more than they need for a while. */
 	if (part < first && used + first <= limit)
 		t->starved_round = l->round;
 	else if (t->starved_round + 1 >= l->round && t->starved_round != 0)
@@ -55,7 +58,8 @@ tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account
 	*most = min_u64(*most, used < limit ? limit + margin - used : 0);
 }
 
-/* Have exempt updates made the usage grow beyond the limit? */
+/* Tell whether updates that take no allowance, such as renames, have raised the usage too far
+ * beyond the limit. */
 static bool
 tally_blocks(struct tally *t, int u)
 {
@@ -76,7 +80,8 @@ struct answer {
 	Quota__Amount allowance, most;
 };
 
-/* False: the figures are not complete enough yet. */
+/* Compute the grant for one account. Returns false if not all ranks have reported yet. Sets *hurry
+ * if the answer would profit from fresh figures. */
 static bool
 account_judge(struct mgmt *mgmt, struct ledger *l, struct account *a, const Quota__Account *m,
 	      struct answer *ret, bool *hurry)
@@ -126,7 +131,7 @@ static int
 figures_take(struct mgmt *mgmt, struct ledger *l, struct ledger_rank *r, const Quota__Account *m)
 {
 	struct share *share,
-	    to = {r->rank, r->whole_nr, m->scm_bytes, m->nvme_bytes, m->entries, m->uncounted};
+	    to = {r->rank, r->full_list_nr, m->scm_bytes, m->nvme_bytes, m->entries, m->uncounted};
 	struct account *a;
 	int rc = share_of(mgmt, l, r->rank, m, &a, &share);
 
@@ -135,11 +140,11 @@ figures_take(struct mgmt *mgmt, struct ledger *l, struct ledger_rank *r, const Q
 	for (int u = 0; u < QUOTA_UNIT_NR; u++)
 		to.held[u] = quota_amount_get(m->unspent, u) + quota_amount_get(m->lent, u);
 	if (to.scm_bytes + to.nvme_bytes < share->scm_bytes + share->nvme_bytes &&
-	    ledger_holds_back(a, r)) {
+	    ledger_keeps_figures(a, r)) {
 		to.scm_bytes = share->scm_bytes;
 		to.nvme_bytes = share->nvme_bytes;
 	}
-	if (to.entries < share->entries && ledger_holds_back(a, r))
+	if (to.entries < share->entries && ledger_keeps_figures(a, r))
 		to.entries = share->entries;
 	ledger_share_set(a, share, &to);
 	ledger_spend(l, a, m->spent);
@@ -147,7 +152,8 @@ figures_take(struct mgmt *mgmt, struct ledger *l, struct ledger_rank *r, const Q
 	return 0;
 }
 
-/* The engine may spend what it has until the answer arrives, so a cut shows in its next report. */
+/* Grant an allowance, and reserve it. The engine may spend its old one until the answer arrives, so
+ * a smaller allowance frees nothing before its next report. */
 static int
 grant_make(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r,
 	   const Quota__Account *m, struct answer *ret, bool *ret_made, bool *hurry)
@@ -161,7 +167,7 @@ grant_make(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r,
 		return rc;
 	*ret_made = account_judge(mgmt, l, a, m, ret, hurry);
 	to = *share;
-	to.whole_nr = r->whole_nr;
+	to.full_list_nr = r->full_list_nr;
 	for (int u = 0; *ret_made && u < QUOTA_UNIT_NR; u++) {
 		uint64_t allowance = quota_amount_get(ret->grant.allowance, u);
 
@@ -221,7 +227,7 @@ svc_usage_report(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	r->incarnation = msg->incarnation;
 	r->seq = msg->seq;
-	r->whole_nr += msg->whole;
+	r->full_list_nr += msg->whole;
 	r->listing |= msg->whole;
 	rep->want_whole = !r->known && !r->listing;
 	for (size_t i = 0; rc == 0 && !rep->want_whole && i < msg->n_accounts; i++)

@@ -1,4 +1,14 @@
-/* The records of the ledger, and their sums. All sums are kept by adding differences. */
+/*
+ * Keeps the ledger (ledger.h), in which the leader adds up the usage that the ranks report.
+ *
+ * An account is a container or a project directory, and has one share for each rank. A tally is a
+ * sum to which a limit applies: that of the account, of its owner, or of its group. Each change of
+ * a share is added to the tallies as a difference, so nothing is ever summed again.
+ *
+ * ledger_of() brings the ledger in step with the replicated state before each use. After a change
+ * of a pool's map, shards may be counted twice for a while, so usage is then capped: it grows only
+ * by what is spent.
+ */
 #include "server/mgmt/quota/ledger.h"
 
 #include <daos_errno.h>
@@ -18,7 +28,8 @@ struct owner {
 
 /* --- sums --- */
 
-/* The fields of change are differences. Owners are not charged for the dkeys of other layouts. */
+/* Add differences to a tally. Only POSIX containers count files for their owners, because the keys
+ * of other layouts are no files. */
 static void
 tally_add(struct tally *t, const struct tally *change, bool with_files)
 {
@@ -39,7 +50,7 @@ account_add(struct account *a, const struct tally *change)
 
 /* Bring own.used in step with the shares and the cap. */
 static void
-account_reckon(struct account *a)
+account_update(struct account *a)
 {
 	struct tally change = {0};
 
@@ -63,7 +74,7 @@ ledger_share_set(struct account *a, struct share *s, const struct share *to)
 {
 	a->measured[QUOTA_BYTES] += to->scm_bytes + to->nvme_bytes - s->scm_bytes - s->nvme_bytes;
 	a->measured[QUOTA_FILES] += to->entries - s->entries;
-	account_reckon(a);
+	account_update(a);
 	account_add(a, &(struct tally){
 			   .reserved = {to->held[QUOTA_BYTES] - s->held[QUOTA_BYTES],
 					to->held[QUOTA_FILES] - s->held[QUOTA_FILES]},
@@ -97,7 +108,7 @@ static void
 account_free(struct ledger *l, struct account *a)
 {
 	a->capped[QUOTA_BYTES] = a->capped[QUOTA_FILES] = false;
-	account_reckon(a);
+	account_update(a);
 	for (uint32_t i = 0; i < a->share_nr; i++)
 		ledger_share_set(a, &a->shares[i], &(struct share){0});
 	release(a, a->spent);
@@ -134,7 +145,7 @@ ledger_settle_end(struct ledger *l)
 
 		a->cap[QUOTA_BYTES] += a->settling[QUOTA_BYTES];
 		a->cap[QUOTA_FILES] += a->settling[QUOTA_FILES] * ENTRY_UNIT;
-		account_reckon(a);
+		account_update(a);
 		release(a, a->settling);
 		if ((a->spent[QUOTA_BYTES] | a->spent[QUOTA_FILES]) != 0)
 			continue;
@@ -183,7 +194,8 @@ has_limit(const struct account *a, int unit)
 	return false;
 }
 
-/* The account is in no owner's tally before. */
+/* Look up the limits that apply to the account, and add it to the tallies of its owner and group.
+ * It must not be in those yet. */
 static int
 account_link(struct account *a, const struct st_cont *cont)
 {
@@ -229,7 +241,7 @@ owner_clear(struct hnode *n, void *arg)
 	return 0;
 }
 
-/* Every account has its container. */
+/* Look up the limits of all accounts of the pool again. Their containers must all exist. */
 static int
 pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 {
@@ -385,12 +397,12 @@ ledger_share_put(struct ledger *l, struct account *a, struct share *s)
 }
 
 bool
-ledger_holds_back(const struct account *a, struct ledger_rank *rank)
+ledger_keeps_figures(const struct account *a, struct ledger_rank *rank)
 {
-	bool behind = u32s_has(a->pool->behind, a->pool->behind_nr, rank->rank);
+	bool absent = u32s_has(a->pool->absent, a->pool->absent_nr, rank->rank);
 
-	rank->held_back |= behind;
-	return behind;
+	rank->figures_kept |= absent;
+	return absent;
 }
 
 struct sweep {
@@ -406,10 +418,10 @@ sweep_one(struct hnode *n, void *arg)
 	uint32_t pos = share_pos(a, s->rank->rank);
 
 	if (pos < a->share_nr && a->shares[pos].rank == s->rank->rank &&
-	    a->shares[pos].whole_nr != s->rank->whole_nr) {
+	    a->shares[pos].full_list_nr != s->rank->full_list_nr) {
 		struct share to = {.rank = s->rank->rank};
 
-		if (ledger_holds_back(a, s->rank))
+		if (ledger_keeps_figures(a, s->rank))
 			to = a->shares[pos];
 		to.held[QUOTA_BYTES] = to.held[QUOTA_FILES] = 0;
 		ledger_share_set(a, &a->shares[pos], &to);
@@ -451,7 +463,8 @@ ledger_counting_ranks(const struct st_pool *pool, uint32_t *ret)
 	return nr;
 }
 
-/* A rank that was rebuilt elsewhere may never report again. If it does, it lists everything. */
+/* Remove the shares of the ranks that no longer store anything of the pool, because they may never
+ * report again. One that does must list all its accounts. */
 static int
 pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 {
@@ -479,19 +492,20 @@ pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *p
 	return 0;
 }
 
-/* The targets of a rank are neighbours. */
+/* List the pool's ranks that are down or resyncing. Ranks whose old figures were kept must then
+ * report everything again. */
 static int
-behind_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
+absent_ranks_update(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 {
 	const struct st_target *t = pool->targets, *end = t + pool->target_nr;
 	uint32_t *ranks = mem_calloc(pool->rank_nr + 1, sizeof(*ranks));
 
 	if (ranks == NULL)
 		return -DER_NOMEM;
-	free(p->behind);
-	p->behind = ranks;
-	p->behind_nr = 0;
-	while (t < end && p->behind_nr < pool->rank_nr) {
+	free(p->absent);
+	p->absent = ranks;
+	p->absent_nr = 0;
+	while (t < end && p->absent_nr < pool->rank_nr) {
 		bool owns = false, serves = false, resyncs = false;
 		uint32_t rank = t->rank;
 
@@ -501,16 +515,16 @@ behind_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *poo
 			resyncs |= t->role == TGT_ROLE_IN && t->state == TGT_ST_UP;
 		}
 		if (resyncs || (owns && !serves))
-			ranks[p->behind_nr++] = rank;
+			ranks[p->absent_nr++] = rank;
 	}
 	for (struct ledger_rank *r = l->ranks; r < l->ranks + l->rank_nr; r++)
-		if (r->held_back)
-			r->held_back = r->known = r->listing = false;
+		if (r->figures_kept)
+			r->figures_kept = r->known = r->listing = false;
 	return 0;
 }
 
-/* Do the sums lack a rank that has counted up to this map? A new leader lacks those that are down.
- */
+/* Tell whether the sums lack a rank that had shards until this map. A new leader has no figures of
+ * the ranks that are down. */
 static bool
 lacks_rank(struct ledger *l, const struct ledger_pool *p, const struct st_pool *pool)
 {
@@ -521,13 +535,14 @@ lacks_rank(struct ledger *l, const struct ledger_pool *p, const struct st_pool *
 		    (t->role != TGT_ROLE_IN && t->out_seq <= p->last_out_seq))
 			continue;
 		r = ledger_rank(l, t->rank, false);
-		if (r == NULL || r->whole_nr == 0)
+		if (r == NULL || r->full_list_nr == 0)
 			return true;
 	}
 	return false;
 }
 
-/* No engine has reported by the new map yet. */
+/* Cap the pool's accounts at their present usage. No engine has reported under the new map yet, so
+ * no shard is counted twice. */
 static void
 cap_begin(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, uint64_t now_ns)
 {
@@ -584,7 +599,7 @@ cap_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, 
 
 		for (int u = 0; u < QUOTA_UNIT_NR; u++)
 			a->capped[u] &= p->capped;
-		account_reckon(a);
+		account_update(a);
 		account_put(l, a);
 	}
 }
@@ -610,7 +625,8 @@ owner_free(struct hnode *n, void *arg)
 	return 0;
 }
 
-/* pool NULL: it is gone, and so is p afterwards. */
+/* Bring the pool's ledger in step with the state. If pool is NULL, it was destroyed, and p is
+ * freed. */
 static int
 pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, uint64_t now_ns)
 {
@@ -626,7 +642,7 @@ pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool,
 		htable_walk(&p->owners, owner_free, &p->owners);
 		htable_fini(&p->owners);
 		uvec_remove(&l->pools, p->uuid);
-		free(p->behind);
+		free(p->absent);
 		free(p->fills);
 		free(p);
 		return 0;
@@ -635,7 +651,7 @@ pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool,
 		p->partly_rebuilt = is_partly_rebuilt(pool);
 		cap_begin(l, p, pool, now_ns);
 		p->last_out_seq = last_out_seq(pool);
-		if (behind_follow(l, p, pool) != 0 || pool_drop_ranks(l, p, pool) != 0)
+		if (absent_ranks_update(l, p, pool) != 0 || pool_drop_ranks(l, p, pool) != 0)
 			return -DER_NOMEM;
 	}
 	return p->limits_version != pool->limits.version ? pool_relink(l, p, pool) : 0;

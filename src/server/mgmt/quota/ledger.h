@@ -10,13 +10,13 @@
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/quota/svc.h"
 
-/* What one rank has of an account. */
+/* The usage and the allowance of one rank in one account. */
 struct share {
 	uint32_t rank;
-	uint32_t whole_nr; /* of the rank, when it last named the account */
+	uint32_t full_list_nr; /* the rank's full_list_nr when it last reported this account */
 	uint64_t scm_bytes, nvme_bytes, entries;
 	bool uncounted;
-	uint64_t held[QUOTA_UNIT_NR]; /* of allowance, at most */
+	uint64_t held[QUOTA_UNIT_NR]; /* an upper bound on its unspent allowance */
 };
 
 /* The sums to which a limit applies. */
@@ -28,7 +28,7 @@ struct tally {
 	uint64_t holder_nr;          /* shares with an allowance */
 	uint64_t least_over[QUOTA_UNIT_NR]; /* the least used since the limit was reached */
 	uint64_t
-	    starved_round; /* the last in which a need had to wait for the allowances of others */
+	    starved_round; /* the last round in which a need had to wait for others' allowances */
 };
 
 /* An account's own tally, and for a container those of its owner and its group. */
@@ -52,7 +52,8 @@ struct account {
 	 */
 	uint64_t measured[QUOTA_UNIT_NR], cap[QUOTA_UNIT_NR];
 	bool capped[QUOTA_UNIT_NR];
-	/* 0: it has no limit. After this round the figures have all that nobody was charged for. */
+	/* The figures are complete after this round, including what was written before the limit
+	 * applied. 0: there is no limit. */
 	uint64_t limited_round[QUOTA_UNIT_NR];
 };
 
@@ -60,7 +61,7 @@ struct ledger_pool {
 	uuid_t uuid; /* first: uvec */
 	struct list accounts;
 	struct htable owners;
-	uint64_t limits_version; /* that the tallies have */
+	uint64_t limits_version; /* the version of the limits in the tallies */
 	uint64_t ready_round;    /* no allowance is granted before this one has ended */
 	uint32_t map_version, layout_version;
 	uint32_t last_out_seq; /* of its targets in that map */
@@ -69,7 +70,9 @@ struct ledger_pool {
 	 * they have deleted those, usage under a limit is capped: it grows only by what is spent.
 	 */
 	bool capped;
-	bool partly_rebuilt;  /* a failed target is, and it counts in full until the last part */
+	/* A rebuild has replaced a failed target in some batches. It counts in full until the last
+	 * one. */
+	bool partly_rebuilt;
 	uint64_t uncap_round; /* not 0: the cap ends with this one */
 	/* Not 0: shards have changed owners, and until then some engines may not have heard of it.
 	 * The figures are ignored, and nobody is refused. */
@@ -77,7 +80,7 @@ struct ledger_pool {
 	/* Ranks that are absent or resyncing. Their shares do not shrink: what they lack will
 	 * return.
 	 */
-	uint32_t *behind, behind_nr;
+	uint32_t *absent, absent_nr;
 	uint8_t *fills; /* by target id (proto/fill_defs.h) */
 	uint32_t fill_nr;
 };
@@ -86,10 +89,10 @@ struct ledger_rank {
 	uint32_t rank;
 	uint64_t incarnation, seq; /* of its last report */
 	uint64_t round;            /* in which it has reported last */
-	uint32_t whole_nr;         /* lists of all its accounts that it has begun */
-	bool listing;              /* the last of those has not ended */
-	bool held_back;            /* a share is larger than it has reported */
-	bool known;                /* one has ended, and still holds */
+	uint32_t full_list_nr;     /* how many full lists of its accounts it has begun to send */
+	bool listing;              /* the last full list has not ended */
+	bool figures_kept;         /* a share is larger than it has reported */
+	bool known;                /* a full list has ended, and is still valid */
 };
 
 struct ledger {
@@ -106,8 +109,8 @@ struct ledger {
 	uint64_t round, ended_round;
 	uint64_t began_ns, ended_ns;
 	uint32_t waits_at; /* the ranks of the state before this index have reported */
-	bool hurried;      /* the ranks were asked at once, */
-	bool was_hurried;  /* and so they were in the round that has ended last */
+	bool hurried;      /* the ranks were asked to report at once in this round */
+	bool was_hurried;  /* the same, for the round that has ended last */
 };
 
 /* --- ledger.c --- */
@@ -127,12 +130,13 @@ void ledger_share_put(struct ledger *l, struct account *a, struct share *share);
 void ledger_sweep(struct ledger *l, struct ledger_rank *rank);
 /* Does the rank's share keep its figures, although it reports less? It is then asked again later.
  */
-bool ledger_holds_back(const struct account *a, struct ledger_rank *rank);
+bool ledger_keeps_figures(const struct account *a, struct ledger_rank *rank);
 void ledger_spend(struct ledger *l, struct account *a, const Quota__Amount *spent);
 /* Set aside what the accounts have spent when a round begins, and settle it when the round ends. */
 void ledger_settle_begin(struct ledger *l);
 void ledger_settle_end(struct ledger *l);
-/* Does the rank store anything of the pool that counts? ret has room for the pool's ranks. */
+/* List the ranks whose usage of the pool counts, and return their number. ret has room for all
+ * ranks of the pool. */
 uint32_t ledger_counting_ranks(const struct st_pool *pool, uint32_t *ret);
 
 static inline uint64_t
@@ -151,7 +155,7 @@ void ledger_fills_take(struct ledger *l, const struct state *st, const Quota__Re
 void round_check(struct mgmt *mgmt, struct ledger *l);
 /* Ask the ranks for their figures at once, in this round or else in a new one. */
 void round_hurry(struct mgmt *mgmt, struct ledger *l);
-/* Do the figures show what was deleted a moment ago? */
+/* Tell whether a round has just ended, so that the figures show what was deleted a moment ago. */
 bool round_is_recent(struct mgmt *mgmt, const struct ledger *l);
 
 #endif

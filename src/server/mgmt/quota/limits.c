@@ -1,4 +1,8 @@
-/* Stored limits, and the command that changes one. The rules of apply/apply.c hold. */
+/*
+ * Keeps the quota limits of a pool or container in a sorted array of the replicated state, and
+ * applies the command that changes one. Like all commands, it must be deterministic
+ * (apply/apply.c).
+ */
 #define LOG_FACILITY "mgmt"
 
 #include "server/mgmt/quota/limits.h"
@@ -16,7 +20,7 @@ limit_cmp(const struct st_limit *l, uint32_t kind, uint32_t project, const char 
 	return l->project < project ? -1 : l->project > project;
 }
 
-/* Where it is, or belongs. */
+/* Return the index at which the limit is, or would be inserted. */
 static uint32_t
 limit_pos(const struct st_limits *l, uint32_t kind, uint32_t project, const char *name)
 {
@@ -158,7 +162,8 @@ limits_changed(struct state *st, struct st_pool *pool)
 	pool->limits.version = pool->changed_at = ++st->sys_version;
 }
 
-/* The first number after `after` that no project has. There is one: the list is shorter. */
+/* Take the first project number after `after` that is free. There is one, because there are fewer
+ * limits than numbers. */
 static uint32_t
 project_choose(struct st_limits *l, uint32_t after)
 {

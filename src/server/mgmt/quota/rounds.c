@@ -1,9 +1,11 @@
 /*
- * Rounds. A round ends when every live rank has measured its usage since the round began. What was
- * spent before it began is then in the figures, and is no longer reserved.
+ * Runs the rounds in which the ranks measure their usage. A round ends when every running rank has
+ * reported since the round began. What was spent before it began is then in the figures, and need
+ * no longer be reserved.
  *
  * Ranks usually hear of a round with their heartbeats. If an update or a user is waiting, the
- * leader asks them at once. Without spending, waiting or a recent change of a map no round runs.
+ * leader asks them at once. No round runs unless somebody has spent or is waiting, or a map has
+ * just changed.
  */
 #include "server/mgmt/quota/ledger.h"
 

@@ -1,4 +1,7 @@
-/* Setting a limit, and who may be charged. */
+/*
+ * Serves the request that sets a quota limit, after checking the caller's rights. It also decides
+ * to which owner and group a user may charge a container.
+ */
 #include "server/mgmt/quota/ledger.h"
 
 #include <daos_errno.h>
@@ -36,7 +39,8 @@ request_is_valid(const Quota__SetReq *msg)
 	       strlen(m->name) <= DAOS_ACL_MAX_PRINCIPAL_LEN;
 }
 
-/* The objects of a cloned container have numbers of which the service has no record. */
+/* Return the number after which a new project gets its own. It skips numbers that have usage,
+ * because a cloned container has projects of which the service has no record. */
 static uint32_t
 project_after(const struct ledger *l, const struct st_cont *cont)
 {

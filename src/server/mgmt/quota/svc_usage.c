@@ -1,4 +1,8 @@
-/* Answering questions about usage from the ledger. No engine walks anything for that. */
+/*
+ * Answers queries about usage from the leader's ledger, so no engine has to scan anything. The
+ * answer has a row for each container, project, user or group. A query can wait briefly for a fresh
+ * round of reports (rounds.c).
+ */
 #include "server/mgmt/quota/ledger.h"
 
 #include <stdlib.h>
@@ -30,7 +34,7 @@ struct listing {
 	uint32_t nr, cap;
 	uint32_t *missing;
 	uint32_t missing_nr, missing_cap;
-	bool failed; /* for memory */
+	bool failed; /* memory has run out */
 };
 
 /* What a container is charged to. */
@@ -179,7 +183,8 @@ missing_note(struct listing *s, const struct st_pool *pool)
 	for (uint32_t i = 0; i < nr && !s->failed; i++) {
 		const struct ledger_rank *r = ledger_rank(s->ledger, ranks[i], false);
 
-		if ((r != NULL && r->whole_nr > 0) || u32s_has(s->missing, s->missing_nr, ranks[i]))
+		if ((r != NULL && r->full_list_nr > 0) ||
+		    u32s_has(s->missing, s->missing_nr, ranks[i]))
 			continue;
 		s->failed = mem_grow(&s->missing, NULL, &s->missing_cap, s->missing_nr + 1,
 				     sizeof(*s->missing)) != 0;

@@ -1,4 +1,9 @@
-/* See default_redundancy.h. */
+/*
+ * Chooses the rd_fac of a new pool or container whose creator has named none. A pool's default
+ * depends on its number of fault domains, and a container inherits it as far as the pool's present
+ * domains allow. A property records that the value is a default, because such a value may be
+ * lowered later. The file also computes a pool's usable space for queries.
+ */
 #include "server/mgmt/requests/default_redundancy.h"
 
 #include <string.h>

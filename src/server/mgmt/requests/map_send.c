@@ -46,7 +46,7 @@ struct map_log {
 	uint32_t version_nr;
 };
 
-/* --- parts of a message --- */
+/* --- the elements of a message --- */
 
 static void
 target_msg(const struct st_target *t, Mgmt__Target *m)

@@ -140,7 +140,8 @@ ranks_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 		const struct st_rank *rank = mgmt->st->ranks[i];
 		const struct beat *b = ms_beat(mgmt, rank->rank, false);
 
-		/* Its next join is checked. A replica could lead without joining. */
+		/* An excluded rank may be away, because its release is checked when it joins again.
+		 * One with a replica may not, because it could lead without joining. */
 		if (rank->state == SYS_ST_ADMIN_EXCLUDED && rank->raft_id == 0)
 			continue;
 		if (!ms_rank_alive(mgmt, rank) || b->seen_ns == 0)
@@ -215,7 +216,8 @@ pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
 	Ms__Cmd cmd;
 	int rc;
 
-	/* Any command will do: afterwards all handles that were being opened are in the state. */
+	/* Commit any command as a barrier. Afterwards all handles that were being opened are in the
+	 * state. */
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_CHANGED);
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc != 0)

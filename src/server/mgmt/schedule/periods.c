@@ -1,5 +1,6 @@
 /*
- * For each unit with a count of N, a schedule keeps the first snapshot of each of the last N
+ * Computes the calendar periods of snapshot schedules, and which snapshots expire. For each unit
+ * with a count of N, such as 7 days, a schedule keeps the first snapshot of each of the last N
  * periods that have one. Periods without a snapshot do not count, so an idle container loses
  * nothing.
  */
@@ -58,7 +59,8 @@ schedule_newest(const struct st_cont *cont)
 	return 0;
 }
 
-/* epochs ascend, and the last one is the new snapshot. */
+/* Set kept[i] for the snapshots that this unit keeps. The epochs ascend, and the last one is the
+ * new snapshot. */
 static void
 unit_keeps(uint32_t unit, uint32_t count, const uint64_t *epochs, uint32_t nr, bool *kept)
 {

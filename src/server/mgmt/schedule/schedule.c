@@ -1,6 +1,8 @@
 /*
- * The leader has one plan for each container with a schedule, which says when to look at it next.
- * Plans are not replicated: a new leader makes them from the properties, and looks at each at once.
+ * Takes the snapshots that the containers' schedules ask for. The leader has one plan for each
+ * container with a schedule, which says when to look at it next. Worker coroutines take the plans
+ * that are due, and take a snapshot unless the period has one or nothing has changed. Plans are not
+ * replicated: a new leader makes them from the properties, and looks at each at once.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -19,11 +21,13 @@
 #include "server/mgmt/schedule/periods.h"
 
 enum {
-	WORKER_MAX = 32,    /* containers at a time */
-	SPREAD_MAX_S = 600, /* a container is looked at up to this long after its period began, */
-	SPREAD_PART = 12,   /* and within this part of the period */
+	WORKER_MAX = 32, /* containers at a time */
+	/* the longest delay after the start of a period, which spreads the load */
+	SPREAD_MAX_S = 600,
+	SPREAD_DIVISOR = 12, /* the delay is also within this fraction of the period */
 	RETRY_S = 10,
-	FAILURES_TOLD = 6, /* in a row: enough to outlast the restart of a rank */
+	FAILURES_REPORTED =
+	    6, /* so many in a row are reported; that outlasts the restart of a rank */
 };
 
 struct plan {
@@ -34,7 +38,7 @@ struct plan {
 	uint32_t failure_nr;
 	int failure;
 	bool running; /* a worker has it, and only that one frees it */
-	bool changed; /* its schedule has, since the worker began */
+	bool changed; /* its schedule has changed since the worker began */
 };
 
 struct schedules {
@@ -101,7 +105,8 @@ record(struct mgmt *mgmt, uint64_t epoch, void *arg)
 	return rc;
 }
 
-/* -DER_OVERFLOW: the service would refuse the record, so the engines need not be troubled. */
+/* Return -DER_OVERFLOW if the container has no room for another snapshot, before the engines do any
+ * work for it. */
 static int
 room_check(struct mgmt *mgmt, const struct st_cont *cont, uint64_t schedule)
 {
@@ -141,7 +146,7 @@ next_due_s(const struct plan *plan, uint64_t schedule, uint64_t time_s)
 {
 	uint32_t unit = schedule_unit(schedule), random;
 	uint64_t end_s = period_end_s(unit, time_s);
-	uint64_t spread_s = (end_s - period_begin_s(unit, time_s)) / SPREAD_PART;
+	uint64_t spread_s = (end_s - period_begin_s(unit, time_s)) / SPREAD_DIVISOR;
 
 	memcpy(&random, plan->cont, sizeof(random));
 	return end_s + random % (spread_s < SPREAD_MAX_S ? spread_s : SPREAD_MAX_S);
@@ -170,7 +175,7 @@ plan_run(struct mgmt *mgmt, struct plan *plan)
 		plan->due_s = 0;
 	else
 		plan->due_s = rc == 0 ? next_due_s(plan, schedule, time_s) : plan->made_s + RETRY_S;
-	if (plan->failure_nr == FAILURES_TOLD)
+	if (plan->failure_nr == FAILURES_REPORTED)
 		log_warn("container " UUID_F ": its scheduled snapshot cannot be taken: " ERR_F,
 			 UUID_P(plan->cont), ERR_P(rc));
 }
@@ -318,7 +323,8 @@ ms_schedule_failure(const struct mgmt *mgmt, const struct st_cont *cont)
 	const struct plan *plan =
 	    st_cont_is_destroyed(cont) ? NULL : plan_find(mgmt->schedules, cont->uuid);
 
-	return plan != NULL && (plan->failure == -DER_OVERFLOW || plan->failure_nr >= FAILURES_TOLD)
+	return plan != NULL &&
+		       (plan->failure == -DER_OVERFLOW || plan->failure_nr >= FAILURES_REPORTED)
 		   ? plan->failure
 		   : 0;
 }

@@ -1,4 +1,8 @@
-/* See kept.h. */
+/*
+ * Marks a container as destroyed but kept, so that it can be undeleted, and finds such containers
+ * by name. It also tells whether a container or pool is protected from being destroyed. These
+ * functions use only the replicated state.
+ */
 #include "server/mgmt/undelete/kept.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* Listing, undeleting and purging destroyed containers. */
+/*
+ * Serves the requests that list, undelete and purge destroyed containers, and purges those whose
+ * time is over in the background. A command names a container together with its destruction, so a
+ * delayed command cannot affect a container that was undeleted and destroyed again.
+ */
 #include "server/mgmt/undelete/undelete.h"
 
 #include <sys/param.h>
@@ -15,7 +19,7 @@ enum { EXPIRE_BATCH_NR = 32 };
 struct asker {
 	const struct st_pool *pool;
 	const struct st_handle *handle; /* NULL: an administrator */
-	const char *user;               /* likewise */
+	const char *user;               /* NULL: an administrator */
 };
 
 static int
@@ -192,7 +196,8 @@ svc_cont_purge(struct mgmt *mgmt, struct ms_req *req)
 
 /* --- expiry --- */
 
-/* Also makes purge_due_ms exact. The listed ones count, because their purge may fail. */
+/* List containers whose time is over, and compute purge_due_ms again. The listed ones count for it
+ * too, because their purge may fail. */
 static uint32_t
 expired_list(struct state *st, uint64_t now_ms, struct kept_id ids[EXPIRE_BATCH_NR])
 {
