@@ -1,12 +1,19 @@
 """Programs with a planted bug, made of a finished build, which stays as it is.
 
-Only what includes the changed file is compiled again, with the build's own commands but little optimisation. These objects come
-first when the program is linked, so the linker has no use for those of the same name in the libraries.
+Only the objects of the unity build (tools/unity.py) that include the changed file are compiled again, with the build's own commands
+but little optimisation. They come first when the program is linked, so the linker has no use for their originals in the libraries.
 """
 import os
+import re
 import shlex
 import shutil
 import subprocess
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tools"))
+from build import make, ninja  # noqa: E402
+from unity import MANIFEST  # noqa: E402
 
 QUICKLY = ["-Og", "-g0", "-w"]  # nobody debugs these programs
 
@@ -19,21 +26,23 @@ class Build:
         if not os.path.exists(os.path.join(path, "build.ninja")):
             subprocess.run(["meson", "setup", path, top, f"--prefix={top}/out", "--buildtype=release"],
                            env=dict(os.environ, CC="gcc"), check=True, capture_output=True, text=True)
-        self.ninja(*targets)
+        failure = ninja(Path(path), "build.ninja") or make(Path(path), targets)
+        if failure is not None:
+            raise subprocess.CalledProcessError(1, "ninja", failure, "")
         self.compiles, self.links = {}, {}
         for target in targets:
-            commands = self.ninja("-t", "commands", target).splitlines()
+            commands = self.query("commands", target).splitlines()
             self.compiles[target] = {c.rpartition(" -o ")[2].split()[0]: c for c in commands if " -c " in c}
             self.links[target] = shlex.split(commands[-1])
         self.users = {}  # of each file: objects
-        for part in self.ninja("-t", "deps").split("\n\n"):
+        for part in self.query("deps").split("\n\n"):
             head, *files = part.strip().split("\n    ")
             for file in files:
                 if not file.startswith("/usr/"):
                     self.users.setdefault(os.path.normpath(os.path.join(path, file)), set()).add(head.partition(":")[0])
 
-    def ninja(self, *args):
-        return subprocess.run(["ninja", "-C", self.path, *args], check=True, capture_output=True, text=True).stdout
+    def query(self, *args):
+        return subprocess.run(["ninja", "-C", self.path, "-f", MANIFEST, "-t", *args], check=True, capture_output=True, text=True).stdout
 
 
 class Planted:
@@ -50,12 +59,21 @@ class Planted:
     def place(self, output):
         return os.path.join(self.work, output.replace("/", "_"))
 
+    def source(self, path: str) -> str:
+        """Return the file to compile in place of this one. A group gets a copy that includes the changed file."""
+        if not path.endswith(".unity.c"):
+            return self.copy if path == self.path else path
+        group = Path(self.place(os.path.relpath(path, self.build.path)))
+        group.write_text(re.sub(r'(?<=#include ")[^"]+', lambda name: self.source(os.path.normpath(f"{self.build.path}/{name[0]}")),
+                                Path(path).read_text()))
+        return str(group)
+
     def compile(self, command, obj):
         words = shlex.split(command)
         source = os.path.normpath(os.path.join(self.build.path, words[-1]))
         flags = next(i for i, w in enumerate(words) if w.startswith("-"))  # the compiler may be "ccache gcc"
-        return [*words[:flags], "-iquote", os.path.join(self.work, "src"), "-iquote", os.path.dirname(source),
-                *words[flags:words.index("-MD")], *QUICKLY, "-o", self.place(obj), "-c", self.copy if source == self.path else source]
+        return [*words[:flags], "-iquote", os.path.join(self.work, "src"), "-iquote", os.path.dirname(self.path),
+                *words[flags:words.index("-MD")], *QUICKLY, "-o", self.place(obj), "-c", self.source(source)]
 
     def link(self, target, objects):
         words = self.build.links[target]
