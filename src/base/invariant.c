@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/sanitize.h"
@@ -26,16 +27,22 @@ static void __attribute__((constructor)) invariants_init(void)
 #endif
 }
 
-/* A daemon may have no standard error, and its supervisor starts it again. */
+/* A daemon may have no standard error, and its supervisor starts it again. The interception
+ * libraries replace open() and dprintf(), and must not be entered again from here. */
 void
 invariant_failed(const char *file, int line, const char *condition)
 {
 	const char *path = secure_getenv(SETTING);
-	int fd = path != NULL && path[0] == '/' ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+	const long fd = path != NULL && path[0] == '/'
+			    ? syscall(SYS_openat, AT_FDCWD, path, O_WRONLY | O_APPEND | O_CLOEXEC)
+			    : -1;
+	char text[512];
 
+	snprintf(text, sizeof(text), "%.100s:%d: invariant violated: %.360s\n", file, line,
+		 condition);
 	if (fd >= 0)
-		dprintf(fd, "%s:%d: invariant violated: %s\n", file, line, condition);
-	dprintf(STDERR_FILENO, "%s:%d: invariant violated: %s\n", file, line, condition);
+		syscall(SYS_write, fd, text, strlen(text));
+	syscall(SYS_write, STDERR_FILENO, text, strlen(text));
 	if (fd >= 0) /* a core dump of dfuse would wait for threads that wait for dfuse */
 		raise(SIGKILL);
 	abort();

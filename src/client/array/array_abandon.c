@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "base/err.h"
+#include "base/invariant.h"
 #include "client/array/array_io.h"
 #include "client/event/event.h"
 #include "client/lib/writes.h"
@@ -174,7 +175,8 @@ writes_abandon(struct abandon *a)
 	if (rc == 0 && io->req_nr > 0 && obj_has_append(io->array->obj))
 		rc = chunks_abandon(a);
 	else if (rc == 0)
-		array_io_undo(io); /* it only finds the gap */
+		array_io_undo(io);            /* it only finds the gap */
+	INVARIANT(io->cells <= a->cut->cell); /* what was cut before stays cut */
 	a->cut->cell = io->cells;
 	if (rc == 0 && appends && obj_has_append(io->array->obj))
 		rc = array_end_touch(io->op, io->array);

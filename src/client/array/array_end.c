@@ -15,6 +15,7 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -76,6 +77,9 @@ chunk_write(struct op *op, struct array *array, uint64_t flags, uint64_t cell,
 			    .iov = iov,
 			    .iov_nr = iov_nr};
 
+	/* Only a condition or a transaction keeps it off the cells of another writer. */
+	INVARIANT(flags != 0 || op->tx != NULL);
+	INVARIANT(recx.rx_nr <= chunk_cells_of(array) - recx.rx_idx);
 	d_iov_set(&dkey, &number, sizeof(number));
 	array_akey(&iod.iod_name);
 	return obj_update(op, array->obj, &io);

@@ -21,6 +21,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/mem.h"
 #include "client/array/array_io.h"
@@ -91,6 +92,8 @@ holes_fill(struct reading *r, bool all)
 			io->holes[kept_nr++] = *hole;
 			continue;
 		}
+		/* Zeros lie below the size, or below data that the same fetch has found. */
+		INVARIANT(cells == 0 || hole->cell + cells <= (all ? r->size : io->data_end));
 		iov_iter_init(&it, hole->req->vec.iov, (int)hole->req->vec.nr);
 		iov_iter_skip(&it, hole->off);
 		iov_iter_zero(&it, cells * io->array->cell_bytes);

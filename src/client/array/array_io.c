@@ -19,6 +19,7 @@
 #include "client/lib/writes.h"
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/iov.h"
 #include "base/mem.h"
 
@@ -235,6 +236,23 @@ chunk_on_reply(struct obj_io *oio, const struct obj_rw_rep *rep)
 	}
 }
 
+static void
+req_check(const struct array_io *io, const struct chunk_req *req)
+{
+	const uint64_t first = req->chunk * io->chunk_cells + req->recxs[0].rx_idx;
+	uint64_t cells = 0;
+
+	for (const daos_recx_t *x = req->recxs; x < req->recxs + req->recx_nr; x++) {
+		INVARIANT(x->rx_idx < io->chunk_cells && x->rx_nr <= io->chunk_cells - x->rx_idx);
+		cells += x->rx_nr;
+	}
+	INVARIANT(io->args->sgl == NULL ||
+		  cells * io->array->cell_bytes == iov_total(req->vec.iov, (int)req->vec.nr));
+	/* Without its span, a reader would take the missing chunks of this write for holes. */
+	if (io->args->kind == IO_WRITE && io->req_nr > 1 && io->op->tx == NULL)
+		INVARIANT(req->span.first <= first && req->span.end == first + req->recxs[0].rx_nr);
+}
+
 static int co_fn
 chunk_send(struct array_io *io, struct chunk_req *req)
 {
@@ -260,6 +278,8 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .arg = &cf};
 	int rc;
 
+	if (invariants_are_checked())
+		req_check(io, req);
 	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
 	array_akey(&iod.iod_name);
 	if (io->undoable && !req->answered)
@@ -418,6 +438,7 @@ chunk_undo(void *arg, uint32_t i)
 		uint64_t first = MAX(keep, req->recxs[r].rx_idx);
 		uint64_t end = req->recxs[r].rx_idx + req->recxs[r].rx_nr;
 
+		INVARIANT(first >= end || base + first >= io->cells);
 		if (first < end)
 			(void)array_take_back(io->op, io->array, base + first, end - first,
 					      req->stored.epoch);
@@ -636,6 +657,8 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, array_io_send, &io);
 	if (rc == 0 && io.undoable)
 		rc = overtaken_repeat(&io);
+	for (uint32_t i = 0; invariants_are_checked() && rc == 0 && i < io.req_nr; i++)
+		INVARIANT(args->kind == IO_READ || io.reqs[i].written);
 	if (rc != 0 && io.undoable)
 		array_io_undo(&io);
 	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && io.reqs->span.end != 0)

@@ -21,6 +21,7 @@
 #include "client/tx/tx_rw.h"
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/invariant.h"
 #include "base/mem.h"
 #include "proto/object/wide_proto.h"
 
@@ -153,6 +154,7 @@ array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr, 
 {
 	struct cell_io c;
 
+	INVARIANT(epoch != 0 && op->tx == NULL); /* or else the punch has no condition */
 	cells_punch_init(&c, array, cell, nr);
 	c.io.flags = OBJ_COND_UNCHANGED;
 	c.io.unchanged_since = epoch;

@@ -42,6 +42,7 @@ vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool 
 	daos_size_t bytes = 0;
 	int err;
 
+	INVARIANT(guard_holds());
 	*inout_bytes = 0;
 	if (sgl.sg_iovs == NULL)
 		return ENOMEM;
@@ -67,6 +68,7 @@ vector_io(dfs_obj_t *obj, const struct iovec *iov, int iov_nr, off_t *off, bool 
 	}
 	if (sgl.sg_iovs != few)
 		free(sgl.sg_iovs);
+	INVARIANT(err != 0 || bytes <= most);
 	*inout_bytes = err == 0 ? bytes : 0;
 	return err;
 }
@@ -219,6 +221,7 @@ record_release(struct il_write *w, int fd)
 {
 	const bool stays = w->name != 0;
 
+	INVARIANT(!stays || w->has_failed);
 	w->turn = 0;
 	pthread_mutex_unlock(&w->running);
 	if (stays)
@@ -234,6 +237,9 @@ recorded_write(struct il_write *w, uint64_t ino, dfs_obj_t *obj, const struct tr
 	const uint64_t name = libdfs.dc_random() | 1;
 	int err;
 
+	/* The record is this thread's, and replaces none that dfuse has yet to finish. */
+	INVARIANT(il_is_held(&w->running) && w->name == 0);
+	INVARIANT(*off != AT_END || w->turn != 0);
 	w->ino = ino;
 	w->off = *off != AT_END ? *off : 0;
 	w->len = *off != AT_END ? *bytes : 0;
@@ -273,6 +279,7 @@ direct_write(struct file *f, struct io *io)
 	off_t off = -1;
 	int err;
 
+	INVARIANT((io->flags & O_APPEND) == 0 && (io->flags & O_ACCMODE) != O_RDONLY);
 	/* dfuse sets a flag and then waits for the writers, so one of the two sees the other. */
 	f->shared->writer_nr++;
 	if (!kernel_uses(f))
@@ -397,6 +404,7 @@ direct_run(void *arg)
 void
 session_run(const struct mount *m, uint64_t session, int (*fn)(void *arg), void *arg)
 {
+	INVARIANT(session == 0 || m->info.cont[0] == '\0'); /* a guest joins no session */
 	if (session == 0)
 		fn(arg);
 	else if (libdfs.dc_session_join(m->dfs->coh, session) == 0)
@@ -427,6 +435,7 @@ mounted_io(struct file *f, struct io *io)
 		return false;
 	if (len <= 0 || !may_bypass(f, io->fd, io->flags, io->write))
 		return false;
+	INVARIANT(il_ino(f->obj->oid) == f->ino);
 	io->bytes = len;
 	err = direct_in(io->session, f, io);
 	/* Only dfuse knows whether this process has lost a lock with the session. */

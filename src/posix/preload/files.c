@@ -59,6 +59,7 @@ file_put(struct file *f)
 {
 	if (--f->refs > 0)
 		return;
+	INVARIANT(f->obj == NULL || guard_holds());
 	if (f->ahead != NULL)
 		libdfs.dfs_ahead_destroy(f->ahead);
 	if (f->obj != NULL)

@@ -75,6 +75,15 @@ guard_pid(void)
 	return own_pid;
 }
 
+bool
+guard_holds(void)
+{
+	sigset_t mask;
+
+	pthread_sigmask(SIG_BLOCK, NULL, &mask);
+	return guard_current != NULL && sigismember(&mask, SIGTERM) && sigismember(&mask, SIGALRM);
+}
+
 static void
 work_run(void *arg)
 {

@@ -34,6 +34,8 @@ void guard_init(void);
 /* Call work(arg) in a guard; false if that is refused. Keeps errno. The handlers of the signals
  * that arrive meanwhile run afterwards. */
 bool guard_run(void (*work)(void *arg), void *arg);
+/* Is this thread in a guard, with its signals still blocked? This is for invariants. */
+bool guard_holds(void);
 /* Is this the process that owns the library's state? A child of vfork() is not: it has its parent's
  * memory but descriptors of its own. */
 bool guard_own_process(void);

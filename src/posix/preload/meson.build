@@ -8,7 +8,7 @@ preload_deps = [dependency('uuid').partial_dependency(compile_args: true), depen
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   preload_common = static_library('preload', 'append.c', 'choice.c', 'copy.c', 'data.c', 'fd_table.c', 'files.c', 'guard.c', 'hidden.c',
     'init.c', 'job.c', 'libdfs.c', 'mappings.c', 'mounts.c', 'position.c', 'real.c', 'report.c', 'signals.c',
-    'stack.c', 'streams.c', 'wrap_data.c', 'wrap_open.c',
+    'stack.c', 'streams.c', 'wrap_data.c', 'wrap_open.c', '../../base/invariant.c',
     include_directories: inc, c_args: preload_args, dependencies: preload_deps, pic: true)
 
   foreach name, sources : {

@@ -325,6 +325,7 @@ mount_connect(const struct mount *m, struct spot spot)
 dfs_t *
 mount_dfs(struct mount *m, struct spot spot)
 {
+	INVARIANT(guard_holds());
 	if (m->dfs != NULL || m->failed || !connect_lock(false))
 		return m->dfs;
 	if (m->dfs == NULL && !m->failed) {

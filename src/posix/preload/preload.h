@@ -9,6 +9,7 @@
 
 #include <errno.h>
 
+#include "base/invariant.h"
 #include "posix/intercept_names.h"
 #include "posix/preload/guard.h"
 #include "posix/preload/libdfs.h"

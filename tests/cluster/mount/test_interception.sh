@@ -342,6 +342,8 @@ il_bad_input() {
 	one_line "another user" said
 	fails_with 'Permission denied' as_user env LD_PRELOAD="$pil4dfs" cat "$work/multi/public/secret"
 	fails_with 'not permitted' as_user env LD_PRELOAD="$pil4dfs" rm -f "$work/multi/public/secret"
+	# IL_IOC_WRITE is refused for a file that no library has adopted, and dfuse outlives the close.
+	fails_with 'Invalid argument' python3 -c 'import fcntl, sys; fcntl.ioctl(open(sys.argv[1], "a"), 0xa303)' "$work/multi/public/plain"
 	fails_with 'not permitted' as_user getfattr -n system.daos.cont "$work/multi"
 	unmount "$work/multi"
 }

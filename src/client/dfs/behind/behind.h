@@ -2,6 +2,7 @@
 #ifndef CLIENT_DFS_BEHIND_H
 #define CLIENT_DFS_BEHIND_H
 
+#include "base/invariant.h"
 #include "client/dfs/delayed/state.h"
 
 /* End the delays of all files. Call it before delegs_end(). */

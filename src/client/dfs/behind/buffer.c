@@ -81,6 +81,7 @@ sealed_run(struct buffer *buf)
 
 	sealed_store(buf);
 	list_del(&buf->link);
+	INVARIANT(!b->ordered || buf->seq == b->passed_seq + 1);
 	b->passed_seq = max(b->passed_seq, buf->seq);
 	buffer_free(b, buf);
 	dl->sealed_nr--;
@@ -124,12 +125,28 @@ queue_start(struct behind *b)
 		b->running = b->ops->start(b->host, queue_job, b) == 0;
 }
 
+static bool
+overlaps_sealed(const struct delay *dl, off_t off, size_t size)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &dl->sealed)
+		if (extents_meet(&list_entry(pos, struct buffer, link)->writes, off, size))
+			return true;
+	return false;
+}
+
 static struct buffer *
 open_take(struct delay *dl)
 {
 	struct behind *b = dl->behind;
 	struct buffer *buf = dl->open;
 
+	INVARIANT(!b->ordered || b->current == dl);
+	INVARIANT(buf->writes.nr == 0 || buf->room != NULL);
+	for (uint32_t i = 0; invariants_are_checked() && i < buf->writes.nr; i++)
+		INVARIANT(!overlaps_sealed(dl, (off_t)buf->writes.ranges[i].rg_idx,
+					   buf->writes.ranges[i].rg_len));
 	dl->open = NULL;
 	dl->sealed_nr++;
 	buf->st = dl->st;
@@ -249,12 +266,7 @@ buffer_takes(const struct delay *dl, off_t off, size_t size)
 bool
 buffers_block(const struct delay *dl, off_t off, size_t size)
 {
-	const struct list *pos;
-
-	list_for_each (pos, &dl->sealed)
-		if (extents_meet(&list_entry(pos, struct buffer, link)->writes, off, size))
-			return true;
-	return dl->sealed_nr >= SEALED_MAX;
+	return overlaps_sealed(dl, off, size) || dl->sealed_nr >= SEALED_MAX;
 }
 
 /* A buffer that begins with a large write uses the memory of that call, and copies nothing. */
@@ -266,6 +278,7 @@ buffer_add(struct buffer *buf, const char *data, size_t size, off_t off)
 	struct extents *x = &buf->writes;
 	size_t old_cap = x->cap, cap = max(old_cap, BUFFER_MIN_BYTES);
 
+	INVARIANT(!buf->sets && !extents_meet(x, off, size));
 	while (cap < x->bytes + size)
 		cap = cap < DFS_SMALL_MAX ? 2 * cap : full_bytes;
 	if (old_cap == 0 && (buf->held = b->ops->hold(data, size, full_bytes)) != NULL) {

@@ -224,6 +224,7 @@ piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may
 		return 0;
 	if (rc == NEEDS_ROOM || (rc == 0 && !may_delay))
 		rc = dl->failed ? EIO : NEEDS_ROOM;
+	INVARIANT(!job_stores(b)); /* a direct write must not pass for a delayed one */
 	behind_unlock(b);
 	room_put(b, c.room);
 	if (rc == NEEDS_ROOM)
@@ -421,6 +422,7 @@ delay_start(struct behind *b, struct delay *dl)
 	bool started;
 
 	behind_lock(b);
+	INVARIANT(dl->inode->delay == NULL);
 	started = delay_watch_start(dl);
 	if (started) {
 		dl->inode->delay = dl;
@@ -484,6 +486,7 @@ delay_end(struct delay *dl)
 	while (dl->user_nr > 0)
 		if (behind_wait(b, key, 0) != 0)
 			b->ops->insist();
+	INVARIANT(dl->open == NULL && dl->sealed_nr == 0 && !dl->counted);
 	dl->inode->delay = NULL;
 	list_del(&dl->link);
 	b->delay_nr--;

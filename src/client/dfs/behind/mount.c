@@ -58,6 +58,7 @@ behind_stop(dfs_t *dfs)
 	b->ending = true;
 	while (b->job_nr > 0 || b->running)
 		pause_for_jobs(b);
+	INVARIANT(b->delay_nr == 0 && b->bytes == 0 && list_empty(&b->queue));
 	behind_unlock(b);
 }
 

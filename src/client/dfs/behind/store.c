@@ -5,6 +5,7 @@
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/delayed/state.h"
 #include "client/dfs/names/names.h"
+#include "proto/session.h"
 
 enum {
 	LARGE_BYTES = 1 << 20,
@@ -189,6 +190,7 @@ buffer_store(const struct buffer *buf)
 			    .flags = buf->flags,
 			    .ends = buf->ends};
 
+	INVARIANT(job_session() == dl->session || !token_is_session(dl->session));
 	d_iov_set(&iov, buf->writes.data, buf->writes.bytes);
 	return dl->behind->ordered || buf->ends ? store(&s, dl->behind->ordered) : array_write(&s);
 }

@@ -33,6 +33,7 @@ file_free(struct bypass *b, const struct il_shared *segment, struct il_file *fil
 	atomic_store(&file->writer_nr, 0);
 	atomic_store(&file->moves, 0);
 	pthread_mutex_lock(&b->files_lock);
+	INVARIANT(b->free_nr < b->file_nr);
 	b->free_files[b->free_nr++] = (uint32_t)(file - segment->files);
 	pthread_mutex_unlock(&b->files_lock);
 }
@@ -43,8 +44,10 @@ publish_locked(const struct node *n)
 	const struct bypass_file *b = &n->opened->bypass;
 	uint32_t flags = 0;
 
+	INVARIANT(b->file != NULL || (b->library_nr == 0 && !b->written));
 	if (b->file == NULL)
 		return;
+	INVARIANT(n->vol == n->vol->d->home);
 	if (!b->written || n->paged)
 		flags |= IL_FILE_CACHED;
 	if (b->kernel_nr > 0 || b->cutting || (n->mode & (S_ISUID | S_ISGID)) != 0)
@@ -101,6 +104,9 @@ count_locked(const struct handle *h, int delta)
 		b->kernel_nr += delta;
 		b->kernel_writer_nr += (h->flags & O_ACCMODE) != O_RDONLY ? delta : 0;
 	}
+	INVARIANT(h->user != HANDLE_LIBRARY || (h->flags & O_APPEND) == 0);
+	INVARIANT((uint64_t)b->library_nr + b->kernel_nr <= h->node->opened->handle_nr &&
+		  b->kernel_writer_nr <= b->kernel_nr);
 }
 
 static uint32_t
@@ -173,6 +179,8 @@ bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx)
 
 	if (segment != NULL && file_idx < IL_FILE_NR &&
 	    segment->files[file_idx].ino == node_ino(h->node)) {
+		INVARIANT(b->file == NULL ? !mount->free_files[file_idx]
+					  : b->file == &segment->files[file_idx]);
 		b->file = &segment->files[file_idx];
 		b->segment = segment;
 		mount->free_files[file_idx] = true; /* for bypass_resumed() */
@@ -413,15 +421,29 @@ caches_drop(fuse_req_t req, struct node *n)
 	notify(n->vol->d, &drop->notice);
 }
 
+/* Another process may have disowned the handle since a library has adopted it. */
+static bool
+library_may_write(struct handle *h)
+{
+	const struct bypass_file *b = &h->node->opened->bypass;
+	bool may;
+
+	node_lock(h->node);
+	may = b->file != NULL && h->user != HANDLE_KERNEL && (h->flags & O_ACCMODE) != O_RDONLY;
+	INVARIANT(h->user != HANDLE_LIBRARY ||
+		  (fh_record(h->fh)->user == HANDLE_LIBRARY &&
+		   b->file == &b->segment->files[fh_record(h->fh)->file_idx]));
+	node_unlock(h->node);
+	return may;
+}
+
 static void
 ioctl_write(fuse_req_t req, struct handle *h)
 {
 	struct node *n = h->node;
 	uint64_t until_ns;
 	mode_t mode;
-	int rc = h->user == HANDLE_KERNEL || (h->flags & O_ACCMODE) == O_RDONLY
-		     ? EINVAL
-		     : dfs_obj_lend(h->obj, &until_ns);
+	int rc = library_may_write(h) ? dfs_obj_lend(h->obj, &until_ns) : EINVAL;
 
 	if (rc != 0) {
 		reply_rc(req, rc);
@@ -431,8 +453,7 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	node_lock(n);
 	n->mode = mode;
 	publish_locked(n);
-	if (n->opened->bypass.file != NULL)
-		n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
+	n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
 	node_unlock(n);
 	caches_drop(req, n);
 }

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/invariant.h"
 #include "client/dfs/data/abandon.h"
 #include "posix/fuse/dfuse.h"
 
@@ -275,6 +276,9 @@ cut_run(void *arg)
 		else if (c->records[i]->name == c->writes[i].name)
 			c->records[i]->cut = c->result.cell;
 	node_lock(n);
+	INVARIANT(n->opened->bypass.cutting);
+	INVARIANT(n->opened->bypass.file == NULL ||
+		  (n->opened->bypass.file->flags & IL_FILE_KERNEL_WRITES) != 0);
 	is_late = n->opened->bypass.cut_is_late;
 	node_unlock(n);
 	if (!stays)

@@ -81,6 +81,9 @@ journal_begin(const struct fuse_in_header *in)
 	link = link_of_locked(in->unique);
 	s = *link;
 	if (s != NULL) {
+		/* Only a predecessor's request comes again. */
+		INVARIANT(s->start_nr != state_get()->start_nr &&
+			  s->request.in.opcode == in->opcode && s->request.in.nodeid == in->nodeid);
 		s->crash_nr++;
 	} else if ((s = *link = record_alloc(sizeof(*s))) != NULL) {
 		memcpy(&s->request, in, MIN(in->len, sizeof(s->request)));

@@ -192,6 +192,7 @@ repeat_admit_change(struct dfuse *d)
 {
 	struct intent *intent = request_intent();
 
+	INVARIANT(!request_is_repeated() || intent->receipt.session == 0); /* it was fenced */
 	if (intent->receipt.unfenced) {
 		D_WARN(
 		    "a call fails, because its change by the former dfuse could not be fenced\n");

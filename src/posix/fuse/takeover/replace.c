@@ -298,6 +298,9 @@ loss_save(struct node *n, void *arg)
 static void
 handle_and_locks_save(struct handle *h, void *clean)
 {
+	/* A crash at this moment would have found the same. */
+	INVARIANT(fh_record(h->fh) != NULL && fh_record(h->fh)->flags == h->flags);
+	INVARIANT(fh_record(h->fh)->locked || !h->holder.keeps);
 	handle_save_locked(h);
 	*(bool *)clean &= locks_save(h) == 0;
 }

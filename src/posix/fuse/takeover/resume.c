@@ -217,8 +217,10 @@ references_drop(void)
 {
 	struct record *r = NULL;
 
-	while ((r = record_next(r, RECORD_NODE)) != NULL)
+	while ((r = record_next(r, RECORD_NODE)) != NULL) {
+		INVARIANT(&((struct node *)r->local)->saved->head == r);
 		node_forget(r->local, 1);
+	}
 	while ((r = record_next(r, RECORD_VOLUME)) != NULL) {
 		if (r->local != NULL)
 			volume_put(r->local);

@@ -68,6 +68,10 @@ void
 node_lookups_add(struct node *n, int64_t nr)
 {
 	node_lock(n);
+	/* The kernel forgets no more than the state has counted. It has the root without a lookup.
+	 */
+	INVARIANT(n->saved == NULL || n->id == FUSE_ROOT_ID ||
+		  (int64_t)n->saved->lookup_nr + nr >= 0);
 	if (n->saved != NULL)
 		n->saved->lookup_nr = MAX((int64_t)n->saved->lookup_nr + nr, 0);
 	node_unlock(n);
@@ -86,6 +90,7 @@ unstored_count(int delta)
 		if ((uint32_t)next == 0)
 			next += 2ULL << 32; /* a round is odd, and so never 0 */
 	} while (!atomic_compare_exchange_weak(unstored, &old, next));
+	INVARIANT((int64_t)(uint32_t)old + delta >= 0 && (old >> 32) % 2 == 1);
 }
 
 void
@@ -165,6 +170,7 @@ handle_save_locked(const struct handle *h)
 
 	if (s == NULL)
 		return;
+	INVARIANT(s->node_id == h->node->id);
 	s->flags = h->flags;
 	s->direct = h->direct;
 	s->opener = h->opener;

@@ -203,6 +203,7 @@ record_alloc(size_t bytes)
 		spares_adjust(size_idx, batch_nr(size_idx) + 1);
 	r = pop(&spares[size_idx].first);
 	if (r != NULL) {
+		INVARIANT(r->kind == RECORD_FREE && r->bytes >= bytes);
 		spares[size_idx].nr--;
 		r->local = NULL;
 		memset(r + 1, 0, bytes - sizeof(*r));

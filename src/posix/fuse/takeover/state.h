@@ -8,6 +8,7 @@
 
 #include <assert.h>
 
+#include "base/invariant.h"
 #include "client/dfs/mount/resume.h"
 #include "client/object/receipt.h"
 #include "posix/fuse/dfuse.h"

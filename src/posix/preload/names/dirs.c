@@ -425,6 +425,7 @@ name_connect(struct name *n)
 {
 	struct mount *m = n->mount;
 
+	INVARIANT(m->info.cont[0] == '\0'); /* a guest bypasses the mount only for data */
 	if (m->dfs == NULL && !library_is_eager() && ++m->passed_nr <= CONNECT_CALL_NR)
 		return false;
 	n->dfs = mount_dfs(m, n->spot);

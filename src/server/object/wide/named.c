@@ -93,6 +93,7 @@ obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end)
 {
 	if (update == NULL)
 		return;
+	INVARIANT(update->serial != 0 && update->running_nr > 0); /* it has kept its entry */
 	update->running_nr--;
 	update->writer = NULL;
 	if (update->epoch == 0) {

@@ -89,6 +89,7 @@ entry_put(struct obj_svc *svc, uint64_t key, struct obj_span span)
 	for (int i = 1; e->key != key && i < WAY_NR; i++)
 		if (set[i].key == key || set[i].noted_ns < e->noted_ns)
 			e = &set[i];
+	INVARIANT(e->key == key || entry_find(t, key) == NULL); /* a key has one entry */
 	t->newest_ns = MAX(t->newest_ns + 1, xs_now_ns(svc->xs));
 	*e = (struct span_entry){.key = key, .noted_ns = t->newest_ns, .span = span};
 	return 0;
@@ -180,6 +181,7 @@ obj_span_truncation(struct obj_svc *svc, const struct cont_shard *cont, const st
 		return -DER_INVAL;
 	if (!hold_set(svc, key, m->truncation, m->span.end != 0))
 		return -DER_AGAIN;
+	INVARIANT(m->span.end == 0 || obj_span_truncated(svc, cont, &m->head) == UINT64_MAX);
 	return m->span.end == 0 && m->span.first > (last != NULL ? last->span.first : 0)
 		   ? entry_put(svc, key, m->span)
 		   : 0;

@@ -142,6 +142,8 @@ call_write(struct call *c)
 				 .inl_len = sizeof(bytes)};
 	uint64_t epoch;
 
+	INVARIANT(c->summary.generation < c->epoch && c->summary.lowering <= c->epoch);
+	INVARIANT(obj_groups_valid(&c->summary.set) && c->summary.limit != 0);
 	c->summary.generation = c->epoch;
 	iods_init(iods);
 	summary_store(&c->summary, bytes);
@@ -173,6 +175,19 @@ cover(struct summary *s, const struct summary_req *m)
 	s->limit = m->verb == SUMMARY_EXTEND ? m->dkey : SUMMARY_NO_LIMIT;
 }
 
+/* Does the summary still cover all that the proofs of an earlier one let in? */
+static bool
+includes(const struct summary *s, const struct summary *earlier)
+{
+	for (uint32_t i = 0; i < obj_groups_nr(&earlier->set); i++) {
+		const uint32_t group = obj_groups_at(&earlier->set, i);
+
+		if (!obj_groups_have(&s->set, group, group))
+			return false;
+	}
+	return s->limit >= earlier->limit && s->lowering == earlier->lowering;
+}
+
 /* An intact array must not grow into a lost group, because its size could then no longer be read.
  */
 static bool
@@ -201,11 +216,14 @@ verb_apply(struct call *c)
 {
 	const struct summary_req *m = &c->m;
 	struct summary *s = &c->summary;
+	const struct summary stored = *s;
 
 	if (m->verb == SUMMARY_ENTER || m->verb == SUMMARY_EXTEND) {
 		if (summary_covers(s, m->first, m->last, m->dkey) && s->generation > m->generation)
 			return UNCHANGED;
 		cover(s, m);
+		INVARIANT(includes(s, &stored));
+		INVARIANT(obj_groups_have(&s->set, m->first, m->last) && m->dkey <= s->limit);
 		return reaches_lost_group(c) ? -DER_DATA_LOSS : call_write(c);
 	}
 	if (s->set.prefix == 0)

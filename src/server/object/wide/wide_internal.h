@@ -2,6 +2,7 @@
 #ifndef SERVER_WIDE_INTERNAL_H
 #define SERVER_WIDE_INTERNAL_H
 
+#include "base/invariant.h"
 #include "proto/object/wide_proto.h"
 #include "server/object/obj_internal.h"
 
