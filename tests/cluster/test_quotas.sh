@@ -91,6 +91,9 @@ project_quota() {
 	[ "$(row directory /p bytes)" -le $((10 << 20)) ]
 	eventually df_is "$work/a/p/sub" size $((8 << 20))
 	not df_is "$work/a" size $((8 << 20))
+	mv "$work/a/p" "$work/a/p.full"
+	mv "$work/a/p.full" "$work/a/p"
+	over_quota write "$work/a/p/more" 1
 
 	fails_with 'Invalid cross-device link' ln "$work/a/old/file" "$work/a/q/link"
 	fails_with 'Invalid cross-device link' python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/a/old/file" "$work/a/q/file"

@@ -226,12 +226,14 @@ obj_charge_punch(struct obj_svc *svc, struct cont_shard *cont, const struct obj_
 	return charge_add(charge, m->head.oid, &cost);
 }
 
+/* A removal anywhere in the transaction counts: renaming a project directory removes a name outside
+ * the project, and stores a forward record inside it. */
 static int co_fn
 cost_take(struct obj_svc *svc, struct cont_shard *cont, const struct obj_charge *charge,
 	  struct obj_cost *cost, uint64_t deadline_ns)
 {
-	bool exempt =
-	    cost->files <= 0 && cost->data <= REMOVAL_BYTES && (!cost->grows || cost->removes);
+	bool exempt = cost->files <= 0 && cost->data <= REMOVAL_BYTES &&
+		      (!cost->grows || charge->cont.removes);
 	uint64_t need[QUOTA_UNIT_NR] = {0};
 
 	if (charge->kind == QUOTA_GRANTED || (cost->data == 0 && cost->files <= 0))
