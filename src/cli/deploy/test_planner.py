@@ -105,6 +105,21 @@ class Planner(unittest.TestCase):
         routed = [server(1, 1, 8, [docker, port("eth0", 0, f"10.0.0.{i}/32", Address=f"10.0.0.{i}")], [(0, 1)]) for i in (1, 2)]
         self.assertEqual([some[0][0] for some in self.plan(*routed)], ["eth0", "eth0"])
 
+    def test_virtual_interfaces_come_last(self):
+        tunnel = port("tun0", 10, "10.8/24", Virtual=True)
+        for real in MANAGEMENT, port("ens5", 0, "10.5/20"):
+            self.assertEqual(self.plan(server(1, 1, 8, [tunnel, real], [(0, 1)]))[0][0][0], real["Device"])
+            self.assertIn("port tun0 (10 Gb/s) is left out: it is virtual", self.notes)
+        routed = [server(1, 1, 8, [tunnel, port("eth0", 1, f"10.9.{i}/24")], [(0, 1)]) for i in (1, 2)]
+        self.assertEqual(self.plan(*routed)[0][0][0], "eth0")
+        self.assertEqual(self.plan(server(1, 1, 8, [port("v0", 1, "10.7/24", Virtual=True), tunnel], [(0, 1)]))[0][0][0], "tun0")
+        self.plan(server(1, 1, 8, [tunnel, MANAGEMENT], [], formatted=True, interfaces=["tun0"]))
+        self.assertIn("port eno1 (1 Gb/s) is left out", self.notes)
+
+    def test_an_unknown_speed_beats_fast_ethernet(self):
+        ports = [{**port("usb0", 0, "169.254/16"), "SpeedMbps": 100}, port("ens5", 0, "10.5/20")]
+        self.assertEqual(self.plan(server(1, 1, 8, ports, [(0, 1)]))[0][0][0], "ens5")
+
     def test_what_rules_a_port_out(self):
         self.assertEqual(self.plan(XEON, clients=[{"host": "c1", "providers": [TCP]}])[0][0][0], "ib0")
         self.assertEqual(self.provider, TCP)

@@ -5,7 +5,13 @@
 
 #include "client/hardware/plan_internal.h"
 
-enum { LOCAL_WORTH = 1, UNKNOWN_WORTH = 2, RDMA_UNKNOWN_MBPS = 10000, SPEED_TEXT_LEN = 32 };
+enum {
+	LOCAL_WORTH = 1,
+	UNKNOWN_MBPS = 200, /* better than Fast Ethernet, and worse than any faster known speed */
+	RDMA_UNKNOWN_MBPS = 10000,
+	DEVICE_FACTOR = 1 << 24, /* puts every real port above all virtual ones together */
+	SPEED_TEXT_LEN = 32,
+};
 
 struct search {
 	struct plan *plan;
@@ -58,13 +64,14 @@ static uint64_t
 port_worth(const struct search *q, const json_t *port)
 {
 	const char *address = json_str(port, "Address");
+	uint64_t mbps = json_u64(port, "SpeedMbps");
 
 	if (address[0] != '\0' && json_u64(q->sharers, address) > 1)
 		return LOCAL_WORTH;
-	if (json_u64(port, "SpeedMbps") > 0)
-		return json_u64(port, "SpeedMbps");
-	return strcmp(json_str(port, "Provider"), "ofi+tcp") != 0 ? RDMA_UNKNOWN_MBPS
-								  : UNKNOWN_WORTH;
+	if (mbps == 0)
+		mbps = strcmp(json_str(port, "Provider"), "ofi+tcp") != 0 ? RDMA_UNKNOWN_MBPS
+									  : UNKNOWN_MBPS;
+	return plan_flag(port, "Virtual") ? mbps : mbps * DEVICE_FACTOR;
 }
 
 /* Returns why the planner does not choose the port by itself, or NULL. */
@@ -213,20 +220,22 @@ plan_network_choose(struct plan *p)
 	struct search q = {p, sharers};
 	const json_t *best = NULL;
 	uint64_t best_worth = 0;
-	bool best_is_routed = false;
+	bool best_is_routed = false, tried = plan_flag(p->in, "tried");
 	json_t *port;
 	size_t i;
 
 	for (i = 0; i < p->server_nr; i++)
 		sharers_count(sharers, &p->servers[i]);
-	/* Only a trial shows that a route exists, so without one it is the last resort. */
-	for (int routed = 0; routed <= (best_worth <= LOCAL_WORTH || plan_flag(p->in, "tried"));
-	     routed++) {
+	/* Only a trial shows that a route exists. Without one, a routed network is the last resort,
+	 * except that its real ports beat virtual ones. */
+	for (int routed = 0; routed <= (best_worth < DEVICE_FACTOR || tried); routed++) {
+		uint64_t least = best_worth > LOCAL_WORTH && !tried ? DEVICE_FACTOR : 0;
+
 		json_array_foreach(ports_of(&p->servers[0]), i, port)
 		{
 			uint64_t worth = network_worth(&q, port, routed, false);
 
-			if (worth > best_worth &&
+			if (worth > best_worth && worth >= least &&
 			    client_without(p, json_str(port, "Provider")) == NULL &&
 			    (provider[0] == '\0' ||
 			     strcmp(provider, json_str(port, "Provider")) == 0)) {
@@ -269,6 +278,8 @@ omission_reason(const struct plan *p, const struct plan_server *s, const json_t 
 		return json_string(port_fault(p, port));
 	if (port_named(p, s, json_str(port, "Device")) == NULL)
 		return json_sprintf("%s does not work on it", p->provider);
+	if (plan_flag(port, "Virtual") && !plan_flag(used, "Virtual"))
+		return json_string("it is virtual, as a tunnel is");
 	if (json_array_size(json_object_get(s->in, "interfaces")) > 0 ||
 	    json_u64(port, "SpeedMbps") < json_u64(used, "SpeedMbps"))
 		return json_sprintf("data goes through %s (%s)", json_str(used, "Device"),
@@ -277,6 +288,15 @@ omission_reason(const struct plan *p, const struct plan_server *s, const json_t 
 		return json_sprintf("it is in %s, and all engines are in one network, here %s",
 				    json_str(port, "Subnet"), json_str(used, "Subnet"));
 	return json_string("no engine is left for it");
+}
+
+static bool
+is_better(const json_t *port, const json_t *used)
+{
+	if (plan_flag(port, "Virtual") != plan_flag(used, "Virtual"))
+		return plan_flag(used, "Virtual");
+	return json_u64(used, "SpeedMbps") > 0 &&
+	       json_u64(port, "SpeedMbps") > json_u64(used, "SpeedMbps");
 }
 
 void
@@ -301,9 +321,7 @@ plan_network_explain(const struct plan *p, struct plan_server *s)
 		json_auto_t *reason = NULL;
 
 		if (plan_flag(told, json_str(port, "Device")) ||
-		    (formatted &&
-		     (port_fault(p, port) != NULL || json_u64(used, "SpeedMbps") == 0 ||
-		      json_u64(port, "SpeedMbps") <= json_u64(used, "SpeedMbps"))))
+		    (formatted && (port_fault(p, port) != NULL || !is_better(port, used))))
 			continue;
 		json_object_set_new(told, json_str(port, "Device"), json_true());
 		reason = omission_reason(p, s, port);

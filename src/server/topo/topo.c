@@ -111,8 +111,9 @@ topo_same_socket(const struct topo *topo, uint32_t node, uint32_t other)
 	return socket_of(topo, node) == socket_of(topo, other);
 }
 
-const char *
-topo_lowest_interface(const char *interface, char name[IF_NAMESIZE])
+/* Returns name: the first port below a bond, VLAN or bridge, or else the interface itself. */
+static const char *
+lowest_interface(const char *interface, char name[IF_NAMESIZE])
 {
 	enum { DEPTH_MAX = 8 };
 	bool found = true;
@@ -138,7 +139,7 @@ topo_node_of_interface(const struct topo *topo, const char *interface)
 	hwloc_obj_t dev = NULL;
 	char lowest[IF_NAMESIZE];
 
-	interface = topo_lowest_interface(interface, lowest);
+	interface = lowest_interface(interface, lowest);
 	while ((dev = hwloc_get_next_osdev(topo->hw, dev)) != NULL) {
 		hwloc_const_cpuset_t near = hwloc_get_non_io_ancestor_obj(topo->hw, dev)->cpuset;
 

@@ -21,8 +21,6 @@ uint32_t topo_node_at(const struct topo *topo, uint32_t idx);
  * node. */
 uint32_t topo_cores(const struct topo *topo, uint32_t node, int *cpus, uint32_t max);
 bool topo_same_socket(const struct topo *topo, uint32_t node, uint32_t other);
-/* Returns name: the first port below a bond, VLAN or bridge, or else the interface itself. */
-const char *topo_lowest_interface(const char *interface, char name[IF_NAMESIZE]);
 uint32_t topo_node_of_interface(const struct topo *topo, const char *interface);
 /* Find the NUMA node of a process. False if the process may run on several nodes, or has ended. */
 bool topo_node_of_process(const struct topo *topo, pid_t pid, uint32_t *ret_node);

@@ -1,5 +1,6 @@
 /* What the machine has, for people and for dmg: see topo.h. */
 #include <errno.h>
+#include <glob.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <net/if.h>
@@ -48,15 +49,31 @@ interface_has(const char *name, const char *entry)
 	return access(path, F_OK) == 0;
 }
 
-/* In Mb/s, or 0. A bridge of containers claims 10 Gb/s, and leads to no other host. */
+/* Tells whether the interface has a device, or one below it has, as in a bond, VLAN or bridge. */
+static bool
+interface_has_device(const char *name)
+{
+	char pattern[64 + IF_NAMESIZE];
+	bool found = interface_has(name, "device");
+	glob_t g;
+
+	snprintf(pattern, sizeof(pattern), "/sys/class/net/%s/lower_*", name);
+	if (found || glob(pattern, 0, NULL, &g) != 0)
+		return found;
+	for (size_t i = 0; !found && i < g.gl_pathc; i++)
+		found = interface_has_device(strrchr(g.gl_pathv[i], '/') + strlen("/lower_"));
+	globfree(&g);
+	return found;
+}
+
+/* In Mb/s, or 0. TUN and TAP devices and the bridges of containers all claim 10 Gb/s. */
 static int
 interface_speed(const char *name)
 {
 	int speed = interface_number(name, "speed", 0);
-	char lowest[IF_NAMESIZE];
 
-	if (interface_has(name, "bridge") &&
-	    !interface_has(topo_lowest_interface(name, lowest), "device"))
+	if (interface_has(name, "tun_flags") ||
+	    (interface_has(name, "bridge") && !interface_has_device(name)))
 		return 0;
 	return speed > 0 ? speed : 0;
 }
@@ -94,11 +111,11 @@ interface_json(const struct topo *topo, const char *provider, int priority, cons
 	char address[INET6_ADDRSTRLEN], subnet[SUBNET_TEXT_LEN];
 
 	subnet_of(name, address, subnet);
-	return json_pack("{s:s,s:s,s:i,s:i,s:i,s:s,s:s,s:i,s:b}", "Provider", provider, "Device",
-			 name, "NumaNode", (int)topo_node_of_interface(topo, name), "Priority",
-			 priority, "NetDevClass", interface_class(name), "Address", address,
-			 "Subnet", subnet, "SpeedMbps", interface_speed(name), "Carrier",
-			 net_link_is_up(name));
+	return json_pack("{s:s,s:s,s:i,s:i,s:i,s:s,s:s,s:i,s:b,s:b}", "Provider", provider,
+			 "Device", name, "NumaNode", (int)topo_node_of_interface(topo, name),
+			 "Priority", priority, "NetDevClass", interface_class(name), "Address",
+			 address, "Subnet", subnet, "SpeedMbps", interface_speed(name), "Carrier",
+			 net_link_is_up(name), "Virtual", !interface_has_device(name));
 }
 
 static json_t *
