@@ -8,12 +8,14 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 
 enum {
-	STEP_UNITS = 1024, /* other requests get their turn between two steps */
+	STEP_UNITS = 1024,
+	PAUSE_FACTOR = 3, /* other requests have the drive this many times as long as a step took */
 	WAIT_US = 200,
 };
 
@@ -21,7 +23,7 @@ struct discards {
 	atomic_uint ref_nr;
 	atomic_bool working; /* the thread runs; false: the list is empty; set under the lock */
 	pthread_mutex_t lock;
-	pthread_cond_t ended;
+	pthread_cond_t ended;      /* the thread has ended, or is to end */
 	int fd;                    /* -1: stopped */
 	struct block_extent *list; /* in order, without overlaps */
 	uint32_t nr, cap;
@@ -31,12 +33,13 @@ struct discards {
 struct discards *
 discards_create(int fd)
 {
+	const char *wanted = getenv("DAOS_DISCARD_FREE_SPACE");
 	struct discards *d = mem_new(struct discards);
 
 	if (d == NULL)
 		return NULL;
 	d->ref_nr = 1;
-	d->fd = fd;
+	d->fd = wanted != NULL && strcmp(wanted, "0") == 0 ? -1 : fd;
 	pthread_mutex_init(&d->lock, NULL);
 	pthread_cond_init(&d->ended, NULL);
 	return d;
@@ -116,6 +119,21 @@ remove_locked(struct discards *d, struct block_extent cut)
 
 /* --- the thread --- */
 
+/* Some drives serve nothing else during a discard, so a slow step earns a long pause. */
+static void
+pause_locked(struct discards *d, struct timespec began)
+{
+	struct timespec until;
+	int64_t ns;
+
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	ns = (until.tv_sec - began.tv_sec) * 1000000000 + until.tv_nsec - began.tv_nsec;
+	ns = until.tv_nsec + PAUSE_FACTOR * ns;
+	until = (struct timespec){until.tv_sec + ns / 1000000000, ns % 1000000000};
+	if (d->nr > 0 && d->fd >= 0)
+		pthread_cond_clockwait(&d->ended, &d->lock, CLOCK_MONOTONIC, &until);
+}
+
 static void *
 discards_run(void *arg)
 {
@@ -125,16 +143,19 @@ discards_run(void *arg)
 	while (d->nr > 0 && d->fd >= 0) {
 		struct block_extent step = {d->list[0].start, MIN(d->list[0].nr, STEP_UNITS)};
 		uint64_t range[] = {step.start * BLOCK_UNIT_BYTES, step.nr * BLOCK_UNIT_BYTES};
+		struct timespec began;
 		int fd = d->fd, rc;
 
 		remove_locked(d, step);
 		d->step = step;
 		pthread_mutex_unlock(&d->lock);
+		clock_gettime(CLOCK_MONOTONIC, &began);
 		rc = ioctl(fd, BLKDISCARD, range);
 		pthread_mutex_lock(&d->lock);
 		d->step.nr = 0;
 		if (rc != 0)
 			d->nr = 0;
+		pause_locked(d, began);
 	}
 	d->nr = 0;
 	d->working = false;
@@ -193,6 +214,7 @@ discards_stop(struct discards *d)
 {
 	pthread_mutex_lock(&d->lock);
 	d->fd = -1;
+	pthread_cond_broadcast(&d->ended);
 	while (d->working)
 		pthread_cond_wait(&d->ended, &d->lock);
 	pthread_mutex_unlock(&d->lock);

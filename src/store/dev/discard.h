@@ -1,6 +1,7 @@
 /*
  * Discarding a block device's unused units in the background. Each device has a thread of its own
- * while there is work. Thread-safe.
+ * while there is work, which pauses after each step. DAOS_DISCARD_FREE_SPACE=0 turns it off.
+ * Thread-safe.
  *
  * A unit stays on the list when a file gets it, so that a pool which is created right after the
  * format still has its space discarded. Every write first takes its units off the list.

@@ -160,6 +160,40 @@ written_blocks_stay(void *arg)
 	return 0;
 }
 
+static int
+switched_off(void *arg)
+{
+	struct dev_dir *dir;
+
+	held = false;
+	setenv("DAOS_DISCARD_FREE_SPACE", "0", 1);
+	assert_int_equal(dev_dir_open_block(paths[0], false, &dir), 0);
+	unsetenv("DAOS_DISCARD_FREE_SPACE");
+	co_sleep_ns(20000000);
+	dev_dir_close(dir);
+	assert_int_equal(discarded_bytes, 0);
+	return 0;
+}
+
+static int
+slow_step_pauses(void *arg)
+{
+	enum { STEP_NS = 50000000 };
+	struct dev_dir *dir;
+	uint64_t released_ns;
+
+	assert_int_equal(dev_dir_open_block(paths[0], false, &dir), 0);
+	while (running_nr == 0)
+		co_sleep_ns(100000);
+	usleep(STEP_NS / 1000);
+	released_ns = xs_now_ns(xs);
+	held = false;
+	await_discarded(DRIVE_BYTES - 2 * MIB);
+	assert_true(xs_now_ns(xs) - released_ns >= 3 * STEP_NS);
+	dev_dir_close(dir);
+	return 0;
+}
+
 static void
 run(void **state)
 {
@@ -172,6 +206,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    {"whole_drives", run, setup, teardown, whole_drives},
 	    {"written_blocks_stay", run, setup, teardown, written_blocks_stay},
+	    {"switched_off", run, setup, teardown, switched_off},
+	    {"slow_step_pauses", run, setup, teardown, slow_step_pauses},
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
