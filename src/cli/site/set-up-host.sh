@@ -15,12 +15,13 @@ for name in daos_server daos_agent daos_s3; do
 	getent passwd $name >/dev/null || useradd --system --user-group --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin $name
 done
 mkdir -p /etc/{daos,ld.so.conf.d,logrotate.d,sysctl.d,systemd/system} /usr/local/bin /usr/lib64
+chmod a+x /etc/daos # root may have made it under a strict umask
 for file in "$share"/config/*; do [ -e "/etc/daos/${file##*/}" ] || cp "$file" /etc/daos; done
 for file in "$share"/logrotate/*; do [ -e "/etc/logrotate.d/${file##*/}" ] || cp "$file" /etc/logrotate.d; done
 for file in "$share"/systemd/*; do
-	sed "s|^ExecStart=\".*/bin/|ExecStart=\"$prefix/bin/|" "$file" >"/etc/systemd/system/${file##*/}"
+	sed -e "s|^ExecStart=\".*/bin/|ExecStart=\"$prefix/bin/|" -e "/^\[Unit\]/a RequiresMountsFor=$prefix" "$file" >"/etc/systemd/system/${file##*/}"
 done
-ln -sf "$share"/sysctl/* /etc/sysctl.d
+cp --remove-destination "$share"/sysctl/* /etc/sysctl.d # systemd-sysctl runs before the prefix may be mounted
 ln -sf "$prefix"/bin/* /usr/local/bin
 ln -sf "$prefix"/lib64/lib{pil4dfs,ioil,dfs}.so /usr/lib64 # job scripts name these
 echo "$prefix/lib64" >/etc/ld.so.conf.d/daos.conf
