@@ -7,7 +7,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
-from collection.plugins.module_utils import drives, packaging
+from collection.plugins.module_utils import drives, keys, packaging
 from collection.plugins.module_utils.common import CERTS, CHOICES_YML, MARK, SERVER_YML, Refusal, confirm_file
 from collection.plugins.plugin_utils import certificates, choices, files, restore
 from collection.plugins.plugin_utils.plan import make_plan
@@ -37,7 +37,7 @@ def bare(host):
                                       for i in (0, 1)],
                        "Sockets": [{"Nodes": [i], "Cores": 8} for i in (0, 1)],
                        "Providers": ["ofi+tcp"], "NumaCount": 2, "CoresPerNuma": 8},
-            "sets": [], "wwids": [], "uuids": [], "root_keys": [],
+            "sets": [], "wwids": [], "uuids": [], "root_keys": [], "closed": [],
             "mount": {"type": "", "unfit": False, "fuse": True, "in_fstab": False, "dead": False}}
 
 
@@ -97,9 +97,9 @@ class Plans(unittest.TestCase):
         self.assertFalse(self.plan(rd_fac=1)["system"]["pool"]["is_default"])
 
     def test_each_host_gets_its_own_keys(self):
-        keys = {host: [role for role in ("server", "agent", "admin", "daosCA") if f"{role}.key" in str(parts)]
-                for host, parts in self.plan(admins="s6")["hosts"].items()}
-        self.assertEqual(keys, {"s1": ["server"], "s2": ["server"], "s3": ["server"], "c1": ["agent"], "s6": ["admin"]})
+        given = {host: [role for role in ("server", "agent", "admin", "daosCA") if f"{role}.key" in str(parts)]
+                 for host, parts in self.plan(admins="s6")["hosts"].items()}
+        self.assertEqual(given, {"s1": ["server"], "s2": ["server"], "s3": ["server"], "c1": ["agent"], "s6": ["admin"]})
 
     def test_failed_checks(self):
         for change, text in [({"clock": [8, 9]}, "7 s ahead"), ({"clock": [-9, -8]}, "7 s behind"), ({"ports": [31418]}, "31418 is in use"),
@@ -382,6 +382,120 @@ class Plans(unittest.TestCase):
         self.assertIn("restart", self.plan()["system"])
         self.hosts["s1"]["system"]["findings"] = [STOPPED]
         self.refused("needs a healthy system: Rank 1")
+
+    def test_only_an_unsafe_finding_blocks_an_upgrade(self):
+        self.deploy()
+        for survey in self.hosts.values():
+            survey.update(version="7", packages=["p.deb"])
+        self.hosts["s2"]["clock"] = [8, 9]
+        for kind in "pool_full", "snapshot_overdue", "service_records_full", "client_clock_wrong", "device_failed":
+            self.hosts["s1"]["system"]["findings"] = [{"kind": kind, "severity": "critical", "text": "Look.", "command": ""}]
+            plan = self.plan()
+            self.assertEqual(("restart" in plan["system"], "Look." in plan["notes"], plan["faults"]), (True, True, []))
+        for kind in "pool_degraded", "master_key_missing", "storage_deleted", "of_a_later_release":
+            self.hosts["s1"]["system"]["findings"] = [{**STOPPED, "kind": kind}]
+            self.refused("needs a healthy system")
+
+    def test_a_run_does_not_wait_for_a_fault_that_it_cannot_end(self):
+        self.deploy()
+        self.hosts["s1"]["system"]["findings"] = [STOPPED]
+        self.assertFalse(self.plan(clients="c1,s4")["system"]["health"]["wait"])
+        self.hosts["s2"]["units"]["daos_server"]["active"] = False
+        self.hosts["s2"]["ports"] = []
+        self.assertTrue(self.plan()["system"]["health"]["wait"])
+
+    def test_closed_directories(self):
+        self.hosts["s2"]["closed"] = ["/etc/daos", "/etc/daos/keys"]
+        self.assertEqual(self.plan()["hosts"]["s2"]["directories"], {"paths": ["/etc/daos", "/etc/daos/keys"]})
+        self.hosts["s2"]["closed"] = ["/root"]
+        self.refused("^s2: .*chmod a.x /root")
+        self.base.chmod(0o750)
+        self.assertIn(str(self.base), keys.closed_directories([f"{self.base}/none/key"], ["daos_server"]))
+        keys.open_directories([str(self.base)])
+        self.assertEqual(self.base.stat().st_mode & 0o777, 0o751)
+        self.assertNotIn(str(self.base), keys.closed_directories([f"{self.base}/key"], ["daos_server"]))
+
+    def test_former_administrators(self):
+        self.deploy(admins="s[1-2],c1,s6")
+        plan = self.plan(admins="s1")
+        self.assertIn("delete the administrator's key", str(plan["steps"]))
+        self.assertEqual([host for host, parts in plan["hosts"].items() if "former_admin" in parts], ["s2", "c1"])
+        self.assertEqual((list(plan["system"]["outsiders"]), plan["choices"]["former_admins"]), (["s6"], ["s6"]))
+        plan = self.plan(admins="s1", absent="c1", limit=["s1"])
+        self.assertEqual((sorted(plan["choices"]["former_admins"]), "outsiders" in plan["system"]), (["c1", "s2", "s6"], False))
+        self.assertEqual(self.plan(former_admins="s6")["choices"]["former_admins"], [])  # it is an administrator again
+
+    def test_only_this_systems_key_is_deleted(self):
+        for name, text in {"daosCA.crt": "ours", "admin.key": "", "admin.crt": "", "agent.key": "", "control": MARK}.items():
+            (self.base / name).write_text(text)
+        with mock.patch.multiple(keys, CERTS=str(self.base), CONTROL_YML=str(self.base / "control")):
+            keys.delete_admin("theirs")
+            self.assertEqual(len(os.listdir(self.base)), 5)
+            keys.delete_admin("older ours")
+        self.assertEqual(sorted(os.listdir(self.base)), ["agent.key", "daosCA.crt"])
+
+    def test_destruction_takes_earlier_mounts_and_the_keys(self):
+        self.deploy()
+        plan = self.plan(destroy="daos_server", mount="/work")
+        self.assertEqual([plan["hosts"]["c1"]["retire"][key][0] for key in ("mounts", "units")], ["/scratch", "scratch.mount"])
+        before = (self.base / "daos-certs/admin.key").read_text()
+        certificates.change(Path(plan["system"]["new_keys"]), "next system")
+        self.assertNotEqual((self.base / "daos-certs/admin.key").read_text(), before)
+        self.hosts.update({host: bare(host) for host in ("s1", "s2", "s3")})  # c1 was absent
+        plan = self.plan(formatted=[])
+        self.assertEqual(("evict" in plan["system"], "agent.key" in str(plan["hosts"]["c1"]["agent"])), (False, True))
+        (self.base / "daos-certs/mine").touch()
+        self.assertNotIn("new_keys", self.plan(destroy="daos_server")["system"])
+
+    def test_groups_of_a_domain_and_booleans(self):
+        self.deploy()
+        self.assertEqual(self.plan(users="physics@ad.example")["system"]["pool"]["users"], ["physics@ad.example"])
+        self.hosts["s1"]["system"]["pool"].update(acl=["A:G:physics@ad.example:rc"], users=["physics@ad.example"])
+        self.assertNotIn("pool", self.plan(users="physics@ad.example")["system"])
+        self.assertEqual(choices.typed(["TRUE", "False", "NO", "off", "INFO"]), [True, False, False, "off", "INFO"])
+
+    def test_the_zone_of_the_source_comes_first(self):
+        def opened(**zones):
+            zones = {name: {"interfaces": [], "ports": [], **zone} for name, zone in {"public": {"interfaces": ["eth0"]}, **zones}.items()}
+            self.hosts["s2"]["firewall"] = {"default": "public", "zones": zones}
+            return self.plan(firewall="open")["hosts"]["s2"].get("firewall", {}).get("zones")
+
+        ports = ["10001/tcp", "31416-31422/tcp"]
+        self.assertEqual(opened(internal={"sources": ["00:11:22:33:44:55", "fd00::/8", "10.0.0.0/16"]}), {"internal": ports})
+        self.assertEqual(list(self.plan(firewall="open")["hosts"]["c1"]["trial"]), ["only_new", "each_port"])
+        self.assertIsNone(opened(trusted={"sources": ["10.0.0.0/16"], "target": ["ACCEPT"]}))
+        self.assertEqual(opened(internal={"sources": ["192.168.0.0/16"]}), {"public": ports})
+        self.assertEqual(opened(internal={"sources": ["10.0.0.1-10.0.0.9"]}, work={"sources": ["10.0.1.1"]}),
+                         {"internal": ports, "work": ports})
+        self.given["interfaces"] = "eth1"  # it is in the default zone
+        self.assertRaisesRegex(Refusal, "internal --add-source=10.1.0.1", opened, internal={"sources": ["10.0.0.0/16"]})
+        self.assertEqual(opened(internal={"sources": ["10.0.0.0/16"]}, data={"interfaces": ["eth1"]}).keys(), {"internal", "data"})
+        del self.given["interfaces"]
+        self.assertRaisesRegex(Refusal, "^c1: .*add-source=10.0.1.1", opened, internal={"sources": ["10.0.0.0/24"]})
+        self.hosts["c1"]["sees"]["s2"]["error"] = "No route to host"
+        self.refused("^c1: .*--zone=internal --add-source=10.0.1.1", firewall="open")
+
+    def test_a_shared_prefix_is_unpacked_once(self):
+        prefix, ran = self.base / "opt/daos", []
+
+        def extract(_, file, to, keep):
+            (to / "share/daos").mkdir(parents=True, exist_ok=True)
+            ran.append("extract")
+
+        def host(name):
+            return mock.patch.multiple(packaging.Archive, prefix=prefix, record=prefix / "share/daos/installed-version", extract=extract,
+                                       host_record=self.base / name / "version", linker_file=self.base / "none")
+
+        self.enterContext(mock.patch.multiple(packaging, RUN=self.base, run=lambda *words: ran.append(Path(words[0]).name) or "nfs"))
+        self.enterContext(mock.patch("os.sync"))
+        for old, new in (None, "8.0"), ("8.0", "8.1"):
+            for name in "ab":
+                with host(name):
+                    archive = packaging.Archive()
+                    self.assertEqual(archive.installed.get("daos-client"), old)
+                    archive.install([Path(f"daos-{new}-{archive.kind}")])
+        self.assertEqual((ran.count("extract"), ran.count("set-up-host.sh")), (2, 4))
+        self.assertTrue((self.base / "daos_agent.restart").exists())
 
     def test_conversion(self):
         self.deploy()

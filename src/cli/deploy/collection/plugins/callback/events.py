@@ -18,7 +18,7 @@ class CallbackModule(CallbackBase):
         emit("task", name=task.name, tags=list(task.tags))
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        emit("ok", plan=result._result.get("plan"))
+        emit("ok", plan=result._result.get("plan"), findings=result._result.get("findings"))
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         values = result._result

@@ -15,6 +15,12 @@ CHOICES_YML = "/etc/daos/daos-deploy.yml"
 CONFIGS = (SERVER_YML, AGENT_YML, CONTROL_YML, SERVER_DROP_IN, CHOICES_YML)
 ARCHIVE_PREFIX = "/opt/daos"
 FIRST_PORT = 31416
+UNITS = "/etc/systemd/system"
+# A restart is no less safe with these findings. A pool that still lacks the data of a failed drive or rank has "pool_degraded" too.
+SAFE_FINDINGS = {"old_leader", "system_not_upgraded", "pool_not_upgraded", "certificate_ends", "pool_full", "service_records_full",
+                 "snapshot_overdue", "clock_wrong", "client_clock_wrong", "system_time_differs", "rank_not_encrypted",
+                 "device_has_old_keys", "engine_dir_in_memory", "data_older", "data_lost", "container_unclean", "device_failed",
+                 "target_failed", "rank_excluded"}
 
 
 class Refusal(Exception):
@@ -49,6 +55,10 @@ def mount_unit(directory: str) -> str:
     return directory[1:].replace("-", r"\x2d").replace("/", "-") + ".mount"
 
 
+def principal(group: str) -> str:
+    return group if "@" in group else f"{group}@"
+
+
 def address_of(member: Json) -> str:
     return member["addr"].rpartition(":")[0].strip("[]")
 
@@ -68,10 +78,13 @@ def outage(system: Json) -> list[str]:
     return [finding["text"] for finding in system["findings"] if finding["kind"] == "service_down"]
 
 
+def warnings(system: Json, unsafe: bool = False) -> list[str]:
+    """Returns the findings of "dmg system query" that make a restart unsafe, or the others, each with its remedy."""
+    is_small = len({member["fault_domain"] for member in system["members"]}) < 3  # its service is always degraded
+    return [finding["text"] + (f" Run: {finding['command']}" if finding["command"] else "") for finding in system["findings"]
+            if finding["severity"] != "notice" and not (is_small and finding["kind"] == "service_degraded") and
+            (finding["kind"] not in SAFE_FINDINGS) == unsafe]
+
+
 def faults(system: Json) -> list[str]:
-    """Returns the findings of "dmg system query" that stop a deployment, each with its remedy."""
-    harmless = {"old_leader", "system_not_upgraded", "pool_not_upgraded", "certificate_ends"}
-    if len({member["fault_domain"] for member in system["members"]}) < 3:
-        harmless.add("service_degraded")
-    return [finding["text"] + (f" Run: {finding['command']}" if finding["command"] else "")
-            for finding in system["findings"] if finding["severity"] != "notice" and finding["kind"] not in harmless]
+    return warnings(system, unsafe=True)

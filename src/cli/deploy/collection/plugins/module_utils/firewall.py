@@ -7,12 +7,15 @@ from .host import attempt, run
 
 
 def state() -> Json:
-    """Returns the default zone, and the interfaces and ports of each zone. It is empty unless firewalld runs."""
+    """Returns the default zone, and what each zone covers and admits. It is empty unless firewalld runs."""
     default = attempt("firewall-cmd", "--get-default-zone") if shutil.which("firewall-cmd") else None
     if not default or default.returncode != 0:
         return {}
-    zones = {name: {key: words.split() for key, words in re.findall(r"(?m)^ +(interfaces|ports):(.*)", lines)}
+    zones = {name: {key: words.split() for key, words in re.findall(r"(?m)^ +([\w-]+):(.*)", lines)}
              for name, lines in re.findall(r"(?m)^(\S+).*\n((?:[ \t].*\n)+)", run("firewall-cmd", "--list-all-zones") + "\n")}
+    for zone in zones.values():
+        for name in [source[6:] for source in zone["sources"] if source.startswith("ipset:")]:
+            zone["sources"] += attempt("firewall-cmd", f"--ipset={name}", "--get-entries").stdout.split()
     return {"default": default.stdout.strip(), "zones": zones}
 
 

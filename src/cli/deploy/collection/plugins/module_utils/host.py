@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 from typing import Any, Callable
 
-from .common import Json, Refusal
+from .common import MARK, UNITS, Json, Refusal
 
 # UNIT.restart and UNIT.reload here say that a file has changed under a running service. They outlive an interrupted run, unlike a handler.
 RUN = Path("/run/daos-deploy")
@@ -80,6 +80,11 @@ def ends_within(seconds: float, *command: str) -> bool:
 
 def mount_type(directory: str) -> str:
     return next((row[2] for row in map(str.split, reversed(read("/proc/mounts").splitlines())) if row[1] == directory), "")
+
+
+def mount_units() -> list[Path]:
+    """Returns the units of all mounts that daos-deploy has made here, also under earlier choices."""
+    return [path for path in sorted(Path(UNITS).glob("*.mount")) if read(path).startswith(MARK)]
 
 
 def mount_is_dead(directory: str) -> bool:

@@ -1,4 +1,5 @@
 """Our packages on a host: which are installed, installing them, and unpacking them for a check that installs nothing."""
+import fcntl
 import os
 import platform
 import re
@@ -10,10 +11,12 @@ from pathlib import Path
 from typing import Union
 
 from .common import ARCHIVE_PREFIX, Refusal, replace_file
-from .host import attempt, read, run
+from .host import RUN, attempt, mount_units, read, run
+from .keys import closed_directories
 
 OURS = ("daos-client", "daos-server", "daos-s3", "daos-csi", "daos-dev", "daos-devel", "python3-daos", "daos-examples")
 ORIGINAL = ("daos", "daos-admin", "libdaos0", "libdaos2")
+LOCAL_FILE_SYSTEMS = ("ext2/ext3", "xfs", "btrfs", "zfs", "overlayfs", "tmpfs")  # as "stat -f" names them
 
 
 class Apt:
@@ -79,21 +82,30 @@ class Dnf:
 
 
 class Archive:
-    """The relocatable archive. Its one file stands for all packages."""
-    prefix, unfinished = Path(ARCHIVE_PREFIX), False
+    """The relocatable archive. Its one file stands for all packages. Hosts may share the prefix, so each records what it is set up for."""
+    prefix = Path(ARCHIVE_PREFIX)
     mark = "share/doc/daos/libraries"  # only an archive has it
     record = prefix / "share/daos/installed-version"
+    host_record = Path("/var/lib/daos-deploy/installed-version")
+    linker_file = Path("/etc/ld.so.conf.d/daos.conf")  # shows that release 7, which had no host record, has set the host up
 
     def __init__(self) -> None:
         self.kind = f"linux-{platform.machine()}.tar.gz"
         self.pattern = rf"(daos)-(.+)-{self.kind}"
-        self.installed = dict.fromkeys(OURS[:2], read(self.record)) if self.record.exists() else {}
+        unpacked = read(self.record)
+        version = read(self.host_record) if self.host_record.parent.exists() else unpacked * self.linker_file.exists()
+        self.installed = dict.fromkeys(OURS[:2], version) if version and unpacked else {}
+        self.unfinished = version != unpacked
         self.original = ["/usr/bin/daos"] * os.path.exists("/usr/bin/daos")
 
     def older(self, one: str, other: str) -> bool:
         return list(map(int, re.findall(r"\d+", one))) < list(map(int, re.findall(r"\d+", other)))
 
-    def extract(self, file: Path, to: Path) -> None:
+    def version(self, file: Path) -> str:
+        return re.sub(self.pattern, r"\2", file.name)
+
+    def extract(self, file: Path, to: Path, keep: bool = False) -> None:
+        """keep: the replaced files stay until the next upgrade, because a network file system takes them from running programs."""
         with tempfile.TemporaryDirectory(dir=to.parent, prefix=".daos.") as work:
             try:
                 with tarfile.open(file) as archive:
@@ -104,12 +116,21 @@ class Archive:
             if not (top / self.mark).exists():
                 raise Refusal(f"{file.name} is not the archive of this project; build it with tools/build-packages.sh --archive")
             if to.exists():
-                to.rename(Path(work, "replaced"))
+                previous = to.with_name(".daos.previous")
+                shutil.rmtree(previous, ignore_errors=True)
+                to.rename(previous if keep else Path(work, "replaced"))
             top.rename(to)
 
     def unpack(self, files: list[Path], work: Path) -> None:
         if self.prefix.exists() and not (self.prefix / self.mark).exists():
             raise Refusal(f"{self.prefix} is not from the archive; move it away")
+        unpacked, parent = read(self.record), self.prefix.parent
+        if self.older(self.version(files[0]), unpacked):
+            raise Refusal(f"{self.prefix} has the newer version {unpacked}; name that with --packages")
+        if unpacked != self.version(files[0]) and parent.exists() and not os.access(parent, os.W_OK):
+            raise Refusal(f"root cannot write to {parent}; if that is shared, first run daos-deploy with --limit for a host that can")
+        for path in closed_directories([str(self.prefix)], ["daos_agent"]):
+            raise Refusal(f"the services cannot enter {path}; run there: chmod a+x {path}")
         (work / "root").mkdir()
         self.extract(files[0], work / "root/usr")
         loaded = attempt("ldd", *(work / "root/usr/bin" / name for name in ("daos", "daos_agent", "daos_server"))).stdout
@@ -119,10 +140,21 @@ class Archive:
 
     def install(self, files: list[Path]) -> None:
         self.prefix.parent.mkdir(exist_ok=True)
-        self.extract(files[0], self.prefix)
+        self.host_record.parent.mkdir(exist_ok=True)
+        replace_file(self.host_record, self.installed.get("daos-client", ""), 0o644)
+        version, is_remote = self.version(files[0]), run("stat", "-f", "-c", "%T", self.prefix.parent).strip() not in LOCAL_FILE_SYSTEMS
+        if read(self.record) != version:
+            with open(self.prefix.with_name(".daos.lock"), "w") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                if read(self.record) != version:
+                    self.extract(files[0], self.prefix, keep=is_remote)
+                    os.sync()
+                    replace_file(self.record, version, 0o644)
+        for unit in ["daos_server", "daos_agent", *(path.name for path in mount_units())] * is_remote:
+            (RUN / f"{unit}.restart").touch()  # their programs do not show as deleted
         run(self.prefix / "share/daos/set-up-host.sh")
         os.sync()
-        replace_file(self.record, re.sub(self.pattern, r"\2", files[0].name), 0o644)
+        replace_file(self.host_record, version, 0o644)
 
 
 Manager = Union[Apt, Dnf, Archive]

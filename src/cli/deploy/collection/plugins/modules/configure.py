@@ -43,6 +43,7 @@ def configure(unit: Optional[str], files: list[Json], rolling: bool, mount: Opti
         elif state["restart"] and mount:
             if not ends_within(START_S, "dfuse", "--replace", mount):
                 raise Refusal(f"{mount} does not answer, so its dfuse was not replaced; see: systemctl status '{unit}'")
+            (RUN / f"{unit}.restart").unlink(missing_ok=True)
         elif state["reload"]:
             run("systemctl", "reload", unit)
         (RUN / f"{unit}.reload").unlink(missing_ok=True)

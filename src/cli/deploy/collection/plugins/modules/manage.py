@@ -4,8 +4,9 @@ import time
 from collections.abc import Iterable
 from typing import Callable
 
-from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall
-from ansible_collections.daos.deploy.plugins.module_utils.common import Json, Refusal, address_of, faults, has_finding, outage
+from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall, keys
+from ansible_collections.daos.deploy.plugins.module_utils.common import (
+    Json, Refusal, address_of, faults, has_finding, outage, principal, warnings)
 from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 from ansible_collections.daos.deploy.plugins.module_utils.system import attribute, attributes, pools, protections
@@ -30,8 +31,7 @@ def await_system(complaints: Callable[[Json], list[str]], seconds: int = SETTLE_
 
 
 def health(wait: bool = True) -> Json:
-    await_system(faults, SETTLE_S if wait else 0)
-    return {}
+    return {"findings": warnings(await_system(faults, SETTLE_S if wait else 0))}
 
 
 def numbers(ranks: Iterable[int]) -> str:
@@ -107,13 +107,13 @@ def grant(label: str, users: list[str]) -> None:
     noted = attributes().get(name, "").split()
     listed = {entry.split(":")[2].removesuffix("@") for entry in entries if entry.startswith("A:G:")}
     for group in listed.intersection(noted).difference(users):
-        run("dmg", "pool", "delete-acl", label, f"--principal=g:{group}@")
+        run("dmg", "pool", "delete-acl", label, f"--principal=g:{principal(group)}")
     ours = [group for group in users if group in noted or group not in listed]
     if ours != noted:
         run("dmg", "system", *(("set-attr", f"{name}:{' '.join(ours)}") if ours else ("del-attr", name)))
     for group in set(users) - listed:
         run("dmg", "pool", "set-prop", label, "private_containers:on")
-        run("dmg", "pool", "update-acl", label, f"--entry=A:G:{group}@:rc")
+        run("dmg", "pool", "update-acl", label, f"--entry=A:G:{principal(group)}:rc")
 
 
 def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: str, engine_nr: int, users: list[str],
@@ -186,6 +186,7 @@ def container(pool: str, label: str, file_class: str) -> Json:
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
                    "container": container, "remove": remove, "destroy": destroy, "evict": evict, "firewall": firewall.open_ports,
-                   "unlabel": drives.unlabel, "recover": recover, "convert": convert}
+                   "unlabel": drives.unlabel, "recover": recover, "convert": convert, "directories": keys.open_directories,
+                   "former_admin": keys.delete_admin}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))

@@ -1,16 +1,16 @@
-"""Takes the system off a host: its mount, services, drives, state, configuration and keys. The packages stay."""
+"""Takes the system off a host: its mounts, services, drives, state, configuration and keys. The packages stay."""
 import shutil
 from pathlib import Path
 
 from ansible_collections.daos.deploy.plugins.module_utils import drives
-from ansible_collections.daos.deploy.plugins.module_utils.common import STATE, Json, Refusal, mount_unit
+from ansible_collections.daos.deploy.plugins.module_utils.common import STATE, Json, Refusal
 from ansible_collections.daos.deploy.plugins.module_utils.host import RUN, attempt, mount_type, run, serve
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 
-def retire(mount: str, lazy: bool, units: list[str], erase: list[str], files: list[str]) -> Json:
-    if mount_unit(mount) in units and mount_type(mount) == "fuse.daos":
-        if attempt("umount", "--no-canonicalize", *["--lazy"] * lazy, mount).returncode != 0:
+def retire(mounts: list[str], lazy: bool, units: list[str], erase: list[str], files: list[str]) -> Json:
+    for mount in mounts:
+        if mount_type(mount) == "fuse.daos" and attempt("umount", "--no-canonicalize", *["--lazy"] * lazy, mount).returncode != 0:
             raise Refusal(f"{mount} is in use; end the programs that use it")
     for unit in units:
         run("systemctl", "disable", "--now", unit)
@@ -30,4 +30,4 @@ def retire(mount: str, lazy: bool, units: list[str], erase: list[str], files: li
 
 if __name__ == "__main__":
     NAMES = {"type": "list", "elements": "str"}
-    serve(UnloggedModule({"mount": {}, "lazy": {"type": "bool"}, "units": NAMES, "erase": NAMES, "files": NAMES}), retire)
+    serve(UnloggedModule({"mounts": NAMES, "lazy": {"type": "bool"}, "units": NAMES, "erase": NAMES, "files": NAMES}), retire)

@@ -10,11 +10,11 @@ import time
 from pathlib import Path
 from typing import Optional
 
-from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall, network, packaging, system
+from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall, keys, network, packaging, system
 from ansible_collections.daos.deploy.plugins.module_utils.common import (
-    ARCHIVE_PREFIX, CERTS, CONFIGS, CONTROL_YML, MARK, SERVER_YML, STATE, Json, Refusal, mount_unit, outage)
+    ARCHIVE_PREFIX, CERTS, CONFIGS, CONTROL_YML, MARK, SERVER_YML, STATE, UNITS, Json, Refusal, mount_unit, outage)
 from ansible_collections.daos.deploy.plugins.module_utils.host import (
-    ask, attempt, failure, mount_is_dead, mount_type, read, run, serve, unit_state)
+    ask, attempt, failure, mount_is_dead, mount_type, mount_units, read, run, serve, unit_state)
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 
 
@@ -53,12 +53,12 @@ def program(name: str, work: Path) -> tuple[Path, Json]:
     return path if path.exists() else Path(name), {**os.environ, "LD_LIBRARY_PATH": ":".join(map(str, libraries))}
 
 
-def check_options(name: str, config: Json, keys: str, work: Path) -> None:
+def check_options(name: str, config: Json, choice: str, work: Path) -> None:
     tool, env = program(name, work)
     (work / "options").write_text(json.dumps({**config, "transport_config": {}}, ensure_ascii=False))
     done = attempt(tool, "start", "--check", "--insecure", "-o", work / "options", env=env)
     if done.returncode != 0:
-        raise Refusal(re.sub(rf".*{work}/options\S*", f"correct {keys}:", str(failure(done))))
+        raise Refusal(re.sub(rf".*{work}/options\S*", f"correct {choice}:", str(failure(done))))
 
 
 def hardware(wanted: Json, work: Path, member: bool) -> Json:
@@ -163,10 +163,13 @@ def survey(wanted: Json, offered: list[str], received: Optional[str]) -> Json:
     if "send" in found:
         return found
     unit = mount_unit(wanted["mount"])
-    configs = [*CONFIGS, f"/etc/systemd/system/{unit}"]
+    configs = [*CONFIGS, f"{UNITS}/{unit}", *map(str, mount_units())]
+    users = [user for role, user in (("servers", "daos_server"), ("clients", "daos_agent")) if role in wanted["roles"]]
+    closed = keys.closed_directories([f"{CERTS}/daosCA.crt"], users)
+    closed += keys.closed_directories(key_files(wanted), ["daos_server"] * ("servers" in wanted["roles"]))
     found.update({
         "hostname": socket.gethostname(), "addresses": network.addresses(), "ca": read(f"{CERTS}/daosCA.crt"),
-        "sees": network.reach(wanted["servers"], wanted["present"], wanted["port"]),
+        "sees": network.reach(wanted["servers"], wanted["present"], wanted["port"]), "closed": sorted(set(closed)),
         "files": digests(configs + list(map(str, Path(CERTS).glob("*")))), "hand_written": list(filter(hand_written, configs)),
         "texts": {path: read(path) for path in configs if read(path).startswith(MARK)},
         "units": {name: unit_state(name) for name in ("daos_server", "daos_agent", unit)},

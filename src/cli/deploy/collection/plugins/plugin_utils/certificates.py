@@ -23,6 +23,10 @@ def are_missing(directory: Path) -> bool:
     return not directory.exists() or directory.is_dir() and not os.listdir(directory)
 
 
+def are_all_ours(directory: Path) -> bool:
+    return set(os.listdir(directory)) <= {*FILES, FORMER, EVICT, "private", "clients"}
+
+
 def check(site: Site) -> None:
     directory = Path(site.choices["certificates"])
     if are_missing(directory):
@@ -79,7 +83,7 @@ def change(directory: Path, how: str) -> None:
         generate(directory, {})
     elif how == "renew":
         helper.call("certificates", {"directory": str(directory), "renew": True})
-    elif how == "replace":
-        generate(directory, {FORMER: text_of(directory / FORMER) + text_of(directory / CA), EVICT: ""})
+    elif how in ("replace", "next system"):
+        generate(directory, {FORMER: text_of(directory / FORMER) + text_of(directory / CA), **({EVICT: ""} if how == "replace" else {})})
     elif how == "evicted":
         (directory / EVICT).unlink(missing_ok=True)

@@ -20,8 +20,9 @@ def clocks(site: Site) -> None:
             continue
         ahead, behind = survey["clock"][0] - most, least - survey["clock"][1]
         if max(ahead, behind) > (SERVER_CLOCK_S if host in site.servers else CLIENT_CLOCK_S):
-            site.problems.add(host, f"its clock is {max(ahead, behind):.0f} s {'ahead of' if ahead > behind else 'behind'} the servers'; "
-                              "synchronize it, as with the package chrony")
+            remarks = site.notes if site.is_set_up(host) and not site.options.certificates else site.problems
+            remarks.add(host, f"its clock is {max(ahead, behind):.0f} s {'ahead of' if ahead > behind else 'behind'} the servers'; "
+                        "synchronize it, as with the package chrony")
 
 
 def names(site: Site) -> None:

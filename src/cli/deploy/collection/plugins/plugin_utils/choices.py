@@ -11,7 +11,7 @@ from ..module_utils.common import Json, Refusal, replace_file
 from . import hostlist
 
 Check = Callable[[Any], Any]
-HOST_LISTS = ("servers", "clients", "admins", "formatted")
+HOST_LISTS = ("servers", "clients", "admins", "formatted", "former_admins")
 PATHS = ("packages", "certificates", "ssh_config")
 HEADING = "# The choices of daos-deploy(8). Edit this file and run the command again.\n"
 SERVER_KEYS = ("name", "port", "provider", "mgmt_svc_replicas", "access_points", "control_iface", "control_metadata", "fault_path",
@@ -92,7 +92,8 @@ def typed(value: Any) -> Any:
         return {key: typed(item) for key, item in value.items()}
     if isinstance(value, list):
         return list(map(typed, value))
-    return yaml.safe_load(value) if re.fullmatch("true|false|yes|no|0|[1-9][0-9]{0,17}", str(value)) and isinstance(value, str) else value
+    pattern = "(?i)true|false|yes|no|0|[1-9][0-9]{0,17}"
+    return yaml.safe_load(value) if isinstance(value, str) and re.fullmatch(pattern, value) else value
 
 
 def options(*reserved: str) -> Check:
@@ -109,7 +110,7 @@ label = text(r"(?i)(?![0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8})\w[\w.:-]{0,126}",
 path = text(r"[^\x00-\x1f\ud800-\udfff]+", "a path")
 drives = list_of(text(r"/dev/[\w./:+@=-]+|([0-9a-fA-F]{4,5}:)?[0-9a-fA-F]{2}:[0-9a-fA-F]{2}\.[0-7]", "a path in /dev or a PCI address"))
 interfaces = list_of(text(r"\w[\w.-]{0,14}", "the name of an interface"), repeats=True)
-groups = list_of(text(r"(?!root$)\w[\w.-]{0,63}", "the name of a group other than root"))
+groups = list_of(text(r"(?!root$)\w[\w.-]{0,63}(@\w[\w.-]{0,127})?", "the name of a group other than root"))
 
 
 def layout(value: Any) -> Json:
@@ -169,6 +170,7 @@ KEYS = {
     "agent_options": Key(options(*AGENT_KEYS), {}, "", "further keys of daos_agent.yml"),
     "hardware": Key(hardware, {}, "", "the drives, interfaces and fault_path of single servers, which take precedence"),
     "formatted": Key(words, [], "", "the servers that daos-deploy never formats again"),
+    "former_admins": Key(words, [], "", "the hosts on which the administrator's key is still to be deleted"),
 }
 
 

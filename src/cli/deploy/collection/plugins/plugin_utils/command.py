@@ -20,7 +20,7 @@ DEFAULT_FILE = "daos-deploy.yml"
 # The tasks for each entry of a plan have the tag "daos_" and its name.
 STEPS = ("remove_first", "unmount", "server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin",
          "recover", "convert", "evict", "restart", "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade",
-         "client_packages", "agent", "container", "mount", "health")
+         "client_packages", "agent", "container", "mount", "health", "directories", "trial", "former_admin", "new_keys")
 
 
 class Parser(argparse.ArgumentParser):
@@ -126,6 +126,7 @@ class Deployment:
         self.options = run_options(args, self.chosen)
         self.plan: Json = {}
         self.absent: dict[str, str] = {}
+        self.findings: list[str] = []  # those that stop no run
         self.changed, self.outcome = False, "No host was changed."
 
     def say(self, *lines: str) -> None:
@@ -145,7 +146,9 @@ class Deployment:
 
     def on_ok(self, tags: list[str], event: Json) -> None:
         self.plan = event["plan"] or self.plan
-        if "daos_format" in tags:
+        if "daos_health" in tags:
+            self.findings = event.get("findings") or []
+        elif "daos_format" in tags:
             final = self.plan["choices"]
             final["formatted"] = list(dict.fromkeys(final["formatted"] + self.plan["new"]))
             choices.save(self.file, final)
@@ -246,11 +249,25 @@ class Deployment:
         elif self.plan["faults"]:
             raise Refusal("\n".join(f"the system is not healthy: {text}" for text in self.plan["faults"]))
 
+    def clear_outsiders(self, runner: Runner) -> None:
+        """Deletes the key on former administrators' hosts that are in no list any more. Such a host may be gone, so it stops nothing."""
+        skipped = [f"daos_{step}" for step in STEPS if step != "former_admin"]
+        for host, settings in self.plan["system"].get("outsiders", {}).items():
+            try:
+                runner.play("apply", {host: {"daos_host": {"former_admin": settings}}}, {"daos_system": {}}, skipped, self.on_ok)
+            except Refusal as error:
+                self.say(f"NOTE: {error}", f"NOTE: {host} keeps the administrator's key; each run tries again while 'former_admins' has it")
+                continue
+            for chosen in self.plan["choices"], self.plan["choices_after"]:
+                chosen["former_admins"] = [one for one in chosen["former_admins"] if one != host]
+            choices.save(self.file, self.plan["choices"])
+
     def apply(self, runner: Runner) -> None:
         system, chosen = self.plan["system"], self.plan["choices_after"]
         hosts = {host: {"daos_host": parts} for host, parts in self.plan["hosts"].items() if parts or host == system["dmg_host"]}
         needed = set(system).union(*self.plan["hosts"].values())
         self.changed, self.outcome = True, "The next run finishes the rest" + "; give it the same option" * ("retired" in needed) + "."
+        self.clear_outsiders(runner)
         try:
             runner.play("apply", hosts, {"daos_system": system}, [f"daos_{step}" for step in STEPS if step not in needed], self.on_ok)
         except Refusal:
@@ -261,7 +278,8 @@ class Deployment:
             raise
         if self.options.destroy:
             return self.say(f"The system is destroyed. daos-deploy makes a new one from {self.file}.")
-        self.say(f"The system is healthy. Root can run dmg on {fold(chosen['admins'])}.")
+        self.say(*(f"WARNING: {text}" for text in self.findings),
+                 f"The system {'runs' if self.findings else 'is healthy'}. Root can run dmg on {fold(chosen['admins'])}.")
         if clients := [host for host in chosen["clients"] if host in self.plan["hosts"]]:
             self.say(f"Container {chosen['pool']}/{chosen['container']} is mounted at {chosen['mount']} on {fold(clients)}.")
         if "convert" in needed:

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from ..module_utils.common import (
-    AGENT_YML, CERTS, CHOICES_YML, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, Json, mount_unit, replace_file)
+    AGENT_YML, CERTS, CHOICES_YML, CONTROL_YML, MARK, SERVER_DROP_IN, SERVER_YML, STATE, UNITS, Json, mount_unit, replace_file)
 from . import certificates
 from .choices import HOST_LISTS, PATHS, from_yaml, to_yaml
 from .hostlist import fold
@@ -146,7 +146,7 @@ def for_server(site: Site, host: str, config: Json) -> list[Json]:
 def for_choices(choices: Json) -> list[Json]:
     """Returns the copy from which --restore makes the file of choices again. Members know themselves that they are formatted."""
     kept = {key: fold(value) if key in HOST_LISTS else value for key, value in choices.items()
-            if value not in (None, [], {}) and key not in (*PATHS, "ssh_user", "formatted")}
+            if value not in (None, [], {}) and key not in (*PATHS, "ssh_user", "formatted", "former_admins")}
     return [{**text_file(CHOICES_YML, to_yaml(kept)), "mode": 0o400}]
 
 
@@ -162,7 +162,7 @@ def for_agent(site: Site, host: str, first: list[str]) -> list[Json]:
 
 
 def for_mount(site: Site) -> list[Json]:
-    return [text_file(f"/etc/systemd/system/{mount_unit(site.choices['mount'])}", MOUNT_UNIT.format(**site.choices))]
+    return [text_file(f"{UNITS}/{mount_unit(site.choices['mount'])}", MOUNT_UNIT.format(**site.choices))]
 
 
 def make_public_directory(root: Path, directory: Path) -> None:

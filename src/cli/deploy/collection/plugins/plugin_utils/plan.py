@@ -3,7 +3,7 @@ import os
 from pathlib import Path
 from typing import Optional
 
-from ..module_utils.common import Json, faults, major, mount_unit
+from ..module_utils.common import Json, faults, major, mount_unit, warnings
 from . import certificates, checks, engines, files, from_drives, ports, retire
 from .engines import size_text
 from .hostlist import fold
@@ -34,6 +34,17 @@ class Planner:
                 self.steps.add(host, f"install version {survey['version']}{old}")
                 if old and part == "client_packages":
                     self.system["client_upgrade"] = True
+
+    def directories(self) -> None:
+        """Opens our own directories to the services. Any other one may be closed on purpose."""
+        site = self.site
+        for host, survey in site.surveys.items():
+            for path in survey["closed"] if host in site.changeable else []:
+                if Path(path).is_relative_to("/etc/daos"):
+                    self.hosts[host].setdefault("directories", {"paths": []})["paths"].append(path)
+                    self.steps.add(host, f"let the services enter {path}")
+                elif not any(state["active"] for state in survey["units"].values()):
+                    site.problems.add(host, f"the services cannot enter {path}; run there: chmod a+x {path}")
 
     def certificates(self) -> None:
         site, directory = self.site, Path(self.choices["certificates"])
@@ -144,7 +155,9 @@ class Planner:
             site.problems.add("", "this system lacks the redundancy to restart while I/O goes on; add --allow-pause to accept that")
 
     def firewalls(self) -> Json:
-        opened, trials = ports.plan(self.site, self.configs)
+        opened, trials, later = ports.plan(self.site, self.configs)
+        for host, scope in later["hosts"].items():
+            self.system["trial"], self.hosts[host]["trial"] = later["engines"], scope
         for host, zones in opened.items():
             self.hosts[host]["firewall"] = {"zones": zones}
             for zone, some in zones.items():
@@ -215,6 +228,18 @@ class Planner:
             self.service(host, "mount", mount, unit)
         self.system["mount_point"] = self.choices["mount"]
 
+    def health(self) -> None:
+        """A run that leaves the servers alone does not wait for the end of faults that it has found."""
+        site = self.site
+        found = faults(site.system) if site.system else []
+        if found and not self.system.keys() & {"format", "restart", "recover", "convert", "pool", "retired"} and \
+                not any("server" in parts for parts in self.hosts.values()):
+            self.system["health"]["wait"] = False
+        for text in warnings(site.system) if site.system else []:
+            site.notes.add("", text)
+        for text in found if self.steps and not site.options.remove else []:
+            site.notes.add("", f"the run will fail unless the system becomes healthy: {text}")
+
     def final_choices(self) -> Json:
         site, hardware = self.site, dict(self.choices["hardware"])
         for host, some in self.engines.items():
@@ -246,11 +271,13 @@ def make_plan(choices: Json, surveys: Json, options: Options = Options()) -> Jso
     final = planner.final_choices()
     after = retire.without({**final, "formatted": final["formatted"] + site.new}, options.remove)
     checks.shared_drives(site, planner.drives)
+    planner.directories()
     planner.packages()
     planner.conversion()
     planner.certificates()
     trials = planner.firewalls()
     planner.servers(after)
+    final["former_admins"] = after["former_admins"] = retire.former_admins(site, planner.steps, planner.hosts, planner.system)
     planner.format()
     planner.reinstalled()
     if settings := planner.pool.plan():
@@ -258,9 +285,7 @@ def make_plan(choices: Json, surveys: Json, options: Options = Options()) -> Jso
     retire.remove(site, planner.steps, planner.hosts, planner.system)
     planner.clients()
     site.stop_on_problems()
-    if planner.steps and site.system and not options.remove:
-        for text in planner.faults():
-            site.notes.add("", f"the run will fail unless the system becomes healthy: {text}")
+    planner.health()
     return {"steps": planner.steps.lines(), "notes": site.notes.lines(), "faults": planner.faults(), "choices": final,
             "choices_after": after, "hosts": planner.hosts, "system": planner.system, "trials": trials, "new": site.new,
             "dropped": planner.dropped,

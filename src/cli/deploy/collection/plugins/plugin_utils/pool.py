@@ -1,5 +1,5 @@
 """Plans the pool: its creation, its extension, and who may use it."""
-from ..module_utils.common import Json
+from ..module_utils.common import Json, principal
 from .engines import size_text
 from .site import Remarks, Site
 
@@ -84,7 +84,7 @@ class PoolPlanner:
         """Leaves the entries of the ACL alone that somebody else has made."""
         users = self.choices["users"] or []
         for group in users:
-            if not any(entry.startswith(f"A:G:{group}@:") for entry in self.pool.get("acl", [])):
+            if not any(entry.startswith(f"A:G:{principal(group)}:") for entry in self.pool.get("acl", [])):
                 self.steps.add("", f"let group {group} create containers of its own in pool {self.label}")
                 self.steps.add("", f"set private_containers in pool {self.label}, so that a new container admits only its owner")
                 if not self.has_level_7():

@@ -1,8 +1,11 @@
-"""Plans the removal of hosts, and the destruction of the whole system."""
-from ..module_utils.common import CERTS, CONFIGS, SERVER_YML, Json, address_of, mount_unit
+"""Plans the removal of hosts and of former administrators' keys, and the destruction of the whole system."""
+import re
+from pathlib import Path
+
+from ..module_utils.common import CERTS, CHOICES_YML, CONFIGS, CONTROL_YML, SERVER_YML, Json, address_of, mount_unit
 from . import certificates
 from .choices import HOST_LISTS
-from .hostlist import fold
+from .hostlist import fold, parse
 from .site import Remarks, Site
 
 
@@ -12,10 +15,12 @@ def drives_text(site: Site, host: str) -> str:
 
 def clear_host(site: Site, host: str, steps: Remarks) -> Json:
     """Returns the settings of the module "retire". It takes only the files of daos-deploy, and the drives with this system's label."""
-    survey, mount = site.surveys[host], site.choices["mount"]
-    units = {mount_unit(mount): f"/etc/systemd/system/{mount_unit(mount)}", **{f"daos_{name}": f"/etc/daos/daos_{name}.yml"
-                                                                               for name in ("agent", "server")}}
-    units = {unit: path for unit, path in units.items() if path in survey["texts"]}
+    survey = site.surveys[host]
+    places = {place: path for path, text in survey["texts"].items() if path.endswith(".mount")
+              for place in re.findall("(?m)^Where=(.*)", text)}
+    mounts = sorted(places, reverse=True)  # an inner mount goes first
+    units = {mount_unit(place): places[place] for place in mounts}
+    units.update({unit: path for unit in ("daos_agent", "daos_server") if (path := f"/etc/daos/{unit}.yml") in survey["texts"]})
     erase = []
     if host in site.ranks and site.is_member(host) and SERVER_YML not in survey["texts"]:
         site.notes.add(host, f"it has no daos_server.yml, so {drives_text(site, host)} are not erased; if it was reinstalled, "
@@ -34,12 +39,47 @@ def clear_host(site: Site, host: str, steps: Remarks) -> Json:
             site.notes.add(host, f"it keeps its master key {key}; delete that if nothing needs it")
     if units or files:
         steps.add(host, f"stop {', '.join(units)}; " * bool(units) + "delete the configuration and the keys")
-    return {"mount": mount, "lazy": bool(site.options.destroy), "units": list(units), "erase": erase, "files": files}
+    return {"mounts": mounts, "lazy": bool(site.options.destroy), "units": list(units), "erase": erase, "files": files}
 
 
 def without(choices: Json, hosts: list[str]) -> Json:
     return {**choices, **{key: [host for host in choices[key] if host not in hosts] for key in HOST_LISTS},
             "hardware": {host: settings for host, settings in choices["hardware"].items() if host not in hosts}}
+
+
+def former_admins(site: Site, steps: Remarks, hosts: Json, system: Json) -> list[str]:
+    """Plans to delete the key on the hosts that have left "admins". Returns those whose key this plan's own hosts do not cover.
+    Only the servers' copies of the choices remember a host that has left all lists."""
+    stored = {site.config(host, CHOICES_YML).get("admins", "") for host in site.members if site.choices["admins"]} - {""}
+    named = site.choices["former_admins"] + [host for text in sorted(stored) for host in parse(text)]
+    holders = [host for host, survey in site.surveys.items() if CONTROL_YML in survey["texts"]]
+    left = [host for host in dict.fromkeys(holders + named) if host not in site.admins + site.options.remove and
+            (host not in site.surveys or host in holders or f"{CERTS}/admin.key" in site.surveys[host]["files"])]
+    directory = Path(site.choices["certificates"])
+    settings = {"authorities": "".join(certificates.text_of(directory / name) for name in (certificates.CA, certificates.FORMER))}
+    for host in left:
+        if host in site.changeable:
+            hosts[host]["former_admin"] = settings
+        elif host not in site.staying and site.options.limit is None:
+            system.setdefault("outsiders", {})[host] = settings
+        else:
+            site.notes.add(host, "it keeps the administrator's key until a run includes it")
+            continue
+        steps.add(host, "delete the administrator's key")
+        site.notes.add(host, "a copy of its administrator's key stays valid until you run daos-deploy --replace-certificates")
+    return [host for host in left if host not in site.changeable]
+
+
+def new_keys(site: Site, steps: Remarks) -> Json:
+    """The keys on absent hosts, and any copies, must not open the next system."""
+    directory = Path(site.choices["certificates"])
+    if not steps or certificates.are_missing(directory):
+        return {}
+    if not certificates.are_all_ours(directory):
+        site.notes.add("", f"{directory} has other files too, so its keys stay; give the next system another --certificates")
+        return {}
+    steps.add("", f"replace all keys and certificates in {directory}, for the next system")
+    return {"new_keys": str(directory)}
 
 
 def remove(site: Site, steps: Remarks, hosts: Json, system: Json) -> None:
@@ -90,6 +130,7 @@ def destroy(site: Site) -> Json:
     site.stop_on_problems()
     if not steps and site.choices["formatted"]:
         steps.add("", "note in the choices that no server is formatted")
+    keys = new_keys(site, steps)
     return {"steps": steps.lines(), "notes": site.notes.lines(), "faults": [], "dropped": [], "choices": site.choices,
             "choices_after": {**without(site.choices, absent), "formatted": []}, "hosts": hosts, "trials": {"engines": [], "hosts": {}},
-            "system": {"dmg_host": site.dmg_host, "retired": True, **({"destroy": True} if site.system else {})}}
+            "system": {"dmg_host": site.dmg_host, "retired": True, **keys, **({"destroy": True} if site.system else {})}}

@@ -95,6 +95,9 @@ class Site:
         """Any of three records makes a member, because a host that has lost its system disk looks new."""
         return bool(self.surveys.get(host, {}).get("formatted") or self.ranks[host] or host in self.choices["formatted"])
 
+    def is_set_up(self, host: str) -> bool:
+        return host not in self.new and bool(self.surveys[host]["texts"])
+
     def default_admins(self) -> list[str]:
         """An existing system hands out no further key unasked, unless no server has kept any."""
         if not any(map(self.is_member, self.choices["servers"])) or self.lost == self.listed:

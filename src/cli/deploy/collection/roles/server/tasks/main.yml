@@ -17,6 +17,13 @@
       when: daos_host.unmount is defined
       tags: [daos_unmount]
 
+    - name: Let the services enter their directories
+      daos.deploy.manage:
+        step: directories
+        settings: "{{ daos_host.directories }}"
+      when: daos_host.directories is defined
+      tags: [daos_directories]
+
     - name: Install the packages on the servers
       daos.deploy.packages:
         directory: "{{ daos_host.server_packages.directory }}"
@@ -37,6 +44,13 @@
         settings: "{{ daos_host.firewall }}"
       when: daos_host.firewall is defined
       tags: [daos_firewall]
+
+    - name: Try the opened ports
+      daos.deploy.reach:
+        engines: "{{ daos_system.trial }}"
+        scope: "{{ daos_host.trial }}"
+      when: daos_host.trial is defined
+      tags: [daos_trial, daos_lines]
 
     - name: Erase the drives of other engines
       daos.deploy.manage:
@@ -72,3 +86,10 @@
         files: "{{ daos_host.admin.files }}"
       when: daos_host.admin is defined
       tags: [daos_admin]
+
+    - name: Delete the key of a former administrator
+      daos.deploy.manage:
+        step: former_admin
+        settings: "{{ daos_host.former_admin }}"
+      when: daos_host.former_admin is defined
+      tags: [daos_former_admin]

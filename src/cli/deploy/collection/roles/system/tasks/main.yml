@@ -78,13 +78,21 @@
 
     - name: Clear the hosts
       daos.deploy.retire:
-        mount: "{{ daos_host.retire.mount }}"
+        mounts: "{{ daos_host.retire.mounts }}"
         lazy: "{{ daos_host.retire.lazy }}"
         units: "{{ daos_host.retire.units }}"
         erase: "{{ daos_host.retire.erase }}"
         files: "{{ daos_host.retire.files }}"
       when: daos_host.retire is defined
       tags: [daos_retire]
+
+    - name: Make keys for the next system  # noqa: run-once[task]
+      daos.deploy.certificates:
+        directory: "{{ daos_system.new_keys }}"
+        how: next system
+      run_once: true
+      when: daos_system.new_keys is defined
+      tags: [daos_new_keys]
 
     - name: Report that they are clear
       ansible.builtin.set_fact:
