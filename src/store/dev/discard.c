@@ -121,15 +121,11 @@ remove_locked(struct discards *d, struct block_extent cut)
 
 /* Some drives serve nothing else during a discard, so a slow step earns a long pause. */
 static void
-pause_locked(struct discards *d, struct timespec began)
+pause_locked(struct discards *d, const struct env *env, uint64_t began_ns)
 {
-	struct timespec until;
-	int64_t ns;
+	uint64_t now_ns = env_mono_ns(env), end_ns = now_ns + PAUSE_FACTOR * (now_ns - began_ns);
+	struct timespec until = {(time_t)(end_ns / 1000000000), (long)(end_ns % 1000000000)};
 
-	clock_gettime(CLOCK_MONOTONIC, &until);
-	ns = (until.tv_sec - began.tv_sec) * 1000000000 + until.tv_nsec - began.tv_nsec;
-	ns = until.tv_nsec + PAUSE_FACTOR * ns;
-	until = (struct timespec){until.tv_sec + ns / 1000000000, ns % 1000000000};
 	if (d->nr > 0 && d->fd >= 0)
 		pthread_cond_clockwait(&d->ended, &d->lock, CLOCK_MONOTONIC, &until);
 }
@@ -138,24 +134,25 @@ static void *
 discards_run(void *arg)
 {
 	struct discards *d = arg;
+	struct env env;
 
+	env_init_real(&env); /* only a real drive has this thread */
 	pthread_mutex_lock(&d->lock);
 	while (d->nr > 0 && d->fd >= 0) {
 		struct block_extent step = {d->list[0].start, MIN(d->list[0].nr, STEP_UNITS)};
 		uint64_t range[] = {step.start * BLOCK_UNIT_BYTES, step.nr * BLOCK_UNIT_BYTES};
-		struct timespec began;
+		uint64_t began_ns = env_mono_ns(&env);
 		int fd = d->fd, rc;
 
 		remove_locked(d, step);
 		d->step = step;
 		pthread_mutex_unlock(&d->lock);
-		clock_gettime(CLOCK_MONOTONIC, &began);
 		rc = ioctl(fd, BLKDISCARD, range);
 		pthread_mutex_lock(&d->lock);
 		d->step.nr = 0;
 		if (rc != 0)
 			d->nr = 0;
-		pause_locked(d, began);
+		pause_locked(d, &env, began_ns);
 	}
 	d->nr = 0;
 	d->working = false;
