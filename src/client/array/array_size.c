@@ -136,7 +136,7 @@ array_extend(struct op *op, struct array *array, uint64_t size)
 {
 	int rc = mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0);
 
-	return rc == -DER_NONEXIST ? 0 : rc;
+	return rc == -DER_NONEXIST ? array_cell_keep(op, array, size - 1) : rc;
 }
 
 static void
@@ -333,7 +333,9 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 		rc = chunks_remove(op, array, size, MAX(last, told.dkey),
 				   told.dkey != 0 ? &told : found);
 	obj_truncation_end(op, array->obj, &told);
-	return rc == 0 && unmarked ? array_extend(op, array, size) : rc;
+	if (rc == 0 && unmarked)
+		return array_extend(op, array, size);
+	return rc == 0 && size > 0 && there ? array_cell_keep(op, array, size - 1) : rc;
 }
 
 /* --- public calls --- */
@@ -406,8 +408,10 @@ array_resize(struct op *op, struct array *array, uint64_t size)
 	uint64_t cur;
 	int rc = array_last(op, array, &cur, &found);
 
-	if (rc != 0 || size == cur)
+	if (rc != 0)
 		return rc;
+	if (size == cur)
+		return size > 0 ? array_cell_keep(op, array, size - 1) : 0;
 	return size > cur ? array_extend(op, array, size)
 			  : array_shrink(op, array, size, cur, &found);
 }

@@ -19,7 +19,7 @@
 #include "client/tx/tx_rw.h"
 #include "proto/object/wide_proto.h"
 
-enum { TX_ATTEMPT_NR = 2 };
+enum { TX_ATTEMPT_NR = 2, KEEP_ATTEMPT_NR = 4 };
 
 struct merge {
 	daos_handle_t oh, th;
@@ -117,6 +117,26 @@ merge_run(struct op *op, struct array *array, const struct merge *m)
 		done += p.recx.rx_nr;
 	}
 	return rc;
+}
+
+/*
+ * An attempt fails if another update has changed the cell, and that update may yet be taken back.
+ * The one after it has found the cell written, so it stays. A group that cannot check the condition
+ * has lost the leader that could tell what to take back.
+ */
+int co_fn
+array_cell_keep(struct op *op, struct array *array, uint64_t cell)
+{
+	static const uint8_t same;
+	const struct merge m = {.data = &same, .original = &same, .off = cell, .len = 1};
+	int rc = -DER_AGAIN;
+
+	if (op->tx != NULL || array->cell_bytes != 1 || !obj_has_append(array->obj))
+		return 0;
+	for (int i = 0; rc == -DER_AGAIN && i < KEEP_ATTEMPT_NR; i++)
+		rc = merge_run(op, array, &m);
+	/* A call that adds nothing to the array has to work in a full pool. */
+	return rc == -DER_AGAIN || rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT ? 0 : rc;
 }
 
 static int co_fn

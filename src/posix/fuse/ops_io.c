@@ -672,8 +672,13 @@ allocate(struct handle *h, off_t offset, off_t end, bool keep_size)
 	daos_size_t size;
 	int rc = dfs_get_size(vol->dfs, h->obj, &size);
 
-	if (rc != 0 || (daos_size_t)end <= size)
+	if (rc != 0)
 		return rc;
+	/* The size may come from a write that is yet to be cut back. */
+	if ((daos_size_t)end <= size) {
+		rc = keep_size ? 0 : dfs_grow(vol->dfs, h->obj, end);
+		return rc == ENOSPC || rc == EDQUOT ? 0 : rc;
+	}
 	rc = volume_space(vol, h->obj, &space);
 	if (rc == 0 && (uint64_t)(end - MAX((off_t)size, offset)) > space.free_bytes)
 		rc = space.by_quota ? EDQUOT : ENOSPC;

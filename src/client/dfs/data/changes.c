@@ -1,6 +1,7 @@
 /*
- * See changes.h. A few runs of changed bytes become the extents of one write. An array of numbers
- * has thousands of them in a page, so those are merged with the stored bytes into one extent.
+ * See changes.h. The changed bytes are merged with the stored ones into one extent. That also writes
+ * the bytes that a program has stored without changing them, so the cut of a killed writer leaves
+ * them alone. If other clients keep writing the range, a few runs become the extents of one write.
  */
 #include "client/dfs/data/changes.h"
 
@@ -94,14 +95,15 @@ changes_write(dfs_obj_t *obj, struct changes c, uint32_t *conflict_nr)
 {
 	const daos_size_t half = c.len / 2;
 	uint32_t run_nr = 0;
-	int rc;
+	int rc = array_write(obj, &c, 0);
 
+	if (rc != EAGAIN)
+		return rc;
 	for (daos_size_t at = 0; run_nr <= RUNS_FEW && run_next(&c, &at) > 0;)
 		run_nr++;
 	if (run_nr <= RUNS_FEW || (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		return runs_write(obj, &c);
-	rc = array_write(obj, &c, 0);
-	if (rc != EAGAIN || ++*conflict_nr == CONFLICTS_MAX)
+	if (++*conflict_nr == CONFLICTS_MAX)
 		return rc;
 	rc = changes_write(obj, (struct changes){c.data, c.original, c.off, half}, conflict_nr);
 	c = (struct changes){c.data + half, c.original + half, c.off + half, c.len - half};

@@ -290,5 +290,10 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool ex
 		rc = dfs_grow(dfs, obj, end);
 	if (rc != 0 || offset >= size)
 		return rc;
-	return hole(dfs, obj->inode, offset, end < size ? len : size - offset);
+	rc = hole(dfs, obj->inode, offset, end < size ? len : size - offset);
+	if (rc != 0 || !extend || end >= size)
+		return rc;
+	/* The size may come from a write that is yet to be cut back. */
+	rc = dfs_grow(dfs, obj, end);
+	return no_room(rc) ? 0 : rc;
 }

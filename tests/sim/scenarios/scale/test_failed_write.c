@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/lib/for_dfs.h"
 #include "client/lib/writes.h"
 #include "cluster.h"
 
@@ -361,6 +362,36 @@ kill_before_outages(struct sc *sc, struct writer *w, struct writer *reader)
 	}
 }
 
+/* A write has stored all chunks behind a gap. Another client then asks for a size that the array
+ * seems to have, perhaps after the write's span has expired. */
+static void
+resize_before_cut(struct sc *sc, struct writer *w, struct writer *other)
+{
+	enum { END = 6 * CHUNK_CELLS, STORED = 2 * CHUNK_CELLS };
+	const uint64_t sizes[] = {END, END - 1, 4 * CHUNK_CELLS, STORED, STORED - 9};
+
+	for (uint64_t round = 0; round < 2 * sizeof(sizes) / sizeof(sizes[0]); round++) {
+		const uint64_t first = 1 + sim_rand_below(sc->sim, CHUNK_CELLS - 1);
+		const uint64_t wanted = sizes[round / 2];
+		daos_size_t size;
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		dc_array_write_name(1 + round);
+		SC_RC(transfer(w, (daos_range_t){STORED, END - STORED}, true));
+		dc_array_write_name(0);
+		SC_RC(dc_sleep(1 + sim_rand_below(sc->sim, 20 * SC_SEC)));
+		SC_RC(round % 2 == 0 ? daos_array_set_size(other->oh, DAOS_TX_NONE, wanted, NULL)
+				     : dc_array_grow(other->oh, wanted));
+		SC_RC(dc_sleep(1 + sim_rand_below(sc->sim, 100 * SC_SEC)));
+		SC_RC(abandon(w, (struct dc_dead_write){1 + round, {first, END - first}}));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size >= wanted && size <= roundup(wanted, CHUNK_CELLS));
+		if (wanted > STORED)
+			is_filled(other, wanted - 1, wanted);
+	}
+}
+
 static void co_fn
 delayed_write_run(void *arg)
 {
@@ -528,6 +559,14 @@ killed_in_outage(uint64_t seed)
 }
 
 static void
+resized(uint64_t seed)
+{
+	run(seed, OC_SX, resize_before_cut);
+	run(seed, OC_RP_2GX, resize_before_cut);
+	run(seed, OC_EC_2P1GX, resize_before_cut);
+}
+
+static void
 threads(uint64_t seed)
 {
 	run(seed, OC_SX, kill_threads);
@@ -561,6 +600,7 @@ main(int argc, char **argv)
 						 {"coded", coded},
 						 {"killed", killed},
 						 {"killed_in_outage", killed_in_outage},
+						 {"resized", resized},
 						 {"threads", threads},
 						 {"truncated", truncated},
 						 {"emptied", emptied},
