@@ -2,6 +2,7 @@
 
 A call that changes something is one system call, so that a refusal has a clear meaning.
 """
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -9,12 +10,16 @@ import mmap
 import os
 import random
 import stat
+import subprocess
 import zlib
+from pathlib import Path
 
 OLD_TIME_MAX_S = 10**6  # an earlier time was set by utime, and is compared; a later one comes from a clock
 AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE, PUNCH_HOLE_KEEP_SIZE = -100, 1, 2, 3
 FILE_MAX_BYTES = 64 << 20
+PROGRAMS = {name: Path("/usr/bin", name).read_bytes() for name in ("rev", "cat")}  # a small file and a large one
 libc = ctypes.CDLL(None, use_errno=True)
+libc.mmap.restype = ctypes.c_void_p
 
 
 def pattern(size, seed):
@@ -62,11 +67,62 @@ def with_file(path, use, dir_fd=None):
         os.close(fd)
 
 
-class Calls:
-    """The calls below one directory. An argument that begins with "/" is a path, and one with "#" names a descriptor."""
+@contextlib.contextmanager
+def locked(path, way):
+    """With "+close", closing the file ends the lock."""
+    lock, fd = getattr(fcntl, way.removesuffix("+close")), os.open(path, os.O_RDWR)
+    try:
+        lock(fd, fcntl.LOCK_EX)
+        yield
+        if not way.endswith("+close"):
+            lock(fd, fcntl.LOCK_UN)
+    finally:
+        os.close(fd)
 
-    def __init__(self, top):
-        self.top, self.fds = top, {}
+
+class Program:
+    """It runs until its input ends."""
+
+    def __init__(self, path, in_model):
+        self.process = subprocess.Popen(["job"], executable=path, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.inode = in_model and os.stat(path).st_ino
+
+    def release(self):
+        return self.process.communicate(b"alive\n")[0], self.process.returncode
+
+
+class Mapping:
+    """A shared mapping of a whole file. Only the model keeps the descriptor."""
+
+    def __init__(self, path, flags, in_model):
+        self.fd, self.is_writable, self.in_model = os.open(path, getattr(os, "O_" + flags)), flags == "RDWR", in_model
+        st = os.fstat(self.fd)
+        self.inode, self.size = st.st_ino, st.st_size
+        self.address = ctypes.c_void_p(libc.mmap(None, ctypes.c_size_t(self.size), mmap.PROT_READ | mmap.PROT_WRITE * self.is_writable,
+                                                 mmap.MAP_SHARED, self.fd, ctypes.c_long(0)))
+        check(self.address.value == ctypes.c_void_p(-1).value)
+        self.bytes = (ctypes.c_char * self.size).from_address(self.address.value)
+        if not in_model:
+            os.close(self.fd)
+
+    def length(self):
+        """The part that a truncation has left."""
+        return min(self.size, os.fstat(self.fd).st_size)
+
+    def release(self):
+        check(libc.munmap(self.address, ctypes.c_size_t(self.size)))
+        if self.in_model:
+            os.close(self.fd)
+
+
+class Calls:
+    """The calls below one directory.
+
+    An argument that begins with "/" is a path. One with "#" names a descriptor, and one with "%" a program or a mapping.
+    """
+
+    def __init__(self, top, in_model=False):
+        self.top, self.fds, self.held, self.in_model = top, {}, {}, in_model
 
     def make(self, name, *args):
         """The result, or the name of the error."""
@@ -85,7 +141,18 @@ class Calls:
     def close(self, descriptor):
         os.close(self.fds.pop(descriptor))
 
+    def execute(self, name, path):
+        self.held[name] = Program(path, self.in_model)
+
+    def map(self, name, path, flags):
+        self.held[name] = Mapping(path, flags, self.in_model)
+
+    def release(self, name):
+        return self.held.pop(name).release()
+
     def close_all(self):
+        for name in [*self.held]:
+            self.release(name)
         return [error for descriptor in [*self.fds] if (error := self.make("close", descriptor))]
 
     # Changes. Those that take a `file` accept a path or a descriptor.
@@ -98,6 +165,13 @@ class Calls:
 
     def write(self, fd, size, seed):
         return os.write(fd, pattern(size, seed))
+
+    def install(self, fd, program):
+        return os.write(fd, PROGRAMS[program])
+
+    def store_locked(self, mapping, lock, way, offset, size, seed):
+        with locked(lock, way):
+            self.held[mapping].bytes[offset:offset + size] = pattern(size, seed)
 
     def punch(self, fd, offset, size):
         check(libc.fallocate(fd, PUNCH_HOLE_KEEP_SIZE, ctypes.c_long(offset), ctypes.c_long(size)))
@@ -161,6 +235,17 @@ class Calls:
             with mmap.mmap(fd, 0, prot=mmap.PROT_READ) as pages:
                 return summary(pages)
         return with_file(path, mapped)
+
+    def load_locked(self, mapping, lock, way, offset, size):
+        with locked(lock, way):
+            return summary(self.held[mapping].bytes[offset:offset + size])
+
+    def is_resident(self, mapping):
+        """The model may lose its pages at any time."""
+        held = self.held[mapping]
+        flags = (ctypes.c_ubyte * -(-held.size // mmap.PAGESIZE))()
+        check(libc.mincore(held.address, ctypes.c_size_t(held.size), flags))
+        return self.in_model or all(flag & 1 for flag in flags)
 
     def read_all(self, fd):
         return summary(contents(fd))

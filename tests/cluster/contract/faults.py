@@ -4,7 +4,9 @@ A fault is a generator. Its first part runs between two calls of a round's histo
 """
 import contextlib
 import errno
+import functools
 import json
+import math
 import os
 import signal
 import subprocess
@@ -17,6 +19,7 @@ from races import Violation
 
 WAIT_MAX_S = 180
 REOPEN_S = 15  # DELEG_REOPEN_MS
+CALM_S = 9  # after a change of the pool map, targets grant no delegation of a file for 8 s
 
 
 def wait_until(condition, what):
@@ -55,6 +58,7 @@ class Site:
     def __init__(self, options):
         self.options, self.scratch, self.container = options, options.scratch, (options.pool, options.container)
         self.call_nr, self.refused_nr, self.is_full = 0, 0, False
+        self.resident_nr, self.calm_at = 0, time.monotonic() + CALM_S
         command = ["dfuse", "--pool", options.pool, "--cont", options.container, *options.dfuse_option]
         self.mounts = [Mount(f"{self.scratch}/m{n}", command) for n in range(3)]
         self.clients = [Client(f"m{n}", mount, {}) for n, mount in enumerate(self.mounts)]
@@ -242,6 +246,16 @@ def full_pool(site, histories, random):
     site.wait_for_room()
 
 
-FAULTS = {fault.__name__: fault
+def disturbing(fault):
+    """Nodes may get no delegation during such a fault."""
+    @functools.wraps(fault)
+    def noted(site, histories, random):
+        site.calm_at = math.inf
+        yield from fault(site, histories, random)
+        site.calm_at = time.monotonic() + CALM_S
+    return noted
+
+
+FAULTS = {fault.__name__: fault if fault in (snapshot, full_quota, full_pool, killed_writers) else disturbing(fault)
           for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool,
                         killed_writers, missed_restart)}

@@ -3,7 +3,9 @@
 Every byte of a write that has returned must stay. A sole writer that extends a file leaves a beginning of its write, and nothing else.
 Beside other data a gap may stay, and dfuse must then log it.
 """
+import ctypes
 import itertools
+import mmap
 import os
 import re
 import signal
@@ -11,6 +13,7 @@ import subprocess
 import sys
 import time
 
+from calls import check, libc
 from races import Violation
 
 MIB = 1 << 20
@@ -26,6 +29,7 @@ print(flush=True); input()
 """
 CLASSES = ("SX", "SX", "SX", "RP_2GX", "EC_2P1GX")  # with three targets, every redundant chunk waits for the slow engine
 COMPANY = ("none", "none", "none", "preallocated", "behind", "inside")
+LATE_CALLS, ZERO_RANGE = ("allocate", "zero", "truncate", "store"), 16
 
 
 def write_at(path, offset, data):
@@ -103,6 +107,48 @@ def kill_one(site, mounts, random, name, wants_gap=False):
     return gap_check(os.path.dirname(path) + ".log", name, data, first)
 
 
+def suspend_one(site, mounts, random, name, call):
+    """Another mount relies on the chunks of a suspended write, without changing a byte of them."""
+    client, engine = random.choice([client for client in site.clients if client.environment]), random.choice(site.engines())
+    first, length = random.randrange(6 * MIB, 9 * MIB), 12 * MIB
+    path, other = (f"{mount.path}/{name}" for mount in random.sample(mounts, 2))
+    back = random.choice([0, random.randrange(3 * MIB)])
+    subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", "SX"], check=True, stdout=subprocess.DEVNULL)
+    job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, path, str(first), str(length)], env=os.environ | client.environment,
+                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    try:
+        if not job.stdout.readline():
+            raise Violation(f"the first write of {client.name} has failed")
+        os.kill(engine, signal.SIGSTOP)
+        try:
+            job.stdin.write(b"\n")
+            time.sleep(0.7)
+            job.send_signal(signal.SIGSTOP)
+            time.sleep(0.1)
+        finally:
+            os.kill(engine, signal.SIGCONT)
+        with open(other, "r+b", buffering=0) as file:
+            end = os.fstat(file.fileno()).st_size - (0 if call == "store" else back)
+            if call == "store":
+                with mmap.mmap(file.fileno(), end) as mapping:
+                    mapping.madvise(mmap.MADV_RANDOM)  # reading ahead would wait for the missing chunks
+                    mapping[-1] = value = mapping[-1]
+                    mapping.flush()
+            elif call == "truncate":
+                os.ftruncate(file.fileno(), end := end // MIB * MIB if back else end)
+            else:
+                check(libc.fallocate(file.fileno(), ZERO_RANGE * (call == "zero"), ctypes.c_long(end - 9), ctypes.c_long(9)))
+    finally:
+        job.kill()
+        job.communicate()
+    size = os.stat(other).st_size
+    with open(os.open(other, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
+        if size < end or call == "store" and os.pread(file.fileno(), 1, end - 1)[0] != value:
+            raise Violation(f"the cut after {client.name} has undone '{call}' up to {end}; the size is {size}")
+    os.unlink(path)
+    site.call_nr += 4
+
+
 def killed_writers(site, histories, random):
     """They have a container of their own, which also allows files without redundancy."""
     yield
@@ -114,6 +160,8 @@ def killed_writers(site, histories, random):
         gaps = [kill_one(site, mounts, random, f"file{site.call_nr}") for _ in range(12)]
         if not any(gaps) and not any(kill_one(site, mounts, random, f"gap{site.call_nr}", wants_gap=True) for _ in range(12)):
             raise Violation("no kill has left a gap, so the log was not tested")
+        for call in LATE_CALLS * 2:
+            suspend_one(site, mounts, random, f"late{site.call_nr}", call)
     finally:
         for mount in mounts:
             mount.stop()

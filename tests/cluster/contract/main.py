@@ -7,6 +7,7 @@ import shutil
 import sys
 import time
 
+import jobs
 import races
 import turns
 from faults import FAULTS, Site
@@ -25,6 +26,7 @@ def parse_options():
     parser.add_argument("--seed", type=int, default=1, help="of the first round; each further round takes the next")
     parser.add_argument("--calls", type=int, default=1, help="begin rounds until so many calls are made")
     parser.add_argument("--histories", type=int, default=24, help="in each round")
+    parser.add_argument("--jobs", type=int, default=12, help="further histories in each round, with programs and mappings")
     parser.add_argument("--races", nargs="*", choices=races.KINDS, default=races.KINDS, help="in each round")
     parser.add_argument("--faults", nargs="*", choices=FAULTS, help="one in each round, by the seed; without names, all")
     parser.add_argument("--dfuse-option", action="append", default=[])
@@ -41,10 +43,12 @@ def play_round(site, seed, fault):
     contests = [races.Race(site, seed, kind) for kind in site.options.races]
     for race in contests:
         race.prepare()
-    histories = [turns.History(site) for _ in range(site.options.histories)]
+    kinds = [(turns.History, turns.Author)] * site.options.histories + [(jobs.JobHistory, jobs.JobAuthor)] * site.options.jobs
+    authors = [author(history(site), f"{seed} {n}") for n, (history, author) in enumerate(kinds)]
+    histories = [author.history for author in authors]
     parts = fault(site, histories, chance) if fault else iter([])
     countdown = itertools.count(chance.choice(CALLS_BEFORE_FAULT) * len(histories), -1)
-    turns.interleave([history.play(turns.Author(history, f"{seed} {n}").steps(BURST_NR)) for n, history in enumerate(histories)],
+    turns.interleave([author.history.play(author.steps(BURST_NR)) for author in authors],
                      lambda: next(countdown) == 0 and next(parts, None))
     try:
         for _ in parts:
@@ -81,7 +85,7 @@ def main():
             fault = options.faults and options.faults[seed % len(options.faults)]
             failed, lines = play_round(site, seed, FAULTS.get(fault))
             print(f"seed {seed}, {fault or 'no fault'}: {site.call_nr} calls so far, {site.refused_nr} without room, "
-                  f"{time.monotonic() - began:.0f} s", flush=True)
+                  f"{site.resident_nr} checks of pages, {time.monotonic() - began:.0f} s", flush=True)
             if failed or lines:
                 report(site, seed, failed, lines)
                 return 1

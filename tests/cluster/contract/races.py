@@ -8,7 +8,7 @@ import signal
 import threading
 import time
 
-from calls import contents, pattern, with_file
+from calls import contents, locked, pattern, with_file
 
 VERSION_NR, RECORD_NR, RECORD_BYTES = 6, 8, 700
 READ_PAUSE_S = 0.002
@@ -122,6 +122,12 @@ class Parts:
             getattr(fcntl, lock)(fd, fcntl.LOCK_EX)
             os.pwrite(fd, bytes([os.pread(fd, 1, 0)[0] + 1]), 0)
             getattr(fcntl, lock)(fd, fcntl.LOCK_UN)
+
+    def count_in_mapping(self, mapping, lock, way):
+        data = self.held[mapping].bytes
+        for _ in range(RECORD_NR):
+            with locked(lock, way):
+                data[0] = data[-1] = data[-1][0] + 1
 
     def pair_write(self, fd, lock, last):
         """The first byte and the last are equal whenever the lock is free."""
@@ -340,6 +346,15 @@ class Race:
         self.succeed(self.at_once(lambda n: ("count_under_lock", "#file", lock)))
         self.all_read(bytes([RECORD_NR * len(self.clients)]).ljust(self.size, b"\0"))
 
+    def mapped_counter(self):
+        """The lock is on another file."""
+        way = self.random.choice(["flock", "lockf"])
+        self.expect(None, self.first, "zeros", "/lock", 0)
+        self.succeed(self.at_once(lambda n: ("map", "%file", "/file", "RDWR")))
+        self.succeed(self.at_once(lambda n: ("count_in_mapping", "%file", "/lock", way + "+close" * (n % 2))))
+        count = bytes([RECORD_NR * len(self.clients)])
+        self.all_read(count + bytes(self.size - 2) + count)
+
     def pairs(self):
         """A reader with a shared lock sees no half of a change, even if it may not write."""
         lock, writers = self.random.choice(["flock", "lockf"]), self.random.sample(self.writers, 2)
@@ -388,4 +403,4 @@ STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
 APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/consistency.md, "Kernels"
 READINGS = ["pairs", "copies"]
-KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, "appends", "counter", "neighbours", *STREAMS]
+KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]

@@ -32,7 +32,7 @@ class History:
 
     def __init__(self, site):
         self.site, self.steps, self.failure = site, [], None
-        self.model = Calls(tempfile.mkdtemp(prefix="history-", dir=site.scratch))
+        self.model = Calls(tempfile.mkdtemp(prefix="history-", dir=site.scratch), in_model=True)
         self.top, self.owners = "/" + os.path.basename(self.model.top), {}
         self.expect(0, None, "mkdir", "/", 0o700)
 
@@ -47,11 +47,11 @@ class History:
             wanted, got = ({name: side.get(name) for name in names} for side in (wanted, got))
         raise Mismatch(f"expected {wanted}, got {got}")
 
-    def applies(self, name, *args):
+    def applies(self, client, name, *args):
         """Shrinking and killed mounts take descriptors away."""
         if name == "open":
             return args[0] not in self.model.fds
-        if any(str(arg).startswith("#") and arg not in self.model.fds for arg in args):
+        if any(str(arg).startswith(("#", "%")) and arg not in self.model.fds | self.model.held for arg in args):
             return False
         # Local file systems differ in whether a truncation by name to the present size sets the time.
         return not (name == "truncate" and args[0][0] == "/" and self.size(args[0]) == args[1])
@@ -62,18 +62,21 @@ class History:
         except OSError:
             return None
 
+    def make(self, client, *call):
+        return self.site.clients[client].make(self.top, *call)
+
     def step(self, client, name, *args):
-        if not self.applies(name, *args):
+        if not self.applies(client, name, *args):
             return
         self.steps.append((client, name, *args))
         self.site.call_nr += 1
-        got = self.site.clients[client].make(self.top, name, *args)
+        got = self.make(client, name, *args)
         if self.site.is_full and name in NEED_ROOM and self.was_refused(client, got, name, *args):
             self.steps[-1] = (None, "refused", *self.steps[-1])
             self.site.refused_nr += 1
         else:
             self.compare(self.model.make(name, *args), got)
-            if name == "open":
+            if name in ("open", "execute", "map"):
                 self.owners[args[0]] = client
         if name == "write":
             self.place_after_append(client, args[0])
@@ -114,6 +117,9 @@ class History:
         for descriptor in self.descriptors(client):
             self.model.close(descriptor)
             self.steps.append((client, "close", descriptor))
+        for name in [name for name in self.model.held if self.owners[name] == client]:
+            self.model.release(name)
+            self.steps.append((client, "release", name))
 
     def descriptors(self, client):
         return [descriptor for descriptor in self.model.fds if self.owners[descriptor] == client]
@@ -127,7 +133,7 @@ class History:
                 elif step[0] is not None:
                     self.step(*step)
                 yield REST_S if step == REST else 0
-            for client in sorted({self.owners[descriptor] for descriptor in self.model.fds}):
+            for client in sorted({self.owners[name] for name in self.model.fds | self.model.held}):
                 self.expect(client, [], "close_all")
         except Mismatch as mismatch:
             self.failure = str(mismatch)
@@ -282,13 +288,13 @@ def shrink(site, history, limit_s):
     while width and time.monotonic() < give_up_at:
         steps = history.steps
         starts = range(start, len(steps) - 1, width)[:8]
-        trials = [History(site) for _ in starts]
+        trials = [type(history)(site) for _ in starts]
         interleave([trial.play(steps[:at] + steps[min(at + width, len(steps) - 1):]) for trial, at in zip(trials, starts)])
         failed = [(at, trial) for at, trial in zip(starts, trials) if trial.failure and trial.steps[-1][1] == steps[-1][1]]
         if failed:
             start, history = failed[0]
             if len(failed) > 1:  # the omissions are often independent
-                trials.append(History(site))
+                trials.append(type(history)(site))
                 omitted = {n for at, _ in failed for n in range(at, at + width)}
                 interleave([trials[-1].play([step for n, step in enumerate(steps[:-1]) if n not in omitted] + steps[-1:])])
                 if trials[-1].failure and trials[-1].steps[-1][1] == steps[-1][1]:

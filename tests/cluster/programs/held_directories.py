@@ -24,7 +24,9 @@ def check(here: str, there: str, move: str, by_descriptor: bool) -> None:
         rename(f"{there}/b", f"{there}/a/c", EXCHANGE)
     else:
         source = "x"
-        rename(f"{there}/b", f"{there}/a/x", 0)
+        if move == "twice":
+            rename(f"{there}/b", f"{there}/a/c/between", 0)
+        rename(f"{there}/a/c/between" if move == "twice" else f"{there}/b", f"{there}/a/x", 0)
         if move == "both":
             target = "y"
             rename(f"{there}/a/c", f"{there}/y", 0)
@@ -46,7 +48,7 @@ def check(here: str, there: str, move: str, by_descriptor: bool) -> None:
 
 def main() -> None:
     here, there, setting = os.path.realpath(sys.argv[1]), sys.argv[2], sys.argv[3]
-    moves = ["rename", "missed", "exchange"] + ["both"] * (setting == "traced")
+    moves = ["rename", "twice", "missed", "exchange"] + ["both"] * (setting == "traced")
     for move, by_descriptor in itertools.product(moves, (False, True)):
         name = f"{setting}-{move}-{by_descriptor}"
         check(f"{here}/{name}", f"{there}/{name}", move, by_descriptor)
