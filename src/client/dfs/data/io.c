@@ -173,6 +173,8 @@ io_steps(struct io *io)
 
 	if (rc == 0 && bytes != 0)
 		rc = file_register(io->dfs, io->inode);
+	if (rc == 0 && bytes != 0 && !io->dfs->helps)
+		rc = file_recall(io->dfs, io->inode);
 	if (rc != 0 || bytes == 0)
 		return rc;
 	if ((inode_entry(io->inode).flags & E_SMALL) == 0)

@@ -24,6 +24,10 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 	e = inode_entry(inode);
 	if (rc == 0 && (e.flags & E_SMALL) != 0)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL);
+	if (rc == 0 && (e.flags & E_DELAYED) != 0 && !dfs->helps) {
+		rc = file_recall(dfs, inode);
+		e = inode_entry(inode);
+	}
 	if (rc == ENOENT)
 		rc = ESTALE;
 	if (rc != 0)

@@ -239,11 +239,13 @@ array_hand_out(dfs_obj_t *obj)
 }
 
 static int
-hand_out_fn(struct edit *ed, void *arg)
+flag_set_fn(struct edit *ed, void *arg)
 {
-	if ((ed->e.flags & E_HANDED_OUT) != 0)
+	const uint32_t flag = *(const uint32_t *)arg;
+
+	if ((ed->e.flags & flag) != 0)
 		return EDIT_NOTHING;
-	ed->e.flags |= E_HANDED_OUT;
+	ed->e.flags |= flag;
 	return 0;
 }
 
@@ -255,7 +257,7 @@ caching_end(dfs_obj_t *obj)
 
 	if (!dfs_delegates(obj->dfs) || (inode_entry(obj->inode).flags & E_HANDED_OUT) != 0)
 		return 0;
-	rc = inode_edit(obj->dfs, obj->inode, 0, hand_out_fn, NULL);
+	rc = inode_edit(obj->dfs, obj->inode, 0, flag_set_fn, &(uint32_t){E_HANDED_OUT});
 	return rc == 0 ? write_end(obj->dfs, obj->inode, write_begin(obj->dfs, obj->inode)) : rc;
 }
 
@@ -463,6 +465,16 @@ wall_ms(void)
 	return (uint32_t)(dc_clock_ns(true) / MS_NS) | 1;
 }
 
+/* Importers do not open the file at the servers, so a mount could delay an overwrite that they
+ * would miss. The flag forbids that. If it cannot be set, each importer opens the file instead. */
+static void
+export_mark(dfs_obj_t *obj)
+{
+	if (S_ISREG(obj->mode) && (inode_entry(obj->inode).flags & E_EXPORTED) == 0 &&
+	    writable(obj->dfs) == 0 && dc_delegs_have_level_8(obj->dfs->coh))
+		(void)inode_edit(obj->dfs, obj->inode, 0, flag_set_fn, &(uint32_t){E_EXPORTED});
+}
+
 /* The processes of a job would all find a new file small, and all try to move it to its array. */
 int
 dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
@@ -475,6 +487,8 @@ dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 			rc = small_promote(obj->dfs, obj->inode);
 		array_hand_out(obj);
 	}
+	if (rc == 0 && dfs != NULL && obj != NULL && glob != NULL && glob->iov_buf != NULL)
+		export_mark(obj);
 	if (rc == 0)
 		rc = dfs_obj_describe(dfs, obj, glob);
 	if (rc == 0 && glob->iov_buf != NULL && S_ISREG(obj->mode)) {
@@ -504,7 +518,8 @@ import_date(struct dfs_inode *inode, uint32_t open_ms)
 	inode_unlock(inode);
 }
 
-/* The exporter's registration covers the file, so this process makes none. */
+/* An importer of a file with E_EXPORTED makes no request. Nor does one of dfs_obj_describe(), whose
+ * caller keeps the file open. */
 int
 dfs_obj_global2local(dfs_t *dfs, int flags, d_iov_t glob, dfs_obj_t **obj)
 {
@@ -536,7 +551,8 @@ dfs_obj_global2local(dfs_t *dfs, int flags, d_iov_t glob, dfs_obj_t **obj)
 		rc = obj_new(dfs, inode, flags != 0 ? flags : g.flags, obj);
 	if (rc != 0 || (flags & O_PATH) != 0)
 		return rc;
-	rc = obj_enter(*obj, false, NULL, NULL);
+	rc = obj_enter(*obj, g.open_ms != 0 && (e.flags & E_EXPORTED) == 0 && dfs_delegates(dfs),
+		       NULL, NULL);
 	if (rc != 0)
 		dfs_release(*obj);
 	else if (S_ISREG(e.mode))

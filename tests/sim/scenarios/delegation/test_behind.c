@@ -794,6 +794,110 @@ rolling_restart(uint64_t seed)
 	site_close(s);
 }
 
+/* --- imported handles --- */
+
+struct imported {
+	struct site *site;
+	size_t bytes;
+	bool read_only; /* the exporter's mount */
+	bool by_size;   /* the importer asks for the size first */
+	dfs_t *dfs;
+	dfs_obj_t *handle, *overwritten;
+	uint8_t buf[MIB / 4];
+};
+
+static int
+old_store(void *arg)
+{
+	struct imported *i = arg;
+	dfs_obj_t *dir = i->site->other.dirs[1], *f;
+
+	memset(i->buf, 'o', i->bytes);
+	OK(dfs_open(dir->dfs, dir, "f", S_IFREG | 0644, O_RDWR | O_CREAT, 0, 0, NULL, &f));
+	OK(io_buffer(dir->dfs, f, i->buf, i->bytes, 0, NULL, true, NULL));
+	return dfs_release(f);
+}
+
+static int
+import_and_close(void *arg)
+{
+	struct imported *i = arg;
+	const dfs_t *dfs = i->site->other.host.dfs;
+	d_iov_t glob = {i->buf, sizeof(i->buf), sizeof(i->buf)};
+	dfs_t *exporter;
+	dfs_obj_t *f;
+
+	OK(dfs_mount(dfs->poh, dfs->coh, i->read_only ? O_RDONLY : O_RDWR, &exporter));
+	OK(dfs_mount(dfs->poh, dfs->coh, O_RDWR, &i->dfs));
+	OK(dfs_lookup(exporter, "/shared/f", O_RDONLY, &f, NULL, NULL));
+	OK(dfs_obj_local2global(exporter, f, &glob));
+	OK(dfs_obj_global2local(i->dfs, 0, glob, &i->handle));
+	OK(dfs_release(f));
+	return dfs_umount(exporter);
+}
+
+/* The file stays open, and so its write stays delayed. */
+static int
+new_store(void *arg)
+{
+	struct imported *i = arg;
+	dfs_obj_t *dir = i->site->writer.dirs[1];
+	int rc = 0;
+
+	OK(dfs_lookup_rel(dir->dfs, dir, "f", O_RDWR, &i->overwritten, NULL, NULL));
+	(void)dfs_delay_overwrite(i->overwritten);
+	OK(dfs_punch(dir->dfs, i->overwritten, 0, DFS_MAX_FSIZE));
+	dfs_delay_resized(i->overwritten, 0, false);
+	if (!dfs_delay_write(i->overwritten, "new", 3, &(off_t){0}, false, &rc))
+		rc = io_buffer(dir->dfs, i->overwritten, "new", 3, 0, NULL, true, NULL);
+	return rc;
+}
+
+static int
+new_read(void *arg)
+{
+	struct imported *i = arg;
+	daos_size_t size = 0;
+
+	SC_CHECK(!i->by_size || (dfs_get_size(i->dfs, i->handle, &size) == 0 && size == 3));
+	OK(io_buffer(i->dfs, i->handle, i->buf, i->bytes, 0, &size, false, NULL));
+	SC_CHECK(size == 3 && memcmp(i->buf, "new", 3) == 0);
+	OK(dfs_release(i->handle));
+	return dfs_umount(i->dfs);
+}
+
+static int
+overwritten_close(void *arg)
+{
+	struct imported *i = arg;
+
+	OK(dfs_delay_flush(i->overwritten, DFS_FLUSH_END));
+	OK(dfs_release(i->overwritten));
+	return dfs_remove(i->site->writer.host.dfs, i->site->writer.dirs[1], "f", false, NULL);
+}
+
+/* The exporter has closed the file, and a mount then overwrites it. */
+static void
+importer_sees_overwrite(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_ON, 16 << 20);
+	static struct imported i;
+
+	for (int n = 0; n < 8; n++) {
+		i = (struct imported){.site = s,
+				      .bytes = n % 2 == 0 ? 100 : sizeof(i.buf),
+				      .read_only = n / 2 % 2 != 0,
+				      .by_size = n / 4 != 0};
+		OK(host_run(&s->other.host, old_store, &i));
+		sim_run_for(s->sc.sim, 20 * SC_SEC);
+		OK(host_run(&s->other.host, import_and_close, &i));
+		OK(host_run(&s->writer.host, new_store, &i));
+		OK(host_run(&s->other.host, new_read, &i));
+		OK(host_run(&s->writer.host, overwritten_close, &i));
+	}
+	site_close(s);
+}
+
 /* --- locks --- */
 
 struct locked {
@@ -878,6 +982,7 @@ main(int argc, char **argv)
 						 {"full_quota", full_quota},
 						 {"full_steadily", full_steadily},
 						 {"refused_keeps_time", refused_keeps_time},
+						 {"importer_sees_overwrite", importer_sees_overwrite},
 						 {"silent_holder", silent_holder},
 						 {NULL, NULL}};
 
