@@ -158,11 +158,12 @@ struct coherence {
 
 struct mappings {
 	pthread_mutex_t lock;
-	struct list unchecked;    /* no delegation vouches for their pages */
-	struct list until_locked; /* the same, but only a lock may drop those pages */
-	struct list recalled;     /* their files are about to change */
-	struct list writable;     /* they may have dirty pages */
-	uint32_t drop_nr;         /* jobs that drop the pages of recalled files */
+	struct list unchecked;      /* no delegation vouches for their pages */
+	struct list until_locked;   /* the same, but only a lock may drop those pages */
+	struct list recalled;       /* their files are about to change */
+	struct list writable;       /* they may have dirty pages */
+	uint32_t drop_nr;           /* jobs that drop the pages of recalled files */
+	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
 };
 
 /* What a node has only while it is open. It changes under the node's lock. */

@@ -395,15 +395,18 @@ op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 }
 
 /* The kernel has just had the attributes confirmed, which are those of the mount's copy. A page
- * fault has not, which matters if the program goes on to write the page. */
+ * fault has not, which matters if the program goes on to write the page, or has taken a lock. */
 static bool
 read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret_size)
 {
 	const struct fuse_read_in *in = request_body();
+	struct dfs_known known;
 
+	dfs_obj_known(h->obj, &known);
 	return (in->read_flags & FUSE_READ_LOCKOWNER) == 0 && (in->flags & O_DIRECT) == 0 &&
 	       h->node->vol->cache.coherent &&
-	       (h->node->opened->mapper_nr == 0 ||
+	       ((h->node->opened->mapper_nr == 0 &&
+		 known.sure_ns >= h->node->vol->d->mappings.locked_ns) ||
 		dfs_data_trust(h->obj, &(struct dfs_trust){0})) &&
 	       dfs_read_known(h->obj, buf, size, off, UINT64_MAX, ret_size);
 }

@@ -462,6 +462,7 @@ mappings_refresh(struct node *n)
 	struct volume *vol;
 	struct list *pos;
 
+	n->vol->d->mappings.locked_ns = dfuse_now_ns();
 	for (ino_t bits = 0; (vol = volume_from(n->vol->d, bits)) != NULL; volume_put(vol)) {
 		dfs_watches_expire(vol->dfs);
 		bits = vol->ino_bits + 1;
