@@ -7,8 +7,8 @@
 
 /* Others use such a file without an open delegation at its entry, or the delayer has no place. */
 enum {
-	E_NEVER_DELAYED =
-	    E_DELAYED | E_LOCKS | E_WATCHED | E_OPENED | E_HANDED_OUT | E_EXPORTED | E_MIGRATED | E_MIGRATING
+	E_NEVER_DELAYED = E_DELAYED | E_LOCKS | E_WATCHED | E_OPENED | E_HANDED_OUT | E_EXPORTED |
+			  E_MIGRATED | E_MIGRATING
 };
 
 struct marking {

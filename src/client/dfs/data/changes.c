@@ -1,7 +1,8 @@
 /*
- * See changes.h. The changed bytes are merged with the stored ones into one extent. That also writes
- * the bytes that a program has stored without changing them, so the cut of a killed writer leaves
- * them alone. If other clients keep writing the range, a few runs become the extents of one write.
+ * See changes.h. The changed bytes are merged with the stored ones into one extent. That also
+ * writes the bytes that a program has stored without changing them, so the cut of a killed writer
+ * leaves them alone. If other clients keep writing the range, a few runs become the extents of one
+ * write.
  */
 #include "client/dfs/data/changes.h"
 

@@ -12,8 +12,8 @@
  * EAGAIN: another client may have changed the range. Parts that it has not may be written. */
 int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,
 		      uint64_t generation);
-/* Change only the bytes of data that differ from the original. EAGAIN: they are scattered, and other
- * clients keep writing between them. */
+/* Change only the bytes of data that differ from the original. EAGAIN: they are scattered, and
+ * other clients keep writing between them. */
 int dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_off_t off,
 		      daos_size_t len);
 

@@ -974,17 +974,18 @@ silent_holder(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {{"others_see_all", others_see_all},
-						 {"crash_keeps_a_prefix", crash_keeps_a_prefix},
-						 {"recall_is_prompt", recall_is_prompt},
-						 {"rolling_restart", rolling_restart},
-						 {"full_pool", full_pool},
-						 {"full_quota", full_quota},
-						 {"full_steadily", full_steadily},
-						 {"refused_keeps_time", refused_keeps_time},
-						 {"importer_sees_overwrite", importer_sees_overwrite},
-						 {"silent_holder", silent_holder},
-						 {NULL, NULL}};
+	static const struct sc_scene scenes[] = {
+	    {"others_see_all", others_see_all},
+	    {"crash_keeps_a_prefix", crash_keeps_a_prefix},
+	    {"recall_is_prompt", recall_is_prompt},
+	    {"rolling_restart", rolling_restart},
+	    {"full_pool", full_pool},
+	    {"full_quota", full_quota},
+	    {"full_steadily", full_steadily},
+	    {"refused_keeps_time", refused_keeps_time},
+	    {"importer_sees_overwrite", importer_sees_overwrite},
+	    {"silent_holder", silent_holder},
+	    {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 4, scenes);
 	return 0;
