@@ -89,6 +89,11 @@ pydaos.DCont("tank", "python").dict("d", {"k": b"v"}, cid="OC_SX")'
 	allow_users tank
 	plain shared # a user who may write, but not set properties
 	daos container update-acl tank shared -e "A::$user1@:rw"
+	daos filesystem chmod tank shared --dfs-path=/ --mode=0755 # a command that is refused weakens nothing
+	fails_with 'does not let user' as_user daos filesystem set-attr tank shared --dfs-path=/ --oclass=SX
+	fails_with 'does not let user' as_user daos filesystem set-attr tank shared --dfs-path=/new --oclass=SX
+	fails_with 'No such file' daos filesystem migrate daos://tank/shared/absent --oclass=SX
+	[ "$(rd_fac_of tank shared)" = 1 ]
 	daos filesystem chmod tank shared --dfs-path=/ --mode=0777
 	weakens shared as_user ./named_class tank shared S1
 	daos container create tank source # a clone inherits both the default and its loss
@@ -134,6 +139,8 @@ named_rd_fac_is_kept() {
 
 narrowing() {
 	dmg pool create --size 1GiB --ranks 0,1 two
+	says 'rd_fac 1 needs 2 fault domains' dmg pool create --size 256MiB --ranks 0 --properties=rd_fac:1 one
+	dmg pool destroy one
 	daos container create "${guides_options[@]}" two guide 2>said
 	[ "$(grep -c NOTICE said)" = 3 ]
 	[ "$(rd_fac_of two guide)" = 1 ]

@@ -455,7 +455,8 @@ run_create(struct cli *cli)
 	if (pool == NULL)
 		pool = cli_arg(cli, arg++);
 	if (pool == NULL)
-		return cli_fail(cli, 0, "no pool label or UUID supplied");
+		return cli_fail(cli, 0,
+				"no pool label or UUID supplied; --help shows the arguments");
 	rc = target_name(cli, pool, t.pool, sizeof(t.pool));
 	if (rc != 0)
 		return rc;

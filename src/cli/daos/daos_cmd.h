@@ -159,6 +159,8 @@ struct fs_target {
 int fs_target_open(struct cli *cli, struct fs_target *f, unsigned flags);
 /* The same for a target whose names are set. */
 int fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags);
+/* Report "failed to VERB PATH" for the errno `en`, with its remedy. */
+int fs_target_fail(struct cli *cli, const struct fs_target *f, int en, const char *verb);
 /* Open the directory of the path. */
 int fs_target_parent(struct fs_target *f, dfs_obj_t **ret_dir, const char **ret_name);
 void fs_target_close(struct fs_target *f);

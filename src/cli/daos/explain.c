@@ -115,6 +115,11 @@ explain_path(struct cli *cli, int en, const char *path)
 int
 explain_inner_path(struct cli *cli, int en, const struct target *t)
 {
+	if (en == EACCES)
+		return cli_explain(cli,
+				   "; the mode of that path, or of a directory above it, does not "
+				   "let user %s do this; its owner can change that with chmod",
+				   advice_user());
 	if (en != ENOENT)
 		return cli_explain(cli, "%s", "");
 	return cli_explain(cli,

@@ -110,6 +110,13 @@ fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
 }
 
 int
+fs_target_fail(struct cli *cli, const struct fs_target *f, int en, const char *verb)
+{
+	cli_fail_errno(cli, en, "failed to %s %s", verb, f->path);
+	return explain_inner_path(cli, en, &f->t);
+}
+
+int
 fs_target_parent(struct fs_target *f, dfs_obj_t **ret_dir, const char **ret_name)
 {
 	char *slash = strrchr(f->path, '/');
@@ -179,8 +186,7 @@ run_get_attr(struct cli *cli)
 	if (rc == 0 && S_ISDIR(mode) && (rc = dfs_extension_class(obj, &extension)) == EIO)
 		rc = 0;
 	if (rc != 0) {
-		cli_fail_errno(cli, rc, "failed to get attributes of %s", f.path);
-		rc = explain_inner_path(cli, rc, &f.t);
+		rc = fs_target_fail(cli, &f, rc, "get attributes of");
 		goto out;
 	}
 	snprintf(oid, sizeof(oid), "%llu.%llu", (unsigned long long)info.doi_oid.hi,
@@ -244,10 +250,7 @@ create_file(struct cli *cli, struct fs_target *f, daos_oclass_id_t cid, uint64_t
 		dfs_release(obj);
 	if (parent != NULL)
 		dfs_release(parent);
-	if (rc == 0)
-		return 0;
-	cli_fail_errno(cli, rc, "failed to create %s", f->path);
-	return explain_inner_path(cli, rc, &f->t);
+	return rc == 0 ? 0 : fs_target_fail(cli, f, rc, "create");
 }
 
 /*
@@ -297,12 +300,14 @@ run_set_attr(struct cli *cli)
 		rc = dfs_obj_set_chunk_size(f.dfs, obj, 0, chunk);
 	if (rc == 0)
 		layout_warn(&f, obj);
-	if (rc != 0)
+	if (rc != 0 && mode != 0 && !S_ISDIR(mode))
 		rc = cli_fail_errno(
-		    cli, rc, "failed to set attributes of %s%s", f.path,
-		    mode != 0 && !S_ISDIR(mode)
-			? " (only directories can be changed; files need `daos filesystem migrate`)"
-			: "");
+		    cli, rc,
+		    "failed to set attributes of %s (only directories can be changed; "
+		    "files need `daos filesystem migrate`)",
+		    f.path);
+	else if (rc != 0)
+		rc = fs_target_fail(cli, &f, rc, "set attributes of");
 	else
 		mount_look_again(cli_value(cli, "path"));
 out:
@@ -333,7 +338,7 @@ reset(struct cli *cli, bool class, bool chunk)
 	if (rc == 0)
 		layout_warn(&f, obj);
 	if (rc != 0)
-		rc = cli_fail_errno(cli, rc, "failed to reset the attributes of %s", f.path);
+		rc = fs_target_fail(cli, &f, rc, "reset the attributes of");
 	else
 		mount_look_again(cli_value(cli, "path"));
 out:
@@ -385,7 +390,7 @@ run_chmod(struct cli *cli)
 		dfs_release(obj);
 	}
 	if (rc != 0)
-		rc = cli_fail_errno(cli, rc, "failed to change the mode of %s", f.path);
+		rc = fs_target_fail(cli, &f, rc, "change the mode of");
 	else
 		mount_look_again(cli_value(cli, "path"));
 out:

@@ -152,8 +152,11 @@ walk_fail(struct cli *cli, const struct target *t, const struct walk_args *a, in
 				      "if all ranks run, --flags=unlink,relink removes the damaged "
 				      "files and saves the others",
 				      t->cont);
-	return cli_fail_errno(cli, rc, "%s of container %s failed", scans ? "scan" : "check",
-			      t->cont);
+	cli_fail_errno(cli, rc, "%s of container %s failed", scans ? "scan" : "check", t->cont);
+	return cli_explain(
+	    cli, "%s",
+	    rc == EPERM ? "; the container's ACL does not allow it, so ask its owner to run it"
+			: "");
 }
 
 static int

@@ -219,7 +219,8 @@ conts_add(struct cli *cli, struct target *t, json_t *pool)
 		qsort(conts, nr, sizeof(*conts), label_compare);
 	json_object_set_new(pool, "containers", list);
 	for (daos_size_t i = 0; rc == 0 && i < nr; i++) {
-		bool named = strcmp(conts[i].pci_label, DAOS_PROP_NO_CO_LABEL) != 0;
+		bool named = conts[i].pci_label[0] != '\0' &&
+			     strcmp(conts[i].pci_label, DAOS_PROP_NO_CO_LABEL) != 0;
 		char uuid[37];
 
 		uuid_unparse_lower(conts[i].pci_uuid, uuid);

@@ -176,7 +176,7 @@ links_repair_fail(struct cli *cli, const struct fs_target *f, int err, const cha
 	struct dfs_link_path found;
 
 	if (err != ENOENT || dfs_cont_link_find(f->dfs, f->path, O_NOFOLLOW, &found) != 0)
-		return cli_fail_errno(cli, err, "failed to %s %s", verb, f->path);
+		return fs_target_fail(cli, f, err, verb);
 	return link_refuse(cli, -DER_NONEXIST, &found,
 			   "and a repair follows no links; give the path in that container");
 }

@@ -98,7 +98,8 @@ take_name(struct cli *cli, struct target *t, const char *opt, const char *what, 
 	if (text == NULL && t->from_env)
 		text = name_from_env(opt);
 	if (text == NULL)
-		return cli_fail(cli, 0, "no %s label or UUID supplied", what);
+		return cli_fail(cli, 0, "no %s label or UUID supplied; --help shows the arguments",
+				what);
 	return target_name(cli, text, name, len);
 }
 

@@ -299,7 +299,7 @@ project_begin(struct cli *cli, struct fs_target *f, struct directory *d)
 				"%s is not empty; set the quota on a new directory, and move the "
 				"files there with mv",
 				f->path);
-	return cli_fail_errno(cli, rc, "failed to set the quota of %s", f->path);
+	return fs_target_fail(cli, f, rc, "set the quota of");
 }
 
 static uint32_t
@@ -351,7 +351,7 @@ project_set(struct cli *cli, struct fs_target *f, struct directory *d,
 				f->t.pool, f->t.cont);
 	rc = strlen(f->path) > QUOTA_NAME_MAX ? ENAMETOOLONG : directory_find(f, d);
 	if (rc != 0)
-		return cli_fail_errno(cli, rc, "failed to set the quota of %s", f->path);
+		return fs_target_fail(cli, f, rc, "set the quota of");
 	if (project_of_obj(d->parent) != 0)
 		return cli_fail(cli, -DER_INVAL,
 				"%s is inside a project directory, and projects do not nest; `daos "

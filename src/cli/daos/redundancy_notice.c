@@ -19,10 +19,16 @@ void
 redundancy_notice(daos_handle_t coh, const json_t *created)
 {
 	const bool files = class_is_redundant(created, "file_object_class");
+	const int rd_fac = (int)json_integer_value(json_object_get(created, "redundancy_factor"));
 
+	if (rd_fac > 0 && !dc_class_fits(coh, OC_UNKNOWN))
+		fprintf(
+		    stderr,
+		    "WARNING: rd_fac %d needs %d fault domains, and the pool has fewer, so this "
+		    "container can store nothing; extend the pool, or choose a lower rd_fac.\n",
+		    rd_fac, rd_fac + 1);
 	/* With any_class, a weaker class has ended the default, and libdaos has said so. */
-	if (json_integer_value(json_object_get(created, "redundancy_factor")) != 0 ||
-	    dc_cont_placement(coh).any_class || !dc_class_fits(coh, OC_RP_2G1) ||
+	if (rd_fac != 0 || dc_cont_placement(coh).any_class || !dc_class_fits(coh, OC_RP_2G1) ||
 	    (files && class_is_redundant(created, "dir_object_class")))
 		return;
 	fprintf(stderr,

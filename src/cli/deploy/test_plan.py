@@ -96,6 +96,10 @@ class Plans(unittest.TestCase):
         self.assertRegex(str(plan["notes"]), "default for 3 fault domains.* 67% .*--rd-fac 0")
         self.assertFalse(self.plan(rd_fac=1)["system"]["pool"]["is_default"])
 
+    def test_times_have_the_units_of_dmg(self):
+        self.assertEqual([choices.duration(text) for text in ("6mo", "90min", "120m")], ["180d", "90m", "2h"])
+        self.assertIn("keep_destroyed 6m means only 6 minutes", str(self.plan(keep_destroyed="6m")["notes"]))
+
     def test_each_host_gets_its_own_keys(self):
         given = {host: [role for role in ("server", "agent", "admin", "daosCA") if f"{role}.key" in str(parts)]
                  for host, parts in self.plan(admins="s6")["hosts"].items()}

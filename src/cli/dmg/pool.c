@@ -515,6 +515,20 @@ create_note_absent(struct cli *cli, const json_t *rep)
 	json_decref(system);
 }
 
+static void
+redundancy_check(struct cli *cli, const json_t *redundancy)
+{
+	const unsigned rd_fac = json_u64(redundancy, "rd_fac");
+	const unsigned domain_nr = json_u64(redundancy, "fault_domains");
+
+	if (rd_fac > 0 && rd_fac >= domain_nr)
+		cli_warn(
+		    cli,
+		    "rd_fac %u needs %u fault domains, and the pool has %u; extend it, or lower "
+		    "rd_fac with 'dmg pool set-prop'",
+		    rd_fac, rd_fac + 1, domain_nr);
+}
+
 static int
 run_create(struct cli *cli)
 {
@@ -555,6 +569,7 @@ run_create(struct cli *cli)
 	create_print(cli, rep);
 	if (is_default)
 		default_redundancy_print(cli_out(cli), rep);
+	redundancy_check(cli, json_object_get(rep, "redundancy"));
 	create_note_absent(cli, rep);
 	cli_respond(cli, rep);
 	return 0;

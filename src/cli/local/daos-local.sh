@@ -70,6 +70,7 @@ while [ $# -gt 0 ]; do
 	--narrow) narrow=true ;;
 	--no-narrow) narrow=false ;;
 	-h | --help) usage; exit 0 ;;
+	--version) echo "daos-local, $("$bin/daos" version 2>&1 >/dev/null)"; exit 0 ;;
 	-*) die "unknown option '$1' (--help shows them)" ;;
 	start | stop | remove | status | env | check)
 		[ -z "$action" ] || die "$action and $1 cannot be combined"

@@ -60,7 +60,10 @@ props_check(struct cli *cli, const struct prop_table *t, const char *names)
 
 	while (!is_all(names) && next_name(&names, &name, &len))
 		if (props_named(t, name, len) == NULL)
-			return cli_fail(cli, 0, "\"%.*s\" is not a known property", (int)len, name);
+			return cli_fail(
+			    cli, 0,
+			    "\"%.*s\" is not a known property; get-prop without a name shows all",
+			    (int)len, name);
 	return 0;
 }
 

@@ -56,6 +56,7 @@ struct cli {
 	int status;
 	int unexplained; /* the error as a DER number, or 0 once it has an explanation */
 	bool failed;
+	bool version;
 };
 
 static const struct cli_opt common_opts[] = {
@@ -380,6 +381,14 @@ is_own_word(const struct cli *cli, const char *w)
 	return w[2] != '\0' || opt_lookup(cli, NULL, 0, w[1]) == NULL;
 }
 
+/* A tool without the command "version" has the option too. */
+static int
+parse_version(struct cli *cli)
+{
+	cli->version = cmd_find(cli->tool->cmds, "version") == NULL;
+	return cli->version ? 0 : parse_word(cli, "version");
+}
+
 static int
 parse(struct cli *cli, int argc, char **argv)
 {
@@ -394,9 +403,8 @@ parse(struct cli *cli, int argc, char **argv)
 
 		if (!words_only && strcmp(w, "--") == 0)
 			words_only = true;
-		else if (!words_only && cli->path_nr == 0 && strcmp(w, "--version") == 0 &&
-			 cmd_find(cli->tool->cmds, "version") != NULL)
-			rc = parse_word(cli, "version");
+		else if (!words_only && cli->path_nr == 0 && strcmp(w, "--version") == 0)
+			rc = parse_version(cli);
 		else if (is_own_word(cli, w))
 			rc = parse_word(cli, w);
 		else if (!words_only && w[0] == '-' && w[1] == '-')
@@ -648,6 +656,10 @@ cli_main(const struct cli_tool *tool, int argc, char **argv)
 	cli->out = stdout;
 	cli->notes = open_memstream(&cli->notes_text, &cli->notes_len);
 	rc = parse_line(cli, argc, argv);
+	if (rc == 0 && cli->version) {
+		printf("%s, " RELEASE_TITLE "\n", tool->name);
+		goto out;
+	}
 	if (rc == 0 && cli->path_nr == 0 && tool->default_cmd != NULL && !cli->help)
 		rc = parse_word(cli, tool->default_cmd);
 	if (rc == 0 && cli->help) {

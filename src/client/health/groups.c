@@ -15,7 +15,8 @@ static const char causes[] =
     "device_failed metadata_device_failed storage_outdated master_key_missing fault_path_changed ";
 static const char effects[] =
     " service_degraded pool_degraded pool_rebuilding pool_incomplete rack_down rebuild_waits "
-    "container_unprotected container_unreadable container_unclean container_destroyed_damaged ";
+    "container_unprotected container_unreadable container_unclean container_destroyed_damaged "
+    "pool_too_narrow ";
 
 static bool
 is_one_of(const json_t *finding, const char *kinds)

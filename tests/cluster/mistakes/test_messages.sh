@@ -32,7 +32,7 @@ units_in_words() {
 }
 
 errors_name_their_cause() {
-	local create=(container create --type=POSIX tank)
+	local create=(container create --type=POSIX tank) name
 	daos "${create[@]}" errors
 	json_error 'there is no pool "absent"; `daos pool list`' daos pool query absent
 	json_error 'pool "tank" has no container "absent"' daos container destroy tank absent
@@ -46,7 +46,11 @@ errors_name_their_cause() {
 	json_error 'the system has no rank 9' dmg system stop --ranks=0,9
 	json_error 'such as RP_2GX' daos "${create[@]}" --properties=rd_fac:1 --file-oclass=SX
 	json_error 'EC_16P3GX needs 19 fault domains (nodes); the pool has 4; the class RP_4GX fits' daos "${create[@]}" --file-oclass=EC_16P3GX
+	json_error 'counts from the root of container "errors"' daos filesystem chmod tank errors --dfs-path=/absent --mode=0644
+	json_error "'daos://tank/errors/absent': No such file" daos filesystem du daos://tank/errors/absent
+	says 'rd_fac 4 needs 5 fault domains' daos container create --properties=rd_fac:4 tank too_redundant
 	says 'DAOS CLI version' daos --version
+	for name in daos-local daos_metrics self_test vos_dump; do says "$name, DAOS in C " $name --version; done
 	says list-handles daos help container
 }
 
@@ -61,6 +65,7 @@ permissions_are_named() {
 	fails_with 'permission a (read the ACL)' as_user daos container get-acl tank guarded
 	fails_with 'permission w (write)' as_user daos container create-snap tank guarded
 	fails_with 'permission T (change' as_user daos container set-prop tank guarded label:mine
+	fails_with 'ask its owner' as_user daos filesystem check tank guarded
 	printf 'A::OWNER@:rw\rbad\r' >acl
 	fails_with 'line 2' daos container overwrite-acl tank guarded --acl-file acl
 }

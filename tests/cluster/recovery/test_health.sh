@@ -31,9 +31,10 @@ one_judgement() {
 }
 
 the_cause_comes_first() {
-	local name
+	local name uuid
 	for name in a b empty; do daos container create --type=POSIX --properties=rd_fac:0 tank $name; done
 	for name in a b home; do daos filesystem copy --src "$small_tree" --dst daos://tank/$name; done
+	uuid=$(daos container create --type=POSIX --properties=rd_fac:1 tank | awk '/Container UUID/ { print $NF }')
 	daos health check --fail-on-critical
 	no_rebuilds
 	dmg system stop --ranks=3
@@ -44,6 +45,7 @@ the_cause_comes_first() {
 	[ "$(grep -cE '^(critical|warning)' report)" = 1 ]
 	grep -x '  Effect: Container empty of pool tank is empty. Its use may wait for rank 3.' report
 	grep -x '  Container empty: HEALTHY' report
+	grep -x "  Container $uuid: HEALTHY" report # it has no label
 	daos health check -v | grep -c 'Effect: Container [ab] .* has data' | grep -x 2
 	findings daos -j health check | grep -o container_unprotected | wc -l | grep -x 4
 	fails_with 'a finding is critical: Rank 3 is stopped' daos health check --fail-on-critical

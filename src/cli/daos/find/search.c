@@ -52,7 +52,9 @@ search_fail(struct search *s, const char *path, int rc)
 {
 	progress_clear(&s->progress);
 	fprintf(stderr, "daos: '%s': %s\n", path, place_error_text(rc));
-	s->failed_nr++;
+	if (s->failed_nr++ == 0)
+		snprintf(s->first_failure, sizeof(s->first_failure), "; '%.400s': %s", path,
+			 place_error_text(rc));
 }
 
 bool
@@ -162,7 +164,7 @@ path_walk(struct search *s, const char *path)
 {
 	struct fs_target f = {0};
 	dfs_obj_t *top;
-	int rc = path_resolve(path, &f, &s->mounts);
+	int en, rc = path_resolve(path, &f, &s->mounts);
 
 	if (rc != 0) {
 		search_fail(s, path, rc);
@@ -172,20 +174,18 @@ path_walk(struct search *s, const char *path)
 		rc = links_follow(s->cli, &f.t, f.path, O_NOFOLLOW);
 	if (rc == 0)
 		rc = mount_for(s, &f);
-	if (rc == 0 && s->begin != NULL)
-		rc = s->begin(s, path);
-	if (rc == 0) {
-		int en = dfs_lookup(s->dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
-
-		s->cont_id =
-		    hash_bytes(s->mounted.t.cont_info.ci_uuid, sizeof(uuid_t), s->dfs->epoch);
-		if (en == 0) {
+	if (rc != 0)
+		return rc;
+	s->cont_id = hash_bytes(s->mounted.t.cont_info.ci_uuid, sizeof(uuid_t), s->dfs->epoch);
+	en = dfs_lookup(s->dfs, f.path, O_PATH | O_NOFOLLOW, &top, NULL, NULL);
+	if (en == 0) {
+		rc = s->begin != NULL ? s->begin(s, path) : 0;
+		if (rc == 0)
 			en = dfs_walk(s->dfs, top, path, &s->walk);
-			dfs_release(top);
-		}
-		if (en != 0)
-			search_fail(s, path, en);
+		dfs_release(top);
 	}
+	if (en != 0)
+		search_fail(s, path, en);
 	return rc;
 }
 
@@ -220,9 +220,10 @@ search_run(struct search *s, uint32_t arg_nr)
 	progress_clear(&s->progress);
 	if (rc == 0 && s->failed_nr > 0)
 		rc =
-		    cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read%s",
+		    cli_fail(s->cli, 0, "the result is incomplete: %llu %s could not be read%s%s",
 			     (unsigned long long)s->failed_nr, s->failed_nr == 1 ? "path" : "paths",
-			     s->writes && s->end == NULL ? " or deleted" : "");
+			     s->writes && s->end == NULL ? " or deleted" : "",
+			     cli_json(s->cli) ? s->first_failure : "");
 	if (rc == 0 && (fflush(stdout) != 0 || ferror(stdout)))
 		rc = cli_fail(s->cli, 0, "failed to write the result");
 	return rc;

@@ -24,6 +24,7 @@ struct search {
 	enum dfs_walk_next (*visit)(struct dfs_walk *w, struct dfs_found *f); /* the command's */
 	uint32_t path_nr;
 	uint64_t failed_nr;
+	char first_failure[512];  /* for the error in JSON */
 	struct progress progress; /* a command that sets it also tells it */
 };
 

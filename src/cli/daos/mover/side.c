@@ -570,8 +570,11 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 	daos_prop_free(attr.da_props);
 	if (rc == 0 && label[0] != '\0')
 		rc = daos_der2errno(label_claim(t, label, &is_own));
-	if (rc != 0)
-		return cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
+	if (rc != 0) {
+		cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
+		return explain_pool(cli, rc == EPERM && !s->is_remote ? -DER_NO_PERM : 0, t->pool,
+				    true);
+	}
 	s->created = is_own;
 	t->opened = !s->is_remote;
 	uuid_unparse_lower(t->cont_info.ci_uuid, uuid_text);

@@ -371,6 +371,9 @@ set_default(dfs_t *dfs, dfs_obj_t *obj, const daos_oclass_id_t *cid, const daos_
 	rc = writable(dfs);
 	if (rc == 0)
 		rc = may_set_defaults(dfs, obj->inode);
+	/* This comes last, because a weaker class ends the container's default rd_fac for good. */
+	if (rc == 0 && cid != NULL && *cid != OC_UNKNOWN)
+		rc = class_usable(dfs->coh, *cid);
 	return rc == 0 ? inode_edit(dfs, obj->inode, 0, defaults_fn, &d) : rc;
 }
 
@@ -378,14 +381,11 @@ int
 dfs_obj_set_oclass(dfs_t *dfs, dfs_obj_t *obj, int flags, daos_oclass_id_t cid)
 {
 	char name[MAX_OBJ_CLASS_NAME_LEN];
-	int rc = 0;
 
 	if (dfs == NULL || (cid != OC_UNKNOWN && daos_oclass_id2name(cid, name) < 0))
 		return EINVAL;
 	cid = dc_class_narrow(dfs->coh, cid);
-	if (cid != OC_UNKNOWN)
-		rc = class_usable(dfs->coh, cid);
-	return rc == 0 ? set_default(dfs, obj, &cid, NULL) : rc;
+	return set_default(dfs, obj, &cid, NULL);
 }
 
 int

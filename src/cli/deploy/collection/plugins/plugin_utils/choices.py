@@ -18,7 +18,7 @@ SERVER_KEYS = ("name", "port", "provider", "mgmt_svc_replicas", "access_points",
                "engines")
 ENGINE_KEYS = ("targets", "rank", "provider", "fabric_iface", "fabric_iface_port", "fault_path", "storage")
 AGENT_KEYS = ("name", "port", "access_points", "runtime_dir")
-UNIT_S = {"w": 604800, "d": 86400, "h": 3600, "m": 60, "s": 1}
+UNIT_S = {"mo": 2592000, "w": 604800, "d": 86400, "h": 3600, "min": 60, "m": 60, "s": 1}
 
 
 def text(pattern: str, wanted: str) -> Check:
@@ -54,8 +54,9 @@ def duration(value: Any) -> str:
     """Returns the time as dmg prints it."""
     if value is False or value == "off":
         return "off"
-    value = text("[1-9][0-9]{0,5}[smhdw]", "off, or a time such as 12h or 7d")(value)
-    seconds = int(value[:-1]) * UNIT_S[value[-1]]
+    value = text("[1-9][0-9]{0,5}([smhdw]|min|mo)", "off, or a time such as 12h, 7d or 6mo")(value)
+    unit = value.lstrip("0123456789")
+    seconds = int(value[:-len(unit)]) * UNIT_S[unit]
     if seconds > 3650 * UNIT_S["d"]:
         raise Refusal(f"{value} is longer than 3650d")
     return next(f"{seconds // UNIT_S[unit]}{unit}" for unit in "dhms" if seconds % UNIT_S[unit] == 0)

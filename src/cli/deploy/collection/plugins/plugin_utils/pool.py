@@ -110,6 +110,10 @@ class PoolPlanner:
         else:
             self.create()
         self.access()
+        keep = self.choices["keep_destroyed"]
+        if keep[-1] in "ms":  # 6m may be meant as half a year
+            site.notes.add("", f"keep_destroyed {keep} means only {keep[:-1]} {'minutes' if keep[-1] == 'm' else 'seconds'}; "
+                           "for a longer time, write the unit h, d, w or mo (months)")
         others = sum(len(ranks) for host, ranks in site.ranks.items() if host not in site.servers)
         engine_nr = sum(len(self.engines[host]) for host in site.servers if host in site.new or site.ranks[host] or not self.pool)
         leaving = [one["rank"] for host in site.options.remove for one in site.ranks.get(host, [])]
