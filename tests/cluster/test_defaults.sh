@@ -4,7 +4,7 @@
 unset DAOS_DEFAULT_RD_FAC
 
 default_tests guides_job weaker_classes
-full_tests weaker_classes_elsewhere weakened_is_unprotected named_rd_fac_is_kept narrowing default_by_domains default_needs_level
+full_tests weaker_classes_elsewhere weakened_is_unprotected named_rd_fac_is_kept narrowing one_finding_on_top default_by_domains default_needs_level
 
 guides_options=(--type=POSIX --chunk-size=2097152 "--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on"
 	--file-oclass=EC_16P3GX --dir-oclass=RP_4G1)
@@ -153,6 +153,22 @@ narrowing() {
 	not daos container create "${guides_options[@]}" tank refused
 	not daos container create --type=POSIX --properties=rd_fac:3 two refused
 	dmg pool destroy --recursive two
+}
+
+one_finding_on_top() { # during the rebuild, and after it
+	has_one_finding() { daos health check >report && [ "$(grep -E '^(critical|warning)' report)" = 'warning: Rank 3 is stopped.' ]; }
+	trap 'qs --clean' EXIT
+	qs --clean
+	qs --size 1GiB --no-copy --narrow
+	eventually has_replicas 3
+	daos filesystem copy --src "$small_tree" --dst daos://tank/home
+	daos container create "${guides_options[@]}" tank guide
+	dmg system stop --ranks=3
+	eventually health_says 'Effect: Pool tank is degraded'
+	dmg pool rebuild start tank
+	until has_one_finding && grep 'Effect: Pool tank has objects that need 4' report; do
+		has_one_finding || { cat report && false; }
+	done
 }
 
 default_by_domains() { # and a local system has as much usable space as one without redundancy

@@ -124,6 +124,8 @@ bool health_never_had_files(const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */
+/* Give the finding the ranks that are down in its pool, so that it is shown as their effect. */
+void health_name_down_ranks(struct health *h, struct finding *f);
 /* Each of these adds a finding if it knows why the pool is not being rebuilt, and returns whether
  * it has. */
 bool health_rebuild_delayed(struct health *h, const struct st_pool *pool);

@@ -305,11 +305,14 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.severity = degraded ? HEALTH_WARNING : HEALTH_NOTICE;
 		f.text = health_text(h, "Pool %s is %srebuilding. No command is needed.", name,
 				     degraded ? "degraded and " : "");
+		if (degraded)
+			health_name_down_ranks(h, &f);
 	} else if (degraded && !health_rebuild_delayed(h, pool)) {
 		f.kind = "pool_degraded";
 		f.text = health_text(
 		    h, "Pool %s is degraded until its missing targets return or are rebuilt.",
 		    name);
+		health_name_down_ranks(h, &f);
 	} else {
 		if (!degraded && !health_excluded_back(h, pool) && !health_rebuild_blocked(h, pool))
 			unused_targets(h, pool);

@@ -47,6 +47,19 @@ rd_fac(const struct st_cont *cont)
 	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 }
 
+static bool
+is_down(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+{
+	return t->state == TGT_ST_DOWN;
+}
+
+void
+health_name_down_ranks(struct health *h, struct finding *f)
+{
+	f->ranks = h->scratch;
+	f->rank_nr = ranks_with(h, f->pool, NULL, is_down);
+}
+
 /* --- why the pool is not being rebuilt --- */
 
 static bool
@@ -334,21 +347,17 @@ health_too_wide(struct health *h, const struct st_pool *pool)
 	/* The width is only an estimate if some groups had all members down, because no rebuild has
 	 * seen those. */
 	bool seen = pool->move.width == pool->move.goal_width || pool->move.partial_fac[true] == 0;
+	struct finding f = {.kind = "pool_too_narrow", .severity = HEALTH_WARNING, .pool = pool};
 	const char *name;
 
 	if (!state_pool_narrow(h->st, pool))
 		return;
 	name = health_pool_name(h, pool);
-	health_add(h,
-		   &(struct finding){
-		       .kind = "pool_too_narrow",
-		       .severity = HEALTH_WARNING,
-		       .pool = pool,
-		       .text = health_text(h,
-					   "Pool %s %s objects that need %u fault domains, and "
-					   "fewer are left. Those objects stay degraded until you "
-					   "reintegrate or add ranks.",
-					   name, seen ? "has" : "may have", pool->move.width),
-		       .command = health_text(h, "dmg pool extend %s --ranks=RANKS", name),
-		   });
+	f.text = health_text(h,
+			     "Pool %s %s objects that need %u fault domains, and fewer are left. "
+			     "Those objects stay degraded until you reintegrate or add ranks.",
+			     name, seen ? "has" : "may have", pool->move.width);
+	f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
+	health_name_down_ranks(h, &f);
+	health_add(h, &f);
 }

@@ -28,7 +28,7 @@ class Parser(argparse.ArgumentParser):
         raise Refusal(f"{message} (--help shows the options)")
 
 
-def make_parser() -> Parser:
+def make_parser(release: str = "") -> Parser:
     parser = Parser(prog="daos-deploy", usage="%(prog)s --servers HOSTS [--clients HOSTS] [OPTIONS]", allow_abbrev=False,
                     description="Set up, change or destroy a system over ssh. HOSTS is a list such as 'srv[1-5],srv9', or @FILE.",
                     formatter_class=lambda prog: argparse.HelpFormatter(prog, max_help_position=26, width=120))
@@ -43,6 +43,7 @@ def make_parser() -> Parser:
                         help="erase what the named drives of new servers hold; with --destroy, also destroy a system that does not answer")
     parser.add_argument("--allow-pause", action="store_true", help="restart servers even if I/O pauses meanwhile")
     parser.add_argument("-j", "--json", action="store_true", help="print one JSON document")
+    parser.add_argument("--version", action="version", version=f"daos-deploy, DAOS in C {release}", help="print the release")
     parser.add_argument("--skip-absent", action="store_true", help="go on without the hosts that ssh cannot log in to, and list them")
     parser.add_argument("--limit", metavar="HOSTS", action="extend", nargs="+", help="change only these hosts")
     task = parser.add_mutually_exclusive_group()
@@ -291,14 +292,14 @@ class Deployment:
         self.say(f"Keep {self.file} and {chosen['certificates']} for the next run.")
 
 
-def main(argv: list[str], collections: Path) -> int:
+def main(argv: list[str], collections: Path, release: str = "") -> int:
     """Returns 0, 1 after a failure, 2 after wrong options or choices, and 130 after an interruption."""
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) == signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)
     deployment, status, error = None, 0, ""
     try:
-        args = make_parser().parse_args(argv)
+        args = make_parser(release).parse_args(argv)
         deployment = Deployment(args)
         with contextlib.ExitStack() as stack:
             if not args.dry_run:
