@@ -10,7 +10,8 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/state_rebuild.h"
 
-/* A rank that is DOWN joins again first, because that says from when its targets lack changes. */
+/* Find the command's target. -DER_BUSY: its rank is down and must join first, because the join says
+ * from which epoch its targets lack writes. */
 static int
 target_of(struct ap *a, struct st_pool **ret_pool, struct st_target **ret_target)
 {

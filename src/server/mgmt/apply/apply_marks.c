@@ -96,7 +96,7 @@ apply_storage_outdated(struct ap *a)
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
-	rank->diverged_at = 0; /* its mark is now above its ceiling */
+	rank->diverged_at = 0; /* from now on the mark alone shows that the storage is outdated */
 	if ((rank->mark_flags & MARK_SPARING) != 0)
 		return 0; /* a repetition: the first record of the loss stays valid */
 	rank->mark_flags |= MARK_DISCARDING | args.flags;

@@ -35,7 +35,8 @@ apply_node_hold(struct ap *a)
 	for (size_t off = 0; off + sizeof(uuid_t) <= req->hold.len; off += sizeof(uuid_t)) {
 		struct st_handle *h = state_handle(st, req->hold.data + off);
 
-		/* Nobody watches the opener of a handle without a lease: it must not expire. */
+		/* A handle that was opened without an agent has no lease. No node may hold it, or
+		 * it would be closed with that node while its opener still uses it. */
 		if (h != NULL && state_handle_leased(h))
 			must0(state_handle_hold(st, h, node));
 	}
@@ -107,7 +108,8 @@ apply_orphans_close(struct ap *a)
 	struct list due;
 	uint64_t nr = 0;
 
-	/* In two steps, because a pool handle takes other entries of the list with it. */
+	/* Collect the orphans first, because closing a pool handle also removes its container
+	 * handles from the list. */
 	list_init(&due);
 	list_for_each_safe (pos, tmp, &a->st->orphans) {
 		if (list_entry(pos, struct st_handle, orphan_link)->orphan_seq >

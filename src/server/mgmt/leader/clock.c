@@ -35,13 +35,13 @@ enum {
 	SET_WAIT_MS = 2000,
 	STEER_EVERY_MS = 200,
 	SLEW_ONE_IN = 10,
-	SLEW_MAX_MS = 100,       /* at a time */
-	SMALL_MS = 500,          /* less is no step, and is within the delay of a report */
+	SLEW_MAX_MS = 100,       /* the most that one correction holds the time back */
+	SMALL_MS = 500,          /* a smaller difference may be only the delay of a report */
 	STORED_AHEAD_MS = 1500,  /* a running engine accepts epochs that are ahead by nearly this */
 	STEPS_SENT_MS = 120000,  /* longer than anybody looks back with env_unstepped_ns() */
-	WRONG_FOR_MS = 900,      /* a report may have been held up; three in a row were not */
+	WRONG_FOR_MS = 900,      /* a single wrong report may have been delayed */
 	CLIENT_WRONG_S = 120,    /* a client may repeat a request for a minute */
-	CLIENT_KEPT_MS = 600000, /* in the health report */
+	CLIENT_KEPT_MS = 600000, /* for so long health reports a client's wrong clock */
 };
 
 static struct system_clock *
@@ -125,7 +125,8 @@ cmp_offsets(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* May a clock that is not set be set from these sorted offsets? */
+/* Tell whether these sorted offsets suffice to set the system time for the first time: two of them
+ * agree, or no more reports are to be expected. */
 static bool
 are_enough(struct mgmt *mgmt, const int64_t *offsets, uint32_t nr)
 {
@@ -159,8 +160,8 @@ agreed_clock_update(struct mgmt *mgmt)
 			agreed = offsets[(nr - 1) / 2];
 		if (agreed > offsets[nr / 2])
 			agreed = offsets[nr / 2];
-		/* The reports were under way for a while; this machine's clock was not. The first
-		 * ones may also have waited for the leader. */
+		/* Prefer this machine's clock if it is close to the median, because the reports
+		 * were delayed on their way. The first ones may also have waited for the leader. */
 		if (agreed - own <= SMALL_MS * MS &&
 		    own - agreed <= (is_unused(mgmt) ? MS_CLOCK_WRONG_MS : SMALL_MS) * MS)
 			agreed = own;
@@ -352,7 +353,8 @@ ms_clock_stamp(struct mgmt *mgmt, Ms__Cmd *cmd)
 
 	if (clock != NULL)
 		leadership_begin(mgmt);
-	/* A time that may still go back must not get into the state. */
+	/* Without pools the system time may still go back, so it must not be stored in the state
+	 * yet. */
 	if (clock != NULL && is_provisional(mgmt) && cmd->kind != MS_CMD_POOL_BEGIN) {
 		cmd->now_ms = mgmt->st->now_ms;
 		return;

@@ -1,4 +1,7 @@
-/* The system time, as the leader keeps it (clock.c). */
+/*
+ * The leader's state for steering the system time, from which all epochs come, and what it knows of
+ * the clocks of ranks and client nodes. clock.c has the rules.
+ */
 #ifndef MGMT_LEADER_CLOCK_H
 #define MGMT_LEADER_CLOCK_H
 
@@ -30,7 +33,7 @@ struct client_clock {
 };
 
 struct ms_clock {
-	uint64_t epoch;    /* of the leadership that the rest is about */
+	uint64_t epoch;    /* mgmt->epoch of the leadership for which this is valid */
 	uint64_t since_ns; /* monotonic: its first report */
 	uint64_t steered_ns;
 	bool served; /* an engine may have had a lease under this leader */

@@ -47,8 +47,8 @@ ms_has_stopped_majority(const struct mgmt *mgmt)
 	return 2 * stopped >= all;
 }
 
-/* The voter that has answered last, of those that serve. One on another server comes first, because
- * this whole server may be stopping. 0: there is none. */
+/* Return the Raft id of the best next leader, or 0. That is the serving voter that has answered
+ * last. One on another server comes first, because this whole server may be stopping. */
 static uint64_t
 successor(struct mgmt *mgmt)
 {

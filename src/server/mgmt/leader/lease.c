@@ -41,8 +41,8 @@ struct node_lease {
 /* What the leader counts during one term. */
 struct term_state {
 	uint64_t epoch;
-	uint64_t orphan_seq; /* the orphans up to this one ... */
-	int64_t orphan_ms;   /* ... have waited for so long */
+	uint64_t orphan_seq; /* the last orphan of the group that is waiting to be closed */
+	int64_t orphan_ms;   /* for how long that group has waited */
 };
 
 /* NULL without memory: then the node's silence is not counted. */
@@ -160,7 +160,7 @@ client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token,
 
 		if (plain >> TOKEN_NODE_BITS != token >> TOKEN_NODE_BITS)
 			continue;
-		if (plain == token) /* the client has no agent that would speak for it */
+		if (plain == token) /* it has no agent, and so no lease: it is never silent */
 			return 0;
 		for (uint32_t i = 0; i < h->nodes.nr; i++) {
 			const struct st_node *node = h->nodes.v[i];

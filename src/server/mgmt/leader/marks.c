@@ -105,7 +105,8 @@ ms_marks_allow_leases(struct mgmt *mgmt)
 	return !any;
 }
 
-/* A rank that is newer than the service is not silent, and must not be marked down. */
+/* Refuse a rank whose storage is newer than the service. It counts as heard, so that it is not
+ * marked down. */
 static int
 refuse_newer(struct mgmt *mgmt, uint32_t rank)
 {
@@ -421,7 +422,8 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	if (rank->incarnation != msg->incarnation && !ms_rank_gone(mgmt, rank_nr))
 		return 0;
 	b->lost_raft_id = rank->raft_id;
-	/* The recorded loss must end after all that another history has written there. */
+	/* Advance the system time past the rank's epochs, so that the recorded loss covers all that
+	 * it has written in another history. */
 	ms_clock_heard(mgmt, rank_nr, msg->clock, true);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
 	cmd.rank = rank_nr;

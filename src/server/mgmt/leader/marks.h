@@ -31,7 +31,7 @@ struct rank_storage {
 };
 
 struct ms_marks {
-	uint64_t epoch;       /* of the leadership that the rest is about */
+	uint64_t epoch;       /* mgmt->epoch of the leadership for which this is valid */
 	uint64_t recorded_ns; /* monotonic: when the marks were last put into the log */
 	bool unrecorded;      /* some rank has reported a mark since */
 	bool urgent;          /* that one is to be logged at once */

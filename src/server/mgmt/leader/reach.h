@@ -31,8 +31,8 @@ struct reach_rank {
 	struct reach_fault faults[UNREACHED_MAX];
 	/* Since then it has been granted leases, and says that it has none; 0 = no. */
 	uint64_t unleased_ns;
-	uint64_t granted_ns;       /* the last of these */
-	uint64_t unleased_version; /* of the system, as it knew it then */
+	uint64_t granted_ns;       /* when it was last granted a lease */
+	uint64_t unleased_version; /* the sys_version that it knew then */
 	uint64_t bar_id;           /* 0: it is not barred */
 	uint64_t bar_ns;           /* when it was barred, or last let in; 0 = never */
 	uint64_t quiet_ns;         /* barred: since then it has had no fault */
@@ -78,7 +78,7 @@ struct reach_choice {
 	bool confirmed; /* some fault has lasted for REACH_CONFIRM_MS */
 	bool allowed;   /* all pools can do without all of these ranks */
 };
-/* Choose the ranks to bar. all: also for the faults that hold up no request. After an error the
+/* Choose the ranks to bar. With `all`, faults that block no request count too. After an error the
  * choice is empty. */
 int ms_reach_choose(struct mgmt *mgmt, bool all, struct reach_choice *ret_choice);
 

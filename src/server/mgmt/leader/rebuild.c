@@ -25,7 +25,7 @@
 #include "server/mgmt/state/state_interim.h"
 
 enum {
-	POLL_MIN_MS = 10, /* after a new map; it grows with the time that the phase has taken */
+	POLL_MIN_MS = 10, /* the pause between polls grows with the duration of the phase */
 	POLL_MAX_MS = 500,
 	POLL_CALL_MAX_MS = 32000,
 	PROVISION_MS = 5000,
@@ -35,7 +35,7 @@ enum {
 	GRACE_MS = 5000,       /* groups and rebuilds wait so long for a quick restart or resync */
 	BATCH_NR = 8, /* a large rebuild has about so many batches, and one more per margin */
 	SKIPPED_WORDS = 512, /* one command skips half as many groups */
-	RATE_MIN_MS = 2000,  /* of copying, before the time left is estimated */
+	RATE_MIN_MS = 2000,  /* the time left is estimated only after so much copying */
 	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
 };
 #define NS_PER_MS 1000000ull
@@ -50,7 +50,7 @@ struct driver {
 	struct list link; /* mgmt->drivers */
 	struct mgmt *mgmt;
 	uuid_t pool;
-	uint64_t epoch;     /* of the leadership */
+	uint64_t epoch;     /* mgmt->epoch of the leadership that has started it */
 	uint32_t map_ver;   /* the map version whose phase is under way */
 	uint64_t since_ns;  /* when the driver first saw that version */
 	uint64_t round_ms;  /* how long the last round of copying took; 0: there was none */
@@ -59,7 +59,7 @@ struct driver {
 	uint32_t start_ver; /* all targets were ready for the round of this map version */
 	uint64_t start_clock;
 	uint64_t provision_ns; /* when ranks that could not create the pool try again */
-	uint32_t begin_ver;    /* of the rebuild that the following is about */
+	uint32_t begin_ver;    /* identifies the rebuild that the next fields describe */
 	struct ms_progress progress;
 	uint32_t width;
 	uint64_t total_work;        /* the most that the sources have counted */
@@ -70,16 +70,16 @@ struct driver {
 /* The sum of the targets' reports about one map version. */
 struct poll {
 	bool all_ready, all_done;
-	uint64_t ready_clock; /* the highest */
-	int rc;               /* of one that has failed */
+	uint64_t ready_clock; /* the highest clock of the ready targets */
+	int rc;               /* the error of a target that has failed, or 0 */
 	uint64_t copied_to;   /* 0: not known */
 	struct ms_progress progress;
 	uint32_t width;
-	bool all_counted;         /* the sources have said what the first round will copy: */
+	bool all_counted;         /* all sources have counted the work of the first round */
 	uint64_t work, work_done; /* in units of move_work() */
 	uint64_t margin_work[MAP_MARGIN_NR];
 	uint32_t skipped[SKIPPED_WORDS], skipped_nr;
-	uint64_t stored_work; /* of the targets in role IN that answered, */
+	uint64_t stored_work; /* the data on the members that have answered */
 	uint32_t stored_nr;   /* the number of those targets */
 };
 

@@ -30,7 +30,7 @@ enum {
 	LIMIT_BYTES = 24,
 	SCHEDULED_BYTES = ROOM_SNAP_BYTES + sizeof("auto-2000-01-01T000000Z") - 1,
 	SMALL_PROPS_BYTES = 1024,   /* a full system can still change an owner or a short ACL */
-	COUNTED_BYTES_PER_US = 256, /* the pause between two counts: a second at the bound */
+	COUNTED_BYTES_PER_US = 256, /* the pause between two counts grows with the limit */
 	OWNER_TIMES = 3,
 	POOL_TIMES = 7,
 	RESERVE_DIVISOR = 16, /* the reserve and a small pool are these fractions of the limit */
@@ -38,7 +38,7 @@ enum {
 };
 
 struct usage {
-	struct hnode node; /* the hash of its uuid or name stands for it */
+	struct hnode node; /* its key is the hash of a pool's uuid or an owner's name */
 	uint64_t bytes;
 };
 

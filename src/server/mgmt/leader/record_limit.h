@@ -1,4 +1,7 @@
-/* The bound on the service's records. Handlers ask before they propose what adds to them. */
+/*
+ * The limit on the total size of the service's records (record_limit.c). A handler reserves room
+ * here before it proposes a command that adds a record.
+ */
 #ifndef MGMT_LEADER_RECORD_LIMIT_H
 #define MGMT_LEADER_RECORD_LIMIT_H
 

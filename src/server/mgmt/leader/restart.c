@@ -16,7 +16,7 @@
 
 enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* after an election, for ranks that run */
 
-/* Did the service or another rank outlive the rank's last process? */
+/* Tell whether this leader, or another rank, has kept running while the rank restarted. */
 static bool
 others_kept_running(const struct mgmt *mgmt, const struct beat *own)
 {
@@ -85,7 +85,7 @@ ms_restart_plan(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	if (msg->storage == NULL || msg->storage->mark != 0 ||
 	    !state_rank_is_in(mgmt->st, rank->rank))
 		return 0;
-	b->heard_ns = now; /* it must not be marked down in the place of one that it waits for */
+	b->heard_ns = now; /* it is waiting for others, and must not be marked down for that */
 	if (!others_kept_running(mgmt, b))
 		return may_yet_hear_of_others(mgmt) ? -DER_AGAIN : 0;
 	ms_lack_describe(mgmt, b, cmd);

@@ -13,7 +13,7 @@ struct rank_stability {
 	uint64_t incarnation;
 	uint64_t since_ns, heard_ns; /* the first and the last message of its present run */
 	uint32_t failure_nr;         /* short runs in a row */
-	uint64_t longest_ns;         /* of those */
+	uint64_t longest_ns;         /* the longest of those runs */
 	bool too_slow;               /* as the rank reports */
 	bool kept_out;
 };

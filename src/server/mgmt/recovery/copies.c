@@ -22,10 +22,10 @@
 #include "server/mgmt/recovery/image.h"
 
 enum {
-	BATCH_MS = 10, /* changes come in groups */
+	BATCH_MS = 10, /* wait so long for further changes before making an image */
 	PAUSE_MS = 100,
 	BYTES_PER_MS = 8 << 10,
-	ROUND_NR = 16, /* ranks */
+	ROUND_NR = 16, /* ranks that are notified at a time */
 	NOTIFY_MS = 1000,
 	PAGE_BYTES = 2 << 20,
 };
@@ -234,8 +234,8 @@ ms_copies_watch(void *arg)
 
 /* --- generations --- */
 
-/* Ranks that have not joined since a recovery do not know where the service is. Some may be about
- * to revive the old one. */
+/* Call the ranks that have not joined since a recovery, because they do not know where the service
+ * is now. Some may be about to restart the old one. */
 void co_fn
 ms_recovered_call_ranks(void *arg)
 {

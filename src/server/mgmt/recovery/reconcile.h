@@ -4,7 +4,7 @@
 
 #include "server/mgmt/recovery/image.h"
 
-/* Where lines for people go. */
+/* Receives the lines of the report to the administrator. */
 struct notes {
 	void (*add)(const char *line, void *arg);
 	void *arg;

@@ -87,7 +87,7 @@ cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
 {
 	const bool by_rank = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
 	const uint64_t rd_fac = prop_num(props, DAOS_PROP_CO_REDUN_FAC, 0);
-	uint64_t dflt = prop_num(props, PROP_CO_DEFAULT_RD_FAC, 0); /* a copy has its source's */
+	uint64_t dflt = prop_num(props, PROP_CO_DEFAULT_RD_FAC, 0); /* set in a copied container */
 	uint32_t most;
 	int rc = 0;
 

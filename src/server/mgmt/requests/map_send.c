@@ -379,6 +379,7 @@ ms_map_push_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	if (msg->pool_map.data == NULL)
 		return -DER_NOMEM;
 	msg->pool_map.len = mgmt__pool_map__pack(map, msg->pool_map.data);
-	msg->sys_version = pool->changed_at; /* not the system's: there may be more to fetch */
+	/* not the system's version, because the rank may lack other changes */
+	msg->sys_version = pool->changed_at;
 	return 0;
 }

@@ -100,7 +100,8 @@ ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont)
 	return MIN(age_ms, UINT32_MAX);
 }
 
-/* The ticket keeps a report of idleness that arrives late from undoing a newer report. */
+/* Each answer has a new ticket, and a report of idleness counts only with the latest one. A delayed
+ * report thus cannot undo a newer one. */
 int co_fn
 ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
 		 Mgmt__SessionRep *rep)
@@ -147,7 +148,8 @@ ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_m
 {
 	enum {
 		TRANSIT_MS = 200,
-		/* A target may have granted for as long as its lease, by an earlier map. */
+		/* A target may have granted delegations under an earlier map for as long as its
+		 * lease lasted. */
 		SETTLED_MS = SESSION_SILENT_MS + LEASE_MS + 1000,
 	};
 	const struct list *pos;

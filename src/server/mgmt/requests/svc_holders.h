@@ -1,4 +1,7 @@
-/* Which sessions may have delegations that a target does not know? */
+/*
+ * Tells a target which sessions may hold delegations that it does not know of, from the reports of
+ * the mounts (svc_holders.c).
+ */
 #ifndef SERVER_MGMT_SVC_HOLDERS_H
 #define SERVER_MGMT_SVC_HOLDERS_H
 

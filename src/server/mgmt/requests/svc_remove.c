@@ -68,7 +68,7 @@ check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
 		      st->rank_nr, r->rank_nr);
 }
 
-/* In the request's memory; NULL when there is none. */
+/* Return the pool's label or uuid, in the request's arena. NULL: no memory. */
 static char *
 pool_name(struct removal *r, const struct st_pool *pool)
 {
@@ -204,7 +204,8 @@ set_leaving(struct removal *r, bool yes)
 	}
 }
 
-/* An engine that misses this ends when its next heartbeat is refused. */
+/* Remove the ranks, and stop their engines. One that misses the request to stop ends when its next
+ * heartbeat is refused. */
 static int co_fn
 remove_and_stop(struct removal *r)
 {

@@ -109,7 +109,8 @@ ms_fence_msg(struct arena *a, const struct st_fence *fence)
 	return m;
 }
 
-/* Keep the ranks that may still execute an update of the session. */
+/* Reduce the list to the ranks that may still execute an update of the session, and return their
+ * number. */
 static uint32_t
 ranks_left(struct mgmt *mgmt, struct ms_answer *answers, uint32_t nr)
 {
@@ -183,7 +184,8 @@ is_spreading(const struct mgmt *mgmt, const uuid_t uuid)
 	return false;
 }
 
-/* Many clients may wait for one lock. The first one's request does the work. */
+/* Fence a session. Many clients may ask for that at once, so the first request does the work and
+ * the others wait for it. */
 static int co_fn
 session_fence(struct mgmt *mgmt, const uuid_t uuid)
 {

@@ -33,7 +33,7 @@ struct change {
 	uuid_t uuid;
 	struct target_set set;
 	char *reason;
-	uint32_t failed_rank; /* whose drive is the reason, or MGMT_RANK_NONE */
+	uint32_t failed_rank; /* the rank whose drive causes the refusal, or MGMT_RANK_NONE */
 };
 
 static int __attribute__((format(printf, 3, 4)))

@@ -1,4 +1,8 @@
-/* The sizes of pools, and the room that they leave on the ranks: see pool_size.h. */
+/*
+ * Computes the sizes of a pool's two tiers, and how much of a rank's storage the pools take
+ * (pool_size.h). A pool takes its room on each of its ranks until the rank has released it, or has
+ * confirmed the pool's destruction.
+ */
 #include "server/mgmt/state/pool_size.h"
 
 #include <sys/param.h>

@@ -1,6 +1,7 @@
 /*
- * Which client nodes hold which handles. Both sides keep a sorted list of the other, and the two
- * always agree.
+ * Records which client nodes hold which handles. A node has a sorted list of its handles, and a
+ * handle one of its nodes, and the two always agree. A handle that loses its last node becomes an
+ * orphan, which the leader closes soon after (leader/lease.c). A session ends at once instead.
  */
 #include <stdlib.h>
 

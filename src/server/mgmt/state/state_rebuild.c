@@ -160,7 +160,7 @@ dependents_leave(struct st_pool *pool)
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
 			last_fseq = MAX(last_fseq, t->fseq);
-	if (any_target(pool, overtakes)) /* the resyncs go on */
+	if (any_target(pool, overtakes)) /* a resync that overtakes waits for nobody */
 		last_fseq = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_DOWN || st_target_given_up(t))
@@ -502,8 +502,8 @@ formers_update(struct st_pool *pool)
 	}
 }
 
-/* All members have just answered, so former owners that run may delete their shards. Returns
- * whether there are any. */
+/* End the status of former owner for targets that run, so that they delete their shards. That is
+ * safe after a purge, to which all members have just answered. Returns whether there are any. */
 static bool
 release_formers(struct st_pool *pool)
 {
