@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "runtime/xs.h"
 
 enum {
 	STEP_UNITS = 1024,
