@@ -205,6 +205,8 @@ class Race:
             self.size = STREAM_NR * STREAM_BYTES
         self.first = self.random.choice(self.clients)
         self.writers = self.clients + [site.hidden] * (kind != "rename")  # a hidden rename is an exception of the contract
+        if kind == "mapped_counter" and "CONTRACT_BEFORE_6_6" in os.environ:  # the kernel maps no uncached file for writing
+            self.writers = site.clients
         self.clients = self.writers + [site.reader] * (kind in REGISTER_KINDS or kind in READINGS)
         if kind in STREAMS:
             self.clients = self.writers = site.clients
