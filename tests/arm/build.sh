@@ -50,9 +50,5 @@ configure() {
 "$root/tools/install-packages.sh" --arm
 make_sysroot
 [ -f "$build/build.ninja" ] || configure
-cd "$build"
-ninja build.ninja
-meson introspect --targets | jq -r '.[] | select(.installed).filename[]' | xargs -d '\n' realpath -ms --relative-to=. |
-	xargs ninja -k 0 -j "$(nproc)" tests/arm/libpwritev2.so
-meson install --no-rebuild --quiet
-meson test --wrapper true "$@" # builds them, and runs nothing
+"$root/tools/build.py" --install "$build" tests/arm/libpwritev2.so
+"$root/tests/runner/run.py" --build "$build" --build-only "$@"
