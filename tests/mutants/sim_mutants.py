@@ -1048,7 +1048,7 @@ MUTANTS = [
     ("bypass: a corrupt value stops the whole rebuild", "../server/mgmt/state/state_interim.c", "s.awaited : pool->move.status == -DER_RF;", "s.awaited : 0;", "corrupt-source"),
     ("bypass: a rebuild waits for every target", "../server/mgmt/state/state_interim.c", "return any && moves_more;", "return any && moves_more && 0;", "bypass"),
     ("bypass: a member that is away counts as a source", PL, "absent_nr += vacant || away;", "absent_nr += vacant || rule != NULL;", "bypass"),
-    ("bypass: an older copy holds up all groups", "../server/mgmt/state/state_interim.c", "s.needed |= st_target_has_last_copy(t) &&", "s.needed |= 0 &&", "older-copy-off"),
+    ("bypass: an older copy holds up all groups", "../server/mgmt/state/state_interim.c", "s.has_last_copy |= st_target_has_last_copy(t) &&", "s.has_last_copy |= 0 &&", "older-copy-off"),
     ("bypass: a missed transaction holds up all groups", "../server/mgmt/state/state_interim.c", "t->order == ORDER_WAITS ||", "", "undecided-missed"),
     ("alarms: a target stays needed although no group has kept it", "../server/mgmt/state/state_loss.c", "facs[true] == 0", "facs[true] != 0", "none-kept"),
     ("alarms: the service ignores gaps", "../server/mgmt/state/state_groups.c", "m->record = g;", "(void)g;", "gap-wiped"),

@@ -86,6 +86,7 @@ array_search(struct search *s)
 
 	s->at.recx.rx_nr = 0;
 	while (rc == 0 && (rc = next_find(s, VOS_LIST_RECX, &anchor, pin_visit)) == 0 && s->found) {
+		/* Ask the leader to release this hidden version. */
 		rc = ec_look_again(s->svc, s->cont, &s->at,
 				   xs_now_ns(s->svc->xs) + REQUEST_MS * 1000000ull, &parity);
 		if (rc == -DER_NONEXIST) /* the leader is about to aggregate it */
@@ -200,7 +201,7 @@ search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t set
 	 * do. That epoch does not advance while a member is absent, or while a search is due. */
 	if (pins->destroyed == 0) {
 		pins->search.skip_to = vos_pool_folded(pool->vos, ec_folded_key(pool));
-		pins->search.clean_to = 1;
+		pins->search.clean_to = 1; /* nothing is known to be clean; 0 means no search */
 	}
 	pins->destroyed = 0;
 	pins->restarted = false;

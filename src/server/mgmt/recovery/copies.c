@@ -4,8 +4,9 @@
  * generation.
  *
  * After a change the leader makes an image of the state and notifies the ranks in turn, which then
- * fetch it. It pauses in proportion to the bytes. In a small system all copies are thus current
- * within 0.1 s. In a large one only some are, but one current copy is enough.
+ * fetch it. Between two rounds the leader pauses, and longer if the ranks have more bytes to fetch.
+ * In a small system all copies are thus current within 0.1 s. In a large one only some are, but one
+ * current copy is enough.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -68,7 +69,8 @@ ms_copies_note(struct mgmt *mgmt, uint32_t kind)
 	co_waitq_wake_all(&c->wq);
 }
 
-/* A recovery skips far more object ids than this, so an image need not have every allocation. */
+/* A recovery skips far more object ids than are allocated between two images, so an image need not
+ * have every allocation. */
 void
 ms_copies_note_oids(struct mgmt *mgmt, uint64_t first, uint64_t nr)
 {
@@ -278,7 +280,8 @@ ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bo
 	if (!joining || generation_of(known_version) == generation_of(st->sys_version) ||
 	    st->recovered_version == 0 || known_version <= st->recovered_version)
 		return 0;
-	/* The rank's newer changes belong to a history that was discarded. */
+	/* The rank knows changes that the recovery lacked. It may join if those are being
+	 * discarded. */
 	if (known != NULL &&
 	    (known->diverged_at != 0 || (known->mark_flags & MARK_DISCARDING) != 0))
 		return 0;

@@ -56,6 +56,7 @@ check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
 		if (state_rank(st, rank) == NULL)
 			return refuse(r, -DER_NONEXIST, "rank %u is not a member of the system",
 				      rank);
+		/* A rank that was already removed is skipped, so that a repetition succeeds. */
 		if (state_member(st, rank) != NULL && !u32s_has(r->ranks, r->rank_nr, rank))
 			r->ranks[r->rank_nr++] = rank;
 	}
@@ -193,6 +194,7 @@ remove_members(struct removal *r)
 	return ms_commit(mgmt, &cmd, NULL);
 }
 
+/* While a rank is leaving, leader/members.c moves its replica of the service away. */
 static void
 set_leaving(struct removal *r, bool yes)
 {

@@ -1,5 +1,6 @@
 /*
- * Decides when an interim rebuild (state_interim.h) begins and ends, and which targets it replaces.
+ * Decides when an interim rebuild (state_interim.h) begins, whether it may go on, and which targets
+ * it replaces. state_rebuild_plan() starts and cancels it.
  *
  * It begins when the ordinary rebuild is blocked by an absent target or by corrupt data. A
  * RULE_INTERIM in the pool map then names each absent target, and says whether the pool waits for
@@ -81,15 +82,16 @@ state_interim_is_valid(const struct st_pool *pool)
 		    (rule.value == INTERIM_REPLACED && t->up_ver > rule.map_ver))
 			return false;
 	}
+	/* With -DER_RF, a corrupt value needs a target that is down. */
 	return pool->move.status == 0 || pool->move.status == -DER_RF;
 }
 
 /* What matters about all targets of the pool together. */
 struct survey {
-	uint64_t down_by_ms;
+	uint64_t down_by_ms; /* targets that were down by then have outlasted rebuild_delay */
 	bool awaited;        /* some target blocks the ordinary rebuild */
 	bool impossible;     /* the engines could not tell from the map which groups may move */
-	bool needed;         /* a member has a last copy, so no target may leave */
+	bool has_last_copy;  /* a member has a last copy, so no target may leave */
 	uint32_t stuck_fseq; /* the last failure that has outlasted rebuild_delay */
 };
 
@@ -106,7 +108,7 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 		recalls |= t->recalled != 0;
 		former_absent |=
 		    t->recalled != 0 && t->state != TGT_ST_UPIN && t->leave == 0 && t->copy_to != 0;
-		s.needed |= st_target_has_last_copy(t) && t->role == TGT_ROLE_IN;
+		s.has_last_copy |= st_target_has_last_copy(t) && t->role == TGT_ROLE_IN;
 		overtakes |= t->order == ORDER_OVERTAKES;
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
 			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
@@ -125,8 +127,8 @@ static enum interim_reason
 reason_for(const struct st_pool *pool, const struct survey *s, const struct st_target *t)
 {
 	bool stuck = t->state == TGT_ST_DOWN
-			 ? s->needed && t->down_ms <= s->down_by_ms
-			 : t->order == ORDER_WAITS || (s->needed && t->fseq < s->stuck_fseq);
+			 ? s->has_last_copy && t->down_ms <= s->down_by_ms
+			 : t->order == ORDER_WAITS || (s->has_last_copy && t->fseq < s->stuck_fseq);
 
 	if (!gets_no_shard(pool, t))
 		return INTERIM_NONE;
@@ -146,7 +148,7 @@ last_finished_seq(const struct st_pool *pool)
 	for (uint32_t i = 0; i < pool->rule_nr; i++)
 		if (pool->rules[i].kind == RULE_BATCH && pool->rules[i].value == INTERIM_LAST_BATCH)
 			seq = pool->rules[i].out_seq;
-	for (uint32_t i = 0; i < pool->rule_nr; i++) {
+	for (uint32_t i = 0; i < pool->rule_nr; i++) { /* the kinds up to RULE_MERGE concern gaps */
 		then_nr += pool->rules[i].kind <= RULE_MERGE && pool->rules[i].out_seq == seq;
 		now_nr += pool->rules[i].kind <= RULE_MERGE && pool->rules[i].out_seq == 0;
 	}

@@ -8,7 +8,9 @@
  * The second half has the four ways in which the pool stops counting on a target: it leaves and is
  * rebuilt elsewhere, it is abandoned with its data, its storage is wiped, or its storage turns out
  * to be outdated. A target without data lacks everything and moves to the front of the order of
- * failures, so that no resync waits for it. state_cost.c records the data that is lost.
+ * failures, so that no resync waits for it. Outdated storage is not simply emptied: it keeps its
+ * shards without redundancy, and those that may be the last copy of their group. state_cost.c
+ * records the data that is lost.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -360,7 +362,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		partial_fac_update(st, pool, false);
 		partial_fac_update(st, pool, true);
 	} else if (may_block_resync(pool, set)) {
-		/* Without this, a target that returns in time copies only what it missed. */
+		/* This is done only if necessary, because such targets must resync everything. */
 		order_as_empty(pool, set);
 	}
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
@@ -404,10 +406,10 @@ void
 state_targets_abandon(struct state *st, struct st_pool *pool, const struct target_set *set,
 		      bool for_good)
 {
-	bool recent, resync_from_empty = for_good || may_block_resync(pool, set);
+	bool needs_older_copies, resync_from_empty = for_good || may_block_resync(pool, set);
 
 	state_map_changed(st, pool);
-	recent = state_loss_record(st, pool, set);
+	needs_older_copies = state_loss_record(st, pool, set);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
@@ -418,11 +420,11 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 		st_target_on(t, EV_CANCEL_ENTRY);
 		if (for_good)
 			st_target_set_copy(t, 0);
-		if (recent && t->role == TGT_ROLE_IN)
+		if (needs_older_copies && t->role == TGT_ROLE_IN)
 			st_target_on(t, EV_GIVE_UP);
-		resync_from_empty |= recent || t->copy_to == 0;
+		resync_from_empty |= needs_older_copies || t->copy_to == 0;
 	}
-	/* Without this, a target that returns in time copies only what it missed. */
+	/* This is done only if necessary, because such targets must resync everything. */
 	if (resync_from_empty)
 		order_as_empty(pool, set);
 	pool->move.status = 0;
