@@ -356,7 +356,7 @@ far_sessions() {
 		exec $relay --delay-ms 40 --count $work/count.\$\$ \${CUT:-} "\$@"
 	END
 	chmod +x bin/ssh
-	for further in '' 'exit 255' 'exec sleep infinity' "set -- \$1 'unshare -n daos_remote'"; do
+	for further in '' 'exit 255' "\$SSH_ASKPASS" 'exec sleep infinity' "set -- \$1 'unshare -n daos_remote'"; do
 		rm -f logins count.*
 		head -c 12M /dev/urandom >wide/file
 		FURTHER=$further "${run[@]}"

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <spawn.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -93,8 +94,22 @@ ssh_word_len(const char *rsh)
 		   : 0;
 }
 
-/* A further session must not ask the user anything, so it gets no terminal and no askpass program.
- * Without BatchMode, ssh would then try empty passwords. */
+/* Return a file with an askpass program that ends the ssh which runs it. It stays open. */
+static int
+askpass_get(void)
+{
+	static const char text[] = "#!/bin/sh\nkill $PPID\n";
+	static _Atomic int known = -1;
+	const int fd = known < 0 ? memfd_create("askpass", MFD_CLOEXEC) : -1;
+
+	if (fd >= 0 && write(fd, text, strlen(text)) > 0)
+		known = fd;
+	return known;
+}
+
+/* A further session must not ask the user anything, so it gets no terminal. ssh would then try
+ * empty passwords, which can lock the account. Inside a script it lacks BatchMode, but with a
+ * DISPLAY it runs the askpass program. */
 static int
 child_spawn(const struct cli *cli, char *host, bool is_further, struct remote_pipes *ret)
 {
@@ -102,14 +117,18 @@ child_spawn(const struct cli *cli, char *host, bool is_further, struct remote_pi
 	const int ssh_len = is_further ? ssh_word_len(rsh) : 0;
 	char *program =
 	    (char *)setting(cli, "remote-program", "DAOS_REMOTE_PROGRAM", DEFAULT_PROGRAM);
-	char *script;
+	char *script, quiet[128] = "";
 	int rc;
 
 	if (strcmp(host, LOCAL_HOST) == 0)
 		return shell_spawn((char *[]){"sh", "-c", program, NULL}, 0, ret);
-	if (asprintf(&script, "%sexec %.*s%s%s \"$@\"",
-		     is_further ? "export SSH_ASKPASS_REQUIRE=never SSH_ASKPASS=false; " : "",
-		     ssh_len, rsh, ssh_len > 0 ? " -o BatchMode=yes" : "", rsh + ssh_len) < 0)
+	if (is_further)
+		snprintf(quiet, sizeof(quiet),
+			 "unset SSH_ASKPASS_REQUIRE; "
+			 "export DISPLAY=\"${DISPLAY:-none}\" SSH_ASKPASS=/proc/%d/fd/%d; ",
+			 getpid(), askpass_get());
+	if (asprintf(&script, "%sexec %.*s%s%s \"$@\"", quiet, ssh_len, rsh,
+		     ssh_len > 0 ? " -o BatchMode=yes" : "", rsh + ssh_len) < 0)
 		return ENOMEM;
 	rc = shell_spawn((char *[]){"sh", "-c", script, "sh", host, program, NULL},
 			 is_further ? POSIX_SPAWN_SETSID : 0, ret);
