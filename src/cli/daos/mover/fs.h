@@ -61,6 +61,7 @@ struct fs_node {
 	DIR *listing;
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
+	struct names_ahead *ahead; /* of a container; not NULL while a listing has more to give */
 	struct s3_node *s3;
 	struct remote_node *remote;
 	struct fs_sum *sum; /* may be NULL */

@@ -80,24 +80,36 @@ container_create_special(const struct fs_node *dir, const char *name, const stru
 static int
 container_close(struct fs_node *node)
 {
+	free(node->ahead);
+	node->ahead = NULL;
 	return dfs_release(node->obj);
 }
+
+/* One request brings two pages. That pays for the lookup with which a copy recognizes a backup. */
+struct names_ahead {
+	uint32_t nr, next;
+	struct dirent v[2 * FS_PAGE_NR];
+};
 
 static int
 container_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
 {
-	struct dirent *names = calloc(FS_PAGE_NR, sizeof(*names));
-	uint32_t nr = 0;
-	int rc = names == NULL ? ENOMEM : 0;
+	struct names_ahead *a = dir->ahead != NULL ? dir->ahead : calloc(1, sizeof(*a));
+	int rc = 0;
 
-	while (rc == 0 && nr == 0 && !daos_anchor_is_eof(&dir->anchor)) {
-		nr = FS_PAGE_NR;
-		rc = dfs_readdir(dir->fs->dfs, dir->obj, &dir->anchor, &nr, names);
+	*ret_nr = 0;
+	if (a == NULL)
+		return ENOMEM;
+	while (rc == 0 && a->next == a->nr && !daos_anchor_is_eof(&dir->anchor)) {
+		a->next = 0;
+		a->nr = 2 * FS_PAGE_NR;
+		rc = dfs_readdir(dir->fs->dfs, dir->obj, &dir->anchor, &a->nr, a->v);
 	}
-	for (uint32_t i = 0; rc == 0 && i < nr; i++)
-		snprintf(entries[i].name, NAME_MAX + 1, "%s", names[i].d_name);
-	free(names);
-	*ret_nr = nr;
+	while (rc == 0 && a->next < a->nr && *ret_nr < FS_PAGE_NR)
+		snprintf(entries[(*ret_nr)++].name, NAME_MAX + 1, "%s", a->v[a->next++].d_name);
+	dir->ahead = rc == 0 && (a->next < a->nr || !daos_anchor_is_eof(&dir->anchor)) ? a : NULL;
+	if (dir->ahead == NULL)
+		free(a);
 	return rc;
 }
 

@@ -588,8 +588,8 @@ page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 	return dir->pair.src.fs->ops->list(&dir->pair.src, w->page, ret_nr);
 }
 
-/* A later page may show the state, after files have been copied without verification. Those are
- * verified then, but must not have replaced anything. A bucket lists the state early. */
+/* No file of a backup may be copied without its manifest, so a lookup stands in for the later pages
+ * of a long listing. A bucket's listing is sorted, and has usually passed the name. */
 static bool
 page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 {
@@ -601,10 +601,11 @@ page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 	for (uint32_t i = 0; i < nr; i++)
 		if (strcmp(w->page[i].name, BACKUP_DIR) == 0)
 			return true;
-	return !dir->is_begun && src->s3 == NULL &&
-	       (src->obj != NULL ? !daos_anchor_is_eof((daos_anchor_t *)&src->anchor)
-				 : nr == FS_PAGE_NR) &&
-	       (!dir->pair.is_new || src->fs->ops == fs_kernel.ops) &&
+	return !dir->is_begun &&
+	       (src->s3 != NULL
+		    ? nr > FS_PAGE_NR / 2 && strcmp(w->page[nr - 1].name, BACKUP_DIR) < 0
+		: src->obj != NULL ? src->ahead != NULL
+				   : nr == FS_PAGE_NR) &&
 	       src->fs->ops->stat(src, BACKUP_DIR, &(struct stat){0}) == 0;
 }
 
