@@ -175,6 +175,22 @@ origin_is_in_backup(const struct run *r)
 	return rc == 0 || rc == EUCLEAN;
 }
 
+/* A backup writes into a mount inside its destination only where its source has that name. */
+static bool
+mount_is_apart(const struct run *r, const char *path, const struct fs_node *top,
+	       const struct backup_state *s)
+{
+	const char *below = r->src.path + strlen(path);
+	struct manifest *m = NULL;
+	bool is = path_is_within(r->src.path, path) && side_leaves_mount(&r->src, path) &&
+		  manifest_of(s) != 0 && manifest_open(top, manifest_of(s), &m) == 0 &&
+		  !record_at(m, below, strchr(below, 0), &(struct record){0}) &&
+		  manifest_error(m) == 0;
+
+	manifest_close(m);
+	return is;
+}
+
 /* Is the source a backup, or inside one? The top of a backup stands for its contents. */
 static int
 backup_notice(struct run *r)
@@ -198,6 +214,8 @@ backup_notice(struct run *r)
 		rc = 0;
 	} else {
 		rc = state_find(&r->src.fs, path, &top, &state);
+		if (rc == 0 && mount_is_apart(r, path, &top, &state))
+			rc = ENOENT;
 	}
 	is_top = strcmp(path, real) == 0;
 	nearest = state;

@@ -629,6 +629,16 @@ side_is_within(const struct side *s, const struct side *top)
 }
 
 bool
+side_leaves_mount(const struct side *s, const char *above)
+{
+	char real[PATH_MAX];
+	const char *rest;
+
+	return s->fs.ops == fs_kernel.ops && existing_part(s->path, real, &rest) == 0 &&
+	       !paths_share_mount(real, above);
+}
+
+bool
 side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const char *name)
 {
 	char path[PATH_MAX];

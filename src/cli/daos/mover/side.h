@@ -82,6 +82,8 @@ void side_unmount(struct side *s);
 void side_close(struct side *s);
 /* Is the first side the second, or below it, by their paths in one container? */
 bool side_is_within(const struct side *s, const struct side *top);
+/* Does the kernel show the side in another mount than this directory above it? */
+bool side_leaves_mount(const struct side *s, const char *above);
 /* Does a name in a directory of the kernel lie in a mount of this container? */
 bool side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const char *name);
 /* Return the names of both sides, for -j. */
