@@ -5,7 +5,8 @@
 
 default_tests disk_in_container
 full_tests binds_resolve snapshot_mounts_resolve names_that_mislead covered_copy_stays mount_in_destination older_mount_resolves
-full_tests backups_below_are_verified bound_backup_is_verified holes_are_blocks
+full_tests covered_copy_follows disk_in_backup_is_apart backups_below_are_verified large_backup_below_is_copied_once
+full_tests bound_backup_is_verified holes_are_blocks
 
 setup() { qs --ranks 1 --size 2GiB --no-copy; }
 copy() { daos filesystem copy --src "$1" --dst "$2" "${@:3}"; }
@@ -184,6 +185,73 @@ covered_copy_stays() {
 	done
 }
 
+covered_copy_follows() { # a rename above the mount, or of its mount point
+	local to state places=(led.dir daos://tank/led.shelf s3://versioned/led)
+	all_have_it() { # all_have_it [OPTION...]
+		for to in "${places[@]}"; do
+			backup led "$to" "$@"
+			backup led "$to" --check
+			rm -rf back
+			omits 'verif\|no part' copy "$to" back
+			diff -r led.wanted back
+			[ "$(stat -c %a.%Y back/*/m*/deep back/*/m*/deep/file)" = "$(stat -c %a.%Y led.wanted/*/m*/deep led.wanted/*/m*/deep/file)" ]
+		done
+	}
+	moved() { mv "led/$1" "led/$2" && mv "led.wanted/$1" "led.wanted/$2"; }
+	moody_s3
+	mounted tank led
+	mkdir -p led/a/m/deep
+	(cd led && seq 12 | split -l 1)
+	echo first | tee led/a/m/{file,deep/file} led/a/single
+	ln -s file led/a/m/link
+	cp -a led led.wanted
+	all_have_it
+
+	echo bound >plain
+	mount --bind plain led/a/single
+	disk led/a/m
+	moved a b
+	all_have_it
+	moved b c
+	all_have_it --full
+	umount led/c/m
+	moved c/m c/m2
+	disk led/c/m2
+	all_have_it
+
+	mkdir -p led/d/m2
+	echo other >led/d/m2/file
+	state=$(backup -j led s3://versioned/led | jq -r .response.snapshot)
+	mv led/d led/e
+	mv led/c led/d
+	fails_with 'd/m2: cannot keep its earlier copy' backup led s3://versioned/led
+	copy s3://versioned/led/c/m2 before
+	diff -r led.wanted/c/m2 before
+	says 'd/m2: its earlier copy is given up' backup led s3://versioned/led --force
+	umount led/d/{m2,single}
+	backup led s3://versioned/led
+	comes_back led s3://versioned/led
+	mv led/d led/c
+	echo later >led/c/m2/file
+	backup led s3://versioned/led
+	copy s3://versioned/led/c/m2 earlier --snap "$state"
+	diff -r led.wanted/c/m2 earlier
+}
+
+disk_in_backup_is_apart() {
+	mounted tank host
+	touch host/file
+	backup host host.dir
+	mkdir host.dir/disk
+	disk host.dir/disk
+	omits NOTICE copy host.dir/disk apart.copy
+	backup host host.dir/disk/second
+	backup host host.dir --full
+	backup host host.dir/disk/second --check
+	umount host.dir/disk
+	refused 'is inside the backup' backup host host.dir/disk/second
+}
+
 mount_in_destination() {
 	mounted tank spread
 	mkdir -p spread/large spread.dir/{large,foreign}
@@ -264,6 +332,18 @@ backups_below_are_verified() {
 	says 'two/: it is a backup inside another' copy outer back4
 	daos container create-snap tank all --snap mine
 	says 'verifies no checksums' daos filesystem restore --path daos://tank/all --snap mine --dst back5
+}
+
+large_backup_below_is_copied_once() { # its state is not in the first page of the listing
+	moody_s3
+	mounted tank many
+	mkdir many/links
+	(cd many && seq 300 | split -l 1 - '#' && ln '#'a? links)
+	backup many s3://bucket/above/one
+	rm -rf back
+	copy s3://bucket/above back -j >said
+	said ".copy_stats | .num_unchanged == 0 and .num_files == $(find back -type f | wc -l)"
+	equal many back/one
 }
 
 bound_backup_is_verified() { # the bind shows a directory of the backup, but not its top

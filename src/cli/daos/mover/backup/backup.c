@@ -105,7 +105,8 @@ top_open(struct backup *b)
 	return rc;
 }
 
-/* The outer backup would remove the new one, because its source has no such directory. */
+/* The outer backup would remove the new one, because its source has no such directory. It
+ * spares other mounts. */
 static int
 nesting_refuse(struct backup *b)
 {
@@ -119,7 +120,7 @@ nesting_refuse(struct backup *b)
 	fs_close(&top);
 	if (rc == ETIMEDOUT)
 		return dst_fail(b, rc);
-	if (rc != 0 || strcmp(path, b->dst.path) == 0)
+	if (rc != 0 || strcmp(path, b->dst.path) == 0 || side_leaves_mount(&b->dst, path))
 		return 0;
 	return cli_fail(
 	    b->cli, -DER_INVAL,
@@ -329,6 +330,11 @@ stop_report(struct backup *b, int err)
 		    "the manifest in %s/" BACKUP_DIR
 		    " is damaged; a backup with --full compares all data and writes it anew",
 		    dst);
+	if (err == ENOTUNIQ)
+		return cli_fail(b->cli, -DER_EXIST,
+				"%s keeps its last backup; make one run with that mount at a path "
+				"which the backup lacks, or give up the earlier copy with --force",
+				dst);
 	if (err == ENOSPC || err == EDQUOT)
 		return cli_fail(
 		    b->cli, err == ENOSPC ? -DER_NOSPACE : -DER_QUOTA_LIMIT,

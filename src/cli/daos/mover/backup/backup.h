@@ -108,8 +108,9 @@ void base_drop(struct backup_state *s);
 
 /* --- covered.c: what mounts cover in the source --- */
 
-/* Give the draft the records of the earlier copies that stay, from the copy's manifest. */
-int covered_records_keep(const struct backup *b, struct manifest *draft);
+/* Give the draft the records of the earlier copies that stay, from the copy's manifest. ENOTUNIQ:
+ * one of them would replace something else. */
+int covered_records_keep(struct backup *b, struct manifest *draft);
 /* Was the path a mount point in the run of this manifest? */
 bool covered_before(struct manifest *m, const char *path);
 

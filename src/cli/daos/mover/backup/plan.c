@@ -28,7 +28,8 @@ change_counts(struct backup *b, struct dfs_change *c)
 	    (is_in && is_dir &&
 	     (excludes_depend_on(x, c->path) || excludes_depend_on(x, c->old_path))))
 		b->state.doubt = MAX(b->state.doubt, DOUBT_NAMES);
-	return is_in && was_in;
+	/* The earlier copy follows a directory that has become a mount point under its new name. */
+	return was_in && (is_in || (is_dir && excludes_have_mount(x, "", c->path)));
 }
 
 static void

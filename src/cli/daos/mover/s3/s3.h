@@ -74,6 +74,9 @@ int s3_state_show(const struct fs_node *top, uint64_t manifest, uint64_t stored_
 /* Get the version of a name's object, or with name NULL that which s3_attrs_set() has given a
  * directory. */
 int s3_version_get(const struct fs_node *dir, const char *name, char ret[RECORD_VERSION_SIZE]);
+/* Give a record in dir the present version of its object, if there is one. A directory is opened.
+ */
+int s3_record_renew(const struct fs_node *dir, struct record *r, struct fs_node *ret_below);
 
 /* --- write.c --- */
 

@@ -213,6 +213,19 @@ s3_version_get(const struct fs_node *dir, const char *name, char ret[RECORD_VERS
 	return rc;
 }
 
+int
+s3_record_renew(const struct fs_node *dir, struct record *r, struct fs_node *ret_below)
+{
+	struct s3_head head = {0};
+	int rc = S_ISDIR(r->type) ? s3_ops.open(dir, r->name, O_DIRECTORY, ret_below)
+				  : s3_version_get(dir, r->name, r->version);
+
+	if (rc == 0 && S_ISDIR(r->type) &&
+	    (rc = dir_head(dir->fs->s3, ret_below->s3->key, "", &head)) == 0)
+		version_keep(r->version, &head);
+	return rc == ENOENT ? 0 : rc;
+}
+
 /* --- the shown state --- */
 
 int
