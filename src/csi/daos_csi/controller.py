@@ -164,7 +164,7 @@ class Controller(Containers):
                 if "directory" in self.daos(["filesystem", "get-attr", f"--dfs-path={path}"], volume):
                     return
             except Refusal as refusal:
-                if not re.search(rf"errno ({errno.ENOENT}|{errno.ENOTDIR}) \(.*\)$", str(refusal)):
+                if not re.search(rf"errno ({errno.ENOENT}|{errno.ENOTDIR}) \([^)]*\)(;|$)", str(refusal)):
                     raise
             raise Refusal("NOT_FOUND", f"{volume.pool}/{volume.container} has no directory {shown(path)}")
 
