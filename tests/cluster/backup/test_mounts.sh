@@ -338,7 +338,7 @@ large_backup_below_is_copied_once() { # its state is not in the first page of th
 	moody_s3
 	mounted tank many
 	mkdir many/links
-	(cd many && seq 300 | split -l 1 - '#' && ln '#'a? links)
+	(cd many && seq 300 | split -l 1 - '#' && ln ./#a? links)
 	backup many s3://bucket/above/one
 	rm -rf back
 	copy s3://bucket/above back -j >said
