@@ -493,7 +493,14 @@ has_lock(struct handle *h, const uint64_t *owner)
 	return has;
 }
 
-/* The kernel has stored the pages of the closed file itself. */
+static bool
+may_be_mapped(struct handle *h)
+{
+	return (h->flags & O_ACCMODE) != O_WRONLY && file_state_known(h->node, 0).size > 0;
+}
+
+/* The kernel has stored the pages of the closed file itself. Only a mapping keeps a handle after
+ * its last close(). Nobody waits for the release, so a flush there can make an unmount fail. */
 void
 locks_drop(struct handle *h, const uint64_t *owner)
 {
@@ -507,7 +514,7 @@ locks_drop(struct handle *h, const uint64_t *owner)
 	if (locks == NULL)
 		return;
 	late_changes_await(h);
-	if (has_lock(h, owner))
+	if ((owner != NULL || may_be_mapped(h)) && has_lock(h, owner))
 		mappings_flush(h->node->vol->d, h->node);
 	while (locks_enter(h->node, &locks) != 0)
 		request_insist();

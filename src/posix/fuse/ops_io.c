@@ -1,4 +1,5 @@
 /* Open files and their data. */
+#include <elf.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
@@ -294,6 +295,25 @@ open_pages(struct handle *h, struct file_state *state, struct fuse_file_info *fi
 	return pages_refresh(n, state, FOR_MAPPING);
 }
 
+/* Asking whether a file is running recalls it from all nodes, which then stop caching it. Fortran
+ * opens its inputs with O_RDWR, and those can have execute bits, but only an ELF file keeps
+ * running. */
+static int
+open_may_write(dfs_obj_t *obj, int flags, const struct file_state *state)
+{
+	char magic[SELFMAG] = "";
+	d_iov_t iov;
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+
+	d_iov_set(&iov, magic, sizeof(magic));
+	if ((flags & (O_ACCMODE | O_TRUNC)) == O_RDWR && state->size > 0 &&
+	    (state->known.e.mode & (S_IXUSR | S_IXGRP | S_IXOTH)) != 0 && !dfs_is_delaying(obj) &&
+	    dfs_read(obj->dfs, obj, &sgl, 0, &(daos_size_t){0}, NULL) == 0 &&
+	    memcmp(magic, ELFMAG, SELFMAG) != 0)
+		return 0;
+	return dfs_obj_may_write(obj);
+}
+
 void
 op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
@@ -307,7 +327,8 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	if (n->vol->dfs->amode != O_RDONLY || !(writes(fi->flags) || truncates))
 		rc = open_now(req, n, fi->flags, &obj, &state);
-	if (rc == 0 && (writes(fi->flags) || truncates) && (rc = dfs_obj_may_write(obj)) != 0)
+	if (rc == 0 && (writes(fi->flags) || truncates) &&
+	    (rc = open_may_write(obj, fi->flags, &state)) != 0)
 		dfs_release(obj);
 	if (rc == 0 && truncates && (rc = open_truncate(n, obj, &setting)) != 0)
 		dfs_release(obj);

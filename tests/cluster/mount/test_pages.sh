@@ -10,6 +10,7 @@ default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mappin
 default_tests lock_orders_other_mappings running_program_is_protected
 full_tests unchanged_pages_stay reader_mapping_follows uncached_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
+full_tests new_executables_ask_no_home closed_lock_flushes_once executable_input_stays_cached
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
 setup() {
@@ -39,7 +40,34 @@ copy_into_mapping() { pages; }
 fstat_refreshes_the_size() { pages; }
 lock_orders_other_mappings() { pages; }
 running_program_is_protected() { LIBRARIES="$prefix/lib64/libpil4dfs.so $prefix/lib64/libioil.so" pages; }
+closed_lock_flushes_once() { pages; }
 unchanged_pages_stay() { CONTROL_FILE=$work/sys/etc/daos_control.yml pages; }
+
+new_executables_ask_no_home() { # the library creates a file, and the mount then opens it for writing
+	local before
+	mkdir "$mnt/built"
+	before=$(metric daos_engine_requests_total obj_deleg)
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so python3 -c '
+import os, sys
+for i in range(500):
+    os.close(os.open(f"{sys.argv[1]}/{i}", os.O_CREAT | os.O_RDWR, 0o777))' "$mnt/built"
+	[ $(($(metric daos_engine_requests_total obj_deleg) - before)) -lt 500 ]
+}
+
+executable_input_stays_cached() { # Fortran opens its inputs with O_RDWR
+	local dir before
+	need_kernel 6.6
+	head -c 1M /dev/zero >"$mnt/mesh"
+	chmod 755 "$mnt/mesh"
+	is_cached() { cat <>"$1/mesh" >/dev/null && [ "$(fincore -nbo RES "$1/mesh")" -gt 0 ]; }
+	eventually is_cached "$mnt"
+	eventually is_cached "$work/other"
+	before=$(metric daos_target_request_bytes_total fetch)
+	for dir in "$mnt" "$work/other" "$mnt" "$work/other" "$mnt" "$work/other"; do
+		cat <>"$dir/mesh" >/dev/null
+	done
+	[ $(($(metric daos_target_request_bytes_total fetch) - before)) -lt $((3 << 20)) ]
+}
 
 uncached_mapping_follows() {
 	start-dfuse.sh -m "$work/uncached" --pool tank --cont home --disable-caching

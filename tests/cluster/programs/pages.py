@@ -602,6 +602,24 @@ def lock_orders_other_mappings():
                     mapping[0] = turn = turn + 1
 
 
+def closed_lock_flushes_once():
+    """dfuse opens no file of its mount after close() has returned, because that would make an unmount fail."""
+    in_open, in_close, event_bytes = 0x20, 0x10, 16
+    libc = ctypes.CDLL(None)
+    data = Path(f"{here}.data")
+    data.write_bytes(bytes(5000))
+    mapping = mmap.mmap(opened(data), 5000)
+    mapping[0] = 1
+    lock = os.open(here, os.O_RDWR | os.O_CREAT, 0o600)
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    events = libc.inotify_init1(os.O_NONBLOCK)
+    assert libc.inotify_add_watch(events, bytes(data), in_open | in_close) >= 0
+    os.close(lock)
+    assert Path(f"{there}.data").read_bytes()[0] == 1
+    fcntl.flock(opened(there), fcntl.LOCK_EX)
+    assert len(os.read(events, 4096)) == 2 * event_bytes
+
+
 def is_busy(call, *args):
     try:
         call(*args)

@@ -153,6 +153,13 @@ executors_ask(dfs_obj_t *obj, uint32_t tag, char *ret_machines)
 	return (call.flags & DELEG_OPENED) != 0 ? ETXTBSY : 0;
 }
 
+/* The libraries create a file before they open it, and many programs ask for mode 0777. */
+static bool
+is_empty(const struct dfs_entry *e)
+{
+	return (e->flags & (E_SMALL | E_DELAYED)) == E_SMALL && e->body_len == 0;
+}
+
 /* No other client has a file open that this mount delays. */
 int
 dfs_obj_may_write(dfs_obj_t *obj)
@@ -160,7 +167,7 @@ dfs_obj_may_write(dfs_obj_t *obj)
 	const struct dfs_entry e = inode_entry(obj->inode);
 	int rc = 0;
 
-	if (!may_be_running(obj->dfs, &e) || obj->inode->delay != NULL ||
+	if (!may_be_running(obj->dfs, &e) || is_empty(&e) || obj->inode->delay != NULL ||
 	    obj->dfs->amode == O_RDONLY)
 		return 0;
 	if ((e.flags & E_SMALL) != 0)
