@@ -10,7 +10,7 @@ default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mappin
 default_tests lock_orders_other_mappings running_program_is_protected
 full_tests unchanged_pages_stay reader_mapping_follows uncached_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
-full_tests new_executables_ask_no_home closed_lock_flushes_once executable_input_stays_cached
+full_tests new_executables_ask_no_home closed_lock_flushes_once executable_input_stays_cached lock_orders_mappings_with_cache_times
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
 setup() {
@@ -67,6 +67,16 @@ executable_input_stays_cached() { # Fortran opens its inputs with O_RDWR
 		cat <>"$dir/mesh" >/dev/null
 	done
 	[ $(($(metric daos_target_request_bytes_total fetch) - before)) -lt $((3 << 20)) ]
+}
+
+lock_orders_mappings_with_cache_times() {
+	daos container create --type=POSIX tank timed
+	daos container set-attr tank timed dfuse-attr-time:5m,dfuse-dentry-time:5m,dfuse-data-cache:on
+	start-dfuse.sh -m "$work/timed1" --pool tank --cont timed
+	start-dfuse.sh -m "$work/timed2" --pool tank --cont timed
+	python3 "$helpers/programs/pages.py" lock_orders_other_mappings "$work/timed1" "$work/timed2"
+	unmount "$work/timed1"
+	unmount "$work/timed2"
 }
 
 uncached_mapping_follows() {

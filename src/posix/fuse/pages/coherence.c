@@ -81,7 +81,8 @@ mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 	doubt(container_of(watch, struct coherence, watch), is_changing);
 }
 
-/* With cache times, the user has given up seeing the changes of other nodes in time. */
+/* With cache times, the user has given up seeing the changes of other nodes in time. A lock still
+ * refreshes writable mappings, because an outdated page would lose those changes. */
 static bool
 is_coherent(const struct volume *vol)
 {
@@ -128,7 +129,7 @@ mapping_track_locked(struct node *n, bool again)
 	struct opened *o = n->opened;
 	struct coherence *m = &o->coherence;
 	const bool writable = n->paged && o->mapper_nr > 0;
-	const bool tracked = n->paged && o->reader_nr > 0 && is_coherent(n->vol);
+	const bool tracked = writable || (n->paged && o->reader_nr > 0 && is_coherent(n->vol));
 
 	if (writable != m->writable) {
 		struct mappings *all = mappings_lock(n);
