@@ -3,6 +3,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import itertools
 import mmap
 import multiprocessing
 import os
@@ -618,6 +619,22 @@ def closed_lock_flushes_once():
     assert Path(f"{there}.data").read_bytes()[0] == 1
     fcntl.flock(opened(there), fcntl.LOCK_EX)
     assert len(os.read(events, 4096)) == 2 * event_bytes
+
+
+def lock_gives_mappings_their_size():
+    """A mapped file has no pages here when another node makes it longer again."""
+    lock = opened(here)
+    for size, is_read in itertools.product((300_000, 9000), (True, False)):
+        name = f".{size}.{is_read}"
+        Path(f"{there}{name}").write_bytes(b"a" * size)
+        address, fd = mapped(f"{here}{name}", size), opened(f"{there}{name}")
+        assert not is_read or ctypes.string_at(address, 1) == b"a"
+        os.ftruncate(fd, 10)
+        assert os.read(opened(f"{here}{name}", os.O_RDONLY), 0) == b"" and os.stat(f"{here}{name}").st_size == 10
+        os.pwrite(fd, b"b", size - 1)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert ctypes.string_at(address + size - 1, 1) == b"b"
+        fcntl.flock(lock, fcntl.LOCK_UN)
 
 
 def is_busy(call, *args):

@@ -9,6 +9,9 @@
  *
  * Only a lock drops the pages of a writable mapping, unless msync() has ended the node's turn. The
  * kernel would also drop the pages that a direct read or an adapter is filling.
+ *
+ * A file stays tracked when its pages have gone, because a mapping gets SIGBUS beyond the size that
+ * the kernel has. Only a lock checks such a file.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -129,7 +132,8 @@ mapping_track_locked(struct node *n, bool again)
 	struct opened *o = n->opened;
 	struct coherence *m = &o->coherence;
 	const bool writable = n->paged && o->mapper_nr > 0;
-	const bool tracked = writable || (n->paged && o->reader_nr > 0 && is_coherent(n->vol));
+	const bool tracked =
+	    writable || ((n->paged || m->tracked) && o->reader_nr > 0 && is_coherent(n->vol));
 
 	if (writable != m->writable) {
 		struct mappings *all = mappings_lock(n);
@@ -149,6 +153,14 @@ mapping_track_locked(struct node *n, bool again)
 	else if (!others_may_write(n->vol) || !dfs_watch_begin(n->obj, &m->watch) ||
 		 !is_vouched_for_locked(n))
 		doubt(m, false);
+}
+
+void
+mapping_shrunk_locked(struct node *n)
+{
+	if (n->opened != NULL && n->opened->reader_nr > 0 && is_coherent(n->vol) &&
+	    !atomic_exchange(&n->opened->coherence.tracked, true))
+		doubt(&n->opened->coherence, false);
 }
 
 void
@@ -361,7 +373,7 @@ check(struct node *n, bool for_lock)
 	uint32_t doubt_nr;
 	bool watched, current;
 
-	if (others_may_write(n->vol) && m->tracked && n->paged)
+	if (others_may_write(n->vol) && m->tracked)
 		dfs_watch_prepare(n->obj);
 	node_lock(n);
 	mapping_track_locked(n, false);
@@ -384,7 +396,8 @@ check(struct node *n, bool for_lock)
 	node_unlock(n);
 }
 
-/* A writable mapping waits for a lock unless it is synced, and has lost that generation. */
+/* A writable mapping waits for a lock unless it is synced, and has lost that generation. So does a
+ * file without pages. */
 static bool
 check_is_put_off(struct node *n)
 {
@@ -402,6 +415,7 @@ check_is_put_off(struct node *n)
 	    m->tracked && o->mapper_nr > 0 &&
 	    (o->synced_generation == 0 || (dfs_watch_begin(n->obj, &m->watch) &&
 					   o->synced_generation == dfs_obj_cover(n->obj, false)));
+	is_put_off |= m->tracked && !n->paged;
 	all = mappings_lock(n);
 	if (is_put_off && doubt_nr == m->doubt_nr && !list_empty(&m->of_unchecked))
 		list_move(&all->until_locked, &m->of_unchecked);

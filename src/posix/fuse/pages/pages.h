@@ -190,6 +190,8 @@ void mapping_load_begin(struct node *n);
 /* Begin or end the tracking of an open file, after its pages or handles have changed. With again,
  * decide anew whether its pages need a check. */
 void mapping_track_locked(struct node *n, bool again);
+/* Track a file that has become shorter, because it may be mapped beyond its new end. */
+void mapping_shrunk_locked(struct node *n);
 /* Call after a change of this mount, which may have moved a small file. */
 void mapping_follow_locked(struct node *n);
 /* This is dfs_host.watch_ended. */
