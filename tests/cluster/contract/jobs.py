@@ -66,7 +66,8 @@ class JobHistory(History):
     def keeps_pages(self, mapping: Mapping, loaded_bytes: int, loaded_at: float) -> bool:
         """A node may load pages again that it has read without a delegation. Who asks for one too early has to wait for longer."""
         since = [step[1] for step in self.steps[self.changed_at.get(mapping.inode, 0):]]
-        has_rested = since.count("rest") >= 3 or "rest" in since and {*since[:since.index("rest")]} <= {"open", "write", "close"}
+        was_left_alone = "map" in since and "rest" in since and {*since[:since.index("rest")]} <= {"open", "write", "close"}
+        has_rested = was_left_alone or since.count("rest") >= 3
         return loaded_bytes == mapping.size and os.path.exists(self.model.top + LOCK) and loaded_at > self.site.calm_at and has_rested
 
     def step(self, client: int, name: str, *args: Any) -> None:
