@@ -521,6 +521,19 @@ class Plans(unittest.TestCase):
         plan = self.plan(convert=True)
         self.assertEqual(("convert" in plan["system"], "stop" in plan["hosts"]["s1"]), (True, False))
 
+    def test_a_server_returns_after_the_conversion(self):
+        self.deploy()
+        for survey in self.hosts.values():
+            survey.update(installed="8.0.0", version="8.0.0")
+        self.hosts["s3"].update(installed="6.0.0", packages=["p.deb"])
+        for member in self.hosts["s1"]["system"]["members"]:
+            member.update({"state": "excluded"} if member["rank"] == 2 else {"release": "8.0.0"})
+        for convert in (False, True):
+            plan = self.plan(convert=convert)
+            self.assertFalse(plan["system"].keys() & {"restart", "convert"})
+            self.assertEqual([host for host, parts in plan["hosts"].items() if parts.keys() & {"stop", "unmount"}], ["s3"])
+            self.assertFalse(plan["hosts"]["s3"]["server"]["rolling"])
+
     def test_an_unfinished_restart_without_redundancy(self):
         self.deploy(rd_fac=0)
         self.hosts["s3"]["units"]["daos_server"]["restart"] = True

@@ -69,8 +69,13 @@ class Planner:
         if not any(major(survey["version"]) >= 8 for survey in surveys.values()):
             return
         below = site.system.get("below_level_7", {})
-        is_old = below or any(survey.get("system", {}).get("awaits_conversion") for survey in site.surveys.values()) or \
-            any(survey["installed"] and major(survey["installed"]) < 7 for survey in surveys.values())
+        older = [host for host, survey in surveys.items() if survey["installed"] and major(survey["installed"]) < 7]
+        if any(one["state"] == "joined" and major(one.get("release")) >= 8 for one in site.system.get("members", [])):
+            # These servers were absent during the conversion. They cannot join, so a rolling restart would wait in vain.
+            for host in site.changeable.intersection(older):
+                self.hosts[host]["stop"] = True
+            return
+        is_old = below or older or any(survey.get("system", {}).get("awaits_conversion") for survey in site.surveys.values())
         if is_old and not site.options.convert:
             commands = ", ".join(f"'{command}'" for command in below.values())
             rolling = f"; or, to keep it running, deploy release 7.0.0 first and run {commands}" * bool(below)
