@@ -44,6 +44,8 @@ int name_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot 
 	      const struct dfs_entry *e, struct dropped *ret_d);
 /* Update the mount after that transaction, and free the file if it has become an unused orphan. */
 void dropped_finish(dfs_t *dfs, const struct dropped *d);
+/* For tx_run(): punch what a late creation has stored in the removed directory with this inode. */
+int dir_end_again(dfs_t *dfs, daos_handle_t th, void *arg);
 /* Invalidate cached paths after a name of this type has gone. */
 void paths_changed(dfs_t *dfs, mode_t mode);
 /* May a name be changed there? *parent NULL: becomes the root. */

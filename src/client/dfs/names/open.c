@@ -273,8 +273,10 @@ insert_relaxed(dfs_t *dfs, struct creation *c)
 	if (rc != 0 || is_there(dfs, c->dir, REMEMBERED_S))
 		return rc;
 	rc = dir_there(dfs, DAOS_TX_NONE, c->dir);
-	if (rc == ENOENT)
-		entry_remove(slot_in(c->dir, c->name), DAOS_TX_NONE, &c->e);
+	/* The name has brought a time with it. In layout 3, the directory may only be renamed. */
+	if (rc == ENOENT && entry_remove(slot_in(c->dir, c->name), DAOS_TX_NONE, &c->e) == 0 &&
+	    dfs->layout >= 4)
+		tx_run(dfs, dir_end_again, c->dir);
 	return rc;
 }
 

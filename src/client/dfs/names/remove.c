@@ -78,6 +78,18 @@ dir_end(dfs_t *dfs, daos_handle_t th, daos_obj_id_t oid)
 	return rc;
 }
 
+int
+dir_end_again(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	struct dfs_inode *dir = arg;
+	int rc = dir_there(dfs, th, dir);
+
+	if (rc != ENOENT)
+		return rc;
+	rc = dir_end(dfs, th, dir->oid);
+	return rc == 0 ? object_punch(dfs, th, dir_stamp_object(dfs, dir->oid)) : rc;
+}
+
 void
 paths_changed(dfs_t *dfs, mode_t mode)
 {

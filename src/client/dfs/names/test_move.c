@@ -636,9 +636,7 @@ test_fill_removed_long_ago(void **state)
 	rc = dfs_open(t_dfs, o_dir, "f", S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &f);
 	without(&o);
 	rc_is(rc, ENOENT);
-	assert_false(memdaos_object_exists(t_coh, o_dir->oid));
-	/* The time that came with the name stays in the directory's header. */
-	assert_int_equal(memdaos_objects(t_coh), t_dfs->balanced ? 1 : 2);
+	assert_int_equal(memdaos_objects(t_coh), 1);
 	ok(dfs_release(o_dir));
 	/* one that another mount renamed is there */
 	o_dir = t_dir(NULL, "d");
