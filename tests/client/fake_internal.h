@@ -68,6 +68,7 @@ struct fake {
 	struct target targets[EP_MAX]; /* 0: the system's */
 	uuid_t pool;
 	uint32_t map_ver;
+	uint64_t features; /* of the pool */
 	uint64_t epoch;
 	uint8_t key[CAP_KEY_BYTES];
 	uint64_t cap_gen; /* capabilities below it are refused */

@@ -32,6 +32,7 @@ map_fill(struct fake *fake, struct map_msg *m)
 	uint32_t i;
 
 	mgmt__pool_map__init(&m->map);
+	m->map.features = fake->features;
 	mgmt__rank__init(&m->rank);
 	memset(m->rank_uuid, 7, 16);
 	m->map.pool_uuid.data = fake->pool;

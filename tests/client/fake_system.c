@@ -4,6 +4,8 @@
  */
 #include "fake_internal.h"
 
+#include "proto/feature.h"
+
 /* --- control --- */
 
 void
@@ -39,6 +41,13 @@ void
 fake_new_map(struct fake *fake)
 {
 	fake->map_ver++;
+}
+
+void
+fake_set_features(struct fake *fake, uint64_t features)
+{
+	fake->features = features;
+	fake_new_map(fake);
 }
 
 void
@@ -170,6 +179,7 @@ fake_open(struct xs *xs, struct net *net, uint16_t port, uint32_t target_nr, str
 	fake->xs = xs;
 	fake->target_nr = target_nr;
 	fake->map_ver = 1;
+	fake->features = FEAT_LEVEL_7;
 	fake->epoch = 1000;
 	co_waitq_init(&fake->holdq);
 	env_rand_fill(xs_env(xs), fake->pool, sizeof(fake->pool));

@@ -23,6 +23,7 @@
 #include "support/scenes.h"
 #include "client/object/obj.h"
 #include "net/fabric/sim.h"
+#include "proto/feature.h"
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "runtime/sim.h"
@@ -757,7 +758,7 @@ test_class_refused(void **state)
 		daos_oclass_hints_t hints;
 		const char *text;
 	} rows[] = {
-	    {OC_S32, 0, "class S32 needs 32 targets; the pool has 4:"},
+	    {OC_S32, 0, "class S32 needs 32 targets; the pool has 4;"},
 	    {OC_EC_16P2GX, 0, "class EC_16P2GX needs 18 fault domains"},
 	    {0x7f000001, 0, "no object class 0x7f000001"},
 	    {OC_UNKNOWN, DAOS_OCH_RDD_RP | DAOS_OCH_RDD_EC, "hints 0xc contradict"},
@@ -838,6 +839,29 @@ test_global(void **state)
 	free(ag.iov_buf);
 }
 
+/* Older servers offer such a pool, and an older client can save its handle. */
+static void
+test_below_level_7(void **state)
+{
+	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1), poh;
+	struct scene_io o;
+	d_iov_t saved;
+
+	fake_set_features(w.fake, 0);
+	assert_int_equal(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL),
+			 -DER_DF_INCOMPT);
+	assert_int_equal(fake_count(w.fake, OPC_MS_POOL_DISCONNECT), 1);
+	scene_one_single(&o, "d", "a", "v", 1);
+	assert_int_equal(scene_put(oh, &o, 0), 0); /* this fetches the map */
+	to_global(daos_pool_local2global, w.poh, &saved);
+	assert_int_equal(daos_pool_global2local(saved, &poh), -DER_DF_INCOMPT);
+	fake_set_features(w.fake, FEAT_LEVEL_7);
+	assert_int_equal(daos_pool_global2local(saved, &poh), 0);
+	assert_int_equal(daos_pool_disconnect(poh, NULL), 0);
+	assert_int_equal(daos_obj_close(oh, NULL), 0);
+	free(saved.iov_buf);
+}
+
 int
 main(void)
 {
@@ -848,7 +872,7 @@ main(void)
 		T(test_array_requests) T(test_group_refused) T(test_list_requests)
 		    T(test_cap_renewal) T(test_service_hints) T(test_cut_link) T(test_event_states)
 			T(test_event_abort) T(test_event_batches) T(test_class_refused)
-			    T(test_global)};
+			    T(test_global) T(test_below_level_7)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

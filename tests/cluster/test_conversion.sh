@@ -213,6 +213,8 @@ older_programs_are_refused() { # 7.0.0 still serves a system of 6.0.0
 	PATH=$old/bin:$PATH eventually ranks_are joined
 	PATH=$old/bin:$PATH serve_agent
 	PATH=$old/bin:$PATH mount_it rp2
+	fails_with "is below level 7" here daos pool query tank
+	fails_with "the old dfuse goes on serving" here dfuse --replace "$work/m"
 	stop_server host
 
 	# The last engine runs under a server of its own. It has no replica, so it cannot lead.

@@ -52,7 +52,7 @@ older_start() { # older_start COMMIT PREFIX: a system of that release, on which 
 	"$old/bin/daos-local" start --dir "$work/older" --mount "$work/older.mnt" --port $((port + 1)) --ranks 7 --size 1GiB
 	export DAOS_AGENT_DRPC_DIR=$work/older/run/agent
 	older_dmg pool update-acl tank -e "A::$user2@:r"
-	daos container update-acl tank home -e "A::$user2@:rw"
+	"$old/bin/daos" container update-acl tank home -e "A::$user2@:rw"
 	chmod 777 older.mnt
 	as_other_user mkdir -p "$home2/m"
 	as_other_user env LD_LIBRARY_PATH="$work/release/lib64" "$work/release/bin/dfuse" -m "$home2/m" --pool tank --cont home

@@ -162,6 +162,19 @@ pool_refresh(struct op *op, struct pool *pool, uint32_t known_ver)
 	return rc;
 }
 
+/* Servers of an earlier release accept this client for any pool, so it has to check for itself. */
+static int
+pool_level_check(const struct pool *pool)
+{
+	if ((pool_features(pool) & FEAT_LEVEL_7) != 0)
+		return 0;
+	log_err("pool %s is below level 7, so release " RELEASE_NAME
+		" cannot use it; run 'dmg pool upgrade' with release 7.0.0 on all servers, or "
+		"convert the system",
+		pool->uuid_str);
+	return -DER_DF_INCOMPT;
+}
+
 /* --- connect --- */
 
 static int
@@ -254,7 +267,8 @@ pool_connected(struct op *op, struct connect_args *args, const Mgmt__PoolConnect
 	uuid_copy(pool->handle, args->handle);
 	pool->hold = hold_steal(&args->hold);
 	pool->flags = args->flags;
-	if (args->info != NULL) {
+	rc = pool_level_check(pool);
+	if (rc == 0 && args->info != NULL) {
 		args->info->pi_bits = DPI_SPACE | DPI_REBUILD_STATUS;
 		rc = pool_query(op, pool, NULL, args->info, NULL);
 	}
@@ -479,6 +493,16 @@ pool_decode(struct client *client, const d_iov_t *glob, struct pool **ret_pool)
 	return 0;
 }
 
+/* The pool may have been upgraded since its handle was saved. */
+static int co_fn
+saved_level_check_op(struct op *op, void *arg)
+{
+	struct pool *pool = *(struct pool **)arg;
+	int rc = pool_refresh(op, pool, atomic_load(&pool->map_ver));
+
+	return rc != 0 ? rc : pool_level_check(pool);
+}
+
 int
 daos_pool_global2local(d_iov_t glob, daos_handle_t *poh)
 {
@@ -496,7 +520,10 @@ daos_pool_global2local(d_iov_t glob, daos_handle_t *poh)
 	if (rc != 0)
 		return rc;
 	client_hold_take(client, pool->handle, &pool->hold);
-	rc = handle_add(client_handles(client), DAOS_HTYPE_POOL, pool, pool_hdl_free, poh);
+	if ((pool_features(pool) & FEAT_LEVEL_7) == 0)
+		rc = op_run(NULL, saved_level_check_op, &pool, sizeof(struct pool *));
+	if (rc == 0)
+		rc = handle_add(client_handles(client), DAOS_HTYPE_POOL, pool, pool_hdl_free, poh);
 	if (rc != 0)
 		pool_unref(pool);
 	return rc;

@@ -150,11 +150,11 @@ kept_after_conversion() {
 	need_release 1cfd71b3 "${DAOS_TEST_5_0_0:-}"
 	qs --clean
 	"$old/bin/daos-local" start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 3 --size 1GiB
-	filled tank data --properties=rd_fac:1
+	PATH=$old/bin:$PATH filled tank data --properties=rd_fac:1
 	sed 's/^name:.*/name: rehearsal/' "$work/sys/etc/daos_control.yml" >other.yml
 	refusal 'nothing was changed' command dmg -o other.yml pool destroy --force --recursive tank
 	dmg pool set-prop tank scrub:lazy
-	kept_are tank 'length == 0'
+	fails_with "is below level 7" daos container list --destroyed tank
 	"$old/bin/daos-local" stop --dir "$work/sys"
 
 	qs --no-copy

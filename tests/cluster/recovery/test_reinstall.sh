@@ -277,14 +277,18 @@ mirrors_after_conversion() { # of release 6.0.0, whose pools have filled the dri
 	make_servers 1
 	# shellcheck disable=SC2154
 	PATH=$old/bin:$PATH format_cluster
-	make_pool plain
+	PATH=$old/bin:$PATH make_pool plain
 	write plain
+	on c1 fusermount3 -u /srv/plain
 	for mib in {80..40}; do dmg pool create --meta-size=32MiB --data-size=$((2 * mib))MiB rest && break; done
 	stop_server s1
 	start_server s1
 	eventually finding conversion_needed
 	omits "a mirror" on s1 daos_server nvme inspect "${a[s1]}"
 	dmg system upgrade
+	kill "$(cat "$nodes/c2.daos_agent.pid")" # the converted pool refuses an agent of 6.0.0
+	wait "$(cat "$nodes/c2.daos_agent.pid")"
+	start_agent c2
 	eventually says "has no room" finding drives_not_enough
 	dmg pool destroy rest
 	eventually not finding drives_not_enough
