@@ -6,7 +6,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 rank_returns_later
-full_tests older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup
+full_tests older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup move_is_finished
 
 releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110)
 containers=(plain rp2 ec21)
@@ -296,4 +296,49 @@ old_storage_and_backup() {
 	here daos_server ms restore -o "$sys/etc/daos_server.yml" -p backup --force
 	serve
 	is_converted
+}
+
+# A rank returns after its data was rebuilt, and the power fails before it has stored the present time. After the conversion the
+# leader resumes the move at once, while that rank's clock is still below what the others have aggregated.
+move_is_finished() {
+	local old until_s
+	need_release e77f1351 "${DAOS_TEST_7_0_0:-}"
+	make_host
+	unpack 750b0af9
+	sed -i '/log_file:/d' "$sys/etc/daos_server.yml"
+	PATH=$old/bin:$PATH serve
+	eventually ranks_are joined
+	PATH=$old/bin:$PATH serve_agent
+	PATH=$old/bin:$PATH mount_it rp2
+	dmg system stop --ranks=2
+	for ((until_s = SECONDS + 80; SECONDS < until_s; )); do # the rebuild begins after 60 s, and aggregation lags as much
+		here cp /bin/bash "$work/m/later"
+		sleep 2
+	done
+	unmount_it
+	stop_agent
+	python3 - "$(log_of host daos_server)" "$(server_pid host)" >watching <<-'END' &
+		import os, signal, subprocess, sys, time
+		log, said = open(sys.argv[1]), ""
+		others = subprocess.check_output(["pgrep", "-P", sys.argv[2]]).split()
+		print(log.seek(0, os.SEEK_END), flush=True)
+		while "joined as rank 2" not in said:
+		    said += log.read()
+		    time.sleep(0.001)
+		for pid in others:
+		    os.kill(int(pid), signal.SIGSTOP)
+	END
+	local watcher=$!
+	eventually test -s watching
+	dmg system start --ranks=2 &
+	wait $watcher
+	kill_all
+
+	serve
+	eventually says converted dmg system upgrade
+	eventually ranks_are joined
+	eventually says "Rebuild done" dmg pool query tank
+	serve_agent
+	mount_it rp2
+	here cmp /bin/bash "$work/m/later"
 }

@@ -59,7 +59,11 @@ take_key(struct engine *e, const ProtobufCBinaryData *key)
 static int co_fn
 map_there(struct target *t, void *arg)
 {
-	pool_tab_set_map(&t->pools, arg, hlc_now(&t->objs.hlc, env_real_ns(xs_env(t->xs))));
+	const uint64_t clock = hlc_now(&t->objs.hlc, env_real_ns(xs_env(t->xs)));
+
+	/* Until it joins, an engine counts from its stored time. Others may have aggregated beyond
+	 * that, so a rebuild must not take it for copied_to. */
+	pool_tab_set_map(&t->pools, arg, atomic_load(&t->engine->has_joined) ? clock : 0);
 	dtx_map_changed(&t->dtx);
 	obj_delegs_map_changed(&t->objs.delegs, arg);
 	target_index_soon(t);
