@@ -1,6 +1,6 @@
 /*
- * Forwards decoded cells between the future owners in a rebuild, so that a stripe that has lost
- * several members is read and decoded only once.
+ * Forwards decoded cells between the future owners in a rebuild, so that a complete stripe that has
+ * lost several members is read and decoded only once.
  *
  * The source offers the object to the future owner of the first lost member, and to the others only
  * after that one has confirmed (server/rebuild/rebuild_source.c). The first one computes all lost

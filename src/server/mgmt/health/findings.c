@@ -122,7 +122,7 @@ static const struct advice {
 	Health__Severity severity;
 	const char *one, *many; /* what follows "Rank 1", and "Ranks 1-2" */
 	const char *command;
-	bool takes_ranks;
+	bool takes_ranks; /* --ranks=LIST is appended to the command */
 } advices[] = {
     {SYS_ST_UNRESPONSIVE, SYS_ST_EXCLUDED, "rank_silent", HEALTH_WARNING,
      "does not answer. Check its machine, its network (also the MTU) and its daos_server, and "

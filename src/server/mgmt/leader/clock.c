@@ -1,13 +1,14 @@
 /*
  * The system time. Every epoch and every expiry comes from it, so that no machine's clock can put a
  * wrong time into storage. The leader's system clock is the reference: its answers to joins and
- * heartbeats set the engines' clocks, and any of those can become the next reference.
+ * heartbeats set the engines' clocks, and a new leader continues from its engine's clock.
  *
  * The leader steers it towards the *agreed* clock, the median of the servers' wall clocks.
  *
- * - It cannot go back, because later epochs must be higher. While it is ahead, it runs 10 % slow.
- * - It steps forward only after the agreed clock has been ahead for STEP_AFTER_MS, because a step
- *   by mistake cannot be undone.
+ * - While it is ahead, it is set back by only a tenth of the elapsed time, because later epochs
+ *   must be higher. It thus runs 10 % slow.
+ * - Once it is set, it steps forward by more than SMALL_MS only after the agreed clock has been
+ *   ahead for STEP_AFTER_MS, because a step by mistake cannot be undone.
  * - It steps forward at once to any time that an engine has stored or is giving out.
  *
  * A leader that has just started has only the time of its storage. It sets its clock from an engine
@@ -27,7 +28,7 @@
 #include "server/mgmt/mgmt_internal.h"
 
 #define MS 1000000ll
-/* Epochs overflow in 2057. A wall clock beyond 2055 does not count. */
+/* Epochs overflow in 2057. A wall clock beyond 2055 counts as the earliest possible time. */
 #define WALL_MAX_NS 2713910400000000000ull
 
 enum {

@@ -369,8 +369,8 @@ ms_map_push_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 
 	if (map == NULL)
 		return -DER_NOMEM;
-	/* Too large for a request: an empty difference to this very version makes engines fetch it.
-	 */
+	/* The map is too large for a request. An empty difference that is based on the new version
+	 * makes every engine that lacks this version fetch it. */
 	if (mgmt__pool_map__get_packed_size(map) > PUSH_BYTES_MAX) {
 		map->n_targets = map->n_ranks = map->n_gaps = map->n_rules = 0;
 		map->base_version = map->version;
