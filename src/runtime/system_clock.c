@@ -53,8 +53,6 @@ system_clock_of(const struct env *env)
 uint64_t
 system_clock_ns(const struct system_clock *clock)
 {
-	if (atomic_load_explicit(&clock->mode, memory_order_acquire) == SYSTEM_CLOCK_MACHINE)
-		return env_real_ns(clock->machine);
 	return env_mono_ns(clock->machine) +
 	       atomic_load_explicit(&clock->offset_ns, memory_order_relaxed);
 }

@@ -28,9 +28,8 @@ enum {
 };
 
 enum system_clock_mode {
-	SYSTEM_CLOCK_UNSET,   /* it only is not behind anything that is stored here */
-	SYSTEM_CLOCK_SET,     /* by the management service */
-	SYSTEM_CLOCK_MACHINE, /* the service is of a release without a system time */
+	SYSTEM_CLOCK_UNSET, /* it only is not behind anything that is stored here */
+	SYSTEM_CLOCK_SET,   /* by the management service */
 };
 
 /* The system time has moved forward at once. */

@@ -91,7 +91,7 @@ has_value(const json_t *array, const json_t *value)
 /* The least that the ranks have free in the two tiers. */
 struct least {
 	uint64_t of_rank[2];
-	uint64_t of_target[2]; /* 0: an older server does not tell its targets */
+	uint64_t of_target[2];
 };
 
 /* Lower *least to what the ranks in `left` have free on one server, and take them off it. */

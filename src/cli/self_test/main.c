@@ -229,11 +229,9 @@ test_run(struct test *t)
 	cli_respond(t->cli, json_incref(results));
 	if (rc != 0 || t->failed.rc == 0)
 		return rc;
-	return cli_fail(t->cli, t->failed.rc, "endpoint %u:%u: %s; %s", t->failed.rank->dru_rank,
-			t->failed.tag, d_errdesc(t->failed.rc),
-			t->failed.rc == -DER_UNREG
-			    ? "its release takes only equal sizes of type i"
-			    : "check that the rank runs and has that target");
+	return cli_fail(t->cli, t->failed.rc,
+			"endpoint %u:%u: %s; check that the rank runs and has that target",
+			t->failed.rank->dru_rank, t->failed.tag, d_errdesc(t->failed.rc));
 }
 
 static int

@@ -23,7 +23,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/agent.pb-c.h"
-#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 
@@ -339,13 +338,7 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 		err = hold_map(rep, fd, hold);
 	if (err != 0 && !only_try)
 		hold_missed = true;
-	if (err == 0 && rep->status == -DER_NOSYS)
-		log_every(60000, LOG_LVL_ERR,
-			  "the agent at %s is of release " RELEASE_FIRST ", with which "
-			  "release " RELEASE_NAME " cannot work; upgrade and restart the agent and "
-			  "the servers",
-			  path);
-	else if (!only_try && (err != 0 || rep->status != 0))
+	if (!only_try && (err != 0 || rep->status != 0))
 		log_warn("the agent at %s does not watch a handle of this process: %s", path,
 			 err != 0 ? strerror(err) : rep->error);
 	if (rep != NULL)

@@ -9,20 +9,13 @@ struct health_args {
 	Health__Reply **ret_reply;
 };
 
-/* Any release lists the pools. That finds the leader, so that an older one can be told from a
- * follower. */
 static int co_fn
 health_op(struct op *op, void *arg)
 {
 	const struct health_args *args = arg;
-	Mgmt__PoolListReq list = MGMT__POOL_LIST_REQ__INIT;
 	Health__Request req = HEALTH__REQUEST__INIT;
-	int rc;
 
-	list.cred = req.cred = args->cred;
-	rc = op_ms_call(op, OPC_MS_POOL_LIST, &list.base, NULL, NULL);
-	if (rc != 0)
-		return rc;
+	req.cred = args->cred;
 	return op_ms_call(op, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
 			  (ProtobufCMessage **)args->ret_reply);
 }

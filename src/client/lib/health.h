@@ -6,8 +6,7 @@
 
 /*
  * Fetch the system's health report. The caller frees *ret_reply with
- * protobuf_c_message_free_unpacked(). -DER_NOTSUPPORTED: the leader of the management service runs
- * a release that cannot tell.
+ * protobuf_c_message_free_unpacked().
  */
 __attribute__((visibility("default"))) int dc_mgmt_health(const char *sys,
 							  Health__Reply **ret_reply);

@@ -62,11 +62,11 @@ file_note_delayed(int fd, uint64_t ino)
 }
 
 bool
-file_may_keep(const struct file *f, int fd, bool ask)
+file_may_keep(const struct file *f, int fd)
 {
 	if (!f->mount->info.coherent)
 		return f->mount->info.data_ms != 0;
-	if (ask && !il_before(f->shared->read_ms, IL_LEASE_MS) &&
+	if (!il_before(f->shared->read_ms, IL_LEASE_MS) &&
 	    !il_before(f->shared->refused_ms, IL_REFUSED_MS))
 		ioctl(fd, IL_IOC_READ);
 	return il_before(f->shared->read_ms, IL_LEASE_MS);
@@ -76,7 +76,7 @@ static bool
 cache_serves(const struct file *f, int fd, int flags)
 {
 	return (flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY && mount_keeps_files(f->mount) &&
-	       file_may_keep(f, fd, true);
+	       file_may_keep(f, fd);
 }
 
 bool

@@ -329,7 +329,7 @@ ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
 					     .fetch = ahead_fetch};
 
 	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0 ||
-	    !libdfs.dfs_ahead_note(&host, &f->ahead, rd) || !file_may_keep(f, io->fd, true))
+	    !libdfs.dfs_ahead_note(&host, &f->ahead, rd) || !file_may_keep(f, io->fd))
 		return false;
 	rd->version[0] = f->shared->version;
 	rd->max_age_ns = f->mount->info.coherent ? 0 : f->mount->info.data_ms * MS_NS;

@@ -72,12 +72,6 @@ fd_table_get(int fd)
 	return entry == NULL ? FD_UNKNOWN : atomic_load_explicit(entry, memory_order_relaxed);
 }
 
-int
-fd_table_highest(void)
-{
-	return highest;
-}
-
 struct file *
 fd_table_ref(int fd)
 {

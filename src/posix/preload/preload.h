@@ -125,8 +125,8 @@ bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
 /* Should a read go through the mount because it repeats earlier ones? Call for every read that
  * would be direct. */
 bool repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len);
-/* May the node keep data of the file? With ask, dfuse gets the delegation. */
-bool file_may_keep(const struct file *f, int fd, bool ask);
+/* May the node keep data of the file? If necessary, dfuse gets the delegation. */
+bool file_may_keep(const struct file *f, int fd);
 
 /* --- report.c --- */
 
@@ -178,7 +178,6 @@ struct file *fd_table_ref(int fd);
 void fd_table_forget(unsigned int first, unsigned int last);
 /* Release the files that this thread has replaced. Every guard ends with this. */
 void fd_table_release(void);
-int fd_table_highest(void);
 
 /* --- files.c --- */
 

@@ -38,22 +38,8 @@ struct attach {
 	bool doubted;
 };
 
-/* The first release has no certificates, and lacks this method. */
-static bool
-is_first_release(const struct attach *attach, const char *host)
-{
-	struct http_answer a = {.host = host};
-
-	if (attach->certs != NULL)
-		return false;
-	http_call(&a, 1, attach->port, "server-version", NULL, AGENT_FETCH_MS);
-	json_decref(a.response);
-	return a.rc == -DER_NOSYS;
-}
-
 static int
-info_check(const struct attach *attach, const char *host, const uint8_t *buf, size_t len,
-	   char err[HTTP_ERR_LEN])
+info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
 	int rc = 0;
@@ -69,10 +55,9 @@ info_check(const struct attach *attach, const char *host, const uint8_t *buf, si
 	} else if (rep->n_ranks == 0) { /* the system has just formed: nothing to keep */
 		snprintf(err, HTTP_ERR_LEN, "no rank has joined yet");
 		rc = -DER_NO_SERVICE;
-	} else if (rep->release == NULL && is_first_release(attach, host)) {
+	} else if ((release_features(rep->release) & FEAT_LEVEL_7) == 0) {
 		snprintf(err, HTTP_ERR_LEN,
-			 "the servers run release " RELEASE_FIRST
-			 ", with which release " RELEASE_NAME " cannot work; upgrade the servers");
+			 "the servers run a release before 7.0.0; upgrade and convert the system");
 		rc = -DER_NOTSUPPORTED;
 	}
 	if (rep->encrypt_fabric || conf_encrypts_fabric(attach->certs))
@@ -100,7 +85,7 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 			rc = -DER_PROTO;
 		}
 		if (rc == 0)
-			rc = info_check(attach, attach->hosts[i], buf, len, err);
+			rc = info_check(attach, buf, len, err);
 		if (rc == 0) {
 			*ret_buf = buf;
 			*ret_len = len;

@@ -25,7 +25,6 @@
 #include "server/share/steps.h"
 
 enum {
-	SCAN_CALL_MS = 10000,
 	SCAN_AGAIN_MS = 5000,  /* after something that could not be looked at */
 	SCAN_ROOM_MS = 300000, /* after a stripe found no room */
 };

@@ -173,8 +173,6 @@ life_take_time(struct engine *e, const Mgmt__SystemTime *time, uint64_t sent_ns)
 
 	if (time != NULL && !leads)
 		follow(e, time, xs_now_fresh_ns(e->sys) - sent_ns);
-	else if (time == NULL && !leads)
-		system_clock_set_mode(&e->clock, SYSTEM_CLOCK_MACHINE);
 	e->time_is_final = time == NULL || !time->provisional;
 	atomic_store(&e->time_asked_ns, sent_ns);
 }

@@ -193,7 +193,6 @@ struct tree {
 	uint64_t value_bytes;                   /* of each version; 0 = none */
 	json_t *beneath[VOS_INSPECT_VALUE + 1]; /* where the next of each level goes; borrowed */
 	struct vos_inspect_key akey;
-	bool akey_is_array;
 };
 
 static const char *const level_name[] = {"object", "dkey", "akey"};

@@ -78,9 +78,7 @@ servers_ask(struct bench *b, json_t *wanted, const char *method, json_t *req, js
 			  &answers);
 	for (const struct http_answer *a = answers.all; rc == 0 && a < answers.all + answers.nr;
 	     a++) {
-		const char *error = a->rc == -DER_NOSYS ? "its server runs an earlier release"
-				    : a->rc != 0        ? a->err
-							: "it does not run";
+		const char *error = a->rc != 0 ? a->err : "it does not run";
 
 		json_object_set_new(by_server, a->host,
 				    json_pack("{s:O?,s:o}", "response", a->response, "error",

@@ -375,8 +375,7 @@ do_server_restart_check(struct call *call)
 	close(fd);
 	if (rc != 0)
 		return fail(call, -DER_INVAL, "%s: %s", program, strerror(rc));
-	/* An earlier release refuses the option. */
-	if (status == 0 || strstr(said, "unknown flag `check'") != NULL)
+	if (status == 0)
 		return 0;
 	why = strstr(said, prefix);
 	why = why != NULL ? why + strlen(prefix) : said;

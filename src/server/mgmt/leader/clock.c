@@ -100,8 +100,6 @@ leadership_begin(struct mgmt *mgmt)
 	mgmt->clock = (struct ms_clock){.epoch = mgmt->epoch, .since_ns = now_ns(mgmt) | 1};
 	for (uint32_t i = 0; i < mgmt->beat_nr; i++)
 		mgmt->beats[i].clock = (struct rank_clock){0};
-	if (clock->mode == SYSTEM_CLOCK_MACHINE)
-		system_clock_set_mode(clock, SYSTEM_CLOCK_SET);
 	if (logged_ns > system_clock_ns(clock) + SMALL_MS * MS)
 		forward_to(mgmt, logged_ns, "to the newest time in the log");
 }
@@ -275,7 +273,7 @@ ms_clock_heard(struct mgmt *mgmt, uint32_t rank, const Mgmt__ClockReport *report
 		return;
 	leadership_begin(mgmt);
 	was_wrong = has_been_wrong(&b->clock);
-	/* An engine of an earlier release uses its machine's clock, which must be like this one. */
+	/* A rank that reports no clock is assumed to agree with this machine. */
 	wall_ns = report != NULL ? report->wall_ns : env_machine_ns(&clock->env);
 	if (wall_ns > WALL_MAX_NS)
 		wall_ns = HLC_EPOCH_NS;
