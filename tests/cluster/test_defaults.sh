@@ -29,11 +29,14 @@ guides_job() { # an engine is killed between the job's first and last write
 	local job
 	need_users
 	allow_users tank
+	pool=site$$ # the job mounts below /tmp/POOL, and another system may have a pool tank
+	dmg pool set-prop tank "label:$pool"
+	trap 'dmg pool set-prop "$pool" label:tank; rm -rf --one-file-system "/tmp/$pool"' EXIT
 	cat >job.sh <<-'JOB'
 		set -e
-		daos container create "$@" tank "$DAOS_CONT"
-		launch-dfuse.sh "tank:$DAOS_CONT"
-		cd "/tmp/tank/$DAOS_CONT"
+		daos container create "$@" "$DAOS_POOL" "$DAOS_CONT"
+		launch-dfuse.sh "$DAOS_POOL:$DAOS_CONT"
+		cd "/tmp/$DAOS_POOL/$DAOS_CONT"
 		round=0
 		until [ -e "$HOME/killed" ] && ((++round > 2)); do
 			if command -v ior; then
@@ -45,18 +48,18 @@ guides_job() { # an engine is killed between the job's first and last write
 			fi
 			touch "$HOME/writing"
 		done
-		clean-dfuse.sh "tank:$DAOS_CONT"
+		clean-dfuse.sh "$DAOS_POOL:$DAOS_CONT"
 	JOB
-	as_user env DAOS_CONT="job$$" DAOS_PRELOAD="$prefix/lib64/libpil4dfs.so" bash job.sh "${guides_options[@]}" 2>said &
+	as_user env DAOS_POOL="$pool" DAOS_CONT="job$$" DAOS_PRELOAD="$prefix/lib64/libpil4dfs.so" bash job.sh "${guides_options[@]}" 2>said &
 	job=$!
 	eventually test -e "$home1/writing" -o ! -e "/proc/$job/exe"
 	kill -KILL "$(engine_process "$(dispensable | cut -d ' ' -f 2)")"
 	touch "$home1/killed"
 	wait $job || { cat said && false; }
 	grep 'EC_16P3GX is too wide for this pool, so it is narrowed to RP_4GX' said
-	not grep "/tmp/tank/job$$" /proc/mounts
-	as_user daos container destroy tank "job$$"
-	whole tank
+	not grep "/tmp/$pool/job$$" /proc/mounts
+	as_user daos container destroy "$pool" "job$$"
+	whole "$pool"
 }
 
 weaker_classes() { # as in the scripts and programs of 7.0.0
