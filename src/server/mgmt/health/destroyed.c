@@ -9,12 +9,13 @@
 
 enum { NAMED_NR = 3 };
 
-/* Tell whether an earlier finding says that the pool lacks space. Each of those offers to resize
- * the pool. */
+/* Tell whether an earlier finding says that the pool lacks space. Such findings are recognized by
+ * their command, which asks for a new size. */
 static bool
 is_short_of_space(struct health *h, const struct st_pool *pool)
 {
-	const char *remedy = health_text(h, "dmg pool resize %s ", health_pool_name(h, pool));
+	const char *remedy =
+	    health_text(h, "dmg pool resize %s --size=", health_pool_name(h, pool));
 
 	for (size_t i = 0; i < h->findings->nr; i++)
 		if (strncmp(h->findings->list[i]->command ?: "", remedy, strlen(remedy)) == 0)
