@@ -150,6 +150,7 @@ pool_map_may_skip(const struct pool_map *map)
 	return false;
 }
 
+/* The result is an upper bound, and not an exact count. */
 uint32_t
 pool_map_interim_rank_nr(const struct pool_map *map)
 {

@@ -1,7 +1,8 @@
 /*
- * Handles the racks of pools. A new pool places by racks if its ranks are in several. For a pool
- * query, this file works out which default classes and whether the service would survive the loss
- * of a rack. It also records that a container has an object that would not (state/state_racks.h).
+ * Handles the racks of pools. A new pool places by racks if its ranks are in several. For a pool's
+ * creation or query, this file works out which default classes and whether the service would
+ * survive the loss of a rack. It also records that a container may have an object that would not
+ * (state/state_racks.h).
  */
 #include "server/mgmt/requests/racks.h"
 
