@@ -709,7 +709,7 @@ class Plans(unittest.TestCase):
         self.deploy()
         self.assertEqual(self.plan(users="physics")["system"]["pool"]["users"], ["physics"])
         self.hosts["s1"]["system"]["findings"] = [{"kind": "system_not_upgraded", "severity": "notice"}]
-        self.refused("dmg system upgrade", users="physics")
+        self.assertEqual(self.plan(users="physics")["system"]["pool"]["users"], ["physics"])  # level 7 is enough
         self.hosts["s1"]["system"]["findings"] = []
         self.hosts["s1"]["system"]["pool"].update(acl=["A:G:physics@:rc"], users=["physics"])
         self.assertNotIn("pool", self.plan(users="physics")["system"])

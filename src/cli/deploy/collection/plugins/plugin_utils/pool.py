@@ -74,12 +74,6 @@ class PoolPlanner:
             site.notes.add("", f"rd_fac {self.rd_fac} is the default for {self.domain_nr} fault domains, and leaves at most {share:.0%} "
                            f"of pool {label} usable for files{amount}; to decline it, add --rd-fac 0")
 
-    def has_level_7(self) -> bool:
-        surveys = [self.site.surveys[host] for host in self.site.servers]
-        releases = [survey["installed"] if survey["formatted"] else survey["version"] for survey in surveys]
-        return not any(str(release).startswith("6.") for release in releases) and \
-            all(one["kind"] != "system_not_upgraded" for one in self.site.system.get("findings", []))
-
     def access(self) -> None:
         """Leaves the entries of the ACL alone that somebody else has made."""
         users = self.choices["users"] or []
@@ -87,8 +81,6 @@ class PoolPlanner:
             if not any(entry.startswith(f"A:G:{principal(group)}:") for entry in self.pool.get("acl", [])):
                 self.steps.add("", f"let group {group} create containers of its own in pool {self.label}")
                 self.steps.add("", f"set private_containers in pool {self.label}, so that a new container admits only its owner")
-                if not self.has_level_7():
-                    self.site.problems.add("", "--users needs release 7.0.0; upgrade without it, and run 'dmg system upgrade' first")
             for host in self.site.clients:
                 if group in self.site.surveys[host]["unknown_groups"]:
                     self.site.problems.add(host, f"it knows no group {group}; add that, or correct 'users'")
