@@ -5,7 +5,7 @@
 
 default_tests far_backup
 full_tests far_sessions far_silence far_holes
-full_tests far_stale_child far_owners far_owners_added stored_owners
+full_tests far_stale_child far_owners far_owners_added far_owners_with_acls stored_owners
 full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
 
 far=site2.invalid:daos://tank
@@ -270,6 +270,19 @@ far_owners() {
 	[ "$(stat -c %a planted)" = 755 ]
 	not getfattr -n security.capability planted
 	unmount "$work/lab"
+}
+
+far_owners_with_acls() { # the account's right to read also changes the ACL of the copy
+	local acl=0x0200000001000000ffffffff02000500d204000004000500ffffffff10000700ffffffff20000000ffffffff
+	need_users
+	as_account
+	mounted tank guarded
+	lab_fill guarded
+	setfattr -n system.posix_acl_access -v $acl guarded/{shut,second_name}
+	backup guarded "$far/guarded_far"
+	backup guarded "$far/guarded_far" --check
+	comes_back guarded "$far/guarded_far"
+	unmount "$work/guarded"
 }
 
 far_owners_added() { # the second site has release 7, which also makes two runs and verifies the result

@@ -1,9 +1,11 @@
 /* --dry-run and --check: what a copy does with an entry if it must not write. */
 #include <errno.h>
 #include <linux/limits.h>
+#include <linux/posix_acl_xattr.h>
 #include <stdlib.h>
 
 #include "cli/daos/mover/copy.h"
+#include "client/dfs/dfs_types.h"
 
 int
 dir_compare(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir)
@@ -21,6 +23,17 @@ dir_compare(struct copy *c, const struct fs_node *parent, const char *name, stru
 	return 0;
 }
 
+/* The first entry of an ACL repeats the owner's bits of the mode, which are compared there. A
+ * backup at a second site may have added to them. */
+static size_t
+xattr_skipped_bytes(const char *name, size_t size)
+{
+	const size_t bytes =
+	    sizeof(struct posix_acl_xattr_header) + sizeof(struct posix_acl_xattr_entry);
+
+	return strcmp(name, ACL_ACCESS) == 0 && size >= bytes ? bytes : 0;
+}
+
 /* EBADMSG: the second node lacks an extended attribute of the first, or has another value. */
 static int
 xattrs_compare(const struct copy *c, const struct fs_node *a, const struct fs_node *b)
@@ -35,15 +48,17 @@ xattrs_compare(const struct copy *c, const struct fs_node *a, const struct fs_no
 	rc = names == NULL ? ENOMEM : a->fs->ops->list_xattr(a, names, &len);
 	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
 		char *ours = names + len, *theirs = ours + XATTR_SIZE_MAX;
-		size_t size = XATTR_SIZE_MAX, their_size = XATTR_SIZE_MAX;
+		size_t size = XATTR_SIZE_MAX, their_size = XATTR_SIZE_MAX, at;
 
 		if (!c->moves && (!xattr_travels(name) || link_would_hide(a, name)))
 			continue;
 		rc = a->fs->ops->get_xattr(a, name, ours, &size);
 		if (rc == 0)
 			rc = b->fs->ops->get_xattr(b, name, theirs, &their_size);
+		at = xattr_skipped_bytes(name, size);
 		if (rc == ENODATA || rc == ENOTSUP ||
-		    (rc == 0 && (size != their_size || memcmp(ours, theirs, size) != 0)))
+		    (rc == 0 &&
+		     (size != their_size || memcmp(ours + at, theirs + at, size - at) != 0)))
 			rc = EBADMSG;
 	}
 	free(names);
