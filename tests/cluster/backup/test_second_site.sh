@@ -5,7 +5,7 @@
 
 default_tests far_backup
 full_tests far_sessions far_silence far_holes
-full_tests far_stale_child far_owners far_owners_added far_owners_with_acls stored_owners
+full_tests far_stale_child far_owners far_owners_added far_owners_with_acls far_owners_covered stored_owners
 full_tests far_copies far_refusals far_ranges far_churn far_interruptions far_is_full far_parts far_other_user far_public_api
 
 far=site2.invalid:daos://tank
@@ -283,6 +283,23 @@ far_owners_with_acls() { # the account's right to read also changes the ACL of t
 	backup guarded "$far/guarded_far" --check
 	comes_back guarded "$far/guarded_far"
 	unmount "$work/guarded"
+}
+
+far_owners_covered() { # a mount covers one name of a file, whose record then grows old
+	need_users
+	as_account
+	mounted tank split
+	mkdir split/{a,b}
+	echo data >split/a/file
+	ln split/{a,b}/file
+	backup split "$far/split_far"
+	chown 4001 split/b/file
+	chmod 600 split/b/file
+	unshare -m bash -c 'mount -t tmpfs tmpfs split/a && daos filesystem backup split "$0"' "$far/split_far"
+	daos filesystem copy --src "$far/split_far" --dst split.back
+	[ "$(stat -c '%u %a' split.back/b/file)" = "4001 600" ]
+	[ "$(stat -c %u split.back/a/file)" = 0 ]
+	unmount "$work/split"
 }
 
 far_owners_added() { # the second site has release 7, which also makes two runs and verifies the result

@@ -67,6 +67,7 @@ struct inode {
 	struct stat st; /* st_nlink counts down the names that are still to come */
 	bool done;
 	struct file_sum sum;
+	struct record_owner owner;
 	char *path;          /* of the copy, below the top; NULL: there is none */
 	struct job *waiting; /* until done */
 };
@@ -440,6 +441,13 @@ inode_done(struct tree *t, struct inode *inode, char *path)
 	}
 }
 
+/* The record of a name that a mount covers can have an older owner or mode. */
+static bool
+owners_agree(struct record_owner a, struct record_owner b)
+{
+	return !a.known || !b.known || (a.uid == b.uid && a.gid == b.gid && a.mode == b.mode);
+}
+
 /* Damage to a backup can join the names of different files. */
 static bool
 inode_fits(const struct inode *inode, const struct copy_item *item)
@@ -448,7 +456,8 @@ inode_fits(const struct inode *inode, const struct copy_item *item)
 
 	return !item->copy->from_backup || r == NULL ||
 	       (inode->sum.known && inode->sum.value == r->sum &&
-		(uint64_t)inode->st.st_size == r->size && (inode->st.st_mode & S_IFMT) == r->type);
+		owners_agree(inode->owner, r->owner) && (uint64_t)inode->st.st_size == r->size &&
+		(inode->st.st_mode & S_IFMT) == r->type);
 }
 
 static void
@@ -488,6 +497,8 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 	if (!item_copy(item) || asprintf(&path, "%s%s", dir->pair.path, item->dst_name) < 0)
 		path = NULL;
 	inode->sum = *item->sum;
+	if (item->record != NULL)
+		inode->owner = item->record->owner;
 	inode_done(t, inode, path);
 }
 
