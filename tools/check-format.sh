@@ -7,6 +7,7 @@ mapfile -t files < <(git ls-files '*.c' '*.h')
 [ ${#files[@]} -gt 0 ] || { echo "git names no files here"; exit 1; }
 if [ "${1:-}" = --fix ]; then
 	[ $# = 1 ] || files=("${@:2}")
+	for file in "${files[@]}"; do [[ $file = *.[ch] ]] || { echo "check-format.sh: $file is not a C file" >&2; exit 2; }; done
 	exec clang-format -i "${files[@]}"
 fi
 if [ "${1:-}" = --unreleased ] && release=$(tools/last-release.sh) && git diff --quiet "$release" -- .clang-format; then
