@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -820,9 +821,18 @@ admit_until_refused(void *arg)
 	_exit(rc != 0);
 }
 
+static int
+map_beyond_limit(void *arg)
+{
+	setrlimit(RLIMIT_AS, &(struct rlimit){0});
+	_exit(mmap(NULL, 1 << 20, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) != MAP_FAILED);
+}
+
 static void
 test_reserve(void **state)
 {
+	if (status_of(map_beyond_limit) != 0)
+		skip(); /* QEMU ignores RLIMIT_AS, and the test would take all memory */
 	assert_int_equal(status_of(admit_until_refused), 0);
 }
 
