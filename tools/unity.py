@@ -167,7 +167,7 @@ def write(build: Path, alone: set[str]) -> dict[str, list[Unit]]:
     alike: dict[tuple[str, ...], list[Unit]] = {}
     for unit in units:
         source, targets = sources.get(unit.source), users.get(unit.obj, [])
-        copied = compiled[os.path.normpath(unit.source)] > 1 and ".a.p/" in unit.obj
+        copied = compiled[os.path.normpath(unit.source)] > 1 and any(target.endswith(".a") for target in targets)
         if source and wrapped.isdisjoint(source.exported) and not copied and not unit.obj.startswith(UNGROUPED):
             alike.setdefault((unit.arguments, unit.dependencies, source.preamble, *targets), []).append(unit._replace(macros=source.macros))
 
