@@ -27,9 +27,12 @@ ms_join(struct rpc_in *in, void *arg)
 {
 	Mgmt__JoinReq *req = mgmt__join_req__unpack(NULL, in->body_len, in->body);
 	Mgmt__JoinRep rep = MGMT__JOIN_REP__INIT;
+	Mgmt__SystemTime time = MGMT__SYSTEM_TIME__INIT;
 	static uint8_t system[16] = {9, 9, 9};
 	struct world *w = arg;
 
+	time.time_ns = env_real_ns(w->client_env);
+	rep.time = &time;
 	assert_non_null(req);
 	assert_int_equal(req->target_nr, TARGET_NR);
 	assert_int_equal(req->uuid.len, 16);
@@ -62,8 +65,11 @@ ms_heartbeat(struct rpc_in *in, void *arg)
 {
 	Mgmt__HeartbeatReq *req = mgmt__heartbeat_req__unpack(NULL, in->body_len, in->body);
 	Mgmt__HeartbeatRep rep = MGMT__HEARTBEAT_REP__INIT;
+	Mgmt__SystemTime time = MGMT__SYSTEM_TIME__INIT;
 	struct world *w = arg;
 
+	time.time_ns = env_real_ns(w->client_env);
+	rep.time = &time;
 	assert_non_null(req);
 	assert_int_equal(req->rank, 7);
 	w->beat_nr++;
