@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,7 +14,9 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "client/control/http.h"
+#include "proto/conversion.h"
 #include "server/control/recovery/histories.h"
+#include "server/control/recovery/holding.h"
 #include "server/control/recovery/recover.h"
 #include "server/control/storage/keys.h"
 #include "server/control/storage/storage.h"
@@ -238,6 +242,39 @@ recover(struct cli *cli, struct survey *s)
 	return 0;
 }
 
+struct saved {
+	struct survey *s;
+	struct dev_dir *dir;
+};
+
+static int co_fn
+saved_read(void *arg)
+{
+	const struct saved *v = arg;
+
+	return sealed_read(&v->s->arena, co_xs(), v->dir, UNCONVERTED_FILE, &rec__image__descriptor,
+			   &v->s->given);
+}
+
+/* An engine encrypts the state from before a conversion with the keys in its directory. */
+static int
+unconverted_read(struct survey *s, const char *path, char why[CONF_ERR_LEN])
+{
+	char dir[PATH_MAX];
+	struct saved v = {.s = s};
+	int rc = -DER_BAD_CERT;
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	if (strcmp(basename(dir), UNCONVERTED_FILE) != 0 ||
+	    dev_dir_open_files_ro(dirname(dir), true, &v.dir) != 0)
+		return -DER_DF_INVAL;
+	for (uint32_t i = 0; rc == -DER_BAD_CERT && i < s->conf->engines_count; i++)
+		if (dev_dir_unlock(&v.dir, s->conf->engines[i].keys, why) == 0)
+			rc = holding_run(saved_read, &v);
+	dev_dir_close(v.dir);
+	return rc;
+}
+
 static int
 backup_read(struct survey *s, const char *path)
 {
@@ -258,11 +295,14 @@ backup_read(struct survey *s, const char *path)
 		if (read(fd, file.data, file.len) != st.st_size)
 			return survey_fail(s, -DER_IO, "%s: it cannot be read", path);
 		rc = keys_decrypt_backup(s->conf, &file, why);
-		if (rc == -DER_BAD_CERT)
-			return survey_fail(s, rc, "%s: %s", path, why);
+		if (rc == 0)
+			rc = unseal(&s->arena, file.data, file.len, &rec__image__descriptor,
+				    &s->given);
+		if (rc == -DER_DF_INVAL)
+			rc = unconverted_read(s, path, why);
 	}
-	if (rc == 0)
-		rc = unseal(&s->arena, file.data, file.len, &rec__image__descriptor, &s->given);
+	if (rc == -DER_BAD_CERT)
+		return survey_fail(s, rc, "%s: %s", path, why);
 	if (rc == 0)
 		return 0;
 	return survey_fail(s, rc, "%s: %s", path,
