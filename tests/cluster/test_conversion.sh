@@ -6,7 +6,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 rank_returns_later
-full_tests older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup move_is_finished
+full_tests older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup encrypted_state_is_restored move_is_finished
 
 releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110)
 containers=(plain rp2 ec21)
@@ -70,14 +70,15 @@ write_config() {
 		done
 	} >"$sys/etc/daos_server.yml"
 }
-write_sample() { # write_sample COMMIT
+write_sample() { # write_sample COMMIT[-encrypted]
 	local old cont PATH=$PATH
 	local -A classes=([plain]=SX [rp2]=RP_2GX [ec21]=EC_2P1GX)
-	need_release "$1"
+	need_release "${1%-encrypted}"
 	PATH=$old/bin:$PATH
 	rm -rf "$sys"
 	mkdir -p "$sys"/{etc,storage,run/agent}
 	write_config
+	[[ $1 != *-encrypted ]] || echo 'encryption_key_command: "echo sample | sha256sum | cut -c1-64"' >>"$sys/etc/daos_server.yml"
 	serve "" --auto-format
 	eventually ranks_are joined
 	serve_agent
@@ -128,8 +129,10 @@ convert_undisturbed() { # convert_undisturbed COMMIT: it notes the checksums, an
 	began=${EPOCHREALTIME/./}
 	says converted dmg system upgrade
 	eventually ranks_are joined
-	took_ms=$(((${EPOCHREALTIME/./} - began) / 1000))
 	serve_agent
+	mount_it rp2 # a rank may still be recorded as joined from before the stop, but a mount needs the engines
+	took_ms=$(((${EPOCHREALTIME/./} - began) / 1000))
+	unmount_it
 	sums >"$work/want"
 	[ ! -e "$sys/sums" ] || diff "$sys/sums" "$work/want"
 	[ "$(wc -l <"$work/want")" -ge 30 ]
@@ -141,7 +144,7 @@ killed() { # killed COMMIT: half of the points are in the first tenth of the tim
 	local seed=${DAOS_TEST_SEED:-$SRANDOM} took_ms i ms asker
 	make_host
 	convert_undisturbed "$1"
-	echo "DAOS_TEST_SEED=$seed"
+	echo "DAOS_TEST_SEED=$seed; the conversion took $took_ms ms"
 	RANDOM=$seed
 	for i in {1..20}; do
 		ms=$((RANDOM % (i % 2 ? took_ms + 200 : took_ms / 10 + 100)))
@@ -296,6 +299,27 @@ old_storage_and_backup() {
 	here daos_server ms restore -o "$sys/etc/daos_server.yml" -p backup --force
 	serve
 	is_converted
+}
+
+encrypted_state_is_restored() {
+	local saved
+	make_host
+	unpack 5e59c7e2-encrypted
+	serve
+	eventually says converted dmg system upgrade
+	eventually ranks_are joined
+	stop_server host
+	saved=$(compgen -G "$sys/storage/*/scm/service.unconverted")
+	not grep -a tank "$saved"
+
+	rm -f "$sys"/storage/*/scm/{ms.*,service.copy,service.news}
+	sed 's/echo sample/echo other/' "$sys/etc/daos_server.yml" >other.yml
+	fails_with key here daos_server ms restore -o other.yml -p "$saved" --force
+	here daos_server ms restore -o "$sys/etc/daos_server.yml" -p "$saved" --force
+	serve
+	eventually dmg system upgrade # the engines may have stopped before they joined
+	eventually ranks_are joined
+	eventually redundancy_is tank normal
 }
 
 # A rank returns after its data was rebuilt, and the power fails before it has stored the present time. After the conversion the
