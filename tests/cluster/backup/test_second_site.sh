@@ -286,6 +286,7 @@ far_owners_with_acls() { # the account's right to read also changes the ACL of t
 }
 
 far_owners_covered() { # a mount covers one name of a file, whose record then grows old
+	local to
 	need_users
 	as_account
 	mounted tank split
@@ -293,12 +294,15 @@ far_owners_covered() { # a mount covers one name of a file, whose record then gr
 	echo data >split/a/file
 	ln split/{a,b}/file
 	backup split "$far/split_far"
+	cp -a split split.linked
 	chown 4001 split/b/file
 	chmod 600 split/b/file
 	unshare -m bash -c 'mount -t tmpfs tmpfs split/a && daos filesystem backup split "$0"' "$far/split_far"
-	daos filesystem copy --src "$far/split_far" --dst split.back
-	[ "$(stat -c '%u %a' split.back/b/file)" = "4001 600" ]
-	[ "$(stat -c %u split.back/a/file)" = 0 ]
+	for to in split.back split.linked; do
+		daos filesystem copy --src "$far/split_far/." --dst $to
+		[ "$(stat -c '%u %a' $to/b/file)" = "4001 600" ]
+		[ "$(stat -c %u $to/a/file)" = 0 ]
+	done
 	unmount "$work/split"
 }
 

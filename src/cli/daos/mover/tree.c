@@ -67,7 +67,6 @@ struct inode {
 	struct stat st; /* st_nlink counts down the names that are still to come */
 	bool done;
 	struct file_sum sum;
-	struct record_owner owner;
 	char *path;          /* of the copy, below the top; NULL: there is none */
 	struct job *waiting; /* until done */
 };
@@ -441,13 +440,6 @@ inode_done(struct tree *t, struct inode *inode, char *path)
 	}
 }
 
-/* The record of a name that a mount covers can have an older owner or mode. */
-static bool
-owners_agree(struct record_owner a, struct record_owner b)
-{
-	return !a.known || !b.known || (a.uid == b.uid && a.gid == b.gid && a.mode == b.mode);
-}
-
 /* Damage to a backup can join the names of different files. */
 static bool
 inode_fits(const struct inode *inode, const struct copy_item *item)
@@ -456,8 +448,7 @@ inode_fits(const struct inode *inode, const struct copy_item *item)
 
 	return !item->copy->from_backup || r == NULL ||
 	       (inode->sum.known && inode->sum.value == r->sum &&
-		owners_agree(inode->owner, r->owner) && (uint64_t)inode->st.st_size == r->size &&
-		(inode->st.st_mode & S_IFMT) == r->type);
+		(uint64_t)inode->st.st_size == r->size && (inode->st.st_mode & S_IFMT) == r->type);
 }
 
 static void
@@ -497,8 +488,6 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 	if (!item_copy(item) || asprintf(&path, "%s%s", dir->pair.path, item->dst_name) < 0)
 		path = NULL;
 	inode->sum = *item->sum;
-	if (item->record != NULL)
-		inode->owner = item->record->owner;
 	inode_done(t, inode, path);
 }
 
@@ -559,6 +548,18 @@ entry_examine(struct worker *w, struct fs_entry *e, struct fs_node *ret_opened)
 	return rc == 0;
 }
 
+/* The record of a name that a mount covers can have an older owner or mode than the other names of
+ * its file. Such names count as different files, so their copies neither become nor stay links. */
+static void
+links_split_by_owner(const struct copy *c, const struct dir *dir, struct fs_entry *e)
+{
+	struct record r;
+
+	if (c->from_backup && !c->in_place && !S_ISDIR(e->st.st_mode) && e->st.st_nlink > 1 &&
+	    record_find(c, dir, e->name, &r) != NULL && r.owner.known)
+		e->st.st_dev ^= hash_combine(hash_combine(r.owner.uid, r.owner.gid), r.owner.mode);
+}
+
 static int
 page_entry(void *arg, uint32_t lane, uint64_t idx)
 {
@@ -573,6 +574,7 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 		return 0;
 	if (entry_examine(w, e, &opened) &&
 	    (S_ISDIR(e->st.st_mode) || entry_has_part(c, w->dir->pair.path, e))) {
+		links_split_by_owner(c, w->dir, e);
 		if (S_ISDIR(e->st.st_mode) || file_is_large(c->dst_fs, &e->st))
 			entry_push(w->tree, w->dir, e, &opened);
 		else
