@@ -5,7 +5,7 @@
 
 default_tests disk_in_container
 full_tests binds_resolve snapshot_mounts_resolve names_that_mislead covered_copy_stays mount_in_destination older_mount_resolves
-full_tests covered_copy_follows disk_in_backup_is_apart backups_below_are_verified large_backup_below_is_copied_once
+full_tests covered_copy_follows covered_copy_outlasts_interruption disk_in_backup_is_apart backups_below_are_verified large_backup_below_is_copied_once
 full_tests bound_backup_is_verified holes_are_blocks
 
 setup() { qs --ranks 1 --size 2GiB --no-copy; }
@@ -236,6 +236,36 @@ covered_copy_follows() { # a rename above the mount, or of its mount point
 	backup led s3://versioned/led
 	copy s3://versioned/led/c/m2 earlier --snap "$state"
 	diff -r led.wanted/c/m2 earlier
+}
+
+covered_copy_outlasts_interruption() { # between two renames above the mount
+	local at=0 stop option
+	command -v strace >/dev/null || skip "strace is not installed"
+	moved() { mv "torn/$at" "torn/$((at + 1))" && at=$((at + 1)); }
+	mounted tank torn
+	mkdir -p torn/0/m/deep
+	(cd torn && seq 6 | split -l 1)
+	echo first | tee torn/0/m/{file,deep/file}
+	cp -a torn/0 torn.wanted
+	backup torn torn.dir
+	disk torn/0/m
+	backup torn torn.dir
+	for option in --threads=1 --full; do
+		for stop in detach attach send; do
+			moved
+			case $stop in
+			detach) not strace -fo trace -P $((at - 1)) -e inject=renameat:error=EIO daos filesystem backup torn torn.dir ;;
+			attach) not strace -fo trace -P $at -e inject=renameat:error=EIO daos filesystem backup torn torn.dir ;;
+			send) says incomplete backup torn torn.dir --part 1/16 ;;
+			esac
+			moved
+			backup torn torn.dir $option
+			rm -rf back
+			omits verif copy torn.dir back
+			diff -r torn.wanted back/$at
+		done
+	done
+	umount torn/$at/m
 }
 
 disk_in_backup_is_apart() {

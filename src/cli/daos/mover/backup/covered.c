@@ -18,7 +18,7 @@
 enum { FROZEN_SIZE = 1 }; /* in the record of a directory whose id has been changed */
 
 struct subtree {
-	struct manifest *old;
+	struct manifest *old, *draft;
 	struct batch *batch;
 	bool keeps, descends;
 	const struct fs_node *copied; /* the directory in a bucket, if its objects are new */
@@ -194,6 +194,30 @@ record_before(const struct backup *b, const char *path, uint64_t dir, struct rec
 	return manifest_find(b->copy.manifest, dir, path_name(path), ret);
 }
 
+/* A run that follows an interrupted one finds the copy through the records of the directories above
+ * it, so these cannot wait until the directories are complete. */
+static int
+parents_record(struct backup *b, const char *path, const struct subtree *t)
+{
+	struct record r = {.type = S_IFDIR}, there;
+
+	for (const char *at = path;; at += strlen(r.name) + 1) {
+		struct fs_node dir = {0};
+		int rc = fs_open_below(&b->new_top, path, (size_t)(at - path), &dir);
+
+		if (rc != 0)
+			return rc;
+		r.sum = dir_id_of(dir.obj->oid);
+		fs_close(&dir);
+		if (!manifest_find(t->draft, r.dir, r.name, &there))
+			batch_add(t->batch, &r);
+		if (at == path_name(path))
+			return 0;
+		r.dir = r.sum;
+		snprintf(r.name, sizeof(r.name), "%.*s", (int)strcspn(at, "/"), at);
+	}
+}
+
 static int
 subtree_keep(struct backup *b, const char *path, struct subtree t)
 {
@@ -223,7 +247,7 @@ subtree_keep(struct backup *b, const char *path, struct subtree t)
 	snprintf(r.name, sizeof(r.name), "%s", name);
 	rc = subtree_move(&t, &r);
 	fs_close(&dir);
-	return rc;
+	return rc != 0 ? rc : parents_record(b, path, &t);
 }
 
 bool
@@ -245,8 +269,10 @@ covered_records_keep(struct backup *b, struct manifest *draft)
 {
 	const struct excludes *x = &b->copy.excludes;
 	struct batch batch = {0};
-	struct subtree t = {
-	    .old = b->copy.manifest, .batch = &batch, .descends = walks_all(&b->state)};
+	struct subtree t = {.old = b->copy.manifest,
+			    .draft = draft,
+			    .batch = &batch,
+			    .descends = walks_all(&b->state)};
 	const struct notes *notes = t.old != NULL ? manifest_notes(t.old) : NULL;
 	struct record r;
 	int rc = 0;

@@ -167,6 +167,44 @@ state_upgrade(struct backup_state *s)
 	s->is_suspect &= s->base != 0 || s->doubt != DOUBT_NONE;
 }
 
+/* The next run meets those errors again that still matter. */
+static void
+errors_forget(struct backup *b)
+{
+	b->dst_err = 0;
+	b->copy.stopped = 0;
+	b->copy.failed_nr = 0;
+	json_array_clear(b->copy.failures);
+	batch_fini(&b->copy.records);
+	notes_fini(&b->copy.left_out);
+}
+
+/* A run that is given up amid its renames loses its base, and with it the earlier copy of what a
+ * mount covers. Such a run therefore first completes the renames, with its own patterns. */
+static int
+renames_complete(struct backup *b, const struct notes *notes)
+{
+	const struct excludes own = b->copy.excludes;
+	bool has_mount = false;
+	int rc = 0;
+
+	b->copy.excludes = (struct excludes){0};
+	for (uint32_t i = 0; rc == 0 && i < notes->nr; i++) {
+		has_mount |= note_mount_point(&notes->v[i]) != NULL;
+		if (notes->v[i].kind == NOTE_PATTERN)
+			rc = dst_fail(b, excludes_add(&b->copy.excludes, notes->v[i].text));
+	}
+	if (rc == 0 && has_mount && (rc = plan_make(b)) == 0 && b->state.base != 0)
+		rc = names_prepare(b);
+	plan_free(b);
+	excludes_fini(&b->copy.excludes);
+	b->copy.excludes = own;
+	if (!b->full)
+		return rc;
+	errors_forget(b); /* --full must work whatever has stopped that run */
+	return 0;
+}
+
 /* Give up what the state promises and these options cannot use. */
 static int
 state_adapt(struct backup *b, bool lacks_snapshot)
@@ -188,6 +226,10 @@ state_adapt(struct backup *b, bool lacks_snapshot)
 		rc = manifest_verify(*m, b->full && s->base == 0 ? UINT64_MAX : SAMPLED_PAGES);
 	if (rc != 0 && (!b->full || rc == ETIMEDOUT))
 		return dst_fail(b, rc);
+	if (rc == 0 && *m != NULL && s->target != 0 && s->base != 0 && s->step != STEP_SEND &&
+	    !lacks_snapshot && (b->full || patterns_differ(b, *m)) &&
+	    (rc = renames_complete(b, manifest_notes(*m))) != 0)
+		return rc;
 	if ((b->full &&
 	     (rc != 0 || lacks_snapshot || s->base != 0 || s->doubt != DOUBT_CONTENTS)) ||
 	    (*m != NULL && !b->copy.ignore_unsupported &&
@@ -490,18 +532,6 @@ turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes
 	}
 	plan_free(b);
 	return rc;
-}
-
-/* The next run meets those errors again that still matter. */
-static void
-errors_forget(struct backup *b)
-{
-	b->dst_err = 0;
-	b->copy.stopped = 0;
-	b->copy.failed_nr = 0;
-	json_array_clear(b->copy.failures);
-	batch_fini(&b->copy.records);
-	notes_fini(&b->copy.left_out);
 }
 
 /* After an overdue run the other parts of tonight's backup are still to come. */
