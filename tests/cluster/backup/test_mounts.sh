@@ -265,6 +265,10 @@ covered_copy_outlasts_interruption() { # between two renames above the mount
 			diff -r torn.wanted back/$at
 		done
 	done
+	rm -r torn.dir/$at # as --force does to make room
+	moved
+	says "$at/m: its earlier copy is given up" backup torn torn.dir --full
+	copy torn.dir torn.back
 	umount torn/$at/m
 }
 

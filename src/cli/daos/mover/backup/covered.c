@@ -94,7 +94,8 @@ path_search(void *arg, const struct record *r)
 	return S_ISDIR(r->type) ? manifest_each(s.m, r->sum, path_search, &s) : 0;
 }
 
-/* Copy a file or a tree within the destination, and make the directories above it. */
+/* Copy a file or a tree within the destination, and make the directories above it. ENOLINK: it is
+ * missing, for example because --force has removed it to make room. */
 static int
 kept_copy(struct backup *b, const char *from, const char *to)
 {
@@ -112,8 +113,8 @@ kept_copy(struct backup *b, const char *from, const char *to)
 	const bool is_dir = S_ISDIR(e.st.st_mode);
 	const char *end = is_dir ? strchr(to, 0) : path_name(to);
 
-	if (rc != 0) /* a restore names what is missing */
-		return is_absence(rc) ? 0 : rc;
+	if (rc != 0)
+		return is_absence(rc) ? ENOLINK : rc;
 	snprintf(e.name, sizeof(e.name), "%s", path_name(from));
 	top.only = is_dir ? NULL : &e;
 	rc = copy_init(b->cli, &c) != 0 ? ENOMEM : 0;
@@ -166,9 +167,9 @@ kept_follow(struct backup *b, const char *path, struct record *r, bool *ret_copi
 	}
 	rc = is_taken ? EEXIST : kept_copy(b, from, path);
 	*ret_copied = rc == 0;
-	if (rc != EEXIST && rc != ENOTDIR)
+	if (rc != EEXIST && rc != ENOTDIR && rc != ENOLINK)
 		return rc;
-	if (!b->force) {
+	if (!b->force && rc != ENOLINK) {
 		backup_fail(b, path, "keep its earlier copy under this new name", EEXIST);
 		return ENOTUNIQ;
 	}
