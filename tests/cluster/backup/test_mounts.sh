@@ -215,7 +215,11 @@ covered_copy_follows() { # a rename above the mount, or of its mount point
 	moved b c
 	all_have_it --full
 	umount led/c/m
-	moved c/m c/m2
+	moved c/m c/m1
+	disk led/c/m1
+	all_have_it --full
+	umount led/c/m1
+	moved c/m1 c/m2
 	disk led/c/m2
 	all_have_it
 

@@ -195,6 +195,43 @@ record_before(const struct backup *b, const char *path, uint64_t dir, struct rec
 	return manifest_find(b->copy.manifest, dir, path_name(path), ret);
 }
 
+struct id_search {
+	struct manifest *m;
+	uint64_t id;
+	struct record *found;
+	uint32_t depth;
+};
+
+/* EEXIST: the directory has been found. */
+static int
+id_search(void *arg, const struct record *r)
+{
+	struct id_search s = *(struct id_search *)arg;
+
+	if (!S_ISDIR(r->type) || ++s.depth > FS_DEPTH_MAX)
+		return 0;
+	if (r->sum != s.id && r->sum != frozen_id(s.id))
+		return manifest_each(s.m, r->sum, id_search, &s);
+	*s.found = *r;
+	return EEXIST;
+}
+
+/* Without a base no diff tells the former name of a directory, so its id must find the record. */
+static bool
+record_by_id(const struct backup *b, const char *path, struct record *ret)
+{
+	struct id_search s = {.m = b->copy.manifest, .found = ret};
+	struct fs_node dir = {0};
+	struct record top;
+
+	if (b->state.base != 0 || fs_open_below(&b->new_top, path, strlen(path), &dir) != 0)
+		return false;
+	s.id = dir_id_of(dir.obj->oid);
+	fs_close(&dir);
+	return manifest_find(s.m, 0, "", &top) &&
+	       manifest_each(s.m, top.sum, id_search, &s) == EEXIST;
+}
+
 /* A run that follows an interrupted one finds the copy through the records of the directories above
  * it, so these cannot wait until the directories are complete. */
 static int
@@ -233,7 +270,7 @@ subtree_keep(struct backup *b, const char *path, struct subtree t)
 	t.keeps = true;
 	t.dir = dir_id_of(dir.obj->oid);
 	fs_close(&dir);
-	if (!record_before(b, path, t.dir, &r))
+	if (!record_before(b, path, t.dir, &r) && !record_by_id(b, path, &r))
 		r.type = 0;
 	if (b->dst.is_bucket || b->state.base == 0)
 		rc = kept_follow(b, path, &r, &is_copied);
