@@ -1,17 +1,21 @@
 /*
- * Preloaded into dfuse: adds up how long each mutex is held, in the file that BENCH_LOCKS names.
+ * Preloaded: adds up how long each mutex is held, in the file that BENCH_LOCKS names.
  * driver/locks.py reads it. The cost of measuring is subtracted.
  */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
+#if __has_include(<sys/rseq.h>)
+#include <sys/rseq.h>
+#endif
 
 #include "base/hash.h"
 
@@ -19,8 +23,7 @@ enum {
 	SLOT_NR = 1 << 17,
 	THREAD_NR = 16,
 	DEPTH_MAX = 64,
-	ASLEEP_NS =
-	    100000, /* a longer hold was preempted or waited for a condition, and counts as 0 */
+	ASLEEP_NS = 100000, /* a longer hold has lost its core, perhaps to the hypervisor */
 	TRIAL_NR = 1000,
 };
 
@@ -28,23 +31,27 @@ enum {
 struct slot {
 	_Atomic uint64_t mutex;
 	uint64_t caller; /* the first */
-	int64_t held_ns;
+	uint64_t holder; /* the caller of a random hold, where longer ones are more likely */
+	int64_t held_ns; /* of the timed holds, which have kept their core */
+	uint64_t timed_nr;
 	uint32_t taken_nr[THREAD_NR];
 };
 
 static struct slot *slots;
 static int (*_Atomic next_lock)(pthread_mutex_t *mutex);
+static int (*_Atomic next_trylock)(pthread_mutex_t *mutex);
 static int (*_Atomic next_unlock)(pthread_mutex_t *mutex);
 static int64_t clock_cost_ns;
 static _Atomic uint32_t thread_nr;
 
 static _Thread_local struct {
-	uint32_t number, depth;
+	uint32_t number, depth, switch_nr;
 	int64_t overhead_ns; /* this thread's time in this module */
 	struct hold {
 		pthread_mutex_t *mutex;
 		void *caller;
 		int64_t since_ns;
+		uint32_t switch_nr;
 	} holds[DEPTH_MAX];
 } self __attribute__((tls_model("initial-exec")));
 
@@ -57,6 +64,26 @@ now_ns(void)
 	clock_gettime(CLOCK_MONOTONIC, &t);
 	self.overhead_ns += clock_cost_ns;
 	return t.tv_sec * 1000000000 + t.tv_nsec - self.overhead_ns;
+}
+
+/*
+ * Return a number that changes whenever the thread has lost its core. The kernel then clears the
+ * thread's pointer to a restartable sequence, so an empty sequence serves as a flag.
+ */
+static uint32_t
+switch_nr_read(void)
+{
+#ifdef RSEQ_SIG
+	static const uint32_t signature[2] = {RSEQ_SIG};
+	static const struct rseq_cs empty = {.abort_ip = (uintptr_t)&signature[1]};
+	volatile struct rseq *area = (void *)((char *)__builtin_thread_pointer() + __rseq_offset);
+
+	if (__rseq_size > 0 && area->rseq_cs == 0) {
+		area->rseq_cs = (uintptr_t)&empty;
+		self.switch_nr++;
+	}
+#endif
+	return self.switch_nr;
 }
 
 static int64_t
@@ -100,7 +127,7 @@ slot_of(const struct hold *hold)
 		struct slot *s = &slots[(hash_u64(key) + i) % SLOT_NR];
 
 		if (s->mutex == 0 && atomic_compare_exchange_strong(&s->mutex, &(uint64_t){0}, key))
-			s->caller = (uintptr_t)hold->caller;
+			s->caller = s->holder = (uintptr_t)hold->caller;
 		if (s->mutex == key)
 			return s;
 	}
@@ -111,30 +138,49 @@ slot_of(const struct hold *hold)
 static void
 hold_end(const struct hold *hold)
 {
-	int64_t ended_ns = now_ns(), spent_ns;
+	int64_t ended_ns = now_ns(), ns = ended_ns - hold->since_ns, spent_ns;
+	const bool is_timed = hold->switch_nr == switch_nr_read() && ns < ASLEEP_NS;
 	struct slot *s = slot_of(hold);
 
 	if (self.number == 0)
 		self.number = ++thread_nr;
 	s->taken_nr[self.number % THREAD_NR]++;
-	if (ended_ns - hold->since_ns < ASLEEP_NS)
-		s->held_ns += ended_ns - hold->since_ns;
+	if (is_timed) {
+		s->held_ns += ns;
+		s->timed_nr++;
+		if (ns > 0 && s->held_ns > 0 && hash_u64(ended_ns) % s->held_ns < (uint64_t)ns)
+			s->holder = (uintptr_t)hold->caller;
+	}
 	spent_ns = now_ns() - ended_ns;
 	self.overhead_ns += spent_ns;
+}
+
+static int
+hold_begin(int lock_rc, pthread_mutex_t *mutex, void *caller)
+{
+	if (lock_rc == 0 && slots != NULL && self.depth < DEPTH_MAX) {
+		const uint32_t switch_nr = switch_nr_read();
+
+		self.holds[self.depth++] = (struct hold){mutex, caller, now_ns(), switch_nr};
+	}
+	return lock_rc;
 }
 
 __attribute__((visibility("default"))) int
 pthread_mutex_lock(pthread_mutex_t *mutex)
 {
-	int rc;
-
 	if (next_lock == NULL)
 		next_lock = (int (*)(pthread_mutex_t *))dlsym(RTLD_NEXT, "pthread_mutex_lock");
-	rc = next_lock(mutex);
-	if (rc == 0 && slots != NULL && self.depth < DEPTH_MAX)
-		self.holds[self.depth++] =
-		    (struct hold){mutex, __builtin_return_address(0), now_ns()};
-	return rc;
+	return hold_begin(next_lock(mutex), mutex, __builtin_return_address(0));
+}
+
+__attribute__((visibility("default"))) int
+pthread_mutex_trylock(pthread_mutex_t *mutex)
+{
+	if (next_trylock == NULL)
+		next_trylock =
+		    (int (*)(pthread_mutex_t *))dlsym(RTLD_NEXT, "pthread_mutex_trylock");
+	return hold_begin(next_trylock(mutex), mutex, __builtin_return_address(0));
 }
 
 __attribute__((visibility("default"))) int

@@ -27,14 +27,18 @@ executable('obj_io', 'obj_io.c', load_phase, include_directories: inc, dependenc
 executable('obj_pause', 'obj_pause.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('obj_updates', 'obj_updates.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('delay_link', 'delay_link.c', load_phase, include_directories: inc)
-executable('count_trips', '../tests/cluster/programs/count_trips.c')
+count_trips = executable('count_trips', '../tests/cluster/programs/count_trips.c')
 executable('obj_tx', 'obj_tx.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('vos_bench', 'store/vos_bench.c', 'store/vos_bench_growth.c', 'store/vos_bench_scale.c', include_directories: inc, dependencies: [vos_dep])
 executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)
 executable('bench_client', 'bench_client.c', link_with: client_scenes_lib, dependencies: sim_cluster_dep)
-shared_module('lock_times', 'lock_times.c', include_directories: inc, dependencies: cc.find_library('dl', required: false))
+lock_times = shared_module('lock_times', 'lock_times.c', include_directories: inc, dependencies: cc.find_library('dl', required: false))
 shared_module('count_sends', 'count_sends.c')
-shared_module('count_fuse', 'count_fuse.c', dependencies: cc.find_library('dl', required: false))
+count_fuse = shared_module('count_fuse', 'count_fuse.c', dependencies: cc.find_library('dl', required: false))
+cores_dfs = executable('cores_dfs', 'cores_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs)
+cores_posix = executable('cores_posix', 'cores_io.c', load_ways['posix'], load_phase, include_directories: inc,
+  dependencies: dependency('threads'))
+alias_target('bench_cores', limits, count_trips, lock_times, count_fuse, cores_dfs, cores_posix)
 
 # They work: not how fast.
 test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c'],

@@ -13,7 +13,7 @@ from .system import System, unmount, wait_mounted
 from .table import Limit
 
 GROUP, PROCESS_NR, FILE_NR, THREAD_NR, GOAL_US = "locks", 64, 100, 4, 2.0
-SLOT = struct.Struct("=QQq16I")
+SLOT = struct.Struct("=QQQqQ16I")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
 
@@ -52,11 +52,11 @@ def work(directory: str, phase: str) -> None:
 class Lock:
     """One mutex during one phase. The figures are for one call."""
     address: int
-    caller: int
+    holder: int  # the caller of a typical hold
     held_us: float
     taken_nr: float
     shared: bool  # no single thread has nearly all acquisitions
-    unique: bool  # its caller is the first to take only few other mutexes
+    unique: bool  # its first caller is the first to take only few other mutexes
 
     def is_of_mount(self) -> bool:
         """Each shard, directory and file is one of many, and has only a small part of the calls."""
@@ -65,15 +65,19 @@ class Lock:
 
 def slots_read(file: IO[bytes]) -> dict[int, tuple[int, ...]]:
     file.seek(0)
-    return {slot[0]: slot for slot in SLOT.iter_unpack(file.read()) if slot[0]}
+    data = file.read()
+    addresses = memoryview(data).cast("Q")[::SLOT.size // 8].tolist()
+    return {address: SLOT.unpack_from(data, idx * SLOT.size) for idx, address in enumerate(addresses) if address}
 
 
-def locks_between(before: dict[int, tuple[int, ...]], after: dict[int, tuple[int, ...]]) -> list[Lock]:
-    locks, call_nr = [], PROCESS_NR * FILE_NR
+def locks_between(before: dict[int, tuple[int, ...]], after: dict[int, tuple[int, ...]], call_nr: int) -> list[Lock]:
+    """A hold that has lost its core counts as long as the mean of the others."""
+    locks = []
     callers = Counter(slot[1] for slot in after.values())
     for address, slot in after.items():
-        held_ns, *taken = (new - old for new, old in zip(slot[2:], before.get(address, (0,) * len(slot))[2:]))
-        locks.append(Lock(address, slot[1], held_ns / 1e3 / call_nr, sum(taken) / call_nr, max(taken) < 0.9 * sum(taken),
+        held_ns, timed_nr, *taken = (new - old for new, old in zip(slot[3:], before.get(address, (0,) * len(slot))[3:]))
+        taken_nr = sum(taken) / call_nr
+        locks.append(Lock(address, slot[2], max(held_ns, 0) / 1e3 / max(timed_nr, 1) * taken_nr, taken_nr, max(taken) < 0.9 * sum(taken),
                           callers[slot[1]] <= 8))
     return sorted(locks, key=lambda lock: -lock.held_us)
 
@@ -84,6 +88,8 @@ def function_at(pid: int, address: int) -> str:
         for words in map(str.split, maps):
             start, end = (int(text, 16) for text in words[0].split("-"))
             base = bases.setdefault(words[-1], start)
+            if start <= address < end and "/libfuse3." in words[-1]:
+                return "libfuse"  # it has no symbols
             if start <= address < end:
                 return str(call(["addr2line", "-f", "-e", words[-1], hex(address - base)])).split()[0]
     return hex(address)
@@ -101,10 +107,10 @@ class Locks:
             for phase in PHASES:
                 before = slots_read(file)
                 pool.starmap(work, [(directory, phase) for directory in directories], 1)
-                results[phase] = locks_between(before, slots_read(file))
+                results[phase] = locks_between(before, slots_read(file), PROCESS_NR * FILE_NR)
                 for lock in filter(Lock.is_of_mount, results[phase] if self.bench.args.verbose else []):
                     print(f"    {os.path.basename(mount)}, {phase}: {lock.held_us:.2f} us in {lock.taken_nr:.1f} holds of "
-                          f"{lock.address:#x}, first taken by {function_at(pid, lock.caller)}")
+                          f"{lock.address:#x}, mostly by {function_at(pid, lock.holder)}")
             pool.close()
             pool.join()
         return results

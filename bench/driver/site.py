@@ -80,7 +80,7 @@ class Site(Cluster):
 
     def fuse_requests(self) -> int:
         with open(self.path("fuse"), "rb") as f:
-            return int.from_bytes(f.read(), sys.byteorder)
+            return int.from_bytes(f.read(8), sys.byteorder)
 
     def node_pids(self) -> list[int]:
         return [self.procs[CLIENT].pid, *self.dfuse_pids]

@@ -27,6 +27,7 @@ GROUPS = {
     "saturated": "the servers' CPU time with deep queues on block devices, over TCP, until they are idle again",
     "salvage": "the time and memory of a repair after a loss",
     "locks": "how long dfuse holds its locks for one call, with 64 processes in directories of their own",
+    "cores": "what runs on one core at a time while 32 workers make one kind of call, and the rate that this allows a node",
     "takeover": "the pause while dfuse is replaced",
     "usage": "what quotas cost and how exact they are; how fast a user learns who uses the space; find and du; two users on one target",
 }

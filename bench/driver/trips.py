@@ -101,31 +101,32 @@ def write_inputs(local: Path, with_torch: bool) -> None:
         copy_torch(local / "in/site")
 
 
+@contextlib.contextmanager
+def counting(bench: Any, system: System, counts_file: Path) -> Iterator[None]:
+    """Clients that start meanwhile reach the engines through count_trips."""
+    namespace = f"daos-bench-{os.getpid()}-trips"
+    with contextlib.ExitStack() as stack:
+        call(["ip", "netns", "add", namespace])
+        stack.callback(call, ["ip", "netns", "delete", namespace])
+        call(["ip", "-n", namespace, "link", "set", "lo", "up"])
+        counts_file.unlink(missing_ok=True)
+        counter = subprocess.Popen([bench.tool("count_trips"), f"/run/netns/{namespace}", str(counts_file), str(os.getpid()),
+                                    *map(str, system.fabric_ports)])
+        stack.callback(counter.wait)
+        stack.callback(counter.kill)
+        while not counts_file.exists():
+            if counter.poll() is not None:
+                raise Failed("count_trips has ended")
+            time.sleep(0.01)
+        system.link = dataclasses.replace(LOOPBACK, client=["nsenter", f"--net=/run/netns/{namespace}"])
+        stack.callback(setattr, system, "link", LOOPBACK)
+        yield
+
+
 class Trips:
     def __init__(self, bench: Any, local: Path, system: System) -> None:
         self.bench, self.local, self.system = bench, local, system
         self.counts_file = local / "counts"
-
-    @contextlib.contextmanager
-    def counting(self) -> Iterator[None]:
-        """Clients that start meanwhile reach the engines through count_trips."""
-        namespace = f"daos-bench-{os.getpid()}-trips"
-        with contextlib.ExitStack() as stack:
-            call(["ip", "netns", "add", namespace])
-            stack.callback(call, ["ip", "netns", "delete", namespace])
-            call(["ip", "-n", namespace, "link", "set", "lo", "up"])
-            self.counts_file.unlink(missing_ok=True)
-            counter = subprocess.Popen([self.bench.tool("count_trips"), f"/run/netns/{namespace}", str(self.counts_file), str(os.getpid()),
-                                        *map(str, self.system.fabric_ports)])
-            stack.callback(counter.wait)
-            stack.callback(counter.kill)
-            while not self.counts_file.exists():
-                if counter.poll() is not None:
-                    raise Failed("count_trips has ended")
-                time.sleep(0.01)
-            self.system.link = dataclasses.replace(LOOPBACK, client=["nsenter", f"--net=/run/netns/{namespace}"])
-            stack.callback(setattr, self.system, "link", LOOPBACK)
-            yield
 
     def counts(self) -> tuple[int, int]:
         trips, down, up = struct.unpack("3Q", self.counts_file.read_bytes())
@@ -160,7 +161,7 @@ class Trips:
         self.system.call(["daos", "filesystem", "copy", "--src", f"{self.local}/in/.", "--dst", f"daos://{self.system.POOL}/{GROUP}"], 900)
         with self.mounted() as where:
             self.shell("git -C tree --git-dir=$LOCAL/git --work-tree=. add .", where)
-        with self.counting():
+        with counting(self.bench, self.system, self.counts_file):
             for row in rows:
                 try:
                     self.measure(*row)

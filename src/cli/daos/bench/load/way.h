@@ -1,6 +1,6 @@
 /*
  * How a program reaches a container: way_dfs.c or way_posix.c. A failure ends the program. Names
- * are those in the directory of the last way_enter().
+ * are those in the directory of the thread's last way_enter().
  */
 #ifndef BENCH_WAY_H
 #define BENCH_WAY_H

@@ -15,7 +15,7 @@ const char way_usage[] = "POOL CONTAINER";
 
 static char **args;
 static dfs_t *dfs;
-static dfs_obj_t *dir;
+static _Thread_local dfs_obj_t *dir;
 
 bool
 way_init(int argc, char **argv)
@@ -30,7 +30,7 @@ way_enter(const char *name)
 	if (dfs == NULL) {
 		phase_check(dfs_init(), "dfs_init");
 		phase_check(dfs_connect(args[0], NULL, args[1], O_RDWR, NULL, &dfs), "dfs_connect");
-	} else {
+	} else if (dir != NULL) {
 		dfs_release(dir);
 	}
 	phase_check(name[0] == '/' ? dfs_lookup(dfs, name, O_RDWR, &dir, NULL, NULL)

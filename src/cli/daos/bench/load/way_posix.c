@@ -13,12 +13,12 @@
 const char way_usage[] = "MOUNT";
 
 static const char *mount;
-static char dir[PATH_MAX];
+static _Thread_local char dir[PATH_MAX];
 
 static const char *
 path_of(const char *name)
 {
-	static char path[2 * PATH_MAX];
+	static _Thread_local char path[2 * PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%s", dir, name);
 	return path;
