@@ -5,7 +5,7 @@
 
 default_tests disk_in_container
 full_tests binds_resolve snapshot_mounts_resolve names_that_mislead covered_copy_stays mount_in_destination older_mount_resolves
-full_tests covered_copy_follows covered_copy_outlasts_interruption disk_in_backup_is_apart backups_below_are_verified large_backup_below_is_copied_once
+full_tests covered_copy_follows covered_copy_outlasts_interruption mount_after_interruption disk_in_backup_is_apart backups_below_are_verified large_backup_below_is_copied_once
 full_tests bound_backup_is_verified holes_are_blocks
 
 setup() { qs --ranks 1 --size 2GiB --no-copy; }
@@ -274,6 +274,37 @@ covered_copy_outlasts_interruption() { # between two renames above the mount
 	says "$at/m: its earlier copy is given up" backup torn torn.dir --full
 	copy torn.dir torn.back
 	umount torn/$at/m
+}
+
+mount_after_interruption() { # seeded: changes, a run that stops, further changes, and a new mount
+	local round to at=0 first next places=(cut.dir daos://tank/cut.shelf s3://bucket/cut) options=(--threads=2 --full)
+	moved() { mv "cut/$at" "cut/$((at + 1))" && at=$((at + 1)); }
+	RANDOM=${DAOS_TEST_SEED:-1}
+	moody_s3
+	mounted tank cut
+	mkdir -p cut/0/m/deep
+	(cd cut && seq 30 | split -l 1 && seq 4 | split -l 1 - 0/m/ && seq 4 | split -l 1 - 0/m/deep/)
+	for to in "${places[@]}"; do backup cut "$to"; done
+	for round in 0 1 2 3 4 5 6 7; do
+		first=${options[round % 2]} next=${options[round / 2 % 2]}
+		echo "round $round: $first, then $next"
+		((round >= 4 && RANDOM % 2)) || moved
+		echo "$round" | tee -a "cut/$at/m/ab" "cut/$at/m/deep/new$round"
+		for to in "${places[@]}"; do says incomplete backup cut "$to" --part $((RANDOM % 16 + 1))/16 "$first"; done
+		((RANDOM % 2)) || moved
+		rm -rf cut.wanted
+		cp -a cut cut.wanted
+		((RANDOM % 2)) && disk "cut/$at/m" || disk "cut/$at"
+		for to in "${places[@]}"; do
+			omits 'can lack' backup cut "$to" "$next"
+			backup cut "$to" --check
+			rm -rf back
+			omits 'verif\|no part' copy "$to" back
+			diff -r cut.wanted back
+		done
+		umount "cut/$at/m" || umount "cut/$at"
+		((RANDOM % 2)) || for to in "${places[@]}"; do backup cut "$to"; done
+	done
 }
 
 disk_in_backup_is_apart() {

@@ -23,6 +23,8 @@ struct backup {
 	struct backup_state state;     /* as last read or written */
 	bool resumes;                  /* another process has begun the run */
 	bool shares[BACKUP_PARTS_MAX]; /* those that this process is sending */
+	bool borrows;                  /* the copy has the patterns of an interrupted run, */
+	struct excludes own_excludes;  /* and those of this command wait here */
 	uint64_t checkpoint_ns;
 	struct manifest *old_manifest; /* that of the base, or NULL; the copy has the draft */
 
@@ -113,6 +115,8 @@ void base_drop(struct backup_state *s);
 int covered_records_keep(struct backup *b, struct manifest *draft);
 /* Was the path a mount point in the run of this manifest? */
 bool covered_before(struct manifest *m, const char *path);
+/* Return a mount point that was none in the run of this manifest, or NULL. m may be NULL. */
+const char *covered_since(const struct backup *b, struct manifest *m);
 
 /* --- draft.c: the manifest of a run --- */
 

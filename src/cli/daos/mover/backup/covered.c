@@ -302,6 +302,17 @@ covered_before(struct manifest *m, const char *path)
 	return false;
 }
 
+const char *
+covered_since(const struct backup *b, struct manifest *m)
+{
+	const struct excludes *x = &b->copy.excludes;
+
+	for (uint32_t i = 0; m != NULL && i < x->nr; i++)
+		if (x->v[i].is_mount && !covered_before(m, x->v[i].glob))
+			return x->v[i].glob;
+	return NULL;
+}
+
 int
 covered_records_keep(struct backup *b, struct manifest *draft)
 {

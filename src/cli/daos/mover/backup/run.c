@@ -179,38 +179,55 @@ errors_forget(struct backup *b)
 	notes_fini(&b->copy.left_out);
 }
 
+static int
+patterns_borrow(struct backup *b, const struct notes *notes)
+{
+	int rc = 0;
+
+	b->borrows = true;
+	b->own_excludes = b->copy.excludes;
+	b->copy.excludes = (struct excludes){0};
+	for (uint32_t i = 0; rc == 0 && i < notes->nr; i++)
+		if (notes->v[i].kind == NOTE_PATTERN)
+			rc = excludes_add(&b->copy.excludes, notes->v[i].text);
+	return dst_fail(b, rc);
+}
+
+static void
+patterns_return(struct backup *b)
+{
+	excludes_fini(&b->copy.excludes);
+	b->copy.excludes = b->own_excludes;
+	b->borrows = false;
+}
+
 /* A run that is given up amid its renames loses its base, and with it the earlier copy of what a
  * mount covers. Such a run therefore first completes the renames, with its own patterns. */
 static int
 renames_complete(struct backup *b, const struct notes *notes)
 {
-	const struct excludes own = b->copy.excludes;
-	bool has_mount = false;
-	int rc = 0;
+	int rc = patterns_borrow(b, notes);
+	const struct excludes *x = &b->copy.excludes;
 
-	b->copy.excludes = (struct excludes){0};
-	for (uint32_t i = 0; rc == 0 && i < notes->nr; i++) {
-		has_mount |= note_mount_point(&notes->v[i]) != NULL;
-		if (notes->v[i].kind == NOTE_PATTERN)
-			rc = dst_fail(b, excludes_add(&b->copy.excludes, notes->v[i].text));
-	}
-	if (rc == 0 && has_mount && (rc = plan_make(b)) == 0 && b->state.base != 0)
+	if (rc == 0 && x->nr > 0 && x->v[0].is_mount && (rc = plan_make(b)) == 0 &&
+	    b->state.base != 0)
 		rc = names_prepare(b);
 	plan_free(b);
-	excludes_fini(&b->copy.excludes);
-	b->copy.excludes = own;
+	patterns_return(b);
 	if (!b->full)
 		return rc;
 	errors_forget(b); /* --full must work whatever has stopped that run */
 	return 0;
 }
 
-/* Give up what the state promises and these options cannot use. */
+/* Give up what the state promises and these options cannot use. `old` is the target of a run that
+ * this process may complete with that run's patterns. */
 static int
-state_adapt(struct backup *b, bool lacks_snapshot)
+state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 {
 	struct backup_state *s = &b->state;
 	struct manifest **m = &b->copy.manifest;
+	const char *point;
 	int rc;
 
 	if (s->version != 0)
@@ -226,6 +243,14 @@ state_adapt(struct backup *b, bool lacks_snapshot)
 		rc = manifest_verify(*m, b->full && s->base == 0 ? UINT64_MAX : SAMPLED_PAGES);
 	if (rc != 0 && (!b->full || rc == ETIMEDOUT))
 		return dst_fail(b, rc);
+	/* A draft lacks what is still to be sent, so it cannot give the earlier copy of a directory
+	 * that a mount has covered since. The snapshot of its run is older than that mount. */
+	point = rc == 0 ? covered_since(b, *m) : NULL;
+	if (point != NULL && s->target != 0 && s->target == old && !lacks_snapshot)
+		return patterns_borrow(b, manifest_notes(*m));
+	if (point != NULL && !state_is_complete(s))
+		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, point,
+			    "its earlier copy can lack what the last run has failed to send");
 	if (rc == 0 && *m != NULL && s->target != 0 && s->base != 0 && s->step != STEP_SEND &&
 	    !lacks_snapshot && (b->full || patterns_differ(b, *m)) &&
 	    (rc = renames_complete(b, manifest_notes(*m))) != 0)
@@ -264,14 +289,14 @@ versions_note(struct backup *b)
 
 /* Afterwards the state has no target only if there is nothing to do. */
 static int
-run_join(struct backup *b)
+run_join(struct backup *b, daos_epoch_t old)
 {
 	struct backup_state *s = &b->state;
 	bool missing = false;
 	int rc = source_snapshots_find(b, true, &missing);
 
 	if (rc == 0)
-		rc = missing && !b->full ? refuse_without_base(b) : state_adapt(b, missing);
+		rc = missing && !b->full ? refuse_without_base(b) : state_adapt(b, missing, old);
 	if (rc != 0)
 		return rc;
 	b->resumes = s->target != 0;
@@ -511,7 +536,7 @@ turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes
 	if (rc == 0)
 		rc = state_lock(b, &lock);
 	*t = (struct turn){0};
-	if (rc == 0 && s->base <= after && (rc = run_join(b)) == 0) {
+	if (rc == 0 && s->base <= after && (rc = run_join(b, old)) == 0) {
 		t->target = s->target;
 		t->is_old = b->resumes && (s->target == old || b->copy.part_nr == 1);
 		t->overdue = s->overdue;
@@ -540,10 +565,17 @@ turns_take(struct backup *b, bool completes)
 {
 	struct turn t;
 	int rc = turn_take(b, b->state.target, DAOS_EPOCH_MAX, completes, &t);
+	const bool borrowed = b->borrows;
 
+	if (borrowed)
+		patterns_return(b);
+	if (borrowed && rc != 0 && b->full && !end_is_deferred()) {
+		errors_forget(b);
+		return turn_take(b, 0, DAOS_EPOCH_MAX, completes, &t);
+	}
 	if (rc != 0 || !t.is_old || (t.sent && !t.ended && !t.overdue))
 		return rc;
-	b->full = false;
+	b->full &= borrowed;
 	errors_forget(b);
 	return turn_take(b, 0, t.target, !t.overdue, &t);
 }
