@@ -47,7 +47,7 @@ struct peers {
 	pthread_mutex_t lock; /* all below */
 	pthread_cond_t changed;
 	json_t *servers;
-	json_t *callers; /* by address: the last question of each that belongs to a system */
+	json_t *callers; /* by address: the last question of each */
 	struct peers_view known;
 	bool crowded;
 	bool ending;
@@ -164,6 +164,8 @@ callers_add_locked(const struct peers *peers, struct peers_view *view)
 	{
 		uint64_t at_ms = json_integer_value(json_object_get(caller, "at_ms"));
 
+		if (!json_is_true(json_object_get(caller, "member")))
+			continue;
 		if (view->member[0] == '\0')
 			snprintf(view->member, sizeof(view->member), "%s", addr);
 		if (now_ms() - at_ms > CALLER_FRESH_MS)
@@ -174,6 +176,8 @@ callers_add_locked(const struct peers *peers, struct peers_view *view)
 	return fresh_nr;
 }
 
+/* A caller that is no member is noted too, because a recovery needs those that are being restored
+ * from their drives. */
 static void
 caller_note_locked(struct peers *peers, const json_t *self, const json_t *question)
 {
@@ -185,13 +189,12 @@ caller_note_locked(struct peers *peers, const json_t *self, const json_t *questi
 	    !json_equal(json_object_get(question, "system"), json_object_get(self, "system")))
 		return;
 	json_object_del(peers->callers, addr);
-	if (!json_is_true(json_object_get(question, "member")) ||
-	    json_object_size(peers->callers) >= CALLERS_KEPT)
+	if (json_object_size(peers->callers) >= CALLERS_KEPT)
 		return;
 	caller =
 	    json_equal(json_object_get(question, "key_check"), json_object_get(self, "key_check"))
 		? json_deep_copy(question)
-		: json_object();
+		: json_pack("{s:O*}", "member", json_object_get(question, "member"));
 	json_object_set_new(caller, "at_ms", json_integer((json_int_t)now_ms()));
 	json_object_set_new(peers->callers, addr, caller);
 }

@@ -4,7 +4,7 @@
 
 full_tests server_reinstalled all_reinstalled reinstalled_with_older_drives reinstalled_with_other_drives
 full_tests keys_on_every_drive mirrors_after_conversion updates_write_no_mirror replica_without_log system_disk_from_backup
-full_tests drives_describe_their_engine full_system_disk reinstalled_with_another_ca
+full_tests drives_describe_their_engine full_system_disk reinstalled_with_another_ca reinstalled_at_new_addresses
 
 target_nr=2 drive_size=200M
 conf=/etc/daos/daos_server.yml
@@ -133,6 +133,33 @@ all_reinstalled() { # after a power cut; encrypted, and one drive has died
 	dmg storage format --force
 	eventually joined adm 3
 	omits tank dmg pool list
+}
+
+reinstalled_at_new_addresses() { # no list names the third server
+	local node
+	make_servers 3
+	format_cluster
+	make_pool plain
+	write plain
+	dmg system stop
+	for node in s1 s2 s3; do stop_server $node; done
+	for node in s1 s2 s3; do
+		on $node ip address flush dev eth0
+		on $node ip address add "10.0.0.10${node#s}/24" dev eth0
+		on $node sed -i 's/^mgmt_svc_replicas:.*/mgmt_svc_replicas: [10.0.0.101, 10.0.0.102]/' $conf
+		reinstall $node
+	done
+	eventually service_is s1 lost
+	stop_server s1
+	eventually on s1 daos_server ms recover
+	start_server s1
+	echo 'hostlist: ["10.0.0.[101-103]"]' | configure adm control
+	eventually joined adm 3
+	echo 'access_points: [10.0.0.101]' | configure c2 agent
+	kill "$(cat "$nodes/c2.daos_agent.pid")"
+	wait "$(cat "$nodes/c2.daos_agent.pid")"
+	start_agent c2
+	is_whole plain
 }
 
 system_disk_from_backup() { # the backup knows neither the pool nor its key
