@@ -26,7 +26,7 @@
 #include "server/engine/storage/mirror.h"
 #include "server/mgmt/recovery/image.h"
 
-enum { FETCH_MS = 5000, RETRY_MS = 2000, POLL_MS = 50, NEWS_NS_PER_BYTE = 60 };
+enum { FETCH_MS = 5000, RETRY_MS = 2000, POLL_MS = 50, STORE_MS = 900, NEWS_NS_PER_BYTE = 60 };
 
 struct news_item {
 	struct list link;
@@ -324,6 +324,21 @@ engine_retire_replica(struct engine *e, uint64_t generation, bool for_good)
 }
 
 static int co_fn
+copy_await(struct engine *e, const Rec__CopyDueReq *req)
+{
+	const uint64_t until_ns = xs_now_ns(e->sys) + STORE_MS * 1000000ull;
+	const int rc = engine_helper_begin(e);
+
+	if (rc != 0)
+		return rc;
+	while (e->copy.working && (e->copy.term != req->term || e->copy.index < req->index) &&
+	       !e->stopping && xs_now_ns(e->sys) < until_ns)
+		life_sleep(e, xs_now_ns(e->sys) + POLL_MS * 1000000ull);
+	engine_helper_end(e);
+	return 0;
+}
+
+static int co_fn
 due_take(struct engine *e, const Rec__CopyDueReq *req)
 {
 	struct engine_copy *c = &e->copy;
@@ -338,7 +353,7 @@ due_take(struct engine *e, const Rec__CopyDueReq *req)
 		c->copy_due |=
 		    e->conf.keep_copies && (req->term != c->term || req->index != c->index);
 		engine_copy_poll(e);
-		return 0;
+		return req->wait ? copy_await(e, req) : 0;
 	}
 	rc = engine_helper_begin(e);
 	if (rc != 0)

@@ -283,6 +283,8 @@ void co_fn ms_recovered_call_ranks(void *arg);
 void ms_copies_note(struct mgmt *mgmt, uint32_t kind);
 void ms_copies_note_oids(struct mgmt *mgmt, uint64_t first, uint64_t nr);
 void ms_copies_forget(struct mgmt *mgmt);
+/* Have several engines store the present state, and wait for them for up to a second. */
+void co_fn ms_copies_flush(struct mgmt *mgmt);
 /* May a rank that knows this version of the system work with this service? If it is of a later
  * generation, the replica fails. */
 int ms_generation_check(struct mgmt *mgmt, uint32_t rank, uint64_t known_version, bool joining);

@@ -48,6 +48,7 @@ changes_image(uint32_t kind)
 	case MS_CMD_POOL_ATTR_DEL:
 	case MS_CMD_CONT_CREATE:
 	case MS_CMD_CONT_UNDELETE:
+	case MS_CMD_CONT_WIDE:
 	case MS_CMD_HISTORY_ADD:
 	case MS_CMD_CONT_PROP_SET:
 	case MS_CMD_CONT_ATTR_SET:
@@ -150,7 +151,7 @@ svc_copy_get(struct mgmt *mgmt, struct ms_req *req)
 
 static void co_fn
 ranks_notify(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *answers,
-	     uint32_t nr)
+	     uint32_t nr, bool wait)
 {
 	Rec__CopyDueReq msg = REC__COPY_DUE_REQ__INIT;
 	uuid_t uuid;
@@ -161,12 +162,14 @@ ranks_notify(struct mgmt *mgmt, const struct ms_image *image, struct ms_answer *
 	msg.leader_uri = (char *)rpc_ep_uri(mgmt->conf.ep);
 	msg.term = image->term;
 	msg.index = image->index;
+	msg.wait = wait;
 	ms_fanout(mgmt, OPC_ENG_COPY_DUE, &msg.base, NULL, answers, nr, NOTIFY_MS);
 }
 
-/* Notify up to ROUND_NR ranks whose copy is old. Returns how many it has tried. */
+/* Notify up to ROUND_NR ranks whose copy is old. Returns how many it has tried. With `wait` the
+ * ranks reply when they have stored the image, so those that were only notified are asked again. */
 static uint32_t co_fn
-copies_round(struct mgmt *mgmt)
+copies_round(struct mgmt *mgmt, bool wait)
 {
 	struct ms_copies *c = &mgmt->copies;
 	struct ms_image image = c->images[0];
@@ -177,11 +180,11 @@ copies_round(struct mgmt *mgmt)
 		const struct st_rank *rank = mgmt->st->ranks[c->cursor++ % mgmt->st->rank_nr];
 
 		if (ms_rank_alive(mgmt, rank) &&
-		    ms_beat(mgmt, rank->rank, false)->copy_index != image.index)
+		    (wait || ms_beat(mgmt, rank->rank, false)->copy_index != image.index))
 			answers[nr++] = (struct ms_answer){.rank = rank->rank};
 	}
 	if (nr > 0)
-		ranks_notify(mgmt, &image, answers, nr);
+		ranks_notify(mgmt, &image, answers, nr, wait);
 	for (uint32_t i = 0; i < nr; i++) {
 		struct beat *b = ms_beat(mgmt, answers[i].rank, false);
 
@@ -189,6 +192,14 @@ copies_round(struct mgmt *mgmt)
 			b->copy_index = image.index;
 	}
 	return nr;
+}
+
+void co_fn
+ms_copies_flush(struct mgmt *mgmt)
+{
+	if (mgmt->conf.keep_copies && image_renew(mgmt) == 0)
+		copies_round(mgmt, true);
+	co_waitq_wake_all(&mgmt->copies.wq);
 }
 
 static bool
@@ -224,7 +235,7 @@ ms_copies_watch(void *arg)
 		if (is_leading(mgmt) && c->due)
 			pause_for(mgmt, BATCH_MS);
 		if (is_leading(mgmt) && (!c->due || image_renew(mgmt) == 0))
-			nr = copies_round(mgmt);
+			nr = copies_round(mgmt, false);
 		if (nr > 0 || (is_leading(mgmt) && c->due))
 			pause_for(mgmt,
 				  PAUSE_MS + (nr ?: 1) * c->images[0].sealed.len / BYTES_PER_MS);
@@ -253,7 +264,7 @@ ms_recovered_call_ranks(void *arg)
 			if (mgmt->st->ranks[i]->incarnation == 0)
 				answers[nr++].rank = mgmt->st->ranks[i]->rank;
 		if (nr > 0)
-			ranks_notify(mgmt, &(struct ms_image){0}, answers, nr);
+			ranks_notify(mgmt, &(struct ms_image){0}, answers, nr, false);
 		free(answers);
 		if (nr > 0)
 			pause_for(mgmt, NOTIFY_MS);

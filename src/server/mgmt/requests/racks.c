@@ -185,13 +185,18 @@ wide_set(struct mgmt *mgmt, const Mgmt__ContConfReq *msg)
 	const struct st_pool *pool = state_pool(mgmt->st, msg->pool.data);
 	const struct st_cont *cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
 	Ms__Cmd cmd;
+	int rc;
 
 	if (cont != NULL && cont->wide)
 		return 0;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_WIDE);
 	cmd.pool = msg->pool;
 	cmd.cont = msg->cont;
-	return ms_commit(mgmt, &cmd, NULL);
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc ==
+	    0) /* a recovery relies on the flag, so the copies get it before the object exists */
+		ms_copies_flush(mgmt);
+	return rc;
 }
 
 int co_fn
