@@ -662,6 +662,16 @@ class Plans(unittest.TestCase):
         self.assertIsNone(plan["choices"]["targets"])
         self.assertIn("s4: it has no fault_path", str(plan["notes"]))
 
+    def test_the_access_points_are_in_different_racks(self):
+        def chosen(racks: str) -> list[str]:
+            hardware = {f"s{i}": {"fault_path": f"/{rack}/s{i}"} for i, rack in enumerate(racks, 1)}
+            return self.config(self.plan(servers=f"s[1-{len(racks)}]", hardware=hardware), "s1")["mgmt_svc_replicas"]
+        self.assertEqual(chosen("aaabbc"), ["s1", "s4", "s6"])
+        self.assertEqual(chosen("aaabbb"), ["s1", "s2", "s4"])
+        self.assertEqual(chosen("aaaaaa"), ["s1", "s2", "s3"])
+        self.deploy(hardware={f"s{i}": {"fault_path": f"/a/s{i}"} for i in (1, 2, 3)})
+        self.assertEqual(chosen("aaabc"), ["s1", "s4", "s5"])
+
     def test_a_fault_path_changes_only_to_the_one_in_force(self):
         self.deploy()
         self.hosts["s1"]["system"]["members"][1]["fault_domain"] = "/r2/s2"

@@ -82,10 +82,13 @@ def changed_keys(site: Site, host: str, file: Json) -> dict[str, str]:
 
 
 def replicas(site: Site) -> list[str]:
-    """Keeps the first server in its place, because a new one there could form a second system."""
-    endpoints = [site.endpoint(host) for host in sorted(site.listed, key=lambda host: host in site.new)]
-    kept = [name for config in site.configs.values() for name in config["mgmt_svc_replicas"] if name in endpoints]
-    return list(dict.fromkeys(kept + endpoints))[:3]
+    """Chooses three servers in as many racks as it can. Keeps the first in its place, because a new one there could form a second system."""
+    racks = {site.endpoint(host): site.choices["hardware"].get(host, {}).get("fault_path", "").rpartition("/")[0] or host
+             for host in sorted(site.listed, key=lambda host: host in site.new)}
+    kept = [name for config in site.configs.values() for name in config["mgmt_svc_replicas"] if name in racks]
+    names = list(dict.fromkeys([*kept, *racks]))
+    rack_mates_before = {name: [racks[other] for other in names[:i]].count(racks[name]) for i, name in enumerate(names)}
+    return sorted(sorted(names, key=rack_mates_before.__getitem__)[:3], key=names.index)
 
 
 def system_keys(site: Site) -> Json:
