@@ -1,6 +1,6 @@
 /*
  * Warns of fault paths that were probably configured by mistake: a path that has changed while its
- * rank is in a pool, and paths of different depths.
+ * rank is in a pool, paths of different depths, and a list of servers that are all in one rack.
  */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
@@ -67,10 +67,46 @@ depths_judge(struct health *h)
 					    other->fault_domain)});
 }
 
+/* Only a heartbeat says whether a server is listed, so a silent rank leaves the question open. */
+static void
+listed_judge(struct health *h)
+{
+	const struct health_rank *end = h->ranks + h->st->rank_nr;
+	const char *path = "";
+	bool has_other_rack = false;
+
+	for (const struct health_rank *r = h->ranks; r < end; r++) {
+		const struct beat *b = ms_beat(h->mgmt, r->rank->rank, false);
+
+		if (r->rank->state == SYS_ST_REMOVED ||
+		    (b != NULL && b->has_heartbeat && !b->listed))
+			continue;
+		if (b == NULL || !b->has_heartbeat ||
+		    (path[0] != '\0' && fault_path_cmp_racks(path, r->rank->fault_domain) != 0))
+			return;
+		path = r->rank->fault_domain;
+	}
+	for (const struct health_rank *r = h->ranks; r < end; r++)
+		has_other_rack |= r->rank->state != SYS_ST_REMOVED &&
+				  fault_path_cmp_racks(path, r->rank->fault_domain) != 0;
+	if (!has_other_rack || fault_path_depth(path) < 2)
+		return;
+	health_add(h, &(struct finding){
+			  .kind = "access_points_in_one_rack",
+			  .severity = HEALTH_NOTICE,
+			  .text = health_text(
+			      h,
+			      "All servers of mgmt_svc_replicas are in rack %.*s. While it is off, "
+			      "new servers cannot join, and new client nodes with the same "
+			      "access_points cannot start. Name servers of several racks in both.",
+			      (int)fault_path_rack(path), path)});
+}
+
 void
 health_fault_paths(struct health *h)
 {
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++)
 		changed_judge(h, r);
 	depths_judge(h);
+	listed_judge(h);
 }
