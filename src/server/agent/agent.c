@@ -462,7 +462,7 @@ agent_create(const struct agent_conf *conf, const char *runtime_dir, struct agen
 	agent->system = strdup(conf->name != NULL ? conf->name : CONF_SYSTEM_NAME_DEFAULT);
 	if (agent->system == NULL)
 		goto fail;
-	rc = attach_create(conf, agent->system, &agent->attach);
+	rc = attach_create(conf, agent->system, runtime_dir, &agent->attach);
 	if (rc == 0)
 		rc = socket_open(agent, runtime_dir, err);
 	if (rc == 0)

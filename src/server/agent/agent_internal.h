@@ -2,11 +2,14 @@
 #ifndef SERVER_AGENT_INTERNAL_H
 #define SERVER_AGENT_INTERNAL_H
 
+#include <limits.h>
 #include <net/if.h>
 #include <time.h>
 #include <uuid/uuid.h>
 
+#include "client/control/hostlist.h"
 #include "client/control/http.h"
+#include "proto/mgmt.pb-c.h"
 #include "server/agent/agent.h"
 
 static inline uint64_t
@@ -22,7 +25,8 @@ agent_now_ms(void)
 
 struct attach;
 /* Create the cache of the system's addresses. system must outlive it. */
-int attach_create(const struct agent_conf *conf, const char *system, struct attach **ret_attach);
+int attach_create(const struct agent_conf *conf, const char *system, const char *runtime_dir,
+		  struct attach **ret_attach);
 void attach_destroy(struct attach *attach);
 /* Let the cached addresses expire early, because they do not answer. */
 void attach_doubt(struct attach *attach);
@@ -34,6 +38,22 @@ int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char e
 /* Get the key that came with it, asked for in the same way. Its expires_s is 0 in an insecure
  * system. */
 int attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN]);
+
+/* --- remembered.c: the servers to ask if no access point answers; for any thread --- */
+
+enum { REMEMBERED_MAX = 5 };
+
+struct remembered {
+	uuid_t system;
+	uint32_t nr;
+	char hosts[REMEMBERED_MAX][HOST_TEXT_LEN];
+};
+void remembered_path(const struct agent_conf *conf, const char *system, const char *runtime_dir,
+		     char path[PATH_MAX]);
+/* A file that is missing, damaged or another user's has no servers. */
+void remembered_read(const char *path, struct remembered *ret);
+/* Write the file if this answer changes it. A failure is logged. */
+void remembered_update(const char *path, const Mgmt__AttachInfoRep *info);
 
 /* --- credential.c --- */
 

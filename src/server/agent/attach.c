@@ -27,6 +27,7 @@ struct attach {
 	uint16_t port;
 	uint64_t cache_ms;
 	struct env env;
+	char remembered_path[PATH_MAX];
 
 	pthread_mutex_t lock; /* all below */
 	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
@@ -38,8 +39,10 @@ struct attach {
 	bool doubted;
 };
 
+/* Check an answer, and remember its servers. uuid: the system that it must be from, or NULL. */
 static int
-info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err[HTTP_ERR_LEN])
+info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const uint8_t *uuid,
+	    char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
 	int rc = 0;
@@ -52,6 +55,10 @@ info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err
 		snprintf(err, HTTP_ERR_LEN, "it serves system '%.32s', not '%s'", rep->system,
 			 attach->system);
 		rc = -DER_MISMATCH;
+	} else if (uuid != NULL && (rep->system_uuid.len != sizeof(uuid_t) ||
+				    uuid_compare(rep->system_uuid.data, uuid) != 0)) {
+		snprintf(err, HTTP_ERR_LEN, "it now serves another system of the same name");
+		rc = -DER_MISMATCH;
 	} else if (rep->n_ranks == 0) { /* the system has just formed: nothing to keep */
 		snprintf(err, HTTP_ERR_LEN, "no rank has joined yet");
 		rc = -DER_NO_SERVICE;
@@ -60,40 +67,61 @@ info_check(const struct attach *attach, const uint8_t *buf, size_t len, char err
 			 "the servers run a release before 7.0.0; upgrade and convert the system");
 		rc = -DER_NOTSUPPORTED;
 	}
+	if (rc == 0)
+		remembered_update(attach->remembered_path, rep);
 	if (rep->encrypt_fabric || conf_encrypts_fabric(attach->certs))
 		keys_stay_out_of_dumps();
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 
-/* Ask the access points in turn. After a failure err says why the last one did not do. */
+static int
+host_ask(const struct attach *attach, const char *host, const uint8_t *uuid, uint8_t **ret_buf,
+	 size_t *ret_len, struct mac_key *ret_key, char err[HTTP_ERR_LEN])
+{
+	uint8_t *buf = NULL;
+	int rc = http_get_raw(host, attach->port, "attach-info", AGENT_FETCH_MS, &buf, ret_len,
+			      ret_key, err);
+
+	if (rc == 0 && (ret_key->expires_s != 0) != (attach->certs != NULL)) {
+		snprintf(err, HTTP_ERR_LEN, "the agent's key in the answer is wrong");
+		rc = -DER_PROTO;
+	}
+	if (rc == 0)
+		rc = info_accept(attach, buf, *ret_len, uuid, err);
+	if (rc == 0) {
+		*ret_buf = buf;
+		return 0;
+	}
+	free(buf);
+	if (uuid == NULL)
+		log_every(5000, LOG_LVL_WARN, "access point %s: %s", host, err);
+	else
+		log_every(5000, LOG_LVL_WARN, "remembered server %s: %s", host, err);
+	return rc;
+}
+
+/* Ask the access points in turn, and then the remembered servers. The access points come first
+ * because only they may lead to another system. After a failure err says why the last access point
+ * did not do. */
 static int
 info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key,
 	   bool *ret_refused, char err[HTTP_ERR_LEN])
 {
+	char unused[HTTP_ERR_LEN];
+	struct remembered others;
 	int rc = -DER_NONEXIST;
 
 	snprintf(err, HTTP_ERR_LEN, "no access point is configured");
-	for (uint32_t i = 0; i < attach->host_nr; i++) {
-		uint8_t *buf = NULL;
-		size_t len = 0;
-
-		rc = http_get_raw(attach->hosts[i], attach->port, "attach-info", AGENT_FETCH_MS,
-				  &buf, &len, ret_key, err);
-		if (rc == 0 && (ret_key->expires_s != 0) != (attach->certs != NULL)) {
-			snprintf(err, HTTP_ERR_LEN, "the agent's key in the answer is wrong");
-			rc = -DER_PROTO;
-		}
-		if (rc == 0)
-			rc = info_check(attach, buf, len, err);
-		if (rc == 0) {
-			*ret_buf = buf;
-			*ret_len = len;
+	for (uint32_t i = 0; rc != 0 && i < attach->host_nr; i++)
+		rc = host_ask(attach, attach->hosts[i], NULL, ret_buf, ret_len, ret_key, err);
+	if (rc == 0)
+		return 0;
+	remembered_read(attach->remembered_path, &others);
+	for (uint32_t i = 0; rc != -DER_NO_PERM && i < others.nr; i++)
+		if (host_ask(attach, others.hosts[i], others.system, ret_buf, ret_len, ret_key,
+			     unused) == 0)
 			return 0;
-		}
-		free(buf);
-		log_every(5000, LOG_LVL_WARN, "access point %s: %s", attach->hosts[i], err);
-	}
 	*ret_refused = rc == -DER_NO_PERM;
 	/* A server says less about a bad certificate than its files do. */
 	if (attach->certs != NULL && rc != -DER_NO_SERVICE &&
@@ -253,7 +281,8 @@ attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN
 }
 
 int
-attach_create(const struct agent_conf *conf, const char *system, struct attach **ret_attach)
+attach_create(const struct agent_conf *conf, const char *system, const char *runtime_dir,
+	      struct attach **ret_attach)
 {
 	struct attach *attach = mem_new(struct attach);
 
@@ -262,6 +291,7 @@ attach_create(const struct agent_conf *conf, const char *system, struct attach *
 	pthread_mutex_init(&attach->lock, NULL);
 	env_init_real(&attach->env);
 	attach->system = system;
+	remembered_path(conf, system, runtime_dir, attach->remembered_path);
 	attach->certs = conf->transport_config;
 	attach->port = conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT;
 	attach->cache_ms = AGENT_CACHE_MS_DEFAULT;

@@ -459,11 +459,14 @@ svc_attach_info(struct mgmt *mgmt, struct ms_req *req)
 		r->target_nr = rank->target_nr;
 		r->state = rank->state;
 		r->ms_replica = rank->raft_id != 0;
-		if (r->uri == NULL)
+		if (r->ms_replica)
+			r->control_addr = arena_str(&req->arena, rank->control_addr);
+		if (r->uri == NULL || r->control_addr == NULL)
 			return -DER_NOMEM;
 		rep->ranks[rep->n_ranks++] = r;
 	}
 	rep->system = mgmt->st->name;
+	rep->system_uuid = msg_uuid(mgmt->st->uuid);
 	rep->provider = mgmt->provider;
 	rep->release = release_own();
 	rep->sys_version = mgmt->st->sys_version;
