@@ -20,6 +20,8 @@ enum {
 	PROJECT_MARK_SHIFT = 52,
 	PROJECT_SHIFT = 36,
 	PROJECT_MAX = 0xffff,
+	/* With the property user_directories, each user has one of the numbers from here on. */
+	USER_PROJECT_MIN = 0xc000,
 	/* A directory entry counts this much on all its replicas together. Every number of replicas
 	 * divides it. */
 	ENTRY_UNIT = 1920,

@@ -5,6 +5,8 @@
 #include <daos_prop.h>
 
 #define PROP_CO_PROTECT (DAOS_PROP_CO_MIN + 51)
+/* What a user creates counts for that user's quota (server/quota/README.md). */
+#define PROP_CO_USER_DIRECTORIES (DAOS_PROP_CO_MIN + 54)
 
 /* Those of pools also lie above DAOS_PROP_CO_MAX, because clients hide only such numbers from a
  * program that asks for all properties. */

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests owner_quota quota_input df_of_full_metadata handles_listed rollback_under_quota usage_shown usage_survives \
+full_tests user_directories owner_quota quota_input df_of_full_metadata handles_listed rollback_under_quota usage_shown usage_survives \
 	rebuilt_data_counts_once
 
 setup() {
@@ -27,6 +27,57 @@ fill() { # fill PREFIX: write files of 2 MiB until that fails
 }
 df_is() { [ "$(df -B1 --output="$2" "$1" | tail -n 1 | tr -d ' ')" = "$3" ]; } # df_is PATH COLUMN VALUE
 files_are() { [ "$(used "$1" files)" = "$2" ]; }
+
+user_directories() {
+	local limit=$((20 << 20)) i
+	need_users
+	mine() { as_user bash -euc "cd '$home1/scratch'; $1"; }
+	others() { as_other_user bash -euc "cd '$home1/scratch'; $1"; }
+	flood='for i in $(seq 100); do dd if=/dev/zero of=$0$i bs=$1 count=1 conv=fsync status=none; done'
+	is_full() { mine "! dd if=/dev/zero of=$1 bs=1M count=1 conv=fsync" 2>&1 | grep 'Disk quota exceeded'; }
+	chmod 755 "$home1"
+	mkdir "$home1/scratch"
+	daos container create --type=POSIX tank scratch
+	daos filesystem chmod tank scratch --dfs-path=/ --mode=1777
+	dfuse -m "$home1/scratch" --pool tank --cont scratch --multi-user
+	mine 'mkdir old; echo before >old/file'
+	daos container set-prop tank scratch user_directories:on
+	daos container get-prop tank scratch user_directories | grep -w on
+	unmount "$home1/scratch"
+	dfuse -m "$home1/scratch" --pool tank --cont scratch --multi-user
+	dmg pool set-quota tank --default --size 20MiB
+
+	mine 'mkdir a b; echo small >a/small; ln -s a/small link; ln a/small b/hard; mv old/file b; echo small >a/up'
+	mine 'python3 -c "import os; os.rename(\"a/up\", \"up\"); os.rename(\"b\", \"a/b\")"'
+	[ "$(cat "$home1"/scratch/{up,a/b/file,link})" = $'small\nbefore\nsmall' ]
+	for i in a/file top old/file; do
+		over_quota mine "bash -euc '$flood' $i 2M"
+		[ "$(row user "$user1@" bytes)" -ge $limit ]
+		is_full a/more
+		is_full more
+		others 'mkdir -p theirs; dd if=/dev/zero of=theirs/file bs=1M count=1 conv=fsync'
+		eventually mine '[ "$(df --output=pcent . | tail -n 1)" = 100% ]'
+		others "[ \$(df -B1 --output=size . | tail -n 1) = $limit ] && [ \$(df -B1 --output=used . | tail -n 1) -lt $limit ]"
+		mine "rm $i[0-9]*"
+		eventually mine 'dd if=/dev/zero of=a/more bs=1M count=1 conv=fsync && rm a/more'
+	done
+	write "$home1/scratch/roots" 30 # the default does not limit the whole container
+	others 'dd if=/dev/zero of=theirs/file bs=1M count=1 conv=fsync'
+
+	i=$(row user "$user2@" bytes)
+	others 'for i in $(seq 20); do head -c 30000 /dev/zero | tee top.$i >theirs/small; mv theirs/small moved.$i; done'
+	[ "$(row user "$user2@" bytes)" -ge $((i + 40 * 30000)) ]
+	daos container list-quotas tank scratch | grep "^user *$user2@"
+
+	mine 'mkdir a/project'
+	daos filesystem set-quota --path "$home1/scratch/a/project" --size 1GiB
+	over_quota mine "bash -euc '$flood' a/project/file 2M"
+	[ "$(row directory /a/project bytes)" -gt $((limit / 2)) ]
+	[ "$(dmg -j pool list-quotas tank | jq '[.response.usage[] | select(.type == "directory" and .container == "scratch")] | length')" = 1 ]
+	unmount "$home1/scratch"
+	dmg pool set-quota tank --default --size none
+	daos container destroy tank scratch
+}
 
 container_quota() {
 	local first limit=$((40 << 20))

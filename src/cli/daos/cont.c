@@ -594,11 +594,12 @@ run_get_prop(struct cli *cli)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
 	if (rc != 0)
 		goto out;
-	prop = daos_prop_alloc(DAOS_PROP_CO_NUM + 2);
+	prop = daos_prop_alloc(DAOS_PROP_CO_NUM + 3);
 	for (type = DAOS_PROP_CO_MIN + 1; type < DAOS_PROP_CO_MAX; type++)
 		prop->dpp_entries[i++].dpe_type = type;
 	prop->dpp_entries[i++].dpe_type = PROP_CO_SNAP_SCHEDULE;
 	prop->dpp_entries[i++].dpe_type = PROP_CO_PROTECT;
+	prop->dpp_entries[i++].dpe_type = PROP_CO_USER_DIRECTORIES;
 	rc = daos_cont_query(t.coh, NULL, prop, NULL);
 	if (rc != 0) {
 		rc = cli_fail_der(cli, rc, "failed to get properties for container %s", t.cont);

@@ -40,6 +40,7 @@ static const struct prop_row rows[] = {
     {DAOS_PROP_CO_CSUM_SERVER_VERIFY, "Server Checksumming", false},
     {PROP_CO_SNAP_SCHEDULE, "Snapshot Schedule", false},
     {DAOS_PROP_CO_STATUS, "Health", false},
+    {PROP_CO_USER_DIRECTORIES, "User Directories", false},
 };
 static const struct prop_table table = {false, rows, sizeof(rows) / sizeof(rows[0])};
 

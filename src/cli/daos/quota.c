@@ -108,10 +108,11 @@ run_list_quotas(struct cli *cli)
 
 /* --- setting limits --- */
 
-/* *project: 0 for a new one, and then its number. s NULL: forget the project. */
+/* *project: 0 for a new one, and then its number. A new one counts for the user of the project
+ * `within`. s NULL: forget the project. */
 static int
 limit_set(struct target *t, enum quota_kind kind, const char *path, const struct quota_setting *s,
-	  uint32_t *project)
+	  uint32_t within, uint32_t *project)
 {
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
 	Quota__Limit limit = QUOTA__LIMIT__INIT;
@@ -120,6 +121,7 @@ limit_set(struct target *t, enum quota_kind kind, const char *path, const struct
 	limit.kind = kind;
 	limit.name = (char *)path;
 	limit.project = *project;
+	req.within = within;
 	req.remove = s == NULL;
 	if (s != NULL) {
 		limit.bytes = s->value[QUOTA_BYTES];
@@ -202,7 +204,7 @@ quota_props_set(struct cli *cli, struct target *t, const struct quota_setting *s
 		return 0;
 	if (s->value[QUOTA_FILES] != 0 && !is_posix(t))
 		return cli_fail(cli, -DER_INVAL, "quota_files: only a POSIX container has files");
-	rc = limit_set(t, QUOTA_CONTAINER, "", s, &project);
+	rc = limit_set(t, QUOTA_CONTAINER, "", s, 0, &project);
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to set the quota of container %s%s", t->cont,
 				    why_text(rc));
@@ -256,21 +258,15 @@ const struct cli_opt fs_remove_quota_opts[] = {DIR_OPTS, {0}};
 struct directory {
 	dfs_obj_t *parent;
 	const char *name;
-	uint32_t project; /* 0: it is in none */
+	uint32_t project; /* 0: it is in no project directory */
+	uint32_t within;  /* its project, also if that is a user's */
+	bool is_nested;   /* its parent is in a project directory */
 };
-
-static uint32_t
-project_of_obj(dfs_obj_t *obj)
-{
-	daos_obj_id_t oid = {0};
-
-	dfs_obj2id(obj, &oid);
-	return project_of(oid);
-}
 
 static int
 directory_find(struct fs_target *f, struct directory *d)
 {
+	daos_obj_id_t oid = {0};
 	dfs_obj_t *obj;
 	mode_t mode;
 	int rc = fs_target_parent(f, &d->parent, &d->name);
@@ -279,7 +275,11 @@ directory_find(struct fs_target *f, struct directory *d)
 		rc = dfs_lookup(f->dfs, f->path, O_PATH | O_NOFOLLOW, &obj, &mode, NULL);
 	if (rc != 0)
 		return rc;
-	d->project = project_of_obj(obj);
+	dfs_obj2id(d->parent, &oid);
+	d->is_nested = dfs_project_of(f->dfs, oid) != 0;
+	dfs_obj2id(obj, &oid);
+	d->project = dfs_project_of(f->dfs, oid);
+	d->within = project_of(oid);
 	dfs_release(obj);
 	return S_ISDIR(mode) ? 0 : ENOTDIR;
 }
@@ -293,7 +293,7 @@ project_begin(struct cli *cli, struct fs_target *f, struct directory *d)
 		mount_look_again(cli_value(cli, "path"));
 		return 0;
 	}
-	limit_set(&f->t, QUOTA_PROJECT, "", NULL, &d->project);
+	limit_set(&f->t, QUOTA_PROJECT, "", NULL, 0, &d->project);
 	if (rc == ENOTEMPTY)
 		return cli_fail(cli, -DER_INVAL,
 				"%s is not empty; set the quota on a new directory, and move the "
@@ -352,13 +352,13 @@ project_set(struct cli *cli, struct fs_target *f, struct directory *d,
 	rc = strlen(f->path) > QUOTA_NAME_MAX ? ENAMETOOLONG : directory_find(f, d);
 	if (rc != 0)
 		return fs_target_fail(cli, f, rc, "set the quota of");
-	if (project_of_obj(d->parent) != 0)
+	if (d->is_nested)
 		return cli_fail(cli, -DER_INVAL,
 				"%s is inside a project directory, and projects do not nest; `daos "
 				"container list-quotas %s %s` shows them",
 				f->path, f->t.pool, f->t.cont);
 	is_new = d->project == 0;
-	rc = limit_set(&f->t, QUOTA_PROJECT, f->path, s, &d->project);
+	rc = limit_set(&f->t, QUOTA_PROJECT, f->path, s, d->within, &d->project);
 	if (rc == -DER_OVERFLOW)
 		return cli_fail(cli, rc,
 				"the container has %d project directories already; forget old ones "
@@ -409,13 +409,12 @@ run_fs_remove_quota(struct cli *cli)
 	struct directory d = {0};
 	int rc = fs_target_open(cli, &f, DAOS_COO_RW);
 
-	if (rc == 0 &&
-	    (directory_find(&f, &d) != 0 || d.project == 0 || project_of_obj(d.parent) != 0)) {
+	if (rc == 0 && (directory_find(&f, &d) != 0 || d.project == 0 || d.is_nested)) {
 		report = cont_usage_fetch(&f.t);
 		d.project = project_of_row(usage_row_find(report, QUOTA_PROJECT, f.path));
 	}
 	if (rc == 0) {
-		rc = d.project != 0 ? limit_set(&f.t, QUOTA_PROJECT, "", NULL, &d.project)
+		rc = d.project != 0 ? limit_set(&f.t, QUOTA_PROJECT, "", NULL, 0, &d.project)
 				    : -DER_NONEXIST;
 		if (rc == -DER_NONEXIST)
 			cli_fail(cli, rc,

@@ -91,6 +91,7 @@ form_of(uint32_t type)
 	case PROP_PO_PRIVATE:
 	case PROP_PO_PROTECT:
 	case PROP_CO_PROTECT:
+	case PROP_CO_USER_DIRECTORIES:
 		return "; write on or off";
 	default:
 		return NULL;

@@ -249,6 +249,7 @@ cap_set(struct cont *cont, const uint8_t *cap, size_t len, uint64_t life_ms)
 	cont->cap_renew_ns = now + life_ms * 1000000 / 2;
 	cont->cap_got_ns = now;
 	cont->cap_renewed_nr++;
+	cont->user_directories = len == CAP_BYTES && (cap_rights(cap) & CAP_USER_DIRECTORIES) != 0;
 	pthread_mutex_unlock(cont->lock);
 	return 0;
 }

@@ -50,9 +50,10 @@ struct cont {
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */
-	_Atomic uint32_t redun_fac; /* with default_fac, it may have become 0 in the service */
-	uint32_t default_fac;       /* PROP_CO_DEFAULT_RD_FAC */
-	bool narrows;               /* PROP_CO_NARROWS */
+	_Atomic uint32_t redun_fac;    /* with default_fac, it may have become 0 in the service */
+	uint32_t default_fac;          /* PROP_CO_DEFAULT_RD_FAC */
+	bool narrows;                  /* PROP_CO_NARROWS */
+	_Atomic bool user_directories; /* as the last capability says */
 	uint32_t redun_lvl;
 	uint32_t csum_type;
 	uint32_t csum_chunk; /* bytes under one checksum */

@@ -1,12 +1,18 @@
 /* The requests behind quota.h and room.h. */
 #include "client/quota/quota.h"
 
+#include <stdio.h>
+
+#include <daos_security.h>
+#include <gurt/common.h>
+
 #include "client/cont/cont.h"
 #include "client/event/event.h"
 #include "client/pool/ask.h"
 #include "client/quota/room.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "runtime/io_thread.h"
 
 /* A request, and the fields of it that name its handle. */
 struct asking {
@@ -71,6 +77,54 @@ dc_cont_quota_set(daos_handle_t coh, Quota__SetReq *req, uint32_t *ret_project)
 	*ret_project = rep->project;
 	quota__set_rep__free_unpacked(rep, NULL);
 	return 0;
+}
+
+bool
+dc_cont_has_user_directories(daos_handle_t coh)
+{
+	struct client *client = client_default();
+	const struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	const bool has = cont != NULL && cont->user_directories;
+
+	if (cont != NULL)
+		cont_hdl_put(client, coh);
+	return has;
+}
+
+struct naming {
+	uid_t uid;
+	char name[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN];
+};
+
+/* The name is the one that the agent puts into credentials. Subordinate ids share one, because each
+ * user has enough of them to use up the numbers of projects. */
+static int
+name_find(void *arg)
+{
+	enum { SUBORDINATE_MIN = 100000 };
+	struct naming *n = arg;
+	char *name = NULL;
+	int rc = daos_acl_uid_to_principal(n->uid, &name);
+
+	if (rc == 0 && strchr(name, '@')[1] != '\0') /* the user's own name has a domain */
+		*strrchr(name, '@') = '\0';
+	if (rc == 0 || n->uid >= SUBORDINATE_MIN)
+		snprintf(n->name, sizeof(n->name), "%s", rc == 0 ? name : "nobody@");
+	else
+		snprintf(n->name, sizeof(n->name), "%u@", n->uid);
+	D_FREE(name);
+	return rc == -DER_NONEXIST ? 0 : rc;
+}
+
+int
+dc_cont_user_project(daos_handle_t coh, uid_t uid, uint32_t *ret_project)
+{
+	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	struct naming n = {.uid = uid};
+	int rc = io_thread_call(name_find, &n); /* a directory service may be slow */
+
+	req.user = n.name;
+	return rc != 0 ? rc : dc_cont_quota_set(coh, &req, ret_project);
 }
 
 int

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include <daos_types.h>
 #include <daos_pool.h>
@@ -28,5 +29,10 @@ dc_pool_query_reserves(daos_handle_t poh, d_rank_list_t **ranks, daos_pool_info_
  * to 2.5 s old. */
 __attribute__((visibility("default"))) int dc_cont_room(daos_handle_t coh, uint32_t project,
 							struct dc_room *ret_room);
+/* Has the container the property user_directories? The answer can be five minutes old. */
+__attribute__((visibility("default"))) bool dc_cont_has_user_directories(daos_handle_t coh);
+/* Ask the service for the project that counts for this user. It is 0 for the container's owner. */
+__attribute__((visibility("default"))) int dc_cont_user_project(daos_handle_t coh, uid_t uid,
+								uint32_t *ret_project);
 
 #endif

@@ -557,7 +557,7 @@ int volume_lookup(struct volume *frame, const char *name, struct node **ret_node
 int volume_follow(struct volume *vol, dfs_obj_t *dir, struct node **ret_node);
 /* Under the lock: the connected pools and open containers. */
 void volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr);
-int volume_space(struct volume *vol, const dfs_obj_t *obj, struct dfs_space *ret_space);
+int volume_space(struct volume *vol, const dfs_obj_t *obj, uid_t uid, struct dfs_space *ret_space);
 
 /* --- export.c: file handles --- */
 

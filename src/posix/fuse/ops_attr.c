@@ -518,7 +518,8 @@ op_statfs(fuse_req_t req, fuse_ino_t ino)
 	struct dfuse *d = dfuse_of(req);
 	const struct node *n = ino != 0 ? node_of(d, ino) : NULL;
 	struct dfs_space space;
-	int rc = volume_space(n != NULL ? n->vol : d->home, n != NULL ? n->obj : NULL, &space);
+	int rc = volume_space(n != NULL ? n->vol : d->home, n != NULL ? n->obj : NULL,
+			      fuse_req_ctx(req)->uid, &space);
 
 	if (rc != 0) {
 		reply_rc(req, rc);

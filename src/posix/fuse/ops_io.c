@@ -703,7 +703,7 @@ allocate(struct handle *h, off_t offset, off_t end, bool keep_size)
 		rc = keep_size ? 0 : dfs_grow(vol->dfs, h->obj, end);
 		return rc == ENOSPC || rc == EDQUOT ? 0 : rc;
 	}
-	rc = volume_space(vol, h->obj, &space);
+	rc = volume_space(vol, h->obj, 0, &space);
 	if (rc == 0 && (uint64_t)(end - MAX((off_t)size, offset)) > space.free_bytes)
 		rc = space.by_quota ? EDQUOT : ENOSPC;
 	return rc == 0 && !keep_size ? dfs_grow(vol->dfs, h->obj, end) : rc;

@@ -608,13 +608,17 @@ volumes_count(struct dfuse *d, uint64_t *ret_pool_nr, uint64_t *ret_cont_nr)
 
 /* --- space --- */
 
-/* Data goes to the bulk tier where there is one. */
+/* Data goes to the bulk tier where there is one. Where new files count for their creator, the
+ * caller sees that quota. */
 int
-volume_space(struct volume *vol, const dfs_obj_t *obj, struct dfs_space *ret_space)
+volume_space(struct volume *vol, const dfs_obj_t *obj, uid_t uid, struct dfs_space *ret_space)
 {
 	daos_obj_id_t oid = obj != NULL ? obj->oid : (daos_obj_id_t){0};
+	uint32_t project;
 	bool fresh;
 
+	if (vol->dfs != NULL && dfs_project_for(vol->dfs, oid, uid, &project) == 0 && project != 0)
+		oid.lo = project_lo(0, project);
 	dfuse_lock(vol->d);
 	fresh = vol->space_ns != 0 && dfuse_now_ns() - vol->space_ns <= SECOND_NS &&
 		vol->space_project == project_of(oid);

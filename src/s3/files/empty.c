@@ -31,7 +31,7 @@ name_visit(const char *name, mode_t mode, void *arg)
 	if (rc == 0)
 		rc = dir_open(l->bucket, l->dir, name, &dir);
 	if (rc == 0 && l->purpose != CHECK_BUCKET && (rc = dfs_permits(l->dir, W_OK, false)) == 0 &&
-	    project_of_obj(dir) != project_of_obj(l->dir))
+	    project_of_obj(l->bucket->dfs, dir) != project_of_obj(l->bucket->dfs, l->dir))
 		rc = ENOTEMPTY; /* a project directory has its quota */
 	if (rc == 0)
 		rc = dir_each(l->bucket, dir, name_visit,

@@ -2,6 +2,7 @@
 #ifndef S3_FILES_FILES_H
 #define S3_FILES_FILES_H
 
+#include "client/dfs/core/space.h"
 #include "client/common/acl_eval.h"
 #include "client/dfs/attr/identity.h"
 #include "client/dfs/names/cont_link.h"
@@ -31,12 +32,12 @@ obj_releasep(dfs_obj_t **obj)
 }
 
 static inline uint32_t
-project_of_obj(dfs_obj_t *obj)
+project_of_obj(dfs_t *dfs, dfs_obj_t *obj)
 {
 	daos_obj_id_t oid;
 
 	dfs_obj2id(obj, &oid);
-	return project_of(oid);
+	return dfs_project_of(dfs, oid);
 }
 
 /* --- users.c. NULL stands for the gateway's own user, whose rights the servers check. --- */

@@ -135,7 +135,7 @@ area_open(struct bucket *b, const char *key, bool create, dfs_obj_t **ret_area,
 		rc = dir_open(b, dir, name, &below);
 		if (rc != 0)
 			break;
-		if (project_of_obj(below) != project_of_obj(dir)) {
+		if (project_of_obj(b->dfs, below) != project_of_obj(b->dfs, dir)) {
 			obj_releasep(&top);
 			top_len = rest - names;
 			rc = dfs_dup(b->dfs, below, O_PATH, &top);
@@ -177,7 +177,8 @@ area_visit(const char *name, mode_t mode, void *arg)
 	if (rc == 0)
 		rc = area_open(v->bucket, or_empty(pairs_get(&record.meta, "key")), false, &area,
 			       NULL);
-	if (rc == 0 && project_of_obj(area) != project_of_obj(v->root_area))
+	if (rc == 0 &&
+	    project_of_obj(v->bucket->dfs, area) != project_of_obj(v->bucket->dfs, v->root_area))
 		return v->fn(area, v->arg);
 	return rc == ENOENT || rc == EXDEV || rc == EACCES || rc == LINKED ? 0 : rc;
 }

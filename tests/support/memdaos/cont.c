@@ -571,6 +571,18 @@ dc_pool_space(daos_handle_t poh, struct daos_pool_space *ret_space)
 	return 0;
 }
 
+bool
+dc_cont_has_user_directories(daos_handle_t coh)
+{
+	return false;
+}
+
+int
+dc_cont_user_project(daos_handle_t coh, uid_t uid, uint32_t *ret_project)
+{
+	return -DER_NOTSUPPORTED;
+}
+
 int
 dc_cont_room(daos_handle_t coh, uint32_t project, struct dc_room *ret_room)
 {

@@ -18,6 +18,11 @@ struct dfs_space {
  * no container is meant. */
 int dfs_space_get(daos_handle_t poh, dfs_t *dfs, daos_obj_id_t oid, struct dfs_space *ret_space);
 
+/* Return the project directory that an object of this id lies in, or 0. A user's project is none,
+ * so names cross its border freely. */
+uint32_t dfs_project_of(const dfs_t *dfs, daos_obj_id_t oid);
+/* Get the project for what this user creates in a directory. */
+int dfs_project_for(dfs_t *dfs, daos_obj_id_t dir, uid_t uid, uint32_t *ret_project);
 /* Replace an empty directory by one with the same attributes that belongs to a project. ENOTEMPTY;
  * EEXIST: it is in a project already. */
 int dfs_project_begin(dfs_t *dfs, dfs_obj_t *parent, const char *name, uint32_t project);

@@ -14,6 +14,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/core/space.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
@@ -418,6 +419,23 @@ move_finish(dfs_t *dfs, const struct move *m)
 	}
 }
 
+int
+name_promote(dfs_t *dfs, struct dfs_inode *dir, const char *name)
+{
+	struct dfs_inode *inode;
+	struct dfs_entry e;
+	int rc = inode_lookup(dfs, dir, name, NULL, &e, &inode);
+
+	if (rc != 0)
+		return rc;
+	if ((e.flags & E_SMALL) != 0 && (rc = file_enter(dfs, inode, false)) == 0) {
+		rc = small_promote(dfs, inode);
+		file_leave(dfs, inode, false);
+	}
+	inode_put(dfs, inode);
+	return rc;
+}
+
 static int
 rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent,
 	  const char *new_name, unsigned int flags, const struct stat *expected,
@@ -439,9 +457,14 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	flags &= ~RENAME_WHITEOUT;
 	if (flags != 0 && flags != RENAME_NOREPLACE && (flags != RENAME_EXCHANGE || whites_out))
 		return EINVAL;
-	if (project_of(parent->oid) != project_of(new_parent->oid))
+	if (dfs_project_of(dfs, parent->oid) != dfs_project_of(dfs, new_parent->oid))
 		return EXDEV;
 	rc = may_rename(dfs, parent->inode, name, new_parent->inode, new_name, flags);
+	if (rc == 0 && leaves_account(dfs, parent->inode, new_parent->inode))
+		rc = name_promote(dfs, parent->inode, name);
+	if (rc == 0 && flags == RENAME_EXCHANGE &&
+	    leaves_account(dfs, new_parent->inode, parent->inode))
+		rc = name_promote(dfs, new_parent->inode, new_name);
 	if (rc != 0)
 		return rc;
 	m = malloc(sizeof(*m));
@@ -603,12 +626,13 @@ link_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 static bool
 is_in_project(const struct dfs_inode *inode, daos_obj_id_t dir)
 {
+	const uint32_t project = dfs_project_of(inode->dfs, dir);
 	bool yes;
 
-	if (project_of(inode->oid) == project_of(dir))
+	if (dfs_project_of(inode->dfs, inode->oid) == project)
 		return true;
 	inode_lock(inode);
-	yes = inode->dir != NULL && project_of(inode->dir->oid) == project_of(dir);
+	yes = inode->dir != NULL && dfs_project_of(inode->dfs, inode->dir->oid) == project;
 	inode_unlock(inode);
 	return yes;
 }

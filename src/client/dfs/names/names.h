@@ -56,4 +56,9 @@ int name_prepare(dfs_t *dfs, dfs_obj_t **parent, const char *name);
 /* Count a name that the mount has added, and widen the directory if that is due. */
 void dir_grown(struct dfs_inode *dir);
 
+/* Would a small file that moves between these directories cease to count for any user? */
+bool leaves_account(const dfs_t *dfs, const struct dfs_inode *from, const struct dfs_inode *to);
+/* If the name is that of a small file, move its data from the entry to the file's array. */
+int name_promote(dfs_t *dfs, struct dfs_inode *dir, const char *name);
+
 #endif

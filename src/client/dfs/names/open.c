@@ -7,6 +7,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/core/series.h"
+#include "client/dfs/core/space.h"
 #include "client/dfs/core/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/layout.h"
@@ -22,6 +23,7 @@ struct creation {
 	daos_size_t chunk;
 	struct dfs_inode *dir;
 	const char *name;
+	uint32_t project;
 	struct dfs_entry e;
 	struct entry_more more;
 	struct value inherited; /* the directory's default ACL; buf is from malloc() */
@@ -92,7 +94,7 @@ link_prepare(dfs_t *dfs, struct creation *c)
 	c->e.mode |= 0777;
 	c->more.body = (uint8_t *)target;
 	c->more.to = c->e.body_len;
-	return oid_new(dfs, project_of(c->dir->oid), false, OC_UNKNOWN, &c->e.oid);
+	return oid_new(dfs, c->project, false, OC_UNKNOWN, &c->e.oid);
 }
 
 /* The replicated class that survives as many failures as a coded one. */
@@ -122,12 +124,12 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	if (rc == 0 && !is_dir)
 		rc = chunk_announce(dfs, e->chunk_size);
 	if (rc == 0)
-		rc = is_dir ? oid_new(dfs, project_of(c->dir->oid), true, own, &e->oid)
-			    : array_oid_new(dfs, project_of(c->dir->oid), own, false, &e->oid);
+		rc = is_dir ? oid_new(dfs, c->project, true, own, &e->oid)
+			    : array_oid_new(dfs, c->project, own, false, &e->oid);
 	/* The pool has shrunk below the width of the default class. */
 	if (rc == EINVAL && c->cid == OC_UNKNOWN && class_is_ec(own)) {
 		e->oclass = class_replicated(own);
-		rc = array_oid_new(dfs, project_of(c->dir->oid), e->oclass, false, &e->oid);
+		rc = array_oid_new(dfs, c->project, e->oclass, false, &e->oid);
 	}
 	if (rc == 0)
 		rc = object_open(dfs, e->oid, &oh);
@@ -137,8 +139,10 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	if (dfs->layout >= 4 && is_dir)
 		e->flags |= E_STAMPED | E_HEADER |
 			    (own == c->cid || own == parent->oclass ? E_NAMED_CLASS : 0);
-	/* The entry must survive as many failures as the user has asked of the data. */
+	/* The entry must survive as many failures as the user has asked of the data, and count for
+	 * the same project. */
 	else if (dfs->layout >= 4 && !dir_is_over_budget(c->dir) &&
+		 c->project == project_of(c->dir->oid) &&
 		 class_failures(daos_obj_id2class(c->dir->oid)) >= class_failures(own))
 		e->flags |= E_SMALL;
 	e->delayer = c->what.delayer;
@@ -152,8 +156,10 @@ entry_prepare(dfs_t *dfs, struct creation *c)
 {
 	const struct dfs_entry parent = inode_entry(c->dir);
 	struct dfs_entry *e = &c->e;
-	int rc;
+	int rc = dfs_project_for(dfs, c->dir->oid, c->what.owner.uid, &c->project);
 
+	if (rc != 0)
+		return rc;
 	/* A client of layout 3 adds extended attributes without setting the flag. */
 	*e = (struct dfs_entry){.mode = c->what.mode & ~(c->what.owner.umask & 0777),
 				.uid = c->what.owner.uid,
@@ -169,7 +175,7 @@ entry_prepare(dfs_t *dfs, struct creation *c)
 		e->chunk_size = S_ISCHR(e->mode) || S_ISBLK(e->mode) ? c->what.device : 0;
 		rc = needs_layout_4(dfs, "FIFOs, sockets and device nodes");
 		if (rc == 0) /* nothing is stored under the id */
-			rc = oid_new(dfs, project_of(c->dir->oid), false, OC_UNKNOWN, &e->oid);
+			rc = oid_new(dfs, c->project, false, OC_UNKNOWN, &e->oid);
 	} else {
 		rc = object_prepare(dfs, c, &parent);
 	}

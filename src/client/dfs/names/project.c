@@ -1,6 +1,6 @@
 /*
- * The beginning of a project directory. Everything in a project has the project's number in its
- * object id (base/usage.h). That includes the directory, whose object holds its small files, so the
+ * Projects. Everything in a project has the project's number in its object id (base/usage.h). That
+ * includes the directory, whose object holds its small files, so a directory that becomes a project
  * directory needs a new object.
  */
 #include <errno.h>
@@ -8,6 +8,43 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/core/space.h"
+#include "client/quota/room.h"
+
+uint32_t
+dfs_project_of(const dfs_t *dfs, daos_obj_id_t oid)
+{
+	const uint32_t project = project_of(oid);
+
+	return project >= USER_PROJECT_MIN && dc_cont_has_user_directories(dfs->coh) ? 0 : project;
+}
+
+bool
+leaves_account(const dfs_t *dfs, const struct dfs_inode *from, const struct dfs_inode *to)
+{
+	return project_of(from->oid) != 0 && project_of(to->oid) == 0 &&
+	       dc_cont_has_user_directories(dfs->coh);
+}
+
+int
+dfs_project_for(dfs_t *dfs, daos_obj_id_t dir, uid_t uid, uint32_t *ret_project)
+{
+	_Atomic uint64_t *slot = &dfs->user_projects[uid % DFS_USER_SLOTS];
+	uint64_t known;
+	int rc;
+
+	*ret_project = project_of(dir);
+	if (*ret_project != 0 || uid == 0 || !dc_cont_has_user_directories(dfs->coh))
+		return 0;
+	known = *slot;
+	if (known >> 32 == uid) {
+		*ret_project = (uint32_t)known;
+		return 0;
+	}
+	rc = dc_cont_user_project(dfs->coh, uid, ret_project);
+	if (rc == 0)
+		*slot = (uint64_t)uid << 32 | *ret_project;
+	return daos_der2errno(rc);
+}
 
 struct beginning {
 	struct dfs_inode *dir;
@@ -27,7 +64,7 @@ begin_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 
 	if (rc != 0)
 		return rc;
-	if (!S_ISDIR(old.mode) || project_of(old.oid) != 0)
+	if (!S_ISDIR(old.mode) || dfs_project_of(dfs, old.oid) != 0)
 		return S_ISDIR(old.mode) ? EEXIST : ENOTDIR;
 	e = old;
 	e.flags &= ~E_SIDE;

@@ -10,6 +10,7 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/core/space.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/names/names.h"
 
@@ -270,29 +271,14 @@ acl_apply(dfs_t *dfs, struct putting *p)
 }
 
 static int
-staged_promote(dfs_t *dfs, const struct dfs_whole_new *f)
-{
-	struct dfs_inode *inode;
-	struct dfs_entry e;
-	int rc = inode_lookup(dfs, f->staged_dir->inode, f->staged_name, NULL, &e, &inode);
-
-	if (rc != 0)
-		return rc;
-	if ((e.flags & E_SMALL) != 0 && (rc = file_enter(dfs, inode, false)) == 0) {
-		rc = small_promote(dfs, inode);
-		file_leave(dfs, inode, false);
-	}
-	inode_put(dfs, inode);
-	return rc;
-}
-
-static int
 staged_prepare(dfs_t *dfs, struct putting *p)
 {
 	const struct dfs_whole_new *f = p->file;
 	struct measure m;
-	int rc = f->size > 0 && f->size <= DFS_SMALL_MAX && dir_is_over_budget(p->dir)
-		     ? staged_promote(dfs, f)
+	int rc = f->size > 0 && f->size <= DFS_SMALL_MAX &&
+			 (dir_is_over_budget(p->dir) ||
+			  leaves_account(dfs, f->staged_dir->inode, p->dir))
+		     ? name_promote(dfs, f->staged_dir->inode, f->staged_name)
 		     : 0;
 
 	if (rc == 0)
@@ -302,7 +288,7 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 		rc = entry_measure(dfs, &p->staged, &m);
 	if (rc != 0)
 		return rc;
-	if (project_of(p->staged.oid) != project_of(p->dir->oid))
+	if (dfs_project_of(dfs, p->staged.oid) != dfs_project_of(dfs, p->dir->oid))
 		return EXDEV;
 	if (!S_ISREG(p->staged.mode) || (p->staged.flags & (E_LINK | E_DELAYED | E_LOCKS)) != 0 ||
 	    f->size != (entry_is_measured(&p->staged) ? m.size : p->staged.body_len))

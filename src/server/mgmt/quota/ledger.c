@@ -158,10 +158,9 @@ ledger_settle_end(struct ledger *l)
 /* --- which limits apply to an account --- */
 
 static int
-owner_tally(struct ledger_pool *p, const struct st_pool *pool, uint32_t kind,
-	    const Mgmt__Prop *prop, struct tally **ret_tally)
+owner_tally(struct ledger_pool *p, const struct st_pool *pool, uint32_t kind, const char *name,
+	    struct tally **ret_tally)
 {
-	const char *name = prop != NULL ? prop->str : "";
 	uint64_t hash = state_label_hash(name), limit[QUOTA_UNIT_NR];
 	struct owner *o = NULL;
 
@@ -200,6 +199,7 @@ static int
 account_link(struct account *a, const struct st_cont *cont)
 {
 	uint32_t project = a->node.key.project;
+	const struct st_limit *row = limits_find(&cont->limits, QUOTA_PROJECT, project, "");
 	Mgmt__PropGetRep *rep;
 	const Mgmt__Prop *layout;
 	int rc = 0;
@@ -214,11 +214,18 @@ account_link(struct account *a, const struct st_cont *cont)
 		return -DER_NOMEM;
 	layout = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_LAYOUT_TYPE);
 	a->posix = layout != NULL && layout->num == DAOS_PROP_CO_LAYOUT_POSIX;
-	for (int i = 1; rc == 0 && project == 0 && i < TALLY_NR; i++) {
-		uint32_t type = i == 1 ? DAOS_PROP_CO_OWNER : DAOS_PROP_CO_OWNER_GROUP;
+	for (int i = 1; rc == 0 && i < TALLY_NR; i++) {
+		const Mgmt__Prop *prop =
+		    prop_find(rep->props, rep->n_props,
+			      i == 1 ? DAOS_PROP_CO_OWNER : DAOS_PROP_CO_OWNER_GROUP);
+		const char *name = project != 0 || prop == NULL ? NULL : prop->str;
 
-		rc = owner_tally(a->pool, cont->pool, i == 1 ? QUOTA_USER : QUOTA_GROUP,
-				 prop_find(rep->props, rep->n_props, type), &a->tallies[i]);
+		if (i == 1 && row != NULL &&
+		    (prop == NULL || strcmp(row->user ?: "", prop->str) != 0))
+			name = row->user;
+		if (name != NULL && (i != 1 || project != 0 || cont_counts_for_owner(cont)))
+			rc = owner_tally(a->pool, cont->pool, i == 1 ? QUOTA_USER : QUOTA_GROUP,
+					 name, &a->tallies[i]);
 		if (a->tallies[i] != NULL)
 			tally_add(a->tallies[i], &a->own, a->posix);
 	}
@@ -315,6 +322,15 @@ account_new(struct ledger *l, const struct st_cont *cont, const struct quota_key
 		return a;
 	account_free(l, a);
 	return NULL;
+}
+
+const struct tally *
+ledger_owner(struct ledger *l, const struct st_pool *pool, uint32_t kind, const char *name)
+{
+	struct ledger_pool *p = pool_get(l, pool);
+	struct tally *t = NULL;
+
+	return p != NULL && owner_tally(p, pool, kind, name, &t) == 0 ? t : NULL;
 }
 
 struct account *

@@ -31,7 +31,8 @@ struct tally {
 	    starved_round; /* the last round in which a need had to wait for others' allowances */
 };
 
-/* An account's own tally, and for a container those of its owner and its group. */
+/* An account's own tally, that of the user for whom it counts, and for a container that of its
+ * group. */
 enum { TALLY_NR = 3 };
 
 struct account {
@@ -120,6 +121,9 @@ struct ledger {
 struct ledger *ledger_of(struct mgmt *mgmt);
 struct ledger_rank *ledger_rank(struct ledger *l, uint32_t rank, bool make);
 struct account *ledger_find(const struct ledger *l, const struct st_cont *cont, uint32_t project);
+/* Return the sums of a user or group in the pool, or NULL if it has no limit. */
+const struct tally *ledger_owner(struct ledger *l, const struct st_pool *pool, uint32_t kind,
+				 const char *name);
 /* Finds or creates the share. *ret_share is NULL if there is no such container. */
 int ledger_share(struct ledger *l, const struct state *st, const struct quota_key *key,
 		 uint32_t rank, struct account **ret_account, struct share **ret_share);

@@ -8,6 +8,7 @@
 #include "server/mgmt/quota/limits.h"
 
 #include "base/usage.h"
+#include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
 
 static int
@@ -66,19 +67,54 @@ limits_of(const struct st_limits *l, uint32_t kind, uint32_t project, const char
 	return by_default;
 }
 
-/* NULL: there is no memory. */
+/* The search begins at a hash of the name, so that a user has the same number in a clone. */
+bool
+limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_project)
+{
+	enum { NR = PROJECT_MAX + 1 - USER_PROJECT_MIN };
+	const uint64_t hash = state_label_hash(user);
+
+	for (uint32_t i = 0; i < NR; i++) {
+		const struct st_limit *row;
+
+		*ret_project = USER_PROJECT_MIN + (hash + i) % NR;
+		row = limits_find(l, QUOTA_PROJECT, *ret_project, "");
+		if (row == NULL || (limit_is_users(row) && strcmp(row->user, user) == 0))
+			return row != NULL;
+	}
+	return false;
+}
+
+bool
+cont_counts_for_owner(const struct st_cont *cont)
+{
+	size_t len;
+	const char *owner = prop_chars(&cont->props, DAOS_PROP_CO_OWNER, &len);
+
+	if (len != strlen("root@") || memcmp(owner, "root@", len) != 0)
+		return true;
+	for (uint32_t i = cont->limits.nr; i-- > 0;)
+		if (cont->limits.v[i].user != NULL)
+			return false;
+	return true;
+}
+
+/* NULL: there is no memory. user may be empty. */
 static struct st_limit *
-limit_add(struct st_limits *l, uint32_t kind, uint32_t project, const char *name)
+limit_add(struct st_limits *l, uint32_t kind, uint32_t project, const char *name, const char *user)
 {
 	uint32_t pos = limit_pos(l, kind, project, name);
-	char *copy = mem_strdup(name);
+	char *copy = mem_strdup(name), *user_copy = user[0] != '\0' ? mem_strdup(user) : NULL;
 
-	if (copy == NULL || mem_grow(&l->v, NULL, &l->cap, l->nr + 1, sizeof(*l->v)) != 0) {
+	if (copy == NULL || (user_copy == NULL && user[0] != '\0') ||
+	    mem_grow(&l->v, NULL, &l->cap, l->nr + 1, sizeof(*l->v)) != 0) {
+		free(user_copy);
 		free(copy);
 		return NULL;
 	}
 	memmove(l->v + pos + 1, l->v + pos, (l->nr++ - pos) * sizeof(*l->v));
-	l->v[pos] = (struct st_limit){.kind = kind, .project = project, .name = copy};
+	l->v[pos] =
+	    (struct st_limit){.kind = kind, .project = project, .name = copy, .user = user_copy};
 	return &l->v[pos];
 }
 
@@ -86,14 +122,17 @@ static void
 limit_remove(struct st_limits *l, struct st_limit *limit)
 {
 	free(limit->name);
+	free(limit->user);
 	memmove(limit, limit + 1, (l->v + --l->nr - limit) * sizeof(*limit));
 }
 
 void
 limits_fini(struct st_limits *l)
 {
-	for (uint32_t i = 0; i < l->nr; i++)
+	for (uint32_t i = 0; i < l->nr; i++) {
 		free(l->v[i].name);
+		free(l->v[i].user);
+	}
 	free(l->v);
 }
 
@@ -115,6 +154,7 @@ limits_pack(const struct st_limits *l, ProtobufCBinaryData *ret)
 		msgs[i].kind = l->v[i].kind;
 		msgs[i].project = l->v[i].project;
 		msgs[i].name = l->v[i].name;
+		msgs[i].user = l->v[i].user ?: msgs[i].user;
 		msgs[i].bytes = l->v[i].of[QUOTA_BYTES];
 		msgs[i].files = l->v[i].of[QUOTA_FILES];
 		all.limits[all.n_limits++] = &msgs[i];
@@ -140,7 +180,7 @@ limits_unpack(const ProtobufCBinaryData *packed, struct st_limits *l)
 	l->version = all->version;
 	for (size_t i = 0; rc == 0 && i < all->n_limits; i++) {
 		const Quota__Limit *m = all->limits[i];
-		struct st_limit *limit = limit_add(l, m->kind, m->project, m->name);
+		struct st_limit *limit = limit_add(l, m->kind, m->project, m->name, m->user);
 
 		if (limit == NULL) {
 			rc = -DER_NOMEM;
@@ -165,12 +205,29 @@ limits_changed(struct state *st, struct st_pool *pool)
 /* Take the first project number after `after` that is free. There is one, because there are fewer
  * limits than numbers. */
 static uint32_t
-project_choose(struct st_limits *l, uint32_t after)
+project_choose(struct st_cont *cont, uint32_t after)
 {
+	const bool has_users = prop_num(&cont->props, PROP_CO_USER_DIRECTORIES, 0) != 0;
+	struct st_limits *l = &cont->limits;
+
 	do
-		after = after % PROJECT_MAX + 1;
+		after = after % (has_users ? USER_PROJECT_MIN - 1 : PROJECT_MAX) + 1;
 	while (limits_find(l, QUOTA_PROJECT, after, "") != NULL);
 	return l->last_project = after;
+}
+
+static int
+user_project_add(struct ap *a, struct st_limits *l, const char *user)
+{
+	uint32_t project;
+
+	if (!limits_user_project(l, user, &project)) {
+		if (l->nr >= QUOTA_LIMIT_NR_MAX)
+			return -DER_OVERFLOW;
+		must(limit_add(l, QUOTA_PROJECT, project, "", user));
+	}
+	ap_reply_rep(a, project, NULL);
+	return 0;
 }
 
 static int
@@ -178,16 +235,20 @@ limit_set(struct ap *a, struct st_limits *l, const Quota__SetReq *req)
 {
 	const Quota__Limit *m = req->limit;
 	struct st_limit *limit = limits_find(l, m->kind, m->project, m->name);
+	const struct st_limit *within = limits_find(l, QUOTA_PROJECT, req->within, "");
+	const char *user = within != NULL && within->user != NULL ? within->user : "";
 	uint32_t project = m->project;
 
+	if (limit_is_users(limit))
+		return -DER_INVAL;
 	if (limit == NULL && req->remove)
 		return -DER_NONEXIST;
 	if (limit == NULL && l->nr >= QUOTA_LIMIT_NR_MAX)
 		return -DER_OVERFLOW;
 	if (m->kind == QUOTA_PROJECT && project == 0)
-		project = project_choose(l, quota_set_args_get(a->cmd).last_project);
+		project = project_choose(cont_of(a), quota_set_args_get(a->cmd).last_project);
 	if (limit == NULL)
-		limit = must(limit_add(l, m->kind, project, m->name));
+		limit = must(limit_add(l, m->kind, project, m->name, user));
 	else if (m->name[0] != '\0')
 		replace_str(&limit->name, m->name);
 	if (!req->keep_bytes)
@@ -206,15 +267,20 @@ apply_quota_set(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
 	struct st_cont *cont = cont_of(a);
+	bool is_needed;
 	int rc;
 
 	if (pool == NULL || (cont == NULL && a->cmd->cont.len != 0))
 		return -DER_NONEXIST;
 	REQ(Quota__SetReq, quota__set_req);
-	rc = req->limit == NULL ? -DER_PROTO
-				: limit_set(a, cont != NULL ? &cont->limits : &pool->limits, req);
+	if (req->limit != NULL)
+		rc = limit_set(a, cont != NULL ? &cont->limits : &pool->limits, req);
+	else
+		rc = cont != NULL ? user_project_add(a, &cont->limits, req->user) : -DER_PROTO;
+	/* A new user must not make the updates of a pool without limits ask for allowances. */
+	is_needed = req->limit != NULL || pool->limits.version != 0;
 	REQ_FREE();
-	if (rc == 0)
+	if (rc == 0 && is_needed)
 		limits_changed(a->st, pool);
 	return rc;
 }

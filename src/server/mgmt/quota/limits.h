@@ -9,6 +9,7 @@ struct st_limit {
 	uint32_t kind; /* enum quota_kind */
 	uint32_t project;
 	char *name;
+	char *user;                 /* for whom a project counts as well, or NULL */
 	uint64_t of[QUOTA_UNIT_NR]; /* as in Quota.Limit */
 };
 
@@ -19,6 +20,18 @@ struct st_limit *limits_find(const struct st_limits *l, uint32_t kind, uint32_t 
  * one. */
 bool limits_of(const struct st_limits *l, uint32_t kind, uint32_t project, const char *name,
 	       uint64_t ret[QUOTA_UNIT_NR]);
+/* Does the row only stand for what a user has created? Such a row has no path, and stays. */
+static inline bool
+limit_is_users(const struct st_limit *limit)
+{
+	return limit != NULL && limit->user != NULL && limit->name[0] == '\0';
+}
+
+/* Get the number that the user's project has, or would get. Returns whether it has it. */
+bool limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_project);
+/* Root's container does not count for root once it counts for its users, because the pool's default
+ * would then limit all of them together. */
+bool cont_counts_for_owner(const struct st_cont *cont);
 /* Record a change of whom the container is charged to, or of a limit in its pool. */
 void limits_changed(struct state *st, struct st_pool *pool);
 

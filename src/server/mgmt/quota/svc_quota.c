@@ -7,6 +7,7 @@
 #include <daos_errno.h>
 
 #include "proto/msg.h"
+#include "proto/undelete.h"
 #include "server/mgmt/history/history.h"
 
 static bool
@@ -19,6 +20,13 @@ static bool
 value_is_valid(uint32_t kind, uint64_t value)
 {
 	return value <= QUOTA_MAX || (value == QUOTA_UNLIMITED && kind == QUOTA_USER);
+}
+
+static bool
+principal_is_valid(const char *name)
+{
+	return name[0] != '@' && strchr(name, '@') != NULL &&
+	       strlen(name) <= DAOS_ACL_MAX_PRINCIPAL_LEN;
 }
 
 static bool
@@ -35,8 +43,7 @@ request_is_valid(const Quota__SetReq *msg)
 		return false;
 	if (m->kind != QUOTA_USER && m->kind != QUOTA_GROUP)
 		return m->name[0] == '\0';
-	return m->name[0] != '@' && strchr(m->name, '@') != NULL &&
-	       strlen(m->name) <= DAOS_ACL_MAX_PRINCIPAL_LEN;
+	return principal_is_valid(m->name);
 }
 
 /* Return the number after which a new project gets its own. It skips numbers that have usage,
@@ -75,28 +82,20 @@ subject_find(struct mgmt *mgmt, const struct ms_req *req, const struct st_pool *
 	return (h->rights & rights) == rights ? 0 : -DER_NO_PERM;
 }
 
-int co_fn
-svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
+/* Commit a Quota.SetReq, and reply with the project's number. cont may be NULL. */
+static int co_fn
+set_commit(struct mgmt *mgmt, struct ms_req *req, const struct st_pool *pool,
+	   const struct st_cont *cont, ProtobufCBinaryData packed)
 {
 	const Quota__SetReq *msg = req->msg;
-	Quota__SetRep *rep = ms_new(req, Quota__SetRep, quota__set_rep__init);
 	const struct ledger *l = ledger_of(mgmt);
-	const struct st_pool *pool;
-	const struct st_cont *cont;
 	uuid_t pool_uuid, cont_uuid;
 	uint64_t project = 0;
 	Ms__Cmd cmd;
-	int rc = request_is_valid(msg) ? subject_find(mgmt, req, &pool, &cont) : -DER_INVAL;
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	if (rep == NULL || l == NULL)
+	if (l == NULL)
 		return -DER_NOMEM;
-	if (msg->limit->kind == QUOTA_PROJECT && msg->limit->project == 0)
-		rc = ms_room_take(mgmt, msg->id, pool, cont != NULL ? &cont->props : NULL,
-				  req->body_len);
-	if (rc != 0)
-		return rc;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_QUOTA_SET);
 	ms_cmd_ident(&cmd, msg->id);
 	ms_history_attach(req, &cmd);
@@ -108,13 +107,68 @@ svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
 		quota_set_args_set(&cmd,
 				   (struct quota_set_args){.last_project = project_after(l, cont)});
 	}
-	cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};
+	cmd.req = packed;
 	rc = ms_commit_number(mgmt, &cmd, &project);
 	if (rc == 0)
 		ms_map_push(mgmt, pool_uuid); /* the others hear of it with a heartbeat */
-	rep->project = (uint32_t)project;
-	req->reply = &rep->base;
+	((Quota__SetRep *)req->reply)->project = (uint32_t)project;
 	return rc;
+}
+
+/* Only root's handle may name another user. The owner gets no project, because the whole container
+ * counts for the owner already. */
+static int co_fn
+user_project_get(struct mgmt *mgmt, struct ms_req *req, Quota__SetRep *rep)
+{
+	const Quota__SetReq *msg = req->msg;
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
+	Quota__SetReq own = QUOTA__SET_REQ__INIT;
+	ProtobufCBinaryData packed;
+	const char *owner;
+	size_t len;
+
+	if (h == NULL || h->up == NULL)
+		return -DER_NO_HDL;
+	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0)
+		return -DER_NO_PERM;
+	own.user = strcmp(h->up->user, "root@") == 0 ? msg->user : h->up->user;
+	if (!principal_is_valid(own.user))
+		return -DER_INVAL;
+	owner = prop_chars(&h->cont->props, DAOS_PROP_CO_OWNER, &len);
+	if (prop_num(&h->cont->props, PROP_CO_USER_DIRECTORIES, 0) == 0 ||
+	    (len == strlen(own.user) && memcmp(owner, own.user, len) == 0) ||
+	    limits_user_project(&h->cont->limits, own.user, &rep->project))
+		return 0;
+	packed.data = arena_alloc(&req->arena, quota__set_req__get_packed_size(&own));
+	if (packed.data == NULL)
+		return -DER_NOMEM;
+	packed.len = quota__set_req__pack(&own, packed.data);
+	return set_commit(mgmt, req, h->pool, h->cont, packed);
+}
+
+int co_fn
+svc_quota_set(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Quota__SetReq *msg = req->msg;
+	Quota__SetRep *rep = ms_new(req, Quota__SetRep, quota__set_rep__init);
+	const struct st_pool *pool;
+	const struct st_cont *cont;
+	int rc;
+
+	if (rep == NULL)
+		return -DER_NOMEM;
+	req->reply = &rep->base;
+	if (msg->limit == NULL && msg->user[0] != '\0')
+		return user_project_get(mgmt, req, rep);
+	rc = request_is_valid(msg) ? subject_find(mgmt, req, &pool, &cont) : -DER_INVAL;
+	if (rc == 0 && msg->limit->kind == QUOTA_PROJECT && msg->limit->project == 0)
+		rc = ms_room_take(mgmt, msg->id, pool, cont != NULL ? &cont->props : NULL,
+				  req->body_len);
+	if (rc != 0)
+		return rc;
+	return set_commit(
+	    mgmt, req, pool, cont,
+	    (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len});
 }
 
 static bool

@@ -32,14 +32,17 @@ struct listing {
 	bool with_owners;
 	Quota__Usage **rows;
 	uint32_t nr, cap;
+	struct charged *charged; /* of one pool */
+	uint32_t charged_nr, charged_cap;
 	uint32_t *missing;
 	uint32_t missing_nr, missing_cap;
 	bool failed; /* memory has run out */
 };
 
-/* What a container is charged to. */
+/* An account that counts for a user or a group. */
 struct charged {
-	const char *names[2]; /* its owner and its group */
+	uint32_t kind;
+	const char *name;
 	const Quota__Usage *usage;
 	bool posix;
 };
@@ -105,72 +108,96 @@ account_row(struct listing *s, const struct st_cont *cont, const struct st_limit
 	return u;
 }
 
-static void
-projects_list(struct listing *s, const struct st_cont *cont, bool posix)
+static char *
+prop_text(struct listing *s, const struct st_cont *cont, uint32_t type)
 {
-	for (const struct st_limit *p = cont->limits.v; p < cont->limits.v + cont->limits.nr; p++)
-		if (p->kind == QUOTA_PROJECT &&
-		    (!s->msg->one_project || p->project == s->msg->project))
-			row_append(s, account_row(s, cont, p, posix));
+	size_t len;
+	const char *chars = prop_chars(&cont->props, type, &len);
+	char *text = arena_alloc(s->arena, len + 1);
+
+	s->failed |= text == NULL;
+	return text != NULL ? memcpy(text, chars, len) : "";
 }
 
-static struct charged
-charged_of(struct listing *s, const struct st_cont *cont)
+static void
+charge(struct listing *s, struct charged c)
 {
-	static const uint32_t types[] = {DAOS_PROP_CO_OWNER, DAOS_PROP_CO_OWNER_GROUP};
-	struct charged c = {.posix = prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) ==
-				     DAOS_PROP_CO_LAYOUT_POSIX};
+	s->failed |=
+	    mem_grow(&s->charged, NULL, &s->charged_cap, s->charged_nr + 1, sizeof(c)) != 0;
+	if (!s->failed)
+		s->charged[s->charged_nr++] = c;
+}
 
-	for (int i = 0; i < 2; i++) {
-		size_t len;
-		const char *chars = prop_chars(&cont->props, types[i], &len);
-		char *name = arena_alloc(s->arena, len + 1);
+/* List the container, with `whole` also its projects, and note for whom they count. */
+static void
+accounts_list(struct listing *s, const struct st_cont *cont, bool whole)
+{
+	const bool posix =
+	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
+	Quota__Usage *u = account_row(s, cont, NULL, posix);
+	char *owner = prop_text(s, cont, DAOS_PROP_CO_OWNER);
 
-		c.names[i] = name != NULL ? memcpy(name, chars, len) : NULL;
-		s->failed |= name == NULL;
+	row_append(s, u);
+	if (s->failed || !whole)
+		return;
+	if (s->with_owners && s->msg->cont_handle.len == 0)
+		u->owner = owner;
+	if (cont_counts_for_owner(cont))
+		charge(s, (struct charged){QUOTA_USER, owner, u, posix});
+	charge(s, (struct charged){QUOTA_GROUP, prop_text(s, cont, DAOS_PROP_CO_OWNER_GROUP), u,
+				   posix});
+	for (const struct st_limit *p = cont->limits.v; p < cont->limits.v + cont->limits.nr; p++) {
+		if (p->kind != QUOTA_PROJECT ||
+		    (s->msg->one_project && p->project != s->msg->project))
+			continue;
+		u = account_row(s, cont, p, posix);
+		if (!limit_is_users(p) || s->msg->one_project)
+			row_append(s, u);
+		if (p->user != NULL && strcmp(p->user, owner) != 0)
+			charge(s, (struct charged){QUOTA_USER, p->user, u, posix});
 	}
-	return c;
 }
 
 static int
-charged_cmp(const void *a, const void *b, void *arg)
+charged_cmp(const void *a, const void *b)
 {
-	int which = *(const int *)arg;
+	const struct charged *x = a, *y = b;
 
-	return strcmp(((const struct charged *)a)->names[which],
-		      ((const struct charged *)b)->names[which]);
+	return x->kind != y->kind ? (int)x->kind - (int)y->kind : strcmp(x->name, y->name);
 }
 
-/* A row for each user or group that owns a container or has a limit. */
+/* A row for each user and group that has been noted. With cont, one that has a limit shows its
+ * usage in the whole pool, and of the others only the users of the container appear. */
 static void
-owners_list(struct listing *s, const struct st_pool *pool, struct charged *all, uint32_t nr,
-	    int which)
+owners_list(struct listing *s, const struct st_pool *pool, const struct st_cont *cont)
 {
-	uint32_t kind = which == 0 ? QUOTA_USER : QUOTA_GROUP;
-	const struct st_limit *limit = pool->limits.v, *end = limit + pool->limits.nr;
-	uint32_t i = 0;
+	const struct charged *c = s->charged, *end = c + s->charged_nr;
 
-	qsort_r(all, nr, sizeof(*all), charged_cmp, &which);
-	while (limit < end && limit->kind != kind)
-		limit++;
-	while (!s->failed && (i < nr || (limit < end && limit->kind == kind))) {
-		bool more = limit < end && limit->kind == kind;
-		int c = i == nr ? 1 : !more ? -1 : strcmp(all[i].names[which], limit->name);
-		const char *name = c <= 0 ? all[i].names[which] : limit->name;
-		Quota__Usage *u = row_new(s, pool, &pool->limits, kind, 0, name);
+	if (s->charged_nr > 0)
+		qsort(s->charged, s->charged_nr, sizeof(*c), charged_cmp);
+	while (!s->failed && c < end) {
+		const struct charged *first = c;
+		const struct tally *t =
+		    cont != NULL ? ledger_owner(s->ledger, pool, c->kind, c->name) : NULL;
+		Quota__Usage *u = row_new(s, pool, &pool->limits, c->kind, 0, c->name);
 
-		limit += c >= 0;
 		if (u == NULL)
 			return;
 		u->has_files = true;
-		for (; i < nr && strcmp(all[i].names[which], name) == 0; i++) {
-			u->bytes += all[i].usage->bytes;
-			u->scm_bytes += all[i].usage->scm_bytes;
-			u->files += all[i].usage->files;
-			u->has_files &= all[i].usage->has_files || !all[i].posix;
+		for (; c < end && charged_cmp(c, first) == 0; c++) {
+			u->bytes += c->usage->bytes;
+			u->scm_bytes += c->usage->scm_bytes;
+			u->files += c->usage->files;
+			u->has_files &= c->usage->has_files || !c->posix || t != NULL;
 		}
-		row_append(s, u);
+		if (t != NULL) {
+			u->bytes = t->used[QUOTA_BYTES];
+			u->files = files_of(t->used[QUOTA_FILES]);
+		}
+		if (cont == NULL || t != NULL || first->usage->limit->kind == QUOTA_PROJECT)
+			row_append(s, u);
 	}
+	s->charged_nr = 0;
 }
 
 static void
@@ -196,52 +223,17 @@ missing_note(struct listing *s, const struct st_pool *pool)
 static void
 pool_list(struct listing *s, const struct st_pool *pool)
 {
-	struct charged *all = arena_alloc(s->arena, pool->conts.nr * sizeof(*all));
+	static const Quota__Usage nothing = QUOTA__USAGE__INIT;
+	const struct st_limit *l = pool->limits.v, *end = l + pool->limits.nr;
 
-	s->failed |= all == NULL;
-	for (uint32_t i = 0; !s->failed && i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-		Quota__Usage *u;
-
-		all[i] = charged_of(s, cont);
-		all[i].usage = u = account_row(s, cont, NULL, all[i].posix);
-		row_append(s, u);
-		if (s->failed || !s->with_owners)
-			continue;
-		u->owner = (char *)all[i].names[0];
-		projects_list(s, cont, all[i].posix);
-	}
-	for (int which = 0; !s->failed && s->with_owners && which < 2; which++)
-		owners_list(s, pool, all, pool->conts.nr, which);
+	for (uint32_t i = 0; !s->failed && i < pool->conts.nr; i++)
+		accounts_list(s, pool->conts.v[i], s->with_owners);
+	for (; s->with_owners && l < end && l->kind != QUOTA_DEFAULT_USER; l++)
+		charge(s, (struct charged){l->kind, l->name, &nothing});
+	owners_list(s, pool, NULL);
 	if (s->with_owners && limits_find(&pool->limits, QUOTA_DEFAULT_USER, 0, "") != NULL)
 		row_append(s, row_new(s, pool, &pool->limits, QUOTA_DEFAULT_USER, 0, ""));
 	missing_note(s, pool);
-}
-
-/* Its owner and its group appear if they have a limit, whose tally has their sums. */
-static void
-cont_list(struct listing *s, const struct st_cont *cont)
-{
-	const struct account *a = ledger_find(s->ledger, cont, 0);
-	struct charged c = charged_of(s, cont);
-
-	row_append(s, account_row(s, cont, NULL, c.posix));
-	projects_list(s, cont, c.posix);
-	for (int i = 1; !s->failed && a != NULL && i < TALLY_NR; i++) {
-		Quota__Usage *u =
-		    a->tallies[i] == NULL
-			? NULL
-			: row_new(s, cont->pool, &cont->pool->limits,
-				  i == 1 ? QUOTA_USER : QUOTA_GROUP, 0, c.names[i - 1]);
-
-		if (u == NULL)
-			continue;
-		u->bytes = a->tallies[i]->used[QUOTA_BYTES];
-		u->files = files_of(a->tallies[i]->used[QUOTA_FILES]);
-		u->has_files = true;
-		row_append(s, u);
-	}
-	missing_note(s, cont->pool);
 }
 
 static int
@@ -255,7 +247,9 @@ rows_list(struct mgmt *mgmt, const struct ms_req *req, struct listing *s)
 	if (msg->cont_handle.len != 0) {
 		if (h == NULL)
 			return -DER_NO_HDL;
-		cont_list(s, h->cont);
+		accounts_list(s, h->cont, true);
+		owners_list(s, h->pool, h->cont);
+		missing_note(s, h->pool);
 	} else if (s->with_owners && msg->pool[0] == '\0') {
 		for (uint32_t i = 0; i < mgmt->st->pools.nr; i++)
 			if (((const struct st_pool *)mgmt->st->pools.v[i])->state == POOL_ST_READY)
@@ -345,6 +339,7 @@ svc_usage_query(struct mgmt *mgmt, struct ms_req *req)
 	if (rc == 0)
 		rc = page_make(req, &s);
 	free(s.rows);
+	free(s.charged);
 	free(s.missing);
 	return rc;
 }

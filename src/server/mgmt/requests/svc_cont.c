@@ -148,6 +148,8 @@ ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 	_Static_assert(CAP_READ == (int)DAOS_ACL_PERM_READ && CAP_WRITE == (int)DAOS_ACL_PERM_WRITE,
 		       "rights of handles and capabilities are the same bits");
 	capability_conf(h->cont, &cap);
+	if (prop_num(&h->cont->props, PROP_CO_USER_DIRECTORIES, 0) != 0)
+		cap.rights |= CAP_USER_DIRECTORIES;
 	uuid_copy(cap.pool, h->pool->uuid);
 	uuid_copy(cap.cont, h->cont->uuid);
 	uuid_copy(cap.handle, h->uuid);
@@ -217,7 +219,8 @@ create_props(const struct state *st, struct arena *a, const Mgmt__ContCreateReq 
 		}
 		if (p->type == DAOS_PROP_CO_STATUS)
 			continue; /* a new one is healthy */
-		if (p->type == PROP_CO_DEFAULT_RD_FAC && (ph->pool->features & FEAT_LEVEL_8) == 0)
+		if ((p->type == PROP_CO_DEFAULT_RD_FAC || p->type == PROP_CO_USER_DIRECTORIES) &&
+		    (ph->pool->features & FEAT_LEVEL_8) == 0)
 			return -DER_NOTSUPPORTED;
 		if (p->type == DAOS_PROP_CO_ENCRYPT && p->num != DAOS_PROP_CO_ENCRYPT_OFF)
 			p->num = PROP_ENCRYPT_KEPT;

@@ -146,8 +146,9 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 		if (msg->props[i]->type ==
 		    DAOS_PROP_CO_REDUN_FAC) /* every writer may name a class */
 			need = DAOS_ACL_PERM_WRITE;
-		if (msg->props[i]->type == PROP_CO_PROTECT) /* the group has SET_PROP by default */
-			need |= DAOS_ACL_PERM_SET_ACL;
+		if (msg->props[i]->type == PROP_CO_PROTECT ||
+		    msg->props[i]->type == PROP_CO_USER_DIRECTORIES)
+			need |= DAOS_ACL_PERM_SET_ACL; /* the group has SET_PROP by default */
 		if (!may(t, need))
 			return false;
 	}
@@ -197,6 +198,9 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	if (!may_set(&t, msg))
 		return -DER_NO_PERM;
 	if (!prop_all_enabled(mgmt->st, msg->props, msg->n_props, t.cont != NULL))
+		return -DER_NOTSUPPORTED;
+	if (prop_find(msg->props, msg->n_props, PROP_CO_USER_DIRECTORIES) != NULL &&
+	    (t.pool->features & FEAT_LEVEL_8) == 0) /* clients of release 7 would charge nobody */
 		return -DER_NOTSUPPORTED;
 	if (t.cont == NULL && !carries_rd_fac(mgmt->st, t.pool, msg) && !system_narrows(mgmt->st))
 		return -DER_DOMAIN;

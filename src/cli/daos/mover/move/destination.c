@@ -318,8 +318,9 @@ copy_hand_over(struct moving *g)
 	static const uint32_t types[] = {DAOS_PROP_CO_ACL, DAOS_PROP_CO_OWNER,
 					 DAOS_PROP_CO_OWNER_GROUP, DAOS_PROP_CO_SNAPSHOT_MAX,
 					 DAOS_PROP_CO_SCRUBBER_DISABLED};
-	static const uint32_t own_types[] = {PROP_CO_SNAP_SCHEDULE, PROP_CO_PROTECT};
-	enum { NR = sizeof(types) / sizeof(types[0]), OWN_NR = 2 };
+	static const uint32_t own_types[] = {PROP_CO_SNAP_SCHEDULE, PROP_CO_PROTECT,
+					     PROP_CO_USER_DIRECTORIES};
+	enum { NR = sizeof(types) / sizeof(types[0]), OWN_NR = 3 };
 	struct daos_prop_entry entries[1 + NR + OWN_NR] = {{
 	    .dpe_type = DAOS_PROP_CO_LABEL,
 	    .dpe_str = g->cont->label[0] != '\0' ? g->cont->label : (char *)DAOS_PROP_NO_CO_LABEL,

@@ -12,6 +12,7 @@ from ansible_collections.daos.deploy.plugins.module_utils.module import Unlogged
 from ansible_collections.daos.deploy.plugins.module_utils.system import attribute, attributes, pools, protections
 
 SETTLE_S = 120
+USER_DIRECTORIES_LAYOUT = 7
 UNFINISHED = "daos-deploy.unfinished"  # an attribute of a container whose root does not have its mode yet
 
 
@@ -179,6 +180,9 @@ def container(pool: str, label: str, file_class: str) -> Json:
     if UNFINISHED not in run("daos", "container", "list-attrs", pool, label):
         return {}
     run("daos", "filesystem", "chmod", pool, label, "--dfs-path=/", "--mode=1777")
+    # Only a pool of release 8 has the property, and the packages that are installed may be older.
+    if ask("daos", "pool", "query", pool)["pool_layout_ver"] >= USER_DIRECTORIES_LAYOUT:
+        run("daos", "container", "set-prop", pool, label, "user_directories:on")
     run("daos", "container", "del-attr", pool, label, UNFINISHED)
     return {"changed": True}
 
