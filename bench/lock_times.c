@@ -23,7 +23,7 @@ enum {
 	SLOT_NR = 1 << 17,
 	THREAD_NR = 16,
 	DEPTH_MAX = 64,
-	ASLEEP_NS = 100000, /* a longer hold has lost its core, perhaps to the hypervisor */
+	ASLEEP_NS = 500000, /* a longer hold has lost its core, perhaps to the hypervisor */
 	TRIAL_NR = 1000,
 };
 

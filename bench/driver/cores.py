@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .interception import Client
-from .locks import function_at, locks_between, slots_read
+from .locks import Lock, function_at, locks_between, slots_read
 from .procs import MIB, Failed, children_of, cpu_of
 from .system import System, unmount, wait_mounted
 from .table import GROUPS
@@ -31,6 +31,7 @@ class Way(NamedTuple):
     options: tuple[str, ...] | None  # of dfuse; None: there is no mount
     workers: str = "processes"
     has_library: bool = False
+    is_lazy: bool = False
 
 
 class Call(NamedTuple):
@@ -47,7 +48,7 @@ class Series(NamedTuple):
 
 
 WAYS = (Way("mount", ()), Way("on", ("--write-behind=on",)), Way("all", ("--write-behind=all",)),
-        Way("library", (), has_library=True), Way("library threads", (), "threads", True),
+        Way("library", (), has_library=True), Way("library threads", (), "threads", True), Way("lazy", (), "processes", True, True),
         Way("libdfs", None), Way("libdfs threads", None, "threads"))
 
 
@@ -95,6 +96,12 @@ class Job(NamedTuple):
 Meter = Callable[[Job, Row, Callable[[], int]], None]  # the last argument makes the calls, and returns their number
 
 
+def shared_among(locks: list[Lock]) -> list[Lock]:
+    """If one thread has done nearly all the work, any of its locks may be shared under more load."""
+    shared = [lock for lock in locks if lock.shared]
+    return shared if sum(lock.taken_nr for lock in shared) > sum(lock.taken_nr for lock in locks) / 10 else locks
+
+
 class Cores:
     def __init__(self, bench: Any, system: System) -> None:
         self.bench, self.system, self.job_nr = bench, system, 0
@@ -122,7 +129,7 @@ class Cores:
                 os.mkdir(place[0])
             libraries = timer * (way.workers == "threads") + [f"{system.prefix}/lib64/libpil4dfs.so"] * way.has_library
             client = Client([*system.link.client, *self.preloading(libraries, "program-locks"), self.bench.tool(program), way.workers,
-                             str(WORKER_NR), f"job{self.job_nr}", *place], system.env)
+                             str(WORKER_NR), f"job{self.job_nr}", *place], dict(system.env, D_IL_LAZY_OPEN=str(int(way.is_lazy))))
             stack.callback(client.end)
             job = Job(client, dfuse_pids)
             job.order("enter-own")
@@ -148,7 +155,7 @@ class Cores:
             sources = [("program", job.client.proc.pid, program), *(("dfuse", pid, dfuse) for pid in job.dfuse_pids)]
             before, call_nr = [slots_read(file) for _, _, file in sources], make_calls()
             locks = [(lock.held_us + LINE_US * lock.taken_nr, lock, name, pid) for (name, pid, file), slots in zip(sources, before)
-                     for lock in locks_between(slots, slots_read(file), call_nr) if lock.shared]
+                     for lock in shared_among(locks_between(slots, slots_read(file), call_nr))]
         for serial_us, lock, name, pid in sorted(locks, key=lambda found: -found[0])[:4 if self.bench.args.verbose else 1]:
             row.mutexes.append(Mutex(serial_us, lock.taken_nr, lock.held_us, f"{name}: {function_at(pid, lock.holder)}"))
 
