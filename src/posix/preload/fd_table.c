@@ -16,26 +16,6 @@ struct file fd_other, fd_hidden;
 static entry_t first_chunk[CHUNK_FD_NR];
 static entry_t *_Atomic chunks[CHUNK_NR];
 static _Atomic int highest = -1;
-/* Makes reading an entry and counting the reference one step. Taken only in a guard. */
-static pthread_mutex_t ref_lock = PTHREAD_MUTEX_INITIALIZER;
-
-static void
-fork_prepare(void)
-{
-	pthread_mutex_lock(&ref_lock);
-}
-
-static void
-fork_over(void)
-{
-	pthread_mutex_unlock(&ref_lock);
-}
-
-void
-fd_table_init(void)
-{
-	pthread_atfork(fork_prepare, fork_over, fork_over);
-}
 
 static entry_t *
 entry_of(int fd, bool create)
@@ -69,7 +49,7 @@ fd_table_get(int fd)
 {
 	entry_t *entry = entry_of(fd, false);
 
-	return entry == NULL ? FD_UNKNOWN : atomic_load_explicit(entry, memory_order_relaxed);
+	return entry == NULL ? FD_UNKNOWN : *entry;
 }
 
 struct file *
@@ -77,11 +57,11 @@ fd_table_ref(int fd)
 {
 	struct file *f;
 
-	pthread_mutex_lock(&ref_lock);
+	guard_current->context->takes_ref = true;
 	f = fd_table_get(fd);
 	if (is_file(f))
 		f->refs++;
-	pthread_mutex_unlock(&ref_lock);
+	guard_current->context->takes_ref = false;
 	return is_file(f) ? f : NULL;
 }
 
@@ -109,12 +89,10 @@ static void
 replace_guarded(void *arg)
 {
 	const struct replacement *r = arg;
-	struct file *old;
+	struct file *old = atomic_exchange(r->entry, r->f);
 
-	pthread_mutex_lock(&ref_lock);
-	old = atomic_exchange(r->entry, r->f);
-	pthread_mutex_unlock(&ref_lock);
 	if (is_file(old)) {
+		contexts_await(true);
 		old->next = replaced;
 		replaced = old;
 	}

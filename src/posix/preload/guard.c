@@ -14,7 +14,6 @@ THREAD_LOCAL struct guard *guard_current;
 THREAD_LOCAL int kernel_only_depth;
 
 static _Atomic pid_t own_pid; /* 0 until the library is initialised */
-static _Atomic uint32_t inside_nr;
 static _Atomic bool shut;
 static sigset_t deferred;
 static uintptr_t page_bytes, stack_top;
@@ -26,7 +25,7 @@ static void
 forked(void)
 {
 	own_pid = getpid();
-	inside_nr = guard_current != NULL;
+	contexts_forked();
 }
 
 static void
@@ -106,16 +105,17 @@ guard_run(void (*work)(void *arg), void *arg)
 	g.began_ms = il_now_ms();
 	pthread_sigmask(SIG_BLOCK, &deferred, &g.mask);
 	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &g.cancel_state);
+	g.context = context_claim();
 	guard_current = &g;
-	inside_nr++;
 	if (!hidden_intact())
 		shut = true;
-	runs = !shut;
+	runs = !shut && g.context != NULL;
 	if (!end_key_set)
 		end_key_set = pthread_setspecific(end_key, &end_key) == 0;
 	if (runs)
-		stack_run(work_run, arg);
-	inside_nr--;
+		context_run(g.context, work_run, arg);
+	if (g.context != NULL)
+		atomic_store_explicit(&g.context->in_use, false, memory_order_release);
 	guard_current = NULL;
 	pthread_setcancelstate(g.cancel_state, NULL);
 	pthread_sigmask(SIG_SETMASK, &g.mask, NULL);
@@ -126,11 +126,8 @@ guard_run(void (*work)(void *arg), void *arg)
 void
 guard_shut(void)
 {
-	const struct timespec pause = {.tv_nsec = 100000};
-
 	shut = true;
-	while (inside_nr > (guard_current != NULL))
-		nanosleep(&pause, NULL);
+	contexts_await(false);
 }
 
 static uint32_t

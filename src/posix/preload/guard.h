@@ -13,7 +13,19 @@
 
 #include "posix/preload/real.h"
 
+/* What one guard at a time uses. A thread usually gets the same one again, so threads share neither
+ * a lock nor a cache line. It lies above its stack, and is never freed. */
+struct context {
+	_Alignas(64) struct context *next;
+	_Atomic bool in_use;
+	_Atomic bool takes_ref; /* it has read a shared pointer, and has yet to count that */
+	int table_fd;           /* this and table belong to names/covered.c */
+	struct mount_table *table;
+	struct dir *last_dir; /* with a reference; names/dirs.c */
+};
+
 struct guard {
+	struct context *context;
 	sigset_t mask;
 	int cancel_state;
 	int saved_errno;
@@ -53,7 +65,13 @@ bool memory_writable(void *buf, size_t len);
 
 /* --- stack.c --- */
 
-void stack_run(void (*work)(void *arg), void *arg);
+/* Return a context that is in use from now on. NULL: there is no memory. */
+struct context *context_claim(void);
+void context_run(struct context *c, void (*work)(void *arg), void *arg);
+/* Wait until the other threads have left their guards, or with refs_only, until none of them may
+ * still take a reference to what the caller has taken out of a shared table. */
+void contexts_await(bool refs_only);
+void contexts_forked(void);
 
 /* --- hidden.c: the descriptors of libdaos, which the program must not notice --- */
 

@@ -20,6 +20,8 @@ static struct rlimit program_limit; /* while limit_lock is held, */
 static bool is_raised;              /* and whether it has been replaced */
 static _Atomic int lowest = INT_MAX, highest = -1;
 static _Atomic int witness = -1; /* one of them that stays open */
+/* The kernel counts each use of a descriptor, so a thread prefers the last that it has opened. */
+static THREAD_LOCAL int own_witness = -1;
 static _Atomic int lasting = -1; /* that of hidden_copy() */
 
 /* Make room above the program's descriptors; returns the first number to use. */
@@ -98,7 +100,7 @@ hide(int fd, int base)
 		fd = high;
 	}
 	if (fd >= 0)
-		mark_locked(fd);
+		own_witness = mark_locked(fd);
 	limit_restore();
 	return fd;
 }
@@ -234,9 +236,11 @@ forget_all(bool and_close)
 bool
 hidden_intact(void)
 {
-	int fd = witness;
+	const int fd = witness;
 
-	return fd < 0 || REAL(fcntl)(fd, F_GETFD) >= 0;
+	return fd < 0 ||
+	       (fd_table_get(own_witness) == FD_HIDDEN && REAL(fcntl)(own_witness, F_GETFD) >= 0) ||
+	       REAL(fcntl)(fd, F_GETFD) >= 0;
 }
 
 void

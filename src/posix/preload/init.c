@@ -33,7 +33,6 @@ init(void)
 	real_init();
 	if (report_value != NULL && report_value[0] != '\0')
 		library_report(report_value);
-	fd_table_init();
 	choice_init();
 	job_init();
 	hidden_init();

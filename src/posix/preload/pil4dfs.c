@@ -25,8 +25,6 @@ library_init(void)
 {
 	process_umask = REAL(umask)(0);
 	REAL(umask)(process_umask);
-	dirs_init();
-	covered_init();
 	lazy_init();
 	standalone_init();
 	exec_init();

@@ -168,7 +168,6 @@ void report_end(void);
 #define FD_HIDDEN  (&fd_hidden)
 extern struct file fd_other, fd_hidden;
 
-void fd_table_init(void);
 struct file *fd_table_get(int fd);
 /* Takes the caller's reference to f. A file that is replaced waits for fd_table_release(). */
 void fd_table_set(int fd, struct file *f);

@@ -1,14 +1,15 @@
 /*
  * The stacks on which the library works. A system call needs next to none of its caller's stack,
- * and a thread may have only 16 KiB. Free stacks wait in a table, so threads need no destructor.
+ * and a thread may have only 16 KiB. Free stacks wait in a list, so threads need no destructor.
  */
+#include <stdatomic.h>
+#include <time.h>
+
 #include "posix/preload/guard.h"
 
-enum { STACK_BYTES = 512 * 1024, FENCE_BYTES = 64 * 1024, SLOT_NR = 256 };
+enum { STACK_BYTES = 512 * 1024, FENCE_BYTES = 64 * 1024, PAUSE_NS = 20000 };
 
-static struct {
-	_Alignas(64) char *_Atomic stack;
-} slots[SLOT_NR];
+static struct context *_Atomic contexts;
 
 void stack_switch(void *arg, void (*work)(void *arg), char *top);
 
@@ -63,37 +64,64 @@ stack_switch(void *arg, void (*work)(void *arg), char *top)
 #endif
 /* clang-format on */
 
-static char *
-stack_create(void)
+static struct context *
+context_create(void)
 {
 	char *stack = REAL(mmap)(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
 				 MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+	struct context *c;
 
 	if (stack == MAP_FAILED)
 		return NULL;
 	mprotect(stack, FENCE_BYTES, PROT_NONE);
-	return stack;
+	c = (struct context *)(stack + STACK_BYTES) - 1;
+	*c = (struct context){.next = contexts, .in_use = true, .table_fd = -1};
+	while (!atomic_compare_exchange_weak(&contexts, &c->next, c))
+		;
+	return c;
+}
+
+struct context *
+context_claim(void)
+{
+	static THREAD_LOCAL struct context *last;
+
+	if (last != NULL && !atomic_exchange(&last->in_use, true))
+		return last;
+	for (last = contexts; last != NULL; last = last->next)
+		if (!last->in_use && !atomic_exchange(&last->in_use, true))
+			return last;
+	return last = context_create();
 }
 
 void
-stack_run(void (*work)(void *arg), void *arg)
+context_run(struct context *c, void (*work)(void *arg), void *arg)
 {
-	static _Atomic uint32_t last_idx;
-	static THREAD_LOCAL uint32_t own_idx;
-	char *_Atomic *slot, *stack;
+	stack_switch(arg, work, (char *)c);
+}
 
-	if (own_idx == 0)
-		own_idx = ++last_idx;
-	slot = &slots[own_idx % SLOT_NR].stack;
-	stack = atomic_exchange(slot, NULL);
-	if (stack == NULL)
-		stack = stack_create();
-	if (stack == NULL) {
-		work(arg);
-		return;
+static bool
+is_own(const struct context *c)
+{
+	return guard_current != NULL && c == guard_current->context;
+}
+
+void
+contexts_await(bool refs_only)
+{
+	for (const struct context *c = contexts; c != NULL; c = c->next)
+		while ((refs_only ? c->takes_ref : c->in_use) && !is_own(c))
+			nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+}
+
+/* The child lacks the threads that were using some of them. It closes the hidden descriptors. */
+void
+contexts_forked(void)
+{
+	for (struct context *c = atomic_exchange(&contexts, NULL), *next; c != NULL; c = next) {
+		next = c->next;
+		c->table_fd = -1;
+		if (!c->in_use || is_own(c))
+			c->next = atomic_exchange(&contexts, c);
 	}
-	stack_switch(arg, work, stack + STACK_BYTES);
-	stack = atomic_exchange(slot, stack);
-	if (stack != NULL)
-		munmap(stack, STACK_BYTES);
 }

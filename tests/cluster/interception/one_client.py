@@ -93,6 +93,39 @@ def paths():
         assert own(look(path)) == own(f"os.unlink({path!r})") == -changes[change], (top, change)
 
 
+def threads():
+    """Every thread notices a new mount on a name, and reads a whole block of one file while another thread replaces the descriptor."""
+    libc, name, block = ctypes.CDLL(None), f"{HERE}/f", 4096
+    Path(name).touch()
+    files = [os.open(f"{HERE}/{letter}", os.O_RDWR | os.O_CREAT) for letter in "ab"]
+    for fd, letter in zip(files, b"ab"):
+        os.write(fd, bytes([letter]) * (1 << 20))
+    shared_fd, turn, failures = os.dup(files[0]), 0, []
+
+    def work():
+        while turn < 60:  # it is odd during a change
+            before, ino = turn, os.stat(name).st_ino
+            if before == turn and before % 2 == 0 and (ino == os.fstat(files[0]).st_ino) != (before % 4 == 2):
+                failures.append(f"stat in turn {before}")
+            if before % 8 == 0 and os.pread(shared_fd, block, 0) not in (b"a" * block, b"b" * block):
+                failures.append(f"read in turn {before}")
+
+    workers = [threading.Thread(target=work, daemon=True) for _ in range(8)]
+    for worker in workers:
+        worker.start()
+    while turn < 60:
+        for i in range(20):
+            os.dup2(files[i % 2], shared_fd)
+            time.sleep(0.001)
+        turn += 1
+        ms_bind, mnt_detach = 4096, 2
+        assert (libc.mount(f"{HERE}/a".encode(), name.encode(), None, ms_bind, None) if turn % 4 == 1 else libc.umount2(name.encode(), mnt_detach)) == 0
+        turn += 1
+    for worker in workers:
+        worker.join()
+    assert not failures, failures
+
+
 def exclusive():
     """Of the processes of two nodes, exactly one creates each name."""
     def work(rank):

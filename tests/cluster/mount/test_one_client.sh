@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
-full_tests library_keeps_bind_mounts
+full_tests library_keeps_bind_mounts library_threads_agree
 full_tests exchanges_happen stalled_rename_loses hidden_renames_without_replacing library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
@@ -63,6 +63,12 @@ library_keeps_bind_mounts() { # on a name that the library has removed, and that
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so D_IL_NO_BYPASS=1 unlink "$mnt/bound"
 	echo beneath >"$mnt/bound"
 	[ "$(unshare --mount sh -c "mount --bind above $mnt/bound && sleep 4 && cat $mnt/bound")" = above ]
+}
+library_threads_agree() {
+	mkdir "$mnt/threads"
+	unshare --mount env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_REPORT=1 \
+		/usr/bin/python3 "$helpers/interception/one_client.py" threads "$mnt"/threads{,} 2>&1 | tee report
+	served stat && served read
 }
 rename_as_mutex() { run_case token; }
 calls_after_a_move() { run_case moved; }

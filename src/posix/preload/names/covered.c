@@ -4,6 +4,7 @@
  *
  * The library keeps the last names of all mount points, as bits by their hash, and leaves those
  * names to the kernel in every directory. One poll() tells whether the mount table has changed.
+ * The kernel tells that only once for each descriptor, so each context has its own table.
  */
 #include <poll.h>
 #include <string.h>
@@ -12,38 +13,11 @@
 
 enum { BIT_NR = 1 << 16, ID_FIELD = 0, POINT_FIELD = 4, ESCAPE_LEN = 3 };
 
-/* The lock is taken only in a guard. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static int table_fd = -1;
-static uint32_t version;
-static uint64_t last_missing_id; /* a mount that the table lacked although it was just read */
-static uint64_t name_bits[BIT_NR / 64], id_bits[BIT_NR / 64];
-
-static void
-fork_prepare(void)
-{
-	pthread_mutex_lock(&lock);
-}
-
-static void
-fork_parent(void)
-{
-	pthread_mutex_unlock(&lock);
-}
-
-/* The child closes the descriptor with the other hidden ones. */
-static void
-fork_child(void)
-{
-	table_fd = -1;
-	pthread_mutex_unlock(&lock);
-}
-
-void
-covered_init(void)
-{
-	pthread_atfork(fork_prepare, fork_parent, fork_child);
-}
+struct mount_table {
+	uint64_t version;         /* a hash of the text, so equal tables have the same */
+	uint64_t last_missing_id; /* a mount that the table lacked although it was just read */
+	uint64_t name_bits[BIT_NR / 64], id_bits[BIT_NR / 64];
+};
 
 static void
 bit_set(uint64_t *bits, uint64_t nr)
@@ -71,14 +45,15 @@ struct line {
 };
 
 static void
-line_take(struct line *l, char c)
+line_take(struct mount_table *t, struct line *l, char c)
 {
+	t->version = shared_mix(t->version, (uint8_t)c, 0x9e3779b97f4a7c15ULL);
 	if (c == ' ' || c == '\n') {
 		l->word[l->len] = '\0';
 		if (l->field == ID_FIELD)
-			bit_set(id_bits, strtoull(l->word, NULL, 10));
+			bit_set(t->id_bits, strtoull(l->word, NULL, 10));
 		else if (l->field == POINT_FIELD)
-			bit_set(name_bits, name_bit(l->word));
+			bit_set(t->name_bits, name_bit(l->word));
 		l->field = c == '\n' ? 0 : l->field + 1;
 		l->len = l->escape_left = 0;
 	} else if (c == '/') {
@@ -94,44 +69,41 @@ line_take(struct line *l, char c)
 
 /* The table is opened again, because the thread may be in another mount namespace by now. */
 static void
-table_read_locked(void)
+table_read(struct context *c)
 {
 	struct line line = {0};
 	ssize_t len = -1;
 	char buf[4096];
 
-	if (table_fd >= 0)
-		close(table_fd);
-	table_fd = descriptors_free_nr(DESCRIPTORS_MIN) >= DESCRIPTORS_MIN
-		       ? hidden_open("/proc/thread-self/mountinfo")
-		       : -1;
-	version++;
-	memset(name_bits, 0, sizeof(name_bits));
-	memset(id_bits, 0, sizeof(id_bits));
-	while (table_fd >= 0 && (len = REAL(read)(table_fd, buf, sizeof(buf))) > 0)
+	if (c->table_fd >= 0)
+		close(c->table_fd);
+	c->table_fd = descriptors_free_nr(DESCRIPTORS_MIN) >= DESCRIPTORS_MIN
+			  ? hidden_open("/proc/thread-self/mountinfo")
+			  : -1;
+	*c->table = (struct mount_table){0};
+	while (c->table_fd >= 0 && (len = REAL(read)(c->table_fd, buf, sizeof(buf))) > 0)
 		for (ssize_t i = 0; i < len; i++)
-			line_take(&line, buf[i]);
+			line_take(c->table, &line, buf[i]);
 	if (len < 0)
-		memset(name_bits, 0xff, sizeof(name_bits));
+		memset(c->table->name_bits, 0xff, sizeof(c->table->name_bits));
 }
 
 bool
-name_covered(const struct statx *dir, const char *name, uint32_t *ret_version)
+name_covered(const struct statx *dir, const char *name, uint64_t *ret_version)
 {
 	const uint64_t id = STX_MNT_ID(dir); /* 0 before Linux 5.8 */
-	struct pollfd change = {.events = POLLPRI};
-	bool listed;
+	struct context *c = guard_current->context;
+	struct pollfd change = {.fd = c->table_fd, .events = POLLPRI};
+	struct mount_table *t = c->table = c->table != NULL ? c->table : malloc(sizeof(*t));
 
-	pthread_mutex_lock(&lock);
-	change.fd = table_fd;
-	if (table_fd < 0 || poll(&change, 1, 0) != 0 ||
-	    (id != 0 && id != last_missing_id && !bit_test(id_bits, id)))
-		table_read_locked();
-	listed = id == 0 || bit_test(id_bits, id);
-	if (!listed)
-		last_missing_id = id;
-	listed = listed && !bit_test(name_bits, name_bit(name));
-	*ret_version = version;
-	pthread_mutex_unlock(&lock);
-	return !listed;
+	if (t == NULL)
+		return true;
+	if (c->table_fd < 0 || poll(&change, 1, 0) != 0 ||
+	    (id != 0 && id != t->last_missing_id && !bit_test(t->id_bits, id)))
+		table_read(c);
+	*ret_version = t->version;
+	if (id == 0 || bit_test(t->id_bits, id))
+		return bit_test(t->name_bits, name_bit(name));
+	t->last_missing_id = id;
+	return true;
 }

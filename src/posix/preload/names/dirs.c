@@ -20,35 +20,16 @@ enum {
 
 /* By name.path_key. */
 static struct place {
-	_Atomic uint64_t key;
+	_Alignas(64) _Atomic uint64_t key;
 	_Atomic int32_t left_nr;  /* calls until it counts as frequent */
 	_Atomic int32_t pause_nr; /* left_nr after the last refusal; it doubles */
-	struct dir *dir;          /* under the lock; may be NULL, or that of another key */
+	struct dir *_Atomic dir;  /* may be NULL, or that of another key */
 	/* Copies for guesses. The first is NULL unless the mount caches names. */
 	const struct il_names *_Atomic cache;
 	struct mount *_Atomic mount;
 	_Atomic uint64_t oid_lo, oid_hi;
 	_Atomic uint32_t valid_ms;
 } places[PLACE_NR];
-static pthread_mutex_t dirs_lock = PTHREAD_MUTEX_INITIALIZER; /* taken only in a guard */
-
-static void
-fork_prepare(void)
-{
-	pthread_mutex_lock(&dirs_lock);
-}
-
-static void
-fork_over(void)
-{
-	pthread_mutex_unlock(&dirs_lock);
-}
-
-void
-dirs_init(void)
-{
-	pthread_atfork(fork_prepare, fork_over, fork_over);
-}
 
 static bool
 split(const char *path, struct name *n)
@@ -239,8 +220,9 @@ static bool
 step_take(struct dir *d, uint32_t idx)
 {
 	const struct il_step *step = &d->info.steps[idx];
-	uint32_t end = d->start_len, begin, version;
+	uint32_t end = d->start_len, begin;
 	char name[DIR_PATH_BYTES];
+	uint64_t version;
 
 	while (end > 0 && d->path[end - 1] == '/')
 		end--;
@@ -316,19 +298,31 @@ dir_new(struct name *n)
 	return d;
 }
 
+/* Threads that stay in one directory do not meet at its count of references. */
+static struct dir *
+place_ref(const struct place *p)
+{
+	struct context *c = guard_current->context;
+	struct dir *d;
+
+	c->takes_ref = true;
+	d = p->dir;
+	if (d == c->last_dir)
+		c->last_dir = NULL;
+	else if (d != NULL)
+		d->refs++;
+	c->takes_ref = false;
+	return d;
+}
+
 /* A directory without a proof serves only this call. */
 static struct dir *
 dir_get(struct name *n)
 {
 	struct place *p = place_of(n);
-	struct dir *d, *old;
-	uint32_t version;
+	struct dir *d = place_ref(p), *old;
+	uint64_t version;
 
-	pthread_mutex_lock(&dirs_lock);
-	d = p->dir;
-	if (d != NULL)
-		d->refs++;
-	pthread_mutex_unlock(&dirs_lock);
 	if (d != NULL && dir_holds(d, n) && !name_covered(&d->stx, n->last, &version) &&
 	    version == d->table_version)
 		return d;
@@ -345,15 +339,13 @@ dir_get(struct name *n)
 	}
 	p->pause_nr = 0;
 	d->refs++;
-	pthread_mutex_lock(&dirs_lock);
-	old = p->dir;
-	p->dir = d;
+	old = atomic_exchange(&p->dir, d);
 	p->mount = d->mount;
 	p->cache = mount_caches(d->mount) ? d->names : NULL;
 	p->oid_lo = d->info.oid.lo;
 	p->oid_hi = d->info.oid.hi;
 	p->valid_ms = d->valid_ms;
-	pthread_mutex_unlock(&dirs_lock);
+	contexts_await(true);
 	dir_put(old);
 	return d;
 }
@@ -436,7 +428,8 @@ name_connect(struct name *n)
 void
 name_close(struct name *n)
 {
-	dir_put(n->dir);
+	dir_put(guard_current->context->last_dir);
+	guard_current->context->last_dir = n->dir;
 	n->dir = NULL;
 }
 

@@ -24,10 +24,9 @@ struct lazy {
 
 /* By descriptor. A lock is taken only in a guard. */
 static struct {
-	pthread_mutex_t lock;
+	_Alignas(64) pthread_mutex_t lock;
 	struct lazy *_Atomic file;
 } table[FD_NR];
-static _Atomic uint32_t open_nr;
 static bool enabled;
 
 void
@@ -57,10 +56,8 @@ forget(int fd)
 {
 	struct lazy *l = atomic_exchange(&table[fd].file, NULL);
 
-	if (l == NULL)
-		return;
-	open_nr--;
-	lazy_free(l);
+	if (l != NULL)
+		lazy_free(l);
 }
 
 /* --- calls on a descriptor --- */
@@ -93,7 +90,7 @@ use_guarded(void *arg)
 static bool
 is_lazy(int fd)
 {
-	return open_nr > 0 && fd >= 0 && fd < FD_NR && table[fd].file != NULL;
+	return enabled && fd >= 0 && fd < FD_NR && table[fd].file != NULL;
 }
 
 static bool
@@ -140,14 +137,14 @@ lazy_end(int fd)
 void
 lazy_end_all(void)
 {
-	for (int fd = 0; open_nr > 0 && fd < FD_NR; fd++)
+	for (int fd = 0; enabled && fd < FD_NR; fd++)
 		lazy_end(fd);
 }
 
 void
 lazy_close(unsigned int first, unsigned int last)
 {
-	for (unsigned int fd = first; open_nr > 0 && fd <= last && fd < FD_NR; fd++)
+	for (unsigned int fd = first; enabled && fd <= last && fd < FD_NR; fd++)
 		use_run(&(struct use){.fd = (int)fd});
 }
 
@@ -358,7 +355,6 @@ static void
 forked(void)
 {
 	memset(table, 0, sizeof(table));
-	open_nr = 0;
 }
 
 /* This is later than libdfs has registered, so it runs before libdfs takes its locks. */
@@ -420,7 +416,6 @@ open_work(struct name *n, void *arg)
 	pthread_mutex_lock(&table[call->fd].lock);
 	forget(call->fd);
 	table[call->fd].file = l;
-	open_nr++;
 	pthread_mutex_unlock(&table[call->fd].lock);
 	return 0;
 }

@@ -18,7 +18,8 @@ struct dir {
 	struct statx stx;
 	struct il_directory info; /* with only the steps that the path takes */
 	uint32_t start_len;       /* of the part of the path that leads to the last of them */
-	uint32_t table_version, valid_ms;
+	uint32_t valid_ms;
+	uint64_t table_version;
 	bool ids_mapped;        /* the process may be in a user namespace */
 	dfs_obj_t *_Atomic obj; /* NULL until it is needed */
 	/* By whether W_OK was asked: the rights_digest() to which the kernel has consented, or 0.
@@ -46,7 +47,6 @@ struct name {
 
 /* --- dirs.c --- */
 
-void dirs_init(void);
 /* Split a path. False: it is not a plain name in a directory of a mount that may be bypassed. */
 bool name_locate(int dir_fd, const char *path, struct name *ret_name);
 /* Tell whether the mount lacks a delegation for the names of the directory now. */
@@ -72,10 +72,9 @@ bool name_run(struct name *n, int access, int (*work)(struct name *n, void *arg)
 
 /* --- covered.c --- */
 
-void covered_init(void);
 /* May something be mounted on this name, below the mount of dir? Call it in a guard. *ret_version
  * changes with the mount table. */
-bool name_covered(const struct statx *dir, const char *name, uint32_t *ret_version);
+bool name_covered(const struct statx *dir, const char *name, uint64_t *ret_version);
 
 /* --- create.c --- */
 
