@@ -487,7 +487,6 @@ bool
 delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_begun)
 {
 	struct delegs *r = dir->dfs->delegs;
-	const struct list *pos;
 	struct cached *c;
 	bool many, loads, known;
 
@@ -506,13 +505,7 @@ delegs_subdirs(struct dfs_inode *dir, uint32_t most, int *ret_nr, uint64_t *ret_
 	many = deleg_holds(r, c) &&
 	       (c->item_nr[ITEM_PRESENT] > most || (c->anchor != NULL && !c->complete));
 	c = many ? NULL : whole_find(r, dir);
-	*ret_nr = c != NULL ? 0 : -1;
-	for (pos = c != NULL ? c->items.next : NULL; c != NULL && pos != &c->items;
-	     pos = pos->next) {
-		const struct item *item = list_entry(pos, const struct item, link);
-
-		*ret_nr += item->state == ITEM_PRESENT && S_ISDIR(item->e.mode);
-	}
+	*ret_nr = c != NULL ? (int)c->subdir_nr : -1;
 	known = many || c != NULL || subdirs_of_part(r, dir->oid, ret_nr, ret_begun);
 	object_unlock(r, dir->oid);
 	return known;

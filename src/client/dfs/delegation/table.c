@@ -51,12 +51,17 @@ blob_assign(struct delegs *r, struct blob **place, struct blob *b)
 	*place = b;
 }
 
+/* e is the entry for ITEM_PRESENT, and otherwise NULL. */
 static void
-state_set(struct item *item, enum item_state state)
+state_set(struct item *item, enum item_state state, const struct dfs_entry *e)
 {
+	item->of->subdir_nr -= item->state == ITEM_PRESENT && S_ISDIR(item->e.mode);
+	item->of->subdir_nr += e != NULL && S_ISDIR(e->mode);
 	item->of->item_nr[item->state]--;
 	item->of->item_nr[state]++;
 	item->state = state;
+	if (e != NULL)
+		item->e = *e;
 }
 
 struct item *
@@ -94,9 +99,7 @@ item_set(struct delegs *r, struct item *item, const struct dfs_entry *e, struct 
 		blob_assign(r, &item->body, body);
 	if (!same || (e->flags & E_XATTRS) == 0)
 		xattrs_reset(r, item, e != NULL && (e->flags & E_XATTRS) == 0);
-	if (e != NULL)
-		item->e = *e;
-	state_set(item, e != NULL ? ITEM_PRESENT : ITEM_ABSENT);
+	state_set(item, e != NULL ? ITEM_PRESENT : ITEM_ABSENT, e);
 	item_publish(r, item, item->of->oid);
 }
 
@@ -106,7 +109,7 @@ item_forget(struct delegs *r, struct item *item)
 	item_withdraw(r, item);
 	blob_assign(r, &item->body, NULL);
 	xattrs_reset(r, item, false);
-	state_set(item, ITEM_UNKNOWN);
+	state_set(item, ITEM_UNKNOWN, NULL);
 }
 
 static void

@@ -91,7 +91,7 @@ struct cached {
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
 	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */
 	uint32_t group_nr;       /* a part: of the object that has granted it */
-	uint32_t subdir_nr;      /* the part ".", if it is complete */
+	uint32_t subdir_nr;      /* among the items; a complete part "." has the directory's */
 
 	/* A widened directory (extension.c): */
 	daos_obj_id_t extension;    /* nil until its groups have granted a delegation */
