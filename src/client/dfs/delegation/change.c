@@ -63,7 +63,7 @@ txn_writes(const struct txn *t, struct slot s)
 	return false;
 }
 
-/* Lock what is needed to begin a change of the servers, or to end one whose outcome is known.
+/* Lock what is needed to delay or begin a change, or to end one whose outcome is known.
  * Returns whether that is only its directory. */
 static bool
 change_lock(struct delegs *r, const struct change *ch, bool known)
@@ -347,14 +347,12 @@ enum { NEEDS_ITEM = DELEGS_MISS + 1, NEEDS_ROOM };
 static int
 delay_attempt(struct delegs *r, const struct request *q, struct change *ch)
 {
+	const bool only_dir = change_lock(r, ch, true);
+	const struct cached *c = cached_find(r, q->s.oid, false);
 	struct dfs_entry known;
 	struct probe probe;
-	struct cached *c;
-	int rc;
+	int rc = item_read(r, q->s, NULL, &known, &probe);
 
-	delegs_lock(r);
-	rc = item_read(r, q->s, NULL, &known, &probe);
-	c = cached_find(r, q->s.oid, false);
 	if (!deleg_lets_delay(r, c) || probe.change_nr == 0)
 		rc = DELEGS_MISS;
 	else if (rc == DELEGS_MISS)
@@ -367,7 +365,9 @@ delay_attempt(struct delegs *r, const struct request *q, struct change *ch)
 		rc = NEEDS_ROOM;
 	if (rc == 0 && !log_append(r, ch))
 		rc = DELEGS_MISS;
-	delegs_unlock(r);
+	change_unlock(r, ch, only_dir);
+	if (rc == 0 && !only_dir) /* a new directory has to be claimed */
+		jobs_start(r);
 	return rc;
 }
 
@@ -487,7 +487,7 @@ delayed_read_attempt(struct delegs *r, struct txn *t, struct slot s, struct entr
 	bool own;
 	int rc;
 
-	delegs_lock(r);
+	object_lock(r, s.oid);
 	rc = item_read(r, s, more, ret_e, &probe);
 	c = cached_find(r, s.oid, false);
 	own = s.dir != NULL ? deleg_lets_delay(r, c) : probe.seq > r->closed_seq;
@@ -497,7 +497,7 @@ delayed_read_attempt(struct delegs *r, struct txn *t, struct slot s, struct entr
 		rc = DELEGS_MISS;
 	if (own && s.dir == NULL && (t->outside_seq == 0 || probe.seq < t->outside_seq))
 		t->outside_seq = probe.seq;
-	delegs_unlock(r);
+	object_unlock(r, s.oid);
 	return rc;
 }
 
@@ -550,7 +550,7 @@ delayed_dir_check(struct delegs *r, struct txn *t, daos_obj_id_t oid)
 		page_load(r, slot_in(dir, ""));
 	}
 	inode_put(r->dfs, dir);
-	delegs_lock(r);
+	object_lock(r, oid);
 	c = cached_find(r, oid, false);
 	if (deleg_lets_delay(r, c) && !c->wide && c->busy_nr == 0 && read_note(t, c)) {
 		if (c->item_nr[ITEM_PRESENT] > 0)
@@ -558,7 +558,7 @@ delayed_dir_check(struct delegs *r, struct txn *t, daos_obj_id_t oid)
 		else if (c->complete && c->item_nr[ITEM_UNKNOWN] == 0)
 			rc = 0;
 	}
-	delegs_unlock(r);
+	object_unlock(r, oid);
 	return rc == DELEGS_MISS ? txn_miss(t) : rc;
 }
 

@@ -135,6 +135,7 @@ delegs_start(dfs_t *dfs, const struct delegs_inodes *inodes, const struct dfs_ho
 	r->delays = kinds == SESSION_KINDS;
 	r->last = &r->first;
 	pthread_mutex_init(&r->lock, NULL);
+	pthread_mutex_init(&r->log_lock, NULL);
 	htable_init(&r->objects);
 	delegs_shards_init(r);
 	for (struct list **l = (struct list *[]){&r->by_use, &r->held, &r->leaving[0],

@@ -95,7 +95,7 @@ changes_free(dfs_t *dfs, struct change *first)
 	}
 }
 
-size_t
+static size_t
 change_bytes(const struct change *c)
 {
 	size_t bytes = sizeof(*c) + (c->body != NULL ? c->body->len : 0);
@@ -133,12 +133,8 @@ bool
 changes_reserve(struct delegs *r, struct change *first)
 {
 	bool stores = job_stores(r->dfs->behind);
-	uint64_t session, seq;
+	const uint64_t session = r->session, seq = r->seq;
 
-	delegs_lock(r);
-	session = r->session;
-	seq = r->seq;
-	delegs_unlock(r);
 	for (struct change *ch = first; ch != NULL; ch = ch->next) {
 		ch->has_room |= stores;
 		if (!change_reserve(r, session, ch) &&
@@ -217,7 +213,7 @@ change_apply(struct delegs *r, struct change *ch)
 static void
 change_tidy(struct delegs *r, const struct change *ch)
 {
-	struct cached *c = ch->kind != CHANGE_DATA ? cached_find(r, ch->oid, false) : NULL;
+	struct cached *c = ch->kind < CHANGE_DATA ? cached_find(r, ch->oid, false) : NULL;
 	struct item *item = c != NULL ? item_find(r, c, ch->name, false) : NULL;
 
 	if (item != NULL)
@@ -229,20 +225,30 @@ change_tidy(struct delegs *r, const struct change *ch)
 static void
 log_link(struct delegs *r, struct change *first)
 {
-	uint64_t now_ns = mono_ns();
+	const uint64_t now_ns = mono_ns();
+	struct change *last = first;
+	uint32_t nr = 0;
+	size_t bytes = 0;
+	uint64_t seq;
 
+	for (struct change *ch = first; ch != NULL; ch = ch->next, nr++) {
+		INVARIANT(ch->has_room || ch->kind == CHANGE_DATA);
+		ch->made_ns = now_ns;
+		bytes += ch->bytes = change_bytes(ch);
+		last = ch;
+	}
+	r->change_nr += nr;
+	r->change_bytes += bytes;
+	pthread_mutex_lock(&r->log_lock);
 	if (r->first == NULL)
 		behind_count(r->dfs->behind, 1);
-	r->seq++;
+	seq = ++r->seq;
 	*r->last = first;
-	for (struct change *ch = first; ch != NULL; ch = ch->next) {
-		INVARIANT(ch->has_room || ch->kind == CHANGE_DATA);
-		ch->seq = r->seq;
-		ch->made_ns = now_ns;
+	r->last = &last->next;
+	pthread_mutex_unlock(&r->log_lock);
+	for (struct change *ch = first; ch != NULL; ch = ch == last ? NULL : ch->next) {
+		ch->seq = seq;
 		change_apply(r, ch);
-		r->last = &ch->next;
-		r->change_nr++;
-		r->change_bytes += change_bytes(ch);
 	}
 }
 
@@ -255,25 +261,23 @@ log_append(struct delegs *r, struct change *first)
 		fits = ch->has_room && change_fits(r, ch);
 	for (const struct change *ch = first; !fits && ch != NULL; ch = ch->next)
 		change_tidy(r, ch);
-	if (!fits)
-		return false;
-	log_link(r, first);
-	table_trim(r);
-	return true;
+	if (fits)
+		log_link(r, first);
+	return fits;
 }
 
 bool
 log_adopt_session(dfs_t *dfs, uint64_t session)
 {
 	struct delegs *r = dfs->delegs;
-	bool adopted;
 
-	delegs_lock(r);
-	if (r->deleg_nr == 0 && r->getting_nr == 0 && r->first == NULL)
-		delegs_session_set(r, session);
-	adopted = r->session == session && log_may_grow(r);
-	delegs_unlock(r);
-	return adopted;
+	if (r->session != session) {
+		delegs_lock(r);
+		if (r->deleg_nr == 0 && r->getting_nr == 0 && r->first == NULL)
+			delegs_session_set(r, session);
+		delegs_unlock(r);
+	}
+	return r->session == session && log_may_grow(r);
 }
 
 /* The writes have been acknowledged, so they go to the log whatever its state. */
@@ -287,11 +291,11 @@ log_add_data(dfs_t *dfs, const struct array_data *data)
 
 	if (c == NULL)
 		return ENOMEM;
-	delegs_lock(r);
+	object_lock(r, e.oid);
 	alive = r->session == job_session() && !dc_session_ended(dfs->coh, r->session, false);
 	if (alive)
 		log_link(r, c);
-	delegs_unlock(r);
+	object_unlock(r, e.oid);
 	if (alive)
 		log_throttle(r);
 	else
@@ -304,12 +308,21 @@ log_keep_room(dfs_t *dfs, struct room **room)
 {
 	struct delegs *r = dfs->delegs;
 
-	if (!delegs_delays(dfs))
+	if (!delegs_delays(dfs) || *room == NULL)
 		return;
-	delegs_lock(r);
+	pthread_mutex_lock(&r->log_lock);
 	if (r->first != NULL)
 		room_move(&container_of(r->last, struct change, next)->room, room);
-	delegs_unlock(r);
+	pthread_mutex_unlock(&r->log_lock);
+}
+
+/* A job that ends meanwhile has seen the work of the caller, who has held a lock since making it.
+ */
+static void
+log_jobs_start(struct delegs *r)
+{
+	if (!r->jobs[JOB_KEEP].running || (!r->jobs[JOB_STORE].running && log_is_due(r)))
+		jobs_start(r);
 }
 
 bool
@@ -325,15 +338,15 @@ delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns)
 	if (c == NULL)
 		return false;
 	c->e.mtime = time_of_ns(ns);
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	delayed = change_fits(r, c);
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	delayed = delayed && changes_reserve(r, c);
-	delegs_lock(r);
+	object_lock(r, dir->oid);
 	delayed = delayed && log_append(r, c);
-	delegs_unlock(r);
+	object_unlock(r, dir->oid);
 	if (delayed)
-		jobs_start(r);
+		log_jobs_start(r);
 	else
 		changes_free(r->dfs, c);
 	return delayed;
@@ -342,20 +355,19 @@ delegs_stamp_delay(struct dfs_inode *dir, uint64_t ns)
 bool
 log_is_due(const struct delegs *r)
 {
-	return r->first != NULL && (r->wanted_seq > r->stored_seq || r->change_nr >= BATCH_NR ||
+	return r->change_nr > 0 && (r->wanted_seq > r->stored_seq || r->change_nr >= BATCH_NR ||
 				    r->change_bytes >= BATCH_BYTES);
 }
 
 void
 log_throttle(struct delegs *r)
 {
-	uint64_t seq;
+	const uint64_t first_seq = r->stored_seq + 1;
 
-	jobs_start(r);
-	delegs_lock(r);
-	seq = r->change_nr > LOG_NR || r->change_bytes > LOG_BYTES ? r->first->seq : 0;
-	delegs_unlock(r);
-	log_wait(r, seq);
+	table_trim_if_full(r);
+	log_jobs_start(r);
+	if (r->change_nr > LOG_NR || r->change_bytes > LOG_BYTES)
+		log_wait(r, min(first_seq, r->seq));
 }
 
 /* --- waiting --- */
@@ -373,15 +385,13 @@ log_wait(struct delegs *r, uint64_t seq)
 	r->wanted_seq = max(r->wanted_seq, seq);
 	r->closed_seq = max(r->closed_seq, seq);
 	failure_nr = r->failure_nr;
+	delegs_unlock(r);
 	while (rc == 0 && seq > r->stored_seq) {
-		delegs_unlock(r);
-		jobs_start(r);
+		log_jobs_start(r);
 		rc = jobs_pause(&pause_ns);
-		delegs_lock(r);
 		if (rc == 0 && failure_nr != r->failure_nr)
 			rc = EIO;
 	}
-	delegs_unlock(r);
 	return seq <= r->stored_seq ? 0 : rc;
 }
 
@@ -395,15 +405,15 @@ log_settle(struct delegs *r, uint64_t seq)
 }
 
 static uint64_t
-seq_of(struct delegs *r, const daos_obj_id_t *oid)
+seq_of(struct delegs *r, daos_obj_id_t oid)
 {
 	const struct cached *c;
 	uint64_t seq;
 
-	delegs_lock(r);
-	c = oid != NULL ? cached_find(r, *oid, false) : NULL;
-	seq = oid == NULL ? r->seq : c != NULL ? c->seq : 0;
-	delegs_unlock(r);
+	object_lock(r, oid);
+	c = cached_find(r, oid, false);
+	seq = c != NULL ? c->seq : 0;
+	object_unlock(r, oid);
 	return seq;
 }
 
@@ -412,8 +422,7 @@ delegs_settle_all(dfs_t *dfs)
 {
 	int rc = behind_pass(dfs);
 
-	return rc == 0 && delegs_delays(dfs) ? log_wait(dfs->delegs, seq_of(dfs->delegs, NULL))
-					     : rc;
+	return rc == 0 && delegs_delays(dfs) ? log_wait(dfs->delegs, dfs->delegs->seq) : rc;
 }
 
 int
@@ -426,7 +435,7 @@ behind_settle(dfs_t *dfs)
 		return 0;
 	rc = behind_pass(dfs);
 	if (rc == 0 && delegs_delays(dfs))
-		rc = log_settle(dfs->delegs, seq_of(dfs->delegs, NULL));
+		rc = log_settle(dfs->delegs, dfs->delegs->seq);
 	return rc != 0 ? rc : call_refusal(b);
 }
 
@@ -434,28 +443,21 @@ void
 log_check(dfs_t *dfs)
 {
 	struct delegs *r = dfs->delegs;
-	uint64_t session, seq;
 
-	if (!delegs_delays(dfs))
-		return;
-	delegs_lock(r);
-	session = r->first != NULL ? r->session : 0;
-	seq = r->seq;
-	delegs_unlock(r);
-	if (session_is_fenced(dfs->behind, session))
-		log_wait(r, seq);
+	if (delegs_delays(dfs) && r->change_nr > 0 && session_is_fenced(dfs->behind, r->session))
+		log_wait(r, r->seq);
 }
 
 int
 delegs_settle(dfs_t *dfs, daos_obj_id_t oid)
 {
-	return delegs_delays(dfs) ? log_settle(dfs->delegs, seq_of(dfs->delegs, &oid)) : 0;
+	return delegs_delays(dfs) ? log_settle(dfs->delegs, seq_of(dfs->delegs, oid)) : 0;
 }
 
 bool
 delegs_is_delayed(dfs_t *dfs, daos_obj_id_t oid)
 {
-	return delegs_delays(dfs) && seq_of(dfs->delegs, &oid) > dfs->delegs->stored_seq;
+	return delegs_delays(dfs) && seq_of(dfs->delegs, oid) > dfs->delegs->stored_seq;
 }
 
 int
@@ -472,21 +474,20 @@ delegs_data_is_delayed(dfs_t *dfs, const struct dfs_inode *inode)
 
 /* --- storing --- */
 
-/* With the lock: the last change of the next batch. */
+/* Return the last change of the next batch. Other threads append only behind the tail. */
 static struct change *
-batch_choose(struct delegs *r, uint32_t *ret_nr)
+batch_choose(struct delegs *r, const struct change *tail, uint32_t *ret_nr)
 {
 	uint32_t most = r->batch_nr != 0 ? r->batch_nr : BATCH_NR;
 	struct change *last = r->first;
-	size_t bytes = change_bytes(last);
+	size_t bytes = last->bytes;
 
-	for (*ret_nr = 1; last->next != NULL; ++*ret_nr) {
+	for (*ret_nr = 1; last != tail; ++*ret_nr) {
 		if (last->next->seq != last->seq && (*ret_nr >= most || bytes >= BATCH_BYTES))
 			break;
 		last = last->next;
-		bytes += change_bytes(last);
+		bytes += last->bytes;
 	}
-	r->closed_seq = max(r->closed_seq, last->seq);
 	return last;
 }
 
@@ -495,18 +496,19 @@ batch_choose(struct delegs *r, uint32_t *ret_nr)
 static const struct obj_caller *
 batch_payer(const struct change *first, const struct change *last)
 {
-	uint64_t bytes = change_bytes(last);
+	uint64_t bytes = last->bytes;
 
 	for (const struct change *c = first; c != last; c = c->next)
-		bytes += change_bytes(c);
-	for (bytes = hash_u64(last->seq) % bytes; bytes >= change_bytes(first); first = first->next)
-		bytes -= change_bytes(first);
+		bytes += c->bytes;
+	for (bytes = hash_u64(last->seq) % bytes; bytes >= first->bytes; first = first->next)
+		bytes -= first->bytes;
 	return first->caller;
 }
 
-/* Others must not find a new directory before its targets know of the delegation. */
+/* Others may see the changes up to seq from now on. They must not find a new directory before its
+ * targets know of the delegation. */
 static int
-claims_await(struct delegs *r, uint64_t seq)
+batch_close(struct delegs *r, uint64_t seq)
 {
 	uint64_t until_ns = mono_ns() + CLAIMS_MS * MS_NS, pause_ns = 0;
 
@@ -515,6 +517,7 @@ claims_await(struct delegs *r, uint64_t seq)
 		bool waits = false;
 
 		delegs_lock(r);
+		r->closed_seq = max(r->closed_seq, seq);
 		list_for_each (pos, &r->claims)
 			waits |= list_entry(pos, const struct cached, of_claims)->claim_seq <= seq;
 		delegs_unlock(r);
@@ -551,28 +554,35 @@ static struct change *
 log_cut(struct delegs *r, struct change *last, bool lost)
 {
 	struct change *first = r->first;
+	uint32_t nr = 0;
+	size_t bytes = 0;
 
 	INVARIANT(first->seq == r->stored_seq + 1);
 	INVARIANT(last->next == NULL || (!lost && last->next->seq == last->seq + 1));
 	INVARIANT(lost || last->seq <= r->closed_seq);
+	pthread_mutex_lock(&r->log_lock);
 	r->first = last->next;
 	if (r->first == NULL) {
 		r->last = &r->first;
 		behind_count(r->dfs->behind, -1);
 	}
+	pthread_mutex_unlock(&r->log_lock);
 	last->next = NULL;
-	r->stored_seq = last->seq;
 	r->failing_ns = 0;
-	for (const struct change *ch = first; ch != NULL; ch = ch->next) {
+	r->stored_seq = last->seq;
+	for (const struct change *ch = first; ch != NULL; ch = ch->next, nr++) {
 		INVARIANT(lost || !makes_dir(ch) || !is_unclaimed(r, ch->e.oid));
-		r->change_nr--;
-		r->change_bytes -= change_bytes(ch);
+		bytes += ch->bytes;
 		if (lost)
 			object_forget(r, ch->oid);
 		if (lost && makes_dir(ch))
 			object_forget(r, ch->e.oid);
-		change_tidy(r, ch);
+		/* The delegation of a directory outlasts its changes, and so keeps their items. */
+		if (lost || ch->kind != CHANGE_PUT || !oid_is_dir(ch->oid))
+			change_tidy(r, ch);
 	}
+	r->change_nr -= nr;
+	r->change_bytes -= bytes;
 	return first;
 }
 
@@ -657,11 +667,12 @@ log_store(struct delegs *r)
 
 	delegs_lock(r);
 	first = r->first;
-	last = batch_choose(r, &nr);
+	last = container_of(r->last, struct change, next);
 	session = r->session;
 	repeats = r->failing_ns != 0;
 	delegs_unlock(r);
-	rc = claims_await(r, last->seq);
+	last = batch_choose(r, last, &nr);
+	rc = batch_close(r, last->seq);
 	dc_session_bind(session);
 	(void)dc_caller_bind(batch_payer(first, last));
 	if (rc == 0)

@@ -166,6 +166,7 @@ struct change {
 	daos_range_t *ranges;
 	uint32_t range_nr;
 	uint32_t cut_len;  /* of a body that the entry no longer has */
+	uint32_t bytes;    /* change_bytes(), once it is in the log */
 	struct room *room; /* that the servers have granted, also for earlier changes */
 	bool has_room;
 
@@ -192,7 +193,7 @@ enum job {
 
 struct job_state {
 	struct delegs *delegs;
-	bool running;
+	_Atomic bool running;
 };
 
 /* What the management service knows of the session's delegations (report.c). */
@@ -233,7 +234,8 @@ struct delegs {
 	struct htable objects;
 	struct list by_use;
 
-	uint64_t session, grant, retry_ns;
+	_Atomic uint64_t session;
+	uint64_t grant, retry_ns;
 	struct list held, leaving[2], releasing[2], claims, links;
 	uint32_t deleg_nr, getting_nr, link_nr;
 	uint32_t
@@ -248,22 +250,22 @@ struct delegs {
 	uint64_t brief_until_ns; /* and none lasts longer */
 	uint64_t granted_ns;     /* of the last delegation; 0: one has been lost since */
 	struct job_state jobs[JOB_NR];
-	bool ending;
+	_Atomic bool ending;
 
-	/* The log of delayed changes: */
+	/* The log of delayed changes. An append holds the lock of its object, and then log_lock. */
+	pthread_mutex_t log_lock;
 	struct change *first, **last;
-	uint32_t change_nr;
-	size_t change_bytes;
-	uint64_t seq;
+	_Atomic uint32_t change_nr;
+	_Atomic size_t change_bytes;
+	_Atomic uint64_t seq;
 	uint64_t closed_seq; /* others may see the changes up to this one at any moment */
-	uint64_t wanted_seq;
+	_Atomic uint64_t wanted_seq;
 	_Atomic uint64_t stored_seq; /* or lost */
 	uint32_t batch_nr;           /* the most changes in a batch */
-	uint32_t failure_nr;
-	_Atomic uint32_t loss_nr;
-	_Atomic int loss_err; /* of the last, for programs */
-	uint64_t failing_ns;  /* since when the servers do not answer; 0: they do */
-	uint64_t direct_ns;   /* until then nothing is delayed */
+	_Atomic uint32_t failure_nr, loss_nr;
+	_Atomic int loss_err;        /* of the last, for programs */
+	_Atomic uint64_t failing_ns; /* since when the servers do not answer; 0: they do */
+	_Atomic uint64_t direct_ns;  /* until then nothing is delayed */
 	/* Of the job that stores it: the last array, whose handle knows the groups that are in use.
 	 */
 	daos_obj_id_t array_oid;
@@ -276,7 +278,8 @@ void delegs_shards_init(struct delegs *r);
 void delegs_lock(struct delegs *r);
 /*
  * Lock an object and its parts. The holder may change their items, times and counts, and may read
- * the state of the mount. It must not add or free an object, nor change a tenure or the log.
+ * the state of the mount and append to the log. It must not add or free an object, nor change a
+ * tenure.
  */
 void object_lock(struct delegs *r, daos_obj_id_t oid);
 
@@ -551,14 +554,13 @@ struct change *change_new(struct slot s, enum change_kind kind, const struct dfs
 			  const struct entry_more *more);
 /* Without the lock: free a chain. */
 void changes_free(dfs_t *dfs, struct change *first);
-size_t change_bytes(const struct change *c);
 /* Without the lock: get room for a chain, so that it can be appended. False: there is none. */
 bool changes_reserve(struct delegs *r, struct change *first);
-/* With the lock: apply the changes of one call to the items, and append them. False: they cannot be
- * delayed. */
+/* With the locks of their objects: apply the changes of one call to the items, and append them.
+ * False: they cannot be delayed. */
 bool log_append(struct delegs *r, struct change *first);
-/* Start the jobs after log_append(), and wait if the log is too long. The caller must not hold the
- * lock. */
+/* Start the log's jobs after log_append(), and wait if the log is too long. The caller must not
+ * hold a lock. */
 void log_throttle(struct delegs *r);
 bool log_may_grow(const struct delegs *r);
 bool log_is_due(const struct delegs *r);
