@@ -476,7 +476,7 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 	char *buf = NULL;
 
 	if (rc == 0)
-		rc = delay_drain(n);
+		rc = dfs_delay_flush(n->obj, DFS_FLUSH_READ);
 	if (h->holder.loss != LOST_NOTHING)
 		rc = EIO;
 	load_begin(n, &pio);

@@ -10,7 +10,7 @@ void behind_stop(dfs_t *dfs);
 /* Free the state of write-behind. Call it after delegs_end(). */
 void behind_end(dfs_t *dfs);
 
-/* --- buffer.c; all but the first with the lock --- */
+/* --- buffer.c; all but the first with the file's lock --- */
 
 /* These two are for struct buffer_ops. */
 int buffers_pass(struct behind *b);
@@ -26,8 +26,12 @@ int buffer_add(struct buffer *buf, const char *data, size_t size, off_t off);
 /* Does a write have to wait for a sealed buffer? */
 bool buffers_block(const struct delay *dl, off_t off, size_t size);
 void buffer_seal(struct delay *dl);
+/* May the file's buffers outlast the running call? If not, the call has to wait for them. */
+bool buffers_may_stay(struct delay *dl);
 /* Store the last buffer and the attributes. It releases the lock meanwhile. */
 void buffers_end(struct delay *dl);
+/* Make later changes wait for the file's buffers, which they otherwise do only for the owner's. */
+void delay_see(struct delay *dl, bool seen);
 /* Tell the host whether the file has something to store. */
 void delay_count(struct delay *dl);
 
@@ -55,5 +59,8 @@ void delay_release(struct delay *dl);
 
 /* Give a buffer to the servers, or to the log. */
 int buffer_store(const struct buffer *buf);
+/* Before a direct write: move an empty file to its array. The log then stores that while the write
+ * asks for its delegation. */
+void delay_prepare_array(const struct delay *dl);
 
 #endif

@@ -3,8 +3,10 @@
  * stored under the session that the file's entry names.
  *
  * Without the log, each sealed buffer has a job of its own. No two of them overlap, so their order
- * does not matter. With the log, only one file has an open buffer, and the sealed ones of all files
- * pass through one queue. They thus reach the log in the order of their calls.
+ * does not matter. With the log, one job passes them on in order. Only one file, the *owner*, may
+ * then have buffers whose calls have returned, and any other change first waits for those. A call
+ * on another file waits for its own buffer. Changes thus reach the log in the order of their calls,
+ * and calls that overlap share no lock.
  */
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/delayed/state.h"
@@ -14,6 +16,15 @@
 enum { RANGES_MAX = 256, SEALED_MAX = 8, BUFFER_MIN_BYTES = 4096, PAUSE_MIN_NS = 10000 };
 
 void
+delay_see(struct delay *dl, bool seen)
+{
+	seen = seen && dl->behind->ordered && dl->counted && dl->behind->owner != dl->inode;
+	if (seen != dl->seen)
+		dl->behind->seen_nr += seen ? 1 : -1;
+	dl->seen = seen;
+}
+
+void
 delay_count(struct delay *dl)
 {
 	bool unstored = dl->open != NULL || dl->sealed_nr > 0 || dl->set_ns != 0;
@@ -21,14 +32,31 @@ delay_count(struct delay *dl)
 	if (unstored != dl->counted)
 		behind_count(dl->behind, unstored ? 1 : -1);
 	dl->counted = unstored;
+	if (!unstored && dl->behind->owner == dl->inode)
+		dl->behind->owner = NULL;
+	delay_see(dl, dl->seen);
+}
+
+bool
+buffers_may_stay(struct delay *dl)
+{
+	struct behind *b = dl->behind;
+	struct dfs_inode *none = NULL;
+
+	if (b->ordered && dl->counted && b->shared_nr <= 0 && b->owner == NULL)
+		atomic_compare_exchange_strong(&b->owner, &none, dl->inode);
+	delay_see(dl, dl->seen);
+	return !b->ordered || !dl->counted || b->owner == dl->inode;
 }
 
 /* It releases the lock meanwhile. */
 static void
-buffer_free(struct behind *b, struct buffer *buf)
+buffer_free(struct delay *dl, struct buffer *buf)
 {
+	struct behind *b = dl->behind;
+
 	b->bytes -= buf->writes.cap;
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	if (buf->held != NULL) {
 		b->ops->release(buf->held);
 		buf->writes.data = NULL;
@@ -36,7 +64,7 @@ buffer_free(struct behind *b, struct buffer *buf)
 	extents_fini(&buf->writes);
 	room_put(b, buf->room);
 	free(buf);
-	behind_lock(b);
+	delays_lock(dl->shard);
 }
 
 /* --- storing --- */
@@ -58,7 +86,7 @@ sealed_store(struct buffer *buf)
 	if (dl->failed && !buf->ends)
 		return;
 	caller = dc_caller_bind(dl->caller);
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	bound = dc_session_bind(dl->session);
 	rc = buffer_store(buf);
 	dc_session_bind(bound);
@@ -68,7 +96,7 @@ sealed_store(struct buffer *buf)
 		rc = ESTALE;
 	else if (rc == ESTALE || rc == ECANCELED)
 		rc = EIO;
-	behind_lock(b);
+	delays_lock(dl->shard);
 	if (rc != 0 && (buf->writes.nr > 0 || buf->sets))
 		delay_fail(dl, rc);
 }
@@ -77,52 +105,51 @@ static void
 sealed_run(struct buffer *buf)
 {
 	struct delay *dl = buf->delay;
-	struct behind *b = dl->behind;
 
 	sealed_store(buf);
 	list_del(&buf->link);
-	INVARIANT(!b->ordered || buf->seq == b->passed_seq + 1);
-	b->passed_seq = max(b->passed_seq, buf->seq);
-	buffer_free(b, buf);
+	buffer_free(dl, buf);
 	dl->sealed_nr--;
 	delay_count(dl);
-	b->ops->wake(dl->inode);
+	dl->behind->ops->wake(dl->inode);
 }
 
 static void
 sealed_job(void *arg)
 {
-	struct behind *b = ((struct buffer *)arg)->delay->behind;
+	struct delay_shard *s = ((struct buffer *)arg)->delay->shard;
 
-	behind_lock(b);
+	delays_lock(s);
 	sealed_run(arg);
-	behind_unlock(b);
+	delays_unlock(s);
 }
 
 static void
-queue_run(struct behind *b, uint64_t up_to_seq)
+queue_run(struct delay *dl)
 {
-	while (!list_empty(&b->queue) && b->passed_seq < up_to_seq)
-		sealed_run(list_entry(b->queue.next, struct buffer, link));
-	b->running = false;
+	while (!list_empty(&dl->sealed))
+		sealed_run(list_entry(dl->sealed.next, struct buffer, link));
+	dl->passing = false;
 }
 
 static void
 queue_job(void *arg)
 {
-	struct behind *b = arg;
+	struct delay_shard *s = ((struct delay *)arg)->shard;
 
-	behind_lock(b);
-	queue_run(b, UINT64_MAX);
-	behind_unlock(b);
+	delays_lock(s);
+	queue_run(arg);
+	delays_unlock(s);
 }
 
 /* If no job can be had, whoever waits for a buffer tries again. */
 static void
-queue_start(struct behind *b)
+queue_start(struct delay *dl)
 {
-	if (!b->running && !list_empty(&b->queue))
-		b->running = b->ops->start(b->host, queue_job, b) == 0;
+	struct behind *b = dl->behind;
+
+	if (b->ordered && !dl->passing && !list_empty(&dl->sealed))
+		dl->passing = b->ops->start(b->host, queue_job, dl) == 0;
 }
 
 static bool
@@ -130,6 +157,8 @@ overlaps_sealed(const struct delay *dl, off_t off, size_t size)
 {
 	const struct list *pos;
 
+	if (dl->behind->ordered) /* they are stored one after the other */
+		return false;
 	list_for_each (pos, &dl->sealed)
 		if (extents_meet(&list_entry(pos, struct buffer, link)->writes, off, size))
 			return true;
@@ -139,10 +168,8 @@ overlaps_sealed(const struct delay *dl, off_t off, size_t size)
 static struct buffer *
 open_take(struct delay *dl)
 {
-	struct behind *b = dl->behind;
 	struct buffer *buf = dl->open;
 
-	INVARIANT(!b->ordered || b->current == dl);
 	INVARIANT(buf->writes.nr == 0 || buf->room != NULL);
 	for (uint32_t i = 0; invariants_are_checked() && i < buf->writes.nr; i++)
 		INVARIANT(!overlaps_sealed(dl, (off_t)buf->writes.ranges[i].rg_idx,
@@ -151,10 +178,7 @@ open_take(struct delay *dl)
 	dl->sealed_nr++;
 	buf->st = dl->st;
 	buf->flags = buf->sets || buf->ends ? dl->flags : 0;
-	buf->seq = ++b->sealed_seq;
-	list_push_back(b->ordered ? &b->queue : &dl->sealed, &buf->link);
-	if (b->current == dl)
-		b->current = NULL;
+	list_push_back(&dl->sealed, &buf->link);
 	return buf;
 }
 
@@ -166,28 +190,42 @@ buffer_seal(struct delay *dl)
 	/* The job runs only after the lock is released. */
 	if (dl->open != NULL && (b->ordered || b->ops->start(b->host, sealed_job, dl->open) == 0))
 		open_take(dl);
-	queue_start(b);
+	queue_start(dl);
 }
 
+/* Seal what the owner has delayed until since_ns. Returns whether any of it is yet to be passed. */
+static bool
+owner_is_behind(struct behind *b, uint64_t since_ns)
+{
+	struct dfs_inode *inode = b->owner;
+	bool behind = false;
+
+	delays_lock(delay_shard(b, inode));
+	if (inode != NULL && b->owner == inode) {
+		struct delay *dl = inode->delay;
+		const struct buffer *first;
+
+		if (dl->open != NULL && dl->open->began_ns <= since_ns)
+			open_take(dl);
+		queue_start(dl);
+		first = list_first(&dl->sealed, struct buffer, link);
+		behind = first != NULL && first->began_ns <= since_ns;
+	}
+	delays_unlock(delay_shard(b, inode));
+	return behind;
+}
+
+/* The caller may be one of several coroutines of a job, which the host cannot wake. */
 int
 buffers_pass(struct behind *b)
 {
-	uint64_t seq, pause_ns = PAUSE_MIN_NS;
-	int rc = 0;
+	const uint64_t since_ns = mono_ns();
 
-	behind_lock(b);
-	if (b->current != NULL)
-		buffer_seal(b->current);
-	/* The caller may be one of several coroutines of a job, which the host cannot wake. */
-	for (seq = b->sealed_seq; rc == 0 && b->passed_seq < seq;
-	     pause_ns = min(2 * pause_ns, MS_NS)) {
-		queue_start(b);
-		behind_unlock(b);
-		rc = dc_sleep(pause_ns) != 0 ? ECANCELED : 0;
-		behind_lock(b);
-	}
-	behind_unlock(b);
-	return rc;
+	for (uint64_t ns = PAUSE_MIN_NS; b->seen_nr > 0 || owner_is_behind(b, since_ns);
+	     ns = min(2 * ns, MS_NS))
+		if (dc_sleep(ns) != 0)
+			return ECANCELED;
+	return 0;
 }
 
 void
@@ -198,7 +236,7 @@ buffers_end(struct delay *dl)
 
 	while (dl->user_nr > 0 || (!b->ordered && dl->sealed_nr > 0) ||
 	       (buf = buffer_open(dl)) == NULL)
-		if (behind_wait(b, dl->inode, 0) != 0)
+		if (delays_wait(dl->shard, dl->inode, 0) != 0)
 			b->ops->insist();
 	buf->ends = true;
 	buf->sets |= dl->set_ns != 0;
@@ -209,12 +247,12 @@ buffers_end(struct delay *dl)
 	buf->flags |= dl->written ? DFS_SET_ATTR_MTIME : 0;
 	if (!b->ordered) {
 		sealed_run(buf);
-	} else if (!b->running) {
-		b->running = true;
-		queue_run(b, buf->seq);
+	} else if (!dl->passing) {
+		dl->passing = true;
+		queue_run(dl);
 	}
-	for (queue_start(b); dl->sealed_nr > 0; queue_start(b))
-		if (behind_wait(b, dl->inode, 0) != 0)
+	while (dl->sealed_nr > 0)
+		if (delays_wait(dl->shard, dl->inode, 0) != 0)
 			b->ops->insist();
 }
 
@@ -234,14 +272,8 @@ buffers_drop(struct delay *dl)
 struct buffer *
 buffer_open(struct delay *dl)
 {
-	struct behind *b = dl->behind;
-
-	if (b->current != NULL && b->current != dl)
-		buffer_seal(b->current);
 	if (dl->open == NULL && (dl->open = malloc(sizeof(*dl->open))) != NULL)
 		*dl->open = (struct buffer){.delay = dl, .began_ns = mono_ns()};
-	if (b->ordered && dl->open != NULL)
-		b->current = dl;
 	delay_count(dl);
 	return dl->open;
 }

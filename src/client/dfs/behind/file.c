@@ -14,6 +14,11 @@ enum {
 	MOUNT_MAX_BYTES = 224 << 20,
 	FILES_MAX = 1024,
 	CHUNKS_MAX = 1024, /* of one delayed write */
+	SHARED_NR = 8,     /* writes of one file, after which it has the mount to itself again */
+	LARGE_BYTES = 512 << 10,
+	CROWD_BYTES = 1 << 20,       /* of the writes to large files that wait at the same time */
+	FIRST_CROWD_BYTES = 6 << 20, /* a file's first direct write takes several round trips */
+	CROWDED_MS = 1000,
 };
 
 /* A read-only mount may have stopped waiting for the file meanwhile, without a fence. */
@@ -30,24 +35,38 @@ delay_enter(const dfs_obj_t *obj, int *ret_rc)
 {
 	struct behind *b = obj->dfs->behind;
 	struct delay *dl = NULL;
+	struct delay_shard *s;
 	bool fenced;
 
 	*ret_rc = 0;
 	if (obj->inode->delay == NULL)
 		return NULL;
 	fenced = session_is_fenced(b, inode_entry(obj->inode).delayer);
-	behind_lock(b);
+	s = delay_shard(b, obj->inode);
+	delays_lock(s);
 	while (*ret_rc == 0 && (dl = obj->inode->delay) != NULL &&
 	       (dl->ending || dl->failed || fenced || was_absent(dl))) {
 		if (dl->ending)
-			*ret_rc = behind_wait(b, obj->inode, 0);
+			*ret_rc = delays_wait(s, obj->inode, 0);
 		else
 			delay_end(dl);
 	}
 	if (*ret_rc == 0 && dl != NULL)
 		return dl;
-	behind_unlock(b);
+	delays_unlock(s);
 	return NULL;
+}
+
+/* As delay_enter(), for a change. That comes after those of other files. */
+static struct delay *
+change_enter(const dfs_obj_t *obj, int *ret_rc)
+{
+	const struct behind *b = obj->dfs->behind;
+	const bool follows =
+	    obj->inode->delay != NULL && (b->seen_nr > 0 || b->owner != obj->inode);
+
+	*ret_rc = follows ? behind_pass(obj->dfs) : 0;
+	return *ret_rc == 0 ? delay_enter(obj, ret_rc) : NULL;
 }
 
 static void
@@ -57,15 +76,18 @@ user_leave(struct delay *dl)
 		dl->behind->ops->wake(dl->inode);
 }
 
-/* Wait for the buffers that the file has now. */
+/* Wait for the buffers that the file has now. A read also waits for direct writes, because it must
+ * not get data beyond the size that the mount reports. */
 static int
-drain(struct delay *dl)
+drain(struct delay *dl, bool reads)
 {
 	int rc = 0;
 
 	dl->user_nr++;
-	for (buffer_seal(dl); rc == 0 && (dl->sealed_nr > 0 || dl->open != NULL); buffer_seal(dl))
-		rc = behind_wait(dl->behind, dl->inode, 0);
+	for (buffer_seal(dl);
+	     rc == 0 && (dl->sealed_nr > 0 || dl->open != NULL || (reads && dl->direct_nr > 0));
+	     buffer_seal(dl))
+		rc = delays_wait(dl->shard, dl->inode, 0);
 	user_leave(dl);
 	return rc;
 }
@@ -186,21 +208,22 @@ room_find(struct delay *dl, size_t size, off_t off, struct credit *c)
 	for (int try = 0; rc == 0 && try < 2; try++) {
 		size_t bytes = dl->open != NULL ? dl->open->writes.bytes : 0;
 		off_t file_size = dl->st.st_size;
-		bool has;
+		bool has, limited;
 
-		behind_unlock(b);
+		delays_unlock(dl->shard);
 		has = call_may_delay(b) && credit_take(dl, off, size, file_size, bytes, c);
 		if (!has) {
 			room_put(b, c->room);
 			*c = (struct credit){0};
 		}
-		behind_lock(b);
-		if (has || caller_is_limited(b))
+		limited = !has && caller_is_limited(b);
+		delays_lock(dl->shard);
+		if (has || limited)
 			return has ? 0 : LIMITED;
-		rc = drain(dl);
-		behind_unlock(b);
+		rc = drain(dl, false);
+		delays_unlock(dl->shard);
 		rc = rc != 0 ? rc : behind_settle(b->dfs);
-		behind_lock(b);
+		delays_lock(dl->shard);
 	}
 	return rc != 0 ? rc : NEEDS_ROOM;
 }
@@ -210,12 +233,12 @@ piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may
 {
 	struct behind *b = dl->behind;
 	struct credit c = {0};
-	int rc = may_delay ? EAGAIN : drain(dl);
+	int rc = may_delay ? EAGAIN : drain(dl, false);
 
 	while (rc == EAGAIN) {
 		rc = dl->failed ? EIO : piece_put(dl, data, size, off, &c);
 		if (rc == EAGAIN || rc == NEEDS_ROOM) {
-			rc = rc == EAGAIN ? behind_wait(b, dl->inode, 0)
+			rc = rc == EAGAIN ? delays_wait(dl->shard, dl->inode, 0)
 					  : room_find(dl, size, off, &c);
 			rc = rc == 0 ? EAGAIN : rc;
 		}
@@ -225,11 +248,13 @@ piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may
 	if (rc == NEEDS_ROOM || (rc == 0 && !may_delay))
 		rc = dl->failed ? EIO : NEEDS_ROOM;
 	INVARIANT(!job_stores(b)); /* a direct write must not pass for a delayed one */
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	room_put(b, c.room);
+	if (rc == NEEDS_ROOM && b->ordered && size > DFS_SMALL_MAX)
+		delay_prepare_array(dl);
 	if (rc == NEEDS_ROOM)
 		rc = io_buffer(b->dfs, dl->obj, (void *)data, size, off, NULL, true, NULL);
-	behind_lock(b);
+	delays_lock(dl->shard);
 	return rc;
 }
 
@@ -246,19 +271,51 @@ rest_write(dfs_obj_t *obj, const char *data, size_t size, off_t off)
 	return rc;
 }
 
+/* Note that a program has created or written the file. */
+static void
+writer_note(const struct delay *dl)
+{
+	struct behind *b = dl->behind;
+	const struct dfs_inode *last = atomic_exchange(&b->writer, dl->inode);
+
+	if (last != NULL && last != dl->inode)
+		b->shared_nr = SHARED_NR;
+	else if (b->shared_nr > 0)
+		b->shared_nr--;
+}
+
+/*
+ * Count a write on a mount with the log, and return whether it is faster as a direct one. The log
+ * stores one batch at a time, whereas direct writes that overlap need no order among themselves.
+ */
+static bool
+write_count(const struct delay *dl, size_t size)
+{
+	struct behind *b = dl->behind;
+	const size_t most = dl->written_bytes < LARGE_BYTES ? FIRST_CROWD_BYTES : CROWD_BYTES;
+
+	writer_note(dl);
+	if ((b->writing_bytes += size) > max(most, size))
+		b->crowded_ns = mono_ns() + CROWDED_MS * MS_NS;
+	return b->shared_nr > 0 && !dl->is_read && size > DFS_SMALL_MAX &&
+	       (size >= LARGE_BYTES || mono_ns() < b->crowded_ns);
+}
+
 bool
 dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool append, int *ret_rc)
 {
-	struct delay *dl = delay_enter(obj, ret_rc);
+	struct delay *dl = change_enter(obj, ret_rc);
 	struct behind *b = obj->dfs->behind;
 	size_t done = 0;
-	bool may_delay;
+	bool direct, may_delay;
 
 	if (dl == NULL)
 		return *ret_rc != 0;
 	if (append)
 		*off = dl->st.st_size;
-	may_delay = call_may_delay(b);
+	direct = b->ordered && write_count(dl, size);
+	dl->direct_nr += direct;
+	may_delay = !direct && call_may_delay(b);
 	*ret_rc = size > (size_t)(INT64_MAX - *off) ? EFBIG : call_refusal(b);
 	dl->user_nr++;
 	for (size_t len; *ret_rc == 0 && done < size; done += len) {
@@ -278,17 +335,20 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 		    dl->open->writes.high % dl->buffer_bytes == 0)
 			buffer_seal(dl);
 	}
-	if (*ret_rc == 0 && b->bytes > dfs_cache_bytes(MOUNT_MAX_BYTES))
-		*ret_rc = drain(dl);
+	if (*ret_rc == 0 && (b->bytes > dfs_cache_bytes(MOUNT_MAX_BYTES) || !buffers_may_stay(dl)))
+		*ret_rc = drain(dl, false) ?: dl->failed ? EIO : 0;
+	if (b->ordered)
+		b->writing_bytes -= size;
+	dl->direct_nr -= direct;
 	user_leave(dl);
 	/* A recall would wait for a direct write of a delayed file, and a limit makes that slow. */
 	if (*ret_rc == LIMITED && !dl->ending)
 		delay_end(dl);
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	if (*ret_rc != LIMITED)
 		return true;
-	if (delay_enter(obj, ret_rc) != NULL) /* it waits for the end */
-		behind_unlock(b);
+	if ((dl = delay_enter(obj, ret_rc)) != NULL) /* it waits for the end */
+		delays_unlock(dl->shard);
 	*ret_rc = *ret_rc ?: call_refusal(b);
 	if (*ret_rc == 0 && done == 0)
 		return false;
@@ -326,7 +386,7 @@ dfs_delay_setattr(dfs_obj_t *obj, const struct stat *st, int flags)
 	mode_t stored = inode_entry(obj->inode).mode;
 	struct behind *b = obj->dfs->behind;
 	int rc;
-	struct delay *dl = delay_enter(obj, &rc);
+	struct delay *dl = change_enter(obj, &rc);
 	bool delays = dl != NULL && call_may_delay(b) && (!b->ordered || buffer_open(dl) != NULL);
 
 	if (dl == NULL)
@@ -338,23 +398,26 @@ dfs_delay_setattr(dfs_obj_t *obj, const struct stat *st, int flags)
 		else if (dl->set_ns == 0 && dl->flags != 0)
 			dl->set_ns = dl->changed_ns;
 		delay_count(dl);
+		while (!buffers_may_stay(dl) && drain(dl, false) != 0)
+			b->ops->insist();
 	}
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	return delays;
 }
 
 bool
 dfs_delay_stat(dfs_obj_t *obj, struct stat *st)
 {
-	const struct delay *dl;
+	struct delay *dl;
 
 	if (obj->inode->delay == NULL)
 		return false;
-	behind_lock(obj->dfs->behind);
+	delays_lock(delay_shard(obj->dfs->behind, obj->inode));
 	dl = obj->inode->delay;
 	if (dl != NULL && dl->failed)
 		dl = NULL;
 	if (dl != NULL) {
+		delay_see(dl, true);
 		st->st_size = dl->st.st_size;
 		st->st_blocks =
 		    min(dl->st.st_blocks, (blkcnt_t)(((uint64_t)st->st_size + 511) / 512));
@@ -366,7 +429,7 @@ dfs_delay_stat(dfs_obj_t *obj, struct stat *st)
 		st->st_gid = (dl->flags & DFS_SET_ATTR_GID) != 0 ? dl->st.st_gid : st->st_gid;
 		st->st_atim = (dl->flags & DFS_SET_ATTR_ATIME) != 0 ? dl->st.st_atim : st->st_atim;
 	}
-	behind_unlock(obj->dfs->behind);
+	delays_unlock(delay_shard(obj->dfs->behind, obj->inode));
 	return dl != NULL;
 }
 
@@ -380,13 +443,13 @@ dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up)
 		loss_forget(b, obj->oid);
 	if (b == NULL || obj->inode->delay == NULL)
 		return;
-	behind_lock(b);
+	delays_lock(delay_shard(b, obj->inode));
 	dl = obj->inode->delay;
 	if (dl != NULL && (!only_up || size > dl->st.st_size)) {
 		dl->st.st_size = size;
 		modified(dl);
 	}
-	behind_unlock(b);
+	delays_unlock(delay_shard(b, obj->inode));
 }
 
 /* --- the beginning and the end --- */
@@ -394,18 +457,17 @@ dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up)
 uint64_t
 delay_session(struct behind *b, struct slot s)
 {
-	struct room *room = NULL;
 	uint64_t session;
-	bool may;
 
-	behind_lock(b);
-	may = b->delay_nr < FILES_MAX && !b->ending;
-	behind_unlock(b);
-	may = may && dc_holder_get(b->dfs->coh, &session) == 0 &&
-	      (!b->ordered || log_adopt_session(b->dfs, session)) &&
-	      room_take_slot(b, session, slot_object(s), s.key, 0, false, &room);
-	room_put(b, room);
-	return may ? session : 0;
+	if (b->delay_nr >= FILES_MAX || b->ending || dc_holder_get(b->dfs->coh, &session) != 0)
+		return 0;
+	if (b->session != session) { /* the files of the earlier one have to fail first */
+		dfs_behind_check(b->dfs);
+		b->session = session;
+	}
+	if (b->ordered && !log_adopt_session(b->dfs, session))
+		return 0;
+	return room_take_slot(b, session, slot_object(s), s.key, 0, false, NULL) ? session : 0;
 }
 
 uint64_t
@@ -421,15 +483,17 @@ delay_start(struct behind *b, struct delay *dl)
 {
 	bool started;
 
-	behind_lock(b);
+	delays_lock(dl->shard);
 	INVARIANT(dl->inode->delay == NULL);
 	started = delay_watch_start(dl);
 	if (started) {
 		dl->inode->delay = dl;
-		list_push_back(&b->delays, &dl->link);
+		list_push_back(&dl->shard->delays, &dl->link);
 		b->delay_nr++;
 	}
-	behind_unlock(b);
+	if (started && b->ordered)
+		writer_note(dl);
+	delays_unlock(dl->shard);
 	return started;
 }
 
@@ -441,6 +505,7 @@ dfs_delay_begin(dfs_obj_t *obj)
 
 	if (dl != NULL) {
 		*dl = (struct delay){.behind = b,
+				     .shard = delay_shard(b, obj->inode),
 				     .oid = obj->oid,
 				     .caller = dc_caller(),
 				     .inode = obj->inode,
@@ -484,18 +549,18 @@ delay_end(struct delay *dl)
 	b->ops->insist();
 	buffers_end(dl);
 	while (dl->user_nr > 0)
-		if (behind_wait(b, key, 0) != 0)
+		if (delays_wait(dl->shard, key, 0) != 0)
 			b->ops->insist();
 	INVARIANT(dl->open == NULL && dl->sealed_nr == 0 && !dl->counted);
 	dl->inode->delay = NULL;
 	list_del(&dl->link);
 	b->delay_nr--;
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	delay_release(dl);
 	b->ops->ended(b->host, dl->obj->oid,
 		      !dl->failed && !dc_session_ended(b->dfs->coh, dl->session, false));
 	dfs_release(dl->obj);
-	behind_lock(b);
+	delays_lock(dl->shard);
 	dl->ended = true;
 	b->ops->wake(key);
 	b->ops->wake(dl);
@@ -511,10 +576,10 @@ delay_fail(struct delay *dl, int err)
 		return;
 	dl->user_nr++;
 	behind_count(b, 1); /* until the host knows */
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	loss_of_inode(&l, dl->inode);
 	loss_end(&l);
-	behind_lock(b);
+	delays_lock(dl->shard);
 	behind_count(b, -1);
 	delay_count(dl);
 	user_leave(dl);
@@ -534,14 +599,19 @@ dfs_delay_flush(dfs_obj_t *obj, enum dfs_flush what)
 	struct behind *b = obj->dfs->behind;
 	int rc;
 	struct delay *dl = delay_enter(obj, &rc);
+	struct delay_shard *s;
 
 	if (dl == NULL)
 		return rc;
+	s = dl->shard;
+	dl->is_read |= what == DFS_FLUSH_READ;
+	if (what >= DFS_FLUSH_CLOSE && b->writer == dl->inode)
+		b->writer = NULL;
 	if (what == DFS_FLUSH_END || (what == DFS_FLUSH_CLOSE && seems_done(dl)) ||
 	    (what == DFS_FLUSH_ATTRS && dl->set_ns != 0))
 		delay_end(dl);
 	else if (what != DFS_FLUSH_CLOSE || !b->ordered)
-		rc = drain(dl);
-	behind_unlock(b);
+		rc = drain(dl, what == DFS_FLUSH_READ);
+	delays_unlock(s);
 	return rc;
 }

@@ -14,7 +14,7 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 {
 	static const struct buffer_ops buffers = {
 	    .pass = buffers_pass, .drop = buffers_drop, .recalled = delay_recalled};
-	struct behind *b = malloc(sizeof(*b));
+	struct behind *b = aligned_alloc(_Alignof(struct behind), sizeof(*b));
 
 	if (b == NULL)
 		return ENOMEM;
@@ -27,8 +27,11 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 			     .host = host,
 			     .ordered = delegs_delays(dfs)};
 	pthread_mutex_init(&b->lock, NULL);
-	list_init(&b->delays);
-	list_init(&b->queue);
+	for (struct delay_shard *s = b->shards; s < b->shards + DELAY_SHARD_NR; s++) {
+		pthread_mutex_init(&s->lock, NULL);
+		s->behind = b;
+		list_init(&s->delays);
+	}
 	list_init(&b->all_grants);
 	list_init(&b->losses_by_age);
 	htable_init(&b->grants);
@@ -39,12 +42,10 @@ dfs_behind_begin(dfs_t *dfs, const struct dfs_behind_host *ops, void *host)
 
 /* The jobs use the mount, so it has to wait for them. */
 static void
-pause_for_jobs(struct behind *b)
+pause_for_jobs(void)
 {
-	behind_unlock(b);
 	if (dc_sleep(PAUSE_NS) != 0)
 		dc_job_cancel(dc_job_self(), false);
-	behind_lock(b);
 }
 
 void
@@ -54,12 +55,10 @@ behind_stop(dfs_t *dfs)
 
 	if (b == NULL)
 		return;
-	behind_lock(b);
 	b->ending = true;
-	while (b->job_nr > 0 || b->running)
-		pause_for_jobs(b);
-	INVARIANT(b->delay_nr == 0 && b->bytes == 0 && list_empty(&b->queue));
-	behind_unlock(b);
+	while (b->job_nr > 0)
+		pause_for_jobs();
+	INVARIANT(b->delay_nr == 0 && b->bytes == 0 && b->owner == NULL);
 }
 
 void
@@ -70,8 +69,11 @@ behind_end(dfs_t *dfs)
 	if (b == NULL)
 		return;
 	behind_lock(b);
-	while (b->tending)
-		pause_for_jobs(b);
+	while (b->tending) {
+		behind_unlock(b);
+		pause_for_jobs();
+		behind_lock(b);
+	}
 	behind_unlock(b);
 	dfs->behind = NULL;
 	losses_free(b);
@@ -102,16 +104,17 @@ dfs_obj_sync(dfs_obj_t *obj)
 	return dfs_obj_sync_since(obj, UINT64_MAX);
 }
 
-/* With the lock. */
+/* With the shard's lock. */
 static struct delay *
-fenced_find(struct behind *b)
+fenced_find(struct delay_shard *s)
 {
 	struct list *pos;
 
-	list_for_each (pos, &b->delays) {
+	list_for_each (pos, &s->delays) {
 		struct delay *dl = list_entry(pos, struct delay, link);
 
-		if (dl->counted && !dl->failed && dc_session_ended(b->dfs->coh, dl->session, false))
+		if (dl->counted && !dl->failed &&
+		    dc_session_ended(s->behind->dfs->coh, dl->session, false))
 			return dl;
 	}
 	return NULL;
@@ -122,20 +125,16 @@ dfs_behind_check(dfs_t *dfs)
 {
 	struct behind *b = dfs->behind;
 	struct delay *dl;
-	uint64_t session;
 
 	if (b == NULL || b->unstored_nr == 0)
 		return;
 	log_check(dfs);
-	behind_lock(b);
-	/* A mount has one live session, so the oldest file stands for all. */
-	session =
-	    list_empty(&b->delays) ? 0 : list_entry(b->delays.next, struct delay, link)->session;
-	behind_unlock(b);
-	if (!session_is_fenced(b, session))
+	if (b->delay_nr == 0 || !session_is_fenced(b, b->session))
 		return;
-	behind_lock(b);
-	while ((dl = fenced_find(b)) != NULL)
-		delay_fail(dl, ESTALE);
-	behind_unlock(b);
+	for (struct delay_shard *s = b->shards; s < b->shards + DELAY_SHARD_NR; s++) {
+		delays_lock(s);
+		while ((dl = fenced_find(s)) != NULL)
+			delay_fail(dl, ESTALE);
+		delays_unlock(s);
+	}
 }

@@ -96,6 +96,17 @@ promote_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
+void
+delay_prepare_array(const struct delay *dl)
+{
+	const struct dfs_entry e = inode_entry(dl->inode);
+	struct promotion p = {.inode = dl->inode};
+
+	if ((e.flags & E_SMALL) != 0 && e.body_len == 0 &&
+	    inode_edit(dl->behind->dfs, dl->inode, EDIT_BODY, promote_fn, &p) == 0)
+		log_hurry(dl->behind->dfs);
+}
+
 /* The servers cannot tell the size while the log has the data. Their answers to earlier questions
  * may lack this buffer, and no longer count. */
 static void

@@ -28,11 +28,12 @@ static void
 job_end(struct delay *dl)
 {
 	struct behind *b = dl->behind;
+	const bool is_last = --dl->job_nr == 0;
 
-	b->job_nr--;
-	if (--dl->job_nr == 0)
+	delays_unlock(dl->shard);
+	if (is_last)
 		free(dl);
-	behind_unlock(b);
+	b->job_nr--;
 }
 
 /* --- ending --- */
@@ -42,7 +43,7 @@ end_job(void *arg)
 {
 	struct delay *dl = arg;
 
-	behind_lock(dl->behind);
+	delays_lock(dl->shard);
 	if (!dl->ending)
 		delay_end(dl);
 	job_end(dl);
@@ -58,9 +59,9 @@ end_soon(struct delay *dl)
 void
 delay_recalled(struct delay *dl)
 {
-	behind_lock(dl->behind);
+	delays_lock(dl->shard);
 	end_soon(dl);
-	behind_unlock(dl->behind);
+	delays_unlock(dl->shard);
 }
 
 /* --- the home; without the lock --- */
@@ -144,9 +145,9 @@ watch_round(struct delay *dl)
 	if (dl->open != NULL && now_ns > dl->open->began_ns + AGE_MS * MS_NS)
 		buffer_seal(dl);
 	dl->user_nr++;
-	behind_unlock(b);
+	delays_unlock(dl->shard);
 	ends = ends || session_is_fenced(b, dl->session) || is_wanted(dl);
-	behind_lock(b);
+	delays_lock(dl->shard);
 	dl->user_nr--;
 	if (dl->ending)
 		b->ops->wake(dl->inode);
@@ -163,18 +164,18 @@ watch_job(void *arg)
 	struct behind *b = dl->behind;
 	uint64_t tick_ms = CLAIM_MS, signed_ns = 0;
 
-	behind_lock(b);
+	delays_lock(dl->shard);
 	while (!dl->ended) {
-		if (behind_wait(b, dl, tick_ms * MS_NS) != 0)
+		if (delays_wait(dl->shard, dl, tick_ms * MS_NS) != 0)
 			b->ops->insist();
 		if (!dl->ending) {
 			watch_round(dl);
 		} else if (!dl->ended &&
 			   mono_ns() > max(signed_ns, dl->ending_ns) + SIGN_MS * MS_NS) {
 			signed_ns = mono_ns();
-			behind_unlock(b);
+			delays_unlock(dl->shard);
 			sign_give(dl);
-			behind_lock(b);
+			delays_lock(dl->shard);
 		}
 		tick_ms =
 		    mono_ns() > dl->changed_ns + IDLE_MS * MS_NS && !dl->ending && !dl->recalled

@@ -62,6 +62,7 @@ behind_pass(dfs_t *dfs)
 {
 	struct behind *b = dfs->behind;
 
-	return b != NULL && b->ordered && b->unstored_nr > 0 && !job_stores(b) ? b->buffers->pass(b)
-									       : 0;
+	return b != NULL && (b->seen_nr > 0 || b->owner != NULL) && !job_stores(b)
+		   ? b->buffers->pass(b)
+		   : 0;
 }

@@ -65,7 +65,12 @@ verdict_get(struct behind *b)
 bool
 caller_is_limited(struct behind *b)
 {
-	return verdict_get(b)->limited;
+	bool limited;
+
+	behind_lock(b);
+	limited = verdict_get(b)->limited;
+	behind_unlock(b);
+	return limited;
 }
 
 /* With the lock, which it releases meanwhile. need NULL: only renew what is kept. */
@@ -314,13 +319,14 @@ room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_
 {
 	struct dc_members members;
 	struct room *room;
-	bool has = true;
+	bool has = true, keeps;
 
 	if (dc_session_ended(b->dfs->coh, session, false) ||
 	    dc_members_get(b->dfs->coh, oid, dkey, &members) != 0 ||
 	    (room = malloc(sizeof(*room) + members.nr * sizeof(struct grant *))) == NULL)
 		return false;
-	*room = (struct room){.next = *chain, .cost = cost_of(dkey, bytes, inserts)};
+	*room = (struct room){.next = chain != NULL ? *chain : NULL,
+			      .cost = cost_of(dkey, bytes, inserts)};
 	behind_lock(b);
 	while (has && room->nr < members.nr) {
 		struct grant *g = grant_get(b, session, oid, members.v[room->nr]);
@@ -330,12 +336,13 @@ room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_
 			(room->grants[room->nr++] = g)->refs++;
 	}
 	has = has && members_cover(b, room);
-	if (has)
+	keeps = has && chain != NULL;
+	if (keeps)
 		room_spend(room);
-	for (uint32_t i = 0; !has && i < room->nr; i++)
+	for (uint32_t i = 0; !keeps && i < room->nr; i++)
 		room->grants[i]->refs--;
 	behind_unlock(b);
-	if (has)
+	if (keeps)
 		*chain = room;
 	else
 		free(room);

@@ -66,6 +66,7 @@ bool dfs_delay_stat(dfs_obj_t *obj, struct stat *st);
 void dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up);
 
 enum dfs_flush {
+	DFS_FLUSH_READ,  /* as the next, before a read */
 	DFS_FLUSH_DATA,  /* so that the other calls of libdfs see the writes */
 	DFS_FLUSH_ATTRS, /* and the attributes */
 	DFS_FLUSH_CLOSE, /* a descriptor is closed */

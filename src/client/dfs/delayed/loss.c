@@ -90,10 +90,10 @@ inode_doubt(struct behind *b, struct dfs_inode *inode, bool born)
 {
 	bool open;
 
-	behind_lock(b);
+	delays_lock(delay_shard(b, inode));
 	if (inode->delay != NULL)
 		b->buffers->drop(inode->delay);
-	behind_unlock(b);
+	delays_unlock(delay_shard(b, inode));
 	inode_lock(inode);
 	inode->sure_ns = 0;
 	open = S_ISREG(inode->type) && inode->open != NULL;
@@ -223,7 +223,7 @@ dfs_obj_loss(dfs_obj_t *obj)
 	const struct loss *l;
 	int err;
 
-	if (b == NULL)
+	if (b == NULL || !b->has_lost)
 		return 0;
 	behind_lock(b);
 	l = loss_find(b, obj->oid);

@@ -1,6 +1,7 @@
 /*
- * The state of a mount's write-behind, for ../behind and the log. All of it is under behind.lock,
- * which is never held across a call that waits, or one that takes another lock of libdfs.
+ * The state of a mount's write-behind, for ../behind and the log. A file's delay and buffers are
+ * under the lock of its shard, and the grants and losses under behind.lock. Neither is held across
+ * a call that waits, or one that takes another lock of libdfs.
  */
 #ifndef CLIENT_DFS_DELAYED_STATE_H
 #define CLIENT_DFS_DELAYED_STATE_H
@@ -11,6 +12,7 @@
 
 #include <daos/common.h>
 
+#include "base/hash.h"
 #include "base/htable.h"
 #include "base/list.h"
 #include "client/dfs/delayed/host.h"
@@ -23,9 +25,9 @@ struct room;
 
 /* Writes of one file, and then changes of its attributes, that are stored together. */
 struct buffer {
-	struct list link; /* once it is sealed: of its file, or of the queue */
+	struct list link; /* of its file, once it is sealed */
 	struct delay *delay;
-	uint64_t began_ns, seq;
+	uint64_t began_ns;
 	struct room *room;
 	off_t reserved_to; /* writes that continue the last range have room up to here */
 
@@ -41,6 +43,7 @@ struct buffer {
 /* A new file whose changes are delayed. Its last job frees it, when it has ended. */
 struct delay {
 	struct behind *behind;
+	struct delay_shard *shard;
 	struct list link;
 	daos_obj_id_t oid;
 	struct dfs_inode *inode;
@@ -50,10 +53,14 @@ struct delay {
 	size_t buffer_bytes;             /* the chunk size, if that is sensible */
 	struct room *room;               /* for the inode */
 	struct buffer *open;             /* it takes further changes */
-	struct list sealed;              /* unless the mount keeps the order */
+	struct list sealed;              /* the oldest first */
 	uint32_t sealed_nr;
-	uint32_t user_nr; /* calls that have released the lock, and will go on */
-	bool counted;     /* by the host */
+	bool passing; /* a job is passing those to the log */
+	bool seen;    /* their attributes have been read, although their calls have not returned */
+	bool is_read; /* a program reads the file */
+	uint32_t direct_nr; /* writes that bypass the log for speed, and have yet to set the size */
+	uint32_t user_nr;   /* calls that have released the lock, and will go on */
+	bool counted;       /* by the host */
 	uint32_t job_nr;
 	struct cached *home; /* whose delegation others recall, or NULL; changed by its users */
 	bool recalled;       /* a job is to end it */
@@ -71,14 +78,21 @@ struct delay {
 struct buffer_ops {
 	/* Without the lock: pass on what open files have delayed. */
 	int (*pass)(struct behind *b);
-	/* With the lock: drop all that the file delays. Returns whether there was anything. */
+	/* With the file's lock: drop all that the file delays. Returns whether there was anything.
+	 */
 	bool (*drop)(struct delay *dl);
 	/* Make the delay end soon, because the delegation of its home is recalled. The caller holds
 	 * the lock of the delegations, but not that of write-behind. */
 	void (*recalled)(struct delay *dl);
 };
 
-enum { VERDICT_NR = 64 };
+enum { VERDICT_NR = 64, DELAY_SHARD_NR = 256 };
+
+struct delay_shard {
+	_Alignas(64) pthread_mutex_t lock;
+	struct behind *behind;
+	struct list delays;
+};
 
 struct behind {
 	dfs_t *dfs;
@@ -86,19 +100,22 @@ struct behind {
 	const struct dfs_behind_host *ops;
 	void *host;
 	bool ordered; /* it has the log: changes are stored in the order of their calls */
-	pthread_mutex_t lock;
-	bool ending;
+	_Atomic bool ending;
+	struct delay_shard shards[DELAY_SHARD_NR];
+
 	_Atomic uint32_t unstored_nr; /* as the host counts */
+	_Atomic uint32_t delay_nr, job_nr;
+	_Atomic size_t bytes;
+	_Atomic uint64_t session; /* of the newest delay; those of earlier ones have failed */
+	/* If it is ordered (../behind/buffer.c). The inodes are only compared. */
+	struct dfs_inode *_Atomic owner;  /* the only file whose buffers outlast their calls */
+	struct dfs_inode *_Atomic writer; /* of the last write, until it is closed */
+	_Atomic uint32_t seen_nr;         /* files that later changes wait for, as for the owner */
+	_Atomic int shared_nr;            /* writes for which the mount still counts as shared */
+	_Atomic size_t writing_bytes;     /* of the writes that have not returned */
+	_Atomic uint64_t crowded_ns;      /* until then, those are too many for the log */
 
-	struct list delays;
-	uint32_t delay_nr, job_nr;
-	size_t bytes;
-	/* If it is ordered: */
-	struct delay *current; /* the only file that has an open buffer */
-	struct list queue;     /* the sealed buffers */
-	bool running;          /* somebody is passing them on */
-	uint64_t sealed_seq, passed_seq;
-
+	pthread_mutex_t lock;
 	struct htable grants;
 	struct list all_grants;
 	uint64_t grant_seq;
@@ -126,16 +143,35 @@ behind_unlock(struct behind *b)
 	pthread_mutex_unlock(&b->lock);
 }
 
+/* The inode may have been freed. */
+static inline struct delay_shard *
+delay_shard(struct behind *b, const struct dfs_inode *inode)
+{
+	return &b->shards[hash_u64((uintptr_t)inode) % DELAY_SHARD_NR];
+}
+
+static inline void
+delays_lock(struct delay_shard *s)
+{
+	pthread_mutex_lock(&s->lock);
+}
+
+static inline void
+delays_unlock(struct delay_shard *s)
+{
+	pthread_mutex_unlock(&s->lock);
+}
+
 /* Wait until key is woken or the time has passed. The caller holds the lock, which is released
  * meanwhile. */
 static inline int
-behind_wait(struct behind *b, const void *key, uint64_t ns)
+delays_wait(struct delay_shard *s, const void *key, uint64_t ns)
 {
 	int rc;
 
-	behind_unlock(b);
-	rc = b->ops->wait(key, ns);
-	behind_lock(b);
+	delays_unlock(s);
+	rc = s->behind->ops->wait(key, ns);
+	delays_lock(s);
 	return rc;
 }
 
@@ -162,12 +198,12 @@ int behind_pass(dfs_t *dfs);
 
 /* Add room for one update to *room. False: the servers grant none. In a pool that lacks the
  * feature: the pool or a quota is nearly full. bytes are those of its values, and with inserts it
- * adds a name. */
+ * adds a name. If room is NULL, it only checks. */
 bool room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_t *dkey,
 	       size_t bytes, bool inserts, struct room **room);
 bool room_take_slot(struct behind *b, uint64_t session, daos_obj_id_t oid, const char *name,
 		    size_t bytes, bool inserts, struct room **room);
-/* With the lock: was room refused because the running call's user has a limit of rates? */
+/* Was room refused because the running call's user has a limit of rates? */
 bool caller_is_limited(struct behind *b);
 /* Move all of *from to *to. It needs no lock of its own. */
 void room_move(struct room **to, struct room **from);

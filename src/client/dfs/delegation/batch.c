@@ -101,24 +101,41 @@ slot_write(struct batch *b, daos_handle_t th, const struct change *c)
 	return rc == 0 && c->kind == CHANGE_PUT ? entry_store_new(s, th, &c->e, &more) : rc;
 }
 
-void
-batch_array_close(struct delegs *r)
+static void
+array_close(struct log_array *a)
 {
-	if (daos_handle_is_valid(r->array_oh))
-		daos_array_close(r->array_oh, NULL);
-	r->array_oh = DAOS_HDL_INVAL;
+	if (daos_handle_is_valid(a->oh))
+		daos_array_close(a->oh, NULL);
+	*a = (struct log_array){0};
 }
 
-static int
-array_choose(struct delegs *r, const struct change *c)
+void
+batch_arrays_close(struct delegs *r)
 {
-	if (daos_handle_is_valid(r->array_oh) && same_oid(r->array_oid, c->oid))
-		return 0;
-	batch_array_close(r);
-	r->array_oid = c->oid;
-	return open_errno(daos_array_open_with_attr(r->dfs->coh, c->oid, DAOS_TX_NONE, DAOS_OO_RW,
-						    1, chunk_for_new(r->dfs, NULL, c->e.chunk_size),
-						    &r->array_oh, NULL));
+	for (uint32_t i = 0; i < LOG_ARRAY_NR; i++)
+		array_close(&r->arrays[i]);
+}
+
+/* An array that is not open takes the place of the least recently used one. */
+static int
+array_choose(struct delegs *r, const struct change *c, daos_handle_t *ret_oh)
+{
+	struct log_array *a = r->arrays;
+	int rc = 0;
+
+	for (uint32_t i = 1; i < LOG_ARRAY_NR && !same_oid(a->oid, c->oid); i++)
+		if (same_oid(r->arrays[i].oid, c->oid) || r->arrays[i].seq < a->seq)
+			a = &r->arrays[i];
+	if (!same_oid(a->oid, c->oid)) {
+		array_close(a);
+		rc = daos_array_open_with_attr(r->dfs->coh, c->oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+					       chunk_for_new(r->dfs, NULL, c->e.chunk_size), &a->oh,
+					       NULL);
+	}
+	if (rc == 0)
+		*a = (struct log_array){c->oid, a->oh, c->seq};
+	*ret_oh = a->oh;
+	return open_errno(rc);
 }
 
 static int
@@ -127,10 +144,11 @@ data_write(struct delegs *r, daos_handle_t th, const struct change *c)
 	daos_array_iod_t iod = {.arr_nr = c->range_nr, .arr_rgs = c->ranges};
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	const int rc = array_choose(r, c);
+	daos_handle_t oh;
+	const int rc = array_choose(r, c, &oh);
 
 	d_iov_set(&iov, c->body->bytes, c->body->len);
-	return rc != 0 ? rc : daos_der2errno(daos_array_write(r->array_oh, th, &iod, &sgl, NULL));
+	return rc != 0 ? rc : daos_der2errno(daos_array_write(oh, th, &iod, &sgl, NULL));
 }
 
 static int

@@ -177,7 +177,7 @@ delegs_end(dfs_t *dfs)
 			dc_job_cancel(dc_job_self(), false);
 	}
 	dfs->delegs = NULL;
-	batch_array_close(r);
+	batch_arrays_close(r);
 	changes_free(dfs, r->first);
 	table_free(r);
 	pthread_mutex_destroy(&r->lock);

@@ -13,7 +13,7 @@ enum {
 	BATCH_NR = 1024,
 	BATCH_BYTES = 3 << 20, /* so that a batch fits the credit of net/rpc/rpc_credit.h */
 	LOG_NR = 4 * BATCH_NR, /* beyond these, callers wait */
-	LOG_BYTES = 12 << 20,
+	LOG_BYTES = 2 * BATCH_BYTES,
 	ACL_INDEX_BYTES = 512, /* for its key and its trees on a target */
 	CLAIMS_MS = 60000,
 	AGAIN_MS = 1000,
@@ -111,7 +111,7 @@ bool
 log_may_grow(const struct delegs *r)
 {
 	return r->delays && r->dfs->behind != NULL && !r->ending && r->failing_ns == 0 &&
-	       r->change_nr < 2 * LOG_NR && r->change_bytes < 2 * (size_t)LOG_BYTES &&
+	       r->change_nr < 2 * LOG_NR && r->change_bytes < 4 * (size_t)LOG_BYTES &&
 	       (r->direct_ns == 0 || mono_ns() > r->direct_ns);
 }
 
@@ -440,6 +440,15 @@ behind_settle(dfs_t *dfs)
 }
 
 void
+log_hurry(dfs_t *dfs)
+{
+	delegs_lock(dfs->delegs);
+	dfs->delegs->wanted_seq = dfs->delegs->seq;
+	delegs_unlock(dfs->delegs);
+	log_jobs_start(dfs->delegs);
+}
+
+void
 log_check(dfs_t *dfs)
 {
 	struct delegs *r = dfs->delegs;
@@ -682,8 +691,8 @@ log_store(struct delegs *r)
 	dc_session_bind(0);
 	(void)dc_caller_bind(NULL);
 
-	if (rc != 0 || last->kind != CHANGE_DATA || last->inode->delay == NULL)
-		batch_array_close(r);
+	if (rc != 0 || r->dfs->behind->delay_nr == 0)
+		batch_arrays_close(r);
 	if (rc == 0) {
 		delegs_lock(r);
 		r->batch_nr =

@@ -204,7 +204,7 @@ struct report {
 	bool idle;        /* the service may have heard that it has no delegation */
 };
 
-enum { DELEG_SHARD_BITS = 8, DELEG_SHARD_NR = 1 << DELEG_SHARD_BITS };
+enum { DELEG_SHARD_BITS = 8, DELEG_SHARD_NR = 1 << DELEG_SHARD_BITS, LOG_ARRAY_NR = 128 };
 
 struct deleg_shard {
 	pthread_mutex_t lock;
@@ -266,10 +266,13 @@ struct delegs {
 	_Atomic int loss_err;        /* of the last, for programs */
 	_Atomic uint64_t failing_ns; /* since when the servers do not answer; 0: they do */
 	_Atomic uint64_t direct_ns;  /* until then nothing is delayed */
-	/* Of the job that stores it: the last array, whose handle knows the groups that are in use.
-	 */
-	daos_obj_id_t array_oid;
-	daos_handle_t array_oh;
+	/* Of the job that stores it: the last arrays. A new handle would have to ask which groups
+	 * are in use. */
+	struct log_array {
+		daos_obj_id_t oid;
+		daos_handle_t oh;
+		uint64_t seq; /* of its last change */
+	} arrays[LOG_ARRAY_NR];
 };
 
 /* --- locks.c --- */
@@ -576,7 +579,7 @@ void log_store(struct delegs *r);
  * them. apart: write the data of arrays beforehand. Returns an errno value. */
 int batch_store(struct delegs *r, struct change *first, const struct change *last, bool repeats,
 		bool apart);
-/* Close the array that the last batch has left open. */
-void batch_array_close(struct delegs *r);
+/* Close the arrays that batches have left open. */
+void batch_arrays_close(struct delegs *r);
 
 #endif

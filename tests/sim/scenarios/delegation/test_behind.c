@@ -528,6 +528,154 @@ crash_keeps_a_prefix(uint64_t seed)
 	site_close(s);
 }
 
+/* --- writers that overlap --- */
+
+enum { WRITER_NR = 5, WRITES_MAX = 24 };
+
+/* A program that creates a file, and then appends to it and changes its mode. */
+struct writer {
+	struct site *site;
+	struct writer *all;
+	struct call call;
+	dfs_obj_t *obj;
+	uint32_t begun_nr;
+	uint32_t known_nr; /* calls that have returned, or whose effect another program has seen */
+	uint32_t kept_nr;
+	struct {
+		size_t size;
+		mode_t mode;
+		uint32_t needs[WRITER_NR]; /* each writer's known_nr when it began */
+	} calls[WRITES_MAX];
+};
+
+static uint32_t
+writer_name(const struct writer *w)
+{
+	return NAME_NR - 2 - (uint32_t)(w - w->all); /* the first is in the shared directory */
+}
+
+/* Return how many of the writer's calls lead to these attributes. */
+static uint32_t
+calls_until(const struct writer *w, size_t size, mode_t mode)
+{
+	uint32_t i = 0;
+
+	while (w->calls[i].size != size || w->calls[i].mode != (mode & 07777))
+		SC_CHECK(++i < w->begun_nr);
+	return i + 1;
+}
+
+static int
+writer_step(struct writer *w)
+{
+	static const size_t most[] = {3000, 3000, 200000, MIB};
+	struct site *s = w->site;
+	struct writer *watched = &w->all[roll(s, WRITER_NR)];
+	const uint32_t i = w->begun_nr++, name = writer_name(w);
+	struct stat st = {.st_mode = 0644};
+	size_t off, size;
+	uint8_t *bytes;
+	int rc;
+
+	if (watched->known_nr > 0 && roll(s, 2) == 0 && dfs_delay_stat(watched->obj, &st))
+		watched->known_nr =
+		    max(watched->known_nr, calls_until(watched, st.st_size, st.st_mode));
+	for (uint32_t k = 0; k < WRITER_NR; k++)
+		w->calls[i].needs[k] = w->all[k].known_nr;
+	s->begun_nr++;
+	w->calls[i].mode = i == 0 ? 0644 : w->calls[i - 1].mode;
+	if (i == 0)
+		return file_create(dir_of(&s->writer, name), NAME(name), &w->obj);
+	off = w->calls[i].size = w->calls[i - 1].size;
+	if (roll(s, 5) == 0)
+		return file_chmod(w->obj, w->calls[i].mode = 0700 + i);
+	size = 1 + roll(s, most[roll(s, s->large ? 4 : 3)]);
+	size = min(size, MIB - off % MIB);
+	w->calls[i].size += size;
+	SC_CHECK((bytes = malloc(size)) != NULL);
+	rc = file_write(w->obj, memset(bytes, (int)i, size), size, (off_t)off);
+	free(bytes);
+	return rc;
+}
+
+static int
+writer_run(void *arg)
+{
+	struct writer *w = arg;
+	struct site *s = w->site;
+
+	while (!s->stop && w->begun_nr < WRITES_MAX && writer_step(w) == 0) {
+		w->known_nr = w->begun_nr;
+		if (roll(s, 3) == 0) /* a long pause leaves the mount to one writer */
+			dc_sleep(roll(s, roll(s, 4) == 0 ? 300 * SC_MS : 2 * SC_MS));
+	}
+	return 0;
+}
+
+static int
+writer_inspect(void *arg)
+{
+	struct writer *w = arg;
+	struct file f;
+	int rc = file_inspect(w->site, writer_name(w), &f);
+
+	if (rc != 0)
+		return rc == ENOENT ? 0 : rc;
+	w->kept_nr = calls_until(w, f.size, f.mode);
+	for (size_t i = 1, at = 0; i < w->kept_nr; i++)
+		for (; at < w->calls[i].size; at++)
+			SC_CHECK(f.bytes[at] == i);
+	free(f.bytes);
+	return 0;
+}
+
+static int
+writer_close(void *arg)
+{
+	const struct writer *w = arg;
+
+	return w->obj == NULL ? 0 : dfs_delay_flush(w->obj, DFS_FLUSH_END) ?: dfs_release(w->obj);
+}
+
+/* Whichever way a write takes, it is durable only after the calls that it could have known of. */
+static void
+overlapping_writers_keep_order(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_ALL, 128 << 20);
+	struct call looking = {.fn = disturb, .arg = s};
+	struct host *host = &s->writer.host;
+	struct writer all[WRITER_NR];
+
+	s->large = seed % 2 == 0;
+	s->crash_nr = WRITER_NR + roll(s, WRITER_NR * (WRITES_MAX - 1));
+	host_spawn(&s->other.host, &looking);
+	for (struct writer *w = all; w < all + WRITER_NR; w++)
+		*w = (struct writer){.site = s, .all = all, .call = {.fn = writer_run, .arg = w}};
+	for (struct writer *w = all; w < all + WRITER_NR; w++)
+		host_spawn(host, &w->call);
+	OK(sim_run_until(s->sc.sim, has_begun, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	sim_run_for(s->sc.sim, roll(s, 3 * SC_MS));
+	host_absent(host, PAUSED, true);
+	s->stop = true;
+	sim_run_for(s->sc.sim, SC_SEC);
+	OK(host_await(&s->other.host, &looking, 15));
+	for (struct writer *w = all; w < all + WRITER_NR; w++) {
+		looking = (struct call){.fn = writer_inspect, .arg = w};
+		host_spawn(&s->other.host, &looking);
+		OK(host_await(&s->other.host, &looking, 30));
+	}
+	for (const struct writer *w = all; w < all + WRITER_NR; w++)
+		for (uint32_t k = 0; w->kept_nr > 0 && k < WRITER_NR; k++)
+			SC_CHECK(all[k].kept_nr >= w->calls[w->kept_nr - 1].needs[k]);
+
+	host_absent(host, PAUSED, false);
+	for (struct writer *w = all; w < all + WRITER_NR; w++)
+		OK(host_await(host, &w->call, 30));
+	for (struct writer *w = all; w < all + WRITER_NR; w++)
+		OK(host_run(host, writer_close, w));
+	site_close(s);
+}
+
 /* --- room --- */
 
 static int
@@ -977,6 +1125,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {
 	    {"others_see_all", others_see_all},
 	    {"crash_keeps_a_prefix", crash_keeps_a_prefix},
+	    {"overlapping_writers_keep_order", overlapping_writers_keep_order},
 	    {"recall_is_prompt", recall_is_prompt},
 	    {"rolling_restart", rolling_restart},
 	    {"full_pool", full_pool},
