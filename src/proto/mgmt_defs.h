@@ -79,7 +79,23 @@ enum acl_how {
 	ACL_UPDATE,  /* its entries are added, or replace those of the same principals */
 	ACL_REMOVE,  /* the entries of its principals go */
 };
-enum agent_method { AGENT_ATTACH_INFO = 1, AGENT_CREDENTIAL = 2, AGENT_HOLD = 3 };
+enum agent_method {
+	AGENT_ATTACH_INFO = 1,
+	AGENT_CREDENTIAL = 2,
+	AGENT_HOLD = 3,
+	/* Get the offer under a key, unless it is of the given handle. -DER_AGAIN: another process
+	 * is connecting. -DER_NONEXIST: the caller connects, and then makes an offer. */
+	AGENT_SHARE_FIND = 20,
+	AGENT_SHARE_OFFER = 21, /* the caller becomes the handle's only user */
+	AGENT_SHARE_ENTER = 22, /* it becomes one more user; this fails if none is left */
+	/* 0: it was the last user. -DER_NONEXIST: the others have died. -DER_BUSY: they go on. */
+	AGENT_SHARE_LEAVE = 23,
+};
+enum {
+	SHARE_OPEN_MS = 3000,  /* the others wait so long for the first process */
+	SHARE_LIFE_MS = 60000, /* of an offer, whose pool map grows old */
+	SHARE_OFFER_MAX = 124 << 10,
+};
 
 /* Leases of client nodes. */
 enum {

@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests pool_of_caller reader_only killed_programs agent_restart evictions
+default_tests job_start shared_rights shared_ends
 full_tests dead_node
 full_tests many_handles
 
@@ -157,6 +158,116 @@ evictions() {
 	dmg pool destroy --recursive spare
 	not dmg pool evict spare 2>err
 	grep -x 'ERROR: dmg: pool evict failed: unable to find pool service with label "spare"' err
+}
+
+leave() { # leave NAME: the program disconnects and exits
+	local pid
+	pid=$(cat "$work/h/$1.pid")
+	kill -USR2 "$pid"
+	eventually not is_running "$pid"
+	not grep '^holder:' "$work/h/$1.log"
+}
+refused() { # refused ERRNO POOL CONT: dfs_connect() of the first user (or of $who) fails
+	fails_with "&connected): $1" run_as "${who:-$user1}" "$work/holder" connect "$2" "$3" "$work/h/refused"
+}
+create_posix() { for c in "$@"; do as_user daos container create --type=POSIX tank "$c"; done; }
+service_requests() { metric daos_engine_requests_total 'ms_(pool_connect|cont_(open|query|alloc)|relayed|node_hold)'; }
+
+job_start() {
+	need_users
+	local before i
+	create_posix job
+	before=$(service_requests)
+	for i in {1..12}; do
+		as_user "$work/holder" connect tank job "$work/h/job$i" 2>"$work/h/job$i.log" &
+	done
+	for i in {1..12}; do eventually test -e "$work/h/job$i.pid"; done
+	i=$(($(service_requests) - before))
+	echo "$i requests for 12 processes"
+	[ "$i" -ge 4 ]
+	[ "$i" -le 8 ] # beside the renewals of the lease
+	has_handles job 1
+	hold next connect tank job
+	as_user env DAOS_JOBID=other "$work/holder" connect tank job "$work/h/named" 2>"$work/h/named.log" &
+	eventually test -e "$work/h/named.pid"
+	has_handles job 2
+	leave named
+	for i in {1..12}; do leave "job$i"; done
+	stores next DER_SUCCESS
+	fails_with DER_BUSY as_user daos container destroy tank job
+	leave next
+	as_user daos container destroy tank job
+}
+
+# The second process of each pair makes an engine keep the service's answer.
+shared_rights() {
+	need_users
+	create_posix rights
+	as_user daos container update-acl tank rights -e "A::$user2@:rwt"
+	who=$user2 hold r1 connect tank rights
+	who=$user2 hold r2 connect tank rights
+	hold owner connect tank rights
+	has_handles rights 2
+	as_user daos container update-acl tank rights -e "A::$user2@:rt"
+	who=$user2 refused 1 tank rights
+	stores r2 DER_SUCCESS # an open handle keeps its rights
+
+	hold o2 connect tank rights
+	dmg pool update-acl tank -e "A::$user1@:r"
+	refused 1 tank rights
+	allow_users tank
+
+	hold o3 connect tank rights
+	hold o4 connect tank rights
+	as_user daos container set-prop tank rights label:renamed
+	refused 2 tank rights
+
+	hold e1 connect tank renamed
+	hold e2 connect tank renamed
+	as_user daos container evict --all tank renamed
+	hold e3 connect tank renamed
+	stores e3 DER_SUCCESS
+	eventually stores e2 DER_NO_HDL
+	for name in r1 r2 owner o2 o3 o4 e1 e2; do leave "$name"; done
+	stores e3 DER_SUCCESS
+	leave e3
+	as_user daos container destroy tank renamed
+}
+
+shared_ends() {
+	need_users
+	create_posix dead exported restarted
+	hold d1 connect tank dead
+	hold d2 connect tank dead
+	end d1
+	witness after_d1
+	stores d2 DER_SUCCESS
+	leave d2
+	as_user daos container destroy tank dead
+
+	agent_start fifth
+	hold x1 connect tank exported
+	hold x2 connect tank exported
+	DAOS_AGENT_DRPC_DIR=$work/fifth hold x3 import "$work/h/x1.pool" "$work/h/x1.cont"
+	end x1
+	witness after_x1
+	leave x2
+	has_handles exported 1
+	stores x3 DER_SUCCESS
+	end x3
+
+	DAOS_AGENT_DRPC_DIR=$work/fifth hold a1 connect tank restarted
+	DAOS_AGENT_DRPC_DIR=$work/fifth hold a2 connect tank restarted
+	kill -KILL "$agent"
+	wait "$agent" || true
+	agent_start fifth
+	leave a1
+	stores a2 DER_SUCCESS
+	agent_stop
+	leave a2
+	as_user daos container destroy tank restarted
+	agent_start fifth
+	agent_stop
 }
 
 many_handles() {

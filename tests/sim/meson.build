@@ -432,6 +432,10 @@ test_sim_counts = executable('test_sim_counts', 'scenarios/scale/test_counts.c',
 executable('real_job', 'scenarios/scale/real_job.c', 'scenarios/scale/calls.c', 'scenarios/scale/job.c', 'harness/seeds.c',
   dependencies: [sim_cluster_dep.partial_dependency(compile_args: true, includes: true, sources: true), base_dep, libdfs_dep, libdaos_dep, threads_dep])
 test('sim_counts', files('../../bench/driver/counts.py')[0], args: test_sim_counts, suite: 'sim', timeout: 600)
+test_sim_start = executable('test_sim_start', 'scenarios/scale/test_start.c', opc_names,
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_start', test_sim_start, args: '8', suite: ['sim', 'sanitized'], timeout: 600)
+test('sim_start_512_nodes', test_sim_start, args: '512', suite: ['sim', 'full', 'bulk'], timeout: 1200)
 
 test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])

@@ -66,6 +66,7 @@ cont_unref(struct cont *cont)
 	client_hold_drop(cont->client, &cont->sessions[0].hold);
 	client_hold_drop(cont->client, &cont->sessions[1].hold);
 	client_hold_drop(cont->client, &cont->sessions[2].hold);
+	mgmt__cont_open_rep__free_unpacked(cont->joined, NULL);
 	pool_unref(cont->pool);
 	free(cont);
 }
@@ -254,6 +255,21 @@ cap_set(struct cont *cont, const uint8_t *cap, size_t len, uint64_t life_ms)
 	return 0;
 }
 
+/* Take the capability and the time of an answer that an engine may have kept for a while. */
+static int
+cap_take(struct cont *cont, const ProtobufCBinaryData *cap, uint64_t life_ms,
+	 Mgmt__SystemTime *time, uint64_t sent_ns, uint64_t age_ns)
+{
+	const uint64_t age_ms = age_ns / 1000000;
+
+	if (time != NULL) {
+		time->time_ns += age_ns;
+		time->wall_ns += time->wall_ns != 0 ? age_ns : 0;
+	}
+	client_time_heard(cont->client, time, sent_ns);
+	return cap_set(cont, cap->data, cap->len, life_ms > age_ms ? life_ms - age_ms : 0);
+}
+
 /* The processes that share the handle also share a new capability of up to that age. */
 static int co_fn
 cap_fetch(struct op *op, struct cont *cont, uint32_t max_age_ms, uint64_t deadline_ns)
@@ -265,7 +281,7 @@ cap_fetch(struct op *op, struct cont *cont, uint32_t max_age_ms, uint64_t deadli
 			       .rep_desc = &mgmt__cont_renew_rep__descriptor,
 			       .ret_rep = &rep,
 			       .deadline_ns = deadline_ns};
-	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs), age_ns = 0, age_ms;
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs), age_ns = 0;
 	int rc = 0;
 
 	req.pool = msg_uuid(cont->pool->uuid);
@@ -274,14 +290,7 @@ cap_fetch(struct op *op, struct cont *cont, uint32_t max_age_ms, uint64_t deadli
 		rc = cont_request(op, cont, &r);
 	if (rc != 0)
 		return rc;
-	age_ms = age_ns / 1000000;
-	rc = cap_set(cont, rep->capability.data, rep->capability.len,
-		     rep->cap_expire_ms > age_ms ? rep->cap_expire_ms - age_ms : 0);
-	if (rep->time != NULL) {
-		rep->time->time_ns += age_ns;
-		rep->time->wall_ns += rep->time->wall_ns != 0 ? age_ns : 0;
-	}
-	client_time_heard(cont->client, rep->time, sent_ns);
+	rc = cap_take(cont, &rep->capability, rep->cap_expire_ms, rep->time, sent_ns, age_ns);
 	pool_fills_take(cont->pool, rep->fills);
 	mgmt__cont_renew_rep__free_unpacked(rep, NULL);
 	return rc;
@@ -553,6 +562,7 @@ struct open_args {
 	struct hold hold; /* until the container takes it over */
 	daos_handle_t *coh;
 	daos_cont_info_t *info;
+	const char *join_pool; /* not NULL: another process has opened the handle */
 };
 
 /* Servers before 7.0.0 hid the version from some users, who then stored their data by version 1.
@@ -587,13 +597,14 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 }
 
 static int co_fn
-cont_send_close(struct op *op, const struct pool *pool, const uuid_t handle)
+cont_send_close(struct op *op, const struct pool *pool, const uuid_t handle, bool unless_imported)
 {
 	Mgmt__ContCloseReq req = MGMT__CONT_CLOSE_REQ__INIT;
 	int rc;
 
 	req.pool = msg_uuid(pool->uuid);
 	req.handle = msg_uuid(handle);
+	req.unless_imported = unless_imported;
 	rc = op_ms_cmd(op, OPC_MS_CONT_CLOSE, &req.base, &req.id, NULL, NULL);
 	/* Evicted or destroyed meanwhile: there is nothing left to close. */
 	return rc == -DER_NO_HDL || rc == -DER_NONEXIST ? 0 : rc;
@@ -606,8 +617,13 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	struct cont *cont = NULL;
 	Mgmt__ContOpenReq req = MGMT__CONT_OPEN_REQ__INIT;
 	Mgmt__ContOpenRep *rep = NULL;
-	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs);
-	int rc;
+	const struct ms_request r = {.opc = OPC_MS_CONT_OPEN,
+				     .msg = &req.base,
+				     .rep_desc = &mgmt__cont_open_rep__descriptor,
+				     .ret_rep = &rep};
+	const bool joins = args->join_pool != NULL;
+	uint64_t sent_ns = xs_now_fresh_ns(op->ctx->xs), age_ns = 0;
+	int rc = 0;
 
 	req.pool = msg_uuid(pool->uuid);
 	req.pool_handle = msg_uuid(pool->handle);
@@ -616,11 +632,11 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	req.node = hold_node(&args->hold);
 	req.flags = args->flags;
 	req.release = release_own();
-	rc = pool_request(op, pool,
-			  &(struct ms_request){.opc = OPC_MS_CONT_OPEN,
-					       .msg = &req.base,
-					       .rep_desc = &mgmt__cont_open_rep__descriptor,
-					       .ret_rep = &rep});
+	req.join_pool = (char *)args->join_pool;
+	if (!joins)
+		rc = pool_request(op, pool, &r);
+	else if (!pool_relay(op, pool, &r, RELAY_LASTING_MS, &age_ns))
+		rc = ms_request_send(op, &r);
 	if (rc != 0)
 		return rc;
 	if (rep->info == NULL || rep->info->uuid.len != sizeof(uuid_t))
@@ -634,18 +650,20 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 		cont->rights = rep->rights;
 		if (args->info != NULL)
 			cont_info_from_msg(rep->info, args->info);
-		rc = cap_set(cont, rep->capability.data, rep->capability.len, rep->cap_expire_ms);
-	}
-	if (rc == 0)
+		cont->from_global = joins;
 		cont_take_props(cont, rep->props, rep->n_props);
-	client_time_heard(op->ctx->client, rep->time, sent_ns);
+		rc = cap_take(cont, &rep->capability, rep->cap_expire_ms, rep->time, sent_ns,
+			      age_ns);
+		if (joins)
+			cont->joined = steal_ptr(rep);
+	}
 	mgmt__cont_open_rep__free_unpacked(rep, NULL);
 	if (rc == 0)
 		rc = cont_publish(cont, args->coh);
 	if (rc == 0)
 		cont = NULL; /* it is the handle's */
-	else                 /* or the container would stay busy */
-		cont_send_close(op, pool, args->handle);
+	else if (!joins)     /* or the container would stay busy */
+		cont_send_close(op, pool, args->handle, false);
 	return rc;
 }
 
@@ -662,6 +680,21 @@ cont_open_op(struct op *op, void *arg)
 		pool_hdl_put(client, args->poh);
 	}
 	client_hold_drop(client, &args->hold);
+	return rc;
+}
+
+int
+cont_join(struct dc_connection *c, const uuid_t handle)
+{
+	struct open_args args = {
+	    .poh = c->poh, .flags = c->cont_flags, .coh = &c->coh, .join_pool = c->pool};
+	int rc;
+
+	snprintf(args.name, sizeof(args.name), "%s", c->cont);
+	uuid_copy(args.handle, handle);
+	client_hold_take(client_default(), handle, &args.hold);
+	rc = op_run(NULL, cont_open_op, &args, sizeof(args));
+	client_hold_drop(client_default(), &args.hold);
 	return rc;
 }
 
@@ -708,8 +741,13 @@ cont_close_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
+	cont_share_leave(cont);
 	if (!cont->from_global && cont->owner_gen == fork_gen())
-		rc = cont_send_close(op, cont->pool, cont->handle);
+		rc = cont_send_close(op, cont->pool, cont->handle, cont->abandoned);
+	if (rc == -DER_BUSY && cont->abandoned) { /* a dead user has passed it to another node */
+		cont->pool->from_global = true;
+		rc = 0;
+	}
 	if (rc == 0)
 		rc = handle_close(client_handles(client), coh, DAOS_HTYPE_CO);
 	cont_hdl_put(client, coh);

@@ -30,4 +30,10 @@ int co_fn cont_set_props(struct op *op, struct cont *cont, Mgmt__Prop **props, s
 /* Return the obj_version that this handle must use, by these properties. */
 uint64_t cont_obj_version(const struct cont *cont, Mgmt__Prop *const *props, size_t nr);
 
+/* Set c->coh to a container handle that another process has opened, if c would get the same. */
+struct dc_connection;
+int cont_join(struct dc_connection *c, const uuid_t handle);
+/* Stop sharing the handles. If no other process uses them, closing them ends them. */
+void cont_share_leave(struct cont *cont);
+
 #endif

@@ -56,9 +56,17 @@ cont_query_send(struct op *op, struct cont *cont, Mgmt__ContQueryRep **ret_rep)
 static int co_fn
 cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t *prop)
 {
+	Mgmt__ContOpenRep *joined =
+	    info == NULL && prop != NULL ? atomic_exchange(&cont->joined, NULL) : NULL;
 	Mgmt__ContQueryRep *rep = NULL;
-	int rc = cont_query_send(op, cont, &rep);
+	int rc;
 
+	if (joined != NULL) { /* libdfs asks for the roots, before the program has the handle */
+		rc = prop_from_msgs(prop, joined->props, joined->n_props, 0);
+		mgmt__cont_open_rep__free_unpacked(joined, NULL);
+		return rc;
+	}
+	rc = cont_query_send(op, cont, &rep);
 	if (rc != 0)
 		return rc;
 	if (info != NULL && rep->info == NULL)

@@ -161,6 +161,41 @@ agent_exchange(const char *path, const Agent__Request *req, int timeout_ms, int 
 	return *ret_rep == NULL ? EPROTO : 0;
 }
 
+/* Ask without a line in the log. *ret_body is malloced. */
+static int
+agent_ask(Agent__Request *req, int timeout_ms, ProtobufCBinaryData *ret_body)
+{
+	Agent__Response *rep;
+	char path[PATH_MAX];
+	int rc;
+
+	req->version = AGENT_VERSION;
+	if (agent_socket_path(path, sizeof(path)) != 0 ||
+	    agent_exchange(path, req, timeout_ms, NULL, &rep) != 0)
+		return -DER_AGENT_COMM;
+	rc = rep->status;
+	if (rc == 0 && ret_body != NULL) {
+		*ret_body = rep->body;
+		rep->body = (ProtobufCBinaryData){0};
+	}
+	agent__response__free_unpacked(rep, NULL);
+	return rc;
+}
+
+/* NULL after any failure. */
+static void *
+agent_ask_for(Agent__Request *req, int timeout_ms, const ProtobufCMessageDescriptor *desc)
+{
+	ProtobufCBinaryData body;
+	ProtobufCMessage *msg;
+
+	if (agent_ask(req, timeout_ms, &body) != 0)
+		return NULL;
+	msg = protobuf_c_message_unpack(desc, NULL, body.len, body.data);
+	free(body.data);
+	return msg;
+}
+
 static int
 agent_call(uint32_t method, const char *system, const ProtobufCMessageDescriptor *desc,
 	   ProtobufCMessage **ret_msg)
@@ -211,44 +246,26 @@ Mgmt__AttachInfoRep *
 agent_attach_info_fresh(const char *system)
 {
 	Agent__Request req = AGENT__REQUEST__INIT;
-	Mgmt__AttachInfoRep *info = NULL;
-	Agent__Response *rep = NULL;
-	char path[PATH_MAX];
 
-	req.version = AGENT_VERSION;
 	req.method = AGENT_ATTACH_INFO;
 	req.system = (char *)system;
 	req.fresh = true;
-	if (agent_socket_path(path, sizeof(path)) != 0 ||
-	    agent_exchange(path, &req, FRESH_TIMEOUT_MS, NULL, &rep) != 0)
-		return NULL;
-	if (rep->status == 0)
-		info = mgmt__attach_info_rep__unpack(NULL, rep->body.len, rep->body.data);
-	agent__response__free_unpacked(rep, NULL);
-	return info;
+	return agent_ask_for(&req, FRESH_TIMEOUT_MS, &mgmt__attach_info_rep__descriptor);
 }
 
 void
 agent_interfaces(void (*fn)(void *arg, const char *name, const char *domain), void *arg)
 {
 	Agent__Request req = AGENT__REQUEST__INIT;
-	Agent__Interfaces *list = NULL;
-	Agent__Response *rep = NULL;
-	char path[PATH_MAX];
+	Agent__Interfaces *list;
 
-	req.version = AGENT_VERSION;
 	req.method = AGENT_ATTACH_INFO;
 	req.interfaces = true;
-	if (agent_socket_path(path, sizeof(path)) != 0 ||
-	    agent_exchange(path, &req, HOLD_TIMEOUT_MS, NULL, &rep) != 0)
-		return;
-	if (rep->status == 0)
-		list = agent__interfaces__unpack(NULL, rep->body.len, rep->body.data);
+	list = agent_ask_for(&req, HOLD_TIMEOUT_MS, &agent__interfaces__descriptor);
 	for (size_t i = 0; list != NULL && i < list->n_all; i++)
 		fn(arg, list->all[i]->name,
 		   list->all[i]->domain[0] != '\0' ? list->all[i]->domain : NULL);
 	agent__interfaces__free_unpacked(list, NULL);
-	agent__response__free_unpacked(rep, NULL);
 }
 
 int
@@ -262,18 +279,10 @@ int
 agent_try_credential(const char *system, Mgmt__Credential **ret_cred)
 {
 	Agent__Request req = AGENT__REQUEST__INIT;
-	Agent__Response *rep = NULL;
-	char path[PATH_MAX];
 
-	req.version = AGENT_VERSION;
 	req.method = AGENT_CREDENTIAL;
 	req.system = (char *)(system == NULL ? "" : system);
-	if (agent_socket_path(path, sizeof(path)) != 0 ||
-	    agent_exchange(path, &req, TRY_TIMEOUT_MS, NULL, &rep) != 0)
-		return -DER_AGENT_COMM;
-	*ret_cred =
-	    rep->status == 0 ? mgmt__credential__unpack(NULL, rep->body.len, rep->body.data) : NULL;
-	agent__response__free_unpacked(rep, NULL);
+	*ret_cred = agent_ask_for(&req, TRY_TIMEOUT_MS, &mgmt__credential__descriptor);
 	return *ret_cred != NULL ? 0 : -DER_AGENT_COMM;
 }
 
@@ -305,7 +314,7 @@ hold_map(const Agent__Response *rep, int fd, struct hold *hold)
 	if (msg == NULL)
 		return EPROTO;
 	if (fd >= 0 && msg->node.len == sizeof(uuid_t)) {
-		map = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0);
+		map = mmap(NULL, sizeof(struct hold_file), PROT_READ, MAP_SHARED, fd, 0);
 		err = map == MAP_FAILED ? errno : 0;
 	}
 	if (map != MAP_FAILED) {
@@ -362,8 +371,14 @@ agent_hold_drop(void *arg, struct hold *hold)
 {
 	if (hold_watcher != NULL)
 		hold_watcher((const void *)hold->doubts, -1);
-	munmap((void *)hold->doubts, 1);
+	munmap((void *)hold->doubts, sizeof(struct hold_file));
 }
 
-const struct hold_ops agent_hold_ops = {
-    .take = agent_hold_take, .try_take = agent_hold_try, .drop = agent_hold_drop};
+static int
+agent_share(void *arg, Agent__Request *req, ProtobufCBinaryData *ret_body)
+{
+	return agent_ask(req, HOLD_TIMEOUT_MS, ret_body);
+}
+
+const struct hold_ops agent_hold_ops = {agent_hold_take, agent_hold_try, agent_hold_drop,
+					agent_share};

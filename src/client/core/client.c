@@ -808,6 +808,14 @@ client_try_hold(struct client *client, const uuid_t handle, struct hold *ret_hol
 	return ret_hold->doubts != NULL ? 0 : -DER_AGENT_COMM;
 }
 
+int
+client_share_ask(struct client *client, Agent__Request *req, ProtobufCBinaryData *ret_body)
+{
+	if (client->hold_ops == NULL || client->hold_ops->share == NULL)
+		return -DER_NOSYS;
+	return client->hold_ops->share(client->hold_arg, req, ret_body);
+}
+
 void
 client_hold_drop(struct client *client, struct hold *hold)
 {

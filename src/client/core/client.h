@@ -100,6 +100,8 @@ int client_try_credential(struct client *client, Mgmt__Credential **ret_cred);
 int client_try_hold(struct client *client, const uuid_t handle, struct hold *ret_hold);
 /* In the log, every ten seconds at most: the service does not know a handle, and what to do. */
 void client_say_evicted(struct client *client);
+/* As share() of struct hold_ops. Blocking. */
+int client_share_ask(struct client *client, Agent__Request *req, ProtobufCBinaryData *ret_body);
 /* An empty hold is fine. */
 void client_hold_drop(struct client *client, struct hold *hold);
 /* Where a rank is, learned from maps: it is, or knows, a replica of the management service. */

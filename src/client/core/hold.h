@@ -2,7 +2,7 @@
  * A hold: this process has a pool or container handle, and its node knows. The service keeps the
  * handle open while some node holds it (server/agent/README.md).
  *
- * A hold is a mapping of one byte and needs no descriptor. A child inherits it by fork(), and it
+ * A hold is a mapping of a tiny file and needs no descriptor. A child inherits it by fork(), and it
  * ends with exec or with the process.
  */
 #ifndef CLIENT_HOLD_H
@@ -10,8 +10,14 @@
 
 #include <stdatomic.h>
 #include <stdint.h>
-#include <protobuf-c/protobuf-c.h>
 #include <uuid/uuid.h>
+
+#include "proto/agent.pb-c.h"
+
+struct hold_file {
+	_Atomic uint8_t doubts;
+	_Atomic uint32_t user_nr; /* of a shared pool handle (cont/share.c) */
+};
 
 struct hold {
 	uuid_t node;
@@ -24,7 +30,15 @@ struct hold_ops {
 	void (*take)(void *arg, const uuid_t handle, struct hold *hold);
 	void (*try_take)(void *arg, const uuid_t handle, struct hold *hold); /* it hardly waits */
 	void (*drop)(void *arg, struct hold *hold);
+	/* Make an AGENT_SHARE_ request. ret_body may be NULL; its data is malloced. */
+	int (*share)(void *arg, Agent__Request *req, ProtobufCBinaryData *ret_body);
 };
+
+static inline uint32_t
+hold_user_nr(const struct hold *hold)
+{
+	return ((const struct hold_file *)hold->doubts)->user_nr;
+}
 
 static inline uint8_t
 hold_doubts(const struct hold *hold)

@@ -22,9 +22,9 @@ struct pool {
 	uint64_t flags; /* DAOS_PC_* */
 	uint64_t rights;
 	uint32_t svc_leader;
-	uint32_t owner_gen;   /* fork_gen() of the only process that may disconnect it */
-	bool from_global;     /* came by global2local: the connection is somebody else's to end */
-	_Atomic bool evicted; /* the handle is closed, and cannot be opened again */
+	uint32_t owner_gen;       /* fork_gen() of the only process that may disconnect it */
+	_Atomic bool from_global; /* imported or shared: somebody else ends the connection */
+	_Atomic bool evicted;     /* the handle is closed, and cannot be opened again */
 
 	pthread_mutex_t *lock; /* shared (locks.h); map */
 	struct pool_map *map;

@@ -47,6 +47,7 @@ struct agent {
 	int listen_fd;
 	struct client *clients[AGENT_CLIENT_MAX];
 	uint32_t client_nr;
+	struct share shares[SHARE_NR];
 };
 
 /* --- requests --- */
@@ -194,6 +195,7 @@ static void
 handle(struct agent *agent, struct client *c, const Agent__Request *req)
 {
 	char err[HTTP_ERR_LEN + 64] = "";
+	ProtobufCBinaryData offer = {0};
 	struct mac_key key;
 	uint8_t *buf = NULL;
 	size_t len = 0;
@@ -229,6 +231,10 @@ handle(struct agent *agent, struct client *c, const Agent__Request *req)
 					     err);
 		answer(c, rc, err, buf, len);
 		free(buf);
+		break;
+	case AGENT_SHARE_FIND ... AGENT_SHARE_LEAVE:
+		rc = shares_serve(agent->shares, agent->holds, c->fd, req, &offer);
+		answer(c, rc, "", offer.data, offer.len);
 		break;
 	default:
 		answer(c, -DER_NOSYS, "unknown method", NULL, 0);
@@ -483,6 +489,8 @@ agent_destroy(struct agent *agent)
 		return;
 	while (agent->client_nr > 0)
 		client_drop(agent, agent->client_nr - 1);
+	for (uint32_t i = 0; i < SHARE_NR; i++)
+		free(agent->shares[i].offer.data);
 	/* before the socket goes, so that the next agent finds the directory of the holds free */
 	keeper_stop(agent->keeper);
 	holds_close(agent->holds);

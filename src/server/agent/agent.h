@@ -18,10 +18,10 @@
 
 enum {
 	AGENT_CACHE_MS_DEFAULT = 10000,
-	AGENT_REQUEST_MAX = 4096, /* bytes of one request */
-	AGENT_CLIENT_MAX = 1024,  /* connections at a time; more wait in the listen queue */
-	AGENT_IDLE_MS = 30000,    /* a client that says nothing for so long is disconnected */
-	AGENT_FETCH_MS = 3000,    /* for asking one daos_server */
+	AGENT_REQUEST_MAX = 128 << 10, /* bytes of one request */
+	AGENT_CLIENT_MAX = 1024,       /* connections at a time; more wait in the listen queue */
+	AGENT_IDLE_MS = 30000,         /* a client that says nothing for so long is disconnected */
+	AGENT_FETCH_MS = 3000,         /* for asking one daos_server */
 };
 
 struct agent_device_conf {

@@ -10,6 +10,7 @@
 #include "client/control/hostlist.h"
 #include "client/control/http.h"
 #include "proto/mgmt.pb-c.h"
+#include "proto/agent.pb-c.h"
 #include "server/agent/agent.h"
 
 static inline uint64_t
@@ -97,6 +98,21 @@ bool holds_changed(struct holds *holds);
 /* As list() and doubt() of struct lease_ops. */
 int holds_list(struct holds *holds, uuid_t **ret_handles, uint32_t *ret_nr);
 void holds_doubt(struct holds *holds, const uuid_t handle);
+/* Count the users of a shared handle as that AGENT_SHARE_ method says. FIND fails without any. */
+int holds_use(struct holds *holds, const uuid_t handle, uint32_t method);
+
+/* --- shares.c: the connections that processes offer each other; for one thread --- */
+
+enum { SHARE_NR = 256 };
+struct share {
+	uuid_t key, handle;
+	ProtobufCBinaryData offer; /* malloced */
+	bool opening;
+	uint64_t until_ms;
+};
+/* Answer an AGENT_SHARE_ request from the socket's peer. The offer is lent until the next call. */
+int shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd,
+		 const Agent__Request *req, ProtobufCBinaryData *ret_offer);
 
 /* --- keeper.c: the thread that runs the lease --- */
 

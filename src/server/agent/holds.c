@@ -1,7 +1,7 @@
 /*
  * Which handles the processes of this node have. The kernel keeps that account.
  *
- * Each handle has a file of one byte, named by its uuid. For each client the agent opens the file
+ * Each handle has a tiny file, named by its uuid. For each client the agent opens the file
  * again, takes a read lock on that open file description (F_OFD_SETLK), and passes the descriptor.
  * The client maps the file and closes the descriptor. The lock lasts until the last mapping is
  * gone, so fork() passes it on, and exec and death end it. A handle is held while its file is
@@ -34,6 +34,8 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/core/hold.h"
+#include "proto/mgmt_defs.h"
 #include "server/agent/agent_internal.h"
 
 #define NODE_LINK           "node" /* a symbolic link whose text is the uuid of the node */
@@ -104,7 +106,7 @@ held_get_locked(struct holds *holds, const uuid_t handle)
 	if (fd < 0)
 		return -errno;
 	/* A client that read a hole in a full file system would get SIGBUS. */
-	err = posix_fallocate(fd, 0, 1);
+	err = posix_fallocate(fd, 0, sizeof(struct hold_file));
 	if (err != 0) {
 		unlinkat(holds->dir_fd, name, 0);
 		close(fd);
@@ -151,17 +153,60 @@ holds_take(struct holds *holds, const uuid_t handle)
 	return fd;
 }
 
+static bool
+is_held(int own_fd)
+{
+	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+
+	return fcntl(own_fd, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
+}
+
+/* The count is in the file, so it outlives the agent. */
+static int
+users_count(int fd, uint32_t method)
+{
+	const off_t off = offsetof(struct hold_file, user_nr);
+	uint32_t nr;
+	int rc = 0;
+
+	if (pread(fd, &nr, sizeof(nr), off) != sizeof(nr))
+		return -DER_IO;
+	if (method == AGENT_SHARE_OFFER) {
+		nr = 1;
+	} else if (method == AGENT_SHARE_LEAVE) {
+		rc = nr <= 1 ? 0 : is_held(fd) ? -DER_BUSY : -DER_NONEXIST;
+		nr = rc == -DER_BUSY ? nr - 1 : 0;
+	} else if (nr == 0) {
+		return -DER_NONEXIST;
+	}
+	nr += method == AGENT_SHARE_ENTER;
+	return pwrite(fd, &nr, sizeof(nr), off) == sizeof(nr) ? rc : -DER_IO;
+}
+
+int
+holds_use(struct holds *holds, const uuid_t handle, uint32_t method)
+{
+	uint32_t pos;
+	bool found;
+	int rc;
+
+	pthread_mutex_lock(&holds->lock);
+	pos = held_pos_locked(holds, handle, &found);
+	rc = found ? users_count(holds->held[pos].fd, method) : -DER_NONEXIST;
+	pthread_mutex_unlock(&holds->lock);
+	return rc;
+}
+
 static void
 sweep_locked(struct holds *holds)
 {
 	uint32_t kept = 0;
 
 	for (uint32_t i = 0; i < holds->held_nr; i++) {
-		struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 		const struct held *h = &holds->held[i];
 		char name[UUID_STR_LEN];
 
-		if (fcntl(h->fd, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK) {
+		if (is_held(h->fd)) {
 			holds->held[kept++] = *h;
 			continue;
 		}

@@ -170,6 +170,7 @@ struct engine {
 	uint64_t bar_id; /* while it is barred: as in Mgmt.JoinReq */
 	uint64_t incarnation;
 	uint64_t sys_version;
+	uint64_t revoked_version; /* of the latest revocation, which may come before that news */
 	struct news_pos news_pos;
 	struct pool_map **maps; /* maps.c */
 	uint32_t map_nr, map_cap;

@@ -236,6 +236,8 @@ engine_take_revoked(struct engine *e, Mgmt__Revocation *const *revoked, size_t n
 		    (revoked[i]->cont.len != 0 && revoked[i]->cont.len != sizeof(uuid_t)))
 			return -DER_PROTO;
 		r.msg = revoked[i];
+		if (e->revoked_version < r.msg->version)
+			e->revoked_version = r.msg->version;
 		rc = engine_each_target(e, revoke_there, &r);
 	}
 	return rc == 0 && atomic_load(&r.busy) ? -DER_BUSY : rc;

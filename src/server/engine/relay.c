@@ -29,7 +29,7 @@
 enum {
 	CALL_MS = LEASE_MS,
 	AGE_MAX_MS = 600000,
-	BODY_MAX = 256,
+	BODY_MAX = 512,
 	OIDS_NR = 128, /* of a range; a caller that wants more asks the service itself */
 };
 
@@ -80,7 +80,8 @@ question_of(struct asking *a, const struct key *key, size_t body_len, const uuid
 
 	return (struct question){.key = key,
 				 .key_len = offsetof(struct key, body) + body_len,
-				 .version = a->e->sys_version + engine_map_version(a->e, pool),
+				 .version = a->e->sys_version + a->e->revoked_version +
+					    engine_map_version(a->e, pool),
 				 .since_ns = now > age_ns ? now - age_ns : 0,
 				 .fetch = fetch_packed,
 				 .arg = a};
@@ -227,6 +228,8 @@ reply_desc_of(uint32_t opc)
 		return &mgmt__pool_map_get_rep__descriptor;
 	case OPC_MS_USAGE_QUERY:
 		return &quota__usage_rep__descriptor;
+	case OPC_MS_CONT_OPEN:
+		return &mgmt__cont_open_rep__descriptor;
 	case OPC_MS_CONT_RENEW:
 		return &mgmt__cont_renew_rep__descriptor;
 	case OPC_MS_SESSION_RENEW:
@@ -252,6 +255,9 @@ relay_run(struct engine *e, struct rpc_in *in, Relay__Req req)
 	if (a.rep_desc == NULL || req.pool.len != sizeof(uuid_t) || req.body.len == 0 ||
 	    req.body.len > BODY_MAX)
 		return -DER_INVAL;
+	/* Without a lease, this engine may have missed a change of rights. */
+	if (req.opc == OPC_MS_CONT_OPEN && xs_now_ns(e->sys) >= atomic_load(&e->lease_until_ns))
+		return -DER_AGAIN;
 	memcpy(key.body, req.body.data, req.body.len);
 	req.body.data = key.body;
 	req.from_member = key.from_member;

@@ -7,6 +7,7 @@
  *	import	 read the handles from the files POOL and CONT
  *	daemon	 open, then fork; the parent exits, and the child closes all descriptors above 2
  *	exec	 open, then become sleep(1)
+ *	connect	 dfs_connect(), and write both handles; it disconnects and exits at SIGUSR2
  *	many	 open the container 1,500 times
  *	readonly mount it read-only, print its file NAME, fail to change it, and exit
  *
@@ -31,6 +32,7 @@ enum { BLOB_MAX = 1 << 16, MANY = 1500 };
 
 static const char *name;
 static daos_handle_t poh, coh;
+static dfs_t *connected;
 
 static void
 must(const char *what, int rc)
@@ -125,6 +127,23 @@ read_only(const char *pool, const char *cont)
 	MUST(dfs_fini());
 }
 
+/* The new file takes an object id. */
+static void
+dfs_handles_get(const char *pool, const char *cont)
+{
+	dfs_obj_t *file;
+
+	MUST(dfs_init());
+	MUST(dfs_connect(pool, NULL, cont, O_RDWR, NULL, &connected));
+	MUST(dfs_open(connected, NULL, strrchr(name, '/') + 1, S_IFREG | 0666, O_RDWR | O_CREAT, 0,
+		      0, NULL, &file));
+	MUST(dfs_release(file));
+	MUST(dfs_pool_get(connected, &poh));
+	MUST(dfs_pool_put(connected, poh));
+	MUST(dfs_cont_get(connected, &coh));
+	MUST(dfs_cont_put(connected, coh));
+}
+
 static void
 get_handles(const char *mode, const char *pool, const char *cont)
 {
@@ -133,9 +152,13 @@ get_handles(const char *mode, const char *pool, const char *cont)
 		MUST(daos_cont_global2local(poh, get_file(cont), &coh));
 		return;
 	}
-	MUST(daos_pool_connect(pool, NULL, DAOS_PC_RW, &poh, NULL, NULL));
-	for (int i = strcmp(mode, "many") == 0 ? MANY : 1; i > 0; i--)
-		MUST(daos_cont_open(poh, cont, DAOS_COO_RW, &coh, NULL, NULL));
+	if (strcmp(mode, "connect") == 0) {
+		dfs_handles_get(pool, cont);
+	} else {
+		MUST(daos_pool_connect(pool, NULL, DAOS_PC_RW, &poh, NULL, NULL));
+		for (int i = strcmp(mode, "many") == 0 ? MANY : 1; i > 0; i--)
+			MUST(daos_cont_open(poh, cont, DAOS_COO_RW, &coh, NULL, NULL));
+	}
 	export_handle("pool", daos_pool_local2global, poh);
 	export_handle("cont", daos_cont_local2global, coh);
 }
@@ -151,6 +174,7 @@ main(int argc, char **argv)
 	name = argv[4];
 	sigemptyset(&set);
 	sigaddset(&set, SIGUSR1);
+	sigaddset(&set, SIGUSR2);
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	MUST(daos_init());
 	if (strcmp(argv[1], "readonly") == 0) {
@@ -167,8 +191,9 @@ main(int argc, char **argv)
 	put_file("pid", text, (size_t)snprintf(text, sizeof(text), "%d\n", getpid()));
 	if (strcmp(argv[1], "exec") == 0)
 		MUST(execlp("sleep", "sleep", "3600", NULL));
-	while (sigwait(&set, &sig) == 0)
+	while (sigwait(&set, &sig) == 0 && sig == SIGUSR1)
 		put_file("result", text,
 			 (size_t)snprintf(text, sizeof(text), "%s\n", d_errstr(store())));
-	return 1;
+	MUST(dfs_disconnect(connected));
+	return 0;
 }

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "client/core/client_internal.h"
+#include "base/mem.h"
 #include "nodes.h"
+#include "proto/mgmt_defs.h"
 
 static struct node_held *
 held_find(struct node *node, const uuid_t handle)
@@ -52,7 +54,7 @@ node_list(void *arg, uuid_t **ret_handles, uint32_t *ret_nr)
 static void
 node_doubt(void *arg, const uuid_t handle)
 {
-	held_find(arg, handle)->doubts++;
+	held_find(arg, handle)->file.doubts++;
 }
 
 static void
@@ -150,6 +152,7 @@ node_close(struct node *node)
 	xs_thread_join(node->xs);
 	xs_destroy(node->xs);
 	net_close(node->net);
+	free(node->share.offer.data);
 	free(node);
 }
 
@@ -178,7 +181,7 @@ hold_take(void *arg, const uuid_t handle, struct hold *hold)
 	if (held->holder_nr++ == 0)
 		kick(node);
 	uuid_copy(hold->node, node->uuid);
-	hold->doubts = &held->doubts;
+	hold->doubts = &held->file.doubts;
 }
 
 static void
@@ -194,15 +197,68 @@ hold_drop(void *arg, struct hold *hold)
 	struct node *node = arg;
 
 	for (uint32_t i = 0; i < node->held_nr; i++)
-		if (hold->doubts == &node->held[i].doubts && --node->held[i].holder_nr == 0)
+		if (hold->doubts == &node->held[i].file.doubts && --node->held[i].holder_nr == 0)
 			kick(node);
 }
+
+static int
+share_find(struct node *node, const Agent__Request *req, ProtobufCBinaryData *ret_offer)
+{
+	struct node_share *s = &node->share;
+	const bool known = uuid_compare(s->key, req->key.data) == 0;
+
+	if (known && s->opening)
+		return -DER_AGAIN;
+	if (known && s->offer.len > 0 && uuid_compare(s->handle, req->handle.data) != 0 &&
+	    held_find(node, s->handle)->file.user_nr > 0) {
+		*ret_offer =
+		    (ProtobufCBinaryData){s->offer.len, mem_dup(s->offer.data, s->offer.len)};
+		return 0;
+	}
+	uuid_copy(s->key, req->key.data);
+	s->opening = true;
+	return -DER_NONEXIST;
+}
+
+static int
+share(void *arg, Agent__Request *req, ProtobufCBinaryData *ret_offer)
+{
+	struct node *node = arg;
+	struct node_share *s = &node->share;
+	struct node_held *held = held_find(node, req->handle.data);
+
+	switch (req->method) {
+	case AGENT_SHARE_FIND:
+		return share_find(node, req, ret_offer);
+	case AGENT_SHARE_OFFER:
+		free(s->offer.data);
+		s->offer = (ProtobufCBinaryData){req->offer.len,
+						 mem_dup(req->offer.data, req->offer.len + 1)};
+		s->opening = false;
+		uuid_copy(s->handle, req->handle.data);
+		if (held != NULL)
+			held->file.user_nr = 1;
+		return 0;
+	case AGENT_SHARE_ENTER:
+		if (held->file.user_nr == 0)
+			return -DER_NONEXIST;
+		held->file.user_nr++;
+		return 0;
+	default:
+		if (--held->file.user_nr == 0)
+			return 0;
+		if (held->holder_nr > 0)
+			return -DER_BUSY;
+		held->file.user_nr = 0;
+		return -DER_NONEXIST;
+	}
+}
+
+const struct hold_ops node_hold_ops = {hold_take, hold_try, hold_drop, share};
 
 void
 process_start(struct process *p, struct node *node, bool leased)
 {
-	static const struct hold_ops ops = {
-	    .take = hold_take, .try_take = hold_try, .drop = hold_drop};
 	const char *uris[SC_ENGINES_MAX];
 	struct client_conf conf = {
 	    .env = node->env,
@@ -212,7 +268,7 @@ process_start(struct process *p, struct node *node, bool leased)
 	    .user = "me@",
 	    .group = "us@",
 	    .agent_key = node->sc->conf.secure ? &node->sc->agent_key : NULL,
-	    .hold_ops = leased ? &ops : NULL,
+	    .hold_ops = leased ? &node_hold_ops : NULL,
 	    .hold_arg = node,
 	};
 

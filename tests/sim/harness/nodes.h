@@ -5,6 +5,7 @@
 #ifndef SIM_NODES_H
 #define SIM_NODES_H
 
+#include "client/core/hold.h"
 #include "cluster.h"
 #include "server/agent/lease.h"
 
@@ -13,7 +14,14 @@ enum { NODE_HELD_MAX = 4096 };
 struct node_held {
 	uuid_t handle;
 	uint32_t holder_nr;
-	_Atomic uint8_t doubts;
+	struct hold_file file;
+};
+
+/* The one connection that the processes of a node share. */
+struct node_share {
+	uuid_t key, handle;
+	ProtobufCBinaryData offer;
+	bool opening;
 };
 
 struct node {
@@ -31,7 +39,11 @@ struct node {
 	uint32_t round_nr; /* of the lease that reached the service */
 	struct node_held held[NODE_HELD_MAX];
 	uint32_t held_nr;
+	struct node_share share;
 };
+
+/* Their argument is the node. */
+extern const struct hold_ops node_hold_ops;
 
 /* With a running agent. idx: below SC_CLIENTS_MAX, and not that of a client of sc. */
 struct node *node_open(struct sc *sc, uint32_t idx);

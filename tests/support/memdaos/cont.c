@@ -533,6 +533,13 @@ dc_cont_discard(daos_handle_t poh, const char *name, bool force)
 	return daos_cont_destroy(poh, name, force, NULL);
 }
 
+int
+dc_connect_shared(struct dc_connection *c, int (*open)(struct dc_connection *c, void *arg),
+		  void *arg)
+{
+	return open(c, arg);
+}
+
 /* --- what the mover's child calls too, and memdaos lacks --- */
 
 int

@@ -1,6 +1,7 @@
 /*
  * dfs_connect(): pool, container and mount in one call. Connections to pools and containers are
- * kept by name and shared by the mounts of one process; the last one closes them.
+ * kept by name and shared by the mounts of one process; the last one closes them. libdaos shares
+ * their handles with the user's other processes on the node.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/stream/buffered.h"
+#include "client/lib/cont_private.h"
 
 enum { CONNECT_ALONE = 1 << 30 }; /* beside the flags of open() */
 
@@ -21,7 +23,7 @@ struct dfs_connection {
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char sys[DAOS_SYS_NAME_MAX + 1];
 	int amode;
-	bool alone;       /* of dfs_connect_checked(): nobody else gets it */
+	bool alone;       /* of dfs_connect_checked(): no other mount gets it */
 	uint64_t process; /* that made it: it ends when that one is done with it */
 	daos_handle_t poh, coh;
 	uint32_t refs;
@@ -59,33 +61,48 @@ same(const struct dfs_connection *c, const char *pool, const char *sys, const ch
 	       c->process == this_process();
 }
 
-static int
-cont_open_or_create(struct dfs_connection *c, int flags, dfs_attr_t *attr)
-{
-	unsigned mode = c->amode == O_RDONLY ? DAOS_COO_RO : DAOS_COO_RW;
-	int rc;
+struct creation {
+	bool wanted;
+	dfs_attr_t *attr;
+};
 
-	rc = daos_cont_open(c->poh, c->cont, mode, &c->coh, NULL, NULL);
-	if (rc != -DER_NONEXIST || (flags & O_CREAT) == 0)
+static int
+cont_open_or_create(struct dc_connection *c, const struct creation *creation)
+{
+	int rc = daos_cont_open(c->poh, c->cont, c->cont_flags, &c->coh, NULL, NULL);
+
+	if (rc != -DER_NONEXIST || !creation->wanted)
 		return daos_der2errno(rc);
-	rc = dfs_cont_create_with_label(c->poh, c->cont, attr, NULL, NULL, NULL);
+	rc = dfs_cont_create_with_label(c->poh, c->cont, creation->attr, NULL, NULL, NULL);
 	if (rc != 0 && rc != EEXIST)
 		return rc;
-	return daos_der2errno(daos_cont_open(c->poh, c->cont, mode, &c->coh, NULL, NULL));
+	return daos_der2errno(daos_cont_open(c->poh, c->cont, c->cont_flags, &c->coh, NULL, NULL));
 }
 
 static int
-connection_open(struct dfs_connection *c, const char *sys, int flags, dfs_attr_t *attr)
+handles_open(struct dc_connection *c, void *creation)
 {
-	bool reads = c->alone || (c->amode == O_RDONLY && (flags & O_CREAT) == 0);
-	int rc;
+	int rc = daos_pool_connect(c->pool, c->sys, c->pool_flags, &c->poh, NULL, NULL);
 
-	rc = daos_pool_connect(c->pool, sys, reads ? DAOS_PC_RO : DAOS_PC_RW, &c->poh, NULL, NULL);
 	if (rc != 0)
 		return daos_der2errno(rc);
-	rc = cont_open_or_create(c, flags, attr);
+	rc = cont_open_or_create(c, creation);
 	if (rc != 0)
 		daos_pool_disconnect(c->poh, NULL);
+	return rc;
+}
+
+static int
+connection_open(struct dfs_connection *c, int flags, dfs_attr_t *attr)
+{
+	const bool reads = c->alone || (c->amode == O_RDONLY && (flags & O_CREAT) == 0);
+	struct dc_connection made = {c->pool, c->sys, c->cont, reads ? DAOS_PC_RO : DAOS_PC_RW,
+				     c->amode == O_RDONLY ? DAOS_COO_RO : DAOS_COO_RW};
+	int rc = dc_connect_shared(&made, handles_open,
+				   &(struct creation){(flags & O_CREAT) != 0, attr});
+
+	c->poh = made.poh;
+	c->coh = made.coh;
 	return rc;
 }
 
@@ -115,7 +132,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 	c->alone = (flags & CONNECT_ALONE) != 0;
 	c->process = this_process();
 	c->refs = 1;
-	rc = connection_open(c, sys, flags, attr);
+	rc = connection_open(c, flags, attr);
 	if (rc != 0) {
 		free(c);
 		return rc;

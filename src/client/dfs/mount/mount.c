@@ -210,9 +210,11 @@ mode_choose(dfs_t *dfs, bool balanced)
 	return 0;
 }
 
+enum mount_kind { MOUNT_PLAIN, MOUNT_AS_MADE, MOUNT_FOR_REPAIR };
+
 /* epoch 0: the latest state. */
 static int
-mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, bool repairs,
+mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, enum mount_kind kind,
 	 dfs_t **ret_dfs)
 {
 	dfs_t *dfs;
@@ -230,14 +232,15 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, bo
 	}
 	if (rc == 0)
 		rc = mount_roots(dfs, false);
-	if (rc == 0 && dfs->under_repair && !repairs) {
+	if (rc == 0 && dfs->under_repair && kind != MOUNT_FOR_REPAIR) {
 		D_ERROR("the repair of the container was interrupted; repeat `daos filesystem "
 			"check`\n");
 		rc = EUCLEAN;
 	}
 	if (rc == 0)
-		rc = mode_choose(dfs, repairs ? dfs->attr.da_mode == DFS_BALANCED
-					      : (flags & DFS_BALANCED) != 0);
+		rc = mode_choose(dfs,
+				 (flags & DFS_BALANCED) != 0 ||
+				     (kind != MOUNT_PLAIN && dfs->attr.da_mode == DFS_BALANCED));
 	if (rc != 0) {
 		dfs_free(dfs);
 		return rc;
@@ -249,21 +252,19 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, bo
 int
 dfs_mount(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **ret_dfs)
 {
-	return ret_dfs == NULL ? EINVAL : mount_at(poh, coh, flags, 0, false, ret_dfs);
+	return ret_dfs == NULL ? EINVAL : mount_at(poh, coh, flags, 0, MOUNT_PLAIN, ret_dfs);
 }
 
 int
 dfs_mount_for_repair(daos_handle_t poh, daos_handle_t coh, dfs_t **ret_dfs)
 {
-	return mount_at(poh, coh, O_RDWR, 0, true, ret_dfs);
+	return mount_at(poh, coh, O_RDWR, 0, MOUNT_FOR_REPAIR, ret_dfs);
 }
 
 int
 dfs_mount_as_made(daos_handle_t poh, daos_handle_t coh, int flags, dfs_t **ret_dfs)
 {
-	int rc = dfs_mount(poh, coh, flags, ret_dfs);
-
-	return rc == EPERM ? dfs_mount(poh, coh, flags | DFS_BALANCED, ret_dfs) : rc;
+	return mount_at(poh, coh, flags, 0, MOUNT_AS_MADE, ret_dfs);
 }
 
 int
@@ -279,7 +280,7 @@ dfs_mount_snap(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epo
 		rc = snapshot_find(coh, name, &epoch);
 	/* nothing changes there: every mode will do */
 	flags = O_RDONLY | DFS_BALANCED | (flags & BUFFERING_FLAGS);
-	return rc != 0 ? rc : mount_at(poh, coh, flags, epoch, false, ret_dfs);
+	return rc != 0 ? rc : mount_at(poh, coh, flags, epoch, MOUNT_PLAIN, ret_dfs);
 }
 
 static int

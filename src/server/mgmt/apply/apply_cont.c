@@ -373,6 +373,8 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 	    (prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER) != NULL ||
 	     prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL))
 		limits_changed(a->st, cont->pool);
+	if (rc == 0 && a->cmd->revoke)
+		cont->revoked_at = ++a->st->sys_version;
 	if (rc == 0 && accepts_loss)
 		state_loss_accept(a->st, cont);
 	if (rc == 0 && label != NULL)

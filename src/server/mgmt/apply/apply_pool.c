@@ -416,6 +416,8 @@ pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
 		must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0));
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);
+	if (rc == 0 && a->cmd->revoke)
+		pool->revoked_at = ++a->st->sys_version;
 	/* what engines need to know goes to them like a new map */
 	if (rc == 0 && (prop_for_engines(req->props, req->n_props) ||
 			prop_find(req->props, req->n_props, DAOS_PROP_PO_SPACE_RB) != NULL))

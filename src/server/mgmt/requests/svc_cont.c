@@ -530,17 +530,34 @@ open_reply(struct mgmt *mgmt, struct ms_req *req, const ProtobufCBinaryData *han
 	return rc;
 }
 
+/* Tell whether new handles for these names would equal the two that a process wants to join. */
+static bool
+may_join(struct mgmt *mgmt, const Mgmt__ContOpenReq *msg, const struct st_cont *cont,
+	 const struct st_handle *ph, uint64_t rights)
+{
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->handle);
+	const struct access_who who = who_of(ph);
+	const uint64_t perms = access_perms(&ph->pool->props, false, &who);
+
+	return h != NULL && h->up == ph && h->cont == cont && h->rights == rights &&
+	       state_pool_by_name(mgmt->st, msg->join_pool) == ph->pool &&
+	       ms_connect_rights(perms, ph->flags, &rights) == 0 && ph->rights == rights;
+}
+
 int co_fn
 svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContOpenReq *msg = req->msg;
-	const struct st_handle *ph = pool_handle_of(mgmt, &msg->pool, &msg->pool_handle);
+	const struct st_handle *ph;
 	const struct st_cont *cont;
 	uint64_t rights;
 	uuid_t uuid;
 	Ms__Cmd cmd;
 	int rc;
 
+	if (msg->join_pool[0] != '\0' && ms_confirm(mgmt, false) != 0)
+		return -DER_NOTLEADER;
+	ph = pool_handle_of(mgmt, &msg->pool, &msg->pool_handle);
 	if (ph == NULL)
 		return -DER_NO_HDL;
 	if (msg->handle.len != sizeof(uuid_t))
@@ -555,6 +572,9 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 		rc = ms_release_check_client(mgmt, ph->pool, "a client", ph->machine, msg->release);
 	if (rc != 0)
 		return rc;
+	if (msg->join_pool[0] != '\0')
+		return may_join(mgmt, msg, cont, ph, rights) ? open_reply(mgmt, req, &msg->handle)
+							     : -DER_NO_HDL;
 	uuid_copy(uuid, cont->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_OPEN);
 	ms_history_attach(req, &cmd);
@@ -577,8 +597,11 @@ int co_fn
 svc_cont_close(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContCloseReq *msg = req->msg;
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->handle);
 	Ms__Cmd cmd;
 
+	if (msg->unless_imported && h != NULL && h->nodes.nr > 1)
+		return -DER_BUSY;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CLOSE);
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.handle = msg->handle;

@@ -858,11 +858,10 @@ svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req)
 /* --- handles --------------------------------------------------------------------------------- */
 
 /* What somebody with these permissions may do with these flags, or nothing. */
-static int
-connect_rights(const struct st_pool *pool, const Mgmt__PoolConnectReq *msg, uint64_t *ret_rights)
+int
+ms_connect_rights(uint64_t perms, uint64_t flags, uint64_t *ret_rights)
 {
-	uint64_t mode = msg->flags & (DAOS_PC_RO | DAOS_PC_RW | DAOS_PC_EX);
-	uint64_t perms = perms_of(pool, msg->cred);
+	uint64_t mode = flags & (DAOS_PC_RO | DAOS_PC_RW | DAOS_PC_EX);
 
 	if (mode != DAOS_PC_RO && mode != DAOS_PC_RW && mode != DAOS_PC_EX)
 		return -DER_INVAL;
@@ -914,7 +913,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	ms_client_clock_heard(mgmt, msg->cred);
-	rc = connect_rights(pool, msg, &rights);
+	rc = ms_connect_rights(perms_of(pool, msg->cred), msg->flags, &rights);
 	if (rc == 0)
 		rc = ms_release_check_client(mgmt, pool, "a client", msg->cred->machine,
 					     msg->release);

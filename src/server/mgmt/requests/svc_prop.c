@@ -171,6 +171,20 @@ carries_rd_fac(const struct state *st, const struct st_pool *pool, const Mgmt__P
 	       p->num < state_census(st, pool, BY_DOMAIN, is_or_becomes_member, NULL);
 }
 
+/* Engines keep the answers to processes that join a handle. A revocation ends those answers. */
+static bool
+concerns_joining(const struct target *t, const Mgmt__PropSetReq *msg)
+{
+	static const uint32_t types[] = {
+	    DAOS_PROP_PO_LABEL, DAOS_PROP_PO_ACL, DAOS_PROP_PO_OWNER, DAOS_PROP_PO_OWNER_GROUP,
+	    DAOS_PROP_CO_LABEL, DAOS_PROP_CO_ACL, DAOS_PROP_CO_OWNER, DAOS_PROP_CO_OWNER_GROUP};
+
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+		if (prop_find(msg->props, msg->n_props, types[i]) != NULL)
+			return (t->pool->features & FEAT_LEVEL_8) != 0;
+	return false;
+}
+
 int co_fn
 svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -245,6 +259,7 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	if (cmd.req.data == NULL)
 		return -DER_NOMEM;
 	mgmt__prop_set_req__pack(&copy, cmd.req.data);
+	cmd.revoke = concerns_joining(&t, msg);
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (t.cont != NULL)
 		ms_schedule_changed(mgmt, pool, cont, msg->props, msg->n_props);
@@ -255,7 +270,7 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		ms_map_push(mgmt, pool);
 	if (rc == 0 && accepts_loss)
 		ms_map_push(mgmt, pool);
-	return rc;
+	return rc == 0 && cmd.revoke ? ms_revoke(mgmt, pool, t.cont != NULL ? cont : NULL) : rc;
 }
 
 /* --- attributes ------------------------------------------------------------------------------ */

@@ -1,0 +1,171 @@
+/*
+ * One pool handle and one container handle for the processes of a user on a node (README.md).
+ *
+ * The first process opens them and offers them through the agent. The others import the pool
+ * handle, and let the service confirm that a new connection would get the same rights. All then
+ * treat the handles as imported, so they ask through an engine, and the last one closes them.
+ */
+#include <stdlib.h>
+
+#include <daos/common.h>
+
+#include "base/cleanup.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "client/cont/cont_internal.h"
+#include "client/core/job_id.h"
+#include "client/lib/cont_private.h"
+#include "proto/feature.h"
+#include "proto/msg.h"
+#include "runtime/fork_gen.h"
+
+enum { FIND_NR = 64, PAUSE_MAX_MS = 100 };
+
+/* An offer is the pool handle's uuid, that of the container handle, and the exported pool handle.
+ */
+enum { OFFER_HEAD_BYTES = 2 * sizeof(uuid_t) };
+
+static int
+ask(struct client *client, uint32_t method, const uuid_t key, const uuid_t handle,
+    ProtobufCBinaryData *offer)
+{
+	Agent__Request req = AGENT__REQUEST__INIT;
+
+	req.method = method;
+	req.handle = msg_uuid(handle);
+	if (key != NULL)
+		req.key = msg_uuid(key);
+	if (method == AGENT_SHARE_OFFER)
+		req.offer = *offer;
+	return client_share_ask(client, &req, method == AGENT_SHARE_FIND ? offer : NULL);
+}
+
+/* The key covers all that the service records with a handle, or checks when it opens one. */
+static int
+key_make(struct client *client, const struct dc_connection *c, uuid_t ret_key)
+{
+	CLEANUP(freep)
+	char *text = mem_printf("%s\n%s\n%x %x %s\n%s", c->pool, c->cont, c->pool_flags,
+				c->cont_flags, RELEASE_NAME, job_id());
+	CLEANUP(freep)
+	uint8_t *packed = NULL;
+	Mgmt__Credential *cred;
+	uuid_t names = {0};
+	int rc = text != NULL ? client_credential(client, &cred) : -DER_NOMEM;
+
+	if (rc != 0)
+		return rc;
+	uuid_generate_sha1(names, names, text, strlen(text));
+	cred->made_s = cred->signature.len = 0;
+	packed = mem_alloc(mgmt__credential__get_packed_size(cred));
+	if (packed != NULL)
+		uuid_generate_sha1(ret_key, names, (char *)packed,
+				   mgmt__credential__pack(cred, packed));
+	mgmt__credential__free_unpacked(cred, NULL);
+	return packed != NULL ? 0 : -DER_NOMEM;
+}
+
+static bool
+join(struct client *client, struct dc_connection *c, const ProtobufCBinaryData *offer)
+{
+	const size_t len = offer->len - OFFER_HEAD_BYTES;
+	struct cont *cont;
+
+	if (daos_pool_global2local((d_iov_t){offer->data + OFFER_HEAD_BYTES, len, len}, &c->poh) !=
+	    0)
+		return false;
+	if (cont_join(c, offer->data + sizeof(uuid_t)) == 0) {
+		if (ask(client, AGENT_SHARE_ENTER, NULL, offer->data, NULL) == 0) {
+			cont = cont_hdl_get(client, c->coh);
+			cont->shared = true;
+			cont_hdl_put(client, c->coh);
+			return true;
+		}
+		daos_cont_close(c->coh, NULL);
+	}
+	daos_pool_disconnect(c->poh, NULL);
+	return false;
+}
+
+/* An empty offer tells the waiting processes to connect by themselves. A service of release 7
+ * cannot confirm the rights. */
+static void
+offer_make(struct client *client, const struct dc_connection *c, const uuid_t key, bool is_open)
+{
+	struct cont *cont = is_open ? cont_hdl_get(client, c->coh) : NULL;
+	uint8_t *buf = mem_calloc(1, SHARE_OFFER_MAX);
+	ProtobufCBinaryData offer = {.data = buf};
+	d_iov_t glob = {buf + OFFER_HEAD_BYTES, SHARE_OFFER_MAX - OFFER_HEAD_BYTES};
+
+	if (buf != NULL && cont != NULL && (pool_features(cont->pool) & FEAT_LEVEL_8) != 0 &&
+	    cont->hold.doubts != NULL && cont->pool->hold.doubts != NULL &&
+	    daos_pool_local2global(c->poh, &glob) == 0) {
+		uuid_copy(buf, cont->pool->handle);
+		uuid_copy(buf + sizeof(uuid_t), cont->handle);
+		offer.len = OFFER_HEAD_BYTES + glob.iov_len;
+		cont->shared = cont->from_global = cont->pool->from_global = true;
+	}
+	if (buf != NULL)
+		(void)ask(client, AGENT_SHARE_OFFER, key, buf, &offer); /* it may still arrive */
+	if (cont != NULL)
+		cont_hdl_put(client, c->coh);
+	free(buf);
+}
+
+static int co_fn
+pause_op(struct op *op, void *ms)
+{
+	return op_sleep(op, *(uint32_t *)ms * 1000000ull);
+}
+
+int
+dc_connect_shared(struct dc_connection *c, int (*open)(struct dc_connection *c, void *arg),
+		  void *arg)
+{
+	struct client *client = client_default();
+	int found = 0, rc = client != NULL ? client_attach(client, c->sys) : -DER_UNINIT;
+	uuid_t key, refused = {0};
+
+	if (rc == 0)
+		rc = key_make(client, c, key);
+	if (rc != 0)
+		return daos_der2errno(rc);
+	for (uint32_t i = 1; i <= FIND_NR && (found == 0 || found == -DER_AGAIN); i++) {
+		ProtobufCBinaryData offer = {0};
+		uint32_t pause_ms = i * i < PAUSE_MAX_MS ? i * i : PAUSE_MAX_MS;
+		bool joined = false;
+
+		found = ask(client, AGENT_SHARE_FIND, key, refused, &offer);
+		if (found == -DER_AGAIN)
+			(void)op_call(client, pause_op, &pause_ms);
+		if (offer.len > OFFER_HEAD_BYTES) {
+			joined = join(client, c, &offer);
+			uuid_copy(refused, offer.data);
+		}
+		free(offer.data);
+		if (joined)
+			return 0;
+	}
+	rc = open(c, arg);
+	if (found == -DER_NONEXIST)
+		offer_make(client, c, key, rc == 0);
+	return rc;
+}
+
+/* Without an answer from the agent, the count in the hold still shows a single user. */
+void
+cont_share_leave(struct cont *cont)
+{
+	struct pool *pool = cont->pool;
+	uint32_t user_nr;
+	int rc;
+
+	if (cont->owner_gen != fork_gen() || !atomic_exchange(&cont->shared, false))
+		return;
+	user_nr = pool->hold.doubts != NULL ? hold_user_nr(&pool->hold) : UINT32_MAX;
+	client_hold_drop(cont->client, &pool->hold);
+	rc = ask(cont->client, AGENT_SHARE_LEAVE, NULL, pool->handle, NULL);
+	cont->abandoned = rc == -DER_NONEXIST;
+	if (rc == 0 || cont->abandoned || (rc != -DER_BUSY && user_nr <= 1))
+		cont->from_global = pool->from_global = false;
+}
