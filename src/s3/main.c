@@ -1,5 +1,6 @@
 /* daos_s3: the command line, the sockets, and the thread that expires uploads. */
 #include <netdb.h>
+#include <malloc.h>
 #include <pwd.h>
 #include <sched.h>
 #include <signal.h>
@@ -16,7 +17,9 @@
 
 #define DEFAULT_HOST "127.0.0.1"
 
-enum { EXPIRY_PERIOD_MAX_S = 3600, THREADS_DEFAULT_MAX = 8 };
+enum { EXPIRY_PERIOD_MAX_S = 3600, THREAD_MAX = 256 };
+/* A thread keeps so much freed memory for its next blocks, because fresh pages cost faults. */
+enum { KEPT_BYTES = 20 << 20 };
 
 void
 say(const char *fmt, ...)
@@ -152,7 +155,7 @@ settings_read(struct cli *cli, struct settings *conf)
 				  .cert = cli_value(cli, "cert"),
 				  .key = cli_value(cli, "key"),
 				  .umask = umask(0),
-				  .thread_nr = min(max(half, 1), THREADS_DEFAULT_MAX),
+				  .thread_nr = min(max(half, 1), THREAD_MAX),
 				  .connection_max = 1024,
 				  .timeout_s = 60,
 				  .follow_symlinks = cli_flag(cli, "follow-symlinks"),
@@ -166,7 +169,7 @@ settings_read(struct cli *cli, struct settings *conf)
 		return cli_fail(cli, -DER_INVAL, "name the pool with --pool");
 	if ((conf->cert == NULL) != (conf->key == NULL))
 		return cli_fail(cli, -DER_INVAL, "HTTPS needs both --cert and --key");
-	if ((rc = number_option(cli, "threads", 256, &conf->thread_nr)) != 0 ||
+	if ((rc = number_option(cli, "threads", THREAD_MAX, &conf->thread_nr)) != 0 ||
 	    (rc = number_option(cli, "max-connections", 100000, &conf->connection_max)) != 0 ||
 	    (rc = number_option(cli, "timeout", 86400, &conf->timeout_s)) != 0 ||
 	    (rc = expiry_option(cli, &conf->upload_expiry_s)) != 0)
@@ -338,7 +341,7 @@ static const struct cli_opt start_opts[] = {
     {"key", 0, "FILE", "the certificate's private key (PEM)"},
     {"domain", 0, "NAME", "also take the bucket from host names BUCKET.NAME"},
     {"metrics", 0, "[HOST:]PORT", "serve /metrics there"},
-    {"threads", 0, "N", "threads that serve (default: half of the cores, at most 8)"},
+    {"threads", 0, "N", "threads that serve (default: half of the cores)"},
     {"max-connections", 0, "N", "limit of connections (default: 1024)"},
     {"timeout", 0, "SECONDS", "close idle and slow connections after this time (default: 60)"},
     {"upload-expiry", 0, "TIME", "remove uploads without a new part for this long (default: 7d)"},
@@ -366,6 +369,8 @@ main(int argc, char **argv)
 	int status;
 
 	unsetenv(DFS_BUFFERED_ENV);
+	mallopt(M_MMAP_THRESHOLD, KEPT_BYTES);
+	mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
 	status = cli_main(&tool, argc, argv);
 	/* Other threads are still inside libraries, whose destructors must not run. */
 	fflush(NULL);

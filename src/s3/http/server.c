@@ -113,7 +113,7 @@ request_wait(struct request *r)
 }
 
 /* libdfs moves the chunks of one block in parallel. Few transfers therefore get large blocks, and
- * many get small ones, which bounds the memory. */
+ * many get small ones, which bounds the memory. user_max is for every eight threads. */
 static const struct {
 	size_t bytes;
 	uint64_t transfer_bytes_min;
@@ -127,9 +127,11 @@ static const struct {
 size_t
 request_block_bytes(struct request *r, uint64_t transfer_bytes)
 {
+	const uint32_t scale = max(r->gw->conf.thread_nr / 8, 1);
+
 	for (uint32_t i = 0; r->block_users == NULL; i++) {
 		if (transfer_bytes < block_sizes[i].transfer_bytes_min ||
-		    atomic_load(&r->gw->block_users[i]) >= block_sizes[i].user_max)
+		    atomic_load(&r->gw->block_users[i]) / scale >= block_sizes[i].user_max)
 			continue;
 		r->block_bytes = block_sizes[i].bytes;
 		r->block_users = &r->gw->block_users[i];
