@@ -6,6 +6,7 @@
  * treat the handles as imported, so they ask through an engine, and the last one closes them.
  */
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include <daos/common.h>
 
@@ -50,17 +51,18 @@ key_make(struct client *client, const struct dc_connection *c, uuid_t ret_key)
 	CLEANUP(freep)
 	uint8_t *packed = NULL;
 	Mgmt__Credential *cred;
-	uuid_t names = {0};
+	XXH128_hash_t hash;
 	int rc = text != NULL ? client_credential(client, &cred) : -DER_NOMEM;
 
 	if (rc != 0)
 		return rc;
-	uuid_generate_sha1(names, names, text, strlen(text));
 	cred->made_s = cred->signature.len = 0;
 	packed = mem_alloc(mgmt__credential__get_packed_size(cred));
-	if (packed != NULL)
-		uuid_generate_sha1(ret_key, names, (char *)packed,
-				   mgmt__credential__pack(cred, packed));
+	if (packed != NULL) {
+		hash = XXH3_128bits_withSeed(packed, mgmt__credential__pack(cred, packed),
+					     XXH3_64bits(text, strlen(text)));
+		memcpy(ret_key, &hash, sizeof(uuid_t));
+	}
 	mgmt__credential__free_unpacked(cred, NULL);
 	return packed != NULL ? 0 : -DER_NOMEM;
 }
