@@ -6,6 +6,7 @@
  * treat the handles as imported, so they ask through an engine, and the last one closes them.
  */
 #include <stdlib.h>
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include <daos/common.h>
