@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
+#include "client/cmdline/units.h"
 
 enum { WAIT_POLL_MS = 250, WAIT_PRINT_MS = 2000 };
 
@@ -82,7 +83,7 @@ wait_if_asked(struct cli *cli, const char *pool)
 static int
 change(struct cli *cli, json_t *req, json_t *results)
 {
-	json_t *rep = NULL, *rank;
+	json_t *rep = NULL, *rank, *warning;
 	size_t i;
 	int rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
 
@@ -93,6 +94,13 @@ change(struct cli *cli, json_t *req, json_t *results)
 								 json_str(req, "pool"), "rank",
 								 rank, "errored", 0, "msg", ""));
 	}
+	json_array_foreach(json_object_get(rep, "warnings"), i, warning)
+	{
+		cli_warn(cli, "with this change, pool %s %s", json_str(req, "pool"),
+			 json_string_value(warning));
+	}
+	if (i > 0) /* they must not wait for the end of the rebuild */
+		cli_notes_flush(cli);
 	json_decref(rep);
 	json_decref(req);
 	return rc;

@@ -29,6 +29,7 @@ mgmt_lib = static_library('mgmt',
   'health/clocks.c',
   'health/destroyed.c',
   'health/devices.c',
+  'health/forecast.c',
   'health/judge.c',
   'health/losses.c', 'health/machines.c',
   'health/pools.c',
@@ -149,5 +150,7 @@ test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/te
   'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c', 'state/test_target.c',
   'conversion/test_old_rules.c', 'history/test_store.c', 'undelete/test_kept.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
+test('mgmt_forecast', executable('test_mgmt_forecast', 'health/test_forecast.c', link_args: '-Wl,--wrap=place_group',
+  dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', timeout: 120)
 test('mgmt_replay', executable('test_mgmt_replay', 'conversion/test_replay.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)

@@ -200,7 +200,7 @@ struct mgmt {
 	struct list ops;         /* pool_op */
 	struct list drivers;     /* of rebuilds (rebuild.c) */
 	struct list long_calls;  /* fanout.c */
-	struct answers *spaces;  /* of the pools (svc_pool.c) */
+	struct answers *spaces;  /* of the pools (svc_pool.c, health/forecast.c) */
 	struct list snap_ops;    /* snapshots being taken here (svc_snap.c) */
 	struct co_waitq snap_wq; /* woken when one ends */
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */

@@ -14,11 +14,11 @@ enum { NAMED_NR = 3 };
 static bool
 is_short_of_space(struct health *h, const struct st_pool *pool)
 {
-	const char *remedy =
-	    health_text(h, "dmg pool resize %s --size=", health_pool_name(h, pool));
+	const char *remedy = health_text(h, "dmg pool resize %s --", health_pool_name(h, pool));
 
 	for (size_t i = 0; i < h->findings->nr; i++)
-		if (strncmp(h->findings->list[i]->command ?: "", remedy, strlen(remedy)) == 0)
+		if (strncmp(h->findings->list[i]->command ?: "", remedy, strlen(remedy)) == 0 &&
+		    strcmp(h->findings->list[i]->kind, "pool_incomplete") != 0)
 			return true;
 	return false;
 }

@@ -8,6 +8,7 @@
 
 #include "proto/metrics.pb-c.h"
 #include "server/mgmt/health/findings.h"
+#include "server/mgmt/health/forecast.h"
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/mgmt_internal.h"
 
@@ -30,6 +31,11 @@ struct health {
 	struct health_rank *ranks;    /* in the order of st->ranks */
 	const struct st_pool **pools; /* those that are ready, and that the caller may read */
 	uint32_t pool_nr;
+	struct {
+		uuid_t pool;
+		struct forecast ahead;
+	} * forecasts;
+	uint32_t forecast_nr;
 	uint64_t surveyed_version; /* of the system, when the engines were asked */
 	bool *troubled;            /* one flag for each of `pools` */
 	uint32_t *scratch;         /* room for st->rank_nr ranks, for any function */
@@ -149,7 +155,11 @@ void health_records(struct health *h);
 void health_schedules(struct health *h, const struct st_pool *pool);
 
 /* space.c */
+/* Fill in h->forecasts, before the judgement begins. */
+int co_fn health_forecasts_fill(struct health *h);
 void health_space(struct health *h, const struct st_pool *pool);
+/* Say in the finding how much room the pool's rebuild needs. */
+void health_room_needed(struct health *h, struct finding *f);
 
 /* storage_age.c */
 void health_storage_ages(struct health *h);

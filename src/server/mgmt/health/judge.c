@@ -244,6 +244,8 @@ svc_health(struct mgmt *mgmt, struct ms_req *req)
 	struct health h = {.mgmt = mgmt, .findings = &findings};
 	int rc = health_survey(mgmt);
 
+	if (rc == 0)
+		rc = health_forecasts_fill(&h);
 	if (rc == 0 && !mgmt->leading)
 		rc = -DER_NOTLEADER;
 	if (rc == 0 && msg->report != NULL && req->from_member)

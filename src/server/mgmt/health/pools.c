@@ -290,12 +290,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.command = health_start_command(h, f.ranks, f.rank_nr);
 	} else if (busy && ms_rebuild_progress(h->mgmt, pool).full) {
 		f.kind = "rebuild_waits";
-		f.text =
-		    health_text(h,
-				"The rebuild of pool %s waits for space. Delete data, or enlarge "
-				"the pool. It then goes on by itself.",
-				name);
-		f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
+		health_room_needed(h, &f);
 	} else if (busy && corrupt) {
 		f.kind = "rebuild_waits";
 		f.text = health_text(h, "The rebuild of pool %s may need metadata that is corrupt.",

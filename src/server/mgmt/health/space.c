@@ -1,24 +1,101 @@
 /*
- * Warns of pools whose tiers are nearly full, or too full for a rebuild after a failure. One full
- * target stops the writes of all objects that use it.
+ * Warns of pools whose tiers are nearly full, because one full target stops the writes of all
+ * objects that use it. It also words the forecasts (forecast.h): a pool is too full to rebuild a
+ * loss, would not survive that of a rack, or needs more room for its rebuild.
  */
 #include <sys/param.h>
 
-#include "proto/object/catch_proto.h"
+#include <daos_errno.h>
+
+#include "base/bytes.h"
+#include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/state/pool_size.h"
 #include "server/mgmt/state/state_rebuild.h"
 
-enum { WARNING_PCT = 90, CRITICAL_PCT = 99 };
+enum {
+	WARNING_PCT = 90,
+	CRITICAL_PCT = 99,
+	EARLY_PCT = 3, /* a notice comes so long before a rebuild stops fitting */
+	STEP_PCT = 5,  /* the room that is asked for is a multiple of this */
+};
 
-static uint32_t
-used_pct(uint64_t total, uint64_t free_bytes)
+/* The used shares of a tier, on the members that have answered. */
+struct fill {
+	double most, mean;
+	bool bulk;
+};
+
+int co_fn
+health_forecasts_fill(struct health *h)
 {
-	return total > free_bytes ? (uint32_t)((total - free_bytes) * 100 / total) : 0;
+	const uint32_t nr = h->mgmt->st->pools.nr;
+	int rc = 0;
+
+	h->forecasts = arena_alloc(h->findings->arena, nr * sizeof(*h->forecasts));
+	if (h->forecasts == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; rc == 0 && i < MIN(nr, h->mgmt->st->pools.nr); i++) {
+		const struct st_pool *pool = h->mgmt->st->pools.v[i];
+
+		uuid_copy(h->forecasts[h->forecast_nr++].pool, pool->uuid);
+		if (pool->state == POOL_ST_READY)
+			rc = forecast_get(h->mgmt, pool, !state_rebuild_has_goal(pool),
+					  &h->forecasts[i].ahead);
+		co_yield();
+	}
+	return rc;
+}
+
+static struct forecast
+forecast_of(const struct health *h, const struct st_pool *pool)
+{
+	for (uint32_t i = 0; i < h->forecast_nr; i++)
+		if (uuid_compare(h->forecasts[i].pool, pool->uuid) == 0)
+			return h->forecasts[i].ahead;
+	return (struct forecast){0};
+}
+
+static struct fill
+fill_of(const struct health *h, const struct st_pool *pool, bool bulk)
+{
+	struct fill fill = {.bulk = bulk};
+	uint32_t nr = 0;
+
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		const Met__Shard *shard = t->role == TGT_ROLE_IN ? health_shard(h, pool, t) : NULL;
+		double used;
+
+		if (shard == NULL)
+			continue;
+		used = bulk ? tier_fill(shard->nvme_total, shard->nvme_free)
+			    : tier_fill(shard->scm_total, shard->scm_free);
+		fill.most = MAX(fill.most, used);
+		fill.mean += (used - fill.mean) / ++nr;
+	}
+	return fill;
+}
+
+static struct fill
+fuller_tier(const struct health *h, const struct st_pool *pool)
+{
+	const struct fill scm = fill_of(h, pool, false), nvme = fill_of(h, pool, true);
+
+	return scm.most > nvme.most ? scm : nvme;
+}
+
+static const char *
+tier_name(struct fill fill)
+{
+	return fill.bulk ? "bulk" : "metadata";
 }
 
 static void
-tier_judge(struct health *h, const struct st_pool *pool, const char *tier, uint32_t pct)
+tier_judge(struct health *h, const struct st_pool *pool, struct fill fill)
 {
+	const uint32_t kept_pct =
+	    fill.bulk == (pool->size.nvme != 0) ? state_rebuild_space_pct(pool) : 0;
+	const uint32_t pct = MIN(100, (uint32_t)(100 * fill.most) + kept_pct);
 	const char *name = health_pool_name(h, pool);
 
 	if (pct < WARNING_PCT)
@@ -31,62 +108,95 @@ tier_judge(struct health *h, const struct st_pool *pool, const char *tier, uint3
 			      h,
 			      "The %s tier of pool %s is %u %% full on one target. "
 			      "Delete files, snapshots or containers, or enlarge the pool.",
-			      tier, name, pct),
+			      tier_name(fill), name, pct),
 			  .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
 		      });
 }
 
-static bool
-is_member(const void *arg, const struct st_target *t)
+/* Report the smallest loss whose rebuild does not fit, or soon will not. Only that of one server is
+ * a warning: the pool stays usable without the others, and they mostly return. */
+static void
+losses_judge(struct health *h, const struct st_pool *pool, const struct forecast *ahead)
 {
-	return t->role == TGT_ROLE_IN;
+	struct finding f = {.kind = "rebuild_would_not_fit", .pool = pool};
+	const struct fill fill = fuller_tier(h, pool);
+	const char *name = health_pool_name(h, pool);
+
+	for (enum loss_kind kind = 0; kind < LOSS_KIND_NR; kind++) {
+		const double most = forecast_fill_max(pool, ahead->growth[kind]);
+		const struct st_rank *rank = state_rank(h->st, ahead->rank[kind]);
+		const bool fits = fill.most <= most;
+
+		if (most == 1 || fill.most <= most - EARLY_PCT / 100.0 || rank == NULL)
+			continue;
+		f.severity = kind == LOSS_SERVER && !fits && ahead->has_spare ? HEALTH_WARNING
+									      : HEALTH_NOTICE;
+		f.text = health_text(
+		    h,
+		    "Pool %s %s too little free space to rebuild %s %.*s, which would fill the %s "
+		    "tier of one target to %.0f %%. The pool may be %.0f %% full, and is %.0f %% "
+		    "full. Delete data, or enlarge the pool.",
+		    name, fits ? "will soon have" : "has",
+		    kind == LOSS_SERVERS ? health_text(h, "%u servers such as", ahead->rd_fac)
+		    : kind == LOSS_RACK  ? "a rack such as"
+					 : "a server such as",
+		    (int)(kind == LOSS_RACK ? fault_path_rack(rank->fault_domain)
+					    : strlen(rank->fault_domain)),
+		    rank->fault_domain, tier_name(fill), 100 * fill.most * ahead->growth[kind],
+		    100 * fill.mean * most / fill.most, 100 * fill.mean);
+		f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
+		health_add(h, &f);
+		return;
+	}
 }
 
-/* Warn if the pool could not rebuild the loss of one fault domain. The estimate assumes that the
- * domains are equally large, and that all data is redundant. */
 static void
-rebuild_judge(struct health *h, const struct st_pool *pool, uint32_t pct)
+racks_judge(struct health *h, const struct st_pool *pool)
 {
-	uint32_t nr = state_census(h->st, pool, BY_DOMAIN, is_member, NULL);
+	struct finding f = {
+	    .kind = "rack_protection_lost", .severity = HEALTH_WARNING, .pool = pool};
 	const char *name = health_pool_name(h, pool);
-	bool rebuilds = false;
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-		uint64_t rd_fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
-
-		rebuilds |= rd_fac > 0 && nr > rd_fac + 1;
-	}
-	if (!rebuilds || state_rebuild_has_goal(pool) ||
-	    (uint64_t)pct * nr <= (100 - move_writers_reserve(100)) * (nr - 1))
-		return;
-	health_add(h,
-		   &(struct finding){
-		       .kind = "rebuild_would_not_fit",
-		       .severity = HEALTH_NOTICE,
-		       .pool = pool,
-		       .text = health_text(h,
-					   "Pool %s has too little free space to rebuild a failed "
-					   "server. Delete data, or enlarge the pool.",
-					   name),
-		       .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
-		   });
+	f.text =
+	    health_text(h,
+			"%s %s does not survive the loss of every rack any more. Reintegrate or "
+			"add servers until its racks are about equal.",
+			state_rebuild_has_goal(pool) ? "After its rebuild, pool" : "Pool", name);
+	f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
+	health_add(h, &f);
 }
 
 void
 health_space(struct health *h, const struct st_pool *pool)
 {
-	uint32_t scm_pct = 0, nvme_pct = 0, kept_pct = state_rebuild_space_pct(pool);
+	const struct forecast ahead = forecast_of(h, pool);
 
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		const Met__Shard *shard = t->role == TGT_ROLE_IN ? health_shard(h, pool, t) : NULL;
-		uint32_t scm = shard != NULL ? used_pct(shard->scm_total, shard->scm_free) : 0;
-		uint32_t nvme = shard != NULL ? used_pct(shard->nvme_total, shard->nvme_free) : 0;
+	tier_judge(h, pool, fill_of(h, pool, false));
+	tier_judge(h, pool, fill_of(h, pool, true));
+	losses_judge(h, pool, &ahead);
+	if (ahead.needs_every_rack)
+		racks_judge(h, pool);
+}
 
-		scm_pct = scm > scm_pct ? scm : scm_pct;
-		nvme_pct = nvme > nvme_pct ? nvme : nvme_pct;
-	}
-	tier_judge(h, pool, "metadata", MIN(100, scm_pct + (pool->size.nvme == 0 ? kept_pct : 0)));
-	tier_judge(h, pool, "bulk", MIN(100, nvme_pct + (pool->size.nvme != 0 ? kept_pct : 0)));
-	rebuild_judge(h, pool, MAX(scm_pct, nvme_pct));
+void
+health_room_needed(struct health *h, struct finding *f)
+{
+	const struct fill fill = fuller_tier(h, f->pool);
+	const double end = fill.most * MAX(forecast_of(h, f->pool).pending_growth, 1);
+	const double lacking_pct = MAX(100 * (end / REBUILD_FILL - 1), 0);
+	const uint32_t pct = ((uint32_t)lacking_pct / STEP_PCT + 1) * STEP_PCT;
+	const uint64_t size = fill.bulk ? f->pool->size.nvme : f->pool->size.scm;
+	const uint64_t more = roundup(size / 100 * pct, 1 << 20);
+	const char *name = health_pool_name(h, f->pool);
+	char text[BYTES_STR_LEN];
+
+	f->text = health_text(
+	    h,
+	    "The rebuild of pool %s waits for space, and leaves the rest to "
+	    "writers. It needs %s more in the %s tier of each target. Enlarge the "
+	    "pool, or delete %u %% of its data. It then goes on by itself.",
+	    name, bytes_fmt_dec(more, text), tier_name(fill), 100 - 100 * 100 / (100 + pct));
+	f->command = health_text(
+	    h, "dmg pool resize %s --%s-size=%llu", name, fill.bulk ? "nvme" : "scm",
+	    (unsigned long long)(size + more) * state_pool_first_rank_target_nr(f->pool));
 }

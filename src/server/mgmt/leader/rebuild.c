@@ -34,6 +34,7 @@ enum {
 	SWITCH_MS = 5000,      /* the least time that the last round gets before it is given up */
 	GRACE_MS = 5000,       /* groups and rebuilds wait so long for a quick restart or resync */
 	BATCH_NR = 8, /* a large rebuild has about so many batches, and one more per margin */
+	TIGHT_BATCH_NR = 32, /* the same for one that does not fit */
 	SKIPPED_WORDS = 512, /* one command skips half as many groups */
 	RATE_MIN_MS = 2000,  /* the time left is estimated only after so much copying */
 	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
@@ -64,6 +65,7 @@ struct driver {
 	uint32_t width;
 	uint64_t total_work;        /* the most that the sources have counted */
 	uint64_t later_work;        /* of the batches after the present one */
+	double least_fill;          /* of the fullest target, since the driver began */
 	struct sample older, newer; /* progress within this map version */
 };
 
@@ -81,6 +83,8 @@ struct poll {
 	uint32_t skipped[SKIPPED_WORDS], skipped_nr;
 	uint64_t stored_work; /* the data on the members that have answered */
 	uint32_t stored_nr;   /* the number of those targets */
+	double fill;          /* the used share of the fullest tier among them */
+	bool fits;            /* the rest of the rebuild does, as far as is known */
 };
 
 static struct driver *
@@ -206,6 +210,8 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 		poll->stored_work += move_work(report->scm_total - report->scm_free,
 					       report->nvme_total - report->nvme_free);
 		poll->stored_nr++;
+		poll->fill = MAX(poll->fill, tier_fill(report->scm_total, report->scm_free));
+		poll->fill = MAX(poll->fill, tier_fill(report->nvme_total, report->nvme_free));
 	}
 }
 
@@ -429,7 +435,8 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 static uint32_t
 batch_choose(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 {
-	uint64_t least = (pool->size.scm + pool->size.nvme) / BATCH_NR;
+	const uint32_t batch_nr = poll->fits ? BATCH_NR : TIGHT_BATCH_NR;
+	uint64_t least = (pool->size.scm + pool->size.nvme) / batch_nr;
 	uint32_t margin = pool->move.part_end / MAP_BUCKET_NR, from, end;
 	uint64_t nr;
 
@@ -439,15 +446,35 @@ batch_choose(struct driver *d, const struct st_pool *pool, const struct poll *po
 		margin++;
 	if (margin >= MAP_MARGIN_NR || poll->work <= least)
 		return 0;
-	nr = 1 + poll->margin_work[margin] / (MAX(least, d->total_work / BATCH_NR) + 1);
+	nr = 1 + poll->margin_work[margin] / (MAX(least, d->total_work / batch_nr) + 1);
 	d->later_work = poll->work - poll->margin_work[margin] / nr;
 	from = MAX(pool->move.part_end, margin * MAP_BUCKET_NR);
 	end = (margin + 1) * MAP_BUCKET_NR;
 	return d->later_work == 0 ? 0 : from + (uint32_t)((end - from + nr - 1) / nr);
 }
 
+static bool
+batch_is_due(const struct driver *d, const struct st_pool *pool, const struct poll *poll)
+{
+	return poll->all_ready && d->start_ver != d->map_ver && state_rebuild_may_batch(pool);
+}
+
+/* Find out whether the rest of the rebuild fits. It may always fill a target half. */
+static void co_fn
+room_check(struct driver *d, const struct st_pool *pool, struct poll *poll)
+{
+	struct forecast ahead;
+
+	d->least_fill = MIN(d->least_fill, poll->fill > 0 ? poll->fill : 1);
+	poll->fits = poll->fill < 0.5 || !batch_is_due(d, pool, poll) ||
+		     forecast_get(d->mgmt, pool, false, &ahead) != 0 ||
+		     (pool = driver_pool(d)) == NULL ||
+		     poll->fill <= forecast_fill_max(pool, ahead.pending_growth);
+}
+
 /* Before a round begins, skip the groups that the sources have named, or limit the round to a
- * batch. Returns whether it has proposed a command, and thus yielded. */
+ * batch. A rebuild that does not fit begins no batch once it has taken half of the free space.
+ * Returns whether the round must not begin yet. */
 static bool co_fn
 goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 {
@@ -456,7 +483,10 @@ goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 	if (poll->skipped_nr > 0 && state_rebuild_may_skip(pool)) {
 		msg.held = poll->skipped;
 		msg.n_held = poll->skipped_nr;
-	} else if (poll->all_ready && d->start_ver != d->map_ver && state_rebuild_may_batch(pool)) {
+	} else if (!poll->fits && poll->work > 0 && poll->fill > (1 + d->least_fill) / 2) {
+		d->progress.full = true;
+		return true;
+	} else if (batch_is_due(d, pool, poll)) {
 		msg.part_end = batch_choose(d, pool, poll);
 	}
 	if (msg.n_held == 0 && msg.part_end == 0)
@@ -489,6 +519,9 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	}
 	if (!poll_targets(d, pool, &poll))
 		return false;
+	pool = driver_pool(d);
+	if (pool != NULL)
+		room_check(d, pool, &poll);
 	pool = driver_pool(d);
 	if (pool == NULL || pool->map_version != d->map_ver || pool->move.phase == MOVE_NONE)
 		return false;
@@ -543,7 +576,8 @@ driver_start(struct mgmt *mgmt, const struct st_pool *pool)
 
 	if (d == NULL)
 		return; /* the next ms_rebuilds_poll() tries again */
-	*d = (struct driver){.mgmt = mgmt, .epoch = mgmt->epoch, .call_ms = MS_POOL_QUERY_CALL_MS};
+	*d = (struct driver){
+	    .mgmt = mgmt, .epoch = mgmt->epoch, .call_ms = MS_POOL_QUERY_CALL_MS, .least_fill = 1};
 	uuid_copy(d->pool, pool->uuid);
 	list_push_back(&mgmt->drivers, &d->link);
 	if (ms_spawn(mgmt, drive, d) != 0) {

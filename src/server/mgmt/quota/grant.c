@@ -238,7 +238,7 @@ svc_usage_report(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->last && r->listing) {
 		ledger_sweep(l, r);
 		r->listing = false;
-		r->known = true;
+		r->known = r->was_known = true;
 	}
 	if (msg->last)
 		r->round = msg->round;

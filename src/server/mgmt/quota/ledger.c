@@ -150,7 +150,7 @@ ledger_settle_end(struct ledger *l)
 		if ((a->spent[QUOTA_BYTES] | a->spent[QUOTA_FILES]) != 0)
 			continue;
 		list_del(&a->spending);
-		if (a->share_nr == 0 && !a->pool->capped)
+		if (a->share_nr == 0 && !a->pool->capped && !a->has_dropped)
 			account_free(l, a);
 	}
 }
@@ -399,7 +399,7 @@ share_remove(struct account *a, struct share *s)
 static void
 account_put(struct ledger *l, struct account *a)
 {
-	if (a->share_nr == 0 && list_empty(&a->spending) && !a->pool->capped)
+	if (a->share_nr == 0 && list_empty(&a->spending) && !a->pool->capped && !a->has_dropped)
 		account_free(l, a);
 }
 
@@ -499,6 +499,7 @@ pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *p
 
 			if (at == a->share_nr || a->shares[at].rank != r->rank)
 				continue;
+			a->has_dropped |= (a->shares[at].scm_bytes | a->shares[at].nvme_bytes) != 0;
 			share_remove(a, &a->shares[at]);
 			r->known = r->listing = false;
 		}

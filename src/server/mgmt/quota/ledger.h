@@ -43,7 +43,8 @@ struct account {
 	uint32_t share_nr, share_cap;
 	uint64_t scm_bytes;
 	uint32_t uncounted_nr;
-	bool posix; /* known if the pool has limits */
+	bool posix;       /* known if the pool has limits */
+	bool has_dropped; /* a rank has left with data of it, so the sums may lack some */
 	struct tally own;
 	struct tally *tallies[TALLY_NR]; /* NULL: that one has no limit */
 	/* Spent during the present round, and before it. */
@@ -94,6 +95,7 @@ struct ledger_rank {
 	bool listing;              /* the last full list has not ended */
 	bool figures_kept;         /* a share is larger than it has reported */
 	bool known;                /* a full list has ended, and is still valid */
+	bool was_known;            /* one has ended at some time */
 };
 
 struct ledger {

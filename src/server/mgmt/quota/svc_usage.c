@@ -363,12 +363,19 @@ ms_cont_reported_empty(struct mgmt *mgmt, const struct st_cont *cont)
 		const struct st_target *t = &cont->pool->targets[i];
 		const struct ledger_rank *r = ledger_rank(l, t->rank, false);
 
-		/* The ledger has nothing of a target that has left, although it may keep data. */
-		if (r == NULL || !r->known || !quota_target_counts(t->role, t->state))
+		if (!map_role_has_shards(t->role))
+			continue;
+		/* A target that has left counts by its rank's last report, unless it was missing
+		 * from that. */
+		if (r == NULL ||
+		    (quota_target_counts(t->role, t->state) ? !r->known
+							    : !r->was_known || st_target_failed(t)))
 			return false;
 	}
 	if (a == NULL)
 		return l != NULL;
+	if (a->has_dropped)
+		return false;
 	if (prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) != DAOS_PROP_CO_LAYOUT_POSIX)
 		return a->own.used[QUOTA_BYTES] == 0;
 	return a->uncounted_nr == 0 && a->own.used[QUOTA_FILES] == 0;

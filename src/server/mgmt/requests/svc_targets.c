@@ -10,11 +10,13 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
 #include "base/bytes.h"
 #include "proto/msg.h"
+#include "server/mgmt/health/forecast.h"
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_exclusion.h"
@@ -516,6 +518,42 @@ extend_without_absent(struct change *c)
 	return rc == -DER_ALREADY || rc == -DER_RF ? 0 : rc;
 }
 
+/* --- warnings --- */
+
+/* Return the used share of the tier's fullest target. */
+static double
+fullest_of(const Mgmt__TierSpace *tier)
+{
+	uint64_t nr = tier->mean > 0 ? tier->free / tier->mean : 0;
+
+	return tier_fill(tier->total, tier->min * nr + tier->reserve);
+}
+
+/* Say which promises a drain or an extension is going to end. No data has moved yet, so the
+ * administrator can still take it back. A refusal would break scripts. */
+static void co_fn
+warn(struct change *c, Mgmt__PoolTargetsRep *rep)
+{
+	Mgmt__PoolQueryRep space = MGMT__POOL_QUERY_REP__INIT;
+	struct forecast ahead;
+	double fill;
+
+	rep->warnings = arena_alloc(&c->req->arena, 2 * sizeof(char *));
+	if (rep->warnings == NULL || ms_pool_space(c->mgmt, c->req, c->uuid, &space) != 0 ||
+	    pool_of(c) == NULL || forecast_get(c->mgmt, pool_of(c), true, &ahead) != 0 ||
+	    pool_of(c) == NULL)
+		return;
+	fill = MAX(fullest_of(space.scm), fullest_of(space.nvme)) * ahead.pending_growth;
+	if (ahead.needs_every_rack)
+		rep->warnings[rep->n_warnings++] = "will not survive the loss of every rack";
+	if (fill > 1)
+		rep->warnings[rep->n_warnings++] = "may run out of space on its fullest target";
+	else if (ahead.growth[LOSS_SERVER] > 1 &&
+		 fill > forecast_fill_max(pool_of(c), ahead.growth[LOSS_SERVER]))
+		rep->warnings[rep->n_warnings++] =
+		    "will have too little free space to rebuild a server";
+}
+
 int co_fn
 svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -547,6 +585,8 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		rc = leave_now(&c);
 	if (rc == 0)
 		rc = extend_without_absent(&c);
+	if (rc == 0 && (msg->op == TARGETS_DRAIN || msg->op == TARGETS_EXTEND))
+		warn(&c, rep);
 	if (rc != 0 && c.reason[0] == '\0')
 		return rc;
 	rep->status = rc;

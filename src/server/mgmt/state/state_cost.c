@@ -688,7 +688,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 static Mgmt__PoolMap *
 loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 {
-	Mgmt__PoolMap *map = state_layout_msg(a, loss->st, pool, target_describe, loss);
+	Mgmt__PoolMap *map = must(state_layout_msg(a, loss->st, pool, target_describe, loss));
 
 	for (uint32_t i = 0; !old_pool_rule(pool, OLD_NO_GROUPS) && i < pool->conts.nr; i++)
 		map->loss_ver =

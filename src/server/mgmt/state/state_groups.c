@@ -76,8 +76,12 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 				  const struct st_target *t, Mgmt__Target *m),
 		 const void *arg)
 {
-	Mgmt__PoolMap *map = must(arena_alloc(a, sizeof(*map)));
+	Mgmt__PoolMap *map = arena_alloc(a, sizeof(*map));
+	Mgmt__Target *targets = arena_alloc(a, st_record_nr(pool) * sizeof(*targets));
+	Mgmt__Rank *ranks = arena_alloc(a, pool->rank_nr * sizeof(*ranks));
 
+	if (map == NULL || targets == NULL || ranks == NULL)
+		return NULL;
 	mgmt__pool_map__init(map);
 	map->pool_uuid = msg_uuid(pool->uuid);
 	map->version = pool->map_version;
@@ -86,10 +90,12 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->features = pool->features & FEAT_LEVEL_7; /* placement reads it */
 	map->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	map->rest = map->goal_rest = pool->move.rest;
-	map->targets = must(arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *)));
-	map->ranks = must(arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *)));
+	map->targets = arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *));
+	map->ranks = arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *));
+	if (map->targets == NULL || map->ranks == NULL)
+		return NULL;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
-		map->targets[i] = must(arena_alloc(a, sizeof(Mgmt__Target)));
+		map->targets[i] = &targets[i];
 		record_msg(&pool->targets[i], map->targets[i]);
 		describe(pool, arg, &pool->targets[i], map->targets[i]);
 	}
@@ -100,7 +106,7 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
 	for (uint32_t i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(st, pool->ranks[i]);
-		Mgmt__Rank *m = must(arena_alloc(a, sizeof(*m)));
+		Mgmt__Rank *m = &ranks[i];
 
 		mgmt__rank__init(m);
 		m->rank = rank->rank;
@@ -247,8 +253,8 @@ state_groups_visit(const struct state *st, const struct st_pool *pool, struct pr
 	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rules_leave_vacant(pool) ||
 	    state_pool_narrow(st, pool) || !affected_find(&w))
 		return false;
-	must0(
-	    pool_map_from_msg(state_layout_msg(&arena, st, pool, order_describe, search), &w.map));
+	must0(pool_map_from_msg(must(state_layout_msg(&arena, st, pool, order_describe, search)),
+				&w.map));
 	arena_fini(&arena);
 	w.interims_complete = state_interims_complete(st, pool, of.rank_level, search->advisory);
 	w.complete = !pool_map_move(w.map)->recalls;

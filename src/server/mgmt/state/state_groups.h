@@ -63,7 +63,8 @@ bool state_groups_tolerate(const struct state *st, const struct st_cont *cont,
 uint32_t state_groups_complete_fac(const struct state *st, const struct st_pool *pool,
 				   bool rank_level);
 
-/* Return the present layout as a pool map message. `describe` fills in the state of each record. */
+/* Return the present layout as a pool map message, or NULL without memory. `describe` fills in the
+ * state of each record. */
 struct arena;
 Mgmt__PoolMap *state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *pool,
 				void (*describe)(const struct st_pool *pool, const void *arg,

@@ -36,8 +36,8 @@ state_racks_layout(const struct state *st, const struct st_pool *pool)
 	struct arena arena = {0};
 
 	if (is_by_racks(pool))
-		must0(pool_map_from_msg(state_layout_msg(&arena, st, pool, describe_as_up, NULL),
-					&map));
+		must0(pool_map_from_msg(
+		    must(state_layout_msg(&arena, st, pool, describe_as_up, NULL)), &map));
 	arena_fini(&arena);
 	return map;
 }

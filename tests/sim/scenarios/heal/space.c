@@ -1,9 +1,14 @@
 /* Scenes about what recovery costs in space and in repeated work. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
 #include <daos_prop.h>
 
 #include "findings.h"
 #include "cluster/map/ring.h"
 #include "heal.h"
+#include "proto/health_defs.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
@@ -287,6 +292,77 @@ scene_no_room(uint64_t seed)
 		SC_RC(blob(s, i, 0, BLOB_PUNCH));
 	site_pass_ms(s, 20000);
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", SC_SEC));
+	site_finish(s);
+}
+
+static uint32_t
+fullest_pct(struct site *s)
+{
+	uint64_t most = 0;
+
+	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
+		if (s->sc.nodes[n].engine != NULL)
+			most =
+			    MAX(most, 100 * space_of(s, n).nvme_used / space_of(s, n).nvme_total);
+	return (uint32_t)most;
+}
+
+/* Return the size that health advises for the bulk tier. */
+static uint64_t
+advised_bytes(struct site *s)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep;
+	uint64_t bytes = 0;
+
+	SC_RC(sc_call(&s->sc, OPC_MS_HEALTH, &req.base, NULL, &health__reply__descriptor, &rep,
+		      10 * SC_SEC));
+	for (size_t i = 0; i < rep->n_findings; i++)
+		if (strstr(rep->findings[i]->command, "--nvme-size=") != NULL)
+			bytes = strtoull(strchr(rep->findings[i]->command, '=') + 1, NULL, 10);
+	health__reply__free_unpacked(rep, NULL);
+	return bytes;
+}
+
+/* One of three racks is off, and its data does not fit on the others. The rebuild finishes some
+ * batches, and leaves half of the free space. It ends with the room that health asks for, or when
+ * the rack is back. */
+void
+scene_rack_off(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 9,
+			       .target_nr = 1,
+			       .rack_nr = 3,
+			       .rebuild_delay_s = 20,
+			       .reserve = true};
+	struct site *s = site_create_with(conf, 1);
+	uint32_t nr = 0;
+
+	site_pass_ms(s, 60000); /* the service's replicas spread */
+	while (fullest_pct(s) < 55)
+		SC_RC(blob(s, nr++, 0, BLOB_PUT));
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE) == 0);
+	while (fullest_pct(s) < 74)
+		SC_RC(blob(s, nr++, 0, BLOB_PUT));
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE) == 1);
+	for (uint32_t n = 2; n < 9; n += 3)
+		sc_crash(&s->sc, n);
+	site_pass_ms(s, 60000);
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_waits", SC_ANY_NODE) == 1);
+	SC_CHECK(pool_map_move(site_map(s))->layout_ver != 0);
+	SC_CHECK(fullest_pct(s) >= 86 && fullest_pct(s) <= 90);
+	for (uint32_t i = 0; i < 20; i++)
+		SC_RC(blob(s, nr++, 0, BLOB_PUT));
+	if (seed % 2 == 0) {
+		SC_CHECK(advised_bytes(s) > 16 << 20 && advised_bytes(s) < 24 << 20);
+		SC_RC(sc_resize(&s->sc, "tank", 16 << 20, advised_bytes(s), 30 * SC_SEC));
+		site_pass_ms(s, 30000);
+		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", SC_SEC));
+		SC_CHECK(sc_finding_nr(&s->sc, "rack_protection_lost", SC_ANY_NODE) == 1);
+	}
+	for (uint32_t i = 0; i < nr; i++)
+		SC_RC(blob(s, i, 0, BLOB_GET));
 	site_finish(s);
 }
 

@@ -312,6 +312,7 @@ main(int argc, char **argv)
 	    {"crawling", scene_crawling},
 	    {"second-failure", scene_second_failure},
 	    {"no-room", scene_no_room},
+	    {"rack-off", scene_rack_off},
 	    {"resync-overflows", scene_resync_overflows},
 	    {"resync-full", scene_resync_full},
 	    {"refill", scene_refill},
