@@ -82,6 +82,14 @@ handles_dump(const struct volume *vol, const char *path, char *err, size_t err_l
 }
 
 static int
+pool_import(d_iov_t global, daos_handle_t *ret_poh)
+{
+	const int rc = daos_pool_global2local(global, ret_poh);
+
+	return rc == -DER_DF_INCOMPT ? EPROTONOSUPPORT : daos_der2errno(rc);
+}
+
+static int
 handle_read(struct volume *vol, int which, bool read_only, FILE *f)
 {
 	d_iov_t global;
@@ -96,7 +104,7 @@ handle_read(struct volume *vol, int which, bool read_only, FILE *f)
 	if (fread(global.iov_buf, len, 1, f) != 1)
 		rc = EINVAL;
 	else if (which == POOL)
-		rc = daos_der2errno(daos_pool_global2local(global, &vol->poh));
+		rc = pool_import(global, &vol->poh);
 	else if (which == CONT)
 		rc = daos_der2errno(daos_cont_global2local(vol->poh, global, &vol->coh));
 	else if (vol == vol->d->home && vol->d->conf.role == ROLE_SUCCESSOR)
