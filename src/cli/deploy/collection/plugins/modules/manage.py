@@ -7,7 +7,7 @@ from typing import Callable
 from ansible_collections.daos.deploy.plugins.module_utils import drives, firewall, keys
 from ansible_collections.daos.deploy.plugins.module_utils.common import (
     Json, Refusal, address_of, faults, has_finding, outage, principal, warnings)
-from ansible_collections.daos.deploy.plugins.module_utils.host import ask, run, serve
+from ansible_collections.daos.deploy.plugins.module_utils.host import ask, attempt, run, serve
 from ansible_collections.daos.deploy.plugins.module_utils.module import UnloggedModule
 from ansible_collections.daos.deploy.plugins.module_utils.system import attribute, attributes, pools, protections
 
@@ -145,6 +145,13 @@ def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: s
     return {"changed": True}
 
 
+def drain(ranks: list[int]) -> Json:
+    """Begins to move the data, and returns what dmg warns of. A refusal is left to remove()."""
+    joined = [one["rank"] for one in await_system(outage)["members"] if one["rank"] in ranks and one["state"] == "joined"]
+    said = attempt("dmg", "system", "drain", numbers(joined)).stderr if joined else ""
+    return {"findings": [line.removeprefix("WARNING: dmg: ") for line in said.splitlines() if line.startswith("WARNING")]}
+
+
 def remove(ranks: list[int]) -> Json:
     """dmg refuses what would lose data or the management service."""
     states = {one["rank"]: one["state"] for one in await_system(outage)["members"] if one["rank"] in ranks}
@@ -189,7 +196,7 @@ def container(pool: str, label: str, file_class: str) -> Json:
 
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
-                   "container": container, "remove": remove, "destroy": destroy, "evict": evict, "firewall": firewall.open_ports,
+                   "container": container, "drain": drain, "remove": remove, "destroy": destroy, "evict": evict, "firewall": firewall.open_ports,
                    "unlabel": drives.unlabel, "recover": recover, "convert": convert, "directories": keys.open_directories,
                    "former_admin": keys.delete_admin}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),

@@ -149,6 +149,9 @@ class Deployment:
         self.plan = event["plan"] or self.plan
         if "daos_health" in tags:
             self.findings = event.get("findings") or []
+        elif "daos_drain" in tags:
+            for text in event.get("findings") or []:
+                print(f"WARNING: {text}", file=sys.stderr, flush=True)
         elif "daos_format" in tags:
             final = self.plan["choices"]
             final["formatted"] = list(dict.fromkeys(final["formatted"] + self.plan["new"]))
