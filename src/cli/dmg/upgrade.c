@@ -217,15 +217,30 @@ int
 run_pool_upgrade(struct cli *cli)
 {
 	const char *pool = cli_arg(cli, 0);
+	json_auto_t *query = json_pack("{s:s,s:b}", "pool", pool, "health_only", true);
+	json_auto_t *system = NULL, *list = NULL, *before = NULL;
 	json_t *rep = NULL, *name;
+	unsigned moves_pct;
 	size_t i;
 	int rc;
 
 	if (pool[0] == '\0')
 		return cli_fail(cli, -DER_INVAL, "name the pool by its label or UUID");
+	rc = system_get(cli, "pool upgrade failed", &system, &list);
+	if (rc != 0)
+		return rc;
+	before = dmg_ask("pool-query", query);
+	moves_pct = (unsigned)json_u64(before, "upgrade_moves_percent");
+	if (moves_pct > 0)
+		fprintf(cli_out(cli),
+			"The upgrade renews the placement, and moves about %u%% of the data in the "
+			"background; 'dmg pool rebuild stop %s' pauses that\n",
+			moves_pct, pool);
+	fflush(cli_out(cli));
 	rc = upgrade_call(cli, json_pack("{s:s}", "pool", pool), &rep);
 	if (rc != 0)
 		return rc;
+	json_object_set_new(rep, "moves_percent", json_integer(moves_pct));
 	if (gained(rep, "system_features_enabled"))
 		print_system_upgraded(cli, rep);
 	if (gained(rep, "pool_features_enabled")) {
@@ -233,7 +248,7 @@ run_pool_upgrade(struct cli *cli)
 		json_array_foreach(json_object_get(rep, "pool_features_enabled"), i, name)
 		    fprintf(cli_out(cli), "%s %s", i > 0 ? "," : ":", json_string_value(name));
 		fprintf(cli_out(cli), "\n");
-	} else {
+	} else if (moves_pct == 0) {
 		fprintf(cli_out(cli), "Pool %s needs no upgrade for release %s\n", pool,
 			json_str(rep, "release"));
 	}

@@ -228,6 +228,12 @@ pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 			"details.\n",
 			(unsigned long long)u64(pool, "pool_layout_ver"),
 			(unsigned long long)u64(pool, "upgrade_layout_ver"));
+	if (u64(pool, "upgrade_moves_percent") > 0)
+		fprintf(
+		    out,
+		    "Placement still counts ranks that have left; `dmg pool upgrade` renews it, "
+		    "and moves about %u%% of the data.\n",
+		    (unsigned)u64(pool, "upgrade_moves_percent"));
 	health_print(out, pool, show_enabled);
 	if (!json_is_array(tiers))
 		return;

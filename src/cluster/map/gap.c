@@ -129,9 +129,9 @@ pool_map_waits_for_later(const struct pool_map *map, const struct map_target *ow
 
 	if ((own->copy & TGT_COPY_OVERTAKES) != 0)
 		return false;
-	for (uint32_t i = 0; i < map->run_nr + map->gap_nr; i++) {
+	for (uint32_t i = 0; i < map->all_run_nr + map->gap_nr; i++) {
 		const struct map_target *t =
-		    i < map->run_nr ? &map->runs[i].first : &map->gaps[i - map->run_nr];
+		    i < map->all_run_nr ? &map->runs[i].first : &map->gaps[i - map->all_run_nr];
 
 		if (t->lacks_from == 0)
 			continue;

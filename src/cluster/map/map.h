@@ -103,7 +103,8 @@ void pool_map_uuid(const struct pool_map *map, uuid_t ret_uuid);
 uint32_t pool_map_target_nr(const struct pool_map *map);
 uint32_t pool_map_target_active_nr(const struct pool_map *map); /* UPIN or DRAIN */
 uint32_t pool_map_rank_nr(const struct pool_map *map);
-/* By position, in the order of ids, or by id. The result's id is MAP_NO_TARGET if there is none. */
+/* By position, in the order of ids, or by id. The result's id is MAP_NO_TARGET if there is none.
+ * The id of a removed target that the map has dropped gives the state DOWN and the role OUT. */
 struct map_target pool_map_target(const struct pool_map *map, uint32_t idx);
 struct map_target pool_map_target_find(const struct pool_map *map, uint32_t id);
 const struct map_rank *pool_map_rank(const struct pool_map *map, uint32_t idx);
@@ -196,7 +197,8 @@ int oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, uint32_t plac
  */
 int oclass_max_groups(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 		      uint32_t rf, uint32_t reserved_targets, uint32_t *ret_group_nr);
-/* Targets that belong to the pool in whatever role but NEW, and the fault domains they are in. */
+/* Targets that have a seat (seat.h), in whatever role but NEW, and the fault domains they are in.
+ */
 uint32_t pool_map_member_nr(const struct pool_map *map);
 uint32_t pool_map_member_domain_nr(const struct pool_map *map, bool rank_level);
 /* Fault domains with a target in role IN: a wider redundancy group has vacant members. */

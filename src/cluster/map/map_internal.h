@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "cluster/map/map.h"
+#include "cluster/map/seat.h"
 
 enum {
 	MAP_TARGET_ID_MAX = 1 << 20, /* ids are below it */
@@ -17,9 +18,10 @@ enum map_level { MAP_LVL_NODE, MAP_LVL_RANK, MAP_LVL_NR };
 struct map_run {
 	struct map_target first;
 	uint32_t nr;
-	uint32_t first_idx; /* how many targets the earlier runs have */
+	uint32_t slot; /* of the first target: its id, unless the map has a list of seats */
 	uint32_t dom[MAP_LVL_NR];
 	uint32_t rack; /* in the order of their paths; 0 unless the map is by_racks */
+	struct map_seat seat;
 };
 
 /* The targets of one fault domain that are members, as indices into runs[]. */
@@ -61,8 +63,11 @@ struct pool_map {
 	struct map_rule *rules;
 	uint32_t rule_nr; /* those of the next departure come last */
 
-	struct map_run *runs; /* by id */
-	uint32_t run_nr;
+	struct map_run *runs;        /* by slot, and then those without a seat */
+	uint32_t run_nr, all_run_nr; /* without those, and with them */
+	uint32_t seat_nr;
+	uint32_t shard_max; /* the highest of all seats */
+	bool renews;        /* the pool is moving to other seats */
 	uint32_t target_nr;
 	uint32_t member_nr;
 	uint32_t active_nr;
@@ -72,6 +77,9 @@ struct pool_map {
 
 	uint32_t *run_of_id; /* index into runs[], or MAP_NO_RUN; id_nr entries */
 	uint32_t id_nr;
+	uint32_t *run_of_slot; /* likewise; slot_nr entries */
+	uint32_t slot_nr;
+	uint32_t *ids; /* ascending; target_nr entries */
 	uint32_t slot_bits;
 	uint8_t sbox[256]; /* a fixed random permutation of the lowest min(slot_bits, 8) bits */
 
@@ -85,6 +93,8 @@ struct pool_map {
 	uint32_t *rack_member_nr;
 };
 
+/* Give the runs their seats and slots, and the domains their keys. */
+void map_seats_apply(struct pool_map *map, struct map_seats seats);
 /* pool_map_gaps_of() for the members that a group had just before this departure. */
 void map_gaps_at(const struct pool_map *map, uint32_t out_seq, const uint32_t *ids, uint32_t nr,
 		 uint32_t tolerated, uint32_t *ret_gaps);
@@ -95,6 +105,12 @@ static inline const struct map_run *
 map_run_of(const struct pool_map *map, uint32_t id)
 {
 	return &map->runs[map->run_of_id[id]];
+}
+
+static inline uint32_t
+map_slot_of(const struct pool_map *map, uint32_t id)
+{
+	return map_run_of(map, id)->slot + id - map_run_of(map, id)->first.id;
 }
 
 static inline bool

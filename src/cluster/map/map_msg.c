@@ -132,6 +132,10 @@ map_msg_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, uint8_t **re
 	for (size_t i = 0; i < runs.nr; i++)
 		targets[i] = &slices[i];
 	whole.base_version = 0;
+	whole.seats = base->seats;
+	whole.n_seats = base->n_seats;
+	whole.next_seats = base->next_seats;
+	whole.n_next_seats = base->n_next_seats;
 	whole.targets = targets;
 	whole.n_targets = runs.nr;
 	whole.ranks = ranks;

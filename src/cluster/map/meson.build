@@ -1,5 +1,5 @@
 map_lib = static_library('map', 'pool_map.c', 'gap.c', 'map_msg.c', 'oclass.c', 'place.c', 'ec_layout.c',
-  'racks.c', 'ring.c', 'ring_table.c', 'rows.c',
+  'racks.c', 'ring.c', 'ring_table.c', 'rows.c', 'seat.c',
   c_args: hot_args,
   include_directories: inc,
   dependencies: [base_dep, proto_dep],

@@ -163,7 +163,7 @@ oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, uint32_t place_fl
 		shape.group_nr =
 		    max_groups(pool_map_member_domain_nr(map, rank_level), map->member_nr,
 			       shape.group_size, redun_tolerance(r), 0);
-	if ((uint64_t)shape.group_nr * shape.group_size > map->member_nr)
+	if ((uint64_t)shape.group_nr * shape.group_size > max_u32(map->member_nr, map->shard_max))
 		return -DER_INVAL;
 	shape.version_1 = (place_flags & PLACE_VERSION_1) != 0;
 	*ret_shape = shape;

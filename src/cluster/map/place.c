@@ -5,9 +5,10 @@
  * Version 3 also limits the members in one rack (racks.c), and has a table for objects with one
  * group (rows.c).
  *
- * Slots. There are 2^n slots; the target with id t is in slot t; n is fixed when the pool is made,
- * with room for at least four times its targets. Each object has its own pseudo-random permutation
- * P of the slots (a few rounds of steps that are bijections of n bits).
+ * Slots. There are 2^n slots; the target with id t is in slot t, unless its seat says otherwise
+ * (seat.h); n is fixed when the pool is made, with room for at least four times its targets. Each
+ * object has its own pseudo-random permutation P of the slots (a few rounds of steps that are
+ * bijections of n bits).
  *
  * Walk. Shard k starts at slot k and follows P(k), P(P(k)), ... to the first slot with a member (a
  * target in any role but NEW). Because P is a bijection, different k below the number of targets
@@ -82,7 +83,7 @@ struct placer {
 	struct perm perm;      /* its sbox is NULL until a walk needs it */
 	uint32_t rack_limit;   /* 0: none */
 	uint32_t avoided_rack; /* only with a limit */
-	uint32_t id_end;       /* walks and rendezvous see only the targets below it */
+	uint32_t slot_end;     /* walks and rendezvous see only the targets below it */
 	bool by_ring;
 	uint32_t used[PLACE_SHARD_MAX]; /* domains of the other members */
 	uint32_t used_nr;
@@ -208,15 +209,17 @@ walk(const struct placer *pl, uint32_t slot)
 
 	for (uint32_t step = 0; step < STEP_MAX; step++) {
 		const struct map_run *run;
+		uint32_t id;
 
 		slot = perm_next(&pl->perm, slot);
-		if (slot >= pl->id_end || map->run_of_id[slot] == MAP_NO_RUN)
+		if (slot >= pl->slot_end || map->run_of_slot[slot] == MAP_NO_RUN)
 			continue;
-		run = map_run_of(map, slot);
+		run = &map->runs[map->run_of_slot[slot]];
 		if (run->first.role == TGT_ROLE_NEW)
 			continue;
-		if (usable(pl, run) && !misses_part(pl, slot))
-			return slot;
+		id = run->first.id + slot - run->slot;
+		if (usable(pl, run) && !misses_part(pl, id))
+			return id;
 		/* Counted by membership alone, so that the loss of one target does not change the
 		 * walks of others. */
 		if (++hits == HIT_MAX)
@@ -246,10 +249,10 @@ rendezvous_in(const struct placer *pl, const struct map_domain *dom, uint64_t ke
 	for (uint32_t r = 0; r < dom->run_nr; r++) {
 		const struct map_run *run = &pl->map->runs[dom->runs[r]];
 
-		if (run->first.id >= pl->id_end || !usable(pl, run))
+		if (run->slot >= pl->slot_end || !usable(pl, run))
 			continue;
 		for (uint32_t id = run->first.id; id < run->first.id + run->nr; id++) {
-			uint64_t h = hash_u64(key + id);
+			uint64_t h = hash_u64(key + run->slot + (id - run->first.id));
 
 			if ((best == MAP_NO_TARGET || h > best_hash) && !misses_part(pl, id)) {
 				best = id;
@@ -265,10 +268,10 @@ weight_of(const struct placer *pl, const struct map_domain *dom)
 {
 	uint32_t weight = dom->member_nr;
 
-	for (uint32_t r = 0; pl->id_end < pl->map->id_nr && r < dom->run_nr; r++) {
+	for (uint32_t r = 0; pl->slot_end < pl->map->slot_nr && r < dom->run_nr; r++) {
 		const struct map_run *run = &pl->map->runs[dom->runs[r]];
 
-		weight -= run->first.id >= pl->id_end ? run->nr : 0;
+		weight -= run->slot >= pl->slot_end ? run->nr : 0;
 	}
 	return weight;
 }
@@ -351,12 +354,12 @@ static void __attribute__((noinline)) members_mix(struct placer *pl, uint32_t *i
 {
 	const struct ring_object obj = {pl->map, pl->shape, pl->seed};
 
-	pl->id_end = ring_sampled_from(obj);
-	if (pl->id_end != 0 && members_find(pl, 0, ids, false))
+	pl->slot_end = ring_sampled_from(obj);
+	if (pl->slot_end != 0 && members_find(pl, 0, ids, false))
 		ring_extend(obj, ids);
 	else
 		ring_group(obj, 0, ids);
-	pl->id_end = pl->map->id_nr;
+	pl->slot_end = pl->map->slot_nr;
 }
 
 /* For the members whose targets have not entered. The limit rises until there is a place. */
@@ -384,7 +387,7 @@ members_choose(struct placer *pl, uint32_t group, uint32_t *ids)
 		ring_group((struct ring_object){pl->map, pl->shape, pl->seed}, group, ids);
 	else if (rows_place(pl->map, pl->shape))
 		rows_group((struct ring_object){pl->map, pl->shape, pl->seed}, ids);
-	else if (pl->map->rings[pl->lvl]->unequal_id < pl->id_end && pl->shape->group_nr == 1 &&
+	else if (pl->map->rings[pl->lvl]->unequal_slot < pl->slot_end && pl->shape->group_nr == 1 &&
 		 pl->shape->group_size > 1)
 		members_mix(pl, ids);
 	else
@@ -399,14 +402,15 @@ static uint32_t
 replacement_try(struct placer *pl, uint32_t lost_id, uint32_t shard)
 {
 	const struct ring_object obj = {pl->map, pl->shape, pl->seed};
+	const uint32_t lost_slot = map_slot_of(pl->map, lost_id);
 	uint32_t id, found;
 
 	for (uint32_t attempt = 0;
-	     pl->by_ring && (id = ring_spare(obj, lost_id, pl->seq, attempt)) != MAP_NO_TARGET;
+	     pl->by_ring && (id = ring_spare(obj, lost_slot, pl->seq, attempt)) != MAP_NO_TARGET;
 	     attempt++)
 		if (usable(pl, map_run_of(pl->map, id)) && !misses_part(pl, id))
 			return id;
-	found = find(pl, lost_id, shard);
+	found = find(pl, lost_slot, shard);
 	if (!pl->by_ring || found == MAP_NO_TARGET)
 		return found;
 	id = ring_neighbour(obj, lost_id, found);
@@ -800,7 +804,7 @@ place_in(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_shap
 	pl.seed = oid_hash(oid);
 	pl.perm.sbox = NULL;
 	pl.rack_limit = 0;
-	pl.id_end = map->id_nr;
+	pl.slot_end = map->slot_nr;
 	pl.by_ring =
 	    map->by_racks ? shape->group_size > 1 && shape->group_nr > 1 : ring_places(oid, shape);
 	pl.used_nr = 0;
@@ -852,6 +856,9 @@ place_group(const struct pool_map *map, daos_obj_id_t oid, const struct oclass_s
 	if (group >= shape->group_nr || shape->group_size == 0 ||
 	    shape->group_size > PLACE_SHARD_MAX)
 		return -DER_INVAL;
+	/* This holds for all buckets, so a renewal fails in its first batch or not at all. */
+	if (map->renews && shape->group_size > pool_map_member_domain_nr(map, shape->rank_level))
+		return -DER_DOMAIN;
 	if (map->rest != NULL && place_group_hash(oid, group) % MAP_BUCKET_NR < map->rest_nr)
 		map = map->rest;
 	for (layout = map; layout->before != NULL;)

@@ -5,7 +5,7 @@
  * not know about is passed on. Fault domains are numbered in the order of their paths; a rank
  * without a path is a domain of its own. For both levels at which a container may ask for
  * separation (node and rank) the members of each domain are listed. Targets stay in the runs in
- * which they came, so a map needs only four bytes for each target.
+ * which they came, so a map needs only twelve bytes for each target.
  */
 #include "cluster/map/map_internal.h"
 
@@ -274,7 +274,6 @@ take_targets(struct pool_map *map, const Mgmt__PoolMap *msg)
 			return -DER_INVAL;
 		run->first = target_of(t, rank);
 		run->nr = t->more + 1;
-		run->first_idx = map->target_nr;
 		run->dom[MAP_LVL_NODE] = rank->domain;
 		run->dom[MAP_LVL_RANK] = (uint32_t)(rank - map->ranks);
 		run->rack = map->doms[MAP_LVL_NODE][rank->domain].rack;
@@ -332,10 +331,12 @@ take_rules(struct pool_map *map, const Mgmt__PoolMap *msg)
 }
 
 /* Give every target its goal as its role. Those that leave do so after all that left or entered
- * before, and new ones enter after that. If only a part moves, nobody leaves yet. */
+ * before, and new ones enter after that. If only a part moves, nobody leaves yet. Nor does
+ * anybody before the last batch of a renewal. */
 static void
-reach_goals(struct pool_map *map, bool drops_rules, uint32_t below_seq)
+reach_goals(struct pool_map *map, const Mgmt__PoolMap *msg, uint32_t below_seq)
 {
+	const bool drains_wait = map->renews && msg->goal_rest != 0 && msg->goal_rest != msg->rest;
 	uint32_t last_seq = 0;
 	bool kept = false, part = false, stay_out = false;
 
@@ -354,13 +355,13 @@ reach_goals(struct pool_map *map, bool drops_rules, uint32_t below_seq)
 		part |= map->rules[i].kind == RULE_BATCH;
 		stay_out |= map->rules[i].kind == RULE_STAYS && below_seq <= last_seq + 2;
 	}
-	if (drops_rules && !part)
+	if (msg->drops_rules && !part)
 		map->rule_nr = map->gap_nr = 0;
 	for (uint32_t i = 0; i < map->run_nr + map->gap_nr; i++) {
 		struct map_target *t =
 		    i < map->run_nr ? &map->runs[i].first : &map->gaps[i - map->run_nr];
 
-		if (part && t->role != TGT_ROLE_NEW)
+		if ((part && t->role != TGT_ROLE_NEW) || (drains_wait && t->role == TGT_ROLE_IN))
 			continue;
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN)
 			t->out_seq = last_seq + 1;
@@ -422,7 +423,6 @@ undo_returns(struct pool_map *map, uint32_t below_seq)
 			runs[nr] = *run;
 			runs[nr].first.id += i;
 			runs[nr].first.index += i;
-			runs[nr].first_idx += i;
 			runs[nr].nr = 1;
 			undo_return(map, &runs[nr++].first, below_seq);
 		}
@@ -536,8 +536,8 @@ list_members(struct pool_map *map, enum map_level lvl)
 
 /*
  * log2 of the slots: at least four times the targets that the pool was made with, so that it can
- * grow without moving what it need not. Targets are never taken off a map, so this never changes,
- * until a pool grows beyond all its slots: then everything moves, once.
+ * grow without moving what it need not. This changes only with other seats, or when a pool
+ * grows beyond all its slots: then everything moves, once.
  */
 static uint32_t
 slot_bits(const struct pool_map *map)
@@ -547,10 +547,10 @@ slot_bits(const struct pool_map *map)
 	uint32_t bits = 0;
 
 	for (uint32_t i = 0; i < map->run_nr; i++) {
-		if (map->runs[i].first.in_ver <= 1)
-			first_nr = map->runs[i].first.id + map->runs[i].nr;
+		if (map->runs[i].seat.in_ver == 1)
+			first_nr = map->runs[i].slot + map->runs[i].nr;
 		if (map->runs[i].first.role != TGT_ROLE_NEW)
-			last_id = map->runs[i].first.id + map->runs[i].nr - 1;
+			last_id = map->runs[i].slot + map->runs[i].nr - 1;
 	}
 	while ((1u << bits) < first_nr)
 		bits++;
@@ -574,24 +574,43 @@ make_sbox(struct pool_map *map)
 	}
 }
 
+/* Fill the three tables for lookups, which share one allocation. */
 static int
-prepare(struct pool_map *map)
+index_runs(struct pool_map *map)
+{
+	const size_t size = ((size_t)map->id_nr + map->slot_nr + map->target_nr) * sizeof(uint32_t);
+
+	map->run_of_id = mem_alloc(size);
+	if (map->run_of_id == NULL)
+		return -DER_NOMEM;
+	memset(map->run_of_id, 0xff, size);
+	map->run_of_slot = map->run_of_id + map->id_nr;
+	map->ids = map->run_of_slot + map->slot_nr;
+	for (uint32_t r = 0; r < map->all_run_nr; r++) {
+		for (uint32_t i = 0; i < map->runs[r].nr; i++) {
+			map->run_of_id[map->runs[r].first.id + i] = r;
+			if (r < map->run_nr)
+				map->run_of_slot[map->runs[r].slot + i] = r;
+		}
+	}
+	for (uint32_t id = 0, nr = 0; id < map->id_nr; id++)
+		if (map->run_of_id[id] != MAP_NO_RUN)
+			map->ids[nr++] = id;
+	return 0;
+}
+
+static int
+prepare(struct pool_map *map, struct map_seats seats)
 {
 	int rc;
 
+	map_seats_apply(map, seats);
+	rc = map->run_nr > 0 ? index_runs(map) : -DER_INVAL;
+	if (rc != 0)
+		return rc;
 	map->slot_bits = slot_bits(map);
 	make_sbox(map);
-
-	map->run_of_id = mem_alloc(map->id_nr * sizeof(uint32_t));
-	if (map->run_of_id == NULL)
-		return -DER_NOMEM;
-	for (uint32_t id = 0; id < map->id_nr; id++)
-		map->run_of_id[id] = MAP_NO_RUN;
-	for (uint32_t r = 0; r < map->run_nr; r++) {
-		const struct map_run *run = &map->runs[r];
-
-		for (uint32_t i = 0; i < run->nr; i++)
-			map->run_of_id[run->first.id + i] = r;
+	for (const struct map_run *run = map->runs; run < map->runs + map->run_nr; run++) {
 		if (run->first.role != TGT_ROLE_NEW)
 			map->member_nr += run->nr;
 		if (run->first.role != TGT_ROLE_NEW && map->by_racks)
@@ -614,6 +633,15 @@ struct moment {
 	uint32_t before_out_seq;
 };
 
+/* During a renewal, the buckets that have moved have the next seats. */
+static struct map_seats
+seats_at(const Mgmt__PoolMap *msg, struct moment at)
+{
+	if (msg->n_next_seats > 0 && !at.of_rest && (at.of_goals || msg->rest != 0))
+		return map_seats_of(msg->next_seats, msg->n_next_seats);
+	return map_seats_of(msg->seats, msg->n_seats);
+}
+
 static int
 layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 	      struct pool_map **ret_map)
@@ -624,7 +652,8 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 
 	if (msg->base_version != 0 || msg->pool_uuid.len != sizeof(uuid_t) || msg->n_targets == 0 ||
 	    msg->n_ranks == 0 || msg->n_targets > MAP_TARGET_ID_MAX ||
-	    msg->n_ranks > MAP_TARGET_ID_MAX)
+	    msg->n_ranks > MAP_TARGET_ID_MAX || msg->n_seats % MAP_SEAT_WORDS != 0 ||
+	    msg->n_next_seats % MAP_SEAT_WORDS != 0)
 		return -DER_INVAL;
 	map = mem_new(struct pool_map);
 	if (map == NULL)
@@ -633,6 +662,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 	map->version = msg->version;
 	map->features = msg->features;
 	map->by_racks = msg->by_racks;
+	map->renews = msg->n_next_seats > 0;
 	memcpy(map->uuid, msg->pool_uuid.data, sizeof(uuid_t));
 	rc = take_ranks(map, msg);
 	if (rc == 0)
@@ -642,7 +672,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 	if (rc == 0 && at.before_out_seq == 0)
 		rc = take_rules(map, msg);
 	if (rc == 0 && at.of_goals)
-		reach_goals(map, msg->drops_rules, below_seq);
+		reach_goals(map, msg, below_seq);
 	if (rc == 0 && below_seq != UINT32_MAX && map->gap_nr > 0)
 		rc = undo_returns(map, below_seq);
 	if (rc == 0 && at.before_out_seq != 0)
@@ -656,7 +686,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 			map->rules[i].nr = 0;
 	if (rc == 0) {
 		map->join_seq = undo_entries(map, below_seq);
-		rc = prepare(map);
+		rc = prepare(map, seats_at(msg, at));
 	}
 	if (rc == 0)
 		*ret_map = steal_ptr(map);
@@ -691,7 +721,7 @@ layouts_create(const Mgmt__PoolMap *msg, struct moment at, struct pool_map **ret
 static bool
 has_goals(const struct pool_map *map)
 {
-	for (uint32_t i = 0; i < map->run_nr; i++)
+	for (uint32_t i = 0; i < map->all_run_nr; i++)
 		if (map->runs[i].first.goal != map->runs[i].first.role)
 			return true;
 	return false;
@@ -703,7 +733,7 @@ last_departure(const struct pool_map *map, uint32_t flags)
 {
 	uint32_t seq = 0;
 
-	for (uint32_t i = 0; i < map->run_nr; i++) {
+	for (uint32_t i = 0; i < map->all_run_nr; i++) {
 		const struct map_target *t = &map->runs[i].first;
 
 		if ((t->copy & flags) == flags && t->role != TGT_ROLE_IN && t->role != TGT_ROLE_NEW)
@@ -868,8 +898,9 @@ pool_map_member_domain_nr(const struct pool_map *map, bool rank_level)
 uint32_t
 pool_map_usable_domain_nr(const struct pool_map *map, bool rank_level)
 {
-	map = map->rest != NULL ? map->rest : map;
-	return map->usable_dom_nr[rank_level ? MAP_LVL_RANK : MAP_LVL_NODE];
+	const enum map_level lvl = rank_level ? MAP_LVL_RANK : MAP_LVL_NODE;
+
+	return MIN(map->usable_dom_nr[lvl], (map->rest ?: map)->usable_dom_nr[lvl]);
 }
 
 const struct map_move *
@@ -890,42 +921,29 @@ pool_map_former(const struct pool_map *map)
 	return map->former;
 }
 
-static struct map_target
-run_target(const struct map_run *run, uint32_t i)
-{
-	struct map_target t = run->first;
-
-	t.id += i;
-	t.index += i;
-	return t;
-}
-
 struct map_target
 pool_map_target(const struct pool_map *map, uint32_t idx)
 {
-	uint32_t lo = 0, hi = map->run_nr;
-
-	if (idx >= map->target_nr)
-		return (struct map_target){.id = MAP_NO_TARGET};
-	if (map->id_nr == map->target_nr) /* the ids have no gaps */
-		return pool_map_target_find(map, idx);
-	while (hi - lo > 1) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (map->runs[mid].first_idx <= idx)
-			lo = mid;
-		else
-			hi = mid;
-	}
-	return run_target(&map->runs[lo], idx - map->runs[lo].first_idx);
+	return pool_map_target_find(map, idx < map->target_nr ? map->ids[idx] : MAP_NO_TARGET);
 }
 
 struct map_target
 pool_map_target_find(const struct pool_map *map, uint32_t id)
 {
-	if (id >= map->id_nr || map->run_of_id[id] == MAP_NO_RUN)
-		return (struct map_target){.id = MAP_NO_TARGET};
-	return run_target(map_run_of(map, id), id - map_run_of(map, id)->first.id);
+	struct map_target t = {.id = MAP_NO_TARGET};
+
+	if (id >= map->id_nr)
+		return t;
+	if (map->run_of_id[id] == MAP_NO_RUN) { /* the pool has forgotten it */
+		t.rank = MGMT_RANK_NONE;
+		t.state = TGT_ST_DOWN;
+		t.role = t.goal = TGT_ROLE_OUT;
+		return t;
+	}
+	t = map_run_of(map, id)->first;
+	t.index += id - t.id;
+	t.id = id;
+	return t;
 }
 
 const struct map_rank *

@@ -345,7 +345,12 @@ pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t to
 bool
 pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape)
 {
-	return map->by_racks && shape->group_size > 1 &&
+	const struct pool_map *next = map->renews ? map->goal : NULL;
+
+	if (!map->by_racks || shape->group_size == 1)
+		return false;
+	return (next != NULL && pool_map_rack_is_wide(next, shape)) ||
+	       (map->renews && map->rest != NULL && pool_map_rack_is_wide(map->rest, shape)) ||
 	       pool_map_rack_limit(map, shape->group_size, shape->rank_level) >
 		   (shape->parity_nr > 0 ? shape->parity_nr : shape->group_size - 1);
 }

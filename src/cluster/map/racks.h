@@ -26,7 +26,8 @@ uint32_t pool_map_rack_usable_pct(const struct pool_map *map, uint32_t group_siz
 bool pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t tolerated,
 			    uint32_t down_nr, bool rank_level);
 /* A redundant class is wide if one rack may get more members than a group can lose, and otherwise
- * narrow. In a pool that ignores racks, no class is either. */
+ * narrow. In a pool that ignores racks, no class is either. During a renewal, a class is wide if it
+ * is so with the old seats or with the new ones. */
 bool pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape);
 /* Tell whether each class that was ever narrow, and tolerates at least so many failures, survives
  * the loss of a rack now. target_id: as above. */

@@ -98,7 +98,7 @@ first_ring(const struct rings *t, const struct oclass_shape *shape)
 	uint32_t r = 0;
 
 	while (r < t->nr && (t->v[r].dom_nr < shape->group_size ||
-			     t->v[r].target_nr < shape->group_nr * shape->group_size))
+			     t->v[r].shard_max < shape->group_nr * shape->group_size))
 		r++;
 	return r;
 }
@@ -526,7 +526,7 @@ ring_sampled_from(struct ring_object obj)
 {
 	const struct rings *t = obj.map->rings[level_of(&obj)];
 
-	return first_ring(t, obj.shape) < t->unequal ? t->unequal_id : 0;
+	return first_ring(t, obj.shape) < t->unequal ? t->unequal_slot : 0;
 }
 
 void
@@ -559,7 +559,7 @@ spares_crowded(const struct pool_map *map, const struct rings *t, uint32_t seq, 
 }
 
 uint32_t
-ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t attempt)
+ring_spare(struct ring_object obj, uint32_t lost_slot, uint32_t seq, uint32_t attempt)
 {
 	const struct rings *t = obj.map->rings[level_of(&obj)];
 	const uint32_t first = first_ring(t, obj.shape), size = obj.shape->group_size;
@@ -573,7 +573,7 @@ ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t atte
 	if (attempt >= MIN(spare_nr / step, SPARE_ATTEMPTS) ||
 	    spares_crowded(obj.map, t, seq, MAX(step, spare_nr / 2), step))
 		return MAP_NO_TARGET;
-	spare = (lost_id + attempt * step + ring_scale((uint32_t)obj.seed, spare_nr)) % spare_nr;
+	spare = (lost_slot + attempt * step + ring_scale((uint32_t)obj.seed, spare_nr)) % spare_nr;
 	spare = shuffle(spare, spare_nr, obj.seed);
 	for (uint32_t r = t->nr; r-- > first;) {
 		const struct sample s = sample_of(&obj, r, obj.shape->group_nr + spare / size);
@@ -591,9 +591,11 @@ ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id)
 {
 	const struct map_run *run = map_run_of(obj.map, found_id);
 	const struct map_rank *rank = &obj.map->ranks[run->dom[MAP_LVL_RANK]];
-	const uint64_t rotation = hash_combine(obj.seed, map_run_of(obj.map, lost_id)->first.rank);
+	const uint64_t rotation =
+	    hash_combine(obj.seed, map_run_of(obj.map, lost_id)->seat.rank_key);
 	const uint32_t index =
-	    (lost_id + ring_scale((uint32_t)rotation, rank->target_nr)) % rank->target_nr;
+	    (map_slot_of(obj.map, lost_id) + ring_scale((uint32_t)rotation, rank->target_nr)) %
+	    rank->target_nr;
 	const struct map_target t =
 	    pool_map_target_find(obj.map, run->first.id - run->first.index + index);
 

@@ -32,8 +32,9 @@ struct ring {
 	uint32_t first_arc, arc_nr;
 	uint32_t grown_nr; /* the first so many arcs have new targets */
 	uint32_t target_nr, dom_nr, largest_dom;
-	uint32_t rack_nr; /* 0 in version 2 */
-	bool has_entered; /* its extension has ended */
+	uint32_t shard_max; /* of the objects that may start on it */
+	uint32_t rack_nr;   /* 0 in version 2 */
+	bool has_entered;   /* its extension has ended */
 };
 
 /* The section of a ring that one rack takes, up to the start of the next window. */
@@ -66,9 +67,9 @@ struct rings {
 	uint32_t *departed; /* the runs that have left the layout */
 	uint32_t departed_nr;
 	uint32_t entered; /* the last ring whose extension has ended */
-	/* The first ring whose ranks differ in size, and its first new id. Without one: nr, and the
-	 * end of the ids. */
-	uint32_t unequal, unequal_id;
+	/* The first ring whose ranks differ in size, and its first new slot. Without one: nr, and
+	 * the end of the slots. */
+	uint32_t unequal, unequal_slot;
 	struct rack_plan *plans; /* NULL in version 2 */
 	struct rack_window *windows;
 	struct rows *rows; /* rows.h; NULL in version 2 */
@@ -127,14 +128,14 @@ struct ring_object {
 /* Compute the group's targets before any departure. A member whose target is NEW gets
  * MAP_NO_TARGET. */
 void ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids);
-/* For an object with one group, which version 1 places by a walk (place.c): return the first target
- * id that is sampled from the rings instead, because the ranks differ in size from there on. */
+/* For an object with one group, which version 1 places by a walk (place.c): return the first
+ * slot that is sampled from the rings instead, because the ranks differ in size from there on. */
 uint32_t ring_sampled_from(struct ring_object obj);
-/* Let the targets from that id on replace their share of the members that the walk has found. */
+/* Let the targets from that slot on replace their share of the members that the walk has found. */
 void ring_extend(struct ring_object obj, uint32_t *ids);
-/* Return a target that ring_group() gives to no group, for the shard that lost_id gives up in the
+/* Return a target that ring_group() gives to no group, for the shard that lost_slot gives up in the
  * departure seq. Callers count the attempt from 0. MAP_NO_TARGET: there is no further one. */
-uint32_t ring_spare(struct ring_object obj, uint32_t lost_id, uint32_t seq, uint32_t attempt);
+uint32_t ring_spare(struct ring_object obj, uint32_t lost_slot, uint32_t seq, uint32_t attempt);
 /* Choose a replacement in the rank of found_id, when there is no spare. Each target of a lost rank
  * gets a different one, which spreads the load. */
 uint32_t ring_neighbour(struct ring_object obj, uint32_t lost_id, uint32_t found_id);

@@ -1,10 +1,10 @@
 /*
  * Builds the rings (ring.h) when a pool map is created: one for the pool's first targets, and one
- * more for each extension. A ring depends only on the ids and fault domains of the targets up to
+ * more for each extension. A ring depends only on the seats and fault domains of the targets up to
  * its extension, so no later map changes it.
  *
  * All rings share one list of domains, sorted by the size with which each entered the pool and then
- * by its first id. A pool of equal servers therefore needs two arcs for each extension. Version 3
+ * by its first slot. A pool of equal servers therefore needs two arcs for each extension. Version 3
  * sorts them by their racks first, and no arc reaches over two racks.
  */
 #include <stdlib.h>
@@ -20,7 +20,7 @@
 struct domain {
 	uint32_t number; /* in the map */
 	uint32_t rack;
-	uint32_t first_id, first_ring, first_size;
+	uint32_t first_slot, first_ring, first_size;
 	uint32_t span_nr, end_id;
 	uint32_t size, old_size; /* in the ring that is being made, and in the one before */
 };
@@ -32,14 +32,13 @@ struct builder {
 	struct domain *doms;
 	uint32_t dom_nr;
 	uint32_t *sorted_idx; /* by a domain's number */
-	uint32_t span_nr, arc_room;
+	uint32_t span_nr, arc_room, shard_max;
 };
 
 bool
 ring_ends_at(const struct pool_map *map, uint32_t r)
 {
-	return r + 1 == map->run_nr ||
-	       MAX(map->runs[r].first.in_ver, 1) != MAX(map->runs[r + 1].first.in_ver, 1);
+	return r + 1 == map->run_nr || map->runs[r].seat.in_ver != map->runs[r + 1].seat.in_ver;
 }
 
 static bool
@@ -63,7 +62,7 @@ domain_cmp(const void *left, const void *right)
 		return a->rack < b->rack ? -1 : 1;
 	if (a->first_size != b->first_size)
 		return a->first_size < b->first_size ? -1 : 1;
-	return (a->first_id > b->first_id) - (a->first_id < b->first_id);
+	return (a->first_slot > b->first_slot) - (a->first_slot < b->first_slot);
 }
 
 /* Sort the domains into the order of the rings. This also counts the rings, the spans and the runs
@@ -79,7 +78,7 @@ domains_sort(struct builder *b)
 
 		if (d->span_nr == 0) {
 			d->rack = run->rack;
-			d->first_id = run->first.id;
+			d->first_slot = run->slot;
 			d->first_ring = b->rings->nr;
 		}
 		if (d->first_ring == b->rings->nr)
@@ -110,6 +109,7 @@ run_add(struct builder *b, const struct map_run *run)
 	spans[d->span_nr - 1].nr += run->nr;
 	d->end_id = run->first.id + run->nr;
 	d->size += run->nr;
+	b->shard_max = MAX(b->shard_max, run->seat.shard_max);
 }
 
 /* Add the arcs of the domains that have grown in this ring, or those of the others. Version 3
@@ -139,7 +139,7 @@ arcs_add(struct builder *b, bool grown)
 				return -DER_NOMEM;
 			t->arcs = more;
 		}
-		factor = b->map->by_racks ? hash_u64(d->first_id) | 1 : 1;
+		factor = b->map->by_racks ? hash_u64(d->first_slot) | 1 : 1;
 		t->arcs[t->arc_nr++] = (struct ring_arc){.key_factor = factor,
 							 .first_dom = i,
 							 .dom_nr = 1,
@@ -167,6 +167,7 @@ ring_end(struct builder *b, struct ring *ring)
 		ring->largest_dom = MAX(ring->largest_dom, d->size);
 		d->old_size = d->size;
 	}
+	ring->shard_max = MAX(ring->target_nr, b->shard_max);
 	return rc;
 }
 
@@ -186,7 +187,7 @@ unequal_find(const struct pool_map *map, struct rings *t)
 	for (uint32_t r = 0; r < map->run_nr && !differs_in_size(map, &map->runs[r]); r++) {
 		if (ring_ends_at(map, r)) {
 			t->unequal++;
-			t->unequal_id = map->runs[r].first.id + map->runs[r].nr;
+			t->unequal_slot = map->runs[r].slot + map->runs[r].nr;
 		}
 	}
 }
@@ -246,8 +247,9 @@ int
 rings_create(struct pool_map *map)
 {
 	int rc = level_create(map, MAP_LVL_NODE);
+	const struct rings *t = map->rings[MAP_LVL_NODE];
 
-	if (rc == 0 && map->dom_nr[MAP_LVL_RANK] != map->dom_nr[MAP_LVL_NODE])
+	if (rc == 0 && map->seat_nr != t->v[t->nr - 1].dom_nr)
 		return level_create(map, MAP_LVL_RANK);
 	map->rings[MAP_LVL_RANK] = map->rings[MAP_LVL_NODE];
 	return rc;

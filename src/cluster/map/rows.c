@@ -38,6 +38,7 @@ enum {
 /* The targets of one rank. */
 struct row_rank {
 	uint32_t first_id, nr;
+	uint32_t key; /* the first target's slot in the map */
 	uint32_t dom, rack, ring;
 	bool is_member;
 	uint64_t dom_key;
@@ -52,7 +53,7 @@ struct table {
 
 struct rows {
 	struct table tables[RACK_GROUP_MAX + 1];
-	struct row_rank *ranks; /* by id, and thus by ring */
+	struct row_rank *ranks; /* by seat, and thus by ring */
 	uint32_t rank_nr, dom_nr, rack_nr;
 	uint32_t *slots;      /* of all tables */
 	pthread_mutex_t lock; /* for filling a table; it guards the quotas and the rest */
@@ -510,7 +511,7 @@ rows_group(struct ring_object obj, uint32_t *ret_ids)
 	/* Objects begin in different columns, which spreads the parity over all ranks. */
 	for (uint32_t i = 0, m = ring_scale((uint32_t)(hash >> 32), size); i < size; i++) {
 		const struct row_rank *h = &t->rows->ranks[row[i]];
-		const uint32_t index = ring_scale((uint32_t)hash_u64(hash + h->first_id), h->nr);
+		const uint32_t index = ring_scale((uint32_t)hash_u64(hash + h->key), h->nr);
 
 		ret_ids[m] = h->is_member ? h->first_id + index : MAP_NO_TARGET;
 		m = m + 1 < size ? m + 1 : 0;
@@ -530,6 +531,7 @@ row_ranks_list(const struct pool_map *map, enum map_level lvl, struct rows *rows
 		    h->first_id + h->nr != run->first.id || h->is_member != is_member) {
 			h = &rows->ranks[rows->rank_nr++];
 			*h = (struct row_rank){.first_id = run->first.id,
+					       .key = run->slot,
 					       .dom = run->dom[lvl],
 					       .rack = run->rack,
 					       .ring = ring,

@@ -25,8 +25,8 @@ maps_compare(const struct pool_map *old, const struct pool_map *next)
 	struct difference d = {.layout = pool_map_move(old)->layout_ver !=
 					 pool_map_move(next)->layout_ver};
 
-	for (uint32_t i = 0; i < pool_map_target_nr(old) && i < pool_map_target_nr(next); i++) {
-		struct map_target a = pool_map_target(old, i), b = pool_map_target(next, i);
+	for (uint32_t i = 0; i < pool_map_target_nr(old); i++) {
+		struct map_target a = pool_map_target(old, i), b = pool_map_target_find(next, a.id);
 
 		if (!map_role_has_shards(a.role) && !map_role_has_shards(b.role))
 			continue;

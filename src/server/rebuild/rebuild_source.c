@@ -23,6 +23,9 @@
 #include "base/hash.h"
 #include "base/invariant.h"
 #include "cluster/map/interim.h"
+#include "cluster/map/racks.h"
+#include "proto/feature.h"
+#include "server/dtx/dtx_absence.h"
 #include "server/rebuild/resync_pass.h"
 #include "server/dtx/move.h"
 #include "server/rebuild/position.h"
@@ -69,7 +72,8 @@ struct source {
 	uint64_t offered_nr[MAP_MARGIN_NR]; /* entries, by the margin of their group */
 	uint32_t seen_nr;                   /* objects since the last yield */
 	struct vos_copied_df copied;        /* the stored position at the start of the scan */
-	daos_obj_id_t last;                 /* the last object that the scan has seen */
+	bool wide;          /* it has seen an object of a wide class (cluster/map/racks.h) */
+	daos_obj_id_t last; /* the last object that the scan has seen */
 	struct codec_wr page;
 	struct entry *entries;
 	uint32_t entry_nr, entry_cap;
@@ -343,6 +347,7 @@ object_visit(const struct vos_change *ch, void *arg)
 	    now.members[member].target_id != s->self_id)
 		return 0;
 	width_record(s->p->pool, &now.shape);
+	s->wide |= pool_map_rack_is_wide(s->p->pool->map, &now.shape);
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
 	if (rc == 0)
 		after_decoder = move_decoded_members(&now, goal);
@@ -417,6 +422,9 @@ scan(struct source *s, uint64_t lo, enum scan_purpose purpose)
 		share_step(s->p->svc->steps);
 	}
 	fair_work_as(FAIR_SYSTEM);
+	/* A renewed layout does not know which classes were once narrow. */
+	if (rc == 0 && s->wide && (pool_map_features(s->p->pool->map) & FEAT_LEVEL_8) != 0)
+		rc = dtx_wide_confirm(s->p->svc, s->cont, s->p->map_ver);
 	return rc != 0 ? rc : interrupted(s);
 }
 

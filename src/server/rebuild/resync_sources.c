@@ -66,7 +66,8 @@ resync_begin(struct pass *p)
 		if (s->id != MAP_NO_TARGET && pool_map_lagging(p->pool->map, t.id).lacks_from == 0)
 			s->complete_since = t.up_ver + 1;
 		if (i < pos->source_nr && pos->return_hash == next.return_hash &&
-		    s->complete_since != 0 && s->complete_since == pos->sources[i].complete_since)
+		    s->id == pos->sources[i].id && s->complete_since != 0 &&
+		    s->complete_since == pos->sources[i].complete_since)
 			s->hi = pos->sources[i].hi;
 	}
 	if (pos->up_ver == p->up_ver)

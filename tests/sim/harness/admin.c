@@ -96,8 +96,9 @@ sc_pool_create_co(struct sc *sc, const char *label, uint64_t scm_bytes, uint64_t
 	uint8_t uuid[16];
 	int rc;
 
-	req.n_ranks = sc->conf.spare_nr > 0 ? sc->conf.engine_nr - sc->conf.spare_nr : 0;
-	req.ranks = ranks_of(sc, 0, req.n_ranks);
+	req.n_ranks =
+	    sc->conf.spare_nr > 0 ? sc->conf.engine_nr - sc->conf.spare_nr - sc->conf.access_nr : 0;
+	req.ranks = ranks_of(sc, sc->conf.access_nr, req.n_ranks);
 	env_rand_fill(xs_env(sc->admin_xs), uuid, sizeof(uuid));
 	req.uuid = (ProtobufCBinaryData){.data = uuid, .len = sizeof(uuid)};
 	reserve.type = DAOS_PROP_PO_SPACE_RB;

@@ -79,7 +79,8 @@ struct sc_conf {
 	uint32_t node_lease_s;    /* of client nodes; 0 = they never expire */
 	uint32_t rebuild_delay_s; /* 0 = nothing is rebuilt unasked */
 	uint32_t spare_nr;        /* new pools leave out so many engines, the last ones */
-	uint32_t rack_nr; /* not 0: node i is in rack i % rack_nr, and new pools place by racks */
+	uint32_t access_nr; /* with spares: and so many first ones, which stay the access points */
+	uint32_t rack_nr;   /* not 0: node i is in rack i % rack_nr, and new pools place by racks */
 	uint32_t open_pool_max;   /* of each engine; 0 = no bound */
 	uint64_t memory_bytes;    /* for the caches of each engine; 0 = no bound */
 	const char *const *users; /* of each client; NULL: all are the owner of the pools */

@@ -183,6 +183,9 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 	json_object_set_new(o, "dead_ranks", ranks_json(rep->dead_ranks, rep->n_dead_ranks));
 	layout_add(o, rep->info);
 	racks_add(o, rep->racks);
+	if (rep->upgrade_moves_pct > 0)
+		json_object_set_new(o, "upgrade_moves_percent",
+				    json_integer(rep->upgrade_moves_pct));
 	json_object_set_new(o, "mem_file_bytes",
 			    json_integer(rep->scm == NULL ? 0 : rep->scm->total));
 	json_object_set_new(o, "md_on_ssd_active", json_false());

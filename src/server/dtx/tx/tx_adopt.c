@@ -113,8 +113,9 @@ fellows_make(struct orphan *o)
 		if ((id & TX_WHO_OTHER) != 0 || fellow_find(o, id) != NULL)
 			continue;
 		t = pool_map_target_find(o->cont->pool->map, id);
-		if (t.id == MAP_NO_TARGET)
+		if (t.id == MAP_NO_TARGET && t.role != TGT_ROLE_OUT)
 			return -DER_NONEXIST;
+		t.id = id; /* the map may have dropped it */
 		o->fellows[o->nr++] = (struct fellow){.o = o, .t = t};
 	}
 	return 0;

@@ -242,6 +242,15 @@ apply_rank_remove(struct ap *a)
 		state_rank_down(a->st, rank, a->cmd->now_hlc, false);
 		must0(state_rank_remove(a->st, rank));
 	}
+	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
+		struct st_pool *pool = a->st->pools.v[i];
+		bool had_any = false;
+
+		for (size_t k = 0; k < a->cmd->n_ranks; k++)
+			had_any |= u32s_has(pool->ranks, pool->rank_nr, a->cmd->ranks[k]);
+		if (had_any)
+			state_rebuild_renew(a->st, pool);
+	}
 	forget_pending(a->st);
 	a->st->sys_version++;
 	return 0;

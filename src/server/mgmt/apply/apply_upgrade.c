@@ -1,7 +1,7 @@
 /*
  * Applies the commands that enable features (proto/feature.h) in the system or in one pool. Each
- * raises a version, so that the engines hear of it. Like all commands, these must be deterministic
- * (apply.c).
+ * raises a version, so that the engines hear of it. A pool's upgrade also renews its layout. Like
+ * all commands, these must be deterministic (apply.c).
  */
 #define LOG_FACILITY "mgmt"
 
@@ -10,6 +10,8 @@
 
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_rebuild.h"
+#include "server/mgmt/state/state_seats.h"
 
 int
 apply_sys_upgrade(struct ap *a)
@@ -43,5 +45,10 @@ apply_pool_upgrade(struct ap *a)
 		return -DER_NONEXIST;
 	if ((a->cmd->features & ~pool->features) != 0)
 		ap_pool_enable(a->st, pool, a->cmd->features);
+	if ((pool->features & FEAT_LEVEL_8) != 0 && state_renewal_pct(a->st, pool) > 0) {
+		pool->move.renewal_requested = true;
+		pool->move.status = 0;
+		state_rebuild_renew(a->st, pool);
+	}
 	return 0;
 }

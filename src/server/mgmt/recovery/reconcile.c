@@ -27,6 +27,7 @@
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/state/state_seats.h"
 
 enum {
 	MAP_VERSION_LEAP = 1000,
@@ -118,7 +119,9 @@ members_from_map(const struct state *st, struct st_pool *pool, const Mgmt__PoolM
 	pool->rank_nr = (uint32_t)map->n_ranks;
 	if (nr > 0 && targets[nr - 1].id >= pool->target_id_next)
 		pool->target_id_next = targets[nr - 1].id + 1;
-	return state_rules_load(pool, map->rules, map->n_rules);
+	return state_rules_load(pool, map->rules, map->n_rules)
+		 ?: state_seats_set(pool, &pool->seats, map_seats_of(map->seats, map->n_seats))
+		 ?: state_seats_set(pool, &pool->next_seats, map_seats_of(map->next_seats, map->n_next_seats));
 }
 
 /* Make all containers UNCLEAN. The map shows a loss of data, but its record was lost with the

@@ -5,7 +5,8 @@
  * For each large pool the leader keeps a log in memory. It has the map as it was last sent, and the
  * version at which each target and rank last changed. The log is updated before each message, so it
  * covers every version that was sent since it began. A new leader begins new logs, and so does a
- * pool that grows. A receiver whose map is older than the log gets a whole one.
+ * pool that grows or changes its seats. A receiver whose map is older than the log gets a whole
+ * one.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@
 #include "proto/undelete.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_rebuild.h"
+#include "server/mgmt/state/state_seats.h"
 
 enum {
 	SMALL_RANK_NR = 8, /* the map of such a pool is hardly larger than a difference */
@@ -29,7 +31,7 @@ enum {
 struct map_log {
 	struct map_log *next;
 	uuid_t pool;
-	uint32_t target_nr, rank_nr;
+	uint32_t target_nr, rank_nr, seats_changes;
 	struct {
 		Mgmt__Target msg;
 		uint32_t changed_ver;
@@ -120,7 +122,16 @@ rules_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
 	return true;
 }
 
-/* Return the map's message without its targets and ranks. */
+static bool
+seats_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
+{
+	state_seats_msg(pool, m);
+	m->seats = arena_dup(a, m->seats, m->n_seats * sizeof(uint32_t));
+	m->next_seats = arena_dup(a, m->next_seats, m->n_next_seats * sizeof(uint32_t));
+	return m->seats != NULL && m->next_seats != NULL;
+}
+
+/* Return the map's message without its targets, ranks and seats. */
 static Mgmt__PoolMap *
 header_msg(struct arena *a, const struct st_pool *pool)
 {
@@ -191,8 +202,8 @@ ms_map_logs_forget(struct mgmt *mgmt)
 	}
 }
 
-/* Return the pool's log, or NULL. The search also drops the logs of pools that were destroyed or
- * have grown. */
+/* Return the pool's log, or NULL. The search also drops the logs of pools that were destroyed,
+ * have grown or have other seats. */
 static struct map_log *
 log_find(struct mgmt *mgmt, const struct st_pool *wanted)
 {
@@ -201,7 +212,7 @@ log_find(struct mgmt *mgmt, const struct st_pool *wanted)
 		const struct st_pool *pool = state_pool(mgmt->st, log->pool);
 
 		if (pool == NULL || pool->target_nr != log->target_nr ||
-		    pool->rank_nr != log->rank_nr) {
+		    pool->rank_nr != log->rank_nr || pool->seats_changes != log->seats_changes) {
 			*at = log->next;
 			log_destroy(log);
 		} else if (pool == wanted) {
@@ -229,6 +240,7 @@ log_create(struct mgmt *mgmt, const struct st_pool *pool)
 	uuid_copy(log->pool, pool->uuid);
 	log->target_nr = pool->target_nr;
 	log->rank_nr = pool->rank_nr;
+	log->seats_changes = pool->seats_changes;
 	log->first_ver = pool->map_version;
 	log->next = mgmt->map_logs;
 	mgmt->map_logs = log;
@@ -338,6 +350,8 @@ ms_pool_map_since(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool
 		m->base_version = known;
 	else
 		log = NULL;
+	if (log == NULL && !seats_add(a, pool, m))
+		return NULL;
 	runs_add(a, pool, log, m);
 	m->targets = arena_alloc(a, (m->n_targets + 1) * sizeof(Mgmt__Target *));
 	m->ranks = arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *));
@@ -373,6 +387,7 @@ ms_map_push_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool,
 	 * makes every engine that lacks this version fetch it. */
 	if (mgmt__pool_map__get_packed_size(map) > PUSH_BYTES_MAX) {
 		map->n_targets = map->n_ranks = map->n_gaps = map->n_rules = 0;
+		map->n_seats = map->n_next_seats = 0;
 		map->base_version = map->version;
 	}
 	msg->pool_map.data = arena_alloc(a, mgmt__pool_map__get_packed_size(map));

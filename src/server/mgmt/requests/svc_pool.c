@@ -24,6 +24,7 @@
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/racks.h"
 #include "server/mgmt/state/state_rebuild.h"
+#include "server/mgmt/state/state_seats.h"
 #include "server/mgmt/state/pool_size.h"
 
 #define SCM_RATIO_DEFAULT 0.06
@@ -799,6 +800,8 @@ svc_pool_query(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	if (msg->pool_handle.len == 0) /* the API of programs has no place for it */
 		rep->racks = racks_describe(mgmt, &req->arena, pool);
+	if (msg->pool_handle.len == 0 && !state_renews(pool))
+		rep->upgrade_moves_pct = state_renewal_pct(mgmt->st, pool);
 	return query_rebuild(mgmt, &req->arena, pool, rep);
 }
 

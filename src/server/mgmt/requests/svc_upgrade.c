@@ -20,6 +20,7 @@
 #include "proto/msg.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/refusal.h"
+#include "server/mgmt/state/state_seats.h"
 
 /* --- programs that lack a feature --- */
 
@@ -238,8 +239,9 @@ pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc != 0)
 		return rc;
-	log_note("pool " UUID_F " was upgraded: %s", UUID_P(uuid),
-		 features_text(cmd.features, text));
+	if (cmd.features != 0)
+		log_note("pool " UUID_F " was upgraded: %s", UUID_P(uuid),
+			 features_text(cmd.features, text));
 	ms_map_spread(mgmt, uuid);
 	return 0;
 }
@@ -266,7 +268,8 @@ svc_upgrade(struct mgmt *mgmt, struct ms_req *req)
 	pool = state_pool_by_name(mgmt->st, msg->pool);
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
-	if ((features_of(FEATURE_OF_POOL) & ~pool->features) == 0)
+	if ((features_of(FEATURE_OF_POOL) & ~pool->features) == 0 &&
+	    state_renewal_pct(mgmt->st, pool) == 0)
 		return 0;
 	uuid_copy(uuid, pool->uuid);
 	mgmt->upgrade_nr++;

@@ -21,6 +21,7 @@
 #include "server/mgmt/state/state.h"
 #include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/state/state_seats.h"
 #include "server/mgmt/undelete/kept.h"
 #include "server/mgmt/state/pool_size.h"
 
@@ -146,6 +147,7 @@ move_msg(const struct st_move *move)
 	m.partial_node_fac = move->partial_fac[false];
 	m.partial_rank_fac = move->partial_fac[true];
 	m.stopped = move->stopped;
+	m.renewal_requested = move->renewal_requested;
 	m.status = move->status;
 	m.obj_nr = move->obj_nr;
 	m.rec_nr = move->rec_nr;
@@ -181,6 +183,10 @@ put_pool(struct codec_wr *wr, const struct st_pool *pool)
 	m.revoked_at = pool->revoked_at;
 	m.n_rules = (size_t)pool->rule_nr * MAP_RULE_WORDS;
 	m.rules = (uint32_t *)pool->rules;
+	m.n_seats = (size_t)pool->seats.nr * MAP_SEAT_WORDS;
+	m.seats = (uint32_t *)pool->seats.v;
+	m.n_next_seats = (size_t)pool->next_seats.nr * MAP_SEAT_WORDS;
+	m.next_seats = (uint32_t *)pool->next_seats.v;
 	m.n_targets = st_record_nr(pool);
 	m.targets = tp;
 	m.n_ranks = pool->rank_nr;
@@ -538,6 +544,7 @@ move_of(const Ms__SnapMove *m)
 	    .partial_fac = {m->partial_node_fac, m->partial_rank_fac},
 	    .loss_ver = m->loss_ver,
 	    .stopped = m->stopped,
+	    .renewal_requested = m->renewal_requested,
 	    .status = m->status,
 	    .obj_nr = m->obj_nr,
 	    .rec_nr = m->rec_nr,
@@ -585,7 +592,9 @@ get_pool(struct state *st, const Ms__SnapPool *m)
 		pool->target_nr--;
 	pool->size = tiers_each((struct tiers){m->scm_bytes, m->nvme_bytes},
 				state_pool_first_rank_target_nr(pool));
-	rc = state_rules_load(pool, m->rules, m->n_rules);
+	rc = state_rules_load(pool, m->rules, m->n_rules)
+		 ?: state_seats_set(pool, &pool->seats, map_seats_of(m->seats, m->n_seats))
+		 ?: state_seats_set(pool, &pool->next_seats, map_seats_of(m->next_seats, m->n_next_seats));
 	if (rc != 0)
 		return rc;
 	if (m->state == POOL_ST_DESTROYING)

@@ -402,6 +402,8 @@ state_pool_free(struct state *st, struct st_pool *pool)
 	free(pool->conts.v);
 	free(pool->targets);
 	free(pool->rules);
+	free(pool->seats.v);
+	free(pool->next_seats.v);
 	free(pool->ranks);
 	free(pool->pending);
 	limits_fini(&pool->limits);

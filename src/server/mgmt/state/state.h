@@ -21,6 +21,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "cluster/map/rule.h"
+#include "cluster/map/seat.h"
 #include "server/mgmt/state/target.h"
 
 enum ms_cmd_kind { /* part of the log's format: never reused */
@@ -169,12 +170,13 @@ struct st_move {
 	uint32_t partial_fac[2];
 	uint32_t kept_ver;        /* as in struct map_move */
 	uint32_t rest, goal_rest; /* likewise */
-	uint32_t stride;          /* parts that an extension moves at a time; 0: all */
+	uint32_t stride;          /* parts that an extension or renewal moves at a time; 0: all */
 	uint32_t part_end;        /* of the last RULE_BATCH of this rebuild */
 	uint32_t goal_width;      /* the width that the sources have found for the goal so far */
 	uint64_t begin_ms;        /* wall clock */
 	uint64_t step_ms;         /* when its last phase ended, or it was stopped; 0: unknown */
 	bool stopped;             /* by an administrator */
+	bool renewal_requested;   /* by dmg pool upgrade */
 	int status; /* not 0: it has failed, and no other begins until something changes */
 	uint64_t obj_nr, rec_nr, bytes;
 };
@@ -211,6 +213,8 @@ struct st_pool {
 	uint32_t gap_nr;
 	struct map_rule *rules;
 	uint32_t rule_nr;
+	struct map_seats seats, next_seats; /* state_seats.h */
+	uint32_t seats_changes;             /* counts the changes of those; not stored */
 	uint32_t target_id_next;
 	struct st_move move;
 	uint32_t *ranks; /* ascending */

@@ -25,6 +25,7 @@
 #include "server/mgmt/state/state_skip.h"
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/state/state_seats.h"
 
 struct protection
 state_protection(const struct st_cont *cont)
@@ -90,6 +91,7 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->features = pool->features & FEAT_LEVEL_7; /* placement reads it */
 	map->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	map->rest = map->goal_rest = pool->move.rest;
+	state_seats_msg(pool, map);
 	map->targets = arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *));
 	map->ranks = arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *));
 	if (map->targets == NULL || map->ranks == NULL)

@@ -23,7 +23,10 @@
 #include "server/mgmt/state/state_skip.h"
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_rule.h"
+#include "server/mgmt/state/state_seats.h"
 #include "server/mgmt/state/state_interim.h"
+
+enum { RENEWAL_STRIDE = MAP_BUCKET_NR / 8 }; /* a renewal needs room for only so many copies */
 
 void
 state_map_changed(struct state *st, struct st_pool *pool)
@@ -127,11 +130,13 @@ state_rebuild_space_pct(const struct st_pool *pool)
 /* Return the role that an administrator's last command asks for, as far as the target can take
  * it. */
 static uint32_t
-wanted_role(const struct st_target *t)
+wanted_role(const struct st_pool *pool, const struct st_target *t)
 {
 	if (t->gap != 0) /* a gap has no goal, and disappears with the rules */
 		return t->role;
-	if (st_target_wanted_out(t))
+	/* A rank cannot keep its seat once a renewal has begun to move data. */
+	if (st_target_wanted_out(t) || state_seat_is_gone(pool->seats, t->rank) ||
+	    (pool->move.rest != 0 && state_seat_is_gone(pool->next_seats, t->rank)))
 		return t->role == TGT_ROLE_NEW ? TGT_ROLE_NEW : TGT_ROLE_OUT;
 	return st_target_works(t) ? TGT_ROLE_IN : t->role;
 }
@@ -189,12 +194,22 @@ pins_layout(const struct st_target *t)
 	       t->recalled != 0;
 }
 
-/* Return how many of the MAP_BUCKET_NR hash buckets of groups an extension has yet to move. */
+/* Return how many of the MAP_BUCKET_NR hash buckets of groups an extension or renewal has yet
+ * to move. */
 static uint32_t
 buckets_left(const struct st_pool *pool)
 {
-	return pool->move.rest == 0 && any_target(pool, is_being_added) ? MAP_BUCKET_NR
-									: pool->move.rest;
+	if (pool->move.rest == 0 && (state_renews(pool) || any_target(pool, is_being_added)))
+		return MAP_BUCKET_NR;
+	return pool->move.rest;
+}
+
+/* Tell whether no further bucket can move now. A renewal lets failed targets go first. */
+static bool
+buckets_are_pinned(const struct st_pool *pool, bool renews)
+{
+	return pool->move.status != 0 || state_interim_runs(pool) ||
+	       any_target(pool, pins_layout) || (renews && any_target(pool, is_leaving));
 }
 
 /* Choose the buckets that the extension moves next: all, or `stride` of them. Returns whether that
@@ -205,12 +220,14 @@ extension_batch_plan(struct st_pool *pool)
 	struct st_move *move = &pool->move;
 	uint32_t was = move->goal_rest, left;
 
+	if (state_renews(pool) && (move->stride == 0 || move->stride > RENEWAL_STRIDE))
+		move->stride = RENEWAL_STRIDE;
 	if (move->rest == 0 && move->goal_rest == 0 && move->stride == 0)
 		return false;
 	left = buckets_left(pool);
 	if (left == 0)
 		move->stride = 0;
-	if (move->status != 0 || state_interim_runs(pool) || any_target(pool, pins_layout))
+	if (buckets_are_pinned(pool, state_renews(pool)))
 		move->goal_rest = move->rest;
 	else
 		move->goal_rest =
@@ -308,6 +325,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 	bool reshuffles = any_target(pool, st_target_needs_rebuild);
 	struct st_move *move = &pool->move;
 
+	state_seats_readmit(pool);
 	none_missing =
 	    !any_target(pool, is_leaving) && !any_target(pool, st_target_down_with_shards);
 	rejoins = !interim && state_rebuild_may_rejoin(pool) && !any_target(pool, is_leaving);
@@ -331,9 +349,13 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 		else if (move->status == 0 &&
 			 (none_missing || (rejoins && !st_target_wanted_out(t)) ||
 			  (always_extends && t->role == TGT_ROLE_NEW)))
-			goal = wanted_role(t);
+			goal = wanted_role(pool, t);
 		restart |= goal != t->goal;
 		st_target_set_goal(t, goal);
+	}
+	if (move->rest == 0 && state_seats_plan(st, pool, !buckets_are_pinned(pool, true))) {
+		move->stride = 0;
+		restart = true;
 	}
 	restart |= extension_batch_plan(pool);
 	restart |= state_rules_rejoin(pool, rejoins && any_target(pool, st_target_rejoins));
@@ -526,6 +548,8 @@ goals_commit(const struct state *st, struct st_pool *pool)
 {
 	bool kept = false, partial = false, drops = state_rebuild_drops_rules(pool);
 	bool rejoins = state_rules_have(pool, RULE_STAYS, RULES_NEXT);
+	const bool drains_wait = state_renews(pool) && pool->move.goal_rest != 0 &&
+				 pool->move.goal_rest != pool->move.rest;
 	uint32_t out_seq = state_rules_depart(pool);
 
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
@@ -539,6 +563,8 @@ goals_commit(const struct state *st, struct st_pool *pool)
 	if (drops)
 		pool->rule_nr = pool->gap_nr = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
+		if (t->role == TGT_ROLE_IN && drains_wait) /* it has shards until the last batch */
+			continue;
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
 			st_target_depart(t, out_seq);
 			/* Vacant members delete their shards once this target returns. An earlier
@@ -586,12 +612,15 @@ batch_commit(struct st_pool *pool)
 			st_target_reach_goal(t, t->in_seq);
 }
 
-/* Record the buckets that an extension has moved, and double the size of its next batch. */
+/* Record the buckets that an extension or renewal has moved, and double the size of its next batch.
+ */
 static void
 extension_batch_commit(struct st_pool *pool)
 {
 	if (pool->move.rest != pool->move.goal_rest)
 		pool->move.kept_ver = 0;
+	if (state_renews(pool) && pool->move.goal_rest == 0)
+		state_seats_commit(pool);
 	pool->move.rest = pool->move.goal_rest;
 	pool->move.stride = MIN(2 * pool->move.stride, MAP_BUCKET_NR);
 	for (uint32_t i = 0; pool->move.rest == 0 && i < st_record_nr(pool); i++)
@@ -650,6 +679,7 @@ state_rebuild_step(struct state *st, struct st_pool *pool, uint32_t next, uint64
 		move->kept_ver = pool->map_version;
 	if (copied_to > move->copied_to)
 		move->copied_to = copied_to;
+	state_seats_forget(st, pool);
 	if (!cut_over)
 		return;
 	if (state_rules_have(pool, RULE_BATCH, RULES_NEXT))
@@ -660,6 +690,16 @@ state_rebuild_step(struct state *st, struct st_pool *pool, uint32_t next, uint64
 	move->layout_ver = pool->map_version;
 	move->copied_to = 0;
 	plan_after_switch(st, pool);
+}
+
+void
+state_rebuild_renew(struct state *st, struct st_pool *pool)
+{
+	if (pool->state != POOL_ST_READY || (pool->features & FEAT_LEVEL_8) == 0)
+		return;
+	state_map_changed(st, pool);
+	state_rebuild_plan(st, pool, false);
+	state_seats_forget(st, pool);
 }
 
 void

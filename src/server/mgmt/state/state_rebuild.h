@@ -159,6 +159,9 @@ void state_rebuild_step(struct state *st, struct st_pool *pool, uint32_t next, u
 void state_rebuild_stop(const struct state *st, struct st_move *move, bool stop);
 /* Return the time from the beginning of the last rebuild until its end, its stop, or now. */
 uint64_t state_rebuild_ran_ms(const struct st_move *move, uint64_t now_ms);
+/* Begin a new map version, with a renewal if one is due (state_seats.h). Call it after a rank has
+ * been removed, or the pool upgraded. */
+void state_rebuild_renew(struct state *st, struct st_pool *pool);
 /* Handle a target's failure with rc: plan a smaller rebuild if that can help, and otherwise end
  * it. */
 void state_rebuild_fail(struct state *st, struct st_pool *pool, int rc);

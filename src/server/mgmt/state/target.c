@@ -398,6 +398,14 @@ st_target_reach_goal(struct st_target *t, uint32_t in_seq)
 	t->role = t->goal;
 }
 
+void
+st_target_readmit(struct st_target *t, uint32_t in_ver)
+{
+	t->in_ver = in_ver;
+	t->role = t->goal = TGT_ROLE_NEW;
+	t->leave = t->in_seq = 0;
+}
+
 /* --- the invariants --- */
 
 static const char *

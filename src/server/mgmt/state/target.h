@@ -211,6 +211,8 @@ void st_target_set_entering(struct st_target *t, bool entering);
 /* A rebuild has replaced this member. It lacks nothing now, so nobody keeps history for it. */
 void st_target_depart(struct st_target *t, uint32_t out_seq);
 void st_target_reach_goal(struct st_target *t, uint32_t in_seq);
+/* Make a target that has lost its seat NEW, as if this map version had added it. */
+void st_target_readmit(struct st_target *t, uint32_t in_ver);
 
 /* --- storing, checking and asking --- */
 

@@ -1,0 +1,43 @@
+/*
+ * Plans the renewal of a pool's layout, which takes the seats (cluster/map/seat.h) away from ranks
+ * that have left for good. state_rebuild.c moves the data. See cluster/map/README.md, "Seats".
+ */
+#ifndef MGMT_STATE_SEATS_H
+#define MGMT_STATE_SEATS_H
+
+#include "server/mgmt/state/state.h"
+
+/* Tell whether a renewal is planned or under way. */
+static inline bool
+state_renews(const struct st_pool *pool)
+{
+	return pool->next_seats.nr > 0;
+}
+
+static inline bool
+state_seat_is_gone(struct map_seats seats, uint32_t rank)
+{
+	const struct map_seat *seat = map_seat_find(seats, rank);
+
+	return seat != NULL && seat->in_ver == 0;
+}
+
+/* Replace one of the pool's lists by a copy of `from`. Returns 0 or -DER_NOMEM. */
+int state_seats_set(struct st_pool *pool, struct map_seats *list, struct map_seats from);
+/* Add both lists to a message, which points into the pool afterwards. */
+void state_seats_msg(const struct st_pool *pool, Mgmt__PoolMap *m);
+/* Turn ranks without a seat that are to return into new ones, so that they enter as by an
+ * extension. */
+void state_seats_readmit(struct st_pool *pool);
+/* Choose the next seats from the targets' goals, or none unless `may`. Returns whether they have
+ * changed. */
+bool state_seats_plan(const struct state *st, struct st_pool *pool, bool may);
+/* Make the next seats the present ones. */
+void state_seats_commit(struct st_pool *pool);
+/* Return about how many percent of the data `dmg pool upgrade` would move. 0: none. */
+uint32_t state_renewal_pct(const struct state *st, const struct st_pool *pool);
+/* Drop the removed ranks without a seat, if nothing refers to them. Returns whether there were
+ * any. The caller begins a new map version. */
+bool state_seats_forget(const struct state *st, struct st_pool *pool);
+
+#endif
