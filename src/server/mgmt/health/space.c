@@ -12,6 +12,7 @@
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pool_size.h"
 #include "server/mgmt/state/state_rebuild.h"
+#include "server/mgmt/state/state_seats.h"
 
 enum {
 	WARNING_PCT = 90,
@@ -156,13 +157,15 @@ racks_judge(struct health *h, const struct st_pool *pool)
 	struct finding f = {
 	    .kind = "rack_protection_lost", .severity = HEALTH_WARNING, .pool = pool};
 	const char *name = health_pool_name(h, pool);
+	const bool renews = !state_renews(pool) && state_renewal_pct(h->st, pool) > 0;
 
 	f.text =
-	    health_text(h,
-			"%s %s does not survive the loss of every rack any more. Reintegrate or "
-			"add servers until its racks are about equal.",
-			state_rebuild_has_goal(pool) ? "After its rebuild, pool" : "Pool", name);
-	f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
+	    health_text(h, "%s %s does not survive the loss of every rack any more. %s",
+			state_rebuild_has_goal(pool) ? "After its rebuild, pool" : "Pool", name,
+			renews ? "Its placement still counts servers that have left; renew it."
+			       : "Reintegrate or add servers until its racks are about equal.");
+	f.command = health_text(
+	    h, renews ? "dmg pool upgrade %s" : "dmg pool extend %s --ranks=RANKS", name);
 	health_add(h, &f);
 }
 
