@@ -83,6 +83,15 @@ is_shared(struct node *dir)
 }
 
 bool
+bypass_creates_in(fuse_req_t req, const struct node *dir)
+{
+	const struct il_mailbox *mailbox = bypass_opener(req);
+
+	return mailbox != NULL && mailbox->purpose == IL_CREATES &&
+	       mailbox->creation.dir_ino == node_ino(dir) && dir->vol == dir->vol->d->home;
+}
+
+bool
 bypass_opens_early(fuse_req_t req, struct node *dir)
 {
 	const struct il_mailbox *mailbox = bypass_opener(req);
@@ -121,7 +130,14 @@ bypass_reply_opened(fuse_req_t req, struct node *dir, const char *name, struct n
 	} else {
 		dfs_release(obj);
 	}
-	entry_fill(dir, name, n, request_began_ns(), &entry);
+	/* Keeping the name would take the directory's locks, and the library does not need it. */
+	if (is_new && others_may_write(n->vol) && bypass_creates_in(req, dir)) {
+		entry = node_entry(n);
+		entry.attr_timeout = node_stat(n, request_began_ns(), &entry.attr);
+		node_named(n, dir, name);
+	} else {
+		entry_fill(dir, name, n, request_began_ns(), &entry);
+	}
 	if (e != NULL && is_new && entry.entry_timeout == 0 && entry.attr_timeout == 0) {
 		entry.attr_timeout = CHECK_S;
 		e->has_attrs = true;
