@@ -8,7 +8,7 @@
 #include "client/dfs/dfs_types.h"
 
 enum {
-	SHARED_VERSION = 1, /* of this layout, which includes struct dfs_entry */
+	SHARED_VERSION = 2, /* of this layout, which includes struct dfs_entry */
 	SHARED_CHANGE_NR = 1024,
 	SHARED_LEASE_NR = 1 << 14,
 	SHARED_TICKET_NR = 1 << 15,
@@ -70,14 +70,15 @@ struct shared_change {
 };
 
 struct dfs_shared {
-	_Atomic uint64_t holder; /* the session of the mount's delegations, or 0 */
-	/* How often a change has got a new state, and up to which number the mount has followed. */
-	_Atomic uint64_t posted_nr, followed_nr;
-	_Atomic uint64_t posted[SHARED_CHANGE_NR / 64]; /* a bit for each of those changes */
-	_Atomic uint64_t event_nr; /* orders the beginnings and ends of the changes */
+	_Atomic uint64_t holder;      /* the session of the mount's delegations, or 0 */
+	_Atomic uint64_t followed_nr; /* the mount has followed up to this posted_nr */
+	/* Helpers write these, so they share no cache line with what every stat() reads. */
+	_Alignas(64) _Atomic uint64_t posted_nr; /* how often a change has got a new state */
+	_Atomic uint64_t event_nr;               /* orders the beginnings and ends of the changes */
 	_Atomic uint32_t next_idx;
+	_Atomic uint64_t posted[SHARED_CHANGE_NR / 64]; /* a bit for each new state */
 	/* These tables go by the index of a key. A collision only sends a call to the mount. */
-	_Atomic uint64_t leases[SHARED_LEASE_NR];   /* the upper half of the index, and the end */
+	_Alignas(64) _Atomic uint64_t leases[SHARED_LEASE_NR]; /* half of the index, and the end */
 	_Atomic uint64_t tickets[SHARED_TICKET_NR]; /* posted_nr when a change last began */
 	_Atomic uint32_t open_nr[SHARED_OPEN_NR];   /* the mount's open files, by id and by name */
 	struct shared_change changes[SHARED_CHANGE_NR];

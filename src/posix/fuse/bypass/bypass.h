@@ -21,11 +21,8 @@ struct bypass {
 	struct il_state *state;
 	int shm_id, state_shm_id;
 	struct guest *_Atomic guests; /* only grows, under the mount's lock */
-	pthread_mutex_t files_lock;   /* of the next three */
-	uint32_t file_nr;             /* records of shared->files that were ever used */
-	uint32_t *free_files;         /* those among them that are free */
-	uint32_t free_nr;
-	struct il_names *names; /* NULL: the mount serves all calls by name */
+	_Atomic bool *used_files;     /* by the index of a record, in any segment */
+	struct il_names *names;       /* NULL: the mount serves all calls by name */
 	int names_shm_id;
 	_Atomic uint64_t last_marks[IL_MAILBOX_NR]; /* by thread; see names.c */
 	_Atomic uint64_t described_ns;              /* when a library last asked for a directory */

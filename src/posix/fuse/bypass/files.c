@@ -6,23 +6,27 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/hash.h"
 #include "client/dfs/inode/set_id.h"
 #include "posix/fuse/kernel_cache.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
+/* The records are scattered, so that threads with different files share no cache line. The range
+ * grows only while it is crowded, because the segment's pages stay resident. */
 static struct il_file *
-file_alloc(struct bypass *b, struct il_shared *segment)
+file_alloc(struct bypass *b, struct il_shared *segment, uint64_t ino)
 {
-	struct il_file *file = NULL;
+	enum { FIRST_NR = 4096, TRY_NR = 64 };
 
-	pthread_mutex_lock(&b->files_lock);
-	if (b->free_nr > 0)
-		file = &segment->files[b->free_files[--b->free_nr]];
-	else if (b->file_nr < IL_FILE_NR)
-		file = &segment->files[b->file_nr++];
-	pthread_mutex_unlock(&b->files_lock);
-	return file;
+	for (uint32_t i = 0; i < TRY_NR; i++) {
+		const uint64_t idx =
+		    hash_combine(ino, i) % MIN((uint64_t)FIRST_NR << i / 2, IL_FILE_NR);
+
+		if (!atomic_exchange(&b->used_files[idx], true))
+			return &segment->files[idx];
+	}
+	return NULL;
 }
 
 static void
@@ -32,10 +36,8 @@ file_free(struct bypass *b, const struct il_shared *segment, struct il_file *fil
 	atomic_store(&file->contended, false);
 	atomic_store(&file->writer_nr, 0);
 	atomic_store(&file->moves, 0);
-	pthread_mutex_lock(&b->files_lock);
-	INVARIANT(b->free_nr < b->file_nr);
-	b->free_files[b->free_nr++] = (uint32_t)(file - segment->files);
-	pthread_mutex_unlock(&b->files_lock);
+	INVARIANT(b->used_files[file - segment->files]);
+	b->used_files[file - segment->files] = false;
 }
 
 static void
@@ -126,7 +128,7 @@ adopt_locked(struct handle *h, struct il_shared *segment, struct il_object *obje
 
 	if (h->user == HANDLE_DISOWNED || dfs_is_delaying(h->obj))
 		return false;
-	if (b->file == NULL && (b->file = file_alloc(mount, segment)) != NULL) {
+	if (b->file == NULL && (b->file = file_alloc(mount, segment, node_ino(h->node))) != NULL) {
 		b->segment = segment;
 		atomic_store(&b->file->written_ns, 0);
 		b->file->read_kib =
@@ -179,12 +181,11 @@ bypass_resume_locked(struct handle *h, int shm_id, uint32_t file_idx)
 
 	if (segment != NULL && file_idx < IL_FILE_NR &&
 	    segment->files[file_idx].ino == node_ino(h->node)) {
-		INVARIANT(b->file == NULL ? !mount->free_files[file_idx]
+		INVARIANT(b->file == NULL ? !mount->used_files[file_idx]
 					  : b->file == &segment->files[file_idx]);
 		b->file = &segment->files[file_idx];
 		b->segment = segment;
-		mount->free_files[file_idx] = true; /* for bypass_resumed() */
-		mount->file_nr = MAX(mount->file_nr, file_idx + 1);
+		mount->used_files[file_idx] = true;
 	} else if (h->user == HANDLE_LIBRARY) {
 		h->user = HANDLE_KERNEL;
 	}

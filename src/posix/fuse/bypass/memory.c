@@ -108,7 +108,6 @@ segments_inherit(struct bypass *b)
 	return true;
 }
 
-/* Until now, free_files has had a mark for each record that is in use. */
 void
 bypass_resumed(struct dfuse *d)
 {
@@ -117,9 +116,6 @@ bypass_resumed(struct dfuse *d)
 	if (b->shared == NULL)
 		return;
 	dfuse_lock(d);
-	for (uint32_t i = 0; i < b->file_nr; i++)
-		if (!b->free_files[i])
-			b->free_files[b->free_nr++] = i;
 	bypass_holders_changed_locked(d);
 	bypass_losses_changed_locked(d);
 	dfuse_unlock(d);
@@ -151,12 +147,11 @@ bypass_init(struct dfuse *d)
 	pthread_mutexattr_t attr;
 	uint64_t cookie;
 
-	b->files_lock = BRIEF_LOCK;
 	b->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * getpagesize();
 	if (is_supervised()) /* the next dfuse may have another IPC namespace */
 		return;
-	b->free_files = calloc(IL_FILE_NR, sizeof(*b->free_files));
-	if (b->free_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie) ||
+	b->used_files = calloc(IL_FILE_NR, sizeof(*b->used_files));
+	if (b->used_files == NULL || getrandom(&cookie, sizeof(cookie), 0) != sizeof(cookie) ||
 	    getrandom(&b->secret, sizeof(b->secret), 0) != sizeof(b->secret))
 		return;
 	if (state_get()->il_version == IL_MEMORY_VERSION && segments_inherit(b))
@@ -227,7 +222,7 @@ bypass_fini(struct dfuse *d)
 		next = b->gone->next;
 		free(b->gone);
 	}
-	free(b->free_files);
+	free(b->used_files);
 	*b = (struct bypass){0};
 }
 
