@@ -9,14 +9,16 @@
 #include <errno.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "posix/preload/preload.h"
 
-enum { BASE_MAX = 4096, ROOM_MAX = 1 << 20, RESERVED_NR = 64, LEFT_NR = 16 };
+enum { BASE_MAX = 4096, ROOM_MAX = 1 << 20, RESERVED_NR = 64, LEFT_NR = 16, PAUSE_NS = 20000 };
 
 static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct rlimit program_limit; /* while limit_lock is held, */
+static uint32_t opener_nr;          /* threads between limit_raise() and limit_restore(); */
+static struct rlimit program_limit; /* the limit before the first of them, */
 static bool is_raised;              /* and whether it has been replaced */
 static _Atomic int lowest = INT_MAX, highest = -1;
 static _Atomic int witness = -1; /* one of them that stays open */
@@ -31,32 +33,46 @@ limit_raise(void)
 	struct rlimit raised;
 
 	pthread_mutex_lock(&limit_lock);
-	getrlimit(RLIMIT_NOFILE, &program_limit);
-	raised = program_limit;
-	raised.rlim_cur = raised.rlim_max < ROOM_MAX ? raised.rlim_max : ROOM_MAX;
-	is_raised = program_limit.rlim_cur <= BASE_MAX &&
-		    raised.rlim_cur > program_limit.rlim_cur + RESERVED_NR &&
-		    setrlimit(RLIMIT_NOFILE, &raised) == 0;
+	if (opener_nr++ == 0) {
+		getrlimit(RLIMIT_NOFILE, &program_limit);
+		raised =
+		    (struct rlimit){MIN(program_limit.rlim_max, ROOM_MAX), program_limit.rlim_max};
+		is_raised = program_limit.rlim_cur <= BASE_MAX &&
+			    raised.rlim_cur > program_limit.rlim_cur + RESERVED_NR &&
+			    setrlimit(RLIMIT_NOFILE, &raised) == 0;
+	}
+	pthread_mutex_unlock(&limit_lock);
 	if (program_limit.rlim_cur > BASE_MAX)
 		return BASE_MAX;
 	return (int)(is_raised ? program_limit.rlim_cur : program_limit.rlim_cur / 4 * 3);
 }
 
-static void
-limit_restore(void)
+/* Returns fd, which is a hidden descriptor from now on, or -1. */
+static int
+limit_restore(int fd)
 {
 	int saved_errno = errno;
 
-	if (is_raised)
+	if (fd >= 0)
+		fd_table_set(fd, FD_HIDDEN);
+	pthread_mutex_lock(&limit_lock);
+	lowest = fd >= 0 ? MIN(lowest, fd) : lowest;
+	highest = MAX(highest, fd);
+	if (--opener_nr == 0 && is_raised)
 		setrlimit(RLIMIT_NOFILE, &program_limit);
 	pthread_mutex_unlock(&limit_lock);
 	errno = saved_errno;
+	return fd;
 }
 
+/* The child must inherit the program's limit, and no descriptor that is yet to be hidden. */
 static void
 fork_prepare(void)
 {
-	pthread_mutex_lock(&limit_lock);
+	for (pthread_mutex_lock(&limit_lock); opener_nr > 0; pthread_mutex_lock(&limit_lock)) {
+		pthread_mutex_unlock(&limit_lock);
+		syscall(SYS_nanosleep, &(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+	}
 }
 
 static void
@@ -72,21 +88,10 @@ hidden_init(void)
 {
 	int fd = REAL(fcntl)(STDERR_FILENO, F_DUPFD_CLOEXEC, limit_raise() + RESERVED_NR);
 
-	limit_restore();
+	limit_restore(-1);
 	if (fd >= 0)
 		REAL(close)(fd);
 	pthread_atfork(fork_prepare, fork_over, fork_over);
-}
-
-static int
-mark_locked(int fd)
-{
-	fd_table_set(fd, FD_HIDDEN);
-	if (fd < lowest)
-		lowest = fd;
-	if (fd > highest)
-		highest = fd;
-	return fd;
 }
 
 /* Take over a descriptor that was created after limit_raise(). */
@@ -99,21 +104,13 @@ hide(int fd, int base)
 		REAL(close)(fd);
 		fd = high;
 	}
-	if (fd >= 0)
-		own_witness = mark_locked(fd);
-	limit_restore();
-	return fd;
+	return own_witness = limit_restore(fd);
 }
 
 int
 hidden_copy(int fd)
 {
-	int copy = REAL(fcntl)(fd, F_DUPFD_CLOEXEC, limit_raise());
-
-	if (copy >= 0)
-		lasting = mark_locked(copy);
-	limit_restore();
-	return copy;
+	return lasting = limit_restore(REAL(fcntl)(fd, F_DUPFD_CLOEXEC, limit_raise()));
 }
 
 int
