@@ -83,7 +83,7 @@ wait_if_asked(struct cli *cli, const char *pool)
 static int
 change(struct cli *cli, json_t *req, json_t *results)
 {
-	json_t *rep = NULL, *rank, *warning;
+	json_t *rep = NULL, *rank;
 	size_t i;
 	int rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
 
@@ -94,13 +94,11 @@ change(struct cli *cli, json_t *req, json_t *results)
 								 json_str(req, "pool"), "rank",
 								 rank, "errored", 0, "msg", ""));
 	}
-	json_array_foreach(json_object_get(rep, "warnings"), i, warning)
-	{
+	if (json_str(rep, "warning")[0] != '\0') {
 		cli_warn(cli, "with this change, pool %s %s", json_str(req, "pool"),
-			 json_string_value(warning));
+			 json_str(rep, "warning"));
+		cli_notes_flush(cli); /* it must not wait for the end of the rebuild */
 	}
-	if (i > 0) /* they must not wait for the end of the rebuild */
-		cli_notes_flush(cli);
 	json_decref(rep);
 	json_decref(req);
 	return rc;

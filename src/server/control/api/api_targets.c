@@ -85,11 +85,8 @@ targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_
 	*replaced_nr += rep->replaced_nr;
 	if (rep->status != 0)
 		rc = fail_refused(call, op_names[req->op], rep);
-	if (rep->n_warnings > 0)
-		call->response = json_pack("{s:[]}", "warnings");
-	for (size_t i = 0; i < rep->n_warnings; i++)
-		json_array_append_new(json_object_get(call->response, "warnings"),
-				      json_string(rep->warnings[i]));
+	else if (rep->reason[0] != '\0')
+		call->response = json_pack("{s:s}", "warning", rep->reason);
 	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
 	return rc;
 }

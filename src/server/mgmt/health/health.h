@@ -66,6 +66,15 @@ void health_add(struct health *h, const struct finding *finding);
  * "Ranks 1-2 MANY". The ranks are appended to a command that ends with '='. */
 void health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
 		      struct finding finding, const char *one, const char *many);
+/* Give the finding the ranks that have a target of its pool which passes the test, in h->scratch.
+ * Returns them as "rank 1" or "ranks 1-2", or NULL if there are none. */
+typedef bool health_test(const struct health *h, const struct finding *f,
+			 const struct st_target *t);
+const char *health_name_ranks(struct health *h, struct finding *f, health_test *test);
+/* "rank 1" or "ranks 1-2" */
+const char *health_rank_words(struct health *h, const uint32_t *ranks, uint32_t nr);
+/* Tell whether the rank runs and sends heartbeats. */
+bool health_serves(const struct health *h, uint32_t rank);
 /* Find a rank, or return NULL. */
 struct health_rank *health_rank(const struct health *h, uint32_t rank);
 /* Return the name by which a command finds the pool or container: its label, or else its uuid. */

@@ -43,6 +43,14 @@ health_rank(const struct health *h, uint32_t rank)
 	return lo < h->st->rank_nr && h->ranks[lo].rank->rank == rank ? &h->ranks[lo] : NULL;
 }
 
+bool
+health_serves(const struct health *h, uint32_t rank)
+{
+	const struct health_rank *r = health_rank(h, rank);
+
+	return r != NULL && r->state == SYS_ST_JOINED;
+}
+
 static char *
 uuid_text(struct health *h, const uuid_t uuid)
 {
@@ -162,6 +170,30 @@ health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
 		finding.command = health_text(h, "%s%s", command,
 					      health_ranks_text(h, finding.ranks, finding.rank_nr));
 	health_add(h, &finding);
+}
+
+const char *
+health_rank_words(struct health *h, const uint32_t *ranks, uint32_t nr)
+{
+	return health_text(h, "rank%s %s", nr > 1 ? "s" : "", health_ranks_text(h, ranks, nr));
+}
+
+const char *
+health_name_ranks(struct health *h, struct finding *f, health_test *test)
+{
+	const struct st_pool *pool = f->cont != NULL ? f->cont->pool : f->pool;
+
+	f->ranks = h->scratch;
+	f->rank_nr = 0;
+	for (uint32_t i = 0; i < pool->rank_nr; i++) {
+		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
+
+		while (span.first < span.end && !test(h, f, span.first))
+			span.first++;
+		if (span.first < span.end)
+			h->scratch[f->rank_nr++] = pool->ranks[i];
+	}
+	return f->rank_nr > 0 ? health_rank_words(h, f->ranks, f->rank_nr) : NULL;
 }
 
 static bool

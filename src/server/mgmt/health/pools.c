@@ -10,18 +10,10 @@
 #include "server/mgmt/state/pool_size.h"
 
 static bool
-serves(const struct health *h, uint32_t rank)
-{
-	const struct health_rank *r = health_rank(h, rank);
-
-	return r != NULL && r->state == SYS_ST_JOINED;
-}
-
-static bool
 is_degraded(const struct health *h, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (t->role == TGT_ROLE_IN && (!st_target_works(t) || !serves(h, t->rank)))
+		if (t->role == TGT_ROLE_IN && (!st_target_works(t) || !health_serves(h, t->rank)))
 			return true;
 	return false;
 }
@@ -35,36 +27,25 @@ is_busy(const struct st_pool *pool)
 	return state_rebuild_has_goal(pool) || state_rebuild_phase(pool) == MOVE_PURGE;
 }
 
+static bool
+is_unused(const struct health *h, const struct finding *f, const struct st_target *t)
+{
+	return t->role != TGT_ROLE_IN && !st_target_failed(t) && health_serves(h, t->rank);
+}
+
 /* Report ranks that run well, but whose targets the pool does not use. */
 static void
 unused_targets(struct health *h, const struct st_pool *pool)
 {
-	const char *name = health_pool_name(h, pool), *list;
-	uint32_t nr = 0;
+	struct finding f = {.kind = "targets_unused", .severity = HEALTH_NOTICE, .pool = pool};
+	const char *name = health_pool_name(h, pool), *ranks = health_name_ranks(h, &f, is_unused);
 
-	for (uint32_t i = 0; i < pool->rank_nr; i++) {
-		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
-		bool unused = false;
-
-		for (const struct st_target *t = span.first; t < span.end; t++)
-			unused |= t->role != TGT_ROLE_IN && !st_target_failed(t);
-		if (unused && serves(h, pool->ranks[i]))
-			h->scratch[nr++] = pool->ranks[i];
-	}
-	if (nr == 0)
+	if (ranks == NULL)
 		return;
-	list = health_ranks_text(h, h->scratch, nr);
-	health_add(
-	    h, &(struct finding){
-		   .kind = "targets_unused",
-		   .severity = HEALTH_NOTICE,
-		   .pool = pool,
-		   .ranks = h->scratch,
-		   .rank_nr = nr,
-		   .text = health_text(h, "Pool %s has excluded or drained targets on rank%s %s.",
-				       name, nr > 1 ? "s" : "", list),
-		   .command = health_text(h, "dmg pool reintegrate %s --ranks=%s", name, list),
-	       });
+	f.text = health_text(h, "Pool %s has excluded or drained targets on %s.", name, ranks);
+	f.command = health_text(h, "dmg pool reintegrate %s --ranks=%s", name,
+				health_ranks_text(h, f.ranks, f.rank_nr));
+	health_add(h, &f);
 }
 
 /* Return the target that the pool's recovery waits for. That can also be a last copy, or a silent
@@ -74,41 +55,35 @@ awaited_of(const struct health *h, const struct st_pool *pool)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if ((st_target_has_last_copy(t) && t->state == TGT_ST_DOWN) ||
-		    (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN && !serves(h, t->rank)))
+		    (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN &&
+		     !health_serves(h, t->rank)))
 			return t;
 	return state_rebuild_root_blocker(pool);
+}
+
+static bool
+is_being_replaced(const struct health *h, const struct finding *f, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && t->leave != 0;
 }
 
 /* Explain a rebuild that has failed because targets that are down may have the only good copy of
  * corrupt data. */
 static void
-good_copy_judge(struct health *h, const struct st_pool *pool, struct finding *f)
+good_copy_judge(struct health *h, struct finding *f, const char *name)
 {
-	const char *name = health_pool_name(h, pool), *list;
-	uint32_t nr = 0;
+	const char *ranks = health_name_ranks(h, f, is_being_replaced);
 
-	for (uint32_t i = 0; i < pool->rank_nr; i++) {
-		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
-		bool down = false;
-
-		for (const struct st_target *t = span.first; t < span.end; t++)
-			down |= t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && t->leave != 0;
-		if (down)
-			h->scratch[nr++] = pool->ranks[i];
-	}
-	if (nr == 0)
+	if (ranks == NULL)
 		return;
-	list = health_ranks_text(h, h->scratch, nr);
 	f->text =
 	    health_text(h,
 			"The rebuild of pool %s has met corrupt data whose only good copy may "
-			"be on rank%s %s. Bring that copy back. If it is gone for good, give "
+			"be on %s. Bring that copy back. If it is gone for good, give "
 			"the data up with 'dmg pool exclude %s --ranks=%s --force', or delete the "
 			"corrupt files and run 'dmg pool rebuild start %s'.",
-			name, nr > 1 ? "s" : "", list, name, list, name);
-	f->ranks = h->scratch;
-	f->rank_nr = nr;
-	f->command = health_start_command(h, h->scratch, nr);
+			name, ranks, name, health_ranks_text(h, f->ranks, f->rank_nr), name);
+	f->command = health_start_command(h, f->ranks, f->rank_nr);
 }
 
 static void
@@ -122,7 +97,7 @@ no_room_judge(struct health *h, const struct st_pool *pool, const struct st_targ
 	struct tiers share = tiers_times(pool->size, state_rank(h->st, t->rank)->target_nr);
 	char scm[BYTES_STR_LEN], nvme[BYTES_STR_LEN];
 
-	if (!st_target_failed(t) || !serves(h, t->rank) ||
+	if (!st_target_failed(t) || !health_serves(h, t->rank) ||
 	    health_rank(h, t->rank)->engine == NULL || health_shard(h, pool, t) != NULL)
 		return;
 	f.text =
@@ -136,74 +111,40 @@ no_room_judge(struct health *h, const struct st_pool *pool, const struct st_targ
 }
 
 static bool
-resync_is_full(const Met__Shard *shard)
+resync_is_full(const struct health *h, const struct finding *f, const struct st_target *t)
 {
-	return shard->resync_full;
+	return health_shard(h, f->pool, t) != NULL && health_shard(h, f->pool, t)->resync_full;
 }
 
 static bool
-repair_is_full(const Met__Shard *shard)
+repair_is_full(const struct health *h, const struct finding *f, const struct st_target *t)
 {
-	return shard->repair_full;
+	return health_shard(h, f->pool, t) != NULL && health_shard(h, f->pool, t)->repair_full;
 }
 
-/* Put the ranks with such a shard of the pool into h->scratch, and return their number. */
-static uint32_t
-ranks_too_full(struct health *h, const struct st_pool *pool,
-	       bool (*is_full)(const Met__Shard *shard))
+/* Add a finding if the test shows ranks whose resync or repair lacks room, and return whether it
+ * does. */
+static bool
+too_full_judge(struct health *h, const struct st_pool *pool, health_test *is_full)
 {
-	uint32_t nr = 0;
-
-	for (uint32_t i = 0; i < pool->rank_nr; i++) {
-		struct target_span span = state_rank_targets(pool, pool->ranks[i]);
-		bool full = false;
-
-		for (const struct st_target *t = span.first; t < span.end; t++) {
-			const Met__Shard *shard = health_shard(h, pool, t);
-
-			full |= shard != NULL && is_full(shard);
-		}
-		if (full)
-			h->scratch[nr++] = pool->ranks[i];
-	}
-	return nr;
-}
-
-static void
-too_full_judge(struct health *h, const struct st_pool *pool, struct finding *f)
-{
-	const char *name = health_pool_name(h, pool);
-
-	f->kind = "rebuild_waits";
-	f->ranks = h->scratch;
-	f->rank_nr = ranks_too_full(h, pool, resync_is_full);
-	f->text = health_text(
-	    h,
-	    "%s no room for the resync of pool %s, which stays degraded. Delete data, or enlarge "
-	    "the pool. The resync then goes on by itself.",
-	    findings_of_ranks(h->findings, f->ranks, f->rank_nr, "has", "have"), name);
-	f->command = health_text(h, "dmg pool resize %s --size=SIZE", name);
-}
-
-static void
-full_repairs_judge(struct health *h, const struct st_pool *pool)
-{
-	const char *name = health_pool_name(h, pool);
-	struct finding f = {.kind = "repair_waits",
+	const bool repair = is_full == repair_is_full;
+	struct finding f = {.kind = repair ? "repair_waits" : "rebuild_waits",
 			    .severity = HEALTH_WARNING,
-			    .pool = pool,
-			    .ranks = h->scratch,
-			    .rank_nr = ranks_too_full(h, pool, repair_is_full)};
+			    .pool = pool};
+	const char *name = health_pool_name(h, pool);
 
-	if (f.rank_nr == 0)
-		return;
-	f.text =
-	    health_text(h,
-			"%s no room to repair corrupt objects of pool %s, which lack redundancy. "
-			"Delete data, or enlarge the pool. The repair then goes on by itself.",
-			findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"), name);
+	if (health_name_ranks(h, &f, is_full) == NULL)
+		return false;
+	f.text = health_text(h,
+			     "%s no room %s of pool %s, which %s. Delete data, or enlarge the "
+			     "pool. The %s then goes on by itself.",
+			     findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"),
+			     repair ? "to repair corrupt objects" : "for the resync", name,
+			     repair ? "lack redundancy" : "stays degraded",
+			     repair ? "repair" : "resync");
 	f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
 	health_add(h, &f);
+	return true;
 }
 
 /* Add a finding if the target keeps corrupt metadata, and return whether it does. */
@@ -257,7 +198,7 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 			no_room_judge(h, pool, t);
 		corrupt |= corrupt_judge(h, pool, t);
 	}
-	full_repairs_judge(h, pool);
+	too_full_judge(h, pool, repair_is_full);
 	if (pool->move.status != 0) {
 		f.kind = "rebuild_failed";
 		f.severity = HEALTH_CRITICAL;
@@ -267,13 +208,13 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		    name, err_name(pool->move.status));
 		f.command = health_text(h, "dmg pool rebuild start %s", name);
 		if (pool->move.status == -DER_RF || pool->move.status == -DER_CSUM)
-			good_copy_judge(h, pool, &f);
+			good_copy_judge(h, &f, name);
 	} else if (pool->move.stopped) {
 		f.kind = "rebuild_stopped";
 		f.text = health_text(h, "The rebuild of pool %s is stopped.", name);
 		f.command = health_text(h, "dmg pool rebuild start %s", name);
-	} else if (busy && ranks_too_full(h, pool, resync_is_full) > 0) {
-		too_full_judge(h, pool, &f);
+	} else if (busy && too_full_judge(h, pool, resync_is_full)) {
+		return;
 	} else if (busy && awaited != NULL && awaited->state != TGT_ST_UP) {
 		f.kind = "rebuild_waits";
 		f.ranks = &awaited->rank;

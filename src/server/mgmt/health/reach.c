@@ -16,12 +16,6 @@ struct symptoms {
 	bool unleased;
 };
 
-static int
-number_cmp(const void *a, const void *b)
-{
-	return *(const uint32_t *)a < *(const uint32_t *)b ? -1 : 1;
-}
-
 static struct symptoms
 symptoms_of(struct health *h, const struct reach *reach, uint32_t rank)
 {
@@ -35,15 +29,13 @@ symptoms_of(struct health *h, const struct reach *reach, uint32_t rank)
 			if ((r->rank != rank && f->rank != rank) || f->failing_s < REACH_FAULT_S ||
 			    !ms_reach_in_service(h->mgmt, other))
 				continue;
-			if (!u32s_has(h->scratch, s.other_nr, other))
-				h->scratch[s.other_nr++] = other;
+			s.other_nr = ms_rank_insert(h->scratch, s.other_nr, other);
 			s.fault_nr++;
 			s.large_nr += f->only_large;
 			s.reports |= r->rank == rank;
 			s.target = r->rank == rank ? s.target : f->target;
 		}
 	}
-	qsort(h->scratch, s.other_nr, sizeof(*h->scratch), number_cmp);
 	return s;
 }
 
@@ -51,8 +43,7 @@ symptoms_of(struct health *h, const struct reach *reach, uint32_t rank)
 static const char *
 diagnose(struct health *h, uint32_t rank, const struct symptoms *s, struct finding *f)
 {
-	const char *others = health_text(h, "rank%s %s", s->other_nr > 1 ? "s" : "",
-					 health_ranks_text(h, h->scratch, s->other_nr));
+	const char *others = health_rank_words(h, h->scratch, s->other_nr);
 
 	if (s->other_nr == 0 && s->unleased) {
 		f->kind = "rank_not_serving";

@@ -11,36 +11,6 @@
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_racks.h"
 
-typedef bool target_test(const struct health *h, const struct st_cont *cont,
-			 const struct st_target *t);
-
-/* Insert a rank into an ascending list, and return the list's new length. */
-static uint32_t
-rank_insert(uint32_t *ranks, uint32_t nr, uint32_t rank)
-{
-	uint32_t pos = nr;
-
-	if (u32s_has(ranks, nr, rank))
-		return nr;
-	for (; pos > 0 && ranks[pos - 1] > rank; pos--)
-		ranks[pos] = ranks[pos - 1];
-	ranks[pos] = rank;
-	return nr + 1;
-}
-
-/* The ranks with a target that passes the test, ascending in h->scratch. Returns how many. */
-static uint32_t
-ranks_with(struct health *h, const struct st_pool *pool, const struct st_cont *cont,
-	   target_test *test)
-{
-	uint32_t nr = 0;
-
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (test(h, cont, t))
-			nr = rank_insert(h->scratch, nr, t->rank);
-	return nr;
-}
-
 static uint64_t
 rd_fac(const struct st_cont *cont)
 {
@@ -48,7 +18,7 @@ rd_fac(const struct st_cont *cont)
 }
 
 static bool
-is_down(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+is_down(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return t->state == TGT_ST_DOWN;
 }
@@ -56,14 +26,13 @@ is_down(const struct health *h, const struct st_cont *cont, const struct st_targ
 void
 health_name_down_ranks(struct health *h, struct finding *f)
 {
-	f->ranks = h->scratch;
-	f->rank_nr = ranks_with(h, f->pool, NULL, is_down);
+	health_name_ranks(h, f, is_down);
 }
 
 /* --- why the pool is not being rebuilt --- */
 
 static bool
-is_waited_for(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+is_waited_for(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return st_target_waited_for(t) && t->role == TGT_ROLE_IN;
 }
@@ -72,13 +41,11 @@ bool
 health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 {
 	struct finding f = {.kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool};
-	const char *name = health_pool_name(h, pool), *list, *why;
+	const char *name = health_pool_name(h, pool), *why;
+	const char *ranks = health_name_ranks(h, &f, is_waited_for);
 
-	f.rank_nr = ranks_with(h, pool, NULL, is_waited_for);
-	if (f.rank_nr == 0)
+	if (ranks == NULL)
 		return false;
-	f.ranks = h->scratch;
-	list = health_ranks_text(h, f.ranks, f.rank_nr);
 	f.command = health_text(h, "dmg pool rebuild start %s", name);
 	if (!state_may_leave(h->st, pool)) {
 		why = "too few ranks are left to take the data. Start the others, or add some";
@@ -91,15 +58,14 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 		why = health_text(h, "a rank has %u s to return (rebuild_delay)",
 				  (unsigned)ms_rebuild_delay_s(h->mgmt, pool));
 	}
-	f.text =
-	    health_text(h, "Pool %s is degraded without rank%s %s. Its rebuild waits because %s.",
-			name, f.rank_nr > 1 ? "s" : "", list, why);
+	f.text = health_text(h, "Pool %s is degraded without %s. Its rebuild waits because %s.",
+			     name, ranks, why);
 	health_add(h, &f);
 	return true;
 }
 
 static bool
-is_down_with_shards(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+is_down_with_shards(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return st_target_down_with_shards(t);
 }
@@ -115,7 +81,7 @@ rebuild_is_wanted(const struct st_pool *pool)
 }
 
 static bool
-is_back_with_data(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+is_back_with_data(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return st_target_wanted_out(t) && st_target_works(t) && map_role_keeps(t->role);
 }
@@ -123,14 +89,13 @@ is_back_with_data(const struct health *h, const struct st_cont *cont, const stru
 bool
 health_excluded_back(struct health *h, const struct st_pool *pool)
 {
-	struct finding f = {
-	    .kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool, .ranks = h->scratch};
+	struct finding f = {.kind = "pool_degraded", .severity = HEALTH_WARNING, .pool = pool};
 	const char *name = health_pool_name(h, pool);
 
-	if (ranks_with(h, pool, NULL, is_down_with_shards) > 0 && !state_rebuild_may_rejoin(pool))
+	if (health_name_ranks(h, &f, is_down_with_shards) != NULL &&
+	    !state_rebuild_may_rejoin(pool))
 		return false;
-	f.rank_nr = ranks_with(h, pool, NULL, is_back_with_data);
-	if (f.rank_nr == 0)
+	if (health_name_ranks(h, &f, is_back_with_data) == NULL)
 		return false;
 	f.text = health_text(h,
 			     "%s back with data that pool %s could not rebuild elsewhere. Take the "
@@ -148,19 +113,16 @@ bool
 health_rebuild_blocked(struct health *h, const struct st_pool *pool)
 {
 	struct finding f = {.kind = "rebuild_waits", .severity = HEALTH_WARNING, .pool = pool};
-	const char *name = health_pool_name(h, pool), *list;
+	const char *ranks = health_name_ranks(h, &f, is_down_with_shards);
 
-	f.rank_nr = ranks_with(h, pool, NULL, is_down_with_shards);
-	if (f.rank_nr == 0 || !rebuild_is_wanted(pool))
+	if (ranks == NULL || !rebuild_is_wanted(pool))
 		return false;
-	f.ranks = h->scratch;
-	list = health_ranks_text(h, f.ranks, f.rank_nr);
 	f.text =
 	    health_text(h,
 			"Pool %s cannot drain or reintegrate ranks while the only copy of some "
-			"data may be on rank%s %s. Bring that data back, or give it up with 'dmg "
+			"data may be on %s. Bring that data back, or give it up with 'dmg "
 			"pool exclude --force'.",
-			name, f.rank_nr > 1 ? "s" : "", list);
+			health_pool_name(h, pool), ranks);
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 	return true;
@@ -171,23 +133,20 @@ health_rebuild_blocked(struct health *h, const struct st_pool *pool)
 static bool
 is_silent(const struct health *h, const struct st_target *t)
 {
-	const struct health_rank *r = health_rank(h, t->rank);
-
-	return t->state == TGT_ST_DOWN || st_target_failed(t) || r == NULL ||
-	       r->state != SYS_ST_JOINED;
+	return t->state == TGT_ST_DOWN || st_target_failed(t) || !health_serves(h, t->rank);
 }
 
 static bool
-keeps_out_of_reach(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+keeps_out_of_reach(const struct health *h, const struct finding *f, const struct st_target *t)
 {
-	return t->leave != TGT_ROLE_OUT && is_silent(h, t) && state_target_keeps(h->st, cont, t);
+	return t->leave != TGT_ROLE_OUT && is_silent(h, t) && state_target_keeps(h->st, f->cont, t);
 }
 
 static bool
-is_out_of_reach(const struct health *h, const struct st_cont *cont, const struct st_target *t)
+is_out_of_reach(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return t->role == TGT_ROLE_IN ? t->leave != TGT_ROLE_OUT && is_silent(h, t)
-				      : keeps_out_of_reach(h, cont, t);
+				      : keeps_out_of_reach(h, f, t);
 }
 
 /* Tell whether a member is absent, or silent although the pool has not marked it down. */
@@ -223,7 +182,7 @@ awaited_visit(void *arg, const struct st_group *g)
 			     m->own->state != TGT_ST_UPIN || is_silent(a->h, m->record);
 	for (const struct st_member *m = g->members; absent_nr > g->tolerated && m < end; m++)
 		if (!m->vacant && m->record->leave != TGT_ROLE_OUT && is_silent(a->h, m->record))
-			a->nr = rank_insert(a->ranks, a->nr, m->record->rank);
+			a->nr = ms_rank_insert(a->ranks, a->nr, m->record->rank);
 }
 
 /* The path of a missing rank if all of them are in one rack, or else NULL. */
@@ -285,35 +244,33 @@ emptiness_of(struct health *h, const struct st_cont *cont)
 static void
 cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited)
 {
-	struct finding f = {.severity = HEALTH_CRITICAL, .cont = cont, .ranks = h->scratch};
+	struct finding f = {.severity = HEALTH_CRITICAL, .cont = cont};
 	const char *list, *names, *empty;
 
 	if (awaited->known) {
 		f.ranks = awaited->ranks;
 		f.rank_nr = awaited->nr;
 	} else if (rd_fac(cont) == 0 || !state_cont_margin_covers(h->st, cont, is_missing, h)) {
-		f.rank_nr = ranks_with(h, cont->pool, cont, is_out_of_reach);
+		health_name_ranks(h, &f, is_out_of_reach);
 	} else {
-		f.rank_nr = ranks_with(h, cont->pool, cont, keeps_out_of_reach);
+		health_name_ranks(h, &f, keeps_out_of_reach);
 	}
 	if (f.rank_nr == 0 || rack_judge(h, cont, awaited, f))
 		return;
-	list = health_ranks_text(h, f.ranks, f.rank_nr);
+	list = health_rank_words(h, f.ranks, f.rank_nr);
 	names = health_text(h, "Container %s of pool %s", health_cont_name(h, cont),
 			    health_pool_name(h, cont->pool));
 	f.kind = rd_fac(cont) == 0 ? "container_unprotected" : "container_unreadable";
 	f.text = health_text(
-	    h, "%s %s: what it has on rank%s %s may not be readable until %s back.", names,
+	    h, "%s %s: what it has on %s may not be readable until %s back.", names,
 	    rd_fac(cont) == 0 ? "has data without redundancy"
 			      : health_text(h, "has lost more than its rd_fac of %u covers",
 					    (unsigned)rd_fac(cont)),
-	    f.rank_nr > 1 ? "s" : "", list,
-	    f.rank_nr > 1 ? "their targets are" : "its targets are");
+	    list, f.rank_nr > 1 ? "their targets are" : "its targets are");
 	empty = emptiness_of(h, cont);
 	if (empty != NULL) {
 		f.severity = HEALTH_NOTICE;
-		f.text = health_text(h, "%s %s. Its use may wait for rank%s %s.", names, empty,
-				     f.rank_nr > 1 ? "s" : "", list);
+		f.text = health_text(h, "%s %s. Its use may wait for %s.", names, empty, list);
 	}
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);

@@ -25,6 +25,7 @@ enum {
 struct fill {
 	double most, mean;
 	bool bulk;
+	const char *name;
 };
 
 int co_fn
@@ -36,7 +37,7 @@ health_forecasts_fill(struct health *h)
 	h->forecasts = arena_alloc(h->findings->arena, nr * sizeof(*h->forecasts));
 	if (h->forecasts == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; rc == 0 && i < MIN(nr, h->mgmt->st->pools.nr); i++) {
+	for (uint32_t i = 0; rc != -DER_NOMEM && i < MIN(nr, h->mgmt->st->pools.nr); i++) {
 		const struct st_pool *pool = h->mgmt->st->pools.v[i];
 
 		uuid_copy(h->forecasts[h->forecast_nr++].pool, pool->uuid);
@@ -45,7 +46,7 @@ health_forecasts_fill(struct health *h)
 					  &h->forecasts[i].ahead);
 		co_yield();
 	}
-	return rc;
+	return rc == -DER_NOMEM ? rc : 0;
 }
 
 static struct forecast
@@ -60,7 +61,7 @@ forecast_of(const struct health *h, const struct st_pool *pool)
 static struct fill
 fill_of(const struct health *h, const struct st_pool *pool, bool bulk)
 {
-	struct fill fill = {.bulk = bulk};
+	struct fill fill = {.bulk = bulk, .name = bulk ? "bulk" : "metadata"};
 	uint32_t nr = 0;
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
@@ -85,12 +86,6 @@ fuller_tier(const struct health *h, const struct st_pool *pool)
 	return scm.most > nvme.most ? scm : nvme;
 }
 
-static const char *
-tier_name(struct fill fill)
-{
-	return fill.bulk ? "bulk" : "metadata";
-}
-
 static void
 tier_judge(struct health *h, const struct st_pool *pool, struct fill fill)
 {
@@ -109,7 +104,7 @@ tier_judge(struct health *h, const struct st_pool *pool, struct fill fill)
 			      h,
 			      "The %s tier of pool %s is %u %% full on one target. "
 			      "Delete files, snapshots or containers, or enlarge the pool.",
-			      tier_name(fill), name, pct),
+			      fill.name, name, pct),
 			  .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
 		      });
 }
@@ -143,7 +138,7 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 					 : "a server such as",
 		    (int)(kind == LOSS_RACK ? fault_path_rack(rank->fault_domain)
 					    : strlen(rank->fault_domain)),
-		    rank->fault_domain, tier_name(fill), 100 * fill.most * ahead->growth[kind],
+		    rank->fault_domain, fill.name, 100 * fill.most * ahead->growth[kind],
 		    100 * fill.mean * most / fill.most, 100 * fill.mean);
 		f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
 		health_add(h, &f);
@@ -193,12 +188,12 @@ health_room_needed(struct health *h, struct finding *f)
 	const char *name = health_pool_name(h, f->pool);
 	char text[BYTES_STR_LEN];
 
-	f->text = health_text(
-	    h,
-	    "The rebuild of pool %s waits for space, and leaves the rest to "
-	    "writers. It needs %s more in the %s tier of each target. Enlarge the "
-	    "pool, or delete %u %% of its data. It then goes on by itself.",
-	    name, bytes_fmt_dec(more, text), tier_name(fill), 100 - 100 * 100 / (100 + pct));
+	f->text =
+	    health_text(h,
+			"The rebuild of pool %s waits for space, and leaves the rest to "
+			"writers. It needs %s more in the %s tier of each target. Enlarge the "
+			"pool, or delete %u %% of its data. It then goes on by itself.",
+			name, bytes_fmt_dec(more, text), fill.name, 100 - 100 * 100 / (100 + pct));
 	f->command = health_text(
 	    h, "dmg pool resize %s --%s-size=%llu", name, fill.bulk ? "nvme" : "scm",
 	    (unsigned long long)(size + more) * state_pool_first_rank_target_nr(f->pool));

@@ -270,80 +270,58 @@ health_service_after_failure(struct health *h)
 
 /* --- ranks fail: the other targets must be what the pool counts on --- */
 
-/* Return the survey's answer of the target's engine. It is NULL if the engine has not answered, or
- * is a new process on other storage, which another finding reports. */
-static const Met__Reply *
-engine_of(const struct health *h, const struct st_target *t)
+/* Tell whether the target is an up-to-date member, and its engine has answered the survey. A new
+ * process on other storage does not count, because another finding reports it. */
+static bool
+is_surveyed(const struct health *h, const struct st_target *t)
 {
 	const struct health_rank *r = health_rank(h, t->rank);
 
-	return r != NULL && r->state == SYS_ST_JOINED && !r->unchecked && t->role == TGT_ROLE_IN
-		   ? r->engine
-		   : NULL;
+	return health_serves(h, t->rank) && !r->unchecked && r->engine != NULL &&
+	       t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN;
 }
 
 static bool
-is_undersized(const struct st_pool *pool, const Met__Shard *shard)
+is_undersized(const struct health *h, const struct finding *f, const struct st_target *t)
 {
+	const Met__Shard *shard = is_surveyed(h, t) ? health_shard(h, f->pool, t) : NULL;
+
 	return shard != NULL && shard->open && shard->scm_bytes != 0 &&
-	       (shard->undersized || shard->scm_bytes < pool->size.scm ||
-		shard->nvme_bytes < pool->size.nvme);
+	       (shard->undersized || shard->scm_bytes < f->pool->size.scm ||
+		shard->nvme_bytes < f->pool->size.nvme);
 }
 
 static bool
-is_absent(const struct st_pool *pool, const Met__Shard *shard)
+is_absent(const struct health *h, const struct finding *f, const struct st_target *t)
 {
-	return shard == NULL;
-}
-
-/* The ranks with a shard that passes the test, ascending in h->scratch. Returns how many. */
-static uint32_t
-ranks_with_shard(struct health *h, const struct st_pool *pool,
-		 bool (*test)(const struct st_pool *pool, const Met__Shard *shard))
-{
-	uint32_t nr = 0;
-
-	memset(h->scratch, 0, h->st->rank_nr * sizeof(*h->scratch));
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (engine_of(h, t) != NULL && t->state == TGT_ST_UPIN &&
-		    test(pool, health_shard(h, pool, t)))
-			h->scratch[health_rank(h, t->rank) - h->ranks] = 1;
-	for (uint32_t i = 0; i < h->st->rank_nr; i++)
-		if (h->scratch[i] != 0)
-			h->scratch[nr++] = h->ranks[i].rank->rank;
-	return nr;
+	return is_surveyed(h, t) && health_shard(h, f->pool, t) == NULL;
 }
 
 void
 health_pool_after_failure(struct health *h, const struct st_pool *pool)
 {
-	struct finding f = {.kind = "pool_incomplete",
-			    .severity = HEALTH_WARNING,
-			    .pool = pool,
-			    .ranks = h->scratch};
-	const char *name = health_pool_name(h, pool), *list;
+	struct finding f = {.kind = "pool_incomplete", .severity = HEALTH_WARNING, .pool = pool};
+	const char *name = health_pool_name(h, pool), *ranks;
 
 	if (pool->changed_at > h->surveyed_version)
 		return;
-	f.rank_nr = ranks_with_shard(h, pool, is_undersized);
-	if (f.rank_nr > 0) {
+	ranks = health_name_ranks(h, &f, is_undersized);
+	if (ranks != NULL) {
 		f.text = health_text(h,
-				     "Pool %s has not grown to its size on rank%s %s. Make room "
-				     "there, and repeat the change.",
-				     name, f.rank_nr > 1 ? "s" : "",
-				     health_ranks_text(h, f.ranks, f.rank_nr));
+				     "Pool %s has not grown to its size on %s. Make room there, "
+				     "and repeat the change.",
+				     name, ranks);
 		f.command = health_text(h, "dmg pool resize %s --scm-size=%llu", name,
 					(unsigned long long)pool->size.scm *
 					    state_pool_first_rank_target_nr(pool));
 		health_add(h, &f);
 	}
-	f.rank_nr = ranks_with_shard(h, pool, is_absent);
-	if (f.rank_nr > 0) {
-		list = health_ranks_text(h, f.ranks, f.rank_nr);
-		f.text =
-		    health_text(h, "Pool %s counts on rank%s %s, where its part does not exist.",
-				name, f.rank_nr > 1 ? "s" : "", list);
-		f.command = health_text(h, "dmg pool exclude %s --ranks=%s", name, list);
+	ranks = health_name_ranks(h, &f, is_absent);
+	if (ranks != NULL) {
+		f.text = health_text(h, "Pool %s counts on %s, where its part does not exist.",
+				     name, ranks);
+		f.command = health_text(h, "dmg pool exclude %s --ranks=%s", name,
+					health_ranks_text(h, f.ranks, f.rank_nr));
 		health_cost(h, &(struct target_set){.ranks = f.ranks, .rank_nr = f.rank_nr}, &f);
 		health_add(h, &f);
 	}

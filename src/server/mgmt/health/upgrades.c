@@ -19,22 +19,20 @@ health_system_upgrade(struct health *h)
 		    (features_supported() & ~b->features) != 0)
 			h->scratch[nr++] = h->ranks[i].rank->rank;
 	}
-	health_add(h,
-		   &(struct finding){
-		       .kind = "system_not_upgraded",
-		       .severity = HEALTH_NOTICE,
-		       .ranks = h->scratch,
-		       .rank_nr = nr,
-		       .text = nr == 0 ? "The system does not use the features of "
-					 "release " RELEASE_NAME " yet."
-				       : health_text(h,
-						     "An older release than " RELEASE_NAME
-						     " runs on %s %s. Upgrade those servers, and "
-						     "then the system.",
-						     nr > 1 ? "ranks" : "rank",
-						     health_ranks_text(h, h->scratch, nr)),
-		       .command = "dmg system upgrade",
-		   });
+	health_add(h, &(struct finding){
+			  .kind = "system_not_upgraded",
+			  .severity = HEALTH_NOTICE,
+			  .ranks = h->scratch,
+			  .rank_nr = nr,
+			  .text = nr == 0 ? "The system does not use the features of "
+					    "release " RELEASE_NAME " yet."
+					  : health_text(h,
+							"An older release than " RELEASE_NAME
+							" runs on %s. Upgrade those servers, and "
+							"then the system.",
+							health_rank_words(h, h->scratch, nr)),
+			  .command = "dmg system upgrade",
+		      });
 }
 
 void

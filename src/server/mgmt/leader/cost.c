@@ -34,16 +34,17 @@ is_in_doubt(const void *arg, const struct st_target *t)
 	       (w->surveyed && health_device_doubted(mgmt, t->rank, t->index));
 }
 
-static void
-awaited_add(struct ms_cost *cost, uint32_t rank)
+uint32_t
+ms_rank_insert(uint32_t *ranks, uint32_t nr, uint32_t rank)
 {
-	uint32_t pos = cost->awaited_nr;
+	uint32_t pos = nr;
 
-	if (pos == COST_RANKS_MAX || u32s_has(cost->awaited, pos, rank))
-		return;
-	for (cost->awaited_nr++; pos > 0 && cost->awaited[pos - 1] > rank; pos--)
-		cost->awaited[pos] = cost->awaited[pos - 1];
-	cost->awaited[pos] = rank;
+	if (u32s_has(ranks, nr, rank))
+		return nr;
+	for (; pos > 0 && ranks[pos - 1] > rank; pos--)
+		ranks[pos] = ranks[pos - 1];
+	ranks[pos] = rank;
+	return nr + 1;
 }
 
 void
@@ -68,8 +69,9 @@ ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct target_s
 	cost->flags |= all;
 	for (const struct st_target *t = pool->targets;
 	     (all & COST_AT_RISK) != 0 && t < pool->targets + pool->target_nr; t++)
-		if (map_role_has_shards(t->role) && !target_set_has(set, t) && is_in_doubt(&w, t))
-			awaited_add(cost, t->rank);
+		if (map_role_has_shards(t->role) && !target_set_has(set, t) && is_in_doubt(&w, t) &&
+		    cost->awaited_nr < COST_RANKS_MAX)
+			cost->awaited_nr = ms_rank_insert(cost->awaited, cost->awaited_nr, t->rank);
 }
 
 const char *

@@ -34,6 +34,8 @@ void ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct tar
 		 struct ms_cost *cost);
 /* Return a clause with the figures, as in "container c has rd_fac 1 and would lose data". */
 const char *ms_cost_text(const struct ms_cost *cost, char text[COST_TEXT_LEN]);
+/* Insert a rank into an ascending list, and return the list's new length. */
+uint32_t ms_rank_insert(uint32_t *ranks, uint32_t nr, uint32_t rank);
 /* "2026-01-02 03:04:05 UTC" */
 const char *ms_epoch_text(uint64_t epoch, char text[COST_TIME_LEN]);
 

@@ -598,28 +598,36 @@ has_overdue(const struct st_pool *pool, uint64_t down_by_ms)
 	return false;
 }
 
-int co_fn
-ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
+/* Begin an ordinary or an interim rebuild of the targets that were down by that time. */
+static int co_fn
+leave_commit(struct mgmt *mgmt, const struct st_pool *pool, struct targets_leave_args args)
 {
 	uuid_t uuid;
 	Ms__Cmd cmd;
 	int rc;
 
+	uuid_copy(uuid, pool->uuid);
+	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
+	cmd.pool = msg_uuid(uuid);
+	targets_leave_args_set(&cmd, args);
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0) {
+		log_note("pool " UUID_F ": %s", UUID_P(uuid),
+			 args.interim ? "the rebuild goes on without the targets that are away"
+				      : "targets that are down are rebuilt elsewhere");
+		ms_map_spread(mgmt, uuid);
+	}
+	return rc;
+}
+
+int co_fn
+ms_targets_leave(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
+{
 	if (!has_overdue(pool, down_by_ms))
 		return -DER_ALREADY;
 	if (!state_may_leave(mgmt->st, pool))
 		return -DER_RF;
-	uuid_copy(uuid, pool->uuid);
-	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
-	cmd.pool = msg_uuid(uuid);
-	targets_leave_args_set(&cmd, (struct targets_leave_args){.down_by_ms = down_by_ms});
-	rc = ms_commit(mgmt, &cmd, NULL);
-	if (rc == 0) {
-		log_note("pool " UUID_F ": targets that are down are rebuilt elsewhere",
-			 UUID_P(uuid));
-		ms_map_spread(mgmt, uuid);
-	}
-	return rc;
+	return leave_commit(mgmt, pool, (struct targets_leave_args){.down_by_ms = down_by_ms});
 }
 
 bool
@@ -708,27 +716,6 @@ grace_is_over(const struct st_pool *pool, uint64_t now_ms)
 	return false;
 }
 
-static int co_fn
-interim_begin(struct mgmt *mgmt, const struct st_pool *pool, uint64_t down_by_ms)
-{
-	uuid_t uuid;
-	Ms__Cmd cmd;
-	int rc;
-
-	uuid_copy(uuid, pool->uuid);
-	ms_cmd_start(mgmt, &cmd, MS_CMD_TARGETS_LEAVE);
-	cmd.pool = msg_uuid(uuid);
-	targets_leave_args_set(
-	    &cmd, (struct targets_leave_args){.down_by_ms = down_by_ms, .interim = true});
-	rc = ms_commit(mgmt, &cmd, NULL);
-	if (rc == 0) {
-		log_note("pool " UUID_F ": the rebuild goes on without the targets that are away",
-			 UUID_P(uuid));
-		ms_map_spread(mgmt, uuid);
-	}
-	return rc;
-}
-
 /* Begin an ordinary or an interim rebuild if one is due. Returns whether it has. */
 static bool co_fn
 rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
@@ -746,7 +733,10 @@ rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 	    has_overdue(pool, down_by_ms + TOGETHER_MS))
 		return false;
 	return (grace_is_over(pool, now_ms) || pool->move.status != 0) &&
-	       state_interim_due(pool, down_by_ms) && interim_begin(mgmt, pool, down_by_ms) == 0;
+	       state_interim_due(pool, down_by_ms) &&
+	       leave_commit(
+		   mgmt, pool,
+		   (struct targets_leave_args){.down_by_ms = down_by_ms, .interim = true}) == 0;
 }
 
 /* --- slow resyncs --- */

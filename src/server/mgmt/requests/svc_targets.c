@@ -532,26 +532,23 @@ fullest_of(const Mgmt__TierSpace *tier)
 /* Say which promises a drain or an extension is going to end. No data has moved yet, so the
  * administrator can still take it back. A refusal would break scripts. */
 static void co_fn
-warn(struct change *c, Mgmt__PoolTargetsRep *rep)
+warn(struct change *c)
 {
 	Mgmt__PoolQueryRep space = MGMT__POOL_QUERY_REP__INIT;
 	struct forecast ahead;
+	const char *room = "";
 	double fill;
 
-	rep->warnings = arena_alloc(&c->req->arena, 2 * sizeof(char *));
-	if (rep->warnings == NULL || ms_pool_space(c->mgmt, c->req, c->uuid, &space) != 0 ||
-	    pool_of(c) == NULL || forecast_get(c->mgmt, pool_of(c), true, &ahead) != 0 ||
-	    pool_of(c) == NULL)
+	if (ms_pool_space(c->mgmt, c->req, c->uuid, &space) != 0 || pool_of(c) == NULL ||
+	    forecast_get(c->mgmt, pool_of(c), true, &ahead) != 0 || pool_of(c) == NULL)
 		return;
 	fill = MAX(fullest_of(space.scm), fullest_of(space.nvme)) * ahead.pending_growth;
-	if (ahead.needs_every_rack)
-		rep->warnings[rep->n_warnings++] = "will not survive the loss of every rack";
-	if (fill > 1)
-		rep->warnings[rep->n_warnings++] = "may run out of space on its fullest target";
-	else if (ahead.growth[LOSS_SERVER] > 1 &&
-		 fill > forecast_fill_max(pool_of(c), ahead.growth[LOSS_SERVER]))
-		rep->warnings[rep->n_warnings++] =
-		    "will have too little free space to rebuild a server";
+	if (fill > forecast_fill_max(pool_of(c), ahead.growth[LOSS_SERVER]))
+		room = fill > 1 ? "may run out of space on its fullest target"
+				: "will have too little free space to rebuild a server";
+	snprintf(c->reason, REASON_BYTES, "%s%s%s",
+		 ahead.needs_every_rack ? "will not survive the loss of every rack" : "",
+		 ahead.needs_every_rack && room[0] != '\0' ? ", and " : "", room);
 }
 
 int co_fn
@@ -586,7 +583,7 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 	if (rc == 0)
 		rc = extend_without_absent(&c);
 	if (rc == 0 && (msg->op == TARGETS_DRAIN || msg->op == TARGETS_EXTEND))
-		warn(&c, rep);
+		warn(&c);
 	if (rc != 0 && c.reason[0] == '\0')
 		return rc;
 	rep->status = rc;

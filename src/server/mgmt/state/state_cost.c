@@ -146,16 +146,6 @@ is_member_in_doubt(const void *loss, const struct st_target *t)
 	return map_role_has_shards(t->role) && is_in_doubt(loss, t);
 }
 
-static bool
-any_target(const struct st_pool *pool, bool (*test)(const void *loss, const struct st_target *t),
-	   const struct loss *loss)
-{
-	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (test(loss, t))
-			return true;
-	return false;
-}
-
 /* The oldest of the older copies, or 0. */
 static uint64_t
 oldest_copy(const struct st_pool *pool, const struct loss *loss)
@@ -210,7 +200,7 @@ cost_bound(const struct st_cont *cont, const struct loss *loss)
 	/* If the kept member does not return, a vacant member has the only copy. */
 	if (((member && !state_cont_tolerates_without(st, cont, may_lack_newest, loss)) ||
 	     (loss->kept != NULL && state_cont_is_partial(cont))) &&
-	    any_target(pool, is_member_in_doubt, loss))
+	    st_pool_any(pool, is_member_in_doubt, loss))
 		cost |= COST_AT_RISK;
 	return cost;
 }
@@ -302,7 +292,7 @@ cost_of(const struct st_cont *cont, const struct loss *loss)
 	struct group_search search = {cost_flags, cost_fseq, cost_visit, &c};
 	uint32_t bound = cost_bound(cont, loss);
 
-	if ((bound & ~COST_UNPROTECTED) == 0 || any_target(cont->pool, is_in_earlier_loss, loss) ||
+	if ((bound & ~COST_UNPROTECTED) == 0 || st_pool_any(cont->pool, is_in_earlier_loss, loss) ||
 	    !state_groups_visit(loss->st, cont->pool, state_protection(cont), &search))
 		return bound;
 	return (c.cost & ~bound & COST_RECENT) != 0 ? bound : bound & c.cost;
@@ -496,7 +486,7 @@ diverges(const struct st_pool *pool, const struct loss *loss, const struct st_ta
 	if (!is_mixed(t) || st_target_former(t) || older_copy(loss, t) == 0)
 		return false;
 	if (loss->reverted_to != 0 && !copy_is_as_new(loss->st, t, loss->reverted_to))
-		return !st_target_has_last_copy(t) || !any_target(pool, was_being_filled, loss);
+		return !st_target_has_last_copy(t) || !st_pool_any(pool, was_being_filled, loss);
 	for (const struct st_target *o = pool->targets; o < st_records_end(pool); o++)
 		if (o->fseq > t->fseq && o->rank != t->rank && older_copy(loss, o) != 0)
 			return true;

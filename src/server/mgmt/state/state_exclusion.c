@@ -22,15 +22,6 @@ is_pending(const void *arg, const struct st_target *t)
 
 const struct target_set state_pending_exclusions = {.only = is_pending};
 
-static bool
-any_in(const struct st_pool *pool, const struct target_set *set)
-{
-	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (target_set_has(set, t))
-			return true;
-	return false;
-}
-
 /* --- beginning --- */
 
 static bool
@@ -68,7 +59,7 @@ state_exclusion_defer(struct state *st, struct st_pool *pool, const struct targe
 				&(struct target_set){.only = is_pending_or_in, .arg = set}))
 		return false;
 	state_targets_down(st, pool, set, lacks_from);
-	if (any_in(pool, &leaving))
+	if (st_pool_any(pool, has_to_leave, set))
 		state_targets_leave(st, pool, &leaving);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (target_set_has(set, t))
@@ -114,7 +105,7 @@ state_exclusions_update(const struct state *st, struct st_pool *pool)
 {
 	const struct loss_question q = {.set = &state_pending_exclusions};
 	uint32_t costs[PROTECTION_NR] = {0};
-	bool any = any_in(pool, q.set);
+	bool any = st_pool_any(pool, is_pending, NULL);
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		exclusion_update(t);
@@ -130,7 +121,7 @@ state_exclusions_update(const struct state *st, struct st_pool *pool)
 bool
 state_exclusions_affect(const struct state *st, const struct st_cont *cont)
 {
-	return any_in(cont->pool, &state_pending_exclusions) &&
+	return st_pool_any(cont->pool, is_pending, NULL) &&
 	       state_loss_affects_cont(st, cont, &state_pending_exclusions);
 }
 
@@ -157,6 +148,6 @@ state_exclusions_affect_protected(const struct state *st, const struct st_pool *
 void
 state_exclusions_complete(struct state *st, struct st_pool *pool)
 {
-	if (any_in(pool, &state_pending_exclusions))
+	if (st_pool_any(pool, is_pending, NULL))
 		state_targets_abandon(st, pool, &state_pending_exclusions, true);
 }

@@ -28,6 +28,16 @@ target_set_has(const struct target_set *set, const struct st_target *t)
 	       (set->only == NULL || set->only(set->arg, t));
 }
 
+static inline bool
+st_pool_any(const struct st_pool *pool, bool (*test)(const void *arg, const struct st_target *t),
+	    const void *arg)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (test(arg, t))
+			return true;
+	return false;
+}
+
 /* Tell whether the target is down or resyncing, so that its groups lack a member. */
 static inline bool
 st_target_absent(const struct st_target *t)
