@@ -23,18 +23,6 @@ host_wait(const void *key, uint64_t ns)
 	return ns != 0 ? job_wait(key, ns) : job_await(key);
 }
 
-static void *
-host_hold(const void *data, size_t size, size_t room)
-{
-	return request_hold(data, size, room);
-}
-
-static void
-host_release(void *held)
-{
-	request_release(held);
-}
-
 static void
 host_count(void *host, int delta)
 {
@@ -103,8 +91,8 @@ behind_begin(struct volume *vol)
 						   .wait = host_wait,
 						   .wake = job_wake,
 						   .insist = request_insist,
-						   .hold = host_hold,
-						   .release = host_release,
+						   .hold = request_hold,
+						   .release = request_release,
 						   .count = host_count,
 						   .ended = host_ended,
 						   .refusal = host_refusal,

@@ -41,10 +41,9 @@ bool
 buffers_may_stay(struct delay *dl)
 {
 	struct behind *b = dl->behind;
-	struct dfs_inode *none = NULL;
 
 	if (b->ordered && dl->counted && b->shared_nr <= 0 && b->owner == NULL)
-		atomic_compare_exchange_strong(&b->owner, &none, dl->inode);
+		atomic_compare_exchange_strong(&b->owner, &(struct dfs_inode *){NULL}, dl->inode);
 	delay_see(dl, dl->seen);
 	return !b->ordered || !dl->counted || b->owner == dl->inode;
 }
@@ -101,17 +100,21 @@ sealed_store(struct buffer *buf)
 		delay_fail(dl, rc);
 }
 
+/* Store a sealed buffer, and with the log also those that follow it. */
 static void
 sealed_run(struct buffer *buf)
 {
 	struct delay *dl = buf->delay;
 
-	sealed_store(buf);
-	list_del(&buf->link);
-	buffer_free(dl, buf);
-	dl->sealed_nr--;
-	delay_count(dl);
-	dl->behind->ops->wake(dl->inode);
+	do {
+		sealed_store(buf);
+		list_del(&buf->link);
+		buffer_free(dl, buf);
+		dl->sealed_nr--;
+		delay_count(dl);
+		dl->behind->ops->wake(dl->inode);
+	} while (dl->passing && (buf = list_first(&dl->sealed, struct buffer, link)) != NULL);
+	dl->passing = false;
 }
 
 static void
@@ -122,34 +125,6 @@ sealed_job(void *arg)
 	delays_lock(s);
 	sealed_run(arg);
 	delays_unlock(s);
-}
-
-static void
-queue_run(struct delay *dl)
-{
-	while (!list_empty(&dl->sealed))
-		sealed_run(list_entry(dl->sealed.next, struct buffer, link));
-	dl->passing = false;
-}
-
-static void
-queue_job(void *arg)
-{
-	struct delay_shard *s = ((struct delay *)arg)->shard;
-
-	delays_lock(s);
-	queue_run(arg);
-	delays_unlock(s);
-}
-
-/* If no job can be had, whoever waits for a buffer tries again. */
-static void
-queue_start(struct delay *dl)
-{
-	struct behind *b = dl->behind;
-
-	if (b->ordered && !dl->passing && !list_empty(&dl->sealed))
-		dl->passing = b->ops->start(b->host, queue_job, dl) == 0;
 }
 
 static bool
@@ -165,7 +140,7 @@ overlaps_sealed(const struct delay *dl, off_t off, size_t size)
 	return false;
 }
 
-static struct buffer *
+static void
 open_take(struct delay *dl)
 {
 	struct buffer *buf = dl->open;
@@ -179,18 +154,21 @@ open_take(struct delay *dl)
 	buf->st = dl->st;
 	buf->flags = buf->sets || buf->ends ? dl->flags : 0;
 	list_push_back(&dl->sealed, &buf->link);
-	return buf;
 }
 
+/* If no job can be had, whoever waits for a buffer tries again. */
 void
 buffer_seal(struct delay *dl)
 {
 	struct behind *b = dl->behind;
+	struct buffer *first;
 
 	/* The job runs only after the lock is released. */
 	if (dl->open != NULL && (b->ordered || b->ops->start(b->host, sealed_job, dl->open) == 0))
 		open_take(dl);
-	queue_start(dl);
+	first = list_first(&dl->sealed, struct buffer, link);
+	if (b->ordered && !dl->passing && first != NULL)
+		dl->passing = b->ops->start(b->host, sealed_job, first) == 0;
 }
 
 /* Seal what the owner has delayed until since_ns. Returns whether any of it is yet to be passed. */
@@ -205,9 +183,8 @@ owner_is_behind(struct behind *b, uint64_t since_ns)
 		struct delay *dl = inode->delay;
 		const struct buffer *first;
 
-		if (dl->open != NULL && dl->open->began_ns <= since_ns)
-			open_take(dl);
-		queue_start(dl);
+		if (!dl->passing || (dl->open != NULL && dl->open->began_ns <= since_ns))
+			buffer_seal(dl);
 		first = list_first(&dl->sealed, struct buffer, link);
 		behind = first != NULL && first->began_ns <= since_ns;
 	}
@@ -245,11 +222,9 @@ buffers_end(struct delay *dl)
 	room_move(&buf->room, &dl->room);
 	/* The file keeps the time of its last write, which programs have seen. */
 	buf->flags |= dl->written ? DFS_SET_ATTR_MTIME : 0;
-	if (!b->ordered) {
-		sealed_run(buf);
-	} else if (!dl->passing) {
-		dl->passing = true;
-		queue_run(dl);
+	if (!dl->passing) {
+		dl->passing = b->ordered;
+		sealed_run(list_entry(dl->sealed.next, struct buffer, link));
 	}
 	while (dl->sealed_nr > 0)
 		if (delays_wait(dl->shard, dl->inode, 0) != 0)

@@ -439,8 +439,8 @@ dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up)
 	struct behind *b = obj->dfs->behind;
 	struct delay *dl;
 
-	if (b != NULL && size == 0 && !only_up)
-		loss_forget(b, obj->oid);
+	if (size == 0 && !only_up) /* an emptied file has lost nothing */
+		(void)loss_get(b, obj->oid, UINT64_MAX, true);
 	if (b == NULL || obj->inode->delay == NULL)
 		return;
 	delays_lock(delay_shard(b, obj->inode));
@@ -490,9 +490,8 @@ delay_start(struct behind *b, struct delay *dl)
 		dl->inode->delay = dl;
 		list_push_back(&dl->shard->delays, &dl->link);
 		b->delay_nr++;
-	}
-	if (started && b->ordered)
 		writer_note(dl);
+	}
 	delays_unlock(dl->shard);
 	return started;
 }

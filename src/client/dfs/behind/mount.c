@@ -93,9 +93,7 @@ dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns)
 {
 	int rc = obj->dfs->behind != NULL ? delegs_settle_all(obj->dfs) : 0;
 
-	return rc != 0 || obj->dfs->behind == NULL
-		   ? rc
-		   : loss_take(obj->dfs->behind, obj->oid, opened_ns);
+	return rc != 0 ? rc : loss_get(obj->dfs->behind, obj->oid, opened_ns, true);
 }
 
 int
@@ -104,37 +102,32 @@ dfs_obj_sync(dfs_obj_t *obj)
 	return dfs_obj_sync_since(obj, UINT64_MAX);
 }
 
-/* With the shard's lock. */
-static struct delay *
-fenced_find(struct delay_shard *s)
+/* Fail the files whose session has ended. The lock is released for each, so the search restarts. */
+static void
+fenced_fail(struct delay_shard *s)
 {
-	struct list *pos;
-
-	list_for_each (pos, &s->delays) {
+	delays_lock(s);
+	for (struct list *pos = s->delays.next; pos != &s->delays; pos = pos->next) {
 		struct delay *dl = list_entry(pos, struct delay, link);
 
 		if (dl->counted && !dl->failed &&
-		    dc_session_ended(s->behind->dfs->coh, dl->session, false))
-			return dl;
+		    dc_session_ended(s->behind->dfs->coh, dl->session, false)) {
+			delay_fail(dl, ESTALE);
+			pos = &s->delays;
+		}
 	}
-	return NULL;
+	delays_unlock(s);
 }
 
 void
 dfs_behind_check(dfs_t *dfs)
 {
 	struct behind *b = dfs->behind;
-	struct delay *dl;
 
 	if (b == NULL || b->unstored_nr == 0)
 		return;
 	log_check(dfs);
-	if (b->delay_nr == 0 || !session_is_fenced(b, b->session))
-		return;
-	for (struct delay_shard *s = b->shards; s < b->shards + DELAY_SHARD_NR; s++) {
-		delays_lock(s);
-		while ((dl = fenced_find(s)) != NULL)
-			delay_fail(dl, ESTALE);
-		delays_unlock(s);
-	}
+	if (b->delay_nr > 0 && session_is_fenced(b, b->session))
+		for (uint32_t i = 0; i < DELAY_SHARD_NR; i++)
+			fenced_fail(&b->shards[i]);
 }

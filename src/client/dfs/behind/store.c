@@ -3,7 +3,7 @@
  * larger file the data comes first, and goes to the log if the mount has one.
  */
 #include "client/dfs/behind/behind.h"
-#include "client/dfs/delayed/state.h"
+#include "client/dfs/data/data.h"
 #include "client/dfs/names/names.h"
 #include "proto/session.h"
 
@@ -90,9 +90,7 @@ promote_fn(struct edit *ed, void *arg)
 	ed->more.data = &p->data;
 	ed->more.to = ed->e.body_len;
 	ed->more.cut = true;
-	ed->e.flags &= ~E_SMALL;
-	ed->e.body_len = 0;
-	ed->e.obj_hlc = 1;
+	entry_promote(&ed->e);
 	return 0;
 }
 
@@ -104,7 +102,7 @@ delay_prepare_array(const struct delay *dl)
 
 	if ((e.flags & E_SMALL) != 0 && e.body_len == 0 &&
 	    inode_edit(dl->behind->dfs, dl->inode, EDIT_BODY, promote_fn, &p) == 0)
-		log_hurry(dl->behind->dfs);
+		log_hurry(dl->behind->dfs, UINT64_MAX);
 }
 
 /* The servers cannot tell the size while the log has the data. Their answers to earlier questions

@@ -110,12 +110,6 @@ grant_ask(struct behind *b, struct grant *g, const struct grant_amount *need)
 	g->retry_ns = refused ? mono_ns() + REFUSED_MS * MS_NS : 0;
 }
 
-static bool
-is_unused(const struct grant *g)
-{
-	return g->refs == 0 && !g->asking;
-}
-
 /* --- the job --- */
 
 struct tending {
@@ -136,7 +130,7 @@ grant_maintain(void *arg, uint32_t i)
 	keeps = g->refs > 0;
 	if (!g->asking)
 		grant_ask(b, g, NULL);
-	if (!keeps && is_unused(g)) {
+	if (!keeps && g->refs == 0 && !g->asking) {
 		htable_remove(&b->grants, &g->node);
 		list_del(&g->link);
 		free(g);
@@ -185,12 +179,10 @@ grants_maintain(void *arg)
 static struct grant *
 grant_get(struct behind *b, uint64_t session, daos_obj_id_t oid, struct dc_member target)
 {
-	uint64_t hash =
-	    ((uint64_t)target.rank << 40 ^ (uint64_t)target.index << 24 ^ project_of(oid)) *
-	    0x9e3779b97f4a7c15ULL;
+	const uint64_t hash =
+	    hash_combine((uint64_t)target.rank << 32 | target.index, project_of(oid));
 	struct grant *g;
 
-	hash ^= hash >> 32;
 	for (struct hnode *n = htable_first(&b->grants, hash); n != NULL; n = htable_next(n)) {
 		g = container_of(n, struct grant, node);
 		if (g->session == session && project_of(g->oid) == project_of(oid) &&

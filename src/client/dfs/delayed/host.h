@@ -8,6 +8,8 @@
 
 #include "client/dfs/dfs_types.h"
 
+struct request_buffer;
+
 struct dfs_behind_host {
 	/* Run fn as a job. It ends soon after ending(), and may be cancelled if it does not. */
 	int (*start)(void *host, void (*fn)(void *arg), void *arg);
@@ -20,8 +22,8 @@ struct dfs_behind_host {
 	void (*insist)(void);
 	/* Keep the caller's buffer, which has room bytes, until release(). NULL: it has to be
 	 * copied. */
-	void *(*hold)(const void *data, size_t size, size_t room);
-	void (*release)(void *held);
+	struct request_buffer *(*hold)(const char *data, size_t size, size_t room);
+	void (*release)(struct request_buffer *held);
 
 	/* Count what is not stored. While the sum is 0, everything is. It may be called under
 	 * locks. */

@@ -16,16 +16,10 @@ struct loss {
 	bool told; /* a program has got the error, or a descriptor has it */
 };
 
-static uint64_t
-hash_of(daos_obj_id_t oid)
-{
-	return (oid.lo * 0xff51afd7ed558ccdULL ^ oid.hi) * 0x9e3779b97f4a7c15ULL >> 20;
-}
-
 static struct loss *
 loss_find(struct behind *b, daos_obj_id_t oid)
 {
-	for (struct hnode *n = htable_first(&b->losses, hash_of(oid)); n != NULL;
+	for (struct hnode *n = htable_first(&b->losses, hash_combine(oid.lo, oid.hi)); n != NULL;
 	     n = htable_next(n))
 		if (same_oid(container_of(n, struct loss, node)->oid, oid))
 			return container_of(n, struct loss, node);
@@ -58,7 +52,7 @@ loss_add(const struct losing *losing, daos_obj_id_t oid, bool told)
 	if (l != NULL)
 		list_del(&l->link);
 	else if ((l = malloc(sizeof(*l))) != NULL)
-		htable_insert(&b->losses, &l->node, hash_of(oid));
+		htable_insert(&b->losses, &l->node, hash_combine(oid.lo, oid.hi));
 	if (l != NULL) {
 		l->oid = oid;
 		l->ns = mono_ns();
@@ -194,40 +188,24 @@ loss_end(struct losing *l)
 /* --- reporting --- */
 
 int
-loss_take(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns)
+loss_get(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns, bool takes)
 {
 	struct loss *l;
-	int err;
-
-	if (!b->has_lost)
-		return 0;
-	behind_lock(b);
-	l = loss_find(b, oid);
-	err = l != NULL && (!l->told || l->ns >= opened_ns) ? l->err : 0;
-	if (l != NULL)
-		l->told = true;
-	behind_unlock(b);
-	return err;
-}
-
-void
-loss_forget(struct behind *b, daos_obj_id_t oid)
-{
-	loss_take(b, oid, UINT64_MAX);
-}
-
-int
-dfs_obj_loss(dfs_obj_t *obj)
-{
-	struct behind *b = obj->dfs->behind;
-	const struct loss *l;
 	int err;
 
 	if (b == NULL || !b->has_lost)
 		return 0;
 	behind_lock(b);
-	l = loss_find(b, obj->oid);
-	err = l != NULL && !l->told ? l->err : 0;
+	l = loss_find(b, oid);
+	err = l != NULL && (!l->told || l->ns >= opened_ns) ? l->err : 0;
+	if (l != NULL)
+		l->told |= takes;
 	behind_unlock(b);
 	return err;
+}
+
+int
+dfs_obj_loss(dfs_obj_t *obj)
+{
+	return loss_get(obj->dfs->behind, obj->oid, UINT64_MAX, false);
 }

@@ -32,7 +32,7 @@ struct buffer {
 	off_t reserved_to; /* writes that continue the last range have room up to here */
 
 	struct extents writes;
-	void *held; /* their data is in this; NULL: it is the buffer's own */
+	struct request_buffer *held; /* their data is in this; NULL: it is the buffer's own */
 
 	bool sets, ends; /* the attributes; the delay */
 	/* The file when the buffer was sealed: */
@@ -223,11 +223,9 @@ void loss_of_file(struct losing *l, daos_obj_id_t oid, bool born);
 void loss_of_name(struct losing *l, struct dfs_inode *dir, const char *name);
 void loss_of_inode(struct losing *l, struct dfs_inode *inode);
 void loss_end(struct losing *l);
-/* Return the error of an inode's lost changes: once, and every time if they were lost after
- * opened_ns. */
-int loss_take(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns);
-/* Forget the loss of a file that has been emptied. */
-void loss_forget(struct behind *b, daos_obj_id_t oid);
+/* Return the error of an inode's lost changes: until a call takes it, and every time if they were
+ * lost after opened_ns. b may be NULL. */
+int loss_get(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns, bool takes);
 void losses_free(struct behind *b);
 
 #endif

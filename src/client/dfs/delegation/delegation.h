@@ -146,8 +146,8 @@ int log_add_data(dfs_t *dfs, const struct array_data *data);
 void log_keep_room(dfs_t *dfs, struct room **room);
 /* Store the delayed changes that must be durable before a direct change. */
 int behind_settle(dfs_t *dfs);
-/* Begin to store the log, without waiting. */
-void log_hurry(dfs_t *dfs);
+/* Begin to store the changes up to seq, without waiting. */
+void log_hurry(dfs_t *dfs, uint64_t seq);
 /* Wait for the log, but only if it has changes and its session has ended. */
 void log_check(dfs_t *dfs);
 

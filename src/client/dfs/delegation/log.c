@@ -372,25 +372,32 @@ log_throttle(struct delegs *r)
 
 /* --- waiting --- */
 
+void
+log_hurry(dfs_t *dfs, uint64_t seq)
+{
+	struct delegs *r = dfs->delegs;
+
+	delegs_lock(r);
+	r->wanted_seq = max(r->wanted_seq, min(seq, r->seq));
+	r->closed_seq = max(r->closed_seq, r->wanted_seq);
+	delegs_unlock(r);
+	log_jobs_start(r);
+}
+
 int
 log_wait(struct delegs *r, uint64_t seq)
 {
+	const uint32_t failure_nr = r->failure_nr;
 	uint64_t pause_ns = 0;
-	uint32_t failure_nr;
 	int rc = 0;
 
-	if (seq <= r->stored_seq)
-		return 0;
-	delegs_lock(r);
-	r->wanted_seq = max(r->wanted_seq, seq);
-	r->closed_seq = max(r->closed_seq, seq);
-	failure_nr = r->failure_nr;
-	delegs_unlock(r);
+	if (seq > r->stored_seq)
+		log_hurry(r->dfs, seq);
 	while (rc == 0 && seq > r->stored_seq) {
-		log_jobs_start(r);
 		rc = jobs_pause(&pause_ns);
 		if (rc == 0 && failure_nr != r->failure_nr)
 			rc = EIO;
+		log_jobs_start(r);
 	}
 	return seq <= r->stored_seq ? 0 : rc;
 }
@@ -437,15 +444,6 @@ behind_settle(dfs_t *dfs)
 	if (rc == 0 && delegs_delays(dfs))
 		rc = log_settle(dfs->delegs, dfs->delegs->seq);
 	return rc != 0 ? rc : call_refusal(b);
-}
-
-void
-log_hurry(dfs_t *dfs)
-{
-	delegs_lock(dfs->delegs);
-	dfs->delegs->wanted_seq = dfs->delegs->seq;
-	delegs_unlock(dfs->delegs);
-	log_jobs_start(dfs->delegs);
 }
 
 void

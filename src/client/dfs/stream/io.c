@@ -17,7 +17,16 @@ enum {
 	BUFFER_MIN_BYTES = 4096,
 	RANGES_MAX = 4096,
 	RANGE_BYTES = 256, /* a range counts as so much data, which bounds the memory of ranges */
+	SHORT_TRIP_NS = 250000, /* a longer round trip always costs more than a copy */
 };
+
+/* A batch may or may not save large calls more time than its copy costs. A process therefore times
+ * both ways for its reads and for its writes, and takes the faster one in the remaining stages. */
+enum { WARMING, TIMING_BATCHES, TIMING_DIRECT, STAGE_NR = 64, STAGE_CALL_NR = 16 };
+static struct trial {
+	_Atomic uint32_t call_nr;
+	_Atomic int64_t direct_lead_ns;
+} trials[2];
 
 /* Batches end at multiples of this. */
 static size_t
@@ -139,8 +148,11 @@ buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 	    daos_size_t *read_size, bool may_buffer, int *ret_rc)
 {
 	struct buffered_file *f;
+	struct trial *t = &trials[read_size != NULL];
+	uint32_t stage = WARMING;
+	uint64_t began_ns;
 	size_t bytes, unit;
-	bool gathers;
+	bool gathers, served;
 
 	if (exit_has_interrupted()) {
 		*ret_rc = EBUSY;
@@ -155,11 +167,22 @@ buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 	unit = unit_bytes(obj);
 	buffered_lock(f);
 	may_buffer &= !f->stopped && (obj->flags & (O_SYNC | O_DIRECT)) == 0 && bytes != SIZE_MAX;
+	if (may_buffer && bytes >= UNIT_MIN_BYTES && dc_round_trip_ns() < SHORT_TRIP_NS &&
+	    (stage = t->call_nr++ / STAGE_CALL_NR % STAGE_NR) == WARMING)
+		t->direct_lead_ns = 0;
+	may_buffer &= stage < TIMING_DIRECT || (stage > TIMING_DIRECT && t->direct_lead_ns <= 0);
+	began_ns = stage != WARMING ? mono_ns() : 0;
 	gathers = may_buffer && read_size == NULL && bytes < batch_bytes(unit) / 2;
 	*ret_rc = gathers ? write_put(f, obj, iod, sgl, unit) : buffered_store(f);
 	buffered_unlock(f);
-	if (gathers || *ret_rc != 0)
-		return true;
-	return may_buffer && read_size != NULL && iod->arr_nr == 1 && sgl->sg_nr == 1 &&
-	       read_serve(f, obj, sgl->sg_iovs, iod->arr_rgs->rg_idx, read_size, ret_rc);
+	served = gathers || *ret_rc != 0 ||
+		 (may_buffer && read_size != NULL && iod->arr_nr == 1 && sgl->sg_nr == 1 &&
+		  read_serve(f, obj, sgl->sg_iovs, iod->arr_rgs->rg_idx, read_size, ret_rc));
+	if (stage != TIMING_BATCHES && stage != TIMING_DIRECT)
+		return served;
+	if (!served)
+		*ret_rc = f->io(obj, &(dfs_iod_t){iod->arr_nr, iod->arr_rgs}, (d_sg_list_t *)sgl,
+				read_size);
+	t->direct_lead_ns += (stage == TIMING_BATCHES ? 1 : -1) * (int64_t)(mono_ns() - began_ns);
+	return true;
 }

@@ -87,6 +87,34 @@ test_batches(void **state)
 	}
 }
 
+/* The trials belong to the process, so this test comes first. Its calls end with the timed ones. */
+static void
+test_large_calls_try_both_ways(void **state)
+{
+	enum { MIB = 1 << 20, BATCHED_NR = 32, DIRECT_NR = 16 };
+	static char buf[MIB];
+	dfs_obj_t *obj = file_open(dfs, "f", O_TRUNC);
+	daos_size_t got;
+
+	for (int i = 0; i < BATCHED_NR + DIRECT_NR; i++) {
+		const off_t batched_nr = (i + 1) / 8 * 8;
+
+		ok(io_buffer(dfs, obj, memset(buf, i, MIB), MIB, (off_t)i * MIB, NULL, true, NULL));
+		rc_is(stored_bytes("f"), (i < BATCHED_NR ? batched_nr : i + 1) * MIB);
+	}
+	memdaos_count_reset();
+	for (int i = 0; i < BATCHED_NR + DIRECT_NR; i++) {
+		if (i == BATCHED_NR) {
+			assert_in_range(memdaos_count(MEM_OP_ARRAY_READ), 1, BATCHED_NR / 2);
+			memdaos_count_reset();
+		}
+		ok(io_buffer(dfs, obj, buf, MIB, (off_t)i * MIB, &got, false, NULL));
+		assert_true(got == MIB && buf[0] == i && memcmp(buf, buf + 1, MIB - 1) == 0);
+	}
+	rc_is(memdaos_count(MEM_OP_ARRAY_READ), DIRECT_NR);
+	ok(dfs_release(obj));
+}
+
 static bool
 write_is_buffered(dfs_t *mount, int flags)
 {
@@ -373,6 +401,7 @@ int
 main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
+	    TEST(test_large_calls_try_both_ways),
 	    TEST(test_model),
 	    TEST(test_batches),
 	    TEST(test_choice),

@@ -92,8 +92,8 @@ host_insist(void)
 {
 }
 
-static void *
-host_hold(const void *data, size_t size, size_t room)
+static struct request_buffer *
+host_hold(const char *data, size_t size, size_t room)
 {
 	return NULL;
 }
