@@ -32,9 +32,11 @@ int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell);
  */
 int co_fn array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr,
 			  uint64_t epoch);
-/* Write a cell again with its present value, so that array_take_back() leaves it alone. A call
- * needs that if it relies on a cell which an unfinished write of another client may have added. */
-int co_fn array_cell_keep(struct op *op, struct array *array, uint64_t cell);
+/* Keep array_take_back() from making the array shorter than size. A call needs that if it relies on
+ * a cell which an unfinished write of another client may have added. */
+int co_fn array_size_keep(struct op *op, struct array *array, uint64_t size);
+/* Finish a growth to that size, whose conditional update has returned rc. */
+int co_fn array_grow_end(struct op *op, struct array *array, uint64_t size, int rc);
 /* Make every transaction fail that has read the present end. The contents stay as they are. */
 int co_fn array_end_touch(struct op *op, struct array *array);
 /* Return the last argument of dc_array_write_name() in this thread. */

@@ -16,6 +16,7 @@
 
 #include "client/array/array.h"
 #include "client/array/listed.h"
+#include "client/array/merge.h"
 #include "client/event/event.h"
 #include "client/lib/for_dfs.h"
 #include "client/tx/tx_rw.h"
@@ -134,9 +135,8 @@ array_mark_end(struct op *op, struct array *array, uint64_t cell)
 static int co_fn
 array_extend(struct op *op, struct array *array, uint64_t size)
 {
-	int rc = mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0);
-
-	return rc == -DER_NONEXIST ? array_cell_keep(op, array, size - 1) : rc;
+	return array_grow_end(op, array, size,
+			      mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0));
 }
 
 static void
@@ -335,7 +335,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	obj_truncation_end(op, array->obj, &told);
 	if (rc == 0 && unmarked)
 		return array_extend(op, array, size);
-	return rc == 0 && size > 0 && there ? array_cell_keep(op, array, size - 1) : rc;
+	return rc == 0 && size > 0 && there ? array_size_keep(op, array, size) : rc;
 }
 
 /* --- public calls --- */
@@ -347,6 +347,7 @@ struct size_args {
 	daos_size_t *ret_size;
 	daos_array_stbuf_t *stbuf;
 	uint64_t *ret_chunk_nr;
+	uint64_t epoch; /* of a query without a transaction */
 };
 
 /* Copying programs skip what they take for holes. An array therefore counts as sparse only if it is
@@ -378,6 +379,7 @@ array_get_size_op(struct op *op, void *arg)
 
 	if (array == NULL)
 		return -DER_NO_HDL;
+	op->epoch = args->epoch;
 	rc = tx_join(op, array->obj->cont, args->th, false);
 	if (rc == 0)
 		rc = array_measure(op, array, args->ret_chunk_nr != NULL ? OBJ_QUERY_COUNT : more,
@@ -411,7 +413,7 @@ array_resize(struct op *op, struct array *array, uint64_t size)
 	if (rc != 0)
 		return rc;
 	if (size == cur)
-		return size > 0 ? array_cell_keep(op, array, size - 1) : 0;
+		return size > 0 ? array_size_keep(op, array, size) : 0;
 	return size > cur ? array_extend(op, array, size)
 			  : array_shrink(op, array, size, cur, &found);
 }
@@ -494,6 +496,17 @@ dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
 	int rc = op_run(NULL, array_get_size_op, &args, sizeof(args));
 
 	*ret_size = stbuf.st_size;
+	*ret_epoch = stbuf.st_max_epoch;
+	return rc;
+}
+
+int
+dc_array_fence(daos_handle_t oh, daos_epoch_t *ret_epoch)
+{
+	daos_array_stbuf_t stbuf = {0};
+	struct size_args args = {.oh = oh, .stbuf = &stbuf, .epoch = OBJ_EPOCH_NOW};
+	int rc = op_run(NULL, array_get_size_op, &args, sizeof(args));
+
 	*ret_epoch = stbuf.st_max_epoch;
 	return rc;
 }

@@ -124,19 +124,60 @@ merge_run(struct op *op, struct array *array, const struct merge *m)
  * The one after it has found the cell written, so it stays. A group that cannot check the condition
  * has lost the leader that could tell what to take back.
  */
-int co_fn
-array_cell_keep(struct op *op, struct array *array, uint64_t cell)
+static int co_fn
+cell_rewrite(struct op *op, struct array *array, uint64_t cell)
 {
 	static const uint8_t same;
 	const struct merge m = {.data = &same, .original = &same, .off = cell, .len = 1};
 	int rc = -DER_AGAIN;
 
-	if (op->tx != NULL || array->cell_bytes != 1 || !obj_has_append(array->obj))
-		return 0;
 	for (int i = 0; rc == -DER_AGAIN && i < KEEP_ATTEMPT_NR; i++)
 		rc = merge_run(op, array, &m);
-	/* A call that adds nothing to the array has to work in a full pool. */
-	return rc == -DER_AGAIN || rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT ? 0 : rc;
+	return rc == -DER_AGAIN ? 0 : rc;
+}
+
+static bool
+is_refused(int rc)
+{
+	return rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT;
+}
+
+/*
+ * A call that adds nothing has to work in a full pool. The leader that refuses the cell also stops
+ * taking back its chunk. But that cell may be a hole or be gone already, so the array's last cell
+ * is refused too, and a query then shows that it is still there.
+ */
+int co_fn
+array_size_keep(struct op *op, struct array *array, uint64_t size)
+{
+	uint64_t kept = size, end;
+	int rc = 0;
+
+	if (op->tx != NULL || array->cell_bytes != 1 || !obj_has_append(array->obj))
+		return 0;
+	for (int i = 0; i < KEEP_ATTEMPT_NR && is_refused(rc = cell_rewrite(op, array, kept - 1));
+	     i++) {
+		int rc2;
+
+		op->epoch = OBJ_EPOCH_NOW;
+		rc2 = array_last(op, array, &end, &(struct obj_found){0});
+		op->epoch = 0;
+		if (rc2 != 0 || end == kept)
+			return rc2;
+		if (end < size)
+			break;
+		kept = end;
+	}
+	return rc;
+}
+
+int co_fn
+array_grow_end(struct op *op, struct array *array, uint64_t size, int rc)
+{
+	const bool may_suffice = is_refused(rc) && array->cell_bytes == 1 && op->tx == NULL &&
+				 obj_has_append(array->obj);
+
+	return rc == -DER_NONEXIST || may_suffice ? array_size_keep(op, array, size) : rc;
 }
 
 static int co_fn

@@ -4,6 +4,7 @@ Every byte of a write that has returned must stay. A sole writer that extends a 
 Beside other data a gap may stay, and dfuse must then log it.
 """
 import ctypes
+import errno
 import itertools
 import mmap
 import os
@@ -107,13 +108,31 @@ def kill_one(site, mounts, random, name, wants_gap=False):
     return gap_check(os.path.dirname(path) + ".log", name, data, first)
 
 
-def suspend_one(site, mounts, random, name, call):
+def wait_for_refusal(path: str, wanted: bool = True) -> None:
+    """Until each of several chunks is refused for the quota, or none is."""
+    def is_refused(fd: int, chunk: int) -> bool:
+        try:
+            return not os.pwrite(fd, bytes(1 << 16), chunk * MIB)
+        except OSError as error:
+            if error.errno != errno.EDQUOT:
+                raise
+            return True
+    with open(os.open(path, os.O_WRONLY), "wb", buffering=0) as file:
+        for _ in range(600):
+            if all(is_refused(file.fileno(), chunk) == wanted for chunk in range(1, 7)):
+                return
+            time.sleep(0.1)
+    raise Violation("the new quota has no effect")
+
+
+def suspend_one(site, mounts, random, name, call, quota=None):
     """Another mount relies on the chunks of a suspended write, without changing a byte of them."""
     client, engine = random.choice([client for client in site.clients if client.environment]), random.choice(site.engines())
     first, length = random.randrange(6 * MIB, 9 * MIB), 12 * MIB
     path, other = (f"{mount.path}/{name}" for mount in random.sample(mounts, 2))
     back = random.choice([0, random.randrange(3 * MIB)])
-    subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", "SX"], check=True, stdout=subprocess.DEVNULL)
+    for new in [path] + [path + "-probe"] * bool(quota):
+        subprocess.run(["daos", "filesystem", "set-attr", "--path", new, "--oclass", "SX"], check=True, stdout=subprocess.DEVNULL)
     job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, path, str(first), str(length)], env=os.environ | client.environment,
                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     try:
@@ -127,6 +146,9 @@ def suspend_one(site, mounts, random, name, call):
             time.sleep(0.1)
         finally:
             os.kill(engine, signal.SIGCONT)
+        if quota:
+            quota("1")
+            wait_for_refusal(other + "-probe")
         with open(other, "r+b", buffering=0) as file:
             end = os.fstat(file.fileno()).st_size - (0 if call == "store" else back)
             if call == "store":
@@ -146,6 +168,9 @@ def suspend_one(site, mounts, random, name, call):
         if size < end or call == "store" and os.pread(file.fileno(), 1, end - 1)[0] != value:
             raise Violation(f"the cut after {client.name} has undone '{call}' up to {end}; the size is {size}")
     os.unlink(path)
+    if quota:
+        quota("none")
+        wait_for_refusal(other + "-probe", False)
     site.call_nr += 4
 
 
@@ -162,6 +187,9 @@ def killed_writers(site, histories, random):
             raise Violation("no kill has left a gap, so the log was not tested")
         for call in LATE_CALLS * 2:
             suspend_one(site, mounts, random, f"late{site.call_nr}", call)
+        for call in "allocate", "truncate":
+            suspend_one(site, mounts, random, f"full{site.call_nr}", call, lambda limit: subprocess.run(
+                ["daos", "container", "set-prop", pool, container, f"quota:{limit}"], check=True, stdout=subprocess.DEVNULL))
     finally:
         for mount in mounts:
             mount.stop()

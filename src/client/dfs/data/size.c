@@ -298,6 +298,5 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool ex
 	if (rc != 0 || !extend || end >= size)
 		return rc;
 	/* The size may come from a write that is yet to be cut back. */
-	rc = dfs_grow(dfs, obj, end);
-	return no_room(rc) ? 0 : rc;
+	return dfs_grow(dfs, obj, end);
 }

@@ -122,7 +122,8 @@ is_unchanged(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *co
 
 	if (rc != 0)
 		return rc;
-	if (obj_joint_needed(cont, &m->head)) /* this member sees only its own cells */
+	/* Without parity, this member sees only its own cells. */
+	if (obj_joint_needed(cont, &m->head) || obj_chunk_is_kept(svc, m))
 		return -DER_NONEXIST;
 	obj_read_order(&ro, in, &(struct obj_head){.epoch = epoch});
 	ro.order.self = self;

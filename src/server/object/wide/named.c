@@ -27,6 +27,7 @@ struct named_update {
 struct named_table {
 	uint64_t serial;
 	struct named_update sets[SET_NR][WAY_NR];
+	uint64_t kept[SET_NR * WAY_NR]; /* by the hash of a chunk: up to which epoch */
 };
 
 static bool
@@ -35,25 +36,45 @@ is_chunk_update(const struct obj_rw *m)
 	return m->iod_nr == 1 && m->iods[0].iod_type == DAOS_IOD_ARRAY && m->iods[0].iod_nr > 0;
 }
 
-/* A large chunk gets several updates of one write. */
 static uint64_t
-key_of(const struct obj_rw *m)
+chunk_hash(const struct obj_rw *m)
 {
-	uint64_t key = hash_combine(hash_combine(m->name, m->head.oid.lo), m->head.oid.hi);
-
-	key = hash_combine(key, hash_bytes(m->dkey.iov_buf, m->dkey.iov_len, 0));
-	return hash_combine(key, m->iods[0].iod_recxs[0].rx_idx);
+	return hash_bytes(m->dkey.iov_buf, m->dkey.iov_len,
+			  hash_combine(m->head.oid.lo, m->head.oid.hi));
 }
 
-/* Find or make the entry of an update. NULL: there is no room. */
+static struct named_table *
+table_get(struct obj_svc *svc)
+{
+	if (svc->wide.named == NULL)
+		svc->wide.named = mem_new(struct named_table);
+	return svc->wide.named;
+}
+
+void
+obj_chunk_keep(struct obj_svc *svc, const struct obj_rw *m)
+{
+	if (table_get(svc) != NULL)
+		svc->wide.named->kept[chunk_hash(m) % (SET_NR * WAY_NR)] = svc->hlc.last;
+}
+
+bool
+obj_chunk_is_kept(const struct obj_svc *svc, const struct obj_rw *m)
+{
+	return m->iods[0].iod_size == 0 && svc->wide.named != NULL &&
+	       svc->wide.named->kept[chunk_hash(m) % (SET_NR * WAY_NR)] >= m->head.epoch;
+}
+
+/* Find or make the entry of an update, of which a large chunk gets several. NULL: no room. */
 static struct named_update *
 entry_get(struct obj_svc *svc, const struct obj_rw *m)
 {
-	struct named_table *t = svc->wide.named;
+	struct named_table *t = table_get(svc);
 	struct named_update *set, *oldest = NULL;
-	const uint64_t key = key_of(m);
+	const uint64_t key =
+	    hash_combine(hash_combine(m->name, chunk_hash(m)), m->iods[0].iod_recxs[0].rx_idx);
 
-	if (t == NULL && (t = svc->wide.named = mem_new(struct named_table)) == NULL)
+	if (t == NULL)
 		return NULL;
 	set = t->sets[key % SET_NR];
 	for (struct named_update *u = set; u < set + WAY_NR; u++) {

@@ -26,6 +26,11 @@ int obj_named_begin(struct obj_svc *svc, const struct rpc_in *in, const struct o
 		    struct named_update **ret_update);
 /* Record its result. epoch is 0 if it has failed. */
 void obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end);
+/* An update with OBJ_COND_UNCHANGED has found no room. Nothing that its chunk has now may be taken
+ * back, because the client may rely on it. */
+void obj_chunk_keep(struct obj_svc *svc, const struct obj_rw *m);
+/* Would the update take back cells of such a chunk? */
+bool obj_chunk_is_kept(const struct obj_svc *svc, const struct obj_rw *m);
 /* Serve OBJ_RW_ABANDON. */
 int co_fn obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			    const struct obj_rw *m, uint64_t *ret_epoch, uint64_t *ret_former_end);
