@@ -189,7 +189,8 @@ member_ask(void *arg, uint32_t i)
 
 /* Every change passes all members, so one can enforce a read delegation. Any member serves reads,
  * so all must know a write delegation, and a new one waits until none is absent. At a home only
- * the first member grants, because writers ask it whenever it is there. */
+ * the first member grants, because writers ask it whenever it is there. The next one stands in
+ * while it is down, but not while it resyncs, because it may hear too late that that has ended. */
 static int
 members_choose(struct getting *g)
 {
@@ -210,7 +211,10 @@ members_choose(struct getting *g)
 
 		if (rc != 0)
 			return rc;
-		if (target.absent && (deleg_is_home(c->oid) || (most > 1 && optional)))
+		if (target.absent && most > 1 && optional)
+			return -DER_BUSY;
+		if (target.absent && deleg_is_home(c->oid) &&
+		    (target.behind || (pool_features(c->obj->cont->pool) & FEAT_LEVEL_8) == 0))
 			return -DER_BUSY;
 		if (target.absent)
 			continue;

@@ -444,12 +444,17 @@ home_recall(struct call *c, struct record *r, bool changes_array)
 			found = true;
 		}
 	}
-	if (found) {
-		r->recalled =
-		    files | (is_within(now_ns, r->recalled_ns, QUIET_MS) ? r->recalled : 0);
-		r->recalled_ns = now_ns;
+	if (!found)
+		return false;
+	/* Busy neighbours must not keep a file from being granted for ever. */
+	if (!is_within(now_ns, r->recalled_ns, QUIET_MS) ||
+	    !is_within(now_ns, r->cleared_ns, DELEG_WRITE_MS)) {
+		r->recalled = 0;
+		r->cleared_ns = now_ns;
 	}
-	return found;
+	r->recalled |= files;
+	r->recalled_ns = now_ns;
+	return true;
 }
 
 int co_fn

@@ -270,12 +270,24 @@ obj_delegs_refuse(struct obj_svc *svc, struct rpc_in *in, const struct cont_shar
 
 /* --- at homes --- */
 
+/* Return when the home may last have lacked delegations, if other groups may have at lost_ns. Its
+ * first member gets all requests for as long as it is in service, whatever happens to other ranks.
+ */
+static uint64_t
+home_lost_ns(const struct call *c, uint64_t lost_ns)
+{
+	const struct domain *d = domain_find(c->svc, c->cont, false);
+
+	return d != NULL && c->m.head.shard == 0 ? MIN(d->homes_ns, lost_ns) : lost_ns;
+}
+
 uint64_t
 files_unwritten(struct call *c, struct record *r, uint64_t files)
 {
 	struct obj_delegs *t = &c->svc->delegs;
 
-	if (was_incomplete(c->svc, c->cont, c->cont->pool->map_ns, WRITES_UNKNOWN_MS))
+	if (was_incomplete(c->svc, c->cont, home_lost_ns(c, c->cont->pool->map_ns),
+			   WRITES_UNKNOWN_MS))
 		return 0;
 	room_make(t, xs_now_ns(c->svc->xs));
 	for (uint32_t key = 0; r->file_nr[FILE_WRITE] > 0 && key < DELEG_HOME_FILES; key++) {
@@ -445,7 +457,8 @@ executors_tell(struct call *c)
 
 	if (c->m.tag != DELEG_FOR_WRITER)
 		c->m.delegs.nr = 0;
-	else if (is_within(xs_now_ns(c->svc->xs), MAX(o->opens_ns, o->former[0].until_ns),
+	else if (is_within(xs_now_ns(c->svc->xs),
+			   home_lost_ns(c, MAX(o->opens_ns, o->former[0].until_ns)),
 			   SESSION_SILENT_MS))
 		rc = -DER_AGAIN;
 	else

@@ -250,6 +250,7 @@ home_get(struct call *c, struct record *r, uint64_t now_ns)
 	if ((files & asked) == 0 || !may_add(c, deleg_find(r, c->session)))
 		return;
 	r->asked = true;
+	r->interim = c->m.head.shard != 0;
 	c->rep.unchanged = home_unchanged(r, c->m.version);
 	if (!brief) {
 		grant(c, r, files, now_ns);

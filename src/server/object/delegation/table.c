@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
@@ -430,6 +431,24 @@ domain_free(struct obj_delegs *t, struct domain *d)
 	free(d);
 }
 
+/* The first member may be about to return, and writers then ask only that. */
+static void
+interim_homes_recall(struct obj_delegs *t, struct domain *d)
+{
+	struct list *pos, *at;
+
+	list_for_each (pos, &d->records) {
+		struct record *r = list_entry(pos, struct record, of_domain);
+
+		if (!r->interim)
+			continue;
+		r->interim = false;
+		record_outdate(t, r);
+		list_for_each (at, &r->delegs)
+			deleg_recall(list_entry(at, struct deleg, of_record));
+	}
+}
+
 /* A target has seen every change of its shards for as long as they stay and it is in service, so
  * the coming and going of others leaves its table right. */
 static void
@@ -447,6 +466,10 @@ domain_update(struct obj_svc *svc, struct domain *d, struct pool_shard *pool)
 	}
 	if (pool_map_move(pool->map)->layout_ver > d->map_ver)
 		versions_outdate(&svc->delegs, d);
+	if (own != d->own ||
+	    MAX(pool->owners.dropped_ver, pool_map_move(pool->map)->layout_ver) > d->map_ver)
+		d->homes_ns = pool->map_ns;
+	interim_homes_recall(&svc->delegs, d);
 	d->map_ver = pool->map_ver;
 	d->own = own;
 }
@@ -516,6 +539,7 @@ obj_delegs_forget(struct obj_svc *svc, const uuid_t pool, const uuid_t cont)
 		    uuid_compare(d->pool, pool) != 0)
 			continue;
 		domain_clear(&svc->delegs, d, 0);
+		d->homes_ns = UINT64_MAX;
 		if (domain_is_idle(svc, d))
 			domain_free(&svc->delegs, d);
 	}

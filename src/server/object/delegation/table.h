@@ -24,6 +24,7 @@ struct domain {
 	struct list records, holders;
 	uint32_t map_ver;
 	uint64_t own;        /* this target's state in that map */
+	uint64_t homes_ns;   /* since then it has had all requests of the homes where it is first */
 	uint64_t crowded_ns; /* when the table last dropped a file's delegation that was in use */
 	uint64_t
 	    since_ns; /* delegations from before then are not in the table; 0: there are none */
@@ -64,6 +65,7 @@ struct record {
 		};
 		struct { /* homes; each set of files has the time when it was last added to */
 			uint64_t recalled, recalled_ns;
+			uint64_t cleared_ns; /* when recalled was last emptied */
 			uint64_t brief, brief_ns;
 			uint64_t brief_by; /* the session of all brief delegations, or 0 */
 			/* No file has changed since files_from, except at its entry of
@@ -72,6 +74,7 @@ struct record {
 		};
 	};
 	bool asked;   /* a mount has wanted the directory, so a recall may have been needed */
+	bool interim; /* a home has had a GET here while its first member was down */
 	bool divided; /* a mount has wanted a part */
 	bool wide;    /* a client has announced changes of names, which other groups then get */
 	/* Parts: a change waits for a recall; how many have had to since the last quiet time. */
