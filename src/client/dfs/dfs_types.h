@@ -108,7 +108,7 @@ struct inode_shard {
 	struct htable inodes;
 	struct list opens; /* struct dfs_open, if the mount has delegations or serves */
 	struct list due;   /* those that inode/keep.c has to look at */
-	_Atomic bool has_opens, has_due;
+	_Atomic bool has_due;
 };
 
 struct dfs {
@@ -242,6 +242,7 @@ struct dfs_open {
 	struct file_grant at_entry, at_home, writing;
 	/* For inode/keep.c: */
 	struct list of_due;
+	bool moved; /* a delayed change has taken the inode from its slot */
 	struct open_target *counted[OPEN_GRANT_NR];
 	uint64_t
 	    granted_ns; /* when it asked for its open delegation; 0: a target may not have that */

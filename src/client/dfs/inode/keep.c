@@ -74,22 +74,21 @@ batch_run(struct batch *b)
 	free(b->inodes);
 }
 
-/* Call fn for each file that has users, with its lock. */
+/* Call fn for each file that is due, with its lock. It may take the file out of the list. */
 static void
-opens_visit(dfs_t *dfs, void (*fn)(struct dfs_open *o, void *arg), void *arg)
+due_visit(dfs_t *dfs, void (*fn)(struct dfs_open *o, void *arg), void *arg)
 {
-	struct list *pos;
+	struct list *pos, *next;
 
 	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
 		struct inode_shard *shard = &dfs->shards[i];
 
-		if (!shard->has_opens)
+		if (!shard->has_due)
 			continue;
 		shard_lock(i);
-		shard->has_opens = !list_empty(&shard->opens);
-		list_for_each (pos, &shard->opens)
-			if (list_entry(pos, struct dfs_open, link)->user_nr > 0)
-				fn(list_entry(pos, struct dfs_open, link), arg);
+		list_for_each_safe (pos, next, &shard->due)
+			fn(list_entry(pos, struct dfs_open, of_due), arg);
+		shard->has_due = !list_empty(&shard->due);
 		shard_unlock(i);
 	}
 }
@@ -110,7 +109,7 @@ lacks_open_locked(const struct dfs_open *o, const struct announcing *a)
 
 	if (o->at_home_asked || open_lacks_home_locked(inode))
 		return !o->at_home_asked;
-	if (o->granted_ns != 0 && inode->at == AT_NAME && !delegs_delays(inode->dfs))
+	if (o->granted_ns != 0 && !o->moved)
 		return false;
 	return (inode->dir != NULL && a->among(inode->dir->oid, a->arg)) ||
 	       (inode->at == AT_SIDE && a->among(file_home(inode->dfs, inode->oid, NULL), a->arg));
@@ -142,7 +141,7 @@ files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), void *ar
 			       .arg = arg};
 
 	if (dfs_delegates(dfs))
-		opens_visit(dfs, announcing_add_locked, &a);
+		due_visit(dfs, announcing_add_locked, &a);
 	batch_run(&a.executions);
 	batch_run(&a.opens);
 }
@@ -165,10 +164,27 @@ keep_due_locked(struct dfs_open *o)
 	dfs_t *dfs = o->inode->dfs;
 	struct inode_shard *shard = &dfs->shards[shard_idx(o->inode->by_id.hash)];
 
-	if (!dfs->serves || !dfs_delegates(dfs) || o->user_nr == 0 || !list_empty(&o->of_due))
+	if ((!dfs->serves && dfs->delegs == NULL) || !dfs_delegates(dfs) || o->user_nr == 0 ||
+	    !list_empty(&o->of_due))
 		return;
 	list_push_back(&shard->due, &o->of_due);
 	shard->has_due = true;
+}
+
+void
+keep_moved(dfs_t *dfs, daos_obj_id_t oid)
+{
+	struct dfs_inode *inode = inode_find(dfs, oid);
+
+	if (inode == NULL)
+		return;
+	inode_lock(inode);
+	if (inode->open != NULL) {
+		inode->open->moved = true;
+		keep_due_locked(inode->open);
+	}
+	inode_unlock(inode);
+	inode_put(dfs, inode);
 }
 
 void
@@ -216,7 +232,7 @@ count_locked(struct dfs_open *o)
 }
 
 static void
-lost_note_locked(struct dfs_open *o, void *arg)
+lost_note_locked(struct dfs_open *o)
 {
 	bool is_lost = false;
 
@@ -262,11 +278,16 @@ static void
 targets_renew(dfs_t *dfs)
 {
 	struct renewing r = {.dfs = dfs, .next = dfs->open_targets};
+	struct list *pos;
 
 	if (r.next != NULL && together(r.next->next != NULL ? AT_ONCE : 1, targets_worker, &r) != 0)
 		targets_worker(&r, 0);
-	if (r.has_lost)
-		opens_visit(dfs, lost_note_locked, NULL);
+	for (uint32_t i = 0; r.has_lost && i < DFS_SHARD_NR; i++) {
+		shard_lock(i);
+		list_for_each (pos, &dfs->shards[i].opens)
+			lost_note_locked(list_entry(pos, struct dfs_open, link));
+		shard_unlock(i);
+	}
 }
 
 /* Free the unused targets. Returns the time at which the others had all their delegations. */
@@ -291,15 +312,17 @@ targets_tidy(dfs_t *dfs)
 
 /* Only a renewal of the file itself lets the delegations of a predecessor end. */
 static void
-due_file_sort_locked(struct batch *b, struct dfs_open *o, uint64_t now_ns)
+due_file_sort_locked(struct dfs_open *o, void *arg)
 {
+	struct batch *b = arg;
 	const bool announces = b->counts && execution_is_unknown_locked(o);
 
 	uncount_locked(o);
 	if (b->counts && o->granted_ns != 0 && o->kept && !o->resumed && !announces &&
-	    count_locked(o))
-		list_del(&o->of_due);
-	else if (announces || now_ns >= o->renew_ns || open_lacks_home_locked(o->inode))
+	    count_locked(o)) {
+		if (!o->moved)
+			list_del(&o->of_due);
+	} else if (announces || mono_ns() >= o->renew_ns || open_lacks_home_locked(o->inode))
 		batch_add_locked(b, o);
 	else
 		b->renewed_ns = min(b->renewed_ns, o->asked_ns);
@@ -330,23 +353,11 @@ dfs_opens_renew(dfs_t *dfs)
 			  .fn = due_file_renew,
 			  .counts = dc_delegs_have_level_8(dfs->coh),
 			  .renewed_ns = UINT64_MAX};
-	struct list *pos, *next;
 	uint64_t sure_ns;
 
 	dc_impatient(true);
 	targets_renew(dfs);
-	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
-		struct inode_shard *shard = &dfs->shards[i];
-
-		if (!shard->has_due)
-			continue;
-		shard_lock(i);
-		list_for_each_safe (pos, next, &shard->due)
-			due_file_sort_locked(&b, list_entry(pos, struct dfs_open, of_due),
-					     mono_ns());
-		shard->has_due = !list_empty(&shard->due);
-		shard_unlock(i);
-	}
+	due_visit(dfs, due_file_sort_locked, &b);
 	batch_run(&b);
 	dc_impatient(false);
 	sure_ns = targets_tidy(dfs);

@@ -419,8 +419,10 @@ inode_leaves(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s
 	leaving_begin(dfs, nc->leaving[nc->leaving_nr++]);
 	if ((e->flags & E_OPENED) != 0)
 		return 0;
-	if (delegs_tx_is_delayed(dfs, th))
+	if (delegs_tx_is_delayed(dfs, th)) {
+		keep_moved(dfs, e->oid);
 		return delegs_others_open(s) ? delegs_tx_miss(dfs, th) : 0;
+	}
 	rc = own_move_home(dfs, e->oid, ret_opened);
 	*ret_opened |= nc->keeps;
 	nc->checks |= !*ret_opened;

@@ -58,6 +58,8 @@ void files_announce(dfs_t *dfs, bool (*among)(daos_obj_id_t oid, void *arg), voi
 /* With the inode's lock: have the next dfs_opens_renew() look at a file, because its delegations or
  * users have changed. */
 void keep_due_locked(struct dfs_open *o);
+/* Have files_announce() look at a file that a delayed change moves, if it is open. */
+void keep_moved(dfs_t *dfs, daos_obj_id_t oid);
 /* With the inode's lock: stop renewing a file whose last user has left. */
 void keep_end_locked(struct dfs_open *o);
 

@@ -31,10 +31,8 @@ open_new(dfs_t *dfs, struct dfs_inode *inode)
 	o->inode = inode;
 	list_init(&o->link);
 	list_init(&o->of_due);
-	if (dfs->delegs != NULL || dfs->serves) {
+	if (dfs->serves)
 		list_push_back(&inode_shard(inode)->opens, &o->link);
-		inode_shard(inode)->has_opens = true;
-	}
 	return o;
 }
 
