@@ -209,9 +209,12 @@ xs_source_add(struct xs *xs, struct xs_source *src)
 {
 	assert(xs_is_mine(xs));
 	if (xs->sim == NULL && src->fd >= 0) {
+		struct epoll_event alone = {.events = EPOLLIN | EPOLLEXCLUSIVE};
 		struct epoll_event ev = {.events = EPOLLIN};
 
-		if (epoll_ctl(xs->epoll_fd, EPOLL_CTL_ADD, src->fd, &ev) != 0) {
+		/* Of the loops that share a descriptor, one wakes. An epoll set refuses that. */
+		if (epoll_ctl(xs->epoll_fd, EPOLL_CTL_ADD, src->fd, &alone) != 0 &&
+		    epoll_ctl(xs->epoll_fd, EPOLL_CTL_ADD, src->fd, &ev) != 0) {
 			int rc = err_from_errno(-errno);
 
 			log_err("%s: cannot watch descriptor %d: %s", xs->name, src->fd,

@@ -154,6 +154,8 @@ struct coherence {
 	struct list of_unchecked, of_recalled, of_writable;
 	_Atomic uint32_t doubt_nr;
 	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
+	_Atomic uint32_t futile_nr;
+	int flush_fd; /* of the thread of pages/flush.c, or -1; under the node's lock */
 };
 
 struct mappings {
@@ -346,6 +348,7 @@ struct handle {
 	bool direct;          /* its reads and writes bypass the page cache */
 	_Atomic bool in_read; /* the kernel has prepared a read() since its last lock */
 	_Atomic bool opening; /* no program has it yet */
+	bool unclosed;        /* no descriptor of it has been closed yet */
 	bool closing;         /* nobody may pin it any more */
 	bool delays;          /* it has created a file with write-behind */
 	pid_t opener;         /* the thread */
@@ -377,7 +380,8 @@ struct dfuse {
 	bool direct_maps;   /* handles without a page cache stay coherent with it */
 	bool async_direct;  /* it sends asynchronous I/O in the background even without O_DIRECT */
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
-	bool may_map_ids;   /* this dfuse or an earlier one may have allowed id-mapped mounts */
+	bool waits_for_pages; /* a page counts as under writeback until dfuse has answered */
+	bool may_map_ids;     /* this dfuse or an earlier one may have allowed id-mapped mounts */
 	_Atomic bool told_of_appends;
 	bool sees_callers;     /* the ids in requests are those of /proc */
 	dev_t device;          /* of the mount; 0: dfuse does not know where that is */
@@ -402,6 +406,7 @@ struct dfuse {
 	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
 	struct notifier notifier, range_notifier, call_threads, inode_lock_threads, stat_threads;
+	struct notifier flush_thread;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	_Atomic enum leaving leaving;
@@ -603,6 +608,8 @@ void job_wake(const void *key);
  * for that key. */
 void *job_worker(void);
 void job_kick(void *worker);
+/* Give such a thread its own table of descriptors, which has only those for job_kick(). */
+void descriptors_unshare(const struct dfuse *d);
 /* Return the index of the running job's thread. */
 uint32_t job_thread_idx(void);
 /* Return the node in the header of the running request. It is valid until the answer. */

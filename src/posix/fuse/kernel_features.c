@@ -55,7 +55,8 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
 	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
-	d->async_direct = offer->minor >= 42; /* Linux 6.14 */
+	d->async_direct = offer->minor >= 42;                            /* Linux 6.14 */
+	d->waits_for_pages = offer->minor >= 44 && hidden_flags2() == 0; /* Linux 6.16 */
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
 	d->may_map_ids = (flags2 & ALLOW_IDMAP) != 0 && is_supervised() && d->sees_callers;
 	/* A dfuse of release 7 needs the ids in all requests, and may take over an older pool. */

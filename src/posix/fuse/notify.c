@@ -91,16 +91,14 @@ thread_add(struct notifier *t)
 	return rc;
 }
 
-static int
-thread_start(struct dfuse *d, struct notifier *t, uint32_t thread_max)
+static void
+notifier_init(struct dfuse *d, struct notifier *t, uint32_t thread_max)
 {
 	pthread_mutex_init(&t->lock, NULL);
 	pthread_cond_init(&t->cond, NULL);
 	t->d = d;
 	t->last = &t->first;
 	t->thread_max = thread_max;
-	/* Most mounts never need the others. */
-	return t == &d->notifier || t == &d->range_notifier ? thread_add(t) : 0;
 }
 
 static void
@@ -117,15 +115,18 @@ thread_stop(struct notifier *t)
 int
 notifier_start(struct dfuse *d)
 {
-	int rc = thread_start(d, &d->notifier, 1);
+	int rc;
 
-	if (rc == 0 && (rc = thread_start(d, &d->range_notifier, NOTIFIER_THREADS_MAX)) != 0)
+	notifier_init(d, &d->notifier, 1);
+	notifier_init(d, &d->range_notifier, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->inode_lock_threads, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->stat_threads, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->call_threads, NOTIFIER_THREADS_MAX);
+	notifier_init(d, &d->flush_thread, 1);
+	rc = thread_add(&d->notifier); /* most mounts need only these two */
+	if (rc == 0 && (rc = thread_add(&d->range_notifier)) != 0)
 		thread_stop(&d->notifier);
-	if (rc == 0)
-		rc = thread_start(d, &d->inode_lock_threads, NOTIFIER_THREADS_MAX);
-	if (rc == 0)
-		rc = thread_start(d, &d->stat_threads, NOTIFIER_THREADS_MAX);
-	return rc != 0 ? rc : thread_start(d, &d->call_threads, NOTIFIER_THREADS_MAX);
+	return rc;
 }
 
 void
@@ -136,6 +137,7 @@ notifier_stop(struct dfuse *d)
 	thread_stop(&d->call_threads);
 	thread_stop(&d->inode_lock_threads);
 	thread_stop(&d->stat_threads);
+	thread_stop(&d->flush_thread);
 }
 
 static void
@@ -222,6 +224,17 @@ call_send_apart(struct dfuse *d, struct notice *notice)
 		call_send(d, notice);
 }
 
+static void
+call_send_unshared(struct dfuse *d, struct notice *notice)
+{
+	static __thread bool is_unshared;
+
+	if (!is_unshared)
+		descriptors_unshare(d);
+	is_unshared = true;
+	call_send(d, notice);
+}
+
 static int
 call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
 	   size_t bytes, uint64_t until_ns)
@@ -236,7 +249,7 @@ call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), vo
 		return ENOMEM;
 	*call = (struct call){.notice.send = call_send, .fn = fn, .d = t->d, .bytes = bytes};
 	if (t != &t->d->call_threads)
-		call->notice.send = call_send_apart;
+		call->notice.send = t == &t->d->flush_thread ? call_send_unshared : call_send_apart;
 	memcpy(call->data, data, bytes);
 	return enqueue_until(t, &call->notice, until_ns, data) ? 0 : EIO;
 }
@@ -269,6 +282,13 @@ call_for_stat(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), vo
 	      size_t bytes, uint64_t until_ns)
 {
 	return call_until(&d->stat_threads, fn, data, bytes, until_ns);
+}
+
+int
+call_for_flush(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+	       size_t bytes)
+{
+	return call_until(&d->flush_thread, fn, data, bytes, UINT64_MAX);
 }
 
 /* Not every libfuse can send the flag. */

@@ -55,6 +55,9 @@ int call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void
 /* The same for a stat() of a file on this mount, which needs no such lock. */
 int call_for_stat(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
 		  size_t bytes, uint64_t until_ns);
+/* The same for the one thread that may keep descriptors of this mount open between calls. */
+int call_for_flush(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
+		   size_t bytes);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */

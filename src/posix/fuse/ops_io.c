@@ -150,6 +150,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 			     .fh = fi->fh,
 			     .flags = fi->flags,
 			     .direct = opens_direct(n, fi->flags),
+			     .unclosed = true,
 			     .opener = fuse_req_ctx(req)->pid,
 			     .uid = request_charged_uid(),
 			     .opened_ns = dfuse_now_ns(),
@@ -201,6 +202,7 @@ handle_release(struct handle *h)
 	record_free(fh_record(h->fh));
 	h->fh = 0;
 	node_unlock(n);
+	flush_descriptor_end(h);
 	bypass_release(h);
 	handle_unlink(h);
 	holder_end(h);
@@ -382,6 +384,7 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (rc == 0)
 		rc = conflict_report(h);
 	locks_drop(h, &fi->lock_owner);
+	flush_descriptor_end(h);
 	reply_rc(req, rc);
 }
 
@@ -699,10 +702,8 @@ allocate(struct handle *h, off_t offset, off_t end, bool keep_size)
 	if (rc != 0)
 		return rc;
 	/* The size may come from a write that is yet to be cut back. */
-	if ((daos_size_t)end <= size) {
-		rc = keep_size ? 0 : dfs_grow(vol->dfs, h->obj, end);
-		return rc == ENOSPC || rc == EDQUOT ? 0 : rc;
-	}
+	if ((daos_size_t)end <= size)
+		return keep_size ? 0 : dfs_grow(vol->dfs, h->obj, end);
 	rc = volume_space(vol, h->obj, 0, &space);
 	if (rc == 0 && (uint64_t)(end - MAX((off_t)size, offset)) > space.free_bytes)
 		rc = space.by_quota ? EDQUOT : ENOSPC;

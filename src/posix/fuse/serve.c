@@ -383,6 +383,23 @@ job_kick(void *worker)
 	worker_kick(worker);
 }
 
+void
+descriptors_unshare(const struct dfuse *d)
+{
+#ifdef SYS_close_range
+	enum { UNSHARE = 2 };
+	const struct server *s = d->server;
+
+	for (uint32_t from = 0, kept = 0; kept != UINT32_MAX; from = kept + 1) {
+		kept = UINT32_MAX;
+		for (const struct worker *w = s->workers; w < s->workers + s->worker_nr; w++)
+			if ((uint32_t)w->event_fd >= from)
+				kept = MIN(kept, (uint32_t)w->event_fd);
+		syscall(SYS_close_range, from, kept - 1, UNSHARE);
+	}
+#endif
+}
+
 struct request_buffer *
 request_hold(const char *data, size_t size, size_t room)
 {
@@ -998,6 +1015,8 @@ worker_main(void *arg)
 		w->backlog_ns = dfuse_now_ns();
 		rc = dc_job_watch(s->fd, device_poll, w) != 0 ? ENOMEM : 0;
 		atomic_store(&w->reading, false);
+		if (!first) /* the kernel may have woken only this thread for a request */
+			worker_kick(s->workers);
 		if (first && !atomic_load(&s->ending))
 			job_wait(w, MS_NS); /* too many jobs, no memory, or a pause */
 	}

@@ -11,6 +11,7 @@ import os
 import random
 import stat
 import subprocess
+import threading
 import zlib
 from pathlib import Path
 
@@ -18,6 +19,7 @@ OLD_TIME_MAX_S = 10**6  # an earlier time was set by utime, and is compared; a l
 AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE, PUNCH_HOLE_KEEP_SIZE = -100, 1, 2, 3
 FILE_MAX_BYTES = 64 << 20
 PROGRAMS = {name: Path("/usr/bin", name).read_bytes() for name in ("rev", "cat")}  # a small file and a large one
+STARTING = threading.Lock()  # a new process has the files of other lanes open for a moment, so they would be busy
 libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_void_p
 
@@ -84,7 +86,8 @@ class Program:
     """It runs until its input ends."""
 
     def __init__(self, path, in_model):
-        self.process = subprocess.Popen(["job"], executable=path, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        with STARTING:
+            self.process = subprocess.Popen(["job"], executable=path, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.inode = in_model and os.stat(path).st_ino
 
     def release(self):
@@ -92,12 +95,12 @@ class Program:
 
 
 class Mapping:
-    """A shared mapping of a whole file. Only the model keeps the descriptor."""
+    """A shared mapping of a whole file, and of some bytes beyond its end. Only the model keeps the descriptor."""
 
-    def __init__(self, path, flags, in_model):
+    def __init__(self, path, flags, beyond, in_model):
         self.fd, self.is_writable, self.in_model = os.open(path, getattr(os, "O_" + flags)), flags == "RDWR", in_model
         st = os.fstat(self.fd)
-        self.inode, self.size = st.st_ino, st.st_size
+        self.inode, self.size = st.st_ino, st.st_size + beyond
         self.address = ctypes.c_void_p(libc.mmap(None, ctypes.c_size_t(self.size), mmap.PROT_READ | mmap.PROT_WRITE * self.is_writable,
                                                  mmap.MAP_SHARED, self.fd, ctypes.c_long(0)))
         check(self.address.value == ctypes.c_void_p(-1).value)
@@ -144,8 +147,8 @@ class Calls:
     def execute(self, name, path):
         self.held[name] = Program(path, self.in_model)
 
-    def map(self, name, path, flags):
-        self.held[name] = Mapping(path, flags, self.in_model)
+    def map(self, name, path, flags, beyond=0):
+        self.held[name] = Mapping(path, flags, beyond, self.in_model)
 
     def release(self, name):
         return self.held.pop(name).release()
@@ -239,6 +242,12 @@ class Calls:
     def load_locked(self, mapping, lock, way, offset, size):
         with locked(lock, way):
             return summary(self.held[mapping].bytes[offset:offset + size])
+
+    def stat_mapping(self, mapping):
+        """The kernel ignores the first answer if dfuse raises the size meanwhile."""
+        held = self.held[mapping]
+        end = held.address.value + -(-held.size // mmap.PAGESIZE) * mmap.PAGESIZE
+        return [attributes(os.stat(f"/proc/self/map_files/{held.address.value:x}-{end:x}")) for _ in range(2)]
 
     def is_resident(self, mapping):
         """The model may lose its pages at any time."""

@@ -4,9 +4,7 @@ A fault is a generator. Its first part runs between two calls of a round's histo
 """
 import contextlib
 import errno
-import functools
 import json
-import math
 import os
 import signal
 import subprocess
@@ -19,7 +17,6 @@ from races import Violation
 
 WAIT_MAX_S = 180
 REOPEN_S = 15  # DELEG_REOPEN_MS
-CALM_S = 9  # after a change of the pool map, targets grant no delegation of a file for 8 s
 
 
 def wait_until(condition, what):
@@ -52,30 +49,44 @@ class Mount:
         return self.process.wait(WAIT_MAX_S)
 
 
-class Site:
-    """Three mounts of one container. Each has a client without a library, and one with. Guests have mounts of their own."""
+class Lane:
+    """Clients that make one call at a time, beside those of other lanes. Each mount has one without a library, and one with."""
+
+    def __init__(self, site):
+        self.site, self.call_nr, self.refused_nr, self.resident_nr = site, 0, 0, 0
+        self.clients = [Client(f"m{n}", mount, {}) for n, mount in enumerate(site.mounts)]
+        for n, (library, no_bypass) in enumerate([("pil4dfs", "0"), ("ioil", "1"), ("pil4dfs", "1")]):
+            environment = {"LD_PRELOAD": f"{site.options.prefix}/lib64/lib{library}.so", "D_IL_NO_BYPASS": no_bypass}
+            if not os.path.exists(environment["LD_PRELOAD"]):
+                raise Violation(f"{environment['LD_PRELOAD']} does not exist")
+            self.clients.append(Client(f"m{n}+{library}", site.mounts[n], environment))
+        self.reader, self.hidden = (Client(os.path.basename(mount.path), mount, {}) for mount in site.guest_mounts)
+
+    def __getattr__(self, name):
+        return getattr(vars(self)["site"], name)
+
+
+class Site(Lane):
+    """Three mounts of one container, and two for guests. It is also the first lane."""
 
     def __init__(self, options):
         self.options, self.scratch, self.container = options, options.scratch, (options.pool, options.container)
-        self.call_nr, self.refused_nr, self.is_full = 0, 0, False
-        self.resident_nr, self.calm_at = 0, time.monotonic() + CALM_S
+        self.is_full = False
         command = ["dfuse", "--pool", options.pool, "--cont", options.container, *options.dfuse_option]
         self.mounts = [Mount(f"{self.scratch}/m{n}", command) for n in range(3)]
-        self.clients = [Client(f"m{n}", mount, {}) for n, mount in enumerate(self.mounts)]
-        for n, (library, no_bypass) in enumerate([("pil4dfs", "0"), ("ioil", "1"), ("pil4dfs", "1")]):
-            environment = {"LD_PRELOAD": f"{options.prefix}/lib64/lib{library}.so", "D_IL_NO_BYPASS": no_bypass}
-            if not os.path.exists(environment["LD_PRELOAD"]):
-                raise Violation(f"{environment['LD_PRELOAD']} does not exist")
-            self.clients.append(Client(f"m{n}+{library}", self.mounts[n], environment))
-        self.reader = Client("read-only", Mount(f"{self.scratch}/read-only", [*command, "--read-only"]), {})
+        self.guest_mounts = [Mount(f"{self.scratch}/read-only", [*command, "--read-only"])]
         apart = ["unshare", "--pid", "--fork"]
         if subprocess.run([*apart, "true"]).returncode != 0:
             print("this machine allows no PID namespace, so dfuse can see the hidden client")
             apart = []
         if "CONTRACT_BEFORE_6_6" in os.environ:  # the manual's remedy
             command = [*(word for word in command if not word.startswith("--write-behind")), "--disable-caching"]
-        self.hidden = Client("hidden", Mount(f"{self.scratch}/hidden", [*apart, *command]), {})
-        self.guests = [self.reader, self.hidden]
+        self.guest_mounts.append(Mount(f"{self.scratch}/hidden", [*apart, *command]))
+        super().__init__(self)
+        self.lanes = [self] + [Lane(self) for _ in range(options.lanes - 1)]
+
+    def total(self, counter):
+        return sum(getattr(lane, counter) for lane in self.lanes)
 
     def mount(self, name, container):
         """A further mount, which the caller stops."""
@@ -83,9 +94,10 @@ class Site:
 
     def stop(self):
         """The exit status of each dfuse."""
-        for client in self.clients + self.guests:
-            client.kill()
-        return [mount.stop() for mount in self.mounts + [guest.mount for guest in self.guests]]
+        for lane in self.lanes:
+            for client in *lane.clients, lane.reader, lane.hidden:
+                client.kill()
+        return [mount.stop() for mount in self.mounts + self.guest_mounts]
 
     def dmg(self, *words):
         return run("dmg", "-o", f"{self.options.system}/etc/daos_control.yml", *words)
@@ -124,13 +136,15 @@ def killed_mount(site, histories, random):
     victims = [n for n, client in enumerate(site.clients) if client.mount is mount]
     mount.process.kill()
     for n in victims:
-        site.clients[n].kill()
+        for lane in site.lanes:
+            lane.clients[n].kill()
         for history in histories:
             history.forget(n)
     mount.stop()
     mount.start()
-    for n in victims:
-        site.clients[n].start()
+    for lane in site.lanes:
+        for n in victims:
+            lane.clients[n].start()
     yield
 
 
@@ -246,16 +260,5 @@ def full_pool(site, histories, random):
     site.wait_for_room()
 
 
-def disturbing(fault):
-    """Nodes may get no delegation during such a fault."""
-    @functools.wraps(fault)
-    def noted(site, histories, random):
-        site.calm_at = math.inf
-        yield from fault(site, histories, random)
-        site.calm_at = time.monotonic() + CALM_S
-    return noted
-
-
-FAULTS = {fault.__name__: fault if fault in (snapshot, full_quota, full_pool, killed_writers) else disturbing(fault)
-          for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool,
-                        killed_writers, missed_restart)}
+FAULTS = {fault.__name__: fault for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool,
+                                              killed_writers, missed_restart)}

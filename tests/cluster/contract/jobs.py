@@ -19,7 +19,7 @@ class JobHistory(History):
     def __init__(self, site: Any) -> None:
         super().__init__(site)
         self.executed: set[int] = set()  # inodes of the model
-        self.changed_at: dict[Optional[int], int] = {}  # the step that has last changed the data of each inode
+        self.seen: set[str] = set()  # mappings whose kernels have their files' present time; a new one makes them drop the pages
         self.loaded: set[str] = set()  # mappings whose files have not changed since they were read
 
     def inode(self, file: str) -> Optional[int]:
@@ -63,15 +63,8 @@ class JobHistory(History):
             time.sleep(0.02)
         return got
 
-    def keeps_pages(self, mapping: Mapping, loaded_bytes: int, loaded_at: float) -> bool:
-        """A node may load pages again that it has read without a delegation. Who asks for one too early has to wait for longer."""
-        since = [step[1] for step in self.steps[self.changed_at.get(mapping.inode, 0):]]
-        was_left_alone = "map" in since and "rest" in since and {*since[:since.index("rest")]} <= {"open", "write", "close"}
-        has_rested = was_left_alone or since.count("rest") >= 3
-        return loaded_bytes == mapping.size and os.path.exists(self.model.top + LOCK) and loaded_at > self.site.calm_at and has_rested
-
     def step(self, client: int, name: str, *args: Any) -> None:
-        step_nr, began_at = len(self.steps), time.monotonic()
+        step_nr = len(self.steps)
         super().step(client, name, *args)
         if len(self.steps) == step_nr:
             return
@@ -79,13 +72,15 @@ class JobHistory(History):
             self.executed.add(self.inode(args[1]))
         if name == "store_locked":  # a local file system notices only the first store into a clean page
             os.utime(self.model.held[args[0]].fd)
-        if name == "load_locked" and self.keeps_pages(self.model.held[args[0]], args[4], began_at):
+        if name in ("map", "stat_mapping"):
+            self.seen.add(args[0])
+        if name == "load_locked" and args[0] in self.seen and args[4] == self.model.held[args[0]].size and os.path.exists(self.model.top + LOCK):
             self.loaded.add(args[0])
         self.site.resident_nr += name == "is_resident"
         if name in CHANGE_DATA or name == "open" and "TRUNC" in args[2]:
             inode = self.inode(args[1] if name == "open" else args[0])
-            self.changed_at[inode] = step_nr
-            self.loaded = {mapping for mapping in self.loaded if self.inode(mapping) != inode}
+            self.seen = {mapping for mapping in self.seen if self.inode(mapping) != inode}
+            self.loaded &= self.seen
 
 
 class JobAuthor(Author):
@@ -146,7 +141,8 @@ class JobAuthor(Author):
         if self.random.random() < 0.5:
             yield REST
         for flags in "RDWR", "RDWR", self.pick(["RDWR", "RDONLY"]):
-            mappings.append((*(yield from self.hold(self.client(), "map", path, flags)), flags == "RDWR"))
+            beyond = self.pick([0, 0, 2 << 20])  # the file may grow into that part before the mapping is first used
+            mappings.append((*(yield from self.hold(self.client(), "map", path, flags, beyond)), flags == "RDWR"))
         for _ in range(self.random.randint(3, 8)):
             if self.random.random() < 0.3:
                 yield from self.change(path, other, self.descriptors(path))
@@ -163,7 +159,8 @@ class JobAuthor(Author):
         yield self.client(), "unlink", path
         for file in path, log:
             yield from self.store(self.client(), file)
-        yield REST
+        if self.random.random() < 0.5:
+            yield REST
         for _ in range(2):
             mappings.append((yield from self.hold(self.client(), "map", path, "RDONLY")))
             yield from self.access(*mappings[-1])
@@ -178,7 +175,9 @@ class JobAuthor(Author):
             for client, mapping in mappings:
                 yield client, *self.look_by_name(self.pick([path, other, log]))[1:]
                 yield client, "is_resident", mapping
-                if self.random.random() < 0.3:
+                if mapping not in self.history.seen:
+                    yield client, "stat_mapping", mapping
+                if mapping not in self.history.loaded or self.random.random() < 0.3:
                     yield from self.access(client, mapping)
         yield from self.release(mappings)
 

@@ -5,7 +5,9 @@ import os
 import random
 import shutil
 import sys
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import jobs
 import races
@@ -27,6 +29,7 @@ def parse_options():
     parser.add_argument("--calls", type=int, default=1, help="begin rounds until so many calls are made")
     parser.add_argument("--histories", type=int, default=24, help="in each round")
     parser.add_argument("--jobs", type=int, default=12, help="further histories in each round, with programs and mappings")
+    parser.add_argument("--lanes", type=int, default=6, help="sets of clients, which share the histories and races of a round")
     parser.add_argument("--races", nargs="*", choices=races.KINDS, default=races.KINDS, help="in each round")
     parser.add_argument("--faults", nargs="*", choices=FAULTS, help="one in each round, by the seed; without names, all")
     parser.add_argument("--dfuse-option", action="append", default=[])
@@ -37,32 +40,56 @@ def parse_options():
     return options
 
 
+def in_lanes(site, work):
+    """Calls work(lane, n) for all lanes at once."""
+    with ThreadPoolExecutor(len(site.lanes)) as pool:
+        list(pool.map(work, site.lanes, range(len(site.lanes))))
+
+
 def play_round(site, seed, fault):
     """The histories that have failed, and a line for each other failure."""
-    chance, lines = random.Random(seed), []
-    contests = [races.Race(site, seed, kind) for kind in site.options.races]
-    for race in contests:
-        race.prepare()
+    chance, lines, lane_nr = random.Random(seed), [], len(site.lanes)
+    contests = [races.Race(site.lanes[n % lane_nr], seed, kind) for n, kind in enumerate(site.options.races)]
     kinds = [(turns.History, turns.Author)] * site.options.histories + [(jobs.JobHistory, jobs.JobAuthor)] * site.options.jobs
-    authors = [author(history(site), f"{seed} {n}") for n, (history, author) in enumerate(kinds)]
+    authors = [author(history(site.lanes[n % lane_nr]), f"{seed} {n}") for n, (history, author) in enumerate(kinds)]
     histories = [author.history for author in authors]
     parts = fault(site, histories, chance) if fault else iter([])
-    countdown = itertools.count(chance.choice(CALLS_BEFORE_FAULT) * len(histories), -1)
-    turns.interleave([author.history.play(author.steps(BURST_NR)) for author in authors],
-                     lambda: next(countdown) == 0 and next(parts, None))
+    calls_before_fault = chance.choice(CALLS_BEFORE_FAULT)
+    between_calls = threading.Barrier(lane_nr, lambda: next(parts, None))
+
+    def play(lane, n):
+        own = authors[n::lane_nr]
+        countdown = itertools.count(calls_before_fault * len(own), -1)
+        try:
+            for race in contests[n::lane_nr]:
+                race.prepare()
+            turns.interleave([author.history.play(author.steps(BURST_NR)) for author in own],
+                             lambda: next(countdown) == 0 and between_calls.wait())
+            if next(countdown) >= 0:
+                between_calls.wait()
+        except threading.BrokenBarrierError:
+            pass  # the lane that has broken it has the cause
+        except BaseException:
+            between_calls.abort()
+            raise
+
+    def finish(lane, n):
+        for race in contests[n::lane_nr]:
+            try:
+                race.run()
+                shutil.rmtree(site.mounts[0].path + race.top)
+            except races.Violation as violation:
+                lines.append(f"race '{race.kind}' on a file of {race.size} bytes: {violation}")
+        for history in histories[n::lane_nr]:
+            history.remove()
+
     try:
+        in_lanes(site, play)
         for _ in parts:
             pass
     except races.Violation as violation:
-        lines.append(f"{fault.__name__}: {violation}")
-    for race in contests:
-        try:
-            race.run()
-            shutil.rmtree(site.mounts[0].path + race.top)
-        except races.Violation as violation:
-            lines.append(f"race '{race.kind}' on a file of {race.size} bytes: {violation}")
-    for history in histories:
-        history.remove()
+        lines.append(f"{fault and fault.__name__}: {violation}")
+    in_lanes(site, finish)
     return [history for history in histories if history.failure], lines
 
 
@@ -84,12 +111,12 @@ def main():
         for seed in itertools.count(options.seed):
             fault = options.faults and options.faults[seed % len(options.faults)]
             failed, lines = play_round(site, seed, FAULTS.get(fault))
-            print(f"seed {seed}, {fault or 'no fault'}: {site.call_nr} calls so far, {site.refused_nr} without room, "
-                  f"{site.resident_nr} checks of pages, {time.monotonic() - began:.0f} s", flush=True)
+            print(f"seed {seed}, {fault or 'no fault'}: {site.total('call_nr')} calls so far, {site.total('refused_nr')} without room, "
+                  f"{site.total('resident_nr')} checks of pages, {time.monotonic() - began:.0f} s", flush=True)
             if failed or lines:
                 report(site, seed, failed, lines)
                 return 1
-            if site.call_nr >= options.calls:
+            if site.total("call_nr") >= options.calls:
                 break
     finally:
         statuses = site.stop()

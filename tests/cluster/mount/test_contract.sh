@@ -21,7 +21,7 @@ check_contract() { # check_contract CONTAINER OPTION...
 	daos container destroy --force tank "$1"
 }
 
-contract_holds() { check_contract brief --histories 8 --jobs 3 --races data replaced create rename appends counter mapped_counter pairs; }
+contract_holds() { check_contract brief --lanes 3 --histories 8 --jobs 3 --races data replaced create rename appends counter mapped_counter pairs; }
 
 contract_whole_round() { check_contract plain; }
 
@@ -33,9 +33,9 @@ contract_with_write_behind() {
 contract_with_faults() { check_contract faults --calls 45000 --faults; }
 
 contract_of_streams() {
-	check_contract streams --calls 2000 --histories 1 --jobs 0 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on
+	check_contract streams --calls 2000 --lanes 1 --histories 1 --jobs 0 --races {killed,stopped}_{creator,writer,reader} --dfuse-option=--write-behind=on
 }
 
-contract_of_killed_writers() { check_contract killed --histories 1 --jobs 0 --races --faults killed_writers; }
+contract_of_killed_writers() { check_contract killed --lanes 1 --histories 1 --jobs 0 --races --faults killed_writers; }
 
-contract_at_length() { check_contract length --calls 200000 --histories 48 --jobs 24 --faults; }
+contract_at_length() { check_contract length --calls 200000 --histories 48 --jobs 24 --faults --dfuse-option=--thread-count=32; }

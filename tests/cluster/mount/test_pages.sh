@@ -8,6 +8,7 @@ default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_
 default_tests neighbours_share_a_page mappings_take_turns
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
 default_tests lock_orders_other_mappings lock_gives_mappings_their_size running_program_is_protected
+default_tests lock_gives_unread_mappings_their_size open_files_cost_locks_no_request
 full_tests unchanged_pages_stay reader_mapping_follows uncached_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
 full_tests new_executables_ask_no_home closed_lock_flushes_once executable_input_stays_cached lock_orders_mappings_with_cache_times
@@ -40,6 +41,12 @@ copy_into_mapping() { pages; }
 fstat_refreshes_the_size() { pages; }
 lock_orders_other_mappings() { pages; }
 lock_gives_mappings_their_size() { pages; }
+lock_gives_unread_mappings_their_size() {
+	start-dfuse.sh -m "$work/unlocked" --pool tank --cont home
+	mnt=$work/unlocked pages
+	unmount "$work/unlocked"
+}
+open_files_cost_locks_no_request() { need_kernel 6.16; pages; }
 running_program_is_protected() { LIBRARIES="$prefix/lib64/libpil4dfs.so $prefix/lib64/libioil.so" pages; }
 closed_lock_flushes_once() { pages; }
 unchanged_pages_stay() { CONTROL_FILE=$work/sys/etc/daos_control.yml pages; }

@@ -534,7 +534,7 @@ def unchanged_pages_stay():
     there.mkdir()
     for name, size in [(name, size) for name, (size, _) in kinds.items()] + [("log", 100_000)]:
         (there / name).write_bytes(b"a" * size)
-    time.sleep(9)  # a target that has started lately grants no delegation
+    os.pwrite(opened(there / "large", os.O_WRONLY), b"a", 0)  # the home now grants no delegation for 5 s
     addresses = {name: mapped(here / name, size, flags) for name, (size, flags) in kinds.items()}
     for name, (size, _) in kinds.items():
         assert ctypes.string_at(addresses[name], size) == b"a" * size
@@ -563,7 +563,12 @@ def unchanged_pages_stay():
             subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", verb], check=True)
         time.sleep(12)
 
-    for step in append, lock, rename, link, lock, restart, lock:
+    def absence():
+        for verb in "stop", "start":
+            subprocess.run(["dmg", "-o", os.environ["CONTROL_FILE"], "system", verb, "--ranks=1"], check=True)
+            time.sleep(9)
+
+    for step in append, lock, rename, link, lock, absence, lock, restart, lock:
         step()
         time.sleep(2)
         for name, (size, _) in kinds.items():
@@ -635,6 +640,47 @@ def lock_gives_mappings_their_size():
         fcntl.flock(lock, fcntl.LOCK_EX)
         assert ctypes.string_at(address + size - 1, 1) == b"b"
         fcntl.flock(lock, fcntl.LOCK_UN)
+
+
+def lock_gives_unread_mappings_their_size():
+    """One file is mapped before the mount's first lock, and one after it. Each is mapped beyond its end."""
+    for name, size in (".early", 300_000), (".late", 300_000), (".small", 9000):
+        Path(f"{there}{name}").write_bytes(b"a" * size)
+        address = mapped(f"{here}{name}", 2 * size)
+        os.pwrite(opened(f"{there}{name}"), b"b", 2 * size - 1)
+        with open(here, "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            assert ctypes.string_at(address + 2 * size - 1, 1) == b"b"
+
+
+def open_files_cost_locks_no_request():
+    """dfuse opens each cached file once, still finds a change in a new mapping, and keeps no file open after the program."""
+    in_open, in_close_nowrite, event_bytes = 0x20, 0x10, 16
+    libc, paths = ctypes.CDLL(None), [Path(f"{here}.{n}") for n in range(20)]
+    for path in paths:
+        path.write_bytes(bytes(5000))
+    fds = [opened(path) for path in paths]
+    for fd in fds:
+        ctypes.string_at(libc_mmap(fd, 5000), 1)
+    lock, events = os.open(here, os.O_RDWR | os.O_CREAT), libc.inotify_init1(os.O_NONBLOCK)
+    for path in paths:
+        assert libc.inotify_add_watch(events, bytes(path), in_open | in_close_nowrite) >= 0
+    for turn in range(1, 6):
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        ctypes.memset(libc_mmap(fds[turn], 5000), turn, 1)
+        fcntl.flock(lock, fcntl.LOCK_UN)
+        assert Path(f"{there}.{turn}").read_bytes()[0] == turn
+    assert len(os.read(events, 4096)) == len(fds) * event_bytes
+    for fd in fds:
+        os.close(fd)
+    assert len(os.read(events, 4096)) == len(fds) * event_bytes
+
+
+def libc_mmap(fd: int, size: int) -> int:
+    """Python's own mmap() would duplicate the descriptor."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    return libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
 
 
 def is_busy(call, *args):

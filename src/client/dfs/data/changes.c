@@ -117,3 +117,31 @@ dfs_write_changes(dfs_obj_t *obj, const void *data, const void *original, daos_o
 {
 	return changes_write(obj, (struct changes){data, original, off, len}, &(uint32_t){0});
 }
+
+/* A target with a slow clock could give a later write an epoch below the array's newest one. A
+ * writer that recalls a delegation hears of that epoch, and otherwise the targets have to. */
+int
+dfs_version_fix(dfs_obj_t *obj, uint64_t *ret_version)
+{
+	struct dfs_known known;
+	daos_epoch_t newest;
+	daos_handle_t oh;
+	int rc = file_enter(obj->dfs, obj->inode, false);
+
+	if (rc != 0)
+		return rc;
+	for (bool is_fresh = false;; is_fresh = true) {
+		dfs_obj_known(obj, &known);
+		if (known.generation != 0 && known.generation == dfs_obj_cover(obj, false))
+			break;
+		rc = array_prepare(obj->dfs, obj->inode, false, &oh);
+		if (rc == 0)
+			rc = daos_der2errno(dc_array_fence(oh, &newest));
+		if (rc != 0 || is_fresh || newest == known.changed_ns)
+			break;
+		(void)dfs_ostat(obj->dfs, obj, &(struct stat){0});
+	}
+	file_leave(obj->dfs, obj->inode, false);
+	*ret_version = known.version;
+	return rc;
+}

@@ -8,6 +8,9 @@
 
 #pragma GCC visibility push(default)
 
+/* Get a dfs_known.version of a file with an array that no later write can leave unchanged,
+ * even if the mount has no delegation. */
+int dfs_version_fix(dfs_obj_t *obj, uint64_t *ret_version);
 /* Write a range whole, if the file's read delegation still has this generation (dfs_obj_cover()).
  * EAGAIN: another client may have changed the range. Parts that it has not may be written. */
 int dfs_write_covered(dfs_obj_t *obj, const void *data, daos_off_t off, daos_size_t len,

@@ -10,16 +10,20 @@
  * Only a lock drops the pages of a writable mapping, unless msync() has ended the node's turn. The
  * kernel would also drop the pages that a direct read or an adapter is filling.
  *
- * A file stays tracked when its pages have gone, because a mapping gets SIGBUS beyond the size that
- * the kernel has. Only a lock checks such a file.
+ * A mapping gets SIGBUS beyond the size that the kernel has, even if it has no page yet. While
+ * programs take locks, all readable files are therefore tracked. Only a lock checks those without
+ * pages.
  */
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/dfs/data/changes.h"
 #include "posix/fuse/pages/pages.h"
 
 enum {
 	AGAIN_MS = 3000, /* between the checks of a file whose delegation is refused */
+	FUTILE_MAX = 10, /* such checks of a file that can never have one */
+	LOCKING_S = 60,  /* after a lock, files without pages are tracked for this long */
 	CHECK_JOBS_MAX = 1024,
 	AT_ONCE = 16,
 };
@@ -38,6 +42,7 @@ void
 mapping_init(struct coherence *m, struct node *n)
 {
 	m->node = n;
+	m->flush_fd = -1;
 	list_init(&m->of_unchecked);
 	list_init(&m->of_recalled);
 	list_init(&m->of_writable);
@@ -132,8 +137,9 @@ mapping_track_locked(struct node *n, bool again)
 	struct opened *o = n->opened;
 	struct coherence *m = &o->coherence;
 	const bool writable = n->paged && o->mapper_nr > 0;
-	const bool tracked =
-	    writable || ((n->paged || m->tracked) && o->reader_nr > 0 && is_coherent(n->vol));
+	const bool may_be_mapped =
+	    n->paged || dfuse_now_ns() < n->vol->d->mappings.locked_ns + LOCKING_S * SECOND_NS;
+	const bool tracked = writable || (may_be_mapped && o->reader_nr > 0 && is_coherent(n->vol));
 
 	if (writable != m->writable) {
 		struct mappings *all = mappings_lock(n);
@@ -156,14 +162,6 @@ mapping_track_locked(struct node *n, bool again)
 }
 
 void
-mapping_shrunk_locked(struct node *n)
-{
-	if (n->opened != NULL && n->opened->reader_nr > 0 && is_coherent(n->vol) &&
-	    !atomic_exchange(&n->opened->coherence.tracked, true))
-		doubt(&n->opened->coherence, false);
-}
-
-void
 mapping_follow_locked(struct node *n)
 {
 	struct coherence *m = n->opened != NULL ? &n->opened->coherence : NULL;
@@ -173,33 +171,48 @@ mapping_follow_locked(struct node *n)
 		doubt(m, false);
 }
 
-/* All pages that follow the first are at least of its generation. A writeback would also trust the
- * size of that generation, so a writable mapping waits for the next check. */
+/* Let pages that are loaded from now on outlast the lack of a delegation. The generation that this
+ * gives is no real one, so it stays the same only if the version does. */
+static bool
+version_fix(struct node *n, struct dfs_known *known)
+{
+	if ((known->e.flags & (E_SMALL | E_DELAYED | E_HANDED_OUT)) != 0 ||
+	    dfs_version_fix(n->obj, &known->version) != 0)
+		return false;
+	known->generation = known->version | 1ULL << 63;
+	return true;
+}
+
+/* All pages that follow the first are at least of its version. A real generation would also vouch
+ * for the kernel's size, so that waits for the next check. */
 void
 mapping_load_begin(struct node *n)
 {
-	const uint64_t generation =
-	    !n->paged && n->opened->mapper_nr == 0 ? pages_generation(n, true) : 0;
+	struct dfs_known known;
+	uint64_t generation;
 
-	if (generation == 0 || generation == n->generation)
+	if (n->paged || !others_may_write(n->vol))
+		return;
+	generation = pages_generation(n, true);
+	dfs_obj_known(n->obj, &known);
+	if ((generation != 0 && generation == n->generation) || !version_fix(n, &known))
 		return;
 	node_lock(n);
 	if (!n->paged) {
-		n->generation = generation;
-		n->data_ns = 0;
+		n->generation = known.generation;
+		n->version = known.version;
+		n->data_ns = dfuse_now_ns();
 		node_outdated_locked(n);
 	}
 	node_unlock(n);
 }
 
-/* --- jobs for the files of a list --- */
+/* --- the files of a list --- */
 
 /* Nodes, each with a reference. */
 struct node_set {
 	struct node **v;
 	size_t nr, next;
-	int (*fn)(struct node *n, void *arg);
-	void *arg;
 	int rc;
 };
 
@@ -219,45 +232,19 @@ set_add(struct node_set *set, struct node *n)
 	set->v = v;
 }
 
-static int
-set_worker(void *arg, uint32_t worker)
-{
-	struct node_set *set = arg;
-
-	while (set->next < set->nr) {
-		struct node *n = set->v[set->next++];
-		int rc = node_open(n);
-
-		if (rc == 0) {
-			rc = set->fn(n, set->arg);
-			node_close(n);
-		}
-		set->rc = rc != 0 ? rc : set->rc;
-		node_forget(n, 1);
-	}
-	return 0;
-}
-
-static int
-set_run(struct node_set *set)
-{
-	if (set->nr <= 1 || dc_together(MIN(set->nr, AT_ONCE), set_worker, set) != 0)
-		set_worker(set, 0);
-	free(set->v);
-	return set->rc;
-}
-
 int
-mappings_each_writable(struct dfuse *d, int (*fn)(struct node *n, void *arg), void *arg)
+mappings_writable(struct dfuse *d, struct node ***ret_nodes, size_t *ret_nr)
 {
-	struct node_set set = {.fn = fn, .arg = arg};
+	struct node_set set = {0};
 	struct list *pos;
 
 	pthread_mutex_lock(&d->mappings.lock);
 	list_for_each (pos, &d->mappings.writable)
 		set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
 	mappings_unlock(&d->mappings);
-	return set_run(&set);
+	*ret_nodes = set.v;
+	*ret_nr = set.nr;
+	return set.rc;
 }
 
 /* --- dropping and checking --- */
@@ -333,9 +320,8 @@ mappings_drop_recalled(struct dfuse *d)
 	mappings_unlock(all);
 }
 
-/* Compare the pages with the file. Returns whether they are current afterwards. Without a
- * generation the version can miss a write (pages.c), so a lock or a new delegation then drops the
- * pages too. */
+/* Compare the pages with the file. Returns whether they are current afterwards. Pages without
+ * a generation go too, because their version can miss a write (pages.c). */
 static bool
 pages_compare(struct node *n, bool for_lock)
 {
@@ -359,7 +345,9 @@ pages_compare(struct node *n, bool for_lock)
 			pages_evict(n, 0, 0);
 		return true;
 	}
-	if (!changed && !good && !for_lock && state.known.generation == 0)
+	/* A program may load the next pages before these have gone. */
+	if (!good && !for_lock && state.known.generation == 0 && !version_fix(n, &state.known) &&
+	    !changed)
 		return false;
 	return pages_refresh(n, &state, FOR_MAPPING) == 0;
 }
@@ -426,12 +414,25 @@ check_is_put_off(struct node *n)
 	return is_put_off;
 }
 
+/* A file that can never have a watch must not cost requests for as long as it is open. */
+static bool
+checks_are_futile(struct node *n)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(n->obj, &known);
+	return (n->vol->dfs->delegs == NULL || (known.e.flags & E_HANDED_OUT) != 0) &&
+	       n->opened->mapper_nr == 0 && ++n->opened->coherence.futile_nr % FUTILE_MAX == 0;
+}
+
 static void
 check_job(void *arg)
 {
 	struct node *n = arg;
 
 	if (node_open(n) == 0) {
+		if (n->paged && checks_are_futile(n))
+			pages_discard(n);
 		if (!check_is_put_off(n))
 			check(n, false);
 		node_close(n);
@@ -462,31 +463,63 @@ mappings_check_due(struct dfuse *d)
 }
 
 static int
-check_for_lock(struct node *n, void *locked)
+checks_run(void *arg, uint32_t worker)
 {
-	if (n != locked)
-		check(n, true);
+	struct node_set *set = arg;
+
+	while (set->next < set->nr) {
+		struct node *n = set->v[set->next++];
+
+		if (node_open(n) == 0) {
+			check(n, true);
+			node_close(n);
+		}
+		node_forget(n, 1);
+	}
 	return 0;
+}
+
+static void
+handle_track(struct handle *h, void *arg)
+{
+	mapping_track_locked(h->node, false);
+}
+
+static void
+unchecked_add(struct node_set *set, const struct list *list, const struct node *except)
+{
+	const struct list *pos;
+
+	list_for_each (pos, list) {
+		struct node *n = list_entry(pos, const struct coherence, of_unchecked)->node;
+
+		if (n != except)
+			set_add(set, n);
+	}
 }
 
 void
 mappings_refresh(struct node *n)
 {
-	struct node_set set = {.fn = check_for_lock, .arg = n};
+	const uint64_t now_ns = dfuse_now_ns();
+	struct dfuse *d = n->vol->d;
+	struct node_set set = {0};
 	struct mappings *all;
 	struct volume *vol;
-	struct list *pos;
 
-	n->vol->d->mappings.locked_ns = dfuse_now_ns();
-	for (ino_t bits = 0; (vol = volume_from(n->vol->d, bits)) != NULL; volume_put(vol)) {
+	dfuse_lock(d);
+	if (atomic_exchange(&d->mappings.locked_ns, now_ns) + LOCKING_S * SECOND_NS / 2 < now_ns)
+		handles_visit(d, handle_track, NULL);
+	dfuse_unlock(d);
+	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL; volume_put(vol)) {
 		dfs_watches_expire(vol->dfs);
 		bits = vol->ino_bits + 1;
 	}
 	all = mappings_lock(n);
-	list_for_each (pos, &all->unchecked)
-		set_add(&set, list_entry(pos, struct coherence, of_unchecked)->node);
-	list_for_each (pos, &all->until_locked)
-		set_add(&set, list_entry(pos, struct coherence, of_unchecked)->node);
+	unchecked_add(&set, &all->unchecked, n);
+	unchecked_add(&set, &all->until_locked, n);
 	mappings_unlock(all);
-	set_run(&set);
+	if (set.nr <= 1 || dc_together(MIN(set.nr, AT_ONCE), checks_run, &set) != 0)
+		checks_run(&set, 0);
+	free(set.v);
 }

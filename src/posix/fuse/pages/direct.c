@@ -5,13 +5,17 @@
 
 enum { TRUNCATED_S = 60 }; /* a node that has truncated a file is likely to do so again */
 
+/* With must_be_mapped, a handle has to outlast a close, as that of a mapping does. */
 static bool
-has_good_pages(struct node *n)
+has_good_pages(struct node *n, bool must_be_mapped)
 {
-	bool has;
+	const struct list *pos;
+	bool has = !must_be_mapped;
 
 	node_lock(n);
-	has = n->paged && pages_are_good_locked(n);
+	list_for_each (pos, &n->opened->handles)
+		has = has || !list_entry(pos, const struct handle, link)->unclosed;
+	has = has && n->paged && pages_are_good_locked(n);
 	node_unlock(n);
 	return has;
 }
@@ -25,7 +29,7 @@ is_quiet(struct node *n, bool writes)
 	if (!writes && !others_may_write(n->vol))
 		return true;
 	if (truncated_s != 0 && dfuse_now_ns() / SECOND_NS < truncated_s + TRUNCATED_S)
-		return false;
+		return !writes && has_good_pages(n, true);
 	if (n->vol->dfs->epoch != 0 || dfs_is_delaying(n->obj))
 		return !writes;
 	dfs_obj_known(n->obj, &known);
@@ -34,7 +38,8 @@ is_quiet(struct node *n, bool writes)
 	else if (!writes)
 		return true; /* a small file has only the delegation of its whole directory */
 	/* The kernel drops all pages of a file when a direct descriptor is mapped. */
-	return dfs_data_trust(n->obj, &(struct dfs_trust){0}) || (!writes && has_good_pages(n));
+	return dfs_data_trust(n->obj, &(struct dfs_trust){0}) ||
+	       (!writes && has_good_pages(n, false));
 }
 
 /* fcntl() can still add O_APPEND. */

@@ -1,30 +1,106 @@
 /*
  * Storing the changes in mappings before a lock ends.
  *
- * The only notification that writes dirty pages back also drops the clean ones. The close of any
- * descriptor writes them and drops none, so a thread of dfuse opens the file's alias and closes it.
+ * The only notification that writes dirty pages back also drops the clean ones. A descriptor can
+ * write them and drop none, so a thread of dfuse opens the alias of each file. README.md says why
+ * nothing does that for the whole mount.
+ *
+ * Before Linux 6.16 only a close waits for those writes. Later sync_file_range() does, and needs no
+ * request for a clean file, so the thread keeps the descriptor. That would make an unmount fail,
+ * and is therefore allowed only while a program is still to close a descriptor of the file.
  */
 #include <fcntl.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "client/lib/delegation.h"
 #include "posix/fuse/pages/pages.h"
 
-struct alias_flush {
-	fuse_ino_t id;
-	bool done;
+struct flushing {
+	size_t nr;
+	struct flushed {
+		struct node *node;
+		uint32_t error_nr;
+		bool reached;
+	} v[];
 };
 
-/* The error of a page also reaches page_error. */
-static void
-alias_open_and_close(const struct dfuse *d, void *data)
+/* A successor of release 7 would not know the descriptor. */
+static bool
+keeps_descriptors(const struct dfuse *d)
 {
-	struct alias_flush *f = data;
-	char path[PATH_MAX];
-	int fd = alias_path(d, f->id, path) ? open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+	return FUSE_MINOR_VERSION >= 11 && d->waits_for_pages &&
+	       dc_delegs_have_level_8(d->home->coh);
+}
 
-	f->done = fd >= 0;
-	if (fd >= 0)
+static bool
+awaits_close_locked(const struct opened *o)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &o->handles) {
+		const struct handle *h = list_entry(pos, const struct handle, link);
+
+		if (h->unclosed && (h->flags & O_ACCMODE) == O_RDWR)
+			return true;
+	}
+	return false;
+}
+
+/* The error of a page also reaches page_error. */
+static bool
+file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
+{
+	struct coherence *m = &n->opened->coherence;
+	char path[PATH_MAX];
+	int fd = m->flush_fd;
+
+	if (fd < 0 && alias_path(d, node_id(n), path))
+		fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	if (fd < 0)
+		return false;
+	sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT);
+	node_lock(n);
+	m->flush_fd = fd <= kept_fd_max && awaits_close_locked(n->opened) ? fd : -1;
+	node_unlock(n);
+	if (m->flush_fd < 0)
 		close(fd);
+	return true;
+}
+
+static void
+files_flush(const struct dfuse *d, void *data)
+{
+	const int kept_fd_max = keeps_descriptors(d) ? getdtablesize() - 2 : -1;
+	struct flushing *f = data;
+
+	for (size_t i = 0; i < f->nr; i++)
+		f->v[i].reached = file_flush(d, f->v[i].node, kept_fd_max);
+}
+
+static void
+descriptor_close(const struct dfuse *d, void *data)
+{
+	struct node *n = *(struct node **)data;
+
+	if (n->opened->coherence.flush_fd >= 0)
+		file_flush(d, n, -1);
+}
+
+void
+flush_descriptor_end(struct handle *h)
+{
+	struct node *n = h->node;
+	bool closes;
+
+	node_lock(n);
+	h->unclosed = false;
+	closes = n->opened->coherence.flush_fd >= 0 && !awaits_close_locked(n->opened);
+	node_unlock(n);
+	/* If the mount is ending, the thread may still use the file. */
+	if (closes && node_open(n) == 0 &&
+	    call_for_flush(n->vol->d, descriptor_close, &n, sizeof(struct node *)) != EIO)
+		node_close(n);
 }
 
 bool
@@ -39,41 +115,73 @@ flush_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi)
 		return false;
 	fi->fh = 0;
 	fi->direct_io = fi->keep_cache = 1;
+#if FUSE_MINOR_VERSION >= 11
+	fi->noflush = n->vol->d->waits_for_pages; /* a killed dfuse could not answer it */
+#endif
 	fuse_reply_open(req, fi);
 	return true;
 }
 
 /* A library gives a descriptor back to the kernel before it is mapped. */
-static int
-pages_flush(struct node *n, void *except)
+static void
+flush_begin(struct flushing *f, struct node *n)
 {
-	struct alias_flush f = {.id = node_id(n)};
 	struct opened *o = n->opened;
-	uint32_t error_nr;
 	bool may_be_dirty;
-	int rc = 0;
 
 	node_lock(n);
 	mapping_track_locked(n, false);
-	may_be_dirty = n != except && o->coherence.writable && o->bypass.kernel_writer_nr > 0;
-	error_nr = o->page_error_nr;
+	may_be_dirty = o->coherence.writable && o->bypass.kernel_writer_nr > 0;
+	if (may_be_dirty)
+		f->v[f->nr++] = (struct flushed){.node = n, .error_nr = o->page_error_nr};
 	o->flush_nr += may_be_dirty;
 	node_unlock(n);
 	if (!may_be_dirty)
-		return 0;
-	if (n->vol->d->device != 0)
-		call_with_inode_lock(n->vol->d, alias_open_and_close, &f, sizeof(f), UINT64_MAX);
-	if (!f.done)
-		rc = pages_evict(n, 0, 0);
+		node_close(n);
+}
+
+static int
+flush_end(const struct flushed *file)
+{
+	struct node *n = file->node;
+	int rc = file->reached ? 0 : pages_evict(n, 0, 0);
+
 	node_lock(n);
-	o->flush_nr--;
-	rc = rc == 0 && o->page_error_nr != error_nr ? o->page_error : rc;
+	n->opened->flush_nr--;
+	if (rc == 0 && n->opened->page_error_nr != file->error_nr)
+		rc = n->opened->page_error;
 	node_unlock(n);
+	node_close(n);
 	return rc;
 }
 
 int
 mappings_flush(struct dfuse *d, const struct node *except)
 {
-	return mappings_each_writable(d, pages_flush, (void *)except);
+	struct node **nodes;
+	size_t nr;
+	int rc = mappings_writable(d, &nodes, &nr);
+	const size_t bytes = sizeof(struct flushing) + nr * sizeof(struct flushed);
+	struct flushing *f = calloc(1, bytes);
+
+	for (size_t i = 0; i < nr; i++) {
+		if (f == NULL || node_open(nodes[i]) != 0)
+			rc = ENOMEM;
+		else if (nodes[i] != except)
+			flush_begin(f, nodes[i]);
+		else
+			node_close(nodes[i]);
+		node_forget(nodes[i], 1);
+	}
+	free(nodes);
+	if (f == NULL)
+		return rc;
+	if (f->nr > 0 && d->device != 0 && call_for_flush(d, files_flush, f, bytes) == EIO) {
+		f->nr = 0; /* the mount is ending, and the thread may still use the files */
+		rc = EIO;
+	}
+	for (size_t i = 0; i < f->nr; i++)
+		rc = flush_end(&f->v[i]) ?: rc;
+	free(f);
+	return rc;
 }

@@ -25,7 +25,7 @@ file_state_known(struct node *n, uint64_t asked_ns)
 /*
  * The version of an array is its size and its newest epoch, which can miss a write whose target has
  * a slower clock. It therefore counts only if it was noted under a delegation, which every later
- * writer has had to recall.
+ * writer has had to recall, or by dfs_version_fix().
  */
 static bool
 is_same_locked(const struct node *n, const struct dfs_known *known)

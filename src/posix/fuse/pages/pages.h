@@ -190,8 +190,6 @@ void mapping_load_begin(struct node *n);
 /* Begin or end the tracking of an open file, after its pages or handles have changed. With again,
  * decide anew whether its pages need a check. */
 void mapping_track_locked(struct node *n, bool again);
-/* Track a file that has become shorter, because it may be mapped beyond its new end. */
-void mapping_shrunk_locked(struct node *n);
 /* Call after a change of this mount, which may have moved a small file. */
 void mapping_follow_locked(struct node *n);
 /* This is dfs_host.watch_ended. */
@@ -202,13 +200,15 @@ void mappings_drop_recalled(struct dfuse *d);
 void mappings_check_due(struct dfuse *d);
 /* For a new lock on n: drop the outdated pages of all other files. */
 void mappings_refresh(struct node *n);
-/* Call fn for each file that may have dirty pages. Returns one of the errors. */
-int mappings_each_writable(struct dfuse *d, int (*fn)(struct node *n, void *arg), void *arg);
+/* Return the files that may have dirty pages, each with a reference. The caller frees the array. */
+int mappings_writable(struct dfuse *d, struct node ***ret_nodes, size_t *ret_nr);
 
 /* --- flush.c --- */
 
 /* Store the changes in all mappings of the mount, except those of one file, which may be NULL. */
 int mappings_flush(struct dfuse *d, const struct node *except);
+/* Call before the answer to a close() of the handle, and before its end. */
+void flush_descriptor_end(struct handle *h);
 /* Answer an open request if that has caused it. Its handle is 0. */
 bool flush_open(fuse_req_t req, struct node *n, struct fuse_file_info *fi);
 

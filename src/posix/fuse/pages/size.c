@@ -41,7 +41,6 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 		n->opened->lower_to = MIN(n->opened->lower_to, size);
 		n->opened->dropped_end = 0;
 	}
-	mapping_shrunk_locked(n);
 }
 
 void
@@ -267,8 +266,6 @@ size_set(struct node *n, uint64_t size)
 
 	node_lock(n);
 	least = MIN(n->size.least, size);
-	if (size < n->size.newest)
-		mapping_shrunk_locked(n);
 	set_locked(&n->size, size);
 	n->size.least = least;
 	n->size.shrunk_ns = dfuse_now_ns();

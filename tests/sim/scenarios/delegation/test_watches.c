@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "client/dfs/core/snapshots.h"
+#include "client/dfs/data/changes.h"
 #include "client/dfs/delegation/host.h"
 #include "client/dfs/inode/execution.h"
 #include "client/dfs/inode/keep.h"
@@ -321,13 +322,14 @@ job_requests_count(const struct sim_net_msg *msg, void *arg)
 /* --- the site --- */
 
 static struct site *
-site_open(uint64_t seed, uint64_t held_back)
+site_open_with(uint64_t seed, uint64_t held_back, uint32_t target_nr)
 {
 	const struct sc_conf conf = {.seed = seed,
 				     .engine_nr = ENGINE_NR,
-				     .target_nr = 1,
+				     .target_nr = target_nr,
 				     .client_nr = 1,
 				     .node_lease_s = 300,
+				     .skew_ns = 200 * SC_MS,
 				     .features_held_back = held_back};
 	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2G1, .da_file_oclass_id = OC_RP_2G1};
 	struct site *s = calloc(1, sizeof(*s));
@@ -344,6 +346,12 @@ site_open(uint64_t seed, uint64_t held_back)
 	sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
 	sim_net_on_message(s->sc.sn, job_requests_count, s);
 	return s;
+}
+
+static struct site *
+site_open(uint64_t seed, uint64_t held_back)
+{
+	return site_open_with(seed, held_back, 1);
 }
 
 static void
@@ -373,7 +381,7 @@ static void
 engine_restart(struct site *s, uint32_t idx)
 {
 	sc_crash(&s->sc, idx);
-	sim_run_for(s->sc.sim, roll(s, 8 * SC_SEC));
+	sim_run_for(s->sc.sim, roll(s, 30 * SC_SEC));
 	sc_start(&s->sc, idx);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", PATIENCE_NS));
 }
@@ -455,6 +463,99 @@ versions_stay(uint64_t seed)
 		watches_await(s);
 		SC_CHECK(known_of(s, i).version != versions[i]);
 	}
+	site_close(s);
+}
+
+enum { CHUNK_BYTES = 1 << 20, CHUNK_NR = 2 * ENGINE_NR };
+
+static int
+wide_open(void *arg)
+{
+	struct site *s = arg;
+
+	return dfs_open(s->hosts[s->idx].dfs, NULL, "wide", S_IFREG | 0644, O_RDWR | O_CREAT,
+			OC_RP_2GX, CHUNK_BYTES, NULL, &s->files[s->idx].obj);
+}
+
+static int
+chunk_write(void *arg)
+{
+	struct site *s = arg;
+	dfs_obj_t *obj = s->files[s->idx % NODE_NR].obj;
+	uint32_t word = roll(s, UINT32_MAX);
+
+	return io_buffer(obj->dfs, obj, &word, sizeof(word), s->idx / NODE_NR * CHUNK_BYTES, NULL,
+			 true, NULL);
+}
+
+/* The version goes to seen_word. */
+static int
+version_get(void *arg)
+{
+	struct site *s = arg;
+	struct file *f = &s->files[JOB];
+	struct dfs_known known;
+
+	OK(dfs_ostat(f->obj->dfs, f->obj, &(struct stat){0}));
+	dfs_obj_known(f->obj, &known);
+	if (s->idx != 0)
+		OK(dfs_version_fix(f->obj, &known.version));
+	f->seen_word = known.version;
+	return 0;
+}
+
+/* Both nodes keep writing, so nobody gets a delegation, and the targets' clocks differ. */
+static void
+fixed_versions_change(uint64_t seed)
+{
+	struct site *s = site_open_with(seed, 0, 4);
+
+	for (uint32_t node = 0; node < NODE_NR; node++)
+		OK(on(s, node, wide_open, node));
+	for (uint32_t chunk = CHUNK_NR; chunk-- > 0;)
+		OK(on(s, OTHER, chunk_write, chunk * NODE_NR + OTHER));
+	for (int i = 0; i < 100; i++) {
+		uint32_t fixed;
+
+		sim_run_for(s->sc.sim, roll(s, 500 * SC_MS));
+		OK(on(s, JOB, chunk_write, roll(s, CHUNK_NR) * NODE_NR + JOB));
+		OK(on(s, JOB, version_get, true));
+		fixed = s->files[JOB].seen_word;
+		OK(on(s, OTHER, chunk_write, roll(s, CHUNK_NR) * NODE_NR + OTHER));
+		OK(on(s, JOB, version_get, false));
+		SC_CHECK(s->files[JOB].seen_word != fixed);
+	}
+	OK(on(s, OTHER, file_close, OTHER));
+	site_close(s);
+}
+
+/* The next member of a home grants while the first is down. Only the writers of that home wait. */
+static void
+absent_homes(uint64_t seed)
+{
+	struct site *s = site_open(seed, 0);
+	uint32_t waited_nr = 0;
+
+	each_file(s, file_open);
+	for (uint32_t i = 0; i < ENGINE_NR; i++) {
+		uint64_t began_ns;
+
+		sc_crash(&s->sc, i);
+		sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+		watches_await(s);
+		OK(on(s, OTHER, change, 2));
+		SC_CHECK(s->files[2].changing_nr == 1);
+		watches_await(s);
+		sc_start(&s->sc, i);
+		SC_CHECK(sc_wait_whole(&s->sc, "tank", PATIENCE_NS));
+		began_ns = sim_now_ns(s->sc.sim);
+		OK(on(s, OTHER, open_to_write, 4));
+		waited_nr += sim_now_ns(s->sc.sim) - began_ns > 4 * SC_SEC;
+		OK(on(s, OTHER, change, 2));
+		SC_CHECK(s->files[2].ended_nr == 1);
+		sim_run_for(s->sc.sim, SETTLED_S * SC_SEC);
+	}
+	SC_CHECK(waited_nr <= 1);
 	site_close(s);
 }
 
@@ -817,6 +918,8 @@ main(int argc, char **argv)
 	    {"neighbours", neighbours},
 	    {"versions_stay", versions_stay},
 	    {"one_request_checks", one_request_checks},
+	    {"fixed_versions_change", fixed_versions_change},
+	    {"absent_homes", absent_homes},
 	    {"storm", storm},
 	    {"idle_files_stay", idle_files_stay},
 	    {"programs", programs},
