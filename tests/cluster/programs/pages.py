@@ -614,7 +614,8 @@ def closed_lock_flushes_once():
     libc = ctypes.CDLL(None)
     data = Path(f"{here}.data")
     data.write_bytes(bytes(5000))
-    mapping = mmap.mmap(opened(data), 5000)
+    with open(data, "r+b") as file:  # dfuse would keep its own descriptor beside one that was never closed
+        mapping = mmap.mmap(file.fileno(), 5000)
     mapping[0] = 1
     lock = os.open(here, os.O_RDWR | os.O_CREAT, 0o600)
     fcntl.flock(lock, fcntl.LOCK_EX)
