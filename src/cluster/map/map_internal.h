@@ -30,6 +30,7 @@ struct map_domain {
 	uint32_t run_nr;
 	uint32_t member_nr;
 	uint32_t rack;
+	bool usable;  /* it has a target in role IN */
 	uint64_t key; /* stable identity for hashing */
 };
 
@@ -72,7 +73,6 @@ struct pool_map {
 	uint32_t member_nr;
 	uint32_t active_nr;
 	struct map_rank *ranks; /* by rank */
-	char **strings;         /* their uris, one per rank */
 	uint32_t rank_nr;
 
 	uint32_t *run_of_id; /* index into runs[], or MAP_NO_RUN; id_nr entries */

@@ -12,6 +12,8 @@
  */
 #include "cluster/map/map_internal.h"
 
+#include <sys/param.h>
+
 #include <daos_errno.h>
 
 static const struct redun {
@@ -61,12 +63,6 @@ redun_tolerance(const struct redun *r)
 	return r->parity_nr > 0 ? r->parity_nr : r->copies - 1u;
 }
 
-static uint32_t
-max_u32(uint32_t a, uint32_t b)
-{
-	return a > b ? a : b;
-}
-
 uint32_t
 oclass_margin(uint32_t tolerated, uint32_t width, uint32_t domain_nr)
 {
@@ -101,8 +97,8 @@ reserve_domains(uint32_t dom_nr, uint32_t rf)
 
 	while (s + 1 < STEP_NR && dom_nr >= steps[s + 1].from)
 		s++;
-	cur = max_u32(rf + steps[s].extra, dom_nr * steps[s].percent / 100);
-	prev = s == 0 ? 0 : max_u32(rf + steps[s - 1].extra, dom_nr * steps[s - 1].percent / 100);
+	cur = MAX(rf + steps[s].extra, dom_nr * steps[s].percent / 100);
+	prev = s == 0 ? 0 : MAX(rf + steps[s - 1].extra, dom_nr * steps[s - 1].percent / 100);
 	if ((int64_t)dom_nr - cur < (int64_t)steps[s].from - 1 - prev)
 		cur = prev;
 	return cur;
@@ -112,7 +108,7 @@ static uint32_t
 max_groups(uint32_t dom_nr, uint32_t target_nr, uint32_t group_size, uint32_t rf,
 	   uint32_t reserved_targets)
 {
-	uint32_t groups = max_u32(1, target_nr / group_size);
+	uint32_t groups = MAX(1, target_nr / group_size);
 	uint32_t reserve = reserved_targets;
 
 	if (reserve == 0)
@@ -133,7 +129,7 @@ shape_of(const struct pool_map *map, daos_oclass_id_t cid, bool rank_level,
 
 	if (r == NULL || group_nr == 0 || group_nr > MAX_NUM_GROUPS)
 		return -DER_INVAL;
-	if (redun_size(r) > max_u32(pool_map_usable_domain_nr(map, rank_level), map->move.width) ||
+	if (redun_size(r) > MAX(pool_map_usable_domain_nr(map, rank_level), map->move.width) ||
 	    redun_size(r) > pool_map_member_domain_nr(map, rank_level))
 		return -DER_INVAL;
 	*ret_shape = (struct oclass_shape){
@@ -163,7 +159,7 @@ oclass_shape(const struct pool_map *map, daos_oclass_id_t cid, uint32_t place_fl
 		shape.group_nr =
 		    max_groups(pool_map_member_domain_nr(map, rank_level), map->member_nr,
 			       shape.group_size, redun_tolerance(r), 0);
-	if ((uint64_t)shape.group_nr * shape.group_size > max_u32(map->member_nr, map->shard_max))
+	if ((uint64_t)shape.group_nr * shape.group_size > MAX(map->member_nr, map->shard_max))
 		return -DER_INVAL;
 	shape.version_1 = (place_flags & PLACE_VERSION_1) != 0;
 	*ret_shape = shape;

@@ -16,6 +16,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/compare.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "proto/fault_path.h"
@@ -27,8 +28,8 @@ map_free(struct pool_map *map)
 {
 	if (map == NULL)
 		return;
-	for (uint32_t i = 0; map->strings != NULL && i < map->rank_nr; i++)
-		free(map->strings[i]);
+	for (uint32_t i = 0; map->ranks != NULL && i < map->rank_nr; i++)
+		free((char *)map->ranks[i].uri);
 	for (int lvl = 0; lvl < MAP_LVL_NR; lvl++) {
 		free(map->doms[lvl]);
 		free(map->dom_runs[lvl]);
@@ -39,7 +40,6 @@ map_free(struct pool_map *map)
 	map_free(map->before);
 	map_free(map->rest);
 	free(map->rack_member_nr);
-	free(map->strings);
 	free(map->ranks);
 	free(map->runs);
 	free(map->gaps);
@@ -74,6 +74,7 @@ pool_map_put(struct pool_map *map)
 
 /* One rank of the message with what is needed to number the domains. */
 struct rank_src {
+	uint32_t rank;
 	const Mgmt__Rank *msg;
 	char path[24]; /* for a rank without a fault domain */
 	uint32_t domain;
@@ -83,15 +84,6 @@ static const char *
 rank_path(const struct rank_src *src)
 {
 	return src->path[0] != '\0' ? src->path : src->msg->fault_domain;
-}
-
-static int
-cmp_rank(const void *a, const void *b)
-{
-	uint32_t x = ((const struct rank_src *)a)->msg->rank;
-	uint32_t y = ((const struct rank_src *)b)->msg->rank;
-
-	return x < y ? -1 : x > y;
 }
 
 static int
@@ -124,15 +116,15 @@ sort_ranks(const Mgmt__PoolMap *msg, struct rank_src **ret_srcs)
 
 		if (r->rank == MGMT_RANK_NONE || r->target_nr == 0)
 			return -DER_INVAL;
+		srcs[i].rank = r->rank;
 		srcs[i].msg = r;
 		if (r->fault_domain == NULL || r->fault_domain[0] == '\0')
 			snprintf(srcs[i].path, sizeof(srcs[i].path), "/rank%u", r->rank);
 	}
-	qsort(srcs, msg->n_ranks, sizeof(*srcs), cmp_rank);
-	for (size_t i = 1; i < msg->n_ranks; i++) {
-		if (srcs[i].msg->rank == srcs[i - 1].msg->rank)
+	qsort(srcs, msg->n_ranks, sizeof(*srcs), compare_u32);
+	for (size_t i = 1; i < msg->n_ranks; i++)
+		if (srcs[i].rank == srcs[i - 1].rank)
 			return -DER_INVAL;
-	}
 	*ret_srcs = steal_ptr(srcs);
 	return 0;
 }
@@ -193,29 +185,24 @@ take_ranks(struct pool_map *map, const Mgmt__PoolMap *msg)
 	int rc;
 
 	map->rank_nr = (uint32_t)msg->n_ranks;
-	rc = sort_ranks(msg, &srcs);
-	if (rc != 0)
-		return rc;
-	rc = number_domains(map, srcs);
+	rc = sort_ranks(msg, &srcs) ?: number_domains(map, srcs);
 	if (rc != 0)
 		return rc;
 	map->ranks = mem_calloc(map->rank_nr, sizeof(*map->ranks));
-	map->strings = mem_calloc(map->rank_nr, sizeof(char *));
-	if (map->ranks == NULL || map->strings == NULL)
+	if (map->ranks == NULL)
 		return -DER_NOMEM;
 	for (uint32_t i = 0; i < map->rank_nr; i++) {
 		const Mgmt__Rank *r = srcs[i].msg;
 
-		map->strings[i] = mem_strdup(r->uri != NULL ? r->uri : "");
-		if (map->strings[i] == NULL)
-			return -DER_NOMEM;
 		map->ranks[i] = (struct map_rank){
 		    .rank = r->rank,
 		    .target_nr = r->target_nr,
 		    .domain = srcs[i].domain,
 		    .state = r->state,
-		    .uri = map->strings[i],
+		    .uri = mem_strdup(r->uri != NULL ? r->uri : ""),
 		};
+		if (map->ranks[i].uri == NULL)
+			return -DER_NOMEM;
 	}
 	return 0;
 }
@@ -223,15 +210,8 @@ take_ranks(struct pool_map *map, const Mgmt__PoolMap *msg)
 static bool
 state_valid(uint32_t state)
 {
-	switch (state) {
-	case TGT_ST_UP:
-	case TGT_ST_UPIN:
-	case TGT_ST_DOWN:
-	case TGT_ST_DRAIN:
-		return true;
-	default:
-		return false;
-	}
+	return state == TGT_ST_UP || state == TGT_ST_UPIN || state == TGT_ST_DOWN ||
+	       state == TGT_ST_DRAIN;
 }
 
 static struct map_target
@@ -523,13 +503,8 @@ list_members(struct pool_map *map, enum map_level lvl)
 			continue;
 		runs[dom->runs - runs + dom->run_nr++] = r;
 		dom->member_nr += map->runs[r].nr;
-	}
-	for (uint32_t d = 0; d < map->dom_nr[lvl]; d++) {
-		bool usable = false;
-
-		for (uint32_t r = 0; r < doms[d].run_nr; r++)
-			usable |= map->runs[doms[d].runs[r]].first.role == TGT_ROLE_IN;
-		map->usable_dom_nr[lvl] += usable;
+		map->usable_dom_nr[lvl] += !dom->usable && map->runs[r].first.role == TGT_ROLE_IN;
+		dom->usable |= map->runs[r].first.role == TGT_ROLE_IN;
 	}
 	return 0;
 }
@@ -618,12 +593,7 @@ prepare(struct pool_map *map, struct map_seats seats)
 		if (map_target_active(&run->first))
 			map->active_nr += run->nr;
 	}
-	for (int lvl = 0; lvl < MAP_LVL_NR; lvl++) {
-		rc = list_members(map, lvl);
-		if (rc != 0)
-			return rc;
-	}
-	return rings_create(map);
+	return list_members(map, MAP_LVL_NODE) ?: list_members(map, MAP_LVL_RANK) ?: rings_create(map);
 }
 
 /* Which layout of a message is meant. All zero is the present one. */
@@ -955,15 +925,5 @@ pool_map_rank(const struct pool_map *map, uint32_t idx)
 const struct map_rank *
 pool_map_rank_find(const struct pool_map *map, uint32_t rank)
 {
-	uint32_t lo = 0, hi = map->rank_nr;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (map->ranks[mid].rank < rank)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo < map->rank_nr && map->ranks[lo].rank == rank ? &map->ranks[lo] : NULL;
+	return bsearch(&rank, map->ranks, map->rank_nr, sizeof(*map->ranks), compare_u32);
 }

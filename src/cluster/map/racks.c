@@ -219,13 +219,8 @@ usable_dom_nr(const struct pool_map *map, uint32_t rack, enum map_level lvl)
 	uint32_t nr = 0;
 
 	for (const struct map_domain *d = map->doms[lvl]; d < map->doms[lvl] + map->dom_nr[lvl];
-	     d++) {
-		bool usable = false;
-
-		for (uint32_t i = 0; d->rack == rack && i < d->run_nr; i++)
-			usable |= map->runs[d->runs[i]].first.role == TGT_ROLE_IN;
-		nr += usable;
-	}
+	     d++)
+		nr += d->rack == rack && d->usable;
 	return nr;
 }
 

@@ -4,20 +4,13 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/compare.h"
 #include "base/hash.h"
-
-static int
-holder_cmp(const void *rank, const void *seat)
-{
-	const uint32_t a = *(const uint32_t *)rank, b = ((const struct map_seat *)seat)->holder;
-
-	return (a > b) - (a < b);
-}
 
 struct map_seat *
 map_seat_find(struct map_seats seats, uint32_t rank)
 {
-	return seats.nr > 0 ? bsearch(&rank, seats.v, seats.nr, sizeof(*seats.v), holder_cmp)
+	return seats.nr > 0 ? bsearch(&rank, seats.v, seats.nr, sizeof(*seats.v), compare_u32)
 			    : NULL;
 }
 

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <uuid/uuid.h>
 
 #include "base/mem.h"
 
@@ -62,6 +63,15 @@ static inline char *
 arena_str(struct arena *a, const char *s)
 {
 	return (char *)arena_dup(a, s, strlen(s) + 1);
+}
+
+static inline char *
+label_or_uuid(struct arena *a, const char *label, const uuid_t uuid)
+{
+	char text[UUID_STR_LEN];
+
+	uuid_unparse_lower(uuid, text);
+	return arena_str(a, label[0] != '\0' ? label : text);
 }
 
 /* For a ProtobufCAllocator whose data is an arena. */

@@ -9,6 +9,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/mgmt/apply/args.h"
@@ -81,13 +82,20 @@ cont_of(struct ap *a)
 	return cont != NULL && !st_cont_is_destroyed(cont) ? cont : NULL;
 }
 
-/* Requests inside commands were packed by a leader: not understanding one is a fault of ours. */
+static inline void
+request_freep(void *req)
+{
+	protobuf_c_message_free_unpacked(*(ProtobufCMessage **)req, NULL);
+}
+
+/* Unpack the command's request as `req`, which lives to the end of the block. A leader has packed
+ * it, so not understanding it is a fault of ours. */
 #define REQ(type, name)                                                                            \
+	CLEANUP(request_freep)                                                                     \
 	type *req = (type *)protobuf_c_message_unpack(&name##__descriptor, NULL, a->cmd->req.len,  \
 						      a->cmd->req.data);                           \
 	if (req == NULL)                                                                           \
 	return -DER_PROTO
-#define REQ_FREE() protobuf_c_message_free_unpacked(&req->base, NULL)
 
 /* --- apply.c --- */
 

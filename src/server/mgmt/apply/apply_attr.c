@@ -69,16 +69,12 @@ attrs_change(struct blob *list, Mgmt__Attr **attrs, size_t nr, enum attrs_op op)
 static int
 change_attrs(struct ap *a, struct blob *list, enum attrs_op op)
 {
-	int rc;
-
 	if (list == NULL)
 		return -DER_NONEXIST;
 	if (op == ATTRS_DEL && old_system_rule(a->st, OLD_STRICT_RESULTS))
 		op = ATTRS_DEL_ALL;
 	REQ(Mgmt__AttrReq, mgmt__attr_req);
-	rc = attrs_change(list, req->attrs, req->n_attrs, op);
-	REQ_FREE();
-	return rc;
+	return attrs_change(list, req->attrs, req->n_attrs, op);
 }
 
 int

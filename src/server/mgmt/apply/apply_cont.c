@@ -31,12 +31,16 @@ user_of(const struct state *st, const ProtobufCBinaryData *handle)
 	return h != NULL && h->user != NULL ? h->user : "";
 }
 
-static int
-cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
+int
+apply_cont_create(struct ap *a)
 {
+	struct st_pool *pool = pool_of(a);
 	struct st_cont *cont;
 	uuid_t uuid;
 
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
+	REQ(Mgmt__ContCreateReq, mgmt__cont_create_req);
 	if (!uuid_of(&req->uuid, uuid) || uuid_is_null(uuid))
 		return -DER_INVAL;
 	if (state_cont(pool, uuid) != NULL)
@@ -61,20 +65,6 @@ cont_create(struct ap *a, struct st_pool *pool, const Mgmt__ContCreateReq *req)
 	must0(state_cont_link(cont));
 	state_cont_set_label(cont, a->cmd->name);
 	return 0;
-}
-
-int
-apply_cont_create(struct ap *a)
-{
-	struct st_pool *pool = pool_of(a);
-	int rc;
-
-	if (pool == NULL || pool->state != POOL_ST_READY)
-		return -DER_NONEXIST;
-	REQ(Mgmt__ContCreateReq, mgmt__cont_create_req);
-	rc = cont_create(a, pool, req);
-	REQ_FREE();
-	return rc;
 }
 
 int
@@ -123,16 +113,13 @@ apply_cont_destroy(struct ap *a)
 {
 	struct st_cont *cont = cont_of(a);
 	uint64_t keep_s;
-	bool force;
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
 	if (state_cont_is_protected(cont))
 		return -DER_NO_PERM;
 	REQ(Mgmt__ContDestroyReq, mgmt__cont_destroy_req);
-	force = req->force;
-	REQ_FREE();
-	if (cont->handle_nr > 0 && !force)
+	if (cont->handle_nr > 0 && !req->force)
 		return -DER_BUSY;
 	cont->pool->cont_destroy_nr++;
 	ap_reply_rep(a, 0, cont->uuid);
@@ -241,9 +228,11 @@ same_user(const struct st_handle *x, const struct st_handle *y)
 	return u != NULL && v != NULL && strcmp(u, v) == 0;
 }
 
-static int
-cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
+int
+apply_cont_open(struct ap *a)
 {
+	REQ(Mgmt__ContOpenReq, mgmt__cont_open_req);
+	struct st_cont *cont = cont_of(a);
 	struct state *st = a->st;
 	bool evict_all = (req->flags & DAOS_COO_EVICT_ALL) != 0;
 	bool evict_mine = (req->flags & DAOS_COO_EVICT) != 0;
@@ -254,6 +243,8 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 	uuid_t uuid;
 	uuid_t up_uuid;
 
+	if (cont == NULL)
+		return -DER_NONEXIST;
 	if (!uuid_of(&req->handle, uuid) || uuid_is_null(uuid))
 		return -DER_INVAL;
 	if (uuid_of(&req->pool_handle, up_uuid))
@@ -300,20 +291,6 @@ cont_open(struct ap *a, struct st_cont *cont, const Mgmt__ContOpenReq *req)
 }
 
 int
-apply_cont_open(struct ap *a)
-{
-	struct st_cont *cont = cont_of(a);
-	int rc;
-
-	if (cont == NULL)
-		return -DER_NONEXIST;
-	REQ(Mgmt__ContOpenReq, mgmt__cont_open_req);
-	rc = cont_open(a, cont, req);
-	REQ_FREE();
-	return rc;
-}
-
-int
 apply_cont_close(struct ap *a)
 {
 	struct st_handle *h;
@@ -350,13 +327,17 @@ cont_rd_fac_drop(struct ap *a, struct st_cont *cont)
 	return 0;
 }
 
-static int
-cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
+int
+apply_cont_prop_set(struct ap *a)
 {
+	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
+	struct st_cont *cont = cont_of(a);
 	const Mgmt__Prop *label = prop_find(req->props, req->n_props, DAOS_PROP_CO_LABEL);
 	const bool accepts_loss = prop_find(req->props, req->n_props, DAOS_PROP_CO_STATUS) != NULL;
 	int rc;
 
+	if (cont == NULL)
+		return -DER_NONEXIST;
 	if (prop_find(req->props, req->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
 		return cont_rd_fac_drop(a, cont);
 	if (accepts_loss && state_exclusions_affect(a->st, cont) &&
@@ -386,20 +367,6 @@ cont_prop_set(struct ap *a, struct st_cont *cont, const Mgmt__PropSetReq *req)
 }
 
 int
-apply_cont_prop_set(struct ap *a)
-{
-	struct st_cont *cont = cont_of(a);
-	int rc;
-
-	if (cont == NULL)
-		return -DER_NONEXIST;
-	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
-	rc = cont_prop_set(a, cont, req);
-	REQ_FREE();
-	return rc;
-}
-
-int
 apply_cont_alloc_oids(struct ap *a)
 {
 	struct st_cont *cont = cont_of(a);
@@ -414,7 +381,6 @@ apply_cont_alloc_oids(struct ap *a)
 	REQ(Mgmt__ContAllocOidsReq,
 	    mgmt__cont_alloc_oids_req); /* empty: it says nothing of their use */
 	rep.chunk_max = id_use_note(cont, req);
-	REQ_FREE();
 	rep.first = cont->oid_next;
 	cont->oid_next += alloc_oids_args_get(a->cmd).oid_nr;
 	ap_reply_msg(a, &rep.base);
@@ -470,19 +436,12 @@ int
 apply_cont_snap_destroy(struct ap *a)
 {
 	struct st_cont *cont = cont_of(a);
-	uint32_t nr;
-	uint64_t lo;
-	uint64_t hi;
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
 	REQ(Mgmt__ContSnapDestroyReq, mgmt__cont_snap_destroy_req);
-	lo = req->lo;
-	hi = req->hi;
-	REQ_FREE();
-	nr = state_snap_del(cont, lo, hi);
-	if (nr == 0)
-		return lo == hi ? -DER_NONEXIST : 0;
+	if (state_snap_del(cont, req->lo, req->hi) == 0)
+		return req->lo == req->hi ? -DER_NONEXIST : 0;
 	cont->snaps_at = ++a->st->sys_version;
 	cont->modify_hlc = a->cmd->now_hlc;
 	return 0;

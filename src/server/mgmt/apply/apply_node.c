@@ -46,7 +46,6 @@ apply_node_hold(struct ap *a)
 		if (h != NULL && state_handle_held_by(h, node))
 			state_handle_release(st, h, state_node(st, node));
 	}
-	REQ_FREE();
 	return 0;
 }
 

@@ -47,8 +47,8 @@ pool_fits(struct state *st, const Ms__Cmd *cmd, const Mgmt__PoolCreateReq *req, 
 	return 0;
 }
 
-static int
-pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
+int
+apply_pool_begin(struct ap *a)
 {
 	const Ms__Cmd *cmd = a->cmd;
 	struct state *st = a->st;
@@ -59,6 +59,7 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 	size_t i;
 	int rc;
 
+	REQ(Mgmt__PoolCreateReq, mgmt__pool_create_req);
 	if (!uuid_of(&req->uuid, uuid) || cmd->n_ranks == 0)
 		return -DER_INVAL;
 	for (i = 0; i < st->pools.nr; i++) {
@@ -102,17 +103,6 @@ pool_begin(struct ap *a, const Mgmt__PoolCreateReq *req)
 	state_pool_set_label(st, pool, req->label);
 	ap_reply_rep(a, 0, pool->uuid);
 	return 0;
-}
-
-int
-apply_pool_begin(struct ap *a)
-{
-	int rc;
-
-	REQ(Mgmt__PoolCreateReq, mgmt__pool_create_req);
-	rc = pool_begin(a, req);
-	REQ_FREE();
-	return rc;
 }
 
 int
@@ -175,23 +165,18 @@ int
 apply_pool_destroy(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
-	int rc = 0;
 
 	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
 		return -DER_NONEXIST;
 	REQ(Mgmt__PoolDestroyReq, mgmt__pool_destroy_req);
 	if (pool->state == POOL_ST_CREATING)
-		rc = -DER_BUSY;
-	else if (state_pool_is_protected(pool))
-		rc = -DER_NO_PERM;
-	else if (pool->handle_nr > 0 && !req->force)
-		rc = -DER_BUSY;
-	else if (pool->conts.nr > 0 && !req->recursive)
-		rc = -DER_BUSY;
-	else
-		pool_die(a->st, pool);
-	REQ_FREE();
-	return rc;
+		return -DER_BUSY;
+	if (state_pool_is_protected(pool))
+		return -DER_NO_PERM;
+	if ((pool->handle_nr > 0 && !req->force) || (pool->conts.nr > 0 && !req->recursive))
+		return -DER_BUSY;
+	pool_die(a->st, pool);
+	return 0;
 }
 
 int
@@ -209,9 +194,12 @@ apply_pool_reaped(struct ap *a)
 	return 0;
 }
 
-static int
-pool_resize(struct state *st, struct st_pool *pool, const Mgmt__PoolResizeReq *req)
+int
+apply_pool_resize(struct ap *a)
 {
+	REQ(Mgmt__PoolResizeReq, mgmt__pool_resize_req);
+	struct state *st = a->st;
+	struct st_pool *pool = pool_of(a);
 	struct tiers size = {req->scm_bytes, req->nvme_bytes};
 
 	if (pool == NULL || pool->state != POOL_ST_READY)
@@ -224,17 +212,6 @@ pool_resize(struct state *st, struct st_pool *pool, const Mgmt__PoolResizeReq *r
 	pool->size = size;
 	pool->changed_at = ++st->sys_version;
 	return 0;
-}
-
-int
-apply_pool_resize(struct ap *a)
-{
-	int rc;
-
-	REQ(Mgmt__PoolResizeReq, mgmt__pool_resize_req);
-	rc = pool_resize(a->st, pool_of(a), req);
-	REQ_FREE();
-	return rc;
 }
 
 static void
@@ -265,13 +242,19 @@ handle_features_set(struct st_handle *h, uint64_t features)
 		list_entry(pos, struct st_handle, child_link)->features = features;
 }
 
-static int
-pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req)
+int
+apply_pool_connect(struct ap *a)
 {
+	struct st_pool *pool = pool_of(a);
 	struct st_handle *h;
 	struct list *pos;
 	uuid_t uuid;
 
+	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
+		return -DER_NONEXIST;
+	if (pool->state == POOL_ST_CREATING)
+		return -DER_BUSY;
+	REQ(Mgmt__PoolConnectReq, mgmt__pool_connect_req);
 	if (!uuid_of(&req->handle, uuid) || uuid_is_null(uuid))
 		return -DER_INVAL;
 	h = state_handle_or_session(a->st, uuid);
@@ -308,22 +291,6 @@ pool_connect(struct ap *a, struct st_pool *pool, const Mgmt__PoolConnectReq *req
 	state_handle_link(a->st, h);
 	ap_handle_lease(a, h);
 	return 0;
-}
-
-int
-apply_pool_connect(struct ap *a)
-{
-	struct st_pool *pool = pool_of(a);
-	int rc;
-
-	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
-		return -DER_NONEXIST;
-	if (pool->state == POOL_ST_CREATING)
-		return -DER_BUSY;
-	REQ(Mgmt__PoolConnectReq, mgmt__pool_connect_req);
-	rc = pool_connect(a, pool, req);
-	REQ_FREE();
-	return rc;
 }
 
 int
@@ -391,19 +358,22 @@ apply_pool_evict(struct ap *a)
 		}
 	}
 	ap_lapsed_evict_pool(a->st, pool, req);
-	REQ_FREE();
 	if (a->cmd->revoke)
 		pool->revoked_at = ++a->st->sys_version;
 	ap_reply_rep(a, nr, NULL);
 	return 0;
 }
 
-static int
-pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
+int
+apply_pool_prop_set(struct ap *a)
 {
+	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
+	struct st_pool *pool = pool_of(a);
 	const Mgmt__Prop *label = prop_find(req->props, req->n_props, DAOS_PROP_PO_LABEL);
 	int rc;
 
+	if (pool == NULL || pool->state != POOL_ST_READY)
+		return -DER_NONEXIST;
 	if (label != NULL) {
 		const struct st_pool *other = state_pool_by_label(a->st, label->str);
 
@@ -422,19 +392,5 @@ pool_prop_set(struct ap *a, struct st_pool *pool, const Mgmt__PropSetReq *req)
 	if (rc == 0 && (prop_for_engines(req->props, req->n_props) ||
 			prop_find(req->props, req->n_props, DAOS_PROP_PO_SPACE_RB) != NULL))
 		pool->changed_at = ++a->st->sys_version;
-	return rc;
-}
-
-int
-apply_pool_prop_set(struct ap *a)
-{
-	struct st_pool *pool = pool_of(a);
-	int rc;
-
-	if (pool == NULL || pool->state != POOL_ST_READY)
-		return -DER_NONEXIST;
-	REQ(Mgmt__PropSetReq, mgmt__prop_set_req);
-	rc = pool_prop_set(a, pool, req);
-	REQ_FREE();
 	return rc;
 }

@@ -243,14 +243,11 @@ int
 apply_pool_targets(struct ap *a)
 {
 	struct st_pool *pool = ready_pool_of(a);
-	int rc;
 
 	if (pool == NULL)
 		return -DER_NONEXIST;
 	REQ(Mgmt__PoolTargetsReq, mgmt__pool_targets_req);
-	rc = pool_targets(a, pool, req);
-	REQ_FREE();
-	return rc;
+	return pool_targets(a, pool, req);
 }
 
 /* --- what the service does by itself --- */

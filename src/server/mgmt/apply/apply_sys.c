@@ -110,8 +110,8 @@ unopened_keep_down(struct state *st, uint32_t rank, const ProtobufCBinaryData *l
 	}
 }
 
-static int
-join(struct ap *a, const Mgmt__JoinReq *req)
+int
+apply_join(struct ap *a)
 {
 	struct state *st = a->st;
 	struct st_rank *rank = NULL;
@@ -120,6 +120,7 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	bool replaces;
 	int rc;
 
+	REQ(Mgmt__JoinReq, mgmt__join_req);
 	if (req->uuid.len == sizeof(uuid_t))
 		rank = state_rank_by_uuid(st, req->uuid.data);
 	replaces = rank == NULL && req->replace;
@@ -165,17 +166,6 @@ join(struct ap *a, const Mgmt__JoinReq *req)
 	rank->handed_over = false;
 	ap_reply_rep(a, rank->rank, NULL);
 	return 0;
-}
-
-int
-apply_join(struct ap *a)
-{
-	int rc;
-
-	REQ(Mgmt__JoinReq, mgmt__join_req);
-	rc = join(a, req);
-	REQ_FREE();
-	return rc;
 }
 
 int

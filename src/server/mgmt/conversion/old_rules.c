@@ -221,7 +221,6 @@ old_pool_connect(struct ap *a, int (*fn)(struct ap *a))
 		free(h->job);
 		h->job = NULL;
 	}
-	REQ_FREE();
 	return rc;
 }
 
@@ -258,7 +257,6 @@ old_pool_prop_set(struct ap *a, int (*fn)(struct ap *a))
 		a->st->sys_version = sys_version;
 		pool->changed_at = changed_at;
 	}
-	REQ_FREE();
 	return rc;
 }
 

@@ -9,15 +9,6 @@
 
 enum { ASK_MS = 1000 };
 
-static char *
-label_or_uuid(struct arena *a, const char *label, const uuid_t uuid)
-{
-	char text[UUID_STR_LEN];
-
-	uuid_unparse_lower(uuid, text);
-	return arena_str(a, label[0] != '\0' ? label : text);
-}
-
 /* A copy that outlives the engines' answers. */
 static Share__Load *
 row_copy(struct mgmt *mgmt, struct ms_req *req, const Share__Load *from)

@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 #include <sys/param.h>
 
+#include "base/compare.h"
 #include "base/err.h"
 #include "base/invariant.h"
 #include "base/log.h"
@@ -148,18 +149,10 @@ driver_pool(const struct driver *d)
 											   : NULL;
 }
 
-static int
-answer_compare(const void *key, const void *answer)
-{
-	uint32_t x = *(const uint32_t *)key, y = ((const struct ms_answer *)answer)->rank;
-
-	return x < y ? -1 : x > y;
-}
-
 static const Eng__TargetSpace *
 answer_of(const struct ms_answer *answers, uint32_t nr, const struct st_target *t)
 {
-	const struct ms_answer *a = bsearch(&t->rank, answers, nr, sizeof(*a), answer_compare);
+	const struct ms_answer *a = bsearch(&t->rank, answers, nr, sizeof(*a), compare_u32);
 	const Eng__PoolQueryRep *rep = a != NULL ? (const Eng__PoolQueryRep *)a->rep : NULL;
 
 	for (size_t k = 0; rep != NULL && k < rep->n_targets; k++)

@@ -279,7 +279,6 @@ apply_quota_set(struct ap *a)
 		rc = cont != NULL ? user_project_add(a, &cont->limits, req->user) : -DER_PROTO;
 	/* A new user must not make the updates of a pool without limits ask for allowances. */
 	is_needed = req->limit != NULL || pool->limits.version != 0;
-	REQ_FREE();
 	if (rc == 0 && is_needed)
 		limits_changed(a->st, pool);
 	return rc;

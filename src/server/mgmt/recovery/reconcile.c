@@ -18,6 +18,7 @@
 
 #include <daos_errno.h>
 
+#include "base/compare.h"
 #include "base/mem.h"
 #include "base/oid_range.h"
 #include "cluster/map/map.h"
@@ -72,14 +73,6 @@ target_of(const Mgmt__Target *run, uint32_t n, const struct st_pool *pool, uint6
 }
 
 static int
-rank_compare(const void *a, const void *b)
-{
-	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
-static int
 members_from_map(const struct state *st, struct st_pool *pool, const Mgmt__PoolMap *map)
 {
 	struct st_target *targets;
@@ -110,7 +103,7 @@ members_from_map(const struct state *st, struct st_pool *pool, const Mgmt__PoolM
 			targets[nr + pool->gap_nr++] = target_of(map->gaps[i], k, pool, st->now_ms);
 	for (size_t i = 0; i < map->n_ranks; i++)
 		ranks[i] = map->ranks[i]->rank;
-	qsort(ranks, map->n_ranks, sizeof(*ranks), rank_compare);
+	qsort(ranks, map->n_ranks, sizeof(*ranks), compare_u32);
 	free(pool->targets);
 	free(pool->ranks);
 	pool->targets = targets;

@@ -122,15 +122,6 @@ rules_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
 	return true;
 }
 
-static bool
-seats_add(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
-{
-	state_seats_msg(pool, m);
-	m->seats = arena_dup(a, m->seats, m->n_seats * sizeof(uint32_t));
-	m->next_seats = arena_dup(a, m->next_seats, m->n_next_seats * sizeof(uint32_t));
-	return m->seats != NULL && m->next_seats != NULL;
-}
-
 /* Return the map's message without its targets, ranks and seats. */
 static Mgmt__PoolMap *
 header_msg(struct arena *a, const struct st_pool *pool)
@@ -350,7 +341,7 @@ ms_pool_map_since(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool
 		m->base_version = known;
 	else
 		log = NULL;
-	if (log == NULL && !seats_add(a, pool, m))
+	if (log == NULL && !state_seats_msg(a, pool, m))
 		return NULL;
 	runs_add(a, pool, log, m);
 	m->targets = arena_alloc(a, (m->n_targets + 1) * sizeof(Mgmt__Target *));

@@ -115,13 +115,9 @@ wide_describe(struct arena *a, const struct st_pool *pool, Mgmt__Racks *racks)
 {
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		const struct st_cont *cont = pool->conts.v[i];
-		char uuid[UUID_STR_LEN];
-		const char *name = cont->label[0] != '\0' ? cont->label : uuid;
 
-		if (!cont->wide || st_cont_is_destroyed(cont) || racks->wide_nr++ > 0)
-			continue;
-		uuid_unparse_lower(cont->uuid, uuid);
-		racks->wide_first = arena_dup(a, name, strlen(name) + 1) ?: "";
+		if (cont->wide && !st_cont_is_destroyed(cont) && racks->wide_nr++ == 0)
+			racks->wide_first = label_or_uuid(a, cont->label, cont->uuid) ?: "";
 	}
 }
 

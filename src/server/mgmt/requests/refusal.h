@@ -1,5 +1,4 @@
-/* The refusal of an upgrade or a conversion, which names the ranks or clients that stand in its
- * way. */
+/* Refusals with a line for the administrator, which may name the ranks or clients in the way. */
 #ifndef MGMT_REQUESTS_REFUSAL_H
 #define MGMT_REQUESTS_REFUSAL_H
 
@@ -14,6 +13,8 @@ struct names {
 	bool more;
 };
 
+/* Format a reason of up to REFUSAL_LEN bytes, and return rc. */
+int reason_set(char *reason, int rc, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Make the reply of the request, with room for a reason. Returns NULL without memory. */
 Mgmt__UpgradeRep *refusal_reply_new(struct ms_req *req);
 void names_add(struct names *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

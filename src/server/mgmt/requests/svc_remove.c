@@ -5,18 +5,15 @@
  */
 #define LOG_FACILITY "mgmt"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include <daos_errno.h>
 
 #include "base/bytes.h"
 #include "base/log.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/refusal.h"
 
-enum { REASON_BYTES = 320, REPLICAS_WAIT_MS = 20000, POLL_MS = 100 };
+enum { REPLICAS_WAIT_MS = 20000, POLL_MS = 100 };
 
 struct removal {
 	struct mgmt *mgmt;
@@ -25,17 +22,6 @@ struct removal {
 	uint32_t *ranks; /* those of the request that are still members */
 	uint32_t rank_nr;
 };
-
-static int __attribute__((format(printf, 3, 4)))
-refuse(struct removal *r, int rc, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(r->rep->reason, REASON_BYTES, fmt, ap);
-	va_end(ap);
-	return rc;
-}
 
 static bool
 runs(struct mgmt *mgmt, uint32_t rank)
@@ -54,8 +40,8 @@ check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
 		uint32_t rank = msg->ranks[i];
 
 		if (state_rank(st, rank) == NULL)
-			return refuse(r, -DER_NONEXIST, "rank %u is not a member of the system",
-				      rank);
+			return reason_set(r->rep->reason, -DER_NONEXIST,
+					  "rank %u is not a member of the system", rank);
 		/* A rank that was already removed is skipped, so that a repetition succeeds. */
 		if (state_member(st, rank) != NULL && !u32s_has(r->ranks, r->rank_nr, rank))
 			r->ranks[r->rank_nr++] = rank;
@@ -64,26 +50,16 @@ check_members(struct removal *r, const Mgmt__SystemRemoveReq *msg)
 		if (runs(r->mgmt, st->ranks[i]->rank) &&
 		    !u32s_has(r->ranks, r->rank_nr, st->ranks[i]->rank))
 			return 0;
-	return refuse(r, -DER_INVAL,
-		      "no running rank would be left: the system has %u, and %u would go",
-		      st->rank_nr, r->rank_nr);
-}
-
-/* Return the pool's label or uuid, in the request's arena. NULL: no memory. */
-static char *
-pool_name(struct removal *r, const struct st_pool *pool)
-{
-	char uuid[37];
-
-	uuid_unparse_lower(pool->uuid, uuid);
-	return arena_str(r->arena, pool->label[0] != '\0' ? pool->label : uuid);
+	return reason_set(r->rep->reason, -DER_INVAL,
+			  "no running rank would be left: the system has %u, and %u would go",
+			  st->rank_nr, r->rank_nr);
 }
 
 static int co_fn
 refuse_undrained(struct removal *r, const struct st_pool *pool, uint32_t rank)
 {
 	Eng__PoolQueryReq ask = ENG__POOL_QUERY_REQ__INIT;
-	const char *name = pool_name(r, pool);
+	const char *name = label_or_uuid(r->arena, pool->label, pool->uuid);
 	char text[BYTES_STR_LEN] = "data";
 	ProtobufCMessage *got = NULL;
 	uint64_t used = 0;
@@ -105,9 +81,10 @@ refuse_undrained(struct removal *r, const struct st_pool *pool, uint32_t rank)
 		bytes_fmt_dec(used, text);
 		protobuf_c_message_free_unpacked(got, NULL);
 	}
-	return refuse(r, -DER_BUSY,
-		      "rank %u holds %s of pool %s; run 'dmg system drain --ranks=%u --wait' first",
-		      rank, text, name, rank);
+	return reason_set(
+	    r->rep->reason, -DER_BUSY,
+	    "rank %u holds %s of pool %s; run 'dmg system drain --ranks=%u --wait' first", rank,
+	    text, name, rank);
 }
 
 /* Refuse if a pool still needs one of the ranks. A running rank must be drained. For the others the
@@ -134,11 +111,12 @@ check_pools(struct removal *r)
 	}
 	if (first == NULL)
 		return 0;
-	rep->pool = pool_name(r, first);
+	rep->pool = label_or_uuid(r->arena, first->label, first->uuid);
 	if (rep->pool == NULL)
 		return -DER_NOMEM;
-	return refuse(r, -DER_BUSY, "pool %s still has data on rank %u; see 'dmg pool query %s'",
-		      rep->pool, rep->lost_ranks[0], rep->pool);
+	return reason_set(r->rep->reason, -DER_BUSY,
+			  "pool %s still has data on rank %u; see 'dmg pool query %s'", rep->pool,
+			  rep->lost_ranks[0], rep->pool);
 }
 
 /* --- removing --- */
@@ -167,8 +145,8 @@ refuse_replica(struct removal *r, uint32_t rank)
 		others += other;
 		running += other && runs(r->mgmt, st->ranks[i]->rank);
 	}
-	return refuse(
-	    r, -DER_BUSY,
+	return reason_set(
+	    r->rep->reason, -DER_BUSY,
 	    "the management service needs its replica on rank %u: %u of the %u others run; "
 	    "start or remove the rest first",
 	    rank, running, others);
@@ -247,7 +225,7 @@ svc_system_remove(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_INVAL;
 	if (rep == NULL)
 		return -DER_NOMEM;
-	rep->reason = arena_alloc(r.arena, REASON_BYTES);
+	rep->reason = arena_alloc(r.arena, REFUSAL_LEN);
 	rep->lost_ranks = arena_alloc(r.arena, msg->n_ranks * sizeof(*rep->lost_ranks));
 	r.ranks = arena_alloc(r.arena, msg->n_ranks * sizeof(*r.ranks));
 	if (rep->reason == NULL || rep->lost_ranks == NULL || r.ranks == NULL)

@@ -6,8 +6,6 @@
  */
 #define LOG_FACILITY "mgmt"
 
-#include <stdarg.h>
-#include <stdio.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>
@@ -15,11 +13,11 @@
 #include "base/bytes.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/refusal.h"
 #include "server/mgmt/state/pool_size.h"
 #include "server/mgmt/state/census.h"
 
-enum { REASON_BYTES = 320, SIZE_UNIT = 1 << 20 };
+enum { SIZE_UNIT = 1 << 20 };
 
 struct resize {
 	struct mgmt *mgmt;
@@ -32,17 +30,6 @@ struct resize {
 	struct ms_answer *answers; /* one for each rank of the pool */
 	uint32_t answer_nr;
 };
-
-static int __attribute__((format(printf, 3, 4)))
-refuse(struct resize *r, int rc, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(r->rep->reason, REASON_BYTES, fmt, ap);
-	va_end(ap);
-	return rc;
-}
 
 /* --- sizes --- */
 
@@ -76,9 +63,10 @@ split_total(struct resize *r, uint64_t total, double ratio)
 	char text[2][BYTES_STR_LEN];
 
 	if (each < was)
-		return refuse(
-		    r, -DER_INVAL, "a pool cannot shrink: it has %s, and %s were asked for",
-		    bytes_fmt_dec(was * r->target_nr, text[0]), bytes_fmt_dec(total, text[1]));
+		return reason_set(r->rep->reason, -DER_INVAL,
+				  "a pool cannot shrink: it has %s, and %s were asked for",
+				  bytes_fmt_dec(was * r->target_nr, text[0]),
+				  bytes_fmt_dec(total, text[1]));
 	if (ratio != 0) {
 		r->size = tiers_split(each, ratio);
 	} else if (each - was >= 2ULL * SIZE_UNIT) {
@@ -103,13 +91,14 @@ check_tier(struct resize *r, const char *name, uint64_t was, uint64_t wanted, ui
 	char text[2][BYTES_STR_LEN];
 
 	if (wanted < was)
-		return refuse(r, -DER_INVAL,
-			      "a tier cannot shrink: %s has %s of %s, and would get %s",
-			      size_subject(r), bytes_fmt_dec(was * r->first_nr, text[0]), name,
-			      bytes_fmt_dec(wanted * r->first_nr, text[1]));
+		return reason_set(r->rep->reason, -DER_INVAL,
+				  "a tier cannot shrink: %s has %s of %s, and would get %s",
+				  size_subject(r), bytes_fmt_dec(was * r->first_nr, text[0]), name,
+				  bytes_fmt_dec(wanted * r->first_nr, text[1]));
 	if (wanted > was && wanted > max)
-		return refuse(r, -DER_INVAL, "a target can have %s of %s, and would get %s",
-			      bytes_fmt_dec(max, text[0]), name, bytes_fmt_dec(wanted, text[1]));
+		return reason_set(
+		    r->rep->reason, -DER_INVAL, "a target can have %s of %s, and would get %s",
+		    bytes_fmt_dec(max, text[0]), name, bytes_fmt_dec(wanted, text[1]));
 	return 0;
 }
 
@@ -120,7 +109,8 @@ choose_sizes(struct resize *r, const Mgmt__PoolResizeReq *msg)
 
 	if ((msg->total_bytes != 0) == (msg->scm_bytes != 0 || msg->nvme_bytes != 0) ||
 	    !(msg->scm_ratio >= 0 && msg->scm_ratio <= 1))
-		return refuse(r, -DER_INVAL, "give either the total size or sizes of tiers");
+		return reason_set(r->rep->reason, -DER_INVAL,
+				  "give either the total size or sizes of tiers");
 	r->size.scm = msg->scm_bytes != 0 ? msg->scm_bytes / r->first_nr : r->was.scm;
 	r->size.nvme = msg->nvme_bytes != 0 ? msg->nvme_bytes / r->first_nr : r->was.nvme;
 	if (msg->total_bytes != 0)
@@ -158,13 +148,13 @@ refuse_room(struct resize *r, const struct st_rank *rank)
 		but = b != NULL && b->device_failed
 			  ? ", but one of its drives is full or has failed; see 'dmg system query'"
 			  : ", but its tiers share that space";
-	return refuse(r, -DER_NOSPACE,
-		      "%s needs %s more of SCM and %s more of NVMe, and rank %u has %s and %s "
-		      "free%s",
-		      r->rep->unequal != NULL ? "a rank with so many targets" : "each rank",
-		      bytes_fmt_dec(more.scm, text[0]), bytes_fmt_dec(more.nvme, text[1]),
-		      rank->rank, bytes_fmt_dec(room.scm, text[2]),
-		      bytes_fmt_dec(room.nvme, text[3]), but);
+	return reason_set(r->rep->reason, -DER_NOSPACE,
+			  "%s needs %s more of SCM and %s more of NVMe, and rank %u has %s and %s "
+			  "free%s",
+			  r->rep->unequal != NULL ? "a rank with so many targets" : "each rank",
+			  bytes_fmt_dec(more.scm, text[0]), bytes_fmt_dec(more.nvme, text[1]),
+			  rank->rank, bytes_fmt_dec(room.scm, text[2]),
+			  bytes_fmt_dec(room.nvme, text[3]), but);
 }
 
 /* --- the ranks --- */
@@ -222,7 +212,8 @@ reserve_and_commit(struct resize *r)
 	else if (failed->rc == -DER_NOSPACE)
 		rc = refuse_room(r, state_rank(r->mgmt->st, failed->rank));
 	else
-		rc = refuse(r, failed->rc, "rank %u cannot reserve the space", failed->rank);
+		rc = reason_set(r->rep->reason, failed->rc, "rank %u cannot reserve the space",
+				failed->rank);
 	if (rc != 0 && rc != -DER_NOTLEADER)
 		ranks_ask(r, r->was, true);
 	return rc;
@@ -237,10 +228,11 @@ grow(struct resize *r)
 	ranks_ask(r, r->size, false);
 	failed = first_failure(r);
 	if (failed != NULL)
-		return refuse(r, failed->rc,
-			      "rank %u keeps its old size, and its log says why; mend that, and "
-			      "repeat this command",
-			      failed->rank);
+		return reason_set(
+		    r->rep->reason, failed->rc,
+		    "rank %u keeps its old size, and its log says why; mend that, and "
+		    "repeat this command",
+		    failed->rank);
 	for (const struct ms_answer *a = r->answers; a < r->answers + r->answer_nr; a++)
 		if (a->rc != 0)
 			rep->later_ranks[rep->n_later_ranks++] = a->rank;
@@ -285,7 +277,7 @@ svc_pool_resize(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (rep == NULL)
 		return -DER_NOMEM;
-	rep->reason = arena_alloc(r.arena, REASON_BYTES);
+	rep->reason = arena_alloc(r.arena, REFUSAL_LEN);
 	rep->later_ranks = arena_alloc(r.arena, pool->rank_nr * sizeof(*rep->later_ranks));
 	r.answers = arena_alloc(r.arena, pool->rank_nr * sizeof(*r.answers));
 	if (rep->reason == NULL || rep->later_ranks == NULL || r.answers == NULL)

@@ -65,6 +65,17 @@ ms_release_check_client(const struct mgmt *mgmt, const struct st_pool *pool, con
 
 /* --- refusals --- */
 
+int
+reason_set(char *reason, int rc, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(reason, REFUSAL_LEN, fmt, ap);
+	va_end(ap);
+	return rc;
+}
+
 Mgmt__UpgradeRep *
 refusal_reply_new(struct ms_req *req)
 {

@@ -9,15 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compare.h"
 #include "server/mgmt/apply/apply.h"
-
-static int
-rank_compare(const void *a, const void *b)
-{
-	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-
-	return x < y ? -1 : x > y;
-}
 
 /* The targets are in the order of their ranks, unless an extension has added a lower rank. */
 static uint32_t
@@ -46,7 +39,7 @@ state_rank_targets(const struct st_pool *pool, uint32_t rank)
 	struct target_span span = {pool->targets, pool->targets};
 
 	if (pool->target_nr == 0 ||
-	    bsearch(&rank, pool->ranks, pool->rank_nr, sizeof(rank), rank_compare) == NULL)
+	    bsearch(&rank, pool->ranks, pool->rank_nr, sizeof(rank), compare_u32) == NULL)
 		return span;
 	span.first = span.end = pool->targets + first_of(pool, rank);
 	while (span.end < pool->targets + pool->target_nr && span.end->rank == rank)

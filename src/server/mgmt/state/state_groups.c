@@ -91,10 +91,9 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->features = pool->features & FEAT_LEVEL_7; /* placement reads it */
 	map->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	map->rest = map->goal_rest = pool->move.rest;
-	state_seats_msg(pool, map);
 	map->targets = arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *));
 	map->ranks = arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *));
-	if (map->targets == NULL || map->ranks == NULL)
+	if (map->targets == NULL || map->ranks == NULL || !state_seats_msg(a, pool, map))
 		return NULL;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		map->targets[i] = &targets[i];

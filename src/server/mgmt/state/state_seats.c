@@ -50,13 +50,15 @@ state_seats_set(struct st_pool *pool, struct map_seats *list, struct map_seats f
 	return 0;
 }
 
-void
-state_seats_msg(const struct st_pool *pool, Mgmt__PoolMap *m)
+bool
+state_seats_msg(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m)
 {
-	m->seats = (uint32_t *)pool->seats.v;
+	m->seats = arena_dup(a, pool->seats.v, pool->seats.nr * sizeof(struct map_seat));
 	m->n_seats = (size_t)pool->seats.nr * MAP_SEAT_WORDS;
-	m->next_seats = (uint32_t *)pool->next_seats.v;
+	m->next_seats =
+	    arena_dup(a, pool->next_seats.v, pool->next_seats.nr * sizeof(struct map_seat));
 	m->n_next_seats = (size_t)pool->next_seats.nr * MAP_SEAT_WORDS;
+	return m->seats != NULL && m->next_seats != NULL;
 }
 
 /* --- choosing seats --- */
@@ -220,12 +222,6 @@ new_layout_choose(struct seating *s)
 }
 
 static bool
-has_left(const void *arg, const struct st_target *t)
-{
-	return t->goal == TGT_ROLE_OUT || t->goal == TGT_ROLE_NEW;
-}
-
-static bool
 stays_in(const void *arg, const struct st_target *t)
 {
 	return t->goal == TGT_ROLE_IN;
@@ -238,20 +234,20 @@ seats_choose(const struct state *st, const struct st_pool *pool, bool requested,
 	const bool by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	struct map_seats next = {0};
 	struct seating s = {0};
-	uint32_t shard_max = 0;
+	uint32_t shard_max = 0, empty_nr = 0;
 
 	*ret_pct = 0;
 	/* Groups with vacant members need the fault domains that have left. */
-	if (state_census(st, pool, BY_RANK, has_left, NULL) == 0 ||
-	    state_census(st, pool, BY_DOMAIN, stays_in, NULL) < MAX(pool->move.width, 1))
+	if (state_census(st, pool, BY_DOMAIN, stays_in, NULL) < MAX(pool->move.width, 1))
 		return next;
 	s.v = s.end = must(mem_calloc(pool->rank_nr, sizeof(*s.v)));
 	for (uint32_t i = 0; i < pool->rank_nr; i++, s.end++) {
 		*s.end = holder_of(st, pool, pool->ranks[i]);
 		s.target_nr += s.end->seat.in_ver != 0 && !s.end->entering ? s.end->target_nr : 0;
 		shard_max = MAX(shard_max, s.end->seat.shard_max);
+		empty_nr += is_empty_seat(s.end);
 	}
-	while (extension_undo(&s, by_racks))
+	while (empty_nr > 0 && extension_undo(&s, by_racks))
 		continue;
 	if (needs_new_layout(&s, by_racks, requested))
 		new_layout_choose(&s);

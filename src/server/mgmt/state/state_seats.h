@@ -5,6 +5,7 @@
 #ifndef MGMT_STATE_SEATS_H
 #define MGMT_STATE_SEATS_H
 
+#include "server/mgmt/arena.h"
 #include "server/mgmt/state/state.h"
 
 /* Tell whether a renewal is planned or under way. */
@@ -24,8 +25,8 @@ state_seat_is_gone(struct map_seats seats, uint32_t rank)
 
 /* Replace one of the pool's lists by a copy of `from`. Returns 0 or -DER_NOMEM. */
 int state_seats_set(struct st_pool *pool, struct map_seats *list, struct map_seats from);
-/* Add both lists to a message, which points into the pool afterwards. */
-void state_seats_msg(const struct st_pool *pool, Mgmt__PoolMap *m);
+/* Copy both lists into a message. Returns false without memory. */
+bool state_seats_msg(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap *m);
 /* Turn ranks without a seat that are to return into new ones, so that they enter as by an
  * extension. */
 void state_seats_readmit(struct st_pool *pool);
