@@ -15,19 +15,6 @@ is_withdrawn(const struct health_rank *r)
 	return r->engine != NULL && r->engine->withdrawn;
 }
 
-void
-health_device_faults(struct health *h)
-{
-	health_add_ranks(
-	    h, is_withdrawn,
-	    (struct finding){.kind = "device_fault",
-			     .severity = HEALTH_WARNING,
-			     .explains_ranks = true,
-			     .command = "dmg system stop --ranks="},
-	    "has a device that hangs or keeps failing. To replace the device, stop the rank.",
-	    "have devices that hang or keep failing. To replace the devices, stop the ranks.");
-}
-
 /* Report a device that is still in service, but is not reliable enough for the next failure. */
 static void
 trouble_judge(struct health *h, const struct health_rank *r, const char *device,
@@ -144,8 +131,16 @@ health_failed_devices(struct health *h)
 }
 
 void
-health_metadata_devices(struct health *h)
+health_device_faults(struct health *h)
 {
+	health_add_ranks(
+	    h, is_withdrawn,
+	    (struct finding){.kind = "device_fault",
+			     .severity = HEALTH_WARNING,
+			     .explains_ranks = true,
+			     .command = "dmg system stop --ranks="},
+	    "has a device that hangs or keeps failing. To replace the device, stop the rank.",
+	    "have devices that hang or keep failing. To replace the devices, stop the ranks.");
 	health_add_ranks(
 	    h, has_failed_metadata,
 	    (struct finding){.kind = "metadata_device_failed",
@@ -278,18 +273,6 @@ looks_for_damage(const struct health_rank *r)
 	return false;
 }
 
-void
-health_damage(struct health *h)
-{
-	health_add_ranks(
-	    h, looks_for_damage,
-	    (struct finding){.kind = "data_corrupt", .severity = HEALTH_WARNING},
-	    "has found corrupt data, and is checking and repairing all that it stores. "
-	    "Stop no other rank until this warning ends.",
-	    "have found corrupt data, and are checking and repairing all that they "
-	    "store. Stop no other rank until this warning ends.");
-}
-
 static bool
 has_lost_values(const struct health_rank *r)
 {
@@ -300,8 +283,15 @@ has_lost_values(const struct health_rank *r)
 }
 
 void
-health_lost_values(struct health *h)
+health_damage(struct health *h)
 {
+	health_add_ranks(
+	    h, looks_for_damage,
+	    (struct finding){.kind = "data_corrupt", .severity = HEALTH_WARNING},
+	    "has found corrupt data, and is checking and repairing all that it stores. "
+	    "Stop no other rank until this warning ends.",
+	    "have found corrupt data, and are checking and repairing all that they "
+	    "store. Stop no other rank until this warning ends.");
 	health_add_ranks(
 	    h, has_lost_values,
 	    (struct finding){.kind = "data_lost",
@@ -322,15 +312,6 @@ uses_io_threads(const struct health_rank *r)
 	return false;
 }
 
-void
-health_io_threads(struct health *h)
-{
-	health_add_ranks(h, uses_io_threads,
-			 (struct finding){.kind = "io_threads", .severity = HEALTH_NOTICE},
-			 "has no io_uring and uses I/O threads, which take more CPU time.",
-			 "have no io_uring and use I/O threads, which take more CPU time.");
-}
-
 static bool
 has_other_roles(const struct health_rank *r)
 {
@@ -344,8 +325,12 @@ has_dir_in_memory(const struct health_rank *r)
 }
 
 void
-health_device_roles(struct health *h)
+health_device_setup(struct health *h)
 {
+	health_add_ranks(h, uses_io_threads,
+			 (struct finding){.kind = "io_threads", .severity = HEALTH_NOTICE},
+			 "has no io_uring and uses I/O threads, which take more CPU time.",
+			 "have no io_uring and use I/O threads, which take more CPU time.");
 	health_add_ranks(
 	    h, has_dir_in_memory,
 	    (struct finding){.kind = "engine_dir_in_memory", .severity = HEALTH_WARNING},

@@ -151,10 +151,7 @@ loss_try(struct study *s, enum loss_kind kind, const struct run *first)
 	for (const struct sample *c = s->classes; rc == 0 && c < s->classes + s->class_nr; c++) {
 		double growth = fullest_load(s, pool_map_goal(map), &c->shape) / c->settled;
 
-		if (growth > s->result->growth[kind]) {
-			s->result->growth[kind] = growth;
-			s->result->rank[kind] = first->t->rank;
-		}
+		s->result->growth[kind] = MAX(s->result->growth[kind], growth);
 	}
 	pool_map_put(map);
 	return rc;

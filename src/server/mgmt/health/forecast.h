@@ -15,7 +15,6 @@ enum loss_kind { LOSS_SERVER, LOSS_SERVERS, LOSS_RACK, LOSS_KIND_NR };
 struct forecast {
 	double pending_growth;       /* through those changes */
 	double growth[LOSS_KIND_NR]; /* through the worst further loss; 0: none is promised */
-	uint32_t rank[LOSS_KIND_NR]; /* one rank of that loss */
 	uint32_t rd_fac;             /* the highest, and so the servers of LOSS_SERVERS */
 	bool has_spare;              /* the default classes leave a server to rebuild on */
 	bool needs_every_rack;       /* a class that has once survived a rack's loss does not now */

@@ -103,12 +103,8 @@ void health_device_faults(struct health *h);
 void health_failed_devices(struct health *h);
 void health_failed_targets(struct health *h);
 void health_damage(struct health *h);
-void health_lost_values(struct health *h);
-void health_metadata_devices(struct health *h);
-void health_io_threads(struct health *h);
-void health_device_roles(struct health *h);
+void health_device_setup(struct health *h);
 void health_machines(struct health *h);
-void health_mirrors(struct health *h);
 
 /* survival.c */
 void health_unchecked(struct health *h);

@@ -19,23 +19,6 @@ has_large_write_unit(const struct health_rank *r)
 	       r->engine->checks->log_write_bytes > DEV_BLOCK;
 }
 
-void
-health_machines(struct health *h)
-{
-	health_add_ranks(h, has_crowded_neighbours,
-			 (struct finding){.kind = "neighbour_table", .severity = HEALTH_NOTICE},
-			 "has a neighbour table that is over half full, and a full one loses "
-			 "packets. Raise the sysctl gc_thresh3 on its server.",
-			 "have neighbour tables that are over half full, and a full one loses "
-			 "packets. Raise the sysctl gc_thresh3 on their servers.");
-	health_add_ranks(h, has_large_write_unit,
-			 (struct finding){.kind = "large_write_unit", .severity = HEALTH_NOTICE},
-			 "has its logs on drives that prefer writes above 4 KiB, which wears "
-			 "those drives faster. Watch their wear with 'nvme smart-log'.",
-			 "have their logs on drives that prefer writes above 4 KiB, which wears "
-			 "those drives faster. Watch their wear with 'nvme smart-log'.");
-}
-
 static void
 mirrors_judge(struct health *h, const struct health_rank *r, const Met__Checks *checks)
 {
@@ -66,8 +49,20 @@ mirrors_judge(struct health *h, const struct health_rank *r, const Met__Checks *
 }
 
 void
-health_mirrors(struct health *h)
+health_machines(struct health *h)
 {
+	health_add_ranks(h, has_crowded_neighbours,
+			 (struct finding){.kind = "neighbour_table", .severity = HEALTH_NOTICE},
+			 "has a neighbour table that is over half full, and a full one loses "
+			 "packets. Raise the sysctl gc_thresh3 on its server.",
+			 "have neighbour tables that are over half full, and a full one loses "
+			 "packets. Raise the sysctl gc_thresh3 on their servers.");
+	health_add_ranks(h, has_large_write_unit,
+			 (struct finding){.kind = "large_write_unit", .severity = HEALTH_NOTICE},
+			 "has its logs on drives that prefer writes above 4 KiB, which wears "
+			 "those drives faster. Watch their wear with 'nvme smart-log'.",
+			 "have their logs on drives that prefer writes above 4 KiB, which wears "
+			 "those drives faster. Watch their wear with 'nvme smart-log'.");
 	for (const struct health_rank *r = h->ranks; r < h->ranks + h->st->rank_nr; r++)
 		if (r->engine != NULL && r->engine->checks != NULL)
 			mirrors_judge(h, r, r->engine->checks);

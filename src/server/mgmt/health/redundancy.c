@@ -11,12 +11,6 @@
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_racks.h"
 
-static uint64_t
-rd_fac(const struct st_cont *cont)
-{
-	return prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
-}
-
 static bool
 is_down(const struct health *h, const struct finding *f, const struct st_target *t)
 {
@@ -211,7 +205,8 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 		return awaited->rack_reported;
 	awaited->rack_judged = true;
 	path = only_rack_missing(h, cont->pool);
-	if (path == NULL || rd_fac(cont) == 0 || !state_rack_tolerates(h->st, cont, is_missing, h))
+	if (path == NULL || state_protection(cont).rd_fac == 0 ||
+	    !state_rack_tolerates(h->st, cont, is_missing, h))
 		return false;
 	awaited->rack_reported = true;
 	f.kind = "rack_down";
@@ -223,7 +218,7 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 			"Pool %s lacks ranks %s, all in rack %.*s. Its containers with rd_fac %u "
 			"stay usable, unless another finding names them.",
 			health_pool_name(h, f.pool), health_ranks_text(h, f.ranks, f.rank_nr),
-			(int)fault_path_rack(path), path, (unsigned)rd_fac(cont));
+			(int)fault_path_rack(path), path, state_protection(cont).rd_fac);
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
 	health_add(h, &f);
 	return true;
@@ -250,7 +245,8 @@ cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	if (awaited->known) {
 		f.ranks = awaited->ranks;
 		f.rank_nr = awaited->nr;
-	} else if (rd_fac(cont) == 0 || !state_cont_margin_covers(h->st, cont, is_missing, h)) {
+	} else if (state_protection(cont).rd_fac == 0 ||
+		   !state_cont_margin_covers(h->st, cont, is_missing, h)) {
 		health_name_ranks(h, &f, is_out_of_reach);
 	} else {
 		health_name_ranks(h, &f, keeps_out_of_reach);
@@ -260,13 +256,15 @@ cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	list = health_rank_words(h, f.ranks, f.rank_nr);
 	names = health_text(h, "Container %s of pool %s", health_cont_name(h, cont),
 			    health_pool_name(h, cont->pool));
-	f.kind = rd_fac(cont) == 0 ? "container_unprotected" : "container_unreadable";
-	f.text = health_text(
-	    h, "%s %s: what it has on %s may not be readable until %s back.", names,
-	    rd_fac(cont) == 0 ? "has data without redundancy"
-			      : health_text(h, "has lost more than its rd_fac of %u covers",
-					    (unsigned)rd_fac(cont)),
-	    list, f.rank_nr > 1 ? "their targets are" : "its targets are");
+	f.kind =
+	    state_protection(cont).rd_fac == 0 ? "container_unprotected" : "container_unreadable";
+	f.text =
+	    health_text(h, "%s %s: what it has on %s may not be readable until %s back.", names,
+			state_protection(cont).rd_fac == 0
+			    ? "has data without redundancy"
+			    : health_text(h, "has lost more than its rd_fac of %u covers",
+					  state_protection(cont).rd_fac),
+			list, f.rank_nr > 1 ? "their targets are" : "its targets are");
 	empty = emptiness_of(h, cont);
 	if (empty != NULL) {
 		f.severity = HEALTH_NOTICE;
@@ -290,7 +288,7 @@ health_unreadable(struct health *h, const struct st_pool *pool)
 		struct group_search search = {
 		    .flags = awaited_flags, .visit = awaited_visit, .arg = a, .advisory = true};
 
-		if (a->h == NULL && rd_fac(cont) != 0) {
+		if (a->h == NULL && state_protection(cont).rd_fac != 0) {
 			a->h = h;
 			a->known = state_groups_visit(h->st, pool, state_protection(cont), &search);
 		}

@@ -8,7 +8,6 @@
 #include <daos_errno.h>
 
 #include "base/bytes.h"
-#include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pool_size.h"
 #include "server/mgmt/state/state_rebuild.h"
@@ -115,31 +114,26 @@ static void
 losses_judge(struct health *h, const struct st_pool *pool, const struct forecast *ahead)
 {
 	struct finding f = {.kind = "rebuild_would_not_fit", .pool = pool};
+	const char *losses[] = {"a failed server", "as many servers as its rd_fac", "a rack"};
 	const struct fill fill = fuller_tier(h, pool);
 	const char *name = health_pool_name(h, pool);
 
 	for (enum loss_kind kind = 0; kind < LOSS_KIND_NR; kind++) {
 		const double most = forecast_fill_max(pool, ahead->growth[kind]);
-		const struct st_rank *rank = state_rank(h->st, ahead->rank[kind]);
 		const bool fits = fill.most <= most;
 
-		if (most == 1 || fill.most <= most - EARLY_PCT / 100.0 || rank == NULL)
+		if (most == 1 || fill.most <= most - EARLY_PCT / 100.0)
 			continue;
 		f.severity = kind == LOSS_SERVER && !fits && ahead->has_spare ? HEALTH_WARNING
 									      : HEALTH_NOTICE;
 		f.text = health_text(
 		    h,
-		    "Pool %s %s too little free space to rebuild %s %.*s, which would fill the %s "
+		    "Pool %s %s too little free space to rebuild %s, which would fill the %s "
 		    "tier of one target to %.0f %%. The pool may be %.0f %% full, and is %.0f %% "
 		    "full. Delete data, or enlarge the pool.",
-		    name, fits ? "will soon have" : "has",
-		    kind == LOSS_SERVERS ? health_text(h, "%u servers such as", ahead->rd_fac)
-		    : kind == LOSS_RACK  ? "a rack such as"
-					 : "a server such as",
-		    (int)(kind == LOSS_RACK ? fault_path_rack(rank->fault_domain)
-					    : strlen(rank->fault_domain)),
-		    rank->fault_domain, fill.name, 100 * fill.most * ahead->growth[kind],
-		    100 * fill.mean * most / fill.most, 100 * fill.mean);
+		    name, fits ? "will soon have" : "has", losses[kind], fill.name,
+		    100 * fill.most * ahead->growth[kind], 100 * fill.mean * most / fill.most,
+		    100 * fill.mean);
 		f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
 		health_add(h, &f);
 		return;

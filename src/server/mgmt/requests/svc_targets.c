@@ -20,6 +20,7 @@
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_exclusion.h"
+#include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/pool_size.h"
 
 enum {
@@ -231,35 +232,24 @@ check_release(struct change *c, const struct st_pool *pool)
 
 /* Will the target keep shards after this change? */
 static bool
-stays(const struct change *c, const struct st_target *t)
+stays(const void *change, const struct st_target *t)
 {
 	return t->role == TGT_ROLE_IN && !st_target_wanted_out(t) && t->leave == 0 &&
-	       !target_set_has(&c->set, t);
+	       !target_set_has(&((const struct change *)change)->set, t) && t->gap == 0;
 }
 
 static int
 check_ranks_left(struct change *c, const struct st_pool *pool)
 {
-	uint32_t left = 0, last_rank = MGMT_RANK_NONE;
-	uint64_t rd_fac = 0;
+	uint32_t left = state_census(c->mgmt->st, pool, BY_RANK, stays, c), rd_fac = 0;
 
-	for (uint32_t i = 0; i < pool->target_nr; i++) {
-		if (stays(c, &pool->targets[i]) && pool->targets[i].rank != last_rank) {
-			last_rank = pool->targets[i].rank;
-			left++;
-		}
-	}
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
-
-		rd_fac = fac > rd_fac ? fac : rd_fac;
-	}
+	for (uint32_t i = 0; i < pool->conts.nr; i++)
+		rd_fac = MAX(rd_fac, state_protection(pool->conts.v[i]).rd_fac);
 	if (left == 0)
 		return refuse(c, -DER_DOMAIN, "no rank would be left in the pool");
 	if (left <= rd_fac && !c->msg->force)
 		return refuse(c, -DER_DOMAIN, "%u ranks would be left, and rd_fac %u needs %u",
-			      left, (unsigned)rd_fac, (unsigned)rd_fac + 1);
+			      left, rd_fac, rd_fac + 1);
 	return 0;
 }
 
@@ -278,8 +268,7 @@ check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *
 		before += pool->targets[i].role == TGT_ROLE_IN ? size : 0;
 		after += stays(c, &pool->targets[i]) ? size : 0;
 	}
-	used =
-	    (uint64_t)((double)(tier->total - tier->free) / (double)tier->total * (double)before);
+	used = (uint64_t)(tier_fill(tier->total, tier->free) * (double)before);
 	if (used <= after)
 		return 0;
 	return refuse(
