@@ -256,7 +256,7 @@ static int co_fn
 stored_list(struct op *op, void *arg)
 {
 	struct stored *s = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, s->oh);
+	OBJ_PIN(obj, op->ctx->client, s->oh);
 	daos_anchor_t anchor = {0};
 	d_iov_t iov;
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
@@ -265,7 +265,6 @@ stored_list(struct op *op, void *arg)
 
 	d_iov_set(&iov, s->dkey, sizeof(s->dkey));
 	rc = obj_list_keys(op, obj, NULL, &nr, &s->kd, &sgl, &anchor);
-	obj_hdl_put(op->ctx->client, s->oh);
 	return rc;
 }
 

@@ -35,18 +35,6 @@ array_akey(daos_key_t *ret_akey)
 	d_iov_set(ret_akey, cell_akey, 1);
 }
 
-struct array *
-array_hdl_get(struct client *client, daos_handle_t oh)
-{
-	return handle_get(client_handles(client), oh, DAOS_HTYPE_ARRAY);
-}
-
-void
-array_hdl_put(struct client *client, daos_handle_t oh)
-{
-	handle_put(client_handles(client), oh);
-}
-
 static void
 array_free(void *arg)
 {
@@ -196,14 +184,9 @@ static int co_fn
 array_open_op(struct op *op, void *arg)
 {
 	struct array_open_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
-	int rc;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	rc = array_open_run(op, cont, args);
-	cont_hdl_put(op->ctx->client, args->coh);
-	return rc;
+	return cont != NULL ? array_open_run(op, cont, args) : -DER_NO_HDL;
 }
 
 int
@@ -250,7 +233,7 @@ daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th
 {
 	struct client *client = client_default();
 	enum daos_otype_t type = daos_obj_id2type(oid);
-	struct cont *cont;
+	CONT_PIN(cont, client, coh);
 	int rc;
 
 	if (client == NULL)
@@ -258,13 +241,11 @@ daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th
 	if (oh == NULL || !sizes_are_valid(cell_size, chunk_size) ||
 	    (type != DAOS_OT_ARRAY_ATTR && type != DAOS_OT_ARRAY_BYTE))
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
 	rc = tx_check(client, cont, th, false);
 	if (rc == 0)
 		rc = array_new(cont, oid, mode, cell_size, chunk_size, oh);
-	cont_hdl_put(client, coh);
 	return op_done(ev, rc);
 }
 
@@ -282,18 +263,16 @@ int
 daos_array_get_attr(daos_handle_t oh, daos_size_t *chunk_size, daos_size_t *cell_size)
 {
 	struct client *client = client_default();
-	struct array *array;
+	ARRAY_PIN(array, client, oh);
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (chunk_size == NULL || cell_size == NULL)
 		return -DER_INVAL;
-	array = array_hdl_get(client, oh);
 	if (array == NULL)
 		return -DER_NO_HDL;
 	*chunk_size = atomic_load(&array->chunk_cells);
 	*cell_size = array->cell_bytes;
-	array_hdl_put(client, oh);
 	return 0;
 }
 
@@ -301,19 +280,17 @@ int
 daos_array_update_chunk_size(daos_handle_t oh, daos_size_t chunk_size)
 {
 	struct client *client = client_default();
-	struct array *array;
+	ARRAY_PIN(array, client, oh);
 	int rc = 0;
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	array = array_hdl_get(client, oh);
 	if (array == NULL)
 		return -DER_NO_HDL;
 	if (sizes_are_valid(array->cell_bytes, chunk_size))
 		atomic_store(&array->chunk_cells, chunk_size);
 	else
 		rc = -DER_INVAL;
-	array_hdl_put(client, oh);
 	return rc;
 }
 
@@ -324,14 +301,13 @@ daos_array_local2global(daos_handle_t oh, d_iov_t *glob)
 {
 	struct client *client = client_default();
 	uint8_t buf[128];
-	struct array *array;
+	ARRAY_PIN(array, client, oh);
 	struct codec_wr w;
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (glob == NULL)
 		return -DER_INVAL;
-	array = array_hdl_get(client, oh);
 	if (array == NULL)
 		return -DER_NO_HDL;
 	codec_wr_init_fixed(&w, buf, sizeof(buf));
@@ -343,7 +319,6 @@ daos_array_local2global(daos_handle_t oh, d_iov_t *glob)
 	codec_wr_u64(&w, array->cell_bytes);
 	codec_wr_u64(&w, atomic_load(&array->chunk_cells));
 	codec_wr_u32(&w, array->obj->mode);
-	array_hdl_put(client, oh);
 	return codec_wr_err(&w) != 0 ? codec_wr_err(&w) : glob_put(&w, glob);
 }
 
@@ -354,7 +329,7 @@ daos_array_global2local(daos_handle_t coh, d_iov_t glob, unsigned int mode, daos
 	uint64_t cell_bytes, chunk_cells;
 	struct codec_rd rd;
 	daos_obj_id_t oid;
-	struct cont *cont;
+	CONT_PIN(cont, client, coh);
 	uint32_t own_mode;
 	uuid_t uuid;
 	int rc = 0;
@@ -374,13 +349,11 @@ daos_array_global2local(daos_handle_t coh, d_iov_t glob, unsigned int mode, daos
 	own_mode = codec_rd_u32(&rd);
 	if (rd.err != 0 || !sizes_are_valid(cell_bytes, chunk_cells) || !daos_is_array(oid))
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	if (uuid_compare(uuid, cont->uuid) != 0)
 		rc = -DER_INVAL;
 	if (rc == 0)
 		rc = array_new(cont, oid, mode != 0 ? mode : own_mode, cell_bytes, chunk_cells, oh);
-	cont_hdl_put(client, coh);
 	return rc;
 }

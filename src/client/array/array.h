@@ -15,8 +15,8 @@ struct array {
 	_Atomic uint64_t end_seen;    /* a digest of the last size query of a read; 0: none */
 };
 
-struct array *array_hdl_get(struct client *client, daos_handle_t oh);
-void array_hdl_put(struct client *client, daos_handle_t oh);
+#define ARRAY_PIN(var, client, hdl)                                                                \
+	PIN(array, var, handle_pin(client_handles(client), hdl, DAOS_HTYPE_ARRAY))
 
 /* Index behind the last cell, and what the query for the last extent has found. */
 int co_fn array_last(struct op *op, struct array *array, uint64_t *ret_cells,

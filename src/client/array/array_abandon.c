@@ -190,10 +190,11 @@ static int co_fn
 abandon_op(struct op *op, void *arg)
 {
 	struct abandon *a = arg;
+	ARRAY_PIN(array, op->ctx->client, a->args.oh);
 	int rc;
 
 	a->io = (struct array_io){.op = op,
-				  .array = array_hdl_get(op->ctx->client, a->args.oh),
+				  .array = array,
 				  .args = &a->args,
 				  .cells = UINT64_MAX,
 				  .undoable = true,
@@ -203,7 +204,6 @@ abandon_op(struct op *op, void *arg)
 	a->io.chunk_cells = atomic_load(&a->io.array->chunk_cells);
 	rc = writes_abandon(a);
 	array_io_fini(&a->io);
-	array_hdl_put(op->ctx->client, a->args.oh);
 	return rc;
 }
 

@@ -118,22 +118,13 @@ in_tx(struct array *array, int (*fn)(daos_handle_t th, void *arg), void *arg)
 	return rc;
 }
 
-/* The caller ends with array_hdl_put(). */
+/* Check the array of a handle, which is NULL if that is not open. */
 static int
-bytes_get(daos_handle_t oh, bool write, struct array **ret_array)
+bytes_check(const struct array *array, bool write)
 {
-	struct client *client = client_default();
-	struct array *array = client != NULL ? array_hdl_get(client, oh) : NULL;
-	int rc;
-
 	if (array == NULL)
-		return client == NULL ? -DER_UNINIT : -DER_NO_HDL;
-	rc = array->cell_bytes != 1 ? -DER_INVAL : write ? obj_check_writable(array->obj) : 0;
-	if (rc == 0)
-		*ret_array = array;
-	else
-		array_hdl_put(client, oh);
-	return rc;
+		return client_default() == NULL ? -DER_UNINIT : -DER_NO_HDL;
+	return array->cell_bytes != 1 ? -DER_INVAL : write ? obj_check_writable(array->obj) : 0;
 }
 
 /* --- appending --- */
@@ -319,9 +310,13 @@ int
 dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t th, void *arg),
 		void *arg, daos_off_t *ret_off)
 {
-	struct append a = {
-	    .bytes = sgl_data_bytes(sgl), .first_off = ret_off, .check = check, .check_arg = arg};
-	int rc = bytes_get(oh, true, &a.array);
+	ARRAY_PIN(array, client_default(), oh);
+	struct append a = {.array = array,
+			   .bytes = sgl_data_bytes(sgl),
+			   .first_off = ret_off,
+			   .check = check,
+			   .check_arg = arg};
+	int rc = bytes_check(array, true);
 
 	if (rc != 0)
 		return rc;
@@ -334,7 +329,6 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 	if (rc != 0)
 		sgl_cut(sgl, a.done);
 	sgl_vec_fini(&a.data);
-	array_hdl_put(a.array->client, oh);
 	return rc;
 }
 
@@ -391,8 +385,9 @@ grow_tx(daos_handle_t th, void *arg)
 int
 dc_array_grow(daos_handle_t oh, daos_size_t size)
 {
-	struct end_args e = {.size = size};
-	int rc = bytes_get(oh, true, &e.array);
+	ARRAY_PIN(array, client_default(), oh);
+	struct end_args e = {.array = array, .size = size};
+	int rc = bytes_check(array, true);
 
 	if (rc != 0)
 		return rc;
@@ -401,7 +396,6 @@ dc_array_grow(daos_handle_t oh, daos_size_t size)
 	else if (size > 0)
 		while ((rc = in_tx(e.array, grow_tx, &e)) == -DER_TX_RESTART)
 			;
-	array_hdl_put(e.array->client, oh);
 	return rc;
 }
 
@@ -431,12 +425,9 @@ guard_op(struct op *op, void *arg)
 int
 dc_array_end_guard(daos_handle_t oh, daos_handle_t th)
 {
-	struct end_args e = {.th = th};
-	int rc = bytes_get(oh, false, &e.array);
+	ARRAY_PIN(array, client_default(), oh);
+	struct end_args e = {.array = array, .th = th};
+	int rc = bytes_check(array, false);
 
-	if (rc != 0)
-		return rc;
-	rc = op_run(NULL, guard_op, &e, sizeof(e));
-	array_hdl_put(e.array->client, oh);
-	return rc;
+	return rc != 0 ? rc : op_run(NULL, guard_op, &e, sizeof(e));
 }

@@ -675,14 +675,9 @@ static int co_fn
 array_io_op(struct op *op, void *arg)
 {
 	struct array_io_args *args = arg;
-	struct array *array = array_hdl_get(op->ctx->client, args->oh);
-	int rc;
+	ARRAY_PIN(array, op->ctx->client, args->oh);
 
-	if (array == NULL)
-		return -DER_NO_HDL;
-	rc = array_io_run(op, array, args);
-	array_hdl_put(op->ctx->client, args->oh);
-	return rc;
+	return array != NULL ? array_io_run(op, array, args) : -DER_NO_HDL;
 }
 
 static int

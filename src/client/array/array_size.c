@@ -372,7 +372,7 @@ static int co_fn
 array_get_size_op(struct op *op, void *arg)
 {
 	struct size_args *args = arg;
-	struct array *array = array_hdl_get(op->ctx->client, args->oh);
+	ARRAY_PIN(array, op->ctx->client, args->oh);
 	uint64_t more = args->stbuf == NULL ? OBJ_QUERY_LAST : 0, cells, epoch;
 	struct obj_found found = {0};
 	int rc;
@@ -399,7 +399,6 @@ array_get_size_op(struct op *op, void *arg)
 		args->stbuf->st_size = cells;
 		args->stbuf->st_max_epoch = epoch;
 	}
-	array_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 
@@ -439,21 +438,16 @@ static int co_fn
 array_set_size_op(struct op *op, void *arg)
 {
 	struct size_args *args = arg;
-	struct array *array = array_hdl_get(op->ctx->client, args->oh);
-	int rc;
+	ARRAY_PIN(array, op->ctx->client, args->oh);
 
-	if (array == NULL)
-		return -DER_NO_HDL;
-	rc = array_set_size_run(op, array, args);
-	array_hdl_put(op->ctx->client, args->oh);
-	return rc;
+	return array != NULL ? array_set_size_run(op, array, args) : -DER_NO_HDL;
 }
 
 static int co_fn
 array_destroy_op(struct op *op, void *arg)
 {
 	struct size_args *args = arg;
-	struct array *array = array_hdl_get(op->ctx->client, args->oh);
+	ARRAY_PIN(array, op->ctx->client, args->oh);
 	int rc;
 
 	if (array == NULL)
@@ -463,7 +457,6 @@ array_destroy_op(struct op *op, void *arg)
 		rc = obj_check_writable(array->obj);
 	if (rc == 0)
 		rc = obj_punch(op, array->obj, 0, NULL, 0, NULL);
-	array_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 

@@ -108,15 +108,13 @@ make_room_locked(void)
 int
 dc_array_listed(daos_handle_t coh, uint32_t nr, const daos_obj_id_t *oids, const uint32_t *sizes)
 {
-	struct client *client = client_default();
-	const struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	CONT_PIN(cont, client_default(), coh);
 	uint64_t hash;
 	int rc = 0;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	hash = cont_hash(cont->uuid);
-	cont_hdl_put(client, coh);
 	table_lock();
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		rc = make_room_locked();

@@ -184,26 +184,20 @@ static int co_fn
 merge_op(struct op *op, void *arg)
 {
 	const struct merge *m = arg;
-	struct array *array = array_hdl_get(op->ctx->client, m->oh);
-	int rc;
+	ARRAY_PIN(array, op->ctx->client, m->oh);
 
-	if (array == NULL)
-		return -DER_NO_HDL;
-	rc = merge_run(op, array, m);
-	array_hdl_put(op->ctx->client, m->oh);
-	return rc;
+	return array != NULL ? merge_run(op, array, m) : -DER_NO_HDL;
 }
 
 static int
 merge_in_tx(struct merge *m)
 {
-	struct array *array = array_hdl_get(client_default(), m->oh);
+	ARRAY_PIN(array, client_default(), m->oh);
 	int rc;
 
 	if (array == NULL)
 		return -DER_NO_HDL;
 	rc = tx_rw_open(array->obj->cont, DC_TF_NO_HISTORY, &m->th);
-	array_hdl_put(array->client, m->oh);
 	if (rc != 0)
 		return rc;
 	for (int attempt = 1; rc == 0; attempt++) {

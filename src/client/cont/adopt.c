@@ -12,7 +12,7 @@ static int co_fn
 verify_op(struct op *op, void *arg)
 {
 	const daos_handle_t coh = *(daos_handle_t *)arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, coh);
+	CONT_PIN(cont, op->ctx->client, coh);
 	Mgmt__ContQueryRep *rep = NULL;
 	int rc;
 
@@ -24,7 +24,6 @@ verify_op(struct op *op, void *arg)
 			rc = -DER_MISMATCH;
 		mgmt__cont_query_rep__free_unpacked(rep, NULL);
 	}
-	cont_hdl_put(op->ctx->client, coh);
 	return rc;
 }
 
@@ -38,7 +37,7 @@ int
 dc_cont_adopt(daos_handle_t coh, bool handles, uint64_t session)
 {
 	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client, coh);
 	struct cont_session s = {.id = session};
 	uuid_t uuid;
 	int rc = 0;
@@ -56,7 +55,6 @@ dc_cont_adopt(daos_handle_t coh, bool handles, uint64_t session)
 	if (s.hold.doubts != NULL)
 		cont->sessions[0] = s;
 	pthread_mutex_unlock(cont->lock);
-	cont_hdl_put(client, coh);
 	return rc;
 }
 
@@ -80,7 +78,7 @@ release_tell(daos_handle_t coh, Mgmt__Release *release)
 {
 	const uint64_t of_clients = features_of(FEATURE_OF_CLIENTS);
 	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client, coh);
 	int rc = 0;
 
 	if (cont == NULL)
@@ -89,7 +87,6 @@ release_tell(daos_handle_t coh, Mgmt__Release *release)
 		rc = -DER_NOTSUPPORTED;
 	else if ((of_clients & ~pool_features(cont->pool)) != 0)
 		rc = op_call(client, tell_op, &(struct telling){cont->pool, release});
-	cont_hdl_put(client, coh);
 	return rc;
 }
 
@@ -102,13 +99,9 @@ dc_cont_release_tell(daos_handle_t coh)
 bool
 dc_cont_has_feature(daos_handle_t coh, uint64_t feature)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	const bool has = cont != NULL && (pool_features(cont->pool) & feature) != 0;
+	CONT_PIN(cont, client_default(), coh);
 
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return has;
+	return cont != NULL && (pool_features(cont->pool) & feature) != 0;
 }
 
 uint32_t

@@ -77,26 +77,10 @@ cont_unrefp(struct cont **cont)
 	cont_unref(*cont);
 }
 
-/* The handle is closed: objects may still hold the container, the pool sees it gone. */
 static void
-cont_hdl_free(void *obj)
+cont_hdl_free(void *cont)
 {
-	struct cont *cont = obj;
-
-	atomic_fetch_sub(&cont->pool->cont_nr, 1);
 	cont_unref(cont);
-}
-
-struct cont *
-cont_hdl_get(struct client *client, daos_handle_t coh)
-{
-	return handle_get(client_handles(client), coh, DAOS_HTYPE_CO);
-}
-
-void
-cont_hdl_put(struct client *client, daos_handle_t coh)
-{
-	handle_put(client_handles(client), coh);
 }
 
 static int
@@ -123,8 +107,11 @@ cont_publish(struct cont *cont, daos_handle_t *coh)
 	int rc;
 
 	atomic_fetch_add(&cont->pool->cont_nr, 1);
-	rc = handle_add(client_handles(cont->client), DAOS_HTYPE_CO, cont, cont_hdl_free, coh);
-	if (rc != 0)
+	rc = handle_add(client_handles(cont->client), DAOS_HTYPE_CO, cont, cont_hdl_free,
+			&cont->hdl);
+	if (rc == 0)
+		*coh = cont->hdl;
+	else
 		atomic_fetch_sub(&cont->pool->cont_nr, 1);
 	return rc;
 }
@@ -157,17 +144,6 @@ cont_resume(struct op *op, struct cont *cont, uint64_t deadline_ns)
 	return rc == -DER_NO_PERM || rc == -DER_NONEXIST ? -DER_NO_HDL : rc;
 }
 
-static bool
-cont_evicted(struct cont *cont)
-{
-	bool evicted;
-
-	pthread_mutex_lock(cont->lock);
-	evicted = cont->evicted;
-	pthread_mutex_unlock(cont->lock);
-	return evicted;
-}
-
 int co_fn
 cont_request(struct op *op, struct cont *cont, const struct ms_request *r)
 {
@@ -175,14 +151,12 @@ cont_request(struct op *op, struct cont *cont, const struct ms_request *r)
 
 	if (rc != -DER_NO_HDL)
 		return rc;
-	if (!cont_evicted(cont) && (cont->open_flags & DAOS_COO_EX) == 0)
+	if (!cont->evicted && (cont->open_flags & DAOS_COO_EX) == 0)
 		rc = cont_resume(op, cont, r->deadline_ns);
 	if (rc == 0)
 		return ms_request_send(op, r);
 	if (rc == -DER_NO_HDL) {
-		pthread_mutex_lock(cont->lock);
 		cont->evicted = true;
-		pthread_mutex_unlock(cont->lock);
 		client_say_evicted(cont->client);
 	}
 	return rc;
@@ -191,31 +165,21 @@ cont_request(struct op *op, struct cont *cont, const struct ms_request *r)
 bool
 dc_cont_evicted(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	bool evicted;
+	CONT_PIN(cont, client_default(), coh);
 
-	if (cont == NULL)
-		return false;
-	evicted = cont_evicted(cont) || atomic_load(&cont->pool->evicted);
-	cont_hdl_put(client, coh);
-	return evicted;
+	return cont != NULL && (cont->evicted || cont->pool->evicted);
 }
 
 uint32_t
 dc_cont_orphan_targets(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	struct pool_map *map;
+	CONT_PIN(cont, client_default(), coh);
 	uint32_t nr;
 
 	if (cont == NULL)
 		return 0;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	nr = pool_map_member_nr(map);
-	pool_map_put(map);
-	cont_hdl_put(client, coh);
 	return nr;
 }
 
@@ -239,17 +203,18 @@ dc_agent_ids(uint32_t *ret_uid, uint32_t *ret_gid)
 static int
 cap_set(struct cont *cont, const uint8_t *cap, size_t len, uint64_t life_ms)
 {
+	static _Atomic uint64_t set_nr;
 	uint64_t now = env_mono_ns(client_env(cont->client));
 
-	if (len == 0 || len > sizeof(cont->cap))
+	if (len == 0 || len > CAP_BYTES)
 		return -DER_PROTO;
 	pthread_mutex_lock(cont->lock);
-	memcpy(cont->cap, cap, len);
-	cont->cap_len = (uint32_t)len;
-	cap_id(cont->cap, cont->cap_id);
+	memcpy(cont->cap.cap, cap, len);
+	cont->cap.len = (uint32_t)len;
+	cap_id(cont->cap.cap, cont->cap.id);
 	cont->cap_renew_ns = now + life_ms * 1000000 / 2;
 	cont->cap_got_ns = now;
-	cont->cap_renewed_nr++;
+	cont->cap_renewed_nr = cont->cap.renewed_nr = ++set_nr;
 	cont->user_directories = len == CAP_BYTES && (cap_rights(cap) & CAP_USER_DIRECTORIES) != 0;
 	pthread_mutex_unlock(cont->lock);
 	return 0;
@@ -306,6 +271,11 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 
 	if (session_bound() != 0)
 		return session_get_cap(op, cont, session_bound(), ret_cap);
+	if (op->ctx->cap.renewed_nr == cont->cap_renewed_nr && now < cont->cap_renew_ns &&
+	    doubts == cont->doubts_seen && !cont->evicted) {
+		*ret_cap = op->ctx->cap;
+		return 0;
+	}
 	pthread_mutex_lock(cont->lock);
 	doubted = doubts != cont->doubts_seen;
 	renew = (now >= cont->cap_renew_ns || doubted) && cont->renewing_gen != fork_gen() &&
@@ -327,10 +297,7 @@ cont_get_cap(struct op *op, struct cont *cont, struct cont_cap *ret_cap)
 		if (rc != 0)
 			cont->cap_renew_ns = now + RENEW_AGAIN_MS * 1000000ull;
 	}
-	memcpy(ret_cap->id, cont->cap_id, sizeof(ret_cap->id));
-	ret_cap->len = cont->cap_len;
-	memcpy(ret_cap->cap, cont->cap, cont->cap_len);
-	ret_cap->renewed_nr = cont->cap_renewed_nr;
+	*ret_cap = op->ctx->cap = cont->cap;
 	rc = cont->evicted ? -DER_NO_HDL : 0;
 	pthread_mutex_unlock(cont->lock);
 	return rc;
@@ -410,13 +377,11 @@ static int co_fn
 cont_create_op(struct op *op, void *arg)
 {
 	struct create_args *args = arg;
-	struct pool *pool = pool_hdl_get(op->ctx->client, args->poh);
+	POOL_PIN(pool, op->ctx->client, args->poh);
 	int rc = -DER_NO_HDL;
 
-	if (pool != NULL) {
+	if (pool != NULL)
 		rc = cont_create(op, pool, args);
-		pool_hdl_put(op->ctx->client, args->poh);
-	}
 	prop_msgs_free(args->props, args->prop_nr);
 	return rc;
 }
@@ -508,10 +473,8 @@ cont_destroy_op(struct op *op, void *arg)
 {
 	struct destroy_args *args = arg;
 	Mgmt__ContDestroyReq req = MGMT__CONT_DESTROY_REQ__INIT;
-	struct pool *pool;
-	int rc;
+	POOL_PIN(pool, op->ctx->client, args->poh);
 
-	pool = pool_hdl_get(op->ctx->client, args->poh);
 	if (pool == NULL)
 		return -DER_NO_HDL;
 	req.pool = msg_uuid(pool->uuid);
@@ -519,11 +482,9 @@ cont_destroy_op(struct op *op, void *arg)
 	req.cont = args->name;
 	req.force = args->force;
 	req.discard = args->discard;
-	rc = pool_request(
+	return pool_request(
 	    op, pool,
 	    &(struct ms_request){.opc = OPC_MS_CONT_DESTROY, .msg = &req.base, .id = &req.id});
-	pool_hdl_put(op->ctx->client, args->poh);
-	return rc;
 }
 
 static int
@@ -672,13 +633,11 @@ cont_open_op(struct op *op, void *arg)
 {
 	struct open_args *args = arg;
 	struct client *client = op->ctx->client;
-	struct pool *pool = pool_hdl_get(client, args->poh);
+	POOL_PIN(pool, client, args->poh);
 	int rc = -DER_NO_HDL;
 
-	if (pool != NULL) {
+	if (pool != NULL)
 		rc = cont_open(op, pool, args);
-		pool_hdl_put(client, args->poh);
-	}
 	client_hold_drop(client, &args->hold);
 	return rc;
 }
@@ -736,7 +695,7 @@ cont_close_op(struct op *op, void *arg)
 {
 	daos_handle_t coh = *(daos_handle_t *)arg;
 	struct client *client = op->ctx->client;
-	struct cont *cont = cont_hdl_get(client, coh);
+	CONT_PIN(cont, client, coh);
 	int rc = 0;
 
 	if (cont == NULL)
@@ -750,7 +709,8 @@ cont_close_op(struct op *op, void *arg)
 	}
 	if (rc == 0)
 		rc = handle_close(client_handles(client), coh, DAOS_HTYPE_CO);
-	cont_hdl_put(client, coh);
+	if (rc == 0) /* objects may still use the container, but the pool sees it gone */
+		atomic_fetch_sub(&cont->pool->cont_nr, 1);
 	return rc;
 }
 
@@ -789,7 +749,7 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	/* Twice the time to its renewal is at most what is left of its life. */
 	life_ms = cont->cap_renew_ns > now ? (cont->cap_renew_ns - now) * 2 / 1000000 : 0;
 	codec_wr_u64(w, life_ms);
-	codec_wr_blob(w, cont->cap, cont->cap_len);
+	codec_wr_blob(w, cont->cap.cap, cont->cap.len);
 	pthread_mutex_unlock(cont->lock);
 	/* Release 7 ends here, and a caller's buffer may have other bytes behind its handle. */
 	codec_wr_u32(w, GLOB_MAGIC);
@@ -804,7 +764,7 @@ daos_cont_local2global(daos_handle_t coh, d_iov_t *glob)
 	struct client *client = client_default();
 	CLEANUP(codec_wr_fini)
 	struct codec_wr w;
-	struct cont *cont;
+	CONT_PIN(cont, client, coh);
 	int rc;
 
 	codec_wr_init(&w, 0);
@@ -812,11 +772,9 @@ daos_cont_local2global(daos_handle_t coh, d_iov_t *glob)
 		return -DER_UNINIT;
 	if (glob == NULL)
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	rc = cont_encode(cont, &w);
-	cont_hdl_put(client, coh);
 	return rc != 0 ? rc : glob_put(&w, glob);
 }
 
@@ -876,7 +834,7 @@ int
 daos_cont_global2local(daos_handle_t poh, d_iov_t glob, daos_handle_t *coh)
 {
 	struct client *client = client_default();
-	struct pool *pool;
+	POOL_PIN(pool, client, poh);
 	struct cont *cont;
 	int rc;
 
@@ -884,7 +842,6 @@ daos_cont_global2local(daos_handle_t poh, d_iov_t glob, daos_handle_t *coh)
 		return -DER_UNINIT;
 	if (coh == NULL || glob.iov_buf == NULL || glob.iov_len > glob.iov_buf_len)
 		return -DER_INVAL;
-	pool = pool_hdl_get(client, poh);
 	if (pool == NULL)
 		return -DER_NO_HDL;
 	rc = cont_decode(pool, &glob, &cont);
@@ -894,15 +851,13 @@ daos_cont_global2local(daos_handle_t poh, d_iov_t glob, daos_handle_t *coh)
 		if (rc != 0)
 			cont_unref(cont);
 	}
-	pool_hdl_put(client, poh);
 	return rc;
 }
 
 bool
 dc_cont_misplaced_by(daos_handle_t coh, d_iov_t glob)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 	struct codec_rd rd;
 	bool misplaced;
 
@@ -911,7 +866,6 @@ dc_cont_misplaced_by(daos_handle_t coh, d_iov_t glob)
 	codec_rd_init(&rd, glob.iov_buf, glob.iov_len);
 	misplaced =
 	    cont->summaries && codec_rd_u32(&rd) == GLOB_MAGIC && codec_rd_u32(&rd) == GLOB_VERSION;
-	cont_hdl_put(client, coh);
 	return misplaced;
 }
 
@@ -944,14 +898,14 @@ int
 dc_cont_open_view(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *ret_view)
 {
 	struct client *client = client_default();
-	struct cont *cont, *view;
+	CONT_PIN(cont, client, coh);
+	struct cont *view;
 	int rc;
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (epoch == 0 || epoch == DAOS_EPOCH_MAX)
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	rc = view_make(cont, epoch, &view);
@@ -960,6 +914,5 @@ dc_cont_open_view(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *ret_view
 		if (rc != 0)
 			cont_unref(view);
 	}
-	cont_hdl_put(client, coh);
 	return rc;
 }

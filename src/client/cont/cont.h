@@ -1,6 +1,6 @@
 /*
- * An open container. Shared by all threads; counted: one count of the handle, one of each object
- * open in it.
+ * An open container. Shared by all threads; counted: one count of the handle. Open objects pin
+ * that handle.
  */
 #ifndef CLIENT_CONT_H
 #define CLIENT_CONT_H
@@ -9,15 +9,6 @@
 #include <daos_cont.h>
 
 #include "client/pool/pool.h"
-#include "proto/security/capability.h"
-
-/* A copy of the capability as it is now. */
-struct cont_cap {
-	uint8_t cap[CAP_BYTES];
-	uint32_t len;
-	uint8_t id[16];
-	uint64_t renewed_nr;
-};
 
 /* A session of this process in a container (session.c). */
 struct cont_session {
@@ -34,6 +25,7 @@ struct cont_session {
 struct cont {
 	struct client *client;
 	_Atomic uint32_t refs;
+	daos_handle_t hdl;
 	struct pool *pool; /* counted */
 	uuid_t uuid;
 	char uuid_str[DAOS_UUID_STR_SIZE];
@@ -65,15 +57,14 @@ struct cont {
 	uint8_t place_flags; /* enum place_flags */
 
 	pthread_mutex_t *lock; /* shared (locks.h); the capability */
-	uint8_t cap[CAP_BYTES];
-	uint32_t cap_len;
-	uint8_t cap_id[16];
-	uint64_t cap_renew_ns; /* monotonic: from then on whoever comes first renews it */
+	struct cont_cap cap;
+	_Atomic uint64_t
+	    cap_renewed_nr;            /* of cap; no other capability of the process has the same */
+	_Atomic uint64_t cap_renew_ns; /* monotonic: from then on whoever comes first renews it */
 	uint64_t cap_got_ns;
-	uint64_t cap_renewed_nr; /* how often: tells whether it changed meanwhile */
-	uint32_t renewing_gen;   /* fork_gen() of the process that is renewing it; 0 = none is */
-	uint8_t doubts_seen;     /* hold_doubts() at the last renewal */
-	bool evicted;            /* the handle is closed, and cannot be opened again */
+	uint32_t renewing_gen; /* fork_gen() of the process that is renewing it; 0 = none is */
+	_Atomic uint8_t doubts_seen;     /* hold_doubts() at the last renewal */
+	_Atomic bool evicted;            /* the handle is closed, and cannot be opened again */
 	struct cont_session sessions[3]; /* of locks, of delegations, and of open files */
 };
 
@@ -87,8 +78,8 @@ __attribute__((visibility("default"))) int dc_cont_open_view(daos_handle_t coh, 
 
 struct cont *cont_ref(struct cont *cont);
 void cont_unref(struct cont *cont);
-struct cont *cont_hdl_get(struct client *client, daos_handle_t coh);
-void cont_hdl_put(struct client *client, daos_handle_t coh);
+#define CONT_PIN(var, client, hdl)                                                                 \
+	PIN(cont, var, handle_pin(client_handles(client), hdl, DAOS_HTYPE_CO))
 
 /* As pool_request(), for a request that names the container handle. */
 int co_fn cont_request(struct op *op, struct cont *cont, const struct ms_request *r);

@@ -91,14 +91,9 @@ static int co_fn
 cont_query_op(struct op *op, void *arg)
 {
 	struct query_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
-	int rc;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	rc = cont_query(op, cont, args->info, args->prop);
-	cont_hdl_put(op->ctx->client, args->coh);
-	return rc;
+	return cont != NULL ? cont_query(op, cont, args->info, args->prop) : -DER_NO_HDL;
 }
 
 int
@@ -139,13 +134,11 @@ static int co_fn
 cont_set_prop_op(struct op *op, void *arg)
 {
 	struct set_prop_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
+	CONT_PIN(cont, op->ctx->client, args->coh);
 	int rc = -DER_NO_HDL;
 
-	if (cont != NULL) {
+	if (cont != NULL)
 		rc = cont_set_props(op, cont, args->props, args->nr);
-		cont_hdl_put(op->ctx->client, args->coh);
-	}
 	prop_msgs_free(args->props, args->nr);
 	return rc;
 }
@@ -259,14 +252,12 @@ static int co_fn
 cont_acl_op(struct op *op, void *arg)
 {
 	struct acl_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
+	CONT_PIN(cont, op->ctx->client, args->coh);
 	int rc = -DER_NO_HDL;
 
-	if (cont != NULL) {
+	if (cont != NULL)
 		rc = args->ret_prop != NULL ? cont_get_acl(op, cont, args->ret_prop)
 					    : cont_change_acl(op, cont, args);
-		cont_hdl_put(op->ctx->client, args->coh);
-	}
 	daos_acl_free(args->acl);
 	return rc;
 }
@@ -474,10 +465,9 @@ cont_alloc_oids_op(struct op *op, void *arg)
 			       .id = &req.id,
 			       .rep_desc = &mgmt__cont_alloc_oids_rep__descriptor,
 			       .ret_rep = &rep};
-	struct cont *cont;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 	int rc = 0;
 
-	cont = cont_hdl_get(op->ctx->client, args->coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	req.pool = msg_uuid(cont->pool->uuid);
@@ -494,7 +484,6 @@ cont_alloc_oids_op(struct op *op, void *arg)
 		pool_fills_take(cont->pool, rep->fills);
 		mgmt__cont_alloc_oids_rep__free_unpacked(rep, NULL);
 	}
-	cont_hdl_put(op->ctx->client, args->coh);
 	return rc;
 }
 

@@ -56,14 +56,9 @@ static int co_fn
 snap_create_op(struct op *op, void *arg)
 {
 	struct snap_create_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
-	int rc;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	rc = snap_create(op, cont, args);
-	cont_hdl_put(op->ctx->client, args->coh);
-	return rc;
+	return cont != NULL ? snap_create(op, cont, args) : -DER_NO_HDL;
 }
 
 int
@@ -176,7 +171,7 @@ static int co_fn
 snap_list_op(struct op *op, void *arg)
 {
 	struct snap_list_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
+	CONT_PIN(cont, op->ctx->client, args->coh);
 	int rc;
 
 	if (cont == NULL)
@@ -184,7 +179,6 @@ snap_list_op(struct op *op, void *arg)
 	args->room = args->epochs != NULL && *args->nr > 0 ? *args->nr : 0;
 	args->found = 0;
 	rc = snap_each(op, cont, snap_take, args);
-	cont_hdl_put(op->ctx->client, args->coh);
 	if (rc != 0)
 		return rc;
 	*args->nr = args->found;
@@ -217,21 +211,17 @@ snap_destroy_op(struct op *op, void *arg)
 {
 	struct snap_destroy_args *args = arg;
 	Mgmt__ContSnapDestroyReq req = MGMT__CONT_SNAP_DESTROY_REQ__INIT;
-	struct cont *cont;
-	int rc;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	cont = cont_hdl_get(op->ctx->client, args->coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.cont_handle = msg_uuid(cont->handle);
 	req.lo = args->epr.epr_lo;
 	req.hi = args->epr.epr_hi;
-	rc = cont_request(
+	return cont_request(
 	    op, cont,
 	    &(struct ms_request){.opc = OPC_MS_CONT_SNAP_DESTROY, .msg = &req.base, .id = &req.id});
-	cont_hdl_put(op->ctx->client, args->coh);
-	return rc;
 }
 
 int
@@ -269,14 +259,9 @@ static int co_fn
 snap_oit_create_op(struct op *op, void *arg)
 {
 	struct snap_oit_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
-	int rc;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	rc = cont_snap_find(op, cont, args->epoch);
-	cont_hdl_put(op->ctx->client, args->coh);
-	return rc;
+	return cont != NULL ? cont_snap_find(op, cont, args->epoch) : -DER_NO_HDL;
 }
 
 int

@@ -124,10 +124,14 @@ session_get_cap(struct op *op, struct cont *cont, uint64_t id, struct cont_cap *
 	due = s->id == id && now_ns >= s->renew_ns;
 	if (due)
 		s->renew_ns = now_ns + AGAIN_MS * MS;
+	open = s->id == id;
+	*ret_cap = s->cap;
 	pthread_mutex_unlock(cont->lock);
+	if (!joined && !due)
+		return open ? 0 : -DER_EVICTED;
 	if (joined)
 		rc = session_renew(op, cont, id, RELAY_LASTING_MS, 0, NULL);
-	else if (due)
+	else
 		(void)session_renew(op, cont, id, RELAY_LASTING_MS, now_ns + BRIEF_MS * MS, NULL);
 	if (rc != 0)
 		return rc;
@@ -286,7 +290,7 @@ static int co_fn
 opens_report_op(struct op *op, void *arg)
 {
 	struct opens_call *c = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, c->coh);
+	CONT_PIN(cont, op->ctx->client, c->coh);
 	int rc = -DER_EVICTED;
 
 	if (cont == NULL)
@@ -308,7 +312,6 @@ opens_report_op(struct op *op, void *arg)
 		rc = pool_refresh(op, cont->pool, c->report.map_ver - 1);
 	if (rc == 0 && atomic_load(&cont->pool->map_ver) < c->report.map_ver)
 		rc = -DER_STALE;
-	cont_hdl_put(op->ctx->client, c->coh);
 	return rc;
 }
 
@@ -384,7 +387,7 @@ static int co_fn
 ask_op(struct op *op, void *arg)
 {
 	struct asking *a = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, a->coh);
+	CONT_PIN(cont, op->ctx->client, a->coh);
 	int rc;
 
 	if (cont == NULL)
@@ -401,7 +404,6 @@ ask_op(struct op *op, void *arg)
 	else
 		rc = session_get(op, cont, a->what == ASK_HOLDER ? cont->session_kinds : 0,
 				 &a->token);
-	cont_hdl_put(op->ctx->client, a->coh);
 	return rc;
 }
 
@@ -438,8 +440,7 @@ dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
 int
 dc_session_join(daos_handle_t coh, uint64_t token)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 	int rc = 0;
 
 	if (cont == NULL)
@@ -450,7 +451,6 @@ dc_session_join(daos_handle_t coh, uint64_t token)
 	else if (session_at(cont, token)->id != token && token_is_session(token))
 		*session_at(cont, token) = (struct cont_session){.id = token};
 	pthread_mutex_unlock(cont->lock);
-	cont_hdl_put(client, coh);
 	return rc;
 }
 
@@ -458,29 +458,25 @@ bool
 dc_session_ended(daos_handle_t coh, uint64_t token, bool ask)
 {
 	struct asking a = {.what = ASK_CHECK, .coh = coh, .token = token};
-	struct client *client = client_default();
-	struct cont *cont;
+	CONT_PIN(cont, client_default(), coh);
 	bool ended;
 
 	if (!token_is_session(token))
 		return false;
 	if (ask)
 		return op_run(NULL, ask_op, &a, sizeof(a)) == -DER_EVICTED;
-	cont = client == NULL ? NULL : cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return true;
 	pthread_mutex_lock(cont->lock);
 	ended = session_at(cont, token)->id != token;
 	pthread_mutex_unlock(cont->lock);
-	cont_hdl_put(client, coh);
 	return ended;
 }
 
 bool
 dc_session_is_sure(daos_handle_t coh, uint64_t token)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 	uint64_t now_ns = dc_clock_ns(false);
 	bool sure;
 
@@ -489,7 +485,6 @@ dc_session_is_sure(daos_handle_t coh, uint64_t token)
 	pthread_mutex_lock(cont->lock);
 	sure = session_at(cont, token)->id == token && now_ns < session_at(cont, token)->sure_ns;
 	pthread_mutex_unlock(cont->lock);
-	cont_hdl_put(client, coh);
 	return sure;
 }
 

@@ -72,16 +72,15 @@ static bool
 join(struct client *client, struct dc_connection *c, const ProtobufCBinaryData *offer)
 {
 	const size_t len = offer->len - OFFER_HEAD_BYTES;
-	struct cont *cont;
 
 	if (daos_pool_global2local((d_iov_t){offer->data + OFFER_HEAD_BYTES, len, len}, &c->poh) !=
 	    0)
 		return false;
 	if (cont_join(c, offer->data + sizeof(uuid_t)) == 0) {
 		if (ask(client, AGENT_SHARE_ENTER, NULL, offer->data, NULL) == 0) {
-			cont = cont_hdl_get(client, c->coh);
+			CONT_PIN(cont, client, c->coh);
+
 			cont->shared = true;
-			cont_hdl_put(client, c->coh);
 			return true;
 		}
 		daos_cont_close(c->coh, NULL);
@@ -95,7 +94,7 @@ join(struct client *client, struct dc_connection *c, const ProtobufCBinaryData *
 static void
 offer_make(struct client *client, const struct dc_connection *c, const uuid_t key, bool is_open)
 {
-	struct cont *cont = is_open ? cont_hdl_get(client, c->coh) : NULL;
+	CONT_PIN(cont, client, is_open ? c->coh : DAOS_HDL_INVAL);
 	uint8_t *buf = mem_calloc(1, SHARE_OFFER_MAX);
 	ProtobufCBinaryData offer = {.data = buf};
 	d_iov_t glob = {buf + OFFER_HEAD_BYTES, SHARE_OFFER_MAX - OFFER_HEAD_BYTES};
@@ -110,8 +109,6 @@ offer_make(struct client *client, const struct dc_connection *c, const uuid_t ke
 	}
 	if (buf != NULL)
 		(void)ask(client, AGENT_SHARE_OFFER, key, buf, &offer); /* it may still arrive */
-	if (cont != NULL)
-		cont_hdl_put(client, c->coh);
 	free(buf);
 }
 

@@ -32,6 +32,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread_shard.h"
 #include "net/fabric/carrier.h"
 #include "net/rpc/net_join.h"
 #include "proto/security/credential.h"
@@ -59,7 +60,9 @@ struct client {
 	struct handle_tbl *handles;
 	const struct hold_ops *hold_ops; /* NULL: handles have no lease */
 	void *hold_arg;
+	char before[CACHE_LINE]; /* every reply changes the clock, and every call reads the rest */
 	_Atomic uint64_t hlc;
+	char behind[CACHE_LINE];
 	_Atomic uint64_t round_trip_ns;
 	struct client_time time;
 
@@ -357,7 +360,7 @@ client_env(const struct client *client)
 struct handle_tbl *
 client_handles(struct client *client)
 {
-	return client->handles;
+	return client != NULL ? client->handles : NULL;
 }
 
 struct client_time *

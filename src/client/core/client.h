@@ -29,6 +29,7 @@
 #include "client/core/hold.h"
 #include "client/core/ms.h"
 #include "net/rpc/rpc.h"
+#include "proto/security/capability.h"
 #include "runtime/xs.h"
 
 struct client;
@@ -80,7 +81,7 @@ void client_thread_end(void);
 bool client_service_gone(const struct client *client);
 /* An engine answered a request for data: it has a lease, so the service is there. */
 void client_service_there(struct client *client);
-struct handle_tbl *client_handles(struct client *client);
+struct handle_tbl *client_handles(struct client *client); /* NULL without a client */
 /*
  * Make sure the client knows the system (asks the agent the first time). system NULL or "" = the
  * default one. Blocking, not from a coroutine. -DER_AGENT_COMM, -DER_NONEXIST (another system).
@@ -133,6 +134,14 @@ enum {
 	CTX_LEFT_MAX = 16,
 };
 
+/* A copy of a container's capability. */
+struct cont_cap {
+	uint8_t cap[CAP_BYTES];
+	uint32_t len;
+	uint8_t id[16];
+	uint64_t renewed_nr;
+};
+
 struct ctx {
 	struct client *client;
 	struct xs *xs;
@@ -152,6 +161,7 @@ struct ctx {
 	struct htable peers; /* struct ctx_peer by rank and tag */
 	void *bufs;          /* free message buffers, chained by their first word */
 	uint32_t buf_nr;
+	struct cont_cap cap; /* that cont_get_cap() has returned last */
 
 	/* Sharing: drivers take turns; see ctx_enter(). Unused by a thread's own context. */
 	pthread_mutex_t lock;

@@ -1,9 +1,7 @@
 /*
  * Shared locks, see locks.h. Like fork() they belong to the process, not to a client.
  */
-#include <stdatomic.h>
-#include <stdint.h>
-
+#include "base/thread_shard.h"
 #include "client/core/locks.h"
 
 /* Few enough for ThreadSanitizer, which follows 64 locks held by one thread. */
@@ -22,12 +20,11 @@ static struct {
 	_Alignas(64) pthread_mutex_t mutex; /* a cache line each */
 } locks[LOCK_NR] = {[0 ... LOCK_NR - 1] = {PTHREAD_MUTEX_INITIALIZER}};
 
-static _Atomic uint32_t shared_nr[LOCK_KIND_NR];
-
 pthread_mutex_t *
 locks_share(enum lock_kind kind)
 {
-	uint32_t turn = atomic_fetch_add_explicit(&shared_nr[kind], 1, memory_order_relaxed);
+	static _Thread_local uint32_t shared_nr[LOCK_KIND_NR];
+	uint32_t turn = thread_shard() + shared_nr[kind]++;
 
 	return &locks[kinds[kind].first_idx + turn % kinds[kind].nr].mutex;
 }

@@ -135,6 +135,72 @@ test_race(void **state)
 	handle_tbl_destroy(r.tbl);
 }
 
+/* The same through the shards. Each thread also releases pins that others have taken. */
+static _Atomic(struct pin *) passed;
+
+static void
+passed_swap(struct pin *pin)
+{
+	pin = atomic_exchange(&passed, pin);
+	if (pin != NULL)
+		handle_unpin(pin);
+	free(pin);
+}
+
+static void *
+sharded_main(void *arg)
+{
+	struct race *r = arg;
+
+	while (!atomic_load(&r->stop)) {
+		struct pin *pin = malloc(sizeof(*pin));
+		daos_handle_t own;
+
+		*pin = handle_pin(r->tbl, (daos_handle_t){r->cookie}, DAOS_HTYPE_CO);
+		assert_true(pin->obj == NULL || *(_Atomic int *)pin->obj == 0);
+		passed_swap(pin);
+		assert_int_equal(handle_add(r->tbl, DAOS_HTYPE_OBJ, &r->freed, count_free, &own),
+				 0);
+		assert_int_equal(handle_close(r->tbl, own, DAOS_HTYPE_OBJ), 0);
+	}
+	return NULL;
+}
+
+static void
+test_sharded_race(void **state)
+{
+	static _Atomic int freed[ROUNDS];
+	struct race r = {0};
+	pthread_t threads[THREADS];
+
+	assert_int_equal(handle_tbl_create(0, &r.tbl), 0);
+	for (int i = 0; i < THREADS; i++)
+		assert_int_equal(pthread_create(&threads[i], NULL, sharded_main, &r), 0);
+	for (int i = 0; i < ROUNDS; i++) {
+		const int turn_nr = r.freed;
+		daos_handle_t h;
+		struct pin pin;
+
+		assert_int_equal(handle_add(r.tbl, DAOS_HTYPE_CO, &freed[i], count_free, &h), 0);
+		r.cookie = h.cookie;
+		pin = handle_pin(r.tbl, h, DAOS_HTYPE_CO);
+		while (i % 16 == 0 && r.freed < turn_nr + 8)
+			sched_yield();
+		assert_int_equal(handle_close(r.tbl, h, DAOS_HTYPE_CO), 0);
+		assert_null(handle_pin(r.tbl, h, DAOS_HTYPE_CO).obj);
+		assert_int_equal(freed[i], 0);
+		handle_unpin(&pin);
+	}
+	r.stop = true;
+	for (int i = 0; i < THREADS; i++)
+		pthread_join(threads[i], NULL);
+	passed_swap(NULL);
+	for (int i = 0; i < ROUNDS; i++)
+		assert_int_equal(freed[i], 1);
+	assert_int_equal(handle_nr(r.tbl), 0);
+	handle_tbl_destroy(r.tbl);
+}
+
 int
 main(void)
 {
@@ -142,6 +208,7 @@ main(void)
 	    cmocka_unit_test(test_life),
 	    cmocka_unit_test(test_many),
 	    cmocka_unit_test(test_race),
+	    cmocka_unit_test(test_sharded_race),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ daos_kv_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handl
 	     daos_event_t *ev)
 {
 	struct client *client = client_default();
-	struct cont *cont;
+	CONT_PIN(cont, client, coh);
 	struct obj *obj;
 	int rc;
 
@@ -43,11 +43,9 @@ daos_kv_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handl
 		return -DER_INVAL;
 	if (!daos_is_kv(oid))
 		return op_done(ev, -DER_INVAL);
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
 	rc = obj_open(cont, oid, mode, &obj);
-	cont_hdl_put(client, coh);
 	if (rc == 0) {
 		rc = handle_add(client_handles(client), DAOS_HTYPE_KV, obj, kv_free, oh);
 		if (rc != 0)

@@ -103,12 +103,7 @@ daos_mgmt_list_pools(const char *group, daos_size_t *npools, daos_mgmt_pool_info
 int
 daos_pool_stop_svc(daos_handle_t poh, daos_event_t *ev)
 {
-	struct client *client = client_default();
+	POOL_PIN(pool, client_default(), poh);
 
-	if (client == NULL)
-		return -DER_UNINIT;
-	if (pool_hdl_get(client, poh) == NULL)
-		return op_done(ev, -DER_NO_HDL);
-	pool_hdl_put(client, poh);
-	return op_done(ev, 0);
+	return client_default() == NULL ? -DER_UNINIT : op_done(ev, pool != NULL ? 0 : -DER_NO_HDL);
 }

@@ -9,8 +9,7 @@ enum { FIRST_CHUNKS = 4 };
 struct dc_placement
 dc_cont_placement(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	CONT_PIN(cont, client_default(), coh);
 	struct dc_placement p = {.cell_bytes = 1};
 
 	if (cont == NULL)
@@ -18,7 +17,6 @@ dc_cont_placement(daos_handle_t coh)
 	p.needs_mark = (cont->place_flags & PLACE_VERSION_1) != 0;
 	p.any_class = cont->default_fac != 0;
 	p.cell_bytes = cont->ec_cell_bytes;
-	cont_hdl_put(client, coh);
 	return p;
 }
 
@@ -42,18 +40,15 @@ crowding_in(const struct cont *cont, const struct pool_map *map, daos_obj_id_t o
 uint32_t
 dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid)
 {
-	struct client *client = client_default();
-	struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	CONT_PIN(cont, client_default(), coh);
 	uint32_t sum = 0;
 
 	if (cont == NULL)
 		return 0;
 	if (pool_fills_differ(cont->pool)) {
-		struct pool_map *map = pool_cur_map(cont->pool);
+		MAP_PIN(map, cont->pool);
 
 		sum = crowding_in(cont, map, oid);
-		pool_map_put(map);
 	}
-	cont_hdl_put(client, coh);
 	return sum;
 }

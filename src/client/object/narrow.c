@@ -59,19 +59,17 @@ daos_oclass_id_t
 dc_class_narrow(daos_handle_t coh, daos_oclass_id_t cid)
 {
 	struct client *client = cid != OC_UNKNOWN ? client_default() : NULL;
-	struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	CONT_PIN(cont, client, coh);
 	char names[2][MAX_OBJ_CLASS_NAME_LEN];
 	daos_oclass_id_t narrowed = cid;
 
 	if (cont == NULL)
 		return cid;
 	if (cont->narrows) {
-		struct pool_map *map = pool_cur_map(cont->pool);
+		MAP_PIN(map, cont->pool);
 
 		narrowed = class_narrowed(cont, map, cid);
-		pool_map_put(map);
 	}
-	cont_hdl_put(client, coh);
 	if (narrowed != cid && is_first_narrowing(cid)) {
 		(void)oclass_to_name(cid, names[0]);
 		(void)oclass_to_name(narrowed, names[1]);

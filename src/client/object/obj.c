@@ -42,7 +42,9 @@ obj_unref(struct obj *obj)
 		return;
 	obj_layout_put(obj->layout);
 	ec_code_destroy(obj->code);
-	cont_unref(obj->cont);
+	if (obj->cont_pin.obj == NULL)
+		cont_unref(obj->cont);
+	handle_unpin(&obj->cont_pin);
 	free(obj);
 }
 
@@ -52,28 +54,15 @@ obj_hdl_free(void *arg)
 	obj_unref(arg);
 }
 
-struct obj *
-obj_hdl_get(struct client *client, daos_handle_t oh)
-{
-	return handle_get(client_handles(client), oh, DAOS_HTYPE_OBJ);
-}
-
-void
-obj_hdl_put(struct client *client, daos_handle_t oh)
-{
-	handle_put(client_handles(client), oh);
-}
-
 int
 obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj)
 {
-	struct pool_map *map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	struct oclass_shape shape;
 	struct obj *obj;
 	int rc;
 
 	rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags, &shape);
-	pool_map_put(map);
 	if (rc != 0)
 		return rc;
 	obj = mem_new(struct obj);
@@ -82,7 +71,8 @@ obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 	atomic_init(&obj->refs, 1);
 	obj->lock = locks_share(LOCK_OBJ);
 	obj->client = cont->client;
-	obj->cont = cont_ref(cont);
+	obj->cont_pin = handle_pin(client_handles(cont->client), cont->hdl, DAOS_HTYPE_CO);
+	obj->cont = obj->cont_pin.obj != NULL ? cont : cont_ref(cont);
 	obj->oid = oid;
 	obj->mode = mode;
 	obj->shape = shape;
@@ -137,7 +127,7 @@ daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_hand
 	      daos_event_t *ev)
 {
 	struct client *client = client_default();
-	struct cont *cont;
+	CONT_PIN(cont, client, coh);
 	struct obj *obj;
 	int rc;
 
@@ -145,11 +135,9 @@ daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_hand
 		return -DER_UNINIT;
 	if (oh == NULL)
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
 	rc = obj_open(cont, oid, mode, &obj);
-	cont_hdl_put(client, coh);
 	if (rc == 0) {
 		rc = handle_add(client_handles(client), DAOS_HTYPE_OBJ, obj, obj_hdl_free, oh);
 		if (rc != 0)
@@ -172,7 +160,8 @@ daos_obj_close(daos_handle_t oh, daos_event_t *ev)
 
 struct obj_layout {
 	_Atomic uint32_t refs;
-	struct pool_map *map;      /* counted */
+	struct pool_map *map;
+	struct pin map_pin;
 	_Atomic uint64_t places[]; /* per shard, 0 = not computed */
 };
 
@@ -194,7 +183,7 @@ obj_layout_put(struct obj_layout *layout)
 	if (layout == NULL ||
 	    atomic_fetch_sub_explicit(&layout->refs, 1, memory_order_acq_rel) != 1)
 		return;
-	pool_map_put(layout->map);
+	handle_unpin(&layout->map_pin);
 	free(layout);
 }
 
@@ -208,7 +197,8 @@ layout_create(struct obj *obj, struct obj_layout **ret_layout)
 	if (layout == NULL)
 		return -DER_NOMEM;
 	atomic_init(&layout->refs, 1);
-	layout->map = pool_cur_map(obj->cont->pool);
+	layout->map_pin = pool_map_pin(obj->cont->pool);
+	layout->map = layout->map_pin.obj;
 	*ret_layout = layout;
 	return 0;
 }
@@ -315,19 +305,17 @@ dc_obj_shards(daos_handle_t oh, struct obj_shards **ret_shards)
 {
 	struct client *client = client_default();
 	struct obj_layout *layout = NULL;
-	struct obj *obj;
+	OBJ_PIN(obj, client, oh);
 	int rc;
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	obj = obj_hdl_get(client, oh);
 	if (obj == NULL)
 		return -DER_NO_HDL;
 	rc = obj_layout_get(obj, &layout);
 	if (rc == 0)
 		rc = shards_make(obj, layout, ret_shards);
 	obj_layout_put(layout);
-	obj_hdl_put(client, oh);
 	return rc;
 }
 

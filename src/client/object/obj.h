@@ -19,7 +19,8 @@ struct obj_layout;
 struct obj {
 	struct client *client;
 	_Atomic uint32_t refs;
-	struct cont *cont; /* counted */
+	struct cont *cont;
+	struct pin cont_pin; /* if the handle was closed already, cont is counted instead */
 	daos_obj_id_t oid;
 	uint32_t mode;             /* DAOS_OO_* */
 	struct oclass_shape shape; /* from the id, which says everything: never changes */
@@ -54,8 +55,8 @@ int obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 int obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj);
 struct obj *obj_ref(struct obj *obj);
 void obj_unref(struct obj *obj);
-struct obj *obj_hdl_get(struct client *client, daos_handle_t oh);
-void obj_hdl_put(struct client *client, daos_handle_t oh);
+#define OBJ_PIN(var, client, hdl)                                                                  \
+	PIN(obj, var, handle_pin(client_handles(client), hdl, DAOS_HTYPE_OBJ))
 /* -DER_NO_PERM when the object or its container is open for reading only. It may wait in
  * cont_admit_class(). */
 int obj_check_writable(const struct obj *obj);

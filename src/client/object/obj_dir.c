@@ -15,13 +15,11 @@ enum { CANDIDATE_NR = 16, ANSWER_MS = 3000 };
 void
 dc_dir_view_set(daos_handle_t oh, struct dir_view view)
 {
-	struct client *client = client_default();
-	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
+	OBJ_PIN(obj, client_default(), oh);
 
 	if (obj == NULL)
 		return;
 	obj->dir = view;
-	obj_hdl_put(client, oh);
 }
 
 void
@@ -34,15 +32,11 @@ obj_dir_advised(struct obj *obj, uint8_t advice)
 uint8_t
 dc_dir_advice(daos_handle_t oh)
 {
-	struct client *client = client_default();
-	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
-	uint8_t advice;
+	OBJ_PIN(obj, client_default(), oh);
 
 	if (obj == NULL)
 		return 0;
-	advice = atomic_exchange(&obj->dir_advice, 0);
-	obj_hdl_put(client, oh);
-	return advice;
+	return atomic_exchange(&obj->dir_advice, 0);
 }
 
 /* --- extensions --- */
@@ -127,15 +121,13 @@ static int co_fn
 marking_op(struct op *op, void *arg)
 {
 	struct marking *m = *(struct marking **)arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, m->coh);
-	struct pool_map *map;
+	CONT_PIN(cont, op->ctx->client, m->coh);
 	int rc;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	rc = m->drops ? 0 : extension_choose(cont, map, m->dir, &m->extension);
-	pool_map_put(map);
 	m->op = op;
 	op->deadline_ns = xs_now_fresh_ns(op->ctx->xs) + ANSWER_MS * 1000000ull;
 	if (rc == 0)
@@ -143,7 +135,6 @@ marking_op(struct op *op, void *arg)
 	if (rc == 0)
 		rc = op_for_each(dir_group_nr(m->extension), OBJ_PAR_MAX, group_mark, m);
 	obj_unref(m->header);
-	cont_hdl_put(op->ctx->client, m->coh);
 	return rc;
 }
 
@@ -197,16 +188,10 @@ int
 dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
 	     const void *bytes)
 {
-	struct client *client = client_default();
-	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
-	struct tx *tx = obj != NULL ? tx_hdl_get(client, th) : NULL;
-	int rc = tx != NULL && tx->kind == TX_RW
-		     ? expect(container_of(tx, struct tx_rw, tx), obj, dkey, seen, bytes)
-		     : -DER_NO_HDL;
+	OBJ_PIN(obj, client_default(), oh);
+	TX_PIN(tx, client_default(), th);
 
-	if (tx != NULL)
-		tx_hdl_put(client, th);
-	if (obj != NULL)
-		obj_hdl_put(client, oh);
-	return rc;
+	if (obj == NULL || tx == NULL || tx->kind != TX_RW)
+		return -DER_NO_HDL;
+	return expect(container_of(tx, struct tx_rw, tx), obj, dkey, seen, bytes);
 }

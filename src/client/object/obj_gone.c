@@ -242,8 +242,7 @@ obj_rpc_hopeless(struct obj_rpc *r, uint64_t since_ns, bool put_off)
 bool
 dc_obj_is_down(daos_handle_t oh)
 {
-	struct client *client = client_default();
-	struct obj *obj = client == NULL ? NULL : obj_hdl_get(client, oh);
+	OBJ_PIN(obj, client_default(), oh);
 	struct obj_layout *layout = NULL;
 	struct obj_target target;
 	bool down;
@@ -254,6 +253,5 @@ dc_obj_is_down(daos_handle_t oh)
 	for (uint32_t m = 0; down && m < obj->shape.group_size; m++)
 		down = obj_layout_target(obj, layout, 0, m, &target) == 0 && target.absent;
 	obj_layout_put(layout);
-	obj_hdl_put(client, oh);
 	return down;
 }

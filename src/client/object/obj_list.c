@@ -483,7 +483,7 @@ static int co_fn
 recx_op(struct op *op, void *arg)
 {
 	struct recx_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
@@ -499,7 +499,6 @@ recx_op(struct op *op, void *arg)
 		rc = alias_pair(&aliases, &args->dkey, &args->akey);
 	if (rc == 0)
 		rc = recx_list(op, obj, args);
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 
@@ -541,7 +540,7 @@ static int co_fn
 keys_op(struct op *op, void *arg)
 {
 	struct keys_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
@@ -560,7 +559,6 @@ keys_op(struct op *op, void *arg)
 	else if (rc == 0)
 		rc = obj_list_full_keys(op, obj, args->dkey, args->nr, args->kds, args->sgl,
 					args->anchor);
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 
@@ -682,7 +680,7 @@ static int co_fn
 seek_op(struct op *op, void *arg)
 {
 	struct seek_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
@@ -698,7 +696,6 @@ seek_op(struct op *op, void *arg)
 		rc = alias_pair(&aliases, &args->dkey, &args->akey);
 	if (rc == 0)
 		rc = seek_run(op, obj, args);
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 
@@ -718,17 +715,15 @@ daos_obj_anchor_split(daos_handle_t oh, uint32_t *nr, daos_anchor_t *anchors)
 {
 	struct client *client = client_default();
 	uint32_t i, groups, parts;
-	struct obj *obj;
+	OBJ_PIN(obj, client, oh);
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (nr == NULL)
 		return -DER_INVAL;
-	obj = obj_hdl_get(client, oh);
 	if (obj == NULL)
 		return -DER_NO_HDL;
 	groups = obj->shape.group_nr;
-	obj_hdl_put(client, oh);
 	/* Without anchors the parts are those of daos_obj_anchor_set(): one for each group. */
 	parts = anchors == NULL || *nr == 0 || *nr > groups ? groups : *nr;
 	for (i = 0; anchors != NULL && i < parts; i++) {
@@ -745,15 +740,13 @@ daos_obj_anchor_set(daos_handle_t oh, uint32_t index, daos_anchor_t *anchor)
 {
 	struct client *client = client_default();
 	uint32_t groups;
-	struct obj *obj;
+	OBJ_PIN(obj, client, oh);
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	obj = obj_hdl_get(client, oh);
 	if (obj == NULL)
 		return -DER_NO_HDL;
 	groups = obj->shape.group_nr;
-	obj_hdl_put(client, oh);
 	if (anchor == NULL || index >= groups)
 		return -DER_INVAL;
 	memset(anchor, 0, sizeof(*anchor));

@@ -23,23 +23,18 @@ uint64_t
 dc_obj_position(daos_handle_t oh, const void *dkey, size_t len)
 {
 	const daos_key_t key = {.iov_buf = (void *)dkey, .iov_buf_len = len, .iov_len = len};
-	struct client *client = client_default();
-	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
-	uint64_t position;
+	OBJ_PIN(obj, client_default(), oh);
 
 	if (obj == NULL)
 		return 0;
-	position = (uint64_t)obj_group_number(obj, obj_group_of(obj, &key)) << hash_bits(obj) |
-		   XXH3_128bits(dkey, len).high64 >> (64 - hash_bits(obj));
-	obj_hdl_put(client, oh);
-	return position;
+	return (uint64_t)obj_group_number(obj, obj_group_of(obj, &key)) << hash_bits(obj) |
+	       XXH3_128bits(dkey, len).high64 >> (64 - hash_bits(obj));
 }
 
 daos_anchor_t
 dc_obj_anchor_at(daos_handle_t oh, uint64_t position)
 {
-	struct client *client = client_default();
-	struct obj *obj = client != NULL ? obj_hdl_get(client, oh) : NULL;
+	OBJ_PIN(obj, client_default(), oh);
 	daos_anchor_t anchor = {.da_type = DAOS_ANCHOR_TYPE_KEY,
 				.da_buf = {ANCHOR_INSIDE, ANCHOR_HASHED_BYTES}};
 	uint64_t hash;
@@ -52,6 +47,5 @@ dc_obj_anchor_at(daos_handle_t oh, uint64_t position)
 		anchor.da_shard = position >> hash_bits(obj);
 	else
 		anchor.da_type = DAOS_ANCHOR_TYPE_EOF;
-	obj_hdl_put(client, oh);
 	return anchor;
 }

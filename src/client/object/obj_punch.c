@@ -515,7 +515,7 @@ static int co_fn
 punch_op(struct op *op, void *arg)
 {
 	struct punch_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
 	int rc;
@@ -535,7 +535,6 @@ punch_op(struct op *op, void *arg)
 		rc = obj_punch(op, obj, args->flags, args->dkeys, args->akey_nr, args->akeys);
 	else
 		rc = obj_punch_dkeys(op, obj, args->flags, args->dkey_nr, args->dkeys);
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 

@@ -515,7 +515,7 @@ static int co_fn
 query_op(struct op *op, void *arg)
 {
 	struct query_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	int rc;
 
 	if (obj == NULL)
@@ -523,7 +523,6 @@ query_op(struct op *op, void *arg)
 	rc = query_check(op, obj, args);
 	if (rc == 0)
 		rc = query_run(op, obj, args);
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 
@@ -547,7 +546,7 @@ static int co_fn
 max_epoch_op(struct op *op, void *arg)
 {
 	struct max_epoch_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	struct obj_found found;
 	int rc;
 
@@ -558,7 +557,6 @@ max_epoch_op(struct op *op, void *arg)
 		rc = obj_query(op, obj, 0, NULL, NULL, &found);
 	if (rc == 0)
 		*args->epoch = found.max_epoch;
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 

@@ -608,7 +608,7 @@ static int co_fn
 rw_op(struct op *op, void *arg)
 {
 	struct rw_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 	int rc;
 
 	if (obj == NULL)
@@ -616,7 +616,6 @@ rw_op(struct op *op, void *arg)
 	rc = args_check(op, obj, args);
 	if (rc == 0)
 		rc = rw_call(op, obj, args);
-	obj_hdl_put(op->ctx->client, args->oh);
 	return rc;
 }
 

@@ -188,13 +188,12 @@ verify_op(struct op *op, void *arg)
 {
 	struct verify_args *args = arg;
 	struct verify v = {.op = op, .asked = args->epoch == DAOS_EPOCH_MAX ? 0 : args->epoch};
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
+	CONT_PIN(cont, op->ctx->client, args->coh);
 	int rc;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	rc = witness_open(cont, args->oid, 0, &v.first);
-	cont_hdl_put(op->ctx->client, args->coh);
 	if (rc != 0)
 		return rc;
 	if (v.first->shape.group_size == 1) {

@@ -180,28 +180,24 @@ daos_obj_generate_oid2(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t 
 {
 	struct client *client = client_default();
 	daos_oclass_id_t named;
-	struct pool_map *map;
-	struct cont *cont;
+	CONT_PIN(cont, client, coh);
 	int rc;
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (oid == NULL || !daos_otype_t_is_valid(type))
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	named = cid = cont->narrows ? dc_class_narrow(coh, cid) : cid;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	rc = oid_class(cont, map, type, hints, &cid);
 	if (rc != 0)
 		refused_log(cont, map, type, hints, cid, rc);
-	pool_map_put(map);
 	if (rc == 0 && named != OC_UNKNOWN && named != OC_RP_XSF)
 		rc = cont_admit_class(cont, named);
 	if (rc == 0)
 		oid->hi = (uint32_t)oid->hi | oid_make(type, cid, 0).hi;
-	cont_hdl_put(client, coh);
 	return rc;
 }
 
@@ -215,20 +211,16 @@ daos_obj_generate_oid(daos_handle_t coh, daos_obj_id_t *oid, enum daos_otype_t t
 bool
 dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
 {
-	struct client *client = client_default();
-	struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	CONT_PIN(cont, client_default(), coh);
 	struct oclass_shape shape;
-	struct pool_map *map;
 	bool fits;
 
 	if (cont == NULL)
 		return false;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	fits = oid_class(cont, map, DAOS_OT_ARRAY_BYTE, 0, &cid) == 0 &&
 	       oclass_shape(map, cid, cont->place_flags, &shape) == 0 &&
 	       shape.group_size - shape.data_nr >= cont->redun_fac;
-	pool_map_put(map);
-	cont_hdl_put(client, coh);
 	return fits;
 }
 

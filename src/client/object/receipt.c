@@ -172,7 +172,7 @@ static int co_fn
 ask_op(struct op *op, void *arg)
 {
 	const struct asking *a = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, a->coh);
+	CONT_PIN(cont, op->ctx->client, a->coh);
 	struct obj_layout *layout = NULL;
 	struct obj *obj = NULL;
 	int rc = -DER_TX_UNCERTAIN;
@@ -185,7 +185,6 @@ ask_op(struct op *op, void *arg)
 	obj_layout_put(layout);
 	if (obj != NULL)
 		obj_unref(obj);
-	cont_hdl_put(op->ctx->client, a->coh);
 	return rc;
 }
 

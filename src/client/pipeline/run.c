@@ -440,9 +440,10 @@ static int co_fn
 run_op(struct op *op, void *arg)
 {
 	const daos_pipeline_run_t *a = arg;
+	OBJ_PIN(obj, op->ctx->client, a->oh);
 	struct run r = {
 	    .args = a,
-	    .aliases = {.op = op, .obj = obj_hdl_get(op->ctx->client, a->oh)},
+	    .aliases = {.op = op, .obj = obj},
 	    .iods = a->iods,
 	    .iod_nr = *a->nr_iods,
 	};
@@ -459,7 +460,6 @@ run_op(struct op *op, void *arg)
 		run_finish(&r);
 	aliases_fini(&r.aliases);
 	compiled_fini(&r.compiled);
-	obj_hdl_put(op->ctx->client, a->oh);
 	return rc;
 }
 

@@ -15,17 +15,14 @@ static int co_fn
 ask_op(struct op *op, void *arg)
 {
 	const struct asking *a = arg;
-	struct pool *pool = pool_hdl_get(op->ctx->client, a->poh);
-	int rc;
+	POOL_PIN(pool, op->ctx->client, a->poh);
 
 	if (pool == NULL)
 		return -DER_NO_HDL;
 	*a->handle_field = msg_uuid(pool->handle);
 	if (a->pool_field != NULL)
 		*a->pool_field = pool->uuid_str;
-	rc = pool_request(op, pool, &a->request);
-	pool_hdl_put(op->ctx->client, a->poh);
-	return rc;
+	return pool_request(op, pool, &a->request);
 }
 
 int

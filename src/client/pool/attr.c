@@ -22,32 +22,10 @@ enum {
 	PART_BYTES = RPC_INLINE_MAX - 256, /* the rest is for handles and the request's id */
 };
 
-/* The object of the handle, pinned while the operation lasts. */
 struct attr_target {
-	struct client *client;
-	daos_handle_t hdl;
 	struct pool *pool;
 	struct cont *cont; /* NULL: the pool's attributes */
 };
-
-static int
-target_get(struct op *op, const struct attr_args *args, struct attr_target *t)
-{
-	*t = (struct attr_target){.client = op->ctx->client, .hdl = args->hdl};
-	if (args->is_cont) {
-		t->cont = cont_hdl_get(t->client, t->hdl);
-		t->pool = t->cont == NULL ? NULL : t->cont->pool;
-	} else {
-		t->pool = pool_hdl_get(t->client, t->hdl);
-	}
-	return t->pool == NULL ? -DER_NO_HDL : 0;
-}
-
-static void
-target_put(struct attr_target *t)
-{
-	handle_put(client_handles(t->client), t->hdl);
-}
 
 static void
 req_fill(const struct attr_target *t, Mgmt__AttrReq *req)
@@ -91,18 +69,18 @@ attr_call(struct op *op, const struct attr_args *args, uint32_t pool_opc, uint32
 	Mgmt__Attr *attrs = NULL;
 	CLEANUP(freep)
 	Mgmt__Attr **ptrs = NULL;
-	struct attr_target t;
+	CONT_PIN(cont, op->ctx->client, args->is_cont ? args->hdl : DAOS_HDL_INVAL);
+	POOL_PIN(pool, op->ctx->client, args->is_cont ? DAOS_HDL_INVAL : args->hdl);
+	const struct attr_target t = {cont != NULL ? cont->pool : pool, cont};
 	uint32_t opc;
 	int i, nr = args->names == NULL ? 0 : args->nr;
-	int rc;
 
 	attrs = mem_calloc(nr + 1, sizeof(*attrs));
 	ptrs = mem_calloc(nr + 1, sizeof(*ptrs));
 	if (attrs == NULL || ptrs == NULL)
 		return -DER_NOMEM;
-	rc = target_get(op, args, &t);
-	if (rc != 0)
-		return rc;
+	if (t.pool == NULL)
+		return -DER_NO_HDL;
 	for (i = 0; i < nr; i++) {
 		mgmt__attr__init(&attrs[i]);
 		attrs[i].name = (char *)args->names[i];
@@ -117,16 +95,13 @@ attr_call(struct op *op, const struct attr_args *args, uint32_t pool_opc, uint32
 	req.attrs = ptrs;
 	opc = t.cont != NULL ? cont_opc : pool_opc;
 	if (ret_rep == NULL)
-		rc = target_request(
+		return target_request(
 		    op, &t, &(struct ms_request){.opc = opc, .msg = &req.base, .id = &req.id});
-	else
-		rc = target_request(op, &t,
-				    &(struct ms_request){.opc = opc,
-							 .msg = &req.base,
-							 .rep_desc = &mgmt__attr_rep__descriptor,
-							 .ret_rep = ret_rep});
-	target_put(&t);
-	return rc;
+	return target_request(op, &t,
+			      &(struct ms_request){.opc = opc,
+						   .msg = &req.base,
+						   .rep_desc = &mgmt__attr_rep__descriptor,
+						   .ret_rep = ret_rep});
 }
 
 /* Names with their zeros, as many as fit; the size of all of them. */

@@ -47,7 +47,7 @@ pool_unref(struct pool *pool)
 	if (pool == NULL || atomic_fetch_sub_explicit(&pool->refs, 1, memory_order_acq_rel) != 1)
 		return;
 	client_hold_drop(pool->client, &pool->hold);
-	pool_map_put(pool->map);
+	handle_close(client_handles(pool->client), (daos_handle_t){pool->map_cookie}, HTYPE_MAP);
 	free(pool->gone);
 	free(pool->fills);
 	free(pool);
@@ -65,50 +65,57 @@ pool_hdl_free(void *obj)
 	pool_unref(obj);
 }
 
-struct pool *
-pool_hdl_get(struct client *client, daos_handle_t poh)
-{
-	return handle_get(client_handles(client), poh, DAOS_HTYPE_POOL);
-}
-
-void
-pool_hdl_put(struct client *client, daos_handle_t poh)
-{
-	handle_put(client_handles(client), poh);
-}
-
 /* --- map --- */
+
+struct pin
+pool_map_pin(struct pool *pool)
+{
+	struct pin pin;
+
+	do /* a newer one may just be replacing it */
+		pin = handle_pin(client_handles(pool->client), (daos_handle_t){pool->map_cookie},
+				 HTYPE_MAP);
+	while (pin.obj == NULL);
+	return pin;
+}
 
 struct pool_map *
 pool_cur_map(struct pool *pool)
 {
-	struct pool_map *map;
+	MAP_PIN(map, pool);
 
-	pthread_mutex_lock(pool->lock);
-	map = pool_map_get(pool->map);
-	pthread_mutex_unlock(pool->lock);
-	return map;
+	return pool_map_get(map);
+}
+
+static void
+map_hdl_free(void *map)
+{
+	pool_map_put(map);
 }
 
 /* Take over map (consumed) when it is newer. Its ranks are addresses to ask for the service. */
-static void
+static int
 pool_set_map(struct pool *pool, struct pool_map *map)
 {
-	struct pool_map *old = map;
-	uint32_t i;
+	daos_handle_t hdl;
 
-	for (i = 0; i < pool_map_rank_nr(map); i++)
+	for (uint32_t i = 0; i < pool_map_rank_nr(map); i++)
 		client_learn_rank(pool->client, pool_map_rank(map, i)->uri,
 				  pool_map_rank(map, i)->rank);
+	if (handle_add(client_handles(pool->client), HTYPE_MAP, map, map_hdl_free, &hdl) != 0) {
+		pool_map_put(map);
+		return -DER_NOMEM;
+	}
 	pthread_mutex_lock(pool->lock);
 	if (pool->map == NULL || pool_map_version(map) > pool_map_version(pool->map)) {
-		old = pool->map;
 		pool->map = map;
+		hdl.cookie = atomic_exchange(&pool->map_cookie, hdl.cookie);
 		atomic_store(&pool->map_ver, pool_map_version(map));
 		atomic_store(&pool->features, pool_map_features(map));
 	}
 	pthread_mutex_unlock(pool->lock);
-	pool_map_put(old);
+	handle_close(client_handles(pool->client), hdl, HTYPE_MAP); /* the older one, if any */
+	return 0;
 }
 
 static int co_fn
@@ -133,12 +140,11 @@ pool_fetch_map(struct op *op, struct pool *pool, uint32_t known_ver)
 		return rc == -DER_TIMEDOUT || rc == -DER_NO_SERVICE ? 0 : rc;
 	pool_note_silent(pool, xs_now_ns(op->ctx->xs), rep->silent, rep->n_silent);
 	if (rep->map != NULL) {
-		struct pool_map *base = pool_cur_map(pool);
+		MAP_PIN(base, pool);
 
 		rc = pool_map_update(base, rep->map, &map);
-		pool_map_put(base);
 		if (rc == 0)
-			pool_set_map(pool, map);
+			rc = pool_set_map(pool, map);
 	}
 	mgmt__pool_map_get_rep__free_unpacked(rep, NULL);
 	return rc;
@@ -214,7 +220,9 @@ pool_from_rep(struct client *client, const Mgmt__PoolConnectRep *rep, struct poo
 		pool_map_put(map);
 		return rc;
 	}
-	pool_set_map(pool, map);
+	rc = pool_set_map(pool, map);
+	if (rc != 0)
+		return rc;
 	pool->rights = rep->rights;
 	if (rep->info != NULL)
 		pool->svc_leader = rep->info->svc_leader;
@@ -361,7 +369,7 @@ pool_disconnect_op(struct op *op, void *arg)
 {
 	daos_handle_t poh = *(daos_handle_t *)arg;
 	struct client *client = op->ctx->client;
-	struct pool *pool = pool_hdl_get(client, poh);
+	POOL_PIN(pool, client, poh);
 	int rc = 0;
 
 	if (pool == NULL)
@@ -372,7 +380,6 @@ pool_disconnect_op(struct op *op, void *arg)
 		rc = pool_send_disconnect(op, pool->uuid, pool->handle);
 	if (rc == 0)
 		rc = handle_close(client_handles(client), poh, DAOS_HTYPE_POOL);
-	pool_hdl_put(client, poh);
 	return rc;
 }
 
@@ -389,14 +396,13 @@ daos_pool_disconnect(daos_handle_t poh, daos_event_t *ev)
 static int
 pool_encode(struct pool *pool, struct codec_wr *w)
 {
-	struct pool_map *map = pool_cur_map(pool);
+	MAP_PIN(map, pool);
 	CLEANUP(freep)
 	uint8_t *packed = NULL;
 	size_t len;
 	int rc;
 
 	rc = pool_map_pack(map, &packed, &len);
-	pool_map_put(map);
 	if (rc != 0)
 		return rc;
 	codec_wr_u32(w, GLOB_MAGIC);
@@ -433,7 +439,7 @@ daos_pool_local2global(daos_handle_t poh, d_iov_t *glob)
 	struct client *client = client_default();
 	CLEANUP(codec_wr_fini)
 	struct codec_wr w;
-	struct pool *pool;
+	POOL_PIN(pool, client, poh);
 	int rc;
 
 	codec_wr_init(&w, 0);
@@ -441,11 +447,9 @@ daos_pool_local2global(daos_handle_t poh, d_iov_t *glob)
 		return -DER_UNINIT;
 	if (glob == NULL)
 		return -DER_INVAL;
-	pool = pool_hdl_get(client, poh);
 	if (pool == NULL)
 		return -DER_NO_HDL;
 	rc = pool_encode(pool, &w);
-	pool_hdl_put(client, poh);
 	return rc != 0 ? rc : glob_put(&w, glob);
 }
 
@@ -488,9 +492,10 @@ pool_decode(struct client *client, const d_iov_t *glob, struct pool **ret_pool)
 		return -DER_INVAL;
 	}
 	pool->from_global = true;
-	pool_set_map(pool, map);
-	*ret_pool = steal_ptr(pool);
-	return 0;
+	rc = pool_set_map(pool, map);
+	if (rc == 0)
+		*ret_pool = steal_ptr(pool);
+	return rc;
 }
 
 /* The pool may have been upgraded since its handle was saved. */

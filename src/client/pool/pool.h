@@ -28,6 +28,7 @@ struct pool {
 
 	pthread_mutex_t *lock; /* shared (locks.h); map */
 	struct pool_map *map;
+	_Atomic uint64_t map_cookie; /* of the handle that owns it */
 	_Atomic uint32_t map_ver;
 	_Atomic uint64_t features;   /* of that map */
 	_Atomic uint64_t refresh_ns; /* when somebody began to fetch a newer map; 0: nobody is */
@@ -44,11 +45,13 @@ struct pool {
 
 struct pool *pool_ref(struct pool *pool);
 void pool_unref(struct pool *pool);
-/* The pool of a handle, pinned: pool_hdl_put(). NULL when poh is none. */
-struct pool *pool_hdl_get(struct client *client, daos_handle_t poh);
-void pool_hdl_put(struct client *client, daos_handle_t poh);
+#define POOL_PIN(var, client, hdl)                                                                 \
+	PIN(pool, var, handle_pin(client_handles(client), hdl, DAOS_HTYPE_POOL))
 
-/* The current map, counted: pool_map_put(). */
+/* The current map, which is always there. */
+struct pin pool_map_pin(struct pool *pool);
+#define MAP_PIN(var, pool) PIN(pool_map, var, pool_map_pin(pool))
+/* The same, counted: pool_map_put(). */
 struct pool_map *pool_cur_map(struct pool *pool);
 /*
  * Get a map newer than known_ver, if there is one: 0 whether or not. Many operations may ask at a

@@ -191,14 +191,12 @@ static int co_fn
 pool_query_op(struct op *op, void *arg)
 {
 	struct query_args *args = arg;
-	struct pool *pool = pool_hdl_get(op->ctx->client, args->poh);
-	int rc;
+	POOL_PIN(pool, op->ctx->client, args->poh);
 
 	if (pool == NULL)
 		return -DER_NO_HDL;
-	rc = query_run(op, pool, args->for_df, args->ranks, args->info, args->prop, args->reserves);
-	pool_hdl_put(op->ctx->client, args->poh);
-	return rc;
+	return query_run(op, pool, args->for_df, args->ranks, args->info, args->prop,
+			 args->reserves);
 }
 
 int
@@ -295,18 +293,16 @@ static int co_fn
 pool_target_op(struct op *op, void *arg)
 {
 	struct target_args *args = arg;
-	struct client *client = op->ctx->client;
-	struct pool *pool = pool_hdl_get(client, args->poh);
+	POOL_PIN(pool, op->ctx->client, args->poh);
 	struct map_target target = {.id = MAP_NO_TARGET};
 	const struct map_rank *rank;
-	struct pool_map *map;
 	uint32_t i;
 	int rc = -DER_NONEXIST;
 
 	if (pool == NULL)
 		return -DER_NO_HDL;
 	rc = pool_refresh(op, pool, atomic_load(&pool->map_ver));
-	map = pool_cur_map(pool);
+	MAP_PIN(map, pool);
 	for (i = 0; target.id == MAP_NO_TARGET && i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
@@ -324,8 +320,6 @@ pool_target_op(struct op *op, void *arg)
 		if (target.state == TGT_ST_UPIN && target.role == TGT_ROLE_IN)
 			rc = target_space(op, pool, rank, args->index, &args->info->ta_space);
 	}
-	pool_map_put(map);
-	pool_hdl_put(client, args->poh);
 	return rc;
 }
 
@@ -481,7 +475,7 @@ pool_list_op(struct op *op, void *arg)
 	struct list_args *args = arg;
 	bool has_buf = args->cbuf != NULL || args->cbuf2 != NULL;
 	uint64_t room = has_buf ? *args->nr : 0;
-	struct pool *pool = pool_hdl_get(op->ctx->client, args->poh);
+	POOL_PIN(pool, op->ctx->client, args->poh);
 	uint64_t nr;
 	int rc;
 
@@ -493,7 +487,6 @@ pool_list_op(struct op *op, void *arg)
 		if (room > 0 && nr > room)
 			rc = -DER_TRUNC;
 	}
-	pool_hdl_put(op->ctx->client, args->poh);
 	return rc;
 }
 

@@ -44,7 +44,7 @@ static int co_fn
 engine_call(struct op *op, struct pool *pool, uint64_t deadline_ns, struct rpc_call *call)
 {
 	uint64_t now = xs_now_fresh_ns(op->ctx->xs);
-	struct pool_map *map = pool_cur_map(pool);
+	MAP_PIN(map, pool);
 	const struct map_rank *rank = engine_choose(op->ctx, pool, map);
 	struct rpc_peer *peer;
 	int rc = rank != NULL ? ctx_peer(op->ctx, rank->rank, rank->uri, 0, &peer) : -DER_UNREACH;
@@ -56,7 +56,6 @@ engine_call(struct op *op, struct pool *pool, uint64_t deadline_ns, struct rpc_c
 		rc = op_rpc(op, peer, call);
 	if (rank != NULL && (rc == -DER_UNREACH || rc == -DER_TIMEDOUT))
 		ctx_peer_doubt(op->ctx, rank->rank, 0);
-	pool_map_put(map);
 	return rc != 0 ? rc : call->status;
 }
 

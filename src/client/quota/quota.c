@@ -26,17 +26,14 @@ static int co_fn
 cont_ask_op(struct op *op, void *arg)
 {
 	const struct asking *a = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, a->handle);
-	int rc;
+	CONT_PIN(cont, op->ctx->client, a->handle);
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	*a->uuid = msg_uuid(cont->handle);
-	rc = a->relayed && pool_relay(op, cont->pool, &a->request, RELAY_SPACE_MS, NULL)
-		 ? 0
-		 : cont_request(op, cont, &a->request);
-	cont_hdl_put(op->ctx->client, a->handle);
-	return rc;
+	return a->relayed && pool_relay(op, cont->pool, &a->request, RELAY_SPACE_MS, NULL)
+		   ? 0
+		   : cont_request(op, cont, &a->request);
 }
 
 static struct ms_request
@@ -82,12 +79,9 @@ dc_cont_quota_set(daos_handle_t coh, Quota__SetReq *req, uint32_t *ret_project)
 bool
 dc_cont_has_user_directories(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	const struct cont *cont = client != NULL ? cont_hdl_get(client, coh) : NULL;
+	CONT_PIN(cont, client_default(), coh);
 	const bool has = cont != NULL && cont->user_directories;
 
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
 	return has;
 }
 

@@ -64,17 +64,11 @@ tx_join(struct op *op, const struct cont *cont, daos_handle_t th, bool change)
 int
 tx_check(struct client *client, const struct cont *cont, daos_handle_t th, bool change)
 {
-	struct tx *tx;
-	int rc;
+	TX_PIN(tx, client, th);
 
 	if (daos_handle_is_inval(th))
 		return 0;
-	tx = tx_hdl_get(client, th);
-	if (tx == NULL)
-		return -DER_NO_HDL;
-	rc = tx_allows(tx, cont, change);
-	tx_hdl_put(client, th);
-	return rc;
+	return tx != NULL ? tx_allows(tx, cont, change) : -DER_NO_HDL;
 }
 
 /* --- public calls --- */
@@ -93,20 +87,16 @@ int
 daos_tx_hdl2epoch(daos_handle_t th, daos_epoch_t *epoch)
 {
 	struct client *client = client_default();
-	struct tx *tx;
-	int rc = 0;
+	TX_PIN(tx, client, th);
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (epoch == NULL)
 		return -DER_INVAL;
-	tx = tx_hdl_get(client, th);
 	if (tx == NULL)
 		return -DER_NO_HDL;
-	if (tx->epoch != 0)
-		*epoch = tx->epoch;
-	else
-		rc = -DER_UNINIT;
-	tx_hdl_put(client, th);
-	return rc;
+	if (tx->epoch == 0)
+		return -DER_UNINIT;
+	*epoch = tx->epoch;
+	return 0;
 }

@@ -30,6 +30,8 @@ int tx_publish(struct tx *tx, void (*free_fn)(void *tx), daos_handle_t *th);
 /* The transaction behind a handle, pinned until tx_hdl_put(); NULL if it is none. */
 struct tx *tx_hdl_get(struct client *client, daos_handle_t th);
 void tx_hdl_put(struct client *client, daos_handle_t th);
+#define TX_PIN(var, client, hdl)                                                                   \
+	PIN(tx, var, handle_pin(client_handles(client), hdl, DAOS_HTYPE_TX))
 
 /*
  * Make op part of the transaction: the first thing that an operation with a th does. From now on

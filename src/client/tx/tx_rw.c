@@ -104,20 +104,16 @@ int
 daos_tx_open(daos_handle_t coh, daos_handle_t *th, uint64_t flags, daos_event_t *ev)
 {
 	struct client *client = client_default();
-	struct cont *cont;
-	int rc;
+	CONT_PIN(cont, client, coh);
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (th == NULL ||
 	    (flags & ~(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY | DC_TF_NO_HISTORY | DC_TF_RELIES)) != 0)
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
-	rc = tx_rw_open(cont, flags, th);
-	cont_hdl_put(client, coh);
-	return op_done(ev, rc);
+	return op_done(ev, tx_rw_open(cont, flags, th));
 }
 
 /* --- what ends it --- */

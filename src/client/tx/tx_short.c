@@ -90,14 +90,9 @@ static int co_fn
 short_op(struct op *op, void *arg)
 {
 	struct short_args *args = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, args->oh);
-	int rc;
+	OBJ_PIN(obj, op->ctx->client, args->oh);
 
-	if (obj == NULL)
-		return -DER_NO_HDL;
-	rc = punch_add(op, obj, args);
-	obj_hdl_put(op->ctx->client, args->oh);
-	return rc;
+	return obj != NULL ? punch_add(op, obj, args) : -DER_NO_HDL;
 }
 
 int

@@ -43,17 +43,13 @@ int
 daos_tx_open_snap(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *th, daos_event_t *ev)
 {
 	struct client *client = client_default();
-	struct cont *cont;
-	int rc;
+	CONT_PIN(cont, client, coh);
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (th == NULL || epoch == 0 || epoch == DAOS_EPOCH_MAX)
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
-	rc = snap_open(cont, epoch, th);
-	cont_hdl_put(client, coh);
-	return op_done(ev, rc);
+	return op_done(ev, snap_open(cont, epoch, th));
 }

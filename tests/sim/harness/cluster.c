@@ -412,7 +412,7 @@ uint32_t
 sc_members(struct sc *sc, daos_obj_id_t oid, const daos_key_t *dkey, uint32_t nodes[SC_ENGINES_MAX])
 {
 	const struct sc_client *c = &sc->clients[0];
-	struct pool *pool = pool_hdl_get(c->client, c->poh);
+	POOL_PIN(pool, c->client, c->poh);
 	struct pool_map *map = pool_cur_map(pool);
 	struct place_shard members[PLACE_SHARD_MAX];
 	struct oclass_shape shape;
@@ -430,7 +430,6 @@ sc_members(struct sc *sc, daos_obj_id_t oid, const daos_key_t *dkey, uint32_t no
 			SC_CHECK(nodes[i] + 1 < sc->conf.engine_nr);
 	}
 	pool_map_put(map);
-	pool_hdl_put(c->client, c->poh);
 	return shape.group_size;
 }
 

@@ -87,7 +87,7 @@ static void
 open_one(struct run *r, enum which k, uint32_t *serial)
 {
 	struct sc_client *c = &r->sc.clients[0];
-	struct pool *pool = pool_hdl_get(c->client, c->poh);
+	POOL_PIN(pool, c->client, c->poh);
 	struct pool_map *map = pool_cur_map(pool);
 	struct place_shard members[PLACE_SHARD_MAX];
 	struct oclass_shape shape;
@@ -110,7 +110,6 @@ open_one(struct run *r, enum which k, uint32_t *serial)
 	}
 	SC_CHECK(found);
 	pool_map_put(map);
-	pool_hdl_put(c->client, c->poh);
 	for (uint32_t i = 0; i < 2; i++) {
 		sc_use(&r->sc, i);
 		SC_RC(daos_obj_open(r->sc.clients[i].coh, oid, DAOS_OO_RW, &r->oh[i][k], NULL));

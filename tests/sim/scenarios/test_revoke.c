@@ -24,10 +24,9 @@ static void
 cap_keep(struct site *s)
 {
 	struct sc_client *c = &s->sc.clients[LOSER];
-	struct cont *cont = cont_hdl_get(c->client, c->coh);
+	CONT_PIN(cont, c->client, c->coh);
 
-	memcpy(s->cap, cont->cap, CAP_BYTES);
-	cont_hdl_put(c->client, c->coh);
+	memcpy(s->cap, cont->cap.cap, CAP_BYTES);
 }
 
 /* The administrator's node stands in for a client, because no scene cuts it off. */
@@ -145,7 +144,7 @@ static int co_fn
 evict_loser(struct sc *sc, void *arg)
 {
 	struct sc_client *c = &sc->clients[LOSER];
-	struct pool *pool = pool_hdl_get(c->client, c->poh);
+	POOL_PIN(pool, c->client, c->poh);
 	ProtobufCBinaryData handle = {.data = pool->handle, .len = sizeof(uuid_t)};
 	Mgmt__PoolEvictReq req = MGMT__POOL_EVICT_REQ__INIT;
 	struct ms_cmd cmd;
@@ -158,7 +157,6 @@ evict_loser(struct sc *sc, void *arg)
 	req.n_handles = 1;
 	rc = ms_call(sc->admin_ms, OPC_MS_POOL_EVICT, &req.base, NULL, NULL, 0);
 	ms_cmd_end(&cmd);
-	pool_hdl_put(c->client, c->poh);
 	return rc;
 }
 

@@ -91,7 +91,7 @@ static int co_fn
 call_op(struct op *op, void *arg)
 {
 	struct call *c = *(struct call **)arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, c->coh);
+	CONT_PIN(cont, op->ctx->client, c->coh);
 	int rc;
 
 	if (cont == NULL)
@@ -111,7 +111,6 @@ call_op(struct op *op, void *arg)
 	}
 	if (c->obj != NULL)
 		obj_unref(c->obj);
-	cont_hdl_put(op->ctx->client, c->coh);
 	return rc;
 }
 
@@ -284,8 +283,7 @@ is_whole(struct obj *obj)
 bool
 dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 	struct obj *obj;
 	bool fits = false;
 
@@ -295,32 +293,26 @@ dc_right_possible(daos_handle_t coh, daos_obj_id_t oid, bool write)
 		fits = shape_fits(obj, oid, write ? DELEG_WRITE : 0) && (!write || is_whole(obj));
 		obj_unref(obj);
 	}
-	cont_hdl_put(client, coh);
 	return fits;
 }
 
 int
 dc_rights_intend(daos_handle_t coh, uint64_t kinds)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	cont->session_kinds = kinds;
-	cont_hdl_put(client, coh);
 	return 0;
 }
 
 uint32_t
 dc_map_version(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 	uint32_t version = cont != NULL ? atomic_load(&cont->pool->map_ver) : 0;
 
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
 	return version;
 }
 
@@ -350,17 +342,13 @@ is_down(const struct pool_map *map, uint32_t rank)
 bool
 dc_rank_is_down(daos_handle_t coh, uint32_t rank)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	struct pool_map *map;
+	CONT_PIN(cont, client_default(), coh);
 	bool down;
 
 	if (cont == NULL)
 		return false;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	down = is_down(map, rank);
-	pool_map_put(map);
-	cont_hdl_put(client, coh);
 	return down;
 }
 
@@ -509,13 +497,9 @@ dc_deleg_close_former(daos_handle_t coh, uint64_t user, uint32_t nr)
 bool
 dc_delegs_have_level_8(daos_handle_t coh)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
-	const bool has = cont != NULL && (pool_features(cont->pool) & FEAT_LEVEL_8) != 0;
+	CONT_PIN(cont, client_default(), coh);
 
-	if (cont != NULL)
-		cont_hdl_put(client, coh);
-	return has;
+	return cont != NULL && (pool_features(cont->pool) & FEAT_LEVEL_8) != 0;
 }
 
 struct asking {

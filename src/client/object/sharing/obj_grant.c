@@ -36,8 +36,7 @@ int
 dc_members_get(daos_handle_t coh, daos_obj_id_t oid, const daos_key_t *dkey,
 	       struct dc_members *ret_members)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 	struct obj *obj;
 	int rc;
 
@@ -48,7 +47,6 @@ dc_members_get(daos_handle_t coh, daos_obj_id_t oid, const daos_key_t *dkey,
 		rc = members_find(obj, dkey, ret_members);
 		obj_unref(obj);
 	}
-	cont_hdl_put(client, coh);
 	return rc;
 }
 
@@ -111,7 +109,7 @@ static int co_fn
 reserve_op(struct op *op, void *arg)
 {
 	struct reserving *r = *(struct reserving **)arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, r->coh);
+	CONT_PIN(cont, op->ctx->client, r->coh);
 	struct obj *obj = NULL;
 	int rc;
 
@@ -123,7 +121,6 @@ reserve_op(struct op *op, void *arg)
 		rc = reserve_send(op, obj, r);
 	if (obj != NULL)
 		obj_unref(obj);
-	cont_hdl_put(op->ctx->client, r->coh);
 	return rc;
 }
 

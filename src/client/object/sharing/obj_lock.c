@@ -59,8 +59,7 @@ static int co_fn
 lock_op(struct op *op, void *arg)
 {
 	struct locking *l = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, l->oh);
-	int rc;
+	OBJ_PIN(obj, op->ctx->client, l->oh);
 
 	if (obj == NULL)
 		return -DER_NO_HDL;
@@ -73,9 +72,7 @@ lock_op(struct op *op, void *arg)
 				  .build = lock_build,
 				  .reply = lock_reply,
 				  .end = lock_end};
-	rc = obj_rpc_run(&l->rpc);
-	obj_hdl_put(op->ctx->client, l->oh);
-	return rc;
+	return obj_rpc_run(&l->rpc);
 }
 
 int

@@ -113,7 +113,7 @@ static int co_fn
 use_op(struct op *op, void *arg)
 {
 	struct use *u = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, u->coh);
+	CONT_PIN(cont, op->ctx->client, u->coh);
 	struct obj *obj;
 	int rc;
 
@@ -124,7 +124,6 @@ use_op(struct op *op, void *arg)
 		rc = use_send(op, u, obj);
 		obj_unref(obj);
 	}
-	cont_hdl_put(op->ctx->client, u->coh);
 	return rc;
 }
 
@@ -153,21 +152,18 @@ dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wa
 int
 dc_cont_token(daos_handle_t coh, uint64_t *ret_token)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	*ret_token = cont_token(cont);
-	cont_hdl_put(client, coh);
 	return 0;
 }
 
 void
 dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont)
 {
-	struct client *client = client_default();
-	struct cont *cont = client == NULL ? NULL : cont_hdl_get(client, coh);
+	CONT_PIN(cont, client_default(), coh);
 
 	uuid_clear(ret_pool);
 	uuid_clear(ret_cont);
@@ -175,7 +171,6 @@ dc_cont_uuids(daos_handle_t coh, uuid_t ret_pool, uuid_t ret_cont)
 		return;
 	uuid_copy(ret_pool, cont->pool->uuid);
 	uuid_copy(ret_cont, cont->uuid);
-	cont_hdl_put(client, coh);
 }
 
 struct silence {
@@ -188,14 +183,9 @@ static int co_fn
 silence_op(struct op *op, void *arg)
 {
 	struct silence *s = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, s->coh);
-	int rc;
+	CONT_PIN(cont, op->ctx->client, s->coh);
 
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	rc = cont_silences(op, cont, &s->clients, &s->ms, NULL);
-	cont_hdl_put(op->ctx->client, s->coh);
-	return rc;
+	return cont != NULL ? cont_silences(op, cont, &s->clients, &s->ms, NULL) : -DER_NO_HDL;
 }
 
 int

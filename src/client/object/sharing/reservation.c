@@ -76,7 +76,7 @@ request_send(struct reservation *r, struct reserved_target *t, enum reserve_op o
 	for (uint32_t i = first; i < t->account_nr && i - first < RESERVE_ACCOUNT_MAX; i++)
 		req.m.accounts[req.m.account_nr++] = t->accounts[i];
 	do {
-		struct pool_map *map = pool_cur_map(r->any->cont->pool);
+		MAP_PIN(map, r->any->cont->pool);
 		bool there = takes_writes(map, t);
 
 		req.rpc = (struct obj_rpc){.op = r->op,
@@ -87,7 +87,6 @@ request_send(struct reservation *r, struct reserved_target *t, enum reserve_op o
 					   .change = true,
 					   .build = request_build,
 					   .reply = request_reply};
-		pool_map_put(map);
 		rc = there ? obj_rpc_run(&req.rpc) : 0;
 	} while (rc == -DER_STALE || (rc == -DER_BUSY && ++busy_nr < BUSY_TRIES));
 	return rc == -DER_BUSY ? -DER_QUOTA_LIMIT : rc;

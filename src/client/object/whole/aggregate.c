@@ -57,14 +57,13 @@ static int co_fn
 aggregate_op(struct op *op, void *arg)
 {
 	struct aggregate_args *args = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, args->coh);
+	CONT_PIN(cont, op->ctx->client, args->coh);
 	struct ask ask = {.op = op};
 	int rc;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
 	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &ask.any);
-	cont_hdl_put(op->ctx->client, args->coh);
 	if (rc != 0)
 		return rc;
 	op->epoch = args->epoch == 0 || args->epoch == DAOS_EPOCH_MAX ? OBJ_EPOCH_NOW : args->epoch;

@@ -166,7 +166,7 @@ static int co_fn
 diff_op(struct op *op, void *arg)
 {
 	struct listing *l = *(struct listing **)arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, l->coh);
+	CONT_PIN(cont, op->ctx->client, l->coh);
 	daos_obj_id_t oid = l->diff->oid;
 	int rc;
 
@@ -175,7 +175,6 @@ diff_op(struct op *op, void *arg)
 	if (daos_obj_id_is_nil(oid))
 		oid = oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0);
 	rc = obj_open_any(cont, oid, DAOS_OO_RO, &l->obj);
-	cont_hdl_put(op->ctx->client, l->coh);
 	if (rc != 0)
 		return rc;
 	l->op = op;

@@ -297,7 +297,7 @@ static int co_fn
 cont_op(struct op *op, void *arg)
 {
 	const struct call *c = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, c->handle);
+	CONT_PIN(cont, op->ctx->client, c->handle);
 	int rc;
 
 	if (cont == NULL)
@@ -306,7 +306,6 @@ cont_op(struct op *op, void *arg)
 		rc = cont_losses_query(op, cont, c->losses);
 	else
 		rc = c->scopes != 0 ? reset_run(op, cont, c) : programs_call(op, cont, c);
-	cont_hdl_put(op->ctx->client, c->handle);
 	return rc;
 }
 
@@ -322,16 +321,13 @@ static int co_fn
 older_to_op(struct op *op, void *arg)
 {
 	const struct call *c = arg;
-	struct cont *cont = cont_hdl_get(op->ctx->client, c->handle);
-	struct pool_map *map;
+	CONT_PIN(cont, op->ctx->client, c->handle);
 	bool has_losses;
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	has_losses = pool_map_move(map)->loss_ver != 0;
-	pool_map_put(map);
-	cont_hdl_put(op->ctx->client, c->handle);
 	return has_losses ? cont_op(op, arg) : 0;
 }
 
@@ -376,14 +372,9 @@ static int co_fn
 obj_op(struct op *op, void *arg)
 {
 	const struct call *c = arg;
-	struct obj *obj = obj_hdl_get(op->ctx->client, c->handle);
-	int rc;
+	OBJ_PIN(obj, op->ctx->client, c->handle);
 
-	if (obj == NULL)
-		return -DER_NO_HDL;
-	rc = c->fn(op, obj);
-	obj_hdl_put(op->ctx->client, c->handle);
-	return rc;
+	return obj != NULL ? c->fn(op, obj) : -DER_NO_HDL;
 }
 
 int

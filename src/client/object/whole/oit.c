@@ -142,19 +142,15 @@ int
 daos_oit_open(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *oh, daos_event_t *ev)
 {
 	struct client *client = client_default();
-	struct cont *cont;
-	int rc;
+	CONT_PIN(cont, client, coh);
 
 	if (client == NULL)
 		return -DER_UNINIT;
 	if (oh == NULL || epoch == 0 || epoch == DAOS_EPOCH_MAX)
 		return -DER_INVAL;
-	cont = cont_hdl_get(client, coh);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
-	rc = oit_open(cont, epoch, oh);
-	cont_hdl_put(client, coh);
-	return op_done(ev, rc);
+	return op_done(ev, oit_open(cont, epoch, oh));
 }
 
 int
@@ -379,18 +375,16 @@ static int co_fn
 share_leave_out(struct scan *scan, struct share *s)
 {
 	struct cont *cont = scan->oit->cont;
-	struct pool_map *map;
 	int rc = cont_rd_fac_refresh(scan->op, cont);
 
 	if (rc != 0)
 		return rc;
-	map = pool_cur_map(cont->pool);
+	MAP_PIN(map, cont->pool);
 	rc = -DER_STALE;
 	s->corrupt = s->eof = true;
 	s->nr = 0;
 	if (pool_map_version(map) == scan->map_ver)
 		rc = loss_covered(map, cont, scan->shares, scan->share_nr) ? 0 : -DER_CSUM;
-	pool_map_put(map);
 	return rc;
 }
 

@@ -578,10 +578,10 @@ static int co_fn
 rollback_op(struct op *op, void *arg)
 {
 	struct rollback_args *args = arg;
-	struct roll r = {.op = op, .then = args->epoch, .tally = &args->tally};
+	CONT_PIN(cont, op->ctx->client, args->coh);
+	struct roll r = {.op = op, .cont = cont, .then = args->epoch, .tally = &args->tally};
 	int rc;
 
-	r.cont = cont_hdl_get(op->ctx->client, args->coh);
 	if (r.cont == NULL)
 		return -DER_NO_HDL;
 	rc = (r.cont->flags & (DAOS_COO_RW | DAOS_COO_EX)) != 0 ? 0 : -DER_NO_PERM;
@@ -597,7 +597,6 @@ rollback_op(struct op *op, void *arg)
 	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && !r.tally->count.counted &&
 	    !r.reads_all)
 		rc = restore_if_room(&r, false);
-	cont_hdl_put(op->ctx->client, args->coh);
 	return rc;
 }
 

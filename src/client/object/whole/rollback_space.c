@@ -369,7 +369,7 @@ demand_name(struct demand *d, struct obj *dir, const daos_key_t *name)
 static bool
 rank_is_down(struct pool *pool, uint32_t rank)
 {
-	struct pool_map *map = pool_cur_map(pool);
+	MAP_PIN(map, pool);
 	bool down = true;
 
 	for (uint32_t i = 0; down && i < pool_map_target_nr(map); i++) {
@@ -377,7 +377,6 @@ rank_is_down(struct pool *pool, uint32_t rank)
 
 		down = t.rank != rank || (t.state != TGT_ST_UPIN && t.state != TGT_ST_UP);
 	}
-	pool_map_put(map);
 	return down;
 }
 

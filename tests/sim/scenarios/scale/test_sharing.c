@@ -366,7 +366,7 @@ static int co_fn
 handles_close(struct sc *sc, void *arg)
 {
 	struct sc_client *c = arg;
-	struct pool *pool = pool_hdl_get(c->client, c->poh);
+	POOL_PIN(pool, c->client, c->poh);
 	ProtobufCBinaryData handle = {.data = pool->handle, .len = sizeof(uuid_t)};
 	Mgmt__PoolEvictReq req = MGMT__POOL_EVICT_REQ__INIT;
 	struct ms_cmd cmd;
@@ -379,7 +379,6 @@ handles_close(struct sc *sc, void *arg)
 	req.n_handles = 1;
 	rc = ms_call(sc->admin_ms, OPC_MS_POOL_EVICT, &req.base, NULL, NULL, 0);
 	ms_cmd_end(&cmd);
-	pool_hdl_put(c->client, c->poh);
 	return rc;
 }
 
