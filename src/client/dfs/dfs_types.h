@@ -109,6 +109,7 @@ struct inode_shard {
 	struct list opens; /* struct dfs_open, if the mount has delegations or serves */
 	struct list due;   /* those that inode/keep.c has to look at */
 	_Atomic bool has_due;
+	bool abandoned; /* its inodes count in the references of the mount */
 };
 
 struct dfs {
@@ -148,15 +149,16 @@ struct dfs {
 		uint64_t delayer, since_ns; /* wall clock */
 	} absent[DFS_ABSENT_NR];
 	uint32_t absent_nr;
-	char *prefix;
+	char *_Atomic prefix;
 	size_t prefix_len;
-	daos_obj_id_t next_oid;           /* lo 0: none reserved */
-	uint64_t oid_process;             /* for whom: a child of fork() needs its own */
+	_Atomic uint64_t oid_lo;          /* of the range of ids; 0: none is reserved */
+	_Atomic uint64_t oid_used_nr;     /* counts without the lock */
+	_Atomic uint64_t oid_process;     /* for whom: a child of fork() needs its own */
 	_Atomic uint64_t chunk_announced; /* the service knows of chunks up to this size */
 	uint32_t borrowed;                /* pool and container handles not put back */
 					  /* entry/inode_table.c: */
 	struct inode_shard shards[DFS_SHARD_NR];
-	_Atomic size_t refs; /* one for each inode, and one until it is unmounted */
+	_Atomic size_t refs; /* one until it is unmounted, and then one for each inode */
 	_Atomic bool unmounted;
 	_Atomic uint8_t series_credit;             /* core/series.c */
 	struct dir_layout *layouts[DFS_LAYOUT_NR]; /* widen/layout.c; under DFS_LOCK_TREE */

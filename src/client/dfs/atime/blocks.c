@@ -3,16 +3,15 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <daos/common.h>
 
 #include "base/hash.h"
-#include "base/htable.h"
 #include "client/dfs/core/exit.h"
 
 enum {
 	BLOCK_MAX = 8192, /* of 2.4 KB; more only while all have changes */
+	BUCKET_NR = 4096,
 	LANE_NR = 16,
 	RECENT_MS =
 	    3000, /* and 10 ms for each block, so stat reads 100 again in a second at most */
@@ -29,30 +28,34 @@ struct block_id {
 	uint32_t number;
 };
 
+/* record_known() reads the atomic fields without the lock. A block lives as long as its mount. */
 struct block {
-	struct hnode node;
+	struct block *_Atomic next; /* in its bucket */
+	_Atomic uint64_t lo, read_ns;
+	_Atomic uint32_t number;
+	_Atomic bool unreadable;
+	_Atomic uint64_t records[ATIME_BLOCK_FILES];
 	struct list link; /* of clean or changed, unless it is being stored */
-	struct block_id id;
-	uint64_t read_ns;
-	bool unreadable, storing;
+	bool storing;
 	uint32_t changed_nr;
 	bool changed[ATIME_BLOCK_FILES];
-	uint64_t records[ATIME_BLOCK_FILES];
 };
 
-/* Under DFS_LOCK_ATIMES. */
+/* Changes under DFS_LOCK_ATIMES. */
 struct atimes {
 	struct list link; /* of all_mounts */
 	dfs_t *dfs;
-	struct htable blocks;
 	struct list clean, changed; /* oldest first */
-	uint32_t changed_nr;
-	uint64_t due_ns;    /* of the changed blocks */
-	uint64_t paused_ns; /* until then, storing would take more than its share of the time */
-	pid_t process;      /* that made the last change */
-	bool tended, failing;
+	_Atomic uint32_t block_nr, changed_nr;
+	_Atomic uint64_t reuse_nr; /* odd while a block gets another id */
+	_Atomic uint64_t due_ns;   /* of the changed blocks */
+	_Atomic uint64_t
+	    paused_ns;    /* until then, storing would take more than its share of the time */
+	uint64_t process; /* that made the last change */
+	_Atomic bool tended, failing;
 	uint64_t urgent_ns,
 	    stored_ns; /* of the last urgent change; when the last complete round began */
+	struct block *_Atomic buckets[BUCKET_NR];
 };
 
 /* For programs that exit without unmounting. */
@@ -66,19 +69,20 @@ id_of(daos_obj_id_t file)
 	return (struct block_id){.lo = file.lo, .number = oid_ordinal(file) / ATIME_BLOCK_FILES};
 }
 
-static struct block *
-find_locked(const struct atimes *a, struct block_id id)
+static struct block *_Atomic *
+bucket_of(struct atimes *a, uint64_t lo, uint32_t number)
 {
-	struct hnode *n =
-	    a != NULL ? htable_first(&a->blocks, hash_combine(id.lo, id.number)) : NULL;
+	return &a->buckets[hash_combine(lo, number) % BUCKET_NR];
+}
 
-	for (; n != NULL; n = htable_next(n)) {
-		struct block *b = container_of(n, struct block, node);
+static struct block *
+find(struct atimes *a, struct block_id id)
+{
+	struct block *b = a != NULL ? *bucket_of(a, id.lo, id.number) : NULL;
 
-		if (b->id.lo == id.lo && b->id.number == id.number)
-			return b;
-	}
-	return NULL;
+	while (b != NULL && (b->lo != id.lo || b->number != id.number))
+		b = b->next;
+	return b;
 }
 
 static struct atimes *
@@ -89,7 +93,6 @@ atimes_get_locked(dfs_t *dfs)
 	if (a != NULL || (a = calloc(1, sizeof(*a))) == NULL)
 		return a;
 	a->dfs = dfs;
-	htable_init(&a->blocks);
 	list_init(&a->clean);
 	list_init(&a->changed);
 	list_push_back(&all_mounts, &a->link);
@@ -97,25 +100,51 @@ atimes_get_locked(dfs_t *dfs)
 	return a;
 }
 
+static void
+block_insert_locked(struct atimes *a, struct block *b, struct block_id id)
+{
+	b->lo = id.lo;
+	b->number = id.number;
+	b->next = *bucket_of(a, id.lo, id.number);
+	*bucket_of(a, id.lo, id.number) = b;
+	list_push_back(&a->clean, &b->link);
+}
+
+static struct block *
+block_reuse_locked(struct atimes *a, struct block_id id)
+{
+	struct block *b = list_first(&a->clean, struct block, link);
+	struct block *_Atomic *at = bucket_of(a, b->lo, b->number);
+
+	while (*at != b)
+		at = &(*at)->next;
+	list_del(&b->link);
+	a->reuse_nr++;
+	*at = b->next;
+	b->read_ns = 0;
+	b->unreadable = false;
+	for (uint32_t i = 0; i < ATIME_BLOCK_FILES; i++)
+		atomic_store_explicit(&b->records[i], 0, memory_order_release);
+	block_insert_locked(a, b, id);
+	a->reuse_nr++;
+	return b;
+}
+
 /* NULL: there is no memory, or too many changes cannot be stored. */
 static struct block *
 block_get_locked(dfs_t *dfs, struct block_id id)
 {
 	struct atimes *a = atimes_get_locked(dfs);
-	struct block *b = find_locked(a, id);
+	struct block *b = find(a, id);
 
 	if (a == NULL || b != NULL)
 		return b;
-	if (htable_nr(&a->blocks) >= BLOCK_MAX && !list_empty(&a->clean)) {
-		b = list_first(&a->clean, struct block, link);
-		list_del(&b->link);
-		htable_remove(&a->blocks, &b->node);
-	} else if (htable_nr(&a->blocks) >= 4ULL * BLOCK_MAX || (b = malloc(sizeof(*b))) == NULL) {
+	if (a->block_nr >= BLOCK_MAX && !list_empty(&a->clean))
+		return block_reuse_locked(a, id);
+	if (a->block_nr >= 4 * BLOCK_MAX || (b = calloc(1, sizeof(*b))) == NULL)
 		return NULL;
-	}
-	*b = (struct block){.id = id};
-	htable_insert(&a->blocks, &b->node, hash_combine(id.lo, id.number));
-	list_push_back(&a->clean, &b->link);
+	a->block_nr++;
+	block_insert_locked(a, b, id);
 	return b;
 }
 
@@ -130,30 +159,39 @@ enlist_locked(struct atimes *a, struct block *b)
 	list_push_back(b->changed_nr > 0 ? &a->changed : &a->clean, &b->link);
 	if (b->changed_nr > 0 && a->changed_nr++ == 0) {
 		a->due_ns = mono_ns() + LAZY_MS * MS_NS;
-		a->process = getpid();
+		a->process = this_process();
 	}
+}
+
+static struct record_copy
+record_copy(struct atimes *a, daos_obj_id_t file)
+{
+	const struct block *b = find(a, id_of(file));
+	struct record_copy copy = {0};
+	uint64_t recent_ms;
+
+	if (b == NULL)
+		return copy;
+	copy.read_ns = b->read_ns; /* first, because it changes last */
+	copy.unreadable = b->unreadable;
+	copy.record = b->records[oid_ordinal(file) % ATIME_BLOCK_FILES];
+	recent_ms = copy.unreadable ? ATIME_SLACK_S * 1000ULL
+				    : RECENT_MS + RECENT_MS_PER_BLOCK * (uint64_t)a->block_nr;
+	copy.is_recent = copy.read_ns != 0 && mono_ns() - copy.read_ns < recent_ms * MS_NS;
+	return copy;
 }
 
 struct record_copy
 record_known(const dfs_t *dfs, daos_obj_id_t file)
 {
-	struct record_copy copy = {0};
-	const struct block *b;
+	struct atimes *a = dfs->atimes;
+	const uint64_t reuse_nr = a != NULL ? a->reuse_nr : 0;
+	struct record_copy copy = record_copy(a, file);
 
+	if (a == NULL || (reuse_nr % 2 == 0 && a->reuse_nr == reuse_nr))
+		return copy;
 	dfs_lock(DFS_LOCK_ATIMES);
-	b = find_locked(dfs->atimes, id_of(file));
-	if (b != NULL) {
-		uint64_t recent_ms =
-		    b->unreadable
-			? ATIME_SLACK_S * 1000ULL
-			: RECENT_MS + RECENT_MS_PER_BLOCK * htable_nr(&dfs->atimes->blocks);
-
-		copy = (struct record_copy){
-		    .record = b->records[oid_ordinal(file) % ATIME_BLOCK_FILES],
-		    .read_ns = b->read_ns,
-		    .is_recent = b->read_ns != 0 && mono_ns() - b->read_ns < recent_ms * MS_NS,
-		    .unreadable = b->unreadable};
-	}
+	copy = record_copy(a, file);
 	dfs_unlock(DFS_LOCK_ATIMES);
 	return copy;
 }
@@ -257,12 +295,13 @@ block_read(dfs_t *dfs, struct block_id id, struct extents *x)
 	dfs_lock(DFS_LOCK_ATIMES);
 	b = block_get_locked(dfs, id);
 	if (b != NULL && rc != ECANCELED && began_ns >= b->read_ns) {
-		b->read_ns = began_ns;
-		b->unreadable = rc != 0;
 		for (uint32_t i = 0; rc == 0 && i < ATIME_BLOCK_FILES; i++)
 			if (!b->changed[i] ||
 			    (b->records[i] != 0 && b->records[i] < le64toh(x->records[i])))
-				b->records[i] = le64toh(x->records[i]);
+				atomic_store_explicit(&b->records[i], le64toh(x->records[i]),
+						      memory_order_release);
+		b->unreadable = rc != 0;
+		b->read_ns = began_ns;
 	}
 	dfs_unlock(DFS_LOCK_ATIMES);
 	return rc;
@@ -315,8 +354,9 @@ static int
 block_store(dfs_t *dfs, struct block *b)
 {
 	struct extents stored, writes = {0}, punches = {0};
+	const struct block_id id = {b->lo, b->number};
 	struct block sent;
-	int rc = block_read(dfs, b->id, &stored);
+	int rc = block_read(dfs, id, &stored);
 
 	if (rc != 0)
 		return rc;
@@ -330,9 +370,9 @@ block_store(dfs_t *dfs, struct block *b)
 	}
 	sent = *b;
 	dfs_unlock(DFS_LOCK_ATIMES);
-	rc = block_io(dfs, b->id, BLOCK_WRITE, &writes);
+	rc = block_io(dfs, id, BLOCK_WRITE, &writes);
 	if (rc == 0)
-		rc = block_io(dfs, b->id, BLOCK_PUNCH, &punches);
+		rc = block_io(dfs, id, BLOCK_PUNCH, &punches);
 	if (rc != 0)
 		return rc;
 	dfs_lock(DFS_LOCK_ATIMES);
@@ -383,6 +423,13 @@ round_lane(void *arg, uint32_t lane)
 	return 0;
 }
 
+static bool
+is_due(const struct atimes *a, uint64_t now_ns)
+{
+	return (a->changed_nr >= BLOCK_MAX / 2 && !a->failing) ||
+	       (now_ns >= a->due_ns && now_ns + BURST_MS * MS_NS >= a->paused_ns);
+}
+
 static void
 records_store(struct atimes *a, bool only_if_due)
 {
@@ -390,10 +437,11 @@ records_store(struct atimes *a, bool only_if_due)
 	uint64_t paused_ns, now_ns;
 	bool has_gap;
 
+	if (a->changed_nr == 0 || (only_if_due && !is_due(a, r.began_ns)))
+		return;
 	dfs_lock(DFS_LOCK_ATIMES);
 	paused_ns = max(a->paused_ns, r.began_ns);
-	if (!only_if_due || (a->changed_nr >= BLOCK_MAX / 2 && !a->failing) ||
-	    (r.began_ns >= a->due_ns && r.began_ns + BURST_MS * MS_NS >= paused_ns))
+	if (!only_if_due || is_due(a, r.began_ns))
 		r.left_nr = a->changed_nr;
 	if (r.left_nr > 0) /* for other threads */
 		a->paused_ns = r.began_ns + PAUSE_MAX_MS * MS_NS;
@@ -428,15 +476,8 @@ bool
 dfs_atimes_want_tending(dfs_t *dfs)
 {
 	struct atimes *a = dfs->atimes;
-	bool wanted;
 
-	if (a == NULL)
-		return false;
-	dfs_lock(DFS_LOCK_ATIMES);
-	wanted = a->changed_nr > 0 && !a->tended;
-	a->tended |= wanted;
-	dfs_unlock(DFS_LOCK_ATIMES);
-	return wanted;
+	return a != NULL && a->changed_nr > 0 && !a->tended && !atomic_exchange(&a->tended, true);
 }
 
 bool
@@ -452,14 +493,6 @@ dfs_atimes_tend(dfs_t *dfs)
 }
 
 /* --- the end --- */
-
-static int
-block_free(struct hnode *n, void *blocks)
-{
-	htable_remove(blocks, n);
-	free(container_of(n, struct block, node));
-	return 0;
-}
 
 void
 dfs_atimes_store(dfs_t *dfs)
@@ -481,8 +514,11 @@ atimes_end(dfs_t *dfs)
 	dfs->atimes = NULL;
 	dfs->atimes_since_ns = 0;
 	dfs_unlock(DFS_LOCK_ATIMES);
-	htable_walk(&a->blocks, block_free, &a->blocks);
-	htable_fini(&a->blocks);
+	for (uint32_t i = 0; i < BUCKET_NR; i++)
+		for (struct block *b = a->buckets[i], *next; b != NULL; b = next) {
+			next = b->next;
+			free(b);
+		}
 	free(a);
 }
 
@@ -502,7 +538,8 @@ atimes_exit(void)
 
 		list_del(&a->link);
 		list_init(&a->link);
-		if (a->changed_nr > 0 && a->process == getpid() && dc_job_later(exit_job, a) == 0)
+		if (a->changed_nr > 0 && a->process == this_process() &&
+		    dc_job_later(exit_job, a) == 0)
 			dc_later_wait(EXIT_WAIT_MS);
 	}
 }

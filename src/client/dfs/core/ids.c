@@ -48,73 +48,65 @@ orphan_key(daos_obj_id_t oid, char key[ORPHAN_KEY_BYTES])
 	return key;
 }
 
+/* Make lo the mount's range, unless that has ids left. */
 static void
-range_offer_locked(dfs_t *dfs, uint64_t process, uint64_t lo)
+range_offer(dfs_t *dfs, uint64_t lo)
 {
-	if (dfs->oid_process != process || dfs->next_oid.lo == 0)
-		dfs->next_oid = (daos_obj_id_t){.lo = lo};
-	dfs->oid_process = process;
-}
-
-/* The next id of the mount's range, which becomes lo if it has none. False: lo is 0, too. */
-static bool
-oid_take(dfs_t *dfs, uint64_t lo, daos_obj_id_t *ret_oid)
-{
-	uint64_t process = this_process();
-	bool found;
+	const uint64_t process = this_process();
 
 	dfs_lock(DFS_LOCK_MOUNTS);
-	range_offer_locked(dfs, process, lo);
-	found = dfs->next_oid.lo != 0; /* ids with lo 0 belong to the superblock and the root */
-	if (found) {
-		*ret_oid = dfs->next_oid;
-		daos_obj_oid_cycle(&dfs->next_oid);
-		if (dfs->next_oid.hi == 0)
-			dfs->next_oid.lo = 0; /* once around: a new range next time */
+	if (dfs->oid_process != process || dfs->oid_lo == 0 || dfs->oid_used_nr > UINT32_MAX) {
+		dfs->oid_lo = 0;
+		dfs->oid_used_nr = 0;
+		dfs->oid_process = process;
+		dfs->oid_lo = lo;
 	}
 	dfs_unlock(DFS_LOCK_MOUNTS);
-	return found;
+}
+
+/* The ids follow each other as by daos_obj_oid_cycle(). Those with lo 0 belong to the superblock
+ * and the root. A number counts only if the range was the same before and after it was drawn. */
+static bool
+oid_take(dfs_t *dfs, daos_obj_id_t *ret_oid)
+{
+	const uint64_t lo = dfs->oid_process == this_process() ? dfs->oid_lo : 0;
+	const uint64_t number = lo != 0 ? dfs->oid_used_nr++ : UINT64_MAX;
+	daos_obj_id_t step = {0};
+
+	daos_obj_oid_cycle(&step);
+	*ret_oid = (daos_obj_id_t){.lo = lo, .hi = (uint32_t)(number * step.hi)};
+	return number <= UINT32_MAX && dfs->oid_lo == lo;
 }
 
 static int
-range_alloc(dfs_t *dfs, uint64_t chunk, uint64_t *ret_lo)
+range_alloc(dfs_t *dfs, uint64_t chunk)
 {
-	int rc = dc_cont_alloc_file_ids(dfs->coh, &chunk, ret_lo);
+	uint64_t lo;
+	int rc = dc_cont_alloc_file_ids(dfs->coh, &chunk, &lo);
 
-	if (rc == 0)
-		dfs->chunk_announced = chunk;
-	return rc;
+	if (rc != 0)
+		return rc;
+	dfs->chunk_announced = chunk;
+	range_offer(dfs, lo);
+	return 0;
 }
 
 /* The request is the one that a mount's first file needs anyway, for its id. */
 int
 chunk_announce(dfs_t *dfs, daos_size_t chunk)
 {
-	const uint64_t process = this_process();
-	uint64_t lo;
-	int rc;
-
-	if (chunk <= dfs->chunk_announced)
-		return 0;
-	rc = range_alloc(dfs, chunk, &lo);
-	if (rc != 0)
-		return daos_der2errno(rc);
-	dfs_lock(DFS_LOCK_MOUNTS);
-	range_offer_locked(dfs, process, lo);
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	return 0;
+	return chunk <= dfs->chunk_announced ? 0 : daos_der2errno(range_alloc(dfs, chunk));
 }
 
 int
 oid_new(dfs_t *dfs, uint32_t project, bool dir, daos_oclass_id_t cid, daos_obj_id_t *ret_oid)
 {
 	daos_obj_id_t oid = {0};
-	uint64_t lo = 0;
 	int rc = 0;
 
-	/* Without the lock. Of threads that reserve at the same time all but one do so in vain. */
-	while (rc == 0 && !oid_take(dfs, lo, &oid))
-		rc = range_alloc(dfs, dfs->attr.da_chunk_size, &lo);
+	/* Of threads that reserve at the same time all but one do so in vain. */
+	while (rc == 0 && !oid_take(dfs, &oid))
+		rc = range_alloc(dfs, dfs->attr.da_chunk_size);
 	if (rc == 0 && project != 0) {
 		rc = oid_fits_project(oid.lo) ? 0 : -DER_OVERFLOW;
 		oid.lo = project_lo(oid_serial(oid.lo), project);

@@ -93,7 +93,8 @@ inode_get(dfs_t *dfs, daos_obj_id_t oid, mode_t mode, struct dfs_inode **ret_ino
 	if (inode == NULL) {
 		inode = fresh;
 		htable_insert(table_of(dfs, fresh->by_id.hash), &fresh->by_id, fresh->by_id.hash);
-		dfs->refs++;
+		if (dfs->shards[shard_idx(fresh->by_id.hash)].abandoned)
+			dfs->refs++;
 	}
 	inode_unlock(fresh);
 	if (inode != fresh)
@@ -111,7 +112,7 @@ inode_ref(struct dfs_inode *inode)
 
 /* Drop a reference. Returns true if it was the last, and the inode has left its table. */
 static bool
-unref(struct dfs_inode *inode)
+unref(struct dfs_inode *inode, bool *ret_counted)
 {
 	const uint64_t hash = inode->by_id.hash;
 	struct htable *table = table_of(inode->dfs, hash);
@@ -125,6 +126,7 @@ unref(struct dfs_inode *inode)
 	last = --inode->refs == 0;
 	if (last)
 		htable_remove(table, &inode->by_id);
+	*ret_counted = inode->dfs->shards[shard_idx(hash)].abandoned;
 	shard_unlock(shard_idx(hash));
 	return last;
 }
@@ -132,11 +134,13 @@ unref(struct dfs_inode *inode)
 void
 inode_put(dfs_t *dfs, struct dfs_inode *inode)
 {
-	while (inode != NULL && unref(inode)) {
+	bool counted;
+
+	while (inode != NULL && unref(inode, &counted)) {
 		struct dfs_inode *dir = inode->dir;
 
 		inode_free(inode);
-		if (--dfs->refs == 0) {
+		if (counted && --dfs->refs == 0) {
 			mount_free(dfs);
 			return;
 		}
@@ -148,6 +152,12 @@ void
 inodes_abandon(dfs_t *dfs)
 {
 	dfs->unmounted = true;
+	for (uint32_t i = 0; i < DFS_SHARD_NR; i++) {
+		shard_lock(i);
+		dfs->shards[i].abandoned = true;
+		dfs->refs += htable_nr(&dfs->shards[i].inodes);
+		shard_unlock(i);
+	}
 	if (--dfs->refs == 0)
 		mount_free(dfs);
 }

@@ -1,6 +1,8 @@
 /*
  * Ending the delegations of files. Closing a small file sends nothing by itself: one request ends
  * many delegations at a target. Until then another client that removes the file only takes longer.
+ * The threads of a program collect them separately. dfuse sends them by a timer, so it has one
+ * list.
  */
 #include <stdlib.h>
 
@@ -15,8 +17,9 @@ enum {
 
 /* It may outlive its mount. */
 struct closing {
-	struct list link; /* of orphans.closings, oldest first */
+	struct list link;
 	struct orphans *owner;
+	uint32_t shard; /* of owner->closings */
 	daos_handle_t coh;
 	uint64_t user, since_ns;
 	bool frees; /* the mount may free orphans */
@@ -26,11 +29,11 @@ struct closing {
 };
 
 static struct closing *
-closing_find_locked(struct orphans *t, const struct file_grant *g)
+closing_find_locked(struct closings *all, const struct file_grant *g)
 {
 	struct list *pos;
 
-	list_for_each (pos, &t->closings) {
+	list_for_each (pos, &all->list) {
 		struct closing *c = list_entry(pos, struct closing, link);
 
 		if (c->user == g->user && c->target.rank == g->target.rank &&
@@ -44,7 +47,7 @@ static struct closing *
 closing_take_locked(struct closing *c)
 {
 	list_del(&c->link);
-	c->owner->closing_nr--;
+	c->owner->closings[c->shard].nr--;
 	c->owner->refs++;
 	return c;
 }
@@ -53,15 +56,16 @@ static void
 closing_queue_locked(struct closing *c)
 {
 	c->since_ns = mono_ns();
-	list_push_back(&c->owner->closings, &c->link);
-	c->owner->closing_nr++;
+	list_push_back(&c->owner->closings[c->shard].list, &c->link);
+	c->owner->closings[c->shard].nr++;
 }
 
 /* Returns the request that is due, or NULL. With now, that is the one with this delegation. */
 static struct closing *
 closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
 {
-	struct orphans *t = dfs->orphans;
+	const uint32_t shard = dfs->serves ? 0 : thread_shard();
+	struct closings *all = &dfs->orphans->closings[shard];
 	struct closing *c, *oldest;
 
 	/* A child of fork() leaves its parent's delegations alone. */
@@ -69,10 +73,11 @@ closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
 	    (g->user != dfs_user(dfs) &&
 	     !deleg_user_precedes(g->user, dfs_user(dfs), dfs->predecessor_nr)))
 		return NULL;
-	dfs_lock(DFS_LOCK_MOUNTS);
-	c = closing_find_locked(t, g);
+	shard_lock(shard);
+	c = closing_find_locked(all, g);
 	if (c == NULL && (c = malloc(sizeof(*c))) != NULL) {
-		*c = (struct closing){.owner = t,
+		*c = (struct closing){.owner = dfs->orphans,
+				      .shard = shard,
 				      .coh = dfs->coh,
 				      .user = g->user,
 				      .frees = dfs->amode != O_RDONLY,
@@ -82,15 +87,15 @@ closing_add(dfs_t *dfs, daos_obj_id_t oid, const struct file_grant *g, bool now)
 	}
 	if (c != NULL)
 		c->list.v[c->list.nr++] = (struct deleg_ref){oid, g->grant};
-	oldest = list_first(&t->closings, struct closing, link);
+	oldest = list_first(&all->list, struct closing, link);
 	if (c != NULL && (now || c->list.nr == DELEG_LIST_MAX))
 		closing_take_locked(c);
 	else if (oldest != NULL &&
-		 (t->closing_nr > TARGETS_MAX || mono_ns() - oldest->since_ns > WAIT_MS * MS_NS))
+		 (all->nr > TARGETS_MAX || mono_ns() - oldest->since_ns > WAIT_MS * MS_NS))
 		c = closing_take_locked(oldest);
 	else
 		c = NULL;
-	dfs_unlock(DFS_LOCK_MOUNTS);
+	shard_unlock(shard);
 	return c;
 }
 
@@ -108,12 +113,15 @@ closing_send(struct closing *c, daos_obj_id_t asked)
 		else if (daos_obj_id2type(c->list.v[i].oid) == DAOS_OT_ARRAY_BYTE)
 			orphans_add(t, c->list.v[i].oid, 0);
 	}
-	dfs_lock(DFS_LOCK_MOUNTS);
-	if (rc != 0 && rc != -DER_NONEXIST && rc != -DER_NO_HDL && c->again && !t->ending)
+	if (rc != 0 && rc != -DER_NONEXIST && rc != -DER_NO_HDL && c->again && !t->ending) {
+		const uint32_t shard = c->shard;
+
+		shard_lock(shard);
 		closing_queue_locked(c);
-	else
+		shard_unlock(shard);
+	} else {
 		free(c);
-	dfs_unlock(DFS_LOCK_MOUNTS);
+	}
 	orphans_put(t);
 	return wanted;
 }
@@ -153,7 +161,7 @@ grant_close(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
 
 struct flushing {
 	struct orphans *owner;
-	uint32_t left_nr;
+	uint32_t shard, left_nr[THREAD_SHARD_NR];
 };
 
 static int
@@ -161,15 +169,18 @@ flush_worker(void *arg, uint32_t worker)
 {
 	struct flushing *f = arg;
 
-	while (f->left_nr > 0) {
+	while (f->shard < THREAD_SHARD_NR) {
 		struct closing *c;
 
-		f->left_nr--;
-		dfs_lock(DFS_LOCK_MOUNTS);
-		c = list_first(&f->owner->closings, struct closing, link);
+		if (f->left_nr[f->shard]-- == 0) {
+			f->shard++;
+			continue;
+		}
+		shard_lock(f->shard);
+		c = list_first(&f->owner->closings[f->shard].list, struct closing, link);
 		if (c != NULL)
 			closing_take_locked(c);
-		dfs_unlock(DFS_LOCK_MOUNTS);
+		shard_unlock(f->shard);
 		if (c != NULL)
 			closing_job(c);
 	}
@@ -180,12 +191,12 @@ static void
 closings_flush(struct orphans *t)
 {
 	struct flushing f = {.owner = t};
+	uint32_t nr = 0;
 
-	dfs_lock(DFS_LOCK_MOUNTS);
-	f.left_nr = f.owner->closing_nr;
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	if (f.left_nr > 0)
-		together(f.left_nr < TARGETS_MAX ? f.left_nr : TARGETS_MAX, flush_worker, &f);
+	for (uint32_t i = 0; i < THREAD_SHARD_NR; i++)
+		nr += f.left_nr[i] = t->closings[i].nr;
+	if (nr > 0)
+		together(nr < TARGETS_MAX ? nr : TARGETS_MAX, flush_worker, &f);
 }
 
 static int
@@ -207,9 +218,7 @@ grant_close_gathered(dfs_t *dfs, daos_obj_id_t oid, struct file_grant g)
 	if (g.grant == 0 || !dfs->serves || dfs->unmounted ||
 	    atomic_exchange(&dfs->orphans->closings_gather, true))
 		return;
-	dfs_lock(DFS_LOCK_MOUNTS);
 	dfs->orphans->refs++;
-	dfs_unlock(DFS_LOCK_MOUNTS);
 	later_run(gathering_job, dfs->orphans);
 }
 
@@ -217,11 +226,12 @@ bool
 dfs_closings_send(dfs_t *dfs, bool *ret_orphans)
 {
 	struct orphans *t = dfs->orphans;
-	bool left;
+	bool left = false;
 
 	closings_flush(t);
+	for (uint32_t i = 0; i < THREAD_SHARD_NR; i++)
+		left |= t->closings[i].nr > 0;
 	dfs_lock(DFS_LOCK_MOUNTS);
-	left = t->closing_nr > 0;
 	*ret_orphans = t->added;
 	t->added = false;
 	dfs_unlock(DFS_LOCK_MOUNTS);
@@ -245,6 +255,7 @@ closings_free(struct orphans *t)
 {
 	struct list *pos, *next;
 
-	list_for_each_safe (pos, next, &t->closings)
-		free(list_entry(pos, struct closing, link));
+	for (uint32_t i = 0; i < THREAD_SHARD_NR; i++)
+		list_for_each_safe (pos, next, &t->closings[i].list)
+			free(list_entry(pos, struct closing, link));
 }

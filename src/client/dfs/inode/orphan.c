@@ -312,7 +312,8 @@ orphans_create(void)
 	t->refs = 1;
 	htable_init(&t->all);
 	list_init(&t->waiting);
-	list_init(&t->closings);
+	for (uint32_t i = 0; i < THREAD_SHARD_NR; i++)
+		list_init(&t->closings[i].list);
 	return t;
 }
 
@@ -320,12 +321,8 @@ void
 orphans_put(struct orphans *t)
 {
 	struct list *pos, *next;
-	bool last;
 
-	dfs_lock(DFS_LOCK_MOUNTS);
-	last = --t->refs == 0;
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	if (!last)
+	if (--t->refs != 0)
 		return;
 	list_for_each_safe (pos, next, &t->waiting)
 		free(list_entry(pos, struct orphan, link));
@@ -689,9 +686,7 @@ orphans_end(dfs_t *dfs)
 {
 	bool added;
 
-	dfs_lock(DFS_LOCK_MOUNTS);
 	dfs->orphans->ending = true;
-	dfs_unlock(DFS_LOCK_MOUNTS);
 	dc_later_wait(0);
 	dfs_closings_send(dfs, &added);
 	orphans_retry(dfs);

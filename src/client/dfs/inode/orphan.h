@@ -2,6 +2,7 @@
 #ifndef CLIENT_DFS_INODE_ORPHAN_H
 #define CLIENT_DFS_INODE_ORPHAN_H
 
+#include "base/thread_shard.h"
 #include "base/htable.h"
 #include "client/dfs/inode/inode.h"
 
@@ -10,17 +11,21 @@ enum { ORPHANS_AT_ONCE = 16 };
 /* The orphans that a mount has to free. Its jobs may outlive the mount. */
 struct orphans {
 	/* Under DFS_LOCK_MOUNTS: */
-	uint32_t refs;
 	struct htable all;
-	struct list waiting; /* those that nobody is working on */
-	bool added;          /* by orphans_add(), since dfs_closings_send() */
-	bool ending;
+	struct list waiting;   /* those that nobody is working on */
+	bool added;            /* by orphans_add(), since dfs_closings_send() */
 	struct orphan *queued; /* for the next batch */
 	uint32_t queued_nr;
-	bool batching;        /* a job takes them */
-	struct list closings; /* closing.c: their answers may name orphans */
-	uint32_t closing_nr;
+	bool batching; /* a job takes them */
 
+	/* closing.c: their answers may name orphans. Each is under shard_lock() of its index. */
+	struct closings {
+		struct list list; /* oldest first */
+		_Atomic uint32_t nr;
+		char unused[CACHE_LINE];
+	} closings[THREAD_SHARD_NR];
+	_Atomic uint32_t refs;
+	atomic_bool ending;
 	atomic_bool closings_gather; /* a job will send them */
 	_Atomic uint64_t retried_ns; /* monotonic */
 	_Atomic uint64_t swept_ns;   /* monotonic; 0: the mount needs a sweep */

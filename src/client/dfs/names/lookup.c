@@ -251,6 +251,19 @@ lookup(dfs_t *dfs, const dfs_obj_t *start, const char *path, int flags, dfs_obj_
 	return rc;
 }
 
+/* NULL: the path is outside the prefix. */
+static const char *
+prefix_skip(dfs_t *dfs, const char *path)
+{
+	const char *rest = NULL;
+
+	dfs_lock(DFS_LOCK_MOUNTS);
+	if (dfs->prefix == NULL || strncmp(path, dfs->prefix, dfs->prefix_len) == 0)
+		rest = path + dfs->prefix_len;
+	dfs_unlock(DFS_LOCK_MOUNTS);
+	return rest != NULL && (*rest == '/' || *rest == '\0') ? rest : NULL;
+}
+
 int
 dfs_lookup(dfs_t *dfs, const char *path, int flags, dfs_obj_t **obj, mode_t *mode,
 	   struct stat *stbuf)
@@ -264,17 +277,8 @@ dfs_lookup(dfs_t *dfs, const char *path, int flags, dfs_obj_t **obj, mode_t *mod
 	rc = open_flags_check(dfs, flags);
 	if (rc != 0)
 		return rc;
-	dfs_lock(DFS_LOCK_MOUNTS);
-	if (dfs->prefix != NULL) {
-		if (strncmp(path, dfs->prefix, dfs->prefix_len) != 0 ||
-		    (path[dfs->prefix_len] != '/' && path[dfs->prefix_len] != '\0'))
-			rc = EINVAL;
-		else
-			path += dfs->prefix_len;
-	}
-	dfs_unlock(DFS_LOCK_MOUNTS);
-	if (rc != 0)
-		return rc;
+	if (dfs->prefix != NULL && (path = prefix_skip(dfs, path)) == NULL)
+		return EINVAL;
 	return lookup(dfs, dfs->root, path, flags, obj, mode, stbuf);
 }
 

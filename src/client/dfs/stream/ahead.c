@@ -17,6 +17,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "base/cleanup.h"
 #include "client/dfs/core/cache_size.h"
 #include "client/dfs/entry/inode_table.h"
 
@@ -47,6 +48,7 @@ struct window {
 	int64_t got;    /* bytes; fewer than asked for if the file ends */
 	int64_t unread; /* bytes */
 	uint64_t version[2], asked_ns, tick;
+	uint64_t moved_at; /* allocated_nr of the host, when it last went to the end of its list */
 	bool valid, fetching;
 	uint32_t reader_nr;
 };
@@ -108,48 +110,66 @@ windows_expire(const struct dfs_ahead_read *rd)
 			w->valid = false;
 }
 
+/* The caller frees the memory after it has unlocked, because that can be a system call. */
 static void
-window_free_locked(struct window *w)
+window_detach_locked(struct window *w, void **unused)
 {
 	w->ahead->host->bytes -= w->cap;
 	list_del(&w->link);
-	free(w->data);
+	*(void **)w->data = *unused;
+	*unused = w->data;
 	*w = (struct window){0};
+}
+
+static void
+unused_free(void *unused)
+{
+	for (void *next; unused != NULL; unused = next) {
+		next = *(void **)unused;
+		free(unused);
+	}
 }
 
 static void
 window_free(struct window *w)
 {
+	void *unused = NULL;
+
 	if (w->data == NULL)
 		return;
-	free(w->data);
-	w->data = NULL;
 	dfs_lock(DFS_LOCK_AHEAD);
-	window_free_locked(w);
+	window_detach_locked(w, &unused);
 	dfs_unlock(DFS_LOCK_AHEAD);
+	free(unused);
 }
 
-/* Free a window of any reader for a, unless it or its reader is in use. */
+/* Take a window of any reader for a, unless it or its reader is in use. */
 static void
-window_evict_locked(const struct dfs_ahead *a, struct window *w)
+window_evict_locked(const struct dfs_ahead *a, struct window *w, void **unused)
 {
 	const uint32_t shard = shard_of(w->ahead);
 
 	if (shard != shard_of(a) && !shard_trylock(shard))
 		return;
 	if (!is_busy(w))
-		window_free_locked(w);
+		window_detach_locked(w, unused);
 	if (shard != shard_of(a))
 		shard_unlock(shard);
 }
 
+/* Only an allocation looks at the order of the list, so a window moves once after each. */
 static void
 window_touch(struct window *w)
 {
+	struct dfs_ahead_host *host = w->ahead->host;
+
 	w->tick = w->of->pattern.tick;
+	if (w->moved_at == host->allocated_nr)
+		return;
+	w->moved_at = host->allocated_nr;
 	dfs_lock(DFS_LOCK_AHEAD);
 	list_del(&w->link);
-	list_push_back(&w->ahead->host->windows, &w->link);
+	list_push_back(&host->windows, &w->link);
 	dfs_unlock(DFS_LOCK_AHEAD);
 }
 
@@ -178,17 +198,23 @@ window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes
 	const int64_t max_bytes =
 	    MAX((int64_t)dfs_cache_bytes(host->max_bytes), 4 * rd->depth_bytes);
 	struct list *pos, *next;
+	void *data, *unused = NULL;
 
 	window_free(w);
+	data = malloc(MAX(bytes, (int64_t)sizeof(void *)));
+	if (data == NULL)
+		return false;
 	dfs_lock(DFS_LOCK_AHEAD);
 	if (host->windows.next == NULL)
 		list_init(&host->windows);
 	list_for_each_safe (pos, next, &host->windows) {
 		if (host->bytes + bytes <= max_bytes)
 			break;
-		window_evict_locked(a, list_entry(pos, struct window, link));
+		window_evict_locked(a, list_entry(pos, struct window, link), &unused);
 	}
-	if (host->bytes + bytes <= max_bytes && (w->data = malloc(bytes)) != NULL) {
+	if (host->bytes + bytes <= max_bytes) {
+		host->allocated_nr++;
+		w->data = steal_ptr(data);
 		w->ahead = a;
 		w->of = rd->follows;
 		w->cap = bytes;
@@ -196,6 +222,8 @@ window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes
 		list_push_back(&host->windows, &w->link);
 	}
 	dfs_unlock(DFS_LOCK_AHEAD);
+	free(data);
+	unused_free(unused);
 	return w->data != NULL;
 }
 

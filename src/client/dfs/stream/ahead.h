@@ -31,6 +31,7 @@ struct dfs_ahead_host {
 	/* These belong to libdfs, and begin as zeros. */
 	struct list windows; /* that have memory, the least recently used first */
 	int64_t bytes;
+	_Atomic uint64_t allocated_nr;
 };
 
 /* The readers of one file. */
