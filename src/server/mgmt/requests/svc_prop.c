@@ -176,8 +176,9 @@ static bool
 concerns_joining(const struct target *t, const Mgmt__PropSetReq *msg)
 {
 	static const uint32_t types[] = {
-	    DAOS_PROP_PO_LABEL, DAOS_PROP_PO_ACL, DAOS_PROP_PO_OWNER, DAOS_PROP_PO_OWNER_GROUP,
-	    DAOS_PROP_CO_LABEL, DAOS_PROP_CO_ACL, DAOS_PROP_CO_OWNER, DAOS_PROP_CO_OWNER_GROUP};
+	    DAOS_PROP_PO_LABEL,       DAOS_PROP_PO_ACL,         DAOS_PROP_PO_OWNER,
+	    DAOS_PROP_PO_OWNER_GROUP, DAOS_PROP_CO_LABEL,       DAOS_PROP_CO_ACL,
+	    DAOS_PROP_CO_OWNER,       DAOS_PROP_CO_OWNER_GROUP, PROP_CO_USER_DIRECTORIES};
 
 	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
 		if (prop_find(msg->props, msg->n_props, types[i]) != NULL)
