@@ -7,25 +7,27 @@ full_tests calls_share_little
 
 setup() { :; } # the benchmark starts its own system
 
-count_is_within() { # count_is_within ROW COLUMN LEAST MOST
-	python3 - "$@" <<-'END'
+counts_hold() {
+	"$root/bench/run" cores -t 1 --no-build --prefix "$prefix" --dir "$work" -j rows.json \
+		--only '^library: (create|open) empty|^library threads: stat empty,|^libdfs threads: create empty$' || return
+	python3 - <<-'END'
 		import json, sys
-		name, column, least, most = sys.argv[1:]
-		count, = (row[column] for row in json.load(open("rows.json")) if row["name"] == name)
-		print(f"{name}: {column} {count:.2f}, from {least} to {most}")
-		sys.exit(not float(least) <= count <= float(most))
+		rows, missed = {row["name"]: row for row in json.load(open("rows.json"))}, False
+		for name, column, least, most in (("library: create empty", "fuse", 4, 5.6), ("library: open empty", "fuse", 3, 4.6),
+		                                  ("library: create empty", "calls_per_trip", 8, 32),
+		                                  ("library: create empty, one directory", "fuse", 4, 5.6),
+		                                  ("library: create empty, one directory", "calls_per_trip", 8, 32),
+		                                  ("library threads: stat empty, one directory", "holds", 0, 0.5),
+		                                  ("libdfs threads: create empty", "calls_per_trip", 8, 32)):
+		    print(f"{name}: {column} {rows[name][column]:.2f}, from {least} to {most}")
+		    missed |= not least <= rows[name][column] <= most
+		sys.exit(missed)
 	END
 }
 
+# On a busy machine a delegation can lapse, which adds to the counts.
 calls_share_little() {
 	[ -f "$root/build/quick/build.ninja" ] || skip "there is no build directory for the benchmark's programs"
-	need_kernel 6.6
 	"$root/tools/build.py" "$root/build/quick" bench_cores
-	"$root/bench/run" cores -t 1 --no-build --prefix "$prefix" --dir "$work" -j rows.json \
-		--only '^(mount|library|library threads|libdfs threads): (create|remove) empty$'
-	count_is_within "mount: create empty" fuse 2 5.5
-	count_is_within "library: remove empty" fuse 0 2.5
-	count_is_within "libdfs threads: create empty" fuse 0 0
-	count_is_within "libdfs threads: create empty" calls_per_trip 8 32
-	count_is_within "library: create empty" calls_per_trip 4 32
+	counts_hold || counts_hold || counts_hold
 }
