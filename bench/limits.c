@@ -7,6 +7,7 @@
  * between two threads, once both on one core and sleeping in recv(), once on two cores and polling;
  * waking a thread on another core would otherwise be most of what is measured. The better one is
  * reported. With -n and -a, the server's socket has that network namespace and that address.
+ * The name tcp:UP:DOWN exchanges a request and a reply of so many bytes, one after the other.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -22,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -46,6 +48,7 @@ struct limit {
 	int (*run)(struct limits *l, const struct limit *x);
 	/* meaning depends on run */
 	uint32_t size, depth, flags;
+	uint32_t short_bytes; /* TCP: of the other direction, if not SHORT_BYTES */
 };
 
 enum {
@@ -456,7 +459,7 @@ kept_server(void *arg)
 {
 	struct tcp_job *j = arg;
 	bool up = j->x->flags & TCP_UP;
-	char brief[SHORT_BYTES] = "";
+	static char brief[TCP_BUF];
 
 	pin(j->one_core ? 0 : 1);
 	for (uint64_t i = 0;; i++) {
@@ -602,14 +605,15 @@ tcp_once(struct tcp_job *j, double seconds, double *ret_ops, double *ret_wall, d
 static int
 tcp_run(struct limits *l, const struct limit *x)
 {
+	const uint32_t short_bytes = x->short_bytes != 0 ? x->short_bytes : SHORT_BYTES;
 	double best_ops = 0, best_wall = 1, best_cpu = 0, ops = 0, wall = 1, cpu = 0;
 	int mode, rc;
 
 	for (mode = 0; mode < 2; mode++) {
 		struct tcp_job j = {.x = x,
 				    .l = l,
-				    .request_bytes = x->flags & TCP_UP ? x->size : SHORT_BYTES,
-				    .reply_bytes = x->flags & TCP_UP ? SHORT_BYTES : x->size,
+				    .request_bytes = x->flags & TCP_UP ? x->size : short_bytes,
+				    .reply_bytes = x->flags & TCP_UP ? short_bytes : x->size,
 				    .one_core = mode == 0,
 				    .stream = x->depth == 0};
 
@@ -736,19 +740,46 @@ static const struct limit limits[] = {
 };
 enum { LIMIT_NR = sizeof(limits) / sizeof(limits[0]) };
 
+/* Bulk data is kept and has checksums, as in tcp-47k-up. */
+static bool
+exchange_parse(const char *name, struct limit *ret_limit)
+{
+	enum { BULK_BYTES = 16 << 10 };
+	unsigned long up, down;
+	char *end;
+
+	if (strncmp(name, "tcp:", 4) != 0)
+		return false;
+	up = strtoul(name + 4, &end, 10);
+	down = *end == ':' ? strtoul(end + 1, &end, 10) : 0;
+	*ret_limit =
+	    (struct limit){name,
+			   "",
+			   tcp_run,
+			   MAX(up, down),
+			   1,
+			   (up > down ? TCP_UP : 0) | (MAX(up, down) >= BULK_BYTES ? TCP_KEPT : 0),
+			   MIN(up, down)};
+	return *end == '\0' && MIN(up, down) > 0 && MIN(up, down) <= TCP_BUF &&
+	       MAX(up, down) <= KEPT_BYTES;
+}
+
 static int
 run_named(struct limits *l, const char *name)
 {
+	struct limit x;
 	uint32_t i;
 	int rc;
 
 	for (i = 0; i < LIMIT_NR && strcmp(limits[i].name, name) != 0; i++)
 		;
-	if (i == LIMIT_NR) {
+	if (i < LIMIT_NR) {
+		x = limits[i];
+	} else if (!exchange_parse(name, &x)) {
 		fprintf(stderr, "limits: nothing is called '%s' (-l lists the names)\n", name);
 		return 2;
 	}
-	rc = limits[i].run(l, &limits[i]);
+	rc = x.run(l, &x);
 	if (rc != 0)
 		fprintf(stderr, "limits: %s: %s\n", name, strerror(-rc));
 	return rc != 0;

@@ -78,8 +78,7 @@ GOALS = {"ior-easy write": {"requests": 21, "disk": 1.3 * 2 * MIB}, "ior-hard wr
 TRIP_GOALS: dict[str, float] = {"ior-easy write": 2, "64KiB create": 3}
 BUFFERED_TRIP_GOALS = {"ior-hard write": 0.25, "ior-hard read": 0.25}
 BUFFERED_RATE_GOAL, BUFFERED_MIB = 2, 64
-# The programs of limits.c that do the least for a synchronous call.
-BARE, OF_BARE = {"ior-hard write": "tcp-47k-up", "ior-hard read": "tcp-47k-1"}, 0.7
+OF_BARE, BARE_S = 0.8, 0.4
 
 
 def size_of(workload: Workload, setting: Setting) -> int:
@@ -236,11 +235,17 @@ class Io500:
             add(GROUP, f"{title}: memory of {kind}", mib, "MiB", Limit(older, theirs[kind], True), None,
                 theirs[kind] + BUFFERED_MIB if runs[0].buffered else 1.2 * theirs[kind])
 
-    def beside_bare(self, title: str, site: Site, phase: str, rate: float) -> None:
-        argv = [*site.inside(CLIENT), self.bench.tool("limits"), "-n", f"/run/netns/{site.namespace('s0')}", "-a", site.address(0)]
-        bare = statistics.median(json.loads(call([*argv, BARE[phase]]))["ops_per_s"] for _ in range(self.bench.args.repeat))
-        self.bench.table.add(GROUP, f"{title}: {phase}, calls", rate, "op/s", Limit("a bare program with checksums", bare), None,
-                             OF_BARE * bare)
+    def bare_rate(self, site: Site, costs: Counts) -> float:
+        """Operations a second of a program that only exchanges the same bytes, with a round trip for each request."""
+        up, down = (max(1, round(costs[way] / costs["requests"])) for way in ("up", "down"))
+        argv = [*site.inside(CLIENT), self.bench.tool("limits"), "-t", str(BARE_S), "-n", f"/run/netns/{site.namespace('s0')}",
+                "-a", site.address(0), f"tcp:{up}:{down}"]
+        return json.loads(call(argv))["ops_per_s"] / costs["requests"]
+
+    def beside_bare(self, title: str, turns: list[Counts]) -> None:
+        turn = sorted(turns, key=lambda costs: costs["rate"] / costs["bare"])[len(turns) // 2]
+        name = f"TCP: {turn['requests']:.2f} trips, {number(turn['up'])} B up, {number(turn['down'])} down"
+        self.bench.table.add(GROUP, f"{title}, calls", turn["rate"], "op/s", Limit(name, turn["bare"]), None, OF_BARE * turn["bare"])
 
     def phases(self, site: Site) -> Iterator[tuple[Workload, str, str]]:
         """With their verbs. As in the IO500, all phases that write come first."""
@@ -259,14 +264,18 @@ class Io500:
 
     def compare(self, title: str, runs: list[Run]) -> None:
         ratios, site = [], runs[0].gauge.site
+        is_serial = self.setting is MEMORY and len(runs[0].writers) == 1 and not site.dfuse_pids and not runs[0].buffered
         for workload, phase, verb in self.phases(site):
             name = f"{workload.name} {phase}"
-            turns = [{run: run.measure(workload, phase, f"turn{turn}") for run in runs[::-1 if turn % 2 else 1]}
-                     for turn in range(self.bench.args.repeat)]
+            turns = []
+            for idx in range(self.bench.args.repeat):
+                turns.append({run: run.measure(workload, phase, f"turn{idx}") for run in runs[::-1 if idx % 2 else 1]})
+                if is_serial:
+                    turns[-1][runs[0]]["bare"] = self.bare_rate(site, turns[-1][runs[0]])
             costs = [[turn[run] for run in runs] for turn in turns]
             ratios.append((workload, self.report(title, name, verb, size_of(workload, self.setting), costs)))
-            if name in BARE and self.setting is MEMORY and len(runs[0].writers) == 1 and not site.dfuse_pids and not runs[0].buffered:
-                self.beside_bare(title, site, name, statistics.median(turn[0]["rate"] for turn in costs))
+            if is_serial:
+                self.beside_bare(f"{title}: {name}", [turn[0] for turn in costs])
             if self.bench.args.profile:
                 runs[0].profile(workload, phase)
         if len(runs) > 1:

@@ -16,6 +16,7 @@ from .procs import call, children_of, cpu_of, own_child
 from .system import unmount, wait_mounted
 
 POOL, TELEMETRY_PORT = "bench", 9191
+HEADER_BYTES = 66  # of Ethernet, IP, and TCP with timestamps
 METRICS = {"daos_device_flushes_total": "flushes", "daos_device_written_bytes_total": "disk"}
 SCRAPE = f"""import socket, sys
 for host in sys.argv[1:]:
@@ -96,7 +97,10 @@ class Site(Cluster):
         return {**counts, "seconds": time.monotonic()}
 
     def observed(self, client_pids: list[int]) -> Counts:
-        """What the kernel counts."""
+        """What the kernel counts. "up" and "down" are the bytes from and to the client's node, without the packets' headers."""
         ports = json.loads(call(["ip", "-n", self.namespace("switch"), "-s", "-j", "link", "show", "master", "bridge0"]))
-        return {"wire": sum(port["stats64"]["rx"]["bytes"] for port in ports), "servers": sum(map(cpu_of, self.server_pids)),
+        client = next(port["stats64"] for port in ports if port["ifname"] == CLIENT)
+        up, down = (client[way]["bytes"] - HEADER_BYTES * client[way]["packets"] for way in ("rx", "tx"))
+        return {"up": up, "down": down,
+                "wire": sum(port["stats64"]["rx"]["bytes"] for port in ports), "servers": sum(map(cpu_of, self.server_pids)),
                 "client": sum(map(cpu_of, self.node_pids() + client_pids)), "seconds": time.monotonic()}
