@@ -33,10 +33,9 @@ int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell);
 int co_fn array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr,
 			  uint64_t epoch);
 /* Keep array_take_back() from making the array shorter than size. A call needs that if it relies on
- * a cell which an unfinished write of another client may have added. */
-int co_fn array_size_keep(struct op *op, struct array *array, uint64_t size);
-/* Finish a growth to that size, whose conditional update has returned rc. */
-int co_fn array_grow_end(struct op *op, struct array *array, uint64_t size, int rc);
+ * a cell which an unfinished write of another client may have added. rc is the result of the
+ * conditional update that was to add the cell, or -DER_NONEXIST if there was none. */
+int co_fn array_size_keep(struct op *op, struct array *array, uint64_t size, int rc);
 /* Make every transaction fail that has read the present end. The contents stay as they are. */
 int co_fn array_end_touch(struct op *op, struct array *array);
 /* Return the last argument of dc_array_write_name() in this thread. */

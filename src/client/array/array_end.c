@@ -358,7 +358,7 @@ grow_op(struct op *op, void *arg)
 
 	if (rc == 0)
 		rc = zero_write(op, e, OBJ_COND_PAST_END);
-	return array_grow_end(op, e->array, e->size, rc);
+	return array_size_keep(op, e->array, e->size, rc);
 }
 
 static int co_fn

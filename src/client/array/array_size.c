@@ -135,8 +135,8 @@ array_mark_end(struct op *op, struct array *array, uint64_t cell)
 static int co_fn
 array_extend(struct op *op, struct array *array, uint64_t size)
 {
-	return array_grow_end(op, array, size,
-			      mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0));
+	return array_size_keep(op, array, size,
+			       mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0));
 }
 
 static void
@@ -335,7 +335,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	obj_truncation_end(op, array->obj, &told);
 	if (rc == 0 && unmarked)
 		return array_extend(op, array, size);
-	return rc == 0 && size > 0 && there ? array_size_keep(op, array, size) : rc;
+	return rc == 0 && size > 0 && there ? array_size_keep(op, array, size, -DER_NONEXIST) : rc;
 }
 
 /* --- public calls --- */
@@ -412,7 +412,7 @@ array_resize(struct op *op, struct array *array, uint64_t size)
 	if (rc != 0)
 		return rc;
 	if (size == cur)
-		return size > 0 ? array_size_keep(op, array, size) : 0;
+		return size > 0 ? array_size_keep(op, array, size, -DER_NONEXIST) : 0;
 	return size > cur ? array_extend(op, array, size)
 			  : array_shrink(op, array, size, cur, &found);
 }

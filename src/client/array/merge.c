@@ -148,13 +148,14 @@ is_refused(int rc)
  * is refused too, and a query then shows that it is still there.
  */
 int co_fn
-array_size_keep(struct op *op, struct array *array, uint64_t size)
+array_size_keep(struct op *op, struct array *array, uint64_t size, int rc)
 {
 	uint64_t kept = size, end;
-	int rc = 0;
 
+	if (rc != -DER_NONEXIST && !is_refused(rc))
+		return rc;
 	if (op->tx != NULL || array->cell_bytes != 1 || !obj_has_append(array->obj))
-		return 0;
+		return is_refused(rc) ? rc : 0;
 	for (int i = 0; i < KEEP_ATTEMPT_NR && is_refused(rc = cell_rewrite(op, array, kept - 1));
 	     i++) {
 		int rc2;
@@ -169,15 +170,6 @@ array_size_keep(struct op *op, struct array *array, uint64_t size)
 		kept = end;
 	}
 	return rc;
-}
-
-int co_fn
-array_grow_end(struct op *op, struct array *array, uint64_t size, int rc)
-{
-	const bool may_suffice = is_refused(rc) && array->cell_bytes == 1 && op->tx == NULL &&
-				 obj_has_append(array->obj);
-
-	return rc == -DER_NONEXIST || may_suffice ? array_size_keep(op, array, size) : rc;
 }
 
 static int co_fn

@@ -29,46 +29,61 @@
 	(SIGNAL_BIT(SIGHUP) | SIGNAL_BIT(SIGINT) | SIGNAL_BIT(SIGQUIT) | SIGNAL_BIT(SIGTERM))
 #define SIGNAL_WAIT_NS 10000000000ull
 
-/* NSpid has one id for each namespace from that of /proc to this process's own. */
+/* What a thread's status says. Its id in its own PID namespace is the last one of NSpid, which has
+ * one id for each namespace from that of /proc on. */
+struct status {
+	bool is_known, is_nested;
+	pid_t own_id, process, parent;
+	unsigned long long pending, blocked;
+};
+
+static struct status
+status_read(const char *dir, pid_t tid)
+{
+	struct status s = {0};
+	unsigned long long set;
+	char line[256];
+	FILE *f;
+
+	snprintf(line, sizeof(line), "%s/%d/status", dir, tid);
+	f = fopen(line, "re");
+	if (f == NULL)
+		return s;
+	s.is_known = true;
+	while (fgets(line, sizeof(line), f) != NULL) {
+		s.is_nested |= sscanf(line, "NSpid: %*d %d", &s.own_id) == 1;
+		if (strncmp(line, "NSpid:\t", strlen("NSpid:\t")) == 0)
+			s.own_id = atoi(strrchr(line, '\t'));
+		if (sscanf(line, "SigPnd: %llx", &set) == 1 ||
+		    sscanf(line, "ShdPnd: %llx", &set) == 1)
+			s.pending |= set;
+		sscanf(line, "SigBlk: %llx", &s.blocked);
+		sscanf(line, "Tgid: %d", &s.process);
+		sscanf(line, "PPid: %d", &s.parent);
+	}
+	fclose(f);
+	return s;
+}
+
 bool
 callers_are_visible(const struct dfuse_conf *conf)
 {
-	FILE *f = fopen("/proc/self/status", "re");
-	bool nested = false;
-	char line[256];
-	int id;
+	const struct status s = status_read("/proc", own_thread_id());
 
-	if (f == NULL)
-		return false;
-	while (fgets(line, sizeof(line), f) != NULL)
-		nested |= sscanf(line, "NSpid: %*d %d", &id) == 1;
-	fclose(f);
-	return !nested && mountpoint_descriptor(conf->mountpoint) < 0;
+	return s.is_known && !s.is_nested && mountpoint_descriptor(conf->mountpoint) < 0;
 }
 
 /* The kernel reports only the first signal of a request, and does not say which it is. */
 bool
 caller_has_left(pid_t tid, bool interrupted, uint64_t began_ns)
 {
-	bool late = dfuse_now_ns() - began_ns > SIGNAL_WAIT_NS;
-	unsigned long long set, pending = 0, blocked = 0;
-	char path[32], line[256];
-	FILE *f;
+	const bool late = dfuse_now_ns() - began_ns > SIGNAL_WAIT_NS;
+	const struct status s = status_read("/proc", tid);
 
-	snprintf(path, sizeof(path), "/proc/%d/status", tid);
-	f = fopen(path, "re");
-	if (f == NULL)
+	if (!s.is_known)
 		return interrupted && late;
-	while (fgets(line, sizeof(line), f) != NULL) {
-		if (sscanf(line, "SigPnd: %llx", &set) == 1 ||
-		    sscanf(line, "ShdPnd: %llx", &set) == 1)
-			pending |= set;
-		else if (sscanf(line, "SigBlk: %llx", &set) == 1)
-			blocked = set;
-	}
-	fclose(f);
-	return (pending & SIGNAL_BIT(SIGKILL)) != 0 ||
-	       ((pending & ~blocked & SIGNALS_END) != 0 && late);
+	return (s.pending & SIGNAL_BIT(SIGKILL)) != 0 ||
+	       ((s.pending & ~s.blocked & SIGNALS_END) != 0 && late);
 }
 
 bool
@@ -128,25 +143,6 @@ caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
 	       sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu", ret_user_ticks) == 1;
 }
 
-/* In the /proc of an outer namespace, the thread's own id is the last one of NSpid. */
-static bool
-is_own_thread(const char *task, pid_t tid)
-{
-	char path[NAME_MAX + 32], line[256];
-	bool found = false;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/self/task/%s/status", task);
-	f = fopen(path, "re");
-	if (f == NULL)
-		return false;
-	while (!found && fgets(line, sizeof(line), f) != NULL)
-		found = strncmp(line, "NSpid:\t", strlen("NSpid:\t")) == 0 &&
-			atoi(strrchr(line, '\t')) == tid;
-	fclose(f);
-	return found;
-}
-
 bool
 own_thread_may_run(const struct dfuse *d, pid_t tid)
 {
@@ -156,7 +152,7 @@ own_thread_may_run(const struct dfuse *d, pid_t tid)
 	if (dir != NULL) {
 		do
 			e = readdir(dir);
-		while (e != NULL && !is_own_thread(e->d_name, tid));
+		while (e != NULL && status_read("/proc/self/task", atoi(e->d_name)).own_id != tid);
 		tid = e != NULL ? atoi(e->d_name) : 0;
 		closedir(dir);
 	}
@@ -192,23 +188,6 @@ struct relative {
 	uint64_t read_ns;
 };
 
-static struct relative
-relative_read(pid_t tid)
-{
-	struct relative r = {.tid = tid, .read_ns = dfuse_now_ns()};
-	char path[32], line[256];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", tid);
-	f = fopen(path, "re");
-	while (f != NULL && fgets(line, sizeof(line), f) != NULL &&
-	       sscanf(line, "PPid: %d", &r.parent) != 1)
-		sscanf(line, "Tgid: %d", &r.process);
-	if (f != NULL)
-		fclose(f);
-	return r;
-}
-
 uint32_t
 caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX])
 {
@@ -219,8 +198,11 @@ caller_lineage(pid_t tid, pid_t ret_pids[LINEAGE_MAX])
 	while (tid > 0 && nr < LINEAGE_MAX) {
 		struct relative *r = &known[(uint32_t)tid % RELATIVE_NR];
 
-		if (r->tid != tid || now_ns > r->read_ns + SECOND_NS)
-			*r = relative_read(tid);
+		if (r->tid != tid || now_ns > r->read_ns + SECOND_NS) {
+			const struct status s = status_read("/proc", tid);
+
+			*r = (struct relative){tid, s.process, s.parent, now_ns};
+		}
 		if (nr == 0 && r->process == 0)
 			break;
 		ret_pids[nr++] = r->process != 0 ? r->process : tid;

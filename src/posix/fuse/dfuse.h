@@ -405,8 +405,10 @@ struct dfuse {
 	_Atomic uint32_t loss_nr;                       /* how often delayed changes were lost */
 	uint64_t accesses_ns; /* when the access times of long-open files were last noted */
 	_Atomic bool tending, tend_due, sweeping, sweep_due, renewing, renew_due;
-	struct notifier notifier, range_notifier, call_threads, inode_lock_threads, stat_threads;
-	struct notifier flush_thread;
+	struct notifier notifier, range_notifier;
+	/* For call_in_thread(). They are separate, because one stalled writer can occupy all that
+	 * wait for the lock of its inode, and may need any of the others. */
+	struct notifier call_threads, inode_lock_threads, stat_threads, flush_thread;
 	_Atomic uint32_t range_waiter_nr;
 	struct bypass bypass;
 	_Atomic enum leaving leaving;
@@ -547,13 +549,22 @@ fuse_ino_t node_parent_id(struct node *n, char name[DFS_MAX_NAME + 1]);
 void nodes_visit(struct dfuse *d, void (*fn)(struct node *n, void *arg), void *arg);
 void handles_visit(struct dfuse *d, void (*fn)(struct handle *h, void *arg), void *arg);
 
+/* Nodes, each with a reference, for work that cannot be done under a lock. */
+struct node_set {
+	struct node **v;
+	size_t nr, next;
+	int rc; /* ENOMEM: some are missing */
+};
+
+void node_set_add(struct node_set *set, struct node *n);
+
 /* --- volume.c: containers --- */
 
 /* Connect to what the options name. err: one line when it fails. */
 int volume_home(struct dfuse *d, char *err, size_t err_len);
 void volume_put(struct volume *vol);
-/* Return the first container with at least these ino_bits, with a reference, or NULL. */
-struct volume *volume_from(struct dfuse *d, ino_t bits);
+/* Return the container after vol, or with NULL the first, with a reference. It puts vol. */
+struct volume *volume_next(struct dfuse *d, struct volume *vol);
 /* A further volume of the predecessor, or NULL. */
 struct volume *volume_resume(struct dfuse *d, struct saved_volume *s);
 /* The node that a name in a volume without dfs leads to. */

@@ -242,6 +242,7 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	node_table_fini(d);
 	daos_fini();
 	ending_unwatch();
+	free(d->server); /* the notifiers use it too */
 	free(d);
 	return rc;
 }

@@ -141,7 +141,7 @@ walk_start(struct node *dir, const char *name, struct node *former, const char *
 		/* With a descriptor of dir, the second attempt asks only for its attributes. */
 		p->walk->dir = node_id(dir);
 		node_attrs_drop(dir);
-		if (call_with_inode_lock(d, walk_run, p, sizeof(*p), 0) == ENOMEM)
+		if (call_in_thread(&d->inode_lock_threads, walk_run, p, sizeof(*p), 0) == ENOMEM)
 			walk_end(p->walk);
 	}
 	free(p);

@@ -100,16 +100,27 @@ with_id_locked(struct dfuse *d, fuse_ino_t id)
 	return NULL;
 }
 
+/* Many threads use one directory. Each remembers its last, until a node leaves that shard. */
 struct node *
 node_of(struct dfuse *d, fuse_ino_t id)
 {
+	static _Thread_local struct last_dir {
+		fuse_ino_t id;
+		struct node *node;
+		uint64_t removal_nr;
+	} last;
+	struct shard *s = id_shard(d, id);
 	struct node *n;
 
 	if (id == d->root->id)
 		return d->root;
-	pthread_mutex_lock(&id_shard(d, id)->lock);
+	if (id == last.id && s->removal_nr == last.removal_nr)
+		return last.node;
+	pthread_mutex_lock(&s->lock);
 	n = with_id_locked(d, id);
-	pthread_mutex_unlock(&id_shard(d, id)->lock);
+	if (n != NULL && S_ISDIR(n->mode))
+		last = (struct last_dir){id, n, s->removal_nr};
+	pthread_mutex_unlock(&s->lock);
 	return n;
 }
 
@@ -467,6 +478,7 @@ node_forget(struct node *n, uint64_t nr)
 		;
 	if (old <= nr)
 		htable_remove(&s->table, &n->by_id);
+	s->removal_nr += old <= nr;
 	pthread_mutex_unlock(&s->lock);
 	if (old > nr)
 		return;

@@ -26,7 +26,6 @@ struct notice_wait {
 struct call {
 	struct notice notice;
 	void (*fn)(const struct dfuse *d, void *data);
-	const struct dfuse *d;
 	size_t bytes;
 	max_align_t data[];
 };
@@ -189,55 +188,23 @@ notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns)
 	return enqueue_until(&d->notifier, notice, until_ns, NULL);
 }
 
+/* A thread that waits for an answer of dfuse survives SIGKILL. If it had the descriptor of the
+ * device, the kernel would never end the mount. */
 static void
 call_send(struct dfuse *d, struct notice *notice)
 {
+	static _Thread_local bool is_apart;
 	struct call *call = (struct call *)notice;
 
+	if (!is_apart)
+		descriptors_unshare(d);
+	is_apart = true;
 	call->fn(d, call->data);
 }
 
-/* A thread that waits for an answer of dfuse survives SIGKILL. If it had the descriptor of the
- * device, the kernel would never end the mount. */
-static void *
-call_run_apart(void *arg)
-{
-	struct call *call = arg;
-
-#ifdef SYS_close_range
-	enum { UNSHARE = 2 };
-
-	syscall(SYS_close_range, 0, ~0U, UNSHARE);
-#endif
-	call->fn(call->d, call->data);
-	return NULL;
-}
-
-static void
-call_send_apart(struct dfuse *d, struct notice *notice)
-{
-	pthread_t thread;
-
-	if (pthread_create(&thread, NULL, call_run_apart, notice) == 0)
-		pthread_join(thread, NULL);
-	else
-		call_send(d, notice);
-}
-
-static void
-call_send_unshared(struct dfuse *d, struct notice *notice)
-{
-	static __thread bool is_unshared;
-
-	if (!is_unshared)
-		descriptors_unshare(d);
-	is_unshared = true;
-	call_send(d, notice);
-}
-
-static int
-call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
-	   size_t bytes, uint64_t until_ns)
+int
+call_in_thread(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
+	       size_t bytes, uint64_t until_ns)
 {
 	struct call *call = NULL;
 
@@ -247,48 +214,9 @@ call_until(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), vo
 	pthread_mutex_unlock(&t->lock);
 	if (call == NULL)
 		return ENOMEM;
-	*call = (struct call){.notice.send = call_send, .fn = fn, .d = t->d, .bytes = bytes};
-	if (t != &t->d->call_threads)
-		call->notice.send = t == &t->d->flush_thread ? call_send_unshared : call_send_apart;
+	*call = (struct call){.notice.send = call_send, .fn = fn, .bytes = bytes};
 	memcpy(call->data, data, bytes);
 	return enqueue_until(t, &call->notice, until_ns, data) ? 0 : EIO;
-}
-
-int
-call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-	       size_t bytes)
-{
-	return call_until(&d->call_threads, fn, data, bytes, UINT64_MAX);
-}
-
-int
-call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-	     size_t bytes)
-{
-	return call_until(&d->call_threads, fn, data, bytes, dfuse_now_ns() + SECOND_NS);
-}
-
-/* The holder of the lock may need any other thread. */
-int
-call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-		     size_t bytes, uint64_t until_ns)
-{
-	return call_until(&d->inode_lock_threads, fn, data, bytes, until_ns);
-}
-
-/* One stalled writer can occupy all threads that wait for its lock. */
-int
-call_for_stat(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-	      size_t bytes, uint64_t until_ns)
-{
-	return call_until(&d->stat_threads, fn, data, bytes, until_ns);
-}
-
-int
-call_for_flush(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-	       size_t bytes)
-{
-	return call_until(&d->flush_thread, fn, data, bytes, UINT64_MAX);
 }
 
 /* Not every libfuse can send the flag. */
@@ -331,17 +259,34 @@ drop_send(struct dfuse *d, struct notice *notice)
 		fuse_reply_err(notice->req, 0);
 }
 
-void
-notify_pages(struct node *n, fuse_req_t req)
+/* NULL: there is no memory. */
+static struct notice *
+drop_new(fuse_ino_t id, const char *name, fuse_req_t req)
 {
 	struct drop *drop = malloc(sizeof(*drop));
 
-	if (drop != NULL) {
-		*drop = (struct drop){.notice = {.send = drop_send, .req = req}, .id = node_id(n)};
-		notify(n->vol->d, &drop->notice);
-	} else if (req != NULL) {
+	if (drop == NULL)
+		return NULL;
+	*drop = (struct drop){.notice = {.send = drop_send, .req = req}, .id = id};
+	snprintf(drop->name, sizeof(drop->name), "%s", name);
+	return &drop->notice;
+}
+
+static void
+drop_queue(struct dfuse *d, fuse_ino_t id, const char *name, fuse_req_t req)
+{
+	struct notice *notice = drop_new(id, name, req);
+
+	if (notice != NULL)
+		notify(d, notice);
+	else if (req != NULL)
 		fuse_reply_err(req, ENOMEM);
-	}
+}
+
+void
+notify_pages(struct node *n, fuse_req_t req)
+{
+	drop_queue(n->vol->d, node_id(n), "", req);
 }
 
 struct flush {
@@ -420,26 +365,17 @@ notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender)
 void
 notify_entry(struct node *dir, const char *name)
 {
-	struct drop *drop = malloc(sizeof(*drop));
-
-	if (drop != NULL) {
-		*drop = (struct drop){.notice.send = drop_send, .id = node_id(dir)};
-		snprintf(drop->name, sizeof(drop->name), "%s", name);
-		notify(dir->vol->d, &drop->notice);
-	}
+	drop_queue(dir->vol->d, node_id(dir), name, NULL);
 }
 
 void
 notify_name(struct node *n)
 {
-	struct drop *drop = calloc(1, sizeof(*drop));
+	char name[DFS_MAX_NAME + 1];
+	const fuse_ino_t dir = node_parent_id(n, name);
 
-	if (drop == NULL || (drop->id = node_parent_id(n, drop->name)) == 0) {
-		free(drop);
-		return;
-	}
-	drop->notice.send = drop_send;
-	notify(n->vol->d, &drop->notice);
+	if (dir != 0)
+		drop_queue(n->vol->d, dir, name, NULL);
 }
 
 static _Atomic uint32_t moved_nr; /* former names that are yet to be dropped */
@@ -472,12 +408,11 @@ former_names_await(struct dfuse *d)
 void
 notify_former_name(struct node *dir, const char *name)
 {
-	struct drop *drop = malloc(sizeof(*drop));
+	struct notice *notice = drop_new(node_id(dir), name, NULL);
 
-	if (drop == NULL)
+	if (notice == NULL)
 		return;
-	*drop = (struct drop){.notice.send = moved_send, .id = node_id(dir)};
-	snprintf(drop->name, sizeof(drop->name), "%s", name);
+	notice->send = moved_send;
 	moved_nr++;
-	notify_until(dir->vol->d, &drop->notice, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
+	notify_until(dir->vol->d, notice, dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS);
 }

@@ -41,23 +41,13 @@ void notify(struct dfuse *d, struct notice *notice);
 /* In a job: queue a notification, and wait until it is sent. False: the time is over, and it is
  * sent later. */
 bool notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns);
-/* In a job: run a function that may wait for this mount. It changes a copy of the data, which is
- * copied back. */
-int call_in_thread(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-		   size_t bytes);
-/* The same, but it gives up with EIO after a second. */
-int call_briefly(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-		 size_t bytes);
-/* Run a function that takes the kernel's lock of an inode or a page, as call_in_thread() does, but
- * wait only until a given time. EIO: it has yet to end. ENOMEM: it will not run. */
-int call_with_inode_lock(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-			 size_t bytes, uint64_t until_ns);
-/* The same for a stat() of a file on this mount, which needs no such lock. */
-int call_for_stat(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-		  size_t bytes, uint64_t until_ns);
-/* The same for the one thread that may keep descriptors of this mount open between calls. */
-int call_for_flush(struct dfuse *d, void (*fn)(const struct dfuse *d, void *data), void *data,
-		   size_t bytes);
+/*
+ * In a job: run a function that may wait for this mount, and wait for it until a given time. It
+ * changes a copy of the data, which is copied back, and has none of dfuse's descriptors. EIO: it
+ * has yet to end. ENOMEM: it will not run.
+ */
+int call_in_thread(struct notifier *t, void (*fn)(const struct dfuse *d, void *data), void *data,
+		   size_t bytes, uint64_t until_ns);
 /* For send(): make the kernel look the name up again before it uses it. */
 void name_expire(struct dfuse *d, fuse_ino_t dir, const char *name);
 /* Drop the kernel's pages and attributes of n, and then answer req, if any, with success. */

@@ -226,6 +226,8 @@ dir_changed(struct node *dir, int subdirs)
 {
 	node_changed(dir);
 	tend_dir(dir);
+	if (subdirs == 0 && others_may_write(dir->vol))
+		return;
 	node_lock(dir);
 	dir->echo = true;
 	if (dir->nlink > 1 && subdirs != 0) {

@@ -104,10 +104,9 @@ bool
 renew_all(struct dfuse *d)
 {
 	uint64_t round_ns = dfuse_now_ns();
-	struct volume *vol;
 	bool more = false;
 
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL; volume_put(vol)) {
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;) {
 		const uint64_t renewed_ns =
 		    d->leaving < LEAVING_PAUSED ? dfs_opens_renew(vol->dfs) : 0;
 		struct opens *o = &vol->opens;
@@ -118,7 +117,6 @@ renew_all(struct dfuse *d)
 			more = true;
 		}
 		more |= report_if_due(vol, round_ns);
-		bits = vol->ino_bits + 1;
 	}
 	if (round_ns - d->accesses_ns > LONG_OPEN_S * SECOND_NS) {
 		d->accesses_ns = round_ns;

@@ -1114,7 +1114,5 @@ serve(struct dfuse *d)
 		rc = server_run(s);
 	while (s->worker_nr > 0)
 		close(s->workers[--s->worker_nr].event_fd);
-	d->server = NULL;
-	free(s);
 	return rc;
 }

@@ -14,6 +14,7 @@ enum { SHARD_BITS = 8, SHARD_NR = 1 << SHARD_BITS, CACHE_LINE_BYTES = 64 };
 struct shard {
 	_Alignas(CACHE_LINE_BYTES) pthread_mutex_t lock;
 	struct htable table;
+	_Atomic uint64_t removal_nr;
 };
 
 static inline void
@@ -56,6 +57,7 @@ shards_remove(struct shard shards[SHARD_NR], struct hnode *entry)
 
 	pthread_mutex_lock(&s->lock);
 	htable_remove(&s->table, entry);
+	s->removal_nr++;
 	pthread_mutex_unlock(&s->lock);
 }
 

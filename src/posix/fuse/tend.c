@@ -16,14 +16,10 @@ enum { STAMP_MS = 50, WIDE_TICK_MS = 4, TICK_MS = 1000, SWEEP_TICKS_MAX = 30 };
 static bool
 sweep_all(struct dfuse *d)
 {
-	struct volume *vol;
 	bool any = false;
 
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
 		any |= dfs_orphans_tend(vol->dfs);
-		bits = vol->ino_bits + 1;
-		volume_put(vol);
-	}
 	return any;
 }
 
@@ -54,15 +50,12 @@ sweeper(void *arg)
 bool
 closings_send(struct dfuse *d)
 {
-	struct volume *vol;
 	bool left = false, orphans;
 
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;) {
 		left |= dfs_closings_send(vol->dfs, &orphans);
 		if (orphans)
 			tend_soon(d, true);
-		bits = vol->ino_bits + 1;
-		volume_put(vol);
 	}
 	return left;
 }
@@ -178,30 +171,18 @@ int
 dir_times_store(struct volume *vol)
 {
 	struct dfuse *d = vol->d;
-	struct node **dirs;
+	struct node_set dirs = {0};
 	struct list *pos;
-	size_t nr = 0;
 
 	dfuse_lock(d);
 	list_for_each (pos, &d->due_times)
-		nr++;
-	dirs = calloc(nr + 1, sizeof(struct node *));
-	nr = 0;
-	list_for_each (pos, &d->due_times) {
-		struct node *dir = list_entry(pos, struct due_time, link)->dir;
-
-		if (dirs != NULL && dir->vol == vol) {
-			dir->refs++;
-			dirs[nr++] = dir;
-		}
-	}
+		if (list_entry(pos, struct due_time, link)->dir->vol == vol)
+			node_set_add(&dirs, list_entry(pos, struct due_time, link)->dir);
 	dfuse_unlock(d);
-	if (dirs == NULL)
-		return ENOMEM;
-	for (size_t i = 0; i < nr; i++) {
-		dfs_dir_store_time(dirs[i]->obj);
-		node_forget(dirs[i], 1);
+	for (size_t i = 0; i < dirs.nr; i++) {
+		dfs_dir_store_time(dirs.v[i]->obj);
+		node_forget(dirs.v[i], 1);
 	}
-	free(dirs);
-	return 0;
+	free(dirs.v);
+	return dirs.rc;
 }

@@ -1,4 +1,7 @@
 /* Going through all nodes or all open files of the mount, while other threads serve requests. */
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "posix/fuse/dfuse.h"
 
 struct visit {
@@ -41,4 +44,20 @@ void
 handles_visit(struct dfuse *d, void (*fn)(struct handle *h, void *arg), void *arg)
 {
 	shards_walk(d->handles, handle_visit, &(struct visit){.handle_fn = fn, .arg = arg});
+}
+
+void
+node_set_add(struct node_set *set, struct node *n)
+{
+	struct node **v = set->v;
+
+	if ((set->nr & (set->nr - 1)) == 0)
+		v = reallocarray(v, MAX(2 * set->nr, 1), sizeof(struct node *));
+	if (v == NULL) {
+		set->rc = ENOMEM;
+		return;
+	}
+	node_ref(n);
+	v[set->nr++] = n;
+	set->v = v;
 }

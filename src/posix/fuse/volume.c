@@ -362,15 +362,17 @@ volume_resume(struct dfuse *d, struct saved_volume *s)
 
 /* The list is in the order of ino_bits. */
 struct volume *
-volume_from(struct dfuse *d, ino_t bits)
+volume_next(struct dfuse *d, struct volume *vol)
 {
+	const ino_t bits = vol != NULL ? vol->ino_bits + 1 : 0;
 	struct volume *found = NULL;
 	struct list *pos;
 
+	if (vol != NULL)
+		volume_put(vol);
 	dfuse_lock(d);
 	list_for_each (pos, &d->volumes) {
-		struct volume *vol = list_entry(pos, struct volume, link);
-
+		vol = list_entry(pos, struct volume, link);
 		if (found == NULL && vol->dfs != NULL && vol->ino_bits >= bits) {
 			found = vol;
 			vol->refs++;

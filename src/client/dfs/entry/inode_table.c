@@ -287,6 +287,8 @@ body_note_locked(struct dfs_inode *inode, const struct dfs_entry *e, const struc
 		o->copy_serial = e->serial;
 	} else if (old != NULL && old->serial == o->copy_serial && old->body_len == e->body_len) {
 		o->copy_serial = e->serial;
+		if (inode->dfs->serves && o->copy != NULL)
+			body_version_note_locked(inode, e, o->copy);
 	}
 }
 

@@ -207,46 +207,6 @@ mapping_load_begin(struct node *n)
 	node_unlock(n);
 }
 
-/* --- the files of a list --- */
-
-/* Nodes, each with a reference. */
-struct node_set {
-	struct node **v;
-	size_t nr, next;
-	int rc;
-};
-
-static void
-set_add(struct node_set *set, struct node *n)
-{
-	struct node **v = set->v;
-
-	if ((set->nr & (set->nr - 1)) == 0)
-		v = reallocarray(v, MAX(2 * set->nr, 1), sizeof(struct node *));
-	if (v == NULL) {
-		set->rc = ENOMEM;
-		return;
-	}
-	node_ref(n);
-	v[set->nr++] = n;
-	set->v = v;
-}
-
-int
-mappings_writable(struct dfuse *d, struct node ***ret_nodes, size_t *ret_nr)
-{
-	struct node_set set = {0};
-	struct list *pos;
-
-	pthread_mutex_lock(&d->mappings.lock);
-	list_for_each (pos, &d->mappings.writable)
-		set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
-	mappings_unlock(&d->mappings);
-	*ret_nodes = set.v;
-	*ret_nr = set.nr;
-	return set.rc;
-}
-
 /* --- dropping and checking --- */
 
 static int
@@ -494,7 +454,7 @@ unchecked_add(struct node_set *set, const struct list *list, const struct node *
 		struct node *n = list_entry(pos, const struct coherence, of_unchecked)->node;
 
 		if (n != except)
-			set_add(set, n);
+			node_set_add(set, n);
 	}
 }
 
@@ -505,16 +465,13 @@ mappings_refresh(struct node *n)
 	struct dfuse *d = n->vol->d;
 	struct node_set set = {0};
 	struct mappings *all;
-	struct volume *vol;
 
 	dfuse_lock(d);
 	if (atomic_exchange(&d->mappings.locked_ns, now_ns) + LOCKING_S * SECOND_NS / 2 < now_ns)
 		handles_visit(d, handle_track, NULL);
 	dfuse_unlock(d);
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL; volume_put(vol)) {
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
 		dfs_watches_expire(vol->dfs);
-		bits = vol->ino_bits + 1;
-	}
 	all = mappings_lock(n);
 	unchecked_add(&set, &all->unchecked, n);
 	unchecked_add(&set, &all->until_locked, n);

@@ -89,7 +89,8 @@ eof_hole_drop(struct node *n, bool for_lock)
 		return 0;
 	/* The holder of the lock may be waiting for absent servers. */
 	if (!has_cleared && d->device != 0)
-		call_with_inode_lock(d, writer_await, &r, sizeof(r), dfuse_now_ns() + SECOND_NS);
+		call_in_thread(&d->inode_lock_threads, writer_await, &r, sizeof(r),
+			       dfuse_now_ns() + SECOND_NS);
 	rc = pages_evict(n, (off_t)off, (off_t)(end - off));
 	node_lock(n);
 	if (rc == 0 && shrunk_ns == n->size.shrunk_ns)

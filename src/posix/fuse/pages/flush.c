@@ -19,19 +19,11 @@
 struct flushing {
 	size_t nr;
 	struct flushed {
-		struct node *node;
+		struct node *node; /* open */
 		uint32_t error_nr;
 		bool reached;
 	} v[];
 };
-
-/* A successor of release 7 would not know the descriptor. */
-static bool
-keeps_descriptors(const struct dfuse *d)
-{
-	return FUSE_MINOR_VERSION >= 11 && d->waits_for_pages &&
-	       dc_delegs_have_level_8(d->home->coh);
-}
 
 static bool
 awaits_close_locked(const struct opened *o)
@@ -68,10 +60,13 @@ file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
 	return true;
 }
 
+/* A successor of release 7 would not know a kept descriptor. */
 static void
 files_flush(const struct dfuse *d, void *data)
 {
-	const int kept_fd_max = keeps_descriptors(d) ? getdtablesize() - 2 : -1;
+	const bool keeps =
+	    FUSE_MINOR_VERSION >= 11 && d->waits_for_pages && dc_delegs_have_level_8(d->home->coh);
+	const int kept_fd_max = keeps ? getdtablesize() - 2 : -1;
 	struct flushing *f = data;
 
 	for (size_t i = 0; i < f->nr; i++)
@@ -99,7 +94,8 @@ flush_descriptor_end(struct handle *h)
 	node_unlock(n);
 	/* If the mount is ending, the thread may still use the file. */
 	if (closes && node_open(n) == 0 &&
-	    call_for_flush(n->vol->d, descriptor_close, &n, sizeof(struct node *)) != EIO)
+	    call_in_thread(&n->vol->d->flush_thread, descriptor_close, &n, sizeof(struct node *),
+			   UINT64_MAX) != EIO)
 		node_close(n);
 }
 
@@ -158,25 +154,32 @@ flush_end(const struct flushed *file)
 int
 mappings_flush(struct dfuse *d, const struct node *except)
 {
-	struct node **nodes;
-	size_t nr;
-	int rc = mappings_writable(d, &nodes, &nr);
-	const size_t bytes = sizeof(struct flushing) + nr * sizeof(struct flushed);
-	struct flushing *f = calloc(1, bytes);
+	struct node_set set = {0};
+	struct flushing *f;
+	struct list *pos;
+	size_t bytes;
+	int rc;
 
-	for (size_t i = 0; i < nr; i++) {
-		if (f == NULL || node_open(nodes[i]) != 0)
-			rc = ENOMEM;
-		else if (nodes[i] != except)
-			flush_begin(f, nodes[i]);
+	pthread_mutex_lock(&d->mappings.lock);
+	list_for_each (pos, &d->mappings.writable)
+		if (list_entry(pos, struct coherence, of_writable)->node != except)
+			node_set_add(&set, list_entry(pos, struct coherence, of_writable)->node);
+	pthread_mutex_unlock(&d->mappings.lock);
+	rc = set.rc;
+	bytes = sizeof(*f) + set.nr * sizeof(*f->v);
+	f = calloc(1, bytes);
+	for (size_t i = 0; i < set.nr; i++) {
+		if (f != NULL && node_open(set.v[i]) == 0)
+			flush_begin(f, set.v[i]);
 		else
-			node_close(nodes[i]);
-		node_forget(nodes[i], 1);
+			rc = ENOMEM;
+		node_forget(set.v[i], 1);
 	}
-	free(nodes);
+	free(set.v);
 	if (f == NULL)
 		return rc;
-	if (f->nr > 0 && d->device != 0 && call_for_flush(d, files_flush, f, bytes) == EIO) {
+	if (f->nr > 0 && d->device != 0 &&
+	    call_in_thread(&d->flush_thread, files_flush, f, bytes, UINT64_MAX) == EIO) {
 		f->nr = 0; /* the mount is ending, and the thread may still use the files */
 		rc = EIO;
 	}

@@ -164,7 +164,8 @@ alias_probe_run(struct node *n, struct probe *p)
 	p->tid = 0;
 	p->allowed = false;
 	if (n->vol->d->device != 0)
-		call_for_stat(n->vol->d, alias_size_get, p, sizeof(*p), dfuse_now_ns() + SECOND_NS);
+		call_in_thread(&n->vol->d->stat_threads, alias_size_get, p, sizeof(*p),
+			       dfuse_now_ns() + SECOND_NS);
 	return p->allowed;
 }
 
@@ -175,7 +176,8 @@ probe_run(struct node *n, struct probe *p)
 	if (p->tid == 0)
 		return alias_probe_run(n, p);
 	do
-		if (call_briefly(n->vol->d, cached_size_get, p, sizeof(*p)) != 0)
+		if (call_in_thread(&n->vol->d->call_threads, cached_size_get, p, sizeof(*p),
+				   dfuse_now_ns() + SECOND_NS) != 0)
 			return false;
 	while (p->position != 0 && p->has_handle);
 	if (p->fd >= 0)
@@ -218,7 +220,8 @@ lowering_run(void *arg)
 	int rc;
 
 	l->probe.runner = &l->runner;
-	rc = call_for_stat(l->node->vol->d, size_refresh, &l->probe, sizeof(l->probe), UINT64_MAX);
+	rc = call_in_thread(&l->node->vol->d->stat_threads, size_refresh, &l->probe,
+			    sizeof(l->probe), UINT64_MAX);
 	node_lock(l->node);
 	list_del(&l->link);
 	node_unlock(l->node);

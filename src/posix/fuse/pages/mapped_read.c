@@ -193,7 +193,7 @@ mapped_read_store(struct handle *h, char *data, size_t len, off_t off)
 	int rc;
 
 	do {
-		rc = call_in_thread(d, search_run, &s, sizeof(s));
+		rc = call_in_thread(&d->call_threads, search_run, &s, sizeof(s), UINT64_MAX);
 		for (int i = 0; rc == 0 && i < PIECE_NR && s.first_idx < s.found_nr; s.first_idx++)
 			rc = piece_store(d, &s.pieces[i++], data);
 	} while (rc == 0 && s.first_idx < s.found_nr);

@@ -216,34 +216,22 @@ pages_extend(struct node *n, uint64_t size)
 	return rc == 0 && size > least ? size_raise(n, size, UINT64_MAX) : rc;
 }
 
-/* A list of nodes, each with a reference. */
-struct resumed {
-	struct resumed *next;
-	struct node *node;
-};
-
 static void
-resumed_add(struct handle *h, void *arg)
+resumed_add(struct handle *h, void *set)
 {
-	struct resumed **first = arg, *r = malloc(sizeof(*r));
-
-	if (r == NULL)
-		return;
-	*r = (struct resumed){*first, h->node};
-	*first = r;
-	node_ref(h->node);
+	node_set_add(set, h->node);
 }
 
 static void
 resumed_refresh(void *arg)
 {
-	struct resumed *first = NULL;
+	struct node_set set = {0};
 	struct dfuse *d = arg;
 
-	handles_visit(d, resumed_add, &first);
-	for (struct resumed *r = first, *next; r != NULL; r = next) {
+	handles_visit(d, resumed_add, &set);
+	while (set.next < set.nr) {
 		uint64_t asked_ns = dfuse_now_ns();
-		struct node *n = r->node;
+		struct node *n = set.v[set.next++];
 
 		if (!serve_ending(d) && d->leaving == LEAVING_NOT && n->opened != NULL &&
 		    n->size.newest == 0 && dfs_obj_load(n->obj) == 0) {
@@ -252,9 +240,8 @@ resumed_refresh(void *arg)
 			pages_refresh(n, &state, FOR_MAPPING);
 		}
 		node_forget(n, 1);
-		next = r->next;
-		free(r);
 	}
+	free(set.v);
 }
 
 void

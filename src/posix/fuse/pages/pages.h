@@ -121,7 +121,7 @@ bool size_lower_is_due_locked(const struct node *n);
 int lowerings_await_locked(struct node *n);
 /* Answer a request for attributes if one of those two has caused it. */
 bool size_lower_answer(fuse_req_t req, struct node *n);
-/* For call_with_inode_lock(): wait until the present holder has released the lock of an open file.
+/* For inode_lock_threads: wait until the present holder has released the lock of an open file.
  * The thread may have a descriptor of it. False: dfuse cannot reach the file. */
 bool inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id);
 
@@ -200,8 +200,6 @@ void mappings_drop_recalled(struct dfuse *d);
 void mappings_check_due(struct dfuse *d);
 /* For a new lock on n: drop the outdated pages of all other files. */
 void mappings_refresh(struct node *n);
-/* Return the files that may have dirty pages, each with a reference. The caller frees the array. */
-int mappings_writable(struct dfuse *d, struct node ***ret_nodes, size_t *ret_nr);
 
 /* --- flush.c --- */
 

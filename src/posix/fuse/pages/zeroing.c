@@ -88,7 +88,8 @@ watch(void *arg)
 	z->applied_ns = dfuse_now_ns();
 	node_unlock(n);
 	if (d->device != 0 && n->opened->cached_writer_nr > 0)
-		call_with_inode_lock(d, writer_await, &p, sizeof(p), z->applied_ns + SECOND_NS);
+		call_in_thread(&d->inode_lock_threads, writer_await, &p, sizeof(p),
+			       z->applied_ns + SECOND_NS);
 	node_lock(n);
 	z->harmless |= p.passed;
 	z->watched = false;

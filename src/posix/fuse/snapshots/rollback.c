@@ -23,10 +23,8 @@ void
 rollbacks_poll(struct dfuse *d)
 {
 	uint64_t now_ns = dfuse_now_ns(), time_ns;
-	struct volume *vol;
 
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL; volume_put(vol)) {
-		bits = vol->ino_bits + 1;
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;) {
 		if (vol->opens.handle_nr == 0 || vol->dfs->epoch != 0 ||
 		    now_ns - vol->rollback_read_ns < CHECK_MS * MS_NS)
 			continue;

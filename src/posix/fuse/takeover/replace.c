@@ -156,14 +156,10 @@ requests_drain(struct dfuse *d)
 static const char *
 changes_store(struct dfuse *d)
 {
-	struct volume *vol;
 	int rc = 0;
 
-	for (ino_t bits = 0; rc == 0 && (vol = volume_from(d, bits)) != NULL;) {
-		rc = dfs_obj_settle(vol->dfs->root);
-		bits = vol->ino_bits + 1;
-		volume_put(vol);
-	}
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
+		rc = rc != 0 ? rc : dfs_obj_settle(vol->dfs->root);
 	return rc != 0 ? "delayed changes are waiting for the servers" : NULL;
 }
 
@@ -173,20 +169,17 @@ static const char *
 volumes_hand_over(struct dfuse *d)
 {
 	const uint32_t layout = state_get()->trial_layout;
-	struct volume *vol;
+	int rc = 0;
 
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
-		const int rc = dc_cont_hand_over(vol->coh, layout);
-
-		bits = vol->ino_bits + 1;
-		volume_put(vol);
-		if (rc == -DER_NOTSUPPORTED)
-			return "the new dfuse is of an earlier release, which cannot use an "
-			       "upgraded pool";
-		if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_NONEXIST)
-			return "the management service has not agreed to an earlier release; try "
-			       "again, or mount again";
-	}
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
+		if (rc == 0 || rc == -DER_NO_HDL || rc == -DER_NONEXIST)
+			rc = dc_cont_hand_over(vol->coh, layout);
+	if (rc == -DER_NOTSUPPORTED)
+		return "the new dfuse is of an earlier release, which cannot use an "
+		       "upgraded pool";
+	if (rc != 0 && rc != -DER_NO_HDL && rc != -DER_NONEXIST)
+		return "the management service has not agreed to an earlier release; try "
+		       "again, or mount again";
 	return NULL;
 }
 

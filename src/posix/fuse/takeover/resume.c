@@ -64,16 +64,11 @@ sessions_resume(struct dfuse *d)
 static void
 release_tell(struct dfuse *d)
 {
-	struct volume *vol;
-
 	if (d->conf.read_handles != NULL || d->conf.dump_handles != NULL)
 		return;
-	for (ino_t bits = 0; (vol = volume_from(d, bits)) != NULL;) {
+	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
 		if (vol->inherited)
 			(void)dc_cont_release_tell(vol->coh);
-		bits = vol->ino_bits + 1;
-		volume_put(vol);
-	}
 }
 
 /* Each node gets one reference more than the kernel has. */
