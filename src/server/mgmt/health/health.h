@@ -131,7 +131,8 @@ void health_rebuild(struct health *h, const struct st_pool *pool);
  * f->loses. Every such remedy calls it. */
 struct ms_cost health_cost(struct health *h, const struct target_set *set, struct finding *f);
 void health_empty_ranks(struct health *h);
-bool health_never_had_files(const struct st_cont *cont);
+/* Return words that say how surely the container is empty, or NULL if it may have data. */
+const char *health_emptiness(struct health *h, const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */

@@ -6,17 +6,23 @@
 #include <sys/param.h>
 
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/state_exclusion.h"
 
 enum { HOSTS_MAX = 32 }; /* in one command */
 
-/* Tell whether a POSIX container has always been empty. Every file, directory and link takes an
- * object id from the service. */
-bool
-health_never_had_files(const struct st_cont *cont)
+const char *
+health_emptiness(struct health *h, const struct st_cont *cont)
 {
-	return prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX &&
-	       cont->oid_next <= 1;
+	/* Every file, directory and link takes an object id from the service. */
+	if (prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX &&
+	    cont->oid_next <= 1)
+		return "is empty";
+	/* The reports lack the latest writes of an open container, and the data that was lost. */
+	if (cont->handle_nr == 0 && cont->snap_nr == 0 && cont->loss_ver <= cont->accepted_ver &&
+	    ms_cont_reported_empty(h->mgmt, cont))
+		return "was empty when its ranks last reported";
+	return NULL;
 }
 
 struct ms_cost
@@ -151,6 +157,7 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 	const char *what = "some of its data is on targets that have left the pool. Bring their "
 			   "ranks back, or accept the loss";
 	char from[COST_TIME_LEN], to[COST_TIME_LEN];
+	const char *empty = health_emptiness(h, cont);
 	Mgmt__Loss sum = losses_sum(h, cont);
 
 	if (sum.to != 0)
@@ -178,12 +185,12 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 	/* An empty container has lost nothing, but its status still keeps users out. That is only a
 	 * warning, unless clearing the status would complete an exclusion that costs others
 	 * data. */
-	if (health_never_had_files(cont) && !state_exclusions_affect(h->st, cont)) {
+	if (empty != NULL && !state_exclusions_affect(h->st, cont)) {
 		f.severity = HEALTH_WARNING;
 		f.text = health_text(h,
-				     "Container %s of pool %s is empty, so it has lost no data. It "
+				     "Container %s of pool %s %s, so it has lost no data. It "
 				     "stays UNCLEAN until %s.",
-				     name, pool_name,
+				     name, pool_name, empty,
 				     start_holders_command(h, cont) != NULL
 					 ? "the ranks that have left are back"
 					 : "you replace it, or set its status");

@@ -6,7 +6,6 @@
  */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_racks.h"
@@ -224,18 +223,6 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	return true;
 }
 
-/* Return words that say how surely the container is empty, or NULL if it may have data. */
-static const char *
-emptiness_of(struct health *h, const struct st_cont *cont)
-{
-	if (health_never_had_files(cont))
-		return "is empty";
-	/* The reports lack the latest writes, so they do not count for an open container. */
-	if (cont->handle_nr == 0 && cont->snap_nr == 0 && ms_cont_reported_empty(h->mgmt, cont))
-		return "was empty when its ranks last reported";
-	return NULL;
-}
-
 static void
 cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited)
 {
@@ -265,7 +252,7 @@ cont_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 			    : health_text(h, "has lost more than its rd_fac of %u covers",
 					  state_protection(cont).rd_fac),
 			list, f.rank_nr > 1 ? "their targets are" : "its targets are");
-	empty = emptiness_of(h, cont);
+	empty = health_emptiness(h, cont);
 	if (empty != NULL) {
 		f.severity = HEALTH_NOTICE;
 		f.text = health_text(h, "%s %s. Its use may wait for %s.", names, empty, list);

@@ -366,6 +366,99 @@ scene_rack_off(uint64_t seed)
 	site_finish(s);
 }
 
+/* Change one node's targets, and check the warning. */
+static void
+change_warns(struct site *s, uint32_t op, uint32_t node, const char *warning)
+{
+	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
+	Mgmt__PoolTargetsRep *rep;
+
+	req.pool = "tank";
+	req.op = op;
+	req.ranks = &s->sc.nodes[node].rank;
+	req.n_ranks = 1;
+	SC_RC(sc_call(&s->sc, OPC_MS_POOL_TARGETS, &req.base, &req.id,
+		      &mgmt__pool_targets_rep__descriptor, &rep, 30 * SC_SEC));
+	SC_CHECK(rep->status == 0 && strcmp(rep->reason, warning) == 0);
+	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_finding_nr(&s->sc, "rack_protection_lost", SC_ANY_NODE) ==
+		 (strstr(warning, "rack") != NULL));
+}
+
+/* In three racks of two, replacing a server ends no promise. Draining a further one does. */
+void
+scene_drain_warns(uint64_t seed)
+{
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 7, .spare_nr = 1, .target_nr = 1, .rack_nr = 3};
+	struct site *s = site_create_with(conf, 1);
+
+	change_warns(s, TARGETS_EXTEND, 6, "");
+	change_warns(s, TARGETS_DRAIN, 0, "");
+	for (uint32_t i = 0; seed % 2 == 1 && fullest_pct(s) < 42; i++)
+		SC_RC(blob(s, i, 0, BLOB_PUT));
+	change_warns(s, TARGETS_DRAIN, 3,
+		     seed % 2 == 1 ? "will not survive the loss of every rack, and will have too "
+				     "little free space to rebuild a server"
+				   : "will not survive the loss of every rack");
+	site_destroy(s);
+}
+
+static uint32_t
+critical_nr(struct sc *sc, const char *cont)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep;
+	uint32_t nr = 0;
+
+	SC_RC(sc_call(sc, OPC_MS_HEALTH, &req.base, NULL, &health__reply__descriptor, &rep,
+		      10 * SC_SEC));
+	for (size_t i = 0; i < rep->n_findings; i++)
+		nr += rep->findings[i]->severity == HEALTH_CRITICAL &&
+		      strcmp(rep->findings[i]->container, cont) == 0;
+	health__reply__free_unpacked(rep, NULL);
+	return nr;
+}
+
+/* A rank leaves with the only value of one container. That one is critical, although no report
+ * shows data of it any more. An empty one is not. */
+void
+scene_left_empty(uint64_t seed)
+{
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 7, .target_nr = 1, .client_nr = 1, .rebuild_delay_s = 5};
+	struct site s = {0};
+	struct file f = {.site = &s};
+	uint64_t value = 7;
+	struct sc_value v;
+	uint32_t node;
+
+	sc_open_tank(&s.sc, &conf, 16 << 20, 0);
+	sc_connect(&s.sc, "tank", "empty", NULL);
+	sc_disconnect(&s.sc);
+	sc_connect(&s.sc, "tank", "used", NULL);
+	SC_CHECK(sc_wait_replicas(&s.sc, 5, 60 * SC_SEC));
+	sc_use(&s.sc, 0);
+	do {
+		f.oid = (daos_obj_id_t){.lo = f.oid.lo + 1};
+		SC_RC(daos_obj_generate_oid(s.sc.clients[0].coh, &f.oid, DAOS_OT_MULTI_HASHED,
+					    OC_S1, 0, 0));
+		node = __builtin_ctz(file_nodes(&f));
+	} while (site_leads(&s, node));
+	sc_value_init(&v, &value, sizeof(value));
+	SC_RC(daos_obj_open(s.sc.clients[0].coh, f.oid, DAOS_OO_RW, &f.oh, NULL));
+	SC_RC(daos_obj_update(f.oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	SC_RC(daos_obj_close(f.oh, NULL));
+	sc_disconnect(&s.sc);
+	site_pass_ms(&s, 10000);
+	sc_crash(&s.sc, node);
+	site_pass_ms(&s, 60000);
+	SC_CHECK(sc_finding_nr(&s.sc, "container_unclean", SC_ANY_NODE) == 2);
+	SC_CHECK(critical_nr(&s.sc, "used") == 2 && critical_nr(&s.sc, "empty") == 0);
+	sc_close(&s.sc);
+}
+
 void
 scene_space_rb(uint64_t seed)
 {

@@ -313,6 +313,8 @@ main(int argc, char **argv)
 	    {"second-failure", scene_second_failure},
 	    {"no-room", scene_no_room},
 	    {"rack-off", scene_rack_off},
+	    {"drain-warns", scene_drain_warns},
+	    {"left-empty", scene_left_empty},
 	    {"resync-overflows", scene_resync_overflows},
 	    {"resync-full", scene_resync_full},
 	    {"refill", scene_refill},
