@@ -75,6 +75,7 @@ class Row:
     fuse_nr: float = 0
     fuse_kinds: dict[str, float] = dataclasses.field(default_factory=dict)
     trip_nr: float | None = None
+    program_hold_nr: float = 0  # of the mutex that the workers take most often
     mutexes: list[Mutex] = dataclasses.field(default_factory=list)  # the busiest comes first
 
     def serial_part(self) -> tuple[float, str]:
@@ -156,6 +157,7 @@ class Cores:
             before, call_nr = [slots_read(file) for _, _, file in sources], make_calls()
             locks = [(lock.held_us + LINE_US * lock.taken_nr, lock, name, pid) for (name, pid, file), slots in zip(sources, before)
                      for lock in shared_among(locks_between(slots, slots_read(file), call_nr))]
+        row.program_hold_nr = max((lock.taken_nr for _, lock, name, _ in locks if name == "program"), default=0)
         for serial_us, lock, name, pid in sorted(locks, key=lambda found: -found[0])[:4 if self.bench.args.verbose else 1]:
             row.mutexes.append(Mutex(serial_us, lock.taken_nr, lock.held_us, f"{name}: {function_at(pid, lock.holder)}"))
 
@@ -193,7 +195,7 @@ class Cores:
                 print(f"      {mutex.hold_nr:.2f} holds, {mutex.held_us:.2f} us, {mutex.name}")
         self.bench.table.rows.append({"group": GROUP, "name": name, "value": ceiling, "unit": "op/s", "limit_name": part, "goal_met": None,
                                       "client_cpu_us_per_op": row.cpu_us, "fuse": row.fuse_nr, "calls_per_trip": per_trip,
-                                      "holds": busiest.hold_nr, "held_us": busiest.held_us})
+                                      "holds": busiest.hold_nr, "held_us": busiest.held_us, "program_holds": row.program_hold_nr})
 
     def measure(self, way: Way, calls: list[Call]) -> None:
         rows = {call: Row() for call in calls}

@@ -346,9 +346,7 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	moved_await(dfuse_of(req));
 	if (ino == FUSE_ROOT_ID)
 		dfuse_of(req)->root_known = true;
-	if (bypass_creates_in(req, n)) {
-		asked_ns = 0; /* so the kernel keeps nothing that the create would outdate */
-	} else if (n->obj != NULL && !echoes(n, &asked_ns)) {
+	if (n->obj != NULL && !echoes(n, &asked_ns) && !bypass_dir_refresh(req, n, &asked_ns)) {
 		asked_ns = request_began_ns();
 		rc = refresh(req, n);
 	}

@@ -17,7 +17,7 @@ counts_hold() {
 		                                  ("library: create empty", "calls_per_trip", 8, 32),
 		                                  ("library: create empty, one directory", "fuse", 4, 5.6),
 		                                  ("library: create empty, one directory", "calls_per_trip", 8, 32),
-		                                  ("library threads: stat empty, one directory", "holds", 0, 0.5),
+		                                  ("library threads: stat empty, one directory", "program_holds", 0, 0.5),
 		                                  ("libdfs threads: create empty", "calls_per_trip", 8, 32)):
 		    print(f"{name}: {column} {rows[name][column]:.2f}, from {least} to {most}")
 		    missed |= not least <= rows[name][column] <= most

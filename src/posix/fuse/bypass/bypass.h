@@ -110,9 +110,9 @@ bool bypass_names_maintain(struct dfuse *d);
 
 /* --- open.c: the requests of a library's open() --- */
 
-/* Is the requesting thread about to create a file in dir by a lookup? Its library has then checked
- * the permissions in this call. */
-bool bypass_creates_in(fuse_req_t req, const struct node *dir);
+/* Prepare the attributes of a directory if the requesting thread is about to create a file there by
+ * a lookup. *asked_ns becomes 0 if the kernel must not keep them. */
+bool bypass_dir_refresh(fuse_req_t req, struct node *dir, uint64_t *asked_ns);
 /* Answer a lookup if the requesting thread is creating that name. */
 bool bypass_lookup(fuse_req_t req, struct node *dir, const char *name);
 /* Should this lookup open its file, for the open request that follows? */

@@ -82,13 +82,31 @@ is_shared(struct node *dir)
 	       !dfs_name_trust(dir->obj, NULL, dir->obj->oid, &(struct dfs_trust){0});
 }
 
-bool
-bypass_creates_in(fuse_req_t req, const struct node *dir)
+static bool
+creates_in(fuse_req_t req, const struct node *dir)
 {
 	const struct il_mailbox *mailbox = bypass_opener(req);
+	const struct dfuse *d = dfuse_of(req);
 
 	return mailbox != NULL && mailbox->purpose == IL_CREATES &&
-	       mailbox->creation.dir_ino == node_ino(dir) && dir->vol == dir->vol->d->home;
+	       mailbox->creation.dir_ino == node_ino(dir) && dir->vol == d->home &&
+	       d->bypass.names != NULL && others_may_write(dir->vol);
+}
+
+/* The library has checked the permissions in this call, so the entry is not read again. The time is
+ * needed only under a delegation, where the answer spares other creators their request. */
+bool
+bypass_dir_refresh(fuse_req_t req, struct node *dir, uint64_t *asked_ns)
+{
+	if (!creates_in(req, dir))
+		return false;
+	dir->shared = !shared_lease_holds(&dir->vol->d->bypass.names->dfs,
+					  shared_key_of(dir->obj->oid, "").index, il_now_ms());
+	if (!dir->shared && dfs_obj_measure(dir->obj) == 0)
+		node_count(dir);
+	else
+		*asked_ns = 0;
+	return true;
 }
 
 bool
@@ -131,7 +149,7 @@ bypass_reply_opened(fuse_req_t req, struct node *dir, const char *name, struct n
 		dfs_release(obj);
 	}
 	/* Keeping the name would take the directory's locks, and the library does not need it. */
-	if (is_new && others_may_write(n->vol) && bypass_creates_in(req, dir)) {
+	if (is_new && creates_in(req, dir)) {
 		entry = node_entry(n);
 		entry.attr_timeout = node_stat(n, request_began_ns(), &entry.attr);
 		node_named(n, dir, name);
