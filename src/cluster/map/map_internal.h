@@ -66,9 +66,8 @@ struct pool_map {
 
 	struct map_run *runs;        /* by slot, and then those without a seat */
 	uint32_t run_nr, all_run_nr; /* without those, and with them */
-	uint32_t seat_nr;
-	uint32_t shard_max; /* the highest of all seats */
-	bool renews;        /* the pool is moving to other seats */
+	uint32_t shard_max;          /* the highest of all seats */
+	bool renews;                 /* the pool is moving to other seats */
 	uint32_t target_nr;
 	uint32_t member_nr;
 	uint32_t active_nr;
@@ -90,6 +89,7 @@ struct pool_map {
 	uint32_t usable_dom_nr[MAP_LVL_NR];
 	struct rings *rings[MAP_LVL_NR]; /* ring.h */
 	bool by_racks;                   /* version 3 of placement */
+	bool rows_by_node; /* the tables of both levels order ranks by their nodes' keys */
 	uint32_t *rack_member_nr;
 };
 

@@ -656,6 +656,9 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 			map->rules[i].nr = 0;
 	if (rc == 0) {
 		map->join_seq = undo_entries(map, below_seq);
+		map->rows_by_node =
+		    msg->rows_by_node ||
+		    (seats_at(msg, at).nr == 0 && map->rank_nr == map->dom_nr[MAP_LVL_NODE]);
 		rc = prepare(map, seats_at(msg, at));
 	}
 	if (rc == 0)

@@ -247,9 +247,9 @@ int
 rings_create(struct pool_map *map)
 {
 	int rc = level_create(map, MAP_LVL_NODE);
-	const struct rings *t = map->rings[MAP_LVL_NODE];
 
-	if (rc == 0 && map->seat_nr != t->v[t->nr - 1].dom_nr)
+	if (rc == 0 &&
+	    (map->dom_nr[MAP_LVL_RANK] != map->dom_nr[MAP_LVL_NODE] || !map->rows_by_node))
 		return level_create(map, MAP_LVL_RANK);
 	map->rings[MAP_LVL_RANK] = map->rings[MAP_LVL_NODE];
 	return rc;

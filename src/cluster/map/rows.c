@@ -521,6 +521,7 @@ rows_group(struct ring_object obj, uint32_t *ret_ids)
 static void
 row_ranks_list(const struct pool_map *map, enum map_level lvl, struct rows *rows)
 {
+	const enum map_level key_lvl = map->rows_by_node ? MAP_LVL_NODE : lvl;
 	struct row_rank *h = NULL;
 
 	for (uint32_t r = 0, ring = 0; r < map->run_nr; ring += ring_ends_at(map, r++)) {
@@ -530,13 +531,14 @@ row_ranks_list(const struct pool_map *map, enum map_level lvl, struct rows *rows
 		if (h == NULL || run->first.rank != run[-1].first.rank || h->ring != ring ||
 		    h->first_id + h->nr != run->first.id || h->is_member != is_member) {
 			h = &rows->ranks[rows->rank_nr++];
-			*h = (struct row_rank){.first_id = run->first.id,
-					       .key = run->slot,
-					       .dom = run->dom[lvl],
-					       .rack = run->rack,
-					       .ring = ring,
-					       .is_member = is_member,
-					       .dom_key = map->doms[lvl][run->dom[lvl]].key};
+			*h =
+			    (struct row_rank){.first_id = run->first.id,
+					      .key = run->slot,
+					      .dom = run->dom[lvl],
+					      .rack = run->rack,
+					      .ring = ring,
+					      .is_member = is_member,
+					      .dom_key = map->doms[key_lvl][run->dom[key_lvl]].key};
 		}
 		h->nr += run->nr;
 		rows->rack_nr = MAX(rows->rack_nr, run->rack + 1);

@@ -49,7 +49,6 @@ map_seats_apply(struct pool_map *map, struct map_seats seats)
 	struct map_run *run, *end = map->runs + map->run_nr;
 
 	map->all_run_nr = map->run_nr;
-	map->seat_nr = map->rank_nr;
 	map->slot_nr = map->id_nr;
 	for (run = map->runs; run < end; run++) {
 		const struct map_target *t = &run->first;
@@ -61,11 +60,10 @@ map_seats_apply(struct pool_map *map, struct map_seats seats)
 	if (seats.nr == 0)
 		return;
 	qsort(map->runs, map->run_nr, sizeof(*run), run_cmp);
-	map->seat_nr = map->slot_nr = 0;
+	map->slot_nr = 0;
 	for (run = map->runs; run < end && run->seat.in_ver != 0; run++) {
 		run->slot = map->slot_nr;
 		map->slot_nr += run->nr;
-		map->seat_nr += run->first.index == 0;
 		map->shard_max = MAX(map->shard_max, run->seat.shard_max);
 	}
 	map->run_nr = (uint32_t)(run - map->runs);

@@ -148,7 +148,7 @@ mgmt_dep = declare_dependency(
 test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
-  'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c', 'state/test_target.c',
+  'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c', 'state/test_target.c', 'state/test_state_seats.c',
   'conversion/test_old_rules.c', 'history/test_store.c', 'undelete/test_kept.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
 test('mgmt_forecast', executable('test_mgmt_forecast', 'health/test_forecast.c', link_args: '-Wl,--wrap=place_group',

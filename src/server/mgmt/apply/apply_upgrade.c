@@ -31,6 +31,8 @@ ap_pool_enable(struct state *st, struct st_pool *pool, uint64_t features)
 	status.kind = PROP_KIND_NUM;
 	status.num = DAOS_UPGRADE_STATUS_COMPLETED;
 	must0(prop_merge(&pool->props, props, 1));
+	if ((features & ~pool->features & FEAT_LEVEL_8) != 0)
+		pool->rows_by_node = state_has_one_rank_per_node(st, pool);
 	pool->features |= features;
 	pool->map_version++;
 	pool->changed_at = ++st->sys_version;

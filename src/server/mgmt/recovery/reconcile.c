@@ -155,6 +155,7 @@ map_merge(struct state *st, const Mgmt__PoolMap *map, const struct notes *notes)
 	lost = map->loss_ver > pool->move.loss_ver;
 	pool->map_version = map->version;
 	pool->features |= map->features;
+	pool->rows_by_node = map->rows_by_node;
 	pool->move.layout_ver = map->layout_ver;
 	pool->move.loss_ver = map->loss_ver;
 	pool->move.width = map->width;

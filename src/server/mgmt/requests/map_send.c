@@ -156,6 +156,7 @@ header_msg(struct arena *a, const struct st_pool *pool)
 	m->version = pool->map_version;
 	m->features = pool->features;
 	m->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
+	m->rows_by_node = pool->rows_by_node;
 	m->move_phase = state_rebuild_phase(pool);
 	m->copied_to = pool->move.copied_to;
 	m->move_begin_ver = pool->move.begin_ver;

@@ -78,7 +78,8 @@ state_census(const struct state *st, const struct st_pool *pool, enum census_uni
 		const char *path;
 
 		if (t->rank == last_rank ||
-		    !(test(arg, t) || (t->index == 0 && gap_passes(pool, t->rank, test, arg))))
+		    !(test == NULL || test(arg, t) ||
+		      (t->index == 0 && gap_passes(pool, t->rank, test, arg))))
 			continue;
 		last_rank = t->rank;
 		path = state_rank(st, t->rank)->fault_domain;

@@ -215,6 +215,7 @@ struct st_pool {
 	uint32_t rule_nr;
 	struct map_seats seats, next_seats; /* state_seats.h */
 	uint32_t seats_changes;             /* counts the changes of those; not stored */
+	bool rows_by_node;                  /* as in Mgmt.PoolMap */
 	uint32_t target_id_next;
 	struct st_move move;
 	uint32_t *ranks; /* ascending */

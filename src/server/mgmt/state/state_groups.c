@@ -90,6 +90,7 @@ state_layout_msg(struct arena *a, const struct state *st, const struct st_pool *
 	map->width = pool->move.width;
 	map->features = pool->features & FEAT_LEVEL_7; /* placement reads it */
 	map->by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
+	map->rows_by_node = pool->rows_by_node;
 	map->rest = map->goal_rest = pool->move.rest;
 	map->targets = arena_alloc(a, st_record_nr(pool) * sizeof(Mgmt__Target *));
 	map->ranks = arena_alloc(a, pool->rank_nr * sizeof(Mgmt__Rank *));

@@ -352,6 +352,7 @@ main(void)
 	failed += history_tests();
 	failed += kept_tests();
 	failed += target_tests();
+	failed += seats_tests();
 	failed += old_rules_tests();
 	return failed;
 }

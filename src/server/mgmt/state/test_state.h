@@ -88,6 +88,7 @@ int news_tests(void);
 int history_tests(void);
 int kept_tests(void);
 int target_tests(void);
+int seats_tests(void);
 int old_rules_tests(void);
 
 #endif
