@@ -12,14 +12,14 @@
 
 /* A session of this process in a container (session.c). */
 struct cont_session {
-	uint64_t id; /* 0: none is open */
+	_Atomic uint64_t id; /* 0: none is open. This and sure_ns may be read without the lock. */
 	struct hold hold;
 	struct cont_cap cap;
-	uint64_t renew_ns;    /* of the capability; monotonic, as are the others */
-	uint64_t sure_ns;     /* until then, the node's silence lets nobody fence it */
-	uint64_t asked_ns;    /* when the service or the agent last had no good news */
-	uint64_t try_ns;      /* session_try() has failed, and does not try again before */
-	uint32_t opening_gen; /* fork_gen() of the process that is opening one; 0 = none is */
+	uint64_t renew_ns;        /* of the capability; monotonic, as are the others */
+	_Atomic uint64_t sure_ns; /* until then, the node's silence lets nobody fence it */
+	uint64_t asked_ns;        /* when the service or the agent last had no good news */
+	uint64_t try_ns;          /* session_try() has failed, and does not try again before */
+	uint32_t opening_gen;     /* fork_gen() of the process that is opening one; 0 = none is */
 };
 
 struct cont {

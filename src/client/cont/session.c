@@ -41,6 +41,17 @@ session_at(struct cont *cont, uint64_t id)
 	return &cont->sessions[session_is_of_opens(id) ? 2 : (id & SESSION_KINDS) != 0];
 }
 
+static void
+replace_locked(struct cont_session *s, const struct cont_session *by)
+{
+	s->id = s->asked_ns = s->try_ns = s->opening_gen = 0;
+	s->hold = by->hold;
+	s->cap = by->cap;
+	s->renew_ns = by->renew_ns;
+	s->sure_ns = by->sure_ns;
+	s->id = by->id;
+}
+
 static int
 answer_note_locked(struct cont_session *s, const Mgmt__SessionRep *rep, uint64_t sent_ns)
 {
@@ -190,7 +201,7 @@ session_open(struct op *op, struct cont *cont, uint64_t kinds, uint64_t deadline
 	if (rc == 0 && (fresh.id & SESSION_KINDS) != 0)
 		cont->holder = fresh.id;
 	if (rc == 0)
-		*s = fresh;
+		replace_locked(s, &fresh);
 	else if (rc == -DER_AGAIN)
 		s->asked_ns = xs_now_fresh_ns(op->ctx->xs);
 	s->opening_gen = 0;
@@ -449,7 +460,7 @@ dc_session_join(daos_handle_t coh, uint64_t token)
 	if (session_at(cont, token)->hold.doubts != NULL)
 		rc = -DER_BUSY; /* it has one of its own */
 	else if (session_at(cont, token)->id != token && token_is_session(token))
-		*session_at(cont, token) = (struct cont_session){.id = token};
+		replace_locked(session_at(cont, token), &(struct cont_session){.id = token});
 	pthread_mutex_unlock(cont->lock);
 	return rc;
 }
@@ -459,33 +470,21 @@ dc_session_ended(daos_handle_t coh, uint64_t token, bool ask)
 {
 	struct asking a = {.what = ASK_CHECK, .coh = coh, .token = token};
 	CONT_PIN(cont, client_default(), coh);
-	bool ended;
 
 	if (!token_is_session(token))
 		return false;
 	if (ask)
 		return op_run(NULL, ask_op, &a, sizeof(a)) == -DER_EVICTED;
-	if (cont == NULL)
-		return true;
-	pthread_mutex_lock(cont->lock);
-	ended = session_at(cont, token)->id != token;
-	pthread_mutex_unlock(cont->lock);
-	return ended;
+	return cont == NULL || session_at(cont, token)->id != token;
 }
 
 bool
 dc_session_is_sure(daos_handle_t coh, uint64_t token)
 {
 	CONT_PIN(cont, client_default(), coh);
-	uint64_t now_ns = dc_clock_ns(false);
-	bool sure;
 
-	if (cont == NULL)
-		return false;
-	pthread_mutex_lock(cont->lock);
-	sure = session_at(cont, token)->id == token && now_ns < session_at(cont, token)->sure_ns;
-	pthread_mutex_unlock(cont->lock);
-	return sure;
+	return cont != NULL && dc_clock_ns(false) < session_at(cont, token)->sure_ns &&
+	       session_at(cont, token)->id == token;
 }
 
 void

@@ -9,7 +9,6 @@
  * and calls that overlap share no lock.
  */
 #include "client/dfs/behind/behind.h"
-#include "client/dfs/delayed/state.h"
 #include "client/dfs/inode/inode.h"
 #include "client/object/caller.h"
 

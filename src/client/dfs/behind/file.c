@@ -5,7 +5,6 @@
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/core/cache_size.h"
 #include "client/dfs/data/data.h"
-#include "client/dfs/delayed/state.h"
 #include "client/object/caller.h"
 
 enum {

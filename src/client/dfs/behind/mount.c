@@ -1,10 +1,6 @@
 /* The beginning and end of a mount's write-behind, and which calls it may delay. */
-#include "client/dfs/delayed/state.h"
-
 #include "client/dfs/behind/behind.h"
 #include "client/dfs/inode/inode.h"
-#include "client/lib/delegation.h"
-#include "client/lib/grant.h"
 #include "proto/session.h"
 
 enum { PAUSE_NS = 1000000 };

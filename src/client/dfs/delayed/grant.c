@@ -251,10 +251,9 @@ member_ask(void *arg, uint32_t i)
 
 /* With the lock, which it releases meanwhile. */
 static bool
-members_cover(struct behind *b, const struct room *room)
+members_cover(struct behind *b, const struct room *room, uint64_t now_ns)
 {
 	for (uint32_t ask_nr = 0;; ask_nr++) {
-		uint64_t now_ns = mono_ns();
 		const struct verdict *v = verdict_get(b);
 		bool lacks = now_ns >= v->until_ns, refused = false;
 		int rc;
@@ -269,6 +268,7 @@ members_cover(struct behind *b, const struct room *room)
 			return !lacks;
 		behind_unlock(b);
 		rc = together(room->nr, member_ask, &(struct asking){b, room});
+		now_ns = mono_ns();
 		behind_lock(b);
 		if (rc != 0)
 			return false;
@@ -276,10 +276,8 @@ members_cover(struct behind *b, const struct room *room)
 }
 
 static void
-room_spend(const struct room *room)
+room_spend(const struct room *room, uint64_t now_ns)
 {
-	uint64_t now_ns = mono_ns();
-
 	for (uint32_t i = 0; i < room->nr; i++) {
 		const struct grant_amount cost = cost_at(room, i);
 		struct grant *g = room->grants[i];
@@ -310,6 +308,7 @@ room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_
 	  size_t bytes, bool inserts, struct room **chain)
 {
 	struct dc_members members;
+	uint64_t now_ns;
 	struct room *room;
 	bool has = true, keeps;
 
@@ -319,6 +318,7 @@ room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_
 		return false;
 	*room = (struct room){.next = chain != NULL ? *chain : NULL,
 			      .cost = cost_of(dkey, bytes, inserts)};
+	now_ns = mono_ns();
 	behind_lock(b);
 	while (has && room->nr < members.nr) {
 		struct grant *g = grant_get(b, session, oid, members.v[room->nr]);
@@ -327,10 +327,10 @@ room_take(struct behind *b, uint64_t session, daos_obj_id_t oid, const daos_key_
 		if (has)
 			(room->grants[room->nr++] = g)->refs++;
 	}
-	has = has && members_cover(b, room);
+	has = has && members_cover(b, room, now_ns);
 	keeps = has && chain != NULL;
 	if (keeps)
-		room_spend(room);
+		room_spend(room, now_ns);
 	for (uint32_t i = 0; !keeps && i < room->nr; i++)
 		room->grants[i]->refs--;
 	behind_unlock(b);
@@ -364,12 +364,12 @@ room_move(struct room **to, struct room **from)
 }
 
 void
-room_put(struct behind *b, struct room *room)
+room_put(struct behind *b, struct room *first)
 {
-	if (room == NULL)
+	if (first == NULL)
 		return;
 	behind_lock(b);
-	for (struct room *next; room != NULL; room = next) {
+	for (const struct room *room = first; room != NULL; room = room->next) {
 		for (uint32_t i = 0; i < room->nr; i++) {
 			const struct grant_amount cost = cost_at(room, i);
 			struct grant *g = room->grants[i];
@@ -379,8 +379,10 @@ room_put(struct behind *b, struct room *room)
 			g->refs--;
 			g->retry_ns = 0; /* the target may have refused because of this room */
 		}
-		next = room->next;
-		free(room);
 	}
 	behind_unlock(b);
+	for (struct room *next; first != NULL; first = next) {
+		next = first->next;
+		free(first);
+	}
 }

@@ -207,7 +207,7 @@ bool room_take_slot(struct behind *b, uint64_t session, daos_obj_id_t oid, const
 bool caller_is_limited(struct behind *b);
 /* Move all of *from to *to. It needs no lock of its own. */
 void room_move(struct room **to, struct room **from);
-void room_put(struct behind *b, struct room *room);
+void room_put(struct behind *b, struct room *first);
 
 /* --- loss.c; without the lock --- */
 

@@ -124,8 +124,8 @@ uint64_t dir_time_next(dfs_t *dfs, struct dfs_inode *dir);
 void dir_stamp_at(dfs_t *dfs, struct dfs_inode *dir, uint64_t ns);
 /* Advance the directory's time after a change that has carried no time. */
 void dir_stamp(dfs_t *dfs, struct dfs_inode *dir);
-/* Store the time of delayed changes, before the mount gives up their delegation. */
-void dir_time_store(struct dfs_inode *dir);
+/* Store the time of delayed changes. exclusive: the mount still has their delegation. */
+void dir_time_store(struct dfs_inode *dir, bool exclusive);
 /* Get the time of the last change of a name, also if that is not stored yet. */
 int dir_time_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);
 int dir_stamps_read(dfs_t *dfs, daos_obj_id_t oid, uint64_t *ret_ns);

@@ -193,8 +193,8 @@ time_is_stored(struct dfs_inode *dir, uint64_t ns)
 		(dir_stamps_read(dir->dfs, dir->oid, &stored_ns) == 0 && stored_ns >= ns));
 }
 
-static void
-time_store(struct dfs_inode *dir, bool exclusive)
+void
+dir_time_store(struct dfs_inode *dir, bool exclusive)
 {
 	struct stamp *s;
 	uint64_t ns;
@@ -213,15 +213,9 @@ time_store(struct dfs_inode *dir, bool exclusive)
 }
 
 void
-dir_time_store(struct dfs_inode *dir)
-{
-	time_store(dir, true);
-}
-
-void
 dfs_dir_store_time(dfs_obj_t *dir)
 {
-	time_store(dir->inode, false);
+	dir_time_store(dir->inode, false);
 }
 
 bool

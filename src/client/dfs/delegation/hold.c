@@ -634,7 +634,7 @@ time_store(void *arg, uint32_t i)
 	object_unlock(dfs->delegs, c->oid);
 	dir = due ? inode_find(dfs, c->oid) : NULL;
 	if (dir != NULL)
-		dir_time_store(dir);
+		dir_time_store(dir, true);
 	inode_put(dfs, dir);
 	return 0;
 }

@@ -67,8 +67,11 @@ has_work(const struct delegs *r, enum job job)
 }
 
 static void
-job_loop(struct delegs *r, enum job job)
+job_run(void *arg)
 {
+	struct delegs *r = ((struct job_state *)arg)->delegs;
+	const enum job job = (struct job_state *)arg - r->jobs;
+
 	delegs_lock(r);
 	for (uint32_t round = 1; has_work(r, job); round++) {
 		delegs_unlock(r);
@@ -89,14 +92,6 @@ job_loop(struct delegs *r, enum job job)
 	}
 	r->jobs[job].running = false;
 	delegs_unlock(r);
-}
-
-static void
-job_run(void *arg)
-{
-	struct job_state *state = arg;
-
-	job_loop(state->delegs, state - state->delegs->jobs);
 }
 
 void

@@ -83,16 +83,19 @@ change_new(struct slot s, enum change_kind kind, const struct dfs_entry *e,
 void
 changes_free(dfs_t *dfs, struct change *first)
 {
+	struct room *room = NULL;
+
 	for (struct change *c = first, *next; c != NULL; c = next) {
 		next = c->next;
 		inode_put(dfs, c->inode);
 		blob_put(c->body);
 		for (uint32_t i = 0; i < ACL_NR; i++)
 			blob_put(c->acls[i]);
-		room_put(dfs->behind, c->room);
+		room_move(&room, &c->room);
 		free(c->ranges);
 		free(c);
 	}
+	room_put(dfs->behind, room);
 }
 
 static size_t

@@ -94,18 +94,13 @@ files_unlock(void)
 	dfs_unlock(DFS_LOCK_BUFFERS);
 }
 
-static uint64_t
-oid_hash(daos_obj_id_t oid)
-{
-	return hash_combine(oid.lo, oid.hi);
-}
-
 /* The next file that some mount has for the same object as the inode. prev NULL: the first. */
 static struct buffered_file *
 same_next_locked(const struct dfs_inode *inode, struct buffered_file *prev)
 {
-	struct hnode *n = prev != NULL ? htable_next(&prev->node)
-				       : htable_first(&files.by_oid, oid_hash(inode->oid));
+	struct hnode *n =
+	    prev != NULL ? htable_next(&prev->node)
+			 : htable_first(&files.by_oid, hash_combine(inode->oid.lo, inode->oid.hi));
 
 	for (; n != NULL; n = htable_next(n)) {
 		struct buffered_file *f = container_of(n, struct buffered_file, node);
@@ -578,7 +573,7 @@ create_locked(struct dfs_inode *inode, file_io_fn io)
 	pthread_mutex_init(&f->lock, NULL);
 	list_init(&f->dirty_link);
 	list_push_back(&files.all, &f->link);
-	htable_insert(&files.by_oid, &f->node, oid_hash(f->oid));
+	htable_insert(&files.by_oid, &f->node, hash_combine(f->oid.lo, f->oid.hi));
 	files.nr++;
 	dc_before_closing(handle_closing);
 	return f;
