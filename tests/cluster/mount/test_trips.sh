@@ -4,7 +4,7 @@
 
 export DAOS_TEST_TRANSPORT=tcp # the counter forwards TCP
 default_tests write_takes_one_trip cold_tree_takes_few_trips open_file_is_not_delayed
-full_tests first_read_takes_no_trip library_streams_in_few_trips checkpoint_is_saved_again
+full_tests first_read_takes_no_trip library_streams_in_few_trips checkpoint_is_saved_again writers_do_not_take_turns
 
 setup() {
 	DAOS_LOCAL_TARGETS=3 qs --ranks 1 --size 1GiB --no-copy
@@ -99,6 +99,31 @@ checkpoint_is_saved_again() {
 		rm "$mnt/$mode".*
 		far_unmount
 	done
+}
+
+# A default mount takes about 18 and 45. Through the log, one after the other, they take 75 and 290.
+writers_do_not_take_turns() {
+	cat >writers.py <<-'END'
+		import mmap, os, sys, threading
+		from concurrent.futures import ThreadPoolExecutor
+		top, size = sys.argv[1], int(sys.argv[2])
+		gate = threading.Barrier(16)
+		def write(i: int) -> None:
+		    with open(f"{top}/{i}", "wb", 0) as file, mmap.mmap(-1, size) as block:
+		        block.write(bytes([i]) * size)
+		        gate.wait()
+		        for _ in range((4 << 20) // size):
+		            file.write(block)
+		os.mkdir(top)
+		list(ThreadPoolExecutor(16).map(write, range(16)))
+		os.fsync(os.open(top, os.O_RDONLY))
+	END
+	far_mount --write-behind=all
+	trips_at_most 24 python3 writers.py far/writersNR 1048576
+	trips_at_most 60 python3 writers.py far/writers-smallNR 131072
+	cmp <(head -c 4M /dev/zero | tr '\0' '\7') "$mnt/writers1/7"
+	cmp "$mnt/writers1/7" "$mnt/writers-small1/7"
+	rm -r "$mnt"/writers*
 }
 
 # The library reads past the mount, and the other mount would not look at the entry again.

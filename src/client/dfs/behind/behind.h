@@ -19,9 +19,6 @@ bool buffers_drop(struct delay *dl);
 struct buffer *buffer_open(struct delay *dl);
 /* Can the open buffer take the range without being sealed? */
 bool buffer_takes(const struct delay *dl, off_t off, size_t size);
-/* Overwrite data in the open buffer. Returns false unless the buffer has all of the range
- * already. */
-bool buffer_overwrite(struct delay *dl, const char *data, size_t size, off_t off);
 int buffer_add(struct buffer *buf, const char *data, size_t size, off_t off);
 /* Does a write have to wait for a sealed buffer? */
 bool buffers_block(const struct delay *dl, off_t off, size_t size);
@@ -59,8 +56,7 @@ void delay_release(struct delay *dl);
 
 /* Give a buffer to the servers, or to the log. */
 int buffer_store(const struct buffer *buf);
-/* Before a direct write: move an empty file to its array. The log then stores that while the write
- * asks for its delegation. */
-void delay_prepare_array(const struct delay *dl);
+/* Make a large direct write on a mount with the log. A crash keeps all of it or nothing. */
+int delay_write_whole(const struct delay *dl, const char *data, size_t size, off_t off);
 
 #endif

@@ -253,13 +253,6 @@ buffer_open(struct delay *dl)
 }
 
 bool
-buffer_overwrite(struct delay *dl, const char *data, size_t size, off_t off)
-{
-	return dl->open != NULL && !dl->open->sets &&
-	       extents_overwrite(&dl->open->writes, data, size, off);
-}
-
-bool
 buffer_takes(const struct delay *dl, off_t off, size_t size)
 {
 	const struct buffer *buf = dl->open;

@@ -15,9 +15,8 @@ enum {
 	CHUNKS_MAX = 1024, /* of one delayed write */
 	SHARED_NR = 8,     /* writes of one file, after which it has the mount to itself again */
 	LARGE_BYTES = 512 << 10,
-	CROWD_BYTES = 1 << 20,       /* of the writes to large files that wait at the same time */
+	CROWD_BYTES = 1 << 20, /* of one write to each open file; the log is faster below that */
 	FIRST_CROWD_BYTES = 6 << 20, /* a file's first direct write takes several round trips */
-	CROWDED_MS = 1000,
 };
 
 /* A read-only mount may have stopped waiting for the file meanwhile, without a fence. */
@@ -177,10 +176,10 @@ enum { NEEDS_ROOM = -1, LIMITED = -2 };
 static int
 piece_put(struct delay *dl, const char *data, size_t size, off_t off, struct credit *c)
 {
-	struct buffer *buf;
+	struct buffer *buf = dl->open;
 	int rc;
 
-	if (buffer_overwrite(dl, data, size, off))
+	if (buf != NULL && !buf->sets && extents_overwrite(&buf->writes, data, size, off))
 		return 0;
 	if (!buffer_takes(dl, off, size))
 		buffer_seal(dl);
@@ -249,9 +248,9 @@ piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may
 	INVARIANT(!job_stores(b)); /* a direct write must not pass for a delayed one */
 	delays_unlock(dl->shard);
 	room_put(b, c.room);
-	if (rc == NEEDS_ROOM && b->ordered && size > DFS_SMALL_MAX)
-		delay_prepare_array(dl);
-	if (rc == NEEDS_ROOM)
+	if (rc == NEEDS_ROOM && b->ordered && !may_delay && size > DFS_SMALL_MAX)
+		rc = delay_write_whole(dl, data, size, off);
+	else if (rc == NEEDS_ROOM)
 		rc = io_buffer(b->dfs, dl->obj, (void *)data, size, off, NULL, true, NULL);
 	delays_lock(dl->shard);
 	return rc;
@@ -270,19 +269,6 @@ rest_write(dfs_obj_t *obj, const char *data, size_t size, off_t off)
 	return rc;
 }
 
-/* Note that a program has created or written the file. */
-static void
-writer_note(const struct delay *dl)
-{
-	struct behind *b = dl->behind;
-	const struct dfs_inode *last = atomic_exchange(&b->writer, dl->inode);
-
-	if (last != NULL && last != dl->inode)
-		b->shared_nr = SHARED_NR;
-	else if (b->shared_nr > 0)
-		b->shared_nr--;
-}
-
 /*
  * Count a write on a mount with the log, and return whether it is faster as a direct one. The log
  * stores one batch at a time, whereas direct writes that overlap need no order among themselves.
@@ -291,13 +277,15 @@ static bool
 write_count(const struct delay *dl, size_t size)
 {
 	struct behind *b = dl->behind;
-	const size_t most = dl->written_bytes < LARGE_BYTES ? FIRST_CROWD_BYTES : CROWD_BYTES;
+	const struct dfs_inode *last = atomic_exchange(&b->writer, dl->inode);
+	const size_t most = dl->written_bytes < size ? FIRST_CROWD_BYTES : CROWD_BYTES;
 
-	writer_note(dl);
-	if ((b->writing_bytes += size) > max(most, size))
-		b->crowded_ns = mono_ns() + CROWDED_MS * MS_NS;
+	if (last != NULL && last != dl->inode)
+		b->shared_nr = SHARED_NR;
+	else if (b->shared_nr > 0)
+		b->shared_nr--;
 	return b->shared_nr > 0 && !dl->is_read && size > DFS_SMALL_MAX &&
-	       (size >= LARGE_BYTES || mono_ns() < b->crowded_ns);
+	       (size >= LARGE_BYTES || b->delay_nr * size >= most);
 }
 
 bool
@@ -336,8 +324,6 @@ dfs_delay_write(dfs_obj_t *obj, const void *data, size_t size, off_t *off, bool 
 	}
 	if (*ret_rc == 0 && (b->bytes > dfs_cache_bytes(MOUNT_MAX_BYTES) || !buffers_may_stay(dl)))
 		*ret_rc = drain(dl, false) ?: dl->failed ? EIO : 0;
-	if (b->ordered)
-		b->writing_bytes -= size;
 	dl->direct_nr -= direct;
 	user_leave(dl);
 	/* A recall would wait for a direct write of a delayed file, and a limit makes that slow. */
@@ -489,7 +475,7 @@ delay_start(struct behind *b, struct delay *dl)
 		dl->inode->delay = dl;
 		list_push_back(&dl->shard->delays, &dl->link);
 		b->delay_nr++;
-		writer_note(dl);
+		(void)write_count(dl, 0); /* other writers then know of this one */
 	}
 	delays_unlock(dl->shard);
 	return started;

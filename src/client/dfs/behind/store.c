@@ -14,6 +14,7 @@ enum {
 
 struct storing {
 	dfs_obj_t *obj;
+	daos_handle_t array;
 	daos_array_iod_t iod;
 	d_sg_list_t *sgl;
 	const struct extents *writes; /* the same, if they are a buffer's */
@@ -94,15 +95,32 @@ promote_fn(struct edit *ed, void *arg)
 	return 0;
 }
 
-void
-delay_prepare_array(const struct delay *dl)
+static int
+write_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	struct storing *s = arg;
+
+	return daos_der2errno(daos_array_write(s->array, th, &s->iod, s->sgl, NULL));
+}
+
+/* The log stores the move of an empty file to its array while the write asks for its delegation. */
+int
+delay_write_whole(const struct delay *dl, const char *data, size_t size, off_t off)
 {
 	const struct dfs_entry e = inode_entry(dl->inode);
+	dfs_t *dfs = dl->behind->dfs;
+	const daos_size_t chunk = chunk_for_new(dfs, NULL, e.chunk_size);
+	struct storing s = {.iod = {.arr_nr = 1, .arr_rgs = &(daos_range_t){off, size}},
+			    .sgl = &(d_sg_list_t){1, 0, &(d_iov_t){(void *)data, size, size}}};
 	struct promotion p = {.inode = dl->inode};
+	int rc = E2BIG;
 
 	if ((e.flags & E_SMALL) != 0 && e.body_len == 0 &&
-	    inode_edit(dl->behind->dfs, dl->inode, EDIT_BODY, promote_fn, &p) == 0)
-		log_hurry(dl->behind->dfs, UINT64_MAX);
+	    inode_edit(dfs, dl->inode, EDIT_BODY, promote_fn, &p) == 0)
+		log_hurry(dfs, UINT64_MAX);
+	if (off % chunk + size > chunk && (rc = array_prepare(dfs, dl->inode, true, &s.array)) == 0)
+		rc = array_changed(dfs, dl->inode, s.array, tx_run(dfs, write_tx, &s));
+	return rc == E2BIG || no_room(rc) ? dfs_write(dfs, dl->obj, s.sgl, off, NULL) : rc;
 }
 
 /* The servers cannot tell the size while the log has the data. Their answers to earlier questions

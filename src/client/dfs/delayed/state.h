@@ -112,8 +112,6 @@ struct behind {
 	struct dfs_inode *_Atomic writer; /* of the last write, until it is closed */
 	_Atomic uint32_t seen_nr;         /* files that later changes wait for, as for the owner */
 	_Atomic int shared_nr;            /* writes for which the mount still counts as shared */
-	_Atomic size_t writing_bytes;     /* of the writes that have not returned */
-	_Atomic uint64_t crowded_ns;      /* until then, those are too many for the log */
 
 	pthread_mutex_t lock;
 	struct htable grants;

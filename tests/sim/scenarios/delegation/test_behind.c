@@ -590,7 +590,6 @@ writer_step(struct writer *w)
 	if (roll(s, 5) == 0)
 		return file_chmod(w->obj, w->calls[i].mode = 0700 + i);
 	size = 1 + roll(s, most[roll(s, s->large ? 4 : 3)]);
-	size = min(size, MIB - off % MIB);
 	w->calls[i].size += size;
 	SC_CHECK((bytes = malloc(size)) != NULL);
 	rc = file_write(w->obj, memset(bytes, (int)i, size), size, (off_t)off);
@@ -637,7 +636,14 @@ writer_close(void *arg)
 	return w->obj == NULL ? 0 : dfs_delay_flush(w->obj, DFS_FLUSH_END) ?: dfs_release(w->obj);
 }
 
-/* Whichever way a write takes, it is durable only after the calls that it could have known of. */
+static bool
+loses_some_updates(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_OBJ_UPDATE, 0) && roll(arg, 3) == 0;
+}
+
+/* Whichever way a write takes, it is durable as a whole, and only after the calls that it could
+ * have known of. */
 static void
 overlapping_writers_keep_order(uint64_t seed)
 {
@@ -646,7 +652,9 @@ overlapping_writers_keep_order(uint64_t seed)
 	struct host *host = &s->writer.host;
 	struct writer all[WRITER_NR];
 
-	s->large = seed % 2 == 0;
+	s->large = seed % 4 != 0;
+	if (seed % 2 != 0) /* most large writes then span chunks */
+		host->dfs->attr.da_chunk_size = MIB / 4;
 	s->crash_nr = WRITER_NR + roll(s, WRITER_NR * (WRITES_MAX - 1));
 	host_spawn(&s->other.host, &looking);
 	for (struct writer *w = all; w < all + WRITER_NR; w++)
@@ -654,8 +662,10 @@ overlapping_writers_keep_order(uint64_t seed)
 	for (struct writer *w = all; w < all + WRITER_NR; w++)
 		host_spawn(host, &w->call);
 	OK(sim_run_until(s->sc.sim, has_begun, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
-	sim_run_for(s->sc.sim, roll(s, 3 * SC_MS));
+	sim_net_lose_if(s->sc.sn, loses_some_updates, s);
+	sim_run_for(s->sc.sim, roll(s, 10 * SC_MS));
 	host_absent(host, PAUSED, true);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	s->stop = true;
 	sim_run_for(s->sc.sim, SC_SEC);
 	OK(host_await(&s->other.host, &looking, 15));
@@ -670,7 +680,7 @@ overlapping_writers_keep_order(uint64_t seed)
 
 	host_absent(host, PAUSED, false);
 	for (struct writer *w = all; w < all + WRITER_NR; w++)
-		OK(host_await(host, &w->call, 30));
+		OK(host_await(host, &w->call, 120));
 	for (struct writer *w = all; w < all + WRITER_NR; w++)
 		OK(host_run(host, writer_close, w));
 	site_close(s);
