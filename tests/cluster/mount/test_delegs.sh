@@ -8,7 +8,7 @@ full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_ord
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
 full_tests delegs_removed_directory delegs_time_set_after_write delegs_regained delegs_renames_when_full delegs_removals_when_full
-full_tests delegs_time_of_delayed_names delegs_size_at_close
+full_tests delegs_time_of_delayed_names delegs_size_at_close delegs_beside_open_files
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -24,6 +24,19 @@ for n in itertools.count(1):
     with open("new", "w") as f:
         f.write(f"{n:9}\n" * (10000 if n % 3 == 0 else 10))
     os.rename("new", "file")' "$1" 2>/dev/null || true
+}
+
+delegs_beside_open_files() {
+	local fd
+	gcc -shared -fPIC -o lock_count.so "$helpers/programs/lock_count.c" -ldl
+	truncate -s 8 lock_count
+	mkdir "$mnt/beside"
+	LOCK_COUNT=$PWD/lock_count LD_PRELOAD=$PWD/lock_count.so mount_as counted tank home --thread-count=4
+	python3 "$helpers/programs/open_files.py" counted/beside "$mnt/beside" lock_count
+	# A request wakes one thread, because each waits for the device with EPOLLEXCLUSIVE.
+	fd=$(find "/proc/$pid/fd" -lname '*/fuse' -printf '%f\n' | head -n 1)
+	cat "/proc/$pid/fdinfo/"* | awk -v fd="$fd" '$1 == "tfd:" && $2 == fd { print $4 }' | sort -u | xargs | grep -x '1000001[19]'
+	unmount "$work/counted"
 }
 
 delegs_read_once() { # later lookups and opens cost no request, and still see what libdfs changes

@@ -1,0 +1,47 @@
+/* Stored inodes with the flags of level 8. FORMAT.md has the layout. A sample is never replaced. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "client/dfs/entry/entry.h"
+
+/* A small file of five bytes with mode 0644 that was executable. */
+static const uint8_t was_executable[DFS_INODE_BYTES] = {
+    0xa4,     0x81,     [4] = 7,  [12] = 9, [20] = 1, [28] = 2,
+    [72] = 5, [88] = 3, [91] = 1, [92] = 1, [112] = 3};
+
+/* The same file with an array, after a program has exported its handle. */
+static const uint8_t exported[DFS_INODE_BYTES] = {
+    0xa4, 0x81, [4] = 7, [12] = 9, [20] = 1, [28] = 2, [88] = 1, 0x40, [92] = 1, [112] = 4};
+
+static void
+sample_check(const uint8_t sample[DFS_INODE_BYTES], uint32_t flags, uint32_t body_len)
+{
+	uint8_t again[DFS_INODE_BYTES];
+	struct dfs_entry e;
+
+	assert_int_equal(entry_decode(sample, &e), 0);
+	assert_int_equal(e.mode, S_IFREG | 0644);
+	assert_int_equal(e.flags, E_EXTENDED | flags);
+	assert_int_equal(e.body_len, body_len);
+	assert_int_equal(e.nlink, 1);
+	entry_encode(&e, again);
+	assert_memory_equal(again, sample, sizeof(again));
+}
+
+static void
+stored_samples(void **state)
+{
+	sample_check(was_executable, E_SMALL | E_WAS_EXECUTABLE, 5);
+	sample_check(exported, E_EXPORTED, 0);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {cmocka_unit_test(stored_samples)};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
