@@ -56,18 +56,19 @@ attr_text(daos_handle_t coh, const char *name, char *buf, size_t len)
 	return true;
 }
 
-/* *ret_on stays as it is if the container has no such attribute. */
+/* *ret_value stays as it is if the container has no such attribute. */
 static int
-switch_read(daos_handle_t coh, const char *name, int *ret_on, char *err, size_t err_len)
+choice_read(daos_handle_t coh, const char *name, int (*parse)(const char *text), const char *fault,
+	    int *ret_value, char *err, size_t err_len)
 {
 	char text[64];
 
 	if (!attr_text(coh, name, text, sizeof(text)))
 		return 0;
-	*ret_on = switch_parse(text);
-	if (*ret_on >= 0)
+	*ret_value = parse(text);
+	if (*ret_value >= 0)
 		return 0;
-	snprintf(err, err_len, "container attribute %s: '%s' is neither on nor off", name, text);
+	snprintf(err, err_len, "container attribute %s: '%s' is %s", name, text, fault);
 	return EINVAL;
 }
 
@@ -79,22 +80,6 @@ write_behind_parse(const char *text)
 	if (strcasecmp(text, "overwrites") == 0)
 		return WB_OVERWRITES;
 	return strcasecmp(text, "all") == 0 ? WB_ALL : on < 0 ? -1 : on ? WB_ON : WB_OFF;
-}
-
-static int
-write_behind_read(daos_handle_t coh, int *ret_mode, char *err, size_t err_len)
-{
-	char text[64];
-
-	if (!attr_text(coh, "dfuse-write-behind", text, sizeof(text)))
-		return 0;
-	*ret_mode = write_behind_parse(text);
-	if (*ret_mode >= 0)
-		return 0;
-	snprintf(err, err_len,
-		 "container attribute dfuse-write-behind: '%s' is not off, on, overwrites or all",
-		 text);
-	return EINVAL;
 }
 
 /* A container that sets one of the times sets all: what it does not name is off. */
@@ -123,7 +108,8 @@ times_read(daos_handle_t coh, struct dfuse_cache *cache, char *err, size_t err_l
 		*(double *)((char *)&own + cache_attrs[i].off) = v;
 		any = true;
 	}
-	if (switch_read(coh, "dfuse-direct-io-disable", &no_direct, err, err_len) != 0)
+	if (choice_read(coh, "dfuse-direct-io-disable", switch_parse, "neither on nor off",
+			&no_direct, err, err_len) != 0)
 		return EINVAL;
 	own.pages |= no_direct == 1;
 	if (any || no_direct >= 0)
@@ -157,7 +143,8 @@ cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache 
 	rc = times_read(coh, ret_cache, err, err_len);
 	ret_cache->pages |= conf->driver_buffers;
 	if (rc == 0 && conf->write_behind == WB_AS_CONTAINER)
-		rc = write_behind_read(coh, &write_behind, err, err_len);
+		rc = choice_read(coh, "dfuse-write-behind", write_behind_parse,
+				 "not off, on, overwrites or all", &write_behind, err, err_len);
 	ret_cache->delays_all = write_behind == WB_ALL;
 	ret_cache->delays_overwrites = ret_cache->delays_all || write_behind == WB_OVERWRITES;
 	ret_cache->write_behind = ret_cache->delays_overwrites || write_behind == WB_ON;

@@ -478,6 +478,16 @@ handle_of(const struct fuse_file_info *fi)
 	return fh_object(fi->fh);
 }
 
+/* Has the inode any of these flags, as far as the mount knows? */
+static inline bool
+obj_has_flag(dfs_obj_t *obj, uint32_t flags)
+{
+	struct dfs_known known;
+
+	dfs_obj_known(obj, &known);
+	return (known.e.flags & flags) != 0;
+}
+
 /* False for a snapshot, and if the user has set cache times. */
 static inline bool
 others_may_write(const struct volume *vol)

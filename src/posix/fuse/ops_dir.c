@@ -210,14 +210,12 @@ name_node(struct listing *l, const struct name *name)
 {
 	dfs_obj_t *obj = (char *)name >= l->names + l->page_off ? l->objs[name->idx] : NULL;
 	double age = (double)(dfuse_now_ns() - l->asked_ns) / SECOND_NS;
-	struct dfs_known known;
 	struct node *n;
 
 	if (obj == NULL || changed_since(l->dir, l->asked_ns) ||
 	    (age > l->dir->vol->cache.dentry && !others_may_write(l->dir->vol)))
 		return NULL;
-	dfs_obj_known(obj, &known);
-	if (S_ISDIR(obj->mode) && (known.e.flags & E_XATTRS) != 0)
+	if (S_ISDIR(obj->mode) && obj_has_flag(obj, E_XATTRS))
 		return NULL; /* it may link to another container */
 	l->objs[name->idx] = NULL;
 	if (node_get(l->dir->vol, obj, &n) != 0)

@@ -147,10 +147,7 @@ op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	int rc = buf == NULL ? ENOMEM : dfs_listxattr(n->vol->dfs, n->obj, buf, &len);
 
 	if (rc == ENOENT) {
-		struct dfs_known known;
-
-		dfs_obj_known(n->obj, &known);
-		rc = gone_error(n, (known.e.flags & E_XATTRS) != 0 ? ESTALE : 0);
+		rc = gone_error(n, obj_has_flag(n->obj, E_XATTRS) ? ESTALE : 0);
 		len = 0;
 	}
 	reply_value(req, rc, buf, len, size);

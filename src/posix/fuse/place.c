@@ -10,7 +10,6 @@
 static int
 path_confirm(struct node *n, struct dfuse_place *place)
 {
-	struct dfs_known known;
 	dfs_obj_t *obj;
 	int rc;
 
@@ -22,8 +21,7 @@ path_confirm(struct node *n, struct dfuse_place *place)
 	rc = dfs_lookup(n->vol->dfs, place->path, O_PATH | O_NOFOLLOW, &obj, NULL, NULL);
 	if (rc != 0)
 		return rc == ENOENT || rc == ENOTDIR || rc == EINVAL || rc == ELOOP ? ESTALE : rc;
-	dfs_obj_known(obj, &known);
-	place->has_xattrs = (known.e.flags & E_XATTRS) != 0;
+	place->has_xattrs = obj_has_flag(obj, E_XATTRS);
 	rc = same_oid(obj->oid, n->obj->oid) ? 0 : ESTALE;
 	dfs_release(obj);
 	return rc;

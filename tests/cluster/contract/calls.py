@@ -220,7 +220,11 @@ class Calls:
         return attributes(os.lstat(name, dir_fd=fd))
 
     def exists(self, path):
-        return os.access(path, os.F_OK)
+        """os.access() would hide the other errors."""
+        rc = libc.access(path.encode(), os.F_OK)
+        if rc != 0 and ctypes.get_errno() != errno.ENOENT:
+            check(rc)
+        return rc == 0
 
     def same_file(self, file, other):
         return os.path.samestat(os.stat(file), os.stat(other))

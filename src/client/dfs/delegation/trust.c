@@ -158,21 +158,28 @@ remembered_get(const struct dfs_inode *inode, struct remembered *m)
 	return named;
 }
 
-static bool
-file_trust(struct delegs *r, const struct remembered *m, bool measured, struct dfs_trust *t)
+/* Return the file's generation, or 0 if the mount does not hold it. */
+static uint64_t
+home_trust(struct delegs *r, daos_obj_id_t oid, struct dfs_trust *t)
 {
-	uint64_t key;
-	const daos_obj_id_t home = file_home(r->dfs, m->e.oid, &key);
+	uint64_t key, generation;
+	const daos_obj_id_t home = file_home(r->dfs, oid, &key);
 	struct cached *c;
-	bool sure;
 
 	object_lock(r, home);
 	c = cached_find(r, home, false);
-	sure = trust_add(t, c, file_until(r, c, key)) &&
-	       (m->at != AT_SIDE || m->generation == c->generations[key]) &&
-	       (!measured || m->measure.generation == c->generations[key]);
+	generation = trust_add(t, c, file_until(r, c, key)) ? c->generations[key] : 0;
 	object_unlock(r, home);
-	return sure;
+	return generation;
+}
+
+static bool
+file_trust(struct delegs *r, const struct remembered *m, bool measured, struct dfs_trust *t)
+{
+	const uint64_t generation = home_trust(r, m->e.oid, t);
+
+	return generation != 0 && (m->at != AT_SIDE || m->generation == generation) &&
+	       (!measured || m->measure.generation == generation);
 }
 
 static bool
@@ -224,19 +231,10 @@ dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust)
 {
 	struct delegs *r = obj->dfs->delegs;
 	uint32_t flags = inode_entry(obj->inode).flags;
-	struct cached *c;
-	uint64_t key;
-	const daos_obj_id_t home = file_home(obj->dfs, obj->oid, &key);
-	bool sure;
 
 	if ((flags & E_SMALL) != 0)
 		return dfs_obj_trust(obj, false, ret_trust);
 	ret_trust->nr = 0;
-	if (r == NULL || (flags & (E_HANDED_OUT | E_DELAYED)) != 0)
-		return false;
-	object_lock(r, home);
-	c = cached_find(r, home, false);
-	sure = trust_add(ret_trust, c, file_until(r, c, key));
-	object_unlock(r, home);
-	return sure;
+	return r != NULL && (flags & (E_HANDED_OUT | E_DELAYED)) == 0 &&
+	       home_trust(r, obj->oid, ret_trust) != 0;
 }

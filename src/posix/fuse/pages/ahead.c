@@ -67,15 +67,12 @@ node_allows(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 static bool
 others_allow(struct handle *h, struct dfs_ahead_read *rd, bool delegated)
 {
-	struct dfs_known known;
-
 	if (!delegated || !others_may_write(h->node->vol)) {
 		rd->max_age_ns =
 		    (uint64_t)(MIN(MAX(h->node->vol->cache.attr, 1), UINT32_MAX) * SECOND_NS);
 		return true;
 	}
-	dfs_obj_known(h->obj, &known);
-	rd->version[1] = (known.e.flags & E_SMALL) == 0 ? dfs_obj_cover(h->obj, true) : 0;
+	rd->version[1] = !obj_has_flag(h->obj, E_SMALL) ? dfs_obj_cover(h->obj, true) : 0;
 	return rd->version[1] != 0 && dfs_data_trust(h->obj, &(struct dfs_trust){0});
 }
 

@@ -97,20 +97,11 @@ is_coherent(const struct volume *vol)
 	return others_may_write(vol) || (vol->d->conf.disable_caching && vol->dfs->epoch == 0);
 }
 
-static bool
-is_small(const struct node *n)
-{
-	struct dfs_known known;
-
-	dfs_obj_known(n->obj, &known);
-	return (known.e.flags & E_SMALL) != 0;
-}
-
 /* Does a delegation vouch for the pages, and does dfuse know their version for when it ends? */
 static bool
 is_vouched_for_locked(struct node *n)
 {
-	if (is_small(n))
+	if (obj_has_flag(n->obj, E_SMALL))
 		return dfs_obj_trust(n->obj, false, &(struct dfs_trust){0}) &&
 		       pages_are_good_locked(n);
 	return n->data_ns != 0 && n->generation != 0 &&
@@ -378,10 +369,7 @@ check_is_put_off(struct node *n)
 static bool
 checks_are_futile(struct node *n)
 {
-	struct dfs_known known;
-
-	dfs_obj_known(n->obj, &known);
-	return (n->vol->dfs->delegs == NULL || (known.e.flags & E_HANDED_OUT) != 0) &&
+	return (n->vol->dfs->delegs == NULL || obj_has_flag(n->obj, E_HANDED_OUT)) &&
 	       n->opened->mapper_nr == 0 && ++n->opened->coherence.futile_nr % FUTILE_MAX == 0;
 }
 

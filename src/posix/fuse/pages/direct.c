@@ -24,7 +24,6 @@ static bool
 is_quiet(struct node *n, bool writes)
 {
 	uint32_t truncated_s = n->size.truncated_s;
-	struct dfs_known known;
 
 	if (!writes && !others_may_write(n->vol))
 		return true;
@@ -32,8 +31,7 @@ is_quiet(struct node *n, bool writes)
 		return !writes && has_good_pages(n, true);
 	if (n->vol->dfs->epoch != 0 || dfs_is_delaying(n->obj))
 		return !writes;
-	dfs_obj_known(n->obj, &known);
-	if ((known.e.flags & E_SMALL) == 0)
+	if (!obj_has_flag(n->obj, E_SMALL))
 		dfs_obj_cover(n->obj, true);
 	else if (!writes)
 		return true; /* a small file has only the delegation of its whole directory */

@@ -11,10 +11,7 @@
 uint64_t
 pages_generation(struct node *n, bool obtain)
 {
-	struct dfs_known known;
-
-	dfs_obj_known(n->obj, &known);
-	return others_may_write(n->vol) && (known.e.flags & (E_SMALL | E_DELAYED)) == 0
+	return others_may_write(n->vol) && !obj_has_flag(n->obj, E_SMALL | E_DELAYED)
 		   ? dfs_obj_cover(n->obj, obtain)
 		   : 0;
 }

@@ -119,18 +119,8 @@ writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 		return;
 	d = domain_find(svc, cont, false);
 	h = d != NULL ? holder_find(t, d, q.fence, false) : NULL;
-	if (h == NULL)
-		return;
-	now_ns = xs_now_ns(svc->xs);
-	h->waiter_nr++;
-	for (struct list *pos = h->delegs.next, *next; pos != &h->delegs; pos = next) {
-		next = pos->next;
-		deleg = list_entry(pos, struct deleg, of_holder);
-		if (deleg_lapsed(deleg, now_ns))
-			deleg_revoke(t, deleg, now_ns);
-	}
-	h->waiter_nr--;
-	holder_put(t, h);
+	if (h != NULL)
+		holder_prune(t, h, true, xs_now_ns(svc->xs));
 }
 
 /* Recall what is in the way. Returns one such delegation, or NULL. */

@@ -17,17 +17,9 @@ holder_recall(struct obj_delegs *t, struct holder *h, uint64_t now_ns)
 {
 	struct list *pos, *next;
 
-	h->waiter_nr++;
-	list_for_each_safe (pos, next, &h->delegs) {
-		struct deleg *deleg = list_entry(pos, struct deleg, of_holder);
-
-		if (!deleg->write && deleg_lapsed(deleg, now_ns))
-			deleg_revoke(t, deleg, now_ns);
-		else
-			deleg_recall(deleg);
-	}
-	h->waiter_nr--;
-	holder_put(t, h);
+	list_for_each_safe (pos, next, &h->delegs)
+		deleg_recall(list_entry(pos, struct deleg, of_holder));
+	holder_prune(t, h, false, now_ns);
 }
 
 int co_fn

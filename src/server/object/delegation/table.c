@@ -335,26 +335,33 @@ record_is_held_by_others(const struct record *r, uint64_t session, uint64_t file
 	return false;
 }
 
+void
+holder_prune(struct obj_delegs *t, struct holder *h, bool writes, uint64_t now_ns)
+{
+	struct list *pos, *next;
+
+	h->waiter_nr++;
+	list_for_each_safe (pos, next, &h->delegs) {
+		struct deleg *deleg = list_entry(pos, struct deleg, of_holder);
+
+		if ((writes || !deleg->write) && deleg_lapsed(deleg, now_ns))
+			deleg_revoke(t, deleg, now_ns);
+	}
+	h->waiter_nr--;
+	holder_put(t, h);
+}
+
 /* Look at the holder that was renewed longest ago. Its write delegations stay until a fence. */
 static void
 holders_sweep(struct obj_delegs *t, uint64_t now_ns)
 {
 	struct holder *h = list_first(&t->by_renewal, struct holder, by_renewal);
-	struct list *pos, *next;
 
 	if (h == NULL || now_ns - h->renewed_ns < 2 * MS * DELEG_LEASE_MS)
 		return;
 	list_del(&h->by_renewal);
 	list_push_back(&t->by_renewal, &h->by_renewal);
-	h->waiter_nr++;
-	list_for_each_safe (pos, next, &h->delegs) {
-		struct deleg *deleg = list_entry(pos, struct deleg, of_holder);
-
-		if (!deleg->write && deleg_lapsed(deleg, now_ns))
-			deleg_revoke(t, deleg, now_ns);
-	}
-	h->waiter_nr--;
-	holder_put(t, h);
+	holder_prune(t, h, false, now_ns);
 }
 
 struct deleg *

@@ -188,6 +188,9 @@ void deleg_release(struct obj_delegs *t, struct deleg *deleg);
 /* End a delegation behind the back of its holder, who keeps the open delegation of all its files.
  */
 void deleg_revoke(struct obj_delegs *t, struct deleg *deleg, uint64_t now_ns);
+/* Revoke those of a holder that have lapsed, and with writes also its write delegations. The holder
+ * may be freed. */
+void holder_prune(struct obj_delegs *t, struct holder *h, bool writes, uint64_t now_ns);
 void deleg_recall(struct deleg *deleg);
 /* Recall only some files of a home. The holder may keep the others with deleg_narrow(). */
 void deleg_recall_files(struct deleg *deleg, struct recalled_files files);
