@@ -1,7 +1,7 @@
 /*
  * The kernel has one name for a directory, and moves that name when a lookup finds the directory
- * elsewhere. During a rename it cannot, so it repeats the call once and then gives ESTALE. dfuse
- * cannot drop a name that an open file or a working directory holds.
+ * elsewhere. During a rename by any process it cannot, so it repeats the call once and then gives
+ * ESTALE. dfuse cannot drop a name that an open file or a working directory holds.
  *
  * A thread of dfuse therefore looks the new name up, which it can do once the first attempt has
  * released its locks. The second attempt walks its paths before it locks, and waits for that thread
@@ -22,7 +22,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { WALK_NR = 16, BLOCKED_MS = 100, WALK_S = 10, ATTEMPT_NR = 100 };
+enum { WALK_NR = 16, BLOCKED_MS = 100, WALK_S = 10 };
 
 /* The lookups of one thread of dfuse. */
 static struct walk {
@@ -61,13 +61,13 @@ caller_path(pid_t tid, const struct rename_name *name, char path[PATH_MAX])
 
 /* Any other rename on the mount can keep the kernel from moving the name. */
 static void
-look_up(const char *path)
+look_up(const char *path, uint64_t until_ns)
 {
 	const int flags = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
 	struct statx st;
 
-	for (int i = 0;
-	     i < ATTEMPT_NR && statx(AT_FDCWD, path, flags, 0, &st) != 0 && errno == ESTALE; i++)
+	while (statx(AT_FDCWD, path, flags, 0, &st) != 0 && errno == ESTALE &&
+	       dfuse_now_ns() < until_ns)
 		poll(NULL, 0, 1);
 }
 
@@ -91,7 +91,7 @@ walk_run(const struct dfuse *d, void *data)
 			p->paths[i][0] = '\0';
 	for (int i = 0; i < 2; i++)
 		if (p->paths[i][0] != '\0')
-			look_up(p->paths[i]);
+			look_up(p->paths[i], p->walk->until_ns);
 	walk_end(p->walk);
 }
 
@@ -128,15 +128,16 @@ walk_start(struct node *dir, const char *name, struct node *former, const char *
 {
 	struct dfuse *d = dir->vol->d;
 	struct walk_plan *p = d->leaving == LEAVING_NOT ? calloc(1, sizeof(*p)) : NULL;
-	const int renames =
-	    p != NULL ? caller_rename_names(caller_id(d, request_tid()), p->names) : 0;
+	int renames;
 
-	if (renames < 0)
+	if (p == NULL)
+		return;
+	renames = caller_rename_names(caller_id(d, request_tid()), p->names);
+	if (renames <= 0)
 		mount_path(dir, name, p->paths[0]);
 	if (renames < 0 && former != NULL)
 		mount_path(former, former_name, p->paths[1]);
-	if ((renames > 0 || (renames < 0 && p->paths[0][0] != '\0')) &&
-	    (p->walk = walk_claim()) != NULL) {
+	if ((renames > 0 || p->paths[0][0] != '\0') && (p->walk = walk_claim()) != NULL) {
 		p->traced = renames > 0;
 		/* With a descriptor of dir, the second attempt asks only for its attributes. */
 		p->walk->dir = node_id(dir);

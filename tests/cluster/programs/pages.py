@@ -684,6 +684,28 @@ def libc_mmap(fd: int, size: int) -> int:
     return libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
 
 
+def moved_directory_beside_renames():
+    """The kernel still has the directory's former name, and cannot move it while any rename is under way."""
+    for name in "from", "to", "x", "y":
+        (there / name).mkdir(parents=True)
+    (there / "x" / "file").touch()
+    renamer = subprocess.Popen([sys.executable, "-c", """import os, time
+while True:
+    os.rename("x/file", "y/file")
+    os.rename("y/file", "x/file")
+    time.sleep(0.001)"""], cwd=here)
+    try:
+        for n in map(str, range(40)):
+            (there / "from" / n).mkdir()
+            held = os.open(here / "from" / n, os.O_RDONLY)
+            os.rename(there / "from" / n, there / "to" / n)
+            assert os.path.samestat(os.stat(here / "to" / n), os.fstat(held))
+        assert renamer.poll() is None
+    finally:
+        renamer.kill()
+        renamer.wait()
+
+
 def is_busy(call, *args):
     try:
         call(*args)
