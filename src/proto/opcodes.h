@@ -67,6 +67,9 @@ enum proto_opc {
 	OPC_MS_HISTORY_ADD, /* proto/history.proto */
 	OPC_MS_HISTORY_LIST,
 
+	OPC_MS_KEYS_LIST = 0x0168,
+	OPC_MS_KEYS_SET,
+
 	OPC_MS_POOL_CREATE = 0x0181,
 	OPC_MS_POOL_DESTROY,
 	OPC_MS_POOL_LIST,

@@ -424,6 +424,21 @@ remember_jobs(void)
 	remember_msg(OPC_MS_EVICT_JOB, &evict.base);
 }
 
+static void
+remember_keys(void)
+{
+	Mgmt__Key key = MGMT__KEY__INIT, *list = &key;
+	Mgmt__KeysReq req = MGMT__KEYS_REQ__INIT;
+
+	key.id = 77ull << 32 | 1;
+	key.name = "login1";
+	key.revoked = true;
+	req.keys = &list;
+	req.n_keys = 1;
+	remember_msg(OPC_MS_KEYS_LIST, &req.base);
+	remember_msg(OPC_MS_KEYS_SET, &req.base);
+}
+
 /* Of sessions, health, devices, and the upkeep of a system. */
 static void
 ask_upkeep(struct sc *sc)
@@ -517,6 +532,7 @@ begin(void)
 	ask_rest(&sc);
 	ask_upkeep(&sc);
 	remember_jobs();
+	remember_keys();
 	sim_net_on_message(sc.sn, NULL, NULL);
 	remember_like(OPC_MS_CONT_RENEW, OPC_MS_CONT_QUERY);
 	remember_like(OPC_MS_CONT_GET_PROP, OPC_MS_POOL_GET_PROP);

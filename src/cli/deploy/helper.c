@@ -4,7 +4,7 @@
  *
  *	hosts		{"list"} -> {"hosts"}
  *	plan		see client/hardware/README.md
- *	certificates	{"directory", "renew"} -> {"certificates"}
+ *	certificates	{"directory", "renew", "agents", "admins"} -> {"certificates"}
  */
 #include <stdio.h>
 #include <string.h>
@@ -41,7 +41,9 @@ certificates_run(const json_t *request)
 	struct certgen_conf conf = {.dir = json_str(request, "directory"),
 				    .now_s = time(NULL),
 				    .days = CERTGEN_DAYS_DEFAULT,
-				    .renew = json_is_true(json_object_get(request, "renew"))};
+				    .renew = json_is_true(json_object_get(request, "renew")),
+				    .agents = json_object_get(request, "agents"),
+				    .admins = json_object_get(request, "admins")};
 	json_auto_t *report = json_array();
 	char err[CONF_ERR_LEN];
 

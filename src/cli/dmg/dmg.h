@@ -97,6 +97,11 @@ int run_system_del_limit(struct cli *cli);
 int run_system_list_limits(struct cli *cli);
 int run_system_evict(struct cli *cli);
 
+/* --- keys.c --- */
+extern const struct cli_opt dmg_revoke_key_opts[];
+int run_system_list_keys(struct cli *cli);
+int run_system_revoke_key(struct cli *cli);
+
 /* --- history.c, undelete.c --- */
 extern const struct cli_opt dmg_history_opts[], dmg_undelete_opts[];
 int run_system_history(struct cli *cli);

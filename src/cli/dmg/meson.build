@@ -1,5 +1,5 @@
 dmg = executable('dmg', 'backup.c', 'default_redundancy.c', 'devices.c', 'main.c', 'pool.c', 'pool_meta.c', 'quota.c', 'limits.c', 'top.c', 'scan.c', 'servers.c',
-  'start_stop.c', 'storage.c', 'system.c', 'targets.c', 'upgrade.c', 'restart.c', 'history.c', 'undelete.c',
+  'start_stop.c', 'storage.c', 'system.c', 'targets.c', 'upgrade.c', 'restart.c', 'history.c', 'keys.c', 'undelete.c',
   'inapplicable.c', 'log_filter.c', 'server.c', 'support.c', 'system_meta.c', 'system_pools.c', 'telemetry.c',
   'bench/command.c', 'bench/judge.c', 'bench/measure.c', 'bench/print.c', 'bench/steps.c',
   c_args: cold_args,

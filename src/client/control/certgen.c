@@ -1,5 +1,6 @@
 /* Generating certificates: see certgen.h. New keys use the curve P-256, which takes no time to
  * generate; existing keys may be of any kind. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -27,8 +28,10 @@ enum {
 	RENEW_BEFORE_DAYS = 30,
 	CA_DAYS_MIN = 3650,
 	CLOCK_SKEW_S = 3600,
-	DIR_MAX = PATH_MAX - 64,
+	NAME_BYTES_MAX = 200,
+	DIR_MAX = PATH_MAX - NAME_BYTES_MAX - 64,
 };
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:%@"
 
 struct gen {
 	const struct certgen_conf *conf;
@@ -37,6 +40,7 @@ struct gen {
 	char ca_key_path[PATH_MAX];
 	STACK_OF(X509) * ca;
 	EVP_PKEY *ca_key; /* NULL until it is needed */
+	const char *name; /* of the present key; NULL: it is the common one of its role */
 };
 
 static int
@@ -152,7 +156,8 @@ static bool
 name_add(X509 *cert, const char *field, const char *value)
 {
 	return X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), field, MBSTRING_ASC,
-					  (const unsigned char *)value, -1, -1, 0) == 1;
+					  (const unsigned char *)value,
+					  (int)strnlen(value, KEY_NAME_LEN - 1), -1, 0) == 1;
 }
 
 /* role 0: the CA's own. */
@@ -169,6 +174,7 @@ cert_issue(struct gen *g, const char *path, enum cert_role role, EVP_PKEY *key)
 		  X509_time_adj_ex(X509_getm_notBefore(cert), 0, -CLOCK_SKEW_S, &now) != NULL &&
 		  X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, &now) != NULL &&
 		  name_add(cert, "O", "DAOS") &&
+		  (g->name == NULL || name_add(cert, "OU", g->name)) &&
 		  name_add(cert, "CN", role == 0 ? "DAOS CA" : cert_role_name(role)) &&
 		  X509_set_issuer_name(cert, X509_get_subject_name(issuer)) == 1 &&
 		  X509_set_pubkey(cert, key) == 1 && extensions_add(cert, issuer, role) &&
@@ -203,8 +209,9 @@ report_add(struct gen *g, json_t *report, const char *path, bool issued)
 		return rc;
 	expires = (time_t)cert_expires_s(sk_X509_value(certs, 0));
 	strftime(date, sizeof(date), "%F", gmtime_r(&expires, &tm));
-	json_array_append_new(report, json_pack("{s:s,s:s,s:b}", "file", strrchr(path, '/') + 1,
-						"expires", date, "issued", issued));
+	json_array_append_new(report,
+			      json_pack("{s:s,s:s,s:b}", "file", path + strlen(g->conf->dir) + 1,
+					"expires", date, "issued", issued));
 	certs_free(certs);
 	return 0;
 }
@@ -268,7 +275,8 @@ agent_list(struct gen *g, const char *cert_path)
 	snprintf(path, sizeof(path), "%.*s/clients", DIR_MAX, g->conf->dir);
 	if (mkdir(path, 0755) != 0 && errno != EEXIST)
 		return fail_file(g, path, errno);
-	snprintf(path, sizeof(path), "%.*s/clients/agent.crt", DIR_MAX, g->conf->dir);
+	snprintf(path, sizeof(path), "%.*s/clients/%s%.*s.crt", DIR_MAX, g->conf->dir,
+		 g->name != NULL ? "agent-" : "", NAME_BYTES_MAX, g->name ?: "agent");
 	rc = certs_read(cert_path, &certs, g->err);
 	if (rc == 0)
 		rc = pem_write(g, path, NULL, sk_X509_value(certs, 0));
@@ -302,8 +310,9 @@ role_get(struct gen *g, enum cert_role role, json_t *report)
 	bool issue;
 	int rc;
 
-	snprintf(cert, sizeof(cert), "%.*s/%s.crt", DIR_MAX, g->conf->dir, cert_role_name(role));
-	snprintf(key, sizeof(key), "%.*s/%s.key", DIR_MAX, g->conf->dir, cert_role_name(role));
+	snprintf(cert, sizeof(cert), "%.*s/%s%s%.*s.crt", DIR_MAX, g->conf->dir,
+		 cert_role_name(role), g->name != NULL ? "s/" : "", NAME_BYTES_MAX, g->name ?: "");
+	snprintf(key, sizeof(key), "%.*skey", (int)strlen(cert) - 3, cert);
 	rc = certs_check(&files, role, good_until_s(g), g->err);
 	if (rc == 0)
 		rc = certs_check(&files, role, g->conf->now_s, g->err);
@@ -312,6 +321,50 @@ role_get(struct gen *g, enum cert_role role, json_t *report)
 	issue = rc != 0 || g->conf->renew;
 	rc = issue ? role_issue(g, &files, role) : 0;
 	return rc != 0 ? rc : report_add(g, report, cert, issue);
+}
+
+/* Handle the keys of a role that have names: the given ones, and those in its directory. */
+static int
+named_get(struct gen *g, enum cert_role role, const json_t *given, json_t *report)
+{
+	json_auto_t *names = json_object();
+	char dir[PATH_MAX];
+	const struct dirent *e;
+	json_t *value;
+	DIR *d;
+	int rc = 0;
+
+	snprintf(dir, sizeof(dir), "%.*s/%ss", DIR_MAX, g->conf->dir, cert_role_name(role));
+	if (json_array_size(given) > 0 && mkdir(dir, 0755) != 0 && errno != EEXIST)
+		return fail_file(g, dir, errno);
+	for (size_t i = 0; i < json_array_size(given); i++)
+		json_object_set(names, json_string_value(json_array_get(given, i)), json_true());
+	for (d = opendir(dir); d != NULL && (e = readdir(d)) != NULL;) {
+		char name[NAME_MAX + 1], *dot = strrchr(strcpy(name, e->d_name), '.');
+
+		if (dot != NULL && dot != name && strcmp(dot, ".key") == 0) {
+			*dot = '\0';
+			json_object_set(names, name, json_true());
+		}
+	}
+	if (d != NULL)
+		closedir(d);
+	json_object_foreach(names, g->name, value)
+	{
+		size_t len = strspn(g->name, NAME_CHARS);
+
+		if (rc == 0 && (len == 0 || len > NAME_BYTES_MAX || g->name[len] != '\0' ||
+				g->name[0] == '.')) {
+			snprintf(g->err, CONF_ERR_LEN,
+				 "'%.64s' cannot name a key; use letters, digits and the "
+				 "characters . _ - : %% @",
+				 g->name);
+			rc = -DER_INVAL;
+		}
+		if (rc == 0)
+			rc = role_get(g, role, report);
+	}
+	return rc;
 }
 
 int
@@ -333,6 +386,10 @@ certgen_run(const struct certgen_conf *conf, json_t *report, char err[CONF_ERR_L
 	rc = ca_get(&g, report);
 	for (size_t i = 0; rc == 0 && i < sizeof(roles) / sizeof(roles[0]); i++)
 		rc = role_get(&g, roles[i], report);
+	if (rc == 0)
+		rc = named_get(&g, CERT_AGENT, conf->agents, report);
+	if (rc == 0)
+		rc = named_get(&g, CERT_ADMIN, conf->admins, report);
 	certs_free(g.ca);
 	EVP_PKEY_free(g.ca_key);
 	return rc;

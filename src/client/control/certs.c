@@ -1,4 +1,5 @@
 /* Reading and checking certificates: see certs.h. */
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -46,6 +47,22 @@ cert_expires_s(const X509 *cert)
 	struct tm tm;
 
 	return ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? (uint64_t)timegm(&tm) : 1;
+}
+
+uint64_t
+cert_key_id(const X509 *cert, char ret_name[KEY_NAME_LEN])
+{
+	uint64_t digest[EVP_MAX_MD_SIZE / sizeof(uint64_t)] = {0};
+
+	ret_name[0] = '\0';
+	X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_organizationalUnitName, ret_name,
+				  KEY_NAME_LEN);
+	for (char *c = ret_name; *c != '\0'; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	X509_pubkey_digest(cert, EVP_sha256(), (unsigned char *)digest, NULL);
+	return (be64toh(digest[0]) & ~(uint64_t)KEY_ID_ADMIN) |
+	       (cert_role_of(cert) == CERT_ADMIN ? KEY_ID_ADMIN : 0);
 }
 
 /* --- files --- */

@@ -10,6 +10,7 @@
 #include <openssl/x509.h>
 
 #include "client/control/conf.h"
+#include "proto/security/key_id.h"
 
 #define CERTS_DIR_DEFAULT CONF_DIR_DEFAULT "/certs"
 #define CERTS_CA_NAME     "daosCA"
@@ -21,6 +22,8 @@ const char *cert_role_name(enum cert_role role);
 /* Return the role that the certificate's common name gives, or 0. */
 enum cert_role cert_role_of(const X509 *cert);
 uint64_t cert_expires_s(const X509 *cert);
+/* Return the id of the certificate's key. Its name is the subject's organizational unit, or "". */
+uint64_t cert_key_id(const X509 *cert, char ret_name[KEY_NAME_LEN]);
 
 /* These functions fail with -DER_NONEXIST, -DER_NO_PERM or -DER_BAD_CERT. err then has one line
  * with the file, the cause and the remedy. */

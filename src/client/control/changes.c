@@ -29,6 +29,7 @@ static const struct change_method methods[] = {
     {"system-exclude", NULL, "ranks"},
     {"system-limits", NULL, "user job bytes requests rebuild_share"},
     {"system-remove", "system remove", "ranks"},
+    {"system-revoke-key", "system revoke-key", "key name"},
     {"system-set-attr", NULL, "attributes"}, /* an object shows only its names */
     {"system-start", "system start", "ranks", CHANGE_LOCAL},
     {"system-stop", "system stop", "force ranks", CHANGE_STOPS},

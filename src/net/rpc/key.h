@@ -1,8 +1,10 @@
 /*
  * The secret keys of a secure system, and HMAC-SHA256 with them (docs/security.md).
  *
- * Servers and engines share the system key. An agent's key is derived from it and from the time at
- * which the agent's certificate expires, so a server can derive it again without storing it.
+ * Servers and engines share the system key. An agent's key is derived from it and from a public
+ * number, so a server can derive it again without storing it. The lower half of that number is the
+ * time at which the agent's certificate expires. The upper half is the serial by which the
+ * management service can withdraw the key. Below level 8 the whole number is that time.
  */
 #ifndef NET_RPC_KEY_H
 #define NET_RPC_KEY_H
@@ -13,9 +15,32 @@
 enum { MAC_KEY_BYTES = 32, MAC_BYTES = 32 };
 
 struct mac_key {
-	uint64_t expires_s; /* of an agent's key, in unix seconds; 0: the system key */
+	uint64_t expires_s; /* the number of an agent's key; 0: the system key */
 	uint8_t bytes[MAC_KEY_BYTES];
 };
+
+enum { KEY_SERIAL_MIN = 64 }; /* a time up to the year 9999 has a smaller upper half */
+
+/* Returns 0 if the number has no serial. */
+static inline uint32_t
+key_serial(uint64_t number)
+{
+	return number >> 32 >= KEY_SERIAL_MIN ? number >> 32 : 0;
+}
+
+/* In unix seconds. */
+static inline uint64_t
+key_expiry_s(uint64_t number)
+{
+	return key_serial(number) != 0 ? (uint32_t)number : number;
+}
+
+static inline uint64_t
+key_number_make(uint32_t serial, uint64_t expiry_s)
+{
+	return (uint64_t)serial << 32 |
+	       (serial != 0 && expiry_s > UINT32_MAX ? UINT32_MAX : expiry_s);
+}
 
 /* Compute a message authentication code, or an agent's key. Both return -DER_MISC when the
  * cryptographic library fails. A code that was made for one purpose is not valid for another. */

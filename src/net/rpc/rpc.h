@@ -153,6 +153,8 @@ struct rpc_peer;
 int rpc_peer_get(struct rpc_ep *ep, const char *uri, struct rpc_peer **ret_peer);
 void rpc_peer_put(struct rpc_peer *peer);
 const char *rpc_peer_uri(const struct rpc_peer *peer);
+/* The serial of the key that an agent has proved last (key.h), or 0. */
+uint32_t rpc_peer_key_serial(const struct rpc_peer *peer);
 /* A handler has found that the peer has some right. An endpoint keeps only a few hundred peers that
  * have shown none, and closes the connections of the oldest. */
 void rpc_peer_admit(struct rpc_peer *peer);

@@ -34,6 +34,12 @@ rpc_ep_key(const struct rpc_ep *ep)
 	return ep->has_key ? &ep->key : NULL;
 }
 
+uint32_t
+rpc_peer_key_serial(const struct rpc_peer *peer)
+{
+	return key_serial(peer->proof_in.key_id);
+}
+
 static enum rpc_role
 role_of_key(uint64_t key_id)
 {
@@ -163,8 +169,8 @@ packet_role(const struct rpc_peer *peer, struct wire_pkt pkt, struct rpc_proof *
 	proof =
 	    (struct rpc_proof){.src_inc = pkt.src_inc, .dst_inc = pkt.dst_inc, .key_id = frame.id};
 	/* Either of an engine's clocks may be far ahead. */
-	if (frame.id != 0 && frame.id <= env_real_ns(xs_env(ep->xs)) / SEC &&
-	    frame.id <= env_machine_ns(xs_env(ep->xs)) / SEC) {
+	if (frame.id != 0 && key_expiry_s(frame.id) <= env_real_ns(xs_env(ep->xs)) / SEC &&
+	    key_expiry_s(frame.id) <= env_machine_ns(xs_env(ep->xs)) / SEC) {
 		log_every(60000, LOG_LVL_WARN, "the certificate of the agent at %s has expired",
 			  frame.id == ep->key.expires_s ? ep->fab->uri : peer->uri);
 		return RPC_ANYONE;

@@ -57,7 +57,7 @@ credential_verify(const Mgmt__Credential *cred, const struct mac_key *system, ui
 		return rc;
 	if (CRYPTO_memcmp(mac, cred->signature.data, sizeof(mac)) != 0)
 		return refuse(ret_why, "its signature is wrong");
-	if (cred->key_expires_s <= now_s)
+	if (key_expiry_s(cred->key_expires_s) <= now_s)
 		return refuse(ret_why, "the certificate of its agent has expired");
 	if ((now_s > cred->made_s ? now_s - cred->made_s : cred->made_s - now_s) >
 	    CREDENTIAL_LIFE_S)

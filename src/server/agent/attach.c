@@ -192,7 +192,8 @@ is_due_locked(const struct attach *attach)
 {
 	/* The key expires with the certificate, which may have been renewed since. */
 	return attach->info == NULL || attach->doubted || cert_has_changed_locked(attach) ||
-	       (attach->certs != NULL && attach->key.expires_s <= (uint64_t)time(NULL) &&
+	       (attach->certs != NULL &&
+		key_expiry_s(attach->key.expires_s) <= (uint64_t)time(NULL) &&
 		agent_now_ms() - attach->asked_at_ms >= DOUBT_AGE_MS) ||
 	       agent_now_ms() - attach->asked_at_ms >= attach->cache_ms;
 }
@@ -275,7 +276,7 @@ attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN
 		rc = refresh_locked(attach, err);
 	*ret_key = attach->key;
 	pthread_mutex_unlock(&attach->lock);
-	if (rc == 0 && ret_key->expires_s <= now_s)
+	if (rc == 0 && key_expiry_s(ret_key->expires_s) <= now_s)
 		rc = certs_check(attach->certs, CERT_AGENT, (int64_t)now_s, err);
 	return rc;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <syslog.h>
 #include <time.h>
@@ -19,6 +20,7 @@
 #include "base/log_file.h"
 #include "base/release.h"
 #include "client/cmdline/cli.h"
+#include "client/cmdline/json_fields.h"
 #include "client/control/certs.h"
 #include "client/control/host.h"
 #include "client/control/http.h"
@@ -166,6 +168,7 @@ on_signal(void *arg)
 	sup_reopen_logs(s->sup);
 	if (s->conf->identity != NULL)
 		certs_reload(s);
+	api_reload(s->api);
 	return false;
 }
 
@@ -428,18 +431,32 @@ run_start(struct cli *cli)
 	return rc;
 }
 
+static json_t *
+names_of(const struct cli *cli, const char *opt)
+{
+	json_t *names = json_array();
+
+	for (uint32_t i = 0; cli_value_nth(cli, opt, i) != NULL; i++)
+		json_array_append_new(names, cli_json_text(cli_value_nth(cli, opt, i)));
+	return names;
+}
+
 static int
 run_generate_certs(struct cli *cli)
 {
+	json_auto_t *agents = names_of(cli, "agent"), *admins = names_of(cli, "admin");
 	const char *dir = cli_value(cli, "dir");
 	struct certgen_conf conf = {
 	    .dir = dir != NULL ? dir : CERTS_DIR_DEFAULT,
 	    .now_s = time(NULL),
 	    .renew = cli_flag(cli, "renew"),
+	    .agents = agents,
+	    .admins = admins,
 	};
 	char err[CONF_ERR_LEN];
 	long days = CERTGEN_DAYS_DEFAULT;
 	json_t *report, *row;
+	int width = 0;
 	size_t i;
 	int rc = number_opt(cli, "days", 1, CERTGEN_DAYS_MAX, &days);
 
@@ -452,13 +469,12 @@ run_generate_certs(struct cli *cli)
 		json_decref(report);
 		return cli_fail(cli, rc, "%s", err);
 	}
-	fprintf(cli_out(cli),
-		"Certificates in %s:\nFile       Expires    State\n----       -------    -----\n",
-		conf.dir);
-	json_array_foreach(report, i, row)
-	    fprintf(cli_out(cli), "%-10s %s %s\n", json_string_value(json_object_get(row, "file")),
-		    json_string_value(json_object_get(row, "expires")),
-		    json_is_true(json_object_get(row, "issued")) ? "new" : "kept");
+	json_array_foreach(report, i, row) width = MAX(width, (int)strlen(json_str(row, "file")));
+	fprintf(cli_out(cli), "Certificates in %s:\n%-*s Expires    State\n%-*s -------    -----\n",
+		conf.dir, width, "File", width, "----");
+	json_array_foreach(report, i, row) fprintf(
+	    cli_out(cli), "%-*s %s %s\n", width, json_str(row, "file"), json_str(row, "expires"),
+	    json_is_true(json_object_get(row, "issued")) ? "new" : "kept");
 	cli_respond(cli, report);
 	return 0;
 }
@@ -517,7 +533,9 @@ static const struct cli_opt start_opts[] = {
 static const struct cli_opt certs_opts[] = {
     {"dir", 0, "DIR", "where they are kept (default " CERTS_DIR_DEFAULT ")", false},
     {"days", 0, "N", "how long new certificates are valid (default 1095)", false},
-    {"renew", 0, NULL, "issue all three again, for the same keys", false},
+    {"renew", 0, NULL, "issue all again, for the same keys", false},
+    {"agent", 0, "NAME", "also make a key for one client node or image", true},
+    {"admin", 0, "NAME", "also make a key for one administrator", true},
     {0},
 };
 static const struct cli_opt scan_opts[] = {

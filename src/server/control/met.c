@@ -14,8 +14,8 @@
 
 enum { QUIET_MS = 3600000 };
 
-static bool
-path_of(const struct server_conf *conf, const char *suffix, char path[PATH_MAX])
+bool
+met_path(const struct server_conf *conf, const char *suffix, char path[PATH_MAX])
 {
 	const char *state = getenv("STATE_DIRECTORY"), *file, *slash;
 
@@ -24,8 +24,8 @@ path_of(const struct server_conf *conf, const char *suffix, char path[PATH_MAX])
 	file = conf_path(conf->file);
 	slash = strrchr(file, '/');
 	if (state == NULL || state[0] != '/')
-		return snprintf(path, PATH_MAX, "%s.servers%s", file, suffix) < PATH_MAX;
-	return snprintf(path, PATH_MAX, "%.*s/%s.servers%s", (int)strcspn(state, ":"), state,
+		return snprintf(path, PATH_MAX, "%s%s", file, suffix) < PATH_MAX;
+	return snprintf(path, PATH_MAX, "%.*s/%s%s", (int)strcspn(state, ":"), state,
 			slash != NULL ? slash + 1 : file, suffix) < PATH_MAX;
 }
 
@@ -33,7 +33,7 @@ json_t *
 met_read(const struct server_conf *conf)
 {
 	char path[PATH_MAX], line[HOST_TEXT_LEN], name[HOST_NAME_LEN];
-	FILE *f = path_of(conf, "", path) ? fopen(path, "re") : NULL;
+	FILE *f = met_path(conf, ".servers", path) ? fopen(path, "re") : NULL;
 	json_t *addrs = json_array();
 	uint16_t port;
 
@@ -68,7 +68,7 @@ met_write(const struct server_conf *conf, const json_t *addrs)
 {
 	char path[PATH_MAX], next[PATH_MAX];
 
-	if (!path_of(conf, "", path) || !path_of(conf, ".new", next))
+	if (!met_path(conf, ".servers", path) || !met_path(conf, ".servers.new", next))
 		return;
 	if (json_array_size(addrs) == 0 ? unlink(path) == 0 || errno == ENOENT
 					: lines_write(next, addrs) && rename(next, path) == 0)

@@ -7,6 +7,7 @@
 #ifndef SERVER_CONTROL_MET_H
 #define SERVER_CONTROL_MET_H
 
+#include <limits.h>
 #include <jansson.h>
 
 #include "server/control/config/server_conf.h"
@@ -18,5 +19,9 @@ json_t *met_read(const struct server_conf *conf);
 /* Store the addresses of the other servers. An empty array removes the file. A failure is
  * logged. */
 void met_write(const struct server_conf *conf, const json_t *addrs);
+
+/* Return the path of a file that lies beside the record, and has this suffix instead of ".servers".
+ * False: there is no such place. */
+bool met_path(const struct server_conf *conf, const char *suffix, char path[PATH_MAX]);
 
 #endif

@@ -44,7 +44,8 @@ transfer_admit(const struct rpc_in *in, const Transfer__Request *req)
 		     ? credential_verify(req->cred, key, now_s, &why)
 		     : 0;
 
-	if (rc == -DER_NO_PERM && req->cred != NULL && req->cred->key_expires_s > now_s &&
+	if (rc == -DER_NO_PERM && req->cred != NULL &&
+	    key_expiry_s(req->cred->key_expires_s) > now_s &&
 	    credential_verify(req->cred, key, req->cred->made_s, &why) == 0)
 		return -DER_HLC_SYNC;
 	if (rc == 0)

@@ -55,6 +55,8 @@ mgmt_lib = static_library('mgmt',
   'jobs/names.c',
   'jobs/rates.c',
   'jobs/top.c',
+  'keys/records.c',
+  'keys/requests.c',
   'leader/clock.c',
   'leader/fanout.c',
   'leader/handover.c',
@@ -149,7 +151,7 @@ test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
 test('mgmt_state', executable('test_mgmt_state', 'state/test_state.c', 'state/test_state_pools.c', 'state/test_state_ranks.c',
   'state/test_state_log.c', 'state/test_state_access.c', 'state/test_state_nodes.c', 'state/test_state_news.c', 'state/test_target.c', 'state/test_state_seats.c',
-  'conversion/test_old_rules.c', 'history/test_store.c', 'undelete/test_kept.c',
+  'conversion/test_old_rules.c', 'history/test_store.c', 'undelete/test_kept.c', 'keys/test_keys.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', env: unperturbed)
 test('mgmt_forecast', executable('test_mgmt_forecast', 'health/test_forecast.c', link_args: '-Wl,--wrap=place_group',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt', timeout: 120)

@@ -31,6 +31,7 @@
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/schedule/schedule.h"
@@ -83,6 +84,8 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_CONT_PURGE, &undelete__change_req__descriptor, svc_cont_purge, MS_CHANGE},
     {OPC_MS_HISTORY_ADD, &history__add_req__descriptor, svc_history_add, MS_CHANGE},
     {OPC_MS_HISTORY_LIST, &history__list_req__descriptor, svc_history_list, MS_READ},
+    {OPC_MS_KEYS_LIST, &mgmt__keys_req__descriptor, svc_keys_list, MS_READ, FEAT_LEVEL_8},
+    {OPC_MS_KEYS_SET, &mgmt__keys_req__descriptor, svc_keys_set, MS_READ},
 
     {OPC_MS_POOL_CREATE, &mgmt__pool_create_req__descriptor, svc_pool_create, MS_CHANGE},
     {OPC_MS_POOL_DESTROY, &mgmt__pool_destroy_req__descriptor, svc_pool_destroy, MS_CHANGE},

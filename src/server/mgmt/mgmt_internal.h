@@ -113,6 +113,7 @@ struct ms_req {
 	size_t body_len;
 	bool from_member; /* in an insecure system, every request is */
 	struct rpc_peer *peer;
+	uint32_t key;        /* the serial of the agent's key behind it, or 0; ms_admit() sets it */
 	uint32_t max_age_ms; /* figures from the engines may be so old */
 	struct arena arena;
 	const ProtobufCMessage *reply; /* in the arena; NULL = none */
@@ -251,7 +252,7 @@ int ms_replica_uris(struct mgmt *mgmt, struct arena *arena, char ***ret_uris, si
 /* Returns the address of a field of the request, or NULL if it has none of that name. */
 const void *ms_req_field(const struct ms_req *req, const char *name);
 /* May the sender make this request at all? -DER_NO_PERM, -DER_NO_HDL. */
-int ms_admit(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_in *in);
+int ms_admit(struct mgmt *mgmt, struct ms_req *req, const struct rpc_in *in);
 /* Admit it, confirm the leadership as its row demands, and run its handler. */
 int co_fn ms_request_run(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req,
 			 const struct rpc_in *in);
@@ -375,8 +376,15 @@ void ms_follower_hears_of_end(struct mgmt *mgmt, const Mgmt__RankDiedReq *msg);
 /* --- lease.c --------------------------------------------------------------------------------- */
 /* Leader's background: leases of client nodes expire, orphaned handles are closed. */
 void co_fn ms_leases_watch(void *arg);
-/* Word came from the agent of a node. machine: its name, or NULL. */
-void ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine);
+struct node_lease {
+	uuid_t node;       /* first: uvec */
+	int64_t silent_ms; /* counted since the last renewal */
+	char machine[64];  /* "": not known */
+	uint32_t key;      /* the serial of its agent's key; 0: not known */
+};
+/* Word came from the agent of a node. machine: its name, or NULL; key counts only with a name. */
+void ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine, uint32_t key);
+const char *ms_node_machine(struct mgmt *mgmt, const struct st_node *node);
 /* How often agents are to renew. */
 uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
 /* Commit a command that changes what a node holds. node may be empty; -DER_INVAL: it is no uuid. */

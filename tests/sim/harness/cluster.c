@@ -664,7 +664,8 @@ sc_open(struct sc *sc, const struct sc_conf *conf)
 		env_init_real(&sc->real_env);
 	memcpy(sc->system_key.bytes, &conf->seed, sizeof(conf->seed));
 	if (conf->secure)
-		SC_RC(key_of_agent(&sc->system_key, UINT32_MAX, &sc->agent_key));
+		SC_RC(key_of_agent(&sc->system_key, key_number_make(KEY_SERIAL_MIN, UINT32_MAX),
+				   &sc->agent_key));
 	for (uint32_t i = 0; i < conf->engine_nr; i++)
 		server_open(sc, i);
 	if (sc->sim != NULL)

@@ -61,6 +61,8 @@ static const struct method {
     {"system-top", do_system_top, CERT_ADMIN},
     {"system-limits", do_system_limits, CERT_ADMIN},
     {"system-evict", do_system_evict, CERT_ADMIN},
+    {"system-list-keys", do_system_list_keys, CERT_ADMIN},
+    {"system-revoke-key", do_system_revoke_key, CERT_ADMIN},
     {"pool-list-quotas", do_pool_list_quotas, CERT_ADMIN},
     {"pool-set-quota", do_pool_set_quota, CERT_ADMIN},
     {"storage-format", do_storage_format, CERT_ADMIN},
@@ -114,6 +116,8 @@ send_body(struct MHD_Connection *conn, unsigned code, const char *type, void *bo
 		return MHD_NO;
 	}
 	MHD_add_response_header(r, "Content-Type", type);
+	if (code == 403) /* a withdrawn key must not use up the connections */
+		MHD_add_response_header(r, "Connection", "close");
 	if (key != NULL) {
 		char text[32 + 2 * MAC_KEY_BYTES];
 		int at = snprintf(text, sizeof(text), "%" PRIu64 ":", key->expires_s);
@@ -144,30 +148,41 @@ send_answer(const struct api *api, struct MHD_Connection *conn, unsigned code, i
 }
 
 static enum MHD_Result
-serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct caller *caller)
+refuse(const struct api *api, struct MHD_Connection *conn, const char *why)
+{
+	log_every(1000, LOG_LVL_WARN, "a request is refused: %s", why);
+	return send_answer(api, conn, 403, -DER_NO_PERM, why, NULL);
+}
+
+static enum MHD_Result
+serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct caller *caller,
+		  const Mgmt__AttachInfoReq *req)
 {
 	const struct identity *id = api->c.conf->identity;
 	bool with_key = id != NULL && caller->roles == CERT_AGENT;
 	struct mac_key key;
 	struct call call = {.api = api};
-	Mgmt__AttachInfoReq req = MGMT__ATTACH_INFO_REQ__INIT;
 	Mgmt__AttachInfoRep *rep = NULL;
 	uint8_t *buf;
 	size_t len;
 	int rc;
 
-	if (with_key && key_of_agent(&id->system_key, caller->expires_s, &key) != 0)
-		return MHD_NO;
-	rc = ms_ask(&call, OPC_MS_ATTACH_INFO, &req.base, &mgmt__attach_info_rep__descriptor,
+	rc = ms_ask(&call, OPC_MS_ATTACH_INFO, &req->base, &mgmt__attach_info_rep__descriptor,
 		    (ProtobufCMessage **)&rep, MS_ATTACH_MS);
+	if (rc == -DER_NO_PERM)
+		return refuse(api, conn, KEY_WITHDRAWN_TEXT);
 	if (rc != 0) {
 		if (call.error[0] == '\0')
 			fail_der(&call, rc, "where the ranks are");
 		return send_answer(api, conn, 503, -DER_NO_SERVICE, call.error, NULL);
 	}
+	reporter_saw(api->reporter, caller);
+	if (with_key)
+		rc = key_of_agent(&id->system_key,
+				  key_number_make(rep->key_serial, caller->expires_s), &key);
 	rep->encrypt_fabric = conf_encrypts_fabric(api->c.conf->transport_config);
 	len = mgmt__attach_info_rep__get_packed_size(rep);
-	buf = malloc(len + 1);
+	buf = rc == 0 ? malloc(len + 1) : NULL;
 	if (buf != NULL)
 		mgmt__attach_info_rep__pack(rep, buf);
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
@@ -183,13 +198,6 @@ struct upload {
 	size_t len;
 	bool too_large;
 };
-
-static enum MHD_Result
-refuse(const struct api *api, struct MHD_Connection *conn, const char *why)
-{
-	log_every(1000, LOG_LVL_WARN, "a request is refused: %s", why);
-	return send_answer(api, conn, 403, -DER_NO_PERM, why, NULL);
-}
 
 static const struct method *
 method_find(const char *name, size_t len)
@@ -224,22 +232,36 @@ serve_method(struct api *api, struct MHD_Connection *conn, const char *verb, con
 	const char *at = strchrnul(path, '@');
 	const struct method *method = method_find(path, at - path);
 	json_auto_t *req = up->len == 0 ? json_object() : json_loadb(up->data, up->len, 0, NULL);
-	struct call call = {.api = api, .req = req};
+	struct call call = {.api = api, .req = req, .key_id = up->caller.key_id};
+	Mgmt__AttachInfoReq check = MGMT__ATTACH_INFO_REQ__INIT;
+	Mgmt__Key key = MGMT__KEY__INIT;
+	const struct change_method *change;
+	struct caller caller = up->caller;
+	const char *why = "the role of this certificate may not call this method";
 	enum MHD_Result res;
 	int rc;
 
 	if (method == NULL)
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such method",
 				   NULL);
-	if ((method->roles & up->caller.roles) == 0) {
-		const struct change_method *change = change_method_of(method->name, req);
-
+	change = change_method_of(method->name, req);
+	key.id = caller.key_id;
+	key.name = caller.key_name;
+	key.used_from = caller.addr;
+	check.key = api->c.conf->identity != NULL ? &key : NULL;
+	check.only_key = method->fn != NULL;
+	if ((method->roles & caller.roles) != 0)
+		why = admission_judge(&call, caller.roles, &check, change != NULL);
+	if (why != NULL) {
+		caller.roles = 0; /* so the history does not believe what it says of itself */
 		if (change != NULL)
-			change_refuse(&call, change, &up->caller, -DER_NO_PERM);
-		return refuse(api, conn, "the role of this certificate may not call this method");
+			change_refuse(&call, change, &caller, -DER_NO_PERM);
+		return refuse(api, conn, why);
 	}
+	idle_conn_busy(conn);
 	if (method->fn == NULL && strcmp(verb, "GET") == 0)
-		return serve_attach_info(api, conn, &up->caller);
+		return serve_attach_info(api, conn, &caller, &check);
+	reporter_saw(api->reporter, &caller);
 	if (method->fn == NULL || strcmp(verb, "POST") != 0)
 		return send_answer(api, conn, 405, -DER_INVAL, "methods are called by POST", NULL);
 	if (up->too_large)
@@ -289,7 +311,6 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 	}
 	if (up->refusal != NULL)
 		return refuse(api, conn, up->refusal);
-	reporter_saw(api->reporter, &up->caller);
 	if (strncmp(url, prefix, sizeof(prefix) - 1) != 0)
 		return send_answer(api, conn, 404, -DER_NOSYS, "this server has no such path",
 				   NULL);
@@ -392,6 +413,7 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 	pthread_mutex_init(&api->paged_lock, NULL);
 	pthread_mutex_init(&api->unsent_lock, NULL);
 	list_init(&api->unsent);
+	admission_init(&api->admission);
 	idle_conns_init(&api->unknown, CALLERS_UNKNOWN_MAX);
 	if (reporter_start(api) != 0) {
 		api_stop(api);
@@ -404,8 +426,16 @@ api_start(const struct api_conf *conf, struct api **ret_api)
 			return -DER_NOMEM;
 		}
 	}
+	api_reload(api);
 	*ret_api = api;
 	return 0;
+}
+
+void
+api_reload(struct api *api)
+{
+	api->admission.reloaded = true;
+	reporter_wake(api->reporter);
 }
 
 void
@@ -418,6 +448,7 @@ api_stop(struct api *api)
 		MHD_stop_daemon(api->daemons[i]);
 	reporter_stop(api->reporter);
 	changes_fini(api);
+	admission_fini(&api->admission);
 	for (int i = 0; i < PAGED_NR; i++)
 		free(api->paged[i].data);
 	free(api);

@@ -27,6 +27,8 @@ struct api_conf {
 };
 int api_start(const struct api_conf *conf, struct api **ret_api);
 void api_stop(struct api *api);
+/* Suspend the keys that have left client_cert_dir. It does not wait for that. */
+void api_reload(struct api *api);
 /* Has the server ended because dmg wants it to start again? */
 bool api_restart_asked(void);
 

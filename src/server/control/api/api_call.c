@@ -100,6 +100,7 @@ call_session(struct call *call, struct session **ret_s)
 	rc = session_open(api->c.net, uris, nr, ret_s);
 	if (rc != 0)
 		return fail_der(call, rc, "cannot reach the management service");
+	session_check_first(*ret_s, call->unchecked);
 	return 0;
 }
 

@@ -11,6 +11,7 @@
 #include "proto/mgmt.pb-c.h"
 #include "server/control/api/api.h"
 #include "server/control/api/session.h"
+#include "server/control/certs/admission.h"
 #include "client/web/idle.h"
 
 enum {
@@ -35,6 +36,7 @@ struct api {
 	struct MHD_Daemon *daemons[LISTENERS_MAX];
 	struct idle_conns unknown; /* connections that have shown no role */
 	struct reporter *reporter; /* health/report.c */
+	struct admission admission;
 	pthread_mutex_t unsent_lock;
 	struct list unsent; /* entries of the history that wait for the service (api_history.c) */
 	uint32_t unsent_nr;
@@ -44,6 +46,9 @@ struct api {
 struct call {
 	struct api *api;
 	json_t *req;
+	uint64_t key_id; /* of the caller */
+	const Mgmt__AttachInfoReq
+	    *unchecked;               /* the service has yet to answer this about that key */
 	json_t *response;             /* result */
 	char error[1024];             /* result: one line when the method failed */
 	char missing[MS_MISSING_LEN]; /* who of the management service did not answer, or "" */
@@ -139,6 +144,10 @@ int do_upgrade(struct call *call);
 /* --- api_attr.c --- */
 int do_system_get_attr(struct call *call);
 int do_system_set_attr(struct call *call);
+
+/* --- api_keys.c --- */
+int do_system_list_keys(struct call *call);
+int do_system_revoke_key(struct call *call);
 
 /* --- api_recovery.c --- */
 int do_system_backup(struct call *call);

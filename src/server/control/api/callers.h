@@ -4,6 +4,7 @@
 
 #include <microhttpd.h>
 
+#include "proto/security/key_id.h"
 #include "server/control/config/server_conf.h"
 
 enum {
@@ -15,6 +16,8 @@ enum {
 struct caller {
 	unsigned roles;     /* enum cert_role; all of them in an insecure system */
 	uint64_t expires_s; /* of its certificate */
+	uint64_t key_id;
+	char key_name[KEY_NAME_LEN];
 	char addr[CALLER_ADDR_LEN];
 	char certificate[24]; /* ROLE:FINGERPRINT, with the first 4 bytes of its SHA-256; or "" */
 };

@@ -7,6 +7,7 @@
 #include <daos_errno.h>
 
 #include "net/rpc/rpc.h"
+#include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/control/api/session.h"
 
@@ -29,7 +30,8 @@ struct session {
 	struct ms_conn *conn;
 	struct ms_silence silence;
 	struct ms_cmd cmd;
-	bool to_engine; /* who answers need not be the leader */
+	const Mgmt__AttachInfoReq *check; /* still to be answered, or NULL */
+	bool to_engine;                   /* who answers need not be the leader */
 	bool cmd_begun;
 };
 
@@ -47,8 +49,20 @@ call_fn(void *arg)
 {
 	struct call *c = arg;
 	uint64_t deadline = xs_now_fresh_ns(c->s->xs) + c->timeout_ms * 1000000ull;
+	int rc = c->s->check != NULL ? ms_call(c->s->conn, OPC_MS_ATTACH_INFO, &c->s->check->base,
+					       NULL, NULL, deadline)
+				     : 0;
 
+	if (rc != 0)
+		return rc;
+	c->s->check = NULL;
 	return ms_call(c->s->conn, c->opc, c->req, c->rep_desc, c->ret_rep, deadline);
+}
+
+void
+session_check_first(struct session *s, const Mgmt__AttachInfoReq *req)
+{
+	s->check = req;
 }
 
 int

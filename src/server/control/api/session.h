@@ -20,6 +20,8 @@ int session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
 /* For requests that one engine answers for itself. */
 int session_open_engine(struct net *net, const char *uri, struct session **ret_session);
 void session_close(struct session *s);
+/* Make calls only after the service has accepted the key in this request. NULL: there is none. */
+void session_check_first(struct session *s, const Mgmt__AttachInfoReq *req);
 /* From now on, end a call with -DER_CANCELED as soon as no rank answers. For a server that ends. */
 void sessions_give_up(void);
 /* ms_call() with a deadline from now, and for a minute at most if nobody answers; blocks the

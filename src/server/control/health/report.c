@@ -1,7 +1,7 @@
 /*
  * The report of this server to the management service: engines that have ended for good, and
- * certificates that end soon. The thread also sends entries of the history that have had to wait.
- * It sleeps while there is nothing to report.
+ * certificates that end soon. The thread also sends the changes of client_cert_dir, and entries of
+ * the history that have had to wait. It sleeps while there is nothing to report.
  */
 #include <poll.h>
 #include <pthread.h>
@@ -193,6 +193,7 @@ reporter_run(void *arg)
 				     MS_SHORT_MS);
 		sent = any;
 		resend = changes_resend(r->api);
+		resend |= !admission_report(r->api);
 	}
 	free(report);
 	return NULL;

@@ -20,6 +20,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/history/store.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/state/prop.h"
 
@@ -102,6 +103,8 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_CONT_UNDELETE] = apply_cont_undelete,
     [MS_CMD_CONT_PURGE] = apply_cont_purge,
     [MS_CMD_HISTORY_ADD] = apply_nothing,
+    [MS_CMD_KEY_USED] = apply_key_used,
+    [MS_CMD_KEYS_SET] = apply_keys_set,
     [MS_CMD_CONT_REAPED] = apply_cont_reaped,
     [MS_CMD_CONT_FORGET] = apply_cont_forget,
     [MS_CMD_CONT_OPEN] = apply_cont_open,
@@ -170,8 +173,11 @@ apply_and_record(struct ap *a)
 	History__Entry *entry =
 	    packed->len > 0 ? history__entry__unpack(NULL, packed->len, packed->data) : NULL;
 	apply_fn fn = apply_fns[a->cmd->kind];
-	int rc = state_needs_conversion(a->st) ? old_apply(a, fn) : fn(a);
+	int rc = -DER_NO_PERM;
 
+	/* The key may have been withdrawn since the leader admitted the request. */
+	if (a->cmd->key == 0 || !state_serial_withdrawn(a->st, a->cmd->key))
+		rc = state_needs_conversion(a->st) ? old_apply(a, fn) : fn(a);
 	if (entry == NULL)
 		return rc;
 	if (rc != 0)

@@ -163,6 +163,8 @@ void ap_handle_evict(struct state *st, struct st_handle *h);
 
 /* A new handle is held by the node that the command names, if it names one. */
 void ap_handle_lease(struct ap *a, struct st_handle *h);
+/* Close a handle so that its user can open it again, as after the end of a lease. */
+void ap_handle_lapse(struct state *st, struct st_handle *h);
 int apply_node_hold(struct ap *a);
 int apply_node_expire(struct ap *a);
 int apply_orphans_close(struct ap *a);
@@ -170,7 +172,7 @@ int apply_orphans_close(struct ap *a);
  * cont is NULL for a pool handle. */
 int ap_handle_may_resume(const struct state *st, const uuid_t uuid, const struct st_pool *pool,
 			 const struct st_cont *cont, const char *user);
-void ap_handle_resumed(struct state *st, const uuid_t uuid);
+void ap_handle_resumed(struct state *st, struct st_handle *h);
 /* An eviction also ends the handles that could have been opened again. user NULL: of all users. */
 void ap_lapsed_evict_pool(struct state *st, const struct st_pool *pool,
 			  const Mgmt__PoolEvictReq *req);

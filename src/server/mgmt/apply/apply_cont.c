@@ -271,11 +271,11 @@ apply_cont_open(struct ap *a)
 	}
 	if (evict_all || (evict_mine && up->user != NULL))
 		ap_lapsed_evict_cont(st, cont, evict_all ? NULL : up->user);
-	if (req->resume)
-		ap_handle_resumed(st, uuid);
 	if (a->cmd->revoke)
 		cont->revoked_at = ++st->sys_version;
 	h = must(state_handle_new(uuid));
+	if (req->resume)
+		ap_handle_resumed(st, h);
 	h->pool = cont->pool;
 	h->cont = cont;
 	h->up = up;

@@ -12,6 +12,7 @@
 #include <daos_pool.h>
 
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/state/state_fence.h"
 
 void
@@ -21,6 +22,7 @@ ap_handle_lease(struct ap *a, struct st_handle *h)
 
 	if (uuid_of(&a->cmd->node, node))
 		must0(state_handle_hold(a->st, h, node));
+	ap_handle_key_add(h, a->cmd->key);
 }
 
 int
@@ -38,7 +40,7 @@ apply_node_hold(struct ap *a)
 		/* A handle that was opened without an agent has no lease. No node may hold it, or
 		 * it would be closed with that node while its opener still uses it. */
 		if (h != NULL && state_handle_leased(h))
-			must0(state_handle_hold(st, h, node));
+			ap_handle_lease(a, h);
 	}
 	for (size_t off = 0; off + sizeof(uuid_t) <= req->release.len; off += sizeof(uuid_t)) {
 		struct st_handle *h = state_handle_or_session(st, req->release.data + off);
@@ -46,6 +48,7 @@ apply_node_hold(struct ap *a)
 		if (h != NULL && state_handle_held_by(h, node))
 			state_handle_release(st, h, state_node(st, node));
 	}
+	ap_node_key_set(state_node(st, node), a->cmd->key);
 	return 0;
 }
 
@@ -71,7 +74,7 @@ static void
 lapsed_note(struct state *st, const struct st_handle *h)
 {
 	const struct st_handle *ph = h->cont != NULL ? h->up : h;
-	struct st_lapsed l = {.closed_ms = st->now_ms};
+	struct st_lapsed l = {.closed_ms = st->now_ms, .keys = h->keys, .key_nr = h->key_nr};
 
 	if (ph == NULL || ph->user == NULL || st->lapsed.nr >= ST_LAPSED_MAX ||
 	    (h->flags & (h->cont != NULL ? DAOS_COO_EX : DAOS_PC_EX)) != 0 ||
@@ -98,6 +101,14 @@ orphan_note(struct state *st, const struct st_handle *h)
 	if (h->cont == NULL)
 		list_for_each (pos, &h->children)
 			lapsed_note(st, list_entry(pos, const struct st_handle, child_link));
+}
+
+void
+ap_handle_lapse(struct state *st, struct st_handle *h)
+{
+	h->lapsed = true;
+	orphan_note(st, h);
+	ap_handle_evict(st, h);
 }
 
 int
@@ -148,9 +159,12 @@ is_handle(const struct st_lapsed *l, const void *uuid)
 }
 
 void
-ap_handle_resumed(struct state *st, const uuid_t uuid)
+ap_handle_resumed(struct state *st, struct st_handle *h)
 {
-	state_lapsed_drop(st, is_handle, uuid);
+	const struct st_lapsed *l = state_lapsed(st, h->uuid);
+
+	must0(u32s_copy(&h->keys, &h->key_nr, l->keys, l->key_nr));
+	state_lapsed_drop(st, is_handle, h->uuid);
 }
 
 struct eviction {

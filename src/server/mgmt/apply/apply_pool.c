@@ -280,9 +280,9 @@ apply_pool_connect(struct ap *a)
 	}
 	if (a->cmd->revoke)
 		pool->revoked_at = ++a->st->sys_version;
-	if (req->resume)
-		ap_handle_resumed(a->st, uuid);
 	h = must(state_handle_new(uuid));
+	if (req->resume)
+		ap_handle_resumed(a->st, h);
 	h->pool = pool;
 	h->flags = req->flags;
 	h->rights = pool_connect_args_get(a->cmd).rights;

@@ -1,12 +1,16 @@
 /*
  * Warns of certificates that expire soon. Each server reports its own certificate and those of its
- * callers.
+ * callers. It also names the client nodes that share a key.
  */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "server/mgmt/health/health.h"
+#include "server/mgmt/keys/keys.h"
 
-enum { DAY_S = 86400, CRITICAL_DAYS = 3 };
+enum { DAY_S = 86400, CRITICAL_DAYS = 3, NAMED_NODES_MAX = 16 };
 
 static void
 certificate_judge(struct health *h, const char *name)
@@ -56,4 +60,56 @@ health_certificates(struct health *h)
 	certificate_judge(h, "server");
 	certificate_judge(h, "agent");
 	certificate_judge(h, "admin");
+}
+
+static int
+by_key_and_machine(const void *a, const void *b)
+{
+	const struct node_lease *x = *(void *const *)a, *y = *(void *const *)b;
+
+	return x->key != y->key ? (x->key < y->key ? -1 : 1) : strcmp(x->machine, y->machine);
+}
+
+/* The leases have one key, and are sorted by their machines. */
+static void
+sharing_judge(struct health *h, struct node_lease *const *leases, uint32_t nr)
+{
+	const struct st_key *key = state_key_by_serial(h->st, leases[0]->key);
+	const char *names = leases[0]->machine;
+	uint32_t machine_nr = 1;
+
+	for (uint32_t i = 1; i < nr; i++)
+		if (strcmp(leases[i]->machine, leases[i - 1]->machine) != 0 &&
+		    ++machine_nr <= NAMED_NODES_MAX)
+			names = health_text(h, "%s, %s", names, leases[i]->machine);
+	if (key == NULL || state_key_withdrawn(key) || machine_nr == 1)
+		return;
+	health_add(h, &(struct finding){
+			  .kind = "key_shared",
+			  .severity = HEALTH_NOTICE,
+			  .text = health_text(
+			      h,
+			      "The client nodes %s%s share the key " KEY_ID_F
+			      ", so none of them can be revoked alone. Give each node its own key.",
+			      names, machine_nr > NAMED_NODES_MAX ? " and others" : "", key->id),
+			  .command = "dmg system list-keys",
+		      });
+}
+
+void
+health_shared_keys(struct health *h)
+{
+	uint32_t nr = h->mgmt->leases.nr, first = 0;
+	struct node_lease **leases =
+	    nr > 1 ? arena_dup(h->findings->arena, h->mgmt->leases.v, nr * sizeof(void *)) : NULL;
+
+	if (leases == NULL)
+		return;
+	qsort(leases, nr, sizeof(void *), by_key_and_machine);
+	for (uint32_t end = 1; end <= nr; end++) {
+		if (end < nr && leases[end]->key == leases[first]->key)
+			continue;
+		sharing_judge(h, leases + first, end - first);
+		first = end;
+	}
 }

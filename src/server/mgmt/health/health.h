@@ -176,6 +176,7 @@ void health_clocks(struct health *h);
 
 /* certificates.c */
 void health_certificates(struct health *h);
+void health_shared_keys(struct health *h);
 
 /* upgrades.c */
 void health_system_upgrade(struct health *h);

@@ -30,6 +30,7 @@ static void (*const system_kinds[])(struct health *h) = {
     health_machines,
     health_records,
     health_fault_paths,
+    health_shared_keys,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {

@@ -32,12 +32,6 @@ enum {
 	NEW_LEADER_MS = NODE_RENEW_MAX_MS + 2000,
 };
 
-struct node_lease {
-	uuid_t node;       /* first: uvec */
-	int64_t silent_ms; /* counted since the last renewal */
-	char machine[64];  /* "": not known */
-};
-
 /* What the leader counts during one term. */
 struct term_state {
 	uint64_t epoch;
@@ -77,15 +71,17 @@ ms_leases_forget(struct mgmt *mgmt)
 }
 
 void
-ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine)
+ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine, uint32_t key)
 {
 	struct node_lease *lease = lease_get(mgmt, node);
 
 	if (lease == NULL)
 		return;
 	lease->silent_ms = 0;
-	if (machine != NULL)
-		snprintf(lease->machine, sizeof(lease->machine), "%s", machine);
+	if (machine == NULL)
+		return;
+	snprintf(lease->machine, sizeof(lease->machine), "%s", machine);
+	lease->key = key;
 }
 
 uint32_t
@@ -106,7 +102,7 @@ ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBinaryData *n
 	cmd->node = *node;
 	rc = ms_commit(mgmt, cmd, NULL);
 	if (rc == 0 && node->len != 0) {
-		ms_lease_renew(mgmt, node->data, NULL);
+		ms_lease_renew(mgmt, node->data, NULL, 0);
 		co_waitq_wake_all(&mgmt->lease_wq);
 	}
 	return rc;
@@ -130,8 +126,8 @@ ms_session_silence(struct mgmt *mgmt, const struct st_handle *session)
 	return session->nodes.nr > 0 ? node_silence(mgmt, session->nodes.v[0]) : 0;
 }
 
-static const char *
-node_machine(struct mgmt *mgmt, const struct st_node *node)
+const char *
+ms_node_machine(struct mgmt *mgmt, const struct st_node *node)
 {
 	const struct node_lease *lease = node != NULL ? lease_get(mgmt, node->uuid) : NULL;
 
@@ -141,7 +137,7 @@ node_machine(struct mgmt *mgmt, const struct st_node *node)
 const char *
 ms_session_machine(struct mgmt *mgmt, const struct st_handle *session)
 {
-	return node_machine(mgmt, session->nodes.nr > 0 ? session->nodes.v[0] : NULL);
+	return ms_node_machine(mgmt, session->nodes.nr > 0 ? session->nodes.v[0] : NULL);
 }
 
 /* Return for how many ms the client with this token has been silent, or UINT32_MAX if it has no
@@ -196,7 +192,7 @@ svc_cont_clients(struct mgmt *mgmt, struct ms_req *req)
 		const struct st_node *node = NULL;
 
 		rep->silent_ms[i] = client_silence(mgmt, h->cont, msg->tokens[i], &node);
-		rep->machines[i] = (char *)node_machine(mgmt, node);
+		rep->machines[i] = (char *)ms_node_machine(mgmt, node);
 	}
 	req->reply = &rep->base;
 	return 0;

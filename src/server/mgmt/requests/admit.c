@@ -11,6 +11,7 @@
 #include "proto/security/credential.h"
 #include "proto/security/senders.h"
 #include "runtime/system_clock.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mgmt_internal.h"
 
 const void *
@@ -33,7 +34,7 @@ credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const c
 	int rc = credential_verify(cred, key, agreed_s, ret_why);
 	const char *why;
 
-	if (rc != -DER_NO_PERM || cred == NULL || cred->key_expires_s <= agreed_s ||
+	if (rc != -DER_NO_PERM || cred == NULL || key_expiry_s(cred->key_expires_s) <= agreed_s ||
 	    credential_verify(cred, key, cred->made_s, &why) != 0)
 		return rc;
 	if (credential_verify(cred, key, env_machine_ns(xs_env(mgmt->xs)) / sec, &why) == 0 ||
@@ -44,12 +45,21 @@ credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const c
 }
 
 static int
-credential_check(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_peer *peer)
+key_check(const struct mgmt *mgmt, struct ms_req *req, uint32_t serial)
+{
+	req->key = (mgmt->st->features & FEAT_LEVEL_8) != 0 ? serial : 0;
+	return state_serial_withdrawn(mgmt->st, serial) ? -DER_NO_PERM : 0;
+}
+
+static int
+credential_check(struct mgmt *mgmt, struct ms_req *req, const struct rpc_peer *peer)
 {
 	Mgmt__Credential *const *cred = ms_req_field(req, "cred");
-	const char *why = "";
+	const char *why = "the key of its agent is revoked or suspended";
 	int rc = credential_check_at_any(mgmt, cred != NULL ? *cred : NULL, &why);
 
+	if (rc == 0)
+		rc = key_check(mgmt, req, key_serial((*cred)->key_expires_s));
 	if (rc == -DER_NO_PERM || rc == -DER_HLC_SYNC)
 		log_every(1000, LOG_LVL_WARN, "the credential from %s is refused: %s",
 			  rpc_peer_uri(peer), why);
@@ -72,7 +82,7 @@ handle_check(struct mgmt *mgmt, const struct ms_req *req)
 }
 
 int
-ms_admit(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_in *in)
+ms_admit(struct mgmt *mgmt, struct ms_req *req, const struct rpc_in *in)
 {
 	enum sender sender;
 	int rc = -DER_NO_PERM;
@@ -81,7 +91,7 @@ ms_admit(struct mgmt *mgmt, const struct ms_req *req, const struct rpc_in *in)
 		return 0;
 	sender = sender_row_of(in->opc)->sender;
 	if (sender == SENDER_AGENT && in->role == RPC_AGENT)
-		rc = 0;
+		rc = key_check(mgmt, req, rpc_peer_key_serial(in->peer));
 	else if (sender == SENDER_CREDENTIAL)
 		rc = credential_check(mgmt, req, in->peer);
 	else if (sender == SENDER_HANDLE)

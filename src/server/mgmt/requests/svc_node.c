@@ -1,7 +1,7 @@
 /*
  * Serves the agents of client nodes. An agent renews its node's lease and gets the list of the
  * handles that the node holds, or it holds and releases handles. Neither request writes to the log
- * unless it changes what the node holds.
+ * unless it changes what the node holds, or what the service has stored of its key.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -9,7 +9,27 @@
 
 #include <daos_errno.h>
 
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mgmt_internal.h"
+
+/* An agent that is refused fetches its key again, and so replaces one from before level 8. Its
+ * handles then get the new serial. */
+static int co_fn
+key_follow(struct mgmt *mgmt, const struct ms_req *req)
+{
+	const Mgmt__NodeRenewReq *msg = req->msg;
+	Ms__Cmd cmd;
+
+	if (req->key == 0)
+		return req->from_member || (mgmt->st->features & FEAT_LEVEL_8) == 0 ? 0
+										    : -DER_NO_PERM;
+	(void)ms_key_used(mgmt, state_key_by_serial(mgmt->st, req->key), msg->machine);
+	if (!state_node_lacks_key(state_node(mgmt->st, msg->node.data), req->key))
+		return 0;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_NODE_HOLD);
+	cmd.key = req->key;
+	return ms_commit_for_node(mgmt, &cmd, &msg->node);
+}
 
 int co_fn
 svc_node_renew(struct mgmt *mgmt, struct ms_req *req)
@@ -19,6 +39,7 @@ svc_node_renew(struct mgmt *mgmt, struct ms_req *req)
 	const struct st_node *node;
 	uint32_t pos = 0, nr;
 	bool found;
+	int rc;
 
 	if (rep == NULL)
 		return -DER_NOMEM;
@@ -27,10 +48,12 @@ svc_node_renew(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_INVAL;
 	rep->renew_ms = ms_lease_renew_ms(mgmt);
 	req->reply = &rep->base;
+	if (state_node(mgmt->st, msg->node.data) != NULL)
+		ms_lease_renew(mgmt, msg->node.data, msg->machine, req->key);
+	rc = key_follow(mgmt, req);
 	node = state_node(mgmt->st, msg->node.data);
-	if (node == NULL)
-		return 0;
-	ms_lease_renew(mgmt, node->uuid, msg->machine);
+	if (rc != 0 || node == NULL)
+		return rc;
 	if (msg->after.len != 0) {
 		pos = uvec_pos(&node->handles, msg->after.data, &found);
 		pos += found ? 1 : 0;
@@ -95,5 +118,6 @@ svc_node_hold(struct mgmt *mgmt, struct ms_req *req)
 	ms_cmd_ident(&cmd, msg->id);
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
+	cmd.key = req->key;
 	return ms_commit_for_node(mgmt, &cmd, &msg->node);
 }

@@ -933,6 +933,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	pool_connect_args_set(&cmd, (struct pool_connect_args){.rights = rights});
 	cmd.req.data = (uint8_t *)req->body;
 	cmd.req.len = req->body_len;
+	cmd.key = req->key;
 	cmd.revoke = (msg->flags & DAOS_PC_EX) != 0;
 	cmd.features = release_features(msg->release) & release_features(msg->cred->agent);
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);

@@ -23,6 +23,7 @@
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/jobs/jobs.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/recovery/image.h"
@@ -439,12 +440,16 @@ svc_system_query(struct mgmt *mgmt, struct ms_req *req)
 int co_fn
 svc_attach_info(struct mgmt *mgmt, struct ms_req *req)
 {
+	const Mgmt__AttachInfoReq *msg = req->msg;
 	Mgmt__AttachInfoRep *rep = ms_new(req, Mgmt__AttachInfoRep, mgmt__attach_info_rep__init);
 	uint32_t i;
 	int rc;
 
 	if (rep == NULL)
 		return -DER_NOMEM;
+	rc = ms_key_admit(mgmt, msg->key, &rep->key_serial);
+	if (rc != 0 || msg->only_key)
+		return rc;
 	rep->ranks = arena_alloc(&req->arena, mgmt->st->rank_nr * sizeof(*rep->ranks));
 	if (rep->ranks == NULL)
 		return -DER_NOMEM;

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/history/store.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/state/snapshot_format.h"
@@ -309,6 +310,8 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 		m.job = h->job;
 	m.n_groups = h->group_nr;
 	m.groups = h->groups;
+	m.n_keys = h->key_nr;
+	m.keys = h->keys;
 	m.orphan_seq = h->orphan_seq;
 	m.is_session = h->is_session;
 	m.lapsed = h->lapsed;
@@ -434,6 +437,11 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 	list_for_each (pos, &st->session_lru)
 		put_session(&wr, list_entry(pos, struct st_session, link));
 	put_ended(&wr, st);
+	for (i = 0; i < st->keys.nr; i++) {
+		Mgmt__Key m = state_key_msg(st->keys.v[i]);
+
+		put(&wr, SNAP_KEY, &m.base);
+	}
 	list_for_each (pos, &st->history.changes) {
 		const struct st_change *change = list_entry(pos, struct st_change, link);
 
@@ -736,6 +744,8 @@ get_handle(struct state *st, const Ms__SnapHandle *m)
 	h->features = m->features;
 	state_handle_link(st, h);
 	rc = get_handle_nodes(st, h, m);
+	if (rc == 0)
+		rc = u32s_copy(&h->keys, &h->key_nr, m->keys, m->n_keys);
 	if (rc != 0 || h->cont != NULL || m->user[0] == '\0')
 		return rc;
 	h->user = mem_strdup(m->user);
@@ -815,6 +825,7 @@ static const struct {
     [SNAP_FENCE] = {&ms__snap_fence__descriptor, (get_fn)state_fence_restore},
     [SNAP_LAPSED] = {&ms__snap_lapsed__descriptor, (get_fn)state_lapsed_restore},
     [SNAP_CHANGE] = {&history__entry__descriptor, (get_fn)state_history_restore},
+    [SNAP_KEY] = {&mgmt__key__descriptor, (get_fn)state_key_restore},
 };
 
 int

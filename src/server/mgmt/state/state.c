@@ -239,6 +239,7 @@ state_handle_free(struct state *st, struct st_handle *h)
 	free(h->group);
 	free(h->machine);
 	free(h->job);
+	free(h->keys);
 	free(h);
 }
 
@@ -721,6 +722,9 @@ state_destroy(struct state *st)
 	free(st->removed);
 	free(st->pools.v);
 	free(st->nodes.v);
+	for (i = 0; i < st->keys.nr; i++)
+		free(st->keys.v[i]);
+	free(st->keys.v);
 	state_ended_fini(st);
 	state_history_fini(st);
 	free(st->name);

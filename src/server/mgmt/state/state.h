@@ -77,6 +77,9 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 
 		   MS_CMD_HISTORY_ADD = 222,
 
+		   MS_CMD_KEY_USED = 230,
+		   MS_CMD_KEYS_SET = 231,
+
 		   MS_CMD_NODE_HOLD = 60,
 		   MS_CMD_NODE_EXPIRE = 61,
 		   MS_CMD_ORPHANS_CLOSE = 62,
@@ -311,7 +314,9 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	char **groups;
 	uint32_t group_nr;
 	char *machine;
-	char *job; /* may be NULL */
+	char *job;      /* may be NULL */
+	uint32_t *keys; /* the serials of the keys that have opened or held it, ascending */
+	uint32_t key_nr;
 	/* Either nodes hold it, or it is an orphan, or it was opened without a lease. */
 	struct uvec nodes;   /* st_node */
 	uint64_t orphan_seq; /* state.orphan_seq when the last node released it; 0 = no orphan */
@@ -398,6 +403,7 @@ struct state {
 	uint64_t orphan_seq;   /* how often a handle became an orphan */
 	struct uvec fences;    /* st_fence */
 	struct uvec lapsed;    /* st_lapsed */
+	struct uvec keys;      /* st_key (keys/keys.h) */
 	struct list tombs;
 	uint32_t tomb_nr;
 	uint64_t purge_due_ms; /* no kept container expires earlier; not stored */

@@ -62,6 +62,7 @@ lapsed_free(struct st_lapsed *l)
 {
 	free(l->user);
 	free(l->machine);
+	free(l->keys);
 	free(l);
 }
 
@@ -75,8 +76,11 @@ state_lapsed_add(struct state *st, const struct st_lapsed *lapsed)
 		return -DER_NOMEM;
 	copy->user = mem_strdup(lapsed->user);
 	copy->machine = mem_strdup(lapsed->machine);
-	rc = copy->user == NULL || copy->machine == NULL ? -DER_NOMEM
-							 : uvec_insert(&st->lapsed, copy);
+	copy->keys = NULL;
+	rc = u32s_copy(&copy->keys, &copy->key_nr, lapsed->keys, lapsed->key_nr);
+	if (rc == 0)
+		rc = copy->user == NULL || copy->machine == NULL ? -DER_NOMEM
+								 : uvec_insert(&st->lapsed, copy);
 	if (rc != 0)
 		lapsed_free(copy);
 	return rc;
@@ -189,6 +193,8 @@ state_lapsed_msg(const struct st_lapsed *lapsed)
 	m.user = lapsed->user;
 	m.machine = lapsed->machine;
 	m.closed_ms = lapsed->closed_ms;
+	m.keys = lapsed->keys;
+	m.n_keys = lapsed->key_nr;
 	return m;
 }
 
@@ -217,7 +223,11 @@ state_fence_restore(struct state *st, const Ms__SnapFence *m)
 int
 state_lapsed_restore(struct state *st, const Ms__SnapLapsed *m)
 {
-	struct st_lapsed l = {.user = m->user, .machine = m->machine, .closed_ms = m->closed_ms};
+	struct st_lapsed l = {.user = m->user,
+			      .machine = m->machine,
+			      .closed_ms = m->closed_ms,
+			      .keys = m->keys,
+			      .key_nr = m->n_keys};
 
 	if (!uuid_read(&m->uuid, l.uuid) || !uuid_read(&m->pool, l.pool) ||
 	    !uuid_read(&m->cont, l.cont) || !uuid_read(&m->pool_handle, l.pool_handle) ||

@@ -31,6 +31,8 @@ struct st_lapsed {
 	uuid_t pool, cont;  /* cont is zero for a pool handle */
 	uuid_t pool_handle; /* itself, or the one that opened it */
 	char *user, *machine;
+	uint32_t *keys; /* as in st_handle */
+	uint32_t key_nr;
 	uint64_t closed_ms;
 };
 

@@ -350,7 +350,7 @@ main(void)
 	failed += nodes_tests();
 	failed += news_tests();
 	failed += history_tests();
-	failed += kept_tests();
+	failed += kept_tests() + keys_tests();
 	failed += target_tests();
 	failed += seats_tests();
 	failed += old_rules_tests();

@@ -87,6 +87,7 @@ int nodes_tests(void);
 int news_tests(void);
 int history_tests(void);
 int kept_tests(void);
+int keys_tests(void);
 int target_tests(void);
 int seats_tests(void);
 int old_rules_tests(void);
