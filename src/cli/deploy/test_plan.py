@@ -42,6 +42,8 @@ def bare(host):
 
 
 class Plans(unittest.TestCase):
+    release = None
+
     def setUp(self):
         self.base = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.given = {"servers": "s[1-3]", "clients": "c1"}
@@ -57,10 +59,14 @@ class Plans(unittest.TestCase):
     def refused(self, pattern, **more):
         self.assertRaisesRegex(Refusal, pattern, self.plan, **more)
 
+    def issue(self, plan):
+        if step := plan["system"].get("certificates"):
+            certificates.change(Path(step["directory"]), step["how"], step["names"])
+
     def deploy(self, **more):
         """Changes the surveys as the roles would change the hosts."""
         plan = self.plan(**more)
-        certificates.change(self.base / "daos-certs", "make")
+        self.issue(plan)
         for host, parts in plan["hosts"].items():
             survey = self.hosts[host]
             survey.update(installed="6", packages=[], formatted=True, uuids=[f"of {host}"])
@@ -73,8 +79,8 @@ class Plans(unittest.TestCase):
                     survey["texts"][file["path"]] = file["content"]
         self.given = plan["choices"]
         rd_fac = (plan["system"].get("pool") or self.hosts["s1"]["system"]["pool"]["properties"])["rd_fac"]
-        members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host, "uuid": f"of {host}"}
-                   for i, host in enumerate(self.given["servers"])]
+        members = [{"rank": i, "addr": ADDRESSES[host] + ":10001", "state": "joined", "fault_domain": host, "uuid": f"of {host}",
+                    "release": self.release} for i, host in enumerate(self.given["servers"])]
         self.hosts["s1"]["system"] = {"members": members, "findings": [], "pools": ["tank"], "pool": {
             "properties": {"rd_fac": str(rd_fac), "keep_destroyed": "7d"}, "size": "90%", "acl": [], "users": [],
             "total_targets": 6 * len(members), "tier_stats": [{"total": 18 * 10**11 * len(members)}],
@@ -620,7 +626,7 @@ class Plans(unittest.TestCase):
     def test_an_image_does_not_depend_on_the_umask(self):
         self.deploy()
         self.addCleanup(os.umask, os.umask(0o077))
-        files.export(self.plan()["image"], self.base / "image")
+        files.export(self.plan()["image"], self.base / "image", self.base / "daos-certs/agent")
         modes = {path.name: path.stat().st_mode & 0o777 for path in (self.base / "image").rglob("*") if not path.is_symlink()}
         self.assertEqual({modes[name] for name in ("etc", "daos", "certs", "system", "remote-fs.target.wants")}, {0o755})
         self.assertEqual((modes["daos_agent.yml"], modes["agent.key"]), (0o644, 0o400))
@@ -738,9 +744,53 @@ class Plans(unittest.TestCase):
         self.assertIn("c1: write agent.crt", self.plan(certificates="renew")["steps"])
         self.refused("--allow-pause", certificates="replace")
         before = self.plan(certificates="replace", allow_pause=True)
-        certificates.change(self.base / "daos-certs", "replace")
+        self.issue(before)
         self.assertEqual(self.plan()["steps"], before["steps"][1:])
         self.assertTrue(before["hosts"]["s2"]["stop"] and before["hosts"]["c1"]["mount"]["remount"] and "restart" not in before["system"])
+
+    def test_keys_are_revoked_once_the_system_can(self):
+        self.deploy(clients="c1,s6")
+        directory = self.base / "daos-certs"
+        keys = [self.hosts[host]["files"][f"{CERTS}/{role}.key"][0] for host, role in
+                (("c1", "agent"), ("s6", "agent"), ("s1", "admin"), ("s2", "admin"))]
+        self.assertEqual(len(set(keys)), 4)
+        self.assertNotIn("give_up", self.plan(clients="c1")["system"])  # a host that is only deleted from the file stays as it is
+        plan = self.plan(remove=["s6"], admins="s[1-2]", absent="s6")
+        self.assertEqual((plan["system"]["give_up"]["keys"], "revoke" in plan["system"]), (["admins/s3", "agents/s6"], False))
+        self.assertIn("run 'dmg system upgrade'", str(plan["notes"]))
+        texts = (directory / "admins/s3.crt").read_text() + (directory / "agents/s6.crt").read_text()
+        certificates.change(directory, "give up", plan["system"]["give_up"])
+        self.assertEqual(sorted(os.listdir(directory / "clients")), ["agent-c1.crt", "agent.crt"])
+        self.release = "8.0.0"
+        self.deploy()
+        self.assertNotEqual(self.hosts["s6"]["files"][f"{CERTS}/agent.key"][0], keys[1])
+        self.assertEqual(self.plan()["system"]["revoke"]["certificates"], texts)
+        certificates.change(directory, "revoked")
+        self.assertEqual(self.plan()["steps"], [])
+        self.assertRegex(str(self.plan(remove=["s3"])["notes"]), "s3: all servers share one key.*--replace-certificates")
+
+    def test_shared_keys_and_images(self):
+        self.release, directory = "8.0.0", self.base / "daos-certs"
+        certificates.change(directory, "make")
+        (directory / "private").rename(self.base / "safe")
+        self.deploy()
+        self.assertEqual(self.plan()["steps"], [])
+        self.assertIn("it gets a shared key", str(self.plan()["notes"]))
+        (self.base / "safe").rename(directory / "private")
+        self.refused("c1: it still has a shared key", revoke_key="shared")
+        self.assertIn("c1: write agent.crt, agent.key; restart daos_agent", self.plan()["steps"])
+        self.deploy()
+        self.assertIn("--revoke-key shared", str(self.plan()["notes"]))
+        image = certificates.issue_for_image(directory)
+        self.assertEqual(self.plan(revoke_key=Path(image).name)["system"]["give_up"]["keys"], [image])
+        self.refused("takes shared or image@", revoke_key="c1")
+        plan = self.plan(revoke_key="shared")
+        self.assertIn((directory / "admin.crt").read_text(), plan["system"]["revoke"]["certificates"])
+        certificates.change(directory, "give up", plan["system"]["give_up"])
+        self.assertNotIn((directory / "admin.crt").read_text(), plan["system"]["revoke"]["certificates"])
+        self.assertNotIn("shared", str(self.plan()["notes"]))
+        self.assertEqual([restore.is_own((directory / f"{key}.crt").read_text(), "c1") for key in ("agents/c1", "agent", image)],
+                         [True, False, False])
 
     def test_a_lost_directory(self):
         self.deploy(server_options={"transport_config": {"encrypt_fabric": True}}, engine_options={"log_mask": "INFO"})
@@ -751,8 +801,9 @@ class Plans(unittest.TestCase):
         self.refused("--restore")
         restore.restore_certificates(found, directory)
         self.given = restore.stored_choices(found, ["s2"])
-        self.assertEqual(self.plan()["steps"], ["s[1-3]: write daosCA.crt", "s[1-3]: write daosCA.crt, admin.crt, admin.key",
-                                                "c1: write daosCA.crt, agent.crt, agent.key"])
+        self.assertEqual(self.plan()["steps"], [f"make a key for each of c1,s[1-3] in {directory}", "s[1-3]: write daosCA.crt",
+                                                "s[1-3]: write daosCA.crt, admin.crt, admin.key",
+                                                "c1: write daosCA.crt, agent.crt, agent.key; restart daos_agent"])
         self.refused("does not trust the new CA", certificates="renew")
         derived = restore.stored_choices({"s2": {SERVER_YML: found["s2"][SERVER_YML]}}, ["s2"])
         self.assertEqual(derived["server_options"]["transport_config"], {"encrypt_fabric": True})

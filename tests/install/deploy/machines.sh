@@ -2,7 +2,7 @@
 # Machines with systemd and sshd in namespaces. Their two networks have no way out, and each sees only its own loop devices.
 # The caller sets top to the clone and work to an empty directory.
 . "$top/tests/install/roots.sh"
-declare -A number_of=([srv1]=1 [srv2]=2 [srv3]=3 [srv4]=4 [cn1]=11 [cn2]=12 [admin]=100)
+declare -A number_of=([srv1]=1 [srv2]=2 [srv3]=3 [srv4]=4 [cn1]=11 [cn2]=12 [cn3]=13 [admin]=100)
 cgroups=$(findmnt -nft cgroup2 -o TARGET)$(sed -n 's/^0:://p' /proc/self/cgroup)/${work##*/}
 
 # make_images PACKAGE...: $images/bare has systemd, sshd and Python, and these packages in a local repository. $images/ready has them installed.

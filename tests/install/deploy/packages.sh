@@ -13,7 +13,7 @@ package_installation() { # package_installation PREFIX DIR [COMMIT]: runs debian
 	grep -rlIZF "$1" "$2/source/usr" | xargs -0 sed -i "s|$1|/usr|g"
 	sed -i -e 's|^\tmeson install.*|\tmkdir -p debian/daos-client; mv usr debian/daos-client|' -e '/^\tmeson /{:a;/\\$/{N;ba};d}' "$2/source/debian/rules"
 	(cd "$2/source" && DEB_BUILD_OPTIONS=nostrip DPKG_DEB_COMPRESSOR_TYPE=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 \
-		DH_OPTIONS="${DH_OPTIONS:--Ndaos-s3 -Npython3-daos}" debian/rules binary)
+		DH_OPTIONS="${DH_OPTIONS:--Npython3-daos}" debian/rules binary)
 	rm -rf "$2/source"
 }
 

@@ -1,8 +1,9 @@
 # shellcheck shell=bash disable=SC2154,SC2016,SC2034
 # The steps of run.sh, which follow one system through its life. The administrator works on the machine "admin".
 steps=(machines ansible_lint unfit_hosts used_drives closed_ports dry_run old_system unhealthy_upgrade upgrade second_run dead_mount
-	faster_network added_server users lost_first_server lost_directory reboot_all own_playbook one_reinstalled all_reinstalled
-	nothing_but_drives removed_server new_keys unrecorded_member destroyed from_packages from_archive node_image archive_upgrade)
+	faster_network shared_keys added_server users revoked_client lost_first_server lost_directory reboot_all own_playbook
+	one_reinstalled all_reinstalled nothing_but_drives removed_server new_keys unrecorded_member destroyed from_packages from_archive
+	node_image archive_upgrade)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/new {{ 1 + 1 }} $(x)')
 last_release=e77f1351
 
@@ -126,6 +127,7 @@ old_system() { # 7.0.0 deploys itself
 	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/old --targets 2 --yes \
 		--interfaces eth0 --status-page off --admins srv1
 	as_alice cp /usr/bin/python3 /scratch/first
+	cp "$work"/admin/files/root/daos-certs/{agent,admin}.{crt,key} "$work/shared"
 	on admin sh -c 'dpkg --install /srv/shared/new/daos-deploy_*.deb'
 }
 
@@ -213,6 +215,25 @@ faster_network() { # 6.0.0 has taken the first interface
 	[ "$(ranks fabric_uri | grep -c //10.93.0)" = 3 ]
 }
 
+with_key() { # with_key NAME PATH FILE COMMAND...: runs it with "-o", and a copy of the configuration that names the key at that path
+	on "$1" sh -ec '{ cat "/etc/daos/$1"; echo "transport_config: {cert: $0.crt, key: $0.key}"; } >/root/other.yml' "$2" "$3"
+	on "$1" "$4" -o /root/other.yml "${@:5}"
+}
+is_refused() { not "$@" 2>&1 | tee "$work/said" && said 'revoked or suspended'; }
+shared_keys() { # cn1 was mounted with the shared key of 7.0.0
+	with_key srv1 /srv/shared/admin daos_control.yml dmg pool list
+	start_writer
+	deploy --yes
+	said 'run daos-deploy --revoke-key shared'
+	deploy --revoke-key shared --yes
+	is_refused with_key srv1 /srv/shared/admin daos_control.yml dmg pool list
+	is_refused with_key cn1 /srv/shared/agent daos_agent.yml daos_agent dump-attachinfo
+	deploy
+	said '^Nothing to do'
+	not said shared
+	stop_writer
+}
+
 srv4_is_installing() { on srv4 test -e /usr/bin/dmg; }
 added_server() { # one of its drives is a copy of a member's, which blkid takes for blank
 	local before options=(--servers srv4 --drives '/dev/nvme[0-1]n1')
@@ -248,6 +269,91 @@ users() {
 		no_permission daos container destroy --force tank $cont
 	done
 }
+
+on_cn3() { on cn3 runuser -u alice -- env -C /home/alice LD_LIBRARY_PATH=/usr/lib64 "$@"; }
+in_background() { # in_background UNIT COMMAND...: as alice on cn3
+	on cn3 systemd-run --unit="$1" --uid=alice --working-directory=/home/alice --setenv=LD_LIBRARY_PATH=/usr/lib64 "${@:2}"
+}
+holder_says() { # holder_says NAME TEXT: of a write through that program's handles
+	on_cn3 sh -ec 'rm -f "$0.result"; kill -USR1 "$(cat "$0.pid")"' "$1"
+	eventually on_cn3 test -e "$1.result"
+	on_cn3 grep "$2" "$1.result"
+}
+s3_put() { # s3_put NAME: through the gateway on cn3
+	on_cn3 env AWS_EC2_METADATA_DISABLED=true PYTHONPATH=/srv/shared python3 -B -c 'import client, json, sys
+key = json.load(open("s3.json"))["response"]
+client.Client(9000, key["access_key_id"], key["secret_access_key"])("PUT", "/theirs/" + sys.argv[1], body=b"text").ok()' "$1"
+}
+what_cn3_wrote() {
+	as_alice timeout 100 sh -ec 'cd; find /scratch/cn3 theirs -type f -exec cksum {} + | sort -k 3'
+}
+start_cn3() { # it has writers, a lock, a frozen mount with delayed writes, saved handles and a gateway
+	make_machine cn3 ready 0
+	cp "$work/shared/known_hosts" "$work/admin/files/root/.ssh"
+	boot cn3
+	cp "$top/tests/cluster/s3/client.py" "$work/shared"
+	gcc -o "$work/shared/holder" "$top/tests/cluster/programs/holder.c" -I"$top/out/include" -L"$top/out/lib64" -ldaos -ldfs -lgurt -ldaos_common
+	deploy --clients cn3 --admins cn3 --yes
+	on cn3 sh -c 'dpkg --install /srv/shared/new/daos-s3_*.deb'
+	on_cn3 sh -ec 'mkdir /scratch/cn3 behind; daos container create --type=POSIX tank theirs; daos container create --properties=rd_fac:0 tank values
+		daos -j s3 key create tank --buckets theirs >s3.json'
+	in_background gateway daos_s3 start --pool tank --listen 127.0.0.1:9000
+	in_background behind dfuse --foreground --write-behind=all behind tank theirs
+	in_background opener /srv/shared/holder open tank values saved
+	in_background locker flock /scratch/cn3/lock sleep infinity
+	in_background writer sh -c 'while :; do i=$((i + 1)); date >>/scratch/cn3/log; date >/scratch/cn3/$((i % 20)); sleep 0.2; done'
+	eventually s3_put early
+	eventually on_cn3 test -e saved.pid
+	in_background importer /srv/shared/holder import saved.pool saved.cont imported
+	eventually on_cn3 test -e imported.pid
+	holder_says imported DER_SUCCESS
+	eventually on_cn3 mountpoint behind
+	not as_alice flock -n /scratch/cn3/lock true
+	on_cn3 sh -ec 'mkdir behind/delayed; sync behind; for i in $(seq 40); do seq 1000 >behind/delayed/$i; done; kill -STOP $0' \
+		"$(on cn3 systemctl show -P MainPID behind)"
+}
+
+revoked_client() {
+	local before
+	start_cn3
+	start_writer
+	dmg pool set-prop tank self_heal:exclude
+	shut_down srv2
+	eventually on_cn3 sh -c 'echo text | dd of=/scratch/cn3/without-srv2 conv=fsync'
+	dmg system revoke-key "$(dmg -j system list-keys | jq -r '.response.keys[] | select(.name == "cn3" and .role == "agent") | .key')" | grep ': cn3\.$'
+	dmg system revoke-key cn3 # only its key for dmg is left
+	as_alice flock -w 30 /scratch/cn3/lock true
+	sleep 30
+	as_alice sh -ec 'cd; mkdir theirs; dfuse --disable-caching theirs tank theirs'
+	before=$(what_cn3_wrote)
+	grep theirs/early <<<"$before"
+	[ "$(grep -c "^$(seq 1000 | cksum) theirs/delayed" <<<"$before")" -lt 40 ] # some writes were still delayed
+
+	boot srv2
+	eventually on cn3 bash -c ': </dev/tcp/srv2/10001'
+	is_refused on cn3 dmg -l 10.92.0.2 storage query usage
+	eventually healthy
+	on cn3 systemctl kill --signal=CONT behind
+	not on_cn3 timeout 60 sync behind
+	holder_says saved DER_NO_HDL
+	holder_says imported DER_NO_HDL
+	not s3_put late
+	on cn3 systemctl restart daos_agent
+	not on_cn3 timeout 60 sh -c 'echo text | dd of=/scratch/cn3/late conv=fsync'
+	not on_cn3 daos pool query tank
+	[ "$(what_cn3_wrote)" = "$before" ]
+	as_alice fusermount3 -u /home/alice/theirs
+	dmg system history --operation revoke-key | grep -c name:cn3 | grep -x 2
+
+	shut_down cn3
+	deploy --remove cn3 --yes
+	said 'cn3: revoke its key for the agent'
+	stop_writer
+	dmg pool set-prop tank 'self_heal:exclude;rebuild'
+	as_alice daos container destroy tank values
+}
+
+cn3_stays_revoked() { [ "$(dmg -j system list-keys | jq -r '.response.keys[] | select(.name == "cn3") | .state' | xargs)" = "revoked revoked" ]; }
 
 lost_first_server() { # only srv1 has the administrator's key
 	local dmg_host=srv2
@@ -341,6 +447,7 @@ all_reinstalled() {
 	said 'recover the management service'
 	data_is_intact
 	plain_is_intact
+	cn3_stays_revoked
 }
 
 nothing_but_drives() { # the directory is lost together with all system disks
@@ -433,7 +540,9 @@ from_archive() { # a new system, with firewalld on one server
 }
 
 node_image() { # daos-deploy never logs in to cn2
+	local key
 	deploy --export image
+	key=$(grep -o 'image@[0-9-]*' "$work/said")
 	make_machine cn2 ready 0
 	cp -a "$work/admin/files/root/image/etc" "$work/cn2/files"
 	boot cn2
@@ -441,6 +550,9 @@ node_image() { # daos-deploy never logs in to cn2
 	shut_down cn2
 	boot cn2
 	eventually on cn2 cmp /usr/bin/python3 /scratch/first
+	deploy --revoke-key "$key" --yes
+	not on cn2 sh -c 'echo text | dd of=/scratch/late conv=fsync'
+	data_is_intact
 	shut_down cn2
 }
 

@@ -8,5 +8,5 @@ from ..plugin_utils.action import Action
 
 class ActionModule(Action):
     def act(self, args: Json) -> Json:
-        certificates.change(Path(args["directory"]).resolve(), args["how"])
+        certificates.change(Path(args["directory"]).resolve(), args["how"], args.get("names", {}))
         return {"changed": True}

@@ -1,5 +1,7 @@
 """Carries out one step of the plan with dmg or daos."""
 import contextlib
+import re
+import tempfile
 import time
 from collections.abc import Iterable
 from typing import Callable
@@ -180,6 +182,15 @@ def evict() -> Json:
     return {"changed": True}
 
 
+def revoke(certificates: str) -> Json:
+    await_system(outage)
+    for text in set(re.findall(r"(?s)-----BEGIN.*?-----END CERTIFICATE-----", certificates)):
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(text, file=file, flush=True)
+            run("dmg", "system", "revoke-key", "--force", "--cert", file.name)
+    return {"changed": True}
+
+
 def container(pool: str, label: str, file_class: str) -> Json:
     if all(one["label"] != label for one in ask("daos", "container", "list", pool) or []):
         run("daos", "container", "create", "--type=POSIX", f"--attrs={UNFINISHED}:yes", *[f"--file-oclass={file_class}"] * bool(file_class),
@@ -198,6 +209,6 @@ if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
                    "container": container, "drain": drain, "remove": remove, "destroy": destroy, "evict": evict, "firewall": firewall.open_ports,
                    "unlabel": drives.unlabel, "recover": recover, "convert": convert, "directories": keys.open_directories,
-                   "former_admin": keys.delete_admin}
+                   "former_admin": keys.delete_admin, "revoke": revoke}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))

@@ -1,11 +1,14 @@
-"""The directory of certificates on the administrator's machine, and whether a host's certificates are from it."""
+"""The directory of certificates on the administrator's machine, and whether a host's certificates are from it.
+
+A key is named by its path there without the suffix: "agents/cn1" is a host's own key, and "agent" the one that hosts of 7.0.0 share."""
 import hashlib
 import os
 import shutil
 import tempfile
+import time
 from pathlib import Path
 
-from ..module_utils.common import CERTS, Refusal, replace_file
+from ..module_utils.common import CERTS, Json, Refusal, replace_file
 from . import helper
 from .site import Site
 
@@ -13,6 +16,8 @@ CA, ROLES = "daosCA.crt", ("server", "agent", "admin")
 FILES = [CA, *(f"{role}.{kind}" for role in ROLES for kind in ("crt", "key"))]
 FORMER = "former-cas.crt"  # hosts that were absent during a replacement still have one of these
 EVICT = "evict-pools"  # exists from a replacement until the handles from before it are closed
+SHARED = "shared-keys-valid"  # exists while hosts may have copies of the shared keys
+TO_REVOKE = "to-revoke.crt"  # the certificates that the system has yet to revoke
 
 
 def text_of(path: Path) -> str:
@@ -24,7 +29,36 @@ def are_missing(directory: Path) -> bool:
 
 
 def are_all_ours(directory: Path) -> bool:
-    return set(os.listdir(directory)) <= {*FILES, FORMER, EVICT, "private", "clients"}
+    return set(os.listdir(directory)) <= {*FILES, FORMER, EVICT, SHARED, TO_REVOKE, "private", "clients", "agents", "admins"}
+
+
+def can_issue(directory: Path) -> bool:
+    return are_missing(directory) or any((place / "private/daosCA.key").exists() for place in (directory, directory.parent))
+
+
+def key_of(directory: Path, role: str, host: str) -> str:
+    """Servers share one key. So do other hosts if the site keeps the key of its CA elsewhere, and has not made one for them."""
+    own = f"{role}s/{host}"
+    return own if host and role != "server" and ((directory / f"{own}.crt").exists() or can_issue(directory)) else role
+
+
+def has_key(site: Site, host: str, role: str, key: str) -> bool:
+    digest = hashlib.sha256(text_of(Path(site.choices["certificates"], f"{key}.key")).encode()).hexdigest()
+    return site.surveys[host]["files"].get(f"{CERTS}/{role}.key", [""])[0] == digest
+
+
+def sharing_hosts(site: Site) -> list[str]:
+    return [host for host in site.surveys if any(has_key(site, host, role, role) for role in ("agent", "admin"))]
+
+
+def issue_for_image(directory: Path) -> str:
+    """Returns the name of a new key. No host has an @ in its name."""
+    if not can_issue(directory):
+        return "agent"
+    while (directory / f"agents/{(name := time.strftime('image@%Y%m%d-%H%M%S'))}.crt").exists():
+        time.sleep(1)
+    change(directory, "make", {"agents": [name]})
+    return f"agents/{name}"
 
 
 def check(site: Site) -> None:
@@ -53,20 +87,21 @@ def are_replaced(site: Site, host: str) -> bool:
 
 def is_foreign(site: Site, host: str) -> bool:
     directory, survey = Path(site.choices["certificates"]), site.surveys[host]
-    same = {role: survey["files"][path][0] == hashlib.sha256(text_of(directory / f"{role}.key").encode()).hexdigest()
-            for role in ROLES if (path := f"{CERTS}/{role}.key") in survey["files"]}
+    same = {role: has_key(site, host, role, role) or has_key(site, host, role, f"{role}s/{host}")
+            for role in ROLES if f"{CERTS}/{role}.key" in survey["files"]}
     if survey["ca"] and survey["ca"] in text_of(directory / FORMER):
         return False
     return not same.get("server", True) or survey["ca"] not in text_of(directory / CA) and not any(same.values())
 
 
-def generate(directory: Path, kept: dict[str, str]) -> None:
+def generate(directory: Path, kept: dict[str, str], names: Json = {}) -> None:
     """Puts new certificates in place of the directory. The kept files replace new ones, and a kept CA stays trusted beside the new one."""
     with tempfile.TemporaryDirectory(dir=directory.parent, prefix=".daos-certs.") as work:
         new, old = Path(work, "new"), directory.with_name(directory.name + ".replaced")
         new.mkdir(0o700)
-        helper.call("certificates", {"directory": str(new)})
+        helper.call("certificates", {"directory": str(new), **names})
         for name, content in kept.items():
+            (new / name).parent.mkdir(exist_ok=True)
             replace_file(new / name, (text_of(new / CA) if name == CA else "") + content, 0o400 if name.endswith(".key") else 0o644)
         if are_missing(directory):
             new.rename(directory)
@@ -78,12 +113,33 @@ def generate(directory: Path, kept: dict[str, str]) -> None:
             shutil.rmtree(old)
 
 
-def change(directory: Path, how: str) -> None:
+def give_up(directory: Path, keys: list[str]) -> None:
+    """Deletes the keys, so that no host gets them again. Their certificates wait for the revocation."""
+    replace_file(directory / TO_REVOKE, to_revoke(directory, keys), 0o644)
+    for key in keys:
+        for name in f"{key}.key", f"clients/{key.replace('s/', '-')}.crt", f"{key}.crt":
+            (directory / name).unlink(missing_ok=True)
+    if "agent" in keys:
+        helper.call("certificates", {"directory": str(directory)})
+        (directory / SHARED).unlink(missing_ok=True)
+
+
+def to_revoke(directory: Path, keys: list[str]) -> str:
+    return "".join(text_of(directory / name) for name in (TO_REVOKE, *(f"{key}.crt" for key in keys)))
+
+
+def change(directory: Path, how: str, names: Json = {}) -> None:
+    """names has the "agents" and "admins" that need keys, or the "keys" to give up. "shared" says that hosts have the shared keys."""
     if how == "make" and are_missing(directory):
-        generate(directory, {})
-    elif how == "renew":
-        helper.call("certificates", {"directory": str(directory), "renew": True})
+        generate(directory, {}, names)
+    elif how in ("make", "renew"):
+        if names.get("shared"):
+            (directory / SHARED).touch()
+        helper.call("certificates", {"directory": str(directory), "renew": how == "renew", **names})
     elif how in ("replace", "next system"):
-        generate(directory, {FORMER: text_of(directory / FORMER) + text_of(directory / CA), **({EVICT: ""} if how == "replace" else {})})
-    elif how == "evicted":
-        (directory / EVICT).unlink(missing_ok=True)
+        former = text_of(directory / FORMER) + text_of(directory / CA)
+        generate(directory, {FORMER: former, **({EVICT: ""} if how == "replace" else {})}, names)
+    elif how == "give up":
+        give_up(directory, names["keys"])
+    elif how in ("evicted", "revoked"):
+        (directory / (EVICT if how == "evicted" else TO_REVOKE)).unlink(missing_ok=True)

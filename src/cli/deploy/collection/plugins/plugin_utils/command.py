@@ -20,7 +20,8 @@ DEFAULT_FILE = "daos-deploy.yml"
 # The tasks for each entry of a plan have the tag "daos_" and its name.
 STEPS = ("remove_first", "unmount", "server_packages", "certificates", "firewall", "unlabel", "stop", "server", "choices", "admin",
          "recover", "convert", "evict", "restart", "drives", "format", "pool", "remove", "destroy", "retire", "retired", "client_upgrade",
-         "client_packages", "agent", "container", "mount", "health", "directories", "trial", "former_admin", "new_keys")
+         "client_packages", "agent", "container", "mount", "health", "directories", "trial", "former_admin", "new_keys", "give_up",
+         "revoke")
 
 
 class Parser(argparse.ArgumentParser):
@@ -52,6 +53,7 @@ def make_parser(release: str = "") -> Parser:
     task.add_argument("--convert", action="store_true", help="stop a system from before release 7.0.0 and convert it, for good")
     task.add_argument("--renew-certificates", action="store_true", help="issue new certificates for the same keys")
     task.add_argument("--replace-certificates", action="store_true", help="make new keys too, which stops the system and its programs")
+    task.add_argument("--revoke-key", metavar="NAME", help="revoke the key of an exported image, or with 'shared' the keys of 7.0.0")
     group = parser.add_argument_group("choices, which the file keeps")
     for name, key in choices.KEYS.items():
         if key.value_name:
@@ -106,7 +108,7 @@ def hosts_of(args: argparse.Namespace, option: str, chosen: Json) -> Optional[li
 def run_options(args: argparse.Namespace, chosen: Json) -> Options:
     how = "renew" if args.renew_certificates else "replace" if args.replace_certificates else ""
     task = "--remove" if args.remove else "--destroy" if args.destroy is not None else f"--{how}-certificates" if how else ""
-    task = task or "--convert" * args.convert
+    task = task or "--convert" * args.convert or "--revoke-key" * bool(args.revoke_key)
     other = next((name for name in ("save", "export", "restore", "limit") if getattr(args, name) not in (None, False)), "")
     if task and other:
         raise Refusal(f"{task} and --{other} cannot be combined; run them one after the other")
@@ -117,7 +119,8 @@ def run_options(args: argparse.Namespace, chosen: Json) -> Options:
     if args.restore and Path(args.file).exists() and not certificates.are_missing(Path(chosen["certificates"])):
         raise Refusal(f"--restore: neither {args.file} nor {chosen['certificates']} is missing")
     return Options(args.force, args.allow_pause, True, [] if args.export else hosts_of(args, "limit", chosen),
-                   hosts_of(args, "remove", chosen) or [], args.destroy or "", how, convert=args.convert)
+                   hosts_of(args, "remove", chosen) or [], args.destroy or "", how, convert=args.convert,
+                   revoke_key=args.revoke_key or "")
 
 
 class Deployment:
@@ -224,8 +227,10 @@ class Deployment:
     def export(self) -> None:
         if not self.plan["image"]:
             raise Refusal(f"there is no pool {self.chosen['pool']} that answers; run daos-deploy without --export first")
-        files.export(self.plan["image"], Path(self.args.export))
-        self.say(f"Install the client in the image, and copy {self.args.export}/etc into it. Keep it secret: it has the agents' key.")
+        directory = Path(self.chosen["certificates"])
+        key = directory / certificates.issue_for_image(directory)
+        files.export(self.plan["image"], Path(self.args.export), key)
+        self.say(f"Install the client in the image, and copy {self.args.export}/etc into it. Keep it secret: it has the key {key.name}.")
 
     def run(self, runner: Runner) -> None:
         args, chosen, limit = self.args, self.chosen, self.options.limit

@@ -41,9 +41,12 @@ def text_file(path: str, content: str, needs: str = "") -> Json:
 def credentials(site: Site, host: str, role: str, user: str) -> list[Json]:
     """A file with "renewed" will differ from its source once the run has issued the certificates."""
     renewed = {"renew": [f"{role}.crt"], "replace": certificates.FILES}.get(site.options.certificates, [])
-    return [{"path": f"{CERTS}/{name}", "source": f"{site.choices['certificates']}/{name}", "mode": mode, "owner": owner,
-             "needs": "restart" if role == "agent" and host and certificates.are_replaced(site, host) else "reload",
-             "renewed": name in renewed}
+    directory = site.choices["certificates"]
+    key = certificates.key_of(Path(directory), role, host)
+    # An agent renews its lease with the key that it began with.
+    restart = role == "agent" and host and (certificates.are_replaced(site, host) or not certificates.has_key(site, host, role, key))
+    return [{"path": f"{CERTS}/{name}", "source": f"{directory}/{name.replace(role, key)}", "mode": mode, "owner": owner,
+             "needs": "restart" if restart else "reload", "renewed": name in renewed}
             for name, mode, owner in (("daosCA.crt", 0o644, "root"), (f"{role}.crt", 0o644, "root"), (f"{role}.key", 0o400, user))]
 
 
@@ -176,13 +179,14 @@ def make_public_directory(root: Path, directory: Path) -> None:
             path.chmod(0o755)
 
 
-def export(files: list[Json], root: Path) -> None:
+def export(files: list[Json], root: Path, key: Path) -> None:
     """Writes a client's files below root, with their units enabled. Only the image knows the number of the agent's user."""
     owners = text_file("/etc/tmpfiles.d/daos-deploy.conf", f"z {CERTS}/agent.key 0400 daos_agent daos_agent\n")
     for file in [*files, owners]:
         path = root / file["path"][1:]
         make_public_directory(root, path.parent)
-        replace_file(path, file.get("content") or Path(file["source"]).read_text(), file["mode"])
+        source = f"{key}{path.suffix}" if path.stem == "agent" else file.get("source", "")
+        replace_file(path, file.get("content") or Path(source).read_text(), file["mode"])
         if path.suffix == ".mount":  # it starts the agent
             link = path.parent / "remote-fs.target.wants" / path.name
             make_public_directory(root, link.parent)

@@ -49,9 +49,18 @@ class Planner:
     def certificates(self) -> None:
         site, directory = self.site, Path(self.choices["certificates"])
         how = "make" if certificates.are_missing(directory) else site.options.certificates
+        names = {"agents": [host for host in self.choices["clients"] if host in site.staying], "admins": site.admins}
+        lacking = [host for kind, hosts in names.items() for host in hosts if not (directory / f"{kind}/{host}.crt").exists()]
         if how:
-            self.system["certificates"] = {"directory": str(directory), "how": how}
             self.steps.add("", f"{how} {'all keys and ' * (how == 'replace')}certificates in {directory}")
+        elif lacking and certificates.can_issue(directory):
+            how = "make"
+            self.steps.add("", f"make a key for each of {fold(dict.fromkeys(lacking))} in {directory}")
+        elif lacking:
+            site.notes.add(fold(dict.fromkeys(lacking)), f"it gets a shared key, because {directory} lacks the key of the CA")
+        if how:
+            shared = bool(certificates.sharing_hosts(site))
+            self.system["certificates"] = {"directory": str(directory), "how": how, "names": {**names, "shared": shared}}
         for host in site.servers:
             if host in site.changeable and certificates.are_replaced(site, host):
                 self.hosts[host]["stop"] = True
@@ -288,6 +297,7 @@ def make_plan(choices: Json, surveys: Json, options: Options = Options()) -> Jso
     if settings := planner.pool.plan():
         planner.system["pool"] = settings
     retire.remove(site, planner.steps, planner.hosts, planner.system)
+    retire.revoke(site, planner.steps, planner.system)
     planner.clients()
     site.stop_on_problems()
     planner.health()

@@ -1,4 +1,5 @@
 """Makes a lost file of choices and a lost directory of certificates again, from the files that the hosts have."""
+import base64
 from pathlib import Path
 
 from ..module_utils.common import AGENT_YML, CERTS, CHOICES_YML, SERVER_YML, Json, Refusal
@@ -40,15 +41,22 @@ def replace_certificates(found: dict[str, Json], directory: Path) -> None:
     certificates.generate(directory, {certificates.FORMER: "".join(sorted(former))})
 
 
+def is_own(certificate: str, host: str) -> bool:
+    """Tells whether the subject has the host as its organizational unit, whose type is encoded as 55 04 0b."""
+    name, der = host[:64].encode(), base64.b64decode("".join(certificate.split("-----")[2:3]))
+    return any(part[1:].startswith(bytes([len(name)]) + name) for part in der.split(b"\x55\x04\x0b")[1:])
+
+
 def restore_certificates(found: dict[str, Json], directory: Path) -> None:
     """Keeps the keys that the hosts have. The key of the CA is lost, so a new CA joins the old one, and signs what is missing."""
     authority = next((some[f"{CERTS}/{certificates.CA}"] for some in found.values() if f"{CERTS}/server.key" in some), "")
     if not authority:
         raise Refusal(f"none of these servers has its keys in {CERTS}; name one that has them with --servers")
     kept = {certificates.CA: authority}
-    for some in found.values():
+    for host, some in found.items():
         for role in certificates.ROLES:
-            pair = {name: some.get(f"{CERTS}/{name}") for name in (f"{role}.crt", f"{role}.key")}
+            key = f"{role}s/{host}" if is_own(some.get(f"{CERTS}/{role}.crt", ""), host) else role
+            pair = {f"{key}.{kind}": some.get(f"{CERTS}/{role}.{kind}") for kind in ("crt", "key")}
             if all(pair.values()) and some.get(f"{CERTS}/{certificates.CA}") == authority:
                 kept = {**pair, **kept}
     certificates.generate(directory, kept)

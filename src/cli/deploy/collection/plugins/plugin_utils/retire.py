@@ -1,8 +1,8 @@
-"""Plans the removal of hosts and of former administrators' keys, and the destruction of the whole system."""
+"""Plans the removal of hosts, the revocation of keys, and the destruction of the whole system."""
 import re
 from pathlib import Path
 
-from ..module_utils.common import CERTS, CHOICES_YML, CONFIGS, CONTROL_YML, SERVER_YML, Json, address_of, mount_unit
+from ..module_utils.common import CERTS, CHOICES_YML, CONFIGS, CONTROL_YML, SERVER_YML, Json, address_of, has_finding, major, mount_unit
 from . import certificates
 from .choices import HOST_LISTS
 from .hostlist import fold, parse
@@ -66,8 +66,53 @@ def former_admins(site: Site, steps: Remarks, hosts: Json, system: Json) -> list
             site.notes.add(host, "it keeps the administrator's key until a run includes it")
             continue
         steps.add(host, "delete the administrator's key")
-        site.notes.add(host, "a copy of its administrator's key stays valid until you run daos-deploy --replace-certificates")
     return [host for host in left if host not in site.changeable]
+
+
+def named_keys(site: Site, steps: Remarks) -> list[str]:
+    """Returns the keys of --revoke-key."""
+    directory, name = Path(site.choices["certificates"]), site.options.revoke_key
+    images = sorted(path.stem for path in directory.glob("agents/*@*.crt"))
+    if name in images:
+        steps.add("", f"revoke the key {name}; the nodes of that image lose their mounts and their access")
+        return [f"agents/{name}"]
+    if name != "shared":
+        site.problems.add("", f"--revoke-key takes {' or '.join(['shared', *images])}; --remove revokes the key of a host")
+    elif not certificates.can_issue(directory):
+        site.problems.add("", f"{directory} lacks the key of the CA, so hosts need the shared keys; use dmg system revoke-key")
+    for host in certificates.sharing_hosts(site) if name == "shared" else []:
+        site.problems.add(host, "it still has a shared key; run daos-deploy once without --revoke-key")
+    steps.add("", "revoke the shared keys; images from 7.0.0 and all other hosts that still have them lose their access")
+    return ["agent", "admin"]
+
+
+def revoke(site: Site, steps: Remarks, system: Json) -> None:
+    """Plans to revoke the keys of removed hosts and of former administrators. A later run does what the system cannot do yet."""
+    directory = Path(site.choices["certificates"])
+    if site.options.limit is not None or site.options.certificates == "replace":
+        return
+    admins = [path.stem for path in sorted(directory.glob("admins/*.crt")) if site.choices["admins"] and path.stem not in site.admins]
+    keys = [f"admins/{host}" for host in admins] + [f"{kind}/{host}" for host in site.options.remove for kind in ("agents", "admins")]
+    keys = [key for key in dict.fromkeys(keys) if (directory / f"{key}.crt").exists()]
+    able = bool(site.system) and not has_finding(site.system, "system_not_upgraded") and \
+        any(major(one.get("release")) >= 8 for one in site.system["members"])
+    for key in keys:
+        steps.add(key.partition("/")[2], f"{'revoke' if able else 'give up'} its key for {'dmg' if 'admins/' in key else 'the agent'}")
+    if able and (directory / certificates.TO_REVOKE).exists():
+        steps.add("", "revoke the keys that an earlier run has given up")
+    if site.options.revoke_key:
+        keys += named_keys(site, steps)
+    elif (directory / certificates.SHARED).exists() or certificates.sharing_hosts(site) and certificates.can_issue(directory):
+        site.notes.add("", "copies of the shared keys stay valid; once each host and image has its own, and the system is upgraded, "
+                       "run daos-deploy --revoke-key shared")
+    if keys:
+        system["give_up"] = {"directory": str(directory), "keys": keys}
+    if (texts := certificates.to_revoke(directory, keys)) and able:
+        system["revoke"] = {"directory": str(directory), "certificates": texts}
+    elif texts:
+        remedy = "run 'dmg system upgrade'" if site.system else "start the system"
+        remarks = site.problems if site.options.revoke_key else site.notes
+        remarks.add("", f"no key can be revoked yet, so copies stay valid; {remedy}, and then run daos-deploy again")
 
 
 def new_keys(site: Site, steps: Remarks) -> Json:
@@ -103,7 +148,9 @@ def remove(site: Site, steps: Remarks, hosts: Json, system: Json) -> None:
             hosts[host]["retire"] = clear_host(site, host, steps)
         else:
             data = f", and the data on {drives_text(site, host)}" * (host in site.ranks)
-            site.notes.add(host, f"it does not answer, so it keeps its keys{data}; erase it, or run --replace-certificates afterwards")
+            site.notes.add(host, f"it does not answer, so it keeps its files{data}")
+        if host in site.ranks:
+            site.notes.add(host, "all servers share one key, which cannot be revoked; if it may have a copy, run --replace-certificates")
         steps.add(host, "drop it from the choices")
         system["retired"] = True
     if members and len(site.listed) < 3:

@@ -21,6 +21,7 @@ class Options(NamedTuple):
     from_drives: bool = False  # only make the choices again
     without_lost: bool = False  # do that although ranks are missing
     convert: bool = False
+    revoke_key: str = ""  # "shared", or the name of an image's key
 
 
 class Remarks(dict[str, list[str]]):

@@ -8,5 +8,6 @@ daos_limit: null
 daos_remove: []
 daos_destroy: ""
 daos_certificates: ""
+daos_revoke_key: ""
 daos_from_drives: false
 daos_without_lost: false

@@ -8,5 +8,6 @@ daos_options:
   remove: "{{ daos_remove }}"
   destroy: "{{ daos_destroy }}"
   certificates: "{{ daos_certificates }}"
+  revoke_key: "{{ daos_revoke_key }}"
   from_drives: "{{ daos_from_drives | bool }}"
   without_lost: "{{ daos_without_lost | bool }}"

@@ -40,6 +40,7 @@
       daos.deploy.certificates:
         directory: "{{ daos_system.certificates.directory }}"
         how: "{{ daos_system.certificates.how }}"
+        names: "{{ daos_system.certificates.names }}"
       when: daos_system.certificates is defined and inventory_hostname == daos_system.dmg_host
       tags: [daos_certificates]
 

@@ -91,6 +91,29 @@
       when: daos_host.retire is defined
       tags: [daos_retire]
 
+    - name: Give up the keys that are to be revoked
+      daos.deploy.certificates:
+        directory: "{{ daos_system.give_up.directory }}"
+        how: give up
+        names: "{{ daos_system.give_up }}"
+      when: daos_system.give_up is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_give_up, daos_quiet]
+
+    - name: Revoke the keys
+      daos.deploy.manage:
+        step: revoke
+        settings:
+          certificates: "{{ daos_system.revoke.certificates }}"
+      when: daos_system.revoke is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_revoke]
+
+    - name: Record that they are revoked
+      daos.deploy.certificates:
+        directory: "{{ daos_system.revoke.directory }}"
+        how: revoked
+      when: daos_system.revoke is defined and inventory_hostname == daos_system.dmg_host
+      tags: [daos_revoke, daos_quiet]
+
     - name: Make keys for the next system  # noqa: run-once[task]
       daos.deploy.certificates:
         directory: "{{ daos_system.new_keys }}"
