@@ -16,6 +16,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "client/cmdline/cli.h"
@@ -232,6 +233,7 @@ serve_method(struct api *api, struct MHD_Connection *conn, const char *verb, con
 	const char *at = strchrnul(path, '@');
 	const struct method *method = method_find(path, at - path);
 	json_auto_t *req = up->len == 0 ? json_object() : json_loadb(up->data, up->len, 0, NULL);
+	CLEANUP(call_fini)
 	struct call call = {.api = api, .req = req, .key_id = up->caller.key_id};
 	Mgmt__AttachInfoReq check = MGMT__ATTACH_INFO_REQ__INIT;
 	Mgmt__Key key = MGMT__KEY__INIT;

@@ -1,10 +1,8 @@
 /* Methods of the management API on the attributes of the system: {"attributes": {name: value}}. */
-#include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>
 
-#include "base/cleanup.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 
@@ -16,8 +14,8 @@ do_system_get_attr(struct call *call)
 	Mgmt__AttrReq req = MGMT__ATTR_REQ__INIT;
 	Mgmt__AttrRep *rep = NULL;
 	json_t *attrs;
-	int rc = ms_ask(call, OPC_MS_SYSTEM_GET_ATTR, &req.base, &mgmt__attr_rep__descriptor,
-			(ProtobufCMessage **)&rep, MS_QUERY_MS);
+	int rc = call_ask(call, OPC_MS_SYSTEM_GET_ATTR, &req.base, &mgmt__attr_rep__descriptor,
+			  &rep, MS_QUERY_MS);
 
 	if (rc != 0)
 		return rc;
@@ -28,7 +26,6 @@ do_system_get_attr(struct call *call)
 		json_object_set_new(attrs, rep->attrs[i]->name,
 				    json_stringn((const char *)value->data, value->len));
 	}
-	mgmt__attr_rep__free_unpacked(rep, NULL);
 	call->response = json_pack("{s:o}", "attributes", attrs);
 	return 0;
 }
@@ -38,14 +35,11 @@ int
 do_system_set_attr(struct call *call)
 {
 	json_t *given = json_object_get(call->req, "attributes"), *value;
-	CLEANUP(freep)
-	Mgmt__Attr *attrs = calloc(json_object_size(given) + 1, sizeof(*attrs));
-	CLEANUP(freep)
-	Mgmt__Attr **list = calloc(json_object_size(given) + 1, sizeof(Mgmt__Attr *));
+	Mgmt__Attr *attrs = arena_alloc(&call->arena, json_object_size(given) * sizeof(*attrs));
+	Mgmt__Attr **list =
+	    arena_alloc(&call->arena, json_object_size(given) * sizeof(Mgmt__Attr *));
 	Mgmt__AttrReq req = MGMT__ATTR_REQ__INIT;
-	struct session *s = NULL;
 	const char *name;
-	int rc;
 
 	if (attrs == NULL || list == NULL)
 		return -DER_NOMEM;
@@ -67,11 +61,5 @@ do_system_set_attr(struct call *call)
 		return fail(call, -DER_INVAL,
 			    "the attributes of one command may have at most %d KiB",
 			    ATTR_REQUEST_MAX >> 10);
-	rc = call_session(call, &s);
-	if (rc != 0)
-		return rc;
-	req.id = session_cmd_id(s);
-	rc = session_call(s, OPC_MS_SYSTEM_SET_ATTR, &req.base, NULL, NULL, MS_CHANGE_MS);
-	call_session_end(call, s);
-	return rc;
+	return call_change(call, OPC_MS_SYSTEM_SET_ATTR, &req.base, &req.id, NULL, NULL);
 }

@@ -18,6 +18,7 @@
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/session.h"
 
@@ -104,18 +105,83 @@ call_session(struct call *call, struct session **ret_s)
 	return 0;
 }
 
-int
-ms_ask(struct call *call, uint32_t opc, const ProtobufCMessage *req,
-       const ProtobufCMessageDescriptor *desc, ProtobufCMessage **ret_rep, uint32_t timeout_ms)
+static int
+ask(struct call *call, uint32_t opc, const ProtobufCMessage *req, Mgmt__CmdId **id,
+    const ProtobufCMessageDescriptor *desc, ProtobufCMessage **ret_rep, uint32_t timeout_ms)
 {
 	struct session *s = NULL;
 	int rc = call_session(call, &s);
 
 	if (rc != 0)
 		return rc;
+	if (id != NULL)
+		*id = session_cmd_id(s);
 	rc = session_call(s, opc, req, desc, ret_rep, timeout_ms);
 	call_session_end(call, s);
 	return rc;
+}
+
+int
+ms_ask(struct call *call, uint32_t opc, const ProtobufCMessage *req,
+       const ProtobufCMessageDescriptor *desc, ProtobufCMessage **ret_rep, uint32_t timeout_ms)
+{
+	return ask(call, opc, req, NULL, desc, ret_rep, timeout_ms);
+}
+
+struct kept_reply {
+	struct kept_reply *next;
+	ProtobufCMessage *msg;
+};
+
+static int
+ask_and_keep(struct call *call, uint32_t opc, const ProtobufCMessage *req, Mgmt__CmdId **id,
+	     const ProtobufCMessageDescriptor *desc, void *ret_rep, uint32_t timeout_ms)
+{
+	struct kept_reply *kept = arena_alloc(&call->arena, sizeof(*kept));
+	int rc = kept != NULL
+		     ? ask(call, opc, req, id, desc, desc != NULL ? &kept->msg : NULL, timeout_ms)
+		     : -DER_NOMEM;
+
+	if (rc != 0 || desc == NULL)
+		return rc;
+	kept->next = call->replies;
+	call->replies = kept;
+	memcpy(ret_rep, (void *)&kept->msg, sizeof(void *));
+	return 0;
+}
+
+int
+call_ask(struct call *call, uint32_t opc, const ProtobufCMessage *req,
+	 const ProtobufCMessageDescriptor *desc, void *ret_rep, uint32_t timeout_ms)
+{
+	return ask_and_keep(call, opc, req, NULL, desc, ret_rep, timeout_ms);
+}
+
+int
+call_change(struct call *call, uint32_t opc, const ProtobufCMessage *req, Mgmt__CmdId **id,
+	    const ProtobufCMessageDescriptor *desc, void *ret_rep)
+{
+	return ask_and_keep(call, opc, req, id, desc, ret_rep, MS_CHANGE_MS);
+}
+
+Mgmt__SystemQueryRep *
+call_ranks(struct call *call, const char *ranks)
+{
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *rep = NULL;
+
+	req.ranks = (char *)ranks;
+	(void)call_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
+		       &rep, MS_SHORT_MS);
+	return rep;
+}
+
+void
+call_fini(struct call *call)
+{
+	for (; call->replies != NULL; call->replies = call->replies->next)
+		protobuf_c_message_free_unpacked(call->replies->msg, NULL);
+	arena_fini(&call->arena);
 }
 
 void
@@ -149,11 +215,11 @@ bool_of(const struct call *call, const char *key)
 }
 
 uint32_t *
-ranks_of(const struct call *call, const char *key, size_t *ret_nr)
+ranks_of(struct call *call, const char *key, size_t *ret_nr)
 {
 	json_t *a = json_object_get(call->req, key);
 	size_t nr = json_array_size(a);
-	uint32_t *v = nr == 0 ? NULL : malloc(nr * sizeof(*v));
+	uint32_t *v = nr == 0 ? NULL : arena_alloc(&call->arena, nr * sizeof(*v));
 	size_t i;
 
 	*ret_nr = v == NULL ? 0 : nr;

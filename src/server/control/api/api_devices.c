@@ -95,17 +95,6 @@ rank_ask(struct call *call, struct rank *r)
 	(void)metrics_fetch(&req, page_ask, &(struct asking){call, r}, &r->reply);
 }
 
-static Mgmt__SystemQueryRep *
-system_ask(struct call *call)
-{
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-	Mgmt__SystemQueryRep *rep = NULL;
-
-	(void)ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
-		     (ProtobufCMessage **)&rep, MS_SHORT_MS);
-	return rep;
-}
-
 /* system may be NULL. */
 static void
 rank_init(struct call *call, const Mgmt__SystemQueryRep *system, unsigned idx, struct rank *r)
@@ -248,7 +237,7 @@ place_list(const struct rank *r, const struct place *p, json_t *devices, json_t 
 int
 do_storage_smd(struct call *call)
 {
-	Mgmt__SystemQueryRep *system = system_ask(call);
+	Mgmt__SystemQueryRep *system = call_ranks(call, "");
 	json_t *devices = json_array(), *pools = json_array();
 
 	for (uint32_t i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
@@ -262,7 +251,6 @@ do_storage_smd(struct call *call)
 			place_list(&r, &p, devices, pools);
 		}
 	}
-	protobuf_c_message_free_unpacked((ProtobufCMessage *)system, NULL);
 	call->response = json_pack("{s:s,s:o,s:o}", "host", call->api->c.control_addr, "devices",
 				   devices, "pools", pools);
 	return 0;
@@ -273,7 +261,7 @@ do_storage_smd(struct call *call)
 static int
 place_find(struct call *call, const char *uuid, struct rank *r, struct place *p)
 {
-	Mgmt__SystemQueryRep *system = system_ask(call);
+	Mgmt__SystemQueryRep *system = call_ranks(call, "");
 	bool found = false;
 
 	if (system == NULL)
@@ -288,7 +276,6 @@ place_find(struct call *call, const char *uuid, struct rank *r, struct place *p)
 				place_probe(call, r, k, p);
 		}
 	}
-	mgmt__system_query_rep__free_unpacked(system, NULL);
 	if (!found)
 		return fail(call, -DER_NONEXIST,
 			    "no device in use has the uuid %.64s; 'dmg storage query list-devices' "
@@ -486,8 +473,8 @@ check_dispensable(struct call *call, const struct rank *r)
 {
 	Health__Request req = HEALTH__REQUEST__INIT;
 	Health__Reply *rep = NULL;
-	int rc = ms_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
-			(ProtobufCMessage **)&rep, CHANGE_MS);
+	int rc =
+	    call_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor, &rep, CHANGE_MS);
 
 	if (rc != 0)
 		return fail_der(call, rc, "cannot tell whether the old device is still needed");
@@ -502,7 +489,6 @@ check_dispensable(struct call *call, const struct rank *r)
 			    "'dmg -l %s storage format --replace'",
 			    loses, call->api->c.control_addr);
 	}
-	health__reply__free_unpacked(rep, NULL);
 	return rc;
 }
 

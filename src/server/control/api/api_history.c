@@ -37,7 +37,7 @@ monotonic_ms(void)
 /* --- describing a call --- */
 
 static void
-numbers_add(struct change_record *r, const struct call *call, const char *key)
+numbers_add(struct change_record *r, struct call *call, const char *key)
 {
 	size_t nr;
 	uint32_t *numbers = ranks_of(call, key, &nr);
@@ -45,11 +45,10 @@ numbers_add(struct change_record *r, const struct call *call, const char *key)
 
 	record_detail(r, "%s:%s", key, text ?: "");
 	free(text);
-	free(numbers);
 }
 
 static void
-member_add(struct change_record *r, const struct call *call, const char *key)
+member_add(struct change_record *r, struct call *call, const char *key)
 {
 	json_t *value = json_object_get(call->req, key);
 
@@ -68,7 +67,7 @@ member_add(struct change_record *r, const struct call *call, const char *key)
 }
 
 static void
-details_add(struct change_record *r, const struct call *call, const struct change_method *method)
+details_add(struct change_record *r, struct call *call, const struct change_method *method)
 {
 	Mgmt__Prop props[API_PROP_MAX], *ptrs[API_PROP_MAX];
 	size_t prop_nr = props_of(call, props, ptrs, API_PROP_MAX);
@@ -85,8 +84,7 @@ details_add(struct change_record *r, const struct call *call, const struct chang
 
 /* Only an administrator is believed about the user, the node and the job. */
 static struct change *
-change_create(const struct call *call, const struct change_method *method,
-	      const struct caller *caller)
+change_create(struct call *call, const struct change_method *method, const struct caller *caller)
 {
 	const json_t *said =
 	    (caller->roles & CERT_ADMIN) != 0 ? json_object_get(call->req, "caller") : NULL;

@@ -13,6 +13,7 @@
 #include "server/control/api/session.h"
 #include "server/control/certs/admission.h"
 #include "client/web/idle.h"
+#include "server/mgmt/arena.h"
 
 enum {
 	MS_SHORT_MS = 1500, /* where there is another source of the answer */
@@ -46,6 +47,8 @@ struct api {
 struct call {
 	struct api *api;
 	json_t *req;
+	struct arena arena; /* it has the next list, and all that ranks_of() returns */
+	struct kept_reply *replies;
 	uint64_t key_id; /* of the caller */
 	const Mgmt__AttachInfoReq
 	    *unchecked;               /* the service has yet to answer this about that key */
@@ -70,11 +73,20 @@ size_t props_of(const struct call *call, Mgmt__Prop *props, Mgmt__Prop **ptrs, s
 /* One question to the management service. */
 int ms_ask(struct call *call, uint32_t opc, const ProtobufCMessage *req,
 	   const ProtobufCMessageDescriptor *desc, ProtobufCMessage **ret_rep, uint32_t timeout_ms);
+/* The same, but the call owns the reply until call_fini(). ret_rep is the address of a pointer. */
+int call_ask(struct call *call, uint32_t opc, const ProtobufCMessage *req,
+	     const ProtobufCMessageDescriptor *desc, void *ret_rep, uint32_t timeout_ms);
+/* Likewise for a change that must happen only once. id is that field of the request. */
+int call_change(struct call *call, uint32_t opc, const ProtobufCMessage *req, Mgmt__CmdId **id,
+		const ProtobufCMessageDescriptor *desc, void *ret_rep);
+/* Returns NULL if the service does not answer soon. ranks: a list, or "" for all. */
+Mgmt__SystemQueryRep *call_ranks(struct call *call, const char *ranks);
+void call_fini(struct call *call);
 void uuid_text(const ProtobufCBinaryData *b, char text[37]);
 uint64_t u64_of(const struct call *call, const char *key);
 bool bool_of(const struct call *call, const char *key);
-/* Integer array of the request; malloced, NULL with *ret_nr 0 when absent. */
-uint32_t *ranks_of(const struct call *call, const char *key, size_t *ret_nr);
+/* Integer array of the request; NULL with *ret_nr 0 when absent. */
+uint32_t *ranks_of(struct call *call, const char *key, size_t *ret_nr);
 
 /* --- api_pool.c --- */
 

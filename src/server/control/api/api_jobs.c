@@ -156,11 +156,10 @@ do_system_evict(struct call *call)
 
 	req.user = (char *)str_of(call, "user");
 	req.job = (char *)str_of(call, "job");
-	rc = ms_ask(call, OPC_MS_EVICT_JOB, &req.base, &mgmt__pool_evict_rep__descriptor,
-		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	rc = call_ask(call, OPC_MS_EVICT_JOB, &req.base, &mgmt__pool_evict_rep__descriptor, &rep,
+		      MS_CHANGE_MS);
 	if (rc != 0)
 		return fail_subject(call, rc, "system evict failed");
 	call->response = json_pack("{s:I}", "count", (json_int_t)rep->handle_nr);
-	mgmt__pool_evict_rep__free_unpacked(rep, NULL);
 	return 0;
 }

@@ -40,8 +40,8 @@ do_system_list_keys(struct call *call)
 	req.n_keys = one.id != 0;
 	for (bool more = true; more;) {
 		Mgmt__KeysRep *rep = NULL;
-		int rc = ms_ask(call, OPC_MS_KEYS_LIST, &req.base, &mgmt__keys_rep__descriptor,
-				(ProtobufCMessage **)&rep, MS_QUERY_MS);
+		int rc = call_ask(call, OPC_MS_KEYS_LIST, &req.base, &mgmt__keys_rep__descriptor,
+				  &rep, MS_QUERY_MS);
 
 		if (rc != 0)
 			return call->error[0] != '\0'
@@ -55,7 +55,6 @@ do_system_list_keys(struct call *call)
 			json_array_append_new(nodes, cli_json_text(rep->nodes[i]));
 		handle_nr = rep->handle_nr;
 		more = rep->more;
-		mgmt__keys_rep__free_unpacked(rep, NULL);
 	}
 	call->response = one.id != 0 ? json_pack("{s:O,s:i}", "nodes", nodes, "handles", handle_nr)
 				     : json_pack("{s:O}", "keys", keys);

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "client/cmdline/cli.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
@@ -24,17 +25,6 @@
 
 /* Per target: what store/vos takes. */
 enum { SCM_MIN_MIB = 4, NVME_MIN_MIB = 1 };
-
-static json_t *
-ranks_json(const uint32_t *ranks, size_t nr)
-{
-	json_t *a = json_array();
-	size_t i;
-
-	for (i = 0; i < nr; i++)
-		json_array_append_new(a, json_integer(ranks[i]));
-	return a;
-}
 
 /* --- pools --- */
 
@@ -111,7 +101,7 @@ rebuild_json(const Mgmt__PoolQueryRep *rep)
 	    (json_int_t)rep->rebuild_recs, "total_objects", (json_int_t)0, "degraded",
 	    rep->degraded, "bytes", (json_int_t)rep->rebuild_bytes, "seconds",
 	    (json_int_t)rep->rebuild_seconds, "seconds_left", (json_int_t)rep->rebuild_seconds_left,
-	    "waits_for_ranks", ranks_json(rep->rebuild_waits_for, rep->n_rebuild_waits_for));
+	    "waits_for_ranks", cli_json_ranks(rep->rebuild_waits_for, rep->n_rebuild_waits_for));
 }
 
 static void
@@ -168,7 +158,7 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 		      "disabled_targets", (json_int_t)rep->disabled_nr, "version",
 		      (json_int_t)rep->info->map_version, "svc_ldr",
 		      (json_int_t)rep->info->svc_leader, "svc_reps",
-		      ranks_json(rep->info->svc_ranks, rep->info->n_svc_ranks));
+		      cli_json_ranks(rep->info->svc_ranks, rep->info->n_svc_ranks));
 	json_object_set_new(o, "rebuild", rebuild_json(rep));
 	if (space)
 		json_object_set_new(o, "tier_stats",
@@ -177,10 +167,10 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 	else
 		json_object_set_new(o, "tier_stats", json_null());
 	json_object_set_new(o, "enabled_ranks",
-			    ranks_json(rep->enabled_ranks, rep->n_enabled_ranks));
+			    cli_json_ranks(rep->enabled_ranks, rep->n_enabled_ranks));
 	json_object_set_new(o, "disabled_ranks",
-			    ranks_json(rep->disabled_ranks, rep->n_disabled_ranks));
-	json_object_set_new(o, "dead_ranks", ranks_json(rep->dead_ranks, rep->n_dead_ranks));
+			    cli_json_ranks(rep->disabled_ranks, rep->n_disabled_ranks));
+	json_object_set_new(o, "dead_ranks", cli_json_ranks(rep->dead_ranks, rep->n_dead_ranks));
 	layout_add(o, rep->info);
 	racks_add(o, rep->racks);
 	if (rep->upgrade_moves_pct > 0)
@@ -243,7 +233,7 @@ pool_brief(const Mgmt__PoolInfo *info)
 			 "total_targets", (json_int_t)0, "active_targets", (json_int_t)0,
 			 "total_engines", (json_int_t)0, "disabled_targets", (json_int_t)0,
 			 "version", (json_int_t)0, "svc_ldr", (json_int_t)info->svc_leader,
-			 "svc_reps", ranks_json(info->svc_ranks, info->n_svc_ranks), "rebuild",
+			 "svc_reps", cli_json_ranks(info->svc_ranks, info->n_svc_ranks), "rebuild",
 			 "tier_stats");
 }
 
@@ -297,19 +287,15 @@ takes_part(const struct call *call, const Mgmt__Rank *r)
 static uint64_t
 least_size(struct call *call, double ratio)
 {
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-	Mgmt__SystemQueryRep *rep = NULL;
+	const Mgmt__SystemQueryRep *rep = call_ranks(call, "");
 	double scm = SCM_MIN_MIB / ratio, nvme = ratio < 1 ? NVME_MIN_MIB / (1 - ratio) : 0;
 	uint64_t mib = (uint64_t)(scm > nvme ? scm : nvme) + 1;
 	uint32_t target_nr = 0;
 
-	req.ranks = "";
-	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
-		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
+	if (rep == NULL)
 		return 0;
 	for (size_t i = 0; i < rep->n_ranks; i++)
 		target_nr += takes_part(call, rep->ranks[i]) ? rep->ranks[i]->target_nr : 0;
-	mgmt__system_query_rep__free_unpacked(rep, NULL);
 	return (mib * target_nr) << 20;
 }
 
@@ -375,16 +361,13 @@ part_free(const Mgmt__Rank *r, const uint64_t needs[2])
 static int
 fail_create_nospace(struct call *call, const Mgmt__PoolCreateReq *pool)
 {
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-	Mgmt__SystemQueryRep *rep = NULL;
+	const Mgmt__SystemQueryRep *rep = call_ranks(call, "");
 	const Mgmt__Rank *worst = NULL;
 	char text[4][BYTES_STR_LEN];
 	uint64_t needs[2];
 	bool equal;
 
-	req.ranks = "";
-	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, &mgmt__system_query_rep__descriptor,
-		   (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
+	if (rep == NULL)
 		return fail_der(call, -DER_NOSPACE, "pool create failed");
 	equal = target_needs(call, pool, rep, needs);
 	for (size_t i = 0; i < rep->n_ranks; i++)
@@ -413,7 +396,6 @@ fail_create_nospace(struct call *call, const Mgmt__PoolCreateReq *pool)
 			? ""
 			: ", but logs take space too (up to 32 MiB for each target, on the devices "
 			  "with the role wal if there are any), and tiers may share a file system");
-	mgmt__system_query_rep__free_unpacked(rep, NULL);
 	return -DER_NOSPACE;
 }
 
@@ -437,18 +419,11 @@ do_pool_create(struct call *call)
 	Mgmt__Prop props[API_PROP_MAX + 1];
 	Mgmt__Prop *prop_ptrs[API_PROP_MAX + 1];
 	struct daos_acl *acl = NULL;
-	struct session *s = NULL;
 	uuid_t uuid;
-	uint32_t *ranks;
-	size_t nr;
 	char text[37];
-	int rc = call_session(call, &s);
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	ranks = ranks_of(call, "ranks", &nr);
 	uuid_generate(uuid);
-	req.id = session_cmd_id(s);
 	req.uuid.data = uuid;
 	req.uuid.len = sizeof(uuid);
 	req.label = (char *)str_of(call, "label");
@@ -461,25 +436,19 @@ do_pool_create(struct call *call)
 	req.svc_nr = u64_of(call, "nsvc");
 	req.user = (char *)str_of(call, "user");
 	req.group = (char *)str_of(call, "group");
-	req.ranks = ranks;
-	req.n_ranks = nr;
+	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
 	req.props = prop_ptrs;
 	req.n_props = props_of(call, props, prop_ptrs, API_PROP_MAX);
 	if (json_object_get(call->req, "acl") != NULL) {
 		rc = acl_of(call, "acl", &acl);
-		if (rc != 0) {
-			call_session_end(call, s);
-			free(ranks);
+		if (rc != 0)
 			return rc;
-		}
 		acl_prop(acl, DAOS_PROP_PO_ACL, &props[req.n_props]);
 		prop_ptrs[req.n_props] = &props[req.n_props];
 		req.n_props++;
 	}
-	rc = session_call(s, OPC_MS_POOL_CREATE, &req.base, &mgmt__pool_create_rep__descriptor,
-			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
-	call_session_end(call, s);
-	free(ranks);
+	rc = call_change(call, OPC_MS_POOL_CREATE, &req.base, &req.id,
+			 &mgmt__pool_create_rep__descriptor, &rep);
 	daos_acl_free(acl);
 	if (rc == 0)
 		log_note("pool %s was created", req.label);
@@ -500,7 +469,7 @@ do_pool_create(struct call *call)
 			    "16,384; destroy a pool, or choose other ranks");
 	if (rc == -DER_QUOTA_LIMIT)
 		return fail(call, rc, "pool create failed: " MS_RECORDS_FULL_TEXT);
-	if (rc == -DER_NONEXIST && nr != 0)
+	if (rc == -DER_NONEXIST && req.n_ranks != 0)
 		return fail(call, rc,
 			    "pool create failed: a rank in the list is not a member of the system");
 	if (rc == -DER_EXIST)
@@ -510,12 +479,13 @@ do_pool_create(struct call *call)
 	if (rc != 0)
 		return fail_pool(call, rc, "create", req.label);
 	uuid_text(&rep->uuid, text);
-	call->response = json_pack(
-	    "{s:s,s:I,s:o,s:o,s:[I,I],s:I,s:b}", "uuid", text, "svc_ldr",
-	    (json_int_t)rep->svc_leader, "svc_reps", ranks_json(rep->svc_ranks, rep->n_svc_ranks),
-	    "tgt_ranks", ranks_json(rep->tgt_ranks, rep->n_tgt_ranks), "tier_bytes",
-	    (json_int_t)rep->scm_bytes, (json_int_t)rep->nvme_bytes, "mem_file_bytes",
-	    (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
+	call->response =
+	    json_pack("{s:s,s:I,s:o,s:o,s:[I,I],s:I,s:b}", "uuid", text, "svc_ldr",
+		      (json_int_t)rep->svc_leader, "svc_reps",
+		      cli_json_ranks(rep->svc_ranks, rep->n_svc_ranks), "tgt_ranks",
+		      cli_json_ranks(rep->tgt_ranks, rep->n_tgt_ranks), "tier_bytes",
+		      (json_int_t)rep->scm_bytes, (json_int_t)rep->nvme_bytes, "mem_file_bytes",
+		      (json_int_t)rep->scm_bytes, "md_on_ssd_active", 0);
 	counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
 	racks_add(call->response, rep->racks);
 	if (rep->redundancy != NULL)
@@ -525,7 +495,6 @@ do_pool_create(struct call *call)
 					      (int)rep->redundancy->domain_nr, "data_members",
 					      (int)rep->redundancy->data_nr, "usable_bytes",
 					      (json_int_t)rep->redundancy->usable_bytes));
-	mgmt__pool_create_rep__free_unpacked(rep, NULL);
 	return 0;
 }
 
@@ -541,41 +510,33 @@ do_pool_resize(struct call *call)
 	req.scm_ratio = json_number_value(json_object_get(call->req, "scm_ratio"));
 	req.scm_bytes = u64_of(call, "scm_bytes");
 	req.nvme_bytes = u64_of(call, "nvme_bytes");
-	rc = ms_ask(call, OPC_MS_POOL_RESIZE, &req.base, &mgmt__pool_resize_rep__descriptor,
-		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	rc = call_ask(call, OPC_MS_POOL_RESIZE, &req.base, &mgmt__pool_resize_rep__descriptor, &rep,
+		      MS_CHANGE_MS);
 	if (rc != 0)
 		return fail_pool(call, rc, "resize", req.pool);
-	if (rep->status != 0) {
-		rc = fail(call, rep->status, "pool resize failed: %s: %s(%d)", rep->reason,
-			  err_name(rep->status), rep->status);
-	} else {
-		log_note("pool %s was resized", req.pool);
-		call->response =
-		    json_pack("{s:[I,I],s:I,s:o}", "tier_bytes", (json_int_t)rep->scm_bytes,
-			      (json_int_t)rep->nvme_bytes, "total_bytes",
-			      (json_int_t)((rep->scm_bytes + rep->nvme_bytes) * rep->rank_nr),
-			      "later_ranks", ranks_json(rep->later_ranks, rep->n_later_ranks));
-		counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
-	}
-	mgmt__pool_resize_rep__free_unpacked(rep, NULL);
-	return rc;
+	if (rep->status != 0)
+		return fail(call, rep->status, "pool resize failed: %s: %s(%d)", rep->reason,
+			    err_name(rep->status), rep->status);
+	log_note("pool %s was resized", req.pool);
+	call->response =
+	    json_pack("{s:[I,I],s:I,s:o}", "tier_bytes", (json_int_t)rep->scm_bytes,
+		      (json_int_t)rep->nvme_bytes, "total_bytes",
+		      (json_int_t)((rep->scm_bytes + rep->nvme_bytes) * rep->rank_nr),
+		      "later_ranks", cli_json_ranks(rep->later_ranks, rep->n_later_ranks));
+	counts_add(call->response, rep->unequal, rep->scm_bytes + rep->nvme_bytes);
+	return 0;
 }
 
 int
 do_pool_destroy(struct call *call)
 {
 	Mgmt__PoolDestroyReq req = MGMT__POOL_DESTROY_REQ__INIT;
-	struct session *s = NULL;
-	int rc = call_session(call, &s);
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	req.id = session_cmd_id(s);
 	req.pool = (char *)str_of(call, "pool");
 	req.force = bool_of(call, "force");
 	req.recursive = bool_of(call, "recursive");
-	rc = session_call(s, OPC_MS_POOL_DESTROY, &req.base, NULL, NULL, MS_CHANGE_MS);
-	call_session_end(call, s);
+	rc = call_change(call, OPC_MS_POOL_DESTROY, &req.base, &req.id, NULL, NULL);
 	if (rc == 0)
 		log_note("pool %s was destroyed", req.pool);
 	if (rc == -DER_NO_PERM)
@@ -601,21 +562,14 @@ do_pool_evict(struct call *call)
 {
 	Mgmt__PoolEvictReq req = MGMT__POOL_EVICT_REQ__INIT;
 	Mgmt__PoolEvictRep *rep = NULL;
-	struct session *s = NULL;
-	int rc = call_session(call, &s);
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	req.id = session_cmd_id(s);
 	req.pool = (char *)str_of(call, "pool");
 	req.machine = (char *)str_of(call, "machine");
-	rc = session_call(s, OPC_MS_POOL_EVICT, &req.base, &mgmt__pool_evict_rep__descriptor,
-			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
-	call_session_end(call, s);
-	if (rc == 0) {
+	rc = call_change(call, OPC_MS_POOL_EVICT, &req.base, &req.id,
+			 &mgmt__pool_evict_rep__descriptor, &rep);
+	if (rc == 0)
 		call->response = json_pack("{s:I}", "count", (json_int_t)rep->handle_nr);
-		mgmt__pool_evict_rep__free_unpacked(rep, NULL);
-	}
 	if (rc == -DER_NONEXIST) {
 		uuid_t uuid;
 

@@ -32,27 +32,25 @@ fail_prop(struct call *call, int rc, const char *pool)
 /* --- properties --- */
 
 static int
-get_props(struct session *s, const char *pool, Mgmt__PropGetRep **ret_rep)
+get_props(struct call *call, Mgmt__PropGetRep **ret_rep)
 {
 	Mgmt__PropGetReq req = MGMT__PROP_GET_REQ__INIT;
 
-	req.pool = (char *)pool;
-	return session_call(s, OPC_MS_POOL_GET_PROP, &req.base, &mgmt__prop_get_rep__descriptor,
-			    (ProtobufCMessage **)ret_rep, MS_QUERY_MS);
+	req.pool = (char *)str_of(call, "pool");
+	return call_ask(call, OPC_MS_POOL_GET_PROP, &req.base, &mgmt__prop_get_rep__descriptor,
+			ret_rep, MS_QUERY_MS);
 }
 
 static int
-set_props(struct session *s, uint32_t opc, const char *pool, const char *cont, Mgmt__Prop **props,
-	  size_t nr)
+set_props(struct call *call, uint32_t opc, const char *cont, Mgmt__Prop **props, size_t nr)
 {
 	Mgmt__PropSetReq req = MGMT__PROP_SET_REQ__INIT;
 
-	req.id = session_cmd_id(s);
-	req.pool = (char *)pool;
+	req.pool = (char *)str_of(call, "pool");
 	req.cont = (char *)cont;
 	req.props = props;
 	req.n_props = nr;
-	return session_call(s, opc, &req.base, NULL, NULL, MS_CHANGE_MS);
+	return call_change(call, opc, &req.base, &req.id, NULL, NULL);
 }
 
 /* [{type, num|str}]; others (lists) are left out. */
@@ -80,35 +78,19 @@ int
 do_pool_get_prop(struct call *call)
 {
 	Mgmt__PoolQueryReq query = MGMT__POOL_QUERY_REQ__INIT;
-	Mgmt__PoolQueryRep *info = NULL;
+	Mgmt__PoolQueryRep *found = NULL;
 	Mgmt__PropGetRep *rep = NULL;
-	const char *pool = str_of(call, "pool");
-	struct session *s = NULL;
-	json_t *ranks;
-	size_t i;
-	int rc = call_session(call, &s);
+	int rc = get_props(call, &rep);
 
-	if (rc != 0)
-		return rc;
-	rc = get_props(s, pool, &rep);
-	query.pool = (char *)pool;
+	query.pool = (char *)str_of(call, "pool");
 	if (rc == 0)
-		rc = session_call(s, OPC_MS_POOL_QUERY, &query.base,
-				  &mgmt__pool_query_rep__descriptor, (ProtobufCMessage **)&info,
-				  MS_QUERY_MS);
-	call_session_end(call, s);
-	if (rc == 0) {
-		ranks = json_array();
-		for (i = 0; info->info != NULL && i < info->info->n_svc_ranks; i++)
-			json_array_append_new(ranks, json_integer(info->info->svc_ranks[i]));
+		rc = call_ask(call, OPC_MS_POOL_QUERY, &query.base,
+			      &mgmt__pool_query_rep__descriptor, &found, MS_QUERY_MS);
+	if (rc == 0)
 		call->response =
-		    json_pack("{s:o,s:o}", "props", props_json(rep), "svc_reps", ranks);
-	}
-	if (rep != NULL)
-		mgmt__prop_get_rep__free_unpacked(rep, NULL);
-	if (info != NULL)
-		mgmt__pool_query_rep__free_unpacked(info, NULL);
-	return fail_prop(call, rc, pool);
+		    json_pack("{s:o,s:o}", "props", props_json(rep), "svc_reps",
+			      cli_json_ranks(found->info->svc_ranks, found->info->n_svc_ranks));
+	return fail_prop(call, rc, query.pool);
 }
 
 int
@@ -117,14 +99,9 @@ do_pool_set_prop(struct call *call)
 	Mgmt__Prop props[API_PROP_MAX];
 	Mgmt__Prop *ptrs[API_PROP_MAX];
 	const char *pool = str_of(call, "pool");
-	struct session *s = NULL;
-	int rc = call_session(call, &s);
+	int rc = set_props(call, OPC_MS_POOL_SET_PROP, "", ptrs,
+			   props_of(call, props, ptrs, API_PROP_MAX));
 
-	if (rc != 0)
-		return rc;
-	rc = set_props(s, OPC_MS_POOL_SET_PROP, pool, "", ptrs,
-		       props_of(call, props, ptrs, API_PROP_MAX));
-	call_session_end(call, s);
 	if (rc == -DER_DOMAIN)
 		return fail(call, rc,
 			    "rd_fac must be below the number of the pool's fault domains; add "
@@ -181,111 +158,55 @@ acl_prop(struct daos_acl *acl, uint32_t type, Mgmt__Prop *ret_prop)
 	ret_prop->blob.len = daos_acl_get_size(acl);
 }
 
-struct pool_acl {
-	struct daos_acl *acl;
-	char *user, *group;
-};
-
-static void
-pool_acl_fini(struct pool_acl *pa)
-{
-	daos_acl_free(pa->acl);
-	free(pa->user);
-	free(pa->group);
-}
-
+/* The copy is aligned. */
 static int
-pool_acl_take(const Mgmt__Prop *p, struct pool_acl *pa)
+acl_take(struct call *call, const ProtobufCBinaryData *blob, struct daos_acl **ret_acl)
 {
-	switch (p->type) {
-	case DAOS_PROP_PO_ACL:
-		if (p->blob.len < sizeof(struct daos_acl))
-			return -DER_PROTO;
-		pa->acl = malloc(p->blob.len);
-		if (pa->acl == NULL)
-			return -DER_NOMEM;
-		memcpy(pa->acl, p->blob.data, p->blob.len);
-		if (sizeof(struct daos_acl) + pa->acl->dal_len != p->blob.len ||
-		    daos_acl_validate(pa->acl) != 0)
-			return -DER_PROTO;
-		return 0;
-	case DAOS_PROP_PO_OWNER:
-		pa->user = strdup(p->str);
-		return pa->user == NULL ? -DER_NOMEM : 0;
-	case DAOS_PROP_PO_OWNER_GROUP:
-		pa->group = strdup(p->str);
-		return pa->group == NULL ? -DER_NOMEM : 0;
-	default:
-		return 0;
-	}
-}
+	struct daos_acl *acl = arena_dup(&call->arena, blob->data, blob->len);
 
-/* *pa is to be ended whatever the result. */
-static int
-pool_acl_read(struct session *s, const char *pool, struct pool_acl *pa)
-{
-	Mgmt__PropGetRep *rep = NULL;
-	size_t i;
-	int rc = get_props(s, pool, &rep);
-
-	if (rc != 0)
-		return rc;
-	for (i = 0; rc == 0 && i < rep->n_props; i++)
-		rc = pool_acl_take(rep->props[i], pa);
-	mgmt__prop_get_rep__free_unpacked(rep, NULL);
-	if (rc == 0 && pa->acl == NULL) {
-		pa->acl = daos_acl_create(NULL, 0);
-		rc = pa->acl == NULL ? -DER_NOMEM : 0;
-	}
-	return rc;
-}
-
-static json_t *
-pool_acl_json(const struct pool_acl *pa)
-{
-	json_t *entries = json_array();
-	char **strs = NULL;
-	size_t nr = 0, i;
-
-	if (daos_acl_to_strs(pa->acl, &strs, &nr) != 0) {
-		json_decref(entries);
-		return NULL;
-	}
-	for (i = 0; i < nr; i++) {
-		json_array_append_new(entries, cli_json_text(strs[i]));
-		free(strs[i]);
-	}
-	free(strs);
-	return json_pack("{s:{s:o,s:o,s:o}}", "ACL", "entries", entries, "owner_user",
-			 cli_json_text(pa->user), "owner_group", cli_json_text(pa->group));
-}
-
-static int
-acl_respond(struct call *call, const struct pool_acl *pa)
-{
-	call->response = pool_acl_json(pa);
-	return call->response == NULL ? fail(call, -DER_MISC, "the list cannot be shown as text")
-				      : 0;
+	if (acl == NULL)
+		return -DER_NOMEM;
+	if (blob->len < sizeof(*acl) || sizeof(*acl) + acl->dal_len != blob->len ||
+	    daos_acl_validate(acl) != 0)
+		return -DER_PROTO;
+	*ret_acl = acl;
+	return 0;
 }
 
 int
 do_pool_get_acl(struct call *call)
 {
-	const char *pool = str_of(call, "pool");
-	struct pool_acl pa = {0};
-	struct session *s = NULL;
-	int rc = call_session(call, &s);
+	struct daos_acl none = {.dal_ver = DAOS_ACL_VERSION}, *acl = &none;
+	const char *user = NULL, *group = NULL;
+	Mgmt__PropGetRep *rep = NULL;
+	json_t *entries;
+	char **strs = NULL;
+	size_t nr = 0;
+	int rc = get_props(call, &rep);
 
+	for (size_t i = 0; rc == 0 && i < rep->n_props; i++) {
+		const Mgmt__Prop *p = rep->props[i];
+
+		if (p->type == DAOS_PROP_PO_ACL)
+			rc = acl_take(call, &p->blob, &acl);
+		else if (p->type == DAOS_PROP_PO_OWNER)
+			user = p->str;
+		else if (p->type == DAOS_PROP_PO_OWNER_GROUP)
+			group = p->str;
+	}
 	if (rc != 0)
-		return rc;
-	rc = pool_acl_read(s, pool, &pa);
-	call_session_end(call, s);
-	if (rc == 0)
-		rc = acl_respond(call, &pa);
-	else
-		fail_prop(call, rc, pool);
-	pool_acl_fini(&pa);
-	return rc;
+		return fail_prop(call, rc, str_of(call, "pool"));
+	if (daos_acl_to_strs(acl, &strs, &nr) != 0)
+		return fail(call, -DER_MISC, "the list cannot be shown as text");
+	entries = json_array();
+	for (size_t i = 0; i < nr; i++) {
+		json_array_append_new(entries, cli_json_text(strs[i]));
+		free(strs[i]);
+	}
+	free(strs);
+	call->response = json_pack("{s:{s:o,s:o,s:o}}", "ACL", "entries", entries, "owner_user",
+				   cli_json_text(user), "owner_group", cli_json_text(group));
+	return 0;
 }
 
 /* The entry that stands for a principal. */
@@ -330,30 +251,21 @@ change_of(struct call *call, struct daos_acl **ret_acl, uint32_t *ret_how)
 }
 
 static int
-change_run(struct call *call, struct session *s, const char *pool, struct daos_acl *acl,
-	   uint32_t how)
+change_run(struct call *call, struct daos_acl *acl, uint32_t how)
 {
-	struct pool_acl pa = {0};
+	Mgmt__PropGetRep *rep = NULL;
 	Mgmt__Prop prop, *ptr = &prop;
-	int rc = pool_acl_read(s, pool, &pa); /* tells whether there is such a pool */
+	int rc = get_props(call, &rep); /* tells whether there is such a pool */
 
-	pool_acl_fini(&pa);
 	if (rc != 0)
 		return rc;
 	acl_prop(acl, DAOS_PROP_PO_ACL, &prop);
 	prop.how = how;
-	rc = set_props(s, OPC_MS_POOL_SET_PROP, pool, "", &ptr, 1);
+	rc = set_props(call, OPC_MS_POOL_SET_PROP, "", &ptr, 1);
 	if (rc == -DER_NONEXIST)
 		return fail(call, rc, "\"%.100s\" has no entry: %s(%d)", str_of(call, "principal"),
 			    err_name(rc), rc);
-	if (rc != 0)
-		return rc;
-	pa = (struct pool_acl){0};
-	rc = pool_acl_read(s, pool, &pa);
-	if (rc == 0)
-		rc = acl_respond(call, &pa);
-	pool_acl_fini(&pa);
-	return rc;
+	return rc != 0 ? rc : do_pool_get_acl(call);
 }
 
 int
@@ -361,17 +273,12 @@ do_pool_change_acl(struct call *call)
 {
 	const char *pool = str_of(call, "pool");
 	struct daos_acl *acl = NULL;
-	struct session *s = NULL;
 	uint32_t how = ACL_REPLACE;
 	int rc = change_of(call, &acl, &how);
 
 	if (rc != 0)
 		return rc;
-	rc = call_session(call, &s);
-	if (rc == 0) {
-		rc = change_run(call, s, pool, acl, how);
-		call_session_end(call, s);
-	}
+	rc = change_run(call, acl, how);
 	daos_acl_free(acl);
 	return fail_prop(call, rc, pool);
 }
@@ -396,9 +303,7 @@ do_cont_set_owner(struct call *call)
 		   *user = str_of(call, "user"), *group = str_of(call, "group");
 	Mgmt__Prop props[2];
 	Mgmt__Prop *ptrs[2] = {&props[0], &props[1]};
-	struct session *s = NULL;
 	size_t nr = 0;
-	int rc;
 
 	if (user[0] != '\0') {
 		mgmt__prop__init(&props[nr]);
@@ -414,12 +319,8 @@ do_cont_set_owner(struct call *call)
 	}
 	if (nr == 0 || cont[0] == '\0')
 		return fail(call, -DER_INVAL, "no container or no owner is named");
-	rc = call_session(call, &s);
-	if (rc != 0)
-		return rc;
-	rc = set_props(s, OPC_MS_CONT_SET_PROP, pool, cont, ptrs, nr);
-	call_session_end(call, s);
-	return fail_cont_prop(call, rc, pool, cont);
+	return fail_cont_prop(call, set_props(call, OPC_MS_CONT_SET_PROP, cont, ptrs, nr), pool,
+			      cont);
 }
 
 int
@@ -427,14 +328,9 @@ do_cont_unprotect(struct call *call)
 {
 	const char *pool = str_of(call, "pool"), *cont = str_of(call, "cont");
 	Mgmt__Prop off = MGMT__PROP__INIT, *one = &off;
-	struct session *s = NULL;
-	int rc = call_session(call, &s);
 
-	if (rc != 0)
-		return rc;
 	off.type = PROP_CO_PROTECT;
 	off.kind = PROP_KIND_NUM;
-	rc = set_props(s, OPC_MS_CONT_SET_PROP, pool, cont, &one, 1);
-	call_session_end(call, s);
-	return fail_cont_prop(call, rc, pool, cont);
+	return fail_cont_prop(call, set_props(call, OPC_MS_CONT_SET_PROP, cont, &one, 1), pool,
+			      cont);
 }

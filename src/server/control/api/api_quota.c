@@ -52,7 +52,6 @@ do_pool_set_quota(struct call *call)
 {
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
 	Quota__Limit limit = QUOTA__LIMIT__INIT;
-	struct session *s = NULL;
 	int rc;
 
 	for (uint32_t kind = QUOTA_USER; kind <= QUOTA_DEFAULT_USER; kind++)
@@ -65,12 +64,7 @@ do_pool_set_quota(struct call *call)
 	req.keep_files = json_object_get(call->req, "files") == NULL;
 	req.pool = (char *)str_of(call, "pool");
 	req.limit = &limit;
-	rc = call_session(call, &s);
-	if (rc != 0)
-		return rc;
-	req.id = session_cmd_id(s);
-	rc = session_call(s, OPC_MS_QUOTA_SET, &req.base, NULL, NULL, MS_CHANGE_MS);
-	call_session_end(call, s);
+	rc = call_change(call, OPC_MS_QUOTA_SET, &req.base, &req.id, NULL, NULL);
 	if (rc == -DER_OVERFLOW)
 		return fail(call, rc,
 			    "pool set-quota failed: a pool holds at most %d quotas; use --default",

@@ -68,14 +68,6 @@ respond_sealed(struct call *call, enum paged_method method, const ProtobufCMessa
 	return rc != 0 ? rc : respond_bytes(call, method, &sealed);
 }
 
-static bool
-service_answers(struct call *call)
-{
-	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
-
-	return ms_ask(call, OPC_MS_SYSTEM_QUERY, &req.base, NULL, NULL, MS_SHORT_MS) == 0;
-}
-
 static int
 inventory_make(struct call *call)
 {
@@ -107,7 +99,7 @@ inventory_make(struct call *call)
 	}
 	inventory.engines = engines;
 	inventory.n_engines = conf->engines_count;
-	inventory.service_up = joined && service_answers(call);
+	inventory.service_up = joined && (call_ranks(call, "") != NULL);
 	call->error[0] = '\0';
 	rc = respond_sealed(call, PAGED_INVENTORY, &inventory.base);
 	if (rc == 0)

@@ -305,7 +305,6 @@ do_restart_plan(struct call *call)
 	if (p.system != NULL)
 		mgmt__system_query_rep__free_unpacked(p.system, NULL);
 	json_decref(p.pauses);
-	free(p.ranks);
 	return rc == 0 || call->error[0] != '\0' ? rc : fail_der(call, rc, "system restart failed");
 }
 

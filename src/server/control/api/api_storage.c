@@ -28,8 +28,8 @@ pools_replace(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *nr)
 	Mgmt__PoolTargetsReq one = *req;
 	Mgmt__PoolListRep *list = NULL;
 	char uuid[37];
-	int rc = ms_ask(call, OPC_MS_POOL_LIST, &list_req.base, &mgmt__pool_list_rep__descriptor,
-			(ProtobufCMessage **)&list, MS_QUERY_MS);
+	int rc = call_ask(call, OPC_MS_POOL_LIST, &list_req.base, &mgmt__pool_list_rep__descriptor,
+			  &list, MS_QUERY_MS);
 
 	if (rc != 0)
 		return fail_der(call, rc, "storage format failed");
@@ -40,7 +40,6 @@ pools_replace(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *nr)
 		if (list->pools[i]->state == POOL_ST_READY)
 			rc = targets_change(call, &one, nr);
 	}
-	mgmt__pool_list_rep__free_unpacked(list, NULL);
 	return rc;
 }
 
@@ -104,13 +103,12 @@ unclean_containers(struct call *call)
 	Health__Reply *rep = NULL;
 	json_t *list = json_array();
 
-	if (ms_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
-		   (ProtobufCMessage **)&rep, MS_QUERY_MS) != 0)
+	if (call_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor, &rep,
+		     MS_QUERY_MS) != 0)
 		return list;
 	for (size_t i = 0; i < rep->n_findings; i++)
 		if (strcmp(rep->findings[i]->kind, "container_unclean") == 0)
 			json_array_append_new(list, finding_json(rep->findings[i]));
-	health__reply__free_unpacked(rep, NULL);
 	return list;
 }
 

@@ -282,25 +282,19 @@ do_system_stop(struct call *call)
 {
 	Mgmt__SystemStopReq req = MGMT__SYSTEM_STOP_REQ__INIT;
 	Mgmt__SystemStopRep *rep = NULL;
-	uint32_t *ranks;
-	size_t nr;
 	int rc;
 
-	ranks = ranks_of(call, "ranks", &nr);
-	req.ranks = ranks;
-	req.n_ranks = nr;
+	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
 	req.force = bool_of(call, "force");
 	req.may_refuse = true;
-	rc = ms_ask(call, OPC_MS_SYSTEM_STOP, &req.base, &mgmt__system_stop_rep__descriptor,
-		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	rc = call_ask(call, OPC_MS_SYSTEM_STOP, &req.base, &mgmt__system_stop_rep__descriptor, &rep,
+		      MS_CHANGE_MS);
 	if (rc == 0 && rep->status != 0)
 		rc = fail(call, rep->status, "system stop failed: %s", rep->reason);
 	else if (rc == -DER_NONEXIST)
 		rc = fail(call, rc, "a rank in the list is not a member of the system");
 	else if (rc != 0 && call->error[0] == '\0')
 		rc = fail_der(call, rc, "system stop failed");
-	protobuf_c_message_free_unpacked((ProtobufCMessage *)rep, NULL);
-	free(ranks);
 	return rc != 0 ? rc : do_system_stopped(call);
 }
 
@@ -312,38 +306,44 @@ do_system_stopped(struct call *call)
 
 	wait_states(call, ranks, nr, false);
 	call->response = json_pack("{s:o}", "results", stop_results(call, "stop", ranks, nr));
-	free(ranks);
 	return 0;
 }
 
 int
 do_system_start(struct call *call)
 {
-	uint32_t *ranks;
 	size_t nr;
+	uint32_t *ranks = ranks_of(call, "ranks", &nr);
 
-	ranks = ranks_of(call, "ranks", &nr);
 	/* dmg may ask a server under two names, and both answers must be final. */
 	sup_start_ranks(call->api->c.sup, ranks, nr);
 	wait_states(call, ranks, nr, true);
 	call->response = json_pack("{s:o}", "results", stop_results(call, "start", ranks, nr));
-	free(ranks);
 	return 0;
+}
+
+static void
+results_respond(struct call *call, const uint32_t *ranks, size_t nr, const char *action)
+{
+	json_t *results = json_array();
+
+	for (size_t i = 0; i < nr; i++)
+		json_array_append_new(results,
+				      json_pack("{s:I,s:s,s:b,s:s}", "rank", (json_int_t)ranks[i],
+						"action", action, "errored", 0, "msg", ""));
+	call->response = json_pack("{s:o}", "results", results);
 }
 
 int
 do_system_accept_storage(struct call *call)
 {
 	Mgmt__StorageAcceptReq req = MGMT__STORAGE_ACCEPT_REQ__INIT;
-	json_t *results;
 	int rc;
 
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
-	if (req.n_ranks == 0) {
-		free(req.ranks);
+	if (req.n_ranks == 0)
 		return fail(call, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
-	}
-	rc = ms_ask(call, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, MS_CHANGE_MS);
+	rc = call_ask(call, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, MS_CHANGE_MS);
 	if (rc == -DER_NONEXIST)
 		rc = fail(call, rc, "a rank in the list is not a member of the system");
 	else if (rc == -DER_MISMATCH)
@@ -353,13 +353,7 @@ do_system_accept_storage(struct call *call)
 		    "old and new data; 'dmg system query' says how to recover the service");
 	else if (rc != 0 && call->error[0] == '\0')
 		rc = fail_der(call, rc, "system accept-storage failed");
-	results = json_array();
-	for (size_t i = 0; i < req.n_ranks; i++)
-		json_array_append_new(
-		    results, json_pack("{s:I,s:s,s:b,s:s}", "rank", (json_int_t)req.ranks[i],
-				       "action", "accept-storage", "errored", 0, "msg", ""));
-	call->response = json_pack("{s:o}", "results", results);
-	free(req.ranks);
+	results_respond(call, req.ranks, req.n_ranks, "accept-storage");
 	return rc;
 }
 
@@ -367,25 +361,15 @@ int
 do_system_exclude(struct call *call)
 {
 	Mgmt__SystemExcludeReq req = MGMT__SYSTEM_EXCLUDE_REQ__INIT;
-	json_t *results;
 	int rc;
 
 	req.clear = bool_of(call, "clear");
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
-	if (req.n_ranks == 0) {
-		free(req.ranks);
+	if (req.n_ranks == 0)
 		return fail(call, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
-	}
-	rc = ms_ask(call, OPC_MS_SYSTEM_EXCLUDE, &req.base, NULL, NULL, MS_CHANGE_MS);
+	rc = call_ask(call, OPC_MS_SYSTEM_EXCLUDE, &req.base, NULL, NULL, MS_CHANGE_MS);
 	if (rc == -DER_NONEXIST)
 		rc = fail(call, rc, "a rank in the list is not a member of the system");
-	results = json_array();
-	for (size_t i = 0; i < req.n_ranks; i++)
-		json_array_append_new(results, json_pack("{s:I,s:s,s:b,s:s}", "rank",
-							 (json_int_t)req.ranks[i], "action",
-							 req.clear ? "clear-exclude" : "exclude",
-							 "errored", 0, "msg", ""));
-	call->response = json_pack("{s:o}", "results", results);
-	free(req.ranks);
+	results_respond(call, req.ranks, req.n_ranks, req.clear ? "clear-exclude" : "exclude");
 	return rc;
 }

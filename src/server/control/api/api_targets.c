@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
+#include "client/cmdline/cli.h"
 #include "cluster/map/map.h"
 #include "proto/engine.pb-c.h"
 #include "proto/health.pb-c.h"
@@ -42,14 +43,13 @@ fail_for_drive(struct call *call, int rc, const char *text, uint32_t rank)
 	Health__Reply *rep = NULL;
 	int failed = 0;
 
-	if (ms_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor,
-		   (ProtobufCMessage **)&rep, MS_QUERY_MS) != 0)
+	if (call_ask(call, OPC_MS_HEALTH, &req.base, &health__reply__descriptor, &rep,
+		     MS_QUERY_MS) != 0)
 		return 0;
 	for (size_t i = 0; failed == 0 && i < rep->n_findings; i++)
 		if (is_about_drive(rep->findings[i], rank))
 			failed = fail(call, rc, "%s: %s(%d). %s", text, err_name(rc), rc,
 				      rep->findings[i]->text);
-	health__reply__free_unpacked(rep, NULL);
 	return failed;
 }
 
@@ -71,15 +71,10 @@ int
 targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_nr)
 {
 	Mgmt__PoolTargetsRep *rep = NULL;
-	struct session *s = NULL;
-	int rc = call_session(call, &s);
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	req->id = session_cmd_id(s);
-	rc = session_call(s, OPC_MS_POOL_TARGETS, &req->base, &mgmt__pool_targets_rep__descriptor,
-			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
-	call_session_end(call, s);
+	rc = call_change(call, OPC_MS_POOL_TARGETS, &req->base, &req->id,
+			 &mgmt__pool_targets_rep__descriptor, &rep);
 	if (rc != 0)
 		return fail_pool(call, rc, op_names[req->op], req->pool);
 	*replaced_nr += rep->replaced_nr;
@@ -87,7 +82,6 @@ targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_
 		rc = fail_refused(call, op_names[req->op], rep);
 	else if (rep->reason[0] != '\0')
 		call->response = json_pack("{s:s}", "warning", rep->reason);
-	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 
@@ -111,8 +105,6 @@ do_pool_targets(struct call *call)
 	rc = targets_change(call, &req, &replaced_nr);
 	if (rc == 0)
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
-	free(req.ranks);
-	free(req.indexes);
 	return rc;
 }
 
@@ -123,54 +115,42 @@ do_system_remove(struct call *call)
 {
 	Mgmt__SystemRemoveReq req = MGMT__SYSTEM_REMOVE_REQ__INIT;
 	Mgmt__SystemRemoveRep *rep = NULL;
-	json_t *lost;
 	int rc;
 
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
-	rc = ms_ask(call, OPC_MS_SYSTEM_REMOVE, &req.base, &mgmt__system_remove_rep__descriptor,
-		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
-	free(req.ranks);
+	rc = call_ask(call, OPC_MS_SYSTEM_REMOVE, &req.base, &mgmt__system_remove_rep__descriptor,
+		      &rep, MS_CHANGE_MS);
 	if (rc != 0)
 		return fail_der(call, rc, "system remove failed");
 	if (rep->status != 0 &&
-	    (rep->pool[0] == '\0' || strcmp(rep->pool, str_of(call, "excluded_in")) == 0)) {
-		rc = fail(call, rep->status, "system remove failed: %s: %s(%d)", rep->reason,
-			  err_name(rep->status), rep->status);
-	} else {
-		lost = json_array();
-		for (size_t i = 0; i < rep->n_lost_ranks; i++)
-			json_array_append_new(lost, json_integer(rep->lost_ranks[i]));
-		call->response = json_pack("{s:s,s:o}", "pool", rep->pool, "lost_ranks", lost);
-	}
-	mgmt__system_remove_rep__free_unpacked(rep, NULL);
-	return rc;
+	    (rep->pool[0] == '\0' || strcmp(rep->pool, str_of(call, "excluded_in")) == 0))
+		return fail(call, rep->status, "system remove failed: %s: %s(%d)", rep->reason,
+			    err_name(rep->status), rep->status);
+	call->response = json_pack("{s:s,s:o}", "pool", rep->pool, "lost_ranks",
+				   cli_json_ranks(rep->lost_ranks, rep->n_lost_ranks));
+	return 0;
 }
 
 /* NULL if the rank does not answer. */
 static Eng__PoolQueryRep *
 ask_space(struct call *call, const Mgmt__PoolMap *map, uint32_t rank)
 {
-	Mgmt__SystemQueryReq where = MGMT__SYSTEM_QUERY_REQ__INIT;
 	Eng__PoolQueryReq req = ENG__POOL_QUERY_REQ__INIT;
-	Mgmt__SystemQueryRep *found = NULL;
+	const Mgmt__SystemQueryRep *found;
 	Eng__PoolQueryRep *rep = NULL;
 	struct session *s = NULL;
 	char text[16];
 
 	snprintf(text, sizeof(text), "%u", rank);
-	where.ranks = text;
-	if (ms_ask(call, OPC_MS_SYSTEM_QUERY, &where.base, &mgmt__system_query_rep__descriptor,
-		   (ProtobufCMessage **)&found, MS_SHORT_MS) != 0)
-		return NULL;
+	found = call_ranks(call, text);
 	req.pool = map->pool_uuid;
-	if (found->n_ranks == 1 && found->ranks[0]->state == SYS_ST_JOINED &&
+	if (found != NULL && found->n_ranks == 1 && found->ranks[0]->state == SYS_ST_JOINED &&
 	    session_open_engine(call->api->c.net, found->ranks[0]->uri, &s) == 0) {
 		if (session_call(s, OPC_ENG_POOL_QUERY, &req.base, &eng__pool_query_rep__descriptor,
 				 (ProtobufCMessage **)&rep, MS_SHORT_MS) != 0)
 			rep = NULL;
 		session_close(s);
 	}
-	mgmt__system_query_rep__free_unpacked(found, NULL);
 	return rep;
 }
 
@@ -262,15 +242,13 @@ ask_map(struct call *call, const char *pool, Mgmt__PoolMapGetRep **ret_rep)
 	int rc;
 
 	query.pool = (char *)pool;
-	rc = ms_ask(call, OPC_MS_POOL_QUERY, &query.base, &mgmt__pool_query_rep__descriptor,
-		    (ProtobufCMessage **)&found, MS_QUERY_MS);
+	rc = call_ask(call, OPC_MS_POOL_QUERY, &query.base, &mgmt__pool_query_rep__descriptor,
+		      &found, MS_QUERY_MS);
 	if (rc != 0)
 		return rc;
 	req.pool = found->info->uuid;
-	rc = ms_ask(call, OPC_MS_POOL_MAP_GET, &req.base, &mgmt__pool_map_get_rep__descriptor,
-		    (ProtobufCMessage **)ret_rep, MS_QUERY_MS);
-	mgmt__pool_query_rep__free_unpacked(found, NULL);
-	return rc;
+	return call_ask(call, OPC_MS_POOL_MAP_GET, &req.base, &mgmt__pool_map_get_rep__descriptor,
+			ret_rep, MS_QUERY_MS);
 }
 
 int
@@ -283,9 +261,7 @@ do_pool_query_targets(struct call *call)
 	if (rc != 0)
 		return fail_pool(call, rc, "query-targets", pool);
 	call->response = json_pack("{s:i,s:[]}", "status", 0, "Infos");
-	rc = rep->map != NULL
-		 ? targets_json(call, rep->map, json_object_get(call->response, "Infos"))
-		 : -DER_PROTO;
-	mgmt__pool_map_get_rep__free_unpacked(rep, NULL);
-	return rc;
+	return rep->map != NULL
+		   ? targets_json(call, rep->map, json_object_get(call->response, "Infos"))
+		   : -DER_PROTO;
 }

@@ -49,27 +49,19 @@ change(struct call *call, uint32_t opc)
 	Undelete__ChangeReq req = UNDELETE__CHANGE_REQ__INIT;
 	Undelete__ChangeRep *rep = NULL;
 	json_auto_t *list = NULL;
-	struct session *s = NULL;
 	int rc =
 	    destroyed_fetch(call, &list); /* it tells an unknown pool from an unknown container */
 
 	if (rc == 0)
-		rc = call_session(call, &s);
-	if (rc != 0)
-		return rc;
-	req.id = session_cmd_id(s);
-	req.pool = (char *)str_of(call, "pool");
+		req.pool = (char *)str_of(call, "pool");
 	req.cont = (char *)str_of(call, "cont");
 	req.label = (char *)str_of(call, "label");
-	rc = session_call(s, opc, &req.base, &undelete__change_rep__descriptor,
-			  (ProtobufCMessage **)&rep, MS_CHANGE_MS);
-	call_session_end(call, s);
+	rc = call_change(call, opc, &req.base, &req.id, &undelete__change_rep__descriptor, &rep);
 	if (kept_error_text(rc) != NULL)
 		return fail(call, rc, "%s: %s(%d)", kept_error_text(rc), err_name(rc), rc);
 	if (rc != 0)
 		return rc;
 	call->response = json_pack("{s:s}", "container_uuid", rep->uuid);
-	undelete__change_rep__free_unpacked(rep, NULL);
 	return 0;
 }
 

@@ -40,8 +40,8 @@ do_upgrade(struct call *call)
 
 	req.pool = (char *)str_of(call, "pool");
 	what = req.pool[0] != '\0' ? "pool" : "system";
-	rc = ms_ask(call, OPC_MS_UPGRADE, &req.base, &mgmt__upgrade_rep__descriptor,
-		    (ProtobufCMessage **)&rep, MS_CHANGE_MS);
+	rc = call_ask(call, OPC_MS_UPGRADE, &req.base, &mgmt__upgrade_rep__descriptor, &rep,
+		      MS_CHANGE_MS);
 	if (rc == -DER_NOTSUPPORTED)
 		return fail_older_leader(call, what, NULL);
 	if (rc != 0 && req.pool[0] != '\0')
@@ -59,6 +59,5 @@ do_upgrade(struct call *call)
 		    json_pack("{s:s,s:o,s:o}", "release", release_name(rep->release),
 			      "system_features_enabled", features_json(rep->system_gained),
 			      "pool_features_enabled", features_json(rep->pool_gained));
-	mgmt__upgrade_rep__free_unpacked(rep, NULL);
 	return rc;
 }
