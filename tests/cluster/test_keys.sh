@@ -41,8 +41,8 @@ revoked_node() {
 	flock "$lock"
 	not flock -n "$mnt/lock" true
 	dmg system revoke-key one
-	not can_write one
 	not at one daos pool query tank
+	fails_with 'endpoint shutdown' can_write one # it does not wait for an agent that is refused
 	flock -w 30 "$mnt/lock" true
 	exec {lock}>&-
 	stop_node one
@@ -90,8 +90,8 @@ listed_nodes() {
 	mv -T "$certs/away" "$certs/clients"
 	rm "$certs/clients/agent-two.crt"
 	reload
-	within 30 not can_write two
-	state_is two suspended
+	within 30 state_is two suspended
+	not can_write two
 	echo text >"$mnt/stays"
 	stop_node two
 	cp "$certs/agents/two.crt" "$certs/clients"

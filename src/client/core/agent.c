@@ -279,10 +279,16 @@ int
 agent_try_credential(const char *system, Mgmt__Credential **ret_cred)
 {
 	Agent__Request req = AGENT__REQUEST__INIT;
+	ProtobufCBinaryData body;
+	int rc;
 
 	req.method = AGENT_CREDENTIAL;
 	req.system = (char *)(system == NULL ? "" : system);
-	*ret_cred = agent_ask_for(&req, TRY_TIMEOUT_MS, &mgmt__credential__descriptor);
+	rc = agent_ask(&req, TRY_TIMEOUT_MS, &body);
+	if (rc != 0)
+		return rc == -DER_NO_PERM ? rc : -DER_AGENT_COMM;
+	*ret_cred = mgmt__credential__unpack(NULL, body.len, body.data);
+	free(body.data);
 	return *ret_cred != NULL ? 0 : -DER_AGENT_COMM;
 }
 

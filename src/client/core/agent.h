@@ -21,7 +21,8 @@ int agent_socket_path(char *buf, size_t len);
  */
 int agent_attach_info(const char *system, Mgmt__AttachInfoRep **ret_info);
 int agent_credential(const char *system, Mgmt__Credential **ret_cred);
-/* The same without a line in the log, and with a short wait. */
+/* The same without a line in the log, and with a short wait. -DER_NO_PERM: the servers refuse
+ * the agent; any other failure is -DER_AGENT_COMM. */
 int agent_try_credential(const char *system, Mgmt__Credential **ret_cred);
 /* For a client at whose addresses nobody answers. NULL, and no log line, without a prompt answer.
  */
