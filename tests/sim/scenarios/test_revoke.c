@@ -1,7 +1,7 @@
 /*
- * Revocation in a secure system. When an eviction, an exclusive open or a destruction has returned,
- * no engine accepts an older capability, even one that the service could not reach or that has
- * restarted since. Handles that are still open go on working.
+ * Revocation in a secure system. When an eviction, an exclusive open, a destruction or the
+ * revocation of a key has returned, no engine accepts an older capability, even one that the
+ * service could not reach or that has restarted since. Handles that are still open go on working.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -219,6 +219,51 @@ destroy_pool(uint64_t seed)
 	site_close(s);
 }
 
+/* Give so many keys a state. Their serials count up from the first. */
+static void
+keys_set(struct site *s, uint32_t first, uint32_t nr, bool revoked, bool suspended)
+{
+	enum { BATCH_NR = 2000 };
+	static Mgmt__Key keys[BATCH_NR], *list[BATCH_NR];
+	Mgmt__KeysReq req = MGMT__KEYS_REQ__INIT;
+
+	req.keys = list;
+	for (uint32_t i = 0; i < nr; i++) {
+		Mgmt__Key *key = list[req.n_keys] = &keys[req.n_keys];
+
+		mgmt__key__init(key);
+		key->id = (uint64_t)(first + i) << 32;
+		key->revoked = revoked;
+		key->suspended = suspended;
+		if (++req.n_keys < BATCH_NR && i + 1 < nr)
+			continue;
+		SC_RC(sc_call(&s->sc, OPC_MS_KEYS_SET, &req.base, NULL, NULL, NULL, 60 * SC_SEC));
+		req.n_keys = 0;
+	}
+}
+
+static void
+revoke_key(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	daos_handle_t poh;
+
+	keys_set(s, KEY_SERIAL_MIN + 1, 100, true, false);
+	sc_use(&s->sc, OTHER);
+	SC_RC(daos_pool_query(s->sc.clients[OTHER].poh, NULL, &(daos_pool_info_t){0}, NULL, NULL));
+	sc_disconnect(&s->sc);
+	sc_connect(&s->sc, "tank", "other", NULL);
+	cap_keep(s);
+	SC_RC(sc_admin(&s->sc, cap_try_all, s));
+	SC_CHECK(s->accepted_nr == ENGINE_NR);
+	cut_one_off(s);
+	keys_set(s, KEY_SERIAL_MIN, 1, true, false);
+	check_ended(s);
+	sc_use(&s->sc, OTHER);
+	SC_CHECK(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL) == -DER_NO_PERM);
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -227,6 +272,7 @@ main(int argc, char **argv)
 	    {"exclusive", exclusive},
 	    {"destroy_cont", destroy_cont},
 	    {"destroy_pool", destroy_pool},
+	    {"revoke_key", revoke_key},
 	    {NULL, NULL},
 	};
 
