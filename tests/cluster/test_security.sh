@@ -98,10 +98,10 @@ no_rights() {
 	[ "$(methods "$certs/agent" "${names[@]}" | grep -v ' 403$')" = 'attach-info 200' ]
 	[ -z "$(methods "$certs/admin" --key)" ]
 
-	AGENT_KEY=$(methods "$certs/agent" --key) "$helpers/outsider" sign root@ 400 >"$work/expired"
+	AGENT_KEY=$(methods "$certs/agent" --key) LD_LIBRARY_PATH=$prefix/lib64 "$helpers/outsider" sign root@ 400 >"$work/expired"
 	pool=$(daos -j pool query tank | python3 -c 'import json, sys; print(json.load(sys.stdin)["response"]["uuid"])')
 	cont=$(daos -j container query tank home | python3 -c 'import json, sys; print(json.load(sys.stdin)["response"]["container_uuid"])')
-	as_third_user "$helpers/outsider" try "$pool" "$cont" "$work/expired"
+	as_third_user env LD_LIBRARY_PATH="$prefix/lib64" "$helpers/outsider" try "$pool" "$cont" "$work/expired"
 	grep -q 'credential .* is refused: it has expired\|refused: there is none' "$work"/sys/log/engine*.log
 	[ "$(methods "$certs/admin" --idle 700)" = 200 ]
 	system_state | diff before -
