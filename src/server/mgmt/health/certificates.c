@@ -38,19 +38,16 @@ certificate_judge(struct health *h, const char *name)
 	if (server == NULL || gmtime_r(&(time_t){(time_t)first_s}, &tm) == NULL)
 		return;
 	strftime(day, sizeof(day), "%Y-%m-%d", &tm);
-	health_add(
-	    h, &(struct finding){
-		   .kind = "certificate_ends",
-		   .severity = first_s < now_s + (uint64_t)CRITICAL_DAYS * DAY_S ? HEALTH_CRITICAL
-										 : HEALTH_WARNING,
-		   .text = health_text(h,
-				       "The %s certificate %s %s %s on %s. Renew the certificates, "
-				       "copy them to all machines, and send SIGHUP to the daemons.",
-				       name, node[0] != '\0' ? "of node" : "of server",
-				       node[0] != '\0' ? node : server,
-				       first_s < now_s ? "expired" : "expires", day),
-		   .command = "daos_server generate-certs --renew",
-	       });
+	health_say(h,
+		   (struct finding){.kind = "certificate_ends",
+				    .severity = first_s < now_s + (uint64_t)CRITICAL_DAYS * DAY_S
+						    ? HEALTH_CRITICAL
+						    : HEALTH_WARNING,
+				    .command = "daos_server generate-certs --renew"},
+		   "The %s certificate %s %s %s on %s. Renew the certificates, copy them to all "
+		   "machines, and send SIGHUP to the daemons.",
+		   name, node[0] != '\0' ? "of node" : "of server", node[0] != '\0' ? node : server,
+		   first_s < now_s ? "expired" : "expires", day);
 }
 
 void

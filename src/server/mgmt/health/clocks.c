@@ -36,17 +36,14 @@ ranks_judge(struct health *h)
 
 		if (ms == 0)
 			continue;
-		health_add(h, &(struct finding){
-				  .kind = "clock_wrong",
-				  .severity = HEALTH_WARNING,
-				  .ranks = &r->rank->rank,
-				  .rank_nr = 1,
-				  .text = health_text(h,
-						      "The clock of rank %u is %s %s the other "
-						      "servers' clocks. The rank does not use it. "
-						      "Synchronize it with NTP.",
-						      r->rank->rank, about(h, ms), side(ms)),
-			      });
+		health_say(h,
+			   (struct finding){.kind = "clock_wrong",
+					    .severity = HEALTH_WARNING,
+					    .ranks = &r->rank->rank,
+					    .rank_nr = 1},
+			   "The clock of rank %u is %s %s the other servers' clocks. The rank does "
+			   "not use it. Synchronize it with NTP.",
+			   r->rank->rank, about(h, ms), side(ms));
 	}
 }
 
@@ -59,14 +56,11 @@ clients_judge(struct health *h)
 
 		if (ms == 0)
 			continue;
-		health_add(h, &(struct finding){
-				  .kind = "client_clock_wrong",
-				  .severity = HEALTH_WARNING,
-				  .text = health_text(h,
-						      "The clock of client node %s is %s %s the "
-						      "servers' clocks. Synchronize it with NTP.",
-						      c->machine, about(h, ms), side(ms)),
-			      });
+		health_say(
+		    h, (struct finding){.kind = "client_clock_wrong", .severity = HEALTH_WARNING},
+		    "The clock of client node %s is %s %s the servers' clocks. Synchronize it with "
+		    "NTP.",
+		    c->machine, about(h, ms), side(ms));
 	}
 }
 
@@ -79,14 +73,9 @@ health_clocks(struct health *h)
 	clients_judge(h);
 	if (ms == 0)
 		return;
-	health_add(
-	    h, &(struct finding){
-		   .kind = "system_time_differs",
-		   .severity = HEALTH_WARNING,
-		   .text = health_text(
-		       h, "The system time, which files get, is %s %s the servers' clocks. %s",
-		       about(h, ms), side(ms),
-		       ms > 0 ? "Check those clocks. It runs 10 % slow until they have caught up."
-			      : "It follows them within 30 seconds, unless they are set back."),
-	       });
+	health_say(h, (struct finding){.kind = "system_time_differs", .severity = HEALTH_WARNING},
+		   "The system time, which files get, is %s %s the servers' clocks. %s",
+		   about(h, ms), side(ms),
+		   ms > 0 ? "Check those clocks. It runs 10 % slow until they have caught up."
+			  : "It follows them within 30 seconds, unless they are set back.");
 }

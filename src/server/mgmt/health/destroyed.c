@@ -73,17 +73,15 @@ health_destroyed(struct health *h, const struct st_pool *pool)
 				   former_name(h, largest[i].cont));
 	if (nr > NAMED_NR)
 		list = health_text(h, "%s and %u more", list, nr - NAMED_NR);
-	health_add(
-	    h, &(struct finding){
-		   .kind = "pool_keeps_destroyed",
-		   .severity = HEALTH_NOTICE,
-		   .pool = pool,
-		   .text = health_text(h,
-				       "Pool %s is short of space, and keeps %s in destroyed "
-				       "containers: %s. 'dmg container purge' frees one for good.",
-				       name, bytes_fmt_bin(bytes, size), list),
-		   .command = health_text(h, "dmg container list-destroyed %s", name),
-	       });
+	health_say(
+	    h,
+	    (struct finding){.kind = "pool_keeps_destroyed",
+			     .severity = HEALTH_NOTICE,
+			     .pool = pool,
+			     .command = health_text(h, "dmg container list-destroyed %s", name)},
+	    "Pool %s is short of space, and keeps %s in destroyed containers: %s. 'dmg container "
+	    "purge' frees one for good.",
+	    name, bytes_fmt_bin(bytes, size), list);
 }
 
 void
@@ -92,14 +90,12 @@ health_add_destroyed(struct health *h, const struct finding *finding)
 	const struct st_cont *cont = finding->cont;
 	const char *name = health_pool_name(h, cont->pool);
 
-	health_add(h, &(struct finding){
-			  .kind = "container_destroyed_damaged",
-			  .severity = HEALTH_NOTICE,
-			  .pool = cont->pool,
-			  .text = health_text(h,
-					      "The destroyed container %s of pool %s would have "
-					      "the finding %s after an undelete.",
-					      former_name(h, cont), name, finding->kind),
-			  .command = health_text(h, "dmg container list-destroyed %s", name),
-		      });
+	health_say(
+	    h,
+	    (struct finding){.kind = "container_destroyed_damaged",
+			     .severity = HEALTH_NOTICE,
+			     .pool = cont->pool,
+			     .command = health_text(h, "dmg container list-destroyed %s", name)},
+	    "The destroyed container %s of pool %s would have the finding %s after an undelete.",
+	    former_name(h, cont), name, finding->kind);
 }

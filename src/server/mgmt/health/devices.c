@@ -24,22 +24,18 @@ trouble_judge(struct health *h, const struct health_rank *r, const char *device,
 
 	if (trouble == MET__TROUBLE__NONE || r->explained)
 		return;
-	health_add(h,
-		   &(struct finding){
-		       .kind = stalls ? "device_slow" : "device_errors",
-		       .severity = HEALTH_WARNING,
-		       .ranks = &r->rank->rank,
-		       .rank_nr = 1,
-		       /* The engine sends no heartbeats while it waits for its superblock. */
-		       .explains_ranks = device == NULL && r->state == SYS_ST_UNRESPONSIVE,
-		       .text = health_text(h,
-					   "%s%s of rank %u %s. Check the drive and its load, and "
-					   "replace it if this goes on.",
-					   device != NULL ? "Device " : "The metadata tier",
-					   device != NULL ? device : "", r->rank->rank,
-					   stalls ? "stalls, and holds up the requests that use it"
-						  : "gives I/O errors"),
-		   });
+	health_say(
+	    h,
+	    (struct finding){.kind = stalls ? "device_slow" : "device_errors",
+			     .severity = HEALTH_WARNING,
+			     .ranks = &r->rank->rank,
+			     .rank_nr = 1,
+			     /* The engine sends no heartbeats while it waits for its superblock. */
+			     .explains_ranks = device == NULL && r->state == SYS_ST_UNRESPONSIVE},
+	    "%s%s of rank %u %s. Check the drive and its load, and replace it if this goes on.",
+	    device != NULL ? "Device " : "The metadata tier", device != NULL ? device : "",
+	    r->rank->rank,
+	    stalls ? "stalls, and holds up the requests that use it" : "gives I/O errors");
 }
 
 static bool
@@ -238,16 +234,13 @@ blocked_target_judge(struct health *h, const struct health_rank *r, int rc)
 		: health_text(h, "Remove the cause that its log names (%s), and restart the rank",
 			      err_text(rc));
 
-	health_add(h, &(struct finding){
-			  .kind = "target_blocked",
-			  .severity = HEALTH_WARNING,
-			  .ranks = &r->rank->rank,
-			  .rank_nr = 1,
-			  .text = health_text(h,
-					      "Rank %u cannot open its part of a pool for now. %s. "
-					      "Keep its storage.",
-					      r->rank->rank, remedy),
-		      });
+	health_say(h,
+		   (struct finding){.kind = "target_blocked",
+				    .severity = HEALTH_WARNING,
+				    .ranks = &r->rank->rank,
+				    .rank_nr = 1},
+		   "Rank %u cannot open its part of a pool for now. %s. Keep its storage.",
+		   r->rank->rank, remedy);
 }
 
 /* Each rank gets its own finding, because the command gives data up on every server that it

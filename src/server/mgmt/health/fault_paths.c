@@ -14,18 +14,15 @@ changed_judge(struct health *h, const struct health_rank *r)
 	if (r->state != SYS_ST_JOINED || path[0] == '\0' ||
 	    strcmp(path, r->rank->fault_domain) == 0)
 		return;
-	health_add(
-	    h, &(struct finding){
-		   .kind = "fault_path_changed",
-		   .severity = HEALTH_NOTICE,
-		   .ranks = &r->rank->rank,
-		   .rank_nr = 1,
-		   .text = health_text(h,
-				       "Rank %u has the fault_path %s, but %s stays in force, "
-				       "because pools have placed data by it. "
-				       "Set fault_path to that. If the server has moved, remove "
-				       "the rank from the system and add the server again.",
-				       r->rank->rank, path, r->rank->fault_domain)});
+	health_say(h,
+		   (struct finding){.kind = "fault_path_changed",
+				    .severity = HEALTH_NOTICE,
+				    .ranks = &r->rank->rank,
+				    .rank_nr = 1},
+		   "Rank %u has the fault_path %s, but %s stays in force, because pools have "
+		   "placed data by it. Set fault_path to that. If the server has moved, remove the "
+		   "rank from the system and add the server again.",
+		   r->rank->rank, path, r->rank->fault_domain);
 }
 
 static void
@@ -50,21 +47,18 @@ depths_judge(struct health *h)
 	}
 	if (other == NULL || deepest == NULL)
 		return;
-	health_add(h, &(struct finding){.kind = "fault_paths_differ",
-					.severity = HEALTH_NOTICE,
-					.ranks = h->scratch,
-					.rank_nr = nr,
-					.text = health_text(
-					    h,
-					    "%s than %s. For rank %u with %s, the rack %.*s is in "
-					    "force. Give all servers paths of the same depth "
-					    "before they join a pool.",
-					    findings_of_ranks(h->findings, h->scratch, nr,
-							      "has a fault_path with fewer parts",
-							      "have fault paths with fewer parts"),
-					    deepest->fault_domain, other->rank, other->fault_domain,
-					    (int)fault_path_rack(other->fault_domain),
-					    other->fault_domain)});
+	health_say(h,
+		   (struct finding){.kind = "fault_paths_differ",
+				    .severity = HEALTH_NOTICE,
+				    .ranks = h->scratch,
+				    .rank_nr = nr},
+		   "%s than %s. For rank %u with %s, the rack %.*s is in force. Give all servers "
+		   "paths of the same depth before they join a pool.",
+		   findings_of_ranks(h->findings, h->scratch, nr,
+				     "has a fault_path with fewer parts",
+				     "have fault paths with fewer parts"),
+		   deepest->fault_domain, other->rank, other->fault_domain,
+		   (int)fault_path_rack(other->fault_domain), other->fault_domain);
 }
 
 /* Only a heartbeat says whether a server is listed, so a silent rank leaves the question open. */
@@ -91,15 +85,12 @@ listed_judge(struct health *h)
 				  fault_path_cmp_racks(path, r->rank->fault_domain) != 0;
 	if (!has_other_rack || fault_path_depth(path) < 2)
 		return;
-	health_add(h, &(struct finding){
-			  .kind = "access_points_in_one_rack",
-			  .severity = HEALTH_NOTICE,
-			  .text = health_text(
-			      h,
-			      "All servers of mgmt_svc_replicas are in rack %.*s. While it is off, "
-			      "new servers cannot join, and new client nodes with the same "
-			      "access_points cannot start. Name servers of several racks in both.",
-			      (int)fault_path_rack(path), path)});
+	health_say(h,
+		   (struct finding){.kind = "access_points_in_one_rack", .severity = HEALTH_NOTICE},
+		   "All servers of mgmt_svc_replicas are in rack %.*s. While it is off, new "
+		   "servers cannot join, and new client nodes with the same access_points cannot "
+		   "start. Name servers of several racks in both.",
+		   (int)fault_path_rack(path), path);
 }
 
 void

@@ -4,7 +4,6 @@
  */
 #include "server/mgmt/health/findings.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "proto/mgmt_defs.h"
@@ -19,20 +18,30 @@ allocate(struct findings *f, size_t size)
 }
 
 char *
-findings_text(struct findings *f, const char *fmt, ...)
+findings_vtext(struct findings *f, const char *fmt, va_list ap)
 {
-	va_list ap;
+	va_list again;
 	size_t size;
 	char *text;
 
-	va_start(ap, fmt);
-	size = (size_t)vsnprintf(NULL, 0, fmt, ap) + 1;
-	va_end(ap);
+	va_copy(again, ap);
+	size = (size_t)vsnprintf(NULL, 0, fmt, again) + 1;
+	va_end(again);
 	text = allocate(f, size);
 	if (text == NULL)
 		return (char *)"";
-	va_start(ap, fmt);
 	vsnprintf(text, size, fmt, ap);
+	return text;
+}
+
+char *
+findings_text(struct findings *f, const char *fmt, ...)
+{
+	va_list ap;
+	char *text;
+
+	va_start(ap, fmt);
+	text = findings_vtext(f, fmt, ap);
 	va_end(ap);
 	return text;
 }

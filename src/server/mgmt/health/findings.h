@@ -5,6 +5,7 @@
 #ifndef MGMT_HEALTH_FINDINGS_H
 #define MGMT_HEALTH_FINDINGS_H
 
+#include <stdarg.h>
 #include <stdbool.h>
 
 #include "proto/health_defs.h"
@@ -26,6 +27,7 @@ void findings_add(struct findings *f, const Health__Finding *finding);
 /* Format a text. These texts live in the arena. Without memory they are "", and the list has
  * failed. */
 char *findings_text(struct findings *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+char *findings_vtext(struct findings *f, const char *fmt, va_list ap);
 /* "0-2,5" of ascending ranks. */
 char *findings_ranks(struct findings *f, const uint32_t *ranks, size_t nr);
 /* "Rank 1 ONE" or "Ranks 1-2 MANY". */

@@ -3,7 +3,7 @@
  * so it places samples of the default classes, with and without the lost servers. It works on a
  * copy of the layout, which lets it yield, and is also the key of the cached result.
  */
-#include "server/mgmt/health/forecast.h"
+#include "server/mgmt/health/health.h"
 
 #include <sys/param.h>
 

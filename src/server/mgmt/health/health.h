@@ -8,7 +8,6 @@
 
 #include "proto/metrics.pb-c.h"
 #include "server/mgmt/health/findings.h"
-#include "server/mgmt/health/forecast.h"
 #include "server/mgmt/leader/cost.h"
 #include "server/mgmt/mgmt_internal.h"
 
@@ -21,6 +20,18 @@ struct health_rank {
 	uint32_t state;     /* enum sys_rank_state; SYS_ST_JOINED: it sends heartbeats */
 	const char *reason; /* for the state, or NULL */
 	bool explained;     /* a finding says why it does not serve */
+};
+
+enum loss_kind { LOSS_SERVER, LOSS_SERVERS, LOSS_RACK, LOSS_KIND_NR };
+
+/* A growth is the factor by which the data on the fullest target grows. All fields describe the
+ * layout after the pool's pending rebuilds, drains and extensions. */
+struct forecast {
+	double pending_growth;       /* through those changes */
+	double growth[LOSS_KIND_NR]; /* through the worst further loss; 0: none is promised */
+	uint32_t rd_fac;             /* the highest, and so the servers of LOSS_SERVERS */
+	bool has_spare;              /* the default classes leave a server to rebuild on */
+	bool needs_every_rack;       /* a class that has once survived a rack's loss does not now */
 };
 
 /* One judgement. Nothing yields while it is made, so pointers into the state stay valid. */
@@ -59,6 +70,9 @@ struct finding {
 
 /* --- judge.c --- */
 void health_add(struct health *h, const struct finding *finding);
+/* The same, with this text. */
+void health_say(struct health *h, struct finding finding, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 #define health_text(h, ...) findings_text((h)->findings, __VA_ARGS__)
 /* "0-2,5" */
 #define health_ranks_text(h, ranks, nr) findings_ranks((h)->findings, ranks, nr)
@@ -95,6 +109,24 @@ const Met__Shard *health_shard(const struct health *h, const struct st_pool *poo
 int health_report_store(struct mgmt *mgmt, const Health__ServerReport *report);
 /* Return the current report with this index; NULL after the last one. */
 const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
+
+/* --- forecast.c --- */
+/* A rebuild may always fill a target to this share. */
+#define REBUILD_FILL 0.92
+
+/* Without with_losses, this computes only pending_growth. It yields, so look the pool up again. */
+int co_fn forecast_get(struct mgmt *mgmt, const struct st_pool *pool, bool with_losses,
+		       struct forecast *ret_forecast);
+/* Return the share of the fullest target that may be used, if a rebuild with this growth is to fit.
+ * It fits if it ends within REBUILD_FILL, half of the free space, or what space_rb has kept. */
+double forecast_fill_max(const struct st_pool *pool, double growth);
+
+/* Return the share of a tier that is used. */
+static inline double
+tier_fill(uint64_t total, uint64_t free_bytes)
+{
+	return total > free_bytes ? (double)(total - free_bytes) / (double)total : 0;
+}
 
 /* --- the kinds of findings, in the order of the table in judge.c --- */
 
@@ -136,8 +168,8 @@ const char *health_emptiness(struct health *h, const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */
-/* Give the finding the ranks that are down in its pool, so that it is shown as their effect. */
-void health_name_down_ranks(struct health *h, struct finding *f);
+/* A finding that names the ranks which are down is shown as their effect. */
+health_test health_is_down;
 /* Each of these adds a finding if it knows why the pool is not being rebuilt, and returns whether
  * it has. */
 bool health_rebuild_delayed(struct health *h, const struct st_pool *pool);

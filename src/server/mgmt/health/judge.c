@@ -166,6 +166,17 @@ health_add(struct health *h, const struct finding *finding)
 }
 
 void
+health_say(struct health *h, struct finding finding, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	finding.text = findings_vtext(h->findings, fmt, ap);
+	va_end(ap);
+	health_add(h, &finding);
+}
+
+void
 health_add_ranks(struct health *h, bool (*test)(const struct health_rank *r),
 		 struct finding finding, const char *one, const char *many)
 {

@@ -28,23 +28,21 @@ mirrors_judge(struct health *h, const struct health_rank *r, const Met__Checks *
 			    .rank_nr = 1};
 
 	if (checks->unmirrored[0] != '\0') {
-		f.text = health_text(h,
-				     "Rank %u may not return from its drives if its server is "
-				     "reinstalled: %s. Keep the engine's directory.",
-				     r->rank->rank, checks->unmirrored);
-		health_add(h, &f);
+		health_say(h, f,
+			   "Rank %u may not return from its drives if its server is reinstalled: "
+			   "%s. Keep the engine's directory.",
+			   r->rank->rank, checks->unmirrored);
 	}
 	f.kind = "device_has_old_keys";
 	f.severity = HEALTH_WARNING;
 	for (size_t i = 0; i < checks->n_old_keys; i++) {
 		if (checks->old_keys[i] >= r->engine->n_devices)
 			continue;
-		f.text = health_text(h,
-				     "Device %s of rank %u has missed a change of the keys, so it "
-				     "may hold those of destroyed pools, or open with an earlier "
-				     "master key. Take it back, or erase it before it leaves.",
-				     r->engine->devices[checks->old_keys[i]], r->rank->rank);
-		health_add(h, &f);
+		health_say(h, f,
+			   "Device %s of rank %u has missed a change of the keys, so it may hold "
+			   "those of destroyed pools, or open with an earlier master key. Take it "
+			   "back, or erase it before it leaves.",
+			   r->engine->devices[checks->old_keys[i]], r->rank->rank);
 	}
 }
 

@@ -42,10 +42,9 @@ unused_targets(struct health *h, const struct st_pool *pool)
 
 	if (ranks == NULL)
 		return;
-	f.text = health_text(h, "Pool %s has excluded or drained targets on %s.", name, ranks);
 	f.command = health_text(h, "dmg pool reintegrate %s --ranks=%s", name,
 				health_ranks_text(h, f.ranks, f.rank_nr));
-	health_add(h, &f);
+	health_say(h, f, "Pool %s has excluded or drained targets on %s.", name, ranks);
 }
 
 /* Return the target that the pool's recovery waits for. That can also be a last copy, or a silent
@@ -100,14 +99,12 @@ no_room_judge(struct health *h, const struct st_pool *pool, const struct st_targ
 	if (!st_target_failed(t) || !health_serves(h, t->rank) ||
 	    health_rank(h, t->rank)->engine == NULL || health_shard(h, pool, t) != NULL)
 		return;
-	f.text =
-	    health_text(h,
-			"Rank %u cannot create its part of pool %s, which needs %s of SCM, %s of "
-			"NVMe and room for logs. Make room there, or give it larger devices. The "
-			"pool then takes it by itself.",
-			t->rank, health_pool_name(h, pool), bytes_fmt_dec(share.scm, scm),
-			bytes_fmt_dec(share.nvme, nvme));
-	health_add(h, &f);
+	health_say(h, f,
+		   "Rank %u cannot create its part of pool %s, which needs %s of SCM, %s of NVMe "
+		   "and room for logs. Make room there, or give it larger devices. The pool then "
+		   "takes it by itself.",
+		   t->rank, health_pool_name(h, pool), bytes_fmt_dec(share.scm, scm),
+		   bytes_fmt_dec(share.nvme, nvme));
 }
 
 static bool
@@ -135,15 +132,13 @@ too_full_judge(struct health *h, const struct st_pool *pool, health_test *is_ful
 
 	if (health_name_ranks(h, &f, is_full) == NULL)
 		return false;
-	f.text = health_text(h,
-			     "%s no room %s of pool %s, which %s. Delete data, or enlarge the "
-			     "pool. The %s then goes on by itself.",
-			     findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"),
-			     repair ? "to repair corrupt objects" : "for the resync", name,
-			     repair ? "lack redundancy" : "stays degraded",
-			     repair ? "repair" : "resync");
 	f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
-	health_add(h, &f);
+	health_say(h, f,
+		   "%s no room %s of pool %s, which %s. Delete data, or enlarge the pool. The %s "
+		   "then goes on by itself.",
+		   findings_of_ranks(h->findings, f.ranks, f.rank_nr, "has", "have"),
+		   repair ? "to repair corrupt objects" : "for the resync", name,
+		   repair ? "lack redundancy" : "stays degraded", repair ? "repair" : "resync");
 	return true;
 }
 
@@ -242,13 +237,13 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 		f.text = health_text(h, "Pool %s is %srebuilding. No command is needed.", name,
 				     degraded ? "degraded and " : "");
 		if (degraded)
-			health_name_down_ranks(h, &f);
+			health_name_ranks(h, &f, health_is_down);
 	} else if (degraded && !health_rebuild_delayed(h, pool)) {
 		f.kind = "pool_degraded";
 		f.text = health_text(
 		    h, "Pool %s is degraded until its missing targets return or are rebuilt.",
 		    name);
-		health_name_down_ranks(h, &f);
+		health_name_ranks(h, &f, health_is_down);
 	} else {
 		if (!degraded && !health_excluded_back(h, pool) && !health_rebuild_blocked(h, pool))
 			unused_targets(h, pool);

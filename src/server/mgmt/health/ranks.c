@@ -18,13 +18,13 @@ health_unstable_ranks(struct health *h)
 			continue;
 		f.kind = verdict == RANK_FLAPS ? "rank_flapping" : "rank_slow";
 		f.explains_ranks = ms_beat(h->mgmt, r->rank->rank, false)->stability.kept_out;
-		f.text = health_text(
-		    h, "Rank %u %s. %s. Check its log, and its server's memory, load and network.",
+		health_say(
+		    h, f,
+		    "Rank %u %s. %s. Check its log, and its server's memory, load and network.",
 		    r->rank->rank,
 		    verdict == RANK_FLAPS ? "fails again and again" : "runs too slowly",
 		    f.explains_ranks ? "It is kept out of service until it runs steadily"
 				     : "It stays in service because some data needs it");
-		health_add(h, &f);
 	}
 }
 

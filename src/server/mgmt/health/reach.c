@@ -117,11 +117,10 @@ links_judge(struct health *h)
 
 			if (!serves(health_rank(h, f.ranks[0])))
 				continue;
-			f.text = health_text(h,
-					     "Rank %u has not answered rank %u in time. If this "
-					     "lasts, check the network between their servers.",
-					     f.ranks[0], r->rank->rank);
-			health_add(h, &f);
+			health_say(h, f,
+				   "Rank %u has not answered rank %u in time. If this lasts, check "
+				   "the network between their servers.",
+				   f.ranks[0], r->rank->rank);
 			return;
 		}
 	}

@@ -9,20 +9,18 @@ enum { WARNING_PCT = 80 };
 static void
 warn(struct health *h, const struct st_pool *pool, const char *subject)
 {
-	health_add(h, &(struct finding){
-			  .kind = "service_records_full",
-			  .severity = HEALTH_WARNING,
-			  .pool = pool,
-			  .text = health_text(
-			      h,
-			      "%s has used over %d %% of its room for records in the management "
-			      "service, beyond which it gets no new containers, snapshots or "
-			      "attributes. Destroy some, or shorten a snap_schedule.",
-			      subject, WARNING_PCT),
-			  .command = pool != NULL ? health_text(h, "dmg pool list-quotas %s",
-								health_pool_name(h, pool))
-						  : NULL,
-		      });
+	health_say(h,
+		   (struct finding){.kind = "service_records_full",
+				    .severity = HEALTH_WARNING,
+				    .pool = pool,
+				    .command = pool != NULL
+						   ? health_text(h, "dmg pool list-quotas %s",
+								 health_pool_name(h, pool))
+						   : NULL},
+		   "%s has used over %d %% of its room for records in the management service, "
+		   "beyond which it gets no new containers, snapshots or attributes. Destroy some, "
+		   "or shorten a snap_schedule.",
+		   subject, WARNING_PCT);
 }
 
 /* Findings reach the status page, so they name a container instead of its owner. */

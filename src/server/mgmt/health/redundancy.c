@@ -10,16 +10,10 @@
 #include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/state_racks.h"
 
-static bool
-is_down(const struct health *h, const struct finding *f, const struct st_target *t)
+bool
+health_is_down(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return t->state == TGT_ST_DOWN;
-}
-
-void
-health_name_down_ranks(struct health *h, struct finding *f)
-{
-	health_name_ranks(h, f, is_down);
 }
 
 /* --- why the pool is not being rebuilt --- */
@@ -51,9 +45,8 @@ health_rebuild_delayed(struct health *h, const struct st_pool *pool)
 		why = health_text(h, "a rank has %u s to return (rebuild_delay)",
 				  (unsigned)ms_rebuild_delay_s(h->mgmt, pool));
 	}
-	f.text = health_text(h, "Pool %s is degraded without %s. Its rebuild waits because %s.",
-			     name, ranks, why);
-	health_add(h, &f);
+	health_say(h, f, "Pool %s is degraded without %s. Its rebuild waits because %s.", name,
+		   ranks, why);
 	return true;
 }
 
@@ -61,16 +54,6 @@ static bool
 is_down_with_shards(const struct health *h, const struct finding *f, const struct st_target *t)
 {
 	return st_target_down_with_shards(t);
-}
-
-/* Tell whether a drain or a reintegration is yet to happen. */
-static bool
-rebuild_is_wanted(const struct st_pool *pool)
-{
-	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
-		if (st_target_needs_rebuild(t))
-			return true;
-	return false;
 }
 
 static bool
@@ -90,15 +73,14 @@ health_excluded_back(struct health *h, const struct st_pool *pool)
 		return false;
 	if (health_name_ranks(h, &f, is_back_with_data) == NULL)
 		return false;
-	f.text = health_text(h,
-			     "%s back with data that pool %s could not rebuild elsewhere. Take the "
-			     "exclusion back to restore the pool.",
-			     findings_of_ranks(h->findings, f.ranks, f.rank_nr,
-					       "was excluded, and is", "were excluded, and are"),
-			     name);
 	f.command = health_text(h, "dmg pool reintegrate %s --ranks=%s", name,
 				health_ranks_text(h, f.ranks, f.rank_nr));
-	health_add(h, &f);
+	health_say(h, f,
+		   "%s back with data that pool %s could not rebuild elsewhere. Take the exclusion "
+		   "back to restore the pool.",
+		   findings_of_ranks(h->findings, f.ranks, f.rank_nr, "was excluded, and is",
+				     "were excluded, and are"),
+		   name);
 	return true;
 }
 
@@ -108,16 +90,13 @@ health_rebuild_blocked(struct health *h, const struct st_pool *pool)
 	struct finding f = {.kind = "rebuild_waits", .severity = HEALTH_WARNING, .pool = pool};
 	const char *ranks = health_name_ranks(h, &f, is_down_with_shards);
 
-	if (ranks == NULL || !rebuild_is_wanted(pool))
+	if (ranks == NULL || !st_pool_has(pool, st_target_needs_rebuild))
 		return false;
-	f.text =
-	    health_text(h,
-			"Pool %s cannot drain or reintegrate ranks while the only copy of some "
-			"data may be on %s. Bring that data back, or give it up with 'dmg "
-			"pool exclude --force'.",
-			health_pool_name(h, pool), ranks);
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
-	health_add(h, &f);
+	health_say(h, f,
+		   "Pool %s cannot drain or reintegrate ranks while the only copy of some data may "
+		   "be on %s. Bring that data back, or give it up with 'dmg pool exclude --force'.",
+		   health_pool_name(h, pool), ranks);
 	return true;
 }
 
@@ -212,14 +191,12 @@ rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited
 	f.severity = HEALTH_WARNING;
 	f.pool = cont->pool;
 	f.cont = NULL;
-	f.text =
-	    health_text(h,
-			"Pool %s lacks ranks %s, all in rack %.*s. Its containers with rd_fac %u "
-			"stay usable, unless another finding names them.",
-			health_pool_name(h, f.pool), health_ranks_text(h, f.ranks, f.rank_nr),
-			(int)fault_path_rack(path), path, state_protection(cont).rd_fac);
 	f.command = health_start_command(h, f.ranks, f.rank_nr);
-	health_add(h, &f);
+	health_say(h, f,
+		   "Pool %s lacks ranks %s, all in rack %.*s. Its containers with rd_fac %u stay "
+		   "usable, unless another finding names them.",
+		   health_pool_name(h, f.pool), health_ranks_text(h, f.ranks, f.rank_nr),
+		   (int)fault_path_rack(path), path, state_protection(cont).rd_fac);
 	return true;
 }
 
@@ -295,11 +272,10 @@ health_too_wide(struct health *h, const struct st_pool *pool)
 	if (!state_pool_narrow(h->st, pool))
 		return;
 	name = health_pool_name(h, pool);
-	f.text = health_text(h,
-			     "Pool %s %s objects that need %u fault domains, and fewer are left. "
-			     "Those objects stay degraded until you reintegrate or add ranks.",
-			     name, seen ? "has" : "may have", pool->move.width);
 	f.command = health_text(h, "dmg pool extend %s --ranks=RANKS", name);
-	health_name_down_ranks(h, &f);
-	health_add(h, &f);
+	health_name_ranks(h, &f, health_is_down);
+	health_say(h, f,
+		   "Pool %s %s objects that need %u fault domains, and fewer are left. Those "
+		   "objects stay degraded until you reintegrate or add ranks.",
+		   name, seen ? "has" : "may have", pool->move.width);
 }

@@ -20,23 +20,19 @@ health_schedules(struct health *h, const struct st_pool *pool)
 			continue;
 		pool_name = health_pool_name(h, pool);
 		name = health_cont_name(h, cont);
-		health_add(
-		    h,
-		    &(struct finding){
-			.kind = "snapshot_overdue",
-			.severity = HEALTH_WARNING,
-			.cont = cont,
-			.text = health_text(
-			    h, "Container %s of pool %s gets no scheduled snapshots, because %s.",
-			    name, pool_name,
-			    rc == -DER_OVERFLOW
-				? "it has as many snapshots as it may have. Destroy some, or "
-				  "shorten its snap_schedule"
-				: "some of the pool's ranks cannot take part"),
-			.command =
-			    rc == -DER_OVERFLOW
-				? health_text(h, "daos container list-snap %s %s", pool_name, name)
-				: "dmg system query",
-		    });
+		health_say(h,
+			   (struct finding){
+			       .kind = "snapshot_overdue",
+			       .severity = HEALTH_WARNING,
+			       .cont = cont,
+			       .command = rc == -DER_OVERFLOW
+					      ? health_text(h, "daos container list-snap %s %s",
+							    pool_name, name)
+					      : "dmg system query"},
+			   "Container %s of pool %s gets no scheduled snapshots, because %s.", name,
+			   pool_name,
+			   rc == -DER_OVERFLOW ? "it has as many snapshots as it may have. Destroy "
+						 "some, or shorten its snap_schedule"
+					       : "some of the pool's ranks cannot take part");
 	}
 }

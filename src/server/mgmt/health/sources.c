@@ -8,6 +8,7 @@
  */
 #include <daos_errno.h>
 
+#include "base/compare.h"
 #include "proto/metrics/metrics_pages.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/health/health.h"
@@ -203,23 +204,16 @@ bool
 health_device_doubted(struct mgmt *mgmt, uint32_t rank, uint32_t target)
 {
 	const struct health_sources *s = mgmt->health;
-	uint32_t lo = 0, hi = s != NULL ? s->answer_nr : 0;
+	const struct ms_answer *a = NULL;
+	const Met__Reply *rep;
 
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-		const Met__Reply *rep = (const Met__Reply *)s->answers[mid].rep;
-
-		if (s->answers[mid].rank == rank)
-			return rep == NULL || !rep->serving || target >= rep->n_targets ||
-			       (rep->targets[target]->bulk_failed ||
-				rep->targets[target]->meta_failed ||
-				rep->targets[target]->bulk_trouble == MET__TROUBLE__FAILS);
-		if (s->answers[mid].rank < rank)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return false;
+	if (s != NULL && s->answer_nr > 0)
+		a = bsearch(&rank, s->answers, s->answer_nr, sizeof(*a), compare_u32);
+	rep = a != NULL ? (const Met__Reply *)a->rep : NULL;
+	if (rep == NULL || !rep->serving || target >= rep->n_targets)
+		return a != NULL;
+	return rep->targets[target]->bulk_failed || rep->targets[target]->meta_failed ||
+	       rep->targets[target]->bulk_trouble == MET__TROUBLE__FAILS;
 }
 
 /* --- servers --- */

@@ -1,6 +1,6 @@
 /*
  * Warns of pools whose tiers are nearly full, because one full target stops the writes of all
- * objects that use it. It also words the forecasts (forecast.h): a pool is too full to rebuild a
+ * objects that use it. It also words the forecasts (forecast.c): a pool is too full to rebuild a
  * loss, would not survive that of a rack, or needs more room for its rebuild.
  */
 #include <sys/param.h>
@@ -95,17 +95,15 @@ tier_judge(struct health *h, const struct st_pool *pool, struct fill fill)
 
 	if (pct < WARNING_PCT)
 		return;
-	health_add(h, &(struct finding){
-			  .kind = "pool_full",
-			  .severity = pct >= CRITICAL_PCT ? HEALTH_CRITICAL : HEALTH_WARNING,
-			  .pool = pool,
-			  .text = health_text(
-			      h,
-			      "The %s tier of pool %s is %u %% full on one target. "
-			      "Delete files, snapshots or containers, or enlarge the pool.",
-			      fill.name, name, pct),
-			  .command = health_text(h, "dmg pool resize %s --size=SIZE", name),
-		      });
+	health_say(
+	    h,
+	    (struct finding){.kind = "pool_full",
+			     .severity = pct >= CRITICAL_PCT ? HEALTH_CRITICAL : HEALTH_WARNING,
+			     .pool = pool,
+			     .command = health_text(h, "dmg pool resize %s --size=SIZE", name)},
+	    "The %s tier of pool %s is %u %% full on one target. Delete files, snapshots or "
+	    "containers, or enlarge the pool.",
+	    fill.name, name, pct);
 }
 
 /* Report the smallest loss whose rebuild does not fit, or soon will not. Only that of one server is
@@ -126,16 +124,14 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 			continue;
 		f.severity = kind == LOSS_SERVER && !fits && ahead->has_spare ? HEALTH_WARNING
 									      : HEALTH_NOTICE;
-		f.text = health_text(
-		    h,
-		    "Pool %s %s too little free space to rebuild %s, which would fill the %s "
-		    "tier of one target to %.0f %%. The pool may be %.0f %% full, and is %.0f %% "
-		    "full. Delete data, or enlarge the pool.",
-		    name, fits ? "will soon have" : "has", losses[kind], fill.name,
-		    100 * fill.most * ahead->growth[kind], 100 * fill.mean * most / fill.most,
-		    100 * fill.mean);
 		f.command = health_text(h, "dmg pool resize %s --size=SIZE", name);
-		health_add(h, &f);
+		health_say(h, f,
+			   "Pool %s %s too little free space to rebuild %s, which would fill the "
+			   "%s tier of one target to %.0f %%. The pool may be %.0f %% full, and is "
+			   "%.0f %% full. Delete data, or enlarge the pool.",
+			   name, fits ? "will soon have" : "has", losses[kind], fill.name,
+			   100 * fill.most * ahead->growth[kind],
+			   100 * fill.mean * most / fill.most, 100 * fill.mean);
 		return;
 	}
 }
@@ -148,14 +144,12 @@ racks_judge(struct health *h, const struct st_pool *pool)
 	const char *name = health_pool_name(h, pool);
 	const bool renews = !state_renews(pool) && state_renewal_pct(h->st, pool) > 0;
 
-	f.text =
-	    health_text(h, "%s %s does not survive the loss of every rack any more. %s",
-			state_rebuild_has_goal(pool) ? "After its rebuild, pool" : "Pool", name,
-			renews ? "Its placement still counts servers that have left; renew it."
-			       : "Reintegrate or add servers until its racks are about equal.");
 	f.command = health_text(
 	    h, renews ? "dmg pool upgrade %s" : "dmg pool extend %s --ranks=RANKS", name);
-	health_add(h, &f);
+	health_say(h, f, "%s %s does not survive the loss of every rack any more. %s",
+		   state_rebuild_has_goal(pool) ? "After its rebuild, pool" : "Pool", name,
+		   renews ? "Its placement still counts servers that have left; renew it."
+			  : "Reintegrate or add servers until its racks are about equal.");
 }
 
 void

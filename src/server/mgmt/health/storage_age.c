@@ -41,10 +41,8 @@ outdated(struct health *h, const uint32_t *rank)
 		if (f.command == NULL)
 			f.command = health_text(h, ACCEPT "%u", *rank);
 	}
-	f.text = health_text(
-	    h, "Rank %u has returned with older storage, from %s, and does not serve. %s", *rank,
-	    time_text(h, s->ceiling), next);
-	health_add(h, &f);
+	health_say(h, f, "Rank %u has returned with older storage, from %s, and does not serve. %s",
+		   *rank, time_text(h, s->ceiling), next);
 }
 
 void
@@ -63,21 +61,18 @@ health_storage_ages(struct health *h)
 	}
 	if (nr == 0)
 		return;
-	health_add(h, &(struct finding){
-			  .kind = "service_outdated",
-			  .severity = HEALTH_CRITICAL,
-			  .ranks = h->scratch,
-			  .rank_nr = nr,
-			  .explains_ranks = true,
-			  .text = health_text(
-			      h,
-			      "%s newer storage than the management service, so no rank serves. "
-			      "To keep the newer data, run 'dmg system stop --force', stop "
-			      "daos_server on %s, and recover the service there.",
-			      findings_of_ranks(h->findings, h->scratch, nr, "has", "have"),
-			      state_rank(h->st, h->scratch[0])->control_addr),
-			  .command = "daos_server ms recover",
-		      });
+	health_say(h,
+		   (struct finding){.kind = "service_outdated",
+				    .severity = HEALTH_CRITICAL,
+				    .ranks = h->scratch,
+				    .rank_nr = nr,
+				    .explains_ranks = true,
+				    .command = "daos_server ms recover"},
+		   "%s newer storage than the management service, so no rank serves. To keep the "
+		   "newer data, run 'dmg system stop --force', stop daos_server on %s, and recover "
+		   "the service there.",
+		   findings_of_ranks(h->findings, h->scratch, nr, "has", "have"),
+		   state_rank(h->st, h->scratch[0])->control_addr);
 }
 
 void
@@ -88,19 +83,16 @@ health_older_data(struct health *h, const struct st_pool *pool)
 
 		if (cont->older_epoch == 0)
 			continue;
-		health_add(h,
-			   &(struct finding){
-			       .kind = "data_older",
-			       .severity = HEALTH_WARNING,
-			       .cont = cont,
-			       .text = health_text(
-				   h,
-				   "Container %s of pool %s may have older data: what it stores "
-				   "without redundancy on rank %u is from %s. Check or restore its "
-				   "files, and then clear this warning.",
-				   health_cont_name(h, cont), health_pool_name(h, pool),
-				   cont->older_rank, time_text(h, cont->older_epoch)),
-			       .command = health_text(h, ACCEPT "%u", cont->older_rank),
-			   });
+		health_say(
+		    h,
+		    (struct finding){.kind = "data_older",
+				     .severity = HEALTH_WARNING,
+				     .cont = cont,
+				     .command = health_text(h, ACCEPT "%u", cont->older_rank)},
+		    "Container %s of pool %s may have older data: what it stores without "
+		    "redundancy on rank %u is from %s. Check or restore its files, and then clear "
+		    "this warning.",
+		    health_cont_name(h, cont), health_pool_name(h, pool), cont->older_rank,
+		    time_text(h, cont->older_epoch));
 	}
 }

@@ -259,13 +259,11 @@ health_service_after_failure(struct health *h)
 		    promised > 1 ? ", or create all pools with --properties=svc_rf:1" : "");
 	else
 		return;
-	f.text =
-	    health_text(h,
-			"The management service would not survive the failures that it should. %s. "
-			"The service makes "
-			"a new replica as soon as a rank has working storage with room for one.",
-			why);
-	health_add(h, &f);
+	health_say(
+	    h, f,
+	    "The management service would not survive the failures that it should. %s. The service "
+	    "makes a new replica as soon as a rank has working storage with room for one.",
+	    why);
 }
 
 /* --- ranks fail: the other targets must be what the pool counts on --- */
@@ -307,14 +305,13 @@ health_pool_after_failure(struct health *h, const struct st_pool *pool)
 		return;
 	ranks = health_name_ranks(h, &f, is_undersized);
 	if (ranks != NULL) {
-		f.text = health_text(h,
-				     "Pool %s has not grown to its size on %s. Make room there, "
-				     "and repeat the change.",
-				     name, ranks);
 		f.command = health_text(h, "dmg pool resize %s --scm-size=%llu", name,
 					(unsigned long long)pool->size.scm *
 					    state_pool_first_rank_target_nr(pool));
-		health_add(h, &f);
+		health_say(h, f,
+			   "Pool %s has not grown to its size on %s. Make room there, and repeat "
+			   "the change.",
+			   name, ranks);
 	}
 	ranks = health_name_ranks(h, &f, is_absent);
 	if (ranks != NULL) {

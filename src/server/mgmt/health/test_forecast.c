@@ -6,7 +6,7 @@
 
 #include "proto/undelete.h"
 #include "runtime/answers.h"
-#include "server/mgmt/health/forecast.h"
+#include "server/mgmt/health/health.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_groups.h"
 

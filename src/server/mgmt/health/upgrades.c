@@ -44,16 +44,12 @@ health_pool_upgrade(struct health *h, const struct st_pool *pool)
 	if (lacking == 0)
 		return;
 	name = health_pool_name(h, pool);
-	health_add(
-	    h,
-	    &(struct finding){
-		.kind = "pool_not_upgraded",
-		.severity = HEALTH_NOTICE,
-		.pool = pool,
-		.text = health_text(
-		    h, "Pool %s does not use the features of release " RELEASE_NAME " yet.", name),
-		.command = health_text(h, "dmg pool upgrade %s", name),
-	    });
+	health_say(h,
+		   (struct finding){.kind = "pool_not_upgraded",
+				    .severity = HEALTH_NOTICE,
+				    .pool = pool,
+				    .command = health_text(h, "dmg pool upgrade %s", name)},
+		   "Pool %s does not use the features of release " RELEASE_NAME " yet.", name);
 }
 
 void

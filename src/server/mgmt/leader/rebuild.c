@@ -454,12 +454,13 @@ batch_is_due(const struct driver *d, const struct st_pool *pool, const struct po
 
 /* Find out whether the rest of the rebuild fits. It may always fill a target half. */
 static void co_fn
-room_check(struct driver *d, const struct st_pool *pool, struct poll *poll)
+room_check(struct driver *d, struct poll *poll)
 {
+	const struct st_pool *pool = driver_pool(d);
 	struct forecast ahead;
 
 	d->least_fill = MIN(d->least_fill, poll->fill > 0 ? poll->fill : 1);
-	poll->fits = poll->fill < 0.5 || !batch_is_due(d, pool, poll) ||
+	poll->fits = poll->fill < 0.5 || pool == NULL || !batch_is_due(d, pool, poll) ||
 		     forecast_get(d->mgmt, pool, false, &ahead) != 0 ||
 		     (pool = driver_pool(d)) == NULL ||
 		     poll->fill <= forecast_fill_max(pool, ahead.pending_growth);
@@ -512,9 +513,7 @@ drive_once(struct driver *d, const struct st_pool *pool)
 	}
 	if (!poll_targets(d, pool, &poll))
 		return false;
-	pool = driver_pool(d);
-	if (pool != NULL)
-		room_check(d, pool, &poll);
+	room_check(d, &poll);
 	pool = driver_pool(d);
 	if (pool == NULL || pool->map_version != d->map_ver || pool->move.phase == MOVE_NONE)
 		return false;

@@ -276,12 +276,6 @@ cost_visit(void *arg, const struct st_group *g)
 		   (empty_nr > g->tolerated ? COST_GONE : 0);
 }
 
-static bool
-is_in_earlier_loss(const void *loss, const struct st_target *t)
-{
-	return st_target_in_loss(t);
-}
-
 /* Return the container's cost: the upper bound, refined by the possible groups. They cannot refine
  * it while an earlier loss is being repaired, because older copies may have emptied shards that the
  * map does not show. */
@@ -292,7 +286,7 @@ cost_of(const struct st_cont *cont, const struct loss *loss)
 	struct group_search search = {cost_flags, cost_fseq, cost_visit, &c};
 	uint32_t bound = cost_bound(cont, loss);
 
-	if ((bound & ~COST_UNPROTECTED) == 0 || st_pool_any(cont->pool, is_in_earlier_loss, loss) ||
+	if ((bound & ~COST_UNPROTECTED) == 0 || st_pool_has(cont->pool, st_target_in_loss) ||
 	    !state_groups_visit(loss->st, cont->pool, state_protection(cont), &search))
 		return bound;
 	return (c.cost & ~bound & COST_RECENT) != 0 ? bound : bound & c.cost;

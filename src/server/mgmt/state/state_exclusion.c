@@ -41,10 +41,8 @@ has_to_leave(const void *set, const struct st_target *t)
 static bool
 may_defer(const struct st_pool *pool)
 {
-	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (st_target_in_loss(t))
-			return false;
-	return !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) && pool->move.status != -DER_RF &&
+	return !st_pool_has(pool, st_target_in_loss) &&
+	       !old_pool_rule(pool, OLD_FINAL_EXCLUSIONS) && pool->move.status != -DER_RF &&
 	       pool->move.status != -DER_CSUM;
 }
 

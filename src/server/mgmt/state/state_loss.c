@@ -182,8 +182,9 @@ is_absent(const void *arg, const struct st_target *t)
 	return st_target_absent(t);
 }
 
-bool
-state_all_tolerate_absent(const struct state *st, const struct st_pool *pool)
+/* Can every container do without the targets that are absent? */
+static bool
+all_tolerate_absent(const struct state *st, const struct st_pool *pool)
 {
 	for (uint32_t i = 0, seen = 0; i < pool->conts.nr; i++)
 		if (!state_protection_seen(pool->conts.v[i], &seen) &&
@@ -227,7 +228,7 @@ state_may_leave(const struct state *st, const struct st_pool *pool)
 		}
 	}
 	if (old_pool_rule(pool, OLD_WHOLE_REBUILDS))
-		return left > state_pool_tolerated(pool) && state_all_tolerate_absent(st, pool);
+		return left > state_pool_tolerated(pool) && all_tolerate_absent(st, pool);
 	return left > least_tolerated(pool) || (grows && left > 0);
 }
 
@@ -357,7 +358,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		if (status_of(cont).dcs_status == DAOS_PROP_CO_HEALTHY)
 			state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
 	}
-	if (!state_all_tolerate_absent(st, pool)) {
+	if (!all_tolerate_absent(st, pool)) {
 		role = TGT_ROLE_PARTIAL;
 		partial_fac_update(st, pool, false);
 		partial_fac_update(st, pool, true);

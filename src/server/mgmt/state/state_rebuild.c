@@ -48,15 +48,6 @@ state_map_version_per_target(const struct state *st, struct st_pool *pool,
 		pool->map_version += nr - 1;
 }
 
-static bool
-any_target(const struct st_pool *pool, bool (*test)(const struct st_target *t))
-{
-	for (uint32_t i = 0; i < st_record_nr(pool); i++)
-		if (test(&pool->targets[i]))
-			return true;
-	return false;
-}
-
 /* Tell whether the pool has stopped waiting for the target, and a rebuild has yet to change its
  * role. */
 static bool
@@ -101,13 +92,13 @@ state_rebuild_drops_rules(const struct st_pool *pool)
 		       state_rules_have(pool, RULE_SKIP, RULES_NEXT);
 
 	return state_rules_have(pool, RULE_ANY, RULES_PAST) && pool->move.status == 0 &&
-	       !any_target(pool, skipped ? ends_keeping : ends_partial);
+	       !st_pool_has(pool, skipped ? ends_keeping : ends_partial);
 }
 
 bool
 state_rebuild_has_goal(const struct st_pool *pool)
 {
-	return pool->move.goal_rest != pool->move.rest || any_target(pool, has_goal) ||
+	return pool->move.goal_rest != pool->move.rest || st_pool_has(pool, has_goal) ||
 	       state_rebuild_drops_rules(pool);
 }
 
@@ -122,7 +113,7 @@ is_replaced(const struct st_target *t)
 uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
-	if (any_target(pool, is_replaced))
+	if (st_pool_has(pool, is_replaced))
 		return 0;
 	return (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
 }
@@ -165,7 +156,7 @@ dependents_leave(struct st_pool *pool)
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->leave == TGT_ROLE_PARTIAL)
 			last_fseq = MAX(last_fseq, t->fseq);
-	if (any_target(pool, overtakes)) /* a resync that overtakes waits for nobody */
+	if (st_pool_has(pool, overtakes)) /* a resync that overtakes waits for nobody */
 		last_fseq = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (t->state == TGT_ST_DOWN || st_target_given_up(t))
@@ -199,7 +190,7 @@ pins_layout(const struct st_target *t)
 static uint32_t
 buckets_left(const struct st_pool *pool)
 {
-	if (pool->move.rest == 0 && (state_renews(pool) || any_target(pool, is_being_added)))
+	if (pool->move.rest == 0 && (state_renews(pool) || st_pool_has(pool, is_being_added)))
 		return MAP_BUCKET_NR;
 	return pool->move.rest;
 }
@@ -209,7 +200,7 @@ static bool
 buckets_are_pinned(const struct st_pool *pool, bool renews)
 {
 	return pool->move.status != 0 || state_interim_runs(pool) ||
-	       any_target(pool, pins_layout) || (renews && any_target(pool, is_leaving));
+	       st_pool_has(pool, pins_layout) || (renews && st_pool_has(pool, is_leaving));
 }
 
 /* Choose the buckets that the extension moves next: all, or `stride` of them. Returns whether that
@@ -244,7 +235,7 @@ bool
 state_extension_may_split(const struct st_pool *pool)
 {
 	return !old_pool_rule(pool, OLD_WHOLE_EXTENSIONS) && !state_interim_runs(pool) &&
-	       buckets_left(pool) - pool->move.goal_rest > 1 && !any_target(pool, pins_layout);
+	       buckets_left(pool) - pool->move.goal_rest > 1 && !st_pool_has(pool, pins_layout);
 }
 
 /* Record that the next batch replaces the failed targets in the groups whose key is below `end`. */
@@ -272,7 +263,7 @@ is_partial_down(const struct st_target *t)
 bool
 state_rebuild_may_rejoin(const struct st_pool *pool)
 {
-	return !old_pool_rule(pool, OLD_NO_GROUPS) && any_target(pool, is_partial_down);
+	return !old_pool_rule(pool, OLD_NO_GROUPS) && st_pool_has(pool, is_partial_down);
 }
 
 /* Begin the rebuild towards the present goals, with its first phase. */
@@ -322,16 +313,16 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 	bool always_extends = !old_pool_rule(pool, OLD_WHOLE_REBUILDS), none_missing, rejoins;
 	/* A drain or reintegration may move any group, so it also drains the excluded targets that
 	 * have returned. */
-	bool reshuffles = any_target(pool, st_target_needs_rebuild);
+	bool reshuffles = st_pool_has(pool, st_target_needs_rebuild);
 	struct st_move *move = &pool->move;
 
 	state_seats_readmit(pool);
 	none_missing =
-	    !any_target(pool, is_leaving) && !any_target(pool, st_target_down_with_shards);
-	rejoins = !interim && state_rebuild_may_rejoin(pool) && !any_target(pool, is_leaving);
+	    !st_pool_has(pool, is_leaving) && !st_pool_has(pool, st_target_down_with_shards);
+	rejoins = !interim && state_rebuild_may_rejoin(pool) && !st_pool_has(pool, is_leaving);
 	if (state_rules_leave_vacant(pool)) /* any container may have incomplete groups */
 		move->partial_fac[false] = move->partial_fac[true] = DAOS_PROP_CO_REDUN_RF4 + 1;
-	else if (!any_target(pool, is_partial))
+	else if (!st_pool_has(pool, is_partial))
 		move->partial_fac[false] = move->partial_fac[true] = 0;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
@@ -358,7 +349,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 		restart = true;
 	}
 	restart |= extension_batch_plan(pool);
-	restart |= state_rules_rejoin(pool, rejoins && any_target(pool, st_target_rejoins));
+	restart |= state_rules_rejoin(pool, rejoins && st_pool_has(pool, st_target_rejoins));
 	if (pool->rule_nr > 0 && move->phase != MOVE_PURGE)
 		restart |= state_rebuild_has_goal(pool) == (move->phase == MOVE_NONE);
 	if (restart) {
@@ -396,7 +387,7 @@ state_rebuild_may_batch(const struct st_pool *pool)
 	return pool->move.phase == MOVE_COPY && pool->move.copied_to == 0 &&
 	       pool->move.goal_rest == pool->move.rest &&
 	       (end == INTERIM_LAST_BATCH ||
-		(end == 0 && any_target(pool, has_goal) && !any_target(pool, has_other_goal)));
+		(end == 0 && st_pool_has(pool, has_goal) && !st_pool_has(pool, has_other_goal)));
 }
 
 int
@@ -413,7 +404,7 @@ state_rebuild_batch(struct state *st, struct st_pool *pool, uint32_t end)
 bool
 state_rebuild_may_skip(const struct st_pool *pool)
 {
-	return state_interim_runs(pool) || any_target(pool, ends_keeping);
+	return state_interim_runs(pool) || st_pool_has(pool, ends_keeping);
 }
 
 int
@@ -447,7 +438,7 @@ state_rebuild_root_blocker(const struct st_pool *pool)
 	const struct st_target *awaited = state_rebuild_waits_for(pool);
 
 	if (awaited == NULL || !(awaited->order == ORDER_WAITS ||
-				 (awaited->state == TGT_ST_UP && !any_target(pool, overtakes))))
+				 (awaited->state == TGT_ST_UP && !st_pool_has(pool, overtakes))))
 		return awaited;
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_absent(t) && t->fseq > awaited->fseq)
@@ -508,8 +499,8 @@ has_purged_batch(const struct st_pool *pool, const struct st_target *t)
 static void
 formers_update(struct st_pool *pool)
 {
-	bool undoable = pool->gap_nr == 0 && !any_target(pool, changes_other_role) &&
-			!any_target(pool, ends_partial) && pool->move.goal_rest == pool->move.rest;
+	bool undoable = pool->gap_nr == 0 && !st_pool_has(pool, changes_other_role) &&
+			!st_pool_has(pool, ends_partial) && pool->move.goal_rest == pool->move.rest;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		bool former = has_goal(t) ? t->state == TGT_ST_DOWN && !st_target_reverted(t) &&
@@ -529,7 +520,7 @@ formers_update(struct st_pool *pool)
 static bool
 release_formers(struct st_pool *pool)
 {
-	bool none_absent = !any_target(pool, st_target_absent), any = false;
+	bool none_absent = !st_pool_has(pool, st_target_absent), any = false;
 
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
 		if (st_target_former(t) && t->state == TGT_ST_UPIN &&

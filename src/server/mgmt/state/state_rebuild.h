@@ -28,6 +28,16 @@ target_set_has(const struct target_set *set, const struct st_target *t)
 	       (set->only == NULL || set->only(set->arg, t));
 }
 
+/* Tell whether a target or a gap passes the test. */
+static inline bool
+st_pool_has(const struct st_pool *pool, bool (*test)(const struct st_target *t))
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (test(t))
+			return true;
+	return false;
+}
+
 static inline bool
 st_pool_any(const struct st_pool *pool, bool (*test)(const void *arg, const struct st_target *t),
 	    const void *arg)
@@ -226,8 +236,6 @@ bool state_cont_margin_covers(const struct state *st, const struct st_cont *cont
 bool state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
 				  bool (*test)(const void *arg, const struct st_target *t),
 				  const void *arg);
-/* Can every container do without the targets that are absent? */
-bool state_all_tolerate_absent(const struct state *st, const struct st_pool *pool);
 /* Does the pool have objects that are wider than the fault domains that are left? */
 bool state_pool_narrow(const struct state *st, const struct st_pool *pool);
 /* Has a rebuild left groups of containers with redundancy as they were, or without a member? */
