@@ -120,7 +120,7 @@ writers_do_not_take_turns() {
 	END
 	far_mount --write-behind=all
 	trips_at_most 24 python3 writers.py far/writersNR 1048576
-	trips_at_most 60 python3 writers.py far/writers-smallNR 131072
+	trips_at_most 75 python3 writers.py far/writers-smallNR 131072
 	cmp <(head -c 4M /dev/zero | tr '\0' '\7') "$mnt/writers1/7"
 	cmp "$mnt/writers1/7" "$mnt/writers-small1/7"
 	rm -r "$mnt"/writers*

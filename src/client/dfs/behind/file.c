@@ -278,7 +278,7 @@ write_count(const struct delay *dl, size_t size)
 {
 	struct behind *b = dl->behind;
 	const struct dfs_inode *last = atomic_exchange(&b->writer, dl->inode);
-	const size_t most = dl->written_bytes < size ? FIRST_CROWD_BYTES : CROWD_BYTES;
+	const size_t most = dl->written_bytes < 2 * size ? FIRST_CROWD_BYTES : CROWD_BYTES;
 
 	if (last != NULL && last != dl->inode)
 		b->shared_nr = SHARED_NR;
