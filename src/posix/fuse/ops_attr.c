@@ -59,6 +59,7 @@ attrs_give(struct node *n, uint64_t asked_ns, const struct file_state *shown, st
 	double timeout;
 
 	node_lock(n);
+	pages_version_follow_locked(n);
 	timeout = attr_timeout_locked(n, asked_ns);
 	node_unlock(n);
 	if (n->obj != NULL && S_ISDIR(n->obj->mode))

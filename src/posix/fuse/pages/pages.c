@@ -47,6 +47,20 @@ pages_are_good_locked(struct node *n)
 	return is_same_locked(n, &known);
 }
 
+void
+pages_version_follow_locked(struct node *n)
+{
+	struct dfs_known known;
+
+	if (!n->paged || n->opened == NULL || !others_may_write(n->vol))
+		return;
+	dfs_obj_known(n->obj, &known);
+	if (is_same_locked(n, &known))
+		n->version = known.version;
+	else
+		mapping_track_locked(n, true);
+}
+
 static void
 version_note_locked(struct node *n, const struct dfs_known *known)
 {

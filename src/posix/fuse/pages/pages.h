@@ -25,6 +25,9 @@ enum refresh_for {
 struct file_state file_state_known(struct node *n, uint64_t asked_ns);
 /* Are the pages of the data that the mount knows? */
 bool pages_are_good_locked(struct node *n);
+/* Call before an answer with attributes. A new time changes the version without ending a watch, and
+ * would otherwise cost the pages much later. */
+void pages_version_follow_locked(struct node *n);
 /* With cache times: is the file unchanged, and are its pages within the time for data? The caller
  * drops them otherwise. */
 bool pages_still_good(struct node *n);
