@@ -808,7 +808,7 @@ MUTANTS = [
     ("a leader that stood still counts that time against leases", "../server/mgmt/leader/lease.c",
      "return ms < TICK_MAX_MS ? (uint32_t)ms : TICK_MAX_MS;", "return (uint32_t)ms;", "leases"),
     ("a renewal does not extend the lease", "../server/mgmt/requests/svc_node.c",
-     "ms_lease_renew(mgmt, node->uuid, msg->machine);", "", "leases"),
+     "ms_lease_renew(mgmt, msg->node.data, msg->machine, req->key);", "(void)0;", "leases"),
     ("a handle is an orphan although another node holds it", "../server/mgmt/state/state_node.c",
      "if (h->nodes.nr > 0)\n\t\treturn;", "", "leases"),
     ("the agent reads only the first page of its handles", "../server/agent/lease.c",

@@ -85,7 +85,7 @@ def changed_keys(site: Site, host: str, file: Json) -> dict[str, str]:
 
 
 def replicas(site: Site) -> list[str]:
-    """Chooses three servers in as many racks as it can. Keeps the first in its place, because a new one there could form a second system."""
+    """Chooses three servers in as many racks as it can. The first keeps its place, because a new one there could form a second system."""
     racks = {site.endpoint(host): site.choices["hardware"].get(host, {}).get("fault_path", "").rpartition("/")[0] or host
              for host in sorted(site.listed, key=lambda host: host in site.new)}
     kept = [name for config in site.configs.values() for name in config["mgmt_svc_replicas"] if name in racks]
