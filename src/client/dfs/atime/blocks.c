@@ -487,7 +487,8 @@ dfs_atimes_tend(dfs_t *dfs)
 
 	records_store_if_due(dfs);
 	dfs_lock(DFS_LOCK_ATIMES);
-	more = dfs->atimes->tended = more && dfs->atimes->changed_nr > 0;
+	more = more && dfs->atimes->changed_nr > 0;
+	dfs->atimes->tended = more;
 	dfs_unlock(DFS_LOCK_ATIMES);
 	return more;
 }
