@@ -77,7 +77,7 @@ TESTS = {
     "batch": ("tests/sim/test_sim_file_delegs", ["batch_beside_replacer"], SEEDS),
     "file-delegs-storm": ("tests/sim/test_sim_file_delegs", ["clients_away"], SEEDS),
     **{name: ("tests/sim/test_sim_heal", [name], SEEDS)
-       for name in ("power-cut", "very-late", "together", "first-returns", "two-at-a-time", "second-failure", "no-room", "other-pool", "scrub",
+       for name in ("power-cut", "very-late", "together", "first-returns", "two-at-a-time", "second-failure", "no-room", "rack-off", "other-pool", "scrub",
                     "each-group", "empty-beside-dead", "undecided", "parts", "one-stays-off", "bypass", "older-copy-off", "undecided-missed",
                     "none-kept", "missed-nothing", "gap-wiped", "roomless", "corrupt-source", "reboot-beside-gone", "two-cuts",
                     "current-serves", "old-attempt", "corrupt-groups")},
@@ -1021,6 +1021,7 @@ MUTANTS = [
     ("heal: writes separate ranks that failed together", "../server/mgmt/requests/svc_absence.c",
      "if (another_is_going(mgmt, pool))", "if (0 && another_is_going(mgmt, pool))", "together"),
     ("heal: a second failure deletes the copies", MR, " && !stray_is_needed(s, &ch->oid)", "", "second-failure"),
+    ("heal: a rebuild that does not fit never waits", "../server/mgmt/leader/rebuild.c", "(1 + d->least_fill) / 2", "(1 + d->least_fill)", "rack-off"),
     ("heal: a rebuild takes the writers' space", MT, "p->leaves_room = move->phase", "p->leaves_room = 0 && move->phase", "no-room"),
     ("heal: a silent rank holds every pool's history", "../server/mgmt/leader/silence.c", "if (s->pool_nr == 0)", "if (s->pool_nr < 9)", "other-pool"),
     ("heal: a scrub begins its object again", "../server/engine/scrub.c", "vos_scrub_dkey_seek(scrub, s->pos.page);", "", "scrub"),

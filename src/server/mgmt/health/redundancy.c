@@ -157,32 +157,16 @@ awaited_visit(void *arg, const struct st_group *g)
 			a->nr = ms_rank_insert(a->ranks, a->nr, m->record->rank);
 }
 
-/* The path of a missing rank if all of them are in one rack, or else NULL. */
-static const char *
-only_rack_missing(const struct health *h, const struct st_pool *pool)
-{
-	const char *found = NULL;
-
-	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		const char *path =
-		    is_missing(h, t) ? state_rank(h->st, t->rank)->fault_domain : NULL;
-
-		if (path != NULL && found != NULL && fault_path_cmp_racks(path, found) != 0)
-			return NULL;
-		found = path != NULL ? path : found;
-	}
-	return found;
-}
-
 static bool
 rack_judge(struct health *h, const struct st_cont *cont, struct awaited *awaited, struct finding f)
 {
-	const char *path;
+	const char *path = NULL;
 
 	if (awaited->rack_judged)
 		return awaited->rack_reported;
 	awaited->rack_judged = true;
-	path = only_rack_missing(h, cont->pool);
+	for (const struct st_target *t = cont->pool->targets; t < st_records_end(cont->pool); t++)
+		path = is_missing(h, t) ? state_rank(h->st, t->rank)->fault_domain : path;
 	if (path == NULL || state_protection(cont).rd_fac == 0 ||
 	    !state_rack_tolerates(h->st, cont, is_missing, h))
 		return false;

@@ -278,7 +278,8 @@ scene_no_room(uint64_t seed)
 	struct site *s = site_create(seed, 5, 1, 3);
 	uint32_t nr;
 
-	keep_for_rebuild(s, seed % 2 == 0 ? 10 : 5);
+	/* With 3 %, the targets stop the rebuild before the service does. */
+	keep_for_rebuild(s, seed % 2 == 0 ? 10 : 3);
 	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE) == 0);
 	nr = fill(s);
 	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE, true, 30 * SC_SEC));
