@@ -101,7 +101,8 @@ static double co_fn
 fullest_load(struct study *s, const struct pool_map *map, const struct oclass_shape *shape)
 {
 	struct place_shard members[PLACE_SHARD_MAX];
-	double most = 0, load = 0, target_nr = 0;
+	double most = 0, load = 0;
+	uint32_t target_nr = 0;
 
 	memset(s->loads, 0, s->id_nr * sizeof(*s->loads));
 	for (uint32_t i = 0; i < MAX(SAMPLE_GROUP_NR, SAMPLE_OBJECT_NR * shape->group_nr); i++) {
@@ -123,7 +124,8 @@ fullest_load(struct study *s, const struct pool_map *map, const struct oclass_sh
 		}
 		if (r == last || r[1].rack != r->rack || r[1].server_size != r->server_size) {
 			most = MAX(most, load / MAX(target_nr, 1));
-			load = target_nr = 0;
+			load = 0;
+			target_nr = 0;
 		}
 	}
 	return most;

@@ -207,8 +207,8 @@ def container(pool: str, label: str, file_class: str) -> Json:
 
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
-                   "container": container, "drain": drain, "remove": remove, "destroy": destroy, "evict": evict,
-                   "unlabel": drives.unlabel, "recover": recover, "convert": convert, "directories": keys.open_directories,
-                   "firewall": firewall.open_ports, "former_admin": keys.delete_admin, "revoke": revoke}
+                   "container": container, "drain": drain, "remove": remove, "destroy": destroy, "evict": evict, "unlabel": drives.unlabel,
+                   "recover": recover, "convert": convert, "directories": keys.open_directories, "firewall": firewall.open_ports,
+                   "former_admin": keys.delete_admin, "revoke": revoke}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))
