@@ -252,11 +252,7 @@ daos_array_open_with_attr(daos_handle_t coh, daos_obj_id_t oid, daos_handle_t th
 int
 daos_array_close(daos_handle_t oh, daos_event_t *ev)
 {
-	struct client *client = client_default();
-
-	if (client == NULL)
-		return -DER_UNINIT;
-	return op_done(ev, handle_close(client_handles(client), oh, DAOS_HTYPE_ARRAY));
+	return op_close(ev, oh, DAOS_HTYPE_ARRAY);
 }
 
 int

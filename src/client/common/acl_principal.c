@@ -38,25 +38,15 @@ daos_acl_principal_is_valid(const char *name)
 	return at != NULL;
 }
 
-/* The name in front of the @, for the caller to free. */
-static int
-principal_name(const char *principal, char **ret_name)
-{
-	if (!daos_acl_principal_is_valid(principal))
-		return -DER_INVAL;
-	*ret_name = d_strndup(principal, strcspn(principal, "@"));
-	return *ret_name == NULL ? -DER_NOMEM : 0;
-}
-
 /*
- * One question to the user database: by name, or with name NULL by uid. ret_name is for the caller
- * to free. The buffer grows until the answer fits.
+ * One question to the database of users or of groups: by name, or with name NULL by *id. ret_name
+ * is for the caller to free. The buffer grows until the answer fits.
  */
 static int
-user_query(const char *name, uid_t uid, uid_t *ret_uid, char **ret_name)
+db_query(bool of_users, const char *name, uint32_t *id, char **ret_name)
 {
-	struct passwd pwd;
-	struct passwd *found = NULL;
+	struct passwd pwd, *user = NULL;
+	struct group grp, *group = NULL;
 	size_t size = DB_BUF_MIN;
 	char *buf = NULL;
 	int rc;
@@ -66,13 +56,17 @@ user_query(const char *name, uid_t uid, uid_t *ret_uid, char **ret_name)
 		buf = d_malloc(size);
 		if (buf == NULL)
 			return -DER_NOMEM;
-		rc = name != NULL ? getpwnam_r(name, &pwd, buf, size, &found)
-				  : getpwuid_r(uid, &pwd, buf, size, &found);
+		if (of_users)
+			rc = name != NULL ? getpwnam_r(name, &pwd, buf, size, &user)
+					  : getpwuid_r(*id, &pwd, buf, size, &user);
+		else
+			rc = name != NULL ? getgrnam_r(name, &grp, buf, size, &group)
+					  : getgrgid_r(*id, &grp, buf, size, &group);
 		size *= 2;
 	} while (rc == ERANGE && size <= DB_BUF_MAX);
-	if (rc == 0 && found != NULL) {
-		*ret_uid = pwd.pw_uid;
-		*ret_name = d_asprintf2(&rc, "%s@", pwd.pw_name);
+	if (rc == 0 && (user != NULL || group != NULL)) {
+		*id = user != NULL ? pwd.pw_uid : grp.gr_gid;
+		*ret_name = d_asprintf2(&rc, "%s@", user != NULL ? pwd.pw_name : grp.gr_name);
 		rc = *ret_name == NULL ? -DER_NOMEM : 0;
 	} else {
 		rc = rc == 0 ? -DER_NONEXIST : d_errno2der(rc);
@@ -81,84 +75,42 @@ user_query(const char *name, uid_t uid, uid_t *ret_uid, char **ret_name)
 	return rc;
 }
 
-/* As user_query(), for groups. */
+/* It looks up the name in front of the @. */
 static int
-group_query(const char *name, gid_t gid, gid_t *ret_gid, char **ret_name)
+principal_to_id(bool of_user, const char *principal, uint32_t *ret_id)
 {
-	struct group grp;
-	struct group *found = NULL;
-	size_t size = DB_BUF_MIN;
-	char *buf = NULL;
+	char *name, *full = NULL;
 	int rc;
 
-	do {
-		d_free(buf);
-		buf = d_malloc(size);
-		if (buf == NULL)
-			return -DER_NOMEM;
-		rc = name != NULL ? getgrnam_r(name, &grp, buf, size, &found)
-				  : getgrgid_r(gid, &grp, buf, size, &found);
-		size *= 2;
-	} while (rc == ERANGE && size <= DB_BUF_MAX);
-	if (rc == 0 && found != NULL) {
-		*ret_gid = grp.gr_gid;
-		*ret_name = d_asprintf2(&rc, "%s@", grp.gr_name);
-		rc = *ret_name == NULL ? -DER_NOMEM : 0;
-	} else {
-		rc = rc == 0 ? -DER_NONEXIST : d_errno2der(rc);
-	}
-	d_free(buf);
+	if (ret_id == NULL || !daos_acl_principal_is_valid(principal))
+		return -DER_INVAL;
+	name = d_strndup(principal, strcspn(principal, "@"));
+	rc = name != NULL ? db_query(of_user, name, ret_id, &full) : -DER_NOMEM;
+	d_free(full);
+	d_free(name);
 	return rc;
 }
 
 int
 daos_acl_uid_to_principal(uid_t uid, char **name)
 {
-	if (name == NULL)
-		return -DER_INVAL;
-	return user_query(NULL, uid, &uid, name);
+	return name != NULL ? db_query(true, NULL, &uid, name) : -DER_INVAL;
 }
 
 int
 daos_acl_gid_to_principal(gid_t gid, char **name)
 {
-	if (name == NULL)
-		return -DER_INVAL;
-	return group_query(NULL, gid, &gid, name);
+	return name != NULL ? db_query(false, NULL, &gid, name) : -DER_INVAL;
 }
 
 int
 daos_acl_principal_to_uid(const char *principal, uid_t *uid)
 {
-	char *full = NULL;
-	char *name;
-	int rc;
-
-	if (uid == NULL)
-		return -DER_INVAL;
-	rc = principal_name(principal, &name);
-	if (rc != 0)
-		return rc;
-	rc = user_query(name, 0, uid, &full);
-	d_free(full);
-	d_free(name);
-	return rc;
+	return principal_to_id(true, principal, uid);
 }
 
 int
 daos_acl_principal_to_gid(const char *principal, gid_t *gid)
 {
-	char *full = NULL;
-	char *name;
-	int rc;
-
-	if (gid == NULL)
-		return -DER_INVAL;
-	rc = principal_name(principal, &name);
-	if (rc != 0)
-		return rc;
-	rc = group_query(name, 0, gid, &full);
-	d_free(full);
-	d_free(name);
-	return rc;
+	return principal_to_id(false, principal, gid);
 }

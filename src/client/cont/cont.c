@@ -174,13 +174,11 @@ uint32_t
 dc_cont_orphan_targets(daos_handle_t coh)
 {
 	CONT_PIN(cont, client_default(), coh);
-	uint32_t nr;
 
 	if (cont == NULL)
 		return 0;
 	MAP_PIN(map, cont->pool);
-	nr = pool_map_member_nr(map);
-	return nr;
+	return pool_map_member_nr(map);
 }
 
 int
@@ -378,10 +376,8 @@ cont_create_op(struct op *op, void *arg)
 {
 	struct create_args *args = arg;
 	POOL_PIN(pool, op->ctx->client, args->poh);
-	int rc = -DER_NO_HDL;
+	int rc = pool != NULL ? cont_create(op, pool, args) : -DER_NO_HDL;
 
-	if (pool != NULL)
-		rc = cont_create(op, pool, args);
 	prop_msgs_free(args->props, args->prop_nr);
 	return rc;
 }
@@ -634,10 +630,8 @@ cont_open_op(struct op *op, void *arg)
 	struct open_args *args = arg;
 	struct client *client = op->ctx->client;
 	POOL_PIN(pool, client, args->poh);
-	int rc = -DER_NO_HDL;
+	int rc = pool != NULL ? cont_open(op, pool, args) : -DER_NO_HDL;
 
-	if (pool != NULL)
-		rc = cont_open(op, pool, args);
 	client_hold_drop(client, &args->hold);
 	return rc;
 }
@@ -859,14 +853,12 @@ dc_cont_misplaced_by(daos_handle_t coh, d_iov_t glob)
 {
 	CONT_PIN(cont, client_default(), coh);
 	struct codec_rd rd;
-	bool misplaced;
 
 	if (cont == NULL)
 		return false;
 	codec_rd_init(&rd, glob.iov_buf, glob.iov_len);
-	misplaced =
-	    cont->summaries && codec_rd_u32(&rd) == GLOB_MAGIC && codec_rd_u32(&rd) == GLOB_VERSION;
-	return misplaced;
+	return cont->summaries && codec_rd_u32(&rd) == GLOB_MAGIC &&
+	       codec_rd_u32(&rd) == GLOB_VERSION;
 }
 
 /* --- the past --- */

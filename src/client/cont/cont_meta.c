@@ -135,10 +135,8 @@ cont_set_prop_op(struct op *op, void *arg)
 {
 	struct set_prop_args *args = arg;
 	CONT_PIN(cont, op->ctx->client, args->coh);
-	int rc = -DER_NO_HDL;
+	int rc = cont != NULL ? cont_set_props(op, cont, args->props, args->nr) : -DER_NO_HDL;
 
-	if (cont != NULL)
-		rc = cont_set_props(op, cont, args->props, args->nr);
 	prop_msgs_free(args->props, args->nr);
 	return rc;
 }

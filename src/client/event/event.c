@@ -487,6 +487,14 @@ op_done(daos_event_t *event, int rc)
 	return 0;
 }
 
+int
+op_close(daos_event_t *ev, daos_handle_t hdl, uint32_t type)
+{
+	struct handle_tbl *handles = client_handles(client_default());
+
+	return handles != NULL ? op_done(ev, handle_close(handles, hdl, type)) : -DER_UNINIT;
+}
+
 void
 daos_event_errno_rc(struct daos_event *event)
 {

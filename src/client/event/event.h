@@ -22,6 +22,8 @@ int op_run_write(daos_event_t *ev, op_fn_t fn, void *args, size_t args_size, enu
  * Complete ev at once with rc (a call that had nothing to wait for), or return rc when ev is NULL.
  */
 int op_done(daos_event_t *ev, int rc);
+/* op_done() with the result of closing a handle of that type. */
+int op_close(daos_event_t *ev, daos_handle_t hdl, uint32_t type);
 
 /* From now on ev_error of this event is a positive errno: for libdfs. Exported by libdaos. */
 __attribute__((visibility("default"))) void daos_event_errno_rc(struct daos_event *ev);

@@ -16,52 +16,17 @@
 
 static char kv_akey[] = "0";
 
-static struct obj *
-kv_get_obj(struct client *client, daos_handle_t oh)
-{
-	return handle_get(client_handles(client), oh, DAOS_HTYPE_KV);
-}
-
-static void
-kv_free(void *arg)
-{
-	obj_unref(arg);
-}
-
 int
 daos_kv_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handle_t *oh,
 	     daos_event_t *ev)
 {
-	struct client *client = client_default();
-	CONT_PIN(cont, client, coh);
-	struct obj *obj;
-	int rc;
-
-	if (client == NULL)
-		return -DER_UNINIT;
-	if (oh == NULL)
-		return -DER_INVAL;
-	if (!daos_is_kv(oid))
-		return op_done(ev, -DER_INVAL);
-	if (cont == NULL)
-		return op_done(ev, -DER_NO_HDL);
-	rc = obj_open(cont, oid, mode, &obj);
-	if (rc == 0) {
-		rc = handle_add(client_handles(client), DAOS_HTYPE_KV, obj, kv_free, oh);
-		if (rc != 0)
-			obj_unref(obj);
-	}
-	return op_done(ev, rc);
+	return obj_hdl_open(coh, oid, mode, DAOS_HTYPE_KV, oh, ev);
 }
 
 int
 daos_kv_close(daos_handle_t oh, daos_event_t *ev)
 {
-	struct client *client = client_default();
-
-	if (client == NULL)
-		return -DER_UNINIT;
-	return op_done(ev, handle_close(client_handles(client), oh, DAOS_HTYPE_KV));
+	return op_close(ev, oh, DAOS_HTYPE_KV);
 }
 
 /* --- values --- */
@@ -210,7 +175,7 @@ kv_with(struct op *op, void *arg, bool change,
 	int (*fn)(struct op *op, struct obj *obj, const struct kv_args *))
 {
 	const struct kv_args *args = arg;
-	struct obj *obj = kv_get_obj(op->ctx->client, args->oh);
+	PIN(obj, obj, handle_pin(client_handles(op->ctx->client), args->oh, DAOS_HTYPE_KV));
 	int rc;
 
 	if (obj == NULL)
@@ -218,7 +183,6 @@ kv_with(struct op *op, void *arg, bool change,
 	rc = tx_join(op, obj->cont, args->th, change);
 	if (rc == 0)
 		rc = fn(op, obj, args);
-	handle_put(client_handles(op->ctx->client), args->oh);
 	return rc;
 }
 
@@ -298,7 +262,7 @@ static int co_fn
 kv_list_op(struct op *op, void *arg)
 {
 	struct kv_list_args *args = arg;
-	struct obj *obj = kv_get_obj(op->ctx->client, args->oh);
+	PIN(obj, obj, handle_pin(client_handles(op->ctx->client), args->oh, DAOS_HTYPE_KV));
 	int rc;
 
 	if (obj == NULL)
@@ -307,7 +271,6 @@ kv_list_op(struct op *op, void *arg)
 	if (rc == 0)
 		rc =
 		    obj_list_full_keys(op, obj, NULL, args->nr, args->kds, args->sgl, args->anchor);
-	handle_put(client_handles(op->ctx->client), args->oh);
 	return rc;
 }
 

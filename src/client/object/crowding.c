@@ -41,14 +41,9 @@ uint32_t
 dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid)
 {
 	CONT_PIN(cont, client_default(), coh);
-	uint32_t sum = 0;
 
-	if (cont == NULL)
+	if (cont == NULL || !pool_fills_differ(cont->pool))
 		return 0;
-	if (pool_fills_differ(cont->pool)) {
-		MAP_PIN(map, cont->pool);
-
-		sum = crowding_in(cont, map, oid);
-	}
-	return sum;
+	MAP_PIN(map, cont->pool);
+	return crowding_in(cont, map, oid);
 }

@@ -123,8 +123,8 @@ obj_check_writable(const struct obj *obj)
 }
 
 int
-daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handle_t *oh,
-	      daos_event_t *ev)
+obj_hdl_open(daos_handle_t coh, daos_obj_id_t oid, uint32_t mode, uint32_t type, daos_handle_t *oh,
+	     daos_event_t *ev)
 {
 	struct client *client = client_default();
 	CONT_PIN(cont, client, coh);
@@ -135,11 +135,13 @@ daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_hand
 		return -DER_UNINIT;
 	if (oh == NULL)
 		return -DER_INVAL;
+	if (type == DAOS_HTYPE_KV && !daos_is_kv(oid))
+		return op_done(ev, -DER_INVAL);
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);
 	rc = obj_open(cont, oid, mode, &obj);
 	if (rc == 0) {
-		rc = handle_add(client_handles(client), DAOS_HTYPE_OBJ, obj, obj_hdl_free, oh);
+		rc = handle_add(client_handles(client), type, obj, obj_hdl_free, oh);
 		if (rc != 0)
 			obj_unref(obj);
 	}
@@ -147,13 +149,16 @@ daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_hand
 }
 
 int
+daos_obj_open(daos_handle_t coh, daos_obj_id_t oid, unsigned int mode, daos_handle_t *oh,
+	      daos_event_t *ev)
+{
+	return obj_hdl_open(coh, oid, mode, DAOS_HTYPE_OBJ, oh, ev);
+}
+
+int
 daos_obj_close(daos_handle_t oh, daos_event_t *ev)
 {
-	struct client *client = client_default();
-
-	if (client == NULL)
-		return -DER_UNINIT;
-	return op_done(ev, handle_close(client_handles(client), oh, DAOS_HTYPE_OBJ));
+	return op_close(ev, oh, DAOS_HTYPE_OBJ);
 }
 
 /* --- layout --- */

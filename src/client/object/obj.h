@@ -53,6 +53,9 @@ struct obj {
 int obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj);
 /* The same whatever rd_fac is: for those who go through what is there. */
 int obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj);
+/* daos_obj_open() for a handle of that type. */
+int obj_hdl_open(daos_handle_t coh, daos_obj_id_t oid, uint32_t mode, uint32_t type,
+		 daos_handle_t *oh, daos_event_t *ev);
 struct obj *obj_ref(struct obj *obj);
 void obj_unref(struct obj *obj);
 #define OBJ_PIN(var, client, hdl)                                                                  \

@@ -479,6 +479,19 @@ obj_has_records(struct op *op, struct obj *obj, daos_key_t *dkey, daos_iod_t *io
 	return 0;
 }
 
+/* Join the transaction, check the first key_nr keys, and replace long keys by their aliases. */
+static int co_fn
+listing_begin(struct aliases *a, daos_handle_t th, int key_nr, daos_key_t **dkey, daos_key_t **akey)
+{
+	int rc = a->obj != NULL ? tx_join(a->op, a->obj->cont, th, false) : -DER_NO_HDL;
+
+	if (rc == 0 && key_nr > 0)
+		rc = obj_check_dkey(a->obj, *dkey);
+	if (rc == 0 && key_nr > 1)
+		rc = obj_check_akey(a->obj, *akey);
+	return rc != 0 ? rc : alias_pair(a, dkey, akey);
+}
+
 static int co_fn
 recx_op(struct op *op, void *arg)
 {
@@ -486,20 +499,9 @@ recx_op(struct op *op, void *arg)
 	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
-	int rc;
+	int rc = listing_begin(&aliases, args->th, 2, &args->dkey, &args->akey);
 
-	if (obj == NULL)
-		return -DER_NO_HDL;
-	rc = tx_join(op, obj->cont, args->th, false);
-	if (rc == 0)
-		rc = obj_check_dkey(obj, args->dkey);
-	if (rc == 0)
-		rc = obj_check_akey(obj, args->akey);
-	if (rc == 0)
-		rc = alias_pair(&aliases, &args->dkey, &args->akey);
-	if (rc == 0)
-		rc = recx_list(op, obj, args);
-	return rc;
+	return rc != 0 ? rc : recx_list(op, obj, args);
 }
 
 int
@@ -543,15 +545,8 @@ keys_op(struct op *op, void *arg)
 	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
-	int rc;
+	int rc = listing_begin(&aliases, args->th, args->dkey != NULL, &args->dkey, NULL);
 
-	if (obj == NULL)
-		return -DER_NO_HDL;
-	rc = tx_join(op, obj->cont, args->th, false);
-	if (rc == 0 && args->dkey != NULL)
-		rc = obj_check_dkey(obj, args->dkey);
-	if (rc == 0)
-		rc = alias_pair(&aliases, &args->dkey, NULL);
 	if (rc == 0 && args->sink.akey != NULL)
 		rc = obj->ec.p > 0 ? -DER_NOSYS
 				   : keys_list(op, obj, NULL, args->nr, args->kds, args->sgl,
@@ -683,20 +678,10 @@ seek_op(struct op *op, void *arg)
 	OBJ_PIN(obj, op->ctx->client, args->oh);
 	CLEANUP(aliases_fini)
 	struct aliases aliases = {.op = op, .obj = obj};
-	int rc;
+	int rc =
+	    listing_begin(&aliases, args->th, 1 + (args->akey != NULL), &args->dkey, &args->akey);
 
-	if (obj == NULL)
-		return -DER_NO_HDL;
-	rc = tx_join(op, obj->cont, args->th, false);
-	if (rc == 0)
-		rc = obj_check_dkey(obj, args->dkey);
-	if (rc == 0 && args->akey != NULL)
-		rc = obj_check_akey(obj, args->akey);
-	if (rc == 0)
-		rc = alias_pair(&aliases, &args->dkey, &args->akey);
-	if (rc == 0)
-		rc = seek_run(op, obj, args);
-	return rc;
+	return rc != 0 ? rc : seek_run(op, obj, args);
 }
 
 int

@@ -213,15 +213,13 @@ dc_class_fits(daos_handle_t coh, daos_oclass_id_t cid)
 {
 	CONT_PIN(cont, client_default(), coh);
 	struct oclass_shape shape;
-	bool fits;
 
 	if (cont == NULL)
 		return false;
 	MAP_PIN(map, cont->pool);
-	fits = oid_class(cont, map, DAOS_OT_ARRAY_BYTE, 0, &cid) == 0 &&
+	return oid_class(cont, map, DAOS_OT_ARRAY_BYTE, 0, &cid) == 0 &&
 	       oclass_shape(map, cid, cont->place_flags, &shape) == 0 &&
 	       shape.group_size - shape.data_nr >= cont->redun_fac;
-	return fits;
 }
 
 int

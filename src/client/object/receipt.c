@@ -183,8 +183,7 @@ ask_op(struct op *op, void *arg)
 	    obj_layout_get(obj, &layout) == 0)
 		rc = members_ask(op, obj, layout, a->update);
 	obj_layout_put(layout);
-	if (obj != NULL)
-		obj_unref(obj);
+	obj_unref(obj);
 	return rc;
 }
 

@@ -80,9 +80,8 @@ bool
 dc_cont_has_user_directories(daos_handle_t coh)
 {
 	CONT_PIN(cont, client_default(), coh);
-	const bool has = cont != NULL && cont->user_directories;
 
-	return has;
+	return cont != NULL && cont->user_directories;
 }
 
 struct naming {

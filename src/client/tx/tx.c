@@ -76,11 +76,7 @@ tx_check(struct client *client, const struct cont *cont, daos_handle_t th, bool 
 int
 daos_tx_close(daos_handle_t th, daos_event_t *ev)
 {
-	struct client *client = client_default();
-
-	if (client == NULL)
-		return -DER_UNINIT;
-	return op_done(ev, handle_close(client_handles(client), th, DAOS_HTYPE_TX));
+	return op_close(ev, th, DAOS_HTYPE_TX);
 }
 
 int

@@ -17,27 +17,6 @@ enum {
 	MOVE_TRIES = 32, /* ids, to find one in a group that is not lost */
 };
 
-/* EINVAL: not a POSIX container. */
-static int
-roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret)
-{
-	daos_prop_t *prop = daos_prop_alloc(2);
-	int rc;
-
-	if (prop == NULL)
-		return ENOMEM;
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
-	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_ROOTS;
-	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
-	if (rc == 0 && (prop->dpp_entries[0].dpe_val != DAOS_PROP_CO_LAYOUT_POSIX ||
-			prop->dpp_entries[1].dpe_val_ptr == NULL))
-		rc = EINVAL;
-	if (rc == 0)
-		*ret = *(struct daos_prop_co_roots *)prop->dpp_entries[1].dpe_val_ptr;
-	daos_prop_free(prop);
-	return rc;
-}
-
 static int
 sb_read_at(daos_handle_t coh, daos_obj_id_t oid, struct sb *sb)
 {
@@ -151,7 +130,7 @@ dfs_fix_sb(daos_handle_t coh, const dfs_attr_t *attr)
 	struct daos_prop_co_roots roots = {0};
 	struct sb sb, fresh;
 	struct dc_losses losses;
-	int rc = roots_get(coh, &roots);
+	int rc = cont_roots_get(coh, &roots);
 
 	if (rc == 0)
 		rc = daos_der2errno(dc_losses_query(coh, &losses));
@@ -175,7 +154,7 @@ dfs_fix_root(daos_handle_t coh)
 	struct daos_prop_co_roots roots = {0};
 	struct sb sb;
 	struct dc_losses losses;
-	int rc = roots_get(coh, &roots);
+	int rc = cont_roots_get(coh, &roots);
 
 	if (rc == 0)
 		rc = daos_der2errno(dc_losses_query(coh, &losses));

@@ -173,6 +173,26 @@ needs_layout_4(const dfs_t *dfs, const char *feature)
 }
 
 int
+cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret)
+{
+	daos_prop_t *prop = daos_prop_alloc(2);
+	int rc;
+
+	if (prop == NULL)
+		return ENOMEM;
+	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
+	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_ROOTS;
+	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
+	if (rc == 0 && prop->dpp_entries[0].dpe_val != DAOS_PROP_CO_LAYOUT_POSIX)
+		rc = EINVAL;
+	*ret = (struct daos_prop_co_roots){0};
+	if (rc == 0 && prop->dpp_entries[1].dpe_val_ptr != NULL)
+		*ret = *(struct daos_prop_co_roots *)prop->dpp_entries[1].dpe_val_ptr;
+	daos_prop_free(prop);
+	return rc;
+}
+
+int
 cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell)
 {
 	daos_prop_t *prop = daos_prop_alloc(2);

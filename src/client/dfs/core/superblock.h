@@ -45,6 +45,9 @@ uint32_t class_data_cells(daos_oclass_id_t cid); /* 0: it has no parity */
 /* Find the class that the automatic choice gives in this container, by asking for an object id. */
 int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char *hints,
 		  daos_oclass_id_t *ret);
+/* Get the ids of the superblock and the root, which may be nil. EINVAL: it is no POSIX container.
+ */
+int cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret);
 /* Get what the container's properties ask of classes. */
 int cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell);
 /* Check that a requested class tolerates the failures that the container promises. RP_XSF always

@@ -279,43 +279,36 @@ struct all_head {
 	uint32_t pool_len, cont_len, mount_len;
 };
 
+/* Parts without a buffer get their lengths. */
+static int
+parts_export(dfs_t *dfs, d_iov_t *pool, d_iov_t *cont, d_iov_t *mount)
+{
+	int rc = daos_pool_local2global(dfs->poh, pool);
+
+	if (rc == 0)
+		rc = daos_cont_local2global(dfs->coh, cont);
+	return rc != 0 ? daos_der2errno(rc) : dfs_local2global(dfs, mount);
+}
+
 int
 dfs_local2global_all(dfs_t *dfs, d_iov_t *glob)
 {
-	struct all_head h = {.magic = ALL_MAGIC};
 	d_iov_t pool = {0}, cont = {0}, mount = {0};
-	size_t need;
-	char *p;
-	int rc;
+	int rc = dfs != NULL && glob != NULL ? parts_export(dfs, &pool, &cont, &mount) : EINVAL;
+	const struct all_head h = {ALL_MAGIC, pool.iov_buf_len, cont.iov_buf_len,
+				   mount.iov_buf_len};
+	const size_t need = sizeof(h) + h.pool_len + h.cont_len + h.mount_len;
 
-	if (dfs == NULL || glob == NULL)
-		return EINVAL;
-	rc = daos_der2errno(daos_pool_local2global(dfs->poh, &pool));
-	if (rc == 0)
-		rc = daos_der2errno(daos_cont_local2global(dfs->coh, &cont));
-	if (rc == 0)
-		rc = dfs_local2global(dfs, &mount);
 	if (rc != 0)
 		return rc;
-	need = sizeof(h) + pool.iov_buf_len + cont.iov_buf_len + mount.iov_buf_len;
 	if (glob->iov_buf == NULL || glob->iov_buf_len < need) {
-		bool asked = glob->iov_buf == NULL;
-
 		glob->iov_buf_len = need;
-		return asked ? 0 : ENOBUFS;
+		return glob->iov_buf == NULL ? 0 : ENOBUFS;
 	}
-	p = (char *)glob->iov_buf + sizeof(h);
-	d_iov_set(&pool, p, pool.iov_buf_len);
-	d_iov_set(&cont, p + pool.iov_buf_len, cont.iov_buf_len);
-	d_iov_set(&mount, p + pool.iov_buf_len + cont.iov_buf_len, mount.iov_buf_len);
-	h.pool_len = pool.iov_buf_len;
-	h.cont_len = cont.iov_buf_len;
-	h.mount_len = mount.iov_buf_len;
-	rc = daos_der2errno(daos_pool_local2global(dfs->poh, &pool));
-	if (rc == 0)
-		rc = daos_der2errno(daos_cont_local2global(dfs->coh, &cont));
-	if (rc == 0)
-		rc = dfs_local2global(dfs, &mount);
+	pool.iov_buf = (char *)glob->iov_buf + sizeof(h);
+	cont.iov_buf = (char *)pool.iov_buf + h.pool_len;
+	mount.iov_buf = (char *)cont.iov_buf + h.cont_len;
+	rc = parts_export(dfs, &pool, &cont, &mount);
 	if (rc != 0)
 		return rc;
 	memcpy(glob->iov_buf, &h, sizeof(h));

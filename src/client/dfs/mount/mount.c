@@ -56,37 +56,6 @@ dfs_is_init(void)
 
 /* --- mount --- */
 
-/* EINVAL: not a POSIX container; EAGAIN: one without roots. */
-static int
-roots_get(daos_handle_t coh, daos_obj_id_t *super, daos_obj_id_t *root)
-{
-	daos_prop_t *prop = daos_prop_alloc(2);
-	struct daos_prop_entry *e;
-	int rc;
-
-	if (prop == NULL)
-		return ENOMEM;
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
-	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_ROOTS;
-	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
-	e = daos_prop_entry_get(prop, DAOS_PROP_CO_LAYOUT_TYPE);
-	if (rc == 0 && (e == NULL || e->dpe_val != DAOS_PROP_CO_LAYOUT_POSIX))
-		rc = EINVAL;
-	e = daos_prop_entry_get(prop, DAOS_PROP_CO_ROOTS);
-	if (rc == 0 && (e == NULL || e->dpe_val_ptr == NULL))
-		rc = EAGAIN;
-	if (rc == 0) {
-		const struct daos_prop_co_roots *roots = e->dpe_val_ptr;
-
-		*super = roots->cr_oids[0];
-		*root = roots->cr_oids[1];
-		if (daos_obj_id_is_nil(*super) || daos_obj_id_is_nil(*root))
-			rc = EAGAIN;
-	}
-	daos_prop_free(prop);
-	return rc;
-}
-
 /*
  * The property is set by the creator's last step, so a container may be met without it by somebody
  * who only just lost the race to create it: wait a little for the winner.
@@ -94,14 +63,20 @@ roots_get(daos_handle_t coh, daos_obj_id_t *super, daos_obj_id_t *root)
 static int
 roots_wait(daos_handle_t coh, daos_obj_id_t *super, daos_obj_id_t *root)
 {
-	int turn, rc = EAGAIN;
+	struct daos_prop_co_roots roots;
 
-	for (turn = 0; rc == EAGAIN && turn < ROOTS_TURNS; turn++) {
-		if (turn > 0)
-			usleep(ROOTS_TURN_US);
-		rc = roots_get(coh, super, root);
+	for (int turn = 0; turn < ROOTS_TURNS; turn++) {
+		int rc = cont_roots_get(coh, &roots);
+
+		if (rc != 0)
+			return rc;
+		*super = roots.cr_oids[0];
+		*root = roots.cr_oids[1];
+		if (!daos_obj_id_is_nil(*super) && !daos_obj_id_is_nil(*root))
+			return 0;
+		usleep(ROOTS_TURN_US);
 	}
-	return rc == EAGAIN ? EINVAL : rc;
+	return EINVAL;
 }
 
 /* The handle to be used: a view of our own for a snapshot. */

@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/core/superblock.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/core/idmap.h"
 #include "client/dfs/attr/permit.h"
@@ -417,7 +418,7 @@ root_chown(daos_handle_t super_oh, const uid_t *uid, const gid_t *gid)
 int
 dfs_cont_set_owner(daos_handle_t coh, d_string_t user, uid_t uid, d_string_t group, gid_t gid)
 {
-	daos_prop_t *prop;
+	struct daos_prop_co_roots roots;
 	daos_handle_t oh;
 	int rc;
 
@@ -426,23 +427,12 @@ dfs_cont_set_owner(daos_handle_t coh, d_string_t user, uid_t uid, d_string_t gro
 	rc = idmap_init();
 	if (rc == 0)
 		rc = daos_der2errno(daos_cont_set_owner_no_check(coh, user, group, NULL));
+	if (rc == 0)
+		rc = cont_roots_get(coh, &roots);
+	if (rc == 0)
+		rc = daos_der2errno(daos_obj_open(coh, roots.cr_oids[0], DAOS_OO_RW, &oh, NULL));
 	if (rc != 0)
 		return rc;
-	prop = daos_prop_alloc(1);
-	if (prop == NULL)
-		return ENOMEM;
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_ROOTS;
-	rc = daos_cont_query(coh, NULL, prop, NULL);
-	if (rc == 0 && prop->dpp_entries[0].dpe_val_ptr == NULL)
-		rc = -DER_INVAL;
-	if (rc == 0) {
-		const struct daos_prop_co_roots *roots = prop->dpp_entries[0].dpe_val_ptr;
-
-		rc = daos_obj_open(coh, roots->cr_oids[0], DAOS_OO_RW, &oh, NULL);
-	}
-	daos_prop_free(prop);
-	if (rc != 0)
-		return daos_der2errno(rc);
 	rc = root_chown(oh, user != NULL ? &uid : NULL, group != NULL ? &gid : NULL);
 	daos_obj_close(oh, NULL);
 	return rc;

@@ -24,7 +24,7 @@ struct cached_dir {
 	struct cached_dir *next;
 	char *path;
 	dfs_obj_t *obj;
-	uint32_t refs; /* users, and one of the table */
+	_Atomic uint32_t refs; /* users, and one of the table */
 };
 
 struct dfs_sys {
@@ -64,24 +64,15 @@ hash(const char *path)
 	return d_hash_string_u32(path, strlen(path)) % BUCKETS;
 }
 
+/* It needs no lock, because the table's reference goes only when the entry has left it. */
 static void
-dir_unref_locked(struct cached_dir *d)
+dir_put(struct cached_dir *d)
 {
-	if (--d->refs > 0)
+	if (d == NULL || --d->refs > 0)
 		return;
 	dfs_release(d->obj);
 	free(d->path);
 	free(d);
-}
-
-static void
-dir_put(dfs_sys_t *s, struct cached_dir *d)
-{
-	if (d == NULL)
-		return;
-	sys_lock(s);
-	dir_unref_locked(d);
-	sys_unlock(s);
 }
 
 /* Forget path and everything below it; NULL: everything. */
@@ -104,7 +95,7 @@ cache_forget_locked(dfs_sys_t *s, const char *path)
 			}
 			*p = d->next;
 			s->nr--;
-			dir_unref_locked(d);
+			dir_put(d);
 		}
 	}
 }
@@ -237,9 +228,9 @@ split(dfs_sys_t *s, const char *path, struct split *p)
 }
 
 static void
-split_done(dfs_sys_t *s, struct split *p)
+split_done(struct split *p)
 {
-	dir_put(s, p->dir);
+	dir_put(p->dir);
 	p->dir = NULL;
 }
 
@@ -250,14 +241,14 @@ split_done(dfs_sys_t *s, struct split *p)
 		if (rc_ == 0) {                                                                    \
 			rc_ = (_call);                                                             \
 			if (rc_ == ENOENT && (_p).cached) {                                        \
-				split_done(_s, &(_p));                                             \
+				split_done(&(_p));                                                 \
 				cache_forget(_s, (_p).dir_path);                                   \
 				rc_ = split(_s, _path, &(_p));                                     \
 				if (rc_ == 0)                                                      \
 					rc_ = (_call);                                             \
 			}                                                                          \
 		}                                                                                  \
-		split_done(_s, &(_p));                                                             \
+		split_done(&(_p));                                                                 \
 		rc_;                                                                               \
 	})
 
@@ -285,13 +276,16 @@ open_path(dfs_sys_t *s, const char *path, int flags, dfs_obj_t **obj, mode_t *mo
 
 /* --- connect, mount --- */
 
+/* It ends the mount if it fails. */
 static int
 sys_create(dfs_t *dfs, int sflags, bool own_connection, dfs_sys_t **ret)
 {
 	dfs_sys_t *s = calloc(1, sizeof(*s));
 
-	if (s == NULL)
+	if (s == NULL) {
+		(own_connection ? dfs_disconnect : dfs_umount)(dfs);
 		return ENOMEM;
+	}
 	s->dfs = dfs;
 	s->cache = (sflags & DFS_SYS_NO_CACHE) == 0;
 	s->locked = (sflags & DFS_SYS_NO_LOCK) == 0;
@@ -312,17 +306,9 @@ dfs_sys_connect(const char *pool, const char *sys, const char *cont, int mflags,
 		dfs_attr_t *attr, dfs_sys_t **dfs_sys)
 {
 	dfs_t *dfs;
-	int rc;
+	int rc = dfs_sys != NULL ? dfs_connect(pool, sys, cont, mflags, attr, &dfs) : EINVAL;
 
-	if (dfs_sys == NULL)
-		return EINVAL;
-	rc = dfs_connect(pool, sys, cont, mflags, attr, &dfs);
-	if (rc != 0)
-		return rc;
-	rc = sys_create(dfs, sflags, true, dfs_sys);
-	if (rc != 0)
-		dfs_disconnect(dfs);
-	return rc;
+	return rc != 0 ? rc : sys_create(dfs, sflags, true, dfs_sys);
 }
 
 int
@@ -341,17 +327,9 @@ int
 dfs_sys_mount(daos_handle_t poh, daos_handle_t coh, int mflags, int sflags, dfs_sys_t **dfs_sys)
 {
 	dfs_t *dfs;
-	int rc;
+	int rc = dfs_sys != NULL ? dfs_mount(poh, coh, mflags, &dfs) : EINVAL;
 
-	if (dfs_sys == NULL)
-		return EINVAL;
-	rc = dfs_mount(poh, coh, mflags, &dfs);
-	if (rc != 0)
-		return rc;
-	rc = sys_create(dfs, sflags, false, dfs_sys);
-	if (rc != 0)
-		dfs_umount(dfs);
-	return rc;
+	return rc != 0 ? rc : sys_create(dfs, sflags, false, dfs_sys);
 }
 
 int
@@ -377,17 +355,9 @@ dfs_sys_global2local(daos_handle_t poh, daos_handle_t coh, int mflags, int sflag
 		     dfs_sys_t **dfs_sys)
 {
 	dfs_t *dfs;
-	int rc;
+	int rc = dfs_sys != NULL ? dfs_global2local(poh, coh, mflags, glob, &dfs) : EINVAL;
 
-	if (dfs_sys == NULL)
-		return EINVAL;
-	rc = dfs_global2local(poh, coh, mflags, glob, &dfs);
-	if (rc != 0)
-		return rc;
-	rc = sys_create(dfs, sflags, false, dfs_sys);
-	if (rc != 0)
-		dfs_umount(dfs);
-	return rc;
+	return rc != 0 ? rc : sys_create(dfs, sflags, false, dfs_sys);
 }
 
 int
@@ -400,17 +370,9 @@ int
 dfs_sys_global2local_all(int mflags, int sflags, d_iov_t glob, dfs_sys_t **dfs_sys)
 {
 	dfs_t *dfs;
-	int rc;
+	int rc = dfs_sys != NULL ? dfs_global2local_all(mflags, glob, &dfs) : EINVAL;
 
-	if (dfs_sys == NULL)
-		return EINVAL;
-	rc = dfs_global2local_all(mflags, glob, &dfs);
-	if (rc != 0)
-		return rc;
-	rc = sys_create(dfs, sflags, true, dfs_sys);
-	if (rc != 0)
-		dfs_disconnect(dfs);
-	return rc;
+	return rc != 0 ? rc : sys_create(dfs, sflags, true, dfs_sys);
 }
 
 int

@@ -109,8 +109,7 @@ call_op(struct op *op, void *arg)
 		rc = c->fn(c);
 		obj_layout_put(c->layout);
 	}
-	if (c->obj != NULL)
-		obj_unref(c->obj);
+	obj_unref(c->obj);
 	return rc;
 }
 
@@ -311,9 +310,8 @@ uint32_t
 dc_map_version(daos_handle_t coh)
 {
 	CONT_PIN(cont, client_default(), coh);
-	uint32_t version = cont != NULL ? atomic_load(&cont->pool->map_ver) : 0;
 
-	return version;
+	return cont != NULL ? atomic_load(&cont->pool->map_ver) : 0;
 }
 
 /* --- requests about all delegations on a target --- */
@@ -343,13 +341,11 @@ bool
 dc_rank_is_down(daos_handle_t coh, uint32_t rank)
 {
 	CONT_PIN(cont, client_default(), coh);
-	bool down;
 
 	if (cont == NULL)
 		return false;
 	MAP_PIN(map, cont->pool);
-	down = is_down(map, rank);
-	return down;
+	return is_down(map, rank);
 }
 
 static int co_fn

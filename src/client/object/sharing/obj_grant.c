@@ -119,8 +119,7 @@ reserve_op(struct op *op, void *arg)
 	rc = obj_open_any(cont, r->oid, DAOS_OO_RO, &obj);
 	for (uint32_t i = 0; obj != NULL && i < MAPS_MAX && (i == 0 || rc == -DER_STALE); i++)
 		rc = reserve_send(op, obj, r);
-	if (obj != NULL)
-		obj_unref(obj);
+	obj_unref(obj);
 	return rc;
 }
 

@@ -156,11 +156,7 @@ daos_oit_open(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *oh, daos_eve
 int
 daos_oit_close(daos_handle_t oh, daos_event_t *ev)
 {
-	struct client *client = client_default();
-
-	if (client == NULL)
-		return -DER_UNINIT;
-	return op_done(ev, handle_close(client_handles(client), oh, OIT_HTYPE));
+	return op_close(ev, oh, OIT_HTYPE);
 }
 
 /* --- one target --- */
