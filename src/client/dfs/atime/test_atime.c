@@ -1,4 +1,5 @@
 /* Access times: two mounts against a model, and their cost. */
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -234,14 +235,60 @@ test_records_end_with_files(void **state)
 		assert_int_equal(is_recorded(oids[i]), i % 2);
 }
 
+enum { THREAD_NR = 3, KEPT_NR = 64, KEPT_RECORD = 1000 };
+static _Atomic bool reuse_ended;
+
+/* Their blocks have changes, so they stay in the cache. */
+static void *
+kept_read(void *wrong)
+{
+	while (!reuse_ended) {
+		for (uint64_t lo = 1; lo <= KEPT_NR; lo++)
+			*(int *)wrong += record_known(t_dfs, (daos_obj_id_t){.lo = lo}).record !=
+					 KEPT_RECORD + lo;
+		sched_yield();
+	}
+	return NULL;
+}
+
+static void
+test_read_while_blocks_are_reused(void **state)
+{
+	enum { OTHER_NR = 12000 }; /* more than the cache holds */
+	pthread_t threads[THREAD_NR];
+	int wrong[THREAD_NR] = {0};
+	uint64_t record;
+
+	for (uint64_t lo = 1; lo <= KEPT_NR; lo++)
+		record_change(t_dfs, (daos_obj_id_t){.lo = lo}, KEPT_RECORD + lo, false);
+	for (int i = 0; i < THREAD_NR; i++)
+		ok(pthread_create(&threads[i], NULL, kept_read, &wrong[i]));
+	for (uint64_t i = 1; i <= OTHER_NR; i++) {
+		ok(record_read(t_dfs, (daos_obj_id_t){.lo = KEPT_NR + i}, &record));
+		assert_int_equal(record, 0);
+	}
+	reuse_ended = true;
+	for (int i = 0; i < THREAD_NR; i++) {
+		ok(pthread_join(threads[i], NULL));
+		assert_int_equal(wrong[i], 0);
+	}
+	assert_int_equal(record_known(t_dfs, (daos_obj_id_t){.lo = KEPT_NR + 1}).read_ns, 0);
+	assert_int_not_equal(record_known(t_dfs, (daos_obj_id_t){.lo = KEPT_NR + OTHER_NR}).read_ns,
+			     0);
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {T(test_model),   T(test_first_read_of_new_file),
-					   T(test_cost),    T(test_stored_after_failure),
-					   T(test_removal), T(test_records_end_with_files)};
+	const struct CMUnitTest tests[] = {T(test_model),
+					   T(test_first_read_of_new_file),
+					   T(test_cost),
+					   T(test_stored_after_failure),
+					   T(test_removal),
+					   T(test_records_end_with_files),
+					   T(test_read_while_blocks_are_reused)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

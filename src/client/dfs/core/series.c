@@ -29,9 +29,9 @@ credit_take(_Atomic uint8_t *of)
 static bool
 credit_note(_Atomic uint8_t *of, bool large)
 {
-	if (!large)
+	if (!large && *of != CREDIT_LOST) /* a store would take the line from the other threads */
 		*of = CREDIT_LOST;
-	else if (*of < CREDIT_MAX)
+	else if (large && *of < CREDIT_MAX)
 		*of += CREDIT_EARNED;
 	return *of >= CREDIT_MIN;
 }

@@ -1,8 +1,10 @@
 /* Containers: create, mount, query, pass to other processes, connect. */
+#include <pthread.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/dfs/core/core.h"
 #include "client/dfs/test_dfs.h"
 
 static void
@@ -455,6 +457,43 @@ test_fork_same_pid(void **state)
 	same_pid = 0;
 }
 
+enum { DRAWER_NR = 4, DRAWN_NR = 500 };
+
+static void *
+ids_draw(void *ids)
+{
+	for (int i = 0; i < DRAWN_NR; i++) {
+		ok(oid_new(t_dfs, 0, false, OC_S1, (daos_obj_id_t *)ids + i));
+		sched_yield();
+	}
+	return NULL;
+}
+
+static int
+id_compare(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(daos_obj_id_t));
+}
+
+static void
+test_ids_of_threads_differ_across_ranges(void **state)
+{
+	static daos_obj_id_t ids[DRAWER_NR * DRAWN_NR];
+	pthread_t threads[DRAWER_NR];
+	daos_obj_id_t first;
+
+	ok(oid_new(t_dfs, 0, false, OC_S1, &first));
+	t_dfs->oid_used_nr = UINT32_MAX - DRAWN_NR;
+	for (int i = 0; i < DRAWER_NR; i++)
+		ok(pthread_create(&threads[i], NULL, ids_draw, &ids[(size_t)i * DRAWN_NR]));
+	for (int i = 0; i < DRAWER_NR; i++)
+		ok(pthread_join(threads[i], NULL));
+	assert_int_not_equal(t_dfs->oid_lo, first.lo);
+	qsort(ids, (size_t)DRAWER_NR * DRAWN_NR, sizeof(*ids), id_compare);
+	for (int i = 1; i < DRAWER_NR * DRAWN_NR; i++)
+		assert_false(same_oid(ids[i], ids[i - 1]) || same_oid(ids[i], first));
+}
+
 #define T(_f) cmocka_unit_test_setup_teardown(_f, t_setup, t_teardown)
 
 int
@@ -469,7 +508,7 @@ main(void)
 	    T(test_global),        T(test_global_all),
 	    T(test_connect),       T(test_suggest_class),
 	    T(test_not_there),     T(test_fork),
-	    T(test_fork_same_pid),
+	    T(test_fork_same_pid), T(test_ids_of_threads_differ_across_ranges),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -523,8 +523,8 @@ domain_find(struct obj_svc *svc, const struct cont_shard *cont, bool create)
 	for (struct hnode *n = htable_first(&t->domains, cont->node.hash); n != NULL && d == NULL;
 	     n = htable_next(n)) {
 		d = container_of(n, struct domain, node);
-		if (uuid_compare(d->cont, cont->uuid) != 0 ||
-		    uuid_compare(d->pool, cont->pool->uuid) != 0)
+		if (memcmp(d->cont, cont->uuid, sizeof(uuid_t)) != 0 ||
+		    memcmp(d->pool, cont->pool->uuid, sizeof(uuid_t)) != 0)
 			d = NULL;
 	}
 	if (d == NULL && create)

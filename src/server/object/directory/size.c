@@ -17,7 +17,9 @@
 enum {
 	SAMPLE_NR = 128, /* keys; the standard error is 9 % */
 	SAMPLE_NAMES_MIN = 8,
-	SAMPLE_EVERY = 32, /* updates */
+	SAMPLE_EVERY = 32, /* updates, or a share of the names that is within the error */
+	SAMPLE_SHARE = 16,
+	SAMPLE_EVERY_MAX = 256,
 	BODY_LEN_OFF = 72, /* in an inode (client/dfs/FORMAT.md) */
 	BUDGET_SHARE = 16, /* of each tier of a target */
 	BUDGET_MAX_BYTES = 256 << 20,
@@ -103,6 +105,7 @@ size_update(struct cont_shard *cont, const struct obj_head *head, struct dir_siz
 		e.data_thresh = vos_pool_data_thresh(cont->pool->vos);
 	if (estimate_make(cont, head, &e) != 0)
 		return false;
+	s->interval = (uint32_t)MIN(e.name_nr / SAMPLE_SHARE, SAMPLE_EVERY_MAX);
 	if (is_over_budget(&e, &space, head->oid, target_nr))
 		s->over_budget = key;
 	else if (s->over_budget == key)
@@ -130,9 +133,10 @@ obj_dir_advice(struct obj_svc *svc, struct cont_shard *cont, const struct obj_rw
 		return 0;
 	key = obj_dir_key(cont, m->head.oid);
 	s = &svc->dirs.sizes[key % DIR_SIZE_SLOTS];
-	if ((++s->update_nr[inserts] % SAMPLE_EVERY == 0 || is_probe(m)) &&
-	    size_update(cont, &m->head, s) && inserts && xs_now_ns(svc->xs) >= s->next_advice_ns &&
-	    !obj_dir_was_paused(svc, key)) {
+	if (++s->update_nr[inserts] >= MAX(s->interval, SAMPLE_EVERY))
+		s->update_nr[inserts] = 0;
+	if ((s->update_nr[inserts] == 0 || is_probe(m)) && size_update(cont, &m->head, s) &&
+	    inserts && xs_now_ns(svc->xs) >= s->next_advice_ns && !obj_dir_was_paused(svc, key)) {
 		s->next_advice_ns = xs_now_ns(svc->xs) + ADVICE_NS;
 		advice |= DIR_WIDEN;
 	}

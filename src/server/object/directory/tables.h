@@ -12,6 +12,7 @@ struct dir_size {
 	uint64_t over_budget;    /* the key of the last one that was over its budget, or 0 */
 	uint64_t next_advice_ns; /* until then no further client is told to widen one */
 	uint32_t update_nr[2];   /* of entries that exist, and of new ones */
+	uint32_t interval;       /* of those, until the next sample */
 };
 
 /* A widening that is under way, or has failed (layout.c). */
