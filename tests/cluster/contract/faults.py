@@ -10,6 +10,7 @@ import signal
 import subprocess
 import threading
 import time
+from typing import Any
 
 from client import Client
 from killed import killed_writers
@@ -52,7 +53,7 @@ class Mount:
 class Lane:
     """Clients that make one call at a time, beside those of other lanes. Each mount has one without a library, and one with."""
 
-    def __init__(self, site):
+    def __init__(self, site: "Site") -> None:
         self.site, self.call_nr, self.refused_nr, self.resident_nr = site, 0, 0, 0
         self.clients = [Client(f"m{n}", mount, {}) for n, mount in enumerate(site.mounts)]
         for n, (library, no_bypass) in enumerate([("pil4dfs", "0"), ("ioil", "1"), ("pil4dfs", "1")]):
@@ -62,7 +63,7 @@ class Lane:
             self.clients.append(Client(f"m{n}+{library}", site.mounts[n], environment))
         self.reader, self.hidden = (Client(os.path.basename(mount.path), mount, {}) for mount in site.guest_mounts)
 
-    def __getattr__(self, name):
+    def __getattr__(self, name: str) -> Any:
         return getattr(vars(self)["site"], name)
 
 
@@ -85,7 +86,7 @@ class Site(Lane):
         super().__init__(self)
         self.lanes = [self] + [Lane(self) for _ in range(options.lanes - 1)]
 
-    def total(self, counter):
+    def total(self, counter: str) -> int:
         return sum(getattr(lane, counter) for lane in self.lanes)
 
     def mount(self, name, container):

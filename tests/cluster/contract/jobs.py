@@ -74,7 +74,8 @@ class JobHistory(History):
             os.utime(self.model.held[args[0]].fd)
         if name in ("map", "stat_mapping"):
             self.seen.add(args[0])
-        if name == "load_locked" and args[0] in self.seen and args[4] == self.model.held[args[0]].size and os.path.exists(self.model.top + LOCK):
+        if (name == "load_locked" and args[0] in self.seen and args[4] == self.model.held[args[0]].size and
+                os.path.exists(self.model.top + LOCK)):
             self.loaded.add(args[0])
         self.site.resident_nr += name == "is_resident"
         if name in CHANGE_DATA or name == "open" and "TRUNC" in args[2]:

@@ -8,11 +8,12 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import Callable
 
 import jobs
 import races
 import turns
-from faults import FAULTS, Site
+from faults import FAULTS, Lane, Site
 
 BURST_NR = 3
 CALLS_BEFORE_FAULT = range(20, 80)  # for each history of the round; a history has about 130
@@ -40,7 +41,7 @@ def parse_options():
     return options
 
 
-def in_lanes(site, work):
+def in_lanes(site: Site, work: Callable[[Lane, int], None]) -> None:
     """Calls work(lane, n) for all lanes at once."""
     with ThreadPoolExecutor(len(site.lanes)) as pool:
         list(pool.map(work, site.lanes, range(len(site.lanes))))
@@ -57,7 +58,7 @@ def play_round(site, seed, fault):
     calls_before_fault = chance.choice(CALLS_BEFORE_FAULT)
     between_calls = threading.Barrier(lane_nr, lambda: next(parts, None))
 
-    def play(lane, n):
+    def play(lane: Lane, n: int) -> None:
         own = authors[n::lane_nr]
         countdown = itertools.count(calls_before_fault * len(own), -1)
         try:
@@ -73,7 +74,7 @@ def play_round(site, seed, fault):
             between_calls.abort()
             raise
 
-    def finish(lane, n):
+    def finish(lane: Lane, n: int) -> None:
         for race in contests[n::lane_nr]:
             try:
                 race.run()

@@ -643,7 +643,7 @@ def lock_gives_mappings_their_size():
         fcntl.flock(lock, fcntl.LOCK_UN)
 
 
-def lock_gives_unread_mappings_their_size():
+def lock_gives_unread_mappings_their_size() -> None:
     """One file is mapped before the mount's first lock, and one after it. Each is mapped beyond its end."""
     for name, size in (".early", 300_000), (".late", 300_000), (".small", 9000):
         Path(f"{there}{name}").write_bytes(b"a" * size)
@@ -654,7 +654,7 @@ def lock_gives_unread_mappings_their_size():
             assert ctypes.string_at(address + 2 * size - 1, 1) == b"b"
 
 
-def open_files_cost_locks_no_request():
+def open_files_cost_locks_no_request() -> None:
     """dfuse opens each cached file once, still finds a change in a new mapping, and keeps no file open after the program."""
     in_open, in_close_nowrite, event_bytes = 0x20, 0x10, 16
     libc, paths = ctypes.CDLL(None), [Path(f"{here}.{n}") for n in range(20)]
@@ -684,7 +684,7 @@ def libc_mmap(fd: int, size: int) -> int:
     return libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
 
 
-def moved_directory_beside_renames():
+def moved_directory_beside_renames() -> None:
     """The kernel still has the directory's former name, and cannot move it while any rename is under way."""
     for name in "from", "to", "x", "y":
         (there / name).mkdir(parents=True)
