@@ -74,7 +74,7 @@ conf_printf(struct conf_file *file, const char *fmt, ...)
 const char *
 conf_path(const struct conf_file *file)
 {
-	return file->path;
+	return file != NULL ? file->path : NULL;
 }
 
 void

@@ -2,14 +2,11 @@
 #ifndef SERVER_AGENT_INTERNAL_H
 #define SERVER_AGENT_INTERNAL_H
 
-#include <limits.h>
 #include <net/if.h>
 #include <time.h>
 #include <uuid/uuid.h>
 
-#include "client/control/hostlist.h"
 #include "client/control/http.h"
-#include "proto/mgmt.pb-c.h"
 #include "proto/agent.pb-c.h"
 #include "server/agent/agent.h"
 
@@ -25,7 +22,7 @@ agent_now_ms(void)
 /* --- attach.c: where the ranks are; for any thread --- */
 
 struct attach;
-/* Create the cache of the system's addresses. system must outlive it. */
+/* Create the cache of the system's addresses. conf and system must outlive it. */
 int attach_create(const struct agent_conf *conf, const char *system, const char *runtime_dir,
 		  struct attach **ret_attach);
 void attach_destroy(struct attach *attach);
@@ -39,22 +36,6 @@ int attach_get(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, char e
 /* Get the key that came with it, asked for in the same way. Its expires_s is 0 in an insecure
  * system. */
 int attach_key(struct attach *attach, struct mac_key *ret_key, char err[HTTP_ERR_LEN]);
-
-/* --- remembered.c: the servers to ask if no access point answers; for any thread --- */
-
-enum { REMEMBERED_MAX = 5 };
-
-struct remembered {
-	uuid_t system;
-	uint32_t nr;
-	char hosts[REMEMBERED_MAX][HOST_TEXT_LEN];
-};
-void remembered_path(const struct agent_conf *conf, const char *system, const char *runtime_dir,
-		     char path[PATH_MAX]);
-/* A file that is missing, damaged or another user's has no servers. */
-void remembered_read(const char *path, struct remembered *ret);
-/* Write the file if this answer changes it. A failure is logged. */
-void remembered_update(const char *path, const Mgmt__AttachInfoRep *info);
 
 /* --- credential.c --- */
 

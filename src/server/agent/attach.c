@@ -1,5 +1,7 @@
 /* What daos_server says about the system, and a cache of it. Nobody asks under the lock. */
 #define LOG_FACILITY "agent"
+#include <inttypes.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,10 +10,11 @@
 
 #include <daos_errno.h>
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/control/certs.h"
-#include "client/control/hostlist.h"
+#include "client/control/met.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "runtime/xs.h"
@@ -27,7 +30,7 @@ struct attach {
 	uint16_t port;
 	uint64_t cache_ms;
 	struct env env;
-	char remembered_path[PATH_MAX];
+	char met_file[PATH_MAX]; /* for met.h; its first line is the system's uuid */
 
 	pthread_mutex_t lock; /* all below */
 	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
@@ -39,24 +42,40 @@ struct attach {
 	bool doubted;
 };
 
+/* The servers with a replica of the management service are worth remembering, because the service
+ * spreads those over the racks, and works only while most of them run. */
+static void
+servers_remember(const struct attach *attach, const Mgmt__AttachInfoRep *rep, const char *uuid)
+{
+	json_auto_t *old = met_read(attach->met_file), *lines = json_pack("[s]", uuid);
+
+	for (size_t i = 0; i < rep->n_ranks && json_array_size(lines) < MET_MAX; i++)
+		if (rep->ranks[i]->control_addr[0] != '\0')
+			json_array_append_new(lines, json_string(rep->ranks[i]->control_addr));
+	if (!json_equal(lines, old))
+		met_write(attach->met_file, lines);
+}
+
 /* Check an answer, and remember its servers. uuid: the system that it must be from, or NULL. */
 static int
-info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const uint8_t *uuid,
+info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const char *uuid,
 	    char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
+	char shown[UUID_STR_LEN] = "unknown"; /* release 7 shows none, and no servers either */
 	int rc = 0;
 
 	if (rep == NULL) {
 		snprintf(err, HTTP_ERR_LEN, "the attach info cannot be decoded");
 		return -DER_PROTO;
 	}
+	if (rep->system_uuid.len == sizeof(uuid_t))
+		uuid_unparse_lower(rep->system_uuid.data, shown);
 	if (strcmp(rep->system, attach->system) != 0) {
 		snprintf(err, HTTP_ERR_LEN, "it serves system '%.32s', not '%s'", rep->system,
 			 attach->system);
 		rc = -DER_MISMATCH;
-	} else if (uuid != NULL && (rep->system_uuid.len != sizeof(uuid_t) ||
-				    uuid_compare(rep->system_uuid.data, uuid) != 0)) {
+	} else if (uuid != NULL && strcmp(shown, uuid) != 0) {
 		snprintf(err, HTTP_ERR_LEN, "it now serves another system of the same name");
 		rc = -DER_MISMATCH;
 	} else if (rep->n_ranks == 0) { /* the system has just formed: nothing to keep */
@@ -68,7 +87,7 @@ info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const u
 		rc = -DER_NOTSUPPORTED;
 	}
 	if (rc == 0)
-		remembered_update(attach->remembered_path, rep);
+		servers_remember(attach, rep, shown);
 	if (rep->encrypt_fabric || conf_encrypts_fabric(attach->certs))
 		keys_stay_out_of_dumps();
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
@@ -76,7 +95,7 @@ info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const u
 }
 
 static int
-host_ask(const struct attach *attach, const char *host, const uint8_t *uuid, uint8_t **ret_buf,
+host_ask(const struct attach *attach, const char *host, const char *uuid, uint8_t **ret_buf,
 	 size_t *ret_len, struct mac_key *ret_key, char err[HTTP_ERR_LEN])
 {
 	uint8_t *buf = NULL;
@@ -109,7 +128,7 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 	   bool *ret_refused, char err[HTTP_ERR_LEN])
 {
 	char unused[HTTP_ERR_LEN];
-	struct remembered others;
+	json_auto_t *met = NULL;
 	int rc = -DER_NONEXIST;
 
 	snprintf(err, HTTP_ERR_LEN, "no access point is configured");
@@ -117,9 +136,10 @@ info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, stru
 		rc = host_ask(attach, attach->hosts[i], NULL, ret_buf, ret_len, ret_key, err);
 	if (rc == 0)
 		return 0;
-	remembered_read(attach->remembered_path, &others);
-	for (uint32_t i = 0; rc != -DER_NO_PERM && i < others.nr; i++)
-		if (host_ask(attach, others.hosts[i], others.system, ret_buf, ret_len, ret_key,
+	met = met_read(attach->met_file);
+	for (size_t i = 1; rc != -DER_NO_PERM && i < json_array_size(met); i++)
+		if (host_ask(attach, json_string_value(json_array_get(met, i)),
+			     json_string_value(json_array_get(met, 0)), ret_buf, ret_len, ret_key,
 			     unused) == 0)
 			return 0;
 	*ret_refused = rc == -DER_NO_PERM;
@@ -286,31 +306,27 @@ attach_create(const struct agent_conf *conf, const char *system, const char *run
 	      struct attach **ret_attach)
 {
 	struct attach *attach = mem_new(struct attach);
+	uint64_t hash;
 
 	if (attach == NULL)
 		return -DER_NOMEM;
 	pthread_mutex_init(&attach->lock, NULL);
 	env_init_real(&attach->env);
 	attach->system = system;
-	remembered_path(conf, system, runtime_dir, attach->remembered_path);
 	attach->certs = conf->transport_config;
 	attach->port = conf->port != NULL ? *conf->port : CONF_PORT_DEFAULT;
+	/* An agent whose configuration may mean another system gets another file. */
+	hash = hash_bytes(system, strlen(system), attach->port);
+	for (unsigned i = 0; i < conf->access_points_count; i++)
+		hash = hash_bytes(conf->access_points[i], strlen(conf->access_points[i]), hash);
+	snprintf(attach->met_file, PATH_MAX, "%s/%016" PRIx64, runtime_dir, hash);
 	attach->cache_ms = AGENT_CACHE_MS_DEFAULT;
 	if (conf->cache_expiration != NULL && *conf->cache_expiration != 0)
 		attach->cache_ms = *conf->cache_expiration * 60000ull;
 	if (conf->disable_caching == CONF_TRUE)
 		attach->cache_ms = 0;
-	attach->hosts = mem_calloc(conf->access_points_count + 1, sizeof(*attach->hosts));
-	while (attach->hosts != NULL && attach->host_nr < conf->access_points_count) {
-		attach->hosts[attach->host_nr] = mem_strdup(conf->access_points[attach->host_nr]);
-		if (attach->hosts[attach->host_nr] == NULL)
-			break;
-		attach->host_nr++;
-	}
-	if (attach->hosts == NULL || attach->host_nr < conf->access_points_count) {
-		attach_destroy(attach);
-		return -DER_NOMEM;
-	}
+	attach->hosts = conf->access_points;
+	attach->host_nr = conf->access_points_count;
 	*ret_attach = attach;
 	return 0;
 }
@@ -320,7 +336,6 @@ attach_destroy(struct attach *attach)
 {
 	if (attach == NULL)
 		return;
-	hosts_free(attach->hosts, attach->host_nr);
 	pthread_mutex_destroy(&attach->lock);
 	free(attach->info);
 	free(attach);

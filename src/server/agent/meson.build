@@ -5,7 +5,7 @@ agent_lease_dep = declare_dependency(
     include_directories: inc, dependencies: [client_core_dep, dependency('uuid')]),
   dependencies: [client_core_dep, dependency('uuid')])
 agent_lib = static_library('agent', 'agent.c', 'agent_conf.c', 'attach.c', 'credential.c', 'holds.c', 'keeper.c',
-  'nics.c', 'shares.c', 'remembered.c',
+  'nics.c', 'shares.c',
   c_args: cold_args,
   include_directories: inc,
   dependencies: [base_dep, proto_dep, client_control_dep, agent_lease_dep, topo_dep, dependency('threads')])

@@ -6,7 +6,6 @@ control_server_deps = [base_dep, runtime_dep, net_dep, proto_dep, client_control
 subdir('monitor')
 control_server_lib = static_library('control_server',
   'listen.c',
-  'met.c',
   'peers.c',
   'pinning.c',
   'supervise.c',

@@ -13,8 +13,8 @@
 #include "base/mem.h"
 #include "client/control/hostlist.h"
 #include "client/control/http.h"
+#include "client/control/met.h"
 #include "server/control/certs/identity.h"
-#include "server/control/met.h"
 #include "server/control/peers.h"
 
 enum {
@@ -40,6 +40,7 @@ struct peers {
 	json_t *(*describe)(void *arg);
 	void *describe_arg;
 	pthread_t thread;
+	const char *met_file;
 
 	pthread_mutex_t met_lock; /* is held while the file is written, and guards the next one */
 	json_t *met;
@@ -116,7 +117,7 @@ static void
 met_set_locked(struct peers *peers, json_t *addrs)
 {
 	if (!json_equal(addrs, peers->met))
-		met_write(peers->conf, addrs);
+		met_write(peers->met_file, addrs);
 	json_decref(peers->met);
 	peers->met = addrs;
 }
@@ -528,7 +529,8 @@ peers_create(const struct server_conf *conf, struct peers **ret_peers)
 	peers->since_ms = now_ms();
 	peers->listed = json_array();
 	peers->callers = json_object();
-	peers->met = met_read(conf);
+	peers->met_file = conf_path(conf->file);
+	peers->met = met_read(peers->met_file);
 	pthread_mutex_init(&peers->met_lock, NULL);
 	pthread_mutex_init(&peers->lock, NULL);
 	cond_init_monotonic(&peers->changed);

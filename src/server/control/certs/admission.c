@@ -21,9 +21,9 @@
 
 #include "base/log.h"
 #include "client/control/certs.h"
+#include "client/control/met.h"
 #include "proto/opcodes.h"
 #include "server/control/health/health.h"
-#include "server/control/met.h"
 #include "server/control/recovery/holding.h"
 #include "server/mgmt/keys/keys.h"
 
@@ -156,8 +156,8 @@ admission_report(struct api *api)
 	listed = json_incref(a->listed);
 	complete = a->complete;
 	pthread_mutex_unlock(&a->dir_lock);
-	if (met_path(api->c.conf, ".agents", path) && met_path(api->c.conf, ".agents.new", next) &&
-	    a->reported == NULL)
+	if (met_path(conf_path(api->c.conf->file), ".agents", path) &&
+	    met_path(conf_path(api->c.conf->file), ".agents.new", next) && a->reported == NULL)
 		a->reported = json_load_file(path, 0, NULL);
 	if (reloaded && !complete)
 		log_warn("%s is empty or cannot be read, so no key is suspended",
