@@ -22,6 +22,7 @@ struct refused {
 		uint64_t client[2];
 		uint64_t seq;
 		int rc;
+		uint32_t loss_ver;
 	} slots[REFUSED_SLOTS];
 };
 
@@ -29,6 +30,9 @@ struct refused {
 int refused_find(const struct refused *r, const struct obj_head *head);
 /* Remembers rc if it is the refusal of a condition, or for want of space. */
 void refused_note(struct refused *r, const struct obj_head *head, int rc);
+/* Remember that an attempt begins after this loss of data, and return that version or 0. */
+void refused_note_begun(struct refused *r, const struct obj_head *head, uint32_t loss_ver);
+uint32_t refused_begun_after(const struct refused *r, const struct obj_head *head);
 
 static inline bool
 refused_for_room(int rc)

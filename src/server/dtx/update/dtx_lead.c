@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/code_probe.h"
 #include "base/hlc.h"
 #include "cluster/map/racks.h"
 #include "net/rpc/rpc_alive.h"
@@ -733,7 +734,8 @@ look_around(struct attempt *at, bool *ret_done)
 }
 
 /* The members that were left after a loss may have committed only their own cells of a request. A
- * client that has been repeating it since must not hear of a success. */
+ * client that has been repeating it since must not hear of a success. An attempt that has begun
+ * here after the loss is whole. */
 static bool
 may_be_incomplete(const struct dtx_svc *svc, const struct dtx_change *c)
 {
@@ -741,6 +743,7 @@ may_be_incomplete(const struct dtx_svc *svc, const struct dtx_change *c)
 	uint64_t since_ns = env_real_ns(xs_env(svc->xs)) - REPEATED_MS * 1000000ull;
 
 	return oclass_is_ec(daos_obj_id2class(c->head->oid)) &&
+	       refused_begun_after(svc->refused, c->head) != c->cont->losses.loss_ver &&
 	       loss_rolled_back(c->cont, c->head->oid, c->head->shard, hlc_from_ns(since_ns));
 }
 
@@ -778,6 +781,7 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	if (rc == 0 && !done && (at->outsider || c->parts_vary))
 		rc = look_around(at, &done);
 	rc = not_if_mended(svc, c, rc); /* what is left of an earlier attempt cannot be entered */
+	CODE_PROBE("repeated-after-loss", done && refused_begun_after(svc->refused, c->head) != 0);
 	if (rc == 0 && done && may_be_incomplete(svc, c)) {
 		rc = -DER_DATA_LOSS;
 	} else if (rc == 0 && done) {
@@ -790,6 +794,8 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 		rc = svc->stopping ? -DER_SHUTDOWN : 0;
 		if (c->refusal == 0)
 			c->refusal = refused_find(svc->refused, c->head);
+		if (c->refusal == 0 && c->cont->losses.nr > 0 && may_be_incomplete(svc, c))
+			refused_note_begun(svc->refused, c->head, c->cont->losses.loss_ver);
 		if (rc == 0)
 			rc = attempts_run(at);
 		INVARIANT(at->refused || !refused_is_final(rc));
