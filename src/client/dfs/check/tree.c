@@ -5,6 +5,7 @@
 
 #include <daos/common.h>
 
+#include "base/code_probe.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/check/checker.h"
 
@@ -122,7 +123,7 @@ name_remove(dfs_obj_t *dir, const char *name, const struct dfs_entry *e)
 
 /* The line comes first, so that a kill leaves no name removed in silence. */
 static int
-file_unlink(struct walk *w, const struct dfs_found *f)
+file_unlink(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e)
 {
 	int rc = damage_confirm(w);
 
@@ -130,7 +131,7 @@ file_unlink(struct walk *w, const struct dfs_found *f)
 		return rc;
 	walk_print(w, "unlinking damaged file: %s", f->path);
 	w->n.unlinked_nr++;
-	return name_remove(f->parent, f->name, f->entry);
+	return name_remove(f->parent, f->name, e);
 }
 
 static int
@@ -147,8 +148,9 @@ file_visit(struct walk *w, const struct dfs_found *f)
 	if (rc == 0 && !S_ISLNK(e.mode))
 		rc = file_examine(w, f, &e, &state);
 	++*(S_ISLNK(e.mode) ? &w->n.link_nr : &w->n.file_nr);
-	if (rc == EIO && unlinks)
-		return file_unlink(w, f);
+	CODE_PROBE("adopted-array-damaged", rc == EIO && !is_link && e.flags != f->entry->flags);
+	if (rc == EIO && unlinks) /* older_entry_check() may have stored a new entry */
+		return file_unlink(w, f, is_link ? f->entry : &e);
 	inode_mark(w, &e);
 	w->n.damaged_link_nr += inode_rc == EIO;
 	if (S_ISREG(e.mode))
