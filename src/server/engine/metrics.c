@@ -40,6 +40,7 @@ struct shard_copy {
 struct target_copy {
 	Met__Target msg;
 	struct dtx_svc *dtx;
+	bool repairs; /* damaged values are waiting for their repair */
 	struct shard_copy *shards;
 	struct ops_copy *ops;
 	size_t ops_nr;
@@ -125,7 +126,7 @@ shard_copy(struct pool_shard *shard, void *arg)
 	msg->scrub_passes = shard->scrub.pass_nr;
 	msg->scrub_bytes = shard->scrub.total_bytes;
 	msg->scrub_errors = shard->scrub.total_bad_nr;
-	msg->scrub_urgent = shard->scrub.urgent;
+	msg->scrub_urgent = shard->scrub.urgent || target->repairs;
 	msg->stays_corrupt = pool_shard_stays_corrupt(shard);
 	msg->repair_full = rebuild_repair_is_full(target->dtx, shard->uuid);
 	msg->resync_full = shard->resync.full && shard->resync.map_ver == shard->map_ver;
@@ -180,6 +181,7 @@ target_copy(struct target *t, void *arg)
 
 	met__target__init(&copy->msg);
 	copy->dtx = &t->dtx;
+	copy->repairs = t->objs.repair.running;
 	pool_tab_walk_all(&t->pools, shard_count, &used_nr);
 	copy->ops = mem_calloc(used_nr + 1, sizeof(*copy->ops));
 	copy->shards = mem_calloc(nr + 1, sizeof(*copy->shards));

@@ -33,7 +33,8 @@ outdated(struct health *h, const uint32_t *rank)
 		    health_cost(h, &(struct target_set){.ranks = rank, .rank_nr = 1}, &f);
 
 		next = "The other ranks may not have all that it had. Start those that are down, "
-		       "put its newer storage back, or go on with the newest copies that are left.";
+		       "put its newer storage back, or go on with the newest copies that are left, "
+		       "and then repair the POSIX containers with 'daos filesystem check'.";
 		f.severity = HEALTH_CRITICAL;
 		f.loses = health_text(h, "the writes that only this rank had, from %s on, are lost",
 				      time_text(h, s->ceiling));
