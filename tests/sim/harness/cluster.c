@@ -128,7 +128,7 @@ real_start(struct sc_node *n)
 	    .listed = n->listed,
 	    .ms_uris = uris,
 	    .ms_uri_nr = sc_uris(sc, n, uris),
-	    .bootstrap = n->idx == 0 && !n->replace,
+	    .bootstrap = n->idx == 0 && !n->replace && !n->added,
 	    .replace = n->replace,
 	    .rebuild_delay_s = sc->conf.rebuild_delay_s,
 	    .node_lease_s = sc->conf.node_lease_s,
@@ -599,7 +599,7 @@ simulator_open(struct sc *sc)
 }
 
 static void
-server_open(struct sc *sc, uint32_t idx)
+machine_make(struct sc *sc, uint32_t idx)
 {
 	const struct sc_conf *conf = &sc->conf;
 	struct sc_node *n = &sc->nodes[idx];
@@ -623,7 +623,24 @@ server_open(struct sc *sc, uint32_t idx)
 	disk_make(n);
 	if (conf->stubs)
 		n->stub = stub_create(n);
-	sc_start(sc, idx);
+}
+
+void
+sc_add_server(struct sc *sc, uint32_t node, const char *domain)
+{
+	struct sc_node *n = &sc->nodes[node];
+
+	SC_CHECK(node <= sc->conf.engine_nr && node < SC_ENGINES_MAX);
+	sc->conf.engine_nr += node == sc->conf.engine_nr;
+	if (n->net == NULL)
+		machine_make(sc, node);
+	else
+		sc_wipe(sc, node);
+	snprintf(n->domain, sizeof(n->domain), "%s", domain);
+	n->replace = false;
+	n->added = true;
+	n->rank = MGMT_RANK_NONE;
+	sc_start(sc, node);
 }
 
 struct sc_conf
@@ -666,8 +683,10 @@ sc_open(struct sc *sc, const struct sc_conf *conf)
 	if (conf->secure)
 		SC_RC(key_of_agent(&sc->system_key, key_number_make(KEY_SERIAL_MIN, UINT32_MAX),
 				   &sc->agent_key));
-	for (uint32_t i = 0; i < conf->engine_nr; i++)
-		server_open(sc, i);
+	for (uint32_t i = 0; i < conf->engine_nr; i++) {
+		machine_make(sc, i);
+		sc_start(sc, i);
+	}
 	if (sc->sim != NULL)
 		SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
 	else
@@ -717,7 +736,9 @@ sc_close(struct sc *sc)
 	net_close(sc->admin_net);
 	for (uint32_t i = 0; i < sc->conf.client_nr; i++)
 		net_close(sc->clients[i].net);
-	for (uint32_t i = 0; i < sc->conf.engine_nr; i++) {
+	/* A test that removes the last server lowers engine_nr. */
+	for (uint32_t i = 0;
+	     i < MAX(sc->conf.engine_nr, SC_ENGINES_MAX) && sc->nodes[i].net != NULL; i++) {
 		net_close(sc->nodes[i].net);
 		mem_disk_destroy(sc->nodes[i].disk);
 	}

@@ -56,6 +56,7 @@ struct sc_node {
 	bool off;     /* since sc_power_off() */
 	bool listed;  /* it starts as a server that mgmt_svc_replicas names */
 	bool replace; /* it starts as after `dmg storage format --replace` */
+	bool added;   /* by sc_add_server() */
 };
 
 struct sc_client {
@@ -128,6 +129,7 @@ struct sc {
 	struct client *in_use;            /* by the test, between turns of programs */
 	struct xs *running;               /* whose turn it is; NULL: the test's */
 	uint32_t starved, starved_one_in; /* sc_starve() */
+	uint32_t more_cont_nr; /* that stores_verify() expects beside the workload's container */
 };
 
 /* Fails by printing and aborting: a broken harness is no test result. */
@@ -147,6 +149,9 @@ void sc_crash(struct sc *sc, uint32_t node);
 void sc_power_off(struct sc *sc, uint32_t node, bool silent);
 /* An engine that is down gets an empty disk. */
 void sc_wipe(struct sc *sc, uint32_t node);
+/* Start a new server with this fault path. node is engine_nr, which then grows, or one whose rank
+ * has been removed. */
+void sc_add_server(struct sc *sc, uint32_t node, const char *domain);
 /* It gets this disk instead of its own, as from mem_disk_copy(). */
 void sc_restore(struct sc *sc, uint32_t node, struct mem_disk *copy);
 /* From now on the targets of that engine do not get one in so many pieces of memory. One engine at

@@ -388,6 +388,16 @@ engine_part(const struct pool_map *map, uint32_t target_idx)
 	       pool_map_rank_find(map, pool_map_target(map, target_idx).rank)->target_nr;
 }
 
+/* A map may keep records of ranks that have been removed. */
+static bool
+lacks_data(const struct storm *st, struct map_target t)
+{
+	for (uint32_t n = 0; t.state != TGT_ST_UPIN && n < st->sc.conf.engine_nr; n++)
+		if (st->sc.nodes[n].rank == t.rank)
+			return true;
+	return false;
+}
+
 bool
 faults_all_whole(const struct storm *st)
 {
@@ -404,7 +414,7 @@ faults_all_whole(const struct storm *st)
 			if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->map == NULL)
 				return false;
 			for (uint32_t i = 0; i < pool_map_record_nr(shard->map); i++)
-				if (pool_map_record(shard->map, i).state != TGT_ST_UPIN)
+				if (lacks_data(st, pool_map_record(shard->map, i)))
 					return false;
 		}
 	}
@@ -611,7 +621,7 @@ sees_no_lack(const struct storm *st, uint32_t idx)
 	shard = pool_shard_find(&e->targets[0].pools, uuid);
 	for (uint32_t i = 0;
 	     shard != NULL && shard->map != NULL && i < pool_map_target_nr(shard->map); i++)
-		if (pool_map_target(shard->map, i).state != TGT_ST_UPIN)
+		if (lacks_data(st, pool_map_target(shard->map, i)))
 			return false;
 	return true;
 }
@@ -815,6 +825,8 @@ faults_look_after(struct storm *st)
 	for (uint32_t i = 0; i < st->sc.conf.engine_nr; i++) {
 		struct sc_node *n = &st->sc.nodes[i];
 
+		if ((st->kept_off >> i & 1) != 0)
+			continue;
 		if (n->engine != NULL && mem_disk_stopped(n->disk)) {
 			n->error[0] = '\0'; /* with such a disk it may complain */
 			lose(st, i);
@@ -867,7 +879,8 @@ faults_end(struct storm *st)
 		mem_disk_latency(n->disk, READ_NS, WRITE_NS, SYNC_NS);
 		mem_disk_break(n->disk, NULL, 0);
 		mem_disk_mute(n->disk, NULL);
-		if (n->engine == NULL && !(i + 1 == st->wiped && n->start_nr == st->wiped_at))
+		if (n->engine == NULL && (st->kept_off >> i & 1) == 0 &&
+		    !(i + 1 == st->wiped && n->start_nr == st->wiped_at))
 			sc_start(&st->sc, i);
 	}
 	faults_drive_keep(st);

@@ -117,6 +117,11 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 		n += snprintf(buf + n, size - (size_t)n, " --brief");
 	if (c->secure)
 		n += snprintf(buf + n, size - (size_t)n, " --secure");
+	if (c->with != 0) {
+		n += snprintf(buf + n, size - (size_t)n, " --with ");
+		plan_features_text(c->with, buf + n, size - (size_t)n);
+		n = (int)strlen(buf);
+	}
 	if (c->without != 0) {
 		n += snprintf(buf + n, size - (size_t)n, " --without ");
 		plan_features_text(c->without, buf + n, size - (size_t)n);
@@ -406,16 +411,27 @@ static void
 options_parse(int argc, char **argv, struct options *o)
 {
 	static const struct option longs[] = {
-	    {"seed", required_argument, NULL, 's'},    {"load", required_argument, NULL, 'l'},
-	    {"shape", required_argument, NULL, 'S'},   {"faults", required_argument, NULL, 'f'},
-	    {"first", required_argument, NULL, '1'},   {"runs", required_argument, NULL, 'n'},
-	    {"jobs", required_argument, NULL, 'j'},    {"seconds", required_argument, NULL, 't'},
-	    {"long", no_argument, NULL, 'L'},          {"brief", no_argument, NULL, 'b'},
-	    {"trace", required_argument, NULL, 'T'},   {"object", required_argument, NULL, 'o'},
-	    {"verbose", no_argument, NULL, 'v'},       {"list", no_argument, NULL, 'i'},
-	    {"no-traces", no_argument, NULL, 'N'},     {"results", no_argument, NULL, 'r'},
-	    {"without", required_argument, NULL, 'w'}, {"all-pairs", no_argument, NULL, 'p'},
-	    {"secure", no_argument, NULL, 'k'},        {NULL, 0, NULL, 0},
+	    {"seed", required_argument, NULL, 's'},
+	    {"load", required_argument, NULL, 'l'},
+	    {"shape", required_argument, NULL, 'S'},
+	    {"faults", required_argument, NULL, 'f'},
+	    {"first", required_argument, NULL, '1'},
+	    {"runs", required_argument, NULL, 'n'},
+	    {"jobs", required_argument, NULL, 'j'},
+	    {"seconds", required_argument, NULL, 't'},
+	    {"long", no_argument, NULL, 'L'},
+	    {"brief", no_argument, NULL, 'b'},
+	    {"trace", required_argument, NULL, 'T'},
+	    {"object", required_argument, NULL, 'o'},
+	    {"verbose", no_argument, NULL, 'v'},
+	    {"list", no_argument, NULL, 'i'},
+	    {"no-traces", no_argument, NULL, 'N'},
+	    {"results", no_argument, NULL, 'r'},
+	    {"without", required_argument, NULL, 'w'},
+	    {"all-pairs", no_argument, NULL, 'p'},
+	    {"secure", no_argument, NULL, 'k'},
+	    {"with", required_argument, NULL, 'W'},
+	    {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -469,6 +485,9 @@ options_parse(int argc, char **argv, struct options *o)
 		case 'r':
 			o->results = true;
 			break;
+		case 'W':
+			o->one.with = plan_features_parse(optarg);
+			break;
 		case 'w':
 			o->one.without = plan_features_parse(optarg);
 			break;
@@ -482,14 +501,15 @@ options_parse(int argc, char **argv, struct options *o)
 			show_list();
 			exit(0);
 		default:
-			fprintf(stderr,
-				"usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
-				"[--load NAME] [--shape NAME] [--faults A,B] [--brief] [--secure]\n"
-				"       [--without FEATURE,...] [--all-pairs]\n"
-				"       [--first N|random] [--runs N] [--jobs N] "
-				"[--seconds N] [--long] [--verbose] [--results] [--no-traces] "
-				"[--list]\n",
-				argv[0]);
+			fprintf(
+			    stderr,
+			    "usage: %s [--seed N [--trace FILE [--object HI.LO]]] "
+			    "[--load NAME] [--shape NAME] [--faults A,B] [--brief] [--secure]\n"
+			    "       [--with FEATURE,...] [--without FEATURE,...] [--all-pairs]\n"
+			    "       [--first N|random] [--runs N] [--jobs N] "
+			    "[--seconds N] [--long] [--verbose] [--results] [--no-traces] "
+			    "[--list]\n",
+			    argv[0]);
 			exit(2);
 		}
 	}
@@ -504,8 +524,8 @@ options_parse(int argc, char **argv, struct options *o)
 		exit(2);
 	}
 	if (o->one.load == &load_mixed ? o->one.shape != NULL || o->one.brief || o->one.secure
-				       : o->one.without != 0 || o->all_pairs) {
-		fprintf(stderr, "only --load mixed takes --without and --all-pairs; "
+				       : (o->one.with | o->one.without) != 0 || o->all_pairs) {
+		fprintf(stderr, "only --load mixed takes --with, --without and --all-pairs; "
 				"only the others take --shape, --brief and --secure\n");
 		exit(2);
 	}

@@ -418,7 +418,7 @@ sum_dkey(struct vos_cont *cont, const struct vos_oid *oid, const daos_key_t *dke
 }
 
 static void co_fn
-collect(struct vos_cont *cont, struct helds *h)
+collect(struct vos_cont *cont, const uuid_t uuid, struct helds *h)
 {
 	struct vos_list objs = {.kind = VOS_LIST_OBJ};
 	struct vos_anchor anchor = {0};
@@ -440,7 +440,8 @@ collect(struct vos_cont *cont, struct helds *h)
 			    .group = oid->shard / copies,
 			    .member = oid->shard % copies,
 			    .copies = copies,
-			    .dkey = hash_bytes(it.key, it.e.key_len, 1),
+			    .dkey = hash_bytes(it.key, it.e.key_len,
+					       hash_bytes(uuid, sizeof(uuid_t), 1)),
 			};
 			for (uint32_t i = 0; i < it.e.key_len && i < sizeof(held->name) - 1; i++)
 				held->name[i] =
@@ -538,12 +539,12 @@ look_at(struct sc *sc, struct look *l, struct dev_dir *dir, uint32_t node, uint3
 		sc_fail_rc(__FILE__, __LINE__, text, rc);
 	}
 	SC_RC(vos_cont_list(pool, conts_add, &conts));
-	SC_CHECK(conts.nr <= 1); /* that of the workload */
+	SC_CHECK(conts.nr <= 1 + sc->more_cont_nr);
 	for (uint32_t i = 0; l->alike && i < conts.nr; i++) {
 		struct vos_cont *cont;
 
 		SC_RC(vos_cont_open(pool, conts.uuid[i], &cont));
-		collect(cont, &l->helds);
+		collect(cont, conts.uuid[i], &l->helds);
 		vos_cont_close(cont);
 	}
 	vos_pool_close(pool);

@@ -107,6 +107,7 @@ struct storm {
 	bool small, one_tier; /* the pool */
 	struct hoard hoard;
 	char pool[37];     /* the workload's */
+	uint32_t kept_off; /* a mask of engines that the faults neither start nor watch */
 	uint32_t drained;  /* 1 + the engine that was asked to leave the pool; 0 = none */
 	uint32_t wiped;    /* 1 + the engine that has lost its disk last; 0 = none */
 	uint32_t wiped_at; /* its start_nr at that time */
@@ -127,7 +128,7 @@ struct storm_conf {
 	const struct load *load;
 	const struct shape *shape; /* NULL: that of the seed */
 	uint64_t faults;           /* 0: the seed takes some of the atlas */
-	uint32_t without;          /* features that the mixed workload must not draw */
+	uint32_t with, without;    /* features that the mixed workload must and must not draw */
 	bool brief;
 	bool secure;
 	const char *trace;                   /* file; NULL = none */

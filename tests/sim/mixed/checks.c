@@ -167,17 +167,23 @@ void
 check_fillers(struct mixed *mx)
 {
 	actor_run(&mx->actors[OWNER], fillers_check);
+	ballast_check(mx);
 }
 
 /* Aggregation changes the figures, so they may take a while to agree. */
 void
 check_usage(struct mixed *mx, uint64_t name_nr)
 {
+	const daos_handle_t probes = mx->st.sc.clients[0].coh;
+	struct process *owner = &mx->actors[OWNER].host.process;
 	struct usage usage;
 
-	process_use(&mx->actors[OWNER].host.process);
 	for (uint32_t i = 0; i < PATIENCE_S; i++) {
-		usage = owner_usage(&mx->actors[OWNER]);
+		process_use(owner);
+		usage = owner_usage(owner->coh);
+		sc_use(&mx->st.sc, 0);
+		if (daos_handle_is_valid(probes))
+			usage.bulk_bytes += owner_usage(probes).bulk_bytes;
 		/* What a damaged index led to stays allocated, and belongs to nobody. */
 		if (usage.files == name_nr &&
 		    (usage.bulk_bytes == fullness_of(mx).used_bytes || mx->st.spoilt))

@@ -5,12 +5,6 @@
 
 enum { PAUSE_MS = 500, LABEL_LEN = 16 };
 
-static uint32_t
-small_cont_nr(const struct mixed *mx)
-{
-	return plan_has(&mx->plan, WITH_CONTAINERS) ? SMALL_CONT_NR : 0;
-}
-
 static void
 value_change(struct mixed *mx, struct small_cont *c)
 {
@@ -30,8 +24,9 @@ small_conts_create(struct mixed *mx)
 	const daos_handle_t poh = mx->st.sc.clients[0].poh;
 	daos_prop_t *prop = storm_props(&mx->st, 0);
 
+	mx->small_cont_nr = plan_has(&mx->plan, WITH_CONTAINERS) ? SMALL_CONT_NR : 0;
 	sc_use(&mx->st.sc, 0);
-	for (uint32_t i = 0; i < small_cont_nr(mx); i++) {
+	for (uint32_t i = 0; i < mx->small_cont_nr; i++) {
 		struct small_cont *c = &mx->small_conts[i];
 		daos_obj_id_t oid = {.lo = i + 1};
 		char label[LABEL_LEN];
@@ -61,7 +56,7 @@ changer_run(void *arg)
 void
 small_conts_change(struct mixed *mx)
 {
-	if (small_cont_nr(mx) > 0)
+	if (mx->small_cont_nr > 0 && !mx->is_beyond)
 		sc_spawn(&mx->st.sc, 0, changer_run, mx);
 }
 
@@ -69,15 +64,16 @@ void
 small_conts_check(struct mixed *mx)
 {
 	sc_use(&mx->st.sc, 0);
-	for (uint32_t i = 0; i < small_cont_nr(mx); i++) {
+	for (uint32_t i = 0; i < mx->small_cont_nr; i++) {
 		const struct small_cont *c = &mx->small_conts[i];
 		uint64_t value = 0;
 		struct sc_value v;
+		int rc;
 
 		sc_value_init(&v, &value, sizeof(value));
-		SC_RC(
-		    daos_obj_fetch(c->oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL));
-		if (value != c->value)
+		rc = daos_obj_fetch(c->oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL, NULL);
+		SC_RC(mx->has_lost_data && rc == -DER_DATA_LOSS ? 0 : rc);
+		if (rc == 0 && value != c->value)
 			mixed_fail(mx, "container small%u has the value %lu instead of %lu", i,
 				   value, c->value);
 	}
@@ -87,7 +83,7 @@ void
 small_conts_destroy(struct mixed *mx)
 {
 	sc_use(&mx->st.sc, 0);
-	for (uint32_t i = 0; i < small_cont_nr(mx); i++) {
+	for (uint32_t i = 0; i < mx->small_cont_nr; i++) {
 		char label[LABEL_LEN];
 
 		snprintf(label, sizeof(label), "small%u", i);
@@ -95,4 +91,5 @@ small_conts_destroy(struct mixed *mx)
 		SC_RC(daos_cont_close(mx->small_conts[i].coh, NULL));
 		SC_RC(daos_cont_destroy(mx->st.sc.clients[0].poh, label, 0, NULL));
 	}
+	mx->small_cont_nr = 0;
 }

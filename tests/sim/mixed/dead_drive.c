@@ -37,7 +37,6 @@ dead_drive_begin(struct mixed *mx)
 	drive_set(&st->sc, *d, DRIVE_DEAD);
 	mx->lacking_nr = 1;
 	operator_restore(mx);
-	operator_grow(mx);
 	took_effect(mx, WITH_DEAD_DRIVE);
 	return true;
 }
@@ -49,8 +48,10 @@ engine_release(struct mixed *mx)
 {
 	struct storm *st = &mx->st;
 	struct sc_whole whole = {.rebuilds = true};
-	int rc = ask(mx, "drain", TARGETS_DRAIN);
+	int rc;
 
+	operator_restore(mx);
+	rc = ask(mx, "drain", TARGETS_DRAIN);
 	for (uint32_t i = 0; rc == 0 && whole.rebuilds && i < PATIENCE_S; i++) {
 		sim_run_for(st->sc.sim, SC_SEC);
 		SC_RC(sc_ask_whole(&st->sc, "tank", &whole));
@@ -58,7 +59,8 @@ engine_release(struct mixed *mx)
 	if (rc == 0)
 		rc = ask(mx, "release", TARGETS_RELEASE);
 	(void)fullness_of(mx);
-	SC_CHECK(rc == 0 || (mx->tight && (rc == -DER_NOSPACE || rc == -DER_BUSY)));
+	SC_CHECK(rc == 0 ||
+		 ((mx->warned_of_space || mx->tight) && (rc == -DER_NOSPACE || rc == -DER_BUSY)));
 	SC_CHECK((drive_shard(&st->sc, st->drive, st->pool) == NULL) == (rc == 0));
 	return rc == 0;
 }

@@ -82,6 +82,8 @@ actor_open(struct mixed *mx, enum actor_role role)
 
 	a->mx = mx;
 	a->role = role;
+	*h = (struct host){0};
+	a->known_loss_nr = 0;
 	host_open(h, &mx->st.sc, role, NULL);
 	if (role == BUFFERING_USER && plan_has(&mx->plan, WITH_BUFFERING)) {
 		SC_RC(dfs_umount(h->dfs));
@@ -112,15 +114,29 @@ actor_close(struct actor *a)
 		SC_RC(dfs_release(a->dirs[i]));
 	/* A buffered mount reports a refused write once more. */
 	rc = dfs_umount(a->host.dfs);
-	SC_RC(buffered && is_refusal(a->mx, rc) ? 0 : rc);
+	SC_RC(buffered && a->mx->refusal_nr > 0 && (rc == ENOSPC || rc == EDQUOT) ? 0 : rc);
 	SC_RC(daos_cont_close(p->coh, NULL));
 	SC_RC(daos_pool_disconnect(p->poh, NULL));
 	host_close(&a->host);
 }
 
+void
+actors_open(struct mixed *mx)
+{
+	for (enum actor_role role = 0; role < ACTOR_NR; role++)
+		actor_open(mx, role);
+}
+
+void
+actors_close(struct mixed *mx)
+{
+	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
+		actor_close(a);
+}
+
 /* --- the beginning --- */
 
-/* The container "probes" is for the faults that write to see whether the pool serves. */
+/* The container "probes" has the ballast, and what faults write to see whether the pool serves. */
 static void
 containers_create(struct mixed *mx)
 {
@@ -132,6 +148,7 @@ containers_create(struct mixed *mx)
 	prop->dpp_entries[0] = (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_EC_CELL_SZ,
 							.dpe_val = mx->plan.cell_bytes};
 	sc_connect(&mx->st.sc, "tank", "probes", prop);
+	mx->st.sc.more_cont_nr = 1;
 	SC_RC(
 	    dfs_cont_create_with_label(mx->st.sc.clients[0].poh, "home", &attr, NULL, NULL, NULL));
 	daos_prop_free(prop);
@@ -167,6 +184,7 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 	mx->met = mx->plan.features &
 		  (1u << WITH_RD_FAC_2 | 1u << WITH_CHECKSUMS | 1u << WITH_ENCRYPTION |
 		   1u << WITH_ROLES | 1u << WITH_UNEQUAL | 1u << WITH_OLD_RELEASE);
+	mx->racks_differ = mx->plan.cluster.spare_nr > 0;
 	sc_open(&st->sc, &mx->plan.cluster);
 	trace_begin(&st->sc, conf->trace,
 		    (daos_obj_id_t){.lo = conf->trace_oid_lo, .hi = conf->trace_oid_hi});
@@ -184,9 +202,10 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 	if (st->copies)
 		storm_store_widest(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
-	for (enum actor_role role = 0; role < ACTOR_NR; role++)
-		actor_open(mx, role);
+	actors_open(mx);
 	actor_run(&mx->actors[OWNER], owner_fill);
+	ballast_fill(mx);
+	mx->survives_racks = plan_has(&mx->plan, WITH_RACK_LOSS) && rack_promise_ask(mx).of_data;
 	return baseline;
 }
 
@@ -209,24 +228,31 @@ engines_start(struct sc *sc)
 			sc_start(sc, i);
 }
 
-static void
-work_under_faults(struct mixed *mx)
+void
+work_begin(struct mixed *mx, uint64_t faults)
 {
 	struct storm *st = &mx->st;
-	const uint64_t until_ns = sim_now_ns(st->sc.sim) + ROUND_S * SC_SEC;
 
-	st->faults = mx->plan.faults[mx->round % ROUND_NR];
+	st->faults = faults;
 	faults_begin(st);
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, sc_class_with(OC_SX, replicas_of(&mx->plan)),
 			    DEV_BLOCK);
-	mx->tight |= st->full;
+	mx->tight = st->full;
 	mx->stop = false;
 	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
 		actor_start(a, a->role == OWNER      ? owner_run
 			       : a->role == MIGRATOR ? migrator_run
 						     : user_run);
 	small_conts_change(mx);
+}
+
+void
+work_for(struct mixed *mx, uint64_t ns)
+{
+	struct storm *st = &mx->st;
+	const uint64_t until_ns = sim_now_ns(st->sc.sim) + ns;
+
 	while (sim_now_ns(st->sc.sim) < until_ns || st->rot_ns != 0) {
 		turn(mx, TURN_MS * SC_MS);
 		faults_look_after(st);
@@ -236,6 +262,26 @@ work_under_faults(struct mixed *mx)
 		if (roll(mx, CONFIGURE_ONE_IN) == 0)
 			operator_configure(mx, ASK_MS * SC_MS);
 	}
+}
+
+void
+work_end(struct mixed *mx)
+{
+	faults_end(&mx->st);
+	mx->stop = true;
+	hoard_calm(&mx->st.hoard);
+	operator_await_programs(mx);
+	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
+		SC_RC(a->call.rc);
+}
+
+static void
+work_under_faults(struct mixed *mx)
+{
+	struct storm *st = &mx->st;
+
+	work_begin(mx, mx->plan.faults[mx->round % ROUND_NR]);
+	work_for(mx, ROUND_S * SC_SEC);
 	faults_end(st);
 	engines_start(&st->sc);
 	/* The other faults end only in round_run(). */
@@ -244,11 +290,7 @@ work_under_faults(struct mixed *mx)
 		operator_restore(mx);
 		took_effect(mx, WITH_BUSY_RECOVERY);
 	}
-	mx->stop = true;
-	hoard_calm(&st->hoard);
-	operator_await_programs(mx);
-	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
-		SC_RC(a->call.rc);
+	work_end(mx);
 }
 
 /* The later rounds and the final checks need all engines in the pool. */
@@ -258,6 +300,7 @@ pool_extend(struct mixed *mx)
 	const int rc = sc_extend(&mx->st.sc, "tank");
 
 	SC_RC(rc == -DER_ALREADY ? 0 : rc);
+	mx->st.sc.conf.spare_nr = 0;
 	operator_restore(mx);
 }
 
@@ -321,6 +364,8 @@ check_space_returns(struct mixed *mx)
 
 	actor_open(mx, OWNER);
 	actor_run(owner, owner_remove_all);
+	probes_destroy(mx);
+	process_use(&owner->host.process);
 	for (uint32_t i = 0; !mx->st.spoilt && fullness_of(mx).used_bytes != 0; i++) {
 		if (i == PATIENCE_S)
 			mixed_fail(mx, "%lu bulk bytes outlast the files",
@@ -339,20 +384,18 @@ system_check(struct mixed *mx, uint64_t baseline)
 {
 	struct storm *st = &mx->st;
 	const struct sc_client *client = &st->sc.clients[0];
-	uint64_t name_nr = DIR_NR + 1 + mx->filler_nr;
+	uint64_t name_nr = 0;
 
 	SC_CHECK(has_met(mx, WITH_SYSTEM_UPGRADE) == plan_has(&mx->plan, WITH_SYSTEM_UPGRADE) &&
 		 has_met(mx, WITH_POOL_UPGRADE) == plan_has(&mx->plan, WITH_POOL_UPGRADE));
-	sc_use(&st->sc, 0);
-	SC_RC(daos_cont_close(client->coh, NULL));
-	SC_RC(daos_cont_destroy(client->poh, "probes", 0, NULL));
 	check_redundancy(mx);
+	if (plan_has(&mx->plan, WITH_BEYOND))
+		beyond_run(mx);
 	small_conts_destroy(mx);
 	for (uint32_t i = 0; i < NAME_NR; i++)
 		name_nr += mx->files[i].exists;
-	check_usage(mx, name_nr);
-	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
-		actor_close(a);
+	check_usage(mx, name_nr + mx->other_name_nr);
+	actors_close(mx);
 	leaks_check_idle(&st->sc);
 	storm_restart_all(st, sc_stop, st->copies);
 	operator_restore(mx);
@@ -374,8 +417,16 @@ run(const struct storm_conf *conf, struct storm_result *ret_result)
 	plan_draw(conf, &mx->plan);
 	plan_print(&mx->plan, stderr);
 	baseline = system_open(mx, conf);
-	for (; mx->round < ROUND_NR; mx->round++)
+	for (; mx->round < ROUND_NR; mx->round++) {
 		round_run(mx);
+		if (plan_has(&mx->plan, WITH_REPLACEMENT) &&
+		    mx->round == mx->plan.replacement_round)
+			servers_replace(mx);
+	}
+	if (plan_has(&mx->plan, WITH_REMOVAL))
+		server_retire(mx);
+	if (plan_has(&mx->plan, WITH_RACK_LOSS))
+		rack_lose(mx);
 	if (plan_has(&mx->plan, WITH_DEAD_DRIVE) && dead_drive_begin(mx)) {
 		round_run(mx);
 		dead_drive_end(mx);
@@ -383,11 +434,11 @@ run(const struct storm_conf *conf, struct storm_result *ret_result)
 	system_check(mx, baseline);
 	ret_result->features = mx->met;
 	ret_result->sim_ns = sim_now_ns(mx->st.sc.sim);
-	snprintf(
-	    ret_result->text, sizeof(ret_result->text),
-	    "%u steps, %u refusals, %u losses of delayed changes, %u faults, %u remedies, %llu s",
-	    mx->call_nr, mx->refusal_nr, mx->loss_nr, mx->st.strike_nr, mx->remedy_nr,
-	    ret_result->sim_ns / SC_SEC);
+	snprintf(ret_result->text, sizeof(ret_result->text),
+		 "%u steps, %u refusals, %u losses of delayed changes, %u faults, %u remedies, "
+		 "%u enlargements, %u new servers, %u damaged reads, %llu s",
+		 mx->call_nr, mx->refusal_nr, mx->loss_nr, mx->st.strike_nr, mx->remedy_nr,
+		 mx->growth_nr, mx->new_server_nr, mx->damaged_nr, ret_result->sim_ns / SC_SEC);
 	trace_end();
 	ret_result->digest = sc_close(&mx->st.sc);
 	free(mx);

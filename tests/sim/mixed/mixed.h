@@ -12,6 +12,8 @@ enum {
 	FILLER_BYTES = 512 << 10,
 	SNAPSHOT_NR = 2,
 	SMALL_CONT_NR = 200,
+	BALLAST_MAX = 512,
+	WARNED_PCT = 85,  /* of a target; with the pool's reserve, health then reports pool_full */
 	PATIENCE_S = 300, /* for anything to end once the faults have */
 };
 
@@ -51,21 +53,39 @@ struct small_cont {
 
 struct mixed {
 	struct small_cont small_conts[SMALL_CONT_NR];
+	uint32_t small_cont_nr;
 	struct storm st;
 	struct plan plan;
 	struct actor actors[ACTOR_NR];
 	struct file files[NAME_NR];
 	bool taken[NAME_NR]; /* by an actor, until its changes are durable */
 	struct snapshot snapshots[SNAPSHOT_NR];
-	uint32_t filler_nr; /* files that only fill the pool */
+	uint32_t filler_nr;     /* files that only fill the pool */
+	uint32_t other_name_nr; /* in the container, besides the users' files */
+	daos_obj_id_t ballast[BALLAST_MAX];
+	uint32_t ballast_nr, ballast_serial;
+	uint32_t ballast_part_nr; /* that the operator deletes at a time */
+	uint64_t room_made_ns;    /* when that was last */
 	uint32_t round;
 	bool stop, pause; /* the actors are to end; the users are to take no name */
-	bool tight;       /* a target has been short of space */
-	bool has_quota;   /* one that the users may reach */
+	bool tight;       /* a target has reached WARNED_PCT since the users last began to work */
+	/* What the last answer of health has warned of. */
+	bool warned_of_space;  /* any lack of it */
+	bool warned_of_server; /* one that a single server's loss would meet */
+	bool warned_of_racks;
+	bool racks_differ; /* in size from those of the new pool */
+	bool has_promise;  /* health was silent about space before the present loss of hardware */
+	uint64_t write_bytes; /* that the users may still write under that promise */
+	bool survives_racks;  /* said the query of the new pool */
+	bool is_beyond;       /* the redundancy: see beyond.c */
+	bool has_lost_data;   /* the operator has accepted that */
+	uint32_t leaving;     /* a mask of the engines that are not to be reintegrated */
+	uint32_t new_server_nr;
+	bool has_quota; /* one that the users may reach */
 	bool has_limit;
 	uint32_t met;        /* the features that have taken effect */
 	uint32_t lacking_nr; /* targets whose drive stays dead */
-	uint32_t call_nr, refusal_nr, loss_nr, remedy_nr;
+	uint32_t call_nr, refusal_nr, loss_nr, remedy_nr, growth_nr, damaged_nr;
 };
 
 static inline uint64_t
@@ -95,6 +115,13 @@ void mixed_fail(struct mixed *mx, const char *fmt, ...)
     __attribute__((noreturn, format(printf, 2, 3)));
 /* Run fn(actor) on the actor's node. It must return 0. */
 void actor_run(struct actor *a, int (*fn)(void *actor));
+void actors_open(struct mixed *mx);
+void actors_close(struct mixed *mx);
+/* Start the actors. These faults of the atlas strike in work_for(). */
+void work_begin(struct mixed *mx, uint64_t faults);
+void work_for(struct mixed *mx, uint64_t ns);
+/* End the faults and the actors. */
+void work_end(struct mixed *mx);
 /* Draw one of the plan's classes of files. */
 daos_oclass_id_t class_draw(struct mixed *mx, bool on_all_targets);
 
@@ -111,8 +138,12 @@ int migrator_run(void *actor);
 int owner_run(void *actor);
 /* Roll back to a snapshot, if there is one. No user may be running. */
 int owner_roll_back(void *actor);
-/* Write files until the pool is as full as the plan says. */
+/* Write the fillers, which are a part of what the plan puts into the pool. */
 int owner_fill(void *actor);
+/* Make sure that there is a first snapshot. It stays while mx->is_beyond. */
+int owner_keep_snapshot(void *actor);
+int owner_destroy_snapshots(void *actor);
+int owner_lift_quota(void *actor);
 /* Remove all snapshots and files. */
 int owner_remove_all(void *actor);
 /* Check that a quota of files refuses neither early nor late. The container must be empty. */
@@ -121,23 +152,55 @@ struct usage {
 	uint64_t bytes, bulk_bytes, files;
 };
 /* Ask the service what the container uses. files is UINT64_MAX if they are not counted. */
-struct usage owner_usage(struct actor *a);
+struct usage owner_usage(daos_handle_t coh);
 
-/* --- operator.c --- */
+/* --- space.c --- */
 struct fullness {
 	uint32_t most_pct, median_pct; /* of the bulk tiers of the targets that are open */
 	uint64_t used_bytes;
 	bool moved; /* a target has left the pool */
 };
 struct fullness fullness_of(struct mixed *mx);
+/* Write ballast until the pool is as full as the plan says. */
+void ballast_fill(struct mixed *mx);
+/* Delete a part of it. False: none is left. */
+bool ballast_drop(struct mixed *mx);
+void ballast_check(struct mixed *mx);
+/* Write a little to all targets, and delete it. Only is_refusal() excuses a failure. */
+void space_probe(struct mixed *mx);
+/* Destroy the container of the ballast, if it still exists. */
+void probes_destroy(struct mixed *mx);
+
+/* --- operator.c --- */
 /* Try the upgrade and the limit of rates that are due. They may fail while faults strike. */
 void operator_configure(struct mixed *mx, uint64_t limit_ns);
-/* Enlarge the pool a little. */
-void operator_grow(struct mixed *mx);
+/* Act on the findings of health, and return whether there were none. */
+bool health_follow(struct mixed *mx, bool print);
+/* Delete ballast, or enlarge the pool if there is none. The run fails under mx->has_promise. */
+void operator_make_room(struct mixed *mx, const char *why);
+/* Ask health before a loss of hardware, and set mx->has_promise. */
+void operator_take_promise(struct mixed *mx, bool of_rack);
 /* Wait until all programs have ended. If that takes long, follow the advice of health meanwhile. */
 void operator_await_programs(struct mixed *mx);
 /* Follow the advice of health until all engines are in the pool and health finds no fault. */
 void operator_restore(struct mixed *mx);
+
+/* --- hardware.c --- */
+/* Replace a server, or all servers of a rack in turn. */
+void servers_replace(struct mixed *mx);
+/* Remove a server, if the pool can do without it. */
+void server_retire(struct mixed *mx);
+/* What the pool's query says about the loss of one rack. */
+struct rack_promise {
+	bool of_data, of_service;
+};
+struct rack_promise rack_promise_ask(struct mixed *mx);
+/* Switch a rack off, and bring it back with or without its storage. */
+void rack_lose(struct mixed *mx);
+
+/* --- beyond.c --- */
+/* Lose more than the redundancy, and repair the container. Only "home" is left afterwards. */
+void beyond_run(struct mixed *mx);
 
 /* --- dead_drive.c --- */
 /* Let a drive die, and wait until it is rebuilt. False: the pool has no other place for its shards.
@@ -160,7 +223,7 @@ void filler_data(uint32_t idx, uint8_t buf[FILLER_BYTES]);
 int file_check(struct actor *a, dfs_obj_t *dir, uint32_t name, const struct file *f);
 /* Compare the directories and the snapshots with the model. No actor may be running. */
 void check_files(struct mixed *mx);
-void check_fillers(struct mixed *mx);
+void check_fillers(struct mixed *mx); /* and the ballast */
 /* The service's figures must equal the model's count of names, and the targets' bytes. */
 void check_usage(struct mixed *mx, uint64_t name_nr);
 /* Run the file system's checker, which must find nothing. Nobody may have the container open. */

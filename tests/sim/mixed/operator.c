@@ -1,58 +1,20 @@
 /* The administrator: the upgrade, a limit of rates, and the remedies that health names. */
-#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "mixed.h"
 #include "proto/health_defs.h"
 #include "proto/opcodes.h"
 #include "proto/share.pb-c.h"
-#include "server/engine/engine_internal.h"
 
 enum {
 	CALL_S = 30,
 	COMPLAINT_S = 20,
-	TIGHT_PCT = 75, /* from here on, reservations and a few writes may fill a target */
+	ROOM_WAIT_S = 10, /* for a deletion to take effect */
+	SPARE_PCT = 30,   /* up to here, any loss leaves room */
 	ROOMLESS_PCT = 85,
 	GROWTH_BYTES = 8 << 20,
 };
-
-static int
-by_value(const void *a, const void *b)
-{
-	return *(const int *)a - *(const int *)b;
-}
-
-struct fullness
-fullness_of(struct mixed *mx)
-{
-	struct sc *sc = &mx->st.sc;
-	const uint32_t most_nr = 2 * sc->conf.target_nr;
-	int pcts[2 * SC_ENGINES_MAX] = {0};
-	struct fullness f = {0};
-	uint32_t nr = 0;
-
-	for (uint32_t i = 0; i < sc->conf.engine_nr * most_nr; i++) {
-		const struct drive d = {i / most_nr, i % most_nr};
-		const struct pool_shard *shard =
-		    d.target < sc_target_nr(sc, d.node) ? drive_shard(sc, d, mx->st.pool) : NULL;
-		struct vos_space space;
-
-		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->vos == NULL)
-			continue;
-		vos_pool_space(shard->vos, &space);
-		pcts[nr++] = (int)(100 - 100 * space.nvme_free / space.nvme_total);
-		f.used_bytes += space.nvme_used;
-		for (uint32_t k = 0; shard->map != NULL && k < pool_map_target_nr(shard->map); k++)
-			f.moved |= pool_map_target(shard->map, k).role != TGT_ROLE_IN;
-	}
-	qsort(pcts, nr, sizeof(pcts[0]), by_value);
-	f.median_pct = pcts[nr / 2];
-	f.most_pct = pcts[nr > 0 ? nr - 1 : 0];
-	mx->tight |= f.most_pct >= TIGHT_PCT;
-	if (f.moved)
-		took_effect(mx, WITH_REBUILD);
-	return f;
-}
 
 static void
 limit_try(struct mixed *mx, uint64_t limit_ns)
@@ -110,8 +72,10 @@ targets_ask(struct mixed *mx, uint32_t op, const Health__Finding *f)
 	for (size_t i = 0; op != TARGETS_REBUILD_START && i < f->n_ranks; i++)
 		for (uint32_t n = 0; n < sc->conf.engine_nr; n++)
 			nodes |= (uint32_t)(sc->nodes[n].rank == f->ranks[i]) << n;
+	if (nodes != 0 && (nodes &= ~(mx->leaving | mx->st.kept_off)) == 0)
+		return;
 	trace_note(&mx->st, "the command returns %d",
-		   sc_targets(sc, "tank", op, nodes, false, CALL_S * SC_SEC));
+		   sc_targets(sc, "tank", op, nodes, op == TARGETS_REPLACE, CALL_S * SC_SEC));
 }
 
 static void
@@ -125,8 +89,18 @@ size_apply(struct storm *st)
 }
 
 void
-operator_grow(struct mixed *mx)
+operator_make_room(struct mixed *mx, const char *why)
 {
+	const uint64_t now_ns = sim_now_ns(mx->st.sc.sim);
+
+	if (mx->has_promise)
+		mixed_fail(mx, "health had not warned of a lack of space, but %s", why);
+	if (now_ns < mx->room_made_ns + ROOM_WAIT_S * SC_SEC)
+		return;
+	mx->room_made_ns = now_ns;
+	if (ballast_drop(mx))
+		return;
+	mx->growth_nr++;
 	mx->st.nvme_bytes += GROWTH_BYTES;
 	size_apply(&mx->st);
 }
@@ -135,30 +109,79 @@ operator_grow(struct mixed *mx)
  * The repair of an index does: it makes a second copy, and the blocks of the first stay allocated.
  */
 static void
-pool_grow(struct mixed *mx, const Health__Finding *f)
+room_make_if_due(struct mixed *mx, const Health__Finding *f)
 {
 	struct storm *st = &mx->st;
 
-	if (!plan_has(&mx->plan, WITH_REBUILD) && !st->hoard.open &&
-	    strcmp(f->kind, "repair_waits") != 0 && fullness_of(mx).median_pct < ROOMLESS_PCT)
+	if (!plan_has(&mx->plan, WITH_REBUILD) && !fullness_of(mx).moved && mx->leaving == 0 &&
+	    !st->hoard.open && !mx->has_promise && strcmp(f->kind, "repair_waits") != 0 &&
+	    fullness_of(mx).median_pct < ROOMLESS_PCT)
 		return;
-	operator_grow(mx);
+	operator_make_room(mx, f->text);
 }
 
 static void
 rebuild_resume(struct mixed *mx, const Health__Finding *f)
 {
 	if (strstr(f->text, "DER_NOSPACE") != NULL)
-		pool_grow(mx, f);
+		room_make_if_due(mx, f);
 	targets_ask(mx, TARGETS_REBUILD_START, f);
 }
 
-/* The faults stay within the redundancy, so a remedy that gives data up is never needed. */
+static void
+storage_accept(struct mixed *mx, const Health__Finding *f)
+{
+	Mgmt__StorageAcceptReq req = MGMT__STORAGE_ACCEPT_REQ__INIT;
+
+	req.ranks = f->ranks;
+	req.n_ranks = f->n_ranks;
+	mx->has_lost_data = true;
+	trace_note(&mx->st, "the command returns %d",
+		   sc_call(&mx->st.sc, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, NULL,
+			   CALL_S * SC_SEC));
+}
+
+static void
+loss_accept(struct mixed *mx, const char *label)
+{
+	daos_handle_t coh;
+
+	sc_use(&mx->st.sc, 0);
+	SC_RC(daos_cont_open(mx->st.sc.clients[0].poh, label, DAOS_COO_RW | DAOS_COO_FORCE, &coh,
+			     NULL, NULL));
+	SC_RC(daos_cont_status_clear(coh, NULL));
+	SC_RC(daos_cont_close(coh, NULL));
+	mx->has_lost_data = true;
+}
+
+/* Apply a remedy that gives data up, or leave it for later, so that their order varies. Returns
+ * whether the finding has such a remedy. */
+static bool
+loss_remedy_apply(struct mixed *mx, const Health__Finding *f)
+{
+	const bool now = roll(mx, 3) != 0;
+
+	if (strstr(f->command, "accept-storage") != NULL) {
+		if (now)
+			storage_accept(mx, f);
+	} else if (strstr(f->command, "status:HEALTHY") != NULL) {
+		if (now)
+			loss_accept(mx, f->container);
+	} else if (strstr(f->command, "format --replace") != NULL) {
+		if (now)
+			targets_ask(mx, TARGETS_REPLACE, f);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+/* Within the redundancy, a remedy that gives data up is never needed. */
 static void
 remedy_apply(struct mixed *mx, const Health__Finding *f)
 {
 	trace_note(&mx->st, "health: %s: %s [%s]", f->kind, f->text, f->command);
-	if (f->loses[0] != '\0')
+	if (mx->is_beyond ? loss_remedy_apply(mx, f) : f->loses[0] != '\0')
 		return;
 	if (strstr(f->command, "pool reintegrate") != NULL)
 		targets_ask(mx, TARGETS_REINTEGRATE, f);
@@ -166,8 +189,10 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 		rebuild_resume(mx, f);
 	else if (strstr(f->text, "has not grown to its size") != NULL)
 		size_apply(&mx->st);
+	else if (strstr(f->command, "pool upgrade") != NULL && has_met(mx, WITH_POOL_UPGRADE))
+		upgrade_try(mx, WITH_POOL_UPGRADE, CALL_S * SC_SEC);
 	else if (strstr(f->command, "pool resize") != NULL)
-		pool_grow(mx, f);
+		room_make_if_due(mx, f);
 	else
 		return;
 	mx->remedy_nr++;
@@ -179,10 +204,16 @@ is_expected(struct mixed *mx, const Health__Finding *f)
 {
 	if (strcmp(f->kind, "device_failed") == 0)
 		return mx->lacking_nr > 0;
+	if (strcmp(f->kind, "data_lost") == 0) /* an engine repeats it until it restarts */
+		return mx->has_lost_data;
 	if (strcmp(f->kind, "pool_full") == 0)
 		return mx->tight;
 	if (strcmp(f->kind, "rebuild_would_not_fit") == 0)
 		return fullness_of(mx).used_bytes > 0;
+	if (strcmp(f->kind, "rack_protection_lost") == 0) /* older pools remember removed servers */
+		return mx->racks_differ || mx->lacking_nr > 0 ||
+		       (mx->new_server_nr > 0 && plan_has(&mx->plan, WITH_OLD_RELEASE) &&
+			!has_met(mx, WITH_POOL_UPGRADE));
 	if (strncmp(f->kind, "quota_", strlen("quota_")) == 0)
 		return mx->has_quota;
 	if (strstr(f->kind, "_not_upgraded") != NULL)
@@ -193,29 +224,48 @@ is_expected(struct mixed *mx, const Health__Finding *f)
 	return f->severity < HEALTH_WARNING && strcmp(f->kind, "targets_unused") != 0;
 }
 
-/* Act on the findings, and return whether there were none. */
-static bool
+/* Health names the smallest loss whose rebuild does not fit. */
+static void
+warning_note(struct mixed *mx, const Health__Finding *f)
+{
+	const bool is_full = strcmp(f->kind, "pool_full") == 0;
+	const bool lacks_room = strcmp(f->kind, "rebuild_would_not_fit") == 0;
+
+	mx->warned_of_space |= is_full || lacks_room;
+	mx->warned_of_server |= is_full || (lacks_room && strstr(f->text, "a rack") == NULL &&
+					    strstr(f->text, "servers") == NULL);
+	mx->warned_of_racks |= strcmp(f->kind, "rack_protection_lost") == 0;
+}
+
+bool
 health_follow(struct mixed *mx, bool print)
 {
 	Health__Request req = HEALTH__REQUEST__INIT;
 	Health__Reply *rep = NULL;
+	const uint32_t before_pct = fullness_of(mx).most_pct;
+	struct fullness after;
 	bool clean = true;
 
 	if (sc_call(&mx->st.sc, OPC_MS_HEALTH, &req.base, NULL, &health__reply__descriptor, &rep,
 		    CALL_S * SC_SEC) != 0)
 		return false;
-	(void)fullness_of(mx);
+	after = fullness_of(mx);
+	mx->warned_of_space = mx->warned_of_server = mx->warned_of_racks = false;
 	for (size_t i = 0; i < rep->n_findings; i++) {
 		const Health__Finding *f = rep->findings[i];
 
 		if (print)
 			fprintf(stderr, "health: %s: %s\n", f->kind, f->text);
+		warning_note(mx, f);
 		if (is_expected(mx, f))
 			continue;
 		clean = false;
 		remedy_apply(mx, f);
 	}
 	health__reply__free_unpacked(rep, NULL);
+	if (clean && mx->stop && !after.moved && !mx->warned_of_space &&
+	    MIN(before_pct, after.most_pct) > WARNED_PCT + 1)
+		mixed_fail(mx, "health is silent, although a target is %u %% full", after.most_pct);
 	return clean;
 }
 
@@ -250,4 +300,24 @@ operator_restore(struct mixed *mx)
 	    mx,
 	    "the pool does not become healthy; the median target is %u %% full, the fullest %u %%",
 	    f.median_pct, f.most_pct);
+}
+
+/* Half of the operators delete data until the warning ends, which leaves the pool near its limit.
+ */
+void
+operator_take_promise(struct mixed *mx, bool of_rack)
+{
+	const bool *warned = of_rack ? &mx->warned_of_space : &mx->warned_of_server;
+	uint32_t pct;
+
+	operator_restore(mx);
+	for (bool obeys = roll(mx, 2) == 0; obeys && *warned && ballast_drop(mx);) {
+		sim_run_for(mx->st.sc.sim, SC_SEC);
+		operator_restore(mx);
+	}
+	pct = fullness_of(mx).most_pct;
+	mx->has_promise = !*warned;
+	mx->write_bytes = mx->st.nvme_bytes / 100 * (pct < SPARE_PCT ? SPARE_PCT - pct : 1);
+	trace_note(&mx->st, "the fullest target has %u %%, and health %s", pct,
+		   mx->has_promise ? "is silent" : "warns");
 }

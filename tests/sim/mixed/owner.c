@@ -1,5 +1,7 @@
 /* What the container's owner does beside the users: filling, quotas, snapshots and migration. */
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/dfs/migrate/migrate.h"
 #include "client/lib/placement.h"
@@ -7,7 +9,7 @@
 #include "mixed.h"
 #include "proto/quota_defs.h"
 
-enum { QUOTA_ROOM_BYTES = 6 << 20, AFTER_ROLLBACK_S = 4, LOOK_MS = 50 };
+enum { QUOTA_ROOM_BYTES = 6 << 20, AFTER_ROLLBACK_S = 4, LOOK_MS = 50, FILLERS_PCT = 20 };
 enum { FAR_FILES = 1000000, LAST_QUOTA_FILES = 5 };
 #define FAR_BYTES (1ull << 40)
 
@@ -52,7 +54,8 @@ visit(struct dfs_walk *w, struct dfs_found *f)
 {
 	struct migration *g = container_of(w, struct migration, walk);
 
-	if (g->rc == 0 && S_ISREG(f->st.st_mode))
+	if (g->rc == 0 && S_ISREG(f->st.st_mode) &&
+	    (!g->mx->is_beyond || strtoul(f->name + 1, NULL, 10) < NAME_NR / 2))
 		g->rc = dfs_migration_add(&g->m, f);
 	return DFS_WALK_ON;
 }
@@ -86,7 +89,7 @@ migrator_run(void *actor)
 	struct actor *a = actor;
 
 	for (think(a->mx, 4); !a->mx->stop; think(a->mx, 4))
-		if (plan_has(&a->mx->plan, WITH_MIGRATION))
+		if (plan_has(&a->mx->plan, WITH_MIGRATION) && !a->mx->has_promise)
 			directory_migrate(a);
 	return dc_later_wait(0);
 }
@@ -94,7 +97,7 @@ migrator_run(void *actor)
 /* --- quotas --- */
 
 struct usage
-owner_usage(struct actor *a)
+owner_usage(daos_handle_t coh)
 {
 	Quota__UsageReq req = QUOTA__USAGE_REQ__INIT;
 	const Quota__Usage *row;
@@ -102,7 +105,7 @@ owner_usage(struct actor *a)
 	struct usage usage;
 
 	req.fresh = true;
-	SC_RC(dc_cont_usage(a->host.process.coh, &req, &rep));
+	SC_RC(dc_cont_usage(coh, &req, &rep));
 	row = rep->rows[0];
 	usage = (struct usage){row->bytes, row->bytes - row->scm_bytes,
 			       row->has_files ? row->files : UINT64_MAX};
@@ -129,16 +132,27 @@ static void
 quota_draw(struct actor *a)
 {
 	struct mixed *mx = a->mx;
-	const uint64_t seed = mx->plan.cluster.seed, used_bytes = owner_usage(a).bytes;
+	const uint64_t seed = mx->plan.cluster.seed,
+		       used_bytes = owner_usage(a->host.process.coh).bytes;
 	const uint64_t room_bytes = 1 + roll(mx, QUOTA_ROOM_BYTES) * (seed % 3 == 2 ? 100 : 1);
 
 	mx->has_quota = seed % 4 != 3;
 	if (mx->has_quota)
 		quota_set(a, used_bytes + room_bytes,
-			  mx->filler_nr + NAME_NR / 2 + roll(mx, NAME_NR));
+			  mx->other_name_nr - DIR_NR - 1 + NAME_NR / 2 + roll(mx, NAME_NR));
 	else
 		quota_set(a, FAR_BYTES, FAR_FILES);
 	took_effect(mx, WITH_QUOTAS);
+}
+
+int
+owner_lift_quota(void *actor)
+{
+	struct actor *a = actor;
+
+	if (plan_has(&a->mx->plan, WITH_QUOTAS))
+		quota_set(a, FAR_BYTES, FAR_FILES);
+	return 0;
 }
 
 int
@@ -178,10 +192,9 @@ snapshot_destroy(struct actor *a, struct snapshot *s)
 
 /* The users pause, so that the model knows the snapshot. Faults and migrations go on. */
 static void
-snapshot_take(struct actor *a)
+snapshot_take(struct actor *a, struct snapshot *s)
 {
 	struct mixed *mx = a->mx;
-	struct snapshot *s = &mx->snapshots[roll(mx, SNAPSHOT_NR)];
 	daos_epoch_t epoch;
 	int rc;
 
@@ -211,7 +224,29 @@ owner_run(void *actor)
 		quota_draw(a);
 	for (think(a->mx, 9); !a->mx->stop; think(a->mx, 9))
 		if (plan_has(&a->mx->plan, WITH_SNAPSHOTS))
-			snapshot_take(a);
+			snapshot_take(
+			    a, &a->mx->snapshots[a->mx->is_beyond ? 1 : roll(a->mx, SNAPSHOT_NR)]);
+	return 0;
+}
+
+int
+owner_keep_snapshot(void *actor)
+{
+	struct actor *a = actor;
+	struct snapshot *s = a->mx->snapshots;
+
+	if (s->epoch == 0 || roll(a->mx, 2) == 0)
+		snapshot_take(a, s);
+	return s->epoch != 0 ? 0 : ETIMEDOUT;
+}
+
+int
+owner_destroy_snapshots(void *actor)
+{
+	struct actor *a = actor;
+
+	for (uint32_t i = 0; i < SNAPSHOT_NR; i++)
+		snapshot_destroy(a, &a->mx->snapshots[i]);
 	return 0;
 }
 
@@ -250,7 +285,7 @@ owner_fill(void *actor)
 	int rc = 0;
 
 	SC_RC(dfs_open(dfs, NULL, "fillers", S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &dir));
-	while (rc == 0 && fullness_of(mx).most_pct < mx->plan.fill_pct) {
+	while (rc == 0 && fullness_of(mx).most_pct < MIN(FILLERS_PCT, mx->plan.fill_pct)) {
 		snprintf(name, sizeof(name), "%u", mx->filler_nr);
 		filler_data(mx->filler_nr, a->buf);
 		SC_RC(dfs_open(dfs, dir, name, S_IFREG | 0644, O_RDWR | O_CREAT,
@@ -262,8 +297,7 @@ owner_fill(void *actor)
 		else
 			SC_RC(is_refusal(mx, rc) ? dfs_remove(dfs, dir, name, false, NULL) : rc);
 	}
-	if (fullness_of(mx).most_pct >= FULL_PCT)
-		took_effect(mx, WITH_FULL_POOL);
+	mx->other_name_nr = DIR_NR + 1 + mx->filler_nr;
 	dfs_closings_send(dfs, &(bool){false});
 	return dfs_release(dir);
 }
@@ -272,11 +306,14 @@ int
 owner_remove_all(void *actor)
 {
 	struct actor *a = actor;
+	int rc;
 
-	for (uint32_t i = 0; i < SNAPSHOT_NR; i++)
-		snapshot_destroy(a, &a->mx->snapshots[i]);
+	SC_RC(owner_destroy_snapshots(a));
 	for (uint32_t i = 0; i < DIR_NR; i++)
 		SC_RC(dfs_remove(a->host.dfs, NULL, DIR_NAME(i), true, NULL));
-	SC_RC(dfs_remove(a->host.dfs, NULL, "fillers", true, NULL));
+	rc = dfs_remove(a->host.dfs, NULL, "fillers", true, NULL);
+	SC_RC(rc == ENOENT && a->mx->has_lost_data ? 0 : rc);
+	rc = dfs_remove(a->host.dfs, NULL, "lost+found", true, NULL);
+	SC_RC(rc == ENOENT ? 0 : rc);
 	return dc_later_wait(0);
 }

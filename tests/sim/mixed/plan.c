@@ -17,7 +17,8 @@ static const struct {
 	uint32_t needs, excludes;
 } rows[WITH_NR] = {
     [WITH_UNPROTECTED] = {"unprotected", 12,
-			  .excludes = 1u << WITH_RD_FAC_2 | 1u << WITH_DEAD_DRIVE},
+			  .excludes = 1u << WITH_RD_FAC_2 | 1u << WITH_DEAD_DRIVE |
+				      1u << WITH_RACK_LOSS | 1u << WITH_BEYOND},
     [WITH_REPLICAS] = {"replicas", 40},
     [WITH_PARITY] = {"parity", 70},
     [WITH_RD_FAC_2] = {"rd-fac-2", 25},
@@ -42,6 +43,10 @@ static const struct {
     [WITH_RACKS] = {"racks", 40},
     [WITH_CONTAINERS] = {"containers", 15},
     [WITH_BUSY_RECOVERY] = {"busy-recovery", 35},
+    [WITH_REPLACEMENT] = {"replacement", 40},
+    [WITH_REMOVAL] = {"removal", 40},
+    [WITH_RACK_LOSS] = {"rack-loss", 65, .needs = 1u << WITH_RACKS},
+    [WITH_BEYOND] = {"beyond", 25},
 };
 
 static uint32_t
@@ -51,13 +56,17 @@ draw(uint64_t seed, const char *choice, uint32_t below)
 }
 
 static uint32_t
-features_draw(uint64_t seed, uint32_t without)
+features_draw(uint64_t seed, uint32_t with, uint32_t without)
 {
 	uint32_t features = 0;
 
+	for (uint32_t i = WITH_NR; i-- > 0;) {
+		with |= (with >> i & 1) != 0 ? rows[i].needs : 0;
+		without |= (uint32_t)((rows[i].excludes & with) != 0) << i;
+	}
 	for (uint32_t i = 0; i < WITH_NR; i++) {
 		if ((without >> i & 1) != 0 || (rows[i].needs & ~features) != 0 ||
-		    draw(seed, rows[i].name, 100) >= rows[i].pct)
+		    ((with >> i & 1) == 0 && draw(seed, rows[i].name, 100) >= rows[i].pct))
 			continue;
 		features |= 1u << i;
 		without |= rows[i].excludes;
@@ -76,6 +85,20 @@ fault_fits(const struct plan *p, const struct fault *f)
 	if ((f->needs & FAULT_SUMS) != 0 && !plan_has(p, WITH_CHECKSUMS))
 		return false;
 	return (f->needs & (FAULT_MOVES | FAULT_LOSS)) != FAULT_MOVES || plan_has(p, WITH_REBUILD);
+}
+
+static uint64_t
+faults_named(const char *names)
+{
+	uint64_t mask = 0;
+
+	for (uint32_t i = 0; i < fault_nr; i++) {
+		char word[32];
+
+		snprintf(word, sizeof(word), " %s ", fault_atlas[i].name);
+		mask |= (uint64_t)(strstr(names, word) != NULL) << i;
+	}
+	return mask;
 }
 
 /* The faults of LOSS_ROUND destroy one copy, so only mild ones strike beside them. */
@@ -103,6 +126,10 @@ faults_draw(struct plan *p, uint64_t seed, uint64_t named)
 		p->faults[round] = allowed & (mild | (round == LOSS_ROUND && loss_nr > 0
 							  ? losses[draw(seed, "loss", loss_nr)]
 							  : outages));
+	p->mild_faults = p->faults[0] & faults_named(" rough garble slow-disk clock ");
+	p->brief_faults =
+	    p->mild_faults |
+	    (p->faults[0] & faults_named(" power power-at-write blink stop one-way cut isolate "));
 }
 
 static void
@@ -116,7 +143,9 @@ cluster_draw(struct plan *p, uint64_t seed)
 	const bool rebuilds = plan_has(p, WITH_REBUILD);
 	struct sc_conf *c = &p->cluster;
 
-	p->shape = shapes[plan_has(p, WITH_RD_FAC_2)][draw(seed, "stripe", 2)];
+	/* Three racks cannot hold EC_4P1 so that one may fail. */
+	p->shape = shapes[plan_has(p, WITH_RD_FAC_2)][draw(
+	    seed, "stripe", plan_has(p, WITH_RACK_LOSS) && !plan_has(p, WITH_RD_FAC_2) ? 1 : 2)];
 	if (plan_has(p, WITH_UNPROTECTED))
 		p->shape.rd_fac = 0;
 	*c = (struct sc_conf){
@@ -134,6 +163,13 @@ cluster_draw(struct plan *p, uint64_t seed)
 	};
 	c->engine_nr = p->shape.engine_nr +
 		       (draw(seed, "one more engine", 4) < (rebuilds ? 3 : 1)) + c->spare_nr;
+	if (plan_has(p, WITH_RACK_LOSS)) {
+		c->rack_nr = 3;
+		c->engine_nr = MAX(c->engine_nr, 2 * c->rack_nr + c->spare_nr);
+	}
+	/* The service must outlive rd_fac + 1 servers, also after a removal. */
+	if (plan_has(p, WITH_BEYOND))
+		c->engine_nr = MAX(c->engine_nr, 4 + p->shape.rd_fac + plan_has(p, WITH_REMOVAL));
 	c->target_nr = c->engine_nr <= 4 ? 1 + draw(seed, "targets", 2) : 1;
 	if (plan_has(p, WITH_UNEQUAL)) {
 		c->target_nr = 1;
@@ -145,7 +181,7 @@ void
 plan_draw(const struct storm_conf *conf, struct plan *ret_plan)
 {
 	const uint64_t seed = conf->seed;
-	struct plan p = {.features = features_draw(seed, conf->without)};
+	struct plan p = {.features = features_draw(seed, conf->with, conf->without)};
 
 	cluster_draw(&p, seed);
 	faults_draw(&p, seed, conf->faults);
@@ -157,6 +193,7 @@ plan_draw(const struct storm_conf *conf, struct plan *ret_plan)
 	/* The system's upgrade is mostly early, so that many rounds have the two levels differ. */
 	p.pool_round = draw(seed, "moment of the upgrade", ROUND_NR);
 	p.system_round = draw(seed, "moment of the system's upgrade", MAX(p.pool_round, 1));
+	p.replacement_round = draw(seed, "moment of the replacements", ROUND_NR);
 	*ret_plan = p;
 }
 
@@ -176,7 +213,7 @@ uint32_t
 plan_features_parse(const char *names)
 {
 	const size_t len = strcspn(names, ",");
-	char all[400];
+	char all[500];
 
 	for (uint32_t i = 0; i < WITH_NR; i++)
 		if (strlen(rows[i].name) == len && strncmp(rows[i].name, names, len) == 0)
@@ -191,7 +228,7 @@ void
 plan_print(const struct plan *plan, FILE *to)
 {
 	const uint64_t faults = plan->faults[0] | plan->faults[LOSS_ROUND];
-	char features[400];
+	char features[500];
 
 	plan_features_text(plan->features, features, sizeof(features));
 	fprintf(to,
@@ -217,7 +254,7 @@ uint32_t
 meetings_print(const struct meetings *m)
 {
 	uint32_t possible_nr = 0, missing_nr = 0;
-	char names[400];
+	char names[500];
 
 	for (uint32_t i = 0; i < WITH_NR; i++) {
 		const uint32_t possible = ((1u << WITH_NR) - (2u << i)) & ~rows[i].excludes;

@@ -32,6 +32,10 @@ enum plan_feature {
 	WITH_RACKS,
 	WITH_CONTAINERS,
 	WITH_BUSY_RECOVERY,
+	WITH_REPLACEMENT,
+	WITH_REMOVAL,
+	WITH_RACK_LOSS,
+	WITH_BEYOND,
 	WITH_NR,
 };
 enum { ROUND_NR = 3, LOSS_ROUND = 1, FULL_PCT = 60 };
@@ -43,7 +47,10 @@ struct plan {
 	uint32_t fill_pct; /* of the fullest target */
 	uint32_t cell_bytes, chunk_bytes;
 	uint32_t system_round, pool_round; /* from which on each is to be upgraded */
+	uint32_t replacement_round;        /* after which servers are replaced */
 	uint64_t faults[ROUND_NR];         /* masks of the atlas */
+	uint64_t mild_faults;              /* of those, the ones beside a lost rack */
+	uint64_t brief_faults;             /* and beside a replacement: no rebuild follows them */
 };
 
 static inline bool
@@ -52,8 +59,8 @@ plan_has(const struct plan *plan, enum plan_feature feature)
 	return (plan->features >> feature & 1) != 0;
 }
 
-/* Draw the plan of conf->seed. conf->without and conf->faults narrow it, and leave the rest as it
- * is. */
+/* Draw the plan of conf->seed. conf->with, conf->without and conf->faults change it, and leave the
+ * rest as it is. */
 void plan_draw(const struct storm_conf *conf, struct plan *ret_plan);
 /* Print the plan for people. */
 void plan_print(const struct plan *plan, FILE *to);

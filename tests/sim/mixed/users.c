@@ -7,7 +7,7 @@
 
 #include "mixed.h"
 
-enum { HELD_NR = 3, STEPS_MAX = 6, THINK_MS = 700, PIECES_MAX = 4 };
+enum { HELD_NR = 3, STEPS_MAX = 6, THINK_MS = 700, PIECES_MAX = 4, SMALL_WRITE_BYTES = 2000 };
 
 /* Nobody else looks at the targets while the last calls of a round end. */
 static bool
@@ -21,7 +21,8 @@ bool
 is_refusal(struct mixed *mx, int rc)
 {
 	const bool quota = (rc == EDQUOT || rc == -DER_QUOTA_LIMIT) && mx->has_quota;
-	const bool space = (rc == ENOSPC || rc == -DER_NOSPACE) && has_been_tight(mx);
+	const bool space =
+	    (rc == ENOSPC || rc == -DER_NOSPACE) && !mx->has_promise && has_been_tight(mx);
 
 	mx->refusal_nr += quota || space;
 	return quota || space;
@@ -104,11 +105,26 @@ piece_write(struct actor *a, dfs_obj_t *obj, off_t off, size_t len)
 
 /* --- changes of an open file, which are first made in a->next --- */
 
+/* Health judges the pool as it is, so under its promise the users add little to it. Writes of less
+ * than a block go to the metadata tier, which has room. */
+static size_t
+write_len_draw(struct mixed *mx)
+{
+	const size_t len = 1 + roll(mx, roll(mx, 3) == 0 ? FILE_BYTES : 9000);
+
+	if (!mx->has_promise)
+		return len;
+	if (len > mx->write_bytes)
+		return 1 + len % SMALL_WRITE_BYTES;
+	mx->write_bytes -= len;
+	return len;
+}
+
 static int
 change_data(struct actor *a, dfs_obj_t *obj)
 {
 	struct mixed *mx = a->mx;
-	const size_t len = 1 + roll(mx, roll(mx, 3) == 0 ? FILE_BYTES : 9000);
+	const size_t len = write_len_draw(mx);
 	const size_t wanted = roll(mx, 2) == 0 ? a->next.size : roll(mx, a->next.size + 9000);
 	const size_t off = MIN(wanted, FILE_BYTES - len),
 		     piece = 1 + len / (1 + roll(mx, PIECES_MAX));
@@ -287,7 +303,7 @@ names_use(struct actor *a)
 
 	for (uint32_t i = 0; i < HELD_NR; i++) {
 		do
-			names[i] = roll(mx, NAME_NR);
+			names[i] = roll(mx, mx->is_beyond ? NAME_NR / 2 : NAME_NR);
 		while (mx->taken[names[i]]);
 		mx->taken[names[i]] = true;
 	}

@@ -1,0 +1,163 @@
+/*
+ * How full the pool is, and the ballast that fills it. The ballast is arrays in the container
+ * "probes". No snapshot keeps them, so the operator can make room by deleting some.
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "mixed.h"
+#include "server/engine/engine_internal.h"
+
+enum { BALLAST_PARTS = 8, PROBE_BYTES = 128 << 10 };
+
+static uint8_t buf[FILLER_BYTES], expected[FILLER_BYTES];
+
+static int
+by_value(const void *a, const void *b)
+{
+	return *(const int *)a - *(const int *)b;
+}
+
+struct fullness
+fullness_of(struct mixed *mx)
+{
+	struct sc *sc = &mx->st.sc;
+	const uint32_t most_nr = 2 * sc->conf.target_nr;
+	int pcts[2 * SC_ENGINES_MAX] = {0};
+	struct fullness f = {0};
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < sc->conf.engine_nr * most_nr; i++) {
+		const struct drive d = {i / most_nr, i % most_nr};
+		const struct pool_shard *shard =
+		    d.target < sc_target_nr(sc, d.node) ? drive_shard(sc, d, mx->st.pool) : NULL;
+		struct vos_space space;
+
+		if (shard == NULL || shard->state != POOL_SHARD_OPEN || shard->vos == NULL)
+			continue;
+		vos_pool_space(shard->vos, &space);
+		pcts[nr++] = (int)(100 - 100 * space.nvme_free / space.nvme_total);
+		f.used_bytes += space.nvme_used;
+		for (uint32_t k = 0;
+		     !f.moved && shard->map != NULL && k < pool_map_target_nr(shard->map); k++)
+			f.moved = pool_map_target(shard->map, k).role != TGT_ROLE_IN;
+	}
+	qsort(pcts, nr, sizeof(pcts[0]), by_value);
+	f.median_pct = pcts[nr / 2];
+	f.most_pct = pcts[nr > 0 ? nr - 1 : 0];
+	mx->tight |= f.most_pct >= WARNED_PCT;
+	if (f.moved && plan_has(&mx->plan, WITH_REBUILD))
+		took_effect(mx, WITH_REBUILD);
+	return f;
+}
+
+/* --- the ballast --- */
+
+enum array_op { ARRAY_WRITE, ARRAY_READ, ARRAY_DESTROY };
+
+static int
+array_do(struct mixed *mx, daos_obj_id_t oid, enum array_op op, size_t bytes)
+{
+	daos_range_t range = {.rg_len = bytes};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &range};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){buf, bytes, bytes}};
+	daos_handle_t oh;
+	int rc;
+
+	sc_use(&mx->st.sc, 0);
+	rc = daos_array_open_with_attr(mx->st.sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+				       mx->plan.chunk_bytes, &oh, NULL);
+	if (rc != 0)
+		return rc;
+	rc = op == ARRAY_WRITE  ? daos_array_write(oh, DAOS_TX_NONE, &iod, &sgl, NULL)
+	     : op == ARRAY_READ ? daos_array_read(oh, DAOS_TX_NONE, &iod, &sgl, NULL)
+				: daos_array_destroy(oh, DAOS_TX_NONE, NULL);
+	SC_RC(daos_array_close(oh, NULL));
+	return rc;
+}
+
+/* Returns false if there was no room for it. */
+static bool
+ballast_add(struct mixed *mx, size_t bytes)
+{
+	daos_obj_id_t *oid = &mx->ballast[mx->ballast_nr];
+	int rc;
+
+	SC_CHECK(mx->ballast_nr < BALLAST_MAX);
+	sc_use(&mx->st.sc, 0);
+	*oid = (daos_obj_id_t){.lo = ++mx->ballast_serial};
+	SC_RC(daos_obj_generate_oid(mx->st.sc.clients[0].coh, oid, DAOS_OT_ARRAY_BYTE,
+				    class_draw(mx, true), 0, 0));
+	filler_data(oid->lo, buf);
+	rc = array_do(mx, *oid, ARRAY_WRITE, bytes);
+	if (rc != 0 && !is_refusal(mx, rc))
+		mixed_fail(mx, "cannot write %zu bytes: %s", bytes, d_errstr(rc));
+	if (rc != 0)
+		SC_RC(array_do(mx, *oid, ARRAY_DESTROY, 0));
+	mx->ballast_nr += rc == 0;
+	return rc == 0;
+}
+
+void
+ballast_fill(struct mixed *mx)
+{
+	while (fullness_of(mx).most_pct < mx->plan.fill_pct && ballast_add(mx, FILLER_BYTES))
+		;
+	mx->ballast_part_nr = mx->ballast_nr / BALLAST_PARTS + 1;
+	if (fullness_of(mx).most_pct >= FULL_PCT)
+		took_effect(mx, WITH_FULL_POOL);
+}
+
+bool
+ballast_drop(struct mixed *mx)
+{
+	const uint32_t nr = MIN(mx->ballast_nr, mx->ballast_part_nr);
+
+	for (uint32_t i = 0; i < nr; i++) {
+		const int rc = array_do(mx, mx->ballast[mx->ballast_nr - 1], ARRAY_DESTROY, 0);
+
+		if (rc != 0 && mx->is_beyond)
+			return false;
+		SC_RC(rc);
+		mx->ballast_nr--;
+	}
+	trace_note(&mx->st, "%u arrays of ballast are deleted, and %u left", nr, mx->ballast_nr);
+	return nr > 0;
+}
+
+void
+ballast_check(struct mixed *mx)
+{
+	for (const daos_obj_id_t *oid = mx->ballast; oid < mx->ballast + mx->ballast_nr; oid++) {
+		int rc;
+
+		memset(buf, 0, sizeof(buf));
+		rc = array_do(mx, *oid, ARRAY_READ, FILLER_BYTES);
+		filler_data(oid->lo, expected);
+		if (rc == 0 ? memcmp(buf, expected, FILLER_BYTES) != 0 : !mx->has_lost_data)
+			mixed_fail(mx, "array %lx.%lx reads wrongly: %s", oid->hi, oid->lo,
+				   d_errstr(rc));
+	}
+}
+
+void
+space_probe(struct mixed *mx)
+{
+	if (ballast_add(mx, PROBE_BYTES))
+		SC_RC(array_do(mx, mx->ballast[--mx->ballast_nr], ARRAY_DESTROY, 0));
+}
+
+void
+probes_destroy(struct mixed *mx)
+{
+	struct sc_client *client = &mx->st.sc.clients[0];
+
+	if (daos_handle_is_inval(client->coh))
+		return;
+	sc_use(&mx->st.sc, 0);
+	SC_RC(daos_cont_close(client->coh, NULL));
+	SC_RC(daos_cont_destroy(client->poh, "probes", 0, NULL));
+	client->coh = DAOS_HDL_INVAL;
+	mx->ballast_nr = mx->st.sc.more_cont_nr = 0;
+}
