@@ -247,7 +247,7 @@ class Calls:
         with locked(lock, way):
             return summary(self.held[mapping].bytes[offset:offset + size])
 
-    def stat_mapping(self, mapping: str) -> list[str]:
+    def stat_mapping(self, mapping: str) -> "list[str]":
         """The kernel ignores the first answer if dfuse raises the size meanwhile."""
         held = self.held[mapping]
         end = held.address.value + -(-held.size // mmap.PAGESIZE) * mmap.PAGESIZE
