@@ -22,8 +22,8 @@ GROUP, WORKER_NR, DFUSE_THREAD_NR = "cores", 32, 16
 LINE_US, QUEUE_US, TRIP_US = 0.1, 0.6, 100  # assumed: moving a cache line, queueing a FUSE request, a durable round trip
 SERIAL_CALLS_PER_TRIP = 4  # with fewer, the workers wait for each other
 WARM_NR = 80  # a library leaves the first calls of a process to the mount
-OPCODES = {1: "lookup", 2: "forget", 3: "getattr", 4: "setattr", 9: "mkdir", 10: "unlink", 14: "open", 15: "read", 16: "write", 18: "release",
-           22: "getxattr", 25: "flush", 35: "create", 39: "ioctl", 42: "batch-forget", 51: "tmpfile"}
+OPCODES = {1: "lookup", 2: "forget", 3: "getattr", 4: "setattr", 9: "mkdir", 10: "unlink", 14: "open", 15: "read", 16: "write",
+           18: "release", 22: "getxattr", 25: "flush", 35: "create", 39: "ioctl", 42: "batch-forget", 51: "tmpfile"}
 
 
 class Way(NamedTuple):
@@ -57,7 +57,8 @@ def small_files(directory: str, size: int, suffix: str) -> Series:
 
 
 SERIES = (small_files("own", 0, "empty"), small_files("own", 3901, "3901 B"), small_files("shared", 0, "empty, one directory"),
-          Series("own", (Call("write 1 MiB", "write", MIB, 1), Call("read 128 KiB", "read", 128 << 10, 8), Call("read 4 KiB", "read", 4096))))
+          Series("own", (Call("write 1 MiB", "write", MIB, 1), Call("read 128 KiB", "read", 128 << 10, 8),
+                         Call("read 4 KiB", "read", 4096))))
 
 
 class Mutex(NamedTuple):
@@ -143,7 +144,8 @@ class Cores:
         pids = [job.client.proc.pid, *children_of(job.client.proc.pid)]
 
         def counts() -> list[float]:
-            return [sum(map(cpu_of, pids)) * 1e6, sum(map(cpu_of, job.dfuse_pids)) * 1e6, *struct.unpack("64Q", self.files["fuse"].read_bytes())]
+            requests = struct.unpack("64Q", self.files["fuse"].read_bytes())
+            return [sum(map(cpu_of, pids)) * 1e6, sum(map(cpu_of, job.dfuse_pids)) * 1e6, *requests]
 
         before, call_nr = counts(), make_calls()
         time.sleep(0.05)  # the kernel sends RELEASE and FORGET after the call has returned
@@ -211,7 +213,8 @@ class Cores:
 
 def chosen_calls(pattern: str) -> dict[Way, list[Call]]:
     try:
-        chosen = {way: [call for series in SERIES for call in series.calls if re.search(pattern, f"{way.name}: {call.name}")] for way in WAYS}
+        chosen = {way: [call for series in SERIES for call in series.calls if re.search(pattern, f"{way.name}: {call.name}")]
+                  for way in WAYS}
     except re.error as e:
         raise Failed(f"--only takes a regular expression: {e}") from None
     if not any(chosen.values()):
@@ -221,7 +224,8 @@ def chosen_calls(pattern: str) -> dict[Way, list[Call]]:
 
 def run_cores(bench: Any) -> None:
     bench.table.group = GROUP
-    print(f"\n{GROUP}: {GROUPS[GROUP]}\n  {'':46} {'CPU us':>7} {'FUSE':>5} {'calls/trip':>10} {'holds':>6} {'held us':>7} {'ceiling/s':>11}  serial part")
+    print(f"\n{GROUP}: {GROUPS[GROUP]}")
+    print(f"  {'':46} {'CPU us':>7} {'FUSE':>5} {'calls/trip':>10} {'holds':>6} {'held us':>7} {'ceiling/s':>11}  serial part")
     with tempfile.TemporaryDirectory(prefix="daos-bench.", dir="/dev/shm") as directory:
         system = System(bench.args.prefix, directory, ranks=1, targets=4)
         system.env["DAOS_TEST_TRANSPORT"] = "tcp"

@@ -110,7 +110,8 @@ hide(int fd, int base)
 int
 hidden_copy(int fd)
 {
-	return lasting = limit_restore(REAL(fcntl)(fd, F_DUPFD_CLOEXEC, limit_raise()));
+	lasting = limit_restore(REAL(fcntl)(fd, F_DUPFD_CLOEXEC, limit_raise()));
+	return lasting;
 }
 
 int

@@ -119,7 +119,10 @@ def threads():
             time.sleep(0.001)
         turn += 1
         ms_bind, mnt_detach = 4096, 2
-        assert (libc.mount(f"{HERE}/a".encode(), name.encode(), None, ms_bind, None) if turn % 4 == 1 else libc.umount2(name.encode(), mnt_detach)) == 0
+        if turn % 4 == 1:
+            assert libc.mount(f"{HERE}/a".encode(), name.encode(), None, ms_bind, None) == 0
+        else:
+            assert libc.umount2(name.encode(), mnt_detach) == 0
         turn += 1
     for worker in workers:
         worker.join()
