@@ -67,6 +67,9 @@ order_follow(const struct worker *w, const struct order *order, char *buf)
 	if (is_shared || strcmp(order->verb, "enter-own") == 0) {
 		snprintf(name, sizeof(name), "%s.%d", prefix, is_shared ? -1 : (int)w->idx);
 		way_enter(name);
+	} else if (strcmp(order->verb, "discard") == 0) {
+		snprintf(name, sizeof(name), "large.%u", w->idx);
+		way_unlink(name);
 	} else if (writes || strcmp(order->verb, "read") == 0) {
 		snprintf(name, sizeof(name), "large.%u", w->idx);
 		file_use(name, writes ? O_WRONLY | O_CREAT : O_RDONLY, buf, order->bytes,

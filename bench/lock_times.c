@@ -23,7 +23,8 @@ enum {
 	SLOT_NR = 1 << 17,
 	THREAD_NR = 16,
 	DEPTH_MAX = 64,
-	ASLEEP_NS = 500000, /* a longer hold has lost its core, perhaps to the hypervisor */
+	AWAY_NS = 1000,  /* a hold that was off its core for longer is timed only ... */
+	LONG_NS = 50000, /* ... if it was so long that the switch hardly adds to it */
 	TRIAL_NR = 1000,
 };
 
@@ -32,7 +33,7 @@ struct slot {
 	_Atomic uint64_t mutex;
 	uint64_t caller; /* the first */
 	uint64_t holder; /* the caller of a random hold, where longer ones are more likely */
-	int64_t held_ns; /* of the timed holds, which have kept their core */
+	int64_t held_ns; /* the CPU time of the timed holds */
 	uint64_t timed_nr;
 	uint32_t taken_nr[THREAD_NR];
 };
@@ -45,13 +46,13 @@ static int64_t clock_cost_ns;
 static _Atomic uint32_t thread_nr;
 
 static _Thread_local struct {
-	uint32_t number, depth, switch_nr;
+	uint32_t number, depth;
+	int64_t away_ns;
 	int64_t overhead_ns; /* this thread's time in this module */
 	struct hold {
 		pthread_mutex_t *mutex;
 		void *caller;
-		int64_t since_ns;
-		uint32_t switch_nr;
+		int64_t since_ns, away_ns;
 	} holds[DEPTH_MAX];
 } self __attribute__((tls_model("initial-exec")));
 
@@ -67,23 +68,26 @@ now_ns(void)
 }
 
 /*
- * Return a number that changes whenever the thread has lost its core. The kernel then clears the
- * thread's pointer to a restartable sequence, so an empty sequence serves as a flag.
+ * Read a clock that runs only while the thread is off its core. That needs a system call only after
+ * a switch, at which the kernel clears the thread's pointer to a restartable sequence.
  */
-static uint32_t
-switch_nr_read(void)
+static int64_t
+away_ns_read(void)
 {
+	struct timespec cpu, wall;
 #ifdef RSEQ_SIG
 	static const uint32_t signature[2] = {RSEQ_SIG};
 	static const struct rseq_cs empty = {.abort_ip = (uintptr_t)&signature[1]};
 	volatile struct rseq *area = (void *)((char *)__builtin_thread_pointer() + __rseq_offset);
 
-	if (__rseq_size > 0 && area->rseq_cs == 0) {
-		area->rseq_cs = (uintptr_t)&empty;
-		self.switch_nr++;
-	}
+	if (__rseq_size > 0 && area->rseq_cs != 0)
+		return self.away_ns;
+	area->rseq_cs = __rseq_size > 0 ? (uintptr_t)&empty : 0;
 #endif
-	return self.switch_nr;
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu);
+	clock_gettime(CLOCK_MONOTONIC, &wall);
+	self.away_ns = (wall.tv_sec - cpu.tv_sec) * 1000000000 + wall.tv_nsec - cpu.tv_nsec;
+	return self.away_ns;
 }
 
 static int64_t
@@ -138,8 +142,9 @@ slot_of(const struct hold *hold)
 static void
 hold_end(const struct hold *hold)
 {
-	int64_t ended_ns = now_ns(), ns = ended_ns - hold->since_ns, spent_ns;
-	const bool is_timed = hold->switch_nr == switch_nr_read() && ns < ASLEEP_NS;
+	int64_t ended_ns = now_ns(), away_ns = away_ns_read() - hold->away_ns, spent_ns;
+	const int64_t ns = ended_ns - hold->since_ns - away_ns;
+	const bool is_timed = llabs(away_ns) < AWAY_NS || ns > LONG_NS;
 	struct slot *s = slot_of(hold);
 
 	if (self.number == 0)
@@ -159,9 +164,9 @@ static int
 hold_begin(int lock_rc, pthread_mutex_t *mutex, void *caller)
 {
 	if (lock_rc == 0 && slots != NULL && self.depth < DEPTH_MAX) {
-		const uint32_t switch_nr = switch_nr_read();
+		const int64_t away_ns = away_ns_read();
 
-		self.holds[self.depth++] = (struct hold){mutex, caller, now_ns(), switch_nr};
+		self.holds[self.depth++] = (struct hold){mutex, caller, now_ns(), away_ns};
 	}
 	return lock_rc;
 }

@@ -89,10 +89,14 @@ class Row:
 class Job(NamedTuple):
     client: Client
     dfuse_pids: list[int]
+    place: str
 
     def order(self, verb: str, nr: int = 0, size: int = 0) -> int:
         self.client.begin(verb, f"{nr} {size}")
-        return int(self.client.result()["ops"])
+        call_nr = int(self.client.result()["ops"])
+        if self.dfuse_pids:
+            os.getxattr(self.place, "system.daos.caller")  # at its next request, dfuse follows what the libraries have changed
+        return call_nr
 
 
 Meter = Callable[[Job, Row, Callable[[], int]], None]  # the last argument makes the calls, and returns their number
@@ -100,7 +104,7 @@ Meter = Callable[[Job, Row, Callable[[], int]], None]  # the last argument makes
 
 def shared_among(locks: list[Lock]) -> list[Lock]:
     """If one thread has done nearly all the work, any of its locks may be shared under more load."""
-    shared = [lock for lock in locks if lock.shared]
+    shared = [lock for lock in locks if lock.shared or lock.unique]
     return shared if sum(lock.taken_nr for lock in shared) > sum(lock.taken_nr for lock in locks) / 10 else locks
 
 
@@ -133,7 +137,7 @@ class Cores:
             client = Client([*system.link.client, *self.preloading(libraries, "program-locks"), self.bench.tool(program), way.workers,
                              str(WORKER_NR), f"job{self.job_nr}", *place], dict(system.env, D_IL_LAZY_OPEN=str(int(way.is_lazy))))
             stack.callback(client.end)
-            job = Job(client, dfuse_pids)
+            job = Job(client, dfuse_pids, place[0])
             job.order("enter-own")
             for nr in (WARM_NR // (WORKER_NR // 4 if way.workers == "threads" else 1), 2) if way.has_library else (2,):
                 job.order("create", nr)
@@ -184,6 +188,8 @@ class Cores:
                         meter(job, rows[call], make_calls)
                     else:
                         make_calls()
+                if last >= 0 and series.calls[0].verb == "write":
+                    job.order("discard")
 
     def report(self, name: str, row: Row) -> None:
         serial_us, part = row.serial_part()
@@ -229,7 +235,7 @@ def run_cores(bench: Any) -> None:
     with tempfile.TemporaryDirectory(prefix="daos-bench.", dir="/dev/shm") as directory:
         system = System(bench.args.prefix, directory, ranks=1, targets=4)
         system.env["DAOS_TEST_TRANSPORT"] = "tcp"
-        system.configure(1, 3)
+        system.configure(1, 4)
         try:
             chosen = chosen_calls(bench.args.only or "")
             system.start()

@@ -71,7 +71,7 @@ def slots_read(file: IO[bytes]) -> dict[int, tuple[int, ...]]:
 
 
 def locks_between(before: dict[int, tuple[int, ...]], after: dict[int, tuple[int, ...]], call_nr: int) -> list[Lock]:
-    """A hold that has lost its core counts as long as the mean of the others."""
+    """A short hold that has lost its core counts as long as the mean of the others."""
     locks = []
     callers = Counter(slot[1] for slot in after.values())
     for address, slot in after.items():
