@@ -51,7 +51,7 @@ struct ms_addr {
 
 struct ms_conn {
 	struct rpc_ep *ep;
-	uint32_t addr_nr;
+	uint32_t addr_nr, reused_nr;
 	struct ms_addr addrs[MS_URI_MAX];
 	uint32_t leader;   /* index of the presumed leader, MS_NO_LEADER */
 	uint32_t next;     /* who is asked without a leader */
@@ -86,20 +86,26 @@ conn_find(const struct ms_conn *conn, const char *uri)
 	return MS_NO_LEADER;
 }
 
-/* Index of the address, which is added when new; MS_NO_LEADER when it cannot be kept. */
+/* Index of the address, which is added when new; MS_NO_LEADER when it cannot be kept. The second
+ * half of a full table is reused in turn, because the replicas move as servers are replaced. */
 static uint32_t
 conn_learn(struct ms_conn *conn, const char *uri)
 {
 	uint32_t idx = conn_find(conn, uri);
+	char *copy;
 
-	if (idx != MS_NO_LEADER)
+	if (idx != MS_NO_LEADER || uri[0] == '\0' || strlen(uri) >= RPC_URI_MAX)
 		return idx;
-	if (uri[0] == '\0' || strlen(uri) >= RPC_URI_MAX || conn->addr_nr == MS_URI_MAX)
+	copy = mem_strdup(uri);
+	if (copy == NULL)
 		return MS_NO_LEADER;
-	conn->addrs[conn->addr_nr].uri = mem_strdup(uri);
-	if (conn->addrs[conn->addr_nr].uri == NULL)
-		return MS_NO_LEADER;
-	return conn->addr_nr++;
+	if (conn->addr_nr < MS_URI_MAX)
+		idx = conn->addr_nr++;
+	while (idx == MS_NO_LEADER || idx == conn->leader)
+		idx = MS_URI_MAX - 1 - conn->reused_nr++ % (MS_URI_MAX / 2);
+	free(conn->addrs[idx].uri);
+	conn->addrs[idx] = (struct ms_addr){.uri = copy};
+	return idx;
 }
 
 int

@@ -18,7 +18,7 @@
 struct ms_conn;
 
 enum {
-	MS_URI_MAX = 64,         /* addresses a connection remembers; more are ignored */
+	MS_URI_MAX = 64,         /* addresses a connection remembers */
 	MS_BACKOFF_MIN_MS = 5,   /* pause after a round of all addresses without a leader … */
 	MS_BACKOFF_MAX_MS = 500, /* … doubled each time up to this */
 };
@@ -30,7 +30,7 @@ int ms_conn_create(struct rpc_ep *ep, const char *const *uris, uint32_t uri_nr,
 void ms_conn_destroy(struct ms_conn *conn);
 /* Make the calls under way return -DER_CANCELED soon, and later ones at once. */
 void ms_conn_cancel(struct ms_conn *conn);
-/* Learn addresses; known ones stay. */
+/* Learn addresses; known ones stay, up to MS_URI_MAX. */
 int ms_conn_set_uris(struct ms_conn *conn, const char *const *uris, uint32_t uri_nr);
 /* Learn an address, and ask there next. */
 void ms_conn_prefer(struct ms_conn *conn, const char *uri);
