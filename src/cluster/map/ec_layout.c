@@ -75,17 +75,10 @@ member_below(const struct ec_layout *l, uint64_t rec, uint32_t member)
 }
 
 uint64_t
-ec_member_rec_nr(const struct ec_layout *l, const daos_recx_t *recx, uint32_t member,
-		 uint64_t *ret_run_nr)
+ec_member_rec_nr(const struct ec_layout *l, const daos_recx_t *recx, uint32_t member)
 {
-	uint64_t lo = member_below(l, recx->rx_idx, member);
-	uint64_t hi = member_below(l, recx->rx_idx + recx->rx_nr, member);
-
-	if (hi == lo)
-		*ret_run_nr = 0;
-	else
-		*ret_run_nr = (hi - 1) / l->cell_rec - lo / l->cell_rec + 1;
-	return hi - lo;
+	return member_below(l, recx->rx_idx + recx->rx_nr, member) -
+	       member_below(l, recx->rx_idx, member);
 }
 
 bool
@@ -127,7 +120,6 @@ ec_concerned(daos_obj_id_t oid, const struct ec_layout *l, const void *dkey, siz
 	     const daos_iod_t *iods, uint32_t iod_nr)
 {
 	uint32_t mask = ((1u << l->p) - 1) << l->k;
-	uint64_t runs;
 
 	for (uint32_t i = 0; i < iod_nr; i++) {
 		const daos_iod_t *iod = &iods[i];
@@ -140,7 +132,7 @@ ec_concerned(daos_obj_id_t oid, const struct ec_layout *l, const void *dkey, siz
 		}
 		for (uint32_t r = 0; r < iod->iod_nr; r++)
 			for (uint32_t m = 0; m < l->k; m++)
-				if (ec_member_rec_nr(l, &iod->iod_recxs[r], m, &runs) > 0)
+				if (ec_member_rec_nr(l, &iod->iod_recxs[r], m) > 0)
 					mask |= 1u << m;
 	}
 	return mask;

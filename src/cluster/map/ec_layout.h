@@ -127,12 +127,8 @@ uint64_t ec_whole_stripes(const struct ec_layout *l, const daos_recx_t *recx, ui
 void ec_split(const struct ec_layout *l, const daos_recx_t *recx, daos_recx_t *ret_head,
 	      daos_recx_t *ret_whole, daos_recx_t *ret_tail);
 
-/*
- * What of an extent a data member keeps. The member's records are one run per stripe: the number
- * of runs, and the records in all of them.
- */
-uint64_t ec_member_rec_nr(const struct ec_layout *l, const daos_recx_t *recx, uint32_t member,
-			  uint64_t *ret_run_nr);
+/* Return how many records of an extent a data member keeps. */
+uint64_t ec_member_rec_nr(const struct ec_layout *l, const daos_recx_t *recx, uint32_t member);
 
 /* The data member that keeps a copy of the single values of a dkey, beside the parity members. It
  * and they know of every single value there was, of whatever form. */

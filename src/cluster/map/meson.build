@@ -17,6 +17,7 @@ test('place', executable('test_place', 'test_place.c', map_testing_source,
 test('ring', executable('test_ring', 'test_ring.c', map_testing_source, dependencies: [map_dep, cmocka_dep]),
   args: files('vectors.txt'), suite: 'cluster')
 test('racks', executable('test_racks', 'test_racks.c', map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+test('seats', executable('test_seats', 'test_seats.c', map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place_random', executable('test_place_random', 'test_place_random.c', map_testing_source,
   dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -634,11 +634,7 @@ layout_create(const Mgmt__PoolMap *msg, struct moment at, uint32_t below_seq,
 	map->by_racks = msg->by_racks;
 	map->renews = msg->n_next_seats > 0;
 	memcpy(map->uuid, msg->pool_uuid.data, sizeof(uuid_t));
-	rc = take_ranks(map, msg);
-	if (rc == 0)
-		rc = take_targets(map, msg);
-	if (rc == 0)
-		rc = check_places(map);
+	rc = take_ranks(map, msg) ?: take_targets(map, msg) ?: check_places(map);
 	if (rc == 0 && at.before_out_seq == 0)
 		rc = take_rules(map, msg);
 	if (rc == 0 && at.of_goals)

@@ -70,7 +70,7 @@ test_extents(void **state)
 		for (uint64_t lo = 0; lo < SPAN; lo += 1 + lo / 40)
 			for (uint64_t hi = lo + 1; hi < SPAN; hi++) {
 				daos_recx_t recx = {lo, hi - lo}, left = recx, part, a, b, c;
-				uint64_t count[16] = {0}, runs[16] = {0};
+				uint64_t count[16] = {0};
 				uint64_t at = lo, first, nr, whole = 0;
 				uint32_t m;
 
@@ -79,18 +79,14 @@ test_extents(void **state)
 					assert_true(part.rx_nr > 0);
 					at += part.rx_nr;
 					count[m] += part.rx_nr;
-					runs[m]++;
 					assert_int_equal(ec_member_of(l, part.rx_idx), m);
 					assert_int_equal(part.rx_idx / l->cell_rec,
 							 (part.rx_idx + part.rx_nr - 1) /
 							     l->cell_rec);
 				}
 				assert_int_equal(at, hi);
-				for (m = 0; m < l->k; m++) {
-					assert_int_equal(ec_member_rec_nr(l, &recx, m, &nr),
-							 count[m]);
-					assert_int_equal(nr, runs[m]);
-				}
+				for (m = 0; m < l->k; m++)
+					assert_int_equal(ec_member_rec_nr(l, &recx, m), count[m]);
 				for (uint64_t s = 0; s <= hi / rec; s++)
 					whole += s * rec >= lo && (s + 1) * rec <= hi;
 				nr = ec_whole_stripes(l, &recx, &first);

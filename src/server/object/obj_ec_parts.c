@@ -225,7 +225,7 @@ split_punch(struct obj_ec_parts *all, const daos_iod_t *iod)
 			uint64_t first, nr = ec_whole_stripes(l, recx, &first);
 			daos_recx_t parity = ec_parity_recx(l, first);
 
-			if (!ec_is_parity(l, n) && ec_member_rec_nr(l, recx, n, &first) == 0)
+			if (!ec_is_parity(l, n) && ec_member_rec_nr(l, recx, n) == 0)
 				continue;
 			if (!begun)
 				rc = part_iod(p, iod, 0);

@@ -24,6 +24,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_interim.h"
+#include "server/mgmt/state/state_seats.h"
 
 enum {
 	POLL_MIN_MS = 10, /* the pause between polls grows with the duration of the phase */
@@ -63,6 +64,7 @@ struct driver {
 	uint64_t provision_ns; /* when ranks that could not create the pool try again */
 	uint32_t begin_ver;    /* identifies the rebuild that the next fields describe */
 	struct ms_progress progress;
+	struct ms_progress earlier; /* of a renewal's finished batches */
 	uint32_t width;
 	uint64_t total_work;        /* the most that the sources have counted */
 	uint64_t later_work;        /* of the batches after the present one */
@@ -244,8 +246,11 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 		d->call_ms *= 2;
 	pool = driver_pool(d);
 	valid = pool != NULL && pool->map_version == d->map_ver;
-	*ret_poll = (struct poll){
-	    .all_ready = true, .all_done = true, .all_counted = true, .copied_to = UINT64_MAX};
+	*ret_poll = (struct poll){.progress = d->earlier,
+				  .all_ready = true,
+				  .all_done = true,
+				  .all_counted = true,
+				  .copied_to = UINT64_MAX};
 	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
 		poll_add(ret_poll, pool, &pool->targets[i],
 			 answer_of(answers, nr, &pool->targets[i]));
@@ -501,7 +506,9 @@ drive_once(struct driver *d, const struct st_pool *pool)
 
 	if (d->begin_ver != pool->move.begin_ver) {
 		d->begin_ver = pool->move.begin_ver;
-		d->progress = (struct ms_progress){0};
+		d->progress = d->earlier = (struct ms_progress){0};
+		if (state_renews(pool))
+			d->earlier = ms_rebuild_progress(d->mgmt, pool);
 		d->round_ms = d->total_work = d->later_work = 0;
 		d->switch_ms = SWITCH_MS;
 	}

@@ -634,17 +634,18 @@ state_rebuild_stop(const struct state *st, struct st_move *move, bool stop)
 	move->stopped = stop;
 }
 
-/* Plan what follows a change of the layout. If only cleanup is left, users see it as the end of the
- * same rebuild, so the start time and the counters stay. */
+/* Plan what follows a change of the layout. If only cleanup or a renewal's next batch is left,
+ * users see the same rebuild, so the start time and the counters stay. */
 static void
 plan_after_switch(const struct state *st, struct st_pool *pool)
 {
 	struct st_move *move = &pool->move, done = *move;
 
 	state_rebuild_plan(st, pool, false);
-	if (old_pool_rule(pool, OLD_NO_GROUPS) || state_rebuild_has_goal(pool))
+	if (old_pool_rule(pool, OLD_NO_GROUPS) ||
+	    (state_rebuild_has_goal(pool) && !(state_renews(pool) && move->rest != 0)))
 		return;
-	if (state_partials_retire(st, pool))
+	if (!state_rebuild_has_goal(pool) && state_partials_retire(st, pool))
 		state_rebuild_plan(st, pool, false);
 	move->begin_ms = done.begin_ms;
 	move->obj_nr = done.obj_nr;

@@ -10,7 +10,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 
-enum { RACK_NR = 3, OBJECT_NR = 120, KEY_NR = 4, VALUE_MAX = 64 << 10, ID_MAX = 512 };
+enum { RACK_NR = 3, OBJECT_NR = 120, KEY_NR = 4, VALUE_MAX = 128 << 10, ID_MAX = 512 };
 
 #define LIMIT_NS (600 * SC_SEC)
 
@@ -34,6 +34,9 @@ struct site {
 static void
 value_visit(struct site *s, uint32_t obj, uint64_t key, bool writes)
 {
+	/* Large values are only replicated, because a rebuild does not count coded single values.
+	 */
+	const uint32_t class_nr = s->value_bytes > 4096 ? 2 : CLASS_NR;
 	const daos_handle_t coh = s->sc.clients[0].coh;
 	uint8_t *fill = &s->fills[obj][key], *buf = calloc(1, VALUE_MAX);
 	struct sc_value v;
@@ -43,7 +46,7 @@ value_visit(struct site *s, uint32_t obj, uint64_t key, bool writes)
 	if (s->oids[obj].lo == 0) {
 		s->oids[obj].lo = obj + 1;
 		SC_RC(daos_obj_generate_oid(coh, &s->oids[obj], DAOS_OT_MULTI_HASHED,
-					    classes[obj % CLASS_NR], 0, 0));
+					    classes[obj % class_nr], 0, 0));
 	}
 	sc_value_init(&v, buf, s->value_bytes);
 	d_iov_set(&v.dkey, &key, sizeof(key));
@@ -343,7 +346,7 @@ all_replace(uint64_t seed, uint32_t server_nr, uint32_t rack_nr)
 {
 	struct sc_conf conf = conf_of(seed, RACK_NR + server_nr, 2 * server_nr, 2);
 	struct pool_map *first, *map;
-	size_t first_bytes, bytes;
+	size_t first_bytes, bytes = 0;
 	struct site *s;
 
 	conf.rack_nr = rack_nr;
@@ -483,6 +486,51 @@ scene_upgrade(uint64_t seed)
 	site_close(s);
 }
 
+/* Return the bytes that the pool's targets store, or that its last rebuild has copied. */
+static uint64_t
+bytes_of(struct site *s, bool copied)
+{
+	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
+	Mgmt__PoolQueryRep *rep;
+	uint64_t bytes;
+
+	req.pool = "tank";
+	req.mask = DPI_SPACE | DPI_REBUILD_STATUS;
+	SC_RC(sc_call(&s->sc, OPC_MS_POOL_QUERY, &req.base, NULL, &mgmt__pool_query_rep__descriptor,
+		      &rep, LIMIT_NS));
+	bytes =
+	    copied ? rep->rebuild_bytes : rep->nvme->total - rep->nvme->free - rep->nvme->reserve;
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+	return bytes;
+}
+
+/* A replacement copies the data of one server. A new layout then fits into a pool that is two
+ * thirds full, although it moves most data. */
+static void
+scene_space(uint64_t seed)
+{
+	struct sc_conf conf = conf_of(seed, 6, 2, 1);
+	uint64_t stored;
+	struct site *s;
+
+	conf.rack_nr = 0;
+	conf.doubled = 1 << 7;
+	conf.scm_bytes = conf.nvme_bytes = 2 * SC_LARGE_TIER_BYTES;
+	s = site_open(conf, 56 << 10);
+	for (uint32_t i = OBJECT_NR / 2 * KEY_NR; i < OBJECT_NR * KEY_NR; i++)
+		value_visit(s, i / KEY_NR, i % KEY_NR, true);
+	stored = bytes_of(s, false);
+	replace(s, 5, 6, TOGETHER, false);
+	printf("stored: %lu bytes on 6 servers; copied: %lu\n", stored, bytes_of(s, true));
+	SC_CHECK(3 * stored > 2 * 6 * (SC_LARGE_TIER_BYTES / 4));
+	SC_CHECK(bytes_of(s, true) > stored / 6 * 0.8 && bytes_of(s, true) < stored / 6 * 1.2);
+	replace(s, 4, 7, TOGETHER, false);
+	SC_RC(sc_upgrade(&s->sc, "tank", LIMIT_NS));
+	settle(s);
+	SC_CHECK(bytes_of(s, true) > stored / 2 && upgrade_pct(s) == 0);
+	site_close(s);
+}
+
 /* Something happens when a replacement is half done. Node 0 is replaced by node 9. */
 static void
 disturb(struct site *s, uint32_t node)
@@ -585,13 +633,10 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"small", scene_small},
-	    {"twice", scene_twice},
-	    {"rack", scene_rack},
-	    {"upgrade", scene_upgrade},
-	    {"disturbed", scene_disturbed},
-	    {"refused", scene_refused},
-	    {NULL, NULL},
+	    {"small", scene_small},         {"twice", scene_twice},
+	    {"rack", scene_rack},           {"upgrade", scene_upgrade},
+	    {"disturbed", scene_disturbed}, {"refused", scene_refused},
+	    {"space", scene_space},         {NULL, NULL},
 	};
 
 	sc_run_scenes(argc, argv, 1, scenes);
