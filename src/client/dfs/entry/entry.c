@@ -20,7 +20,7 @@ enum { AKEY_PAGE = 64, AKEY_PAGE_BYTES = 8192, FLAGS_OFF = 88, IOD_MAX = 4 };
 
 /* --- the inode --- */
 
-static inline __attribute__((always_inline)) uint8_t *
+static uint8_t *
 put_le(uint8_t *p, uint64_t v, int bytes)
 {
 	v = htole64(v);
@@ -28,7 +28,7 @@ put_le(uint8_t *p, uint64_t v, int bytes)
 	return p + bytes;
 }
 
-static inline __attribute__((always_inline)) uint64_t
+static inline uint64_t
 get_le(const uint8_t **p, int bytes)
 {
 	uint64_t v = 0;
