@@ -9,10 +9,15 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <cmocka.h>
 
+#include <daos_errno.h>
+
+#include "proto/mgmt_defs.h"
+#include "proto/msg.h"
 #include "server/agent/agent_internal.h"
 
 static char parent[] = "/dev/shm/test_holds.XXXXXX";
@@ -156,6 +161,56 @@ setup(void **state)
 	return mkdtemp(parent) == NULL;
 }
 
+static struct share shares[SHARE_NR];
+
+/* The kernel notes the effective ids of whoever makes the sockets. */
+static int
+share_ask(struct holds *holds, gid_t gid, uint32_t method, const uuid_t handle)
+{
+	static const uuid_t key = {9};
+	Agent__Request req = AGENT__REQUEST__INIT;
+	ProtobufCBinaryData offer = {0};
+	int fds[2], rc;
+
+	assert_int_equal(setegid(gid), 0);
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+	assert_int_equal(setegid(getgid()), 0);
+	req.method = method;
+	req.key = msg_uuid(key);
+	req.handle = req.offer = msg_uuid(handle);
+	rc = shares_serve(shares, holds, fds[0], &req, &offer);
+	assert_int_equal(offer.len, rc == 0 && method == AGENT_SHARE_FIND ? sizeof(uuid_t) : 0);
+	close(fds[0]);
+	close(fds[1]);
+	return rc;
+}
+
+static void
+test_shared_connection(void **state)
+{
+	struct holds *holds = opened();
+	uint8_t *a = take(holds, first);
+	const gid_t gid = getgid();
+
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), -DER_NONEXIST);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), -DER_AGAIN);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_OFFER, first), 0);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), 0);
+	if (geteuid() == 0) /* another group gets nothing for the same key */
+		assert_int_equal(share_ask(holds, gid + 1, AGENT_SHARE_FIND, second),
+				 -DER_NONEXIST);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_ENTER, first), 0);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_LEAVE, first), -DER_BUSY);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_LEAVE, first), 0);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_ENTER, first), -DER_NONEXIST);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), -DER_NONEXIST);
+	assert_int_equal(
+	    shares_serve(shares, holds, -1, &(Agent__Request)AGENT__REQUEST__INIT, NULL),
+	    -DER_INVAL);
+	munmap(a, 1);
+	holds_close(holds);
+}
+
 /* An agent whose processes have ended leaves nothing behind. */
 static void
 test_nothing_left(void **state)
@@ -169,7 +224,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_last_mapping),    cmocka_unit_test(test_restart),
 	    cmocka_unit_test(test_file_deleted),    cmocka_unit_test(test_directory_of_others),
-	    cmocka_unit_test(test_few_descriptors), cmocka_unit_test(test_nothing_left),
+	    cmocka_unit_test(test_few_descriptors), cmocka_unit_test(test_shared_connection),
+	    cmocka_unit_test(test_nothing_left),
 	};
 
 	return cmocka_run_group_tests(tests, setup, NULL);
