@@ -1048,7 +1048,7 @@ MUTANTS = [
     ("groups: a transaction waits for ranks that were given up", "../server/dtx/tx/tx_who.c", "lost_nr > g->bears || vote_nr == 0;", "0 * lost_nr * vote_nr > 1;", "undecided"),
     ("groups: a kept group goes over to the new layout", PL, "stays |= rule->kind == RULE_STAYS", "stays |= 0", "one-stays-off"),
     ("groups: parts ignore the margin", PL, "map_batch_key(most - absent_nr,", "map_batch_key(0,", "parts"),
-    ("groups: a part moves to a target that is down", PL, "usable(pl, run) && !misses_part(pl, slot)", "usable(pl, run)", "parts"),
+    ("groups: a part moves to a target that is down", PL, "usable(pl, run) && !misses_part(pl, id)", "usable(pl, run)", "parts"),
     ("bypass: a corrupt value stops the whole rebuild", "../server/mgmt/state/state_interim.c", "s.awaited : pool->move.status == -DER_RF;", "s.awaited : 0;", "corrupt-source"),
     ("bypass: a rebuild waits for every target", "../server/mgmt/state/state_interim.c", "return any && moves_more;", "return any && moves_more && 0;", "bypass"),
     ("bypass: a member that is away counts as a source", PL, "absent_nr += vacant || away;", "absent_nr += vacant || rule != NULL;", "bypass"),
