@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "proto/fault_path.h"
+#include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_rebuild.h"

@@ -282,7 +282,7 @@ moves_check(const struct pool_map *before, const struct pool_map *after, uint32_
 static void
 racks_fail(struct site *s)
 {
-	for (char rack = '0'; rack <= '0' + RACK_NR; rack++) {
+	for (int rack = '0'; rack <= '0' + RACK_NR; rack++) {
 		bool off[ID_MAX] = {false};
 
 		sim_run_for(s->sc.sim, 120 * SC_SEC); /* the service's replicas spread */
@@ -523,7 +523,7 @@ scene_space(uint64_t seed)
 	replace(s, 5, 6, TOGETHER, false);
 	printf("stored: %lu bytes on 6 servers; copied: %lu\n", stored, bytes_of(s, true));
 	SC_CHECK(3 * stored > 2 * 6 * (SC_LARGE_TIER_BYTES / 4));
-	SC_CHECK(bytes_of(s, true) > stored / 6 * 0.8 && bytes_of(s, true) < stored / 6 * 1.2);
+	SC_CHECK(bytes_of(s, true) > stored / 60 * 8 && bytes_of(s, true) < stored / 60 * 12);
 	replace(s, 4, 7, TOGETHER, false);
 	SC_RC(sc_upgrade(&s->sc, "tank", LIMIT_NS));
 	settle(s);
