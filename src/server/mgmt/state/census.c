@@ -1,6 +1,7 @@
 /*
- * Finds the targets of a rank by binary search, and counts fault domains by sorting their paths.
- * Both stay fast in pools with thousands of ranks.
+ * Finds the targets of a rank, and counts the ranks or fault domains whose targets pass a test. The
+ * service compares such counts with rd_fac whenever it judges a failure. A binary search and a sort
+ * of the domains' paths keep both fast in pools with thousands of ranks.
  */
 #define LOG_FACILITY "mgmt"
 

@@ -19,7 +19,7 @@ enum census_unit {
 	BY_DOMAIN, /* as in placement: a rank without a path is a domain of its own */
 	BY_PATH,   /* all ranks without a path count as one */
 };
-/* How many units have a target or a gap that passes the test? A test of NULL passes all. */
+/* Count the units that have a target or a gap which passes the test. NULL passes all. */
 uint32_t state_census(const struct state *st, const struct st_pool *pool, enum census_unit unit,
 		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
 

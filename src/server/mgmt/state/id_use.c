@@ -1,7 +1,8 @@
 /*
- * Keeps the record of what a POSIX container's object ids are used for (id_use.h). It has the
- * largest chunk size of any file, and the ranges of ids that programs use for objects of their own.
- * Once one allocation does not state its chunk size, the largest one stays unknown (0).
+ * Records what a POSIX container's object ids are used for (id_use.h). apply_cont.c calls it for
+ * each allocation of ids. It keeps the largest chunk size of any file, and the ranges of ids that
+ * programs use outside the file system. After an allocation that names no chunk size, the largest
+ * one stays unknown (0).
  */
 #include "server/mgmt/state/id_use.h"
 

@@ -1,5 +1,7 @@
-/* What the object ids of a POSIX container were allocated for. The checker needs that after a loss
- * (client/dfs/check/README.md). */
+/*
+ * What the object ids of a POSIX container were allocated for. After a loss, the checker of file
+ * systems (client/dfs/check) needs that to spare the objects that programs have made themselves.
+ */
 #ifndef SERVER_MGMT_ID_USE_H
 #define SERVER_MGMT_ID_USE_H
 

@@ -1,7 +1,7 @@
 /*
- * Computes the sizes of a pool's two tiers, and how much of a rank's storage the pools take
- * (pool_size.h). A pool takes its room on each of its ranks until the rank has released it, or has
- * confirmed the pool's destruction.
+ * Computes the sizes of a pool's two tiers, and how much of a rank's storage the pools take. The
+ * handlers that create, grow or extend a pool check with it that the ranks have room. A pool
+ * occupies a rank until the rank has released its space, or has confirmed the pool's destruction.
  */
 #include "server/mgmt/state/pool_size.h"
 

@@ -1,5 +1,7 @@
 /*
- * Computes what the loss of some targets ("the set") costs, and records it.
+ * Computes what containers lose if the storage of some targets ("the set") is given up, and records
+ * that loss. The leader asks for the cost before it replaces storage or forces an exclusion
+ * (leader/cost.c). state_loss.c records the loss when the command is applied.
  *
  * Of the absent members of a group, the one that went down last has every write (away.c). Those
  * that went down earlier have older copies. If a container's rd_fac covers the set together with
@@ -90,7 +92,7 @@ copy_of(const struct state *st, const struct st_target *t)
 	return t->copy_to != 0 ? t->copy_to : t->lacks_from > 1 ? t->lacks_from : 0;
 }
 
-/* Tell whether the target may lack writes that only the set has. */
+/* Tell whether the target is outside the set, and may lack writes that only the set has. */
 static bool
 may_be_older(const struct loss *loss, const struct st_target *t)
 {
@@ -102,8 +104,8 @@ may_be_older(const struct loss *loss, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && st_target_absent(t) && t->fseq <= loss->last_fseq;
 }
 
-/* Return copy_of() for such a target, and otherwise 0. A vacant member has no copy once the kept
- * member has returned, because it deletes its shard then. */
+/* Return copy_of() if may_be_older(), and otherwise 0. A vacant member has no copy once the kept
+ * member has returned, because the vacant one deletes its shard then. */
 static uint64_t
 older_copy(const struct loss *loss, const struct st_target *t)
 {
@@ -146,7 +148,7 @@ is_member_in_doubt(const void *loss, const struct st_target *t)
 	return map_role_has_shards(t->role) && is_in_doubt(loss, t);
 }
 
-/* The oldest of the older copies, or 0. */
+/* Return the epoch of the oldest of the older copies, or 0. */
 static uint64_t
 oldest_copy(const struct st_pool *pool, const struct loss *loss)
 {
@@ -237,7 +239,7 @@ has_missed(const struct loss *loss, const struct st_group *g, const struct st_ta
 {
 	if (!may_be_older(loss, t))
 		return false;
-	/* It is being replaced, and only a recorded loss keeps the rebuild from giving up its
+	/* The target is being replaced. Only a recorded loss stops the rebuild from giving up its
 	 * copy. */
 	if (t->leave != 0 && t->leave != TGT_ROLE_PARTIAL)
 		return true;
@@ -276,9 +278,9 @@ cost_visit(void *arg, const struct st_group *g)
 		   (empty_nr > g->tolerated ? COST_GONE : 0);
 }
 
-/* Return the container's cost: the upper bound, refined by the possible groups. They cannot refine
- * it while an earlier loss is being repaired, because older copies may have emptied shards that the
- * map does not show. */
+/* Return the container's cost: the upper bound, refined by the possible groups. The groups cannot
+ * refine the bound while an earlier loss is being repaired, because older copies may have emptied
+ * shards that the map does not show. */
 static uint32_t
 cost_of(const struct st_cont *cont, const struct loss *loss)
 {
@@ -353,7 +355,7 @@ state_loss_affects_cont(const struct state *st, const struct st_cont *cont,
 
 /* --- the order of the failures --- */
 
-/* Is the copy of this target, which is absent, at least as new as that epoch? */
+/* Tell whether this absent target's copy is at least as new as that epoch. */
 static bool
 copy_is_as_new(const struct state *st, const struct st_target *t, uint64_t epoch)
 {
@@ -406,7 +408,7 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 		return t->fseq;
 	if (in_set(loss, t))
 		return vacant_fseq(pool, loss, t);
-	/* A target that was empty when it left moves to the front for the same reason. */
+	/* A target that was empty when it left also moves to the front, as in vacant_fseq(). */
 	if (loss->reverted_to != 0 && loss->kept != NULL && t->copy_to == 0 &&
 	    !old_pool_rule(pool, OLD_NO_GROUPS) && t->fseq == vacant_fseq(pool, loss, loss->kept))
 		return earliest_fseq(pool, t);
@@ -560,8 +562,7 @@ has_other_history(const struct loss *loss, const struct st_target *t)
 	       rank->diverged_at != 0 && is_other_absent(loss, t) && copy_of(loss->st, t) != 0;
 }
 
-/* Make the pool wait for the older copies, even for those that it was about to rebuild
- * elsewhere. */
+/* Make the pool wait for the older copies, even for targets that it was about to replace. */
 static void
 older_copies_await(struct st_pool *pool, const struct loss *loss)
 {
@@ -586,8 +587,8 @@ resync_begin(struct st_pool *pool, struct st_target *t)
 	state_resync_again(pool, t->rank);
 }
 
-/* Start the resync of last copies that count as up. Such a target is PARTIAL, and has not resynced
- * because it was vacant. */
+/* Start the resync of last copies whose state is UPIN. Such a target is PARTIAL, and has not
+ * resynced because it was a vacant member. */
 static void
 last_copies_resync(struct st_pool *pool)
 {
@@ -820,5 +821,5 @@ state_loss_accept(struct state *st, struct st_cont *cont)
 		return;
 	cont->accepted_ver = cont->loss_ver;
 	state_map_changed(st, cont->pool);
-	cont->pool->move.loss_ver = cont->pool->map_version; /* the engines ask again */
+	cont->pool->move.loss_ver = cont->pool->map_version; /* engines load the losses again */
 }

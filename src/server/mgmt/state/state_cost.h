@@ -39,12 +39,12 @@ uint32_t state_loss_cost(const struct state *st, const struct st_pool *pool,
 /* Would the loss of the set make a container UNCLEAN? */
 bool state_loss_affects(const struct state *st, const struct st_pool *pool,
 			const struct target_set *set);
-/* The same for one container, which need not be in its pool yet. */
+/* Tell the same for one container, which need not be in its pool yet. */
 bool state_loss_affects_cont(const struct state *st, const struct st_cont *cont,
 			     const struct target_set *set);
 
 /* Record the loss of the set in the containers that it affects, and make the pool wait for the
- * older copies. Returns whether it needs any. */
+ * older copies. Returns whether the pool needs any of those. */
 bool state_loss_record(const struct state *st, struct st_pool *pool, const struct target_set *set);
 /* Record that the set has reverted storage with the writes up to this epoch, and that an
  * administrator has accepted it. That storage becomes an older copy. */
@@ -60,11 +60,11 @@ void state_loss_accept(struct state *st, struct st_cont *cont);
  * which they may have the last copy, with the writes up to that epoch. */
 void state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
 			    uint64_t kept_to);
-/* Tell whether the target's storage may be used as a copy; for target_set.only. That of a target
- * that was given up may not, even from a backup, because it can have writes that the pool has
- * rolled back. */
+/* Tell whether the target's storage may be used as a copy; for target_set.only. The storage of a
+ * target that was given up may not, even from a backup, because it can have writes that the pool
+ * has rolled back. */
 bool state_copy_counts(const void *arg, const struct st_target *t);
-/* Do its classes tolerate the failure of the targets that pass the test? */
+/* Tell whether the targets that pass the test are in at most max(rd_fac, 1) fault domains. */
 bool state_cont_tolerates(const struct state *st, const struct st_cont *cont,
 			  bool (*test)(const void *arg, const struct st_target *t),
 			  const void *arg);

@@ -1,7 +1,9 @@
 /*
- * Begins, updates and completes pending exclusions (state_exclusion.h). The targets leave as they
- * would after rebuild_delay, so their return needs no rule of its own. Meanwhile the containers
- * that would lose data are UNCLEAN, and they become HEALTHY again when the targets return.
+ * Begins, updates and completes pending exclusions (state_exclusion.h). A forced exclusion begins
+ * one (apply_rebuild.c), state_rebuild_plan() updates it after each change of a target, and
+ * accepting the loss completes it. The targets leave as they would after rebuild_delay, so their
+ * return needs no special handling. Meanwhile the containers that would lose data are UNCLEAN, and
+ * they become HEALTHY again when the targets return.
  */
 #include "server/mgmt/state/state_exclusion.h"
 
@@ -37,7 +39,7 @@ has_to_leave(const void *set, const struct st_target *t)
 }
 
 /* An administrator also uses an exclusion to end the wait for an older copy, or for the good copy
- * of a corrupt value. It must then be final. */
+ * of a corrupt value. Such an exclusion must be final at once. */
 static bool
 may_defer(const struct st_pool *pool)
 {

@@ -20,8 +20,8 @@ bool state_exclusion_defer(struct state *st, struct st_pool *pool, const struct 
 void state_exclusions_update(const struct state *st, struct st_pool *pool);
 /* Tell whether the pending exclusions would take data from the container. */
 bool state_exclusions_affect(const struct state *st, const struct st_cont *cont);
-/* Tell whether they would take data from another user's container that is protected, or whose pool
- * is. */
+/* Tell whether the pending exclusions would take data from another user's container that has the
+ * property `protect`, or whose pool has it. */
 bool state_exclusions_affect_protected(const struct state *st, const struct st_pool *pool,
 				       const char *user);
 /* Give up the data of the pending exclusions, if there are any. */

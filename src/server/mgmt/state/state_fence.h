@@ -17,7 +17,7 @@ enum { ST_LAPSED_MAX = 1 << 18 };
 /* The record by which a session can be fenced, which makes all engines refuse its updates. It
  * exists from the opening of the session until no capability of the session can be valid. */
 struct st_fence {
-	uuid_t uuid; /* of the session; first: uvec */
+	uuid_t uuid; /* of the session; first, as the key of a uvec */
 	uuid_t pool, cont;
 	bool ended;
 	uint64_t ended_ms;
@@ -27,9 +27,9 @@ struct st_fence {
 
 /* A handle that was closed because a lease expired. Its user may open it again. */
 struct st_lapsed {
-	uuid_t uuid;        /* first: uvec */
+	uuid_t uuid;        /* first, as the key of a uvec */
 	uuid_t pool, cont;  /* cont is zero for a pool handle */
-	uuid_t pool_handle; /* itself, or the one that opened it */
+	uuid_t pool_handle; /* the pool handle that opened it, or its own uuid */
 	char *user, *machine;
 	uint32_t *keys; /* as in st_handle */
 	uint32_t key_nr;
@@ -51,11 +51,11 @@ void state_lapsed_drop(struct state *st, bool (*match)(const struct st_lapsed *l
 		       const void *arg);
 /* Forget the sessions that ended, and the handles that were closed, before these times. */
 void state_ended_forget(struct state *st, uint64_t sessions_ms, uint64_t handles_ms);
-/* Would that change anything? */
+/* Tell whether state_ended_forget() would remove anything. */
 bool state_ended_due(const struct state *st, uint64_t sessions_ms, uint64_t handles_ms);
 void state_ended_fini(struct state *st);
 
-/* Records of snapshots. The messages point into their arguments. */
+/* Convert to and from the snapshot of the state. The messages point into their arguments. */
 Ms__SnapFence state_fence_msg(const struct st_fence *fence);
 Ms__SnapLapsed state_lapsed_msg(const struct st_lapsed *lapsed);
 int state_fence_restore(struct state *st, const Ms__SnapFence *m);

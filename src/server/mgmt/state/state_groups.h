@@ -11,8 +11,8 @@
 
 #include "server/mgmt/state/state.h"
 
-/* The most affected targets with different histories that a search tries. With more, callers count
- * fault domains instead, which can only overstate a loss. */
+/* The largest number of affected targets with different histories that a search tries. With more,
+ * callers count fault domains instead, which can only overstate a loss. */
 enum { GROUP_AFFECTED_MAX = 8 };
 
 /* A possible group. It lists only its affected members, and the others are up to date. */

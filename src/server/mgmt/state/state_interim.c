@@ -1,12 +1,12 @@
 /*
  * Decides when an interim rebuild (state_interim.h) begins, whether it may go on, and which targets
- * it replaces. state_rebuild_plan() starts and cancels it.
+ * it replaces. The leader proposes it when it is due, and state_rebuild_plan() cancels it.
  *
- * It begins when the ordinary rebuild is blocked by an absent target or by corrupt data. A
- * RULE_INTERIM in the pool map then names each absent target, and says whether the pool waits for
- * it or replaces it. Those rules are the only record: comparing them with the targets shows whether
- * the running interim rebuild is still valid, and whether a new one would achieve more than the
- * last.
+ * An interim rebuild begins when the ordinary rebuild is blocked by an absent target or by corrupt
+ * data. A RULE_INTERIM in the pool map then names each absent target, and says whether the pool
+ * waits for it or replaces it. Those rules are the only record: comparing them with the targets
+ * shows whether the running interim rebuild is still valid, and whether a new one would achieve
+ * more than the last.
  */
 #include "server/mgmt/state/state_interim.h"
 
@@ -113,8 +113,8 @@ survey_of(const struct st_pool *pool, uint64_t down_by_ms)
 		if (st_target_absent(t) && t->state == TGT_ST_DOWN && t->down_ms <= down_by_ms)
 			s.stuck_fseq = MAX(s.stuck_fseq, t->fseq);
 	}
-	/* Engines leave the groups of recalled former owners alone only while one of them is
-	 * absent. */
+	/* Engines leave the groups of recalled former owners in place only while one of those
+	 * owners is absent. Otherwise they would move these groups. */
 	s.impossible |= recalls && !former_absent;
 	s.stuck_fseq = overtakes ? 0 : s.stuck_fseq;
 	return s;

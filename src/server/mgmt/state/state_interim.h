@@ -16,7 +16,7 @@
 bool state_interim_runs(const struct st_pool *pool);
 /* Tell whether the running interim rebuild gives the target's groups another member. */
 bool state_interim_replaces(const struct st_pool *pool, const struct st_target *t);
-/* Tell whether it can go on, because the same targets are absent as when it began. */
+/* Tell whether the interim rebuild can go on, because the absent targets have not changed. */
 bool state_interim_is_valid(const struct st_pool *pool);
 /* Tell whether a new interim rebuild would move further groups. Targets that went down until
  * down_by_ms have been down for rebuild_delay. That time is 0 if the pool does not rebuild by

@@ -5,10 +5,10 @@
  * fault domains are left or too many targets were down. A container that may have such groups
  * survives fewer failures than its rd_fac says (state_cont_margin()).
  *
- * The second half has the four ways in which the pool stops counting on a target: it leaves and is
- * rebuilt elsewhere, it is abandoned with its data, its storage is wiped, or its storage turns out
- * to be outdated. A target without data lacks everything and moves to the front of the order of
- * failures, so that no resync waits for it. Outdated storage is not simply emptied: it keeps its
+ * Commands call the second half when the pool stops counting on a target. The target leaves and is
+ * rebuilt elsewhere, or it is abandoned with its data, or its storage was replaced (wiped), or its
+ * storage turns out to be reverted (outdated). A target without data lacks everything and moves to
+ * the front of the order of failures, so that no resync waits for it. Reverted storage keeps its
  * shards without redundancy, and those that may be the last copy of their group. state_cost.c
  * records the data that is lost.
  */
@@ -193,8 +193,8 @@ all_tolerate_absent(const struct state *st, const struct st_pool *pool)
 	return true;
 }
 
-/* Return the lowest tolerance of a redundant container. With no more ranks than that, a rebuild
- * could restore the redundancy of none. */
+/* Return the lowest rd_fac of a redundant container. If no more ranks than that are left, a rebuild
+ * cannot restore the redundancy of any container. */
 static uint64_t
 least_tolerated(const struct st_pool *pool)
 {
@@ -303,8 +303,8 @@ order_as_empty(struct st_pool *pool, const struct target_set *set)
 	state_resync_order_reset(pool);
 }
 
-/* Tell whether another absent target failed before the set. Its resync might need the set as a
- * source, and the set's rebuild waits for that resync, so neither would end. */
+/* Tell whether another absent target failed before the set. That target's resync might need the set
+ * as a source, while the set's rebuild waits for that resync. Neither would end. */
 static bool
 may_block_resync(const struct st_pool *pool, const struct target_set *set)
 {
@@ -363,7 +363,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 		partial_fac_update(st, pool, false);
 		partial_fac_update(st, pool, true);
 	} else if (may_block_resync(pool, set)) {
-		/* This is done only if necessary, because such targets must resync everything. */
+		/* This is avoided if possible, because the targets must then resync everything. */
 		order_as_empty(pool, set);
 	}
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
@@ -425,7 +425,7 @@ state_targets_abandon(struct state *st, struct st_pool *pool, const struct targe
 			st_target_on(t, EV_GIVE_UP);
 		resync_from_empty |= needs_older_copies || t->copy_to == 0;
 	}
-	/* This is done only if necessary, because such targets must resync everything. */
+	/* This is avoided if possible, because the targets must then resync everything. */
 	if (resync_from_empty)
 		order_as_empty(pool, set);
 	pool->move.status = 0;

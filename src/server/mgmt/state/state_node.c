@@ -1,6 +1,6 @@
 /*
- * Records which client nodes hold which handles. A node has a sorted list of its handles, and a
- * handle one of its nodes, and the two always agree. A handle that loses its last node becomes an
+ * Records which client nodes hold which handles, for the commands in apply/apply_node.c. Each node
+ * lists its handles, and each handle lists its nodes. A handle that loses its last node becomes an
  * orphan, which the leader closes soon after (leader/lease.c). A session ends at once instead.
  */
 #include <stdlib.h>

@@ -26,7 +26,7 @@
 #include "server/mgmt/state/state_seats.h"
 #include "server/mgmt/state/state_interim.h"
 
-enum { RENEWAL_STRIDE = MAP_BUCKET_NR / 8 }; /* a renewal needs room for only so many copies */
+enum { RENEWAL_STRIDE = MAP_BUCKET_NR / 8 }; /* a renewal moves at most 1/8 at a time */
 
 void
 state_map_changed(struct state *st, struct st_pool *pool)
@@ -82,7 +82,7 @@ ends_keeping(const struct st_target *t)
 	return map_role_keeps(t->goal) && t->gap == 0;
 }
 
-/* Dropping the rules can change the members of any group. So they stay while some groups must
+/* Dropping the rules can change the members of any group. So the rules stay while some groups must
  * remain on targets that have left. */
 bool
 state_rebuild_drops_rules(const struct st_pool *pool)
@@ -108,8 +108,8 @@ is_replaced(const struct st_target *t)
 	return t->leave != 0 && (!st_target_wanted_out(t) || has_goal(t));
 }
 
-/* The reserve exists for rebuilds. While a failed target is being replaced, it no longer limits the
- * writers. */
+/* The space that the property space_rb reserves is for rebuilds. While a failed target is being
+ * replaced, that reserve no longer limits the writers. */
 uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
@@ -138,7 +138,7 @@ overtakes(const struct st_target *t)
 	return t->order == ORDER_OVERTAKES;
 }
 
-/* Tell whether its resync needs a target that has left the layout (state_rank_blocked()). */
+/* Tell whether the target's resync needs one that has left the layout (state_rank_blocked()). */
 static bool
 waits_for_departed(const struct st_target *t)
 {
@@ -174,8 +174,8 @@ is_being_added(const struct st_target *t)
 	return t->role == TGT_ROLE_NEW && t->goal == TGT_ROLE_IN;
 }
 
-/* Tell whether the target keeps an extension from moving in batches, because some of its groups
- * cannot move or it needs the layout as it is. */
+/* Tell whether the target keeps an extension from moving in batches. It does if some of its groups
+ * cannot move, or if its copy is useful only in the present layout. */
 static bool
 pins_layout(const struct st_target *t)
 {
@@ -274,8 +274,8 @@ rebuild_restart(const struct state *st, struct st_pool *pool)
 
 	state_rules_cancel(pool, RULE_BATCH);
 	move->part_end = 0;
-	/* Each batch of an extension also replaces the failed targets in its groups, because it
-	 * makes the room for that. */
+	/* Each batch of an extension also replaces the failed targets in its groups, because the
+	 * batch makes the room for those copies. */
 	if (move->goal_rest != 0 && move->goal_rest != move->rest)
 		batch_rules_add(pool, UINT32_MAX);
 	if (state_interim_runs(pool))
@@ -516,7 +516,7 @@ formers_update(struct st_pool *pool)
 }
 
 /* End the status of former owner for targets that run, so that they delete their shards. That is
- * safe after a purge, to which all members have just answered. Returns whether there are any. */
+ * safe after a purge, because all members have just answered. Returns whether any status ended. */
 static bool
 release_formers(struct st_pool *pool)
 {
@@ -554,7 +554,7 @@ goals_commit(const struct state *st, struct st_pool *pool)
 	if (drops)
 		pool->rule_nr = pool->gap_nr = 0;
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++) {
-		if (t->role == TGT_ROLE_IN && drains_wait) /* it has shards until the last batch */
+		if (t->role == TGT_ROLE_IN && drains_wait) /* the last batch drains it */
 			continue;
 		if (t->role == TGT_ROLE_IN && t->goal != TGT_ROLE_IN) {
 			st_target_depart(t, out_seq);
@@ -703,7 +703,8 @@ state_rebuild_fail(struct state *st, struct st_pool *pool, int rc)
 		state_rebuild_plan(st, pool, true);
 		return;
 	}
-	/* The target that has met the corrupt value names its group in the next round. */
+	/* The rebuild goes on. The target that has met the corrupt value names its group in the
+	 * next round, and that group is then skipped. */
 	if (rc == -DER_RF && state_interim_runs(pool)) {
 		if (pool->rule_nr < SKIP_RULE_MAX)
 			return;

@@ -141,22 +141,23 @@ void state_resync_again(struct st_pool *pool, uint32_t rank);
 /* Begin a new version of the pool's map. */
 void state_map_changed(struct state *st, struct st_pool *pool);
 /* Make the map's version rise by one for each of these targets, because programs written for DAOS
- * wait for that. Call it before the change that takes the targets out. */
+ * wait for that version. Call it before the change that takes the targets out. */
 void state_map_version_per_target(const struct state *st, struct st_pool *pool,
 				  const struct target_set *set);
 /* Decide the order of the resyncs and the goals after a target has changed, within the same map
  * version. With restart, the rebuild begins again, and what it has copied so far does not count. */
 void state_rebuild_plan(const struct state *st, struct st_pool *pool, bool restart);
-/* Do only the second half of that: choose the goals. */
+/* Choose only the goals, which is the second half of state_rebuild_plan(). */
 void state_goals_plan(const struct state *st, struct st_pool *pool, bool restart);
 bool state_rebuild_has_goal(const struct st_pool *pool);
-/* Return how much of the tier for large values writers leave free for a rebuild now. */
+/* Return the percentage of the bulk tier that writers must now leave free for a rebuild. */
 uint32_t state_rebuild_space_pct(const struct st_pool *pool);
 /* Return the phase as the map shows it: MOVE_WAIT while the rebuild cannot go on. */
 uint32_t state_rebuild_phase(const struct st_pool *pool);
 /* Return a target that the rebuild waits for, or NULL. */
 const struct st_target *state_rebuild_waits_for(const struct st_pool *pool);
-/* The same, but if that target waits for another one's resync, return the other one. */
+/* Like state_rebuild_waits_for(), but if that target's resync waits for a later failure, return the
+ * target that failed last. */
 const struct st_target *state_rebuild_root_blocker(const struct st_pool *pool);
 /* Tell whether targets may be reintegrated now, although a PARTIAL target is down. */
 bool state_rebuild_may_rejoin(const struct st_pool *pool);
@@ -166,8 +167,8 @@ bool state_extension_may_split(const struct st_pool *pool);
 bool state_rebuild_may_batch(const struct st_pool *pool);
 /* Limit the goal to the batch of groups whose map_batch_key() is below `end`. */
 int state_rebuild_batch(struct state *st, struct st_pool *pool, uint32_t end);
-/* Tell whether the rebuild may skip groups, and skip some. The words are pairs of a group's hash
- * and the bits of its ranks, as in Eng.TargetSpace.move_held. */
+/* Tell whether the rebuild may skip groups; state_rebuild_skip() skips some. `words` has pairs of a
+ * group's hash and the bits of its ranks, as in Eng.TargetSpace.move_held. */
 bool state_rebuild_may_skip(const struct st_pool *pool);
 int state_rebuild_skip(struct state *st, struct st_pool *pool, const uint32_t *words, uint32_t nr);
 /* Tell whether this rebuild ends with a map without rules, which changes the placement of some
@@ -231,14 +232,14 @@ bool state_target_keeps(const struct state *st, const struct st_cont *cont,
 bool state_cont_margin_covers(const struct state *st, const struct st_cont *cont,
 			      bool (*test)(const void *arg, const struct st_target *t),
 			      const void *arg);
-/* The same, but also true if they are all in one rack that the container can lose. After false, the
- * more exact state_groups_tolerate() may still return true. */
+/* Like state_cont_margin_covers(), but also true if the targets are all in one rack that the
+ * container can lose. After false, the more exact state_groups_tolerate() may still return true. */
 bool state_cont_tolerates_without(const struct state *st, const struct st_cont *cont,
 				  bool (*test)(const void *arg, const struct st_target *t),
 				  const void *arg);
-/* Does the pool have objects that are wider than the fault domains that are left? */
+/* Tell whether some group has more members than the pool has fault domains left. */
 bool state_pool_narrow(const struct state *st, const struct st_pool *pool);
-/* Has a rebuild left groups of containers with redundancy as they were, or without a member? */
+/* Tell whether a rebuild has left groups of redundant containers without all their members. */
 bool state_pool_incomplete(const struct state *st, const struct st_pool *pool);
 /* May the targets that are DOWN be rebuilt elsewhere without giving up any data? */
 bool state_may_leave(const struct state *st, const struct st_pool *pool);

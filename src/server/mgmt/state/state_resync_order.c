@@ -1,6 +1,7 @@
 /*
- * Decides which returned target resyncs next. By default that is the one that went down last,
- * because it has every write that the others have.
+ * Decides which returned target resyncs next. state_rebuild_plan() asks after each change of a
+ * target. By default that is the one that went down last, because it has every write that the
+ * others have.
  *
  * An earlier target need not always wait, though. Engines confirm to the service before a group
  * first writes without an absent member (cluster/map/absence.h), and this file records that. It
@@ -155,9 +156,9 @@ last_failure(const struct st_pool *pool, uint32_t rank)
 	return fseq;
 }
 
-/* A resync is blocked by an undecided transaction. If no other member is absent, that transaction
- * needs targets that have left. The rank then leaves too, and is reintegrated without the groups of
- * that transaction. */
+/* The rank has reported that an undecided transaction blocks its resync, so it stops overtaking and
+ * waits. If no other member is absent, that transaction needs targets that have left. The rank then
+ * leaves too, and is reintegrated without the groups of that transaction. */
 int
 state_rank_blocked(struct state *st, struct st_pool *pool, uint32_t rank, uint32_t up_ver)
 {
@@ -242,7 +243,7 @@ defers_shared_groups(const struct next_resync *resync, const struct st_target *t
 }
 
 /* Return the target's absence_need() for the failure other_fseq. After a loss, a target waits for
- * every later failure in the groups that they share. */
+ * every later failure in the groups that the two targets share. */
 static uint32_t
 need_of(const struct next_resync *resync, const struct st_target *t, uint32_t other_fseq)
 {
@@ -348,7 +349,7 @@ gaps_open(struct st_pool *pool, const struct next_resync *resync)
 }
 
 /* Decide who overtakes, and open the gaps for that. The overtaken targets get the overtaker's
- * lacks_from. It may store erasure-coded data in another form than they do, so they must copy all
+ * lacks_from. The overtaker may store as replicas what they store as parity, so they must copy all
  * that it has copied. */
 static void
 members_plan(const struct state *st, struct st_pool *pool)
@@ -396,7 +397,7 @@ struct returned {
 };
 
 /* Tell whether the record was absent at every write that the returned target may have missed. If a
- * group cannot do without all such members, it has had no such write. */
+ * group cannot do without all such members, the group has had no such write. */
 static bool
 was_absent_too(const void *arg, const struct st_target *t)
 {
@@ -489,8 +490,8 @@ next_failure_fseq(const struct st_pool *pool, const struct st_target *back)
 }
 
 /* Placement keeps the PARTIAL members that failed last. If nothing was written between two
- * failures, their order does not matter. So a target that has returned swaps places with one that
- * never has, and the groups that have waited for that one can go on. */
+ * failures, their order does not matter. So a returned target swaps places with one that is still
+ * down, and the groups that waited for the latter become available. */
 static bool
 partial_swap_order(struct st_pool *pool, const struct st_target *back)
 {

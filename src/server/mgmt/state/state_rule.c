@@ -1,7 +1,7 @@
 /*
  * Edits the list of a pool's rules and the records of its gaps (state_rule.h). Rules are only
  * appended, and placement replays them in that order. Those of the next departure can still be
- * canceled. Other files decide when a gap or a rule is needed.
+ * canceled. state_resync_order.c decides about gaps, and state_rebuild.c about most other rules.
  */
 #define LOG_FACILITY "mgmt"
 

@@ -27,7 +27,7 @@ bool state_rules_leave_vacant(const struct st_pool *pool);
 /* Add a rule for the next departure. It merges with the last rule if that is for the preceding
  * targets. */
 void state_rule_add(struct st_pool *pool, struct map_rule rule);
-/* Remove those of the next departure that have this kind. */
+/* Remove the next departure's rules of this kind. */
 void state_rules_cancel(struct st_pool *pool, uint32_t kind);
 /* Give the next departure its out_seq, which makes its rules past ones. Returns that number. */
 uint32_t state_rules_depart(struct st_pool *pool);

@@ -1,7 +1,8 @@
 /*
- * Chooses the seats of a renewal (state_seats.h). The ranks of the last extensions take over the
- * seats of equal ranks that have left, which undoes those extensions and departures. If too many
- * seats stay empty, all ranks get the seats of a new pool instead.
+ * Chooses the seats of a renewal (state_seats.h), whenever state_rebuild.c plans the goals. The
+ * ranks of the last extensions take over the seats of equal ranks that have left, so placement no
+ * longer replays those changes. If too many seats stay empty, all ranks get the seats of a new pool
+ * instead.
  *
  * The choice decides only how much data moves. Placement meets its limits with any seats.
  */
@@ -20,7 +21,7 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_rebuild.h"
 
-enum { REPLACED_SHARE = 8 }; /* all data moves when 1/8 of the targets were replaced otherwise */
+enum { REPLACED_SHARE = 8 }; /* see needs_new_layout() */
 
 struct holder {
 	struct map_seat seat, planned;
@@ -99,8 +100,9 @@ is_empty_seat(const struct holder *h)
 	return h->left && h->seat.in_ver != 0;
 }
 
-/* Tell whether the heir can take the seat without changing the sizes of nodes and racks, because
- * that would move most data. The new ranks of its node must fill all empty seats of one node. */
+/* Tell whether `heir` can take the seat of `old` without changing the sizes of nodes and racks,
+ * which would move most data. The new ranks of heir's node must fill all empty seats of old's
+ * node. */
 static bool
 fits(const struct seating *s, const struct holder *heir, const struct holder *old)
 {
@@ -174,8 +176,8 @@ extension_undo(struct seating *s, bool by_racks)
 	return all;
 }
 
-/* Tell whether a rack has lost most of its seats, which ends the limit for the other racks. In a
- * pool that was never extended, ranks that are only drained will probably return. */
+/* Tell whether a rack has lost most of its seats, so that placement cannot keep its limit of
+ * members for each rack. Drained ranks count only with counts_drained, because they may return. */
 static bool
 has_depleted_rack(const struct seating *s, bool counts_drained)
 {
@@ -194,7 +196,8 @@ has_depleted_rack(const struct seating *s, bool counts_drained)
 	return false;
 }
 
-/* Tell whether the seats that stay empty are worth moving all data. */
+/* Tell whether the empty seats are worth moving all data. They are if both they and the added ranks
+ * exceed 1/REPLACED_SHARE of the targets, or on request if there are any of both. */
 static bool
 needs_new_layout(const struct seating *s, bool by_racks, bool requested)
 {

@@ -30,8 +30,8 @@ bool state_seats_msg(struct arena *a, const struct st_pool *pool, Mgmt__PoolMap 
 /* Turn ranks without a seat that are to return into new ones, so that they enter as by an
  * extension. */
 void state_seats_readmit(struct st_pool *pool);
-/* Choose the next seats from the targets' goals, or none unless `may`. Returns whether they have
- * changed. */
+/* Choose the next seats from the targets' goals, or none unless `may`. Returns whether the next
+ * seats have changed. */
 bool state_seats_plan(const struct state *st, struct st_pool *pool, bool may);
 /* Make the next seats the present ones. */
 void state_seats_commit(struct st_pool *pool);

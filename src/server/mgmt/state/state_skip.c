@@ -1,7 +1,7 @@
 /*
- * Records the groups that a rebuild skips (state_skip.h) as rules of the pool map. It also answers
- * the reverse question from those rules: which groups have certainly got a new member in an interim
- * rebuild? state_groups.c leaves such groups out when it judges what a failure would cost.
+ * Records the groups that a rebuild skips (state_skip.h) as rules of the pool map, when targets
+ * report them. From those rules it also concludes which groups have certainly got a new member in
+ * an interim rebuild. state_groups.c leaves such groups out when it judges a failure.
  */
 #include "server/mgmt/state/state_skip.h"
 

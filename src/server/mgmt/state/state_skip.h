@@ -14,8 +14,8 @@ bool state_group_skip(struct st_pool *pool, uint32_t hash, uint32_t ranks);
  * skipped. With stored_only, only the object classes that their sources have found count. */
 bool state_interims_complete(const struct state *st, const struct st_pool *pool, bool rank_level,
 			     bool stored_only);
-/* If that is so, tell whether one of them has replaced a member in every group with these
- * members. */
+/* Tell whether an interim rebuild has replaced a member in every group with these members. The
+ * answer counts only if state_interims_complete() is true. */
 bool state_group_has_moved(const struct st_pool *pool, const struct st_group *g);
 
 #endif

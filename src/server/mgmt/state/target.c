@@ -1,7 +1,7 @@
 /*
- * All changes of a target's recovery state (target.h), the invariants of that state, and its stored
- * form. A table gives the legal transitions for each event. The small functions after it each
- * record one fact, such as a failure or a return. None of them looks at another target.
+ * Makes all changes of a target's recovery state (target.h), checks its invariants, and converts it
+ * to its stored form. The other files here decide on a change, and call this one. A table gives the
+ * legal transitions for each event. Each function after it records one fact about one target.
  */
 #include "server/mgmt/state/target.h"
 

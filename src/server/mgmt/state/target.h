@@ -42,7 +42,7 @@ enum target_admin {
 enum target_order {
 	ORDER_NORMAL,
 	ORDER_OVERTAKES, /* it resyncs although targets that went down later are still absent */
-	ORDER_WAITS,     /* it waits for a target that went down later, up to decided_fseq */
+	ORDER_WAITS,     /* it waits for a later failure, up to decided_fseq */
 };
 
 /* Where the data that an absent target still stores comes from (state_cost.c). */
@@ -97,7 +97,7 @@ struct st_target {
 	/* The other fields describe the time for which it is absent. */
 	uint32_t fseq;          /* its place in the order of failures: a map version */
 	uint32_t up_ver;        /* map version at which its resync began */
-	uint32_t decided_fseq;  /* its turn to resync was decided against failures up to this */
+	uint32_t decided_fseq;  /* the latest failure that its turn to resync allows for */
 	uint64_t lacks_from;    /* the first epoch that it may have missed; 0: none; 1: all */
 	bool lacks_unsure;      /* lacks_from is an estimate, which the rank corrects on return */
 	uint64_t copy_to;       /* its copy has all writes up to this epoch; 0: it has no copy */
