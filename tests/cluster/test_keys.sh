@@ -33,7 +33,7 @@ revoked_node() {
 	fails_with 'cannot name a key' issue --agent ../x
 	start_node one
 	dmg system list-keys | grep -E '^[0-9a-f]{16} +agent +one +valid +20'
-	eventually says '1 node(s): one.' dmg system revoke-key --dry-run one
+	says '1 node(s): one.' dmg system revoke-key --dry-run one
 	can_write one
 	fails_with 'has been used' dmg system revoke-key unused
 	fails_with 'replace all certificates' dmg system revoke-key --cert "$certs/server.crt"

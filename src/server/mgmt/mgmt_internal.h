@@ -384,7 +384,8 @@ struct node_lease {
 };
 /* Word came from the agent of a node. machine: its name, or NULL; key counts only with a name. */
 void ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine, uint32_t key);
-const char *ms_node_machine(struct mgmt *mgmt, const struct st_node *node);
+/* guess, which may be NULL, is returned until the node has told this leader its name. */
+const char *ms_node_machine(struct mgmt *mgmt, const struct st_node *node, const char *guess);
 /* How often agents are to renew. */
 uint32_t ms_lease_renew_ms(const struct mgmt *mgmt);
 /* Commit a command that changes what a node holds. node may be empty; -DER_INVAL: it is no uuid. */

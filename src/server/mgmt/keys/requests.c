@@ -127,7 +127,8 @@ users_fill(struct mgmt *mgmt, struct ms_req *req, uint32_t serial, Mgmt__KeysRep
 		while (k < node->handles.nr && !state_handle_has_key(node->handles.v[k], serial))
 			k++;
 		if (k < node->handles.nr)
-			rep->nodes[rep->n_nodes++] = (char *)ms_node_machine(mgmt, node);
+			rep->nodes[rep->n_nodes++] = (char *)ms_node_machine(
+			    mgmt, node, ((const struct st_handle *)node->handles.v[k])->machine);
 	}
 	return 0;
 }

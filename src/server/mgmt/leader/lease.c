@@ -127,17 +127,17 @@ ms_session_silence(struct mgmt *mgmt, const struct st_handle *session)
 }
 
 const char *
-ms_node_machine(struct mgmt *mgmt, const struct st_node *node)
+ms_node_machine(struct mgmt *mgmt, const struct st_node *node, const char *guess)
 {
 	const struct node_lease *lease = node != NULL ? lease_get(mgmt, node->uuid) : NULL;
 
-	return lease != NULL && lease->machine[0] != '\0' ? lease->machine : "name unknown";
+	return lease != NULL && lease->machine[0] != '\0' ? lease->machine : guess ?: "name unknown";
 }
 
 const char *
 ms_session_machine(struct mgmt *mgmt, const struct st_handle *session)
 {
-	return ms_node_machine(mgmt, session->nodes.nr > 0 ? session->nodes.v[0] : NULL);
+	return ms_node_machine(mgmt, session->nodes.nr > 0 ? session->nodes.v[0] : NULL, NULL);
 }
 
 /* Return for how many ms the client with this token has been silent, or UINT32_MAX if it has no
@@ -192,7 +192,7 @@ svc_cont_clients(struct mgmt *mgmt, struct ms_req *req)
 		const struct st_node *node = NULL;
 
 		rep->silent_ms[i] = client_silence(mgmt, h->cont, msg->tokens[i], &node);
-		rep->machines[i] = (char *)ms_node_machine(mgmt, node);
+		rep->machines[i] = (char *)ms_node_machine(mgmt, node, NULL);
 	}
 	req->reply = &rep->base;
 	return 0;
