@@ -315,13 +315,15 @@ start_cn3() { # it has writers, a lock, a frozen mount with delayed writes, save
 }
 
 revoked_client() {
-	local before
+	local before key
 	start_cn3
 	start_writer
 	dmg pool set-prop tank self_heal:exclude
 	shut_down srv2
 	eventually on_cn3 sh -c 'echo text | dd of=/scratch/cn3/without-srv2 conv=fsync'
-	dmg system revoke-key "$(dmg -j system list-keys | jq -r '.response.keys[] | select(.name == "cn3" and .role == "agent") | .key')" | grep ': cn3\.$'
+	key=$(dmg -j system list-keys | jq -r '.response.keys[] | select([.name, .role, .state] == ["cn3", "agent", "valid"]) | .key')
+	dmg system revoke-key "$key" | tee "$work/said"
+	said ': cn3\.$'
 	dmg system revoke-key cn3 # only its key for dmg is left
 	as_alice flock -w 30 /scratch/cn3/lock true
 	sleep 30
