@@ -1,8 +1,8 @@
 /*
  * Tells the management service before a group works without an absent member, or stores an object
- * of a wide class (dtx_absence.h). The target remembers each confirmation, so only the first write
- * after a failure waits for the service. Every request yields, so the map version is checked again
- * afterwards.
+ * of a wide class (dtx_absence.h). The leaders of updates and transactions call it before they
+ * write. The target remembers each confirmation, so only the first write after a failure waits for
+ * the service. Every request yields, so the map version is checked again afterwards.
  */
 #define LOG_FACILITY "dtx"
 
@@ -25,8 +25,7 @@ dtx_absence_tolerance(const struct dtx_group *g)
 	return MIN(tolerated - vacant_nr, ABSENCE_TOLERATED_MAX);
 }
 
-/* The map itself may show the confirmation, or this target may have obtained it under the same
- * map. */
+/* The map may show the confirmation, or this target may have obtained one under the same map. */
 static bool
 is_confirmed(const struct pool_shard *pool, uint32_t tolerated)
 {

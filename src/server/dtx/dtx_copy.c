@@ -1,7 +1,7 @@
 /*
  * Stores a version that this member missed, with its original epoch and outside any transaction.
  * The version comes from a source (server/rebuild) or is computed from other members' cells
- * (server/ec). Both modules use this file, so it lies below them.
+ * (server/ec). Both call this file in a resync, rebuild or repair.
  */
 #include <string.h>
 

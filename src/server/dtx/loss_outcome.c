@@ -3,10 +3,10 @@
  * ../rebuild/README.md, "When data is lost".
  *
  * When more targets are lost than a container's rd_fac covers, the management service stores the
- * pool map of that moment (Mgmt.Loss). It knows no objects, so each target works out the outcome
- * for a group when it needs it. It replays the losses in order, places the group by each loss's
- * map, and looks at what its members had. All targets thus agree, wherever the group is placed
- * later.
+ * pool map of that moment (Mgmt.Loss). The service knows no objects, so each target works out a
+ * group's outcome when a request, a resync or a rebuild needs it. The target replays the losses in
+ * order, places the group by each loss's map, and looks at what its members had. All targets thus
+ * agree, wherever the group is placed later.
  *
  * In the map of a loss, the lost targets are DOWN. Targets that had missed writes are UP, and have
  * an older copy unless their lacks_from is 0. lacks_unsure means reverted storage. fseq is the
@@ -26,7 +26,7 @@ enum outcome {
 };
 
 /* A group while its losses are replayed. Begin with replay_begin(), and visit every loss in order
- * without yielding, because each leaves its result in cont_loss.group for the later ones. */
+ * without yielding, because each visit leaves its result in cont_loss.group for the later ones. */
 struct loss_replay {
 	const struct cont_shard *cont;
 	daos_obj_id_t oid;
@@ -36,7 +36,7 @@ struct loss_replay {
 	struct place_shard members[PLACE_SHARD_MAX];
 	/* the map of the loss that recalled former owners, or NULL */
 	const struct pool_map *recall;
-	uint32_t stand_ins[PLACE_SHARD_MAX]; /* the former owner of each member, or MAP_NO_TARGET */
+	uint32_t stand_ins[PLACE_SHARD_MAX]; /* by member, or MAP_NO_TARGET */
 };
 
 static void
@@ -49,8 +49,8 @@ replay_begin(struct loss_replay *g, const struct cont_shard *cont, daos_obj_id_t
 	g->recall = NULL;
 }
 
-/* Return whether the former owners still stand in under that map. They do until a whole rebuild has
- * given them their former roles; a batch does not. */
+/* Return whether the former owners still stand in under that map. They do until a rebuild has ended
+ * and changed the roles. A finished batch does not suffice. */
 static bool
 recall_is_active(const struct loss_replay *g, const struct pool_map *map)
 {
@@ -99,7 +99,8 @@ replay_place(struct loss_replay *g, uint32_t idx)
 	return true;
 }
 
-/* Return a member's record at the loss. Its lacks_from is 0 if it has no copy left afterwards. */
+/* Return a member's record at the loss. The record's lacks_from is 0 if the member has no copy left
+ * afterwards. */
 static struct map_target
 target_of(const struct loss_replay *g, uint32_t member)
 {
@@ -110,9 +111,9 @@ target_of(const struct loss_replay *g, uint32_t member)
 	return t;
 }
 
-/* Return whether the member has waited for its resync ever since the earlier loss. Each record
- * names the loss before it, and flags the targets that have waited since. A record from before
- * level 7 looks back by only one loss, because targets have already acted on that answer. */
+/* Return whether the member has waited for its resync ever since the earlier loss. The map of each
+ * loss names the loss before it, and flags the targets that have waited since. Before level 7 it
+ * looks back by only one loss, because targets have already acted on that answer. */
 static bool
 never_began_resync(const struct loss_replay *g, const struct pool_map *earlier, uint32_t member)
 {
@@ -125,7 +126,7 @@ never_began_resync(const struct loss_replay *g, const struct pool_map *earlier, 
 }
 
 /* Return whether the member has waited since the earlier loss for another one that resyncs first.
- * If so, it has not emptied its shard yet. */
+ * If so, the waiting member has not emptied its shard yet. */
 static bool
 has_waited(const struct loss_replay *g, const struct pool_map *earlier, uint32_t member)
 {
@@ -172,7 +173,7 @@ was_dropped(const struct loss_replay *g, uint32_t member)
 }
 
 /* Return whether the group is available with only the copies that are known to be at least as new
- * as those of the lost targets. The record of a loss gives those an up_ver of 1. */
+ * as those of the lost targets. The map of a loss gives such copies an up_ver of 1. */
 static bool
 newer_copies_suffice(const struct loss_replay *g)
 {
@@ -251,10 +252,11 @@ later_ones_suffice(const struct loss_replay *g, const struct map_target *t)
 
 /*
  * A diverged copy is an older one with some later writes. It counts as empty if the members that
- * failed later suffice. Otherwise the group has taken no write since, and it is a plain older copy.
+ * failed later suffice. Otherwise the group has taken no write since, and it counts as a plain
+ * older copy.
  *
- * Return false if an empty member would find no source when its turn to resync comes. It would then
- * serve as if nothing had been written, so the group is lost.
+ * Return false if an empty member would find no source when its turn to resync comes. That member
+ * would then serve as if nothing had been written, so the group is lost.
  */
 static bool
 drop_diverged(struct loss_replay *g)
@@ -272,7 +274,7 @@ drop_diverged(struct loss_replay *g)
 }
 
 /* Return whether the lost members were only gaps that waited in this group, and the members that
- * failed later suffice. Such a gap had no write that those lack, so nothing is lost. */
+ * failed later suffice. Such a gap had no write that the later members lack, so nothing is lost. */
 static bool
 lost_only_gaps(const struct loss_replay *g)
 {

@@ -99,8 +99,8 @@ enum loss_copy_kind {
 };
 enum loss_copy_kind loss_copy_of(const struct cont_shard *cont, const struct vos_oid *oid,
 				 uint32_t target_id);
-/* Return whether the group was lost after this map version, with this shard. Its owner is then
- * empty. */
+/* Return whether the group was lost after this map version, and this shard was among the lost ones.
+ * The shard's owner then has none of its data. */
 bool loss_shard_lost_since(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 			   uint32_t map_ver);
 /* Return the target that had all writes of the shard when its group was lost, or MAP_NO_TARGET. */
@@ -115,7 +115,7 @@ bool loss_recall_owners(const struct cont_shard *cont, daos_obj_id_t oid, struct
  * disagree about what was written at that epoch. */
 bool loss_rolled_back(const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
 		      uint64_t epoch);
-/* Return whether one of its first nr members had no copy at such a rollback. */
+/* Return whether one of the group's first nr members had no copy at such a rollback. */
 bool loss_rolled_back_without(const struct cont_shard *cont, const struct vos_oid *oid,
 			      uint64_t epoch, uint32_t nr);
 /* Call this when no source has a good copy of a value. It returns whether the rebuild must fail,

@@ -3,9 +3,9 @@
  * tells which members move, which member is the source of each, whether requests must wait, and
  * which stored shards a purge may delete.
  *
- * The answers come from the pool map and the recorded losses alone, so all targets agree without
- * messages. In a pool that was never rebuilt, the checks on the path of a request compute no
- * placement.
+ * The rebuild asks for each object, and so do clients' requests. The answers come from the pool map
+ * and the recorded losses alone, so all targets agree without messages. In a pool that was never
+ * rebuilt, the checks on the path of a request compute no placement.
  */
 #include "server/dtx/move.h"
 
@@ -109,8 +109,8 @@ move_is_source(const struct cont_shard *cont, const struct dtx_group *now, uint3
 {
 	uint32_t source = source_member_of(now, to);
 
-	/* Prefer another replica to a recalled former owner. It has resynced from that one, and may
-	 * also have newer writes from an unfinished resync. */
+	/* Prefer another replica to a recalled former owner. That replica has resynced from the
+	 * former owner, and may also have newer writes from an unfinished resync. */
 	for (uint32_t m = 0; now->shape.parity_nr == 0 && m < now->shape.group_size; m++)
 		if (source != PLACE_NONE && is_recalled(cont, &now->members[source]) &&
 		    !now->members[m].absent)
@@ -120,8 +120,8 @@ move_is_source(const struct cont_shard *cont, const struct dtx_group *now, uint3
 	if (now->shape.parity_nr > 0 && now->members[to].absent && source != PLACE_NONE)
 		for (source = now->shape.data_nr; now->members[source].absent;)
 			source++;
-	/* The service starts no rebuild without sources. If it did, failing is better than a
-	 * missing shard. */
+	/* The service starts no rebuild without sources. Should one have none, it must fail instead
+	 * of leaving a shard out. */
 	if (!place_goes_on(&now->shape, now->members) ||
 	    (source == PLACE_NONE && to < now->shape.data_nr))
 		return -DER_DATA_LOSS;
@@ -260,9 +260,9 @@ move_is_stray(const struct dtx_svc *svc, const struct cont_shard *cont, const st
 	return !dtx_is_self(svc, cont, now.members[member].target_id);
 }
 
-/* Return whether a partial copy of an erasure-coded shard can be continued. Its remainder must come
- * in the same form, as replicas or as parity. That is so if the member has been absent since the
- * copy began, which stops EC aggregation, and if the sources are of the same kind and have not
+/* Return whether an unfinished copy of an erasure-coded shard can be continued. Its remainder must
+ * come in the same form, as replicas or as parity. That is so if the member has been absent since
+ * the copy began, which stops EC aggregation, and if the sources are of the same kind and have not
  * resynced since. */
 static bool
 ec_form_is_unchanged(const struct pool_map *map, const struct dtx_group *now, uint32_t member)

@@ -1,11 +1,11 @@
 /*
  * Builds, searches, loads and sends the extent lists of incomplete stripes. Such a list says which
  * records existed when the stripe's parity was computed, so that a reconstruction can tell a hole
- * from zeros.
+ * from zeros. EC aggregation builds the lists; degraded reads, scrubs and rebuilds use them.
  *
- * A list is stored as tombstones, because they need only the index: size queries read no data, and
- * nothing needs a checksum or a repair. They lie at EC_EXTENTS_IDX, because among the users'
- * records later writes would replace them.
+ * A list is stored as tombstones, because those need only the index: size queries read no data, and
+ * nothing needs a checksum or a repair. The tombstones lie at EC_EXTENTS_IDX, where no write of a
+ * user can replace them.
  *
  * In a message, a list is its length, and then each extent's offset in the stripe and its length,
  * all as varints.

@@ -2,10 +2,10 @@
  * Forwards decoded cells between the future owners in a rebuild, so that a complete stripe that has
  * lost several members is read and decoded only once.
  *
- * The source offers the object to the future owner of the first lost member, and to the others only
- * after that one has confirmed (server/rebuild/rebuild_source.c). The first one computes all lost
- * cells from the same k cells, and sends the others theirs (OPC_EC_GIVE). When their own offers
- * arrive, they find those cells stored. This only saves traffic, so errors are ignored: a future
+ * The source first offers the object to the future owner of the first lost member
+ * (server/rebuild/rebuild_source.c). That owner computes all lost cells from the same k cells
+ * (ec_catch.c), and sends each other future owner its cell (OPC_EC_GIVE). Only then do those get
+ * their offers, and find the cells stored. This only saves traffic, so errors are ignored: a future
  * owner that has not received its cell computes it.
  */
 #define LOG_FACILITY "ec"

@@ -1,11 +1,11 @@
 /*
  * Invalidates parity that may not match a data member's older cell, after a loss of data.
  *
- * A data member with reverted storage may have missed an EC aggregation, and cannot tell whether
- * that encoded the cell that it has. If the other members cannot compute the cell, it keeps its
- * own, which is the newest that is left. Decoding with that cell and that parity could return wrong
- * data. So the member has each parity member overwrite the parity with a version that is flagged as
- * lost (OPC_EC_VOID).
+ * A data member with reverted storage may have missed an EC aggregation, so the parity may encode a
+ * newer cell than the one that the member has. Its resync (ec_catch.c) tries to compute that cell
+ * from the other members. If that fails, the member keeps its own cell, which is the newest that is
+ * left. Decoding with that cell and that parity could return wrong data. So the member has each
+ * parity member overwrite the parity with a version that is flagged as lost (OPC_EC_VOID).
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_svc.h"

@@ -3,8 +3,8 @@
  * parity member is up to date. See README.md, "Encoding during a copy".
  *
  * Such a member copies from the k data members. Storing their versions as replicas is always
- * correct, but takes k times the space of parity. So the copy calls ec_parity_rebuild() for each
- * version, and the member does this:
+ * correct, but takes k times the space of parity. So server/rebuild calls ec_parity_rebuild() for
+ * each version that it copies, and the member does this:
  *
  * 1. It looks at what it has of the version's stripe, and decides whether parity would save space.
  * 2. It chooses an epoch, and has every data member pin its cell as of that epoch (OPC_EC_PIN).
@@ -211,8 +211,8 @@ stripe_examine(struct stripe *s)
 	return rc;
 }
 
-/* Return whether to encode the stripe. A version that adds nothing is a reason only on a full
- * target, which then also encodes the replicas that programs have written during its resync. */
+/* Return whether to encode the stripe. If newer versions hide this one, only a full target encodes.
+ * It thereby replaces the replicas that programs have written during its resync. */
 static bool
 saves_space(const struct stripe *s)
 {
@@ -321,7 +321,8 @@ is_over(const struct ec_bound *b)
 }
 
 /* Choose the parity's epoch: that of the snapshot that follows the version, or else the present
- * one. Wait while a snapshot is being taken. One that begins after this call has a higher epoch. */
+ * one. Wait while a snapshot is being taken. A snapshot that begins after this call has a higher
+ * epoch. */
 static int co_fn
 epoch_choose(const struct stripe *s, uint64_t *ret_epoch)
 {

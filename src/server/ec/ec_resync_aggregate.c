@@ -3,8 +3,9 @@
  *
  * A member that has missed partial writes stores them beside its old cells or as replicas, which
  * can take several times its normal space. Once it has copied a whole dkey, it is up to date in
- * that dkey. It then sends the dkey's leader a request with EC_COPIED. The leader counts the member
- * as present, and aggregates the dkey as usual, which frees that space.
+ * that dkey. Its resync then calls this file, which sends the dkey's leader a request with
+ * EC_COPIED. The leader counts the member as present, and aggregates the dkey as usual, which frees
+ * that space.
  *
  * The member is known to be up to date under only one map version, so every request of the
  * aggregation is refused under another.

@@ -3,8 +3,8 @@
  *
  * Data members keep the old cells that a snapshot's parity encodes. EC aggregation releases pins,
  * but never returns to a stripe that nobody writes. So after a snapshot is destroyed, each data
- * member searches its index for pinned versions that no read can see, and asks their leaders for a
- * release. Only the leader decides what may go.
+ * member searches its index for pinned versions that no read can see, and asks their dkeys' leaders
+ * to release them. server/engine/aggregate.c runs that search.
  *
  * The search walks objects, dkeys, akeys and extents, in slices of a few seconds, and keeps its
  * position in struct cont_pins. It uses vos_changes(), because a listing leaves out a key whose
@@ -21,7 +21,7 @@
 #include "server/share/steps.h"
 
 enum {
-	LEADERS_KNOW_MS = 2000, /* after a destruction, until the leaders know of it too */
+	LEADERS_KNOW_MS = 2000, /* by then the leaders know of the destruction too */
 	SLICE_MS = 5000,        /* of searching, before other containers get their turn */
 	REQUEST_MS = 10000,
 };
@@ -186,7 +186,7 @@ slice_run(struct search *s)
 }
 
 /* Begin a search. It can skip the keys that have not changed since the destroyed snapshot, if the
- * previous search found nothing to release there. */
+ * previous search found nothing to release in those keys. */
 static void
 search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t settled)
 {

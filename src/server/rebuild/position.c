@@ -1,7 +1,7 @@
 /*
- * Stores the position of a resync or rebuild, and decides whether a stored position is still valid
- * (position.h). A position includes a hash of everything in the pool map that determines what is
- * copied. It is ignored once that hash differs.
+ * Stores the position of a resync or rebuild as the copy advances, and checks it when a new pass
+ * begins (position.h). A position includes a hash of everything in the pool map that determines
+ * what is copied. The position is ignored once that hash differs.
  */
 #include "server/rebuild/position.h"
 
@@ -18,7 +18,7 @@ enum {
 	 * also well before the lacks_from of any source that fails from now on. */
 	HORIZON_MS = 6 * DTX_AGE_MS,
 	POSITION_EC = 1,   /* the resync has copied erasure-coded objects */
-	POSITION_WAVE = 2, /* it is the position of a wave; older ones without this are ignored */
+	POSITION_WAVE = 2, /* its source is a wave; older positions lack this, and are ignored */
 };
 
 uint64_t
@@ -40,8 +40,8 @@ position_stable_epoch(const struct dtx_svc *svc, struct vos_cont *vos)
 }
 
 /* Hash everything in the map that decides what is copied, from where and to where. A source that
- * has gone down and returned changes none of that. But its own resync may have stored erasure-coded
- * data in another form (replicas or parity), so its return counts with POSITION_EC. */
+ * has gone down and returned changes none of that. But its own resync may have turned replicas into
+ * parity, so its return counts if the position has POSITION_EC. */
 static uint64_t
 context_of(const struct pass *p, enum vos_copy_kind kind, uint32_t flags)
 {

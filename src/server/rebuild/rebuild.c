@@ -1,7 +1,8 @@
 /*
- * Starts resync, rebuild and repair on one target. It registers their request handlers, and starts
- * one background coroutine for resyncs and one for repairs of corrupt objects. The transaction
- * service (server/dtx) lies below this module, so it calls it through struct dtx_rebuild_ops.
+ * Starts resync, rebuild and repair on one target, when the engine starts that target. It registers
+ * the request handlers, and starts one coroutine for resyncs and one for repairs of corrupt
+ * objects. The transaction service (server/dtx) lies below this module, and calls up through
+ * dtx_rebuild_ops.
  */
 #include "server/rebuild/rebuild.h"
 

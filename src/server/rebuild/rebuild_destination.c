@@ -45,8 +45,8 @@ struct job {
 
 /* --- copying --- */
 
-/* Find the shard of this target that is to be copied from the offered shard `from` of target_id.
- * Return 1, or an error. */
+/* Find this target's future shard that is to be copied from the shard `from` on target_id. Return
+ * 1, or an error if the goal has no such shard here. */
 static int
 wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
       const struct vos_oid *from, uint32_t *ret_shard, uint32_t *ret_member)
@@ -65,16 +65,16 @@ wants(const struct pass *p, const struct cont_shard *cont, uint32_t target_id,
 			continue;
 		*ret_member = self;
 		*ret_shard = from->shard == OBJ_SHARD_GROUPS ? OBJ_SHARD_GROUPS : now.first + self;
-		/* It must not overwrite a shard that is in use. */
+		/* The copy must not overwrite a shard that is in use. */
 		if (now.members[member].target_id == target_id &&
 		    now.members[self].target_id != p->pool->self_id)
 			return 1;
 	}
-	return -DER_PROTO; /* both have the same map */
+	return -DER_PROTO; /* impossible while both targets have the same map */
 }
 
-/* Copy the source's request ids, which are its last offer. Then restart aggregation, because the
- * copied versions may lie below the epoch that it had reached here. */
+/* Copy the source's request ids; an offer without objects asks for that. Then restart aggregation,
+ * because the copied versions may lie below the epoch that aggregation had reached here. */
 static int co_fn
 request_ids_copy(struct job *job, struct vos_cont *vos)
 {
@@ -110,7 +110,7 @@ offer_copy(struct job *job)
 	struct vos_cont *vos = NULL;
 	int rc = cont_vos(job->cont, true, &vos);
 
-	/* The present owners count these shards toward the quotas. */
+	/* The present owners count these shards toward the quotas, so this target must not. */
 	if (rc == 0 && !pass_is_over(&job->p))
 		rc = vos_strays_watch(pool->vos, pool_map_move(pool->map)->layout_ver,
 				      is_stray_shard, job->p.svc);

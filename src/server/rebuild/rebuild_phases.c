@@ -2,8 +2,8 @@
  * Runs the phases of a rebuild on one target (README.md, "Rebuilding to other targets").
  *
  * The pool map names the phase. One coroutine for each pool does what the phase asks, once for each
- * map version, and records that version in pool->move. The management service polls it, and begins
- * the next phase when all targets are done.
+ * map version, and records that version in pool->move. The management service polls that record,
+ * and begins the next phase when all targets are done.
  *
  * In MOVE_PURGE the target deletes its strays, which are the shards that the layout has on other
  * targets. MOVE_COPY and MOVE_SWITCH are rounds of copying, with two steps. First the target gets
@@ -86,9 +86,10 @@ stray_prepared_check(const struct vos_dtx_info *info, void *arg)
 	return s->nr > 0 ? 1 : 0;
 }
 
-/* Return whether the purge must keep a stray. A full target also purges in MOVE_WAIT, and then
- * keeps all incoming shards, because the finished rounds will not copy them again. The exception is
- * a batch of an extension, which starts over after each resync (state_rank_caught_up()). */
+/* Return whether the purge must keep a stray. A full target also purges in MOVE_WAIT. It then keeps
+ * all shards that are moving to it, because the finished rounds will not copy them again. The
+ * exception is a batch of an extension, which starts over after each resync
+ * (state_rank_caught_up()). */
 static bool
 stray_is_needed(const struct strays *s, const struct vos_oid *oid)
 {
@@ -188,8 +189,8 @@ await_decisions(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 	return catch_clean(p->svc, cont, vos, p->map_ver, CLEAN_FOR_REBUILD);
 }
 
-/* Estimate the work of the first round. The service chooses the next batch by it, and computes the
- * time left. */
+/* Estimate the work of the first round. The service chooses the next batch from that estimate, and
+ * computes the time left. */
 static int co_fn
 work_count(struct pass *p)
 {
@@ -208,7 +209,7 @@ work_count(struct pass *p)
 }
 
 /* The first step of a round: recall the clients' delegations, and wait for the writes of older
- * maps. Afterwards the index has all of them durably, so the scan cannot miss one. */
+ * maps. Afterwards the index has all those writes durably, so the scan cannot miss one. */
 static int co_fn
 get_ready(struct pass *p)
 {
@@ -248,7 +249,7 @@ round_copy(struct pass *p)
 		  !map_role_has_shards(pool_map_target_find(p->pool->map, p->pool->self_id).role));
 	p->lo = move->copied_to;
 	snprintf(p->at, sizeof(p->at), "list of objects");
-	/* A new owner needs a clock above everything that was read from the former owners. */
+	/* A new owner must issue epochs above every epoch at which the present owners were read. */
 	if (move->phase == MOVE_SWITCH)
 		rc = p->svc->ops->floor(p->svc->ops_arg, p->pool->move.start_clock);
 

@@ -1,7 +1,8 @@
 /*
  * The source's side of a round of a rebuild. A source is a target that stores shards which other
  * targets, the destinations, are going to own. It only tells them what to copy, and they pull the
- * data themselves (rebuild_destination.c). For each container, the source runs these steps:
+ * data themselves (rebuild_destination.c). rebuild_phases.c calls this file for each container, and
+ * the source runs these steps:
  *
  * 1. It scans its index for the objects that have changed since the previous round.
  * 2. For each object it compares the group's present layout with the goal. For each destination
@@ -55,7 +56,7 @@ struct move_destinations {
 struct entry {
 	uint32_t dest_id;
 	uint32_t off, len;  /* in the page */
-	bool after_decoder; /* another destination decodes its EC cells, and gets its offer first */
+	bool after_decoder; /* an earlier offer has its EC cells computed */
 };
 
 /* A scan always records the destinations. It may also count the entries, or offer them. */
@@ -289,8 +290,8 @@ object_add(struct source *s, uint32_t dest_id, const struct vos_change *ch, bool
 	return rc;
 }
 
-/* Report the widest group for which the goal has too few fault domains, because the pool must still
- * allow its class afterwards. An interim rebuild leaves such a group where it is. */
+/* Record the size of the largest group for which the goal has too few fault domains, because the
+ * pool must still allow its class afterwards. An interim rebuild leaves such a group in place. */
 static void
 width_record(struct pool_shard *pool, const struct oclass_shape *shape)
 {
@@ -351,7 +352,7 @@ object_visit(const struct vos_change *ch, void *arg)
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
 	if (rc == 0)
 		after_decoder = move_decoded_members(&now, goal);
-	after_decoder &= after_decoder - 1; /* the first of these members is the decoder */
+	after_decoder &= after_decoder - 1; /* drop the first, whose owner decodes */
 	for (uint32_t m = 0; rc == 0 && m < now.shape.group_size; m++) {
 		if (goal[m].vacant || goal[m].target_id == now.members[m].target_id)
 			continue;
@@ -422,7 +423,8 @@ scan(struct source *s, uint64_t lo, enum scan_purpose purpose)
 		share_step(s->p->svc->steps);
 	}
 	fair_work_as(FAIR_SYSTEM);
-	/* A renewed layout does not know which classes were once narrow. */
+	/* A renewal forgets which classes could survive a rack's loss, so flag the container
+	 * now. */
 	if (rc == 0 && s->wide && (pool_map_features(s->p->pool->map) & FEAT_LEVEL_8) != 0)
 		rc = dtx_wide_confirm(s->p->svc, s->cont, s->p->map_ver);
 	return rc != 0 ? rc : interrupted(s);

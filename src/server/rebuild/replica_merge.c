@@ -2,7 +2,7 @@
  * One member's step in merging the replicas of a lost group, which may differ, before the checker
  * resets that group. The member `first` copies from all the others, and so gets everything that is
  * left. Each other member then replaces its shard with a copy of the merged one.
- * server/object/loss/merge.c calls the members in the right order.
+ * server/object/loss/merge.c calls the members in that order.
  */
 #include <daos_errno.h>
 

@@ -1,7 +1,7 @@
 /*
- * A step of the resync after a loss of data. It discards the writes that a group gave up when it
- * was rolled back to older copies, because the members would otherwise disagree (README.md, "When
- * data is lost").
+ * A step of the resync (catch_run.c) that runs before the copy, after a loss of data. It discards
+ * the writes that a group gave up when it was rolled back to older copies, because the members
+ * would otherwise disagree (README.md, "When data is lost").
  *
  * It scans the target's shards for two cases. A shard that an unfinished resync was filling at the
  * time has some of those writes, and is emptied. A replica on reverted storage can have writes from

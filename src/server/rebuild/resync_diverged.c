@@ -1,15 +1,17 @@
 /*
- * A step of the resync for a rare case after a loss of data (README.md, "When data is lost").
+ * A step of the resync (catch_run.c) for a rare case after a loss of data (README.md, "When data is
+ * lost").
  *
  * An erasure-coded group can need two imperfect members to have enough cells. One has reverted
  * storage, which an administrator has accepted. The other has a diverged copy: an older copy that
  * received later writes during an unfinished resync. Each lacks writes of the other, and cells of
  * different times cannot be decoded together. So the target with the reverted storage copies the
- * later writes from the diverged one, although that is not up to date.
+ * later writes from the diverged one, although the diverged one is not up to date.
  */
 #include "server/rebuild/resync_pass.h"
 
-/* Return the pool map of the loss in which this target's reverted storage was accepted, or NULL. */
+/* Return the pool map of the loss in which this target's reverted storage was accepted, or NULL. In
+ * such a map, DOWN with lacks_unsure stands for reverted storage (../dtx/loss_outcome.c). */
 static const struct pool_map *
 reverted_map(const struct cont_shard *cont)
 {

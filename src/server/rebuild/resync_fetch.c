@@ -3,9 +3,9 @@
  * object all use it.
  *
  * A resync requests lists of changed objects from each source, and a rebuild receives such lists as
- * offers. Each listed object that this target needs gets a coroutine (struct fetch). That pulls the
- * object's versions, reply by reply, and catch_apply.c stores them. If some versions may be here
- * already, it first requests only their heads, which are the versions without their data.
+ * offers. Each listed object that this target needs gets a coroutine (struct fetch). The coroutine
+ * pulls the object's versions, reply by reply, and catch_apply.c stores them. If some versions may
+ * be here already, it first requests only their heads, which are the versions without their data.
  *
  * The pass's budget limits the objects and bytes in progress. A resync starts the objects in the
  * order of their ids, and stores its position as they complete (position.h). The end of the file
@@ -75,9 +75,9 @@ struct fetch {
 
 static int co_fn fetch_punches(const struct fetch *f, struct vos_cont *vos);
 
-/* Fetch the next reply and store its versions. If it had only heads and a version is missing here,
- * repeat the request for the data. In a rebuild, a stripe may be overwritten before this target has
- * computed its cell. The repeated request then brings what has replaced it. */
+/* Fetch the next reply and store its versions. If the reply had only heads and a version is missing
+ * here, repeat the request for the data. In a rebuild, a stripe may be overwritten before this
+ * target has computed its cell. The repeated request then brings what has replaced it. */
 static int co_fn
 fetch_reply(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
@@ -164,7 +164,7 @@ fetch_throttled(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
 	struct share_steps *steps = f->p->svc->steps;
 	struct share_copy copy;
-	int rc = source_req_grow(a); /* first, because those that wait for the share have memory */
+	int rc = source_req_grow(a); /* take memory first: waiters hold theirs */
 
 	if (rc != 0)
 		return rc;
@@ -187,8 +187,8 @@ stamped_to(const struct pass *p)
 }
 
 /* This parity member may have computed parity locally in an interrupted resync, before another one
- * became up to date. The two would never agree, so it replaces its whole shard with a copy from
- * that member. */
+ * became up to date. The two would never agree, so this member replaces its whole shard with a copy
+ * from the other one. */
 static int co_fn
 local_parity_replace(const struct fetch *f, const struct catch_into *into)
 {
@@ -207,7 +207,8 @@ local_parity_replace(const struct fetch *f, const struct catch_into *into)
 	co_mutex_lock(&f->p->budget->shared->replacing);
 	rc = pass_is_over(f->p) ? -DER_AGAIN : catch_replace(f->p->svc, f->cont, into->vos, &f->to);
 	co_mutex_unlock(&f->p->budget->shared->replacing);
-	/* If cells are corrupt, it keeps its own parity, which may be needed to repair them. */
+	/* If cells are corrupt, this member keeps its parity, which may be needed to repair
+	 * them. */
 	return rc == -DER_CSUM ? 0 : rc;
 }
 
@@ -365,7 +366,7 @@ admission_release(struct catch_budget *budget)
 	}
 }
 
-/* Advance the source's position to its first object that is still in progress, or else to f. */
+/* Advance the source's position to its first object that is still being copied, or else to f. */
 static void
 source_advance(const struct pass *p, const struct fetch *f)
 {

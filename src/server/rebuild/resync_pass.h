@@ -8,8 +8,9 @@
 
 #include "server/rebuild/catch.h"
 
-/* Return whether the pass must end. It also ends with the lease, because the target then no longer
- * learns of new snapshots, and copied versions could replace those that a snapshot needs. */
+/* Return whether the pass must end. It also ends with the engine's lease, because the target then
+ * no longer learns of new snapshots, and copied versions could replace those that a snapshot
+ * needs. */
 static inline bool
 pass_is_over(const struct pass *p)
 {
@@ -58,7 +59,7 @@ int co_fn source_req_next(struct source_req *a);
 
 struct resync_source {
 	uint32_t id;             /* MAP_NO_TARGET: this target is no source */
-	uint32_t complete_since; /* changes whenever the source returns; 0: it has a gap */
+	uint32_t complete_since; /* changes whenever the source returns; 0: the source has a gap */
 	uint64_t hi; /* its bound: nothing above this epoch was missed here; 0: unknown */
 	uint32_t first_cont, cont_nr; /* in resync_pos.conts */
 	struct resync_progress {      /* in the present step */

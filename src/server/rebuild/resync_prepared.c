@@ -3,7 +3,8 @@
  * down, and that its groups have since decided without it. See README.md, "Resolving old prepared
  * transactions".
  *
- * The target lists its prepared transactions, STALE_MAX at a time, and commits or aborts each one:
+ * The resync (catch_run.c) calls this file before and after it copies the objects. The target lists
+ * its prepared transactions, STALE_MAX at a time, and commits or aborts each one:
  *
  * 1. A recent one, above the epoch from which the resync copies (p->lo), is aborted once the copy
  *    has ended. The copy has brought its writes if it committed.
@@ -68,7 +69,7 @@ stale_fini(struct stale *s)
 }
 
 /* Return whether other members of the key's group know the outcome. They do if the group is
- * available. If it is not, it has decided nothing without this target, or else it would belong to a
+ * available. An unavailable group has decided nothing without this target, or it would belong to a
  * gap. */
 static bool
 group_knows_outcome(const struct stale *s, const struct vos_dtx_key *key)
@@ -167,7 +168,7 @@ copies_unavailable(const struct stale *s, const struct vos_dtx_key *key)
 	       resync_copies_unavailable(s->p, s->cont, key->oid.id, &g, key->oid.shard - g.first);
 }
 
-/* Add a prepared transaction to the list if this step can resolve it. Return 1 if the batch is
+/* Add a prepared transaction to the list if this step can resolve it. Return 1 if the list is
  * full. */
 static int
 stale_collect(const struct vos_dtx_info *info, void *arg)
@@ -187,7 +188,7 @@ stale_collect(const struct vos_dtx_info *info, void *arg)
 
 		if (t.id != s->p->own.id) /* this target no longer owns the shard */
 			t = pool_map_target_find(s->p->pool->map, s->p->own.id);
-		/* An earlier resync of this group has kept it, or it is newer than that resync. */
+		/* An earlier resync of this group has kept the transaction, or came before it. */
 		if (t.state == TGT_ST_UPIN)
 			return 0;
 		if (!pass_is_for_record(s->p, t)) {
@@ -353,9 +354,9 @@ any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
-/* Resolve a transaction of an unavailable group. Commit it if another member has, or if it is an EC
- * aggregation on which no up-to-date member has voted. Parity that committed later would escape the
- * comparison with the others' cells. The group's next leader decides the rest. */
+/* Resolve a transaction of an unavailable group. Commit it if another member has committed it, or
+ * if it is an EC aggregation on which no up-to-date member has voted. Parity that committed later
+ * would escape the comparison with the others' cells. The group's next leader decides the rest. */
 static int co_fn
 resolve_unavailable(const struct stale *s, struct vos_cont *vos, uint32_t i)
 {
@@ -413,12 +414,12 @@ resolve_one(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	else if (uncopied)
 		rc = any_member_has(s, i, &committed);
 	if (rc == 0 && uncopied && s->v[i].value_nr == 0)
-		return 0; /* it has only punches, and stays until they are copied */
+		return 0; /* it has only punches, and stays prepared until they are copied */
 	if (rc == 0 && !committed && s->p->keeps_recent && ref->epoch > s->p->lo &&
 	    s->v[i].kind == STALE_FIRST_PARITY)
 		return 0; /* it stays until the copy has brought what overwrote it */
 	if (rc == -DER_CSUM && s->v[i].kind == STALE_AGG_ASK_SOURCE)
-		rc = 0; /* the copy will have that source repaired, and use another */
+		rc = 0; /* the copy will have that source repaired, and use another one */
 	if (rc == 0)
 		rc = committed ? vos_dtx_commit(vos, ref) : vos_dtx_abort(vos, ref);
 	dtx_log_state(ref, committed ? "committed on return" : "aborted on return", rc);

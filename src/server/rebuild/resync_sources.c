@@ -1,6 +1,7 @@
 /*
- * The steps of a resync that ask every source: waiting for undecided attempts, listing the changed
- * containers, and visiting those containers. See README.md, "What a resync copies".
+ * The steps of a resync (catch_run.c) that ask every source: waiting for undecided attempts,
+ * listing the changed containers, and visiting those containers. See README.md, "What a resync
+ * copies".
  *
  * A table has the progress of each source, and its bound, which is the highest epoch that the
  * resync must copy from it. Consecutive sources in the map form waves of CATCH_WAVE_NR. The sources
@@ -108,7 +109,7 @@ visit_run(void *arg)
 }
 
 /* Run fn for all unfinished sources of a wave. If several fail, any other error is preferred to
- * -DER_AGAIN, because it says more. */
+ * -DER_AGAIN, because that tells the cause. */
 static int co_fn
 wave_run(struct pass *p, struct resync_source *wave, uint32_t nr, int co_fn (*fn)(struct pass *p))
 {

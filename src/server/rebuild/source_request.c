@@ -1,5 +1,6 @@
 /*
  * Sends the requests (OPC_CATCH) with which a resync, rebuild or repair reads from a source.
+ * catch_give.c answers them.
  *
  * The source writes its result into a buffer of this target by bulk transfer. The reply gives the
  * length, a checksum, and a position at which the next request continues. The buffer starts small,

@@ -3,8 +3,9 @@
  * group by the present pool map.
  *
  * The list names the targets as they were at the attempt. Since then some may have gone down, left
- * the pool or lost their storage. The functions tell which members' votes still count, whether a
- * group is available or lost, and which target decides the transaction if its coordinator is down.
+ * the pool or lost their storage. For tx_adopt.c and for resyncs, the functions tell which members'
+ * votes still count, whether a group is available or lost, and which target decides the transaction
+ * if its coordinator is down.
  */
 #include "server/dtx/tx/tx_who.h"
 
@@ -30,8 +31,9 @@ was_emptied(const struct tx_group *g, uint32_t id)
 }
 
 /* Find the members that have lost their storage since the attempt. They count as down, because
- * their "unknown" proves nothing, and being vacant they will not resync. If the group cannot do
- * without them, it has been rolled back to older copies, and their answers count again. */
+ * their answer "unknown" proves nothing, and as vacant members they will not resync. If the group
+ * cannot do without them, it has been rolled back to older copies, and their answers count
+ * again. */
 static void
 emptied_find(struct tx_group *g)
 {

@@ -1,7 +1,7 @@
 /*
  * Adds, finds, expires and stores two kinds of records (state_fence.h): the fence of each session,
- * and the handles that were closed because their node's lease expired. apply_session.c and
- * apply_node.c add them, and leader/lease.c has old ones removed. Both lists are sorted by uuid.
+ * and the handles that were closed because their node's lease expired. The commands in
+ * apply_session.c and apply_node.c add and remove them. Both lists are sorted by uuid.
  */
 #include "server/mgmt/state/state_fence.h"
 
