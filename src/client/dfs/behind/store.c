@@ -9,7 +9,8 @@
 
 enum {
 	LARGE_BYTES = 1 << 20,
-	COPY_BYTES_PER_NS = 8, /* the rate of what a transaction adds to a write */
+	COPY_BYTES_PER_NS = 8,    /* the rate of what a transaction adds to a write */
+	REPLICA_BYTES_PER_NS = 1, /* the same if its coordinator passes the data on to replicas */
 };
 
 struct storing {
@@ -146,12 +147,14 @@ is_whole_update(const struct storing *s)
 {
 	const daos_size_t chunk =
 	    chunk_for_new(s->obj->dfs, NULL, inode_entry(s->obj->inode).chunk_size);
+	const daos_oclass_id_t class = daos_obj_id2class(s->obj->oid);
+	const uint64_t rate =
+	    class >> OC_REDUN_SHIFT == OR_RP_1 ? COPY_BYTES_PER_NS : REPLICA_BYTES_PER_NS;
 	const daos_range_t *rg = s->iod.arr_rgs;
 
 	return s->iod.arr_nr == 1 && !s->ends && rg->rg_len >= LARGE_BYTES &&
 	       rg->rg_idx % chunk + rg->rg_len <= chunk &&
-	       (dc_round_trip_ns() * COPY_BYTES_PER_NS < rg->rg_len ||
-		class_is_ec(daos_obj_id2class(s->obj->oid)));
+	       (dc_round_trip_ns() * rate < rg->rg_len || class_is_ec(class));
 }
 
 static int

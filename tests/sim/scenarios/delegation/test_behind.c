@@ -663,7 +663,7 @@ overlapping_writers_keep_order(uint64_t seed)
 		host_spawn(host, &w->call);
 	OK(sim_run_until(s->sc.sim, has_begun, s, sim_now_ns(s->sc.sim) + 60 * SC_SEC));
 	sim_net_lose_if(s->sc.sn, loses_some_updates, s);
-	sim_run_for(s->sc.sim, roll(s, 10 * SC_MS));
+	sim_run_for(s->sc.sim, roll(s, roll(s, 2) == 0 ? SC_SEC : 10 * SC_MS));
 	host_absent(host, PAUSED, true);
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	s->stop = true;
