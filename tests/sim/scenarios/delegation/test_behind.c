@@ -636,6 +636,14 @@ writer_close(void *arg)
 	return w->obj == NULL ? 0 : dfs_delay_flush(w->obj, DFS_FLUSH_END) ?: dfs_release(w->obj);
 }
 
+static int
+share(void *arg)
+{
+	dfs_obj_t *dir = ((struct site *)arg)->other.dirs[1];
+
+	return dfs_mkdir(dir->dfs, dir, "other", 0755, 0);
+}
+
 static bool
 loses_some_updates(const struct sim_net_msg *msg, void *arg)
 {
@@ -656,6 +664,7 @@ overlapping_writers_keep_order(uint64_t seed)
 	if (seed % 2 != 0) /* most large writes then span chunks */
 		host->dfs->attr.da_chunk_size = MIB / 4;
 	s->crash_nr = WRITER_NR + roll(s, WRITER_NR * (WRITES_MAX - 1));
+	OK(host_run(&s->other.host, share, s));
 	host_spawn(&s->other.host, &looking);
 	for (struct writer *w = all; w < all + WRITER_NR; w++)
 		*w = (struct writer){.site = s, .all = all, .call = {.fn = writer_run, .arg = w}};
@@ -683,6 +692,56 @@ overlapping_writers_keep_order(uint64_t seed)
 		OK(host_await(host, &w->call, 120));
 	for (struct writer *w = all; w < all + WRITER_NR; w++)
 		OK(host_run(host, writer_close, w));
+	site_close(s);
+}
+
+static bool
+loses_updates(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_OBJ_UPDATE, 0);
+}
+
+static int
+open_two(void *arg)
+{
+	struct site *s = arg;
+
+	OK(step_open(s, &s->open[0], 0));
+	return step_open(s, &s->open[1], NAME_NR - 1);
+}
+
+static int
+byte_write(void *arg)
+{
+	return file_write(arg, "x", 1, 0);
+}
+
+/* A write in the shared directory is held up. Another one overtakes it, but not once a program has
+ * seen its size. */
+static void
+seen_write_comes_first(uint64_t seed)
+{
+	struct site *s = site_open(seed, HOST_ALL, 16 << 20);
+	struct call first = {.fn = byte_write}, second = {.fn = byte_write};
+	struct host *host = &s->writer.host;
+	struct stat st = {0};
+
+	OK(host_run(host, open_two, s));
+	OK(host_run(&s->other.host, share, s)); /* it recalls the directory */
+	first.arg = s->open[1].obj;
+	second.arg = s->open[0].obj;
+	sim_net_lose_if(s->sc.sn, loses_updates, NULL);
+	host_spawn(host, &first);
+	sim_run_for(s->sc.sim, 20 * SC_MS);
+	OK(host_run(host, byte_write, second.arg));
+	SC_CHECK(!first.done);
+	SC_CHECK(dfs_delay_stat(first.arg, &st) && st.st_size == 1);
+	host_spawn(host, &second);
+	sim_run_for(s->sc.sim, 100 * SC_MS);
+	SC_CHECK(!first.done && !second.done);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	OK(host_await(host, &first, 120));
+	OK(host_await(host, &second, 1));
 	site_close(s);
 }
 
@@ -1136,6 +1195,7 @@ main(int argc, char **argv)
 	    {"others_see_all", others_see_all},
 	    {"crash_keeps_a_prefix", crash_keeps_a_prefix},
 	    {"overlapping_writers_keep_order", overlapping_writers_keep_order},
+	    {"seen_write_comes_first", seen_write_comes_first},
 	    {"recall_is_prompt", recall_is_prompt},
 	    {"rolling_restart", rolling_restart},
 	    {"full_pool", full_pool},
