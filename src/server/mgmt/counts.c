@@ -1,6 +1,6 @@
 /*
  * Adds the management service's counters for each pool, such as its connections and opened
- * containers, to the metrics of its engine.
+ * containers, to its engine's reply when somebody asks that engine for metrics.
  */
 #include "server/mgmt/counts.h"
 

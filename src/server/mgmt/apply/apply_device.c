@@ -1,6 +1,7 @@
 /*
  * Applies the commands that mark one target down because its device has failed, and up again, while
- * its rank keeps running. Like all commands, these must be deterministic (apply.c).
+ * its rank keeps running. requests/svc_device.c and leader/provision.c propose them. Like all
+ * commands, these must be deterministic (apply.c).
  *
  * A return raises the target's up_ver. A report of a failure that was made with an older map is
  * then ignored, because it may have been delayed and would mark a working target down.

@@ -13,9 +13,9 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
 
-/* Record the time of the last command that changed what users store. A recovery uses it to choose
- * between two histories. Membership, maps, handles and scheduled snapshots do not count, because
- * they change by themselves. */
+/* Record the time of the last command that changed what users store. A recovery uses that time to
+ * choose between two histories. Membership, maps, handles and scheduled snapshots do not count,
+ * because they change by themselves. */
 void
 apply_note_change(struct ap *a)
 {

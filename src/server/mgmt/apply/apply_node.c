@@ -69,7 +69,8 @@ apply_node_expire(struct ap *a)
 	return 0;
 }
 
-/* An exclusive handle is not remembered, because others may use its object from now on. */
+/* Remember the handle as lapsed. An exclusive one is not, because others may now open its pool or
+ * container. */
 static void
 lapsed_note(struct state *st, const struct st_handle *h)
 {

@@ -39,8 +39,8 @@ plan_again(struct state *st, struct st_pool *pool)
 }
 
 /* Tell whether this drain or reintegration would wait for the targets of pending exclusions, which
- * must then be made final. Reintegrating one of those that has returned may wait, because the
- * others may return too. */
+ * must then be made final. The reintegration of such a target that has returned may wait instead,
+ * because the other excluded targets may return too. */
 static bool
 needs_completion(const struct st_pool *pool, const struct target_set *set, uint32_t op)
 {
@@ -162,8 +162,8 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 	return admin_set(st, pool, set, TARGETS_EXTEND);
 }
 
-/* Allow the engines to format the failed storage of the set. They ask again when they get the
- * pool's settings. */
+/* Allow the engines to format the failed storage of the set. The engines ask again when they get
+ * the pool's settings. */
 static int
 replace(struct ap *a, struct st_pool *pool, const struct target_set *set)
 {

@@ -26,7 +26,7 @@ apply_session_open(struct ap *a)
 	if (h != NULL)
 		return h->up == up ? 0 : -DER_EXIST;
 	if (state_fence(a->st, fence.uuid) != NULL)
-		return -DER_NONEXIST; /* a late copy of the request must not revive it */
+		return -DER_NONEXIST; /* a late request must not revive an ended session */
 	uuid_copy(fence.pool, up->pool->uuid);
 	uuid_copy(fence.cont, up->cont->uuid);
 	must0(state_fence_add(a->st, &fence));

@@ -1,7 +1,7 @@
 /*
- * Applies the commands that enable features (proto/feature.h) in the system or in one pool. Each
- * raises a version, so that the engines hear of it. A pool's upgrade also renews its layout. Like
- * all commands, these must be deterministic (apply.c).
+ * Applies the commands of `dmg system upgrade` and `dmg pool upgrade`, which enable features
+ * (proto/feature.h). Each raises a version, so that the engines hear of it. A pool's upgrade also
+ * starts a renewal if one is due. Like all commands, these must be deterministic (apply.c).
  */
 #define LOG_FACILITY "mgmt"
 

@@ -3,10 +3,11 @@
  * wrong time into storage. The leader's system clock is the reference: its answers to joins and
  * heartbeats set the engines' clocks, and a new leader continues from its engine's clock.
  *
- * The leader steers it towards the *agreed* clock, the median of the servers' wall clocks.
+ * With each heartbeat, the leader steers the system time towards the *agreed* clock, which is the
+ * median of the servers' wall clocks.
  *
- * - While it is ahead, it is set back by only a tenth of the elapsed time, because later epochs
- *   must be higher. It thus runs 10 % slow.
+ * - While the system time is ahead, it is set back by only a tenth of the elapsed time, because
+ *   later epochs must be higher. It thus runs 10 % slow.
  * - Once it is set, it steps forward by more than SMALL_MS only after the agreed clock has been
  *   ahead for STEP_AFTER_MS, because a step by mistake cannot be undone.
  * - It steps forward at once to any time that an engine has stored or is giving out.
@@ -244,8 +245,8 @@ has_been_wrong(const struct rank_clock *c)
 	return c->wrong_since_ns != 0 && c->at_ns - c->wrong_since_ns >= WRONG_FOR_MS * MS;
 }
 
-/* Adopt an engine's system time, which it has from an earlier leader, if this leader has none or
- * has missed a step. An engine without a lease is not trusted for a step, because it may only have
+/* Adopt the system time that an engine has from an earlier leader, if this leader has none or has
+ * missed a step. An engine without a lease is not trusted for a step, because it may only have
  * missed that the time was running slow. */
 static void
 time_adopt(struct mgmt *mgmt, const Mgmt__ClockReport *report)

@@ -19,7 +19,7 @@ enum {
 
 /* What a rank has said of its clock. Offsets are to the leader's monotonic clock. */
 struct rank_clock {
-	uint64_t at_ns; /* monotonic; 0: it has not */
+	uint64_t at_ns; /* monotonic; 0: it has said nothing */
 	int64_t offset_ns;
 	uint64_t stored_ns;
 	uint64_t wrong_since_ns; /* monotonic: its first report in a row that did not agree, or 0 */

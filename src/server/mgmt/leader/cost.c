@@ -1,8 +1,8 @@
 /*
- * Tells an administrator what giving up some storage would cost. state/state_cost.c computes that
- * from the replicated state. This file adds what only the leader knows: a rank that is silent may
- * have lost its disk too, although the pool still counts on it. It also words the result for
- * refusals and for health.
+ * Tells an administrator what giving up some storage would cost, before a command does it or health
+ * recommends it. state/state_cost.c computes that from the replicated state. This file adds what
+ * only the leader knows: a silent rank may have lost its disk too, although the pool still counts
+ * on it. It also words the result.
  */
 #include "server/mgmt/leader/cost.h"
 

@@ -5,7 +5,7 @@
  * An engine that is stopped on purpose passes on the leadership, ends its own lease, and reports
  * that. A supervisor reports a process that it has reaped. Either way the rank cannot answer a
  * client any more, and the leader marks it down at once. If the rank was the leader, the report
- * reaches only followers, and these start an election without waiting for their timeouts.
+ * reaches only followers, which start an election without waiting for their timeouts.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -122,7 +122,7 @@ svc_rank_died(struct mgmt *mgmt, struct ms_req *req)
 	/* Another process of the rank may have joined already. */
 	if (rank->incarnation != msg->incarnation || b->died_ns != 0)
 		return 0;
-	if (msg->left) /* it has served until now, which a new leader may not know */
+	if (msg->left) /* the rank has served until now, which a new leader may not know */
 		ms_heard(mgmt, b);
 	b->died_ns = xs_now_fresh_ns(mgmt->xs);
 	b->left = msg->left;

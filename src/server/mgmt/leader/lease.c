@@ -1,5 +1,7 @@
 /*
- * Leases of client nodes, as the leader sees them.
+ * Counts how long each client node has been silent, and closes its handles when its lease expires.
+ * One coroutine of the leader does that (ms_leases_watch()), and the nodes' agents renew the
+ * leases.
  *
  * The replicated state says which nodes hold which handles. How long a node has been silent is
  * known to the leader alone, so a renewal writes nothing. The leader counts silence in ticks, and
@@ -27,19 +29,19 @@ enum {
 	TICK_MAX_MS = 1000, /* a tick that took longer counts as this */
 	ORPHAN_MS = 1500,
 	RENEWALS_PER_LEASE = 5,
-	/* What a new leader adds to both limits: agents must find it, and they may still renew at
-	 * the rate that the last leader asked for. */
+	/* A new leader adds this to a node's lease and to ORPHAN_MS. Agents must first find it, and
+	 * may still renew at the rate that the last leader asked for. */
 	NEW_LEADER_MS = NODE_RENEW_MAX_MS + 2000,
 };
 
-/* What the leader counts during one term. */
+/* What the leader counts during one leadership. */
 struct term_state {
 	uint64_t epoch;
-	uint64_t orphan_seq; /* the last orphan of the group that is waiting to be closed */
-	int64_t orphan_ms;   /* for how long that group has waited */
+	uint64_t orphan_seq; /* the last of the orphans that are closed next */
+	int64_t orphan_ms;   /* for how long those orphans have waited */
 };
 
-/* NULL without memory: then the node's silence is not counted. */
+/* Find or add the node's lease. Without memory it returns NULL, and no silence is counted. */
 static struct node_lease *
 lease_get(struct mgmt *mgmt, const uuid_t node)
 {
@@ -156,7 +158,7 @@ client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token,
 
 		if (plain >> TOKEN_NODE_BITS != token >> TOKEN_NODE_BITS)
 			continue;
-		if (plain == token) /* it has no agent, and so no lease: it is never silent */
+		if (plain == token) /* a client without an agent has no lease to lose */
 			return 0;
 		for (uint32_t i = 0; i < h->nodes.nr; i++) {
 			const struct st_node *node = h->nodes.v[i];
@@ -277,7 +279,7 @@ orphans_age(struct mgmt *mgmt, struct term_state *term, uint32_t ms)
 		term->orphan_ms = 0;
 }
 
-/* Wait for one tick; returns how much time counts. */
+/* Wait for one tick. Returns the milliseconds that count as silence. */
 static uint32_t co_fn
 tick(struct mgmt *mgmt, const struct term_state *term)
 {

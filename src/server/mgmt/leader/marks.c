@@ -1,5 +1,6 @@
 /*
  * Detects reverted storage, such as a restored backup or an earlier snapshot of a virtual machine.
+ * The handlers of joins and heartbeats call this file first.
  *
  * An engine stores an epoch ceiling, which is above all epochs that it has written. After a write
  * it raises the ceiling, and reports it in a heartbeat as its "mark". Storage whose ceiling is
@@ -21,9 +22,10 @@
  * the shards of which it may have the last copy (state/state_cost.c).
  *
  * The check also works the other way round. Each engine stores the highest of its marks that the
- * service has logged. If the log lacks that one, the service itself has been reverted, and so may
- * the data next to its replicas. The leader then grants no lease until the service is recovered.
- * The recovery keeps one of the two histories, and the ranks of the other one count as outdated.
+ * service has logged. If the log lacks that one, the service itself has been reverted, and the data
+ * on its replicas' disks may have been too. The leader then grants no lease until the service is
+ * recovered. The recovery keeps one of the two histories, and the ranks of the other one count as
+ * outdated.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -105,8 +107,8 @@ ms_marks_allow_leases(struct mgmt *mgmt)
 	return !any;
 }
 
-/* Refuse a rank whose storage is newer than the service. It counts as heard, so that it is not
- * marked down. */
+/* Refuse a rank whose storage is newer than the service. The rank counts as heard, so that it is
+ * not marked down. */
 static int
 refuse_newer(struct mgmt *mgmt, uint32_t rank)
 {
@@ -215,8 +217,8 @@ ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	if (s == NULL)
 		return -DER_NOMEM;
 	age = is_late_heartbeat(mgmt, s, report) ? STORAGE_CURRENT : age_of(mgmt, rank, report);
-	/* Either the engine was reverted with its memory, or this heartbeat is late. It must join
-	 * again, which shows the difference. */
+	/* Either the engine was reverted with its memory, or this heartbeat is late. The engine
+	 * must join again, and the join shows which it was. */
 	if (age == STORAGE_OUTDATED)
 		return -DER_STALE;
 	s->age = age;
@@ -226,7 +228,7 @@ ms_marks_heartbeat(struct mgmt *mgmt, const Mgmt__HeartbeatReq *msg)
 	if (report->mark > s->mark) {
 		s->mark = report->mark;
 		mgmt->marks.unrecorded = true;
-		/* its crash would lose the mark */
+		/* A crash of the leader's own rank would lose the mark. */
 		mgmt->marks.urgent |= rank->rank == ms_leader_rank(mgmt);
 	}
 	if (report->record_now && report->mark > rank->mark)
@@ -337,10 +339,9 @@ ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
 	return cost_from(mgmt, rank, 0);
 }
 
-/* Tell whether the rank may join although data is lost. An administrator can decide that. It also
- * holds if a recovery has discarded the rank's history, users changed nothing in it, and only
- * containers with rd_fac 0 are affected. Those go on with older data in any case, under a
- * warning. */
+/* Tell whether the rank may join although data is lost. An administrator can decide that. It may
+ * also join if a recovery has discarded its history, users changed nothing in that history, and
+ * only containers with rd_fac 0 are affected. Those get older data in any case, with a warning. */
 static bool
 is_accepted(struct mgmt *mgmt, const struct st_rank *rank)
 {
@@ -444,8 +445,8 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	return pools_list(mgmt, &req->arena, out);
 }
 
-/* If another process joins from the rank's address, the last one has ended. Marking the rank down
- * early keeps other ranks from going down before it, whose resyncs would then depend on it. */
+/* If another process joins from the rank's address, the previous process has ended. The rank is
+ * then marked down early. Ranks that went down before it would need it for their resyncs. */
 static void
 note_death(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__JoinReq *msg)
 {
@@ -511,7 +512,7 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 	if (s == NULL)
 		return -DER_NOMEM;
 	if (msg->storage->outdated > msg->storage->ceiling && msg->storage->outdated > s->mark)
-		s->mark = msg->storage->outdated; /* other engines have it from an earlier leader */
+		s->mark = msg->storage->outdated; /* an earlier leader has named this mark */
 	if (rank->diverged_at != 0 && msg->storage->ceiling >= mark_of(mgmt, rank))
 		s->mark = msg->storage->ceiling + 1;
 	age = age_of(mgmt, rank, msg->storage);

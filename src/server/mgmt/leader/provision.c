@@ -1,12 +1,12 @@
 /*
  * Creates a pool's storage on a rank whose targets are blank, because the rank is new to the pool
- * or its storage was replaced. The rebuild's driver calls this when a rank answers that it lacks
- * the pool, and with each of its answers while a creation is pending.
+ * or its storage was replaced. rebuild.c calls this when a rank answers a poll with "no such pool",
+ * and with every answer while a creation is pending.
  *
  * If the creation fails, for lack of room or with an I/O error, the rank's groups and the rebuild
  * would wait for it. So its targets are marked as failed, and the leader tries again until an
- * attempt succeeds. They are marked down without waiting for their lease to end,
- * because they have never answered a client.
+ * attempt succeeds. They are marked down without waiting for their lease to end, because they have
+ * never answered a client.
  */
 #define LOG_FACILITY "mgmt"
 

@@ -9,8 +9,8 @@
  *    removal ends all faults (reach_choose.c). If the pools can do without all of them, it bars
  *    them. Otherwise it bars none, and health says so.
  * 4. A barred rank gets no lease. It is marked down when it has confirmed the end of its lease, or
- *    when that has expired.
- * 5. The probes go on. The rank may join again when they have passed for 5 s. That probation
+ *    when the lease has expired.
+ * 5. The probes go on. The rank may join again when the probes have passed for 5 s. That probation
  *    doubles each time that the fault comes back.
  *
  * A rank that loses large frames may also fall silent, because one such frame blocks the TCP
@@ -256,8 +256,8 @@ ms_reach_join(struct mgmt *mgmt, uint32_t rank, const Mgmt__JoinReq *msg)
 {
 	struct reach_rank *r = report_record(mgmt, rank, msg->unreached, msg->n_unreached);
 
-	/* The engine says that it was barred. If this leader has a record of that, it has lifted
-	 * the bar since. Otherwise an earlier leader barred it. */
+	/* The engine says that it was barred. If this leader has a record of that, the leader has
+	 * lifted the bar since. Otherwise an earlier leader barred the rank. */
 	if (msg->bar_id != 0 && (r == NULL || r->bar_ns == 0))
 		r = bar(mgmt, rank);
 	if (r == NULL || r->bar_id == 0)
@@ -393,7 +393,8 @@ ms_reach_poll(struct mgmt *mgmt)
 	if (!any)
 		return silent;
 	(void)ms_reach_choose(mgmt, false, &choice);
-	/* When many faults end together, the last report of one looks like a fault that is left. */
+	/* When many faults end together, the last report of one looks like a fault that is left. So
+	 * no rank is barred soon after a choice that the pools could not afford. */
 	if (choice.nr > 0 && !choice.allowed)
 		reach->refused_ns = xs_now_fresh_ns(mgmt->xs);
 	if (choice.confirmed && choice.allowed &&

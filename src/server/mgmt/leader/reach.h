@@ -29,7 +29,7 @@ struct reach_rank {
 	uint64_t heard_ns; /* its last heartbeat or attempt to join */
 	uint32_t fault_nr;
 	struct reach_fault faults[UNREACHED_MAX];
-	/* Since then it has been granted leases, and says that it has none; 0 = no. */
+	/* Since then the rank has been granted leases, but says that it has none; or 0. */
 	uint64_t unleased_ns;
 	uint64_t granted_ns;       /* when it was last granted a lease */
 	uint64_t unleased_version; /* the sys_version that it knew then */

@@ -1,8 +1,9 @@
 /*
- * Chooses which ranks to bar when some cannot reach each other (reach.c). The faults are the edges
- * of a graph of ranks, and the choice is a vertex cover of it. It is greedy: it takes the rank with
- * the most faults until none is left, and then drops the ranks that later ones have made needless.
- * That is optimal for the faults that one link, one rank or one server causes.
+ * Chooses which ranks to bar when some cannot reach each other. reach.c and health call it. The
+ * faults are the edges of a graph of ranks, and the choice is a vertex cover of that graph. A
+ * greedy search takes the rank with the most faults until no fault is left, and then drops the
+ * ranks that later ones have made needless. That is optimal for the faults of one link, rank or
+ * server.
  */
 #include "server/mgmt/leader/reach.h"
 
@@ -21,7 +22,7 @@ struct vertex {
 	bool may_go, chosen;
 };
 
-/* a == b: the rank cannot take its lease. */
+/* A fault between two ranks. If a == b, that rank cannot take its lease. */
 struct edge {
 	struct vertex *a, *b;
 	bool in_use, confirmed;
@@ -82,8 +83,8 @@ edges_add(struct graph *g, const struct reach_rank *r, bool for_health)
 			 r->granted_ns - r->unleased_ns >= fault_ns + confirm_ns);
 }
 
-/* One link that no request needs is not worth the redundancy that a rank provides. A rank with
- * several faults probably fails its clients too. */
+/* Drop the faults that bar nobody. A rank's redundancy is worth more than one link that no request
+ * needs. A rank with several faults, though, probably fails its clients too. */
 static void
 drop_harmless(struct graph *g)
 {

@@ -1,6 +1,6 @@
 /*
- * The leader's work for rebuilds. It stops waiting for targets that have been down for
- * rebuild_delay, starts interim rebuilds, and drives each pool's rebuild through its phases.
+ * The leader's work for rebuilds, which watch.c polls. It stops waiting for targets that have been
+ * down for rebuild_delay, starts interim rebuilds, and drives each rebuild through its phases.
  *
  * A pool's driver is a coroutine that polls the engines. When all targets have finished the phase
  * of the current map version, it commits the next phase. The polls are also the barrier at the
@@ -37,7 +37,7 @@ enum {
 	GRACE_MS = 5000,       /* groups and rebuilds wait so long for a quick restart or resync */
 	BATCH_NR = 8, /* a large rebuild has about so many batches, and one more per margin */
 	TIGHT_BATCH_NR = 32, /* the same for one that does not fit */
-	SKIPPED_WORDS = 512, /* one command skips half as many groups */
+	SKIPPED_WORDS = 512, /* two words name one skipped group */
 	RATE_MIN_MS = 2000,  /* the time left is estimated only after so much copying */
 	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
 };
@@ -87,7 +87,7 @@ struct poll {
 	uint64_t stored_work; /* the data on the members that have answered */
 	uint32_t stored_nr;   /* the number of those targets */
 	double fill;          /* the used share of the fullest tier among them */
-	bool fits;            /* the rest of the rebuild does, as far as is known */
+	bool fits;            /* the rest of the rebuild has room, as far as is known */
 };
 
 static struct driver *
@@ -360,7 +360,8 @@ step(struct driver *d, uint32_t next, uint64_t copied_to, int failed)
 			 UUID_P(d->pool), (unsigned long long)pool->move.bytes);
 }
 
-/* Rounds follow each other while they get shorter; the last one blocks the groups that move. */
+/* Begin the next round while the rounds get shorter. Otherwise begin the last one (MOVE_SWITCH),
+ * which blocks the groups that move. */
 static void co_fn
 round_ended(struct driver *d, const struct poll *poll, uint64_t took_ms)
 {
@@ -457,7 +458,7 @@ batch_is_due(const struct driver *d, const struct st_pool *pool, const struct po
 	return poll->all_ready && d->start_ver != d->map_ver && state_rebuild_may_batch(pool);
 }
 
-/* Find out whether the rest of the rebuild fits. It may always fill a target half. */
+/* Find out whether the rest of the rebuild fits. It does while all targets are below half full. */
 static void co_fn
 room_check(struct driver *d, struct poll *poll)
 {
@@ -679,8 +680,8 @@ is_member(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN;
 }
 
-/* Tell whether a member is down because its rank is. One whose rebuild has failed does not count,
- * because it may stay down for long and is unrelated to later faults. */
+/* Tell whether a member is down because its rank is. A member whose rebuild has failed does not
+ * count, because it may stay down for long and is unrelated to later faults. */
 static bool
 is_down_with_rank(const void *arg, const struct st_target *t)
 {
@@ -691,8 +692,8 @@ is_down_with_rank(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && t->state == TGT_ST_DOWN && !st_target_failed(t);
 }
 
-/* If a third of the fault domains is down, the cause is mostly power or a switch. They will return,
- * so the delay is longer. */
+/* If more than a third of the fault domains are down, the cause is mostly power or a switch. Those
+ * ranks will return, so the delay is longer. */
 uint64_t
 ms_rebuild_delay_s(const struct mgmt *mgmt, const struct st_pool *pool)
 {
@@ -715,7 +716,7 @@ grace_is_over(const struct st_pool *pool, uint64_t now_ms)
 	return false;
 }
 
-/* Begin an ordinary or an interim rebuild if one is due. Returns whether it has. */
+/* Begin an ordinary or an interim rebuild if one is due. Returns whether one has begun. */
 static bool co_fn
 rebuild_begin(struct mgmt *mgmt, const struct st_pool *pool)
 {

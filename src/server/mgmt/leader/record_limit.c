@@ -1,15 +1,15 @@
 /*
  * Limits the total size of the service's records, because every replica holds them all in memory
- * and encodes them in one go. The leader adds up what it admits, and counts the records again only
- * when that sum reaches the limit. A snapshot schedule counts with all the snapshots that it will
- * keep, so it never fails for lack of room.
+ * and encodes them in one go. Handlers ask here before they add a record. The leader adds up what
+ * it admits, and counts the records again only when that sum reaches the limit. A snapshot schedule
+ * counts with all the snapshots that it will keep, so it never fails for lack of room.
  *
  * No owner or pool can take all the room. An owner may use three times what is still free, and a
  * pool seven times. One of them can thus use most of a system, but always leaves room for the
  * others.
  *
- * A reserve lies beyond the limit, so a system that an earlier release has filled has it too. Small
- * pools may use half of the reserve, and the administrator all.
+ * A reserve lies beyond the limit, so that it also exists in a system that an earlier release has
+ * filled. Small pools may use half of the reserve, and the administrator all.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -261,7 +261,7 @@ room_attrs_grow(const struct blob *stored, Mgmt__Attr *const *attrs, size_t nr)
 	return grow;
 }
 
-/* Below half of the bound, no share can be nearly used up. */
+/* Below half of the limit no share can be nearly used up, so an old count suffices. */
 uint32_t
 ms_room_used_pct(struct mgmt *mgmt)
 {
@@ -284,7 +284,7 @@ ms_room_share_pct(struct mgmt *mgmt, const struct st_pool *pool, const struct st
 		   100);
 }
 
-/* Whoever has made room does not wait for the next count. */
+/* After a command that frees room, the next request that does not fit counts again at once. */
 void
 ms_room_note(struct mgmt *mgmt, uint32_t kind)
 {

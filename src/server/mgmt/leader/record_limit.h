@@ -29,16 +29,16 @@ int ms_room_take(struct mgmt *mgmt, const Mgmt__CmdId *id, const struct st_pool 
 int ms_room_take_pool(struct mgmt *mgmt, const uint32_t *ranks, size_t rank_nr, size_t props_bytes);
 /* Invalidate the count if a committed command of this kind may have freed room. */
 void ms_room_note(struct mgmt *mgmt, uint32_t kind);
-/* Return what the schedule among these properties will keep. */
+/* Return the bytes of the snapshots that the schedule among these properties will keep. */
 uint64_t room_of_schedule(const struct blob *props);
 /* Return what setting properties adds to those that are stored. Small changes count as none. */
 uint64_t room_of_props(const struct blob *stored, Mgmt__Prop *const *props, size_t nr);
-/* Would setting them add a name, or lengthen a value? */
+/* Tell whether setting these attributes would add a name, or lengthen a value. */
 bool room_attrs_grow(const struct blob *stored, Mgmt__Attr *const *attrs, size_t nr);
-/* Return how much of the bound is used. */
+/* Return the percentage of the limit that is used. */
 uint32_t ms_room_used_pct(struct mgmt *mgmt);
-/* Return, after a count, how much of its share the pool uses, or with cont the owner of that
- * container. */
+/* Return the percentage of its share that the pool uses, or with cont that container's owner. Call
+ * ms_room_used_pct() first, which counts. */
 uint32_t ms_room_share_pct(struct mgmt *mgmt, const struct st_pool *pool,
 			   const struct st_cont *cont);
 void ms_room_forget(struct mgmt *mgmt);

@@ -1,5 +1,5 @@
 /*
- * Makes a rank resync if it restarts before anybody has marked it down.
+ * Makes a rank resync if it restarts before anybody has marked it down. Its join calls this.
  *
  * Its storage may have been reverted to a moment after its last mark, which marks.c cannot detect.
  * So it resyncs before it serves redundant data, like a rank that was down, and other members
@@ -14,7 +14,7 @@
 
 #include "server/mgmt/mgmt_internal.h"
 
-enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* after an election, for ranks that run */
+enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* by then a new leader has heard all running ranks */
 
 /* Tell whether this leader, or another rank, has kept running while the rank restarted. */
 static bool

@@ -1,8 +1,8 @@
 /*
  * Tells the engines for how long a rank has been silent that a pool's map still shows as up. Such a
  * rank may turn out to have missed writes, so the engines of its pools stop aggregating and keep
- * the versions that its resync would need. The answer to a heartbeat names those pools, so that the
- * others keep aggregating. With more than SILENT_POOLS_MAX such pools, all stop.
+ * the versions that its resync would need. The answer to each heartbeat names those pools, so that
+ * all other pools keep aggregating. With more than SILENT_POOLS_MAX such pools, all stop.
  */
 #include <sys/param.h>
 

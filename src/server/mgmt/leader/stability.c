@@ -9,7 +9,7 @@
  * timers fire late, and most others do not.
  *
  * Such a rank gets no lease while every container can do without it. It is then marked down and
- * rebuilt like any other. The leader decides that again at each of its messages, so the rank
+ * rebuilt like any other. The leader decides that again at each join and heartbeat, so the rank
  * returns as soon as another failure makes it necessary. Nothing is replicated: a new leader counts
  * from zero.
  */
@@ -139,7 +139,7 @@ ms_stability_admit(struct mgmt *mgmt, uint32_t rank, uint64_t incarnation, bool 
 		 xs_now_fresh_ns(mgmt->xs));
 	b->stability.too_slow = too_slow;
 	verdict = ms_stability(mgmt, rank);
-	/* A rank that was let in keeps its lease until it fails again. */
+	/* A flapping rank that was admitted keeps its lease until it fails again. */
 	out = (verdict == RANK_TOO_SLOW ||
 	       (verdict == RANK_FLAPS &&
 		(b->stability.kept_out || b->stability.since_ns == b->stability.heard_ns))) &&
