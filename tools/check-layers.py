@@ -33,11 +33,11 @@ VARIABLE = re.compile(r"^(?!static|extern|typedef|#)\w[\w *]*[ *](\w+)(?:\[\w*\]
 USE = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )(\w+(?=\()|\w+_\w+)")
 # posix and cli live on the public API; what they may take besides
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
-OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
+OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|os_clock_\w+|monotonic_[mn]s|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
 # The lines that may match one of those two. Plain words are found much faster.
-NOTABLE = re.compile(r"include|time|rand|uuid_generate")
+NOTABLE = re.compile(r"include|time|os_clock|monotonic|rand|uuid_generate")
 # the edge itself, and what the simulator does not run
-UNSIMULATED = re.compile(r"^(runtime/env\.c|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
+UNSIMULATED = re.compile(r"^(runtime/(env\.c|os_clock\.h)|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
                          r"|cli/|posix/|s3/|client/(control|gurt|common)/)|/(test|fuzz)_")
 
 

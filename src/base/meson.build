@@ -22,6 +22,7 @@ base_src = files(
   'log_recent.c',
   'mem.c',
   'stripe.c',
+  'text_file.c',
   'vmem.c',
 )
 base_lib = static_library('base', base_src,

@@ -9,27 +9,19 @@
 #include <time.h>
 
 #include "runtime/fork_gen.h"
+#include "runtime/os_clock.h"
 #include "runtime/xs.h"
-
-static uint64_t
-clock_ns(clockid_t id)
-{
-	struct timespec ts;
-
-	clock_gettime(id, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000ull + (uint64_t)ts.tv_nsec;
-}
 
 static uint64_t
 real_mono_ns(void *ctx)
 {
-	return clock_ns(CLOCK_MONOTONIC);
+	return os_clock_ns(CLOCK_MONOTONIC);
 }
 
 static uint64_t
 real_real_ns(void *ctx)
 {
-	return clock_ns(CLOCK_REALTIME);
+	return os_clock_ns(CLOCK_REALTIME);
 }
 
 static void

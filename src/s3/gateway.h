@@ -8,6 +8,7 @@
 
 #include "client/dfs/names/whole.h"
 #include "client/s3_wire/text.h"
+#include "runtime/os_clock.h"
 
 #define SECOND_NS 1000000000ULL
 
@@ -38,15 +39,6 @@ struct gateway {
 	_Atomic uint32_t block_users[BLOCK_SIZES]; /* see request_block_bytes() */
 	_Atomic bool ending;
 };
-
-static inline uint64_t
-monotonic_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return ns_of_time(now);
-}
 
 /* Return the system time, which the files have too. */
 static inline struct timespec

@@ -7,13 +7,13 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <gurt/common.h>
 
 #include "client/lib/cont_private.h"
 #include "cli/daos/daos_cmd.h"
+#include "runtime/os_clock.h"
 
 enum {
 	DEPTH = 64, /* operations in flight */
@@ -47,15 +47,6 @@ struct report {
 	enum result result;
 	char comment[128];
 };
-
-static uint64_t
-now_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000000ull + ts.tv_nsec;
-}
 
 static void __attribute__((format(printf, 3, 4)))
 conclude(struct report *r, enum result result, const char *fmt, ...)
@@ -254,7 +245,7 @@ kv_loop(struct kv_run *k, struct report *r)
 
 	for (;;) {
 		while (rc == 0 && k->idle_nr > 0 && next < k->nr &&
-		       (k->a->deadline_ns == 0 || now_ns() < k->a->deadline_ns)) {
+		       (k->a->deadline_ns == 0 || monotonic_ns() < k->a->deadline_ns)) {
 			struct op *op = k->idle[--k->idle_nr];
 
 			rc = op_start(k, op, next++);
@@ -283,7 +274,7 @@ static void
 kv_run(struct autotest *a, struct report *r, uint32_t cont, size_t size, uint32_t nr, bool put)
 {
 	struct kv_run *k = calloc(1, sizeof(*k));
-	uint64_t start = now_ns();
+	uint64_t start = monotonic_ns();
 	double seconds;
 	uint32_t i;
 	int rc;
@@ -321,7 +312,7 @@ kv_run(struct autotest *a, struct report *r, uint32_t cont, size_t size, uint32_
 	}
 	kv_loop(k, r);
 	daos_kv_close(k->oh, NULL);
-	seconds = (now_ns() - start) / 1e9;
+	seconds = (monotonic_ns() - start) / 1e9;
 	if (r->result == PASS)
 		conclude(r, PASS, "%8.2fK IO/sec, %.1f MiB/s", k->done_nr / seconds / 1000,
 			 k->done_nr * (double)size / seconds / (1 << 20));
@@ -553,13 +544,13 @@ run_steps(struct autotest *a)
 	while (i < sizeof(steps) / sizeof(steps[0])) {
 		const struct step *s = &steps[i++];
 		struct report r = {.result = PASS};
-		uint64_t start = now_ns();
+		uint64_t start = monotonic_ns();
 
 		if (a->deadline_ns != 0 && start > a->deadline_ns && s->nr < 96)
 			conclude(&r, SKIP, "the deadline has passed");
 		else
 			s->fn(a, &r);
-		step_print(a, s, &r, (now_ns() - start) / 1e9);
+		step_print(a, s, &r, (monotonic_ns() - start) / 1e9);
 		if (r.result != FAIL)
 			continue;
 		a->failed = true;
@@ -591,7 +582,7 @@ run_autotest(struct cli *cli)
 		if (end == limit || *end != '\0' || s <= 0)
 			return cli_fail(
 			    cli, 0, "--deadline-limit: \"%s\" is not a number of seconds", limit);
-		a.deadline_ns = now_ns() + s * 1e9;
+		a.deadline_ns = monotonic_ns() + s * 1e9;
 	}
 	a.steps = json_array();
 	run_steps(&a);

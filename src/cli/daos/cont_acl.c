@@ -41,7 +41,7 @@ int
 run_get_acl(struct cli *cli)
 {
 	struct target t = {0};
-	json_t *acl = NULL;
+	json_auto_t *acl = NULL;
 	int rc;
 
 	rc = acl_open(cli, &t, DAOS_COO_RO);
@@ -54,9 +54,7 @@ run_get_acl(struct cli *cli)
 		rc = acl_show(cli, acl, cli_flag(cli, "verbose"), cli_value(cli, "outfile"),
 			      cli_flag(cli, "force"));
 	if (rc == 0)
-		cli_respond(cli, acl);
-	else
-		json_decref(acl);
+		cli_respond(cli, json_incref(acl));
 	target_close(&t);
 	return rc;
 }

@@ -344,7 +344,7 @@ step_begin(struct progress *p, const char *what)
 {
 	progress_clear(p);
 	p->what = what;
-	p->begin_ns = clock_now_ns();
+	p->begin_ns = monotonic_ns();
 	p->told_ns = 0;
 }
 
@@ -367,7 +367,7 @@ rollback_tell(const struct rollback_count *c, void *arg)
 		step_begin(p, "rolling back");
 	if (c->counted)
 		count = (struct progress_count){c->done_nr, c->obj_nr, c->bytes};
-	progress_tell(p, count, clock_now_ns());
+	progress_tell(p, count, monotonic_ns());
 }
 
 static int
@@ -554,7 +554,7 @@ list_all(struct pass *p)
 static int
 count_one(struct pass *p, daos_obj_id_t oid)
 {
-	progress_tell(&p->progress, (struct progress_count){.done = ++p->obj_nr}, clock_now_ns());
+	progress_tell(&p->progress, (struct progress_count){.done = ++p->obj_nr}, monotonic_ns());
 	return 0;
 }
 
@@ -579,7 +579,7 @@ check_one(struct pass *p, daos_obj_id_t oid)
 		return cli_fail_der(p->cli, rc, "failed to check object %s", text);
 	}
 	progress_tell(&p->progress, (struct progress_count){++p->checked_nr, p->obj_nr},
-		      clock_now_ns());
+		      monotonic_ns());
 	return 0;
 }
 

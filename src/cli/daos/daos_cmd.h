@@ -10,6 +10,7 @@
 
 #include "client/cmdline/cli.h"
 #include "client/cmdline/progress.h"
+#include "runtime/os_clock.h"
 
 /* A snapshot by its epoch or by its name. Zeros: the latest state. */
 struct snapshot_id {
@@ -70,7 +71,6 @@ int size_value(struct cli *cli, const char *opt, uint64_t *ret); /* 0 when not g
 int oclass_value(struct cli *cli, const char *opt, daos_oclass_id_t *ret);
 
 /* --- long_work.c --- */
-uint64_t clock_now_ns(void);
 struct progress progress_begin(const struct cli *cli, const char *what, const char *unit);
 /* A temporary snapshot that outlives its command would keep space for ever. So the signals that end
  * a command wait from ends_defer() until end_if_deferred(); a second one from the user does not. */

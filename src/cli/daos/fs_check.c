@@ -71,7 +71,7 @@ check_progress(struct dfs_check *check, const char *step, uint64_t done, uint64_
 		progress_clear(p);
 	else
 		progress_tell(p, (struct progress_count){.done = done, .total = total},
-			      clock_now_ns());
+			      monotonic_ns());
 }
 
 /* libdfs prints its report. With -j it goes to standard error, so that the output stays JSON. */

@@ -84,14 +84,13 @@ pools_query(struct cli *cli, bool space,
 int
 run_pool_list(struct cli *cli)
 {
-	json_t *pools = json_array();
+	json_auto_t *pools = json_array();
 	int rc = pools_query(cli, !cli_flag(cli, "no-query"), NULL, pools);
 
 	if (rc == 0) {
 		pool_list_print(cli, pools, cli_flag(cli, "no-query"), cli_flag(cli, "verbose"));
 		cli_respond(cli, json_pack("{s:O}", "pools", pools));
 	}
-	json_decref(pools);
 	return rc;
 }
 
@@ -152,7 +151,7 @@ run_query_targets(struct cli *cli)
 	const char *rank_text = cli_value(cli, "rank"), *index_text = cli_value(cli, "target-idx");
 	const char *compat = getenv("DAOS_JSON_COMPAT") ?: "";
 	uint32_t *ranks = NULL, *indexes = NULL, rank_nr = 0, index_nr = 0;
-	json_t *infos = json_array();
+	json_auto_t *infos = json_array();
 	struct target t = {0};
 	int rc = target_pool(cli, &t);
 
@@ -174,7 +173,6 @@ run_query_targets(struct cli *cli)
 		cli_respond(cli, compat[0] == '1' ? json_incref(infos)
 						  : json_pack("{s:O}", "Infos", infos));
 	}
-	json_decref(infos);
 	free(ranks);
 	free(indexes);
 	target_close(&t);

@@ -1,18 +1,8 @@
 /* What commands that run for a long time share: progress, and cleaning up after a signal. */
 #include <signal.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
-
-uint64_t
-clock_now_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000ull + (uint64_t)ts.tv_nsec;
-}
 
 struct progress
 progress_begin(const struct cli *cli, const char *what, const char *unit)
@@ -22,7 +12,7 @@ progress_begin(const struct cli *cli, const char *what, const char *unit)
 	    .terminal = isatty(STDERR_FILENO),
 	    .what = what,
 	    .unit = unit,
-	    .begin_ns = clock_now_ns(),
+	    .begin_ns = monotonic_ns(),
 	};
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/compare.h"
 #include "client/duns/place.h"
 
 enum { FIELD_ID, FIELD_PARENT, FIELD_DEVICE, FIELD_ROOT, FIELD_POINT, FIELD_NR };
@@ -119,12 +120,6 @@ mount_take(struct listing *l, char *const *fields)
 	return 0;
 }
 
-static int
-mount_path_cmp(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 int
 mounts_list(const char *path, struct mounts *ret)
 {
@@ -138,15 +133,14 @@ mounts_list(const char *path, struct mounts *ret)
 	if (rc == 0 && ret->in_bind)
 		rc = table_read(&l, origin_take);
 	if (ret->nr > 0)
-		qsort(ret->paths, ret->nr, sizeof(*ret->paths), mount_path_cmp);
+		qsort(ret->paths, ret->nr, sizeof(*ret->paths), compare_str);
 	return rc;
 }
 
 bool
 mounts_have(const struct mounts *m, const char *path)
 {
-	return m->nr > 0 &&
-	       bsearch(&path, m->paths, m->nr, sizeof(*m->paths), mount_path_cmp) != NULL;
+	return m->nr > 0 && bsearch(&path, m->paths, m->nr, sizeof(*m->paths), compare_str) != NULL;
 }
 
 void

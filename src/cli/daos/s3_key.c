@@ -6,32 +6,21 @@
 #include <unistd.h>
 
 #include "base/duration.h"
+#include "client/cmdline/times.h"
 #include "client/cmdline/units.h"
 #include "client/s3_keys/keys.h"
 #include "client/s3_wire/text.h"
 
-enum { TIME_TEXT_BYTES = 32 };
-
-static char *
-time_text(time_t time, char text[TIME_TEXT_BYTES])
-{
-	struct tm tm = {0};
-
-	gmtime_r(&time, &tm);
-	strftime(text, TIME_TEXT_BYTES, "%Y-%m-%dT%H:%M:%SZ", &tm);
-	return text;
-}
-
 static json_t *
 key_json(const struct s3_key *key, bool with_secret)
 {
-	char created[TIME_TEXT_BYTES], expires[TIME_TEXT_BYTES];
+	char created[CLI_TIME_LEN], expires[CLI_TIME_LEN];
 
 	return json_pack("{s:s,s:s*,s:s,s:b,s:s,s:s?,s:s?,s:s?}", "access_key_id", key->id,
 			 "secret_access_key", with_secret ? key->secret : NULL, "buckets",
 			 key->buckets, "read_only", key->read_only, "created",
-			 time_text(key->created, created), "expires",
-			 key->expires != 0 ? time_text(key->expires, expires) : NULL, "prefix",
+			 cli_time_text(key->created, created), "expires",
+			 key->expires != 0 ? cli_time_text(key->expires, expires) : NULL, "prefix",
 			 *key->prefix != '\0' ? key->prefix : NULL, "user",
 			 *key->user != '\0' ? key->user : NULL);
 }
@@ -66,7 +55,7 @@ keys_fail(struct cli *cli, int rc, const char *verb)
 static int
 expiry_take(struct cli *cli, const char *text, struct s3_key *key)
 {
-	char full[TIME_TEXT_BYTES], again[TIME_TEXT_BYTES];
+	char full[CLI_TIME_LEN], again[CLI_TIME_LEN];
 	const time_t now = time(NULL);
 	uint64_t life_s = 0;
 	time_t end = 0;
@@ -74,7 +63,7 @@ expiry_take(struct cli *cli, const char *text, struct s3_key *key)
 	snprintf(full, sizeof(full), "%s%s", text, strchr(text, 'T') == NULL ? "T00:00:00Z" : "");
 	if (duration_parse(text, &life_s))
 		end = now + (time_t)life_s;
-	else if (!date_parse(full, &end) || !equal(time_text(end, again), full) || end <= now)
+	else if (!date_parse(full, &end) || !equal(cli_time_text(end, again), full) || end <= now)
 		return cli_fail(cli, -DER_INVAL,
 				"--expires takes a time such as 90m, 12h or 30d, or a future date "
 				"in UTC as YYYY-MM-DD[THH:MM:SSZ], not \"%s\"",
@@ -192,13 +181,13 @@ keys_show(struct cli *cli, struct s3_key *keys, uint32_t nr)
 	table = cli_table_create(titles, limits ? first + 3 : first);
 	for (uint32_t i = 0; i < nr; i++) {
 		const struct s3_key *k = &keys[i];
-		char created[TIME_TEXT_BYTES], expires[TIME_TEXT_BYTES];
+		char created[CLI_TIME_LEN], expires[CLI_TIME_LEN];
 		const char *row[8] = {k->id, k->read_only ? "read-only" : "read-write",
-				      time_text(k->created, created), k->buckets, k->secret};
+				      cli_time_text(k->created, created), k->buckets, k->secret};
 
 		if (k->expires != 0 && k->expires <= time(NULL))
 			row[1] = "expired";
-		row[first] = k->expires != 0 ? time_text(k->expires, expires) : "never";
+		row[first] = k->expires != 0 ? cli_time_text(k->expires, expires) : "never";
 		row[first + 1] = *k->user != '\0' ? k->user : "-";
 		row[first + 2] = *k->prefix != '\0' ? k->prefix : "-";
 		cli_table_row(table, row);

@@ -171,9 +171,9 @@ static int
 echo_one(void *arg, uint32_t lane, uint64_t idx)
 {
 	struct net_test *t = arg;
-	uint64_t begin_ns = clock_now_ns();
+	uint64_t begin_ns = monotonic_ns();
 	int rc = dc_net_echo(t->rank, t->tag, t->data, t->size_bytes);
-	uint64_t ns = clock_now_ns() - begin_ns;
+	uint64_t ns = monotonic_ns() - begin_ns;
 
 	t->min_ns = ns < t->min_ns ? ns : t->min_ns;
 	t->max_ns = ns > t->max_ns ? ns : t->max_ns;
@@ -222,13 +222,13 @@ static void
 endpoint_test(struct net_test *t)
 {
 	int rc = dc_net_echo(t->rank, t->tag, t->data, t->size_bytes);
-	uint64_t begin_ns = clock_now_ns();
+	uint64_t begin_ns = monotonic_ns();
 
 	t->min_ns = UINT64_MAX;
 	t->max_ns = t->sum_ns = 0;
 	if (rc == 0)
 		rc = lanes_run(t->rep_nr, (uint32_t)t->in_flight, echo_one, t);
-	result_add(t, rc, (double)(clock_now_ns() - begin_ns + 1) / 1e9);
+	result_add(t, rc, (double)(monotonic_ns() - begin_ns + 1) / 1e9);
 }
 
 static int

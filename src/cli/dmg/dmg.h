@@ -21,7 +21,7 @@ enum { DMG_QUERY_MS = 20000, DMG_CHANGE_MS = 180000 };
 /*
  * Call a method of the management API on the first host of the list that answers. req: taken. On
  * failure the error is reported ("<what>: <text>", what may be NULL) and a non-zero number
- * returned, else *ret (a new reference) is the response.
+ * returned, else *ret (a new reference) is the response. ret may be NULL.
  */
 int dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms,
 	     const char *what, json_t **ret);
@@ -40,10 +40,11 @@ struct dmg_answers {
 int dmg_call_all(struct cli *cli, json_t *hosts, const char *method, const json_t *req,
 		 uint32_t timeout_ms, struct dmg_answers *ret);
 void dmg_answers_free(struct dmg_answers *answers);
-/* Print the error of each host that failed; returns them as an object by host. */
-json_t *dmg_answers_errors(const struct dmg_answers *answers);
-/* 0 if no host failed, else the command's error. */
-int dmg_answers_status(struct cli *cli, const struct dmg_answers *answers);
+/* End a command and free the answers. It prints the error of each host that failed, and responds
+ * with those errors and, unless key is NULL, with value (taken). Returns rc, or else an error if a
+ * host failed. */
+int dmg_answers_end(struct cli *cli, int rc, struct dmg_answers *answers, const char *key,
+		    json_t *value);
 
 /* --- main.c --- */
 
@@ -54,9 +55,6 @@ int dmg_ranks_opt(struct cli *cli, json_t **ret);
  * answered. */
 char *dmg_unknown_ranks(struct cli *cli);
 #define DMG_UNKNOWN_RANKS_F "the system has no rank %s; 'dmg system query' shows its ranks"
-
-/* Array of integers to ranks; malloced. */
-uint32_t *json_ranks(const json_t *a, uint32_t *ret_nr);
 
 /* --- scan.c --- */
 int run_storage_scan(struct cli *cli);

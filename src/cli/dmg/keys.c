@@ -103,7 +103,7 @@ run_system_revoke_key(struct cli *cli)
 {
 	const char *word = cli_arg(cli, 0), *path = cli_value(cli, "cert");
 	bool dry = cli_flag(cli, "dry-run");
-	json_auto_t *key = NULL, *hit = NULL, *done = NULL;
+	json_auto_t *key = NULL, *hit = NULL;
 	json_t *nodes;
 	int rc;
 
@@ -130,7 +130,7 @@ run_system_revoke_key(struct cli *cli)
 		    json_array_size(nodes));
 	json_object_update(hit, key);
 	rc = dry ? 0
-		 : dmg_call(cli, "system-revoke-key", json_incref(key), DMG_CHANGE_MS, NULL, &done);
+		 : dmg_call(cli, "system-revoke-key", json_incref(key), DMG_CHANGE_MS, NULL, NULL);
 	if (rc != 0)
 		return rc;
 	fputs(dry ? "Nothing was changed.\n" : "The key is revoked.\n", cli_out(cli));

@@ -31,19 +31,6 @@ dmg_ranks_opt(struct cli *cli, json_t **ret)
 	return 0;
 }
 
-uint32_t *
-json_ranks(const json_t *a, uint32_t *ret_nr)
-{
-	uint32_t nr = json_array_size(a);
-	uint32_t *v = calloc(nr + 1, sizeof(*v));
-	uint32_t i;
-
-	for (i = 0; v != NULL && i < nr; i++)
-		v[i] = json_integer_value(json_array_get(a, i));
-	*ret_nr = v == NULL ? 0 : nr;
-	return v;
-}
-
 static int
 run_version(struct cli *cli)
 {

@@ -79,15 +79,6 @@ size_opt(struct cli *cli, const char *opt, uint64_t *ret)
 	return 0;
 }
 
-static bool
-has_value(const json_t *array, const json_t *value)
-{
-	for (size_t i = 0; i < json_array_size(array); i++)
-		if (json_equal(json_array_get(array, i), value))
-			return true;
-	return false;
-}
-
 /* The least that the ranks have free in the two tiers. */
 struct least {
 	uint64_t of_rank[2];
@@ -131,7 +122,7 @@ failed_drive(const json_t *system, const json_t *member)
 
 		if ((strcmp(json_str(f, "kind"), "device_failed") == 0 ||
 		     strcmp(json_str(f, "kind"), "metadata_device_failed") == 0) &&
-		    has_value(json_object_get(f, "ranks"), json_object_get(member, "rank")))
+		    json_array_has(json_object_get(f, "ranks"), json_object_get(member, "rank")))
 			return json_str(f, "text");
 	}
 	return NULL;
@@ -149,7 +140,8 @@ takes_new_pools(const json_t *system, const json_t *member)
 static int
 free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 {
-	json_t *system = NULL, *left = json_object(), *hosts = json_array(), *m, *usage;
+	json_auto_t *system = NULL, *left = json_object(), *hosts = json_array(), *usage = NULL;
+	json_t *m;
 	struct dmg_answers answers = {0};
 	const char *key;
 	size_t i;
@@ -161,7 +153,7 @@ free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 		char rank[24];
 
 		snprintf(rank, sizeof(rank), "%" PRIu64, json_u64(m, "rank"));
-		if (ranks != NULL ? has_value(ranks, json_object_get(m, "rank"))
+		if (ranks != NULL ? json_array_has(ranks, json_object_get(m, "rank"))
 				  : takes_new_pools(system, m))
 			json_object_set(left, rank, json_object_get(m, "addr"));
 		if (rc == 0 && json_object_get(left, rank) != NULL &&
@@ -179,7 +171,7 @@ free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 	free_space_of(usage, left, ret_least);
 	json_object_foreach(left, key, m)
 	{
-		if (!has_value(hosts, m))
+		if (!json_array_has(hosts, m))
 			json_array_append(hosts, m);
 	}
 	if (rc == 0)
@@ -191,10 +183,6 @@ free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 		free_space_of(answers.all[i].response, left, ret_least);
 	}
 	dmg_answers_free(&answers);
-	json_decref(usage);
-	json_decref(system);
-	json_decref(left);
-	json_decref(hosts);
 	return rc;
 }
 
@@ -322,18 +310,16 @@ static int
 create_ranks(struct cli *cli, json_t *req)
 {
 	const char *nranks = cli_value(cli, "nranks");
-	json_t *ranks = NULL;
+	json_auto_t *ranks = NULL;
 	int rc;
 
 	rc = dmg_ranks_opt(cli, &ranks);
 	if (rc != 0)
 		return rc;
-	if (ranks != NULL && nranks != NULL) {
-		json_decref(ranks);
+	if (ranks != NULL && nranks != NULL)
 		return cli_fail(cli, -DER_INVAL, "--nranks and --ranks cannot be combined");
-	}
 	if (nranks != NULL) {
-		json_t *rep = NULL;
+		json_auto_t *rep = NULL;
 		char *end;
 		unsigned long want = strtoul(nranks, &end, 10);
 
@@ -345,18 +331,14 @@ create_ranks(struct cli *cli, json_t *req)
 		if (rc != 0)
 			return rc;
 		ranks = ranks_choose(rep, want);
-		json_decref(rep);
-		if (json_array_size(ranks) < want) {
-			rc = cli_fail(
+		if (json_array_size(ranks) < want)
+			return cli_fail(
 			    cli, -DER_INVAL,
 			    "--nranks: %lu ranks wanted, %zu have joined and have no failed drive",
 			    want, json_array_size(ranks));
-			json_decref(ranks);
-			return rc;
-		}
 	}
 	if (ranks != NULL)
-		json_object_set_new(req, "ranks", ranks);
+		json_object_set(req, "ranks", ranks);
 	return 0;
 }
 
@@ -379,11 +361,9 @@ create_print(struct cli *cli, const json_t *rep)
 	json_t *tiers = json_object_get(rep, "tier_bytes");
 	uint64_t scm = json_integer_value(json_array_get(tiers, 0));
 	uint64_t nvme = json_integer_value(json_array_get(tiers, 1));
-	uint32_t svc_nr, tgt_nr;
-	uint32_t *svc = json_ranks(json_object_get(rep, "svc_reps"), &svc_nr);
-	uint32_t *tgt = json_ranks(json_object_get(rep, "tgt_ranks"), &tgt_nr);
-	char *svc_text = cli_ranks_text(svc, svc_nr, true);
-	char *tgt_text = cli_ranks_text(tgt, tgt_nr, true);
+	uint32_t tgt_nr = json_array_size(json_object_get(rep, "tgt_ranks"));
+	char *svc_text = cli_json_ranks_text(json_object_get(rep, "svc_reps"), true);
+	char *tgt_text = cli_json_ranks_text(json_object_get(rep, "tgt_ranks"), true);
 	char leader[16], total[BYTES_STR_LEN];
 	char tier0[96], tier1[96], title[128];
 	double all = (double)scm + nvme;
@@ -412,8 +392,6 @@ create_print(struct cli *cli, const json_t *rep)
 			7);
 	fprintf(cli_out(cli), "\n");
 	pool_racks_print(cli_out(cli), json_object_get(rep, "racks"));
-	free(svc);
-	free(tgt);
 	free(svc_text);
 	free(tgt_text);
 }
@@ -482,8 +460,8 @@ static void
 create_note_absent(struct cli *cli, const json_t *rep)
 {
 	json_auto_t *req = json_pack("{s:b}", "health", true);
-	json_t *system = NULL, *absent = json_array(), *m;
-	uint32_t *ranks, nr;
+	json_auto_t *system = NULL, *absent = json_array();
+	json_t *m;
 	size_t i;
 
 	if (cli_value(cli, "ranks") == NULL && cli_value(cli, "nranks") == NULL)
@@ -493,15 +471,15 @@ create_note_absent(struct cli *cli, const json_t *rep)
 		if (strcmp(json_str(m, "state"), "joined") != 0)
 			json_array_append(absent, json_object_get(m, "rank"));
 		else if (failed_drive(system, m) != NULL &&
-			 !has_value(json_object_get(rep, "tgt_ranks"), json_object_get(m, "rank")))
+			 !json_array_has(json_object_get(rep, "tgt_ranks"),
+					 json_object_get(m, "rank")))
 			fprintf(stderr,
 				"NOTE: the pool leaves out rank %" PRIu64
 				"; 'dmg pool extend' adds it later. %s\n",
 				json_u64(m, "rank"), failed_drive(system, m));
 	}
-	ranks = json_ranks(absent, &nr);
-	if (nr > 0) {
-		char *text = cli_ranks_text(ranks, nr, false);
+	if (json_array_size(absent) > 0) {
+		char *text = cli_json_ranks_text(absent, false);
 
 		fprintf(
 		    stderr,
@@ -510,9 +488,6 @@ create_note_absent(struct cli *cli, const json_t *rep)
 		    text);
 		free(text);
 	}
-	free(ranks);
-	json_decref(absent);
-	json_decref(system);
 }
 
 static void
@@ -533,7 +508,8 @@ static int
 run_create(struct cli *cli)
 {
 	const char *label = cli_arg(cli, 0);
-	json_t *req, *rep = NULL;
+	json_auto_t *req = NULL;
+	json_t *rep = NULL;
 	json_t *acl = NULL;
 	char joined[300];
 	bool is_default = false;
@@ -559,11 +535,8 @@ run_create(struct cli *cli)
 	}
 	if (rc == 0)
 		rc = create_owners(cli, req);
-	if (rc != 0) {
-		json_decref(req);
-		return rc;
-	}
-	rc = dmg_call(cli, "pool-create", req, DMG_CHANGE_MS, NULL, &rep);
+	if (rc == 0)
+		rc = dmg_call(cli, "pool-create", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
 	if (rc != 0)
 		return rc;
 	create_print(cli, rep);
@@ -581,14 +554,12 @@ static int
 run_destroy(struct cli *cli)
 {
 	const char *pool = cli_arg(cli, 0);
-	json_t *rep = NULL;
 	int rc;
 
 	rc = dmg_call(cli, "pool-destroy",
 		      json_pack("{s:s,s:b,s:b}", "pool", pool, "force", cli_flag(cli, "force"),
 				"recursive", cli_flag(cli, "recursive")),
-		      DMG_CHANGE_MS, NULL, &rep);
-	json_decref(rep);
+		      DMG_CHANGE_MS, NULL, NULL);
 	if (rc != 0)
 		return rc;
 	fprintf(cli_out(cli), "Pool-destroy command succeeded\n");
@@ -598,12 +569,10 @@ run_destroy(struct cli *cli)
 static int
 run_evict(struct cli *cli)
 {
-	json_t *rep = NULL;
 	int rc;
 
 	rc = dmg_call(cli, "pool-evict", json_pack("{s:s}", "pool", cli_arg(cli, 0)), DMG_CHANGE_MS,
-		      NULL, &rep);
-	json_decref(rep);
+		      NULL, NULL);
 	if (rc != 0)
 		return rc;
 	fprintf(cli_out(cli), "Pool-evict command succeeded\n");
@@ -723,8 +692,7 @@ run_resize(struct cli *cli)
 {
 	json_auto_t *req = json_pack("{s:s}", "pool", cli_arg(cli, 0));
 	char text[3][BYTES_STR_LEN], *later_text;
-	uint32_t *later, later_nr = 0;
-	const json_t *tiers;
+	const json_t *tiers, *later;
 	uint64_t first_nr;
 	json_t *rep = NULL;
 	int rc = resize_request(cli, req);
@@ -741,12 +709,11 @@ run_resize(struct cli *cli)
 	    bytes_fmt_dec(json_integer_value(json_array_get(tiers, 0)) / MAX(first_nr, 1), text[1]),
 	    bytes_fmt_dec(json_integer_value(json_array_get(tiers, 1)) / MAX(first_nr, 1), text[2]),
 	    first_nr != 0 ? "target" : "rank");
-	later = json_ranks(json_object_get(rep, "later_ranks"), &later_nr);
-	later_text = later_nr > 0 ? cli_ranks_text(later, later_nr, false) : NULL;
+	later = json_object_get(rep, "later_ranks");
+	later_text = json_array_size(later) > 0 ? cli_json_ranks_text(later, false) : NULL;
 	if (later_text != NULL)
 		fprintf(cli_out(cli), "Ranks that grow when they are back: %s\n", later_text);
 	free(later_text);
-	free(later);
 	cli_respond(cli, rep);
 	return 0;
 }

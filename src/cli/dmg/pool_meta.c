@@ -14,21 +14,20 @@ int
 run_pool_get_prop(struct cli *cli)
 {
 	const char *pool = cli_arg(cli, 0);
-	json_t *rep = NULL;
+	json_auto_t *rep = NULL;
 	int rc;
 
 	rc = dmg_call(cli, "pool-get-prop", json_pack("{s:s}", "pool", pool), DMG_QUERY_MS,
 		      "pool get-prop failed", &rep);
 	if (rc == 0)
 		rc = pool_props_print(cli, pool, rep, cli_arg(cli, 1));
-	json_decref(rep);
 	return rc;
 }
 
 int
 run_pool_set_prop(struct cli *cli)
 {
-	json_t *props = NULL, *rep = NULL;
+	json_t *props = NULL;
 	const char *fixed = NULL;
 	int rc;
 
@@ -42,10 +41,9 @@ run_pool_set_prop(struct cli *cli)
 	if (rc == 0)
 		rc = dmg_call(cli, "pool-set-prop",
 			      json_pack("{s:s,s:o}", "pool", cli_arg(cli, 0), "props", props),
-			      DMG_CHANGE_MS, "pool set-prop failed", &rep);
+			      DMG_CHANGE_MS, "pool set-prop failed", NULL);
 	if (rc == -DER_INVAL && fixed != NULL)
 		cli_explain(cli, "; only `dmg pool create` takes %s", fixed);
-	json_decref(rep);
 	if (rc == 0)
 		fprintf(cli_out(cli), "pool set-prop succeeded\n");
 	return rc;
@@ -58,7 +56,7 @@ int
 dmg_acl_file(struct cli *cli, const char *path, json_t **ret_entries)
 {
 	struct daos_acl *acl = NULL;
-	json_t *shown;
+	json_auto_t *shown = NULL;
 	int rc = acl_file_read(cli, path, ACL_OF_POOL, &acl);
 
 	if (rc != 0)
@@ -68,14 +66,13 @@ dmg_acl_file(struct cli *cli, const char *path, json_t **ret_entries)
 	if (shown == NULL)
 		return cli_fail(cli, -DER_NOMEM, "out of memory");
 	*ret_entries = json_incref(json_object_get(shown, "entries"));
-	json_decref(shown);
 	return 0;
 }
 
 int
 run_pool_get_acl(struct cli *cli)
 {
-	json_t *rep = NULL;
+	json_auto_t *rep = NULL;
 	int rc;
 
 	rc = dmg_call(cli, "pool-get-acl", json_pack("{s:s}", "pool", cli_arg(cli, 0)),
@@ -84,9 +81,7 @@ run_pool_get_acl(struct cli *cli)
 		rc = acl_show(cli, json_object_get(rep, "ACL"), cli_flag(cli, "verbose"),
 			      cli_value(cli, "outfile"), cli_flag(cli, "force"));
 	if (rc == 0)
-		cli_respond(cli, rep);
-	else
-		json_decref(rep);
+		cli_respond(cli, json_incref(rep));
 	return rc;
 }
 
@@ -162,7 +157,6 @@ static int
 run_set_owner(struct cli *cli)
 {
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN] = "", group[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN] = "";
-	json_t *rep = NULL;
 	int rc = 0;
 
 	if (cli_value(cli, "user") == NULL && cli_value(cli, "group") == NULL)
@@ -179,8 +173,7 @@ run_set_owner(struct cli *cli)
 		rc = dmg_call(cli, "cont-set-owner",
 			      json_pack("{s:s,s:s,s:s,s:s}", "pool", cli_arg(cli, 0), "cont",
 					cli_arg(cli, 1), "user", user, "group", group),
-			      DMG_CHANGE_MS, "Container-set-owner command FAILED", &rep);
-	json_decref(rep);
+			      DMG_CHANGE_MS, "Container-set-owner command FAILED", NULL);
 	if (rc == 0)
 		fprintf(cli_out(cli), "Container-set-owner command SUCCEEDED\n");
 	return rc;

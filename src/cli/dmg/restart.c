@@ -16,7 +16,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <uuid/uuid.h>
@@ -26,6 +25,7 @@
 #include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
 #include "proto/mgmt_defs.h"
+#include "runtime/os_clock.h"
 
 #define RUN_ATTR_PREFIX ROLLING_RESTART_ATTR "_run_"
 
@@ -61,10 +61,7 @@ on_interrupt(int signo)
 static double
 now_s(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+	return (double)monotonic_ns() / 1e9;
 }
 
 /* Sleeps once. Returns true whenever PROGRESS_S have passed since *said_s. */
@@ -83,10 +80,7 @@ poll_pause(struct restart *r, double *said_s)
 static char *
 ranks_text(const json_t *ranks)
 {
-	uint32_t nr;
-	CLEANUP(freep)
-	uint32_t *v = json_ranks(ranks, &nr);
-	char *text = cli_ranks_text(v, nr, false);
+	char *text = cli_json_ranks_text(ranks, false);
 
 	if (text == NULL)
 		abort();
@@ -96,10 +90,7 @@ ranks_text(const json_t *ranks)
 static bool
 in_ranks(const json_t *ranks, const json_t *member)
 {
-	for (size_t i = 0; i < json_array_size(ranks); i++)
-		if (json_equal(json_array_get(ranks, i), json_object_get(member, "rank")))
-			return true;
-	return false;
+	return json_array_has(ranks, json_object_get(member, "rank"));
 }
 
 /* One question to one server. It reports nothing. */
@@ -122,11 +113,9 @@ ask_host(struct restart *r, const char *host, const char *method, json_t **ret)
 static int
 attr_set(struct restart *r, const char *name, const char *value)
 {
-	json_auto_t *rep = NULL;
-
 	return dmg_call(r->cli, "system-set-attr",
 			json_pack("{s:{s:s}}", "attributes", name, value), DMG_CHANGE_MS,
-			"system restart failed", &rep);
+			"system restart failed", NULL);
 }
 
 static int

@@ -34,18 +34,6 @@ host_add(json_t *hosts, json_t *entry)
 	json_object_set_new(hosts, key, entry);
 }
 
-/* The response, with the hosts that failed. hosts: taken. */
-static int
-scan_end(struct cli *cli, int rc, struct dmg_answers *answers, const char *key, json_t *hosts)
-{
-	cli_respond(cli,
-		    json_pack("{s:o,s:o}", "host_errors", dmg_answers_errors(answers), key, hosts));
-	if (rc == 0)
-		rc = dmg_answers_status(cli, answers);
-	dmg_answers_free(answers);
-	return rc;
-}
-
 int
 run_storage_scan(struct cli *cli)
 {
@@ -88,7 +76,7 @@ run_storage_scan(struct cli *cli)
 	if (!cli_flag(cli, "verbose") && json_object_size(hosts) > 0)
 		cli_table_print(t, out, "");
 	cli_table_destroy(t);
-	return scan_end(cli, rc, &answers, "HostStorage", hosts);
+	return dmg_answers_end(cli, rc, &answers, "HostStorage", hosts);
 }
 
 /* --- network --- */
@@ -96,11 +84,9 @@ run_storage_scan(struct cli *cli)
 int
 dmg_network_scan(struct cli *cli, const char *provider, struct dmg_answers *ret)
 {
-	json_t *req = json_pack("{s:o}", "provider", cli_json_text(provider));
-	int rc = dmg_call_all(cli, NULL, "network-scan", req, DMG_QUERY_MS, ret);
+	json_auto_t *req = json_pack("{s:o}", "provider", cli_json_text(provider));
 
-	json_decref(req);
-	return rc;
+	return dmg_call_all(cli, NULL, "network-scan", req, DMG_QUERY_MS, ret);
 }
 
 static int
@@ -119,7 +105,7 @@ run_network_scan(struct cli *cli)
 		host_add(hosts, json_pack("{s:O,s:s}", "HostFabric", fabric, "HostSet",
 					  json_str(a->response, "HostSet")));
 	}
-	return scan_end(cli, rc, &answers, "HostFabrics", hosts);
+	return dmg_answers_end(cli, rc, &answers, "HostFabrics", hosts);
 }
 
 static const struct cli_opt network_opts[] = {

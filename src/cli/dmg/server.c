@@ -95,11 +95,7 @@ run_set_logmasks(struct cli *cli)
 		if (answers.all[i].rc == 0)
 			fprintf(cli_out(cli), "Engine log-masks updated successfully on %s\n",
 				answers.all[i].host);
-	cli_respond(cli, json_pack("{s:o}", "host_errors", dmg_answers_errors(&answers)));
-	if (rc == 0)
-		rc = dmg_answers_status(cli, &answers);
-	dmg_answers_free(&answers);
-	return rc;
+	return dmg_answers_end(cli, rc, &answers, NULL, NULL);
 }
 
 static const struct cli_opt logmasks_opts[] = {

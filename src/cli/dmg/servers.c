@@ -286,7 +286,10 @@ dmg_call(struct cli *cli, const char *method, json_t *req, uint32_t timeout_ms, 
 	if (a.rc == 0 || a.system[0] != '\0')
 		site.answered = a.host;
 	if (a.rc == 0) {
-		*ret = a.response;
+		if (ret != NULL)
+			*ret = a.response;
+		else
+			json_decref(a.response);
 		return 0;
 	}
 	if (what != NULL && a.rc != -DER_UNREACH)
@@ -345,30 +348,27 @@ dmg_answers_free(struct dmg_answers *answers)
 	json_decref(answers->hosts);
 }
 
-json_t *
-dmg_answers_errors(const struct dmg_answers *answers)
+int
+dmg_answers_end(struct cli *cli, int rc, struct dmg_answers *answers, const char *key,
+		json_t *value)
 {
-	json_t *errors = json_object();
+	json_t *errors = json_object(), *response = json_pack("{s:o}", "host_errors", errors);
+	uint32_t bad = 0;
 
 	for (uint32_t i = 0; i < answers->nr; i++) {
 		const struct http_answer *a = &answers->all[i];
 
 		if (a->rc == 0)
 			continue;
+		bad++;
 		json_object_set_new(errors, a->host, json_string(a->err));
 		fprintf(stderr, "ERROR: dmg: %s: %s\n", a->host, a->err);
 	}
-	return errors;
-}
-
-int
-dmg_answers_status(struct cli *cli, const struct dmg_answers *answers)
-{
-	uint32_t bad = 0;
-
-	for (uint32_t i = 0; i < answers->nr; i++)
-		bad += answers->all[i].rc != 0;
-	if (bad == 0)
-		return 0;
-	return cli_fail(cli, -DER_UNREACH, "%u of %u hosts did not answer", bad, answers->nr);
+	if (key != NULL)
+		json_object_set_new(response, key, value);
+	cli_respond(cli, response);
+	if (rc == 0 && bad > 0)
+		rc = cli_fail(cli, -DER_UNREACH, "%u of %u hosts did not answer", bad, answers->nr);
+	dmg_answers_free(answers);
+	return rc;
 }

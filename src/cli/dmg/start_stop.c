@@ -23,10 +23,7 @@ wanted(const struct change *c, const json_t *member)
 {
 	const json_t *ranks = json_object_get(c->req, "ranks");
 
-	for (size_t i = 0; i < json_array_size(ranks); i++)
-		if (json_equal(json_array_get(ranks, i), json_object_get(member, "rank")))
-			return true;
-	return ranks == NULL;
+	return ranks == NULL || json_array_has(ranks, json_object_get(member, "rank"));
 }
 
 /* False: the rank has one already. */
@@ -91,7 +88,7 @@ static int
 hosts_left(struct change *c, json_t *hosts)
 {
 	const json_t *members = json_object_get(c->system, "members");
-	json_t *all = NULL;
+	json_auto_t *all = NULL;
 	int rc;
 
 	for (size_t i = 0; service_up(c) && i < json_array_size(members); i++) {
@@ -106,7 +103,6 @@ hosts_left(struct change *c, json_t *hosts)
 	json_array_extend(all, json_object_get(c->system, "servers"));
 	for (size_t i = 0; i < json_array_size(all); i++)
 		host_add(c, hosts, json_array_get(all, i));
-	json_decref(all);
 	return rc;
 }
 
@@ -132,13 +128,10 @@ call_hosts(struct change *c, json_t *hosts, const char *method)
 static int
 call_hosts_left(struct change *c, const char *method)
 {
-	json_t *hosts = json_array();
+	json_auto_t *hosts = json_array();
 	int rc = hosts_left(c, hosts);
 
-	if (rc == 0)
-		return call_hosts(c, hosts, method);
-	json_decref(hosts);
-	return rc;
+	return rc != 0 ? rc : call_hosts(c, json_incref(hosts), method);
 }
 
 /* The server of a removed rank may still run, and answers for it. */
@@ -174,7 +167,7 @@ finish(struct change *c, int rc, json_t **ret)
 	for (size_t i = 0; rc == 0 && service_up(c) && i < json_array_size(members); i++) {
 		const json_t *m = json_array_get(members, i);
 		const char *why = json_str(c->asked, json_str(m, "addr"));
-		json_t *result;
+		json_auto_t *result = NULL;
 
 		if (!wanted(c, m))
 			continue;
@@ -184,7 +177,6 @@ finish(struct change *c, int rc, json_t **ret)
 			      why[0] != '\0' ? why : "its server does not run this rank", "state",
 			      json_str(m, "state"));
 		missing += result_add(c, result) && why[0] != '\0';
-		json_decref(result);
 	}
 	if (rc == 0)
 		*ret = json_pack("{s:O}", "results", c->results);
@@ -224,14 +216,13 @@ int
 dmg_ranks_stop(struct cli *cli, json_t *req, json_t **ret)
 {
 	struct change c = {cli, "stop", req, .asked = json_object(), .results = json_array()};
-	json_t *rep = NULL;
+	json_auto_t *rep = NULL;
 	int rc = system_query(&c, "system stop failed");
 
 	if (rc == 0)
 		rc = dmg_call(cli, "system-stop", json_incref(req), DMG_CHANGE_MS,
 			      "system stop failed", &rep);
 	results_add(&c, rep);
-	json_decref(rep);
 	if (rc == 0)
 		rc = call_hosts_left(&c, "system-stopped");
 	rc = finish(&c, rc, ret);

@@ -104,12 +104,7 @@ run_usage(struct cli *cli)
 	if (json_object_size(storage) > 0)
 		cli_table_print(t, cli_out(cli), "");
 	cli_table_destroy(t);
-	cli_respond(cli, json_pack("{s:o,s:o}", "host_errors", dmg_answers_errors(&answers),
-				   "HostStorage", storage));
-	if (rc == 0)
-		rc = dmg_answers_status(cli, &answers);
-	dmg_answers_free(&answers);
-	return rc;
+	return dmg_answers_end(cli, rc, &answers, "HostStorage", storage);
 }
 
 /* --- devices and pools of the NVMe tier ------------------------------------------------------- */
@@ -275,12 +270,7 @@ smd_query(struct cli *cli, bool devices)
 					      "mem_info", "hosts", json_str(a->response, "host")));
 	}
 	free(f.ranks);
-	cli_respond(cli, json_pack("{s:o,s:o}", "host_errors", dmg_answers_errors(&answers),
-				   "host_storage_map", map));
-	if (rc == 0)
-		rc = dmg_answers_status(cli, &answers);
-	dmg_answers_free(&answers);
-	return rc;
+	return dmg_answers_end(cli, rc, &answers, "host_storage_map", map);
 }
 
 static int
@@ -362,14 +352,13 @@ joins_await(struct cli *cli, struct dmg_answers *formats)
 static int
 run_format(struct cli *cli)
 {
-	json_t *req = json_pack("{s:b,s:b}", "replace", cli_flag(cli, "replace"), "force",
-				cli_flag(cli, "force"));
+	json_auto_t *req = json_pack("{s:b,s:b}", "replace", cli_flag(cli, "replace"), "force",
+				     cli_flag(cli, "force"));
 	json_t *done = json_array();
 	struct dmg_answers answers;
 	uint32_t bad = 0;
 	int rc = dmg_call_all(cli, NULL, "storage-format", req, DMG_CHANGE_MS, &answers);
 
-	json_decref(req);
 	joins_await(cli, &answers);
 	for (uint32_t i = 0; i < answers.nr; i++)
 		if (answers.all[i].rc == 0)

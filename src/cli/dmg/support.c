@@ -14,7 +14,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 
 #include <daos_errno.h>
 
@@ -22,6 +21,7 @@
 #include "cli/dmg/dmg.h"
 #include "cli/dmg/log_filter.h"
 #include "client/cmdline/progress.h"
+#include "runtime/os_clock.h"
 
 #define FOLDER_DEFAULT "/tmp/daos_support_server_logs"
 
@@ -33,15 +33,6 @@ struct collection {
 	struct progress_count count;
 	json_t *failures; /* lines of text */
 };
-
-static uint64_t
-now_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
 
 static void
 failure_note(struct collection *c, const char *what, const char *why)
@@ -176,7 +167,7 @@ log_collect(struct collection *c, const char *host, size_t idx, const json_t *lo
 		log_filter_write(&filter, json_str(piece, "text"), file);
 		offset += json_u64(piece, "bytes");
 		c->count.bytes += json_u64(piece, "bytes");
-		progress_tell(&c->progress, c->count, now_ns());
+		progress_tell(&c->progress, c->count, monotonic_ns());
 	}
 	if (file != NULL)
 		file_end(c, file, json_str(log, "name"));
@@ -368,7 +359,7 @@ run_collect_log(struct cli *cli)
 			 .terminal = isatty(STDERR_FILENO),
 			 .what = "collecting",
 			 .unit = "files",
-			 .begin_ns = now_ns()},
+			 .begin_ns = monotonic_ns()},
 	    .failures = failures,
 	};
 	char archive[PATH_MAX + 8] = "";

@@ -76,17 +76,14 @@ in_states(const char *list, const char *word)
 	return false;
 }
 
-/* nr 0: all ranks. A server whose engines are all stopped answers with all that it has. */
+/* No ranks mean all. A server whose engines are all stopped answers with all that it has. */
 static bool
-shown(struct cli *cli, const json_t *member, const uint32_t *ranks, uint32_t nr)
+shown(struct cli *cli, const json_t *member, const json_t *ranks)
 {
 	const char *state = json_str(member, "state");
 	const char *list = cli_value(cli, "with-states");
-	uint32_t i;
 
-	for (i = 0; i < nr && ranks[i] != json_u64(member, "rank"); i++)
-		;
-	if (nr > 0 && i == nr)
+	if (json_array_size(ranks) > 0 && !json_array_has(ranks, json_object_get(member, "rank")))
 		return false;
 	if (cli_flag(cli, "not-ok") && strcmp(state, "joined") == 0)
 		return false;
@@ -94,12 +91,12 @@ shown(struct cli *cli, const json_t *member, const uint32_t *ranks, uint32_t nr)
 }
 
 static void
-members_filter(struct cli *cli, json_t *members, const uint32_t *ranks, uint32_t nr)
+members_filter(struct cli *cli, json_t *members, const json_t *ranks)
 {
 	size_t i = 0;
 
 	while (i < json_array_size(members)) {
-		if (shown(cli, json_array_get(members, i), ranks, nr))
+		if (shown(cli, json_array_get(members, i), ranks))
 			i++;
 		else
 			json_array_remove(members, i);
@@ -123,7 +120,8 @@ addr_is_of(const char *addr, const char *host)
 static int
 ranks_of_hosts(struct cli *cli, const char *list, json_t **ret)
 {
-	json_t *rep = NULL, *ranks = json_array(), *m;
+	json_auto_t *rep = NULL, *ranks = json_array();
+	json_t *m;
 	char **hosts = NULL;
 	uint32_t nr = 0, i;
 	size_t j;
@@ -146,11 +144,8 @@ ranks_of_hosts(struct cli *cli, const char *list, json_t **ret)
 				      hosts[i]);
 	}
 	hosts_free(hosts, nr);
-	json_decref(rep);
 	if (rc == 0)
-		*ret = ranks;
-	else
-		json_decref(ranks);
+		*ret = json_incref(ranks);
 	return rc;
 }
 
@@ -286,8 +281,8 @@ static int
 run_query(struct cli *cli)
 {
 	static const char *const titles[] = {"Rank", "State"};
-	json_t *ranks = NULL, *rep = NULL, *members;
-	uint32_t *v, nr = 0;
+	json_auto_t *ranks = NULL;
+	json_t *rep = NULL, *members;
 	char *text;
 	int rc;
 
@@ -296,25 +291,20 @@ run_query(struct cli *cli)
 		rc = ranks_wanted(cli, &ranks);
 	if (rc != 0)
 		return rc;
-	v = json_ranks(ranks, &nr);
-	text = cli_ranks_text(v, nr, false);
+	text = cli_json_ranks_text(ranks, false);
 	rc = dmg_call(cli, "system-query",
 		      json_pack("{s:s,s:b}", "ranks", text == NULL ? "" : text, "health", 1),
 		      DMG_QUERY_MS, "system query failed", &rep);
 	free(text);
-	json_decref(ranks);
-	if (rc != 0) {
-		free(v);
+	if (rc != 0)
 		return rc;
-	}
 	if (is_uninitialized(rep))
 		rc = cli_fail(cli, -DER_MISC, "system is uninitialized (storage format required?)");
 	else if (!json_is_true(json_object_get(rep, "service_up")))
 		fprintf(stderr, "NOTE: the management service does not answer; this is what the "
 				"server itself knows of its ranks\n");
 	members = json_object_get(rep, "members");
-	members_filter(cli, members, v, nr);
-	free(v);
+	members_filter(cli, members, ranks);
 	if (cli_flag(cli, "verbose"))
 		dmg_releases_add(cli, members);
 	if (json_array_size(members) == 0)
@@ -496,21 +486,6 @@ run_remove(struct cli *cli)
 	return rc != 0 ? rc : dmg_ranks_remove(cli, ranks);
 }
 
-/* Ranks of one server have one address. */
-static void
-add_addr(json_t *addrs, const char *addr)
-{
-	json_t *known;
-	size_t i;
-
-	json_array_foreach(addrs, i, known)
-	{
-		if (strcmp(json_string_value(known), addr) == 0)
-			return;
-	}
-	json_array_append_new(addrs, json_string(addr));
-}
-
 static void
 addrs_print(FILE *out, const char *title, const json_t *addrs)
 {
@@ -537,15 +512,20 @@ run_leader(struct cli *cli)
 		return rc;
 	json_array_foreach(json_object_get(rep, "members"), i, m)
 	{
+		json_t *addr = json_object_get(m, "addr");
+
 		if (json_equal(json_object_get(m, "rank"), json_object_get(rep, "leader")))
 			leader = json_str(m, "addr");
 		json_array_foreach(json_object_get(rep, "replicas"), j, replica)
 		{
 			if (!json_equal(json_object_get(m, "rank"), replica))
 				continue;
-			add_addr(addrs, json_str(m, "addr"));
-			if (strcmp(json_str(m, "state"), "joined") != 0)
-				add_addr(down, json_str(m, "addr"));
+			/* Ranks of one server have one address. */
+			if (!json_array_has(addrs, addr))
+				json_array_append(addrs, addr);
+			if (strcmp(json_str(m, "state"), "joined") != 0 &&
+			    !json_array_has(down, addr))
+				json_array_append(down, addr);
 		}
 	}
 	if (!cli_flag(cli, "down-replicas")) {

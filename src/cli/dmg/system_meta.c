@@ -52,12 +52,11 @@ static int
 attrs_change(struct cli *cli, bool set)
 {
 	json_auto_t *attrs = json_object();
-	json_auto_t *rep = NULL;
 	int rc = items_parse(cli, set, attrs);
 
 	if (rc == 0)
 		rc = dmg_call(cli, "system-set-attr", json_pack("{s:O}", "attributes", attrs),
-			      DMG_CHANGE_MS, NULL, &rep);
+			      DMG_CHANGE_MS, NULL, NULL);
 	if (rc == 0)
 		fprintf(cli_out(cli), "system %s-attr succeeded\n", set ? "set" : "del");
 	return rc;

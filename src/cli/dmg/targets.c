@@ -33,7 +33,7 @@ indexes_opt(struct cli *cli, json_t *req)
 static int
 rebuild_poll(struct cli *cli, const char *pool, bool print)
 {
-	json_t *rep = NULL;
+	json_auto_t *rep = NULL;
 	const json_t *rebuild;
 	const char *state;
 	int status;
@@ -56,7 +56,6 @@ rebuild_poll(struct cli *cli, const char *pool, bool print)
 		rc = cli_fail(cli, -DER_OP_CANCELED,
 			      "the rebuild is stopped; 'dmg pool rebuild start %s' resumes it",
 			      pool);
-	json_decref(rep);
 	return rc;
 }
 
@@ -195,15 +194,6 @@ run_pool_release(struct cli *cli)
 	return run_change(cli, "release", false);
 }
 
-static bool
-has_rank(const json_t *ranks, const json_t *rank)
-{
-	for (size_t i = 0; i < json_array_size(ranks); i++)
-		if (json_equal(json_array_get(ranks, i), rank))
-			return true;
-	return false;
-}
-
 static json_t *
 ranks_in_pool(const json_t *ranks, const json_t *pool)
 {
@@ -212,8 +202,8 @@ ranks_in_pool(const json_t *ranks, const json_t *pool)
 
 	json_array_foreach(ranks, i, rank)
 	{
-		if (has_rank(json_object_get(pool, "enabled_ranks"), rank) ||
-		    has_rank(json_object_get(pool, "disabled_ranks"), rank))
+		if (json_array_has(json_object_get(pool, "enabled_ranks"), rank) ||
+		    json_array_has(json_object_get(pool, "disabled_ranks"), rank))
 			json_array_append(found, rank);
 	}
 	return found;
@@ -222,14 +212,14 @@ ranks_in_pool(const json_t *ranks, const json_t *pool)
 int
 dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
 {
-	json_t *list = NULL, *results = json_array(), *changed = json_array();
+	json_auto_t *list = NULL, *results = json_array(), *changed = json_array();
 	int rc = dmg_call(cli, "pool-list", json_object(), DMG_QUERY_MS, NULL, &list);
 	const json_t *pools = json_object_get(list, "pools");
 
 	for (size_t i = 0; rc == 0 && i < json_array_size(pools); i++) {
 		const json_t *pool = json_array_get(pools, i);
 		const char *label = json_str(pool, "label");
-		json_t *own = ranks_in_pool(ranks, pool);
+		json_auto_t *own = ranks_in_pool(ranks, pool);
 
 		if (!json_is_object(json_object_get(pool, "rebuild"))) {
 			rc = cli_fail(cli, -DER_AGAIN, "pool %s cannot be queried; try again",
@@ -240,7 +230,6 @@ dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
 			    results);
 			json_array_append_new(changed, json_string(label));
 		}
-		json_decref(own);
 	}
 	if (json_array_size(results) > 0)
 		results_print(cli, results);
@@ -250,9 +239,6 @@ dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
 		rc = wait_if_asked(cli, json_string_value(json_array_get(changed, i)));
 	if (rc == 0)
 		cli_respond(cli, json_pack("{s:O}", "results", results));
-	json_decref(changed);
-	json_decref(results);
-	json_decref(list);
 	json_decref(ranks);
 	return rc;
 }
@@ -276,7 +262,6 @@ int
 dmg_ranks_remove(struct cli *cli, json_t *ranks)
 {
 	json_auto_t *req = json_pack("{s:o}", "ranks", ranks);
-	uint32_t *removed, nr = 0;
 	char *text;
 
 	for (bool done = false; !done;) {
@@ -292,12 +277,10 @@ dmg_ranks_remove(struct cli *cli, json_t *ranks)
 			return rc;
 		json_object_set_new(req, "excluded_in", json_string(pool));
 	}
-	removed = json_ranks(ranks, &nr);
-	text = cli_ranks_text(removed, nr, false);
-	fprintf(cli_out(cli), "Removed from the system: rank%s %s\n", nr > 1 ? "s" : "",
-		text != NULL ? text : "");
+	text = cli_json_ranks_text(ranks, false);
+	fprintf(cli_out(cli), "Removed from the system: rank%s %s\n",
+		json_array_size(ranks) > 1 ? "s" : "", text != NULL ? text : "");
 	free(text);
-	free(removed);
 	cli_respond(cli, json_pack("{s:O}", "removed_ranks", ranks));
 	return 0;
 }
@@ -332,12 +315,10 @@ run_pool_query_targets(struct cli *cli)
 static int
 run_rebuild(struct cli *cli, const char *op)
 {
-	json_t *rep = NULL;
 	int rc =
 	    dmg_call(cli, "pool-targets", json_pack("{s:s,s:s}", "pool", cli_arg(cli, 0), "op", op),
-		     DMG_CHANGE_MS, NULL, &rep);
+		     DMG_CHANGE_MS, NULL, NULL);
 
-	json_decref(rep);
 	if (rc == 0)
 		fprintf(cli_out(cli), "Pool-%s request succeeded\n", op);
 	return rc;

@@ -19,21 +19,6 @@ str(const json_t *o, const char *key)
 	return s == NULL ? "" : s;
 }
 
-static char *
-ranks_text(const json_t *a, bool brackets)
-{
-	uint32_t nr = json_array_size(a);
-	uint32_t *v = calloc(nr + 1, sizeof(*v));
-	char *text;
-	uint32_t i;
-
-	for (i = 0; v != NULL && i < nr; i++)
-		v[i] = json_integer_value(json_array_get(a, i));
-	text = v == NULL ? NULL : cli_ranks_text(v, nr, brackets);
-	free(v);
-	return text;
-}
-
 static void
 ranks_line(FILE *out, const char *title, const json_t *a)
 {
@@ -41,7 +26,7 @@ ranks_line(FILE *out, const char *title, const json_t *a)
 
 	if (json_array_size(a) == 0)
 		return;
-	text = ranks_text(a, false);
+	text = cli_json_ranks_text(a, false);
 	fprintf(out, "- %s ranks: %s\n", title, text == NULL ? "?" : text);
 	free(text);
 }
@@ -309,7 +294,7 @@ static void
 row_verbose(const json_t *pool, struct cells *c)
 {
 	char size[BYTES_STR_LEN];
-	char *svc = ranks_text(json_object_get(pool, "svc_reps"), true);
+	char *svc = cli_json_ranks_text(json_object_get(pool, "svc_reps"), true);
 	const json_t *rb = json_object_get(pool, "rebuild");
 	size_t i;
 

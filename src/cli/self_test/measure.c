@@ -9,6 +9,7 @@
 #include "proto/security/credential.h"
 #include "proto/opcodes.h"
 #include "proto/transfer.pb-c.h"
+#include "runtime/os_clock.h"
 
 #define ROUND_NS (CREDENTIAL_LIFE_S / 5 * 1000000000ull) /* each round gets a new credential */
 
@@ -104,22 +105,14 @@ trip_time(struct op *op, void *arg)
 	return 0;
 }
 
-static uint64_t
-now_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000000000ull + now.tv_nsec;
-}
-
 static int
 lane_run(void *arg, uint32_t lane)
 {
 	struct run *r = arg;
 	int rc = 0;
 
-	for (uint64_t now; rc == 0 && r->next < r->total && (now = now_ns()) < r->round_end_ns;) {
+	for (uint64_t now;
+	     rc == 0 && r->next < r->total && (now = monotonic_ns()) < r->round_end_ns;) {
 		struct trip trip = {r, &r->m->endpoints[r->next++ % r->m->endpoint_nr]};
 
 		progress_tell(&r->m->progress, (struct progress_count){r->next, r->total}, now);
@@ -136,16 +129,16 @@ repeat(struct run *r, uint32_t repetition_nr)
 
 	r->next = m->took_ns = 0;
 	r->total = (uint64_t)repetition_nr * m->endpoint_nr;
-	m->progress.begin_ns = now_ns();
+	m->progress.begin_ns = monotonic_ns();
 	for (struct endpoint *e = m->endpoints; e < m->endpoints + m->endpoint_nr; e++)
 		*e = (struct endpoint){e->rank, e->tag, e->rc};
 	while (rc == 0 && r->next < r->total &&
 	       (rc = client_credential(client_default(), &r->cred)) == 0) {
-		uint64_t begin_ns = now_ns();
+		uint64_t begin_ns = monotonic_ns();
 
 		r->round_end_ns = begin_ns + ROUND_NS;
 		rc = dc_together(MIN(m->in_flight, r->total), lane_run, r);
-		m->took_ns += now_ns() - begin_ns;
+		m->took_ns += monotonic_ns() - begin_ns;
 		mgmt__credential__free_unpacked(r->cred, NULL);
 	}
 	progress_clear(&m->progress);

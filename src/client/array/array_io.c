@@ -76,23 +76,9 @@ reqs_grow(struct array_io *io)
 static int
 req_add_recx(struct chunk_req *req, uint64_t idx, uint64_t nr)
 {
-	daos_recx_t *recxs;
-
-	if (req->recx_nr == req->recx_max) {
-		uint32_t max = req->recx_max * 4;
-
-		if (req->recxs == req->recx_fixed) {
-			recxs = mem_alloc(max * sizeof(*recxs));
-			if (recxs != NULL)
-				memcpy(recxs, req->recx_fixed, sizeof(req->recx_fixed));
-		} else {
-			recxs = mem_realloc(req->recxs, max, sizeof(*recxs));
-		}
-		if (recxs == NULL)
-			return -DER_NOMEM;
-		req->recxs = recxs;
-		req->recx_max = max;
-	}
+	if (mem_grow(&req->recxs, req->recx_fixed, &req->recx_max, req->recx_nr + 1,
+		     sizeof(*req->recxs)) != 0)
+		return -DER_NOMEM;
 	req->recxs[req->recx_nr++] = (daos_recx_t){.rx_idx = idx, .rx_nr = nr};
 	return 0;
 }
@@ -167,15 +153,8 @@ array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *
 static int
 hole_add(struct array_io *io, struct chunk_req *req, uint64_t cell, uint64_t off, uint64_t bytes)
 {
-	if (io->hole_nr == io->hole_max) {
-		uint32_t max = io->hole_max == 0 ? 16 : io->hole_max * 2;
-		struct hole *holes = mem_realloc(io->holes, max, sizeof(*holes));
-
-		if (holes == NULL)
-			return -DER_NOMEM;
-		io->holes = holes;
-		io->hole_max = max;
-	}
+	if (mem_grow(&io->holes, NULL, &io->hole_max, io->hole_nr + 1, sizeof(*io->holes)) != 0)
+		return -DER_NOMEM;
 	io->holes[io->hole_nr++] =
 	    (struct hole){.cell = cell, .bytes = bytes, .req = req, .off = off};
 	return 0;

@@ -580,12 +580,11 @@ cli_respond_item(struct cli *cli, json_t *item)
 static void
 items_end(const struct cli *cli)
 {
-	json_t *error = cli->failed ? cli_json_text(cli->error) : json_null();
+	json_auto_t *error = cli->failed ? cli_json_text(cli->error) : json_null();
 
 	fputs("\n  ],\n  \"error\": ", stdout);
 	json_dumpf(error, stdout, JSON_ENCODE_ANY);
 	printf(",\n  \"status\": %d\n}\n", cli->failed ? cli->status : 0);
-	json_decref(error);
 }
 
 FILE *
@@ -609,7 +608,7 @@ report(struct cli *cli)
 	if (cli->items_begun)
 		items_end(cli);
 	if (cli->json && !cli->items_begun) {
-		json_t *doc = json_object();
+		json_auto_t *doc = json_object();
 
 		json_object_set_new(doc, "response",
 				    cli->response != NULL ? cli->response : json_null());
@@ -618,7 +617,6 @@ report(struct cli *cli)
 		json_object_set_new(doc, "status", json_integer(cli->failed ? cli->status : 0));
 		json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
 		printf("\n");
-		json_decref(doc);
 	} else {
 		json_decref(cli->response);
 	}

@@ -150,5 +150,7 @@ char *cli_ranks_text(const uint32_t *ranks, uint32_t nr, bool brackets);
 /* The reverse; 0 or -DER_INVAL. Accepts brackets. *ret_ranks malloced, sorted, unique. */
 int cli_ranks_parse(const char *text, uint32_t **ret_ranks, uint32_t *ret_nr);
 json_t *cli_json_ranks(const uint32_t *ranks, uint32_t nr);
+/* As cli_ranks_text(), for an array of integers. */
+char *cli_json_ranks_text(const json_t *ranks, bool brackets);
 
 #endif

@@ -3,6 +3,7 @@
 #define CLIENT_CMDLINE_JSON_FIELDS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 static inline uint64_t
@@ -24,6 +25,15 @@ static inline const char *
 json_cell(const json_t *o, const char *key)
 {
 	return json_str(o, key)[0] != '\0' ? json_str(o, key) : "-";
+}
+
+static inline bool
+json_array_has(const json_t *array, const json_t *value)
+{
+	for (size_t i = 0; i < json_array_size(array); i++)
+		if (json_equal(json_array_get(array, i), value))
+			return true;
+	return false;
 }
 
 #endif

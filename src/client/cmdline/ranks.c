@@ -5,24 +5,17 @@
 
 #include <daos_errno.h>
 
+#include "base/compare.h"
 #include "client/cmdline/cli.h"
 
 enum { RANK_TEXT_MAX = 1 << 20 }; /* ranks in one list */
-
-static int
-cmp_u32(const void *a, const void *b)
-{
-	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-
-	return x < y ? -1 : x > y;
-}
 
 static uint32_t
 sort_unique(uint32_t *v, uint32_t nr)
 {
 	uint32_t i, n = 0;
 
-	qsort(v, nr, sizeof(*v), cmp_u32);
+	qsort(v, nr, sizeof(*v), compare_u32);
 	for (i = 0; i < nr; i++)
 		if (n == 0 || v[n - 1] != v[i])
 			v[n++] = v[i];
@@ -139,4 +132,18 @@ cli_json_ranks(const uint32_t *ranks, uint32_t nr)
 	for (i = 0; i < nr; i++)
 		json_array_append_new(a, json_integer(ranks[i]));
 	return a;
+}
+
+char *
+cli_json_ranks_text(const json_t *ranks, bool brackets)
+{
+	uint32_t nr = json_array_size(ranks);
+	uint32_t *v = calloc(nr + 1, sizeof(*v));
+	char *text;
+
+	for (uint32_t i = 0; v != NULL && i < nr; i++)
+		v[i] = json_integer_value(json_array_get(ranks, i));
+	text = v == NULL ? NULL : cli_ranks_text(v, nr, brackets);
+	free(v);
+	return text;
 }

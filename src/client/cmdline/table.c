@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "client/cmdline/cli.h"
 
 struct cli_table {
@@ -42,15 +43,9 @@ cli_table_row(struct cli_table *t, const char *const *cells)
 
 	if (t == NULL)
 		return;
-	if (t->row_nr == t->row_cap) {
-		uint32_t cap = t->row_cap == 0 ? 16 : 2 * t->row_cap;
-		char **more = realloc(t->cells, (size_t)cap * t->col_nr * sizeof(*more));
-
-		if (more == NULL)
-			return;
-		t->cells = more;
-		t->row_cap = cap;
-	}
+	if (mem_grow(&t->cells, NULL, &t->row_cap, t->row_nr + 1, t->col_nr * sizeof(*t->cells)) !=
+	    0)
+		return;
 	for (i = 0; i < t->col_nr; i++)
 		t->cells[(size_t)t->row_nr * t->col_nr + i] = cli_printable(cells[i]);
 	t->row_nr++;

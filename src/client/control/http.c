@@ -232,7 +232,8 @@ static int
 answer_parse(const struct transfer *t, struct http_answer *a)
 {
 	json_error_t je;
-	json_t *doc = t->body.data == NULL ? NULL : json_loadb(t->body.data, t->body.len, 0, &je);
+	json_auto_t *doc =
+	    t->body.data == NULL ? NULL : json_loadb(t->body.data, t->body.len, 0, &je);
 	json_t *status = json_object_get(doc, "status");
 	const char *text = json_string_value(json_object_get(doc, "error"));
 	const char *system = json_string_value(json_object_get(doc, "system"));
@@ -241,7 +242,6 @@ answer_parse(const struct transfer *t, struct http_answer *a)
 	if (!json_is_integer(status)) {
 		snprintf(a->err, HTTP_ERR_LEN,
 			 "%s: the answer (HTTP %ld) is not one of a daos_server", a->host, t->code);
-		json_decref(doc);
 		return -DER_PROTO;
 	}
 	snprintf(a->system, sizeof(a->system), "%s", system != NULL ? system : "");
@@ -258,7 +258,6 @@ answer_parse(const struct transfer *t, struct http_answer *a)
 
 		a->response = response == NULL ? json_null() : json_incref(response);
 	}
-	json_decref(doc);
 	return rc;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/release.h"
+#include "base/text_file.h"
 #include "client/cmdline/cli.h"
 
 enum { LINE_LEN = 256, BYTES_PER_MBIT = 125000 };
@@ -19,19 +20,8 @@ enum { LINE_LEN = 256, BYTES_PER_MBIT = 125000 };
 static const char *
 value_read(const char *path, const char *key, char line[LINE_LEN])
 {
-	FILE *file = fopen(path, "re");
-	bool found = false;
-
-	if (file == NULL)
-		return "";
-	while (!found && fgets(line, LINE_LEN, file) != NULL)
-		found = strncmp(line, key, strlen(key)) == 0;
-	fclose(file);
-	if (!found)
-		return "";
-	for (size_t len = strlen(line); len > 0 && isspace((unsigned char)line[len - 1]); len--)
-		line[len - 1] = '\0';
-	return line + strlen(key) + strspn(line + strlen(key), " \t:");
+	text_file_value(line, LINE_LEN, key, "%s", path);
+	return line + strspn(line, " \t:");
 }
 
 json_t *

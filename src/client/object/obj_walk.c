@@ -143,15 +143,8 @@ extents_add(struct obj_extents *x, const daos_recx_t *recx)
 		last->rx_nr += recx->rx_nr;
 		return 0;
 	}
-	if (x->nr == x->max) {
-		uint32_t max = x->max == 0 ? RECX_PAGE : x->max * 2;
-		daos_recx_t *more = mem_realloc(x->recx, max, sizeof(*more));
-
-		if (more == NULL)
-			return -DER_NOMEM;
-		x->recx = more;
-		x->max = max;
-	}
+	if (mem_grow(&x->recx, NULL, &x->max, x->nr + 1, sizeof(*x->recx)) != 0)
+		return -DER_NOMEM;
 	x->recx[x->nr++] = *recx;
 	return 0;
 }

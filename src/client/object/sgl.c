@@ -23,26 +23,6 @@ sgl_vec_fini(struct sgl_vec *vec)
 	sgl_vec_init(vec);
 }
 
-static int
-vec_grow(struct sgl_vec *vec)
-{
-	struct iovec *iov;
-	uint32_t max = vec->max * 4;
-
-	if (vec->iov == vec->fixed) {
-		iov = mem_alloc(max * sizeof(*iov));
-		if (iov != NULL)
-			memcpy(iov, vec->fixed, vec->nr * sizeof(*iov));
-	} else {
-		iov = mem_realloc(vec->iov, max, sizeof(*iov));
-	}
-	if (iov == NULL)
-		return -DER_NOMEM;
-	vec->iov = iov;
-	vec->max = max;
-	return 0;
-}
-
 int
 sgl_vec_add(struct sgl_vec *vec, void *buf, size_t len)
 {
@@ -54,7 +34,7 @@ sgl_vec_add(struct sgl_vec *vec, void *buf, size_t len)
 		last->iov_len += len;
 		return 0;
 	}
-	if (vec->nr == vec->max && vec_grow(vec) != 0)
+	if (mem_grow(&vec->iov, vec->fixed, &vec->max, vec->nr + 1, sizeof(*vec->iov)) != 0)
 		return -DER_NOMEM;
 	vec->iov[vec->nr].iov_base = buf;
 	vec->iov[vec->nr++].iov_len = len;

@@ -99,15 +99,8 @@ struct grow {
 static int
 grow_add(struct grow *g, const void *elem, size_t size)
 {
-	if (g->nr == g->cap) {
-		uint32_t cap = g->cap == 0 ? 16 : g->cap * 2;
-		void *p = mem_realloc(g->p, cap, size);
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		g->p = p;
-		g->cap = cap;
-	}
+	if (mem_grow(&g->p, NULL, &g->cap, g->nr + 1, size) != 0)
+		return -DER_NOMEM;
 	memcpy((uint8_t *)g->p + g->nr++ * size, elem, size);
 	return 0;
 }

@@ -63,15 +63,8 @@ cursor_add(struct tx_cursor *cur, const void *key, size_t len)
 
 	if (cur->nr == KEYS_MAX)
 		return -DER_OVERFLOW;
-	if (cur->nr == cur->cap) {
-		uint32_t cap = cur->cap == 0 ? 64 : cur->cap * 2;
-		void *p = mem_realloc(cur->keys, cap, sizeof(*cur->keys));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		cur->keys = p;
-		cur->cap = cap;
-	}
+	if (mem_grow(&cur->keys, NULL, &cur->cap, cur->nr + 1, sizeof(*cur->keys)) != 0)
+		return -DER_NOMEM;
 	copy = mem_alloc(len > 0 ? len : 1);
 	if (copy == NULL)
 		return -DER_NOMEM;

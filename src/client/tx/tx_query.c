@@ -30,15 +30,8 @@ extent_insert(struct extents *x, uint32_t at, struct extent e)
 {
 	if (x->nr == EXTENTS_MAX)
 		return -DER_OVERFLOW;
-	if (x->nr == x->cap) {
-		uint32_t cap = x->cap == 0 ? 32 : x->cap * 2;
-		void *p = mem_realloc(x->e, cap, sizeof(*x->e));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		x->e = p;
-		x->cap = cap;
-	}
+	if (mem_grow(&x->e, NULL, &x->cap, x->nr + 1, sizeof(*x->e)) != 0)
+		return -DER_NOMEM;
 	memmove(&x->e[at + 1], &x->e[at], (x->nr - at) * sizeof(*x->e));
 	x->e[at] = e;
 	x->nr++;

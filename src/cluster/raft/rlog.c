@@ -279,15 +279,8 @@ rlog_seg_crc(const struct rlog_seg_df *df)
 int
 rlog_seg_push(struct rlog *log, uint64_t seq, uint64_t size_bytes)
 {
-	if (log->seg_nr == log->seg_cap) {
-		uint32_t cap = log->seg_cap != 0 ? log->seg_cap * 2 : 8;
-		struct rlog_seg *segs = mem_realloc(log->segs, cap, sizeof(*segs));
-
-		if (segs == NULL)
-			return -DER_NOMEM;
-		log->segs = segs;
-		log->seg_cap = cap;
-	}
+	if (mem_grow(&log->segs, NULL, &log->seg_cap, log->seg_nr + 1, sizeof(*log->segs)) != 0)
+		return -DER_NOMEM;
 	log->segs[log->seg_nr++] = (struct rlog_seg){.seq = seq, .size_bytes = size_bytes};
 	return 0;
 }

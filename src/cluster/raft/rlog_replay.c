@@ -21,7 +21,7 @@ struct replay {
 	uint64_t start; /* index of the first one */
 	struct raft_entry *entries;
 	size_t nr;
-	size_t cap;
+	uint32_t cap;
 };
 
 static void
@@ -44,15 +44,8 @@ replay_push(struct replay *r, const struct rlog_entry_df *edf, const uint8_t *da
 	size_t len = le32toh(edf->len_bytes);
 	struct raft_entry *e;
 
-	if (r->nr == r->cap) {
-		size_t cap = r->cap != 0 ? r->cap * 2 : 256;
-
-		e = mem_realloc(r->entries, cap, sizeof(*e));
-		if (e == NULL)
-			return -DER_NOMEM;
-		r->entries = e;
-		r->cap = cap;
-	}
+	if (mem_grow(&r->entries, NULL, &r->cap, r->nr + 1, sizeof(*r->entries)) != 0)
+		return -DER_NOMEM;
 	e = &r->entries[r->nr];
 	e->term = le64toh(edf->term);
 	e->type = (unsigned short)le32toh(edf->type);

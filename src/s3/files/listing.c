@@ -3,6 +3,7 @@
  * whole, with a slash after the names of subdirectories. Between two pages the gateway keeps the
  * walk's stack as a cursor. A page that finds no cursor reads the directories again.
  */
+#include "base/compare.h"
 #include "s3/files/files.h"
 
 enum {
@@ -315,12 +316,6 @@ entry_add(const char *name, mode_t mode, void *arg)
 }
 
 static int
-name_order(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static int
 frame_sort(struct frame *f)
 {
 	char *name = f->bytes;
@@ -330,7 +325,7 @@ frame_sort(struct frame *f)
 		return ENOMEM;
 	for (size_t i = 0; i < f->nr; i++, name += strlen(name) + 1)
 		f->names[i] = name;
-	qsort(f->names, f->nr, sizeof(*f->names), name_order);
+	qsort(f->names, f->nr, sizeof(*f->names), compare_str);
 	return 0;
 }
 

@@ -275,7 +275,7 @@ client_read(struct agent *agent, struct client *c)
 	if (n == 0)
 		return false;
 	c->got += n;
-	c->seen_ms = agent_now_ms();
+	c->seen_ms = monotonic_ms();
 	return requests(agent, c);
 }
 
@@ -302,7 +302,7 @@ client_accept(struct agent *agent)
 		return;
 	}
 	c->fd = fd;
-	c->seen_ms = agent_now_ms();
+	c->seen_ms = monotonic_ms();
 	agent->clients[agent->client_nr++] = c;
 }
 
@@ -332,7 +332,7 @@ agent_serve(struct agent *agent, int stop_fd)
 
 			if (fds[1 + i].revents != 0)
 				keep = client_read(agent, c);
-			else if (agent_now_ms() - c->seen_ms > AGENT_IDLE_MS)
+			else if (monotonic_ms() - c->seen_ms > AGENT_IDLE_MS)
 				keep = false;
 			if (!keep)
 				client_drop(agent, i - 1);

@@ -8,16 +8,8 @@
 
 #include "client/control/http.h"
 #include "proto/agent.pb-c.h"
+#include "runtime/os_clock.h"
 #include "server/agent/agent.h"
-
-static inline uint64_t
-agent_now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
 
 /* --- attach.c: where the ranks are; for any thread --- */
 

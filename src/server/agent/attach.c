@@ -179,7 +179,7 @@ cert_has_changed_locked(const struct attach *attach)
 static int
 refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 {
-	uint64_t begin_ms = agent_now_ms();
+	uint64_t begin_ms = monotonic_ms();
 	uint8_t *buf = NULL;
 	size_t len = 0;
 	bool refused = false; /* by the system */
@@ -192,7 +192,7 @@ refresh_locked(struct attach *attach, char err[HTTP_ERR_LEN])
 	rc = info_fetch(attach, &buf, &len, &key, &refused, err);
 	pthread_mutex_lock(&attach->lock);
 	/* Also without an answer: else each process of a job would wait for the next attempt. */
-	attach->asked_at_ms = agent_now_ms();
+	attach->asked_at_ms = monotonic_ms();
 	attach->took_ms = attach->asked_at_ms - begin_ms;
 	if (refused) {
 		free(attach->info);
@@ -214,8 +214,8 @@ is_due_locked(const struct attach *attach)
 	return attach->info == NULL || attach->doubted || cert_has_changed_locked(attach) ||
 	       (attach->certs != NULL &&
 		key_expiry_s(attach->key.expires_s) <= (uint64_t)time(NULL) &&
-		agent_now_ms() - attach->asked_at_ms >= DOUBT_AGE_MS) ||
-	       agent_now_ms() - attach->asked_at_ms >= attach->cache_ms;
+		monotonic_ms() - attach->asked_at_ms >= DOUBT_AGE_MS) ||
+	       monotonic_ms() - attach->asked_at_ms >= attach->cache_ms;
 }
 
 /* The agent serves nobody while it asks, so silent servers make it wait longer between questions.
@@ -224,7 +224,7 @@ void
 attach_doubt(struct attach *attach)
 {
 	pthread_mutex_lock(&attach->lock);
-	if (agent_now_ms() - attach->asked_at_ms >=
+	if (monotonic_ms() - attach->asked_at_ms >=
 	    DOUBT_AGE_MS + DOUBT_PAUSE_FACTOR * attach->took_ms)
 		attach->doubted = true;
 	pthread_mutex_unlock(&attach->lock);

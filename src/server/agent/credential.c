@@ -16,6 +16,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "proto/security/credential.h"
 #include "proto/feature.h"
@@ -104,14 +105,6 @@ group_name(struct who *w, gid_t gid, char **ret_principal)
 
 /* --- groups --- */
 
-static int
-gid_compare(const void *a, const void *b)
-{
-	gid_t x = *(const gid_t *)a, y = *(const gid_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
 /* user NULL: the database does not know the user. Untouched pages of w->gids cost nothing. */
 static int
 gids_collect(struct who *w, int fd, const char *user)
@@ -127,7 +120,7 @@ gids_collect(struct who *w, int fd, const char *user)
 	if (user != NULL && getgrouplist(user, w->cred.gid, w->gids + w->gid_nr, &nr) < 0)
 		return -DER_OVERFLOW;
 	w->gid_nr += user != NULL ? (size_t)nr : 0;
-	qsort(w->gids, w->gid_nr, sizeof(gid_t), gid_compare);
+	qsort(w->gids, w->gid_nr, sizeof(gid_t), compare_u32);
 	return 0;
 }
 

@@ -31,6 +31,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -70,16 +71,9 @@ struct holds {
 static uint32_t
 held_pos_locked(const struct holds *holds, const uuid_t handle, bool *ret_found)
 {
-	uint32_t lo = 0, hi = holds->held_nr;
+	uint32_t lo =
+	    BISECT(i, 0, holds->held_nr, memcmp(holds->held[i].handle, handle, sizeof(uuid_t)) < 0);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (memcmp(holds->held[mid].handle, handle, sizeof(uuid_t)) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	*ret_found =
 	    lo < holds->held_nr && memcmp(holds->held[lo].handle, handle, sizeof(uuid_t)) == 0;
 	return lo;

@@ -54,7 +54,7 @@ int
 shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd, const Agent__Request *req,
 	     ProtobufCBinaryData *ret_offer)
 {
-	const uint64_t now_ms = agent_now_ms();
+	const uint64_t now_ms = monotonic_ms();
 	const bool offers = req->method == AGENT_SHARE_OFFER;
 	struct share *s;
 	uuid_t key;

@@ -696,15 +696,8 @@ survey_cb(const uuid_t uuid, void *arg)
 {
 	struct survey *s = arg;
 
-	if (s->nr == s->cap) {
-		uint32_t cap = s->cap == 0 ? 64 : s->cap * 2;
-		uuid_t *p = mem_realloc(s->uuids, cap, sizeof(*p));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		s->uuids = p;
-		s->cap = cap;
-	}
+	if (mem_grow(&s->uuids, NULL, &s->cap, s->nr + 1, sizeof(*s->uuids)) != 0)
+		return -DER_NOMEM;
 	uuid_copy(s->uuids[s->nr++], uuid);
 	return 0;
 }

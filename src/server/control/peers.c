@@ -11,9 +11,11 @@
 #include "base/compat.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/cmdline/json_fields.h"
 #include "client/control/hostlist.h"
 #include "client/control/http.h"
 #include "client/control/met.h"
+#include "runtime/os_clock.h"
 #include "server/control/certs/identity.h"
 #include "server/control/peers.h"
 
@@ -57,15 +59,6 @@ struct peers {
 	void *found_arg;
 };
 
-static uint64_t
-now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
-
 /* Add up to max_nr of a JSON array to a list of PEERS_URI_MAX addresses. */
 static void
 uris_add(char list[][RPC_URI_MAX], uint32_t *nr, const json_t *uris, size_t max_nr)
@@ -103,15 +96,6 @@ self_of(const struct peers *peers)
 
 /* --- the servers that were met --- */
 
-static bool
-array_has(const json_t *array, const json_t *value)
-{
-	for (size_t i = 0; i < json_array_size(array); i++)
-		if (json_equal(json_array_get(array, i), value))
-			return true;
-	return false;
-}
-
 /* Takes the reference. */
 static void
 met_set_locked(struct peers *peers, json_t *addrs)
@@ -136,7 +120,7 @@ met_add(struct peers *peers, const json_t *self, const json_t *addrs, bool all)
 		const json_t *addr = json_array_get(addrs, i);
 
 		if (json_is_string(addr) && !json_equal(addr, json_object_get(self, "addr")) &&
-		    !array_has(met, addr))
+		    !json_array_has(met, addr))
 			json_array_append_new(met, json_deep_copy(addr));
 	}
 	met_set_locked(peers, met);
@@ -169,7 +153,7 @@ callers_add_locked(const struct peers *peers, struct peers_view *view)
 			continue;
 		if (view->member[0] == '\0')
 			snprintf(view->member, sizeof(view->member), "%s", addr);
-		if (now_ms() - at_ms > CALLER_FRESH_MS)
+		if (monotonic_ms() - at_ms > CALLER_FRESH_MS)
 			continue;
 		engines_add(view, caller);
 		fresh_nr++;
@@ -196,7 +180,7 @@ caller_note_locked(struct peers *peers, const json_t *self, const json_t *questi
 	    json_equal(json_object_get(question, "key_check"), json_object_get(self, "key_check"))
 		? json_deep_copy(question)
 		: json_pack("{s:O*}", "member", json_object_get(question, "member"));
-	json_object_set_new(caller, "at_ms", json_integer((json_int_t)now_ms()));
+	json_object_set_new(caller, "at_ms", json_integer((json_int_t)monotonic_ms()));
 	json_object_set_new(peers->callers, addr, caller);
 }
 
@@ -234,7 +218,7 @@ peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void *arg
 uint32_t
 peers_listen_ms(const struct peers *peers)
 {
-	uint64_t age_ms = now_ms() - peers->since_ms;
+	uint64_t age_ms = monotonic_ms() - peers->since_ms;
 
 	return peers->alone || age_ms >= LISTEN_MS ? 0 : (uint32_t)(LISTEN_MS - age_ms);
 }
@@ -298,7 +282,7 @@ is_another_server(const struct peers *peers, const struct http_answer *a, const 
 void
 peers_ask(struct peers *peers)
 {
-	json_t *self = self_of(peers), *hosts = hosts_to_ask(peers, self);
+	json_auto_t *self = self_of(peers), *hosts = hosts_to_ask(peers, self);
 	size_t nr = json_array_size(hosts);
 	struct http_answer *answers = nr > 0 ? mem_calloc(nr, sizeof(*answers)) : NULL;
 	struct peers_view known = {.nr = 0};
@@ -321,20 +305,14 @@ peers_ask(struct peers *peers)
 	peers->known = known;
 	peers->crowded = crowded;
 	pthread_mutex_unlock(&peers->lock);
-	json_decref(self);
 	free(answers);
-	json_decref(hosts);
 }
 
 static void
 pause_locked(struct peers *peers, uint32_t ms)
 {
-	struct timespec until;
+	struct timespec until = os_clock_after(CLOCK_MONOTONIC, ms * 1000000L);
 
-	clock_gettime(CLOCK_MONOTONIC, &until);
-	until.tv_nsec += ms * 1000000L;
-	until.tv_sec += until.tv_nsec / 1000000000;
-	until.tv_nsec %= 1000000000;
 	pthread_cond_timedwait(&peers->changed, &peers->lock, &until);
 }
 
@@ -526,7 +504,7 @@ peers_create(const struct server_conf *conf, struct peers **ret_peers)
 	if (peers == NULL)
 		return -DER_NOMEM;
 	peers->conf = conf;
-	peers->since_ms = now_ms();
+	peers->since_ms = monotonic_ms();
 	peers->listed = json_array();
 	peers->callers = json_object();
 	peers->met_file = conf_path(conf->file);

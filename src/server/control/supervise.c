@@ -14,7 +14,6 @@
 #include <stdarg.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -23,6 +22,7 @@
 #include "base/log.h"
 #include "client/control/host.h"
 #include "proto/mgmt_defs.h"
+#include "runtime/os_clock.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"
@@ -76,15 +76,6 @@ struct sup {
 	uint32_t telling_nr; /* threads in on_died(); under the lock */
 	bool stopping;
 };
-
-static uint64_t
-now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000ull + ts.tv_nsec / 1000000;
-}
 
 static void
 state_set(struct sup *sup, struct child *c, uint32_t state)
@@ -392,7 +383,7 @@ child_start(struct sup *sup, uint32_t idx)
 	c->status_fd = fds[0];
 	c->line_len = 0;
 	c->incarnation = 0;
-	c->started_ms = now_ms();
+	c->started_ms = monotonic_ms();
 	c->stop_asked = false;
 	c->end_state = 0;
 	pthread_mutex_lock(&sup->lock);
@@ -428,7 +419,7 @@ status_line(struct sup *sup, struct child *c, const char *line)
 	} else if (sscanf(line, "state %u %u", &state, &rank) == 2) {
 		if (state == SYS_ST_JOINED && c->pub.state != SYS_ST_JOINED)
 			log_note("engine %u: joined as rank %u, %llu ms after its start", idx, rank,
-				 (unsigned long long)(now_ms() - c->started_ms));
+				 (unsigned long long)(monotonic_ms() - c->started_ms));
 		if (state == SYS_ST_JOINED)
 			restore_confirm(c->conf);
 		if (state == SYS_ST_JOINED || state == SYS_ST_AWAIT_FORMAT)
@@ -533,7 +524,7 @@ child_ended(struct sup *sup, struct child *c, int status)
 {
 	uint32_t idx = c - sup->children;
 	const struct server_conf *sc = sup->c.conf;
-	uint64_t ran_ms = now_ms() - c->started_ms;
+	uint64_t ran_ms = monotonic_ms() - c->started_ms;
 	bool unasked, joined, restart;
 
 	status_read(sup, c);
@@ -574,7 +565,7 @@ child_ended(struct sup *sup, struct child *c, int status)
 	if (sc->engine_auto_restart_min_delay != NULL &&
 	    c->pause_ms < *sc->engine_auto_restart_min_delay * 1000u)
 		c->pause_ms = *sc->engine_auto_restart_min_delay * 1000u;
-	c->start_at_ms = now_ms() + c->pause_ms;
+	c->start_at_ms = monotonic_ms() + c->pause_ms;
 	log_err("engine %u (rank %d): %s; restarting in %u ms", idx, (int)c->pub.rank,
 		c->pub.error[0] != '\0' ? c->pub.error : "ended by itself", c->pause_ms);
 }
@@ -665,7 +656,7 @@ held_by_others(struct sup *sup, struct child *c, bool allowed)
 			 "with 'dmg storage format'",
 			 o.silent);
 	await_format(sup, c, why);
-	c->start_at_ms = sup->c.auto_format ? now_ms() + ASK_AGAIN_MS : 0;
+	c->start_at_ms = sup->c.auto_format ? monotonic_ms() + ASK_AGAIN_MS : 0;
 	return true;
 }
 
@@ -681,7 +672,7 @@ listens_first(struct sup *sup, struct child *c)
 	     (c->pub.rank != MGMT_RANK_NONE || storage_has_replica(c->conf->scm_dir))))
 		return false;
 	if (wait_ms > 0 && may_form(sup)) {
-		c->start_at_ms = now_ms() + wait_ms;
+		c->start_at_ms = monotonic_ms() + wait_ms;
 		return true;
 	}
 	peers_ask(sup->c.peers);
@@ -728,7 +719,7 @@ start_due(struct sup *sup)
 		pthread_mutex_lock(&sup->lock);
 		if (c->want_start && c->pub.pid == 0) {
 			c->pause_ms = RESTART_MIN_MS / 2;
-			c->start_at_ms = now_ms();
+			c->start_at_ms = monotonic_ms();
 			c->pub.state = SYS_ST_STARTING;
 		}
 		c->want_start = false;
@@ -737,7 +728,7 @@ start_due(struct sup *sup)
 	for (i = 0; i < sup->nr; i++) {
 		const struct child *c = &sup->children[i];
 
-		if (c->start_at_ms != 0 && c->start_at_ms <= now_ms() && c->pub.pid == 0 &&
+		if (c->start_at_ms != 0 && c->start_at_ms <= monotonic_ms() && c->pub.pid == 0 &&
 		    !awaits_format(sup, i) && !must_wait(sup, i))
 			child_start(sup, i);
 	}
@@ -781,7 +772,7 @@ search_for_waiting(struct sup *sup)
 static int
 next_timeout(const struct sup *sup)
 {
-	uint64_t now = now_ms();
+	uint64_t now = monotonic_ms();
 	int timeout = -1;
 	uint32_t i;
 
@@ -869,7 +860,7 @@ sup_run(struct sup *sup, int stop_fd)
 	if (chld_fd < 0)
 		return -DER_MISC;
 	for (i = 0; i < sup->nr; i++)
-		sup->children[i].start_at_ms = now_ms();
+		sup->children[i].start_at_ms = monotonic_ms();
 	while (!stop) {
 		start_due(sup);
 		search_for_waiting(sup);
@@ -880,13 +871,13 @@ sup_run(struct sup *sup, int stop_fd)
 	for (i = 0; i < sup->nr; i++)
 		sup->children[i].start_at_ms = 0;
 	signal_all(sup, SIGTERM);
-	deadline = now_ms() + STOP_MS;
+	deadline = monotonic_ms() + STOP_MS;
 	while (reap(sup) > 0 || telling(sup)) {
-		if (now_ms() > deadline) {
+		if (monotonic_ms() > deadline) {
 			log_err("engines did not end within %d s of SIGTERM; killing them",
 				STOP_MS / 1000);
 			signal_all(sup, SIGKILL);
-			deadline = now_ms() + STOP_MS;
+			deadline = monotonic_ms() + STOP_MS;
 		}
 		watch(sup, -1, chld_fd, 200, &stop);
 	}

@@ -56,13 +56,9 @@ struct dtx_rebuild_ops {
 			   uint32_t first, const struct vos_oid *oid);
 };
 struct dtx_stats {
-	uint64_t led_nr;     /* changes committed as leader */
-	uint64_t retry_nr;   /* attempts after the first */
-	uint64_t forward_nr; /* requests to members */
-	uint64_t abort_nr;   /* changes refused after members had been asked */
-	uint64_t settled_nr; /* intents whose fate was asked for */
-	uint64_t adopted_nr; /* intents of former leaders that were decided here */
-	uint64_t anew_nr;    /* objects with a damaged index that were made anew */
+	uint64_t retry_nr; /* attempts after the first */
+	uint64_t abort_nr; /* changes refused after members had been asked */
+	uint64_t anew_nr;  /* objects with a damaged index that were made anew */
 };
 struct vos_cont;
 struct vos_io;

@@ -47,12 +47,11 @@ struct ec_ops {
 };
 
 struct ec_stats {
-	uint64_t rebuilt_nr, rebuilt_bytes; /* cells (parts of them) computed from others */
-	uint64_t lost_nr;                   /* stripes of which too much was lost */
-	uint64_t folded_nr, unfolded_nr;    /* stripes */
-	uint64_t released_nr;               /* stripes whose old cells were let go */
-	uint64_t checked_nr, bad_nr;        /* stripes of which parity was compared */
-	uint64_t checked_bytes;             /* read for that */
+	uint64_t rebuilt_nr;             /* cells (parts of them) computed from others */
+	uint64_t lost_nr;                /* stripes of which too much was lost */
+	uint64_t folded_nr, unfolded_nr; /* stripes */
+	uint64_t checked_nr, bad_nr;     /* stripes of which parity was compared */
+	uint64_t checked_bytes;          /* read for that */
 };
 
 /* Which incomplete stripes a fold encodes, of those that take less space with parity. */

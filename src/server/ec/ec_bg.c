@@ -141,9 +141,8 @@ release_all(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint6
 		return;
 	for (uint32_t m = 0; m < b->g.l.k; m++)
 		if ((b->unpinned & 1u << m) == 0)
-			rc = ec_release(b, key, stripe, m, epoch, needed, nr);
+			(void)ec_release(b, key, stripe, m, epoch, needed, nr);
 	free(needed);
-	b->svc->stats.released_nr += rc == 0;
 }
 
 /*

@@ -17,6 +17,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/invariant.h"
 #include "base/mem.h"
 
@@ -66,19 +67,12 @@ ec_extents_add(struct ec_extents *e, const struct ec_layout *l, daos_recx_t recx
 static const daos_recx_t *
 first_above(const struct ec_extents *e, uint64_t idx)
 {
-	uint32_t lo = 0, hi = e->nr;
+	uint32_t pos;
 
 	if (idx >= EC_PARITY_BIT)
 		return idx < end_of(&e->parity) ? &e->parity : NULL;
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (end_of(&e->v[mid]) <= idx)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo < e->nr ? &e->v[lo] : NULL;
+	pos = BISECT(i, 0, e->nr, end_of(&e->v[i]) <= idx);
+	return pos < e->nr ? &e->v[pos] : NULL;
 }
 
 bool

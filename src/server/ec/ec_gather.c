@@ -295,7 +295,6 @@ gather_once(struct ec_gather *x, uint32_t want, uint8_t *const *cells)
 	} else if (__builtin_popcount(have) >= (int)l->k) {
 		rc = ec_recover(x->g->code, len, have, todo, all_cells);
 		x->g->stats->rebuilt_nr += __builtin_popcount(todo);
-		x->g->stats->rebuilt_bytes += __builtin_popcount(todo) * len;
 	} else {
 		rc = __builtin_popcount(x->lost & ~have) > (int)l->p ? -DER_DATA_LOSS : -DER_AGAIN;
 	}

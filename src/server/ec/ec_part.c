@@ -95,7 +95,6 @@ ec_part_compute(struct ec_bound *b, const struct ec_key *key, uint64_t epoch, ui
 	if (rc == 0) {
 		memcpy(buf, x.cells[b->g.me], ec_part_bytes(l, whole, b->g.me));
 		b->g.stats->rebuilt_nr++;
-		b->g.stats->rebuilt_bytes += max;
 	}
 	free(all);
 	return rc;

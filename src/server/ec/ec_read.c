@@ -9,6 +9,7 @@
 #include "server/ec/ec_internal.h"
 
 #include "base/invariant.h"
+#include "base/mem.h"
 
 enum {
 	AGAIN_MAX = 8,
@@ -34,15 +35,8 @@ ec_data_fini(struct ec_data *d)
 static int
 data_own(struct ec_data *d, uint8_t *p)
 {
-	if (d->own_nr == d->own_cap) {
-		uint32_t cap = d->own_cap == 0 ? 8 : d->own_cap * 2;
-		uint8_t **more = mem_realloc(d->own, cap, sizeof(*more));
-
-		if (more == NULL)
-			return -DER_NOMEM;
-		d->own = more;
-		d->own_cap = cap;
-	}
+	if (mem_grow(&d->own, NULL, &d->own_cap, d->own_nr + 1, sizeof(*d->own)) != 0)
+		return -DER_NOMEM;
 	d->own[d->own_nr++] = p;
 	return 0;
 }
@@ -64,15 +58,8 @@ data_add(struct ec_data *d, uint64_t idx, uint64_t nr, uint8_t *data)
 {
 	if (nr == 0)
 		return 0;
-	if (d->nr == d->cap) {
-		uint32_t cap = d->cap == 0 ? 8 : d->cap * 2;
-		struct ec_run *more = mem_realloc(d->run, cap, sizeof(*more));
-
-		if (more == NULL)
-			return -DER_NOMEM;
-		d->run = more;
-		d->cap = cap;
-	}
+	if (mem_grow(&d->run, NULL, &d->cap, d->nr + 1, sizeof(*d->run)) != 0)
+		return -DER_NOMEM;
 	d->run[d->nr++] = (struct ec_run){.recx = {.rx_idx = idx, .rx_nr = nr}, .data = data};
 	return 0;
 }

@@ -367,15 +367,8 @@ add_cont(const uuid_t uuid, void *arg)
 {
 	struct scrubber *s = arg;
 
-	if (s->cont_nr == s->cont_cap) {
-		uint32_t cap = s->cont_cap == 0 ? 64 : s->cont_cap * 2;
-		uuid_t *p = mem_realloc(s->conts, cap, sizeof(*p));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		s->conts = p;
-		s->cont_cap = cap;
-	}
+	if (mem_grow(&s->conts, NULL, &s->cont_cap, s->cont_nr + 1, sizeof(*s->conts)) != 0)
+		return -DER_NOMEM;
 	uuid_copy(s->conts[s->cont_nr++], uuid);
 	return 0;
 }

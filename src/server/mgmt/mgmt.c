@@ -17,6 +17,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -573,16 +574,8 @@ struct beat *
 ms_beat(struct mgmt *mgmt, uint32_t rank, bool make)
 {
 	struct beat *b;
-	uint32_t i = 0, end = mgmt->beat_nr;
+	uint32_t i = BISECT(k, 0, mgmt->beat_nr, mgmt->beats[k].rank < rank);
 
-	while (i < end) {
-		uint32_t mid = i + (end - i) / 2;
-
-		if (mgmt->beats[mid].rank < rank)
-			i = mid + 1;
-		else
-			end = mid;
-	}
 	if (i < mgmt->beat_nr && mgmt->beats[i].rank == rank)
 		return &mgmt->beats[i];
 	if (!make)

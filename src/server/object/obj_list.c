@@ -106,18 +106,8 @@ list_key(struct list_out *out, const struct vos_entry *e)
 			out->rep.key2big = e->key_len;
 		return 1;
 	}
-	if (out->key_bytes + e->key_len > out->key_cap) {
-		uint32_t cap = out->key_cap == 0 ? 4096 : out->key_cap * 2;
-		void *p;
-
-		while (cap < out->key_bytes + e->key_len)
-			cap *= 2;
-		p = mem_realloc(out->keys, cap, 1);
-		if (p == NULL)
-			return -DER_NOMEM;
-		out->keys = p;
-		out->key_cap = cap;
-	}
+	if (mem_grow(&out->keys, NULL, &out->key_cap, out->key_bytes + e->key_len, 1) != 0)
+		return -DER_NOMEM;
 	if (e->key_len > 0)
 		memcpy(out->keys + out->key_bytes, e->key, e->key_len);
 	out->rep.keys[i] = (daos_key_t){.iov_len = e->key_len, .iov_buf_len = out->key_bytes};

@@ -9,15 +9,8 @@ catch_conts_add(const uuid_t uuid, void *arg)
 {
 	struct catch_conts *c = arg;
 
-	if (c->nr == c->cap) {
-		uint32_t cap = c->cap == 0 ? 64 : 2 * c->cap;
-		uuid_t *v = mem_realloc(c->v, cap, sizeof(uuid_t));
-
-		if (v == NULL)
-			return -DER_NOMEM;
-		c->v = v;
-		c->cap = cap;
-	}
+	if (mem_grow(&c->v, NULL, &c->cap, c->nr + 1, sizeof(*c->v)) != 0)
+		return -DER_NOMEM;
 	uuid_copy(c->v[c->nr++], uuid);
 	return 0;
 }

@@ -11,6 +11,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/mem.h"
 #include "runtime/xs.h"
 #include "proto/object/atime_defs.h"
@@ -271,17 +272,7 @@ space_set_aside(struct quota_target *qt, struct cont_shard *cont, const struct o
 static uint32_t
 account_pos(const struct reservation *r, uint32_t project)
 {
-	uint32_t lo = 0, hi = r->account_nr;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (r->accounts[mid].project < project)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return BISECT(i, 0, r->account_nr, r->accounts[i].project < project);
 }
 
 static struct reserved_account *

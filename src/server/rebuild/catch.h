@@ -34,8 +34,7 @@ enum {
 	CATCH_TRIES = 5,       /* of one that gets lost */
 	CATCH_AGAIN_MS = 500,  /* the longest pause after one that failed */
 	CATCH_LATE_MS = 10000, /* of failing by the same map: the log says why */
-	CATCH_PUNCH_MAX = 64 * 1024,         /* of one key */
-	CATCH_CONT_NR = CATCH_BUF_BYTES / 16 /* containers of one answer */
+	CATCH_PUNCH_MAX = 64 * 1024, /* of one key */
 };
 
 /* Where in an object the next answer goes on: before the key or value that did not fit. */

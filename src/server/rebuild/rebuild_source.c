@@ -23,6 +23,7 @@
 
 #include "base/hash.h"
 #include "base/invariant.h"
+#include "base/mem.h"
 #include "cluster/map/interim.h"
 #include "cluster/map/racks.h"
 #include "proto/feature.h"
@@ -254,15 +255,8 @@ page_offer(struct source *s)
 static int
 entry_add(struct source *s, uint32_t dest_id, size_t off, bool after_decoder)
 {
-	if (s->entry_nr == s->entry_cap) {
-		uint32_t cap = s->entry_cap == 0 ? 64 : 2 * s->entry_cap;
-		struct entry *v = mem_realloc(s->entries, cap, sizeof(*v));
-
-		if (v == NULL)
-			return -DER_NOMEM;
-		s->entries = v;
-		s->entry_cap = cap;
-	}
+	if (mem_grow(&s->entries, NULL, &s->entry_cap, s->entry_nr + 1, sizeof(*s->entries)) != 0)
+		return -DER_NOMEM;
 	s->entries[s->entry_nr++] = (struct entry){.dest_id = dest_id,
 						   .off = (uint32_t)off,
 						   .len = (uint32_t)(s->page.len - off),

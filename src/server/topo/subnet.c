@@ -15,6 +15,7 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
+#include "base/text_file.h"
 #include "net/rpc/rpc.h"
 
 static size_t
@@ -50,17 +51,9 @@ static long
 setting_of(const char *interface, const char *name)
 {
 	char text[128];
-	long value = 0;
-	FILE *f;
 
-	snprintf(text, sizeof(text), "/proc/sys/net/ipv4/conf/%s/%s", interface, name);
-	f = fopen(text, "re");
-	if (f == NULL)
-		return 0;
-	if (fgets(text, sizeof(text), f) != NULL)
-		value = strtol(text, NULL, 10);
-	(void)fclose(f);
-	return value;
+	text_file_value(text, sizeof(text), "", "/proc/sys/net/ipv4/conf/%s/%s", interface, name);
+	return strtol(text, NULL, 10);
 }
 
 static long

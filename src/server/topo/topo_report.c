@@ -10,6 +10,7 @@
 
 #include <daos_errno.h>
 
+#include "base/text_file.h"
 #include "net/fabric/carrier.h"
 #include "net/rpc/rpc.h"
 #include "server/topo/subnet.h"
@@ -21,15 +22,9 @@ static const char *const providers[] = {"ofi+cxi", "ofi+verbs;ofi_rxm", "ofi+tcp
 static int
 interface_number(const char *name, const char *attribute, int otherwise)
 {
-	char path[64 + IF_NAMESIZE], text[16] = "";
-	FILE *f;
+	char text[16];
 
-	snprintf(path, sizeof(path), "/sys/class/net/%s/%s", name, attribute);
-	f = fopen(path, "re");
-	if (f != NULL && fgets(text, sizeof(text), f) == NULL)
-		text[0] = '\0';
-	if (f != NULL)
-		fclose(f);
+	text_file_value(text, sizeof(text), "", "/sys/class/net/%s/%s", name, attribute);
 	return text[0] != '\0' ? (int)strtol(text, NULL, 10) : otherwise;
 }
 
@@ -149,7 +144,7 @@ static bool
 provider_scan(const struct topo *topo, const char *provider, int priority, bool adapter,
 	      json_t *found)
 {
-	json_t *names = interfaces_list();
+	json_auto_t *names = interfaces_list();
 	size_t before = json_array_size(found);
 	char unused[64];
 
@@ -161,7 +156,6 @@ provider_scan(const struct topo *topo, const char *provider, int priority, bool 
 			json_array_append_new(found,
 					      interface_json(topo, provider, priority, name));
 	}
-	json_decref(names);
 	return json_array_size(found) > before;
 }
 

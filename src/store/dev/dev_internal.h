@@ -18,7 +18,7 @@ struct dev_names {
 		char text[64];
 		uint64_t size;
 	} * names; /* to be freed */
-	size_t nr, cap;
+	uint32_t nr, cap;
 };
 /* For list(), with a struct dev_names. */
 int dev_names_add(const char *name, uint64_t size, void *arg);

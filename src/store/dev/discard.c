@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/bisect.h"
 #include "base/mem.h"
 #include "runtime/xs.h"
 
@@ -76,17 +77,7 @@ end_of(struct block_extent x)
 static uint32_t
 find_locked(const struct discards *d, uint64_t unit)
 {
-	uint32_t lo = 0, hi = d->nr;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (end_of(d->list[mid]) <= unit)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return BISECT(i, 0, d->nr, end_of(d->list[i]) <= unit);
 }
 
 static void

@@ -173,15 +173,8 @@ dev_names_add(const char *name, uint64_t size, void *arg)
 {
 	struct dev_names *n = arg;
 
-	if (n->nr == n->cap) {
-		size_t cap = n->cap == 0 ? 32 : n->cap * 2;
-		void *p = mem_realloc(n->names, cap, sizeof(*n->names));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		n->names = p;
-		n->cap = cap;
-	}
+	if (mem_grow(&n->names, NULL, &n->cap, n->nr + 1, sizeof(*n->names)) != 0)
+		return -DER_NOMEM;
 	strncpy(n->names[n->nr].text, name, sizeof(n->names[n->nr].text) - 1);
 	n->names[n->nr].text[sizeof(n->names[n->nr].text) - 1] = '\0';
 	n->names[n->nr++].size = size;

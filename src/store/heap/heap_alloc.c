@@ -789,15 +789,8 @@ heap_free(struct heap_tx *tx, uint64_t off)
 	} else if (heap_try(heap, desc_at(a, idx), bytes) == NULL) {
 		return own_miss(heap, HEAP_MISS);
 	}
-	if (tx->free_nr == tx->free_cap) {
-		uint32_t cap = tx->free_cap == 0 ? 64 : tx->free_cap * 2;
-		uint64_t *p = mem_realloc(tx->frees, cap, sizeof(*p));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		tx->frees = p;
-		tx->free_cap = cap;
-	}
+	if (mem_grow(&tx->frees, NULL, &tx->free_cap, tx->free_nr + 1, sizeof(*tx->frees)) != 0)
+		return -DER_NOMEM;
 	rc = heap_tx_claim(tx, ranges, bytes);
 	if (rc != 0)
 		return rc;

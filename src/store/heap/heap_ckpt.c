@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compare.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -46,14 +47,6 @@ struct ckpt {
 static const size_t ckpt_buf_bytes = (size_t)(HEAP_DW_NR + 1) * DEV_BLOCK;
 
 /* --- one group --- */
-
-static int
-u32_cmp(const void *a, const void *b)
-{
-	const uint32_t *x = a, *y = b;
-
-	return *x < *y ? -1 : *x > *y;
-}
 
 /* Table blocks that the first nr chosen pages, which are sorted, need. */
 static uint32_t
@@ -84,7 +77,7 @@ choose(struct ckpt *c, uint64_t goal)
 		c->pages[c->page_nr++] = idx;
 		idx = heap_page(heap, idx)->next;
 	}
-	qsort(c->pages, c->page_nr, sizeof(c->pages[0]), u32_cmp);
+	qsort(c->pages, c->page_nr, sizeof(c->pages[0]), compare_u32);
 	/* Those given up for lack of room are chosen next time: they are still dirty. */
 	while (c->page_nr + sums_needed(c) > HEAP_DW_NR)
 		c->page_nr--;

@@ -311,10 +311,6 @@ void heap_ckpt_kick(struct heap *heap);
 void heap_ckpt_arm(struct heap *heap);
 
 /* heap_dw.c */
-struct heap_dw_image {
-	uint32_t blk;
-	const uint8_t *data;
-};
 /* Write the images of buf (header block, then nr blocks of data for blks[]) so that they survive a
  * torn write: first to the double-write area, then in place. Durable on return. */
 int co_fn heap_dw_write(struct heap *heap, uint8_t *buf, const uint32_t *blks, uint32_t nr);

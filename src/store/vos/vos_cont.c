@@ -7,6 +7,7 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_dtx.h"
 
+#include "base/compare.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "store/vos/aggregate/vos_trim.h"
@@ -511,14 +512,6 @@ set_keep_tx(struct vos_tx *t, void *arg)
 	return first_dropped(t->cont, a) != UINT64_MAX ? vos_agg_forget(t) : 0;
 }
 
-static int
-epoch_cmp(const void *x, const void *y)
-{
-	const uint64_t *a = x, *b = y;
-
-	return *a < *b ? -1 : *a > *b;
-}
-
 /* Sort and drop duplicates. */
 static uint32_t
 epochs_normalize(uint64_t *epoch, uint32_t nr)
@@ -526,7 +519,7 @@ epochs_normalize(uint64_t *epoch, uint32_t nr)
 	uint32_t i, out = 0;
 
 	if (nr != 0)
-		qsort(epoch, nr, sizeof(*epoch), epoch_cmp);
+		qsort(epoch, nr, sizeof(*epoch), compare_u64);
 	for (i = 0; i < nr; i++)
 		if (out == 0 || epoch[i] != epoch[out - 1])
 			epoch[out++] = epoch[i];

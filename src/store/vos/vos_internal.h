@@ -127,9 +127,8 @@ struct vos_pool {
 	uint32_t data_thresh;
 	bool mapped;  /* views are the data device's own memory */
 	bool overlap; /* small data are written beside the log record that names them */
-	/* extents that aggregation merged since the pool was opened, and what it copied for that */
+	/* extents that aggregation merged since the pool was opened */
 	uint64_t merged_nr;
-	uint64_t merged_bytes;
 	bool overflows; /* vos_pool_overflow_set() */
 	bool log_from_tier;
 	bool read_only;

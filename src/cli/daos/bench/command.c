@@ -257,7 +257,7 @@ phase_measure(struct run *r, enum phase_idx idx, json_t *result)
 	progress_tell(&r->progress,
 		      (struct progress_count){(r->round * BENCH_WAY_NR + job->way) * PHASE_NR + idx,
 					      (uint64_t)ROUND_NR * BENCH_WAY_NR * PHASE_NR},
-		      clock_now_ns());
+		      monotonic_ns());
 	job->phase = p->name;
 	/* One process would need much longer for the files that these leave. */
 	job->seconds = idx == REMOVE ? TOTAL_PER_PHASE * r->seconds : r->seconds / ROUND_NR;
@@ -368,7 +368,7 @@ time_limit_start(struct run *r)
 	const uint32_t seconds = (uint32_t)MAX(TOTAL_S, TOTAL_PER_PHASE * r->seconds);
 	int rc = watchdog_start(seconds + CLEANUP_S, run_abandon, r);
 
-	r->job.deadline_ns = clock_now_ns() + (uint64_t)(seconds * 1e9);
+	r->job.deadline_ns = monotonic_ns() + (uint64_t)(seconds * 1e9);
 	return rc != 0 ? cli_fail_errno(r->cli, rc, "cannot start a thread") : 0;
 }
 

@@ -44,7 +44,7 @@ job_goes_on(struct bench_job *job)
 {
 	if (end_is_deferred())
 		return job_fail(job, "interrupted");
-	return clock_now_ns() < job->deadline_ns || job_fail(job, BENCH_LATE_TEXT);
+	return monotonic_ns() < job->deadline_ns || job_fail(job, BENCH_LATE_TEXT);
 }
 
 /* --- one process --- */
@@ -183,7 +183,7 @@ workers_run(struct bench_job *job, const char *mount)
 		ok = worker_start(job, i, mount, &workers[i]);
 	for (uint32_t i = 0; ok && i < nr; i++)
 		ok = child_await(job, &workers[i], "ready ", line);
-	begin_ns = clock_now_ns();
+	begin_ns = monotonic_ns();
 	for (uint32_t i = 0; ok && i < nr; i++)
 		(void)send(workers[i].fd, "\n", 1, MSG_NOSIGNAL);
 	job->cpu_s = 0;
@@ -195,7 +195,7 @@ workers_run(struct bench_job *job, const char *mount)
 		job->counts[i] = json_u64(result, "ops");
 		job->cpu_s += json_number_value(json_object_get(result, "cpu_s"));
 	}
-	job->wall_s = (double)(clock_now_ns() - begin_ns) / 1e9;
+	job->wall_s = (double)(monotonic_ns() - begin_ns) / 1e9;
 	children_end(job, workers, nr, ok ? 0 : SIGTERM);
 }
 

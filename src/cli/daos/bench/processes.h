@@ -21,7 +21,7 @@ struct bench_job {
 	uint32_t process_nr;
 	uint64_t
 	    counts[BENCH_PROCESS_MAX]; /* the operations that each may make, and then has made */
-	uint64_t deadline_ns;          /* of clock_now_ns() */
+	uint64_t deadline_ns;          /* of monotonic_ns() */
 	/* results */
 	double wall_s, cpu_s;
 	char error[BENCH_ERROR_LEN]; /* "" after a success */

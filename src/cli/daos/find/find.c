@@ -220,7 +220,7 @@ eval(struct find *k, const struct expr *e, struct dfs_found *f)
 static bool
 refresh_if_doomed(struct find *k, struct dfs_found *f)
 {
-	uint64_t age_ns = clock_now_ns() - k->began_ns;
+	uint64_t age_ns = monotonic_ns() - k->began_ns;
 	ino_t ino = f->st.st_ino;
 
 	k->trial = true;
@@ -317,7 +317,7 @@ find_run(struct cli *cli, struct find *k)
 	k->s.walk.leave = p->deletes ? consider : NULL;
 	k->s.writes = p->deletes;
 	k->s.begin = p->atimes_from_ns != INT64_MAX ? atimes_check : NULL;
-	k->began_ns = clock_now_ns();
+	k->began_ns = monotonic_ns();
 	cli_respond(cli, json_array());
 	return search_run(&k->s, path_nr);
 }

@@ -96,7 +96,7 @@ progress(struct dfs_migration *m)
 	progress_tell(&k->s.progress,
 		      (struct progress_count){.done = k->migrated_nr + k->unchanged_nr,
 					      .bytes = m->copied_bytes},
-		      clock_now_ns());
+		      monotonic_ns());
 	return !end_is_deferred();
 }
 

@@ -96,7 +96,7 @@ walk_progress(struct dfs_walk *w)
 {
 	struct search *s = container_of(w, struct search, walk);
 
-	progress_tell(&s->progress, (struct progress_count){.done = w->scanned_nr}, clock_now_ns());
+	progress_tell(&s->progress, (struct progress_count){.done = w->scanned_nr}, monotonic_ns());
 }
 
 /* A symbolic link at the end of the path is not followed. Returns an errno value. */

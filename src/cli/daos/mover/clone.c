@@ -193,7 +193,7 @@ tell(const struct objects_copy *copy)
 	    .bytes = copy->bytes,
 	};
 
-	progress_tell(&c->progress, count, clock_now_ns());
+	progress_tell(&c->progress, count, monotonic_ns());
 	return end_is_deferred() ? -DER_CANCELED : 0;
 }
 

@@ -19,7 +19,7 @@ enum { FAR_THREAD_FILES = 4 * FS_LANE_NR }; /* a lane has a call, a file and its
 static int
 settings_save(struct run *r, const char *file)
 {
-	json_t *settings = NULL;
+	json_auto_t *settings = NULL;
 	int rc = settings_get(r->src.t.coh, &settings);
 
 	if (rc != 0)
@@ -27,7 +27,6 @@ settings_save(struct run *r, const char *file)
 	errno = EILSEQ;
 	if (json_dump_file(settings, file, JSON_INDENT(2)) != 0)
 		rc = cli_fail_errno(r->cli, errno, "--preserve-props: cannot write %s", file);
-	json_decref(settings);
 	return rc;
 }
 
@@ -70,7 +69,7 @@ containers_prepare(struct run *r)
 {
 	const char *file = cli_value(r->cli, "preserve-props");
 	bool from = r->src.t.opened, to = r->dst.t.connected || r->dst.is_remote;
-	json_t *settings = NULL;
+	json_auto_t *settings = NULL;
 	int rc = 0;
 
 	if (file != NULL && (r->src.is_remote || r->dst.is_remote))
@@ -104,7 +103,6 @@ containers_prepare(struct run *r)
 	if (rc == 0 && settings != NULL && !r->dst.is_remote &&
 	    (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
 		rc = cli_fail_der(r->cli, rc, "failed to set the attributes of %s", r->dst.text);
-	json_decref(settings);
 	return rc;
 }
 

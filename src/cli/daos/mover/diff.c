@@ -123,7 +123,7 @@ tell(void *arg, uint64_t entry_nr)
 {
 	struct differ *d = arg;
 
-	progress_tell(&d->progress, (struct progress_count){.done = entry_nr}, clock_now_ns());
+	progress_tell(&d->progress, (struct progress_count){.done = entry_nr}, monotonic_ns());
 	return end_is_deferred() ? ECANCELED : 0;
 }
 

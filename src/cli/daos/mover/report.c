@@ -278,7 +278,7 @@ copy_progress(struct copy *c, uint64_t total_nr, uint64_t total_bytes)
 	};
 
 	pthread_mutex_lock(&c->report_lock);
-	progress_tell(&c->progress, count, clock_now_ns());
+	progress_tell(&c->progress, count, monotonic_ns());
 	pthread_mutex_unlock(&c->report_lock);
 	if (c->tick != NULL)
 		c->tick(c);

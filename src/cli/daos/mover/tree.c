@@ -28,6 +28,7 @@
 #include "cli/daos/mover/s3/s3.h"
 #include "cli/daos/mover/side.h"
 #include "client/lib/for_dfs.h"
+#include "runtime/os_clock.h"
 
 enum {
 	TICK_MS = 250,
@@ -743,10 +744,7 @@ watch(struct tree *t)
 	for (uint64_t tick = 1; !t->ended; tick++) {
 		struct timespec until;
 
-		clock_gettime(CLOCK_MONOTONIC, &until);
-		until.tv_nsec += TICK_MS * 1000000L;
-		until.tv_sec += until.tv_nsec / 1000000000;
-		until.tv_nsec %= 1000000000;
+		until = os_clock_after(CLOCK_MONOTONIC, TICK_MS * 1000000L);
 		pthread_mutex_lock(&t->lock);
 		if (!t->ended)
 			pthread_cond_timedwait(&t->end, &t->lock, &until);

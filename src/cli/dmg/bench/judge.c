@@ -6,6 +6,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/compare.h"
 #include "base/err.h"
 #include "client/cmdline/json_fields.h"
 
@@ -48,14 +49,6 @@ bench_value_text(const json_t *item, const char *key, char text[BYTES_STR_LEN])
 
 /* --- what is typical --- */
 
-static int
-value_compare(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 /* Of two values in the middle, the better one counts. */
 static json_t *
 medians_of(const json_t *items)
@@ -71,7 +64,7 @@ medians_of(const json_t *items)
 			values[nr] = json_u64(json_array_get(items, i), m->key);
 			nr += values[nr] > 0;
 		}
-		qsort(values, nr, sizeof(*values), value_compare);
+		qsort(values, nr, sizeof(*values), compare_u64);
 		if (nr > 1)
 			json_object_set_new(
 			    medians, m->key,

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "cli/dmg/bench/bench.h"
+#include "runtime/os_clock.h"
 
 enum {
 	RANK_TEXT_LEN = 24,
@@ -20,18 +21,9 @@ enum {
 };
 
 static uint64_t
-clock_ns(clockid_t clock)
-{
-	struct timespec now;
-
-	clock_gettime(clock, &now);
-	return now.tv_sec * 1000000000ull + now.tv_nsec;
-}
-
-static uint64_t
 now_ms(void)
 {
-	return clock_ns(CLOCK_MONOTONIC) / 1000000;
+	return os_clock_ns(CLOCK_MONOTONIC) / 1000000;
 }
 
 static const char *
@@ -229,9 +221,9 @@ bench_step(struct bench *b, Bench__Step step, json_t *work, json_t *results)
 	static const uint64_t rate_nrs[] = {
 	    [BENCH__STEP__DRIVES] = 3, [BENCH__STEP__LINK] = 1, [BENCH__STEP__WHOLE] = 2};
 	uint64_t wait_ms = rate_nrs[step] * b->time_ms + LATE_MS;
-	json_auto_t *req =
-	    json_pack("{s:I,s:i,s:i,s:O,s:O}", "id", (json_int_t)clock_ns(CLOCK_REALTIME), "step",
-		      (int)step, "time_ms", (int)b->time_ms, "work", work, "engines", b->engines);
+	json_auto_t *req = json_pack(
+	    "{s:I,s:i,s:i,s:O,s:O}", "id", (json_int_t)os_clock_ns(CLOCK_REALTIME), "step",
+	    (int)step, "time_ms", (int)b->time_ms, "work", work, "engines", b->engines);
 	int rc;
 
 	if (json_object_size(work) == 0)

@@ -78,15 +78,8 @@ struct gather {
 static int
 run_add(struct run **runs, uint32_t *nr, uint32_t *max, uint32_t iod, uint64_t off, uint64_t len)
 {
-	if (*nr == *max) {
-		uint32_t more = *max == 0 ? 32 : *max * 2;
-		struct run *p = mem_realloc(*runs, more, sizeof(*p));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		*runs = p;
-		*max = more;
-	}
+	if (mem_grow(runs, NULL, max, *nr + 1, sizeof(**runs)) != 0)
+		return -DER_NOMEM;
 	(*runs)[(*nr)++] = (struct run){.iod = iod, .off = off, .len = len};
 	return 0;
 }

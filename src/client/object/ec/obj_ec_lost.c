@@ -18,6 +18,7 @@
 
 #include <stdlib.h>
 
+#include "base/bisect.h"
 #include "base/cleanup.h"
 #include "base/ec.h"
 #include "base/err.h"
@@ -134,19 +135,9 @@ static const struct stripe *
 stripe_of(const struct ec_lost *lost, const daos_recx_t *cell)
 {
 	uint64_t nr = ec_stripe_of(&lost->obj->ec, cell->rx_idx);
-	uint32_t lo = 0, hi = lost->stripe_nr;
+	uint32_t pos = BISECT(i, 0, lost->stripe_nr, lost->stripe[i].nr < nr);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (lost->stripe[mid].nr == nr)
-			return &lost->stripe[mid];
-		if (lost->stripe[mid].nr < nr)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+	return pos < lost->stripe_nr && lost->stripe[pos].nr == nr ? &lost->stripe[pos] : NULL;
 }
 
 bool

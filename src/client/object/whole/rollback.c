@@ -28,6 +28,7 @@
 #include <daos_cont.h>
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "base/usage.h"
@@ -190,16 +191,9 @@ static daos_recx_t
 extents_next(const struct obj_extents *x, const daos_recx_t *recx, bool *ret_in)
 {
 	uint64_t end = recx->rx_idx + recx->rx_nr, stop = end;
-	uint32_t lo = 0, hi = x->nr;
+	/* the first extent that ends behind the start */
+	uint32_t lo = BISECT(i, 0, x->nr, x->recx[i].rx_idx + x->recx[i].rx_nr <= recx->rx_idx);
 
-	while (lo < hi) { /* the first extent that ends behind the start */
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (x->recx[mid].rx_idx + x->recx[mid].rx_nr <= recx->rx_idx)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	*ret_in = lo < x->nr && x->recx[lo].rx_idx <= recx->rx_idx;
 	if (*ret_in)
 		stop = x->recx[lo].rx_idx + x->recx[lo].rx_nr;

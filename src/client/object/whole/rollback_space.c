@@ -14,6 +14,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/mem.h"
 #include "base/usage.h"
 #include "client/cont/cont.h"
@@ -101,27 +102,14 @@ demand_destroy(struct demand *d)
 static struct reserved_target *
 target_get(struct demand *d, const struct obj_target *t)
 {
-	uint32_t lo = 0, hi = d->nr;
+	struct reserved_target *v = d->targets;
+	uint32_t lo =
+	    BISECT(i, 0, d->nr, v[i].rank != t->rank ? v[i].rank < t->rank : v[i].index < t->index);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-		struct reserved_target *at = &d->targets[mid];
-
-		if (at->rank == t->rank && at->index == t->index)
-			return at;
-		if (at->rank != t->rank ? at->rank < t->rank : at->index < t->index)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	if (d->nr == d->room) {
-		void *more = mem_realloc(d->targets, 2 * d->room + 16, sizeof(*d->targets));
-
-		if (more == NULL)
-			return NULL;
-		d->targets = more;
-		d->room = 2 * d->room + 16;
-	}
+	if (lo < d->nr && v[lo].rank == t->rank && v[lo].index == t->index)
+		return &v[lo];
+	if (mem_grow(&d->targets, NULL, &d->room, d->nr + 1, sizeof(*d->targets)) != 0)
+		return NULL;
 	memmove(&d->targets[lo + 1], &d->targets[lo], (d->nr++ - lo) * sizeof(*d->targets));
 	d->targets[lo] = (struct reserved_target){.rank = t->rank, .index = t->index};
 	return &d->targets[lo];

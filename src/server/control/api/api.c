@@ -136,13 +136,12 @@ static enum MHD_Result
 send_answer(const struct api *api, struct MHD_Connection *conn, unsigned code, int status,
 	    const char *error, json_t *response)
 {
-	json_t *doc =
+	json_auto_t *doc =
 	    json_pack("{s:i,s:o,s:o,s:s}", "status", status, "error",
 		      status == 0 ? json_null() : cli_json_text(error), "response",
 		      response == NULL ? json_null() : response, "system", api->c.conf->name);
 	char *text = json_dumps(doc, JSON_COMPACT);
 
-	json_decref(doc);
 	if (text == NULL)
 		return MHD_NO;
 	return send_body(conn, code, "application/json", text, strlen(text), NULL);

@@ -2,7 +2,6 @@
 #include "server/control/api/api_bench.h"
 
 #include <sys/param.h>
-#include <time.h>
 
 #include <daos_errno.h>
 
@@ -12,6 +11,7 @@
 #include "proto/bench.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "runtime/os_clock.h"
 #include "server/control/api/api_internal.h"
 
 enum { PEER_MAX = 16, RANK_TEXT_LEN = 12, LATE_MS = 500 };
@@ -123,24 +123,15 @@ result_json(const struct conf_engine *conf, const Bench__Result *r)
 			 "write_busy", (int)r->write_busy, "read_busy", (int)r->read_busy);
 }
 
-static uint64_t
-now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000ull + now.tv_nsec / 1000000;
-}
-
 static int
 engines_ask(struct call *call, bool for_results)
 {
 	const struct api_conf *c = &call->api->c;
-	uint64_t end_ms = now_ms() + u64_of(call, "wait_ms");
+	uint64_t end_ms = monotonic_ms() + u64_of(call, "wait_ms");
 
 	call->response = json_object();
 	for (uint32_t i = 0; i < sup_engine_nr(c->sup); i++) {
-		uint64_t now = now_ms();
+		uint64_t now = monotonic_ms();
 		Bench__Result *result = NULL;
 		char rank[RANK_TEXT_LEN];
 		struct sup_engine e;

@@ -14,6 +14,7 @@
 #include "client/cmdline/times.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "runtime/os_clock.h"
 #include "server/control/health/health.h"
 #include "server/mgmt/history/record.h"
 
@@ -24,15 +25,6 @@ struct change {
 	uint64_t begun_ms; /* monotonic */
 	struct change_record record;
 };
-
-static uint64_t
-monotonic_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000ull + now.tv_nsec / 1000000;
-}
 
 /* --- describing a call --- */
 

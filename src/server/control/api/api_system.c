@@ -139,7 +139,7 @@ members_ms(const struct api *api, const Mgmt__SystemQueryRep *rep)
 static void
 servers_remember(struct peers *peers, const Mgmt__SystemQueryRep *rep)
 {
-	json_t *servers = json_array(), *seen = json_object();
+	json_auto_t *servers = json_array(), *seen = json_object();
 
 	for (size_t i = 0; i < rep->n_ranks; i++) {
 		const char *addr = rep->ranks[i]->control_addr;
@@ -149,8 +149,6 @@ servers_remember(struct peers *peers, const Mgmt__SystemQueryRep *rep)
 			json_array_append_new(servers, json_string(addr));
 	}
 	peers_set_servers(peers, servers);
-	json_decref(servers);
-	json_decref(seen);
 }
 
 /* For other servers (peers.h). It needs no management service. */

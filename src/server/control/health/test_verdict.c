@@ -33,8 +33,8 @@ check(int rc, const char *states, const char *expected)
 	findings = verdict_of_own(system, rc, no_system);
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		snprintf(found + strlen(found), sizeof(found) - strlen(found), "%s %s;",
-			 text_at(json_array_get(findings, i), "kind"),
-			 text_at(json_array_get(findings, i), "command"));
+			 json_str(json_array_get(findings, i), "kind"),
+			 json_str(json_array_get(findings, i), "command"));
 	assert_string_equal(found, expected);
 }
 

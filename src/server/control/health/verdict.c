@@ -40,7 +40,7 @@ state_of(const json_t *member)
 {
 	uint32_t state = STATE_NR - 1;
 
-	while (state > 0 && strcmp(text_at(member, "state"), state_names[state]) != 0)
+	while (state > 0 && strcmp(json_str(member, "state"), state_names[state]) != 0)
 		state--;
 	return state;
 }
@@ -132,7 +132,7 @@ verdict_of_own(const json_t *system, int rc, bool no_system)
 static void
 original_explain(const struct api *api, json_t *finding)
 {
-	if (strcmp(text_at(finding, "kind"), "server_empty") != 0)
+	if (strcmp(json_str(finding, "kind"), "server_empty") != 0)
 		return;
 	for (uint32_t i = 0; i < sup_engine_nr(api->c.sup); i++) {
 		const char *dir = api->c.conf->engines[i].scm_mount;

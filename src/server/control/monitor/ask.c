@@ -4,7 +4,6 @@
  */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <daos_pool.h>
 
@@ -18,23 +17,6 @@ enum {
 	ROUND_MS = 2000, /* after it, no further engine is asked */
 	POOLS_MS = 1000, /* for all pools together */
 };
-
-uint64_t
-clock_ms(clockid_t clock)
-{
-	struct timespec now;
-
-	clock_gettime(clock, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-const char *
-text_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text != NULL ? text : "";
-}
 
 /* --- engines --- */
 
@@ -65,7 +47,7 @@ round_work(void *arg)
 	uint32_t idx;
 
 	while ((idx = atomic_fetch_add(&round->next, 1)) < round->nr &&
-	       clock_ms(CLOCK_MONOTONIC) < round->deadline_ms)
+	       monotonic_ms() < round->deadline_ms)
 		if (round->answers[idx].uri[0] != '\0')
 			engine_ask(round, &round->answers[idx]);
 	return NULL;
@@ -74,7 +56,7 @@ round_work(void *arg)
 void
 round_begin(struct engine_round *round)
 {
-	round->deadline_ms = clock_ms(CLOCK_MONOTONIC) + ROUND_MS;
+	round->deadline_ms = monotonic_ms() + ROUND_MS;
 	while (round->thread_nr < ASK_THREAD_MAX && round->thread_nr < round->nr &&
 	       pthread_create(&round->threads[round->thread_nr], NULL, round_work, round) == 0)
 		round->thread_nr++;
@@ -129,7 +111,7 @@ pool_ask(struct session *s, const Mgmt__PoolInfo *info, uint64_t mask, uint64_t 
 {
 	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
 	Mgmt__PoolQueryRep *rep = NULL;
-	uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
+	uint64_t now_ms = monotonic_ms();
 	char uuid[37];
 
 	uuid_text(&info->uuid, uuid);
@@ -148,7 +130,7 @@ Mgmt__PoolQueryRep **
 ask_pools(struct api *api, const Mgmt__PoolListRep *list, bool space)
 {
 	Mgmt__PoolQueryRep **pools = calloc(list->n_pools + 1, sizeof(Mgmt__PoolQueryRep *));
-	uint64_t deadline_ms = clock_ms(CLOCK_MONOTONIC) + POOLS_MS;
+	uint64_t deadline_ms = monotonic_ms() + POOLS_MS;
 	struct call call = {.api = api};
 	struct session *s = NULL;
 	size_t nr = 0;

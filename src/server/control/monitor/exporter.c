@@ -11,6 +11,7 @@
 #include <daos_errno.h>
 #include <daos_pool.h>
 
+#include "base/text_file.h"
 #include "client/health/show.h"
 #include "client/metrics/prom.h"
 #include "proto/mgmt_defs.h"
@@ -72,16 +73,10 @@ label_engine(struct prom_labels *labels, const struct scrape *s, uint32_t idx)
 static uint64_t
 resident_bytes(int pid)
 {
-	char path[64], line[128] = "";
-	const char *second;
-	FILE *file;
+	char line[128];
+	const char *second =
+	    strchr(text_file_value(line, sizeof(line), "", "/proc/%d/statm", pid), ' ');
 
-	snprintf(path, sizeof(path), "/proc/%d/statm", pid);
-	file = fopen(path, "re");
-	if (file == NULL)
-		return 0;
-	second = fgets(line, sizeof(line), file) != NULL ? strchr(line, ' ') : NULL;
-	fclose(file);
 	return second != NULL ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 
@@ -212,7 +207,7 @@ next_shard(const struct scrape *s, struct cursor *at)
 			return false;
 	at->shard = at->target->shards[at->shard_nr++];
 	uuid_text(&at->shard->pool, uuid);
-	label = text_at(s->labels, uuid);
+	label = json_str(s->labels, uuid);
 	label_target(s, at);
 	prom_label(&at->labels, "pool", label[0] != '\0' ? label : uuid);
 	return true;
@@ -359,13 +354,13 @@ ranks_write(FILE *out, const json_t *system)
 
 			prom_label_number(&labels, "rank", number_at(member, "rank"));
 			if (info) {
-				prom_label(&labels, "state", text_at(member, "state"));
-				prom_label(&labels, "server", text_at(member, "addr"));
+				prom_label(&labels, "state", json_str(member, "state"));
+				prom_label(&labels, "server", json_str(member, "addr"));
 				prom_label(&labels, "fault_domain",
-					   text_at(member, "fault_domain"));
+					   json_str(member, "fault_domain"));
 			}
 			prom_sample(out, metrics[info][0], &labels,
-				    info || strcmp(text_at(member, "state"), "joined") == 0);
+				    info || strcmp(json_str(member, "state"), "joined") == 0);
 		}
 	}
 }
@@ -386,7 +381,7 @@ findings_write(FILE *out, const json_t *findings)
 		struct prom_labels labels = {0};
 
 		for (size_t k = 0; k < COUNT(keys); k++)
-			prom_label(&labels, keys[k], text_at(finding, keys[k]));
+			prom_label(&labels, keys[k], json_str(finding, keys[k]));
 		prom_sample(out, name, &labels, 1);
 	}
 }

@@ -35,16 +35,16 @@ sample_write(FILE *out, const char *metric, const char *member, const json_t *ro
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		const json_t *other = json_array_get(rows, i);
 
-		if (strcmp(text_at(row, "job"), text_at(other, "job")) != 0 ||
-		    strcmp(text_at(row, "user"), text_at(other, "user")) != 0)
+		if (strcmp(json_str(row, "job"), json_str(other, "job")) != 0 ||
+		    strcmp(json_str(row, "user"), json_str(other, "user")) != 0)
 			continue;
 		if (i < idx)
 			return;
 		sum += json_number_value(json_object_get(other, member));
 	}
-	prom_label(&labels, "jobid", text_at(row, "job"));
+	prom_label(&labels, "jobid", json_str(row, "job"));
 	if (json_object_get(row, "user") != NULL)
-		prom_label(&labels, "user", text_at(row, "user"));
+		prom_label(&labels, "user", json_str(row, "user"));
 	prom_sample(out, metric, &labels, (uint64_t)sum);
 }
 

@@ -5,8 +5,10 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "client/cmdline/json_fields.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/metrics/op_stats.h"
+#include "runtime/os_clock.h"
 #include "server/control/api/api_internal.h"
 
 /* --- ask.c --- */
@@ -44,8 +46,6 @@ void pools_free(Mgmt__PoolQueryRep **pools);
 /* Return the answer of the method system-query, with the findings. */
 json_t *ask_system(struct api *api);
 
-uint64_t clock_ms(clockid_t clock);
-const char *text_at(const json_t *object, const char *key); /* "" if absent */
 static inline json_int_t
 number_at(const json_t *object, const char *key)
 {

@@ -99,8 +99,8 @@ void
 rates_sample(struct rates *rates, json_t *ranks, const struct engine_answer *answers)
 {
 	struct rank_counts *counts = calloc(json_array_size(ranks) + 1, sizeof(*counts));
-	uint64_t now_ms = clock_ms(CLOCK_MONOTONIC), ms = now_ms - rates->sampled_ms;
-	json_int_t time_ms = (json_int_t)clock_ms(CLOCK_REALTIME);
+	uint64_t now_ms = monotonic_ms(), ms = now_ms - rates->sampled_ms;
+	json_int_t time_ms = (json_int_t)(os_clock_ns(CLOCK_REALTIME) / 1000000);
 	bool continues = rates->ranks != NULL && ms > 0 && ms <= GAP_MAX_MS;
 	struct rank_counts sum = {0};
 	uint32_t nr = 0;

@@ -35,7 +35,7 @@ may_run(const json_t *member)
 	static const char *const states[] = {"joined", "ready", "unresponsive", "excluded"};
 
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
-		if (strcmp(text_at(member, "state"), states[i]) == 0)
+		if (strcmp(json_str(member, "state"), states[i]) == 0)
 			return true;
 	return false;
 }
@@ -97,8 +97,8 @@ rank_json(const json_t *system, const json_t *member, const struct engine_answer
 	}
 	return json_pack(
 	    "{s:I,s:s,s:s,s:s,s:s,s:I,s:b,s:b,s:b,s:b,s:I,s:I,s:O?,s:o}", "rank", rank, "state",
-	    text_at(member, "state"), "reason", text_at(member, "info"), "server",
-	    text_at(member, "addr"), "fault_domain", text_at(member, "fault_domain"), "targets",
+	    json_str(member, "state"), "reason", json_str(member, "info"), "server",
+	    json_str(member, "addr"), "fault_domain", json_str(member, "fault_domain"), "targets",
 	    target_nr, "replica", is_listed(json_object_get(system, "replicas"), rank), "leader",
 	    number_at(system, "leader") == rank, "silent", answer->silent, "device_fault",
 	    reply != NULL && reply->withdrawn, "failed_targets", failed_nr, "lost_values", lost_nr,
@@ -196,7 +196,7 @@ document_make(struct status *status, struct api *api)
 	for (uint32_t i = 0; i < round.nr; i++)
 		if (may_run(json_array_get(members, i)))
 			snprintf(answers[i].uri, RPC_URI_MAX, "%s",
-				 text_at(json_array_get(members, i), "fabric_uri"));
+				 json_str(json_array_get(members, i), "fabric_uri"));
 	round_begin(&round);
 	pools = service_up ? pools_json(api) : json_null();
 	round_wait(&round);
@@ -209,9 +209,9 @@ document_make(struct status *status, struct api *api)
 	round_fini(&round);
 	doc = json_pack("{s:s,s:s,s:s,s:I,s:b,s:o,s:o,s:O,s:O}", "system", api->c.conf->name,
 			"server", api->c.control_addr, "version", DAOS_VERSION_STR, "time_ms",
-			(json_int_t)clock_ms(CLOCK_REALTIME), "service_up", service_up, "ranks",
-			ranks, "pools", pools, "history", status->rates.history, "events",
-			status->events);
+			(json_int_t)(os_clock_ns(CLOCK_REALTIME) / 1000000), "service_up",
+			service_up, "ranks", ranks, "pools", pools, "history",
+			status->rates.history, "events", status->events);
 	json_object_set_new(doc, "release", json_string(RELEASE_NAME));
 	json_object_set(doc, "client_nodes",
 			json_object_get(system, "client_nodes") ?: json_null());
@@ -230,10 +230,10 @@ status_write(struct status *status, struct api *api, FILE *out)
 	int rc = 0;
 
 	pthread_mutex_lock(&status->lock);
-	if (status->text == NULL || clock_ms(CLOCK_MONOTONIC) - status->made_ms >= FRESH_MS) {
+	if (status->text == NULL || monotonic_ms() - status->made_ms >= FRESH_MS) {
 		free(status->text);
 		status->text = document_make(status, api);
-		status->made_ms = clock_ms(CLOCK_MONOTONIC);
+		status->made_ms = monotonic_ms();
 	}
 	if (status->text != NULL)
 		fputs(status->text, out);

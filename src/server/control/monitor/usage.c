@@ -26,7 +26,7 @@ rows_get(struct api *api)
 static bool
 is_kind(const json_t *row, enum quota_kind kind)
 {
-	return strcmp(text_at(row, "type"), quota_kind_name(kind)) == 0;
+	return strcmp(json_str(row, "type"), quota_kind_name(kind)) == 0;
 }
 
 static bool
@@ -68,10 +68,10 @@ fullest_write(FILE *out, const json_t *rows)
 
 			if (is_kind(row, kind) && used_part(row) > most)
 				most = used_part(row);
-			if (most < 0 || strcmp(text_at(row, "pool"),
-					       text_at(json_array_get(rows, i + 1), "pool")) == 0)
+			if (most < 0 || strcmp(json_str(row, "pool"),
+					       json_str(json_array_get(rows, i + 1), "pool")) == 0)
 				continue;
-			prom_label(&labels, "pool", text_at(row, "pool"));
+			prom_label(&labels, "pool", json_str(row, "pool"));
 			prom_label(&labels, "type", quota_kind_name(kind));
 			prom_sample(out, name, &labels, (uint64_t)(most * 100));
 			most = -1;
@@ -99,13 +99,13 @@ usage_write(FILE *out, struct api *api)
 			if (!may_name(api, row) ||
 			    !json_is_integer(json_object_get(row, metrics[m][1])))
 				continue;
-			prom_label(&labels, "pool", text_at(row, "pool"));
-			prom_label(&labels, "type", text_at(row, "type"));
+			prom_label(&labels, "pool", json_str(row, "pool"));
+			prom_label(&labels, "type", json_str(row, "type"));
 			if (is_kind(row, QUOTA_PROJECT)) {
-				prom_label(&labels, "container", text_at(row, "container"));
+				prom_label(&labels, "container", json_str(row, "container"));
 				prom_label_number(&labels, "project", number_at(row, "project"));
 			}
-			prom_label(&labels, "name", text_at(row, "name"));
+			prom_label(&labels, "name", json_str(row, "name"));
 			prom_sample(out, metrics[m][0], &labels, number_at(row, metrics[m][1]));
 		}
 	}

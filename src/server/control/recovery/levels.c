@@ -7,6 +7,7 @@
 
 #include <daos_errno.h>
 
+#include "base/text_file.h"
 #include "proto/conversion.h"
 #include "server/control/recovery/survey.h"
 #include "server/mgmt/conversion/old_rules.h"
@@ -14,17 +15,10 @@
 static bool
 parent_is_server(void)
 {
-	char path[64], name[32] = "";
-	FILE *file;
+	char name[32];
 
-	snprintf(path, sizeof(path), "/proc/%d/comm", (int)getppid());
-	file = fopen(path, "re");
-	if (file == NULL)
-		return false;
-	if (fgets(name, sizeof(name), file) == NULL)
-		name[0] = '\0';
-	fclose(file);
-	return strcmp(name, "daos_server\n") == 0;
+	text_file_value(name, sizeof(name), "", "/proc/%d/comm", (int)getppid());
+	return strcmp(name, "daos_server") == 0;
 }
 
 static void

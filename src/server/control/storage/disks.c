@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/text_file.h"
 #include "server/control/storage/disks.h"
 
 enum { VALUE_LEN = 256, SECTOR_BYTES = 512, VMD_DEPTH_MAX = 6 /* levels of bridges and drives */ };
@@ -45,21 +46,7 @@ any_match(const char *dir, const char *pattern)
 static const char *
 value_of(const char *dir, const char *name, const char *prefix, char value[VALUE_LEN])
 {
-	char path[PATH_MAX], line[VALUE_LEN];
-	size_t len = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	f = fopen(path, "re");
-	while (f != NULL && len == 0 && fgets(line, sizeof(line), f) != NULL)
-		if (strncmp(line, prefix, strlen(prefix)) == 0)
-			len = snprintf(value, VALUE_LEN, "%s", line + strlen(prefix));
-	if (f != NULL)
-		fclose(f);
-	while (len > 0 && strchr(" \n", value[len - 1]) != NULL)
-		len--;
-	value[len] = '\0';
-	return value;
+	return text_file_value(value, VALUE_LEN, prefix, "%s/%s", dir, name);
 }
 
 static json_int_t

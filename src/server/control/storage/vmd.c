@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "client/cmdline/json_fields.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/engine/storage/mirror_file.h"
@@ -32,15 +33,6 @@ recorded_behind(const struct conf_engine *e, const char *address)
 	return names;
 }
 
-static bool
-contains(const json_t *names, const json_t *name)
-{
-	for (size_t i = 0; i < json_array_size(names); i++)
-		if (json_equal(json_array_get(names, i), name))
-			return true;
-	return false;
-}
-
 /* A drive in another slot takes the place of a recorded one that is gone. */
 static json_t *
 drives_behind(const struct conf_engine *e, const char *address)
@@ -50,8 +42,8 @@ drives_behind(const struct conf_engine *e, const char *address)
 
 	for (size_t i = 0; i < json_array_size(recorded); i++)
 		for (size_t k = 0; k < json_array_size(present); k++)
-			if (!contains(present, json_array_get(recorded, i)) &&
-			    !contains(recorded, json_array_get(present, k)))
+			if (!json_array_has(present, json_array_get(recorded, i)) &&
+			    !json_array_has(recorded, json_array_get(present, k)))
 				json_array_set(recorded, i, json_array_get(present, k));
 	return json_incref(json_array_size(recorded) > 0 ? recorded : present);
 }

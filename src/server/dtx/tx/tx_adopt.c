@@ -335,7 +335,6 @@ decide(struct orphan *o)
 	/* Damage here is no reason for the others to wait, as in dtx_adopt.c. */
 	if (rc != 0 && rc != -DER_CSUM)
 		return rc;
-	svc->stats.adopted_nr += rc == 0 && !o->begun_here;
 	if (fate != FATE_COMMIT)
 		return rc;
 	svc->ops->wrote(svc->ops_arg, o->cont);

@@ -184,7 +184,6 @@ member_prepare(struct member *m)
 	if (rc == 0)
 		rc = dtx_peer(at->svc, at->tx->c.cont, m->part->target_id, &peer);
 	if (rc == 0) {
-		at->svc->stats.forward_nr++;
 		rc = msg_send(m, peer, &msg, &list);
 		rpc_peer_put(peer);
 	}
@@ -376,7 +375,6 @@ decide(struct attempt *at)
 	dtx_log_state(&vref, "committed by its coordinator", rc);
 	if (rc != 0)
 		return -DER_AGAIN;
-	svc->stats.led_nr++;
 	svc->ops->wrote(svc->ops_arg, c->cont);
 	for (uint32_t i = 0; i < at->tx->plan->nr; i++)
 		if (keeps(&at->members[i]))

@@ -305,7 +305,6 @@ decide(struct dtx_svc *svc, struct orphan *o, struct vos_cont *vos, uint32_t map
 	/* It is decided, also if our index is damaged there: the others shall not wait for us. */
 	if (rc != 0 && rc != -DER_CSUM)
 		return rc;
-	svc->stats.adopted_nr += rc == 0;
 	if (fate != FATE_COMMIT)
 		return rc;
 	svc->ops->wrote(svc->ops_arg, o->cont);

@@ -223,7 +223,6 @@ member_start(struct member *m, struct rpc_peer *peer)
 	uint32_t tail_nr = 64;
 	int rc;
 
-	at->svc->stats.forward_nr++;
 	head.shard = m->shard;
 	head.epoch = c->epoch;
 	codec_wr_init(&w, RPC_INLINE_MAX);
@@ -538,7 +537,6 @@ decide(struct attempt *at)
 	log_debug(CHANGE_F ": committed by its leader, " SHARD_F, CHANGE_P(&ref, ref.epoch),
 		  SHARD_P(at->c->head->oid, at->c->head->shard));
 	at->held = 0;
-	svc->stats.led_nr++;
 	if (at->c->opc != OPC_EC_FOLD)
 		cont_note_change(at->c->cont, at->c->head->oid);
 	svc->ops->wrote(svc->ops_arg, at->c->cont);

@@ -273,7 +273,6 @@ ask_leader(struct dtx_svc *svc, struct cont_shard *cont, struct found *f, uint32
 		return -DER_AGAIN;
 	/* "Forgotten" would not mean "committed" for an attempt from before an absence. */
 	INVARIANT(!f->stale[i]);
-	svc->stats.settled_nr++;
 	if (dtx_is_self(svc, cont, leader))
 		return dtx_state_of(svc, cont, &f->refs[i], ret_state);
 	rc = dtx_resolve_call(svc, cont, leader, DTX_ASK, &f->refs[i], 1, f->map_ver, deadline,

@@ -14,8 +14,10 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/compare.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "base/text_file.h"
 #include "proto/opcodes.h"
 #include "proto/transfer.pb-c.h"
 #include "server/engine/bench/bench_internal.h"
@@ -201,14 +203,6 @@ rate_measure(void *arg)
 
 /* --- latencies --- */
 
-static int
-sample_compare(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 static int co_fn
 latency_measure(void *arg)
 {
@@ -233,7 +227,7 @@ latency_measure(void *arg)
 		samples[nr++] = now_ns() - begin_ns;
 	} while (nr < SAMPLE_MAX && goes_on(s));
 	dev_buf_free(buf, DEV_BLOCK);
-	qsort(samples, nr, sizeof(*samples), sample_compare);
+	qsort(samples, nr, sizeof(*samples), compare_u64);
 	/* On a busy machine the median would show the scheduler. */
 	*(write ? &f->drive->msg.write_ns : &f->drive->msg.read_ns) = samples[nr / 4];
 	return 0;
@@ -245,16 +239,12 @@ latency_measure(void *arg)
 static uint64_t
 busy_ns(void)
 {
-	FILE *stats = fopen("/proc/thread-self/schedstat", "re");
 	struct rusage use = {0};
-	uint64_t wait_ns = 0;
+	uint64_t wait_ns;
 	char line[80];
 
-	if (stats != NULL) {
-		if (fgets(line, sizeof(line), stats) != NULL)
-			wait_ns = strtoull(line + strcspn(line, " "), NULL, 10);
-		fclose(stats);
-	}
+	text_file_value(line, sizeof(line), "", "/proc/thread-self/schedstat");
+	wait_ns = strtoull(line + strcspn(line, " "), NULL, 10);
 	getrusage(RUSAGE_THREAD, &use);
 	return wait_ns + (use.ru_utime.tv_sec + use.ru_stime.tv_sec) * 1000000000ull +
 	       (use.ru_utime.tv_usec + use.ru_stime.tv_usec) * 1000ull;

@@ -351,15 +351,8 @@ sb_pool_add(struct superblock *sb, const struct sb_pool *pool)
 		return -DER_EXIST;
 	if (sb->pool_nr >= SB_POOL_MAX)
 		return -DER_NOSPACE;
-	if (sb->pool_nr == sb->pool_cap) {
-		uint32_t cap = sb->pool_cap == 0 ? 8 : sb->pool_cap * 2;
-		struct sb_pool *p = mem_realloc(sb->pools, cap, sizeof(*p));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		sb->pools = p;
-		sb->pool_cap = cap;
-	}
+	if (mem_grow(&sb->pools, NULL, &sb->pool_cap, sb->pool_nr + 1, sizeof(*sb->pools)) != 0)
+		return -DER_NOMEM;
 	sb->pools[sb->pool_nr++] = *pool;
 	return 0;
 }

@@ -5,6 +5,7 @@
  */
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "server/mgmt/health/health.h"
 
 /* Functions that explain why a rank is out of service come before health_rank_states(). */
@@ -43,16 +44,8 @@ static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) 
 struct health_rank *
 health_rank(const struct health *h, uint32_t rank)
 {
-	uint32_t lo = 0, hi = h->st->rank_nr;
+	uint32_t lo = BISECT(i, 0, h->st->rank_nr, h->ranks[i].rank->rank < rank);
 
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (h->ranks[mid].rank->rank < rank)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	return lo < h->st->rank_nr && h->ranks[lo].rank->rank == rank ? &h->ranks[lo] : NULL;
 }
 

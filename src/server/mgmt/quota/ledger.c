@@ -13,6 +13,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/mem.h"
 #include "cluster/map/rule.h"
 #include "proto/leases.h"
@@ -344,17 +345,7 @@ ledger_find(const struct ledger *l, const struct st_cont *cont, uint32_t project
 static uint32_t
 share_pos(const struct account *a, uint32_t rank)
 {
-	uint32_t lo = 0, hi = a->share_nr;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (a->shares[mid].rank < rank)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return BISECT(i, 0, a->share_nr, a->shares[i].rank < rank);
 }
 
 int

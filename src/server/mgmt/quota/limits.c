@@ -7,6 +7,7 @@
 
 #include "server/mgmt/quota/limits.h"
 
+#include "base/bisect.h"
 #include "base/usage.h"
 #include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
@@ -25,17 +26,7 @@ limit_cmp(const struct st_limit *l, uint32_t kind, uint32_t project, const char 
 static uint32_t
 limit_pos(const struct st_limits *l, uint32_t kind, uint32_t project, const char *name)
 {
-	uint32_t lo = 0, hi = l->nr;
-
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (limit_cmp(&l->v[mid], kind, project, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return BISECT(i, 0, l->nr, limit_cmp(&l->v[i], kind, project, name) < 0);
 }
 
 struct st_limit *

@@ -15,6 +15,7 @@
 
 #include <daos_cont.h>
 
+#include "base/compare.h"
 #include "proto/object/reset_defs.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/mgmt_internal.h"
@@ -64,14 +65,6 @@ losses_store(struct state *st, struct st_cont *cont, struct arena *a, const Mgmt
 	cont->pool->move.loss_ver = cont->pool->map_version; /* the engines ask again */
 }
 
-static int
-hash_cmp(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return *x < *y ? -1 : *x > *y;
-}
-
 /* Add the hashes in cmd->marks to a sorted list. Returns false, and leaves the list as it was, if
  * they do not fit. */
 static bool
@@ -87,7 +80,7 @@ hashes_add(struct arena *a, const Ms__Cmd *cmd, uint64_t **list, size_t *nr)
 			all[all_nr++] = cmd->marks[i];
 	if (all_nr > LOSS_HASHES_MAX)
 		return false;
-	qsort(all, all_nr, sizeof(*all), hash_cmp);
+	qsort(all, all_nr, sizeof(*all), compare_u64);
 	*list = all;
 	*nr = all_nr;
 	return true;

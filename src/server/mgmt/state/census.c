@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/compare.h"
 #include "server/mgmt/apply/apply.h"
 
@@ -17,16 +18,8 @@
 static uint32_t
 first_of(const struct st_pool *pool, uint32_t rank)
 {
-	uint32_t lo = 0, hi = pool->target_nr;
+	uint32_t lo = BISECT(i, 0, pool->target_nr, pool->targets[i].rank < rank);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (pool->targets[mid].rank < rank)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	if (lo < pool->target_nr && pool->targets[lo].rank == rank)
 		return lo;
 	for (lo = 0; lo < pool->target_nr && pool->targets[lo].rank != rank;)
@@ -46,12 +39,6 @@ state_rank_targets(const struct st_pool *pool, uint32_t rank)
 	while (span.end < pool->targets + pool->target_nr && span.end->rank == rank)
 		span.end++;
 	return span;
-}
-
-static int
-path_compare(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 static bool
@@ -89,7 +76,7 @@ state_census(const struct state *st, const struct st_pool *pool, enum census_uni
 		else
 			paths[path_nr++] = path;
 	}
-	qsort(paths, path_nr, sizeof(*paths), path_compare);
+	qsort(paths, path_nr, sizeof(*paths), compare_str);
 	for (uint32_t i = 0; i < path_nr; i++)
 		nr += i == 0 || strcmp(paths[i - 1], paths[i]) != 0;
 	if (paths != few)

@@ -14,6 +14,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bisect.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -28,24 +29,10 @@
 uint32_t
 uvec_pos(const struct uvec *v, const uuid_t uuid, bool *ret_found)
 {
-	uint32_t lo = 0;
-	uint32_t hi = v->nr;
+	uint32_t pos = BISECT(i, 0, v->nr, memcmp(v->v[i], uuid, sizeof(uuid_t)) < 0);
 
-	*ret_found = false;
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-		int c = memcmp(v->v[mid], uuid, sizeof(uuid_t));
-
-		if (c == 0) {
-			*ret_found = true;
-			return mid;
-		}
-		if (c < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	*ret_found = pos < v->nr && memcmp(v->v[pos], uuid, sizeof(uuid_t)) == 0;
+	return pos;
 }
 
 static void *
@@ -64,15 +51,8 @@ uvec_insert(struct uvec *v, void *item)
 	uint32_t pos = uvec_pos(v, item, &found);
 
 	assert(!found);
-	if (v->nr == v->cap) {
-		uint32_t cap = v->cap != 0 ? v->cap * 2 : 8;
-		void **p = mem_realloc(v->v, cap, sizeof(*p));
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		v->v = p;
-		v->cap = cap;
-	}
+	if (mem_grow(&v->v, NULL, &v->cap, v->nr + 1, sizeof(*v->v)) != 0)
+		return -DER_NOMEM;
 	memmove(v->v + pos + 1, v->v + pos, (v->nr - pos) * sizeof(*v->v));
 	v->v[pos] = item;
 	v->nr++;
@@ -502,20 +482,9 @@ state_rank_remove(struct state *st, struct st_rank *rank)
 static struct st_rank *
 ranks_find(struct st_rank *const *ranks, uint32_t nr, uint32_t rank)
 {
-	uint32_t lo = 0;
-	uint32_t hi = nr;
+	uint32_t pos = BISECT(i, 0, nr, ranks[i]->rank < rank);
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (ranks[mid]->rank == rank)
-			return ranks[mid];
-		if (ranks[mid]->rank < rank)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+	return pos < nr && ranks[pos]->rank == rank ? ranks[pos] : NULL;
 }
 
 struct st_rank *

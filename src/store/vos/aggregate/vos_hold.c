@@ -24,6 +24,7 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/index/vos_resume.h"
 #include "store/vos/usage/vos_charge.h"
@@ -390,7 +391,7 @@ struct since {
 static int
 part_add(struct since *s, uint64_t a, uint64_t b, struct vos_ord at, uint64_t rec_size, bool hole)
 {
-	struct vos_part *last = s->nr > 0 ? &s->part[s->nr - 1] : NULL, *p;
+	struct vos_part *last = s->nr > 0 ? &s->part[s->nr - 1] : NULL;
 
 	if (a >= b || at.epoch <= s->lo)
 		return 0;
@@ -401,13 +402,8 @@ part_add(struct since *s, uint64_t a, uint64_t b, struct vos_ord at, uint64_t re
 	}
 	if (s->nr == s->max && s->max != 0)
 		return PARTS_FULL;
-	if (s->nr == s->cap) {
-		p = mem_realloc(s->part, s->cap == 0 ? 8 : s->cap * 2, sizeof(*p));
-		if (p == NULL)
-			return -DER_NOMEM;
-		s->part = p;
-		s->cap = s->cap == 0 ? 8 : s->cap * 2;
-	}
+	if (mem_grow(&s->part, NULL, &s->cap, s->nr + 1, sizeof(*s->part)) != 0)
+		return -DER_NOMEM;
 	s->part[s->nr++] = (struct vos_part){
 	    .recx = {.rx_idx = a, .rx_nr = b - a},
 	    .epoch = at.epoch,

@@ -6,6 +6,7 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/aggregate/vos_merge.h"
 
+#include "base/bisect.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "store/vos/vos_modified.h"
@@ -18,16 +19,8 @@ static uint64_t
 class_of(const struct vos_trim *trim, uint64_t epoch)
 {
 	const struct vos_cont *cont = trim->cont;
-	uint32_t lo = 0, hi = cont->keep_nr;
+	uint32_t lo = BISECT(i, 0, cont->keep_nr, cont->keep[i] < epoch);
 
-	while (lo < hi) {
-		uint32_t mid = (lo + hi) / 2;
-
-		if (cont->keep[mid] < epoch)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	return lo < cont->keep_nr && cont->keep[lo] < trim->below ? cont->keep[lo] : UINT64_MAX;
 }
 

@@ -18,6 +18,7 @@
 #include "store/vos/aggregate/vos_trim_walk.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "store/vos/index/vos_cache.h"
 #include "store/vos/index/vos_changed.h"
 #include "store/vos/usage/vos_charge.h"
@@ -27,14 +28,8 @@
 int
 vos_keybuf_set(struct vos_keybuf *kb, const void *buf, uint32_t len)
 {
-	if (len > kb->cap) {
-		uint8_t *p = mem_realloc(kb->buf, len, 1);
-
-		if (p == NULL)
-			return -DER_NOMEM;
-		kb->buf = p;
-		kb->cap = len;
-	}
+	if (mem_grow(&kb->buf, NULL, &kb->cap, len, 1) != 0)
+		return -DER_NOMEM;
 	if (len != 0)
 		memcpy(kb->buf, buf, len);
 	kb->len = len;

@@ -9,6 +9,8 @@
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_dtx.h"
 
+#include "base/bisect.h"
+#include "base/compare.h"
 #include "base/log.h"
 #include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/index/vos_changed.h"
@@ -76,14 +78,6 @@ pair_cmp(const void *x, const void *y)
 	if (a->a != b->a)
 		return a->a < b->a ? -1 : 1;
 	return a->b < b->b ? -1 : a->b > b->b;
-}
-
-static int
-first_cmp(const void *x, const void *y)
-{
-	const struct pair *a = x, *b = y;
-
-	return a->a < b->a ? -1 : a->a > b->a;
 }
 
 static void
@@ -831,7 +825,7 @@ obj_is_used(void *arg, uint64_t off, uint32_t size)
 
 	found = u->v->objs.nr == 0
 		    ? NULL
-		    : bsearch(&key, u->v->objs.v, u->v->objs.nr, sizeof(key), first_cmp);
+		    : bsearch(&key, u->v->objs.v, u->v->objs.nr, sizeof(key), compare_u64);
 	if (found == NULL)
 		return false;
 	u->objs_seen++;
@@ -848,16 +842,9 @@ run_is_used(void *arg, uint64_t blk, uint32_t blk_nr)
 {
 	struct usage *u = arg;
 	const struct pairs *p = &u->v->runs;
-	uint64_t lo = 0, hi = p->nr, end = blk + blk_nr, pos = blk;
+	uint64_t lo = BISECT(i, 0, p->nr, p->v[i].a + p->v[i].b <= blk);
+	uint64_t end = blk + blk_nr, pos = blk;
 
-	while (lo < hi) {
-		uint64_t mid = (lo + hi) / 2;
-
-		if (p->v[mid].a + p->v[mid].b <= blk)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	for (; pos < end && lo < p->nr && p->v[lo].a <= pos; lo++)
 		pos = p->v[lo].a + p->v[lo].b;
 	u->blks_seen += blk_nr;

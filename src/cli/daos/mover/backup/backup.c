@@ -74,14 +74,13 @@ source_open(struct backup *b)
 static int
 container_create(struct backup *b)
 {
-	json_t *settings = NULL;
+	json_auto_t *settings = NULL;
 	int rc = settings_get_props(b->src.t.coh, &settings);
 
 	if (rc != 0)
 		return cli_fail_der(b->cli, rc, "failed to read the properties of %s", b->src.text);
 	side_defaults_add(&b->src, settings);
 	rc = side_create(b->cli, &b->dst, settings);
-	json_decref(settings);
 	return rc;
 }
 

@@ -151,7 +151,7 @@ note_carry(const struct backup *b, const struct note *n, struct notes *to)
 static int
 settings_note(const struct backup *b, struct notes *notes)
 {
-	json_t *all = NULL, *settings;
+	json_auto_t *all = NULL, *settings = NULL;
 	int rc = settings_get_props(b->src.t.coh, &all);
 	char *text;
 
@@ -163,8 +163,6 @@ settings_note(const struct backup *b, struct notes *notes)
 	text = json_dumps(settings, JSON_COMPACT);
 	rc = text == NULL ? ENOMEM : notes_add(notes, NOTE_SETTINGS, text);
 	free(text);
-	json_decref(settings);
-	json_decref(all);
 	return rc;
 }
 

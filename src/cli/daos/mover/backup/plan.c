@@ -52,7 +52,7 @@ diff_filter(struct backup *b)
 static int
 diff_tell(void *arg, uint64_t entry_nr)
 {
-	progress_tell(arg, (struct progress_count){.done = entry_nr}, clock_now_ns());
+	progress_tell(arg, (struct progress_count){.done = entry_nr}, monotonic_ns());
 	return end_is_deferred() ? ECANCELED : 0;
 }
 

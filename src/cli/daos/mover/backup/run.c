@@ -336,7 +336,7 @@ checkpoint(struct backup *b, uint64_t *ret_draft)
 	if (rc == 0)
 		rc = state_save(&b->dst_top, &s);
 	lock_release(b, &lock);
-	b->checkpoint_ns = clock_now_ns();
+	b->checkpoint_ns = monotonic_ns();
 	*ret_draft = s.draft;
 	return rc;
 }
@@ -345,7 +345,7 @@ static void
 checkpoint_if_due(struct copy *c)
 {
 	struct backup *b = container_of(c, struct backup, copy);
-	bool due = clock_now_ns() - b->checkpoint_ns > CHECKPOINT_S * 1000000000ULL;
+	bool due = monotonic_ns() - b->checkpoint_ns > CHECKPOINT_S * 1000000000ULL;
 	uint64_t draft;
 	int rc;
 
@@ -368,7 +368,7 @@ files_send(struct backup *b)
 	    !b->dst.is_bucket && (s->doubt != DOUBT_NONE || (s->base == 0 && b->copy.part_nr > 1));
 	b->copy.progress = progress_begin(b->cli, "backing up", "files");
 	b->copy.tick = checkpoint_if_due;
-	b->checkpoint_ns = clock_now_ns();
+	b->checkpoint_ns = monotonic_ns();
 	rc = manifest_reopen(b, s->draft, &b->copy.manifest);
 	if (rc == 0)
 		rc = changes_send(b);

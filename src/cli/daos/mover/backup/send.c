@@ -11,6 +11,7 @@
 
 #include "cli/daos/mover/backup/backup.h"
 #include "client/lib/for_dfs.h"
+#include "runtime/os_clock.h"
 
 enum { TICK_NS = 250000000 };
 
@@ -314,9 +315,7 @@ worker_join(struct worker *w)
 
 	do {
 		copy_progress(&w->sender->b->copy, w->sender->name_nr, 0);
-		clock_gettime(CLOCK_REALTIME, &until);
-		until.tv_sec += (until.tv_nsec + TICK_NS) / 1000000000;
-		until.tv_nsec = (until.tv_nsec + TICK_NS) % 1000000000;
+		until = os_clock_after(CLOCK_REALTIME, TICK_NS);
 	} while (pthread_timedjoin_np(w->thread, NULL, &until) == ETIMEDOUT);
 	free(w->buf);
 }

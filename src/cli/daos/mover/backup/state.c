@@ -21,8 +21,8 @@ hex_json(uint64_t number)
 static char *
 state_encode(const struct backup_state *s)
 {
-	char uuid[37], *text;
-	json_t *o;
+	char uuid[37];
+	json_auto_t *o = NULL;
 
 	uuid_unparse_lower(s->container, uuid);
 	o = json_pack("{s:i,s:b,s:s,s:o,s:s,s:o,s:s,s:o,s:i,s:I,s:o,s:i,s:i,s:s,s:i}", "version",
@@ -38,9 +38,7 @@ state_encode(const struct backup_state *s)
 					    "saved", (json_int_t)time(NULL), "overdue", s->overdue,
 					    "suspect", s->is_suspect, "unversioned",
 					    s->lacks_versions, "owners", s->has_owners));
-	text = json_dumps(o, JSON_INDENT(2));
-	json_decref(o);
-	return text;
+	return json_dumps(o, JSON_INDENT(2));
 }
 
 static bool
@@ -107,11 +105,9 @@ state_decode(json_t *o, struct backup_state *s)
 bool
 state_parse(struct fs_range text, struct backup_state *ret)
 {
-	json_t *o = text.len > 0 ? json_loadb(text.buf, text.len, 0, NULL) : NULL;
-	const bool valid = state_decode(o, ret);
+	json_auto_t *o = text.len > 0 ? json_loadb(text.buf, text.len, 0, NULL) : NULL;
 
-	json_decref(o);
-	return valid;
+	return state_decode(o, ret);
 }
 
 static int

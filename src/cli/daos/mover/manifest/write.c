@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/compare.h"
 #include "cli/daos/mover/backup/state.h"
 #include "cli/daos/mover/manifest/manifest_internal.h"
 
@@ -195,14 +196,6 @@ struct ids {
 };
 
 static int
-id_cmp(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
-static int
 ids_add(struct ids *ids, const struct manifest *m)
 {
 	size_t nr = ids->nr + 1;
@@ -218,7 +211,7 @@ ids_add(struct ids *ids, const struct manifest *m)
 	for (uint32_t i = 0; i < m->table_nr; i++)
 		for (uint64_t k = 0; k < m->tables[i].page_nr; k++)
 			v[ids->nr++] = m->tables[i].pages[k].id;
-	qsort(v, nr, sizeof(*v), id_cmp);
+	qsort(v, nr, sizeof(*v), compare_u64);
 	return 0;
 }
 
@@ -228,7 +221,7 @@ file_sweep(const struct fs_level *l, struct fs_entry *e)
 	const struct ids *needed = l->visitor->arg;
 	const uint64_t id = strtoull(e->name, NULL, 16);
 
-	if (bsearch(&id, needed->v, needed->nr, sizeof(id), id_cmp) == NULL)
+	if (bsearch(&id, needed->v, needed->nr, sizeof(id), compare_u64) == NULL)
 		l->dir.fs->ops->unlink(&l->dir, e->name); /* or else the next sweep does */
 	return 0;
 }

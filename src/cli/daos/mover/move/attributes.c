@@ -35,7 +35,8 @@ cont_attrs_move(struct moving *g)
 					.list = daos_cont_list_attr,
 					.get = daos_cont_get_attr,
 					.set = daos_cont_set_attr};
-	json_t *wanted = json_object(), *found = json_object(), *value;
+	json_auto_t *wanted = json_object(), *found = json_object();
+	json_t *value;
 	struct move *m = g->move;
 	const char *name;
 	void *next;
@@ -62,8 +63,6 @@ cont_attrs_move(struct moving *g)
 			    value) if (rc == 0 && !m->dry &&
 				       !json_equal(value, json_object_get(found, name))) rc =
 	    attr_put(m, g->cont, &dst, name, value);
-	json_decref(wanted);
-	json_decref(found);
 	return rc;
 }
 
@@ -77,7 +76,8 @@ pool_attrs_move(struct move *m)
 					.list = daos_pool_list_attr,
 					.get = daos_pool_get_attr,
 					.set = daos_pool_set_attr};
-	json_t *wanted = json_object(), *found = json_object(), *value;
+	json_auto_t *wanted = json_object(), *found = json_object();
+	json_t *value;
 	const char *name;
 	int rc = settings_attrs_read(&src, wanted);
 
@@ -97,6 +97,4 @@ pool_attrs_move(struct move *m)
 				  "it from one of the pools",
 				  name);
 	}
-	json_decref(wanted);
-	json_decref(found);
 }

@@ -158,7 +158,7 @@ tell(const struct objects_copy *copy)
 					     .total = copy->counted ? copy->total_nr : 0,
 					     .bytes = copy->bytes};
 
-	progress_tell(copy->arg, count, clock_now_ns());
+	progress_tell(copy->arg, count, monotonic_ns());
 	return end_is_deferred() ? -DER_CANCELED : 0;
 }
 
@@ -375,14 +375,13 @@ snapshots_move(struct moving *g, daos_epoch_t own_epoch)
 static int
 record_load(struct moving *g)
 {
-	json_t *copy = json_string(g->cont->copy);
+	json_auto_t *copy = json_string(g->cont->copy);
 	int rc =
 	    step(g, ledger_get(&g->move->ledger, g->cont->uuid, &g->record), "read the ledger");
 
 	if (rc == 0 && !json_equal(copy, json_object_get(g->record, "copy")))
 		json_object_update_new(g->record,
 				       json_pack("{s:O,s:{}}", "copy", copy, "snapshots"));
-	json_decref(copy);
 	json_object_del(g->record, "handed_over");
 	return rc;
 }

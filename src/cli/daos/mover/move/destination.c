@@ -110,7 +110,7 @@ copy_find(struct move *m, struct move_cont *cont)
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	const char *uuid =
 	    json_string_value(json_object_get(m->copies, unfinished_label(cont, label)));
-	json_t *record = NULL;
+	json_auto_t *record = NULL;
 	int rc = uuid == NULL ? ledger_get(&m->ledger, cont->uuid, &record) : 0;
 
 	if (json_object_get(record, "handed_over") != NULL) {
@@ -121,7 +121,6 @@ copy_find(struct move *m, struct move_cont *cont)
 			uuid = NULL;
 	}
 	snprintf(cont->copy, sizeof(cont->copy), "%s", uuid != NULL ? uuid : "");
-	json_decref(record);
 	return move_step(m, cont, rc, "read its record in the ledger");
 }
 

@@ -120,7 +120,7 @@ pool_search(const struct move *m, const char *name, const char *label,
 	    char cont[DAOS_UUID_STR_SIZE])
 {
 	struct ledger l = {0};
-	json_t *record = NULL;
+	json_auto_t *record = NULL;
 	const char *copy;
 	daos_handle_t poh;
 	int rc =
@@ -134,7 +134,6 @@ pool_search(const struct move *m, const char *name, const char *label,
 	copy = json_string_value(json_object_get(record, "copy"));
 	if (copy != NULL)
 		snprintf(cont, DAOS_UUID_STR_SIZE, "%s", copy);
-	json_decref(record);
 	ledger_close(&l);
 	daos_pool_disconnect(poh, NULL);
 	return rc == 0 && copy == NULL ? -DER_NONEXIST : rc;

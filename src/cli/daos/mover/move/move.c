@@ -192,7 +192,7 @@ changes_tell(struct move *m)
 	free(v);
 	json_object_foreach(m->copies, label, uuid)
 	{
-		json_t *record = NULL;
+		json_auto_t *record = NULL;
 
 		if (sscanf(label, UNFINISHED_PREFIX "%36s", key.uuid) == 1 &&
 		    bsearch(&key, m->conts, m->cont_nr, sizeof(key), uuid_order) == NULL &&
@@ -201,7 +201,6 @@ changes_tell(struct move *m)
 			move_notice(m, NULL,
 				    "the source of %s is gone, so you can destroy that copy",
 				    label);
-		json_decref(record);
 	}
 }
 

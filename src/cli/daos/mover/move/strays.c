@@ -9,7 +9,9 @@
 
 #include <daos/common.h>
 
+#include "base/compare.h"
 #include "base/hash.h"
+#include "base/mem.h"
 #include "cli/daos/mover/move/move.h"
 
 enum { STRAYS_SHOWN = 3 };
@@ -19,7 +21,8 @@ struct search {
 	struct fs fs;
 	struct progress progress;
 	uint64_t *named; /* the keys of the tree's objects */
-	size_t named_nr, room;
+	size_t named_nr;
+	uint32_t room;
 	daos_obj_id_t page[OID_PAGE];
 	uint64_t stray_nr;
 	char shown[STRAYS_SHOWN * (OID_TEXT_LEN + 2)];
@@ -34,26 +37,12 @@ key_of(daos_obj_id_t oid)
 }
 
 static int
-key_order(const void *a, const void *b)
-{
-	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
-static int
 named_add(struct search *s, daos_obj_id_t oid)
 {
-	if (s->named_nr == s->room) {
-		uint64_t *more = reallocarray(s->named, s->room * 2 + OID_PAGE, sizeof(*more));
-
-		if (more == NULL)
-			return ENOMEM;
-		s->named = more;
-		s->room = s->room * 2 + OID_PAGE;
-	}
+	if (mem_grow(&s->named, NULL, &s->room, s->named_nr + 1, sizeof(*s->named)) != 0)
+		return ENOMEM;
 	s->named[s->named_nr++] = key_of(oid);
-	progress_tell(&s->progress, (struct progress_count){.done = s->named_nr}, clock_now_ns());
+	progress_tell(&s->progress, (struct progress_count){.done = s->named_nr}, monotonic_ns());
 	return end_is_deferred() ? ECANCELED : 0;
 }
 
@@ -86,7 +75,7 @@ named_collect(struct search *s)
 		rc = fs_walk(&top, NULL, &visitor);
 	fs_close(&top);
 	if (rc == 0)
-		qsort(s->named, s->named_nr, sizeof(*s->named), key_order);
+		qsort(s->named, s->named_nr, sizeof(*s->named), compare_u64);
 	return remote_der(s->fs.remote, rc);
 }
 
@@ -100,7 +89,7 @@ object_judge(void *arg, uint32_t lane, uint64_t idx)
 	bool is_internal = false;
 	int rc = 0;
 
-	if (bsearch(&key, s->named, s->named_nr, sizeof(key), key_order) != NULL)
+	if (bsearch(&key, s->named, s->named_nr, sizeof(key), compare_u64) != NULL)
 		return 0;
 	if (source_is_ours(s->fs.remote))
 		rc = source_object_is_internal(&s->fs, oid, &is_internal);

@@ -17,11 +17,11 @@
 #include <sys/eventfd.h>
 #include <sys/param.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/daos/mover/remote/session.h"
 #include "client/lib/for_dfs.h"
+#include "runtime/os_clock.h"
 
 enum {
 	TICK_NR = 8,                  /* in the time after which a silent session is given up */
@@ -61,15 +61,6 @@ struct remote {
 	uint32_t session_nr; /* that have been started */
 	struct session sessions[WIRE_SESSIONS_MAX];
 };
-
-static uint64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return time_ns(t) / 1000000;
-}
 
 void
 remote_call_complete(struct remote_call *c, int status)
@@ -204,7 +195,7 @@ static struct session *
 sessions_serve(struct remote *r, uint64_t *tick_ms, const char **ret_why)
 {
 	struct pollfd fds[1 + WIRE_SESSIONS_MAX * SESSION_FDS] = {{r->wake_fd, POLLIN}};
-	const uint64_t before_ms = now_ms();
+	const uint64_t before_ms = monotonic_ms();
 	eventfd_t count;
 	nfds_t nr = 1;
 	bool ticks;
@@ -217,9 +208,9 @@ sessions_serve(struct remote *r, uint64_t *tick_ms, const char **ret_why)
 	poll(fds, nr, *tick_ms > before_ms ? (int)(*tick_ms - before_ms) : 0);
 	if (fds[0].revents != 0)
 		eventfd_read(r->wake_fd, &count);
-	ticks = now_ms() >= *tick_ms;
+	ticks = monotonic_ms() >= *tick_ms;
 	if (ticks)
-		*tick_ms = now_ms() + r->timeout_s * 1000ULL / TICK_NR;
+		*tick_ms = monotonic_ms() + r->timeout_s * 1000ULL / TICK_NR;
 	nr = 1;
 	for (struct session *s = r->sessions; s < r->sessions + r->session_nr; s++) {
 		if (s->state == SESSION_UNUSED)
@@ -275,7 +266,7 @@ static void *
 link_run(void *arg)
 {
 	struct remote *r = arg;
-	uint64_t tick_ms = now_ms() + r->timeout_s * 1000ULL / TICK_NR;
+	uint64_t tick_ms = monotonic_ms() + r->timeout_s * 1000ULL / TICK_NR;
 	struct session *broken = NULL;
 	const char *why = NULL;
 
@@ -438,14 +429,14 @@ trip_measure_ms(struct remote *r)
 	uint64_t trip_ms = UINT64_MAX;
 
 	for (int i = 0; i < TRIP_SAMPLES && trip_ms >= NEAR_TRIP_MS; i++) {
-		const uint64_t sent_ms = now_ms();
+		const uint64_t sent_ms = monotonic_ms();
 		struct remote_call c;
 		uint64_t took_ms;
 
 		remote_call_init(&c, r);
 		if (remote_call_end(&c, remote_call(&c, WIRE_PING)) != 0)
 			return 0; /* a child of release 7 knows neither this nor WIRE_INVITE */
-		took_ms = now_ms() - sent_ms;
+		took_ms = monotonic_ms() - sent_ms;
 		trip_ms = MIN(trip_ms, took_ms);
 	}
 	return trip_ms;

@@ -75,7 +75,7 @@ process_ask(struct profile *p, const char *command, struct s3_credentials *c)
 	CLEANUP(pairs_fini)
 	struct pairs words = {0};
 	int output = -1, status = 0;
-	json_t *answer;
+	json_auto_t *answer = NULL;
 	pid_t pid = 0;
 	int rc = words_split(command, &words) && words.nr > 0 ? process_start(&words, &pid, &output)
 							      : EINVAL;
@@ -94,7 +94,6 @@ process_ask(struct profile *p, const char *command, struct s3_credentials *c)
 			       "the credential_process of profile \"%s\" must print keys as JSON "
 			       "of Version 1, and end with status 0",
 			       p->name);
-	json_decref(answer);
 }
 
 static void

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/bisect.h"
 #include "cli/daos/mover/s3/s3_internal.h"
 
 enum { PAGE_KEYS_MAX = 1000, INDEX_KEYS_MAX = 100000 };
@@ -200,17 +201,8 @@ rest_at(const struct s3_node *dir, size_t idx)
 static size_t
 index_seek(const struct s3_node *dir, const char *text, bool past)
 {
-	size_t lo = dir->first, hi = dir->end;
-
-	while (lo < hi) {
-		const size_t mid = (lo + hi) / 2;
-
-		if (strncmp(rest_at(dir, mid), text, strlen(text)) < (past ? 1 : 0))
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return BISECT(i, dir->first, dir->end,
+		      strncmp(rest_at(dir, i), text, strlen(text)) < (past ? 1 : 0));
 }
 
 static bool

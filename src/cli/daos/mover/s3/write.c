@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/bisect.h"
 #include "cli/daos/mover/s3/s3_internal.h"
 #include "client/lib/for_dfs.h"
 
@@ -101,19 +102,13 @@ older_open(struct upload *u, const struct copy_patch *patch)
 static bool
 older_has(const struct upload *u, uint64_t off, uint64_t len)
 {
-	uint64_t lo = 0, hi = u->patch != NULL ? u->patch->range_nr : 0;
+	const struct copy_patch *p = u->patch;
+	uint64_t next; /* the first range that ends behind off */
 
-	if (u->patch == NULL || off + len > u->patch->size)
+	if (p == NULL || off + len > p->size)
 		return false;
-	while (lo < hi) { /* the first range that ends behind off */
-		const uint64_t mid = (lo + hi) / 2;
-
-		if (u->patch->ranges[mid].rg_idx + u->patch->ranges[mid].rg_len <= off)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo == u->patch->range_nr || u->patch->ranges[lo].rg_idx >= off + len;
+	next = BISECT(i, 0, p->range_nr, p->ranges[i].rg_idx + p->ranges[i].rg_len <= off);
+	return next == p->range_nr || p->ranges[next].rg_idx >= off + len;
 }
 
 static int

@@ -11,34 +11,18 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "base/bisect.h"
+#include "base/compare.h"
 #include "cli/daos/mover/objects_source.h"
 #include "cli/daos/mover/remote/child/child.h"
 
 enum { LIST_WAIT_S = 1 }; /* for another thread's listing; the mover then reads the block */
 
-static int
-key_cmp(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 /* Return the index of the first key that is not below this one. */
 static size_t
 key_seek(const struct chunks *c, uint64_t key)
 {
-	size_t lo = 0, hi = c->nr;
-
-	while (lo < hi) {
-		const size_t mid = (lo + hi) / 2;
-
-		if (c->keys[mid] < key)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return BISECT(i, 0, c->nr, c->keys[i] < key);
 }
 
 static bool
@@ -93,7 +77,7 @@ chunks_list(const struct handle *file, struct chunks *c)
 	objects_source_fini(&source);
 	if (!is_listed)
 		return false;
-	qsort(c->keys, c->nr, sizeof(*c->keys), key_cmp);
+	qsort(c->keys, c->nr, sizeof(*c->keys), compare_u64);
 	last = (size - 1) / c->chunk_bytes + 1;
 	c->nr = key_seek(c, last + 1);
 	return c->nr > 0 && c->keys[c->nr - 1] == last;
