@@ -53,6 +53,7 @@ static _Thread_local struct {
 		pthread_mutex_t *mutex;
 		void *caller;
 		int64_t since_ns, away_ns;
+		bool is_try;
 	} holds[DEPTH_MAX];
 } self __attribute__((tls_model("initial-exec")));
 
@@ -122,6 +123,7 @@ slots_map(void)
 	slots = map;
 }
 
+/* NULL: the mutex has only been tried, so it holds nobody up. */
 static struct slot *
 slot_of(const struct hold *hold)
 {
@@ -130,6 +132,8 @@ slot_of(const struct hold *hold)
 	for (uint64_t i = 0; i < SLOT_NR; i++) {
 		struct slot *s = &slots[(hash_u64(key) + i) % SLOT_NR];
 
+		if (s->mutex == 0 && hold->is_try)
+			return NULL;
 		if (s->mutex == 0 && atomic_compare_exchange_strong(&s->mutex, &(uint64_t){0}, key))
 			s->caller = s->holder = (uintptr_t)hold->caller;
 		if (s->mutex == key)
@@ -147,6 +151,8 @@ hold_end(const struct hold *hold)
 	const bool is_timed = llabs(away_ns) < AWAY_NS || ns > LONG_NS;
 	struct slot *s = slot_of(hold);
 
+	if (s == NULL)
+		return;
 	if (self.number == 0)
 		self.number = ++thread_nr;
 	s->taken_nr[self.number % THREAD_NR]++;
@@ -161,12 +167,12 @@ hold_end(const struct hold *hold)
 }
 
 static int
-hold_begin(int lock_rc, pthread_mutex_t *mutex, void *caller)
+hold_begin(int lock_rc, pthread_mutex_t *mutex, void *caller, bool is_try)
 {
 	if (lock_rc == 0 && slots != NULL && self.depth < DEPTH_MAX) {
 		const int64_t away_ns = away_ns_read();
 
-		self.holds[self.depth++] = (struct hold){mutex, caller, now_ns(), away_ns};
+		self.holds[self.depth++] = (struct hold){mutex, caller, now_ns(), away_ns, is_try};
 	}
 	return lock_rc;
 }
@@ -176,7 +182,7 @@ pthread_mutex_lock(pthread_mutex_t *mutex)
 {
 	if (next_lock == NULL)
 		next_lock = (int (*)(pthread_mutex_t *))dlsym(RTLD_NEXT, "pthread_mutex_lock");
-	return hold_begin(next_lock(mutex), mutex, __builtin_return_address(0));
+	return hold_begin(next_lock(mutex), mutex, __builtin_return_address(0), false);
 }
 
 __attribute__((visibility("default"))) int
@@ -185,7 +191,7 @@ pthread_mutex_trylock(pthread_mutex_t *mutex)
 	if (next_trylock == NULL)
 		next_trylock =
 		    (int (*)(pthread_mutex_t *))dlsym(RTLD_NEXT, "pthread_mutex_trylock");
-	return hold_begin(next_trylock(mutex), mutex, __builtin_return_address(0));
+	return hold_begin(next_trylock(mutex), mutex, __builtin_return_address(0), true);
 }
 
 __attribute__((visibility("default"))) int
