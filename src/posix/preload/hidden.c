@@ -19,7 +19,8 @@ enum { BASE_MAX = 4096, ROOM_MAX = 1 << 20, RESERVED_NR = 64, LEFT_NR = 16, PAUS
 static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;
 static uint32_t opener_nr;          /* threads between limit_raise() and limit_restore(); */
 static struct rlimit program_limit; /* the limit before the first of them, */
-static bool is_raised;              /* and whether it has been replaced */
+static bool is_raised;              /* whether it has been replaced, */
+static int base;                    /* and the first number that they use */
 static _Atomic int lowest = INT_MAX, highest = -1;
 static _Atomic int witness = -1; /* one of them that stays open */
 /* The kernel counts each use of a descriptor, so a thread prefers the last that it has opened. */
@@ -40,11 +41,12 @@ limit_raise(void)
 		is_raised = program_limit.rlim_cur <= BASE_MAX &&
 			    raised.rlim_cur > program_limit.rlim_cur + RESERVED_NR &&
 			    setrlimit(RLIMIT_NOFILE, &raised) == 0;
+		base = (int)MIN(program_limit.rlim_cur, BASE_MAX);
+		if (!is_raised && program_limit.rlim_cur <= BASE_MAX)
+			base = base / 4 * 3;
 	}
 	pthread_mutex_unlock(&limit_lock);
-	if (program_limit.rlim_cur > BASE_MAX)
-		return BASE_MAX;
-	return (int)(is_raised ? program_limit.rlim_cur : program_limit.rlim_cur / 4 * 3);
+	return base;
 }
 
 /* Returns fd, which is a hidden descriptor from now on, or -1. */
@@ -96,7 +98,7 @@ hidden_init(void)
 
 /* Take over a descriptor that was created after limit_raise(). */
 static int
-hide(int fd, int base)
+hide(int fd)
 {
 	int high = fd < 0 ? -1 : REAL(fcntl)(fd, F_DUPFD_CLOEXEC, base);
 
@@ -117,17 +119,15 @@ hidden_copy(int fd)
 int
 hidden_open(const char *path)
 {
-	int base = limit_raise();
-
-	return hide(REAL(openat)(AT_FDCWD, path, O_RDONLY | O_CLOEXEC), base);
+	limit_raise();
+	return hide(REAL(openat)(AT_FDCWD, path, O_RDONLY | O_CLOEXEC));
 }
 
 int
 hidden_dup(int fd)
 {
-	int base = limit_raise();
-
-	return hide(REAL(dup)(fd), base);
+	limit_raise();
+	return hide(REAL(dup)(fd));
 }
 
 /* The high numbers are the last to be taken. */
@@ -158,52 +158,46 @@ is_short(void)
 static int
 wrap_socket(int domain, int type, int protocol)
 {
-	int base;
-
 	if (guard_current == NULL)
 		return REAL(socket)(domain, type, protocol);
 	if (is_short())
 		return -1;
-	base = limit_raise();
-	return hide(REAL(socket)(domain, type, protocol), base);
+	limit_raise();
+	return hide(REAL(socket)(domain, type, protocol));
 }
 WRAP(socket, wrap_socket);
 
 static int
 wrap_accept4(int fd, __SOCKADDR_ARG addr, socklen_t *len, int flags)
 {
-	int base;
-
 	if (guard_current == NULL)
 		return REAL(accept4)(fd, addr, len, flags);
 	if (is_short())
 		return -1;
-	base = limit_raise();
-	return hide(REAL(accept4)(fd, addr, len, flags), base);
+	limit_raise();
+	return hide(REAL(accept4)(fd, addr, len, flags));
 }
 WRAP(accept4, wrap_accept4);
 
 static int
 wrap_eventfd(unsigned int count, int flags)
 {
-	int base;
-
 	if (guard_current == NULL)
 		return REAL(eventfd)(count, flags);
-	base = limit_raise();
-	return hide(REAL(eventfd)(count, flags), base);
+	limit_raise();
+	return hide(REAL(eventfd)(count, flags));
 }
 WRAP(eventfd, wrap_eventfd);
 
 static int
 wrap_epoll_create1(int flags)
 {
-	int base, fd, none = -1;
+	int fd, none = -1;
 
 	if (guard_current == NULL)
 		return REAL(epoll_create1)(flags);
-	base = limit_raise();
-	fd = hide(REAL(epoll_create1)(flags), base);
+	limit_raise();
+	fd = hide(REAL(epoll_create1)(flags));
 	atomic_compare_exchange_strong(&witness, &none, fd);
 	return fd;
 }
