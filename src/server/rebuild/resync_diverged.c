@@ -63,7 +63,7 @@ copy_cont(struct pass *p, struct cont_shard *cont, struct vos_cont *vos)
 			continue;
 		rc = resync_fetch_diverged(p, t.id, cont,
 					   pool_map_target_find(map, p->pool->self_id).lacks_from);
-		map = reverted_map(cont); /* the records may have been loaded again */
+		map = reverted_map(cont); /* the losses may have been reloaded */
 	}
 	return rc;
 }

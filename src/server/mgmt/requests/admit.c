@@ -1,7 +1,7 @@
 /*
- * The first check of a user's request in a secure system: it must carry a valid credential or an
- * open handle, as proto/security/senders.c demands. The handlers then check the rights for the
- * request itself.
+ * Makes the first check of a user's request in a secure system, before mgmt.c calls its handler.
+ * The request must carry a valid credential or an open handle, as proto/security/senders.c demands.
+ * The handler then checks the rights for the request itself.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -23,9 +23,9 @@ ms_req_field(const struct ms_req *req, const char *name)
 	return field != NULL ? (const char *)req->msg + field->offset : NULL;
 }
 
-/* Verify a credential by each clock that the client may have while clocks are being set: that of
- * most servers, that of this server, and the system time. -DER_HLC_SYNC: only the client's clock is
- * wrong. */
+/* Verify a credential's age. While clocks are being set, the client's may match that of most
+ * servers, that of this server, or the system time, so each is tried. -DER_HLC_SYNC: only the
+ * client's clock is wrong. */
 static int
 credential_check_at_any(struct mgmt *mgmt, const Mgmt__Credential *cred, const char **ret_why)
 {

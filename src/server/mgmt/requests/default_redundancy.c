@@ -1,8 +1,9 @@
 /*
- * Chooses the rd_fac of a new pool or container whose creator has named none. A pool's default
- * depends on its number of fault domains, and a container inherits it as far as the pool's present
- * domains allow. A property records that the value is a default, because such a value may be
- * lowered later. The file also computes a pool's usable space for queries.
+ * Chooses the rd_fac of a new pool or container whose creator has named none, for svc_pool.c and
+ * svc_cont.c. A pool's default depends on its number of fault domains, and a container inherits it
+ * as far as the pool's present domains allow. A property records that the value is a default,
+ * because such a value may be lowered later. The file also computes a pool's usable space for
+ * queries.
  */
 #include "server/mgmt/requests/default_redundancy.h"
 
@@ -47,7 +48,7 @@ pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr
 	    prop_num(props, PROP_PO_DEFAULT_RD_FAC, pool_default_rd_fac(domain_nr)), domain_nr - 1);
 	int rc;
 
-	/* Clients of release 7 would refuse weaker classes. The level keeps them out. */
+	/* Clients of release 7 would refuse classes below the rd_fac. Level 8 keeps them out. */
 	if ((st->features & FEAT_LEVEL_8) == 0)
 		return 0;
 	if (prop_find(msg->props, msg->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL)

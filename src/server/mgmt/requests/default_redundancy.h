@@ -13,13 +13,13 @@ int pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t ran
 Mgmt__PoolRedundancy *pool_redundancy_describe(const struct state *st, struct arena *a,
 					       const struct st_pool *pool,
 					       const Mgmt__Racks *racks);
-/* Record whether the rd_fac of a new container is a default. Lower it if it is too wide for the
- * pool, and either is a default or the system narrows. */
+/* Record whether the rd_fac of a new container is a default. If the pool has too few fault domains
+ * for it, lower it, provided that it is a default or that system_narrows(). */
 int cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
 		       const Mgmt__ContCreateReq *msg, struct blob *props);
 /* Does the request only set rd_fac to 0, in a container that has it by default? */
 bool cont_drops_rd_fac(const struct st_cont *cont, const Mgmt__PropSetReq *msg);
-/* Does the system have NARROW_CLASSES_ATTR? */
+/* Tell whether the system replaces redundancy that a pool cannot have, instead of refusing it. */
 bool system_narrows(const struct state *st);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * What the ranks encrypt, and the container property "encryption".
+ * Enforces the container property "encryption" when a container is created and when a rank joins.
  *
  * Any rank may come to hold a container's data, and every rank holds a copy of its attributes. The
  * service therefore accepts the property only if all ranks encrypt their storage. While such a

@@ -153,7 +153,7 @@ apply_loss_programs(struct ap *a)
 	for (size_t i = 0; fits && i < all->n_losses; i++) {
 		Mgmt__Loss *loss = all->losses[i];
 
-		if (awaits_reset(loss, RESET_DATA)) /* that scope is reset last */
+		if (awaits_reset(loss, RESET_DATA)) /* the scope that is reset last */
 			fits = hashes_add(&arena, a->cmd, &loss->program_objects,
 					  &loss->n_program_objects);
 	}

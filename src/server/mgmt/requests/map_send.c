@@ -1,12 +1,12 @@
 /*
- * Builds the messages in which the leader sends a pool map, whole or as a difference
- * (cluster/map/map_msg.h).
+ * Builds the messages in which the leader sends a pool map to engines and clients, whole or as a
+ * difference (cluster/map/map_msg.h).
  *
- * For each large pool the leader keeps a log in memory. It has the map as it was last sent, and the
- * version at which each target and rank last changed. The log is updated before each message, so it
- * covers every version that was sent since it began. A new leader begins new logs, and so does a
- * pool that grows or changes its seats. A receiver whose map is older than the log gets a whole
- * one.
+ * For each large pool the leader keeps a log in memory, which is not the Raft log. It has the map
+ * as last sent, and the version at which each target and rank last changed. The log is updated
+ * before each message, so it covers every version that was sent since it began. A new leader begins
+ * new logs, and so does a pool that grows or changes its seats. A receiver whose map is older than
+ * the log gets a whole one.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +43,7 @@ struct map_log {
 	uint32_t first_ver;
 	struct {
 		uint32_t map_ver;
-		uint64_t sys_version; /* a rank that knows this version has the map */
+		uint64_t sys_version; /* a rank with this sys_version has that map */
 	} versions[VERSIONS_KEPT];    /* the newest first */
 	uint32_t version_nr;
 };

@@ -3,9 +3,9 @@
  * maps, destroyed containers, lists of snapshots, revocations and fences. The protocol calls them
  * "news".
  *
- * One version of the system can change any number of them, so the pages follow the order in which
- * the state keeps them, and not their versions. The rank keeps its version until the last page. It
- * then knows everything up to the version at which the first page was made. An item that changed
+ * A rank names the sys_version that it knows. One version can change any number of items, so the
+ * pages follow the order of the items in the state. The rank keeps its version until the last page.
+ * It then knows everything up to the version at which the first page was made. An item that changed
  * after its page was sent is newer than that, and comes with the next heartbeat. The position is in
  * the request, so another leader can continue.
  */
@@ -151,9 +151,9 @@ add_tombs(struct page *p)
 	return 0;
 }
 
-/* Tell whether the rank needs the snapshots of all containers, and not only the changes. One that
- * has no target in the layout may have just entered the pool. It stores nothing before it has had
- * these lists (Eng.PoolCreateReq.sys_version). */
+/* Tell whether the rank needs the snapshots of all containers, and not only the changes. A rank
+ * without a target in the layout may have just entered the pool, and stores nothing before it has
+ * had these lists (Eng.PoolCreateReq.sys_version). */
 static bool
 needs_all_lists(const struct page *p, const struct st_pool *pool)
 {

@@ -1,4 +1,4 @@
-/* What a rank must hear of since the version of the system that it knows, a page at a time. */
+/* The changes since a rank's sys_version, which the answers to its heartbeats bring in pages. */
 #ifndef SERVER_MGMT_NEWS_H
 #define SERVER_MGMT_NEWS_H
 

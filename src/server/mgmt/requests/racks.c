@@ -1,8 +1,8 @@
 /*
- * Handles the racks of pools. A new pool places by racks if its ranks are in several. For a pool's
- * creation or query, this file works out which default classes and whether the service would
- * survive the loss of a rack. It also records that a container may have an object that would not
- * (state/state_racks.h).
+ * Handles the racks of pools. A new pool places by racks if its ranks are in several. When a pool
+ * is created or queried, this file works out whether its default classes and the service would
+ * survive the loss of a rack. At an engine's request, it also flags a container that is about to
+ * get an object which would not (state/state_racks.h).
  */
 #include "server/mgmt/requests/racks.h"
 
@@ -189,8 +189,7 @@ wide_set(struct mgmt *mgmt, const Mgmt__ContConfReq *msg)
 	cmd.pool = msg->pool;
 	cmd.cont = msg->cont;
 	rc = ms_commit(mgmt, &cmd, NULL);
-	if (rc ==
-	    0) /* a recovery relies on the flag, so the copies get it before the object exists */
+	if (rc == 0) /* A recovery relies on the flag, so the copies of the state get it first. */
 		ms_copies_flush(mgmt);
 	return rc;
 }

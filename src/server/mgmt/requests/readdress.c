@@ -1,8 +1,8 @@
 /*
- * Handles ranks that join from another address or another host. Placement depends on the fault
- * domains, so a rank keeps its domain while it is in a pool. A target does not check that a request
- * for an object without redundancy was meant for it. So no rank may serve at an address that the
- * maps still give to another one.
+ * Checks the join (svc_sys.c) of a rank that has another address or host. Placement depends on the
+ * fault domains, so a rank keeps its domain while it is in a pool. A target does not check that a
+ * request for an object without redundancy was meant for it. So no rank may serve at an address
+ * that the maps still give to another one.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -50,7 +50,7 @@ ms_join_body(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank,
 	return 0;
 }
 
-/* Each target listens on the next port. */
+/* A rank listens on the port of its address, and on one further port for each target. */
 static bool
 ports_overlap(const struct st_rank *a, const struct st_rank *b)
 {

@@ -1,6 +1,6 @@
 /*
- * A client's request that an engine has passed on (server/engine/relay.c). It is admitted and
- * handled as if the client had sent it, so the engine's own role gives it no right.
+ * Serves a client's request that an engine has passed on to the leader (server/engine/relay.c). It
+ * is admitted and handled as if the client had sent it, so it gains none of the engine's rights.
  */
 #include <daos_errno.h>
 

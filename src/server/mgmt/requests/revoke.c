@@ -1,11 +1,11 @@
 /*
- * Ending capabilities before they expire.
+ * Ends capabilities before they expire, after an eviction or a change of who may use a container.
  *
  * A capability carries the system version at which it was issued. A revocation raises that version,
  * and engines refuse older capabilities of the container or pool. A client whose handle is still
  * open renews its capability and goes on.
  *
- * The command returns when every engine of the pool has either confirmed or lost its lease. An
+ * ms_revoke() returns when every engine of the pool has either confirmed or lost its lease. An
  * engine gets its next lease only together with the revocations.
  */
 #define LOG_FACILITY "mgmt"

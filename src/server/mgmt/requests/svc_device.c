@@ -1,7 +1,7 @@
 /*
  * Serves an engine's report that the device of one of its targets has failed or works again, which
- * marks that target down or up. An engine whose device is only slow asks for permission first. It
- * gets that only if every container can do without the rank.
+ * marks that target down or up. An engine whose device is only slow asks for permission first,
+ * which it gets only if every container can do without the rank.
  */
 #define LOG_FACILITY "mgmt"
 

@@ -1,6 +1,6 @@
 /*
- * Lists who has a container open. The request needs only a pool handle, because another user may
- * have opened the container exclusively.
+ * Serves the request that lists who has a container open. It needs only a pool handle, because
+ * another user may have opened the container exclusively.
  */
 #include <stdlib.h>
 

@@ -6,8 +6,8 @@
  * Each such mount reports regularly, and the reports stay in the leader's memory. A mount may use
  * its delegations only for DELEG_REPORT_MS after a report, so a new leader knows all holders after
  * that time. An idle mount sends nothing, and the leader would always have to wait that long for
- * it. So the leader logs that a session is idle. It does that at a bounded rate, because mere
- * readers cause it.
+ * it. So the leader logs that a session is idle. It logs that at a bounded rate, because even
+ * readers cause such entries.
  */
 #include "server/mgmt/requests/svc_holders.h"
 
@@ -57,8 +57,8 @@ idle_store(struct mgmt *mgmt, struct st_handle *session, bool idle)
 	return rc;
 }
 
-/* Handle the report of a session for open files. Such a report does not expire, so a silent session
- * counts as idle only if that is logged. */
+/* Handle the report of a session that stands for a mount's open files. Such a report does not
+ * expire, so a silent session counts as idle only if that is logged. */
 static int co_fn
 opens_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req,
 	     Mgmt__SessionRep *rep)
@@ -141,8 +141,9 @@ has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t
 	       xs_now_ns(mgmt->xs) > heard_ns + DELEG_REPORT_MS * 1000000ull;
 }
 
-/* A session that was opened after the target lost its list has told it of all its delegations. No
- * list was lost if all ranks that lately left or returned had recalled their delegations first. */
+/* A session that was opened after the target lost its list has told the target of all its
+ * delegations. No list was lost if all ranks that lately left or returned had recalled theirs
+ * first. */
 uint64_t
 ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms, uint32_t map_ver)
 {

@@ -12,8 +12,8 @@
 #include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mgmt_internal.h"
 
-/* An agent that is refused fetches its key again, and so replaces one from before level 8. Its
- * handles then get the new serial. */
+/* Record the key with which the agent renews. A key from before level 8 has no serial and is
+ * refused, so the agent fetches a new one. The node's handles then get the new serial. */
 static int co_fn
 key_follow(struct mgmt *mgmt, const struct ms_req *req)
 {

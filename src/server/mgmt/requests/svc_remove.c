@@ -1,7 +1,7 @@
 /*
- * Removes ranks from the system. No pool may have shards on them. Their replicas of the service are
- * removed first (leader/members.c), then one command removes the ranks, and last their engines are
- * stopped. Each step checks the present state, so the request can be repeated.
+ * Serves `dmg system remove`. No pool may have shards on the ranks. Their replicas of the service
+ * are removed first (leader/members.c), then one command removes the ranks, and last their engines
+ * are stopped. Each step checks the present state, so the request can be repeated.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -19,7 +19,7 @@ struct removal {
 	struct mgmt *mgmt;
 	struct arena *arena;
 	Mgmt__SystemRemoveRep *rep;
-	uint32_t *ranks; /* those of the request that are still members */
+	uint32_t *ranks; /* those of the request that are not removed yet */
 	uint32_t rank_nr;
 };
 
@@ -87,8 +87,8 @@ refuse_undrained(struct removal *r, const struct st_pool *pool, uint32_t rank)
 	    text, name, rank);
 }
 
-/* Refuse if a pool still needs one of the ranks. A running rank must be drained. For the others the
- * reply names one pool, from which the caller can exclude them before it asks again. */
+/* Refuse if a pool still needs one of the ranks. A running rank must be drained. For ranks that do
+ * not run, the reply names one pool, from which the caller can exclude them. */
 static int co_fn
 check_pools(struct removal *r)
 {
@@ -184,7 +184,7 @@ set_leaving(struct removal *r, bool yes)
 	}
 }
 
-/* Remove the ranks, and stop their engines. One that misses the request to stop ends when its next
+/* Remove the ranks, and stop their engines. An engine that misses that request ends when its next
  * heartbeat is refused. */
 static int co_fn
 remove_and_stop(struct removal *r)

@@ -1,8 +1,9 @@
 /*
- * Growing a pool. The running ranks reserve the space; if one cannot, all give it back and nothing
- * has changed. Then the new sizes are committed, and the ranks grow into the space. A rank that
- * misses this request finds the sizes in the pool's settings, so nothing is left for a new leader
- * to finish. A repeated request finds the sizes in place, and only asks the ranks again.
+ * Serves `dmg pool resize`, which grows a pool's targets. The running ranks reserve the space. If
+ * one cannot, all give it back and nothing has changed. Then the new sizes are committed, and the
+ * ranks grow into the space. A rank that misses this request finds the sizes in the pool's
+ * settings, so nothing is left for a new leader to finish. A repeated request finds the sizes in
+ * place, and only asks the ranks again.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -25,7 +26,7 @@ struct resize {
 	Mgmt__PoolResizeRep *rep;
 	uuid_t uuid;
 	uint32_t first_nr;         /* targets of the first rank */
-	uint32_t target_nr;        /* of all ranks that have a share */
+	uint32_t target_nr;        /* of all ranks that count in the total size */
 	struct tiers was, size;    /* of a target */
 	struct ms_answer *answers; /* one for each rank of the pool */
 	uint32_t answer_nr;
@@ -127,7 +128,7 @@ choose_sizes(struct resize *r, const Mgmt__PoolResizeReq *msg)
 	return rc;
 }
 
-/* A rank with a failed device reports no free space. */
+/* Word the refusal for a rank without room. One with a failed device reports no free space. */
 static int
 refuse_room(struct resize *r, const struct st_rank *rank)
 {

@@ -1,5 +1,6 @@
 /*
- * Requests about sessions (proto/session.h).
+ * Serves clients that open, renew or fence a session (proto/session.h), and targets that ask about
+ * a container's sessions. A fence makes all engines refuse the session's updates.
  *
  * A fence takes two commands. The first ends the session and raises the system's version, so that
  * every later lease of an engine comes with the fence. The leader then asks the pool's engines

@@ -80,7 +80,7 @@ check_members(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
-/* Do the targets enter without waiting for the ranks that are down? */
+/* Tell whether the targets enter the layout without waiting for the ranks that are down. */
 static bool
 enters_despite_down(const struct change *c, const struct st_pool *pool)
 {
@@ -129,8 +129,8 @@ any_returns(const struct change *c, const struct st_pool *pool)
 }
 
 /* Tell whether the request cannot go on while this target of the set is down. A drain does not need
- * a target that has left. A reintegration does not need a failed drive if other targets return, and
- * brings it in when it works again. */
+ * a target that has left. A reintegration skips a failed drive if other targets return, and brings
+ * that drive in when it works again. */
 static bool
 is_needed(const struct change *c, const struct st_target *t, bool others_return)
 {
@@ -377,8 +377,9 @@ set_going(struct mgmt *mgmt, const Ms__Cmd *cmd, bool going)
 	}
 }
 
-/* List in cmd->ranks the ranks of the set that have no lease, after waiting for those in doubt. As
- * in leader/watch.c, they get none until the command is applied. */
+/* List in cmd->ranks the ranks of the set that have no lease. Wait first for silent ones whose
+ * lease may still run. As in leader/watch.c, the listed ranks get none until the command is
+ * applied. */
 static int co_fn
 find_gone(struct change *c, Ms__Cmd *cmd)
 {
@@ -545,8 +546,8 @@ fullest_of(const Mgmt__TierSpace *tier)
 	return tier_fill(tier->total, tier->min * nr + tier->reserve);
 }
 
-/* Say which promises a drain or an extension is going to end. No data has moved yet, so the
- * administrator can still take it back. A refusal would break scripts. */
+/* Warn if the pool will no longer survive a rack's loss, or have room for a rebuild. No data has
+ * moved yet, so the administrator can still take the change back. A refusal would break scripts. */
 static void co_fn
 warn(struct change *c)
 {

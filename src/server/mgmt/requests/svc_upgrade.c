@@ -1,5 +1,6 @@
 /*
- * Enabling features (proto/feature.h), and refusing programs that lack an enabled one.
+ * Serves the upgrade of the system or a pool, which enables features (proto/feature.h), and refuses
+ * programs that lack an enabled one. The file also implements refusal.h.
  *
  * Ranks state their release in every join and heartbeat, and only the leader remembers it. An
  * upgrade therefore needs every rank to be running, unless an administrator has excluded it.
@@ -152,7 +153,7 @@ ranks_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 		const struct st_rank *rank = mgmt->st->ranks[i];
 		const struct beat *b = ms_beat(mgmt, rank->rank, false);
 
-		/* An excluded rank may be away, because its release is checked when it joins again.
+		/* An excluded rank may be down, because its release is checked when it joins again.
 		 * One with a replica may not, because it could lead without joining. */
 		if (rank->state == SYS_ST_ADMIN_EXCLUDED && rank->raft_id == 0)
 			continue;
@@ -218,7 +219,7 @@ system_upgrade(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 	return 0;
 }
 
-/* Old clients wait meanwhile (ms_release_check_client()). */
+/* Upgrade the system and then the pool. Old clients wait meanwhile (ms_release_check_client()). */
 static int co_fn
 pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
 {
