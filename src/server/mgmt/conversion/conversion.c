@@ -1,7 +1,8 @@
 /*
- * The leader of a service that waits for its conversion. To the rest of the service it is a
- * follower, so nothing runs in the background and no rank gets a lease. It only tells what it waits
- * for, notes the servers and clients that call, and converts on an administrator's request.
+ * Answers all requests, for mgmt.c, while the service waits for its conversion. The rest of the
+ * service treats that leader as a follower, so nothing runs in the background and no rank gets a
+ * lease. The leader only tells what it waits for, notes the servers and clients that call, and
+ * converts on an administrator's request.
  */
 #define LOG_FACILITY "mgmt"
 
@@ -68,8 +69,8 @@ engine_heard(struct mgmt *mgmt, const struct st_rank *rank)
 	return b != NULL && is_recent(mgmt, b->seen_ns) ? b : NULL;
 }
 
-/* An older engine takes most errors for final, so it is told to wait. One that sends heartbeats is
- * part of a running system, which only an older leader can keep in service. */
+/* Record that an engine has called. An older engine takes most errors for final, so it is told to
+ * wait. If it sends heartbeats, its system still runs, and needs an older leader. */
 static int co_fn
 engine_note(struct mgmt *mgmt, uint32_t rank_nr, const Mgmt__Release *release, bool has_joined)
 {
@@ -192,7 +193,7 @@ state_save(struct mgmt *mgmt)
 	return rc;
 }
 
-/* Such a replica could return with its earlier release, and lead without having joined. */
+/* Remove the replicas of silent ranks, which could return with their earlier release and lead. */
 static int co_fn
 silent_replicas_drop(struct mgmt *mgmt)
 {
@@ -275,7 +276,7 @@ convert(struct mgmt *mgmt, struct ms_req *req)
 
 /* --- requests --- */
 
-/* The recorded states are from before the system stopped. */
+/* Answer a query of the system by who has called, because the stored states are outdated. */
 static int co_fn
 ranks_tell(struct mgmt *mgmt, struct ms_req *req)
 {

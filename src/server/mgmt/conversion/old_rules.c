@@ -1,4 +1,7 @@
-/* The frozen rules of releases before 7.0.0, and the conversion of a state: see old_rules.h. */
+/*
+ * Replays the commands of releases before 7.0.0 by their old rules, and converts a state to the
+ * present level (old_rules.h). apply/apply.c calls it while the state needs a conversion.
+ */
 #define LOG_FACILITY "mgmt"
 
 #include "server/mgmt/conversion/old_rules.h"
@@ -9,7 +12,7 @@
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_rebuild.h"
 
-/* More numbers of feature bits, whose rules this file has alone. */
+/* Further feature bits that ended a rule. Only this file asks for them. */
 enum {
 	OLD_NO_LAPSED_HANDLES = 4, /* of a pool */
 	OLD_NO_JOBS = 44,
@@ -95,7 +98,7 @@ state_needs_conversion(const struct state *st)
 	return (st->features & FEAT_LEVEL_7) == 0;
 }
 
-/* It has only attributes (client/s3_keys). */
+/* Tell whether the container stores a user's S3 keys, as attributes (client/s3_keys). */
 static bool
 holds_s3_keys(const struct st_cont *cont)
 {
@@ -107,7 +110,7 @@ holds_s3_keys(const struct st_cont *cont)
 	       prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_UNKNOWN;
 }
 
-/* Release 5e59c7e2 created them with rd_fac 0, which stands in the way of every exclusion. */
+/* Give those containers rd_fac 1. Release 5e59c7e2 gave them 0, which blocks every exclusion. */
 static void
 s3_keys_protect(struct state *st)
 {
@@ -131,7 +134,7 @@ handles_end(struct state *st, struct list *handles)
 		state_handle_free(st, list_first(handles, struct st_handle, link));
 }
 
-/* A client that was only paused must not go on with the rules of its release. */
+/* Raise the pool to level 7. Its handles end, so that no paused older client can go on. */
 static void
 pool_convert(struct state *st, struct st_pool *pool)
 {
@@ -224,7 +227,8 @@ old_pool_connect(struct ap *a, int (*fn)(struct ap *a))
 	return rc;
 }
 
-/* A disconnect failed while containers were open, and a reader's close changed no time. */
+/* Formerly, a disconnect failed while containers were open, and a reader's close changed no
+ * time. */
 static int
 old_close(struct ap *a, int (*fn)(struct ap *a))
 {
@@ -242,7 +246,7 @@ old_close(struct ap *a, int (*fn)(struct ap *a))
 	return fn(a);
 }
 
-/* The engines were not told of a new space_rb. */
+/* Formerly, the engines were not told of a new space_rb. */
 static int
 old_pool_prop_set(struct ap *a, int (*fn)(struct ap *a))
 {

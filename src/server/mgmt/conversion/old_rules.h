@@ -37,7 +37,7 @@ enum old_system_rule {
 enum old_pool_rule {
 	OLD_FINAL_EXCLUSIONS = 18, /* no target entered again after an exclusion */
 	OLD_WHOLE_REBUILDS = 24,   /* a rebuild had to complete every group */
-	OLD_WHOLE_EXTENSIONS = 29, /* an extension moved all parts at once */
+	OLD_WHOLE_EXTENSIONS = 29, /* an extension moved all groups at once */
 	OLD_NO_GROUPS = 30,        /* recovery counted fault domains, and had no gaps or bypasses */
 	OLD_EMPTY_WAITS = 31,      /* an empty target waited for all later failures */
 };
@@ -46,7 +46,7 @@ bool old_pool_rule(const struct st_pool *pool, enum old_pool_rule rule);
 
 /* With OLD_BOUNDED_ABSENCES: may this rank be marked down? */
 bool old_can_do_without(const struct state *st, const struct st_pool *pool, uint32_t rank);
-/* With OLD_NO_GROUPS: does a set that leaves count as empty? */
+/* With OLD_NO_GROUPS: tell whether targets that leave count as empty. */
 bool old_writes_off(const struct st_pool *pool, const struct target_set *set);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Warns of certificates that expire soon. Each server reports its own certificate and those of its
- * callers. It also names the client nodes that share a key.
+ * Findings about certificates that expire soon, from the servers' reports of their own certificates
+ * and those of their callers. A further finding names the client nodes that share a key.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -67,7 +67,7 @@ by_key_and_machine(const void *a, const void *b)
 	return x->key != y->key ? (x->key < y->key ? -1 : 1) : strcmp(x->machine, y->machine);
 }
 
-/* The leases have one key, and are sorted by their machines. */
+/* Judge the leases of one key, which are sorted by their machines. */
 static void
 sharing_judge(struct health *h, struct node_lease *const *leases, uint32_t nr)
 {

@@ -243,7 +243,7 @@ blocked_target_judge(struct health *h, const struct health_rank *r, int rc)
 		   r->rank->rank, remedy);
 }
 
-/* Each rank gets its own finding, because the command gives data up on every server that it
+/* Each rank gets its own finding, because the advised command gives up data on every server that it
  * names. */
 void
 health_failed_targets(struct health *h)

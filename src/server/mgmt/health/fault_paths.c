@@ -61,7 +61,8 @@ depths_judge(struct health *h)
 		   (int)fault_path_rack(other->fault_domain), other->fault_domain);
 }
 
-/* Only a heartbeat says whether a server is listed, so a silent rank leaves the question open. */
+/* Warn if all servers in mgmt_svc_replicas ("listed") are in one rack. Only a heartbeat says
+ * whether a server is listed, so a silent rank prevents the finding. */
 static void
 listed_judge(struct health *h)
 {

@@ -1,7 +1,8 @@
 /*
- * Forecasts how full a pool's targets get (README.md, "Forecasts"). The service knows no objects,
- * so it places samples of the default classes, with and without the lost servers. It works on a
- * copy of the layout, which lets it yield, and is also the key of the cached result.
+ * Forecasts how full a pool's targets get after a rebuild (README.md, "Forecasts"), for health,
+ * drains and rebuilds. The service knows no objects, so it places samples of the default classes,
+ * with and without the lost servers. It uses a copy of the layout, so that it can yield. That copy
+ * is also the key of the cached result.
  */
 #include "server/mgmt/health/health.h"
 
@@ -32,7 +33,7 @@ struct key {
 struct run {
 	Mgmt__Target *t;
 	const char *path;
-	uint32_t server, rack;           /* labels */
+	uint32_t server, rack;           /* numbers that identify them */
 	uint32_t server_size, rack_size; /* in targets, after the pending changes */
 	uint32_t goal;                   /* without a further loss */
 };
@@ -131,8 +132,8 @@ fullest_load(struct study *s, const struct pool_map *map, const struct oclass_sh
 	return most;
 }
 
-/* Try the loss of a rack, or of the servers from this one on. Those of one rack are the worst,
- * because their data may have to stay in it. */
+/* Try the loss of a rack, or of the servers from this one on. Servers of one rack are the worst,
+ * because their data may have to stay in that rack. */
 static int co_fn
 loss_try(struct study *s, enum loss_kind kind, const struct run *first)
 {
@@ -246,8 +247,8 @@ forecast_compute(void *arg, struct answer *answer)
 	return rc;
 }
 
-/* Give each target the goal that it has after all pending changes. One that the pool still waits
- * for counts as up, so that a restart changes no forecast. */
+/* Give each target the goal that it has after all pending changes. A target that the pool still
+ * waits for counts as up, so that a restart changes no forecast. */
 static void
 target_describe(const struct st_pool *pool, const void *arg, const struct st_target *t,
 		Mgmt__Target *m)
@@ -259,7 +260,7 @@ target_describe(const struct st_pool *pool, const void *arg, const struct st_tar
 		m->goal = TGT_ROLE_OUT;
 }
 
-/* Leave the key NULL without memory. Pools with the same layout get the same key. */
+/* Create the cache's key, or leave it NULL without memory. Equal layouts give equal keys. */
 static void
 key_create(struct study *s, const struct state *st, const struct st_pool *pool)
 {

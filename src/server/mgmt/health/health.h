@@ -28,8 +28,8 @@ enum loss_kind { LOSS_SERVER, LOSS_SERVERS, LOSS_RACK, LOSS_KIND_NR };
  * layout after the pool's pending rebuilds, drains and extensions. */
 struct forecast {
 	double pending_growth;       /* through those changes */
-	double growth[LOSS_KIND_NR]; /* through the worst further loss; 0: none is promised */
-	uint32_t rd_fac;             /* the highest, and so the servers of LOSS_SERVERS */
+	double growth[LOSS_KIND_NR]; /* by the worst further loss; 0: not promised */
+	uint32_t rd_fac;             /* the highest; LOSS_SERVERS loses so many */
 	bool has_spare;              /* the default classes leave a server to rebuild on */
 	bool needs_every_rack;       /* a class that has once survived a rack's loss does not now */
 };
@@ -70,7 +70,7 @@ struct finding {
 
 /* --- judge.c --- */
 void health_add(struct health *h, const struct finding *finding);
-/* The same, with this text. */
+/* Like health_add(), with this text. */
 void health_say(struct health *h, struct finding finding, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 #define health_text(h, ...) findings_text((h)->findings, __VA_ARGS__)
@@ -168,7 +168,7 @@ const char *health_emptiness(struct health *h, const struct st_cont *cont);
 void health_unclean(struct health *h, const struct st_pool *pool);
 
 /* redundancy.c */
-/* A finding that names the ranks which are down is shown as their effect. */
+/* Tell whether the target is down. A finding that names such ranks is shown as their effect. */
 health_test health_is_down;
 /* Each of these adds a finding if it knows why the pool is not being rebuilt, and returns whether
  * it has. */
@@ -180,7 +180,7 @@ void health_too_wide(struct health *h, const struct st_pool *pool);
 
 /* destroyed.c */
 void health_destroyed(struct health *h, const struct st_pool *pool);
-/* Turns a finding about a destroyed container into a notice, because nobody can use that. */
+/* Turn a finding about a destroyed container into a notice, because nobody can use it. */
 void health_add_destroyed(struct health *h, const struct finding *finding);
 
 /* fault_paths.c */

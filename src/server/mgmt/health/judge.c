@@ -66,7 +66,7 @@ uuid_text(struct health *h, const uuid_t uuid)
 	return health_text(h, "%s", text);
 }
 
-/* A command would take a label that begins with '-' for an option. */
+/* Return the label, or else the uuid. A command would mistake a label with a leading '-'. */
 static const char *
 name_of(struct health *h, const char *label, const uuid_t uuid)
 {
@@ -96,7 +96,8 @@ concerns(const struct finding *finding, const struct st_pool *pool)
 	return false;
 }
 
-/* The fault domain has the server's name unless the site has chosen another. */
+/* Name the ranks' servers. The fault domain has a server's name, unless the site has set
+ * another. */
 static char *
 hosts_text(struct health *h, const uint32_t *ranks, uint32_t nr)
 {

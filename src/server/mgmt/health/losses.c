@@ -128,8 +128,8 @@ start_holders_command(struct health *h, const struct st_cont *cont)
 					    health_ranks_text(h, h->scratch, barred_nr));
 }
 
-/* Describe a pending exclusion. The finding comes with the command that accepts the loss, and gets
- * a harmless command instead if there is one. */
+/* Describe a pending exclusion. The caller has set the command that accepts the loss. A command
+ * that starts the ranks replaces it, if one can help. */
 static void
 exclusion_judge(struct health *h, const struct st_cont *cont, struct finding *f)
 {

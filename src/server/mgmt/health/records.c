@@ -23,7 +23,7 @@ warn(struct health *h, const struct st_pool *pool, const char *subject)
 		   subject, WARNING_PCT);
 }
 
-/* Findings reach the status page, so they name a container instead of its owner. */
+/* Everybody can read the status page, so a finding names a container instead of its owner. */
 static void
 pool_judge(struct health *h, const struct st_pool *pool)
 {

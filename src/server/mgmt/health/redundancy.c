@@ -1,8 +1,8 @@
 /*
  * Findings about what a rebuild does not repair. The first half says why a degraded pool is not
  * being rebuilt. The second half names the containers with data that cannot be read, and the ranks
- * that it waits for. It asks state/state_groups.c which groups are possible, and counts fault
- * domains if that gives no answer.
+ * that this data waits for. It asks state/state_groups.c which groups are possible, and counts
+ * fault domains if that gives no answer.
  */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"

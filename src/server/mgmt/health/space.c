@@ -1,7 +1,7 @@
 /*
  * Warns of pools whose tiers are nearly full, because one full target stops the writes of all
  * objects that use it. It also words the forecasts (forecast.c): a pool is too full to rebuild a
- * loss, would not survive that of a rack, or needs more room for its rebuild.
+ * lost server, would not survive a rack's loss, or needs more room for its rebuild.
  */
 #include <sys/param.h>
 
@@ -16,7 +16,7 @@
 enum {
 	WARNING_PCT = 90,
 	CRITICAL_PCT = 99,
-	EARLY_PCT = 3, /* a notice comes so long before a rebuild stops fitting */
+	EARLY_PCT = 3, /* a notice comes so many points before a rebuild stops fitting */
 	STEP_PCT = 5,  /* the room that is asked for is a multiple of this */
 };
 
@@ -106,8 +106,8 @@ tier_judge(struct health *h, const struct st_pool *pool, struct fill fill)
 	    fill.name, name, pct);
 }
 
-/* Report the smallest loss whose rebuild does not fit, or soon will not. Only that of one server is
- * a warning: the pool stays usable without the others, and they mostly return. */
+/* Report the smallest loss whose rebuild does not fit, or soon will not. Only the loss of one
+ * server is a warning, because after a larger loss the servers mostly return. */
 static void
 losses_judge(struct health *h, const struct st_pool *pool, const struct forecast *ahead)
 {

@@ -1,8 +1,9 @@
 /*
- * Describes a user's request as an entry of the history of changes. A table has one function for
- * each kind of request that is recorded. A request without a handle comes from a daos_server, which
- * records it itself with the caller's certificate. No entry has the value of an attribute or the
- * uuid of a handle, because both may be secrets.
+ * Describes a user's request as an entry of the history of changes. history.c calls it before each
+ * handler, and a table has one function for each kind of request that is recorded. A request
+ * without a handle comes from a daos_server, which adds the entry itself, with the caller's
+ * certificate. No entry has the value of an attribute or the uuid of a handle, because both may be
+ * secrets.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -82,7 +83,7 @@ of_destroy(struct describing *d)
 	const Mgmt__ContDestroyReq *msg = d->msg;
 	const struct st_cont *cont = state_cont_by_name(d->handle->pool, msg->cont);
 
-	if (msg->discard && cont == NULL) /* a command looks for its leftovers */
+	if (msg->discard && cont == NULL) /* a tool removes what an earlier run may have left */
 		return false;
 	named_cont(d->r, cont, msg->cont);
 	if (msg->discard)

@@ -1,7 +1,7 @@
 /*
- * Records administrative changes in the service's log, and lists them. The leader describes a
- * request before its handler runs (describe.c). The entry travels in the request's own command
- * where that is possible, so both are committed together. Otherwise it gets a command of its own.
+ * Records administrative changes in the history, and lists them. The leader describes a request
+ * before its handler runs (describe.c). The entry travels in the request's own command where that
+ * is possible, so both are committed together. Otherwise it gets a command of its own.
  */
 #include "server/mgmt/history/history.h"
 
@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "server/mgmt/history/store.h"
 
-enum { MERGE_MS = 60000 }; /* equal requests without an id of their own share an entry so long */
+enum { MERGE_MS = 60000 }; /* equal requests without an id share an entry for so long */
 
 /* The entry of a request that is being handled. */
 struct ms_change {
@@ -90,7 +90,8 @@ id_of(const struct ms_req *req)
 	return id != NULL ? *id : NULL;
 }
 
-/* Returns the result of the request, which the client repeats if its entry may be lost. */
+/* Record the result of a request, and return it. If the entry may be lost, return an error that
+ * makes the client repeat the request. */
 static int co_fn
 change_end(struct mgmt *mgmt, struct ms_req *req, struct ms_change *c, int rc)
 {
@@ -129,7 +130,7 @@ ms_history_handle(struct mgmt *mgmt, struct ms_req *req)
 	return described ? change_end(mgmt, req, &c, rc) : rc;
 }
 
-/* An administrator may have given uuids. Returns NULL without memory. */
+/* Translate the uuids that an administrator may have given to labels. NULL: no memory. */
 static History__AddRep *
 labels_of(struct mgmt *mgmt, struct ms_req *req, const History__Entry *e)
 {

@@ -7,7 +7,7 @@
 #include "proto/history.pb-c.h"
 #include "proto/mgmt.pb-c.h"
 
-/* Its log lines name users, so the status page must not show them. */
+/* The history's log lines name users, so the status page must not show them. */
 #define HISTORY_FACILITY "history"
 
 enum { RECORD_NAME_LEN = 128, RECORD_DETAILS_LEN = 400, RECORD_PACKED_MAX = 2048 };

@@ -1,7 +1,7 @@
 /*
- * Stores the entries of the history in the replicated state, within a fixed size. Each entry is in
- * one list by age, and in the queue of its caller, so that one busy caller cannot push out the
- * entries of the others. README.md says which ones are dropped.
+ * Stores the entries of the history in the replicated state, within a fixed size, as commands bring
+ * them. Each entry is in one list by age, and in the queue of its caller, so that one busy caller
+ * cannot push out the entries of the others. README.md says which ones are dropped.
  */
 #include "server/mgmt/history/store.h"
 
@@ -13,7 +13,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-/* It exists while it has entries. */
+/* The entries of one caller. A queue exists while it has entries. */
 struct st_change_queue {
 	uuid_t key; /* first: uvec */
 	struct list changes;

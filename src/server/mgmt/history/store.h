@@ -1,4 +1,4 @@
-/* The entries of the history in the replicated state. Like state.h, all of this is pure. */
+/* The entries of the history in the replicated state. Nothing here does I/O or yields. */
 #ifndef MGMT_HISTORY_STORE_H
 #define MGMT_HISTORY_STORE_H
 

@@ -1,6 +1,6 @@
 /*
- * Serves OPC_MS_EVICT_JOB, which closes the handles that a user or a job has now. It collects them
- * from all pools into batches, and commits one eviction for each batch.
+ * Serves an administrator's request to close all handles of a user or a job (OPC_MS_EVICT_JOB). It
+ * collects them from all pools into batches, and commits one eviction for each batch.
  */
 #include <daos_errno.h>
 

@@ -1,4 +1,4 @@
-/* The service's part in showing, limiting and evicting jobs: see server/share/README.md. */
+/* The service's part in showing, limiting and evicting jobs. README.md defines the terms. */
 #ifndef MGMT_JOBS_H
 #define MGMT_JOBS_H
 
@@ -6,10 +6,10 @@
 #include "server/mgmt/mgmt_internal.h"
 
 /* --- names.c --- */
-/* cap_who() of a pool handle. Its names are remembered for a while after it is closed. */
+/* Return a pool handle's cap_who(), and remember its names for a while after it is closed. */
 uint64_t ms_names_note(struct mgmt *mgmt, const struct st_handle *h);
-/* Sets user, and with_job also job, where they are known. Remembers the jobs that the
- * engines have named. */
+/* Fill in each row's user, and with_job also its job, where they are known. Remember the jobs that
+ * the engines have named. */
 void ms_names_fill(struct mgmt *mgmt, struct arena *a, Share__Load **rows, size_t nr,
 		   bool with_job);
 /* Returns whether the user has a handle, or has had one lately. */
@@ -22,9 +22,9 @@ struct job_subject {
 	char job[NAME_TEXT_LEN]; /* escaped; empty: all */
 };
 enum { SUBJECT_LIMITED = 1, SUBJECT_CONNECTED = 2 };
-/* Finds the subject. An empty user becomes the one who has that job, looking first among those that
- * the flags name, and then among all recent ones. -DER_NONEXIST: nobody has; -DER_MISMATCH: several
- * have; -DER_INVAL. May yield. */
+/* Find the subject. If user is empty, find the user who has that job: first among the limited or
+ * connected ones, as `first` says, and then among all recent ones. -DER_NONEXIST: no user has the
+ * job; -DER_MISMATCH: several have; -DER_INVAL. May yield. */
 int co_fn ms_subject_find(struct mgmt *mgmt, const char *user, const char *job, unsigned first,
 			  struct job_subject *ret);
 bool ms_subject_has(const struct job_subject *subject, const struct st_handle *pool_handle);
@@ -35,7 +35,7 @@ struct rate_limit {
 	struct job_subject subject;
 	uint64_t who;
 	uint64_t step_ns;                    /* when the present step began */
-	uint64_t ranks[RATE_RANK_BITS / 64]; /* that have reported in it, by hash */
+	uint64_t ranks[RATE_RANK_BITS / 64]; /* a bit for each that has reported in this step */
 	struct rate_control {
 		uint64_t limit;  /* 0: none */
 		double fraction; /* of the limit, that each engine may serve */
@@ -45,7 +45,7 @@ struct rate_limit {
 	} units[RATE_UNIT_NR];
 };
 struct ms_limits {
-	uint64_t attrs_hash;  /* of what they were read from */
+	uint64_t attrs_hash;  /* of the attributes that they come from */
 	uint32_t rebuild_pct; /* 0: the default */
 	uint32_t nr;
 	struct rate_limit all[];
@@ -57,7 +57,7 @@ struct rate_limit *ms_limit_find(struct ms_limits *limits, uint64_t who);
 int co_fn svc_limits(struct mgmt *mgmt, struct ms_req *req);
 
 /* --- rates.c --- */
-/* Takes what an engine has used, and tells it what it may serve. -DER_NOMEM. */
+/* Record what an engine has served, and put what it may serve into rep. Fails with -DER_NOMEM. */
 int ms_rates_beat(struct mgmt *mgmt, struct ms_req *req, Mgmt__HeartbeatRep *rep);
 
 /* --- top.c, evict.c --- */

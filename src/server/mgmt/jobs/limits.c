@@ -1,8 +1,9 @@
 /*
- * The limits are attributes of the system, so snapshots, backups and recoveries carry them:
+ * Serves the request that sets or lists the rate limits of users and jobs, and the rebuild's share.
+ * They are attributes of the system, so snapshots, backups and recoveries carry them:
  *
- *	daos.limit:USER:JOB	"BYTES REQUESTS"
- *	daos.rebuild_share	"PERCENT"
+ * - daos.limit:USER:JOB is "BYTES REQUESTS", each for one second.
+ * - daos.rebuild_share is "PERCENT".
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,7 +28,7 @@ ms_limit_find(struct ms_limits *limits, uint64_t who)
 	return NULL;
 }
 
-/* A limit that has not changed keeps the state of its control. */
+/* Add the limit that an attribute sets. An unchanged one keeps the state of its control. */
 static void
 attr_read(struct ms_limits *limits, struct ms_limits *old, const Mgmt__Attr *attr)
 {
@@ -87,7 +88,7 @@ ms_limits(struct mgmt *mgmt)
 	return limits;
 }
 
-/* An empty value deletes it. */
+/* Set an attribute of the system. An empty value deletes it. */
 static int co_fn
 attr_commit(struct mgmt *mgmt, struct ms_req *req, const char *name, const char *value)
 {

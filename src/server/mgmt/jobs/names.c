@@ -17,7 +17,7 @@ enum { RECENT_NR = 1024 };
 struct recent_name {
 	uint64_t who;
 	char user[DAOS_ACL_MAX_PRINCIPAL_BUF_LEN], job[HANDLE_JOB_MAX + 1];
-	bool stated; /* by requests, in the last survey of the engines */
+	bool stated; /* requests had it, in the last survey */
 };
 
 static uint64_t

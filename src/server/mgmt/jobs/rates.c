@@ -2,7 +2,7 @@
  * Enforces a job's rate limit across all engines. The limit is for the whole system, and a job may
  * use one engine or all. So every engine may serve the same fraction of the limit. The engines
  * report with each heartbeat what they have served, and the leader adjusts that fraction until the
- * sum is right. What the job has got too much meanwhile, it gets less afterwards.
+ * sum is right. A job that has exceeded its limit meanwhile gets that much less afterwards.
  */
 #include <sys/param.h>
 

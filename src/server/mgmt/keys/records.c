@@ -1,5 +1,7 @@
-/* The records of the keys, the serials on pool handles, and the commands that change them. Like all
- * commands, these must be deterministic (apply/apply.c). */
+/*
+ * Keeps the records of the keys and the serials on pool handles, and applies the commands that
+ * requests.c proposes. Like all commands, these must be deterministic (apply/apply.c).
+ */
 #define LOG_FACILITY "mgmt"
 
 #include <endian.h>
@@ -133,8 +135,8 @@ ap_handle_key_add(struct st_handle *h, uint32_t serial)
 	h->keys[pos] = serial;
 }
 
-/* A handle that only this node has had loses the node's former key, so that can be revoked while
- * the node's mounts go on. */
+/* A handle that only this node has had loses the node's former key, so that an administrator can
+ * revoke that key while the node's mounts go on. */
 void
 ap_node_key_set(const struct st_node *node, uint32_t serial)
 {

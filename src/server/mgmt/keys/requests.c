@@ -1,4 +1,4 @@
-/* The leader's part in the keys: recording their use, listing them, and withdrawing them. */
+/* Serves the requests that list and withdraw keys, and records a key's use when its owner calls. */
 #define LOG_FACILITY "mgmt"
 
 #include <stdio.h>
@@ -19,7 +19,7 @@ enum {
 	POLL_MS = 200,
 };
 
-/* The history gets the record, unless it is NULL. */
+/* Commit a command, with an entry of the history unless record is NULL. */
 static int co_fn
 commit(struct mgmt *mgmt, uint32_t kind, const ProtobufCMessage *msg, struct change_record *record)
 {
@@ -151,8 +151,8 @@ svc_keys_list(struct mgmt *mgmt, struct ms_req *req)
 
 /* --- withdrawing --- */
 
-/* Returns whether the request changes a key. The record describes it if it comes from a
- * client_cert_dir, because daos_server records only the calls of administrators. */
+/* Return whether the request changes a key, and describe that for the history. The description is
+ * used for a change of client_cert_dir, because daos_server records only administrators' calls. */
 static bool
 changes_describe(const struct state *st, const Mgmt__KeysReq *msg, struct change_record *record)
 {

@@ -1,6 +1,6 @@
 /*
  * Passes on to clients how full a pool's targets are (client/pool/fills.h). The engines send that
- * with their reports of usage, and the leader keeps it in the ledger.
+ * with their reports of usage, the leader keeps it in the ledger, and svc_cont.c asks for it.
  */
 #include <sys/param.h>
 

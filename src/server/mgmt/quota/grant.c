@@ -204,7 +204,8 @@ grants_make(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r, st
 	return rc;
 }
 
-/* A deposed leader may still answer. An engine tells the next one all that it holds. */
+/* A deposed leader may still answer. That is safe, because an engine tells the next leader all
+ * allowances that it holds. */
 int co_fn
 svc_usage_report(struct mgmt *mgmt, struct ms_req *req)
 {

@@ -5,9 +5,9 @@
  * sum to which a limit applies: that of the account, of its owner, or of its group. Each change of
  * a share is added to the tallies as a difference, so nothing is ever summed again.
  *
- * ledger_of() brings the ledger in step with the replicated state before each use. After a change
- * of a pool's map, shards may be counted twice for a while, so usage is then capped: it grows only
- * by what is spent.
+ * Reports (grant.c) change the ledger, and queries (svc_usage.c) read it. ledger_of() brings the
+ * ledger in step with the replicated state before each use. After a change of a pool's map, shards
+ * may be counted twice for a while, so usage is then capped: it grows only by what is spent.
  */
 #include "server/mgmt/quota/ledger.h"
 
@@ -471,7 +471,7 @@ ledger_counting_ranks(const struct st_pool *pool, uint32_t *ret)
 }
 
 /* Remove the shares of the ranks that no longer store anything of the pool, because they may never
- * report again. One that does must list all its accounts. */
+ * report again. A rank that does report must then list all its accounts. */
 static int
 pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 {

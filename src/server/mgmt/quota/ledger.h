@@ -60,7 +60,7 @@ struct account {
 };
 
 struct ledger_pool {
-	uuid_t uuid; /* first: uvec */
+	uuid_t uuid; /* first, as the key of a uvec */
 	struct list accounts;
 	struct htable owners;
 	uint64_t limits_version; /* the version of the limits in the tallies */
@@ -72,12 +72,12 @@ struct ledger_pool {
 	 * they have deleted those, usage under a limit is capped: it grows only by what is spent.
 	 */
 	bool capped;
-	/* A rebuild has replaced a failed target in some batches. It counts in full until the last
-	 * one. */
+	/* A rebuild has replaced a failed target in some batches. That target counts in full until
+	 * the last batch. */
 	bool partly_rebuilt;
 	uint64_t uncap_round; /* not 0: the cap ends with this one */
-	/* Not 0: shards have changed owners, and until then some engines may not have heard of it.
-	 * The figures are ignored, and nobody is refused. */
+	/* Not 0: shards have changed owners, and until this time some engines may not know that.
+	 * The reported figures are ignored meanwhile, and nobody is refused. */
 	uint64_t unsure_until_ns;
 	/* Ranks that are absent or resyncing. Their shares do not shrink: what they lack will
 	 * return.
@@ -134,8 +134,8 @@ void ledger_share_set(struct account *a, struct share *share, const struct share
 void ledger_share_put(struct ledger *l, struct account *a, struct share *share);
 /* Remove the shares that the rank has not named in its last list. */
 void ledger_sweep(struct ledger *l, struct ledger_rank *rank);
-/* Does the rank's share keep its figures, although it reports less? It is then asked again later.
- */
+/* Tell whether an absent rank's share keeps its figures, although the rank reports less. The rank
+ * is then asked again later. */
 bool ledger_keeps_figures(const struct account *a, struct ledger_rank *rank);
 void ledger_spend(struct ledger *l, struct account *a, const Quota__Amount *spent);
 /* Set aside what the accounts have spent when a round begins, and settle it when the round ends. */

@@ -186,7 +186,7 @@ limits_unpack(const ProtobufCBinaryData *packed, struct st_limits *l)
 
 /* --- the command --- */
 
-/* Engines hear of it with the pool's map. */
+/* Engines hear of the change with the pool's map. */
 void
 limits_changed(struct state *st, struct st_pool *pool)
 {

@@ -1,4 +1,4 @@
-/* The limits that the service stores for a pool or a container. Pure, like state/state.h. */
+/* The quota limits in the state of a pool or a container. Nothing here does I/O or yields. */
 #ifndef MGMT_QUOTA_LIMITS_H
 #define MGMT_QUOTA_LIMITS_H
 
@@ -20,17 +20,18 @@ struct st_limit *limits_find(const struct st_limits *l, uint32_t kind, uint32_t 
  * one. */
 bool limits_of(const struct st_limits *l, uint32_t kind, uint32_t project, const char *name,
 	       uint64_t ret[QUOTA_UNIT_NR]);
-/* Does the row only stand for what a user has created? Such a row has no path, and stays. */
+/* Tell whether the row is a user's own project, which counts what that user has created. Such a row
+ * has no path, and cannot be removed. */
 static inline bool
 limit_is_users(const struct st_limit *limit)
 {
 	return limit != NULL && limit->user != NULL && limit->name[0] == '\0';
 }
 
-/* Get the number that the user's project has, or would get. Returns whether it has it. */
+/* Get the number that the user's own project has, or would get. Returns whether it exists. */
 bool limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_project);
-/* Root's container does not count for root once it counts for its users, because the pool's default
- * would then limit all of them together. */
+/* Tell whether the container counts for its owner. One of root's does not once it counts for its
+ * users, because the pool's default limit would then apply to all of them together. */
 bool cont_counts_for_owner(const struct st_cont *cont);
 /* Record a change of whom the container is charged to, or of a limit in its pool. */
 void limits_changed(struct state *st, struct st_pool *pool);

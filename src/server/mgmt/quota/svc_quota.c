@@ -59,7 +59,8 @@ project_after(const struct ledger *l, const struct st_cont *cont)
 	return after;
 }
 
-/* The group may set properties by default, so the right to change the ACL is needed too. */
+/* Find the pool or container of the limit, and check the caller's rights. The owning group may set
+ * properties by default, so the right to change the ACL is needed too. */
 static int
 subject_find(struct mgmt *mgmt, const struct ms_req *req, const struct st_pool **ret_pool,
 	     const struct st_cont **ret_cont)
@@ -115,8 +116,8 @@ set_commit(struct mgmt *mgmt, struct ms_req *req, const struct st_pool *pool,
 	return rc;
 }
 
-/* Only root's handle may name another user. The owner gets no project, because the whole container
- * counts for the owner already. */
+/* Reply with the number of a user's own project, and create it if necessary. Only root's handle may
+ * name another user. The owner gets none, because the whole container counts for the owner. */
 static int co_fn
 user_project_get(struct mgmt *mgmt, struct ms_req *req, Quota__SetRep *rep)
 {

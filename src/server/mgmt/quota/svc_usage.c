@@ -166,8 +166,8 @@ charged_cmp(const void *a, const void *b)
 	return x->kind != y->kind ? (int)x->kind - (int)y->kind : strcmp(x->name, y->name);
 }
 
-/* A row for each user and group that has been noted. With cont, one that has a limit shows its
- * usage in the whole pool, and of the others only the users of the container appear. */
+/* Add a row for each user and group that has been charged. With cont, one that has a limit shows
+ * its usage in the whole pool. Of those without a limit, only the container's users appear. */
 static void
 owners_list(struct listing *s, const struct st_pool *pool, const struct st_cont *cont)
 {
@@ -314,7 +314,7 @@ page_make(struct ms_req *req, const struct listing *s)
 		   : 0;
 }
 
-/* A user's question waits for a rank of which a new leader has no figures yet. */
+/* Tell whether a user's query should wait for a rank of which a new leader has no figures yet. */
 static bool
 awaits_restart(struct mgmt *mgmt, const struct listing *s)
 {
@@ -365,8 +365,8 @@ ms_cont_reported_empty(struct mgmt *mgmt, const struct st_cont *cont)
 
 		if (!map_role_has_shards(t->role))
 			continue;
-		/* A target that has left counts by its rank's last report, unless it was missing
-		 * from that. */
+		/* A target that has left counts by its rank's last report, unless that report
+		 * lacked it. */
 		if (r == NULL ||
 		    (quota_target_counts(t->role, t->state) ? !r->known
 							    : !r->was_known || st_target_failed(t)))

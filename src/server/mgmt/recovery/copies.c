@@ -1,7 +1,7 @@
 /*
- * Has every engine keep a copy of the service's state, from which the service can be recovered. It
- * also keeps engines and services of different generations apart. Each recovery begins a new
- * generation.
+ * Makes every engine keep a copy of the service's state, from which the service can be recovered.
+ * The leader also keeps engines and services of different generations apart. Each recovery begins a
+ * new generation.
  *
  * After a change the leader makes an image of the state and notifies the ranks in turn, which then
  * fetch it. Between two rounds the leader pauses, and longer if the ranks have more bytes to fetch.

@@ -1,7 +1,7 @@
 /*
  * Makes, seals, stores and fetches images of the service's state (image.h). An image is a snapshot
  * of the state without the records about clients, and sealing adds a header with a checksum. The
- * last section reads and writes the Raft files of a stopped replica, for a recovery.
+ * last section reads and writes the Raft files of a stopped replica, for daos_server's recovery.
  */
 #include "server/mgmt/recovery/image.h"
 

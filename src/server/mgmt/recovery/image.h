@@ -77,10 +77,10 @@ int co_fn image_fetch(bool fresh,
  * empty. */
 int co_fn replica_read(struct arena *a, struct xs *xs, struct dev_dir *dir, Rec__Image **ret_image,
 		       uint64_t *ret_raft_id);
-/* Replace it by the only replica of a new service, for this rank of the image. */
+/* Replace the replica by the only one of a new service, for this rank of the image. */
 int co_fn replica_write(struct xs *xs, struct dev_dir *dir, const Rec__Image *image,
 			const struct st_rank *rank);
-/* Delete it if it is of an earlier generation. -DER_NONEXIST: there is no such replica. */
+/* Delete the replica if it is of an earlier generation. -DER_NONEXIST: there is no such one. */
 int co_fn replica_retire(struct xs *xs, struct dev_dir *dir, uint64_t generation);
 /* Read the state of a stopped replica, with its whole log. The caller destroys it. */
 int co_fn replica_state(struct xs *xs, struct dev_dir *dir, struct state **ret_st);

@@ -1,6 +1,6 @@
 /*
- * Turns the newest surviving image of the state into the state of a recovered service, in three
- * steps.
+ * Turns the newest surviving image of the state into the state of a recovered service. daos_server
+ * does that in three steps (server/control/recovery), while the service is stopped.
  *
  * 1. It merges the "news" of each engine: the pool maps and snapshots that the engine learned after
  *    its copy of the state was made.
@@ -394,7 +394,8 @@ reconcile_is_newer(const struct state *st, const struct st_rank *rank, uint64_t 
 static void
 pool_reinit(const struct state *st, struct st_pool *pool, const struct new_generation *r)
 {
-	/* It may have become ready and been written. A creation that fails would delete it. */
+	/* The pool may have become ready and been written. A creation that fails would delete
+	 * it. */
 	if (pool->state == POOL_ST_CREATING)
 		pool->state = POOL_ST_READY;
 	pool->map_version += MAP_VERSION_LEAP;

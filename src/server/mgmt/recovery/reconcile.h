@@ -22,8 +22,8 @@ void reconcile_counters(struct state *st, const struct state *other);
 void reconcile_compare(const struct state *source, const struct state *st,
 		       const struct notes *notes);
 
-/* Mark a rank that cannot be counted on as down. It goes down before any that only starts late,
- * which would otherwise need it for a resync. now_ns: the wall clock. */
+/* Mark a lost rank as down. It must go down before any rank that merely starts late, which would
+ * otherwise need it for a resync. now_ns is the wall clock. */
 void reconcile_down(struct state *st, const struct st_rank *rank, uint64_t now_ns);
 
 /* Tell whether a rank's storage shows a state of the service that this state cannot account for.

@@ -1,8 +1,8 @@
 /*
- * Computes the calendar periods of snapshot schedules, and which snapshots expire. For each unit
- * with a count of N, such as 7 days, a schedule keeps the first snapshot of each of the last N
- * periods that have one. Periods without a snapshot do not count, so an idle container loses
- * nothing.
+ * Computes the calendar periods of snapshot schedules, and which snapshots expire, for schedule.c.
+ * For each unit with a count of N, such as 7 days, a schedule keeps the first snapshot of each of
+ * the last N periods that have one. Periods without a snapshot do not count, so an idle container
+ * loses nothing.
  */
 #include "server/mgmt/schedule/periods.h"
 

@@ -1,6 +1,6 @@
 /*
  * Takes the snapshots that the containers' schedules ask for. The leader has one plan for each
- * container with a schedule, which says when to look at it next. Worker coroutines take the plans
+ * container with a schedule, which says when to look at it next. Worker coroutines serve the plans
  * that are due, and take a snapshot unless the period has one or nothing has changed. Plans are not
  * replicated: a new leader makes them from the properties, and looks at each at once.
  */

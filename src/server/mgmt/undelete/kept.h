@@ -1,4 +1,4 @@
-/* Destroyed containers that the state keeps, and protected ones. Like state.h, this is pure. */
+/* Destroyed containers that the state keeps, and protected ones. Nothing here does I/O. */
 #ifndef MGMT_UNDELETE_KEPT_H
 #define MGMT_UNDELETE_KEPT_H
 

@@ -39,7 +39,7 @@ asker_find(struct mgmt *mgmt, const struct ms_req *req, const char *pool,
 	return 0;
 }
 
-/* It points into the state. The reply is packed before anything yields. */
+/* Describe a container. The message points into the state, and is packed before anything yields. */
 static Undelete__Container *
 cont_msg(struct ms_req *req, const struct st_cont *cont, const char *user)
 {
@@ -124,7 +124,8 @@ cmd_start(struct mgmt *mgmt, Ms__Cmd *cmd, uint32_t kind, const struct kept_id *
 	cont_kept_args_set(cmd, (struct cont_kept_args){.revoked_at = id->revoked_at});
 }
 
-/* The repetition of a request needs no container, because it gets the recorded result. */
+/* Find the container that the request names. A repeated request needs none, because it gets the
+ * recorded result. */
 static int
 subject_find(struct mgmt *mgmt, const struct ms_req *req, struct kept_id *ret_id)
 {
