@@ -6,7 +6,8 @@
  * service, which records the map version (struct absence). A target cannot have missed a write from
  * before that version. server/rebuild/README.md, "Who resyncs when", has the argument.
  *
- * tests/model runs these same functions, so they depend on no other header.
+ * The service uses these functions to order resyncs, and placement to find a gap's groups.
+ * tests/model runs them too, so they depend on no other header.
  */
 #ifndef CLUSTER_MAP_ABSENCE_H
 #define CLUSTER_MAP_ABSENCE_H
@@ -53,7 +54,8 @@ absence_unconfirmed(const struct absence *a)
 }
 
 /* How far the service may lower a target's lacks_from, so that its resync includes an older
- * attempt. The values are sent in messages. */
+ * attempt. ANY lowers it to the start only if the history is gone. The values are sent in
+ * messages. */
 enum absence_cover {
 	ABSENCE_COVER_ANY = 1,
 	ABSENCE_COVER_EVERYTHING = 2, /* to the start, because the attempt's history may be gone */
@@ -64,7 +66,7 @@ enum absence_cover {
  * ABSENCE_TOLERATED_MAX means that the other may have writes that the target lacks, in groups that
  * tolerate at least n failures. These are the remaining values. */
 enum {
-	ABSENCE_NEED_ALWAYS = 0, /* the target waits for it in all common groups */
+	ABSENCE_NEED_ALWAYS = 0, /* it waits for the other in all common groups */
 	ABSENCE_NEED_NONE = ABSENCE_TOLERATED_MAX + 1,
 	/* Only in a RULE_ABSENT that names the resyncing target itself. Its gap then gets every
 	 * group in which it may have missed a write. */
@@ -72,8 +74,8 @@ enum {
 };
 
 /* Return the target's need for another target: the lowest tolerance of a group that wrote without
- * it while the other was still up, or ABSENCE_NEED_NONE. The two went down in the map versions
- * own_ver and other_ver. */
+ * the target while the other was still up, or ABSENCE_NEED_NONE. The two went down in the map
+ * versions own_ver and other_ver. */
 static inline uint32_t
 absence_need(const struct absence *a, uint32_t own_ver, uint32_t other_ver)
 {
@@ -104,7 +106,7 @@ absence_group_add(struct absence_group *g, uint32_t need)
 }
 
 /* Return whether the member cannot have missed a write. That is so if the group would have had too
- * many absent members to write without it. */
+ * many absent members for any write without this one. */
 static inline bool
 absence_group_missed_nothing(const struct absence_group *g)
 {

@@ -1,5 +1,5 @@
 /*
- * Queries about the gaps and rules of a pool map (rule.h).
+ * Answers queries about the gaps and rules of a pool map (rule.h), for placement and for resyncs.
  *
  * A target has its own record, and one more for each gap. A gap stands for the target in the groups
  * whose resync must wait for other members. This file finds the record that counts in a given
@@ -120,8 +120,8 @@ pool_map_resyncing(const struct pool_map *map, uint32_t id)
 }
 
 /* A resync waits for the targets that failed later, because they may have newer writes. Targets of
- * one rank share no group, so none waits for another's failed device while all other ranks are up
- * to date. */
+ * one rank share no group. So a target does not wait for a failed device of its own rank while all
+ * other ranks are up to date. */
 bool
 pool_map_waits_for_later(const struct pool_map *map, const struct map_target *own)
 {

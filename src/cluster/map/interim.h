@@ -27,7 +27,7 @@ enum skip_scope {
 	SKIP_BY_RANKS, /* in a batch, it also skips every group that has all of those bits */
 };
 
-/* A RULE_SKIP of an interim rebuild with this in `nr` ends when targets are reintegrated. */
+/* With this in `nr`, a RULE_SKIP of an interim rebuild ends when targets are reintegrated. */
 enum { SKIP_UNTIL_ENTRY = 1 };
 
 static inline uint32_t

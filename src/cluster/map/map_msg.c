@@ -1,6 +1,7 @@
 /*
  * Joins equal targets into runs, and applies a difference to the message of a pool map (map_msg.h).
- * Both messages list their runs by id, so one pass merges them. It cuts the base's runs where a
+ * The service joins runs when it sends a map, and pool_map.c applies a difference when one arrives.
+ * Both messages list their runs by id, so one pass merges them. That cuts the base's runs where a
  * changed run begins or ends, and joins the slices again where they have become equal.
  */
 #include "cluster/map/map_msg.h"
@@ -97,7 +98,7 @@ targets_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, struct runs 
 	return d == diff->n_targets ? 0 : -DER_INVAL;
 }
 
-/* Both lists are in the same order. */
+/* Take each rank from the difference if it is there. Both lists are in the same order. */
 static int
 ranks_merge(const Mgmt__PoolMap *base, const Mgmt__PoolMap *diff, Mgmt__Rank **out)
 {

@@ -4,8 +4,8 @@
  * A group takes one target from the ring (ring.c) at every stride, and the ring lists the targets
  * rack after rack. Each rack gets a window of at most `limit` strides, so no group has more members
  * there. A larger rack lists only some of its targets for each object. That shortens the ring, and
- * with it the stride. The first half of this file computes a plan, which has the limit, stride and
- * windows for one ring and one size of groups.
+ * with it the stride. When a map is created, the first half of this file computes a plan for each
+ * ring and size of groups, with the limit, the stride and the windows.
  *
  * The second half answers the queries of racks.h. Mostly they ask whether the limit is still met
  * after targets have left and their shards have been rebuilt elsewhere.
@@ -68,7 +68,7 @@ added_sectors_set(struct rack_plan *plan, uint32_t from, uint32_t to)
 }
 
 /* Flag the sectors of the ring that may have a target of this extension, so that placement can skip
- * the others. A rack that is listed whole has its arcs at fixed positions. In any other, a new
+ * the others. A rack that is listed whole has its arcs at fixed positions. In any other rack, a new
  * target can be anywhere in the window. */
 static void
 added_find(const struct rings *t, const struct ring *ring, struct rack_plan *plan)
@@ -278,9 +278,9 @@ departures_have_room(const struct pool_map *map, bool rank_level, uint32_t limit
 	return true;
 }
 
-/* The plans also count servers whose extension was called off, if later ones have entered. Other
- * servers take their members. Return whether that stays within the limit, which needs enough
- * servers in the rack, and no higher limit in any ring since. */
+/* The plans also count a server whose extension was canceled, if later ones have entered. Other
+ * servers get its shards. Return whether that stays within the limit, which needs enough servers in
+ * the rack, and no higher limit in any later ring. */
 static bool
 new_servers_have_stand_ins(const struct pool_map *map, uint32_t group_size, bool rank_level,
 			   uint32_t limit)

@@ -30,7 +30,7 @@ bool pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32
  * is so with the old seats or with the new ones. */
 bool pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape);
 /* Tell whether each class that was ever narrow, and tolerates at least so many failures, survives
- * the loss of a rack now. target_id: as above. */
+ * the loss of a rack now. That is the rack of target_id, or any rack with RACK_ANY. */
 bool pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, bool rank_level,
 				  uint32_t target_id);
 /* Return the size up to which groups that tolerate so many failures survive the loss of one rack.

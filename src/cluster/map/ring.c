@@ -1,6 +1,7 @@
 /*
  * Version 2 of placement: chooses the targets of a redundancy group by systematic sampling on a
- * ring, so that an object uses no target twice and a group no fault domain twice.
+ * ring, so that an object uses no target twice and a group no fault domain twice. place.c calls it
+ * for each group of an object that has several.
  *
  * The ring lists N targets, domain after domain, in an order that depends on the object. For groups
  * of g members, the stride is N / g. A group takes the target at some offset below the stride, and
@@ -8,7 +9,7 @@
  * is longer than the stride, so no group meets one twice. The ring is rotated for each object, so
  * all targets are equally likely.
  *
- * A domain that would be longer lists only so many of its targets, which shortens the stride too.
+ * A domain with more targets than the stride lists only that many, which shortens the stride too.
  * If an object then has more groups than offsets, the further ones make another lap.
  *
  * Extensions. An object starts on the oldest ring that is large enough for it. In each later ring,
@@ -18,8 +19,8 @@
  * Departures. The offsets that no group has give spare targets. Lost targets with neighbouring ids,
  * such as those of one server, try different spares.
  *
- * Version 3 samples a ring that lists the racks one after the other (racks.c). Its objects with
- * one group have a table instead (rows.c).
+ * Version 3 samples a ring that lists the racks one after the other (racks.c). Its objects with one
+ * group have a table instead (rows.c).
  */
 #include "cluster/map/ring.h"
 
@@ -189,8 +190,8 @@ window_enter(const struct sample *s, uint32_t *pos)
 	return w;
 }
 
-/* Find the arc of the sample's target number i, and the position within that. NULL: it lies beyond
- * the first arc_nr arcs. */
+/* Find the arc of the sample's target number i, and its position within that arc. NULL: the target
+ * lies beyond the first arc_nr arcs. */
 static inline __attribute__((always_inline)) const struct ring_arc *
 arc_at(const struct sample *s, uint32_t i, uint32_t arc_nr, uint32_t *ret_pos)
 {
@@ -264,7 +265,7 @@ rack_of(const struct ring_object *obj, uint32_t id)
 
 /* How many members of a group are in each rack. It is kept up to date through all extensions. */
 struct rack_tally {
-	uint32_t limit;   /* that the members meet in each rack */
+	uint32_t limit;   /* the limit that all racks meet so far */
 	uint32_t rack_nr; /* 0: nobody has been counted yet */
 	uint32_t racks[2 * RACK_GROUP_MAX];
 	uint32_t counts[2 * RACK_GROUP_MAX];
@@ -510,8 +511,8 @@ group_sample(struct ring_object obj, uint32_t group, uint32_t size, uint32_t *re
 			 s.plan != NULL ? s.plan->limit : size);
 }
 
-/* The compiler unrolls the loops for pairs. After an extension, they would otherwise cost a third
- * more than a walk. */
+/* The compiler unrolls the loops for groups of two. After an extension, those would otherwise cost
+ * a third more than in version 1. */
 void
 ring_group(struct ring_object obj, uint32_t group, uint32_t *ret_ids)
 {

@@ -32,7 +32,7 @@ struct ring {
 	uint32_t first_arc, arc_nr;
 	uint32_t grown_nr; /* the first so many arcs have new targets */
 	uint32_t target_nr, dom_nr, largest_dom;
-	uint32_t shard_max; /* of the objects that may start on it */
+	uint32_t shard_max; /* the largest object that may start on it */
 	uint32_t rack_nr;   /* 0 in version 2 */
 	bool has_entered;   /* its extension has ended */
 };
@@ -67,8 +67,8 @@ struct rings {
 	uint32_t *departed; /* the runs that have left the layout */
 	uint32_t departed_nr;
 	uint32_t entered; /* the last ring whose extension has ended */
-	/* The first ring whose ranks differ in size, and its first new slot. Without one: nr, and
-	 * the end of the slots. */
+	/* The first ring whose ranks differ in size, and its first new slot. If there is none, they
+	 * are nr and the end of the slots. */
 	uint32_t unequal, unequal_slot;
 	struct rack_plan *plans; /* NULL in version 2 */
 	struct rack_window *windows;

@@ -1,11 +1,12 @@
 /*
- * Version 3 of placement for objects with one group. They look their ranks up in a table, so their
- * cost does not grow with the number of extensions.
+ * Version 3 of placement for objects with one group. place.c looks their ranks up in a table, so
+ * the cost does not grow with the number of extensions.
  *
- * The ring replays every extension for every group. Here the extensions are replayed once, on a
- * table for each size of groups. A row has one slot for each member, and a slot names a rank. An
- * object hashes to a row, and then to a target of each rank in it. No row has a domain twice, or a
- * rack more often than the limit. Each rank's quota of slots is its share of the ring (racks.c).
+ * ring.c replays every extension for every group. Here the extensions are replayed once, on a table
+ * for each size of groups. A row has one slot for each member, and a slot names a rank (unlike the
+ * slots of place.c). An object hashes to a row, and then to a target of each rank in it. No row has
+ * a domain twice, or a rack more often than the limit. Each rank's quota of slots is its share of
+ * the ring (racks.c).
  *
  * The first table lists the racks one after the other, column by column, and is then shuffled
  * within each rack. An extension doubles the rows as often as it needs, which moves no object. Then
@@ -166,7 +167,7 @@ slot_at(const struct filler *f, uint32_t pos)
 	return &f->slots[(pos & (f->row_nr - 1)) * f->size + (pos >> __builtin_ctz(f->row_nr))];
 }
 
-/* Does another slot of that row, between the positions first and end, have the domain? */
+/* Tell whether another slot of that row, between the positions first and end, has the domain. */
 static inline bool
 meets_domain(const struct filler *f, uint32_t pos, uint32_t first, uint32_t end, uint32_t dom)
 {

@@ -1,4 +1,4 @@
-/* Finds the seats of ranks (seat.h), and arranges the runs of a layout by them. */
+/* Finds the seats of ranks (seat.h), and sorts a map's runs by them when the map is created. */
 #include "cluster/map/map_internal.h"
 
 #include <stdlib.h>

@@ -38,7 +38,7 @@ enum old_pool_rule {
 	OLD_FINAL_EXCLUSIONS = 18, /* no target entered again after an exclusion */
 	OLD_WHOLE_REBUILDS = 24,   /* a rebuild had to complete every group */
 	OLD_WHOLE_EXTENSIONS = 29, /* an extension moved all groups at once */
-	OLD_NO_GROUPS = 30,        /* recovery counted fault domains, and had no gaps or bypasses */
+	OLD_NO_GROUPS = 30,        /* recovery counted fault domains, and made no gaps */
 	OLD_EMPTY_WAITS = 31,      /* an empty target waited for all later failures */
 };
 bool old_system_rule(const struct state *st, enum old_system_rule rule);

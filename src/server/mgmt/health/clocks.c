@@ -1,6 +1,7 @@
 /*
  * Reports wrong clocks of servers and client nodes, and a system time that differs from the
- * servers' clocks. The facts come from leader/clock.c. A wrong clock keeps nobody from serving.
+ * servers' clocks. judge.c calls it, and leader/clock.c has the facts. A wrong clock keeps nobody
+ * from serving.
  */
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /*
- * Findings about destroyed containers that a pool keeps for an undelete (undelete/README.md). They
- * are named when the pool is short of space. Damage to one is only a notice, because nobody can use
- * it.
+ * Findings about destroyed containers that a pool keeps for an undelete (undelete/README.md), for
+ * judge.c. They are named when the pool is short of space. Damage to one is only a notice, because
+ * nobody can use it.
  */
 #include "base/bytes.h"
 #include "server/mgmt/health/health.h"

@@ -1,7 +1,7 @@
 /*
  * Findings about storage devices: those that fail or stall, targets whose storage cannot be opened,
- * corrupt or lost values, and devices that are not used as configured. The facts come from the
- * engines' answers to the survey (sources.c).
+ * corrupt or lost values, and devices that are not used as configured. judge.c calls it, and the
+ * facts come from the engines' answers to the survey (sources.c).
  */
 #include <daos_errno.h>
 

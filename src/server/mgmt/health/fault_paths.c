@@ -1,6 +1,7 @@
 /*
- * Warns of fault paths that were probably configured by mistake: a path that has changed while its
- * rank is in a pool, paths of different depths, and a list of servers that are all in one rack.
+ * Warns, for judge.c, of fault paths that were probably configured by mistake: a path that has
+ * changed while its rank is in a pool, paths of different depths, and a list of servers that are
+ * all in one rack.
  */
 #include "proto/fault_path.h"
 #include "server/mgmt/health/health.h"

@@ -1,7 +1,7 @@
 /*
- * Findings about lost data: ranks that have returned with empty storage, and containers that are
- * UNCLEAN. health_cost() also works out for other files what a remedy would give up, so that no
- * finding advises a destructive command without saying so.
+ * Findings about lost data, for judge.c: ranks that have returned with empty storage, and
+ * containers that are UNCLEAN. health_cost() also works out for other files what a remedy would
+ * give up, so that no finding advises a destructive command without saying so.
  */
 #include <sys/param.h>
 

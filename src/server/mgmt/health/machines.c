@@ -1,7 +1,7 @@
 /*
  * Findings about the servers' kernels and drives, such as a crowded neighbour table, a large write
- * unit, or mirrors on too few drives. The facts come from the engines' answers to the survey
- * (sources.c).
+ * unit, or mirrors on too few drives. judge.c calls it, and the facts come from the engines'
+ * answers to the survey (sources.c).
  */
 #include "server/mgmt/health/health.h"
 

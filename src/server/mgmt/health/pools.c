@@ -1,7 +1,7 @@
 /*
- * Findings about a pool's redundancy and its rebuild. health_rebuild() says whether the pool is
- * degraded, and why a rebuild or resync has failed, was stopped or waits. redundancy.c has further
- * reasons for a wait.
+ * Findings about a pool's redundancy and its rebuild, which judge.c asks for. health_rebuild() says
+ * whether the pool is degraded, and why a rebuild or resync has failed, was stopped or waits.
+ * redundancy.c has further reasons for a wait.
  */
 #include "base/bytes.h"
 #include "base/err.h"

@@ -1,7 +1,7 @@
 /*
  * Findings about ranks that fail repeatedly or run too slowly (leader/stability.c), and about ranks
- * that do not serve although no other finding gives a cause. It also builds the command that starts
- * ranks, which other findings advise.
+ * that do not serve although no other finding gives a cause. judge.c calls it. The file also builds
+ * the command that starts ranks, which other findings advise.
  */
 #include "server/mgmt/health/health.h"
 

@@ -1,7 +1,7 @@
 /*
  * Findings about ranks that cannot reach each other, and about ranks that the leader has barred for
- * that (leader/reach.c). diagnose() concludes the likely cause from the pattern of the failed
- * probes.
+ * that (leader/reach.c). judge.c calls it, and diagnose() concludes the likely cause from the
+ * pattern of the failed probes.
  */
 #include "server/mgmt/health/health.h"
 

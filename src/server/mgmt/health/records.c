@@ -1,6 +1,6 @@
 /*
  * Warns when the management service's records near their size limit, or a pool or an owner nears
- * its share of it (leader/record_limit.c).
+ * its share of it (leader/record_limit.c). judge.c calls it.
  */
 #include "server/mgmt/health/health.h"
 

@@ -1,6 +1,6 @@
 /*
  * Warns of containers whose scheduled snapshots are not being taken, with the reason that
- * schedule/schedule.c has recorded.
+ * schedule/schedule.c has recorded. judge.c calls it for each pool.
  */
 #include <daos_errno.h>
 

@@ -1,6 +1,7 @@
 /*
- * Findings about reverted storage (leader/marks.c): a rank whose storage is outdated, a service
- * that is older than the ranks, and containers without redundancy whose data has gone back.
+ * Findings about reverted storage (leader/marks.c), for judge.c: a rank whose storage is outdated,
+ * a service that is older than the ranks, and containers without redundancy whose data has gone
+ * back.
  */
 #include "server/mgmt/health/health.h"
 

@@ -1,8 +1,8 @@
 /*
- * Checks whether the system would survive the next fault, while the other files report faults that
- * have happened. For each fault that the system promises to survive, it checks what would then be
- * needed: the files for a restart, a majority of the service's replicas elsewhere, and every pool's
- * storage on the other ranks. README.md has the table.
+ * Checks, for judge.c, whether the system would survive the next fault, while the other files
+ * report faults that have happened. For each fault that the system promises to survive, it checks
+ * what would then be needed: the files for a restart, a majority of the service's replicas
+ * elsewhere, and every pool's storage on the other ranks. README.md has the table.
  */
 #include "proto/fault_path.h"
 #include "cluster/map/map.h"

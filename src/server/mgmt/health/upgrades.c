@@ -1,5 +1,5 @@
 /*
- * Findings about an upgrade that is not complete: a system or a pool whose new features
+ * Findings about an incomplete upgrade, for judge.c: a system or a pool whose new features
  * (proto/feature.h) are not enabled, and a rolling restart that has not ended.
  */
 #include "proto/mgmt_defs.h"

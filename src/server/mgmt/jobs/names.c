@@ -1,7 +1,7 @@
 /*
- * Translates the hashes by which engines know users and jobs into names, and finds the user and job
- * that an administrator means. The names come from the open pool handles, and from a small table of
- * recent ones.
+ * Translates the hashes by which engines know users and jobs into names, for top.c. It also finds
+ * the user and job that an administrator means, for limits.c and evict.c. The names come from the
+ * open pool handles, and from a small table of recent ones.
  */
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /*
- * Decides whether a container survives failures within one rack (state_racks.h). The container must
- * not be wide and must have its full redundancy. Placement then says whether the rack has few
- * enough members of every group.
+ * Decides whether a container survives failures within one rack (state_racks.h), for state_loss.c
+ * and health. The container must not be wide and must have its full redundancy. Placement then says
+ * whether the rack has few enough members of every group.
  */
 #include "server/mgmt/state/state_racks.h"
 
