@@ -1,7 +1,7 @@
 /*
  * Version 2 of placement: chooses the targets of a redundancy group by systematic sampling on a
  * ring, so that an object uses no target twice and a group no fault domain twice. place.c calls it
- * for each group of an object that has several.
+ * for each group, mainly of objects with several groups.
  *
  * The ring lists N targets, domain after domain, in an order that depends on the object. For groups
  * of g members, the stride is N / g. A group takes the target at some offset below the stride, and

@@ -36,7 +36,7 @@ struct loss_replay {
 	struct place_shard members[PLACE_SHARD_MAX];
 	/* the map of the loss that recalled former owners, or NULL */
 	const struct pool_map *recall;
-	uint32_t stand_ins[PLACE_SHARD_MAX]; /* by member, or MAP_NO_TARGET */
+	uint32_t stand_ins[PLACE_SHARD_MAX]; /* the former owner of each member, or MAP_NO_TARGET */
 };
 
 static void

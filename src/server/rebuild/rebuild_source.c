@@ -57,7 +57,7 @@ struct move_destinations {
 struct entry {
 	uint32_t dest_id;
 	uint32_t off, len;  /* in the page */
-	bool after_decoder; /* an earlier offer has its EC cells computed */
+	bool after_decoder; /* another destination decodes its EC cells, and gets its offer first */
 };
 
 /* A scan always records the destinations. It may also count the entries, or offer them. */

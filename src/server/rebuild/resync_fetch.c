@@ -164,7 +164,7 @@ fetch_throttled(struct fetch *f, struct source_req *a, struct catch_into *into)
 {
 	struct share_steps *steps = f->p->svc->steps;
 	struct share_copy copy;
-	int rc = source_req_grow(a); /* take memory first: waiters hold theirs */
+	int rc = source_req_grow(a); /* first, because those that wait for the share have memory */
 
 	if (rc != 0)
 		return rc;

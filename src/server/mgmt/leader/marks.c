@@ -445,8 +445,9 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	return pools_list(mgmt, &req->arena, out);
 }
 
-/* If another process joins from the rank's address, the previous process has ended. The rank is
- * then marked down early. Ranks that went down before it would need it for their resyncs. */
+/* If another process joins from the rank's address, the previous process has ended, so the rank is
+ * marked down at once. Otherwise other ranks could go down before it, and would then need it for
+ * their resyncs. */
 static void
 note_death(struct mgmt *mgmt, const struct st_rank *rank, const Mgmt__JoinReq *msg)
 {
@@ -512,7 +513,7 @@ ms_marks_join(struct mgmt *mgmt, struct ms_req *req, uint32_t rank_nr)
 	if (s == NULL)
 		return -DER_NOMEM;
 	if (msg->storage->outdated > msg->storage->ceiling && msg->storage->outdated > s->mark)
-		s->mark = msg->storage->outdated; /* an earlier leader has named this mark */
+		s->mark = msg->storage->outdated; /* other engines kept it from an earlier leader */
 	if (rank->diverged_at != 0 && msg->storage->ceiling >= mark_of(mgmt, rank))
 		s->mark = msg->storage->ceiling + 1;
 	age = age_of(mgmt, rank, msg->storage);
