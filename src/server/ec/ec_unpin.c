@@ -59,7 +59,7 @@ next_find(struct search *s, enum vos_list_kind kind, struct vos_anchor *anchor,
 }
 
 /* Stop at the next stripe with a pinned version that a newer one hides, with no snapshot between
- * the two. */
+ * the two. The change is the newer version, and its kept_below the epoch of the pinned one. */
 static int
 pin_visit(const struct vos_change *c, void *arg)
 {
@@ -154,7 +154,8 @@ shard_visit(const struct vos_change *c, void *arg)
 	return 0;
 }
 
-/* Search for at most SLICE_MS. Return whether the search has reached the container's end. */
+/* Search until SLICE_MS have passed and an object is complete. Return whether the search has
+ * reached the container's end. */
 static bool co_fn
 slice_run(struct search *s)
 {
@@ -185,8 +186,9 @@ slice_run(struct search *s)
 	return rc == 0 || rc == -DER_CSUM;
 }
 
-/* Begin a search. It can skip the keys that have not changed since the destroyed snapshot, if the
- * previous search found nothing to release in those keys. */
+/* Begin a search. It can skip the keys that have not changed since the oldest destroyed snapshot,
+ * if the previous search found nothing to release in those keys. No write arrives any more at or
+ * below the epoch `settled`. */
 static void
 search_begin(struct cont_pins *pins, const struct pool_shard *pool, uint64_t settled)
 {

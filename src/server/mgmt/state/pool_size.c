@@ -2,6 +2,7 @@
  * Computes the sizes of a pool's two tiers, and how much of a rank's storage the pools take. The
  * handlers that create, grow or extend a pool check with it that the ranks have room. A pool
  * occupies a rank until the rank has released its space, or has confirmed the pool's destruction.
+ * The size of a pool is that on each of its targets.
  */
 #include "server/mgmt/state/pool_size.h"
 

@@ -6,7 +6,9 @@
  * Of the absent members of a group, the one that went down last has every write (away.c). Those
  * that went down earlier have older copies. If a container's rd_fac covers the set together with
  * those, the loss costs nothing. Otherwise some groups are rolled back to the older copies, or are
- * lost.
+ * lost. The cost of a container is a set of flags: it loses its data without redundancy
+ * (COST_UNPROTECTED), recent writes (COST_RECENT) or redundant data (COST_GONE), or it would lose
+ * more if the targets in doubt were lost too (COST_AT_RISK).
  *
  * Recording a loss has three effects. The container becomes UNCLEAN. It stores the pool map of that
  * moment, from which the engines compute the outcome for each group (server/dtx/loss_outcome.c).
