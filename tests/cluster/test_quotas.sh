@@ -47,9 +47,10 @@ user_directories() {
 	dfuse -m "$home1/scratch" --pool tank --cont scratch --multi-user
 	dmg pool set-quota tank --default --size 20MiB
 
-	mine 'mkdir a b; echo small >a/small; ln -s a/small link; ln a/small b/hard; mv old/file b; echo small >a/up'
+	mine 'mkdir a b; echo small >a/small; ln -s a/small link; ln a/small b/hard; mv old/file b; echo small >a/up; touch -d @1866 a/up'
 	mine 'python3 -c "import os; os.rename(\"a/up\", \"up\"); os.rename(\"b\", \"a/b\")"'
 	[ "$(cat "$home1"/scratch/{up,a/b/file,link})" = $'small\nbefore\nsmall' ]
+	[ "$(stat -c %Y "$home1/scratch/up")" = 1866 ]
 	for i in a/file top old/file; do
 		over_quota mine "bash -euc '$flood' $i 2M"
 		[ "$(row user "$user1@" bytes)" -ge $limit ]

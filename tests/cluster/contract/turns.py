@@ -102,6 +102,10 @@ class History:
             offset = args[0] if name == "pwrite" else os.lseek(fd, 0, os.SEEK_CUR)
         old, now = contents(fd), self.site.clients[client].make(self.top, "raw", descriptor)
         if done == 0 and now == old:
+            # Linux sets the time at every refused write. Here, taking back a chunk or moving a small file's data can.
+            may_set_time = offset % CHUNK_SIZES[0] + len(data) > CHUNK_SIZES[0] or len(old) <= SMALL_SIZES[-1]
+            if may_set_time and "mtime recent" in self.make(client, "stat", descriptor):
+                os.utime(fd)
             return
         new = old[:offset].ljust(offset, b"\0") + data + old[offset + len(data):]
         if not (isinstance(now, bytes) and len(old) <= len(now) <= len(new) and now[offset:offset + done] == data[:done] and

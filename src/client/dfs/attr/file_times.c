@@ -42,10 +42,12 @@ settle_fn(struct edit *ed, void *arg)
 	    ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
 	    ((e->flags & E_SETTLED) != 0 && (!s->own || time_after(e->ctime, s->time))))
 		return EDIT_NOTHING;
+	/* If nobody has written, a time that was set must go on hiding the earlier writes. */
+	if (ns_of_time(s->time) != ns_of_time(e->mtime))
+		e->obj_hlc = 0;
 	e->mtime = s->time;
 	if (time_after(s->time, e->ctime))
 		e->ctime = s->time;
-	e->obj_hlc = 0;
 	e->flags |= E_SETTLED;
 	return 0;
 }

@@ -14,6 +14,8 @@ int small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *s
 int small_resize(struct edit *ed, daos_size_t size);
 /* Move the data to the array, unless it is there already. */
 int small_promote(dfs_t *dfs, struct dfs_inode *inode);
+/* Give the file its time back if no change follows that move. */
+void small_promotion_hide(dfs_t *dfs, struct dfs_inode *inode);
 /* Change a small inode into one whose data is in its array. */
 void entry_promote(struct dfs_entry *e);
 

@@ -45,6 +45,8 @@ io_check(dfs_t *dfs, dfs_obj_t *obj, bool write)
 int
 array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 {
+	if (no_room(rc) && inode->delay == NULL)
+		small_promotion_hide(dfs, inode);
 	if (file_settles(dfs, inode_array(inode)) && inode->delay == NULL) {
 		if (no_room(rc))
 			atomic_store(&inode->open->exported, true);

@@ -240,12 +240,13 @@ struct promotion {
 	daos_obj_id_t array_oid;
 	daos_handle_t array;
 	uint8_t *body;
+	bool moves; /* no other client has done it first */
 };
 
 static int
 promote_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
-	const struct promotion *p = arg;
+	struct promotion *p = arg;
 	struct entry_more more = {.body = p->body};
 	daos_range_t rg = {0};
 	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
@@ -257,9 +258,10 @@ promote_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 
 	if (rc != 0)
 		return rc;
+	p->moves = (e.flags & E_SMALL) != 0;
 	if (!same_oid(entry_array(&e), p->array_oid)) {
 		rc = ENOENT; /* it was migrated, so the caller reads it again */
-	} else if ((e.flags & E_SMALL) != 0) {
+	} else if (p->moves) {
 		more.to = rg.rg_len = e.body_len;
 		more.cut = true;
 		d_iov_set(&iov, p->body, e.body_len);
@@ -279,6 +281,7 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct promotion p = {.inode = inode, .body = malloc(DFS_SMALL_MAX)};
 	struct dfs_entry e = inode_entry(inode);
+	daos_epoch_t epoch = 0;
 	int rc = p.body == NULL ? ENOMEM : 0;
 
 	p.array_oid = entry_array(&e);
@@ -288,9 +291,11 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 		    dfs->coh, p.array_oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
 		    chunk_for_new(dfs, NULL, e.chunk_size), &p.array, NULL));
 	if (rc == 0) {
-		rc = tx_run(dfs, promote_tx, &p);
+		rc = tx_run_dated(dfs, promote_tx, &p, &epoch);
 		daos_array_close(p.array, NULL);
 	}
+	if (rc == 0 && p.moves)
+		inode->open->moved_at = epoch;
 	free(p.body);
 	return rc;
 }
@@ -332,4 +337,22 @@ small_promote(dfs_t *dfs, struct dfs_inode *inode)
 	if (rc == 0)
 		rc = write_begin(dfs, inode);
 	return rc == 0 ? write_end(dfs, inode, promote(dfs, inode)) : rc;
+}
+
+static int
+hide_fn(struct edit *ed, void *arg)
+{
+	if ((ed->e.flags & E_SMALL) != 0 || ed->e.obj_hlc != 1) /* the time was set since */
+		return EDIT_NOTHING;
+	ed->e.obj_hlc = *(const daos_epoch_t *)arg;
+	return 0;
+}
+
+void
+small_promotion_hide(dfs_t *dfs, struct dfs_inode *inode)
+{
+	daos_epoch_t epoch = atomic_exchange(&inode->open->moved_at, 0);
+
+	if (epoch != 0)
+		(void)inode_edit(dfs, inode, 0, hide_fn, &epoch);
 }

@@ -11,6 +11,8 @@
  * beginning. A result other than 0 ends it without a change. */
 typedef int (*tx_fn_t)(dfs_t *dfs, daos_handle_t th, void *arg);
 int tx_run(dfs_t *dfs, tx_fn_t fn, void *arg);
+/* The same, and get the epoch of the commit if there was one. */
+int tx_run_dated(dfs_t *dfs, tx_fn_t fn, void *arg, daos_epoch_t *ret_epoch);
 
 /* A change of names, and what it has to do about delegations. */
 struct name_change {

@@ -69,7 +69,8 @@ commit(dfs_t *dfs, daos_handle_t th, struct name_change *nc)
 
 /* *ret_refused: by fn, not by the commit. */
 static int
-run_once(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc, bool *ret_refused)
+run_once(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc, bool *ret_refused,
+	 daos_epoch_t *ret_epoch)
 {
 	uint64_t began_ns = mono_ns();
 	daos_handle_t th;
@@ -94,6 +95,8 @@ run_once(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc, bool *ret_re
 		rc = daos_der2errno(commit(dfs, th, nc));
 		delegs_tx_end(dfs, txn, rc);
 	} while (rc == ERESTART && (rc = daos_der2errno(daos_tx_restart(th, NULL))) == 0);
+	if (rc == 0 && ret_epoch != NULL)
+		(void)daos_tx_hdl2epoch(th, ret_epoch);
 	daos_tx_close(th, NULL);
 	return rc == 0 ? dir_writes_end(dfs, began_ns) : rc;
 }
@@ -105,14 +108,14 @@ run_once(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc, bool *ret_re
  * one met.
  */
 static int
-run(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
+run(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc, daos_epoch_t *ret_epoch)
 {
 	bool again;
 	int rc = 0, before;
 
 	do {
 		before = rc;
-		rc = run_once(dfs, fn, arg, nc, &again);
+		rc = run_once(dfs, fn, arg, nc, &again, ret_epoch);
 		/* Another mount has one of the files open. */
 		if (rc == EEXIST && !again && nc != NULL && nc->checks) {
 			if (helper_yields(dfs))
@@ -127,7 +130,13 @@ run(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 int
 tx_run(dfs_t *dfs, tx_fn_t fn, void *arg)
 {
-	return run(dfs, fn, arg, NULL);
+	return run(dfs, fn, arg, NULL, NULL);
+}
+
+int
+tx_run_dated(dfs_t *dfs, tx_fn_t fn, void *arg, daos_epoch_t *ret_epoch)
+{
+	return run(dfs, fn, arg, NULL, ret_epoch);
 }
 
 struct changing {
@@ -185,7 +194,7 @@ tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 	nc->conditional &= dfs->layout >= 4;
 	rc = nc->may_delay ? delegs_tx_delay(dfs, attempt, &c) : DELEGS_MISS;
 	if (rc == DELEGS_MISS && (rc = delegs_settle_all(dfs)) == 0)
-		rc = run(dfs, attempt, &c, nc);
+		rc = run(dfs, attempt, &c, nc, NULL);
 	attempt_end(dfs, nc);
 	return rc;
 }

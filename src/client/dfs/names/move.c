@@ -430,6 +430,7 @@ name_promote(dfs_t *dfs, struct dfs_inode *dir, const char *name)
 		return rc;
 	if ((e.flags & E_SMALL) != 0 && (rc = file_enter(dfs, inode, false)) == 0) {
 		rc = small_promote(dfs, inode);
+		small_promotion_hide(dfs, inode);
 		file_leave(dfs, inode, false);
 	}
 	inode_put(dfs, inode);

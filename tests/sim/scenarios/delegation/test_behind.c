@@ -967,6 +967,46 @@ refused_keeps_time(uint64_t seed)
 	site_close(s);
 }
 
+/* Neither the move of a small file to its array nor earlier writes show after a refusal. */
+static void
+refused_leaves_time(uint64_t seed)
+{
+	static uint8_t bytes[256 << 10];
+	struct site *s = site_open(seed, HOST_PLAIN, 16 << 20);
+	d_iov_t iov = {bytes, sizeof(bytes), seed % 2 != 0 ? 100 : sizeof(bytes)};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	struct stat st = {.st_mtim.tv_sec = 1866};
+	dfs_t *dfs = s->writer.host.dfs;
+	dfs_obj_t *obj;
+
+	process_use(&s->writer.host.process);
+	OK(dfs_open(dfs, NULL, "f", S_IFREG | 0644, O_RDWR | O_CREAT,
+		    seed % 4 < 2 ? OC_EC_2P1G1 : OC_RP_2G1, 0, NULL, &obj));
+	OK(dfs_write(dfs, obj, &sgl, 0, NULL));
+	OK(dfs_osetattr(dfs, obj, &st, DFS_SET_ATTR_MTIME));
+	OK(dfs_release(obj));
+	for (int i = 0; i < 3; i++) {
+		mem_disk_thin(s->sc.nodes[i].disk);
+		mem_disk_break(s->sc.nodes[i].disk, ".data", -DER_NOSPACE);
+	}
+	iov.iov_len = sizeof(bytes);
+	for (int i = 0; i < 3; i++) {
+		OK(dfs_open(dfs, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj));
+		SC_CHECK(dfs_write(dfs, obj, &sgl, sizeof(bytes), NULL) == ENOSPC);
+		OK(dfs_release(obj));
+		OK(dfs_stat(dfs, NULL, "f", &st));
+		SC_CHECK(st.st_mtim.tv_sec == 1866);
+	}
+	for (int i = 0; i < 3; i++)
+		mem_disk_break(s->sc.nodes[i].disk, NULL, 0);
+	OK(dfs_open(dfs, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj));
+	OK(dfs_write(dfs, obj, &sgl, 0, NULL));
+	OK(dfs_release(obj));
+	OK(dfs_stat(dfs, NULL, "f", &st));
+	SC_CHECK(st.st_mtim.tv_sec != 1866);
+	site_close(s);
+}
+
 /* --- planned restarts --- */
 
 static int
@@ -1202,6 +1242,7 @@ main(int argc, char **argv)
 	    {"full_quota", full_quota},
 	    {"full_steadily", full_steadily},
 	    {"refused_keeps_time", refused_keeps_time},
+	    {"refused_leaves_time", refused_leaves_time},
 	    {"importer_sees_overwrite", importer_sees_overwrite},
 	    {"silent_holder", silent_holder},
 	    {NULL, NULL}};
