@@ -2,8 +2,7 @@
  * Intrusive hash table with chains. An entry embeds a struct hnode; the caller computes the 64-bit
  * hash and compares keys itself while walking the entries of equal hash:
  *
- *	for (n = htable_first(&h, hash); n != NULL; n = htable_next(n))
- *		if (same(container_of(n, struct thing, node), key)) ...
+ *	return HTABLE_FIND(t, struct thing, node, &h, hash, same(t, key));
  *
  * Grows by doubling; when memory for that is short it simply gets slower, so inserting never fails.
  * One table must stay at its address while in use.
@@ -57,6 +56,21 @@ htable_next(const struct hnode *prev)
 		n = n->next;
 	return n;
 }
+
+/* Yields the first entry of this hash for which the expression `matches` is true, or NULL. The
+ * expression calls the entry `var`. The entries are of this type, and `member` is their hnode. */
+#define HTABLE_FIND(var, type, member, h, hash, matches)                                           \
+	({                                                                                         \
+		struct hnode *htable_n_ = htable_first(h, hash);                                   \
+		type *var = NULL;                                                                  \
+                                                                                                   \
+		for (; htable_n_ != NULL; htable_n_ = htable_next(htable_n_)) {                    \
+			var = (type *)((char *)htable_n_ - offsetof(type, member));                \
+			if (matches)                                                               \
+				break;                                                             \
+		}                                                                                  \
+		htable_n_ != NULL ? var : NULL;                                                    \
+	})
 
 static inline uint64_t
 htable_nr(const struct htable *h)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "base/log.h"
 #include "base/log_file.h"
 
@@ -163,7 +164,6 @@ flush_at_exit(void)
 void
 log_file_write_behind(void)
 {
-	pthread_condattr_t attr;
 	pthread_t thread;
 	sigset_t all, old;
 
@@ -171,10 +171,7 @@ log_file_write_behind(void)
 	behind.fd = file_fd >= 0 ? file_fd : STDERR_FILENO;
 	pthread_mutex_init(&behind.lock, NULL);
 	pthread_cond_init(&behind.added, NULL);
-	pthread_condattr_init(&attr);
-	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	pthread_cond_init(&behind.written, &attr);
-	pthread_condattr_destroy(&attr);
+	cond_init_monotonic(&behind.written);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	if (pthread_create(&thread, NULL, writer_main, NULL) == 0) {

@@ -63,11 +63,10 @@ entry_of(struct answers *t, const struct question *q)
 	uint64_t hash = hash_bytes(q->key, q->key_len, 0);
 	struct entry *e;
 
-	for (struct hnode *n = htable_first(&t->by_key, hash); n != NULL; n = htable_next(n)) {
-		e = container_of(n, struct entry, node);
-		if (e->key_len == q->key_len && memcmp(e->key, q->key, q->key_len) == 0)
-			return e;
-	}
+	e = HTABLE_FIND(it, struct entry, node, &t->by_key, hash,
+			it->key_len == q->key_len && memcmp(it->key, q->key, q->key_len) == 0);
+	if (e != NULL)
+		return e;
 	e = mem_calloc(1, sizeof(*e) + q->key_len);
 	if (e == NULL)
 		return NULL;

@@ -20,6 +20,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/fork_gen.h"
@@ -272,17 +273,6 @@ transfer_rc(int res, uint64_t want, bool write, size_t *ret_bytes)
 	return write ? -DER_NOSPACE : -DER_IO;
 }
 
-static uint64_t
-total(const struct iovec *iov, int nr)
-{
-	uint64_t sum = 0;
-	int i;
-
-	for (i = 0; i < nr; i++)
-		sum += iov[i].iov_len;
-	return sum;
-}
-
 int co_fn
 uring_readv(struct xs *xs, int fd, const struct iovec *iov, int iov_nr, uint64_t off,
 	    size_t *ret_bytes)
@@ -300,7 +290,7 @@ uring_readv(struct xs *xs, int fd, const struct iovec *iov, int iov_nr, uint64_t
 	else
 		io_uring_prep_readv(sqe, fd, iov, (unsigned int)iov_nr, off);
 	rc = uring_wait(u, sqe);
-	return transfer_rc(rc, total(iov, iov_nr), false, ret_bytes);
+	return transfer_rc(rc, iov_total(iov, iov_nr), false, ret_bytes);
 }
 
 int co_fn
@@ -320,7 +310,7 @@ uring_writev(struct xs *xs, int fd, const struct iovec *iov, int iov_nr, uint64_
 		io_uring_prep_writev(sqe, fd, iov, (unsigned int)iov_nr, off);
 	sqe->rw_flags = rw_flags;
 	rc = uring_wait(u, sqe);
-	return transfer_rc(rc, total(iov, iov_nr), true, ret_bytes);
+	return transfer_rc(rc, iov_total(iov, iov_nr), true, ret_bytes);
 }
 
 int co_fn

@@ -5,6 +5,7 @@
 #include "cli/daos/daos_cmd.h"
 #include "base/duration.h"
 #include "client/cmdline/units.h"
+#include "client/control/base64.h"
 #include "proto/ms_limits.h"
 
 enum { ATTR_NR_MAX = 4096, ATTR_VALUE_MAX = 32 << 10, PAIR_NR_MAX = 256 };
@@ -141,34 +142,6 @@ values_fetch(struct cli *cli, const struct attr_target *t, const struct names *n
 	return 0;
 }
 
-/* Values are bytes, so JSON carries them in base64. */
-static json_t *
-base64(const char *data, size_t len)
-{
-	static const char digits[] =
-	    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	char *text = malloc(4 * ((len + 2) / 3) + 1);
-	json_t *o;
-	size_t i, n = 0;
-
-	if (text == NULL)
-		return json_null();
-	for (i = 0; i < len; i += 3) {
-		uint32_t v = (uint8_t)data[i] << 16;
-
-		v |= i + 1 < len ? (uint8_t)data[i + 1] << 8 : 0;
-		v |= i + 2 < len ? (uint8_t)data[i + 2] : 0;
-		text[n++] = digits[v >> 18];
-		text[n++] = digits[v >> 12 & 63];
-		text[n++] = i + 1 < len ? digits[v >> 6 & 63] : '=';
-		text[n++] = i + 2 < len ? digits[v & 63] : '=';
-	}
-	text[n] = '\0';
-	o = json_string(text);
-	free(text);
-	return o;
-}
-
 static void
 print_title(struct cli *cli, const struct attr_target *t, int nr)
 {
@@ -187,7 +160,7 @@ values_json(const struct names *n, char **values, const size_t *sizes, enum shap
 	json_t *one = NULL;
 
 	for (int i = 0; i < n->nr; i++) {
-		json_t *value = base64(values[i], sizes[i]);
+		json_t *value = base64_json(values[i], sizes[i]);
 
 		if (shape == SHAPE_MAP) {
 			json_object_set_new(all, n->v[i], value);

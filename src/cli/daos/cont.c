@@ -201,11 +201,7 @@ run_query(struct cli *cli)
 	json_t *o = NULL;
 	int rc;
 
-	rc = target_cont(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
-	if (rc == 0)
-		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
+	rc = target_cont_open(cli, &t, DAOS_COO_RO);
 	if (rc == 0)
 		rc = query_opened(cli, &t, &o);
 	if (rc == 0) {
@@ -473,7 +469,7 @@ run_create(struct cli *cli)
 		rc = create_props(cli, label, list, layout, &prop);
 	protect = protect_take(prop);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RW, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RW);
 	if (rc == 0)
 		rc = cell_fit(cli, t.poh, &attr, &prop);
 	if (rc == 0 && (rc = create_in_pool(cli, &t, layout, &attr, prop)) == -DER_EXIST)
@@ -531,7 +527,7 @@ run_link(struct cli *cli)
 	if (rc == 0)
 		rc = target_name(cli, cli_arg(cli, 1), t.cont, sizeof(t.cont));
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
 	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0) {
@@ -553,7 +549,7 @@ run_evict(struct cli *cli)
 
 	rc = target_cont(cli, &t);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0) {
 		const char *why = "";
 
@@ -587,11 +583,7 @@ run_get_prop(struct cli *cli)
 	uint32_t type, i = 0;
 	int rc;
 
-	rc = target_cont(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
-	if (rc == 0)
-		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
+	rc = target_cont_open(cli, &t, DAOS_COO_RO);
 	if (rc != 0)
 		goto out;
 	prop = daos_prop_alloc(DAOS_PROP_CO_NUM + 3);
@@ -647,7 +639,7 @@ run_set_prop(struct cli *cli)
 	if (rc == 0 && text != NULL)
 		rc = cont_props_parse(cli, text, true, &prop);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW | DAOS_COO_FORCE);
 	if (rc == 0)
@@ -688,11 +680,7 @@ with_attrs(struct cli *cli,
 	const char *keys;
 	int rc;
 
-	rc = target_cont(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
-	if (rc == 0)
-		rc = target_open(cli, &t, flags | DAOS_COO_FORCE);
+	rc = target_cont_open(cli, &t, flags);
 	if (rc == 0) {
 		at.name = t.cont;
 		at.h = t.coh;

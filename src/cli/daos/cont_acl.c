@@ -8,18 +8,6 @@
 #include "client/core/advice.h"
 
 static int
-acl_open(struct cli *cli, struct target *t, unsigned flags)
-{
-	int rc = target_cont(cli, t);
-
-	if (rc == 0)
-		rc = target_connect(cli, t, DAOS_PC_RO, 0);
-	if (rc == 0)
-		rc = target_open(cli, t, flags | DAOS_COO_FORCE);
-	return rc;
-}
-
-static int
 acl_fetch(struct target *t, json_t **ret)
 {
 	const struct daos_prop_entry *acl, *user, *group;
@@ -44,7 +32,7 @@ run_get_acl(struct cli *cli)
 	json_auto_t *acl = NULL;
 	int rc;
 
-	rc = acl_open(cli, &t, DAOS_COO_RO);
+	rc = target_cont_open(cli, &t, DAOS_COO_RO);
 	if (rc == 0) {
 		rc = acl_fetch(&t, &acl);
 		if (rc != 0)
@@ -85,7 +73,7 @@ run_overwrite_acl(struct cli *cli)
 		return cli_fail(cli, 0, "the required flag `-f, --acl-file' was not specified");
 	rc = acl_file_read(cli, path, ACL_OF_CONT, &acl);
 	if (rc == 0)
-		rc = acl_open(cli, &t, DAOS_COO_RW);
+		rc = target_cont_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0) {
 		rc = daos_cont_overwrite_acl(t.coh, acl, NULL);
 		rc = rc != 0
@@ -106,7 +94,7 @@ run_update_acl(struct cli *cli)
 
 	rc = acl_changes_read(cli, ACL_OF_CONT, &acl);
 	if (rc == 0)
-		rc = acl_open(cli, &t, DAOS_COO_RW);
+		rc = target_cont_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0) {
 		rc = daos_cont_update_acl(t.coh, acl, NULL);
 		rc = rc != 0
@@ -131,7 +119,7 @@ run_delete_acl(struct cli *cli)
 		return cli_fail(cli, 0, "the required flag `-P, --principal' was not specified");
 	rc = acl_principal_parse(cli, principal, &type, &name);
 	if (rc == 0)
-		rc = acl_open(cli, &t, DAOS_COO_RW);
+		rc = target_cont_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0) {
 		rc = daos_cont_delete_acl(t.coh, type, name, NULL);
 		rc = rc != 0
@@ -261,7 +249,7 @@ run_set_owner(struct cli *cli)
 	if (rc == 0 && cli_value(cli, "group") != NULL)
 		rc = acl_owner_value(cli, cli_value(cli, "group"), o.group);
 	if (rc == 0)
-		rc = acl_open(cli, &t, DAOS_COO_RW);
+		rc = target_cont_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0)
 		rc = owner_change(cli, &t, &o);
 	if (rc == 0)

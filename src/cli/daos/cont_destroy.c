@@ -29,13 +29,13 @@ page_fetch(void *poh, Undelete__ListReq *req, Undelete__ListRep **ret_rep)
 	return dc_kept_list(*(daos_handle_t *)poh, req, ret_rep);
 }
 
-/* Returns how many destroyed or protected containers have the name. */
+/* Returns how many protected containers have the name. */
 static size_t
-count_named(daos_handle_t poh, const char *name, bool protected_ones)
+count_named(daos_handle_t poh, const char *name)
 {
 	json_auto_t *list = NULL;
 
-	(void)kept_fetch(page_fetch, &poh, name, protected_ones, &list);
+	(void)kept_fetch(page_fetch, &poh, name, true, &list);
 	return json_array_size(list);
 }
 
@@ -68,7 +68,7 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 
 	if (rc == 0)
 		return 0;
-	if ((rc == EPERM || rc == -DER_NO_PERM) && count_named(t->poh, t->cont, true) > 0)
+	if ((rc == EPERM || rc == -DER_NO_PERM) && count_named(t->poh, t->cont) > 0)
 		return cli_fail_der(
 		    cli, -DER_NO_PERM,
 		    "failed to destroy container %s: it is protected; its owner can lift that with "
@@ -121,7 +121,7 @@ run_destroy(struct cli *cli)
 	int rc = target_cont(cli, &t);
 
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO);
 	if (rc == 0)
 		rc = destroy(cli, &t, path);
 	if (rc == 0 && !cli_json(cli)) {
@@ -146,7 +146,7 @@ change(struct cli *cli, struct target *t, bool purge, const char *label,
 	if (rc == 0)
 		rc = target_name(cli, cli_arg(cli, 1), t->cont, sizeof(t->cont));
 	if (rc == 0)
-		rc = target_connect(cli, t, DAOS_PC_RW | DAOS_PC_RO, 0);
+		rc = target_connect(cli, t, DAOS_PC_RW | DAOS_PC_RO);
 	if (rc != 0)
 		return rc;
 	rc = kept_change(t->poh, purge, t->cont, label, ret_uuid);
@@ -216,7 +216,7 @@ run_list_destroyed(struct cli *cli)
 	int rc = target_pool(cli, &t);
 
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = destroyed_show(cli, &t);
 	target_close(&t);

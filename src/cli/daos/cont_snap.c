@@ -40,15 +40,7 @@ stamp_text(uint64_t epoch, char *buf, size_t len)
 static int
 open_cont(struct cli *cli, struct target *t, bool change)
 {
-	int rc = target_cont(cli, t);
-
-	if (rc == 0)
-		rc = target_connect(cli, t, DAOS_PC_RO, 0);
-	if (rc == 0)
-		rc = target_open(cli, t,
-				 (change ? DAOS_COO_RW : DAOS_COO_RO | DAOS_COO_RO_MDSTATS) |
-				     DAOS_COO_FORCE);
-	return rc;
+	return target_cont_open(cli, t, change ? DAOS_COO_RW : DAOS_COO_RO | DAOS_COO_RO_MDSTATS);
 }
 
 /* --- all of a container's snapshots --- */

@@ -43,8 +43,10 @@ int target_cont(struct cli *cli, struct target *t);
 /* One name, into name of len bytes. */
 int target_name(struct cli *cli, const char *text, char *name, size_t len);
 /* With both DAOS_PC_RW and DAOS_PC_RO, a user who may not write gets a read-only handle. */
-int target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t info_bits);
+int target_connect(struct cli *cli, struct target *t, unsigned flags);
 int target_open(struct cli *cli, struct target *t, unsigned flags);
+/* Open the container that the command line names, whatever its health. */
+int target_cont_open(struct cli *cli, struct target *t, unsigned flags);
 void target_close(struct target *t);
 
 static inline bool

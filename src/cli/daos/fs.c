@@ -89,7 +89,7 @@ fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
 
 	if (old && write)
 		return cli_fail_errno(cli, EROFS, "%s is in a snapshot", f->path);
-	rc = target_connect(cli, &f->t, DAOS_PC_RO, 0);
+	rc = target_connect(cli, &f->t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = target_open(cli, &f->t, flags);
 	if (rc != 0)

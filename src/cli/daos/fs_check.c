@@ -177,7 +177,7 @@ run_walk(struct cli *cli, struct walk_args a)
 	if (a.scans && a.name == NULL && t.rel_path != NULL && t.rel_path[0] != '\0')
 		a.name = t.rel_path;
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	/* An errno would not say that the container is UNCLEAN. */
 	if (rc == 0)
 		opened = daos_cont_open(t.poh, t.cont, DAOS_COO_RO, &t.coh, NULL, NULL);

@@ -15,7 +15,7 @@ open_exclusively(struct cli *cli, struct target *t)
 	int rc = target_cont(cli, t);
 
 	if (rc == 0)
-		rc = target_connect(cli, t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, t, DAOS_PC_RO);
 	return rc != 0 ? rc : target_open(cli, t, DAOS_COO_EX);
 }
 

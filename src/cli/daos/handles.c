@@ -81,7 +81,7 @@ run_list_handles(struct cli *cli)
 	int rc = target_cont(cli, &t);
 
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0 && (rc = dc_cont_handles(t.poh, t.cont, &rep)) != 0)
 		rc = cli_fail_der(
 		    cli, rc, "failed to list the handles of container \"%s\"%s", t.cont,

@@ -8,6 +8,7 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/pool/pool_text.h"
+#include "client/cmdline/json_fields.h"
 #include "client/health/show.h"
 #include "client/lib/health.h"
 
@@ -165,7 +166,7 @@ run_query_targets(struct cli *cli)
 			      "--target-idx: '%s' is not a list of targets (as in 0-3,7)",
 			      index_text);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0 && ranks != NULL)
 		rc = targets_query(cli, &t, ranks[0], indexes, index_nr, infos);
 	if (rc == 0) {
@@ -230,20 +231,12 @@ conts_add(struct cli *cli, struct target *t, json_t *pool)
 	return rc;
 }
 
-static const char *
-text_of(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-
-	return text != NULL ? text : "";
-}
-
 /* rep: NULL if the service has not judged. */
 static bool
 is_troubled(const Health__Reply *rep, const json_t *pool)
 {
 	for (size_t i = 0; rep != NULL && i < rep->n_troubled_pools; i++)
-		if (strcmp(rep->troubled_pools[i], text_of(pool, "uuid")) == 0)
+		if (strcmp(rep->troubled_pools[i], json_str(pool, "uuid")) == 0)
 			return true;
 	return false;
 }
@@ -255,10 +248,10 @@ is_named(const Health__Reply *rep, const json_t *pool, const json_t *cont)
 		const Health__Finding *f = rep->findings[i];
 
 		if (f->severity >= HEALTH_WARNING &&
-		    (strcmp(f->pool, text_of(pool, "label")) == 0 ||
-		     strcmp(f->pool, text_of(pool, "uuid")) == 0) &&
-		    (strcmp(f->container, text_of(cont, "label")) == 0 ||
-		     strcmp(f->container, text_of(cont, "uuid")) == 0))
+		    (strcmp(f->pool, json_str(pool, "label")) == 0 ||
+		     strcmp(f->pool, json_str(pool, "uuid")) == 0) &&
+		    (strcmp(f->container, json_str(cont, "label")) == 0 ||
+		     strcmp(f->container, json_str(cont, "uuid")) == 0))
 			return true;
 	}
 	return false;
@@ -316,15 +309,15 @@ health_print(FILE *out, const Health__Reply *rep, const json_t *pool)
 	const char *state = is_troubled(rep, pool) ? "needs attention" : "healthy";
 	uint32_t bad_nr = degraded;
 
-	fprintf(out, "Pool %s: %s, rebuild %s\n", text_of(pool, "label"),
-		degraded ? "degraded" : state, text_of(rebuild, "derived_state"));
+	fprintf(out, "Pool %s: %s, rebuild %s\n", json_str(pool, "label"),
+		degraded ? "degraded" : state, json_str(rebuild, "derived_state"));
 	for (size_t i = 0; i < json_array_size(conts); i++) {
 		const json_t *cont = json_array_get(conts, i);
-		bool unclean = strcmp(text_of(cont, "health"), "UNCLEAN") == 0;
+		bool unclean = strcmp(json_str(cont, "health"), "UNCLEAN") == 0;
 
-		fprintf(out, "  Container %s: %s\n", text_of(cont, "label"),
+		fprintf(out, "  Container %s: %s\n", json_str(cont, "label"),
 			!unclean && is_named(rep, pool, cont) ? "needs attention"
-							      : text_of(cont, "health"));
+							      : json_str(cont, "health"));
 		bad_nr += unclean;
 	}
 	return bad_nr;
@@ -336,9 +329,9 @@ fail_on_critical(struct cli *cli, const json_t *findings)
 	json_auto_t *groups = findings_group(findings, true);
 	const json_t *worst = json_array_get(groups, 0);
 
-	if (strcmp(text_of(worst, "severity"), "critical") != 0)
+	if (strcmp(json_str(worst, "severity"), "critical") != 0)
 		return 0;
-	return cli_fail(cli, 0, "a finding is critical: %s", text_of(worst, "text"));
+	return cli_fail(cli, 0, "a finding is critical: %s", json_str(worst, "text"));
 }
 
 /* The findings come first, because they may say why a pool cannot be opened. */

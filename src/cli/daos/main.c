@@ -125,13 +125,13 @@ target_cont(struct cli *cli, struct target *t)
 }
 
 int
-target_connect(struct cli *cli, struct target *t, unsigned flags, uint64_t info_bits)
+target_connect(struct cli *cli, struct target *t, unsigned flags)
 {
 	const char *sys = cli_value(cli, "sys-name");
 	const bool either = flags == (DAOS_PC_RW | DAOS_PC_RO);
 	int rc;
 
-	t->pool_info.pi_bits = info_bits;
+	t->pool_info.pi_bits = 0;
 	rc = daos_pool_connect(t->pool, sys, either ? DAOS_PC_RW : flags, &t->poh, &t->pool_info,
 			       NULL);
 	if (rc == -DER_NO_PERM && either)
@@ -159,6 +159,16 @@ target_open(struct cli *cli, struct target *t, unsigned flags)
 		return explain_cont(cli, rc, t);
 	}
 	return 0;
+}
+
+int
+target_cont_open(struct cli *cli, struct target *t, unsigned flags)
+{
+	int rc = target_cont(cli, t);
+
+	if (rc == 0)
+		rc = target_connect(cli, t, DAOS_PC_RO);
+	return rc != 0 ? rc : target_open(cli, t, flags | DAOS_COO_FORCE);
 }
 
 void

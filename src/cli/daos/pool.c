@@ -168,7 +168,7 @@ run_query(struct cli *cli)
 
 	rc = target_pool(cli, &t);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = pool_query_json(cli, &t, !cli_flag(cli, "health-only"),
 				     cli_flag(cli, "show-enabled"), &o);
@@ -248,7 +248,7 @@ run_list_containers(struct cli *cli)
 		return run_list_destroyed(cli);
 	rc = target_pool(cli, &t);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
+		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = pool_conts_fetch(cli, &t, &v, &nr);
 	if (rc != 0) {
@@ -315,7 +315,7 @@ with_attrs(struct cli *cli,
 
 	rc = target_pool(cli, &t);
 	if (rc == 0)
-		rc = target_connect(cli, &t, flags, 0);
+		rc = target_connect(cli, &t, flags);
 	if (rc == 0) {
 		at.name = t.pool;
 		at.h = t.poh;

@@ -88,12 +88,7 @@ run_list_quotas(struct cli *cli)
 {
 	struct target t = {0};
 	json_t *report = NULL;
-	int rc = target_cont(cli, &t);
-
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO, 0);
-	if (rc == 0)
-		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
+	int rc = target_cont_open(cli, &t, DAOS_COO_RO);
 	if (rc == 0 && (rc = usage_fetch(dc_cont_usage, t.coh, &report)) != 0)
 		rc = cli_fail_der(cli, rc, "failed to get the usage of container %s%s", t.cont,
 				  why_text(rc));

@@ -30,7 +30,7 @@ keys_connect(struct cli *cli, struct target *t)
 {
 	int rc = target_pool(cli, t);
 
-	return rc != 0 ? rc : target_connect(cli, t, DAOS_PC_RW | DAOS_PC_RO, 0);
+	return rc != 0 ? rc : target_connect(cli, t, DAOS_PC_RW | DAOS_PC_RO);
 }
 
 static int

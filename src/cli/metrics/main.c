@@ -12,20 +12,13 @@
 
 #include "base/cleanup.h"
 #include "client/cmdline/cli.h"
+#include "client/cmdline/json_fields.h"
 #include "client/metrics/prom.h"
 
 struct request {
 	long engine, iterations, delay_s, pid, port;
 	const char *jobid;
 };
-
-static const char *
-text_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text != NULL ? text : "";
-}
 
 /* --- reading --- */
 
@@ -58,7 +51,7 @@ engine_find(const json_t *sets, long engine)
 	for (size_t i = 0; i < json_array_size(sets); i++) {
 		const json_t *set = json_array_get(sets, i);
 
-		if (strcmp(text_at(set, "name"), "daos_engine_up") == 0)
+		if (strcmp(json_str(set, "name"), "daos_engine_up") == 0)
 			return json_object_get(
 			    json_array_get(json_object_get(set, "metrics"), (size_t)engine),
 			    "labels");
@@ -118,7 +111,7 @@ is_below(const char *name, const char *path)
 static bool
 is_wanted(struct cli *cli, const json_t *set)
 {
-	const char *path = cli_value(cli, "path"), *type = text_at(set, "type");
+	const char *path = cli_value(cli, "path"), *type = json_str(set, "type");
 	const struct {
 		const char *flag;
 		bool matches;
@@ -126,7 +119,7 @@ is_wanted(struct cli *cli, const json_t *set)
 	    {"counter", strcmp(type, "Counter") == 0},
 	    {"gauge", strcmp(type, "Gauge") == 0},
 	    {"duration", strcmp(type, "Histogram") == 0},
-	    {"meminfo", strstr(text_at(set, "name"), "_memory_") != NULL},
+	    {"meminfo", strstr(json_str(set, "name"), "_memory_") != NULL},
 	};
 	bool filtered = false, matches = false;
 
@@ -135,7 +128,7 @@ is_wanted(struct cli *cli, const json_t *set)
 		matches |= cli_flag(cli, kinds[i].flag) && kinds[i].matches;
 	}
 	return (matches || !filtered) && json_array_size(json_object_get(set, "metrics")) > 0 &&
-	       (path == NULL || is_below(text_at(set, "name"), path));
+	       (path == NULL || is_below(json_str(set, "name"), path));
 }
 
 /* --- printing --- */
@@ -185,13 +178,13 @@ row_print(struct printer *p, const json_t *set, const char *suffix, const json_t
 	const char *all[COLUMN_MAX] = {name,
 				       labels != NULL ? labels : "",
 				       prom_number_text(json_object_get(metric, key), number),
-				       text_at(set, "type"),
-				       text_at(set, "description"),
+				       json_str(set, "type"),
+				       json_str(set, "description"),
 				       p->read_at};
 	const char *cells[COLUMN_MAX];
 	uint32_t nr = columns_choose(p->cli, all, cells);
 
-	snprintf(name, sizeof(name), "%s%s", text_at(set, "name"), suffix);
+	snprintf(name, sizeof(name), "%s%s", json_str(set, "name"), suffix);
 	if (p->table != NULL)
 		cli_table_row(p->table, cells);
 	else

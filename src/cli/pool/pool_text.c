@@ -4,20 +4,7 @@
 
 #include "base/bytes.h"
 #include "cli/pool/pool_text.h"
-
-static uint64_t
-u64(const json_t *o, const char *key)
-{
-	return json_integer_value(json_object_get(o, key));
-}
-
-static const char *
-str(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-
-	return s == NULL ? "" : s;
-}
+#include "client/cmdline/json_fields.h"
 
 static void
 ranks_line(FILE *out, const char *title, const json_t *a)
@@ -34,7 +21,7 @@ ranks_line(FILE *out, const char *title, const json_t *a)
 static const char *
 tier_name(const json_t *tier)
 {
-	return strcmp(str(tier, "media_type"), "scm") == 0 ? "SCM" : "NVME";
+	return strcmp(json_str(tier, "media_type"), "scm") == 0 ? "SCM" : "NVME";
 }
 
 void
@@ -49,18 +36,20 @@ pool_rebuild_print(FILE *out, const json_t *rb)
 		return;
 	}
 	if (status != 0) {
-		fprintf(out, "- Rebuild %s (state=%s, status=%lld)\n", str(rb, "derived_state"),
-			str(rb, "state"), status);
+		fprintf(out, "- Rebuild %s (state=%s, status=%lld)\n",
+			json_str(rb, "derived_state"), json_str(rb, "state"), status);
 		return;
 	}
-	fprintf(out, "- Rebuild %s, %llu objs, %llu recs", str(rb, "derived_state"),
-		(unsigned long long)u64(rb, "objects"), (unsigned long long)u64(rb, "records"));
-	if (u64(rb, "bytes") > 0)
-		fprintf(out, ", %s", bytes_fmt_dec(u64(rb, "bytes"), size));
+	fprintf(out, "- Rebuild %s, %llu objs, %llu recs", json_str(rb, "derived_state"),
+		(unsigned long long)json_u64(rb, "objects"),
+		(unsigned long long)json_u64(rb, "records"));
+	if (json_u64(rb, "bytes") > 0)
+		fprintf(out, ", %s", bytes_fmt_dec(json_u64(rb, "bytes"), size));
 	if (missing != NULL)
 		fprintf(out, ", waiting for rank %lld", (long long)json_integer_value(missing));
-	else if (u64(rb, "seconds_left") > 0)
-		fprintf(out, ", about %llu s left", (unsigned long long)u64(rb, "seconds_left"));
+	else if (json_u64(rb, "seconds_left") > 0)
+		fprintf(out, ", about %llu s left",
+			(unsigned long long)json_u64(rb, "seconds_left"));
 	fputc('\n', out);
 }
 
@@ -68,13 +57,13 @@ static void
 survival_print(FILE *out, const json_t *racks)
 {
 	const json_t *classes = json_object_get(racks, "default_classes");
-	const unsigned away_nr = (unsigned)u64(racks, "servers_away");
-	const unsigned wide_nr = (unsigned)u64(racks, "wide_containers");
+	const unsigned away_nr = (unsigned)json_u64(racks, "servers_away");
+	const unsigned wide_nr = (unsigned)json_u64(racks, "wide_containers");
 	unsigned nr = 0;
 
 	if (!json_is_object(racks))
 		return;
-	fprintf(out, "- Loss of one rack (the pool is in %u", (unsigned)u64(racks, "count"));
+	fprintf(out, "- Loss of one rack (the pool is in %u", (unsigned)json_u64(racks, "count"));
 	if (away_nr > 0)
 		fprintf(out, ", and already lacks data on %u server%s", away_nr,
 			away_nr > 1 ? "s" : "");
@@ -85,7 +74,7 @@ survival_print(FILE *out, const json_t *racks)
 		if (json_is_true(json_object_get(c, "survives_rack")))
 			fprintf(out, "%s%u",
 				nr++ == 0 ? "the default classes survive it with rd_fac " : ", ",
-				(unsigned)u64(c, "rd_fac"));
+				(unsigned)json_u64(c, "rd_fac"));
 	}
 	if (nr == 0)
 		fprintf(out, "containers survive only rd_fac servers%s",
@@ -93,7 +82,7 @@ survival_print(FILE *out, const json_t *racks)
 									 : " (by_racks is off)");
 	if (nr > 0 && wide_nr > 0)
 		fprintf(out, ", but the wider ones in container %s",
-			str(racks, "first_wide_container"));
+			json_str(racks, "first_wide_container"));
 	if (nr > 0 && wide_nr > 1)
 		fprintf(out, " and %u more", wide_nr - 1);
 	if (nr > 0 && wide_nr > 0)
@@ -126,23 +115,24 @@ pool_racks_print(FILE *out, const json_t *racks)
 	fprintf(out,
 		"The pool spreads each redundancy group over its %llu racks. Files get these "
 		"classes by default:\n",
-		(unsigned long long)u64(racks, "count"));
+		(unsigned long long)json_u64(racks, "count"));
 	for (size_t i = 0; i < json_array_size(classes); i++) {
 		const json_t *c = json_array_get(classes, i);
-		const unsigned rd_fac = (unsigned)u64(c, "rd_fac");
+		const unsigned rd_fac = (unsigned)json_u64(c, "rd_fac");
 
 		fprintf(out, "  rd_fac %u: ", rd_fac);
-		class_print(out, (unsigned)u64(c, "data_members"), rd_fac);
-		if (u64(c, "data_members") != u64(c, "data_members_without_racks")) {
+		class_print(out, (unsigned)json_u64(c, "data_members"), rd_fac);
+		if (json_u64(c, "data_members") != json_u64(c, "data_members_without_racks")) {
 			fprintf(out, " instead of ");
-			class_print(out, (unsigned)u64(c, "data_members_without_racks"), rd_fac);
+			class_print(out, (unsigned)json_u64(c, "data_members_without_racks"),
+				    rd_fac);
 		}
 		fprintf(out, "; %s the loss of one rack",
 			json_is_true(json_object_get(c, "survives_rack")) ? "survives"
 									  : "does not survive");
-		if (u64(c, "usable_percent") < 100)
+		if (json_u64(c, "usable_percent") < 100)
 			fprintf(out, "; can fill %llu%% of the pool",
-				(unsigned long long)u64(c, "usable_percent"));
+				(unsigned long long)json_u64(c, "usable_percent"));
 		fputc('\n', out);
 	}
 	fprintf(out, "To decline this, create the pool with --properties=by_racks:off, or give a "
@@ -158,14 +148,14 @@ pool_targets_print(struct cli *cli, const json_t *infos)
 		const json_t *info = json_array_get(infos, i);
 		const json_t *tiers = json_object_get(info, "space");
 
-		fprintf(cli_out(cli), "Target: state %s\n", str(info, "target_state"));
+		fprintf(cli_out(cli), "Target: state %s\n", json_str(info, "target_state"));
 		for (size_t k = 0; k < json_array_size(tiers); k++) {
 			const json_t *t = json_array_get(tiers, k);
 
 			fprintf(cli_out(cli),
 				"- Storage tier %zu (%s):\n  Total size: %s\n  Free: %s\n", k,
-				tier_name(t), bytes_fmt_dec(u64(t, "total"), total),
-				bytes_fmt_dec(u64(t, "free"), free_text));
+				tier_name(t), bytes_fmt_dec(json_u64(t, "total"), total),
+				bytes_fmt_dec(json_u64(t, "free"), free_text));
 		}
 	}
 }
@@ -189,7 +179,7 @@ health_print(FILE *out, const json_t *pool, bool show_enabled)
 static bool
 needs_upgrade(const json_t *pool)
 {
-	return u64(pool, "pool_layout_ver") < u64(pool, "upgrade_layout_ver");
+	return json_u64(pool, "pool_layout_ver") < json_u64(pool, "upgrade_layout_ver");
 }
 
 void
@@ -198,32 +188,32 @@ pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 	FILE *out = cli_out(cli);
 	const json_t *tiers = json_object_get(pool, "tier_stats");
 	char a[BYTES_STR_LEN], b[BYTES_STR_LEN], c[BYTES_STR_LEN], d[BYTES_STR_LEN];
-	uint64_t reserve =
-	    u64(json_array_get(tiers, 0), "reserve") + u64(json_array_get(tiers, 1), "reserve");
+	uint64_t reserve = json_u64(json_array_get(tiers, 0), "reserve") +
+			   json_u64(json_array_get(tiers, 1), "reserve");
 	size_t i;
 
 	fprintf(out, "Pool %s, ntarget=%llu, disabled=%llu, leader=%llu, version=%llu, state=%s\n",
-		str(pool, "uuid"), (unsigned long long)u64(pool, "total_targets"),
-		(unsigned long long)u64(pool, "disabled_targets"),
-		(unsigned long long)u64(pool, "svc_ldr"), (unsigned long long)u64(pool, "version"),
-		str(pool, "state"));
+		json_str(pool, "uuid"), (unsigned long long)json_u64(pool, "total_targets"),
+		(unsigned long long)json_u64(pool, "disabled_targets"),
+		(unsigned long long)json_u64(pool, "svc_ldr"),
+		(unsigned long long)json_u64(pool, "version"), json_str(pool, "state"));
 	if (needs_upgrade(pool))
 		fprintf(out,
 			"Pool layout out of date (%llu < %llu) -- see `dmg pool upgrade` for "
 			"details.\n",
-			(unsigned long long)u64(pool, "pool_layout_ver"),
-			(unsigned long long)u64(pool, "upgrade_layout_ver"));
-	if (u64(pool, "upgrade_moves_percent") > 0)
+			(unsigned long long)json_u64(pool, "pool_layout_ver"),
+			(unsigned long long)json_u64(pool, "upgrade_layout_ver"));
+	if (json_u64(pool, "upgrade_moves_percent") > 0)
 		fprintf(
 		    out,
 		    "Placement still counts ranks that have left; `dmg pool upgrade` renews it, "
 		    "and moves about %u%% of the data.\n",
-		    (unsigned)u64(pool, "upgrade_moves_percent"));
+		    (unsigned)json_u64(pool, "upgrade_moves_percent"));
 	health_print(out, pool, show_enabled);
 	if (!json_is_array(tiers))
 		return;
 	fprintf(out, "Pool space info:\n- Target count:%llu\n",
-		(unsigned long long)u64(pool, "active_targets"));
+		(unsigned long long)json_u64(pool, "active_targets"));
 	if (reserve != 0)
 		fprintf(out, "- Reserve (space_rb): %s\n", bytes_fmt_dec(reserve, a));
 	for (i = 0; i < json_array_size(tiers); i++) {
@@ -232,10 +222,10 @@ pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled)
 		fprintf(out,
 			"- Storage tier %zu (%s):\n  Total size: %s\n  Free: %s, min:%s, max:%s, "
 			"mean:%s\n",
-			i, tier_name(t), bytes_fmt_dec(u64(t, "total"), a),
-			bytes_fmt_dec(u64(t, "free"), b), bytes_fmt_dec(u64(t, "min"), c),
-			bytes_fmt_dec(u64(t, "max"), d),
-			bytes_fmt_dec(u64(t, "mean"), (char[BYTES_STR_LEN]){0}));
+			i, tier_name(t), bytes_fmt_dec(json_u64(t, "total"), a),
+			bytes_fmt_dec(json_u64(t, "free"), b), bytes_fmt_dec(json_u64(t, "min"), c),
+			bytes_fmt_dec(json_u64(t, "max"), d),
+			bytes_fmt_dec(json_u64(t, "mean"), (char[BYTES_STR_LEN]){0}));
 	}
 }
 
@@ -261,7 +251,7 @@ tier(const json_t *pool, size_t i)
 static uint64_t
 imbalance(const json_t *pool, size_t i)
 {
-	return u64(json_array_get(json_object_get(pool, "usage"), i), "imbalance");
+	return json_u64(json_array_get(json_object_get(pool, "usage"), i), "imbalance");
 }
 
 /* Sizes add up over the tiers; usage is that of the fuller one. */
@@ -273,10 +263,10 @@ row_normal(const json_t *pool, struct cells *c)
 	size_t i;
 
 	for (i = 0; i < 2; i++) {
-		uint64_t t = u64(tier(pool, i), "total");
-		uint64_t usable = t - u64(tier(pool, i), "reserve");
+		uint64_t t = json_u64(tier(pool, i), "total");
+		uint64_t usable = t - json_u64(tier(pool, i), "reserve");
 		uint64_t used =
-		    usable == 0 ? 0 : (usable - u64(tier(pool, i), "free")) * 100 / usable;
+		    usable == 0 ? 0 : (usable - json_u64(tier(pool, i), "free")) * 100 / usable;
 
 		total += t;
 		used_max = used > used_max ? used : used_max;
@@ -285,9 +275,10 @@ row_normal(const json_t *pool, struct cells *c)
 	snprintf(c->text[1], 64, "%s", bytes_fmt_dec(total, size));
 	snprintf(c->text[3], 64, "%llu%%", (unsigned long long)used_max);
 	snprintf(c->text[4], 64, "%llu%%", (unsigned long long)imb);
-	snprintf(c->text[5], 64, "%llu/%llu", (unsigned long long)u64(pool, "disabled_targets"),
-		 (unsigned long long)u64(pool, "total_targets"));
-	snprintf(c->text[2], 64, "%s", str(pool, "state"));
+	snprintf(c->text[5], 64, "%llu/%llu",
+		 (unsigned long long)json_u64(pool, "disabled_targets"),
+		 (unsigned long long)json_u64(pool, "total_targets"));
+	snprintf(c->text[2], 64, "%s", json_str(pool, "state"));
 }
 
 static void
@@ -298,20 +289,23 @@ row_verbose(const json_t *pool, struct cells *c)
 	const json_t *rb = json_object_get(pool, "rebuild");
 	size_t i;
 
-	snprintf(c->text[1], 64, "%s", str(pool, "uuid"));
-	snprintf(c->text[2], 64, "%s", str(pool, "state"));
+	snprintf(c->text[1], 64, "%s", json_str(pool, "uuid"));
+	snprintf(c->text[2], 64, "%s", json_str(pool, "state"));
 	snprintf(c->text[3], 64, "%s", svc == NULL ? "" : svc);
 	for (i = 0; i < 2; i++) {
-		uint64_t total = u64(tier(pool, i), "total");
-		uint64_t used = total - u64(tier(pool, i), "free") - u64(tier(pool, i), "reserve");
+		uint64_t total = json_u64(tier(pool, i), "total");
+		uint64_t used =
+		    total - json_u64(tier(pool, i), "free") - json_u64(tier(pool, i), "reserve");
 
 		snprintf(c->text[4 + 3 * i], 64, "%s", bytes_fmt_dec(total, size));
 		snprintf(c->text[5 + 3 * i], 64, "%s", bytes_fmt_dec(used, size));
 		percent(c->text[6 + 3 * i], imbalance(pool, i), 100);
 	}
-	snprintf(c->text[10], 64, "%llu/%llu", (unsigned long long)u64(pool, "disabled_targets"),
-		 (unsigned long long)u64(pool, "total_targets"));
-	snprintf(c->text[11], 64, "%s", json_is_object(rb) ? str(rb, "derived_state") : "unknown");
+	snprintf(c->text[10], 64, "%llu/%llu",
+		 (unsigned long long)json_u64(pool, "disabled_targets"),
+		 (unsigned long long)json_u64(pool, "total_targets"));
+	snprintf(c->text[11], 64, "%s",
+		 json_is_object(rb) ? json_str(rb, "derived_state") : "unknown");
 	free(svc);
 }
 
@@ -342,8 +336,8 @@ pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 			  : cli_table_create(titles, upgrades ? 7 : 6);
 	for (i = 0; i < json_array_size(pools); i++) {
 		const json_t *pool = json_array_get(pools, i);
-		const char *name =
-		    str(pool, "label")[0] != '\0' ? str(pool, "label") : str(pool, "uuid");
+		const char *name = json_str(pool, "label")[0] != '\0' ? json_str(pool, "label")
+								      : json_str(pool, "uuid");
 		struct cells c = {0};
 		const char *row[13];
 		char upgrade[32];
@@ -351,14 +345,15 @@ pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 		if (verbose)
 			row_verbose(pool, &c);
 		else if (brief)
-			snprintf(c.text[1], 64, "%s", str(pool, "state"));
+			snprintf(c.text[1], 64, "%s", json_str(pool, "state"));
 		else
 			row_normal(pool, &c);
 		row[0] = name;
 		for (j = 1; j < 11; j++)
 			row[j] = c.text[j];
-		snprintf(upgrade, sizeof(upgrade), "%u->%u", (unsigned)u64(pool, "pool_layout_ver"),
-			 (unsigned)u64(pool, "upgrade_layout_ver"));
+		snprintf(upgrade, sizeof(upgrade), "%u->%u",
+			 (unsigned)json_u64(pool, "pool_layout_ver"),
+			 (unsigned)json_u64(pool, "upgrade_layout_ver"));
 		row[verbose ? 11 : 6] = needs_upgrade(pool) ? upgrade : "None";
 		row[12] = c.text[11];
 		cli_table_row(t, row);

@@ -1,4 +1,4 @@
-/* Members of a JSON object. Those that are absent give 0 and "". */
+/* Members of a JSON object. Those that are absent give 0, false and "". */
 #ifndef CLIENT_CMDLINE_JSON_FIELDS_H
 #define CLIENT_CMDLINE_JSON_FIELDS_H
 
@@ -10,6 +10,12 @@ static inline uint64_t
 json_u64(const json_t *o, const char *key)
 {
 	return json_integer_value(json_object_get(o, key));
+}
+
+static inline bool
+json_flag(const json_t *o, const char *key)
+{
+	return json_is_true(json_object_get(o, key));
 }
 
 static inline const char *

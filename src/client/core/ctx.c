@@ -17,6 +17,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/compat.h"
 #include "client/core/client_internal.h"
 #include "client/core/ms_endpoint.h"
 #include "client/lib/changes.h"
@@ -64,7 +65,6 @@ ctx_create(struct client *client, struct ctx **ret_ctx)
 {
 	struct xs_conf conf = {.name = "client", .env = client_env(client), .cpu = -1};
 	struct ctx *ctx = (struct ctx *)mem_new(struct ctx_private);
-	pthread_condattr_t attr;
 	int rc;
 
 	if (ctx == NULL)
@@ -87,10 +87,7 @@ ctx_create(struct client *client, struct ctx **ret_ctx)
 	ctx->sweep_msg.fn = ctx_sweep;
 	pthread_mutex_init(&ctx->lock, NULL);
 	pthread_mutex_init(&ctx->ev_lock, NULL);
-	pthread_condattr_init(&attr);
-	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	pthread_cond_init(&ctx->cond, &attr);
-	pthread_condattr_destroy(&attr);
+	cond_init_monotonic(&ctx->cond);
 	client_ctx_link(client, ctx);
 	*ret_ctx = ctx;
 	return 0;
@@ -212,15 +209,8 @@ peer_hash(uint32_t rank, uint32_t tag)
 static struct ctx_peer *
 peer_find(struct ctx *ctx, uint32_t rank, uint32_t tag)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&ctx->peers, peer_hash(rank, tag)); n != NULL; n = htable_next(n)) {
-		struct ctx_peer *cp = container_of(n, struct ctx_peer, node);
-
-		if (cp->rank == rank && cp->tag == tag)
-			return cp;
-	}
-	return NULL;
+	return HTABLE_FIND(cp, struct ctx_peer, node, &ctx->peers, peer_hash(rank, tag),
+			   cp->rank == rank && cp->tag == tag);
 }
 
 void

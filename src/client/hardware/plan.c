@@ -101,7 +101,7 @@ logs_take(const struct plan_server *s, json_t *drives)
 	}
 	for (i = 0; i < json_array_size(s->sockets); i++)
 		socket_nr += devices_on(s, others, i) > 0;
-	if (!plan_flag(s->in, "roles") || json_array_size(logs) < socket_nr) {
+	if (!json_flag(s->in, "roles") || json_array_size(logs) < socket_nr) {
 		json_array_clear(logs);
 	} else {
 		json_array_clear(drives);
@@ -126,7 +126,7 @@ drives_select(struct plan_server *s, const json_t *all)
 
 		for (size_t k = 0; k < json_array_size(all); k++)
 			sum += json_u64(json_array_get(all, k), "size") >= bytes ? bytes : 0;
-		if (!plan_flag(s->in, "drives_named") &&
+		if (!json_flag(s->in, "drives_named") &&
 		    (sum > most_bytes || (sum == most_bytes && bytes < least))) {
 			most_bytes = sum;
 			least = bytes;
@@ -481,7 +481,7 @@ plan_make(struct plan *p)
 	if (!plan_network_choose(p))
 		return false;
 	for (struct plan_server *s = p->servers; s < p->servers + p->server_nr; s++)
-		if (!plan_flag(s->in, "formatted") && !engines_choose(p, s, equal))
+		if (!json_flag(s->in, "formatted") && !engines_choose(p, s, equal))
 			return false;
 	targets_choose(p, equal);
 	omissions_explain(p);

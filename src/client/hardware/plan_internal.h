@@ -33,12 +33,6 @@ struct plan {
 	json_t *error;
 };
 
-static inline bool
-plan_flag(const json_t *o, const char *key)
-{
-	return json_is_true(json_object_get(o, key));
-}
-
 /* --- plan_network.c --- */
 
 /* Sets the provider and the ports of each server, or the error. */

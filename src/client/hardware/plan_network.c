@@ -71,7 +71,7 @@ port_worth(const struct search *q, const json_t *port)
 	if (mbps == 0)
 		mbps = strcmp(json_str(port, "Provider"), "ofi+tcp") != 0 ? RDMA_UNKNOWN_MBPS
 									  : UNKNOWN_MBPS;
-	return plan_flag(port, "Virtual") ? mbps : mbps * DEVICE_FACTOR;
+	return json_flag(port, "Virtual") ? mbps : mbps * DEVICE_FACTOR;
 }
 
 /* Returns why the planner does not choose the port by itself, or NULL. */
@@ -220,7 +220,7 @@ plan_network_choose(struct plan *p)
 	struct search q = {p, sharers};
 	const json_t *best = NULL;
 	uint64_t best_worth = 0;
-	bool best_is_routed = false, tried = plan_flag(p->in, "tried");
+	bool best_is_routed = false, tried = json_flag(p->in, "tried");
 	json_t *port;
 	size_t i;
 
@@ -278,7 +278,7 @@ omission_reason(const struct plan *p, const struct plan_server *s, const json_t 
 		return json_string(port_fault(p, port));
 	if (port_named(p, s, json_str(port, "Device")) == NULL)
 		return json_sprintf("%s does not work on it", p->provider);
-	if (plan_flag(port, "Virtual") && !plan_flag(used, "Virtual"))
+	if (json_flag(port, "Virtual") && !json_flag(used, "Virtual"))
 		return json_string("it is virtual, as a tunnel is");
 	if (json_array_size(json_object_get(s->in, "interfaces")) > 0 ||
 	    json_u64(port, "SpeedMbps") < json_u64(used, "SpeedMbps"))
@@ -293,8 +293,8 @@ omission_reason(const struct plan *p, const struct plan_server *s, const json_t 
 static bool
 is_better(const json_t *port, const json_t *used)
 {
-	if (plan_flag(port, "Virtual") != plan_flag(used, "Virtual"))
-		return plan_flag(used, "Virtual");
+	if (json_flag(port, "Virtual") != json_flag(used, "Virtual"))
+		return json_flag(used, "Virtual");
 	return json_u64(used, "SpeedMbps") > 0 &&
 	       json_u64(port, "SpeedMbps") > json_u64(used, "SpeedMbps");
 }
@@ -304,7 +304,7 @@ plan_network_explain(const struct plan *p, struct plan_server *s)
 {
 	const json_t *first = json_array_get(ports_of(s), 0), *used = json_array_get(s->ports, 0);
 	const char *fastest = json_str(first, "Provider"), *lacking = client_without(p, fastest);
-	bool formatted = plan_flag(s->in, "formatted");
+	bool formatted = json_flag(s->in, "formatted");
 	json_auto_t *told = json_object();
 	char speed[SPEED_TEXT_LEN];
 	json_t *port;
@@ -320,7 +320,7 @@ plan_network_explain(const struct plan *p, struct plan_server *s)
 	{
 		json_auto_t *reason = NULL;
 
-		if (plan_flag(told, json_str(port, "Device")) ||
+		if (json_flag(told, json_str(port, "Device")) ||
 		    (formatted && (port_fault(p, port) != NULL || !is_better(port, used))))
 			continue;
 		json_object_set_new(told, json_str(port, "Device"), json_true());

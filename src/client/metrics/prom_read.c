@@ -5,19 +5,12 @@
 #include <curl/curl.h>
 
 #include "base/cleanup.h"
+#include "client/cmdline/json_fields.h"
 #include "client/control/hostlist.h"
 #include "client/metrics/prom.h"
 
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_:"
 enum { FETCH_MS = 20000 };
-
-static const char *
-text_of(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text != NULL ? text : "";
-}
 
 static json_t *
 last_of(const json_t *array)
@@ -29,7 +22,7 @@ last_of(const json_t *array)
 static json_t *
 set_of(json_t *sets, const char *name)
 {
-	if (strcmp(text_of(last_of(sets), "name"), name) != 0)
+	if (strcmp(json_str(last_of(sets), "name"), name) != 0)
 		json_array_append_new(sets,
 				      json_pack("{s:s,s:s,s:s,s:[]}", "name", name, "description",
 						"", "type", "Generic", "metrics"));
@@ -102,7 +95,7 @@ static bool
 histogram_add(json_t *set, const char *part, json_t *labels, json_t *value)
 {
 	json_t *metrics = json_object_get(set, "metrics");
-	json_t *bound = number_parse(text_of(labels, "le"));
+	json_t *bound = number_parse(json_str(labels, "le"));
 	json_t *metric = last_of(metrics);
 
 	json_object_del(labels, "le");
@@ -125,10 +118,10 @@ static bool
 sample_add(json_t *sets, const char *name, json_t *labels, json_t *value)
 {
 	json_t *set = last_of(sets);
-	size_t len = strlen(text_of(set, "name"));
+	size_t len = strlen(json_str(set, "name"));
 
-	if (strcmp(text_of(set, "type"), "Histogram") == 0 &&
-	    strncmp(name, text_of(set, "name"), len) == 0 &&
+	if (strcmp(json_str(set, "type"), "Histogram") == 0 &&
+	    strncmp(name, json_str(set, "name"), len) == 0 &&
 	    (strcmp(name + len, "_bucket") == 0 || strcmp(name + len, "_sum") == 0 ||
 	     strcmp(name + len, "_count") == 0))
 		return histogram_add(set, name + len, labels, value);

@@ -25,6 +25,7 @@
 #include "base/csum.h"
 #include "base/err.h"
 #include "base/iov.h"
+#include "base/le.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
@@ -80,10 +81,7 @@ needs_alias(const daos_key_t *key, size_t alias_len)
 static uint32_t
 tail_key_bytes(const uint8_t *tail)
 {
-	uint32_t len;
-
-	memcpy(&len, tail + MAGIC_BYTES, sizeof(len));
-	return le32toh(len);
+	return get32(tail + MAGIC_BYTES);
 }
 
 static int

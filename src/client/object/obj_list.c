@@ -20,6 +20,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "base/le.h"
 #include "client/event/event.h"
 #include "client/object/obj_alias.h"
 #include "client/object/obj_internal.h"
@@ -38,17 +39,13 @@ static_assert(ANCHOR_END_OFF + 4 <= DAOS_ANCHOR_BUF_MAX, "both positions fit the
 static uint32_t
 anchor_end(const daos_anchor_t *anchor)
 {
-	uint32_t end;
-
-	memcpy(&end, anchor->da_buf + ANCHOR_END_OFF, sizeof(end));
-	return le32toh(end);
+	return get32(anchor->da_buf + ANCHOR_END_OFF);
 }
 
 static void
 anchor_set_end(daos_anchor_t *anchor, uint32_t end)
 {
-	end = htole32(end);
-	memcpy(anchor->da_buf + ANCHOR_END_OFF, &end, sizeof(end));
+	put32(anchor->da_buf + ANCHOR_END_OFF, end);
 }
 
 /* --- one request --- */

@@ -9,6 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/bytes.h"
+#include "client/cmdline/json_fields.h"
 #include "client/cmdline/units.h"
 
 static const char *const used_members[] = {"bytes", "files"};
@@ -81,14 +82,6 @@ usage_report_add(json_t *report, const Quota__UsageRep *rep)
 	return report;
 }
 
-static const char *
-text_of(const json_t *row, const char *member)
-{
-	const char *text = json_string_value(json_object_get(row, member));
-
-	return text != NULL ? text : "";
-}
-
 static uint64_t
 number_of(const json_t *row, const char *member)
 {
@@ -103,8 +96,8 @@ usage_row_find(const json_t *report, enum quota_kind kind, const char *name)
 
 	json_array_foreach(json_object_get(report, "usage"), i, row)
 	{
-		if (strcmp(text_of(row, "type"), quota_kind_name(kind)) == 0 &&
-		    (name == NULL || strcmp(text_of(row, "name"), name) == 0))
+		if (strcmp(json_str(row, "type"), quota_kind_name(kind)) == 0 &&
+		    (name == NULL || strcmp(json_str(row, "name"), name) == 0))
 			return row;
 	}
 	return NULL;
@@ -149,9 +142,9 @@ name_text(const json_t *row, char *text, size_t len)
 {
 	bool is_project = json_object_get(row, "project") != NULL;
 
-	snprintf(text, len, "%s%s%s%s", is_project ? text_of(row, "container") : "",
+	snprintf(text, len, "%s%s%s%s", is_project ? json_str(row, "container") : "",
 		 is_project ? ":" : "",
-		 text_of(row, "name")[0] != '\0' ? text_of(row, "name") : "(every user)",
+		 json_str(row, "name")[0] != '\0' ? json_str(row, "name") : "(every user)",
 		 json_is_true(json_object_get(row, "destroyed")) ? " (destroyed)" : "");
 }
 
@@ -173,7 +166,7 @@ usage_table_print(FILE *out, const json_t *report)
 		if (bytes >= 0 || files >= 0)
 			snprintf(cells[4], USAGE_TEXT_LEN, "%.0f%%", bytes > files ? bytes : files);
 		cli_table_row(table, (const char *[]){
-					 text_of(row, "type"), name,
+					 json_str(row, "type"), name,
 					 usage_value_text(row, "bytes", cells[0]),
 					 usage_value_text(row, "quota_bytes", cells[1]),
 					 usage_value_text(row, "files", cells[2]),
@@ -209,7 +202,7 @@ usage_warn_if_over(const json_t *row)
 		name_text(row, name, sizeof(name));
 		shown = cli_printable(name);
 		fprintf(stderr, "WARNING: %s %s already has %s%s, so %s until some are deleted\n",
-			text_of(row, "type"), shown ?: "",
+			json_str(row, "type"), shown ?: "",
 			unit == QUOTA_FILES ? "files: " : "data: ", usage_text(row, unit, text),
 			unit == QUOTA_FILES ? "no file can be created" : "writes fail");
 		free(shown);

@@ -36,8 +36,8 @@ struct tx_cursor {
 	daos_key_t *keys; /* each a memory of its own */
 };
 
-static void
-cursor_free(struct tx_cursor *cur)
+void
+tx_cursor_destroy(struct tx_cursor *cur)
 {
 	for (uint32_t i = 0; i < cur->nr; i++)
 		free(cur->keys[i].iov_buf);
@@ -52,7 +52,7 @@ tx_cursors_fini(struct tx_rw *rw)
 
 	while ((cur = list_first(&rw->cursors, struct tx_cursor, link)) != NULL) {
 		list_del(&cur->link);
-		cursor_free(cur);
+		tx_cursor_destroy(cur);
 	}
 }
 
@@ -303,7 +303,7 @@ cursor_create(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos
 		return -DER_NOMEM;
 	rc = gather_run(&g, &anchor);
 	if (rc != 0)
-		cursor_free(g.cur);
+		tx_cursor_destroy(g.cur);
 	else
 		*ret_cur = g.cur;
 	return rc;
@@ -380,7 +380,7 @@ cursor_keep(struct tx_rw *rw, struct tx_cursor *cur, struct order *order, daos_a
 
 		if (old->id + CURSORS_MAX <= cur->id) {
 			list_del(&old->link);
-			cursor_free(old);
+			tx_cursor_destroy(old);
 		}
 	}
 	memset(anchor, 0, sizeof(*anchor));
@@ -457,12 +457,6 @@ tx_cursor_key(const struct tx_cursor *cur, uint32_t i)
 	return &cur->keys[i];
 }
 
-void
-tx_cursor_destroy(struct tx_cursor *cur)
-{
-	cursor_free(cur);
-}
-
 int co_fn
 tx_any_key(struct op *op, struct obj *obj, const daos_key_t *dkey, bool *ret)
 {
@@ -473,7 +467,7 @@ tx_any_key(struct op *op, struct obj *obj, const daos_key_t *dkey, bool *ret)
 	if (rc != 0)
 		return rc;
 	*ret = cur->nr > 0;
-	cursor_free(cur);
+	tx_cursor_destroy(cur);
 	return 0;
 }
 

@@ -47,6 +47,7 @@
 
 #include "base/hash.h"
 #include "base/htable.h"
+#include "base/le.h"
 #include "base/list.h"
 #include "net/fabric/fabric.h"
 #include "net/fabric/ip.h"
@@ -343,38 +344,6 @@ static inline struct fab_tx *
 tx_of_item(struct tcp_item *item)
 {
 	return (struct fab_tx *)((char *)item - offsetof(struct fab_tx, priv));
-}
-
-static inline void
-put32(uint8_t *p, uint32_t v)
-{
-	v = htole32(v);
-	memcpy(p, &v, sizeof(v));
-}
-
-static inline void
-put64(uint8_t *p, uint64_t v)
-{
-	v = htole64(v);
-	memcpy(p, &v, sizeof(v));
-}
-
-static inline uint32_t
-get32(const uint8_t *p)
-{
-	uint32_t v;
-
-	memcpy(&v, p, sizeof(v));
-	return le32toh(v);
-}
-
-static inline uint64_t
-get64(const uint8_t *p)
-{
-	uint64_t v;
-
-	memcpy(&v, p, sizeof(v));
-	return le64toh(v);
 }
 
 /* Up to max of *n. */

@@ -19,15 +19,11 @@
 struct fab_rma *
 tcp_rma_find(struct tcp_conn *conn, uint64_t id)
 {
-	struct tcp_rma_priv *p;
-	struct hnode *n;
+	struct tcp_rma_priv *p =
+	    HTABLE_FIND(it, struct tcp_rma_priv, node, &conn->ep->rmas, hash_u64(id),
+			it->id == id && it->conn == conn && it->state == RMA_WAITING);
 
-	for (n = htable_first(&conn->ep->rmas, hash_u64(id)); n != NULL; n = htable_next(n)) {
-		p = container_of(n, struct tcp_rma_priv, node);
-		if (p->id == id && p->conn == conn && p->state == RMA_WAITING)
-			return rma_of_item(&p->item);
-	}
-	return NULL;
+	return p != NULL ? rma_of_item(&p->item) : NULL;
 }
 
 int
@@ -163,18 +159,12 @@ tcp_mr_close(struct fab_ep *base, struct fab_mr *fmr)
 struct tcp_mr *
 tcp_mr_find(const struct tcp_ep *ep, uint64_t key, uint64_t addr, uint64_t len, uint32_t access)
 {
-	struct tcp_mr *mr;
-	struct hnode *n;
+	struct tcp_mr *mr =
+	    HTABLE_FIND(it, struct tcp_mr, node, &ep->mrs, hash_u64(key), it->mr.key == key);
 
-	for (n = htable_first(&ep->mrs, hash_u64(key)); n != NULL; n = htable_next(n)) {
-		mr = container_of(n, struct tcp_mr, node);
-		if (mr->mr.key == key)
-			return (mr->access & access) != 0 && addr <= mr->len &&
-				       len <= mr->len - addr
-				   ? mr
-				   : NULL;
-	}
-	return NULL;
+	if (mr == NULL || (mr->access & access) == 0 || addr > mr->len || len > mr->len - addr)
+		return NULL;
+	return mr;
 }
 
 void

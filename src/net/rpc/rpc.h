@@ -124,14 +124,9 @@ const char *rpc_ep_uri(const struct rpc_ep *ep);
 const struct mac_key *rpc_ep_key(const struct rpc_ep *ep);
 struct rpc_ep_stats {
 	uint64_t packet_out_nr;
-	uint64_t packet_in_nr;
 	uint64_t frame_out_nr;
-	uint64_t frame_in_nr;
 	uint64_t malformed_nr; /* packets and frames dropped because they made no sense */
-	uint64_t stale_nr;     /* late, doubled or meant for an earlier incarnation */
 	uint64_t dropped_nr;   /* replies dropped because their receiver does not take them */
-	uint64_t unreach_nr;   /* times a peer was given up */
-	uint64_t reset_nr;     /* connections broken to be sure of a caller's memory */
 	uint64_t credit_bytes; /* of the credits that exist now (rpc_credit.h) */
 	uint64_t ahead_bytes;  /* that pulls have found in credits */
 };

@@ -195,10 +195,8 @@ rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab
 	struct rpc_call *call;
 	int rc;
 
-	if (st == NULL) {
-		peer->ep->stats.stale_nr++;
+	if (st == NULL) /* late, or doubled */
 		return;
-	}
 	call = st->call;
 	if (frame->pushed != 0 && frame->pushed != (uint32_t)rpc_bulk_written(call->bulk)) {
 		rpc_call_end(st, -DER_UNREACH); /* the data was lost with an earlier connection */

@@ -183,10 +183,8 @@ packet_take(struct rpc_ep *ep, struct rpc_peer *peer, struct wire_pkt *pkt, stru
 	enum rpc_role role;
 	int rc;
 
-	if (!rpc_trust_packet(peer, pkt, &role)) {
-		ep->stats.stale_nr++;
+	if (!rpc_trust_packet(peer, pkt, &role))
 		return;
-	}
 	if (pkt->src_inc != peer->inc)
 		rpc_peer_set_inc(peer, pkt->src_inc);
 	rpc_peer_heard(peer);
@@ -194,12 +192,10 @@ packet_take(struct rpc_ep *ep, struct rpc_peer *peer, struct wire_pkt *pkt, stru
 	if (!greeted)
 		rpc_calls_resume(peer);
 	if (pkt->dst_inc != 0 && pkt->dst_inc != ep->inc) {
-		ep->stats.stale_nr++;
 		(void)rpc_peer_queue(peer, &reset, NULL, 0);
 		return;
 	}
 	while ((rc = wire_frame_next(pkt, &frame, &known)) > 0) {
-		ep->stats.frame_in_nr++;
 		frame_take(peer, &frame, role, rx);
 	}
 	if (rc == 0)
@@ -217,7 +213,6 @@ ep_recv(void *arg, struct fab_rx *rx, const uint8_t *msg, uint32_t len)
 	struct rpc_peer *peer;
 	struct wire_pkt pkt;
 
-	ep->stats.packet_in_nr++;
 	if (!wire_pkt_intact(msg, len) || wire_pkt_decode(msg, len, &pkt) != 0) {
 		ep->stats.malformed_nr++;
 		log_every(1000, LOG_LVL_WARN, "%u bytes arrived that are no packet", len);

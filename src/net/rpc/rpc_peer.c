@@ -30,6 +30,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bounds.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/iov.h"
@@ -648,8 +649,6 @@ rpc_peer_break(struct rpc_peer *peer)
 {
 	int rc = fab_peer_reset(peer->ep->fab, peer->fab);
 
-	if (rc == 0)
-		peer->ep->stats.reset_nr++;
 	rpc_unsettled_clear(peer);
 	return rc;
 }
@@ -661,7 +660,6 @@ peer_fail_with(struct rpc_peer *peer, int rc)
 	struct rpc_call_state *st;
 	struct fab_tx *tx;
 
-	ep->stats.unreach_nr++;
 	answer_expect(ep);
 	peer->doubt = true;
 	rpc_alive_cut_off(peer);
@@ -715,12 +713,6 @@ peer_ping(struct rpc_peer *peer, uint64_t now)
 	(void)rpc_peer_queue(peer, &frame, &body, 1);
 }
 
-static uint64_t
-earlier(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* True when nobody is there; otherwise *next says when to ask again. */
 static bool
 peer_probe(struct rpc_peer *peer, uint64_t now, uint64_t *next)
@@ -728,7 +720,7 @@ peer_probe(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 	int rc;
 
 	if (now < peer->probe_ns) {
-		*next = earlier(*next, peer->probe_ns);
+		*next = min_u64(*next, peer->probe_ns);
 		return false;
 	}
 	rc = fab_peer_probe(peer->ep->fab, peer->fab);
@@ -740,10 +732,10 @@ peer_probe(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 		if (peer->probe_ns <= 1)
 			peer->probe_gap_ns = RPC_PROBE_FIRST_NS;
 		else
-			peer->probe_gap_ns = earlier(2 * peer->probe_gap_ns, RPC_PING_EVERY_NS);
+			peer->probe_gap_ns = min_u64(2 * peer->probe_gap_ns, RPC_PING_EVERY_NS);
 		peer->probe_ns = now + peer->probe_gap_ns;
 	}
-	*next = earlier(*next, peer->probe_ns);
+	*next = min_u64(*next, peer->probe_ns);
 	return false;
 }
 
@@ -763,7 +755,7 @@ peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 		if (peer_probe(peer, now, next))
 			return true;
 	} else {
-		*next = earlier(*next, quiet_ns + RPC_PROBE_FIRST_NS);
+		*next = min_u64(*next, quiet_ns + RPC_PROBE_FIRST_NS);
 	}
 	if (peer->ping_silent_ns != 0) {
 		if (now - peer->ping_silent_ns >= dead_ns) {
@@ -771,7 +763,7 @@ peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 				peer->given_up_ns = now;
 			return true;
 		}
-		*next = earlier(*next, peer->ping_silent_ns + dead_ns);
+		*next = min_u64(*next, peer->ping_silent_ns + dead_ns);
 	}
 	ping_ns = oldest->sent_ns + RPC_PING_FIRST_NS;
 	if (ping_ns < peer->ping_ns + RPC_PING_EVERY_NS && !(hasty && peer->ping_silent_ns == 0))
@@ -780,9 +772,9 @@ peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 		if (now - oldest->sent_ns >= RPC_PING_EVERY_NS)
 			rpc_peer_doubted(peer);
 		peer_ping(peer, now);
-		ping_ns = now + earlier(RPC_PING_EVERY_NS, dead_ns);
+		ping_ns = now + min_u64(RPC_PING_EVERY_NS, dead_ns);
 	}
-	*next = earlier(*next, ping_ns);
+	*next = min_u64(*next, ping_ns);
 	return false;
 }
 
@@ -798,7 +790,7 @@ peer_expire(struct rpc_peer *peer, uint64_t now)
 		if (now >= st->deadline_ns)
 			rpc_call_end(st, -DER_TIMEDOUT);
 		else
-			next = earlier(next, st->deadline_ns);
+			next = min_u64(next, st->deadline_ns);
 	}
 	return next;
 }
@@ -819,9 +811,9 @@ rpc_peer_check(struct rpc_peer *peer, uint64_t now)
 		dead = peer->tx_nr == 0 && now >= peer->blocked_ns + RPC_BLOCKED_NS;
 		if (!dead && peer->probe_ns != 0)
 			dead = peer_probe(peer, now, &next);
-		next = earlier(next, earlier(peer->retry_ns, peer->blocked_ns + RPC_BLOCKED_NS));
+		next = min_u64(next, min_u64(peer->retry_ns, peer->blocked_ns + RPC_BLOCKED_NS));
 		if (peer->tx_nr != 0)
-			next = earlier(next, now + RPC_BLOCKED_NS);
+			next = min_u64(next, now + RPC_BLOCKED_NS);
 	}
 	if (!dead && !list_empty(&peer->calls))
 		dead = peer_check_calls(peer, now, &next);

@@ -319,9 +319,7 @@ rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, enum rp
 		rc = serve_start(peer, op, frame, role, rx);
 	if (rc != 0 && frame->pushed != 0)
 		rpc_credit_end(rpc_credit_take(peer, frame->pushed));
-	if (rc == -DER_ALREADY)
-		peer->ep->stats.stale_nr++;
-	else if (rc != 0)
+	if (rc != 0 && rc != -DER_ALREADY)
 		rpc_serve_refuse(peer, frame->id, rc);
 }
 

@@ -52,7 +52,6 @@ struct obj_reserve {
 void obj_reserve_encode(struct codec_wr *w, const struct obj_reserve *m);
 int obj_reserve_decode(const uint8_t *buf, size_t len, struct obj_reserve *ret_m);
 
-enum { RESERVE_SPACE_BYTES = 16 };
 void reserve_space_encode(struct codec_wr *w, const struct reserve_space *space);
 void reserve_space_decode(struct codec_rd *rd, struct reserve_space *ret_space);
 void grant_amount_encode(struct codec_wr *w, const struct grant_amount *amount);

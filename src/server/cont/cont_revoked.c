@@ -39,14 +39,9 @@ scope_of(const uuid_t pool, const uint8_t *cont, uint64_t session)
 static struct entry *
 entry_find(const struct cont_revoked *all, struct scope scope)
 {
-	for (struct hnode *n = htable_first(&all->by_uuid, hash_bytes(&scope, sizeof(scope), 0));
-	     n != NULL; n = htable_next(n)) {
-		struct entry *e = container_of(n, struct entry, node);
-
-		if (memcmp(&e->scope, &scope, sizeof(scope)) == 0)
-			return e;
-	}
-	return NULL;
+	return HTABLE_FIND(e, struct entry, node, &all->by_uuid,
+			   hash_bytes(&scope, sizeof(scope), 0),
+			   memcmp(&e->scope, &scope, sizeof(scope)) == 0);
 }
 
 static void

@@ -29,6 +29,7 @@
 #include "base/mem.h"
 #include "proto/session.h"
 #include "runtime/xs.h"
+#include "server/pool/cont_list.h"
 
 struct cap_ent {
 	struct hnode node;
@@ -48,16 +49,6 @@ struct dead_ent {
 	uuid_t cont;
 	uint64_t forget_ms;
 };
-
-static uint64_t
-cont_hash(const uuid_t pool, const uuid_t cont)
-{
-	uint64_t a, b;
-
-	memcpy(&a, pool, sizeof(a));
-	memcpy(&b, cont, sizeof(b));
-	return hash_combine(a, b);
-}
 
 static uint64_t
 cap_hash(const uint8_t id[16])
@@ -92,15 +83,8 @@ cont_tab_init(struct cont_tab *tab, struct xs *xs, struct pool_tab *pools)
 static struct dead_ent *
 dead_find(struct cont_tab *tab, const uuid_t pool, const uuid_t cont)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&tab->dead, cont_hash(pool, cont)); n != NULL; n = htable_next(n)) {
-		struct dead_ent *d = container_of(n, struct dead_ent, node);
-
-		if (uuid_compare(d->cont, cont) == 0 && uuid_compare(d->pool, pool) == 0)
-			return d;
-	}
-	return NULL;
+	return HTABLE_FIND(d, struct dead_ent, node, &tab->dead, cont_hash(pool, cont),
+			   uuid_compare(d->cont, cont) == 0 && uuid_compare(d->pool, pool) == 0);
 }
 
 static void
@@ -140,15 +124,9 @@ dead_add(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint64_t no
 struct cont_shard *
 cont_find(struct cont_tab *tab, const uuid_t pool, const uuid_t cont)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&tab->conts, cont_hash(pool, cont)); n != NULL; n = htable_next(n)) {
-		struct cont_shard *c = container_of(n, struct cont_shard, node);
-
-		if (uuid_compare(c->uuid, cont) == 0 && uuid_compare(c->pool->uuid, pool) == 0)
-			return c;
-	}
-	return NULL;
+	return HTABLE_FIND(c, struct cont_shard, node, &tab->conts, cont_hash(pool, cont),
+			   uuid_compare(c->uuid, cont) == 0 &&
+			       uuid_compare(c->pool->uuid, pool) == 0);
 }
 
 void
@@ -299,15 +277,8 @@ cont_vos(struct cont_shard *cont, bool create, struct vos_cont **ret_vos)
 static inline struct cap_ent *
 cap_find(struct cont_tab *tab, const uint8_t id[16])
 {
-	struct hnode *n;
-
-	for (n = htable_first(&tab->caps, cap_hash(id)); n != NULL; n = htable_next(n)) {
-		struct cap_ent *e = container_of(n, struct cap_ent, node);
-
-		if (memcmp(e->id, id, sizeof(e->id)) == 0)
-			return e;
-	}
-	return NULL;
+	return HTABLE_FIND(e, struct cap_ent, node, &tab->caps, cap_hash(id),
+			   memcmp(e->id, id, sizeof(e->id)) == 0);
 }
 
 static void
@@ -686,22 +657,6 @@ cont_tab_next(struct cont_tab *tab, enum cont_job work, uint32_t round)
 
 /* --- what was left to aggregate when a pool was opened --- */
 
-struct survey {
-	uuid_t *uuids;
-	uint32_t nr, cap;
-};
-
-static int
-survey_cb(const uuid_t uuid, void *arg)
-{
-	struct survey *s = arg;
-
-	if (mem_grow(&s->uuids, NULL, &s->cap, s->nr + 1, sizeof(*s->uuids)) != 0)
-		return -DER_NOMEM;
-	uuid_copy(s->uuids[s->nr++], uuid);
-	return 0;
-}
-
 static int co_fn
 survey_one(struct cont_tab *tab, struct pool_shard *pool, const uuid_t uuid)
 {
@@ -741,17 +696,17 @@ survey_one(struct cont_tab *tab, struct pool_shard *pool, const uuid_t uuid)
 int co_fn
 cont_tab_survey(struct cont_tab *tab, struct pool_shard *pool)
 {
-	struct survey s = {0};
+	struct catch_conts s = {0};
 	uint32_t i;
 	int rc;
 
-	rc = vos_cont_list(pool->vos, survey_cb, &s);
+	rc = vos_cont_list(pool->vos, catch_conts_add, &s);
 	for (i = 0; rc == 0 && i < s.nr; i++) {
-		rc = survey_one(tab, pool, s.uuids[i]);
+		rc = survey_one(tab, pool, s.v[i]);
 		if (i % CONT_TURN_NR == CONT_TURN_NR - 1)
 			co_yield();
 	}
-	free(s.uuids);
+	free(s.v);
 	return rc;
 }
 

@@ -69,28 +69,11 @@ struct snaps {
 	struct cont_pins pins;
 };
 
-static uint64_t
-snaps_hash(const uint8_t *pool, const uint8_t *cont)
-{
-	uint64_t a, b;
-
-	memcpy(&a, pool, sizeof(a));
-	memcpy(&b, cont, sizeof(b));
-	return hash_combine(a, b);
-}
-
 static struct snaps *
 snaps_find(struct cont_tab *tab, const uint8_t *pool, const uint8_t *cont)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&tab->snaps, snaps_hash(pool, cont)); n != NULL; n = htable_next(n)) {
-		struct snaps *s = container_of(n, struct snaps, node);
-
-		if (uuid_compare(s->cont, cont) == 0 && uuid_compare(s->pool, pool) == 0)
-			return s;
-	}
-	return NULL;
+	return HTABLE_FIND(s, struct snaps, node, &tab->snaps, cont_hash(pool, cont),
+			   uuid_compare(s->cont, cont) == 0 && uuid_compare(s->pool, pool) == 0);
 }
 
 static struct snaps *
@@ -105,7 +88,7 @@ snaps_get(struct cont_tab *tab, const uint8_t *pool, const uint8_t *cont)
 		return NULL;
 	uuid_copy(s->pool, pool);
 	uuid_copy(s->cont, cont);
-	htable_insert(&tab->snaps, &s->node, snaps_hash(pool, cont));
+	htable_insert(&tab->snaps, &s->node, cont_hash(pool, cont));
 	return s;
 }
 

@@ -5,6 +5,7 @@
 #ifndef SERVER_CONT_SNAPS_H
 #define SERVER_CONT_SNAPS_H
 
+#include "base/hash.h"
 #include "server/cont/cont_shard.h"
 
 /* Take over the list of a container unless a newer one is known. Yields when the container is in
@@ -67,5 +68,15 @@ void cont_snaps_fini(struct cont_tab *tab);
  * access times have changed after that. */
 int co_fn cont_snaps_newest_change(struct cont_tab *tab, const uuid_t pool, const uuid_t cont,
 				   uint64_t since, uint64_t *ret_epoch);
+
+static inline uint64_t
+cont_hash(const uuid_t pool, const uuid_t cont)
+{
+	uint64_t a, b;
+
+	memcpy(&a, pool, sizeof(a));
+	memcpy(&b, cont, sizeof(b));
+	return hash_combine(a, b);
+}
 
 #endif

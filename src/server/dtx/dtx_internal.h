@@ -168,4 +168,13 @@ struct dtx_ref dtx_wire_ref(const struct vos_dtx_ref *ref);
 void dtx_resolve_handle(struct rpc_in *in, void *arg);
 void co_fn dtx_ask_run(struct dtx_svc *svc);
 
+static inline struct vos_dtx_id
+dtx_change_id(const struct dtx_change *c)
+{
+	return (struct vos_dtx_id){
+	    .client = {c->head->client[0], c->head->client[1]},
+	    .seq = c->head->seq,
+	};
+}
+
 #endif

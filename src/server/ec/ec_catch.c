@@ -113,13 +113,6 @@ is_needless(const struct cell *c, bool released)
 	return overwritten(c, &newer) == 0 && newer;
 }
 
-/* By another map others may be asked: this attempt is over. */
-static bool
-is_over(const struct ec_bound *b)
-{
-	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
-}
-
 /* The service lets a target overtake others if its groups have enough members without them. It does
  * not know of corrupt cells. */
 static bool
@@ -139,7 +132,7 @@ is_lost(const struct ec_bound *b, int rc, uint32_t *lost_nr)
 {
 	struct vos_cont_conf conf;
 
-	if (is_over(b) || (!b->coming && later_member_may_help(b)))
+	if (ec_attempt_is_over(b) || (!b->coming && later_member_may_help(b)))
 		return false;
 	/* The shard's present owner still has it, and the others can be repaired from that. */
 	if (b->coming && (b->away & 1u << b->g.me) == 0 && !ec_needs_owner(b))
@@ -155,7 +148,8 @@ static bool
 went_back(const struct ec_bound *b, const struct vos_io *io)
 {
 	/* A rebuild runs only while all targets are there that the pool still waits for. */
-	return !is_over(b) && (b->coming || !dtx_others_first(b->svc->dtx, b->cont->pool)) &&
+	return !ec_attempt_is_over(b) &&
+	       (b->coming || !dtx_others_first(b->svc->dtx, b->cont->pool)) &&
 	       loss_rolled_back(b->cont, b->oid, b->first, io->epoch);
 }
 
@@ -349,7 +343,7 @@ cell_catch(const struct cell *c)
 			rc = enter(c, buf, true);
 			break;
 		}
-		if (n == TRIES_MAX || is_over(c->b))
+		if (n == TRIES_MAX || ec_attempt_is_over(c->b))
 			break;
 		co_sleep_ns(PAUSE_MS * 1000000ull);
 	}
@@ -528,7 +522,7 @@ part_get(struct ec_bound *b, const struct vos_io *io, uint8_t *buf, uint64_t len
 		if (is_lost(b, rc, &lost_nr)) {
 			return part_enter(b, io, buf, len, true);
 		}
-		if (n == TRIES_MAX || is_over(b))
+		if (n == TRIES_MAX || ec_attempt_is_over(b))
 			return rc;
 		co_sleep_ns(PAUSE_MS * 1000000ull);
 	}

@@ -39,16 +39,10 @@ noted_hash(daos_obj_id_t oid, const void *dkey, size_t len)
 static struct ec_noted *
 noted_find(struct ec_svc *svc, const uuid_t cont, daos_obj_id_t oid, const daos_key_t *dkey)
 {
-	struct hnode *n = htable_first(&svc->noted, noted_hash(oid, dkey->iov_buf, dkey->iov_len));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct ec_noted *e = container_of(n, struct ec_noted, node);
-
-		if (e->oid.hi == oid.hi && e->oid.lo == oid.lo && e->len == dkey->iov_len &&
-		    memcmp(e->dkey, dkey->iov_buf, e->len) == 0 && uuid_compare(e->cont, cont) == 0)
-			return e;
-	}
-	return NULL;
+	return HTABLE_FIND(
+	    e, struct ec_noted, node, &svc->noted, noted_hash(oid, dkey->iov_buf, dkey->iov_len),
+	    e->oid.hi == oid.hi && e->oid.lo == oid.lo && e->len == dkey->iov_len &&
+		memcmp(e->dkey, dkey->iov_buf, e->len) == 0 && uuid_compare(e->cont, cont) == 0);
 }
 
 static struct ec_noted *

@@ -314,12 +314,6 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	return vos_update_end(up);
 }
 
-static bool
-is_over(const struct ec_bound *b)
-{
-	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
-}
-
 /* Choose the parity's epoch: that of the snapshot that follows the version, or else the present
  * one. Wait while a snapshot is being taken. A snapshot that begins after this call has a higher
  * epoch. */
@@ -329,7 +323,8 @@ epoch_choose(const struct stripe *s, uint64_t *ret_epoch)
 	const struct dtx_svc *dtx = s->b.svc->dtx;
 	int rc = dtx->ops->clock(dtx->ops_arg, MAX(s->io->epoch, vos_pool_max_epoch(s->b.g.pool)));
 
-	for (uint32_t ms = 0; rc == 0 && ms < SNAPSHOT_WAIT_MS && !is_over(&s->b); ms += PAUSE_MS) {
+	for (uint32_t ms = 0; rc == 0 && ms < SNAPSHOT_WAIT_MS && !ec_attempt_is_over(&s->b);
+	     ms += PAUSE_MS) {
 		uint64_t now = 0, snapshot;
 
 		rc = dtx->ops->epoch(dtx->ops_arg, &now);
@@ -363,7 +358,7 @@ stripe_encode(struct stripe *s)
 	f.rec_size = all.rec_size;
 	rc = ec_fold_from_cells(&s->b.g, &s->key, &all.extents, &f);
 	if (rc == 0)
-		rc = is_over(&s->b) ? -DER_STALE : parity_write(s, &f);
+		rc = ec_attempt_is_over(&s->b) ? -DER_STALE : parity_write(s, &f);
 	log_debug("object %016lx.%016lx: stripe %lu encoded during a copy @%lx: " ERR_F,
 		  s->b.oid.hi, s->b.oid.lo, s->idx, f.epoch, ERR_P(rc));
 	return rc;
@@ -392,7 +387,7 @@ version_encode(struct stripe *s)
 		return DTX_COMPUTED;
 	/* These failures would recur and turn all following stripes into replicas, so the copy is
 	 * retried. */
-	return rc == -DER_UNREACH || rc == -DER_STALE || is_over(&s->b) ? -DER_AGAIN : 0;
+	return rc == -DER_UNREACH || rc == -DER_STALE || ec_attempt_is_over(&s->b) ? -DER_AGAIN : 0;
 }
 
 int co_fn

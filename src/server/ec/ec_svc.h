@@ -70,6 +70,13 @@ struct ec_bound {
 	uint64_t deadline_ns; /* of what is asked of others */
 };
 
+/* By another map others may be asked: this attempt is over. */
+static inline bool
+ec_attempt_is_over(const struct ec_bound *b)
+{
+	return b->svc->stopping || cont_closing(b->cont) || b->cont->pool->map_ver != b->map_ver;
+}
+
 /* Are so many members away that a future owner can get its cells only from the present one? */
 static inline bool
 ec_needs_owner(const struct ec_bound *b)

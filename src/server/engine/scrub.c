@@ -40,10 +40,12 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "base/bounds.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/engine/engine_internal.h"
+#include "server/pool/cont_list.h"
 #include "store/vos/vos_scrub_dkey.h"
 
 enum {
@@ -68,8 +70,7 @@ struct scrubber {
 	struct cont_shard *cont;  /* entered while it is scrubbed */
 	double share;             /* of what the pool holds, that a pass compares */
 	uint64_t stepped_ns;      /* the end of the last step */
-	uuid_t *conts;            /* of this pass */
-	uint32_t cont_nr, cont_cap;
+	struct catch_conts conts; /* of this pass */
 	/* After STAGE_META its page is the tag of a dkey. Its bytes are those before that dkey,
 	 * which a resumption repeats. */
 	struct vos_scrub_pos pos;
@@ -103,12 +104,6 @@ period_ns(const struct scrubber *s)
 	return (freq != 0 ? freq : 1) * NS_PER_SEC;
 }
 
-static uint64_t
-later(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* When the pool's mode lets the next step begin. */
 static uint64_t
 mode_due(const struct scrubber *s)
@@ -117,8 +112,8 @@ mode_due(const struct scrubber *s)
 	double all, done;
 
 	if (s->shard->settings.scrub == DAOS_SCRUB_MODE_LAZY)
-		return later(s->stepped_ns + LAZY_PAUSE_MS * 1000000ull,
-			     s->t->steps.asked_ns + IDLE_MS * 1000000ull);
+		return max_u64(s->stepped_ns + LAZY_PAUSE_MS * 1000000ull,
+			       s->t->steps.asked_ns + IDLE_MS * 1000000ull);
 	all = held_bytes(s) * s->share;
 	all = all > st->bytes ? all : st->bytes;
 	done = all > 0 ? (st->bytes - st->resumed_bytes) / all : 1;
@@ -145,7 +140,7 @@ pace(struct scrubber *s)
 	uint64_t unstored_ns = xs_now_ns(s->t->xs) - s->stored_ns;
 
 	if (unstored_ns >= STORE_S * NS_PER_SEC ||
-	    unstored_ns >= later(period_ns(s) / STORE_NR, NS_PER_SEC))
+	    unstored_ns >= max_u64(period_ns(s) / STORE_NR, NS_PER_SEC))
 		position_store(s);
 	share_step(&s->t->steps);
 	while (wanted(s)) {
@@ -362,17 +357,6 @@ scrub_wanted_cont(struct scrubber *s, const uuid_t uuid)
 	return rc;
 }
 
-static int
-add_cont(const uuid_t uuid, void *arg)
-{
-	struct scrubber *s = arg;
-
-	if (mem_grow(&s->conts, NULL, &s->cont_cap, s->cont_nr + 1, sizeof(*s->conts)) != 0)
-		return -DER_NOMEM;
-	uuid_copy(s->conts[s->cont_nr++], uuid);
-	return 0;
-}
-
 static void
 pass_begin(struct scrubber *s)
 {
@@ -388,7 +372,7 @@ pass_begin(struct scrubber *s)
 		st->bad_nr = 0;
 	}
 	st->interrupted = st->passed = false;
-	s->cont_nr = 0;
+	s->conts.nr = 0;
 }
 
 static void
@@ -403,7 +387,6 @@ pass_end(struct scrubber *s)
 	st->pass_nr++;
 	st->prev_ns = xs_now_ns(s->t->xs) - st->begin_ns;
 	st->prev_bytes = st->bytes;
-	st->prev_sum_nr = st->sum_nr;
 	if (st->bytes != 0 && held != 0)
 		s->share = (double)st->bytes / held;
 	uuid_unparse_lower(s->shard->uuid, uuid);
@@ -424,20 +407,20 @@ pass(struct scrubber *s)
 	rc = s->pos.stage == STAGE_META ? scrub_meta(s) : 0;
 	if (rc != 0)
 		log_every(60000, LOG_LVL_WARN, "scrubbing: metadata: " ERR_F, ERR_P(rc));
-	rc = vos_cont_list(s->shard->vos, add_cont, s);
+	rc = vos_cont_list(s->shard->vos, catch_conts_add, &s->conts);
 	if (rc != 0)
 		log_every(60000, LOG_LVL_WARN, "scrubbing: list of containers: " ERR_F, ERR_P(rc));
-	for (i = 0; i < s->cont_nr && wanted(s); i++) {
-		int order = memcmp(s->conts[i], s->pos.cont, sizeof(uuid_t));
+	for (i = 0; i < s->conts.nr && wanted(s); i++) {
+		int order = memcmp(s->conts.v[i], s->pos.cont, sizeof(uuid_t));
 
 		if (order < 0)
 			continue;
 		if (order > 0 || s->pos.stage == STAGE_META) {
 			s->pos = (struct vos_scrub_pos){.stage = STAGE_VALUES,
 							.bytes = s->shard->scrub.bytes};
-			uuid_copy(s->pos.cont, s->conts[i]);
+			uuid_copy(s->pos.cont, s->conts.v[i]);
 		}
-		rc = scrub_wanted_cont(s, s->conts[i]);
+		rc = scrub_wanted_cont(s, s->conts.v[i]);
 		if (rc != 0 && rc != -DER_NONEXIST && rc != -DER_NO_HDL) /* destroyed meanwhile */
 			log_every(60000, LOG_LVL_WARN, "scrubbing: " ERR_F, ERR_P(rc));
 	}
@@ -454,7 +437,7 @@ urgent_end(struct scrubber *s)
 	st->urgent = st->bad_nr != 0 && (s->urgent_bad_nr == 0 || st->bad_nr < s->urgent_bad_nr);
 	s->urgent_bad_nr = st->urgent ? st->bad_nr : 0;
 	st->quiet_ns =
-	    xs_now_ns(s->t->xs) + later(QUIET_S * NS_PER_SEC, QUIET_PASSES * st->prev_ns);
+	    xs_now_ns(s->t->xs) + max_u64(QUIET_S * NS_PER_SEC, QUIET_PASSES * st->prev_ns);
 }
 
 static uint64_t
@@ -495,7 +478,7 @@ scrub_run(void *arg)
 	}
 	if (shard->state != POOL_SHARD_ASLEEP)
 		shard->scrub.urgent = shard->scrub.passed = false;
-	free(s->conts);
+	free(s->conts.v);
 	free(s);
 	shard->scrubbing = false;
 	pool_shard_leave(shard);

@@ -32,6 +32,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bounds.h"
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -57,18 +58,12 @@ slot_of(struct obj_svc *svc, const struct obj_head *head)
 		    .slots[hash_u64(head->oid.lo ^ hash_u64(head->oid.hi)) % OBJ_GROUP_SLOTS];
 }
 
-static uint64_t
-at_least(uint64_t stamp, uint64_t floor)
-{
-	return stamp > floor ? stamp : floor;
-}
-
 bool
 obj_groups_proven(struct obj_svc *svc, const struct obj_rw *m)
 {
 	if (!(m->rw_flags & OBJ_RW_PROOF))
 		return true;
-	if (m->proof <= at_least(slot_of(svc, &m->head)->punched, svc->groups.floor))
+	if (m->proof <= max_u64(slot_of(svc, &m->head)->punched, svc->groups.floor))
 		return false;
 	obj_groups_admitted(svc, &m->head);
 	return true;
@@ -229,7 +224,7 @@ obj_groups_drop(struct obj_svc *svc, struct vos_cont *vos, const struct obj_head
 	co_mutex_lock(&slot->lock);
 	rc = obj_groups_read(vos, head, &set);
 	if (rc == 0 && set.prefix != 0) {
-		if (at_least(slot->entered, svc->groups.floor) > seen)
+		if (max_u64(slot->entered, svc->groups.floor) > seen)
 			*ret_stays = true;
 		else
 			rc = obj_epoch_next(svc, &epoch);

@@ -694,20 +694,6 @@ mend(struct obj_svc *svc, const struct item *it)
 
 /* --- the worker --- */
 
-/* A key for a log line. */
-static const char *
-key_text(const daos_key_t *key, char *text, size_t max)
-{
-	const uint8_t *p = key->iov_buf;
-	size_t i, n = 0;
-
-	for (i = 0; i < key->iov_len && n + 8 < max; i++)
-		n += snprintf(text + n, max - n,
-			      p[i] > ' ' && p[i] < 127 && p[i] != '\\' ? "%c" : "\\x%02x", p[i]);
-	snprintf(text + n, max - n, "%s", i < key->iov_len ? "..." : "");
-	return text;
-}
-
 static void
 log_item(const struct item *it, const char *what, int rc)
 {
@@ -720,8 +706,8 @@ log_item(const struct item *it, const char *what, int rc)
 	log_at(rc == 0 ? LOG_LVL_WARN : LOG_LVL_ERR,
 	       "container %s object %llu.%llu shard %u dkey %s akey %s %s %lu+%lu: damaged, %s%s",
 	       uuid, (unsigned long long)d->oid.id.hi, (unsigned long long)d->oid.id.lo,
-	       d->oid.shard, key_text(&d->dkey, dkey, sizeof(dkey)),
-	       key_text(&d->akey, akey, sizeof(akey)), d->single ? "value" : "records",
+	       d->oid.shard, vos_key_text(&d->dkey, dkey, sizeof(dkey)),
+	       vos_key_text(&d->akey, akey, sizeof(akey)), d->single ? "value" : "records",
 	       d->recx.rx_idx, d->recx.rx_nr, what, err);
 }
 

@@ -53,14 +53,9 @@ object_hash(const uuid_t cont, daos_obj_id_t oid)
 static struct used *
 used_find(const struct obj_users *t, const uuid_t cont, daos_obj_id_t oid)
 {
-	for (struct hnode *n = htable_first(&t->objects, object_hash(cont, oid)); n != NULL;
-	     n = htable_next(n)) {
-		struct used *o = container_of(n, struct used, node);
-
-		if (o->oid.lo == oid.lo && o->oid.hi == oid.hi && uuid_compare(o->cont, cont) == 0)
-			return o;
-	}
-	return NULL;
+	return HTABLE_FIND(o, struct used, node, &t->objects, object_hash(cont, oid),
+			   o->oid.lo == oid.lo && o->oid.hi == oid.hi &&
+			       uuid_compare(o->cont, cont) == 0);
 }
 
 static struct user *

@@ -68,15 +68,8 @@ pool_tab_fini(struct pool_tab *tab)
 struct pool_shard *
 pool_shard_find(struct pool_tab *tab, const uuid_t uuid)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&tab->shards, uuid_hash(uuid)); n != NULL; n = htable_next(n)) {
-		struct pool_shard *shard = container_of(n, struct pool_shard, node);
-
-		if (uuid_compare(shard->uuid, uuid) == 0)
-			return shard;
-	}
-	return NULL;
+	return HTABLE_FIND(shard, struct pool_shard, node, &tab->shards, uuid_hash(uuid),
+			   uuid_compare(shard->uuid, uuid) == 0);
 }
 
 void

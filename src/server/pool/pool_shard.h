@@ -141,7 +141,7 @@ struct scrub_stats {
 	uint64_t busy_ns;  /* waited for a target that is not idle */
 	/* checksums compared, the bytes under them, and those that did not agree: of this pass, of
 	 * the one before, of all. What stays bad is found again in every pass. */
-	uint64_t sum_nr, prev_sum_nr, total_sum_nr;
+	uint64_t sum_nr, total_sum_nr;
 	uint64_t bytes, prev_bytes, total_bytes;
 	uint64_t bad_nr, total_bad_nr;
 	uint64_t due_ns;        /* monotonic: of its next step or pass; 0 = at once */

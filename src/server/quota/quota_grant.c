@@ -16,6 +16,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bounds.h"
 #include "base/mem.h"
 #include "base/usage.h"
 #include "proto/deleg_defs.h"
@@ -59,12 +60,6 @@ struct grant {
 	uint64_t bytes[TIER_NR];
 	struct quota_ticket tickets[ACCOUNT_NR];
 };
-
-static uint64_t
-less(uint64_t a, uint64_t b)
-{
-	return a > b ? a - b : 0;
-}
 
 /* --- the table --- */
 
@@ -238,9 +233,9 @@ space_hold(struct grant *g, const struct tiers *s, const struct grant_amount *ke
 	bytes_of(s, keep, bytes);
 	bytes_of(s, more, more_bytes);
 	for (int tier = 0; tier < TIER_NR; tier++)
-		bytes[tier] =
-		    MIN(bytes[tier] + more_bytes[tier],
-			less(s->total[tier] / MOST_SHARE, g->pool->bytes[tier] - g->bytes[tier]));
+		bytes[tier] = MIN(bytes[tier] + more_bytes[tier],
+				  sub_or_zero(s->total[tier] / MOST_SHARE,
+					      g->pool->bytes[tier] - g->bytes[tier]));
 	bytes_set(g, bytes);
 }
 
@@ -255,8 +250,8 @@ space_limit(const struct pool_sum *pool, const struct tiers *s, struct reserve_s
 	for (int tier = 0; tier < TIER_NR; tier++) {
 		uint64_t floor = s->total[tier] / FLOOR_SHARE;
 
-		spare[tier] = MIN(less(s->free[tier], taken[tier] + floor),
-				  less(s->total[tier] / MOST_SHARE, pool->bytes[tier])) /
+		spare[tier] = MIN(sub_or_zero(s->free[tier], taken[tier] + floor),
+				  sub_or_zero(s->total[tier] / MOST_SHARE, pool->bytes[tier])) /
 			      GRANT_SHARE;
 	}
 	more->of[GRANT_INDEX] =
@@ -294,8 +289,8 @@ account_limit(struct quota_target *qt, const struct cont_shard *cont, uint32_t p
 		return 0;
 	rc = quota_take_spare(qt, cont, project, xs_now_ns(qt->shards->xs) + DRAW_MS * MS, ticket,
 			      all);
-	bytes = less(all[QUOTA_BYTES], keep[QUOTA_BYTES]);
-	more->of[GRANT_FILES] = less(all[QUOTA_FILES], keep[QUOTA_FILES]);
+	bytes = sub_or_zero(all[QUOTA_BYTES], keep[QUOTA_BYTES]);
+	more->of[GRANT_FILES] = sub_or_zero(all[QUOTA_FILES], keep[QUOTA_FILES]);
 	if (bytes < more->of[GRANT_INDEX] + more->of[GRANT_DATA]) {
 		more->of[GRANT_INDEX] = MIN(more->of[GRANT_INDEX], bytes / 4);
 		more->of[GRANT_DATA] = MIN(more->of[GRANT_DATA], bytes - more->of[GRANT_INDEX]);

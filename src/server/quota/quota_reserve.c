@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 
 #include "base/bisect.h"
+#include "base/bounds.h"
 #include "base/mem.h"
 #include "runtime/xs.h"
 #include "proto/object/atime_defs.h"
@@ -110,12 +111,6 @@ quota_space_reserved(struct quota_target *qt, const struct pool_shard *pool)
 	return sum;
 }
 
-static uint64_t
-less(uint64_t a, uint64_t b)
-{
-	return a > b ? a - b : 0;
-}
-
 static void
 value_add(uint64_t bytes, uint64_t large_from, struct reserve_space *sum)
 {
@@ -183,8 +178,8 @@ update_check(struct quota_target *qt, const struct cont_shard *cont, const struc
 	space.nvme_free += space.nvme_freeing;
 	taken = space_taken(io, cont->pool, space.nvme_total > 0);
 	if (own != NULL) {
-		own->left.heap_bytes = less(own->left.heap_bytes, taken.heap_bytes);
-		own->left.large_bytes = less(own->left.large_bytes, taken.large_bytes);
+		own->left.heap_bytes = sub_or_zero(own->left.heap_bytes, taken.heap_bytes);
+		own->left.large_bytes = sub_or_zero(own->left.large_bytes, taken.large_bytes);
 		return 0;
 	}
 	if ((taken.heap_bytes != 0 && space.scm_free < reserved.heap_bytes) ||
@@ -254,8 +249,8 @@ space_set_aside(struct quota_target *qt, struct cont_shard *cont, const struct o
 	if (space.nvme_total == 0)
 		want = (struct reserve_space){want.heap_bytes + want.large_bytes +
 					      want.large_bytes / 4};
-	*ret_free = (struct reserve_space){less(space.scm_free, reserved.heap_bytes),
-					   less(space.nvme_free, reserved.large_bytes)};
+	*ret_free = (struct reserve_space){sub_or_zero(space.scm_free, reserved.heap_bytes),
+					   sub_or_zero(space.nvme_free, reserved.large_bytes)};
 	if (want.heap_bytes > ret_free->heap_bytes || want.large_bytes > ret_free->large_bytes)
 		return -DER_NOSPACE;
 	r = mem_new(struct reservation);

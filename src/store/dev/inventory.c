@@ -30,11 +30,8 @@ name_hash(const char *name)
 static struct item *
 find_locked(struct inventory *inv, const char *name)
 {
-	for (struct hnode *n = htable_first(&inv->files, name_hash(name)); n != NULL;
-	     n = htable_next(n))
-		if (strcmp(container_of(n, struct item, node)->name, name) == 0)
-			return container_of(n, struct item, node);
-	return NULL;
+	return HTABLE_FIND(i, struct item, node, &inv->files, name_hash(name),
+			   strcmp(i->name, name) == 0);
 }
 
 static void

@@ -536,6 +536,8 @@ struct vos_csum_event {
 	bool nvme;        /* where it lies: a byte of the data device, or an offset of the heap */
 	uint64_t dev_off;
 };
+/* A key for a log line: what cannot be printed as \xNN, cut off where it is long. */
+const char *vos_key_text(const daos_key_t *key, char *text, size_t max);
 /* fn is called, besides a log line, for each find. It must not yield. */
 void vos_pool_on_csum(struct vos_pool *pool, void (*fn)(const struct vos_csum_event *ev, void *arg),
 		      void *arg);

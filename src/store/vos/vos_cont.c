@@ -170,15 +170,9 @@ cont_load(struct vos_pool *pool, const uuid_t uuid, struct vos_cont *cont)
 static struct vos_cont *
 cont_opened(struct vos_pool *pool, const uuid_t uuid)
 {
-	struct hnode *n = htable_first(&pool->conts_by_uuid, hash_bytes(uuid, sizeof(uuid_t), 0));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct vos_cont *cont = container_of(n, struct vos_cont, node);
-
-		if (!cont->dead && memcmp(cont->uuid, uuid, sizeof(uuid_t)) == 0)
-			return cont;
-	}
-	return NULL;
+	return HTABLE_FIND(cont, struct vos_cont, node, &pool->conts_by_uuid,
+			   hash_bytes(uuid, sizeof(uuid_t), 0),
+			   !cont->dead && memcmp(cont->uuid, uuid, sizeof(uuid_t)) == 0);
 }
 
 /* One more user of an open container. */

@@ -785,4 +785,18 @@ void co_fn vos_reclaim_stop(struct vos_pool *pool);
 void vos_update_pool_fini(struct vos_pool *pool);
 void vos_fetch_pool_fini(struct vos_pool *pool);
 
+static inline uint64_t
+vos_blocks_of(uint64_t bytes)
+{
+	return (bytes + SPACE_BLOCK - 1) / SPACE_BLOCK;
+}
+
+/* Frees a list that mem_grow() has moved out of the room in its owner. */
+static inline void
+vos_free_if_own(void *p, const void *inl)
+{
+	if (p != inl)
+		free(p);
+}
+
 #endif

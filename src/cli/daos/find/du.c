@@ -65,11 +65,10 @@ item_get(struct htable *table, const uint64_t key[3], bool *ret_new)
 	struct item *item;
 
 	*ret_new = false;
-	for (struct hnode *n = htable_first(table, hash); n != NULL; n = htable_next(n)) {
-		item = container_of(n, struct item, node);
-		if (memcmp(item->key, key, sizeof(item->key)) == 0)
-			return item;
-	}
+	item = HTABLE_FIND(it, struct item, node, table, hash,
+			   memcmp(it->key, key, sizeof(it->key)) == 0);
+	if (item != NULL)
+		return item;
 	item = calloc(1, sizeof(*item));
 	if (item == NULL)
 		return NULL;

@@ -8,6 +8,7 @@
 #include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/s3/s3.h"
 #include "client/dfs/core/idmap.h"
+#include "client/s3_wire/text.h"
 
 enum { GROUPS_MAX = 1024 };
 
@@ -86,12 +87,6 @@ attrs_differ(const struct copy *c, const struct stat *src, const struct stat *no
 	return st.st_mode != now->st_mode || st.st_uid != now->st_uid || st.st_gid != now->st_gid;
 }
 
-static bool
-has_prefix(const char *name, const char *prefix)
-{
-	return strncmp(name, prefix, strlen(prefix)) == 0;
-}
-
 /* Others describe the file's place in its own file system, such as its stripes or its label. */
 bool
 xattr_travels(const char *name)
@@ -102,8 +97,8 @@ xattr_travels(const char *name)
 	for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++)
 		if (strcmp(name, local[i]) == 0)
 			return false;
-	return has_prefix(name, "user.") || has_prefix(name, "trusted.") ||
-	       has_prefix(name, "security.") || has_prefix(name, "system.posix_acl_") ||
+	return starts_with(name, "user.") || starts_with(name, "trusted.") ||
+	       starts_with(name, "security.") || starts_with(name, "system.posix_acl_") ||
 	       strchr(name, '.') == NULL;
 }
 
@@ -151,8 +146,9 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 			rc = 0; /* the next copy compares the data instead */
 		} else if (is_refusal(rc)) {
 			copy_unsupported(p->copy, p->dir, p->name,
-					 has_prefix(name, "system.") ? "keep its ACL"
-								     : "keep an extended attribute",
+					 starts_with(name, "system.")
+					     ? "keep its ACL"
+					     : "keep an extended attribute",
 					 rc);
 			rc = 0;
 		}
@@ -181,7 +177,7 @@ xattrs_prune(const struct attr_pair *p)
 		    (p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA ||
 		     source_drops(p, name)))
 			rc = ops->set_xattr(p->dst, name, NULL, 0);
-		if (is_refusal(rc) && has_prefix(name, "security."))
+		if (is_refusal(rc) && starts_with(name, "security."))
 			rc = 0; /* a label of the destination's own */
 	}
 	free(names);

@@ -57,7 +57,7 @@ source_open(struct clone *c)
 	c->own_snapshot = !is_named && c->epoch == 0;
 	rc = side_mounts_require(c->cli, &c->src);
 	if (rc == 0)
-		rc = target_connect(c->cli, &c->src.t, DAOS_PC_RO, 0);
+		rc = target_connect(c->cli, &c->src.t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = target_open(c->cli, &c->src.t, c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO);
 	if (rc == 0 && is_named)
@@ -84,7 +84,7 @@ destination_connect(struct clone *c)
 		    "--dst: %s is none of daos://POOL, daos://POOL/LABEL and a new path",
 		    dst->text);
 	}
-	rc = target_connect(c->cli, &dst->t, DAOS_PC_RW, 0);
+	rc = target_connect(c->cli, &dst->t, DAOS_PC_RW);
 	if (rc != 0 || dst->t.cont[0] == '\0')
 		return rc;
 	rc = daos_cont_open(dst->t.poh, dst->t.cont, DAOS_COO_RO, &coh, NULL, NULL);

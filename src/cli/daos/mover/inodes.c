@@ -19,11 +19,10 @@ claim_locked(struct htable *table, const struct stat *src, const struct stat *th
 	const uint64_t hash = hash_combine(there->st_dev, there->st_ino);
 	struct kept *k;
 
-	for (struct hnode *n = htable_first(table, hash); n != NULL; n = htable_next(n)) {
-		k = container_of(n, struct kept, node);
-		if (k->dev == there->st_dev && k->ino == there->st_ino)
-			return k->src_dev == src->st_dev && k->src_ino == src->st_ino;
-	}
+	k = HTABLE_FIND(it, struct kept, node, table, hash,
+			it->dev == there->st_dev && it->ino == there->st_ino);
+	if (k != NULL)
+		return k->src_dev == src->st_dev && k->src_ino == src->st_ino;
 	k = malloc(sizeof(*k));
 	if (k == NULL)
 		return false;

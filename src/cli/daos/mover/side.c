@@ -20,6 +20,7 @@
 #include "cli/daos/snap_advice.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/widen/extension.h"
+#include "client/s3_wire/text.h"
 
 #ifndef FUSE_SUPER_MAGIC
 #define FUSE_SUPER_MAGIC 0x65735546
@@ -146,12 +147,6 @@ local_resolve(struct side *s, bool entry)
 	return place.is_old_link ? EREMOTE : 0;
 }
 
-static bool
-has_scheme(const char *text, const char *scheme)
-{
-	return strncmp(text, scheme, strlen(scheme)) == 0;
-}
-
 static int
 bucket_resolve(struct cli *cli, const char *what, struct side *s)
 {
@@ -171,14 +166,14 @@ side_parse(struct cli *cli, const char *what, const char *text, bool entry, stru
 	s->text = text;
 	if (text == NULL || text[0] == '\0')
 		return cli_fail(cli, -DER_INVAL, "%s is required", what);
-	if (has_scheme(text, S3_SCHEME))
+	if (starts_with(text, S3_SCHEME))
 		return bucket_resolve(cli, what, s);
 	s->is_remote = remote_url(text) != NULL;
 	if (s->is_remote && !s->may_be_remote)
 		return cli_fail(cli, -DER_INVAL,
 				"%s cannot be in another system; run the command where %s is", what,
 				text);
-	if (!s->is_remote && !has_scheme(text, DIRECT_PREFIX))
+	if (!s->is_remote && !starts_with(text, DIRECT_PREFIX))
 		rc = local_resolve(s, entry);
 	else if (duns_resolve_path(s->is_remote ? remote_url(text) : text, &attr) == 0)
 		rc = container_take(s, &attr, "");
@@ -246,7 +241,7 @@ side_open_container(struct cli *cli, struct side *s, unsigned flags)
 		    s->text);
 	if (s->is_remote)
 		return side_remote_connect(cli, s, false);
-	rc = target_connect(cli, &s->t, DAOS_PC_RO, 0);
+	rc = target_connect(cli, &s->t, DAOS_PC_RO);
 	return rc != 0 ? rc : target_open(cli, &s->t, flags);
 }
 

@@ -399,11 +399,9 @@ inode_find_locked(struct tree *t, const struct stat *st, bool *ret_first)
 	uint64_t hash = hash_combine(st->st_dev, st->st_ino);
 	struct inode *inode;
 
-	for (struct hnode *n = htable_first(&t->inodes, hash); n != NULL; n = htable_next(n)) {
-		inode = container_of(n, struct inode, node);
-		if (fs_same_inode(&inode->st, st))
-			return inode;
-	}
+	inode = HTABLE_FIND(it, struct inode, node, &t->inodes, hash, fs_same_inode(&it->st, st));
+	if (inode != NULL)
+		return inode;
 	*ret_first = true;
 	inode = calloc(1, sizeof(*inode));
 	if (inode != NULL) {

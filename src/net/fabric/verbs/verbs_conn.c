@@ -31,27 +31,15 @@ enum {
 struct verbs_conn *
 verbs_conn_to(struct verbs_ep *ep, const union ip_addr *addr)
 {
-	for (struct hnode *n = htable_first(&ep->conns_by_addr, ip_hash(addr)); n != NULL;
-	     n = htable_next(n)) {
-		struct verbs_conn *conn = container_of(n, struct verbs_conn, addr_node);
-
-		if (ip_same(&conn->addr, addr))
-			return conn;
-	}
-	return NULL;
+	return HTABLE_FIND(conn, struct verbs_conn, addr_node, &ep->conns_by_addr, ip_hash(addr),
+			   ip_same(&conn->addr, addr));
 }
 
 struct verbs_conn *
 verbs_conn_of_qp(struct verbs_ep *ep, uint32_t qp_num)
 {
-	for (struct hnode *n = htable_first(&ep->conns_by_qp, hash_u64(qp_num)); n != NULL;
-	     n = htable_next(n)) {
-		struct verbs_conn *conn = container_of(n, struct verbs_conn, qp_node);
-
-		if (conn->qp->qp_num == qp_num)
-			return conn;
-	}
-	return NULL;
+	return HTABLE_FIND(conn, struct verbs_conn, qp_node, &ep->conns_by_qp, hash_u64(qp_num),
+			   conn->qp->qp_num == qp_num);
 }
 
 static void

@@ -21,11 +21,8 @@ struct verbs_unit {
 static struct verbs_unit *
 unit_find(struct verbs_ep *ep, const uint8_t *mem)
 {
-	for (struct hnode *n = htable_first(&ep->units, hash_u64((uintptr_t)mem)); n != NULL;
-	     n = htable_next(n))
-		if (container_of(n, struct verbs_unit, node)->mem == mem)
-			return container_of(n, struct verbs_unit, node);
-	return NULL;
+	return HTABLE_FIND(u, struct verbs_unit, node, &ep->units, hash_u64((uintptr_t)mem),
+			   u->mem == mem);
 }
 
 static struct verbs_unit *

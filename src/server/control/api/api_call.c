@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 #include <jansson.h>
 #include <uuid/uuid.h>
@@ -14,6 +13,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "client/cmdline/json_fields.h"
 #include "proto/conversion.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
@@ -197,9 +197,7 @@ uuid_text(const ProtobufCBinaryData *b, char text[37])
 const char *
 str_of(const struct call *call, const char *key)
 {
-	const char *s = json_string_value(json_object_get(call->req, key));
-
-	return s == NULL ? "" : s;
+	return json_str(call->req, key);
 }
 
 uint64_t

@@ -31,9 +31,7 @@ struct change {
 static void
 numbers_add(struct change_record *r, struct call *call, const char *key)
 {
-	size_t nr;
-	uint32_t *numbers = ranks_of(call, key, &nr);
-	char *text = cli_ranks_text(numbers, nr, false);
+	char *text = cli_json_ranks_text(json_object_get(call->req, key), false);
 
 	record_detail(r, "%s:%s", key, text ?: "");
 	free(text);

@@ -243,7 +243,7 @@ do_pool_list(struct call *call)
 	Mgmt__PoolListReq req = MGMT__POOL_LIST_REQ__INIT;
 	Mgmt__PoolListRep *rep = NULL;
 	struct session *s = NULL;
-	json_t *pools = json_array();
+	json_auto_t *pools = json_array();
 	size_t i;
 	int rc = call_session(call, &s);
 
@@ -264,11 +264,9 @@ do_pool_list(struct call *call)
 	call_session_end(call, s);
 	if (rep != NULL)
 		mgmt__pool_list_rep__free_unpacked(rep, NULL);
-	if (rc != 0) {
-		json_decref(pools);
+	if (rc != 0)
 		return call->error[0] != '\0' ? rc : fail_der(call, rc, "pool list failed");
-	}
-	call->response = json_pack("{s:I,s:o}", "status", (json_int_t)0, "pools", pools);
+	call->response = json_pack("{s:I,s:O}", "status", (json_int_t)0, "pools", pools);
 	return 0;
 }
 

@@ -107,7 +107,7 @@ verdict_of_own(const json_t *system, int rc, bool no_system)
 	    .text = "The management service has not judged the system's health in time.",
 	    .command = "dmg system query"};
 	const json_t *members = json_object_get(system, "members");
-	bool up = flag_at(system, "service_up");
+	bool up = json_flag(system, "service_up");
 	struct arena arena = {0};
 	struct findings f = {.arena = &arena};
 	json_t *list;

@@ -346,7 +346,7 @@ ranks_write(FILE *out, const json_t *system)
 	};
 	const json_t *members = json_object_get(system, "members");
 
-	for (int info = 0; flag_at(system, "service_up") && info <= 1; info++) {
+	for (int info = 0; json_flag(system, "service_up") && info <= 1; info++) {
 		prom_metric(out, metrics[info][0], metrics[info][1]);
 		for (size_t i = 0; i < json_array_size(members); i++) {
 			const json_t *member = json_array_get(members, i);

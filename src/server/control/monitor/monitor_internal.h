@@ -51,12 +51,6 @@ number_at(const json_t *object, const char *key)
 {
 	return json_integer_value(json_object_get(object, key));
 }
-static inline bool
-flag_at(const json_t *object, const char *key)
-{
-	return json_is_true(json_object_get(object, key));
-}
-
 /* --- exporter.c --- */
 
 /* What a scrape remembers for the time in which the management service is down. */

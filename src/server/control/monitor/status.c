@@ -186,7 +186,7 @@ document_make(struct status *status, struct api *api)
 	    .net = api->c.net, .summary = true, .nr = json_array_size(members)};
 	CLEANUP(freep)
 	struct engine_answer *answers = calloc(round.nr + 1, sizeof(*answers));
-	bool service_up = flag_at(system, "service_up");
+	bool service_up = json_flag(system, "service_up");
 	json_auto_t *doc = NULL;
 	json_t *ranks, *pools;
 

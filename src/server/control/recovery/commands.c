@@ -270,7 +270,7 @@ unconverted_read(struct survey *s, const char *path, char why[CONF_ERR_LEN])
 		return -DER_DF_INVAL;
 	for (uint32_t i = 0; rc == -DER_BAD_CERT && i < s->conf->engines_count; i++)
 		if (dev_dir_unlock(&v.dir, s->conf->engines[i].keys, why) == 0)
-			rc = holding_run(saved_read, &v);
+			rc = storage_run(saved_read, &v);
 	dev_dir_close(v.dir);
 	return rc;
 }

@@ -12,22 +12,6 @@
 
 enum { READ_TRIES = 3 }; /* a running engine may be just writing */
 
-int
-holding_run(int co_fn (*fn)(void *arg), void *arg)
-{
-	struct env env;
-	struct xs *xs;
-	int rc;
-
-	env_init_real(&env);
-	rc = xs_create(&(struct xs_conf){.name = "recovery", .env = &env, .cpu = -1}, &xs);
-	if (rc != 0)
-		return rc;
-	rc = xs_call(xs, fn, arg);
-	xs_destroy(xs);
-	return rc;
-}
-
 struct reading {
 	struct arena *arena;
 	const char *path;
@@ -137,7 +121,7 @@ holding_read(struct arena *a, const struct server_conf *conf, uint32_t engine,
 		return r.h;
 	}
 	for (uint32_t i = 0; i < READ_TRIES && (i == 0 || rc != 0 || r.h->replica_damaged); i++)
-		rc = holding_run(read_once, &r);
+		rc = storage_run(read_once, &r);
 	r.h->status = rc;
 	dev_dir_close(r.lower);
 	return r.h;

@@ -5,9 +5,6 @@
 #include "server/control/config/server_conf.h"
 #include "server/mgmt/recovery/image.h"
 
-/* Run fn as a coroutine of a new event loop, and return its result. */
-int holding_run(int co_fn (*fn)(void *arg), void *arg);
-
 /* Read it without a change and without a lock, so the engine may be running. The images have their
  * state. NULL: no memory. With the status -DER_BAD_CERT, why says what is wrong with the key. */
 Rec__Holding *holding_read(struct arena *a, const struct server_conf *conf, uint32_t engine,

@@ -26,6 +26,7 @@
 #include "client/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/control/recovery/histories.h"
+#include "server/control/storage/storage.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/history/record.h"
 #include "server/mgmt/history/store.h"
@@ -535,7 +536,7 @@ static int
 write_step(struct recovery *r, int co_fn (*fn)(void *arg))
 {
 	const char *path = r->s->conf->engines[r->home->h->engine].scm_dir;
-	int rc = holding_run(fn, r);
+	int rc = storage_run(fn, r);
 
 	files_hand_over(path);
 	return rc == 0 ? 0
@@ -660,7 +661,7 @@ resume_once(struct survey *s, bool last)
 	int rc = dirs_lock(&r);
 
 	if (rc == 0)
-		rc = holding_run(pending_read, &r);
+		rc = storage_run(pending_read, &r);
 	r.keep_rank =
 	    rc == 0 && s->given->n_keep_rank > 0 ? s->given->keep_rank[0] : MGMT_RANK_NONE;
 	if (rc == 0)
@@ -669,7 +670,7 @@ resume_once(struct survey *s, bool last)
 		rc = survey_ask(s);
 	if (rc == 0 && alive_refuse(s) != 0) {
 		log_warn("the recovery is called off: %s", s->err);
-		return holding_run(pending_remove, &r);
+		return storage_run(pending_remove, &r);
 	}
 	if (rc == 0)
 		rc = plan(&r);

@@ -135,25 +135,9 @@ holdings_read(void *arg)
 }
 
 static int
-call_in_xstream(int co_fn (*fn)(void *arg), void *arg)
-{
-	struct env env;
-	struct xs *xs;
-	int rc;
-
-	env_init_real(&env);
-	rc = xs_create(&(struct xs_conf){.name = "restore", .env = &env, .cpu = -1}, &xs);
-	if (rc != 0)
-		return rc;
-	rc = xs_call(xs, fn, arg);
-	xs_destroy(xs);
-	return rc;
-}
-
-static int
 holdings_load(struct holdings *h)
 {
-	return call_in_xstream(holdings_read, h);
+	return storage_run(holdings_read, h);
 }
 
 /* --- judging --- */
@@ -407,7 +391,7 @@ restore_describe(const char *name)
 	struct description d = {.name = name};
 	json_t *facts = NULL;
 
-	if (call_in_xstream(description_read, &d) == 0) {
+	if (storage_run(description_read, &d) == 0) {
 		struct dev_roles roles = roles_of(d.mirror);
 		json_t *names = json_array();
 

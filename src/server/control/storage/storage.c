@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "client/control/host.h"
+#include "runtime/xs.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"
@@ -499,5 +500,21 @@ storage_attach(struct server_conf *conf, char err[CONF_ERR_LEN])
 		if (rc == 0)
 			rc = bulk_sort(e, err);
 	}
+	return rc;
+}
+
+int
+storage_run(int co_fn (*fn)(void *arg), void *arg)
+{
+	struct env env;
+	struct xs *xs;
+	int rc;
+
+	env_init_real(&env);
+	rc = xs_create(&(struct xs_conf){.name = "storage", .env = &env, .cpu = -1}, &xs);
+	if (rc != 0)
+		return rc;
+	rc = xs_call(xs, fn, arg);
+	xs_destroy(xs);
 	return rc;
 }

@@ -8,6 +8,7 @@
 #ifndef SERVER_CONTROL_STORAGE_H
 #define SERVER_CONTROL_STORAGE_H
 
+#include "runtime/co.h"
 #include "server/control/config/server_conf.h"
 #include "store/dev/dev.h"
 
@@ -44,6 +45,9 @@ int storage_format_check(const struct server_conf *conf, const struct conf_engin
 /* Mount and label what is not ready; the engine does the rest. */
 int storage_format(const struct server_conf *conf, const struct conf_engine *e,
 		   struct format_opts opts, char err[CONF_ERR_LEN]);
+
+/* Run fn as a coroutine of a new event loop, as devices need it, and return its result. */
+int storage_run(int co_fn (*fn)(void *arg), void *arg);
 
 /* --- storage_space.c --- */
 

@@ -10,6 +10,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bounds.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"
@@ -26,18 +27,6 @@ enum {
 	META_PART = 16,         /* of a device that also holds data; about the default of a pool */
 	FILE_SYSTEM_PART = 256, /* one part in so many is for the file system's own records */
 };
-
-static uint64_t
-smaller(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t
-minus(uint64_t a, uint64_t b)
-{
-	return a > b ? a - b : 0;
-}
 
 struct dev_dir *
 storage_bulk_open(const char *name)
@@ -117,7 +106,8 @@ within(struct tier_space s, uint64_t configured, uint64_t taken)
 {
 	if (configured == 0)
 		return s;
-	return (struct tier_space){configured, smaller(s.avail_bytes, minus(configured, taken))};
+	return (struct tier_space){configured,
+				   min_u64(s.avail_bytes, sub_or_zero(configured, taken))};
 }
 
 static uint64_t
@@ -149,13 +139,13 @@ device_check_size(const struct conf_engine *e, unsigned idx, const struct device
 static uint64_t
 role_share(const struct conf_engine *e, unsigned idx, uint32_t role, uint64_t bytes)
 {
-	uint64_t room = minus(bytes, load_of(e, idx, DEV_ROLE_WAL) * LOG_MIB * MIB);
+	uint64_t room = sub_or_zero(bytes, load_of(e, idx, DEV_ROLE_WAL) * LOG_MIB * MIB);
 	uint64_t meta = load_of(e, idx, DEV_ROLE_META) * LEAST_MIB * MIB;
 
 	if (meta == 0 || load_of(e, idx, DEV_ROLE_DATA) == 0)
 		return room;
-	meta = meta > room / META_PART ? smaller(meta, room) : room / META_PART;
-	meta = smaller(meta, load_of(e, idx, DEV_ROLE_META) * MS_SCM_MAX);
+	meta = meta > room / META_PART ? min_u64(meta, room) : room / META_PART;
+	meta = min_u64(meta, load_of(e, idx, DEV_ROLE_META) * MS_SCM_MAX);
 	return role == DEV_ROLE_META ? meta : room - meta;
 }
 
@@ -176,9 +166,9 @@ role_space(const struct server_conf *conf, const struct conf_engine *e, uint32_t
 		if (bulk_mark(e, i).faulty)
 			s.avail_bytes = 0;
 		each.total_bytes =
-		    smaller(each.total_bytes, role_share(e, i, role, s.total_bytes) / nr);
+		    min_u64(each.total_bytes, role_share(e, i, role, s.total_bytes) / nr);
 		each.avail_bytes =
-		    smaller(each.avail_bytes, role_share(e, i, role, s.avail_bytes) / nr);
+		    min_u64(each.avail_bytes, role_share(e, i, role, s.avail_bytes) / nr);
 	}
 	if (e->by_roles) /* a file takes whole MiB of a device */
 		each.avail_bytes -= each.avail_bytes % MIB;
@@ -195,8 +185,8 @@ storage_scm_space(const struct server_conf *conf, const struct conf_engine *e)
 	if ((dev_roles_any(&e->roles) & DEV_ROLE_META) != 0)
 		return role_space(conf, e, DEV_ROLE_META, false, &taken);
 	s = part_space(conf, &(struct conf_bulk){.name = e->scm_dir}, e->scm_bytes != 0, &taken);
-	room = minus(s.avail_bytes, SERVICE_MIB * MIB);
-	s.avail_bytes = room - smaller(room / 3, *e->targets * LOG_MIB * MIB);
+	room = sub_or_zero(s.avail_bytes, SERVICE_MIB * MIB);
+	s.avail_bytes = room - min_u64(room / 3, *e->targets * LOG_MIB * MIB);
 	return within(s, e->scm_bytes, taken.bytes);
 }
 

@@ -224,15 +224,6 @@ member_run(void *arg)
 
 /* --- the end --- */
 
-static struct vos_dtx_id
-id_of(const struct dtx_change *c)
-{
-	return (struct vos_dtx_id){
-	    .client = {c->head->client[0], c->head->client[1]},
-	    .seq = c->head->seq,
-	};
-}
-
 static struct dtx_ref
 ref_of(const struct attempt *at)
 {
@@ -258,7 +249,7 @@ is_overtaken(const struct attempt *at)
 static bool
 holds_own(const struct attempt *at)
 {
-	const struct vos_dtx_id id = id_of(&at->tx->c);
+	const struct vos_dtx_id id = dtx_change_id(&at->tx->c);
 
 	return at->tx->c.cont->vos != NULL && vos_dtx_is_prepared(at->tx->c.cont->vos, &id);
 }
@@ -267,7 +258,7 @@ holds_own(const struct attempt *at)
 static void co_fn
 check_abandoned(const struct attempt *at)
 {
-	const struct vos_dtx_id id = id_of(&at->tx->c);
+	const struct vos_dtx_id id = dtx_change_id(&at->tx->c);
 	bool abandoned;
 
 	if (holds_own(at) && vos_dtx_is_abandoned(at->tx->c.cont->vos, &id, &abandoned) == 0)
@@ -321,7 +312,7 @@ keeps(const struct member *m)
 static int co_fn
 refuse(struct attempt *at, int rc)
 {
-	struct vos_dtx_id id = id_of(&at->tx->c);
+	struct vos_dtx_id id = dtx_change_id(&at->tx->c);
 	struct co_group g;
 	int rc2 = 0;
 
@@ -410,7 +401,7 @@ round_run(struct attempt *at, bool reads)
 static int co_fn
 give_up(const struct attempt *at)
 {
-	struct vos_dtx_id id = id_of(&at->tx->c);
+	struct vos_dtx_id id = dtx_change_id(&at->tx->c);
 	int rc = tx_abandon(at->tx->c.cont, &id);
 	bool is_tx;
 
@@ -493,7 +484,7 @@ known_of(const struct dtx_change *c, const struct vos_dtx_id *id, struct vos_dtx
 static int co_fn
 look_back(struct dtx_svc *svc, const struct dtx_change *c, bool *ret_done)
 {
-	struct vos_dtx_id id = id_of(c);
+	struct vos_dtx_id id = dtx_change_id(c);
 	struct vos_dtx_info info;
 	bool is_tx;
 	int rc = known_of(c, &id, &info);

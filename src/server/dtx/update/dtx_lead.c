@@ -35,45 +35,25 @@ struct dtx_change *
 dtx_active_find(struct dtx_svc *svc, const struct cont_shard *cont, const uint64_t client[2],
 		uint64_t seq)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&svc->active, ident_hash(client, seq)); n != NULL;
-	     n = htable_next(n)) {
-		struct dtx_change *c = container_of(n, struct dtx_change, node);
-
-		if (c->head->seq == seq && c->head->client[0] == client[0] &&
-		    c->head->client[1] == client[1] && c->cont == cont)
-			return c;
-	}
-	return NULL;
+	return HTABLE_FIND(c, struct dtx_change, node, &svc->active, ident_hash(client, seq),
+			   c->head->seq == seq && c->head->client[0] == client[0] &&
+			       c->head->client[1] == client[1] && c->cont == cont);
 }
 
-static void
-active_enter(struct dtx_svc *svc, struct dtx_change *c)
+void
+dtx_active_enter(struct dtx_svc *svc, struct dtx_change *c)
 {
 	INVARIANT(dtx_active_find(svc, c->cont, c->head->client, c->head->seq) == NULL);
 	htable_insert(&svc->active, &c->node, ident_hash(c->head->client, c->head->seq));
 	list_push_back(&svc->by_age, &c->age);
 }
 
-static void
-active_leave(struct dtx_svc *svc, struct dtx_change *c)
+void
+dtx_active_leave(struct dtx_svc *svc, struct dtx_change *c)
 {
 	htable_remove(&svc->active, &c->node);
 	list_del(&c->age);
 	co_waitq_wake_all(&svc->left);
-}
-
-void
-dtx_active_enter(struct dtx_svc *svc, struct dtx_change *c)
-{
-	active_enter(svc, c);
-}
-
-void
-dtx_active_leave(struct dtx_svc *svc, struct dtx_change *c)
-{
-	active_leave(svc, c);
 }
 
 static bool
@@ -555,15 +535,6 @@ not_if_mended(struct dtx_svc *svc, const struct dtx_change *c, int rc)
 		   : rc;
 }
 
-static struct vos_dtx_id
-id_of(const struct dtx_change *c)
-{
-	return (struct vos_dtx_id){
-	    .client = {c->head->client[0], c->head->client[1]},
-	    .seq = c->head->seq,
-	};
-}
-
 /*
  * Conditions are looked at before the members are asked, and cannot change until the decision
  * (excludes()): so a new leader may commit what all members hold without knowing of them.
@@ -574,7 +545,7 @@ attempt_begin(struct attempt *at)
 	struct dtx_svc *svc = at->svc;
 	struct dtx_change *c = at->c;
 	uint64_t age_end = xs_now_fresh_ns(svc->xs) + DTX_AGE_MS * 1000000ull;
-	const struct vos_dtx_id id = id_of(c);
+	const struct vos_dtx_id id = dtx_change_id(c);
 	int rc;
 
 	/* What an earlier leader left here has been decided. */
@@ -690,7 +661,7 @@ members_find(struct attempt *at)
 static int co_fn
 look_back(struct dtx_svc *svc, struct dtx_change *c, bool *ret_done)
 {
-	struct vos_dtx_id id = id_of(c);
+	struct vos_dtx_id id = dtx_change_id(c);
 	struct vos_dtx_info info;
 	struct vos_cont *vos;
 	int rc = cont_vos(c->cont, false, &vos);
@@ -749,7 +720,7 @@ may_be_incomplete(const struct dtx_svc *svc, const struct dtx_change *c)
 static void co_fn
 leave_undecided(struct attempt *at)
 {
-	struct vos_dtx_id id = id_of(at->c);
+	struct vos_dtx_id id = dtx_change_id(at->c);
 	struct vos_cont *vos;
 
 	if (at->held != 0 && cont_vos(at->c->cont, false, &vos) == 0 && vos != NULL)
@@ -768,7 +739,7 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	if (svc->stopping || dtx_active_find(svc, c->cont, c->head->client, c->head->seq) != NULL)
 		return -DER_AGAIN;
 	list_init(&at->votes);
-	active_enter(svc, c);
+	dtx_active_enter(svc, c);
 	rc = members_find(at);
 	if (rc == 0 && at->wide)
 		rc = dtx_wide_confirm(svc, c->cont, at->map_ver);
@@ -804,7 +775,7 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 		*ret_epoch = c->epoch;
 	}
 	leave_undecided(at);
-	active_leave(svc, c);
+	dtx_active_leave(svc, c);
 	free(at->members);
 	return rc;
 }

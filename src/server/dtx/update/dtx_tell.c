@@ -98,15 +98,10 @@ dtx_resolve_call(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t ta
 static struct outq *
 outq_find(struct dtx_svc *svc, const struct cont_shard *cont, uint32_t target_id)
 {
-	for (struct hnode *n = htable_first(&svc->outq_of, hash_u64(target_id)); n != NULL;
-	     n = htable_next(n)) {
-		struct outq *q = container_of(n, struct outq, node);
-
-		if (q->target_id == target_id && memcmp(q->cont, cont->uuid, sizeof(uuid_t)) == 0 &&
-		    memcmp(q->pool, cont->pool->uuid, sizeof(uuid_t)) == 0)
-			return q;
-	}
-	return NULL;
+	return HTABLE_FIND(q, struct outq, node, &svc->outq_of, hash_u64(target_id),
+			   q->target_id == target_id &&
+			       memcmp(q->cont, cont->uuid, sizeof(uuid_t)) == 0 &&
+			       memcmp(q->pool, cont->pool->uuid, sizeof(uuid_t)) == 0);
 }
 
 static struct outq *

@@ -88,15 +88,6 @@ engine_note(struct mgmt *mgmt, uint32_t rank_nr, const Mgmt__Release *release, b
 	return -DER_AGAIN;
 }
 
-static struct caller *
-caller_find(const struct mgmt *mgmt, const uuid_t uuid)
-{
-	bool found;
-	uint32_t pos = uvec_pos(&mgmt->callers, uuid, &found);
-
-	return found ? mgmt->callers.v[pos] : NULL;
-}
-
 /* Only nodes and handles that the state has are noted, which bounds their number. */
 static int
 clients_note(struct mgmt *mgmt, const struct ms_req *req)
@@ -111,7 +102,7 @@ clients_note(struct mgmt *mgmt, const struct ms_req *req)
 		    (state_node(mgmt->st, id->data) == NULL &&
 		     state_handle(mgmt->st, id->data) == NULL))
 			continue;
-		c = caller_find(mgmt, id->data);
+		c = uvec_find(&mgmt->callers, id->data);
 		if (c == NULL && (c = mem_new(struct caller)) != NULL) {
 			uuid_copy(c->uuid, id->data);
 			if (uvec_insert(&mgmt->callers, c) != 0) {
@@ -129,7 +120,7 @@ clients_note(struct mgmt *mgmt, const struct ms_req *req)
 static bool
 has_called(const struct mgmt *mgmt, const uuid_t uuid)
 {
-	const struct caller *c = caller_find(mgmt, uuid);
+	const struct caller *c = uvec_find(&mgmt->callers, uuid);
 
 	return c != NULL && is_recent(mgmt, c->heard_ns);
 }

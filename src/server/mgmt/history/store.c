@@ -36,12 +36,9 @@ static struct st_change_queue *
 queue_find(const struct st_history *h, const History__Entry *e)
 {
 	uuid_t key;
-	uint32_t pos;
-	bool found;
 
 	key_of(e, key);
-	pos = uvec_pos(&h->queues, key, &found);
-	return found ? h->queues.v[pos] : NULL;
+	return uvec_find(&h->queues, key);
 }
 
 static struct st_change_queue *

@@ -23,12 +23,9 @@ struct st_key *
 state_key_by_serial(const struct state *st, uint32_t serial)
 {
 	uuid_t order;
-	uint32_t pos;
-	bool found;
 
 	order_make(serial, order);
-	pos = uvec_pos(&st->keys, order, &found);
-	return found ? st->keys.v[pos] : NULL;
+	return uvec_find(&st->keys, order);
 }
 
 /* Returns the serial that the key has or would get: the first from the upper half of its id that no

@@ -11,15 +11,6 @@
 
 enum { NAMED_MAX = 2048 }; /* of the fullest targets, in one reply */
 
-static struct ledger_pool *
-pool_find(const struct ledger *l, const uuid_t uuid)
-{
-	bool found;
-	uint32_t pos = uvec_pos(&l->pools, uuid, &found);
-
-	return found ? l->pools.v[pos] : NULL;
-}
-
 void
 ledger_fills_take(struct ledger *l, const struct state *st, const Quota__ReportReq *msg)
 {
@@ -27,7 +18,7 @@ ledger_fills_take(struct ledger *l, const struct state *st, const Quota__ReportR
 		const Quota__RankFills *m = msg->fills[i];
 		const struct st_pool *pool =
 		    m->pool.len == sizeof(uuid_t) ? state_pool(st, m->pool.data) : NULL;
-		struct ledger_pool *p = pool != NULL ? pool_find(l, pool->uuid) : NULL;
+		struct ledger_pool *p = pool != NULL ? uvec_find(&l->pools, pool->uuid) : NULL;
 		struct target_span span;
 
 		if (p == NULL)
@@ -62,7 +53,7 @@ Mgmt__Fills *
 ms_fills_msg(struct mgmt *mgmt, struct arena *a, const uuid_t pool_uuid)
 {
 	const struct ledger *l = ledger_of(mgmt);
-	const struct ledger_pool *p = l != NULL ? pool_find(l, pool_uuid) : NULL;
+	const struct ledger_pool *p = l != NULL ? uvec_find(&l->pools, pool_uuid) : NULL;
 	const struct st_pool *pool = state_pool(mgmt->st, pool_uuid);
 	uint32_t counts[FILL_FULL + 1] = {0}, sum = 0, nr, mean, named_nr = 0, least;
 	Mgmt__Fills *m;

@@ -8,29 +8,12 @@
  * does not fit in it may go up to a small margin beyond that. Usage therefore gets to the limit in
  * a few rounds. The service refuses only by what was measured, never by what is merely reserved.
  */
+#include "base/bounds.h"
 #include "server/mgmt/quota/ledger.h"
 
 #include <daos_errno.h>
 
 enum { MARGIN_BYTES = 64 << 20, EXEMPT_BYTES = 32 << 20, EXEMPT_FILES = 1 << 16 };
-
-static uint64_t
-min_u64(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t
-max_u64(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
-static uint64_t
-less(uint64_t a, uint64_t b)
-{
-	return a > b ? a - b : 0;
-}
 
 /* Lower *allowance to what this tally's limit leaves now, and *most to what it could leave if
  * nothing were reserved. u is the unit, and m the engine's report. */
@@ -40,14 +23,14 @@ tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account
 {
 	uint64_t limit = t->limit[u], used = u == QUOTA_FILES ? files_of(t->used[u]) : t->used[u];
 	uint64_t margin = max_u64(limit / 100, u == QUOTA_BYTES ? MARGIN_BYTES : 0);
-	uint64_t taken = used + less(t->reserved[u], quota_amount_get(m->unspent, u));
-	uint64_t room = used < limit ? less(limit + limit / 200, taken) : 0;
+	uint64_t taken = used + sub_or_zero(t->reserved[u], quota_amount_get(m->unspent, u));
+	uint64_t room = used < limit ? sub_or_zero(limit + limit / 200, taken) : 0;
 	uint64_t first = quota_amount_get(m->first_need, u);
 	uint64_t part =
 	    max_u64(room / (2 * (t->holder_nr + 1)), min_u64(room, quota_amount_get(m->need, u)));
 
 	if (room > 0 && part < first)
-		part = first <= less(limit + margin, taken) ? first : 0;
+		part = first <= sub_or_zero(limit + margin, taken) ? first : 0;
 	/* If a large need, such as a reservation, fails only because of other engines' allowances,
 	 * those get no more than they need for a while. */
 	if (part < first && used + first <= limit)
@@ -172,7 +155,7 @@ grant_make(struct mgmt *mgmt, struct ledger *l, const struct ledger_rank *r,
 		uint64_t allowance = quota_amount_get(ret->grant.allowance, u);
 
 		if (allowance != QUOTA_UNLIMITED)
-			to.held[u] += less(allowance, quota_amount_get(m->unspent, u));
+			to.held[u] += sub_or_zero(allowance, quota_amount_get(m->unspent, u));
 	}
 	ledger_share_set(a, share, &to);
 	ledger_share_put(l, a, share);

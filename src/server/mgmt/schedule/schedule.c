@@ -234,10 +234,7 @@ work(void *arg)
 static struct plan *
 plan_find(const struct schedules *s, const uuid_t cont)
 {
-	bool found = false;
-	uint32_t at = s != NULL ? uvec_pos(&s->plans, cont, &found) : 0;
-
-	return found ? s->plans.v[at] : NULL;
+	return s != NULL ? uvec_find(&s->plans, cont) : NULL;
 }
 
 static int

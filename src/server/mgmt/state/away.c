@@ -43,12 +43,6 @@ target_behind(const struct st_target *t)
 }
 
 static bool
-target_away(const struct st_target *t)
-{
-	return st_target_absent(t);
-}
-
-static bool
 rank_has(const struct st_pool *pool, uint32_t rank, bool (*test)(const struct st_target *t))
 {
 	struct target_span span = state_rank_targets(pool, rank);
@@ -222,14 +216,15 @@ static void
 share_lack(struct st_pool *pool, const struct st_target *later)
 {
 	/* The rank's previous target has just done the same. */
-	if (later->gap == 0 && later->index > 0 && target_away(later - 1) &&
+	if (later->gap == 0 && later->index > 0 && st_target_absent(later - 1) &&
 	    later[-1].fseq == pool->map_version && later->fseq == pool->map_version &&
 	    later[-1].lacks_from == later->lacks_from)
 		return;
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
-		if (!target_away(t) || t->fseq >= later->fseq || t->lacks_from <= later->lacks_from)
+		if (!st_target_absent(t) || t->fseq >= later->fseq ||
+		    t->lacks_from <= later->lacks_from)
 			continue;
 		st_target_lack_from(t, later->lacks_from);
 		state_resync_again(pool, t->rank);
@@ -496,7 +491,7 @@ state_target_may_anew(const struct state *st, const struct st_pool *pool, uint32
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		const struct st_target *t = &pool->targets[i];
 
-		if (t->rank != rank ? target_away(t) && !target_behind(t)
+		if (t->rank != rank ? st_target_absent(t) && !target_behind(t)
 				    : t->index == index && !may_start_empty(st, t))
 			return -DER_BUSY;
 	}
@@ -560,10 +555,10 @@ state_rank_caught_up(struct state *st, struct st_pool *pool, uint32_t rank, uint
 		if (t->rank != rank || (t->state == TGT_ST_DOWN && st_target_failed(t)) ||
 		    st_target_given_up(t))
 			continue;
-		if (target_down(t) || (target_away(t) && t->up_ver != up_ver))
+		if (target_down(t) || (st_target_absent(t) && t->up_ver != up_ver))
 			return -DER_STALE;
-		nr += target_away(t) && t->order != ORDER_WAITS;
-		if (target_away(t) && t->order != ORDER_WAITS && t->fseq > last_fseq)
+		nr += st_target_absent(t) && t->order != ORDER_WAITS;
+		if (st_target_absent(t) && t->order != ORDER_WAITS && t->fseq > last_fseq)
 			last_fseq = t->fseq;
 	}
 	if (nr == 0)

@@ -35,7 +35,7 @@ uvec_pos(const struct uvec *v, const uuid_t uuid, bool *ret_found)
 	return pos;
 }
 
-static void *
+void *
 uvec_find(const struct uvec *v, const uuid_t uuid)
 {
 	bool found;
@@ -234,15 +234,8 @@ state_handle(const struct state *st, const uuid_t uuid)
 struct st_handle *
 state_handle_or_session(const struct state *st, const uuid_t uuid)
 {
-	struct hnode *n;
-
-	for (n = htable_first(&st->handles, uuid_hash(uuid)); n != NULL; n = htable_next(n)) {
-		struct st_handle *h = container_of(n, struct st_handle, node);
-
-		if (uuid_compare(h->uuid, uuid) == 0)
-			return h;
-	}
-	return NULL;
+	return HTABLE_FIND(h, struct st_handle, node, &st->handles, uuid_hash(uuid),
+			   uuid_compare(h->uuid, uuid) == 0);
 }
 
 /* --- containers ------------------------------------------------------------------------------ */
@@ -307,15 +300,8 @@ state_cont(const struct st_pool *pool, const uuid_t uuid)
 struct st_cont *
 state_cont_by_label(const struct st_pool *pool, const char *label)
 {
-	struct hnode *n = htable_first(&pool->cont_labels, state_label_hash(label));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct st_cont *cont = container_of(n, struct st_cont, label_node);
-
-		if (strcmp(cont->label, label) == 0)
-			return cont;
-	}
-	return NULL;
+	return HTABLE_FIND(cont, struct st_cont, label_node, &pool->cont_labels,
+			   state_label_hash(label), strcmp(cont->label, label) == 0);
 }
 
 struct st_cont *
@@ -402,15 +388,8 @@ state_pool(const struct state *st, const uuid_t uuid)
 struct st_pool *
 state_pool_by_label(const struct state *st, const char *label)
 {
-	struct hnode *n = htable_first(&st->pool_labels, state_label_hash(label));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct st_pool *pool = container_of(n, struct st_pool, label_node);
-
-		if (strcmp(pool->label, label) == 0)
-			return pool;
-	}
-	return NULL;
+	return HTABLE_FIND(pool, struct st_pool, label_node, &st->pool_labels,
+			   state_label_hash(label), strcmp(pool->label, label) == 0);
 }
 
 struct st_pool *
@@ -574,15 +553,8 @@ client_hash(const uint8_t client[16])
 struct st_session *
 state_session(const struct state *st, const uint8_t client[16])
 {
-	struct hnode *n = htable_first(&st->sessions, client_hash(client));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct st_session *s = container_of(n, struct st_session, node);
-
-		if (memcmp(s->client, client, 16) == 0)
-			return s;
-	}
-	return NULL;
+	return HTABLE_FIND(s, struct st_session, node, &st->sessions, client_hash(client),
+			   memcmp(s->client, client, 16) == 0);
 }
 
 struct st_session *

@@ -506,6 +506,7 @@ void state_handle_unlease(struct state *st, struct st_handle *h);
 
 /* --- inside of state*.c and apply*.c --------------------------------------------------------- */
 uint32_t uvec_pos(const struct uvec *v, const uuid_t uuid, bool *ret_found);
+void *uvec_find(const struct uvec *v, const uuid_t uuid); /* NULL if it is absent */
 int uvec_insert(struct uvec *v, void *item);
 void uvec_remove(struct uvec *v, const uuid_t uuid);
 int blob_set(struct blob *b, const void *data, size_t len);

@@ -14,15 +14,6 @@
 #include "proto/msg.h"
 #include "proto/session.h"
 
-static void *
-record_find(const struct uvec *v, const uuid_t uuid)
-{
-	bool found;
-	uint32_t pos = uvec_pos(v, uuid, &found);
-
-	return found ? v->v[pos] : NULL;
-}
-
 struct st_handle *
 state_cont_session(const struct state *st, const struct st_cont *cont, uint64_t session)
 {
@@ -37,13 +28,13 @@ state_cont_session(const struct state *st, const struct st_cont *cont, uint64_t 
 struct st_fence *
 state_fence(const struct state *st, const uuid_t uuid)
 {
-	return record_find(&st->fences, uuid);
+	return uvec_find(&st->fences, uuid);
 }
 
 struct st_lapsed *
 state_lapsed(const struct state *st, const uuid_t uuid)
 {
-	return record_find(&st->lapsed, uuid);
+	return uvec_find(&st->lapsed, uuid);
 }
 
 int

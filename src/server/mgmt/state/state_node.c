@@ -13,10 +13,7 @@
 struct st_node *
 state_node(const struct state *st, const uuid_t uuid)
 {
-	bool found;
-	uint32_t pos = uvec_pos(&st->nodes, uuid, &found);
-
-	return found ? st->nodes.v[pos] : NULL;
+	return uvec_find(&st->nodes, uuid);
 }
 
 bool
@@ -28,10 +25,7 @@ state_handle_leased(const struct st_handle *h)
 bool
 state_handle_held_by(const struct st_handle *h, const uuid_t node)
 {
-	bool found;
-
-	uvec_pos(&h->nodes, node, &found);
-	return found;
+	return uvec_find(&h->nodes, node) != NULL;
 }
 
 static struct st_node *

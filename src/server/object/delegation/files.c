@@ -37,14 +37,8 @@ first_of(const struct obj_delegs *t, const struct record *r, uint64_t key, enum 
 {
 	if (r == NULL || r->file_nr[mode] == 0)
 		return NULL;
-	for (struct hnode *n = htable_first(&t->file_keys, key_hash(r, key, mode)); n != NULL;
-	     n = htable_next(n)) {
-		struct file_deleg *f = container_of(n, struct file_deleg, by_key);
-
-		if (f->record == r && f->key == key && f->mode == mode)
-			return f;
-	}
-	return NULL;
+	return HTABLE_FIND(f, struct file_deleg, by_key, &t->file_keys, key_hash(r, key, mode),
+			   f->record == r && f->key == key && f->mode == mode);
 }
 
 /* NULL after the last. */
@@ -59,14 +53,9 @@ next_of(const struct file_deleg *f)
 static struct file_deleg *
 grant_find(const struct obj_delegs *t, const struct domain *d, uint64_t user, uint64_t grant)
 {
-	for (struct hnode *n = htable_first(&t->file_grants, hash_combine(user, grant)); n != NULL;
-	     n = htable_next(n)) {
-		struct file_deleg *f = container_of(n, struct file_deleg, by_grant);
-
-		if (f->user == user && f->grant == grant && f->record->domain == d)
-			return f;
-	}
-	return NULL;
+	return HTABLE_FIND(f, struct file_deleg, by_grant, &t->file_grants,
+			   hash_combine(user, grant),
+			   f->user == user && f->grant == grant && f->record->domain == d);
 }
 
 static void

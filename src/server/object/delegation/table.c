@@ -53,11 +53,10 @@ record_find(struct obj_delegs *t, struct domain *d, daos_obj_id_t oid, bool crea
 	uint64_t hash = hash_in(d, oid.lo, oid.hi);
 	struct record *r;
 
-	for (struct hnode *n = htable_first(&t->records, hash); n != NULL; n = htable_next(n)) {
-		r = container_of(n, struct record, node);
-		if (r->domain == d && r->oid.lo == oid.lo && r->oid.hi == oid.hi)
-			return r;
-	}
+	r = HTABLE_FIND(it, struct record, node, &t->records, hash,
+			it->domain == d && it->oid.lo == oid.lo && it->oid.hi == oid.hi);
+	if (r != NULL)
+		return r;
 	r = create ? mem_new(struct record) : NULL;
 	if (r == NULL)
 		return NULL;
@@ -159,11 +158,10 @@ holder_find(struct obj_delegs *t, struct domain *d, uint64_t session, bool creat
 	uint64_t hash = hash_in(d, session, 0);
 	struct holder *h;
 
-	for (struct hnode *n = htable_first(&t->holders, hash); n != NULL; n = htable_next(n)) {
-		h = container_of(n, struct holder, node);
-		if (h->domain == d && h->session == session)
-			return h;
-	}
+	h = HTABLE_FIND(it, struct holder, node, &t->holders, hash,
+			it->domain == d && it->session == session);
+	if (h != NULL)
+		return h;
 	h = create ? mem_new(struct holder) : NULL;
 	if (h == NULL)
 		return NULL;
@@ -518,15 +516,10 @@ struct domain *
 domain_find(struct obj_svc *svc, const struct cont_shard *cont, bool create)
 {
 	struct obj_delegs *t = &svc->delegs;
-	struct domain *d = NULL;
+	struct domain *d = HTABLE_FIND(it, struct domain, node, &t->domains, cont->node.hash,
+				       memcmp(it->cont, cont->uuid, sizeof(uuid_t)) == 0 &&
+					   memcmp(it->pool, cont->pool->uuid, sizeof(uuid_t)) == 0);
 
-	for (struct hnode *n = htable_first(&t->domains, cont->node.hash); n != NULL && d == NULL;
-	     n = htable_next(n)) {
-		d = container_of(n, struct domain, node);
-		if (memcmp(d->cont, cont->uuid, sizeof(uuid_t)) != 0 ||
-		    memcmp(d->pool, cont->pool->uuid, sizeof(uuid_t)) != 0)
-			d = NULL;
-	}
 	if (d == NULL && create)
 		d = domain_create(svc, cont);
 	if (d != NULL && d->map_ver != cont->pool->map_ver && cont->pool->map != NULL)

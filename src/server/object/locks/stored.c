@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/csum.h"
 #include "base/iov.h"
+#include "base/le.h"
 #include "base/mem.h"
 #include "proto/opcodes.h"
 #include "server/object/locks/locks_internal.h"
@@ -59,10 +60,7 @@ enum {
 static uint64_t
 field_get(const uint8_t *inode, size_t off)
 {
-	uint64_t le;
-
-	memcpy(&le, inode + off, sizeof(le));
-	return le64toh(le);
+	return get64(inode + off);
 }
 
 static void

@@ -169,8 +169,9 @@ layer_own(struct vos_tx *t, const struct mver *v, uint64_t len, struct vos_ver_d
 		rc = heap_free(t->tx, v->df.addr);
 	if (rc != 0 || df->kind != VOS_VER_NVME)
 		return rc;
-	end = blocks_of(v->df.ext_off + ver_bytes(v, len));
-	had = counted ? v->ext.blk_nr : blocks_of(v->df.ext_off + (len + v->post) * v->df.rec_size);
+	end = vos_blocks_of(v->df.ext_off + ver_bytes(v, len));
+	had = counted ? v->ext.blk_nr
+		      : vos_blocks_of(v->df.ext_off + (len + v->post) * v->df.rec_size);
 	df->addr += head;
 	df->ext_off %= SPACE_BLOCK;
 	dead = (struct space_ext){.blk = addr, .blk_nr = head};

@@ -87,12 +87,6 @@ ver_bytes(const struct mver *v, uint64_t len)
 	return v->df.kind == VOS_VER_PUNCH ? 0 : len * v->df.rec_size;
 }
 
-static inline uint64_t
-blocks_of(uint64_t bytes)
-{
-	return (bytes + SPACE_BLOCK - 1) / SPACE_BLOCK;
-}
-
 static inline const struct mseg *
 group_seg(const struct vos_merge *m, uint32_t i)
 {

@@ -255,7 +255,7 @@ vos_merge_reserve_blocks(struct vos_merge *m)
 		if (ly->kind != VOS_VER_NVME)
 			continue;
 		do
-			rc = space_reserve(pool->space, blocks_of(ly->bytes), 0,
+			rc = space_reserve(pool->space, vos_blocks_of(ly->bytes), 0,
 					   SPACE_CONTIG | SPACE_RECLAIM, &ly->ext);
 		while (heap_retry(pool->heap, &rc));
 		ly->reserved = rc == 0;
@@ -276,7 +276,7 @@ vos_merge_gather(struct vos_merge *m)
 
 		if (ly->kind == VOS_VER_PUNCH)
 			continue;
-		ly->buf = mem_alloc(blocks_of(ly->bytes) * SPACE_BLOCK);
+		ly->buf = mem_alloc(vos_blocks_of(ly->bytes) * SPACE_BLOCK);
 		if (ly->buf == NULL)
 			return -DER_NOMEM;
 	}

@@ -241,7 +241,7 @@ watch(struct vos_merge *m, const struct mver *v, uint64_t start, uint64_t len, u
 	if (v->ext.kind == VOS_VER_INLINE)
 		e->live += bytes;
 	else if (!vos_goes_inline(m->trim->cont, bytes))
-		e->live += blocks_of(bytes);
+		e->live += vos_blocks_of(bytes);
 	if (e->seen != v->ext.refs)
 		return false;
 	*ret_first = e->first;
@@ -292,7 +292,8 @@ keeps_more(const struct mver *v, uint64_t len)
 	uint64_t rec_size = v->df.rec_size;
 
 	return v->df.kind == VOS_VER_NVME &&
-	       (begin >= SPACE_BLOCK || blocks_of(end + v->post * rec_size) != blocks_of(end));
+	       (begin >= SPACE_BLOCK ||
+		vos_blocks_of(end + v->post * rec_size) != vos_blocks_of(end));
 }
 
 /* Does a segment use this counted extent? ext 0: is it the only user of one, or has it blocks to

@@ -8,6 +8,7 @@
 #ifndef STORE_VOS_DTX_H
 #define STORE_VOS_DTX_H
 
+#include "base/hash.h"
 #include "base/htable.h"
 #include "store/vos/dtx/vos_dtx_format.h"
 #include "store/vos/dtx/vos_ts.h"
@@ -243,5 +244,17 @@ int vos_refusal_find(const struct vos_cont *cont, const struct vos_dtx_id *id,
 /* Forget up to max aborted attempts of a client below seq. */
 int vos_refusal_forget_below(struct vos_tx *t, const uint64_t client[2], uint64_t seq,
 			     uint32_t max);
+
+static inline uint64_t
+vos_dtx_id_hash(const struct vos_dtx_id *id)
+{
+	return hash_combine(hash_combine(id->client[0], id->client[1]), id->seq);
+}
+
+static inline struct btree
+opids_of(const struct vos_cont *cont)
+{
+	return btree_at(cont->pool->heap, cont->df_off + offsetof(struct vos_cont_df, opids));
+}
 
 #endif

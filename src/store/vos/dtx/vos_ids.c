@@ -7,12 +7,6 @@
 
 enum { IDS_TURN = 64 };
 
-static struct btree
-opids_of(const struct vos_cont *cont)
-{
-	return btree_at(cont->pool->heap, cont->df_off + offsetof(struct vos_cont_df, opids));
-}
-
 static int
 list_once(struct vos_cont *cont, uint8_t pos[VOS_IDS_POS], struct vos_ids *ids, uint32_t max,
 	  uint32_t *ret_nr)

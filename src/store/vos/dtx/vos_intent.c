@@ -13,14 +13,9 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "store/vos/index/vos_krec.h"
 
 /* --- hashes --- */
-
-static uint64_t
-id_hash(const struct vos_dtx_id *id)
-{
-	return hash_combine(hash_combine(id->client[0], id->client[1]), id->seq);
-}
 
 static uint64_t
 obj_hash(const struct vos_oid *oid)
@@ -328,7 +323,7 @@ vos_intent_insert(struct vos_cont *cont, struct vos_intent *in)
 	}
 	all->nr++;
 	list_push_back(&all->all, &in->link);
-	htable_insert(&all->by_id, &in->by_id, id_hash(&in->ref.id));
+	htable_insert(&all->by_id, &in->by_id, vos_dtx_id_hash(&in->ref.id));
 	for (i = 0; i < in->touch_nr; i++) {
 		struct vos_touch *t = &in->touch[i];
 
@@ -368,17 +363,10 @@ vos_intent_remove(struct vos_cont *cont, struct vos_intent *in)
 struct vos_intent *
 vos_intent_find(const struct vos_cont *cont, const struct vos_dtx_id *id)
 {
-	struct hnode *n;
-
 	if (cont->intents == NULL)
 		return NULL;
-	for (n = htable_first(&cont->intents->by_id, id_hash(id)); n != NULL; n = htable_next(n)) {
-		struct vos_intent *in = container_of(n, struct vos_intent, by_id);
-
-		if (vos_dtx_id_cmp(&in->ref.id, id) == 0)
-			return in;
-	}
-	return NULL;
+	return HTABLE_FIND(in, struct vos_intent, by_id, &cont->intents->by_id, vos_dtx_id_hash(id),
+			   vos_dtx_id_cmp(&in->ref.id, id) == 0);
 }
 
 void
@@ -444,12 +432,6 @@ same_oid(const struct vos_oid *a, const struct vos_oid *b)
 }
 
 static bool
-same_key(const struct vos_key *a, const struct vos_key *b)
-{
-	return a->len == b->len && memcmp(a->buf, b->buf, a->len) == 0;
-}
-
-static bool
 recxs_overlap(const daos_recx_t *a, uint32_t a_nr, const daos_recx_t *b, uint32_t b_nr)
 {
 	uint64_t b_lo = UINT64_MAX, b_end = 0;
@@ -482,11 +464,11 @@ overlaps(const struct vos_scope *s, const struct vos_touch *t)
 		return false;
 	if (s->dkey == NULL || t->dkey.buf == NULL)
 		return true;
-	if (!same_key(s->dkey, &t->dkey))
+	if (!vos_key_equal(s->dkey, &t->dkey))
 		return false;
 	if (s->akey == NULL || t->akey.buf == NULL)
 		return true;
-	return same_key(s->akey, &t->akey) &&
+	return vos_key_equal(s->akey, &t->akey) &&
 	       recxs_overlap(s->recx, s->recx_nr, t->recx, t->recx_nr);
 }
 

@@ -19,12 +19,6 @@ enum { FORGET_PER_OP = 4 };
 #define TOUCH_UNITS (600ull * 1000000000 * HLC_UNITS_PER_NS)
 
 static struct btree
-opids_of(const struct vos_cont *cont)
-{
-	return btree_at(cont->pool->heap, cont->df_off + offsetof(struct vos_cont_df, opids));
-}
-
-static struct btree
 opid_tree(const struct vos_tx *t)
 {
 	return opids_of(t->cont);

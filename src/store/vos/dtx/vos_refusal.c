@@ -28,24 +28,11 @@ struct note {
 
 /* --- in memory --- */
 
-static uint64_t
-id_hash(const struct vos_dtx_id *id)
-{
-	return hash_combine(hash_combine(id->client[0], id->client[1]), id->seq);
-}
-
 static struct note *
 note_find(const struct vos_cont *cont, const struct vos_dtx_id *id)
 {
-	struct hnode *n = htable_first(&cont->pool->refusals, id_hash(id));
-
-	for (; n != NULL; n = htable_next(n)) {
-		struct note *note = container_of(n, struct note, node);
-
-		if (note->cont_id == cont->id && vos_dtx_id_cmp(&note->ref.id, id) == 0)
-			return note;
-	}
-	return NULL;
+	return HTABLE_FIND(note, struct note, node, &cont->pool->refusals, vos_dtx_id_hash(id),
+			   note->cont_id == cont->id && vos_dtx_id_cmp(&note->ref.id, id) == 0);
 }
 
 static void
@@ -97,7 +84,7 @@ vos_refusal_note(struct vos_cont *cont, const struct vos_dtx_ref *ref)
 		note = mem_new(struct note);
 		if (note == NULL)
 			return -DER_NOMEM;
-		htable_insert(&pool->refusals, &note->node, id_hash(&ref->id));
+		htable_insert(&pool->refusals, &note->node, vos_dtx_id_hash(&ref->id));
 	}
 	note->cont_id = cont->id;
 	note->until_ns = now_ns + NOTE_LIFE_MS * 1000000ull;

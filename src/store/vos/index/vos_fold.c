@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "store/vos/index/vos_cache.h"
 #include "store/vos/index/vos_changed.h"
+#include "store/vos/index/vos_krec.h"
 #include "store/vos/vos_modified.h"
 
 enum {
@@ -615,12 +616,6 @@ new_obj(struct vos_tx *t, const struct vos_path *path, bool array, struct vos_pi
 	return rc != 0 ? rc : vos_obj_attach(t, path->oid, off);
 }
 
-static bool
-key_equal(const struct vos_key *a, const struct vos_key *b)
-{
-	return a->len == b->len && memcmp(a->buf, b->buf, a->len) == 0;
-}
-
 /* The akey beneath a dkey that exists. */
 static int
 write_dkey(struct vos_tx *t, struct vos_path *path, struct vos_punches *p, bool array,
@@ -634,7 +629,7 @@ write_dkey(struct vos_tx *t, struct vos_path *path, struct vos_punches *p, bool 
 	if (rc != 0)
 		return rc;
 	if (f.off != 0) {
-		if (!key_equal(&f.akey, path->akey_name))
+		if (!vos_key_equal(&f.akey, path->akey_name))
 			return 0;
 		return overwrite(t, path, p, array, piece, &f, ret_done);
 	}

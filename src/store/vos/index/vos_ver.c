@@ -15,12 +15,6 @@
 
 #include "base/log.h"
 
-static uint64_t
-blks(uint64_t bytes)
-{
-	return (bytes + SPACE_BLOCK - 1) / SPACE_BLOCK;
-}
-
 static int
 blocks_free(struct vos_tx *t, uint64_t blk, uint64_t blk_nr)
 {
@@ -67,7 +61,7 @@ vos_ver_free(struct vos_tx *t, const struct vos_ver_df *ver, uint64_t len)
 		return heap_free(t->tx, ver->addr);
 	case VOS_VER_NVME:
 		return blocks_free(t, ver->addr,
-				   blks(ver->ext_off + (len + sums.post) * ver->rec_size));
+				   vos_blocks_of(ver->ext_off + (len + sums.post) * ver->rec_size));
 	case VOS_VER_COUNTED:
 		return ext_put(t, ver->addr);
 	default:
@@ -90,7 +84,7 @@ ver_to_counted(struct vos_tx *t, struct vos_ver_df *ver, uint64_t bytes)
 	ext->refs = 1;
 	ext->kind = ver->kind;
 	ext->addr = ver->addr;
-	ext->blk_nr = ver->kind == VOS_VER_NVME ? blks(bytes) : bytes;
+	ext->blk_nr = ver->kind == VOS_VER_NVME ? vos_blocks_of(bytes) : bytes;
 	ver->kind = VOS_VER_COUNTED;
 	ver->addr = off;
 	return 0;
@@ -212,7 +206,7 @@ vos_ver_cut(struct vos_tx *t, const struct vos_ver_df *ver, uint64_t start, uint
 	left_end = part_end(ver, &whole, &lp);
 	right_begin = part_begin(ver, &whole, &rp);
 	end = part_end(ver, &whole, &rp);
-	left_blks = blks(left_end);
+	left_blks = vos_blocks_of(left_end);
 	skip_blks = right_begin / SPACE_BLOCK;
 	right->ext_off = ver->ext_off + b * ver->rec_size;
 	if (ver->kind == VOS_VER_NVME && left_blks <= skip_blks) {
@@ -264,8 +258,8 @@ vos_ver_trim_tail(struct vos_tx *t, struct vos_ver_df *ver, uint64_t start, uint
 	rc = sums_keep(t, ver, &part);
 	if (rc != 0 || ver->kind != VOS_VER_NVME)
 		return rc;
-	blk_nr = blks(part_end(&old, &whole, &whole));
-	nr = blks(part_end(&old, &whole, &part));
+	blk_nr = vos_blocks_of(part_end(&old, &whole, &whole));
+	nr = vos_blocks_of(part_end(&old, &whole, &part));
 	return blocks_free(t, ver->addr + nr, blk_nr - nr);
 }
 

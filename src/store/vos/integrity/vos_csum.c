@@ -213,9 +213,8 @@ vos_span_get(struct heap *heap, const struct vos_ver_df *ver, uint64_t start, ui
 
 /* --- reports ---------------------------------------------------------------------------------- */
 
-/* A key for a log line: what cannot be printed as \xNN, cut off where it is long. */
-static const char *
-key_text(const daos_key_t *key, char *text, size_t max)
+const char *
+vos_key_text(const daos_key_t *key, char *text, size_t max)
 {
 	const uint8_t *p = key->iov_buf;
 	size_t i, n = 0;
@@ -262,8 +261,9 @@ vos_csum_report(struct vos_cont *cont, const struct vos_csum_event *ev)
 		"akey %s %s epoch %#llx%s",
 		pool->name, wrong, found[ev->found], uuid, (unsigned long long)ev->oid.id.hi,
 		(unsigned long long)ev->oid.id.lo, ev->oid.shard,
-		key_text(&ev->dkey, dkey, sizeof(dkey)), key_text(&ev->akey, akey, sizeof(akey)),
-		what, (unsigned long long)ev->epoch, where);
+		vos_key_text(&ev->dkey, dkey, sizeof(dkey)),
+		vos_key_text(&ev->akey, akey, sizeof(akey)), what, (unsigned long long)ev->epoch,
+		where);
 	if (pool->csum_fn != NULL)
 		pool->csum_fn(&full, pool->csum_arg);
 }

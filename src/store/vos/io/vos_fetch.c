@@ -77,19 +77,12 @@ fetch_alloc(struct vos_cont *cont)
 }
 
 static void
-free_if_own(void *p, const void *inl)
-{
-	if (p != inl)
-		free(p);
-}
-
-static void
 views_put(struct vos_fetch *f)
 {
 	uint32_t i;
 
 	for (i = 0; i < f->view_nr; i++) {
-		free_if_own(f->views[i].own, NULL);
+		vos_free_if_own(f->views[i].own, NULL);
 		data_view_put(&f->views[i].view);
 	}
 	f->view_nr = 0;
@@ -101,15 +94,15 @@ views_put(struct vos_fetch *f)
 static void
 lists_reset(struct vos_fetch *f)
 {
-	free_if_own(f->iods, f->iod_inl);
-	free_if_own(f->pieces, f->piece_inl);
-	free_if_own(f->views, f->view_inl);
-	free_if_own(f->iovs, f->iov_inl);
-	free_if_own(f->buf, f->buf_inl);
-	free_if_own(f->checks, f->check_inl);
-	free_if_own(f->sums, f->sums_inl);
-	free_if_own(f->reuse, f->reuse_inl);
-	free_if_own(f->out, f->out_inl);
+	vos_free_if_own(f->iods, f->iod_inl);
+	vos_free_if_own(f->pieces, f->piece_inl);
+	vos_free_if_own(f->views, f->view_inl);
+	vos_free_if_own(f->iovs, f->iov_inl);
+	vos_free_if_own(f->buf, f->buf_inl);
+	vos_free_if_own(f->checks, f->check_inl);
+	vos_free_if_own(f->sums, f->sums_inl);
+	vos_free_if_own(f->reuse, f->reuse_inl);
+	vos_free_if_own(f->out, f->out_inl);
 	free(f->recxs);
 	lists_init(f);
 }

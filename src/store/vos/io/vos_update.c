@@ -62,13 +62,6 @@ vos_update_alloc(struct vos_cont *cont)
 	return up;
 }
 
-static void
-free_if_own(void *p, const void *inl)
-{
-	if (p != inl)
-		free(p);
-}
-
 void
 vos_update_release(struct vos_update *up)
 {
@@ -88,13 +81,13 @@ vos_update_release(struct vos_update *up)
 			space_cancel(pool->space, &piece->ext[j]);
 	}
 	heap_unreserve(pool->heap, &up->resv);
-	free_if_own(up->iods, up->iod_inl);
-	free_if_own(up->pieces, up->piece_inl);
-	free_if_own(up->exts, up->ext_inl);
-	free_if_own(up->views, up->view_inl);
-	free_if_own(up->iovs, up->iov_inl);
-	free_if_own(up->buf, up->buf_inl);
-	free_if_own(up->sums, up->sums_inl);
+	vos_free_if_own(up->iods, up->iod_inl);
+	vos_free_if_own(up->pieces, up->piece_inl);
+	vos_free_if_own(up->exts, up->ext_inl);
+	vos_free_if_own(up->views, up->view_inl);
+	vos_free_if_own(up->iovs, up->iov_inl);
+	vos_free_if_own(up->buf, up->buf_inl);
+	vos_free_if_own(up->sums, up->sums_inl);
 	free(up->own_iods);
 	vos_cont_close(up->cont);
 	if (pool->update_free_nr < UPDATE_FREE_MAX) {
@@ -181,17 +174,11 @@ ext_add(struct vos_update *up, uint64_t blk_nr, uint32_t flags, bool last, uint3
 	return 0;
 }
 
-static uint64_t
-blocks_of(uint64_t bytes)
-{
-	return (bytes + SPACE_BLOCK - 1) / SPACE_BLOCK;
-}
-
 /* A single value in the NVMe tier: as few runs of blocks as free space allows. */
 static int co_fn
 single_reserve(struct vos_update *up, uint64_t bytes)
 {
-	uint64_t left = blocks_of(bytes);
+	uint64_t left = vos_blocks_of(bytes);
 	uint32_t got;
 	int rc;
 
@@ -246,7 +233,7 @@ extent_reserve(struct vos_update *up, uint64_t idx, uint64_t nr, uint64_t rec_si
 		if (rc != 0)
 			return rc;
 		for (;;) {
-			uint64_t blks = blocks_of(n * rec_size);
+			uint64_t blks = vos_blocks_of(n * rec_size);
 			bool last = n == 1 || blks == 1;
 
 			rc = ext_add(up, blks, SPACE_CONTIG, last, &got);

@@ -55,8 +55,8 @@ vos_update_has_conditions(const struct vos_io *io)
 	return false;
 }
 
-static int
-conditions(struct vos_tx *t, struct vos_update *up)
+int
+vos_update_conditions(struct vos_tx *t, struct vos_update *up)
 {
 	const struct vos_io *io = &up->io;
 	enum btree_kind akind = vos_akey_kind(io->oid.id);
@@ -113,12 +113,6 @@ conditions(struct vos_tx *t, struct vos_update *up)
 	return 0;
 }
 
-int
-vos_update_conditions(struct vos_tx *t, struct vos_update *up)
-{
-	return conditions(t, up);
-}
-
 int co_fn
 vos_update_would(struct vos_update *up, const struct vos_order *order)
 {
@@ -135,7 +129,7 @@ vos_update_would(struct vos_update *up, const struct vos_order *order)
 		if (rc == 0)
 			rc = vos_order_ops(&t, &ops, order);
 		if (rc == 0)
-			rc = conditions(&t, up);
+			rc = vos_update_conditions(&t, up);
 	} while (heap_retry(heap, &rc));
 	/* a refusal tells of what was seen */
 	if (rc != 0)
@@ -256,7 +250,7 @@ index_update(struct vos_tx *t, struct vos_update *up, bool check)
 		up->pieces[i].published = false;
 	t->hold = iod_hold(up, 0);
 	if (check)
-		rc = conditions(t, up);
+		rc = vos_update_conditions(t, up);
 	if (rc == 0)
 		rc = path_find(up, &path.obj, &path.dkey);
 	if (rc == 0)

@@ -54,7 +54,7 @@ sides_open(struct move *m)
 	if (!url_parse(dst, &m->dst.t) || m->dst.t.cont[0] != '\0')
 		return cli_fail(m->cli, -DER_INVAL,
 				"--dst must be daos://POOL; the containers keep their labels");
-	rc = target_connect(m->cli, &m->dst.t, DAOS_PC_RW, 0);
+	rc = target_connect(m->cli, &m->dst.t, DAOS_PC_RW);
 	if (rc == 0)
 		rc = pools_fetch(m->cli, &m->pools, &m->pool_nr);
 	if (rc == 0)

@@ -19,14 +19,6 @@ call_begin(struct remote_call *c, const struct source_handle *h)
 }
 
 static int
-call_end(struct remote_call *c, int rc)
-{
-	const struct remote *r = c->remote;
-
-	return remote_der(r, remote_call_end(c, rc));
-}
-
-static int
 value_read(const struct source_handle *value, uint8_t *buf, uint64_t len)
 {
 	int rc = 0;
@@ -39,7 +31,7 @@ value_read(const struct source_handle *value, uint8_t *buf, uint64_t len)
 		rc = remote_call(&c, MOVE_READ);
 		if (rc == 0)
 			codec_rd_bytes(&c.reply, buf + off, MIN(WIRE_DATA_MAX, len - off));
-		rc = call_end(&c, rc);
+		rc = remote_call_end_der(&c, rc);
 	}
 	return rc;
 }
@@ -57,7 +49,7 @@ call_value(struct remote_call *c, uint32_t op, d_iov_t *ret)
 		value.id = codec_rd_u64(&c->reply);
 	else if (rc == 0 && buf != NULL)
 		codec_rd_bytes(&c->reply, buf, len);
-	rc = call_end(c, rc == 0 && buf == NULL ? ENOMEM : rc);
+	rc = remote_call_end_der(c, rc == 0 && buf == NULL ? ENOMEM : rc);
 	if (rc == 0 && len > WIRE_DATA_MAX)
 		rc = value_read(&value, buf, len);
 	if (value.id != 0)
@@ -116,7 +108,7 @@ source_query(const struct source_handle *cont, struct source_info *ret)
 		ret->handle_nr = codec_rd_u32(&c.reply);
 		ret->opened_hlc = codec_rd_u64(&c.reply);
 	}
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 static struct daos_acl *
@@ -193,7 +185,7 @@ source_props(const struct source_handle *cont, const uint32_t *types, uint32_t t
 		codec_rd_ref(&c.reply, sizeof(uint32_t) + sizeof(uint64_t));
 	while (rc == 0 && props->dpp_nr < WIRE_PROPS_MAX && codec_rd_left(&c.reply) > 0)
 		prop_read(&c.reply, &props->dpp_entries[props->dpp_nr++]);
-	rc = call_end(&c, rc);
+	rc = remote_call_end_der(&c, rc);
 	if (rc == 0)
 		*ret = props;
 	else
@@ -220,7 +212,7 @@ source_defaults(const struct source_handle *cont, dfs_attr_t *ret, struct fs_lay
 						.chunk_bytes = ret->da_chunk_size};
 		ret_usual->default_oclass = codec_rd_u32(&c.reply);
 	}
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 /* name NULL: the list of names. The cookie is the address of a struct source_handle. */
@@ -281,7 +273,7 @@ source_snapshot_create(const struct source_handle *cont, bool indexed, daos_epoc
 	rc = remote_call(&c, MOVE_SNAPSHOT_INDEXED);
 	if (rc == 0)
 		*ret_epoch = codec_rd_u64(&c.reply);
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 int
@@ -292,7 +284,7 @@ source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch)
 
 	call_begin(&c, cont);
 	codec_wr_u64(&c.args, epoch);
-	rc = call_end(&c, remote_call(&c, MOVE_INDEX_DESTROY));
+	rc = remote_call_end_der(&c, remote_call(&c, MOVE_INDEX_DESTROY));
 	return rc != 0 && rc != -DER_NONEXIST
 		   ? rc
 		   : remote_snapshot_destroy(cont->remote, cont->id, epoch);
@@ -312,7 +304,7 @@ source_object_is_internal(const struct fs *mount, daos_obj_id_t oid, bool *ret_i
 	rc = remote_call(&c, MOVE_IS_INTERNAL);
 	if (rc == 0)
 		*ret_is = codec_rd_bool(&c.reply);
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 static void
@@ -356,7 +348,7 @@ objects_list(const struct objects_source *s, daos_obj_id_t *oids, uint32_t *nr,
 		oids[i].lo = codec_rd_u64(&c.reply);
 		oids[i].hi = codec_rd_u64(&c.reply);
 	}
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 static int
@@ -381,7 +373,7 @@ keys_list(const struct source_object *obj, daos_key_t *dkey, uint32_t *nr, daos_
 		kds[i].kd_key_len = codec_rd_varint_max(&c.reply, buf->iov_buf_len - at);
 		codec_rd_bytes(&c.reply, (char *)buf->iov_buf + at, kds[i].kd_key_len);
 	}
-	rc = call_end(&c, rc);
+	rc = remote_call_end_der(&c, rc);
 	return rc != 0 || needed == 0 ? rc : needed <= WIRE_DATA_MAX ? -DER_KEY2BIG : -DER_OVERFLOW;
 }
 
@@ -399,7 +391,7 @@ extents_list(const struct source_object *obj, daos_key_t *dkey, daos_iod_t *iod,
 		anchor_read(&c.reply, anchor);
 		move_rd_extents(&c.reply, iod);
 	}
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 static int
@@ -414,7 +406,7 @@ fetch(const struct source_object *obj, daos_key_t *dkey, daos_iod_t *iod, void *
 		rc = remote_call(&c, MOVE_SIZE);
 		if (rc == 0)
 			iod->iod_size = codec_rd_u64(&c.reply);
-		return call_end(&c, rc);
+		return remote_call_end_der(&c, rc);
 	}
 	move_wr_extents(&c.args, iod);
 	rc = call_value(&c, MOVE_FETCH, &value);

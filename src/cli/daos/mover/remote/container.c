@@ -13,8 +13,8 @@ remote_der(const struct remote *r, int rc)
 	return rc <= 0 ? rc : remote_trouble(r) != NULL ? -DER_UNREACH : daos_errno2der(rc);
 }
 
-static int
-call_end(struct remote_call *c, int rc)
+int
+remote_call_end_der(struct remote_call *c, int rc)
 {
 	const struct remote *r = c->remote;
 
@@ -33,7 +33,7 @@ remote_pool_open(struct remote *r, const char *name, unsigned flags, uint64_t *r
 	rc = remote_call(&c, WIRE_POOL_OPEN);
 	if (rc == 0)
 		*ret_pool = codec_rd_u64(&c.reply);
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 int
@@ -52,7 +52,7 @@ remote_cont_open(struct remote *r, uint64_t pool, const char *name, unsigned fla
 		*ret_cont = codec_rd_u64(&c.reply);
 		codec_rd_uuid(&c.reply, ret_uuid);
 	}
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 int
@@ -62,7 +62,7 @@ remote_release(struct remote *r, uint64_t handle)
 
 	remote_call_init(&c, r);
 	codec_wr_u64(&c.args, handle);
-	return call_end(&c, remote_call(&c, WIRE_RELEASE));
+	return remote_call_end_der(&c, remote_call(&c, WIRE_RELEASE));
 }
 
 int
@@ -85,7 +85,7 @@ remote_snapshots(struct remote *r, uint64_t cont, struct dfs_snapshot **ret, uin
 		v[i].epoch = codec_rd_u64(&c.reply);
 		codec_rd_str(&c.reply, v[i].name, sizeof(v[i].name));
 	}
-	rc = call_end(&c, rc);
+	rc = remote_call_end_der(&c, rc);
 	if (rc != 0) {
 		free(v);
 		return rc;
@@ -107,7 +107,7 @@ remote_snapshot_create(struct remote *r, uint64_t cont, const char *name, daos_e
 	rc = remote_call(&c, WIRE_SNAPSHOT_CREATE);
 	if (rc == 0)
 		*ret_epoch = codec_rd_u64(&c.reply);
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 int
@@ -118,7 +118,7 @@ remote_snapshot_destroy(struct remote *r, uint64_t cont, daos_epoch_t epoch)
 	remote_call_init(&c, r);
 	codec_wr_u64(&c.args, cont);
 	codec_wr_u64(&c.args, epoch);
-	return call_end(&c, remote_call(&c, WIRE_SNAPSHOT_DESTROY));
+	return remote_call_end_der(&c, remote_call(&c, WIRE_SNAPSHOT_DESTROY));
 }
 
 int
@@ -135,7 +135,7 @@ remote_claim(struct remote *r, uint64_t cont, const struct claim *claim, char na
 	rc = remote_call(&c, WIRE_CLAIM);
 	if (rc == 0)
 		codec_rd_str(&c.reply, name, LOCK_NAME_SIZE);
-	return call_end(&c, rc);
+	return remote_call_end_der(&c, rc);
 }
 
 int
@@ -146,5 +146,5 @@ remote_claim_release(struct remote *r, uint64_t cont, const char *name)
 	remote_call_init(&c, r);
 	codec_wr_u64(&c.args, cont);
 	codec_wr_str(&c.args, name);
-	return call_end(&c, remote_call(&c, WIRE_CLAIM_RELEASE));
+	return remote_call_end_der(&c, remote_call(&c, WIRE_CLAIM_RELEASE));
 }

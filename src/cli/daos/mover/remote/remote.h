@@ -81,6 +81,7 @@ void remote_release_later(struct remote *r, uint64_t handle);
 
 /* Convert the result of remote_call_end() to such a code. */
 int remote_der(const struct remote *r, int rc);
+int remote_call_end_der(struct remote_call *c, int rc); /* does both */
 int remote_pool_open(struct remote *r, const char *name, unsigned flags, uint64_t *ret_pool);
 int remote_cont_open(struct remote *r, uint64_t pool, const char *name, unsigned flags,
 		     uint64_t *ret_cont, uuid_t ret_uuid);
