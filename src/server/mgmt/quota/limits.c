@@ -11,6 +11,7 @@
 #include "base/usage.h"
 #include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/prop.h"
 
 static int
 limit_cmp(const struct st_limit *l, uint32_t kind, uint32_t project, const char *name)
