@@ -971,9 +971,9 @@ refused_keeps_time(uint64_t seed)
 static void
 refused_leaves_time(uint64_t seed)
 {
-	static uint8_t bytes[256 << 10];
-	struct site *s = site_open(seed, HOST_PLAIN, 16 << 20);
-	d_iov_t iov = {bytes, sizeof(bytes), seed % 2 != 0 ? 100 : sizeof(bytes)};
+	static uint8_t bytes[14 * MIB]; /* no target has room for its part */
+	struct site *s = site_open(seed, HOST_PLAIN, 4 * MIB);
+	d_iov_t iov = {bytes, sizeof(bytes), seed % 2 != 0 ? 100 : 100000};
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
 	struct stat st = {.st_mtim.tv_sec = 1866};
 	dfs_t *dfs = s->writer.host.dfs;
@@ -981,24 +981,19 @@ refused_leaves_time(uint64_t seed)
 
 	process_use(&s->writer.host.process);
 	OK(dfs_open(dfs, NULL, "f", S_IFREG | 0644, O_RDWR | O_CREAT,
-		    seed % 4 < 2 ? OC_EC_2P1G1 : OC_RP_2G1, 0, NULL, &obj));
+		    seed % 4 < 2 ? OC_EC_2P1G1 : OC_RP_2G1, 16 * MIB, NULL, &obj));
 	OK(dfs_write(dfs, obj, &sgl, 0, NULL));
 	OK(dfs_osetattr(dfs, obj, &st, DFS_SET_ATTR_MTIME));
 	OK(dfs_release(obj));
-	for (int i = 0; i < 3; i++) {
-		mem_disk_thin(s->sc.nodes[i].disk);
-		mem_disk_break(s->sc.nodes[i].disk, ".data", -DER_NOSPACE);
-	}
 	iov.iov_len = sizeof(bytes);
 	for (int i = 0; i < 3; i++) {
 		OK(dfs_open(dfs, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj));
-		SC_CHECK(dfs_write(dfs, obj, &sgl, sizeof(bytes), NULL) == ENOSPC);
+		SC_CHECK(dfs_write(dfs, obj, &sgl, 0, NULL) == ENOSPC);
 		OK(dfs_release(obj));
 		OK(dfs_stat(dfs, NULL, "f", &st));
 		SC_CHECK(st.st_mtim.tv_sec == 1866);
 	}
-	for (int i = 0; i < 3; i++)
-		mem_disk_break(s->sc.nodes[i].disk, NULL, 0);
+	iov.iov_len = 1;
 	OK(dfs_open(dfs, NULL, "f", S_IFREG, O_RDWR, 0, 0, NULL, &obj));
 	OK(dfs_write(dfs, obj, &sgl, 0, NULL));
 	OK(dfs_release(obj));
