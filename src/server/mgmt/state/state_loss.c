@@ -65,6 +65,16 @@ is_in(const void *arg, const struct st_target *t)
 	return t->role == TGT_ROLE_IN && !t->entering;
 }
 
+/* A recalled former owner only replaces a member, so it fills no vacancy of a narrow pool. Release
+ * 7 counts it, and all replicas must decide alike. */
+static bool
+adds_member(const void *arg, const struct st_target *t)
+{
+	const struct state *st = arg;
+
+	return is_in(NULL, t) && (t->recalled == 0 || (st->features & FEAT_LEVEL_8) == 0);
+}
+
 /* Return how many more failures a group with this rd_fac tolerates, if the last rebuild has given
  * it as many members as there are fault domains. */
 static uint32_t
@@ -72,7 +82,8 @@ margin_of(const struct state *st, const struct st_pool *pool, uint32_t fac, bool
 {
 	uint32_t width = pool->move.width;
 
-	return oclass_margin(fac, width, domains_with(st, pool, rank_level, is_in, NULL, width));
+	return oclass_margin(fac, width,
+			     domains_with(st, pool, rank_level, adds_member, st, width));
 }
 
 bool
