@@ -129,6 +129,7 @@ struct sc {
 	struct client *in_use;            /* by the test, between turns of programs */
 	struct xs *running;               /* whose turn it is; NULL: the test's */
 	uint32_t starved, starved_one_in; /* sc_starve() */
+	bool has_lost_values;  /* of deleted files, which stores_verify() then does not read */
 	uint32_t more_cont_nr; /* that stores_verify() expects beside the workload's container */
 };
 

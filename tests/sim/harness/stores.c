@@ -531,8 +531,9 @@ look_at(struct sc *sc, struct look *l, struct dev_dir *dir, uint32_t node, uint3
 	snprintf(name, sizeof(name), "%s.%u", l->pool, target);
 	rc = vos_pool_open(dir, sc->admin_xs, &conf, &pool);
 	if (rc == 0 && node != l->spoilt)
-		rc = node == l->without_values ? vos_pool_verify(pool)
-					       : vos_inspect_verify(pool, &counts);
+		rc = node == l->without_values || sc->has_lost_values
+			 ? vos_pool_verify(pool)
+			 : vos_inspect_verify(pool, &counts);
 	if (rc != 0) {
 		snprintf(text, sizeof(text), "engine %u, target %u: its store is not in order",
 			 node, target);

@@ -15,6 +15,7 @@
 #include "client/dfs/check/check.h"
 #include "client/dfs/find/find.h"
 #include "mixed.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 enum { RECORD_MAX = 400, PATH_BYTES = 160, VICTIM_MAX = 3, REPORTED_MS = 1500 };
@@ -241,6 +242,21 @@ struct victim {
 	struct mem_disk *copy;
 };
 
+static bool
+has_replica(struct sc *sc, uint32_t node)
+{
+	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
+	Mgmt__SystemQueryRep *rep;
+	bool has = false;
+
+	SC_RC(sc_call(sc, OPC_MS_SYSTEM_QUERY, &req.base, NULL, &mgmt__system_query_rep__descriptor,
+		      &rep, PATIENCE_S * SC_SEC));
+	for (size_t i = 0; i < rep->n_replica_ranks; i++)
+		has |= rep->replica_ranks[i] == sc->nodes[node].rank;
+	mgmt__system_query_rep__free_unpacked(rep, NULL);
+	return has;
+}
+
 /* Only `daos_server ms recover` gets past a lost majority of the service, so a victim among three
  * is one without a replica. At most rd_fac stay away, or nobody could write. */
 static void
@@ -248,7 +264,7 @@ victims_draw(struct mixed *mx, struct victim *victims, uint32_t nr)
 {
 	static const enum fate fates[] = {FATE_AWAY, FATE_AWAY, FATE_REVERTED, FATE_REVERTED,
 					  FATE_WIPED};
-	const struct sc *sc = &mx->st.sc;
+	struct sc *sc = &mx->st.sc;
 	uint32_t taken = 0;
 
 	for (uint32_t i = 0, tries = 0; i < nr; tries++) {
@@ -256,7 +272,7 @@ victims_draw(struct mixed *mx, struct victim *victims, uint32_t nr)
 
 		SC_CHECK(tries < 1000);
 		if ((taken >> node & 1) != 0 ||
-		    (i == 0 && nr == VICTIM_MAX && sc->nodes[node].engine->mgmt != NULL))
+		    (i == 0 && nr == VICTIM_MAX && has_replica(sc, node)))
 			continue;
 		taken |= 1u << node;
 		victims[i] = (struct victim){
@@ -476,6 +492,7 @@ beyond_run(struct mixed *mx)
 	probes_destroy(mx);
 	if (mx->has_lost_data) {
 		took_effect(mx, WITH_BEYOND);
+		mx->st.sc.has_lost_values = true;
 		repair(mx, old);
 	}
 	repaired = tree_read(mx, 0);

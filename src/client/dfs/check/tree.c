@@ -5,7 +5,6 @@
 
 #include <daos/common.h>
 
-#include "base/code_probe.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/check/checker.h"
 
@@ -148,7 +147,6 @@ file_visit(struct walk *w, const struct dfs_found *f)
 	if (rc == 0 && !S_ISLNK(e.mode))
 		rc = file_examine(w, f, &e, &state);
 	++*(S_ISLNK(e.mode) ? &w->n.link_nr : &w->n.file_nr);
-	CODE_PROBE("adopted-array-damaged", rc == EIO && !is_link && e.flags != f->entry->flags);
 	if (rc == EIO && unlinks) /* older_entry_check() may have stored a new entry */
 		return file_unlink(w, f, is_link ? f->entry : &e);
 	inode_mark(w, &e);
