@@ -3,8 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests user_directories owner_quota quota_input df_of_full_metadata handles_listed rollback_under_quota usage_shown usage_survives \
-	rebuilt_data_counts_once
+full_tests user_directories shared_at_the_limit users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
+	rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
 
 setup() {
 	qs --ranks 4 --size 1GiB --no-copy
@@ -34,6 +34,7 @@ user_directories() {
 	mine() { as_user bash -euc "cd '$home1/scratch'; $1"; }
 	others() { as_other_user bash -euc "cd '$home1/scratch'; $1"; }
 	flood='for i in $(seq 100); do dd if=/dev/zero of=$0$i bs=$1 count=1 conv=fsync status=none; done'
+	is_freed() { [ "$(row user "$user1@" bytes)" -lt $((1 << 20)) ]; }
 	is_full() { mine "! dd if=/dev/zero of=$1 bs=1M count=1 conv=fsync" 2>&1 | grep 'Disk quota exceeded'; }
 	chmod 755 "$home1"
 	mkdir "$home1/scratch"
@@ -60,6 +61,7 @@ user_directories() {
 		eventually mine '[ "$(df --output=pcent . | tail -n 1)" = 100% ]'
 		others "[ \$(df -B1 --output=size . | tail -n 1) = $limit ] && [ \$(df -B1 --output=used . | tail -n 1) -lt $limit ]"
 		mine "rm $i[0-9]*"
+		eventually is_freed # or the next round could be refused for these files
 		eventually mine 'dd if=/dev/zero of=a/more bs=1M count=1 conv=fsync && rm a/more'
 	done
 	write "$home1/scratch/roots" 30 # the default does not limit the whole container
@@ -78,6 +80,56 @@ user_directories() {
 	unmount "$home1/scratch"
 	dmg pool set-quota tank --default --size none
 	daos container destroy tank scratch
+}
+
+share_begin() { # share_begin CONTAINER: a shared container with a default quota, mounted at $home1/CONTAINER
+	need_users
+	chmod 755 "$home1"
+	mkdir "$home1/$1"
+	daos container create --type=POSIX --properties=user_directories:on tank "$1"
+	daos filesystem chmod tank "$1" --dfs-path=/ --mode=1777
+	dfuse -m "$home1/$1" --pool tank --cont "$1" --multi-user
+	dmg pool set-quota tank --default --size 20MiB --files 20
+}
+share_end() {
+	unmount "$home1/$1"
+	dmg pool set-quota tank --default --size none --files none
+	daos container destroy --force tank "$1"
+}
+
+shared_at_the_limit() {
+	mine() { as_user bash -euc "cd '$home1/full'; $1"; }
+	share_begin full
+	write "$home1/full/roots" 30 # before any user has created something
+	over_quota mine 'mkdir a; for i in $(seq 40); do echo $i | dd of=a/$i conv=fsync status=none; done'
+	mine 'for i in $(seq 10); do dd if=/dev/zero of=a/$i bs=100k seek=1 count=1 conv=fsync,notrunc status=none; done'
+	over_quota mine 'dd if=/dev/zero of=a/1 bs=1M count=100 conv=fsync'
+	mine 'for i in $(seq 11 20); do mv a/$i $i; [ "$(cat $i)" = $i ]; done'
+	share_end full
+}
+
+users_of_a_gateway() {
+	local gateway
+	put() { # put KEY MIB
+		head -c "$2M" /dev/zero >"$work/upload"
+		curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+			--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -T "$work/upload" "http://127.0.0.1:$((port + 1))/bucket/$1"
+	}
+	command -v curl || skip "curl is not installed"
+	share_begin bucket
+	allow_users tank
+	dmg pool update-acl tank -e "A::$user3@:rc"
+	daos container update-acl tank bucket -e "A::$user3@:rwta"
+	daos container update-acl tank bucket -e "A::$user2@:rwt"
+	eval "$(as_third_user daos s3 key create tank --buckets bucket --user "$user2")"
+	as_third_user sh -c 'echo $$ >"$HOME/pid"; exec daos_s3 start --pool tank --listen "$0"' "127.0.0.1:$((port + 1))" &
+	gateway=$!
+	eventually omits Error put first 5
+	[ "$(row user "$user2@" bytes)" -ge $((5 << 20)) ]
+	says QuotaExceeded put second 100
+	kill "$(<"$home3/pid")"
+	wait "$gateway" || true
+	share_end bucket
 }
 
 container_quota() {

@@ -265,12 +265,13 @@ promote_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 		more.to = rg.rg_len = e.body_len;
 		more.cut = true;
 		d_iov_set(&iov, p->body, e.body_len);
-		if (e.body_len > 0)
-			rc = daos_der2errno(daos_array_write(p->array, th, &iod, &sgl, NULL));
 		entry_promote(&e);
 		entry_advance(&e);
-		if (rc == 0)
-			rc = entry_insert(place.slot, th, &e, &more);
+		/* The entry comes first, so that its leader coordinates. Any other target would
+		 * take it for a new name, and refuse it at a quota. */
+		rc = entry_insert(place.slot, th, &e, &more);
+		if (rc == 0 && rg.rg_len > 0)
+			rc = daos_der2errno(daos_array_write(p->array, th, &iod, &sgl, NULL));
 	}
 	place_put(dfs, &place);
 	return rc;

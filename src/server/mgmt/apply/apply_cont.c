@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "proto/undelete.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_cost.h"
@@ -352,7 +353,8 @@ apply_cont_prop_set(struct ap *a)
 	rc = ap_props_set(&cont->props, req);
 	if (rc == 0 && cont->pool->limits.nr > 0 &&
 	    (prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER) != NULL ||
-	     prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL))
+	     prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL ||
+	     prop_find(req->props, req->n_props, PROP_CO_USER_DIRECTORIES) != NULL))
 		limits_changed(a->st, cont->pool);
 	if (rc == 0 && a->cmd->revoke)
 		cont->revoked_at = ++a->st->sys_version;

@@ -88,7 +88,7 @@ cont_counts_for_owner(const struct st_cont *cont)
 	for (uint32_t i = cont->limits.nr; i-- > 0;)
 		if (cont->limits.v[i].user != NULL)
 			return false;
-	return true;
+	return prop_num(&cont->props, PROP_CO_USER_DIRECTORIES, 0) == 0;
 }
 
 /* NULL: there is no memory. user may be empty. */

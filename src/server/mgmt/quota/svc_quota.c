@@ -116,8 +116,9 @@ set_commit(struct mgmt *mgmt, struct ms_req *req, const struct st_pool *pool,
 	return rc;
 }
 
-/* Reply with the number of a user's own project, and create it if necessary. Only root's handle may
- * name another user. The owner gets none, because the whole container counts for the owner. */
+/* Reply with the number of a user's own project, and create it if necessary. Root may name another
+ * user, and so may a handle with the right that an S3 gateway needs to act for users. The owner
+ * gets no project, because the whole container counts for the owner. */
 static int co_fn
 user_project_get(struct mgmt *mgmt, struct ms_req *req, Quota__SetRep *rep)
 {
@@ -132,7 +133,9 @@ user_project_get(struct mgmt *mgmt, struct ms_req *req, Quota__SetRep *rep)
 		return -DER_NO_HDL;
 	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0)
 		return -DER_NO_PERM;
-	own.user = strcmp(h->up->user, "root@") == 0 ? msg->user : h->up->user;
+	own.user = strcmp(h->up->user, "root@") == 0 || (h->rights & DAOS_ACL_PERM_GET_ACL) != 0
+		       ? msg->user
+		       : h->up->user;
 	if (!principal_is_valid(own.user))
 		return -DER_INVAL;
 	owner = prop_chars(&h->cont->props, DAOS_PROP_CO_OWNER, &len);

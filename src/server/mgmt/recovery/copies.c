@@ -51,6 +51,7 @@ changes_image(uint32_t kind)
 	case MS_CMD_CONT_WIDE:
 	case MS_CMD_HISTORY_ADD:
 	case MS_CMD_KEYS_SET:
+	case MS_CMD_QUOTA_SET:
 	case MS_CMD_CONT_PROP_SET:
 	case MS_CMD_CONT_ATTR_SET:
 	case MS_CMD_CONT_ATTR_DEL:
