@@ -42,6 +42,7 @@ revoked_node() {
 	not flock -n "$mnt/lock" true
 	dmg system revoke-key one
 	not at one daos pool query tank
+	eventually fails_with 'refuse the key' at one daos pool query tank
 	fails_with 'endpoint shutdown' can_write one # it does not wait for an agent that is refused
 	flock -w 30 "$mnt/lock" true
 	exec {lock}>&-
@@ -88,6 +89,12 @@ listed_nodes() {
 	state_is two valid
 	can_write two
 	mv -T "$certs/away" "$certs/clients"
+	: >"$certs/clients/agent-two.crt"
+	reload
+	eventually grep -q 'agent-two.crt is no readable certificate' "$work/sys/log/daos_server.log"
+	sleep 3
+	state_is two valid
+	can_write two
 	rm "$certs/clients/agent-two.crt"
 	reload
 	within 30 state_is two suspended

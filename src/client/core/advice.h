@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <daos_errno.h>
+#include <daos_mgmt.h>
 
 /* To be appended to the error; "" = nothing. */
 static inline const char *
@@ -48,6 +49,17 @@ advice_user(void)
 	return user != NULL ? user->pw_name : "USER";
 }
 
+static inline bool
+advice_agent_is_refused(void)
+{
+	struct daos_sys_info *info;
+	const int rc = daos_mgmt_get_sys_info(NULL, &info);
+
+	if (rc == 0)
+		daos_mgmt_put_sys_info(info);
+	return rc == -DER_NO_PERM;
+}
+
 /* Likewise for a failed connection to a pool. Returns text. */
 static inline const char *
 pool_advice(int der, const char *pool, bool write, char text[ADVICE_LEN])
@@ -59,6 +71,10 @@ pool_advice(int der, const char *pool, bool write, char text[ADVICE_LEN])
 		snprintf(text, ADVICE_LEN,
 			 "; there is no pool \"%s\"; `daos pool list` shows those that you may use",
 			 pool);
+	else if (user != NULL && advice_agent_is_refused())
+		snprintf(
+		    text, ADVICE_LEN,
+		    "; the servers refuse the key of this node's daos_agent, whose log says why");
 	else if (user != NULL)
 		snprintf(
 		    text, ADVICE_LEN,

@@ -14,6 +14,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -81,7 +82,12 @@ dir_read_locked(struct admission *a, const char *dir_path)
 			id_text(cert_key_id(sk_X509_value(certs, 0), name), id);
 			json_object_set_new(a->listed, id, json_string(name));
 		}
-		a->complete &= rc != -DER_NO_PERM;
+		/* A certificate that is half copied, or whose link leads nowhere, has not left. */
+		if (rc == -DER_NO_PERM ||
+		    (rc != 0 && fnmatch("*.crt", e->d_name, FNM_PERIOD) == 0)) {
+			log_every(QUIET_MS, LOG_LVL_WARN, "%s is no readable certificate", path);
+			a->complete = false;
+		}
 		certs_free(certs);
 	}
 	a->complete &= json_object_size(a->listed) > 0;

@@ -113,6 +113,16 @@ handles_count(const struct state *st, uint32_t serial)
 	return nr;
 }
 
+/* Just after an upgrade, nobody knows yet which key has opened a handle. */
+static void co_fn
+serials_await(struct mgmt *mgmt)
+{
+	for (uint32_t ms = 0;
+	     ms < SERIALS_WAIT_MS && !mgmt->stopping && handles_count(mgmt->st, 0) > 0;
+	     ms += POLL_MS)
+		co_sleep_ns(POLL_MS * 1000000ull);
+}
+
 static int
 users_fill(struct mgmt *mgmt, struct ms_req *req, uint32_t serial, Mgmt__KeysRep *rep)
 {
@@ -145,6 +155,8 @@ svc_keys_list(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	if (msg->n_keys == 0)
 		return page_fill(mgmt->st, req, msg->after, rep);
+	if ((msg->keys[0]->id & KEY_ID_ADMIN) == 0)
+		serials_await(mgmt);
 	key = state_key(mgmt->st, msg->keys[0]->id);
 	return key != NULL ? users_fill(mgmt, req, key->serial, rep) : 0;
 }
@@ -209,10 +221,8 @@ svc_keys_set(struct mgmt *mgmt, struct ms_req *req)
 	if (changes_describe(mgmt->st, msg, &record)) {
 		if ((mgmt->st->features & FEAT_LEVEL_8) == 0)
 			return -DER_NOTSUPPORTED;
-		for (uint32_t ms = 0; ends && ms < SERIALS_WAIT_MS && !mgmt->stopping &&
-				      handles_count(mgmt->st, 0) > 0;
-		     ms += POLL_MS)
-			co_sleep_ns(POLL_MS * 1000000ull);
+		if (ends)
+			serials_await(mgmt);
 		rc = commit(mgmt, MS_CMD_KEYS_SET, &msg->base,
 			    msg->server[0] != '\0' ? &record : NULL);
 	}
