@@ -115,8 +115,7 @@ session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms
 	}
 	pthread_mutex_unlock(cont->lock);
 	client_hold_drop(cont->client, &hold);
-	if (rep != NULL)
-		mgmt__session_rep__free_unpacked(rep, NULL);
+	mgmt__session_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 
@@ -208,8 +207,7 @@ session_open(struct op *op, struct cont *cont, uint64_t kinds, uint64_t deadline
 	pthread_mutex_unlock(cont->lock);
 	if (rc != 0)
 		client_hold_drop(cont->client, &fresh.hold);
-	if (rep != NULL)
-		mgmt__session_rep__free_unpacked(rep, NULL);
+	mgmt__session_rep__free_unpacked(rep, NULL);
 	return rc == -DER_NONEXIST ? -DER_AGAIN : rc;
 }
 

@@ -356,8 +356,7 @@ hold_ask(const uuid_t handle, bool only_try, struct hold *hold)
 	if (!only_try && (err != 0 || rep->status != 0))
 		log_warn("the agent at %s does not watch a handle of this process: %s", path,
 			 err != 0 ? strerror(err) : rep->error);
-	if (rep != NULL)
-		agent__response__free_unpacked(rep, NULL);
+	agent__response__free_unpacked(rep, NULL);
 }
 
 static void

@@ -339,8 +339,7 @@ client_destroy(struct client *client)
 		net_close(client->other_nets[--client->other_net_nr]);
 	if (client->net_owned && client->net_fork_gen == fork_gen())
 		net_close(client->net);
-	if (client->info != NULL)
-		mgmt__attach_info_rep__free_unpacked(client->info, NULL);
+	mgmt__attach_info_rep__free_unpacked(client->info, NULL);
 	for (i = 0; i < client->uri_nr; i++)
 		free(client->uris[i]);
 	free(client->idle);
@@ -544,8 +543,7 @@ client_take_info_locked(struct client *client, Mgmt__AttachInfoRep *info)
 			rc = -DER_NOMEM;
 	}
 	if (rc == 0) {
-		if (client->info != NULL)
-			mgmt__attach_info_rep__free_unpacked(client->info, NULL);
+		mgmt__attach_info_rep__free_unpacked(client->info, NULL);
 		client->info = info;
 	}
 	return rc;
@@ -889,8 +887,7 @@ service_lost(struct ms_conn *ms, void *arg)
 		(void)encryption_take(client->net, info);
 	ms_conn_set_uris(ms, (const char *const *)client->uris, client->uri_nr);
 	pthread_mutex_unlock(&client->lock);
-	if (info != NULL)
-		mgmt__attach_info_rep__free_unpacked(info, NULL);
+	mgmt__attach_info_rep__free_unpacked(info, NULL);
 }
 
 int

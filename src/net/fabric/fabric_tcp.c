@@ -334,8 +334,7 @@ ep_free(struct tcp_ep *ep)
 
 	while ((end = list_first(&ep->ended, struct tcp_end, link)) != NULL) {
 		list_del(&end->link);
-		if (end->tx != NULL)
-			free(end->tx);
+		free(end->tx);
 	}
 	tcp_dead_free(ep);
 	list_free_tx(&ep->tx_small);

@@ -187,8 +187,7 @@ nic_append(struct agent *agent, const struct client *c, uint8_t **buf, size_t *l
 			*buf = more;
 		}
 	}
-	if (info != NULL)
-		mgmt__attach_info_rep__free_unpacked(info, NULL);
+	mgmt__attach_info_rep__free_unpacked(info, NULL);
 }
 
 static void

@@ -31,8 +31,7 @@ pool_levels_check(struct engine *e)
 		if ((rep->pools[i]->features & FEAT_LEVEL_7) == 0 &&
 		    rep->pools[i]->state != POOL_ST_DESTROYING)
 			rc = -DER_DF_INCOMPT;
-	if (rep != NULL)
-		mgmt__pool_list_rep__free_unpacked(rep, NULL);
+	mgmt__pool_list_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 

@@ -373,8 +373,7 @@ on_copy_due(struct rpc_in *in, void *arg)
 	Rec__CopyDueReq *req = rec__copy_due_req__unpack(NULL, in->body_len, in->body);
 
 	engine_reply_msg(in, req != NULL ? due_take(arg, req) : -DER_PROTO, NULL);
-	if (req != NULL)
-		rec__copy_due_req__free_unpacked(req, NULL);
+	rec__copy_due_req__free_unpacked(req, NULL);
 }
 
 /* --- life --- */

@@ -255,8 +255,7 @@ pool_create(struct rpc_in *in, void *arg)
 				  ERR_P(rc));
 	}
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__pool_create_req__free_unpacked(req, NULL);
+	eng__pool_create_req__free_unpacked(req, NULL);
 }
 
 static int co_fn
@@ -308,8 +307,7 @@ pool_destroy(struct rpc_in *in, void *arg)
 		log_note("pool destroyed: " ERR_F, ERR_P(rc));
 	}
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__pool_destroy_req__free_unpacked(req, NULL);
+	eng__pool_destroy_req__free_unpacked(req, NULL);
 }
 
 /* --- giving space back --- */
@@ -474,8 +472,7 @@ pool_resize(struct rpc_in *in, void *arg)
 		rc = pool_resize_to(arg, want, req->only_reserve, in->deadline_ns);
 	}
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__pool_resize_req__free_unpacked(req, NULL);
+	eng__pool_resize_req__free_unpacked(req, NULL);
 }
 
 struct late_growth {
@@ -640,8 +637,7 @@ pool_query(struct rpc_in *in, void *arg)
 		rc = pool_query_run(e, in, req);
 	if (rc != 0)
 		engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__pool_query_req__free_unpacked(req, NULL);
+	eng__pool_query_req__free_unpacked(req, NULL);
 }
 
 /* --- containers --- */
@@ -683,8 +679,7 @@ cont_destroy(struct rpc_in *in, void *arg)
 		rc = engine_each_target(e, cont_destroy_there, &w);
 	}
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__cont_destroy_req__free_unpacked(req, NULL);
+	eng__cont_destroy_req__free_unpacked(req, NULL);
 }
 
 static void co_fn
@@ -693,8 +688,7 @@ caps_revoke(struct rpc_in *in, void *arg)
 	Mgmt__Revocation *req = request_of(in, &mgmt__revocation__descriptor);
 
 	engine_reply_msg(in, req != NULL ? engine_take_revoked(arg, &req, 1) : -DER_PROTO, NULL);
-	if (req != NULL)
-		mgmt__revocation__free_unpacked(req, NULL);
+	mgmt__revocation__free_unpacked(req, NULL);
 }
 
 /* --- the rest --- */
@@ -729,10 +723,8 @@ map_push(struct rpc_in *in, void *arg)
 	if (rc == 0 && says_released(e, map))
 		rc = pool_release(e, map->pool_uuid.data);
 	engine_reply_msg(in, rc, NULL);
-	if (map != NULL)
-		mgmt__pool_map__free_unpacked(map, NULL);
-	if (req != NULL)
-		eng__map_push_req__free_unpacked(req, NULL);
+	mgmt__pool_map__free_unpacked(map, NULL);
+	eng__map_push_req__free_unpacked(req, NULL);
 }
 
 static void co_fn
@@ -789,8 +781,7 @@ start_ms(struct rpc_in *in, void *arg)
 			 : engine_start_member(e, req->raft_id, req->replica_uris,
 					       req->n_replica_uris);
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__start_ms_req__free_unpacked(req, NULL);
+	eng__start_ms_req__free_unpacked(req, NULL);
 }
 
 int

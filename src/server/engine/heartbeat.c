@@ -434,8 +434,7 @@ join_once(struct engine *e)
 	life_reach_joined(e, rc);
 	if (rc == 0)
 		rc = take_join(e, (const Mgmt__JoinRep *)rep, sent_ns);
-	if (rep != NULL)
-		protobuf_c_message_free_unpacked(rep, NULL);
+	protobuf_c_message_free_unpacked(rep, NULL);
 	return rc;
 }
 

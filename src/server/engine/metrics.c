@@ -331,8 +331,7 @@ metrics_handle(struct rpc_in *in, void *arg)
 	}
 	if (rc != 0)
 		engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		met__request__free_unpacked(req, NULL);
+	met__request__free_unpacked(req, NULL);
 }
 
 static void
@@ -344,8 +343,7 @@ log_mask_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		log_note("the log mask is now %s", req->mask);
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		met__log_mask_req__free_unpacked(req, NULL);
+	met__log_mask_req__free_unpacked(req, NULL);
 }
 
 int

@@ -286,8 +286,7 @@ relay_handle(struct rpc_in *in, void *arg)
 	}
 	if (rc != 0)
 		rpc_reply(in, rc, NULL, 0);
-	if (req != NULL)
-		relay__req__free_unpacked(req, NULL);
+	relay__req__free_unpacked(req, NULL);
 }
 
 int

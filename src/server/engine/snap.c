@@ -225,8 +225,7 @@ snap_hold(struct rpc_in *in, void *arg)
 	if (rc != 0)
 		log_note("snapshot, step %u: " ERR_F, req != NULL ? req->step : 0, ERR_P(rc));
 	engine_reply_msg(in, rc, &rep.base);
-	if (req != NULL)
-		eng__snap_hold_req__free_unpacked(req, NULL);
+	eng__snap_hold_req__free_unpacked(req, NULL);
 }
 
 static void co_fn
@@ -242,10 +241,8 @@ snap_set(struct rpc_in *in, void *arg)
 	if (list != NULL)
 		rc = takes_part(e) ? engine_take_snaps(e, &list, 1) : -DER_AGAIN;
 	engine_reply_msg(in, rc, NULL);
-	if (list != NULL)
-		mgmt__cont_snaps__free_unpacked(list, NULL);
-	if (req != NULL)
-		eng__snap_set_req__free_unpacked(req, NULL);
+	mgmt__cont_snaps__free_unpacked(list, NULL);
+	eng__snap_set_req__free_unpacked(req, NULL);
 }
 
 int

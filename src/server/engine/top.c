@@ -123,8 +123,7 @@ top_handle(struct rpc_in *in, void *arg)
 	} else {
 		engine_reply_msg(in, rc, NULL);
 	}
-	if (req != NULL)
-		share__top_req__free_unpacked(req, NULL);
+	share__top_req__free_unpacked(req, NULL);
 }
 
 int

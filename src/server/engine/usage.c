@@ -499,8 +499,7 @@ page_send(struct engine *e, struct page *p, uint64_t round)
 		u->whole = u->wanted = true;
 		rc = -DER_STALE;
 	}
-	if (rep != NULL)
-		quota__report_rep__free_unpacked(rep, NULL);
+	quota__report_rep__free_unpacked(rep, NULL);
 	return rc;
 }
 
@@ -592,8 +591,7 @@ due_handle(struct rpc_in *in, void *arg)
 	if (msg != NULL && e->usage->has_maps)
 		round_heard(e->usage, msg->round);
 	rpc_reply(in, msg != NULL ? 0 : -DER_PROTO, NULL, 0);
-	if (msg != NULL)
-		quota__report_due__free_unpacked(msg, NULL);
+	quota__report_due__free_unpacked(msg, NULL);
 }
 
 /* --- life --- */

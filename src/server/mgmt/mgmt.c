@@ -238,8 +238,7 @@ ms_commit_number(struct mgmt *mgmt, const Ms__Cmd *cmd, uint64_t *ret_number)
 			rc = -DER_NOMEM;
 		else
 			*ret_number = msg->number;
-		if (msg != NULL)
-			ms__cmd_rep__free_unpacked(msg, NULL);
+		ms__cmd_rep__free_unpacked(msg, NULL);
 	}
 	blob_fini(&rep);
 	return rc;
@@ -472,8 +471,7 @@ on_request(struct rpc_in *in, void *arg)
 		reply_hint(mgmt, in);
 	else
 		reply_msg(in, rc, rc == 0 ? req.reply : NULL);
-	if (msg != NULL)
-		protobuf_c_message_free_unpacked(msg, NULL);
+	protobuf_c_message_free_unpacked(msg, NULL);
 	arena_fini(&req.arena);
 	ms_leave(mgmt);
 }

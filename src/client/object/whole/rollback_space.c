@@ -436,8 +436,7 @@ demand_check(struct op *op, const struct demand *d, struct rollback_lack *ret_la
 		rc = rank_ask(op, d->pool, rank, &rep);
 		for (; i < d->nr && d->targets[i].rank == rank; i++)
 			target_compare(&d->targets[i], rep, ret_lack);
-		if (rep != NULL)
-			eng__pool_query_rep__free_unpacked(rep, NULL);
+		eng__pool_query_rep__free_unpacked(rep, NULL);
 	}
 	return rc == 0 && ret_lack->bytes != 0 ? -DER_NOSPACE : rc;
 }

@@ -262,8 +262,7 @@ do_pool_list(struct call *call)
 		json_array_append_new(pools, one);
 	}
 	call_session_end(call, s);
-	if (rep != NULL)
-		mgmt__pool_list_rep__free_unpacked(rep, NULL);
+	mgmt__pool_list_rep__free_unpacked(rep, NULL);
 	if (rc != 0)
 		return call->error[0] != '\0' ? rc : fail_der(call, rc, "pool list failed");
 	call->response = json_pack("{s:I,s:O}", "status", (json_int_t)0, "pools", pools);

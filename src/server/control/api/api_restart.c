@@ -302,8 +302,7 @@ do_restart_plan(struct call *call)
 	if (rc == 0)
 		rc = plan_make(&p);
 	call_session_end(call, p.session);
-	if (p.system != NULL)
-		mgmt__system_query_rep__free_unpacked(p.system, NULL);
+	mgmt__system_query_rep__free_unpacked(p.system, NULL);
 	json_decref(p.pauses);
 	return rc == 0 || call->error[0] != '\0' ? rc : fail_der(call, rc, "system restart failed");
 }

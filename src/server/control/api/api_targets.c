@@ -228,8 +228,7 @@ targets_json(struct call *call, const Mgmt__PoolMap *map, json_t *infos)
 			break;
 		json_array_append_new(infos, target_json(t, index, spaces));
 	}
-	if (spaces != NULL)
-		eng__pool_query_rep__free_unpacked(spaces, NULL);
+	eng__pool_query_rep__free_unpacked(spaces, NULL);
 	return rc;
 }
 

@@ -304,8 +304,7 @@ device_handle(struct rpc_in *in, void *arg)
 		engine_helper_end(e);
 	}
 	engine_reply_msg(in, rc, NULL);
-	if (req != NULL)
-		eng__device_req__free_unpacked(req, NULL);
+	eng__device_req__free_unpacked(req, NULL);
 }
 
 int

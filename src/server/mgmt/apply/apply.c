@@ -235,8 +235,7 @@ state_apply(struct state *st, const void *buf, size_t len, void **ret_reply, siz
 	if (cmd == NULL || cmd->kind >= sizeof(apply_fns) / sizeof(apply_fns[0]) ||
 	    apply_fns[cmd->kind] == NULL) {
 		log_crit("a committed command is not understood");
-		if (cmd != NULL)
-			ms__cmd__free_unpacked(cmd, NULL);
+		ms__cmd__free_unpacked(cmd, NULL);
 		return -DER_PROTO;
 	}
 	if (cmd->now_ms > st->now_ms)

@@ -648,8 +648,7 @@ ms_rolling_restart(const struct mgmt *mgmt)
 	bool found =
 	    attrs != NULL && attr_find(attrs->attrs, attrs->n_attrs, ROLLING_RESTART_ATTR) != NULL;
 
-	if (attrs != NULL)
-		mgmt__attr_rep__free_unpacked(attrs, NULL);
+	mgmt__attr_rep__free_unpacked(attrs, NULL);
 	return found;
 }
 

@@ -256,8 +256,7 @@ room_attrs_grow(const struct blob *stored, Mgmt__Attr *const *attrs, size_t nr)
 
 		grow = was == NULL || was->value.len < attrs[i]->value.len;
 	}
-	if (old != NULL)
-		mgmt__attr_rep__free_unpacked(old, NULL);
+	mgmt__attr_rep__free_unpacked(old, NULL);
 	return grow;
 }
 

@@ -365,8 +365,7 @@ ms_commit_for_cont(struct mgmt *mgmt, const Ms__Cmd *cmd, uuid_t ret_cont)
 
 	if (rep != NULL && rep->uuid.len == sizeof(uuid_t))
 		uuid_copy(ret_cont, rep->uuid.data);
-	if (rep != NULL)
-		ms__cmd_rep__free_unpacked(rep, NULL);
+	ms__cmd_rep__free_unpacked(rep, NULL);
 	blob_fini(&packed);
 	return rc;
 }
@@ -789,8 +788,7 @@ svc_cont_alloc_oids(struct mgmt *mgmt, struct ms_req *req)
 		} else {
 			rc = -DER_NOMEM;
 		}
-		if (got != NULL)
-			mgmt__cont_alloc_oids_rep__free_unpacked(got, NULL);
+		mgmt__cont_alloc_oids_rep__free_unpacked(got, NULL);
 	}
 	blob_fini(&rep);
 	return rc;

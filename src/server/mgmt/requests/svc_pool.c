@@ -390,8 +390,7 @@ svc_pool_create(struct mgmt *mgmt, struct ms_req *req)
 	cmd_rep = ms__cmd_rep__unpack(NULL, rep.len, rep.data);
 	if (cmd_rep != NULL && cmd_rep->uuid.len == sizeof(uuid_t))
 		memcpy(uuid, cmd_rep->uuid.data, sizeof(uuid_t));
-	if (cmd_rep != NULL)
-		ms__cmd_rep__free_unpacked(cmd_rep, NULL);
+	ms__cmd_rep__free_unpacked(cmd_rep, NULL);
 	blob_fini(&rep);
 	if (rc == 0 || rc == -DER_INPROGRESS)
 		rc = ms_pool_finish(mgmt, uuid, msg.id);

@@ -308,8 +308,7 @@ svc_attrs_reply(struct ms_req *req, const struct blob *list, bool names_only)
 	int rc = 0;
 
 	if (rep == NULL || all == NULL) {
-		if (all != NULL)
-			mgmt__attr_rep__free_unpacked(all, NULL);
+		mgmt__attr_rep__free_unpacked(all, NULL);
 		return -DER_NOMEM;
 	}
 	rep->attrs = arena_alloc(&req->arena, (want + all->n_attrs) * sizeof(*rep->attrs));

@@ -360,8 +360,7 @@ record(struct mgmt *mgmt, struct ms_req *req, struct snap_op *op, int failed, ui
 		got = mgmt__cont_snap_create_rep__unpack(NULL, rep.len, rep.data);
 		rc = got == NULL ? -DER_NOMEM : 0;
 		*ret_epoch = got != NULL ? got->epoch : 0;
-		if (got != NULL)
-			mgmt__cont_snap_create_rep__free_unpacked(got, NULL);
+		mgmt__cont_snap_create_rep__free_unpacked(got, NULL);
 		/* a repetition: it was taken before */
 		if (rc == 0 && *ret_epoch != epoch)
 			(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);

@@ -247,7 +247,6 @@ acl_changes_resolve(const struct blob *list, Mgmt__Prop **props, size_t nr)
 		props[i]->blob.len = len;
 		props[i]->how = ACL_REPLACE;
 	}
-	if (rep != NULL)
-		mgmt__prop_get_rep__free_unpacked(rep, NULL);
+	mgmt__prop_get_rep__free_unpacked(rep, NULL);
 	return rc;
 }

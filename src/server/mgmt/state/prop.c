@@ -560,7 +560,6 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 		all_nr++;
 	}
 	rc = list_pack(all, all_nr, ret_list);
-	if (pool != NULL)
-		mgmt__prop_get_rep__free_unpacked(pool, NULL);
+	mgmt__prop_get_rep__free_unpacked(pool, NULL);
 	return rc;
 }

@@ -527,8 +527,7 @@ get_rank(struct state *st, const Ms__SnapRank *m)
 	if (rc == 0)
 		rank = NULL;
 out:
-	if (info != NULL)
-		mgmt__rank__free_unpacked(info, NULL);
+	mgmt__rank__free_unpacked(info, NULL);
 	state_rank_free(rank);
 	return rc;
 }

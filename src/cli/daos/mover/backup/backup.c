@@ -80,8 +80,7 @@ container_create(struct backup *b)
 	if (rc != 0)
 		return cli_fail_der(b->cli, rc, "failed to read the properties of %s", b->src.text);
 	side_defaults_add(&b->src, settings);
-	rc = side_create(b->cli, &b->dst, settings);
-	return rc;
+	return side_create(b->cli, &b->dst, settings);
 }
 
 static int
