@@ -1,7 +1,6 @@
 /* See cont_destroy.h. */
 #include "cli/daos/cont_destroy.h"
 
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/duration.h"

@@ -15,7 +15,6 @@
 #include "client/dfs/dfs_ext.h"
 #include "client/lib/losses.h"
 #include "client/object/whole/rollback.h"
-#include "proto/ms_limits.h"
 
 enum { OID_PAGE = 128 };
 

@@ -1,7 +1,6 @@
 /* Commands about the system as a client sees it: its ranks, its version and the network to it. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_mgmt.h>
 

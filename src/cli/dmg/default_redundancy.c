@@ -2,7 +2,6 @@
 #include "cli/dmg/default_redundancy.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 #include <daos_prop.h>

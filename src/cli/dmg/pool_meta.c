@@ -1,6 +1,5 @@
 /* dmg pool: properties and access control lists; dmg container: the owner. */
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 

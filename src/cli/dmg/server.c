@@ -1,5 +1,4 @@
 /* dmg server and dmg server-version: the log masks of running engines, and the servers' version. */
-#include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>

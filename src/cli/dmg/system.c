@@ -1,5 +1,4 @@
 /* dmg system: the ranks of the system, starting and stopping them. */
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -8,7 +8,6 @@
  * have that name or letter and the first is the wrong one, the line is parsed again as that of each
  * command in turn.
  */
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>

@@ -6,6 +6,7 @@
 #include <daos_errno.h>
 
 #include "base/compare.h"
+#include "base/mem.h"
 #include "client/cmdline/cli.h"
 
 enum { RANK_TEXT_MAX = 1 << 20 }; /* ranks in one list */
@@ -94,16 +95,9 @@ cli_ranks_parse(const char *text, uint32_t **ret_ranks, uint32_t *ret_nr)
 		}
 		if (b < a || b - a >= RANK_TEXT_MAX || nr + (b - a) >= RANK_TEXT_MAX)
 			goto bad;
-		if (nr + (b - a) + 1 > cap) {
-			uint32_t *more;
-
-			cap = 2 * (nr + (b - a) + 1);
-			more = realloc(v, cap * sizeof(*v));
-			if (more == NULL) {
-				free(v);
-				return -DER_NOMEM;
-			}
-			v = more;
+		if (mem_grow(&v, NULL, &cap, nr + (b - a) + 1, sizeof(*v)) != 0) {
+			free(v);
+			return -DER_NOMEM;
 		}
 		for (; a <= b; a++)
 			v[nr++] = a;

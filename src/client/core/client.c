@@ -971,16 +971,8 @@ static void
 client_ctx_idle(struct client *client, struct ctx *ctx)
 {
 	pthread_mutex_lock(&client->lock);
-	if (client->idle_nr == client->idle_max) {
-		uint32_t max = client->idle_max * 2 + 4;
-		struct ctx **idle = mem_realloc(client->idle, max, sizeof(*idle));
-
-		if (idle != NULL) {
-			client->idle = idle;
-			client->idle_max = max;
-		}
-	}
-	if (client->idle_nr < client->idle_max)
+	if (mem_grow(&client->idle, NULL, &client->idle_max, client->idle_nr + 1,
+		     sizeof(struct ctx *)) == 0)
 		client->idle[client->idle_nr++] = ctx;
 	/* else: it stays in ctxs unused and is freed with the client */
 	pthread_mutex_unlock(&client->lock);

@@ -1,7 +1,6 @@
 /* Describes this machine from /proc and /sys: see node.h. */
 #include "client/hardware/node.h"
 
-#include <ctype.h>
 #include <limits.h>
 #include <sched.h>
 #include <string.h>

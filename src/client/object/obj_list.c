@@ -17,7 +17,6 @@
  */
 #define LOG_FACILITY "object"
 
-#include <endian.h>
 #include <string.h>
 
 #include "base/le.h"

@@ -1,6 +1,5 @@
 /* Scatter/gather lists of the public interface as lists of struct iovec. */
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 

@@ -6,7 +6,6 @@
  * behind it says that it is void. The connection goes on.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 

@@ -18,7 +18,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "net/fabric/tcp_sock.h"
 #include "net/fabric/tls_handshake.h"
 
 enum {

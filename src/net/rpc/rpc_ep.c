@@ -15,7 +15,6 @@
 
 #include <daos_errno.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_internal.h"

@@ -4,7 +4,6 @@
  * The decoder trusts nothing: every length is checked against what is left of the packet before it
  * is used, reserved bytes and padding must be zero, and a packet must end where its header says.
  */
-#include <endian.h>
 #include <string.h>
 
 #include <daos_errno.h>

@@ -23,8 +23,6 @@
 
 #include <daos_errno.h>
 
-#include "base/hash.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/session.h"

@@ -27,7 +27,6 @@
 
 #include <daos_errno.h>
 
-#include "base/hash.h"
 #include "base/hlc.h"
 #include "base/mem.h"
 #include "proto/object/atime_defs.h"

@@ -11,7 +11,6 @@
 #include "server/engine/life.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>

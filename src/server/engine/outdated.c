@@ -16,7 +16,6 @@
 #include "server/engine/life.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 

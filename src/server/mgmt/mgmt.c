@@ -18,7 +18,6 @@
 #include <daos_errno.h>
 
 #include "base/bisect.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/health.pb-c.h"

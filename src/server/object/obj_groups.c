@@ -37,7 +37,6 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "proto/opcodes.h"
 #include "server/object/groups_format.h"
 #include "server/object/wide/wide_internal.h"
 

@@ -18,7 +18,6 @@
 #include "base/code_probe.h"
 #include "base/mem.h"
 #include "proto/security/capability.h"
-#include "proto/grant_defs.h"
 #include "proto/metrics/op_stats.h"
 
 enum {

@@ -3,7 +3,6 @@
 #include <glob.h>
 #include <net/if.h>
 #include <net/if_arp.h>
-#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -55,7 +55,7 @@ char *key_text(const void *key, uint32_t len, bool is_uint);
 /* The reverse. ret: malloc'ed. */
 bool key_parse(const char *text, bool is_uint, daos_key_t *ret);
 char *hex_text(const void *buf, size_t len); /* malloc'ed */
-void hex_dump(FILE *out, const char *indent, uint64_t at, const uint8_t *buf, size_t len);
+void hex_dump(FILE *out, const char *indent, const uint8_t *buf, size_t len);
 
 /* --- the commands --- */
 int co_fn dump_list(struct dump *d);   /* list.c */

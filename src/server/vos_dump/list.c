@@ -399,7 +399,7 @@ show_value(struct tree *t, const struct vos_inspect_ver *ver, json_t *o)
 	}
 	if (rc != 0)
 		return rc;
-	hex_dump(t->out, ind, 0, buf, len);
+	hex_dump(t->out, ind, buf, len);
 	if (len < ver->bytes)
 		fprintf(t->out, "%s... %" PRIu64 " more\n", ind, ver->bytes - len);
 	hex = hex_text(buf, len);

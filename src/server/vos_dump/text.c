@@ -172,12 +172,12 @@ key_parse(const char *text, bool is_uint, daos_key_t *ret)
 }
 
 void
-hex_dump(FILE *out, const char *indent, uint64_t at, const uint8_t *buf, size_t len)
+hex_dump(FILE *out, const char *indent, const uint8_t *buf, size_t len)
 {
 	size_t i, k;
 
 	for (i = 0; i < len; i += 16) {
-		fprintf(out, "%s%08" PRIx64 " ", indent, at + i);
+		fprintf(out, "%s%08zx ", indent, i);
 		for (k = i; k < i + 16; k++) {
 			if (k < len)
 				fprintf(out, "%s%02x", k % 8 == 0 ? "  " : " ", buf[k]);

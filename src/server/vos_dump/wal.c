@@ -75,17 +75,16 @@ static int co_fn
 see_batch(const struct wal_inspect_batch *b, void *arg)
 {
 	struct log_walk *w = arg;
-	json_t *recs, *o;
+	json_auto_t *recs = NULL;
+	json_t *o;
 
 	fprintf(w->out,
 		"  lsn %#" PRIx64 "  %u bytes  %u records  incarnation %u  at ring %#" PRIx64
 		"  crc %08x\n",
 		b->lsn, b->len_bytes, b->rec_nr, b->inc, b->ring_off, b->crc);
 	recs = show_recs(w, b);
-	if (!cli_json(w->d->cli)) {
-		json_decref(recs);
+	if (!cli_json(w->d->cli))
 		return 0;
-	}
 	o = json_pack("{s:o,s:o,s:I,s:I,s:I,s:o,s:I,s:I}", "lsn", json_big(b->lsn), "ring_offset",
 		      json_big(b->ring_off), "bytes", (json_int_t)b->len_bytes, "records",
 		      (json_int_t)b->rec_nr, "incarnation", (json_int_t)b->inc, "durable_lsn",
@@ -93,7 +92,6 @@ see_batch(const struct wal_inspect_batch *b, void *arg)
 		      (json_int_t)b->prev_crc);
 	if (w->records)
 		json_object_set(o, "record", recs);
-	json_decref(recs);
 	json_array_append_new(w->batches, o);
 	return 0;
 }

@@ -6,7 +6,6 @@
 #include <libgen.h>
 #include <locale.h>
 #include <pwd.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"

@@ -6,7 +6,6 @@
  * open it. A run that was killed leaves that container and a snapshot of the same name behind, and
  * the next run with the same arguments removes both.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <uuid/uuid.h>

@@ -1,7 +1,6 @@
 /* daos filesystem copy and restore: the commands, and the settings of their containers. */
 #include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/resource.h>

@@ -1,6 +1,5 @@
 /* What only a container knows of a file or directory, and a restore brings back. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "cli/daos/mover/copy.h"
 #include "cli/daos/mover/remote/remote.h"

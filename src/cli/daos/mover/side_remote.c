@@ -1,6 +1,5 @@
 /* The parts of side.c for a container in another system. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "cli/daos/mover/remote/remote.h"
 #include "cli/daos/mover/side.h"

@@ -11,7 +11,6 @@
 #define LOG_FACILITY "net"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,4 @@
 /* Methods of the management API on the attributes of the system: {"attributes": {name: value}}. */
-#include <string.h>
 
 #include <daos_errno.h>
 

@@ -10,7 +10,6 @@
 
 #include <daos_errno.h>
 
-#include "base/err.h"
 #include "client/health/show.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"

@@ -13,7 +13,6 @@
 
 #include <daos_errno.h>
 
-#include "base/err.h"
 #include "client/cmdline/cli.h"
 #include "net/rpc/rpc.h"
 #include "proto/feature.h"

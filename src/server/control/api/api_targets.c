@@ -2,7 +2,6 @@
  * removing ranks that have none in use. */
 #define LOG_FACILITY "control"
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>

@@ -16,7 +16,6 @@
 #include "client/control/http.h"
 #include "proto/conversion.h"
 #include "server/control/recovery/histories.h"
-#include "server/control/recovery/holding.h"
 #include "server/control/recovery/recover.h"
 #include "server/control/storage/keys.h"
 #include "server/control/storage/storage.h"

@@ -1,8 +1,6 @@
 /* See holding.h. */
 #include "server/control/recovery/holding.h"
 
-#include <string.h>
-
 #include <daos_errno.h>
 
 #include "proto/msg.h"

@@ -134,12 +134,6 @@ holdings_read(void *arg)
 	return 0;
 }
 
-static int
-holdings_load(struct holdings *h)
-{
-	return storage_run(holdings_read, h);
-}
-
 /* --- judging --- */
 
 static struct dev_roles
@@ -286,7 +280,7 @@ restore(const struct server_conf *conf, const struct conf_engine *e, bool only_c
 {
 	CLEANUP(holdings_fini)
 	struct holdings h = {.e = e};
-	int rc = holdings_load(&h);
+	int rc = storage_run(holdings_read, &h);
 
 	for (unsigned i = 0; rc == 0 && i < e->bulk_nr; i++)
 		if (h.drives[i].rc == -DER_DF_INCOMPT || h.drives[i].rc == -DER_NOMEM)
@@ -462,7 +456,7 @@ complete_check(const struct conf_engine *e, char why[CONF_ERR_LEN])
 	    !is_missing(&own, name) ||
 	    (!is_missing(&own, SB_DEV_NAME) && !key_source_is_set(e->keys)))
 		return 0;
-	if (holdings_load(&h) != 0 || h.newest == NULL ||
+	if (storage_run(holdings_read, &h) != 0 || h.newest == NULL ||
 	    !has_set(h.newest->mirror, set->data.data) || is_missing(h.newest->mirror, name))
 		return 0;
 	return refuse(why, -DER_NONEXIST,

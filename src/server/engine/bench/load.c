@@ -5,7 +5,6 @@
  * with two pieces in flight, and allows more while they complete quickly. A slow drive or link thus
  * never gets a long queue, behind which logs and heartbeats would wait.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>

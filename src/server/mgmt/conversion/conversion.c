@@ -10,7 +10,6 @@
 
 #include <daos_errno.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/conversion.h"

@@ -20,7 +20,6 @@
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
-#include "server/mgmt/state/state_groups.h"
 #include "server/mgmt/state/pool_size.h"
 
 enum {

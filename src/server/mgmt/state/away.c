@@ -25,7 +25,6 @@
  * target whose role is not IN is in no redundancy group: it comes and goes without lacking
  * anything, unless it has the last copy of some (state_cost.c).
  */
-#include <string.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>

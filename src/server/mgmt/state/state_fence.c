@@ -6,7 +6,6 @@
 #include "server/mgmt/state/state_fence.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 

@@ -7,7 +7,6 @@
 #define LOG_FACILITY "object"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <daos_errno.h>
 

@@ -11,7 +11,6 @@
 
 #include <daos_errno.h>
 
-#include "base/err.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/dtx/move.h"

@@ -14,8 +14,6 @@
 #include "store/vos/dtx/vos_dtx.h"
 #include "store/vos/aggregate/vos_trim.h"
 
-#include "base/hash.h"
-
 enum { NOTES_MAX = 65536, NOTE_LIFE_MS = 20000, EXPIRE_TURN = 16 };
 
 struct note {

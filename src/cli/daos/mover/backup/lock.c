@@ -5,7 +5,6 @@
  * its mover, and execute requests that a stalled link delivers late. It therefore takes each lock
  * in the destination too.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cli/daos/mover/backup/backup.h"

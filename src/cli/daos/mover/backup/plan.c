@@ -1,7 +1,6 @@
 /* What a run has to do: the changes between its snapshots, without what is left out. */
 #include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "cli/daos/mover/backup/backup.h"
