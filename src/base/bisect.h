@@ -19,9 +19,9 @@
 			const uint64_t idx = bisect_lo_ + (bisect_hi_ - bisect_lo_) / 2;           \
                                                                                                    \
 			if (is_before)                                                             \
-				bisect_lo_ = idx + 1;                                              \
+				bisect_lo_ = (idx) + 1;                                            \
 			else                                                                       \
-				bisect_hi_ = idx;                                                  \
+				bisect_hi_ = (idx);                                                \
 		}                                                                                  \
 		bisect_lo_;                                                                        \
 	})
