@@ -3,12 +3,16 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
 #include <cmocka.h>
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bisect.h"
 #include "base/bytes.h"
 #include "base/cleanup.h"
 #include "base/crc.h"
@@ -19,6 +23,7 @@
 #include "base/iov.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/text_file.h"
 
 static void
 test_err(void **state)
@@ -407,10 +412,48 @@ test_mem_grow(void **state)
 	free(list);
 }
 
+static void
+test_bisect(void **state)
+{
+	static const uint32_t v[] = {2, 4, 4, 4, 9};
+
+	for (uint32_t end = 0; end <= 5; end++) {
+		for (uint32_t first = 0; first <= end; first++) {
+			for (uint32_t key = 0; key <= 10; key++) {
+				uint32_t expected = first;
+
+				while (expected < end && v[expected] < key)
+					expected++;
+				assert_int_equal(BISECT(i, first, end, v[i] < key), expected);
+			}
+		}
+	}
+}
+
+static void
+test_text_file_value(void **state)
+{
+	int fd = memfd_create("values", MFD_CLOEXEC);
+	char value[32];
+
+	assert_true(dprintf(fd, "first \nNAME=a b\nNAME=c\nLAST=7") > 0);
+	assert_string_equal(text_file_value(value, sizeof(value), "", "/proc/self/fd/%d", fd),
+			    "first");
+	assert_string_equal(text_file_value(value, sizeof(value), "NAME=", "/proc/self/fd/%d", fd),
+			    "a b");
+	assert_string_equal(text_file_value(value, sizeof(value), "LAST=", "/proc/self/fd/%d", fd),
+			    "7");
+	assert_string_equal(text_file_value(value, sizeof(value), "NONE=", "/proc/self/fd/%d", fd),
+			    "");
+	close(fd);
+	assert_string_equal(text_file_value(value, sizeof(value), "", "/proc/self/fd/%d", fd), "");
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(test_bisect),    cmocka_unit_test(test_text_file_value),
 	    cmocka_unit_test(test_err),       cmocka_unit_test(test_bytes_parse),
 	    cmocka_unit_test(test_bytes_fmt), cmocka_unit_test(test_iov),
 	    cmocka_unit_test(test_htable),    cmocka_unit_test(test_crc),
