@@ -420,7 +420,7 @@ reboot_all() {
 }
 
 own_playbook() { # the manual's playbook applies an edited file, and shows no key however verbose it is
-	sed -n '/^# site.yml/,/^```/p' "$top/docs/setup/deploy.md" | sed '$d' | on admin tee site.yml
+	sed -n '/^# site.yml/,/^```/p' "$top/docs/reference/deploy.md" | sed '$d' | on admin tee site.yml
 	on admin sed -i -e 's/^status_page:.*/status_page: any/' -e 's/^keep_destroyed:.*/keep_destroyed: 2w/' daos-deploy.yml
 	on cn1 rm /etc/daos/certs/agent.key
 	on admin env LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=1 ansible-playbook -vvv -i srv1,srv2,srv3,srv4,cn1 site.yml 2>&1 | tee "$work/said"
@@ -508,6 +508,7 @@ from_packages() { # a new, encrypted system, which then loses most replicas of i
 	put_key srv{1..3}
 	echo 'server_options: {encryption_key_file: /etc/daos/storage.key}' | on admin tee daos-deploy.yml
 	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/new --yes
+	python3 "$top/tests/cluster/programs/transcript.py" "$work/said" <"$top/docs/setup/deploy.md"
 	dmg system query -v | grep -c storage: | grep -x 3
 	as_alice cp /usr/bin/python3 /scratch/first
 	reinstall srv1 srv2
