@@ -7,7 +7,8 @@ full_tests each_rack_is_lost recovered_in_racks access_point_is_lost
 set_path() { on "$1" sed -i -e "1i fault_path: $2" -e '/^fault_path:/d' /etc/daos/daos_server.yml; }
 query_says() { dmg pool query "$1" | grep "$2"; }
 finding() { dmg -j system query | jq -r ".response.findings[] | select(.kind == \"$1\").text" | grep "$2"; }
-findings_are() { [ "$(dmg -j system query | jq -r '[.response.findings[].kind] | join(" ")')" = "$*" ]; }
+# The client nodes of these tests share one key.
+findings_are() { [ "$(dmg -j system query | jq -r '[.response.findings[].kind] - ["key_shared"] | join(" ")')" = "$*" ]; }
 sums() { on "$1" sh -c 'cd /srv && find one/tree two/tree -type f -exec md5sum {} + | sort -k 2'; }
 stays_usable() { # stays_usable NAME: beside the writers
 	local cont
