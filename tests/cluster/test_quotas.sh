@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2016
 # Usage, quotas, df and the list of handles (docs/quotas.md).
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -60,7 +60,7 @@ user_directories() {
 		others 'mkdir -p theirs; dd if=/dev/zero of=theirs/file bs=1M count=1 conv=fsync'
 		eventually mine '[ "$(df --output=pcent . | tail -n 1)" = 100% ]'
 		others "[ \$(df -B1 --output=size . | tail -n 1) = $limit ] && [ \$(df -B1 --output=used . | tail -n 1) -lt $limit ]"
-		mine "rm $i[0-9]*"
+		mine "rm ${i}[0-9]*"
 		eventually is_freed # or the next round could be refused for these files
 		eventually mine 'dd if=/dev/zero of=a/more bs=1M count=1 conv=fsync && rm a/more'
 	done

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Servers return to a pool: with new storage when it is nearly full, and after an exclusion by mistake.
+# Servers return to a pool: with new storage when it is nearly full, after an exclusion by mistake, and after a revocation.
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster.sh"
 
-full_tests full_pool_refilled exclusion_taken_back wrong_rank_excluded
+full_tests full_pool_refilled exclusion_taken_back wrong_rank_excluded revocation_missed
 
 used_percent() { dmg -j pool query tank | jq '.response.tier_stats[1] | 100 - 100 * .free / .total | floor'; }
 all_intact() { on c2 sh -c "for file in /srv/c/file.*; do cmp '$work/data' \$file || exit; done"; }
@@ -88,4 +88,23 @@ wrong_rank_excluded() {
 	dmg pool reintegrate tank --ranks=5 --wait
 	eventually redundancy_is tank normal
 	all_intact
+}
+
+# A server returns while the management service is stopped, so only the other servers can tell it.
+revocation_missed() {
+	three_replicas() { [ "$(replica_servers | wc -l)" -ge 3 ]; }
+	other() { on adm dmg -o /etc/daos/other.yml "$@"; }
+	start_cluster 4
+	on adm daos_server generate-certs --dir /etc/daos/certs --admin other
+	printf 'hostlist: [s1]\ntransport_config: {cert: %s.crt, key: %s.key}\n' /etc/daos/certs/admins/other{,} | on adm tee /etc/daos/other.yml
+	other pool list
+	eventually three_replicas
+	kill_server s4
+	dmg system revoke-key other
+	dmg system stop --force --ranks=0-2
+	launch s4 daos_server start
+	eventually dmg -l s4 storage scan
+	fails_with revoked other -l s4 storage format --force
+	dmg system start
+	eventually joined adm 4
 }

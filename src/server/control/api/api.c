@@ -50,6 +50,7 @@ static const struct method {
     {"server-engines", do_server_engines, CERT_SERVER},
     {"ms-inventory", do_ms_inventory, CERT_SERVER},
     {"ms-image", do_ms_image, CERT_SERVER},
+    {"key-is-revoked", do_key_is_revoked, CERT_SERVER},
     {"system-backup", do_system_backup, CERT_ADMIN},
     {"system-start", do_system_start, CERT_ADMIN},
     {"restart-plan", do_restart_plan, CERT_ADMIN},

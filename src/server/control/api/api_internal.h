@@ -18,6 +18,7 @@
 enum {
 	MS_SHORT_MS = 1500, /* where there is another source of the answer */
 	MS_QUERY_MS = 5000,
+	MS_KEY_USERS_MS = 15000, /* after an upgrade, the service first waits for the agents */
 	MS_CHANGE_MS = 120000,
 	API_PROP_MAX = 64, /* in a request */
 };
@@ -160,6 +161,7 @@ int do_system_set_attr(struct call *call);
 /* --- api_keys.c --- */
 int do_system_list_keys(struct call *call);
 int do_system_revoke_key(struct call *call);
+int do_key_is_revoked(struct call *call);
 
 /* --- api_recovery.c --- */
 int do_system_backup(struct call *call);

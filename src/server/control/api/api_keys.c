@@ -9,8 +9,6 @@
 #include "proto/security/key_id.h"
 #include "server/control/api/api_internal.h"
 
-enum { HIT_QUERY_MS = 15000 }; /* after an upgrade, the service first waits for the agents */
-
 static json_t *
 key_json(const Mgmt__Key *key)
 {
@@ -43,7 +41,7 @@ do_system_list_keys(struct call *call)
 	for (bool more = true; more;) {
 		Mgmt__KeysRep *rep = NULL;
 		int rc = call_ask(call, OPC_MS_KEYS_LIST, &req.base, &mgmt__keys_rep__descriptor,
-				  &rep, one.id != 0 ? HIT_QUERY_MS : MS_QUERY_MS);
+				  &rep, one.id != 0 ? MS_KEY_USERS_MS : MS_QUERY_MS);
 
 		if (rc != 0)
 			return call->error[0] != '\0'

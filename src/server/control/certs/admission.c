@@ -3,7 +3,8 @@
  *
  * The management service knows which keys are withdrawn. While it does not answer, administrators
  * must still be able to start the system, so this server then goes by its engines' copies of the
- * service's state. A copy may be old, so such a call checks again before it asks the service.
+ * service's state, and by those of the servers in mgmt_svc_replicas. A copy may be old, so such a
+ * call checks again before it asks the service.
  *
  * A server suspends only keys that its own client_cert_dir has listed, and resumes only those that
  * enter it. Servers whose directories differ therefore do not undo each other's changes. The last
@@ -22,6 +23,7 @@
 
 #include "base/log.h"
 #include "client/control/certs.h"
+#include "client/control/http.h"
 #include "client/control/met.h"
 #include "proto/opcodes.h"
 #include "server/control/health/health.h"
@@ -31,7 +33,8 @@
 enum {
 	FIRST_CHECK_MS = 3000, /* until the service has once failed to answer */
 	CHECK_MS = 1000,
-	SILENT_S = 3,   /* for so long, requests that only read do not wait for the service again */
+	SILENT_S = 3, /* for so long, requests that only read do not wait for the service again */
+	PEER_NR = 7,
 	BATCH_NR = 256, /* keys in one request */
 	SUSPEND_MS = 20000,
 	QUIET_MS = 600000,
@@ -261,6 +264,32 @@ is_revoked_in_copies(struct api *api, const char *id)
 	return found;
 }
 
+int
+do_key_is_revoked(struct call *call)
+{
+	call->response = json_boolean(is_revoked_in_copies(call->api, str_of(call, "key")));
+	return 0;
+}
+
+/* This server may have been down when the key was revoked. */
+static bool
+is_revoked_at_peers(const struct server_conf *conf, const char *id)
+{
+	json_auto_t *req = json_pack("{s:s}", "key", id);
+	struct http_answer answers[PEER_NR] = {0};
+	uint32_t nr = 0;
+	bool found = false;
+
+	for (; nr < PEER_NR && nr < conf->mgmt_svc_replicas_count; nr++)
+		answers[nr].host = conf->mgmt_svc_replicas[nr];
+	http_call(answers, nr, *conf->port, "key-is-revoked", req, CHECK_MS);
+	for (uint32_t i = 0; i < nr; i++) {
+		found |= json_is_true(answers[i].response);
+		json_decref(answers[i].response);
+	}
+	return found;
+}
+
 const char *
 admission_judge(struct call *call, unsigned roles, const Mgmt__AttachInfoReq *check, bool changes)
 {
@@ -280,6 +309,8 @@ admission_judge(struct call *call, unsigned roles, const Mgmt__AttachInfoReq *ch
 
 		if (rc == 0 || rc == -DER_NO_PERM)
 			return rc == 0 ? NULL : KEY_WITHDRAWN_TEXT;
+		if (is_revoked_at_peers(api->c.conf, id))
+			return KEY_WITHDRAWN_TEXT;
 		api->admission.silent_s = time(NULL);
 	}
 	call->unchecked = check;
