@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 BLOCK = re.compile(r"^( *<!-- figures vary -->\n)? *```console\n(.*?)^ *```", re.M | re.S)
-ID_OR_TIME = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|0x[0-9a-f]{16}|\d{4}-\d\d-\d\dT[\d:.+Z]+|backup\.[0-9a-f]{12}\.[\dT.]+Z")
+ID_OR_TIME = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|0x[0-9a-f]{16}|"
+                        r"\d{4}-\d\d-\d\dT[\d:.+Z]+|backup\.[0-9a-f]{12}\.[\dT.]+Z")
 FIGURE = re.compile(r"(?<=[^\d\n])\d+(\.\d+)?( ?([kKMG]i?B|B|[KMG]|[mu]?s)\b)?")
 
 
