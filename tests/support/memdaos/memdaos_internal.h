@@ -55,6 +55,7 @@ struct tx {
 	bool over;             /* committed, or refused */
 	bool outdated;         /* a condition of dc_tx_expect() does not hold */
 	struct dkey *punched;  /* the names of the dkeys that it punches */
+	uint64_t epoch;        /* of its commit, or 0 */
 };
 
 struct container {

@@ -150,6 +150,7 @@ tx_commit_locked(struct tx *tx)
 		if (o->dir && !o->punched)
 			note_time_locked(tx->cont, o->oid, NULL);
 	}
+	tx->epoch = d_hlc_get();
 	return 0;
 }
 
@@ -174,6 +175,15 @@ daos_tx_commit(daos_handle_t th, daos_event_t *ev)
 	tx->over = true;
 	pthread_mutex_unlock(&mem.lock);
 	return rc;
+}
+
+int
+daos_tx_hdl2epoch(daos_handle_t th, daos_epoch_t *epoch)
+{
+	pthread_mutex_lock(&mem.lock);
+	*epoch = handle_locked(th, DAOS_HTYPE_TX)->tx->epoch;
+	pthread_mutex_unlock(&mem.lock);
+	return *epoch != 0 ? 0 : -DER_UNINIT;
 }
 
 int
