@@ -5,8 +5,9 @@
 #include "client/cmdline/cli.h"
 #include "proto/quota_defs.h"
 
-/* Build a report. A *report* is {"usage": [row, ...], "missing_ranks": [...]}; docs/quotas.md has a
- * row's members. This adds a page to one, or to a new one if report is NULL, and returns it. */
+/* Build a report. A *report* is {"usage": [row, ...], "missing_ranks": [...]}; row_json() in show.c
+ * defines a row's members. This adds one page of rows to the report, or to a new report if report
+ * is NULL, and returns the report. */
 json_t *usage_report_add(json_t *report, const Quota__UsageRep *rep);
 /* Return the first row of that kind, or NULL. name NULL: any. */
 json_t *usage_row_find(const json_t *report, enum quota_kind kind, const char *name);
