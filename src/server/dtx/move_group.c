@@ -51,6 +51,13 @@ awaits_former_owner(const struct cont_shard *cont, daos_obj_id_t oid, struct dtx
 	return false;
 }
 
+static bool
+is_recalled(const struct cont_shard *cont, const struct place_shard *member)
+{
+	return (pool_map_target_find(cont->pool->map, member->target_id).copy &
+		TGT_COPY_RECALLED) != 0;
+}
+
 int
 move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct dtx_group *now,
 		struct place_shard *ret_members)
@@ -63,7 +70,11 @@ move_group_goal(const struct cont_shard *cont, daos_obj_id_t oid, const struct d
 	if (pool_map_move(cont->pool->map)->recalls && awaits_former_owner(cont, oid, *now))
 		memcpy(ret_members, now->members, shape->group_size * sizeof(*ret_members));
 	for (uint32_t m = 0; rc == 0 && m < shape->group_size; m++) {
-		absent_nr += now->members[m].absent;
+		/* A former owner may stand in for a vacant member. That member becomes vacant
+		 * again, as soon as the others suffice. */
+		absent_nr += now->members[m].absent ||
+			     (ret_members[m].vacant && is_recalled(cont, &now->members[m]) &&
+			      place_goes_on(shape, ret_members));
 		vacant_nr += ret_members[m].vacant;
 	}
 	return rc == 0 && vacant_nr > absent_nr ? -DER_DOMAIN : rc;
@@ -94,13 +105,6 @@ source_member_of(const struct dtx_group *g, uint32_t member)
 		return member;
 	source = move_next_source(g, member, member);
 	return source == PLACE_NONE && !g->members[member].absent ? member : source;
-}
-
-static bool
-is_recalled(const struct cont_shard *cont, const struct place_shard *member)
-{
-	return (pool_map_target_find(cont->pool->map, member->target_id).copy &
-		TGT_COPY_RECALLED) != 0;
 }
 
 int

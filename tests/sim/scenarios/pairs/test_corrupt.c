@@ -1,6 +1,6 @@
 /*
- * Pairs of faults that the model of test_pairs.c cannot judge: corrupt data, and a half-filled
- *copy.
+ * Pairs of faults that the model of test_pairs.c cannot judge: corrupt data, a half-filled copy,
+ * and a pool with too few fault domains.
  *
  *	test_sim_corrupt [SCENE...]	SIM_SEED, SIM_FIRST and SIM_RUNS choose the seeds
  */
@@ -209,13 +209,21 @@ replace(struct run *r, uint32_t node)
 	sim_run_for(r->sc.sim, 15 * SC_SEC);
 }
 
-/* The source of a resync is lost. What has arrived is read, and nothing passes for absent. */
 static void
-half_filled(uint64_t seed)
+accept_loss(struct run *r)
 {
 	struct daos_prop_entry status = {.dpe_type = DAOS_PROP_CO_STATUS,
 					 .dpe_val =
 					     DAOS_PROP_CO_STATUS_VAL(DAOS_PROP_CO_HEALTHY, 0, 0)};
+
+	SC_RC(daos_cont_set_prop(r->sc.clients[0].coh,
+				 &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &status}, NULL));
+}
+
+/* The source of a resync is lost. What has arrived is read, and nothing passes for absent. */
+static void
+half_filled(uint64_t seed)
+{
 	struct run *r = begin(seed, OC_RP_2G1, 1);
 
 	sim_net_lose_if(r->sc.sn, ends_resync, NULL);
@@ -224,21 +232,60 @@ half_filled(uint64_t seed)
 	sim_net_lose_if(r->sc.sn, NULL, NULL);
 	SC_CHECK(sc_wait_whole(&r->sc, "tank", 60 * SC_SEC));
 	SC_CHECK(transfer(r, 0, "a", false) == -DER_DATA_LOSS);
-	SC_RC(daos_cont_set_prop(r->sc.clients[0].coh,
-				 &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &status}, NULL));
+	accept_loss(r);
 	SC_RC(sc_targets(&r->sc, "tank", TARGETS_DRAIN, 1u << GOOD, false, 10 * SC_SEC));
 	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 60 * SC_SEC));
 	SC_CHECK(transfer(r, 0, "b", false) == -DER_DATA_LOSS);
 	end(r);
 }
 
+/* No fault domain is left for the shards of an excluded rank, and then another rank loses its disk.
+ * The excluded rank stands in, the rebuild ends, and the groups get their redundancy back. */
+static void
+narrow_recall_of(uint64_t seed, uint32_t excluded, uint32_t lost)
+{
+	const uint32_t members = 1u << CORRUPT | 1u << GOOD | 1u << CORRUPT_TOO;
+	struct run *r = begin(seed, OC_EC_2P1G1, 1);
+	struct sc_whole whole;
+
+	SC_RC(sc_targets(&r->sc, "tank", TARGETS_DRAIN, ((1u << ENGINE_NR) - 1) & ~members, false,
+			 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 60 * SC_SEC));
+	take_down(r, excluded);
+	SC_RC(sc_targets(&r->sc, "tank", TARGETS_EXCLUDE, 1u << excluded, false, 10 * SC_SEC));
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	sc_start(&r->sc, excluded);
+	replace(r, lost);
+	accept_loss(r);
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	SC_RC(sc_ask_whole(&r->sc, "tank", &whole));
+	SC_RC(whole.rebuild_rc);
+	SC_CHECK(!whole.rebuilds);
+	SC_RC(sc_targets(&r->sc, "tank", TARGETS_REINTEGRATE, 1u << excluded, false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 60 * SC_SEC));
+	take_down(r, lost);
+	end(r);
+}
+
+static void
+narrow_recall(uint64_t seed)
+{
+	narrow_recall_of(seed, GOOD, CORRUPT);
+	narrow_recall_of(seed, CORRUPT_TOO, GOOD);
+	narrow_recall_of(seed, CORRUPT, CORRUPT_TOO);
+}
+
 int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"good-copy", good_copy},       {"others-away", others_away},
-	    {"other-source", other_source}, {"unrepaired", unrepaired},
-	    {"half-filled", half_filled},   {NULL},
+	    {"good-copy", good_copy},
+	    {"others-away", others_away},
+	    {"other-source", other_source},
+	    {"unrepaired", unrepaired},
+	    {"half-filled", half_filled},
+	    {"narrow-recall", narrow_recall},
+	    {NULL},
 	};
 
 	sc_run_scenes(argc, argv, 2, scenes);
