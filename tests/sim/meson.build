@@ -448,6 +448,7 @@ test_sim_quota = executable('test_sim_quota', 'scenarios/quota/test_quota.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_quota', test_sim_quota, args: ['5', '2', '2', '24'], suite: ['sim', 'sanitized'], timeout: 600)
 test('sim_quota_hung_drive', test_sim_quota, args: ['5', '2', '2', '24', 'hung-drive'], suite: ['sim', 'full'], timeout: 600)
+test('sim_quota_dead_engine', test_sim_quota, args: ['5', '2', '2', '24', 'dead-engine'], suite: 'sim', timeout: 600)
 test('sim_quota_rejoin', test_sim_quota, args: ['5', '2', '2', '24', 'rejoin'], suite: 'sim', timeout: 600)
 # A scene needs up to 11 GB at this size, so each has a process, and they run alone.
 foreach scene : ['files', 'replicas', 'new-leader']

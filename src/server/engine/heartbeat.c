@@ -590,10 +590,10 @@ take_beat(struct engine *e, const Mgmt__HeartbeatRep *rep, uint64_t sent_ns)
 		return BEAT_FAILED;
 	heard_take(&e->heard, rep, sent_ns);
 	e->service_needs_server = rep->needs_server;
+	engine_usage_beat(e, rep);
 	if (!e->stopping && !e->left)
 		atomic_store(&e->lease_until_ns, sent_ns + lease_ms * 1000000);
 	engine_copy_poll(e);
-	engine_usage_beat(e, rep);
 	return BEAT_OK;
 }
 

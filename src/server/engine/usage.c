@@ -568,12 +568,15 @@ engine_usage_beat(struct engine *e, const Mgmt__HeartbeatRep *rep)
 {
 	struct engine_usage *u = e->usage;
 	bool due = atomic_load(&e->usage_changed);
+	bool lease_lapsed = xs_now_fresh_ns(e->sys) >= atomic_load(&e->lease_until_ns);
 	struct list *pos;
 
 	u->has_maps = true;
 	list_for_each (pos, &u->active) {
-		const struct account *a = list_entry(pos, struct account, active);
+		struct account *a = list_entry(pos, struct account, active);
 
+		if (lease_lapsed) /* the service may have given that room to others */
+			memset(a->unspent, 0, sizeof(a->unspent));
 		due = due || is_idle(e, a) || (a->lent[QUOTA_BYTES] | a->lent[QUOTA_FILES]) != 0;
 	}
 	if (rep->usage_round != 0)

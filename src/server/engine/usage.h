@@ -10,7 +10,8 @@ int engine_usage_start(struct engine *e);
 void engine_usage_stop(struct engine *e);
 /* Free the accounts, after the engine's targets have closed. */
 void engine_usage_fini(struct engine *e);
-/* Send a report if one is due. Call it with the answer to each heartbeat. */
+/* Send a report if one is due. Call it with the answer to each heartbeat, before that renews the
+ * lease. */
 void engine_usage_beat(struct engine *e, const Mgmt__HeartbeatRep *rep);
 
 /* Set up a target's quotas, on its xstream. */

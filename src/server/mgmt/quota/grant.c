@@ -211,6 +211,7 @@ svc_usage_report(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	r->incarnation = msg->incarnation;
 	r->seq = msg->seq;
+	r->may_hold = true;
 	r->full_list_nr += msg->whole;
 	r->listing |= msg->whole;
 	rep->want_whole = !r->known && !r->listing;

@@ -415,6 +415,7 @@ ledger_keeps_figures(const struct account *a, struct ledger_rank *rank)
 struct sweep {
 	struct ledger *l;
 	struct ledger_rank *rank;
+	bool only_allowances;
 };
 
 static int
@@ -425,10 +426,10 @@ sweep_one(struct hnode *n, void *arg)
 	uint32_t pos = share_pos(a, s->rank->rank);
 
 	if (pos < a->share_nr && a->shares[pos].rank == s->rank->rank &&
-	    a->shares[pos].full_list_nr != s->rank->full_list_nr) {
+	    (s->only_allowances || a->shares[pos].full_list_nr != s->rank->full_list_nr)) {
 		struct share to = {.rank = s->rank->rank};
 
-		if (ledger_keeps_figures(a, s->rank))
+		if (s->only_allowances || ledger_keeps_figures(a, s->rank))
 			to = a->shares[pos];
 		to.held[QUOTA_BYTES] = to.held[QUOTA_FILES] = 0;
 		ledger_share_set(a, &a->shares[pos], &to);
@@ -441,6 +442,13 @@ void
 ledger_sweep(struct ledger *l, struct ledger_rank *rank)
 {
 	htable_walk(&l->accounts, sweep_one, &(struct sweep){l, rank});
+}
+
+void
+ledger_take_back(struct ledger *l, struct ledger_rank *rank)
+{
+	htable_walk(&l->accounts, sweep_one, &(struct sweep){l, rank, .only_allowances = true});
+	rank->may_hold = false;
 }
 
 struct ledger_rank *

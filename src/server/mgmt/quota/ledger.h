@@ -94,6 +94,7 @@ struct ledger_rank {
 	uint32_t full_list_nr;     /* how many full lists of its accounts it has begun to send */
 	bool listing;              /* the last full list has not ended */
 	bool figures_kept;         /* a share is larger than it has reported */
+	bool may_hold;             /* it has reported since its allowances were taken back */
 	bool known;                /* a full list has ended, and is still valid */
 	bool was_known;            /* one has ended at some time */
 };
@@ -134,6 +135,8 @@ void ledger_share_set(struct account *a, struct share *share, const struct share
 void ledger_share_put(struct ledger *l, struct account *a, struct share *share);
 /* Remove the shares that the rank has not named in its last list. */
 void ledger_sweep(struct ledger *l, struct ledger_rank *rank);
+/* Free the room that the rank's allowances reserve. */
+void ledger_take_back(struct ledger *l, struct ledger_rank *rank);
 /* Tell whether an absent rank's share keeps its figures, although the rank reports less. The rank
  * is then asked again later. */
 bool ledger_keeps_figures(const struct account *a, struct ledger_rank *rank);

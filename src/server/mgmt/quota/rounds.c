@@ -43,6 +43,11 @@ round_check(struct mgmt *mgmt, struct ledger *l)
 		l->waits_at++;
 	if (l->waits_at < st->rank_nr && now_ns - l->began_ns < ROUND_MAX_MS * 1000000ull)
 		return;
+	/* Writers would wait for ever for the room that a rank without a lease has reserved. If it
+	 * has missed the previous round too, the other ranks have measured what it wrote. */
+	for (struct ledger_rank *r = l->ranks; r < l->ranks + l->rank_nr; r++)
+		if (r->may_hold && r->round + 1 < l->round && ms_rank_gone(mgmt, r->rank))
+			ledger_take_back(l, r);
 	ledger_settle_end(l);
 	l->ended_round = l->round;
 	l->ended_ns = now_ns;

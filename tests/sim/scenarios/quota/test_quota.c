@@ -28,6 +28,7 @@ struct scene {
 	bool one_object; /* so one engine takes all */
 	bool in_tx;
 	bool leader_dies; /* when half is written */
+	bool other_dies;  /* likewise, another engine, whose allowance the leader knows */
 	bool drive_hangs; /* likewise, under updates that hold a part of the quota */
 };
 
@@ -140,7 +141,7 @@ files_create(void *arg)
 static bool
 has_fault(void)
 {
-	return scene != NULL && (scene->leader_dies || scene->drive_hangs);
+	return scene != NULL && (scene->leader_dies || scene->other_dies || scene->drive_hangs);
 }
 
 static bool
@@ -181,12 +182,12 @@ writers_run(const char *label, enum quota_unit unit)
 	for (uint32_t i = 0; i < nr; i++)
 		sc_spawn(&world, i / WRITERS_PER_CLIENT,
 			 unit == QUOTA_BYTES ? bytes_write : files_create, &writers[i]);
-	if (scene != NULL && scene->leader_dies) {
+	if (scene != NULL && (scene->leader_dies || scene->other_dies)) {
 		uint32_t leader = sc_pool_query(&world, "tank")->info->svc_leader;
 
 		sc_await(&world, half_is_written, NULL);
 		SC_CHECK(least_refused_at == UINT64_MAX);
-		sc_power_off(&world, leader, true);
+		sc_power_off(&world, (leader + scene->other_dies) % world.conf.engine_nr, true);
 	}
 	if (scene != NULL && scene->drive_hangs) {
 		sc_await(&world, half_is_written, NULL);
@@ -266,6 +267,7 @@ main(int argc, char **argv)
 	    {"transactions", OC_RP_2G1, .in_tx = true},
 	    {"new-leader", OC_RP_2G1, .leader_dies = true},
 	    {"hung-drive", OC_RP_2G1, .drive_hangs = true}, /* only by name: a second failure */
+	    {"dead-engine", OC_RP_2G1, .other_dies = true}, /* likewise */
 	};
 	struct sc_conf conf;
 
@@ -289,7 +291,8 @@ main(int argc, char **argv)
 	for (scene = scenes; scene < scenes + sizeof(scenes) / sizeof(scenes[0]); scene++) {
 		limit =
 		    scene->one_object ? SC_LARGE_TIER_BYTES / 4 : strtoull(argv[4], NULL, 10) << 20;
-		if (argc == 5 ? !scene->drive_hangs : strcmp(argv[5], scene->label) == 0)
+		if (argc == 5 ? !scene->drive_hangs && !scene->other_dies
+			      : strcmp(argv[5], scene->label) == 0)
 			bounds_check(scene->label, QUOTA_BYTES, COPIES_MAX * (WRITE_BYTES + 4096));
 	}
 	if (argc == 6 && strcmp(argv[5], "rejoin") == 0)
