@@ -210,9 +210,9 @@ test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt
 test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test_sim_replace = executable('test_sim_replace', 'scenarios/scale/test_replace.c',
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
-test('sim_replace', test_sim_replace, args: ['upgrade', 'refused'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_replace', test_sim_replace, args: ['upgrade', 'refused', 'counted', 'second-engine'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
 test('sim_replace_small', test_sim_replace, args: ['small', 'rack', 'space'], env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
-test('sim_replace_disturbed', test_sim_replace, args: 'disturbed', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
+test('sim_replace_disturbed', test_sim_replace, args: ['disturbed', 'unequal'], env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_replace_twice', test_sim_replace, args: 'twice', env: unperturbed, suite: ['sim', 'long'], timeout: 3600)
 test('sim_files',
   executable('test_sim_files', 'scenarios/test_files.c', link_with: sim_dfs_lib,
@@ -302,7 +302,7 @@ scene_samples = {
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'wiped', 'removed']],
-  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'left-empty', 'refill', 'taken-back']],
+  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'drain-overflows', 'left-empty', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
   'widen': [test_sim_widen, ['outdated', 'open_files', 'renamed_while_written']],

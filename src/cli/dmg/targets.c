@@ -11,7 +11,7 @@
 #include "cli/pool/pool_text.h"
 #include "client/cmdline/units.h"
 
-enum { WAIT_POLL_MS = 250, WAIT_PRINT_MS = 2000 };
+enum { WAIT_POLL_MS = 250, WAIT_PRINT_MS = 2000, WARNING_PAUSE_S = 10 };
 
 static int
 indexes_opt(struct cli *cli, json_t *req)
@@ -78,13 +78,38 @@ wait_if_asked(struct cli *cli, const char *pool)
 	return cli_flag(cli, "wait") ? rebuild_await(cli, pool) : 0;
 }
 
+/* Send the request. If it would end a promise of the pool, say so before the change is made, and
+ * give a person at a terminal the time to interrupt the command. */
+static int
+request_send(struct cli *cli, json_t *req)
+{
+	json_auto_t *rep = NULL;
+	int rc;
+
+	json_object_set_new(req, "stops_at_warning", json_true());
+	rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
+	if (rc != 0 || json_str(rep, "warning")[0] == '\0')
+		return rc;
+	cli_warn(cli, "with this change, pool %s %s", json_str(req, "pool"),
+		 json_str(rep, "warning"));
+	cli_notes_flush(cli);
+	if (isatty(STDERR_FILENO)) {
+		fprintf(stderr,
+			"The change begins in %d s. Press Ctrl-C to leave the pool as it is.\n",
+			WARNING_PAUSE_S);
+		sleep(WARNING_PAUSE_S);
+	}
+	json_object_del(req, "stops_at_warning");
+	return dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, NULL);
+}
+
 /* req: taken. Adds a result for each of its ranks. */
 static int
 change(struct cli *cli, json_t *req, json_t *results)
 {
-	json_t *rep = NULL, *rank;
+	json_t *rank;
 	size_t i;
-	int rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
+	int rc = request_send(cli, req);
 
 	json_array_foreach(json_object_get(req, "ranks"), i, rank)
 	{
@@ -93,12 +118,6 @@ change(struct cli *cli, json_t *req, json_t *results)
 								 json_str(req, "pool"), "rank",
 								 rank, "errored", 0, "msg", ""));
 	}
-	if (json_str(rep, "warning")[0] != '\0') {
-		cli_warn(cli, "with this change, pool %s %s", json_str(req, "pool"),
-			 json_str(rep, "warning"));
-		cli_notes_flush(cli); /* it must not wait for the end of the rebuild */
-	}
-	json_decref(rep);
 	json_decref(req);
 	return rc;
 }

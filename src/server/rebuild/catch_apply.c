@@ -603,6 +603,14 @@ was_folded(const struct apply *a, const struct vos_io *io)
 	       !ec_is_parity(&into->coded.l, into->coded.to);
 }
 
+static uint64_t
+stored_bytes(const struct catch_into *into, const struct change *c)
+{
+	uint64_t len = c->size * c->recx.rx_nr;
+
+	return c->rec == CATCH_PART && into->coded.l.p > 0 ? len / into->coded.l.k : len;
+}
+
 static int co_fn
 apply_computed(struct apply *a, const struct change *c, const struct vos_io *io, bool had)
 {
@@ -636,18 +644,10 @@ apply_computed(struct apply *a, const struct change *c, const struct vos_io *io,
 	if (rc == -DER_FETCH_AGAIN && a->into->follows)
 		rc = 0;
 	a->into->from_others |= !had || rc != DTX_THERE;
-	if (rc >= 0 && rc != DTX_THERE && io->iods->iod_recxs != NULL)
-		a->into->computed_bytes += io->iods->iod_recxs->rx_nr * io->iods->iod_size;
+	if (rc >= 0 && rc != DTX_THERE)
+		a->into->computed_bytes += stored_bytes(a->into, c);
 	a->into->computed = a->into->computed || rc == DTX_COMPUTED;
 	return rc > 0 ? 0 : rc;
-}
-
-static uint64_t
-stored_bytes(const struct catch_into *into, const struct change *c)
-{
-	uint64_t len = c->size * c->recx.rx_nr;
-
-	return c->rec == CATCH_PART && into->coded.l.p > 0 ? len / into->coded.l.k : len;
 }
 
 static bool

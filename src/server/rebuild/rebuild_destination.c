@@ -210,11 +210,8 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 			   .lo = move->copied_to,
 			   .wants = wants,
 			   .budget = &pool->intake->budget,
-			   .stats = &pool->move};
-	/* Only a rebuild of failed targets leaves space for writers. A batch of an extension need
-	 * not, because it soon frees more than it takes. */
-	p->leaves_room = move->phase == MOVE_COPY && move_replaces_failed(pool->map) &&
-			 move->goal_rest == move->rest;
+			   .stats = &pool->move,
+			   .leaves_room = move_leaves_room(pool->map)};
 }
 
 static int

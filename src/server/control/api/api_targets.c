@@ -99,10 +99,11 @@ do_pool_targets(struct call *call)
 	req.pool = (char *)str_of(call, "pool");
 	req.force = bool_of(call, "force");
 	req.revocable = bool_of(call, "revocable");
+	req.stops_at_warning = bool_of(call, "stops_at_warning");
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);
-	if (rc == 0)
+	if (rc == 0 && !(req.stops_at_warning && call->response != NULL))
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	return rc;
 }

@@ -13,11 +13,13 @@
 
 #include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/apply/suppose.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_cost.h"
 #include "server/mgmt/state/state_interim.h"
 #include "server/mgmt/state/state_exclusion.h"
+#include "server/mgmt/state/state_seats.h"
 
 static struct st_pool *
 ready_pool_of(struct ap *a)
@@ -72,6 +74,17 @@ reallocate(struct st_pool *pool, const struct target_set *set)
 	}
 }
 
+static void
+admin_event(struct st_pool *pool, const struct target_set *set, enum target_event event)
+{
+	if (event == EV_INCLUDE)
+		reallocate(pool,
+			   &(struct target_set){.ranks = set->ranks, .rank_nr = set->rank_nr});
+	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (target_set_has(set, t))
+			st_target_on(t, event);
+}
+
 /* Record that an administrator wants the set in or out of the layout. op is an enum targets_op. */
 static int
 admin_set(struct state *st, struct st_pool *pool, const struct target_set *set, uint32_t op)
@@ -79,12 +92,7 @@ admin_set(struct state *st, struct st_pool *pool, const struct target_set *set, 
 	bool out = op == TARGETS_EXCLUDE || op == TARGETS_DRAIN;
 	bool excluded = op == TARGETS_EXCLUDE && !old_system_rule(st, OLD_NO_OLDER_COPIES);
 
-	if (!out)
-		reallocate(pool,
-			   &(struct target_set){.ranks = set->ranks, .rank_nr = set->rank_nr});
-	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (target_set_has(set, t))
-			st_target_on(t, excluded ? EV_EXCLUDE : out ? EV_DRAIN : EV_INCLUDE);
+	admin_event(pool, set, excluded ? EV_EXCLUDE : out ? EV_DRAIN : EV_INCLUDE);
 	if (needs_completion(pool, set, op))
 		state_exclusions_complete(st, pool);
 	if (out)
@@ -160,6 +168,41 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 		if (!u32s_has(pool->ranks, pool->rank_nr, set->ranks[i]))
 			rank_add(pool, state_rank(st, set->ranks[i]));
 	return admin_set(st, pool, set, TARGETS_EXTEND);
+}
+
+struct st_pool
+ap_pool_suppose(const struct state *st, const struct st_pool *pool, const struct target_set *set,
+		bool drain)
+{
+	struct st_pool copy = *pool;
+
+	copy.targets = must(mem_dup(pool->targets, st_record_nr(pool) * sizeof(*pool->targets)));
+	copy.ranks = must(mem_dup(pool->ranks, pool->rank_nr * sizeof(*pool->ranks)));
+	copy.rules = NULL;
+	if (pool->rule_nr > 0)
+		copy.rules = must(mem_dup(pool->rules, pool->rule_nr * sizeof(*pool->rules)));
+	copy.seats = copy.next_seats = (struct map_seats){0};
+	must0(state_seats_set(&copy, &copy.seats, pool->seats));
+	must0(state_seats_set(&copy, &copy.next_seats, pool->next_seats));
+	for (uint32_t i = 0; !drain && i < set->rank_nr; i++)
+		if (!u32s_has(copy.ranks, copy.rank_nr, set->ranks[i]) &&
+		    state_rank(st, set->ranks[i]) != NULL)
+			rank_add(&copy, state_rank(st, set->ranks[i]));
+	admin_event(&copy, set, drain ? EV_DRAIN : EV_INCLUDE);
+	copy.map_version++;
+	copy.move.status = 0;
+	state_goals_plan(st, &copy, false);
+	return copy;
+}
+
+void
+ap_pool_supposed_fini(struct st_pool *copy)
+{
+	free(copy->targets);
+	free(copy->ranks);
+	free(copy->rules);
+	free(copy->seats.v);
+	free(copy->next_seats.v);
 }
 
 /* Allow the engines to format the failed storage of the set. The engines ask again when they get

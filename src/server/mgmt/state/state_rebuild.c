@@ -105,15 +105,16 @@ state_rebuild_has_goal(const struct st_pool *pool)
 static bool
 is_replaced(const struct st_target *t)
 {
-	return t->leave != 0 && (!st_target_wanted_out(t) || has_goal(t));
+	return (t->leave != 0 && (!st_target_wanted_out(t) || has_goal(t))) ||
+	       (t->role == TGT_ROLE_IN && has_goal(t));
 }
 
-/* The space that the property space_rb reserves is for rebuilds. While a failed target is being
- * replaced, that reserve no longer limits the writers. */
+/* The space that the property space_rb reserves is for rebuilds. While a target is being
+ * replaced or drained, or the layout is renewed, that reserve no longer limits the writers. */
 uint32_t
 state_rebuild_space_pct(const struct st_pool *pool)
 {
-	if (st_pool_has(pool, is_replaced))
+	if (state_renews(pool) || st_pool_has(pool, is_replaced))
 		return 0;
 	return (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_SPACE_RB, 0);
 }

@@ -131,6 +131,7 @@ void scene_parts(uint64_t seed);
 void scene_no_room(uint64_t seed);
 void scene_rack_off(uint64_t seed);
 void scene_drain_warns(uint64_t seed);
+void scene_drain_overflows(uint64_t seed);
 void scene_left_empty(uint64_t seed);
 void scene_resync_overflows(uint64_t seed);
 void scene_resync_full(uint64_t seed);

@@ -302,7 +302,7 @@ fullest_pct(struct site *s)
 	uint64_t most = 0;
 
 	for (uint32_t n = 0; n < s->sc.conf.engine_nr; n++)
-		if (s->sc.nodes[n].engine != NULL)
+		if (s->sc.nodes[n].engine != NULL && shard_of(s, n) != NULL)
 			most =
 			    MAX(most, 100 * space_of(s, n).nvme_used / space_of(s, n).nvme_total);
 	return (uint32_t)most;
@@ -367,9 +367,62 @@ scene_rack_off(uint64_t seed)
 	site_finish(s);
 }
 
-/* Change one node's targets, and check the warning. */
+static bool
+is_short_of_room(struct site *s)
+{
+	struct sc_whole whole;
+
+	SC_RC(sc_ask_whole(&s->sc, "tank", &whole));
+	return whole.rebuild_rc == -DER_NOSPACE;
+}
+
+/* A drain does not fit, and a program writes meanwhile. The drain fails, also as the last
+ * batch of a replacement. If it gives the pool a new layout, it waits between two batches. */
+void
+scene_drain_overflows(uint64_t seed)
+{
+	enum { PLAIN, REPLACES, NEW_LAYOUT } kind = seed % 3;
+	const uint32_t drained = 1 << 3 | 1 << 6 | 1 << 8;
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 11,
+			       .spare_nr = 2,
+			       .target_nr = 1,
+			       .rack_nr = 3,
+			       .reserve = true};
+	struct site *s = site_create_with(conf, 1);
+	uint32_t nr = 0;
+
+	while (fullest_pct(s) < 84)
+		SC_RC(blob(s, nr++, 0, BLOB_PUT));
+	if (kind != PLAIN) {
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1 << (kind == REPLACES ? 9 : 10),
+				 false, 10 * SC_SEC));
+		SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	}
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, drained, true, 10 * SC_SEC));
+	for (uint32_t ms = 0; !is_short_of_room(s); ms += 20) {
+		SC_CHECK(ms < 120000);
+		for (uint32_t n = 0; n < 9; n++)
+			SC_CHECK(space_of(s, n).nvme_free >= BLOB_BYTES * 2ull);
+		site_pass_ms(s, 20);
+		if (ms % 500 == 0)
+			site_stir(s);
+	}
+	site_pass_ms(s, 10000);
+	SC_CHECK(fullest_pct(s) < 95);
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_waits", SC_ANY_NODE) == (kind == NEW_LAYOUT));
+	blobs_on(s, 0, 3, BLOB_PUT);
+	SC_RC(sc_resize(&s->sc, "tank", 16 << 20, 32 << 20, 30 * SC_SEC));
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, drained, false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC) && !is_short_of_room(s));
+	for (uint32_t i = 0; i < nr; i++)
+		SC_RC(blob(s, i, 0, BLOB_GET));
+	site_check(s, 0);
+	site_destroy(s);
+}
+
 static void
-change_warns(struct site *s, uint32_t op, uint32_t node, const char *warning)
+change_ask(struct site *s, uint32_t op, uint32_t node, const char *warning, bool stops)
 {
 	Mgmt__PoolTargetsReq req = MGMT__POOL_TARGETS_REQ__INIT;
 	Mgmt__PoolTargetsRep *rep;
@@ -378,10 +431,24 @@ change_warns(struct site *s, uint32_t op, uint32_t node, const char *warning)
 	req.op = op;
 	req.ranks = &s->sc.nodes[node].rank;
 	req.n_ranks = 1;
+	req.stops_at_warning = stops;
 	SC_RC(sc_call(&s->sc, OPC_MS_POOL_TARGETS, &req.base, &req.id,
 		      &mgmt__pool_targets_rep__descriptor, &rep, 30 * SC_SEC));
 	SC_CHECK(rep->status == 0 && strcmp(rep->reason, warning) == 0);
 	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
+}
+
+/* Change one node's targets as dmg does, and check that the warning comes before the change. */
+static void
+change_warns(struct site *s, uint32_t op, uint32_t node, const char *warning)
+{
+	const uint32_t version = pool_map_version(site_map(s));
+
+	change_ask(s, op, node, warning, true);
+	site_pass_ms(s, 5000);
+	SC_CHECK((pool_map_version(site_map(s)) == version) == (warning[0] != '\0'));
+	if (warning[0] != '\0')
+		change_ask(s, op, node, warning, false);
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(sc_finding_nr(&s->sc, "rack_protection_lost", SC_ANY_NODE) ==
 		 (strstr(warning, "rack") != NULL));

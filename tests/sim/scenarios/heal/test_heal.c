@@ -314,6 +314,7 @@ main(int argc, char **argv)
 	    {"no-room", scene_no_room},
 	    {"rack-off", scene_rack_off},
 	    {"drain-warns", scene_drain_warns},
+	    {"drain-overflows", scene_drain_overflows},
 	    {"left-empty", scene_left_empty},
 	    {"resync-overflows", scene_resync_overflows},
 	    {"resync-full", scene_resync_full},

@@ -34,8 +34,7 @@ struct site {
 static void
 value_visit(struct site *s, uint32_t obj, uint64_t key, bool writes)
 {
-	/* Large values are only replicated, because a rebuild does not count coded single values.
-	 */
+	/* Large values are only replicated, so that they fill the pool. */
 	const uint32_t class_nr = s->value_bytes > 4096 ? 2 : CLASS_NR;
 	const daos_handle_t coh = s->sc.clients[0].coh;
 	uint8_t *fill = &s->fills[obj][key], *buf = calloc(1, VALUE_MAX);
@@ -531,6 +530,90 @@ scene_space(uint64_t seed)
 	site_close(s);
 }
 
+/* A rebuild counts the parts of erasure-coded single values, which it computes. Each group of the
+ * object has about half of the values, and each part is half of a value. */
+static void
+scene_counted(uint64_t seed)
+{
+	enum { DKEY_NR = 32 };
+	static uint8_t buf[VALUE_MAX];
+	struct site *s = site_open(conf_of(seed, 6, 1, 1), 200);
+	daos_obj_id_t oid = {.lo = OBJECT_NR + 1};
+	daos_handle_t oh;
+
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_UINT64, OC_EC_2P1G2,
+				    0, 0));
+	SC_RC(daos_obj_open(s->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	for (uint64_t key = 0; key < DKEY_NR; key++) {
+		struct sc_value v;
+
+		sc_value_init(&v, buf, sizeof(buf));
+		d_iov_set(&v.dkey, &key, sizeof(key));
+		d_iov_set(&v.iod.iod_name, &key, sizeof(key));
+		SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	}
+	SC_RC(daos_obj_close(oh, NULL));
+	replace(s, 3, 6, TOGETHER, false);
+	SC_CHECK(bytes_of(s, true) / (VALUE_MAX / 2) == DKEY_NR / 2);
+	site_close(s);
+}
+
+/* A second engine on a server would reorder the tables for rd_lvl:rank. A pool of level 7 refuses
+ * it, and takes it after the upgrade. */
+static void
+scene_second_engine(uint64_t seed)
+{
+	struct daos_prop_entry entries[] = {
+	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1},
+	    {.dpe_type = DAOS_PROP_CO_REDUN_LVL, .dpe_val = DAOS_PROP_CO_REDUN_RANK}};
+	struct sc_conf conf = conf_of(seed, 6, 1, 1);
+	struct site *s;
+
+	conf.features_held_back = FEAT_LEVEL_8;
+	s = site_open(conf, 200);
+	sc_disconnect(&s->sc);
+	sc_connect(&s->sc, "tank", "by-rank", &(daos_prop_t){.dpp_nr = 2, .dpp_entries = entries});
+	memset(s->fills, 0, sizeof(s->fills));
+	values_visit(s, OBJECT_NR, true);
+	sc_stop(&s->sc, 6);
+	strcpy(s->sc.nodes[6].domain, s->sc.nodes[3].domain);
+	sc_start(&s->sc, 6);
+	SC_CHECK(sc_wait_joined(&s->sc, LIMIT_NS));
+	SC_CHECK(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1 << 6, false, LIMIT_NS) ==
+		 -DER_NOTSUPPORTED);
+	values_visit(s, OBJECT_NR, false);
+	SC_RC(sc_upgrade(&s->sc, "tank", LIMIT_NS));
+	change(s, TARGETS_EXTEND, 6, false);
+	site_close(s);
+}
+
+/* Servers are replaced by larger ones, or by ones in the next rack. The upgrade then gives the
+ * layout of a new pool, with which the fill is compared. */
+static void
+scene_unequal(uint64_t seed)
+{
+	const bool larger = seed % 2 == 1;
+	const uint32_t server_nr = seed / 2 % 2 == 0 ? 9 : 24, replaced_nr = 1 + seed / 8 % 3;
+	struct sc_conf conf = conf_of(seed, server_nr, 5, 2);
+	struct pool_map *aged, *fresh;
+	struct site *s;
+
+	conf.rack_nr = seed / 4 % 2 == 0 ? RACK_NR : 0;
+	conf.doubled = larger ? 7u << server_nr : 0;
+	conf.scm_bytes = conf.nvme_bytes = 4 * SC_LARGE_TIER_BYTES;
+	s = site_open(conf, 200);
+	for (uint32_t i = 0; i < replaced_nr; i++)
+		replace(s, RACK_NR + i, server_nr + i + !larger, TOGETHER, false);
+	aged = map_get(s, NULL);
+	SC_RC(sc_upgrade(&s->sc, "tank", LIMIT_NS));
+	settle(s);
+	fresh = map_get(s, NULL);
+	SC_CHECK(100 * fullest(aged) <= 106 * fullest(fresh));
+	pool_map_put(aged);
+	pool_map_put(fresh);
+	site_close(s);
+}
+
 /* Something happens when a replacement is half done. Node 0 is replaced by node 9. */
 static void
 disturb(struct site *s, uint32_t node)
@@ -633,10 +716,17 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"small", scene_small},         {"twice", scene_twice},
-	    {"rack", scene_rack},           {"upgrade", scene_upgrade},
-	    {"disturbed", scene_disturbed}, {"refused", scene_refused},
-	    {"space", scene_space},         {NULL, NULL},
+	    {"small", scene_small},
+	    {"twice", scene_twice},
+	    {"rack", scene_rack},
+	    {"upgrade", scene_upgrade},
+	    {"disturbed", scene_disturbed},
+	    {"refused", scene_refused},
+	    {"space", scene_space},
+	    {"unequal", scene_unequal},
+	    {"counted", scene_counted},
+	    {"second-engine", scene_second_engine},
+	    {NULL, NULL},
 	};
 
 	sc_run_scenes(argc, argv, 1, scenes);
