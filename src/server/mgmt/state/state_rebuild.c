@@ -196,12 +196,24 @@ buckets_left(const struct st_pool *pool)
 	return pool->move.rest;
 }
 
-/* Tell whether no further bucket can move now. A renewal lets failed targets go first. */
+/* A renewal lets failed targets go first, unless it has begun to move their shards to other ranks
+ * anyway. Those ranks may have the only room for them. */
+static bool
+renewal_waits(const struct st_pool *pool)
+{
+	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
+		if (is_leaving(t) &&
+		    (pool->move.rest == 0 || !state_seat_is_gone(pool->next_seats, t->rank)))
+			return true;
+	return false;
+}
+
+/* Tell whether no further bucket can move now. */
 static bool
 buckets_are_pinned(const struct st_pool *pool, bool renews)
 {
 	return pool->move.status != 0 || state_interim_runs(pool) ||
-	       st_pool_has(pool, pins_layout) || (renews && st_pool_has(pool, is_leaving));
+	       st_pool_has(pool, pins_layout) || (renews && renewal_waits(pool));
 }
 
 /* Choose the buckets that the extension moves next: all, or `stride` of them. Returns whether that

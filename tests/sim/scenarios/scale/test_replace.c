@@ -530,6 +530,43 @@ scene_space(uint64_t seed)
 	site_close(s);
 }
 
+/* The old server dies during its replacement. Its data goes straight to the new one, because the
+ * others may have no room for it. */
+static void
+scene_old_dies(uint64_t seed)
+{
+	struct site *s = site_open(conf_of(seed, 6, 1, 1 + seed % 2), 200);
+	struct pool_map *before = map_get(s, NULL), *after;
+
+	writer_start(s);
+	ask(s, TARGETS_EXTEND, 6, 1);
+	ask(s, TARGETS_DRAIN, 3, 1);
+	await_half_done(s);
+	sim_run_for(s->sc.sim, sim_rand_below(s->sc.sim, 100) * SC_MS);
+	sc_power_off(&s->sc, 3, false);
+	sim_run_for(s->sc.sim, 15 * SC_SEC);
+	ask(s, seed / 2 % 2 == 0 ? TARGETS_EXCLUDE : TARGETS_REBUILD_START, 3, 1);
+	for (uint32_t ms = 0, rest = 1; rest != 0; ms += 10) {
+		struct pool_map *map = map_get(s, NULL);
+
+		rest = pool_map_move(map)->rest;
+		SC_CHECK(ms < 60000 && (rest == 0 || pool_map_move(map)->goal_rest < rest));
+		pool_map_put(map);
+		sim_run_for(s->sc.sim, 10 * SC_MS);
+		if (seed / 4 % 2 == 1 && ms == 200)
+			sc_start(&s->sc, 3);
+	}
+	settle(s);
+	node_remove(s, 3);
+	writer_stop(s);
+	after = map_get(s, NULL);
+	moves_check(before, after, s->sc.nodes[3].rank, s->sc.nodes[6].rank);
+	pool_map_put(before);
+	pool_map_put(after);
+	racks_fail(s);
+	site_close(s);
+}
+
 /* A rebuild counts the parts of erasure-coded single values, which it computes. Each group of the
  * object has about half of the values, and each part is half of a value. */
 static void
@@ -725,6 +762,7 @@ main(int argc, char **argv)
 	    {"space", scene_space},
 	    {"unequal", scene_unequal},
 	    {"counted", scene_counted},
+	    {"old-dies", scene_old_dies},
 	    {"second-engine", scene_second_engine},
 	    {NULL, NULL},
 	};
