@@ -60,12 +60,13 @@ default_redundancy_print(FILE *out, const json_t *rep)
 		default_setting() != NULL ? "by " DEFAULT_VARIABLE " and its" : "the default for",
 		domain_nr, domain_nr == 1 ? "" : "s");
 	if (rd_fac > 0) {
-		fprintf(out,
-			"survive the failure of %u.\n"
-			"About %s are usable for files, which take %.2f times their size.\n"
-			"To decline this, create the pool with --properties=rd_fac:0, or "
-			"set " DEFAULT_VARIABLE "=0.\n",
-			rd_fac, usable, 1 + (double)rd_fac / (double)json_u64(r, "data_members"));
+		fprintf(
+		    out,
+		    "survive the failure of any %u of those.\n"
+		    "About %s are usable for files, which take %.2f times their size.\n"
+		    "To decline this redundancy, create the pool with --properties=rd_fac:0, or "
+		    "set " DEFAULT_VARIABLE "=0.\n",
+		    rd_fac, usable, 1 + (double)rd_fac / (double)json_u64(r, "data_members"));
 		return;
 	}
 	fprintf(out, "have no redundancy by default.\nAbout %s are usable for files.\n", usable);
