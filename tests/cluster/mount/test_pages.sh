@@ -43,9 +43,11 @@ fstat_refreshes_the_size() { pages; }
 lock_orders_other_mappings() { pages; }
 lock_gives_mappings_their_size() { pages; }
 lock_gives_unread_mappings_their_size() {
-	start-dfuse.sh -m "$work/unlocked" --pool tank --cont home
-	mnt=$work/unlocked pages
-	unmount "$work/unlocked"
+	for caching in enable disable; do
+		start-dfuse.sh -m "$work/unlocked" --pool tank --cont home "--$caching-caching"
+		mnt=$work/unlocked pages
+		unmount "$work/unlocked"
+	done
 }
 open_files_cost_locks_no_request() { need_kernel 6.16; pages; }
 running_program_is_protected() { LIBRARIES="$prefix/lib64/libpil4dfs.so $prefix/lib64/libioil.so" pages; }

@@ -294,7 +294,8 @@ pages_compare(struct node *n, bool for_lock)
 	if (!others_may_write(n->vol)) {
 		if ((changed || for_lock) && !pages_still_good(n))
 			pages_evict(n, 0, 0);
-		return true;
+		if (!for_lock)
+			return true;
 	}
 	/* A program may load the next pages before these have gone. */
 	if (!good && !for_lock && state.known.generation == 0 && !version_fix(n, &state.known) &&
