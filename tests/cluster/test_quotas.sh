@@ -105,6 +105,7 @@ shared_at_the_limit() {
 	mine 'for i in $(seq 10); do dd if=/dev/zero of=a/$i bs=100k seek=1 count=1 conv=fsync,notrunc status=none; done'
 	over_quota mine 'dd if=/dev/zero of=a/1 bs=1M count=100 conv=fsync'
 	mine 'for i in $(seq 11 20); do mv a/$i $i; [ "$(cat $i)" = $i ]; done'
+	mine 'for i in $(seq 11 20); do mv $i a/$i; [ "$(cat a/$i)" = $i ]; done'
 	share_end full
 }
 

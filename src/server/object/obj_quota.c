@@ -232,8 +232,8 @@ static int co_fn
 cost_take(struct obj_svc *svc, struct cont_shard *cont, const struct obj_charge *charge,
 	  struct obj_cost *cost, uint64_t deadline_ns)
 {
-	bool exempt = cost->files <= 0 && cost->data <= REMOVAL_BYTES &&
-		      (!cost->grows || charge->cont.removes);
+	bool exempt = (cost->files <= 0 || charge->cont.files <= 0) &&
+		      cost->data <= REMOVAL_BYTES && (!cost->grows || charge->cont.removes);
 	uint64_t need[QUOTA_UNIT_NR] = {0};
 
 	if (charge->kind == QUOTA_GRANTED || (cost->data == 0 && cost->files <= 0))
