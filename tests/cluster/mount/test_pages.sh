@@ -49,7 +49,12 @@ lock_gives_unread_mappings_their_size() {
 		unmount "$work/unlocked"
 	done
 }
-open_files_cost_locks_no_request() { need_kernel 6.16; pages; }
+open_files_cost_locks_no_request() { # on a mount of its own, which uses all features of the machine's kernel
+	DAOS_TEST_KERNEL='' need_kernel 6.16
+	DAOS_TEST_KERNEL='' start-dfuse.sh -m "$work/newest" --pool tank --cont home
+	mnt=$work/newest pages
+	unmount "$work/newest"
+}
 running_program_is_protected() { LIBRARIES="$prefix/lib64/libpil4dfs.so $prefix/lib64/libioil.so" pages; }
 moved_directory_beside_renames() { pages; }
 closed_lock_flushes_once() { pages; }
