@@ -294,7 +294,7 @@ mount_after_interruption() { # seeded: changes, a run that stops, further change
 		((RANDOM % 2)) || moved
 		rm -rf cut.wanted
 		cp -a cut cut.wanted
-		((RANDOM % 2)) && disk "cut/$at/m" || disk "cut/$at"
+		if ((RANDOM % 2)); then disk "cut/$at/m"; else disk "cut/$at"; fi
 		for to in "${places[@]}"; do
 			omits 'can lack' backup cut "$to" "$next"
 			backup cut "$to" --check
