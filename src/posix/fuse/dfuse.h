@@ -354,6 +354,8 @@ struct handle {
 	pid_t opener;         /* the thread */
 	uid_t uid;            /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
+	/* When a read() through it last found the file longer. */
+	_Atomic uint64_t appended_ns;
 	uint64_t ready_ns;    /* when its open had sent all notifications */
 	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns;  /* when a descriptor of it was last closed */

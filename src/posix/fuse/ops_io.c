@@ -525,7 +525,7 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 	if (loads && n->vol->d->conf.multi_user)
 		charge_pages_to(request_charged_uid(), ino, false);
 	if (loads)
-		mapping_load_begin(n);
+		mapping_load_begin(h);
 	bypass_page_io(n, loads);
 	while (!read_answer(req, h, size, off, loads))
 		;

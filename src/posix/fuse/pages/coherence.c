@@ -24,6 +24,8 @@ enum {
 	AGAIN_MS = 3000, /* between the checks of a file whose delegation is refused */
 	FUTILE_MAX = 10, /* such checks of a file that can never have one */
 	LOCKING_S = 60,  /* after a lock, files without pages are tracked for this long */
+	FOLLOWING_S = 5, /* a home refuses delegations for this long after a write */
+	FEW_CHUNKS = 3,  /* their queries cost no more than the size and a new load */
 	CHECK_JOBS_MAX = 1024,
 	AT_ONCE = 16,
 };
@@ -174,11 +176,21 @@ version_fix(struct node *n, struct dfs_known *known)
 	return true;
 }
 
+/* Does this reader follow a long file that another node appends to? A version would cost each of
+ * its reads a query in every group, where the size needs only two. */
+static bool
+is_following(const struct handle *h, const struct dfs_known *known)
+{
+	return dfuse_now_ns() < h->appended_ns + FOLLOWING_S * SECOND_NS &&
+	       h->node->size.newest / FEW_CHUNKS > known->e.chunk_size;
+}
+
 /* All pages that follow the first are at least of its version. A real generation would also vouch
  * for the kernel's size, so that waits for the next check. */
 void
-mapping_load_begin(struct node *n)
+mapping_load_begin(struct handle *h)
 {
+	struct node *n = h->node;
 	struct dfs_known known;
 	uint64_t generation;
 
@@ -186,7 +198,8 @@ mapping_load_begin(struct node *n)
 		return;
 	generation = pages_generation(n, true);
 	dfs_obj_known(n->obj, &known);
-	if ((generation != 0 && generation == n->generation) || !version_fix(n, &known))
+	if ((generation != 0 ? generation == n->generation : is_following(h, &known)) ||
+	    !version_fix(n, &known))
 		return;
 	node_lock(n);
 	if (!n->paged) {

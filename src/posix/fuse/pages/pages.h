@@ -189,7 +189,7 @@ int mapping_drop(struct node *n);
 void mappings_init(struct mappings *all);
 void mapping_init(struct coherence *m, struct node *n);
 /* Call before a load gives the kernel a page. */
-void mapping_load_begin(struct node *n);
+void mapping_load_begin(struct handle *h);
 /* Begin or end the tracking of an open file, after its pages or handles have changed. With again,
  * decide anew whether its pages need a check. */
 void mapping_track_locked(struct node *n, bool again);
