@@ -51,6 +51,7 @@
 enum {
 	QUEUE_MAX = 1024,
 	TRIES_MAX = 12,
+	AWAITS_MAX = 6,    /* of those tries wait for a newer version */
 	RETRY_MIN_MS = 20, /* doubled with each try: about a minute and a half in all */
 	REST_MS = 10000,
 	REST_MAX = 256,
@@ -62,7 +63,7 @@ struct item {
 	struct list link;
 	uuid_t pool, cont;
 	struct vos_damage d; /* its keys point to `keys` */
-	uint32_t tries;
+	uint32_t tries, await_nr;
 	uint64_t due_ns;
 	uint8_t keys[];
 };
@@ -215,7 +216,7 @@ struct mend {
 	struct obj_svc *svc;
 	struct cont_shard *cont;
 	struct vos_cont *vos;
-	const struct item *it;
+	struct item *it;
 	struct vos_damage_seen seen;
 	daos_iod_t iod;
 	uint64_t bytes;
@@ -413,6 +414,14 @@ part_drop(struct mend *m, struct vos_io *io)
 	return rc != 0 ? rc : -DER_NONEXIST;
 }
 
+/* The others have let go of a version that this member still sees. It takes part in every change,
+ * so the newer one is about to show, unless that went with lost storage. */
+static int
+newer_await(struct mend *m)
+{
+	return m->seen.at == 0 && ++m->it->await_nr > AWAITS_MAX ? -DER_DATA_LOSS : -DER_AGAIN;
+}
+
 /* What is had of the past must agree with the checksums here: the snapshot may be gone meanwhile,
  * and then others give older cells in the place of its own. */
 static int co_fn
@@ -462,8 +471,8 @@ mend_own(struct mend *m, bool told)
 			 xs_now_ns(m->svc->xs) + ASK_MS * 1000000ull, b);
 	if (rc == 0 && d->single) {
 		rc = ec_part_compute(b, &key, d->epoch, m->seen.whole, buf);
-		if (rc == -DER_NONEXIST) /* to who is told a newer one is about to come */
-			return told ? -DER_AGAIN : part_drop(m, &io);
+		if (rc == -DER_NONEXIST)
+			return told ? newer_await(m) : part_drop(m, &io);
 		if (rc == -DER_DATA_LOSS && b->away != 0)
 			return -DER_AGAIN;
 	}
@@ -679,7 +688,7 @@ mend_cont(struct mend *m)
 }
 
 static int co_fn
-mend(struct obj_svc *svc, const struct item *it)
+mend(struct obj_svc *svc, struct item *it)
 {
 	struct mend m = {.svc = svc, .it = it};
 	int rc;
