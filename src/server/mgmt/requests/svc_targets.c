@@ -257,12 +257,20 @@ check_release(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
+/* Will the target have shards after this change and the pending extensions and reintegrations? */
+static bool
+will_have_shards(const struct change *c, const struct st_target *t)
+{
+	return (t->role == TGT_ROLE_IN || t->role == TGT_ROLE_NEW || st_target_works(t)) &&
+	       !st_target_wanted_out(t) && t->leave == 0 && !target_set_has(&c->set, t) &&
+	       t->gap == 0;
+}
+
 /* Will the target keep shards after this change? */
 static bool
 stays(const void *change, const struct st_target *t)
 {
-	return t->role == TGT_ROLE_IN && !st_target_wanted_out(t) && t->leave == 0 &&
-	       !target_set_has(&((const struct change *)change)->set, t) && t->gap == 0;
+	return t->role == TGT_ROLE_IN && will_have_shards(change, t);
 }
 
 static int
@@ -280,8 +288,8 @@ check_ranks_left(struct change *c, const struct st_pool *pool)
 	return 0;
 }
 
-/* Refuse if the data of one tier does not fit on the targets that stay. Those that do not answer
- * are assumed to hold as much as the others. */
+/* Refuse if the data of one tier does not fit on the targets that stay or enter. Those that do not
+ * answer are assumed to hold as much as the others. */
 static int
 check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *tier, uint64_t size,
 	   const char *name)
@@ -293,7 +301,7 @@ check_tier(struct change *c, const struct st_pool *pool, const Mgmt__TierSpace *
 		return 0;
 	for (uint32_t i = 0; i < pool->target_nr; i++) {
 		before += pool->targets[i].role == TGT_ROLE_IN ? size : 0;
-		after += stays(c, &pool->targets[i]) ? size : 0;
+		after += will_have_shards(c, &pool->targets[i]) ? size : 0;
 	}
 	used = (uint64_t)(tier_fill(tier->total, tier->free) * (double)before);
 	if (used <= after)

@@ -651,6 +651,31 @@ scene_unequal(uint64_t seed)
 	site_close(s);
 }
 
+/* The data of two servers fits only on their successors, which have yet to enter the pool. */
+static void
+scene_tight(uint64_t seed)
+{
+	struct sc_conf conf = conf_of(seed, 6, 2, 1);
+	const uint32_t old_nodes = 1u << 4 | 1u << 5;
+	struct site *s;
+
+	conf.rack_nr = 0;
+	s = site_open(conf, 56 << 10);
+	for (uint32_t i = OBJECT_NR / 2 * KEY_NR; i < OBJECT_NR * KEY_NR; i++)
+		value_visit(s, i / KEY_NR, i % KEY_NR, true);
+	SC_CHECK(sc_targets(&s->sc, "tank", TARGETS_DRAIN, old_nodes, false, LIMIT_NS) ==
+		 -DER_NOSPACE);
+	ask(s, TARGETS_REBUILD_STOP, 0, 0);
+	ask(s, TARGETS_EXTEND, 6, 1);
+	ask(s, TARGETS_EXTEND, 7, 1);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, old_nodes, false, LIMIT_NS));
+	ask(s, TARGETS_REBUILD_START, 0, 0);
+	settle(s);
+	node_remove(s, 4);
+	node_remove(s, 5);
+	site_close(s);
+}
+
 /* Something happens when a replacement is half done. Node 0 is replaced by node 9. */
 static void
 disturb(struct site *s, uint32_t node)
@@ -764,6 +789,7 @@ main(int argc, char **argv)
 	    {"counted", scene_counted},
 	    {"old-dies", scene_old_dies},
 	    {"second-engine", scene_second_engine},
+	    {"tight", scene_tight},
 	    {NULL, NULL},
 	};
 
