@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests user_directories shared_at_the_limit users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
+full_tests top_names_count user_directories shared_at_the_limit users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
 	rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
 
 setup() {
@@ -131,6 +131,41 @@ users_of_a_gateway() {
 	kill "$(<"$home3/pid")"
 	wait "$gateway" || true
 	share_end bucket
+}
+
+top_names_count() { # names, links and attributes at the top of a shared container
+	local mode
+	need_users
+	mine() { as_user bash -euc "cd '$home1/top'; $1"; }
+	is_emptied() { [ "$(row user "$user1@" bytes)" -lt $((1 << 20)) ]; }
+	has_files() { [ "$(row user "$user1@" files)" = "$1" ]; }
+	chmod 755 "$home1"
+	mkdir "$home1/top"
+	daos container create --type=POSIX --properties=rd_fac:1,user_directories:on tank top
+	daos filesystem chmod tank top --dfs-path=/ --mode=1777
+	dmg pool set-quota tank --user "$user1@" --files 20 --size 20MiB
+	for mode in off all; do
+		dfuse -m "$home1/top" --pool tank --cont top --multi-user --write-behind=$mode
+		mine 'mkdir dir; touch file dir/in; ln -s file link; ln file hard; mkfifo fifo; echo text >file; not() { ! "$@"; }; not mkdir dir'
+		mine 'mv dir/in up; mv link dir; mv file renamed; mv up fifo; echo more >>hard; sync .'
+		eventually has_files 5
+		daos container create-snap tank top --snap $mode
+		over_quota mine 'for i in $(seq 500); do touch t$i; done'
+		eventually has_files 20
+		mine 'touch t1; echo text >>t1; mv t1 t0; mv t0 dir; mv dir/t0 t1'
+		daos filesystem diff "$home1/top" --from $mode | grep -w t1
+		mine 'rm t[0-9]*'
+		over_quota mine 'python3 -c "import os; [os.setxattr(\"fifo\", f\"user.{i}\", bytes(60000)) for i in range(2000)]"'
+		mine 'rm -r ./*; sync .'
+		eventually has_files 0
+		unmount "$home1/top"
+		daos container destroy-snap tank top --snap $mode
+		daos filesystem check tank top --flags=print | tee checked
+		grep 'leaked OIDs in namespace = 0' checked
+		eventually is_emptied
+	done
+	dmg pool set-quota tank --user "$user1@" --files default --size default
+	daos container destroy tank top
 }
 
 container_quota() {

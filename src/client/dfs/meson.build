@@ -7,7 +7,7 @@ dfs_sources = files(
   'entry/dir_writes.c', 'entry/entry.c', 'entry/inode_table.c', 'entry/listing.c', 'entry/to_stat.c',
   'stream/ahead.c', 'stream/choice.c', 'stream/extents.c', 'stream/file.c', 'stream/io.c', 'stream/pattern.c', 'stream/stat_ahead.c',
   'delayed/calls.c', 'delayed/grant.c', 'delayed/loss.c',
-  'delegation/batch.c', 'delegation/change.c', 'delegation/dir_times.c', 'delegation/extension.c', 'delegation/first_chunk.c',
+  'delegation/batch.c', 'delegation/change.c', 'delegation/charge.c', 'delegation/dir_times.c', 'delegation/extension.c', 'delegation/first_chunk.c',
   'delegation/first_page.c', 'delegation/hold.c', 'delegation/jobs.c', 'delegation/link.c', 'delegation/locks.c', 'delegation/log.c', 'delegation/read.c', 'delegation/regain.c', 'delegation/report.c',
   'delegation/table.c', 'delegation/time.c', 'delegation/trust.c', 'delegation/walk.c', 'delegation/watch.c', 'delegation/xattrs.c',
   'delegation/helper/call.c', 'delegation/helper/follow.c', 'delegation/helper/publish.c',

@@ -35,6 +35,8 @@ leak_judge(struct walk *w, struct object *obj)
 		     : leak_kind_of(w->dfs, obj->oid, &kind);
 
 	obj->kind = kind;
+	if (project_of(obj->oid) != 0 && project_plain_lo(obj->oid) == 0)
+		return 0; /* it has only stand-ins for a quota, so a reset may empty it */
 	if (rc == EIO)
 		rc = is_asked(w, DFS_CHECK_REPAIRS) ? damage_confirm(w) : 0;
 	if (rc != 0 || !is_pending(w, reset_scope_of(obj->oid)) ||

@@ -3,6 +3,7 @@
  * allows that. Otherwise it goes to the servers after all delayed changes, and the
  * cache follows it.
  */
+#include "client/dfs/delegation/charge.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/delegation/table.h"
 
@@ -443,24 +444,49 @@ request_run(const struct request *q)
 	return rc == DELEGS_MISS ? ENOTSUP : rc;
 }
 
+static int
+values_charge(struct slot s, daos_handle_t th, daos_obj_id_t oid, const struct entry_more *more,
+	      uint64_t flags)
+{
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && more != NULL && i < more->value_nr; i++)
+		rc = stand_in_change(s, th, oid, &more->values[i], flags);
+	return rc;
+}
+
 int
 entry_insert(struct slot s, daos_handle_t th, const struct dfs_entry *e,
 	     const struct entry_more *more)
 {
-	return request_run(&(struct request){.s = s, .th = th, .e = e, .more = more});
+	struct value body = {.akey = "body", .buf = (void *)"", .len = 1};
+	int rc = request_run(&(struct request){.s = s, .th = th, .e = e, .more = more});
+
+	if (rc != 0 || !name_has_stand_in(s.dir, e->oid))
+		return rc;
+	if (S_ISLNK(e->mode) && more != NULL && more->body != NULL)
+		body = (struct value){body.akey, more->body, more->to};
+	rc = stand_in_change(s, th, e->oid, &body, 0);
+	return rc != 0 ? rc : values_charge(s, th, e->oid, more, 0);
 }
 
 int
 entry_replace(struct slot s, daos_handle_t th, const struct dfs_entry *old,
 	      const struct dfs_entry *e, const struct entry_more *more)
 {
+	const int rc = values_charge(s, th, e->oid, more, DAOS_COND_DKEY_UPDATE);
+
+	if (rc != 0)
+		return rc;
 	return request_run(&(struct request){.s = s, .th = th, .old = old, .e = e, .more = more});
 }
 
 int
 entry_remove(struct slot s, daos_handle_t th, const struct dfs_entry *old)
 {
-	return request_run(&(struct request){.s = s, .th = th, .old = old});
+	const int rc = request_run(&(struct request){.s = s, .th = th, .old = old});
+
+	return rc != 0 || old == NULL ? rc : stand_in_change(s, th, old->oid, NULL, 0);
 }
 
 /* --- reads --- */

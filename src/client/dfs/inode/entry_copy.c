@@ -5,6 +5,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/core/value.h"
+#include "client/dfs/delegation/charge.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
 
@@ -127,7 +128,8 @@ entry_copy_write(struct entry_copy *c, const struct dfs_entry *e, struct slot s,
 			more.values[more.value_nr] = c->values[more.value_nr];
 	rc = entry_insert(s, th, e, &more);
 	for (uint32_t i = more.value_nr; rc == 0 && i < c->value_nr; i++)
-		if (c->values[i].len > 0)
+		if (c->values[i].len > 0 &&
+		    (rc = stand_in_change(s, th, e->oid, &c->values[i], 0)) == 0)
 			rc = daos_der2errno(
 			    slot_call(s, th, value_write, &(struct value_call){th, &c->values[i]}));
 	return rc;

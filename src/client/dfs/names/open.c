@@ -11,6 +11,7 @@
 #include "client/dfs/core/idmap.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/layout.h"
+#include "client/dfs/delegation/charge.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/dfs_ext.h"
@@ -296,7 +297,8 @@ insert(dfs_t *dfs, struct creation *c)
 		*c->what.chosen_oid = c->e.oid;
 	c->more.born = true;
 	c->change.time_ns = dir_time_next(dfs, c->dir);
-	rc = dfs->balanced ? insert_tx(dfs, c) : insert_relaxed(dfs, c);
+	rc = dfs->balanced || name_has_stand_in(c->dir, c->e.oid) ? insert_tx(dfs, c)
+								  : insert_relaxed(dfs, c);
 	if (rc == 0)
 		dir_stamp_at(dfs, c->dir, c->change.time_ns);
 	/* Nobody can have freed it yet: the request has its open delegation, or the directory's

@@ -14,6 +14,7 @@
 
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/delegation/charge.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/inode/opens.h"
@@ -411,7 +412,8 @@ remove_plain(dfs_t *dfs, struct removal *r)
 	uint32_t slot = name_slot(r->dir, r->name);
 	int rc = ENOENT;
 
-	if (dfs->layout < 4 || dfs->balanced || (r->kinds & FILES) == 0 || r->read_first)
+	if (dfs->layout < 4 || dfs->balanced || (r->kinds & FILES) == 0 || r->read_first ||
+	    dir_needs_stand_ins(r->dir))
 		return ENOENT;
 	leaving_begin(dfs, slot);
 	if (atomic_load(&dfs->open_names[slot]) == 0)

@@ -11,6 +11,7 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/space.h"
+#include "client/dfs/delegation/charge.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/names/names.h"
 
@@ -321,7 +322,7 @@ put(dfs_t *dfs, struct putting *p)
 	p->e.flags |= E_XATTRS;
 	p->e.atime = p->e.mtime = p->e.ctime = f->time;
 	/* Servers refuse the insert if the directory was removed within the last minute. */
-	if (f->staged_dir == NULL && !dfs->balanced &&
+	if (f->staged_dir == NULL && !dfs->balanced && !name_has_stand_in(p->dir, p->e.oid) &&
 	    (f->replaces == NULL || daos_obj_id_is_nil(*f->replaces)))
 		rc = entry_insert(s, DAOS_TX_NONE, &p->e, &p->more);
 	if (rc == EEXIST || rc == ENOENT)
