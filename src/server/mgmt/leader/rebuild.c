@@ -419,9 +419,9 @@ advance(struct driver *d, const struct st_pool *pool, const struct poll *poll)
 		round_ended(d, poll, took_ms);
 	} else if (poll->all_done) {
 		/* The layout changes only after a last round, and with no member left to wait for.
-		 */
+		 * A previous leader may have begun that round. */
 		INVARIANT(phase == MOVE_SWITCH && pool->move.copied_to != 0);
-		INVARIANT(d->start_ver == pool->map_version &&
+		INVARIANT((d->start_ver == pool->map_version || d->start_ver == 0) &&
 			  state_rebuild_waits_for(pool) == NULL);
 		d->round_ms = 0;
 		step(d, MOVE_PURGE, 0, 0);

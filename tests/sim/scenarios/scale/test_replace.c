@@ -5,10 +5,13 @@
 #include <sys/param.h>
 
 #include "cluster/map/map.h"
+#include "drives.h"
 #include "findings.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
+#include "stores.h"
 
 enum { RACK_NR = 3, OBJECT_NR = 120, KEY_NR = 4, VALUE_MAX = 128 << 10, ID_MAX = 512 };
 
@@ -676,6 +679,50 @@ scene_tight(uint64_t seed)
 	site_close(s);
 }
 
+static uint32_t
+leader_of(struct site *s)
+{
+	Mgmt__PoolQueryRep *rep = sc_pool_query(&s->sc, "tank");
+	const uint32_t leader = rep->info->svc_leader;
+
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+	return leader;
+}
+
+struct deposal {
+	struct sc *sc;
+	char pool[37];
+	uint32_t leader;
+};
+
+static bool
+is_commit_after_switch(const struct sim_net_msg *msg, void *arg)
+{
+	struct deposal *d = arg;
+	const struct pool_shard *shard = drive_shard(d->sc, (struct drive){d->leader}, d->pool);
+
+	return msg->from_node == d->leader && pool_map_move(shard->map)->phase == MOVE_SWITCH &&
+	       shard->move.done_ver == shard->map_ver && sc_msg_has(msg, OPC_RAFT_MSG, 0);
+}
+
+/* The leader cannot commit the end of the last round, so its successor finds that round done. */
+static void
+scene_new_leader(uint64_t seed)
+{
+	struct site *s = site_open(conf_of(seed, 9, 0, 1), 200);
+	struct deposal d = {.sc = &s->sc};
+
+	SC_CHECK(sc_wait_replicas(&s->sc, 5, LIMIT_NS));
+	d.leader = leader_of(s);
+	stores_pool(&s->sc, 0, d.pool);
+	sim_net_lose_if(s->sc.sn, is_commit_after_switch, &d);
+	ask(s, TARGETS_DRAIN, (d.leader + 1) % 9, 1);
+	settle(s);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(leader_of(s) != d.leader);
+	site_close(s);
+}
+
 /* Something happens when a replacement is half done. Node 0 is replaced by node 9. */
 static void
 disturb(struct site *s, uint32_t node)
@@ -790,6 +837,7 @@ main(int argc, char **argv)
 	    {"old-dies", scene_old_dies},
 	    {"second-engine", scene_second_engine},
 	    {"tight", scene_tight},
+	    {"new-leader", scene_new_leader},
 	    {NULL, NULL},
 	};
 
