@@ -9,6 +9,7 @@
 #include "server/engine/storage/stamps.h"
 #include "server/engine/storage/superblock_format.h"
 #include "server/mgmt/history/store.h"
+#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/state/id_use.h"
@@ -498,6 +499,20 @@ repaired_check(struct arena *a, const struct state *st)
 	return 0;
 }
 
+static int
+keys_check(const struct state *st)
+{
+	const struct st_key *stolen = state_key(st, 0x713096349ed95156);
+	const struct st_key *agent = state_key(st, 0x11018873f947637c);
+
+	check(st->keys.nr == 4 && stolen != NULL && agent != NULL);
+	check(state_serial_withdrawn(st, 0)); /* the record of all keys from before level 8 */
+	check(strcmp(stolen->name, "stolen") == 0 && stolen->revoked && !stolen->suspended);
+	check(state_serial_withdrawn(st, stolen->serial) && stolen->stored.ms == 0);
+	check(!state_key_withdrawn(agent) && agent->stored.ms != 0);
+	return 0;
+}
+
 int co_fn
 copies_check(struct dev_dir *dir, struct xs *xs)
 {
@@ -521,6 +536,10 @@ copies_check(struct dev_dir *dir, struct xs *xs)
 	check_rc(sealed_read(&a, xs, dir, "backup.repaired", &rec__image__descriptor, &image), 0);
 	check_rc(image_state(image, &st), 0);
 	check_rc(repaired_check(&a, st), 0);
+	state_destroy(st);
+	check_rc(sealed_read(&a, xs, dir, "backup.keys", &rec__image__descriptor, &image), 0);
+	check_rc(image_state(image, &st), 0);
+	check_rc(keys_check(st), 0);
 	state_destroy(st);
 	arena_fini(&a);
 	return 0;
