@@ -656,7 +656,7 @@ MUTANTS = [
     ("parity that was repaired in part is not understood", "../server/ec/ec_catch.c",
      "|| last < recx->rx_idx))", "|| recx->rx_nr % b->g.l.cell_rec != 0))", "ec_repairs"),
     ("a damaged part that nobody needs stays", "../server/object/obj_repair.c",
-     "return told ? -DER_AGAIN : part_drop(m, &io);", "return !told ? -DER_AGAIN : part_drop(m, &io);", "ec_repairs"),
+     "return told ? newer_await(m) : part_drop(m, &io);", "return !told ? -DER_AGAIN : part_drop(m, &io);", "ec_repairs"),
     ("what was missed and cuts very much is not entered", "../server/dtx/dtx_copy.c", "if (rc != -DER_REC2BIG ||", "if (rc != -DER_INVAL ||", "ec_combed"),
     ("only the first pieces of a damaged version are repaired", "../server/object/obj_repair.c",
      "(rc != 0 && rc != -DER_NONEXIST) || !m->seen.more", "rc != -DER_NONEXIST || !m->seen.more", "ec_combed"),
