@@ -1024,7 +1024,7 @@ MUTANTS = [
      "if (another_is_going(mgmt, pool))", "if (0 && another_is_going(mgmt, pool))", "together"),
     ("heal: a second failure deletes the copies", MR, " && !stray_is_needed(s, &ch->oid)", "", "second-failure"),
     ("heal: a rebuild that does not fit never waits", "../server/mgmt/leader/rebuild.c", "(1 + d->least_fill) / 2", "(1 + d->least_fill)", "rack-off"),
-    ("heal: a rebuild takes the writers' space", MT, ".leaves_room = move_leaves_room", ".leaves_room = 0 && move_leaves_room", "no-room"),
+    ("heal: a rebuild takes the writers' space", MT, "p->leaves_room = move->phase", "p->leaves_room = 0 && move->phase", "no-room"),
     ("heal: a silent rank holds every pool's history", "../server/mgmt/leader/silence.c", "if (s->pool_nr == 0)", "if (s->pool_nr < 9)", "other-pool"),
     ("heal: a scrub begins its object again", "../server/engine/scrub.c", "vos_scrub_dkey_seek(scrub, s->pos.page);", "", "scrub"),
     ("heal: a rank without room for the pool holds up its groups", "../server/mgmt/leader/provision.c", "if (t->storage == TGT_STORAGE_BLANK)", "if (t->storage == TGT_STORAGE_FAILED_BLANK)", "roomless"),

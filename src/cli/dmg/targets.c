@@ -160,10 +160,9 @@ run_change(struct cli *cli, const char *op, bool has_force)
 		return rc;
 	if (ranks == NULL)
 		return cli_fail(cli, -DER_INVAL, "name the ranks with --ranks");
-	req = json_pack("{s:s,s:s,s:o,s:b}", "pool", pool, "op", op, "ranks", ranks, "force",
-			has_force && cli_flag(cli, "force"));
-	if (strcmp(op, "exclude") == 0)
-		json_object_set_new(req, "revocable", json_true());
+	req =
+	    json_pack("{s:s,s:s,s:o,s:b,s:b}", "pool", pool, "op", op, "ranks", ranks, "force",
+		      has_force && cli_flag(cli, "force"), "revocable", strcmp(op, "exclude") == 0);
 	rc = extends || releases ? 0 : indexes_opt(cli, req);
 	if (rc != 0) {
 		json_decref(req);

@@ -33,8 +33,6 @@ bool move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid);
 /* Return whether the rebuild replaces targets that are down. It then waits for space instead of
  * failing. */
 bool move_replaces_failed(const struct pool_map *map);
-/* Return whether the present round must leave move_writers_reserve() free. */
-bool move_leaves_room(const struct pool_map *map);
 
 /* Return whether shards have changed owners since that map version. If so, a former owner may have
  * deleted its shard. */

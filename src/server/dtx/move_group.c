@@ -331,36 +331,14 @@ move_keeps_copy(const struct cont_shard *cont, const struct vos_oid *oid)
 	return now.shape.parity_nr == 0 || ec_form_is_unchanged(map, &now, member);
 }
 
-static bool
-any_departs(const struct pool_map *map, bool only_failed)
+bool
+move_replaces_failed(const struct pool_map *map)
 {
 	for (uint32_t i = 0; i < pool_map_target_nr(map); i++) {
 		struct map_target t = pool_map_target(map, i);
 
-		if (t.role == TGT_ROLE_IN && t.goal != TGT_ROLE_IN &&
-		    !(only_failed && t.state == TGT_ST_UPIN))
+		if (t.role == TGT_ROLE_IN && t.goal != TGT_ROLE_IN && t.state != TGT_ST_UPIN)
 			return true;
 	}
 	return false;
-}
-
-bool
-move_replaces_failed(const struct pool_map *map)
-{
-	return any_departs(map, true);
-}
-
-/* A batch of an extension may take all space, because it soon frees more than it takes. So may the
- * smallest batches of a renewal, or a server of a full pool could not be replaced. */
-bool
-move_leaves_room(const struct pool_map *map)
-{
-	enum { SMALL_BATCH = MAP_BUCKET_NR / 512 };
-	const struct map_move *move = pool_map_move(map);
-
-	if (move->phase != MOVE_COPY)
-		return false;
-	if (move->goal_rest == move->rest)
-		return any_departs(map, false);
-	return pool_map_renewing_nr(map) > SMALL_BATCH;
 }

@@ -472,6 +472,11 @@ int ms_target_counts(struct arena *a, const struct st_pool *pool, uint32_t rank_
 Mgmt__PoolInfo *ms_pool_info_msg(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool);
 Mgmt__Rank *ms_rank_msg(struct mgmt *mgmt, struct arena *a, const struct st_rank *rank);
 
+/* Return a copy of the pool with the goals of a drain or an extension, for state_pool_map_fini().
+ * It shares the containers and the properties, so those are valid only until the next yield. */
+struct st_pool ap_pool_suppose(const struct state *st, const struct st_pool *pool,
+			       const struct target_set *set, bool drain);
+
 /* Fill in scm and nvme from the targets that have shards and answer. */
 int co_fn ms_pool_space(struct mgmt *mgmt, struct ms_req *req, const uuid_t uuid,
 			Mgmt__PoolQueryRep *rep);

@@ -210,8 +210,12 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 			   .lo = move->copied_to,
 			   .wants = wants,
 			   .budget = &pool->intake->budget,
-			   .stats = &pool->move,
-			   .leaves_room = move_leaves_room(pool->map)};
+			   .stats = &pool->move};
+	/* A batch of an extension may take the writers' space, because it soon frees more than it
+	 * takes. So may a renewal's smallest ones, or a full pool could not replace a server. */
+	p->leaves_room =
+	    move->phase == MOVE_COPY && (move->goal_rest == move->rest ||
+					 pool_map_renewing_nr(pool->map) > MAP_BUCKET_NR / 512);
 }
 
 static int

@@ -77,10 +77,10 @@ targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_
 	if (rc != 0)
 		return fail_pool(call, rc, op_names[req->op], req->pool);
 	*replaced_nr += rep->replaced_nr;
-	if (rep->status != 0)
-		rc = fail_refused(call, op_names[req->op], rep);
-	else if (rep->reason[0] != '\0')
+	if (rep->status == -DER_OP_CANCELED && req->stops_at_warning)
 		call->response = json_pack("{s:s}", "warning", rep->reason);
+	else if (rep->status != 0)
+		rc = fail_refused(call, op_names[req->op], rep);
 	return rc;
 }
 
@@ -103,7 +103,7 @@ do_pool_targets(struct call *call)
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);
-	if (rc == 0 && !(req.stops_at_warning && call->response != NULL))
+	if (rc == 0 && call->response == NULL)
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	return rc;
 }

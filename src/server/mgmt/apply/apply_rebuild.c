@@ -13,7 +13,6 @@
 
 #include "base/hlc.h"
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/apply/suppose.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_cost.h"
@@ -145,6 +144,8 @@ rank_add(struct st_pool *pool, const struct st_rank *rank)
 {
 	uint32_t pos = pool->rank_nr;
 
+	if (u32s_has(pool->ranks, pool->rank_nr, rank->rank))
+		return;
 	pool->ranks = must(mem_realloc(pool->ranks, ++pool->rank_nr, sizeof(*pool->ranks)));
 	for (; pos > 0 && pool->ranks[pos - 1] > rank->rank; pos--)
 		pool->ranks[pos] = pool->ranks[pos - 1];
@@ -165,8 +166,7 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 		if (state_rank(st, set->ranks[i]) == NULL)
 			return -DER_NONEXIST;
 	for (uint32_t i = 0; i < set->rank_nr; i++)
-		if (!u32s_has(pool->ranks, pool->rank_nr, set->ranks[i]))
-			rank_add(pool, state_rank(st, set->ranks[i]));
+		rank_add(pool, state_rank(st, set->ranks[i]));
 	return admin_set(st, pool, set, TARGETS_EXTEND);
 }
 
@@ -174,35 +174,23 @@ struct st_pool
 ap_pool_suppose(const struct state *st, const struct st_pool *pool, const struct target_set *set,
 		bool drain)
 {
+	const size_t rule_bytes = pool->rule_nr * sizeof(*pool->rules);
 	struct st_pool copy = *pool;
 
 	copy.targets = must(mem_dup(pool->targets, st_record_nr(pool) * sizeof(*pool->targets)));
 	copy.ranks = must(mem_dup(pool->ranks, pool->rank_nr * sizeof(*pool->ranks)));
-	copy.rules = NULL;
-	if (pool->rule_nr > 0)
-		copy.rules = must(mem_dup(pool->rules, pool->rule_nr * sizeof(*pool->rules)));
+	copy.rules = rule_bytes > 0 ? must(mem_dup(pool->rules, rule_bytes)) : NULL;
 	copy.seats = copy.next_seats = (struct map_seats){0};
 	must0(state_seats_set(&copy, &copy.seats, pool->seats));
 	must0(state_seats_set(&copy, &copy.next_seats, pool->next_seats));
 	for (uint32_t i = 0; !drain && i < set->rank_nr; i++)
-		if (!u32s_has(copy.ranks, copy.rank_nr, set->ranks[i]) &&
-		    state_rank(st, set->ranks[i]) != NULL)
+		if (state_rank(st, set->ranks[i]) != NULL)
 			rank_add(&copy, state_rank(st, set->ranks[i]));
 	admin_event(&copy, set, drain ? EV_DRAIN : EV_INCLUDE);
 	copy.map_version++;
 	copy.move.status = 0;
 	state_goals_plan(st, &copy, false);
 	return copy;
-}
-
-void
-ap_pool_supposed_fini(struct st_pool *copy)
-{
-	free(copy->targets);
-	free(copy->ranks);
-	free(copy->rules);
-	free(copy->seats.v);
-	free(copy->next_seats.v);
 }
 
 /* Allow the engines to format the failed storage of the set. The engines ask again when they get
@@ -246,14 +234,6 @@ release(struct state *st, struct st_pool *pool, const struct target_set *set)
 }
 
 static int
-rebuild_stop(struct state *st, struct st_pool *pool, bool stop)
-{
-	state_rebuild_stop(st, &pool->move, stop);
-	plan_again(st, pool);
-	return 0;
-}
-
-static int
 pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req)
 {
 	struct target_set set = {.ranks = req->ranks,
@@ -274,9 +254,10 @@ pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req
 	case TARGETS_RELEASE:
 		return release(a->st, pool, &set);
 	case TARGETS_REBUILD_START:
-		return rebuild_stop(a->st, pool, false);
 	case TARGETS_REBUILD_STOP:
-		return rebuild_stop(a->st, pool, true);
+		state_rebuild_stop(a->st, &pool->move, req->op == TARGETS_REBUILD_STOP);
+		plan_again(a->st, pool);
+		return 0;
 	default:
 		return -DER_INVAL;
 	}

@@ -458,27 +458,21 @@ batch_is_due(const struct driver *d, const struct st_pool *pool, const struct po
 	return poll->all_ready && d->start_ver != d->map_ver && state_rebuild_may_batch(pool);
 }
 
-/* Tell whether a batch of a renewal is about to begin. The state has chosen its size. */
-static bool
-renewal_is_due(const struct driver *d, const struct st_pool *pool)
-{
-	return state_renews(pool) && d->start_ver != d->map_ver &&
-	       state_rebuild_phase(pool) == MOVE_COPY && pool->move.copied_to == 0;
-}
-
 /* Find out whether the rest of the rebuild fits. It does while all targets are below half full. */
 static void co_fn
 room_check(struct driver *d, struct poll *poll)
 {
 	const struct st_pool *pool = driver_pool(d);
+	const bool renewal_is_due =
+	    pool != NULL && state_renews(pool) && pool->move.copied_to == 0 &&
+	    state_rebuild_phase(pool) == MOVE_COPY && d->start_ver != d->map_ver;
 	struct forecast ahead;
 
 	d->least_fill = MIN(d->least_fill, poll->fill > 0 ? poll->fill : 1);
-	poll->fits = poll->fill < 0.5 || pool == NULL ||
-		     !(batch_is_due(d, pool, poll) || renewal_is_due(d, pool)) ||
-		     forecast_get(d->mgmt, pool, false, &ahead) != 0 ||
-		     (pool = driver_pool(d)) == NULL ||
-		     poll->fill <= forecast_fill_max(pool, ahead.pending_growth);
+	poll->fits =
+	    poll->fill < 0.5 || pool == NULL || !(batch_is_due(d, pool, poll) || renewal_is_due) ||
+	    forecast_get(d->mgmt, pool, false, &ahead) != 0 || (pool = driver_pool(d)) == NULL ||
+	    poll->fill <= forecast_fill_max(pool, ahead.pending_growth);
 }
 
 /* Before a round begins, skip the groups that the sources have named, or limit the round to a

@@ -17,7 +17,6 @@
 #include "base/bytes.h"
 #include "proto/msg.h"
 #include "proto/undelete.h"
-#include "server/mgmt/apply/suppose.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/state/state_groups.h"
@@ -330,6 +329,45 @@ check_room(struct change *c)
 	return rc;
 }
 
+/* Return the used share of the tier's fullest target. */
+static double
+fullest_of(const Mgmt__TierSpace *tier)
+{
+	uint64_t nr = tier->mean > 0 ? tier->free / tier->mean : 0;
+
+	return tier_fill(tier->total, tier->min * nr + tier->reserve);
+}
+
+/* Cancel a drain or an extension after which the pool would not survive a rack's loss, or have room
+ * for a rebuild. The caller shows the reason as a warning, and may then ask again. */
+static int co_fn
+check_promises(struct change *c)
+{
+	Mgmt__PoolQueryRep space = MGMT__POOL_QUERY_REP__INIT;
+	struct forecast ahead;
+	struct st_pool after;
+	const char *room = "";
+	double fill;
+	int rc = ms_pool_space(c->mgmt, c->req, c->uuid, &space);
+
+	if (rc != 0 || pool_of(c) == NULL)
+		return 0;
+	after = ap_pool_suppose(c->mgmt->st, pool_of(c), &c->set, c->msg->op == TARGETS_DRAIN);
+	rc = forecast_get(c->mgmt, &after, true, &ahead);
+	state_pool_map_fini(&after);
+	if (rc != 0 || pool_of(c) == NULL)
+		return 0;
+	fill = MAX(fullest_of(space.scm), fullest_of(space.nvme)) * ahead.pending_growth;
+	if (fill > forecast_fill_max(pool_of(c), ahead.growth[LOSS_SERVER]))
+		room = fill > 1 ? "may run out of space on its fullest target"
+				: "will have too little free space to rebuild a server";
+	if (!ahead.needs_every_rack && room[0] == '\0')
+		return 0;
+	return refuse(c, -DER_OP_CANCELED, "%s%s%s",
+		      ahead.needs_every_rack ? "will not survive the loss of every rack" : "",
+		      ahead.needs_every_rack && room[0] != '\0' ? ", and " : "", room);
+}
+
 static int co_fn
 check(struct change *c, const struct st_pool *pool)
 {
@@ -351,6 +389,8 @@ check(struct change *c, const struct st_pool *pool)
 		rc = check_running(c, pool);
 	if (rc == 0 && (op == TARGETS_EXCLUDE || op == TARGETS_DRAIN))
 		rc = check_room(c);
+	if (rc == 0 && c->msg->stops_at_warning && (op == TARGETS_DRAIN || op == TARGETS_EXTEND))
+		rc = check_promises(c);
 	return rc;
 }
 
@@ -543,58 +583,6 @@ extend_without_absent(struct change *c)
 	return rc == -DER_ALREADY || rc == -DER_RF ? 0 : rc;
 }
 
-/* --- warnings --- */
-
-/* Return the used share of the tier's fullest target. */
-static double
-fullest_of(const Mgmt__TierSpace *tier)
-{
-	uint64_t nr = tier->mean > 0 ? tier->free / tier->mean : 0;
-
-	return tier_fill(tier->total, tier->min * nr + tier->reserve);
-}
-
-/* Return the promises that a drain or an extension would end, or NULL. The pool promises to survive
- * a rack's loss, and to have room for a rebuild. A refusal would break scripts. */
-static char *co_fn
-warning_of(struct change *c)
-{
-	Mgmt__PoolQueryRep space = MGMT__POOL_QUERY_REP__INIT;
-	struct forecast ahead;
-	char *text = arena_alloc(&c->req->arena, REASON_BYTES);
-	const char *room = "";
-	struct st_pool after;
-	double fill;
-	int rc = ms_pool_space(c->mgmt, c->req, c->uuid, &space);
-
-	if (rc != 0 || text == NULL || pool_of(c) == NULL)
-		return NULL;
-	after = ap_pool_suppose(c->mgmt->st, pool_of(c), &c->set, c->msg->op == TARGETS_DRAIN);
-	rc = forecast_get(c->mgmt, &after, true, &ahead);
-	ap_pool_supposed_fini(&after);
-	if (rc != 0 || pool_of(c) == NULL)
-		return NULL;
-	fill = MAX(fullest_of(space.scm), fullest_of(space.nvme)) * ahead.pending_growth;
-	if (fill > forecast_fill_max(pool_of(c), ahead.growth[LOSS_SERVER]))
-		room = fill > 1 ? "may run out of space on its fullest target"
-				: "will have too little free space to rebuild a server";
-	snprintf(text, REASON_BYTES, "%s%s%s",
-		 ahead.needs_every_rack ? "will not survive the loss of every rack" : "",
-		 ahead.needs_every_rack && room[0] != '\0' ? ", and " : "", room);
-	return text[0] != '\0' ? text : NULL;
-}
-
-/* Make a change that has passed the checks. */
-static int co_fn
-change_make(struct change *c, Mgmt__PoolTargetsRep *rep)
-{
-	int rc = commit(c, rep);
-
-	if (rc == 0 && c->msg->op == TARGETS_REBUILD_START)
-		rc = leave_now(c);
-	return rc != 0 ? rc : extend_without_absent(c);
-}
-
 int co_fn
 svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -612,7 +600,6 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 	    .reason = arena_alloc(&req->arena, REASON_BYTES),
 	    .failed_rank = MGMT_RANK_NONE,
 	};
-	char *warning = NULL;
 	int rc;
 
 	if (rep == NULL || c.reason == NULL)
@@ -621,15 +608,16 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	uuid_copy(c.uuid, pool->uuid);
 	rc = state_result_known(mgmt->st, msg->id) ? 0 : check(&c, pool);
-	if (rc == 0 && (msg->op == TARGETS_DRAIN || msg->op == TARGETS_EXTEND) &&
-	    !state_result_known(mgmt->st, msg->id))
-		warning = warning_of(&c);
-	if (rc == 0 && (warning == NULL || !msg->stops_at_warning))
-		rc = change_make(&c, rep);
+	if (rc == 0)
+		rc = commit(&c, rep);
+	if (rc == 0 && msg->op == TARGETS_REBUILD_START)
+		rc = leave_now(&c);
+	if (rc == 0)
+		rc = extend_without_absent(&c);
 	if (rc != 0 && c.reason[0] == '\0')
 		return rc;
 	rep->status = rc;
-	rep->reason = rc == 0 && warning != NULL ? warning : c.reason;
+	rep->reason = c.reason;
 	if (c.failed_rank != MGMT_RANK_NONE)
 		rep->failed_ranks = arena_dup(&req->arena, &c.failed_rank, sizeof(c.failed_rank));
 	rep->n_failed_ranks = rep->failed_ranks != NULL;

@@ -356,6 +356,16 @@ state_pool_set_label(struct state *st, struct st_pool *pool, const char *label)
 }
 
 void
+state_pool_map_fini(struct st_pool *pool)
+{
+	free(pool->targets);
+	free(pool->rules);
+	free(pool->seats.v);
+	free(pool->next_seats.v);
+	free(pool->ranks);
+}
+
+void
 state_pool_free(struct state *st, struct st_pool *pool)
 {
 	while (pool->conts.nr > 0)
@@ -367,11 +377,7 @@ state_pool_free(struct state *st, struct st_pool *pool)
 	uvec_remove(&st->pools, pool->uuid);
 	htable_fini(&pool->cont_labels);
 	free(pool->conts.v);
-	free(pool->targets);
-	free(pool->rules);
-	free(pool->seats.v);
-	free(pool->next_seats.v);
-	free(pool->ranks);
+	state_pool_map_fini(pool);
 	free(pool->pending);
 	limits_fini(&pool->limits);
 	blob_fini(&pool->props);

@@ -514,6 +514,7 @@ void blob_fini(struct blob *b);
 uint64_t state_label_hash(const char *label);
 struct st_pool *state_pool_new(const uuid_t uuid);
 void state_pool_free(struct state *st, struct st_pool *pool); /* with everything in it */
+void state_pool_map_fini(struct st_pool *pool); /* frees only its targets, ranks, rules and seats */
 int state_pool_link(struct state *st, struct st_pool *pool);
 void state_pool_set_label(struct state *st, struct st_pool *pool, const char *label); /* "": none */
 struct st_cont *state_cont_new(struct st_pool *pool, const uuid_t uuid);

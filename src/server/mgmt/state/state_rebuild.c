@@ -12,7 +12,6 @@
  * does not wait, because placement leaves the groups alone that cannot move. Nor does a
  * reintegration while a PARTIAL target is down, because it restores redundancy.
  */
-#include <string.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>

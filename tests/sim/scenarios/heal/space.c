@@ -434,7 +434,8 @@ change_ask(struct site *s, uint32_t op, uint32_t node, const char *warning, bool
 	req.stops_at_warning = stops;
 	SC_RC(sc_call(&s->sc, OPC_MS_POOL_TARGETS, &req.base, &req.id,
 		      &mgmt__pool_targets_rep__descriptor, &rep, 30 * SC_SEC));
-	SC_CHECK(rep->status == 0 && strcmp(rep->reason, warning) == 0);
+	SC_CHECK(rep->status == (warning[0] != '\0' ? -DER_OP_CANCELED : 0));
+	SC_CHECK(strcmp(rep->reason, warning) == 0);
 	mgmt__pool_targets_rep__free_unpacked(rep, NULL);
 }
 
@@ -448,7 +449,7 @@ change_warns(struct site *s, uint32_t op, uint32_t node, const char *warning)
 	site_pass_ms(s, 5000);
 	SC_CHECK((pool_map_version(site_map(s)) == version) == (warning[0] != '\0'));
 	if (warning[0] != '\0')
-		change_ask(s, op, node, warning, false);
+		change_ask(s, op, node, "", false);
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
 	SC_CHECK(sc_finding_nr(&s->sc, "rack_protection_lost", SC_ANY_NODE) ==
 		 (strstr(warning, "rack") != NULL));
