@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/usage.h"
+#include "client/dfs/core/value.h"
 #include "client/dfs/delegation/delegation.h"
 #include "client/quota/room.h"
 
