@@ -289,6 +289,8 @@ struct removal {
 	struct name_change change;
 	bool contested;    /* the target says that another mount may have it open */
 	uint64_t until_ns; /* the end of the wait for room; 0: it has not begun */
+	uint32_t map_ver;  /* under which that wait began */
+	uint32_t wait_nr;
 };
 
 static int
@@ -362,17 +364,20 @@ remove_directly(dfs_t *dfs, struct removal *r)
 }
 
 /* After a start or a new pool map, a target takes every file for open until the mounts have had
- * time to tell it. Removals then only make orphans, which can use up the room for them. */
+ * time to tell it. Removals then only make orphans, which can use up the room for them. A
+ * further map makes that time begin again, but a file that is really open must fail in the end. */
 static int
-opens_await(struct removal *r)
+opens_await(dfs_t *dfs, struct removal *r)
 {
-	enum { PAUSE_MS = 500 };
+	enum { PAUSE_MS = 500, WAITS_MAX = 4 };
 	int rc;
 
-	if (r->until_ns == 0)
+	if (mono_ns() > r->until_ns) {
+		if (r->map_ver == dc_map_version(dfs->coh) || r->wait_nr++ == WAITS_MAX)
+			return ENOSPC;
+		r->map_ver = dc_map_version(dfs->coh);
 		r->until_ns = mono_ns() + (DELEG_REOPEN_MS + 2 * PAUSE_MS) * MS_NS;
-	if (mono_ns() > r->until_ns)
-		return ENOSPC;
+	}
 	rc = daos_der2errno(dc_sleep(PAUSE_MS * MS_NS));
 	return rc != 0 ? rc : EAGAIN;
 }
@@ -387,7 +392,7 @@ remove_from_full(dfs_t *dfs, struct removal *r, int err)
 	if (rc != EEXIST)
 		return rc;
 	if (r->change.removes)
-		return err == ENOSPC && r->contested ? opens_await(r) : err;
+		return err == ENOSPC && r->contested ? opens_await(dfs, r) : err;
 	r->change.removes = true;
 	return EAGAIN;
 }
