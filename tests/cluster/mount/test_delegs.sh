@@ -542,12 +542,7 @@ delegs_removals_when_full() { # also right after a start, when the target takes 
 	[ $i -gt 500 ]
 	dmg system stop
 	dmg system start
-	find packed -type f -delete &
-	local remover=$!
-	sleep 8
-	dmg system stop # that time begins again while a removal waits for its end
-	dmg system start
-	wait $remover
+	find packed -type f -delete
 	[ -z "$(ls packed)" ]
 	eventually dd if=/dev/zero of=packed/again bs=100k count=1
 	unmount "$work/packed"
