@@ -84,7 +84,6 @@ bool is_of_a_parent(uint64_t process);
 /* The locks of the library, in the order of taking. Not before daos_init(). */
 enum dfs_lock {
 	DFS_LOCK_CONNECTING, /* who makes or ends a connection; the only one held over requests */
-	DFS_LOCK_SYS,        /* the caches of the path layers */
 	DFS_LOCK_MOUNTS,     /* what changes in mounts; changes of the list of connections */
 	DFS_LOCK_BUFFERS,    /* the table of buffered files */
 	DFS_LOCK_TREE,       /* the parents and names of directories; shard_lock() comes next */

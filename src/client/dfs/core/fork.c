@@ -9,7 +9,7 @@
  * The locks are the library's, not a mount's, so that fork() can take them: the child finds them
  * free and what they guard whole. It does not wait for DFS_LOCK_CONNECTING, which is held as long
  * as servers take; the child gets a new one. Handlers are registered after those of libdaos and so
- * run before them, as they must: handles are closed under DFS_LOCK_SYS.
+ * run before them, because the locks of libdaos come last.
  *
  * ThreadSanitizer follows only 64 locks of a thread, so fork() does not hold those of the shards.
  * It waits for their holders, and later threads wait for DFS_LOCK_TREE before they change anything.
@@ -24,7 +24,7 @@ static pthread_once_t watch_once = PTHREAD_ONCE_INIT;
 static uint32_t fork_nr;            /* changes only while the process has one thread */
 static _Atomic uint32_t *known_pid; /* NULL: the kernel has no such pages */
 static _Thread_local volatile uint32_t held_nr;
-static _Thread_local int cancel_states[DFS_LOCK_NR];
+static _Thread_local int cancel_state; /* libdaos is called under DFS_LOCK_CONNECTING */
 static pthread_mutex_t locks[DFS_LOCK_NR] = {[0 ... DFS_LOCK_NR - 1] = PTHREAD_MUTEX_INITIALIZER};
 
 static _Atomic bool forking; /* changes under DFS_LOCK_TREE */
@@ -98,19 +98,12 @@ is_of_a_parent(uint64_t process)
 	return process >> 32 != fork_nr;
 }
 
-/* These are held over calls of libdaos, in which a cancellation would act. */
-static bool
-spans_calls(enum dfs_lock lock)
-{
-	return lock == DFS_LOCK_CONNECTING || lock == DFS_LOCK_SYS;
-}
-
 void
 dfs_lock(enum dfs_lock lock)
 {
 	pthread_once(&watch_once, watch);
-	if (spans_calls(lock))
-		pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_states[lock]);
+	if (lock == DFS_LOCK_CONNECTING)
+		pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
 	held_nr++;
 	pthread_mutex_lock(&locks[lock]);
 }
@@ -126,8 +119,8 @@ dfs_unlock(enum dfs_lock lock)
 {
 	pthread_mutex_unlock(&locks[lock]);
 	held_nr--;
-	if (spans_calls(lock))
-		pthread_setcancelstate(cancel_states[lock], NULL);
+	if (lock == DFS_LOCK_CONNECTING)
+		pthread_setcancelstate(cancel_state, NULL);
 }
 
 void

@@ -6,7 +6,7 @@
  * directory or a link is moved or removed through the mount underneath, by this layer or by dfs
  * calls, the mount's generation changes and the whole table is dropped. Another process may do the
  * same behind our back: a call that fails with ENOENT in a cached directory is tried once more with
- * that directory looked up anew.
+ * that directory looked up anew. Each bucket is under the lock of a shard.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -21,19 +21,20 @@
 enum { BUCKETS = 1024, ENTRIES_MAX = 16384, READDIR_BATCH = 100 };
 
 struct cached_dir {
-	struct cached_dir *next;
+	_Atomic(struct cached_dir *) next;
 	char *path;
 	dfs_obj_t *obj;
+	uint64_t gen;          /* of the mount before the lookup */
 	_Atomic uint32_t refs; /* users, and one of the table */
 };
 
 struct dfs_sys {
 	dfs_t *dfs;
-	bool cache, locked;
-	struct cached_dir *buckets[BUCKETS];
-	uint32_t nr;
-	uint64_t gen;        /* of the mount when the table was last known to be right */
-	bool own_connection; /* of dfs_sys_connect(): disconnect, else umount */
+	bool cache;
+	_Atomic(struct cached_dir *) buckets[BUCKETS];
+	_Atomic uint32_t nr;
+	_Atomic uint64_t gen; /* of the mount when the table was last emptied */
+	bool own_connection;  /* of dfs_sys_connect(): disconnect, else umount */
 };
 
 /* A directory being listed. */
@@ -43,20 +44,6 @@ struct sys_dir {
 	struct dirent ents[READDIR_BATCH];
 	uint32_t nr, at;
 };
-
-static void
-sys_lock(dfs_sys_t *s)
-{
-	if (s->locked)
-		dfs_lock(DFS_LOCK_SYS);
-}
-
-static void
-sys_unlock(dfs_sys_t *s)
-{
-	if (s->locked)
-		dfs_unlock(DFS_LOCK_SYS);
-}
 
 static uint32_t
 hash(const char *path)
@@ -77,17 +64,16 @@ dir_put(struct cached_dir *d)
 
 /* Forget path and everything below it; NULL: everything. */
 static void
-cache_forget_locked(dfs_sys_t *s, const char *path)
+cache_forget(dfs_sys_t *s, const char *path)
 {
-	size_t len = path == NULL ? 0 : strlen(path);
-	uint32_t i;
+	const size_t len = path == NULL ? 0 : strlen(path);
+	struct cached_dir *gone = NULL, *d;
 
-	for (i = 0; s->nr > 0 && i < BUCKETS; i++) {
-		struct cached_dir **p = &s->buckets[i];
-
-		while (*p != NULL) {
-			struct cached_dir *d = *p;
-
+	for (uint32_t b = 0; s->nr > 0 && b < BUCKETS; b++) {
+		if (s->buckets[b] == NULL)
+			continue;
+		shard_lock(b % DFS_SHARD_NR);
+		for (_Atomic(struct cached_dir *) *p = &s->buckets[b]; (d = *p) != NULL;) {
 			if (path != NULL && (strncmp(d->path, path, len) != 0 ||
 					     (d->path[len] != '/' && d->path[len] != '\0'))) {
 				p = &d->next;
@@ -95,67 +81,49 @@ cache_forget_locked(dfs_sys_t *s, const char *path)
 			}
 			*p = d->next;
 			s->nr--;
-			dir_put(d);
+			d->next = gone;
+			gone = d;
 		}
+		shard_unlock(b % DFS_SHARD_NR);
 	}
+	for (; (d = gone) != NULL; dir_put(d))
+		gone = d->next;
 }
 
-static void
-cache_forget(dfs_sys_t *s, const char *path)
-{
-	sys_lock(s);
-	cache_forget_locked(s, path);
-	sys_unlock(s);
-}
-
+/* Without new, return the path's entry with a reference. With it, insert new unless there is one.
+ */
 static struct cached_dir *
-cache_find_locked(dfs_sys_t *s, const char *path)
+cache_get(dfs_sys_t *s, const char *path, uint64_t gen, struct cached_dir *new)
 {
-	uint64_t gen = atomic_load(&s->dfs->dir_gen);
+	const uint32_t b = hash(path);
 	struct cached_dir *d;
 
-	if (gen != s->gen) {
-		cache_forget_locked(s, NULL);
-		s->gen = gen;
-	}
-	for (d = s->buckets[hash(path)]; d != NULL && strcmp(d->path, path) != 0; d = d->next)
-		;
-	return d;
-}
-
-/* Keep a directory that was looked up when the generation was gen. */
-static void
-cache_add(dfs_sys_t *s, struct cached_dir *d, uint64_t gen)
-{
-	uint32_t b = hash(d->path);
-
-	sys_lock(s);
-	if (cache_find_locked(s, d->path) == NULL && s->gen == gen) {
-		if (s->nr >= ENTRIES_MAX)
-			cache_forget_locked(s, NULL);
-		d->refs++;
+	shard_lock(b % DFS_SHARD_NR);
+	for (d = s->buckets[b]; d != NULL && (d->gen != gen || strcmp(d->path, path) != 0);)
+		d = d->next;
+	if (d == NULL && (d = new) != NULL) {
 		d->next = s->buckets[b];
 		s->buckets[b] = d;
 		s->nr++;
 	}
-	sys_unlock(s);
+	if (d != NULL && (new == NULL || d == new))
+		d->refs++;
+	shard_unlock(b % DFS_SHARD_NR);
+	return d;
 }
 
 static int
 dir_get(dfs_sys_t *s, const char *path, struct cached_dir **ret, bool *ret_cached)
 {
+	const uint64_t gen = atomic_load(&s->dfs->dir_gen);
 	struct cached_dir *d;
 	mode_t mode = 0;
-	uint64_t gen;
 	int rc;
 
 	*ret_cached = false;
-	sys_lock(s);
-	d = cache_find_locked(s, path);
-	gen = s->gen;
-	if (d != NULL)
-		d->refs++;
-	sys_unlock(s);
+	if ((s->gen != gen && atomic_exchange(&s->gen, gen) != gen) || s->nr > ENTRIES_MAX)
+		cache_forget(s, NULL);
+	d = cache_get(s, path, gen, NULL);
 	if (d != NULL) {
 		*ret = d;
 		*ret_cached = true;
@@ -177,8 +145,9 @@ dir_get(dfs_sys_t *s, const char *path, struct cached_dir **ret, bool *ret_cache
 		return rc;
 	}
 	d->refs = 1;
+	d->gen = gen;
 	if (s->cache)
-		cache_add(s, d, gen);
+		cache_get(s, path, gen, d);
 	*ret = d;
 	return 0;
 }
@@ -288,7 +257,6 @@ sys_create(dfs_t *dfs, int sflags, bool own_connection, dfs_sys_t **ret)
 	}
 	s->dfs = dfs;
 	s->cache = (sflags & DFS_SYS_NO_CACHE) == 0;
-	s->locked = (sflags & DFS_SYS_NO_LOCK) == 0;
 	s->own_connection = own_connection;
 	*ret = s;
 	return 0;

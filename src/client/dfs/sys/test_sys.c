@@ -296,6 +296,38 @@ test_cache_other_mount(void **state)
 	ok(dfs_umount(other));
 }
 
+/* Each rmdir empties the table under the other threads. Returns the path if a call went wrong. */
+static void *
+remake_directory(void *arg)
+{
+	char file[32];
+
+	snprintf(file, sizeof(file), "%s/f", (const char *)arg);
+	for (int i = 0; i < 100; i++)
+		if (dfs_sys_mkdir(s, arg, 0755, 0) != 0 || stat_rc(file, 0) != ENOENT ||
+		    dfs_sys_mknod(s, file, S_IFREG | 0644, 0, 0) != 0 ||
+		    stat_rc("/dir1/file1", 0) != 0 || dfs_sys_remove(s, file, false, NULL) != 0 ||
+		    dfs_sys_remove(s, arg, false, NULL) != 0)
+			return arg;
+	return NULL;
+}
+
+static void
+test_cache_threads(void **state)
+{
+	char paths[][8] = {"/a", "/b", "/dir1/c", "/dir1/d"};
+	pthread_t threads[ARRAY_SIZE(paths)];
+	void *failed;
+
+	tree();
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+		ok(pthread_create(&threads[i], NULL, remake_directory, paths[i]));
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+		ok(pthread_join(threads[i], &failed));
+		assert_null(failed);
+	}
+}
+
 static void
 test_no_cache_no_lock(void **state)
 {
@@ -365,17 +397,12 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_create_remove),
-	    T(test_attributes),
-	    T(test_links_up),
-	    T(test_io),
-	    T(test_readdir),
-	    T(test_cache_used),
-	    T(test_cache_own_changes),
-	    T(test_cache_other_mount),
-	    T(test_no_cache_no_lock),
-	    T(test_connect),
-	    T(test_prefix),
+	    T(test_create_remove),     T(test_attributes),
+	    T(test_links_up),          T(test_io),
+	    T(test_readdir),           T(test_cache_used),
+	    T(test_cache_own_changes), T(test_cache_other_mount),
+	    T(test_cache_threads),     T(test_no_cache_no_lock),
+	    T(test_connect),           T(test_prefix),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
