@@ -228,6 +228,19 @@ held_key(const struct btree_cursor *cur)
 	};
 }
 
+/* Records lie in the order of their creation, so a listing would miss the cache at each key. */
+static void
+next_key_prefetch(const struct bt_op *op)
+{
+	const struct bt_step *leaf = &op->path[op->depth - 1];
+	uint64_t rec;
+
+	if (leaf->pos + 1 == leaf->node->nr)
+		return;
+	memcpy(&rec, bt_entry(leaf->node, leaf->pos + 1) + op->leaf_cell, sizeof(rec));
+	heap_prefetch(op->heap, rec, 128);
+}
+
 static int
 move(struct btree_cursor *cur, bool forward)
 {
@@ -246,6 +259,8 @@ move(struct btree_cursor *cur, bool forward)
 	if (!ok)
 		return btree_seek(cur, forward ? BTREE_GT : BTREE_LT, &key);
 	rc = step_path(&op, forward);
+	if (rc == 0 && forward && op.apart)
+		next_key_prefetch(&op);
 	return rc == 0 ? sit(cur, &op) : rc;
 }
 
