@@ -8,6 +8,8 @@
 
 #include <endian.h>
 
+#include <daos/common.h>
+
 #include "base/hash.h"
 #include "base/usage.h"
 #include "client/dfs/core/value.h"

@@ -5,6 +5,8 @@
  */
 #include <errno.h>
 
+#include <daos/common.h>
+
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/core/space.h"
