@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests pool_of_caller reader_only killed_programs agent_restart evictions
-default_tests job_start shared_rights shared_ends
+default_tests job_start shared_rights shared_ends shared_successor
 full_tests dead_node
 full_tests many_handles
 
@@ -268,6 +268,34 @@ shared_ends() {
 	as_user daos container destroy tank restarted
 	agent_start fifth
 	agent_stop
+}
+
+# An engine has kept the answer for the predecessor. Its heartbeat would end that soon, so there are several rounds.
+shared_successor() {
+	need_users
+	local i
+	successor_serves() { # successor_serves POOL NAME COMMAND...: the command destroys the container and what it is in
+		hold "$2-first" connect "$1" reborn
+		hold "$2-second" connect "$1" reborn
+		"${@:3}"
+		as_user daos container create --type=POSIX "$1" reborn
+		hold "$2-new" connect "$1" reborn
+		stores "$2-new" DER_SUCCESS
+		for name in first second new; do leave "$2-$name"; done
+	}
+	pool_create() {
+		dmg pool create --size=$((${DAOS_TEST_TARGETS:-1} * 512))MiB --user="$user1" reborn
+	}
+	pool_replace() { dmg pool destroy --force --recursive reborn && pool_create; }
+	create_posix reborn
+	for i in 1 2 3 4; do successor_serves tank "c$i" as_user daos container destroy --force tank reborn; done
+	pool_create
+	for i in {1..30}; do dmg pool set-prop reborn "space_rb:$i"; done # each makes a new map
+	dmg pool evict reborn
+	as_user daos container create --type=POSIX reborn reborn
+	witness before_successor # the engines have heard of all that by then
+	successor_serves reborn pool pool_replace
+	dmg pool destroy --recursive reborn
 }
 
 many_handles() {

@@ -676,6 +676,7 @@ cont_destroy(struct rpc_in *in, void *arg)
 		    .now_ms = env_real_ns(e->env) / 1000000,
 		};
 
+		e->ended_nr++;
 		rc = engine_each_target(e, cont_destroy_there, &w);
 	}
 	engine_reply_msg(in, rc, NULL);

@@ -171,6 +171,7 @@ struct engine {
 	uint64_t incarnation;
 	uint64_t sys_version;
 	uint64_t revoked_version; /* of the latest revocation, which may come before that news */
+	uint64_t ended_nr; /* grows when a pool or a container is destroyed, likewise (relay.c) */
 	struct news_pos news_pos;
 	struct pool_map **maps; /* maps.c */
 	uint32_t map_nr, map_cap;

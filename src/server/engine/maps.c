@@ -70,6 +70,7 @@ engine_map_forget(struct engine *e, const uuid_t pool)
 
 	if (slot == NULL)
 		return;
+	e->ended_nr += pool_map_version(*slot) + 1ull; /* the sum of both must still grow */
 	pool_map_put(*slot);
 	*slot = e->maps[--e->map_nr];
 }
