@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests pool_of_caller reader_only killed_programs agent_restart evictions
-default_tests job_start shared_rights shared_ends shared_successor
+default_tests job_start shared_rights shared_ends shared_successor lone_processes
 full_tests dead_node
 full_tests many_handles
 
@@ -272,9 +272,8 @@ shared_ends() {
 
 # An engine has kept the answer for the predecessor. Its heartbeat would end that soon, so there are several rounds.
 shared_successor() {
-	need_users
-	local i
-	successor_serves() { # successor_serves POOL NAME COMMAND...: the command destroys the container and what it is in
+	local i user1=root
+	successor_serves() { # successor_serves POOL NAME COMMAND...: the command destroys the container, or replaces its pool
 		hold "$2-first" connect "$1" reborn
 		hold "$2-second" connect "$1" reborn
 		"${@:3}"
@@ -284,7 +283,7 @@ shared_successor() {
 		for name in first second new; do leave "$2-$name"; done
 	}
 	pool_create() {
-		dmg pool create --size=$((${DAOS_TEST_TARGETS:-1} * 512))MiB --user="$user1" reborn
+		dmg pool create --size=$((${DAOS_TEST_TARGETS:-1} * 512))MiB reborn
 	}
 	pool_replace() { dmg pool destroy --force --recursive reborn && pool_create; }
 	create_posix reborn
@@ -296,6 +295,16 @@ shared_successor() {
 	witness before_successor # the engines have heard of all that by then
 	successor_serves reborn pool pool_replace
 	dmg pool destroy --recursive reborn
+}
+
+# The upper half of an inode number counts the ranges of ids that the container has given out.
+lone_processes() {
+	local i user1=root
+	for i in 1 2 3; do
+		hold "lone$i" connect tank home
+		leave "lone$i"
+	done
+	[ $((($(stat -c %i "$mnt/lone3") >> 32) - ($(stat -c %i "$mnt/lone1") >> 32))) = 2 ]
 }
 
 many_handles() {

@@ -66,7 +66,7 @@ cont_unref(struct cont *cont)
 	client_hold_drop(cont->client, &cont->sessions[0].hold);
 	client_hold_drop(cont->client, &cont->sessions[1].hold);
 	client_hold_drop(cont->client, &cont->sessions[2].hold);
-	mgmt__cont_open_rep__free_unpacked(cont->joined, NULL);
+	mgmt__cont_open_rep__free_unpacked(cont->opened, NULL);
 	pool_unref(cont->pool);
 	free(cont);
 }
@@ -611,8 +611,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 		cont_take_props(cont, rep->props, rep->n_props);
 		rc = cap_take(cont, &rep->capability, rep->cap_expire_ms, rep->time, sent_ns,
 			      age_ns);
-		if (joins)
-			cont->joined = steal_ptr(rep);
+		cont->opened = steal_ptr(rep);
 	}
 	mgmt__cont_open_rep__free_unpacked(rep, NULL);
 	if (rc == 0)

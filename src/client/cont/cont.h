@@ -36,12 +36,13 @@ struct cont {
 	uint64_t rights;
 	uint32_t owner_gen; /* fork_gen() of the only process that may close it */
 	_Atomic bool from_global;
-	_Atomic bool shared;               /* this process counts as one of its users (share.c) */
-	bool abandoned;                    /* the other users have died */
-	Mgmt__ContOpenRep *_Atomic joined; /* answers the first query for properties alone */
-	_Atomic uint64_t session_kinds;    /* dc_rights_intend() */
-	_Atomic uint64_t holder;           /* its last session that could have rights, or 0 */
-	_Atomic uint64_t full_until_ns;    /* monotonic: until then no removal waits for room */
+	_Atomic bool shared; /* this process counts as one of its users (share.c) */
+	bool abandoned;      /* the other users have died */
+	Mgmt__ContOpenRep
+	    *_Atomic opened;            /* if shared, it answers the first query for properties */
+	_Atomic uint64_t session_kinds; /* dc_rights_intend() */
+	_Atomic uint64_t holder;        /* its last session that could have rights, or 0 */
+	_Atomic uint64_t full_until_ns; /* monotonic: until then no removal waits for room */
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */

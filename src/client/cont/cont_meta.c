@@ -56,14 +56,15 @@ cont_query_send(struct op *op, struct cont *cont, Mgmt__ContQueryRep **ret_rep)
 static int co_fn
 cont_query(struct op *op, struct cont *cont, daos_cont_info_t *info, daos_prop_t *prop)
 {
-	Mgmt__ContOpenRep *joined =
-	    info == NULL && prop != NULL ? atomic_exchange(&cont->joined, NULL) : NULL;
+	Mgmt__ContOpenRep *opened = cont->shared && info == NULL && prop != NULL
+					? atomic_exchange(&cont->opened, NULL)
+					: NULL;
 	Mgmt__ContQueryRep *rep = NULL;
 	int rc;
 
-	if (joined != NULL) { /* libdfs asks for the roots, before the program has the handle */
-		rc = prop_from_msgs(prop, joined->props, joined->n_props, 0);
-		mgmt__cont_open_rep__free_unpacked(joined, NULL);
+	if (opened != NULL) { /* libdfs asks for the roots, before the program has the handle */
+		rc = prop_from_msgs(prop, opened->props, opened->n_props, 0);
+		mgmt__cont_open_rep__free_unpacked(opened, NULL);
 		return rc;
 	}
 	rc = cont_query_send(op, cont, &rep);
@@ -473,7 +474,9 @@ cont_alloc_oids_op(struct op *op, void *arg)
 	req.nr = args->nr;
 	req.for_program = args->chunk_bytes == NULL;
 	req.chunk_bytes = req.for_program ? 0 : *args->chunk_bytes;
-	if (!cont->from_global || !pool_relay(op, cont->pool, &r, RELAY_LASTING_MS, NULL))
+	/* An engine's range would be wasted on a single process, and inode numbers are finite. */
+	if (!cont->from_global || (cont->shared && hold_user_nr(&cont->pool->hold) == 1) ||
+	    !pool_relay(op, cont->pool, &r, RELAY_LASTING_MS, NULL))
 		rc = cont_request(op, cont, &r);
 	if (rc == 0) {
 		*args->first = rep->first;

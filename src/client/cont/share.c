@@ -162,7 +162,7 @@ cont_share_leave(struct cont *cont)
 
 	if (cont->owner_gen != fork_gen() || !atomic_exchange(&cont->shared, false))
 		return;
-	user_nr = pool->hold.doubts != NULL ? hold_user_nr(&pool->hold) : UINT32_MAX;
+	user_nr = hold_user_nr(&pool->hold);
 	client_hold_drop(cont->client, &pool->hold);
 	rc = ask(cont->client, AGENT_SHARE_LEAVE, NULL, pool->handle, NULL);
 	cont->abandoned = rc == -DER_NONEXIST;

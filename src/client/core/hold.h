@@ -37,7 +37,8 @@ struct hold_ops {
 static inline uint32_t
 hold_user_nr(const struct hold *hold)
 {
-	return ((const struct hold_file *)hold->doubts)->user_nr;
+	return hold->doubts != NULL ? ((const struct hold_file *)hold->doubts)->user_nr
+				    : UINT32_MAX;
 }
 
 static inline uint8_t

@@ -5,7 +5,8 @@
  *
  * Only equal requests share an answer. A client's request names its handle, which is its proof of
  * a right, and the service checks that for each answer. No answer is used after the engine has
- * heard of a change of the system, such as an eviction or a destroyed container, or of a new map of the pool.
+ * heard of a change of the system, such as an eviction or a destroyed container, or of a new map of
+ * the pool.
  *
  * For object ids the answer is a range, of which each caller takes a part.
  */
@@ -80,8 +81,8 @@ question_of(struct asking *a, const struct key *key, size_t body_len, const uuid
 
 	return (struct question){.key = key,
 				 .key_len = offsetof(struct key, body) + body_len,
-				 .version = a->e->sys_version + a->e->revoked_version + a->e->ended_nr +
-					    engine_map_version(a->e, pool),
+				 .version = a->e->sys_version + a->e->revoked_version +
+					    a->e->ended_nr + engine_map_version(a->e, pool),
 				 .since_ns = now > age_ns ? now - age_ns : 0,
 				 .fetch = fetch_packed,
 				 .arg = a};
