@@ -88,7 +88,8 @@ enum agent_method {
 	AGENT_SHARE_FIND = 20,
 	AGENT_SHARE_OFFER = 21, /* the caller becomes the handle's only user */
 	AGENT_SHARE_ENTER = 22, /* it becomes one more user; this fails if none is left */
-	/* 0: it was the last user. -DER_NONEXIST: the others have died. -DER_BUSY: they go on. */
+	/* 0: it was the last user. -DER_NONEXIST: the others have died. -DER_BUSY: they go on.
+	 * The key is the node of the caller's hold. -DER_NO_HDL: this agent has other holds. */
 	AGENT_SHARE_LEAVE = 23,
 };
 enum {

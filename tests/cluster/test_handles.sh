@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests pool_of_caller reader_only killed_programs agent_restart evictions
-default_tests job_start shared_rights shared_ends shared_successor lone_processes
+default_tests job_start shared_rights shared_ends shared_successor shared_unknown lone_processes
 full_tests dead_node
 full_tests many_handles
 
@@ -295,6 +295,22 @@ shared_successor() {
 	witness before_successor # the engines have heard of all that by then
 	successor_serves reborn pool pool_replace
 	dmg pool destroy --recursive reborn
+}
+
+# The second agent stands for a successor that has lost the record of the handles.
+shared_unknown() {
+	local user1=root
+	create_posix unknown
+	ln -s "$DAOS_AGENT_DRPC_DIR" "$work/replaced"
+	DAOS_AGENT_DRPC_DIR=$work/replaced hold u1 connect tank unknown
+	DAOS_AGENT_DRPC_DIR=$work/replaced hold u2 connect tank unknown
+	agent_start sixth
+	ln -sfn "$work/sixth" "$work/replaced"
+	leave u1
+	has_handles unknown 1
+	leave u2
+	eventually has_handles unknown 0
+	agent_stop
 }
 
 # The upper half of an inode number counts the ranges of ids that the container has given out.

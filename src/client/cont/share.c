@@ -158,13 +158,15 @@ cont_share_leave(struct cont *cont)
 {
 	struct pool *pool = cont->pool;
 	uint32_t user_nr;
+	uuid_t node;
 	int rc;
 
 	if (cont->owner_gen != fork_gen() || !atomic_exchange(&cont->shared, false))
 		return;
 	user_nr = hold_user_nr(&pool->hold);
+	uuid_copy(node, pool->hold.node);
 	client_hold_drop(cont->client, &pool->hold);
-	rc = ask(cont->client, AGENT_SHARE_LEAVE, NULL, pool->handle, NULL);
+	rc = ask(cont->client, AGENT_SHARE_LEAVE, node, pool->handle, NULL);
 	cont->abandoned = rc == -DER_NONEXIST;
 	if (rc == 0 || cont->abandoned || (rc != -DER_BUSY && user_nr <= 1))
 		cont->from_global = pool->from_global = false;

@@ -61,6 +61,9 @@ shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd, const A
 
 	if (holds == NULL || req->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
+	if (req->method == AGENT_SHARE_LEAVE &&
+	    (req->key.len != sizeof(uuid_t) || uuid_compare(req->key.data, holds_node(holds)) != 0))
+		return -DER_NO_HDL;
 	if (req->method == AGENT_SHARE_ENTER || req->method == AGENT_SHARE_LEAVE)
 		return holds_use(holds, req->handle.data, req->method);
 	if (req->key.len != sizeof(uuid_t) || !key_make(fd, req->key.data, key) ||

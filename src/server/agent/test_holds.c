@@ -176,7 +176,7 @@ share_ask(struct holds *holds, gid_t gid, uint32_t method, const uuid_t handle)
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
 	assert_int_equal(setegid(getgid()), 0);
 	req.method = method;
-	req.key = msg_uuid(key);
+	req.key = msg_uuid(method == AGENT_SHARE_LEAVE ? holds_node(holds) : key);
 	req.handle = req.offer = msg_uuid(handle);
 	rc = shares_serve(shares, holds, fds[0], &req, &offer);
 	assert_int_equal(offer.len, rc == 0 && method == AGENT_SHARE_FIND ? sizeof(uuid_t) : 0);
