@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "cli/daos/daos_cmd.h"
 #include "base/duration.h"
 #include "client/cmdline/units.h"
@@ -15,6 +16,12 @@ struct names {
 	const char *v[ATTR_NR_MAX];
 	int nr;
 };
+
+static void
+names_fini(struct names *n)
+{
+	free(n->text);
+}
 
 static int
 names_fetch(struct cli *cli, const struct attr_target *t, struct names *n)
@@ -180,6 +187,7 @@ static int
 print_values(struct cli *cli, const struct attr_target *t, const struct names *n, enum shape shape)
 {
 	static const char *const titles[] = {"Name", "Value"};
+	CLEANUP(freep)
 	size_t *sizes = calloc(n->nr + 1, sizeof(*sizes));
 	struct cli_table *table;
 	char **values = NULL;
@@ -188,10 +196,8 @@ print_values(struct cli *cli, const struct attr_target *t, const struct names *n
 	rc = sizes == NULL ? cli_fail(cli, -DER_NOMEM, "out of memory") : 0;
 	if (rc == 0 && n->nr > 0)
 		rc = values_fetch(cli, t, n, &values, sizes);
-	if (rc != 0) {
-		free(sizes);
+	if (rc != 0)
 		return rc;
-	}
 	print_title(cli, t, n->nr);
 	table = cli_table_create(titles, 2);
 	for (i = 0; i < n->nr; i++)
@@ -201,7 +207,6 @@ print_values(struct cli *cli, const struct attr_target *t, const struct names *n
 	cli_table_destroy(table);
 	cli_respond(cli, values_json(n, values, sizes, shape));
 	values_free(values, n->nr);
-	free(sizes);
 	return 0;
 }
 
@@ -224,38 +229,29 @@ print_names(struct cli *cli, const struct attr_target *t, const struct names *n)
 	cli_respond(cli, list);
 }
 
-int
-attr_list(struct cli *cli, const struct attr_target *t, bool with_values)
+static int
+attr_list(struct cli *cli, const struct attr_target *t)
 {
-	struct names *n = calloc(1, sizeof(*n));
-	int rc;
+	CLEANUP(names_fini)
+	struct names n = {0};
+	int rc = names_fetch(cli, t, &n);
 
-	if (n == NULL)
-		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	rc = names_fetch(cli, t, n);
-	if (rc == 0 && with_values)
-		rc = print_values(cli, t, n, SHAPE_MAP);
+	if (rc == 0 && cli_flag(cli, "verbose"))
+		rc = print_values(cli, t, &n, SHAPE_MAP);
 	else if (rc == 0)
-		print_names(cli, t, n);
-	free(n->text);
-	free(n);
+		print_names(cli, t, &n);
 	return rc;
 }
 
-int
+/* keys NULL: all. */
+static int
 attr_get(struct cli *cli, const struct attr_target *t, const char *keys)
 {
-	struct names *n = calloc(1, sizeof(*n));
-	int rc;
+	CLEANUP(names_fini)
+	struct names n = {0};
+	int rc = keys == NULL ? names_fetch(cli, t, &n) : names_split(cli, keys, &n);
 
-	if (n == NULL)
-		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	rc = keys == NULL ? names_fetch(cli, t, n) : names_split(cli, keys, n);
-	if (rc == 0)
-		rc = print_values(cli, t, n, keys != NULL ? SHAPE_ONE : SHAPE_LIST);
-	free(n->text);
-	free(n);
-	return rc;
+	return rc != 0 ? rc : print_values(cli, t, &n, keys != NULL ? SHAPE_ONE : SHAPE_LIST);
 }
 
 struct pairs {
@@ -265,16 +261,11 @@ struct pairs {
 };
 
 static int
-pairs_parse(struct cli *cli, const char *text, struct pairs **ret)
+pairs_parse(struct cli *cli, const char *text, struct pairs *p)
 {
-	struct pairs *p = calloc(1, sizeof(*p));
-	int rc, i;
+	int rc = list_split(cli, text, PAIR_NR_MAX, &p->n);
 
-	*ret = p;
-	if (p == NULL)
-		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	rc = list_split(cli, text, PAIR_NR_MAX, &p->n);
-	for (i = 0; rc == 0 && i < p->n.nr; i++) {
+	for (int i = 0; rc == 0 && i < p->n.nr; i++) {
 		char *colon = strchr(p->n.v[i], ':');
 
 		if (colon == NULL || colon == p->n.v[i] || colon[1] == '\0')
@@ -288,21 +279,13 @@ pairs_parse(struct cli *cli, const char *text, struct pairs **ret)
 	return rc;
 }
 
-static void
-pairs_free(struct pairs *p)
-{
-	if (p != NULL)
-		free(p->n.text);
-	free(p);
-}
-
 int
 attr_check(struct cli *cli, const char *pairs)
 {
-	struct pairs *p;
+	struct pairs p = {0};
 	int rc = pairs_parse(cli, pairs, &p);
 
-	pairs_free(p);
+	names_fini(&p.n);
 	return rc;
 }
 
@@ -344,7 +327,8 @@ pairs_set(struct cli *cli, const struct attr_target *t, const struct pairs *p)
 	return 0;
 }
 
-int
+/* The value may have commas. */
+static int
 attr_set_value(struct cli *cli, const struct attr_target *t, const char *name, const char *value)
 {
 	const struct pairs p = {
@@ -360,37 +344,90 @@ attr_set_value(struct cli *cli, const struct attr_target *t, const char *name, c
 int
 attr_set(struct cli *cli, const struct attr_target *t, const char *pairs)
 {
-	struct pairs *p;
+	struct pairs p = {0};
 	int rc = pairs_parse(cli, pairs, &p);
 
 	if (rc == 0)
-		rc = pairs_set(cli, t, p);
-	pairs_free(p);
+		rc = pairs_set(cli, t, &p);
+	names_fini(&p.n);
 	return rc;
 }
 
-int
+static int
 attr_del(struct cli *cli, const struct attr_target *t, const char *keys)
 {
-	struct names *n = calloc(1, sizeof(*n));
-	int rc;
+	CLEANUP(names_fini)
+	struct names n = {0};
+	int rc = names_split(cli, keys ?: "", &n);
 
-	if (n == NULL)
-		return cli_fail(cli, -DER_NOMEM, "out of memory");
-	rc = names_split(cli, keys, n);
-	for (int i = 0; rc == 0 && i < n->nr; i++)
-		if (is_missing(t, n->v[i]))
-			cli_warn(cli, "%s %s has no attribute \"%s\"", t->kind, t->name, n->v[i]);
-	if (rc == 0) {
-		rc = t->del(t->h, n->nr, n->v, NULL);
-		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to delete attributes on %s %s", t->kind,
-					  t->name);
-		else
-			fprintf(cli_out(cli), "Attribute(s) %s successfully deleted on %s \"%s\"\n",
-				keys, t->kind, t->name);
-	}
-	free(n->text);
-	free(n);
-	return rc;
+	if (rc != 0)
+		return rc;
+	for (int i = 0; i < n.nr; i++)
+		if (is_missing(t, n.v[i]))
+			cli_warn(cli, "%s %s has no attribute \"%s\"", t->kind, t->name, n.v[i]);
+	rc = t->del(t->h, n.nr, n.v, NULL);
+	if (rc != 0)
+		return cli_fail_der(cli, rc, "failed to delete attributes on %s %s", t->kind,
+				    t->name);
+	fprintf(cli_out(cli), "Attribute(s) %s successfully deleted on %s \"%s\"\n", keys, t->kind,
+		t->name);
+	return 0;
+}
+
+static bool
+command_writes(const struct cli *cli)
+{
+	return strcmp(cli_command(cli), "set-attr") == 0 ||
+	       strcmp(cli_command(cli), "del-attr") == 0;
+}
+
+/* arg is the positional after the names of the pool and the container. */
+static int
+command_run(struct cli *cli, const struct attr_target *t, const char *arg)
+{
+	const char *keys = cli_value(cli, "attr") ?: arg, *value = cli_value(cli, "value");
+
+	if (strcmp(cli_command(cli), "list-attr") == 0)
+		return attr_list(cli, t);
+	if (strcmp(cli_command(cli), "get-attr") == 0)
+		return attr_get(cli, t, keys);
+	if (strcmp(cli_command(cli), "del-attr") == 0)
+		return attr_del(cli, t, keys);
+	if (keys == NULL)
+		return cli_fail(cli, 0, "no attribute is given (key:val)");
+	return value == NULL ? attr_set(cli, t, keys) : attr_set_value(cli, t, keys, value);
+}
+
+int
+run_pool_attr(struct cli *cli)
+{
+	CLEANUP(target_close)
+	struct target t = {0};
+	int rc = target_pool_connect(cli, &t, command_writes(cli) ? DAOS_PC_RW : DAOS_PC_RO);
+	const struct attr_target at = {"pool",
+				       t.pool,
+				       t.poh,
+				       daos_pool_list_attr,
+				       daos_pool_get_attr,
+				       daos_pool_set_attr,
+				       daos_pool_del_attr};
+
+	return rc != 0 ? rc : command_run(cli, &at, cli_arg(cli, t.arg_next));
+}
+
+int
+run_cont_attr(struct cli *cli)
+{
+	CLEANUP(target_close)
+	struct target t = {0};
+	int rc = target_cont_open(cli, &t, command_writes(cli) ? DAOS_COO_RW : DAOS_COO_RO);
+	const struct attr_target at = {"container",
+				       t.cont,
+				       t.coh,
+				       daos_cont_list_attr,
+				       daos_cont_get_attr,
+				       daos_cont_set_attr,
+				       daos_cont_del_attr};
+
+	return rc != 0 ? rc : command_run(cli, &at, cli_arg(cli, t.arg_next));
 }

@@ -527,8 +527,6 @@ run_link(struct cli *cli)
 	if (rc == 0)
 		rc = target_name(cli, cli_arg(cli, 1), t.cont, sizeof(t.cont));
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO);
-	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
 	if (rc == 0 && (rc = duns_link_cont(t.poh, t.cont, path)) != 0) {
 		cli_fail_errno(cli, rc, "failed to link container %s at %s", t.cont, path);
@@ -639,8 +637,6 @@ run_set_prop(struct cli *cli)
 	if (rc == 0 && text != NULL)
 		rc = cont_props_parse(cli, text, true, &prop);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO);
-	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RW | DAOS_COO_FORCE);
 	if (rc == 0)
 		rc = quota_props_set(cli, &t, &quota);
@@ -670,78 +666,6 @@ run_set_prop(struct cli *cli)
 	daos_prop_free(prop);
 	target_close(&t);
 	return rc;
-}
-
-static int
-with_attrs(struct cli *cli,
-	   int (*fn)(struct cli *cli, const struct attr_target *t, const char *keys),
-	   unsigned flags)
-{
-	struct target t = {0};
-	struct attr_target at = {.kind = "container",
-				 .list = daos_cont_list_attr,
-				 .get = daos_cont_get_attr,
-				 .set = daos_cont_set_attr,
-				 .del = daos_cont_del_attr};
-	const char *keys;
-	int rc;
-
-	rc = target_cont_open(cli, &t, flags);
-	if (rc == 0) {
-		at.name = t.cont;
-		at.h = t.coh;
-		keys = cli_value(cli, "attr") != NULL ? cli_value(cli, "attr")
-						      : cli_arg(cli, t.arg_next);
-		rc = fn(cli, &at, keys);
-	}
-	target_close(&t);
-	return rc;
-}
-
-static int
-list_fn(struct cli *cli, const struct attr_target *t, const char *keys)
-{
-	return attr_list(cli, t, cli_flag(cli, "verbose"));
-}
-
-static int
-set_fn(struct cli *cli, const struct attr_target *t, const char *keys)
-{
-	const char *value = cli_value(cli, "value");
-
-	if (keys == NULL)
-		return cli_fail(cli, 0, "no attribute is given (key:val)");
-	return value == NULL ? attr_set(cli, t, keys) : attr_set_value(cli, t, keys, value);
-}
-
-static int
-del_fn(struct cli *cli, const struct attr_target *t, const char *keys)
-{
-	return keys == NULL ? cli_fail(cli, 0, "no attribute is named") : attr_del(cli, t, keys);
-}
-
-static int
-run_list_attr(struct cli *cli)
-{
-	return with_attrs(cli, list_fn, DAOS_COO_RO);
-}
-
-static int
-run_get_attr(struct cli *cli)
-{
-	return with_attrs(cli, attr_get, DAOS_COO_RO);
-}
-
-static int
-run_set_attr(struct cli *cli)
-{
-	return with_attrs(cli, set_fn, DAOS_COO_RW);
-}
-
-static int
-run_del_attr(struct cli *cli)
-{
-	return with_attrs(cli, del_fn, DAOS_COO_RW);
 }
 
 static const struct cli_opt target_opts[] = {TARGET_OPTS, {0}};
@@ -876,7 +800,7 @@ const struct cli_cmd daos_cont_cmds[] = {
     {"delete-acl", NULL, "remove an entry of the access control list", CONT_ARGS, delete_acl_opts,
      NULL, run_delete_acl, 0, 2},
     {"del-attr", "delattr", "delete attributes", CONT_ARGS " key[,key...]", attr_opts, NULL,
-     run_del_attr, 0, 3},
+     run_cont_attr, 0, 3},
     {"destroy", NULL, "destroy a container and everything in it", CONT_ARGS, cont_destroy_opts,
      NULL, run_destroy, 0, 2},
     {"destroy-snap", NULL, "destroy snapshots", CONT_ARGS, destroy_snap_opts, NULL,
@@ -885,14 +809,14 @@ const struct cli_cmd daos_cont_cmds[] = {
      evict_opts, NULL, run_evict, 0, 2},
     {"get-acl", NULL, "the access control list", CONT_ARGS, get_acl_opts, NULL, run_get_acl, 0, 2},
     {"get-attr", "getattr", "values of attributes", CONT_ARGS " [key[,key...]]", attr_opts, NULL,
-     run_get_attr, 0, 3},
+     run_cont_attr, 0, 3},
     {"get-prop", "getprop", "properties", CONT_ARGS " [name[,name...]]", prop_opts, NULL,
      run_get_prop, 0, 3},
     {"link", NULL, "make a path that names a container", CONT_ARGS, link_opts, NULL, run_link, 2,
      2},
     {"list", "ls", "containers of a pool", "<pool>", list_opts, NULL, run_list_containers, 0, 1},
     {"list-attr", "list-attrs,lsattr", "names of attributes", CONT_ARGS, list_attr_opts, NULL,
-     run_list_attr, 0, 2},
+     run_cont_attr, 0, 2},
     {"list-handles", NULL, "who has a container open", CONT_ARGS, target_opts, NULL,
      run_list_handles, 0, 2},
     {"list-objects", "list-obj", "ids of all objects", CONT_ARGS, list_obj_opts, NULL,
@@ -902,13 +826,13 @@ const struct cli_cmd daos_cont_cmds[] = {
     {"list-snap", "list-snaps", "snapshots of a container", CONT_ARGS, target_opts, NULL,
      run_list_snap, 0, 2},
     {"overwrite-acl", "replace", "replace the access control list", CONT_ARGS, overwrite_acl_opts,
-     NULL, run_overwrite_acl, 0, 2},
+     NULL, run_change_acl, 0, 2},
     {"purge", NULL, "free the space of a destroyed container; there is no way back", CONT_ARGS,
      NULL, NULL, run_purge, 2, 2},
     {"query", NULL, "state of a container", CONT_ARGS, target_opts, NULL, run_query, 0, 2},
     {"rollback", NULL, "go back to a snapshot", CONT_ARGS, rollback_opts, NULL, run_rollback, 0, 2},
     {"set-attr", "setattr", "set attributes", CONT_ARGS " key:val[,key:val...]", set_attr_opts,
-     NULL, run_set_attr, 0, 3},
+     NULL, run_cont_attr, 0, 3},
     {"set-owner", "chown", "change the owner", CONT_ARGS, owner_opts, NULL, run_set_owner, 0, 2},
     {"set-prop", "setprop", "change properties (label, status, protect, quota, quota_files)",
      CONT_ARGS " name:value[,name:value...]", prop_opts, NULL, run_set_prop, 0, 3},
@@ -916,6 +840,6 @@ const struct cli_cmd daos_cont_cmds[] = {
     {"undelete", NULL, "bring back a destroyed container that the pool still keeps", CONT_ARGS,
      cont_undelete_opts, NULL, run_undelete, 2, 2},
     {"update-acl", NULL, "add or replace entries of the access control list", CONT_ARGS,
-     update_acl_opts, NULL, run_update_acl, 0, 2},
+     update_acl_opts, NULL, run_change_acl, 0, 2},
     {0},
 };

@@ -62,44 +62,25 @@ show_changed(struct cli *cli, struct target *t)
 }
 
 int
-run_overwrite_acl(struct cli *cli)
+run_change_acl(struct cli *cli)
 {
+	const bool updates = strcmp(cli_command(cli), "update-acl") == 0;
 	const char *path = cli_value(cli, "acl-file");
 	struct daos_acl *acl = NULL;
 	struct target t = {0};
 	int rc;
 
-	if (path == NULL)
+	if (!updates && path == NULL)
 		return cli_fail(cli, 0, "the required flag `-f, --acl-file' was not specified");
-	rc = acl_file_read(cli, path, ACL_OF_CONT, &acl);
+	rc = updates ? acl_changes_read(cli, ACL_OF_CONT, &acl)
+		     : acl_file_read(cli, path, ACL_OF_CONT, &acl);
 	if (rc == 0)
 		rc = target_cont_open(cli, &t, DAOS_COO_RW);
 	if (rc == 0) {
-		rc = daos_cont_overwrite_acl(t.coh, acl, NULL);
-		rc = rc != 0
-			 ? cli_fail_der(cli, rc, "failed to overwrite ACL for container %s", t.cont)
-			 : show_changed(cli, &t);
-	}
-	daos_acl_free(acl);
-	target_close(&t);
-	return rc;
-}
-
-int
-run_update_acl(struct cli *cli)
-{
-	struct daos_acl *acl = NULL;
-	struct target t = {0};
-	int rc;
-
-	rc = acl_changes_read(cli, ACL_OF_CONT, &acl);
-	if (rc == 0)
-		rc = target_cont_open(cli, &t, DAOS_COO_RW);
-	if (rc == 0) {
-		rc = daos_cont_update_acl(t.coh, acl, NULL);
-		rc = rc != 0
-			 ? cli_fail_der(cli, rc, "failed to update ACL for container %s", t.cont)
-			 : show_changed(cli, &t);
+		rc = (updates ? daos_cont_update_acl : daos_cont_overwrite_acl)(t.coh, acl, NULL);
+		rc = rc != 0 ? cli_fail_der(cli, rc, "failed to %s ACL for container %s",
+					    updates ? "update" : "overwrite", t.cont)
+			     : show_changed(cli, &t);
 	}
 	daos_acl_free(acl);
 	target_close(&t);

@@ -212,10 +212,8 @@ int
 run_list_destroyed(struct cli *cli)
 {
 	struct target t = {0};
-	int rc = target_pool(cli, &t);
+	int rc = target_pool_connect(cli, &t, DAOS_PC_RO);
 
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = destroyed_show(cli, &t);
 	target_close(&t);

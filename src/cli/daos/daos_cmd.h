@@ -44,6 +44,9 @@ int target_cont(struct cli *cli, struct target *t);
 int target_name(struct cli *cli, const char *text, char *name, size_t len);
 /* With both DAOS_PC_RW and DAOS_PC_RO, a user who may not write gets a read-only handle. */
 int target_connect(struct cli *cli, struct target *t, unsigned flags);
+/* target_pool() and target_connect(). */
+int target_pool_connect(struct cli *cli, struct target *t, unsigned flags);
+/* Open the container. Unless t is connected, this connects to the pool for reading. */
 int target_open(struct cli *cli, struct target *t, unsigned flags);
 /* Open the container that the command line names, whatever its health. */
 int target_cont_open(struct cli *cli, struct target *t, unsigned flags);
@@ -104,20 +107,16 @@ struct attr_target {
 		   size_t const sizes[], daos_event_t *ev);
 	int (*del)(daos_handle_t h, int n, char const *const names[], daos_event_t *ev);
 };
-int attr_list(struct cli *cli, const struct attr_target *t, bool values);
-int attr_get(struct cli *cli, const struct attr_target *t, const char *keys); /* NULL: all */
+/* list-attr, get-attr, set-attr and del-attr */
+int run_pool_attr(struct cli *cli);
+int run_cont_attr(struct cli *cli);
 int attr_set(struct cli *cli, const struct attr_target *t, const char *pairs);
-/* The value may have commas. */
-int attr_set_value(struct cli *cli, const struct attr_target *t, const char *name,
-		   const char *value);
 /* Is it what attr_set() takes? For commands that do something else first. */
 int attr_check(struct cli *cli, const char *pairs);
-int attr_del(struct cli *cli, const struct attr_target *t, const char *keys);
 
 /* --- access control lists and owners of containers (cont_acl.c) --- */
 int run_get_acl(struct cli *cli);
-int run_overwrite_acl(struct cli *cli);
-int run_update_acl(struct cli *cli);
+int run_change_acl(struct cli *cli); /* overwrite-acl and update-acl */
 int run_delete_acl(struct cli *cli);
 int run_set_owner(struct cli *cli);
 
@@ -142,8 +141,7 @@ int pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_in
 		     daos_size_t *ret_nr);
 
 /* --- mover/ --- */
-int run_fs_copy(struct cli *cli);
-int run_fs_restore(struct cli *cli);
+int run_fs_copy(struct cli *cli); /* also restore */
 int run_fs_diff(struct cli *cli);
 int run_fs_backup(struct cli *cli);
 int run_fs_list_backups(struct cli *cli);

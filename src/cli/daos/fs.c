@@ -89,9 +89,7 @@ fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
 
 	if (old && write)
 		return cli_fail_errno(cli, EROFS, "%s is in a snapshot", f->path);
-	rc = target_connect(cli, &f->t, DAOS_PC_RO);
-	if (rc == 0)
-		rc = target_open(cli, &f->t, flags);
+	rc = target_open(cli, &f->t, flags);
 	if (rc != 0)
 		return rc;
 	if (old)
@@ -319,8 +317,10 @@ out:
 
 /* Give a directory the container's defaults again. */
 static int
-reset(struct cli *cli, bool class, bool chunk)
+run_reset(struct cli *cli)
 {
+	const bool class = strcmp(cli_command(cli), "reset-chunk-size") != 0;
+	const bool chunk = strcmp(cli_command(cli), "reset-oclass") != 0;
 	struct fs_target f = {0};
 	dfs_obj_t *obj = NULL;
 	mode_t mode = 0;
@@ -346,24 +346,6 @@ out:
 		dfs_release(obj);
 	fs_target_close(&f);
 	return rc;
-}
-
-static int
-run_reset_attr(struct cli *cli)
-{
-	return reset(cli, true, true);
-}
-
-static int
-run_reset_chunk_size(struct cli *cli)
-{
-	return reset(cli, false, true);
-}
-
-static int
-run_reset_oclass(struct cli *cli)
-{
-	return reset(cli, true, false);
 }
 
 static int
@@ -581,13 +563,13 @@ const struct cli_cmd daos_fs_cmds[] = {
     {"remove-quota", NULL, "forget the quota and the usage of a directory", FS_ARGS,
      fs_remove_quota_opts, NULL, run_fs_remove_quota, 0, 2},
     {"reset-attr", NULL, "give a directory the container's defaults", FS_ARGS, get_opts, NULL,
-     run_reset_attr, 0, 2},
+     run_reset, 0, 2},
     {"reset-chunk-size", NULL, "the same for the chunk size alone", FS_ARGS, get_opts, NULL,
-     run_reset_chunk_size, 0, 2},
+     run_reset, 0, 2},
     {"reset-oclass", NULL, "the same for the object class alone", FS_ARGS, get_opts, NULL,
-     run_reset_oclass, 0, 2},
+     run_reset, 0, 2},
     {"restore", NULL, "bring a file or a tree back from a snapshot", NULL, restore_opts, NULL,
-     run_fs_restore, 0, 0},
+     run_fs_copy, 0, 0},
     {"scan", NULL, "count files, directories and bytes", "[<pool> <container>]", scan_opts, NULL,
      run_fs_scan, 0, 2},
     {"set-attr", NULL, "change the defaults of a directory, or create a file",

@@ -14,8 +14,6 @@ open_exclusively(struct cli *cli, struct target *t)
 {
 	int rc = target_cont(cli, t);
 
-	if (rc == 0)
-		rc = target_connect(cli, t, DAOS_PC_RO);
 	return rc != 0 ? rc : target_open(cli, t, DAOS_COO_EX);
 }
 

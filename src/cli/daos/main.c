@@ -145,11 +145,21 @@ target_connect(struct cli *cli, struct target *t, unsigned flags)
 }
 
 int
+target_pool_connect(struct cli *cli, struct target *t, unsigned flags)
+{
+	int rc = target_pool(cli, t);
+
+	return rc != 0 ? rc : target_connect(cli, t, flags);
+}
+
+int
 target_open(struct cli *cli, struct target *t, unsigned flags)
 {
 	char busy[BUSY_TEXT_LEN];
-	int rc;
+	int rc = t->connected ? 0 : target_connect(cli, t, DAOS_PC_RO);
 
+	if (rc != 0)
+		return rc;
 	rc = daos_cont_open(t->poh, t->cont, flags, &t->coh, &t->cont_info, NULL);
 	t->opened = rc == 0;
 	explain_target(t, (flags & DAOS_COO_RO) == 0);
@@ -166,8 +176,6 @@ target_cont_open(struct cli *cli, struct target *t, unsigned flags)
 {
 	int rc = target_cont(cli, t);
 
-	if (rc == 0)
-		rc = target_connect(cli, t, DAOS_PC_RO);
 	return rc != 0 ? rc : target_open(cli, t, flags | DAOS_COO_FORCE);
 }
 

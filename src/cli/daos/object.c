@@ -84,8 +84,6 @@ run_query(struct cli *cli)
 	if (rc == 0)
 		rc = oid_value(cli, &t, &oid);
 	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO);
-	if (rc == 0)
 		rc = target_open(cli, &t, DAOS_COO_RO | DAOS_COO_FORCE);
 	if (rc == 0)
 		rc = layout_show(cli, &t, oid);

@@ -166,9 +166,7 @@ run_query(struct cli *cli)
 	json_t *o = NULL;
 	int rc;
 
-	rc = target_pool(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO);
+	rc = target_pool_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = pool_query_json(cli, &t, !cli_flag(cli, "health-only"),
 				     cli_flag(cli, "show-enabled"), &o);
@@ -246,9 +244,7 @@ run_list_containers(struct cli *cli)
 
 	if (cli_flag(cli, "destroyed"))
 		return run_list_destroyed(cli);
-	rc = target_pool(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, DAOS_PC_RO);
+	rc = target_pool_connect(cli, &t, DAOS_PC_RO);
 	if (rc == 0)
 		rc = pool_conts_fetch(cli, &t, &v, &nr);
 	if (rc != 0) {
@@ -298,63 +294,6 @@ run_list_containers(struct cli *cli)
 	return 0;
 }
 
-/* --- attributes --- */
-
-static int
-with_attrs(struct cli *cli,
-	   int (*fn)(struct cli *cli, const struct attr_target *t, const char *keys),
-	   unsigned flags)
-{
-	struct target t = {0};
-	struct attr_target at = {.kind = "pool",
-				 .list = daos_pool_list_attr,
-				 .get = daos_pool_get_attr,
-				 .set = daos_pool_set_attr,
-				 .del = daos_pool_del_attr};
-	int rc;
-
-	rc = target_pool(cli, &t);
-	if (rc == 0)
-		rc = target_connect(cli, &t, flags);
-	if (rc == 0) {
-		at.name = t.pool;
-		at.h = t.poh;
-		rc = fn(cli, &at, cli_arg(cli, t.arg_next));
-	}
-	target_close(&t);
-	return rc;
-}
-
-static int
-list_fn(struct cli *cli, const struct attr_target *t, const char *keys)
-{
-	return attr_list(cli, t, cli_flag(cli, "verbose"));
-}
-
-static int
-run_list_attr(struct cli *cli)
-{
-	return with_attrs(cli, list_fn, DAOS_PC_RO);
-}
-
-static int
-run_get_attr(struct cli *cli)
-{
-	return with_attrs(cli, attr_get, DAOS_PC_RO);
-}
-
-static int
-run_set_attr(struct cli *cli)
-{
-	return with_attrs(cli, attr_set, DAOS_PC_RW);
-}
-
-static int
-run_del_attr(struct cli *cli)
-{
-	return with_attrs(cli, attr_del, DAOS_PC_RW);
-}
-
 static const struct cli_opt autotest_opts[] = {
     {"skip-big", 'S', NULL, "without the largest values", false},
     {"deadline-limit", 'D', "SECONDS", "give up after so long", false},
@@ -402,14 +341,14 @@ static const struct cli_opt move_opts[] = {
 const struct cli_cmd daos_pool_cmds[] = {
     {"autotest", NULL, "try everything a user does, in a pool", POOL_ARG, autotest_opts, NULL,
      run_autotest, 0, 1},
-    {"del-attr", "delattr", "delete attributes", POOL_ARG " key[,key...]", NULL, NULL, run_del_attr,
-     2, 2},
+    {"del-attr", "delattr", "delete attributes", POOL_ARG " key[,key...]", NULL, NULL,
+     run_pool_attr, 2, 2},
     {"get-attr", "getattr", "values of attributes", POOL_ARG " [key[,key...]]", NULL, NULL,
-     run_get_attr, 1, 2},
+     run_pool_attr, 1, 2},
     {"list", "ls", "the pools that you may connect to", NULL, pools_opts, NULL, run_pool_list, 0,
      0},
     {"list-attr", "list-attrs,lsattr", "names of attributes", POOL_ARG, list_attr_opts, NULL,
-     run_list_attr, 1, 1},
+     run_pool_attr, 1, 1},
     {"list-containers", "list-cont", "containers of the pool", POOL_ARG, list_opts, NULL,
      run_list_containers, 0, 1},
     {"move", NULL, "move the containers of a pool of another system here", NULL, move_opts, NULL,
@@ -418,6 +357,6 @@ const struct cli_cmd daos_pool_cmds[] = {
     {"query-targets", NULL, "state and space of the targets of a rank", POOL_ARG, targets_opts,
      NULL, run_query_targets, 0, 1},
     {"set-attr", "setattr", "set attributes", POOL_ARG " key:val[,key:val...]", NULL, NULL,
-     run_set_attr, 2, 2},
+     run_pool_attr, 2, 2},
     {0},
 };

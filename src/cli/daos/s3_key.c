@@ -26,14 +26,6 @@ key_json(const struct s3_key *key, bool with_secret)
 }
 
 static int
-keys_connect(struct cli *cli, struct target *t)
-{
-	int rc = target_pool(cli, t);
-
-	return rc != 0 ? rc : target_connect(cli, t, DAOS_PC_RW | DAOS_PC_RO);
-}
-
-static int
 keys_fail(struct cli *cli, int rc, const char *verb)
 {
 	char label[S3_KEYS_LABEL_MAX];
@@ -140,7 +132,7 @@ run_create(struct cli *cli)
 	snprintf(key.buckets, sizeof(key.buckets), "%s", buckets);
 	rc = limits_take(cli, &key);
 	if (rc == 0)
-		rc = keys_connect(cli, &t);
+		rc = target_pool_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO);
 	if (rc == 0 && (rc = s3_key_create(t.poh, &key)) != 0)
 		rc = keys_fail(cli, rc, "create a key");
 	if (rc == 0) {
@@ -206,7 +198,7 @@ run_list(struct cli *cli)
 {
 	struct s3_keys keys = {0};
 	struct target t = {0};
-	int rc = keys_connect(cli, &t);
+	int rc = target_pool_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO);
 
 	if (rc == 0 && (rc = s3_keys_load(t.poh, NULL, &keys)) != 0)
 		rc = keys_fail(cli, rc, "list the keys");
@@ -222,7 +214,7 @@ run_delete(struct cli *cli)
 {
 	const char *id = cli_arg(cli, 1);
 	struct target t = {0};
-	int rc = keys_connect(cli, &t);
+	int rc = target_pool_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO);
 
 	if (rc == 0 && (rc = s3_key_delete(t.poh, id)) == -DER_NONEXIST)
 		rc = cli_fail(cli, rc,

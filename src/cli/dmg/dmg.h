@@ -105,16 +105,11 @@ extern const struct cli_opt dmg_history_opts[], dmg_undelete_opts[];
 int run_system_history(struct cli *cli);
 int run_cont_list_destroyed(struct cli *cli);
 int run_cont_list_protected(struct cli *cli);
-int run_cont_undelete(struct cli *cli);
-int run_cont_purge(struct cli *cli);
-int run_cont_unprotect(struct cli *cli);
+int run_cont_change(struct cli *cli); /* undelete, purge and unprotect */
 
 /* --- targets.c --- */
-int run_pool_exclude(struct cli *cli);
-int run_pool_drain(struct cli *cli);
-int run_pool_reintegrate(struct cli *cli);
-int run_pool_release(struct cli *cli);
-int run_pool_extend(struct cli *cli);
+/* exclude, drain, reintegrate, release and extend */
+int run_pool_targets(struct cli *cli);
 int run_pool_query_targets(struct cli *cli);
 /* For every pool that has the ranks. ranks: taken. */
 int dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks);
@@ -141,8 +136,7 @@ int run_server_version(struct cli *cli);
 
 /* --- system_meta.c, system_pools.c --- */
 int run_system_get_attr(struct cli *cli);
-int run_system_set_attr(struct cli *cli);
-int run_system_del_attr(struct cli *cli);
+int run_system_change_attr(struct cli *cli); /* set-attr and del-attr */
 int run_system_get_prop(struct cli *cli);
 int run_system_set_prop(struct cli *cli);
 int run_system_cleanup(struct cli *cli);

@@ -235,8 +235,9 @@ smd_pools(FILE *out, const json_t *rep, const struct smd_filter *f, bool verbose
 }
 
 static int
-smd_query(struct cli *cli, bool devices)
+run_smd_query(struct cli *cli)
 {
+	const bool devices = strcmp(cli_command(cli), "list-devices") == 0;
 	struct smd_filter f = {.uuid = cli_value(cli, "uuid")};
 	json_t *map = json_object();
 	const char *ranks = cli_value(cli, "rank");
@@ -271,18 +272,6 @@ smd_query(struct cli *cli, bool devices)
 	}
 	free(f.ranks);
 	return dmg_answers_end(cli, rc, &answers, "host_storage_map", map);
-}
-
-static int
-run_list_devices(struct cli *cli)
-{
-	return smd_query(cli, true);
-}
-
-static int
-run_list_pools(struct cli *cli)
-{
-	return smd_query(cli, false);
 }
 
 static void
@@ -418,9 +407,9 @@ static const struct cli_opt pool_opts[] = {
     {0},
 };
 static const struct cli_cmd query_cmds[] = {
-    {"list-devices", NULL, "devices of the NVMe tier", NULL, device_opts, NULL, run_list_devices, 0,
+    {"list-devices", NULL, "devices of the NVMe tier", NULL, device_opts, NULL, run_smd_query, 0,
      0},
-    {"list-pools", NULL, "pools with NVMe on the servers", NULL, pool_opts, NULL, run_list_pools, 0,
+    {"list-pools", NULL, "pools with NVMe on the servers", NULL, pool_opts, NULL, run_smd_query, 0,
      0},
     {"usage", NULL, "capacity and free space per host", NULL, usage_opts, NULL, run_usage, 0, 0},
     {0},

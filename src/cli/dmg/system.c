@@ -417,72 +417,41 @@ run_restart(struct cli *cli)
 	return rc != 0 ? rc : dmg_restart_rolling(cli, ranks);
 }
 
+/* exclude, clear-exclude and accept-storage, which only the management service has to know. */
 static int
-call_accept_storage(struct cli *cli, json_t *req, json_t **ret)
+call_service(struct cli *cli, json_t *req, json_t **ret)
 {
-	return dmg_call(cli, "system-accept-storage", req, DMG_CHANGE_MS,
-			"system accept-storage failed", ret);
+	const char *verb = cli_command(cli);
+	char what[48];
+
+	snprintf(what, sizeof(what), "system %s failed", verb);
+	if (strcmp(verb, "clear-exclude") == 0)
+		json_object_set_new(req, "clear", json_true());
+	return dmg_call(
+	    cli, strcmp(verb, "accept-storage") == 0 ? "system-accept-storage" : "system-exclude",
+	    req, DMG_CHANGE_MS, what, ret);
 }
 
 static int
-run_accept_storage(struct cli *cli)
+run_on_service(struct cli *cli)
 {
-	return run_change(cli, call_accept_storage, json_object());
+	return run_change(cli, call_service, json_object());
 }
 
+/* drain, reintegrate and remove */
 static int
-call_exclude(struct cli *cli, json_t *req, json_t **ret)
+run_on_pools(struct cli *cli)
 {
-	bool clear = json_object_get(req, "clear") != NULL;
-
-	return dmg_call(cli, "system-exclude", req, DMG_CHANGE_MS,
-			clear ? "system clear-exclude failed" : "system exclude failed", ret);
-}
-
-static int
-run_exclude(struct cli *cli)
-{
-	return run_change(cli, call_exclude, json_object());
-}
-
-static int
-run_clear_exclude(struct cli *cli)
-{
-	return run_change(cli, call_exclude, json_pack("{s:b}", "clear", 1));
-}
-
-static int
-run_on_pools(struct cli *cli, const char *op)
-{
+	const char *op = cli_command(cli);
 	json_t *ranks = NULL;
 	int rc = ranks_wanted(cli, &ranks);
 
 	if (rc == 0 && ranks == NULL)
 		rc = cli_fail(cli, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
-	return rc != 0 ? rc : dmg_all_pools_change(cli, op, ranks);
-}
-
-static int
-run_drain(struct cli *cli)
-{
-	return run_on_pools(cli, "drain");
-}
-
-static int
-run_reintegrate(struct cli *cli)
-{
-	return run_on_pools(cli, "reintegrate");
-}
-
-static int
-run_remove(struct cli *cli)
-{
-	json_t *ranks = NULL;
-	int rc = ranks_wanted(cli, &ranks);
-
-	if (rc == 0 && ranks == NULL)
-		rc = cli_fail(cli, -DER_INVAL, "name the ranks with --ranks or --rank-hosts");
-	return rc != 0 ? rc : dmg_ranks_remove(cli, ranks);
+	if (rc != 0)
+		return rc;
+	return strcmp(op, "remove") == 0 ? dmg_ranks_remove(cli, ranks)
+					 : dmg_all_pools_change(cli, op, ranks);
 }
 
 static void
@@ -609,23 +578,23 @@ const struct cli_cmd dmg_system_cmds[] = {
     {"backup", NULL, "write the state of the management service to a file", "<file>", backup_opts,
      NULL, run_system_backup, 0, 1},
     {"accept-storage", NULL, "go on with restored storage, although newer data is lost", NULL,
-     exclude_opts, NULL, run_accept_storage, 0, 0},
+     exclude_opts, NULL, run_on_service, 0, 0},
     {"bench", NULL, "measure all drives and links, and name the slow ones", NULL, dmg_bench_opts,
      NULL, run_system_bench, 0, 0},
     {"cleanup", NULL, "close all handles that were opened on a client machine", "<machine>",
      cleanup_opts, NULL, run_system_cleanup, 1, 1},
     {"clear-exclude", NULL, "let excluded ranks join again", NULL, exclude_opts, NULL,
-     run_clear_exclude, 0, 0},
+     run_on_service, 0, 0},
     {"del-attr", NULL, "delete attributes of the system", "<name[,name...]>", NULL, NULL,
-     run_system_del_attr, 1, 1},
+     run_system_change_attr, 1, 1},
     {"del-limit", NULL, "remove the limit of a user or job", NULL, dmg_job_opts, NULL,
      run_system_del_limit, 0, 0},
-    {"drain", NULL, "drain ranks in every pool", NULL, pools_opts, NULL, run_drain, 0, 0},
+    {"drain", NULL, "drain ranks in every pool", NULL, pools_opts, NULL, run_on_pools, 0, 0},
     {"erase", NULL, "refused: empty the storage instead", NULL, NULL, NULL, run_system_erase, 0, 0},
     {"evict", NULL, "close the handles of a user or job in all pools", NULL, dmg_job_opts, NULL,
      run_system_evict, 0, 0},
     {"exclude", NULL, "take ranks out of service, and keep them from joining", NULL, exclude_opts,
-     NULL, run_exclude, 0, 0},
+     NULL, run_on_service, 0, 0},
     {"get-attr", NULL, "attributes of the system", "[name[,name...]]", NULL, NULL,
      run_system_get_attr, 0, 1},
     {"get-prop", NULL, "properties of the system", "[name[,name...]]", NULL, NULL,
@@ -644,8 +613,8 @@ const struct cli_cmd dmg_system_cmds[] = {
     {"rebuild", NULL, "start or stop the rebuilds of all pools", NULL, NULL,
      dmg_system_rebuild_cmds, NULL, 0, 0},
     {"reintegrate", "reint", "reintegrate ranks in every pool", NULL, pools_opts, NULL,
-     run_reintegrate, 0, 0},
-    {"remove", NULL, "retire drained or lost ranks for good", NULL, remove_opts, NULL, run_remove,
+     run_on_pools, 0, 0},
+    {"remove", NULL, "retire drained or lost ranks for good", NULL, remove_opts, NULL, run_on_pools,
      0, 0},
     {"restart", NULL, "stop ranks and start them again", NULL, restart_opts, NULL, run_restart, 0,
      0},
@@ -653,7 +622,7 @@ const struct cli_cmd dmg_system_cmds[] = {
      dmg_revoke_key_opts, NULL, run_system_revoke_key, 0, 1},
     {"self-heal", NULL, "the policy for failed ranks", NULL, NULL, dmg_self_heal_cmds, NULL, 0, 0},
     {"set-attr", NULL, "set attributes of the system", "<name:value[,name:value...]>", NULL, NULL,
-     run_system_set_attr, 1, 1},
+     run_system_change_attr, 1, 1},
     {"set-limit", NULL, "limit the bytes and requests a second of a user or job", NULL,
      dmg_set_limit_opts, NULL, run_system_set_limit, 0, 0},
     {"set-prop", NULL, "refused for new values: pools have these properties",

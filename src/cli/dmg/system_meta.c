@@ -48,30 +48,18 @@ items_parse(struct cli *cli, bool with_values, json_t *items)
 
 /* --- attributes --- */
 
-static int
-attrs_change(struct cli *cli, bool set)
+int
+run_system_change_attr(struct cli *cli)
 {
 	json_auto_t *attrs = json_object();
-	int rc = items_parse(cli, set, attrs);
+	int rc = items_parse(cli, strcmp(cli_command(cli), "set-attr") == 0, attrs);
 
 	if (rc == 0)
 		rc = dmg_call(cli, "system-set-attr", json_pack("{s:O}", "attributes", attrs),
 			      DMG_CHANGE_MS, NULL, NULL);
 	if (rc == 0)
-		fprintf(cli_out(cli), "system %s-attr succeeded\n", set ? "set" : "del");
+		fprintf(cli_out(cli), "system %s succeeded\n", cli_command(cli));
 	return rc;
-}
-
-int
-run_system_set_attr(struct cli *cli)
-{
-	return attrs_change(cli, true);
-}
-
-int
-run_system_del_attr(struct cli *cli)
-{
-	return attrs_change(cli, false);
 }
 
 int

@@ -79,8 +79,9 @@ run_system_cleanup(struct cli *cli)
 }
 
 static int
-rebuild_all(struct cli *cli, const char *op)
+run_rebuild(struct cli *cli)
 {
+	const char *op = strcmp(cli_command(cli), "start") == 0 ? "rebuild start" : "rebuild stop";
 	json_auto_t *req = json_pack("{s:s}", "op", op);
 	json_auto_t *results = NULL;
 	int rc = each_pool(cli, "pool-targets", req, &results);
@@ -94,18 +95,6 @@ rebuild_all(struct cli *cli, const char *op)
 	return rc;
 }
 
-static int
-run_rebuild_start(struct cli *cli)
-{
-	return rebuild_all(cli, "rebuild start");
-}
-
-static int
-run_rebuild_stop(struct cli *cli)
-{
-	return rebuild_all(cli, "rebuild stop");
-}
-
 #define VERBOSE_OPT                                                                                \
 	{                                                                                          \
 		"verbose", 'v', NULL, "list the pools", false                                      \
@@ -113,9 +102,9 @@ run_rebuild_stop(struct cli *cli)
 static const struct cli_opt start_opts[] = {VERBOSE_OPT, {0}};
 static const struct cli_opt stop_opts[] = {VERBOSE_OPT, DMG_OPT_FORCE_STOP, {0}};
 const struct cli_cmd dmg_system_rebuild_cmds[] = {
-    {"start", NULL, "as 'pool rebuild start', in every pool", NULL, start_opts, NULL,
-     run_rebuild_start, 0, 0},
-    {"stop", NULL, "as 'pool rebuild stop', in every pool", NULL, stop_opts, NULL, run_rebuild_stop,
+    {"start", NULL, "as 'pool rebuild start', in every pool", NULL, start_opts, NULL, run_rebuild,
      0, 0},
+    {"stop", NULL, "as 'pool rebuild stop', in every pool", NULL, stop_opts, NULL, run_rebuild, 0,
+     0},
     {0},
 };

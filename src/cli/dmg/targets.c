@@ -6,6 +6,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
@@ -148,12 +149,14 @@ results_print(struct cli *cli, const json_t *results)
 	free(ranks);
 }
 
-static int
-run_change(struct cli *cli, const char *op, bool has_force)
+int
+run_pool_targets(struct cli *cli)
 {
-	const char *pool = cli_arg(cli, 0);
+	const char *op = cli_command(cli), *pool = cli_arg(cli, 0);
+	bool has_force = strcmp(op, "exclude") == 0 || strcmp(op, "drain") == 0;
 	bool extends = strcmp(op, "extend") == 0, releases = strcmp(op, "release") == 0;
-	json_t *req, *results, *ranks = NULL;
+	json_auto_t *req = NULL, *results = json_array();
+	json_t *ranks = NULL;
 	int rc = dmg_ranks_opt(cli, &ranks);
 
 	if (rc != 0)
@@ -164,12 +167,8 @@ run_change(struct cli *cli, const char *op, bool has_force)
 	    json_pack("{s:s,s:s,s:o,s:b,s:b}", "pool", pool, "op", op, "ranks", ranks, "force",
 		      has_force && cli_flag(cli, "force"), "revocable", strcmp(op, "exclude") == 0);
 	rc = extends || releases ? 0 : indexes_opt(cli, req);
-	if (rc != 0) {
-		json_decref(req);
-		return rc;
-	}
-	results = json_array();
-	rc = change(cli, req, results);
+	if (rc == 0)
+		rc = change(cli, json_incref(req), results);
 	if (rc == 0 && extends)
 		fprintf(cli_out(cli), "Extend command succeeded\n");
 	else if (rc == 0)
@@ -178,38 +177,7 @@ run_change(struct cli *cli, const char *op, bool has_force)
 		rc = wait_if_asked(cli, pool);
 	if (rc == 0)
 		cli_respond(cli, json_pack("{s:s,s:O}", "id", pool, "results", results));
-	json_decref(results);
 	return rc;
-}
-
-int
-run_pool_exclude(struct cli *cli)
-{
-	return run_change(cli, "exclude", true);
-}
-
-int
-run_pool_drain(struct cli *cli)
-{
-	return run_change(cli, "drain", true);
-}
-
-int
-run_pool_reintegrate(struct cli *cli)
-{
-	return run_change(cli, "reintegrate", false);
-}
-
-int
-run_pool_extend(struct cli *cli)
-{
-	return run_change(cli, "extend", false);
-}
-
-int
-run_pool_release(struct cli *cli)
-{
-	return run_change(cli, "release", false);
 }
 
 static json_t *
@@ -307,22 +275,20 @@ int
 run_pool_query_targets(struct cli *cli)
 {
 	const char *text = cli_value(cli, "rank");
-	uint32_t *ranks = NULL, nr = 0;
-	json_t *req, *rep = NULL;
+	CLEANUP(freep)
+	uint32_t *ranks = NULL;
+	json_auto_t *req = NULL;
+	json_t *rep = NULL;
+	uint32_t nr = 0;
 	int rc;
 
-	if (text == NULL || cli_ranks_parse(text, &ranks, &nr) != 0 || nr != 1) {
-		free(ranks);
+	if (text == NULL || cli_ranks_parse(text, &ranks, &nr) != 0 || nr != 1)
 		return cli_fail(cli, -DER_INVAL, "name one rank with --rank");
-	}
 	req = json_pack("{s:s,s:I}", "pool", cli_arg(cli, 0), "rank", (json_int_t)ranks[0]);
-	free(ranks);
 	rc = indexes_opt(cli, req);
-	if (rc != 0) {
-		json_decref(req);
-		return rc;
-	}
-	rc = dmg_call(cli, "pool-query-targets", req, DMG_QUERY_MS, NULL, &rep);
+	if (rc == 0)
+		rc =
+		    dmg_call(cli, "pool-query-targets", json_incref(req), DMG_QUERY_MS, NULL, &rep);
 	if (rc != 0)
 		return rc;
 	pool_targets_print(cli, json_object_get(rep, "Infos"));
@@ -331,37 +297,25 @@ run_pool_query_targets(struct cli *cli)
 }
 
 static int
-run_rebuild(struct cli *cli, const char *op)
+run_rebuild(struct cli *cli)
 {
-	int rc =
-	    dmg_call(cli, "pool-targets", json_pack("{s:s,s:s}", "pool", cli_arg(cli, 0), "op", op),
-		     DMG_CHANGE_MS, NULL, NULL);
+	const char *pool = cli_arg(cli, 0);
+	bool starts = strcmp(cli_command(cli), "start") == 0;
+	const char *op = starts ? "rebuild start" : "rebuild stop";
+	int rc = dmg_call(cli, "pool-targets", json_pack("{s:s,s:s}", "pool", pool, "op", op),
+			  DMG_CHANGE_MS, NULL, NULL);
 
 	if (rc == 0)
 		fprintf(cli_out(cli), "Pool-%s request succeeded\n", op);
-	return rc;
-}
-
-static int
-run_rebuild_start(struct cli *cli)
-{
-	int rc = run_rebuild(cli, "rebuild start");
-
-	return rc != 0 ? rc : wait_if_asked(cli, cli_arg(cli, 0));
-}
-
-static int
-run_rebuild_stop(struct cli *cli)
-{
-	return run_rebuild(cli, "rebuild stop");
+	return rc == 0 && starts ? wait_if_asked(cli, pool) : rc;
 }
 
 static const struct cli_opt start_opts[] = {DMG_OPT_WAIT, {0}};
 static const struct cli_opt stop_opts[] = {DMG_OPT_FORCE_STOP, {0}};
 const struct cli_cmd dmg_rebuild_cmds[] = {
     {"start", NULL, "rebuild the ranks that are down now, or resume a stopped or failed rebuild",
-     "<pool label or UUID>", start_opts, NULL, run_rebuild_start, 1, 1},
+     "<pool label or UUID>", start_opts, NULL, run_rebuild, 1, 1},
     {"stop", NULL, "pause the rebuild until it is started again", "<pool label or UUID>", stop_opts,
-     NULL, run_rebuild_stop, 1, 1},
+     NULL, run_rebuild, 1, 1},
     {0},
 };

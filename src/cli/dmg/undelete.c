@@ -50,9 +50,10 @@ run_cont_list_protected(struct cli *cli)
 	return 0;
 }
 
-static int
-change(struct cli *cli, const char *verb, const char *label)
+int
+run_cont_change(struct cli *cli)
 {
+	const char *verb = cli_command(cli), *label = cli_value(cli, "label");
 	char method[32], what[48];
 	json_t *rep = NULL;
 	int rc;
@@ -72,22 +73,4 @@ change(struct cli *cli, const char *verb, const char *label)
 	fprintf(cli_out(cli), "Container-%s command succeeded\n", verb);
 	cli_respond(cli, rep);
 	return 0;
-}
-
-int
-run_cont_undelete(struct cli *cli)
-{
-	return change(cli, "undelete", cli_value(cli, "label"));
-}
-
-int
-run_cont_purge(struct cli *cli)
-{
-	return change(cli, "purge", NULL);
-}
-
-int
-run_cont_unprotect(struct cli *cli)
-{
-	return change(cli, "unprotect", NULL);
 }

@@ -761,6 +761,12 @@ cli_tool(const struct cli *cli)
 	return cli->tool;
 }
 
+const char *
+cli_command(const struct cli *cli)
+{
+	return cmd_current(cli)->name;
+}
+
 FILE *
 cli_out(struct cli *cli)
 {

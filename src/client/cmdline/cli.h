@@ -87,6 +87,8 @@ uint32_t cli_arg_nr(const struct cli *cli);
 const char *cli_arg(const struct cli *cli, uint32_t i); /* NULL when there is none */
 bool cli_json(const struct cli *cli);
 const struct cli_tool *cli_tool(const struct cli *cli);
+/* The name of the command in its table, also if the user has typed an alias. */
+const char *cli_command(const struct cli *cli);
 
 /* Where human output goes: stdout, or nowhere with -j. */
 FILE *cli_out(struct cli *cli);

@@ -56,8 +56,6 @@ source_open(struct clone *c)
 	c->own_snapshot = !is_named && c->epoch == 0;
 	rc = side_mounts_require(c->cli, &c->src);
 	if (rc == 0)
-		rc = target_connect(c->cli, &c->src.t, DAOS_PC_RO);
-	if (rc == 0)
 		rc = target_open(c->cli, &c->src.t, c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO);
 	if (rc == 0 && is_named)
 		rc = snap_of_options(c->cli, &c->src.t, &c->epoch);

@@ -448,14 +448,14 @@ copy_run(struct run *r)
 	return summary(r);
 }
 
-static int
-run(struct cli *cli, bool restores)
+int
+run_fs_copy(struct cli *cli)
 {
 	char top_path[] = "";
 	struct run r = {
 	    .cli = cli,
 	    .snap = cli_value(cli, "snap"),
-	    .restores = restores,
+	    .restores = strcmp(cli_command(cli), "restore") == 0,
 	    .top.dir.path = top_path,
 	    .src.may_be_remote = true,
 	    .dst.may_be_remote = true,
@@ -469,16 +469,4 @@ run(struct cli *cli, bool restores)
 	side_close(&r.src);
 	side_close(&r.dst);
 	return rc;
-}
-
-int
-run_fs_copy(struct cli *cli)
-{
-	return run(cli, false);
-}
-
-int
-run_fs_restore(struct cli *cli)
-{
-	return run(cli, true);
 }
