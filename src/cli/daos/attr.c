@@ -149,14 +149,6 @@ values_fetch(struct cli *cli, const struct attr_target *t, const struct names *n
 	return 0;
 }
 
-static void
-print_title(struct cli *cli, const struct attr_target *t, int nr)
-{
-	fprintf(cli_out(cli), "Attributes for %s %s:\n", t->kind, t->name);
-	if (nr == 0)
-		fprintf(cli_out(cli), "  No attributes found.\n");
-}
-
 /* What scripts expect of each command with -j. */
 enum shape { SHAPE_LIST, SHAPE_ONE, SHAPE_MAP };
 
@@ -198,13 +190,11 @@ print_values(struct cli *cli, const struct attr_target *t, const struct names *n
 		rc = values_fetch(cli, t, n, &values, sizes);
 	if (rc != 0)
 		return rc;
-	print_title(cli, t, n->nr);
+	fprintf(cli_out(cli), "Attributes for %s %s:\n", t->kind, t->name);
 	table = cli_table_create(titles, 2);
 	for (i = 0; i < n->nr; i++)
 		cli_table_row(table, (const char *[]){n->v[i], values[i]});
-	if (n->nr > 0)
-		cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), "  No attributes found.\n");
 	cli_respond(cli, values_json(n, values, sizes, shape));
 	values_free(values, n->nr);
 	return 0;
@@ -218,14 +208,12 @@ print_names(struct cli *cli, const struct attr_target *t, const struct names *n)
 	json_t *list = json_array();
 	int i;
 
-	print_title(cli, t, n->nr);
+	fprintf(cli_out(cli), "Attributes for %s %s:\n", t->kind, t->name);
 	for (i = 0; i < n->nr; i++) {
 		cli_table_row(table, &n->v[i]);
 		json_array_append_new(list, json_string(n->v[i]));
 	}
-	if (n->nr > 0)
-		cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), "  No attributes found.\n");
 	cli_respond(cli, list);
 }
 

@@ -304,8 +304,7 @@ cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const cha
 		json_array_append(list, row);
 	}
 	fprintf(cli_out(cli), "Properties for container %s\n", cont);
-	cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), NULL);
 	cli_respond(cli, list);
 	return 0;
 }

@@ -223,13 +223,8 @@ static void
 snaps_print(FILE *out, const struct snaps *s)
 {
 	static const char *const titles[] = {"Timestamp", "Epoch", "Name"};
-	struct cli_table *table;
+	struct cli_table *table = cli_table_create(titles, 3);
 
-	if (s->nr == 0) {
-		fprintf(out, "No snapshots.\n");
-		return;
-	}
-	table = cli_table_create(titles, 3);
 	for (int i = 0; i < s->nr; i++) {
 		char text[64], epoch[32];
 		const char *cells[3] = {stamp_text(s->epochs[i], text, sizeof(text)), epoch,
@@ -238,8 +233,7 @@ snaps_print(FILE *out, const struct snaps *s)
 		snprintf(epoch, sizeof(epoch), "0x%" PRIx64, s->epochs[i]);
 		cli_table_row(table, cells);
 	}
-	cli_table_print(table, out, "");
-	cli_table_destroy(table);
+	cli_table_end(table, out, "No snapshots.\n");
 }
 
 int

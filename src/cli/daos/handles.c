@@ -62,13 +62,9 @@ handles_show(struct cli *cli, const Quota__HandlesRep *rep)
 		cli_table_row(table, (const char *[]){or_dash(h->user), node, or_dash(h->job), age,
 						      mode_name(h->flags)});
 	}
-	if (rep->n_handles == 0)
-		fprintf(cli_out(cli), "No handles.\n");
-	else
-		cli_table_print(table, cli_out(cli), "");
+	cli_table_end(table, cli_out(cli), "No handles.\n");
 	if (rep->handle_nr > rep->n_handles)
 		fprintf(cli_out(cli), "These are the oldest of %u handles.\n", rep->handle_nr);
-	cli_table_destroy(table);
 	cli_respond(cli, json_pack("{s:o,s:I}", "handles", list, "num_handles",
 				   (json_int_t)rep->handle_nr));
 }

@@ -185,11 +185,7 @@ keys_show(struct cli *cli, struct s3_key *keys, uint32_t nr)
 		cli_table_row(table, row);
 		json_array_append_new(list, key_json(k, secrets));
 	}
-	if (nr == 0)
-		fprintf(cli_out(cli), "No keys.\n");
-	else
-		cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), "No keys.\n");
 	cli_respond(cli, list);
 }
 

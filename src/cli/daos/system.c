@@ -258,8 +258,7 @@ net_test_run(struct net_test *t, const struct daos_sys_info *info)
 		}
 	}
 	progress_clear(&t->progress);
-	cli_table_print(t->table, cli_out(t->cli), "");
-	cli_table_destroy(t->table);
+	cli_table_end(t->table, cli_out(t->cli), NULL);
 	cli_respond(t->cli,
 		    json_pack("{s:{s:I,s:I,s:I},s:O}", "configuration", "size",
 			      (json_int_t)t->size_bytes, "max_inflight", (json_int_t)t->in_flight,

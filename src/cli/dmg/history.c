@@ -103,11 +103,7 @@ entries_print(FILE *out, const json_t *entries)
 			       joined(e, "pool", "/", "container", label),
 			       joined(e, "result", ": ", "error", result), json_str(e, "details")});
 	}
-	if (json_array_size(entries) > 0)
-		cli_table_print(table, out, "");
-	else
-		fputs("The history has no such change.\n", out);
-	cli_table_destroy(table);
+	cli_table_end(table, out, "The history has no such change.\n");
 }
 
 int

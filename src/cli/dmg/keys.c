@@ -30,8 +30,7 @@ run_system_list_keys(struct cli *cli)
 	    table, (const char *[]){json_str(key, "key"), json_str(key, "role"),
 				    json_cell(key, "name"), json_str(key, "state"),
 				    json_cell(key, "last_use"), json_cell(key, "used_from")});
-	cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), NULL);
 	cli_respond(cli, rep);
 	return 0;
 }

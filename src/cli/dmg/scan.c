@@ -74,8 +74,7 @@ run_storage_scan(struct cli *cli)
 					 "Block Device", "other block devices");
 	}
 	if (!cli_flag(cli, "verbose") && json_object_size(hosts) > 0)
-		cli_table_print(t, out, "");
-	cli_table_destroy(t);
+		cli_table_end(t, out, NULL);
 	return dmg_answers_end(cli, rc, &answers, "HostStorage", hosts);
 }
 

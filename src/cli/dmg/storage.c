@@ -101,9 +101,7 @@ run_usage(struct cli *cli)
 		snprintf(key, sizeof(key), "%u", i + 1);
 		json_object_set_new(storage, key, host_json(a->response));
 	}
-	if (json_object_size(storage) > 0)
-		cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), "");
 	return dmg_answers_end(cli, rc, &answers, "HostStorage", storage);
 }
 

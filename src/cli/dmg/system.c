@@ -199,8 +199,7 @@ print_grouped(struct cli *cli, const json_t *list, const char *const *titles, ui
 		cli_table_row(t, mine);
 		free(text);
 	}
-	cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), NULL);
 	free(done);
 	free(ranks);
 	fprintf(cli_out(cli), "\n");
@@ -259,8 +258,7 @@ print_members(struct cli *cli, const json_t *members)
 		snprintf(rank, sizeof(rank), "%u", (unsigned)json_u64(m, "rank"));
 		cli_table_row(t, row);
 	}
-	cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), NULL);
 	fprintf(cli_out(cli), "\n");
 }
 

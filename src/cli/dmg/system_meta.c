@@ -93,11 +93,7 @@ run_system_get_attr(struct cli *cli)
 	{
 		cli_table_row(table, (const char *[]){name, json_string_value(value)});
 	}
-	if (json_object_size(attrs) > 0)
-		cli_table_print(table, cli_out(cli), "");
-	else
-		fprintf(cli_out(cli), "No system attributes found.\n");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), "No system attributes found.\n");
 	cli_respond(cli,
 		    json_pack("{s:O?}", "attributes", json_object_size(attrs) > 0 ? attrs : NULL));
 	return 0;
@@ -188,8 +184,7 @@ run_system_get_prop(struct cli *cli)
 		json_array_append_new(list, json_pack("{s:s,s:s,s:s}", "key", prop->key, "value",
 						      value, "description", prop->description));
 	}
-	cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), NULL);
 	cli_respond(cli, list);
 	return 0;
 }

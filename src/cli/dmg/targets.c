@@ -144,8 +144,7 @@ results_print(struct cli *cli, const json_t *results)
 		free(text);
 		nr = 0;
 	}
-	cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), NULL);
 	free(ranks);
 }
 

@@ -70,8 +70,7 @@ run_list(struct cli *cli)
 						      json_str(set, "description")});
 		json_object_set_new(set, "metrics", json_null());
 	}
-	cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), NULL);
 	cli_respond(cli, json_pack("{s:o}", "available_metric_sets", sets));
 	return 0;
 }

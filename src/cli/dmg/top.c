@@ -84,8 +84,7 @@ dmg_jobs_print(FILE *out, const json_t *rows, const char *none)
 			cells[c] = cell_text(shown[c], json_array_get(rows, i), texts[c]);
 		cli_table_row(table, cells);
 	}
-	cli_table_print(table, out, "");
-	cli_table_destroy(table);
+	cli_table_end(table, out, NULL);
 }
 
 static void

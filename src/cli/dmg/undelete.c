@@ -41,11 +41,7 @@ run_cont_list_protected(struct cli *cli)
 		cli_table_row(table, (const char *[]){json_cell(c, "label"), json_cell(c, "uuid"),
 						      json_cell(c, "owner")});
 	}
-	if (json_array_size(list) == 0)
-		fprintf(cli_out(cli), "No protected containers.\n");
-	else
-		cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), "No protected containers.\n");
 	cli_respond(cli, list);
 	return 0;
 }

@@ -223,8 +223,7 @@ sets_print(struct cli *cli, const json_t *sets, bool first)
 	}
 	if (p.table != NULL) {
 		fputs(first ? "" : "\n", cli_out(cli));
-		cli_table_print(p.table, cli_out(cli), "");
-		cli_table_destroy(p.table);
+		cli_table_end(p.table, cli_out(cli), NULL);
 	}
 	fflush(cli_out(cli));
 }

@@ -358,7 +358,6 @@ pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 		row[12] = c.text[11];
 		cli_table_row(t, row);
 	}
-	cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), NULL);
 	fprintf(cli_out(cli), "\n");
 }

@@ -197,8 +197,7 @@ pool_props_print(struct cli *cli, const char *pool, const json_t *rep, const cha
 						     "description", row->title, "value", v));
 	}
 	fprintf(cli_out(cli), "Pool %s properties:\n", pool);
-	cli_table_print(t, cli_out(cli), "");
-	cli_table_destroy(t);
+	cli_table_end(t, cli_out(cli), NULL);
 	cli_respond(cli, out);
 	return 0;
 }

@@ -133,6 +133,9 @@ void cli_table_ragged(struct cli_table *t);
 void cli_table_row(struct cli_table *t, const char *const *cells);
 void cli_table_print(const struct cli_table *t, FILE *out, const char *indent);
 void cli_table_destroy(struct cli_table *t);
+/* Print the table and destroy it. If it has no rows, `none` is printed instead, unless it is NULL.
+ */
+void cli_table_end(struct cli_table *t, FILE *out, const char *none);
 /* "  Key : value" blocks: a title line may precede; keys padded to equal width. */
 struct cli_pair {
 	const char *key;

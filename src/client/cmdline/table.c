@@ -129,6 +129,16 @@ cli_table_destroy(struct cli_table *t)
 }
 
 void
+cli_table_end(struct cli_table *t, FILE *out, const char *none)
+{
+	if (none != NULL && t != NULL && t->row_nr == 0)
+		fputs(none, out);
+	else
+		cli_table_print(t, out, "");
+	cli_table_destroy(t);
+}
+
+void
 cli_pairs_print(FILE *out, const char *indent, const struct cli_pair *pairs, uint32_t nr)
 {
 	size_t key_w = 0, value_w = 0;

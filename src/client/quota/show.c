@@ -172,8 +172,7 @@ usage_table_print(FILE *out, const json_t *report)
 					 usage_value_text(row, "files", cells[2]),
 					 usage_value_text(row, "quota_files", cells[3]), cells[4]});
 	}
-	cli_table_print(table, out, "");
-	cli_table_destroy(table);
+	cli_table_end(table, out, NULL);
 }
 
 void

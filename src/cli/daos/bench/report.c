@@ -230,8 +230,7 @@ cont_bench_print(FILE *out, const json_t *report)
 			cells[1 + w] = cell_text(report, ways[w], r->key, texts[w]);
 		cli_table_row(table, cells);
 	}
-	cli_table_print(table, out, "");
-	cli_table_destroy(table);
+	cli_table_end(table, out, NULL);
 	fputc('\n', out);
 	for (size_t i = 0; i < json_array_size(advice); i++) {
 		CLEANUP(freep)

@@ -73,8 +73,7 @@ table_print(FILE *out, const struct column *columns, const json_t *rows)
 			cells[c] = cell_text(json_array_get(rows, i), columns[c].key, texts[c]);
 		cli_table_row(table, cells);
 	}
-	cli_table_print(table, out, "");
-	cli_table_destroy(table);
+	cli_table_end(table, out, NULL);
 	fputc('\n', out);
 }
 

@@ -180,8 +180,7 @@ status(struct cli *cli, struct survey *s)
 	verdict = verdict_of(s, q, &advice);
 	uuid_unparse_lower(s->st->uuid, uuid);
 	fprintf(cli_out(cli), "System %s (%s), pools: %u\n\n", s->st->name, uuid, s->st->pools.nr);
-	cli_table_print(table, cli_out(cli), "");
-	cli_table_destroy(table);
+	cli_table_end(table, cli_out(cli), NULL);
 	fprintf(cli_out(cli), "\nReplicas intact: %u of %u. %s\n", q.intact_nr, q.nr, advice);
 	cli_respond(cli,
 		    json_pack("{s:s,s:s,s:i,s:i,s:b,s:o}", "system_uuid", uuid, "service", verdict,

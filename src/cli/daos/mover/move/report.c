@@ -105,8 +105,7 @@ containers_print(const struct move *m)
 				    "num_findings", (json_int_t)c->differing_nr));
 	}
 	if (json_array_size(list) > 0)
-		cli_table_print(table, cli_out(m->cli), "");
-	cli_table_destroy(table);
+		cli_table_end(table, cli_out(m->cli), NULL);
 	return list;
 }
 
