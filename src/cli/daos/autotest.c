@@ -25,8 +25,18 @@ enum {
 	CONT_NR = 3,
 };
 
+/* What a step generates, writes or reads. */
+struct load {
+	uint32_t nr;
+	size_t size;
+	bool put;
+	uint32_t cont;
+	daos_oclass_id_t cid;
+};
+
 struct autotest {
 	struct cli *cli;
+	const struct load *load; /* of the present step */
 	FILE *out;
 	struct target t;
 	daos_handle_t coh[CONT_NR];
@@ -130,31 +140,19 @@ step_open(struct autotest *a, struct report *r)
 }
 
 static void
-layouts(struct autotest *a, struct report *r, daos_oclass_id_t cid, uint32_t nr)
+step_layouts(struct autotest *a, struct report *r)
 {
 	uint32_t i;
 
-	for (i = 0; i < nr; i++) {
+	for (i = 0; i < a->load->nr; i++) {
 		daos_obj_id_t oid = {.lo = i, .hi = 0};
-		int rc = daos_obj_generate_oid(a->coh[0], &oid, 0, cid, 0, 0);
+		int rc = daos_obj_generate_oid(a->coh[0], &oid, 0, a->load->cid, 0, 0);
 
 		if (rc != 0) {
 			fail_der(r, "object id", rc);
 			return;
 		}
 	}
-}
-
-static void
-step_s1(struct autotest *a, struct report *r)
-{
-	layouts(a, r, OC_S1, S1_LAYOUTS);
-}
-
-static void
-step_sx(struct autotest *a, struct report *r)
-{
-	layouts(a, r, OC_SX, SX_LAYOUTS);
 }
 
 /* --- values --- */
@@ -271,8 +269,10 @@ kv_loop(struct kv_run *k, struct report *r)
 }
 
 static void
-kv_run(struct autotest *a, struct report *r, uint32_t cont, size_t size, uint32_t nr, bool put)
+kv_run(struct autotest *a, struct report *r)
 {
+	const uint32_t cont = a->load->cont;
+	const size_t size = a->load->size;
 	struct kv_run *k = calloc(1, sizeof(*k));
 	uint64_t start = monotonic_ns();
 	double seconds;
@@ -285,8 +285,8 @@ kv_run(struct autotest *a, struct report *r, uint32_t cont, size_t size, uint32_
 	}
 	k->a = a;
 	k->size = size;
-	k->nr = nr;
-	k->put = put;
+	k->nr = a->load->nr;
+	k->put = a->load->put;
 	k->want = malloc(size);
 	for (i = 0; i < DEPTH; i++) {
 		k->ops[i].buf = malloc(size);
@@ -296,7 +296,7 @@ kv_run(struct autotest *a, struct report *r, uint32_t cont, size_t size, uint32_
 		}
 		k->idle[k->idle_nr++] = &k->ops[i];
 	}
-	if (put) {
+	if (k->put) {
 		a->oid = (daos_obj_id_t){.lo = size, .hi = 1};
 		rc = daos_obj_generate_oid(a->coh[cont], &a->oid, DAOS_OT_KV_HASHED,
 					   cont == 0 ? OC_SX : OC_UNKNOWN, 0, 0);
@@ -324,45 +324,12 @@ out:
 }
 
 static void
-step_put_128(struct autotest *a, struct report *r)
-{
-	kv_run(a, r, 0, 128, KV_128, true);
-}
-
-static void
-step_get_128(struct autotest *a, struct report *r)
-{
-	kv_run(a, r, 0, 128, KV_128, false);
-}
-
-static void
-step_put_4k(struct autotest *a, struct report *r)
-{
-	kv_run(a, r, 0, 4096, KV_4K, true);
-}
-
-static void
-step_get_4k(struct autotest *a, struct report *r)
-{
-	kv_run(a, r, 0, 4096, KV_4K, false);
-}
-
-static void
-step_put_1m(struct autotest *a, struct report *r)
+step_big(struct autotest *a, struct report *r)
 {
 	if (a->skip_big)
 		conclude(r, SKIP, "skipped");
 	else
-		kv_run(a, r, 0, 1 << 20, KV_1M, true);
-}
-
-static void
-step_get_1m(struct autotest *a, struct report *r)
-{
-	if (a->skip_big)
-		conclude(r, SKIP, "skipped");
-	else
-		kv_run(a, r, 0, 1 << 20, KV_1M, false);
+		kv_run(a, r);
 }
 
 static void
@@ -387,8 +354,9 @@ step_punch(struct autotest *a, struct report *r)
 
 /* Protected classes: whether this pool and this version can hold them is learned by asking. */
 static void
-protected_run(struct autotest *a, struct report *r, uint32_t cont, bool put)
+protected_run(struct autotest *a, struct report *r)
 {
+	const uint32_t cont = a->load->cont;
 	daos_obj_id_t oid = {.lo = 4096, .hi = 1};
 	daos_handle_t oh;
 	int rc;
@@ -411,31 +379,7 @@ protected_run(struct autotest *a, struct report *r, uint32_t cont, bool put)
 	}
 	daos_kv_close(oh, NULL);
 	a->oid = oid;
-	kv_run(a, r, cont, 4096, KV_4K, put);
-}
-
-static void
-step_put_rf1(struct autotest *a, struct report *r)
-{
-	protected_run(a, r, 1, true);
-}
-
-static void
-step_get_rf1(struct autotest *a, struct report *r)
-{
-	protected_run(a, r, 1, false);
-}
-
-static void
-step_put_rf2(struct autotest *a, struct report *r)
-{
-	protected_run(a, r, 2, true);
-}
-
-static void
-step_get_rf2(struct autotest *a, struct report *r)
-{
-	protected_run(a, r, 2, false);
+	kv_run(a, r);
 }
 
 /* --- tearing down --- */
@@ -492,26 +436,27 @@ static const struct step {
 	const char *name;
 	void (*fn)(struct autotest *a, struct report *r);
 	int on_failure; /* step to go on with */
+	struct load load;
 } steps[] = {
     {0, "Initializing DAOS", step_init, 100},
     {1, "Connecting to pool", step_connect, 99},
     {2, "Creating containers", step_create, 97},
     {3, "Opening container", step_open, 96},
-    {10, "Generating 1M S1 layouts", step_s1, 96},
-    {11, "Generating 10K SX layouts", step_sx, 96},
-    {20, "Inserting 128B values", step_put_128, 96},
-    {21, "Reading 128B values back", step_get_128, 96},
+    {10, "Generating 1M S1 layouts", step_layouts, 96, {S1_LAYOUTS, .cid = OC_S1}},
+    {11, "Generating 10K SX layouts", step_layouts, 96, {SX_LAYOUTS, .cid = OC_SX}},
+    {20, "Inserting 128B values", kv_run, 96, {KV_128, 128, .put = true}},
+    {21, "Reading 128B values back", kv_run, 96, {KV_128, 128}},
     {23, "Punching object", step_punch, 96},
-    {24, "Inserting 4KB values", step_put_4k, 96},
-    {25, "Reading 4KB values back", step_get_4k, 96},
+    {24, "Inserting 4KB values", kv_run, 96, {KV_4K, 4096, .put = true}},
+    {25, "Reading 4KB values back", kv_run, 96, {KV_4K, 4096}},
     {27, "Punching object", step_punch, 96},
-    {28, "Inserting 1MB values", step_put_1m, 96},
-    {29, "Reading 1MB values back", step_get_1m, 96},
+    {28, "Inserting 1MB values", step_big, 96, {KV_1M, 1 << 20, .put = true}},
+    {29, "Reading 1MB values back", step_big, 96, {KV_1M, 1 << 20}},
     {31, "Punching object", step_punch, 96},
-    {40, "Inserting into RF1 cont", step_put_rf1, 96},
-    {41, "Reading RF1 values back", step_get_rf1, 96},
-    {42, "Inserting into RF2 cont", step_put_rf2, 96},
-    {43, "Reading RF2 values back", step_get_rf2, 96},
+    {40, "Inserting into RF1 cont", protected_run, 96, {KV_4K, 4096, .put = true, .cont = 1}},
+    {41, "Reading RF1 values back", protected_run, 96, {KV_4K, 4096, .cont = 1}},
+    {42, "Inserting into RF2 cont", protected_run, 96, {KV_4K, 4096, .put = true, .cont = 2}},
+    {43, "Reading RF2 values back", protected_run, 96, {KV_4K, 4096, .cont = 2}},
     {96, "Closing containers", step_close, 97},
     {97, "Destroying containers", step_destroy, 98},
     {98, "Disconnecting from pool", step_disconnect, 99},
@@ -546,6 +491,7 @@ run_steps(struct autotest *a)
 		struct report r = {.result = PASS};
 		uint64_t start = monotonic_ns();
 
+		a->load = &s->load;
 		if (a->deadline_ns != 0 && start > a->deadline_ns && s->nr < 96)
 			conclude(&r, SKIP, "the deadline has passed");
 		else

@@ -29,11 +29,12 @@ struct posix_info {
 };
 
 static void
-class_text(daos_oclass_id_t cid, char text[MAX_OBJ_CLASS_NAME_LEN])
+class_add(json_t *o, const char *key, daos_oclass_id_t cid)
 {
-	text[0] = '\0';
-	if (cid != OC_UNKNOWN && daos_oclass_id2name(cid, text) < 0)
-		text[0] = '\0';
+	char name[MAX_OBJ_CLASS_NAME_LEN];
+
+	if (cid != OC_UNKNOWN && daos_oclass_id2name(cid, name) >= 0)
+		json_object_set_new(o, key, json_string(name));
 }
 
 static void
@@ -52,7 +53,7 @@ static json_t *
 query_json(struct target *t, daos_prop_t *prop, const struct posix_info *p)
 {
 	const struct daos_prop_entry *e;
-	char pool[37], cont[37], time[64], name[MAX_OBJ_CLASS_NAME_LEN];
+	char pool[37], cont[37], time[64];
 	json_t *o = json_object();
 
 	uuid_unparse_lower(t->pool_info.pi_uuid, pool);
@@ -77,15 +78,9 @@ query_json(struct target *t, daos_prop_t *prop, const struct posix_info *p)
 	    json_string(cont_health_name(daos_prop_entry_get(prop, DAOS_PROP_CO_STATUS)->dpe_val)));
 	if (p->valid) {
 		json_object_set_new(o, "chunk_size", json_integer(p->attr.da_chunk_size));
-		class_text(p->attr.da_oclass_id, name);
-		if (name[0] != '\0')
-			json_object_set_new(o, "object_class", json_string(name));
-		class_text(p->attr.da_dir_oclass_id, name);
-		if (name[0] != '\0')
-			json_object_set_new(o, "dir_object_class", json_string(name));
-		class_text(p->attr.da_file_oclass_id, name);
-		if (name[0] != '\0')
-			json_object_set_new(o, "file_object_class", json_string(name));
+		class_add(o, "object_class", p->attr.da_oclass_id);
+		class_add(o, "dir_object_class", p->attr.da_dir_oclass_id);
+		class_add(o, "file_object_class", p->attr.da_file_oclass_id);
 		if (p->attr.da_mode != DFS_RELAXED)
 			json_object_set_new(o, "cons_mode", json_integer(p->attr.da_mode));
 		if (p->attr.da_hints[0] != '\0')
@@ -332,8 +327,7 @@ create_props(struct cli *cli, const char *label, const char *list, uint64_t layo
 static bool
 asks_encryption(daos_prop_t *prop)
 {
-	const struct daos_prop_entry *e =
-	    prop != NULL ? daos_prop_entry_get(prop, DAOS_PROP_CO_ENCRYPT) : NULL;
+	const struct daos_prop_entry *e = daos_prop_entry_get(prop, DAOS_PROP_CO_ENCRYPT);
 
 	return e != NULL && e->dpe_val != DAOS_PROP_CO_ENCRYPT_OFF;
 }
@@ -400,8 +394,7 @@ create_in_pool(struct cli *cli, struct target *t, uint64_t layout, dfs_attr_t *a
 static void
 explain_label_taken(struct cli *cli, const struct target *t, daos_prop_t *prop)
 {
-	const struct daos_prop_entry *e =
-	    prop != NULL ? daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL) : NULL;
+	const struct daos_prop_entry *e = daos_prop_entry_get(prop, DAOS_PROP_CO_LABEL);
 
 	if (e != NULL)
 		cli_explain(cli,

@@ -179,15 +179,13 @@ owner_change(struct cli *cli, struct target *t, struct owner *o)
 {
 	char *user = o->user[0] != '\0' ? o->user : NULL,
 	     *group = o->group[0] != '\0' ? o->group : NULL;
-	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_LAYOUT_TYPE};
-	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &entry};
 	char advice[ADVICE_LEN];
-	int rc;
+	uint64_t layout;
+	int rc = cont_number_get(t->coh, DAOS_PROP_CO_LAYOUT_TYPE, &layout);
 
-	rc = daos_cont_query(t->coh, NULL, &prop, NULL);
 	if (rc != 0)
 		return cli_fail_der(cli, rc, "failed to query container %s", t->cont);
-	if (entry.dpe_val == DAOS_PROP_CO_LAYOUT_POSIX) {
+	if (layout == DAOS_PROP_CO_LAYOUT_POSIX) {
 		rc = posix_ids(cli, o);
 		if (rc != 0)
 			return rc;

@@ -225,8 +225,7 @@ run_list_destroyed(struct cli *cli)
 bool
 protect_take(daos_prop_t *prop)
 {
-	struct daos_prop_entry *e =
-	    prop != NULL ? daos_prop_entry_get(prop, PROP_CO_PROTECT) : NULL;
+	struct daos_prop_entry *e = daos_prop_entry_get(prop, PROP_CO_PROTECT);
 	bool on = e != NULL && e->dpe_val != 0;
 
 	if (on)

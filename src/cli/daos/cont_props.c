@@ -44,6 +44,39 @@ static const struct prop_row rows[] = {
 };
 static const struct prop_table table = {false, rows, sizeof(rows) / sizeof(rows[0])};
 
+int
+cont_number_get(daos_handle_t coh, uint32_t type, uint64_t *ret)
+{
+	struct daos_prop_entry entry = {.dpe_type = type};
+	int rc =
+	    daos_cont_query(coh, NULL, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &entry}, NULL);
+
+	*ret = entry.dpe_val;
+	return rc;
+}
+
+int
+cont_number_peek(daos_handle_t poh, const char *cont, uint32_t type, uint64_t *ret)
+{
+	daos_handle_t coh;
+	int rc = daos_cont_open(poh, cont, DAOS_COO_RO | DAOS_COO_FORCE, &coh, NULL, NULL);
+
+	if (rc != 0)
+		return rc;
+	rc = cont_number_get(coh, type, ret);
+	daos_cont_close(coh, NULL);
+	return rc;
+}
+
+bool
+cont_is_posix(daos_handle_t coh)
+{
+	uint64_t layout;
+
+	return cont_number_get(coh, DAOS_PROP_CO_LAYOUT_TYPE, &layout) == 0 &&
+	       layout == DAOS_PROP_CO_LAYOUT_POSIX;
+}
+
 const char *
 cont_layout_name(uint64_t layout)
 {
@@ -202,16 +235,11 @@ static json_t *
 roots_json(const struct daos_prop_co_roots *roots)
 {
 	json_t *a = json_array();
-	char text[64];
-	int i;
+	char text[OID_TEXT_LEN];
 
-	for (i = 0; roots != NULL && i < 4; i++) {
-		if (roots->cr_oids[i].hi == 0 && roots->cr_oids[i].lo == 0)
-			continue;
-		snprintf(text, sizeof(text), "%llu.%llu", (unsigned long long)roots->cr_oids[i].hi,
-			 (unsigned long long)roots->cr_oids[i].lo);
-		json_array_append_new(a, json_string(text));
-	}
+	for (int i = 0; roots != NULL && i < 4; i++)
+		if (roots->cr_oids[i].hi != 0 || roots->cr_oids[i].lo != 0)
+			json_array_append_new(a, json_string(oid_text(roots->cr_oids[i], text)));
 	return a;
 }
 

@@ -264,19 +264,12 @@ run_list_snap(struct cli *cli)
 static void
 orphans_free(const struct target *t)
 {
-	daos_prop_t *prop = daos_prop_alloc(1);
 	dfs_t *dfs;
 
-	if (prop == NULL)
-		return;
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
-	if (daos_cont_query(t->coh, NULL, prop, NULL) == 0 &&
-	    prop->dpp_entries[0].dpe_val == DAOS_PROP_CO_LAYOUT_POSIX &&
-	    dfs_mount_as_made(t->poh, t->coh, O_RDWR, &dfs) == 0) {
+	if (cont_is_posix(t->coh) && dfs_mount_as_made(t->poh, t->coh, O_RDWR, &dfs) == 0) {
 		dfs_orphans_tend(dfs);
 		dfs_umount(dfs);
 	}
-	daos_prop_free(prop);
 }
 
 int

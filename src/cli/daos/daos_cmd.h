@@ -91,6 +91,12 @@ int cont_props_parse(struct cli *cli, const char *text, bool set_prop, daos_prop
  * more: further rows, from quota_props_get(); taken. unreadable: see health_warn_unreadable(). */
 int cont_props_print(struct cli *cli, const char *cont, daos_prop_t *prop, const char *names,
 		     json_t *more, bool unreadable);
+/* Query one numeric property. */
+int cont_number_get(daos_handle_t coh, uint32_t type, uint64_t *ret);
+/* The same for a container that is not open, whatever its health. */
+int cont_number_peek(daos_handle_t poh, const char *cont, uint32_t type, uint64_t *ret);
+/* Is it a POSIX container? False if the query fails. */
+bool cont_is_posix(daos_handle_t coh);
 const char *cont_layout_name(uint64_t layout);
 bool cont_layout_parse(const char *name, uint64_t *ret_layout);
 const char *cont_health_name(uint64_t status);

@@ -168,7 +168,7 @@ run_get_attr(struct cli *cli)
 	dfs_obj_info_t info = {0};
 	daos_oclass_id_t extension = OC_UNKNOWN;
 	dfs_obj_t *obj = NULL;
-	char oid[64], name[MAX_OBJ_CLASS_NAME_LEN];
+	char oid[OID_TEXT_LEN], name[MAX_OBJ_CLASS_NAME_LEN];
 	FILE *out = cli_out(cli);
 	mode_t mode = 0;
 	json_t *o, *d;
@@ -187,8 +187,7 @@ run_get_attr(struct cli *cli)
 		rc = fs_target_fail(cli, &f, rc, "get attributes of");
 		goto out;
 	}
-	snprintf(oid, sizeof(oid), "%llu.%llu", (unsigned long long)info.doi_oid.hi,
-		 (unsigned long long)info.doi_oid.lo);
+	oid_text(info.doi_oid, oid);
 	o = json_pack("{s:{s:s,s:o}}", "object", "oid", oid, "oclass",
 		      class_json(info.doi_oclass_id, name));
 	fprintf(out, "OID = %s\nObject Class = %s\n", oid, name);

@@ -186,16 +186,10 @@ run_query_targets(struct cli *cli)
 static const char *
 cont_health(struct target *t, const char *uuid)
 {
-	struct daos_prop_entry status = {.dpe_type = DAOS_PROP_CO_STATUS};
-	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &status};
-	daos_handle_t coh;
-	int rc = daos_cont_open(t->poh, uuid, DAOS_COO_RO | DAOS_COO_FORCE, &coh, NULL, NULL);
+	uint64_t status;
+	int rc = cont_number_peek(t->poh, uuid, DAOS_PROP_CO_STATUS, &status);
 
-	if (rc != 0)
-		return "unknown";
-	rc = daos_cont_query(coh, NULL, &prop, NULL);
-	daos_cont_close(coh, NULL);
-	return rc == 0 ? cont_health_name(status.dpe_val) : "unknown";
+	return rc == 0 ? cont_health_name(status) : "unknown";
 }
 
 static int

@@ -43,12 +43,7 @@ usage_json(const daos_pool_info_t *info, int media, const char *name)
 static json_t *
 rank_list_json(const d_rank_list_t *list)
 {
-	json_t *a = json_array();
-	uint32_t i;
-
-	for (i = 0; list != NULL && i < list->rl_nr; i++)
-		json_array_append_new(a, json_integer(list->rl_ranks[i]));
-	return a;
+	return list != NULL ? cli_json_ranks(list->rl_ranks, list->rl_nr) : json_array();
 }
 
 static const char *
@@ -210,25 +205,6 @@ pool_conts_fetch(struct cli *cli, struct target *t, struct daos_pool_cont_info *
 	return 0;
 }
 
-static void
-layout_of(struct target *t, const char *uuid, char layout[16])
-{
-	daos_prop_t *prop = daos_prop_alloc(1);
-	daos_handle_t coh;
-
-	snprintf(layout, 16, "unknown");
-	if (prop == NULL ||
-	    daos_cont_open(t->poh, uuid, DAOS_COO_RO | DAOS_COO_FORCE, &coh, NULL, NULL) != 0) {
-		daos_prop_free(prop);
-		return;
-	}
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
-	if (daos_cont_query(coh, NULL, prop, NULL) == 0)
-		snprintf(layout, 16, "%s", cont_layout_name(prop->dpp_entries[0].dpe_val));
-	daos_cont_close(coh, NULL);
-	daos_prop_free(prop);
-}
-
 int
 run_list_containers(struct cli *cli)
 {
@@ -263,12 +239,14 @@ run_list_containers(struct cli *cli)
 	for (i = 0; i < nr; i++) {
 		const char *label =
 		    strcmp(v[i].pci_label, DAOS_PROP_NO_CO_LABEL) == 0 ? "" : v[i].pci_label;
-		char uuid[37], layout[16] = "", used[QUOTA_UNIT_NR][USAGE_TEXT_LEN];
+		const char *layout = "unknown";
+		uint64_t type;
+		char uuid[37], used[QUOTA_UNIT_NR][USAGE_TEXT_LEN];
 		json_t *o, *row;
 
 		uuid_unparse_lower(v[i].pci_uuid, uuid);
-		if (verbose)
-			layout_of(&t, uuid, layout);
+		if (verbose && cont_number_peek(t.poh, uuid, DAOS_PROP_CO_LAYOUT_TYPE, &type) == 0)
+			layout = cont_layout_name(type);
 		row = json_object_get(rows, uuid);
 		cli_table_row(table, (const char *[]){label, uuid, layout,
 						      usage_text(row, QUOTA_BYTES, used[0]),

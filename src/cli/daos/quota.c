@@ -178,26 +178,19 @@ quota_names_take(struct cli *cli, const char **list, struct quota_setting *s)
 	return list_take(cli, list, false, s);
 }
 
-static bool
-is_posix(struct target *t)
-{
-	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_LAYOUT_TYPE};
-	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &entry};
-
-	return daos_cont_query(t->coh, NULL, &prop, NULL) != 0 ||
-	       entry.dpe_val == DAOS_PROP_CO_LAYOUT_POSIX;
-}
-
 int
 quota_props_set(struct cli *cli, struct target *t, const struct quota_setting *s)
 {
 	json_auto_t *report = NULL;
 	uint32_t project = 0;
+	uint64_t layout;
 	int rc;
 
 	if (!s->given[QUOTA_BYTES] && !s->given[QUOTA_FILES])
 		return 0;
-	if (s->value[QUOTA_FILES] != 0 && !is_posix(t))
+	if (s->value[QUOTA_FILES] != 0 &&
+	    cont_number_get(t->coh, DAOS_PROP_CO_LAYOUT_TYPE, &layout) == 0 &&
+	    layout != DAOS_PROP_CO_LAYOUT_POSIX)
 		return cli_fail(cli, -DER_INVAL, "quota_files: only a POSIX container has files");
 	rc = limit_set(t, QUOTA_CONTAINER, "", s, 0, &project);
 	if (rc != 0)

@@ -48,6 +48,8 @@ int dmg_answers_end(struct cli *cli, int rc, struct dmg_answers *answers, const 
 
 /* --- main.c --- */
 
+/* Does one of the objects in the array have this "rank"? */
+bool dmg_has_rank(const json_t *list, uint64_t rank);
 /* --ranks as a JSON array, or NULL in *ret when not given. */
 int dmg_ranks_opt(struct cli *cli, json_t **ret);
 

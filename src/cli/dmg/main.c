@@ -55,6 +55,15 @@ begin(struct cli *cli)
 	return 0;
 }
 
+bool
+dmg_has_rank(const json_t *list, uint64_t rank)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (json_u64(json_array_get(list, i), "rank") == rank)
+			return true;
+	return false;
+}
+
 char *
 dmg_unknown_ranks(struct cli *cli)
 {
@@ -68,15 +77,9 @@ dmg_unknown_ranks(struct cli *cli)
 		return NULL;
 	system = dmg_ask("system-query", req);
 	members = json_object_get(system, "members");
-	for (uint32_t i = 0; json_is_true(json_object_get(system, "service_up")) && i < nr; i++) {
-		size_t k = 0;
-
-		while (k < json_array_size(members) &&
-		       json_u64(json_array_get(members, k), "rank") != ranks[i])
-			k++;
-		if (k == json_array_size(members))
+	for (uint32_t i = 0; json_is_true(json_object_get(system, "service_up")) && i < nr; i++)
+		if (!dmg_has_rank(members, ranks[i]))
 			ranks[unknown_nr++] = ranks[i];
-	}
 	if (unknown_nr > 0)
 		list = cli_ranks_text(ranks, unknown_nr, false);
 	free(ranks);

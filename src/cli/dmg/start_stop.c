@@ -50,15 +50,6 @@ results_add(struct change *c, const json_t *rep)
 }
 
 static bool
-has_result(const struct change *c, const json_t *member)
-{
-	for (size_t i = 0; i < json_array_size(c->results); i++)
-		if (json_u64(json_array_get(c->results, i), "rank") == json_u64(member, "rank"))
-			return true;
-	return false;
-}
-
-static bool
 service_up(const struct change *c)
 {
 	return json_is_true(json_object_get(c->system, "service_up"));
@@ -94,7 +85,7 @@ hosts_left(struct change *c, json_t *hosts)
 	for (size_t i = 0; service_up(c) && i < json_array_size(members); i++) {
 		const json_t *m = json_array_get(members, i);
 
-		if (wanted(c, m) && !has_result(c, m))
+		if (wanted(c, m) && !dmg_has_rank(c->results, json_u64(m, "rank")))
 			host_add(c, hosts, json_object_get(m, "addr"));
 	}
 	if (service_up(c))
@@ -142,13 +133,7 @@ removed_drop(struct change *c)
 	size_t i = 0;
 
 	while (i < json_array_size(c->results)) {
-		uint64_t rank = json_u64(json_array_get(c->results, i), "rank");
-		size_t k = 0;
-
-		while (k < json_array_size(members) &&
-		       json_u64(json_array_get(members, k), "rank") != rank)
-			k++;
-		if (k < json_array_size(members))
+		if (dmg_has_rank(members, json_u64(json_array_get(c->results, i), "rank")))
 			i++;
 		else
 			json_array_remove(c->results, i);

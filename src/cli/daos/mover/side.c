@@ -224,8 +224,6 @@ side_mounts_require(struct cli *cli, const struct side *s)
 int
 side_open_container(struct cli *cli, struct side *s, unsigned flags)
 {
-	int rc;
-
 	if (s->shown_epoch != 0 && (s->t.cont[0] == '\0' || flags == DAOS_COO_RW))
 		return side_refuse_snapshot(cli, s);
 	if (s->t.cont[0] == '\0' && s->in_mount && (s->mounts.in_bind || s->mounts_err != 0))
@@ -241,8 +239,7 @@ side_open_container(struct cli *cli, struct side *s, unsigned flags)
 		    s->text);
 	if (s->is_remote)
 		return side_remote_connect(cli, s, false);
-	rc = target_connect(cli, &s->t, DAOS_PC_RO);
-	return rc != 0 ? rc : target_open(cli, &s->t, flags);
+	return target_open(cli, &s->t, flags);
 }
 
 int

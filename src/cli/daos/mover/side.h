@@ -110,8 +110,6 @@ int side_remote_result(struct cli *cli, const struct side *s, int rc);
 
 /* Give all files and directories of a clone the times of the source. Returns an errno value. */
 int times_clone(const struct fs *from, const struct fs *to);
-/* Is it a POSIX container? False if the query fails. */
-bool cont_is_posix(daos_handle_t coh);
 /* Give the S3 objects of a container that was rolled back their times. It reports its errors. */
 int times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch);
 

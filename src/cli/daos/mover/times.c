@@ -152,16 +152,6 @@ rollback_walk(const struct fs *then, const struct fs *now)
 	return rc != 0 ? rc : r.rc;
 }
 
-bool
-cont_is_posix(daos_handle_t coh)
-{
-	struct daos_prop_entry type = {.dpe_type = DAOS_PROP_CO_LAYOUT_TYPE};
-
-	return daos_cont_query(coh, NULL, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &type},
-			       NULL) == 0 &&
-	       type.dpe_val == DAOS_PROP_CO_LAYOUT_POSIX;
-}
-
 int
 times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch)
 {

@@ -20,12 +20,6 @@ enum {
 	TOTAL_PER_RATE = 48,
 };
 
-static uint64_t
-now_ms(void)
-{
-	return os_clock_ns(CLOCK_MONOTONIC) / 1000000;
-}
-
 static const char *
 rank_text(const json_t *rank, char text[RANK_TEXT_LEN])
 {
@@ -137,7 +131,7 @@ bench_survey(struct bench *b, const json_t *members)
 	size_t i;
 	int rc;
 
-	b->end_ms = now_ms() + MAX(TOTAL_MS, TOTAL_PER_RATE * b->time_ms);
+	b->end_ms = monotonic_ms() + MAX(TOTAL_MS, TOTAL_PER_RATE * b->time_ms);
 	json_array_foreach(members, i, item)
 	{
 		json_object_set(item, "server", json_object_get(item, "addr"));
@@ -228,7 +222,7 @@ bench_step(struct bench *b, Bench__Step step, json_t *work, json_t *results)
 
 	if (json_object_size(work) == 0)
 		return 0;
-	if (now_ms() + wait_ms > b->end_ms) {
+	if (monotonic_ms() + wait_ms > b->end_ms) {
 		bench_finding_add(b->report, "out_of_time", NULL,
 				  "Some measurements were skipped, because others took too long.");
 		return 0;

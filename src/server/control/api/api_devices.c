@@ -26,6 +26,7 @@
 #include "server/control/storage/disks.h"
 #include "server/control/storage/smd.h"
 #include "server/control/storage/volume.h"
+#include "server/mgmt/state/state.h"
 
 enum {
 	UUID_LEN = 37,
@@ -454,10 +455,8 @@ set_faulty(struct call *call)
 static const char *
 replacement_loses(const Health__Reply *rep, const Health__Finding *f, uint32_t rank)
 {
-	bool named = false;
+	const bool named = u32s_has(f->ranks, f->n_ranks, rank);
 
-	for (size_t i = 0; i < f->n_ranks; i++)
-		named |= f->ranks[i] == rank;
 	if (named && rep->tells_losses)
 		return strcmp(f->kind, "device_failed") == 0 && f->loses[0] != '\0' ? f->loses
 										    : NULL;

@@ -28,6 +28,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
+#include "server/mgmt/state/state.h"
 
 enum { DOMAINS_MIN = 3 }; /* a pool with fewer counts ranks (server/mgmt/state/away.c) */
 
@@ -42,18 +43,9 @@ struct plan {
 };
 
 static bool
-has(const uint32_t *ranks, size_t nr, uint32_t rank)
-{
-	for (size_t i = 0; i < nr; i++)
-		if (ranks[i] == rank)
-			return true;
-	return false;
-}
-
-static bool
 is_asked(const struct plan *p, const Mgmt__Rank *r)
 {
-	return p->rank_nr == 0 || has(p->ranks, p->rank_nr, r->rank);
+	return p->rank_nr == 0 || u32s_has(p->ranks, p->rank_nr, r->rank);
 }
 
 static bool
@@ -74,7 +66,7 @@ domains_count(const struct plan *p, const uint32_t *ranks, size_t nr, size_t *re
 		const Mgmt__Rank *r = p->system->ranks[i];
 		json_int_t count;
 
-		if (!has(ranks, nr, r->rank))
+		if (!u32s_has(ranks, nr, r->rank))
 			continue;
 		count =
 		    json_integer_value(json_object_get(counts, r->fault_domain)) + restarts(p, r);
@@ -219,7 +211,7 @@ check_service(struct plan *p)
 
 	for (size_t i = 0; i < sys->n_ranks; i++)
 		spare += sys->ranks[i]->state == SYS_ST_JOINED &&
-			 has(sys->replica_ranks, sys->n_replica_ranks, sys->ranks[i]->rank);
+			 u32s_has(sys->replica_ranks, sys->n_replica_ranks, sys->ranks[i]->rank);
 	domains_count(p, sys->replica_ranks, sys->n_replica_ranks, &domain_nr, &most);
 	p->rank_by_rank |= most > 1 && most > spare;
 	if (most > 0 && spare < 1)

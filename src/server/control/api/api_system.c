@@ -21,6 +21,7 @@
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/health/health.h"
+#include "server/mgmt/state/state.h"
 
 static json_t *
 member_json(uint32_t rank, const char *uuid, const char *addr, const char *domain,
@@ -164,11 +165,9 @@ do_system_query(struct call *call)
 	Mgmt__SystemQueryReq req = MGMT__SYSTEM_QUERY_REQ__INIT;
 	Mgmt__SystemQueryRep *rep = NULL;
 	struct session *s = NULL;
-	json_t *members;
-	json_t *replicas = json_array();
+	json_t *members, *replicas;
 	char provider[32] = "";
 	uint32_t leader = MGMT_RANK_NONE;
-	size_t i;
 	int rc;
 
 	req.ranks = (char *)str_of(call, "ranks");
@@ -179,7 +178,6 @@ do_system_query(struct call *call)
 				  MS_SHORT_MS);
 	if (rc == -DER_INVAL) {
 		call_session_end(call, s);
-		json_decref(replicas);
 		return fail(call, rc, "'%s' is not a list of ranks", req.ranks);
 	}
 	if (rc == 0) {
@@ -187,11 +185,11 @@ do_system_query(struct call *call)
 		leader = rep->leader_rank;
 		if (req.ranks[0] == '\0')
 			servers_remember(call->api->c.peers, rep);
-		for (i = 0; i < rep->n_replica_ranks; i++)
-			json_array_append_new(replicas, json_integer(rep->replica_ranks[i]));
+		replicas = cli_json_ranks(rep->replica_ranks, rep->n_replica_ranks);
 		mgmt__system_query_rep__free_unpacked(rep, NULL);
 	} else {
 		members = members_local(call);
+		replicas = json_array();
 	}
 	if (call->api->c.net != NULL)
 		snprintf(provider, sizeof(provider), "ofi+%s", net_provider(call->api->c.net));
@@ -213,16 +211,13 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 {
 	json_t *results = json_array();
 	uint32_t i;
-	size_t j;
 
 	for (i = 0; i < sup_engine_nr(call->api->c.sup); i++) {
 		struct sup_engine e;
 		bool failed;
 
 		sup_snapshot(call->api->c.sup, i, &e);
-		for (j = 0; j < nr && ranks[j] != e.rank; j++)
-			;
-		if (e.rank == MGMT_RANK_NONE || (nr != 0 && j == nr))
+		if (e.rank == MGMT_RANK_NONE || (nr != 0 && !u32s_has(ranks, nr, e.rank)))
 			continue;
 		failed = strcmp(action, "start") == 0 && has_given_up(&e);
 		if (strcmp(action, "start") == 0 && e.state == SYS_ST_READY) {
@@ -251,7 +246,6 @@ void
 wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running)
 {
 	uint32_t tries, i;
-	size_t j;
 
 	for (tries = 0; tries < 600; tries++) {
 		bool all = true;
@@ -260,9 +254,7 @@ wait_states(struct call *call, const uint32_t *ranks, size_t nr, bool running)
 			struct sup_engine e;
 
 			sup_snapshot(call->api->c.sup, i, &e);
-			for (j = 0; j < nr && ranks[j] != e.rank; j++)
-				;
-			if (nr != 0 && j == nr)
+			if (nr != 0 && !u32s_has(ranks, nr, e.rank))
 				continue;
 			all = all && (running ? e.state == SYS_ST_JOINED ||
 						    e.state == SYS_ST_STOPPED || has_given_up(&e)

@@ -15,6 +15,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
+#include "server/mgmt/state/state.h"
 
 static const char *const op_names[] = {
     [TARGETS_EXCLUDE] = "exclude",           [TARGETS_DRAIN] = "drain",
@@ -26,13 +27,10 @@ static const char *const op_names[] = {
 static bool
 is_about_drive(const Health__Finding *f, uint32_t rank)
 {
-	bool named = false;
-
-	for (size_t i = 0; i < f->n_ranks; i++)
-		named |= f->ranks[i] == rank;
-	return named && (strcmp(f->kind, "device_failed") == 0 ||
-			 strcmp(f->kind, "metadata_device_failed") == 0 ||
-			 strcmp(f->kind, "target_failed") == 0);
+	return u32s_has(f->ranks, f->n_ranks, rank) &&
+	       (strcmp(f->kind, "device_failed") == 0 ||
+		strcmp(f->kind, "metadata_device_failed") == 0 ||
+		strcmp(f->kind, "target_failed") == 0);
 }
 
 int
