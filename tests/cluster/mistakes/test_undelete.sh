@@ -48,6 +48,7 @@ destroy_is_undone() {
 
 	daos container create tank thesis
 	refusal 'another label with --label' daos container undelete tank thesis
+	for verb in undelete purge; do refusal 'unable to find pool' dmg container $verb nowhere thesis; done
 	refusal 'not a valid label' dmg container undelete tank thesis --label 'a b'
 	daos container destroy tank thesis
 	refusal 'give the UUID' daos container purge tank thesis

@@ -52,8 +52,9 @@ change(struct call *call, uint32_t opc)
 	int rc =
 	    destroyed_fetch(call, &list); /* it tells an unknown pool from an unknown container */
 
-	if (rc == 0)
-		req.pool = (char *)str_of(call, "pool");
+	if (rc != 0)
+		return rc;
+	req.pool = (char *)str_of(call, "pool");
 	req.cont = (char *)str_of(call, "cont");
 	req.label = (char *)str_of(call, "label");
 	rc = call_change(call, opc, &req.base, &req.id, &undelete__change_rep__descriptor, &rep);
