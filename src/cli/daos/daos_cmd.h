@@ -82,6 +82,8 @@ struct progress progress_begin(const struct cli *cli, const char *what, const ch
 void ends_defer(void);
 bool end_is_deferred(void);
 void end_if_deferred(void);
+/* Show a count in a struct progress. ECANCELED: a signal asks for the end of the work. */
+int entries_tell(void *progress, uint64_t entry_nr);
 
 /* --- container properties (cont_props.c) --- */
 /* "name:value,..." added to prop's entries; settable: those of set-prop (label, status) instead of

@@ -56,3 +56,10 @@ end_if_deferred(void)
 	signal(ended_by, SIG_DFL);
 	raise(ended_by);
 }
+
+int
+entries_tell(void *progress, uint64_t entry_nr)
+{
+	progress_tell(progress, (struct progress_count){.done = entry_nr}, monotonic_ns());
+	return end_is_deferred() ? ECANCELED : 0;
+}

@@ -180,20 +180,6 @@ container_create(struct clone *c)
 	return rc == 0 ? 0 : cli_fail_der(c->cli, rc, "failed to create %s", c->dst.text);
 }
 
-static int
-tell(const struct objects_copy *copy)
-{
-	struct clone *c = copy->arg;
-	struct progress_count count = {
-	    .done = copy->done_nr,
-	    .total = copy->counted ? copy->total_nr : 0,
-	    .bytes = copy->bytes,
-	};
-
-	progress_tell(&c->progress, count, monotonic_ns());
-	return end_is_deferred() ? -DER_CANCELED : 0;
-}
-
 /* An older copy of an orphan may name the array of a live file. The clone has no record of the
  * loss, so its first sweep would free that array. Older containers have their orphans in the
  * superblock. */
@@ -213,8 +199,7 @@ contents_copy(struct clone *c)
 	struct objects_copy copy = {
 	    .src = &src,
 	    .dst_coh = c->dst.t.coh,
-	    .tell = tell,
-	    .arg = c,
+	    .progress = &c->progress,
 	};
 	char oid[OID_TEXT_LEN];
 	struct dc_losses losses;

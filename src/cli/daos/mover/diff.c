@@ -119,22 +119,15 @@ is_visible(struct view *v, const char *path)
 }
 
 static int
-tell(void *arg, uint64_t entry_nr)
-{
-	struct differ *d = arg;
-
-	progress_tell(&d->progress, (struct progress_count){.done = entry_nr}, monotonic_ns());
-	return end_is_deferred() ? ECANCELED : 0;
-}
-
-static int
 changes_find(struct differ *d)
 {
 	int rc;
 
 	d->progress = progress_begin(d->cli, "looking for changes", "entries");
-	d->diff = (struct dfs_diff){
-	    .old_top = d->old.top.obj, .new_top = d->new.top.obj, .tell = tell, .arg = d};
+	d->diff = (struct dfs_diff){.old_top = d->old.top.obj,
+				    .new_top = d->new.top.obj,
+				    .tell = entries_tell,
+				    .arg = &d->progress};
 	rc = dfs_diff(&d->diff);
 	progress_clear(&d->progress);
 	if (rc == EXDEV)

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "cli/daos/daos_cmd.h"
 #include "cli/daos/mover/fs.h"
 #include "client/lib/directory.h"
 
@@ -50,6 +51,18 @@ struct keys {
 	daos_key_desc_t kds[KEY_PAGE];
 	d_iov_t buf;
 };
+
+/* Shows the progress. A signal ends the copy here. */
+static int
+tell(const struct objects_copy *copy)
+{
+	const struct progress_count count = {.done = copy->done_nr,
+					     .total = copy->counted ? copy->total_nr : 0,
+					     .bytes = copy->bytes};
+
+	progress_tell(copy->progress, count, monotonic_ns());
+	return end_is_deferred() ? -DER_CANCELED : 0;
+}
 
 /* --- values --- */
 
@@ -110,7 +123,7 @@ piece_copy(struct object *obj, daos_key_t *dkey, daos_iod_t *iod, uint64_t bytes
 	}
 	free(buf);
 	copy->bytes += rc == 0 && obj->action == WRITE ? bytes : 0;
-	return rc != 0 ? rc : copy->tell(copy);
+	return rc != 0 ? rc : tell(copy);
 }
 
 /* Copy listed extents in pieces. Neighbours are joined, so that whole stripes stay whole. */
@@ -447,7 +460,7 @@ objects_pass(struct cloning *all, const struct objects_source *listed, uint32_t 
 		if (rc == 0)
 			rc = lanes_run(nr, lane_nr, fn, all);
 		if (rc == 0)
-			rc = all->copy->tell(all->copy);
+			rc = tell(all->copy);
 	}
 	return rc;
 }

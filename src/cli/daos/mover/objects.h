@@ -3,13 +3,12 @@
 #define CLI_MOVER_OBJECTS_H
 
 #include "cli/daos/mover/objects_source.h"
+#include "client/cmdline/progress.h"
 
 struct objects_copy {
 	const struct objects_source *src; /* a snapshot */
 	daos_handle_t dst_coh;
-	/* Called often. A result other than 0 ends the copy. */
-	int (*tell)(const struct objects_copy *copy);
-	void *arg;
+	struct progress *progress;
 	bool (*skips)(daos_obj_id_t oid, const daos_key_t *dkey); /* NULL: nothing is left out */
 	/* Leave alone the objects that the destination has, and compare each new one with its
 	 * source. -DER_MISMATCH: it differs. */

@@ -19,11 +19,8 @@ struct loss {
 static struct loss *
 loss_find(struct behind *b, daos_obj_id_t oid)
 {
-	for (struct hnode *n = htable_first(&b->losses, hash_combine(oid.lo, oid.hi)); n != NULL;
-	     n = htable_next(n))
-		if (same_oid(container_of(n, struct loss, node)->oid, oid))
-			return container_of(n, struct loss, node);
-	return NULL;
+	return HTABLE_FIND(l, struct loss, node, &b->losses, hash_combine(oid.lo, oid.hi),
+			   same_oid(l->oid, oid));
 }
 
 static void

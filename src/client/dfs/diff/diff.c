@@ -18,6 +18,7 @@
 
 #include <daos/common.h>
 
+#include "base/compare.h"
 #include "base/hash.h"
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/attr/permit.h"
@@ -116,7 +117,7 @@ name_reported(struct graph *g, struct node *dir, const daos_key_t *dkey)
 		return 0;
 	memcpy(text, dkey->iov_buf, dkey->iov_len);
 	text[dkey->iov_len] = '\0';
-	return name_check(text, NULL) != 0 || name_get(g, dir, text, true) != NULL ? 0 : -DER_NOMEM;
+	return name_check(text, NULL) != 0 || name_get(g, dir, text) != NULL ? 0 : -DER_NOMEM;
 }
 
 static int
@@ -347,7 +348,7 @@ entry_meet(struct differ *d, struct node *dir, const char *text, const struct df
 	if (name_check(text, NULL) != 0)
 		return 0;
 	node = node_of_entry(g, e);
-	name = node != NULL ? name_get(g, dir, text, true) : NULL;
+	name = node != NULL ? name_get(g, dir, text) : NULL;
 	if (name == NULL)
 		return ENOMEM;
 	if (name->node[OLD] == NULL && name->node[NEW] == NULL) {
@@ -583,14 +584,6 @@ struct ranges {
 	uint64_t nr, room;
 };
 
-static int
-range_cmp(const void *a, const void *b)
-{
-	const daos_range_t *x = a, *y = b;
-
-	return (x->rg_idx > y->rg_idx) - (x->rg_idx < y->rg_idx);
-}
-
 static void
 ranges_merge(struct ranges *r)
 {
@@ -598,7 +591,7 @@ ranges_merge(struct ranges *r)
 
 	if (r->nr == 0)
 		return;
-	qsort(r->v, r->nr, sizeof(*r->v), range_cmp);
+	qsort(r->v, r->nr, sizeof(*r->v), compare_u64);
 	for (uint64_t i = 1; i < r->nr; i++) {
 		daos_range_t *kept = &r->v[last];
 

@@ -45,7 +45,7 @@ node_get(struct graph *g, daos_obj_id_t oid, bool create)
 }
 
 struct name *
-name_get(struct graph *g, struct node *dir, const char *text, bool create)
+name_get(struct graph *g, struct node *dir, const char *text)
 {
 	const size_t len = strlen(text);
 	const uint64_t hash = hash_bytes(text, len, dir->link.hash);
@@ -56,7 +56,7 @@ name_get(struct graph *g, struct node *dir, const char *text, bool create)
 		if (name->dir == dir && strcmp(name->text, text) == 0)
 			return name;
 	}
-	name = create ? calloc(1, sizeof(*name) + len + 1) : NULL;
+	name = calloc(1, sizeof(*name) + len + 1);
 	if (name == NULL || pointers_add(&g->names, name) != 0) {
 		free(name);
 		return NULL;

@@ -63,7 +63,7 @@ int pointers_add(struct pointers *p, void *item);
 /* Find or create the node of an object. NULL: there is none, or with create no memory. A side
  * object's id finds its owner. */
 struct node *node_get(struct graph *g, daos_obj_id_t oid, bool create);
-struct name *name_get(struct graph *g, struct node *dir, const char *text, bool create);
+struct name *name_get(struct graph *g, struct node *dir, const char *text);
 void name_bind(struct graph *g, struct name *name, enum age age, struct node *node);
 void graph_fini(struct graph *g);
 

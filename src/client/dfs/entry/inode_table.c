@@ -28,14 +28,10 @@ table_of(dfs_t *dfs, uint64_t hash)
 static struct dfs_inode *
 find_locked(dfs_t *dfs, daos_obj_id_t oid, uint64_t hash)
 {
-	for (struct hnode *n = htable_first(table_of(dfs, hash), hash); n != NULL;
-	     n = htable_next(n)) {
-		struct dfs_inode *inode = container_of(n, struct dfs_inode, by_id);
+	struct dfs_inode *inode = HTABLE_FIND(i, struct dfs_inode, by_id, table_of(dfs, hash), hash,
+					      same_oid(i->oid, oid));
 
-		if (same_oid(inode->oid, oid))
-			return inode_ref(inode);
-	}
-	return NULL;
+	return inode != NULL ? inode_ref(inode) : NULL;
 }
 
 struct dfs_inode *

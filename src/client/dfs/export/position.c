@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compare.h"
 #include "client/dfs/export/export.h"
 #include "client/dfs/names/names.h"
 
@@ -17,14 +18,6 @@ dfs_anchor_at(const dfs_obj_t *dir, uint64_t position)
 	return position != 0 ? dir_anchor_at(dir->inode, position) : (daos_anchor_t){0};
 }
 
-static int
-position_cmp(const void *p, const void *q)
-{
-	const struct listed_name *a = p, *b = q;
-
-	return (a->position > b->position) - (a->position < b->position);
-}
-
 struct dfs_listing *
 dfs_listing_sorted(dfs_obj_t *dir)
 {
@@ -34,6 +27,6 @@ dfs_listing_sorted(dfs_obj_t *dir)
 		return NULL;
 	for (uint32_t i = 0; i < l->nr; i++)
 		l->v[i].position = dfs_name_position(dir, l->v[i].name);
-	qsort(l->v, l->nr, sizeof(l->v[0]), position_cmp);
+	qsort(l->v, l->nr, sizeof(l->v[0]), compare_u64);
 	return l;
 }

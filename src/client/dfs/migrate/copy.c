@@ -4,6 +4,7 @@
 
 #include <daos/common.h>
 
+#include "base/compare.h"
 #include "client/array/listed.h"
 #include "client/dfs/migrate/transfer.h"
 #include "client/dfs/core/layout.h"
@@ -49,14 +50,6 @@ range_add(struct ranges *r, uint64_t from, uint64_t to)
 	return 0;
 }
 
-static int
-range_cmp(const void *left, const void *right)
-{
-	const daos_range_t *a = left, *b = right;
-
-	return (a->rg_idx > b->rg_idx) - (a->rg_idx < b->rg_idx);
-}
-
 static void
 ranges_merge(struct ranges *r)
 {
@@ -64,7 +57,7 @@ ranges_merge(struct ranges *r)
 
 	if (r->nr == 0)
 		return;
-	qsort(r->v, r->nr, sizeof(*r->v), range_cmp);
+	qsort(r->v, r->nr, sizeof(*r->v), compare_u64);
 	for (size_t i = 1; i < r->nr; i++) {
 		if (r->v[i].rg_idx > end_of(*last))
 			*++last = r->v[i];

@@ -188,7 +188,7 @@ pool_json(const Mgmt__PoolQueryRep *rep, const char *mask, bool space)
 }
 
 static int
-pool_query(struct call *call, struct session *s, const char *pool, bool space, json_t **ret_json)
+pool_query(struct session *s, const char *pool, bool space, json_t **ret_json)
 {
 	Mgmt__PoolQueryReq req = MGMT__POOL_QUERY_REQ__INIT;
 	Mgmt__PoolQueryRep *rep = NULL;
@@ -217,7 +217,7 @@ do_pool_query(struct call *call)
 
 	if (rc != 0)
 		return rc;
-	rc = pool_query(call, s, pool, !bool_of(call, "health_only"), &call->response);
+	rc = pool_query(s, pool, !bool_of(call, "health_only"), &call->response);
 	call_session_end(call, s);
 	return rc == 0 ? 0 : fail_pool(call, rc, "query", pool);
 }
@@ -257,7 +257,7 @@ do_pool_list(struct call *call)
 
 		uuid_text(&info->uuid, uuid);
 		if (bool_of(call, "no_query") || info->state != POOL_ST_READY ||
-		    pool_query(call, s, uuid, true, &one) != 0)
+		    pool_query(s, uuid, true, &one) != 0)
 			one = layout_add(pool_brief(info), info);
 		json_array_append_new(pools, one);
 	}

@@ -178,8 +178,9 @@ run_nvme_reset(struct cli *cli)
 /* --- scm --- */
 
 static int
-namespaces_show(struct cli *cli, bool needed)
+run_scm_show(struct cli *cli)
 {
+	const bool needed = strcmp(cli_command(cli), "prepare") == 0;
 	const char *socket = cli_value(cli, "socket");
 	json_auto_t *scan = disks_scan("/sys");
 	json_t *all = json_object_get(scan, "scm_namespaces");
@@ -197,18 +198,6 @@ namespaces_show(struct cli *cli, bool needed)
 	hardware_blockdevs_print(cli_out(cli), all, "SCM Namespace", "SCM modules");
 	cli_respond(cli, json_incref(all));
 	return 0;
-}
-
-static int
-run_scm_scan(struct cli *cli)
-{
-	return namespaces_show(cli, false);
-}
-
-static int
-run_scm_prepare(struct cli *cli)
-{
-	return namespaces_show(cli, true);
 }
 
 static int
@@ -305,11 +294,11 @@ static const struct cli_opt scm_change_opts[] = {
     {0},
 };
 const struct cli_cmd storage_scm_cmds[] = {
-    {"prepare", NULL, "check that there are namespaces", NULL, scm_change_opts, NULL,
-     run_scm_prepare, 0, 0},
+    {"prepare", NULL, "check that there are namespaces", NULL, scm_change_opts, NULL, run_scm_show,
+     0, 0},
     {"reset", NULL, "refused: ndctl removes namespaces", NULL, scm_change_opts, NULL, run_scm_reset,
      0, 0},
-    {"scan", NULL, "list the namespaces", NULL, scm_scan_opts, NULL, run_scm_scan, 0, 0},
+    {"scan", NULL, "list the namespaces", NULL, scm_scan_opts, NULL, run_scm_show, 0, 0},
     {0},
 };
 

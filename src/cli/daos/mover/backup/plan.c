@@ -49,13 +49,6 @@ diff_filter(struct backup *b)
 }
 
 static int
-diff_tell(void *arg, uint64_t entry_nr)
-{
-	progress_tell(arg, (struct progress_count){.done = entry_nr}, monotonic_ns());
-	return end_is_deferred() ? ECANCELED : 0;
-}
-
-static int
 snapshot_open(struct backup *b, daos_epoch_t epoch, struct fs *fs, struct fs_node *top)
 {
 	int rc = side_mount_snapshot(b->cli, &b->src, epoch, fs);
@@ -100,7 +93,7 @@ diff_make(struct backup *b)
 				    .new_top = b->new_top.obj,
 				    .by_file = b->dst.is_bucket,
 
-				    .tell = diff_tell,
+				    .tell = entries_tell,
 				    .arg = &progress};
 	rc = dfs_diff(&b->diff);
 	progress_clear(&progress);

@@ -152,26 +152,12 @@ copy_snapshot_create(const struct moving *g, const char *name, daos_epoch_t *ret
 }
 
 static int
-tell(const struct objects_copy *copy)
-{
-	const struct progress_count count = {.done = copy->done_nr,
-					     .total = copy->counted ? copy->total_nr : 0,
-					     .bytes = copy->bytes};
-
-	progress_tell(copy->arg, count, monotonic_ns());
-	return end_is_deferred() ? -DER_CANCELED : 0;
-}
-
-static int
 objects_move(struct moving *g, daos_epoch_t epoch)
 {
 	const struct objects_source src = source_objects(&g->src, epoch);
 	struct progress progress = progress_begin(g->move->cli, cont_name(g->cont), "objects");
-	struct objects_copy copy = {.src = &src,
-				    .dst_coh = g->dst.t.coh,
-				    .tell = tell,
-				    .arg = &progress,
-				    .completes = true};
+	struct objects_copy copy = {
+	    .src = &src, .dst_coh = g->dst.t.coh, .progress = &progress, .completes = true};
 	char oid[OID_TEXT_LEN], what[OID_TEXT_LEN + 32];
 	daos_epoch_t scratch;
 	int rc = copy_snapshot_create(g, g->dst.t.cont, &scratch), end_rc; /* the copy's label */
@@ -207,22 +193,19 @@ ids_move(struct moving *g)
 {
 	static const uint32_t types[] = {DAOS_PROP_CO_ALLOCED_OID, DAOS_PROP_CO_LAYOUT_TYPE,
 					 DAOS_PROP_CO_LAYOUT_VER, DAOS_PROP_CO_ROOTS};
-	struct daos_prop_entry next = {.dpe_type = DAOS_PROP_CO_ALLOCED_OID};
 	const daos_handle_t coh = g->dst.t.coh;
 	daos_prop_t *props = NULL;
-	uint64_t first;
+	uint64_t first, next = 0;
 	int rc = source_props(&g->src, types, 4, &props);
 
-	if (rc == 0 && (props->dpp_nr != 4 || props->dpp_entries[0].dpe_type != next.dpe_type))
+	if (rc == 0 && (props->dpp_nr != 4 || props->dpp_entries[0].dpe_type != types[0]))
 		rc = -DER_PROTO;
 	if (rc == 0)
-		rc = daos_cont_query(coh, NULL, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &next},
-				     NULL);
-	if (next.dpe_val == 0) /* a new container tells 0, and begins with 1 */
-		next.dpe_val = 1;
-	if (rc == 0 && props->dpp_entries[0].dpe_val > next.dpe_val)
-		rc = daos_cont_alloc_oids(coh, props->dpp_entries[0].dpe_val - next.dpe_val, &first,
-					  NULL);
+		rc = cont_number_get(coh, DAOS_PROP_CO_ALLOCED_OID, &next);
+	if (next == 0) /* a new container tells 0, and begins with 1 */
+		next = 1;
+	if (rc == 0 && props->dpp_entries[0].dpe_val > next)
+		rc = daos_cont_alloc_oids(coh, props->dpp_entries[0].dpe_val - next, &first, NULL);
 	if (rc == 0)
 		rc = daos_cont_set_prop(
 		    coh, &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props->dpp_entries + 1}, NULL);

@@ -42,8 +42,7 @@ named_add(struct search *s, daos_obj_id_t oid)
 	if (mem_grow(&s->named, NULL, &s->room, s->named_nr + 1, sizeof(*s->named)) != 0)
 		return ENOMEM;
 	s->named[s->named_nr++] = key_of(oid);
-	progress_tell(&s->progress, (struct progress_count){.done = s->named_nr}, monotonic_ns());
-	return end_is_deferred() ? ECANCELED : 0;
+	return entries_tell(&s->progress, s->named_nr);
 }
 
 static int

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "base/compare.h"
 #include "cli/daos/mover/backup/claim.h"
 #include "cli/daos/mover/remote/child/child.h"
 
@@ -93,14 +94,6 @@ struct snapshot {
 	char name[DAOS_SNAPSHOT_MAX_LEN];
 };
 
-static int
-snapshot_cmp(const void *a, const void *b)
-{
-	const struct snapshot *x = a, *y = b;
-
-	return (x->epoch > y->epoch) - (x->epoch < y->epoch);
-}
-
 /* *nr: the room, and then how many exist. The reply is written only if they fit. */
 static int
 snapshots_reply(struct request *q, daos_handle_t coh, int *nr)
@@ -119,7 +112,7 @@ snapshots_reply(struct request *q, daos_handle_t coh, int *nr)
 	if (rc == 0 && *nr <= room) {
 		for (int i = 0; i < *nr; i++)
 			v[i].epoch = epochs[i];
-		qsort(v, *nr, sizeof(*v), snapshot_cmp);
+		qsort(v, *nr, sizeof(*v), compare_u64);
 		codec_wr_varint(&q->reply, *nr);
 		for (int i = 0; i < *nr; i++) {
 			codec_wr_u64(&q->reply, v[i].epoch);
