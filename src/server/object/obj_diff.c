@@ -167,7 +167,6 @@ void
 obj_diff_handle(struct rpc_in *in, void *arg)
 {
 	struct differ d = {.svc = arg};
-	struct iovec body;
 	int rc = obj_diff_decode(in->body, in->body_len, &d.m);
 
 	codec_wr_init(&d.reply, RPC_INLINE_MAX);
@@ -179,9 +178,6 @@ obj_diff_handle(struct rpc_in *in, void *arg)
 		rc = differences_list(&d, in);
 	if (rc == 0)
 		rc = may_report(&d, in);
-	body = (struct iovec){.iov_base = d.reply.base, .iov_len = d.reply.len};
-	obj_reply(d.svc, in, d.cont, rc, &body, rc == 0 ? 1 : 0);
+	obj_finish(d.svc, in, d.cont, rc, &d.reply);
 	codec_wr_fini(&d.reply);
-	if (d.cont != NULL)
-		cont_leave(d.cont);
 }

@@ -54,7 +54,5 @@ obj_executed_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = m.query_flags == EXECUTED_ASK ? executed_ask(cont, &m.head)
 						   : executed_note(svc, cont, &m.head);
-	obj_reply(svc, in, cont, rc, NULL, 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, NULL);
 }

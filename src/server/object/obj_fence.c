@@ -84,9 +84,7 @@ obj_fence_handle(struct rpc_in *in, void *arg)
 	/* By a newer map an attempt may have been committed without the one who asks. */
 	if (rc == 0 && cont->pool->map_ver != in->map_ver)
 		rc = -DER_AGAIN;
-	obj_reply(svc, in, cont, rc, NULL, 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, NULL);
 }
 
 /* --- the member that needs it --- */

@@ -296,7 +296,6 @@ obj_groups_handle(struct rpc_in *in, void *arg)
 	struct obj_enter_rep rep = {0};
 	struct obj_enter m;
 	struct codec_wr wr;
-	struct iovec body;
 	uint8_t buf[104];
 	int rc;
 
@@ -306,8 +305,5 @@ obj_groups_handle(struct rpc_in *in, void *arg)
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	if (rc == 0)
 		obj_enter_rep_encode(&wr, &rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, &wr);
 }

@@ -64,6 +64,10 @@ int co_fn obj_member_begin(struct obj_svc *svc, struct rpc_in *in, const uuid_t 
 /* The end: the lease must still hold. Sends status and body. */
 void obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
 	       const struct iovec *body, uint32_t body_nr);
+/* Send the status, with the reply (or NULL) if that is 0, and leave the container if there is one.
+ */
+void obj_finish(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
+		const struct codec_wr *reply);
 /* obj_count.c: the handler that times the one in arg (struct obj_handler); a reply that is about to
  * leave; the data of a request that has succeeded. */
 void obj_count_handle(struct rpc_in *in, void *arg);

@@ -162,7 +162,6 @@ obj_punch_handle(struct rpc_in *in, void *arg)
 	uint8_t buf[128];
 	struct codec_wr wr;
 	struct obj_punch m;
-	struct iovec body;
 	int rc;
 
 	obj_scratch_init(&scratch);
@@ -172,10 +171,7 @@ obj_punch_handle(struct rpc_in *in, void *arg)
 	obj_scratch_fini(&scratch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_punch_rep_encode(&wr, &rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, &wr);
 }
 
 /* --- key query --- */
@@ -296,7 +292,6 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	uint8_t buf[224];
 	struct codec_wr wr;
 	struct obj_query m;
-	struct iovec body;
 	int rc;
 
 	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
@@ -312,8 +307,5 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	}
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_query_rep_encode(&wr, &rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, &wr);
 }

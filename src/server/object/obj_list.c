@@ -430,7 +430,6 @@ list_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	   const struct obj_list *m, int rc, struct list_out *out)
 {
 	struct codec_wr wr;
-	struct iovec body;
 
 	codec_wr_init(&wr, RPC_INLINE_MAX);
 	rc = obj_read_damaged(svc, cont, &m->head, rc);
@@ -439,12 +438,9 @@ list_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		obj_list_rep_encode(&wr, m->kind, &out->rep);
 		rc = codec_wr_err(&wr);
 	}
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
+	obj_finish(svc, in, cont, rc, &wr);
 	codec_wr_fini(&wr);
 	list_out_fini(out);
-	if (cont != NULL)
-		cont_leave(cont);
 }
 
 void

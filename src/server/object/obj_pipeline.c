@@ -313,10 +313,8 @@ obj_pipeline_handle(struct rpc_in *in, void *arg)
 		pipeline_rep_encode(&wr, &s->rep);
 		rc = codec_wr_err(&wr);
 	}
-	obj_reply(s->svc, in, s->cont, rc, &(struct iovec){wr.base, wr.len}, rc == 0 ? 1 : 0);
+	obj_finish(s->svc, in, s->cont, rc, &wr);
 	codec_wr_fini(&wr);
 	filters_fini(&s->filters);
-	if (s->cont != NULL)
-		cont_leave(s->cont);
 	free(s);
 }

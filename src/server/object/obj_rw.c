@@ -345,7 +345,6 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	struct obj_scratch scratch;
 	uint8_t buf[48];
 	struct codec_wr wr;
-	struct iovec body;
 	struct obj_rw m;
 	int rc;
 
@@ -381,10 +380,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	obj_scratch_fini(&scratch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_rw_rep_encode(&wr, &rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, &wr);
 }
 
 /* --- fetch --- */

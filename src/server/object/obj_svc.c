@@ -328,6 +328,18 @@ obj_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int s
 		rpc_reply(in, status, body, body_nr);
 }
 
+void
+obj_finish(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int status,
+	   const struct codec_wr *reply)
+{
+	if (status == 0 && reply != NULL)
+		obj_reply(svc, in, cont, 0, &(struct iovec){reply->base, reply->len}, 1);
+	else
+		obj_reply(svc, in, cont, status, NULL, 0);
+	if (cont != NULL)
+		cont_leave(cont);
+}
+
 int co_fn
 obj_epoch_next(struct obj_svc *svc, uint64_t *ret_epoch)
 {
@@ -471,9 +483,7 @@ aggregate_handle(struct rpc_in *in, void *arg)
 		cont->agg_asked = m.head.epoch;
 		svc->ops->wrote(svc->ops_arg, cont);
 	}
-	obj_reply(svc, in, cont, rc, NULL, 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, NULL);
 }
 
 int

@@ -870,7 +870,6 @@ obj_tx_commit_handle(struct rpc_in *in, void *arg)
 	struct tx_rep rep = {0};
 	uint8_t buf[16];
 	struct codec_wr wr;
-	struct iovec body;
 	struct tx_msg m;
 	int rc;
 
@@ -885,10 +884,7 @@ obj_tx_commit_handle(struct rpc_in *in, void *arg)
 		obj_count_bytes(in, cont, m.list_len);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	tx_rep_encode(&wr, &rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, &wr);
 }
 
 /* --- participant --- */

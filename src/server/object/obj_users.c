@@ -164,7 +164,6 @@ obj_use_handle(struct rpc_in *in, void *arg)
 	struct obj_use_rep rep = {0};
 	uint8_t buf[USE_REP_BYTES];
 	struct codec_wr wr;
-	struct iovec body;
 	struct obj_use m;
 	int rc = obj_use_decode(in->body, in->body_len, &m);
 
@@ -176,10 +175,7 @@ obj_use_handle(struct rpc_in *in, void *arg)
 		use_end(&svc->users, cont, &m);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_use_rep_encode(&wr, &rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(svc, in, cont, rc, &body, rc == 0 ? 1 : 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, &wr);
 }
 
 void

@@ -492,7 +492,6 @@ obj_deleg_handle(struct rpc_in *in, void *arg)
 	struct call c = {.svc = arg, .in = in};
 	uint8_t buf[sizeof(c.rep)];
 	struct codec_wr wr;
-	struct iovec body;
 	int rc = deleg_req_decode(in->body, in->body_len, &c.m);
 
 	if (rc == 0)
@@ -500,8 +499,5 @@ obj_deleg_handle(struct rpc_in *in, void *arg)
 	c.rep.level_8 = c.m.level_8;
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	deleg_rep_encode(&wr, c.m.flags, &c.rep);
-	body = (struct iovec){.iov_base = wr.base, .iov_len = wr.len};
-	obj_reply(c.svc, in, c.cont, rc, &body, rc == 0 ? 1 : 0);
-	if (c.cont != NULL)
-		cont_leave(c.cont);
+	obj_finish(c.svc, in, c.cont, rc, &wr);
 }

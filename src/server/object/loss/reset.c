@@ -158,9 +158,6 @@ obj_reset_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin_cont(svc, in, &m.head, CAP_WRITE, &p.cont);
 	if (rc == 0)
 		rc = serve(svc, &m, &p, &reply);
-	obj_reply(svc, in, p.cont, rc,
-		  &(struct iovec){.iov_base = reply.base, .iov_len = reply.len}, rc == 0 ? 1 : 0);
+	obj_finish(svc, in, p.cont, rc, &reply);
 	codec_wr_fini(&reply);
-	if (p.cont != NULL)
-		cont_leave(p.cont);
 }

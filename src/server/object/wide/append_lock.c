@@ -165,7 +165,5 @@ obj_append_lock_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	if (rc == 0)
 		rc = oid_is_summary(m.head.oid) ? obj_append_lock_serve(svc, cont, &m) : -DER_INVAL;
-	obj_reply(svc, in, cont, rc, NULL, 0);
-	if (cont != NULL)
-		cont_leave(cont);
+	obj_finish(svc, in, cont, rc, NULL);
 }

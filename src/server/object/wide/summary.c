@@ -312,8 +312,5 @@ obj_summary_handle(struct rpc_in *in, void *arg)
 		c.summary.truncated = truncated(&c);
 	codec_wr_init_fixed(&w, buf, sizeof(buf));
 	summary_rep_encode(&w, &c.summary);
-	obj_reply(c.svc, in, c.cont, rc, &(struct iovec){.iov_base = w.base, .iov_len = w.len},
-		  rc == 0 ? 1 : 0);
-	if (c.cont != NULL)
-		cont_leave(c.cont);
+	obj_finish(c.svc, in, c.cont, rc, &w);
 }
