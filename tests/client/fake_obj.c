@@ -691,7 +691,7 @@ h_list(struct rpc_in *in, void *arg)
 
 	if (fake_arrived(in, t->fake))
 		return;
-	rc = obj_list_decode(in->body, in->body_len, &s, &m);
+	rc = obj_list_decode(in->body, in->body_len, &m);
 	assert(rc == 0);
 	rc = fake_check_head(t->fake, &m.head, in->map_ver, cont);
 	if (rc == 0)
@@ -753,7 +753,7 @@ h_query(struct rpc_in *in, void *arg)
 
 	if (fake_arrived(in, t->fake))
 		return;
-	rc = obj_query_decode(in->body, in->body_len, &s, &m);
+	rc = obj_query_decode(in->body, in->body_len, &m);
 	assert(rc == 0);
 	rc = fake_check_head(t->fake, &m.head, in->map_ver, cont);
 	if (rc == 0)

@@ -55,18 +55,6 @@ dtx_resolve_encode(struct codec_wr *w, const struct dtx_resolve *m)
 	wr_refs(w, m->refs, m->nr);
 }
 
-static uint32_t
-rd_nr(struct codec_rd *rd)
-{
-	uint64_t nr = codec_rd_varint(rd);
-
-	if (nr > DTX_REFS_MAX || nr > codec_rd_left(rd)) {
-		codec_rd_fail(rd);
-		return 0;
-	}
-	return (uint32_t)nr;
-}
-
 int
 dtx_resolve_decode(const uint8_t *buf, size_t len, struct dtx_ref *refs, struct dtx_resolve *ret_m)
 {
@@ -79,7 +67,7 @@ dtx_resolve_decode(const uint8_t *buf, size_t len, struct dtx_ref *refs, struct 
 	m->verb = codec_rd_u8(&rd);
 	if (m->verb < DTX_ASK || m->verb >= DTX_VERB_END)
 		codec_rd_fail(&rd);
-	m->nr = rd_nr(&rd);
+	m->nr = (uint32_t)codec_rd_varint_max(&rd, DTX_REFS_MAX);
 	m->refs = refs;
 	rd_refs(&rd, refs, m->nr);
 	return codec_rd_end(&rd);
@@ -100,7 +88,7 @@ dtx_resolve_rep_decode(const uint8_t *buf, size_t len, uint8_t *states,
 	struct codec_rd rd;
 
 	codec_rd_init(&rd, buf, len);
-	ret_m->nr = rd_nr(&rd);
+	ret_m->nr = (uint32_t)codec_rd_varint_max(&rd, DTX_REFS_MAX);
 	ret_m->states = states;
 	for (uint32_t i = 0; i < ret_m->nr; i++) {
 		states[i] = codec_rd_u8(&rd);

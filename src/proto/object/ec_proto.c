@@ -14,13 +14,6 @@
 
 enum { RECX_BYTES = 16 };
 
-static void
-wr_key(struct codec_wr *w, const daos_key_t *key)
-{
-	codec_wr_varint(w, key->iov_len);
-	codec_wr_bytes(w, key->iov_buf, key->iov_len);
-}
-
 void
 ec_msg_encode(struct codec_wr *w, const struct ec_msg *m)
 {
@@ -29,15 +22,14 @@ ec_msg_encode(struct codec_wr *w, const struct ec_msg *m)
 	codec_wr_u64(w, m->oid.hi);
 	codec_wr_u64(w, m->oid.lo);
 	codec_wr_u32(w, m->shard);
-	wr_key(w, &m->dkey);
-	wr_key(w, &m->akey);
+	codec_wr_blob(w, m->dkey.iov_buf, m->dkey.iov_len);
+	codec_wr_blob(w, m->akey.iov_buf, m->akey.iov_len);
 	codec_wr_u64(w, m->recx.rx_idx);
 	codec_wr_varint(w, m->recx.rx_nr);
 	codec_wr_u64(w, m->epoch);
 	codec_wr_varint(w, m->rec_size);
 	codec_wr_varint(w, m->whole);
-	codec_wr_varint(w, m->bulk_len);
-	codec_wr_bytes(w, m->bulk, m->bulk_len);
+	codec_wr_blob(w, m->bulk, m->bulk_len);
 	codec_wr_varint(w, m->needed_nr);
 	for (uint32_t i = 0; i < m->needed_nr; i++)
 		codec_wr_u64(w, m->needed[i]);
@@ -52,8 +44,7 @@ ec_msg_encode(struct codec_wr *w, const struct ec_msg *m)
 		codec_wr_u64(w, m->recxs[i].rx_idx);
 		codec_wr_u64(w, m->recxs[i].rx_nr);
 	}
-	codec_wr_varint(w, m->inl_len);
-	codec_wr_bytes(w, m->inl, m->inl_len);
+	codec_wr_blob(w, m->inl, m->inl_len);
 }
 
 daos_recx_t
@@ -116,7 +107,7 @@ int
 ec_msg_decode(const uint8_t *buf, size_t len, uint64_t *needed, struct ec_msg *ret_m)
 {
 	struct ec_msg *m = ret_m;
-	uint64_t end, rec_size, whole, nr;
+	uint64_t end;
 	struct codec_rd rd;
 
 	codec_rd_init(&rd, buf, len);
@@ -133,19 +124,12 @@ ec_msg_decode(const uint8_t *buf, size_t len, uint64_t *needed, struct ec_msg *r
 	if (m->recx.rx_nr == 0 || __builtin_add_overflow(m->recx.rx_idx, m->recx.rx_nr, &end))
 		codec_rd_fail(&rd);
 	m->epoch = codec_rd_u64(&rd);
-	rec_size = codec_rd_varint(&rd);
-	whole = codec_rd_varint(&rd);
-	if (m->epoch == 0 || m->epoch == UINT64_MAX || rec_size > UINT32_MAX || whole > UINT32_MAX)
+	m->rec_size = (uint32_t)codec_rd_varint_max(&rd, UINT32_MAX);
+	m->whole = (uint32_t)codec_rd_varint_max(&rd, UINT32_MAX);
+	if (m->epoch == 0 || m->epoch == UINT64_MAX)
 		codec_rd_fail(&rd);
-	m->rec_size = (uint32_t)rec_size;
-	m->whole = (uint32_t)whole;
 	m->bulk = rd_run(&rd, 0, OBJ_BULK_DESC_MAX, &m->bulk_len);
-	nr = codec_rd_varint(&rd);
-	if (nr > EC_NEEDED_MAX || nr > codec_rd_left(&rd) / sizeof(uint64_t)) {
-		codec_rd_fail(&rd);
-		nr = 0;
-	}
-	m->needed_nr = (uint32_t)nr;
+	m->needed_nr = (uint32_t)codec_rd_varint_max(&rd, EC_NEEDED_MAX);
 	for (uint32_t i = 0; i < m->needed_nr; i++)
 		needed[i] = codec_rd_u64(&rd);
 	m->client[0] = codec_rd_u64(&rd);

@@ -111,7 +111,7 @@ recode(unsigned int msg, const uint8_t *buf, size_t len, struct codec_wr *w)
 	case MSG_LIST: {
 		struct obj_list m;
 
-		rc = obj_list_decode(buf, len, &s, &m);
+		rc = obj_list_decode(buf, len, &m);
 		if (rc == 0)
 			obj_list_encode(w, &m);
 		break;
@@ -119,7 +119,7 @@ recode(unsigned int msg, const uint8_t *buf, size_t len, struct codec_wr *w)
 	case MSG_QUERY: {
 		struct obj_query m;
 
-		rc = obj_query_decode(buf, len, &s, &m);
+		rc = obj_query_decode(buf, len, &m);
 		if (rc == 0)
 			obj_query_encode(w, &m);
 		break;

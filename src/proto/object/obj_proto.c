@@ -427,8 +427,8 @@ rd_dir(struct codec_rd *rd, struct dir_view *dir)
 		codec_rd_fail(rd);
 }
 
-static void
-wr_head(struct codec_wr *w, const struct obj_head *h)
+void
+obj_head_encode(struct codec_wr *w, const struct obj_head *h)
 {
 	uint8_t bits = 0;
 
@@ -500,8 +500,8 @@ wr_head(struct codec_wr *w, const struct obj_head *h)
 	}
 }
 
-static void
-rd_head(struct codec_rd *rd, struct obj_head *ret_h)
+void
+obj_head_decode(struct codec_rd *rd, struct obj_head *ret_h)
 {
 	struct obj_head *h = ret_h;
 	uint8_t bits = rd_bits(rd, HEAD_ALL);
@@ -531,7 +531,7 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 		h->seq = rd_var(rd);
 		h->low_seq = rd_var(rd);
 	}
-	/* wr_head() leaves these out. */
+	/* obj_head_encode() leaves these out. */
 	if (((bits & HEAD_EPOCH) && (h->epoch == 0 || h->epoch == UINT64_MAX)) ||
 	    ((bits & HEAD_FLAGS) && h->flags == 0) ||
 	    ((bits & HEAD_OPID) && (h->client[0] | h->client[1] | h->seq | h->low_seq) == 0))
@@ -561,18 +561,6 @@ rd_head(struct codec_rd *rd, struct obj_head *ret_h)
 		if (h->holder == 0 && (bits == 0 || h->relies))
 			codec_rd_fail(rd);
 	}
-}
-
-void
-obj_head_encode(struct codec_wr *w, const struct obj_head *head)
-{
-	wr_head(w, head);
-}
-
-void
-obj_head_decode(struct codec_rd *rd, struct obj_head *ret_head)
-{
-	rd_head(rd, ret_head);
 }
 
 /* --- update and fetch --- */
@@ -690,7 +678,7 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		bits |= RW_SUMS_ROOM;
 	if (m->span.end != 0)
 		bits |= RW_SPAN;
-	wr_head(w, &m->head);
+	obj_head_encode(w, &m->head);
 	codec_wr_u8(w, bits);
 	wr_var(w, m->rw_flags);
 	if (bits & RW_PROOF)
@@ -731,7 +719,7 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 	uint8_t bits;
 
 	codec_rd_init(&rd, buf, len);
-	rd_head(&rd, &m->head);
+	obj_head_decode(&rd, &m->head);
 	bits = rd_bits(&rd, RW_ALL);
 	m->rw_flags = (uint32_t)rd_var_max(&rd, UINT32_MAX);
 	if (((bits & RW_PROOF) != 0) != ((m->rw_flags & OBJ_RW_PROOF) != 0))
@@ -878,7 +866,7 @@ obj_rw_rep_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct 
 void
 obj_punch_encode(struct codec_wr *w, const struct obj_punch *m)
 {
-	wr_head(w, &m->head);
+	obj_head_encode(w, &m->head);
 	codec_wr_bool(w, m->has_dkey);
 	if (!m->has_dkey) {
 		codec_wr_u8(w, m->groups | (m->members != 0 ? PUNCH_MEMBERS : 0));
@@ -902,7 +890,7 @@ obj_punch_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct o
 
 	*m = (struct obj_punch){0};
 	codec_rd_init(&rd, buf, len);
-	rd_head(&rd, &m->head);
+	obj_head_decode(&rd, &m->head);
 	m->has_dkey = codec_rd_bool(&rd);
 	if (!m->has_dkey) {
 		m->groups = codec_rd_u8(&rd);
@@ -952,7 +940,7 @@ obj_punch_rep_decode(const uint8_t *buf, size_t len, struct obj_punch_rep *ret_m
 void
 obj_enter_encode(struct codec_wr *w, const struct obj_enter *m)
 {
-	wr_head(w, &m->head);
+	obj_head_encode(w, &m->head);
 	wr_var(w, m->total);
 	wr_set(w, &m->set);
 	wr_var(w, m->first);
@@ -969,7 +957,7 @@ obj_enter_decode(const uint8_t *buf, size_t len, struct obj_enter *ret_m)
 	struct codec_rd rd;
 
 	codec_rd_init(&rd, buf, len);
-	rd_head(&rd, &m->head);
+	obj_head_decode(&rd, &m->head);
 	m->total = (uint32_t)rd_var_max(&rd, UINT32_MAX);
 	rd_set(&rd, &m->set);
 	m->first = (uint32_t)rd_var_max(&rd, UINT32_MAX);
@@ -1035,7 +1023,7 @@ lists_keys(uint8_t kind)
 void
 obj_list_encode(struct codec_wr *w, const struct obj_list *m)
 {
-	wr_head(w, &m->head);
+	obj_head_encode(w, &m->head);
 	codec_wr_u8(w, m->kind);
 	codec_wr_bool(w, m->descending);
 	wr_var(w, m->max_nr);
@@ -1051,14 +1039,13 @@ obj_list_encode(struct codec_wr *w, const struct obj_list *m)
 }
 
 int
-obj_list_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_list *ret_m)
+obj_list_decode(const uint8_t *buf, size_t len, struct obj_list *ret_m)
 {
 	struct obj_list *m = ret_m;
 	struct codec_rd rd;
 
-	(void)s;
 	codec_rd_init(&rd, buf, len);
-	rd_head(&rd, &m->head);
+	obj_head_decode(&rd, &m->head);
 	m->kind = codec_rd_u8(&rd);
 	if (m->kind > OBJ_LIST_VALUE)
 		codec_rd_fail(&rd);
@@ -1185,7 +1172,7 @@ obj_list_rep_decode(const uint8_t *buf, size_t len, uint8_t kind, struct obj_scr
 void
 obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 {
-	wr_head(w, &m->head);
+	obj_head_encode(w, &m->head);
 	wr_var(w, m->query_flags);
 	wr_key(w, &m->dkey);
 	wr_key(w, &m->akey);
@@ -1203,15 +1190,14 @@ obj_query_encode(struct codec_wr *w, const struct obj_query *m)
 }
 
 int
-obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_query *ret_m)
+obj_query_decode(const uint8_t *buf, size_t len, struct obj_query *ret_m)
 {
 	struct obj_query *m = ret_m;
 	struct codec_rd rd;
 	uint8_t bits;
 
-	(void)s;
 	codec_rd_init(&rd, buf, len);
-	rd_head(&rd, &m->head);
+	obj_head_decode(&rd, &m->head);
 	m->query_flags = rd_var(&rd);
 	rd_key(&rd, &m->dkey);
 	rd_key(&rd, &m->akey);

@@ -384,13 +384,12 @@ void obj_punch_encode(struct codec_wr *w, const struct obj_punch *m);
 int obj_punch_decode(const uint8_t *buf, size_t len, struct obj_scratch *s,
 		     struct obj_punch *ret_m);
 void obj_list_encode(struct codec_wr *w, const struct obj_list *m);
-int obj_list_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_list *ret_m);
+int obj_list_decode(const uint8_t *buf, size_t len, struct obj_list *ret_m);
 void obj_list_rep_encode(struct codec_wr *w, uint8_t kind, const struct obj_list_rep *m);
 int obj_list_rep_decode(const uint8_t *buf, size_t len, uint8_t kind, struct obj_scratch *s,
 			struct obj_list_rep *ret_m);
 void obj_query_encode(struct codec_wr *w, const struct obj_query *m);
-int obj_query_decode(const uint8_t *buf, size_t len, struct obj_scratch *s,
-		     struct obj_query *ret_m);
+int obj_query_decode(const uint8_t *buf, size_t len, struct obj_query *ret_m);
 void obj_query_rep_encode(struct codec_wr *w, const struct obj_query_rep *m);
 int obj_query_rep_decode(const uint8_t *buf, size_t len, struct obj_query_rep *ret_m);
 void obj_punch_rep_encode(struct codec_wr *w, const struct obj_punch_rep *m);

@@ -454,17 +454,15 @@ test_punch(void **state)
 static int
 decode_list(const uint8_t *buf, size_t len)
 {
-	struct obj_scratch s = {0};
 	struct obj_list m;
 
-	return obj_list_decode(buf, len, &s, &m);
+	return obj_list_decode(buf, len, &m);
 }
 
 static void
 test_list(void **state)
 {
 	for (int round = 0; round < 200; round++) {
-		struct obj_scratch s = {0};
 		struct codec_wr w;
 		struct obj_list m = {0}, got;
 
@@ -483,7 +481,7 @@ test_list(void **state)
 		m.want_set = rnd_below(2);
 		codec_wr_init(&w, 0);
 		obj_list_encode(&w, &m);
-		assert_int_equal(obj_list_decode(w.base, w.len, &s, &got), 0);
+		assert_int_equal(obj_list_decode(w.base, w.len, &got), 0);
 		check_head(&m.head, &got.head);
 		assert_int_equal(m.kind, got.kind);
 		assert_int_equal(m.descending, got.descending);
@@ -592,10 +590,9 @@ test_list_rep(void **state)
 static int
 decode_query(const uint8_t *buf, size_t len)
 {
-	struct obj_scratch s = {0};
 	struct obj_query m;
 
-	return obj_query_decode(buf, len, &s, &m);
+	return obj_query_decode(buf, len, &m);
 }
 
 static int
@@ -610,7 +607,6 @@ static void
 test_query(void **state)
 {
 	for (int round = 0; round < 200; round++) {
-		struct obj_scratch s = {0};
 		struct codec_wr w;
 		struct obj_query m = {0}, got;
 		struct obj_query_rep r = {0}, got_r;
@@ -622,7 +618,7 @@ test_query(void **state)
 		m.want_set = rnd_below(2);
 		codec_wr_init(&w, 0);
 		obj_query_encode(&w, &m);
-		assert_int_equal(obj_query_decode(w.base, w.len, &s, &got), 0);
+		assert_int_equal(obj_query_decode(w.base, w.len, &got), 0);
 		check_head(&m.head, &got.head);
 		assert_int_equal(m.query_flags, got.query_flags);
 		check_key(&m.dkey, &got.dkey);

@@ -193,7 +193,7 @@ spread_req_decode(const uint8_t *buf, size_t len, struct spread_req *ret_m)
 	if (rd.err != 0 || ret_m->nr == 0 || kind > KIND_PUNCH_DKEYS)
 		return -DER_PROTO;
 	if (!ret_m->is_punch)
-		return obj_query_decode(rd.p, codec_rd_left(&rd), NULL, &ret_m->query);
+		return obj_query_decode(rd.p, codec_rd_left(&rd), &ret_m->query);
 	obj_scratch_init(&scratch);
 	rc = obj_punch_decode(rd.p, codec_rd_left(&rd), &scratch, &ret_m->punch);
 	obj_scratch_fini(&scratch);

@@ -44,7 +44,7 @@ obj_executed_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_query m;
-	int rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	int rc = obj_query_decode(in->body, in->body_len, &m);
 
 	if (rc == 0 &&
 	    (m.head.seq == 0 || (m.query_flags != EXECUTED_ASK && m.query_flags != EXECUTED_NOTE)))

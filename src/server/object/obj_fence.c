@@ -67,7 +67,7 @@ obj_fence_handle(struct rpc_in *in, void *arg)
 	codec_rd_init(&rd, in->body, in->body_len);
 	codec_rd_uuid(&rd, pool);
 	codec_rd_uuid(&rd, uuid);
-	rc = rd.err != 0 ? -DER_PROTO : obj_query_decode(rd.p, codec_rd_left(&rd), NULL, &m);
+	rc = rd.err != 0 ? -DER_PROTO : obj_query_decode(rd.p, codec_rd_left(&rd), &m);
 	if (rc == 0 && (m.head.epoch == 0 || m.head.epoch >= OBJ_EPOCH_NOW))
 		rc = -DER_INVAL;
 	if (rc == 0)

@@ -294,7 +294,7 @@ obj_query_handle(struct rpc_in *in, void *arg)
 	struct obj_query m;
 	int rc;
 
-	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	rc = obj_query_decode(in->body, in->body_len, &m);
 	if (rc == 0)
 		rc = query_begin(svc, in, &m, &cont);
 	if (rc == 0 && m.want_summary)

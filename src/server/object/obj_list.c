@@ -452,7 +452,7 @@ obj_list_handle(struct rpc_in *in, void *arg)
 	struct obj_list m;
 	int rc;
 
-	rc = obj_list_decode(in->body, in->body_len, NULL, &m);
+	rc = obj_list_decode(in->body, in->body_len, &m);
 	if (rc == 0)
 		rc = m.kind == OBJ_LIST_OBJ ? obj_begin_cont(svc, in, &m.head, CAP_READ, &cont)
 					    : obj_begin(svc, in, &m.head, CAP_READ, &cont);
@@ -501,7 +501,7 @@ obj_list_copy_handle(struct rpc_in *in, void *arg)
 	codec_rd_uuid(&rd, uuid);
 	after.iov_len = after.iov_buf_len = codec_rd_u32(&rd);
 	after.iov_buf = (void *)codec_rd_ref(&rd, after.iov_len);
-	rc = rd.err != 0 ? -DER_PROTO : obj_list_decode(rd.p, codec_rd_left(&rd), NULL, &m);
+	rc = rd.err != 0 ? -DER_PROTO : obj_list_decode(rd.p, codec_rd_left(&rd), &m);
 	if (rc == 0)
 		rc = m.kind == OBJ_LIST_VALUE ? -DER_INVAL : list_check(&m);
 	if (rc == 0)
@@ -535,7 +535,7 @@ obj_anchor_handle(struct rpc_in *in, void *arg)
 	struct obj_query m;
 	int rc;
 
-	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	rc = obj_query_decode(in->body, in->body_len, &m);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_READ, &cont);
 	if (rc == 0)

@@ -472,7 +472,7 @@ aggregate_handle(struct rpc_in *in, void *arg)
 	struct obj_query m;
 	int rc;
 
-	rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	rc = obj_query_decode(in->body, in->body_len, &m);
 	if (rc == 0)
 		rc = m.head.epoch == UINT64_MAX
 			 ? -DER_INVAL

@@ -356,14 +356,14 @@ decode(const struct wire_frame *f, struct body *b, struct call *c)
 		break;
 	case OPC_OBJ_LIST:
 	case OPC_OBJ_COPY_LIST:
-		rc = obj_list_decode(rd.p, codec_rd_left(&rd), &b->scratch, &b->list);
+		rc = obj_list_decode(rd.p, codec_rd_left(&rd), &b->list);
 		head = &b->list.head;
 		break;
 	case OPC_OBJ_QUERY_KEY:
 	case OPC_OBJ_ANCHOR:
 	case OPC_OBJ_AGGREGATE:
 	case OPC_OBJ_FENCE:
-		rc = obj_query_decode(rd.p, codec_rd_left(&rd), &b->scratch, &b->query);
+		rc = obj_query_decode(rd.p, codec_rd_left(&rd), &b->query);
 		head = &b->query.head;
 		break;
 	case OPC_OBJ_GROUPS:

@@ -151,7 +151,7 @@ obj_reset_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct codec_wr reply;
 	struct obj_query m;
-	int rc = obj_query_decode(in->body, in->body_len, NULL, &m);
+	int rc = obj_query_decode(in->body, in->body_len, &m);
 
 	codec_wr_init(&reply, RPC_INLINE_MAX);
 	if (rc == 0)
