@@ -14,6 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/codec.h"
+#include "base/compare.h"
 #include "base/crc.h"
 #include "base/mem.h"
 #include "base/vmem.h"
@@ -94,14 +95,6 @@ block_label_covers(const struct block_label *label, uint64_t off, bool files)
 	return files && unit < label->used_nr;
 }
 
-static int
-by_start(const void *a, const void *b)
-{
-	const struct block_extent *x = a, *y = b;
-
-	return x->start < y->start ? -1 : x->start > y->start;
-}
-
 int
 block_label_gaps(const struct block_label *label, struct block_extent **ret_gaps, size_t *ret_nr)
 {
@@ -117,7 +110,7 @@ block_label_gaps(const struct block_label *label, struct block_extent **ret_gaps
 	all[0] = (struct block_extent){.start = label->unit_nr};
 	for (uint32_t i = 0, k = 1; i < label->file_nr; k += label->files[i++].extent_nr)
 		memcpy(all + k, label->files[i].extents, label->files[i].extent_nr * sizeof(*all));
-	qsort(all, nr, sizeof(*all), by_start);
+	qsort(all, nr, sizeof(*all), compare_u64);
 	for (size_t i = 0; i < nr; i++) {
 		struct block_extent used = all[i];
 

@@ -37,7 +37,6 @@ enum {
 	CACHE_DEFAULT = 64 << 20,
 	CACHE_MIN = 4 << 20,
 	IDLE_MS = 10000,
-	MERGE_DEFAULT = 1 << 20,
 	READ_MERGE_BLKS = 256,
 	RUN_MIN = 16,    /* blocks of a large view */
 	PIECES_MAX = 4,  /* a large view that is cached in more pieces moves into one run */
@@ -777,32 +776,22 @@ int co_fn
 data_read(struct data *d, uint64_t off, void *buf, size_t len)
 {
 	uint8_t *dst = buf;
-	int rc = 0;
 
-	while (rc == 0 && len > 0) {
+	while (len > 0) {
 		uint64_t blk = off / SPACE_BLOCK, last = (off + len - 1) / SPACE_BLOCK;
-		uint32_t nr =
-		    last - blk + 1 < DATA_VIEW_BLOCKS_MAX ? last - blk + 1 : DATA_VIEW_BLOCKS_MAX;
-		size_t skip = off % SPACE_BLOCK;
 		struct data_view view;
-		uint32_t seg;
+		int rc = data_view_read(d, blk, MIN(last - blk + 1, DATA_VIEW_BLOCKS_MAX), &view);
+		size_t n;
 
-		rc = data_view_read(d, blk, nr, &view);
 		if (rc != 0)
-			break;
-		for (seg = 0; seg < view.iov_nr && len > 0; seg++) {
-			size_t n = view.iov[seg].iov_len - skip;
-
-			n = n < len ? n : len;
-			memcpy(dst, (uint8_t *)view.iov[seg].iov_base + skip, n);
-			skip = 0;
-			dst += n;
-			off += n;
-			len -= n;
-		}
+			return rc;
+		n = iov_to_buf(view.iov, (int)view.iov_nr, off % SPACE_BLOCK, dst, len);
 		data_view_put(&view);
+		dst += n;
+		off += n;
+		len -= n;
 	}
-	return rc;
+	return 0;
 }
 
 void
@@ -893,8 +882,6 @@ data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data)
 	d->conf = *conf;
 	if (d->conf.idle_ms == 0)
 		d->conf.idle_ms = IDLE_MS;
-	if (d->conf.merge_max_bytes == 0)
-		d->conf.merge_max_bytes = MERGE_DEFAULT;
 	d->dev = dev;
 	if (cache < CACHE_MIN || conf->mapped) /* mapped: it stays empty */
 		cache = CACHE_MIN;

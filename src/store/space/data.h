@@ -42,8 +42,7 @@ struct data_conf {
 	uint64_t cache_bytes;  /* bound of cached and pinned memory; 0 = 64 MiB; at least 4 MiB */
 	struct budget *budget; /* not NULL: it may set a lower bound */
 	uint32_t idle_ms;      /* memory is given back after this long without use; 0 = 10000 */
-	uint32_t merge_max_bytes; /* largest merged write; 0 = 1 MiB */
-	bool mapped;              /* use dev.map; data_view_write_start() is then not available */
+	bool mapped;           /* use dev.map; data_view_write_start() is then not available */
 };
 
 int data_open(const struct data_conf *conf, struct dev *dev, struct data **ret_data);

@@ -1,6 +1,6 @@
 /*
  * The merging writer. data_view_write() queues the view; at the end of the loop turn the queue,
- * sorted, is split into groups of neighbours up to merge_max_bytes, and each group becomes one
+ * sorted, is split into groups of neighbours up to MERGE_MAX_BYTES, and each group becomes one
  * synchronous device write by a coroutine of its own. With many groups under way the rest waits and
  * is joined with what comes later.
  */
@@ -16,6 +16,7 @@
 
 enum {
 	WRITES_INFLIGHT = 16,
+	MERGE_MAX_BYTES = 1 << 20,
 	RETRY_NS = 10000000, /* after a lack of memory */
 	RETRIES = 100,
 };
@@ -88,10 +89,10 @@ write_job_main(void *arg)
 }
 
 static bool
-job_takes(const struct write_job *job, const struct data_view *view, uint32_t merge_max)
+job_takes(const struct write_job *job, const struct data_view *view)
 {
 	return job->blk + job->blk_nr == view->blk &&
-	       ((uint64_t)job->blk_nr + view->blk_nr) * SPACE_BLOCK <= merge_max &&
+	       ((uint64_t)job->blk_nr + view->blk_nr) * SPACE_BLOCK <= MERGE_MAX_BYTES &&
 	       job->iov_nr + view->iov_nr <= DEV_IOV_MAX;
 }
 
@@ -140,7 +141,7 @@ dispatch(struct data *d)
 			job->blk_nr += req->view->blk_nr;
 			job->iov_nr += req->view->iov_nr;
 			req = list_first(&d->queue, struct data_write, link);
-		} while (req != NULL && job_takes(job, req->view, d->conf.merge_max_bytes));
+		} while (req != NULL && job_takes(job, req->view));
 		d->writing_nr++;
 		if (co_spawn(d->conf.xs, write_job_main, job) != 0) {
 			d->writing_nr--;
@@ -226,42 +227,14 @@ data_write_direct(struct data *d, uint64_t blk, const struct iovec *iov, int iov
 	return rc;
 }
 
-/* Copy from a list of segments, position *at in segment *i, into a view; the rest becomes zero. */
-static void
-fill_view(struct data_view *view, const struct iovec *iov, int iov_nr, int *i, size_t *at)
-{
-	uint32_t seg;
-
-	for (seg = 0; seg < view->iov_nr; seg++) {
-		uint8_t *dst = view->iov[seg].iov_base;
-		size_t room = view->iov[seg].iov_len;
-
-		while (room > 0 && *i < iov_nr) {
-			size_t n = iov[*i].iov_len - *at < room ? iov[*i].iov_len - *at : room;
-
-			memcpy(dst, (const uint8_t *)iov[*i].iov_base + *at, n);
-			dst += n;
-			room -= n;
-			*at += n;
-			if (*at == iov[*i].iov_len) {
-				*at = 0;
-				(*i)++;
-			}
-		}
-		memset(dst, 0, room);
-	}
-}
-
 int co_fn
 data_write(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr)
 {
-	uint64_t left = 0;
-	size_t at = 0;
-	int i, seg = 0, rc = 0;
+	uint64_t left = (iov_total(iov, iov_nr) + SPACE_BLOCK - 1) / SPACE_BLOCK;
+	struct iov_iter from;
+	int rc = 0;
 
-	for (i = 0; i < iov_nr; i++)
-		left += iov[i].iov_len;
-	left = (left + SPACE_BLOCK - 1) / SPACE_BLOCK;
+	iov_iter_init(&from, iov, iov_nr);
 	while (rc == 0 && left > 0) {
 		uint32_t nr = left < DATA_VIEW_BLOCKS_MAX ? left : DATA_VIEW_BLOCKS_MAX;
 		struct data_view view;
@@ -269,7 +242,11 @@ data_write(struct data *d, uint64_t blk, const struct iovec *iov, int iov_nr)
 		rc = data_view_alloc(d, blk, nr, &view);
 		if (rc != 0)
 			break;
-		fill_view(&view, iov, iov_nr, &seg, &at);
+		for (const struct iovec *to = view.iov; to < view.iov + view.iov_nr; to++) {
+			size_t n = iov_iter_read(&from, to->iov_base, to->iov_len);
+
+			memset((uint8_t *)to->iov_base + n, 0, to->iov_len - n);
+		}
 		rc = data_view_write(&view);
 		data_view_put(&view);
 		blk += nr;

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/iov.h"
 #include "base/log.h"
 #include "store/space/space_internal.h"
 
@@ -86,11 +87,9 @@ prime_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr,
 {
 	struct space *space = space_of(dev);
 	struct space_prime *p = &space->prime;
-	uint64_t len = 0;
+	uint64_t len = iov_total(iov, iov_nr);
 	int rc;
 
-	for (int i = 0; i < iov_nr; i++)
-		len += iov[i].iov_len;
 	while (p->len != 0 && off < p->off + p->len && p->off < off + len)
 		co_waitq_wait(&p->done_wq, 0);
 	rc = p->below->ops->writev(p->below, off, iov, iov_nr, flags);

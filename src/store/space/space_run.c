@@ -36,11 +36,11 @@ struct run {
 	uint32_t pos, nr;
 };
 
-/* The smallest run of at least want blocks at or after from; without one *ret is the longest. */
+/* The smallest run of at least want blocks; without one *ret is the longest. */
 static void
-best_run(const uint64_t *map, uint32_t from, uint32_t want, struct run *ret)
+best_run(const uint64_t *map, uint32_t want, struct run *ret)
 {
-	uint32_t pos = from, end, tries = 0;
+	uint32_t pos = 0, end, tries = 0;
 
 	*ret = (struct run){0};
 	while ((pos = space_next_bit(map, pos, false)) < SPACE_GROUP_BLKS) {
@@ -109,7 +109,7 @@ search(struct space *space, uint32_t want, uint32_t *ret_g, struct run *ret)
 		rc = space_group_load(space, g);
 		if (rc != 0)
 			return rc;
-		best_run(space->groups[g].busy, 0, want, ret);
+		best_run(space->groups[g].busy, want, ret);
 		if (ret->nr >= want) {
 			*ret_g = g;
 			return 0;
