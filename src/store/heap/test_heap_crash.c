@@ -141,7 +141,7 @@ put_key(struct heap_tx *tx, const struct step *s)
 	if (rc != 0)
 		return rc;
 	memset(heap_ptr(heap, val.off), s->fill, s->size);
-	return btree_upsert(tx, tree_of(heap), &key, &val, NULL);
+	return btree_upsert(tx, tree_of(heap), &key, &val);
 }
 
 static int

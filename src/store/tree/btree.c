@@ -304,7 +304,7 @@ add_level(struct bt_op *op)
 	return 0;
 }
 
-static int make_room(struct bt_op *op, uint32_t *step);
+static int make_room(struct bt_op *op, uint32_t *step, const struct skey *key);
 
 /* Whether path[step] is the last node of its level. */
 static bool
@@ -370,7 +370,7 @@ insert_child(struct bt_op *op, uint32_t *step, const uint8_t *cell, uint64_t off
 	uint8_t *entry;
 	int rc;
 
-	rc = make_room(op, step);
+	rc = make_room(op, step, NULL);
 	if (rc == 0)
 		rc = node_insert(op, op->path[*step].node, op->path[*step].pos + 1, &entry);
 	if (rc != 0)
@@ -427,10 +427,10 @@ node_split(struct bt_op *op, uint32_t *step, const struct skey *key)
 	return 0;
 }
 
-/* Have room for one entry in the inner node of path[*step]. Its number changes with a new root
- * node. */
+/* Have room for one entry in the node of path[*step], which for a leaf is key. Its number
+ * changes with a new root node. */
 static int
-make_room(struct bt_op *op, uint32_t *step)
+make_room(struct bt_op *op, uint32_t *step, const struct skey *key)
 {
 	const struct btree_node_df *node = op->path[*step].node;
 
@@ -438,20 +438,7 @@ make_room(struct bt_op *op, uint32_t *step)
 		return 0;
 	if (node->size_log2 < BTREE_SIZE_MAX_LOG2)
 		return node_grow(op, *step);
-	return node_split(op, step, NULL);
-}
-
-static int
-make_leaf_room(struct bt_op *op, const struct skey *key)
-{
-	uint32_t step = op->depth - 1;
-	const struct btree_node_df *node = op->path[step].node;
-
-	if (node->nr < node->cap)
-		return 0;
-	if (node->size_log2 < BTREE_SIZE_MAX_LOG2)
-		return node_grow(op, step);
-	return node_split(op, &step, key);
+	return node_split(op, step, key);
 }
 
 /* --- removing and merging --- */
@@ -692,7 +679,7 @@ insert_at(struct bt_op *op, const struct skey *key, const void *val, uint64_t ep
 	uint8_t *entry;
 	int rc;
 
-	rc = op->depth == 0 ? first_node(op) : make_leaf_room(op, key);
+	rc = op->depth == 0 ? first_node(op) : make_room(op, &(uint32_t){op->depth - 1}, key);
 	if (rc != 0)
 		return rc;
 	leaf = &op->path[op->depth - 1];
@@ -726,8 +713,7 @@ btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, c
 }
 
 int
-btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,
-	     uint64_t *ret_val_off)
+btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val)
 {
 	struct bt_op op;
 	struct skey skey;
@@ -739,8 +725,6 @@ btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, c
 		rc = insert_at(&op, &skey, val, bt.insert_epoch);
 	else if (rc == 0 && op.root.val_bytes > 0)
 		rc = heap_tx_write(tx, val_off(&op), val, op.root.val_bytes);
-	if (rc == 0 && ret_val_off != NULL)
-		*ret_val_off = val_off(&op);
 	return rc;
 }
 

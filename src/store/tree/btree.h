@@ -140,8 +140,7 @@ int btree_leaf_near(struct heap *heap, const struct btree_leaf *leaf, uint64_t *
 int btree_insert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,
 		 uint64_t *ret_val_off);
 /* Insert or overwrite. */
-int btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val,
-		 uint64_t *ret_val_off);
+int btree_upsert(struct heap_tx *tx, struct btree bt, const struct btree_key *key, const void *val);
 /* ret_val (may be NULL) gets a copy of the value. -DER_NONEXIST. */
 int btree_delete(struct heap_tx *tx, struct btree bt, const struct btree_key *key, void *ret_val);
 
@@ -198,8 +197,8 @@ struct btree_cursor {
 void btree_cursor_init(struct btree_cursor *cur, struct btree bt);
 void btree_cursor_fini(struct btree_cursor *cur);
 int btree_seek(struct btree_cursor *cur, enum btree_seek how, const struct btree_key *key);
-/* BTREE_HASH: by hash alone (listing anchors): BTREE_GE or BTREE_GT of all keys with this hash. */
-int btree_seek_hash(struct btree_cursor *cur, enum btree_seek how, const uint64_t hash[2]);
+/* BTREE_HASH: the first key whose hash is not below this one (listing anchors). */
+int btree_seek_hash(struct btree_cursor *cur, const uint64_t hash[2]);
 /* -DER_NONEXIST past the end; the cursor stays where it was. On HEAP_MISS likewise: just call
  * again. */
 int btree_next(struct btree_cursor *cur);

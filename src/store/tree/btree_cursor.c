@@ -198,7 +198,7 @@ btree_seek(struct btree_cursor *cur, enum btree_seek how, const struct btree_key
 }
 
 int
-btree_seek_hash(struct btree_cursor *cur, enum btree_seek how, const uint64_t hash[2])
+btree_seek_hash(struct btree_cursor *cur, const uint64_t hash[2])
 {
 	struct btree_key key = {.has_hash = true, .hash = {hash[0], hash[1]}};
 	struct bt_op op;
@@ -206,14 +206,11 @@ btree_seek_hash(struct btree_cursor *cur, enum btree_seek how, const uint64_t ha
 	int rc;
 
 	rc = bt_op_init(&op, cur->bt, NULL);
-	if (rc == 0 && (op.root.kind != BTREE_HASH || (how != BTREE_GE && how != BTREE_GT)))
+	if (rc == 0 && op.root.kind != BTREE_HASH)
 		rc = -DER_INVAL;
 	if (rc == 0)
 		rc = bt_skey_init(&op, &key, &skey);
-	if (rc != 0)
-		return rc;
-	skey.above_all = how == BTREE_GT;
-	return seek(cur, &op, how, &skey);
+	return rc == 0 ? seek(cur, &op, BTREE_GE, &skey) : rc;
 }
 
 static struct btree_key

@@ -10,8 +10,7 @@ struct skey {
 	uint64_t num;                   /* UINT */
 	uint8_t hash[BTREE_HASH_BYTES]; /* HASH */
 	const uint8_t *body;
-	uint32_t len;   /* of body */
-	bool above_all; /* HASH: above every key of this hash */
+	uint32_t len; /* of body */
 };
 
 /* One call on one tree. */

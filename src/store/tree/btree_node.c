@@ -8,6 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/le.h"
 #include "base/log.h"
 #include "store/tree/btree_internal.h"
 
@@ -18,18 +19,9 @@ static const uint8_t cell_bytes[] = {
 };
 
 static inline uint64_t
-load_u64(const void *p)
-{
-	uint64_t v;
-
-	memcpy(&v, p, sizeof(v));
-	return v;
-}
-
-static inline uint64_t
 load_be64(const void *p)
 {
-	return __builtin_bswap64(load_u64(p));
+	return __builtin_bswap64(get64(p));
 }
 
 void
@@ -62,7 +54,6 @@ bt_skey_init(const struct bt_op *op, const struct btree_key *key, struct skey *r
 {
 	uint64_t hash[2], be[2];
 
-	ret->above_all = false;
 	if (op->root.kind == BTREE_UINT) {
 		ret->num = key->num;
 		return 0;
@@ -98,7 +89,7 @@ cmp_bytes(const uint8_t *a, uint32_t a_len, const uint8_t *b, uint32_t b_len)
 static uint64_t
 cell_long(const struct bt_op *op, const uint8_t *cell)
 {
-	return load_u64(cell + op->cell - sizeof(uint64_t));
+	return get64(cell + op->cell - sizeof(uint64_t));
 }
 
 uint64_t
@@ -151,7 +142,7 @@ apart_key(struct bt_op *op, const uint8_t *cell, struct kview *ret)
 	uint64_t be[2];
 	int rc;
 
-	rc = op->key_of(op->heap, load_u64(cell + op->leaf_cell), &key);
+	rc = op->key_of(op->heap, get64(cell + op->leaf_cell), &key);
 	if (rc != 0)
 		return rc;
 	if (!key.has_hash)
@@ -184,7 +175,7 @@ cmp_apart(struct bt_op *op, const struct skey *key, const uint8_t *cell, int *re
 		return rc;
 	*ret_cmp = cmp_hash(key, view.hash, BTREE_HASH_BYTES);
 	if (*ret_cmp == 0)
-		*ret_cmp = key->above_all ? 1 : cmp_bytes(key->body, key->len, view.body, view.len);
+		*ret_cmp = cmp_bytes(key->body, key->len, view.body, view.len);
 	return 0;
 }
 
@@ -197,7 +188,7 @@ bt_cmp(struct bt_op *op, uint32_t level, const struct skey *key, const uint8_t *
 	int rc;
 
 	if (op->root.kind == BTREE_UINT) {
-		uint64_t num = load_u64(cell);
+		uint64_t num = get64(cell);
 
 		*ret_cmp = key->num < num ? -1 : key->num > num;
 		return 0;
@@ -207,8 +198,6 @@ bt_cmp(struct bt_op *op, uint32_t level, const struct skey *key, const uint8_t *
 	len = cell[0] == BTREE_LONG ? op->cell - 9 : cell[0];
 	if (op->hash_len != 0) {
 		*ret_cmp = cmp_hash(key, image, len);
-		if (*ret_cmp == 0 && key->above_all)
-			*ret_cmp = 1;
 		if (*ret_cmp != 0)
 			return 0;
 		image += BTREE_HASH_BYTES;
@@ -238,7 +227,7 @@ bt_view(struct bt_op *op, const uint8_t *cell, struct kview *ret)
 	int rc;
 
 	if (op->root.kind == BTREE_UINT) {
-		*ret = (struct kview){.num = load_u64(cell)};
+		*ret = (struct kview){.num = get64(cell)};
 		return 0;
 	}
 	if (op->apart)
@@ -278,7 +267,7 @@ bt_entry(const struct btree_node_df *node, uint32_t pos)
 uint64_t
 bt_child(const struct bt_op *op, const struct btree_node_df *node, uint32_t pos)
 {
-	return load_u64(bt_entry(node, pos) + op->cell);
+	return get64(bt_entry(node, pos) + op->cell);
 }
 
 int

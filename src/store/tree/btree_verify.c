@@ -42,9 +42,10 @@ verify_order(const struct walk *w, uint64_t off, const struct btree_node_df *nod
 	return 0;
 }
 
-/* A leaf's key against the one before it and the bound on its right. */
+/* A leaf's key against the one before it and its bounds. */
 static int
-verify_key(struct walk *w, uint64_t off, const uint8_t *cell, const uint8_t *upper)
+verify_key(struct walk *w, uint64_t off, const uint8_t *cell, const uint8_t *lower,
+	   const uint8_t *upper)
 {
 	struct kview view;
 	struct skey key = {0};
@@ -68,31 +69,15 @@ verify_key(struct walk *w, uint64_t off, const uint8_t *cell, const uint8_t *upp
 		if (rc == 0 && cmp >= 0)
 			rc = wrong(w, off, "key not below its right bound");
 	}
+	/* Separators are compared as keys are only when a leaf's key meets them; a lower bound is
+	 * met by the first key of its child. */
+	if (rc == 0 && lower != NULL) {
+		rc = bt_cmp(&w->op, 1, &key, lower, &cmp);
+		if (rc == 0 && cmp < 0)
+			rc = wrong(w, off, "key below its left bound");
+	}
 	w->prev = cell;
 	return rc;
-}
-
-/* Separators are compared as keys are only when a leaf's key meets them; a lower bound is met by
- * the first key of its child. */
-static int
-verify_lower(struct walk *w, uint64_t off, const uint8_t *cell, const uint8_t *lower)
-{
-	struct kview view;
-	struct skey key = {0};
-	int cmp, rc;
-
-	if (lower == NULL)
-		return 0;
-	rc = bt_view(&w->op, cell, &view);
-	if (rc != 0)
-		return rc;
-	key.num = view.num;
-	key.body = view.body;
-	key.len = view.len;
-	if (w->op.hash_len > 0)
-		memcpy(key.hash, view.hash, w->op.hash_len);
-	rc = bt_cmp(&w->op, 1, &key, lower, &cmp);
-	return rc == 0 && cmp < 0 ? wrong(w, off, "key below its left bound") : rc;
 }
 
 static int
@@ -121,9 +106,7 @@ verify_node(struct walk *w, uint64_t off, uint32_t level, const uint8_t *lower,
 			continue;
 		}
 		w->nr++;
-		rc = verify_key(w, off, cell, upper);
-		if (rc == 0 && i == 0)
-			rc = verify_lower(w, off, cell, lower);
+		rc = verify_key(w, off, cell, i == 0 ? lower : NULL, upper);
 	}
 	return rc;
 }

@@ -231,7 +231,7 @@ run_step(struct heap_tx *tx, void *arg)
 				e->in = true;
 			}
 		} else if (s->what[i] == 1) {
-			rc = btree_upsert(tx, m->bt, &e->key, s->val[i], NULL);
+			rc = btree_upsert(tx, m->bt, &e->key, s->val[i]);
 			if (rc == 0) {
 				memcpy(e->val, s->val[i], VAL);
 				e->in = true;

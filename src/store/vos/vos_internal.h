@@ -455,7 +455,7 @@ int vos_iter_init(struct vos_iter *it, struct heap *heap, uint64_t parent,
 void vos_iter_fini(struct vos_iter *it);
 /* -DER_NONEXIST at the end, here and below. */
 int vos_iter_seek(struct vos_iter *it, enum btree_seek how, const struct vos_key *key);
-int vos_iter_seek_hash(struct vos_iter *it, enum btree_seek how, const uint64_t hash[2]);
+int vos_iter_seek_hash(struct vos_iter *it, const uint64_t hash[2]);
 int vos_iter_next(struct vos_iter *it);
 int vos_iter_prev(struct vos_iter *it);
 /* As btree_skip_unchanged(). */

@@ -81,7 +81,7 @@ record_set(struct vos_tx *t, const struct vos_dtx_id *id, const struct vos_dtx_d
 	struct btree_key key = btree_key_buf(buf, sizeof(buf));
 
 	vos_dtx_key(id, buf);
-	return btree_upsert(t->tx, vos_dtx_tree(t->cont), &key, df, NULL);
+	return btree_upsert(t->tx, vos_dtx_tree(t->cont), &key, df);
 }
 
 /* Write the record of an intent in its place. If df->body is 0, this stores the body too. */

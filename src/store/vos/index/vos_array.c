@@ -286,7 +286,7 @@ vos_seg_put(struct vos_tx *t, uint64_t akey, const struct vos_seg *seg)
 	default:
 		return -DER_INVAL;
 	}
-	return btree_upsert(t->tx, btree_at(t->heap, off), &key, &seg->df, NULL);
+	return btree_upsert(t->tx, btree_at(t->heap, off), &key, &seg->df);
 }
 
 int

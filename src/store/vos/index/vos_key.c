@@ -802,11 +802,11 @@ vos_iter_seek(struct vos_iter *it, enum btree_seek how, const struct vos_key *ke
 }
 
 int
-vos_iter_seek_hash(struct vos_iter *it, enum btree_seek how, const uint64_t hash[2])
+vos_iter_seek_hash(struct vos_iter *it, const uint64_t hash[2])
 {
 	if (it->none)
 		return -DER_NONEXIST;
-	return it->one != 0 ? few_seek(it, how, NULL, hash) : btree_seek_hash(&it->cur, how, hash);
+	return it->one != 0 ? few_seek(it, BTREE_GE, NULL, hash) : btree_seek_hash(&it->cur, hash);
 }
 
 int

@@ -93,7 +93,7 @@ hash_seek(const struct vos_anchor *anchor, struct vos_iter *it)
 
 	memcpy(hash, anchor->bytes, HASH_BYTES);
 	memcpy(&nr, anchor->bytes + HASH_BYTES, sizeof(nr));
-	rc = vos_iter_seek_hash(it, BTREE_GE, hash);
+	rc = vos_iter_seek_hash(it, hash);
 	for (; rc == 0 && nr != 0; nr--) {
 		rc = vos_iter_get(it, NULL, have, NULL);
 		if (rc != 0 || memcmp(have, hash, sizeof(hash)) != 0)

@@ -235,7 +235,7 @@ count_object(struct vos_tx *t, struct vos_usage_df *df, const struct vos_oid *oi
 	int rc = vos_iter_init(&it, t->heap, obj, VOS_KEY_OBJ, BTREE_HASH);
 
 	if (rc == 0)
-		rc = vos_iter_seek_hash(&it, BTREE_GE, df->next_hash);
+		rc = vos_iter_seek_hash(&it, df->next_hash);
 	while (rc == 0 && (rc = vos_iter_get(&it, NULL, hash, &dkey)) == 0) {
 		/* Keys with one hash stay together. */
 		if (*budget == 1 && memcmp(hash, last, sizeof(hash)) != 0) {
