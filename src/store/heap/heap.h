@@ -232,8 +232,6 @@ enum heap_resv_flags {
 	/* May draw on the reserve kept for operations that give space back or finish what was begun
 	 * (punch, commit, abort, aggregation). */
 	HEAP_RESV_RECLAIM = 1 << 0,
-	/* Fail with -DER_AGAIN instead of waiting for a checkpoint to free log space. */
-	HEAP_RESV_NOWAIT = 1 << 1,
 	/* May take the last of that reserve, too: for what only gives space back (aggregation,
 	 * reclaiming). So a heap that is full of punches can still get rid of them. */
 	HEAP_RESV_TRIM = 1 << 2 | HEAP_RESV_RECLAIM,

@@ -267,14 +267,12 @@ heap_evict_excess(struct heap *heap)
 }
 
 int co_fn
-heap_make_room(struct heap *heap, bool nowait)
+heap_make_room(struct heap *heap)
 {
 	while (heap_dirty_max(heap) != 0 && heap_unwritten(heap) > heap_dirty_max(heap) &&
 	       heap->ckpt_running && !heap->stopping && heap->rc == 0) {
 		if (!heap->ckpt_want)
 			heap_ckpt_kick(heap);
-		if (nowait)
-			return -DER_AGAIN;
 		heap->stats.dirty_wait_nr++;
 		co_waitq_wait(&heap->dirty_wq, 0);
 	}

@@ -222,9 +222,9 @@ void heap_pages_release(struct heap *heap, const uint32_t *pages, uint32_t nr);
 /* Makes room for so many pages, if the budget is exceeded. */
 void heap_evict_for_miss(struct heap *heap, uint32_t page_nr);
 /* Before a transaction, which makes pages dirty: wait for a checkpoint while too much of the memory
- * is (nowait: -DER_AGAIN), and drop what is too much otherwise. The checkpoint needs nothing that
+ * is, and drop what is too much otherwise. The checkpoint needs nothing that
  * whoever waits could hold, so the wait ends. */
-int co_fn heap_make_room(struct heap *heap, bool nowait);
+int co_fn heap_make_room(struct heap *heap);
 /* A transaction waits while more pages are dirty, and from half of it on a checkpoint runs. 0: no
  * bound. */
 uint32_t heap_dirty_max(const struct heap *heap);

@@ -573,9 +573,9 @@ heap_reserve(struct heap *heap, uint64_t log_bytes, uint64_t heap_bytes, uint32_
 	if (slabs > 0 && !can_promise(alloc, slabs, flags))
 		return -DER_NOSPACE;
 	alloc->reserved_slabs += slabs;
-	rc = heap_make_room(heap, flags & HEAP_RESV_NOWAIT);
+	rc = heap_make_room(heap);
 	if (rc == 0 && log_bytes != HEAP_LOG_LATER)
-		rc = wal_reserve(heap->wal, wal_cost(log_bytes), reclaim, flags & HEAP_RESV_NOWAIT);
+		rc = wal_reserve(heap->wal, wal_cost(log_bytes), reclaim, false);
 	if (rc != 0) {
 		alloc->reserved_slabs -= slabs;
 		return rc;
@@ -619,16 +619,12 @@ heap_reserve_log(struct heap *heap, struct heap_resv *resv, uint64_t log_bytes)
 	if (log_bytes <= resv->log_bytes)
 		return 0;
 	cost = wal_cost(log_bytes);
-	if (resv->flags & HEAP_RESV_NOWAIT) {
-		rc = wal_reserve(heap->wal, cost - old_cost, reclaim, true);
-	} else {
-		/* Wait with empty hands, or those who raise could wait for each other for ever. */
-		wal_unreserve(heap->wal, old_cost);
-		rc = wal_reserve(heap->wal, cost, reclaim, false);
-		if (rc != 0) /* the log is dead: only the books must be right */
-			wal_reserve_back(heap->wal, old_cost);
-	}
-	if (rc == 0)
+	/* Wait with empty hands, or those who raise could wait for each other for ever. */
+	wal_unreserve(heap->wal, old_cost);
+	rc = wal_reserve(heap->wal, cost, reclaim, false);
+	if (rc != 0) /* the log is dead: only the books must be right */
+		wal_reserve_back(heap->wal, old_cost);
+	else
 		resv->log_bytes = log_bytes;
 	return rc;
 }

@@ -269,7 +269,7 @@ do_dirty(void *arg)
 	struct worker w[WORKERS];
 	struct co_group group;
 	struct heap_stats st;
-	int i, rc;
+	int i;
 
 	l->f = arg;
 	l->f->conf.resident_max = RESIDENT;
@@ -290,17 +290,6 @@ do_dirty(void *arg)
 	assert_true(st.dirty_wait_nr > 0);
 	/* not the log was what made checkpoints run */
 	assert_true(st.log_used_bytes < st.log_bytes / 2);
-	/* who cannot wait is told */
-	for (i = 0, rc = 0; rc == 0 && i < 4 * OBJS; i++) {
-		struct change c = {.l = l};
-
-		c.i = next_rnd(&l->f->rnd) % OBJS;
-		c.version = l->obj[c.i].version + 1;
-		rc = heap_tx_run(l->f->heap, 32 << 10, 0, HEAP_RESV_NOWAIT, change_tx, &c, NULL);
-		if (rc == 0)
-			l->obj[c.i].version = c.version;
-	}
-	assert_int_equal(rc, -DER_AGAIN);
 	/* what was changed last may not have been durable */
 	assert_int_equal(heap_wait_durable(l->f->heap, heap_last_lsn(l->f->heap)), 0);
 	reopen(l->f, true);
