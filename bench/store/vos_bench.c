@@ -449,7 +449,7 @@ condition(struct bench *b)
 	if (rc == 0)
 		rc = dev_sync(dev);
 	dev_close(dev);
-	dev_buf_free(buf, CHUNK);
+	free(buf);
 	return rc;
 }
 

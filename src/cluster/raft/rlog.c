@@ -24,6 +24,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -155,7 +156,7 @@ meta_write_copy(struct rlog *log, uint64_t term, uint64_t vote)
 	df->crc = htole32(meta_crc(df));
 	rc = dev_write(log->meta, ((log->meta_seq + 1) % 2) * DEV_BLOCK, df, DEV_BLOCK,
 		       DEV_WRITE_SYNC);
-	dev_buf_free(df, DEV_BLOCK);
+	free(df);
 	if (rc != 0)
 		return rc;
 	log->meta_seq++;
@@ -237,6 +238,7 @@ meta_take(struct rlog *log, const struct rlog_meta_df df[2], const bool valid[2]
 static int co_fn
 meta_read(struct rlog *log)
 {
+	CLEANUP(freep)
 	uint8_t *buf = dev_buf_alloc(2 * DEV_BLOCK);
 	struct rlog_meta_df df[2];
 	bool valid[2];
@@ -245,10 +247,8 @@ meta_read(struct rlog *log)
 
 	if (buf == NULL)
 		return -DER_NOMEM;
-	if (log->meta->size_bytes < 2 * DEV_BLOCK) {
-		dev_buf_free(buf, 2 * DEV_BLOCK);
+	if (log->meta->size_bytes < 2 * DEV_BLOCK)
 		return -DER_NONEXIST;
-	}
 	rc = dev_read(log->meta, 0, buf, 2 * DEV_BLOCK);
 	for (int i = 0; rc == 0 && i < 2; i++) {
 		memcpy(&df[i], buf + i * DEV_BLOCK, sizeof(df[i]));
@@ -259,7 +259,6 @@ meta_read(struct rlog *log)
 			rc = -DER_DF_INCOMPT;
 		bad_nr += !valid[i] && (df[i].magic | df[i].crc) != 0;
 	}
-	dev_buf_free(buf, 2 * DEV_BLOCK);
 	if (rc != 0)
 		return rc;
 	/* While one copy is blank the format was not completed. */
@@ -337,7 +336,7 @@ seg_start(struct rlog *log, uint64_t need_bytes)
 	df->salt = htole64(salt);
 	df->crc = htole32(rlog_seg_crc(df));
 	rc = dev_write(dev, 0, df, DEV_BLOCK, DEV_WRITE_SYNC);
-	dev_buf_free(df, DEV_BLOCK);
+	free(df);
 	if (rc == 0)
 		rc = rlog_seg_push(log, log->seg_next, size);
 	if (rc != 0) {
@@ -424,7 +423,7 @@ batch_write(struct rlog *log, uint64_t index_first, const struct raft_entry *ent
 	df.crc = htole32(rlog_batch_crc(log->tail_salt, buf, sizeof(df) + payload));
 	memcpy(buf, &df, sizeof(df));
 	rc = dev_write(log->tail, log->tail_off, buf, bytes, DEV_WRITE_SYNC);
-	dev_buf_free(buf, bytes);
+	free(buf);
 	if (rc != 0)
 		return rc;
 	log->tail_off += bytes;

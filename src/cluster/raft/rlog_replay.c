@@ -66,7 +66,8 @@ batch_read(struct dev *dev, uint64_t salt, uint64_t off, struct rlog_batch_df *r
 	   uint8_t **ret_buf, size_t *ret_bytes)
 {
 	struct rlog_batch_df df;
-	uint8_t *buf;
+	CLEANUP(freep)
+	uint8_t *buf = NULL;
 	size_t bytes;
 	int rc;
 
@@ -77,17 +78,13 @@ batch_read(struct dev *dev, uint64_t salt, uint64_t off, struct rlog_batch_df *r
 		return -DER_NOMEM;
 	rc = dev_read(dev, off, buf, DEV_BLOCK);
 	memcpy(&df, buf, sizeof(df));
-	if (rc != 0 || le32toh(df.magic) != RLOG_BATCH_MAGIC) {
-		dev_buf_free(buf, DEV_BLOCK);
+	if (rc != 0 || le32toh(df.magic) != RLOG_BATCH_MAGIC)
 		return rc != 0 ? rc : -DER_NONEXIST;
-	}
 	bytes = rlog_batch_block_bytes(le32toh(df.payload_bytes));
-	if (bytes > dev->size_bytes - off) {
-		dev_buf_free(buf, DEV_BLOCK);
+	if (bytes > dev->size_bytes - off)
 		return -DER_NONEXIST;
-	}
 	if (bytes > DEV_BLOCK) {
-		dev_buf_free(buf, DEV_BLOCK);
+		free(buf);
 		buf = dev_buf_alloc(bytes);
 		if (buf == NULL)
 			return -DER_NOMEM;
@@ -96,12 +93,10 @@ batch_read(struct dev *dev, uint64_t salt, uint64_t off, struct rlog_batch_df *r
 	if (rc == 0 &&
 	    rlog_batch_crc(salt, buf, sizeof(df) + le32toh(df.payload_bytes)) != le32toh(df.crc))
 		rc = -DER_NONEXIST;
-	if (rc != 0) {
-		dev_buf_free(buf, bytes);
+	if (rc != 0)
 		return rc;
-	}
 	*ret_df = df;
-	*ret_buf = buf;
+	*ret_buf = steal_ptr(buf);
 	*ret_bytes = bytes;
 	return 0;
 }
@@ -172,7 +167,7 @@ damaged_after(struct dev *dev, uint64_t salt, uint64_t off)
 			continue;
 		if (rc != 0)
 			return rc;
-		dev_buf_free(buf, bytes);
+		free(buf);
 		return -DER_CSUM;
 	}
 	return 0;
@@ -200,7 +195,7 @@ seg_replay(struct rlog *log, uint64_t seq, bool is_last, struct replay *r)
 			return -DER_NOMEM;
 		rc = dev_read(dev, 0, buf, DEV_BLOCK);
 		memcpy(&df, buf, sizeof(df));
-		dev_buf_free(buf, DEV_BLOCK);
+		free(buf);
 		if (rc != 0)
 			return rc;
 	} else {
@@ -236,7 +231,7 @@ seg_replay(struct rlog *log, uint64_t seq, bool is_last, struct replay *r)
 			return rc;
 		rc = le64toh(bdf.seq) == log->batch_next ? batch_replay(log, r, &bdf, buf)
 							 : -DER_CSUM;
-		dev_buf_free(buf, bytes);
+		free(buf);
 		if (rc != 0)
 			return rc;
 		log->batch_next++;

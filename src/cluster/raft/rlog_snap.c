@@ -148,7 +148,7 @@ snap_write(struct rlog *log, const struct raft_snapshot *snap, const char *name)
 		rc = out_put(&s, snap->bufs[i].base, snap->bufs[i].len);
 	if (rc == 0)
 		rc = out_end(&s);
-	dev_buf_free(s.buf, SNAP_IO_BYTES);
+	free(s.buf);
 out:
 	codec_wr_fini(&conf);
 	return rc;
@@ -239,7 +239,7 @@ snap_read(struct rlog *log, uint64_t index, struct raft_snapshot **ret_snap)
 out:
 	rlog_snap_free(snap);
 	free(all);
-	dev_buf_free(buf, SNAP_IO_BYTES);
+	free(buf);
 	return rc;
 }
 

@@ -126,7 +126,7 @@ crypt_writev(struct dev *dev, uint64_t off, const struct iovec *iov, int iov_nr,
 	rc = encrypt_into(c, off, iov, iov_nr, out.iov_base);
 	if (rc == 0)
 		rc = c->lower->ops->writev(c->lower, off, &out, 1, flags);
-	dev_buf_free(out.iov_base, out.iov_len);
+	free(out.iov_base);
 	return rc;
 }
 

@@ -54,7 +54,7 @@ slot_buf_freep(struct slot_buf **buf)
 {
 	if (*buf != NULL)
 		explicit_bzero((*buf)->content, sizeof((*buf)->content));
-	dev_buf_free(*buf, sizeof(**buf));
+	free(*buf);
 }
 
 int

@@ -454,7 +454,7 @@ in_world(void **state)
 	stop(&w);
 	mem_disk_destroy(w.disk);
 	test_xs_close(&w.t);
-	dev_buf_free(w.buf, FILE_BYTES);
+	free(w.buf);
 }
 
 #define WORLD_TEST(fn)                                                                             \

@@ -198,12 +198,6 @@ dev_buf_alloc(size_t len)
 	return buf;
 }
 
-void
-dev_buf_free(void *buf, size_t len)
-{
-	free(buf);
-}
-
 bool
 dev_name_ok(const char *name)
 {

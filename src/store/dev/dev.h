@@ -74,9 +74,8 @@ bool co_fn dev_unwritten(struct dev *dev, uint64_t off);
 void co_fn dev_close(struct dev *dev);   /* NULL is fine */
 void co_fn dev_closep(struct dev **dev); /* for CLEANUP() */
 
-/* Aligned buffers (not zeroed). NULL when there is no memory. */
+/* Aligned buffers (not zeroed), to be released with free(). NULL when there is no memory. */
 void *dev_buf_alloc(size_t len);
-void dev_buf_free(void *buf, size_t len);
 
 /* A directory of devices. Names: [A-Za-z0-9._-]{1,60}, no slash; subdirectories do not exist. */
 struct dev_dir;

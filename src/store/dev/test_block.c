@@ -90,7 +90,7 @@ pattern(struct dev *dev, uint64_t mark, bool write)
 	assert_int_equal(write ? dev_writev(dev, 0, iov, 2, 0) : dev_readv(dev, 0, iov, 2), 0);
 	for (size_t i = 0; i < len / 8; i++)
 		assert_true(buf[i] == i + (mark << 32));
-	dev_buf_free(buf, len);
+	free(buf);
 	dev_close(dev);
 }
 

@@ -165,8 +165,8 @@ do_common(void *arg)
 	assert_int_equal(ops->unlink(f->dir, "b.log"), -DER_NONEXIST);
 	assert_int_equal(ops->unlink(f->dir, "a"), 0);
 	expect_list(f, "");
-	dev_buf_free(buf, 0);
-	dev_buf_free(back, 0);
+	free(buf);
+	free(back);
 	return 0;
 }
 
@@ -311,7 +311,7 @@ do_overlay(void *arg)
 		assert_int_equal(dev_dir_open_files(f->path, &f->dir), 0);
 	}
 	assert_int_equal(f->dir->ops->unlink(f->dir, "a"), 0);
-	dev_buf_free(buf, 0);
+	free(buf);
 	return 0;
 }
 
@@ -469,7 +469,7 @@ do_crash(void *arg)
 	assert_int_equal(dev_write(d, 0, buf, DEV_BLOCK, 0), 0);
 	assert_int_equal(dev_read(d, 0, buf, DEV_BLOCK), 0);
 	dev_close(d);
-	dev_buf_free(buf, 0);
+	free(buf);
 	return 0;
 }
 

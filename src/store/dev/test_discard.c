@@ -90,7 +90,7 @@ block_io(struct dev *dev, uint64_t off, bool write)
 	assert_int_equal(
 	    write ? dev_write(dev, off, buf, DEV_BLOCK, 0) : dev_read(dev, off, buf, DEV_BLOCK), 0);
 	assert_int_equal(buf[DEV_BLOCK - 1], 7);
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 }
 
 /* No command waits for the drives, and they work at the same time until all is done. */

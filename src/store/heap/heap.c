@@ -115,7 +115,7 @@ super_read(struct heap *heap, bool opening)
 		rc = dev_write(heap->pages, i * DEV_BLOCK, copy, DEV_BLOCK, DEV_WRITE_SYNC);
 		heap->stats.mended_nr++;
 	}
-	dev_buf_free(buf, 2 * DEV_BLOCK);
+	free(buf);
 	return rc;
 }
 
@@ -149,7 +149,7 @@ write_sums(struct dev *pages, const struct heap_super_df *super, uint32_t page0_
 		}
 		rc = dev_write(pages, (super->sum_blk + i) * DEV_BLOCK, sum, n * DEV_BLOCK, 0);
 	}
-	dev_buf_free(sum, len);
+	free(sum);
 	return rc;
 }
 
@@ -206,7 +206,7 @@ heap_create(const struct heap_conf *conf, struct dev *pages, struct dev *log)
 	/* Last: what bears a super block is complete. */
 	if (rc == 0)
 		rc = heap_super_write(pages, &super, blk);
-	dev_buf_free(blk, DEV_BLOCK);
+	free(blk);
 	return rc;
 }
 

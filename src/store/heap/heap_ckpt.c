@@ -241,7 +241,7 @@ checkpoint(struct heap *heap)
 			if (rc == 0)
 				rc = trim(heap);
 		}
-		dev_buf_free(c->buf, ckpt_buf_bytes);
+		free(c->buf);
 	}
 	free(c);
 	return rc == 0 ? trim(heap) : rc;

@@ -170,8 +170,7 @@ adopt_image(struct heap *heap, uint32_t blk, const uint8_t *image)
 			return -DER_NOMEM;
 		memcpy(sum, image, DEV_BLOCK);
 		idx = blk - heap->super.sum_blk;
-		if (heap->sums[idx] != NULL)
-			dev_buf_free(heap->sums[idx], DEV_BLOCK);
+		free(heap->sums[idx]);
 		heap->sums[idx] = sum;
 		return 0;
 	}
@@ -228,7 +227,7 @@ dw_recover_group(struct heap *heap, const struct heap_dw_df *hdr, uint8_t *now)
 	rc = dev_read(heap->pages, (heap->super.dw_blk + 1) * DEV_BLOCK, images, len);
 	if (rc == 0)
 		rc = dw_restore(heap, hdr, images, now);
-	dev_buf_free(images, len);
+	free(images);
 	return rc;
 }
 
@@ -248,7 +247,7 @@ heap_dw_recover(struct heap *heap)
 		heap->dw_log_lsn = hdr.log_lsn;
 		rc = dw_recover_group(heap, &hdr, block);
 	}
-	dev_buf_free(block, DEV_BLOCK);
+	free(block);
 	return rc;
 }
 

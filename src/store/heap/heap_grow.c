@@ -177,8 +177,7 @@ heap_grow(struct heap *heap, uint64_t dev_bytes)
 	g.chunk = dev_buf_alloc(CHUNK_BYTES);
 	if (g.page_crcs != NULL && g.chunk != NULL)
 		rc = grow(&g);
-	if (g.chunk != NULL)
-		dev_buf_free(g.chunk, CHUNK_BYTES);
+	free(g.chunk);
 	free(g.page_crcs);
 	heap->rc = -DER_SHUTDOWN; /* a change would go to the old tables */
 	return rc;

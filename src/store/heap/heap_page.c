@@ -100,10 +100,8 @@ heap_unmap(struct heap *heap)
 	vmem_unmap(heap->records, states_bytes(heap));
 	free(heap->group_seen);
 	free(heap->group_resident);
-	for (i = 0; heap->sums != NULL && i < heap->super.sum_nr; i++) {
-		if (heap->sums[i] != NULL)
-			dev_buf_free(heap->sums[i], DEV_BLOCK);
-	}
+	for (i = 0; heap->sums != NULL && i < heap->super.sum_nr; i++)
+		free(heap->sums[i]);
 	free(heap->sums);
 }
 
@@ -297,8 +295,7 @@ heap_sum_load(struct heap *heap, uint32_t page_idx, struct heap_sum_df **ret_sum
 		heap->table_bytes += DEV_BLOCK;
 		sum = NULL;
 	}
-	if (sum != NULL)
-		dev_buf_free(sum, DEV_BLOCK);
+	free(sum);
 	if (rc == 0)
 		*ret_sum = heap->sums[idx];
 	return rc;
@@ -340,7 +337,7 @@ heap_sums_preload(struct heap *heap, uint64_t bytes)
 			sum_adopt(heap, first + i, &run[i]);
 		co_yield();
 	}
-	dev_buf_free(run, RUN_NR * sizeof(*run));
+	free(run);
 }
 
 /* --- loading --- */

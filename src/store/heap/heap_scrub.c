@@ -211,9 +211,7 @@ heap_scrub_step(struct heap *heap, uint64_t max_bytes, uint32_t *page, uint64_t 
 	*ret_bad_nr = s.bad_nr;
 	if (s.bad_nr > 0)
 		heap_damage_tell(heap);
-	if (s.table != NULL)
-		dev_buf_free(s.table, DEV_BLOCK);
-	if (s.buf != NULL)
-		dev_buf_free(s.buf, len);
+	free(s.table);
+	free(s.buf);
 	return rc;
 }

@@ -268,7 +268,7 @@ find_block(struct fixture *f, uint8_t v)
 		if (buf[0] == v && memcmp(buf, buf + 1, DEV_BLOCK - 1) == 0)
 			found = at; /* the last one: the first is in the double-write area */
 	}
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	return found;
 }
 

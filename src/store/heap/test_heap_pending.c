@@ -287,7 +287,7 @@ flip(struct known *k, uint32_t page)
 	assert_int_equal(dev_read(k->f->pages, 0, blk, DEV_BLOCK), 0);
 	close_devs(k->f);
 	memcpy(&super, blk, sizeof(super));
-	dev_buf_free(blk, DEV_BLOCK);
+	free(blk);
 	at = super.page_blk * DEV_BLOCK + k->off[page];
 	assert_int_equal(mem_disk_flip_bit(k->f->disk, "heap", (at + 777) * 8 + 3), 0);
 }

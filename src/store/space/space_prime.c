@@ -45,7 +45,7 @@ zeros_write(struct dev *dev, uint64_t off, uint64_t len)
 	for (nr = 0; len > 0; len -= iov[nr++].iov_len)
 		iov[nr] = (struct iovec){zeros, len < ZERO_BYTES ? len : ZERO_BYTES};
 	rc = dev_writev(dev, off, iov, nr, DEV_WRITE_SYNC);
-	dev_buf_free(zeros, ZERO_BYTES);
+	free(zeros);
 	return rc;
 }
 

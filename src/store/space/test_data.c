@@ -181,7 +181,7 @@ do_random(void *arg)
 		assert_int_equal(dev_read(f->dev, (uint64_t)i * SPACE_BLOCK, buf, SPACE_BLOCK), 0);
 		assert_int_equal(buf[i % SPACE_BLOCK], f->val[i]);
 	}
-	dev_buf_free(buf, SPACE_BLOCK);
+	free(buf);
 	/* Idle: the memory goes back, and comes again. */
 	co_sleep_ns(3000000000ull);
 	data_stats(f->data, &st);

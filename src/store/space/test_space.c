@@ -517,7 +517,7 @@ do_discard(void *arg)
 	assert_int_equal(t.buf[SPACE_BLOCK - 1], 0);
 	space_close(m->space);
 	dev_close(t.data);
-	dev_buf_free(t.buf, 1024 * SPACE_BLOCK);
+	free(t.buf);
 	free(m->own);
 	return 0;
 }

@@ -377,7 +377,7 @@ dep_check(void *arg, const struct heap_dep *dep)
 	rc = dev_read(pool->dev_data, dep->blk * SPACE_BLOCK, buf, len);
 	if (rc == 0 && crc32c(0, buf, len) != dep->crc)
 		rc = -DER_CSUM;
-	dev_buf_free(buf, len);
+	free(buf);
 	return rc;
 }
 
@@ -742,7 +742,7 @@ vos_pool_probe_bulk(struct vos_pool *pool)
 			       DEV_WRITE_SYNC);
 		if (rc == 0)
 			rc = dev_read(pool->dev_data, ext.blk * SPACE_BLOCK, buf, DEV_BLOCK);
-		dev_buf_free(buf, DEV_BLOCK);
+		free(buf);
 	}
 	space_cancel(pool->space, &ext);
 	return rc;

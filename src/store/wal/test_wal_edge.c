@@ -136,7 +136,7 @@ do_forged(void *arg)
 	forge(f, b, block, &hdr);
 	reopen(f, 2);
 	assert_int_equal(f->last_fill, 3);
-	dev_buf_free(block, DEV_BLOCK);
+	free(block);
 	return 0;
 }
 
@@ -278,7 +278,7 @@ wait_and_look(void *arg)
 	memcpy(&hdr, block, sizeof(hdr));
 	w->early = hdr.magic != WAL_BATCH_MAGIC || hdr.lsn != lsn;
 	wal_unreserve(f->wal, wal_cost(w->len));
-	dev_buf_free(block, DEV_BLOCK);
+	free(block);
 	return 0;
 }
 

@@ -67,7 +67,7 @@ buf_put(struct wal *wal, uint8_t *buf, uint32_t cap)
 	if ((uintptr_t)buf - (uintptr_t)wal->own_bufs < own_bytes)
 		wal->buf_cache[wal->buf_cache_nr++] = buf;
 	else
-		dev_buf_free(buf, cap);
+		free(buf);
 }
 
 static void
@@ -717,7 +717,7 @@ erase_cut(struct wal *wal)
 		return -DER_NOMEM;
 	memset(buf, 0, DEV_BLOCK);
 	rc = dev_write(wal->dev, off, buf, DEV_BLOCK, DEV_WRITE_SYNC);
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	return rc;
 }
 

@@ -88,7 +88,7 @@ see_supers(struct dev *dev, struct wal_inspect *out)
 		if (out->super_used < 0 || df.seq > out->super[out->super_used].seq)
 			out->super_used = i;
 	}
-	dev_buf_free(buf, WAL_SUPER_NR * DEV_BLOCK);
+	free(buf);
 	return rc == 0 && out->super_used < 0 ? -DER_DF_INVAL : rc;
 }
 
@@ -110,7 +110,7 @@ see_end(struct wal *wal, struct wal_inspect *out)
 	if (rc == 0 && hdr.magic == WAL_BATCH_MAGIC && hdr.lsn == wal->end_lsn &&
 	    hdr.id == wal->conf.id[0])
 		out->end = WAL_END_TORN;
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	return rc;
 }
 

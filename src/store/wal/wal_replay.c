@@ -75,7 +75,7 @@ wal_super_read(struct dev *dev, struct wal_super_df *ret_super)
 			*ret_super = super;
 		found = true;
 	}
-	dev_buf_free(buf, WAL_SUPER_NR * DEV_BLOCK);
+	free(buf);
 	return rc == 0 && !found ? -DER_DF_INVAL : rc;
 }
 
@@ -91,7 +91,7 @@ wal_super_write(struct dev *dev, struct wal_super_df *super)
 	memset(buf, 0, DEV_BLOCK);
 	memcpy(buf, super, sizeof(*super));
 	rc = dev_write(dev, super->seq % WAL_SUPER_NR * DEV_BLOCK, buf, DEV_BLOCK, DEV_WRITE_SYNC);
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	return rc;
 }
 
@@ -121,7 +121,7 @@ static int co_fn
 window_read(struct wal *wal, struct window *w, uint64_t lsn, uint64_t len)
 {
 	if (w->size_bytes < len) {
-		dev_buf_free(w->buf, w->size_bytes);
+		free(w->buf);
 		w->buf = dev_buf_alloc(len);
 		w->size_bytes = w->buf != NULL ? len : 0;
 		if (w->buf == NULL)
@@ -395,8 +395,8 @@ wal_replay(struct wal *wal)
 	if (rc == 0)
 		rc = check_behind(wal, &walk, win);
 	free(walk.batches);
-	dev_buf_free(win[0].buf, win[0].size_bytes);
-	dev_buf_free(win[1].buf, win[1].size_bytes);
+	free(win[0].buf);
+	free(win[1].buf);
 	if (rc != 0)
 		return rc;
 	wal->stats.replay_bytes = walk.lsn - wal->tail_lsn;

@@ -20,7 +20,7 @@ zero_if_unwritten(struct dev *dev, uint64_t off, size_t len)
 		return 0;
 	memset(zeros, 0, len);
 	rc = dev_write(dev, off, zeros, len, DEV_WRITE_SYNC);
-	dev_buf_free(zeros, len);
+	free(zeros);
 	return rc;
 }
 

@@ -99,8 +99,7 @@ step_run(void *arg)
 	b->targets = mem_calloc(b->engine->target_nr, sizeof(*b->targets));
 	b->pattern = dev_buf_alloc(BENCH_PIECE_BYTES);
 	b->rc = b->targets != NULL && b->pattern != NULL ? phases_run(b) : -DER_NOMEM;
-	if (b->pattern != NULL)
-		dev_buf_free(steal_ptr(b->pattern), BENCH_PIECE_BYTES);
+	free(steal_ptr(b->pattern));
 	free(steal_ptr(b->targets));
 	b->running = false;
 	co_waitq_wake_all(&b->ended);

@@ -196,7 +196,7 @@ rate_measure(void *arg)
 	lane_rc = co_group_join(&lanes);
 	*(s->file != NULL ? &s->file->moved : &b->targets[s->target->idx].sent) =
 	    (struct bench_amount){s->done_nr * BENCH_PIECE_BYTES, now_ns() - begin_ns};
-	dev_buf_free(s->buffers, BUFFERS_BYTES);
+	free(s->buffers);
 	return rc != 0 ? rc : lane_rc;
 }
 
@@ -225,7 +225,7 @@ latency_measure(void *arg)
 			      : dev_read(f->dev, off, buf, DEV_BLOCK);
 		samples[nr++] = now_ns() - begin_ns;
 	} while (nr < SAMPLE_MAX && goes_on(s));
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	qsort(samples, nr, sizeof(*samples), compare_u64);
 	/* On a busy machine the median would show the scheduler. */
 	*(write ? &f->drive->msg.write_ns : &f->drive->msg.read_ns) = samples[nr / 4];

@@ -219,7 +219,7 @@ slot_read(struct arena *a, struct dev *dev, uint32_t slot, Rec__Mirror **ret_msg
 	int rc = buf != NULL ? dev_read(dev, at, buf, DEV_BLOCK) : -DER_NOMEM;
 
 	len = rc == 0 ? sealed_len(buf) : 0;
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	if (len == 0 || len > slot_bytes(dev))
 		return rc != 0 ? rc : -DER_CSUM;
 	len = roundup(len, DEV_BLOCK);
@@ -230,7 +230,7 @@ slot_read(struct arena *a, struct dev *dev, uint32_t slot, Rec__Mirror **ret_msg
 		rc = dev_read(dev, at + off, buf + off, MIN(len - off, IO_BYTES));
 	if (rc == 0)
 		rc = unseal(a, buf, len, &rec__mirror__descriptor, (void *)ret_msg);
-	dev_buf_free(buf, len);
+	free(buf);
 	return rc == 0 && (*ret_msg)->uuid.len != sizeof(uuid_t) ? -DER_CSUM : rc;
 }
 
@@ -276,7 +276,7 @@ slot_write(struct dev *dev, uint32_t slot, const struct blob *sealed, uint64_t l
 		rc = dev_write(dev, slot * slot_bytes(dev) + off, buf, MIN(len - off, size),
 			       DEV_WRITE_SYNC);
 	}
-	dev_buf_free(buf, size);
+	free(buf);
 	return rc;
 }
 

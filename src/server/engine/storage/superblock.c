@@ -266,7 +266,7 @@ sb_load(struct superblock *sb, bool *ret_new)
 		     memcmp(other + SB_HEAD_BYTES, body, slots[best].body_len) != 0))
 			slot_mend(sb, other, &slots[best], &slots[!best]);
 	}
-	dev_buf_free(buf, 2 * SB_SLOT_BYTES);
+	free(buf);
 	return rc;
 }
 
@@ -283,7 +283,7 @@ sb_write(struct superblock *sb)
 	if (rc == 0)
 		rc = slot_write(sb, buf);
 	co_mutex_unlock(&sb->lock);
-	dev_buf_free(buf, SB_SLOT_BYTES);
+	free(buf);
 	return rc;
 }
 

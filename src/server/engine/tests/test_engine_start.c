@@ -190,7 +190,7 @@ slots_in_turn(struct world *w)
 	}
 	assert_int_equal(dev_write(dev, 0, buf, 2 * SB_SLOT_BYTES, DEV_WRITE_SYNC), 0);
 	dev_close(dev);
-	dev_buf_free(buf, 2 * SB_SLOT_BYTES);
+	free(buf);
 }
 
 static int co_fn

@@ -147,7 +147,7 @@ nothing_earlier_is_left(void *arg)
 	assert_int_equal(dev_read(dev, 0, buf, MIB), 0);
 	assert_null(memmem(buf, MIB, memset(earlier, 1, sizeof(earlier)), sizeof(earlier)));
 	dev_close(dev);
-	dev_buf_free(buf, MIB);
+	free(buf);
 	return 0;
 }
 
@@ -169,7 +169,7 @@ stored_sample(void *arg)
 	assert_int_equal(drive->ops->create(drive, xs, "mirror.engine", MIB, false, &dev), 0);
 	assert_int_equal(dev_write(dev, 0, buf, MIB, 0), 0);
 	dev_close(dev);
-	dev_buf_free(buf, MIB);
+	free(buf);
 	assert_int_equal(mirror_read(&arena, drive, MIRROR_ENGINE, &msg, &slot), 0);
 	assert_true(slot == 1 && msg->rank == 0 && msg->target_nr == 2 && msg->n_keys_crcs == 2);
 	assert_string_equal(msg->system_name, "daos_server");

@@ -221,7 +221,7 @@ write_all(struct dev *dev, const struct blob *sealed)
 		memset(buf + n, 0, size - n);
 		rc = dev_write(dev, off, buf, roundup(n, DEV_BLOCK), 0);
 	}
-	dev_buf_free(buf, size);
+	free(buf);
 	return rc != 0 ? rc : dev_sync(dev);
 }
 
@@ -265,7 +265,7 @@ sealed_read(struct arena *a, struct xs *xs, struct dev_dir *dir, const char *nam
 	rc = read_all(dev, buf, size);
 	if (rc == 0)
 		rc = unseal(a, buf, size, desc, ret_msg);
-	dev_buf_free(buf, size);
+	free(buf);
 	return rc;
 }
 

@@ -197,7 +197,7 @@ find_rot(struct tpool *t, const struct vos_pool_conf *ro, struct look *l)
 	check_rc(dev_read(dev, 0, buf, DEV_BLOCK), 0);
 	dev_close(dev);
 	memcpy(&super, buf, sizeof(super));
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	bit = (super.page_blk * DEV_BLOCK + l->key_off) * 8 + 1;
 	check_rc(mem_disk_flip_bit(t->disk, heap_name, bit), 0);
 	/* what a checkpoint wrote last would be put right again */

@@ -51,7 +51,7 @@ file_copy(struct xs *xs, struct dev_dir *from, struct dev_dir *to, const char *n
 	buf = dev_buf_alloc(src->size_bytes);
 	check_rc(dev_read(src, 0, buf, src->size_bytes), 0);
 	check_rc(dev_write(dst, 0, buf, src->size_bytes, DEV_WRITE_SYNC), 0);
-	dev_buf_free(buf, src->size_bytes);
+	free(buf);
 	dev_close(src);
 	dev_close(dst);
 	return 0;

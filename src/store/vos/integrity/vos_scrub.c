@@ -620,7 +620,7 @@ vos_scrub_destroy(struct vos_scrub *s)
 		free(s->level[i].key.buf);
 	free(s->name.buf);
 	item_free(s);
-	dev_buf_free(s->buf, READ_BYTES);
+	free(s->buf);
 	csum_fini(&s->csum);
 	vos_cont_close(s->cont);
 	free(s);

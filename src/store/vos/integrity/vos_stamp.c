@@ -89,7 +89,7 @@ data_check(struct vos_pool *pool, const struct vos_stamp_df *df)
 		if (matches || !readable)
 			rc = 0;
 	}
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	return rc;
 }
 
@@ -134,7 +134,7 @@ block_write(struct stamping *s, uint32_t slot)
 	memcpy(buf, &head, sizeof(head));
 	rc =
 	    dev_write(s->pool->dev_writes, block_off(&s->df, slot), buf, DEV_BLOCK, DEV_WRITE_SYNC);
-	dev_buf_free(buf, DEV_BLOCK);
+	free(buf);
 	return rc;
 }
 

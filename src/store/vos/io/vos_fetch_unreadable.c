@@ -78,6 +78,6 @@ vos_fetch_unreadable(struct vos_fetch *f)
 	void *buf = dev_buf_alloc(SPACE_BLOCK);
 	int rc = buf != NULL ? bad_block_find(f, buf) : -DER_NOMEM;
 
-	dev_buf_free(buf, SPACE_BLOCK);
+	free(buf);
 	return rc;
 }

@@ -349,7 +349,7 @@ file_restore(struct sc *sc, void *arg)
 	buf = dev_buf_alloc(bytes);
 	SC_RC(dev_read(devs[0], 0, buf, bytes));
 	SC_RC(dev_write(devs[1], 0, buf, bytes, DEV_WRITE_SYNC));
-	dev_buf_free(buf, bytes);
+	free(buf);
 	for (int i = 0; i < 2; i++) {
 		dev_close(devs[i]);
 		dev_dir_close(dirs[i]);
