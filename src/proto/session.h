@@ -16,6 +16,7 @@
 #include <string.h>
 #include <uuid/uuid.h>
 
+#include "base/le.h"
 #include "proto/leases.h"
 
 /* The first releases stored a client_token() instead, which always has this bit. */
@@ -37,19 +38,14 @@ session_of_random(uint64_t random)
 static inline void
 session_uuid(const uuid_t cont, uint64_t session, uuid_t ret_uuid)
 {
-	uint64_t le = htole64(session);
-
-	memcpy(ret_uuid, &le, sizeof(le));
-	memcpy(ret_uuid + sizeof(le), cont, sizeof(uuid_t) - sizeof(le));
+	put64(ret_uuid, session);
+	memcpy(ret_uuid + sizeof(session), cont, sizeof(uuid_t) - sizeof(session));
 }
 
 static inline uint64_t
 session_of_uuid(const uuid_t uuid)
 {
-	uint64_t le;
-
-	memcpy(&le, uuid, sizeof(le));
-	return le64toh(le);
+	return get64(uuid);
 }
 
 #endif

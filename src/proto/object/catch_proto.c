@@ -3,6 +3,8 @@
  */
 #include "proto/object/catch_proto.h"
 
+#include "proto/object/blob.h"
+
 void
 catch_req_encode(struct codec_wr *w, const struct catch_req *m)
 {
@@ -23,16 +25,6 @@ catch_req_encode(struct codec_wr *w, const struct catch_req *m)
 		codec_wr_u64(w, m->hi);
 }
 
-static const uint8_t *
-rd_blob(struct codec_rd *rd, size_t max, uint32_t *ret_len)
-{
-	size_t len = 0;
-	const uint8_t *p = codec_rd_blob(rd, max, &len);
-
-	*ret_len = p != NULL ? (uint32_t)len : 0;
-	return p;
-}
-
 int
 catch_req_decode(const uint8_t *buf, size_t len, struct catch_req *ret_m)
 {
@@ -51,10 +43,10 @@ catch_req_decode(const uint8_t *buf, size_t len, struct catch_req *ret_m)
 	m->oid.lo = codec_rd_u64(&rd);
 	m->shard = codec_rd_u32(&rd);
 	m->to = codec_rd_u32(&rd);
-	m->dkey = rd_blob(&rd, CATCH_KEYS_MAX, &m->dkey_len);
-	m->akey = rd_blob(&rd, CATCH_KEYS_MAX, &m->akey_len);
-	m->pos = rd_blob(&rd, CATCH_POS_MAX, &m->pos_len);
-	m->bulk = rd_blob(&rd, CATCH_BULK_DESC_MAX, &m->bulk_len);
+	m->dkey = blob_decode(&rd, CATCH_KEYS_MAX, &m->dkey_len);
+	m->akey = blob_decode(&rd, CATCH_KEYS_MAX, &m->akey_len);
+	m->pos = blob_decode(&rd, CATCH_POS_MAX, &m->pos_len);
+	m->bulk = blob_decode(&rd, CATCH_BULK_DESC_MAX, &m->bulk_len);
 	m->hi = codec_rd_left(&rd) > 0 ? codec_rd_u64(&rd) : 0;
 	return codec_rd_end(&rd);
 }
@@ -84,7 +76,7 @@ catch_rep_decode(const uint8_t *buf, size_t len, struct catch_rep *ret_m)
 	m->need = codec_rd_varint(&rd);
 	m->found = codec_rd_bool(&rd);
 	m->exact_from = codec_rd_u64(&rd);
-	m->pos = rd_blob(&rd, CATCH_POS_MAX, &m->pos_len);
+	m->pos = blob_decode(&rd, CATCH_POS_MAX, &m->pos_len);
 	return codec_rd_end(&rd);
 }
 
@@ -110,7 +102,7 @@ move_offer_decode(const uint8_t *buf, size_t len, struct move_offer *ret_m)
 	codec_rd_uuid(&rd, m->cont);
 	m->map_ver = codec_rd_u32(&rd);
 	m->source_id = codec_rd_u32(&rd);
-	m->objs = rd_blob(&rd, MOVE_OFFER_BYTES, &m->objs_len);
+	m->objs = blob_decode(&rd, MOVE_OFFER_BYTES, &m->objs_len);
 	m->busy = codec_rd_bool(&rd);
 	return codec_rd_end(&rd);
 }

@@ -10,6 +10,7 @@
  */
 #include "proto/object/ec_proto.h"
 
+#include "proto/object/blob.h"
 #include "proto/object/obj_proto.h"
 
 enum { RECX_BYTES = 16 };
@@ -59,28 +60,12 @@ ec_msg_recx(const struct ec_msg *m, uint32_t i)
 	return recx;
 }
 
-/* A run of bytes, at most max, at least min. */
-static const uint8_t *
-rd_run(struct codec_rd *rd, uint64_t min, uint64_t max, uint32_t *ret_len)
-{
-	uint64_t len = codec_rd_varint(rd);
-
-	*ret_len = 0;
-	if (len < min || len > max || len > codec_rd_left(rd)) {
-		codec_rd_fail(rd);
-		return NULL;
-	}
-	*ret_len = (uint32_t)len;
-	return codec_rd_ref(rd, len);
-}
-
 static void
 rd_key(struct codec_rd *rd, daos_key_t *key)
 {
-	uint32_t len;
-	const uint8_t *p = rd_run(rd, 1, OBJ_KEY_MAX, &len);
-
-	*key = (daos_key_t){.iov_buf = (void *)p, .iov_len = len, .iov_buf_len = len};
+	iov_decode(rd, OBJ_KEY_MAX, key);
+	if (key->iov_len == 0)
+		codec_rd_fail(rd);
 }
 
 static void
@@ -128,7 +113,7 @@ ec_msg_decode(const uint8_t *buf, size_t len, uint64_t *needed, struct ec_msg *r
 	m->whole = (uint32_t)codec_rd_varint_max(&rd, UINT32_MAX);
 	if (m->epoch == 0 || m->epoch == UINT64_MAX)
 		codec_rd_fail(&rd);
-	m->bulk = rd_run(&rd, 0, OBJ_BULK_DESC_MAX, &m->bulk_len);
+	m->bulk = blob_decode(&rd, OBJ_BULK_DESC_MAX, &m->bulk_len);
 	m->needed_nr = (uint32_t)codec_rd_varint_max(&rd, EC_NEEDED_MAX);
 	for (uint32_t i = 0; i < m->needed_nr; i++)
 		needed[i] = codec_rd_u64(&rd);
@@ -141,6 +126,6 @@ ec_msg_decode(const uint8_t *buf, size_t len, uint64_t *needed, struct ec_msg *r
 		codec_rd_fail(&rd);
 	m->crc = codec_rd_u32(&rd);
 	rd_recxs(&rd, m);
-	m->inl = rd_run(&rd, 0, OBJ_INLINE_MAX, &m->inl_len);
+	m->inl = blob_decode(&rd, OBJ_INLINE_MAX, &m->inl_len);
 	return codec_rd_end(&rd);
 }

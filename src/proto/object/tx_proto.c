@@ -13,6 +13,7 @@
 #include "proto/object/tx_proto.h"
 
 #include "net/rpc/rpc.h"
+#include "proto/object/blob.h"
 
 enum { MSG_BULK = 1, MSG_DIRECT = 2, MSG_ALL = 3 };
 enum { READ_DKEY = 1, READ_AKEY = 2, READ_FENCE = 4, READ_ALL = 7 };
@@ -66,7 +67,6 @@ static void
 rd_direct(struct codec_rd *rd, uint32_t list_len, struct tx_direct *d)
 {
 	uint32_t end = 0;
-	size_t blob;
 
 	d->nr = (uint32_t)codec_rd_varint_max(rd, TX_RUNS_MAX);
 	if (d->nr == 0)
@@ -80,10 +80,8 @@ rd_direct(struct codec_rd *rd, uint32_t list_len, struct tx_direct *d)
 			codec_rd_fail(rd);
 		end = run->at + run->len;
 	}
-	d->uri = codec_rd_blob(rd, RPC_URI_MAX - 1, &blob);
-	d->uri_len = (uint32_t)blob;
-	d->bulk = codec_rd_blob(rd, OBJ_BULK_DESC_MAX, &blob);
-	d->bulk_len = (uint32_t)blob;
+	d->uri = blob_decode(rd, RPC_URI_MAX - 1, &d->uri_len);
+	d->bulk = blob_decode(rd, OBJ_BULK_DESC_MAX, &d->bulk_len);
 }
 
 void
@@ -114,14 +112,12 @@ tx_msg_decode(const uint8_t *buf, size_t len, struct tx_msg *ret_m)
 	struct tx_msg *m = ret_m;
 	struct codec_rd rd;
 	uint8_t bits;
-	size_t blob;
 
 	*m = (struct tx_msg){0};
 	codec_rd_init(&rd, buf, len);
 	obj_head_decode(&rd, &m->head);
 	m->since = codec_rd_u64(&rd);
-	m->who = codec_rd_blob(&rd, TX_WHO_MAX, &blob);
-	m->who_len = (uint32_t)blob;
+	m->who = blob_decode(&rd, TX_WHO_MAX, &m->who_len);
 	m->op_nr = (uint32_t)codec_rd_varint_max(&rd, TX_OPS_MAX);
 	m->read_nr = (uint32_t)codec_rd_varint_max(&rd, TX_READS_MAX);
 	bits = codec_rd_u8(&rd);
@@ -130,10 +126,8 @@ tx_msg_decode(const uint8_t *buf, size_t len, struct tx_msg *ret_m)
 	m->list_len = (uint32_t)codec_rd_varint_max(&rd, TX_BYTES_MAX);
 	if (bits & MSG_DIRECT)
 		rd_direct(&rd, m->list_len, &m->direct);
-	if (bits & MSG_BULK) {
-		m->bulk = codec_rd_blob(&rd, OBJ_BULK_DESC_MAX, &blob);
-		m->bulk_len = (uint32_t)blob;
-	}
+	if (bits & MSG_BULK)
+		m->bulk = blob_decode(&rd, OBJ_BULK_DESC_MAX, &m->bulk_len);
 	if (bits != 0)
 		m->crc = codec_rd_u32(&rd);
 	if (!(bits & MSG_BULK))
@@ -183,25 +177,13 @@ tx_read_encode(struct codec_wr *w, const struct tx_read *read)
 }
 
 static void
-rd_key(struct codec_rd *rd, daos_key_t *ret_key)
-{
-	size_t len;
-	const void *p = codec_rd_blob(rd, OBJ_KEY_MAX, &len);
-
-	d_iov_set(ret_key, (void *)p, len);
-}
-
-static void
 rd_op(struct codec_rd *rd, struct tx_op *op)
 {
-	size_t len;
-
 	op->kind = codec_rd_u8(rd);
 	if (op->kind < TX_OP_UPDATE || op->kind >= TX_OP_END)
 		codec_rd_fail(rd);
 	op->number = codec_rd_u16(rd);
-	op->body = codec_rd_blob(rd, TX_BYTES_MAX, &len);
-	op->len = (uint32_t)len;
+	op->body = blob_decode(rd, TX_BYTES_MAX, &op->len);
 }
 
 static void
@@ -220,9 +202,9 @@ rd_read(struct codec_rd *rd, struct tx_read *read)
 	read->oid.hi = codec_rd_u64(rd);
 	read->shard = (uint32_t)codec_rd_varint_max(rd, UINT32_MAX);
 	if (read->has_dkey)
-		rd_key(rd, &read->dkey);
+		iov_decode(rd, OBJ_KEY_MAX, &read->dkey);
 	if (read->has_akey)
-		rd_key(rd, &read->akey);
+		iov_decode(rd, OBJ_KEY_MAX, &read->akey);
 }
 
 int

@@ -3,21 +3,14 @@
 
 #include <sys/param.h>
 
+#include "proto/object/blob.h"
+
 enum { ALIAS_MARK_MAX = 64 };
 
 static void
 iov_encode(struct codec_wr *w, const d_iov_t *iov)
 {
 	codec_wr_blob(w, iov->iov_buf, iov->iov_len);
-}
-
-static void
-iov_decode(struct codec_rd *rd, size_t max, d_iov_t *ret_iov)
-{
-	size_t len;
-	const void *buf = codec_rd_blob(rd, max, &len);
-
-	d_iov_set(ret_iov, (void *)buf, len);
 }
 
 uint64_t
