@@ -44,11 +44,8 @@ quota_key_hash(const struct quota_key *key)
 static inline void *
 quota_node_find(const struct htable *table, const struct quota_key *key)
 {
-	struct hnode *n = htable_first(table, quota_key_hash(key));
-
-	while (n != NULL && memcmp(&((struct quota_node *)n)->key, key, sizeof(*key)) != 0)
-		n = htable_next(n);
-	return n;
+	return HTABLE_FIND(n, struct quota_node, hnode, table, quota_key_hash(key),
+			   memcmp(&n->key, key, sizeof(*key)) == 0);
 }
 
 static inline void

@@ -306,7 +306,6 @@ read_add(struct tx_rw *rw, daos_obj_id_t oid, uint32_t shard, const daos_key_t *
 	    .has_akey = akey != NULL,
 	};
 	struct tx_read_rec *rec;
-	struct hnode *n;
 	size_t dkey_len, akey_len;
 	uint64_t hash;
 	uint8_t *p;
@@ -318,9 +317,9 @@ read_add(struct tx_rw *rw, daos_obj_id_t oid, uint32_t shard, const daos_key_t *
 	if (akey != NULL)
 		read.akey = *akey;
 	hash = read_hash(&read);
-	for (n = htable_first(&rw->reads, hash); n != NULL; n = htable_next(n))
-		if (read_eq(&container_of(n, struct tx_read_rec, node)->read, &read))
-			return 0;
+	if (HTABLE_FIND(r, struct tx_read_rec, node, &rw->reads, hash, read_eq(&r->read, &read)) !=
+	    NULL)
+		return 0;
 	dkey_len = dkey != NULL ? dkey->iov_len : 0;
 	akey_len = akey != NULL ? akey->iov_len : 0;
 	if (rw->read_nr >= TX_READS_MAX)

@@ -60,17 +60,9 @@ addr_hash(const char *addr, size_t len)
 static struct rpc_peer *
 peer_find(struct rpc_ep *ep, const char *addr, size_t len)
 {
-	struct rpc_peer *peer;
-	const char *have;
-	struct hnode *n;
-
-	for (n = htable_first(&ep->by_uri, addr_hash(addr, len)); n != NULL; n = htable_next(n)) {
-		peer = container_of(n, struct rpc_peer, uri_node);
-		have = uri_addr(peer->uri);
-		if (strlen(have) == len && memcmp(have, addr, len) == 0)
-			return peer;
-	}
-	return NULL;
+	return HTABLE_FIND(peer, struct rpc_peer, uri_node, &ep->by_uri, addr_hash(addr, len),
+			   strlen(uri_addr(peer->uri)) == len &&
+			       memcmp(uri_addr(peer->uri), addr, len) == 0);
 }
 
 bool

@@ -61,14 +61,10 @@ used_find(const struct obj_users *t, const uuid_t cont, daos_obj_id_t oid)
 static struct user *
 user_find(const struct obj_users *t, const struct used *o, uint64_t id)
 {
-	for (struct hnode *n = o == NULL ? NULL : htable_first(&t->users, mix(o->node.hash, id));
-	     n != NULL; n = htable_next(n)) {
-		struct user *u = container_of(n, struct user, node);
-
-		if (u->object == o && u->id == id)
-			return u;
-	}
-	return NULL;
+	if (o == NULL)
+		return NULL;
+	return HTABLE_FIND(u, struct user, node, &t->users, mix(o->node.hash, id),
+			   u->object == o && u->id == id);
 }
 
 /* The object's record is freed with its last user. */

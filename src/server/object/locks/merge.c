@@ -12,14 +12,13 @@ static struct lock_file *
 file_get(struct obj_locks *t, const struct cont_shard *cont, daos_obj_id_t oid)
 {
 	uint64_t hash = hash_combine(oid.lo, oid.hi);
-	struct lock_file *f;
+	struct lock_file *f =
+	    HTABLE_FIND(e, struct lock_file, node, &t->files, hash,
+			e->cont == cont && e->oid.lo == oid.lo && e->oid.hi == oid.hi);
 
-	for (struct hnode *n = htable_first(&t->files, hash); n != NULL; n = htable_next(n)) {
-		f = container_of(n, struct lock_file, node);
-		if (f->cont == cont && f->oid.lo == oid.lo && f->oid.hi == oid.hi) {
-			f->refs++;
-			return f;
-		}
+	if (f != NULL) {
+		f->refs++;
+		return f;
 	}
 	f = mem_new(struct lock_file);
 	if (f == NULL)

@@ -36,14 +36,8 @@ sum_hash(const uuid_t cont, uint32_t project)
 static struct sum *
 sum_find(const struct vos_strays *s, const uuid_t cont, uint32_t project)
 {
-	for (struct hnode *n = htable_first(&s->sums, sum_hash(cont, project)); n != NULL;
-	     n = htable_next(n)) {
-		struct sum *sum = (struct sum *)n;
-
-		if (sum->project == project && memcmp(sum->cont, cont, sizeof(uuid_t)) == 0)
-			return sum;
-	}
-	return NULL;
+	return HTABLE_FIND(sum, struct sum, node, &s->sums, sum_hash(cont, project),
+			   sum->project == project && memcmp(sum->cont, cont, sizeof(uuid_t)) == 0);
 }
 
 static int
