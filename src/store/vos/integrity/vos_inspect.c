@@ -805,7 +805,6 @@ vos_inspect_figures(struct vos_pool *pool, struct vos_inspect_figures *ret)
 {
 	memset(ret, 0, sizeof(*ret));
 	memcpy(ret->uuid, pool->df->uuid, sizeof(uuid_t));
-	ret->format_version = pool->df->version;
 	ret->scm_bytes = pool->df->scm_bytes;
 	ret->nvme_bytes = pool->df->nvme_bytes;
 	ret->max_epoch = pool->max_epoch;

@@ -126,7 +126,6 @@ int co_fn vos_inspect_read(struct vos_pool *pool, const struct vos_inspect_ver *
 
 struct vos_inspect_figures {
 	uuid_t uuid;
-	uint32_t format_version;
 	uint64_t scm_bytes, nvme_bytes; /* as created */
 	struct heap_stats heap;
 	struct space_stats space;

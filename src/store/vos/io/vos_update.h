@@ -90,10 +90,9 @@ struct vos_update *vos_update_alloc(struct vos_cont *cont);
 void vos_update_release(struct vos_update *up);
 /* The arrays have their final sizes: let the pieces point into them. */
 void vos_update_link(struct vos_update *up);
-/* Room for the checksums of all pieces; fill them in when the data are there (vos_update_csum.c).
+/* Room for the checksums of all pieces; vos_update_check() fills them in when the data are there.
  */
 int vos_update_sums_prepare(struct vos_update *up);
-int co_fn vos_update_sums_fill(struct vos_update *up);
 /* Set the CRC of each view, after the checksums are filled in. */
 void vos_update_views_crc(struct vos_update *up);
 /* Of an update that repairs: may it still (vos_repair.c)? */

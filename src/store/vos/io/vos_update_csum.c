@@ -212,7 +212,7 @@ vos_update_sums_prepare(struct vos_update *up)
 }
 
 int co_fn
-vos_update_sums_fill(struct vos_update *up)
+vos_update_check(struct vos_update *up)
 {
 	bool known = true;
 	uint32_t i;
@@ -272,10 +272,4 @@ vos_update_views_crc(struct vos_update *up)
 		for (uint32_t e = 0; e < p->ext_nr; e++, v++)
 			v->crc = joins && p->ext_nr == 1 ? sums_join(up->cont, p, v->ext.blk_nr)
 							 : crc32c_iov(v->view.iov, v->view.iov_nr);
-}
-
-int co_fn
-vos_update_check(struct vos_update *up)
-{
-	return vos_update_sums_fill(up);
 }

@@ -95,7 +95,7 @@ vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg)
 		co_sem_get(&s.receiving);
 	co_yield(); /* the last write starts at the end of this turn */
 	if (s.rc == 0)
-		error_note(&s, vos_update_sums_fill(up));
+		error_note(&s, vos_update_check(up));
 	/* After a failed write the update's end writes everything, and reports the error. */
 	up->written = co_group_join(&slices) == 0 && s.rc == 0;
 	for (uint32_t i = 0; up->written && i < up->view_nr; i++)

@@ -64,7 +64,7 @@ vos_update_write(struct vos_update *up)
 	int rc = 0;
 
 	if (!up->written)
-		rc = vos_update_sums_fill(up);
+		rc = vos_update_check(up);
 	if (rc == 0 && !up->written)
 		rc = write_data(up);
 	up->written = rc == 0;
@@ -152,7 +152,7 @@ vos_update_write_start(struct vos_update *up)
 	uint32_t i;
 	int rc;
 
-	rc = vos_update_sums_fill(up);
+	rc = vos_update_check(up);
 	if (rc != 0)
 		return rc;
 	vos_update_views_crc(up);
