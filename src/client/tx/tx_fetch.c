@@ -197,12 +197,12 @@ heard_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 /* --- one akey --- */
 
 static uint64_t
-user_off(const struct obj_io *io, uint32_t i)
+data_off(const uint64_t *sizes, uint32_t i)
 {
 	uint64_t off = 0;
 
 	while (i > 0)
-		off += io->sizes[--i];
+		off += sizes[--i];
 	return off;
 }
 
@@ -222,7 +222,7 @@ akey_plain(struct merge *m, uint32_t i)
 	if (iov == NULL)
 		return -DER_NOMEM;
 	if (size > 0)
-		nr = iov_slice(io->iov, (int)io->iov_nr, user_off(io, i), size, iov,
+		nr = iov_slice(io->iov, (int)io->iov_nr, data_off(io->sizes, i), size, iov,
 			       (int)io->iov_nr + 1);
 	if (nr < 0)
 		return nr;
@@ -254,23 +254,13 @@ iod_next(const struct tx_change *c, const struct merge *m, const daos_key_t *ake
 	return *j < c->iod_nr;
 }
 
-static uint64_t
-data_off(const struct tx_change *c, uint32_t j)
-{
-	uint64_t off = 0;
-
-	while (j > 0)
-		off += c->sizes[--j];
-	return off;
-}
-
 /* Hand out what we have of iod i: bytes in buf, records as the bits say (NULL: all). */
 static int
 akey_give(struct merge *m, uint32_t i, uint64_t rec_size, const uint8_t *buf, const uint8_t *bits)
 {
 	const struct obj_io *io = m->io;
 	const daos_iod_t *iod = &io->iods[i];
-	uint64_t base = user_off(io, i), k = 0;
+	uint64_t base = data_off(io->sizes, i), k = 0;
 	int rc = 0;
 
 	for (uint32_t x = 0; rc == 0 && x < iod->iod_nr; x++) {
@@ -312,7 +302,7 @@ array_over(const struct tx_change *c, uint32_t j, const daos_iod_t *want, uint64
 	   uint8_t *buf, uint8_t *bits)
 {
 	const daos_iod_t *have = &c->iods[j];
-	uint64_t src = data_off(c, j);
+	uint64_t src = data_off(c->sizes, j);
 
 	for (uint32_t b = 0; b < have->iod_nr; b++) {
 		const daos_recx_t *hx = &have->iod_recxs[b];
@@ -515,8 +505,8 @@ akey_single(struct merge *m, uint32_t i, struct list *hidden)
 	buf = mem_alloc(size);
 	if (buf == NULL)
 		return -DER_NOMEM;
-	iov_to_buf(last->iov, (int)last->iov_nr, data_off(last, last_j), buf, size);
-	iov_from_buf(io->iov, (int)io->iov_nr, user_off(io, i), buf, size);
+	iov_to_buf(last->iov, (int)last->iov_nr, data_off(last->sizes, last_j), buf, size);
+	iov_from_buf(io->iov, (int)io->iov_nr, data_off(io->sizes, i), buf, size);
 	return piece_add(m, i, size, false);
 }
 
