@@ -54,7 +54,6 @@ array_new(struct cont *cont, daos_obj_id_t oid, uint32_t mode, uint64_t cell_byt
 
 	if (array == NULL)
 		return -DER_NOMEM;
-	array->client = cont->client;
 	array->cell_bytes = cell_bytes;
 	atomic_init(&array->chunk_cells, chunk_cells);
 	rc = obj_open(cont, oid, mode, &array->obj);

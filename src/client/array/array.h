@@ -8,7 +8,6 @@
 
 /* An open array: an object, and how its index space is divided. */
 struct array {
-	struct client *client;
 	struct obj *obj; /* counted */
 	uint64_t cell_bytes;
 	_Atomic uint64_t chunk_cells; /* changed only by daos_array_update_chunk_size() */

@@ -70,7 +70,6 @@ obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 		return -DER_NOMEM;
 	atomic_init(&obj->refs, 1);
 	obj->lock = locks_share(LOCK_OBJ);
-	obj->client = cont->client;
 	obj->cont_pin = handle_pin(client_handles(cont->client), cont->hdl, DAOS_HTYPE_CO);
 	obj->cont = obj->cont_pin.obj != NULL ? cont : cont_ref(cont);
 	obj->oid = oid;

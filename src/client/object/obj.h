@@ -17,7 +17,6 @@
 struct obj_layout;
 
 struct obj {
-	struct client *client;
 	_Atomic uint32_t refs;
 	struct cont *cont;
 	struct pin cont_pin; /* if the handle was closed already, cont is counted instead */

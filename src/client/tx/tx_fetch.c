@@ -140,7 +140,6 @@ recx_add(struct merge *m, uint32_t i, daos_recx_t recx)
 struct heard {
 	struct merge *m;
 	uint32_t i;
-	uint64_t size;
 	uint8_t *bits; /* of the records that exist; NULL: pass it on */
 	uint64_t rec_size;
 	int rc;
@@ -178,7 +177,6 @@ heard_reply(struct obj_io *io, const struct obj_rw_rep *rep)
 	struct heard *h = io->arg;
 	uint64_t off = 0;
 
-	h->size = rep->sizes[0];
 	for (uint32_t k = 0; rep->piece_nr != NULL && h->rc == 0 && k < rep->piece_nr[0]; k++) {
 		uint64_t len = rep->piece_len[k] & ~OBJ_PIECE_HOLE;
 		bool hole = rep->piece_len[k] & OBJ_PIECE_HOLE;

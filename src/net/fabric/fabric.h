@@ -98,7 +98,6 @@ struct fab_mr {
  * is done when the bytes are in the peer's memory. Like fab_tx, owned by the fabric from
  * fab_rma() == 0 until done(). */
 struct fab_rma {
-	struct list link; /* for the owner */
 	bool put;
 	/* Only if fab_ep.ordered: the put is done when the bytes have left, and may yet be lost. */
 	bool unconfirmed;

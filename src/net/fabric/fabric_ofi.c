@@ -96,7 +96,6 @@ static_assert(sizeof(struct ofi_op) <= FAB_PRIV_WORDS * sizeof(uint64_t), "ofi_o
 struct fab_rx {
 	struct ofi_op op;
 	struct list link; /* ep->rx_unposted */
-	struct ofi_ep *ep;
 	uint32_t ref;
 	uint8_t *buf;
 };
@@ -867,7 +866,6 @@ ep_receive(struct ofi_ep *ep)
 		return rc;
 	for (i = 0; i < ep->rx_nr; i++) {
 		ep->rx[i].op.kind = OFI_RX;
-		ep->rx[i].ep = ep;
 		ep->rx[i].buf = ep->rx_mem + (size_t)i * FAB_MSG_MAX;
 		list_init(&ep->rx[i].link);
 		rx_post(ep, &ep->rx[i]);

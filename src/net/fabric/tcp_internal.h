@@ -236,7 +236,6 @@ struct fab_peer {
 	void *arg;
 	struct tcp_conn *tx; /* messages leave here, NULL = not connected */
 	int probe_fd;
-	bool lost;
 	bool waits_for_room; /* the last attempt to connect was put off (tcp_bound.c) */
 	bool wants_tls;      /* it has refused the last connection, which was plain */
 	uint64_t tls_retry_ns;

@@ -91,7 +91,6 @@ struct pool_work {
 	const Eng__PoolQueryReq *query;
 	struct move_stats *moves; /* copies, which the spaces point into */
 	Eng__TargetSpace *spaces; /* by target */
-	uint64_t now_ms;
 };
 
 static int co_fn

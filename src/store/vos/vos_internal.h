@@ -301,7 +301,6 @@ struct vos_tx {
 	uint8_t hold;         /* enum vos_hold */
 	int64_t shared_bytes; /* of what it has taken: in trees that many objects share */
 	/* Trimming only: aggregation below this epoch; 0 = by the container's floor. */
-	bool trim;
 	uint64_t below;
 };
 

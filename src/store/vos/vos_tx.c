@@ -43,7 +43,6 @@ tx_once(const struct vos_tx_args *args, struct heap_resv *resv, uint64_t *ret_ls
 	    .pool = args->pool,
 	    .cont = args->cont,
 	    .ord = args->ord,
-	    .trim = args->trim,
 	    .below = args->below,
 	};
 	int rc;

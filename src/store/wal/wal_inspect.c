@@ -83,7 +83,6 @@ see_supers(struct dev *dev, struct wal_inspect *out)
 		    .ring_bytes = df.ring_bytes,
 		    .tail_lsn = df.tail_lsn,
 		    .inc = df.inc,
-		    .tail_inc = df.tail_inc,
 		};
 		if (out->super_used < 0 || df.seq > out->super[out->super_used].seq)
 			out->super_used = i;

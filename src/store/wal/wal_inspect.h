@@ -18,7 +18,6 @@ struct wal_inspect_super {
 	uint64_t ring_bytes;
 	uint64_t tail_lsn;
 	uint32_t inc;
-	uint32_t tail_inc;
 };
 
 /* A batch between tail and end; recs are good during the callback. */

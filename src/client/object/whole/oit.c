@@ -41,7 +41,6 @@ enum {
 };
 
 struct oit {
-	struct client *client;
 	struct cont *cont; /* counted */
 	uint64_t epoch;
 	struct obj *any;   /* stands for "objects" in requests to targets */
@@ -109,7 +108,6 @@ oit_create(struct cont *cont, uint64_t epoch, struct oit **ret_oit)
 
 	if (oit == NULL)
 		return -DER_NOMEM;
-	oit->client = cont->client;
 	oit->cont = cont_ref(cont);
 	oit->epoch = epoch;
 	rc = obj_open_any(cont, oid_make(DAOS_OT_MULTI_HASHED, OC_S1, 0), DAOS_OO_RO, &oit->any);

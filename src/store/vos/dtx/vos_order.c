@@ -18,7 +18,6 @@ struct check {
 	uint64_t owner;
 	uint64_t min; /* lowest epoch that would do */
 	bool blocked; /* by an intent */
-	const struct vos_key *akey;
 	const daos_iod_t *iod;
 	const struct vos_intent *single; /* the first that writes the same single value */
 };

@@ -31,7 +31,6 @@ struct update_view {
 	uint8_t *own;          /* ... or private memory, of an update too large for the cache */
 	struct space_ext ext;
 	uint32_t data_bytes; /* zeros fill the rest of the last block */
-	int rc;
 	struct vos_update *up;
 	/* written beside its transaction: */
 	struct data_write write;
