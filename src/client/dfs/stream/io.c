@@ -21,7 +21,8 @@ enum {
 };
 
 /* A batch may or may not save large calls more time than its copy costs. A process therefore times
- * both ways for its reads and for its writes, and takes the faster one in the remaining stages. */
+ * both ways for its reads and for its writes, and chooses one for the remaining stages. Batches
+ * must save a quarter of the time, because they need more CPU time and the trial is short. */
 enum { WARMING, TIMING_BATCHES, TIMING_DIRECT, STAGE_NR = 64, STAGE_CALL_NR = 16 };
 static struct trial {
 	_Atomic uint32_t call_nr;
@@ -183,6 +184,6 @@ buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
 	if (!served)
 		*ret_rc = f->io(obj, &(dfs_iod_t){iod->arr_nr, iod->arr_rgs}, (d_sg_list_t *)sgl,
 				read_size);
-	t->direct_lead_ns += (stage == TIMING_BATCHES ? 1 : -1) * (int64_t)(mono_ns() - began_ns);
+	t->direct_lead_ns += (stage == TIMING_BATCHES ? 4 : -3) * (int64_t)(mono_ns() - began_ns);
 	return true;
 }

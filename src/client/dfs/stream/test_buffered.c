@@ -87,21 +87,38 @@ test_batches(void **state)
 	}
 }
 
-/* The trials belong to the process, so this test comes first. Its calls end with the timed ones. */
+static int
+delay_once(enum mem_op op, void *arg)
+{
+	uint64_t *ns = arg;
+
+	if (op == MEM_OP_ARRAY_WRITE && *ns > 0) {
+		memdaos_pause(*ns);
+		*ns = 0;
+	}
+	return 0;
+}
+
+/* The trials belong to the process, so this test comes first. A batch of eight writes saves an
+ * eighth of their time, which does not pay for its copy. */
 static void
 test_large_calls_try_both_ways(void **state)
 {
 	enum { MIB = 1 << 20, BATCHED_NR = 32, DIRECT_NR = 16 };
 	static char buf[MIB];
 	dfs_obj_t *obj = file_open(dfs, "f", O_TRUNC);
+	uint64_t delay_ns;
 	daos_size_t got;
 
-	for (int i = 0; i < BATCHED_NR + DIRECT_NR; i++) {
+	memdaos_set_hook(delay_once, &delay_ns);
+	for (int i = 0; i <= BATCHED_NR + DIRECT_NR; i++) {
 		const off_t batched_nr = (i + 1) / 8 * 8;
 
+		delay_ns = (i < BATCHED_NR ? 70000 : 10000) * MS_NS;
 		ok(io_buffer(dfs, obj, memset(buf, i, MIB), MIB, (off_t)i * MIB, NULL, true, NULL));
 		rc_is(stored_bytes("f"), (i < BATCHED_NR ? batched_nr : i + 1) * MIB);
 	}
+	memdaos_set_hook(NULL, NULL);
 	memdaos_count_reset();
 	for (int i = 0; i < BATCHED_NR + DIRECT_NR; i++) {
 		if (i == BATCHED_NR) {
