@@ -174,6 +174,9 @@ struct dfs {
 	uint64_t atimes_since_ns;              /* 0: the container records no accesses */
 	struct dir_writes *_Atomic dir_writes; /* NULL until it is needed */
 	struct orphans *orphans;
+	/* Under this pool map and until this time, removals do not wait for room. */
+	_Atomic uint32_t in_vain_ver;
+	_Atomic uint64_t in_vain_until_ns;
 	struct open_target *open_targets; /* only dfs_opens_renew() changes the list */
 	uint32_t orphan_object_nr;        /* 0: the superblock has the orphans */
 	_Atomic uint64_t rd_fac;          /* of the container, plus 1; 0: not known yet */

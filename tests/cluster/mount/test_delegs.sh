@@ -8,6 +8,7 @@ full_tests delegs_open_file_is_stored delegs_slow_rival delegs_library_keeps_ord
 full_tests delegs_changed_while_replaced delegs_dead_remover delegs_descriptor_calls
 full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_starved_reader delegs_refused_write
 full_tests delegs_removed_directory delegs_time_set_after_write delegs_regained delegs_renames_when_full delegs_removals_when_full
+full_tests delegs_removals_beside_silent_mount
 full_tests delegs_time_of_delayed_names delegs_size_at_close delegs_beside_open_files
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
@@ -547,6 +548,37 @@ delegs_removals_when_full() { # also right after a start, when the target takes 
 	eventually dd if=/dev/zero of=packed/again bs=100k count=1
 	unmount "$work/packed"
 	dmg pool destroy --recursive packed
+}
+
+delegs_removals_beside_silent_mount() { # in a full pool they cannot succeed, so only the first one waits
+	local i=0 rc=0 holder
+	dmg pool create --ranks=0 --scm-size=16MiB --nvme-size=0 crammed
+	daos container create --type=POSIX crammed home
+	D_LOG_FILE=$work/reasons mount_as crammed crammed home --write-behind=off
+	mount_as silent crammed home --write-behind=off
+	echo text >crammed/held
+	mkdir crammed/dir
+	python3 -c 'import os, time
+f = open("silent/held"); os.mkdir("holding")
+while not os.path.exists("resumed"): time.sleep(0.2)
+assert f.read() == "text\n"' &
+	holder=$!
+	eventually test -e holding
+	while printf '%3000d' 0 >"crammed/dir/$i"; do i=$((i + 1)); done
+	kill -STOP "$pid"
+	dmg system stop
+	dmg system start
+	timeout 200 find crammed/dir -type f -delete 2>refused || rc=$?
+	kill -CONT "$pid"
+	[ $rc = 1 ]
+	[ "$(grep -c 'No space left' refused)" -gt 100 ]
+	grep 'too full to remove' reasons
+	eventually find crammed/dir -type f -delete
+	touch resumed
+	wait $holder
+	unmount "$work/silent"
+	unmount "$work/crammed"
+	dmg pool destroy --recursive crammed
 }
 
 delegs_rollback() { # neither a cache nor a delayed change outlasts it

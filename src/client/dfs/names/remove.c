@@ -365,18 +365,29 @@ remove_directly(dfs_t *dfs, struct removal *r)
 
 /* After a start or a new pool map, a target takes every file for open until the mounts have had
  * time to tell it. Removals then only make orphans, which can use up the room for them. A
- * further map makes that time begin again, but a file that is really open must fail in the end. */
+ * further map makes that time begin again, but a file that is really open must fail in the end.
+ * While a mount is silent all files fail, so the removals that follow a failed one do not wait. */
 static int
 opens_await(dfs_t *dfs, struct removal *r)
 {
-	enum { PAUSE_MS = 500, WAITS_MAX = 4 };
+	enum { PAUSE_MS = 500, WAITS_MAX = 4, WAIT_MS = DELEG_REOPEN_MS + 2 * PAUSE_MS };
+	const uint32_t map_ver = dc_map_version(dfs->coh);
+	const uint64_t now_ns = mono_ns();
+	const bool in_vain = dfs->in_vain_ver == map_ver && now_ns < dfs->in_vain_until_ns;
 	int rc;
 
-	if (mono_ns() > r->until_ns) {
-		if (r->map_ver == dc_map_version(dfs->coh) || r->wait_nr++ == WAITS_MAX)
+	if (now_ns > r->until_ns) {
+		if (in_vain || r->map_ver == map_ver || r->wait_nr++ == WAITS_MAX) {
+			if (!in_vain)
+				D_ERROR(
+				    "the pool is too full to remove a file that may be open; close "
+				    "it, or resume or end the mounts that are suspended\n");
+			dfs->in_vain_ver = map_ver;
+			dfs->in_vain_until_ns = now_ns + WAIT_MS * MS_NS;
 			return ENOSPC;
-		r->map_ver = dc_map_version(dfs->coh);
-		r->until_ns = mono_ns() + (DELEG_REOPEN_MS + 2 * PAUSE_MS) * MS_NS;
+		}
+		r->map_ver = map_ver;
+		r->until_ns = now_ns + WAIT_MS * MS_NS;
 	}
 	rc = daos_der2errno(dc_sleep(PAUSE_MS * MS_NS));
 	return rc != 0 ? rc : EAGAIN;
