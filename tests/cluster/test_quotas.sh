@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests top_names_count user_directories shared_at_the_limit users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
+full_tests top_names_count user_directories_turned_off user_directories shared_at_the_limit users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
 	rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
 
 setup() {
@@ -166,6 +166,28 @@ top_names_count() { # names, links and attributes at the top of a shared contain
 	done
 	dmg pool set-quota tank --user "$user1@" --files default --size default
 	daos container destroy tank top
+}
+
+user_directories_turned_off() { # what counts for a user can still be moved, and stops counting when it is removed
+	need_users
+	mine() { as_user bash -euc "cd '$home1/former'; $1"; }
+	has_files() { [ "$(row user "$user1@" files)" = "$1" ]; }
+	chmod 755 "$home1"
+	mkdir "$home1/former"
+	daos container create --type=POSIX --properties=user_directories:on tank former
+	daos filesystem chmod tank former --dfs-path=/ --mode=1777
+	dfuse -m "$home1/former" --pool tank --cont former --multi-user
+	mine 'mkdir dir; touch file dir/in; ln -s file link; sync .'
+	eventually has_files 4
+	unmount "$home1/former"
+	daos container set-prop tank former user_directories:off
+	dfuse -m "$home1/former" --pool tank --cont former --multi-user
+	mine 'touch free; rm file link; sync .'
+	eventually has_files 2
+	mine 'python3 -c "import os; os.rename(\"dir/in\", \"up\")"; rm -r dir up; sync .'
+	eventually has_files 0
+	unmount "$home1/former"
+	daos container destroy tank former
 }
 
 container_quota() {

@@ -214,6 +214,7 @@ cap_set(struct cont *cont, const uint8_t *cap, size_t len, uint64_t life_ms)
 	cont->cap_got_ns = now;
 	cont->cap_renewed_nr = cont->cap.renewed_nr = ++set_nr;
 	cont->user_directories = len == CAP_BYTES && (cap_rights(cap) & CAP_USER_DIRECTORIES) != 0;
+	cont->has_users = len == CAP_BYTES && (cap_rights(cap) & CAP_HAS_USERS) != 0;
 	pthread_mutex_unlock(cont->lock);
 	return 0;
 }

@@ -10,6 +10,8 @@
 
 #include "client/pool/pool.h"
 
+enum { CONT_USER_SLOTS = 256 };
+
 /* A session of this process in a container (session.c). */
 struct cont_session {
 	_Atomic uint64_t id; /* 0: none is open. This and sure_ns may be read without the lock. */
@@ -50,6 +52,9 @@ struct cont {
 	uint32_t default_fac;          /* PROP_CO_DEFAULT_RD_FAC */
 	bool narrows;                  /* PROP_CO_NARROWS */
 	_Atomic bool user_directories; /* as the last capability says */
+	_Atomic bool has_users;        /* likewise */
+	/* Each slot has a user's id, and in the low half that user's project. */
+	_Atomic uint64_t user_projects[CONT_USER_SLOTS];
 	uint32_t redun_lvl;
 	uint32_t csum_type;
 	uint32_t csum_chunk; /* bytes under one checksum */

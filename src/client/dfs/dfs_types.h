@@ -26,8 +26,7 @@
 
 enum {
 	DFS_INODE_BYTES = 128,
-	DFS_INODE_3_BYTES = 88, /* an inode that a client of layout 3 wrote */
-	DFS_USER_SLOTS = 256,
+	DFS_INODE_3_BYTES = 88,   /* an inode that a client of layout 3 wrote */
 	DFS_SMALL_MAX = 32 << 10, /* bytes of a file that its entry can hold */
 };
 
@@ -183,9 +182,7 @@ struct dfs {
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
 	uint8_t automatic;           /* enum dfs_automatic */
-	/* A user's id, and in the low half that user's project (names/project.c). */
-	_Atomic uint64_t user_projects[DFS_USER_SLOTS];
-	bool under_repair; /* the superblock has SB_UNDER_REPAIR */
+	bool under_repair;           /* the superblock has SB_UNDER_REPAIR */
 };
 
 /* Where an inode is stored. */

@@ -81,7 +81,7 @@ dc_cont_has_user_directories(daos_handle_t coh)
 {
 	CONT_PIN(cont, client_default(), coh);
 
-	return cont != NULL && cont->user_directories;
+	return cont != NULL && cont->has_users;
 }
 
 struct naming {
@@ -113,11 +113,25 @@ int
 dc_cont_user_project(daos_handle_t coh, uid_t uid, uint32_t *ret_project)
 {
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	CONT_PIN(cont, client_default(), coh);
 	struct naming n = {.uid = uid};
-	int rc = io_thread_call(name_find, &n); /* a directory service may be slow */
+	uint64_t known;
+	int rc;
 
+	*ret_project = 0;
+	if (cont == NULL || !cont->user_directories)
+		return cont == NULL ? -DER_NO_HDL : 0;
+	known = cont->user_projects[uid % CONT_USER_SLOTS];
+	if (known >> 32 == uid) {
+		*ret_project = (uint32_t)known;
+		return 0;
+	}
 	req.user = n.name;
-	return rc != 0 ? rc : dc_cont_quota_set(coh, &req, ret_project);
+	/* A directory service may be slow. */
+	rc = io_thread_call(name_find, &n) ?: dc_cont_quota_set(coh, &req, ret_project);
+	if (rc == 0)
+		cont->user_projects[uid % CONT_USER_SLOTS] = (uint64_t)uid << 32 | *ret_project;
+	return rc;
 }
 
 int

@@ -29,9 +29,11 @@ dc_pool_query_reserves(daos_handle_t poh, d_rank_list_t **ranks, daos_pool_info_
  * to 2.5 s old. */
 __attribute__((visibility("default"))) int dc_cont_room(daos_handle_t coh, uint32_t project,
 							struct dc_room *ret_room);
-/* Has the container the property user_directories? The answer can be five minutes old. */
+/* Tell whether the container has the property user_directories, or has charged users under it. The
+ * answer can be five minutes old. */
 __attribute__((visibility("default"))) bool dc_cont_has_user_directories(daos_handle_t coh);
-/* Ask the service for the project that counts for this user. It is 0 for the container's owner. */
+/* Get the project that counts for what this user creates. It is 0 for the container's owner, and
+ * while the property is off. */
 __attribute__((visibility("default"))) int dc_cont_user_project(daos_handle_t coh, uid_t uid,
 								uint32_t *ret_project);
 

@@ -26,7 +26,8 @@ enum cap_rights {
 	CAP_SESSION = 4, /* handle is the uuid of a session (proto/session.h) */
 	CAP_ATIME = 8,   /* it may record access times (proto/object/atime_defs.h) */
 	CAP_USER_DIRECTORIES =
-	    16,        /* the container has that property, so running mounts learn of it */
+	    16,             /* the container has that property, so running mounts learn of it */
+	CAP_HAS_USERS = 32, /* it has that property, or has charged users under it */
 	CAP_JOBS = 64, /* its requests may name a job where they would have none (proto/caller.h) */
 	CAP_CALLERS = 128, /* they may name a user */
 };

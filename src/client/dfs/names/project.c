@@ -30,22 +30,10 @@ leaves_account(const dfs_t *dfs, const struct dfs_inode *from, const struct dfs_
 int
 dfs_project_for(dfs_t *dfs, daos_obj_id_t dir, uid_t uid, uint32_t *ret_project)
 {
-	_Atomic uint64_t *slot = &dfs->user_projects[uid % DFS_USER_SLOTS];
-	uint64_t known;
-	int rc;
-
 	*ret_project = project_of(dir);
 	if (*ret_project != 0 || uid == 0 || !dc_cont_has_user_directories(dfs->coh))
 		return 0;
-	known = *slot;
-	if (known >> 32 == uid) {
-		*ret_project = (uint32_t)known;
-		return 0;
-	}
-	rc = dc_cont_user_project(dfs->coh, uid, ret_project);
-	if (rc == 0)
-		*slot = (uint64_t)uid << 32 | *ret_project;
-	return daos_der2errno(rc);
+	return daos_der2errno(dc_cont_user_project(dfs->coh, uid, ret_project));
 }
 
 struct beginning {

@@ -78,17 +78,21 @@ limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_p
 }
 
 bool
+cont_has_users(const struct st_cont *cont)
+{
+	for (uint32_t i = cont->limits.nr; i-- > 0;)
+		if (cont->limits.v[i].user != NULL)
+			return true;
+	return prop_num(&cont->props, PROP_CO_USER_DIRECTORIES, 0) != 0;
+}
+
+bool
 cont_counts_for_owner(const struct st_cont *cont)
 {
 	size_t len;
 	const char *owner = prop_chars(&cont->props, DAOS_PROP_CO_OWNER, &len);
 
-	if (len != strlen("root@") || memcmp(owner, "root@", len) != 0)
-		return true;
-	for (uint32_t i = cont->limits.nr; i-- > 0;)
-		if (cont->limits.v[i].user != NULL)
-			return false;
-	return prop_num(&cont->props, PROP_CO_USER_DIRECTORIES, 0) == 0;
+	return len != strlen("root@") || memcmp(owner, "root@", len) != 0 || !cont_has_users(cont);
 }
 
 /* NULL: there is no memory. user may be empty. */
@@ -199,7 +203,7 @@ limits_changed(struct state *st, struct st_pool *pool)
 static uint32_t
 project_choose(struct st_cont *cont, uint32_t after)
 {
-	const bool has_users = prop_num(&cont->props, PROP_CO_USER_DIRECTORIES, 0) != 0;
+	const bool has_users = cont_has_users(cont);
 	struct st_limits *l = &cont->limits;
 
 	do

@@ -30,6 +30,8 @@ limit_is_users(const struct st_limit *limit)
 
 /* Get the number that the user's own project has, or would get. Returns whether it exists. */
 bool limits_user_project(const struct st_limits *l, const char *user, uint32_t *ret_project);
+/* Tell whether the container has the property user_directories, or has charged users under it. */
+bool cont_has_users(const struct st_cont *cont);
 /* Tell whether the container counts for its owner. One of root's does not once it counts for its
  * users, because the pool's default limit would then apply to all of them together. */
 bool cont_counts_for_owner(const struct st_cont *cont);

@@ -28,6 +28,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/schedule/schedule.h"
+#include "server/mgmt/quota/limits.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/state_exclusion.h"
 #include "server/mgmt/undelete/undelete.h"
@@ -150,6 +151,8 @@ ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
 	capability_conf(h->cont, &cap);
 	if (prop_num(&h->cont->props, PROP_CO_USER_DIRECTORIES, 0) != 0)
 		cap.rights |= CAP_USER_DIRECTORIES;
+	if (cont_has_users(h->cont))
+		cap.rights |= CAP_HAS_USERS;
 	uuid_copy(cap.pool, h->pool->uuid);
 	uuid_copy(cap.cont, h->cont->uuid);
 	uuid_copy(cap.handle, h->uuid);
