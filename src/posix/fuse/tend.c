@@ -23,24 +23,24 @@ sweep_all(struct dfuse *d)
 	return any;
 }
 
-/* It may wait for a rank that is down, which must not delay the renewals. */
+/* It may wait for a rank that is down, which must not delay the renewals. The pauses grow slowly,
+ * because the targets keep every orphan for some time after a failure or a rebuild. */
 static void
 sweeper(void *arg)
 {
 	struct dfuse *d = arg;
-	uint32_t sweep_in = 0, pause = 1; /* in ticks; sweep_in 0: no sweep is planned */
+	uint32_t sweep_in = 0, age = 0; /* in ticks; sweep_in 0: no sweep is planned */
 	bool more = true;
 
 	while (more && job_wait(&d->sweeping, TICK_MS * MS_NS) == 0 && !serve_ending(d)) {
 		dfuse_lock(d);
+		age = d->sweep_due ? 1 : age + 1;
 		if (d->sweep_due)
-			sweep_in = pause = 1;
+			sweep_in = 1;
 		d->sweep_due = false;
 		dfuse_unlock(d);
-		if (sweep_in > 0 && --sweep_in == 0 && sweep_all(d)) {
-			pause = 2 * pause < SWEEP_TICKS_MAX ? 2 * pause : SWEEP_TICKS_MAX;
-			sweep_in = pause;
-		}
+		if (sweep_in > 0 && --sweep_in == 0 && sweep_all(d))
+			sweep_in = age / 8 + 2 < SWEEP_TICKS_MAX ? age / 8 + 2 : SWEEP_TICKS_MAX;
 		dfuse_lock(d);
 		d->sweeping = more = sweep_in > 0 || d->sweep_due;
 		dfuse_unlock(d);
