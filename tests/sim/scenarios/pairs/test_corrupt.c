@@ -13,6 +13,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "server/mgmt/mgmt_internal.h"
 #include "stores.h"
 
 enum { ENGINE_NR = 7, TIER_BYTES = 16 << 20, OBJ_NR = 4, VALUE_BYTES = 32 << 10 };
@@ -24,6 +25,7 @@ struct run {
 	struct sc sc;
 	char pool[37];
 	daos_handle_t objs[OBJ_NR];
+	uint64_t deaf_ns; /* until then the client gets no reply */
 };
 
 static int
@@ -195,6 +197,34 @@ unrepaired(uint64_t seed)
 }
 
 static bool
+is_repair(const struct sim_net_msg *msg, void *arg)
+{
+	return sc_msg_has(msg, OPC_OBJ_COPY, 0);
+}
+
+/* The search for damage ends, but the repair gets no answer. Health goes on warning. */
+static void
+slow_repair(uint64_t seed)
+{
+	struct run *r = begin(seed, OC_RP_2G1, 1);
+
+	corrupt(r, CORRUPT);
+	sim_net_lose_if(r->sc.sn, is_repair, NULL);
+	for (uint32_t i = 0; stores_repairs(&r->sc).found_nr == 0; i++) {
+		SC_CHECK(i < 60);
+		sim_run_for(r->sc.sim, SC_SEC);
+		SC_RC(transfer(r, 0, "a", false));
+	}
+	for (uint32_t i = 0; i < 60; i++) {
+		sim_run_for(r->sc.sim, SC_SEC);
+		SC_CHECK(sc_finding_nr(&r->sc, "data_corrupt", CORRUPT) == 1);
+	}
+	sim_net_lose_if(r->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_finding(&r->sc, "data_corrupt", CORRUPT, false, 120 * SC_SEC));
+	end(r);
+}
+
+static bool
 ends_resync(const struct sim_net_msg *msg, void *arg)
 {
 	return sc_msg_has(msg, OPC_CATCH, CATCH_IDS);
@@ -239,14 +269,12 @@ half_filled(uint64_t seed)
 	end(r);
 }
 
-/* No fault domain is left for the shards of an excluded rank, and then another rank loses its disk.
- * The excluded rank stands in, the rebuild ends, and the groups get their redundancy back. */
-static void
-narrow_recall_of(uint64_t seed, uint32_t excluded, uint32_t lost)
+/* No fault domain is left for the shards of an excluded rank. */
+static struct run *
+narrow_begin(uint64_t seed, uint32_t excluded)
 {
 	const uint32_t members = 1u << CORRUPT | 1u << GOOD | 1u << CORRUPT_TOO;
 	struct run *r = begin(seed, OC_EC_2P1G1, 1);
-	struct sc_whole whole;
 
 	SC_RC(sc_targets(&r->sc, "tank", TARGETS_DRAIN, ((1u << ENGINE_NR) - 1) & ~members, false,
 			 10 * SC_SEC));
@@ -254,6 +282,17 @@ narrow_recall_of(uint64_t seed, uint32_t excluded, uint32_t lost)
 	take_down(r, excluded);
 	SC_RC(sc_targets(&r->sc, "tank", TARGETS_EXCLUDE, 1u << excluded, false, 10 * SC_SEC));
 	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	return r;
+}
+
+/* Another rank of a narrow pool loses its disk. The excluded rank stands in, the rebuild ends, and
+ * the groups get their redundancy back. */
+static void
+narrow_recall_of(uint64_t seed, uint32_t excluded, uint32_t lost)
+{
+	struct run *r = narrow_begin(seed, excluded);
+	struct sc_whole whole;
+
 	sc_start(&r->sc, excluded);
 	replace(r, lost);
 	accept_loss(r);
@@ -275,6 +314,72 @@ narrow_recall(uint64_t seed)
 	narrow_recall_of(seed, CORRUPT, CORRUPT_TOO);
 }
 
+static bool
+is_to_client(const struct sim_net_msg *msg, void *arg)
+{
+	const struct run *r = arg;
+
+	return msg->to_node == SC_CLIENT_NODE && sim_now_ns(r->sc.sim) < r->deaf_ns;
+}
+
+/* The excluded rank's older copy is no further member, so the loss of a write is recorded. A write
+ * that begins after that loss may be repeated. */
+static void
+narrow_loss(uint64_t seed)
+{
+	struct run *r = narrow_begin(seed, GOOD);
+
+	SC_RC(transfer(r, 0, "b", true));
+	sc_start(&r->sc, GOOD);
+	replace(r, CORRUPT);
+	SC_CHECK(sc_finding_nr(&r->sc, "container_unclean", SC_ANY_NODE) == 1);
+	accept_loss(r);
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	SC_RC(transfer(r, 1, "c", true));
+	r->deaf_ns = sim_now_ns(r->sc.sim) + 100 * SC_MS;
+	sim_net_lose_if(r->sc.sn, is_to_client, r);
+	SC_RC(transfer(r, 1, "d", true));
+	SC_RC(transfer(r, 1, "d", false));
+	end(r);
+}
+
+/* A rank of a narrow pool returns with older storage. The record of that loss says that groups may
+ * be gone, because only then may the checker reset them. */
+static void
+narrow_reverted(uint64_t seed)
+{
+	Mgmt__StorageAcceptReq req = MGMT__STORAGE_ACCEPT_REQ__INIT;
+	struct run *r = narrow_begin(seed, GOOD);
+	struct mem_disk *copy;
+	bool gone = false;
+
+	SC_RC(mem_disk_copy(r->sc.nodes[CORRUPT].disk, &copy));
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	SC_RC(transfer(r, 0, "b", true));
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	sc_crash(&r->sc, CORRUPT);
+	sc_restore(&r->sc, CORRUPT, copy);
+	sc_start(&r->sc, CORRUPT);
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	req.ranks = &r->sc.nodes[CORRUPT].rank;
+	req.n_ranks = 1;
+	SC_RC(sc_call(&r->sc, OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, NULL, 30 * SC_SEC));
+	sim_run_for(r->sc.sim, 15 * SC_SEC);
+	for (const struct sc_node *n = r->sc.nodes; n < r->sc.nodes + ENGINE_NR; n++) {
+		const struct st_cont *cont;
+		Mgmt__Losses *all;
+
+		if (n->engine == NULL || n->engine->mgmt == NULL || !n->engine->mgmt->leading)
+			continue;
+		cont = state_pool_by_name(n->engine->mgmt->st, "tank")->conts.v[0];
+		all = mgmt__losses__unpack(NULL, cont->losses.len, cont->losses.data);
+		gone = all->n_losses == 1 && all->losses[0]->gone;
+		mgmt__losses__free_unpacked(all, NULL);
+	}
+	SC_CHECK(gone);
+	end(r);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -283,8 +388,11 @@ main(int argc, char **argv)
 	    {"others-away", others_away},
 	    {"other-source", other_source},
 	    {"unrepaired", unrepaired},
+	    {"slow-repair", slow_repair},
 	    {"half-filled", half_filled},
 	    {"narrow-recall", narrow_recall},
+	    {"narrow-loss", narrow_loss},
+	    {"narrow-reverted", narrow_reverted},
 	    {NULL},
 	};
 
