@@ -58,9 +58,7 @@ engine_release(struct mixed *mx)
 	}
 	if (rc == 0)
 		rc = ask(mx, "release", TARGETS_RELEASE);
-	(void)fullness_of(mx);
-	SC_CHECK(rc == 0 ||
-		 ((mx->warned_of_space || mx->tight) && (rc == -DER_NOSPACE || rc == -DER_BUSY)));
+	SC_CHECK(rc == 0 || (mx->warned_of_space && (rc == -DER_NOSPACE || rc == -DER_BUSY)));
 	SC_CHECK((drive_shard(&st->sc, st->drive, st->pool) == NULL) == (rc == 0));
 	return rc == 0;
 }

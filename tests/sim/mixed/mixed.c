@@ -203,8 +203,10 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 		storm_store_widest(st);
 	SC_CHECK(sc_wait_replicas(&st->sc, storm_replica_nr(st), 60 * SC_SEC));
 	actors_open(mx);
+	space_watch(mx, true);
 	actor_run(&mx->actors[OWNER], owner_fill);
 	ballast_fill(mx);
+	space_watch(mx, false);
 	mx->survives_racks = plan_has(&mx->plan, WITH_RACK_LOSS) && rack_promise_ask(mx).of_data;
 	return baseline;
 }
@@ -238,7 +240,9 @@ work_begin(struct mixed *mx, uint64_t faults)
 	if (st->small)
 		hoard_begin(&st->hoard, &st->sc, sc_class_with(OC_SX, replicas_of(&mx->plan)),
 			    DEV_BLOCK);
-	mx->tight = st->full;
+	mx->tight = mx->fills_disk = st->full;
+	mx->warned_full = mx->warned_of_full;
+	space_watch(mx, true);
 	mx->stop = false;
 	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
 		actor_start(a, a->role == OWNER      ? owner_run
@@ -271,6 +275,7 @@ work_end(struct mixed *mx)
 	mx->stop = true;
 	hoard_calm(&mx->st.hoard);
 	operator_await_programs(mx);
+	space_watch(mx, false);
 	for (struct actor *a = mx->actors; a < mx->actors + ACTOR_NR; a++)
 		SC_RC(a->call.rc);
 }

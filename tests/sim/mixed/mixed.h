@@ -68,9 +68,17 @@ struct mixed {
 	uint64_t room_made_ns;    /* when that was last */
 	uint32_t round;
 	bool stop, pause; /* the actors are to end; the users are to take no name */
-	bool tight;       /* a target has reached WARNED_PCT since the users last began to work */
+	/* Since the users last began to work: */
+	bool tight;       /* a target has reached WARNED_PCT */
+	bool warned_full; /* health has reported pool_full */
+	bool fills_disk;  /* the faults include a full disk, or another user who fills the pool */
+	struct {
+		bool wanted, runs;
+		uint64_t asked_ns; /* of the first question that health has not answered, or 0 */
+	} watch;
 	/* What the last answer of health has warned of. */
 	bool warned_of_space;  /* any lack of it */
+	bool warned_of_full;   /* a target that is nearly full now */
 	bool warned_of_server; /* one that a single server's loss would meet */
 	bool warned_of_racks;
 	bool racks_differ; /* in size from those of the new pool */
@@ -166,6 +174,10 @@ void ballast_fill(struct mixed *mx);
 /* Delete a part of it. False: none is left. */
 bool ballast_drop(struct mixed *mx);
 void ballast_check(struct mixed *mx);
+/* Have the site's monitoring ask health whenever a target is nearly full, or end that. */
+void space_watch(struct mixed *mx, bool on);
+/* Return whether health has warned of a full pool, or has been unable to answer. */
+bool space_was_warned_of(struct mixed *mx);
 /* Write a little to all targets, and delete it. Only is_refusal() excuses a failure. */
 void space_probe(struct mixed *mx);
 /* Destroy the container of the ballast, if it still exists. */

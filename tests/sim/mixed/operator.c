@@ -231,6 +231,8 @@ warning_note(struct mixed *mx, const Health__Finding *f)
 	const bool is_full = strcmp(f->kind, "pool_full") == 0;
 	const bool lacks_room = strcmp(f->kind, "rebuild_would_not_fit") == 0;
 
+	mx->warned_full |= is_full;
+	mx->warned_of_full |= is_full;
 	mx->warned_of_space |= is_full || lacks_room;
 	mx->warned_of_server |= is_full || (lacks_room && strstr(f->text, "a rack") == NULL &&
 					    strstr(f->text, "servers") == NULL);
@@ -250,7 +252,8 @@ health_follow(struct mixed *mx, bool print)
 		    CALL_S * SC_SEC) != 0)
 		return false;
 	after = fullness_of(mx);
-	mx->warned_of_space = mx->warned_of_server = mx->warned_of_racks = false;
+	mx->warned_of_space = mx->warned_of_full = mx->warned_of_server = mx->warned_of_racks =
+	    false;
 	for (size_t i = 0; i < rep->n_findings; i++) {
 		const Health__Finding *f = rep->findings[i];
 

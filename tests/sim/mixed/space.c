@@ -1,15 +1,18 @@
 /*
- * How full the pool is, and the ballast that fills it. The ballast is arrays in the container
- * "probes". No snapshot keeps them, so the operator can make room by deleting some.
+ * How full the pool is, whether health has warned of that, and the ballast that fills it. The
+ * ballast is arrays in the container "probes". No snapshot keeps them, so the operator can make
+ * room by deleting some.
  */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "mixed.h"
+#include "proto/health_defs.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
-enum { BALLAST_PARTS = 8, PROBE_BYTES = 128 << 10 };
+enum { BALLAST_PARTS = 8, PROBE_BYTES = 128 << 10, LOOK_MS = 10, AGAIN_MS = 500, ANSWER_S = 10 };
 
 static uint8_t buf[FILLER_BYTES], expected[FILLER_BYTES];
 
@@ -50,6 +53,85 @@ fullness_of(struct mixed *mx)
 	if (f.moved && plan_has(&mx->plan, WITH_REBUILD))
 		took_effect(mx, WITH_REBUILD);
 	return f;
+}
+
+/* --- the monitoring --- */
+
+static void
+health_ask(struct mixed *mx)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep;
+
+	mx->watch.asked_ns = mx->watch.asked_ns ?: sim_now_ns(mx->st.sc.sim);
+	if (sc_call(&mx->st.sc, OPC_MS_HEALTH, &req.base, NULL, &health__reply__descriptor, &rep,
+		    ANSWER_S * SC_SEC) != 0)
+		return;
+	for (size_t i = 0; i < rep->n_findings; i++)
+		mx->warned_full |= strcmp(rep->findings[i]->kind, "pool_full") == 0;
+	health__reply__free_unpacked(rep, NULL);
+	mx->watch.asked_ns = 0;
+	trace_note(&mx->st, "health %s", mx->warned_full ? "reports pool_full" : "is still silent");
+}
+
+/* A question also tests the devices and links, which would help the system to find its faults. So
+ * the monitoring asks only while a warning is due. */
+static void co_fn
+watch_run(void *arg)
+{
+	struct mixed *mx = arg;
+	uint32_t asked_pct = 0;
+
+	for (uint32_t ms = 0; mx->watch.wanted; ms += LOOK_MS) {
+		const uint32_t pct = fullness_of(mx).most_pct;
+
+		if (!mx->warned_full && !mx->fills_disk && pct >= WARNED_PCT &&
+		    (pct > asked_pct || ms >= AGAIN_MS)) {
+			asked_pct = pct;
+			ms = 0;
+			health_ask(mx);
+		}
+		co_sleep_ns(LOOK_MS * SC_MS);
+	}
+	mx->watch.asked_ns = 0;
+	mx->watch.runs = false;
+}
+
+static int co_fn
+watch_start(struct sc *sc, void *mx)
+{
+	return co_spawn(sc->admin_xs, watch_run, mx);
+}
+
+static bool
+watch_has_ended(void *arg)
+{
+	return !((const struct mixed *)arg)->watch.runs;
+}
+
+void
+space_watch(struct mixed *mx, bool on)
+{
+	SC_CHECK(mx->watch.runs != on);
+	mx->watch.wanted = on;
+	mx->watch.runs = true;
+	if (on)
+		SC_RC(sc_admin(&mx->st.sc, watch_start, mx));
+	else
+		sc_await(&mx->st.sc, watch_has_ended, mx);
+}
+
+bool
+space_was_warned_of(struct mixed *mx)
+{
+	const uint64_t asked_ns = mx->watch.asked_ns, now_ns = sim_now_ns(mx->st.sc.sim);
+
+	if (mx->fills_disk || mx->warned_full ||
+	    (asked_ns != 0 && now_ns > asked_ns + AGAIN_MS * SC_MS))
+		return true;
+	fprintf(stderr, "health has not warned; the fullest target has %u %%\n",
+		fullness_of(mx).most_pct);
+	return false;
 }
 
 /* --- the ballast --- */
@@ -144,6 +226,8 @@ ballast_check(struct mixed *mx)
 void
 space_probe(struct mixed *mx)
 {
+	if (fullness_of(mx).most_pct >= WARNED_PCT && !mx->watch.runs)
+		health_ask(mx);
 	if (ballast_add(mx, PROBE_BYTES))
 		SC_RC(array_do(mx, mx->ballast[--mx->ballast_nr], ARRAY_DESTROY, 0));
 }

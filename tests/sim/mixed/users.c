@@ -9,20 +9,12 @@
 
 enum { HELD_NR = 3, STEPS_MAX = 6, THINK_MS = 700, PIECES_MAX = 4, SMALL_WRITE_BYTES = 2000 };
 
-/* Nobody else looks at the targets while the last calls of a round end. */
-static bool
-has_been_tight(struct mixed *mx)
-{
-	(void)fullness_of(mx);
-	return mx->tight;
-}
-
 bool
 is_refusal(struct mixed *mx, int rc)
 {
 	const bool quota = (rc == EDQUOT || rc == -DER_QUOTA_LIMIT) && mx->has_quota;
 	const bool space =
-	    (rc == ENOSPC || rc == -DER_NOSPACE) && !mx->has_promise && has_been_tight(mx);
+	    (rc == ENOSPC || rc == -DER_NOSPACE) && !mx->has_promise && space_was_warned_of(mx);
 
 	mx->refusal_nr += quota || space;
 	return quota || space;
