@@ -548,6 +548,13 @@ static const struct cli_opt exclude_opts[] = {
     RANK_HOSTS_OPT,
     {0},
 };
+static const struct cli_opt drain_opts[] = {
+    {"ranks", 'r', "RANKS", "as in 0-3,7", false},
+    RANK_HOSTS_OPT,
+    DMG_OPT_WAIT,
+    {"dry-run", 'n', NULL, "only print the warnings or the refusal", false},
+    {0},
+};
 static const struct cli_opt pools_opts[] = {
     {"ranks", 'r', "RANKS", "as in 0-3,7", false},
     RANK_HOSTS_OPT,
@@ -587,7 +594,7 @@ const struct cli_cmd dmg_system_cmds[] = {
      run_system_change_attr, 1, 1},
     {"del-limit", NULL, "remove the limit of a user or job", NULL, dmg_job_opts, NULL,
      run_system_del_limit, 0, 0},
-    {"drain", NULL, "drain ranks in every pool", NULL, pools_opts, NULL, run_on_pools, 0, 0},
+    {"drain", NULL, "drain ranks in every pool", NULL, drain_opts, NULL, run_on_pools, 0, 0},
     {"erase", NULL, "refused: empty the storage instead", NULL, NULL, NULL, run_system_erase, 0, 0},
     {"evict", NULL, "close the handles of a user or job in all pools", NULL, dmg_job_opts, NULL,
      run_system_evict, 0, 0},

@@ -84,6 +84,7 @@ wait_if_asked(struct cli *cli, const char *pool)
 static int
 request_send(struct cli *cli, json_t *req)
 {
+	const bool dry = json_object_get(req, "supposed_ranks") != NULL;
 	json_auto_t *rep = NULL;
 	int rc;
 
@@ -94,6 +95,8 @@ request_send(struct cli *cli, json_t *req)
 	cli_warn(cli, "with this change, pool %s %s", json_str(req, "pool"),
 		 json_str(rep, "warning"));
 	cli_notes_flush(cli);
+	if (dry)
+		return 0;
 	if (isatty(STDERR_FILENO)) {
 		fprintf(stderr,
 			"The change begins in %d s. Press Ctrl-C to leave the pool as it is.\n",
@@ -197,6 +200,7 @@ ranks_in_pool(const json_t *ranks, const json_t *pool)
 int
 dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
 {
+	const bool dry = strcmp(op, "drain") == 0 && cli_flag(cli, "dry-run");
 	json_auto_t *list = NULL, *results = json_array(), *changed = json_array();
 	int rc = dmg_call(cli, "pool-list", json_object(), DMG_QUERY_MS, NULL, &list);
 	const json_t *pools = json_object_get(list, "pools");
@@ -210,17 +214,18 @@ dmg_all_pools_change(struct cli *cli, const char *op, json_t *ranks)
 			rc = cli_fail(cli, -DER_AGAIN, "pool %s cannot be queried; try again",
 				      label);
 		} else if (json_array_size(own) > 0) {
-			rc = change(
-			    cli, json_pack("{s:s,s:s,s:O}", "pool", label, "op", op, "ranks", own),
-			    results);
+			rc = change(cli,
+				    json_pack("{s:s,s:s,s:O}", "pool", label, "op", op,
+					      dry ? "supposed_ranks" : "ranks", own),
+				    results);
 			json_array_append_new(changed, json_string(label));
 		}
 	}
 	if (json_array_size(results) > 0)
 		results_print(cli, results);
-	else if (rc == 0)
+	else if (rc == 0 && json_array_size(changed) == 0)
 		rc = cli_fail(cli, -DER_NONEXIST, "no pool has targets on these ranks");
-	for (size_t i = 0; rc == 0 && i < json_array_size(changed); i++)
+	for (size_t i = 0; rc == 0 && !dry && i < json_array_size(changed); i++)
 		rc = wait_if_asked(cli, json_string_value(json_array_get(changed, i)));
 	if (rc == 0)
 		cli_respond(cli, json_pack("{s:O}", "results", results));

@@ -99,9 +99,10 @@ do_pool_targets(struct call *call)
 	req.revocable = bool_of(call, "revocable");
 	req.stops_at_warning = bool_of(call, "stops_at_warning");
 	req.ranks = ranks_of(call, "ranks", &req.n_ranks);
+	req.supposed_ranks = ranks_of(call, "supposed_ranks", &req.n_supposed_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);
-	if (rc == 0 && call->response == NULL)
+	if (rc == 0 && call->response == NULL && req.n_supposed_ranks == 0)
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	return rc;
 }

@@ -589,12 +589,13 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 	const Mgmt__PoolTargetsReq *msg = req->msg;
 	const struct st_pool *pool = state_pool_by_name(mgmt->st, msg->pool);
 	Mgmt__PoolTargetsRep *rep = ms_new(req, Mgmt__PoolTargetsRep, mgmt__pool_targets_rep__init);
+	const bool dry = msg->n_supposed_ranks > 0;
 	struct change c = {
 	    .mgmt = mgmt,
 	    .req = req,
 	    .msg = msg,
-	    .set = {.ranks = msg->ranks,
-		    .rank_nr = (uint32_t)msg->n_ranks,
+	    .set = {.ranks = dry ? msg->supposed_ranks : msg->ranks,
+		    .rank_nr = (uint32_t)(dry ? msg->n_supposed_ranks : msg->n_ranks),
 		    .indexes = msg->indexes,
 		    .index_nr = (uint32_t)msg->n_indexes},
 	    .reason = arena_alloc(&req->arena, REASON_BYTES),
@@ -608,11 +609,11 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	uuid_copy(c.uuid, pool->uuid);
 	rc = state_result_known(mgmt->st, msg->id) ? 0 : check(&c, pool);
-	if (rc == 0)
+	if (rc == 0 && !dry)
 		rc = commit(&c, rep);
-	if (rc == 0 && msg->op == TARGETS_REBUILD_START)
+	if (rc == 0 && !dry && msg->op == TARGETS_REBUILD_START)
 		rc = leave_now(&c);
-	if (rc == 0)
+	if (rc == 0 && !dry)
 		rc = extend_without_absent(&c);
 	if (rc != 0 && c.reason[0] == '\0')
 		return rc;

@@ -147,10 +147,12 @@ def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: s
     return {"changed": True}
 
 
-def drain(ranks: list[int]) -> Json:
-    """Begins to move the data, and returns what dmg warns of. A refusal is left to remove()."""
-    joined = [one["rank"] for one in await_system(outage)["members"] if one["rank"] in ranks and one["state"] == "joined"]
-    said = attempt("dmg", "system", "drain", numbers(joined)).stderr if joined else ""
+def foresee(ranks: list[int]) -> Json:
+    """Returns what dmg would warn of, and changes nothing. A refusal is left to remove()."""
+    said = ""
+    with contextlib.suppress(Refusal, FileNotFoundError):
+        joined = [one["rank"] for one in await_system(outage, 0)["members"] if one["rank"] in ranks and one["state"] == "joined"]
+        said = attempt("dmg", "system", "drain", "--dry-run", numbers(joined)).stderr if joined else ""
     return {"findings": [line.removeprefix("WARNING: dmg: ") for line in said.splitlines() if line.startswith("WARNING")]}
 
 
@@ -207,7 +209,7 @@ def container(pool: str, label: str, file_class: str) -> Json:
 
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
-                   "container": container, "drain": drain, "remove": remove, "destroy": destroy, "evict": evict, "unlabel": drives.unlabel,
+                   "container": container, "foresee": foresee, "remove": remove, "destroy": destroy, "evict": evict, "unlabel": drives.unlabel,
                    "recover": recover, "convert": convert, "directories": keys.open_directories, "firewall": firewall.open_ports,
                    "former_admin": keys.delete_admin, "revoke": revoke}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),

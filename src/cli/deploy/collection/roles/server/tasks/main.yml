@@ -3,11 +3,6 @@
   become: "{{ daos_become }}"
   when: not ansible_check_mode
   block:
-    - name: Begin to move the data
-      daos.deploy.manage: {step: drain, settings: "{{ daos_system.remove_first }}"}
-      when: daos_system.remove_first is defined and inventory_hostname == daos_system.dmg_host
-      tags: [daos_remove_first, daos_drain, daos_quiet]
-
     - name: Move the data and remove the ranks; dmg pool query shows the progress
       daos.deploy.manage:
         step: remove

@@ -63,9 +63,9 @@
       when: daos_system.pool is defined and inventory_hostname == daos_system.dmg_host
       tags: [daos_pool]
 
-    - name: Begin to move the data
-      daos.deploy.manage: {step: drain, settings: "{{ daos_system.remove }}"}
-      when: daos_system.remove is defined and inventory_hostname == daos_system.dmg_host
+    - name: Ask what the removal would end, now that the new servers count
+      daos.deploy.manage: {step: foresee, settings: "{{ daos_system.remove }}"}
+      when: daos_system.remove is defined and daos_system.format is defined and inventory_hostname == daos_system.dmg_host
       tags: [daos_remove, daos_drain, daos_quiet]
 
     - name: Move the data and remove the ranks; dmg pool query shows the progress
