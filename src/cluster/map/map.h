@@ -110,8 +110,6 @@ struct map_target pool_map_target_find(const struct pool_map *map, uint32_t id);
 const struct map_rank *pool_map_rank(const struct pool_map *map, uint32_t idx);
 const struct map_rank *pool_map_rank_find(const struct pool_map *map, uint32_t rank);
 const struct map_move *pool_map_move(const struct pool_map *map);
-/* Return about how many buckets of groups the present batch of a renewal (seat.h) moves, or 0. */
-uint32_t pool_map_renewing_nr(const struct pool_map *map);
 /* The map whose layout a rebuild works towards, valid as long as map is; NULL when no role is to
  * change. Use it only for placement. */
 const struct pool_map *pool_map_goal(const struct pool_map *map);

@@ -873,20 +873,6 @@ pool_map_usable_domain_nr(const struct pool_map *map, bool rank_level)
 }
 
 /* The last batch also drains the ranks that keep their seats, which concerns every bucket. */
-uint32_t
-pool_map_renewing_nr(const struct pool_map *map)
-{
-	const struct pool_map *goal = map->goal;
-
-	if (!map->renews || goal == NULL || map->move.goal_rest == map->move.rest)
-		return 0;
-	for (const struct map_run *run = goal->runs; run < goal->runs + goal->run_nr; run++)
-		if (run->first.role == TGT_ROLE_OUT &&
-		    map_run_of(map, run->first.id)->first.role == TGT_ROLE_IN)
-			return MAP_BUCKET_NR;
-	return (map->move.rest ?: MAP_BUCKET_NR) - map->move.goal_rest;
-}
-
 const struct map_move *
 pool_map_move(const struct pool_map *map)
 {

@@ -557,6 +557,8 @@ space_there(struct target *t, void *arg)
 	if (w->query->move_start_ver == shard->map_ver) {
 		shard->move.start_ver = w->query->move_start_ver;
 		shard->move.start_clock = w->query->move_start_clock;
+		if (w->query->move_leave_free >= 0)
+			shard->move.leave_free = w->query->move_leave_free;
 	}
 	if (shard->map != NULL && pool_map_move(shard->map)->phase != MOVE_NONE) {
 		move_poll(&t->dtx);

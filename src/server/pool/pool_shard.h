@@ -160,6 +160,7 @@ struct move_stats {
 	uint64_t settled;               /* every later version here is above this epoch */
 	uint32_t start_ver;             /* the management service says that of all targets, */
 	uint64_t start_clock;           /* and this is the highest of their clocks */
+	float leave_free;               /* as Eng.PoolQueryReq.move_leave_free */
 	uint32_t done_ver;              /* it has done its part of the phase of this map version */
 	int rc;                         /* not 0: why it cannot, by that version */
 	uint64_t obj_nr, rec_nr, bytes; /* copied to it since the rebuild began */

@@ -757,7 +757,23 @@ apply_value(struct apply *a, struct change *c)
 	return value_write(a, c, &io);
 }
 
-/* The same, unless the value would take the space that is left to writers. */
+/* Return how much of a tier the copies may still take. The service's share comes on top of the
+ * reserve of space_rb, which writers cannot use. */
+static int64_t
+room_for_copies(const struct pool_shard *pool, bool bulk)
+{
+	struct vos_space space;
+	uint64_t total;
+
+	vos_pool_space(pool->vos, &space);
+	if (pool->move.leave_free > 0)
+		(void)pool_shard_spare(pool, &space);
+	total = bulk ? space.nvme_total : space.scm_total;
+	return (int64_t)(bulk ? space.nvme_free : space.scm_free) -
+	       (int64_t)MAX(move_writers_reserve(total), pool->move.leave_free * (double)total);
+}
+
+/* As apply_value(), unless the value would take the space that is left to writers. */
 static int co_fn
 apply_leaving_room(struct apply *a, struct change *c)
 {
@@ -765,14 +781,11 @@ apply_leaving_room(struct apply *a, struct change *c)
 	uint64_t len = stored_bytes(a->into, c);
 	bool bulk = goes_to_bulk(pool, len);
 	uint64_t *entering = &a->into->budget->entering_bytes[bulk];
-	struct vos_space space;
 	int rc;
 
 	if (len == 0 || is_head(c->rec))
 		return apply_value(a, c);
-	vos_pool_space(pool->vos, &space);
-	if ((bulk ? space.nvme_free : space.scm_free) <
-	    *entering + len + move_writers_reserve(bulk ? space.nvme_total : space.scm_total))
+	if (room_for_copies(pool, bulk) < (int64_t)(*entering + len))
 		return -DER_NOSPACE;
 	*entering += len;
 	rc = apply_value(a, c);

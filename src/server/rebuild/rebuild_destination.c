@@ -211,11 +211,10 @@ job_pass_init(struct pass *p, struct dtx_svc *svc, struct pool_shard *pool)
 			   .wants = wants,
 			   .budget = &pool->intake->budget,
 			   .stats = &pool->move};
-	/* A batch of an extension may take the writers' space, because it soon frees more than it
-	 * takes. So may a renewal's smallest ones, or a full pool could not replace a server. */
-	p->leaves_room =
-	    move->phase == MOVE_COPY && (move->goal_rest == move->rest ||
-					 pool_map_renewing_nr(pool->map) > MAP_BUCKET_NR / 512);
+	/* A batch of an extension soon frees more than it takes, so it leaves only what the service
+	 * asks for. */
+	p->leaves_room = move->phase == MOVE_COPY &&
+			 (move->goal_rest == move->rest || pool->move.leave_free > 0);
 }
 
 static int
@@ -265,7 +264,9 @@ may_accept(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_ver)
 	if (pool->map == NULL || pass_is_over(&p) || dtx_self_of(svc, pool, NULL) != DTX_SELF_LIVE)
 		return false;
 	phase = pool_map_move(pool->map)->phase;
-	return pool_map_goal(pool->map) != NULL && (phase == MOVE_COPY || phase == MOVE_SWITCH);
+	/* The start of a round says how much space to leave, and a source may hear it first. */
+	return pool_map_goal(pool->map) != NULL &&
+	       (phase == MOVE_SWITCH || (phase == MOVE_COPY && pool->move.start_ver == map_ver));
 }
 
 static int co_fn

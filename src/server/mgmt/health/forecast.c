@@ -118,8 +118,12 @@ fullest_load(struct study *s, const struct pool_map *map, const struct oclass_sh
 	}
 	for (const struct run *r = s->runs, *last = r + s->run_nr - 1; r <= last; r++) {
 		const struct map_target t = pool_map_target_find(map, r->t->id);
+		/* Between two batches, those that enter or leave have only a part of their share.
+		 */
+		const bool partly = pool_map_goal(map) != NULL && s->msg->rest != 0 &&
+				    ((t.copy & TGT_COPY_ENTERING) != 0 || r->goal != TGT_ROLE_IN);
 
-		if (t.role == TGT_ROLE_IN && t.state != TGT_ST_DOWN) {
+		if (t.role == TGT_ROLE_IN && t.state != TGT_ST_DOWN && !partly) {
 			for (uint32_t id = t.id; id <= t.id + r->t->more; id++, target_nr++)
 				load += s->loads[id];
 		}
@@ -240,6 +244,9 @@ forecast_compute(void *arg, struct answer *answer)
 	for (uint32_t rd_fac = 1; rd_fac <= DAOS_PROP_CO_REDUN_RF4; rd_fac++)
 		if ((s->key->rd_facs >> rd_fac & 1) != 0)
 			classes_add(s, map, rd_fac);
+	if (s->class_nr == 0) /* data without redundancy spreads evenly */
+		s->result->pending_growth = (double)pool_map_target_active_nr(map) /
+					    MAX(pool_map_target_active_nr(pool_map_goal(map)), 1);
 	if (s->key->with_losses && s->class_nr > 0)
 		rc = losses_try(s, pool_map_rack_survives(pool_map_goal(map), 1, s->result->rd_fac,
 							  0, s->key->rank_level));

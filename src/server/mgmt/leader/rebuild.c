@@ -37,6 +37,8 @@ enum {
 	GRACE_MS = 5000,       /* groups and rebuilds wait so long for a quick restart or resync */
 	BATCH_NR = 8, /* a large rebuild has about so many batches, and one more per margin */
 	TIGHT_BATCH_NR = 32, /* the same for one that does not fit */
+	/* So small a batch may take the writers' space, or a full pool could not be extended. */
+	SMALL_BUCKET_NR = MAP_BUCKET_NR / 512,
 	SKIPPED_WORDS = 512, /* two words name one skipped group */
 	RATE_MIN_MS = 2000,  /* the time left is estimated only after so much copying */
 	RATE_MS = 15000,     /* the rate is that of the last one to two such periods */
@@ -69,6 +71,9 @@ struct driver {
 	uint64_t total_work;        /* the most that the sources have counted */
 	uint64_t later_work;        /* of the batches after the present one */
 	double least_fill;          /* of the fullest target, since the driver began */
+	bool saw_start;             /* the driver began before the rebuild had made any copies */
+	uint64_t resume_ns;         /* a rebuild that does not fit begins no batch before then */
+	float leave_free;           /* as Eng.PoolQueryReq.move_leave_free */
 	struct sample older, newer; /* progress within this map version */
 };
 
@@ -238,6 +243,7 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 	msg.pool = msg_uuid(d->pool);
 	msg.move_start_ver = d->start_ver;
 	msg.move_start_clock = d->start_clock;
+	msg.move_leave_free = d->leave_free;
 	ms_fanout(d->mgmt, OPC_ENG_POOL_QUERY, &msg.base, &eng__pool_query_rep__descriptor, answers,
 		  nr, d->call_ms);
 	for (uint32_t i = 0; i < nr; i++)
@@ -458,35 +464,63 @@ batch_is_due(const struct driver *d, const struct st_pool *pool, const struct po
 	return poll->all_ready && d->start_ver != d->map_ver && state_rebuild_may_batch(pool);
 }
 
-/* Find out whether the rest of the rebuild fits. It does while all targets are below half full. */
-static void co_fn
-room_check(struct driver *d, struct poll *poll)
+/* Tell whether the pending changes fit if the fullest target has this fill before them. They do
+ * while all targets are below half full. */
+static bool co_fn
+rest_fits(struct driver *d, const struct st_pool *pool, double fill)
 {
-	const struct st_pool *pool = driver_pool(d);
-	const bool renewal_is_due =
-	    pool != NULL && state_renews(pool) && pool->move.copied_to == 0 &&
-	    state_rebuild_phase(pool) == MOVE_COPY && d->start_ver != d->map_ver;
 	struct forecast ahead;
 
+	return fill < 0.5 || forecast_get(d->mgmt, pool, false, &ahead) != 0 ||
+	       (pool = driver_pool(d)) == NULL ||
+	       fill <= forecast_fill_max(pool, ahead.pending_growth);
+}
+
+/* A move leaves writers half of the free space, unless it fits as a whole. An extension does so by
+ * the size of its batches, and a rebuild in batches by waiting between two of them (goal_shrink()).
+ * In any other move the targets stop copying. Only a driver that saw the start can tell the
+ * targets' data from the copies. */
+static void co_fn
+room_check(struct driver *d, const struct st_pool *pool, struct poll *poll)
+{
+	const bool first = state_rebuild_phase(pool) == MOVE_COPY && pool->move.copied_to == 0;
+	const bool begins = d->start_ver != d->map_ver;
+	const uint32_t bucket_nr = state_extension_batch_nr(pool);
+	const bool whole = first && bucket_nr == 0 && pool->move.part_end == 0;
+	const bool renews = state_renews(pool) && pool->move.goal_rest != pool->move.rest;
+	const bool waits = batch_is_due(d, pool, poll) || (first && begins && state_renews(pool));
+	const float reserve = (float)move_writers_reserve(100) / 100;
+
 	d->least_fill = MIN(d->least_fill, poll->fill > 0 ? poll->fill : 1);
-	poll->fits =
-	    poll->fill < 0.5 || pool == NULL || !(batch_is_due(d, pool, poll) || renewal_is_due) ||
-	    forecast_get(d->mgmt, pool, false, &ahead) != 0 || (pool = driver_pool(d)) == NULL ||
-	    poll->fill <= forecast_fill_max(pool, ahead.pending_growth);
+	poll->fits = !waits || rest_fits(d, pool, poll->fill);
+	if ((pool = driver_pool(d)) == NULL || !(begins ? poll->all_ready : poll->progress.full))
+		return;
+	if (whole && !rest_fits(d, pool, d->least_fill))
+		d->leave_free = d->saw_start ? (float)(1 - d->least_fill) / 2 : -1;
+	else if (first && bucket_nr > SMALL_BUCKET_NR && poll->fill < 1 - 2 * reserve)
+		d->leave_free = (float)(1 - poll->fill) / 2;
+	else
+		d->leave_free =
+		    renews && (bucket_nr == 0 || bucket_nr > SMALL_BUCKET_NR) ? reserve : 0;
 }
 
 /* Before a round begins, skip the groups that the sources have named, or limit the round to a
  * batch. A rebuild that does not fit begins no batch once it has taken half of the free space.
+ * Nor does it go on at the first sign of room, because each batch makes the targets keep removed
+ * files for a while, which would hold up the rest of a deletion.
  * Returns whether the round must not begin yet. */
 static bool co_fn
 goal_shrink(struct driver *d, const struct st_pool *pool, struct poll *poll)
 {
+	const uint64_t now_ns = xs_now_ns(d->mgmt->xs);
 	Ms__MoveStep msg = MS__MOVE_STEP__INIT;
 
+	if (!poll->fits && poll->fill > (1 + d->least_fill) / 2)
+		d->resume_ns = now_ns + GRACE_MS * NS_PER_MS;
 	if (poll->skipped_nr > 0 && state_rebuild_may_skip(pool)) {
 		msg.held = poll->skipped;
 		msg.n_held = poll->skipped_nr;
-	} else if (!poll->fits && poll->work > 0 && poll->fill > (1 + d->least_fill) / 2) {
+	} else if (!poll->fits && poll->work > 0 && now_ns < d->resume_ns) {
 		d->progress.full = true;
 		return true;
 	} else if (batch_is_due(d, pool, poll)) {
@@ -521,10 +555,11 @@ drive_once(struct driver *d, const struct st_pool *pool)
 		d->since_ns = xs_now_fresh_ns(d->mgmt->xs);
 		d->newer.ns = 0;
 		d->progress.seconds_left = 0;
+		d->progress.full = false;
 	}
-	if (!poll_targets(d, pool, &poll))
+	if (!poll_targets(d, pool, &poll) || (pool = driver_pool(d)) == NULL)
 		return false;
-	room_check(d, &poll);
+	room_check(d, pool, &poll);
 	pool = driver_pool(d);
 	if (pool == NULL || pool->map_version != d->map_ver || pool->move.phase == MOVE_NONE)
 		return false;
@@ -581,6 +616,7 @@ driver_start(struct mgmt *mgmt, const struct st_pool *pool)
 		return; /* the next ms_rebuilds_poll() tries again */
 	*d = (struct driver){
 	    .mgmt = mgmt, .epoch = mgmt->epoch, .call_ms = MS_POOL_QUERY_CALL_MS, .least_fill = 1};
+	d->saw_start = pool->move.kept_ver == 0;
 	uuid_copy(d->pool, pool->uuid);
 	list_push_back(&mgmt->drivers, &d->link);
 	if (ms_spawn(mgmt, drive, d) != 0) {

@@ -195,14 +195,11 @@ buckets_left(const struct st_pool *pool)
 	return pool->move.rest;
 }
 
-/* A renewal lets failed targets go first, unless it has begun to move their shards to other ranks
- * anyway. Those ranks may have the only room for them. */
-static bool
-renewal_waits(const struct st_pool *pool)
+bool
+state_renewal_waits(const struct st_pool *pool, struct map_seats next)
 {
 	for (const struct st_target *t = pool->targets; t < st_records_end(pool); t++)
-		if (is_leaving(t) &&
-		    (pool->move.rest == 0 || !state_seat_is_gone(pool->next_seats, t->rank)))
+		if (is_leaving(t) && (pool->move.stride == 0 || !state_seat_is_gone(next, t->rank)))
 			return true;
 	return false;
 }
@@ -212,7 +209,8 @@ static bool
 buckets_are_pinned(const struct st_pool *pool, bool renews)
 {
 	return pool->move.status != 0 || state_interim_runs(pool) ||
-	       st_pool_has(pool, pins_layout) || (renews && renewal_waits(pool));
+	       st_pool_has(pool, pins_layout) ||
+	       (renews && state_renewal_waits(pool, pool->next_seats));
 }
 
 /* Choose the buckets that the extension moves next: all, or `stride` of them. Returns whether that
@@ -248,6 +246,22 @@ state_extension_may_split(const struct st_pool *pool)
 {
 	return !old_pool_rule(pool, OLD_WHOLE_EXTENSIONS) && !state_interim_runs(pool) &&
 	       buckets_left(pool) - pool->move.goal_rest > 1 && !st_pool_has(pool, pins_layout);
+}
+
+static bool
+is_being_drained(const struct st_target *t)
+{
+	return t->role == TGT_ROLE_IN && has_goal(t) && t->state != TGT_ST_DOWN;
+}
+
+uint32_t
+state_extension_batch_nr(const struct st_pool *pool)
+{
+	if (pool->move.goal_rest == 0 && st_pool_has(pool, is_being_drained))
+		return 0;
+	return state_extension_may_split(pool) || pool->move.goal_rest != pool->move.rest
+		   ? buckets_left(pool) - pool->move.goal_rest
+		   : 0;
 }
 
 /* Record that the next batch replaces the failed targets in the groups whose key is below `end`. */
@@ -356,7 +370,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 		restart |= goal != t->goal;
 		st_target_set_goal(t, goal);
 	}
-	if (move->rest == 0 && state_seats_plan(st, pool, !buckets_are_pinned(pool, true))) {
+	if (move->rest == 0 && state_seats_plan(st, pool, !buckets_are_pinned(pool, false))) {
 		move->stride = 0;
 		restart = true;
 	}

@@ -163,6 +163,12 @@ const struct st_target *state_rebuild_root_blocker(const struct st_pool *pool);
 bool state_rebuild_may_rejoin(const struct st_pool *pool);
 /* Tell whether an extension that has run out of space can go on in smaller batches. */
 bool state_extension_may_split(const struct st_pool *pool);
+/* A renewal to these seats lets failed targets go first, unless the pool moves in batches already
+ * and the seats give their shards to other ranks. Those may have the only room for them. */
+bool state_renewal_waits(const struct st_pool *pool, struct map_seats next);
+/* Return how many buckets an extension or renewal is moving, or 0 if the move cannot be divided. A
+ * drain cannot, because it comes with the last batch. */
+uint32_t state_extension_batch_nr(const struct st_pool *pool);
 /* Tell whether the round of copying that is about to begin can be limited to one batch. */
 bool state_rebuild_may_batch(const struct st_pool *pool);
 /* Limit the goal to the batch of groups whose map_batch_key() is below `end`. */

@@ -30,6 +30,7 @@ struct holder {
 	uint32_t target_nr;
 	bool removed;
 	bool left;     /* it gets no shards, and is not expected back */
+	bool failed;   /* it is expected back, but all its shards are being rebuilt */
 	bool entering; /* it has had no shards yet */
 	bool waits;    /* some target stays NEW, so it cannot fill a seat */
 };
@@ -83,10 +84,13 @@ holder_of(const struct state *st, const struct st_pool *pool, uint32_t rank)
 			   .target_nr = (uint32_t)(span.end - span.first),
 			   .removed = state_rank_is_removed(st, rank),
 			   .left = true,
+			   .failed = true,
 			   .entering = true};
 
 	for (const struct st_target *t = span.first; t < span.end; t++) {
 		h.left &= h.removed || (t->goal == TGT_ROLE_OUT && st_target_wanted_out(t));
+		h.failed &=
+		    t->role == TGT_ROLE_IN && t->leave == TGT_ROLE_OUT && !st_target_wanted_out(t);
 		h.entering &= t->role == TGT_ROLE_NEW;
 		h.waits |= t->goal == TGT_ROLE_NEW;
 	}
@@ -176,6 +180,20 @@ extension_undo(struct seating *s, bool by_racks)
 	return all;
 }
 
+/* Give the seats of failed ranks to entering ones, so that the old ranks need no room. */
+static void
+failed_replace(struct seating *s, bool by_racks)
+{
+	for (struct holder *h = s->v; h < s->end; h++)
+		h->left |= h->failed;
+	for (struct holder *h = s->v; h < s->end; h++)
+		if (h->entering && !h->left && h->seat.in_ver == h->first->in_ver &&
+		    seat_inherit(s, h, by_racks))
+			s->moved_nr += h->target_nr;
+	for (struct holder *h = s->v; h < s->end; h++)
+		h->left &= !h->failed || h->seat.in_ver == 0;
+}
+
 /* Tell whether a rack has lost most of its seats, so that placement cannot keep its limit of
  * members for each rack. Drained ranks count only with counts_drained, because they may return. */
 static bool
@@ -253,6 +271,8 @@ seats_choose(const struct state *st, const struct st_pool *pool, bool requested,
 	}
 	while (empty_nr > 0 && extension_undo(&s, by_racks))
 		continue;
+	if (pool->move.stride != 0) /* an extension has run out of room */
+		failed_replace(&s, by_racks);
 	if (needs_new_layout(&s, by_racks, requested))
 		new_layout_choose(&s);
 	if (s.moved_nr > 0) {
@@ -280,7 +300,10 @@ state_seats_plan(const struct state *st, struct st_pool *pool, bool may)
 
 	if (may && (pool->features & FEAT_LEVEL_8) != 0) {
 		next = seats_choose(st, pool, pool->move.renewal_requested, &pct);
-		pool->move.renewal_requested &= next.nr > 0;
+		if (state_renewal_waits(pool, next))
+			next.nr = 0;
+		else
+			pool->move.renewal_requested &= next.nr > 0;
 	}
 	changed =
 	    next.nr != pool->next_seats.nr ||

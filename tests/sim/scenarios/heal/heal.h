@@ -132,6 +132,7 @@ void scene_no_room(uint64_t seed);
 void scene_rack_off(uint64_t seed);
 void scene_drain_warns(uint64_t seed);
 void scene_drain_overflows(uint64_t seed);
+void scene_extension_helps(uint64_t seed);
 void scene_left_empty(uint64_t seed);
 void scene_resync_overflows(uint64_t seed);
 void scene_resync_full(uint64_t seed);

@@ -17,7 +17,8 @@ enum { BLOB_BYTES = 128 << 10, REFUSED_NR = 40 };
 enum blob_op { BLOB_PUT, BLOB_GET, BLOB_PUNCH };
 
 static int
-blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
+blob_of_class(struct site *s, daos_oclass_id_t class, uint64_t object, uint64_t dkey,
+	      enum blob_op op)
 {
 	static uint64_t data[BLOB_BYTES / sizeof(uint64_t)];
 	daos_obj_id_t oid = {.lo = 1000 + object};
@@ -26,8 +27,7 @@ blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
 	int rc;
 
 	sc_use(&s->sc, 0);
-	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED,
-				    s->rd_fac == 1 ? OC_RP_2G1 : OC_RP_3G1, 0, 0));
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, class, 0, 0));
 	SC_RC(daos_obj_open(s->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
 	sc_value_init(&v, data, sizeof(data));
 	d_iov_set(&v.dkey, &dkey, sizeof(dkey));
@@ -42,6 +42,12 @@ blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
 		rc = -DER_NONEXIST;
 	SC_RC(daos_obj_close(oh, NULL));
 	return rc;
+}
+
+static int
+blob(struct site *s, uint64_t object, uint64_t dkey, enum blob_op op)
+{
+	return blob_of_class(s, s->rd_fac == 1 ? OC_RP_2G1 : OC_RP_3G1, object, dkey, op);
 }
 
 static struct pool_shard *
@@ -404,6 +410,7 @@ scene_drain_overflows(uint64_t seed)
 		SC_CHECK(ms < 120000);
 		for (uint32_t n = 0; n < 9; n++)
 			SC_CHECK(space_of(s, n).nvme_free >= BLOB_BYTES * 2ull);
+		SC_CHECK(kind != PLAIN || fullest_pct(s) <= 93); /* half of what was free */
 		site_pass_ms(s, 20);
 		if (ms % 500 == 0)
 			site_stir(s);
@@ -419,6 +426,53 @@ scene_drain_overflows(uint64_t seed)
 		SC_RC(blob(s, i, 0, BLOB_GET));
 	site_check(s, 0);
 	site_destroy(s);
+}
+
+static bool
+is_half_moved(void *arg)
+{
+	return pool_map_move(shard_of(arg, 0)->map)->rest != 0;
+}
+
+static void
+wide_blob_put(struct site *s, uint64_t object)
+{
+	for (uint64_t dkey = 0; dkey < 2; dkey++)
+		SC_RC(blob_of_class(s, OC_RP_2GX, object, dkey, BLOB_PUT));
+}
+
+/* A rebuild waits for room, and the pool is extended. Writers keep their space throughout, and the
+ * pool's query reports no failure. The failed server may return after its seat was given away. */
+void
+scene_extension_helps(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 6,
+			       .spare_nr = 1,
+			       .target_nr = 1,
+			       .rebuild_delay_s = 3,
+			       .reserve = true};
+	struct site *s = site_create_sized(conf, 1, 32 << 20);
+	uint32_t nr = 0, most_pct;
+
+	while (fullest_pct(s) < 82)
+		if (seed % 2 == 0)
+			SC_RC(blob(s, nr++, 0, BLOB_PUT));
+		else
+			wide_blob_put(s, nr++);
+	sc_crash(&s->sc, 4);
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 60 * SC_SEC));
+	most_pct = (fullest_pct(s) + 100) / 2 + 1;
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1 << 5, false, 10 * SC_SEC));
+	for (uint32_t ms = 0; !sc_wait_rebuilt(&s->sc, "tank", SC_MS); ms += 100) {
+		SC_CHECK(ms < 60000 && !is_short_of_room(s));
+		SC_CHECK(fullest_pct(s) <= most_pct);
+		if (seed / 2 % 2 == 1 && s->sc.nodes[4].engine == NULL && is_half_moved(s))
+			sc_start(&s->sc, 4);
+	}
+	for (uint32_t i = 0; seed % 2 == 0 && i < nr; i++)
+		SC_RC(blob(s, i, 0, BLOB_GET));
+	site_finish(s);
 }
 
 static void
@@ -542,12 +596,6 @@ scene_space_rb(uint64_t seed)
 	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 30 * SC_SEC));
 	site_check(s, 0);
 	site_destroy(s);
-}
-
-static bool
-is_half_moved(void *arg)
-{
-	return pool_map_move(shard_of(arg, 0)->map)->rest != 0;
 }
 
 /* A full pool is extended in parts. Between two of them a server may restart or lose its disk. */

@@ -315,6 +315,7 @@ main(int argc, char **argv)
 	    {"rack-off", scene_rack_off},
 	    {"drain-warns", scene_drain_warns},
 	    {"drain-overflows", scene_drain_overflows},
+	    {"extension-helps", scene_extension_helps},
 	    {"left-empty", scene_left_empty},
 	    {"resync-overflows", scene_resync_overflows},
 	    {"resync-full", scene_resync_full},
