@@ -13,6 +13,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "salvage.h"
+#include "stores.h"
 
 enum { FULL_PERCENT = 85, WAIT_S = 300, KILLS_MAX = 3 };
 
@@ -44,7 +45,7 @@ unmount(struct site *s)
 }
 
 static struct site *
-site_open(uint64_t seed)
+site_open_with(uint64_t seed, uint32_t csum)
 {
 	const uint32_t rd_fac = seed % 2;
 	const struct sc_conf conf = {.seed = seed,
@@ -54,9 +55,11 @@ site_open(uint64_t seed)
 				     .node_lease_s = 300};
 	struct daos_prop_entry props[] = {
 	    {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac},
-	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = 32 << 10}};
+	    {.dpe_type = DAOS_PROP_CO_EC_CELL_SZ, .dpe_val = 32 << 10},
+	    {.dpe_type = DAOS_PROP_CO_CSUM, .dpe_val = csum}};
 	dfs_attr_t attr = {.da_chunk_size = 64 << 10,
-			   .da_props = &(daos_prop_t){.dpp_nr = 2, .dpp_entries = props}};
+			   .da_props = &(daos_prop_t){.dpp_nr = 2 + (csum != DAOS_PROP_CO_CSUM_OFF),
+						      .dpp_entries = props}};
 	struct site *s = calloc(1, sizeof(*s));
 
 	SC_CHECK(s != NULL);
@@ -70,6 +73,12 @@ site_open(uint64_t seed)
 		attr.da_dir_oclass_id = rd_fac == 0 ? OC_S2 : OC_RP_2G2;
 	OK(dfs_cont_create_with_label(s->process.poh, "c", &attr, NULL, NULL, NULL));
 	return s;
+}
+
+static struct site *
+site_open(uint64_t seed)
+{
+	return site_open_with(seed, DAOS_PROP_CO_CSUM_OFF);
 }
 
 static void
@@ -446,6 +455,50 @@ former_names(uint64_t seed)
 	site_close(s);
 }
 
+static uint64_t
+roll_any(void *sim)
+{
+	return sim_rand_below(sim, UINT64_MAX);
+}
+
+/* A file's entry is from the time when it was small, and the array that it has had since is
+ * corrupt. The checker gives the entry that array, and must then be able to unlink it. */
+static void
+grown_file(uint64_t seed)
+{
+	static uint8_t data[128 << 10];
+	struct site *s = site_open_with(2 * seed, DAOS_PROP_CO_CSUM_CRC32);
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){data, sizeof(data), sizeof(data)}};
+	char pool[37], name[STORES_NAME];
+	struct dfs_entry small, grown;
+	dfs_obj_t *file;
+
+	storage_replace(s, 1);
+	loss_accept(s);
+	repair(s, false);
+	OK(mount_try(s));
+	file = node_create(s, s->dfs->root, "file", S_IFREG, &small);
+	OK(dfs_write(s->dfs, file, &sgl, 0, NULL));
+	OK(dfs_release(file));
+	OK(entry_read(slot_in(s->dfs->root->inode, "file"), DAOS_TX_NONE, NULL, &grown));
+	OK(entry_remove(slot_in(s->dfs->root->inode, "file"), DAOS_TX_NONE, &grown));
+	OK(entry_insert(slot_in(s->dfs->root->inode, "file"), DAOS_TX_NONE, &small, NULL));
+	unmount(s);
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	stores_pool(&s->sc, 0, pool);
+	for (uint32_t i = 0; i < s->sc.conf.engine_nr * s->sc.conf.target_nr; i++) {
+		struct mem_disk *disk = s->sc.nodes[i / s->sc.conf.target_nr].disk;
+
+		stores_data_name(pool, i % s->sc.conf.target_nr, name);
+		mem_disk_rest(disk);
+		(void)mem_disk_rot(disk, name, MEM_ROT_BIT, 1, roll_any, s->sc.sim);
+	}
+	OK(check(s, DFS_CHECK_RELINK | DFS_CHECK_UNLINK | DFS_CHECK_READ, NULL));
+	SC_CHECK(strstr(report, "older than its data: /file") != NULL);
+	SC_CHECK(strstr(report, "unlinking damaged file: /file") != NULL);
+	site_close(s);
+}
+
 #define KEY(text) (&(daos_key_t){text, strlen(text), strlen(text)})
 
 static bool
@@ -574,7 +627,8 @@ main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
 	    {"loss", loss},       {"former_names", former_names}, {"programs", programs},
-	    {"remains", remains}, {"rank_down", rank_down},       {NULL, NULL}};
+	    {"remains", remains}, {"rank_down", rank_down},       {"grown_file", grown_file},
+	    {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
