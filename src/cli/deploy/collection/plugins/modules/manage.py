@@ -209,8 +209,8 @@ def container(pool: str, label: str, file_class: str) -> Json:
 
 if __name__ == "__main__":
     STEPS: Json = {"health": health, "restart": restart, "drives": drives.confirm, "format": format_servers, "pool": pool,
-                   "container": container, "foresee": foresee, "remove": remove, "destroy": destroy, "evict": evict, "unlabel": drives.unlabel,
+                   "container": container, "foresee": foresee, "remove": remove, "destroy": destroy, "evict": evict,
                    "recover": recover, "convert": convert, "directories": keys.open_directories, "firewall": firewall.open_ports,
-                   "former_admin": keys.delete_admin, "revoke": revoke}
+                   "unlabel": drives.unlabel, "former_admin": keys.delete_admin, "revoke": revoke}
     serve(UnloggedModule({"step": {"choices": list(STEPS)}, "settings": {"type": "dict", "default": {}}}),
           lambda step, settings: STEPS[step](**settings))
