@@ -183,11 +183,45 @@ put_punch(struct commit *cm, const struct tx_change *c)
 	return rc;
 }
 
+enum { ENTERING_MAX = 64 };
+
+struct entering {
+	struct op *op;
+	const struct tx_change *v[ENTERING_MAX];
+};
+
+static int co_fn
+array_enter(void *arg, uint32_t i)
+{
+	const struct entering *e = arg;
+
+	return obj_groups_enter(e->op, e->v[i]->obj, &e->v[i]->dkey, &(uint64_t){0});
+}
+
+/* Get the proofs of several arrays in one round trip. put_update() would take one for each. */
+static int co_fn
+arrays_enter(const struct commit *cm)
+{
+	struct entering e = {.op = cm->rpc.op};
+	const struct list *l;
+	uint32_t nr = 0;
+
+	list_for_each (l, &cm->rw->changes) {
+		const struct tx_change *c = list_entry(l, const struct tx_change, link);
+
+		if (nr < ENTERING_MAX && obj_has_summary(c->obj) && stores(c) &&
+		    obj_group_of(c->obj, &c->dkey) != obj_group_at(c->obj, 0) &&
+		    (nr == 0 || e.v[nr - 1]->obj != c->obj))
+			e.v[nr++] = c;
+	}
+	return nr > 1 ? op_for_each(nr, nr, array_enter, &e) : 0;
+}
+
 static int co_fn
 list_make(struct commit *cm)
 {
 	struct list *l;
-	int rc = 0;
+	int rc = arrays_enter(cm);
 
 	codec_wr_init(&cm->list, TX_BYTES_MAX);
 	cm->op_nr = 0;
