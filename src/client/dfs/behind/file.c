@@ -15,8 +15,6 @@ enum {
 	CHUNKS_MAX = 1024, /* of one delayed write */
 	SHARED_NR = 8,     /* writes of one file, after which it has the mount to itself again */
 	LARGE_BYTES = 512 << 10,
-	CROWD_BYTES = 1 << 20, /* of one write to each open file; the log is faster below that */
-	FIRST_CROWD_BYTES = 6 << 20, /* a file's first direct write takes several round trips */
 };
 
 /* A read-only mount may have stopped waiting for the file meanwhile, without a fence. */
@@ -101,6 +99,8 @@ entry_room_take(struct delay *dl, size_t body_len, struct room **room)
 
 	if (place_last(dfs, dl->inode, &p) != 0)
 		return false;
+	if (dl->inode->delay == NULL) /* it begins */
+		dl->hidden_seq = delegs_seq(dfs, p.slot.oid);
 	has = room_take_slot(dl->behind, dl->session, slot_object(p.slot), p.slot.key, body_len,
 			     false, room);
 	place_put(dfs, &p);
@@ -220,7 +220,7 @@ room_find(struct delay *dl, size_t size, off_t off, struct credit *c)
 			return has ? 0 : LIMITED;
 		rc = drain(dl, false);
 		delays_unlock(dl->shard);
-		rc = rc != 0 ? rc : behind_settle(b->dfs);
+		rc = rc != 0 ? rc : behind_settle(b->dfs, false);
 		delays_lock(dl->shard);
 	}
 	return rc != 0 ? rc : NEEDS_ROOM;
@@ -270,22 +270,21 @@ rest_write(dfs_obj_t *obj, const char *data, size_t size, off_t off)
 }
 
 /*
- * Count a write on a mount with the log, and return whether it is faster as a direct one. The log
- * stores one batch at a time, whereas direct writes that overlap need no order among themselves.
+ * Count a write on a mount with the log, and return whether it is faster as a direct one. A round
+ * trip stores one batch of the log, or one direct write for each file.
  */
 static bool
 write_count(const struct delay *dl, size_t size)
 {
 	struct behind *b = dl->behind;
 	const struct dfs_inode *last = atomic_exchange(&b->writer, dl->inode);
-	const size_t most = dl->written_bytes < 2 * size ? FIRST_CROWD_BYTES : CROWD_BYTES;
 
 	if (last != NULL && last != dl->inode)
 		b->shared_nr = SHARED_NR;
 	else if (b->shared_nr > 0)
 		b->shared_nr--;
 	return b->shared_nr > 0 && !dl->is_read && size > DFS_SMALL_MAX &&
-	       (size >= LARGE_BYTES || b->delay_nr * size >= most);
+	       (size >= LARGE_BYTES || b->delay_nr * size >= LOG_BATCH_BYTES);
 }
 
 bool

@@ -81,7 +81,7 @@ behind_end(dfs_t *dfs)
 int
 dfs_obj_settle(dfs_obj_t *obj)
 {
-	return behind_settle(obj->dfs);
+	return behind_settle(obj->dfs, false);
 }
 
 int

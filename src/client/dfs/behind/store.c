@@ -21,9 +21,9 @@ struct storing {
 	const struct extents *writes; /* the same, if they are a buffer's */
 	const struct stat *st;
 	int flags;
-	bool ends;
-	bool in_array; /* the data is written, and ... */
-	bool logged;   /* ... it is in the log, so its epoch is not known */
+	bool ends, only_ends; /* the second: no attribute was set since the last buffer */
+	bool in_array;        /* the data is written, and ... */
+	bool logged;          /* ... it is in the log, so its epoch is not known */
 	uint64_t epoch;
 };
 
@@ -34,6 +34,7 @@ store_fn(struct edit *ed, void *arg)
 	struct timespec ctime = ed->e.ctime;
 	int rc = s->in_array ? 0 : small_put(ed, &s->iod, s->sgl);
 
+	ed->more.only_ends = s->only_ends && (s->in_array || s->iod.arr_nr == 0);
 	if (s->ends && (ed->e.flags & E_DELAYED) != 0) {
 		ed->e.flags &= ~E_DELAYED;
 		ed->e.delayer = 0;
@@ -218,7 +219,8 @@ buffer_store(const struct buffer *buf)
 			    .writes = &buf->writes,
 			    .st = &buf->st,
 			    .flags = buf->flags,
-			    .ends = buf->ends};
+			    .ends = buf->ends,
+			    .only_ends = buf->ends && !buf->sets};
 
 	INVARIANT(job_session() == dl->session || !token_is_session(dl->session));
 	d_iov_set(&iov, buf->writes.data, buf->writes.bytes);

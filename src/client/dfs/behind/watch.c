@@ -116,7 +116,7 @@ is_wanted(struct delay *dl)
 	bool others = false;
 
 	if (dfs->delegs != NULL)
-		return !home_keep(dl);
+		return dl->hidden_seq <= dfs->delegs->stored_seq && !home_keep(dl);
 	return file_others_ask(dfs, dl->obj->inode, &others) != 0 || others;
 }
 
@@ -180,7 +180,8 @@ watch_job(void *arg)
 		tick_ms =
 		    mono_ns() > dl->changed_ns + IDLE_MS * MS_NS && !dl->ending && !dl->recalled
 			? IDLE_MS
-			: TICK_MS;
+		    : b->ordered && dl->home == NULL ? CLAIM_MS
+						     : TICK_MS;
 	}
 	job_end(dl);
 }

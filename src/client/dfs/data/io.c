@@ -116,7 +116,8 @@ array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *re
 	if (rc == 0 && write)
 		rc = file_unsettle(dfs, inode);
 	if (rc == 0)
-		rc = write ? behind_settle(dfs) : delegs_settle_data(dfs, inode);
+		rc = write ? behind_settle(dfs, inode->delay != NULL)
+			   : delegs_settle_data(dfs, inode);
 	if (rc == 0)
 		rc = file_array(dfs, inode, ret_oh);
 	return rc;

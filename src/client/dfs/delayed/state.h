@@ -63,6 +63,7 @@ struct delay {
 	bool counted;       /* by the host */
 	uint32_t job_nr;
 	struct cached *home; /* whose delegation others recall, or NULL; changed by its users */
+	uint64_t hidden_seq; /* no other client meets the file before the log has stored this */
 	bool recalled;       /* a job is to end it */
 	bool failed, ending, ended;
 	uint64_t ending_ns;
@@ -86,6 +87,7 @@ struct buffer_ops {
 	void (*recalled)(struct delay *dl);
 };
 
+enum { LOG_BATCH_BYTES = 3 << 20 }; /* so that a batch fits the credit of net/rpc/rpc_credit.h */
 enum { VERDICT_NR = 64, DELAY_SHARD_NR = 256 };
 
 struct delay_shard {

@@ -31,6 +31,8 @@ void delegs_end(dfs_t *dfs);
 int delegs_settle_all(dfs_t *dfs);
 /* Store the delayed changes of this object, if it has any. */
 int delegs_settle(dfs_t *dfs, daos_obj_id_t oid);
+/* Return the number of its last delayed change, or 0. */
+uint64_t delegs_seq(dfs_t *dfs, daos_obj_id_t oid);
 bool delegs_is_delayed(dfs_t *dfs, daos_obj_id_t oid);
 /* The same for the data of a file's array. */
 int delegs_settle_data(dfs_t *dfs, const struct dfs_inode *inode);
@@ -144,8 +146,9 @@ bool log_adopt_session(dfs_t *dfs, uint64_t session);
 int log_add_data(dfs_t *dfs, const struct array_data *data);
 /* Keep the room until the log has stored what it has now. */
 void log_keep_room(dfs_t *dfs, struct room **room);
-/* Store the delayed changes that must be durable before a direct change. */
-int behind_settle(dfs_t *dfs);
+/* Store the delayed changes that must be durable before a direct change. With only_calls, the
+ * ends of delays and the times of directories may stay behind. */
+int behind_settle(dfs_t *dfs, bool only_calls);
 /* Begin to store the changes up to seq, without waiting. */
 void log_hurry(dfs_t *dfs, uint64_t seq);
 /* Wait for the log, but only if it has changes and its session has ended. */

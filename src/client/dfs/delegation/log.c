@@ -11,9 +11,8 @@
 
 enum {
 	BATCH_NR = 1024,
-	BATCH_BYTES = 3 << 20, /* so that a batch fits the credit of net/rpc/rpc_credit.h */
 	LOG_NR = 4 * BATCH_NR, /* beyond these, callers wait */
-	LOG_BYTES = 2 * BATCH_BYTES,
+	LOG_BYTES = 2 * LOG_BATCH_BYTES,
 	ACL_INDEX_BYTES = 512, /* for its key and its trees on a target */
 	CLAIMS_MS = 60000,
 	AGAIN_MS = 1000,
@@ -32,6 +31,7 @@ change_alloc(enum change_kind kind, daos_obj_id_t oid, const char *name, struct 
 		return NULL;
 	*c = (struct change){.kind = kind,
 			     .caller = dc_caller(),
+			     .is_silent = kind == CHANGE_STAMP,
 			     .oid = oid,
 			     .inode = inode != NULL ? inode_ref(inode) : NULL};
 	memcpy(c->name, name, strlen(name) + 1);
@@ -69,6 +69,7 @@ change_new(struct slot s, enum change_kind kind, const struct dfs_entry *e,
 		return c;
 	c->e = *e;
 	c->born = more != NULL && more->born;
+	c->is_silent = more != NULL && more->only_ends;
 	if (more != NULL && more->body != NULL && more->from != more->to && e->body_len > 0)
 		whole = (c->body = blob_new(more->body, e->body_len)) != NULL;
 	c->cut_len = more != NULL && more->cut && e->body_len == 0 ? more->to : 0;
@@ -246,6 +247,8 @@ log_link(struct delegs *r, struct change *first)
 	if (r->first == NULL)
 		behind_count(r->dfs->behind, 1);
 	seq = ++r->seq;
+	if (!first->is_silent || first != last)
+		r->call_seq = seq;
 	*r->last = first;
 	r->last = &last->next;
 	pthread_mutex_unlock(&r->log_lock);
@@ -359,7 +362,7 @@ bool
 log_is_due(const struct delegs *r)
 {
 	return r->change_nr > 0 && (r->wanted_seq > r->stored_seq || r->change_nr >= BATCH_NR ||
-				    r->change_bytes >= BATCH_BYTES);
+				    r->change_bytes >= LOG_BATCH_BYTES);
 }
 
 void
@@ -414,12 +417,15 @@ log_settle(struct delegs *r, uint64_t seq)
 	return rc == 0 && loss_nr != r->loss_nr ? r->loss_err : rc;
 }
 
-static uint64_t
-seq_of(struct delegs *r, daos_obj_id_t oid)
+uint64_t
+delegs_seq(dfs_t *dfs, daos_obj_id_t oid)
 {
+	struct delegs *r = dfs->delegs;
 	const struct cached *c;
 	uint64_t seq;
 
+	if (!delegs_delays(dfs))
+		return 0;
 	object_lock(r, oid);
 	c = cached_find(r, oid, false);
 	seq = c != NULL ? c->seq : 0;
@@ -436,17 +442,15 @@ delegs_settle_all(dfs_t *dfs)
 }
 
 int
-behind_settle(dfs_t *dfs)
+behind_settle(dfs_t *dfs, bool only_calls)
 {
-	struct behind *b = dfs->behind;
+	struct delegs *r = dfs->delegs;
 	int rc;
 
 	if (!behind_is_ahead(dfs))
 		return 0;
 	rc = behind_pass(dfs);
-	if (rc == 0 && delegs_delays(dfs))
-		rc = log_settle(dfs->delegs, dfs->delegs->seq);
-	return rc != 0 ? rc : call_refusal(b);
+	return rc ?: log_settle(r, only_calls ? r->call_seq : r->seq) ?: call_refusal(dfs->behind);
 }
 
 void
@@ -461,13 +465,13 @@ log_check(dfs_t *dfs)
 int
 delegs_settle(dfs_t *dfs, daos_obj_id_t oid)
 {
-	return delegs_delays(dfs) ? log_settle(dfs->delegs, seq_of(dfs->delegs, oid)) : 0;
+	return delegs_delays(dfs) ? log_settle(dfs->delegs, delegs_seq(dfs, oid)) : 0;
 }
 
 bool
 delegs_is_delayed(dfs_t *dfs, daos_obj_id_t oid)
 {
-	return delegs_delays(dfs) && seq_of(dfs->delegs, oid) > dfs->delegs->stored_seq;
+	return delegs_delays(dfs) && delegs_seq(dfs, oid) > dfs->delegs->stored_seq;
 }
 
 int
@@ -493,7 +497,7 @@ batch_choose(struct delegs *r, const struct change *tail, uint32_t *ret_nr)
 	size_t bytes = last->bytes;
 
 	for (*ret_nr = 1; last != tail; ++*ret_nr) {
-		if (last->next->seq != last->seq && (*ret_nr >= most || bytes >= BATCH_BYTES))
+		if (last->next->seq != last->seq && (*ret_nr >= most || bytes >= LOG_BATCH_BYTES))
 			break;
 		last = last->next;
 		bytes += last->bytes;

@@ -152,6 +152,7 @@ struct change {
 	const struct obj_caller *caller; /* may be NULL */
 	uint8_t kind;
 	bool born;       /* a new file or directory */
+	bool is_silent;  /* the end of a delay, or the time of a directory */
 	bool of_file;    /* the slot has no directory, before or afterwards */
 	bool inserts;    /* the slot was empty */
 	bool of_widened; /* it was delayed in a widened directory */
@@ -257,7 +258,7 @@ struct delegs {
 	struct change *first, **last;
 	_Atomic uint32_t change_nr;
 	_Atomic size_t change_bytes;
-	_Atomic uint64_t seq;
+	_Atomic uint64_t seq, call_seq; /* of the last change, and the last that is not silent */
 	uint64_t closed_seq; /* others may see the changes up to this one at any moment */
 	_Atomic uint64_t wanted_seq;
 	_Atomic uint64_t stored_seq; /* or lost */

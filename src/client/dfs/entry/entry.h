@@ -36,7 +36,8 @@ struct entry_more {
 	bool fresh;              /* inode_read(): no generation may answer */
 	uint32_t value_nr;
 	struct value values[2];
-	bool born; /* an insert: nobody knows the id yet */
+	bool born;      /* an insert: nobody knows the id yet */
+	bool only_ends; /* a delay; no program sees a difference */
 	/* To write with the inode, if both can be delayed. Otherwise the call fails with ENOTSUP.
 	 */
 	const struct array_data *data;
