@@ -101,7 +101,7 @@ checkpoint_is_saved_again() {
 	done
 }
 
-# Through the log, one after the other, these writes take over 75 and over 290.
+# A default mount takes about 26 and 60.
 writers_do_not_take_turns() {
 	cat >writers.py <<-'END'
 		import mmap, os, sys, threading
@@ -119,8 +119,8 @@ writers_do_not_take_turns() {
 		os.fsync(os.open(top, os.O_RDONLY))
 	END
 	far_mount --write-behind=all
-	trips_at_most 45 python3 writers.py far/writersNR 1048576
-	trips_at_most 100 python3 writers.py far/writers-smallNR 131072
+	trips_at_most 24 python3 writers.py far/writersNR 1048576
+	trips_at_most 75 python3 writers.py far/writers-smallNR 131072
 	cmp <(head -c 4M /dev/zero | tr '\0' '\7') "$mnt/writers1/7"
 	cmp "$mnt/writers1/7" "$mnt/writers-small1/7"
 	rm -r "$mnt"/writers*
