@@ -95,6 +95,8 @@ enum agent_method {
 enum {
 	SHARE_OPEN_MS = 3000,  /* the others wait so long for the first process */
 	SHARE_LIFE_MS = 60000, /* of an offer, whose pool map grows old */
+	SHARE_HEAD_BYTES =
+	    32, /* an offer has both handles' uuids, and then the exported pool handle */
 	SHARE_OFFER_MAX = 124 << 10,
 };
 

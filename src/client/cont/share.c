@@ -23,10 +23,6 @@
 
 enum { FIND_NR = 64, PAUSE_MAX_MS = 100 };
 
-/* An offer is the pool handle's uuid, that of the container handle, and the exported pool handle.
- */
-enum { OFFER_HEAD_BYTES = 2 * sizeof(uuid_t) };
-
 static int
 ask(struct client *client, uint32_t method, const uuid_t key, const uuid_t handle,
     ProtobufCBinaryData *offer)
@@ -71,9 +67,9 @@ key_make(struct client *client, const struct dc_connection *c, uuid_t ret_key)
 static bool
 join(struct client *client, struct dc_connection *c, const ProtobufCBinaryData *offer)
 {
-	const size_t len = offer->len - OFFER_HEAD_BYTES;
+	const size_t len = offer->len - SHARE_HEAD_BYTES;
 
-	if (daos_pool_global2local((d_iov_t){offer->data + OFFER_HEAD_BYTES, len, len}, &c->poh) !=
+	if (daos_pool_global2local((d_iov_t){offer->data + SHARE_HEAD_BYTES, len, len}, &c->poh) !=
 	    0)
 		return false;
 	if (cont_join(c, offer->data + sizeof(uuid_t)) == 0) {
@@ -97,14 +93,14 @@ offer_make(struct client *client, const struct dc_connection *c, const uuid_t ke
 	CONT_PIN(cont, client, is_open ? c->coh : DAOS_HDL_INVAL);
 	uint8_t *buf = mem_calloc(1, SHARE_OFFER_MAX);
 	ProtobufCBinaryData offer = {.data = buf};
-	d_iov_t glob = {buf + OFFER_HEAD_BYTES, SHARE_OFFER_MAX - OFFER_HEAD_BYTES};
+	d_iov_t glob = {buf + SHARE_HEAD_BYTES, SHARE_OFFER_MAX - SHARE_HEAD_BYTES};
 
 	if (buf != NULL && cont != NULL && (pool_features(cont->pool) & FEAT_LEVEL_8) != 0 &&
 	    cont->hold.doubts != NULL && cont->pool->hold.doubts != NULL &&
 	    daos_pool_local2global(c->poh, &glob) == 0) {
 		uuid_copy(buf, cont->pool->handle);
 		uuid_copy(buf + sizeof(uuid_t), cont->handle);
-		offer.len = OFFER_HEAD_BYTES + glob.iov_len;
+		offer.len = SHARE_HEAD_BYTES + glob.iov_len;
 		cont->shared = cont->from_global = cont->pool->from_global = true;
 	}
 	if (buf != NULL)
@@ -138,7 +134,7 @@ dc_connect_shared(struct dc_connection *c, int (*open)(struct dc_connection *c, 
 		found = ask(client, AGENT_SHARE_FIND, key, refused, &offer);
 		if (found == -DER_AGAIN)
 			(void)op_call(client, pause_op, &pause_ms);
-		if (offer.len > OFFER_HEAD_BYTES) {
+		if (offer.len > SHARE_HEAD_BYTES) {
 			joined = join(client, c, &offer);
 			uuid_copy(refused, offer.data);
 		}

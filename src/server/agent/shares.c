@@ -50,6 +50,14 @@ share_of(struct share shares[SHARE_NR], const uuid_t key, uint64_t now_ms)
 	return found;
 }
 
+/* Both handles must be held, because an importer of the pool handle may outlive all users. */
+static bool
+handles_use(struct holds *holds, const ProtobufCBinaryData *offer, uint32_t method)
+{
+	return offer->len >= SHARE_HEAD_BYTES && holds_use(holds, offer->data, method) == 0 &&
+	       holds_use(holds, offer->data + sizeof(uuid_t), method) == 0;
+}
+
 int
 shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd, const Agent__Request *req,
 	     ProtobufCBinaryData *ret_offer)
@@ -72,7 +80,7 @@ shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd, const A
 	if (!offers && s->until_ms != 0 && s->offer.len == 0)
 		return s->opening ? -DER_AGAIN : -DER_NOTSUPPORTED;
 	if (!offers && s->until_ms != 0 && uuid_compare(s->handle, req->handle.data) != 0 &&
-	    holds_use(holds, s->handle, AGENT_SHARE_FIND) == 0) {
+	    handles_use(holds, &s->offer, AGENT_SHARE_FIND)) {
 		*ret_offer = s->offer;
 		return 0;
 	}
@@ -80,7 +88,7 @@ shares_serve(struct share shares[SHARE_NR], struct holds *holds, int fd, const A
 	*s = (struct share){.opening = !offers, .until_ms = now_ms + SHARE_OPEN_MS};
 	uuid_copy(s->key, key);
 	uuid_copy(s->handle, req->handle.data);
-	if (offers && req->offer.len > 0 && holds_use(holds, s->handle, AGENT_SHARE_OFFER) == 0 &&
+	if (offers && handles_use(holds, &req->offer, AGENT_SHARE_OFFER) &&
 	    (s->offer.data = mem_dup(req->offer.data, req->offer.len)) != NULL) {
 		s->offer.len = req->offer.len;
 		s->until_ms = now_ms + SHARE_LIFE_MS;

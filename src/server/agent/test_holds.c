@@ -21,7 +21,7 @@
 #include "server/agent/agent_internal.h"
 
 static char parent[] = "/dev/shm/test_holds.XXXXXX";
-static const uuid_t first = {1}, second = {2};
+static const uuid_t first = {1}, second = {2}, third = {3};
 
 /* As a client does it. */
 static uint8_t *
@@ -168,6 +168,7 @@ static int
 share_ask(struct holds *holds, gid_t gid, uint32_t method, const uuid_t handle)
 {
 	static const uuid_t key = {9};
+	uuid_t offered[] = {{1}, {3}}; /* the pool handle and the container handle */
 	Agent__Request req = AGENT__REQUEST__INIT;
 	ProtobufCBinaryData offer = {0};
 	int fds[2], rc;
@@ -177,9 +178,10 @@ share_ask(struct holds *holds, gid_t gid, uint32_t method, const uuid_t handle)
 	assert_int_equal(setegid(getgid()), 0);
 	req.method = method;
 	req.key = msg_uuid(method == AGENT_SHARE_LEAVE ? holds_node(holds) : key);
-	req.handle = req.offer = msg_uuid(handle);
+	req.handle = msg_uuid(handle);
+	req.offer = (ProtobufCBinaryData){sizeof(offered), offered[0]};
 	rc = shares_serve(shares, holds, fds[0], &req, &offer);
-	assert_int_equal(offer.len, rc == 0 && method == AGENT_SHARE_FIND ? sizeof(uuid_t) : 0);
+	assert_int_equal(offer.len, rc == 0 && method == AGENT_SHARE_FIND ? sizeof(offered) : 0);
 	close(fds[0]);
 	close(fds[1]);
 	return rc;
@@ -189,7 +191,7 @@ static void
 test_shared_connection(void **state)
 {
 	struct holds *holds = opened();
-	uint8_t *a = take(holds, first);
+	uint8_t *a = take(holds, first), *b = take(holds, third);
 	const gid_t gid = getgid();
 
 	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), -DER_NONEXIST);
@@ -203,6 +205,13 @@ test_shared_connection(void **state)
 	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_LEAVE, first), -DER_BUSY);
 	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_LEAVE, first), 0);
 	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_ENTER, first), -DER_NONEXIST);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), -DER_NONEXIST);
+
+	/* The offerer dies, and an importer keeps only its pool handle open. */
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_OFFER, first), 0);
+	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), 0);
+	munmap(b, 1);
+	expect(holds, "1");
 	assert_int_equal(share_ask(holds, gid, AGENT_SHARE_FIND, second), -DER_NONEXIST);
 	assert_int_equal(
 	    shares_serve(shares, holds, -1, &(Agent__Request)AGENT__REQUEST__INIT, NULL),
