@@ -295,6 +295,9 @@ struct node {
 			uint64_t file_cached_ns; /* the same for one that may be a file's */
 			uint64_t moving_ns;      /* until then it gets none, because of a rename */
 			bool renaming;           /* nor does it get any during one */
+			uint8_t made_nr; /* files that were made in a row, the last at made_ns */
+			uint64_t made_ns;
+			uint64_t batch_ns; /* when a name last got the time of a batch, or 0 */
 			struct dir_name *dir_name; /* may be NULL */
 		};
 	};

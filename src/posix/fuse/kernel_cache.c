@@ -8,6 +8,9 @@
  * therefore waits no longer than until the kernel would have dropped the name by itself. That time
  * counts from when the asking thread next runs, so the record of a name is kept much longer.
  *
+ * That is why a name is brief. Only those of a batch of new files last longer: the batch has
+ * recalled the directory from all other nodes, so no change in it waits for their names.
+ *
  * Each thread has a log of its answers, and holds that log's lock from the check of a delegation
  * until the answer is on record. libdfs stops trusting a delegation before its recall goes through
  * all logs, so the recall either finds an answer or has prevented it.
@@ -18,11 +21,19 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "proto/leases.h"
+
 enum {
 	KEEP_MS = 1000,
+	LATE_MS = KEEP_MS - NAME_MS, /* a thread is assumed to have applied a name by then */
+	BATCH_MS = 600,              /* for the names of a batch */
+	BATCH_NR = 16,               /* new files in a row, with no rename between them */
 	POLL_NS = 200000,
 	LOG_NR = DFUSE_THREADS_DEFAULT, /* further threads share them */
 };
+
+_Static_assert((BATCH_MS + TICKS_MS + 2 * DELEG_WAIT_MS) * MS_NS < LEASE_VALID_NS(DELEG_LEASE_MS),
+	       "a lease that is renewed in time covers any name that a rename brings along");
 
 /* One answer. */
 struct cache_entry {
@@ -33,6 +44,7 @@ struct cache_entry {
 	uint64_t until_ns;
 	uint64_t sent_ns; /* 0: not yet */
 	pid_t tid;        /* the thread that gets it */
+	uint32_t most_ms; /* for which the kernel keeps it from then on */
 	fuse_ino_t id;    /* the node, or with a name its directory */
 	struct il_file *file;
 	char name[];
@@ -46,6 +58,8 @@ struct answer_log {
 
 struct kernel_cache {
 	struct answer_log *_Atomic logs[LOG_NR]; /* NULL until its thread needs it */
+	_Atomic uint32_t batch_recall_nr;       /* recalls that are dropping the names of batches */
+	_Atomic pid_t changers[THREAD_SLOT_NR]; /* threads that have changed names meanwhile */
 };
 
 /* Lock the log of this thread. NULL: there is no memory for one. */
@@ -93,13 +107,19 @@ count_locked(struct answer_log *log, const struct cache_entry *k, int delta)
 		log->entry_nr[slot_of(k->by[i])] += delta;
 }
 
+static uint64_t
+record_end_ns(const struct cache_entry *k)
+{
+	return k->sent_ns + (k->most_ms + (k->name[0] != '\0' ? LATE_MS : 0) + TICKS_MS) * MS_NS;
+}
+
 static void
 expired_free_locked(struct answer_log *log, uint64_t now_ns)
 {
 	struct cache_entry *k;
 
 	while ((k = list_first(&log->entries, struct cache_entry, link)) != NULL &&
-	       k->sent_ns != 0 && k->sent_ns + (KEEP_MS + TICKS_MS) * MS_NS < now_ns) {
+	       k->sent_ns != 0 && record_end_ns(k) < now_ns) {
 		count_locked(log, k, -1);
 		list_del(&k->link);
 		free(k);
@@ -122,6 +142,7 @@ entry_add_locked(struct answer_log *log, const struct node *n, const char *name,
 	*k = (struct cache_entry){.vol = n->vol,
 				  .until_ns = MIN(end_ns, now_ns + most_ms * MS_NS),
 				  .sent_ns = now_ns,
+				  .most_ms = most_ms,
 				  .id = node_id(n)};
 	for (uint32_t i = 0; i < t->nr; i++)
 		k->by[i] = by_of(t->by[i]);
@@ -148,12 +169,30 @@ entry_answer_locked(struct cache_entry *k)
 
 static struct cache_entry *
 name_add_locked(struct answer_log *log, struct node *dir, const char *name,
-		const struct dfs_trust *t)
+		const struct dfs_trust *t, uint32_t most_ms)
 {
 	dir->name_cached_ns = dfuse_now_ns();
 	if (!deleg_is_part(t->by[0]))
 		dir->file_cached_ns = dir->name_cached_ns;
-	return entry_add_locked(log, dir, name, t, NAME_MS);
+	return entry_add_locked(log, dir, name, t, most_ms);
+}
+
+/* Count a new file. Return for how long the name in the running request's answer may be kept. */
+static uint32_t
+name_ms_locked(struct node *dir)
+{
+	uint64_t now_ns;
+
+	if (request_opcode() != FUSE_CREATE || !dir->vol->d->expires_names)
+		return NAME_MS;
+	now_ns = dfuse_now_ns();
+	dir->made_nr =
+	    now_ns < dir->made_ns + BATCH_MS * MS_NS ? MIN(dir->made_nr + 1, BATCH_NR) : 1;
+	dir->made_ns = now_ns;
+	if (dir->made_nr < BATCH_NR)
+		return NAME_MS;
+	dir->batch_ns = now_ns;
+	return BATCH_MS;
 }
 
 double
@@ -167,7 +206,8 @@ keep_name(struct node *dir, const char *name, daos_obj_id_t oid)
 	log = log_lock(dir->vol->d);
 	if (!dir->renaming && dir->moving_ns < dfuse_now_ns() &&
 	    dfs_name_trust(dir->obj, name, oid, &trust))
-		seconds = entry_answer_locked(name_add_locked(log, dir, name, &trust));
+		seconds = entry_answer_locked(
+		    name_add_locked(log, dir, name, &trust, name_ms_locked(dir)));
 	log_unlock(log);
 	node_unlock(dir);
 	return seconds;
@@ -213,21 +253,29 @@ sleep_until(struct dfuse *d, uint64_t until_ns)
 }
 
 /* Names tend to leave one after another, so only the first of them waits. */
-void
+uint32_t
 keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name)
 {
 	struct dfuse *d = from->vol->d;
-	uint64_t now_ns = dfuse_now_ns(), until_ns = now_ns + (NAME_MS + TICKS_MS) * MS_NS;
+	uint64_t now_ns = dfuse_now_ns(), until_ns, batch_end_ns;
+	uint32_t ms = NAME_MS;
 	struct answer_log *log;
 	struct dfs_trust trust;
 	struct node *n = node_by_name(from, name);
-	bool is_file = n != NULL && !S_ISDIR(n->mode), kept, safe;
+	bool is_dir = n != NULL && S_ISDIR(n->mode), is_file = n != NULL && !is_dir, kept, safe;
 
 	if (n != NULL)
 		node_forget(n, 1);
 	node_lock(from);
 	from->renaming = true;
 	kept = (is_file ? from->file_cached_ns : from->name_cached_ns) + KEEP_MS * MS_NS > now_ns;
+	batch_end_ns = from->batch_ns + (LATE_MS + BATCH_MS) * MS_NS;
+	if (!is_dir && from->batch_ns != 0 && batch_end_ns > now_ns) {
+		ms = MIN(BATCH_MS, MAX(NAME_MS, (batch_end_ns - now_ns) / MS_NS + 1));
+		kept = true;
+	}
+	from->made_nr = 0;
+	until_ns = now_ns + (ms + TICKS_MS) * MS_NS;
 	node_unlock(from);
 	/* A further lookup asks for the delegation. */
 	if (kept && !dfs_name_trust(to->obj, NULL, to->obj->oid, &trust))
@@ -235,7 +283,9 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 	node_lock(to);
 	log = log_lock(d);
 	safe = dfs_name_trust(to->obj, NULL, to->obj->oid, &trust) && trust.until_ns >= until_ns &&
-	       (!kept || name_add_locked(log, to, new_name, &trust) != NULL);
+	       (!kept || name_add_locked(log, to, new_name, &trust, ms) != NULL);
+	if (safe && ms > NAME_MS)
+		to->batch_ns = MAX(to->batch_ns, batch_end_ns - (LATE_MS + BATCH_MS) * MS_NS);
 	log_unlock(log);
 	node_unlock(to);
 	node_lock(from);
@@ -243,9 +293,12 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 		from->moving_ns = now_ns + KEEP_MS * MS_NS;
 	if (!safe && kept)
 		from->name_cached_ns = from->file_cached_ns = 0;
+	if (!safe && !is_dir)
+		from->batch_ns = 0;
 	node_unlock(from);
 	if (kept && !safe)
 		sleep_until(d, until_ns);
+	return safe ? ms : NAME_MS;
 }
 
 void
@@ -254,6 +307,37 @@ keep_move_end(struct node *from)
 	node_lock(from);
 	from->renaming = false;
 	node_unlock(from);
+}
+
+void
+kernel_cache_changed(struct node *dir)
+{
+	struct kernel_cache *cache = dir->vol->d->kernel_cache;
+	const pid_t tid = request_tid();
+
+	if (cache->batch_recall_nr == 0 || tid <= 0)
+		return;
+	node_lock(dir);
+	if (dir->batch_ns != 0)
+		cache->changers[tid % THREAD_SLOT_NR] = tid;
+	node_unlock(dir);
+}
+
+/* The notification of each name queues for the directory's lock, so busy threads would let only a
+ * few of them pass in a round trip. A thread holds no lock at its first request after a change. */
+void
+kernel_cache_yield(struct dfuse *d)
+{
+	struct kernel_cache *cache = d->kernel_cache;
+	const uint64_t until_ns = request_began_ns() + NAME_MS * MS_NS;
+	pid_t tid = request_tid();
+
+	if (cache->batch_recall_nr == 0 || tid <= 0 ||
+	    !atomic_compare_exchange_strong(&cache->changers[tid % THREAD_SLOT_NR], &tid, 0))
+		return;
+	while (cache->batch_recall_nr > 0 && dfuse_now_ns() < until_ns &&
+	       job_wait(&tid, MS_NS) == 0)
+		;
 }
 
 void
@@ -330,6 +414,7 @@ struct recall {
 	struct list cache_entries; /* copies */
 	uint64_t until_ns;
 	bool whole; /* it has a copy of every answer */
+	bool has_batch;
 };
 
 static int
@@ -404,6 +489,7 @@ log_collect(struct answer_log *log, struct recall *r)
 			continue;
 		}
 		sent &= k->sent_ns != 0;
+		r->has_batch |= k->name[0] != '\0' && k->most_ms > NAME_MS;
 		r->until_ns = MAX(r->until_ns, k->until_ns + TICKS_MS * MS_NS);
 		copy = malloc(bytes);
 		r->whole &= copy != NULL;
@@ -495,7 +581,7 @@ recall_notify(struct recall *r)
 		applied_ns = k->tid != 0 ? asked_again_ns(d, k->tid, k->sent_ns) : k->sent_ns;
 		if (applied_ns == 0)
 			applied_ns = dfuse_now_ns();
-		until_ns = MAX(until_ns, applied_ns + (NAME_MS + TICKS_MS) * MS_NS);
+		until_ns = MAX(until_ns, applied_ns + (k->most_ms + TICKS_MS) * MS_NS);
 		list_del(&k->link);
 		list_push_back(&e->names, &k->link);
 	}
@@ -507,6 +593,19 @@ recall_notify(struct recall *r)
 	copies_free(&e->names);
 	free(e);
 	return false;
+}
+
+/* Renames need no longer wait for the names of a recalled directory. n may be NULL or a file. */
+static void
+batch_forget(struct node *n)
+{
+	if (n == NULL)
+		return;
+	node_lock(n);
+	if (S_ISDIR(n->mode))
+		n->batch_ns = n->made_nr = 0;
+	node_unlock(n);
+	node_forget(n, 1);
 }
 
 void
@@ -523,6 +622,7 @@ kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 	list_init(&r.cache_entries);
 	while (!recall_collect(&r) && job_wait(&r, POLL_NS) == 0)
 		;
+	d->kernel_cache->batch_recall_nr += r.has_batch;
 	for (struct list *pos = r.cache_entries.prev; pos != &r.cache_entries; pos = pos->prev) {
 		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 
@@ -530,5 +630,8 @@ kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 	}
 	if (r.until_ns != 0 && !recall_notify(&r))
 		sleep_until(d, r.until_ns);
+	d->kernel_cache->batch_recall_nr -= r.has_batch;
+	for (uint32_t i = 0; r.has_batch && i < nr; i++)
+		batch_forget(node_by_oid(vol, oids[i]));
 	copies_free(&r.cache_entries);
 }

@@ -11,7 +11,7 @@
 
 enum {
 	APPLY_MS = 100, /* a thread that keeps running has taken its answer by then */
-	NAME_MS = 80,   /* with TICKS_MS, the longest wait of a recall or a rename */
+	NAME_MS = 80,   /* with TICKS_MS, the longest wait for a name outside of a batch */
 	TICKS_MS = 20,  /* the kernel rounds the time up to its ticks */
 };
 
@@ -24,10 +24,16 @@ double keep_attrs_locked(struct node *n);
  * node's lock. */
 void keep_data_locked(struct node *n, struct il_file *file);
 /* Begin and end a rename, with which the kernel moves a name that it keeps. The first waits until
- * the name has expired, unless a delegation covers the new one. */
-void keep_move_begin(struct node *from, const char *name, struct node *to, const char *new_name);
+ * the name has expired, unless a delegation covers the new one. It returns for how many
+ * milliseconds the kernel may still keep the name. */
+uint32_t keep_move_begin(struct node *from, const char *name, struct node *to,
+			 const char *new_name);
 void keep_move_end(struct node *from);
 
+/* Record that the running request has changed a name in dir. */
+void kernel_cache_changed(struct node *dir);
+/* Before a request: let a recall have the directory's lock, for which its thread has competed. */
+void kernel_cache_yield(struct dfuse *d);
 /* Record that the running request has been answered. */
 void kernel_cache_sent(struct dfuse *d, struct cache_entry **first);
 /* Record that a request of this thread has arrived, so the kernel has applied its earlier

@@ -226,6 +226,7 @@ dir_changed(struct node *dir, int subdirs)
 {
 	node_changed(dir);
 	tend_dir(dir);
+	kernel_cache_changed(dir);
 	if (subdirs == 0 && others_may_write(dir->vol))
 		return;
 	node_lock(dir);
@@ -564,18 +565,19 @@ op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newpar
 	int rc = from->vol != to->vol ? EXDEV : name_prepare_in(to, newname);
 	bool keeps = rc == 0 && others_may_write(from->vol);
 	struct dfs_entry e[2];
+	uint32_t kept_ms[2] = {NAME_MS, NAME_MS};
 	int moved, back;
 
 	request_insist(); /* who gives up does not learn which name it has */
 	if (from != to)
 		charge_name_call(true);
 	if (keeps)
-		keep_move_begin(from, name, to, newname);
+		kept_ms[0] = keep_move_begin(from, name, to, newname);
 	if (keeps && flags == RENAME_EXCHANGE)
-		keep_move_begin(to, newname, from, name);
-	bypass_keep_moved(to, newname);
+		kept_ms[1] = keep_move_begin(to, newname, from, name);
+	bypass_keep_moved(to, newname, kept_ms[0]);
 	if (flags == RENAME_EXCHANGE)
-		bypass_keep_moved(from, name);
+		bypass_keep_moved(from, name, kept_ms[1]);
 	if (rc == 0)
 		rc = dfs_rename(from->vol->dfs, from->obj, name, to->obj, newname, flags, e);
 	keep_move_end(from);

@@ -496,6 +496,7 @@ request_admit(struct dfuse *d, struct job *job)
 
 	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
 		return 0;
+	kernel_cache_yield(d);
 	dfs_helpers_follow(d->home->dfs);
 	if (in->opcode != FUSE_LOOKUP)
 		lookups_end(in->opcode == FUSE_RENAME || in->opcode == FUSE_RENAME2);

@@ -10,6 +10,7 @@ full_tests delegs_set_id_bit delegs_read_only_lock delegs_delayed_holes delegs_s
 full_tests delegs_removed_directory delegs_time_set_after_write delegs_regained delegs_renames_when_full delegs_removals_when_full
 full_tests delegs_removals_beside_silent_mount
 full_tests delegs_time_of_delayed_names delegs_size_at_close delegs_beside_open_files
+full_tests delegs_new_names
 
 mount_as() { # mount_as NAME POOL CONTAINER [OPTION...]: at $work/NAME; sets $pid, and logs to NAME.log
 	mkdir -p "$work/$1"
@@ -38,6 +39,14 @@ delegs_beside_open_files() {
 	fd=$(find "/proc/$pid/fd" -lname '*/fuse' -printf '%f\n' | head -n 1)
 	cat "/proc/$pid/fdinfo/"* | awk -v fd="$fd" '$1 == "tfd:" && $2 == fd { print $4 }' | sort -u | xargs | grep -x '1000001[19]'
 	unmount "$work/counted"
+}
+
+delegs_new_names() {
+	need_kernel 6.5
+	mkdir "$mnt/made"
+	mount_as maker tank home
+	python3 "$helpers/programs/new_names.py" maker/made "$mnt/made" "$pid"
+	unmount "$work/maker"
 }
 
 delegs_read_once() { # later lookups and opens cost no request, and still see what libdfs changes

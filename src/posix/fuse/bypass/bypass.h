@@ -100,7 +100,7 @@ bool bypass_names_getxattr(fuse_req_t req, struct node *dir, const char *name, s
 double bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t asked_ns);
 /* Call bypass_keep() before a rename, with which the kernel moves a name that it keeps. It may
  * wait. */
-void bypass_keep_moved(struct node *dir, const char *name);
+void bypass_keep_moved(struct node *dir, const char *name, uint32_t kept_ms);
 /* Shorten the mark of the name in the last answer to a thread, which has asked again. */
 void bypass_applied(struct dfuse *d, pid_t tid);
 /* Make the kernel drop the attributes of a directory, if it may have any. */

@@ -96,10 +96,10 @@ bypass_keep(const struct node *dir, const char *name, double seconds, uint64_t a
 }
 
 void
-bypass_keep_moved(struct node *dir, const char *name)
+bypass_keep_moved(struct node *dir, const char *name, uint32_t kept_ms)
 {
 	const struct dfuse_cache *c = &dir->vol->cache;
-	const double seconds = c->coherent ? NAME_MS / 1e3 : MAX(c->dentry, c->dentry_dir);
+	const double seconds = c->coherent ? kept_ms / 1e3 : MAX(c->dentry, c->dentry_dir);
 	struct il_names *names = names_of(dir);
 	struct shared_key key;
 
@@ -112,7 +112,7 @@ bypass_keep_moved(struct node *dir, const char *name)
 	/* The notification waits for the directory's lock, which the rename holds. */
 	if (!c->coherent)
 		notify_entry(dir, name);
-	job_wait(&key, (BRIEF_MS + APPLY_MS) * MS_NS);
+	job_wait(&key, (kept_ms + TICKS_MS + APPLY_MS) * MS_NS);
 }
 
 /* The kernel ignores the answers to the requests that it has sent before the notification. */
