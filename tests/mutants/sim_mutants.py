@@ -451,7 +451,8 @@ MUTANTS = [
      "sent->executed = rc == 0;", "sent->executed = true;", "punched-moved"),
     ("scale: an engine gives the same object ids twice", "../server/engine/relay.c", "range->first += nr;", "", "relayed"),
     ("scale: an engine shares an answer beyond an eviction", "../server/engine/relay.c",
-     "a->e->sys_version + a->e->revoked_version + engine_map_version(a->e, pool), .since_ns = now > age_ns ? now - age_ns : 0,",
+     "a->e->sys_version + a->e->revoked_version + a->e->ended_nr + engine_map_version(a->e, pool), "
+     ".since_ns = now > age_ns ? now - age_ns : 0,",
      "0 * engine_map_version(a->e, pool), .since_ns = 0 * now * age_ns,", "relayed"),
     ("scale: every future owner decodes the stripe itself", "../server/ec/ec_forward.c",
      "return lost & ~(1u << b->g.me);", "return 0;", "decoded-once"),
