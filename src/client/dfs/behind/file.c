@@ -270,8 +270,8 @@ rest_write(dfs_obj_t *obj, const char *data, size_t size, off_t off)
 }
 
 /*
- * Count a write on a mount with the log, and return whether it is faster as a direct one. A round
- * trip stores one batch of the log, or one direct write for each file.
+ * Count a write on a mount with the log, and return whether it is faster as a direct one. Two round
+ * trips store one batch of the log, and a single one stores a direct write for each file.
  */
 static bool
 write_count(const struct delay *dl, size_t size)
@@ -284,7 +284,7 @@ write_count(const struct delay *dl, size_t size)
 	else if (b->shared_nr > 0)
 		b->shared_nr--;
 	return b->shared_nr > 0 && !dl->is_read && size > DFS_SMALL_MAX &&
-	       (size >= LARGE_BYTES || b->delay_nr * size >= LOG_BATCH_BYTES);
+	       (size >= LARGE_BYTES || b->delay_nr * size >= LOG_BATCH_BYTES / 2);
 }
 
 bool
