@@ -48,6 +48,7 @@ cleanup() {
 	done
 	resume_engines
 	qs --clean >/dev/null 2>&1 || { fusermount3 -uz "$mnt" && qs --clean; } >/dev/null 2>&1
+	! mountpoint -q "$work/sys" || umount --lazy "$work/sys"
 	rm -rf --one-file-system "$work"
 }
 interrupt_test() { # lets its EXIT trap run, which may have to thaw a file system or remove a control group

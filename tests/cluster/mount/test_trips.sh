@@ -6,7 +6,10 @@ export DAOS_TEST_TRANSPORT=tcp # the counter forwards TCP
 default_tests write_takes_one_trip cold_tree_takes_few_trips open_file_is_not_delayed
 full_tests first_read_takes_no_trip library_streams_in_few_trips checkpoint_is_saved_again writers_do_not_take_turns
 
+# The counter takes a thread that waits for a drive as asleep, so each flush could add a round trip. The storage is therefore in memory.
 setup() {
+	mkdir "$work/sys"
+	mount -t tmpfs -o mode=755 tmpfs "$work/sys"
 	DAOS_LOCAL_TARGETS=3 qs --ranks 1 --size 1GiB --no-copy
 	gcc -O2 -o "$work/count_trips" "$helpers/programs/count_trips.c"
 }
@@ -101,7 +104,6 @@ checkpoint_is_saved_again() {
 	done
 }
 
-# A default mount takes about 26 and 60.
 writers_do_not_take_turns() {
 	cat >writers.py <<-'END'
 		import mmap, os, sys, threading
