@@ -580,6 +580,34 @@ def unchanged_pages_stay():
     assert [ctypes.string_at(address, 1) for address in addresses.values()] == [b"b"] * len(kinds)
 
 
+def pages_stay_after_own_change() -> None:
+    """This node extends a mapped file that has no pages. The pages that it loads afterwards outlast the next check."""
+    def lock() -> None:
+        with open(here / "lock") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+
+    changes = {"append": lambda fd, size: os.write(fd, b"a" * size), "truncate": os.ftruncate}
+    cases = [(here / f"{name}.{size}", change, size) for name, change in changes.items() for size in (5000, 300_000)]
+    there.mkdir()
+    for name in "lock", *(path.name for path, _, _ in cases):
+        (there / name).touch()
+    time.sleep(9)  # a target that has started lately grants no delegation
+    for path, change, size in cases:
+        address = mapped(path, size)
+        lock()
+        fd = os.open(path, os.O_WRONLY | os.O_APPEND)
+        change(fd, size)
+        os.close(fd)
+        assert path.stat().st_size == path.stat().st_size == size  # the kernel may ignore the first answer
+        lock()
+        assert ctypes.string_at(address, size) == (there / path.name).read_bytes()
+        lock()
+        assert is_resident(address, size), path.name
+        os.pwrite(opened(there / path.name, os.O_WRONLY), b"b", 0)
+        lock()
+        assert ctypes.string_at(address, 1) == b"b", path.name
+
+
 def lock_orders_other_mappings():
     """Each way to end a lock stores the changes in a mapping of another file."""
     def by_flock(fd, mode):

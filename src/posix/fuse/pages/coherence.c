@@ -185,6 +185,20 @@ is_following(const struct handle *h, const struct dfs_known *known)
 	       h->node->size.newest / FEW_CHUNKS > known->e.chunk_size;
 }
 
+/* A change on this node ends no watch, so no check has noted the new version of a small file. That
+ * version also vouches for the kernel's size, which therefore has to be right already. */
+static bool
+is_new_small_version(struct node *n, const struct dfs_known *known)
+{
+	bool is_new;
+
+	node_lock(n);
+	is_new = (known->e.flags & E_DELAYED) == 0 && !pages_are_good_locked(n) &&
+		 n->size.least == known->e.body_len && n->size.newest == known->e.body_len;
+	node_unlock(n);
+	return is_new;
+}
+
 /* All pages that follow the first are at least of its version. A real generation would also vouch
  * for the kernel's size, so that waits for the next check. */
 void
@@ -198,9 +212,13 @@ mapping_load_begin(struct handle *h)
 		return;
 	generation = pages_generation(n, true);
 	dfs_obj_known(n->obj, &known);
-	if ((generation != 0 ? generation == n->generation : is_following(h, &known)) ||
-	    !version_fix(n, &known))
+	if ((known.e.flags & E_SMALL) != 0) {
+		if (!is_new_small_version(n, &known))
+			return;
+	} else if ((generation != 0 ? generation == n->generation : is_following(h, &known)) ||
+		   !version_fix(n, &known)) {
 		return;
+	}
 	node_lock(n);
 	if (!n->paged) {
 		n->generation = known.generation;
