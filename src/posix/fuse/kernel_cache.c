@@ -28,6 +28,7 @@ enum {
 	LATE_MS = KEEP_MS - NAME_MS, /* a thread is assumed to have applied a name by then */
 	BATCH_MS = 600,              /* for the names of a batch */
 	BATCH_NR = 16,               /* new files in a row, with no rename between them */
+	BRIEF_ONLY_MS = 60000,       /* no batch follows for so long when a rename waited for one */
 	POLL_NS = 200000,
 	LOG_NR = DFUSE_THREADS_DEFAULT, /* further threads share them */
 };
@@ -60,6 +61,7 @@ struct kernel_cache {
 	struct answer_log *_Atomic logs[LOG_NR]; /* NULL until its thread needs it */
 	_Atomic uint32_t batch_recall_nr;       /* recalls that are dropping the names of batches */
 	_Atomic pid_t changers[THREAD_SLOT_NR]; /* threads that have changed names meanwhile */
+	_Atomic uint64_t brief_only_ns;         /* until then, new files form no batch */
 };
 
 /* Lock the log of this thread. NULL: there is no memory for one. */
@@ -189,7 +191,7 @@ name_ms_locked(struct node *dir)
 	dir->made_nr =
 	    now_ns < dir->made_ns + BATCH_MS * MS_NS ? MIN(dir->made_nr + 1, BATCH_NR) : 1;
 	dir->made_ns = now_ns;
-	if (dir->made_nr < BATCH_NR)
+	if (dir->made_nr < BATCH_NR || now_ns < dir->vol->d->kernel_cache->brief_only_ns)
 		return NAME_MS;
 	dir->batch_ns = now_ns;
 	return BATCH_MS;
@@ -296,6 +298,8 @@ keep_move_begin(struct node *from, const char *name, struct node *to, const char
 	if (!safe && !is_dir)
 		from->batch_ns = 0;
 	node_unlock(from);
+	if (!safe && ms > NAME_MS) /* a job would wait again with its next files */
+		d->kernel_cache->brief_only_ns = now_ns + BRIEF_ONLY_MS * MS_NS;
 	if (kept && !safe)
 		sleep_until(d, until_ns);
 	return safe ? ms : NAME_MS;

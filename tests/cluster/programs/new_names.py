@@ -53,13 +53,16 @@ near, far, names = batch()
 (far / names[-1]).unlink()
 assert is_gone(near / names[-1])
 
-for kind in "own", "shared":  # the kernel moves a name with its time, also where the mount has no delegation
+for kind in "own", "shared", "busy":  # the kernel moves a name with its time, also where the mount has no delegation
     (here / kind).mkdir()
     near, far, names = batch()
-    for n in range(3 if kind == "shared" else 0):
+    for n in range(0 if kind == "own" else 3):
         (there / kind / f"far{n}").touch()
         (here / kind / f"near{n}").touch()
     (near / names[-1]).rename(here / kind / "moved")
     time.sleep(BRIEF_S)
     (there / kind / "moved").unlink()
     assert is_gone(here / kind / "moved"), kind
+
+# A rename has waited for the name of a batch. A job that goes on in that way must not wait again.
+assert all(stat_requests() > 0 for _ in range(10)), "a batch has followed a rename that waited for one"
