@@ -5,9 +5,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "client/cont/adopt.h"
+#include "client/lib/delegation.h"
 #include "posix/fuse/takeover/takeover.h"
-#include "proto/feature.h"
 
 /* With this flag, FUSE_INIT has a second word of flags (Linux 5.17). Older headers lack both. */
 #define INIT_EXT (1U << 30)
@@ -60,7 +59,7 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;
 	d->may_map_ids = (flags2 & ALLOW_IDMAP) != 0 && is_supervised() && d->sees_callers;
 	/* A dfuse of release 7 needs the ids in all requests, and may take over an older pool. */
-	if (d->may_map_ids && dc_cont_has_feature(d->home->coh, FEAT_LEVEL_8))
+	if (d->may_map_ids && dc_delegs_have_level_8(d->home->coh))
 		wanted2 |= ALLOW_IDMAP;
 	/* libfuse stops at 1 MiB. The kernel lowers this to fs.fuse.max_pages_limit. A buffer that
 	 * is not aligned has one page more, and each buffer of a writev() takes a page. */
