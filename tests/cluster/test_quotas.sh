@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota
-full_tests top_names_count user_directories_turned_off user_directories shared_at_the_limit users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
+full_tests top_names_count user_directories_turned_off user_directories shared_at_the_limit shared_rollback users_of_a_gateway owner_quota quota_input df_of_full_metadata handles_listed \
 	rollback_under_quota usage_shown usage_survives rebuilt_data_counts_once
 
 setup() {
@@ -107,6 +107,24 @@ shared_at_the_limit() {
 	mine 'for i in $(seq 11 20); do mv a/$i $i; [ "$(cat $i)" = $i ]; done'
 	mine 'for i in $(seq 11 20); do mv $i a/$i; [ "$(cat a/$i)" = $i ]; done'
 	share_end full
+}
+
+shared_rollback() { # each user's quota covers only what the rollback restores for that user
+	local rollback=(daos container rollback tank back --snap=old)
+	mine() { as_user bash -euc "cd '$home1/back'; $1"; }
+	others() { as_other_user bash -euc "cd '$home1/back'; $1"; }
+	share_begin back
+	mine 'mkdir a; touch a/kept; sync .'
+	others 'mkdir b; touch b/{1..5}; sync .'
+	daos container create-snap tank back --snap=old
+	others 'rm -r b'
+	over_quota mine 'for i in $(seq 40); do dd of=a/$i conv=fsync status=none </dev/null; done'
+	dmg pool set-quota tank --user "$user2@" --files 2
+	fails_with "more files, and the quota of user $user2@" "${rollback[@]}"
+	dmg pool set-quota tank --user "$user2@" --files default
+	"${rollback[@]}"
+	[ "$(cd "$home1/back" && echo */*)" = "a/kept b/1 b/2 b/3 b/4 b/5" ]
+	share_end back
 }
 
 users_of_a_gateway() {

@@ -456,8 +456,12 @@ quota_compare(const struct demand *d, const Quota__Usage *u, bool counts_files,
 	const Quota__Limit *limit = u->limit;
 	struct account_demand a = {0};
 
-	if (limit->project < d->account_nr)
-		a = d->accounts[limit->project];
+	for (size_t i = 0; i < MAX(u->n_projects, 1); i++) {
+		const uint32_t project = u->n_projects > 0 ? u->projects[i] : limit->project;
+
+		if (project < d->account_nr)
+			account_add(&a, d->accounts[project]);
+	}
 	for (int unit = 0; unit < QUOTA_UNIT_NR; unit++) {
 		const bool files = unit == QUOTA_FILES;
 		const uint64_t most = files ? limit->files : limit->bytes;

@@ -172,7 +172,9 @@ static void
 owners_list(struct listing *s, const struct st_pool *pool, const struct st_cont *cont)
 {
 	const struct charged *c = s->charged, *end = c + s->charged_nr;
+	uint32_t *projects = arena_alloc(s->arena, (s->charged_nr + 1) * sizeof(*projects));
 
+	s->failed |= projects == NULL;
 	if (s->charged_nr > 0)
 		qsort(s->charged, s->charged_nr, sizeof(*c), charged_cmp);
 	while (!s->failed && c < end) {
@@ -184,7 +186,10 @@ owners_list(struct listing *s, const struct st_pool *pool, const struct st_cont 
 		if (u == NULL)
 			return;
 		u->has_files = true;
+		u->projects = projects + (c - s->charged);
 		for (; c < end && charged_cmp(c, first) == 0; c++) {
+			if (cont != NULL && c->usage->limit->project != 0)
+				u->projects[u->n_projects++] = c->usage->limit->project;
 			u->bytes += c->usage->bytes;
 			u->scm_bytes += c->usage->scm_bytes;
 			u->files += c->usage->files;
