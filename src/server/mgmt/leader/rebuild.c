@@ -24,6 +24,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_interim.h"
+#include "server/mgmt/state/state_rule.h"
 #include "server/mgmt/state/state_seats.h"
 
 enum {
@@ -68,12 +69,14 @@ struct driver {
 	struct ms_progress progress;
 	struct ms_progress earlier; /* of a renewal's finished batches */
 	uint32_t width;
-	uint64_t total_work;        /* the most that the sources have counted */
-	uint64_t later_work;        /* of the batches after the present one */
-	double least_fill;          /* of the fullest target, since the driver began */
-	bool saw_start;             /* the driver began before the rebuild had made any copies */
-	uint64_t resume_ns;         /* a rebuild that does not fit begins no batch before then */
-	float leave_free;           /* as Eng.PoolQueryReq.move_leave_free */
+	uint64_t total_work; /* the most that the sources have counted */
+	uint64_t later_work; /* of the batches after the present one */
+	double least_fill;   /* of the fullest target, since the driver began */
+	double split_fill;   /* the same since an extension's batches replace failed targets */
+	bool had_room;       /* the targets that stay could hold all data at some time */
+	bool saw_start;      /* the driver began before the rebuild had made any copies */
+	uint64_t resume_ns;  /* a rebuild that does not fit begins no batch before then */
+	float leave_free;    /* as Eng.PoolQueryReq.move_leave_free */
 	struct sample older, newer; /* progress within this map version */
 };
 
@@ -92,6 +95,8 @@ struct poll {
 	uint64_t stored_work; /* the data on the members that have answered */
 	uint32_t stored_nr;   /* the number of those targets */
 	double fill;          /* the used share of the fullest tier among them */
+	double room[2];       /* left in each tier, in targets, if the data spreads evenly */
+	bool drains;          /* a target that works is to leave */
 	bool fits;            /* the rest of the rebuild has room, as far as is known */
 };
 
@@ -206,12 +211,19 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 		for (size_t i = 0; i < report->n_move_held && poll->skipped_nr < SKIPPED_WORDS; i++)
 			poll->skipped[poll->skipped_nr++] = report->move_held[i];
 	}
+	poll->room[0] += t->goal == TGT_ROLE_IN;
+	poll->room[1] += t->goal == TGT_ROLE_IN;
 	if (t->state == TGT_ST_UPIN && t->role == TGT_ROLE_IN) {
+		const double scm = tier_fill(report->scm_total, report->scm_free);
+		const double nvme = tier_fill(report->nvme_total, report->nvme_free);
+
 		poll->stored_work += move_work(report->scm_total - report->scm_free,
 					       report->nvme_total - report->nvme_free);
 		poll->stored_nr++;
-		poll->fill = MAX(poll->fill, tier_fill(report->scm_total, report->scm_free));
-		poll->fill = MAX(poll->fill, tier_fill(report->nvme_total, report->nvme_free));
+		poll->fill = MAX(poll->fill, MAX(scm, nvme));
+		poll->room[0] -= scm;
+		poll->room[1] -= nvme;
+		poll->drains |= t->goal != TGT_ROLE_IN;
 	}
 }
 
@@ -465,21 +477,23 @@ batch_is_due(const struct driver *d, const struct st_pool *pool, const struct po
 }
 
 /* Tell whether the pending changes fit if the fullest target has this fill before them. They do
- * while all targets are below half full. */
+ * while all targets are below half full. A drain needs no margin, as the administrator chose it. */
 static bool co_fn
-rest_fits(struct driver *d, const struct st_pool *pool, double fill)
+rest_fits(struct driver *d, const struct st_pool *pool, const struct poll *poll, double fill)
 {
 	struct forecast ahead;
 
 	return fill < 0.5 || forecast_get(d->mgmt, pool, false, &ahead) != 0 ||
 	       (pool = driver_pool(d)) == NULL ||
-	       fill <= forecast_fill_max(pool, ahead.pending_growth);
+	       fill <= forecast_fill_max(pool, ahead.pending_growth) ||
+	       (poll->drains &&
+		100 * fill * ahead.pending_growth <= 100 - move_writers_reserve(100));
 }
 
 /* A move leaves writers half of the free space, unless it fits as a whole. An extension does so by
- * the size of its batches, and a rebuild in batches by waiting between two of them (goal_shrink()).
- * In any other move the targets stop copying. Only a driver that saw the start can tell the
- * targets' data from the copies. */
+ * the size of its batches. Batches that replace failed targets or renew the layout can take more
+ * than they free, so the move waits between two of them (goal_shrink()). In any other move the
+ * targets stop copying. Only a driver that saw the start can tell their data from the copies. */
 static void co_fn
 room_check(struct driver *d, const struct st_pool *pool, struct poll *poll)
 {
@@ -488,14 +502,25 @@ room_check(struct driver *d, const struct st_pool *pool, struct poll *poll)
 	const uint32_t bucket_nr = state_extension_batch_nr(pool);
 	const bool whole = first && bucket_nr == 0 && pool->move.part_end == 0;
 	const bool renews = state_renews(pool) && pool->move.goal_rest != pool->move.rest;
-	const bool waits = batch_is_due(d, pool, poll) || (first && begins && state_renews(pool));
+	const bool replaces = pool->move.goal_rest != pool->move.rest &&
+			      state_rules_have(pool, RULE_BATCH, RULES_NEXT);
+	const bool waits =
+	    batch_is_due(d, pool, poll) || (first && begins && (replaces || state_renews(pool)));
 	const float reserve = (float)move_writers_reserve(100) / 100;
 
 	d->least_fill = MIN(d->least_fill, poll->fill > 0 ? poll->fill : 1);
-	poll->fits = !waits || rest_fits(d, pool, poll->fill);
+	d->had_room |= poll->drains && poll->all_ready && MIN(poll->room[0], poll->room[1]) > 0;
+	poll->fits = !waits || rest_fits(d, pool, poll, poll->fill);
+	/* Whatever the forecast says, such batches stop once they have taken half of the room. */
+	if (waits && replaces && poll->fill > 0) {
+		d->split_fill = MIN(d->split_fill ?: 1, poll->fill);
+		poll->fits &= d->split_fill >= 1 - 2 * reserve ||
+			      poll->fill <= MAX(REBUILD_FILL, (1 + d->split_fill) / 2);
+	}
 	if ((pool = driver_pool(d)) == NULL || !(begins ? poll->all_ready : poll->progress.full))
 		return;
-	if (whole && !rest_fits(d, pool, d->least_fill))
+	/* The forecast assumes the worst class, so it alone must not make a drain fail. */
+	if (whole && !(poll->drains && d->had_room) && !rest_fits(d, pool, poll, d->least_fill))
 		d->leave_free = d->saw_start ? (float)(1 - d->least_fill) / 2 : -1;
 	else if (first && bucket_nr > SMALL_BUCKET_NR && poll->fill < 1 - 2 * reserve)
 		d->leave_free = (float)(1 - poll->fill) / 2;

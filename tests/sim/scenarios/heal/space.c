@@ -475,6 +475,95 @@ scene_extension_helps(uint64_t seed)
 	site_finish(s);
 }
 
+/* A drain needs about half of the free space. Its replicas fit, so it must complete, although
+ * the forecast finds no room for erasure-coded data. */
+void
+scene_drain_fits(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = 9, .target_nr = 1, .rack_nr = 3};
+	struct site *s = site_create_sized(conf, 1, 32 << 20);
+	uint32_t nr = 0;
+
+	while (fullest_pct(s) < 79)
+		wide_blob_put(s, nr++);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1 << 4, false, 10 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC) && !is_short_of_room(s));
+	site_pass_ms(s, 20000);
+	SC_CHECK(space_of(s, 4).nvme_used < BLOB_BYTES);
+	site_check(s, 0);
+	site_destroy(s);
+}
+
+/* A rebuild waits for room, and the pool gets a server in another rack, which does not help. The
+ * extension then waits too, instead of filling a target batch by batch. */
+void
+scene_extension_lacks(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed,
+			       .engine_nr = 8,
+			       .spare_nr = 2,
+			       .target_nr = 1,
+			       .rack_nr = 3,
+			       .rebuild_delay_s = 3,
+			       .reserve = true};
+	struct site *s = site_create_sized(conf, 1, 32 << 20);
+	uint32_t nr = 0;
+
+	for (; fullest_pct(s) < 82; nr++)
+		for (uint64_t dkey = 0; dkey < 2; dkey++)
+			SC_RC(blob_of_class(s, OC_EC_2P1GX, nr, dkey, BLOB_PUT));
+	sc_crash(&s->sc, 3);
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 60 * SC_SEC));
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1 << 7, false, 10 * SC_SEC));
+	site_pass_ms(s, 60000);
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_waits", SC_ANY_NODE) == 1);
+	SC_CHECK(fullest_pct(s) <= 96);
+	blobs_on(s, 0, 3, BLOB_PUT);
+	SC_RC(sc_resize(&s->sc, "tank", 16 << 20, 64 << 20, 30 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	site_check(s, 0);
+	site_destroy(s);
+}
+
+static void
+extend_beside_failure(struct site *s)
+{
+	sc_crash(&s->sc, 3);
+	site_pass_ms(s, 6000);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 3 << 6, false, 10 * SC_SEC));
+	site_pass_ms(s, 60000);
+}
+
+/* The same if the forecast is wrong. An empty pool shows which objects end up on the first server,
+ * and a second pool gets only those, with more than its share of arrivals. */
+void
+scene_extension_surprises(uint64_t seed)
+{
+	enum { OBJECT_NR = 4000 };
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 8, .spare_nr = 2, .target_nr = 1, .rack_nr = 5};
+	struct site *s = site_create_sized(conf, 1, 32 << 20);
+	bool ends_there[OBJECT_NR];
+
+	extend_beside_failure(s);
+	site_check(s, 0); /* the client learns the new map */
+	for (uint32_t i = 0; i < OBJECT_NR; i++)
+		ends_there[i] = blob_is_on(s, i, 0);
+	site_destroy(s);
+	s = site_create_sized(conf, 1, 32 << 20);
+	for (uint32_t i = 0; i < OBJECT_NR; i++) {
+		if (ends_there[i] && (fullest_pct(s) < 88 || !blob_is_on(s, i, 0)))
+			SC_RC(blob(s, i, 0, BLOB_PUT));
+	}
+	extend_beside_failure(s);
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_waits", SC_ANY_NODE) == 1);
+	SC_CHECK(fullest_pct(s) <= 97);
+	SC_RC(sc_resize(&s->sc, "tank", 16 << 20, 64 << 20, 30 * SC_SEC));
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	site_check(s, 0);
+	site_destroy(s);
+}
+
 static void
 change_ask(struct site *s, uint32_t op, uint32_t node, const char *warning, bool stops)
 {
