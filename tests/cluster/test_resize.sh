@@ -110,7 +110,9 @@ ranks_removed() { # last, since they do not come back
 	unmount "$mnt"
 	dmg pool destroy --recursive --force tank
 	dmg system remove --ranks="$lost"
-	[ "$(replicas)" = 4 ]
+	dmg -j pool query p | jq -e --argjson lost "$lost" '.response.svc_reps | length <= 4 and all(. != $lost)'
+	three_replicas() { [ "$(replicas)" = 3 ]; } # a fourth would survive no further failure
+	eventually three_replicas
 	calm() { [ "$(dmg -j system query | grep -c '"state": ')" = 4 ] && dmg -j system query | grep '"findings": \[\]'; }
 	eventually calm
 	dmg pool query p | grep 'ntarget=4, disabled=0.*state=Ready'

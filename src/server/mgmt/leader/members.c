@@ -430,7 +430,7 @@ step_moves(struct mgmt *mgmt, const struct rnode_server *servers, uint32_t nr)
 	const uint64_t unsound = UINT64_MAX;
 	const struct holders all = holders_of(mgmt->st);
 	const struct st_rank *worst = NULL;
-	uint64_t worst_cost = 0, least_cost = unsound;
+	uint64_t worst_cost = 0;
 	int rc = -DER_NONEXIST;
 
 	for (const struct rnode_server *s = servers; s < servers + nr; s++) {
@@ -444,19 +444,15 @@ step_moves(struct mgmt *mgmt, const struct rnode_server *servers, uint32_t nr)
 		cost = b->unfit_for_replica || b->damaged_raft_id == s->id
 			   ? unsound
 			   : place_cost(mgmt, &all, rank, rank);
-		least_cost = cost < least_cost ? cost : least_cost;
-		if (cost > worst_cost ||
-		    (cost == worst_cost && worst != NULL && rank->rank != ms_leader_rank(mgmt))) {
+		if (worst == NULL || cost > worst_cost ||
+		    (cost == worst_cost && rank->rank != ms_leader_rank(mgmt))) {
 			worst = rank;
 			worst_cost = cost;
 		}
 	}
 	if (worst == NULL)
 		return -DER_NONEXIST;
-	if (nr % 2 == 0 && nr > ms_replicas_wanted(mgmt) &&
-	    (worst_cost == unsound ||
-	     (nr > 2 &&
-	      (worst_cost > least_cost || better_place(mgmt, &all, worst, worst_cost) != NULL))))
+	if (nr % 2 == 0 && nr > ms_replicas_wanted(mgmt) && (worst_cost == unsound || nr > 2))
 		return take_from(mgmt, worst);
 	if (nr % 2 == 1 && worst_cost == unsound)
 		rc = move_from(mgmt, &all, worst, unsound);

@@ -11,6 +11,7 @@
 #include "findings.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
 
 enum { RACK_NR = 3, WRITER_NR = 4, FILE_NR = 24, FILE_BYTES = 40000, PAUSE_MS = 300 };
 
@@ -103,6 +104,47 @@ scene_restarted(uint64_t seed)
 		sim_run_for(sc.sim, 20 * SC_SEC);
 		SC_CHECK(replica_nodes(&sc) == nodes);
 	}
+	sc_close(&sc);
+}
+
+static bool
+is_log_for(const struct sim_net_msg *msg, void *arg)
+{
+	return msg->to_node == *(const uint32_t *)arg && sc_msg_has(msg, OPC_RAFT_MSG, 0);
+}
+
+static bool
+has_replica(void *node)
+{
+	return ((const struct sc_node *)node)->engine->mgmt != NULL;
+}
+
+/* A lost replica returns while its successor is being added. One of the four voters then goes. */
+static void
+scene_returned(uint64_t seed)
+{
+	struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 4, .target_nr = 1, .client_nr = 1, .rebuild_delay_s = 5};
+	uint32_t lost, successor;
+	struct sc sc;
+
+	sc_open_tank(&sc, &conf, 16 << 20, 0);
+	sc_let_go(&sc, "tank", true);
+	SC_CHECK(sc_wait_replicas(&sc, 3, LIMIT_NS));
+	successor = __builtin_ctzll(~replica_nodes(&sc));
+	lost = 63 - __builtin_clzll(replica_nodes(&sc));
+	sc_stop(&sc, successor);
+	sc_stop(&sc, lost);
+	sim_run_for(sc.sim, 20 * SC_SEC);
+	sim_net_lose_if(sc.sn, is_log_for, &successor);
+	sc_start(&sc, successor);
+	SC_RC(sim_run_until(sc.sim, has_replica, &sc.nodes[successor],
+			    sim_now_ns(sc.sim) + LIMIT_NS));
+	sc_start(&sc, lost);
+	sim_run_for(sc.sim, SC_SEC);
+	sim_net_lose_if(sc.sn, NULL, NULL);
+	sim_run_for(sc.sim, 30 * SC_SEC);
+	SC_CHECK(__builtin_popcountll(replica_nodes(&sc)) == 3);
 	sc_close(&sc);
 }
 
@@ -550,15 +592,11 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"replicas", scene_replicas},
-	    {"nine", scene_nine},
-	    {"rebuilt", scene_rebuilt},
-	    {"large", scene_large},
-	    {"promises", scene_promises},
-	    {"burnt", scene_burnt},
-	    {"marked", scene_marked},
-	    {"restarted", scene_restarted},
-	    {NULL, NULL},
+	    {"replicas", scene_replicas}, {"nine", scene_nine},
+	    {"rebuilt", scene_rebuilt},   {"large", scene_large},
+	    {"promises", scene_promises}, {"burnt", scene_burnt},
+	    {"marked", scene_marked},     {"restarted", scene_restarted},
+	    {"returned", scene_returned}, {NULL, NULL},
 	};
 
 	sc_run_scenes(argc, argv, 1, scenes);
