@@ -193,7 +193,7 @@ system_open(struct mixed *mx, const struct storm_conf *conf)
 	SC_CHECK(sc_wait_replicas(&st->sc, 3, 60 * SC_SEC));
 	SC_RC(sc_pool_create(&st->sc, "tank", st->scm_bytes * sc_first_target_nr(&st->sc),
 			     st->nvme_bytes * sc_first_target_nr(&st->sc)));
-	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SPACE_RB, 5); /* the default */
+	sc_pool_set(&st->sc, "tank", DAOS_PROP_PO_SPACE_RB, RESERVE_PCT);
 	stores_pool(&st->sc, 0, st->pool);
 	baseline = leaks_baseline(&st->sc, true);
 	containers_create(mx);

@@ -13,6 +13,7 @@ enum {
 	SNAPSHOT_NR = 2,
 	SMALL_CONT_NR = 200,
 	BALLAST_MAX = 512,
+	RESERVE_PCT = 5,  /* the default of space_rb; a drain lifts it */
 	WARNED_PCT = 85,  /* of a target; with the pool's reserve, health then reports pool_full */
 	PATIENCE_S = 300, /* for anything to end once the faults have */
 };
@@ -166,7 +167,8 @@ struct usage owner_usage(daos_handle_t coh);
 struct fullness {
 	uint32_t most_pct, median_pct; /* of the bulk tiers of the targets that are open */
 	uint64_t used_bytes;
-	bool moved; /* a target has left the pool */
+	uint32_t reserve_pct; /* the least that a target keeps from writers for a rebuild */
+	bool moved;           /* a target has left the pool */
 };
 struct fullness fullness_of(struct mixed *mx);
 /* Write ballast until the pool is as full as the plan says. */

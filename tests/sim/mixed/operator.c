@@ -244,7 +244,7 @@ health_follow(struct mixed *mx, bool print)
 {
 	Health__Request req = HEALTH__REQUEST__INIT;
 	Health__Reply *rep = NULL;
-	const uint32_t before_pct = fullness_of(mx).most_pct;
+	const struct fullness before = fullness_of(mx);
 	struct fullness after;
 	bool clean = true;
 
@@ -267,7 +267,8 @@ health_follow(struct mixed *mx, bool print)
 	}
 	health__reply__free_unpacked(rep, NULL);
 	if (clean && mx->stop && !after.moved && !mx->warned_of_space &&
-	    MIN(before_pct, after.most_pct) > WARNED_PCT + 1)
+	    MIN(before.most_pct + before.reserve_pct, after.most_pct + after.reserve_pct) >
+		WARNED_PCT + RESERVE_PCT + 1)
 		mixed_fail(mx, "health is silent, although a target is %u %% full", after.most_pct);
 	return clean;
 }

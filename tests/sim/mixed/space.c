@@ -28,7 +28,7 @@ fullness_of(struct mixed *mx)
 	struct sc *sc = &mx->st.sc;
 	const uint32_t most_nr = 2 * sc->conf.target_nr;
 	int pcts[2 * SC_ENGINES_MAX] = {0};
-	struct fullness f = {0};
+	struct fullness f = {.reserve_pct = RESERVE_PCT};
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < sc->conf.engine_nr * most_nr; i++) {
@@ -42,6 +42,7 @@ fullness_of(struct mixed *mx)
 		vos_pool_space(shard->vos, &space);
 		pcts[nr++] = (int)(100 - 100 * space.nvme_free / space.nvme_total);
 		f.used_bytes += space.nvme_used;
+		f.reserve_pct = MIN(f.reserve_pct, shard->settings.space_rb);
 		for (uint32_t k = 0;
 		     !f.moved && shard->map != NULL && k < pool_map_target_nr(shard->map); k++)
 			f.moved = pool_map_target(shard->map, k).role != TGT_ROLE_IN;
