@@ -205,7 +205,7 @@ test('sim_clocks',
 
 test_sim_racks = executable('test_sim_racks', 'scenarios/scale/test_racks.c', link_with: sim_dfs_lib,
   dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
-test('sim_racks', test_sim_racks, args: ['replicas', 'restarted', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
+test('sim_racks', test_sim_racks, args: ['replicas', 'restarted', 'returned', 'promises'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
 test('sim_racks_lost', test_sim_racks, args: ['nine', 'rebuilt', 'large', 'burnt'], env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 600)
 test_sim_replace = executable('test_sim_replace', 'scenarios/scale/test_replace.c',
@@ -302,7 +302,7 @@ scene_samples = {
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'wiped', 'removed']],
-  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'drain-overflows', 'drain-fits', 'extension-lacks', 'extension-surprises', 'extension-helps', 'left-empty', 'refill', 'taken-back']],
+  'heal': [test_sim_heal, ['power-cut', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'drain-overflows', 'drain-fits', 'extension-lacks', 'extension-surprises', 'extension-helps', 'full-replaced', 'left-empty', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
   'widen': [test_sim_widen, ['outdated', 'open_files', 'renamed_while_written']],

@@ -248,6 +248,15 @@ state_extension_may_split(const struct st_pool *pool)
 	       buckets_left(pool) - pool->move.goal_rest > 1 && !st_pool_has(pool, pins_layout);
 }
 
+/* Tell whether drains must wait for an extension that moves in batches. A drain concerns all groups
+ * at once, and those of later batches would lack the room and the fault domains that it adds. */
+static bool
+drains_await_extension(const struct state *st, const struct st_pool *pool)
+{
+	return (st->features & FEAT_LEVEL_8) != 0 && pool->move.stride != 0 &&
+	       !state_renews(pool) && buckets_left(pool) > 0 && !buckets_are_pinned(pool, false);
+}
+
 static bool
 is_being_drained(const struct st_target *t)
 {
@@ -340,6 +349,7 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 	/* A drain or reintegration may move any group, so it also drains the excluded targets that
 	 * have returned. */
 	bool reshuffles = st_pool_has(pool, st_target_needs_rebuild);
+	const bool drains_wait = drains_await_extension(st, pool);
 	struct st_move *move = &pool->move;
 
 	state_seats_readmit(pool);
@@ -361,7 +371,8 @@ state_goals_plan(const struct state *st, struct st_pool *pool, bool restart)
 			goal = state_interim_replaces(pool, t) ? TGT_ROLE_PARTIAL : t->role;
 		else if (move->status == 0 && t->recalled != 0)
 			goal = t->recalled;
-		else if (t->exclusion == EXCLUSION_RETURNED && !reshuffles)
+		else if ((t->exclusion == EXCLUSION_RETURNED && !reshuffles) ||
+			 (drains_wait && t->role == TGT_ROLE_IN))
 			goal = t->role;
 		else if (move->status == 0 &&
 			 (none_missing || (rejoins && !st_target_wanted_out(t)) ||

@@ -245,7 +245,7 @@ site_create_sized(struct sc_conf conf, uint32_t rd_fac, uint64_t data_bytes)
 	conf.client_nr = 1;
 	sc_open_tank(&s->sc, &conf, TIER_BYTES, data_bytes);
 	sc_connect(&s->sc, "tank", "c", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
-	SC_CHECK(sc_wait_replicas(&s->sc, 5, 60 * SC_SEC));
+	SC_CHECK(sc_wait_replicas(&s->sc, conf.engine_nr < 5 ? 3 : 5, 60 * SC_SEC));
 	stores_pool(&s->sc, 0, pool);
 	SC_RC(uuid_parse(pool, s->pool));
 	for (uint32_t i = 0; i < conf.engine_nr; i++) {

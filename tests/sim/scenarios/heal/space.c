@@ -8,6 +8,7 @@
 #include "findings.h"
 #include "cluster/map/ring.h"
 #include "heal.h"
+#include "proto/feature.h"
 #include "proto/health_defs.h"
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
@@ -687,6 +688,16 @@ scene_space_rb(uint64_t seed)
 	site_destroy(s);
 }
 
+/* On rings (all_on_rings.c) shards move only to new targets, which needs no batches. */
+static void
+batch_await(struct site *s)
+{
+	if (!ring_places((daos_obj_id_t){0},
+			 &(struct oclass_shape){.group_nr = 1, .group_size = 2}))
+		SC_RC(sim_run_until(s->sc.sim, is_half_moved, s,
+				    sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+}
+
 /* A full pool is extended in parts. Between two of them a server may restart or lose its disk. */
 void
 scene_full_extended(uint64_t seed)
@@ -701,11 +712,7 @@ scene_full_extended(uint64_t seed)
 		SC_CHECK(sc_wait_finding(&s->sc, "rebuild_waits", SC_ANY_NODE, true, 60 * SC_SEC));
 	}
 	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 3 << 4, false, 10 * SC_SEC));
-	/* On rings (all_on_rings.c) shards move only to new targets, which needs no parts. */
-	if (!ring_places((daos_obj_id_t){0},
-			 &(struct oclass_shape){.group_nr = 1, .group_size = 2}))
-		SC_RC(sim_run_until(s->sc.sim, is_half_moved, s,
-				    sim_now_ns(s->sc.sim) + 60 * SC_SEC));
+	batch_await(s);
 	site_stir(s);
 	if (seed % 4 != 0) {
 		sc_crash(&s->sc, victim);
@@ -723,6 +730,43 @@ scene_full_extended(uint64_t seed)
 	for (uint32_t i = 0; i < 20; i++)
 		SC_RC(blob(s, nr + i, 0, BLOB_PUT));
 	site_finish(s);
+}
+
+/* One of three servers is drained while a full pool is extended by its successor. The extension
+ * needs batches, and until the last one some groups have no third server but the drained one. */
+void
+scene_full_replaced(uint64_t seed)
+{
+	struct sc_conf conf = {.seed = seed, .engine_nr = 4, .target_nr = 2, .spare_nr = 1};
+	const bool drains_first = seed % 4 != 2;
+	struct site *s;
+	uint32_t nr = 0;
+
+	/* The successor cannot take the seat, because the pool is older or its targets differ. */
+	conf.features_held_back = seed % 2 == 0 ? FEAT_LEVEL_8 : 0;
+	conf.doubled = seed % 2 == 0 ? 0 : 1 << 3;
+	s = site_create_with(conf, 1);
+	SC_RC(sc_upgrade(&s->sc, "", 30 * SC_SEC));
+	while (blob(s, nr, 0, BLOB_PUT) == 0)
+		nr++;
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1 << 3, false, 10 * SC_SEC));
+	if (drains_first)
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1 << 2, false, 10 * SC_SEC));
+	batch_await(s);
+	if (!drains_first)
+		SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1 << 2, false, 10 * SC_SEC));
+	SC_RC(sc_resize(&s->sc, "tank", 32 << 20, 64 << 20, 30 * SC_SEC));
+	site_stir(s);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_failed", SC_ANY_NODE) == 0);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		file_check(f);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		SC_CHECK((file_nodes(f) & 1 << 2) == 0);
+	sc_crash(&s->sc, 2);
+	for (uint32_t i = 0; i < nr; i++)
+		SC_RC(blob(s, i, 0, BLOB_GET));
+	site_destroy(s);
 }
 
 /* A pool that goes on counting on a dead rank keeps its history. Another one does not. */

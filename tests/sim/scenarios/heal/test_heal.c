@@ -337,6 +337,7 @@ main(int argc, char **argv)
 	    {"roomless", scene_roomless},
 	    {"space-rb", scene_space_rb},
 	    {"full-extended", scene_full_extended},
+	    {"full-replaced", scene_full_replaced},
 	    {"other-pool", scene_other_pool},
 	    {"scrub", scene_scrub},
 	    {0},
