@@ -102,10 +102,11 @@ shared_at_the_limit() {
 	share_begin full
 	write "$home1/full/roots" 30 # before any user has created something
 	over_quota mine 'mkdir a; for i in $(seq 40); do echo $i | dd of=a/$i conv=fsync status=none; done'
+	[ ! -e "$home1/full/a/20" ] # the directory is one of the 20
 	mine 'for i in $(seq 10); do dd if=/dev/zero of=a/$i bs=100k seek=1 count=1 conv=fsync,notrunc status=none; done'
 	over_quota mine 'dd if=/dev/zero of=a/1 bs=1M count=100 conv=fsync'
-	mine 'for i in $(seq 11 20); do mv a/$i $i; [ "$(cat $i)" = $i ]; done'
-	mine 'for i in $(seq 11 20); do mv $i a/$i; [ "$(cat a/$i)" = $i ]; done'
+	mine 'for i in $(seq 11 19); do mv a/$i $i; [ "$(cat $i)" = $i ]; done'
+	mine 'for i in $(seq 11 19); do mv $i a/$i; [ "$(cat a/$i)" = $i ]; done'
 	share_end full
 }
 
