@@ -519,7 +519,7 @@ beats_reset(struct mgmt *mgmt)
 		b->heard_ns = now;
 		b->seen_ns = b->served_ns = 0;
 		b->died_ns = 0;
-		b->going = b->has_heartbeat = false;
+		b->going = b->has_heartbeat = b->responds = false;
 		b->restart = (struct rank_restart){0};
 		b->stability = (struct rank_stability){0};
 	}

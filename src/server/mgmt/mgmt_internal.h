@@ -65,6 +65,7 @@ struct beat {
 	bool barred;           /* it gets no lease (leader/reach.c) */
 	bool yielded;          /* barred, and it has ended its lease itself */
 	bool left;             /* with died_ns: it was stopped, and has said so itself */
+	bool responds;         /* it was heard, or has answered, since the last push of a map */
 	bool going;            /* about to be put DOWN: it gets no lease */
 	uint32_t removal_nr;   /* requests to remove it that wait for its replica to go */
 	Mgmt__Encryption encryption; /* all zero: not heard yet */

@@ -119,9 +119,13 @@ static int co_fn
 leg_run(void *arg)
 {
 	struct leg *leg = arg;
+	struct beat *b;
 
 	leg->answer->rc = ms_engine_call(leg->mgmt, leg->answer->rank, leg->opc, leg->msg,
 					 leg->rep_desc, &leg->answer->rep, leg->timeout_ms);
+	b = ms_beat(leg->mgmt, leg->answer->rank, false);
+	if (b != NULL && leg->answer->rc == 0)
+		b->responds = true;
 	co_sem_put(leg->sem);
 	return leg->answer->rc;
 }

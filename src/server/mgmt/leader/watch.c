@@ -35,6 +35,7 @@ ms_heard(struct mgmt *mgmt, struct beat *b)
 {
 	b->heard_ns = xs_now_fresh_ns(mgmt->xs);
 	b->seen_ns = b->heard_ns;
+	b->responds = true;
 	b->seen_hlc = hlc_from_ns(env_unstepped_ns(xs_env(mgmt->xs), MS_LACKS_MS));
 }
 
@@ -62,11 +63,13 @@ spread_run(void *arg)
 		answers = mem_calloc(pool->rank_nr + 1, sizeof(*answers));
 		for (i = 0; answers != NULL && i < pool->rank_nr; i++) {
 			const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
-			const struct beat *b = ms_beat(mgmt, pool->ranks[i], false);
+			struct beat *b = ms_beat(mgmt, pool->ranks[i], false);
 
 			if (rank != NULL && ms_rank_alive(mgmt, rank) && b != NULL &&
-			    b->died_ns == 0)
+			    b->died_ns == 0) {
 				answers[nr++].rank = rank->rank;
+				b->responds = false;
+			}
 		}
 	}
 	if (answers != NULL && ms_map_push_msg(mgmt, &arena, pool, &msg) == 0)

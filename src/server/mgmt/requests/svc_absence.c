@@ -13,7 +13,8 @@ enum { DOUBT_MS = MS_GONE_MS - 2 * HEARTBEAT_MS };
 
 /* Tell whether another rank is about to be marked down. Ranks that fail together are marked down up
  * to a heartbeat apart. A write in between would make the resync of the first depend on the second,
- * so the confirmation waits. */
+ * so the confirmation waits. A rank that restarts is even marked down before one that has died
+ * earlier, so each other rank must have given a sign of life since that map was pushed. */
 static bool
 another_is_going(struct mgmt *mgmt, const struct st_pool *pool)
 {
@@ -23,7 +24,8 @@ another_is_going(struct mgmt *mgmt, const struct st_pool *pool)
 		const struct beat *b = ms_beat(mgmt, pool->ranks[i], false);
 
 		if (b != NULL && b->heard_ns != 0 &&
-		    (b->died_ns != 0 || now_ns - b->heard_ns > DOUBT_MS * 1000000ull) &&
+		    (b->died_ns != 0 || !b->responds ||
+		     now_ns - b->heard_ns > DOUBT_MS * 1000000ull) &&
 		    state_rank_may_go(mgmt->st, b->rank))
 			return true;
 	}

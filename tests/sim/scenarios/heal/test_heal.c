@@ -90,6 +90,26 @@ scene_together(uint64_t seed)
 	site_finish(s);
 }
 
+/* One server loses power for good. Before its lease has expired, another one restarts beside
+ * writers, and is thus marked down first. It must not wait for the dead one. */
+static void
+scene_restart_beside_dead(uint64_t seed)
+{
+	struct site *s = site_create(seed, 6, 1, 0);
+
+	sc_power_off(&s->sc, s->order[0], seed % 2 == 0);
+	site_pass_ms(s, roll(s, 1500));
+	engine_hand_over(s->sc.nodes[s->order[1]].engine);
+	sc_stop(&s->sc, s->order[1]);
+	site_pass_ms(s, 100);
+	site_stir(s);
+	site_pass_ms(s, roll(s, 1000));
+	sc_start(&s->sc, s->order[1]);
+	site_pass_ms(s, 15000);
+	site_check(s, 0);
+	site_finish(s);
+}
+
 /* Two servers fail together, and the rest is rebuilt. One returns without its data file, or with a
  * dead drive. The other one then has the only copies, and serves them. */
 static void
@@ -282,6 +302,7 @@ main(int argc, char **argv)
 	    {"two-cuts", scene_two_cuts},
 	    {"very-late", scene_very_late},
 	    {"together", scene_together},
+	    {"restart-beside-dead", scene_restart_beside_dead},
 	    {"first-returns", scene_first_returns},
 	    {"returns-unopened", scene_returns_unopened},
 	    {"two-at-a-time", scene_two_at_a_time},
