@@ -112,6 +112,15 @@ array_check(struct walk *w, const struct dfs_found *f, const struct dfs_entry *e
 	return EIO;
 }
 
+int
+first_array_free(struct walk *w, const struct dfs_entry *e)
+{
+	if (w->losses.loss_ver == 0 || same_oid(entry_array(e), e->oid) ||
+	    object_find(w, e->oid) == NULL)
+		return 0;
+	return remains_punch(w, e->oid);
+}
+
 /* --- small files --- */
 
 static int

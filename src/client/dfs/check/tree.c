@@ -162,6 +162,8 @@ file_visit(struct walk *w, const struct dfs_found *f)
 	}
 	if (rc == 0 && !S_ISLNK(e.mode))
 		rc = verify(w, entry_array(&e));
+	if (rc == 0 && is_asked(w, DFS_CHECK_REMOVE))
+		rc = first_array_free(w, &e);
 	return note_damage(w, rc, "file", f->path);
 }
 

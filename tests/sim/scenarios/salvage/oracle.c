@@ -197,8 +197,7 @@ walk_fail(struct dfs_walk *w, const char *path, int rc)
 	sc_fail_rc(__FILE__, __LINE__, path, rc);
 }
 
-/* Give a third of the arrays another class and chunk size. They get one group. */
-static void
+void
 files_migrate(struct site *s)
 {
 	struct migration mig = {{.visit = migration_visit, .fail = walk_fail},

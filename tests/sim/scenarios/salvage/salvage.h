@@ -71,6 +71,8 @@ roll(struct site *s, uint32_t below)
 uint64_t bulk_used(struct site *s, uint64_t *ret_total);
 /* Create directories and files until so many percent of the bulk tier are used. */
 void tree_create(struct site *s, uint32_t percent);
+/* Give a third of the arrays another class and chunk size. They get one group. */
+void files_migrate(struct site *s);
 /* Compute from the placement whether a dkey survives without s->lost_ranks. */
 bool dkey_survives(struct site *s, daos_obj_id_t oid, const void *dkey, size_t len);
 /* Compute from the placement what survives without s->lost_ranks. */

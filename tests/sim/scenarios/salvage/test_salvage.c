@@ -499,6 +499,54 @@ grown_file(uint64_t seed)
 	site_close(s);
 }
 
+/* Give each migrated file a chunk in its first array again, and return the number of such files. */
+static uint32_t
+first_arrays_write(struct site *s)
+{
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &(daos_range_t){.rg_len = 3}};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){"old", 3, 3}};
+	uint32_t nr = 0;
+
+	for (const struct file *f = s->files; f < s->files + s->file_nr; f++) {
+		daos_handle_t oh;
+
+		if (same_oid(f->oid, f->array))
+			continue;
+		SC_RC(daos_array_open_with_attr(s->dfs->coh, f->oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+						f->chunk, &oh, NULL));
+		SC_RC(daos_array_write(oh, DAOS_TX_NONE, &iod, &sgl, NULL));
+		SC_RC(daos_array_close(oh, NULL));
+		nr++;
+	}
+	return nr;
+}
+
+/* Older copies bring back parts of the arrays that a migration had freed. Removing the files would
+ * not free those again, so the repair must. */
+static void
+freed_arrays(uint64_t seed)
+{
+	struct site *s = site_open(2 * seed);
+
+	storage_replace(s, 1);
+	loss_accept(s);
+	repair(s, false);
+	s->lost_ranks = 0;
+	OK(mount_try(s));
+	tree_create(s, 1);
+	while (first_arrays_write(s) == 0)
+		files_migrate(s);
+	oracle_judge(s);
+	unmount(s);
+	repair(s, false);
+	OK(mount_try(s));
+	survivors_check(s);
+	tree_remove(s);
+	unmount(s);
+	clean_check(s, 0);
+	site_close(s);
+}
+
 #define KEY(text) (&(daos_key_t){text, strlen(text), strlen(text)})
 
 static bool
@@ -625,10 +673,14 @@ rank_down(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"loss", loss},       {"former_names", former_names}, {"programs", programs},
-	    {"remains", remains}, {"rank_down", rank_down},       {"grown_file", grown_file},
-	    {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"loss", loss},
+						 {"former_names", former_names},
+						 {"programs", programs},
+						 {"remains", remains},
+						 {"rank_down", rank_down},
+						 {"grown_file", grown_file},
+						 {"freed_arrays", freed_arrays},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
