@@ -138,8 +138,7 @@ int name_counts_check(struct walk *w);
 
 /* Read which files the arrays of migrations belong to. */
 int migrations_list(struct walk *w);
-/* Free what an older copy has brought back of a migrated file's first array. That has the file's
- * own id, so it must not be relinked, and the file's removal would not free it. */
+/* Free a migrated file's first array if an older copy has brought it back. No removal would. */
 int first_array_free(struct walk *w, const struct dfs_entry *e);
 /* Report or repair an inode that is older than its array. EIO: the file counts as damaged. */
 int older_entry_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e);
