@@ -18,6 +18,8 @@
 #define DEFAULT_HOST "127.0.0.1"
 
 enum { EXPIRY_PERIOD_MAX_S = 3600, THREAD_MAX = 256 };
+/* The descriptors of an idle gateway. Its connections to clients and targets need more. */
+enum { BASE_FILES = 32, THREAD_FILES = 5 };
 /* A thread keeps so much freed memory for its next blocks, because fresh pages cost faults. */
 enum { KEPT_BYTES = 20 << 20 };
 
@@ -147,8 +149,11 @@ settings_read(struct cli *cli, struct settings *conf)
 	struct text why = {0};
 	cpu_set_t cpus;
 	int half = sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? CPU_COUNT(&cpus) / 2 : 1;
+	struct rlimit files = {.rlim_max = RLIM_INFINITY};
 	int rc;
 
+	(void)getrlimit(RLIMIT_NOFILE, &files);
+	half = (int)min((rlim_t)half, files.rlim_max / 4 / THREAD_FILES);
 	*conf = (struct settings){.pool = cli_value(cli, "pool"),
 				  .system = cli_value(cli, "sys-name"),
 				  .domain = cli_value(cli, "domain"),
@@ -174,6 +179,12 @@ settings_read(struct cli *cli, struct settings *conf)
 	    (rc = number_option(cli, "timeout", 86400, &conf->timeout_s)) != 0 ||
 	    (rc = expiry_option(cli, &conf->upload_expiry_s)) != 0)
 		return rc;
+	if (BASE_FILES + conf->thread_nr * THREAD_FILES > files.rlim_max)
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "the limit of %u open files is too low for --threads %u; use fewer, "
+		    "or raise it with 'ulimit -n' or LimitNOFILE= in a systemd unit",
+		    (unsigned int)files.rlim_max, conf->thread_nr);
 	if (conf->cert != NULL && !certificate_load(conf, &why))
 		return cli_fail(cli, -DER_INVAL, "%s", why.s);
 	return 0;

@@ -176,6 +176,7 @@ s3_options() {
 	refuses 'takes PORT or HOST:PORT' --pool tank --listen 127.0.0.1:99999
 	refuses 'such as 90m' --pool tank --upload-expiry 7
 	refuses 'takes 1 to 256' --pool tank --threads 0
+	(ulimit -n 1024 && refuses '1024 open files is too low for --threads 256' --pool tank --listen 0 --threads 256)
 	refuses 'both --cert and --key' --pool tank --cert bad.pem
 	refuses 'not a certificate and its key' --pool tank --listen 0 --cert bad.pem --key bad.pem
 	start_gateway
