@@ -208,9 +208,11 @@ struct obj_spread {
 	/* Ask directly the group with this number, or punch the dkey with this index. ident: of a
 	 * punch that an engine may have sent already, or NULL. */
 	int co_fn (*ask)(struct obj_spread *s, uint32_t number, struct op_ident *ident);
+	struct op_ident *home; /* if set, an engine may punch the home group after the others */
 	/* Results of the groups that engines have asked. */
 	struct obj_query_rep found;
 	bool punched; /* something */
+	bool home_punched;
 };
 int co_fn obj_spread_run(struct obj_spread *s);
 

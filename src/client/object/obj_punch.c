@@ -234,8 +234,13 @@ punch_many(struct punch_all *all, enum obj_punch_groups groups, bool with_home)
 							       .seen = all->seen}},
 					     .ask = many_ask},
 				  .all = all};
-	int rc = obj_spread_run(&many.spread);
+	int rc;
 
+	/* A target then finishes the truncation even if this client dies. */
+	if (groups == OBJ_PUNCH_REVOKE && all->told.truncation != 0)
+		many.spread.home = all->home_ident;
+	rc = obj_spread_run(&many.spread);
+	all->done |= many.spread.home_punched;
 	all->found |= many.spread.punched;
 	return rc;
 }
@@ -304,7 +309,7 @@ punch_summarized_locked(struct punch_all *all)
 		return rc;
 	all->seen = summary.generation;
 	rc = punch_many(all, OBJ_PUNCH_REVOKE, false);
-	if (rc == 0)
+	if (rc == 0 && !all->done)
 		rc = punch_member(all, 0, OBJ_PUNCH_PLAIN, all->home_ident);
 	all->found = found;
 	return rc != 0 || all->seen == 0 ? rc : obj_summary_drop(all->op, all->obj, all->seen);

@@ -16,6 +16,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "client/object/obj_internal.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 enum { SLICE_MIN = 8 };
@@ -23,6 +24,7 @@ enum { SLICE_MIN = 8 };
 struct spreading {
 	struct obj_spread *s;
 	uint32_t nr, slice_nr;
+	bool with_home;          /* it follows the groups in the only slice */
 	uint16_t *groups;        /* little-endian */
 	uint8_t *states;         /* enum spread_state */
 	struct op_ident *idents; /* of a punch that engines spread, else NULL */
@@ -41,7 +43,8 @@ slice_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	const struct spreading *all = slice->all;
 	struct spread_req m = all->s->req;
 
-	m.nr = slice->nr;
+	m.nr = slice->nr + all->with_home;
+	m.home_seq = all->with_home ? all->s->home->seq : 0;
 	m.groups = (const uint8_t *)(all->groups + slice->first);
 	m.dkeys = all->s->dkeys != NULL ? (const uint8_t *)(all->s->dkeys + slice->first) : NULL;
 	*spread_head(&m) = *head;
@@ -68,12 +71,15 @@ slice_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 	struct spread_rep rep;
 	int rc = status != 0 ? status : spread_rep_decode(buf, len, &rep);
 
-	if (rc != 0 || rep.nr != slice->nr)
+	if (rc != 0 || rep.nr != slice->nr + all->with_home)
 		return rc != 0 ? rc : -DER_PROTO;
-	memcpy(all->states + slice->first, rep.states, rep.nr);
+	memcpy(all->states + slice->first, rep.states, slice->nr);
+	s->home_punched = all->with_home && rep.states[slice->nr] != SPREAD_LEFT;
+	if (s->home_punched)
+		op_ident_answered(r->op, s->home);
 	if (!s->req.is_punch)
 		obj_query_rep_merge(&s->found, &rep.found, s->req.query.query_flags);
-	for (uint32_t i = 0; s->req.is_punch && i < rep.nr; i++) {
+	for (uint32_t i = 0; s->req.is_punch && i < slice->nr; i++) {
 		s->punched |= rep.states[i] == SPREAD_DONE;
 		if (rep.states[i] != SPREAD_LEFT)
 			op_ident_answered(r->op, &all->idents[slice->first + i]);
@@ -86,9 +92,10 @@ slice_run(void *arg, uint32_t i)
 {
 	struct spreading *all = arg;
 	uint32_t first = all->nr * i / all->slice_nr;
+	uint32_t asked = all->with_home ? all->nr : first; /* another group may be lost */
 	struct slice slice = {.rpc = {.op = all->s->op,
 				      .obj = all->s->obj,
-				      .group = le16toh(all->groups[first]),
+				      .group = le16toh(all->groups[asked]),
 				      .opc = OPC_OBJ_SPREAD,
 				      .flags = spread_head(&all->s->req)->flags,
 				      .with_cap = true,
@@ -162,15 +169,22 @@ obj_spread_run(struct obj_spread *s)
 {
 	const uint32_t most = s->dkeys != NULL ? s->dkey_nr : obj_groups_nr(s->set);
 	CLEANUP(freep)
-	uint16_t *groups = mem_calloc(most, sizeof(*groups) + sizeof(uint8_t));
+	uint16_t *groups = mem_calloc(most + 1, sizeof(*groups) + sizeof(uint8_t));
 	struct spreading all = {.s = s, .groups = groups};
 
 	if (groups == NULL)
 		return -DER_NOMEM;
-	all.states = (uint8_t *)(groups + most);
+	all.states = (uint8_t *)(groups + most + 1);
 	for (uint32_t i = 0; i < most; i++)
 		entry_add(&all, i);
-	if (all.nr > OBJ_SPREAD_MAX && !s->obj->one_witness)
+	groups[all.nr] = htole16((uint16_t)obj_group_at(s->obj, 0));
+	/* The request names one incarnation of the client for all its punches. */
+	all.with_home = s->home != NULL && all.nr <= SPREAD_AT_ONCE &&
+			op_ident_low(s->op, s->home) != 0 &&
+			(pool_features(s->obj->cont->pool) & FEAT_LEVEL_8) != 0;
+	if (all.with_home)
+		all.slice_nr = 1;
+	else if (all.nr > OBJ_SPREAD_MAX && !s->obj->one_witness)
 		all.slice_nr = MIN(howmany(all.nr, SLICE_MIN), OBJ_SPREAD_MAX);
 	if (all.nr == 0)
 		return 0;

@@ -14,7 +14,7 @@
 #include "base/crc.h"
 
 enum { SUMMARY_VERSION = 1, CRC_BYTES = 4 };
-enum spread_kind { KIND_QUERY, KIND_PUNCH, KIND_PUNCH_DKEYS };
+enum spread_kind { KIND_QUERY, KIND_PUNCH, KIND_PUNCH_DKEYS, KIND_PUNCH_HOME };
 enum summary_state { STATE_NONE, STATE_OPEN, STATE_CLOSED };
 
 /* --- summaries --- */
@@ -163,12 +163,15 @@ void
 spread_req_encode(struct codec_wr *w, const struct spread_req *m)
 {
 	codec_wr_u8(w, !m->is_punch       ? KIND_QUERY
+		       : m->home_seq != 0 ? KIND_PUNCH_HOME
 		       : m->dkeys == NULL ? KIND_PUNCH
 					  : KIND_PUNCH_DKEYS);
 	codec_wr_u16(w, (uint16_t)m->nr);
 	codec_wr_bytes(w, m->groups, m->nr * sizeof(uint16_t));
 	if (m->dkeys != NULL)
 		codec_wr_bytes(w, m->dkeys, m->nr * sizeof(uint64_t));
+	if (m->home_seq != 0)
+		codec_wr_u64(w, m->home_seq);
 	if (m->is_punch)
 		obj_punch_encode(w, &m->punch);
 	else
@@ -190,7 +193,9 @@ spread_req_decode(const uint8_t *buf, size_t len, struct spread_req *ret_m)
 	ret_m->groups = codec_rd_ref(&rd, ret_m->nr * sizeof(uint16_t));
 	if (kind == KIND_PUNCH_DKEYS)
 		ret_m->dkeys = codec_rd_ref(&rd, ret_m->nr * sizeof(uint64_t));
-	if (rd.err != 0 || ret_m->nr == 0 || kind > KIND_PUNCH_DKEYS)
+	if (kind == KIND_PUNCH_HOME)
+		ret_m->home_seq = codec_rd_u64(&rd);
+	if (rd.err != 0 || ret_m->nr == 0 || kind > KIND_PUNCH_HOME)
 		return -DER_PROTO;
 	if (!ret_m->is_punch)
 		return obj_query_decode(rd.p, codec_rd_left(&rd), &ret_m->query);

@@ -85,9 +85,13 @@ struct spread_req {
 	uint32_t nr;
 	const uint8_t *groups; /* nr numbers of 2 bytes, little-endian */
 	const uint8_t *dkeys;  /* the dkey of 8 bytes for each punch; NULL: it is of the object */
+	/* If not 0, the last entry is the home group. It gets a plain punch with this sequence
+	 * number, once all others have a final answer (FEAT_LEVEL_8). */
+	uint64_t home_seq;
 	struct obj_query query;
 	struct obj_punch punch;
 };
+enum { SPREAD_AT_ONCE = 32 }; /* groups that the target asks in one round trip */
 enum spread_state {
 	SPREAD_LEFT, /* it has no final answer; the client has to ask this group itself */
 	SPREAD_DONE,

@@ -19,7 +19,6 @@
 #include "server/object/wide/wide_internal.h"
 
 enum {
-	AT_ONCE = 32,
 	SPREADS_MAX = 1024, /* of a target, whose other handlers have to serve the groups */
 	ANSWER_MS = 3000,   /* for all groups */
 };
@@ -36,7 +35,7 @@ struct spread {
 	struct spread_req m;
 	struct oclass_shape shape;
 	struct answer *answer;
-	uint32_t next;
+	uint32_t next, end; /* of the entries that may be asked now */
 	uint64_t deadline_ns;
 };
 
@@ -83,6 +82,10 @@ member_call(struct spread *s, uint32_t i, struct rpc_call *call)
 		return rc;
 	head->shard = member.shard;
 	head->seq += m.is_punch ? i : 0;
+	if (m.home_seq != 0 && i == m.nr - 1) {
+		head->seq = m.home_seq;
+		m.punch.groups = OBJ_PUNCH_PLAIN;
+	}
 	if (m.is_punch)
 		obj_punch_encode(&w, &m.punch);
 	else
@@ -131,7 +134,7 @@ worker_run(void *arg)
 {
 	struct spread *s = arg;
 
-	while (s->next < s->m.nr && xs_now_ns(s->svc->xs) < s->deadline_ns) {
+	while (s->next < s->end && xs_now_ns(s->svc->xs) < s->deadline_ns) {
 		uint32_t i = s->next++;
 		struct rpc_call call;
 
@@ -148,13 +151,19 @@ groups_ask(void *arg)
 {
 	struct spread *s = arg;
 	struct co_group workers;
+	int rc;
 
+	s->end = s->m.nr - (s->m.home_seq != 0);
 	s->deadline_ns = xs_now_ns(s->svc->xs) + ANSWER_MS * MS_NS;
 	co_group_init(&workers);
-	for (uint32_t i = 1; i < s->m.nr && i < AT_ONCE; i++)
+	for (uint32_t i = 1; i < s->end && i < SPREAD_AT_ONCE; i++)
 		(void)co_group_spawn(&workers, worker_run, s);
 	worker_run(s);
-	return co_group_join(&workers);
+	rc = co_group_join(&workers);
+	if (rc != 0 || memchr(s->answer->states, SPREAD_LEFT, s->end) != NULL)
+		return rc;
+	s->end = s->m.nr;
+	return worker_run(s);
 }
 
 /* Requests are the same but for their capabilities, each of which this target has checked. */

@@ -11,6 +11,7 @@
  *	- afterwards the size is the one found by reading every chunk
  *	- a truncation on its own leaves exactly the cells below the new size
  *	- a punch leaves nothing on any target, not even the summary
+ * While the array is emptied, its home group goes last, and the client's death leaves no part.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@
 #include "client/lib/for_dfs.h"
 #include "cluster.h"
 #include "proto/mgmt_defs.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 
 enum {
@@ -423,6 +425,80 @@ truncate_check(struct world *w)
 	contents_check(w);
 }
 
+/* --- emptying --- */
+
+struct punches {
+	uint32_t nr;
+	uint32_t home_node; /* it gets the first one, which finds the summary */
+	bool only_home;     /* those to other engines are lost */
+};
+
+static bool
+punch_meets(const struct sim_net_msg *msg, void *arg)
+{
+	struct punches *p = arg;
+
+	if (!sc_msg_has(msg, OPC_OBJ_PUNCH, 0))
+		return false;
+	if (p->nr++ == 0)
+		p->home_node = msg->to_node;
+	return p->only_home && msg->to_node != p->home_node;
+}
+
+static bool
+removal_has_begun(void *arg)
+{
+	return ((const struct punches *)arg)->nr > 1;
+}
+
+static void co_fn
+empty_run(void *arg)
+{
+	struct actor *a = arg;
+	int rc = daos_array_set_size(a->oh, DAOS_TX_NONE, 0, NULL);
+
+	SC_CHECK(rc == 0 || a->w->sc.clients[a->client].dead);
+}
+
+static void
+emptying_begin(struct world *w, struct punches *p)
+{
+	struct actor *a = &w->actors[CLIENT_NR - 1];
+
+	sc_use(&w->sc, a->client);
+	SC_RC(write_at(a, 0, daos_obj_id2grp_nr(w->oid) * CHUNK_CELLS));
+	sim_net_lose_if(w->sc.sn, punch_meets, p);
+	sc_spawn(&w->sc, a->client, empty_run, a);
+	SC_RC(sim_run_until(w->sc.sim, removal_has_begun, p, sim_now_ns(w->sc.sim) + 10 * SC_SEC));
+}
+
+static void
+emptying_end(struct world *w)
+{
+	sim_net_lose_if(w->sc.sn, NULL, NULL);
+	programs_end(w);
+	sim_run_for(w->sc.sim, 5 * SC_SEC);
+	sc_use(&w->sc, 0);
+	SC_CHECK(chunks_read(w, w->cells) == 0);
+}
+
+static void
+emptyings_run(struct world *w)
+{
+	struct punches stalled = {.only_home = true}, left = {0};
+
+	/* A write to the home group needs no proof, so it could otherwise outlast a later write. */
+	emptying_begin(w, &stalled);
+	sim_run_for(w->sc.sim, 4 * SC_SEC);
+	sc_use(&w->sc, 0);
+	SC_CHECK(chunks_read(w, w->cells) > 0 && w->cells[0] == WRITTEN);
+	emptying_end(w);
+
+	emptying_begin(w, &left);
+	sc_kill(&w->sc, CLIENT_NR - 1);
+	emptying_end(w);
+}
+
 /* --- a run --- */
 
 static void
@@ -457,9 +533,16 @@ round_run(struct world *w, uint32_t round)
 		punch_check(w);
 }
 
+static void
+rounds_run(struct world *w)
+{
+	for (uint32_t round = 0; round < ROUND_NR; round++)
+		round_run(w, round);
+}
+
 /* Every third seed has more than 12 groups, which are asked through the engines. */
 static void
-run(uint64_t seed, daos_oclass_id_t class, uint32_t group_size)
+run(uint64_t seed, daos_oclass_id_t class, uint32_t group_size, void (*work)(struct world *w))
 {
 	struct world *w = calloc(1, sizeof(*w));
 	const struct sc_conf conf = {.seed = seed,
@@ -484,8 +567,7 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t group_size)
 		SC_RC(daos_array_open_with_attr(w->sc.clients[a->client].coh, w->oid, DAOS_TX_NONE,
 						DAOS_OO_RW, 1, CHUNK_CELLS, &a->oh, NULL));
 	}
-	for (uint32_t round = 0; round < ROUND_NR; round++)
-		round_run(w, round);
+	work(w);
 	for (uint32_t i = 0; i < ACTOR_NR; i++) {
 		sc_use(&w->sc, w->actors[i].client);
 		SC_RC(daos_array_close(w->actors[i].oh, NULL));
@@ -498,26 +580,37 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t group_size)
 static void
 plain(uint64_t seed)
 {
-	run(seed, OC_SX, 1);
+	run(seed, OC_SX, 1, rounds_run);
 }
 
 static void
 replicated(uint64_t seed)
 {
-	run(seed, OC_RP_2GX, 2);
+	run(seed, OC_RP_2GX, 2, rounds_run);
 }
 
 static void
 coded(uint64_t seed)
 {
-	run(seed, OC_EC_2P1GX, 3);
+	run(seed, OC_EC_2P1GX, 3, rounds_run);
+}
+
+static void
+emptied(uint64_t seed)
+{
+	run(seed, OC_SX, 1, emptyings_run);
+	run(seed, OC_RP_2GX, 2, emptyings_run);
+	run(seed, OC_EC_2P1GX, 3, emptyings_run);
 }
 
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"plain", plain}, {"replicated", replicated}, {"coded", coded}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"plain", plain},
+						 {"replicated", replicated},
+						 {"coded", coded},
+						 {"emptied", emptied},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
 	return 0;
