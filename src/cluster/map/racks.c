@@ -337,28 +337,50 @@ pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32_t to
 	       pool_map_rack_limit_is_met(map, data_nr + tolerated, rank_level, RACK_ANY);
 }
 
-bool
-pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape)
-{
-	const struct pool_map *next = map->renews ? map->goal : NULL;
-
-	if (!map->by_racks || shape->group_size == 1)
-		return false;
-	return (next != NULL && pool_map_rack_is_wide(next, shape)) ||
-	       (map->renews && map->rest != NULL && pool_map_rack_is_wide(map->rest, shape)) ||
-	       pool_map_rack_limit(map, shape->group_size, shape->rank_level) >
-		   (shape->parity_nr > 0 ? shape->parity_nr : shape->group_size - 1);
-}
-
 static bool
-was_ever_narrow(const struct rings *t, uint32_t group_size, uint32_t tolerated)
+was_narrow(const struct rings *t, uint32_t last_ring, uint32_t group_size, uint32_t tolerated)
 {
-	for (uint32_t r = 0; r <= t->entered; r++) {
+	for (uint32_t r = 0; r <= last_ring; r++) {
 		const struct rack_plan *plan = rack_plan_of(t, r, group_size);
 
 		if (t->v[r].has_entered && plan != NULL && plan->limit <= tolerated)
 			return true;
 	}
+	return false;
+}
+
+uint8_t
+pool_map_rack_wide(const struct pool_map *map, const struct oclass_shape *shape)
+{
+	const struct pool_map *old = map->renews && map->rest != NULL ? map->rest : map;
+	const struct pool_map *next = map->renews && map->goal != NULL ? map->goal : map;
+	const struct rings *t = rings_of(old, shape->rank_level);
+	const uint32_t size = shape->group_size, p = shape->parity_nr ?: size - 1;
+
+	if (!map->by_racks || size == 1 ||
+	    (pool_map_rack_limit(map, size, shape->rank_level) <= p &&
+	     (old == map || pool_map_rack_limit(old, size, shape->rank_level) <= p) &&
+	     (next == map || pool_map_rack_wide(next, shape) == 0)))
+		return 0;
+	return was_narrow(t, t->entered, size, p) ? RACK_WIDENED : RACK_WIDE;
+}
+
+/* If the pool returns to an earlier size, servers were replaced. A class that was narrow only while
+ * the old and the new ones overlapped does not count then. */
+bool
+pool_map_rack_renewal_widens(const struct pool_map *map, bool rank_level)
+{
+	const struct rings *t = rings_of(map, rank_level), *next = rings_of(map->goal, rank_level);
+	const uint32_t dom_nr = next->v[next->entered].dom_nr;
+	uint32_t last = 0;
+
+	while (last < t->entered && t->v[last].dom_nr != dom_nr)
+		last++;
+	for (uint32_t k = 1; k <= EC_DATA_MAX; k *= 2)
+		for (uint32_t p = 1; k + p <= dom_nr && (k == 1 || p <= CLASS_PARITY_MAX); p++)
+			if (k + p <= RACK_GROUP_MAX && was_narrow(t, last, k + p, p) &&
+			    pool_map_rack_limit(map->goal, k + p, rank_level) > p)
+				return true;
 	return false;
 }
 
@@ -388,11 +410,13 @@ bool
 pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, bool rank_level,
 			     uint32_t target_id)
 {
+	const struct rings *t = rings_of(map, rank_level);
+
 	for (uint32_t data_nr = 1; data_nr <= EC_DATA_MAX; data_nr *= 2) {
 		const uint32_t most = data_nr == 1 ? RACK_GROUP_MAX - 1 : CLASS_PARITY_MAX;
 
 		for (uint32_t p = tolerated; p <= most; p++)
-			if (was_ever_narrow(rings_of(map, rank_level), data_nr + p, p) &&
+			if (was_narrow(t, t->entered, data_nr + p, p) &&
 			    (pool_map_rack_limit(map, data_nr + p, rank_level) > p ||
 			     !pool_map_rack_limit_is_met(map, data_nr + p, rank_level,
 							 target_id)) &&

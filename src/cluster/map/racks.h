@@ -9,6 +9,7 @@
 #include "cluster/map/map.h"
 
 enum { RACK_GROUP_MAX = 19 }; /* wider groups are spread in proportion to the racks' sizes */
+enum { RACK_WIDE = 1, RACK_WIDENED = 2 };
 
 /* Return the number of racks, or 0 if the pool does not place by racks. */
 uint32_t pool_map_rack_nr(const struct pool_map *map);
@@ -27,8 +28,11 @@ bool pool_map_rack_survives(const struct pool_map *map, uint32_t data_nr, uint32
 			    uint32_t down_nr, bool rank_level);
 /* A redundant class is wide if one rack may get more members than a group can lose, and otherwise
  * narrow. In a pool that ignores racks, no class is either. During a renewal, a class is wide if it
- * is so with the old seats or with the new ones. */
-bool pool_map_rack_is_wide(const struct pool_map *map, const struct oclass_shape *shape);
+ * is so with the old seats or with the new ones. The result is 0 for a narrow class. It is
+ * RACK_WIDENED for a wide class that was once narrow, and RACK_WIDE for any other. */
+uint8_t pool_map_rack_wide(const struct pool_map *map, const struct oclass_shape *shape);
+/* Tell whether the planned renewal makes a class wide that was once narrow. */
+bool pool_map_rack_renewal_widens(const struct pool_map *map, bool rank_level);
 /* Tell whether each class that was ever narrow, and tolerates at least so many failures, survives
  * the loss of a rack now. That is the rack of target_id, or any rack with RACK_ANY. */
 bool pool_map_rack_narrow_survive(const struct pool_map *map, uint32_t tolerated, bool rank_level,

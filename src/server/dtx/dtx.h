@@ -39,7 +39,7 @@ struct dtx_svc_ops {
 	int co_fn (*confirm)(void *arg, struct pool_shard *pool, uint32_t tolerated,
 			     uint64_t epoch);
 	/* OPC_MS_CONT_WIDE. */
-	int co_fn (*wide)(void *arg, struct cont_shard *cont);
+	int co_fn (*wide)(void *arg, struct cont_shard *cont, bool widened);
 	/* Have cont_learn() called, and the container's losses brought up to date. */
 	int co_fn (*learn)(void *arg, struct cont_shard *cont);
 };

@@ -10,6 +10,8 @@
 
 #include <sys/param.h>
 
+#include "cluster/map/racks.h"
+
 uint32_t
 dtx_absence_tolerance(const struct dtx_group *g)
 {
@@ -53,11 +55,11 @@ dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint32_t map_v
 }
 
 int co_fn
-dtx_wide_confirm(struct dtx_svc *svc, struct cont_shard *cont, uint32_t map_ver)
+dtx_wide_confirm(struct dtx_svc *svc, struct cont_shard *cont, uint32_t map_ver, uint8_t wide)
 {
 	if (cont->wide)
 		return 0;
-	if (svc->ops->wide(svc->ops_arg, cont) != 0)
+	if (svc->ops->wide(svc->ops_arg, cont, wide == RACK_WIDENED) != 0)
 		return -DER_AGAIN;
 	cont->wide = true;
 	return cont->pool->map_ver == map_ver ? 0 : -DER_AGAIN;

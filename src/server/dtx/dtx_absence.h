@@ -24,7 +24,8 @@ int co_fn dtx_absence_confirm(struct dtx_svc *svc, struct pool_shard *pool, uint
 			      uint32_t tolerated);
 /* Have the service flag the container as one with a wide class (cluster/map/racks.h), or return
  * -DER_AGAIN. Call it before such an object is written. Only the first call sends a request. */
-int co_fn dtx_wide_confirm(struct dtx_svc *svc, struct cont_shard *cont, uint32_t map_ver);
+int co_fn dtx_wide_confirm(struct dtx_svc *svc, struct cont_shard *cont, uint32_t map_ver,
+			   uint8_t wide);
 /* Ask the service to lower the lacks_from of a target that is down, so that its resync includes
  * this epoch. An attempt of that epoch cannot be decided without the target until then. */
 void co_fn dtx_absence_cover(struct dtx_svc *svc, struct pool_shard *pool,

@@ -153,7 +153,7 @@ engine_absence_confirm(struct engine *e, const struct confirmation *c)
 
 /* The writers that have waited for the same container share one request. */
 int co_fn
-engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont)
+engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont, bool widened)
 {
 	const uint64_t until_ns = xs_now_ns(e->sys) + LEASE_MS * 1000000ull;
 	Mgmt__ContConfReq req = MGMT__CONT_CONF_REQ__INIT;
@@ -162,6 +162,7 @@ engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont)
 
 	req.pool = msg_uuid(pool);
 	req.cont = msg_uuid(cont);
+	req.widened = widened;
 	co_mutex_lock(&e->absence.lock);
 	if (e->absence.wide_nr != nr && uuid_compare(e->absence.wide_pool, pool) == 0 &&
 	    uuid_compare(e->absence.wide_cont, cont) == 0)

@@ -277,7 +277,7 @@ void co_fn engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t know
 /* A target has caught up in a pool: if all have, the management service is told. */
 int co_fn engine_caught_up(struct engine *e, const uuid_t pool, uint32_t up_ver, bool blocked);
 int co_fn engine_absence_confirm(struct engine *e, const struct confirmation *c);
-int co_fn engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont);
+int co_fn engine_cont_wide(struct engine *e, const uuid_t pool, const uuid_t cont, bool widened);
 /* What a target had of a pool is lost. 0: from *ret_version on the maps say so, and the targets
  * have been given one. -DER_NO_PERM: not all of it is elsewhere. */
 enum anew_how { ANEW_IF_SAFE, ANEW_ONLY_ASK, ANEW_FAILED }; /* as in Mgmt.TargetAnewReq */

@@ -186,7 +186,7 @@ struct conf_ask {
 	struct cont_conf conf;
 	struct cont_losses *losses;
 	uint32_t up_ver;
-	bool blocked;
+	bool blocked, widened;
 };
 
 static int co_fn
@@ -292,14 +292,14 @@ wide_run(void *arg)
 {
 	struct conf_ask *ask = arg;
 
-	return engine_cont_wide(ask->engine, ask->pool, ask->cont);
+	return engine_cont_wide(ask->engine, ask->pool, ask->cont, ask->widened);
 }
 
 static int co_fn
-dtx_wide(void *arg, struct cont_shard *cont)
+dtx_wide(void *arg, struct cont_shard *cont, bool widened)
 {
 	struct target *t = arg;
-	struct conf_ask ask = {.engine = t->engine};
+	struct conf_ask ask = {.engine = t->engine, .widened = widened};
 
 	uuid_copy(ask.pool, cont->pool->uuid);
 	uuid_copy(ask.cont, cont->uuid);

@@ -74,7 +74,7 @@ struct source {
 	uint64_t offered_nr[MAP_MARGIN_NR]; /* entries, by the margin of their group */
 	uint32_t seen_nr;                   /* objects since the last yield */
 	struct vos_copied_df copied;        /* the stored position at the start of the scan */
-	bool wide;          /* it has seen an object of a wide class (cluster/map/racks.h) */
+	uint8_t wide;       /* pool_map_rack_wide() of all objects that it has seen */
 	daos_obj_id_t last; /* the last object that the scan has seen */
 	struct codec_wr page;
 	struct entry *entries;
@@ -342,7 +342,7 @@ object_visit(const struct vos_change *ch, void *arg)
 	    now.members[member].target_id != s->self_id)
 		return 0;
 	width_record(s->p->pool, &now.shape);
-	s->wide |= pool_map_rack_is_wide(s->p->pool->map, &now.shape);
+	s->wide |= pool_map_rack_wide(s->p->pool->map, &now.shape);
 	rc = move_group_goal(s->cont, ch->oid.id, &now, goal);
 	if (rc == 0)
 		after_decoder = move_decoded_members(&now, goal);
@@ -419,8 +419,8 @@ scan(struct source *s, uint64_t lo, enum scan_purpose purpose)
 	fair_work_as(FAIR_SYSTEM);
 	/* A renewal forgets which classes could survive a rack's loss, so flag the container
 	 * now. */
-	if (rc == 0 && s->wide && (pool_map_features(s->p->pool->map) & FEAT_LEVEL_8) != 0)
-		rc = dtx_wide_confirm(s->p->svc, s->cont, s->p->map_ver);
+	if (rc == 0 && s->wide != 0 && (pool_map_features(s->p->pool->map) & FEAT_LEVEL_8) != 0)
+		rc = dtx_wide_confirm(s->p->svc, s->cont, s->p->map_ver, s->wide);
 	return rc != 0 ? rc : interrupted(s);
 }
 

@@ -34,7 +34,7 @@ struct tx_part {
 struct tx_plan {
 	uint32_t map_ver;
 	uint32_t absence; /* the least dtx_absence_tolerance() of its groups */
-	bool wide;        /* it changes an object of a wide class (cluster/map/racks.h) */
+	uint8_t wide;     /* pool_map_rack_wide() of all objects that it changes */
 	uint32_t nr, cap;
 	struct tx_part *part; /* the coordinator's own is the first */
 	uint32_t *who;        /* as in tx_who.h */

@@ -528,7 +528,7 @@ tx_lead(struct dtx_svc *svc, struct dtx_tx *tx, uint64_t *ret_epoch)
 		at->members[i] = (struct member){.at = at, .part = &plan->part[i]};
 	c->map_ver = plan->map_ver;
 	dtx_active_enter(svc, c);
-	rc = plan->wide ? dtx_wide_confirm(svc, c->cont, plan->map_ver) : 0;
+	rc = plan->wide != 0 ? dtx_wide_confirm(svc, c->cont, plan->map_ver, plan->wide) : 0;
 	if (rc == 0)
 		rc = dtx_absence_confirm(svc, c->cont->pool, plan->map_ver, plan->absence);
 	if (rc == 0)

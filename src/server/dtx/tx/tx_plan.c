@@ -260,7 +260,7 @@ tx_plan_create(struct dtx_svc *svc, const struct cont_shard *cont, const struct 
 		if (rc == 0 && dtx_absence_tolerance(&p.group) < plan->absence)
 			plan->absence = dtx_absence_tolerance(&p.group);
 		if (rc == 0 && !items[i].read)
-			plan->wide |= pool_map_rack_is_wide(cont->pool->map, &p.group.shape);
+			plan->wide |= pool_map_rack_wide(cont->pool->map, &p.group.shape);
 		if (rc == 0)
 			rc = items[i].read ? read_add(plan, &p, i) : change_add(plan, &p, i);
 	}

@@ -150,7 +150,7 @@ struct attempt {
 	struct dtx_change *c;
 	uint32_t map_ver;
 	uint32_t absence;  /* dtx_absence_tolerance() */
-	bool wide;         /* pool_map_rack_is_wide() */
+	uint8_t wide;      /* pool_map_rack_wide() */
 	bool outsider;     /* the change does not concern the leader */
 	bool damaged;      /* somebody cannot even look for what is to be aborted */
 	bool refused;      /* every member has aborted it */
@@ -635,7 +635,7 @@ members_find(struct attempt *at)
 	at->map_ver = c->cont->pool->map_ver;
 	c->map_ver = at->map_ver;
 	at->absence = dtx_absence_tolerance(&group);
-	at->wide = pool_map_rack_is_wide(c->cont->pool->map, &group.shape);
+	at->wide = pool_map_rack_wide(c->cont->pool->map, &group.shape);
 	at->outsider = !dtx_concerns(c->parts, leader);
 	if (at->outsider)
 		c->parts |= 1u << leader;
@@ -740,8 +740,8 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	list_init(&at->votes);
 	dtx_active_enter(svc, c);
 	rc = members_find(at);
-	if (rc == 0 && at->wide)
-		rc = dtx_wide_confirm(svc, c->cont, at->map_ver);
+	if (rc == 0 && at->wide != 0)
+		rc = dtx_wide_confirm(svc, c->cont, at->map_ver, at->wide);
 	if (rc == 0)
 		rc = dtx_absence_confirm(svc, c->cont->pool, at->map_ver, at->absence);
 	if (rc == 0)

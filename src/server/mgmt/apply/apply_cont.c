@@ -76,6 +76,7 @@ apply_cont_wide(struct ap *a)
 	if (cont == NULL)
 		return -DER_NONEXIST;
 	cont->wide = true;
+	cont->widened = a->cmd->widened;
 	return 0;
 }
 

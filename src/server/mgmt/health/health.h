@@ -196,6 +196,8 @@ void health_schedules(struct health *h, const struct st_pool *pool);
 /* Fill in h->forecasts, before the judgement begins. */
 int co_fn health_forecasts_fill(struct health *h);
 void health_space(struct health *h, const struct st_pool *pool);
+/* Return a sentence for findings that name `dmg pool upgrade`, or "" if that ends no promise. */
+const char *health_renewal_caveat(const struct health *h, const struct st_pool *pool);
 /* Say in the finding how much room the pool's rebuild needs. */
 void health_room_needed(struct health *h, struct finding *f);
 

@@ -197,12 +197,14 @@ health_rebuild(struct health *h, const struct st_pool *pool)
 	if (pool->move.status != 0) {
 		f.kind = "rebuild_failed";
 		f.severity = HEALTH_CRITICAL;
-		f.text = health_text(h, "The rebuild of pool %s has failed with %s. %s", name,
-				     err_name(pool->move.status),
-				     pool->move.status == -DER_NOSPACE
-					 ? "Delete data or enlarge the pool, and then resume it. A "
-					   "drain or reintegration must be requested again."
-					 : "Fix the cause, and then resume it.");
+		f.text =
+		    health_text(h, "The rebuild of pool %s has failed with %s. %s", name,
+				err_name(pool->move.status),
+				pool->move.status == -DER_NOSPACE
+				    ? "Delete data or enlarge the pool, and then resume it. A "
+				      "drain or reintegration must be requested again."
+				    : "Fix the cause, and then resume it. Any drain or extension "
+				      "is canceled; 'dmg pool reintegrate' repeats an extension.");
 		f.command = health_text(h, "dmg pool rebuild start %s", name);
 		if (pool->move.status == -DER_RF || pool->move.status == -DER_CSUM)
 			good_copy_judge(h, &f, name);

@@ -8,6 +8,7 @@
 #include <daos_errno.h>
 
 #include "base/bytes.h"
+#include "proto/undelete.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pool_size.h"
 #include "server/mgmt/state/state_rebuild.h"
@@ -136,20 +137,48 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 	}
 }
 
+const char *
+health_renewal_caveat(const struct health *h, const struct st_pool *pool)
+{
+	return !state_renews(pool) && state_renewal_widens(h->st, pool)
+		   ? " With the present racks, 'dmg pool upgrade' would end the protection of some "
+		     "classes against the loss of a rack for good."
+		   : "";
+}
+
 static void
-racks_judge(struct health *h, const struct st_pool *pool)
+racks_judge(struct health *h, const struct st_pool *pool, bool needs_every_rack)
 {
 	struct finding f = {
 	    .kind = "rack_protection_lost", .severity = HEALTH_WARNING, .pool = pool};
-	const char *name = health_pool_name(h, pool);
-	const bool renews = !state_renews(pool) && state_renewal_pct(h->st, pool) > 0;
+	const char *name = health_pool_name(h, pool), *caveat;
+	const struct st_cont *first = NULL;
+	uint32_t nr = 0;
+	bool renews;
 
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		if (cont->widened && !st_cont_is_destroyed(cont) && nr++ == 0)
+			first = cont;
+	}
+	if (!needs_every_rack && first != NULL)
+		health_say(h, f,
+			   "Container %s of pool %s and %u more have lost their protection against "
+			   "the loss of a rack for good, because the racks were too unequal. Make "
+			   "the racks about equal, and then copy the data into new containers.",
+			   health_cont_name(h, first), name, nr - 1);
+	if (!needs_every_rack)
+		return;
+	caveat = health_renewal_caveat(h, pool);
+	renews = caveat[0] == '\0' && !state_renews(pool) && state_renewal_pct(h->st, pool) > 0;
 	f.command = health_text(
 	    h, renews ? "dmg pool upgrade %s" : "dmg pool extend %s --ranks=RANKS", name);
-	health_say(h, f, "%s %s does not survive the loss of every rack any more. %s",
+	health_say(h, f, "%s %s does not survive the loss of every rack any more. %s%s",
 		   state_rebuild_has_goal(pool) ? "After its rebuild, pool" : "Pool", name,
 		   renews ? "Its placement still counts servers that have left; renew it."
-			  : "Reintegrate or add servers until its racks are about equal.");
+			  : "Reintegrate or add servers until its racks are about equal.",
+		   caveat);
 }
 
 void
@@ -160,8 +189,7 @@ health_space(struct health *h, const struct st_pool *pool)
 	tier_judge(h, pool, fill_of(h, pool, false));
 	tier_judge(h, pool, fill_of(h, pool, true));
 	losses_judge(h, pool, &ahead);
-	if (ahead.needs_every_rack)
-		racks_judge(h, pool);
+	racks_judge(h, pool, ahead.needs_every_rack);
 }
 
 void

@@ -49,7 +49,8 @@ health_pool_upgrade(struct health *h, const struct st_pool *pool)
 				    .severity = HEALTH_NOTICE,
 				    .pool = pool,
 				    .command = health_text(h, "dmg pool upgrade %s", name)},
-		   "Pool %s does not use the features of release " RELEASE_NAME " yet.", name);
+		   "Pool %s does not use the features of release " RELEASE_NAME " yet.%s", name,
+		   health_renewal_caveat(h, pool));
 }
 
 void

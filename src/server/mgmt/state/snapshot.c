@@ -268,6 +268,7 @@ put_cont(struct codec_wr *wr, struct codec_wr *scratch, const struct st_cont *co
 	behind.older_epoch = cont->older_epoch;
 	behind.older_rank = cont->older_rank;
 	behind.wide = cont->wide;
+	behind.widened = cont->widened;
 	behind.revoked_at = cont->revoked_at;
 	if (limits_pack(&cont->limits, &behind.limits) != 0) {
 		wr->err = -DER_NOMEM;
@@ -674,6 +675,7 @@ get_cont(struct state *st, const Ms__SnapCont *m)
 	cont->older_epoch = m->older_epoch;
 	cont->older_rank = m->older_rank;
 	cont->wide = m->wide;
+	cont->widened = m->widened;
 	cont->revoked_at = m->revoked_at;
 	cont->open_hlc = m->open_hlc;
 	cont->modify_hlc = m->modify_hlc;

@@ -268,6 +268,7 @@ struct st_cont {
 	uint32_t loss_ver;     /* map version of the last one */
 	uint32_t accepted_ver; /* of the last one that an administrator has accepted */
 	bool wide;             /* it may have objects of a wide class (cluster/map/racks.h) */
+	bool widened;          /* it became so by a change of the pool, and not by its owner */
 	uint64_t oid_next;     /* next to be given out by alloc_oids */
 	struct blob id_use;    /* packed Mgmt__IdUse */
 	uint64_t revoked_at;   /* sys_version of the last revocation of its capabilities, or 0 */

@@ -23,6 +23,14 @@ describe_as_up(const struct st_pool *pool, const void *arg, const struct st_targ
 	m->state = TGT_ST_UPIN;
 }
 
+static void
+describe_with_goal(const struct st_pool *pool, const void *arg, const struct st_target *t,
+		   Mgmt__Target *m)
+{
+	m->state = TGT_ST_UPIN;
+	m->goal = t->goal == TGT_ROLE_IN || t->goal == TGT_ROLE_OUT ? t->goal : m->role;
+}
+
 static bool
 is_by_racks(const struct st_pool *pool)
 {
@@ -40,6 +48,29 @@ state_racks_layout(const struct state *st, const struct st_pool *pool)
 		    must(state_layout_msg(&arena, st, pool, describe_as_up, NULL)), &map));
 	arena_fini(&arena);
 	return map;
+}
+
+bool
+state_racks_widened_by(const struct state *st, const struct st_pool *pool, struct map_seats next)
+{
+	struct arena arena = {0};
+	struct pool_map *map;
+	Mgmt__PoolMap *msg;
+	bool widens;
+
+	if (next.nr == 0 || !is_by_racks(pool))
+		return false;
+	msg = must(state_layout_msg(&arena, st, pool, describe_with_goal, NULL));
+	msg->next_seats = (uint32_t *)next.v;
+	msg->n_next_seats = (size_t)next.nr * MAP_SEAT_WORDS;
+	msg->n_rules = msg->n_gaps = msg->rest = msg->goal_rest = 0;
+	msg->drops_rules = true; /* so that the map has a goal */
+	must0(pool_map_from_msg(msg, &map));
+	widens =
+	    pool_map_rack_renewal_widens(map, false) || pool_map_rack_renewal_widens(map, true);
+	pool_map_put(map);
+	arena_fini(&arena);
+	return widens;
 }
 
 bool

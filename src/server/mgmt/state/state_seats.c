@@ -2,7 +2,8 @@
  * Chooses the seats of a renewal (state_seats.h), whenever state_rebuild.c plans the goals. The
  * ranks of the last extensions take over the seats of equal ranks that have left, so placement no
  * longer replays those changes. If too many seats stay empty, all ranks get the seats of a new pool
- * instead.
+ * instead. Only an administrator starts such a new layout if it makes a narrow class wide, because
+ * the containers with that class then lose their protection against a rack's loss for good.
  *
  * The choice decides only how much data moves. Placement meets its limits with any seats.
  */
@@ -19,6 +20,7 @@
 #include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_racks.h"
 #include "server/mgmt/state/state_rebuild.h"
 
 enum { REPLACED_SHARE = 8 }; /* see needs_new_layout() */
@@ -249,9 +251,12 @@ stays_in(const void *arg, const struct st_target *t)
 	return t->goal == TGT_ROLE_IN;
 }
 
+enum new_layout { NEW_LAYOUT_NEVER, NEW_LAYOUT_IF_DUE, NEW_LAYOUT_REQUESTED };
+
 /* Return the next seats, which the caller frees. The list is empty if nothing is to change. */
 static struct map_seats
-seats_choose(const struct state *st, const struct st_pool *pool, bool requested, uint32_t *ret_pct)
+seats_choose(const struct state *st, const struct st_pool *pool, enum new_layout when,
+	     uint32_t *ret_pct)
 {
 	const bool by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	struct map_seats next = {0};
@@ -273,7 +278,8 @@ seats_choose(const struct state *st, const struct st_pool *pool, bool requested,
 		continue;
 	if (pool->move.stride != 0) /* an extension has run out of room */
 		failed_replace(&s, by_racks);
-	if (needs_new_layout(&s, by_racks, requested))
+	if (when != NEW_LAYOUT_NEVER &&
+	    needs_new_layout(&s, by_racks, when == NEW_LAYOUT_REQUESTED))
 		new_layout_choose(&s);
 	if (s.moved_nr > 0) {
 		const uint32_t in_ver = last_in_ver(&s);
@@ -294,12 +300,18 @@ seats_choose(const struct state *st, const struct st_pool *pool, bool requested,
 bool
 state_seats_plan(const struct state *st, struct st_pool *pool, bool may)
 {
+	const bool requested = pool->move.renewal_requested;
 	struct map_seats next = {0};
 	uint32_t pct;
 	bool changed;
 
 	if (may && (pool->features & FEAT_LEVEL_8) != 0) {
-		next = seats_choose(st, pool, pool->move.renewal_requested, &pct);
+		next = seats_choose(st, pool, requested ? NEW_LAYOUT_REQUESTED : NEW_LAYOUT_IF_DUE,
+				    &pct);
+		if (!requested && state_racks_widened_by(st, pool, next)) {
+			free(next.v);
+			next = seats_choose(st, pool, NEW_LAYOUT_NEVER, &pct);
+		}
 		if (state_renewal_waits(pool, next))
 			next.nr = 0;
 		else
@@ -328,8 +340,19 @@ state_renewal_pct(const struct state *st, const struct st_pool *pool)
 {
 	uint32_t pct;
 
-	free(seats_choose(st, pool, true, &pct).v);
+	free(seats_choose(st, pool, NEW_LAYOUT_REQUESTED, &pct).v);
 	return pct;
+}
+
+bool
+state_renewal_widens(const struct state *st, const struct st_pool *pool)
+{
+	uint32_t pct;
+	const struct map_seats next = seats_choose(st, pool, NEW_LAYOUT_REQUESTED, &pct);
+	const bool widens = state_racks_widened_by(st, pool, next);
+
+	free(next.v);
+	return widens;
 }
 
 /* --- ranks without a seat --- */

@@ -37,6 +37,8 @@ bool state_seats_plan(const struct state *st, struct st_pool *pool, bool may);
 void state_seats_commit(struct st_pool *pool);
 /* Return about how many percent of the data `dmg pool upgrade` would move. 0: none. */
 uint32_t state_renewal_pct(const struct state *st, const struct st_pool *pool);
+/* Tell whether `dmg pool upgrade` would make a narrow class wide. */
+bool state_renewal_widens(const struct state *st, const struct st_pool *pool);
 /* Drop the removed ranks without a seat, if nothing refers to them. Returns whether there were
  * any. The caller begins a new map version. */
 bool state_seats_forget(const struct state *st, struct st_pool *pool);

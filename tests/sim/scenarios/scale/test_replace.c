@@ -8,6 +8,7 @@
 #include "drives.h"
 #include "findings.h"
 #include "proto/feature.h"
+#include "proto/health.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
@@ -679,6 +680,113 @@ scene_tight(uint64_t seed)
 	site_close(s);
 }
 
+/* Return how many findings of this kind have these words in their text or command. */
+static uint32_t
+finding_nr(struct site *s, const char *kind, const char *words)
+{
+	Health__Request req = HEALTH__REQUEST__INIT;
+	Health__Reply *rep;
+	uint32_t nr = 0;
+
+	SC_RC(sc_call(&s->sc, OPC_MS_HEALTH, &req.base, NULL, &health__reply__descriptor, &rep,
+		      LIMIT_NS));
+	for (size_t i = 0; i < rep->n_findings; i++) {
+		const Health__Finding *f = rep->findings[i];
+
+		nr += strcmp(f->kind, kind) == 0 &&
+		      (strstr(f->text, words) != NULL || strstr(f->command, words) != NULL);
+	}
+	health__reply__free_unpacked(rep, NULL);
+	return nr;
+}
+
+static uint32_t
+rack_warning_nr(struct site *s, const char *words)
+{
+	return finding_nr(s, "rack_protection_lost", words);
+}
+
+static uint32_t
+wide_nr(struct site *s)
+{
+	Mgmt__PoolQueryRep *rep = sc_pool_query(&s->sc, "tank");
+	const uint32_t nr = rep->racks->wide_nr;
+
+	mgmt__pool_query_rep__free_unpacked(rep, NULL);
+	return nr;
+}
+
+/* Return a pool of three racks of three, of which the last has lost two servers. A new layout would
+ * put three members of EC_4P2 into one rack. */
+static struct site *
+depleted_open(uint64_t seed)
+{
+	struct site *s = site_open(conf_of(seed, 9, 6, 1), 200);
+
+	for (uint32_t n = 5; n < 9; n += RACK_NR) {
+		SC_CHECK(sc_wait_replicas(&s->sc, 5, LIMIT_NS));
+		sc_power_off(&s->sc, n, false);
+		sim_run_for(s->sc.sim, 10 * SC_SEC);
+		change(s, TARGETS_EXCLUDE, n, false);
+		node_remove(s, n);
+	}
+	values_visit(s, OBJECT_NR, true);
+	SC_CHECK(wide_nr(s) == 0 && upgrade_pct(s) > 0);
+	SC_CHECK(rack_warning_nr(s, "for good") == 1 && rack_warning_nr(s, "pool extend") == 1);
+	return s;
+}
+
+/* No renewal begins by itself, so the promise returns with the new servers. */
+static void
+scene_depleted(uint64_t seed)
+{
+	struct site *s = depleted_open(seed);
+
+	change(s, TARGETS_EXTEND, 11, false);
+	change(s, TARGETS_EXTEND, 14, true);
+	SC_CHECK(rack_warning_nr(s, "") == 0);
+	racks_fail(s);
+	site_close(s);
+}
+
+/* The administrator renews the placement nevertheless. The warning stays when new servers arrive,
+ * because the container keeps its flag. */
+static void
+scene_widened(uint64_t seed)
+{
+	struct site *s = depleted_open(seed);
+
+	SC_RC(sc_upgrade(&s->sc, "tank", LIMIT_NS));
+	settle(s);
+	SC_CHECK(wide_nr(s) == 1 && rack_warning_nr(s, "Container first") == 1);
+	ask(s, TARGETS_EXTEND, 11, 2);
+	settle(s);
+	SC_CHECK(wide_nr(s) == 1 && rack_warning_nr(s, "Container first") == 1);
+	site_close(s);
+}
+
+/* The owner chooses a wide class, which the pool has never promised to protect. */
+static void
+scene_chosen(uint64_t seed)
+{
+	struct site *s = depleted_open(seed);
+	daos_obj_id_t oid = {.lo = OBJECT_NR + 1};
+	uint64_t value = 7;
+	struct sc_value v;
+	daos_handle_t oh;
+
+	sc_value_init(&v, &value, sizeof(value));
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, OC_EC_4P1G1,
+				    0, 0));
+	SC_RC(daos_obj_open(s->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+	SC_RC(sc_upgrade(&s->sc, "tank", LIMIT_NS));
+	settle(s);
+	SC_CHECK(wide_nr(s) == 1 && rack_warning_nr(s, "") == 0);
+	site_close(s);
+}
+
 static uint32_t
 leader_of(struct site *s)
 {
@@ -811,6 +919,7 @@ scene_refused(uint64_t seed)
 	sim_run_for(s->sc.sim, 60 * SC_SEC);
 	SC_RC(sc_ask_whole(&s->sc, "tank", &whole));
 	SC_CHECK(whole.rebuild_rc == -DER_DOMAIN && !whole.rebuilds);
+	SC_CHECK(finding_nr(s, "rebuild_failed", "extension is canceled") == 1);
 	after = map_get(s, NULL);
 	SC_CHECK(pool_map_goal(after) == NULL);
 	moves_check(before, after, 0, 0);
@@ -838,6 +947,9 @@ main(int argc, char **argv)
 	    {"second-engine", scene_second_engine},
 	    {"tight", scene_tight},
 	    {"new-leader", scene_new_leader},
+	    {"depleted", scene_depleted},
+	    {"widened", scene_widened},
+	    {"chosen", scene_chosen},
 	    {NULL, NULL},
 	};
 
