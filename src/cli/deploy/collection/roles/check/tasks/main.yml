@@ -40,7 +40,9 @@
 - name: Ask what the removal would end
   daos.deploy.manage: {step: foresee, settings: "{{ daos_system.remove_first | default(daos_system.remove) }}"}
   become: "{{ daos_become }}"
-  when: (daos_system.remove_first is defined or daos_system.remove is defined) and daos_system.format is not defined and inventory_hostname == daos_system.dmg_host
+  when:
+    - daos_system.remove_first is defined or daos_system.remove is defined
+    - daos_system.format is not defined and inventory_hostname == daos_system.dmg_host
   tags: [daos_drain, daos_quiet]
 
 - name: Try the ports of the engines
