@@ -41,11 +41,11 @@ ranks_start() {
 	daos-local start --dir /tmp/sys --no-mount --insecure --port 12001 --ranks 3 --size 1GiB
 	command dmg -o /tmp/sys/etc/daos_control.yml pool set-prop tank self_heal:exclude
 }
-round() { # round SEED
+round() { # round SEED: without histories, because their reference needs extended attributes, which this kernel's tmpfs lacks
 	export DAOS_AGENT_DRPC_DIR=/tmp/sys/run/agent CONTRACT_BEFORE_6_6=1 CONTRACT_CONTAINER=tank/round$1
 	daos container create --type=POSIX --properties=rd_fac:1 tank "round$1"
 	PYTHONPATH=$(echo /prefix/lib64/python3*/site-packages) python3 -B /build/vm/contract/main.py tank "round$1" --prefix /prefix \
-		--system /tmp/sys --scratch "/tmp/round$1" --seed "$1" --histories 0 --races data size appends counter pairs copies \
+		--system /tmp/sys --scratch "/tmp/round$1" --seed "$1" --histories 0 --jobs 0 --races data size appends counter pairs copies \
 		--faults killed_writers missed_restart
 	daos container destroy --force tank "round$1"
 }
