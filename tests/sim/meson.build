@@ -414,6 +414,7 @@ pinned_seeds = {
   'severed-victim-aggregates': [test_sim_pairs, three_faults, '0x76'],
   'parity-before-hole': [test_sim_pairs, ['third-stopped'], '0x284'],
   'purge-awaits-copy': [test_sim_moments, ['drain-called-off'], '1'],
+  'lost-parity-replaced': [test_sim_storm, ['--load', 'mixed'], '0x117710de'],
   'hung-log-given-up': [test_sim_storm, ['--faults', 'power,absence,cut,dead-drive,slow-drive', '--load', 'slots'], '0x450'],
 }
 foreach probe, pin : pinned_seeds

@@ -18,6 +18,7 @@
 
 #include <daos_errno.h>
 
+#include "base/code_probe.h"
 #include "base/crc.h"
 #include "base/err.h"
 #include "base/invariant.h"
@@ -528,6 +529,30 @@ ec_fold_handle(struct rpc_in *in, void *arg)
 
 /* --- a dkey --- */
 
+/* Encode the stripes again whose parity is lost. One that has lost a cell too stays as it is. */
+static int co_fn
+lost_parity_replace(struct ec_bound *b, const struct ec_key *key)
+{
+	const daos_recx_t all = {EC_PARITY_BIT, EC_PARITY_BIT - 1};
+	CLEANUP(freep)
+	struct vos_part *parts = NULL;
+	uint32_t nr;
+	int rc = ec_since(&b->g, key, &all, 0, UINT64_MAX, 0, false, &parts, &nr);
+
+	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
+		const daos_recx_t r = parts[i].recx;
+		const uint64_t last = ec_parity_stripe(&b->g.l, r.rx_idx + r.rx_nr - 1);
+
+		for (uint64_t stripe = ec_parity_stripe(&b->g.l, r.rx_idx);
+		     rc == 0 && ec_is_lost(b->g.vos, &parts[i]) && stripe <= last; stripe++) {
+			rc = fold_stripe(b, key, stripe, false);
+			CODE_PROBE("lost-parity-replaced", rc == 0);
+			rc = rc == -DER_DATA_LOSS || rc == -DER_NONEXIST ? 0 : rc;
+		}
+	}
+	return rc;
+}
+
 static int co_fn
 fold_akey(struct ec_bound *b, const struct ec_key *key, void *arg)
 {
@@ -535,6 +560,8 @@ fold_akey(struct ec_bound *b, const struct ec_key *key, void *arg)
 	uint64_t stripe;
 	int rc = b->svc->stopping ? -DER_CANCELED : 0;
 
+	if (rc == 0 && b->g.older_to != 0)
+		rc = lost_parity_replace(b, key);
 	for (stripe = 0; rc == 0 && !b->svc->stopping && !cont_closing(b->cont); stripe++) {
 		enum ec_step step = EC_STEP_NONE;
 		uint64_t bytes = 0;
@@ -620,7 +647,10 @@ bg_run(void *arg)
 
 		if (fold_noted(svc, e) != 0 && !svc->stopping &&
 		    cont_enter_known(svc->dtx->conts, e->pool, e->cont, &cont) == 0) {
-			ec_note(svc, cont, e->oid, e->shard, &dkey, 0);
+			if (e->lacks_parity)
+				ec_note_lost(svc, cont, e->oid, e->shard, &dkey);
+			else
+				ec_note(svc, cont, e->oid, e->shard, &dkey, 0);
 			cont_leave(cont);
 		}
 		ec_noted_done(svc);

@@ -134,7 +134,7 @@ step_of(const struct ec_group *g, const struct plan *p)
 {
 	bool has_parity = p->st.parity != 0;
 
-	if (p->st.nr == 0)
+	if (p->st.nr == 0 && !p->st.is_lost)
 		return EC_STEP_NONE;
 	if (p->mixed) /* until one size is written over the other */
 		return has_parity ? EC_STEP_NONE : EC_STEP_WAIT;
@@ -142,7 +142,7 @@ step_of(const struct ec_group *g, const struct plan *p)
 		return EC_STEP_FOLD;
 	if (!suits_parity(g, p))
 		return has_parity ? EC_STEP_UNFOLD : p->holes ? EC_STEP_WAIT : EC_STEP_GROWING;
-	if (!p->punched && g->encodes != EC_SHORT_ALL) {
+	if (!p->punched && !p->st.is_lost && g->encodes != EC_SHORT_ALL) {
 		if (!gains_over(p, p->old_parity_rec + p->replica_rec))
 			return EC_STEP_NONE;
 		if (g->encodes == EC_SHORT_PUNCHED)

@@ -68,6 +68,21 @@ extents_own(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
 	return ec_extents_load(g->vos, &array, &g->l, stripe, parity, ret_e);
 }
 
+bool
+ec_loses_for_good(struct vos_cont *vos)
+{
+	struct vos_cont_conf conf;
+
+	vos_cont_conf_get(vos, &conf);
+	return conf.csum_type == DAOS_PROP_CO_CSUM_OFF;
+}
+
+bool
+ec_is_lost(struct vos_cont *vos, const struct vos_part *parity)
+{
+	return !parity->hole && parity->op > CATCH_OP_VOID && ec_loses_for_good(vos);
+}
+
 int co_fn
 ec_state_get(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 	     uint64_t epoch, bool strict, struct ec_state *ret_st)
@@ -84,6 +99,7 @@ ec_state_get(const struct ec_group *g, const struct ec_key *key, const daos_recx
 	if (nr > 0 && !part[0].hole) {
 		st.parity = part[0].epoch;
 		st.rec_size = part[0].rec_size;
+		st.is_lost = ec_is_lost(g->vos, part);
 	}
 	if ((st.parity != 0 && part[0].recx.rx_idx != parity.rx_idx) || (nr > 1 && !part[1].hole)) {
 		log_err("object %016lx.%016lx, stripe %lu: parity of several pieces", g->oid.id.hi,

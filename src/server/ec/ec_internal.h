@@ -20,11 +20,16 @@
 struct ec_state {
 	uint64_t parity;           /* epoch of the newest parity; 0 = none */
 	uint64_t rec_size;         /* of its records */
+	bool is_lost;              /* see ec_is_lost() */
 	struct ec_extents extents; /* that it encodes, in the whole stripe */
 	struct vos_part *part;     /* newer than that, replicas and holes */
 	uint32_t nr;
 };
 void ec_state_fini(struct ec_state *st);
+/* Can only newer parity replace lost parity? No repair can without checksums. */
+bool ec_loses_for_good(struct vos_cont *vos);
+/* Is this parity lost in that way? */
+bool ec_is_lost(struct vos_cont *vos, const struct vos_part *parity);
 /* strict: -DER_AGAIN if something undecided could change it; else that has not happened. */
 int co_fn ec_state_get(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		       uint64_t epoch, bool strict, struct ec_state *ret_st);

@@ -14,6 +14,7 @@
 #include "proto/object/ec_proto.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/ec/ec_internal.h"
+#include "server/ec/ec_note.h"
 #include "server/dtx/move.h"
 
 /* The data member's side: send the request to all parity members that are up to date. */
@@ -62,7 +63,10 @@ lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
 	if (m->recx.rx_idx < EC_PARITY_BIT || m->recx.rx_nr != b.g.l.cell_rec || m->rec_size == 0 ||
 	    !loss_rolled_back(cont, m->oid, m->shard, m->epoch))
 		return -DER_INVAL;
-	return dtx_copy_write(b.g.vos, &io, NULL);
+	rc = dtx_copy_write(b.g.vos, &io, NULL);
+	if (rc == 0 && ec_loses_for_good(b.g.vos))
+		ec_note_lost(svc, cont, m->oid, m->shard, &m->dkey);
+	return rc;
 }
 
 void co_fn

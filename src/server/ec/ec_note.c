@@ -114,6 +114,20 @@ ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, ui
 	svc->noted_bytes += bytes;
 }
 
+void
+ec_note_lost(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid, uint32_t shard,
+	     const daos_key_t *dkey)
+{
+	struct ec_noted *e;
+
+	ec_note(svc, cont, oid, shard, dkey, 0);
+	e = noted_find(svc, cont->uuid, oid, dkey);
+	if (e != NULL && !e->lacks_parity) {
+		e->lacks_parity = true;
+		svc->lacking_nr++;
+	}
+}
+
 static uint64_t
 bytes_in(const struct ec_noted *e, const struct cont_shard *cont)
 {
@@ -189,6 +203,7 @@ void
 ec_noted_done(struct ec_svc *svc)
 {
 	svc->noted_bytes -= svc->folding->bytes;
+	svc->lacking_nr -= svc->folding->lacks_parity;
 	free(svc->folding);
 	svc->folding = NULL;
 }

@@ -13,10 +13,14 @@ struct ec_noted {
 	uint64_t first_ns, last_ns;
 	uint64_t bytes;    /* of replicas, written since folding was last tried */
 	uint32_t quiet_nr; /* times that it was due since its last write */
+	bool lacks_parity; /* see ec_note_lost() */
 	uint32_t len;
 	uint8_t dkey[];
 };
 
+/* Note a dkey that has a stripe whose parity only EC aggregation can replace (ec_is_lost()). */
+void ec_note_lost(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oid,
+		  uint32_t shard, const daos_key_t *dkey);
 void ec_notes_init(struct ec_svc *svc);
 void ec_notes_fini(struct ec_svc *svc);
 /* Waits until one is due; what is written to it from then on is noted anew. It lasts until

@@ -24,6 +24,7 @@ struct ec_svc {
 	struct list by_age;
 	struct ec_noted *folding; /* taken out of these */
 	uint64_t noted_bytes;     /* of all of them */
+	uint32_t lacking_nr;      /* those with lost parity */
 	uint64_t hurry_until_ns;
 	struct co_waitq work;
 	struct co_future ended;

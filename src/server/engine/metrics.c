@@ -181,7 +181,7 @@ target_copy(struct target *t, void *arg)
 
 	met__target__init(&copy->msg);
 	copy->dtx = &t->dtx;
-	copy->repairs = t->objs.repair.running;
+	copy->repairs = t->objs.repair.running || t->objs.ec->lacking_nr > 0;
 	pool_tab_walk_all(&t->pools, shard_count, &used_nr);
 	copy->ops = mem_calloc(used_nr + 1, sizeof(*copy->ops));
 	copy->shards = mem_calloc(nr + 1, sizeof(*copy->shards));
