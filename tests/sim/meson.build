@@ -211,7 +211,7 @@ test('sim_racks_marked', test_sim_racks, args: 'marked', env: [unperturbed, 'SIM
 test_sim_replace = executable('test_sim_replace', 'scenarios/scale/test_replace.c',
   dependencies: [sim_cluster_dep, daos_common_dep, gurt_dep])
 test('sim_replace', test_sim_replace, args: ['upgrade', 'refused', 'counted', 'second-engine', 'new-leader'], env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
-test('sim_replace_small', test_sim_replace, args: ['small', 'rack', 'space', 'tight', 'depleted', 'widened', 'chosen'], env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
+test('sim_replace_small', test_sim_replace, args: ['small', 'rack', 'space', 'tight', 'depleted', 'widened', 'chosen', 'regrown'], env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_replace_disturbed', test_sim_replace, args: ['disturbed', 'unequal', 'old-dies'], env: [unperturbed, 'SIM_RUNS=24'], suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test('sim_replace_twice', test_sim_replace, args: 'twice', env: unperturbed, suite: ['sim', 'long'], timeout: 3600)
 test('sim_files',

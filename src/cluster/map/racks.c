@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "cluster/map/interim.h"
 #include "cluster/map/ring.h"
+#include "proto/feature.h"
 
 enum { CLASS_PARITY_MAX = 3 };
 
@@ -349,6 +350,18 @@ was_narrow(const struct rings *t, uint32_t last_ring, uint32_t group_size, uint3
 	return false;
 }
 
+/* pool_map_rack_narrow_survive() covers a class for as long as the rings show that it was narrow.
+ * Level 7 does not rely on that. */
+static bool
+needs_flag(const struct pool_map *layout, const struct oclass_shape *shape, uint32_t p)
+{
+	const struct rings *t = rings_of(layout, shape->rank_level);
+
+	return pool_map_rack_limit(layout, shape->group_size, shape->rank_level) > p &&
+	       ((layout->features & FEAT_LEVEL_8) == 0 ||
+		!was_narrow(t, t->entered, shape->group_size, p));
+}
+
 uint8_t
 pool_map_rack_wide(const struct pool_map *map, const struct oclass_shape *shape)
 {
@@ -358,9 +371,8 @@ pool_map_rack_wide(const struct pool_map *map, const struct oclass_shape *shape)
 	const uint32_t size = shape->group_size, p = shape->parity_nr ?: size - 1;
 
 	if (!map->by_racks || size == 1 ||
-	    (pool_map_rack_limit(map, size, shape->rank_level) <= p &&
-	     (old == map || pool_map_rack_limit(old, size, shape->rank_level) <= p) &&
-	     (next == map || pool_map_rack_wide(next, shape) == 0)))
+	    (!needs_flag(map, shape, p) && (old == map || !needs_flag(old, shape, p)) &&
+	     (next == map || !needs_flag(next, shape, p))))
 		return 0;
 	return was_narrow(t, t->entered, size, p) ? RACK_WIDENED : RACK_WIDE;
 }

@@ -765,6 +765,23 @@ scene_widened(uint64_t seed)
 	site_close(s);
 }
 
+/* One rack grows first. Its class is wide only until the other racks follow. */
+static void
+scene_regrown(uint64_t seed)
+{
+	struct site *s = site_open(conf_of(seed, 6, 30, 1), 200);
+
+	for (uint32_t rack = 0; rack < RACK_NR; rack++) {
+		ask(s, TARGETS_EXTEND, 6 + rack, 10);
+		settle(s);
+		values_visit(s, OBJECT_NR, true);
+		SC_CHECK(wide_nr(s) == 0 && (rack > 0 || rack_warning_nr(s, "") == 1));
+	}
+	SC_CHECK(rack_warning_nr(s, "") == 0);
+	racks_fail(s);
+	site_close(s);
+}
+
 /* The owner chooses a wide class, which the pool has never promised to protect. */
 static void
 scene_chosen(uint64_t seed)
@@ -950,6 +967,7 @@ main(int argc, char **argv)
 	    {"depleted", scene_depleted},
 	    {"widened", scene_widened},
 	    {"chosen", scene_chosen},
+	    {"regrown", scene_regrown},
 	    {NULL, NULL},
 	};
 
