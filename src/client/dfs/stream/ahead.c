@@ -18,7 +18,6 @@
 
 #include "base/hash.h"
 #include "base/cleanup.h"
-#include "base/vmem.h"
 #include "client/dfs/core/cache_size.h"
 #include "client/dfs/entry/inode_table.h"
 
@@ -191,20 +190,6 @@ window_choose(struct reader *r)
 	return oldest;
 }
 
-/* The kernel pins each page that it copies from, which costs less within a huge page. */
-static void *
-window_memory(int64_t bytes)
-{
-	void *data;
-
-	if (bytes % VMEM_HUGE_PAGE != 0)
-		return malloc(MAX(bytes, (int64_t)sizeof(void *)));
-	data = aligned_alloc(VMEM_HUGE_PAGE, bytes);
-	if (data != NULL)
-		vmem_prefer_huge(data, bytes, true);
-	return data;
-}
-
 static bool
 window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes)
 {
@@ -216,7 +201,7 @@ window_allocate(const struct dfs_ahead_read *rd, struct window *w, int64_t bytes
 	void *data, *unused = NULL;
 
 	window_free(w);
-	data = window_memory(bytes);
+	data = malloc(MAX(bytes, (int64_t)sizeof(void *)));
 	if (data == NULL)
 		return false;
 	dfs_lock(DFS_LOCK_AHEAD);

@@ -7,12 +7,11 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "base/vmem.h"
 #include "client/dfs/stream/ahead.h"
 #include "posix/fuse/charge.h"
 #include "posix/fuse/pages/pages.h"
 
-static struct dfs_ahead_host host = {.window_bytes = VMEM_HUGE_PAGE,
+static struct dfs_ahead_host host = {.window_bytes = DFUSE_MAX_IO,
 				     .depth_bytes = 4LL * DFUSE_MAX_IO,
 				     .start_bytes = 256 << 10,
 				     .credit_bytes = 128 << 10,
