@@ -16,7 +16,7 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
-/** sflags: do not cache directories; do not lock (one thread only). */
+/** sflags: do not cache directories; only one thread calls (the cache locks anyway). */
 #define DFS_SYS_NO_CACHE 1
 #define DFS_SYS_NO_LOCK  2
 
