@@ -190,6 +190,7 @@ struct opened {
 	    refused_end; /* of that read; a read within it is its second attempt */
 	bool shrunk;     /* its size has been too large, and no write has shown it right since */
 	_Atomic uint64_t written_back_ns; /* when a mapping last sent changes */
+	_Atomic uint64_t appended_ns;     /* when a read() last found it longer */
 	uint32_t short_nr;                /* reads of pages that have ended early */
 	uint32_t raise_nr, setter_nr;     /* requests within size_raise(), and size_set_begin() */
 	pid_t setter; /* the thread of the last of those, and when it was answered */
@@ -357,8 +358,6 @@ struct handle {
 	pid_t opener;         /* the thread */
 	uid_t uid;            /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
-	/* When a read() through it last found the file longer. */
-	_Atomic uint64_t appended_ns;
 	uint64_t ready_ns;    /* when its open had sent all notifications */
 	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
 	uint64_t flushed_ns;  /* when a descriptor of it was last closed */

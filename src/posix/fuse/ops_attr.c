@@ -316,7 +316,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 			state.size = n->size.newest; /* its array may have been freed */
 	}
 	if (rc == 0 && h != NULL && state.size > n->size.newest)
-		h->appended_ns = request_began_ns();
+		n->opened->appended_ns = request_began_ns();
 	if (rc == 0)
 		size_lower(n, &state, h != NULL);
 	if (rc == 0)

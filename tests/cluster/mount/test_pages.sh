@@ -176,14 +176,18 @@ delegation_decides_caching() {
 }
 
 tail_asks_few_groups() { # the size of a file that is appended to needs its first group and its last
-	local before
+	local before read_nr
 	daos filesystem set-attr --path="$mnt/log" --oclass=SX --chunk-size=64KiB
 	head -c 3000000 /dev/zero >>"$mnt/log"
 	exec 7>>"$mnt/log" 8<"$work/other/log"
 	echo more >&7
 	before=$(metric daos_target_requests_total query)
-	dd bs=100 count=100 of=/dev/null <&8
-	[ $(($(metric daos_target_requests_total query) - before)) -lt 300 ]
+	# The reads go on until dfuse has checked the reader's pages beside them.
+	read_nr=$(python3 -c 'import os, time
+nr, end = 0, time.monotonic() + 1.5
+while nr < 100 or time.monotonic() < end: nr += len(os.read(8, 1))
+print(nr)')
+	[ $(($(metric daos_target_requests_total query) - before)) -lt $((3 * read_nr)) ]
 }
 
 appends_on_older_kernel() { # dfuse names the option when it is needed

@@ -176,13 +176,13 @@ version_fix(struct node *n, struct dfs_known *known)
 	return true;
 }
 
-/* Does this reader follow a long file that another node appends to? A version would cost each of
+/* Does a reader follow a long file that another node appends to? A version would cost each of
  * its reads a query in every group, where the size needs only two. */
 static bool
-is_following(const struct handle *h, const struct dfs_known *known)
+is_following(const struct node *n, const struct dfs_known *known)
 {
-	return dfuse_now_ns() < h->appended_ns + FOLLOWING_S * SECOND_NS &&
-	       h->node->size.newest / FEW_CHUNKS > known->e.chunk_size;
+	return dfuse_now_ns() < n->opened->appended_ns + FOLLOWING_S * SECOND_NS &&
+	       n->size.newest / FEW_CHUNKS > known->e.chunk_size;
 }
 
 /* A change on this node ends no watch, so no check has noted the new version of a small file. That
@@ -215,7 +215,7 @@ mapping_load_begin(struct handle *h)
 	if ((known.e.flags & E_SMALL) != 0) {
 		if (!is_new_small_version(n, &known))
 			return;
-	} else if ((generation != 0 ? generation == n->generation : is_following(h, &known)) ||
+	} else if ((generation != 0 ? generation == n->generation : is_following(n, &known)) ||
 		   !version_fix(n, &known)) {
 		return;
 	}
@@ -329,8 +329,8 @@ pages_compare(struct node *n, bool for_lock)
 			return true;
 	}
 	/* A program may load the next pages before these have gone. */
-	if (!good && !for_lock && state.known.generation == 0 && !version_fix(n, &state.known) &&
-	    !changed)
+	if (!good && !for_lock && state.known.generation == 0 && !is_following(n, &state.known) &&
+	    !version_fix(n, &state.known) && !changed)
 		return false;
 	return pages_refresh(n, &state, FOR_MAPPING) == 0;
 }
