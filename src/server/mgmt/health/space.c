@@ -8,9 +8,11 @@
 #include <daos_errno.h>
 
 #include "base/bytes.h"
+#include "proto/fault_path.h"
 #include "proto/undelete.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pool_size.h"
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_rebuild.h"
 #include "server/mgmt/state/state_seats.h"
 
@@ -58,6 +60,19 @@ forecast_of(const struct health *h, const struct st_pool *pool)
 	return (struct forecast){0};
 }
 
+/* Return the used share of a member's tier, or a negative number if it has not answered. */
+static double
+target_fill(const struct health *h, const struct st_pool *pool, const struct st_target *t,
+	    bool bulk)
+{
+	const Met__Shard *shard = t->role == TGT_ROLE_IN ? health_shard(h, pool, t) : NULL;
+
+	if (shard == NULL)
+		return -1;
+	return bulk ? tier_fill(shard->nvme_total, shard->nvme_free)
+		    : tier_fill(shard->scm_total, shard->scm_free);
+}
+
 static struct fill
 fill_of(const struct health *h, const struct st_pool *pool, bool bulk)
 {
@@ -65,13 +80,10 @@ fill_of(const struct health *h, const struct st_pool *pool, bool bulk)
 	uint32_t nr = 0;
 
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		const Met__Shard *shard = t->role == TGT_ROLE_IN ? health_shard(h, pool, t) : NULL;
-		double used;
+		const double used = target_fill(h, pool, t, bulk);
 
-		if (shard == NULL)
+		if (used < 0)
 			continue;
-		used = bulk ? tier_fill(shard->nvme_total, shard->nvme_free)
-			    : tier_fill(shard->scm_total, shard->scm_free);
 		fill.most = MAX(fill.most, used);
 		fill.mean += (used - fill.mean) / ++nr;
 	}
@@ -84,6 +96,81 @@ fuller_tier(const struct health *h, const struct st_pool *pool)
 	const struct fill scm = fill_of(h, pool, false), nvme = fill_of(h, pool, true);
 
 	return scm.most > nvme.most ? scm : nvme;
+}
+
+/* The working targets of a rank, then of a rack or server, and then of all those of one size. */
+struct peers {
+	const char *path;
+	size_t path_len;
+	uint32_t size, nr;
+	double sum, most;
+};
+
+static int
+peers_compare(const void *a, const void *b)
+{
+	const struct peers *x = a, *y = b;
+
+	return (int)x->size - (int)y->size
+		   ?: fault_path_cmp(x->path, x->path_len, y->path, y->path_len);
+}
+
+static uint32_t
+peers_merge(struct peers *v, uint32_t nr)
+{
+	struct peers *last = v;
+
+	qsort(v, nr, sizeof(*v), peers_compare);
+	for (const struct peers *p = v + 1; p < v + nr; p++) {
+		if (peers_compare(last, p) != 0) {
+			*++last = *p;
+			continue;
+		}
+		last->nr += p->nr;
+		last->sum += p->sum;
+		last->most = MAX(last->most, p->most);
+	}
+	return MIN(nr, last + 1 - v);
+}
+
+/* Return the fill to which a growth applies. The targets of a small rack or server hold more than
+ * those of a large one, but a loss can make the latter the fullest. So the largest excess of any
+ * target over its peers counts, on top of the fullest peers' mean. */
+static double
+fill_at_risk(struct health *h, const struct st_pool *pool, struct fill fill)
+{
+	const bool by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
+	struct peers *v = arena_alloc(h->findings->arena, pool->rank_nr * sizeof(*v));
+	uint32_t nr = 0, last_rank = MGMT_RANK_NONE;
+	double mean = 0, excess = 0;
+
+	if (v == NULL)
+		return fill.most;
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
+		const double used = target_fill(h, pool, t, fill.bulk);
+
+		if (used < 0 || t->state != TGT_ST_UPIN)
+			continue;
+		if (t->rank != last_rank) {
+			const char *path = state_rank(h->st, last_rank = t->rank)->fault_domain;
+
+			v[nr++] =
+			    (struct peers){path, by_racks ? fault_path_rack(path) : strlen(path)};
+		}
+		v[nr - 1].nr++;
+		v[nr - 1].sum += used;
+		v[nr - 1].most = MAX(v[nr - 1].most, used);
+	}
+	nr = peers_merge(v, nr);
+	for (struct peers *p = v; p < v + nr; p++) {
+		p->size = p->nr;
+		p->path_len = 0;
+	}
+	for (const struct peers *p = v, *end = v + peers_merge(v, nr); p < end; p++) {
+		mean = MAX(mean, p->sum / p->nr);
+		excess = MAX(excess, p->most - p->sum / p->nr);
+	}
+	return MAX(fill.most, mean + excess);
 }
 
 static void
@@ -114,9 +201,10 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 {
 	struct finding f = {.kind = "rebuild_would_not_fit", .pool = pool};
 	const char *losses[] = {"a failed server", "as many servers as its rd_fac", "a rack"};
-	const struct fill fill = fuller_tier(h, pool);
 	const char *name = health_pool_name(h, pool);
+	struct fill fill = fuller_tier(h, pool);
 
+	fill.most = fill_at_risk(h, pool, fill);
 	for (enum loss_kind kind = 0; kind < LOSS_KIND_NR; kind++) {
 		const double most = forecast_fill_max(pool, ahead->growth[kind]);
 		const bool fits = fill.most <= most;
