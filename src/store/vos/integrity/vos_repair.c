@@ -101,6 +101,8 @@ seen_part(uint64_t lo, uint64_t hi, const struct vos_ver_df *ver, void *arg)
 	struct seen *s = arg;
 	struct vos_damage_seen *out = s->out;
 
+	if (vos_ver_ord(ver).op == VOS_OP_LOST) /* no repair has a higher number */
+		return;
 	if (vos_ver_ord(ver).op > out->op_nr)
 		out->op_nr = vos_ver_ord(ver).op;
 	out->rec_size = ver->rec_size;
