@@ -536,6 +536,8 @@ delay_end(struct delay *dl)
 			b->ops->insist();
 	INVARIANT(dl->open == NULL && dl->sealed_nr == 0 && !dl->counted);
 	dl->inode->delay = NULL;
+	if (b->writer == dl->inode) /* its close will find no delay */
+		b->writer = NULL;
 	list_del(&dl->link);
 	b->delay_nr--;
 	delays_unlock(dl->shard);
