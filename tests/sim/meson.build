@@ -347,9 +347,9 @@ test('sim_mixed_sample', test_sim_storm, args: ['--load', 'mixed', '--runs', '2'
 if sim_plain
   test('sim_mixed', test_sim_storm, args: ['--load', 'mixed', '--runs', '200', '--all-pairs'], env: unperturbed,
     suite: ['sim', 'full'], timeout: 1800, priority: 30)
-  # A server of a large rack dies, and the fullest target beside it gets half of its data.
-  test('sim_mixed_unequal_racks', test_sim_storm, args: ['--load', 'mixed', '--seed', '0x11781014'], env: unperturbed,
-    suite: ['sim', 'full'], timeout: 300)
+  foreach name, seed : {'unequal_racks': '0x11781014', 'uneven_drain': '0x117910c0', 'lost_parity_with_checksums': '0x1179109d'}
+    test('sim_mixed_' + name, test_sim_storm, args: ['--load', 'mixed', '--seed', seed], env: unperturbed, suite: ['sim', 'full'], timeout: 300)
+  endforeach
 endif
 # Disks that cannot be written beside engines that are away.
 test('sim_storm_disks', test_sim_storm,

@@ -3,6 +3,7 @@
  * objects that use it. It also words the forecasts (forecast.c): a pool is too full to rebuild a
  * lost server, would not survive a rack's loss, or needs more room for its rebuild.
  */
+#include <math.h>
 #include <sys/param.h>
 
 #include <daos_errno.h>
@@ -133,11 +134,11 @@ peers_merge(struct peers *v, uint32_t nr)
 	return MIN(nr, last + 1 - v);
 }
 
-/* Return the fill to which a growth applies. The targets of a small rack or server hold more than
- * those of a large one, but a loss can make the latter the fullest. So the largest excess of any
- * target over its peers counts, on top of the fullest peers' mean. */
+/* Return the largest excess of any target over its peers, and raise fill->most to the mean of the
+ * fullest peers with that excess. The targets of a small rack or server hold more than those of a
+ * large one, but a loss can make the latter the fullest. */
 static double
-fill_at_risk(struct health *h, const struct st_pool *pool, struct fill fill)
+excess_add(struct health *h, const struct st_pool *pool, struct fill *fill)
 {
 	const bool by_racks = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
 	struct peers *v = arena_alloc(h->findings->arena, pool->rank_nr * sizeof(*v));
@@ -145,9 +146,9 @@ fill_at_risk(struct health *h, const struct st_pool *pool, struct fill fill)
 	double mean = 0, excess = 0;
 
 	if (v == NULL)
-		return fill.most;
+		return 0;
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++) {
-		const double used = target_fill(h, pool, t, fill.bulk);
+		const double used = target_fill(h, pool, t, fill->bulk);
 
 		if (used < 0 || t->state != TGT_ST_UPIN)
 			continue;
@@ -170,7 +171,8 @@ fill_at_risk(struct health *h, const struct st_pool *pool, struct fill fill)
 		mean = MAX(mean, p->sum / p->nr);
 		excess = MAX(excess, p->most - p->sum / p->nr);
 	}
-	return MAX(fill.most, mean + excess);
+	fill->most = MAX(fill->most, mean + excess);
+	return excess;
 }
 
 static void
@@ -203,13 +205,16 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 	const char *losses[] = {"a failed server", "as many servers as its rd_fac", "a rack"};
 	const char *name = health_pool_name(h, pool);
 	struct fill fill = fuller_tier(h, pool);
+	const double excess = excess_add(h, pool, &fill);
 
-	fill.most = fill_at_risk(h, pool, fill);
 	for (enum loss_kind kind = 0; kind < LOSS_KIND_NR; kind++) {
-		const double most = forecast_fill_max(pool, ahead->growth[kind]);
-		const bool fits = fill.most <= most;
+		const double growth = MAX(ahead->growth[kind], 1);
+		const double most = forecast_fill_max(pool, growth);
+		/* The shards that move spread as unevenly as those that are there. */
+		const double at_risk = fill.most + excess * sqrt(growth - 1) / growth;
+		const bool fits = at_risk <= most;
 
-		if (most == 1 || fill.most <= most - EARLY_PCT / 100.0)
+		if (most == 1 || at_risk <= most - EARLY_PCT / 100.0)
 			continue;
 		f.severity = kind == LOSS_SERVER && !fits && ahead->has_spare ? HEALTH_WARNING
 									      : HEALTH_NOTICE;
@@ -219,8 +224,8 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 			   "%s tier of one target to %.0f %%. The pool may be %.0f %% full, and is "
 			   "%.0f %% full. Delete data, or enlarge the pool.",
 			   name, fits ? "will soon have" : "has", losses[kind], fill.name,
-			   100 * fill.most * ahead->growth[kind],
-			   100 * fill.mean * most / fill.most, 100 * fill.mean);
+			   100 * at_risk * growth, 100 * fill.mean * most / at_risk,
+			   100 * fill.mean);
 		return;
 	}
 }
