@@ -63,6 +63,8 @@ disk_make(struct sc_node *n)
 	SC_RC(mem_disk_create(n->sc->sim,
 			      MAX(4 * SC_GIB, 2 * (conf->scm_bytes + conf->nvme_bytes) + SC_GIB),
 			      &n->disk));
+	if (n->sc->has_thin_disks)
+		mem_disk_thin(n->disk);
 }
 
 uint32_t

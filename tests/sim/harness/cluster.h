@@ -115,6 +115,7 @@ struct sc {
 	struct sim_net *sn;
 	struct mac_key system_key, agent_key; /* if secure */
 	struct env real_env;
+	bool has_thin_disks; /* new disks may run out of space too */
 	struct sc_node *nodes;
 	struct sc_client *clients; /* at least SC_CLIENTS_MAX, for process_spawn() */
 	struct htable clients_by_xs;
