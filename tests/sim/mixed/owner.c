@@ -22,6 +22,16 @@ think(struct mixed *mx, uint32_t max_s)
 
 /* --- migration --- */
 
+/* A migration leaves a tenth of the pool free, so it stops before a target is that full. It ends as
+ * a whole only if even a file of a twentieth does not fit (client/dfs/migrate/reserve.c). */
+static bool
+migration_is_refused(struct mixed *mx, int rc)
+{
+	const struct fullness f = fullness_of(mx);
+
+	return (rc == ENOSPC && f.most_pct + f.reserve_pct >= 100 - 10 - 5) || is_refusal(mx, rc);
+}
+
 struct migration {
 	struct dfs_walk walk;
 	struct dfs_migration m;
@@ -39,7 +49,7 @@ file_done(struct dfs_migration *m, const struct dfs_migrated *file)
 	if (rc == 0)
 		took_effect(mx, WITH_MIGRATION);
 	else if (rc != EBUSY && rc != EALREADY && rc != EAGAIN && rc != ENOENT &&
-		 !is_refusal(mx, rc))
+		 !migration_is_refused(mx, rc))
 		mixed_fail(mx, "cannot migrate %s: %s", file->path, strerror(rc));
 }
 
@@ -80,7 +90,7 @@ directory_migrate(struct actor *a)
 	SC_RC(dfs_migration_begin(a->host.dfs, &g.m));
 	SC_RC(dfs_walk(a->host.dfs, a->dirs[roll(mx, DIR_NR)], "", &g.walk));
 	g.rc = dfs_migration_end(&g.m) ?: g.rc;
-	SC_RC(is_refusal(mx, g.rc) ? 0 : g.rc);
+	SC_RC(migration_is_refused(mx, g.rc) ? 0 : g.rc);
 }
 
 int
@@ -250,19 +260,24 @@ owner_destroy_snapshots(void *actor)
 	return 0;
 }
 
-/* A refused rollback must change nothing. */
+/* A refused rollback must change nothing. It writes what the snapshot holds once more, so only a
+ * target that is over half full may lack the room. */
 int
 owner_roll_back(void *actor)
 {
 	struct actor *a = actor;
 	struct mixed *mx = a->mx;
 	const struct snapshot *s = &mx->snapshots[roll(mx, SNAPSHOT_NR)];
+	struct fullness f;
 	int rc;
 
 	if (s->epoch == 0)
 		return 0;
 	rc = daos_cont_rollback(a->host.process.coh, s->epoch, NULL);
 	trace_note(&mx->st, "rollback to @%lx: %d", s->epoch, rc);
+	f = fullness_of(mx);
+	if (rc == -DER_NOSPACE && 2 * f.most_pct + f.reserve_pct > 100)
+		return 0;
 	if (rc != 0)
 		return is_refusal(mx, rc) ? 0 : rc;
 	memcpy(mx->files, s->files, sizeof(s->files));

@@ -32,7 +32,8 @@ vos_fetch_damaged(struct vos_fetch *f, uint32_t iod, struct vos_csum_event *ev)
 	ev->oid = f->io.oid;
 	ev->dkey = *f->io.dkey;
 	ev->akey = f->io.iods[iod].iod_name;
-	if (f->io.lost && !ev->single) /* all its checksums are wrong, and not only this first one */
+	if (f->io.lost &&
+	    !ev->single) /* all its checksums are wrong, and not only this first one */
 		ev->recx = *f->io.iods[iod].iod_recxs;
 	vos_csum_report(f->cont, ev);
 	return -DER_CSUM;
