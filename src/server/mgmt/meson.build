@@ -145,7 +145,7 @@ mgmt_dep = declare_dependency(
   link_with: [mgmt_lib, ms_cmd_lib, findings_lib, common_tables],
   include_directories: inc,
   sources: ms_cmd_gen[1],
-  dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
+  dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid'), cc.find_library('m')])
 
 test('mgmt_periods', executable('test_mgmt_periods', 'schedule/test_periods.c',
   dependencies: [mgmt_dep, cmocka_dep]), suite: 'mgmt')
