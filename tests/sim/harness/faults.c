@@ -806,7 +806,7 @@ faults_begin(struct storm *st)
 	st->anew = with_need(st->faults, FAULT_ANEW) != 0;
 	st->small = with_need(st->faults, FAULT_SMALL) != 0;
 	st->one_tier = st->small && hash_u64(sim_seed(st->sc.sim)) % 2 == 0;
-	st->sc.has_thin_disks = st->full;
+	st->sc.has_thin_disks |= st->full;
 	for (uint32_t i = 0; st->full && i < st->sc.conf.engine_nr; i++)
 		mem_disk_thin(st->sc.nodes[i].disk);
 }
