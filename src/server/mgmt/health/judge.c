@@ -230,9 +230,16 @@ static int
 health_begin(struct health *h, const Mgmt__Credential *cred)
 {
 	struct arena *a = h->findings->arena;
+	uint32_t most_nr = h->st->rank_nr;
 
+	for (uint32_t i = 0; i < h->st->pools.nr; i++) {
+		const struct st_pool *pool = h->st->pools.v[i];
+
+		if (pool->rank_nr > most_nr) /* an older pool keeps removed ranks */
+			most_nr = pool->rank_nr;
+	}
 	h->ranks = arena_alloc(a, h->st->rank_nr * sizeof(*h->ranks));
-	h->scratch = arena_alloc(a, h->st->rank_nr * sizeof(*h->scratch));
+	h->scratch = arena_alloc(a, most_nr * sizeof(*h->scratch));
 	h->pools = arena_alloc(a, h->st->pools.nr * sizeof(struct st_pool *));
 	h->troubled = arena_alloc(a, h->st->pools.nr * sizeof(*h->troubled));
 	if (h->ranks == NULL || h->scratch == NULL || h->pools == NULL || h->troubled == NULL)

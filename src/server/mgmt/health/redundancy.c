@@ -13,7 +13,7 @@
 bool
 health_is_down(const struct health *h, const struct finding *f, const struct st_target *t)
 {
-	return t->state == TGT_ST_DOWN;
+	return t->state == TGT_ST_DOWN && state_member(h->st, t->rank) != NULL;
 }
 
 /* --- why the pool is not being rebuilt --- */
