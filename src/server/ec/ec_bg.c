@@ -643,11 +643,13 @@ bg_run(void *arg)
 	fair_work_as(FAIR_RECLAIM); /* it has to keep up with the writers */
 	while ((e = ec_noted_next(svc)) != NULL) {
 		daos_key_t dkey = {.iov_buf = e->dkey, .iov_len = e->len};
+		const int rc = fold_noted(svc, e);
 		struct cont_shard *cont;
 
-		if (fold_noted(svc, e) != 0 && !svc->stopping &&
+		if (rc != 0 && !svc->stopping &&
 		    cont_enter_known(svc->dtx->conts, e->pool, e->cont, &cont) == 0) {
-			if (e->lacks_parity)
+			/* A stripe that has lost cells too waits for the checker. */
+			if (e->lacks_parity && rc != -DER_DATA_LOSS)
 				ec_note_lost(svc, cont, e->oid, e->shard, &dkey);
 			else
 				ec_note(svc, cont, e->oid, e->shard, &dkey, 0);
