@@ -20,6 +20,7 @@ enum {
 	PAUSE_MS = 100,
 	RECLAIM_MS = 3000, /* until the targets and the quotas have the room of a freed array */
 	BUSY_PAUSE_MS = 1500,
+	AGENT_WAIT_MS = 30000,
 	BUSY_MS = DELEG_WRITE_MS + 500,
 	FREEING_MS = DELEG_REOPEN_MS + 5000, /* after that an old array is left to a sweep */
 };
@@ -246,6 +247,19 @@ work(struct migrator *g)
 	return g->rc;
 }
 
+/* A new leader of the service confirms no session before it has heard from the node's agent. */
+static int
+session_await(dfs_t *dfs, uint64_t *ret_session)
+{
+	const uint64_t until_ns = mono_ns() + AGENT_WAIT_MS * MS_NS;
+	int rc;
+
+	while ((rc = dc_session_get(dfs->coh, ret_session)) == -DER_AGAIN && mono_ns() < until_ns &&
+	       (rc = dc_sleep(BUSY_PAUSE_MS * MS_NS)) == 0)
+		;
+	return daos_der2errno(rc);
+}
+
 int
 dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m)
 {
@@ -264,7 +278,7 @@ dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m)
 		return rc;
 	if (m->oclass != 0 && !dc_class_fits(dfs->coh, m->oclass))
 		return EINVAL;
-	rc = daos_der2errno(dc_session_get(dfs->coh, &session));
+	rc = session_await(dfs, &session);
 	if (rc != 0)
 		return rc;
 	g = m->state = malloc(sizeof(*g));
