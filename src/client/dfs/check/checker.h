@@ -142,6 +142,9 @@ int migrations_list(struct walk *w);
 int first_array_free(struct walk *w, const struct dfs_entry *e);
 /* Report or repair an inode that is older than its array. EIO: the file counts as damaged. */
 int older_entry_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e);
+/* Tell whether a file from before a loss is damaged because its data and its parity differ.
+ * e is NULL for an array without a name. */
+bool older_members_differ(const struct walk *w, daos_obj_id_t array, const struct dfs_entry *e);
 /* Move the names of an extension into its base, which does not know of it. */
 int extension_merge(struct walk *w, daos_obj_id_t extension);
 

@@ -171,6 +171,17 @@ older_entry_check(struct walk *w, const struct dfs_found *f, struct dfs_entry *e
 	return (e->flags & E_SMALL) != 0 ? small_check(w, f, e) : array_check(w, f, e);
 }
 
+/* Nobody keeps history for a former owner. If an erasure-coded group has gone on with its copy, the
+ * members can therefore disagree on what was truncated since. */
+bool
+older_members_differ(const struct walk *w, daos_obj_id_t array, const struct dfs_entry *e)
+{
+	return (e != NULL ? may_predate_loss(w, e) && entry_is_measured(e)
+			  : w->losses.older_to != 0) &&
+	       class_is_ec(daos_obj_id2class(array)) &&
+	       daos_obj_verify(w->coh, array, w->epoch) == -DER_MISMATCH;
+}
+
 /* --- extensions --- */
 
 struct merge {

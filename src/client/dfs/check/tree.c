@@ -93,7 +93,7 @@ file_examine(struct walk *w, const struct dfs_found *f, const struct dfs_entry *
 	if (rc == EIO && at_risk && array_chunks_read(w->dfs, entry_array(e)) == 0 &&
 	    damage_confirm(w) == 0)
 		return 0;
-	return rc;
+	return rc == 0 && older_members_differ(w, entry_array(e), e) ? EIO : rc;
 }
 
 /* EIO: the inode is lost. */

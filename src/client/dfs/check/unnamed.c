@@ -88,11 +88,10 @@ leak_count(struct walk *w, daos_obj_id_t oid)
 static int
 data_examine(struct walk *w, daos_obj_id_t array, enum array_state *state)
 {
-	int rc = *state == ARRAY_WHOLE && is_asked(w, DFS_CHECK_READ)
-		     ? array_chunks_read(w->dfs, array)
-		     : 0;
+	const bool reads = *state == ARRAY_WHOLE && is_asked(w, DFS_CHECK_READ);
+	int rc = reads ? array_chunks_read(w->dfs, array) : 0;
 
-	if (rc == EIO)
+	if (rc == EIO || (rc == 0 && reads && older_members_differ(w, array, NULL)))
 		*state = ARRAY_DAMAGED;
 	return *state != ARRAY_WHOLE ? damage_confirm(w) : rc;
 }
