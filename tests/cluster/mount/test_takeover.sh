@@ -66,9 +66,11 @@ while "State:\tD" not in open(f"/proc/{child}/status").read():
     time.sleep(0.05)
 fcntl.flock(fd, fcntl.LOCK_UN)' "$m/file" &
 	eventually test -e dumped.ready
+	mount -t tmpfs cover "$m" # dfuse cannot open the file now, so the unlock sends a notification
 	signal_engines STOP
 	: >dumped.go
 	eventually grep -qs '^State:.D' /proc/"$pid"/task/*/status
+	umount "$m"
 	kill "-$1" "$pid"
 	signal_engines CONT
 	eventually not test -e "/proc/$pid/exe"
