@@ -350,6 +350,11 @@ if sim_plain
   foreach name, seed : {'unequal_racks': '0x11781014', 'uneven_drain': '0x117910c0', 'lost_parity_with_checksums': '0x1179109d'}
     test('sim_mixed_' + name, test_sim_storm, args: ['--load', 'mixed', '--seed', seed], env: unperturbed, suite: ['sim', 'full'], timeout: 300)
   endforeach
+  foreach name, seed : {'removed_ranks': '0x1179005e', 'truncation_without_history': '0x1179005c', 'lost_cells_and_parity': '0x11790049',
+                        'migration_after_election': '0x1179004d'}
+    test('sim_mixed_' + name, test_sim_storm, args: ['--load', 'mixed', '--with', 'beyond', '--seed', seed], env: unperturbed,
+      suite: ['sim', 'full'], timeout: 300)
+  endforeach
 endif
 # Disks that cannot be written beside engines that are away.
 test('sim_storm_disks', test_sim_storm,
