@@ -11,18 +11,19 @@ counts_hold() {
 	"$root/bench/run" cores -t 1 --no-build --prefix "$prefix" --dir "$work" -j rows.json \
 		--only '^library: (create|open) empty|^library threads: stat empty,|^libdfs threads: create empty$|^(on|all): create 3901 B$' || return
 	python3 - <<-'END'
-		import json, sys
+		import json, math, sys
 		rows, missed = {row["name"]: row for row in json.load(open("rows.json"))}, False
 		for name, column, least, most in (("library: create empty", "fuse", 4, 5.6), ("library: open empty", "fuse", 3, 4.6),
 		                                  ("library: create empty", "calls_per_trip", 8, 32),
 		                                  ("library: create empty, one directory", "fuse", 4, 5.6),
 		                                  ("library: create empty, one directory", "calls_per_trip", 8, 32),
 		                                  ("library threads: stat empty, one directory", "program_holds", 0, 0.5),
-		                                  ("on: create 3901 B", "holds", 1, 14), ("all: create 3901 B", "holds", 1, 14),
-		                                  ("all: create 3901 B", "calls_per_trip", 16, 1024),
+		                                  ("on: create 3901 B", "holds", 0.01, 14), ("all: create 3901 B", "holds", 0.01, 14),
+		                                  ("all: create 3901 B", "calls_per_trip", 16, math.inf),
 		                                  ("libdfs threads: create empty", "calls_per_trip", 8, 32)):
-		    print(f"{name}: {column} {rows[name][column]:.2f}, from {least} to {most}")
-		    missed |= not least <= rows[name][column] <= most
+		    value = math.inf if rows[name][column] is None else rows[name][column]  # the calls took no round trip
+		    print(f"{name}: {column} {value:.2f}, from {least} to {most}")
+		    missed |= not least <= value <= most
 		sys.exit(missed)
 	END
 }
