@@ -3,7 +3,8 @@ dfuse_cold = static_library('dfuse_cold',
   'main.c', 'ending.c', 'start/inherited.c', 'kernel_features.c', 'mount.c', 'place.c', 'pressure.c', 'usage.c', '../../base/cgroup.c', 'takeover/crash.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c',
   'takeover/save.c', 'takeover/supervisor.c', 'takeover/verify.c', 'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c',
   'snapshots/rollback.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
-  c_args: cold_args, include_directories: inc, dependencies: [fuse3_dep, libdfs_dep])
+  c_args: cold_args, include_directories: inc,
+  dependencies: [fuse3_dep, libdfs_dep, proto_dep.partial_dependency(compile_args: true, includes: true, sources: true)])
 dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'caller.c', 'delay.c',
   'handles.c', 'locks.c', 'node.c', 'notify.c', 'ops_attr.c', 'ops_dir.c', 'ops_io.c',
   'ops_name.c', 'ops_xattr.c', 'kernel_cache.c', 'gone.c', 'rename_race.c', 'moved.c', 'renew.c', 'delegation.c', 'serve.c', 'session.c', 'setgid.c', 'tend.c', 'visit.c', 'volume.c',

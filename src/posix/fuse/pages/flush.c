@@ -51,7 +51,9 @@ file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
 		fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0)
 		return false;
-	sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT);
+	sync_file_range(fd, 0, 0,
+			SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+			    SYNC_FILE_RANGE_WAIT_AFTER);
 	node_lock(n);
 	m->flush_fd = fd <= kept_fd_max && awaits_close_locked(n->opened) ? fd : -1;
 	node_unlock(n);
