@@ -51,6 +51,7 @@ prepare() {
 		"$root/tools/install-packages.sh" --vm
 		[ -f "$build/build.ninja" ] || CC=gcc meson setup "$build" "$root" --prefix="$root/out" --buildtype=release
 		"$root/tools/build.py" --install "$build"
+		"$root/tools/build.py" "$build" src/net/test_{verbs,rpc_fabric}
 	fi
 	image_make
 }
