@@ -218,7 +218,7 @@ compiler_warns() { # a project of one file with a warning stands for this one
 	mkdir -p "a clone"/{tools,src/cli/local}
 	cd "a clone" || return
 	cp "$root/quickstart.sh" .
-	cp "$root/tools/forget-moved-builds.sh" tools
+	cp "$root"/tools/{forget-moved-builds.sh,build.py,unity.py} tools
 	ln -s /bin/true tools/install-packages.sh
 	ln -s /bin/true src/cli/local/daos-local.sh
 	echo 'int main(void) { int unused; return 0; }' >main.c
