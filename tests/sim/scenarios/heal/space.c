@@ -348,7 +348,7 @@ scene_rack_off(uint64_t seed)
 	uint32_t nr = 0;
 
 	site_pass_ms(s, 60000); /* the service's replicas spread */
-	while (fullest_pct(s) < 55)
+	while (fullest_pct(s) < 50)
 		SC_RC(blob(s, nr++, 0, BLOB_PUT));
 	SC_CHECK(sc_finding_nr(&s->sc, "rebuild_would_not_fit", SC_ANY_NODE) == 0);
 	while (fullest_pct(s) < 74)

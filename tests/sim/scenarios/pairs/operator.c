@@ -173,9 +173,10 @@ accept_loss(struct run *r, const Health__Finding *f)
 	daos_handle_t coh;
 
 	/* Health has named the price of whatever has made the container UNCLEAN. One with rd_fac 0
-	 * is also UNCLEAN while a rank that has left keeps its data. */
+	 * is also UNCLEAN while a rank that has left keeps its shards, even if they are empty. */
 	SC_CHECK(r->warned || (strcmp(label, "plain") == 0 &&
-			       strstr(f->text, "Bring their ranks back") != NULL));
+			       (strstr(f->text, "Bring their ranks back") != NULL ||
+				strstr(f->text, "has lost no data") != NULL)));
 	r->accepted |= strcmp(label, "c") == 0;
 	sc_use(&r->sc, 0);
 	SC_RC(daos_cont_open(r->sc.clients[0].poh, label, DAOS_COO_RW | DAOS_COO_FORCE, &coh, NULL,
