@@ -9,6 +9,7 @@
  */
 #define LOG_FACILITY "heap"
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/crc.h"

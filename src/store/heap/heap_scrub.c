@@ -10,6 +10,7 @@
  * difference means something only if neither the entry changed nor a write was under way.
  */
 #define LOG_FACILITY "heap"
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"

@@ -12,6 +12,7 @@
  * the zeros are durable, so these never land on top of it, not in a crash either.
  */
 #define LOG_FACILITY "space"
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/err.h"

@@ -5,6 +5,7 @@
 #define LOG_FACILITY "wal"
 #include "store/wal/wal_inspect.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include <daos_errno.h>

@@ -5,6 +5,7 @@
  * doubles the time of a small update. A writer therefore fills such blocks in large steps, shortly
  * before the log reaches them. Recovery does not depend on the zeros.
  */
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
