@@ -444,8 +444,22 @@ scene_repeated_over_parts(uint64_t seed)
 	stage_close(s);
 }
 
+static void
+cells_cut(struct stage *s, uint32_t kept_nr)
+{
+	daos_recx_t recx = {.rx_idx = kept_nr, .rx_nr = 2 * CELL_REC - kept_nr};
+	struct sc_value v;
+
+	sc_value_init(&v, NULL, 0);
+	d_iov_set(&v.dkey, "cells", 5);
+	v.iod.iod_type = DAOS_IOD_ARRAY;
+	v.iod.iod_recxs = &recx;
+	SC_RC(daos_obj_update(s->objs[0].oh[0], DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, NULL, NULL));
+}
+
 /* A stripe is overwritten while both parity members are away. The second one to return has missed
- * the parity before that, whose cells are gone. */
+ * the parity before that, whose cells are gone. With an odd seed the stripe is then cut short, so
+ * the first one computes no new parity in its resync. */
 void
 scene_parity_outdated(uint64_t seed)
 {
@@ -453,6 +467,7 @@ scene_parity_outdated(uint64_t seed)
 	const struct sc_conf conf = {
 	    .seed = seed, .engine_nr = 5, .target_nr = 1, .client_nr = CLIENT_NR};
 	struct stage *s = stage_open_conf(&conf, 2, classes, 1, 1, 16 << 20);
+	const uint32_t kept_nr = seed % 2 == 1 ? 1 : 2 * CELL_REC;
 	uint32_t nodes[SC_ENGINES_MAX];
 	daos_key_t dkey;
 
@@ -464,6 +479,8 @@ scene_parity_outdated(uint64_t seed)
 		write_cells(s, 2 * CELL_REC, 1 + i);
 		sim_run_for(s->sc.sim, 40 * SC_SEC);
 	}
+	if (kept_nr < 2 * CELL_REC)
+		cells_cut(s, kept_nr);
 	sim_net_lose_if(s->sc.sn, no_folds, NULL);
 	sc_start(&s->sc, nodes[1]);
 	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
@@ -476,7 +493,7 @@ scene_parity_outdated(uint64_t seed)
 	memset(any_cells, 0, sizeof(any_cells));
 	SC_RC(cells_io(&s->objs[0], 1, DAOS_TX_NONE, false, 0, 2 * CELL_REC, any_cells));
 	for (uint32_t i = 0; i < 2 * CELL_REC; i++)
-		SC_CHECK(any_cells[i] == 2);
+		SC_CHECK(any_cells[i] == (i < kept_nr ? 2 : 0));
 	stage_close(s);
 }
 
