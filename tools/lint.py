@@ -139,7 +139,9 @@ def combine(by_unit: dict[str, list[str]], flags: CFlags, build: Path) -> None:
         if len(members) > 1:
             path = build / unity.FOLDER / "lint" / obj.removesuffix(".o")
             unity.write_if_changed(path, unity.group_text([unit for unit, _ in members]))
-            flags.by_file[path] = [*flags.of(members[0][1]), "-iquote", str(build)]
+            # A file that several programs compile may have the include paths of another one.
+            paths = [flag for _, name in members for flag in flags.of(name) if flag.startswith("-I")]
+            flags.by_file[path] = [*dict.fromkeys([*flags.of(members[0][1]), *paths]), "-iquote", str(build)]
             by_unit[str(path)] = [file for _, name in members for file in by_unit.pop(name)]
 
 
