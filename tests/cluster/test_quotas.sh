@@ -216,6 +216,7 @@ container_quota() {
 	two_mounts limited
 	echo small >"$work/a/small"
 	write "$work/a/large" 1
+	truncate -s 100M "$work/a/large"
 	ln "$work/a/large" "$work/a/link"
 	mkdir "$work/a/dir"
 	not fill "$work/a/a" 2>"$work/a.said" &
@@ -234,6 +235,8 @@ container_quota() {
 	chmod 600 "$work/a/large"
 	flock "$work/a/large" true
 	mv "$work/a/small" "$work/a/dir/moved"
+	truncate -s 50M "$work/a/large" # the new end is in a hole
+	[ "$(stat -c %s "$work/b/large")" = $((50 << 20)) ]
 	truncate -s 1000 "$work/a/large"
 	rm "$work/a/link" "$work/a/dir/moved"
 	rmdir "$work/a/dir"
