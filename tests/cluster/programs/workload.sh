@@ -12,6 +12,7 @@ refused() { # refused TEXT COMMAND...
 	local said
 	{ ! said=$("${@:2}" 2>&1) && [[ $said = *"$1"* ]]; } || { echo "expected a failure with '$1' in: $said" >&2; return 1; }
 }
+diff() { command diff "$@" >&2; } # the rounds discard their standard output
 used_mib() { daos -j container query tank "$1" | jq '.response.usage.bytes / 1048576 | floor'; }
 
 setup() {

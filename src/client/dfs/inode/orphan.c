@@ -6,6 +6,10 @@
  * and the inode last. A client that dies in between leaks nothing, because a sweep (sweep.c) finds
  * the inode.
  *
+ * A rollback may give the file its name back meanwhile. It removes the inode from the orphan
+ * object, ends all sessions, and only then restores the array. A mount therefore punches under a
+ * session that it already had when it last saw the orphan.
+ *
  * A mount with a timer frees small orphans in batches. One request asks a home about their users,
  * and one transaction removes all their inodes from an orphan object.
  */
@@ -38,6 +42,8 @@ struct freeing {
 	daos_obj_id_t home;           /* the object that has its inode; nil: none */
 	daos_obj_id_t side;           /* nil: it has no side object */
 	struct dc_deleg_call at_home; /* the FREE */
+	uint64_t session;             /* one that began before the orphan was last seen, or 0 */
+	bool deferred;                /* the call that removed the file has returned */
 	bool ask;                     /* whether it has users */
 	bool read;                    /* its inode first: it may be fresh, or freed already */
 	bool delayed;                 /* its inode may not be stored yet */
@@ -206,6 +212,25 @@ array_punch(const struct freeing *f)
 	return rc == 0 && other ? punch(f->coh, side_oid(f->super, array), OWNER_DKEY) : rc;
 }
 
+static int
+objects_punch(void *freeing)
+{
+	const struct freeing *f = freeing;
+	int rc = (f->e.flags & E_STAGED) != 0 ? staged_punch(f) : array_punch(f);
+
+	return rc == 0 && !daos_obj_id_is_nil(f->side) ? punch(f->coh, f->side, NULL) : rc;
+}
+
+/* A rollback may have ended the former session. ENOENT: the file is no orphan. */
+static int
+session_check(struct freeing *f)
+{
+	const uint64_t former = f->session;
+	int rc = daos_der2errno(dc_session_get(f->coh, &f->session));
+
+	return rc == 0 && f->session != former ? inode_check(f, NULL) : rc;
+}
+
 /* *ret_left: only the inode is left to remove. */
 static int
 data_free(struct freeing *f, bool *ret_left)
@@ -213,11 +238,11 @@ data_free(struct freeing *f, bool *ret_left)
 	int rc = may_free(f);
 
 	*ret_left = false;
+	if (rc == 0 && f->deferred)
+		rc = session_check(f);
 	if (rc != 0)
 		return rc == ENOENT && !f->delayed ? 0 : rc;
-	rc = (f->e.flags & E_STAGED) != 0 ? staged_punch(f) : array_punch(f);
-	if (rc == 0 && !daos_obj_id_is_nil(f->side))
-		rc = punch(f->coh, f->side, NULL);
+	rc = f->session != 0 ? dc_session_run(f->session, objects_punch, f) : objects_punch(f);
 	*ret_left = rc == 0 && !daos_obj_id_is_nil(f->home);
 	return daos_der2errno(rc);
 }
@@ -254,6 +279,12 @@ freeing_of(dfs_t *dfs, daos_obj_id_t oid)
 	return f;
 }
 
+static bool
+has_timer(const dfs_t *dfs)
+{
+	return dfs->serves || dfs->delegs != NULL;
+}
+
 static int
 drop_job(void *arg)
 {
@@ -270,6 +301,8 @@ objects_drop(dfs_t *dfs, const struct dfs_entry *e)
 
 	if ((e->flags & E_SIDE) != 0)
 		f.side = side_oid(dfs->super_oid, e->oid);
+	if (has_timer(dfs)) /* a full pool needs the room even if there is no session */
+		(void)dc_session_get(dfs->coh, &f.session);
 	if (copy != NULL)
 		later_run(drop_job, memcpy(copy, &f, sizeof(f)));
 	else
@@ -393,6 +426,8 @@ orphan_begin(dfs_t *dfs, daos_obj_id_t oid)
 		list_del(&o->link);
 		o->owner->refs++;
 		o->f = f;
+		o->f.deferred = true;
+		o->f.session = o->owner->session;
 	}
 	dfs_unlock(DFS_LOCK_MOUNTS);
 	if (o == NULL)
@@ -407,6 +442,7 @@ orphan_end(struct orphan *o, bool freed)
 
 	inode_put(o->f.inode->dfs, o->f.inode);
 	dfs_lock(DFS_LOCK_MOUNTS);
+	t->session = o->f.session ?: t->session;
 	if (freed)
 		htable_remove(&t->all, &o->node);
 	else
@@ -735,22 +771,23 @@ void
 orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 {
 	struct orphan *o = dfs->helps ? NULL : orphan_begin(dfs, e->oid);
-	bool has_timer = dfs->serves || dfs->delegs != NULL;
+	const bool later = has_timer(dfs);
 
-	if (!has_timer && !dfs->helps)
+	if (!later && !dfs->helps)
 		catch_up(dfs);
 	if (o == NULL)
 		return;
 	o->f.e = *e;
 	o->f.read |= (e->flags & E_OPENED) != 0;
-	if (o->f.delayed || orphan_is_fresh(e) || (!has_timer && may_free(&o->f) != 0)) {
+	if (o->f.delayed || orphan_is_fresh(e) || (!later && may_free(&o->f) != 0)) {
 		orphan_end(o, false);
 		return;
 	}
 	/* Without a timer, the punch has to leave before the caller returns. */
-	o->f.ask = has_timer;
-	o->f.read &= has_timer;
-	if (has_timer && is_known_small(dfs, e->oid))
+	o->f.ask = o->f.deferred = later;
+	o->f.read &= later;
+	o->f.session = later ? o->f.session : 0;
+	if (later && is_known_small(dfs, e->oid))
 		free_in_batch(o);
 	else
 		later_run(free_job, o);
@@ -759,7 +796,7 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 void
 orphan_closed(dfs_t *dfs, daos_obj_id_t oid)
 {
-	if (dfs->serves || dfs->delegs != NULL)
+	if (has_timer(dfs))
 		dfs_orphan_adopt(dfs, oid);
 	else if (dfs->amode != O_RDONLY)
 		free_if_unused(dfs, oid);

@@ -16,7 +16,8 @@ struct orphans {
 	bool added;            /* by orphans_add(), since dfs_closings_send() */
 	struct orphan *queued; /* for the next batch */
 	uint32_t queued_nr;
-	bool batching; /* a job takes them */
+	bool batching;    /* a job takes them */
+	uint64_t session; /* under which the last one was freed */
 
 	/* closing.c: their answers may name orphans. Each is under shard_lock() of its index. */
 	struct closings {

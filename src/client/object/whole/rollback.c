@@ -59,10 +59,13 @@ struct tally {
 	daos_obj_id_t super; /* the object that may be the superblock of a POSIX container, or 0 */
 };
 
+enum part { ALL_OBJECTS, RESERVED_OBJECTS, OTHER_OBJECTS };
+
 struct roll {
 	struct op *op;
 	struct cont *cont;
 	uint64_t then; /* the snapshot */
+	enum part part;
 	struct tally *tally;
 	struct demand *demand; /* not NULL: changes are only added to this */
 	bool guesses;          /* with demand: values are not compared */
@@ -500,6 +503,15 @@ batch_restore(struct op *op, uint32_t i, void *arg)
 	return rc;
 }
 
+/* A POSIX container reserves such ids for its superblock, its root and the lists of its orphans. */
+static bool
+is_in_part(daos_obj_id_t oid, enum part part)
+{
+	const bool reserved = oid.lo == 0 && daos_obj_id2type(oid) != DAOS_OT_ARRAY_BYTE;
+
+	return part == ALL_OBJECTS || reserved == (part == RESERVED_OBJECTS);
+}
+
 static int co_fn
 walk_both(struct roll *r, struct walk *then, struct walk *now)
 {
@@ -508,7 +520,7 @@ walk_both(struct roll *r, struct walk *then, struct walk *now)
 	int rc = 0;
 
 	while (rc == 0 && nr == OID_PAGE) {
-		for (nr = 0; nr < OID_PAGE; nr++) {
+		for (nr = 0; nr < OID_PAGE; nr += is_in_part(b.v[nr].oid, r->part)) {
 			rc = walk_fill(r, then);
 			if (rc == 0)
 				rc = walk_fill(r, now);
@@ -578,6 +590,21 @@ mounts_tell(struct roll *r)
 	return op_sleep(r->op, NOTICE_MS * 1000000ULL);
 }
 
+/* A mount may be about to free a removed file (client/dfs/inode/orphan.c). It cannot once the
+ * orphan and the mount's session are gone, so that comes before the file's data is compared. */
+static int co_fn
+files_restore(struct roll *r)
+{
+	int rc;
+
+	r->part = RESERVED_OBJECTS;
+	rc = objects_restore(r) ?: cont_sessions_end(r->op, r->cont);
+	r->part = OTHER_OBJECTS;
+	rc = rc ?: objects_restore(r);
+	r->part = ALL_OBJECTS;
+	return rc;
+}
+
 /* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
  * kind may have a holder afterwards, even if the rollback fails half way. */
 static int co_fn
@@ -592,7 +619,7 @@ restore_all(void *arg)
 	rc = cont_sessions_end(r->op, r->cont);
 	if (rc != 0)
 		return rc;
-	rc = objects_restore(r);
+	rc = r->tally->super.hi != 0 ? files_restore(r) : objects_restore(r);
 	rc2 = cont_sessions_end(r->op, r->cont);
 	if (rc2 == 0 && r->tally->super.hi != 0)
 		rc2 = mounts_tell(r);

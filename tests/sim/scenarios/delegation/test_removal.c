@@ -30,6 +30,8 @@ struct site {
 	dfs_obj_t *open, *measured;
 	uint32_t punch_nr; /* outside of transactions */
 	uint32_t loss_query_nr;
+	daos_epoch_t snapshot;
+	uint64_t rollback_ns; /* how long the last one has worked */
 };
 
 static uint64_t
@@ -471,6 +473,94 @@ removed_dirs_are_forgotten(uint64_t seed)
 	site_close(s);
 }
 
+static int
+snapshot_take(void *site)
+{
+	struct site *s = site;
+
+	return daos_cont_create_snap(s->remover.dfs->coh, &s->snapshot, NULL, NULL);
+}
+
+static int
+roll_back(void *site)
+{
+	struct site *s = site;
+
+	return daos_cont_rollback(s->remover.dfs->coh, s->snapshot, NULL);
+}
+
+static int
+own_remove(void *site)
+{
+	return dfs_remove(((struct site *)site)->user.dfs, NULL, "f", false, NULL);
+}
+
+/* A mount frees a large file after its removal has returned. The mount is paused at any point of
+ * that work, and goes on after a rollback has brought the file back. */
+static void
+freed_after_rollback(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	s->cell_nr = 2 * CELL_NR;
+	dfs_serve(s->user.dfs);
+	on(s, &s->user, file_write);
+	on(s, &s->remover, snapshot_take);
+	for (uint32_t round = 0; round < ROUND_NR; round++) {
+		on(s, &s->user, own_remove);
+		sim_run_for(s->sc.sim, roll(s, SC_MS << round % 4) / 8);
+		host_absent(&s->user, PAUSED, true);
+		on(s, &s->remover, roll_back);
+		host_absent(&s->user, PAUSED, false);
+		sim_run_for(s->sc.sim, SC_SEC);
+		on(s, &s->user, file_open);
+		SC_CHECK(s->open != NULL);
+		on(s, &s->user, file_check_and_close);
+	}
+	site_close(s);
+}
+
+/* The file's last user closes it at any moment of the rollback. */
+static int
+close_and_sweep(void *site)
+{
+	struct site *s = site;
+
+	SC_RC(dc_sleep(roll(s, s->rollback_ns)));
+	OK(dfs_release(s->open));
+	s->open = NULL;
+	return dfs_sweep(s->user.dfs, &(bool){false});
+}
+
+static void
+closed_beside_rollback(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	on(s, &s->user, file_write);
+	on(s, &s->remover, snapshot_take);
+	s->rollback_ns = SC_MS;
+	for (uint32_t round = 0; round < 4 * ROUND_NR; round++) {
+		struct call rollback = {.fn = roll_back, .arg = s};
+		struct call close = {.fn = close_and_sweep, .arg = s};
+		uint64_t began_ns;
+
+		on(s, &s->user, file_open);
+		on(s, &s->remover, file_remove);
+		began_ns = sim_now_ns(s->sc.sim);
+		host_spawn(&s->remover, &rollback);
+		host_spawn(&s->user, &close);
+		OK(host_await(&s->remover, &rollback, 300));
+		/* At its end, a rollback only waits for the mounts. */
+		s->rollback_ns = sim_now_ns(s->sc.sim) - began_ns - DFS_USE_RENEW_MS * SC_MS;
+		OK(host_await(&s->user, &close, 300));
+		on(s, &s->user, file_open);
+		SC_CHECK(s->open != NULL);
+		on(s, &s->user, file_check_and_close);
+	}
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -482,6 +572,8 @@ main(int argc, char **argv)
 	    {"opened_before_its_batch", opened_before_its_batch},
 	    {"healthy_sweep", healthy_sweep},
 	    {"removed_dirs_are_forgotten", removed_dirs_are_forgotten},
+	    {"freed_after_rollback", freed_after_rollback},
+	    {"closed_beside_rollback", closed_beside_rollback},
 	    {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 2, scenes);
