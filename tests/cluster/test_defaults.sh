@@ -228,7 +228,7 @@ weakened_is_unprotected() { # for health, for the guard of a restart, and for a 
 	DAOS_SILENCE_TIMEOUT=2 ./named_class weak objects list <>epoch >listed 2>&1 &
 	eventually grep open listed
 	./named_class weak objects put
-	fails_with 'weak/objects (its rd_fac is 0)' dmg system restart --rolling
+	fails_with 'weak/objects (its rd_fac is 0)' dmg -j system restart --rolling # the text names only ten containers
 	epoch=$(daos -j container create-snap weak objects | jq -r .response.epoch)
 	dmg system stop --ranks=3
 	eventually health_says 'objects of pool weak has data without redundancy'

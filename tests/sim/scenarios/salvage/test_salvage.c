@@ -389,6 +389,9 @@ programs(uint64_t seed)
 	}
 	oracle_judge(s);
 	unmount(s);
+	/* The oracle takes every link for stored. One whose commit only the lost rank knows of
+	 * would be undone as a whole. */
+	sim_run_for(s->sc.sim, SC_SEC);
 	storage_replace(s, nodes);
 	loss_accept(s);
 	repair(s, seed % 3 == 0);
