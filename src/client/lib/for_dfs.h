@@ -49,6 +49,8 @@ void dc_thread_end(void);
 
 /* A flag of daos_tx_open(): nobody will read at the epoch of the commit. */
 #define DC_TF_NO_HISTORY (1ull << 62)
+/* Another: a commit that only removes does not wait for room in a full pool. */
+#define DC_TF_NO_WAIT (1ull << 60)
 
 /* The users of an array (proto/object/use_proto.h). */
 struct dc_use {

@@ -544,7 +544,8 @@ data_worker(void *arg, uint32_t worker)
 	return 0;
 }
 
-/* The inodes of the batch with these indexes are in one object. */
+/* The inodes of the batch with these indexes are in one object. A pool that is full of orphans may
+ * have room only for single punches, and gets more only through those. */
 static int
 inodes_remove(const struct batch *b, const uint32_t *idx, uint32_t nr)
 {
@@ -556,7 +557,7 @@ inodes_remove(const struct batch *b, const uint32_t *idx, uint32_t nr)
 
 	if (rc != 0)
 		return rc;
-	rc = daos_der2errno(daos_tx_open(f->coh, &th, DC_TF_NO_HISTORY, NULL));
+	rc = daos_der2errno(daos_tx_open(f->coh, &th, DC_TF_NO_HISTORY | DC_TF_NO_WAIT, NULL));
 	if (rc == 0) {
 		for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 			orphan_key(b->v[idx[i]]->f.oid, key);
