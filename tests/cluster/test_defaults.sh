@@ -190,8 +190,8 @@ snapshots_hold() { # what was overwritten, and what was removed
 	holds 0
 	dd if=/dev/urandom of=held/dir/changed bs=1M count=2 conv=notrunc,fsync
 	rm held/dir/removed
+	within 90 holds 12 # after a restart, only the mount can free the file, and that takes a while
 	unmount "$work/held"
-	within 90 holds 12
 	says 'only snapshots hold 12 MiB' daos container query tank held
 }
 

@@ -118,9 +118,9 @@ ranks_load_together() {
 	daos filesystem copy --src "$mnt/zeros" --dst daos://tank/home/layers
 	sleep 3 # a file that has just changed gets no delegation
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((60 << 20)) request_bytes fetch \
-		xargs -P 8 -I N dd if="$mnt/model" of=/dev/null bs=24M status=none < <(seq 8)
+		xargs -P 8 -I {} dd if="$mnt/model" of=/dev/null bs=24M status=none < <(seq 8)
 	LD_PRELOAD=$prefix/lib64/libpil4dfs.so at_most $((12 << 20)) request_bytes fetch \
-		xargs -I N dd if="$mnt/layers" of=/dev/null bs=1M skip=6 count=3 status=none < <(seq 8)
+		xargs -I {} dd if="$mnt/layers" of=/dev/null bs=1M skip=6 count=3 status=none < <(seq 8)
 }
 
 ranks_write_behind() { # two threads take turns in one directory

@@ -295,7 +295,7 @@ busy_addresses() { # the number of the client's addresses from which a connectio
 	on client ss -tinOH state established | awk '/bytes_acked:[0-9][0-9][0-9][0-9][0-9][0-9][0-9]/ { sub(/:[0-9]+$/, "", $3); print $3 }' | sort -u | wc -l
 }
 writers_run() { # eight processes at once
-	on client bash -ec 'seq 8 | xargs -P 8 -I N dd if="$1" of=/srv/mnt/N bs=1M conv=notrunc status=none
+	on client bash -ec 'seq 8 | xargs -P 8 -I {} dd if="$1" of=/srv/mnt/{} bs=1M conv=notrunc status=none
 		for n in {1..8}; do cmp "$1" /srv/mnt/$n; done' - "$work/random"
 }
 writers_use() { writers_run && [ "$(busy_addresses)" = "$1" ]; } # writers_use NR: of addresses

@@ -37,7 +37,7 @@ drive() { # drive NAME STATE [FIELD]: prints its uuid, or that field; fails if s
 }
 disabled() { [ "$(dmg -j pool query tank | jq .response.disabled_targets)" = "$1" ]; }
 all_back() { disabled 0 && redundancy_is tank normal; }
-finding() { { on c1 daos health check || true; } | grep -- "$1"; }
+finding() { { on c1 daos health check || true; } | tee "$work/health" | grep -- "$1" || { cat "$work/health" && false; }; }
 only_s3_has_it() { # the files are whole without s2, so s3 has all that it should
 	dmg system stop --ranks=1
 	on c1 cmp "$work/large" /srv/rp/large
