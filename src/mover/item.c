@@ -177,6 +177,33 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	return rc == 0;
 }
 
+/* Objects of different runs can have one inode number, and only a manifest says that they agree. */
+static bool
+may_link(struct file_pair *pair, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const char *name = path_name(item->same_path);
+	const mode_t mode = item->entry->st.st_mode;
+	struct fs_node dir = {0};
+	char first[PATH_MAX];
+	bool same;
+
+	if (item->dir->src.fs->s3 == NULL || item->record != NULL ||
+	    (!S_ISREG(mode) && !S_ISLNK(mode)))
+		return true;
+	same = fs_open_below(item->same_top, item->same_path, (size_t)(name - item->same_path),
+			     &dir) == 0;
+	if (same && S_ISLNK(mode))
+		same = dir.fs->ops->read_link(&dir, name, first) == 0 && strcmp(first, target) == 0;
+	else if (same)
+		same = source_open(pair) == 0 &&
+		       dir.fs->ops->open(&dir, name, O_RDONLY, &pair->dst) == 0 &&
+		       data_compare(pair) == 0;
+	fs_close(&pair->dst);
+	fs_close(&dir);
+	return same;
+}
+
 static bool
 stays(struct file_pair *pair, const struct stat *there, const char *target)
 {
@@ -185,12 +212,16 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 	char old[PATH_MAX];
 	struct stat first;
 
-	/* An interrupted run may have copied this name first. For a bucket's names, see may_link().
-	 */
-	if (item->same_path != NULL && dir->fs->s3 == NULL &&
-	    (item->copy->exact || item->dir->src.fs->s3 == NULL))
-		return fs_stat_below(item->same_top, item->same_path, &first) == 0 &&
-		       fs_same_inode(&first, there);
+	/* An interrupted run may have copied this name first. */
+	if (item->same_path != NULL && dir->fs->s3 == NULL) {
+		const bool linked = fs_stat_below(item->same_top, item->same_path, &first) == 0 &&
+				    fs_same_inode(&first, there);
+
+		if (item->copy->exact || item->dir->src.fs->s3 == NULL)
+			return linked;
+		if (!linked && may_link(pair, target))
+			return false;
+	}
 	if (item->differs || !looks_copied(&item->entry->st, there))
 		return false;
 	if (item->copy->exact && dir->fs->s3 == NULL &&
@@ -296,33 +327,6 @@ file_make(struct file_pair *pair, const char *temp)
 		return rc;
 	pair->step = "write the copy";
 	return fs_close(&pair->dst);
-}
-
-/* Objects of different runs can have one inode number, and only a manifest says that they agree. */
-static bool
-may_link(struct file_pair *pair, const char *target)
-{
-	const struct copy_item *item = pair->item;
-	const char *name = path_name(item->same_path);
-	const mode_t mode = item->entry->st.st_mode;
-	struct fs_node dir = {0};
-	char first[PATH_MAX];
-	bool same;
-
-	if (item->dir->src.fs->s3 == NULL || item->record != NULL ||
-	    (!S_ISREG(mode) && !S_ISLNK(mode)))
-		return true;
-	same = fs_open_below(item->same_top, item->same_path, (size_t)(name - item->same_path),
-			     &dir) == 0;
-	if (same && S_ISLNK(mode))
-		same = dir.fs->ops->read_link(&dir, name, first) == 0 && strcmp(first, target) == 0;
-	else if (same)
-		same = source_open(pair) == 0 &&
-		       dir.fs->ops->open(&dir, name, O_RDONLY, &pair->dst) == 0 &&
-		       data_compare(pair) == 0;
-	fs_close(&pair->dst);
-	fs_close(&dir);
-	return same;
 }
 
 /* EEXIST: something else has the temporary name. */

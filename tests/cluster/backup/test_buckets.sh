@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests dataset_comes_in
-full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart parts_read_one_state
+full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart repeated_copy_joins_links parts_read_one_state
 full_tests versioning_suspended changed_object_comes_in
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
 
@@ -271,6 +271,21 @@ equal_inodes_stay_apart() { # a later copy stores another file under the same in
 	copy staging/. s3://bucket/staged/
 	copy s3://bucket/staged unstaged
 	[ "$(cat unstaged/{a,b,c,d} | xargs)" = "one one two two" ]
+}
+
+repeated_copy_joins_links() { # a killed copy may have left either name, and the next one may begin with the other
+	local name
+	moody_s3
+	mkdir linked
+	echo one >linked/a
+	ln linked/{a,b}
+	copy linked/. s3://bucket/linked/
+	copy s3://bucket/linked/. linked.back
+	for name in a b; do
+		rm "linked.back/$name"
+		copy s3://bucket/linked/. linked.back --threads 1
+		[ linked.back/a -ef linked.back/b ]
+	done
 }
 
 parts_read_one_state() {
