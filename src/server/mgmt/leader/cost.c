@@ -52,7 +52,7 @@ ms_cost_add(struct mgmt *mgmt, const struct st_pool *pool, const struct target_s
 	    struct ms_cost *cost)
 {
 	struct doubt w = {mgmt, cost->surveyed};
-	struct loss_question q = {.set = set, .in_doubt = is_in_doubt, .arg = &w};
+	struct loss_question q = {.set = set, .in_doubt = is_in_doubt, .arg = &w, .ahead = true};
 	uint32_t costs[PROTECTION_NR] = {0}, all = 0;
 
 	if (pool->state == POOL_ST_READY)

@@ -247,6 +247,8 @@ has_missed(const struct loss *loss, const struct st_group *g, const struct st_ta
 		return true;
 	if (t->fseq > until)
 		return false;
+	if (until == UINT32_MAX && loss->q->ahead) /* the map still has the set up */
+		return true;
 	return t->fseq == until || !st_target_intact(t) || older_copy(loss, t) == 0 ||
 	       absence_need(&t->absence, t->fseq, until) <=
 		   MIN(g->tolerated, ABSENCE_TOLERATED_MAX);

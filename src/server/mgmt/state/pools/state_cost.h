@@ -13,6 +13,7 @@ struct loss_question {
 	 * silent. May be NULL. */
 	bool (*in_doubt)(const void *arg, const struct st_target *t);
 	const void *arg;
+	bool ahead; /* the loss comes later, so writes may go on until then */
 };
 
 /* What a container can lose. These are flags, and a higher one is worse. */
