@@ -49,8 +49,10 @@ for number in range(1 << 30):
         with contextlib.closing(sqlite3.connect("db", timeout=600, isolation_level=None)) as db:
             writer_nr = one_round(db, number)
         print(len(committed), loss_nr, writer_nr, flush=True)
-    except (sqlite3.OperationalError, OSError) as error:
-        if getattr(error, "errno", 0) != errno.EIO and not getattr(error, "sqlite_errorname", "").startswith("SQLITE_IOERR"):
+    except (sqlite3.DatabaseError, OSError) as error:
+        # SQLite reports the EIO of a read as corruption. A database that is really corrupt lets no further round succeed.
+        reported = getattr(error, "sqlite_errorname", "")
+        if getattr(error, "errno", 0) != errno.EIO and not reported.startswith(("SQLITE_IOERR", "SQLITE_CORRUPT")):
             raise
         loss_nr += 1
     time.sleep(0.3)
