@@ -184,6 +184,7 @@ write_one(struct obj *o, uint32_t kind)
 	for (uint32_t k = first; rc != 0 && k <= last; k++)
 		o->slots[k].skipped |= away | far_ends_away(o->run);
 	for (uint32_t k = first; rc == 0 && k <= last; k++) {
+		o->slots[k].overwritten = o->slots[k].acked != 0;
 		o->slots[k].acked = version;
 		o->slots[k].acked_at = o->run->version;
 		o->slots[k].skipped = far_ends_away(o->run);
@@ -225,6 +226,10 @@ read_one(struct obj *o, uint32_t kind)
 		SC_CHECK(rc != -DER_TIMEDOUT); /* what is lost says so */
 		return 0;
 	}
+	/* The older data of a first write is a hole. It passes only where an error would. */
+	if (o->run->accepted && !o->slots[kind].overwritten &&
+	    memcmp(words, memset(want, 0, sizeof(want)), slot_bytes[kind]) == 0)
+		return 0;
 	fill(want, kind, words[0]);
 	return words[0] != 0 && memcmp(words, want, slot_bytes[kind]) == 0 ? (int)words[0] : WRONG;
 }
