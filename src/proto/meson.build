@@ -16,6 +16,9 @@ foreach name : ['mgmt', 'engine', 'agent', 'transfer', 'bench', 'metrics', 'heal
   proto_gen_headers += gen[1]
 endforeach
 
+# For code that includes a generated header, but links none of the generated code.
+proto_headers_dep = declare_dependency(sources: proto_gen_headers, dependencies: protobuf_c_dep.partial_dependency(compile_args: true))
+
 # Generated code is compiled apart: our warnings are not for it.
 proto_gen_lib = static_library('proto_gen', proto_gen,
   include_directories: inc,

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "client/cmdline/json_fields.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/target/links.h"
 
 /* --- usage --- */
 

@@ -31,7 +31,7 @@ dfs_cold = static_library('dfs_cold', dfs_check_sources,
   'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
   'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c',
   'inode/released.c',
-  c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep])
+  c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep, proto_headers_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools
 # can wrap them.
@@ -42,7 +42,7 @@ libdfs = shared_library('dfs', dfs_sources,
   link_args: '-Wl,--version-script=' + dfs_versions.full_path(), link_depends: dfs_versions,
   c_args: warm_args,
   include_directories: inc,
-  dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid')],
+  dependencies: [base_dep, libdaos_dep, daos_common_dep, gurt_dep, dependency('threads'), dependency('uuid'), proto_headers_dep],
   install: true, install_rpath: '$ORIGIN')
 dfs_objects = libdfs.extract_objects(dfs_sources) # for tests that put something else below it; without check/ and diff/
 dfs_all_objects = [libdfs.extract_all_objects(recursive: false), dfs_cold.extract_all_objects(recursive: false)]

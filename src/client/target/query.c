@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include <daos_mgmt.h>
+#include <gurt/common.h>
 
 #include "client/common/prop_desc.h"
 #include "client/target/explain.h"

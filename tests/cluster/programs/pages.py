@@ -534,7 +534,8 @@ def unchanged_pages_stay():
     there.mkdir()
     for name, size in [(name, size) for name, (size, _) in kinds.items()] + [("log", 100_000)]:
         (there / name).write_bytes(b"a" * size)
-    os.pwrite(opened(there / "large", os.O_WRONLY), b"a", 0)  # the home now grants no delegation for 5 s
+    os.pwrite(writer := opened(there / "large", os.O_WRONLY), b"a", 0)  # the home now grants no delegation for 5 s
+    os.close(os.dup(writer))  # An erasure-coded file gets its time at a close, also at that of a later child process.
     addresses = {name: mapped(here / name, size, flags) for name, (size, flags) in kinds.items()}
     for name, (size, _) in kinds.items():
         assert ctypes.string_at(addresses[name], size) == b"a" * size

@@ -9,6 +9,7 @@
 
 #include "client/dfs/core/core.h"
 #include "client/dfs/core/layout.h"
+#include "client/dfs/core/superblock.h"
 #include "client/object/class_fit.h"
 #include "client/quota/room.h"
 
