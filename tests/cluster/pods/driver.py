@@ -2,6 +2,7 @@
 import contextlib
 import ctypes
 import errno
+import faulthandler
 import fcntl
 import json
 import os
@@ -93,6 +94,10 @@ def relay_to_agent(listener, agent_dir, hold_nrs):
 
 class Case(unittest.TestCase):
     commands = []
+
+    def run(self, result=None):
+        faulthandler.dump_traceback_later(600, exit=True)  # shows where a test hangs
+        return super().run(result)
 
     @classmethod
     def setUpClass(cls):
@@ -653,6 +658,9 @@ class Takeover(Case):
             self.check(locked=False)
             self.start("mounts")
             self.served_by("mounts")
+            os.close(self.locked)  # A process that has lost a lock may overwrite a file only once.
+            self.locked = os.open(self.pod / self.name, os.O_RDWR)
+            fcntl.flock(self.locked, fcntl.LOCK_EX)
         os.kill(eventually(lambda: dfuses(self.containers["mounts"]))[0], signal.SIGKILL)
         self.check(locked=False)
 
