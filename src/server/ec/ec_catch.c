@@ -378,8 +378,14 @@ cell_compare(const struct cell *c, bool folded)
 
 	if (buf == NULL)
 		return -DER_NOMEM;
-	c->b->deadline_ns = xs_now_ns(c->b->svc->xs) + CATCH_MS * 1000000ull;
-	rc = cell_get(c, buf, &released);
+	/* A failure makes the resync begin the object again, so one lost message must not cause it. */
+	for (uint32_t n = 0;; n++) {
+		c->b->deadline_ns = xs_now_ns(c->b->svc->xs) + CATCH_MS * 1000000ull;
+		rc = cell_get(c, buf, &released);
+		if (rc != -DER_AGAIN || released || n == TRIES_MAX || ec_attempt_is_over(c->b))
+			break;
+		co_sleep_ns(PAUSE_MS * 1000000ull);
+	}
 	if (rc != 0)
 		rc = released || rc == -DER_DATA_LOSS ? DTX_THERE : rc;
 	else if (edges_pin(c) != 0 ||
