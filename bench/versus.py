@@ -21,11 +21,11 @@ def read(section: str) -> Ratios:
     ratios: Ratios = {}
     for table, pairs in zip(re.findall(r"(?:^\|.*\n)+", section, re.M), [{"libdfs": 0}, {"Interception library": 0, "Mount": 2}]):
         for row in table.splitlines()[2:]:
-            title, *cells = (cell.strip() for cell in row.strip("|").split("|"))
+            title, _unit, *cells = (cell.strip() for cell in row.strip("|").split("|"))
             benchmark, operations = title.split(": ")
             rates = [[float(re.sub("[*,]", "", rate)) for rate in cell.split(" / ")] for cell in cells]
             for column, at in pairs.items():
-                for operation, theirs, ours in zip(operations.split(",")[0].split(" / "), rates[at], rates[at + 1], strict=True):
+                for operation, theirs, ours in zip(operations.split(" / "), rates[at], rates[at + 1], strict=True):
                     ratios.setdefault(benchmark, {}).setdefault(operation, {})[column] = ours / theirs
     return ratios
 
