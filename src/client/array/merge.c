@@ -133,7 +133,7 @@ cell_rewrite(struct op *op, struct array *array, uint64_t cell)
 
 	for (int i = 0; rc == -DER_AGAIN && i < KEEP_ATTEMPT_NR; i++)
 		rc = merge_run(op, array, &m);
-	return rc == -DER_AGAIN ? 0 : rc;
+	return rc;
 }
 
 static bool
@@ -150,6 +150,7 @@ is_refused(int rc)
 int co_fn
 array_size_keep(struct op *op, struct array *array, uint64_t size, int rc)
 {
+	const int refusal = is_refused(rc) ? rc : 0;
 	uint64_t kept = size, end;
 
 	if (rc != -DER_NONEXIST && !is_refused(rc))
@@ -169,7 +170,11 @@ array_size_keep(struct op *op, struct array *array, uint64_t size, int rc)
 			break;
 		kept = end;
 	}
-	return rc;
+	if (rc != -DER_AGAIN)
+		return rc;
+	/* The cell was not written. After a refusal, the array may not even have that size. */
+	rc = refusal != 0 ? array_last(op, array, &end, &(struct obj_found){0}) : 0;
+	return rc == 0 && refusal != 0 && end < size ? refusal : rc;
 }
 
 static int co_fn
