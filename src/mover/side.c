@@ -511,8 +511,8 @@ container_create_fitting(struct side *s, dfs_attr_t attr)
 	return rc;
 }
 
-/* Several parts may create the container at once. Each labels its own only when that can be
- * mounted, and all but the first give theirs up. */
+/* A container gets its label only when it can be mounted, so a killed run does not block the next
+ * one. Several parts may create one at once, and all but the first give theirs up. */
 static int
 label_claim(struct target *t, const char *label, bool *ret_is_own)
 {
@@ -588,7 +588,7 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 				    s->text);
 	if (attr.da_props != NULL && !has_defaults)
 		default_rd_fac_restore(attr.da_props);
-	if (!s->is_remote && s->mover->opt.has_parts) {
+	if (!s->is_remote) {
 		memcpy(label, t->cont, sizeof(label));
 		t->cont[0] = '\0';
 	}
