@@ -718,7 +718,7 @@ MUTANTS = [
     ("a leader without room refuses what others hold", DL,
      "|| refused_for_room(rc)) return refuse(at, rc);", ") return refuse(at, rc);", "full"),
     ("a transaction that removes things is refused in a full pool", CC,
-     "while (only_removes(rw) && obj_full_again(op, &full, rc));", "while (false);", "full"),
+     "obj_full_again(op, &full, rc));", "false);", "full"),
     ("who comes back gives up when something finds no room", CA, "into->full = a->skipped = true; rc = 0;", "", "full"),
     # --- incomplete stripes
     ("a parity member fetches the data that it encodes", "../server/rebuild/resync_fetch.c", "return into->encodes ||", "return", "costs_rebuilt"),

@@ -425,7 +425,8 @@ tx_commit(struct op *op, struct tx_rw *rw)
 	cm.rpc.among = concerned(lead);
 	do
 		rc = commit_send(&cm);
-	while ((rw->flags & DC_TF_NO_WAIT) == 0 && only_removes(rw) && obj_full_again(op, &full, rc));
+	while ((rw->flags & DC_TF_NO_WAIT) == 0 && only_removes(rw) &&
+	       obj_full_again(op, &full, rc));
 	op->tx = NULL; /* it is pinned by who called */
 	INVARIANT(rc != 0 || rw->read_nr == 0 || cm.rep.epoch > rw->tx.epoch);
 	if (rc == 0)

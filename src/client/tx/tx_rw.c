@@ -108,8 +108,8 @@ daos_tx_open(daos_handle_t coh, daos_handle_t *th, uint64_t flags, daos_event_t 
 
 	if (client == NULL)
 		return -DER_UNINIT;
-	if (th == NULL ||
-	    (flags & ~(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY | DC_TF_NO_HISTORY | DC_TF_RELIES | DC_TF_NO_WAIT)) != 0)
+	if (th == NULL || (flags & ~(DAOS_TF_RDONLY | DAOS_TF_ZERO_COPY | DC_TF_NO_HISTORY |
+				     DC_TF_RELIES | DC_TF_NO_WAIT)) != 0)
 		return -DER_INVAL;
 	if (cont == NULL)
 		return op_done(ev, -DER_NO_HDL);

@@ -378,7 +378,8 @@ cell_compare(const struct cell *c, bool folded)
 
 	if (buf == NULL)
 		return -DER_NOMEM;
-	/* A failure makes the resync begin the object again, so one lost message must not cause it. */
+	/* A failure makes the resync begin the object again, so one lost message must not cause it.
+	 */
 	for (uint32_t n = 0;; n++) {
 		c->b->deadline_ns = xs_now_ns(c->b->svc->xs) + CATCH_MS * 1000000ull;
 		rc = cell_get(c, buf, &released);

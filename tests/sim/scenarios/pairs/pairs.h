@@ -15,7 +15,7 @@ struct slot {
 	uint32_t encoded_at;   /* when parity came for its last write; UINT32_MAX: not yet */
 	uint32_t skipped;      /* mask of the run.far_ends that have never got the write */
 	uint32_t seen;         /* by the last check; 0: an error */
-	bool overwritten; /* more than one write was acknowledged */
+	bool overwritten;      /* more than one write was acknowledged */
 };
 
 struct obj {
