@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
+#include "proto/object/wide_proto.h"
 #include "proto/security/capability.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/share/buckets.h"
