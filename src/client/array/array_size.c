@@ -25,6 +25,7 @@
 #include "base/err.h"
 #include "base/invariant.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/object/wide_proto.h"
 
 enum {
@@ -134,10 +135,10 @@ array_mark_end(struct op *op, struct array *array, uint64_t cell)
 }
 
 static int co_fn
-array_extend(struct op *op, struct array *array, uint64_t size)
+array_extend(struct op *op, struct array *array, uint64_t size, uint64_t flags)
 {
 	return array_size_keep(op, array, size,
-			       mark_end_if(op, array, size - 1, OBJ_COND_PAST_END, 0));
+			       mark_end_if(op, array, size - 1, OBJ_COND_PAST_END | flags, 0));
 }
 
 static void
@@ -329,6 +330,8 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	     const struct obj_found *found)
 {
 	const bool by_servers = obj_servers_truncate(op, array->obj);
+	const uint64_t new_end =
+	    (pool_features(array->obj->cont->pool) & FEAT_LEVEL_9) != 0 ? OBJ_COND_NEW_END : 0;
 	bool there = true, unmarked;
 	int rc;
 
@@ -340,7 +343,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	/* What may need room comes first: if there is none the array stays as it is. */
 	rc = size > 0 ? array_has_cell(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
-		rc = mark_end_if(op, array, size - 1, OBJ_COND_NEW_END, found->max_epoch);
+		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED | new_end, found->max_epoch);
 	unmarked = rc == -DER_NONEXIST;
 	if (rc != 0 && !unmarked)
 		return rc;
@@ -352,7 +355,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 		if (rc == 0 && size > 0 && there)
 			rc = array_size_keep(op, array, size, -DER_NONEXIST);
 	}
-	return rc == 0 && unmarked ? array_extend(op, array, size) : rc;
+	return rc == 0 && unmarked ? array_extend(op, array, size, new_end) : rc;
 }
 
 /* --- public calls --- */
@@ -430,7 +433,7 @@ array_resize(struct op *op, struct array *array, uint64_t size)
 		return rc;
 	if (size == cur)
 		return size > 0 ? array_size_keep(op, array, size, -DER_NONEXIST) : 0;
-	return size > cur ? array_extend(op, array, size)
+	return size > cur ? array_extend(op, array, size, 0)
 			  : array_shrink(op, array, size, cur, &found);
 }
 

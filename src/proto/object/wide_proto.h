@@ -16,9 +16,11 @@
 #define OBJ_COND_PAST_END (1ull << 27) /* it begins at the end or beyond it */
 /* No record of the extent has changed after obj_head.epoch. */
 #define OBJ_COND_UNCHANGED (1ull << 28)
-#define OBJ_COND_END_MASK  (OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED)
-/* The same for the last byte of a truncation into a hole, which a quota lets pass. */
-#define OBJ_COND_NEW_END (OBJ_COND_UNCHANGED | OBJ_COND_PAST_END)
+/* With either of the last two: the byte ends a truncation into a hole, so a quota lets it pass
+ * (FEAT_LEVEL_9). */
+#define OBJ_COND_NEW_END (1ull << 30)
+#define OBJ_COND_END_MASK                                                                          \
+	(OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED | OBJ_COND_NEW_END)
 /* With OBJ_RW_FORMER_END and any number of extents: none of them reaches beyond that end
  * (FEAT_LEVEL_9). The leader looks once, and then stores an update without a condition. */
 #define OBJ_COND_INSIDE (1ull << 29)

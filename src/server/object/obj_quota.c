@@ -211,7 +211,7 @@ obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj
 		cost.grows |= cost.files > 0;
 		if (cost.files == 0 && (m->head.flags & DAOS_COND_DKEY_INSERT) != 0)
 			return 0; /* it will fail with -DER_EXIST */
-	} else if ((m->head.flags & OBJ_COND_NEW_END) == OBJ_COND_NEW_END && cost.data == 1) {
+	} else if ((m->head.flags & OBJ_COND_NEW_END) != 0 && cost.data == 1) {
 		cost.grows = false;
 	} else if ((daos_obj_id2type(oid) != DAOS_OT_DKEY_LEXICAL && !oid_is_dir_header(oid)) ||
 		   m->dkey.iov_len > SIDE_KEY_MAX) {

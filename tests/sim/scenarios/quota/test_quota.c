@@ -256,6 +256,43 @@ rejoin_check(void)
 	sim_net_lose_if(world.sn, NULL, NULL);
 }
 
+/* A group without its parity member cannot check the condition of a truncation's first update. */
+static void
+truncation_check(void)
+{
+	static char data[100];
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){data, sizeof(data), sizeof(data)}};
+	dfs_attr_t attr = {.da_props = daos_prop_alloc(1)};
+	daos_size_t size = 100000, found;
+	daos_handle_t cont;
+	dfs_obj_t *file;
+	dfs_t *dfs;
+
+	SC_CHECK(attr.da_props != NULL);
+	attr.da_props->dpp_entries[0] =
+	    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1};
+	sc_use(&world, 0);
+	SC_RC(dfs_cont_create_with_label(pools[0], "holes", &attr, NULL, &cont, &dfs));
+	SC_RC(dfs_open(dfs, NULL, "file", S_IFREG | 0644, O_CREAT | O_RDWR, OC_EC_2P1G1, 0, NULL,
+		       &file));
+	SC_RC(dfs_write(dfs, file, &sgl, size, NULL));
+	limit_set(cont, 1, 0);
+	sim_run_for(world.sim, 5 * SECOND_NS);
+	SC_CHECK(dfs_write(dfs, file, &sgl, 2 * size, NULL) == EDQUOT);
+	for (uint32_t i = 0; i < world.conf.engine_nr; i++) {
+		sc_crash(&world, i);
+		sim_run_for(world.sim, 15 * SECOND_NS);
+		size -= 1000;
+		SC_RC(dfs_punch(dfs, file, size, DFS_MAX_FSIZE));
+		SC_RC(dfs_get_size(dfs, file, &found));
+		SC_CHECK(found == size);
+		SC_CHECK(dfs_punch(dfs, file, size + 1, DFS_MAX_FSIZE) == EDQUOT);
+		write_nr++;
+		sc_start(&world, i);
+		sim_run_for(world.sim, 60 * SECOND_NS);
+	}
+}
+
 int
 main(int argc, char **argv)
 {
@@ -297,6 +334,8 @@ main(int argc, char **argv)
 	}
 	if (argc == 6 && strcmp(argv[5], "rejoin") == 0)
 		rejoin_check();
+	if (argc == 6 && strcmp(argv[5], "truncation") == 0)
+		truncation_check();
 	SC_CHECK(write_nr > 0);
 	_exit(0);
 }
