@@ -219,6 +219,7 @@ struct opened {
 	struct list raises;     /* those that raise_nr counts */
 	uint32_t lowering_nr;   /* jobs that are lowering the kernel's size (pages/lower.c) */
 	struct list lowerings;  /* their threads */
+	uint32_t starved_nr;    /* loads that wait for that, and for which direct writes wait */
 	uint64_t lower_to;
 	uint64_t dropped_end; /* a size whose last page was dropped since the file shrank, or 0 */
 	bool unreached;       /* the last attempt to lower the size has found no path to the file */

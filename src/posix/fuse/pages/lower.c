@@ -21,6 +21,7 @@
 
 enum {
 	ATTEMPT_NR = 16, /* the kernel ignores answers while a cached write extends the file */
+	PATIENT_NR = 2,  /* after this attempt of a load, direct writes wait for it */
 	SEARCH_NR = 256, /* descriptors in one call of a thread */
 	OPENER_NR = 64,
 	POLL_NS = 100000,
@@ -529,7 +530,7 @@ probe_run_any(struct node *n, struct probe *p)
 
 /* The file may have been shorter than the load has found it, and the kernel is to get that size. */
 static int
-lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
+lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
 	struct probe p = probe_of(n, request_tid(), true);
 	struct opened *o = n->opened;
@@ -554,6 +555,10 @@ lower_for_load_locked(struct node *n, uint64_t end, uint64_t asked_ns)
 			return rc;
 		if (lowered && p.size <= n->size.newest && wrote_ns == o->wrote_ns)
 			return has_grown_locked(n, end, asked_ns) ? EAGAIN : 0;
+		if (i == PATIENT_NR) { /* a steady writer would spoil every attempt */
+			load->starved = true;
+			o->starved_nr++;
+		}
 	}
 	return n->vol->d->device != 0 ? EBUSY : ENOENT;
 }
@@ -564,7 +569,9 @@ size_lower_for_load_locked(struct node *n, struct page_io *load, uint64_t end, u
 	int rc;
 
 	load->lowers = true;
-	rc = lower_for_load_locked(n, end, asked_ns);
-	load->lowers = false;
+	rc = lower_for_load_locked(n, load, end, asked_ns);
+	if (load->starved && --n->opened->starved_nr == 0)
+		job_wake(&n->opened->starved_nr);
+	load->lowers = load->starved = false;
 	return rc;
 }

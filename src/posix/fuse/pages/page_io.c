@@ -51,6 +51,8 @@ page_io_begin(struct node *n, struct page_io *pio)
 	int rc = 0;
 
 	node_lock(n);
+	if (pio->kind == PAGE_IO_DIRECT)
+		none_await_locked(&n->lock, &o->starved_nr);
 	list_for_each (pos, &o->page_ios) {
 		struct page_io *earlier = list_entry(pos, struct page_io, link);
 

@@ -32,6 +32,7 @@ struct page_io {
 	bool counted;         /* in unanswered_nr of struct opened */
 	bool awaited;         /* only for a load */
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
+	bool starved;         /* in starved_nr of struct opened */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */
 };
 
