@@ -343,7 +343,8 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	/* What may need room comes first: if there is none the array stays as it is. */
 	rc = size > 0 ? array_has_cell(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
-		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED | new_end, found->max_epoch);
+		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED | new_end,
+				 found->max_epoch);
 	unmarked = rc == -DER_NONEXIST;
 	if (rc != 0 && !unmarked)
 		return rc;
