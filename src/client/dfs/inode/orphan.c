@@ -8,7 +8,9 @@
  *
  * A rollback may give the file its name back meanwhile. It removes the inode from the orphan
  * object, ends all sessions, and only then restores the array. A mount therefore punches under a
- * session that it already had when it last saw the orphan.
+ * session that it already had when it last saw the orphan. Without its agent it gets no session,
+ * and punches in a transaction that reads the orphan. A program without a timer punches before its
+ * call returns, because its jobs stand still until its next call.
  *
  * A mount with a timer frees small orphans in batches. One request asks a home about their users,
  * and one transaction removes all their inodes from an orphan object.
@@ -43,6 +45,7 @@ struct freeing {
 	daos_obj_id_t side;           /* nil: it has no side object */
 	struct dc_deleg_call at_home; /* the FREE */
 	uint64_t session;             /* one that began before the orphan was last seen, or 0 */
+	daos_handle_t th;             /* in place of a session */
 	bool deferred;                /* the call that removed the file has returned */
 	bool ask;                     /* whether it has users */
 	bool read;                    /* its inode first: it may be fresh, or freed already */
@@ -62,7 +65,7 @@ struct orphan {
 
 /* key NULL: the whole object. */
 static int
-punch(daos_handle_t coh, daos_obj_id_t oid, const char *key)
+punch(daos_handle_t coh, daos_handle_t th, daos_obj_id_t oid, const char *key)
 {
 	daos_handle_t oh;
 	daos_key_t dkey;
@@ -72,11 +75,12 @@ punch(daos_handle_t coh, daos_obj_id_t oid, const char *key)
 		return rc;
 	if (key != NULL) {
 		d_iov_set(&dkey, (void *)key, strlen(key));
-		rc = daos_obj_punch_dkeys(oh, DAOS_TX_NONE, DAOS_COND_PUNCH, 1, &dkey, NULL);
-	} else if (daos_obj_id2type(oid) == DAOS_OT_ARRAY_BYTE &&
-		   (oid.hi >> OID_FMT_META_SHIFT & OID_FMT_META_MAX) == 1) {
+		rc = daos_obj_punch_dkeys(oh, th, DAOS_COND_PUNCH, 1, &dkey, NULL);
+	} else if (daos_handle_is_valid(th) ||
+		   (daos_obj_id2type(oid) == DAOS_OT_ARRAY_BYTE &&
+		    (oid.hi >> OID_FMT_META_SHIFT & OID_FMT_META_MAX) == 1)) {
 		/* With the condition, the leader would announce a truncation. */
-		rc = daos_obj_punch(oh, DAOS_TX_NONE, 0, NULL);
+		rc = daos_obj_punch(oh, th, 0, NULL);
 	} else {
 		/* With the condition, groups that hold nothing write nothing. A lost group refuses
 		 * it. */
@@ -140,7 +144,7 @@ inode_check(struct freeing *f, struct entry_more *more)
 
 	if (rc != 0)
 		return rc;
-	rc = entry_fetch(s, DAOS_TX_NONE, more, &f->e);
+	rc = entry_fetch(s, f->th, more, &f->e);
 	daos_obj_close(s.oh, NULL);
 	if (rc != 0)
 		return rc;
@@ -199,7 +203,7 @@ staged_punch(const struct freeing *f)
 
 	if (rc != 0 || (older_to != 0 && ns_of_time(f->e.ctime) <= hlc_to_ns(older_to)))
 		return rc;
-	return punch(f->coh, f->oid, NULL);
+	return punch(f->coh, f->th, f->oid, NULL);
 }
 
 static int
@@ -207,9 +211,9 @@ array_punch(const struct freeing *f)
 {
 	const bool other = (f->e.flags & E_MIGRATED) != 0;
 	const daos_obj_id_t array = other ? entry_array(&f->e) : f->oid;
-	int rc = punch(f->coh, array, NULL);
+	int rc = punch(f->coh, f->th, array, NULL);
 
-	return rc == 0 && other ? punch(f->coh, side_oid(f->super, array), OWNER_DKEY) : rc;
+	return rc == 0 && other ? punch(f->coh, f->th, side_oid(f->super, array), OWNER_DKEY) : rc;
 }
 
 static int
@@ -218,33 +222,49 @@ objects_punch(void *freeing)
 	const struct freeing *f = freeing;
 	int rc = (f->e.flags & E_STAGED) != 0 ? staged_punch(f) : array_punch(f);
 
-	return rc == 0 && !daos_obj_id_is_nil(f->side) ? punch(f->coh, f->side, NULL) : rc;
+	return rc == 0 && !daos_obj_id_is_nil(f->side) ? punch(f->coh, f->th, f->side, NULL) : rc;
+}
+
+static int
+punch_in_tx(struct freeing *f)
+{
+	int rc =
+	    daos_der2errno(daos_tx_open(f->coh, &f->th, DC_TF_NO_HISTORY | DC_TF_NO_WAIT, NULL));
+
+	if (rc != 0)
+		return rc;
+	rc =
+	    inode_check(f, NULL) ?: daos_der2errno(objects_punch(f) ?: daos_tx_commit(f->th, NULL));
+	daos_tx_close(f->th, NULL);
+	f->th = DAOS_TX_NONE;
+	return rc;
 }
 
 /* A rollback may have ended the former session. ENOENT: the file is no orphan. */
 static int
-session_check(struct freeing *f)
+punch_guarded(struct freeing *f)
 {
 	const uint64_t former = f->session;
-	int rc = daos_der2errno(dc_session_get(f->coh, &f->session));
+	int rc = 0;
 
-	return rc == 0 && f->session != former ? inode_check(f, NULL) : rc;
+	if (f->deferred && dc_session_get(f->coh, &f->session) != 0)
+		return punch_in_tx(f);
+	if (f->session != former)
+		rc = inode_check(f, NULL);
+	if (rc != 0)
+		return rc;
+	return daos_der2errno(f->session != 0 ? dc_session_run(f->session, objects_punch, f)
+					      : objects_punch(f));
 }
 
 /* *ret_left: only the inode is left to remove. */
 static int
 data_free(struct freeing *f, bool *ret_left)
 {
-	int rc = may_free(f);
+	int rc = may_free(f) ?: punch_guarded(f);
 
-	*ret_left = false;
-	if (rc == 0 && f->deferred)
-		rc = session_check(f);
-	if (rc != 0)
-		return rc == ENOENT && !f->delayed ? 0 : rc;
-	rc = f->session != 0 ? dc_session_run(f->session, objects_punch, f) : objects_punch(f);
 	*ret_left = rc == 0 && !daos_obj_id_is_nil(f->home);
-	return daos_der2errno(rc);
+	return rc == ENOENT && !f->delayed ? 0 : rc;
 }
 
 static int
@@ -252,7 +272,7 @@ inode_remove(const struct freeing *f)
 {
 	char key[ORPHAN_KEY_BYTES];
 
-	return daos_der2errno(punch(f->coh, f->home, orphan_key(f->oid, key)));
+	return daos_der2errno(punch(f->coh, f->th, f->home, orphan_key(f->oid, key)));
 }
 
 static int
@@ -297,7 +317,7 @@ void
 objects_drop(dfs_t *dfs, const struct dfs_entry *e)
 {
 	struct freeing f = {.coh = dfs->coh, .oid = e->oid, .super = dfs->super_oid, .e = *e};
-	struct freeing *copy = malloc(sizeof(f));
+	struct freeing *copy = has_timer(dfs) ? malloc(sizeof(f)) : NULL;
 
 	if ((e->flags & E_SIDE) != 0)
 		f.side = side_oid(dfs->super_oid, e->oid);
@@ -355,7 +375,7 @@ orphan_forget(dfs_t *dfs, daos_obj_id_t oid)
 int
 array_free(dfs_t *dfs, daos_obj_id_t array)
 {
-	return daos_der2errno(punch(dfs->coh, array, NULL));
+	return daos_der2errno(punch(dfs->coh, DAOS_TX_NONE, array, NULL));
 }
 
 /* --- the orphans of a mount --- */
@@ -459,6 +479,15 @@ free_job(void *arg)
 	struct orphan *o = arg;
 
 	orphan_end(o, free_now(&o->f) == 0);
+	return 0;
+}
+
+static int
+forget_job(void *arg)
+{
+	struct orphan *o = arg;
+
+	orphan_end(o, inode_remove(&o->f) == 0);
 	return 0;
 }
 
@@ -773,6 +802,8 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 {
 	struct orphan *o = dfs->helps ? NULL : orphan_begin(dfs, e->oid);
 	const bool later = has_timer(dfs);
+	bool left;
+	int rc;
 
 	if (!later && !dfs->helps)
 		catch_up(dfs);
@@ -780,18 +811,21 @@ orphan_try(dfs_t *dfs, const struct dfs_entry *e)
 		return;
 	o->f.e = *e;
 	o->f.read |= (e->flags & E_OPENED) != 0;
-	if (o->f.delayed || orphan_is_fresh(e) || (!later && may_free(&o->f) != 0)) {
+	if (o->f.delayed || orphan_is_fresh(e)) {
 		orphan_end(o, false);
-		return;
-	}
-	/* Without a timer, the punch has to leave before the caller returns. */
-	o->f.ask = o->f.deferred = later;
-	o->f.read &= later;
-	o->f.session = later ? o->f.session : 0;
-	if (later && is_known_small(dfs, e->oid))
+	} else if (later && is_known_small(dfs, e->oid)) {
 		free_in_batch(o);
-	else
+	} else if (later) {
 		later_run(free_job, o);
+	} else {
+		o->f.deferred = false;
+		o->f.session = 0;
+		rc = data_free(&o->f, &left);
+		if (left)
+			later_run(forget_job, o);
+		else
+			orphan_end(o, rc == 0);
+	}
 }
 
 void

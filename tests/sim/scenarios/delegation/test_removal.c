@@ -498,12 +498,9 @@ own_remove(void *site)
 /* A mount frees a large file after its removal has returned. The mount is paused at any point of
  * that work, and goes on after a rollback has brought the file back. */
 static void
-freed_after_rollback(uint64_t seed)
+rollbacks_race(struct site *s)
 {
-	struct site *s = site_open(seed);
-
 	s->cell_nr = 2 * CELL_NR;
-	dfs_serve(s->user.dfs);
 	on(s, &s->user, file_write);
 	on(s, &s->remover, snapshot_take);
 	for (uint32_t round = 0; round < ROUND_NR; round++) {
@@ -517,6 +514,53 @@ freed_after_rollback(uint64_t seed)
 		SC_CHECK(s->open != NULL);
 		on(s, &s->user, file_check_and_close);
 	}
+}
+
+static void
+freed_after_rollback(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	dfs_serve(s->user.dfs);
+	rollbacks_race(s);
+	site_close(s);
+}
+
+/* A program without a timer has no session either. */
+static void
+idle_remover(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	s->class = OC_RP_3G2;
+	rollbacks_race(s);
+	site_close(s);
+}
+
+static int
+array_is_empty(void *site)
+{
+	struct site *s = site;
+	struct measure m;
+
+	OK(entry_measure(s->remover.dfs, &(struct dfs_entry){.mode = S_IFREG, .oid = s->oid}, &m));
+	SC_CHECK(m.size == 0);
+	return 0;
+}
+
+/* A mount gets no session while its agent is down, and frees files nevertheless. */
+static void
+freed_without_agent(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	dfs_serve(s->user.dfs);
+	host_absent(&s->user, NO_AGENT, true);
+	rollbacks_race(s);
+	on(s, &s->user, own_remove);
+	sim_run_for(s->sc.sim, SC_SEC);
+	on(s, &s->remover, array_is_empty);
+	host_absent(&s->user, NO_AGENT, false);
 	site_close(s);
 }
 
@@ -573,6 +617,8 @@ main(int argc, char **argv)
 	    {"healthy_sweep", healthy_sweep},
 	    {"removed_dirs_are_forgotten", removed_dirs_are_forgotten},
 	    {"freed_after_rollback", freed_after_rollback},
+	    {"idle_remover", idle_remover},
+	    {"freed_without_agent", freed_without_agent},
 	    {"closed_beside_rollback", closed_beside_rollback},
 	    {NULL, NULL}};
 
