@@ -211,8 +211,10 @@ obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj
 		cost.grows |= cost.files > 0;
 		if (cost.files == 0 && (m->head.flags & DAOS_COND_DKEY_INSERT) != 0)
 			return 0; /* it will fail with -DER_EXIST */
-	} else if ((m->head.flags & OBJ_COND_NEW_END) != 0 && cost.data == 1) {
-		cost.grows = false;
+	} else if (oid_is_summary(oid) ||
+		   ((m->head.flags & OBJ_COND_NEW_END) != 0 && cost.data == 1)) {
+		cost.grows =
+		    false; /* a truncation may need both, and the summary has a fixed size */
 	} else if ((daos_obj_id2type(oid) != DAOS_OT_DKEY_LEXICAL && !oid_is_dir_header(oid)) ||
 		   m->dkey.iov_len > SIDE_KEY_MAX) {
 		cost.grows |= cost.data > 0 && oid.lo != 0; /* lo 0: orphans in the superblock */

@@ -256,7 +256,8 @@ rejoin_check(void)
 	sim_net_lose_if(world.sn, NULL, NULL);
 }
 
-/* A group without its parity member cannot check the condition of a truncation's first update. */
+/* A group without its parity member cannot check the condition of a truncation's first update.
+ * The new end of a wide file may lie in a group that the file has not used yet. */
 static void
 truncation_check(void)
 {
@@ -265,7 +266,7 @@ truncation_check(void)
 	dfs_attr_t attr = {.da_props = daos_prop_alloc(1)};
 	daos_size_t size = 100000, found;
 	daos_handle_t cont;
-	dfs_obj_t *file;
+	dfs_obj_t *file, *wide;
 	dfs_t *dfs;
 
 	SC_CHECK(attr.da_props != NULL);
@@ -276,9 +277,14 @@ truncation_check(void)
 	SC_RC(dfs_open(dfs, NULL, "file", S_IFREG | 0644, O_CREAT | O_RDWR, OC_EC_2P1G1, 0, NULL,
 		       &file));
 	SC_RC(dfs_write(dfs, file, &sgl, size, NULL));
+	SC_RC(dfs_open(dfs, NULL, "wide", S_IFREG | 0644, O_CREAT | O_RDWR, OC_EC_2P1GX, 0, NULL,
+		       &wide));
+	SC_RC(dfs_write(dfs, wide, &sgl, 100 << 20, NULL));
 	limit_set(cont, 1, 0);
 	sim_run_for(world.sim, 5 * SECOND_NS);
 	SC_CHECK(dfs_write(dfs, file, &sgl, 2 * size, NULL) == EDQUOT);
+	for (daos_size_t mib = 60; mib > 40; mib--)
+		SC_RC(dfs_punch(dfs, wide, mib << 20, DFS_MAX_FSIZE));
 	for (uint32_t i = 0; i < world.conf.engine_nr; i++) {
 		sc_crash(&world, i);
 		sim_run_for(world.sim, 15 * SECOND_NS);
