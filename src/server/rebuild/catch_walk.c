@@ -95,6 +95,13 @@ room_left(const struct catch_walk *k)
 	return k->room > k->w->len ? k->room - k->w->len : 0;
 }
 
+/* With cold metadata, a full answer can take longer than its request may. */
+static bool
+time_is_up(const struct catch_walk *k)
+{
+	return k->until_ns != 0 && xs_now_ns(k->cont->tab->xs) >= k->until_ns;
+}
+
 static bool
 is_beyond(const struct catch_walk *k, uint64_t epoch)
 {
@@ -301,7 +308,7 @@ value_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t *
 			   nr - done);
 		return codec_wr_err(k->w);
 	}
-	if (k->gave && k->until_ns != 0 && xs_now_ns(k->cont->tab->xs) >= k->until_ns)
+	if (k->gave && time_is_up(k))
 		return 0; /* each read may wait for its turn at a busy drive */
 	fit = ch->rec_size == 0 ? nr : room / ch->rec_size;
 	if (fit == 0) {
@@ -597,6 +604,7 @@ values_walk(struct catch_walk *k, const struct item *ak, const daos_key_t *dkey,
 		CODE_PROBE("long-history-listed", list.nr > VERSION_MAX / 2);
 		if (rc != 0 || list.nr > 0) {
 			rc = rc ?: versions_give(k, &list, dkey, akey, ret_full);
+			*ret_full |= time_is_up(k);
 			continue;
 		}
 		*ret_full = list.at.state != VOS_ANCHOR_END; /* the time was up */
@@ -609,13 +617,6 @@ values_walk(struct catch_walk *k, const struct item *ak, const daos_key_t *dkey,
 }
 
 /* --- keys --- */
-
-/* With cold metadata, a full answer can take longer than its request may. */
-static bool
-time_is_up(const struct catch_walk *k)
-{
-	return k->until_ns != 0 && xs_now_ns(k->cont->tab->xs) >= k->until_ns;
-}
 
 static uint64_t
 key_hash(const struct item *it)
