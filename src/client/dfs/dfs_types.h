@@ -147,6 +147,8 @@ struct dfs {
 	_Atomic uint32_t resumed_nr;   /* open files that depend on those */
 	struct leaving_slot leaving[DFS_LEAVING_SLOTS];
 	_Atomic uint32_t left_nr;
+	_Atomic int64_t lead_ns;     /* servers_lead_ns() after the last creation */
+	_Atomic uint64_t stepped_ns; /* when it was last found to have grown */
 	/* Under DFS_LOCK_MOUNTS: */
 	uint32_t down_map_ver;  /* the last pool map in which a home was out of service, */
 	uint64_t down_since_ns; /* and when the mount first met that */

@@ -2,6 +2,7 @@
  * What one client did, another one sees that was told so by other roads, although the engines'
  * clocks differ: libdfs refuses nothing because of a state that is gone.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,6 +58,26 @@ hand_over(uint32_t round)
 	SC_CHECK(dfs_release(dir) == 0);
 }
 
+/* The servers forget a removed directory at once if their time steps while they restart. */
+static void
+create_after_step(void)
+{
+	dfs_obj_t *dir = make(0, NULL, "gone", S_IFDIR);
+
+	sc_use(&sc, 1);
+	SC_CHECK(dfs_remove(dfs[1], NULL, "gone", false, NULL) == 0);
+	for (uint32_t i = 0; i < ENGINE_NR; i++)
+		sc_crash(&sc, i);
+	for (uint32_t i = 0; i < ENGINE_NR; i++) {
+		sim_env_skew(sc.nodes[i].env, 3600 * SC_SEC);
+		sc_start(&sc, i);
+	}
+	sim_run_for(sc.sim, 25 * SC_SEC);
+	sc_use(&sc, 0);
+	SC_CHECK(dfs_mkdir(dfs[0], dir, "late", 0755, 0) == ENOENT);
+	SC_CHECK(dfs_release(dir) == 0);
+}
+
 int
 main(void)
 {
@@ -81,6 +102,7 @@ main(void)
 	}
 	for (uint32_t i = 0; i < ROUNDS; i++)
 		hand_over(i);
+	create_after_step();
 	for (uint32_t c = 0; c < CLIENT_NR; c++) {
 		sc_use(&sc, c);
 		SC_CHECK(dfs_umount(dfs[c]) == 0);

@@ -340,6 +340,13 @@ dc_round_trip_ns(void)
 	return 0;
 }
 
+/* There are no servers whose time could step. */
+daos_epoch_t
+dc_epoch_seen(void)
+{
+	return 0;
+}
+
 uint64_t
 dc_random(void)
 {

@@ -218,6 +218,7 @@ void note_time_locked(struct container *c, daos_obj_id_t dir, const daos_key_t *
 
 extern _Thread_local bool mem_later; /* the thread runs a job that nobody waits for */
 uint64_t dc_clock_ns(bool wall);
+daos_epoch_t dc_epoch_seen(void);
 uint64_t dc_round_trip_ns(void);
 int mem_run(const struct call *c, daos_event_t *ev);
 

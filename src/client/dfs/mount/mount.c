@@ -17,6 +17,7 @@
 #include "client/dfs/core/exit.h"
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/mount/resume.h"
+#include "client/dfs/names/names.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 #include "client/dfs/core/layout.h"
@@ -105,6 +106,7 @@ dfs_alloc(daos_handle_t poh, daos_handle_t coh, int flags)
 	dfs->poh = poh;
 	dfs->coh = coh;
 	dfs->id = dc_random();
+	dfs->lead_ns = servers_lead_ns();
 	d_getenv_uint32_t("DFS_WIDEN_NAMES", &dfs->widen_names);
 	dfs->amode = (flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
 	return dfs;

@@ -44,6 +44,10 @@ int name_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot 
 	      const struct dfs_entry *e, struct dropped *ret_d);
 /* Update the mount after that transaction, and free the file if it has become an unused orphan. */
 void dropped_finish(dfs_t *dfs, const struct dropped *d);
+/* By how much the servers' time is ahead of the monotonic clock. */
+int64_t servers_lead_ns(void);
+/* After an insert outside a transaction. ENOENT: the directory was gone, and the name is too. */
+int insert_confirm(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_entry *e);
 /* For tx_run(): punch what a late creation has stored in the removed directory with this inode. */
 int dir_end_again(dfs_t *dfs, daos_handle_t th, void *arg);
 /* Invalidate cached paths after a name of this type has gone. */

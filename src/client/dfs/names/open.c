@@ -6,6 +6,8 @@
 
 #include <daos/common.h>
 
+#include "base/hlc.h"
+#include "client/array/merge.h"
 #include "client/dfs/core/series.h"
 #include "client/dfs/core/space.h"
 #include "client/dfs/core/idmap.h"
@@ -208,8 +210,9 @@ insert_fn(dfs_t *dfs, daos_handle_t th, void *arg)
 /*
  * Servers know for a minute that a directory was removed, and refuse what is created in it. Who has
  * held one open for longer has to see that it is there, before and, if that took long, afterwards.
+ * The minute is one of the servers' time, which can step forward while they restart.
  */
-enum { THERE_S = 30, REMEMBERED_S = 60 };
+enum { THERE_S = 30, STEP_S = 10, REMEMBERED_S = 60 - STEP_S };
 
 static bool
 is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
@@ -220,7 +223,7 @@ is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
 	ns = dir->sure_ns;
 	inode_unlock(dir);
 	return same_oid(dir->oid, dfs->root_oid) ||
-	       (ns != 0 && mono_ns() - ns < seconds * 1000 * MS_NS);
+	       (ns != 0 && ns >= dfs->stepped_ns && mono_ns() - ns < seconds * 1000 * MS_NS);
 }
 
 /* A client of layout 3 renames a directory without a trace. With something in it, it was not
@@ -272,6 +275,32 @@ insert_tx(dfs_t *dfs, struct creation *c)
 	return rc == 0 ? tx_run_names(dfs, insert_fn, c, &c->change) : rc;
 }
 
+int64_t
+servers_lead_ns(void)
+{
+	return (int64_t)(hlc_to_ns(dc_epoch_seen()) - mono_ns());
+}
+
+int
+insert_confirm(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_entry *e)
+{
+	const int64_t lead_ns = servers_lead_ns(), grown_ms = (lead_ns - dfs->lead_ns) / 1000000;
+	int rc;
+
+	if (grown_ms > STEP_S * 1000)
+		dfs->stepped_ns = mono_ns();
+	if (llabs(grown_ms) > 1000) /* threads would contend for each store */
+		dfs->lead_ns = lead_ns;
+	rc = is_there(dfs, dir, REMEMBERED_S) ? 0 : dir_there(dfs, DAOS_TX_NONE, dir);
+	if (rc != ENOENT)
+		return rc;
+	rc = entry_remove(slot_in(dir, name), DAOS_TX_NONE, e);
+	/* The name has brought a time with it. In layout 3, the directory may only be renamed. */
+	if (rc == 0 && dfs->layout >= 4)
+		tx_run(dfs, dir_end_again, dir);
+	return rc == ENOENT ? 0 : ENOENT; /* somebody else has already found and taken the name */
+}
+
 static int
 insert_relaxed(dfs_t *dfs, struct creation *c)
 {
@@ -282,14 +311,7 @@ insert_relaxed(dfs_t *dfs, struct creation *c)
 	/* The directory was removed. It may have come back, by a rollback to a snapshot. */
 	if (rc == ENOENT)
 		return insert_tx(dfs, c);
-	if (rc != 0 || is_there(dfs, c->dir, REMEMBERED_S))
-		return rc;
-	rc = dir_there(dfs, DAOS_TX_NONE, c->dir);
-	/* The name has brought a time with it. In layout 3, the directory may only be renamed. */
-	if (rc == ENOENT && entry_remove(slot_in(c->dir, c->name), DAOS_TX_NONE, &c->e) == 0 &&
-	    dfs->layout >= 4)
-		tx_run(dfs, dir_end_again, c->dir);
-	return rc;
+	return rc != 0 ? rc : insert_confirm(dfs, c->dir, c->name, &c->e);
 }
 
 /* The name appears. EEXIST. */

@@ -325,6 +325,8 @@ put(dfs_t *dfs, struct putting *p)
 	if (f->staged_dir == NULL && !dfs->balanced && !name_has_stand_in(p->dir, p->e.oid) &&
 	    (f->replaces == NULL || daos_obj_id_is_nil(*f->replaces)))
 		rc = entry_insert(s, DAOS_TX_NONE, &p->e, &p->more);
+	if (rc == 0)
+		rc = insert_confirm(dfs, p->dir, p->name, &p->e);
 	if (rc == EEXIST || rc == ENOENT)
 		rc = tx_run_names(dfs, put_tx, p, &p->change);
 	if (rc != 0)
