@@ -151,6 +151,44 @@ command_of(const char *program, const struct storm_conf *c, char *buf, size_t si
 }
 
 static void
+run_again(const struct storm_conf *conf, uint64_t digest)
+{
+	struct storm_result again;
+
+	(conf->load->run ?: storm_run)(conf, &again);
+	if (again.digest != digest)
+		sc_fail(__FILE__, __LINE__, "the same seed gave another run");
+}
+
+/* A process that has vanished may keep a lock in the tables that libdfs has for all mounts. Such a
+ * run is therefore repeated by a child, which was forked before it. */
+static void
+run_twice(const struct storm_conf *conf, struct storm_result *ret_result)
+{
+	uint64_t digest;
+	int fds[2], status;
+	pid_t child;
+
+	fflush(NULL);
+	SC_CHECK(pipe(fds) == 0 && (child = fork()) >= 0);
+	close(fds[child == 0]);
+	if (child == 0) {
+		if (read(fds[0], &digest, sizeof(digest)) == sizeof(digest))
+			run_again(conf, digest);
+		_exit(0);
+	}
+	(conf->load->run ?: storm_run)(conf, ret_result);
+	digest = ret_result->digest;
+	if (ret_result->has_vanished)
+		SC_CHECK(write(fds[1], &digest, sizeof(digest)) == sizeof(digest));
+	else
+		run_again(conf, digest);
+	close(fds[1]);
+	SC_CHECK(waitpid(child, &status, 0) == child && status == 0);
+	ret_result->sim_ns *= 2;
+}
+
+static void
 run_one(const char *program, const struct storm_conf *conf, struct storm_result *ret_result)
 {
 	char command[COMMAND_LEN], hint[COMMAND_LEN + 30];
@@ -158,15 +196,10 @@ run_one(const char *program, const struct storm_conf *conf, struct storm_result 
 	command_of(program, conf, command, sizeof(command));
 	snprintf(hint, sizeof(hint), "replay: %s", command);
 	sc_fail_hint(hint);
-	(conf->load->run ?: storm_run)(conf, ret_result);
-	if (conf->seed % REPLAY_ONE_IN == 0 && conf->trace == NULL) {
-		struct storm_result again;
-
-		(conf->load->run ?: storm_run)(conf, &again);
-		if (again.digest != ret_result->digest)
-			sc_fail(__FILE__, __LINE__, "the same seed gave another run");
-		ret_result->sim_ns += again.sim_ns;
-	}
+	if (conf->seed % REPLAY_ONE_IN == 0 && conf->trace == NULL)
+		run_twice(conf, ret_result);
+	else
+		(conf->load->run ?: storm_run)(conf, ret_result);
 	ret_result->reached = sc_has_reached(conf->seed);
 }
 
