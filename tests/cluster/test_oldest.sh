@@ -42,7 +42,7 @@ missing_libraries() {
 }
 
 old_agent() { # starts the old client's agent, which ends with the test
-	[ -d "$client" ] || skip "DAOS_TEST_OLDEST does not name micromamba's environment of tools/packages-oldest.txt"
+	[ -x "$old/bin/meson" ] || skip "DAOS_TEST_OLDEST does not name micromamba's environment of tools/packages-oldest.txt"
 	need_users
 	export DAOS_AGENT_DRPC_DIR
 	DAOS_AGENT_DRPC_DIR=$(mktemp -d "$work/agent.XXXXXX")

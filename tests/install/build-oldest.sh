@@ -14,8 +14,10 @@ printf '%s\n' "Name: protobuf-c" "Description: protobuf-c" "Version: $(pkg-confi
 for file in "$old"/lib/pkgconfig/*.pc; do sed '/\.private:/d' "$file" >"$build/system/${file##*/}"; done
 
 export PATH=$old/bin:$PATH CPATH=$old/include PKG_CONFIG_LIBDIR=$build/system
-[ -f "$build/build.ninja" ] || CC="ccache $(uname -m)-conda-linux-gnu-gcc" LDFLAGS="-Wl,-rpath,$old/lib -Wl,-rpath-link,$old/lib:$build/system" \
-	meson setup "$build" "$root" -Dserver=false -Dtests=false -Dwerror=false -Dlibfabric=enabled -Dverbs=disabled -Doptimization=0
-meson configure "$build" --prefix="$prefix"
+# After "meson configure", the oldest ninja may miss the change of the prefix, because it compares whole seconds.
+again=()
+[ ! -f "$build/build.ninja" ] || again=(--reconfigure)
+CC="ccache $(uname -m)-conda-linux-gnu-gcc" LDFLAGS="-Wl,-rpath,$old/lib -Wl,-rpath-link,$old/lib:$build/system" \
+	meson setup "${again[@]}" "$build" "$root" --prefix="$prefix" -Dserver=false -Dtests=false -Dwerror=false -Dlibfabric=enabled -Dverbs=disabled -Doptimization=0
 ninja -C "$build" -j "$(nproc)" -k 0
 meson install -C "$build" --quiet
