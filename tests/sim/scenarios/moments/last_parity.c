@@ -66,7 +66,7 @@ data_members_replace(struct sc *sc, const uint32_t *nodes)
 	sim_run_for(sc->sim, 10 * SC_SEC);
 }
 
-static void
+void
 loss_accept(struct sc *sc)
 {
 	SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));

@@ -70,6 +70,9 @@ void cut_client(struct stage *s, bool requests, bool answers);
 bool untold(const struct sim_net_msg *msg, void *arg);
 bool catches_up(const struct sim_net_msg *msg, void *arg);
 
+/* Declare the container healthy again. */
+void loss_accept(struct sc *sc);
+
 /* order.c */
 void scene_refused(uint64_t seed);
 void scene_fetched_twice(uint64_t seed);
@@ -205,6 +208,7 @@ void scene_overloaded(uint64_t seed);
 /* partial.c */
 void scene_partial(uint64_t seed);
 void scene_partial_returning(uint64_t seed);
+void scene_older_beside_empty(uint64_t seed);
 void scene_extended_without(uint64_t seed);
 void scene_narrow(uint64_t seed);
 void scene_narrow_parts(uint64_t seed);

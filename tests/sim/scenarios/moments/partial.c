@@ -254,6 +254,38 @@ scene_partial_returning(uint64_t seed)
 	stage_close(s);
 }
 
+static void
+bring_back_empty(struct stage *s, uint32_t node)
+{
+	sc_wipe(&s->sc, node);
+	sc_start(&s->sc, node);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+}
+
+/* A target that is being replaced shares its place in the order of failures with one that has lost
+ * its disk. When a third loses its disk too, their groups must keep the one with the older copy. */
+void
+scene_older_beside_empty(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
+	struct stage *s = stage_of(seed, 8, 0, 2, true, classes, 1);
+
+	use_available(s, 0, 1, "at first");
+	take_down(s, 5);
+	sc_crash(&s->sc, 6);
+	ask(s, TARGETS_REBUILD_START, 0, false);
+	take_down(s, 7);
+	bring_back_empty(s, 7);
+	ask(s, TARGETS_REBUILD_START, 0, false);
+	sim_run_for(s->sc.sim, 10 * SC_SEC);
+	bring_back_empty(s, 6);
+	bring_back(s, 5);
+	loss_accept(&s->sc);
+	await_rebuilt(s);
+	SC_CHECK(use_available(s, 0, 0, "with the older copies") == 0);
+	stage_close(s);
+}
+
 /* A pool grows twice while an engine is down that has the only copy of some objects. */
 void
 scene_extended_without(uint64_t seed)

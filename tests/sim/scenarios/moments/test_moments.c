@@ -121,6 +121,7 @@ static const struct sc_scene scenes[] = {
     {"wiped", scene_wiped},
     {"partial", scene_partial},
     {"partial-returning", scene_partial_returning},
+    {"older-beside-empty", scene_older_beside_empty},
     {"extended-without", scene_extended_without},
     {"narrow", scene_narrow},
     {"narrow-parts", scene_narrow_parts},

@@ -25,6 +25,7 @@
 
 #include "base/code_probe.h"
 #include "base/hlc.h"
+#include "proto/feature.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/arena.h"
 #include "server/mgmt/conversion/old_rules.h"
@@ -422,6 +423,10 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 	if (old_pool_rule(pool, OLD_NO_GROUPS))
 		return in_set(loss, t) ? fseq_before_newer(pool, loss, t) : t->fseq;
 	if (in_set(loss, t))
+		return vacant_fseq(pool, loss, t);
+	/* An empty target can share its fseq with an older copy, which placement must keep. */
+	if (loss->reverted_to == 0 && (loss->st->features & FEAT_LEVEL_9) != 0 &&
+	    may_be_older(loss, t) && copy_of(loss->st, t) == 0)
 		return vacant_fseq(pool, loss, t);
 	/* A target that was empty when it left also moves to the front, as in vacant_fseq(). */
 	if (loss->reverted_to != 0 && loss->kept != NULL && t->copy_to == 0 &&
