@@ -80,7 +80,7 @@ enum deleg_rep_flags {
 	/* GET, FREE: others may have files open there. CHANGE: a silent holder may have this one.
 	 */
 	DELEG_OPENED = 1 << 3,
-	DELEG_FREED = 1 << 4, /* OPEN: this target has allowed the file to be freed */
+	DELEG_FREED = 1 << 4, /* OPEN: this target allowed the file to be freed, age_ms ago */
 	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
 	DELEG_SET_ID = 1 << 5,
 	DELEG_WIDE = 1 << 6,   /* GET without DELEG_UNCHANGED: the directory has further groups */

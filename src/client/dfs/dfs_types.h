@@ -251,6 +251,7 @@ struct dfs_open {
 	uint64_t user;             /* of file_others_ask(), or 0 */
 	_Atomic uint64_t user_process; /* whose that and the open delegation are */
 	_Atomic uint64_t asked_ns;     /* of the last request that got the open delegation */
+	_Atomic uint64_t named_ns;     /* of the last one that got it at the file's name */
 	_Atomic uint64_t unheard_ns;   /* when its home last did not answer */
 	uint64_t watch_ns;             /* when a process that is no user reads the inode again */
 	struct file_grant at_entry, at_home, writing;

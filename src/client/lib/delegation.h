@@ -115,6 +115,7 @@ struct dc_deleg_call {
 	/* The answer: */
 	uint8_t flags; /* enum deleg_rep_flags */
 	uint64_t time_ns;
+	uint32_t age_ms;
 	bool sent;
 	struct dc_deleg_target target;
 };

@@ -179,7 +179,7 @@ opening_end(dfs_t *dfs, struct opening *op, struct dfs_inode *inode)
 		granted_note(inode, keeps ? op->began_ns : 0);
 		if (keeps) {
 			kept_note(inode, op->began_ns);
-			inode->open->asked_ns = op->began_ns;
+			inode->open->asked_ns = inode->open->named_ns = op->began_ns;
 		}
 	}
 	grant_close_later(dfs, inode != NULL ? inode->oid : (daos_obj_id_t){0}, g);
@@ -245,6 +245,10 @@ home_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_freed)
 	grant_close_later(dfs, inode->oid, old);
 	granted_note(inode, rc == 0 ? asked_ns : 0);
 	*ret_freed = (call.flags & DELEG_FREED) != 0;
+	/* The file had a name after that, as when a rollback has brought it back. */
+	if (*ret_freed && inode->open->named_ns != 0 &&
+	    mono_ns() - inode->open->named_ns < call.age_ms * MS_NS)
+		inode->open->named_though_freed = true;
 	if (rc == -DER_UNREACH)
 		inode->open->unheard_ns = mono_ns();
 	return rc == -DER_NONEXIST || (rc == -DER_UNREACH && !inode->open->resumed)
@@ -296,6 +300,7 @@ keep_now(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 	while (rc == 0 && !inode->open->kept && may_have_left(dfs, inode, NULL))
 		rc = daos_der2errno(dc_sleep(LEAVING_PAUSE_NS));
 	for (uint32_t i = 0; rc == 0 && !needs_home(inode); i++) {
+		const uint64_t began_ns = mono_ns();
 		struct opening op = {0};
 		struct dfs_entry e;
 
@@ -304,8 +309,10 @@ keep_now(dfs_t *dfs, struct dfs_inode *inode, uint8_t *body)
 		rc = inode_read(dfs, inode, DAOS_TX_NONE,
 				&(struct entry_more){.body = body, .opening = &op}, &e, NULL);
 		opening_end(dfs, &op, inode);
-		if (rc == 0 && op.found && !needs_home(inode))
+		if (rc == 0 && op.found && !needs_home(inode)) {
+			inode->open->named_ns = began_ns; /* also if the cache has answered */
 			return 0;
+		}
 	}
 	return rc == 0 ? home_keep(dfs, inode, body) : rc;
 }

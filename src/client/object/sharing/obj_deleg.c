@@ -558,6 +558,7 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 	if (rc == 0) {
 		q->flags = g->rep.flags;
 		q->time_ns = g->rep.time_ns;
+		q->age_ms = g->rep.age_ms;
 		q->files &= g->rep.files;
 	}
 	return rc;

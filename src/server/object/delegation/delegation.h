@@ -18,8 +18,8 @@ struct obj_delegs {
 	/* By a hash of a file's object and key: when a removal last found nobody who has it open.
 	 */
 	uint64_t removed_ns[DELEG_REMOVAL_SLOTS];
-	uint64_t
-	    freed[DELEG_REMOVAL_SLOTS]; /* the hashes of the last files that FREE has allowed */
+	/* The hashes of the last files that FREE has allowed, and when it did. */
+	uint64_t freed[DELEG_REMOVAL_SLOTS], freed_ns[DELEG_REMOVAL_SLOTS];
 	struct list all_domains;
 	struct list unheld;       /* records without delegations, oldest first */
 	struct list by_renewal;   /* holders, oldest first */

@@ -315,11 +315,14 @@ home_open(struct call *c, struct record *r)
 {
 	struct obj_delegs *t = &c->svc->delegs;
 	struct file_deleg like = asked_for(c, r, FILE_OPEN);
+	const uint64_t slot = file_hash(c) % DELEG_REMOVAL_SLOTS;
 
 	if (c->m.tag == DELEG_EXECUTES)
 		like.key = execution_key(like.key);
-	if (t->freed[file_hash(c) % DELEG_REMOVAL_SLOTS] == file_hash(c))
+	if (t->freed[slot] == file_hash(c)) {
 		c->rep.flags |= DELEG_FREED;
+		c->rep.age_ms = MIN((xs_now_ns(c->svc->xs) - t->freed_ns[slot]) / MS, UINT32_MAX);
+	}
 	return file_deleg_add(t, &like, xs_now_ns(c->svc->xs)) != NULL ? 0 : -DER_NOMEM;
 }
 
@@ -487,8 +490,10 @@ may_free(struct call *c)
 	}
 	if (opens_unknown(c->svc, c->cont, &c->m.head))
 		c->rep.flags |= DELEG_OPENED;
-	if ((c->rep.flags & DELEG_OPENED) == 0)
-		c->svc->delegs.freed[file_hash(c) % DELEG_REMOVAL_SLOTS] = file_hash(c);
+	if ((c->rep.flags & DELEG_OPENED) != 0)
+		return;
+	c->svc->delegs.freed[file_hash(c) % DELEG_REMOVAL_SLOTS] = file_hash(c);
+	c->svc->delegs.freed_ns[file_hash(c) % DELEG_REMOVAL_SLOTS] = xs_now_ns(c->svc->xs);
 }
 
 /* The request's version has a bit for each file of the home. */

@@ -564,6 +564,37 @@ freed_without_agent(uint64_t seed)
 	site_close(s);
 }
 
+static int
+own_renew(void *site)
+{
+	struct site *s = site;
+
+	return dfs_ostat(s->user.dfs, s->open, &(struct stat){0});
+}
+
+/* The file's home remembers that it has allowed the first removal. */
+static void
+restored_and_removed(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	s->cell_nr = 2 * CELL_NR;
+	on(s, &s->user, file_write);
+	on(s, &s->remover, snapshot_take);
+	dfs_serve(s->user.dfs);
+	on(s, &s->user, own_remove);
+	sim_run_for(s->sc.sim, SC_SEC);
+	on(s, &s->remover, roll_back);
+	on(s, &s->user, file_open);
+	on(s, &s->remover, file_remove);
+	for (uint32_t i = 0; i < 3; i++) {
+		sim_run_for(s->sc.sim, DFS_USE_RENEW_MS * SC_MS);
+		on(s, &s->user, own_renew);
+	}
+	on(s, &s->user, file_check_and_close);
+	site_close(s);
+}
+
 /* The file's last user closes it at any moment of the rollback. */
 static int
 close_and_sweep(void *site)
@@ -619,6 +650,7 @@ main(int argc, char **argv)
 	    {"freed_after_rollback", freed_after_rollback},
 	    {"idle_remover", idle_remover},
 	    {"freed_without_agent", freed_without_agent},
+	    {"restored_and_removed", restored_and_removed},
 	    {"closed_beside_rollback", closed_beside_rollback},
 	    {NULL, NULL}};
 
