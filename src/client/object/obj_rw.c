@@ -14,6 +14,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
@@ -24,6 +25,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/object/wide_proto.h"
 #include "proto/opcodes.h"
 #include "runtime/turn.h"
 #include "net/rpc/rpc_attended.h"
@@ -559,13 +561,77 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 	return rc;
 }
 
+/* Send the records [first, first + nr) of an update of one array, counted over all its extents. */
+static int co_fn
+part_update(struct op *op, struct obj *obj, struct obj_io part, uint64_t first, uint64_t nr)
+{
+	const daos_iod_t *whole = part.iods;
+	CLEANUP(freep)
+	daos_recx_t *recxs = mem_calloc(whole->iod_nr, sizeof(*recxs));
+	CLEANUP(freep)
+	struct iovec *iov = mem_calloc(part.iov_nr + 1, sizeof(*iov));
+	uint64_t bytes = nr * whole->iod_size, at = 0;
+	daos_iod_t iod = *whole;
+	int iov_nr;
+
+	if (recxs == NULL || iov == NULL)
+		return -DER_NOMEM;
+	iov_nr = iov_slice(part.iov, (int)part.iov_nr, first * whole->iod_size, bytes, iov,
+			   (int)part.iov_nr);
+	if (iov_nr < 0)
+		return iov_nr;
+	iod.iod_recxs = recxs;
+	iod.iod_nr = 0;
+	for (const daos_recx_t *x = whole->iod_recxs; at < first + nr; at += x++->rx_nr) {
+		const uint64_t lo = MAX(at, first), hi = MIN(at + x->rx_nr, first + nr);
+
+		if (lo < hi)
+			recxs[iod.iod_nr++] = (daos_recx_t){x->rx_idx + lo - at, hi - lo};
+	}
+	part.iods = &iod;
+	part.sizes = &bytes;
+	part.iov = iov;
+	part.iov_nr = (uint32_t)iov_nr;
+	return obj_update(op, obj, &part);
+}
+
+/* Snapshots can keep more versions in a range than one change of a target can take on. */
+static int co_fn
+halves_update(struct op *op, struct obj *obj, struct obj_io io)
+{
+	struct obj_stored *const ret_stored = io.ret_stored, second = {0};
+	const uint64_t name = io.name;
+	uint64_t nr = 0;
+	int rc;
+
+	if ((io.flags & ~OBJ_COND_INSIDE) != 0 || io.seen.len != 0 || io.iod_nr != 1 ||
+	    io.iods->iod_type != DAOS_IOD_ARRAY || io.iods->iod_flags != 0)
+		return -DER_REC2BIG;
+	for (uint32_t i = 0; i < io.iods->iod_nr; i++)
+		nr += io.iods->iod_recxs[i].rx_nr;
+	if (nr < 2)
+		return -DER_REC2BIG;
+	io.name = 0; /* the name stands for all of the update, so only its last part has it */
+	rc = part_update(op, obj, io, 0, nr / 2);
+	io.name = name;
+	io.ret_stored = ret_stored != NULL ? &second : NULL;
+	rc = rc ?: part_update(op, obj, io, nr / 2, nr - nr / 2);
+	if (second.epoch != 0)
+		*ret_stored =
+		    (struct obj_stored){second.epoch, ret_stored->former_end, second.truncated};
+	return rc;
+}
+
 int co_fn
 obj_update(struct op *op, struct obj *obj, struct obj_io *io)
 {
+	int rc;
+
 	if (tx_rw_of(op) != NULL)
 		return tx_update(op, obj, io);
-	return obj_is_ec(obj) && !io->abandons ? obj_ec_update(op, obj, io)
-					       : obj_rw_send(op, obj, io, true);
+	rc = obj_is_ec(obj) && !io->abandons ? obj_ec_update(op, obj, io)
+					     : obj_rw_send(op, obj, io, true);
+	return rc == -DER_REC2BIG ? halves_update(op, obj, *io) : rc;
 }
 
 int co_fn

@@ -43,7 +43,8 @@ refused_for_room(int rc)
 static inline bool
 refused_is_final(int rc)
 {
-	return rc == -DER_EXIST || rc == -DER_NONEXIST || refused_for_room(rc);
+	return rc == -DER_EXIST || rc == -DER_NONEXIST || rc == -DER_REC2BIG ||
+	       refused_for_room(rc);
 }
 
 #endif

@@ -578,8 +578,7 @@ attempts_run(struct attempt *at)
 		enum dtx_answer answer;
 
 		rc = attempt_begin(at);
-		if (rc == -DER_EXIST || rc == -DER_NONEXIST || rc == -DER_CSUM ||
-		    refused_for_room(rc))
+		if (refused_is_final(rc) || rc == -DER_CSUM)
 			return refuse(at, rc);
 		if (rc != 0)
 			return rc;

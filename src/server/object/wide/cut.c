@@ -20,6 +20,7 @@ enum {
 	AT_ONCE = 128,
 	BY_NUMBER_MAX = 256, /* chunks of a group; more are listed, because they may not exist */
 	LIST_NR = 1024,
+	TRIM_PART_NR = 1 << 16,
 	PATIENCE_MS = 10000, /* outlasts the lease of a failed engine */
 	PAUSE_MIN_MS = 5,
 	PAUSE_MAX_MS = 500,
@@ -164,7 +165,10 @@ change_send(struct cut *c, struct own_call *call, uint64_t seq)
 	int rc;
 
 	memcpy(call->head.client, c->mark.client, sizeof(call->head.client));
-	call->head.seq = c->mark.seq + seq;
+	if (call->head.seq != 0) /* it is one of a series that the mark has not counted */
+		call->head.client[1] += c->mark.seq;
+	else
+		call->head.seq = c->mark.seq + seq;
 	call->head.low_seq = 1;
 	rc = call_repeat(c, call);
 	if (rc != -DER_NOSPACE)
@@ -306,16 +310,37 @@ group_shorten(void *arg, uint64_t i)
 static void
 trim_encode(struct codec_wr *w, const struct obj_head *head, void *arg)
 {
-	const struct mark *mark = arg;
-	const uint64_t keep = mark->size % mark->chunk_cells;
-	uint64_t number = mark_kept(mark);
-	daos_recx_t rest = {.rx_idx = keep, .rx_nr = mark->chunk_cells - keep};
-	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &rest};
-	struct obj_rw m = {.head = *head, .iod_nr = 1, .iods = &iod};
+	struct obj_rw m = *(const struct obj_rw *)arg;
+
+	m.head = *head;
+	obj_rw_encode(w, &m);
+}
+
+/* Cells with too many kept versions for one change go in halves. Those of part n are the parts 2n
+ * and 2n + 1, and the whole is part 1. */
+static int co_fn
+cells_trim(struct cut *c, daos_recx_t cells, uint64_t part)
+{
+	const uint64_t half = cells.rx_nr / 2;
+	uint64_t number = mark_kept(&c->mark);
+	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &cells};
+	struct obj_rw m = {.iod_nr = 1, .iods = &iod};
+	int rc;
 
 	d_iov_set(&m.dkey, &number, sizeof(number));
 	d_iov_set(&iod.iod_name, "0", 1);
-	obj_rw_encode(w, &m);
+	rc = change_send(c,
+			 &(struct own_call){.opc = OPC_OBJ_UPDATE,
+					    .head = {.oid = c->oid, .seq = part - 1},
+					    .group = group_at(c, number - 1),
+					    .dkey = &m.dkey,
+					    .encode = trim_encode,
+					    .arg = &m},
+			 SEQ_TRIM);
+	if (rc != -DER_REC2BIG || half == 0 || 2 * part >= TRIM_PART_NR)
+		return rc;
+	rc = cells_trim(c, (daos_recx_t){cells.rx_idx + half, cells.rx_nr - half}, 2 * part + 1);
+	return rc != 0 ? rc : cells_trim(c, (daos_recx_t){cells.rx_idx, half}, 2 * part);
 }
 
 /* Remove the cells of the last chunk behind its new end. -DER_INVAL: a program has stored something
@@ -323,19 +348,10 @@ trim_encode(struct codec_wr *w, const struct obj_head *head, void *arg)
 static int co_fn
 chunk_trim(struct cut *c)
 {
-	uint64_t number = mark_kept(&c->mark);
-	daos_key_t dkey = {&number, sizeof(number), sizeof(number)};
-	int rc = 0;
+	const uint64_t keep = c->mark.size % c->mark.chunk_cells;
+	const int rc =
+	    keep != 0 ? cells_trim(c, (daos_recx_t){keep, c->mark.chunk_cells - keep}, 1) : 0;
 
-	if (c->mark.size % c->mark.chunk_cells != 0)
-		rc = change_send(c,
-				 &(struct own_call){.opc = OPC_OBJ_UPDATE,
-						    .head.oid = c->oid,
-						    .group = group_at(c, number - 1),
-						    .dkey = &dkey,
-						    .encode = trim_encode,
-						    .arg = &c->mark},
-				 SEQ_TRIM);
 	return rc == -DER_INVAL ? 0 : rc;
 }
 

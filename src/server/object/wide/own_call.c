@@ -91,6 +91,7 @@ reply_take(struct own_caller *c, const struct own_call *call, const struct rpc_c
 	case -DER_DATA_LOSS:
 	case -DER_CSUM:
 	case -DER_INVAL:
+	case -DER_REC2BIG:
 	case -DER_OVERLOAD_RETRY:
 		return rpc->status;
 	default:

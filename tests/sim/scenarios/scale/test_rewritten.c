@@ -3,6 +3,7 @@
  *	- an array that is truncated and written again without holes never reads as zeros
  *	- the holes of a sparse array soon read as zeros, also while its data is overwritten
  *	- two clients that merge alternate cells into one range both keep theirs
+ *	- a range in very many pieces, which a snapshot keeps, can be overwritten and truncated
  */
 #include <stdlib.h>
 #include <string.h>
@@ -254,11 +255,73 @@ degraded(uint64_t seed)
 	run(seed, OC_EC_2P1GX, true);
 }
 
+enum { WIDE_CELLS = 64 << 10, COMB_NR = 512 };
+
+static void co_fn
+comb(const struct scene *s)
+{
+	static daos_range_t ranges[COMB_NR];
+	static uint8_t data[COMB_NR];
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){data, COMB_NR, COMB_NR}};
+	daos_epoch_t epoch;
+
+	for (uint64_t first = 0; first < WIDE_CELLS; first += 2 * COMB_NR) {
+		for (uint64_t i = 0; i < COMB_NR; i++)
+			ranges[i] = (daos_range_t){.rg_idx = first + 2 * i, .rg_len = 1};
+		SC_RC(daos_array_write(s->writer, DAOS_TX_NONE,
+				       &(daos_array_iod_t){.arr_nr = COMB_NR, .arr_rgs = ranges},
+				       &sgl, NULL));
+	}
+	SC_RC(daos_cont_create_snap(s->sc.clients[0].coh, &epoch, NULL, NULL));
+}
+
+static void co_fn
+combed_change(void *arg)
+{
+	static uint8_t buf[WIDE_CELLS];
+	const struct scene *s = arg;
+	daos_size_t size;
+
+	fill(s, 0, WIDE_CELLS);
+	comb(s);
+	fill(s, 0, WIDE_CELLS);
+	SC_CHECK(transfer(s->writer, buf, 0, WIDE_CELLS, false) == WIDE_CELLS);
+	SC_CHECK(memchr(buf, 0, WIDE_CELLS) == NULL);
+	comb(s);
+	SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, 2, NULL));
+	SC_RC(daos_array_get_size(s->writer, DAOS_TX_NONE, &size, NULL));
+	SC_CHECK(size == 2);
+}
+
+static void
+combed(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1, OC_RP_2G1, OC_S1, OC_EC_2P1GX};
+	static struct scene s;
+	daos_obj_id_t oid = {.lo = seed};
+
+	sc_open_tank(
+	    &s.sc, &(struct sc_conf){.seed = seed, .engine_nr = 3, .target_nr = 2, .client_nr = 1},
+	    SCM_BYTES, 0);
+	sc_connect(&s.sc, "tank", "home", NULL);
+	sc_use(&s.sc, 0);
+	SC_RC(daos_obj_generate_oid(s.sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE,
+				    classes[seed % 4], 0, 0));
+	SC_RC(daos_array_open_with_attr(s.sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+					1 << 20, &s.writer, NULL));
+	sc_spawn(&s.sc, 0, combed_change, &s);
+	SC_CHECK(sc_join(&s.sc, 600 * SC_SEC));
+	sc_use(&s.sc, 0);
+	SC_RC(daos_array_close(s.writer, NULL));
+	sc_disconnect(&s.sc);
+	sc_close(&s.sc);
+}
+
 int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
-	    {"healthy", healthy}, {"degraded", degraded}, {NULL, NULL}};
+	    {"healthy", healthy}, {"degraded", degraded}, {"combed", combed}, {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 4, scenes);
 	return 0;
