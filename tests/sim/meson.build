@@ -322,7 +322,7 @@ scene_samples = {
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'stripe-lost', 'repeated-after-loss', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'older-beside-empty', 'wiped', 'removed']],
-  'heal': [test_sim_heal, ['power-cut', 'restart-beside-dead', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'removal-renews', 'drain-overflows', 'drain-fits', 'extension-lacks', 'extension-surprises', 'extension-helps', 'full-replaced', 'left-empty', 'refill', 'taken-back']],
+  'heal': [test_sim_heal, ['power-cut', 'restart-beside-dead', 'first-returns', 'one-stays-off', 'undecided', 'corrupt-source', 'flapping', 'roomless', 'rack-off', 'drain-warns', 'removal-renews', 'renewal-too-narrow', 'drain-overflows', 'drain-fits', 'extension-lacks', 'extension-surprises', 'extension-helps', 'full-replaced', 'left-empty', 'refill', 'taken-back']],
   'fair': [test_sim_fair, ['deep', 'one-log']],
   'limits': [test_sim_limits, ['storm']],
   'widen': [test_sim_widen, ['outdated', 'open_files', 'renamed_while_written']],

@@ -126,6 +126,7 @@ void scene_not_taken_back(uint64_t seed);
 /* --- removal.c --- */
 
 void scene_removal_renews(uint64_t seed);
+void scene_renewal_too_narrow(uint64_t seed);
 void scene_removed_ranks(uint64_t seed);
 
 /* --- space.c --- */

@@ -89,6 +89,39 @@ scene_removal_renews(uint64_t seed)
 	site_destroy(s);
 }
 
+/* A drain lets an added server take the drained one's seat, but one object needs both. The drain
+ * must fail without a trace, in whichever batch that object is. */
+void
+scene_renewal_too_narrow(uint64_t seed)
+{
+	const struct sc_conf conf = {.seed = seed, .engine_nr = 7, .spare_nr = 1, .target_nr = 1};
+	struct site *s = site_create_with(conf, 1);
+	daos_obj_id_t oid = {.lo = 1000 + seed};
+	struct sc_value v;
+	daos_handle_t oh;
+
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1u << 6, false, LIMIT_NS));
+	rebuild_await(s);
+	sc_crash(&s->sc, 5); /* it keeps its seat */
+	site_pass_ms(s, 10000);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, LIMIT_NS));
+	rebuild_await(s);
+	site_check(s, 0); /* so that the client has the new map */
+	sc_use(&s->sc, 0);
+	SC_RC(daos_obj_generate_oid(s->sc.clients[0].coh, &oid, DAOS_OT_MULTI_HASHED, OC_RP_6G1, 0,
+				    0));
+	SC_RC(daos_obj_open(s->sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	sc_value_init(&v, &seed, sizeof(seed));
+	SC_RC(daos_obj_update(oh, DAOS_TX_NONE, 0, &v.dkey, 1, &v.iod, &v.sgl, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1u << 4, true, LIMIT_NS));
+	SC_CHECK(sc_wait_finding(&s->sc, "rebuild_failed", SC_ANY_NODE, true, LIMIT_NS));
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_REBUILD_START, 0, false, LIMIT_NS));
+	rebuild_await(s);
+	site_check(s, 0);
+	site_destroy(s);
+}
+
 /* The pool's map keeps more removed ranks than the system has members. When a further server fails,
  * health names only that one. */
 void

@@ -343,6 +343,7 @@ main(int argc, char **argv)
 	    {"extension-surprises", scene_extension_surprises},
 	    {"extension-helps", scene_extension_helps},
 	    {"removal-renews", scene_removal_renews},
+	    {"renewal-too-narrow", scene_renewal_too_narrow},
 	    {"removed-ranks", scene_removed_ranks},
 	    {"left-empty", scene_left_empty},
 	    {"resync-overflows", scene_resync_overflows},

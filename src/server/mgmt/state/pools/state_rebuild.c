@@ -16,6 +16,7 @@
 
 #include <daos_errno.h>
 
+#include "proto/feature.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
@@ -674,6 +675,14 @@ state_rebuild_step(struct state *st, struct st_pool *pool, const Ms__MoveStep *s
 	bool cut_over = move->phase == MOVE_SWITCH && step->phase == MOVE_PURGE;
 
 	state_map_changed(st, pool);
+	/* The first batch may lack the groups that are too wide for the next seats, and nothing
+	 * could take those seats back after it. */
+	if ((st->features & FEAT_LEVEL_9) != 0 && state_renews(pool) && move->rest == 0 &&
+	    move->phase != MOVE_PURGE && step->width > move->width) {
+		st_move_set_width(move, step->width);
+		state_rebuild_plan(st, pool, true);
+		return false;
+	}
 	st_move_report(move, step, st->now_ms);
 	/* Each working target has finished a phase, which shows that its storage exists. */
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
