@@ -716,7 +716,7 @@ MUTANTS = [
      "if (id <= peer->seen[slot])", "if (id < peer->seen[slot])", "fetched-twice"),
     # --- full pools
     ("a leader without room refuses what others hold", DL,
-     "|| refused_for_room(rc)) return refuse(at, rc);", ") return refuse(at, rc);", "full"),
+     "if (refused_is_final(rc) || rc", "if ((refused_is_final(rc) && !refused_for_room(rc)) || rc", "full"),
     ("a transaction that removes things is refused in a full pool", CC,
      "obj_full_again(op, &full, rc));", "false);", "full"),
     ("who comes back gives up when something finds no room", CA, "into->full = a->skipped = true; rc = 0;", "", "full"),
