@@ -43,6 +43,9 @@ node_kill(struct actor *a)
 	process_vanish(&a->host.process, a->host.node);
 	if (a->journal.state_nr > 0)
 		journal_interrupt(a);
+	/* The partner cannot expect changes that were still delayed. */
+	if (mx->share.user == a && !mx->share.is_synced && a->host.unstored_nr > 0)
+		mx->share.has_failed = true;
 	mx->reasons.busy_ns[a->role] = 0;
 	mx->dead = a;
 	mx->death_nr++;

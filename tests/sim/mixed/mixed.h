@@ -109,6 +109,7 @@ struct share {
 	size_t off, len, piece; /* without a lock */
 	bool is_wanted;         /* the partner has yet to do its part */
 	bool has_failed;        /* under the lock */
+	bool is_synced;         /* the user has stored the file's delayed changes */
 	int rc;                 /* of the partner */
 };
 

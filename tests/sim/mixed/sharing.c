@@ -190,6 +190,7 @@ change_shared(struct actor *a, dfs_obj_t *obj, uint32_t name)
 		dc_sleep(SC_MS / 4);
 	if (locks) /* dfuse delays nothing more of a file that is locked */
 		rc = dfs_delay_flush(obj, DFS_FLUSH_END) ?: dfs_obj_sync(obj);
+	s->is_synced = true;
 	if (rc == 0)
 		rc = locks ? records_append(a, obj) : pieces_write(s, obj, false);
 	while (s->is_wanted)
