@@ -37,15 +37,16 @@ revoked_node() {
 	can_write one
 	fails_with 'has been used' dmg system revoke-key unused
 	fails_with 'replace all certificates' dmg system revoke-key --cert "$certs/server.crt"
-	exec {lock}>"$work/one/mnt/lock"
-	flock "$lock"
-	not flock -n "$mnt/lock" true
+	flock --no-fork "$work/one/mnt/lock" sleep 600 & # the children of this shell would get EIO for its lost lock
+	holder=$!
+	eventually not flock -n "$mnt/lock" true
 	dmg system revoke-key one
 	not at one daos pool query tank
 	eventually fails_with 'refuse the key' at one daos pool query tank
 	fails_with 'endpoint shutdown' can_write one # it does not wait for an agent that is refused
 	flock -w 30 "$mnt/lock" true
-	exec {lock}>&-
+	kill "$holder"
+	wait "$holder" || true
 	stop_node one
 	dmg system history --operation revoke-key | grep name:one
 	dmg system revoke-key --cert "$certs/agents/unused.crt"
