@@ -615,8 +615,8 @@ int co_fn vos_pool_scrub(struct vos_pool *pool, uint64_t max_bytes, uint32_t *po
 			 uint64_t *ret_bytes, uint32_t *ret_bad_nr);
 /* fn is told each time that somebody, scrubbing too, meets such a page. Must not yield. */
 void vos_pool_on_damage(struct vos_pool *pool, void (*fn)(void *arg), void *arg);
-/* Can all metadata be read that are not of one object? -DER_CSUM: no. It takes a lookup for each
- * object; -DER_CANCELED when wanted(), which is asked now and then, says false. */
+/* Can all metadata be read that more than one object needs? -DER_CSUM: no. It takes a lookup for
+ * each object; -DER_CANCELED when wanted(), which is asked now and then, says false. */
 int co_fn vos_common_check(struct vos_pool *pool, bool (*wanted)(void *arg), void *arg);
 
 /*

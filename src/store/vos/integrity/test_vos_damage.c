@@ -181,7 +181,16 @@ test_damaged(void **state)
 
 /* --- what objects have in common --- */
 
-enum common { ONE_OBJECT, OBJECTS, IDENTITIES, ATTEMPTS, INTENT, SPACE_MAP, COMMON_NR };
+enum common {
+	ONE_OBJECT,
+	OBJECTS,
+	IDENTITIES,
+	ATTEMPTS,
+	INTENT,
+	SPACE_MAP,
+	UNPROTECTED,
+	COMMON_NR
+};
 
 struct nodes {
 	uint64_t off[4096];
@@ -198,6 +207,15 @@ node_add(void *arg, uint64_t off)
 	return 0;
 }
 
+static struct vos_oid
+unprotected_oid(uint64_t n)
+{
+	struct vos_oid oid = oid_of(n);
+
+	oid.id.hi |= (uint64_t)OR_RP_1 << OID_FMT_CLASS_SHIFT;
+	return oid;
+}
+
 static uint64_t
 common_off(const struct damage *d, enum common what)
 {
@@ -207,8 +225,11 @@ common_off(const struct damage *d, enum common what)
 	struct heap *heap = d->t.pool->heap;
 	const struct space_df *space = (const void *)&d->t.pool->df->space;
 	static struct nodes nodes;
+	const struct vos_oid lone = unprotected_oid(500);
 	uint64_t nr;
 
+	if (what == UNPROTECTED)
+		return vos_obj_find(d->cont, &lone, &nr) == 0 ? nr : 0;
 	if (what == ONE_OBJECT)
 		return (d->page - heap->super.page_blk) * HEAP_PAGE;
 	if (what == INTENT)
@@ -235,6 +256,10 @@ fill_common(struct damage *d)
 	    0);
 	for (uint64_t n = 1; n <= NR; n++)
 		check_rc(tput(d->cont, oid_of(OBJS + n), ++d->epoch, 0, skey("d"), "a", NULL, 1,
+			      data, 1, NULL),
+			 0);
+	for (uint64_t n = 1; n <= NR; n++)
+		check_rc(tput(d->cont, unprotected_oid(n), ++d->epoch, 0, skey("d"), "a", NULL, 1,
 			      data, 1, NULL),
 			 0);
 	for (uint64_t n = 1; n <= NR; n++)

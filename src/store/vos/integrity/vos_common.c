@@ -3,10 +3,12 @@
  *
  * An object with a damaged index can be replaced alone (vos_anew.c). All else in the heap serves
  * many: the list of containers, and of each its record, its usage, its intents, its trees of
- * objects, of attempts and of identities; the maps of the NVMe tier. This walks all of that, and no
- * object.
+ * objects, of attempts and of identities; the maps of the NVMe tier. This walks all of that. Of the
+ * objects it reads only the records of those without redundancy, because every listing needs them
+ * and no copy can replace them.
  */
 #define LOG_FACILITY "vos"
+#include "base/ids/xsf.h"
 #include "store/vos/dtx/vos_dtx.h"
 
 enum { TURN_RECORDS = 1024 }; /* without a yield */
@@ -17,17 +19,38 @@ struct walk {
 	void *arg;
 };
 
+static int
+object_read(struct heap *heap, const struct btree_key *key, uint64_t val)
+{
+	const struct vos_punches_df *punches;
+	struct vos_oid oid = {0};
+	struct vos_krec k;
+	uint32_t code;
+
+	if (key->len != VOS_OID_KEY)
+		return -DER_CSUM;
+	vos_oid_decode(key->buf, &oid);
+	code = daos_obj_id2ord(oid.id);
+	if (vos_is_beside(&oid) || (code != OR_RP_1 && code != OR_XSF_1))
+		return 0;
+	return vos_krec_get(heap, *(uint64_t *)heap_ptr(heap, val), VOS_KEY_OBJ, &k)
+		   ?: vos_punches_get(heap, &k, &punches);
+}
+
 /* To the next record; and to it from the root, whose way has keys of its own. */
 static int
-step(struct btree_cursor *cur, bool *moved)
+step(struct heap *heap, struct btree_cursor *cur, bool of_objects, bool *moved)
 {
 	struct btree_key key;
+	uint64_t val;
 	int rc = *moved ? 0 : cur->valid ? btree_next(cur) : btree_seek(cur, BTREE_FIRST, NULL);
 
 	if (rc != 0)
 		return rc;
 	*moved = true;
-	rc = btree_cursor_get(cur, &key, NULL);
+	rc = btree_cursor_get(cur, &key, of_objects ? &val : NULL);
+	if (rc == 0 && of_objects)
+		rc = object_read(heap, &key, val);
 	if (rc == 0)
 		rc = btree_lookup(cur->bt, &key, NULL);
 	return rc == -DER_NONEXIST ? 0 : rc; /* deleted while a page came in */
@@ -36,6 +59,7 @@ step(struct btree_cursor *cur, bool *moved)
 static int co_fn
 walk_tree(const struct walk *w, struct vos_cont *cont, uint64_t root_off)
 {
+	const bool of_objects = root_off == cont->df_off + offsetof(struct vos_cont_df, objs);
 	struct btree_cursor cur;
 	int rc = 0;
 
@@ -44,7 +68,8 @@ walk_tree(const struct walk *w, struct vos_cont *cont, uint64_t root_off)
 		bool moved = false;
 
 		do
-			rc = cont->dead ? -DER_NONEXIST : step(&cur, &moved);
+			rc = cont->dead ? -DER_NONEXIST
+					: step(w->pool->heap, &cur, of_objects, &moved);
 		while (heap_retry(w->pool->heap, &rc));
 		if (rc == 0 && nr % TURN_RECORDS == 0) {
 			co_yield();
