@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/cont/adopt.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"

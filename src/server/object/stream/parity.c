@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_credit.h"
 #include "server/ec/ec.h"
+#include "server/object/directory/directory.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
 
