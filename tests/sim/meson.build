@@ -500,6 +500,7 @@ test('sim_quota_hung_drive', test_sim_quota, args: ['5', '2', '2', '24', 'hung-d
 test('sim_quota_dead_engine', test_sim_quota, args: ['5', '2', '2', '24', 'dead-engine'], suite: 'sim', timeout: 600)
 test('sim_quota_rejoin', test_sim_quota, args: ['5', '2', '2', '24', 'rejoin'], suite: 'sim', timeout: 600)
 test('sim_quota_truncation', test_sim_quota, args: ['4', '4', '1', '24', 'truncation'], suite: 'sim', timeout: 600)
+test('sim_quota_removal', test_sim_quota, args: ['4', '4', '1', '24', 'removal'], suite: 'sim', timeout: 600)
 # A scene needs up to 11 GB at this size, so each has a process, and they run alone.
 foreach scene : ['files', 'replicas', 'new-leader']
   test('sim_quota_4096_' + scene, test_sim_quota, args: ['128', '32', '8', '256', scene], env: unperturbed, suite: ['sim', 'long'],

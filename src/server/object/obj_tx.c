@@ -785,7 +785,8 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 		    .read = true,
 		};
 	}
-	cm->tx.c.patient = frees_little(l);
+	/* Under a quota, a removed name counts until all members have heard of the commit. */
+	cm->tx.c.patient = frees_little(l) && !cm->charge.cont.removes;
 	rc = tx_plan_create(svc->dtx, cm->tx.c.cont, items, nr, lead_of(l), &plan);
 	free(items);
 	if (rc == 0)

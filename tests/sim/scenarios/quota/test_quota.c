@@ -299,6 +299,38 @@ truncation_check(void)
 	}
 }
 
+/* Each replica of an entry counts a part of the file, so all of them must hear of its removal. */
+static void
+removal_check(void)
+{
+	static char data[50000];
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){data, sizeof(data), sizeof(data)}};
+	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_3G1, .da_file_oclass_id = OC_EC_2P1G1};
+	daos_handle_t cont;
+	dfs_obj_t *file;
+	char name[16];
+	dfs_t *dfs;
+
+	sc_use(&world, 0);
+	SC_RC(dfs_cont_create_with_label(pools[0], "names", &attr, NULL, &cont, &dfs));
+	limit_set(cont, 0, 8);
+	sim_run_for(world.sim, 5 * SECOND_NS);
+	for (write_nr = 0; write_nr < 24; write_nr++) {
+		snprintf(name, sizeof(name), "%lu", write_nr % 8);
+		if (write_nr >= 8) {
+			sim_run_for(world.sim, 2 * SECOND_NS);
+			SC_CHECK(usage_of(cont, QUOTA_FILES, true) == 8);
+			sim_run_for(world.sim, 2 * SECOND_NS);
+			SC_RC(dfs_remove(dfs, NULL, name, false, NULL));
+			sim_run_for(world.sim, 20 * SC_MS);
+		}
+		SC_RC(
+		    dfs_open(dfs, NULL, name, S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &file));
+		SC_RC(dfs_write(dfs, file, &sgl, 0, NULL));
+		SC_RC(dfs_release(file));
+	}
+}
+
 int
 main(int argc, char **argv)
 {
@@ -342,6 +374,8 @@ main(int argc, char **argv)
 		rejoin_check();
 	if (argc == 6 && strcmp(argv[5], "truncation") == 0)
 		truncation_check();
+	if (argc == 6 && strcmp(argv[5], "removal") == 0)
+		removal_check();
 	SC_CHECK(write_nr > 0);
 	_exit(0);
 }
