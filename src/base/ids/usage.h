@@ -15,6 +15,8 @@
 #include <daos_obj.h>
 #include <daos_obj_class.h>
 
+#include "base/ids/xsf.h"
+
 enum {
 	PROJECT_MARK = 0xd1b,
 	PROJECT_MARK_SHIFT = 52,
@@ -68,7 +70,8 @@ usage_replica_nr(daos_obj_id_t oid)
 	static const uint8_t replicas[] = {
 	    [OR_RP_1] = 1,   [OR_RP_2] = 2,   [OR_RP_3] = 3,   [OR_RP_4] = 4,     [OR_RP_5] = 5,
 	    [OR_RP_6] = 6,   [OR_RP_8] = 8,   [OR_RP_12] = 12, [OR_RP_16] = 16,   [OR_RP_24] = 24,
-	    [OR_RP_32] = 32, [OR_RP_48] = 48, [OR_RP_64] = 64, [OR_RP_128] = 128,
+	    [OR_RP_32] = 32, [OR_RP_48] = 48, [OR_RP_64] = 64, [OR_RP_128] = 128, [OR_XSF_1] = 1,
+	    [OR_XSF_2] = 2,  [OR_XSF_3] = 3,  [OR_XSF_4] = 4,  [OR_XSF_5] = 5,
 	};
 	uint8_t code = (uint8_t)daos_obj_id2ord(oid);
 

@@ -11,16 +11,13 @@
 
 #include "base/ids/dir_header.h"
 #include "base/ids/usage.h"
-#include "base/ids/xsf.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/move.h"
 
 bool
 dtx_redundant(daos_obj_id_t oid)
 {
-	const uint32_t code = daos_obj_id2ord(oid);
-
-	return code != OR_RP_1 && code != OR_XSF_1;
+	return usage_replica_nr(oid) != 1;
 }
 
 int

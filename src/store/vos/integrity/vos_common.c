@@ -8,7 +8,7 @@
  * and no copy can replace them.
  */
 #define LOG_FACILITY "vos"
-#include "base/ids/xsf.h"
+#include "base/ids/usage.h"
 #include "store/vos/dtx/vos_dtx.h"
 
 enum { TURN_RECORDS = 1024 }; /* without a yield */
@@ -25,13 +25,11 @@ object_read(struct heap *heap, const struct btree_key *key, uint64_t val)
 	const struct vos_punches_df *punches;
 	struct vos_oid oid = {0};
 	struct vos_krec k;
-	uint32_t code;
 
 	if (key->len != VOS_OID_KEY)
 		return -DER_CSUM;
 	vos_oid_decode(key->buf, &oid);
-	code = daos_obj_id2ord(oid.id);
-	if (vos_is_beside(&oid) || (code != OR_RP_1 && code != OR_XSF_1))
+	if (vos_is_beside(&oid) || usage_replica_nr(oid.id) != 1)
 		return 0;
 	return vos_krec_get(heap, *(uint64_t *)heap_ptr(heap, val), VOS_KEY_OBJ, &k)
 		   ?: vos_punches_get(heap, &k, &punches);

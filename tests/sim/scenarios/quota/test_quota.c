@@ -13,6 +13,7 @@
 #include <daos.h>
 #include <daos_fs.h>
 
+#include "base/ids/xsf.h"
 #include "base/log.h"
 #include "client/quota/quota.h"
 #include "cluster.h"
@@ -89,6 +90,8 @@ write_one(const struct writer *w, uint64_t n)
 	d_iov_set(&iod.iod_name, "a", 1);
 	d_iov_set(&iov, data, sizeof(data));
 	SC_RC(daos_obj_generate_oid(w->cont, &oid, DAOS_OT_DKEY_UINT64, scene->class, 0, 0));
+	if (scene->class == OC_RP_XSF) /* as DAOS makes the id */
+		oid = xsf_with_class(oid, 0, OC_RP_XSF);
 	SC_RC(daos_obj_open(w->cont, oid, DAOS_OO_RW, &obj, NULL));
 	if (scene->in_tx)
 		SC_RC(daos_tx_open(w->cont, &tx, 0, NULL));
@@ -339,6 +342,7 @@ main(int argc, char **argv)
 	    {"one-target", OC_S1, .one_object = true},
 	    {"replicas", OC_RP_3G1},
 	    {"coded", OC_EC_2P1G1},
+	    {"imported", OC_RP_XSF},
 	    {"transactions", OC_RP_2G1, .in_tx = true},
 	    {"new-leader", OC_RP_2G1, .leader_dies = true},
 	    {"hung-drive", OC_RP_2G1, .drive_hangs = true}, /* only by name: a second failure */
