@@ -11,6 +11,7 @@ CK = "heap/heap_ckpt.c"
 DW = "heap/heap_dw.c"
 RE = "heap/heap_replay.c"
 PG = "heap/heap_page.c"
+RT = "heap/heap_retry.c"
 PE = "heap/heap_pending.c"
 AL = "heap/heap_alloc.c"
 SP = "space/space.c"
@@ -99,7 +100,8 @@ MUTANTS = [
      "r[last].len = r[i].off + r[i].len - r[last].off;", "r[last].len = r[i].len;", "heap;btree"),
     ("a prepared transaction keeps no adjacent slabs", AL, "if (size <= HEAP_RUNLESS_MAX ||", "if (true ||", "vos_dtx"),
     ("a prepared transaction keeps no adjacent slabs after a restart", VI, "rc = runs_hold_again(cont, in);", "", "vos_dtx"),
-    ("large operations evict each other's pages", PG, "++p->miss_nr > UNPINNED_MISSES &&", "false &&", "heap_memory"),
+    ("large operations evict each other's pages", RT, "++a->miss_nr > UNPINNED_MISSES &&", "false &&", "heap_memory"),
+    ("a long walk keeps all its pins", RT, "unused_unpin(heap, &a);", "(void)unused_unpin;", "heap_memory"),
     ("a page's last change is not noted", PG,
      "page->last_lsn = lsn; if (page->dirty)", "if (page->dirty)", "heap;points checkpoint"),
     ("nobody waits when too much of the memory is dirty", PG,
@@ -160,8 +162,8 @@ MUTANTS = [
     ("pages being written may be dropped from memory", PG,
      "if (page->dirty || page->writing || page->pin_nr > 0)", "if (page->dirty || page->pin_nr > 0)",
      "heap;heap_crash;points scm"),
-    ("the allocator insists on a damaged slab", PG,
-     "if (*rc == -DER_CSUM && is_alloc) {", "if (false) {", "heap_damage;vos_damage"),
+    ("the allocator insists on a damaged slab", RT,
+     "if (rc != -DER_CSUM || !is_alloc)", "if (rc != 0 || !is_alloc || true)", "heap_damage;vos_damage"),
     ("a slab that came free is still passed over", AL,
      "s->avoid = false; /* nobody needs what its pages were */", "", "heap_damage"),
     ("rotten pages are not written again from memory", "heap/heap_scrub.c",

@@ -43,6 +43,14 @@ struct page {
 	uint64_t last_lsn; /* of the last change */
 };
 
+/* What an operation that starts over keeps between its attempts (heap_retry.c). */
+struct heap_attempts {
+	uint32_t miss_nr;
+	uint32_t most_used_nr; /* of the pins, in one attempt */
+	uint32_t pin_nr, cap;
+	struct heap_range *pins;
+};
+
 /* Volatile image of a slab_df plus its place in the list of its class. Zero = free. */
 struct slab {
 	uint32_t next, prev;
@@ -150,8 +158,9 @@ struct heap {
 
 	/* What the last heap_try() that returned NULL was after. */
 	uint64_t miss_off;
-	uint64_t miss_len;  /* 0: outside the region */
-	bool miss_is_alloc; /* the allocator was: it can do without */
+	uint64_t miss_len;             /* 0: outside the region */
+	bool miss_is_alloc;            /* the allocator was: it can do without */
+	struct heap_attempts attempts; /* of the operation that is running */
 
 	uint64_t change_seq;
 	uint64_t last_lsn;

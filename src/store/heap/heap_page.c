@@ -29,9 +29,7 @@
 #include "base/os/vmem.h"
 #include "runtime/xs.h"
 #include "store/dev/queue.h"
-#include "store/heap/heap_ahead.h"
 #include "store/heap/heap_internal.h"
-#include "store/heap/heap_pinning.h"
 
 /* --- memory --- */
 
@@ -99,6 +97,7 @@ heap_unmap(struct heap *heap)
 	vmem_unmap(heap->region.base, heap->region.size);
 	vmem_unmap(heap->shadow, heap->region.size);
 	vmem_unmap(heap->records, states_bytes(heap));
+	free(heap->attempts.pins);
 	free(heap->group_seen);
 	free(heap->group_resident);
 	for (i = 0; heap->sums != NULL && i < heap->super.sum_nr; i++)
@@ -177,28 +176,6 @@ heap_try_pages(struct heap *heap, uint64_t off, uint32_t len)
 			heap->region.state[i] = state | PAGE_USED;
 	}
 	return heap->region.base + off;
-}
-
-bool co_fn
-heap_retry(struct heap *heap, int *rc)
-{
-	bool is_alloc = heap->miss_is_alloc;
-	uint64_t off = heap->miss_off;
-
-	if (*rc != HEAP_MISS)
-		return false;
-	if (heap->miss_len == 0) {
-		log_err("%s: pointer %#llx leads outside the heap", heap->pages->name,
-			(unsigned long long)heap->miss_off);
-		*rc = -DER_CSUM;
-		return false;
-	}
-	*rc = heap_fault(heap, off, heap->miss_len);
-	if (*rc == -DER_CSUM && is_alloc) {
-		heap_alloc_avoid(heap, off);
-		*rc = 0;
-	}
-	return *rc == 0;
 }
 
 uint64_t
@@ -462,48 +439,6 @@ heap_fault(struct heap *heap, uint64_t off, uint64_t len)
 	while (pinned_end > off / HEAP_PAGE)
 		heap_page(heap, --pinned_end)->pin_nr--;
 	return rc;
-}
-
-bool co_fn
-heap_retry_ahead(struct heap *heap, int *rc)
-{
-	uint64_t off = heap->miss_off, len = heap->miss_len, slab = off - off % SLAB_BYTES;
-
-	if (*rc != HEAP_MISS || !heap->small_pages || heap->miss_is_alloc || len == 0 ||
-	    off + len > slab + SLAB_BYTES || heap->stats.damaged_nr > 0)
-		return heap_retry(heap, rc);
-	*rc = heap_fault(heap, slab, SLAB_BYTES);
-	if (*rc != 0) /* perhaps only a neighbour is corrupt */
-		*rc = heap_fault(heap, off, len);
-	return *rc == 0;
-}
-
-struct heap_pinned {
-	uint64_t off, len;
-};
-
-bool co_fn
-heap_retry_pinning(struct heap *heap, struct heap_pinning *p, int *rc)
-{
-	enum { UNPINNED_MISSES = 16 };
-	const struct heap_pinned missed = {heap->miss_off, heap->miss_len};
-
-	if (heap_retry(heap, rc)) {
-		/* The allocator starts over without a page that is corrupt. */
-		if (++p->miss_nr > UNPINNED_MISSES &&
-		    heap_try(heap, missed.off, missed.len) != NULL &&
-		    mem_grow(&p->ranges, NULL, &p->cap, p->nr + 1, sizeof(*p->ranges)) == 0) {
-			heap_pin(heap, missed.off, missed.len);
-			p->ranges[p->nr++] = missed;
-		}
-		return true;
-	}
-	for (uint32_t i = 0; i < p->nr; i++)
-		heap_unpin(heap, p->ranges[i].off, p->ranges[i].len);
-	if (p->ranges != NULL)
-		free(p->ranges);
-	*p = (struct heap_pinning){0};
-	return false;
 }
 
 int co_fn

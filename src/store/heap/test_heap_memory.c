@@ -12,8 +12,8 @@
 
 #include "base/os/vmem.h"
 #include "store/heap/heap_fixture.h"
+#include "store/heap/heap_ahead.h"
 #include "store/heap/heap_internal.h"
-#include "store/heap/heap_pinning.h"
 
 enum {
 	OBJS = 6000, /* 20 MiB */
@@ -258,7 +258,6 @@ read_wide(void *arg)
 	const struct wide *w = arg;
 	const struct obj *first = &w->l->obj[w->first];
 	struct heap *heap = w->l->f->heap;
-	struct heap_pinning pinning = {0};
 	uint32_t try_nr = 0;
 	int rc;
 
@@ -267,8 +266,26 @@ read_wide(void *arg)
 		rc = 0;
 		for (const struct obj *o = first; rc == 0 && o < first + WIDE_OBJS; o++)
 			rc = heap_try(heap, o->off, o->size) == NULL ? HEAP_MISS : 0;
-	} while (heap_retry_pinning(heap, &pinning, &rc));
+	} while (w->first % (2 * WIDE_OBJS) == 0 ? heap_retry(heap, &rc)
+						 : heap_retry_ahead(heap, &rc));
 	return rc;
+}
+
+/* A walk that keeps its position must not pin what lies behind it. */
+static void
+walk_on(struct load *l)
+{
+	struct heap *heap = l->f->heap;
+	const struct obj *o = l->obj;
+	int rc;
+
+	do {
+		assert_in_range(resident(l->f), 0, RESIDENT / 2);
+		while (o < l->obj + OBJS && heap_try(heap, o->off, o->size) != NULL)
+			o++;
+		rc = o < l->obj + OBJS ? HEAP_MISS : 0;
+	} while (heap_retry(heap, &rc));
+	assert_int_equal(rc, 0);
 }
 
 static int
@@ -283,6 +300,7 @@ do_wide(void *arg)
 	assert_int_equal(heap_checkpoint(l->f->heap), 0);
 	l->f->conf.resident_max = RESIDENT / 4;
 	reopen(l->f, false);
+	walk_on(l);
 	co_group_init(&group);
 	for (uint32_t i = 0; i < WIDE_NR; i++) {
 		workers[i] = (struct wide){.l = l, .first = i * WIDE_OBJS};

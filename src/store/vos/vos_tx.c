@@ -6,7 +6,6 @@
 
 #include "base/log.h"
 #include "store/heap/heap_ahead.h"
-#include "store/heap/heap_pinning.h"
 
 enum { LOG_MAX = HEAP_TX_LOG_MAX - 4096 };
 
@@ -92,7 +91,6 @@ vos_tx_run(struct vos_tx_args *args)
 	struct heap *heap = args->pool->heap;
 	struct heap_resv own = {0}, *resv = args->resv != NULL ? args->resv : &own;
 	bool largest = args->log_bytes >= LOG_MAX, short_of_log = false;
-	struct heap_pinning pinning = {0};
 	uint64_t lsn = 0;
 	int rc, rc2;
 
@@ -100,8 +98,7 @@ vos_tx_run(struct vos_tx_args *args)
 	while (rc == 0) {
 		do
 			rc = tx_once(args, resv, &lsn);
-		while (args->trim ? heap_retry_ahead(heap, &rc)
-				  : heap_retry_pinning(heap, &pinning, &rc));
+		while (args->trim ? heap_retry_ahead(heap, &rc) : heap_retry(heap, &rc));
 		short_of_log = heap_tx_log_short(heap);
 		if (rc != -DER_NOSPACE || largest)
 			break;

@@ -15,7 +15,6 @@
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/dtx/vos_coordinator.h"
-#include "store/heap/heap_pinning.h"
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/io/vos_update.h"
 
@@ -379,7 +378,6 @@ prepare_try(struct prepare *p)
 {
 	struct heap *heap = p->cont->pool->heap;
 	uint64_t log_bytes = vos_ops_log_bytes(&p->ops), keep_bytes = keep_log_bytes(p);
-	struct heap_pinning pinning = {0};
 	bool largest = false;
 	int rc, rc2;
 
@@ -389,7 +387,7 @@ prepare_try(struct prepare *p)
 	while (rc == 0) {
 		do
 			rc = prepare_once(p);
-		while (heap_retry_pinning(heap, &pinning, &rc));
+		while (heap_retry(heap, &rc));
 		if (rc == -DER_CSUM && p->slot_missed) {
 			p->cont->pool->slots_damaged = true;
 			rc = 0;

@@ -6,7 +6,7 @@
 #ifndef STORE_VOS_RESUME_H
 #define STORE_VOS_RESUME_H
 
-#include "store/heap/heap_pinning.h"
+#include "store/heap/heap.h"
 
 enum { VOS_RESUME_MISSES = 4 };
 
@@ -21,14 +21,13 @@ struct vos_resume {
 	struct vos_walk_pos reached; /* it sets this as it goes */
 	uint32_t miss_nr;
 	bool done; /* pages may be evicted meanwhile, so it resumes in one pass only */
-	struct heap_pinning pinning; /* of the last pass */
 };
 
 /* As heap_retry(). */
 static inline bool co_fn
 vos_resume_retry(struct heap *heap, struct vos_resume *r, int *rc)
 {
-	if (r->done ? heap_retry_pinning(heap, &r->pinning, rc) : heap_retry(heap, rc)) {
+	if (heap_retry(heap, rc)) {
 		if (++r->miss_nr >= VOS_RESUME_MISSES && !r->done)
 			r->from = r->reached;
 		return true;
