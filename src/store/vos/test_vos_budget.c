@@ -157,11 +157,59 @@ test_cold_miss_is_one_read(void **state)
 	tpool_fini(&p.t);
 }
 
+/* Each piece takes a whole frame of the block cache, however short it is. A read of more pieces
+ * than there are frames must not wait for those that it holds itself. */
+static int co_fn
+scattered(void *arg)
+{
+	enum { GAP = 32, SECOND_NS = 1000000000 };
+	static uint8_t want[LARGE], got[LARGE];
+	const struct vos_oid oid = toid(DAOS_OT_MULTI_HASHED, 1);
+	daos_recx_t all = {.rx_nr = LARGE};
+	struct pools *p = arg;
+	uint64_t began_ns;
+
+	check_rc(pools_open(p), 0);
+	for (uint32_t i = 0; i < LARGE; i++)
+		want[i] = (uint8_t)(i % 251);
+	check_rc(tput(p->cont[0], oid, ++p->epoch, 0, skey("d"), "a", &all, 1, want, LARGE, NULL),
+		 0);
+	for (uint32_t i = 0; i < LARGE; i += GAP) {
+		daos_recx_t one = {.rx_idx = i, .rx_nr = 1};
+
+		want[i] ^= 0xff;
+		check_rc(tput(p->cont[0], oid, ++p->epoch, 0, skey("d"), "a", &one, 1, &want[i], 1,
+			      NULL),
+			 0);
+	}
+	began_ns = xs_now_fresh_ns(p->t.xs);
+	check(tget(p->cont[0], oid, UINT64_MAX, 0, skey("d"), "a", &all, got, LARGE, NULL) ==
+	      LARGE);
+	check(xs_now_fresh_ns(p->t.xs) - began_ns < SECOND_NS / 10); /* of simulated time */
+	check(memcmp(got, want, LARGE) == 0);
+	for (int i = 0; i < POOL_NR; i++) {
+		vos_cont_close(p->cont[i]);
+		vos_pool_close(p->pool[i]);
+	}
+	return 0;
+}
+
+static void
+test_scattered_read_does_not_wait(void **state)
+{
+	struct pools p = {0};
+
+	tpool_init(&p.t, 128 * MIB, 16 * MIB);
+	tpool_run(&p.t, scattered, &p);
+	tpool_fini(&p.t);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(test_pools_share_memory),
-					   cmocka_unit_test(test_cold_miss_is_one_read)};
+					   cmocka_unit_test(test_cold_miss_is_one_read),
+					   cmocka_unit_test(test_scattered_read_does_not_wait)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

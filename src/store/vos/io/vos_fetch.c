@@ -721,10 +721,20 @@ views_pin(struct vos_fetch *f)
 	f->pinned = true;
 }
 
+/* Each view takes whole frames, so many short ones can need more than the cache has. */
+static bool
+views_fit_cache(const struct vos_fetch *f)
+{
+	uint64_t blk_nr = 0;
+
+	for (uint32_t i = 0; i < f->view_nr; i++)
+		blk_nr += view_blocks(&f->views[i]);
+	return blk_nr <= DATA_VIEW_BLOCKS_MAX;
+}
+
 static int
 views_make(struct vos_fetch *f)
 {
-	bool own = f->nvme_bytes > VOS_VIEWED_MAX && !f->cont->pool->mapped;
 	uint32_t i, nr = 0;
 
 	for (i = 0; i < f->piece_nr; i++)
@@ -737,7 +747,9 @@ views_make(struct vos_fetch *f)
 			views_add(f, &f->pieces[i]);
 	if (f->cont->pool->mapped)
 		views_pin(f);
-	for (i = 0; own && i < nr; i++) {
+	if (f->cont->pool->mapped || views_fit_cache(f))
+		return 0;
+	for (i = 0; i < nr; i++) {
 		f->views[i].own = mem_alloc(f->views[i].len);
 		if (f->views[i].own == NULL)
 			return -DER_NOMEM;
@@ -777,18 +789,6 @@ view_reader(void *arg)
 	return rc;
 }
 
-/* Tell whether the cache can read all views with one claim. After a failure each is read alone, to
- * see which one fails. */
-static bool
-views_fit_together(const struct vos_fetch *f)
-{
-	uint64_t blk_nr = 0;
-
-	for (uint32_t i = 0; i < f->view_nr; i++)
-		blk_nr += view_blocks(&f->views[i]);
-	return blk_nr <= DATA_VIEW_BLOCKS_MAX && !f->noting && !f->cont->pool->mapped;
-}
-
 static int co_fn
 views_read_together(struct vos_fetch *f)
 {
@@ -816,7 +816,8 @@ views_read(struct vos_fetch *f)
 
 	if (f->view_nr == 1)
 		return view_read(&f->views[0]);
-	if (views_fit_together(f))
+	/* After a failure each is read alone, to see which one fails. */
+	if (!own && !f->noting && !pool->mapped)
 		return views_read_together(f);
 	f->view_next = 0;
 	if (!own)
