@@ -610,7 +610,7 @@ resize(struct storm *st)
 	trace_note(st, "resize: %d", rc);
 }
 
-/* Has the engine a map in which everybody has all of its data? */
+/* Has the engine a map in which everybody has all of its data, and no group a vacant member? */
 static bool
 sees_no_lack(const struct storm *st, uint32_t idx)
 {
@@ -626,7 +626,8 @@ sees_no_lack(const struct storm *st, uint32_t idx)
 	     shard != NULL && shard->map != NULL && i < pool_map_target_nr(shard->map); i++)
 		if (lacks_data(st, pool_map_target(shard->map, i)))
 			return false;
-	return true;
+	return shard == NULL || shard->map == NULL ||
+	       pool_map_usable_domain_nr(shard->map, true) >= st->shape.data_nr + st->shape.rd_fac;
 }
 
 /* Its replacement comes before or after the others have begun to rebuild it. */
