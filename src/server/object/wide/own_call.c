@@ -118,8 +118,9 @@ own_call_send(struct own_caller *c, const struct own_call *call)
 	int rc;
 
 	codec_wr_init(&w, RPC_INLINE_MAX);
+	/* A shard that is being closed waits for the caller, and refuses its requests meanwhile. */
 	if (c->cont->pool->map_ver != c->map_ver || c->cont->dead ||
-	    !svc->ops->may_serve(svc->ops_arg))
+	    c->cont->pool->state != POOL_SHARD_OPEN || !svc->ops->may_serve(svc->ops_arg))
 		return -DER_STALE;
 	if (cap_renew(c) != 0 || receiver_find(c, call, &head.shard, &peer) != 0)
 		return -DER_AGAIN;

@@ -106,6 +106,7 @@ void scene_garbled(uint64_t seed);
 
 /* size.c */
 void scene_grown(uint64_t seed);
+void scene_grown_truncating(uint64_t seed);
 void scene_removed(uint64_t seed);
 
 /* snapshot.c */

@@ -91,6 +91,55 @@ grow_under_writers(struct stage *s, uint64_t size)
 	}
 }
 
+static void co_fn
+busy_truncator(void *arg)
+{
+	static uint8_t byte;
+	struct busy *b = arg;
+	const daos_handle_t coh = b->s->sc.clients[0].coh;
+	daos_obj_id_t oid = {.lo = 1000 + b->first};
+	daos_array_iod_t iod = {.arr_nr = 1,
+				.arr_rgs = &(daos_range_t){.rg_idx = 20ull * CHUNK, .rg_len = 1}};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){&byte, 1, 1}};
+	daos_handle_t oh;
+	daos_size_t size;
+
+	SC_RC(daos_array_generate_oid(coh, &oid, false, OC_RP_2GX, 0, 0));
+	SC_RC(daos_array_open_with_attr(coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1, CHUNK, &oh, NULL));
+	while (!b->enough) {
+		const uint64_t begin = sim_now_ns(b->s->sc.sim);
+
+		SC_RC(daos_array_write(oh, DAOS_TX_NONE, &iod, &sgl, NULL));
+		SC_RC(daos_array_set_size(oh, DAOS_TX_NONE, ++b->value, NULL));
+		SC_RC(daos_array_get_size(oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size == b->value);
+		SC_CHECK(sim_now_ns(b->s->sc.sim) - begin < 3 * SC_SEC);
+	}
+	SC_RC(daos_array_close(oh, NULL));
+}
+
+/* A target reopens its shard to grow, once all operations have left it. A truncation is one of
+ * them, and must not go on sending requests to that shard. */
+void
+scene_grown_truncating(uint64_t seed)
+{
+	struct stage *s = stage_open_with(seed, 4, 1, classes, 2, OBJ_NR, NVME_BYTES);
+	struct busy busy[WRITER_NR];
+
+	for (uint32_t i = 0; i < WRITER_NR; i++) {
+		busy[i] = (struct busy){.s = s, .first = i};
+		sc_spawn(&s->sc, 0, busy_truncator, &busy[i]);
+	}
+	for (uint64_t n = 2; n < 2 + ROUNDS; n++) {
+		sim_run_for(s->sc.sim, 20 * SC_MS);
+		SC_RC(resize(s, n * NVME_BYTES));
+	}
+	for (uint32_t i = 0; i < WRITER_NR; i++)
+		busy[i].enough = true;
+	SC_CHECK(sc_join(&s->sc, 30 * SC_SEC));
+	stage_close(s);
+}
+
 /* A full pool grows under writers; then while a rank is down; then the request is cut short by the
  * end of a rank, and repeated. */
 void

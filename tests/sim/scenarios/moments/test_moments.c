@@ -127,6 +127,7 @@ static const struct sc_scene scenes[] = {
     {"narrow-parts", scene_narrow_parts},
     {"resumed", scene_resumed},
     {"grown", scene_grown},
+    {"grown-truncating", scene_grown_truncating},
     {"removed", scene_removed},
     {"too-wide", scene_too_wide},
     {"large-cells", scene_large_cells},
