@@ -1,5 +1,5 @@
 project('daos', 'c',
-  version: '9.0.0',
+  version: '10.0.0',
   license: 'Apache-2.0',
   meson_version: '>= 0.61.0',
   default_options: [

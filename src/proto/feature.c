@@ -14,6 +14,7 @@ const struct feature feature_rows[] = {
     {FEAT_LEVEL_7, "release 7", LEVEL_SCOPE, 6},
     {FEAT_LEVEL_8, "release 8", LEVEL_SCOPE, 7},
     {FEAT_LEVEL_9, "release 9", LEVEL_SCOPE, 8},
+    {FEAT_LEVEL_10, "release 10", LEVEL_SCOPE, 9},
 
     /* Up to release 6.0.0, each feature had a bit of its own. Level 7 implies them all. They are
      * still stored and sent, because release 8 tests them. */

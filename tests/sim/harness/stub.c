@@ -27,7 +27,7 @@ sc_release_8(void)
 	static Mgmt__Release release = MGMT__RELEASE__INIT;
 
 	release.name = "8.0.0";
-	release.features = features_supported() & ~FEAT_LEVEL_9;
+	release.features = features_supported() & ~(FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	return &release;
 }
 

@@ -40,7 +40,7 @@ unconverted_tank_create(struct sc *sc, uint64_t scm_bytes, uint64_t nvme_bytes)
 static inline void
 converted_tank_open(struct sc *sc, struct sc_conf conf, uint64_t scm_bytes, uint64_t nvme_bytes)
 {
-	conf.features_held_back = FEAT_LEVEL_9;
+	conf.features_held_back = FEAT_LEVEL_9 | FEAT_LEVEL_10;
 	sc_open(sc, &conf);
 	unconverted_tank_create(sc, scm_bytes * conf.target_nr, nvme_bytes * conf.target_nr);
 	for (uint32_t i = 0; i < conf.engine_nr; i++)

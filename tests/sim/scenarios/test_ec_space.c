@@ -72,7 +72,7 @@ world_open(struct world *w, uint64_t seed, uint64_t nvme_bytes)
 			       .target_nr = 1,
 			       .client_nr = 1,
 			       .engine_nr = ENGINE_NR,
-			       .features_held_back = w->is_old ? FEAT_LEVEL_9 : 0};
+			       .features_held_back = w->is_old ? FEAT_LEVEL_9 | FEAT_LEVEL_10 : 0};
 	daos_prop_t *prop = daos_prop_alloc(2);
 	daos_obj_id_t oid = {.lo = 1};
 

@@ -3,7 +3,7 @@
 
 #include "server/mgmt/conversion/old_rules.h"
 
-#define LEVEL_8 (features_supported() & ~FEAT_LEVEL_9)
+#define LEVEL_8 (features_supported() & ~(FEAT_LEVEL_9 | FEAT_LEVEL_10))
 #define LEVEL_7 (LEVEL_8 & ~FEAT_LEVEL_8)
 
 static const uint8_t CH[16] = {0x51};

@@ -58,7 +58,8 @@ restart(struct sc *sc, uint32_t i, bool old)
 static void
 body_upgrade(struct sc *sc)
 {
-	const uint64_t pool_level_8 = features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_9;
+	const uint64_t pool_level_8 =
+	    features_of(FEATURE_OF_POOL) & ~(FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	uuid_t pool, other, later;
 	char rank[32];
 
@@ -116,7 +117,9 @@ body_upgrade(struct sc *sc)
 static void
 test_upgrade(void **state)
 {
-	tc_run((struct sc_conf){.seed = 1, .engine_nr = 4, .features_held_back = FEAT_LEVEL_9},
+	tc_run((struct sc_conf){.seed = 1,
+				.engine_nr = 4,
+				.features_held_back = FEAT_LEVEL_9 | FEAT_LEVEL_10},
 	       body_upgrade);
 }
 
@@ -130,12 +133,12 @@ body_new(struct sc *sc)
 	tc_settle(sc, 1, 1);
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
-	assert_int_equal(features_layout(pool_features(sc, pool)), 8);
+	assert_int_equal(features_layout(pool_features(sc, pool)), 9);
 	assert_int_equal(features_layout(0), 1);
 	/* What release 6.0.0 has stored keeps its meaning, and only levels were added since. */
 	assert_int_equal(features_layout(FEATURES_OF_6_0_0), 5);
-	assert_int_equal(features_supported(),
-			 FEATURES_OF_6_0_0 | FEAT_LEVEL_7 | FEAT_LEVEL_8 | FEAT_LEVEL_9);
+	assert_int_equal(features_supported(), FEATURES_OF_6_0_0 | FEAT_LEVEL_7 | FEAT_LEVEL_8 |
+						   FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	/* A leader of an earlier release does not know a later request. */
 	assert_int_equal(ms_call(sc->admin_ms, OPC_MS_POOL_CREATE - 1, NULL, NULL, NULL, 0),
 			 -DER_NOTSUPPORTED);

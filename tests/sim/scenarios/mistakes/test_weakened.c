@@ -534,7 +534,7 @@ scene_snapshot_beside_search(uint64_t seed)
 static void
 scene_upgrade(uint64_t seed)
 {
-	site_open_at(seed, FEAT_LEVEL_9);
+	site_open_at(seed, FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	SC_RC(weaker_store(PLAIN));
 	weaker_remove();
 	SC_RC(sc_upgrade(&s.sc, "", MINUTE_NS));

@@ -228,7 +228,8 @@ static void
 old_level(uint64_t seed)
 {
 	struct world *w = world_open(
-	    (struct sc_conf){.seed = seed, .engine_nr = 5, .features_held_back = FEAT_LEVEL_9},
+	    (struct sc_conf){
+		.seed = seed, .engine_nr = 5, .features_held_back = FEAT_LEVEL_9 | FEAT_LEVEL_10},
 	    OC_EC_4P1G1, 1, CELL, 2, true);
 
 	for (uint32_t dkey = 0; dkey < 2; dkey++) {
