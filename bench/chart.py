@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Draw the rows of `bench/run everyday -j FILE` as a bar chart.
 
-  bench/chart.py FILE... >docs/everyday.svg
+  bench/chart.py FILE... >docs/pictures/everyday.svg
 """
 import json
 import math

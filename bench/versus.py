@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Draw every row of the tables beside DAOS in docs/speed.md as a ratio.
+"""Draw every row of the tables beside DAOS in docs/reference/speed.md as a ratio.
 
   bench/versus.py >docs/pictures/versus.svg
 """
@@ -42,7 +42,7 @@ def bar(x: float, y: float, ratio: float) -> str:
 
 
 def main() -> None:
-    section = (Path(__file__).parents[1] / "docs/speed.md").read_text().split("## Beside DAOS 2.8.0")[1].split("\n## ")[0]
+    section = (Path(__file__).parents[1] / "docs/reference/speed.md").read_text().split("## Beside DAOS 2.8.0")[1].split("\n## ")[0]
     release = re.findall(r"Release (\S+) and", section)[0]
     parts = [text(WIDTH / 2, 22, f"Rate of release {release} divided by that of DAOS 2.8.0", "bold")]
     parts += [text(x, 48, column) for column, x in COLUMNS.items()]

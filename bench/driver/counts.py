@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The requests of a job's calls in the simulator, and their limits (docs/scale.md).
+"""The requests of a job's calls in the simulator, and their limits (docs/reference/speed.md).
 
 usage: counts.py TEST_SIM_COUNTS     check the limits in two small pools
 """

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# In a shared container, users are charged for exactly their files, whatever the administrator does (docs/reference/accounting.md).
+# In a shared container, users are charged for exactly their files, whatever the administrator does (docs/operation/quotas.md).
 # $DAOS_TEST_SEED varies charges_follow_files.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

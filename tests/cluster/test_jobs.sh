@@ -201,7 +201,7 @@ script_of_the_manual() {
 	pool=$pool-page # redundant, as a new pool is by default
 	dmg pool create --size 512MiB --properties rd_fac:1 "$pool"
 	allow_users "$pool"
-	sed "s/=tank$/=$pool/" "$root/docs/other-sites.md" >page.md
+	sed -n "s/=tank$/=$pool/; /^## A script from another site/,\$p" "$root/docs/use/jobs.md" >page.md
 	sed -n '/^```sh$/,/^```$/{/^```/!p}' page.md >"$home1/job.sh"
 	with_modules "export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR; python3 $helpers/programs/transcript.py" <page.md
 }

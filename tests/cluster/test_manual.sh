@@ -33,10 +33,10 @@ page_production() {
 page_safety() { page safety; }
 page_containers() {
 	need_users
-	page containers
+	page use/containers
 }
 
-page_copying() { page copying; }
+page_copying() { page use/copying; }
 page_pools() {
 	need_users
 	page operation/pools
@@ -49,16 +49,16 @@ page_mpi() { # launch-dfuse.sh mounts in the machine's /tmp, so the pool needs a
 		dmg pool destroy --recursive --force "$pool"' EXIT
 	unset PBS_NODEFILE PBS_JOBID SLURM_JOB_NODELIST SLURM_JOB_ID
 	export UCX_NET_DEVICES=lo HYDRA_IFACE=lo
-	page mpi "s/tank/$pool/g; s,module use /usr,. /usr/share/modules/init/bash; module use $prefix,"
+	page use/jobs "/^## A script from another site/,\$d; s/tank/$pool/g; s,module use /usr,. /usr/share/modules/init/bash; module use $prefix,"
 }
 
 page_snapshots() {
-	page snapshots
+	page use/snapshots
 	daos container set-prop tank home snap_schedule:off
 }
 
 page_quotas() {
-	page quotas
+	page operation/quotas
 	dmg pool set-quota tank --user root@ --size none
 }
 
@@ -101,7 +101,7 @@ page_data_loss() { # some of 60 files lie on both lost ranks, and the directorie
 	dmg system stop --ranks="$(ranks_of "${lost[@]:0:2}")"
 	for i in "${lost[@]:0:2}"; do find "$sys/storage/engine$i"/{scm,nvme} -mindepth 1 -delete; done
 	fails_with "storage is empty" dmg system start --ranks="$(ranks_of "${lost[@]:0:2}")"
-	page operation/data-loss
+	page operation/recovery
 	daos filesystem copy --src daos://tank/results/run7 --dst recovered
 	diff -r files/run7 recovered
 }
@@ -135,6 +135,6 @@ tutorial() {
 findings_are_explained() { # a kind is a string of lower-case words, and begins with its subject
 	local subjects='access|certificate|client|clock|container|conversion|data|device|engine|file|io|large|master|metadata|old|pool|ranks?|rebuild|repair|roles|rolling'
 	subjects+='|copies|drives|key|fault|neighbour|rack|server|service|snapshot|storage|system|targets?'
-	diff <(sed -n 's/^### //p' "$root/docs/findings.md" | sort) \
+	diff <(sed -n 's/^### //p' "$root/docs/reference/findings.md" | sort) \
 		<(cat "$root"/src/{server/mgmt,server/control,client}/health/*.c "$root/src/proto/conversion.h" | grep -oE "\"($subjects)_[a-z_]+\"" | tr -d '"' | grep -vxE 'service_up|client_nodes' | sort -u)
 }

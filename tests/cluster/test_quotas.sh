@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# Usage, quotas, df and the list of handles (docs/quotas.md).
+# Usage, quotas, df and the list of handles (docs/operation/quotas.md).
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests container_quota project_quota

@@ -403,6 +403,6 @@ CONTESTS = {  # the call of client n, the error of the losers, and the listing a
 STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
-APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/consistency.md, "Kernels"
+APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/use/consistency.md, "Kernels"
 READINGS = ["pairs", "copies"]
 KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The properties keep_destroyed and protect (docs/snapshots.md).
+# The properties keep_destroyed and protect (docs/use/snapshots.md).
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

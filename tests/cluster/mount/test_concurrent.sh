@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The concurrent model of docs/consistency.md. Its programs are in contract/concurrent/.
+# The concurrent model of docs/use/consistency.md. Its programs are in contract/concurrent/.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests contract_concurrent

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The model tests of docs/consistency.md. Their programs are in contract/.
+# The model tests of docs/use/consistency.md. Their programs are in contract/.
 . "$(dirname "${BASH_SOURCE[0]}")/../contract/lib.sh"
 
 default_tests contract_holds

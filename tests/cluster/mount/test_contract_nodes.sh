@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The model of docs/consistency.md, with nodes that die or are fenced between two round trips (contract/nodes.py).
+# The model of docs/use/consistency.md, with nodes that die or are fenced between two round trips (contract/nodes.py).
 . "$(dirname "${BASH_SOURCE[0]}")/../contract/lib.sh"
 
 full_tests contract_of_dead_nodes contract_of_fenced_nodes

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Users' work in a shared container, and what docs/reference/accounting.md then charges them for.
+"""Users' work in a shared container, and what docs/operation/quotas.md then charges them for.
 
     charges.py work MOUNT SEED USER...   make some random changes as these users
     charges.py compare MOUNT             compare a walk with the input, which is that of `daos -j container list-quotas`

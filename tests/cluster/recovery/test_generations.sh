@@ -143,7 +143,7 @@ redundancy_raised() { # by the commands of the manual
 	dmg pool get-prop tank rd_fac | grep ' 0 *$'
 
 	steps() { # steps NUMBER: that block of the section
-		sed -n '/^## Raise the redundancy/,/^## Destroy/p' "$root/docs/operation/pools.md" |
+		sed -n '/^## Raise the redundancy/,/^## Large/p' "$root/docs/use/redundancy.md" |
 			awk -v nr="$1" '/^ *```/ { inside = !inside; blocks += inside; next } inside && blocks == nr' | sed 's|/mnt/|/srv/|g'
 	}
 	on adm bash -e -c "$(steps 1)"

@@ -402,7 +402,7 @@ reboot_all() {
 }
 
 own_playbook() { # the manual's playbook applies an edited file, and shows no key however verbose it is
-	sed -n '/^# site.yml/,/^```/p' "$top/docs/reference/deploy.md" | sed '$d' | on admin tee site.yml
+	sed -n '/^# site.yml/,/^```/p' "$top/src/cli/deploy/README.md" | sed '$d' | on admin tee site.yml
 	on admin sed -i -e 's/^status_page:.*/status_page: any/' -e 's/^keep_destroyed:.*/keep_destroyed: 2w/' daos-deploy.yml
 	on cn1 rm /etc/daos/certs/agent.key
 	on admin env LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=1 ansible-playbook -vvv -i srv1,srv2,srv3,srv4,cn1 site.yml 2>&1 | tee "$work/said"

@@ -1,6 +1,6 @@
 /*
  * One more server than rd_fac loses writes, and the operator and the owner follow
- * docs/operation/data-loss.md. trees.c has the rules for what is left. After the repair, every file
+ * docs/operation/recovery.md. trees.c has the rules for what is left. After the repair, every file
  * must also read the same without any one server.
  *
  * From the first fault on, the users keep to the first half of the names, so the other half stays

@@ -320,7 +320,7 @@ operator_restore(struct mixed *mx)
 	    f.median_pct, f.most_pct);
 }
 
-/* The forecast may be too low by two of the largest shards (docs/reference/placement.md). Return
+/* The forecast may be too low by two of the largest shards (docs/setup/sizing.md). Return
  * whether the rebuild of a loss would then not fit. */
 static bool
 is_within_margin(struct mixed *mx, bool of_rack)

@@ -133,7 +133,7 @@ faults_draw(struct plan *p, uint64_t seed, uint64_t named)
 
 		if (!fault_fits(p, f))
 			continue;
-		/* A full pool cannot be repaired (docs/limits.md). */
+		/* A full pool cannot be repaired (docs/operation/troubleshooting.md). */
 		if ((f->needs & FAULT_ROOM) != 0 && plan_has(p, WITH_FULL_POOL) && named == 0)
 			allowed &= ~(1ull << i);
 		if ((f->needs & FAULT_LOSS) != 0)

@@ -1,5 +1,5 @@
 /*
- * A container loses more than its redundancy, and its owner follows docs/operation/data-loss.md.
+ * A container loses more than its redundancy, and its owner follows docs/operation/recovery.md.
  * The seed chooses the pool, how full it is, the ranks, and where the checker is killed.
  * SIM_REPORT=1 prints the checker's reports.
  */

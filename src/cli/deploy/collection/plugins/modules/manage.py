@@ -75,7 +75,7 @@ def recover() -> Json:
     try:
         run("daos_server", "ms", "recover")
     except Refusal as error:
-        raise Refusal(f"{error}; see the manual's page 'Recovering the management service'") from None
+        raise Refusal(f"{error}; see the manual's section 'Recovering the management service'") from None
     finally:
         run("systemctl", "start", "daos_server")
     return {"changed": True}
