@@ -261,15 +261,8 @@ static int
 user_copy(uint32_t project, const char *user, const char *path, void *arg)
 {
 	const struct clone *c = arg;
-	const int rc = dc_cont_user_add(c->dst.t.coh, project, user, path);
 
-	if (rc != -DER_NOTSUPPORTED)
-		return rc;
-	mover_tell(c->mover, MOVER_WARNING,
-		   "some files of user %s are not charged to that user; run `dmg pool upgrade %s`, "
-		   "and clone again",
-		   user, c->dst.t.pool);
-	return 0;
+	return dc_cont_user_add(c->dst.t.coh, project, user, path);
 }
 
 /* Only root and the owner of the source may spend the quotas of its users. */

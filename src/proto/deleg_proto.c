@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 
-/* In the byte of the operation. Without it, a target of release 8 sends a shorter reply. */
-enum { OP_LEVEL_8 = 0x80 };
+/* In the byte of the operation. Release 9 sets it, and no target reads it. */
+enum { OP_UNUSED = 0x80 };
 
 uint64_t
 deleg_key(const daos_key_t *dkey)
@@ -50,7 +50,7 @@ void
 deleg_req_encode(struct codec_wr *w, const struct deleg_req *m)
 {
 	obj_head_encode(w, &m->head);
-	codec_wr_u8(w, m->op | OP_LEVEL_8);
+	codec_wr_u8(w, m->op);
 	codec_wr_u8(w, m->flags);
 	codec_wr_u64(w, m->grant);
 	codec_wr_u64(w, m->version);
@@ -70,7 +70,7 @@ deleg_req_decode(const uint8_t *buf, size_t len, struct deleg_req *ret_m)
 
 	codec_rd_init(&rd, buf, len);
 	obj_head_decode(&rd, &ret_m->head);
-	ret_m->op = codec_rd_u8(&rd) & ~OP_LEVEL_8;
+	ret_m->op = codec_rd_u8(&rd) & ~OP_UNUSED;
 	ret_m->flags = codec_rd_u8(&rd);
 	ret_m->grant = codec_rd_u64(&rd);
 	ret_m->version = codec_rd_u64(&rd);

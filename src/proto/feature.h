@@ -47,21 +47,13 @@ enum feature_scope {
 
 struct feature {
 	uint64_t bit;
-	const char *name;
-	uint32_t scope;  /* enum feature_scope */
-	uint32_t layout; /* of a pool's feature: the first layout version that has it */
+	const char *name; /* NULL: bit has several features from before the levels */
+	uint32_t scope;   /* enum feature_scope */
+	uint32_t layout;  /* of a pool's feature: the first layout version that has it */
 };
 extern const struct feature feature_rows[]; /* ends with bit 0 */
 
-/* The only release that speaks today's protocol and does not state its name. */
-#define RELEASE_UNNAMED "750b0af9"
-/* The one before it, which works with no other release. */
-#define RELEASE_FIRST "384feaa"
-
-enum {
-	RELEASE_NAME_LEN = 32,
-	FEATURES_TEXT_LEN = 256,
-};
+enum { RELEASE_NAME_LEN = 32 };
 
 /* Return all features of this release. */
 uint64_t features_supported(void);
@@ -69,9 +61,6 @@ uint64_t features_supported(void);
 uint64_t features_of(uint32_t scope);
 /* Return the layout version that users see for a pool with these features. It is 1 without any. */
 uint32_t features_layout(uint64_t features);
-/* Format the names of features, separated by commas. A feature of a later release appears as its
- * bit number. */
-const char *features_text(uint64_t features, char text[FEATURES_TEXT_LEN]);
 
 /* Return what this program states. The result must not be changed or freed. */
 Mgmt__Release *release_own(void);

@@ -108,7 +108,7 @@ page_data_loss() { # some of 60 files lie on both lost ranks, and the directorie
 
 older_has_replicas() { command dmg -o "$sys/etc/daos_control.yml" -j pool query tank | jq -e '.response.svc_reps | length >= 3'; }
 page_upgrade() { # on a system of its own, whose installation is overwritten as by a package
-	need_release 25741c0a "${DAOS_TEST_8_0_0:-}"
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
 	sys=$work/older sys_port=$((port + 1))
 	cp -a "$old" installed
 	trap 'daos-local remove --dir "$sys"' EXIT

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble restart_is_careful upgrade_from_8_0_0 shared_with_8_0_0
+full_tests restart_meets_trouble restart_is_careful upgrade_from_9_0_0 shared_with_9_0_0
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
 never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild | .state == "idle" or (.state == "done" and .objects == 0 and (.degraded | not))'; }
@@ -123,9 +123,9 @@ replace_programs() { # replace_programs NODE PREFIX: the agent, and dfuse under 
 	for cont in rp ec; do on "$1" "$2/bin/dfuse" --replace /srv/$cont; done
 }
 
-upgrade_from_8_0_0() { # no writer stops, and no mount is made again
+upgrade_from_9_0_0() { # no writer stops, and no mount is made again
 	local old new node
-	need_release 25741c0a "${DAOS_TEST_8_0_0:-}"
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
 	new=$(command dmg -j version | jq -r .response.release)
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
@@ -139,23 +139,23 @@ upgrade_from_8_0_0() { # no writer stops, and no mount is made again
 	on c2 env LD_PRELOAD="$old/lib64/libpil4dfs.so" LD_LIBRARY_PATH="$old/lib64" \
 		python3 "$helpers/programs/rewriter.py" /srv/ec/intercepted "$work/enough" &
 	writers+=($!)
-	releases_are 8.0.0{,,,,}
+	releases_are 9.0.0{,,,,}
 
 	ln -sfn "$prefix" "$work/installed"
 	dmg system restart --rolling --ranks=4
-	fails_with 8.0.0 dmg -l s1 system upgrade
-	fails_with 8.0.0 dmg -l s1 pool upgrade tank
+	fails_with 9.0.0 dmg -l s1 system upgrade
+	fails_with 9.0.0 dmg -l s1 pool upgrade tank
 	dmg system restart --rolling --ranks=0-3
 	releases_are "$new"{,,,,}
 	replace_programs c1 "$prefix"
 	on c1 daos container create --type=POSIX --properties=rd_fac:1 tank between
-	says "7->8" dmg pool list
+	says "8->9" dmg pool list
 
 	# Everything can go back until the features are enabled.
 	replace_programs c1 "$old"
 	ln -sfn "$old" "$work/installed"
 	dmg system restart --rolling
-	releases_are 8.0.0{,,,,}
+	releases_are 9.0.0{,,,,}
 	on c1 "$old/bin/daos" container query tank between
 
 	ln -sfn "$prefix" "$work/installed"
@@ -165,7 +165,7 @@ upgrade_from_8_0_0() { # no writer stops, and no mount is made again
 		fails_with "root@$node" dmg pool upgrade tank
 		replace_programs $node "$prefix"
 	done
-	says "release 9" dmg pool upgrade tank
+	says "release 10" dmg pool upgrade tank
 	says "needs no upgrade" dmg pool upgrade tank
 	not has_finding pool_not_upgraded
 	dmg pool exclude tank --ranks=4 --wait
@@ -176,7 +176,7 @@ upgrade_from_8_0_0() { # no writer stops, and no mount is made again
 
 	# There is no way back now, and the refusal names the remedy.
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
-	for node in s{1..5}; do cat "$(log_of "$node" daos_server)"; done | grep "a client on c1: .*8.0.0.*Install release $new"
+	for node in s{1..5}; do cat "$(log_of "$node" daos_server)"; done | grep "a client on c1: .*9.0.0.*Install release $new"
 	stop_server s5
 	PATH=$old/bin:$PATH launch s5 daos_server start
 	eventually says Errored dmg -l s5 system query
@@ -187,9 +187,9 @@ write_across_replacement() { # write_across_replacement FROM TO: the library is 
 		"env -u LD_PRELOAD $2/bin/dfuse --replace /srv/rp && sleep 6"
 }
 
-shared_with_8_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
+shared_with_9_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
 	local old
-	need_release 25741c0a "${DAOS_TEST_8_0_0:-}"
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 3
 	PATH=$old/bin:$PATH make_containers

@@ -16,7 +16,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 top=${here%/tests/install}
 . "$here/roots.sh"
-last_release=25741c0a
+last_release=330b9248
 die() { echo "ERROR: $1" >&2; exit 2; }
 
 new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user", this clone as /srv/daos.git, and inside.sh

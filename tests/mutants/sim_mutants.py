@@ -638,11 +638,9 @@ MUTANTS = [
      "seen == r->end_before", "true", "wide"),
     ("wide: a caller shares a run that began before its call", "../runtime/co_share.c",
      "*next = run_find(runs, q, false);\n\tint rc;", "*next = run_find(runs, q, true);\n\tint rc;", "co_share"),
-    ("a coded update is refused while replicas wait to be folded", DL, "c->room_comes != NULL &&", "false &&", "hasty"),
     ("what could not be noted is never folded", ES, "pool->folded_ver = 0;", "", "many"),
     ("in a hurry what is not urgent is never folded", NOTES,
      "return due_ns(svc, e) < due_ns(svc, oldest) ? e : oldest;", "return e;", "hurried"),
-    ("an update waits for folding that makes no room for it", NOTES, " || left > UNEVEN * waiting)", " || left == 0)", "uneven"),
     # --- damaged metadata
     ("a shard is given up without leave", "../server/pool/pool_anew.c",
      "return rc == 0 && shard->state == POOL_SHARD_LOST &&", "return shard->state == POOL_SHARD_LOST &&", "metadata"),

@@ -29,7 +29,7 @@ enum {
 	ENTRY_UNIT = 1920,
 };
 
-/* The quotas that an update asks to exceed (server/quota/README.md). It needs FEAT_LEVEL_9. */
+/* The quotas that an update asks to exceed (server/quota/README.md). */
 enum quota_excess { EXCEEDS_NONE, EXCEEDS_USERS, EXCEEDS_ALL };
 
 /* Return the object's project, or 0 if it has none. */

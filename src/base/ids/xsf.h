@@ -1,8 +1,7 @@
 /*
  * DAOS leaves the class RP_XSF in an id, which then does not say how many replicas the object has.
  * Here it has one more than its container's redundancy factor, and the client stores it under an id
- * whose redundancy code says so. No public class has those codes, so no two ids meet
- * (FEAT_LEVEL_9).
+ * whose redundancy code says so. No public class has those codes, so no two ids meet.
  */
 #ifndef BASE_IDS_XSF_H
 #define BASE_IDS_XSF_H

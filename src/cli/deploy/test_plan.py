@@ -511,10 +511,10 @@ class Plans(unittest.TestCase):
     def test_conversion(self):
         self.deploy()
         for survey in self.hosts.values():
-            survey.update(installed="8.0.0", version="9.0.0", packages=["p.deb"])
+            survey.update(installed="9.0.0", version="10.0.0", packages=["p.deb"])
         self.assertEqual(self.plan(convert=True)["system"].keys() & {"restart", "convert"}, {"restart"})
-        self.hosts["s1"]["system"]["below_level_8"] = {"pool tank": "dmg pool upgrade tank"}
-        self.refused("below level 8: pool tank; add --convert.*8.0.0 first and run 'dmg pool upgrade tank'")
+        self.hosts["s1"]["system"]["below_level_9"] = {"pool tank": "dmg pool upgrade tank"}
+        self.refused("below level 9: pool tank; add --convert.*9.0.0 first and run 'dmg pool upgrade tank'")
         plan = self.plan(convert=True)
         self.assertEqual(plan["system"].keys() & {"restart", "convert", "client_upgrade"}, {"convert"})
         self.assertTrue(all(plan["hosts"][host]["stop"] and not plan["hosts"][host]["server"]["rolling"] for host in ("s1", "s2", "s3")))
@@ -522,7 +522,7 @@ class Plans(unittest.TestCase):
 
         # An interrupted run has left the servers waiting.
         for survey in self.hosts.values():
-            survey.update(installed="9.0.0", packages=[])
+            survey.update(installed="10.0.0", packages=[])
         self.hosts["s1"]["system"] = {"error": "it waits", "awaits_conversion": True}
         self.refused("add --convert")
         plan = self.plan(convert=True)
@@ -531,10 +531,10 @@ class Plans(unittest.TestCase):
     def test_a_server_returns_after_the_conversion(self):
         self.deploy()
         for survey in self.hosts.values():
-            survey.update(installed="9.0.0", version="9.0.0")
+            survey.update(installed="10.0.0", version="10.0.0")
         self.hosts["s3"].update(installed="7.0.0", packages=["p.deb"])
         for member in self.hosts["s1"]["system"]["members"]:
-            member.update({"state": "excluded"} if member["rank"] == 2 else {"release": "9.0.0"})
+            member.update({"state": "excluded"} if member["rank"] == 2 else {"release": "10.0.0"})
         for convert in (False, True):
             plan = self.plan(convert=convert)
             self.assertFalse(plan["system"].keys() & {"restart", "convert"})
@@ -726,7 +726,7 @@ class Plans(unittest.TestCase):
         self.deploy()
         self.assertEqual(self.plan(users="physics")["system"]["pool"]["users"], ["physics"])
         self.hosts["s1"]["system"]["findings"] = [{"kind": "system_not_upgraded", "severity": "notice"}]
-        self.assertEqual(self.plan(users="physics")["system"]["pool"]["users"], ["physics"])  # level 8 is enough
+        self.assertEqual(self.plan(users="physics")["system"]["pool"]["users"], ["physics"])
         self.hosts["s1"]["system"]["findings"] = []
         self.hosts["s1"]["system"]["pool"].update(acl=["A:G:physics@:rc"], users=["physics"])
         self.assertNotIn("pool", self.plan(users="physics")["system"])

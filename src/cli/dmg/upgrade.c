@@ -37,9 +37,7 @@ dmg_releases_add(struct cli *cli, json_t *members)
 
 		if (a->rc == 0 || a->rc == -DER_NOSYS)
 			json_object_set_new(releases, a->host,
-					    json_string(a->rc != 0        ? RELEASE_FIRST
-							: name[0] != '\0' ? name
-									  : RELEASE_UNNAMED));
+					    json_string(name[0] != '\0' ? name : "unknown"));
 	}
 	dmg_answers_free(&answers);
 	json_array_foreach(members, i, m)
@@ -91,7 +89,7 @@ system_get(struct cli *cli, const char *what, json_t **ret_system, json_t **ret_
 
 /* The finding compares the system with the release of the leader. */
 static bool
-is_below_level_8(struct cli *cli, json_t *system)
+is_below_level_9(struct cli *cli, json_t *system)
 {
 	json_t *members = json_object_get(system, "members"), *m;
 	unsigned long oldest = ULONG_MAX, newest = 0;
@@ -106,7 +104,7 @@ is_below_level_8(struct cli *cli, json_t *system)
 		oldest = MIN(oldest, major_of(json_str(m, "release")));
 		newest = MAX(newest, major_of(json_str(m, "release")));
 	}
-	return oldest < 8 || (newest == 8 && has_finding(system, "system_not_upgraded"));
+	return oldest < 9 || (newest == 9 && has_finding(system, "system_not_upgraded"));
 }
 
 int
@@ -130,7 +128,7 @@ dmg_levels_check(struct cli *cli)
 	to_commands = open_memstream(&commands, &commands_len);
 	if (to_names == NULL || to_commands == NULL)
 		abort();
-	if (is_below_level_8(cli, system)) {
+	if (is_below_level_9(cli, system)) {
 		fputs("the system", to_names);
 		fputs("'dmg system upgrade'", to_commands);
 		nr++;
@@ -140,7 +138,7 @@ dmg_levels_check(struct cli *cli)
 		const char *name =
 		    json_str(pool, json_str(pool, "label")[0] != '\0' ? "label" : "uuid");
 
-		if (json_u64(pool, "pool_layout_ver") >= LEVEL_8_LAYOUT ||
+		if (json_u64(pool, "pool_layout_ver") >= LEVEL_9_LAYOUT ||
 		    strcmp(json_str(pool, "state"), "Destroying") == 0)
 			continue;
 		fprintf(to_names, "%spool %s", nr > 0 ? ", " : "", name);

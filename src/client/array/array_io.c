@@ -516,8 +516,7 @@ inside_send(void *arg, uint32_t i)
 static int co_fn
 writes_send(struct array_io *io)
 {
-	const bool tries = io->undoable && !atomic_load(&io->array->extends) &&
-			   (pool_features(io->array->obj->cont->pool) & FEAT_LEVEL_9) != 0;
+	const bool tries = io->undoable && !atomic_load(&io->array->extends);
 	int rc = tries ? op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io) : 0;
 
 	if (rc == 0)

@@ -309,7 +309,7 @@ chunks_remove(struct op *op, struct array *array, uint64_t size, uint64_t last,
 	return rc == 0 ? trim_chunk(op, array, size) : rc;
 }
 
-/* The client's own way, in a transaction and in older pools and containers. */
+/* The client's own way, in a transaction and in older containers. */
 static int co_fn
 cells_remove(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	     const struct obj_found *found)
@@ -330,8 +330,6 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	     const struct obj_found *found)
 {
 	const bool by_servers = obj_servers_truncate(op, array->obj);
-	const uint64_t new_end =
-	    (pool_features(array->obj->cont->pool) & FEAT_LEVEL_9) != 0 ? OBJ_COND_NEW_END : 0;
 	bool there = true, unmarked;
 	int rc;
 
@@ -343,7 +341,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 	/* What may need room comes first: if there is none the array stays as it is. */
 	rc = size > 0 ? array_has_cell(op, array, size - 1, &there) : 0;
 	if (rc == 0 && !there)
-		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED | new_end,
+		rc = mark_end_if(op, array, size - 1, OBJ_COND_UNCHANGED | OBJ_COND_NEW_END,
 				 found->max_epoch);
 	unmarked = rc == -DER_NONEXIST;
 	if (rc != 0 && !unmarked)
@@ -356,7 +354,7 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 		if (rc == 0 && size > 0 && there)
 			rc = array_size_keep(op, array, size, -DER_NONEXIST);
 	}
-	return rc == 0 && unmarked ? array_extend(op, array, size, new_end) : rc;
+	return rc == 0 && unmarked ? array_extend(op, array, size, OBJ_COND_NEW_END) : rc;
 }
 
 /* --- public calls --- */

@@ -330,25 +330,6 @@ struct create_args {
 	uuid_t *uuid;
 };
 
-/* Move what only level 9 knows to the end, and return the number of the others. An rd_fac that the
- * owner of a copied container has fixed becomes one that was named at the creation. */
-static size_t
-props_for_level_8(Mgmt__Prop **props, size_t nr)
-{
-	const bool fixed = prop_msg_num(props, nr, PROP_CO_RD_FAC_FIXED, 0) != 0;
-
-	for (size_t i = nr; i-- > 0;) {
-		Mgmt__Prop *p = props[i];
-
-		if (p->type == PROP_CO_CLASS_RULE || p->type == PROP_CO_RD_FAC_FIXED ||
-		    (fixed && p->type == PROP_CO_DEFAULT_RD_FAC)) {
-			props[i] = props[--nr];
-			props[nr] = p;
-		}
-	}
-	return nr;
-}
-
 static int co_fn
 cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 {
@@ -364,8 +345,6 @@ cont_create(struct op *op, struct pool *pool, const struct create_args *args)
 	req.uuid = msg_uuid(uuid);
 	req.props = args->props;
 	req.n_props = args->prop_nr;
-	if ((pool_features(pool) & FEAT_LEVEL_9) == 0)
-		req.n_props = props_for_level_8(req.props, req.n_props);
 	rc = pool_request(op, pool,
 			  &(struct ms_request){.opc = OPC_MS_CONT_CREATE,
 					       .msg = &req.base,

@@ -65,11 +65,11 @@ key_make(struct client *client, const struct dc_connection *c, uuid_t ret_key)
 }
 
 /* The open files of this process must not outlast it. The agent reports only on a hold's file that
- * counts users, and a service of release 8 would take any such token for ended. */
+ * counts users. */
 static void
 token_separate(struct cont *cont)
 {
-	if ((pool_features(cont->pool) & FEAT_LEVEL_9) != 0 && hold_user_nr(&cont->hold) > 0)
+	if (hold_user_nr(&cont->hold) > 0)
 		cont->hold_number = cont->hold.number;
 }
 

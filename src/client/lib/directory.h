@@ -29,7 +29,7 @@ void dc_dir_extension_drop(daos_handle_t coh, daos_obj_id_t extension, uint32_t 
  * Make the transaction depend on the state that a dkey of a directory has before it: the bytes of
  * dc_obj_update_seen(), or with seen NULL that it does not exist. The transaction has changed the
  * dkey already; otherwise -DER_TX_RESTART. The commit reads seen's akey and the bytes.
- * In a pool with FEAT_LEVEL_9, a condition on bytes may also concern another replicated object.
+ * A condition on bytes may also concern another replicated object.
  */
 int dc_tx_expect(daos_handle_t th, daos_handle_t oh, const daos_key_t *dkey, const daos_iod_t *seen,
 		 const void *bytes);

@@ -196,7 +196,7 @@ multi_get_op(struct op *op, void *arg)
 	CLEANUP(freep)
 	struct source *sources = mem_calloc(c->get->nr, sizeof(*sources));
 
-	if (cont == NULL || sources == NULL || (pool_features(cont->pool) & FEAT_LEVEL_9) == 0)
+	if (cont == NULL || sources == NULL)
 		return 0;
 	c->op = op;
 	c->cont = cont;

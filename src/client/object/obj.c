@@ -65,8 +65,7 @@ obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 	struct obj *obj;
 	int rc;
 
-	if ((pool_map_features(map) & FEAT_LEVEL_9) != 0)
-		oid = xsf_stored_id(oid, cont_class_fac(cont));
+	oid = xsf_stored_id(oid, cont_class_fac(cont));
 	rc = oclass_shape(map, daos_obj_id2class(oid), cont->place_flags, &shape);
 	if (rc != 0)
 		return rc;

@@ -121,8 +121,7 @@ bool
 obj_servers_truncate(const struct op *op, const struct obj *obj)
 {
 	return op->tx == NULL && obj_has_append(obj) &&
-	       (obj->shape.group_nr == 1 || obj_has_summary(obj)) &&
-	       (pool_features(obj->cont->pool) & FEAT_LEVEL_9) != 0;
+	       (obj->shape.group_nr == 1 || obj_has_summary(obj));
 }
 
 int co_fn

@@ -160,20 +160,12 @@ dc_cont_user_project(daos_handle_t coh, uid_t uid, uint32_t *ret_project)
 	return rc;
 }
 
-static bool
-has_level_9(daos_handle_t coh)
-{
-	CONT_PIN(cont, client_default(), coh);
-
-	return cont != NULL && (pool_features(cont->pool) & FEAT_LEVEL_9) != 0;
-}
-
 void
 dc_cont_exceed(daos_handle_t coh, uint32_t excess)
 {
 	CONT_PIN(cont, client_default(), coh);
 
-	if (cont != NULL && has_level_9(coh))
+	if (cont != NULL)
 		cont->excess = (uint8_t)excess;
 }
 
@@ -222,17 +214,14 @@ dc_cont_user_add(daos_handle_t coh, uint32_t project, const char *user, const ch
 {
 	Quota__SetReq req = QUOTA__SET_REQ__INIT;
 	Quota__Limit limit = QUOTA__LIMIT__INIT;
-	uint32_t given = 0;
-	int rc = 0;
+	uint32_t given;
 
 	limit.kind = QUOTA_PROJECT;
 	limit.project = project;
 	limit.name = (char *)path;
 	limit.user = req.user = (char *)user;
-	req.limit = has_level_9(coh) ? &limit : NULL;
-	if (req.limit != NULL || path[0] == '\0')
-		rc = dc_cont_quota_set(coh, &req, &given);
-	return rc != 0 || given == project ? rc : -DER_NOTSUPPORTED;
+	req.limit = &limit;
+	return dc_cont_quota_set(coh, &req, &given);
 }
 
 int

@@ -38,8 +38,7 @@ __attribute__((visibility("default"))) int dc_cont_user_project(daos_handle_t co
 								uint32_t *ret_project);
 
 #pragma GCC visibility push(default)
-/* Let the updates of this handle exceed quotas; excess is an enum quota_excess. Below level 9 it
- * has no effect. */
+/* Let the updates of this handle exceed quotas; excess is an enum quota_excess. */
 void dc_cont_exceed(daos_handle_t coh, uint32_t excess);
 /* Get the name under which the service knows a user. The caller frees it. */
 int dc_user_name(uid_t uid, char **ret_name);
@@ -47,8 +46,7 @@ int dc_user_name(uid_t uid, char **ret_name);
  * for the user's own project, and otherwise that of a project directory. */
 typedef int dc_user_fn(uint32_t project, const char *user, const char *path, void *arg);
 int dc_cont_users_each(daos_handle_t coh, dc_user_fn *fn, void *arg);
-/* Let a project that the service has no record of count for a user. -DER_NOTSUPPORTED: that needs
- * level 9, because the service would give the user another number. */
+/* Let a project that the service has no record of count for a user. */
 int dc_cont_user_add(daos_handle_t coh, uint32_t project, const char *user, const char *path);
 #pragma GCC visibility pop
 

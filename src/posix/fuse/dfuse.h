@@ -629,7 +629,7 @@ int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_ca
 /* --- handles.c: saved handles --- */
 
 int handles_export(const struct volume *vol, FILE *f);
-/* EPROTONOSUPPORT: the pool is below level 8. */
+/* EPROTONOSUPPORT: the pool is below level 9. */
 int handles_import(struct volume *vol, bool read_only, FILE *f);
 /* Did these exported handles place data otherwise than the new ones of vol do? */
 bool handles_have_misplaced(const struct volume *vol, char *saved, size_t bytes);

@@ -20,7 +20,7 @@
  *
  * OPC_EC_FOLD: the leader hands a fold to a parity member, which keeps it like any change
  * (OPC_DTX_UPDATE): data to the first extents, the others punched. With EC_GIVES_BACK it may take
- * space that is kept for reclaiming, as on the leader. With EC_DELTA (level 9) the data are to be
+ * space that is kept for reclaiming, as on the leader. With EC_DELTA the data are to be
  * added to the member's older parity. -DER_NONEXIST: it cannot read and verify that.
  *
  * OPC_EC_AGREE: are the data these records of an array as they were at an epoch, of which some are
@@ -36,7 +36,7 @@
  * varint, and the extent list of the cell, which may be empty. -DER_MISMATCH: no list can describe
  * the cell.
  *
- * OPC_EC_HURRY (level 9): a full target asks a leader to aggregate at once. The request is a struct
+ * OPC_EC_HURRY: a full target asks a leader to aggregate at once. The request is a struct
  * ec_hurry, and the reply a struct ec_waiting.
  */
 #ifndef PROTO_EC_PROTO_H

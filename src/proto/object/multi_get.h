@@ -1,5 +1,5 @@
 /*
- * OPC_OBJ_MULTI_GET (FEAT_LEVEL_9): read the same dkey of many objects on one target. It reads two
+ * OPC_OBJ_MULTI_GET: read the same dkey of many objects on one target. It reads two
  * arrays of bytes, each from its beginning to its first hole.
  *
  * The target pushes a sequence of results to the client's bulk, in any order. It omits an object

@@ -153,7 +153,7 @@ enum obj_rw_flags {
 	/* With NAMED: it changes nothing. The leader refuses that update from now on, and repeats
 	 * its reply; the epoch is 0 if it knows of none. */
 	OBJ_RW_ABANDON = 1 << 17,
-	/* Update of one extent of an erasure-coded array: see struct obj_deltas (FEAT_LEVEL_9). */
+	/* Update of one extent of an erasure-coded array: see struct obj_deltas. */
 	OBJ_RW_DELTAS = 1 << 24,
 };
 /* Whose memory a member pulls from, if not its leader's. */

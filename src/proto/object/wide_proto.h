@@ -16,13 +16,12 @@
 #define OBJ_COND_PAST_END (1ull << 27) /* it begins at the end or beyond it */
 /* No record of the extent has changed after obj_head.epoch. */
 #define OBJ_COND_UNCHANGED (1ull << 28)
-/* With either of the last two: the byte ends a truncation into a hole, so a quota lets it pass
- * (FEAT_LEVEL_9). */
+/* With either of the last two: the byte ends a truncation into a hole, so a quota lets it pass. */
 #define OBJ_COND_NEW_END (1ull << 30)
 #define OBJ_COND_END_MASK                                                                          \
 	(OBJ_COND_AT_END | OBJ_COND_PAST_END | OBJ_COND_UNCHANGED | OBJ_COND_NEW_END)
-/* With OBJ_RW_FORMER_END and any number of extents: none of them reaches beyond that end
- * (FEAT_LEVEL_9). The leader looks once, and then stores an update without a condition. */
+/* With OBJ_RW_FORMER_END and any number of extents: none of them reaches beyond that end.
+ * The leader looks once, and then stores an update without a condition. */
 #define OBJ_COND_INSIDE (1ull << 29)
 
 /*
@@ -48,7 +47,7 @@ enum summary_verb {
 	SUMMARY_CONFIRM, /* end the lowering that began with this generation */
 	SUMMARY_CLOSE,
 	SUMMARY_DROP, /* if it is closed, and still of this generation */
-	/* These two need FEAT_LEVEL_9, and reply without a summary. */
+	/* These two reply without a summary. */
 	SUMMARY_TRUNCATE, /* remove the cells from size on */
 	SUMMARY_FINISH,   /* go on with the truncation whose mark is stored */
 	SUMMARY_VERB_NR,

@@ -196,9 +196,6 @@ struct dtx_change {
 	/* Without keep, or when nothing of it concerns this target: enter it into the index at
 	 * epoch, identity included; durable on return. */
 	int co_fn (*commit)(struct dtx_change *c, uint64_t epoch);
-	/* Somebody had no space, and nobody holds it any more. True: the client is to repeat it
-	 * instead of being refused. May be NULL. */
-	bool (*room_comes)(struct dtx_change *c);
 
 	/* dtx_lead's own */
 	struct hnode node;

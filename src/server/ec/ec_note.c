@@ -20,9 +20,7 @@
 #include "server/dtx/dtx_internal.h"
 
 enum {
-	NOTED_MAX = 16384, /* dkeys; those beyond it are left to a scan */
-	UNEVEN =
-	    4, /* members that replicas fill differ by up to so many times those of one leader */
+	NOTED_MAX = 16384,      /* dkeys; those beyond it are left to a scan */
 	HURRY_MS = 3000,        /* after space was last seen to be short */
 	PLENTY_BYTES = 1 << 30, /* of waiting replicas: more than any update lacks */
 	REST_NR = 3,            /* further quiet times before an incomplete stripe is encoded */
@@ -155,12 +153,6 @@ ec_note_lost(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oi
 	}
 }
 
-static uint64_t
-bytes_in(const struct ec_noted *e, const struct cont_shard *cont)
-{
-	return e != NULL && uuid_compare(e->pool, cont->pool->uuid) == 0 ? e->bytes : 0;
-}
-
 static void
 waiting_add(struct ec_waiting *sum, const struct ec_noted *e, const uuid_t pool, uint32_t target_id)
 {
@@ -195,29 +187,8 @@ ec_notes_hurry(struct ec_svc *svc, const uuid_t pool, uint32_t target_id)
 bool
 ec_overwrites_may_wait(const struct ec_svc *svc, const struct cont_shard *cont)
 {
-	return ec_has_level_9(cont->pool) && cont->pool->settings.quota_version == 0 &&
+	return cont->pool->settings.quota_version == 0 &&
 	       htable_nr(&svc->noted) < svc->noted_max / 2;
-}
-
-bool
-ec_room_comes(struct ec_svc *svc, const struct cont_shard *cont, uint64_t bytes)
-{
-	uint64_t waiting = bytes_in(svc->folding, cont), left;
-	struct vos_space space;
-	struct list *l;
-
-	if (ec_has_level_9(cont->pool))
-		return false;
-	list_for_each (l, &svc->by_age)
-		waiting += bytes_in(list_entry(l, struct ec_noted, age), cont);
-	vos_pool_space(cont->pool->vos, &space);
-	left = space.nvme_total != 0 && space.nvme_free < space.scm_free ? space.nvme_free
-									 : space.scm_free;
-	/* With much left here another member is full, and of something else. */
-	if (waiting <= bytes || left > UNEVEN * waiting)
-		return false;
-	hurry(svc);
-	return true;
 }
 
 static uint64_t

@@ -51,12 +51,6 @@ uint64_t ec_room_bytes(const struct pool_shard *pool);
 /* May a dkey of the pool wait that was not written in the last half minute? */
 bool ec_notes_wait_long(const struct ec_svc *svc, const uuid_t pool);
 
-static inline bool
-ec_has_level_9(const struct pool_shard *pool)
-{
-	return pool->map != NULL && (pool_map_features(pool->map) & FEAT_LEVEL_9) != 0;
-}
-
 /* The key of vos_pool_folded(). It changes when shards move. */
 uint32_t ec_folded_key(const struct pool_shard *pool);
 

@@ -281,7 +281,7 @@ ec_room_puts_off(struct ec_svc *svc, const struct cont_shard *cont, const struct
 	struct pool_shard *pool = cont->pool;
 
 	if (claim->refused)
-		return ec_has_level_9(pool) && !svc->stopping && dtx_may_answer(svc->dtx, pool) &&
+		return pool->map != NULL && !svc->stopping && dtx_may_answer(svc->dtx, pool) &&
 		       refusal_is_put_off(svc, cont, claim);
 	if (pool->shortage == NULL)
 		return false;

@@ -64,12 +64,9 @@ scan_dkey(struct ec_bound *b, const daos_key_t *dkey, void *arg)
 uint32_t
 ec_folded_key(const struct pool_shard *pool)
 {
-	/* Earlier releases store other keys, so what they have left undone is found once:
-	 * incomplete stripes, and pins beneath holes. Their leaders can add such pins until the
-	 * upgrade. */
-	const uint32_t release = ec_has_level_9(pool) ? 7 : 6;
-
-	return pool_map_move(pool->map)->layout_ver ^ release << 29;
+	/* Older pools have other keys, so what their releases have left undone is found once:
+	 * incomplete stripes, and pins beneath holes. */
+	return pool_map_move(pool->map)->layout_ver ^ 7u << 29;
 }
 
 static int co_fn

@@ -373,7 +373,7 @@ bind_group(struct ec_svc *svc, struct cont_shard *cont, daos_obj_id_t oid, uint3
 	if (rc != 0)
 		return rc;
 	b->g.encodes = EC_SHORT_PUNCHED;
-	b->g.adds_deltas = ec_has_level_9(cont->pool);
+	b->g.adds_deltas = true;
 	b->g.pool = cont->pool->vos;
 	b->g.vos = vos;
 	b->g.oid = (struct vos_oid){.id = oid, .shard = shard};

@@ -50,9 +50,6 @@ void ec_note(struct ec_svc *svc, const struct cont_shard *cont, daos_obj_id_t oi
 /* Nothing at or below this epoch will come any more, and every target of the pool is up to date. If
  * nothing that old waits to be folded, later scans leave it out. */
 void co_fn ec_scan_settled(struct ec_svc *svc, struct pool_shard *pool, uint64_t epoch);
-/* There was no space for so much. True: folding may make some, and begins at once. From level 9 on
- * the full member decides that instead (ec_room.h). */
-bool ec_room_comes(struct ec_svc *svc, const struct cont_shard *cont, uint64_t bytes);
 
 /* A group, with what its callbacks need. Not to be moved. */
 struct ec_bound {

@@ -29,7 +29,7 @@ void life_replica_doubt(struct engine *e);
 
 /* --- conversion.c --- */
 
-/* Call it before a join. -DER_DF_INCOMPT: the system or a pool is below level 8. */
+/* Call it before a join. -DER_DF_INCOMPT: the system or a pool is below level 9. */
 int co_fn life_conversion_check(struct engine *e);
 
 /* --- clock.c --- */

@@ -170,7 +170,6 @@ spread_of(const struct obj_ec_parts *all, const struct obj_rw *m)
 struct update {
 	struct dtx_change c;
 	uint64_t data_bytes, delta_bytes, parity_bytes; /* that came, in this order */
-	bool put_off;                                   /* until folding has made room */
 	struct obj_svc *svc;
 	const struct obj_rw *m;
 	struct obj_ec_parts cut;
@@ -518,17 +517,6 @@ leaves_parts(const struct update *u, uint64_t *ret_bytes)
 	return any;
 }
 
-static bool
-update_room_comes(struct dtx_change *c)
-{
-	struct update *u = container_of(c, struct update, c);
-	uint64_t bytes;
-
-	leaves_parts(u, &bytes);
-	u->put_off = ec_room_comes(u->svc->ec, c->cont, bytes + u->parity_bytes / u->cut.ec.p);
-	return u->put_off;
-}
-
 static int co_fn
 update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 {
@@ -653,7 +641,6 @@ update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	    .would = update_would,
 	    .keep = update_keep,
 	    .commit = update_commit,
-	    .room_comes = update_room_comes,
 	    .refusal = refusal,
 	};
 	u->svc = svc;
@@ -676,7 +663,7 @@ update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		rc = update_run(u, bytes, ret_epoch);
 	if (with_deltas && !u->c.settled) /* a repeated request has found its own records */
 		m->deltas->overwrites = false;
-	if (u->direct && !u->put_off)
+	if (u->direct)
 		obj_direct_ended(svc, in, u->m, rc);
 	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader) && leaves_parts(u, &part_bytes)) {
 		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, part_bytes);

@@ -102,7 +102,7 @@ struct fence {
 	uint32_t map_ver;
 	uint64_t deadline_ns;
 	/* Not 0: the fence precedes an update with these participants, which put up their own. It
-	 * carries the waiting commits, like a prepare request (FEAT_LEVEL_9). */
+	 * carries the waiting commits, like a prepare request. */
 	uint32_t parts;
 };
 

@@ -166,8 +166,7 @@ pool_read(struct collection *c, struct pool_shard *shard)
 	shard->usage_ver = shard->map_ver;
 	if (!pool_counts(c, shard))
 		return pool_list(c, NULL);
-	if ((pool_map_features(shard->map) & FEAT_LEVEL_9) != 0)
-		vos_usage_omit_stand_ins(shard->vos);
+	vos_usage_omit_stand_ins(shard->vos);
 	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
 	if (rc != 0 || !c->pool->listed)
 		rc = pool_list(c, shard->vos);

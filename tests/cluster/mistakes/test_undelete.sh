@@ -155,7 +155,7 @@ kept_after_conversion() {
 	sed 's/^name:.*/name: rehearsal/' "$work/sys/etc/daos_control.yml" >other.yml
 	refusal 'nothing was changed' command dmg -o other.yml pool destroy --force --recursive tank
 	dmg pool set-prop tank scrub:lazy
-	fails_with "is below level 8" daos container list --destroyed tank
+	fails_with "is below level 9" daos container list --destroyed tank
 	"$old/bin/daos-local" stop --dir "$work/sys"
 
 	qs --no-copy

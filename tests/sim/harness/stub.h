@@ -44,6 +44,6 @@ void stub_stop(struct stub *s);
 void stub_destroy(struct stub *s);
 
 /* Return what a program of release 8 states. */
-Mgmt__Release *sc_release_8(void);
+Mgmt__Release *sc_release_9(void);
 
 #endif

@@ -176,8 +176,7 @@ weaker_begin(struct mixed *mx)
 	struct sc *sc = &mx->st.sc;
 	uint64_t faults = mx->plan.faults[0];
 
-	if (!plan_has(&mx->plan, WITH_WEAKER) ||
-	    (plan_has(&mx->plan, WITH_OLD_RELEASE) && !has_met(mx, WITH_POOL_UPGRADE)))
+	if (!plan_has(&mx->plan, WITH_WEAKER))
 		return;
 	for (uint32_t i = 0; i < fault_nr; i++)
 		if ((fault_atlas[i].needs & (FAULT_COPIES | FAULT_MOVES | FAULT_REFUSALS)) != 0)

@@ -57,7 +57,6 @@ struct world {
 	daos_obj_id_t oid;
 	daos_handle_t oh, th;
 	bool stop;
-	bool is_old; /* the pool has not got level 9, so each leader judges its room alone */
 	uint64_t stalls_until_ns;
 	uint32_t overwrite_nr;
 	uint8_t buf[2 * CELL];
@@ -68,11 +67,8 @@ struct world {
 static void
 world_open(struct world *w, uint64_t seed, uint64_t nvme_bytes)
 {
-	struct sc_conf conf = {.seed = seed,
-			       .target_nr = 1,
-			       .client_nr = 1,
-			       .engine_nr = ENGINE_NR,
-			       .features_held_back = w->is_old ? FEAT_LEVEL_9 | FEAT_LEVEL_10 : 0};
+	struct sc_conf conf = {
+	    .seed = seed, .target_nr = 1, .client_nr = 1, .engine_nr = ENGINE_NR};
 	daos_prop_t *prop = daos_prop_alloc(2);
 	daos_obj_id_t oid = {.lo = 1};
 
@@ -363,7 +359,7 @@ stalls_fold(const struct sim_net_msg *msg, void *arg)
 }
 
 static void
-hasty_at(uint64_t seed, bool is_old, uint64_t stall_ns)
+hasty_at(uint64_t seed, uint64_t stall_ns)
 {
 	struct world *w = calloc(1, sizeof(*w));
 	uint64_t begin_ns;
@@ -371,7 +367,6 @@ hasty_at(uint64_t seed, bool is_old, uint64_t stall_ns)
 	int rc;
 
 	SC_CHECK(w != NULL);
-	w->is_old = is_old;
 	world_open(w, seed, NVME_BYTES / 4);
 	w->stalls_until_ns = sim_now_ns(w->sc.sim) + stall_ns;
 	sim_net_lose_if(w->sc.sn, stalls_fold, w);
@@ -394,15 +389,13 @@ hasty_at(uint64_t seed, bool is_old, uint64_t stall_ns)
 static void
 hasty(uint64_t seed)
 {
-	hasty_at(seed, false, 0);
-	hasty_at(seed, true, 0);
+	hasty_at(seed, 0);
 }
 
 static void
 stalled(uint64_t seed)
 {
-	hasty_at(seed, false, 3 * SC_SEC);
-	hasty_at(seed, true, 3 * SC_SEC);
+	hasty_at(seed, 3 * SC_SEC);
 }
 
 static void co_fn
@@ -624,13 +617,12 @@ hurried(uint64_t seed)
 }
 
 static void
-uneven_at(uint64_t seed, bool is_old)
+uneven(uint64_t seed)
 {
 	struct world *w = calloc(1, sizeof(*w));
 	uint64_t begin_ns;
 
 	SC_CHECK(w != NULL);
-	w->is_old = is_old;
 	world_open(w, seed, NVME_BYTES / 4);
 	fill_members(w, 2, 0);
 	sc_spawn(&w->sc, 0, trickle, w);
@@ -640,13 +632,6 @@ uneven_at(uint64_t seed, bool is_old)
 	SC_CHECK(sim_now_ns(w->sc.sim) - begin_ns < 10 * SC_MS);
 	trickle_end(w);
 	world_close(w);
-}
-
-static void
-uneven(uint64_t seed)
-{
-	uneven_at(seed, false);
-	uneven_at(seed, true);
 }
 
 /* --- over --- */

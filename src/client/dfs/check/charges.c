@@ -215,11 +215,9 @@ user_adopt(struct walk *w, struct user *u, uint32_t project)
 	walk_print(w, "The files of user %s have counted for no user", u->name);
 	if (is_asked(w, DFS_CHECK_REPAIRS))
 		rc = dc_cont_user_add(w->coh, project, u->name, "");
-	if (rc != -DER_NOTSUPPORTED && rc != -DER_NO_PERM)
+	if (rc != -DER_NO_PERM)
 		return daos_der2errno(rc);
-	walk_print(w, "That is not corrected: %s",
-		   rc == -DER_NO_PERM ? "the container's owner has to run the repair"
-				      : "run `dmg pool upgrade`, and repeat the repair");
+	walk_print(w, "That is not corrected: the container's owner has to run the repair");
 	return 0;
 }
 

@@ -50,9 +50,7 @@ series_take(struct dfs_inode *dir)
 uint32_t
 series_flags(const dfs_t *dfs, const struct dfs_entry *e)
 {
-	return file_settles(dfs, e) &&
-		       dfs->series_bytes <= dc_cont_placement(dfs->coh).cell_bytes &&
-		       dc_cont_has_feature(dfs->coh, FEAT_LEVEL_9)
+	return file_settles(dfs, e) && dfs->series_bytes <= dc_cont_placement(dfs->coh).cell_bytes
 		   ? E_ARRAY_TIME
 		   : 0;
 }

@@ -28,14 +28,11 @@ struct cut {
 	bool is_over;    /* the file is no longer the delayer's */
 };
 
-/* A mount with the log stores its buffers in order. Older releases would leave the flag behind. */
+/* A mount with the log stores its buffers in order. */
 uint32_t
 delay_dense_flag(dfs_t *dfs)
 {
-	return dfs->behind != NULL && !dfs->behind->ordered &&
-		       dc_cont_has_feature(dfs->coh, FEAT_LEVEL_9)
-		   ? E_DENSE
-		   : 0;
+	return dfs->behind != NULL && !dfs->behind->ordered ? E_DENSE : 0;
 }
 
 static bool

@@ -208,9 +208,7 @@ bool
 side_expect(dfs_t *dfs, struct name_change *nc, daos_obj_id_t oid, uint32_t min_nlink,
 	    struct dfs_entry *ret_e)
 {
-	struct dfs_inode *inode = nc->expected_nr > 0 && dc_cont_has_feature(dfs->coh, FEAT_LEVEL_9)
-				      ? inode_find(dfs, oid)
-				      : NULL;
+	struct dfs_inode *inode = nc->expected_nr > 0 ? inode_find(dfs, oid) : NULL;
 	bool usable;
 
 	if (inode == NULL)

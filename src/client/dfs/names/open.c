@@ -609,7 +609,7 @@ unnamed_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	return rc;
 }
 
-/* The file is open at its home before a sweep can find it. Release 8 would free it after a link. */
+/* The file is open at its home before a sweep can find it. */
 int
 dfs_create_unnamed(dfs_t *dfs, dfs_obj_t *parent, const struct dfs_new *what, dfs_obj_t **ret_obj)
 {
@@ -619,7 +619,7 @@ dfs_create_unnamed(dfs_t *dfs, dfs_obj_t *parent, const struct dfs_new *what, df
 	dfs_obj_t *obj = NULL;
 	int rc = name_prepare(dfs, &parent, c.name);
 
-	if (rc != 0 || dfs->layout < 4 || !dc_cont_has_feature(dfs->coh, FEAT_LEVEL_9))
+	if (rc != 0 || dfs->layout < 4)
 		return rc != 0 ? rc : ENOTSUP;
 	c.dir = parent->inode;
 	rc = may_create(dfs, c.dir, NULL, &c.what);

@@ -381,8 +381,7 @@ dfs_protect(dfs_obj_t *obj, uint32_t flags)
 	const uint32_t added = flags & ~inode_entry(obj->inode).flags;
 	int rc = writable(dfs);
 
-	if (rc == 0 && flags != 0 &&
-	    (dfs->layout < 4 || !dc_cont_has_feature(dfs->coh, FEAT_LEVEL_9)))
+	if (rc == 0 && flags != 0 && dfs->layout < 4)
 		rc = ENOTSUP;
 	if (rc == 0)
 		rc = inode_edit(dfs, obj->inode, 0, protect_fn, &flags);

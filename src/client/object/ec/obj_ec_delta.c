@@ -32,8 +32,7 @@ ec_deltas_wanted(struct obj *obj, const struct obj_io *io)
 	if (is_long != follows_long)
 		atomic_store(&obj->wrote_long, is_long);
 	return (is_long || follows_long) &&
-	       ec_delta_pieces(&obj->ec, io->iods->iod_recxs, pieces) > 0 &&
-	       (pool_features(obj->cont->pool) & FEAT_LEVEL_9) != 0;
+	       ec_delta_pieces(&obj->ec, io->iods->iod_recxs, pieces) > 0;
 }
 
 /* Append the next bytes of the caller's memory to the request. */

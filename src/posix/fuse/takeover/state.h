@@ -13,7 +13,7 @@
 #include "client/object/receipt.h"
 #include "posix/fuse/dfuse.h"
 
-enum { STATE_VERSION = 6, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
+enum { STATE_VERSION = 7, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
 /* The same format, under the number that earlier releases accept. The state has it only during
  * a replacement, which checks whether such a release may use the pools. A keeper cannot check. */
 enum { STATE_VERSION_REPLACING = 2 };
@@ -43,9 +43,8 @@ struct saved_volume {
 	_Atomic uint64_t lock_session;
 	uint64_t epoch;
 	uint32_t base; /* below .snapshots: the offset of the container's volume */
-	_Atomic uint32_t
-	    unstored_round; /* as for its nodes, which may go. Release 8 has padding here. */
-	daos_obj_id_t dir;  /* below .snapshots: the directory */
+	_Atomic uint32_t unstored_round; /* as for its nodes, which may go */
+	daos_obj_id_t dir;               /* below .snapshots: the directory */
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN], cont[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	char pool_uuid[DAOS_UUID_STR_SIZE], cont_uuid[DAOS_UUID_STR_SIZE];
 	uint32_t data_bytes;

@@ -11,12 +11,13 @@
 json_t *
 features_json(uint64_t features)
 {
-	char text[FEATURES_TEXT_LEN];
 	json_t *names = json_array();
 
-	for (uint64_t bit = 1; bit != 0; bit <<= 1)
-		if ((features & bit) != 0)
-			json_array_append_new(names, json_string(features_text(bit, text)));
+	for (const struct feature *f = feature_rows; f->bit != 0; f++)
+		if (f->name != NULL && (features & f->bit) != 0)
+			json_array_append_new(names, json_string(f->name));
+	if ((features & ~features_supported()) != 0)
+		json_array_append_new(names, json_string("a later release"));
 	return names;
 }
 

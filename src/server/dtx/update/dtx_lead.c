@@ -770,9 +770,6 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 		if (rc == 0)
 			rc = attempts_run(at);
 		INVARIANT(at->refused || !refused_is_final(rc));
-		if (rc == -DER_NOSPACE && c->room_comes != NULL &&
-		    refused_find(svc->refused, c->head) == 0 && c->room_comes(c))
-			rc = -DER_AGAIN;
 		refused_note(svc->refused, c->head, rc);
 		*ret_epoch = c->epoch;
 	}

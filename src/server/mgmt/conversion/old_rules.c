@@ -1,5 +1,5 @@
 /*
- * Replays the commands of releases before 8.0.0 by their old rules, and converts a state to the
+ * Replays the commands of earlier releases by their old rules, and converts a state to the
  * present level (old_rules.h). apply/apply.c calls it while the state needs a conversion.
  */
 #define LOG_FACILITY "mgmt"
@@ -25,7 +25,7 @@ enum {
 static bool
 lacks(uint64_t features, unsigned bit)
 {
-	return (bit == OLD_RELEASE_7 || (features & FEAT_LEVEL_7) == 0) &&
+	return (bit >= OLD_RELEASE_7 || (features & FEAT_LEVEL_7) == 0) &&
 	       (features >> bit & 1) == 0;
 }
 
@@ -68,13 +68,14 @@ state_is_below(const struct state *st, uint64_t level)
 bool
 state_pool_needs_conversion(const struct st_pool *pool)
 {
-	return pool_is_below(pool, FEAT_LEVEL_8);
+	return pool_is_below(pool, FEAT_LEVEL_9);
 }
 
 bool
 state_needs_conversion(const struct state *st)
 {
-	return st->inited && (st->features & FEAT_LEVEL_9) == 0 && state_is_below(st, FEAT_LEVEL_8);
+	return st->inited && (st->features & FEAT_LEVEL_10) == 0 &&
+	       state_is_below(st, FEAT_LEVEL_9);
 }
 
 /* Tell whether the container stores a user's S3 keys, as attributes (client/s3_keys). */
@@ -124,7 +125,7 @@ pool_convert(struct state *st, struct st_pool *pool, uint64_t features)
 		state_handles_free(st, &((struct st_cont *)pool->conts.v[i])->handles);
 	state_handles_free(st, &pool->handles);
 	rows_record(st, pool, features);
-	pool->keeps_placement = (features & FEAT_LEVEL_8) != 0;
+	pool->keeps_placement |= (features & ~pool->features & FEAT_LEVEL_8) != 0;
 	ap_pool_enable(st, pool, features & features_of(FEATURE_OF_POOL));
 	pool->revoked_at = st->sys_version;
 	if (had_no_groups)
@@ -135,7 +136,7 @@ pool_convert(struct state *st, struct st_pool *pool, uint64_t features)
 static void
 convert(struct state *st, uint64_t level, uint64_t pool_level)
 {
-	const uint64_t features = FEATURES_OF_LEVEL_8 | level;
+	const uint64_t features = FEATURES_OF_LEVEL_8 | level | pool_level;
 
 	s3_keys_protect(st);
 	st->features |= features;
@@ -148,7 +149,7 @@ convert(struct state *st, uint64_t level, uint64_t pool_level)
 void
 state_convert(struct state *st)
 {
-	convert(st, FEAT_LEVEL_9, FEAT_LEVEL_8);
+	convert(st, FEAT_LEVEL_10, FEAT_LEVEL_9);
 }
 
 /* --- commands --- */
@@ -187,7 +188,7 @@ static int
 old_sys_upgrade(struct ap *a, int (*fn)(struct ap *a))
 {
 	if ((a->cmd->features & FEAT_LEVEL_9) != 0) {
-		state_convert(a->st);
+		convert(a->st, FEAT_LEVEL_9, FEAT_LEVEL_8); /* as release 9 did */
 		return 0;
 	}
 	if ((a->cmd->features & FEAT_LEVEL_8) != 0 && state_is_below(a->st, FEAT_LEVEL_7)) {
@@ -334,8 +335,15 @@ old_apply(struct ap *a, int (*fn)(struct ap *a))
 	};
 	uint32_t kind = a->cmd->kind;
 	bool is_wrapped = kind < sizeof(wrappers) / sizeof(*wrappers) && wrappers[kind] != NULL;
-	int rc = is_wrapped ? wrappers[kind](a, fn) : old_recovery_apply(a, fn);
+	int rc;
 
+	if (kind == MS_CMD_SYS_UPGRADE && (a->cmd->features & FEAT_LEVEL_10) != 0) {
+		state_convert(a->st);
+		return 0;
+	}
+	if ((a->st->features & FEAT_LEVEL_9) != 0 || !state_is_below(a->st, FEAT_LEVEL_8))
+		return fn(a); /* the rules of level 8 need no wrapper */
+	rc = is_wrapped ? wrappers[kind](a, fn) : old_recovery_apply(a, fn);
 	for (uint32_t i = 0; i < a->st->pools.nr; i++)
 		pool_records_trim(a->st, a->st->pools.v[i], kind);
 	return rc;

@@ -1,7 +1,7 @@
 /*
- * The rules by which releases before 8.0.0 applied commands. They are frozen: a stored log must
+ * The rules by which releases before 9.0.0 applied commands. They are frozen: a stored log must
  * give the same state as when it was written. They hold only for the commands before a conversion
- * or an upgrade to level 8, so no running system follows them. Like state.h, all of this is pure.
+ * or an upgrade to level 9, so no running system follows them. Like state.h, all of this is pure.
  */
 #ifndef MGMT_CONVERSION_OLD_RULES_H
 #define MGMT_CONVERSION_OLD_RULES_H
@@ -13,10 +13,10 @@ struct goal_scope;
 struct loss_question;
 struct target_set;
 
-/* Tell whether the system or one of its pools is below level 8. */
+/* Tell whether the system or one of its pools is below level 9. */
 bool state_needs_conversion(const struct state *st);
 bool state_pool_needs_conversion(const struct st_pool *pool);
-/* Give the system this release's level, and raise its older pools to level 8. Their handles end. */
+/* Give the system this release's level, and raise its older pools to level 9. Their handles end. */
 void state_convert(struct state *st);
 
 /* Tell whether the seats stay as they are, because the pool has yet to be upgraded. */
@@ -37,6 +37,7 @@ enum old_system_rule {
 	OLD_STRICT_RESULTS = 35,   /* a change of a map counted once */
 	OLD_RECLAIMS = 60,  /* accepting older storage took back a target that was given up */
 	OLD_RELEASE_7 = 61, /* drains did not wait for extensions, and fewer losses were recorded */
+	OLD_RELEASE_8 = 62, /* narrow pools, empty targets and projects had fewer rules */
 };
 enum old_pool_rule {
 	OLD_FINAL_EXCLUSIONS = 18, /* no target entered again after an exclusion */

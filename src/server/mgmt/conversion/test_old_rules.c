@@ -1,9 +1,10 @@
-/* Commands of a state below level 8, and its conversion. */
+/* Commands of a state below level 9, and its conversion. */
 #include "server/mgmt/state/tests/test_state.h"
 
 #include "server/mgmt/conversion/old_rules.h"
 
-#define LEVEL_8 (features_supported() & ~(FEAT_LEVEL_9 | FEAT_LEVEL_10))
+#define LEVEL_9 (features_supported() & ~FEAT_LEVEL_10)
+#define LEVEL_8 (LEVEL_9 & ~FEAT_LEVEL_9)
 #define LEVEL_7 (LEVEL_8 & ~FEAT_LEVEL_8)
 
 static const uint8_t CH[16] = {0x51};
@@ -82,17 +83,17 @@ test_the_conversion_raises_old_pools_and_ends_their_handles(void **state)
 
 	furnished(t);
 	assert_int_equal(cont_open(t, P1, C1, H1, CH, DAOS_COO_RW), 0);
-	features_set(t, LEVEL_8, LEVEL_8 & features_of(FEATURE_OF_POOL));
+	features_set(t, LEVEL_9, LEVEL_9 & features_of(FEATURE_OF_POOL));
 	assert_false(state_needs_conversion(t->a));
-	features_set(t, LEVEL_7, LEVEL_7 & features_of(FEATURE_OF_POOL));
+	features_set(t, LEVEL_8, LEVEL_8 & features_of(FEATURE_OF_POOL));
 	assert_true(state_needs_conversion(t->a));
 	features_set(t, LEVEL_8, LEVEL_7 & features_of(FEATURE_OF_POOL)); /* converted by 8.0.0 */
 	assert_true(state_needs_conversion(t->a));
-	system_upgrade(t, FEAT_LEVEL_9);
+	system_upgrade(t, FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	pool = state_pool(t->a, P1);
 	assert_false(state_needs_conversion(t->a));
 	assert_int_equal(t->a->features, features_supported());
-	assert_int_equal(pool->features, LEVEL_8 & features_of(FEATURE_OF_POOL));
+	assert_int_equal(pool->features, LEVEL_9 & features_of(FEATURE_OF_POOL));
 	assert_true(pool->keeps_placement && state_pool(t->b, P1)->keeps_placement);
 	assert_null(state_handle(t->a, H1));
 	assert_null(state_handle(t->a, CH));
@@ -112,6 +113,36 @@ test_a_conversion_by_release_8_leaves_level_7(void **state)
 	assert_int_equal(t->a->features, LEVEL_8);
 	assert_int_equal(state_pool(t->a, P1)->features, LEVEL_7 & features_of(FEATURE_OF_POOL));
 	assert_null(state_handle(t->a, H1));
+}
+
+static void
+test_a_conversion_by_release_9_leaves_level_8(void **state)
+{
+	struct twin *t = *state;
+
+	furnished(t);
+	features_set(t, 0, 0);
+	system_upgrade(t, LEVEL_9);
+	assert_int_equal(t->a->features, LEVEL_9);
+	assert_int_equal(state_pool(t->a, P1)->features, LEVEL_8 & features_of(FEATURE_OF_POOL));
+	assert_true(state_needs_conversion(t->a));
+	system_upgrade(t, FEAT_LEVEL_10);
+	assert_int_equal(state_pool(t->a, P1)->features, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	assert_true(state_pool(t->a, P1)->keeps_placement);
+}
+
+static void
+test_a_pool_of_level_8_keeps_its_handles_until_the_conversion(void **state)
+{
+	struct twin *t = *state;
+
+	furnished(t);
+	features_set(t, LEVEL_8, LEVEL_8 & features_of(FEATURE_OF_POOL));
+	system_upgrade(t, FEAT_LEVEL_9);
+	assert_non_null(state_handle(t->a, H1));
+	system_upgrade(t, FEAT_LEVEL_10);
+	assert_null(state_handle(t->a, H1));
+	assert_false(state_pool(t->a, P1)->keeps_placement);
 }
 
 static void
@@ -152,6 +183,8 @@ old_rules_tests(void)
 	    TEST(test_a_second_failure_is_marked_only_after_the_conversion),
 	    TEST(test_old_results_of_closing),
 	    TEST(test_the_conversion_raises_old_pools_and_ends_their_handles),
+	    TEST(test_a_conversion_by_release_9_leaves_level_8),
+	    TEST(test_a_pool_of_level_8_keeps_its_handles_until_the_conversion),
 	    TEST(test_an_upgrade_by_an_earlier_release_keeps_handles),
 	    TEST(test_a_conversion_by_release_8_leaves_level_7),
 	    TEST(test_s3_keys_get_redundancy),

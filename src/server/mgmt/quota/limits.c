@@ -12,6 +12,7 @@
 #include "proto/feature.h"
 #include "proto/undelete.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/prop.h"
 
 static int
@@ -264,7 +265,7 @@ limit_set(struct ap *a, struct st_limits *l, const Quota__SetReq *req)
 	const char *user = within != NULL && within->user != NULL ? within->user : "";
 	uint32_t project = m->project;
 
-	if (user[0] == '\0' && m->kind == QUOTA_PROJECT && (a->st->features & FEAT_LEVEL_9) != 0)
+	if (user[0] == '\0' && m->kind == QUOTA_PROJECT && !old_system_rule(a->st, OLD_RELEASE_8))
 		user = m->user;
 	if (limit_is_users(limit))
 		return -DER_INVAL;

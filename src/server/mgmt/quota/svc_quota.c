@@ -135,8 +135,7 @@ former_users_remove(struct mgmt *mgmt, struct ms_req *req)
 	struct st_limits *rows;
 	Ms__Cmd cmd;
 
-	if (h == NULL || l == NULL || (h->pool->features & FEAT_LEVEL_9) == 0 ||
-	    !ledger_is_complete(l, h->pool))
+	if (h == NULL || l == NULL || !ledger_is_complete(l, h->pool))
 		return;
 	rows = &h->cont->limits;
 	own.former = arena_alloc(&req->arena, (rows->nr + 1) * sizeof(*own.former));

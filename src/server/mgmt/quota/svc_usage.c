@@ -346,7 +346,7 @@ overhead_ask(struct mgmt *mgmt, struct ms_req *req)
 	uint32_t nr = 0;
 	uuid_t pool, cont;
 
-	if (h == NULL || sum == NULL || (mgmt->st->features & FEAT_LEVEL_9) == 0 ||
+	if (h == NULL || sum == NULL ||
 	    (answers = mem_calloc(h->pool->rank_nr, sizeof(*answers))) == NULL)
 		return NULL;
 	for (uint32_t i = 0; i < h->pool->rank_nr; i++) {

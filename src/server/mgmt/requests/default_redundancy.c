@@ -139,8 +139,7 @@ pool_redundancy_describe(const struct state *st, struct arena *a, const struct s
 	r.rd_fac = rd_fac ?: (uint32_t)prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
 	r.service_limit = (char *)service_limit_text(st, a, r.rd_fac);
 	r.domain_nr = state_census(st, pool, BY_DOMAIN, stays_member, NULL);
-	r.data_nr =
-	    oclass_default_data_nr(pool_class_rule(pool->features), r.rd_fac, r.domain_nr, 0);
+	r.data_nr = oclass_default_data_nr(CLASS_RULE_9, r.rd_fac, r.domain_nr, 0);
 	if (racks != NULL && r.rd_fac > 0 && r.rd_fac <= racks->n_classes) {
 		r.data_nr = racks->classes[r.rd_fac - 1]->data_nr;
 		bytes = bytes / 100 * racks->classes[r.rd_fac - 1]->usable_pct;
@@ -169,18 +168,6 @@ cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
 	if (dflt != 0)
 		rc = prop_set_num(props, PROP_CO_DEFAULT_RD_FAC, MIN(dflt, most));
 	return rc != 0 ? rc : prop_set_num(props, DAOS_PROP_CO_REDUN_FAC, MIN(rd_fac, most));
-}
-
-int
-cont_class_rule_choose(const struct st_pool *pool, struct blob *props)
-{
-	const uint64_t rule = prop_num(props, PROP_CO_CLASS_RULE, pool_class_rule(pool->features));
-
-	if ((pool->features & FEAT_LEVEL_9) != 0)
-		return prop_set_num(props, PROP_CO_CLASS_RULE, rule);
-	return rule == CLASS_RULE_8 && prop_num(props, PROP_CO_RD_FAC_FIXED, 0) == 0
-		   ? 0
-		   : -DER_NOTSUPPORTED;
 }
 
 bool

@@ -10,12 +10,6 @@
 /* Give the properties of a new pool on these ranks their rd_fac, unless the request has one. */
 int pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr,
 		       const Mgmt__PoolCreateReq *msg, struct blob *props);
-/* Return the rule by which the pool's new containers choose their classes. */
-static inline enum class_rule
-pool_class_rule(uint64_t pool_features)
-{
-	return (pool_features & FEAT_LEVEL_9) != 0 ? CLASS_RULE_9 : CLASS_RULE_8;
-}
 /* Describe the redundancy and the usable space of a pool, with this rd_fac or else with its own.
  * Returns NULL without memory. */
 Mgmt__PoolRedundancy *pool_redundancy_describe(const struct state *st, struct arena *a,
@@ -24,8 +18,6 @@ Mgmt__PoolRedundancy *pool_redundancy_describe(const struct state *st, struct ar
 /* If the system has too few servers for its management service to survive rd_fac failures, return
  * sentences that say so. Otherwise, or without memory, return "". */
 const char *service_limit_text(const struct state *st, struct arena *a, uint32_t rd_fac);
-/* Record the rule for the classes of a new container, unless it is a copy that brings its own. */
-int cont_class_rule_choose(const struct st_pool *pool, struct blob *props);
 /* Record whether the rd_fac of a new container is a default. If the pool has too few fault domains
  * for it, lower it, provided that it is a default or that system_narrows(). */
 int cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,

@@ -70,7 +70,7 @@ drain_meets_class(struct mgmt *mgmt, const struct st_pool *pool,
 			left[by_rank] = UINT32_MAX; /* no group gets fewer members than it has */
 	}
 	msg.width = MIN(left[0], left[1]);
-	if (msg.width == UINT32_MAX || (mgmt->st->features & FEAT_LEVEL_9) == 0 ||
+	if (msg.width == UINT32_MAX ||
 	    (answers = mem_calloc(pool->rank_nr, sizeof(*answers))) == NULL)
 		return false;
 	for (uint32_t i = 0; i < pool->rank_nr; i++)

@@ -168,8 +168,7 @@ racks_describe(struct mgmt *mgmt, struct arena *a, const struct st_pool *pool)
 	for (uint32_t i = 0;
 	     map != NULL && i < RD_FAC_SHOWN && i + 1 < pool_map_usable_domain_nr(map, false);
 	     i++) {
-		class_describe(map, pool_class_rule(pool->features), i + 1, racks->away_nr,
-			       &classes[i]);
+		class_describe(map, CLASS_RULE_9, i + 1, racks->away_nr, &classes[i]);
 		list[racks->n_classes++] = &classes[i];
 	}
 	pool_map_put(map);

@@ -245,8 +245,9 @@ create_props(const struct state *st, struct arena *a, const Mgmt__ContCreateReq 
 				  DAOS_PROP_CO_CSUM_SV_ON);
 	if (rc == 0)
 		rc = cont_rd_fac_choose(st, ph->pool, msg, ret_props);
-	if (rc == 0)
-		rc = cont_class_rule_choose(ph->pool, ret_props);
+	if (rc == 0) /* a copy brings its own rule */
+		rc = prop_set_num(ret_props, PROP_CO_CLASS_RULE,
+				  prop_num(ret_props, PROP_CO_CLASS_RULE, CLASS_RULE_9));
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
 	if (rc == 0)

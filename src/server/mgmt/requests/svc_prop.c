@@ -209,9 +209,6 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	if (t.cont != NULL && (t.pool->features & FEAT_LEVEL_9) != 0 &&
 	    prop_find(msg->props, msg->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
 		return ms_cont_rd_fac_set(mgmt, req, t.cont, t.handle);
-	if ((t.pool->features & FEAT_LEVEL_9) == 0 &&
-	    prop_find(msg->props, msg->n_props, PROP_CO_RD_FAC_FIXED) != NULL)
-		return -DER_NOTSUPPORTED;
 	if (!cont_drops_rd_fac(t.cont, msg))
 		rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
 	else if (prop_num(&t.cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0)

@@ -202,7 +202,6 @@ clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 static int co_fn
 system_upgrade(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 {
-	char text[FEATURES_TEXT_LEN];
 	Ms__Cmd cmd;
 	int rc;
 
@@ -214,8 +213,7 @@ system_upgrade(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 	if (rc != 0)
 		return rc;
 	rep->system_gained = cmd.features;
-	log_note("the system was upgraded to release " RELEASE_NAME ": %s",
-		 features_text(cmd.features, text));
+	log_note("the system was upgraded to release " RELEASE_NAME);
 	return 0;
 }
 
@@ -223,7 +221,6 @@ system_upgrade(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 static int co_fn
 pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
 {
-	char text[FEATURES_TEXT_LEN];
 	uint64_t epoch = mgmt->epoch;
 	const struct st_pool *pool;
 	Ms__Cmd cmd;
@@ -252,8 +249,7 @@ pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
 	if (rc != 0)
 		return rc;
 	if (cmd.features != 0)
-		log_note("pool " UUID_F " was upgraded: %s", UUID_P(uuid),
-			 features_text(cmd.features, text));
+		log_note("pool " UUID_F " was upgraded to release " RELEASE_NAME, UUID_P(uuid));
 	ms_map_spread(mgmt, uuid);
 	return 0;
 }

@@ -115,8 +115,7 @@ may_use_deltas(const struct obj_stream *s)
 {
 	const struct obj_head *head = &s->m->head;
 
-	return (pool_map_features(s->cont->pool->map) & FEAT_LEVEL_9) != 0 &&
-	       (head->flags & ~OBJ_COND_END_MASK) == 0 && !obj_dir_stores_time(head, &head->note) &&
+	return (head->flags & ~OBJ_COND_END_MASK) == 0 && !obj_dir_stores_time(head, &head->note) &&
 	       !loss_group_is_lost(s->cont, head->oid, head->shard);
 }
 

@@ -30,12 +30,6 @@ enum {
 	MARKS_AT_ONCE = 64,
 };
 
-static bool
-has_marks(const struct cont_shard *cont, daos_obj_id_t oid)
-{
-	return summary_possible(oid) && (pool_map_features(cont->pool->map) & FEAT_LEVEL_9) != 0;
-}
-
 /* --- the stored mark --- */
 
 static void
@@ -282,7 +276,7 @@ obj_mark_admit_update(struct obj_svc *svc, const struct rpc_in *in, struct cont_
 
 	if (oid_is_mark(m->head.oid))
 		return -DER_NO_PERM;
-	if ((m->rw_flags & (OBJ_RW_PROOF | OBJ_RW_ABANDON)) != 0 || !has_marks(cont, m->head.oid))
+	if ((m->rw_flags & (OBJ_RW_PROOF | OBJ_RW_ABANDON)) != 0 || !summary_possible(m->head.oid))
 		return 0;
 	rc = mark_read(svc, cont, &m->head, DAOS_EPOCH_MAX, &mark);
 	if (rc != 0 || m->head.client[0] == mark.client[0]) /* the trim of this truncation */
@@ -300,7 +294,7 @@ obj_mark_admit_proof(struct obj_svc *svc, struct cont_shard *cont, const struct 
 	struct cut *c = cut_find(svc, cont, array->oid);
 	const int rc = c != NULL ? cut_wait(svc, c, WAIT_MS) : 0;
 
-	if (rc != 0 || !has_marks(cont, array->oid))
+	if (rc != 0 || !summary_possible(array->oid))
 		return rc;
 	return mark_await(svc, cont, array, WAIT_MS, &(struct mark){0});
 }
@@ -318,7 +312,7 @@ obj_mark_admit_query(struct obj_svc *svc, struct cont_shard *cont, const struct 
 	struct mark mark = {0};
 	int rc;
 
-	if (m->dkey.iov_len != 0 || m->punches || m->revoke != 0 || !has_marks(cont, m->head.oid))
+	if (m->dkey.iov_len != 0 || m->punches || m->revoke != 0 || !summary_possible(m->head.oid))
 		return 0;
 	if (obj_read_fixed(&m->head)) {
 		rc = mark_read(svc, cont, &m->head, m->head.epoch, &mark);
@@ -363,7 +357,7 @@ int
 obj_mark_room_check(const struct cont_shard *cont, const struct obj_query *m)
 {
 	return m->truncation != 0 && m->span.first > 0 && m->span.end != 0 &&
-		       has_marks(cont, m->head.oid) && cont_snaps_newest(cont) != 0 &&
+		       summary_possible(m->head.oid) && cont_snaps_newest(cont) != 0 &&
 		       vos_pool_reserve_is_scarce(cont->pool->vos)
 		   ? -DER_NOSPACE
 		   : 0;
@@ -419,7 +413,7 @@ obj_mark_truncate(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *con
 	if (rc != 0 || m->head.seq == 0 ||
 	    (c.shape.parity_nr > 0 && m->chunk_cells > EC_PARITY_BIT))
 		return -DER_INVAL;
-	if (!has_marks(cont, array.oid))
+	if (!summary_possible(array.oid))
 		return in->map_ver > cont->pool->map_ver ? -DER_AGAIN : -DER_NOTSUPPORTED;
 	rc = obj_mark_admit_proof(svc, cont, &array);
 	if (rc == 0)
@@ -490,8 +484,7 @@ obj_marks_exclude(struct obj_svc *svc, struct cont_shard *cont, uint64_t epoch)
 	struct vos_cont *vos;
 	int rc = cont_vos(cont, false, &vos);
 
-	if (rc != 0 || vos == NULL || cont->pool->map == NULL ||
-	    (pool_map_features(cont->pool->map) & FEAT_LEVEL_9) == 0)
+	if (rc != 0 || vos == NULL || cont->pool->map == NULL)
 		return rc == -DER_CSUM ? 0 : rc;
 	vos_anchor_after(&anchor, mark_oid((daos_obj_id_t){0}));
 	while (rc == 0 && !found.any_counts && anchor.state != VOS_ANCHOR_END) {

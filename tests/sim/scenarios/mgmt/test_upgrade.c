@@ -58,18 +58,17 @@ restart(struct sc *sc, uint32_t i, bool old)
 static void
 body_upgrade(struct sc *sc)
 {
-	const uint64_t pool_level_8 =
-	    features_of(FEATURE_OF_POOL) & ~(FEAT_LEVEL_9 | FEAT_LEVEL_10);
+	const uint64_t pool_level_9 = features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_10;
 	uuid_t pool, other, later;
 	char rank[32];
 
 	tc_settle(sc, 4, 3);
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
 	assert_int_equal(tc_pool_create(sc, "other", SC_GIB, other), 0);
-	assert_int_equal(pool_features(sc, pool), pool_level_8);
+	assert_int_equal(pool_features(sc, pool), pool_level_9);
 
 	restart(sc, 3, true);
-	snprintf(rank, sizeof(rank), "rank %u (8.0.0)", sc->nodes[3].rank);
+	snprintf(rank, sizeof(rank), "rank %u (9.0.0)", sc->nodes[3].rank);
 	assert_int_equal(upgrade(sc, "", rank), -DER_BUSY);
 	assert_int_equal(upgrade(sc, "tank", rank), -DER_BUSY);
 	restart(sc, 3, false);
@@ -83,7 +82,7 @@ body_upgrade(struct sc *sc)
 	assert_int_equal(tc_connect(sc, "tank", old_ph, DAOS_PC_RW), 0);
 	assert_int_equal(upgrade(sc, "tank", "root@"), -DER_BUSY);
 	/* A refusal leaves the way back. */
-	assert_int_equal(system_features(sc), sc_release_8()->features);
+	assert_int_equal(system_features(sc), sc_release_9()->features);
 	assert_int_equal(tc_disconnect(sc, pool, old_ph), 0);
 
 	/* An old client that has imported a new one's pool handle. */
@@ -101,7 +100,7 @@ body_upgrade(struct sc *sc)
 		restart(sc, i, false);
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(pool_features(sc, pool), features_of(FEATURE_OF_POOL));
-	assert_int_equal(pool_features(sc, other), pool_level_8);
+	assert_int_equal(pool_features(sc, other), pool_level_9);
 	assert_int_equal(tc_connect(sc, "tank", old_ph, DAOS_PC_RW), -DER_NOTSUPPORTED);
 	assert_int_equal(tc_cont_open(sc, pool, new_ph, "home", ch, DAOS_COO_RW, NULL, NULL),
 			 -DER_NOTSUPPORTED);
@@ -117,9 +116,7 @@ body_upgrade(struct sc *sc)
 static void
 test_upgrade(void **state)
 {
-	tc_run((struct sc_conf){.seed = 1,
-				.engine_nr = 4,
-				.features_held_back = FEAT_LEVEL_9 | FEAT_LEVEL_10},
+	tc_run((struct sc_conf){.seed = 1, .engine_nr = 4, .features_held_back = FEAT_LEVEL_10},
 	       body_upgrade);
 }
 

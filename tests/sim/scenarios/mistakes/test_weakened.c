@@ -532,23 +532,6 @@ scene_snapshot_beside_search(uint64_t seed)
 }
 
 static void
-scene_upgrade(uint64_t seed)
-{
-	site_open_at(seed, FEAT_LEVEL_9 | FEAT_LEVEL_10);
-	SC_RC(weaker_store(PLAIN));
-	weaker_remove();
-	SC_RC(sc_upgrade(&s.sc, "", MINUTE_NS));
-	expect_weakened_for(MINUTE_NS);
-	SC_CHECK(s.search_nr + s.notice_nr == 0);
-	SC_CHECK(sc_finding_nr(&s.sc, "container_weakened", SC_ANY_NODE) == 1);
-	SC_RC(sc_upgrade(&s.sc, "tank", MINUTE_NS));
-	expect_restored();
-	SC_RC(weaker_store(PLAIN));
-	SC_CHECK(rd_fac() == 0);
-	site_close();
-}
-
-static void
 scene_owner(uint64_t seed)
 {
 	site_open(seed);
@@ -580,7 +563,6 @@ main(int argc, char **argv)
 	    {"loss", scene_loss},
 	    {"snapshots", scene_snapshots},
 	    {"snapshot-beside-search", scene_snapshot_beside_search},
-	    {"upgrade", scene_upgrade},
 	    {"owner", scene_owner},
 	    {0},
 	};

@@ -223,29 +223,6 @@ costs(uint64_t seed)
 	world_close(w);
 }
 
-/* A pool that can still go back to the last release gets no new form of update. */
-static void
-old_level(uint64_t seed)
-{
-	struct world *w = world_open(
-	    (struct sc_conf){
-		.seed = seed, .engine_nr = 5, .features_held_back = FEAT_LEVEL_9 | FEAT_LEVEL_10},
-	    OC_EC_4P1G1, 1, CELL, 2, true);
-
-	for (uint32_t dkey = 0; dkey < 2; dkey++) {
-		put(w, dkey, 0, 2 * CELL);
-		put(w, dkey, 2 * CELL, 2 * CELL);
-		pass(w, REST_S);
-		SC_CHECK(sc_folded_nr(&w->sc) == 1);
-		if (dkey == 0)
-			SC_RC(sc_upgrade(&w->sc, "tank", WAIT_S * SC_SEC));
-		pass(w, 5);
-		stripes_check(&w->s); /* the client learns of the new map */
-	}
-	whole_check(w);
-	world_close(w);
-}
-
 static uint64_t
 mtime_of(dfs_t *dfs, const char *name)
 {
@@ -576,7 +553,6 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {{"costs", costs},
-						 {"old-level", old_level},
 						 {"one-cell", one_cell},
 						 {"between", between},
 						 {"repeated", repeated},

@@ -528,7 +528,7 @@ writer_dies(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX};
 
-	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_9 | FEAT_LEVEL_10 : 0);
+	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
 	for (uint32_t i = 0; i < 3; i++) {
 		bool was_done = false;
 

@@ -11,7 +11,7 @@
  *	- afterwards the size is the one found by reading every chunk
  *	- a truncation on its own leaves exactly the cells below the new size
  *	- a punch leaves nothing on any target, not even the summary
- * While the array is emptied, its home group goes last, and the client's death leaves no part.
+ * While the array is destroyed, its home group goes last.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -426,7 +426,7 @@ truncate_check(struct world *w)
 	contents_check(w);
 }
 
-/* --- emptying by the client, below level 9; test_interrupted.c has that by the servers --- */
+/* --- a punch by the client; test_interrupted.c has a truncation by the servers --- */
 
 struct punches {
 	uint32_t nr;
@@ -456,9 +456,8 @@ static void co_fn
 empty_run(void *arg)
 {
 	struct actor *a = arg;
-	int rc = daos_array_set_size(a->oh, DAOS_TX_NONE, 0, NULL);
 
-	SC_CHECK(rc == 0 || a->w->sc.clients[a->client].dead);
+	SC_RC(daos_array_destroy(a->oh, DAOS_TX_NONE, NULL));
 }
 
 static void
@@ -486,17 +485,13 @@ emptying_end(struct world *w)
 static void
 emptyings_run(struct world *w)
 {
-	struct punches stalled = {.only_home = true}, left = {0};
+	struct punches stalled = {.only_home = true};
 
 	/* A write to the home group needs no proof, so it could otherwise outlast a later write. */
 	emptying_begin(w, &stalled);
 	sim_run_for(w->sc.sim, 4 * SC_SEC);
 	sc_use(&w->sc, 0);
 	SC_CHECK(chunks_read(w, w->cells) > 0 && w->cells[0] == WRITTEN);
-	emptying_end(w);
-
-	emptying_begin(w, &left);
-	sc_kill(&w->sc, CLIENT_NR - 1);
 	emptying_end(w);
 }
 
@@ -546,14 +541,13 @@ static void
 run(uint64_t seed, daos_oclass_id_t class, uint32_t group_size, void (*work)(struct world *w))
 {
 	struct world *w = calloc(1, sizeof(*w));
-	const struct sc_conf conf = {
-	    .seed = seed,
-	    .engine_nr = ENGINE_NR,
-	    .target_nr = seed % 3 == 1 ? 3 * group_size + 1 : group_size + 1,
-	    .client_nr = CLIENT_NR,
-	    .skew_ns = 100 * SC_MS,
-	    .features_held_back =
-		work == emptyings_run || seed % 4 == 0 ? FEAT_LEVEL_9 | FEAT_LEVEL_10 : 0};
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = ENGINE_NR,
+				     .target_nr =
+					 seed % 3 == 1 ? 3 * group_size + 1 : group_size + 1,
+				     .client_nr = CLIENT_NR,
+				     .skew_ns = 100 * SC_MS,
+				     .features_held_back = seed % 4 == 0 ? FEAT_LEVEL_10 : 0};
 
 	SC_CHECK(w != NULL);
 	sc_open_tank(&w->sc, &conf, SCM_BYTES, 0);

@@ -129,7 +129,7 @@ user_note(uint32_t project, const char *user, const char *path, void *initials)
 	return 0;
 }
 
-/* From level 9 on, a user for whom nothing is stored gives the place to a new one. */
+/* A user for whom nothing is stored gives the place to a new one. */
 static void
 former_user_check(struct visit *v)
 {
@@ -139,8 +139,7 @@ former_user_check(struct visit *v)
 	sim_run_for(v->site->sc.sim, (2 * QUOTA_USER_LEASE_MS + 1000) * SC_MS);
 	project_ask(v->coh, "new@");
 	SC_RC(dc_cont_users_each(v->coh, user_note, &initials));
-	SC_CHECK(initials == (1u << ('g' - 'a') | 1u << ('n' - 'a') |
-			      (uint32_t)v->site->has_old_pool << ('i' - 'a')));
+	SC_CHECK(initials == (1u << ('g' - 'a') | 1u << ('n' - 'a')));
 }
 
 static void

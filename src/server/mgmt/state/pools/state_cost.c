@@ -425,7 +425,7 @@ fseq_after(const struct st_pool *pool, const struct loss *loss, const struct st_
 	if (in_set(loss, t))
 		return vacant_fseq(pool, loss, t);
 	/* An empty target can share its fseq with an older copy, which placement must keep. */
-	if (loss->reverted_to == 0 && (loss->st->features & FEAT_LEVEL_9) != 0 &&
+	if (loss->reverted_to == 0 && !old_system_rule(loss->st, OLD_RELEASE_8) &&
 	    may_be_older(loss, t) && copy_of(loss->st, t) == 0)
 		return vacant_fseq(pool, loss, t);
 	/* A target that was empty when it left also moves to the front, as in vacant_fseq(). */

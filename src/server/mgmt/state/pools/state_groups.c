@@ -148,8 +148,7 @@ state_left_narrow_pool(const struct state *st, const struct st_pool *pool, bool 
 {
 	const struct departure d = {pool, t->out_seq};
 
-	/* The replicas of release 8.0.0 must compute the same state. */
-	return (st->features & FEAT_LEVEL_9) != 0 && pool->move.width != 0 &&
+	return !old_system_rule(st, OLD_RELEASE_8) && pool->move.width != 0 &&
 	       pool->move.width >
 		   state_census(st, pool, rank_level ? BY_RANK : BY_DOMAIN, was_member_before, &d);
 }

@@ -677,7 +677,7 @@ state_rebuild_step(struct state *st, struct st_pool *pool, const Ms__MoveStep *s
 	state_map_changed(st, pool);
 	/* The first batch may lack the groups that are too wide for the next seats, and nothing
 	 * could take those seats back after it. */
-	if ((st->features & FEAT_LEVEL_9) != 0 && state_renews(pool) && move->rest == 0 &&
+	if (!old_system_rule(st, OLD_RELEASE_8) && state_renews(pool) && move->rest == 0 &&
 	    move->phase != MOVE_PURGE && step->width > move->width) {
 		st_move_set_width(move, step->width);
 		state_rebuild_plan(st, pool, true);
