@@ -746,6 +746,8 @@ sc_close(struct sc *sc)
 		stub_destroy(sc->nodes[i].stub);
 	}
 	hash = sc->sim != NULL ? sim_hash(sc->sim) : 0;
+	if (getenv("SIM_DIGESTS") != NULL)
+		printf("sim: run ended with %#" PRIx64 "\n", hash);
 	xs_stop(sc->admin_xs);
 	xs_thread_join(sc->admin_xs);
 	xs_destroy(sc->admin_xs);
