@@ -4,7 +4,7 @@
 A file in src/<layer>/ may include its own folder's headers and those of lower layers; never upward, never sideways between
 store and net. `client` sees of `cluster` only map and ec. Public headers (include/) include nothing of src/.
 Within client/dfs and within the services of a target, the folders have an order too (STACKS). There calls count as well as includes.
-The commands see only mover.h of the mover, which reads no option and prints nothing.
+Only server/dtx sees dtx_internal.h. The commands see only mover.h of the mover, which reads no option and prints nothing.
 What the simulator runs takes time and randomness from runtime/env.c alone.
 Prints one line per violation; exit status 1 if there is any. `--self-test` proves that it can fail.
 """
@@ -22,6 +22,7 @@ FORBIDDEN = [
     (r"^s3/", r"^(server|store|cluster|net)/"),
     (r"^posix/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix|s3)/"),
     (r"^mover/", r"^(store|cluster|net)/"), (r"^cli/", r"^mover/(?!mover\.h$)"),
+    (r"^(?!server/dtx/)", r"^server/dtx/dtx_internal\.h$"),
 ]
 # Folders from the lowest to the highest; "" is the parent itself. A subfolder belongs to its parent. Unit tests may use any of them.
 STACKS = {
@@ -136,7 +137,8 @@ def self_test():
     bad = [("base/a.c", "runtime/co.h"), ("store/x.c", "net/rpc/rpc.h"), ("client/a.c", "store/vos/vos.h"),
            ("client/a.c", "server/mgmt/mgmt.h"), ("client/a.c", "cluster/raft/r.h"), ("cli/a.c", "server/e.h"),
            ("mover/a.c", "cli/daos/daos_cmd.h"), ("cli/daos/a.c", "mover/side.h"),
-           ("net/a.c", "proto/o.h"), ("client/dfs/core/a.c", "client/dfs/names/n.h"), ("server/dtx/tx/a.c", "server/rebuild/r.h")]
+           ("net/a.c", "proto/o.h"), ("client/dfs/core/a.c", "client/dfs/names/n.h"), ("server/dtx/tx/a.c", "server/rebuild/r.h"),
+           ("server/ec/a.c", "server/dtx/dtx_internal.h")]
     good = [("server/a.c", "client/core/ms.h"), ("client/a.c", "cluster/map/map.h"), ("proto/a.c", "net/rpc/rpc.h"),
             ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h"), ("server/rebuild/a.c", "server/dtx/d.h")]
     edges = check_edge("client/dfs/a.c", "t = time(NULL);") and not check_edge("runtime/env.c", "time(NULL);")

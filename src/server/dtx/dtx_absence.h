@@ -9,7 +9,7 @@
 #define SERVER_DTX_ABSENCE_H
 
 #include "cluster/map/absence.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 
 #define DTX_NOBODY_ABSENT UINT32_MAX
 

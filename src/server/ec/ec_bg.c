@@ -28,7 +28,7 @@
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/cont/cont_snaps.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/ec/ec_internal.h"
 #include "server/ec/ec_note.h"
 #include "server/share/steps.h"

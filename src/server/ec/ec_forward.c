@@ -13,10 +13,11 @@
 
 #include "base/cleanup.h"
 #include "base/coding/crc.h"
+#include "base/mem.h"
 #include "proto/object/ec_proto.h"
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/dtx/move.h"
 
 uint32_t

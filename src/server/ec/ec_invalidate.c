@@ -12,7 +12,7 @@
 
 #include "base/cleanup.h"
 #include "proto/object/ec_proto.h"
-#include "server/dtx/dtx_internal.h"
+#include "proto/opcodes.h"
 #include "server/ec/ec_internal.h"
 #include "server/ec/ec_note.h"
 #include "server/dtx/move.h"

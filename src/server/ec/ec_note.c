@@ -17,7 +17,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 
 enum {
 	NOTED_MAX = 16384,      /* dkeys; those beyond it are left to a scan */

@@ -15,7 +15,7 @@
 
 #include "proto/object/ec_proto.h"
 #include "proto/opcodes.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/ec/ec_internal.h"
 #include "server/ec/ec_note.h"
 

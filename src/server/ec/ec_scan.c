@@ -19,7 +19,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/cont/cont_pins.h"
-#include "server/dtx/dtx_internal.h"
 #include "server/pool/cont_list.h"
 #include "server/ec/ec_note.h"
 #include "server/ec/ec_unpin.h"

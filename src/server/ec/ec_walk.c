@@ -13,7 +13,6 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
-#include "server/dtx/dtx_internal.h"
 #include "store/vos/vos_list_skip.h"
 
 enum { TURN_NR = 64 };

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_resolve.h"
 #include "server/ec/ec_room.h"
 #include "server/engine/backlog.h"
 #include "server/pool/fill.h"

@@ -16,7 +16,7 @@
 #include <daos_errno.h>
 
 #include "proto/object/diff_proto.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/obj_internal.h"
 #include "server/dtx/move.h"
 #include "store/vos/vos_diff.h"

@@ -14,7 +14,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/ec_layout.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/ec/ec_extents.h"
 #include "server/object/obj_internal.h"
 #include "server/dtx/move.h"

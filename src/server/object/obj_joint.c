@@ -20,7 +20,8 @@
 #include "base/code_probe.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
-#include "server/dtx/dtx_internal.h"
+#include "proto/opcodes.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/obj_list.h"
 
 /* What one data member has to say. */

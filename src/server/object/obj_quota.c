@@ -16,7 +16,7 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/object/wide_proto.h"
 #include "proto/security/capability.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/share/buckets.h"
 
 enum {

@@ -44,7 +44,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/obj_internal.h"
 

@@ -26,7 +26,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/dtx/tx/tx.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/directory/directory.h"

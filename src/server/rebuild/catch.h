@@ -2,9 +2,18 @@
 #ifndef SERVER_CATCH_H
 #define SERVER_CATCH_H
 
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/invariant.h"
+#include "base/log.h"
+#include "base/mem.h"
 #include "cluster/map/ec_layout.h"
+#include "proto/leases.h"
 #include "proto/object/catch_proto.h"
-#include "server/dtx/dtx_internal.h"
+#include "proto/object/obj_text.h"
+#include "proto/opcodes.h"
+#include "server/dtx/dtx_group.h"
+#include "server/dtx/dtx_resolve.h"
 #include "server/dtx/move.h"
 #include "server/pool/cont_list.h"
 #include "server/share/byte_sem.h"

@@ -7,7 +7,9 @@
 
 #include "base/ids/dir_header.h"
 #include "base/hash.h"
-#include "server/dtx/dtx_internal.h"
+#include "base/invariant.h"
+#include "proto/leases.h"
+#include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
 
 enum {

@@ -10,8 +10,10 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "base/mem.h"
-#include "server/dtx/dtx_internal.h"
+#include "proto/leases.h"
+#include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
 
 enum {

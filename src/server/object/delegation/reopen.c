@@ -5,7 +5,8 @@
  */
 #include <sys/param.h>
 
-#include "server/dtx/dtx_internal.h"
+#include "proto/leases.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/delegation/table.h"
 
 enum { ASK_MS = 1000 };

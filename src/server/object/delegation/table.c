@@ -8,8 +8,10 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
+#include "base/invariant.h"
 #include "base/mem.h"
-#include "server/dtx/dtx_internal.h"
+#include "proto/leases.h"
+#include "server/dtx/dtx_group.h"
 
 enum {
 	DELEGS_MAX = 1 << 20,

@@ -9,7 +9,7 @@
 
 #include <daos_errno.h>
 
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/directory/directory.h"
 #include "store/vos/usage/vos_usage.h"
 

@@ -2,7 +2,7 @@
 #ifndef SERVER_LOSS_MERGE_H
 #define SERVER_LOSS_MERGE_H
 
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 
 /* Append the first step for the group of this shard to a reply. */
 int merge_announce(const struct cont_shard *cont, const struct vos_oid *oid,

@@ -12,7 +12,8 @@
 
 #include "proto/object/obj_groups.h"
 #include "proto/object/reset_defs.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
+#include "server/dtx/dtx_resolve.h"
 #include "server/object/loss/merge.h"
 #include "server/object/obj_internal.h"
 #include "server/dtx/move.h"

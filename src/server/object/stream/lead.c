@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_credit.h"
 #include "proto/feature.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/dtx/move.h"
 #include "server/ec/ec_svc.h"
 #include "server/object/directory/directory.h"

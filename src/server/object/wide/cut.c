@@ -13,7 +13,8 @@
 #include "base/cleanup.h"
 #include "base/le.h"
 #include "base/mem.h"
-#include "server/dtx/dtx_internal.h"
+#include "proto/opcodes.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/wide/cut.h"
 
 enum {

@@ -13,10 +13,12 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
+#include "base/log.h"
 #include "cluster/map/ec_layout.h"
 #include "proto/feature.h"
+#include "proto/opcodes.h"
 #include "server/cont/cont_snaps.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/dtx/move.h"
 #include "server/object/wide/cut.h"
 #include "store/vos/vos_reserve.h"

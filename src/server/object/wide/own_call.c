@@ -8,7 +8,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/wide/cut.h"
 
 enum {

@@ -12,7 +12,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/ec_layout.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/dtx/move.h"
 

@@ -15,7 +15,7 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "runtime/co_share.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/wide/wide_internal.h"
 
 enum {

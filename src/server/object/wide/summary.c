@@ -11,7 +11,8 @@
 
 #include <daos_errno.h>
 
-#include "server/dtx/dtx_internal.h"
+#include "base/invariant.h"
+#include "server/dtx/dtx_group.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/dtx/move.h"
 

@@ -4,7 +4,7 @@
 #include "moments.h"
 #include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
-#include "server/dtx/dtx_internal.h"
+#include "server/dtx/dtx_resolve.h"
 #include "server/engine/engine_internal.h"
 #include "stores.h"
 
