@@ -30,6 +30,8 @@ STACKS = {
                     "behind", "mount", "sys", "export", "diff", "migrate", "check"],
     "server/": ["topo", "mgmt", "pool", "cont", "quota", "share", "dtx", "ec", "object", "rebuild", "engine", "control", "agent", "vos_dump"],
 }
+# Subfolders that lie with their topic, but belong to the layer of another folder.
+LAYER_OF = {"server/ec/request/": "server/object/"}
 TEST = re.compile(r"/(test_|fuzz_|tests/)")
 VARIABLE = re.compile(r"^(?!static|extern|typedef|#)\w[\w *]*[ *](\w+)(?:\[\w*\])? =", re.M)
 # A call, or any use of a name with an underscore: other words are mostly local variables.
@@ -57,6 +59,7 @@ def check_edge(user, line):
 
 def place_of(path: str) -> tuple[str, str]:
     """Return the stack and the folder of a file. The stack is "" for a file outside all of them."""
+    path = next((layer for folder, layer in LAYER_OF.items() if path.startswith(folder)), path)
     for stack in STACKS:
         if path.startswith(stack):
             return stack, os.path.dirname(path[len(stack):]).split("/")[0]
@@ -138,7 +141,7 @@ def self_test():
            ("client/a.c", "server/mgmt/mgmt.h"), ("client/a.c", "cluster/raft/r.h"), ("cli/a.c", "server/e.h"),
            ("mover/a.c", "cli/daos/daos_cmd.h"), ("cli/daos/a.c", "mover/side.h"),
            ("net/a.c", "proto/o.h"), ("client/dfs/core/a.c", "client/dfs/names/n.h"), ("server/dtx/tx/a.c", "server/rebuild/r.h"),
-           ("server/ec/a.c", "server/dtx/dtx_internal.h")]
+           ("server/ec/a.c", "server/dtx/dtx_internal.h"), ("server/ec/a.c", "server/ec/request/r.h")]
     good = [("server/a.c", "client/core/ms.h"), ("client/a.c", "cluster/map/map.h"), ("proto/a.c", "net/rpc/rpc.h"),
             ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h"), ("server/rebuild/a.c", "server/dtx/d.h")]
     edges = check_edge("client/dfs/a.c", "t = time(NULL);") and not check_edge("runtime/env.c", "time(NULL);")

@@ -1,7 +1,7 @@
 /*
  * Deltas: the parity of a write that covers only a part of a stripe, with zeros for all other
  * records. The code is linear, so a parity member can add a delta to its parity if the write fills
- * a hole. server/object/stream/README.md has the protocol.
+ * a hole. server/ec/request/README.md has the protocol.
  */
 #ifndef CLUSTER_EC_DELTA_H
 #define CLUSTER_EC_DELTA_H

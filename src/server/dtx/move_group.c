@@ -120,7 +120,7 @@ move_is_source(const struct cont_shard *cont, const struct dtx_group *now, uint3
 		    !now->members[m].absent)
 			source = m;
 	/* All absent members get the same source, which orders their offers
-	 * (server/ec/ec_forward.c). */
+	 * (server/ec/copy/ec_forward.c). */
 	if (now->shape.parity_nr > 0 && now->members[to].absent && source != PLACE_NONE)
 		for (source = now->shape.data_nr; now->members[source].absent;)
 			source++;

@@ -24,7 +24,7 @@
 #include "server/cont/cont_snaps.h"
 #include "server/dtx/dtx_group.h"
 #include "server/dtx/dtx_resolve.h"
-#include "server/object/stream/stream.h"
+#include "server/ec/request/stream.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/tx/tx.h"
 #include "server/object/directory/directory.h"

@@ -22,6 +22,7 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/opcodes.h"
 #include "server/dtx/dtx_group.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/obj_list.h"
 
 /* What one data member has to say. */

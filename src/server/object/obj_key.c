@@ -6,6 +6,7 @@
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_alive.h"
 #include "server/cont/cont_change.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/directory/directory.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/dtx/move.h"

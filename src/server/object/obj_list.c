@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/directory/directory.h"
 #include "server/object/obj_list.h"
 #include "server/dtx/move.h"

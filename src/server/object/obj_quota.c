@@ -17,6 +17,7 @@
 #include "proto/object/wide_proto.h"
 #include "proto/security/capability.h"
 #include "server/dtx/dtx_group.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/share/buckets.h"
 
 enum {

@@ -46,6 +46,7 @@
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_group.h"
 #include "server/ec/ec_svc.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/obj_internal.h"
 
 enum {

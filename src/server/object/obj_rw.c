@@ -27,6 +27,7 @@
 #include "net/rpc/rpc_alive.h"
 #include "server/cont/cont_change.h"
 #include "server/dtx/dtx_group.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/directory/directory.h"

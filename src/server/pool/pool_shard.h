@@ -254,7 +254,7 @@ struct pool_shard {
 	uint32_t map_ver;     /* 0 without a map */
 	/* Changes that begin here by this map version have higher epochs; 0: not known. */
 	uint64_t map_clock;
-	/* An epoch above all changes that began before that map version (server/object/stream). */
+	/* An epoch above all changes that began before that map version (server/ec/request). */
 	uint64_t stream_from;
 	uint32_t stream_ver;
 	uint64_t map_ns; /* when the map came, monotonic; 0 for the first map of a new shard */

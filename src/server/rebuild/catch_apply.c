@@ -581,7 +581,7 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 	return rc != 0 ? rc : dtx_copy_write(into->vos, io, c->data);
 }
 
-/* As it was kept when it was new (server/object/obj_ec.c). */
+/* As it was kept when it was new (server/ec/request/obj_ec.c). */
 static uint8_t
 hold_of(const struct apply *a, enum catch_rec rec)
 {

@@ -8,7 +8,7 @@
  *	parity to parity	copies and holes as they are; parity, too, is computed
  *	data to parity	everything, as copies: nobody who holds parity is left, so all data
  *			members together have everything, and the receiver encodes it
- *			(server/ec/ec_parity_rebuild.c), or the group folds it later
+ *			(server/ec/copy/ec_parity_rebuild.c), or the group folds it later
  *	data to the same	in a rebuild of a group without parity: what the present owner keeps
  *	data to data	punches and holes, to an older copy in a group that has lost its parity. The
  *			next parity member applies them to the cells of all members

@@ -234,7 +234,7 @@ entries_offer(struct source *s, uint32_t end)
 }
 
 /* Offer all entries of the page, and empty it. Destinations that get their EC cells from another
- * one come last, so that they find those cells stored (server/ec/ec_forward.c). */
+ * one come last, so that they find those cells stored (server/ec/copy/ec_forward.c). */
 static int co_fn
 page_offer(struct source *s)
 {

@@ -1,5 +1,5 @@
 /*
- * Computes the deltas of an update (server/object/stream/README.md).
+ * Computes the deltas of an update (server/ec/request/README.md).
  *
  * The request sends each partial stripe from a private copy. A program that changed its buffer
  * during the call could otherwise spoil parity that also protects the data of earlier calls.

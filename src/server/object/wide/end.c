@@ -12,6 +12,7 @@
 #include <daos_errno.h>
 
 #include "cluster/map/ec_layout.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/obj_list.h"
 #include "server/object/wide/wide_internal.h"
 #include "store/vos/vos_modified.h"

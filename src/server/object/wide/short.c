@@ -13,6 +13,7 @@
 
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_group.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/dtx/move.h"
 

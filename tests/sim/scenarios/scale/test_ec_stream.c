@@ -1,5 +1,5 @@
 /*
- * Calls that are longer than a cell and shorter than a stripe (src/server/object/stream): what they
+ * Calls that are longer than a cell and shorter than a stripe (src/server/ec/request): what they
  * cost, and that their parity agrees with the data after failures at chosen moments.
  *
  *	test_sim_ec_stream [SCENE...]	SIM_RUNS, SIM_FIRST and SIM_SEED choose the seeds

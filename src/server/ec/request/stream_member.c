@@ -4,7 +4,7 @@
  * that EC aggregation writes: parity, an extent list, and a hole over the replicas.
  */
 #define LOG_FACILITY "object"
-#include "server/object/stream/stream_internal.h"
+#include "server/ec/request/stream_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_credit.h"
 #include "server/ec/ec.h"
+#include "server/ec/request/obj_ec.h"
 #include "server/object/directory/directory.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"

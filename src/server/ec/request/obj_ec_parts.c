@@ -5,7 +5,7 @@
  *	parity members	of whole stripes that come with parity: the parity cell, and a hole over the
  *			stripe's own records, which drops what was kept there of it before; all
  *			other records (as_replicas: all), at their own index, as a copy
- *	with a delta	data members as for a whole stripe; parity members nothing here (stream/)
+ *	with a delta	data members as for a whole stripe; parity members nothing here (stream.h)
  *	single values	parity members and one data member have the whole value; of a large one
  *			that comes with parity every data member has a part, the others the parity
  *	punched extents	data members that keep some of it: the extent; parity members: the extent,
@@ -19,7 +19,7 @@
  * stripes, and parity of several stripes, are extents of several cells: where chunks would reach
  * across the borders of cells, they are cut there.
  */
-#include "server/object/obj_ec_parts.h"
+#include "server/ec/request/obj_ec_parts.h"
 
 #include <stdlib.h>
 #include <string.h>

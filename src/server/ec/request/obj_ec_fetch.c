@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_svc.h"
-#include "server/object/obj_internal.h"
+#include "server/ec/request/obj_ec.h"
 
 enum { TRIES_MAX = 4 };
 

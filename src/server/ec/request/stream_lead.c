@@ -3,7 +3,7 @@
  * older writes, and handing each parity member its parts. obj_ec.c leads the update itself.
  */
 #define LOG_FACILITY "object"
-#include "server/object/stream/stream_internal.h"
+#include "server/ec/request/stream_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

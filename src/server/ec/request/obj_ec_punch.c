@@ -16,8 +16,8 @@
 #include "cluster/map/ec_layout.h"
 #include "server/dtx/dtx_group.h"
 #include "server/ec/ec_extents.h"
-#include "server/object/obj_internal.h"
 #include "server/dtx/move.h"
+#include "server/ec/request/obj_ec.h"
 
 enum { PARTS_MAX = 64 };
 

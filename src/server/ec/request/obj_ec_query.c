@@ -25,7 +25,7 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "server/ec/ec_extents.h"
-#include "server/object/obj_internal.h"
+#include "server/ec/request/obj_ec.h"
 
 enum { LOOKS_MAX = 3, STEP_LOOKS_MAX = 8 };
 

@@ -10,7 +10,7 @@
  * fills at most its own part, and hands on the offsets. Small parts cost less inside a message:
  * such updates pass through its memory.
  *
- * An update with deltas is first tried with them (stream/README.md), and if any member declines,
+ * An update with deltas is first tried with them (README.md), and if any member declines,
  * once more with replicas.
  */
 #define LOG_FACILITY "object"
@@ -29,8 +29,9 @@
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_credit.h"
 #include "server/ec/ec_svc.h"
-#include "server/object/obj_ec_parts.h"
-#include "server/object/stream/stream.h"
+#include "server/ec/request/obj_ec.h"
+#include "server/ec/request/obj_ec_parts.h"
+#include "server/ec/request/stream.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"

@@ -413,7 +413,7 @@ has_records(const struct cell *c)
 }
 
 /* A stream only fills holes, so the records that this member has are those of its parity, although
- * they are older. It must not depend on the others for them (server/object/stream/README.md). */
+ * they are older. It must not depend on the others for them (server/ec/request/README.md). */
 static int co_fn
 streamed_catch(const struct cell *c)
 {

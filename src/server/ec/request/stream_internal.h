@@ -1,9 +1,9 @@
-/* What the files of server/object/stream share. */
-#ifndef SERVER_OBJECT_STREAM_INTERNAL_H
-#define SERVER_OBJECT_STREAM_INTERNAL_H
+/* What the files of server/ec/request share. */
+#ifndef SERVER_EC_STREAM_INTERNAL_H
+#define SERVER_EC_STREAM_INTERNAL_H
 
 #include "server/ec/ec_extents.h"
-#include "server/object/stream/stream.h"
+#include "server/ec/request/stream.h"
 
 /* The array of an update, on one parity member. */
 struct stream_array {

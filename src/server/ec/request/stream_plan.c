@@ -2,7 +2,7 @@
  * Decides from a parity member's index whether a write only fills a hole of its stripe. The leader
  * and every other parity member run this for themselves, and must come to the same result.
  */
-#include "server/object/stream/stream_internal.h"
+#include "server/ec/request/stream_internal.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

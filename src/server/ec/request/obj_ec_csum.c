@@ -13,7 +13,7 @@
 #include "base/coding/csum.h"
 #include "base/log.h"
 #include "cluster/map/ec_layout.h"
-#include "server/object/obj_internal.h"
+#include "server/ec/request/obj_ec.h"
 
 enum { TURN_BYTES = 4 << 20 }; /* summed up between two yields, about */
 

@@ -1,6 +1,6 @@
 /* Updates that bring the parity of partial stripes as deltas. README.md has the protocol. */
-#ifndef SERVER_OBJECT_STREAM_H
-#define SERVER_OBJECT_STREAM_H
+#ifndef SERVER_EC_STREAM_H
+#define SERVER_EC_STREAM_H
 
 #include "base/coding/ec.h"
 #include "cluster/map/ec_delta.h"

@@ -1,0 +1,61 @@
+/* What the object service calls for erasure-coded objects. */
+#ifndef SERVER_EC_OBJ_EC_H
+#define SERVER_EC_OBJ_EC_H
+
+#include "cluster/map/ec_layout.h"
+#include "server/object/obj_internal.h"
+
+/* --- obj_ec.c: updates --- */
+/* Where the object's records are; -DER_AGAIN: no map yet. */
+int obj_ec_layout(const struct cont_shard *cont, daos_obj_id_t oid, struct ec_layout *ret_layout);
+/* update_check() of such an update; bytes: parity included. */
+int obj_ec_update_check(const struct obj_rw *m, const struct cont_shard *cont, uint64_t *ret_bytes);
+int co_fn obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+			     struct cont_shard *cont, uint64_t bytes, int refusal,
+			     uint64_t *ret_epoch);
+
+/* Do the checksums that came with one fit, and agree with its data (parity behind them) where the
+ * container asks for that? -DER_INVAL, -DER_CSUM. (obj_ec_csum.c) */
+int co_fn obj_ec_sums_check(const struct ec_layout *ec, const struct vos_cont_conf *conf,
+			    const struct obj_rw *m, const struct obj_sums_in *sums,
+			    const uint8_t *data, uint64_t data_bytes);
+
+/* --- obj_ec_query.c: what a parity member knows of an array --- */
+struct obj_ec_view {
+	struct vos_cont *vos;
+	const struct ec_layout *ec;
+	struct vos_oid oid;
+	uint64_t epoch;
+	const daos_key_t *dkey, *akey;
+	const struct vos_order *order;
+};
+struct obj_ec_extent {
+	daos_recx_t recx;
+	uint64_t rec_size;
+	uint64_t epoch; /* of its newest change, or the parity's */
+};
+/* The first extent from record pos on; the last one below it. Only what lies from there on.
+ * -DER_NONEXIST: there is none. */
+int co_fn obj_ec_next(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret);
+int co_fn obj_ec_prev(const struct obj_ec_view *v, uint64_t pos, struct obj_ec_extent *ret);
+/* Make the epoch for OBJ_RW_NEWEST unknown if the range is the parity of an incomplete stripe. A
+ * client does not know the holes, and so leaves the reconstruction to the parity members. */
+int co_fn obj_ec_parity_newest(const struct cont_shard *cont, struct vos_cont *vos,
+			       const struct vos_range *range, uint64_t *newest);
+/* -DER_NONEXIST unless the akey (NULL: any of the dkey) has a value or records; parity is neither.
+ */
+int co_fn obj_ec_exists(const struct obj_ec_view *v);
+/* As vos_query_key(). */
+int co_fn obj_ec_query(struct vos_cont *vos, const struct ec_layout *ec, struct vos_query *q);
+
+/* --- obj_ec_punch.c --- */
+/* The mask of the members that a punch just above this epoch must reach, or 0 for all. */
+uint32_t co_fn obj_ec_punch_members(struct obj_svc *svc, const struct rpc_in *in,
+				    struct cont_shard *cont, const struct obj_punch *m,
+				    uint64_t epoch);
+
+/* --- obj_ec_fetch.c: what lost members keep --- */
+void co_fn obj_ec_fetch_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+			      struct cont_shard *cont);
+
+#endif
