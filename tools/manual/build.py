@@ -19,6 +19,7 @@ WORK, SITE = ROOT / "build/manual-work", ROOT / "build/manual"
 PAGES = WORK / "pages"
 INDEX = "docs/README.md"
 PICTURES = {".png", ".svg"}
+SEARCHED = ("docs/", "man/", "index.html", "CHANGELOG.html")
 Contents = list[dict[str, Any]]
 
 
@@ -94,6 +95,14 @@ def api_reference(name: str, title: str, settings: str) -> dict[str, str]:
     return {title: f"{name}/{'files' if name == 'c' else 'annotated'}.html"}
 
 
+def limit_search() -> None:
+    """Only the manual and its man pages are searched. The READMEs of the source would drown them."""
+    path = SITE / "search/search_index.json"
+    index = json.loads(path.read_text())
+    index["docs"] = [entry for entry in index["docs"] if entry["location"].startswith(SEARCHED)]
+    path.write_text(json.dumps(index))
+
+
 def main() -> int:
     argparse.ArgumentParser(description=__doc__).parse_args()
     subprocess.run([ROOT / "tools/install-packages.sh", "--manual"], check=True)
@@ -105,6 +114,7 @@ def main() -> int:
     nav = [{"Overview": "README.md"}, {"Contents": INDEX}, *contents(), {"APIs": apis}, {"Man pages": man_pages()}]
     (WORK / "mkdocs.yml").write_text((HERE / "mkdocs.yml").read_text() + f"nav: {json.dumps(nav)}\n")
     subprocess.run(["mkdocs", "build", "--quiet", "--config-file", WORK / "mkdocs.yml", "--site-dir", SITE], check=True)
+    limit_search()
     faults = links.faults(SITE)
     print("\n".join(faults) or f"To read and search the manual, run: python3 -m http.server --bind 127.0.0.1 --directory {SITE}")
     return 1 if faults else 0
