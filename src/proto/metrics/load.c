@@ -54,8 +54,12 @@ load_merge(Share__Load **rows, size_t nr)
 			rows[++last] = rows[i];
 			continue;
 		}
-		if (rows[last]->job[0] == '\0')
+		if (rows[last]->job[0] == '\0') { /* each row is freed with its strings */
+			char *empty = rows[last]->job;
+
 			rows[last]->job = rows[i]->job;
+			rows[i]->job = empty;
+		}
 		rows[last]->requests += rows[i]->requests;
 		rows[last]->bytes += rows[i]->bytes;
 		rows[last]->put_off += rows[i]->put_off;
