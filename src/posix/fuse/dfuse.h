@@ -221,6 +221,8 @@ struct opened {
 	struct list lowerings;  /* their threads */
 	uint32_t starved_nr;    /* loads that wait for that, and for which direct writes wait */
 	uint64_t lower_to;
+	uint64_t
+	    raised_from; /* the kernel's size before the last raise; see pages/failed_write.c */
 	uint64_t dropped_end; /* a size whose last page was dropped since the file shrank, or 0 */
 	bool unreached;       /* the last attempt to lower the size has found no path to the file */
 	pid_t reader;         /* the last thread that has asked for the size through a descriptor */
@@ -370,14 +372,15 @@ struct handle {
 	uint64_t fh;
 	int flags;
 	_Atomic enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
-	bool direct;          /* its reads and writes bypass the page cache */
-	_Atomic bool in_read; /* the kernel has prepared a read() since its last lock */
-	_Atomic bool opening; /* no program has it yet */
-	bool unclosed;        /* no descriptor of it has been closed yet */
-	bool closing;         /* nobody may pin it any more */
-	bool delays;          /* it has created a file with write-behind */
-	pid_t opener;         /* the thread */
-	uid_t uid;            /* who is charged for its writebacks; -1 after a takeover */
+	bool direct;               /* its reads and writes bypass the page cache */
+	_Atomic bool has_o_direct; /* its open or one of its writes had that flag */
+	_Atomic bool in_read;      /* the kernel has prepared a read() since its last lock */
+	_Atomic bool opening;      /* no program has it yet */
+	bool unclosed;             /* no descriptor of it has been closed yet */
+	bool closing;              /* nobody may pin it any more */
+	bool delays;               /* it has created a file with write-behind */
+	pid_t opener;              /* the thread */
+	uid_t uid;                 /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
 	uint64_t ready_ns;    /* when its open had sent all notifications */
 	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
@@ -756,6 +759,8 @@ enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
 long caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* Outside of jobs: the same, once the thread has begun to wait for its answer. */
 long caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
+/* In a job: 1 if the thread is in ftruncate(), 0 if it is not, and -1 if that is unknown. */
+int caller_in_ftruncate(pid_t tid);
 /* One of the two paths of a rename, in the caller's memory. */
 struct rename_name {
 	int dir_fd;

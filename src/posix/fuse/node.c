@@ -501,6 +501,7 @@ node_open(struct node *n)
 		list_init(&o->raises);
 		list_init(&o->lowerings);
 		mapping_init(&o->coherence, n);
+		o->raised_from = SIZE_UNKNOWN;
 		n->opened = o;
 	}
 	if (n->opened != NULL) {

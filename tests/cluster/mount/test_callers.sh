@@ -2,7 +2,8 @@
 # Mounts whose dfuse cannot see its callers, because it has a PID namespace of its own, or may not trace them.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-default_tests held_directories_move_on spliced_page_keeps_its_bytes
+default_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_cuts_nothing
+full_tests full_quota_cuts_nothing
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_spares_later_files
@@ -88,6 +89,27 @@ spliced_page_keeps_its_bytes() {
 	mount_hidden hidden --disable-caching
 	DFUSE_PID=$(pgrep -P "$pid") uninspected hidden page_in_pipe
 	mount_end hidden
+}
+
+check_failed_writes() { # check_failed_writes FAILURE SETTING...
+	local setting
+	python3 "$helpers/programs/failed_writes.py" "$1" traced "$work/traced" "$mnt"
+	for setting in "${@:2}"; do
+		"mount_$setting" "$setting"
+		python3 "$helpers/programs/failed_writes.py" "$1" "$setting" "$work/$setting" "$mnt"
+		mount_end "$setting"
+	done
+}
+bad_pointer_cuts_nothing() {
+	start-dfuse.sh -m "$work/traced" --pool tank --cont home
+	check_failed_writes pointer untraced hidden passed
+	unmount "$work/traced"
+}
+full_quota_cuts_nothing() {
+	start-dfuse.sh -m "$work/traced" --pool tank --cont home
+	check_failed_writes quota untraced hidden passed
+	DAOS_TEST_KERNEL=6.1 check_failed_writes quota hidden
+	unmount "$work/traced"
 }
 
 is_safe() { # is_safe SETTING [CASE...]: also tries each remedy of the manual, on this kernel and on one before 6.6

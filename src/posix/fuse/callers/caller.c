@@ -310,6 +310,25 @@ caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 	return number;
 }
 
+enum { I386_FTRUNCATE = 93, I386_FTRUNCATE64 = 194 }; /* the numbers of 32-bit Arm too */
+
+int
+caller_in_ftruncate(pid_t tid)
+{
+	unsigned long args[SYSCALL_ARG_NR];
+	long number = caller_syscall(tid, args);
+
+	/* It has sent its request, but has yet to go to sleep. */
+	for (int i = 0; number == SYSCALL_RUNNING && i < 10 * APPLY_MS; i++) {
+		if (job_wait(args, SECOND_NS / 10000) != 0)
+			break;
+		number = caller_syscall(tid, args);
+	}
+	if (number < 0)
+		return -1;
+	return number == SYS_ftruncate || number == I386_FTRUNCATE || number == I386_FTRUNCATE64;
+}
+
 enum { I386_RENAME = 38, I386_RENAMEAT = 302, I386_RENAMEAT2 = 353 };
 
 static const struct rename_call {

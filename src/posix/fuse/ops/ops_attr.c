@@ -486,19 +486,23 @@ change_result(struct node *n, int rc)
 	return is_held(n) ? rc : gone_error(n, ENOENT);
 }
 
-void
-op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
+static void
+setattr_answer(fuse_req_t req, struct node *n, const struct stat *attr, int to_set,
+	       const struct fuse_file_info *fi, bool has_size)
 {
-	struct node *n = request_node();
 	struct node *setting = size_set_begin(n);
 	struct stat st = *attr;
 	int flags = flags_of(n, to_set, &st), rc;
 
 	flags |= owner_flag(req, n, to_set, &st);
+	if (has_size) {
+		flags = (flags & ~DFS_SET_ATTR_SIZE) | DFS_SET_ATTR_MTIME;
+		st.st_mtim = dfuse_file_time();
+	}
 	rc = (to_set & FUSE_SET_ATTR_SIZE) != 0 && fi == NULL ? dfs_obj_may_write(n->obj) : 0;
 	if (rc == 0)
 		rc = change_result(n, attrs_set(n, &st, flags));
-	if (rc == 0 && (flags & DFS_SET_ATTR_SIZE) != 0 && (flags & DFS_SET_ATTR_KILL_SUID) != 0)
+	if (rc == 0 && (to_set & FUSE_SET_ATTR_SIZE) != 0 && (flags & DFS_SET_ATTR_KILL_SUID) != 0)
 		rc = setgid_clear(req, n, false);
 	if (rc == ENOENT)
 		rc = dfs_removed_setattr(n->obj, &st, flags);
@@ -520,6 +524,29 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 		reply_rc(req, rc);
 	}
 	size_set_end(setting);
+}
+
+void
+op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
+{
+	struct node *n = request_node();
+	struct file_state state = {0};
+	int rc = TRUNCATION_WANTED;
+
+	if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && fi != NULL)
+		rc = truncation_check(handle_of(fi), attr->st_size, &state);
+	else if ((to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) != 0)
+		write_event_note(n, CAPABILITIES_USED);
+	if (rc <= 0) {
+		setattr_answer(req, n, attr, to_set, fi, rc == 0);
+		return;
+	}
+	/* Dropping a dirty page would wait for the answer. */
+	node_ref(n);
+	reply_rc(req, rc);
+	if (rc == EINTR && state.asked_ns != 0)
+		pages_refresh(n, &state, FOR_MAPPING);
+	node_forget(n, 1);
 }
 
 void

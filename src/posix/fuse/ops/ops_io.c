@@ -116,6 +116,7 @@ handle_resume(struct node *n, const struct saved_handle *s)
 			     .flags = s->flags,
 			     .user = s->user,
 			     .direct = s->direct,
+			     .has_o_direct = (s->flags & O_DIRECT) != 0,
 			     .opener = s->opener,
 			     .uid = (uid_t)-1,
 			     .opened_ns = s->opened_ns,
@@ -152,6 +153,7 @@ handle_open(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct fuse_file_inf
 			     .fh = fi->fh,
 			     .flags = fi->flags,
 			     .direct = opens_direct(n, fi->flags),
+			     .has_o_direct = (fi->flags & O_DIRECT) != 0,
 			     .unclosed = true,
 			     .opener = fuse_req_ctx(req)->pid,
 			     .uid = request_charged_uid(),
@@ -245,6 +247,7 @@ open_truncate(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct node **ret_
 		return rc;
 	*ret_setting = size_set_begin(n);
 	node_close(n);
+	write_event_note(n, OPEN_TRUNCATED);
 	delay_overwrite(n, obj, (int)in->flags);
 	rc = node_truncate(n, obj);
 	node_lock(n);
@@ -680,6 +683,10 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 			      .off = off};
 	off_t at = off;
 
+	if ((fi->flags & O_DIRECT) != 0)
+		h->has_o_direct = true;
+	if (!h->direct && !fi->writepage)
+		write_event_note(n, CAPABILITIES_USED);
 	if (rc == 0 && kill && !fi->writepage)
 		rc = node_kill_suid(req, n);
 	if (fi->writepage && n->vol->d->conf.multi_user)
@@ -718,6 +725,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		write_part_end(n, &part, rc);
 	if (rc == 0 && pio.kind == PAGE_IO_CACHED && at > off)
 		appends_tell(n);
+	if (rc != 0 && pio.kind == PAGE_IO_DIRECT)
+		write_event_note(n, WRITE_FAILED);
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
 	if (rc != 0)
@@ -771,6 +780,7 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 	int kind = mode & ~FALLOC_FL_KEEP_SIZE;
 	int rc = offset < 0 || length <= 0 || length > INT64_MAX - offset ? EINVAL : 0;
 
+	write_event_note(h->node, CAPABILITIES_USED);
 	if (rc == 0 && obj_has_flag(h->obj, kind != 0 ? E_PROTECTED : E_IMMUTABLE) &&
 	    dfs_obj_check(h->obj) == 0 &&
 	    obj_has_flag(h->obj, kind != 0 ? E_PROTECTED : E_IMMUTABLE))

@@ -120,8 +120,10 @@ op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 	char *buf;
 	int rc;
 
-	if (strcmp(name, "security.capability") == 0)
+	if (strcmp(name, "security.capability") == 0) {
 		zeroing_note_writer(n);
+		write_event_note(n, CAPABILITIES_ASKED);
+	}
 	if (strncmp(name, IL_XATTR, strlen(IL_XATTR)) == 0) {
 		bypass_getxattr(req, n, name, size);
 	} else if (surely_lacks(n, name)) {

@@ -94,6 +94,23 @@ int size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64
  * of pages. */
 void size_check_full_read(struct node *n, struct page_io *load);
 
+/* --- failed_write.c --- */
+
+/* What the running request says of its thread's system call. */
+enum write_event {
+	CAPABILITIES_ASKED,
+	CAPABILITIES_USED, /* the kernel may have asked for them before this request */
+	OPEN_TRUNCATED,    /* it may ask after this one */
+	WRITE_FAILED,
+};
+
+enum { TRUNCATION_WANTED = -1 };
+
+void write_event_note(const struct node *n, enum write_event event);
+/* Find out whether a program has asked for a truncation through a handle. 0: that is in doubt, but
+ * the file has the size now. After EINTR, the kernel needs *ret_state if its asked_ns is set. */
+int truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state);
+
 /* --- zeroing.c --- */
 
 /* Watch for the kernel zeroing part of a page, because the running request is answered with a size

@@ -173,8 +173,10 @@ raise_locked(struct node *n, uint64_t size)
 		rc = pages_evict(n, (off_t)from, (off_t)(size - from));
 		node_lock(n);
 	}
-	if (rc == 0 && s->shrunk_ns == shrunk_ns)
-		s->least = MAX(s->least, size);
+	if (rc == 0 && s->shrunk_ns == shrunk_ns && size > s->least) {
+		o->raised_from = s->least;
+		s->least = size;
+	}
 	return rc;
 }
 

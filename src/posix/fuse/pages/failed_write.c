@@ -1,0 +1,100 @@
+/*
+ * The truncation with which the kernel follows a failed write.
+ *
+ * When a direct or asynchronous write beyond the kernel's size fails, the kernel truncates the file
+ * to that size (fuse_do_truncate), which may be outdated. dfuse need not have seen the write: a bad
+ * pointer or a kill ends it before its first request.
+ *
+ * The request is the same as that of ftruncate(). The caller's system call tells them apart, if
+ * dfuse may trace it. Otherwise ftruncate() shows itself by asking for the file's capabilities
+ * first. A truncation that is still in doubt never removes a byte. It fails with EINTR instead, and
+ * dfuse corrects the kernel's size, so that a program can repeat it.
+ */
+#include <fcntl.h>
+
+#include "base/hash.h"
+#include "posix/fuse/pages/pages.h"
+
+/* The last requests of a thread about one file. Threads that dfuse cannot see count as one. */
+struct history {
+	uint32_t key;
+	int16_t query_nr; /* for capabilities, less those that other requests explain */
+	uint16_t has_failed;
+};
+
+static _Atomic struct history histories[THREAD_SLOT_NR];
+
+/* Returns the history as it was before the event. */
+static struct history
+history_add(const struct node *n, enum write_event event)
+{
+	const uint32_t key = hash_u64(hash_u64(node_id(n)) + (uint32_t)request_tid());
+	_Atomic struct history *slot = &histories[key % THREAD_SLOT_NR];
+	struct history old = *slot, was, now;
+
+	do {
+		now = was = old.key == key ? old : (struct history){.key = key};
+		now.has_failed = event == WRITE_FAILED;
+		if (event == CAPABILITIES_ASKED)
+			now.query_nr += now.query_nr < (request_tid() > 0 ? 1 : INT8_MAX);
+		else if (event != WRITE_FAILED)
+			now.query_nr -= now.query_nr > (event == OPEN_TRUNCATED ? -1 : 0);
+	} while (!atomic_compare_exchange_weak(slot, &old, now));
+	return was;
+}
+
+void
+write_event_note(const struct node *n, enum write_event event)
+{
+	history_add(n, event);
+}
+
+/* The kernel has read its size before it sent the request, and a raise may have come since. */
+static bool
+was_kernels_size(struct node *n, uint64_t size)
+{
+	bool was;
+
+	node_lock(n);
+	was = size == n->opened->raised_from || (size >= n->size.least && size <= n->size.most);
+	n->opened->raised_from = SIZE_UNKNOWN; /* the caller has the lock of the inode */
+	node_unlock(n);
+	return was;
+}
+
+/* Gives the file that size if this removes nothing. *state gets the size that it had. */
+static int
+grow_to(struct handle *h, uint64_t size, bool may_grow, struct file_state *state)
+{
+	struct node *n = h->node;
+	int rc = dfs_delay_resizing(n->obj, (off_t)size);
+
+	*state = file_state_known(n, request_began_ns());
+	state->known.generation = state->known.version = 0;
+	if (rc == 0)
+		rc = dfs_get_size(n->vol->dfs, h->obj, &state->size);
+	if (rc != 0 || state->size == size)
+		return rc;
+	if (state->size > size || !may_grow)
+		return EINTR;
+	rc = dfs_grow(n->vol->dfs, h->obj, size);
+	if (rc == 0)
+		dfs_delay_resized(n->obj, (off_t)size, true);
+	return rc;
+}
+
+int
+truncation_check(struct handle *h, uint64_t size, struct file_state *ret_state)
+{
+	const struct history was = history_add(h->node, CAPABILITIES_USED);
+	const bool is_kernels_size = was_kernels_size(h->node, size);
+	const int in_ftruncate = caller_in_ftruncate(caller_id(h->node->vol->d, request_tid()));
+
+	/* A core dump empties its new file outside of ftruncate(), and that has to succeed. */
+	if (in_ftruncate >= 0)
+		return in_ftruncate ? TRUNCATION_WANTED : grow_to(h, size, false, ret_state);
+	/* A write with O_DIRECT through a cached handle asks for the capabilities too. */
+	if (!is_kernels_size || (h->direct ? was.query_nr > 0 : !h->has_o_direct))
+		return TRUNCATION_WANTED;
+	return grow_to(h, size, !was.has_failed, ret_state);
+}
