@@ -273,7 +273,7 @@ piece_write(struct delay *dl, const char *data, size_t size, off_t off, bool may
 	if (rc == NEEDS_ROOM && b->ordered && !may_delay && size > DFS_SMALL_MAX)
 		rc = delay_write_whole(dl, data, size, off);
 	else if (rc == NEEDS_ROOM)
-		rc = io_buffer(b->dfs, dl->obj, (void *)data, size, off, NULL, true, NULL);
+		rc = write_buffer(b->dfs, dl->obj, data, size, off, NULL);
 	delays_lock(dl->shard);
 	return rc;
 }
@@ -286,7 +286,7 @@ rest_write(dfs_obj_t *obj, const char *data, size_t size, off_t off)
 
 	if (rc != 0)
 		return rc;
-	rc = io_buffer(obj->dfs, open, (void *)data, size, off, NULL, true, NULL);
+	rc = write_buffer(obj->dfs, open, data, size, off, NULL);
 	dfs_release(open);
 	return rc;
 }

@@ -68,7 +68,7 @@ array_write(struct storing *s)
 	int rc = 0;
 
 	if (iod.iod_nr > 0)
-		rc = s->writes != NULL ? extents_write(s->writes, s->obj, io_unbuffered)
+		rc = s->writes != NULL ? extents_write(s->writes, s->obj, write_unbuffered)
 				       : dfs_writex(dfs, s->obj, &iod, s->sgl, NULL);
 	e = inode_entry(s->obj->inode);
 	if (rc == 0 && (s->flags & DFS_SET_ATTR_MTIME) != 0)
@@ -127,7 +127,7 @@ delay_write_whole(const struct delay *dl, const char *data, size_t size, off_t o
 	if ((e.flags & E_SMALL) != 0 && e.body_len == 0 &&
 	    inode_edit(dfs, dl->inode, EDIT_BODY, promote_fn, &p) == 0)
 		log_hurry(dfs, UINT64_MAX);
-	if (off % chunk + size > chunk && (rc = array_prepare(dfs, dl->inode, true, &s.array)) == 0)
+	if (off % chunk + size > chunk && (rc = write_prepare(dfs, dl->inode, &s.array)) == 0)
 		rc = array_changed(dfs, dl->inode, s.array, tx_run(dfs, write_tx, &s));
 	return rc == E2BIG || no_room(rc) ? dfs_write(dfs, dl->obj, s.sgl, off, NULL) : rc;
 }

@@ -6,7 +6,7 @@
 bool
 dfs_ahead_note(struct dfs_ahead_host *host, struct dfs_ahead **ahead, struct dfs_ahead_read *rd)
 {
-	return ahead_note(host, host->fetch != NULL ? host->fetch : io_unbuffered, ahead, rd);
+	return ahead_note(host, host->fetch != NULL ? host->fetch : read_unbuffered, ahead, rd);
 }
 
 bool

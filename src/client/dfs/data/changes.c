@@ -27,12 +27,12 @@ static int
 array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 {
 	daos_handle_t oh;
-	int der, rc = io_check(obj->dfs, obj, true);
+	int der, rc = write_check(obj->dfs, obj);
 
 	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		rc = EAGAIN;
 	if (rc == 0)
-		rc = array_prepare(obj->dfs, obj->inode, true, &oh);
+		rc = write_prepare(obj->dfs, obj->inode, &oh);
 	if (rc != 0)
 		return rc;
 	der = c->original != NULL ? dc_array_merge(oh, c->data, c->original, c->off, c->len)
@@ -134,7 +134,7 @@ dfs_version_fix(dfs_obj_t *obj, uint64_t *ret_version)
 		dfs_obj_known(obj, &known);
 		if (known.generation != 0 && known.generation == dfs_obj_cover(obj, false))
 			break;
-		rc = array_prepare(obj->dfs, obj->inode, false, &oh);
+		rc = read_prepare(obj->dfs, obj->inode, &oh);
 		if (rc == 0)
 			rc = daos_der2errno(dc_array_fence(oh, &newest));
 		if (rc != 0 || is_fresh || newest == known.changed_ns)

@@ -19,19 +19,37 @@ void small_promotion_hide(dfs_t *dfs, struct dfs_inode *inode);
 /* Change a small inode into one whose data is in its array. */
 void entry_promote(struct dfs_entry *e);
 
-/* --- io.c --- */
+/* --- read.c --- */
 
-int io_check(dfs_t *dfs, dfs_obj_t *obj, bool write);
-/* Make an entered file's array ready for I/O; with write, move a small file's data there, and call
- * write_begin(). */
-int array_prepare(dfs_t *dfs, struct dfs_inode *inode, bool write, daos_handle_t *ret_oh);
+/* Make an entered file's array ready for a read. */
+int read_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
+/* dfs_read() with one buffer. */
+int read_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
+		daos_size_t *read_size, daos_event_t *ev);
+/* dfs_readx() for the read-ahead itself. */
+int read_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size);
+
+/* --- write.c --- */
+
+int write_check(dfs_t *dfs, dfs_obj_t *obj);
+/* Move an entered file's data to its array, call write_begin(), and return the array. */
+int write_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
 /* Finish a change of the array whose result is rc. ESTALE: the file has moved to another array. */
 int array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc);
-/* As dfs_read() and dfs_write() with one buffer; read_size is NULL for writes. */
-int io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
-	      daos_size_t *read_size, bool write, daos_event_t *ev);
-/* dfs_readx(), or with read_size NULL dfs_writex(), for the buffers and windows themselves. */
-int io_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size);
+/* dfs_write() with one buffer. */
+int write_buffer(dfs_t *dfs, dfs_obj_t *obj, const void *buf, daos_size_t size, daos_off_t off,
+		 daos_event_t *ev);
+/* dfs_writex() for the buffers themselves. */
+int write_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl);
+
+/* Either of the two, for tests. */
+static inline int
+io_buffer(dfs_t *dfs, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off,
+	  daos_size_t *read_size, bool write, daos_event_t *ev)
+{
+	return write ? write_buffer(dfs, obj, buf, size, off, ev)
+		     : read_buffer(dfs, obj, buf, size, off, read_size, ev);
+}
 
 /* --- size.c --- */
 

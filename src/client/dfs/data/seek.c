@@ -131,7 +131,7 @@ hole_is_certain(dfs_t *dfs, dfs_obj_t *obj, daos_off_t off, const struct stat *b
 
 	if (dfs->epoch != 0)
 		return true;
-	if (io_buffer(dfs, obj, &byte, 1, off, &got, false, NULL) == 0 && (got == 0 || byte != 0))
+	if (read_buffer(dfs, obj, &byte, 1, off, &got, NULL) == 0 && (got == 0 || byte != 0))
 		return false;
 	return dfs_ostat(dfs, obj, &st) == 0 && st.st_size == before->st_size &&
 	       st.st_ctim.tv_sec == before->st_ctim.tv_sec &&

@@ -39,7 +39,7 @@ size_get(dfs_t *dfs, struct dfs_inode *inode, daos_size_t *ret_size)
 		*ret_size = st.st_size;
 		return 0;
 	}
-	rc = array_prepare(dfs, inode, false, &oh);
+	rc = read_prepare(dfs, inode, &oh);
 	if (rc == 0)
 		rc = daos_der2errno(daos_array_get_size(oh, DAOS_TX_NONE, ret_size, NULL));
 	if (rc == 0)
@@ -149,7 +149,7 @@ file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 		return rc;
 	rc = inode_edit(dfs, inode, EDIT_BODY, truncate_small_fn, &t);
 	if (rc == EDIT_ARRAY) {
-		rc = array_prepare(dfs, inode, true, &oh);
+		rc = write_prepare(dfs, inode, &oh);
 		if (rc == 0) {
 			rc =
 			    size == 0
@@ -182,14 +182,14 @@ int
 dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
 {
 	daos_handle_t oh;
-	int rc = io_check(dfs, obj, true);
+	int rc = write_check(dfs, obj);
 
 	if (rc != 0 || size == 0)
 		return rc;
 	rc = inode_edit(dfs, obj->inode, EDIT_BODY, grow_small_fn, &size);
 	if (rc != EDIT_ARRAY)
 		return rc;
-	rc = array_prepare(dfs, obj->inode, true, &oh);
+	rc = write_prepare(dfs, obj->inode, &oh);
 	return rc == 0 ? array_changed(dfs, obj->inode, oh, daos_der2errno(dc_array_grow(oh, size)))
 		       : rc;
 }
@@ -220,7 +220,7 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
 
 	if (rc != EDIT_ARRAY)
 		return rc;
-	rc = array_prepare(dfs, inode, true, &oh);
+	rc = write_prepare(dfs, inode, &oh);
 	if (rc == 0)
 		rc = array_changed(dfs, inode, oh, range_punch(dfs, inode, oh, rg));
 	if (rc == 0)
@@ -239,7 +239,7 @@ int
 dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
 {
 	daos_size_t size = 0;
-	int rc = io_check(dfs, obj, true);
+	int rc = write_check(dfs, obj);
 
 	if (rc != 0)
 		return rc;
@@ -258,7 +258,7 @@ int
 dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool extend)
 {
 	daos_size_t size = 0, end = offset + len;
-	int rc = io_check(dfs, obj, true);
+	int rc = write_check(dfs, obj);
 
 	if (rc != 0 || len == 0)
 		return rc;

@@ -110,7 +110,7 @@ obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_t *b
 	if (!S_ISREG(obj->mode))
 		return 0;
 	rc = file_enter(obj->dfs, obj->inode, user);
-	if (rc == 0 && (rc = buffered_open(obj, io_unbuffered, e != NULL)) != 0)
+	if (rc == 0 && (rc = buffered_open(obj, read_unbuffered, write_unbuffered, e != NULL)) != 0)
 		file_leave(obj->dfs, obj->inode, user);
 	if (rc != 0)
 		return rc;
@@ -236,7 +236,7 @@ promote_quietly(dfs_obj_t *obj)
 static void
 array_hand_out(dfs_obj_t *obj)
 {
-	if (obj->is_user && io_check(obj->dfs, obj, true) == 0 && inode_settles(obj->inode))
+	if (obj->is_user && write_check(obj->dfs, obj) == 0 && inode_settles(obj->inode))
 		atomic_store(&obj->inode->open->exported, true);
 }
 
@@ -274,8 +274,8 @@ dfs_get_file_oh(dfs_obj_t *obj, daos_handle_t *oh)
 	if (rc == 0 && (inode_entry(obj->inode).flags & E_SMALL) != 0)
 		rc = promote_quietly(obj);
 	if (rc == 0)
-		rc = array_prepare(obj->dfs, obj->inode, false, oh);
-	if (rc == 0 && io_check(obj->dfs, obj, true) == 0)
+		rc = read_prepare(obj->dfs, obj->inode, oh);
+	if (rc == 0 && write_check(obj->dfs, obj) == 0)
 		rc = file_unsettle(obj->dfs, obj->inode);
 	if (rc == 0 && obj->dfs->amode != O_RDONLY)
 		rc = caching_end(obj);
@@ -484,7 +484,7 @@ dfs_obj_local2global(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob)
 	int rc = obj != NULL ? buffered_flush(obj) : 0;
 
 	if (rc == 0 && dfs != NULL && obj != NULL && glob != NULL && glob->iov_buf != NULL &&
-	    io_check(dfs, obj, true) == 0) {
+	    write_check(dfs, obj) == 0) {
 		if (inode_entry(obj->inode).body_len == 0)
 			rc = small_promote(obj->dfs, obj->inode);
 		array_hand_out(obj);

@@ -64,7 +64,7 @@ struct reader {
 
 struct dfs_ahead {
 	struct dfs_ahead_host *host;
-	file_io_fn fetch;
+	file_read_fn fetch;
 	uint64_t process;
 	struct list readers; /* the last one to read comes first */
 };
@@ -491,7 +491,7 @@ fork_check(struct dfs_ahead *a)
 }
 
 static struct dfs_ahead *
-ahead_create(struct dfs_ahead_host *host, file_io_fn fetch)
+ahead_create(struct dfs_ahead_host *host, file_read_fn fetch)
 {
 	struct dfs_ahead *a = calloc(1, sizeof(*a));
 
@@ -506,7 +506,7 @@ ahead_create(struct dfs_ahead_host *host, file_io_fn fetch)
 
 /* Return the read-ahead at that place, and create it if no other thread has. NULL: no memory. */
 static struct dfs_ahead *
-ahead_at(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **place)
+ahead_at(struct dfs_ahead_host *host, file_read_fn fetch, struct dfs_ahead **place)
 {
 	struct dfs_ahead *a = __atomic_load_n(place, __ATOMIC_ACQUIRE), *fresh;
 
@@ -554,7 +554,7 @@ depth_choose(const struct dfs_ahead_host *host, struct dfs_ahead_read *rd)
 
 /* A read of more than a quarter of the depth gains less than its copy costs. */
 bool
-ahead_note(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **ahead,
+ahead_note(struct dfs_ahead_host *host, file_read_fn fetch, struct dfs_ahead **ahead,
 	   struct dfs_ahead_read *rd)
 {
 	struct dfs_ahead *a;

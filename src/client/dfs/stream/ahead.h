@@ -21,7 +21,7 @@ struct dfs_ahead_host {
 	/* Long round trips multiply the window and the depth, by up to this power of two. */
 	int scale_max;
 	/* NULL: libdfs reads the file itself. */
-	file_io_fn fetch;
+	file_read_fn fetch;
 	/* As in struct dfs_behind_host. Without these, only a read that has to wait fetches. */
 	int (*start)(void (*fn)(void *arg), void *arg);
 	int (*await)(const void *key);
@@ -89,7 +89,7 @@ bool dfs_ahead_stream(struct dfs_ahead **ahead, dfs_obj_t *obj, int64_t file_byt
 #pragma GCC visibility pop
 
 /* dfs_ahead_note() with the function that fetches the windows. */
-bool ahead_note(struct dfs_ahead_host *host, file_io_fn fetch, struct dfs_ahead **ahead,
+bool ahead_note(struct dfs_ahead_host *host, file_read_fn fetch, struct dfs_ahead **ahead,
 		struct dfs_ahead_read *rd);
 
 #endif

@@ -12,16 +12,17 @@ enum { BUFFERING_FLAGS = DFS_BUFFERED | DFS_UNBUFFERED };
 /* Set dfs->buffered, by the flags of the mount call and the environment. EINVAL. */
 int buffering_choose(dfs_t *dfs, int flags);
 
-/* Count an object as open. Its buffers and windows use io. just_read: its entry has come from the
- * servers. ENOMEM. */
-int buffered_open(dfs_obj_t *obj, file_io_fn io, bool just_read);
+/* Count an object as open. just_read: its entry has come from the servers. ENOMEM. */
+int buffered_open(dfs_obj_t *obj, file_read_fn read, file_write_fn write, bool just_read);
 /* Store the object's writes and end its buffering. The buffering ends even after an error. */
 int buffered_release(dfs_obj_t *obj);
 
-/* Serve a read, or with read_size NULL a write, from the buffers. Returns false if the caller must
- * do it, which without may_buffer is always so unless an earlier write has failed. */
-bool buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
-		 daos_size_t *read_size, bool may_buffer, int *ret_rc);
+/* Serve a call from the buffers. Both return false if the caller must do it,
+ * which without may_buffer is always so unless an earlier write has failed. */
+bool buffered_read(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl,
+		   daos_size_t *read_size, bool may_buffer, int *ret_rc);
+bool buffered_write(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl, bool may_buffer,
+		    int *ret_rc);
 /* Drop the file's read-ahead. Call it after any change of the file. */
 void buffered_changed(const struct dfs_inode *inode);
 /* Drop what was fetched ahead if the program sees another size of the file than before. */

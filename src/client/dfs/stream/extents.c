@@ -113,7 +113,7 @@ piece_compare(const void *a, const void *b)
 
 /* In the order of the file, the ranges of a chunk share a request, and may make whole stripes. */
 static int
-sorted_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io, struct piece *pieces,
+sorted_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io, struct piece *pieces,
 	     d_iov_t *iovs, daos_range_t *ranges)
 {
 	struct extents sorted = {.ranges = ranges};
@@ -131,7 +131,7 @@ sorted_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io, struct piec
 		ranges[sorted.nr - 1].rg_len += iovs[i].iov_len;
 	}
 	return io(obj, &(dfs_iod_t){.iod_nr = sorted.nr, .iod_rgs = ranges},
-		  &(d_sg_list_t){.sg_nr = x->nr, .sg_iovs = iovs}, NULL);
+		  &(d_sg_list_t){.sg_nr = x->nr, .sg_iovs = iovs});
 }
 
 static bool
@@ -144,7 +144,7 @@ is_sorted(const struct extents *x)
 }
 
 static int
-whole_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
+whole_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 {
 	const size_t each = sizeof(struct piece) + sizeof(d_iov_t) + sizeof(daos_range_t);
 	struct piece *pieces = is_sorted(x) ? NULL : calloc(x->nr, each);
@@ -154,7 +154,7 @@ whole_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
 	if (pieces == NULL) {
 		d_iov_set(&iov, x->data, x->bytes);
 		return io(obj, &(dfs_iod_t){.iod_nr = x->nr, .iod_rgs = x->ranges},
-			  &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, NULL);
+			  &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov});
 	}
 	iovs = (d_iov_t *)(pieces + x->nr);
 	rc = sorted_write(x, obj, io, pieces, iovs, (daos_range_t *)(iovs + x->nr));
@@ -164,7 +164,7 @@ whole_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
 
 /* The same in calls of at most PART_BYTES. A range that does not fit into one is cut. */
 static int
-parts_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
+parts_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 {
 	struct extents part = {.data = x->data};
 	int rc = 0;
@@ -189,7 +189,7 @@ parts_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
 /* A target logs small extents, and without a bulk tier all. Those of one chunk may exceed a log
  * record, although each of the program's writes would have fitted. */
 int
-extents_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io)
+extents_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io)
 {
 	int rc = whole_write(x, obj, io);
 

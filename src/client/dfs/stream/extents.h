@@ -4,8 +4,9 @@
 
 #include "client/dfs/dfs_types.h"
 
-/* dfs_readx(), or with read_size NULL dfs_writex(), past all buffers and windows. */
-typedef int (*file_io_fn)(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size);
+/* dfs_readx() and dfs_writex(), past all buffers and windows. */
+typedef int (*file_read_fn)(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_size_t *got);
+typedef int (*file_write_fn)(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl);
 
 /* No two ranges overlap. It begins as zeros. */
 struct extents {
@@ -27,7 +28,7 @@ bool extents_resize(struct extents *x, size_t cap);
 /* Add a write that meets no range, and has room. It may be in its place already. ENOMEM. */
 int extents_add(struct extents *x, const char *data, size_t size, off_t off);
 /* Write the ranges to the file, all at once. */
-int extents_write(const struct extents *x, dfs_obj_t *obj, file_io_fn io);
+int extents_write(const struct extents *x, dfs_obj_t *obj, file_write_fn io);
 /* Forget the ranges, and keep the memory. */
 void extents_clear(struct extents *x);
 void extents_fini(struct extents *x);

@@ -204,7 +204,7 @@ store(struct buffered_file *f, enum flush how)
 
 	if (f->writes.nr == 0)
 		return f->err;
-	rc = extents_write(&f->writes, f->writer, f->io);
+	rc = extents_write(&f->writes, f->writer, f->write);
 	if (how == FLUSH_FITTING && no_room(rc))
 		return 0;
 	if (rc != 0)
@@ -561,14 +561,16 @@ exit_has_interrupted(void)
 /* --- opening and releasing --- */
 
 static struct buffered_file *
-create_locked(struct dfs_inode *inode, file_io_fn io)
+create_locked(struct dfs_inode *inode, file_read_fn read, file_write_fn write)
 {
 	struct buffered_file *f = malloc(sizeof(*f));
 
 	if (f == NULL)
 		return NULL;
 	*f = (struct buffered_file){
-	    .oid = inode->oid, .io = io, .inode = inode, .refs = 1, .stopped = files.exiting};
+	    .oid = inode->oid, .inode = inode, .refs = 1, .stopped = files.exiting};
+	f->read = read;
+	f->write = write;
 	uuid_copy(f->cont, inode->dfs->cont);
 	pthread_mutex_init(&f->lock, NULL);
 	list_init(&f->dirty_link);
@@ -580,7 +582,7 @@ create_locked(struct dfs_inode *inode, file_io_fn io)
 }
 
 int
-buffered_open(dfs_obj_t *obj, file_io_fn io, bool just_read)
+buffered_open(dfs_obj_t *obj, file_read_fn read, file_write_fn write, bool just_read)
 {
 	struct buffered_file *f;
 	struct dfs_entry e;
@@ -593,7 +595,7 @@ buffered_open(dfs_obj_t *obj, file_io_fn io, bool just_read)
 	files_lock();
 	f = own_locked(obj->inode);
 	if (f == NULL)
-		f = create_locked(obj->inode, io);
+		f = create_locked(obj->inode, read, write);
 	if (f != NULL)
 		f->seen_bytes = (e.flags & E_SMALL) != 0 ? e.body_len : DFS_MAX_FSIZE;
 	if (f != NULL && (f->obj_nr++ > 0 || !just_read))

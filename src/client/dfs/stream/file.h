@@ -13,7 +13,8 @@ enum { WRITE_MAX_BYTES = 32 << 20, AHEAD_MAX_BYTES = 16 << 20 };
 struct buffered_file {
 	daos_obj_id_t oid;
 	uuid_t cont;
-	file_io_fn io;
+	file_read_fn read;
+	file_write_fn write;
 	struct dfs_ahead *ahead;
 	_Atomic uint64_t version;  /* for the read-ahead */
 	_Atomic uint64_t stale_ns; /* an entry that was read before this may be out of date */

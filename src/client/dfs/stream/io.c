@@ -27,7 +27,16 @@ enum { WARMING, TIMING_BATCHES, TIMING_DIRECT, STAGE_NR = 64, STAGE_CALL_NR = 16
 static struct trial {
 	_Atomic uint32_t call_nr;
 	_Atomic int64_t direct_lead_ns;
-} trials[2];
+} read_trial, write_trial;
+
+struct call {
+	struct buffered_file *file;
+	struct trial *trial;
+	bool may_buffer;
+	size_t bytes, unit;
+	uint32_t stage;
+	uint64_t began_ns; /* 0: the trial does not time this call */
+};
 
 /* Batches end at multiples of this. */
 static size_t
@@ -134,7 +143,7 @@ read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off
 		return dfs_read_known(obj, iov->iov_buf, iov->iov_len, off, mono_ns() - stale_ns,
 				      read_size);
 	/* The first read may be of the whole file, and a fetch beyond its end asks many targets. */
-	if (ahead_note(&host, f->io, &f->ahead, &rd) && off > 0 &&
+	if (ahead_note(&host, f->read, &f->ahead, &rd) && off > 0 &&
 	    dfs_ahead_copy(&rd, iov->iov_buf)) {
 		*read_size = rd.bytes;
 		return true;
@@ -144,46 +153,81 @@ read_serve(struct buffered_file *f, dfs_obj_t *obj, const d_iov_t *iov, daos_off
 	return *ret_rc != 0;
 }
 
-bool
-buffered_io(dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
-	    daos_size_t *read_size, bool may_buffer, int *ret_rc)
+/* Choose the call's way, and lock its file. Returns false if there is none, or with *ret_rc set. */
+static bool
+call_begin(struct call *c, dfs_obj_t *obj, const daos_array_iod_t *iod, const d_sg_list_t *sgl,
+	   int *ret_rc)
 {
-	struct buffered_file *f;
-	struct trial *t = &trials[read_size != NULL];
-	uint32_t stage = WARMING;
-	uint64_t began_ns;
-	size_t bytes, unit;
-	bool gathers, served;
+	struct trial *t = c->trial;
 
-	if (exit_has_interrupted()) {
-		*ret_rc = EBUSY;
-		return true;
-	}
-	f = buffered_find(obj);
-	if (f == NULL)
+	*ret_rc = exit_has_interrupted() ? EBUSY : 0;
+	if (*ret_rc != 0 || (c->file = buffered_find(obj)) == NULL)
 		return false;
 	if (dc_job_self() == NULL) /* nothing under the lock is a cancellation point */
 		pthread_testcancel();
-	bytes = call_bytes(iod, sgl);
-	unit = unit_bytes(obj);
-	buffered_lock(f);
-	may_buffer &= !f->stopped && (obj->flags & (O_SYNC | O_DIRECT)) == 0 && bytes != SIZE_MAX;
-	if (may_buffer && bytes >= UNIT_MIN_BYTES && dc_round_trip_ns() < SHORT_TRIP_NS &&
-	    (stage = t->call_nr++ / STAGE_CALL_NR % STAGE_NR) == WARMING)
+	c->bytes = call_bytes(iod, sgl);
+	c->unit = unit_bytes(obj);
+	buffered_lock(c->file);
+	c->may_buffer &=
+	    !c->file->stopped && (obj->flags & (O_SYNC | O_DIRECT)) == 0 && c->bytes != SIZE_MAX;
+	if (!c->may_buffer || c->bytes < UNIT_MIN_BYTES || dc_round_trip_ns() >= SHORT_TRIP_NS)
+		return true;
+	c->stage = t->call_nr++ / STAGE_CALL_NR % STAGE_NR;
+	if (c->stage == WARMING)
 		t->direct_lead_ns = 0;
-	may_buffer &= stage < TIMING_DIRECT || (stage > TIMING_DIRECT && t->direct_lead_ns <= 0);
-	began_ns = stage != WARMING ? mono_ns() : 0;
-	gathers = may_buffer && read_size == NULL && bytes < batch_bytes(unit) / 2;
-	*ret_rc = gathers ? write_put(f, obj, iod, sgl, unit) : buffered_store(f);
-	buffered_unlock(f);
-	served = gathers || *ret_rc != 0 ||
-		 (may_buffer && read_size != NULL && iod->arr_nr == 1 && sgl->sg_nr == 1 &&
-		  read_serve(f, obj, sgl->sg_iovs, iod->arr_rgs->rg_idx, read_size, ret_rc));
-	if (stage != TIMING_BATCHES && stage != TIMING_DIRECT)
+	else if (c->stage <= TIMING_DIRECT)
+		c->began_ns = mono_ns();
+	c->may_buffer =
+	    c->stage < TIMING_DIRECT || (c->stage > TIMING_DIRECT && t->direct_lead_ns <= 0);
+	return true;
+}
+
+static void
+call_time(const struct call *c)
+{
+	c->trial->direct_lead_ns +=
+	    (c->stage == TIMING_BATCHES ? 4 : -3) * (int64_t)(mono_ns() - c->began_ns);
+}
+
+bool
+buffered_read(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl, daos_size_t *read_size,
+	      bool may_buffer, int *ret_rc)
+{
+	struct call c = {.trial = &read_trial, .may_buffer = may_buffer};
+	bool served;
+
+	if (!call_begin(&c, obj, iod, sgl, ret_rc))
+		return *ret_rc != 0;
+	*ret_rc = buffered_store(c.file);
+	buffered_unlock(c.file);
+	served = *ret_rc != 0 ||
+		 (c.may_buffer && iod->arr_nr == 1 && sgl->sg_nr == 1 &&
+		  read_serve(c.file, obj, sgl->sg_iovs, iod->arr_rgs->rg_idx, read_size, ret_rc));
+	if (c.began_ns == 0)
 		return served;
 	if (!served)
-		*ret_rc = f->io(obj, &(dfs_iod_t){iod->arr_nr, iod->arr_rgs}, (d_sg_list_t *)sgl,
-				read_size);
-	t->direct_lead_ns += (stage == TIMING_BATCHES ? 4 : -3) * (int64_t)(mono_ns() - began_ns);
+		*ret_rc =
+		    c.file->read(obj, &(dfs_iod_t){iod->arr_nr, iod->arr_rgs}, sgl, read_size);
+	call_time(&c);
+	return true;
+}
+
+bool
+buffered_write(dfs_obj_t *obj, const daos_array_iod_t *iod, d_sg_list_t *sgl, bool may_buffer,
+	       int *ret_rc)
+{
+	struct call c = {.trial = &write_trial, .may_buffer = may_buffer};
+	bool gathers;
+
+	if (!call_begin(&c, obj, iod, sgl, ret_rc))
+		return *ret_rc != 0;
+	gathers = c.may_buffer && c.bytes < batch_bytes(c.unit) / 2;
+	*ret_rc = gathers ? write_put(c.file, obj, iod, sgl, c.unit) : buffered_store(c.file);
+	buffered_unlock(c.file);
+	if (c.began_ns == 0)
+		return gathers || *ret_rc != 0;
+	if (!gathers && *ret_rc == 0)
+		*ret_rc = c.file->write(obj, &(dfs_iod_t){iod->arr_nr, iod->arr_rgs}, sgl);
+	call_time(&c);
 	return true;
 }

@@ -699,7 +699,7 @@ dfs_sys_read(dfs_sys_t *s, dfs_obj_t *obj, void *buf, daos_off_t off, daos_size_
 		return EINVAL;
 	want = *size;
 	*size = 0;
-	return io_buffer(s->dfs, obj, buf, want, off, size, false, ev);
+	return read_buffer(s->dfs, obj, buf, want, off, size, ev);
 }
 
 int
@@ -708,7 +708,7 @@ dfs_sys_write(dfs_sys_t *s, dfs_obj_t *obj, const void *buf, daos_off_t off, dao
 {
 	if (s == NULL || size == NULL || buf == NULL)
 		return EINVAL;
-	return io_buffer(s->dfs, obj, (void *)buf, *size, off, NULL, true, ev);
+	return write_buffer(s->dfs, obj, buf, *size, off, ev);
 }
 
 int

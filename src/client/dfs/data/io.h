@@ -1,0 +1,45 @@
+/* What read.c and write.c have in common. Results are errno values. */
+#ifndef CLIENT_DFS_DATA_IO_H
+#define CLIENT_DFS_DATA_IO_H
+
+#include "client/dfs/data/data.h"
+
+/* What a call keeps until it is complete; an asynchronous one has it on the heap. */
+struct io {
+	dfs_t *dfs;
+	struct dfs_inode *inode; /* entered while a job runs */
+	bool is_user;            /* of the file: it is registered */
+	daos_handle_t oh; /* the array that it uses; at first only if no request has to precede */
+	int der;          /* of such a first request, for an event's callbacks */
+	daos_array_iod_t iod;
+	daos_range_t one; /* when the call has a single range */
+	daos_size_t *read_size;
+	d_sg_list_t *sgl;
+	d_sg_list_t own_sgl; /* when the caller had none */
+	d_iov_t iov;
+	int (*run)(struct io *io);
+};
+
+daos_size_t iovs_bytes(const d_sg_list_t *sgl);
+int io_check(const dfs_t *dfs, const dfs_obj_t *obj);
+
+/* Describe a call with one range, with one range and one buffer, or with a list of ranges. */
+int io_init(struct io *io, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off);
+int io_init_buffer(struct io *io, dfs_obj_t *obj, void *buf, daos_size_t size, daos_off_t off);
+int io_init_list(struct io *io, dfs_obj_t *obj, const dfs_iod_t *iod, d_sg_list_t *sgl);
+/* Let a job do a copy of the call with run(), and complete the event. */
+int io_launch(const struct io *io, int (*run)(struct io *io), daos_event_t *ev,
+	      int (*launch)(daos_event_t *ev, dc_job_fn_t fn, void *arg));
+
+/* Return the array's handle, or none if the open file needs a request first. */
+daos_handle_t array_if_ready(const dfs_obj_t *obj);
+/* Register the file as open, and end another mount's delay of it. */
+int file_attach(dfs_t *dfs, struct dfs_inode *inode);
+/* Check the ranges, and attach the file unless they are empty. */
+int io_begin(const struct io *io, daos_size_t *ret_bytes);
+/* Was the node away for so long that others may have freed the file during the call? */
+bool io_is_doubtful(const struct io *io);
+/* Has the call used an array that the file has left? Then it is set up for another attempt. */
+bool io_must_repeat(struct io *io);
+
+#endif

@@ -1,0 +1,328 @@
+/*
+ * Writing and appending. A buffered mount may keep the data for later. A write to a file whose
+ * array is ready goes straight to the array call, and any other takes the steps of write_steps().
+ */
+#include <daos/common.h>
+
+#include "client/dfs/core/layout.h"
+#include "client/dfs/core/series.h"
+#include "client/dfs/data/abandon.h"
+#include "client/dfs/data/io.h"
+#include "client/dfs/delayed/state.h"
+#include "client/dfs/inode/guard.h"
+#include "client/dfs/inode/opens.h"
+#include "client/dfs/inode/rollback.h"
+#include "client/dfs/stream/buffered.h"
+#include "client/lib/placement.h"
+#include "client/lib/writes.h"
+
+/* refusing: the flags of chattr that forbid this change. */
+static int
+access_check(dfs_t *dfs, dfs_obj_t *obj, uint32_t refusing)
+{
+	int rc = io_check(dfs, obj);
+
+	if (rc != 0)
+		return rc;
+	if (dfs->amode == O_RDONLY)
+		return writable(dfs);
+	return (obj->flags & O_ACCMODE) == O_RDONLY || (obj->protection & refusing) != 0 ? EPERM
+											 : 0;
+}
+
+int
+write_check(dfs_t *dfs, dfs_obj_t *obj)
+{
+	return access_check(dfs, obj, E_PROTECTED);
+}
+
+/* Would write_prepare() have nothing to do, once the array is ready? */
+static bool
+write_is_prepared(dfs_t *dfs, struct dfs_inode *inode)
+{
+	bool needs_guard;
+
+	if (atomic_load(&inode->open->settled) || !write_is_covered(dfs, inode))
+		return false;
+	inode_lock(inode);
+	needs_guard = write_needs_guard_locked(inode);
+	inode_unlock(inode);
+	return !needs_guard && !behind_is_ahead(dfs);
+}
+
+int
+write_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
+{
+	int rc = small_promote(dfs, inode);
+
+	if (rc == 0)
+		rc = file_attach(dfs, inode);
+	if (rc == 0) /* the renewal may have found it small again, after a rollback */
+		rc = small_promote(dfs, inode);
+	if (rc == 0)
+		rc = write_begin(dfs, inode);
+	if (rc == 0)
+		rc = write_guard(dfs, inode);
+	if (rc == 0)
+		rc = file_unsettle(dfs, inode);
+	if (rc == 0)
+		rc = behind_settle(dfs, inode->delay != NULL);
+	return rc == 0 ? file_array(dfs, inode, ret_oh) : rc;
+}
+
+/* A delayed write has an earlier time than this, which the end of the delay stores. After a refusal
+ * only the array knows whether a part was written. */
+int
+array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
+{
+	if (rc == EINVAL) /* so that later files get another class */
+		dc_cont_binding_refresh(dfs->coh,
+					class_failures(daos_obj_id2class(inode_array(inode))));
+	if (no_room(rc) && inode->delay == NULL)
+		small_promotion_hide(dfs, inode);
+	if (inode_settles(inode) && inode->delay == NULL) {
+		if (no_room(rc))
+			atomic_store(&inode->open->exported, true);
+		else
+			atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
+	}
+	buffered_changed(inode);
+	rc = write_end(dfs, inode, rc);
+	if (dfs->helps) /* it has no write delegation of its own to go by */
+		array_doubt(inode, ARRAY_TRUST_MS);
+	if (rc == 0)
+		rc = write_guard(dfs, inode);
+	return rc == 0 && !array_is_current(inode, oh) ? ESTALE : rc;
+}
+
+/* Returns a DER code. */
+static int
+write_array(struct io *io, daos_handle_t oh)
+{
+	int der, rc;
+
+	io->oh = oh;
+	series_written(io->inode, &io->iod);
+	dc_job_data_next();
+	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
+	rc = array_changed(io->dfs, io->inode, oh, daos_der2errno(der));
+	if (no_room(daos_der2errno(der)))
+		file_times_keep(io->dfs, io->inode);
+	return der != 0 ? der : daos_errno2der(rc);
+}
+
+static int
+write_steps(struct io *io)
+{
+	daos_size_t bytes;
+	daos_handle_t oh;
+	int rc = io_begin(io, &bytes);
+
+	if (rc != 0 || bytes == 0)
+		return rc;
+	rc = (inode_entry(io->inode).flags & E_SMALL) != 0
+		 ? small_write(io->dfs, io->inode, &io->iod, io->sgl)
+		 : EDIT_ARRAY;
+	if (rc == EDIT_ARRAY) {
+		rc = write_prepare(io->dfs, io->inode, &oh);
+		if (rc == 0)
+			rc = daos_der2errno(write_array(io, oh));
+	}
+	return rc == ENOENT ? ESTALE : rc;
+}
+
+static int
+write_run(struct io *io)
+{
+	int rc;
+
+	do {
+		if (io->oh.cookie != 0)
+			io->der = write_array(io, io->oh);
+		rc = io->oh.cookie != 0 ? daos_der2errno(io->der) : write_steps(io);
+		if (rc == 0 && io_is_doubtful(io))
+			rc = file_register(io->dfs, io->inode);
+		else if (rc == 0 && !io->is_user)
+			rc = read_guard(io->dfs, io->inode);
+	} while (io_must_repeat(io));
+	return rc;
+}
+
+static int
+write_direct(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
+{
+	io->oh = array_if_ready(obj);
+	if (io->oh.cookie != 0 && !write_is_prepared(obj->dfs, obj->inode))
+		io->oh = DAOS_HDL_INVAL;
+	return ev != NULL ? io_launch(io, write_run, ev, dc_job_launch_write) : write_run(io);
+}
+
+static int
+write_start(dfs_obj_t *obj, struct io *io, daos_event_t *ev)
+{
+	int rc;
+
+	if (buffered_write(obj, &io->iod, io->sgl, ev == NULL, &rc))
+		return rc;
+	return write_direct(obj, io, ev);
+}
+
+int
+dfs_write(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, daos_event_t *ev)
+{
+	struct io io = {0};
+	int rc = write_check(dfs, obj);
+
+	if (rc == 0)
+		rc = io_init(&io, obj, sgl, off);
+	return rc == 0 ? write_start(obj, &io, ev) : rc;
+}
+
+int
+dfs_writex(dfs_t *dfs, dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl, daos_event_t *ev)
+{
+	struct io io = {0};
+	int rc = write_check(dfs, obj);
+
+	if (rc == 0)
+		rc = io_init_list(&io, obj, iod, sgl);
+	return rc == 0 ? write_start(obj, &io, ev) : rc;
+}
+
+int
+write_buffer(dfs_t *dfs, dfs_obj_t *obj, const void *buf, daos_size_t size, daos_off_t off,
+	     daos_event_t *ev)
+{
+	struct io io = {0};
+	int rc = write_check(dfs, obj);
+
+	if (rc == 0)
+		rc = io_init_buffer(&io, obj, (void *)buf, size, off);
+	return rc == 0 ? write_start(obj, &io, ev) : rc;
+}
+
+int
+write_unbuffered(dfs_obj_t *obj, dfs_iod_t *iod, d_sg_list_t *sgl)
+{
+	struct io io = {0};
+	int rc = write_check(obj->dfs, obj);
+
+	if (rc == 0)
+		rc = io_init_list(&io, obj, iod, sgl);
+	return rc == 0 ? write_direct(obj, &io, NULL) : rc;
+}
+
+/* The cut comes before the requests about the inode, whose server may be the one that is away. */
+int
+dfs_write_abandon(dfs_obj_t *obj, const struct dc_dead_write *writes, uint32_t nr,
+		  struct dc_cut *cut)
+{
+	const bool small = (inode_entry(obj->inode).flags & E_SMALL) != 0;
+	daos_handle_t oh;
+	int rc = write_check(obj->dfs, obj);
+
+	if (rc == 0 && small)
+		rc = dfs_obj_check(obj); /* the writer may have moved the data */
+	if (rc == 0) /* a small file moves to its array, so that a late edit of its entry fails */
+		rc = small ? write_prepare(obj->dfs, obj->inode, &oh)
+			   : file_array(obj->dfs, obj->inode, &oh);
+	if (rc != 0)
+		return rc;
+	rc = daos_der2errno(dc_array_abandon(oh, writes, nr, cut));
+	if (rc == 0)
+		rc = write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
+	return array_changed(obj->dfs, obj->inode, oh, rc);
+}
+
+/* --- appending --- */
+
+/* Appenders that meet this often in the entry are better off with the array's append lock. */
+enum { APPEND_CONFLICTS_MAX = 2 };
+
+struct appending {
+	dfs_t *dfs;
+	d_sg_list_t *sgl;
+	daos_range_t range;
+	daos_array_iod_t iod;
+	daos_off_t *off;
+	struct dfs_inode *named; /* not NULL: refuse if this file has no name */
+};
+
+static int
+append_small_fn(struct edit *ed, void *arg)
+{
+	struct appending *a = arg;
+
+	if (a->named != NULL && ed->e.nlink == 0)
+		return ENOENT;
+	if ((ed->e.flags & E_SMALL) == 0)
+		return EDIT_ARRAY;
+	*a->off = a->range.rg_idx = ed->e.body_len;
+	return ed->conflict_nr >= APPEND_CONFLICTS_MAX ? EDIT_ARRAY
+						       : small_put(ed, &a->iod, a->sgl);
+}
+
+static int
+name_check_tx(daos_handle_t th, void *arg)
+{
+	const struct appending *a = arg;
+	struct dfs_entry e;
+	int rc = inode_read(a->dfs, a->named, th, NULL, &e, NULL);
+
+	if (rc == ERESTART)
+		return -DER_TX_RESTART;
+	return daos_errno2der(rc == 0 && e.nlink == 0 ? ENOENT : rc);
+}
+
+static int
+append_array(struct appending *a, struct dfs_inode *inode)
+{
+	daos_handle_t oh;
+	int rc = write_prepare(a->dfs, inode, &oh);
+
+	if (rc != 0)
+		return rc;
+	rc = dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a, a->off);
+	if (rc == 0) {
+		a->range.rg_idx = *a->off;
+		series_written(inode, &a->iod);
+	}
+	return array_changed(a->dfs, inode, oh, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
+}
+
+static int
+append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, bool named, daos_off_t *ret_off)
+{
+	struct appending a = {.dfs = dfs, .sgl = sgl, .iod = {.arr_nr = 1, .arr_rgs = &a.range}};
+	int rc = access_check(dfs, obj, E_IMMUTABLE);
+
+	if (rc == 0)
+		rc = buffered_flush(obj);
+	if (rc != 0)
+		return rc;
+	a.off = ret_off;
+	a.named = named ? obj->inode : NULL;
+	a.range.rg_len = iovs_bytes(sgl);
+	rc = inode_edit(dfs, obj->inode, EDIT_BODY | EDIT_TRACKED, append_small_fn, &a);
+	if (rc == EDIT_ARRAY)
+		rc = append_array(&a, obj->inode);
+	return rc;
+}
+
+int
+dfs_append(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t *ret_off)
+{
+	return append(dfs, obj, sgl, false, ret_off);
+}
+
+int
+dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl)
+{
+	return append(dfs, obj, sgl, true, &(daos_off_t){0});
+}
+
+int
+dfs_obj_prepare_array(dfs_obj_t *obj)
+{
+	return write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
+}
