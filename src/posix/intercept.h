@@ -4,7 +4,7 @@
  * The two sides share the System V memory segments il_state and il_shared, and for calls by name
  * that of intercept_names.h. A library sends requests as extended attribute reads, which need no
  * open descriptor on the mount, and as ioctls on open files. A library that finds another
- * IL_VERSION uses the mount. Unused fields keep the layout that earlier releases expect.
+ * IL_VERSION uses the mount. Unused fields keep the layout that the last release expects.
  */
 #ifndef POSIX_INTERCEPT_H
 #define POSIX_INTERCEPT_H
@@ -191,12 +191,10 @@ struct il_write {
 struct il_state {
 	uint64_t cookie;
 	pthread_mutex_t alive; /* robust; dfuse holds it until it ends */
-	/* Always set, so that a running library of IL_VERSION 12 uses the mount from its next call
-	 * on. */
-	_Atomic uint32_t unmounted_for_12;
+	uint32_t unused;
 	/* While the mount holds locks, dfuse has to check who changes a name. */
 	_Atomic bool holds_locks;
-	_Atomic bool unmounted_for_13; /* likewise always set */
+	bool unused_too;
 	/* The IL_VERSION of the libraries that may bypass the mount; 0: none. A successor of an
 	 * earlier version leaves it at 0. */
 	_Atomic uint8_t serves;

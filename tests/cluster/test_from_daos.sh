@@ -134,9 +134,7 @@ container_moved() { # by the commands of the manual; a second system stands in f
 	echo 'raise SystemExit(1)' | tee theirs/pydaos.py >theirs/libdaos.so.2
 	PYTHONPATH=$PWD/theirs LD_LIBRARY_PATH=$PWD/theirs new sh -c 'daos pool query tank && python3 -c "import pydaos"'
 
-	daos -j pool query-targets tank --rank=0 | jq -e '.response.Infos[0].space'
-	DAOS_JSON_COMPAT=1 daos -j pool query-targets tank --rank=0 | jq -e '.response[0].space'
-	DAOS_JSON_COMPAT=maybe fails_with "must be 0 or 1" daos pool query-targets tank --rank=0
+	daos -j pool query-targets tank --rank=0 | jq -e '.response[0].space'
 
 	old dmg pool create --scm-size=64MiB --user=bin@ --group=daemon@ lake
 	old dmg pool update-acl lake --entry=A::root@:rw

@@ -219,11 +219,6 @@ run_fs_accept_loss(struct cli *cli)
 				      errno == EPERM ? ", which another user has mounted" : "");
 	if (len < 0)
 		return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path);
-	if (len < (ssize_t)sizeof(u))
-		return cli_fail(cli, -DER_NOTSUPPORTED,
-				"the dfuse of %s is of an earlier release, which refuses no "
-				"changes after a loss",
-				path);
 	fprintf(cli_out(cli), "%s\n",
 		u.refusing_nr > 0 ? "The loss is accepted, and the mount takes changes again."
 		: u.loss_nr > 0   ? "The loss is accepted."

@@ -115,14 +115,11 @@ int
 run_query_targets(struct cli *cli)
 {
 	const char *rank_text = cli_value(cli, "rank"), *index_text = cli_value(cli, "target-idx");
-	const char *compat = getenv("DAOS_JSON_COMPAT") ?: "";
 	uint32_t *ranks = NULL, *indexes = NULL, rank_nr = 0, index_nr = 0;
 	json_auto_t *infos = json_array();
 	struct target t = {0};
 	int rc = target_pool(cli, &t);
 
-	if (rc == 0 && compat[0] != '\0' && strcmp(compat, "0") != 0 && strcmp(compat, "1") != 0)
-		rc = cli_fail(cli, -DER_INVAL, "DAOS_JSON_COMPAT must be 0 or 1");
 	if (rc == 0 && (rank_text == NULL || cli_ranks_parse(rank_text, &ranks, &rank_nr) != 0 ||
 			rank_nr != 1))
 		rc = cli_fail(cli, -DER_INVAL, "name one rank with --rank");
@@ -136,8 +133,7 @@ run_query_targets(struct cli *cli)
 		rc = targets_query(cli, &t, ranks[0], indexes, index_nr, infos);
 	if (rc == 0) {
 		pool_targets_print(cli, infos);
-		cli_respond(cli, compat[0] == '1' ? json_incref(infos)
-						  : json_pack("{s:O}", "Infos", infos));
+		cli_respond(cli, json_incref(infos));
 	}
 	free(ranks);
 	free(indexes);

@@ -133,11 +133,6 @@ class Planner(unittest.TestCase):
         self.assertEqual(self.plan(EPYC, {**EPYC, "formatted": True, "interfaces": ["eno1"]}, tried=True, target_bytes=7 * TB),
                          [[("eno1", 0, 16, 8), ("eno1", 4, 16, 8)], []])
 
-    def test_the_scan_of_an_older_release(self):
-        old = {"fabric": {"Interfaces": [{"Provider": TCP, "Device": f"eth{i}", "NumaNode": i} for i in (0, 1)], "NumaCount": 2,
-                          "CoresPerNuma": 8}, "drives": [{"name": f"d{i}", "NumaNode": i // 3, "size": TB} for i in range(4)]}
-        self.assertEqual(self.plan(old), [[("eth0", 0, 6, 2), ("eth1", 1, 6, 2)]])
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -149,31 +149,6 @@ caller_json(void)
 			 (json_int_t)(run >> 1));
 }
 
-/* Servers of earlier releases do not know METHOD@SYSTEM, but their error names their system. */
-static void
-earlier_call(struct http_answer *answers, uint32_t nr, const char *method, const json_t *req,
-	     uint32_t timeout_ms)
-{
-	struct http_answer *again = calloc(nr + 1, sizeof(*again));
-	uint32_t again_nr = 0;
-
-	for (struct http_answer *a = answers; again != NULL && a < answers + nr; a++) {
-		if (a->rc == -DER_NOSYS && is_foreign(a)) {
-			a->rc = -DER_INVAL;
-			snprintf(a->err, sizeof(a->err), WRONG_SYSTEM_F, a->host, a->system,
-				 site.conf->name);
-		} else if (a->rc == -DER_NOSYS) {
-			again[again_nr++].host = a->host;
-		}
-	}
-	if (again_nr > 0)
-		http_call(again, again_nr, site.port, method, req, timeout_ms);
-	for (uint32_t i = 0, k = 0; i < nr && k < again_nr; i++)
-		if (answers[i].rc == -DER_NOSYS)
-			answers[i] = again[k++];
-	free(again);
-}
-
 /* Another system than the configured one answers a question, with a warning, but refuses a change.
  */
 static void
@@ -196,8 +171,6 @@ servers_call(struct http_answer *answers, uint32_t nr, const char *method, const
 	json_object_set(change, "caller", site.caller);
 	snprintf(path, sizeof(path), "%s%s%s", method, system != NULL ? "@" : "", system ?: "");
 	http_call(answers, nr, site.port, path, change, timeout_ms);
-	if (system != NULL)
-		earlier_call(answers, nr, method, change, timeout_ms);
 	json_object_del(change, "caller");
 }
 

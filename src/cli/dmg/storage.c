@@ -300,8 +300,7 @@ is_waiting(const struct http_answer *a)
 
 /*
  * A server waits only briefly for a system to appear, and the first server's format can take
- * longer. If one host has joined, the others therefore wait again. Earlier releases refuse that
- * request.
+ * longer. If one host has joined, the others therefore wait again.
  */
 static void
 joins_await(struct cli *cli, struct dmg_answers *formats)

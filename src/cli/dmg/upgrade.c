@@ -151,7 +151,7 @@ dmg_levels_check(struct cli *cli)
 		       : cli_fail(cli, -DER_DF_INCOMPT, ROLLING_REFUSAL_FORMAT, names, commands);
 }
 
-/* The leader cannot hear a server whose engines are stopped, or one of the first release. */
+/* The leader cannot hear a server whose engines are stopped. */
 static int
 older_servers_refuse(struct cli *cli, json_t *system)
 {

@@ -6,8 +6,6 @@
 
 /* Ask the service whether an imported handle is open. */
 __attribute__((visibility("default"))) int dc_cont_verify(daos_handle_t coh);
-/* Tell the same of an exported handle that may be closed, by a new handle of its container. */
-__attribute__((visibility("default"))) bool dc_cont_misplaced_by(daos_handle_t coh, d_iov_t glob);
 /* With handles, treat an imported container handle and its pool handle as this process's own, so
  * that closing them ends them. The same for a session of locks, unless that is 0. Returns a DER
  * code. */

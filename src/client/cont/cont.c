@@ -738,11 +738,10 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	codec_wr_u64(w, life_ms);
 	codec_wr_blob(w, cont->cap.cap, cont->cap.len);
 	pthread_mutex_unlock(cont->lock);
-	/* Release 7 ends here, and a caller's buffer may have other bytes behind its handle. */
 	codec_wr_u32(w, GLOB_MAGIC);
 	codec_wr_u8(w, (uint8_t)cont->default_fac);
 	codec_wr_u8(w, cont->narrows);
-	codec_wr_u32(w, GLOB_MAGIC); /* likewise for release 8 */
+	codec_wr_u32(w, GLOB_MAGIC);
 	codec_wr_u8(w, cont->class_rule);
 	codec_wr_u8(w, cont->fixed_fac);
 	return codec_wr_err(w);
@@ -806,14 +805,13 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 	cont->read_epoch = codec_rd_u64(&rd);
 	life_ms = codec_rd_u64(&rd);
 	cap = codec_rd_blob(&rd, CAP_BYTES, &len);
-	if (rd.err == 0 && codec_rd_left(&rd) >= 6 && codec_rd_u32(&rd) == GLOB_MAGIC) {
-		cont->default_fac = codec_rd_u8(&rd);
-		cont->narrows = codec_rd_u8(&rd) != 0;
-	}
-	if (rd.err == 0 && codec_rd_left(&rd) >= 6 && codec_rd_u32(&rd) == GLOB_MAGIC) {
-		cont->class_rule = codec_rd_u8(&rd);
-		cont->fixed_fac = codec_rd_u8(&rd) != 0;
-	}
+	if (codec_rd_u32(&rd) != GLOB_MAGIC)
+		return -DER_INVAL;
+	cont->default_fac = codec_rd_u8(&rd);
+	cont->narrows = codec_rd_u8(&rd) != 0;
+	(void)codec_rd_u32(&rd);
+	cont->class_rule = codec_rd_u8(&rd);
+	cont->fixed_fac = codec_rd_u8(&rd) != 0;
 	if (rd.err != 0)
 		return -DER_INVAL;
 	rc = cap_set(cont, cap, len, life_ms);
@@ -846,19 +844,6 @@ daos_cont_global2local(daos_handle_t poh, d_iov_t glob, daos_handle_t *coh)
 			cont_unref(cont);
 	}
 	return rc;
-}
-
-bool
-dc_cont_misplaced_by(daos_handle_t coh, d_iov_t glob)
-{
-	CONT_PIN(cont, client_default(), coh);
-	struct codec_rd rd;
-
-	if (cont == NULL)
-		return false;
-	codec_rd_init(&rd, glob.iov_buf, glob.iov_len);
-	return cont->summaries && codec_rd_u32(&rd) == GLOB_MAGIC &&
-	       codec_rd_u32(&rd) == GLOB_VERSION;
 }
 
 /* --- the past --- */

@@ -47,9 +47,6 @@ struct conf_field {
 	bool needs_value;  /* without one the key is an error, because its default is less safe */
 	uint32_t min, max; /* of a number, or of the length of an array of structures */
 	const char *what;  /* a number in words: "a port", "a number of seconds" */
-	/* Text after a number is an error. Otherwise it gives a warning, as the first release read
-	 * "4GiB" as 4. */
-	bool strict;
 	const char *const *words; /* ends with NULL */
 	const struct conf_field *fields;
 	size_t size; /* of the structure that fields describes */

@@ -4,6 +4,7 @@
  * The loader walks the table, not the document, so an alias costs only what its place in the table
  * can hold. It records the line of every key that it takes, for the messages of later checks.
  */
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -250,19 +251,14 @@ take_number(struct loader *l, const char *text, const struct conf_field *f, uint
 	    const char *key)
 {
 	char *end;
-	unsigned long long value = strtoull(text, &end, f->strict ? 10 : 0);
+	unsigned long long value = strtoull(text, &end, 0);
 
-	if (end == text || (f->strict && *end != '\0') || value < f->min || value > f->max)
-		return conf_bad(l->err, l->file, key, "'%.64s' is not %s from %u to %u", text,
-				f->what, f->min, f->max);
-	if (*end != '\0')
-		conf_warn(l->file, key,
-			  "'%.64s' is read as %llu, and '%.32s' has no effect; write %s", text,
-			  value, end, f->what);
-	else if (text[0] == '0' && text[1] != 'x' && value != strtoull(text, NULL, 10))
-		conf_warn(l->file, key,
-			  "'%.64s' is read as an octal number, which is %llu; remove the leading 0",
-			  text, value);
+	if (text[0] == '0' && isdigit((unsigned char)text[1])) /* some readers of YAML see octal */
+		return conf_bad(l->err, l->file, key, "write '%.64s' without the leading 0", text);
+	if (end == text || *end != '\0' || value < f->min || value > f->max)
+		return conf_bad(l->err, l->file, key, "'%.64s' is not %s from %u to %u%s", text,
+				f->what, f->min, f->max,
+				end != text && *end != '\0' ? "; write only the number" : "");
 	*ret = conf_alloc(l->file, sizeof(**ret));
 	if (*ret == NULL)
 		return -DER_NOMEM;

@@ -68,14 +68,16 @@ test_warnings(void **state)
 	struct conf_control *c = NULL;
 	char err[CONF_ERR_LEN];
 
-	assert_int_equal(load("port: 5m\ntransport_config:\n  cert: x\n---\nport: 6\n", &c, err),
-			 0);
+	assert_int_not_equal(load("port: 5m\n", &c, err), 0);
+	assert_non_null(strstr(err, "line 1: key 'port': '5m' is not"));
+	assert_int_not_equal(load("port: 010\n", &c, err), 0);
+	assert_non_null(strstr(err, "without the leading 0"));
+	assert_int_equal(load("port: 5\ntransport_config:\n  cert: x\n---\nport: 6\n", &c, err), 0);
 	assert_int_equal(*c->port, 5);
-	assert_non_null(strstr(conf_warning(c->file, 0), "line 1: key 'port': '5m' is read as 5"));
-	assert_non_null(strstr(conf_warning(c->file, 1), "line 5: a second YAML document"));
+	assert_non_null(strstr(conf_warning(c->file, 0), "line 5: a second YAML document"));
 	assert_non_null(
-	    strstr(conf_warning(c->file, 2), "line 2: key 'transport_config': insecure"));
-	assert_null(conf_warning(c->file, 3));
+	    strstr(conf_warning(c->file, 1), "line 2: key 'transport_config': insecure"));
+	assert_null(conf_warning(c->file, 2));
 	conf_free(c->file);
 }
 

@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "client/core/client.h"
@@ -28,6 +29,7 @@
 #include "client/core/agent.h"
 #include "client/core/locks.h"
 #include "client/lib/interfaces.h"
+#include "base/duration.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -213,54 +215,45 @@ client_set_static(struct client *client, const struct client_conf *conf)
 	return rc;
 }
 
-/* Earlier releases ignored what follows the number, so a unit must not change its meaning. */
-static void
-seconds_check(const char *name)
+/* Read a time such as 90 or 5m from the environment. *seconds stays as it is if there is none. */
+static int
+seconds_get(const char *name, double least, double most, double *seconds)
 {
 	const char *text = getenv(name);
-	char *end;
-	unsigned long long seconds = strtoull(text != NULL ? text : "", &end, 10);
 
-	if (*end != '\0' && strcmp(end, "s") != 0)
-		log_err("%s='%s' is read as %llu seconds; write a number of seconds", name, text,
-			seconds);
+	if (text == NULL || text[0] == '\0')
+		return 0;
+	*seconds = duration_seconds(text);
+	if (*seconds >= least && *seconds <= most)
+		return 0;
+	log_err("%s='%s' is not a time from %.0f to %.0f seconds; write one such as 90 or 5m", name,
+		text, least, most);
+	return -DER_INVAL;
 }
 
 /* $CRT_TIMEOUT only lengthens the wait: DAOS repeats a request that has timed out. */
-static uint64_t
-silence_default_s(void)
+static int
+timeouts_read(struct client *client)
 {
-	const char *text = getenv("CRT_TIMEOUT");
-	long seconds = text != NULL ? strtol(text, NULL, 10) : 0;
+	double silence_s = 0, op_s = -1;
+	int rc = seconds_get("CRT_TIMEOUT", 0, UINT32_MAX, &silence_s);
 
-	if (seconds > GONE_MAX_S)
-		return GONE_MAX_S;
-	return seconds > GONE_S ? (uint64_t)seconds : GONE_S;
-}
-
-/* $DAOS_SILENCE_TIMEOUT, or its default. */
-static uint64_t
-silence_timeout_s(void)
-{
-	const char *text = getenv("DAOS_SILENCE_TIMEOUT");
-	unsigned long seconds;
-	char *end;
-
-	if (text == NULL)
-		return silence_default_s();
-	seconds = strtoul(text, &end, 10);
-	if (*end == '\0' && seconds >= GONE_MIN_S && seconds <= GONE_MAX_S)
-		return seconds;
-	log_err("DAOS_SILENCE_TIMEOUT='%s' is not a number of seconds from %d to %d; using %d",
-		text, GONE_MIN_S, GONE_MAX_S, GONE_S);
-	return GONE_S;
+	silence_s = MIN(MAX(silence_s, GONE_S), GONE_MAX_S);
+	if (rc == 0)
+		rc = seconds_get("DAOS_SILENCE_TIMEOUT", GONE_MIN_S, GONE_MAX_S, &silence_s);
+	if (rc == 0)
+		rc = seconds_get("DAOS_OP_TIMEOUT", 0, UINT32_MAX, &op_s);
+	if (rc != 0)
+		return rc;
+	client->op_timeout_ns = (uint64_t)(MAX(op_s, 0) * 1e9);
+	client->patience_ns = op_s == 0 ? UINT64_MAX : (uint64_t)(MAX(silence_s, op_s) * 1e9);
+	return 0;
 }
 
 int
 client_create(const struct client_conf *conf, struct client **ret_client)
 {
 	struct client *client = mem_new(struct client);
-	const char *timeout;
 	int rc;
 
 	if (client == NULL)
@@ -283,17 +276,9 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	client->hold_arg = conf->hold_arg;
 	client->net = conf->net;
 	client->net_fork_gen = fork_gen();
-	seconds_check("CRT_TIMEOUT");
-	seconds_check("DAOS_OP_TIMEOUT");
-	timeout = getenv("DAOS_OP_TIMEOUT");
-	if (timeout != NULL)
-		client->op_timeout_ns = strtoull(timeout, NULL, 10) * 1000000000ull;
-	client->patience_ns = silence_timeout_s() * 1000000000ull;
-	if (timeout != NULL && client->op_timeout_ns == 0)
-		client->patience_ns = UINT64_MAX;
-	else if (client->op_timeout_ns > client->patience_ns)
-		client->patience_ns = client->op_timeout_ns;
 	rc = handle_tbl_create((uint32_t)env_rand_u64(client->env), &client->handles);
+	if (rc == 0)
+		rc = timeouts_read(client);
 	if (rc == 0 && conf->ms_uri_nr > 0)
 		rc = client_set_static(client, conf);
 	if (rc != 0) {

@@ -427,9 +427,7 @@ ns_of_time(struct timespec t)
 void daos_event_errno_rc(daos_event_t *ev);
 int dc_event_register_first_cb(daos_event_t *ev, daos_event_comp_cb_t fn, void *arg);
 int dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg);
-void dc_together_yield(void); /* only the libpil4dfs of earlier releases calls it */
 void dc_give_up_when(bool (*asked)(void));
-bool dc_given_up(void);
 uint64_t dc_clock_ns(bool wall);
 uint64_t dc_round_trip_ns(void);
 /* client/object/obj.h */

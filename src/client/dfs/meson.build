@@ -31,7 +31,6 @@ dfs_check_sources = files('check/array.c', 'check/charges.c', 'check/check.c', '
 dfs_cold = static_library('dfs_cold', dfs_check_sources,
   'diff/diff.c', 'diff/graph.c', 'export/number.c', 'mount/resume.c',
   'migrate/copy.c', 'migrate/migrate.c', 'migrate/reserve.c', 'migrate/transfer.c',
-  'inode/released.c',
   c_args: cold_args, include_directories: inc, dependencies: [base_dep, libdaos_dep, proto_headers_dep])
 dfs_versions = custom_target(input: 'libdfs.symbols', output: 'libdfs.map', command: [private_symbols, '@INPUT@'], capture: true)
 # No soversion: clients know the library as libdfs.so. Calls of libdaos go through the dynamic symbol table, so that tools

@@ -1,8 +1,8 @@
 /*
  * From a path of the file system to its container, snapshot and directory.
  *
- * dfuse answers for its directories. A file, a directory below .snapshots, and every path of an
- * older dfuse or another file system get their answer from a directory above them. That search
+ * dfuse answers for its directories. A file, a directory below .snapshots, and every path of
+ * another file system get their answer from a directory above them. That search
  * ends at the root of the path's mount, because what lies above says nothing about the mount.
  */
 #include "client/duns/place.h"

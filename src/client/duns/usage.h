@@ -16,8 +16,8 @@
 struct dfuse_usage {
 	uint64_t pool_nr, cont_nr, inode_nr, open_nr;
 	uint64_t resident;    /* 1 if dfuse knows that inode */
-	uint64_t loss_nr;     /* how often delayed changes were lost; earlier releases lack it */
-	uint64_t refusing_nr; /* containers that take no changes for that; likewise */
+	uint64_t loss_nr;     /* how often delayed changes were lost */
+	uint64_t refusing_nr; /* containers that take no changes for that */
 };
 
 #endif

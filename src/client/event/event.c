@@ -433,22 +433,10 @@ dc_together(uint32_t nr, int (*fn)(void *arg, uint32_t i), void *arg)
 	return op_run(NULL, together_op, &t, sizeof(t));
 }
 
-void co_fn
-dc_together_yield(void)
-{
-	co_yield();
-}
-
 void
 dc_give_up_when(bool (*asked)(void))
 {
 	client_give_up_when(client_default(), asked);
-}
-
-bool
-dc_given_up(void)
-{
-	return client_given_up(client_default());
 }
 
 uint64_t

@@ -40,12 +40,9 @@ dc_event_register_first_cb(struct daos_event *ev, daos_event_comp_cb_t fn, void 
  */
 __attribute__((visibility("default"))) int dc_together(uint32_t nr,
 						       int (*fn)(void *arg, uint32_t i), void *arg);
-/* Inside such a function: return when the requests that the others have begun are sent. */
-__attribute__((visibility("default"))) void dc_together_yield(void);
 
-/* client_give_up_when() of the default client, and its answer for programs that poll. Likewise. */
+/* client_give_up_when() of the default client. Likewise. */
 __attribute__((visibility("default"))) void dc_give_up_when(bool (*asked)(void));
-__attribute__((visibility("default"))) bool dc_given_up(void);
 /* The clocks of the default client, which the simulator replaces: ns since 1970, or monotonic ones.
  * Likewise. */
 __attribute__((visibility("default"))) uint64_t dc_clock_ns(bool wall);

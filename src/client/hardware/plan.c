@@ -16,22 +16,6 @@ enum {
 
 /* --- sockets --- */
 
-/* The scans of 6.0.0 and before know only NUMA nodes. */
-static json_t *
-sockets_of(const json_t *fabric)
-{
-	json_t *sockets = json_object_get(fabric, "Sockets");
-
-	if (json_array_size(sockets) > 0)
-		return json_incref(sockets);
-	sockets = json_array();
-	for (uint32_t i = 0; i < MAX(json_u64(fabric, "NumaCount"), 1); i++)
-		json_array_append_new(sockets,
-				      json_pack("{s:[i],s:I}", "Nodes", (int)i, "Cores",
-						(json_int_t)json_u64(fabric, "CoresPerNuma")));
-	return sockets;
-}
-
 static const json_t *
 nodes_of(const struct plan_server *s, uint32_t socket)
 {
@@ -467,16 +451,15 @@ plan_json(const struct plan *p)
 static bool
 plan_make(struct plan *p)
 {
-	bool equal = json_u64(p->in, "targets") > 0;
+	const bool equal = json_u64(p->in, "targets") > 0;
 
 	for (size_t i = 0; i < p->server_nr; i++) {
 		const json_t *in = json_array_get(json_object_get(p->in, "servers"), i);
 		const json_t *fabric = json_object_get(in, "fabric");
 
 		p->servers[i] =
-		    (struct plan_server){in, sockets_of(fabric), json_array(), json_array()};
-		/* The pools of those releases need the same number of targets on all engines. */
-		equal |= json_object_get(fabric, "Sockets") == NULL;
+		    (struct plan_server){in, json_incref(json_object_get(fabric, "Sockets")),
+					 json_array(), json_array()};
 	}
 	if (!plan_network_choose(p))
 		return false;

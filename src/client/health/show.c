@@ -5,13 +5,6 @@
 
 #include "client/cmdline/cli.h"
 
-const Health__Finding health_old_leader = {
-    .kind = "old_leader",
-    .severity = HEALTH_NOTICE,
-    .text = "The leader of the management service runs an older release. Until the system is "
-	    "converted, not all of its health is checked.",
-};
-
 static json_t *
 text_or_null(const char *text)
 {

@@ -8,9 +8,6 @@
 
 #include "proto/health_defs.h"
 
-/* What an asker says if the leader answers -DER_NOTSUPPORTED. */
-extern const Health__Finding health_old_leader;
-
 /* Convert a finding to {kind, severity, ranks, pool, container, text, command, loses}. An absent
  * string is null. */
 json_t *finding_json(const Health__Finding *finding);

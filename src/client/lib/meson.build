@@ -81,7 +81,7 @@ client_cold = static_library('client_cold',
   '../metrics/counts_csv.c', '../metrics/counts_file.c', '../object/whole/aggregate.c', '../object/whole/diff.c', '../object/obj_verify.c', '../object/multi_get.c',
   '../object/obj_walk.c', '../object/whole/losses.c', '../object/whole/oit.c', '../object/whole/rollback.c', '../object/whole/rollback_space.c', '../pipeline/compile.c',
   '../pool/attr.c', '../pool/pool_query.c', '../pool/relay.c', '../pool/resume.c', '../quota/quota.c',
-  '../pool/ask.c', '../undelete/undelete.c', 'released.c',
+  '../pool/ask.c', '../undelete/undelete.c',
   c_args: cold_args, include_directories: inc, dependencies: client_deps)
 client_lib = static_library('client', client_sources,
   link_whole: client_cold,

@@ -13,8 +13,7 @@ struct dc_redundancy {
 	char service_limit[DC_SERVICE_LIMIT_LEN];
 };
 
-/* Describe the pool with this rd_fac, or with its own if that is 0. -DER_NOTSUPPORTED: the service
- * runs release 8. */
+/* Describe the pool with this rd_fac, or with its own if that is 0. */
 __attribute__((visibility("default"))) int dc_pool_redundancy(daos_handle_t poh, uint32_t rd_fac,
 							      struct dc_redundancy *ret_redundancy);
 

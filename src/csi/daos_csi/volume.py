@@ -9,7 +9,7 @@ LABEL = r"[A-Za-z0-9._:-]{1,127}"
 ID = re.compile(rf"({LABEL})/({LABEL})(?:@([^/\0]{{1,255}}))?(?:/([^\0]{{0,4000}}))?")
 # These change nothing outside of the mount.
 OPTIONS = re.compile(r"ro|rw|noatime|relatime|noexec|nosuid|nodev|sync|hard|soft|disable-caching|parallel-writes|driver-buffers"
-                     r"|write-behind=(off|on|overwrites|all)|thread-count=([1-9]|[1-5][0-9]|6[0-4])")
+                     r"|write-behind=(off|on|all)|thread-count=([1-9]|[1-5][0-9]|6[0-4])")
 KEYS_OF_KUBERNETES = ("csi.storage.k8s.io/", "storage.kubernetes.io/")
 ACCESS_MODES = range(1, 8)
 READER_MODES = (2, 3)

@@ -504,36 +504,15 @@ shares_send(struct backup *b, struct turn *t, bool all)
 	return rc;
 }
 
-/* A part of an earlier release may still be sending. Only the first of our parts waits for that,
- * because the others would also wait for each other. */
-static int
-legacy_parts_await(struct backup *b, struct lock *first, struct lock *shares)
-{
-	char key[BACKUP_ID_SIZE + sizeof(".legacy")];
-	struct lock lock = {0};
-	int rc;
-
-	if (b->state.version == 0 || b->copy.part_nr == 1)
-		return 0;
-	snprintf(key, sizeof(key), "%s.legacy", b->state.id);
-	rc = lock_wait(b, key, first);
-	if (rc == 0)
-		rc = state_lock(b, &lock);
-	lock_release(b, &lock);
-	return rc == 0 && b->state.version != 0 ? lock_shares(b, true, shares) : rc;
-}
-
 /* Take part in a run, unless one has ended whose snapshot is newer than `after`. With completes,
  * also send the shares that no other part is sending. */
 static int
 turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes, struct turn *t)
 {
 	const struct backup_state *s = &b->state;
-	struct lock lock = {0}, first = {0}, shares = {0};
-	int rc = legacy_parts_await(b, &first, &shares);
+	struct lock lock = {0};
+	int rc = state_lock(b, &lock);
 
-	if (rc == 0)
-		rc = state_lock(b, &lock);
 	*t = (struct turn){0};
 	if (rc == 0 && s->base <= after && (rc = run_join(b, old)) == 0) {
 		t->target = s->target;
@@ -541,8 +520,6 @@ turn_take(struct backup *b, daos_epoch_t old, daos_epoch_t after, bool completes
 		t->overdue = s->overdue;
 	}
 	lock_release(b, &lock);
-	lock_release(b, &shares);
-	lock_release(b, &first);
 	/* The other parts may have found nothing to do, and ended. */
 	if (t->target != 0 && b->copy.part_nr > 1 && !b->resumes && plan_looks_empty(b))
 		completes = true;

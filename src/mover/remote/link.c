@@ -435,7 +435,7 @@ trip_measure_ms(struct remote *r)
 
 		remote_call_init(&c, r);
 		if (remote_call_end(&c, remote_call(&c, WIRE_PING)) != 0)
-			return 0; /* a child of release 7 knows neither this nor WIRE_INVITE */
+			return 0;
 		took_ms = monotonic_ms() - sent_ms;
 		trip_ms = MIN(trip_ms, took_ms);
 	}

@@ -335,9 +335,9 @@ void rpc_serve_fini(struct rpc_ep *ep);
 /* False: drop the packet. Otherwise *ret_role counts for its requests. */
 bool rpc_trust_packet(struct rpc_peer *peer, const struct wire_pkt *pkt, enum rpc_role *ret_role);
 bool rpc_trust_may_call(const struct rpc_peer *peer);
-/* Return the number of proofs with which packets to the peer start. */
-uint32_t rpc_trust_proof_nr(const struct rpc_peer *peer);
-/* Write those frames. */
+/* Tell whether packets to the peer start with a proof. */
+bool rpc_trust_proves(const struct rpc_peer *peer);
+/* Write that frame. */
 void rpc_trust_prove(struct rpc_peer *peer, uint64_t dst_inc, void *frame_buf);
 /* A packet came from the peer. May give up another one that is not admitted. */
 void rpc_stranger_note(struct rpc_peer *peer);

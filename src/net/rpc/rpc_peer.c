@@ -365,17 +365,18 @@ static struct fab_tx *
 peer_tx(struct rpc_peer *peer, uint32_t size)
 {
 	struct rpc_ep *ep = peer->ep;
-	const uint32_t proof_nr = rpc_trust_proof_nr(peer);
+	const bool proves = rpc_trust_proves(peer);
 	struct fab_tx *tx;
 	uint32_t need;
 
 	if (!list_empty(&peer->txq)) {
 		tx = list_entry(peer->txq.prev, struct fab_tx, link);
 		if (tx->len + size <= FAB_MSG_MAX && tx->frame_nr < UINT16_MAX &&
-		    (proof_nr == 0 || tx_proof(ep, tx) != NULL))
+		    (!proves || tx_proof(ep, tx) != NULL))
 			return tx->len + size <= tx->cap ? tx : tx_enlarge(peer, tx);
 	}
-	need = wire_pkt_size(ep->addr_len) + proof_nr * wire_frame_size(WIRE_PROOF_BYTES) + size;
+	need =
+	    wire_pkt_size(ep->addr_len) + (proves ? wire_frame_size(WIRE_PROOF_BYTES) : 0) + size;
 	if (need <= RPC_TX_SMALL && list_empty(&peer->txq))
 		need = RPC_TX_SMALL;
 	else
@@ -385,7 +386,7 @@ peer_tx(struct rpc_peer *peer, uint32_t size)
 		return NULL;
 	tx->len = wire_pkt_encode(tx->buf, ep->inc, peer->inc, ep->addr, ep->addr_len);
 	tx->frame_nr = 0;
-	while (tx->frame_nr < proof_nr) { /* filled in when the message leaves */
+	if (proves) { /* filled in when the message leaves */
 		wire_frame_encode(
 		    tx->buf + tx->len,
 		    &(struct wire_frame){.type = WIRE_PROOF, .body_len = WIRE_PROOF_BYTES});

@@ -6,10 +6,9 @@
  * does not cover the packet's contents, and so costs one comparison. A request counts as proved
  * only if its packet names the receiver's incarnation; a caller learns that from a ping first.
  *
- * Behind NAT, an agent does not know the address that a server sees. Over TCP it therefore adds a
- * second proof, which names it by its token (fabric/tcp_identity.c). Only who has the secret of
- * that token can use it. The server answers in the form that it has accepted. Releases up to 6.0.0
- * ignore the second proof.
+ * Behind NAT, an agent does not know the address that a server sees. Over TCP its proof therefore
+ * names it by its token (fabric/tcp_identity.c). Only who has the secret of that token can use it.
+ * The server answers in the form that it has accepted. Release 9 sends both forms.
  */
 #define LOG_FACILITY "rpc"
 
@@ -104,12 +103,10 @@ same_ends(const struct rpc_proof *a, const struct rpc_proof *b)
 	       a->by_token == b->by_token;
 }
 
-uint32_t
-rpc_trust_proof_nr(const struct rpc_peer *peer)
+bool
+rpc_trust_proves(const struct rpc_peer *peer)
 {
-	if (!peer->ep->has_key || (peer->role == RPC_ANYONE && list_empty(&peer->calls)))
-		return 0;
-	return is_agent_with_token(peer->ep) ? 2 : 1;
+	return peer->ep->has_key && (peer->role != RPC_ANYONE || !list_empty(&peer->calls));
 }
 
 static void
@@ -133,9 +130,7 @@ rpc_trust_prove(struct rpc_peer *peer, uint64_t dst_inc, void *frame_buf)
 	    .src_inc = ep->inc, .dst_inc = dst_inc, .key_id = ep->key.expires_s};
 
 	if (is_agent_with_token(ep)) {
-		proof_write(peer, proof, frame_buf);
 		proof.by_token = true;
-		frame_buf = (uint8_t *)frame_buf + wire_frame_size(WIRE_PROOF_BYTES);
 	} else if (peer->role == RPC_AGENT && list_empty(&peer->calls)) {
 		/* An agent can check only what was made with its own key. */
 		proof.key_id = peer->proof_in.key_id;
@@ -189,7 +184,7 @@ packet_role(const struct rpc_peer *peer, struct wire_pkt pkt, struct rpc_proof *
 	if (role_of_key(proof.key_id) == RPC_AGENT && role_of_key(ep->key.expires_s) == RPC_MEMBER)
 		log_every(10000, LOG_LVL_WARN,
 			  "the agent at %s has the key of another system, or is behind NAT, which "
-			  "needs TCP and an agent of release 7.0.0 or later",
+			  "needs TCP",
 			  peer->uri);
 	else
 		log_every(10000, LOG_LVL_WARN,

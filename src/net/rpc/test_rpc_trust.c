@@ -319,7 +319,7 @@ translated_agent(void)
 	assert_true(call_within(other, server, OPC_AGENT, 50 * MSEC) < 0);
 	assert_int_equal(w.served_nr, 1);
 
-	/* As releases up to 6.0.0, it sends only the proof of its address. */
+	/* Without a token, as on other networks than TCP, it proves its address. */
 	other = ep_open(&key, false, 0);
 	other->fab->token = 0;
 	assert_int_equal(call(other, server, OPC_AGENT), RPC_AGENT);

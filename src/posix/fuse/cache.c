@@ -77,9 +77,13 @@ write_behind_parse(const char *text)
 {
 	int on = switch_parse(text);
 
-	if (strcasecmp(text, "overwrites") == 0)
-		return WB_OVERWRITES;
 	return strcasecmp(text, "all") == 0 ? WB_ALL : on < 0 ? -1 : on ? WB_ON : WB_OFF;
+}
+
+int
+write_behind_parse_stored(const char *text)
+{
+	return strcasecmp(text, "overwrites") == 0 ? WB_ON : write_behind_parse(text);
 }
 
 /* A container that sets one of the times sets all: what it does not name is off. */
@@ -143,10 +147,9 @@ cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache 
 	rc = times_read(coh, ret_cache, err, err_len);
 	ret_cache->pages |= conf->driver_buffers;
 	if (rc == 0 && conf->write_behind == WB_AS_CONTAINER)
-		rc = choice_read(coh, "dfuse-write-behind", write_behind_parse,
-				 "not off, on, overwrites or all", &write_behind, err, err_len);
+		rc = choice_read(coh, "dfuse-write-behind", write_behind_parse_stored,
+				 "not off, on or all", &write_behind, err, err_len);
 	ret_cache->delays_all = write_behind == WB_ALL;
-	ret_cache->delays_overwrites = ret_cache->delays_all || write_behind == WB_OVERWRITES;
-	ret_cache->write_behind = ret_cache->delays_overwrites || write_behind == WB_ON;
+	ret_cache->write_behind = ret_cache->delays_all || write_behind == WB_ON;
 	return rc;
 }

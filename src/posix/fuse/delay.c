@@ -150,9 +150,8 @@ has_handles(struct node *n)
 void
 delay_overwrite(struct node *n, dfs_obj_t *obj, int flags)
 {
-	if (n->vol->cache.delays_overwrites && flags_allow(flags) &&
-	    (flags & O_ACCMODE) != O_RDONLY && !has_handles(n) && delay_end(n) == 0 &&
-	    dfs_delay_overwrite(obj) && has_handles(n))
+	if (n->vol->cache.write_behind && flags_allow(flags) && (flags & O_ACCMODE) != O_RDONLY &&
+	    !has_handles(n) && delay_end(n) == 0 && dfs_delay_overwrite(obj) && has_handles(n))
 		(void)delay_end(n);
 }
 

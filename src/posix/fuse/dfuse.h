@@ -56,8 +56,7 @@ struct dfuse_cache {
 			  (kernel_cache.h) */
 	bool pages;    /* also while a file is open; false: reads and writes go straight through */
 	bool write_behind;
-	bool delays_overwrites; /* write-behind for files that are opened with O_TRUNC too */
-	bool delays_all;        /* write-behind for names and closed files too */
+	bool delays_all; /* write-behind for names and closed files too */
 };
 
 enum dfuse_role { ROLE_FIRST, ROLE_SUCCESSOR, ROLE_TRIAL };
@@ -97,7 +96,7 @@ struct dfuse_conf {
 	const char *source;   /* as the table of mounts shows it; NULL: dfuse */
 	char *kernel_options; /* further words of -o, escaped for libfuse; may be NULL */
 	bool exported;        /* it stores hints for file handles */
-	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_OVERWRITES, WB_ALL } write_behind;
+	enum { WB_AS_CONTAINER, WB_ON, WB_OFF, WB_ALL } write_behind;
 };
 
 /* What a volume has told the management service of its open files (renew.c). */
@@ -626,6 +625,8 @@ void export_lookup(fuse_req_t req, fuse_ino_t id, bool parent);
 
 /* WB_ON, WB_OFF, WB_ALL, or -1. */
 int write_behind_parse(const char *text);
+/* The same for an attribute or a running mount, which may have a former name of WB_ON. */
+int write_behind_parse_stored(const char *text);
 int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_cache *ret_cache,
 	       char *err, size_t err_len);
 
@@ -634,8 +635,6 @@ int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_ca
 int handles_export(const struct volume *vol, FILE *f);
 /* EPROTONOSUPPORT: the pool is below level 9. */
 int handles_import(struct volume *vol, bool read_only, FILE *f);
-/* Did these exported handles place data otherwise than the new ones of vol do? */
-bool handles_have_misplaced(const struct volume *vol, char *saved, size_t bytes);
 int handles_dump(const struct volume *vol, const char *path, char *err, size_t err_len);
 int handles_read(struct volume *vol, const char *path, bool read_only, char *err, size_t err_len);
 

@@ -129,25 +129,6 @@ handles_import(struct volume *vol, bool read_only, FILE *f)
 	return daos_der2errno(dc_cont_verify(vol->coh));
 }
 
-bool
-handles_have_misplaced(const struct volume *vol, char *saved, size_t bytes)
-{
-	d_iov_t global = {0};
-	uint64_t len;
-
-	for (int which = 0; which <= CONT; which++) {
-		if (bytes < sizeof(len))
-			return false;
-		memcpy(&len, saved, sizeof(len));
-		if (len > bytes - sizeof(len))
-			return false;
-		d_iov_set(&global, saved + sizeof(len), len);
-		saved += sizeof(len) + len;
-		bytes -= sizeof(len) + len;
-	}
-	return dc_cont_misplaced_by(vol->coh, global);
-}
-
 int
 handles_read(struct volume *vol, const char *path, bool read_only, char *err, size_t err_len)
 {

@@ -258,19 +258,6 @@ saved_import(struct volume *vol, struct saved_volume *s)
 	return rc;
 }
 
-/* With new handles, an open file would have its data in two places. */
-static int
-misplacing_refuse(const struct volume *vol, const struct saved_volume *s, char *err, size_t err_len)
-{
-	if (vol == vol->d->home && vol->d->conf.role == ROLE_SUCCESSOR)
-		state_get()->ending = true; /* or the keeper would try again while programs wait */
-	snprintf(err, err_len,
-		 "the mount may misplace data in container %.36s, because its user lacked the "
-		 "permission t; unmount it, mount it again, and see the manual's page on upgrades",
-		 s->cont_uuid);
-	return ESTALE;
-}
-
 /* After a crash, only the handles of the mount's own container have been held all along. A label
  * may name another container by now. */
 static int
@@ -298,8 +285,6 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 		if (vol == d->home)
 			d->conf.snap_epoch = s->epoch;
 		rc = volume_connect(vol, s->pool_uuid, s->cont_uuid, err, err_len);
-		if (rc == 0 && handles_have_misplaced(vol, s->data, s->data_bytes))
-			return misplacing_refuse(vol, s, err, err_len);
 		/* New handles would cost the locks, and the next successor gets the old ones. */
 		if (rc == 0 && unanswered)
 			successor_fail(d, "the agent or the servers have answered too late");

@@ -261,7 +261,7 @@ holds_list(struct holds *holds, uuid_t **ret_handles, uint32_t *ret_nr)
 }
 
 /* Set the bits of the holds from first to last that have ended. Returns whether there are any. The
- * kernel names just any lock in a range, and those of release 8 cover the whole file. */
+ * kernel names just any lock in a range. */
 static bool
 ended_mark(int own_fd, uint32_t first, uint32_t last, uint8_t *bits)
 {

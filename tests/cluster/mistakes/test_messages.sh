@@ -28,7 +28,8 @@ units_in_words() {
 	says 'in bytes and not in bits' dmg system set-limit --user nobody --bytes 100Mb/s
 	says 'dfuse-attr-time 5min means 5 minutes' daos container set-attr tank units dfuse-attr-time:5min
 	says 'is not a time' daos container set-attr tank units dfuse-attr-time:5x
-	says "'5m' is read as 5 seconds" env DAOS_OP_TIMEOUT=5m daos pool list
+	DAOS_OP_TIMEOUT=5m daos pool list
+	fails_with "DAOS_OP_TIMEOUT='5x' is not a time" env DAOS_OP_TIMEOUT=5x daos pool list
 }
 
 errors_name_their_cause() {

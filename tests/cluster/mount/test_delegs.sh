@@ -74,7 +74,7 @@ delegs_read_once() { # later lookups and opens cost no request, and still see wh
 
 delegs_delayed_tree() { # another mount and libdfs see everything at once, without any fsync
 	local before
-	[[ $(dfuse -m "$work" --write-behind=most 2>&1) = *"'most' is not off, on, overwrites or all"* ]]
+	[[ $(dfuse -m "$work" --write-behind=most 2>&1) = *"'most' is not off, on or all"* ]]
 	mount_as all tank home --write-behind=all
 	before=$(metric daos_target_requests_total 'update|punch')
 	cp -a "$tree" all/copy

@@ -92,7 +92,7 @@ library_streams_in_few_trips() {
 
 checkpoint_is_saved_again() {
 	local mode
-	for mode in all overwrites; do
+	for mode in all on; do
 		head -c 64M /dev/urandom >data
 		far_mount --write-behind=$mode
 		trips_at_most 70 dd if=data of="far/$mode.NR" bs=256k conv=fsync status=none
@@ -131,7 +131,7 @@ writers_do_not_take_turns() {
 # The library reads past the mount, and the other mount would not look at the entry again.
 open_file_is_not_delayed() {
 	local reader
-	far_mount --write-behind=overwrites
+	far_mount --write-behind=on
 	for reader in "$mnt/file" far/file; do
 		head -c 2M /dev/zero >far/file
 		far env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" python3 - "$reader" <<-'END'

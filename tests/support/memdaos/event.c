@@ -362,13 +362,6 @@ dc_later_wait(uint32_t ms)
 	return 0;
 }
 
-bool dc_given_up(void);
-bool
-dc_given_up(void)
-{
-	return false;
-}
-
 static _Atomic uint64_t paused_ns;
 
 void

@@ -501,10 +501,9 @@ is_exempt(const struct account_demand *a)
 static bool
 may_exceed(const struct demand *d, enum quota_excess excess)
 {
-	return d->is_weighed && (pool_features(d->pool) & FEAT_LEVEL_9) != 0 &&
-	       (excess == EXCEEDS_USERS || geteuid() == 0 ||
-		(d->accounts[0].bytes <= EXEMPT_SUM_BYTES &&
-		 d->accounts[0].file_nr <= EXEMPT_FILE_NR));
+	return d->is_weighed && (excess == EXCEEDS_USERS || geteuid() == 0 ||
+				 (d->accounts[0].bytes <= EXEMPT_SUM_BYTES &&
+				  d->accounts[0].file_nr <= EXEMPT_FILE_NR));
 }
 
 static int

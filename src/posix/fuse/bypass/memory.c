@@ -92,8 +92,6 @@ segments_inherit(struct bypass *b)
 		b->shared = segment_attach(b->shm_id, sizeof(*b->shared), &b->state->cookie);
 	if (b->state == NULL || b->shared == NULL)
 		return false;
-	b->state->unmounted_for_12 = true;
-	b->state->unmounted_for_13 = true;
 	b->state->serves = 0;
 	if (pthread_mutex_lock(&b->state->alive) == EOWNERDEAD)
 		pthread_mutex_consistent(&b->state->alive);
@@ -159,8 +157,6 @@ bypass_init(struct dfuse *d)
 	b->state = segment_create(sizeof(*b->state), d->uid, 0644, cookie, &b->state_shm_id);
 	if (b->state == NULL)
 		return;
-	b->state->unmounted_for_12 = true;
-	b->state->unmounted_for_13 = true;
 	b->state->serves = IL_VERSION;
 	pthread_mutexattr_init(&attr);
 	pthread_mutexattr_setpshared(&attr, PTHREAD_PROCESS_SHARED);

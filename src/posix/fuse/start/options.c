@@ -158,12 +158,12 @@ usage(FILE *out)
 	    "     --replace            hand a running mount to this dfuse, with its open files\n"
 	    "     --enable-caching     let the kernel cache (default)\n"
 	    "     --disable-caching    cache nothing\n"
-	    "     --enable-wb-cache    delay writes to new files until close or fsync\n"
+	    "     --enable-wb-cache    delay writes to new or truncated files until close\n"
+	    "                          or fsync\n"
 	    "     --disable-wb-cache   every write is durable when it returns (default, unless "
 	    "the\n"
 	    "                          container has the attribute dfuse-write-behind=on)\n"
-	    "     --write-behind=MODE  off or on, as those two; overwrites: also delay files that\n"
-	    "                          are opened with O_TRUNC; or all: also delay closed files\n"
+	    "     --write-behind=MODE  off or on, as those two; or all: also delay closed files\n"
 	    "                          and changes of names, until fsync or for 5 s at most\n"
 	    "     --enable-local-flock locks hold on this node only\n"
 	    "     --atomic-append      before Linux 6.6: keep appends in mode a+ whole, and "
@@ -341,6 +341,7 @@ value_set(struct parser *p, int opt, char *value)
 	struct dfuse_conf *c = p->conf;
 	uint32_t unused;
 	uint64_t seconds;
+	int mode;
 
 	switch (opt) {
 	case 'm':
@@ -376,9 +377,11 @@ value_set(struct parser *p, int opt, char *value)
 		p->has_wait = true;
 		break;
 	case OPT_WRITE_BEHIND:
-		if (write_behind_parse(value) < 0)
-			return "is not off, on, overwrites or all";
-		c->write_behind = write_behind_parse(value);
+		mode = c->role == ROLE_FIRST ? write_behind_parse(value)
+					     : write_behind_parse_stored(value);
+		if (mode < 0)
+			return "is not off, on or all";
+		c->write_behind = mode;
 		break;
 	case OPT_DUMP_HANDLES:
 		c->dump_handles = value;

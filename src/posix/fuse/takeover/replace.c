@@ -172,9 +172,6 @@ volumes_hand_over(struct dfuse *d)
 	const uint32_t layout = state_get()->trial_layout;
 	int rc = 0;
 
-	if (layout < dc_layout_supported() && refusals_count(d) > 0)
-		return "the new dfuse is of an earlier release, and would forget that delayed "
-		       "changes are lost; see `daos filesystem query`";
 	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
 		if (rc == 0 || rc == -DER_NO_HDL || rc == -DER_NONEXIST)
 			rc = dc_cont_hand_over(vol->coh, layout);

@@ -88,8 +88,9 @@ state_attach(int fd)
 	if (fstat(fd, &st) != 0 || st.st_size < STATE_MIN_BYTES || state_map(fd, st.st_size) != 0)
 		return EBADF;
 	fcntl(fd, F_SETFD, FD_CLOEXEC);
-	return memory.state->version >= STATE_VERSION_REPLACING &&
-		       memory.state->version <= STATE_VERSION
+	return memory.state->version == STATE_VERSION_REPLACING ||
+		       memory.state->version == STATE_VERSION - 1 || /* a keeper of release 9 */
+		       memory.state->version == STATE_VERSION
 		   ? 0
 		   : EPROTO;
 }

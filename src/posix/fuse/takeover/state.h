@@ -137,8 +137,7 @@ struct saved_request {
 struct state {
 	/* These keep their place in all versions. */
 	uint32_t version;
-	/* 0: the trial has failed. Else the pool layout that it supports, or 1 before
-	 * release 6.0.0. */
+	/* 0: the trial has failed. Else the pool layout that it supports. */
 	uint32_t trial_layout;
 	char reason[REASON_BYTES]; /* why the last successor or trial has failed */
 

@@ -39,14 +39,13 @@ check(int rc, const char *states, const char *expected)
 }
 
 static void
-test_an_old_leader_tells_the_states_of_ranks(void **state)
+test_a_slow_leader_tells_the_states_of_ranks(void **state)
 {
-	check(-DER_NOTSUPPORTED, "joined", "old_leader ;");
-	check(-DER_NOTSUPPORTED, "joined stopped stopping joined stopped",
-	      "rank_stopped dmg system start --ranks=1-2,4;old_leader ;");
-	check(-DER_NOTSUPPORTED, "ready unresponsive adminexcluded",
-	      "rank_silent dmg system start --ranks=1;"
-	      "rank_excluded dmg system clear-exclude --ranks=2;old_leader ;rank_starting ;");
+	check(-DER_TIMEDOUT, "joined stopped stopping joined stopped",
+	      "service_slow dmg system query;rank_stopped dmg system start --ranks=1-2,4;");
+	check(-DER_TIMEDOUT, "ready unresponsive adminexcluded",
+	      "service_slow dmg system query;rank_silent dmg system start --ranks=1;"
+	      "rank_excluded dmg system clear-exclude --ranks=2;rank_starting ;");
 }
 
 static void
@@ -65,15 +64,15 @@ test_only_a_new_server_is_told_to_format(void **state)
 	check(-DER_UNREACH, "awaitformat", "server_empty dmg storage format;");
 	check(-DER_UNREACH, "joined awaitformat",
 	      "service_down dmg system start;server_empty daos_server ms status;");
-	check(-DER_NOTSUPPORTED, "awaitformat",
-	      "rank_empty dmg storage format --replace;old_leader ;");
+	check(-DER_TIMEDOUT, "awaitformat",
+	      "service_slow dmg system query;rank_empty dmg storage format --replace;");
 }
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_an_old_leader_tells_the_states_of_ranks),
+	    cmocka_unit_test(test_a_slow_leader_tells_the_states_of_ranks),
 	    cmocka_unit_test(test_no_judgement_is_not_healthy),
 	    cmocka_unit_test(test_only_a_new_server_is_told_to_format),
 	};

@@ -116,9 +116,7 @@ verdict_of_own(const json_t *system, int rc, bool no_system)
 	    empty_nr(members) == json_array_size(members)) {
 		findings_add(&f, &empty);
 	} else {
-		findings_add(&f, !up                       ? &down
-				 : rc == -DER_NOTSUPPORTED ? &health_old_leader
-							   : &late);
+		findings_add(&f, up ? &late : &down);
 		if (!up && empty_nr(members) > 0)
 			findings_add(&f, &lost);
 		members_judge(&f, members, up);

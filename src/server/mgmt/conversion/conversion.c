@@ -302,7 +302,6 @@ health_tell(struct ms_req *req)
 		return -DER_NOMEM;
 	rep->findings = f.list;
 	rep->n_findings = f.nr;
-	rep->tells_losses = true;
 	req->reply = &rep->base;
 	return 0;
 }

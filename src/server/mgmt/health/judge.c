@@ -266,7 +266,6 @@ reply_make(struct health *h, struct ms_req *req)
 	rep->n_findings = h->findings->nr;
 	for (Health__Finding **f = rep->findings; f < rep->findings + rep->n_findings; f++)
 		(*f)->hosts = hosts_text(h, (*f)->ranks, (*f)->n_ranks);
-	rep->tells_losses = true;
 	rep->clients_case = HEALTH__REPLY__CLIENTS_CLIENT_NODE_NR;
 	rep->client_node_nr = h->st->nodes.nr;
 	rep->ranks = arena_alloc(&req->arena, h->st->rank_nr * sizeof(Health__RankState *));

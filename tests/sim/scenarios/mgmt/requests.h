@@ -21,7 +21,7 @@
 
 enum { TC_TARGETS = 4 };
 
-static bool tc_old_client; /* the requests are of release 8 */
+static bool tc_old_client; /* the requests are of release 9 */
 static uint64_t tc_pool_nvme = SC_GIB;
 
 static inline int co_fn

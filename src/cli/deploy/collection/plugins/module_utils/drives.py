@@ -70,7 +70,7 @@ def inspect(tool: Any, names: list[str], **options: Any) -> list[Json]:
     done = attempt(tool, "-j", "nvme", "inspect", *names, **options)
     drives = json.loads(done.stdout or "{}").get("response")
     if not drives:
-        raise Refusal(f"these packages cannot inspect drives; use release 6.0.0 or later ({failure(done)})")
+        raise Refusal(f"the drives cannot be inspected: {failure(done)}")
     for drive in drives:
         drive["own"] = drive.get("set") in own_sets() and drive["holds"] in ("the label of an engine", "data of pools")
         if drive["own"] and drive["holds"] == "the label of an engine":

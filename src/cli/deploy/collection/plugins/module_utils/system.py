@@ -2,7 +2,7 @@
 from pathlib import Path
 
 from .common import STATE, Json, Refusal, address_of, has_finding, major
-from .host import ask, attempt
+from .host import ask
 
 LEVEL_9_LAYOUT = 8
 
@@ -27,15 +27,12 @@ def properties(pool: str, *names: str) -> dict[str, str]:
 def protections() -> list[str]:
     """Returns what keeps each pool from being destroyed, with the command that lifts it."""
     found, names = [], [one["label"] or one["uuid"] for one in pools()]
-    can_list = attempt("dmg", "container", "list-protected", "--help").returncode == 0
     for pool in names:
         if properties(pool, "protect")["protect"] == "on":
             found.append(f"pool {pool} is protected; to give it up, run: dmg pool set-prop {pool} protect:off")
-        for one in ask("dmg", "container", "list-protected", pool) if can_list else []:
+        for one in ask("dmg", "container", "list-protected", pool):
             name = one["label"] or one["uuid"]
             found.append(f"container {pool}/{name} is protected; to give it up, run: dmg container unprotect {pool} {name}")
-    if not can_list and len(names) > 1:  # the first pool would be gone when the second one refuses
-        found.append("this release cannot list the protected containers; upgrade first, or destroy all pools but one with dmg")
     return found
 
 
