@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# Converting the stopped systems of releases before 8.0.0.
+# Converting the stopped systems of releases before 9.0.0.
 #
 # A sample is a system of several ranks on one server, with the containers plain, rp2 and ec21 in pool tank. Each release is built to
 # write its sample, unless the directory $DAOS_TEST_SAMPLES has it as COMMIT.tar.xz. $DAOS_TEST_SEED repeats the points of the kills.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 killed_7_0_0 rank_returns_later
+full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 killed_7_0_0 killed_8_0_0 rank_returns_later
 full_tests converted_by_8_0_0 older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup encrypted_state_is_restored move_is_finished
 
-releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110 e77f1351)
+releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110 e77f1351 25741c0a)
 containers=(plain rp2 ec21)
 sys=$work/sample
 
@@ -113,7 +113,7 @@ make_host() {
 is_converted() { # and the data is as it was
 	eventually ranks_are joined
 	says "needs no upgrade" dmg system upgrade
-	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 7)'
+	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 8)'
 	serve_agent
 	sums | diff "$work/want" -
 	stop_agent
@@ -170,6 +170,7 @@ killed_4_0_0() { killed 55226260; }
 killed_5_0_0() { killed 1cfd71b3; }
 killed_6_0_0() { killed d372f110; }
 killed_7_0_0() { killed e77f1351; }
+killed_8_0_0() { killed 25741c0a; }
 
 converted_by_8_0_0() { # that has left the system at level 8, and its pool at level 7
 	local old took_ms
@@ -185,7 +186,7 @@ converted_by_8_0_0() { # that has left the system at level 8, and its pool at le
 	eventually awaits_conversion
 	eventually says converted dmg system upgrade
 	is_converted
-	eventually says "release 9" dmg pool upgrade tank
+	eventually says "release 10" dmg pool upgrade tank
 }
 
 replicas_are_stored() { # and no file is left of the one that was removed
@@ -206,6 +207,7 @@ rank_returns_later() { # engine 1 has a replica of the service
 		dmg system upgrade
 		eventually ranks_are joined 1
 		serve_agent
+		[ "$release" != 384feaa ] || here daos filesystem upgrade tank rp2
 		mount_it rp2
 		here cp /bin/bash "$work/m/later"
 		unmount_it
@@ -234,7 +236,7 @@ older_programs_are_refused() { # 8.0.0 still serves a system of 7.0.0
 	PATH=$old/bin:$PATH eventually ranks_are joined
 	PATH=$old/bin:$PATH serve_agent
 	PATH=$old/bin:$PATH mount_it rp2
-	fails_with "is below level 8" here daos pool query tank
+	fails_with "is below level 9" here daos pool query tank
 	fails_with "the old dfuse goes on serving" here dfuse --replace "$work/m"
 	stop_server host
 
@@ -265,24 +267,25 @@ older_programs_are_refused() { # 8.0.0 still serves a system of 7.0.0
 	stop_server host
 	serve
 	eventually dmg system upgrade
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}" # its clients may use the converted pool
 	PATH=$old/bin:$PATH serve_agent
 	PATH=$old/bin:$PATH sums | diff "$work/want" -
 }
 
-rolling_upgrade_is_refused() {
+rolling_upgrade_is_refused() { # 9.0.0 still serves a system of 8.0.0
 	local old program
-	need_release 25741c0a "${DAOS_TEST_8_0_0:-}"
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
 	make_host
-	unpack e77f1351
+	unpack 25741c0a
 	ln -sfn "$old" installed
 	PATH=$work/installed/bin:$PATH serve
 	eventually ranks_are joined
 	ln -sfn "$prefix" installed
 	for program in "$prefix" "$old"; do
-		PATH=$program/bin:$PATH fails_with "level 8: the system, pool tank;" dmg system restart --rolling --force
+		PATH=$program/bin:$PATH fails_with "level 9: the system, pool tank;" dmg system restart --rolling --force
 	done
-	eventually dmg system upgrade
-	fails_with "level 8: pool tank; with release 8.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
+	PATH=$old/bin:$PATH eventually dmg system upgrade
+	fails_with "level 9: pool tank; with release 9.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
 	ranks_are joined
 
 	# Only the pool is left to convert.
