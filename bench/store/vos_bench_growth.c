@@ -326,10 +326,8 @@ overwrites(struct growth *g)
 static int co_fn
 fill(struct growth *g)
 {
-	int rc = vos_pool_index_changes(g->pool);
+	int rc = write_many(g, g->conf->nr, false);
 
-	if (rc == 0)
-		rc = write_many(g, g->conf->nr, false);
 	return rc == 0 ? watched(g, "aggregate_hold_ms", aggregate) : rc;
 }
 

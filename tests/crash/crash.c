@@ -20,7 +20,7 @@
 
 #include "base/log.h"
 #include "store/vos/integrity/vos_inspect.h"
-#include "store/vos/dtx/vos_slot.h"
+#include "store/vos/test_vos_older.h"
 
 enum { OPS_AFTER = 2 /* of each worker, after a recovery */ };
 
@@ -457,9 +457,9 @@ make_pool(struct crash_run *r)
 		return rc;
 	crash_mark(r, (struct crash_mark){.kind = MARK_POOL});
 	rc = vos_pool_open(r->dir, r->xs, &r->conf, &r->pool);
-	if (rc != 0)
+	if (rc != 0 || !r->sc->no_slots)
 		return rc;
-	return r->sc->no_slots ? vos_pool_index_changes(r->pool) : vos_pool_add_slots(r->pool);
+	return vos_pool_make_older(r->pool) ?: vos_pool_index_changes(r->pool);
 }
 
 static int co_fn

@@ -8,6 +8,7 @@
 
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/dtx/vos_slot.h"
+#include "store/vos/test_vos_older.h"
 #include "store/vos/vos_copied.h"
 #include "store/vos/integrity/vos_stamp.h"
 #include "store/vos/usage/vos_usage.h"
@@ -339,6 +340,7 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	uuid_parse(SAMPLE_POOL, conf.pool_uuid);
 	check_rc(vos_pool_create(dir, xs, &conf), 0);
 	check_rc(vos_pool_open(dir, xs, &conf, &pool), 0);
+	check_rc(vos_pool_make_older(pool), 0);
 	check_rc(vos_cont_create(pool, history), 0);
 	check_rc(fill_one(pool, history, fill_history), 0);
 	check_rc(vos_pool_stamp(pool, 1000, &conf.stamp, &behind), 0);

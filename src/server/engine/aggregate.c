@@ -195,28 +195,11 @@ struct survey {
 	bool opening;
 };
 
-/* A shard is created in an old format, and an earlier release may have left it so. */
+/* An earlier release may have left a shard in an old format. It gets no map before a conversion. */
 static bool
 wants_index(const struct pool_shard *shard)
 {
 	return shard->map != NULL && !shard->format_raised;
-}
-
-static void
-index_hurry(struct pool_shard *shard, void *arg)
-{
-	struct target *t = arg;
-
-	if (!wants_index(shard))
-		return;
-	t->agg_urgent = t->agg_wanted = true;
-	co_waitq_wake_all(&t->agg_wake);
-}
-
-void
-target_index_soon(struct target *t)
-{
-	pool_tab_walk(&t->pools, index_hurry, t);
 }
 
 static void

@@ -260,8 +260,6 @@ int co_fn target_clock_recv(struct target *t, uint64_t stamp);
 /* Take over what the management service told. */
 /* Something changed that aggregation should look at. */
 void target_agg_wake(struct target *t);
-/* A new map may have enabled the index of changes, which should begin before the next write. */
-void target_index_soon(struct target *t);
 /* For struct pool_return_ops (marks.c). */
 int target_may_stamp(void *arg);
 /* The target has stored something, so a new mark is due. */

@@ -66,7 +66,6 @@ map_there(struct target *t, void *arg)
 	pool_tab_set_map(&t->pools, arg, atomic_load(&t->engine->has_joined) ? clock : 0);
 	dtx_map_changed(&t->dtx);
 	obj_delegs_map_changed(&t->objs.delegs, arg);
-	target_index_soon(t);
 	return 0;
 }
 

@@ -351,7 +351,6 @@ shard_back(struct pool_shard *shard, void *arg)
 	shard->format_raised = false;
 	shard->folded_ver = shard->usage_ver = 0;
 	target_agg_wake(t);
-	target_index_soon(t);
 	dtx_map_changed(&t->dtx);
 	scrub_look(t, shard->uuid);
 	atomic_store(&t->engine->usage_changed, true);

@@ -72,6 +72,26 @@ test_pool_bad_conf(void **state)
 
 /* --- older formats --- */
 
+static int co_fn
+newest(struct with_pool *w)
+{
+	check_rc(reopen(w), 0);
+	check(w->t.pool->df->version == VOS_FORMAT_VERSION && vos_slots(w->t.pool)->nr > 0);
+	return 0;
+}
+
+static void
+test_new_pool_has_the_newest_format(void **state)
+{
+	struct with_pool largest = {.fn = newest}; /* it has the most slots */
+
+	run_with_pool(newest, 4 << 20, 0);
+	tpool_init(&largest.t, 512 << 20, 0);
+	largest.t.conf.debug_shadow = false;
+	tpool_run(&largest.t, with_pool_main, &largest);
+	tpool_fini(&largest.t);
+}
+
 static int
 make_older(struct heap_tx *tx, void *arg)
 {
@@ -104,7 +124,7 @@ static void
 test_older(void **state)
 {
 	(void)state;
-	run_with_pool(older, 16 << 20, 0);
+	run_with_older_pool(older, 16 << 20, 0);
 }
 
 /* --- containers --- */
@@ -326,10 +346,15 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_pool_life),   cmocka_unit_test(test_pool_bad_conf),
-	    cmocka_unit_test(test_older),       cmocka_unit_test(test_conts),
-	    cmocka_unit_test(test_conts_dying), cmocka_unit_test(test_full_nvme),
-	    cmocka_unit_test(test_full_scm),    cmocka_unit_test(test_cold),
+	    cmocka_unit_test(test_pool_life),
+	    cmocka_unit_test(test_pool_bad_conf),
+	    cmocka_unit_test(test_new_pool_has_the_newest_format),
+	    cmocka_unit_test(test_older),
+	    cmocka_unit_test(test_conts),
+	    cmocka_unit_test(test_conts_dying),
+	    cmocka_unit_test(test_full_nvme),
+	    cmocka_unit_test(test_full_scm),
+	    cmocka_unit_test(test_cold),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL) + values_tests() + listing_tests();

@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "store/vos/test_vos_older.h"
 #include "store/vos/test_vos_util.h"
 #include "store/vos/vos_internal.h"
 
@@ -14,6 +15,7 @@ struct with_pool {
 	struct tpool t;
 	struct vos_cont *cont;
 	int (*fn)(struct with_pool *w);
+	bool older; /* the pool begins as vos_pool_make_older() leaves it */
 };
 
 static inline int
@@ -37,6 +39,7 @@ with_pool_main(void *arg)
 
 	check_rc(vos_pool_create(t->dir, t->xs, &t->conf), 0);
 	check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
+	check_rc(w->older ? vos_pool_make_older(t->pool) : 0, 0);
 	check_rc(vos_cont_create(t->pool, cont_a), 0);
 	check_rc(vos_cont_open(t->pool, cont_a, &w->cont), 0);
 	rc = w->fn(w);
@@ -53,6 +56,16 @@ static inline void
 run_with_pool(int (*fn)(struct with_pool *w), uint64_t scm_bytes, uint64_t nvme_bytes)
 {
 	struct with_pool w = {.fn = fn};
+
+	tpool_init(&w.t, scm_bytes, nvme_bytes);
+	tpool_run(&w.t, with_pool_main, &w);
+	tpool_fini(&w.t);
+}
+
+static inline void
+run_with_older_pool(int (*fn)(struct with_pool *w), uint64_t scm_bytes, uint64_t nvme_bytes)
+{
+	struct with_pool w = {.fn = fn, .older = true};
 
 	tpool_init(&w.t, scm_bytes, nvme_bytes);
 	tpool_run(&w.t, with_pool_main, &w);

@@ -93,7 +93,6 @@ enter(struct full *f)
 {
 	check_rc(vos_pool_create(f->t.dir, f->t.xs, &f->t.conf), 0);
 	check_rc(vos_pool_open(f->t.dir, f->t.xs, &f->t.conf, &f->t.pool), 0);
-	check_rc(vos_pool_add_slots(f->t.pool), 0);
 	check_rc(vos_cont_create(f->t.pool, uuid), 0);
 	check_rc(vos_cont_open(f->t.pool, uuid, &f->cont), 0);
 	f->epoch = 100;

@@ -6,6 +6,8 @@
  * all, and leftovers are removed by the next create or destroy.
  */
 #define LOG_FACILITY "vos"
+#include "store/vos/dtx/vos_dtx_format.h"
+#include "store/vos/dtx/vos_slot.h"
 #include "store/vos/io/vos_anchor.h"
 #include "store/vos/dtx/vos_ts.h"
 #include "store/vos/integrity/vos_stamp.h"
@@ -91,13 +93,14 @@ root_init(struct heap_tx *tx, void *arg)
 	if (rc != 0)
 		return rc;
 	df->magic = VOS_MAGIC;
-	df->version = VOS_FORMAT_UNCOUNTED;
+	df->version = VOS_FORMAT_VERSION;
 	memcpy(df->uuid, conf->pool_uuid, sizeof(df->uuid));
 	df->scm_bytes = round_blocks(conf->scm_bytes);
 	df->nvme_bytes = round_blocks(conf->nvme_bytes);
 	df->next_cont_id = 1;
 	df->csum = vos_root_csum(df);
-	return vos_stamp_init(tx, conf->stamp);
+	rc = vos_slots_create(tx, df->scm_bytes);
+	return rc != 0 ? rc : vos_stamp_init(tx, conf->stamp);
 }
 
 /* Format the devices: space first, the root record last. */
@@ -119,7 +122,8 @@ format(struct xs *xs, const struct vos_pool_conf *conf, struct dev *pages, struc
 		rc = space_create(heap, heap_root(heap) + offsetof(struct vos_pool_df, space), 0,
 				  round_blocks(conf->nvme_bytes));
 	if (rc == 0)
-		rc = heap_tx_run(heap, 0, BTREE_OP_HEAP_BYTES, 0, root_init, (void *)conf, &lsn);
+		rc = heap_tx_run(heap, HEAP_TX_LOG_DEFAULT + VOS_SLOT_MAX * VOS_SLOT_BYTES, 0, 0,
+				 root_init, (void *)conf, &lsn);
 	/* closing tells nothing of what could not be written */
 	if (rc == 0)
 		rc = heap_wait_durable(heap, lsn);

@@ -3,7 +3,7 @@
 
 #include "base/hlc.h"
 #include "base/mem.h"
-#include "store/vos/dtx/vos_slot.h"
+#include "store/vos/test_vos_older.h"
 
 static const uuid_t cont_uuid = {0xc1};
 static bool with_slots;
@@ -634,7 +634,7 @@ job_main(void *arg)
 
 	check_rc(vos_pool_create(f->t.dir, f->t.xs, &f->t.conf), 0);
 	check_rc(vos_pool_open(f->t.dir, f->t.xs, &f->t.conf, &f->t.pool), 0);
-	check_rc(with_slots ? vos_pool_add_slots(f->t.pool) : 0, 0);
+	check_rc(with_slots ? 0 : vos_pool_make_older(f->t.pool), 0);
 	check_rc(vos_cont_create(f->t.pool, cont_uuid), 0);
 	check_rc(vos_cont_open(f->t.pool, cont_uuid, &f->cont), 0);
 	check_rc(vos_cont_set_keep(f->cont, 1, NULL, 0), 0);

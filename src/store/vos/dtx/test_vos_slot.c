@@ -58,7 +58,6 @@ once(struct with_pool *w)
 	enum { PREPARE_CHANGES = 8, COMMIT_BYTES = 1200 };
 	struct heap *heap = w->t.pool->heap;
 
-	check_rc(vos_pool_add_slots(w->t.pool), 0);
 	for (uint64_t seq = 1; seq <= 3; seq++) {
 		struct vos_dtx_ref ref = ref_of(seq);
 		uint64_t before = heap_change_seq(heap);
@@ -220,7 +219,6 @@ damaged(void *arg)
 
 	check_rc(vos_pool_create(t->dir, t->xs, &t->conf), 0);
 	check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
-	check_rc(vos_pool_add_slots(t->pool), 0);
 	check_rc(vos_cont_create(t->pool, cont_a), 0);
 	check_rc(vos_cont_open(t->pool, cont_a, &cont), 0);
 	check_rc(prepare(cont, ref, 1, LEN), 0);
@@ -251,7 +249,7 @@ test_once(void **state)
 static void
 test_mixed(void **state)
 {
-	run_with_pool(mixed, 16 << 20, 0);
+	run_with_older_pool(mixed, 16 << 20, 0);
 }
 
 static void

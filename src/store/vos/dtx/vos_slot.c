@@ -101,25 +101,34 @@ vos_slot_next(const struct vos_pool *pool, uint64_t cont_id, uint64_t *off,
 	return 0;
 }
 
+int
+vos_slots_create(struct heap_tx *tx, uint64_t scm_bytes)
+{
+	struct heap *heap = heap_tx_heap(tx);
+	const uint64_t off = heap_root(heap) + VOS_SLOTS_OFF;
+	struct vos_slots_df *slots = heap_ptr(heap, off);
+	int rc = heap_tx_add(tx, off, offsetof(struct vos_slots_df, owner));
+
+	if (rc != 0)
+		return rc;
+	slots->nr = MIN(howmany(scm_bytes, STEP_HEAP_BYTES) * STEP_SLOTS, VOS_SLOT_MAX);
+	return heap_alloc(tx, slots->nr * VOS_SLOT_BYTES, 0, &slots->table);
+}
+
 static int
 add_tx(struct vos_tx *t, void *arg)
 {
 	struct vos_pool *pool = t->pool;
-	struct vos_slots_df *slots = vos_slots(pool);
 	int rc;
 
 	if (pool->df->version >= VOS_FORMAT_SLOTS)
 		return 0;
 	rc = heap_tx_add(t->tx, pool->df_off, sizeof(*pool->df));
-	if (rc == 0)
-		rc = heap_tx_add(t->tx, heap_off(t->heap, slots),
-				 offsetof(struct vos_slots_df, owner));
 	if (rc != 0)
 		return rc;
 	pool->df->version = VOS_FORMAT_SLOTS;
 	pool->df->csum = vos_root_csum(pool->df);
-	slots->nr = MIN(howmany(pool->df->scm_bytes, STEP_HEAP_BYTES) * STEP_SLOTS, VOS_SLOT_MAX);
-	return heap_alloc(t->tx, slots->nr * VOS_SLOT_BYTES, 0, &slots->table);
+	return vos_slots_create(t->tx, pool->df->scm_bytes);
 }
 
 int co_fn

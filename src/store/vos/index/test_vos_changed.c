@@ -189,7 +189,7 @@ random_changes(struct with_pool *w)
 static void
 test_random_changes(void **state)
 {
-	struct with_pool w = {.fn = random_changes};
+	struct with_pool w = {.fn = random_changes, .older = true};
 
 	tpool_init(&w.t, 16 << 20, 0);
 	w.t.conf.debug_shadow = false;
@@ -238,7 +238,7 @@ around_upgrade(struct with_pool *w)
 static void
 test_around_upgrade(void **state)
 {
-	run_with_pool(around_upgrade, 8 << 20, 0);
+	run_with_older_pool(around_upgrade, 8 << 20, 0);
 }
 
 static uint64_t

@@ -164,7 +164,7 @@ test_strays_are_left_out(void **state)
 static void
 test_counted_later(void **state)
 {
-	run_with_pool(counted_later, 32 << 20, 16 << 20);
+	run_with_older_pool(counted_later, 32 << 20, 16 << 20);
 }
 
 static void

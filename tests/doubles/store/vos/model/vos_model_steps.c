@@ -3,6 +3,7 @@
 #include "store/vos/aggregate/vos_compact.h"
 #include "store/vos/usage/vos_usage.h"
 #include "store/vos/dtx/vos_slot.h"
+#include "store/vos/test_vos_older.h"
 
 static const uuid_t cont_uuid = {0xc0};
 
@@ -395,6 +396,7 @@ run_begin(struct run *r)
 	r->model = vm_create();
 	check_rc(vos_pool_create(t->dir, t->xs, &t->conf), 0);
 	check_rc(vos_pool_open(t->dir, t->xs, &t->conf, &t->pool), 0);
+	check_rc(vos_pool_make_older(t->pool), 0);
 	check_rc(vos_pool_count_usage(t->pool), 0);
 	r->bounded = t->conf.scm_cache_bytes != 0;
 	check_rc(vos_cont_create_with(t->pool, cont_uuid, &r->conf), 0);

@@ -1,0 +1,34 @@
+/* For the tests of how a pool of an earlier release gets the later formats. */
+#ifndef STORE_TEST_VOS_OLDER_H
+#define STORE_TEST_VOS_OLDER_H
+
+#include "store/vos/dtx/vos_dtx.h"
+#include "store/vos/vos_internal.h"
+
+static inline int
+vos_older_tx(struct heap_tx *tx, void *arg)
+{
+	struct vos_pool *pool = arg;
+	struct vos_slots_df *slots = vos_slots(pool);
+	int rc = heap_tx_add(tx, pool->df_off, sizeof(*pool->df));
+
+	if (rc == 0)
+		rc = heap_tx_add(tx, heap_off(pool->heap, slots), sizeof(*slots));
+	if (rc == 0)
+		rc = heap_free(tx, slots->table);
+	if (rc != 0)
+		return rc;
+	slots->table = slots->nr = 0;
+	pool->df->version = VOS_FORMAT_UNCOUNTED;
+	pool->df->csum = vos_root_csum(pool->df);
+	return 0;
+}
+
+/* Take a new pool without containers back to VOS_FORMAT_UNCOUNTED. */
+static inline int co_fn
+vos_pool_make_older(struct vos_pool *pool)
+{
+	return heap_tx_run(pool->heap, 0, 0, 0, vos_older_tx, pool, NULL);
+}
+
+#endif
