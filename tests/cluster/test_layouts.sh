@@ -18,21 +18,19 @@ stored_layouts() {
 	for n in 3 4; do
 		start-dfuse.sh -m "$work/m" --pool tank --cont "layout$n"
 		"$sample" check "$work/m" "$n"
-		cp "$sample" "$work/m/new"
+		[ $n = 3 ] || cp "$sample" "$work/m/new"
 		unmount "$work/m"
 		daos filesystem check tank "layout$n" --flags=print
 	done
 }
 
 upgrade() {
-	D_LOG_FILE=$work/dfuse.log start-dfuse.sh -m "$work/m" --pool tank --cont layout3
-	fails_with 'not supported' ln "$work/m/d/small" "$work/m/second"
-	grep 'daos fs upgrade' "$work"/dfuse.log*
-	mkdir "$work/special"
-	mkfifo "$work/special/fifo"
-	not daos filesystem copy -s "$work/special" -d daos://tank/layout3/strict 2>"$work/said"
-	grep 'fifo.*--ignore-unsupported' "$work/said"
-	daos -j filesystem copy -s "$work/special" -d daos://tank/layout3/lax --ignore-unsupported | grep '"num_unsupported": 1'
+	daos container create-snap tank layout3 --snap=old
+	dfuse -m "$work/m" --pool tank --cont layout3 2>"$work/said"
+	grep 'read-only.*daos filesystem upgrade' "$work/said"
+	fails_with 'Read-only file system' touch "$work/m/new"
+	dfuse --replace "$work/m"
+	fails_with 'daos filesystem upgrade' daos filesystem copy -s "$sample" -d daos://tank/layout3/new
 	fails_with DER_BUSY daos fs upgrade tank layout3
 	unmount "$work/m"
 	daos fs upgrade tank layout3 | grep 'it had layout 3'
@@ -40,6 +38,16 @@ upgrade() {
 	start-dfuse.sh -m "$work/m" --pool tank --cont layout3
 	ln "$work/m/d/small" "$work/m/second"
 	"$sample" check "$work/m" 3
+	"$sample" check "$work/m/.snapshots/old" 3
+	unmount "$work/m"
+
+	# A rollback brings the old layout back, and a repair raises it.
+	daos container rollback tank layout3 --snap=old
+	says 'raises the container' daos filesystem check tank layout3 --flags=relink
+	daos fs upgrade tank layout3 | grep 'it had layout 4'
+	start-dfuse.sh -m "$work/m" --pool tank --cont layout3
+	diff -r "$work/m" "$work/m/.snapshots/old"
+	ln "$work/m/d/small" "$work/m/second"
 	unmount "$work/m"
 }
 

@@ -78,7 +78,7 @@ run_fs_upgrade(struct cli *cli)
 
 	if (rc == 0 && (rc = dfs_cont_upgrade(t.poh, t.coh, &u)) != 0)
 		rc = cli_fail_errno(
-		    cli, rc, "failed to upgrade %s (it stays usable; run this again)", t.cont);
+		    cli, rc, "failed to upgrade %s (no data is lost; run this again)", t.cont);
 	if (rc == 0) {
 		fprintf(cli_out(cli), "%s has layout %u; it had layout %u\n", t.cont, u.layout,
 			u.old_layout);

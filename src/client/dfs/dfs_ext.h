@@ -185,9 +185,8 @@ int dfs_reopen(dfs_obj_t *obj, enum dfs_reopen how, dfs_obj_t **ret_obj);
 int dfs_obj_check(dfs_obj_t *obj);
 /* Read the size and time of its array alone. */
 int dfs_obj_measure(dfs_obj_t *obj);
-/* Renew the open delegation of a file if that is due. With ret_others, call file_others_ask()
- * instead. */
-int dfs_obj_renew(dfs_obj_t *obj, bool *ret_others);
+/* Renew the open delegation of a file if that is due. */
+int dfs_obj_renew(dfs_obj_t *obj);
 /* Tell the servers of the files that were closed. Returns whether that has to be repeated.
  * *ret_orphans: dfs_orphans_tend() has new work. */
 bool dfs_closings_send(dfs_t *dfs, bool *ret_orphans);

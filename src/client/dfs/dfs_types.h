@@ -248,8 +248,7 @@ struct dfs_open {
 	_Atomic uint64_t renew_ns; /* when to renew the open delegation; 0: there is none */
 	_Atomic uint64_t wrote_ns; /* wall clock of the last write that is not settled; 0: none */
 	_Atomic uint64_t moved_at; /* the epoch at which this mount moved the data to the array */
-	uint64_t user;             /* of file_others_ask(), or 0 */
-	_Atomic uint64_t user_process; /* whose that and the open delegation are */
+	_Atomic uint64_t user_process; /* whose the open delegation is */
 	_Atomic uint64_t asked_ns;     /* of the last request that got the open delegation */
 	_Atomic uint64_t named_ns;     /* of the last one that got it at the file's name */
 	_Atomic uint64_t unheard_ns;   /* when its home last did not answer */

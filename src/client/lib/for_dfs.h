@@ -52,16 +52,6 @@ void dc_thread_end(void);
 /* Another: a commit that only removes does not wait for room in a full pool. */
 #define DC_TF_NO_WAIT (1ull << 60)
 
-/* The users of an array (proto/object/use_proto.h). */
-struct dc_use {
-	bool others; /* other users exist */
-};
-/* Register or renew a user. sure_ns: a monotonic time at which the object existed. */
-int dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
-		     struct dc_use *ret_use);
-/* End this user's use of an object. *ret_wanted becomes false. */
-int dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted);
-
 /* Return over how many targets a new container spreads its orphans. */
 uint32_t dc_cont_orphan_targets(daos_handle_t coh);
 /* Get the effective ids of this process, as its agent sees them. */

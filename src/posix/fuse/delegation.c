@@ -59,9 +59,8 @@ delegs_begin(struct volume *vol)
 
 	if (vol->dfs == NULL || vol->d->conf.disable_caching ||
 	    dfs_rights_begin(vol->dfs, &ops, vol, vol->cache.delays_all) == 0 ||
-	    !vol->cache.delays_all)
+	    !vol->cache.write_behind || vol->dfs->amode == O_RDONLY)
 		return;
-	vol->cache.delays_all = false;
-	user_tell(vol->d, "write-behind 'all' needs `daos filesystem upgrade`; only the writes to "
-			  "new files are delayed");
+	vol->cache.write_behind = vol->cache.delays_all = false;
+	user_tell(vol->d, "write-behind is off, because the mount gets no delegations");
 }

@@ -17,7 +17,6 @@
 #include "proto/object/dtx_proto.h"
 #include "proto/object/obj_proto.h"
 #include "proto/object/tx_proto.h"
-#include "proto/object/use_proto.h"
 #include "proto/object/wide_proto.h"
 
 enum {
@@ -37,8 +36,6 @@ enum {
 	MSG_TX_REP,
 	MSG_TX_LIST,
 	MSG_LIST_REP_VALUE,
-	MSG_USE,
-	MSG_USE_REP,
 	MSG_DIFF,
 	MSG_DIFFERENCE,
 	MSG_SUMMARY,
@@ -192,22 +189,6 @@ recode(unsigned int msg, const uint8_t *buf, size_t len, struct codec_wr *w)
 		rc = tx_rep_decode(buf, len, &m);
 		if (rc == 0)
 			tx_rep_encode(w, &m);
-		break;
-	}
-	case MSG_USE: {
-		struct obj_use m;
-
-		rc = obj_use_decode(buf, len, &m);
-		if (rc == 0)
-			obj_use_encode(w, &m);
-		break;
-	}
-	case MSG_USE_REP: {
-		struct obj_use_rep m;
-
-		rc = obj_use_rep_decode(buf, len, &m);
-		if (rc == 0)
-			obj_use_rep_encode(w, &m);
 		break;
 	}
 	case MSG_DIFF: {

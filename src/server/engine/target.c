@@ -635,7 +635,6 @@ target_close(struct target *t)
 	obj_repair_stop(&t->objs.repair);
 	services_end(t);
 	share_target_fini(&t->objs.share);
-	obj_users_fini(&t->objs.users);
 	obj_delegs_fini(&t->objs.delegs);
 	obj_wide_fini(&t->objs.wide);
 	while ((n = pool_tab_first(&t->pools)) != NULL) {

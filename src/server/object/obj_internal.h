@@ -378,5 +378,6 @@ void obj_list_handle(struct rpc_in *in, void *arg);
 void obj_pipeline_handle(struct rpc_in *in, void *arg);
 void obj_anchor_handle(struct rpc_in *in, void *arg);
 void obj_query_handle(struct rpc_in *in, void *arg);
+void obj_use_handle(struct rpc_in *in, void *arg);
 
 #endif

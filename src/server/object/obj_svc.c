@@ -557,7 +557,6 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	htable_init(&svc->locks.files);
 	obj_wide_init(&svc->wide);
 	obj_repair_init(&svc->repair);
-	obj_users_init(&svc->users);
 	obj_delegs_init(&svc->delegs);
 	dtx->hand_over = obj_delegs_before_move;
 	dtx->hand_over_arg = svc;

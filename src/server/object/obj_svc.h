@@ -18,7 +18,6 @@
 #include "server/object/directory/tables.h"
 #include "server/object/locks/locks.h"
 #include "server/object/obj_repair.h"
-#include "server/object/obj_users.h"
 #include "server/object/delegation/delegation.h"
 #include "server/object/wide/wide.h"
 #include "server/share/share.h"
@@ -101,7 +100,6 @@ struct obj_svc {
 	struct obj_wide wide;
 	struct obj_dirs dirs;
 	struct obj_repair repair;
-	struct obj_users users;
 	struct obj_delegs delegs;
 	struct ec_svc *ec; /* erasure-coded ones */
 	struct obj_svc_stats stats;

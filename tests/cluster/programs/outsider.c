@@ -151,7 +151,7 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 	else if (opc == OPC_OBJ_DELEG)
 		deleg_req_encode(w, &(struct deleg_req){.head = head});
 	else if (opc == OPC_OBJ_USE)
-		obj_use_encode(w, &(struct obj_use){.head = head});
+		obj_head_encode(w, &head);
 	else if (opc == OPC_OBJ_LOCK)
 		obj_lock_encode(w, &(struct obj_lock){.head = head, .dkey = name});
 	else if (opc == OPC_OBJ_RESERVE)

@@ -352,12 +352,11 @@ delayer_dies(uint64_t seed)
 	struct victim v;
 	dfs_obj_t *file;
 	struct stat st;
-	bool others;
 
 	victim_start(s, &v);
 	what.delayer = session_of(v.dfs);
 	OK(dfs_create_as(v.dfs, NULL, "new", &what, &v.file, &st));
-	OK(dfs_obj_renew(v.file, &others));
+	OK(dfs_obj_renew(v.file));
 	died_ns = victim_dies(s, &v);
 	OK(dfs_lookup(observer(s)->dfs, "/new", O_RDWR, &file, NULL, NULL));
 	SC_CHECK(sim_now_ns(s->sc.sim) - died_ns < PATIENCE_NS);
@@ -437,7 +436,7 @@ removed_while_open(uint64_t seed)
 			OK(dfs_remove(observer(s)->dfs, NULL, "large", false, NULL));
 		SC_CHECK(sweep_leaves_some(s) == (second >= removal));
 		process_use(&v.process);
-		OK(dfs_obj_renew(v.file, NULL));
+		OK(dfs_obj_renew(v.file));
 		large_check(v.file);
 		sim_run_for(s->sc.sim, SC_SEC);
 	}

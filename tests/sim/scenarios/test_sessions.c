@@ -235,14 +235,13 @@ draft_store(void *arg)
 			     &(d_sg_list_t){1, 0, &iov}, &(struct stat){0}, 0);
 }
 
-/* As dfuse does: it looks for other users twice a second, and stores the writes if it finds one. */
+/* It keeps the writes for up to 10 s, and so others may take the file from it. */
 static void co_fn
 draft_write(struct worker *w, uint64_t session)
 {
 	struct dfs_new what = {.mode = S_IFREG | 0644, .delayer = session};
 	struct site *s = w->site;
 	uint32_t nr = s->draft_nr++;
-	bool others = false;
 	dfs_obj_t *file;
 	struct stat st;
 	char name[16];
@@ -252,8 +251,8 @@ draft_write(struct worker *w, uint64_t session)
 	if (dfs_create_as(w->dfs, NULL, name, &what, &file, &st) != 0)
 		return;
 	s->drafts[nr] = DRAFT_MADE;
-	for (uint64_t left = roll(s, 20); left > 0 && !others; left--) {
-		(void)dfs_obj_renew(file, &others);
+	for (uint64_t left = roll(s, 20); left > 0; left--) {
+		(void)dfs_obj_renew(file);
 		co_sleep_ns(500 * SC_MS);
 	}
 	if (dc_session_run(session, draft_store, file) == 0 && s->drafts[nr] == DRAFT_MADE)

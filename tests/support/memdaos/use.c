@@ -10,21 +10,6 @@ alive_locked(uint64_t client)
 	return handle_locked((daos_handle_t){client}, DAOS_HTYPE_CO) != NULL;
 }
 
-/* Nobody else uses a file that is delayed in a container of layout 3. */
-int
-dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
-		 struct dc_use *ret_use)
-{
-	ret_use->others = false;
-	return 0;
-}
-
-int
-dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted)
-{
-	return 0;
-}
-
 static bool
 entry_is_of(struct dkey *d, daos_obj_id_t file)
 {

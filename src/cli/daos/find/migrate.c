@@ -171,11 +171,6 @@ container_begin(struct search *s, const char *path)
 	if (k->m.state != NULL)
 		return 0;
 	rc = dfs_migration_begin(s->dfs, &k->m);
-	if (rc == ENOTSUP)
-		return cli_fail(s->cli, -DER_NOTSUPPORTED,
-				"'%s' cannot be migrated before `daos filesystem upgrade` of its "
-				"container",
-				path);
 	if (rc == EINVAL) {
 		char name[MAX_OBJ_CLASS_NAME_LEN] = "";
 		daos_oclass_id_t fitting;

@@ -41,7 +41,7 @@ settle_fn(struct edit *ed, void *arg)
 	struct dfs_entry *e = &ed->e;
 
 	/* A migration may have made it a replicated file since the write. */
-	if ((e->flags & E_SMALL) != 0 || !file_settles(ed->dfs, e) ||
+	if ((e->flags & E_SMALL) != 0 || !file_settles(e) ||
 	    ed->conflict_nr >= SETTLE_CONFLICTS_MAX ||
 	    ((e->flags & E_SETTLED) != 0 && (!s->own || time_after(e->ctime, s->time))))
 		return EDIT_NOTHING;

@@ -125,7 +125,7 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	e = inode->e;
 	m = inode->measure;
 	o = S_ISREG(inode->type) ? inode->open : NULL;
-	if (o != NULL && (e.flags & (E_SMALL | E_ARRAY_TIME)) == 0 && file_settles(dfs, &e))
+	if (o != NULL && (e.flags & (E_SMALL | E_ARRAY_TIME)) == 0 && file_settles(&e))
 		wrote_ns = atomic_load(&o->wrote_ns);
 	if (inode->gone)
 		e.nlink = 0;

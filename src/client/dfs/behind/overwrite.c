@@ -46,7 +46,7 @@ dfs_delay_overwrite(dfs_obj_t *obj)
 	bool marked;
 
 	if (dfs->behind == NULL || !may_delay(&e) || dfs_is_delaying(obj) ||
-	    !delays_are_recalled(dfs) || place_last(dfs, obj->inode, &p) != 0)
+	    place_last(dfs, obj->inode, &p) != 0)
 		return false;
 	if (p.at == AT_NAME)
 		m.session = delay_session(dfs->behind, p.slot);

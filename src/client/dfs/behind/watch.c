@@ -112,12 +112,9 @@ delay_release(struct delay *dl)
 static bool
 is_wanted(struct delay *dl)
 {
-	dfs_t *dfs = dl->behind->dfs;
-	bool others = false;
+	const struct delegs *r = dl->behind->dfs->delegs;
 
-	if (dfs->delegs != NULL)
-		return dl->hidden_seq <= dfs->delegs->stored_seq && !home_keep(dl);
-	return file_others_ask(dfs, dl->obj->inode, &others) != 0 || others;
+	return r == NULL || (dl->hidden_seq <= r->stored_seq && !home_keep(dl));
 }
 
 /* Tell those who wait that the mount is alive. The delegation ends with its lease. */
@@ -128,8 +125,7 @@ sign_give(const struct delay *dl)
 	struct dc_deleg_call call = delay_call(dfs, dl->oid, DELEG_CHANGE);
 
 	call.grant = (call.oid.hi ^ call.oid.lo << 32) & ~1ULL;
-	if (delays_are_recalled(dfs))
-		(void)dc_deleg_call(dfs->coh, &call);
+	(void)dc_deleg_call(dfs->coh, &call);
 }
 
 /* --- watching --- */

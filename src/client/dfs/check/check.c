@@ -99,6 +99,21 @@ walk_end(struct walk *w, int rc)
 
 /* --- the checker --- */
 
+/* A repair stores entries of the present layout. Orphans that cannot be freed become leaks. */
+static int
+layout_raise(struct walk *w, daos_handle_t poh)
+{
+	int rc;
+
+	walk_print(w, "The repair raises the container's layout from %u to %u", w->dfs->layout,
+		   LAYOUT_VERSION);
+	(void)orphans_sweep(w->dfs, true);
+	rc = dfs_sb_upgrade(w->dfs);
+	dfs_umount(w->dfs);
+	w->dfs = NULL;
+	return rc == 0 ? dfs_mount_for_repair(poh, w->coh, &w->dfs) : rc;
+}
+
 static int
 checker_mount(struct walk *w, daos_handle_t poh)
 {
@@ -247,6 +262,9 @@ dfs_check_run(daos_handle_t poh, const char *cont, struct dfs_check *asked)
 		rc = daos_der2errno(dc_program_ranges(w.coh, &w.program_ranges));
 	if (rc == 0)
 		rc = checker_mount(&w, poh);
+	if (rc == 0 && w.dfs->layout < LAYOUT_VERSION &&
+	    (w.dfs->under_repair || is_asked(&w, DFS_CHECK_REPAIRS)))
+		rc = layout_raise(&w, poh);
 	if (rc == 0)
 		rc = is_asked(&w, DFS_CHECK_REMOVE) ? relink_has_ended(&w) : relink_mark(&w, true);
 	if (rc != 0)

@@ -4,12 +4,12 @@
 
 #include <daos/common.h>
 
-#include "client/dfs/core/core.h"
+#include "client/dfs/core/superblock.h"
 
 bool
-file_settles(const dfs_t *dfs, const struct dfs_entry *e)
+file_settles(const struct dfs_entry *e)
 {
-	return dfs->layout >= 4 && class_is_ec(daos_obj_id2class(entry_array(e)));
+	return class_is_ec(daos_obj_id2class(entry_array(e)));
 }
 
 bool
@@ -128,5 +128,5 @@ writable(const dfs_t *dfs)
 {
 	if (dfs->amode != O_RDONLY)
 		return 0;
-	return dfs->epoch != 0 ? EROFS : EPERM;
+	return dfs->epoch != 0 || dfs->layout < LAYOUT_VERSION ? EROFS : EPERM;
 }

@@ -161,15 +161,14 @@ class_failures(daos_oclass_id_t cid)
 	return cid >> OC_REDUN_SHIFT == OC_RP_XSF >> OC_REDUN_SHIFT ? UINT32_MAX : failures;
 }
 
-int
-needs_layout_4(const dfs_t *dfs, const char *feature)
+void
+old_layout_tell(void)
 {
-	if (dfs->layout >= 4)
-		return 0;
-	tell("%s need a newer layout than this container has: unmount it everywhere and run "
-	     "`daos fs upgrade POOL CONTAINER`",
-	     feature);
-	return ENOTSUP;
+	const char *text = "the container has layout 3, and is read-only until you unmount it "
+			   "everywhere and run `daos filesystem upgrade POOL CONTAINER`";
+
+	if (!dc_refusal_give(text))
+		fprintf(stderr, "NOTICE: %s\n", text);
 }
 
 int

@@ -34,10 +34,9 @@ slot_in(struct dfs_inode *dir, const char *name)
 int name_check(const char *name, size_t *ret_len); /* EINVAL, ENAMETOOLONG */
 uint32_t name_slot(const struct dfs_inode *dir, const char *name);
 struct dfs_obj *dir_or_root(dfs_t *dfs, dfs_obj_t *parent);
-int writable(const dfs_t *dfs); /* EPERM on read-only mounts, EROFS on snapshots */
-/* Check that the container has layout 4 or later. Otherwise log how to upgrade it, and return
- * ENOTSUP. */
-int needs_layout_4(const dfs_t *dfs, const char *feature);
+int writable(const dfs_t *dfs); /* EPERM on read-only mounts; EROFS on snapshots and layout 3 */
+/* Tell the user why a container of layout 3 is read-only, and how to upgrade it. */
+void old_layout_tell(void);
 void now(struct timespec *ts);
 uint64_t mono_ns(void);
 /* Return the present time, but later than the ctime of e. */
@@ -48,7 +47,7 @@ int open_errno(int rc);
 int object_open(dfs_t *dfs, daos_obj_id_t oid, daos_handle_t *ret_oh);
 bool entry_is_measured(const struct dfs_entry *e);
 /* Does the file's mtime have to be stored, because EC aggregation changes its epochs? */
-bool file_settles(const dfs_t *dfs, const struct dfs_entry *e);
+bool file_settles(const struct dfs_entry *e);
 int dir_is_empty(daos_handle_t oh, daos_handle_t th, bool *ret_empty);
 uint64_t slot_hash(daos_obj_id_t oid, const char *name);
 

@@ -50,7 +50,7 @@ series_take(struct dfs_inode *dir)
 uint32_t
 series_flags(const dfs_t *dfs, const struct dfs_entry *e)
 {
-	return file_settles(dfs, e) && dfs->series_bytes <= dc_cont_placement(dfs->coh).cell_bytes
+	return file_settles(e) && dfs->series_bytes <= dc_cont_placement(dfs->coh).cell_bytes
 		   ? E_ARRAY_TIME
 		   : 0;
 }

@@ -135,8 +135,6 @@ dir_time_next(dfs_t *dfs, struct dfs_inode *dir)
 	uint64_t ns = dc_clock_ns(true);
 	bool due;
 
-	if (dfs->layout < 4)
-		return 0;
 	inode_lock(dir);
 	due = dfs->serves || dfs->helps || m->told || m->changed <= dir->e.obj_hlc ||
 	      ns - m->changed >= TICK_NS;

@@ -118,6 +118,7 @@ delegs_start(dfs_t *dfs, const struct delegs_inodes *inodes, const struct dfs_ho
 	uint64_t kinds = delays && dfs->amode != O_RDONLY ? SESSION_KINDS : SESSION_MAY_CACHE;
 	struct delegs *r;
 
+	/* Release 9 changes a container of layout 3 without recalling anything. */
 	if (dfs->layout < 4 || (dfs->epoch == 0 && dc_rights_intend(dfs->coh, kinds) != 0))
 		return ENOTSUP;
 	r = calloc(1, sizeof(*r));

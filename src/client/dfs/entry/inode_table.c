@@ -448,7 +448,7 @@ inode_settles(const struct dfs_inode *inode)
 	bool settles;
 
 	inode_lock(inode);
-	settles = file_settles(inode->dfs, &inode->e);
+	settles = file_settles(&inode->e);
 	inode_unlock(inode);
 	return settles;
 }

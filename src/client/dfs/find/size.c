@@ -65,5 +65,5 @@ dfs_get_size_by_oid(dfs_t *dfs, daos_obj_id_t oid, daos_size_t chunk_size, daos_
 	if (rc != 0)
 		return rc;
 	*size = m.size;
-	return m.changed == 0 && dfs->layout >= 4 ? small_size_by_oid(dfs, oid, size) : 0;
+	return m.changed == 0 ? small_size_by_oid(dfs, oid, size) : 0;
 }

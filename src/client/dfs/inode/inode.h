@@ -144,9 +144,6 @@ void file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
 /* Renew the open delegation that keeps the file from being freed, if that is due. ESTALE: it was
  * freed. */
 int file_register(dfs_t *dfs, struct dfs_inode *inode);
-/* Register as a user of the file, and tell whether another mount has. In a container of layout 3,
- * that is how mounts ask each other for delayed writes. */
-int file_others_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_others);
 /* After a lookup: register, and wait for the delayed writes of another mount. */
 int file_opened(dfs_t *dfs, struct dfs_inode *inode);
 /* Before a change: wait for the delayed writes of another mount, if it may have any. */
@@ -189,8 +186,6 @@ void entry_copy_free(struct entry_copy *c); /* accepts NULL */
 
 /* --- recall.c --- */
 
-/* Does a client recall a delayed file? Otherwise it calls file_others_ask(). */
-bool delays_are_recalled(dfs_t *dfs);
 /* Return a call to the home that stands for the delay of a file. */
 struct dc_deleg_call delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op);
 

@@ -24,22 +24,13 @@ delay_call(dfs_t *dfs, daos_obj_id_t file, enum deleg_op op)
 	return call;
 }
 
-bool
-delays_are_recalled(dfs_t *dfs)
-{
-	return dfs->layout >= 4;
-}
-
 /* *ret_busy: the mount has given a sign that it is storing the changes. */
 static int
 delay_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_busy)
 {
 	struct dc_deleg_call call = delay_call(dfs, inode->oid, DELEG_RECALL);
-	int rc;
+	int rc = dc_deleg_call(dfs->coh, &call);
 
-	if (!delays_are_recalled(dfs))
-		return file_others_ask(dfs, inode, ret_busy);
-	rc = dc_deleg_call(dfs->coh, &call);
 	*ret_busy = rc == -DER_NONEXIST || (call.flags & DELEG_OPENED) != 0;
 	return rc == -DER_NONEXIST ? 0 : daos_der2errno(rc);
 }
@@ -96,8 +87,7 @@ static int
 delay_break(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, const struct dfs_entry *e)
 {
 	uint64_t now_ns = mono_ns(), delayer = e->delayer;
-	bool noticed =
-	    now_ns - w->began_ns >= NOTICE_MS * MS_NS || (delays_are_recalled(dfs) && !w->busy);
+	bool noticed = now_ns - w->began_ns >= NOTICE_MS * MS_NS || !w->busy;
 	bool unclaimed = now_ns - w->claimed_ns >= UNCLAIMED_MS * MS_NS;
 	uint32_t silent_ms = 0;
 	int rc = 0;

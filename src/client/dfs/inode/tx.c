@@ -230,7 +230,6 @@ tx_run_names(dfs_t *dfs, tx_fn_t fn, void *arg, struct name_change *nc)
 	struct changing c = {.fn = fn, .arg = arg, .nc = nc};
 	int rc;
 
-	nc->conditional &= dfs->layout >= 4;
 	rc = nc->may_delay ? delegs_tx_delay(dfs, attempt, &c) : DELEGS_MISS;
 	if (rc == DELEGS_MISS && (rc = delegs_settle_all(dfs)) == 0)
 		rc = run(dfs, attempt, &c, nc, NULL);

@@ -70,31 +70,25 @@ file_enter(dfs_t *dfs, struct dfs_inode *inode, bool user)
 	return o != NULL ? 0 : ENOMEM;
 }
 
-/* A child of fork() leaves its parent's registration alone. */
 static void
 user_leave(dfs_t *dfs, struct dfs_inode *inode)
 {
 	struct dfs_open *o = inode->open;
-	bool wanted, orphan = false, later = false;
-	uint64_t user = 0;
+	bool orphan = false, later = false;
 
 	inode_lock(inode);
 	if (--o->user_nr == 0) {
 		atomic_fetch_sub(&dfs->open_names[o->name_slot], 1);
 		helpers_open_count(inode, -1);
 		keep_end_locked(o);
-		user = o->user != 0 && o->user_process == this_process() ? o->user : 0;
 		orphan = inode->at == AT_ORPHAN && !inode->gone;
 		later = series_closed_locked(inode);
-		o->user = 0;
 		o->kept = false;
 		atomic_store(&o->renew_ns, 0);
 	}
 	inode_unlock(inode);
 	if (dfs->unmounted || !dfs_delegates(dfs))
 		return;
-	if (user != 0)
-		dc_obj_use_end(dfs->coh, inode->oid, user, &wanted);
 	write_close(dfs, inode, later);
 	if (open_end(dfs, inode, later) || orphan)
 		orphan_closed(dfs, inode->oid);
@@ -206,42 +200,12 @@ file_register(dfs_t *dfs, struct dfs_inode *inode)
 	return due ? unregistered_confirm(dfs, inode, now_ns) : 0;
 }
 
-int
-file_others_ask(dfs_t *dfs, struct dfs_inode *inode, bool *ret_others)
-{
-	struct dfs_open *o = inode->open;
-	struct dc_use use = {0};
-	uint64_t user;
-	bool lost;
-	int rc;
-
-	inode_lock(inode);
-	/* The parent may end its registration at any time, so a child of fork() makes its own. */
-	if (o->user_nr > 0 && (o->user == 0 || is_of_a_parent(o->user_process))) {
-		if (is_of_a_parent(o->user_process))
-			o->renew_ns = 0;
-		o->user = dc_random() | 1;
-		o->user_process = this_process();
-	}
-	user = o->user;
-	lost = o->lost;
-	inode_unlock(inode);
-	if (lost || user == 0)
-		return lost ? ESTALE : 0;
-	rc = dc_obj_use_begin(dfs->coh, inode->oid, user, mono_ns(), &use);
-	/* While the target is absent, another mount may be waiting unheard. */
-	*ret_others = use.others || rc == -DER_UNREACH;
-	return rc == -DER_UNREACH ? 0 : daos_der2errno(rc);
-}
-
 /* --- for dfuse --- */
 
 int
-dfs_obj_renew(dfs_obj_t *obj, bool *ret_others)
+dfs_obj_renew(dfs_obj_t *obj)
 {
-	return ret_others != NULL && dfs_delegates(obj->dfs)
-		   ? file_others_ask(obj->dfs, obj->inode, ret_others)
-		   : file_register(obj->dfs, obj->inode);
+	return file_register(obj->dfs, obj->inode);
 }
 
 int

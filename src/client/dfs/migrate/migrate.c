@@ -270,8 +270,6 @@ dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m)
 
 	if (rc != 0)
 		return rc;
-	if (dfs->layout < 4)
-		return ENOTSUP;
 	m->oclass = dc_class_narrow(dfs->coh, m->oclass);
 	if (m->oclass != 0 && !transfer_class_fits(dfs, m->oclass))
 		return EINVAL;

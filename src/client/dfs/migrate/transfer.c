@@ -351,7 +351,7 @@ fill(struct transfer *t, daos_oclass_id_t entry_class)
 	if (rc != 0)
 		return rc;
 	e->obj_hlc = max(made.changed, 1);
-	e->flags |= file_settles(t->dfs, e) ? E_SETTLED : 0;
+	e->flags |= file_settles(e) ? E_SETTLED : 0;
 	return made.size == (uint64_t)st.st_size ? 0 : EBUSY;
 }
 

@@ -164,6 +164,10 @@ mount_roots(dfs_t *dfs, bool attr_known)
 		dfs->atimes_since_ns = sb.atimes_since_ns;
 		memcpy(dfs->attr.da_hints, sb.hints, sizeof(sb.hints));
 	}
+	if (dfs->layout < LAYOUT_VERSION && dfs->amode != O_RDONLY && !dfs->ignores_protection) {
+		dfs->amode = O_RDONLY;
+		old_layout_tell();
+	}
 	rc = inode_get(dfs, dfs->root_oid, S_IFDIR, &inode);
 	if (rc == 0)
 		rc = obj_new(dfs, inode, dfs->amode, &dfs->root);
@@ -207,9 +211,9 @@ mount_at(daos_handle_t poh, daos_handle_t coh, int flags, daos_epoch_t epoch, en
 		dfs->epoch = epoch;
 		rc = roots_wait(coh, &dfs->super_oid, &dfs->root_oid);
 	}
+	dfs->ignores_protection = kind == MOUNT_FOR_REPAIR;
 	if (rc == 0)
 		rc = mount_roots(dfs, false);
-	dfs->ignores_protection = kind == MOUNT_FOR_REPAIR;
 	if (rc == 0 && dfs->under_repair && kind != MOUNT_FOR_REPAIR) {
 		D_ERROR("the repair of the container was interrupted; repeat `daos filesystem "
 			"check`\n");
@@ -450,6 +454,8 @@ mount_import(daos_handle_t poh, daos_handle_t coh, int flags, d_iov_t glob, bool
 	memcpy(&g, glob.iov_buf, sizeof(g));
 	if (g.magic != GLOB_MAGIC || g.version != GLOB_VERSION)
 		return EINVAL;
+	if (g.layout < LAYOUT_VERSION && g.amode != O_RDONLY)
+		return EROFS; /* of release 9, whose open files may be being written */
 	dfs =
 	    dfs_alloc(poh, coh, (flags & ~BUFFERING_FLAGS) != 0 && g.epoch == 0 ? flags : g.amode);
 	if (dfs == NULL)

@@ -31,6 +31,20 @@ entry_shorten(struct slot s)
 	value_write(s.oh, s.key, INODE_AKEY, buf, DFS_INODE_3_BYTES, true);
 }
 
+/* Layout 3 has data only in arrays. */
+static void
+array_file(dfs_obj_t *dir, const char *name, const char *text)
+{
+	dfs_obj_t *f;
+
+	t_file(dir, name, text);
+	ok(dfs_lookup_rel(t_dfs, dir, name, O_RDWR, &f, NULL, NULL));
+	ok(dfs_punch(t_dfs, f, 2 * DFS_SMALL_MAX, DFS_MAX_FSIZE));
+	ok(dfs_punch(t_dfs, f, strlen(text), DFS_MAX_FSIZE));
+	ok(dfs_release(f));
+	assert_true(memdaos_object_exists(t_coh, t_oid(dir, name)));
+}
+
 static void
 remount(void)
 {
@@ -44,16 +58,15 @@ setup(void **state)
 	dfs_obj_t *d;
 
 	t_setup(state);
-	value_write(t_dfs->super_oh, "DFS_SB_METADATA", "DFS_LAYOUT_VERSION", &(uint16_t){3}, 2,
-		    false);
-	entry_shorten((struct slot){t_dfs->super_oh, ROOT_NAME});
-	remount();
 	d = t_dir(NULL, "d");
 	ok(dfs_mkdir(t_dfs, d, "sub", 0755, 0));
-	t_file(d, "f", "old");
+	array_file(d, "f", "old");
 	entry_shorten(slot_in(d->inode, "f"));
 	entry_shorten(slot_in(d->inode, "sub"));
 	entry_shorten(slot_in(t_dfs->root->inode, "d"));
+	entry_shorten((struct slot){t_dfs->super_oh, ROOT_NAME});
+	value_write(t_dfs->super_oh, "DFS_SB_METADATA", "DFS_LAYOUT_VERSION", &(uint16_t){3}, 2,
+		    false);
 	ok(dfs_release(d));
 	remount();
 	return 0;
@@ -65,29 +78,26 @@ link_f(void)
 	dfs_obj_t *f;
 	int rc;
 
-	ok(dfs_lookup(t_dfs, "/d/f", O_RDWR, &f, NULL, NULL));
+	ok(dfs_lookup(t_dfs, "/d/f", O_RDONLY, &f, NULL, NULL));
 	rc = dfs_link(t_dfs, f, NULL, "link");
 	ok(dfs_release(f));
 	return rc;
 }
 
-/* A client of layout 3 looks for data only in arrays. */
 static void
-test_writable(void **state)
+test_read_only(void **state)
 {
-	dfs_obj_t *d = t_dir(NULL, "d"), *obj;
+	dfs_obj_t *d, *obj;
 
+	ok(dfs_lookup(t_dfs, "/d", O_RDONLY, &d, NULL, NULL));
 	t_content(d, "f", "old");
-	t_file(d, "g", "new");
-	assert_true(memdaos_object_exists(t_coh, t_oid(d, "g")));
-	ok(dfs_chmod(t_dfs, d, "f", 0600));
-	rc_is(link_f(), ENOTSUP);
-	rc_is(dfs_open(t_dfs, d, "p", S_IFIFO | 0644, O_CREAT, 0, 0, NULL, &obj), ENOTSUP);
-	ok(dfs_move(t_dfs, d, "g", d, "f", NULL));
-	t_content(d, "f", "new");
+	rc_is(dfs_chmod(t_dfs, d, "f", 0600), EROFS);
+	rc_is(link_f(), EROFS);
+	rc_is(dfs_open(t_dfs, d, "g", S_IFREG | 0644, O_CREAT | O_RDWR, 0, 0, NULL, &obj), EROFS);
+	rc_is(dfs_move(t_dfs, d, "f", d, "g", NULL), EROFS);
+	rc_is(dfs_remove(t_dfs, NULL, "d", true, NULL), EROFS);
+	t_content(d, "f", "old");
 	ok(dfs_release(d));
-	ok(dfs_remove(t_dfs, NULL, "d", true, NULL));
-	assert_int_equal(memdaos_objects(t_coh), 1);
 }
 
 static int
@@ -118,7 +128,7 @@ test_upgrade_in_steps(void **state)
 	ok(dfs_stat(t_dfs, NULL, "d", &was));
 	while (upgrade(2) != 0) {
 		assert_in_range(++runs, 1, 3);
-		d = t_dir(NULL, "d");
+		ok(dfs_lookup(t_dfs, "/d", O_RDONLY, &d, NULL, NULL));
 		t_content(d, "f", "old");
 		ok(dfs_release(d));
 	}
@@ -154,7 +164,7 @@ test_stored_migrated_inode(void **state)
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {T(test_writable), T(test_upgrade_in_steps),
+	const struct CMUnitTest tests[] = {T(test_read_only), T(test_upgrade_in_steps),
 					   T(test_stored_migrated_inode)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,7 +11,7 @@
 
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/find/find.h"
-#include "client/dfs/names/names.h"
+#include "client/dfs/mount/mount.h"
 
 static int
 stamped_fn(struct edit *ed, void *arg)
@@ -78,13 +78,13 @@ dfs_cont_upgrade(daos_handle_t poh, daos_handle_t coh, struct dfs_upgrade *u)
 	struct upgrading g = {.walk = {.raw = true, .visit = upgrade_visit, .fail = upgrade_fail},
 			      .u = u};
 	dfs_t *dfs;
-	int rc = dfs_mount_as_made(poh, coh, O_RDWR, &dfs);
+	int rc = dfs_mount_for_repair(poh, coh, &dfs);
 
 	if (rc != 0)
 		return rc;
 	u->old_layout = dfs->layout;
 	u->layout = LAYOUT_VERSION;
-	rc = orphans_sweep(dfs, true);
+	rc = dfs->under_repair ? EUCLEAN : orphans_sweep(dfs, true);
 	if (rc == 0)
 		rc = dfs_sb_upgrade(dfs);
 	if (rc == 0)

@@ -82,7 +82,7 @@ dir_grown(struct dfs_inode *dir)
 	    delegs_is_delayed(dfs, dir->oid))
 		(void)entry_fetch(slot_in(dir, DIR_PROBE_NAME), DAOS_TX_NONE, NULL,
 				  &(struct dfs_entry){0});
-	if (dir_is_widened(dir) || dir_group_nr(dir->oid) != 1 || dfs->layout < 4)
+	if (dir_is_widened(dir) || dir_group_nr(dir->oid) != 1)
 		return;
 	if (dfs->widen_names != 0) {
 		if (dc_random() % (dfs->widen_names / 8 + 1) == 0)

@@ -290,7 +290,6 @@ whiteout_prepare(dfs_t *dfs, struct move *m)
 {
 	const struct dfs_entry dir = inode_entry(m->from.dir);
 	struct dfs_entry *e = &m->whiteout;
-	int rc = needs_layout_4(dfs, "whiteouts");
 
 	*e = (struct dfs_entry){
 	    .mode = S_IFCHR, .uid = dir.uid, .gid = dir.gid, .nlink = 1, .flags = E_EXTENDED};
@@ -298,7 +297,7 @@ whiteout_prepare(dfs_t *dfs, struct move *m)
 	e->atime = e->ctime = e->mtime;
 	entry_advance(e);
 	m->change.may_delay = false;
-	return rc == 0 ? oid_new(dfs, project_of(dir.oid), false, OC_UNKNOWN, &e->oid) : EINVAL;
+	return oid_new(dfs, project_of(dir.oid), false, OC_UNKNOWN, &e->oid);
 }
 
 /* Without data blocks the directory's target should coordinate, because it has the reads. */
@@ -694,8 +693,8 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 
 	if (rc == 0)
 		rc = buffered_flush(obj);
-	if (rc == 0)
-		rc = S_ISDIR(obj->mode) ? EPERM : needs_layout_4(dfs, "hard links");
+	if (rc == 0 && S_ISDIR(obj->mode))
+		rc = EPERM;
 	if (rc == 0 && !is_in_project(obj->inode, parent->oid))
 		rc = EXDEV;
 	if (rc == 0)

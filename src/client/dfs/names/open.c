@@ -143,13 +143,12 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	if (rc != 0)
 		return rc;
 	daos_obj_close(oh, NULL);
-	if (dfs->layout >= 4 && is_dir)
+	if (is_dir)
 		e->flags |= E_STAMPED | E_HEADER |
 			    (own == c->cid || own == parent->oclass ? E_NAMED_CLASS : 0);
 	/* The entry must survive as many failures as the user has asked of the data, and count for
 	 * the same project. */
-	else if (dfs->layout >= 4 && !dir_is_over_budget(c->dir) &&
-		 c->project == project_of(c->dir->oid) &&
+	else if (!dir_is_over_budget(c->dir) && c->project == project_of(c->dir->oid) &&
 		 class_failures(daos_obj_id2class(c->dir->oid)) >= class_failures(own))
 		e->flags |= E_SMALL;
 	e->delayer = c->what.delayer;
@@ -168,12 +167,11 @@ entry_prepare(dfs_t *dfs, struct creation *c)
 
 	if (rc != 0)
 		return rc;
-	/* A client of layout 3 adds extended attributes without setting the flag. */
 	*e = (struct dfs_entry){.mode = c->what.mode & ~(c->what.owner.umask & 0777),
 				.uid = c->what.owner.uid,
 				.gid = c->what.owner.gid,
 				.nlink = 1,
-				.flags = dfs->layout >= 4 ? E_EXTENDED : E_EXTENDED | E_XATTRS};
+				.flags = E_EXTENDED};
 	now(&e->mtime);
 	e->atime = e->ctime = e->mtime;
 	entry_advance(e);
@@ -181,9 +179,8 @@ entry_prepare(dfs_t *dfs, struct creation *c)
 		return link_prepare(dfs, c);
 	if (is_special(e->mode)) {
 		e->chunk_size = S_ISCHR(e->mode) || S_ISBLK(e->mode) ? c->what.device : 0;
-		rc = needs_layout_4(dfs, "FIFOs, sockets and device nodes");
-		if (rc == 0) /* nothing is stored under the id */
-			rc = oid_new(dfs, c->project, false, OC_UNKNOWN, &e->oid);
+		/* Nothing is stored under the id. */
+		rc = oid_new(dfs, c->project, false, OC_UNKNOWN, &e->oid);
 	} else {
 		rc = object_prepare(dfs, c, &parent);
 	}
@@ -226,8 +223,7 @@ is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
 	       (ns != 0 && ns >= dfs->stepped_ns && mono_ns() - ns < seconds * 1000 * MS_NS);
 }
 
-/* A client of layout 3 renames a directory without a trace. With something in it, it was not
- * removed. */
+/* A directory that is no longer found at its place, but has something in it, was not removed. */
 static int
 there_check(dfs_t *dfs, struct dfs_inode *dir)
 {
@@ -295,8 +291,8 @@ insert_confirm(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct
 	if (rc != ENOENT)
 		return rc;
 	rc = entry_remove(slot_in(dir, name), DAOS_TX_NONE, e);
-	/* The name has brought a time with it. In layout 3, the directory may only be renamed. */
-	if (rc == 0 && dfs->layout >= 4)
+	/* The name has brought a time with it. */
+	if (rc == 0)
 		tx_run(dfs, dir_end_again, dir);
 	return rc == ENOENT ? 0 : ENOENT; /* somebody else has already found and taken the name */
 }
@@ -619,8 +615,8 @@ dfs_create_unnamed(dfs_t *dfs, dfs_obj_t *parent, const struct dfs_new *what, df
 	dfs_obj_t *obj = NULL;
 	int rc = name_prepare(dfs, &parent, c.name);
 
-	if (rc != 0 || dfs->layout < 4)
-		return rc != 0 ? rc : ENOTSUP;
+	if (rc != 0)
+		return rc;
 	c.dir = parent->inode;
 	rc = may_create(dfs, c.dir, NULL, &c.what);
 	if (rc == 0)

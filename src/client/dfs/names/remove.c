@@ -168,7 +168,7 @@ inode_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s, 
 		 (opened ||
 		  (becomes_orphan(dfs, &d->old) && !short_array_punch(dfs, th, nc, s, &d->old))))
 		rc = orphan_make(dfs, th, s, opened, d);
-	if (rc == 0 && is_dir && dfs->layout >= 4) {
+	if (rc == 0 && is_dir) {
 		const daos_obj_id_t stamps = dir_stamp_object(dfs, d->e.oid);
 
 		has_side |= !oid_is_dir_header(stamps) || (d->old.flags & E_HEADER) == 0;
@@ -431,7 +431,7 @@ remove_plain(dfs_t *dfs, struct removal *r)
 	uint32_t slot = name_slot(r->dir, r->name);
 	int rc = ENOENT;
 
-	if (dfs->layout < 4 || dfs->balanced || (r->kinds & FILES) == 0 || r->read_first ||
+	if (dfs->balanced || (r->kinds & FILES) == 0 || r->read_first ||
 	    dir_needs_stand_ins(r->dir))
 		return ENOENT;
 	leaving_begin(dfs, slot);

@@ -42,7 +42,7 @@ mtime_set(struct edit *ed, struct timespec mtime, uint64_t changed)
 		e->obj_hlc = max(changed, ns_of_time(ed->now));
 	else
 		e->obj_hlc = changed != 0 ? changed : 1; /* 0 means that it was never set */
-	if (S_ISREG(e->mode) && (e->flags & E_SMALL) == 0 && file_settles(ed->dfs, e))
+	if (S_ISREG(e->mode) && (e->flags & E_SMALL) == 0 && file_settles(e))
 		e->flags = (e->flags & ~E_ARRAY_TIME) | E_SETTLED;
 }
 
@@ -381,8 +381,6 @@ dfs_protect(dfs_obj_t *obj, uint32_t flags)
 	const uint32_t added = flags & ~inode_entry(obj->inode).flags;
 	int rc = writable(dfs);
 
-	if (rc == 0 && flags != 0 && dfs->layout < 4)
-		rc = ENOTSUP;
 	if (rc == 0)
 		rc = inode_edit(dfs, obj->inode, 0, protect_fn, &flags);
 	if (rc != 0 || added == 0 || !S_ISDIR(obj->mode) || dfs->ignores_protection)

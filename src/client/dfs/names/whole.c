@@ -302,7 +302,7 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 	p->e.gid = p->what.owner.gid;
 	p->e.flags |= E_SIDE;
 	p->e.obj_hlc = m.changed != 0 ? m.changed : 1;
-	if ((p->e.flags & E_SMALL) == 0 && file_settles(dfs, &p->e))
+	if ((p->e.flags & E_SMALL) == 0 && file_settles(&p->e))
 		p->e.flags |= E_SETTLED;
 	p->more.to = p->e.body_len;
 	return (inode_entry(p->dir).flags & E_DEFAULT_ACL) != 0 ? acl_apply(dfs, p) : 0;

@@ -1,4 +1,4 @@
-/* The users of arrays (proto/object/use_proto.h), and the tokens of clients. */
+/* The tokens of clients (proto/object/use_proto.h), and how long those have been silent. */
 #define LOG_FACILITY "object"
 
 #include "base/err.h"
@@ -10,15 +10,6 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "proto/object/use_proto.h"
-
-struct use {
-	struct obj_rpc rpc;
-	daos_handle_t coh;
-	daos_obj_id_t oid;
-	uint64_t sure_ns;
-	struct obj_use m;
-	struct obj_use_rep rep;
-};
 
 uint64_t
 cont_token(struct cont *cont)
@@ -66,89 +57,6 @@ cont_silences(struct op *op, struct cont *cont, struct use_clients *clients, uin
 	if (rc == 0 && ret_machines != NULL)
 		machines_print(rep, ret_machines);
 	mgmt__cont_clients_rep__free_unpacked(rep, NULL);
-	return rc;
-}
-
-static int
-use_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
-{
-	struct use *u = container_of(r, struct use, rpc);
-
-	u->m.head = *head;
-	u->m.age_ms = (xs_now_fresh_ns(r->op->ctx->xs) - u->sure_ns) / 1000000;
-	obj_use_encode(w, &u->m);
-	return 0;
-}
-
-static int
-use_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
-{
-	struct use *u = container_of(r, struct use, rpc);
-
-	return status != 0 ? status : obj_use_rep_decode(buf, len, &u->rep);
-}
-
-/* The request counts as a change, because only the leader may answer it. */
-static int co_fn
-use_send(struct op *op, struct use *u, struct obj *obj)
-{
-	uint64_t first_chunk = 1;
-	daos_key_t dkey;
-	int rc;
-
-	d_iov_set(&dkey, &first_chunk, sizeof(first_chunk));
-	u->m.client = cont_token(obj->cont);
-	u->rpc = (struct obj_rpc){.op = op,
-				  .obj = obj,
-				  .group = obj_group_of(obj, &dkey),
-				  .dkey = &dkey,
-				  .opc = OPC_OBJ_USE,
-				  .change = true,
-				  .no_wait = true,
-				  .build = use_build,
-				  .reply = use_reply};
-	rc = obj_rpc_run(&u->rpc);
-	u->rpc.dkey = NULL;
-	return rc;
-}
-
-static int co_fn
-use_op(struct op *op, void *arg)
-{
-	struct use *u = arg;
-	CONT_PIN(cont, op->ctx->client, u->coh);
-	struct obj *obj;
-	int rc;
-
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	rc = obj_open_any(cont, u->oid, DAOS_OO_RO, &obj);
-	if (rc == 0) {
-		rc = use_send(op, u, obj);
-		obj_unref(obj);
-	}
-	return rc;
-}
-
-int
-dc_obj_use_begin(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, uint64_t sure_ns,
-		 struct dc_use *ret_use)
-{
-	struct use u = {
-	    .coh = coh, .oid = oid, .sure_ns = sure_ns, .m = {.op = USE_BEGIN, .user = user}};
-	int rc = op_run(NULL, use_op, &u, sizeof(u));
-
-	ret_use->others = (u.rep.flags & USE_OTHERS) != 0;
-	return rc;
-}
-
-int
-dc_obj_use_end(daos_handle_t coh, daos_obj_id_t oid, uint64_t user, bool *ret_wanted)
-{
-	struct use u = {.coh = coh, .oid = oid, .m = {.op = USE_END, .user = user}};
-	int rc = op_run(NULL, use_op, &u, sizeof(u));
-
-	*ret_wanted = false;
 	return rc;
 }
 

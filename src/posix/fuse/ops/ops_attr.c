@@ -258,7 +258,7 @@ size_is_enough(struct handle *h, struct file_state *state)
 	struct node *n = h->node;
 
 	/* A rollback may have removed the file or made it small. Its array only looks empty. */
-	if (!others_may_write(n->vol) || dfs_obj_renew(n->obj, NULL) != 0)
+	if (!others_may_write(n->vol) || dfs_obj_renew(n->obj) != 0)
 		return false;
 	*state = file_state_known(n, request_began_ns());
 	if ((state->known.e.flags & (E_SMALL | E_DELAYED)) != 0)

@@ -158,7 +158,7 @@ unprotected_renew(struct handle *h)
 	struct dfs_open_grants grants = dfs_obj_grants(h->obj);
 
 	if (grants.at_entry.grant == 0 && grants.at_home.grant == 0)
-		dfs_obj_renew(h->obj, NULL);
+		dfs_obj_renew(h->obj);
 }
 
 static int

@@ -408,7 +408,7 @@ others_see_all(uint64_t seed)
 static bool
 counts_request(const struct sim_net_msg *msg, void *arg)
 {
-	*(uint32_t *)arg += sc_msg_has(msg, OPC_OBJ_USE, 0) || sc_msg_has(msg, OPC_OBJ_FETCH, 0);
+	*(uint32_t *)arg += sc_msg_has(msg, OPC_OBJ_FETCH, 0);
 	return false;
 }
 
