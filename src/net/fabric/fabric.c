@@ -92,7 +92,8 @@ net_encrypt(struct net *net)
 {
 	if (net->ops->encrypt != NULL)
 		return net->ops->encrypt(net);
-	log_err("encrypt_fabric needs the provider ofi+tcp; ofi+%s cannot encrypt", net->provider);
+	log_err("an encrypted fabric needs the provider ofi+tcp; ofi+%s cannot encrypt",
+		net->provider);
 	return -DER_NOTSUPPORTED;
 }
 

@@ -502,6 +502,7 @@ int
 net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 {
 	struct tcp_net *net = mem_new(struct tcp_net);
+	union ip_addr toward;
 	int rc;
 
 	if (net == NULL)
@@ -514,6 +515,8 @@ net_open_tcp(const struct net_conf *conf, struct net **ret_net)
 	net->net.ops = &tcp_net_ops;
 	tcp_keys_init(&net->keys);
 	net->no_local = conf->no_local || strcmp(getenv("DAOS_TEST_TRANSPORT") ?: "", "tcp") == 0;
+	net->beside_server = conf->toward != NULL && ip_parse_uri(conf->toward, &toward) == 0 &&
+			     ip_same_host(&toward, &net->ip);
 	tcp_budget_init(&net->budget, conf);
 	snprintf(net->net.provider, sizeof(net->net.provider), "tcp");
 	*ret_net = &net->net;

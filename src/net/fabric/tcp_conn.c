@@ -165,8 +165,8 @@ tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted)
 	return conn;
 }
 
-static int
-hello_push(struct tcp_conn *conn)
+int
+tcp_hello_push(struct tcp_conn *conn)
 {
 	uint32_t len = TCP_HELLO + (conn->ep->is_client ? TCP_SECRET : 0);
 	struct tcp_item *item = tcp_conn_answer(conn);
@@ -248,7 +248,7 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_c
 	conn->connecting = connecting;
 	rc = conn->local ? 0 : tcp_tls_connect(conn, peer);
 	if (rc == 0)
-		rc = hello_push(conn);
+		rc = tcp_hello_push(conn);
 	if (rc == 0 && conn->held)
 		rc = question_push(conn);
 	if (rc != 0) {

@@ -18,7 +18,8 @@
  *	   u64 zero, or a code: the payload is void
  *
  * HELLO: first on each connection, from who made it: u64 magic, u16 port it listens on, u16
- * version, u32 zero. A client adds its secret (tcp_identity.c).
+ * version, u32 zero. A client adds its secret (tcp_identity.c). Inside TLS, a client also sends it
+ * on a connection that it has accepted.
  *
  * MSG: the payload is a message.
  *
@@ -210,6 +211,7 @@ struct tcp_conn {
 	struct tcp_tls *tls; /* NULL: plain */
 	bool undecided; /* the first byte from the other end will tell whether it stays plain */
 	bool held;      /* until then only ITEM_ANSWER leaves */
+	bool unproven;  /* likewise, until the client that was called has sent its HELLO */
 
 	enum rx_state rx;
 	uint8_t head[TCP_HEAD_LONG + TCP_HELLO];
@@ -261,6 +263,7 @@ struct tcp_net {
 	struct net net;
 	union ip_addr ip;
 	bool no_local;
+	bool beside_server; /* net_conf.toward is on this host */
 	struct tcp_budget budget;
 	struct tcp_keys keys;
 };
@@ -378,6 +381,7 @@ void tcp_conn_bad(struct tcp_conn *conn, const char *what);
 void tcp_conn_refuse(struct tcp_conn *conn, const char *why);
 uint32_t tcp_lost_report(struct tcp_ep *ep);
 struct tcp_conn *tcp_conn_new(struct tcp_ep *ep, int fd, bool accepted);
+int tcp_hello_push(struct tcp_conn *conn);
 /* reads: the connection is only to read the peer's memory. */
 int tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_conn **ret_conn);
 void tcp_conn_connected(struct tcp_conn *conn);

@@ -45,6 +45,19 @@ hello_take(struct tcp_conn *conn)
 }
 
 static void
+proof_take(struct tcp_conn *conn)
+{
+	if (get32(conn->head + 4) == TCP_HELLO ||
+	    tcp_token_of(conn->head + TCP_HEAD + TCP_HELLO) != conn->token) {
+		tcp_conn_bad(conn, "another program has the port of that client");
+		return;
+	}
+	conn->unproven = false;
+	tcp_conn_flush_later(conn);
+	rx_head_next(conn);
+}
+
+static void
 data_begin(struct tcp_conn *conn, uint32_t len)
 {
 	struct fab_rma *op = tcp_rma_find(conn, get64(conn->head + 8));
@@ -142,13 +155,16 @@ head_take(struct tcp_conn *conn)
 	uint32_t len = get32(conn->head + 4);
 	uint32_t want;
 
-	if (!conn->known && type != BLOCK_HELLO) {
+	if ((!conn->known || conn->unproven) && type != BLOCK_HELLO) {
 		tcp_conn_bad(conn, "no introduction");
 		return;
 	}
 	switch (type) {
 	case BLOCK_HELLO:
-		hello_take(conn);
+		if (conn->unproven)
+			proof_take(conn);
+		else
+			hello_take(conn);
 		break;
 	case BLOCK_MSG:
 		if (conn->ep->is_client && conn->accepted) {

@@ -34,6 +34,7 @@ struct tcp_tls {
 	struct tls_handshake *handshake; /* NULL after its end */
 	struct tls_cipher rx, tx;
 	bool refused;      /* the handshake has failed, and the log says why */
+	bool invited;      /* the next record is an engine's invitation */
 	bool update_asked; /* the peer wants this side to change its key */
 	uint8_t *partial;  /* the start of the next record */
 	size_t partial_len;
@@ -60,7 +61,8 @@ tcp_keys_fini(struct tcp_keys *keys)
 int
 tcp_net_encrypt(struct net *net)
 {
-	if (!tls_library_load())
+	/* A program on an engine's host may never need the library. */
+	if (!container_of(net, struct tcp_net, net)->beside_server && !tls_library_load())
 		return -DER_NOTSUPPORTED;
 	net->encrypts = true;
 	return 0;
@@ -76,25 +78,31 @@ tcp_net_set_client_key(struct net *net, const struct fabric_key *key)
 	pthread_mutex_unlock(&keys->lock);
 }
 
-static bool
-own_key(const struct tcp_ep *ep, struct fabric_key *ret_key)
-{
-	struct tcp_keys *keys = &ep->net->keys;
-
-	if (ep->has_key)
-		return fabric_key_own(&ep->key, ret_key) == 0;
-	pthread_mutex_lock(&keys->lock);
-	*ret_key = keys->client_key;
-	pthread_mutex_unlock(&keys->lock);
-	return ret_key->name[0] != '\0';
-}
-
+/* called: the engine at which the connection ends, or NULL if it ends at a client. */
 static bool
 key_bind(struct fabric_key *key, const union ip_addr *called)
 {
-	char uri[FAB_URI_MAX];
+	char uri[FAB_URI_MAX] = "client";
 
-	return ip_uri("tcp", called, uri, sizeof(uri)) == 0 && fabric_key_bind(key, uri) == 0;
+	return (called == NULL || ip_uri("tcp", called, uri, sizeof(uri)) == 0) &&
+	       fabric_key_bind(key, uri) == 0;
+}
+
+static bool
+own_key(const struct tcp_conn *conn, struct fabric_key *ret_key)
+{
+	const struct tcp_ep *ep = conn->ep;
+	struct tcp_keys *keys = &ep->net->keys;
+
+	pthread_mutex_lock(&keys->lock);
+	*ret_key = keys->client_key;
+	pthread_mutex_unlock(&keys->lock);
+	if (ep->has_key ? fabric_key_own(&ep->key, ret_key) == 0 : ret_key->name[0] != '\0')
+		return key_bind(ret_key, conn->accepted ? NULL : &conn->sin);
+	log_every(60000, LOG_LVL_ERR,
+		  "the fabric is encrypted, and this program has no key for it; daos_agent and "
+		  "daos_server must be of this release and run without allow_insecure");
+	return false;
 }
 
 static bool
@@ -102,7 +110,8 @@ key_find(void *arg, struct fabric_key *key)
 {
 	const struct tcp_conn *conn = arg;
 
-	return fabric_key_find(&conn->ep->key, key) == 0 && key_bind(key, &conn->ep->sin);
+	return fabric_key_find(&conn->ep->key, key) == 0 &&
+	       key_bind(key, conn->accepted ? &conn->ep->sin : NULL);
 }
 
 /* --- sending --- */
@@ -219,16 +228,16 @@ handshake_step(struct tcp_conn *conn, const uint8_t *record, size_t len)
 	struct tcp_tls *tls = conn->tls;
 	const char *why = "";
 	char text[200];
-	int rc = tls_handshake_step(tls->handshake, record, len, &tls->rx, &tls->tx, &why);
+	int rc = tls_handshake_step(tls->handshake, record, tls->invited ? 0 : len, &tls->rx,
+				    &tls->tx, &why);
 
+	tls->invited = false;
 	if (rc == 0) {
 		tls_handshake_destroy(tls->handshake);
 		tls->handshake = NULL;
 	}
-	if (rc == 0 && conn->ep->is_client) {
-		conn->ep->base.unshared = true;
+	if (rc == 0 && conn->ep->is_client)
 		conn->ep->net->net.encrypts = true;
-	}
 	if (rc == 0 || rc == -DER_INPROGRESS) {
 		tcp_conn_flush_later(conn);
 		return;
@@ -328,12 +337,13 @@ tcp_tls_read(struct tcp_conn *conn)
 
 /* --- the start and the end of a connection --- */
 
-/* key: NULL on the accepting side. */
+/* leads: this side is the client of the handshake, and names its key. */
 static bool
-tls_begin(struct tcp_conn *conn, const struct fabric_key *key)
+tls_begin(struct tcp_conn *conn, bool leads)
 {
 	static const struct tls_handshake_ops ops = {.send = unsent_add, .find_key = key_find};
 	struct tcp_ep *ep = conn->ep;
+	struct fabric_key key;
 
 	if (ep->tls_in == NULL)
 		ep->tls_in = mem_alloc(BUF_BYTES);
@@ -343,36 +353,33 @@ tls_begin(struct tcp_conn *conn, const struct fabric_key *key)
 	conn->tls = ep->tls_in != NULL && ep->tls_out != NULL ? mem_new(struct tcp_tls) : NULL;
 	if (conn->tls == NULL)
 		return false;
-	conn->tls->handshake = tls_handshake_create(key, &ops, conn);
+	if (!leads || own_key(conn, &key))
+		conn->tls->handshake = tls_handshake_create(leads ? &key : NULL, &ops, conn);
+	OPENSSL_cleanse(&key, sizeof(key));
+	conn->tls->invited = leads && conn->accepted;
 	return conn->tls->handshake != NULL;
 }
 
 int
 tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer)
 {
+	/* The HelloRequest of TLS 1.2. A client of release 9 closes the connection on it. */
+	static const uint8_t invitation[] = {TLS_HANDSHAKE, 3, 3, 0, 4, 0, 0, 0, 0};
 	struct tcp_ep *ep = conn->ep;
 	bool encrypt = ep->net->net.encrypts || peer->wants_tls;
-	struct fabric_key key;
-	bool ok;
 
 	peer->wants_tls = false;
 	if (!encrypt) {
 		conn->held = ep->net->keys.lost;
 		return 0;
 	}
-	if (peer->token != 0 || xs_now_ns(ep->base.xs) < peer->tls_retry_ns)
+	if (xs_now_ns(ep->base.xs) < peer->tls_retry_ns || !tls_begin(conn, peer->token == 0))
 		return -DER_UNREACH;
-	if (!own_key(ep, &key)) {
-		log_every(60000, LOG_LVL_ERR,
-			  "the fabric is encrypted, and this program has no key for it; daos_agent "
-			  "and daos_server must be of this release and run without allow_insecure");
-		return -DER_UNREACH;
-	}
-	ok = key_bind(&key, &peer->sin) && tls_begin(conn, &key);
-	OPENSSL_cleanse(&key, sizeof(key));
-	if (ok)
-		handshake_step(conn, NULL, 0);
-	return ok && !conn->closed ? 0 : -DER_UNREACH;
+	conn->unproven = peer->token != 0;
+	if (conn->unproven)
+		return unsent_add(conn, invitation, sizeof(invitation)) ? 0 : -DER_NOMEM;
+	handshake_step(conn, NULL, 0);
+	return conn->closed ? -DER_UNREACH : 0;
 }
 
 static bool
@@ -383,11 +390,11 @@ accepted_decide(struct tcp_conn *conn, uint8_t first)
 
 	if (first != TLS_HANDSHAKE && ep->net->net.encrypts) {
 		(void)send_some(conn, alert, sizeof(alert));
-		tcp_conn_refuse(conn, "it is not encrypted; programs of this release try again "
-				      "with TLS, and older ones must be upgraded");
-	} else if (first == TLS_HANDSHAKE && (!ep->has_key || ep->is_client)) {
+		tcp_conn_refuse(conn, "it is not encrypted, and may try again with TLS");
+	} else if (first == TLS_HANDSHAKE && !ep->has_key && !ep->is_client) {
 		tcp_conn_bad(conn, "it is encrypted, and this program has no system key");
-	} else if (first == TLS_HANDSHAKE && !tls_begin(conn, NULL)) {
+	} else if (first == TLS_HANDSHAKE && (!tls_begin(conn, ep->is_client) ||
+					      (ep->is_client && tcp_hello_push(conn) != 0))) {
 		tcp_conn_close(conn, true);
 	}
 	return !conn->closed;
@@ -431,11 +438,8 @@ tcp_tls_lost(struct tcp_conn *conn)
 		return;
 	conn->peer->tls_retry_ns = xs_now_ns(ep->base.xs) + RETRY_NS;
 	/* A peer with another key sends an alert first. */
-	if (!conn->tls->refused)
-		log_every(60000, LOG_LVL_WARN,
-			  "%s did not finish the TLS handshake; it is down, or runs a release "
-			  "without TLS",
-			  conn->uri);
+	if (!conn->tls->refused && conn->token == 0)
+		log_every(60000, LOG_LVL_WARN, "%s did not finish the TLS handshake", conn->uri);
 }
 
 void

@@ -13,8 +13,12 @@
  * answered.
  *
  * The key of a connection is derived from the connecting side's key (net/rpc/key.h) and from the
- * address that it calls, so nobody can lead it to another target. A client cannot derive the keys
- * of others and accepts no TLS. Third parties therefore do not read its memory (fab_ep.unshared).
+ * address that it calls, so nobody can lead it to another target.
+ *
+ * An engine also connects to a client, to read its memory. A client cannot derive the keys of
+ * others, so the engine only invites it to begin the handshake with its own key. Every user has
+ * such a key. The client therefore sends its HELLO inside TLS, and the engine neither asks for nor
+ * takes anything until the secret in it matches the token of the address (tcp_identity.c).
  */
 #ifndef NET_FABRIC_TCP_TLS_H
 #define NET_FABRIC_TCP_TLS_H

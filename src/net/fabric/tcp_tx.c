@@ -171,7 +171,7 @@ queue_gather(struct tcp_conn *conn, struct iovec iov[TCP_TX_IOV])
 		struct tcp_item *item = list_entry(pos, struct tcp_item, link);
 
 		if (nr + FAB_RMA_IOV_MAX + 2 > TCP_TX_IOV ||
-		    (conn->held && item->kind != ITEM_ANSWER))
+		    ((conn->held || conn->unproven) && item->kind != ITEM_ANSWER))
 			break;
 		nr += item_gather(item, iov + nr, TCP_TX_IOV - nr);
 		if (is_switch(item))

@@ -2,6 +2,7 @@
  * system change over, and OpenSSL's own TLS as a peer. */
 #include "net/rpc/test_client.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include <openssl/ssl.h>
@@ -202,7 +203,6 @@ a_relay_reads_nothing(void *arg)
 		assert_int_equal(move(&c.t, false), RIGHT);
 		assert_int_equal(relay_has_seen(MARKER, strlen(MARKER)), !encrypt);
 		assert_int_equal(relay_has_seen_data(), !encrypt);
-		assert_int_equal(c.t.ep->fab->unshared, encrypt);
 		client_close(&c);
 		relay_stop();
 		server_close(&s);
@@ -361,6 +361,74 @@ a_running_client_changes_over(void *arg)
 	return 0;
 }
 
+/* --- an engine that reads from a client which has not called it --- */
+
+static void
+read_ended(struct fab_rma *op, int rc)
+{
+	co_future_complete(op->arg, rc);
+}
+
+/* token: by which the server knows the client. */
+static int
+read_from_client(struct server *s, struct client *c, uint64_t token)
+{
+	static uint8_t mem[MOVE_BYTES], copy[MOVE_BYTES];
+	struct co_future ended;
+	struct fab_rma op = {
+	    .iov_nr = 1, .iov = {{copy, sizeof(copy)}}, .done = read_ended, .arg = &ended};
+	char uri[2 * RPC_URI_MAX];
+	struct rpc_peer *owner;
+	struct fab_mr *mr;
+	int rc;
+
+	t_pattern_fill(mem, 0, sizeof(mem));
+	memset(copy, 0, sizeof(copy));
+	co_future_init(&ended);
+	assert_int_equal(fab_mr_open(c->t.ep->fab, mem, sizeof(mem), FAB_REMOTE_READ, &mr), 0);
+	op.key = mr->key;
+	snprintf(uri, sizeof(uri), "%s/%016" PRIx64, c->t.ep->fab->uri, token);
+	assert_int_equal(rpc_peer_get(s->t.ep, uri, &owner), 0);
+	assert_int_equal(fab_rma(s->t.ep->fab, owner->fab, &op), 0);
+	rc = co_future_wait(&ended, 0);
+	assert_int_equal(t_pattern_is(copy, 0, sizeof(copy)), rc == 0);
+	assert_int_equal(mr->unread, rc == 0 ? 0 : sizeof(mem));
+	rpc_peer_put(owner);
+	fab_mr_close(c->t.ep->fab, mr);
+	return rc;
+}
+
+static int
+a_server_calls_a_client(void *arg)
+{
+	struct mac_key foreign = {.expires_s = AGENT_EXPIRES_S};
+	struct fabric_key key = key_new();
+	struct server s = {0};
+	struct client c;
+
+	server_open(&s, true);
+	for (int encrypt = 0; encrypt < 2; encrypt++) {
+		client_open(&c, &key, encrypt, s.uri);
+		assert_true(relay_start(c.t.ep->fab->uri, c.t.ep->fab->uri));
+		assert_int_equal(read_from_client(&s, &c, c.t.ep->fab->token), 0);
+		assert_true(relay_has_seen((uint8_t[]){TLS_DATA, 3, 3}, 3));
+		assert_false(relay_has_seen_data());
+		assert_false(c.t.ep->fab->unshared);
+		relay_stop();
+		/* Another user's program, which has a valid key, has taken the port. */
+		assert_int_equal(read_from_client(&s, &c, c.t.ep->fab->token ^ 2), -DER_UNREACH);
+		client_close(&c);
+	}
+	assert_int_equal(fabric_key_issue(&foreign, &env, &key), 0);
+	for (int has_key = 0; has_key < 2; has_key++) {
+		client_open(&c, has_key ? &key : NULL, true, s.uri);
+		assert_int_equal(read_from_client(&s, &c, c.t.ep->fab->token), -DER_UNREACH);
+		client_close(&c);
+	}
+	server_close(&s);
+	return 0;
+}
+
 /* --- OpenSSL as the connecting side --- */
 
 static struct fabric_key openssl_key;
@@ -478,6 +546,7 @@ main(int argc, char **argv)
 	    TEST(other_keys_are_refused),
 	    TEST(servers_with_different_settings),
 	    TEST(a_running_client_changes_over),
+	    TEST(a_server_calls_a_client),
 	    TEST(openssl_understands_it),
 	};
 
