@@ -353,8 +353,15 @@ class Plans(unittest.TestCase):
             (self.base / "drive").write_bytes(content)
             self.assertEqual(drives.looks_empty(self.base / "drive"), empty)
         self.hosts["s2"]["drives"][0]["unknown_data"] = True
-        self.assertIn("s2: ERASE 0000:01:00.0, which has no signature but is not empty", self.plan()["steps"])
-        self.assertFalse(any(one["force"] for one in self.plan()["system"]["format"]["servers"]))
+        self.hosts["s2"]["drives"].append({**self.hosts["s2"]["drives"][0], "name": "0000:09:00.0", "device": "/dev/nvme9n1",
+                                           "unknown_data": False})
+        plan = self.plan()
+        self.assertNotIn("ERASE", str(plan["steps"]))
+        self.assertNotIn("0000:01:00.0", plan["choices"]["hardware"]["s2"]["drives"])
+        self.assertIn("s2: 0000:01:00.0 (/dev/nvme1n1) has no signature but is not empty, and is left alone", plan["notes"])
+        plan = self.plan(hardware={"s2": {"drives": [one["name"] for one in self.hosts["s2"]["drives"]]}})
+        self.assertIn("s2: ERASE 0000:01:00.0, which has no signature but is not empty", plan["steps"])
+        self.assertFalse(any(one["force"] for one in plan["system"]["format"]["servers"]))
 
     def test_the_pool_must_fit(self):
         self.assertIn("pool", self.plan(pool_size="5.5TB")["system"])

@@ -28,7 +28,7 @@ def check_interfaces(site: Site, host: str, provider: str, names: list[str]) -> 
 
 
 def usable_drives(site: Site, host: str) -> list[Json]:
-    """Takes a drive that is not blank only if it is named and forced, or if the server will not be formatted."""
+    """Takes a drive that is not blank only if it is named. One with a signature must also be forced, unless the server is a member."""
     named = bool(site.setting(host, "drives"))
     taken: list[Json] = []
     left = []
@@ -44,6 +44,8 @@ def usable_drives(site: Site, host: str) -> list[Json]:
             reason, remedy = f"{name} is mounted or in use", "release it or leave it out, because not even --force takes it"
         elif drive["holds"] and not (named and (site.options.force or host in site.members)):
             reason, remedy = f"{name} holds {drive['holds']}", "leave it out, or add --force to erase it"
+        elif drive["unknown_data"] and not named:
+            reason, remedy = f"{name} has no signature but is not empty", ""
         else:
             taken.append(drive)
             continue
