@@ -30,7 +30,7 @@ SomeSite = TypeVar("SomeSite", bound="Site")
 
 
 class Site(Cluster):
-    SERVER_KEYS = f"telemetry_port: {TELEMETRY_PORT}\n"
+    SERVER_KEYS = f"telemetry_port: {TELEMETRY_PORT}\ntelemetry_iface: eth0\n"
 
     def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
         super().__init__(prefix, directory, server_nr)

@@ -198,7 +198,8 @@ config_write(FILE *out, const json_t *hosts, uint16_t port)
 		host_join(name, port, target);
 		json_array_append_new(targets, json_string(target));
 	}
-	fputs(CONFIG_MARK "global:\n  scrape_interval: 4s\n  scrape_timeout: 4s\n  "
+	fputs(CONFIG_MARK "# A server answers other hosts only if it has telemetry_iface.\n"
+			  "global:\n  scrape_interval: 4s\n  scrape_timeout: 4s\n  "
 			  "evaluation_interval: 2s\nrule_files: [",
 	      out);
 	json_dumpf(rules, out, JSON_ENCODE_ANY);

@@ -206,7 +206,7 @@ prom_fetch(const char *host, uint16_t port, char err[HTTP_ERR_LEN])
 	if (result == CURLE_COULDNT_CONNECT)
 		snprintf(err, HTTP_ERR_LEN,
 			 "%s: connection refused; set telemetry_port in daos_server.yml, and name "
-			 "it with --port",
+			 "it with --port. From another host, also set telemetry_iface",
 			 url);
 	else if (result != CURLE_OK)
 		snprintf(err, HTTP_ERR_LEN, "%s: %s", url, curl_easy_strerror(result));

@@ -112,7 +112,7 @@ on_request(void *arg, struct MHD_Connection *conn, const char *url, const char *
 		return refuse(
 		    conn, MHD_HTTP_FORBIDDEN,
 		    "The status page is served only as http://localhost. Use an SSH tunnel, or "
-		    "set 'status_page: any' in daos_server.yml.\n");
+		    "set 'status_page: any' and telemetry_iface in daos_server.yml.\n");
 	return page_serve(web, page, conn);
 }
 

@@ -111,7 +111,7 @@ struct server_conf {
 	struct conf_control_metadata *control_metadata;
 	uint32_t *telemetry_port;                /* NULL or 0: none */
 	enum conf_bool telemetry_daos_names;     /* also the metrics engine_* */
-	char *telemetry_iface;                   /* NULL: control_iface */
+	char *telemetry_iface;                   /* NULL: only loopback */
 	enum conf_bool telemetry_owners;         /* metrics and page name owners and directories */
 	int status_page;                         /* enum status_page */
 	struct conf_transport *transport_config; /* NULL: the system is insecure */

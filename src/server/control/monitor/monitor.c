@@ -79,7 +79,7 @@ monitor_start(struct api *api, struct monitor **ret_monitor, char err[CONF_ERR_L
 	const struct server_conf *conf = api->c.conf;
 	struct web_conf web = {
 	    .file = conf->file,
-	    .iface = conf->telemetry_iface != NULL ? conf->telemetry_iface : conf->control_iface,
+	    .iface = conf->telemetry_iface,
 	    .port = conf->telemetry_port != NULL ? *conf->telemetry_port : 0,
 	    .pages = pages,
 	    .restriction = restrictions[conf->status_page],
@@ -89,6 +89,8 @@ monitor_start(struct api *api, struct monitor **ret_monitor, char err[CONF_ERR_L
 
 	if (web.port == 0)
 		return 0;
+	if (conf->status_page == STATUS_PAGE_ANY && web.iface == NULL)
+		conf_warn(conf->file, "status_page", "other hosts also need telemetry_iface");
 	monitor = web.arg = calloc(1, sizeof(*monitor));
 	if (monitor == NULL)
 		return -DER_NOMEM;

@@ -114,7 +114,7 @@ def readers(config: Json) -> str:
     if "telemetry_port" not in config:
         return ""
     inside, page = "everybody with a login on the server", config.get("status_page", "loopback")
-    reach = inside if config.get("telemetry_iface") == "lo" else "everybody who reaches that port"
+    reach = inside if config.get("telemetry_iface", "lo") == "lo" else "everybody who reaches that port"
     who = {"off": "nobody", "any": reach}.get(page, inside)
     return f"serve the status page on port {config['telemetry_port']} to {who}" + f", and the metrics to {reach}" * (reach != who)
 
@@ -125,8 +125,8 @@ def server_config(site: Site, host: str, provider: str, engines: list[Json], fir
               "provider": provider, "control_metadata": {"path": STATE}, "control_log_file": f"{LOGS}/daos_server.log"}
     if page != "off":
         config.update(telemetry_port=TELEMETRY_PORT, status_page=page)
-    if page == "loopback" and "telemetry_port" not in options:
-        config["telemetry_iface"] = "lo"
+    if page != "off" or "telemetry_port" in options:
+        config["telemetry_iface"] = config["control_iface"] if options.get("status_page", page) == "any" else "lo"
     config.update(options)
     if fault_path := site.choices["hardware"].get(host, {}).get("fault_path"):
         config["fault_path"] = fault_path

@@ -57,8 +57,8 @@ def to_open(site: Site, host: str, config: Json) -> tuple[dict[str, list[str]], 
     needed = [(config["control_iface"], config["port"], [other for other in site.surveys if other in site.staying])]
     needed += [(one["fabric_iface"], f"{one['fabric_iface_port']}-{one['fabric_iface_port'] + one['targets']}", users)
                for one in config["engines"]]
-    if "telemetry_port" in config and config.get("telemetry_iface") != "lo":
-        needed.append((config.get("telemetry_iface", config["control_iface"]), config["telemetry_port"], users))
+    if "telemetry_port" in config and config.get("telemetry_iface", "lo") != "lo":
+        needed.append((config["telemetry_iface"], config["telemetry_port"], users))
     for interface, ports, hosts in needed if firewall else []:
         addresses = peers(site, host, interface, hosts)
         zones = {other: source_zone(firewall, address) for other, address in addresses.items()}
