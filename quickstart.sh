@@ -11,7 +11,7 @@
 #   ./quickstart.sh --no-copy   without the first run's copies, and without the engine that it then kills
 #   ./quickstart.sh --no-narrow refuse a class or rd_fac that is too wide for the pool, instead of narrowing it
 #   ./quickstart.sh --insecure  create the system without certificates; any user can then administer it
-#   ./quickstart.sh --encrypt   create the system with encrypted storage and fabric
+#   ./quickstart.sh --encrypt   create the system with encrypted storage
 #   ./quickstart.sh --no-start  only install the packages and build into out/
 #   ./quickstart.sh --stop      unmount and stop; everything stored stays
 #   ./quickstart.sh --clean     stop and delete everything stored

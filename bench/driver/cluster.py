@@ -33,6 +33,7 @@ class Cluster:
     """The server of rank N is the node sN, at 10.77.1.N+1."""
 
     SERVER_KEYS = ""
+    ENCRYPTS = False  # the limits are those of bare sockets, and some counts go by the sizes of packets
     numbers = itertools.count()
 
     def __init__(self, prefix: str, directory: str, server_nr: int) -> None:
@@ -142,6 +143,7 @@ class Cluster:
         self.configure("agent", "agent", f"access_points: [{first}]\nruntime_dir: {self.path('agent')}\n")
         for rank in range(self.server_nr):
             self.configure(f"s{rank}", "server", (
+                f"  encrypt_fabric: {json.dumps(self.ENCRYPTS)}\n"
                 f"{self.SERVER_KEYS}mgmt_svc_replicas: [{first}]\ncontrol_iface: eth0\nfault_path: /s{rank}\nengines:\n"
                 f"- targets: 1\n  rank: {rank}\n  fabric_iface: eth0\n  fabric_iface_port: {FABRIC_PORT}\n  storage:\n"
                 + self.storage(rank)))

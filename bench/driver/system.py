@@ -52,8 +52,8 @@ class System:
         if self.secure:
             certs = self.path("etc", "certs")
             text += f"  ca_cert: {certs}/daosCA.crt\n  cert: {certs}/{role}.crt\n  key: {certs}/{role}.key\n"
-        if self.encrypt_fabric and role == "server":
-            text += "  encrypt_fabric: true\n"
+        if role == "server" and self.secure:
+            text += f"  encrypt_fabric: {'true' if self.encrypt_fabric else 'false'}\n"
         return text
 
     def configure(self, scm_gib, bdev_gib):

@@ -11,6 +11,7 @@ GROUPS = {
     "costs": "bytes on the network and the drives for each byte of the user, until the pool is at rest; below them, the costs of one call",
     "growth": "more processes, targets, data and pieces, a writer and busy cores, each beside the smaller job",
     "network": "libdfs over TCP between two network namespaces, on one target in memory without checksums",
+    "encryption": "one call of libdfs in the default container of three servers, with TLS beside plain TCP",
     "trips": "the round trips that data work waits for, one after another, and below each the bytes that it moves",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "everyday": "tar, git, Python, du, grep and rm on a tree of software, on 4 ranks on the disk",

@@ -120,7 +120,7 @@ bad_keys() {
 	sed "s|^encryption_key_file:.*|encryption_key_file: $good|" good.yml >"$yml"
 	fails_with "it must be the absolute path of a file" daos_server start -o "$yml"
 	for setting in encryption_key_file encrypt_fabric; do # as a template leaves them when its variable is empty
-		sed "s|$setting:.*|$setting:|" good.yml >"$yml"
+		sed "s|^transport_config:.*|&\n  encrypt_fabric: true|" good.yml | sed "s|$setting:.*|$setting:|" >"$yml"
 		fails_with "$setting': it has no value" daos_server start -o "$yml"
 	done
 	for setting in "s/^encryption_key_file:.*/encryption_key_command: ~/" 's/^- targets:.*/&\n  encryption_key_file:/'; do
@@ -266,7 +266,6 @@ encrypted_drives() {
 	make_device b 128M
 	for node in "${servers[@]}"; do
 		give_key "$node"
-		on "$node" sh -c "echo 'transport_config: {encrypt_fabric: true}' >>/etc/daos/daos_server.yml"
 	done
 	on s2 sed -i "/scm_mount/{n;s/file/kdev/}; s|bdev_list:.*|bdev_list: [$a]|" /etc/daos/daos_server.yml
 	format_cluster

@@ -1,11 +1,11 @@
 # shellcheck shell=bash
-# encrypt_fabric: what a record of the test's own switch shows, and the change-over of a running system.
+# The encrypted fabric: what a record of the test's own switch shows, and the change-over of a running system.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 full_tests encrypted_fabric
-full_tests fabric_changes_over
+full_tests fabric_changes_over members_read_from_the_client provider_cannot_encrypt
 
-encrypt() { on "$1" sh -c "echo 'transport_config: {encrypt_fabric: true}' >>/etc/daos/daos_$2.yml"; } # encrypt NODE server|agent
+decline() { on "$1" sh -c "echo 'transport_config: {encrypt_fabric: false}' >>/etc/daos/daos_server.yml"; } # decline NODE
 ranks_encrypt() { [ "$(dmg -j system query -v | jq -r '[.response.members[].encryption.fabric] | join(" ")')" = "$*" ]; }
 
 record() { # record COMMAND...: the frames that the switch has carried meanwhile are then in $work/frames
@@ -59,9 +59,9 @@ markers_are_hidden() { # markers_are_hidden WORD
 
 encrypted_fabric() {
 	make_cluster 2
-	for node in s1 s2; do encrypt $node server; done
-	fails_with "remove the option -i" on s1 daos_server start -i --check
-	on s1 sh -c '(echo "provider: ofi+verbs"; cat /etc/daos/daos_server.yml) >/srv/verbs.yml'
+	on s1 sh -c '(echo "transport_config: {encrypt_fabric: true}"; cat /etc/daos/daos_server.yml) >/srv/demands.yml'
+	fails_with "remove the option -i" on s1 daos_server start -i -o /srv/demands.yml --check
+	on s1 sh -c '(echo "provider: ofi+verbs"; cat /srv/demands.yml) >/srv/verbs.yml'
 	fails_with "'ofi+verbs' cannot encrypt" on s1 daos_server start -o /srv/verbs.yml --check
 
 	format_cluster
@@ -76,14 +76,42 @@ encrypted_fabric() {
 	fails_with "needs the provider ofi+tcp" on c1 env D_PROVIDER=ofi+net daos pool query tank
 }
 
-fabric_changes_over() {
-	local old=${DAOS_TEST_LAST_RELEASE:-} node
+received() { # by all servers, in bytes
+	local node
+	for node in "${servers[@]}"; do on "$node" ip -j -s link show eth0; done | jq -s 'map(.[0].stats64.rx.bytes) | add'
+}
+members_read_from_the_client() {
+	local before size=$((48 << 20))
 	start_cluster 3
+	make_containers
+	head -c $size /dev/urandom >"$work/data"
+	before=$(received)
+	on c1 daos filesystem copy --src "$work/data" --dst daos://tank/ec/ # a new program, which has called no data member yet
+	[ $(($(received) - before)) -lt $((size * 16 / 10)) ] # it is 2.5 times the size if the leader relays
+	on c2 cmp "$work/data" /srv/ec/data
+	for node in "${servers[@]}"; do not grep "are relayed" "$(log_of "$node" daos_server)"; done
+	not on c1 bash -c ': </dev/tcp/s1/9191' # the metrics need telemetry_iface
+}
+
+provider_cannot_encrypt() {
+	server_yml="provider: ofi+net"
+	start_cluster 1
+	ranks_encrypt false
+	dmg pool create --size=256MiB tank
+	on c1 daos pool query tank
+	on s1 curl -sf --noproxy '*' http://localhost:9191/status.json | jq -e '.fabric_note == "the provider ofi+net cannot encrypt"'
+}
+
+fabric_changes_over() {
+	local node
+	make_cluster 3
+	for node in s1 s2 s3; do decline $node; done
+	format_cluster
 	make_containers
 	markers_are_seen plaintext
 
 	# The mounts and the agents keep running. That of rp on c1 is idle meanwhile.
-	for node in s1 s2 s3; do encrypt $node server; done
+	for node in s1 s2 s3; do on $node sed -i /encrypt_fabric/d /etc/daos/daos_server.yml; done
 	start_writers c1:ec c2:rp c2:ec
 	dmg system restart --rolling --ranks=1
 	eventually ranks_encrypt false true false
@@ -102,9 +130,8 @@ fabric_changes_over() {
 		s.sendall(struct.pack("<II8sHHI", 1, 16, b"DAOSTCP1", 1, 1, 0) + struct.pack("<IIQQQQ", 3, 8, 1, 0, 0, 1))
 		assert s.recv(100) == bytes([21, 3, 3, 0, 2, 2, 71])
 	END
-	if [ -n "$old" ]; then not on c1 env DAOS_SILENCE_TIMEOUT=5 "$old/bin/daos" pool query tank; fi
 
-	for node in s1 s2 s3; do on $node sed -i /encrypt_fabric/d /etc/daos/daos_server.yml; done
+	for node in s1 s2 s3; do decline $node; done
 	start_writers
 	dmg system restart --rolling
 	stop_writers

@@ -597,6 +597,18 @@ class Plans(unittest.TestCase):
         self.assertEqual((plan["steps"], plan["choices"]["admins"]), ([], ["s1"]))
         self.assertIn("to everybody who reaches that port", str(self.plan(status_page="any")["steps"]))
 
+    def test_metrics_stay_on_loopback(self):
+        for more, interface in ({}, "lo"), ({"status_page": "any"}, "eth0"), ({"server_options": {"telemetry_port": 9000}}, "lo"):
+            self.assertEqual(self.config(self.plan(**more), "s1")["telemetry_iface"], interface)
+
+    def test_a_plain_fabric_is_named(self):
+        self.assertNotIn("encrypt", str(self.plan()["notes"]))
+        for survey in self.hosts.values():
+            survey["providers"] = survey["fabric"]["Providers"] = ["ofi+verbs"]
+            for one in survey["fabric"]["Interfaces"]:
+                one["Provider"] = "ofi+verbs"
+        self.assertIn("the provider ofi+verbs cannot encrypt", str(self.plan()["notes"]))
+
     def test_absent_hosts(self):
         self.refused("^s2: a new system needs all", absent="s2")
         self.hosts["s1"]["sees"]["s1"]["address"] = "127.0.1.1"

@@ -15,7 +15,7 @@
 #   --port N      management API on port N (default: 10001); each N has its own ports for engines
 #   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs and more for redundancy, or half of what is free)
 #   --insecure    create the system without certificates; any user can then administer it
-#   --encrypt     create the system with encrypted storage and fabric; the key is DIR/etc/storage.key
+#   --encrypt     create the system with encrypted storage; the key is DIR/etc/storage.key
 #   --s3          also start an S3 gateway for the pool, and print the settings for aws
 #   --narrow      from now on, narrow a class or rd_fac that is too wide for its pool, with a notice
 #   --no-narrow   refuse those again, as other systems do
@@ -380,7 +380,6 @@ yaml() { # yaml PATH: as a value, in quotes if it needs them
 transport_config() { # transport_config ROLE
 	echo "transport_config:"
 	echo "  allow_insecure: $insecure"
-	! $encrypt || [ "$1" = admin ] || echo "  encrypt_fabric: true"
 	$insecure || printf '  %s\n' "ca_cert: $(yaml "$certs/daosCA.crt")" "cert: $(yaml "$certs/$1.crt")" "key: $(yaml "$certs/$1.key")"
 }
 write_config() {

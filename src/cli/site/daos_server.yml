@@ -12,7 +12,7 @@ name: daos_server
 
 transport_config:
   allow_insecure: false
-  #encrypt_fabric: true # TLS between hosts
+  #encrypt_fabric: false # plain TCP between hosts, instead of TLS
 
 engines:
 - targets: 2 # one thread each; it cannot change after formatting

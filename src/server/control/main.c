@@ -202,11 +202,12 @@ open_network(struct server *s)
 		else if (conf->identity != NULL)
 			net_set_key(s->net, &conf->identity->system_key);
 	}
-	if (rc == 0 && s->net != NULL && conf_encrypts_fabric(conf->transport_config)) {
+	if (rc == 0 && s->net != NULL && server_conf_encrypts(conf, conf->engines[0].provider)) {
 		keys_stay_out_of_dumps();
 		rc = net_encrypt(s->net);
 		if (rc != 0)
-			snprintf(s->err, CONF_ERR_LEN, "encrypt_fabric: GnuTLS cannot be used");
+			snprintf(s->err, CONF_ERR_LEN,
+				 "the fabric cannot be encrypted; install GnuTLS 3.7 or later");
 	}
 	return rc;
 }

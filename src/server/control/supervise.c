@@ -217,7 +217,7 @@ args_fill(const struct sup *sup, uint32_t idx, int status_fd, int ms_fd, struct 
 		arg_add(a, "--encryption-key-file=%s", e->keys.file);
 	if (e->keys.command != NULL)
 		arg_add(a, "--encryption-key-command");
-	if (conf_encrypts_fabric(sc->transport_config))
+	if (server_conf_encrypts(sc, e->provider))
 		arg_add(a, "--encrypt-fabric");
 	arg_add(a, "--client-lease=%u", *sc->client_lease_timeout);
 	if (e->first_core != NULL)

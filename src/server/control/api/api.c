@@ -180,7 +180,7 @@ serve_attach_info(struct api *api, struct MHD_Connection *conn, const struct cal
 	if (with_key)
 		rc = key_of_agent(&id->system_key,
 				  key_number_make(rep->key_serial, caller->expires_s), &key);
-	rep->encrypt_fabric = conf_encrypts_fabric(api->c.conf->transport_config);
+	rep->encrypt_fabric = server_conf_encrypts(api->c.conf, rep->provider);
 	len = mgmt__attach_info_rep__get_packed_size(rep);
 	buf = rc == 0 ? malloc(len + 1) : NULL;
 	if (buf != NULL)

@@ -436,6 +436,14 @@ server_conf_load(const char *path, const struct server_overrides *over,
 	return load(path, over, ret_conf, err);
 }
 
+bool
+server_conf_encrypts(const struct server_conf *conf, const char *provider)
+{
+	return conf->transport_config != NULL &&
+	       conf->transport_config->encrypt_fabric != CONF_FALSE &&
+	       net_provider_encrypts(provider);
+}
+
 struct net_conf
 server_conf_net(const struct conf_engine *e)
 {

@@ -147,6 +147,8 @@ struct server_overrides {
 int server_conf_load(const char *path, const struct server_overrides *over,
 		     struct server_conf **ret_conf, char err[CONF_ERR_LEN]);
 struct net_conf server_conf_net(const struct conf_engine *e);
+/* Return whether this server uses only TLS between hosts over that provider. */
+bool server_conf_encrypts(const struct server_conf *conf, const char *provider);
 
 /* --- storage_conf.c --- */
 

@@ -180,6 +180,16 @@ pools_json(struct api *api)
 
 /* --- the document --- */
 
+static json_t *
+fabric_note(const struct api *api)
+{
+	const char *provider = api->c.net != NULL ? net_provider(api->c.net) : NULL;
+
+	return net_provider_encrypts(provider)
+		   ? json_null()
+		   : json_sprintf("the provider ofi+%s cannot encrypt", provider);
+}
+
 static char *
 document_make(struct status *status, struct api *api)
 {
@@ -216,6 +226,7 @@ document_make(struct status *status, struct api *api)
 			service_up, "ranks", ranks, "pools", pools, "history",
 			status->rates.history, "events", status->events);
 	json_object_set_new(doc, "release", json_string(RELEASE_NAME));
+	json_object_set_new(doc, "fabric_note", fabric_note(api));
 	json_object_set(doc, "client_nodes",
 			json_object_get(system, "client_nodes") ?: json_null());
 	if (json_object_set(doc, "problems", json_object_get(system, "findings")) != 0)

@@ -299,13 +299,13 @@ function drawRanks(status) {
   show("ranks", ...(status.ranks.length > MANY_RANKS ? manyRanks : fewRanks)(judgedRanks(status)));
 }
 
-function drawEncryption(ranks) {
+function drawEncryption({ ranks, fabric_note: note }) {
   const known = ranks.filter((rank) => rank.encryption);
   const extent = (part) => {
     const nr = known.filter((rank) => rank.encryption[part]).length;
     return nr === 0 ? "not encrypted" : nr === ranks.length ? "encrypted" : `encrypted on ${nr} of ${ranks.length} ranks`;
   };
-  show("encryption", known.length > 0 ? `Storage: ${extent("storage")} · Fabric: ${extent("fabric")}` : "");
+  show("encryption", known.length > 0 ? `Storage: ${extent("storage")} · Fabric: ${extent("fabric")}${note ? `, because ${note}` : ""}` : "");
 }
 
 // --- drives ---
@@ -351,7 +351,7 @@ function draw(status) {
   drawJobs(status.jobs);
   drawUsage(status.usage);
   drawRanks(status);
-  drawEncryption(status.ranks);
+  drawEncryption(status);
   drawDrives(status.ranks);
   drawEvents(status);
 }

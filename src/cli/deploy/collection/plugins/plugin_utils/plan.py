@@ -10,6 +10,8 @@ from .hostlist import fold
 from .pool import PoolPlanner
 from .site import Options, Remarks, Site
 
+TCP_PROVIDERS = ("tcp", "tcp;ofi_rxm", "sockets")
+
 
 class Planner:
     """Each step has a line in "steps", and an entry for the roles in "hosts" or "system"."""
@@ -148,6 +150,9 @@ class Planner:
             self.service(host, "admin", files.for_admin(site, host), None)
         if restart:
             self.restart()
+        if self.provider.removeprefix("ofi+") not in TCP_PROVIDERS:
+            site.notes.add("", f"the provider {self.provider} cannot encrypt, so data crosses the fabric in plain form; "
+                           "only ofi+tcp is encrypted")
         # Once an upgrade has begun, the next run must finish it, and the restart itself waits for health.
         surveys = [site.surveys[host] for host in site.members if host not in site.lost]
         if restart and all(survey["installed"] not in (None, survey["version"]) for survey in surveys):
