@@ -338,13 +338,19 @@ joins_await(struct cli *cli, struct dmg_answers *formats)
 static int
 run_format(struct cli *cli)
 {
-	json_auto_t *req = json_pack("{s:b,s:b}", "replace", cli_flag(cli, "replace"), "force",
-				     cli_flag(cli, "force"));
+	json_auto_t *req =
+	    json_pack("{s:b,s:b,s:b}", "replace", cli_flag(cli, "replace"), "force",
+		      cli_flag(cli, "force"), "new_system", cli_flag(cli, "new-system"));
 	json_t *done = json_array();
 	struct dmg_answers answers;
 	uint32_t bad = 0;
-	int rc = dmg_call_all(cli, NULL, "storage-format", req, DMG_CHANGE_MS, &answers);
+	int rc;
 
+	if (cli_flag(cli, "replace") && cli_flag(cli, "new-system")) {
+		json_decref(done);
+		return cli_fail(cli, -DER_INVAL, "give either --replace or --new-system");
+	}
+	rc = dmg_call_all(cli, NULL, "storage-format", req, DMG_CHANGE_MS, &answers);
 	joins_await(cli, &answers);
 	for (uint32_t i = 0; i < answers.nr; i++)
 		if (answers.all[i].rc == 0)
@@ -375,6 +381,7 @@ static const struct cli_opt format_opts[] = {
      .help = "show each device",
      .no_effect = "the log of daos_server names them"},
     {"replace", 0, NULL, "empty or damaged storage takes the place of what a rank has lost", false},
+    {"new-system", 0, NULL, "form a new system although other servers do not answer", false},
     {0},
 };
 static const struct cli_opt scan_opts[] = {

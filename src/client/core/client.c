@@ -75,6 +75,7 @@ struct client {
 	char *user, *group;
 	const struct mac_key *agent_key;
 	Mgmt__AttachInfoRep *info;
+	uint32_t system_tag; /* of the agent's last answer */
 	uint32_t uri_nr;
 	char *uris[CLIENT_URI_MAX];
 	uint32_t uri_ranks[CLIENT_URI_MAX]; /* MGMT_RANK_NONE: not known */
@@ -502,6 +503,7 @@ client_learn_all_locked(struct client *client, const Mgmt__AttachInfoRep *info)
 	size_t i, j;
 	int rc = 0;
 
+	client->system_tag = ms_system_tag(info->system_uuid.data, info->system_uuid.len);
 	/* The replicas first, in their order, then everybody: any rank can say where they are. */
 	for (j = 0; rc == 0 && j < info->n_replica_ranks; j++)
 		for (i = 0; rc == 0 && i < info->n_ranks; i++)
@@ -871,6 +873,7 @@ service_lost(struct ms_conn *ms, void *arg)
 	if (info != NULL && client->net_owned)
 		(void)encryption_take(client->net, info);
 	ms_conn_set_uris(ms, (const char *const *)client->uris, client->uri_nr);
+	ms_conn_set_system(ms, client->system_tag);
 	pthread_mutex_unlock(&client->lock);
 	mgmt__attach_info_rep__free_unpacked(info, NULL);
 }
@@ -884,6 +887,8 @@ client_make_ms(struct client *client, struct rpc_ep *ep, struct ms_conn **ret_ms
 	rc = client->uri_nr == 0
 		 ? -DER_NOTATTACH
 		 : ms_conn_create(ep, (const char *const *)client->uris, client->uri_nr, ret_ms);
+	if (rc == 0)
+		ms_conn_set_system(*ret_ms, client->system_tag);
 	pthread_mutex_unlock(&client->lock);
 	if (rc == 0)
 		ms_conn_give_up_after(*ret_ms, &client->silence, client->patience_ns);

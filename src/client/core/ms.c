@@ -20,10 +20,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <uuid/uuid.h>
 
 #include "client/core/ms.h"
 #include "base/cleanup.h"
 #include "base/err.h"
+#include "base/le.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/core/client.h"
@@ -53,6 +55,7 @@ struct ms_conn {
 	struct rpc_ep *ep;
 	uint32_t addr_nr, reused_nr;
 	struct ms_addr addrs[MS_URI_MAX];
+	uint32_t system;   /* ms_system_tag(), or 0 */
 	uint32_t leader;   /* index of the presumed leader, MS_NO_LEADER */
 	uint32_t next;     /* who is asked without a leader */
 	uint64_t heard_ns; /* the leader's last answer; 0 = none */
@@ -116,6 +119,18 @@ ms_conn_set_uris(struct ms_conn *conn, const char *const *uris, uint32_t uri_nr)
 	for (i = 0; i < uri_nr; i++)
 		conn_learn(conn, uris[i]);
 	return conn->addr_nr == 0 ? -DER_INVAL : 0;
+}
+
+uint32_t
+ms_system_tag(const uint8_t *uuid, size_t len)
+{
+	return len == sizeof(uuid_t) && !uuid_is_null(uuid) ? get32(uuid) | 1 : 0;
+}
+
+void
+ms_conn_set_system(struct ms_conn *conn, uint32_t tag)
+{
+	conn->system = tag;
 }
 
 void
@@ -377,6 +392,7 @@ ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *bod
 	    .call =
 		{
 		    .opc = opc,
+		    .map_ver = conn->system,
 		    .body = body,
 		    .body_nr = body->iov_len == 0 ? 0 : 1,
 		    .deadline_ns = deadline_ns,
@@ -400,6 +416,11 @@ ms_try(struct ms_conn *conn, uint32_t idx, uint32_t opc, const struct iovec *bod
 		list_del(&at.link);
 	}
 	conn->addrs[idx].silent = false;
+	if (rc == 0 && call->status == -DER_BAD_TARGET) {
+		log_every(60000, LOG_LVL_WARN, "%s belongs to another system of the same name",
+			  conn->addrs[idx].uri);
+		rc = -DER_UNREACH;
+	}
 	if (rc == -DER_CANCELED || rc == -DER_INVAL || rc == -DER_NOMEM) {
 		final = true;
 	} else if (rc != 0) {

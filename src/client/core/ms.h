@@ -32,6 +32,11 @@ void ms_conn_destroy(struct ms_conn *conn);
 void ms_conn_cancel(struct ms_conn *conn);
 /* Learn addresses; known ones stay, up to MS_URI_MAX. */
 int ms_conn_set_uris(struct ms_conn *conn, const char *const *uris, uint32_t uri_nr);
+/* Return the number by which a request names its system, in place of a pool map's version. It is 0
+ * without a UUID, and any system answers then. */
+uint32_t ms_system_tag(const uint8_t *uuid, size_t len);
+/* Name the system in all calls. A replica of another one refuses them, and counts as silent. */
+void ms_conn_set_system(struct ms_conn *conn, uint32_t tag);
 /* Learn an address, and ask there next. */
 void ms_conn_prefer(struct ms_conn *conn, const char *uri);
 uint32_t ms_conn_uri_nr(const struct ms_conn *conn);

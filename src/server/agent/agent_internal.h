@@ -20,6 +20,8 @@ int attach_create(const struct agent_conf *conf, const char *system, const char 
 void attach_destroy(struct attach *attach);
 /* Let the cached addresses expire early, because they do not answer. */
 void attach_doubt(struct attach *attach);
+/* Return the ms_system_tag() of the last answer. */
+uint32_t attach_system_tag(const struct attach *attach);
 /* As agent_reload(). */
 void attach_reload(struct attach *attach);
 /* Get a packed Mgmt__AttachInfoRep, malloced. Blocks while it asks daos_server. err: one line. In a

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "client/control/certs.h"
 #include "client/control/met.h"
+#include "client/core/ms.h"
 #include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "runtime/xs.h"
@@ -31,6 +32,7 @@ struct attach {
 	uint64_t cache_ms;
 	struct env env;
 	char met_file[PATH_MAX]; /* for met.h; its first line is the system's uuid */
+	_Atomic uint32_t system_tag;
 
 	pthread_mutex_t lock; /* all below */
 	uint8_t *info;        /* packed Mgmt__AttachInfoRep; NULL = nothing cached */
@@ -58,7 +60,7 @@ servers_remember(const struct attach *attach, const Mgmt__AttachInfoRep *rep, co
 
 /* Check an answer, and remember its servers. uuid: the system that it must be from, or NULL. */
 static int
-info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const char *uuid,
+info_accept(struct attach *attach, const uint8_t *buf, size_t len, const char *uuid,
 	    char err[HTTP_ERR_LEN])
 {
 	Mgmt__AttachInfoRep *rep = mgmt__attach_info_rep__unpack(NULL, len, buf);
@@ -86,8 +88,10 @@ info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const c
 			 "the servers run a release before 9.0.0; upgrade and convert the system");
 		rc = -DER_NOTSUPPORTED;
 	}
-	if (rc == 0)
+	if (rc == 0) {
 		servers_remember(attach, rep, shown);
+		attach->system_tag = ms_system_tag(rep->system_uuid.data, rep->system_uuid.len);
+	}
 	if (rep->encrypt_fabric || conf_encrypts_fabric(attach->certs))
 		keys_stay_out_of_dumps();
 	mgmt__attach_info_rep__free_unpacked(rep, NULL);
@@ -95,7 +99,7 @@ info_accept(const struct attach *attach, const uint8_t *buf, size_t len, const c
 }
 
 static int
-host_ask(const struct attach *attach, const char *host, const char *uuid, uint8_t **ret_buf,
+host_ask(struct attach *attach, const char *host, const char *uuid, uint8_t **ret_buf,
 	 size_t *ret_len, struct mac_key *ret_key, char err[HTTP_ERR_LEN])
 {
 	uint8_t *buf = NULL;
@@ -124,7 +128,7 @@ host_ask(const struct attach *attach, const char *host, const char *uuid, uint8_
  * because only they may lead to another system. After a failure err says why the last access point
  * did not do. */
 static int
-info_fetch(const struct attach *attach, uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key,
+info_fetch(struct attach *attach, uint8_t **ret_buf, size_t *ret_len, struct mac_key *ret_key,
 	   bool *ret_refused, char err[HTTP_ERR_LEN])
 {
 	char unused[HTTP_ERR_LEN];
@@ -228,6 +232,12 @@ attach_doubt(struct attach *attach)
 	    DOUBT_AGE_MS + DOUBT_PAUSE_FACTOR * attach->took_ms)
 		attach->doubted = true;
 	pthread_mutex_unlock(&attach->lock);
+}
+
+uint32_t
+attach_system_tag(const struct attach *attach)
+{
+	return attach->system_tag;
 }
 
 void

@@ -147,6 +147,15 @@ ep_choose(void *arg, const char *uri)
 	return k->ep;
 }
 
+/* The servers may have been formatted again. */
+static void
+system_follow(struct ms_conn *conn, void *arg)
+{
+	const struct keeper *k = arg;
+
+	ms_conn_set_system(conn, attach_system_tag(k->attach));
+}
+
 /* The replicas first; any other rank can say where they are. */
 static int
 conn_make(struct keeper *k, const Mgmt__AttachInfoRep *info)
@@ -164,9 +173,12 @@ conn_make(struct keeper *k, const Mgmt__AttachInfoRep *info)
 	ms_conn_destroy(k->conn);
 	k->conn = NULL;
 	rc = ms_conn_create(k->ep, uris, nr, &k->conn);
-	if (rc == 0)
-		ms_conn_endpoint_from(k->conn, ep_choose, k);
-	return rc;
+	if (rc != 0)
+		return rc;
+	ms_conn_endpoint_from(k->conn, ep_choose, k);
+	ms_conn_on_lost(k->conn, system_follow, k);
+	system_follow(k->conn, k);
+	return 0;
 }
 
 static int

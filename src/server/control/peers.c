@@ -6,14 +6,18 @@
  * address, whether its storage is a member of a system, and its engines and replicas. A server asks
  * those in mgmt_svc_replicas and those that the service named last, and merges the answers with the
  * questions that it has got lately. An answer also lists the replicas of recent callers, so two
- * servers that no list names find each other through a listed one. Another system is ignored. A
- * server with another key counts as a member, but its engines are not used.
+ * servers that no list names find each other through a listed one. A system with another name is
+ * ignored. A server with another key or system UUID counts as a member, but its engines are not
+ * used.
  *
  * first    Only the first server of the list may form a system. The others keep calling it, so that
  *          it hears of an existing system within LISTEN_MS, even if it has lost its storage.
  * alone    The configuration suggests no other server, so the first one need not wait for calls.
  * met      The first server records the others in a file outside its storage. It asks them too
  *          while its storage is empty, because the list may name only itself.
+ * votes    The system UUID that each listed server has stated last. They are asked for it every
+ *          CHECK_MS, more often while they could turn out to be foreign in their majority, and at
+ *          once when a caller turns out to be foreign.
  * crowded  A server with CROWD_NR recent callers says so, and they then pause for PAUSE_CROWDED_MS.
  *          Otherwise the pause between searches doubles from PAUSE_MIN_MS to PAUSE_MAX_MS.
  */
@@ -22,6 +26,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include <daos_errno.h>
@@ -47,6 +52,8 @@ enum {
 	CALLER_FRESH_MS = 3 * PAUSE_CROWDED_MS,
 	CALLERS_KEPT = 4096,
 	QUIET_MS = 60000,
+	CHECK_MS = 60000,
+	CHECK_UNSURE_MS = 2000,
 };
 
 struct peers {
@@ -58,6 +65,7 @@ struct peers {
 	bool alone;                 /* nothing in the configuration suggests other servers */
 	uint64_t since_ms;
 	json_t *(*describe)(void *arg);
+	void (*voted)(void *arg);
 	void *describe_arg;
 	pthread_t thread;
 	const char *met_file;
@@ -70,6 +78,9 @@ struct peers {
 	json_t *servers;
 	json_t *callers; /* by address: the last question of each */
 	struct peers_view known;
+	uuid_t *votes;     /* for each of listed; null: none */
+	uint64_t check_ms; /* when they are asked next */
+	bool has_checked;
 	bool crowded;
 	bool ending;
 	bool calls_first;
@@ -110,6 +121,23 @@ self_of(const struct peers *peers)
 	json_object_set_new(self, "system", json_string(peers->conf->name));
 	json_object_set_new(self, "key_check", json_string(id != NULL ? id->key_check : ""));
 	return self;
+}
+
+/* Returns false, and a null UUID, if the server has no system or does not state it. */
+static bool
+system_of(const json_t *server, uuid_t ret_uuid)
+{
+	uuid_clear(ret_uuid);
+	return uuid_parse(json_str(server, "uuid"), ret_uuid) == 0 && !uuid_is_null(ret_uuid);
+}
+
+static bool
+is_foreign(const json_t *server, const json_t *self)
+{
+	uuid_t theirs, ours;
+
+	return system_of(server, theirs) && system_of(self, ours) &&
+	       uuid_compare(theirs, ours) != 0;
 }
 
 /* --- the servers that were met --- */
@@ -191,13 +219,21 @@ caller_note_locked(struct peers *peers, const json_t *self, const json_t *questi
 	    json_equal(json_object_get(question, "addr"), json_object_get(self, "addr")) ||
 	    !json_equal(json_object_get(question, "system"), json_object_get(self, "system")))
 		return;
+	if (is_foreign(question, self) &&
+	    !json_equal(json_object_get(json_object_get(peers->callers, addr), "uuid"),
+			json_object_get(question, "uuid"))) {
+		peers->check_ms = 0;
+		pthread_cond_broadcast(&peers->changed);
+	}
 	json_object_del(peers->callers, addr);
 	if (json_object_size(peers->callers) >= CALLERS_KEPT)
 		return;
-	caller =
-	    json_equal(json_object_get(question, "key_check"), json_object_get(self, "key_check"))
-		? json_deep_copy(question)
-		: json_pack("{s:O*}", "member", json_object_get(question, "member"));
+	caller = json_equal(json_object_get(question, "key_check"),
+			    json_object_get(self, "key_check")) &&
+			 !is_foreign(question, self)
+		     ? json_deep_copy(question)
+		     : json_pack("{s:O*,s:s}", "member", json_object_get(question, "member"),
+				 "uuid", json_str(question, "uuid"));
 	json_object_set_new(caller, "at_ms", json_integer((json_int_t)monotonic_ms()));
 	json_object_set_new(peers->callers, addr, caller);
 }
@@ -227,10 +263,13 @@ peers_answer(struct peers *peers, const json_t *question)
 }
 
 void
-peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void *arg)
+peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void (*voted)(void *arg),
+		  void *arg)
 {
 	peers->describe = describe;
+	peers->voted = voted;
 	peers->describe_arg = arg;
+	peers_check(peers);
 }
 
 uint32_t
@@ -244,7 +283,8 @@ peers_listen_ms(const struct peers *peers)
 /* --- asking --- */
 
 static void
-answer_take(const struct peers *peers, const struct http_answer *a, struct peers_view *known)
+answer_take(const struct peers *peers, const struct http_answer *a, const json_t *self,
+	    struct peers_view *known)
 {
 	const char *check = json_string_value(json_object_get(a->response, "key_check"));
 	const struct identity *id = peers->conf->identity;
@@ -271,7 +311,8 @@ answer_take(const struct peers *peers, const struct http_answer *a, struct peers
 		    peers->conf->transport_config->key, a->host);
 		return;
 	}
-	engines_add(known, a->response);
+	if (!is_foreign(a->response, self))
+		engines_add(known, a->response);
 }
 
 static json_t *
@@ -297,26 +338,120 @@ is_another_server(const struct peers *peers, const struct http_answer *a, const 
 	       !json_equal(json_object_get(a->response, "addr"), json_object_get(self, "addr"));
 }
 
+/* Take the answers of the listed servers. One that is silent, or whose engines are starting, keeps
+ * its vote. Returns how many are not foreign; those of release 9 state no system. */
+static uint32_t
+votes_take(struct peers *peers, const struct http_answer *answers, const json_t *self)
+{
+	uint32_t own_nr = 0;
+
+	pthread_mutex_lock(&peers->lock);
+	for (size_t i = 0; i < json_array_size(peers->listed); i++) {
+		const json_t *server = answers[i].response;
+		uuid_t uuid;
+
+		if (!is_another_server(peers, &answers[i], self))
+			continue;
+		if (system_of(server, uuid) || !json_is_true(json_object_get(server, "member")))
+			uuid_copy(peers->votes[i], uuid);
+		if (is_foreign(server, self))
+			log_every(QUIET_MS, LOG_LVL_ERR,
+				  "server %s belongs to another system of the same name; check "
+				  "mgmt_svc_replicas on both servers",
+				  answers[i].host);
+		else
+			own_nr += !uuid_is_null(uuid) || json_object_get(server, "uuid") == NULL;
+	}
+	pthread_mutex_unlock(&peers->lock);
+	if (peers->voted != NULL)
+		peers->voted(peers->describe_arg);
+	return own_nr;
+}
+
+/* Ask the hosts, which begin with the listed ones. Returns their answers, or NULL. */
+static struct http_answer *
+hosts_ask(struct peers *peers, const json_t *hosts, const json_t *self)
+{
+	size_t nr = json_array_size(hosts);
+	struct http_answer *answers = nr > 0 ? mem_calloc(nr, sizeof(*answers)) : NULL;
+
+	if (answers == NULL)
+		return NULL;
+	for (size_t i = 0; i < nr; i++)
+		answers[i].host = json_string_value(json_array_get(hosts, i));
+	http_call(answers, nr, *peers->conf->port, "server-engines", self, ASK_MS);
+	if (peers->first_unless_answered && is_another_server(peers, &answers[0], self))
+		peers->first = false;
+	return answers;
+}
+
+/* Returns the time until the next check. */
+static uint32_t
+votes_check(struct peers *peers)
+{
+	json_auto_t *self = self_of(peers);
+	struct http_answer *answers = hosts_ask(peers, peers->listed, self);
+	uint32_t own_nr = peers_is_listed(peers);
+	uuid_t system;
+
+	if (answers != NULL)
+		own_nr += votes_take(peers, answers, self);
+	for (size_t i = 0; answers != NULL && i < json_array_size(peers->listed); i++)
+		json_decref(answers[i].response);
+	free(answers);
+	return system_of(self, system) && 2 * own_nr < peers->conf->mgmt_svc_replicas_count
+		   ? CHECK_UNSURE_MS
+		   : CHECK_MS;
+}
+
+void
+peers_check(struct peers *peers)
+{
+	pthread_mutex_lock(&peers->lock);
+	peers->check_ms = 0;
+	pthread_cond_broadcast(&peers->changed);
+	pthread_mutex_unlock(&peers->lock);
+}
+
+void
+peers_await_check(struct peers *peers)
+{
+	pthread_mutex_lock(&peers->lock);
+	while (!peers->has_checked && !peers->ending)
+		pthread_cond_wait(&peers->changed, &peers->lock);
+	pthread_mutex_unlock(&peers->lock);
+}
+
+struct peers_votes
+peers_votes(struct peers *peers, const uuid_t system)
+{
+	struct peers_votes votes = {0};
+
+	pthread_mutex_lock(&peers->lock);
+	for (size_t i = 0; i < json_array_size(peers->listed); i++) {
+		if (uuid_compare(peers->votes[i], system) == 0)
+			votes.own_nr++;
+		else if (!uuid_is_null(peers->votes[i]) && votes.foreign_nr++ == 0)
+			votes.foreign = json_string_value(json_array_get(peers->listed, i));
+	}
+	pthread_mutex_unlock(&peers->lock);
+	return votes;
+}
+
 void
 peers_ask(struct peers *peers)
 {
 	json_auto_t *self = self_of(peers), *hosts = hosts_to_ask(peers, self);
-	size_t nr = json_array_size(hosts);
-	struct http_answer *answers = nr > 0 ? mem_calloc(nr, sizeof(*answers)) : NULL;
+	struct http_answer *answers = hosts_ask(peers, hosts, self);
 	struct peers_view known = {.nr = 0};
 	bool crowded = false;
 
-	if (answers != NULL) {
-		for (size_t i = 0; i < nr; i++)
-			answers[i].host = json_string_value(json_array_get(hosts, i));
-		http_call(answers, nr, *peers->conf->port, "server-engines", self, ASK_MS);
-		if (peers->first_unless_answered && is_another_server(peers, &answers[0], self))
-			peers->first = false;
-		for (size_t i = 0; i < nr; i++) {
-			answer_take(peers, &answers[i], &known);
-			crowded |= json_is_true(json_object_get(answers[i].response, "crowded"));
-			json_decref(answers[i].response);
-		}
+	if (answers != NULL)
+		(void)votes_take(peers, answers, self);
+	for (size_t i = 0; answers != NULL && i < json_array_size(hosts); i++) {
+		answer_take(peers, &answers[i], self, &known);
+		crowded |= json_is_true(json_object_get(answers[i].response, "crowded"));
+		json_decref(answers[i].response);
 	}
 	uris_add(known.replicas, &known.replica_nr, json_object_get(self, "replicas"), SIZE_MAX);
 	pthread_mutex_lock(&peers->lock);
@@ -355,8 +490,21 @@ search(void *arg)
 	while (!peers->ending) {
 		void (*found)(const struct peers_view *view, void *arg) = peers->found;
 		void *found_arg = peers->found_arg;
+		const uint64_t now_ms = monotonic_ms();
 		struct peers_view known;
 
+		if (now_ms >= peers->check_ms) {
+			uint64_t next_ms;
+
+			peers->check_ms = UINT64_MAX;
+			pthread_mutex_unlock(&peers->lock);
+			next_ms = votes_check(peers) + monotonic_ms();
+			pthread_mutex_lock(&peers->lock);
+			peers->check_ms = MIN(peers->check_ms, next_ms);
+			peers->has_checked = true;
+			pthread_cond_broadcast(&peers->changed);
+			continue;
+		}
 		if (found == NULL && peers->calls_first) {
 			pthread_mutex_unlock(&peers->lock);
 			first_call(peers);
@@ -368,7 +516,7 @@ search(void *arg)
 		}
 		if (found == NULL) {
 			pause_ms = PAUSE_MIN_MS;
-			pthread_cond_wait(&peers->changed, &peers->lock);
+			pause_locked(peers, MIN(peers->check_ms - now_ms, CHECK_MS));
 			continue;
 		}
 		pthread_mutex_unlock(&peers->lock);
@@ -391,7 +539,7 @@ peers_search(struct peers *peers, void (*found)(const struct peers_view *view, v
 {
 	pthread_mutex_lock(&peers->lock);
 	if (peers->found != found)
-		pthread_cond_signal(&peers->changed);
+		pthread_cond_broadcast(&peers->changed);
 	peers->found = found;
 	peers->found_arg = arg;
 	pthread_mutex_unlock(&peers->lock);
@@ -403,7 +551,7 @@ peers_call_first(struct peers *peers, bool on)
 	on = on && !peers->first && json_array_size(peers->listed) > 0;
 	pthread_mutex_lock(&peers->lock);
 	if (on && !peers->calls_first)
-		pthread_cond_signal(&peers->changed);
+		pthread_cond_broadcast(&peers->changed);
 	peers->calls_first = on;
 	pthread_mutex_unlock(&peers->lock);
 }
@@ -525,16 +673,19 @@ peers_create(const struct server_conf *conf, struct peers **ret_peers)
 	peers->since_ms = monotonic_ms();
 	peers->listed = json_array();
 	peers->callers = json_object();
+	peers->votes = mem_calloc(conf->mgmt_svc_replicas_count + 1, sizeof(*peers->votes));
+	peers->check_ms = UINT64_MAX;
 	peers->met_file = conf_path(conf->file);
 	peers->met = met_read(peers->met_file);
 	pthread_mutex_init(&peers->met_lock, NULL);
 	pthread_mutex_init(&peers->lock, NULL);
 	cond_init_monotonic(&peers->changed);
-	if (peers->listed == NULL || list_sort(peers) != 0 ||
+	if (peers->listed == NULL || peers->votes == NULL || list_sort(peers) != 0 ||
 	    pthread_create(&peers->thread, NULL, search, peers) != 0) {
 		json_decref(peers->listed);
 		json_decref(peers->met);
 		json_decref(peers->callers);
+		free(peers->votes);
 		free(peers);
 		return -DER_NOMEM;
 	}
@@ -549,12 +700,13 @@ peers_destroy(struct peers *peers)
 		return;
 	pthread_mutex_lock(&peers->lock);
 	peers->ending = true;
-	pthread_cond_signal(&peers->changed);
+	pthread_cond_broadcast(&peers->changed);
 	pthread_mutex_unlock(&peers->lock);
 	pthread_join(peers->thread, NULL);
 	json_decref(peers->listed);
 	json_decref(peers->met);
 	json_decref(peers->servers);
 	json_decref(peers->callers);
+	free(peers->votes);
 	free(peers);
 }

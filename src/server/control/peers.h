@@ -16,6 +16,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <uuid/uuid.h>
 
 #include "client/control/hostlist.h"
 #include "net/rpc/rpc.h"
@@ -46,12 +47,25 @@ bool peers_is_listed(const struct peers *peers);
 void peers_ask(struct peers *peers);
 void peers_view(struct peers *peers, struct peers_view *ret_view);
 
+/* How many of the other listed servers belong to a system, and how many to any other. */
+struct peers_votes {
+	uint32_t own_nr, foreign_nr;
+	const char *foreign; /* one of those */
+};
+struct peers_votes peers_votes(struct peers *peers, const uuid_t system);
+/* Have the listed servers asked for their system soon. */
+void peers_check(struct peers *peers);
+/* Wait until they have been asked once. */
+void peers_await_check(struct peers *peers);
+
 /* Return how much longer other servers may call before their silence means that there are none. */
 uint32_t peers_listen_ms(const struct peers *peers);
 
 /* Register a function that says what this server is, for both its questions and its answers: addr,
- * member, uris and replicas. The function returns a new reference. */
-void peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg), void *arg);
+ * member, uuid, uris and replicas. The function returns a new reference. voted() is called when
+ * peers_votes() may have changed. */
+void peers_on_describe(struct peers *peers, json_t *(*describe)(void *arg),
+		       void (*voted)(void *arg), void *arg);
 /* Return the answer to a question of another server. */
 json_t *peers_answer(struct peers *peers, const json_t *question);
 

@@ -34,9 +34,10 @@ enum {
 	RESTART_MIN_MS = 50, /* pause before restarting an engine that had run for a while */
 	RESTART_MAX_MS =
 	    5000, /* an engine that keeps dying is restarted ever more slowly, up to this */
-	RAN_WELL_MS = 10000, /* a process that lived so long resets the pause */
-	STOP_MS = 30000,     /* after SIGTERM, before SIGKILL */
-	ASK_AGAIN_MS = 1000, /* other servers, while they keep this one from forming a system */
+	RAN_WELL_MS = 10000,   /* a process that lived so long resets the pause */
+	STOP_MS = 30000,       /* after SIGTERM, before SIGKILL */
+	ASK_AGAIN_MS = 1000,   /* other servers, while they keep this one from forming a system */
+	FORMAT_ASKS_MS = 3000, /* before a format gives up on them; they may be starting */
 	ARG_NR_MAX = 64 + SERVER_BULK_MAX,
 	SIBLING_URI_MAX = 5, /* other engines of the server that one is told to ask */
 };
@@ -55,10 +56,13 @@ struct child {
 	_Atomic bool stop_asked; /* by the management service, or for a format */
 	bool want_start;         /* under the lock */
 	bool may_format; /* under the lock: by an administrator, until the engine has joined */
-	struct format_opts opts;        /* likewise */
-	bool began_empty;               /* under the lock: the storage of the process */
-	bool searching;                 /* under the lock: it has joined, and lost the service */
-	bool misses_rank;               /* it leads the service, and a rank is away */
+	struct format_opts opts; /* likewise */
+	uint64_t format_ms;      /* likewise: when that was */
+	uuid_t system;           /* under the lock: that the last process has named, or null */
+	bool foreign;            /* the process is being stopped because of that */
+	bool began_empty;        /* under the lock: the storage of the process */
+	bool searching;          /* under the lock: it has joined, and lost the service */
+	bool misses_rank;        /* it leads the service, and a rank is away */
 	bool detached[SERVER_BULK_MAX]; /* the devices that the process starts without */
 	bool may_form;                  /* the process may form a new system */
 	uint32_t end_state; /* not 0: the process has said that a restart would not help */
@@ -359,12 +363,13 @@ child_start(struct sup *sup, uint32_t idx)
 	/* The key goes ahead of the addresses. If this fails, the engine reports it. */
 	if (id != NULL && write(ms_fds[1], id->system_key.bytes, MAC_KEY_BYTES) != MAC_KEY_BYTES)
 		log_err("engine %u: cannot pass the system key: %s", idx, strerror(errno));
-	c->may_form =
-	    idx == 0 && may_form(sup) && (!storage_formatted(e->scm_dir) || is_alone(sup));
+	c->may_form = idx == 0 && may_form(sup) &&
+		      ((!storage_formatted(e->scm_dir) && !c->opts.replace) || is_alone(sup));
 	if (c->may_form && !storage_formatted(e->scm_dir))
 		peers_forget(sup->c.peers);
 	pthread_mutex_lock(&sup->lock);
-	c->searching = c->misses_rank = false;
+	c->searching = c->misses_rank = c->foreign = false;
+	uuid_clear(c->system);
 	c->began_empty = !storage_formatted(e->scm_dir);
 	args_fill(sup, idx, fds[1], ms_fds[0], &args);
 	pthread_mutex_unlock(&sup->lock);
@@ -414,6 +419,8 @@ status_line(struct sup *sup, struct child *c, const char *line)
 			snprintf(sup->replicas[at], RPC_URI_MAX, "%s", uri + 1);
 			sup->replica_nr = (uint32_t)at + 1;
 		}
+	} else if (strncmp(line, "system ", 7) == 0 && uuid_parse(line + 7, c->system) == 0) {
+		peers_check(sup->c.peers);
 	} else if (strncmp(line, "incarnation ", 12) == 0) {
 		c->incarnation = strtoull(line + 12, NULL, 10);
 	} else if (sscanf(line, "state %u %u", &state, &rank) == 2) {
@@ -537,14 +544,14 @@ child_ended(struct sup *sup, struct child *c, int status)
 	pthread_mutex_lock(&sup->lock);
 	close_fdp(&c->ms_fd);
 	c->pub.pid = 0;
-	if (WIFSIGNALED(status))
+	if (WIFSIGNALED(status) && !c->foreign)
 		snprintf(c->pub.error, sizeof(c->pub.error), "ended by signal %d (%s)",
 			 WTERMSIG(status), strsignal(WTERMSIG(status)));
 	else if (WEXITSTATUS(status) != 0 && c->pub.error[0] == '\0')
 		snprintf(c->pub.error, sizeof(c->pub.error), "ended with status %d",
 			 WEXITSTATUS(status));
 	if (!unasked)
-		c->pub.state = SYS_ST_STOPPED;
+		c->pub.state = c->foreign ? SYS_ST_ERRORED : SYS_ST_STOPPED;
 	else if (c->end_state != 0)
 		c->pub.state = c->end_state;
 	else
@@ -634,27 +641,34 @@ would_form(const struct sup *sup)
 /*
  * This server may have lost all of its storage, and cannot tell that from a first start. It forms
  * a system by itself only if all others say that they have none. An administrator can overrule
- * their silence, but not a system that exists.
+ * their silence, but not a system that exists. Storage that replaces a rank only waits for them.
  */
 static bool
 held_by_others(struct sup *sup, struct child *c, bool allowed)
 {
+	const bool overruled = allowed && (c->opts.new_system || c->opts.replace);
 	char why[sizeof(c->pub.error)];
 	struct peers_view o;
 
 	peers_view(sup->c.peers, &o);
-	if (!would_form(sup) || (o.member[0] == '\0' && (allowed || o.silent[0] == '\0')))
+	if (!would_form(sup) || (o.member[0] == '\0' && (overruled || o.silent[0] == '\0')))
 		return false;
+	if (allowed && (c == sup->children ? monotonic_ms() < c->format_ms + FORMAT_ASKS_MS
+					   : sup->children->pub.state == SYS_ST_STARTING)) {
+		c->start_at_ms = monotonic_ms() + ASK_AGAIN_MS / 4;
+		return true;
+	}
 	if (o.member[0] != '\0')
 		snprintf(why, sizeof(why),
 			 "storage is empty, but %s has a system; start all of its servers, then "
 			 "run 'dmg storage format --replace'",
 			 o.member);
 	else
-		snprintf(why, sizeof(why),
-			 "storage is empty, and %s does not answer; start it, or form a new system "
-			 "with 'dmg storage format'",
-			 o.silent);
+		snprintf(
+		    why, sizeof(why),
+		    "storage is empty, and %s does not answer; start it, because it may have a "
+		    "system. If it has none, run 'dmg storage format --new-system'",
+		    o.silent);
 	await_format(sup, c, why);
 	c->start_at_ms = sup->c.auto_format ? monotonic_ms() + ASK_AGAIN_MS : 0;
 	return true;
@@ -733,6 +747,129 @@ start_due(struct sup *sup)
 			child_start(sup, i);
 	}
 }
+
+/* --- storage of another system --- */
+
+/* Find the system of most of this server's engines; a joined one breaks a tie. NULL: none yet. */
+static const struct child *
+system_find_locked(const struct sup *sup)
+{
+	const struct child *end = sup->children + sup->nr;
+	bool counts[SERVER_ENGINE_MAX];
+	uint32_t all_nr = 0;
+
+	for (const struct child *c = sup->children; c < end; c++) {
+		counts[c - sup->children] =
+		    (!uuid_is_null(c->system) ||
+		     (c->pub.state == SYS_ST_STARTING && !c->began_empty)) &&
+		    storage_formatted(c->conf->scm_dir) && !restore_is_pending(c->conf, NULL);
+		all_nr += counts[c - sup->children];
+	}
+	for (const struct child *c = sup->children; c < end; c++) {
+		uint32_t nr = 0;
+
+		for (uint32_t i = 0; i < sup->nr; i++)
+			nr += counts[i] && uuid_compare(sup->children[i].system, c->system) == 0;
+		if (!uuid_is_null(c->system) && nr > 0 &&
+		    2 * nr + (c->pub.state == SYS_ST_JOINED) > all_nr)
+			return c;
+	}
+	return NULL;
+}
+
+/* Is the management service known to have replicas only on this server? */
+static bool
+has_all_replicas_locked(const struct sup *sup)
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < sup->replica_nr; i++)
+		for (uint32_t j = 0; j < sup->nr; j++)
+			nr += strcmp(sup->replicas[i], sup->children[j].pub.uri) == 0;
+	return nr > 0 && nr == sup->replica_nr;
+}
+
+/*
+ * An engine must not serve if most listed servers belong to another system. If the list has only
+ * one other server, that may be a member which was reinstalled, and the replicas on the remaining
+ * servers decide. Drives that a server has found need no majority against them.
+ */
+static bool
+is_foreign_locked(const struct sup *sup, const struct child *c, const struct child *own, char *why,
+		  size_t why_len)
+{
+	struct peers_votes votes;
+
+	if (uuid_is_null(c->system))
+		return false;
+	votes = peers_votes(sup->c.peers, c->system);
+	if (own != NULL && uuid_compare(own->system, c->system) != 0) {
+		votes.foreign_nr++;
+		votes.foreign = NULL;
+	}
+	if (votes.foreign_nr == 0)
+		return false;
+	snprintf(
+	    why, why_len,
+	    "storage belongs to another system of the same name than that of %s, and may be "
+	    "the only copy of its pools; correct 'mgmt_svc_replicas', or give the engine other "
+	    "storage",
+	    votes.foreign ?: "this server's other engines");
+	if (votes.own_nr == 0 && (votes.foreign == NULL || restore_is_pending(c->conf, NULL)))
+		return true;
+	return 2 * votes.foreign_nr > sup->c.conf->mgmt_svc_replicas_count &&
+	       (votes.foreign_nr > 1 || has_all_replicas_locked(sup));
+}
+
+static void
+stop_foreign(struct sup *sup)
+{
+	const struct child *own;
+
+	pthread_mutex_lock(&sup->lock);
+	own = system_find_locked(sup);
+	for (struct child *c = sup->children; c < sup->children + sup->nr; c++) {
+		char why[sizeof(c->pub.error)] = "";
+
+		if (c->pub.pid == 0 || c->foreign || c->end_state != 0)
+			continue;
+		c->foreign = is_foreign_locked(sup, c, own, why, sizeof(why));
+		/* It also explains why an engine that may go on does not join. */
+		if (c->foreign || c->pub.state == SYS_ST_READY)
+			memcpy(c->pub.error, why, sizeof(why));
+		else if (c->pub.state == SYS_ST_JOINED)
+			c->pub.error[0] = '\0';
+		if (c->foreign) {
+			log_err("engine %u: %s", (unsigned)(c - sup->children), why);
+			c->stop_asked = true;
+			kill(c->pub.pid, SIGTERM);
+		}
+	}
+	pthread_mutex_unlock(&sup->lock);
+}
+
+bool
+sup_may_serve(struct sup *sup, uuid_t ret_system, char *why, size_t why_len)
+{
+	char text[CONF_ERR_LEN];
+	const struct child *own;
+	bool foreign = false;
+
+	peers_await_check(sup->c.peers);
+	uuid_clear(ret_system);
+	pthread_mutex_lock(&sup->lock);
+	own = system_find_locked(sup);
+	if (own != NULL) {
+		uuid_copy(ret_system, own->system);
+		foreign = is_foreign_locked(sup, own, own, text, sizeof(text));
+	}
+	pthread_mutex_unlock(&sup->lock);
+	if (foreign)
+		snprintf(why, why_len, "%s does not serve: its %s", sup->c.control_addr, text);
+	return !foreign;
+}
+
+/* --- the main loop --- */
 
 /* An engine that is ready and has not joined may not know where the management service is. */
 static bool
@@ -862,6 +999,7 @@ sup_run(struct sup *sup, int stop_fd)
 	for (i = 0; i < sup->nr; i++)
 		sup->children[i].start_at_ms = monotonic_ms();
 	while (!stop) {
+		stop_foreign(sup);
 		start_due(sup);
 		search_for_waiting(sup);
 		(void)eventfd_write(sup->changed_fd, 1);
@@ -887,25 +1025,37 @@ sup_run(struct sup *sup, int stop_fd)
 
 /* --- life --- */
 
+static void
+wake(void *arg)
+{
+	const struct sup *sup = arg;
+
+	(void)eventfd_write(sup->wake_fd, 1);
+}
+
 static json_t *
 describe(void *arg)
 {
 	struct sup *sup = arg;
 	json_t *uris = json_array(), *replicas = json_array();
+	char system[UUID_STR_LEN] = "";
+	const struct child *own;
 
-	for (uint32_t i = 0; i < sup->nr; i++) {
-		struct sup_engine e;
-
-		sup_snapshot(sup, i, &e);
-		if (e.rank == MGMT_RANK_NONE || e.pid == 0 || e.uri[0] == '\0' ||
-		    restore_is_pending(sup->children[i].conf, NULL))
+	pthread_mutex_lock(&sup->lock);
+	own = system_find_locked(sup);
+	if (own != NULL)
+		uuid_unparse_lower(own->system, system);
+	for (const struct child *c = sup->children; c < sup->children + sup->nr; c++) {
+		if (c->pub.rank == MGMT_RANK_NONE || c->pub.pid == 0 || c->pub.uri[0] == '\0' ||
+		    c->foreign || restore_is_pending(c->conf, NULL))
 			continue;
-		json_array_append_new(uris, json_string(e.uri));
-		if (storage_has_replica(sup->children[i].conf->scm_dir))
-			json_array_append_new(replicas, json_string(e.uri));
+		json_array_append_new(uris, json_string(c->pub.uri));
+		if (storage_has_replica(c->conf->scm_dir))
+			json_array_append_new(replicas, json_string(c->pub.uri));
 	}
-	return json_pack("{s:s,s:b,s:o,s:o}", "addr", sup->c.control_addr, "member",
-			 sup_is_member(sup), "uris", uris, "replicas", replicas);
+	pthread_mutex_unlock(&sup->lock);
+	return json_pack("{s:s,s:b,s:s,s:o,s:o}", "addr", sup->c.control_addr, "member",
+			 sup_is_member(sup), "uuid", system, "uris", uris, "replicas", replicas);
 }
 
 int
@@ -934,7 +1084,7 @@ sup_create(const struct sup_conf *conf, struct sup **ret_sup)
 		sup->children[i].pub.rank = MGMT_RANK_NONE;
 		sup->children[i].pub.state = SYS_ST_STARTING;
 	}
-	peers_on_describe(conf->peers, describe, sup);
+	peers_on_describe(conf->peers, describe, wake, sup);
 	*ret_sup = sup;
 	return 0;
 }
@@ -999,15 +1149,6 @@ sup_is_member(struct sup *sup)
 			   (!c->began_empty && c->pub.state != SYS_ST_READY));
 	pthread_mutex_unlock(&sup->lock);
 	return member;
-}
-
-static void
-wake(struct sup *sup)
-{
-	uint64_t one = 1;
-
-	if (write(sup->wake_fd, &one, sizeof(one)) < 0)
-		log_debug("wake: %s", strerror(errno));
 }
 
 uint32_t
@@ -1094,6 +1235,7 @@ sup_format(struct sup *sup, struct format_opts opts, char err[CONF_ERR_LEN])
 			continue;
 		c->want_start = c->may_format = true;
 		c->opts = opts;
+		c->format_ms = monotonic_ms();
 		found++;
 	}
 	pthread_mutex_unlock(&sup->lock);

@@ -4,7 +4,8 @@
  *	AWAIT_FORMAT -> STARTING -> READY -> JOINED -> (process ends)
  *
  * and then STARTING again after a pause, or STOPPED when the management service asked it to stop,
- * or ERRORED when restarting is disabled or cannot help, or AWAIT_FORMAT when its storage is empty.
+ * or ERRORED when restarting is disabled or cannot help or the storage is foreign, or AWAIT_FORMAT
+ * when its storage is empty.
  *
  * The first engine of a server may form a new system only if no other engine of the server has
  * storage and no other server knows of one. It is started first, and the others learn its address;
@@ -66,6 +67,10 @@ enum { SUP_REPLICA_MAX = 16 };
 uint32_t sup_replicas(struct sup *sup, char ret_uris[SUP_REPLICA_MAX][RPC_URI_MAX]);
 /* Does an engine have storage that has joined a system, or of which that is not known yet? */
 bool sup_is_member(struct sup *sup);
+/* Return the system of this server's storage, or a null UUID. False: most servers in
+ * mgmt_svc_replicas belong to another one, and why says so. It may wait a second for their answers.
+ */
+bool sup_may_serve(struct sup *sup, uuid_t ret_system, char *why, size_t why_len);
 /* Start stopped engines whose rank is in the list (nr 0: all); returns how many. */
 uint32_t sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr);
 /* End the engines whose directory counts as restored (storage/restore.h), and wait for that. */

@@ -96,12 +96,14 @@ struct engine_conf {
 	/* Told of progress: state is enum sys_rank_state; NULL = not wanted. Called on the system
 	 * xstream. */
 	void (*on_state)(uint32_t state, uint32_t rank, void *arg);
+	/* The UUID of the system that the storage belongs to, once it has one; may be NULL. */
+	void (*on_system)(const uint8_t *uuid, void *arg);
 	/* The addresses of the management service's replicas, at each join and change; may be NULL.
 	 */
 	void (*on_replicas)(char *const *uris, size_t nr, void *arg);
 	/* The management service asked this engine to stop. */
 	void (*on_stop)(bool force, void *arg);
-	/* The engine cannot go on (storage of another system, say); one line for people. It stays
+	/* The engine cannot go on (its rank was removed, say); one line for people. It stays
 	 * as it is until engine_stop(). */
 	void (*on_error)(const char *text, void *arg);
 	/* It has not been able to reach the management service for a while, or can again. */

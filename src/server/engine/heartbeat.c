@@ -347,6 +347,8 @@ take_join(struct engine *e, const Mgmt__JoinRep *rep, uint64_t sent_ns)
 	life_take_time(e, rep->time, sent_ns);
 	if (rep->system_uuid.len == 16 && uuid_is_null(e->sb->system_uuid)) {
 		uuid_copy(e->sb->system_uuid, rep->system_uuid.data);
+		ms_conn_set_system(e->ms, ms_system_tag(e->sb->system_uuid, sizeof(uuid_t)));
+		life_tell_system(e);
 		changed = true;
 	}
 	if (e->sb->rank != rep->rank) {

@@ -49,6 +49,13 @@ life_tell_state(struct engine *e, uint32_t state)
 }
 
 void
+life_tell_system(struct engine *e)
+{
+	if (e->conf.on_system != NULL && !uuid_is_null(e->sb->system_uuid))
+		e->conf.on_system(e->sb->system_uuid, e->conf.cb_arg);
+}
+
+void
 life_fail(struct engine *e, const char *fmt, ...)
 {
 	char text[256];
@@ -172,28 +179,12 @@ life_refused(struct engine *e, int rc)
 {
 	bool empty = e->sb->rank == MGMT_RANK_NONE && e->mgmt == NULL;
 
-	if ((rc == -DER_BAD_TARGET || rc == -DER_OP_NOT_PERMITTED) && e->conf.restored) {
-		life_fail(
-		    e,
-		    "the drives are those of rank %u, which %s; correct 'bdev_list', or erase "
-		    "them with 'dmg storage format --force'",
-		    e->sb->rank,
-		    rc == -DER_BAD_TARGET ? "belongs to another system of the same name"
-					  : "was removed from the system");
-		life_tell_state(e, SYS_ST_ERRORED);
-		return true;
-	}
-	if (rc == -DER_BAD_TARGET) {
-		life_fail(e,
-			  "storage belongs to another system of the same name; to reuse it, empty "
-			  "its directories and run 'dmg storage format'");
-		life_tell_state(e, SYS_ST_ERRORED);
-		return true;
-	}
 	if (rc == -DER_OP_NOT_PERMITTED) {
 		life_fail(e,
-			  "this rank was removed from the system; to join as a new one, empty its "
-			  "directories, set no 'rank', and run 'dmg storage format'");
+			  "this storage is that of rank %u, which was removed from the system; to "
+			  "join as a new rank, give the engine other storage, set no 'rank', and "
+			  "run 'dmg storage format'",
+			  e->sb->rank);
 		life_tell_state(e, SYS_ST_ERRORED);
 		return true;
 	}
@@ -204,10 +195,9 @@ life_refused(struct engine *e, int rc)
 		return true;
 	}
 	if (rc == -DER_NOTAPPLICABLE) {
-		life_fail(e,
-			  "storage is newer than the recovered management service; run 'dmg system "
-			  "stop' and recover again, or empty it and run 'dmg storage format "
-			  "--replace'");
+		life_fail(
+		    e, "storage is newer than the recovered management service, and may have the "
+		       "only copy of later changes; run 'dmg system stop' and recover again");
 		life_tell_state(e, SYS_ST_ERRORED);
 		return true;
 	}
@@ -611,6 +601,7 @@ connect_ms(struct engine *e)
 		e->ms = NULL;
 		return rc;
 	}
+	ms_conn_set_system(e->ms, ms_system_tag(e->sb->system_uuid, sizeof(uuid_t)));
 	return e->conf.ms_uri_nr > 0 ? ms_conn_set_uris(e->ms, e->conf.ms_uris, e->conf.ms_uri_nr)
 				     : 0;
 }
@@ -632,6 +623,7 @@ boot(struct engine *e)
 		rc = engine_keys_check(e);
 	if (rc != 0)
 		return rc; /* told already */
+	life_tell_system(e);
 	engine_copy_load(e);
 	rc = life_set_clock(e);
 	if (rc == 0)

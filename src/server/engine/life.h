@@ -13,6 +13,8 @@ void co_fn life_sleep(struct engine *e, uint64_t until_ns);
 /* When the next period begins. All periods count from one moment, so that an idle engine wakes once
  * for all its periodic work. */
 uint64_t life_next_period_ns(const struct engine *e, uint64_t now_ns, uint32_t period_ms);
+/* Tell the process to which system the storage belongs, if to any. */
+void life_tell_system(struct engine *e);
 /* The end of this life; the process decides what to do. */
 void life_fail(struct engine *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Tell the replica, if there is one, which formats the features allow. */

@@ -102,6 +102,15 @@ on_state(uint32_t state, uint32_t rank, void *arg)
 }
 
 static void
+on_system(const uint8_t *uuid, void *arg)
+{
+	char text[UUID_STR_LEN];
+
+	uuid_unparse_lower(uuid, text);
+	status(arg, "system %s", text);
+}
+
+static void
 on_replicas(char *const *uris, size_t nr, void *arg)
 {
 	for (size_t i = 0; i < nr; i++)
@@ -742,6 +751,7 @@ run(struct process *p, struct options *o, const sigset_t *signals)
 		o->conf.device_nr = o->nvme_nr;
 		o->conf.device_paths = o->nvme_paths;
 		o->conf.on_state = on_state;
+		o->conf.on_system = on_system;
 		o->conf.on_replicas = on_replicas;
 		o->conf.on_search = on_search;
 		o->conf.on_missing = on_missing;

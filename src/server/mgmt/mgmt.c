@@ -20,6 +20,7 @@
 #include "base/bisect.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/core/ms.h"
 #include "proto/health.pb-c.h"
 #include "proto/opcodes.h"
 #include "proto/recovery.pb-c.h"
@@ -420,6 +421,9 @@ ms_request_run(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req,
 {
 	int rc;
 
+	if (in->map_ver != 0 && mgmt->st != NULL && mgmt->st->inited &&
+	    in->map_ver != ms_system_tag(mgmt->st->uuid, sizeof(uuid_t)))
+		return -DER_BAD_TARGET;
 	if (mgmt->awaits_conversion) {
 		rc = ms_admit(mgmt, req, in);
 		return rc != 0 ? rc : ms_conversion_request(mgmt, req);

@@ -225,7 +225,7 @@ reinstalled_with_other_drives() {
 	make_device y 200M
 	give_drives s1 "$x" "$y"
 	start_server s1
-	dmg -l s1 storage format
+	dmg -l s1 storage format --new-system
 	dmg -l s1 pool create --meta-size=64MiB --data-size=64MiB foreign
 	stop_server s1
 	on s1 rm -r /srv/control

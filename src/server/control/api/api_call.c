@@ -79,6 +79,7 @@ call_session(struct call *call, struct session **ret_s)
 	struct peers_view others;
 	bool joined = false;
 	uint32_t nr = 0;
+	uuid_t system;
 	uint32_t i;
 	int rc;
 
@@ -92,6 +93,8 @@ call_session(struct call *call, struct session **ret_s)
 		return fail(call, -DER_UNREACH, "this server has no engines");
 	if (!joined)
 		peers_ask(api->c.peers);
+	if (!sup_may_serve(api->c.sup, system, call->error, sizeof(call->error)))
+		return -DER_UNREACH;
 	peers_view(api->c.peers, &others);
 	for (i = 0; i < others.nr; i++)
 		uris[nr++] = others.uris[i];
@@ -101,6 +104,7 @@ call_session(struct call *call, struct session **ret_s)
 	rc = session_open(api->c.net, uris, nr, ret_s);
 	if (rc != 0)
 		return fail_der(call, rc, "cannot reach the management service");
+	session_set_system(*ret_s, system);
 	session_check_first(*ret_s, call->unchecked);
 	return 0;
 }

@@ -141,7 +141,7 @@ nothing_to_format(struct call *call, bool replace)
 			return fail(
 			    call, -DER_EXIST,
 			    "engine %u: %.200s, and waits to join; see 'dmg system query' and "
-			    "'daos_server ms status', or erase the drives with --force",
+			    "'daos_server ms status'",
 			    i, text);
 	return fail(call, -DER_ALREADY,
 		    replace ? "no storage of this server is empty or damaged"
@@ -153,7 +153,7 @@ do_storage_format(struct call *call)
 {
 	struct sup *sup = call->api->c.sup;
 	bool replace = bool_of(call, "replace");
-	struct format_opts opts = {bool_of(call, "force"), replace};
+	struct format_opts opts = {bool_of(call, "force"), replace, bool_of(call, "new_system")};
 	struct formatted done = {0};
 	char err[CONF_ERR_LEN];
 	int nr, waiting_nr, rc;

@@ -60,6 +60,12 @@ call_fn(void *arg)
 }
 
 void
+session_set_system(struct session *s, const uuid_t system)
+{
+	ms_conn_set_system(s->conn, ms_system_tag(system, sizeof(uuid_t)));
+}
+
+void
 session_check_first(struct session *s, const Mgmt__AttachInfoReq *req)
 {
 	s->check = req;

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <uuid/uuid.h>
 
 #include "client/core/ms.h"
 #include "proto/mgmt.pb-c.h"
@@ -20,6 +21,8 @@ int session_open(struct net *net, const char *const *uris, uint32_t uri_nr,
 /* For requests that one engine answers for itself. */
 int session_open_engine(struct net *net, const char *uri, struct session **ret_session);
 void session_close(struct session *s);
+/* Take answers only from this system, unless the UUID is null. */
+void session_set_system(struct session *s, const uuid_t system);
 /* Make calls only after the service has accepted the key in this request. NULL: there is none. */
 void session_check_first(struct session *s, const Mgmt__AttachInfoReq *req);
 /* From now on, end a call with -DER_CANCELED as soon as no rank answers. For a server that ends. */

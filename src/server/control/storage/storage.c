@@ -219,7 +219,8 @@ device_may_overwrite(const struct server_conf *conf, const struct conf_engine *e
 		return refuse(
 		    err, -DER_EXIST,
 		    "%.200s holds data of pools from another engine, or from before it was "
-		    "replaced; to overwrite it, add --force",
+		    "replaced; that may be the only copy, so correct 'bdev_list', or give the data "
+		    "up with --force",
 		    d->name);
 	if (d->info.has_files && !opts.replace && e->unrestorable != NULL)
 		return refuse(err, -DER_EXIST,
@@ -261,7 +262,7 @@ storage_format_check(const struct server_conf *conf, const struct conf_engine *e
 		if (!opts.force && original_found(e->scm_mount))
 			return refuse(err, -DER_EXIST,
 				      "%.200s holds data of DAOS, which this server cannot read; "
-				      "to erase it, add --force",
+				      "copy that data first, because --force erases it",
 				      e->scm_mount);
 		rc = layout_check(conf, e, err);
 	}

@@ -34,8 +34,9 @@ enum storage_state {
 enum storage_state storage_state(const struct conf_engine *e, char why[CONF_ERR_LEN]);
 
 struct format_opts {
-	bool force;   /* overwrite file systems, and the data of pools */
-	bool replace; /* give up the data of pools whose metadata tier is gone */
+	bool force;      /* overwrite file systems, and the data of pools */
+	bool replace;    /* give up the data of pools whose metadata tier is gone */
+	bool new_system; /* form a system although other servers are silent */
 };
 /* Returns whether the directory holds files of the original DAOS, and none of ours. */
 bool original_found(const char *dir);
