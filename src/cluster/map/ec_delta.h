@@ -11,17 +11,7 @@
 enum {
 	EC_DELTA_MAX = 2,                  /* an extent has a partial stripe at each end */
 	EC_DELTA_CELL_BYTES_MAX = 1 << 20, /* larger cells get no deltas */
-	/* Parity that was computed from a delta has operation numbers from here on. Those of an
-	 * update's two stripes differ, because VOS would otherwise merge their parity. */
-	EC_OP_STREAM = EC_OP_FOLD / 2,
-	EC_OP_STREAM_STEP = EC_OP_FOLD / 4,
 };
-
-static inline bool
-ec_op_is_streamed(uint32_t op)
-{
-	return op >= EC_OP_STREAM && op < EC_OP_FOLD - 1;
-}
 
 /* Get the parts of an extent that cover a stripe only partly, in ascending order, and return their
  * number. */

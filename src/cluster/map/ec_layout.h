@@ -29,10 +29,6 @@
 enum {
 	EC_CELL_REC_DEFAULT = 131072,
 	EC_CELL_REC_MAX = 1 << 30,
-	/* Parity that a fold wrote has operation numbers (VOS) from here on, that of clients lower
-	 * ones. What a fold encodes every data member had, durably, before it was decided. */
-	EC_OP_FOLD = 1 << 13,
-	CATCH_OP_VOID = 2 * EC_OP_FOLD - 2, /* of parity that is given up: above its repairs */
 };
 
 struct ec_layout {

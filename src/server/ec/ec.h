@@ -15,6 +15,7 @@
 #include "cluster/map/ec_layout.h"
 #include "proto/object/ec_proto.h"
 #include "runtime/co.h"
+#include "server/ec/ec_origin.h"
 #include "store/vos/vos.h"
 
 struct ec_key {

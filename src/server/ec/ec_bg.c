@@ -127,7 +127,7 @@ fold_ready(struct fold *x)
 	x->io = (struct vos_io){
 	    .oid = b->g.oid,
 	    .epoch = 1, /* replaced at the commit */
-	    .op_nr = VOS_OP_ENCODING,
+	    .op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION),
 	    .dkey = x->key->dkey,
 	    .opid = &x->opid,
 	    .order = &x->order,
@@ -526,8 +526,10 @@ keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct 
 			    .epoch = m->epoch,
 			    .dkey = &m->dkey,
 			    .gives_back = m->flags & EC_GIVES_BACK};
-	struct vos_op op = {
-	    .kind = VOS_OP_UPDATE, .op_nr = VOS_OP_ENCODING, .oid = io.oid, .dkey = &m->dkey};
+	struct vos_op op = {.kind = VOS_OP_UPDATE,
+			    .op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION),
+			    .oid = io.oid,
+			    .dkey = &m->dkey};
 	uint32_t parts = 0;
 	struct dtx_group group;
 	struct vos_cont *vos;

@@ -7,7 +7,7 @@
 
 #include "base/codec.h"
 #include "cluster/map/ec_layout.h"
-#include "store/vos/vos_modified.h"
+#include "store/vos/vos.h"
 
 /* A parity member stores each extent as a pinned tombstone of the parity's epoch, at this record
  * plus the extent's own. Parity ends below it. */
@@ -19,16 +19,6 @@ enum {
 	EC_EXTENTS_MAX = 1024,                          /* extents of a stored list */
 	EC_EXTENTS_BYTES_MAX = 2 + EC_EXTENTS_MAX * 10, /* bytes of a list in a message */
 };
-
-/* The operation number of parity that one member has computed locally, without the other parity
- * members (ec_parity_rebuild.c). Repairs of that parity use the following numbers. */
-enum { EC_OP_LOCAL_PARITY = VOS_OP_ENCODING_APART };
-
-static inline bool
-ec_op_is_local_parity(uint32_t op)
-{
-	return op >= EC_OP_LOCAL_PARITY && op < VOS_OP_ENCODING_END;
-}
 
 /* A list without extents stands for a complete stripe, and so does NULL. */
 struct ec_extents {

@@ -418,7 +418,7 @@ holder_run(void *arg)
 
 /* Also those that were not written since the last parity. They are held already, but perhaps not
  * durable: what came of an intent is not written by itself, and a member that comes back relies on
- * having what a fold encoded (EC_OP_FOLD). */
+ * having what a fold encoded (EC_ORIGIN_AGGREGATION). */
 static int co_fn
 cells_hold(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, uint64_t epoch)
 {

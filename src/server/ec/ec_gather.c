@@ -80,7 +80,8 @@ ec_loses_for_good(struct vos_cont *vos)
 bool
 ec_is_lost(struct vos_cont *vos, const struct vos_part *parity)
 {
-	return !parity->hole && parity->op > CATCH_OP_VOID && ec_loses_for_good(vos);
+	return !parity->hole && ec_origin_of(parity->op) == EC_ORIGIN_LOST &&
+	       ec_loses_for_good(vos);
 }
 
 int co_fn

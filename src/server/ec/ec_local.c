@@ -168,7 +168,8 @@ int co_fn
 ec_local_vouch(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch)
 {
 	const struct ec_interval in = ec_interval_of(vos, epoch);
-	struct vos_successor fold = {.older_to = in.after, .until = in.until, .op_min = EC_OP_FOLD};
+	struct vos_successor fold = {
+	    .older_to = in.after, .until = in.until, .op_min = EC_OP_AGGREGATED_MIN};
 	int rc = vos_successor_find(vos, range, epoch, &fold);
 
 	return rc == 0 && fold.found ? -DER_NONEXIST : rc;

@@ -15,9 +15,9 @@
 
 #include "base/cleanup.h"
 #include "base/hash.h"
-#include "cluster/map/ec_delta.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_extents.h"
+#include "server/ec/ec_origin.h"
 #include "server/rebuild/catch.h"
 #include "server/dtx/move.h"
 #include "server/share/steps.h"
@@ -269,7 +269,7 @@ parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct 
 	iod.iod_size = 0;
 	iod.iod_recxs = &recx;
 	io.iods = &iod;
-	io.op_nr = EC_OP_FOLD - 1; /* above repairs */
+	io.op_nr = EC_OP_REMOVAL;
 	io.hold = VOS_HOLD_PUNCHED;
 	io.lost = false;
 	return dtx_copy_write(vos, &io, NULL);
@@ -318,7 +318,7 @@ parity_find(const struct catch_into *into, const struct vos_range *parity, uint6
 		part = nr > 0 ? *found : (struct vos_part){.hole = true};
 		free(found);
 		hi = snapshot_before(into->vos, part.epoch);
-	} while (!part.hole && part.op >= CATCH_OP_VOID && hi >= epoch &&
+	} while (!part.hole && ec_op_is_invalid(part.op) && hi >= epoch &&
 		 !(has_replica && parity_has_hole(into, parity, part.epoch)));
 	*ret_part = part;
 	return 0;
@@ -328,7 +328,7 @@ parity_find(const struct catch_into *into, const struct vos_range *parity, uint6
 static bool
 snapshot_needs(const struct catch_into *into, const struct vos_part *old, uint64_t epoch)
 {
-	return old->op < CATCH_OP_VOID && snapshot_before(into->vos, epoch - 1) >= old->epoch &&
+	return !ec_op_is_invalid(old->op) && snapshot_before(into->vos, epoch - 1) >= old->epoch &&
 	       loss_rolled_back_without(into->cont, &into->oid, epoch, into->coded.l.k);
 }
 
@@ -376,7 +376,7 @@ parity_doubt(const struct apply *a, uint64_t pins_to, const struct vos_range *pa
 		io.iods = &iod;
 		io.epoch = is_full && snapshot_needs(into, &old, copy->epoch) ? copy->epoch - 1
 									      : old.epoch;
-		io.op_nr = CATCH_OP_VOID;
+		io.op_nr = ec_origin_op(EC_ORIGIN_INVALID);
 		io.hold = 0;
 		io.lost = true;
 		rc = dtx_copy_write(into->vos, &io, NULL);
@@ -570,7 +570,7 @@ apply_copy(const struct apply *a, const struct vos_range *parity, struct vos_io 
 	if (rc == 0 && !part.hole && !ec_is_parity(&into->coded.l, into->coded.from))
 		return parity_renew(a, parity, io);
 	/* This parity also encodes older records, so the replica cannot take its place. */
-	if (rc == 0 && !part.hole && ec_op_is_streamed(part.op)) {
+	if (rc == 0 && !part.hole && ec_origin_of(part.op) == EC_ORIGIN_STREAM) {
 		a->into->differs = true;
 		return 0;
 	}
@@ -605,8 +605,8 @@ was_folded(const struct apply *a, const struct vos_io *io)
 {
 	const struct catch_into *into = a->into;
 
-	return (into->was_there || io->epoch <= into->folded_to) && io->op_nr >= EC_OP_FOLD &&
-	       io->op_nr < CATCH_OP_VOID && into->coded.l.p > 0 &&
+	return (into->was_there || io->epoch <= into->folded_to) &&
+	       ec_origin_of(io->op_nr) == EC_ORIGIN_AGGREGATION && into->coded.l.p > 0 &&
 	       !ec_is_parity(&into->coded.l, into->coded.to);
 }
 
@@ -616,8 +616,9 @@ was_streamed(const struct apply *a, const struct vos_io *io)
 {
 	const struct catch_into *into = a->into;
 
-	return into->was_there && into->folded_to == 0 && ec_op_is_streamed(io->op_nr) &&
-	       into->coded.l.p > 0 && !ec_is_parity(&into->coded.l, into->coded.to);
+	return into->was_there && into->folded_to == 0 &&
+	       ec_origin_of(io->op_nr) == EC_ORIGIN_STREAM && into->coded.l.p > 0 &&
+	       !ec_is_parity(&into->coded.l, into->coded.to);
 }
 
 static uint64_t
@@ -638,7 +639,7 @@ apply_computed(struct apply *a, const struct change *c, const struct vos_io *io,
 	struct share_copy copy;
 	int rc;
 
-	if (had && !ec_op_is_streamed(io->op_nr) &&
+	if (had && ec_origin_of(io->op_nr) != EC_ORIGIN_STREAM &&
 	    (a->into->folded_to != 0 || io->epoch <= a->into->stamped_to))
 		return 0;
 	if (svc->stopping || svc->compute == NULL || a->into->coded.l.p == 0)
@@ -768,14 +769,15 @@ apply_value(struct apply *a, struct change *c)
 		if (rc != 0)
 			return rc > 0 ? 0 : rc;
 	}
-	if (c->rec == CATCH_PARITY && ec_op_is_local_parity(io.op_nr))
-		io.op_nr = VOS_OP_ENCODING;
+	if (c->rec == CATCH_PARITY && ec_origin_of(io.op_nr) == EC_ORIGIN_LOCAL)
+		io.op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION);
 	if (is_head(c->rec))
 		return dtx_must_copy_again(a->into->cont, a->into->vos, &io)
 			   ? RESYNC_MISSING
 			   : apply_head(a, c, &io);
-	if (c->rec == CATCH_PARITY && io.op_nr > CATCH_OP_VOID)
-		io.op_nr = CATCH_OP_VOID; /* the store would take a computed cell for lost too */
+	if (c->rec == CATCH_PARITY && ec_origin_of(io.op_nr) == EC_ORIGIN_LOST)
+		io.op_nr = ec_origin_op(
+		    EC_ORIGIN_INVALID); /* the store would take a computed cell for lost too */
 	if (is_computed(c->rec))
 		return apply_computed(a, c, &io,
 				      c->rec == CATCH_PARITY &&

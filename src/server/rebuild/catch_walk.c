@@ -19,6 +19,7 @@
 #include "base/invariant.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_extents.h"
+#include "server/ec/ec_origin.h"
 #include "server/rebuild/catch.h"
 #include "store/vos/vos_modified.h"
 
@@ -492,7 +493,7 @@ replica_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t
 	uint32_t nr = 0;
 	int rc = vos_since(k->vos, &range, 0, UINT64_MAX, 1, &blind, &parity, &nr);
 
-	if (rc == 0 && nr > 0 && parity->op >= CATCH_OP_VOID && parity->epoch > snapshot) {
+	if (rc == 0 && nr > 0 && ec_op_is_invalid(parity->op) && parity->epoch > snapshot) {
 		free(parity);
 		parity = NULL;
 		rc = vos_since(k->vos, &range, 0, snapshot, 1, &blind, &parity, &nr);
@@ -501,7 +502,7 @@ replica_give(struct catch_walk *k, const struct vos_change *ch, const daos_key_t
 		return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
 	replica.pins = false;
 	replica.kept_below =
-	    nr > 0 && !parity->hole && parity->op < CATCH_OP_VOID ? parity->epoch : 0;
+	    nr > 0 && !parity->hole && !ec_op_is_invalid(parity->op) ? parity->epoch : 0;
 	free(parity);
 	return value_give(k, &replica, dkey, akey, ret_full);
 }
@@ -774,8 +775,8 @@ catch_may_have_changes(struct catch_walk *k)
 static int
 alone_see(const struct vos_change *ch, void *found)
 {
-	*(bool *)found =
-	    ch->recx.rx_idx >= EC_PARITY_BIT && !ch->punched && ec_op_is_local_parity(ch->at.op);
+	*(bool *)found = ch->recx.rx_idx >= EC_PARITY_BIT && !ch->punched &&
+			 ec_origin_of(ch->at.op) == EC_ORIGIN_LOCAL;
 	return *(bool *)found ? 1 : 0;
 }
 

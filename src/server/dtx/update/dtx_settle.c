@@ -12,11 +12,11 @@
 #include <string.h>
 
 #include "base/hlc.h"
-#include "cluster/map/ec_layout.h"
 #include "server/cont/cont_change.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/move.h"
 #include "store/vos/vos.h"
+#include "store/vos/vos_modified.h"
 
 /* --- keeping --- */
 
@@ -136,7 +136,7 @@ dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *he
 			  SHARD_P(head->oid, head->shard));
 	else
 		dtx_log_state(&ref, "kept", rc);
-	if (rc == 0 && op->op_nr < EC_OP_FOLD)
+	if (rc == 0 && !vos_op_is_encoding(op->op_nr))
 		cont_note_change(cont, head->oid);
 	rc = kept(svc, cont, head, map_ver, rc, &conflict, ret_clock);
 	INVARIANT(rc != 0 || cont->pool->map_ver == map_ver); /* a yes needs the leader's map */

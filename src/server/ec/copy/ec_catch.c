@@ -33,7 +33,6 @@
 
 #include "base/code_probe.h"
 #include "base/invariant.h"
-#include "cluster/map/ec_delta.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec_internal.h"
 #include "server/dtx/move.h"
@@ -294,7 +293,7 @@ keeps_own(const struct cell *c, uint8_t *buf)
 	const struct ec_bound *b = c->b;
 
 	return !b->coming && !ec_is_parity(&b->g.l, b->g.me) &&
-	       (c->io->op_nr >= EC_OP_FOLD || ec_op_is_streamed(c->io->op_nr)) &&
+	       ec_origin_of(c->io->op_nr) != EC_ORIGIN_CLIENT &&
 	       loss_older_copy_epoch(b->cont, b->oid, c->at.oid.shard, 0) != 0 &&
 	       ec_local_read(b->g.vos, &c->at.oid, &c->key, &c->at.recx, c->io->epoch,
 			     (uint32_t)c->io->iods[0].iod_size, buf, NULL, NULL) == 0;
@@ -439,7 +438,7 @@ holes_enter(const struct cell *c)
 	int rc = 0;
 
 	io.iods = &iod;
-	io.op_nr = VOS_OP_ENCODING;
+	io.op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION);
 	io.hold = 0;
 	io.lost = false;
 	while (rc == 0 && ec_extents_next_hole(c->extents, &left, &recx))
@@ -485,7 +484,7 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 
 		rc = holes_enter(&c);
 		while (rc == 0 && ec_extents_next(extents, &left, &c.at.recx)) {
-			if (had && ec_op_is_streamed(io->op_nr))
+			if (had && ec_origin_of(io->op_nr) == EC_ORIGIN_STREAM)
 				rc = streamed_catch(&c);
 			else
 				rc = had ? cell_compare(&c, true) : cell_catch(&c);

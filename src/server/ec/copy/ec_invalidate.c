@@ -49,7 +49,7 @@ lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
 			  .iod_recxs = &m->recx};
 	struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
 			    .epoch = m->epoch,
-			    .op_nr = CATCH_OP_VOID,
+			    .op_nr = ec_origin_op(EC_ORIGIN_INVALID),
 			    .dkey = &m->dkey,
 			    .iods = &iod,
 			    .iod_nr = 1,

@@ -314,7 +314,7 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
 	INVARIANT(ec_fold_punches_stripe(&s->b.g.l, f));
 	io.epoch = f->epoch;
-	io.op_nr = EC_OP_LOCAL_PARITY;
+	io.op_nr = ec_origin_op(EC_ORIGIN_LOCAL);
 	io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&
 			 ec_short_has_room(s->b.g.pool, true);
 	ec_fold_io(s->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr, iods,
@@ -392,7 +392,7 @@ version_encode(struct stripe *s)
 	    stripe_examine(s) != 0)
 		return 0;
 	if (s->parity.epoch >= s->io->epoch)
-		return ec_op_is_local_parity(s->parity.op) ? DTX_THERE : 0;
+		return ec_origin_of(s->parity.op) == EC_ORIGIN_LOCAL ? DTX_THERE : 0;
 	if (!saves_space(s))
 		return 0;
 	for (uint32_t i = 0; (rc == -DER_AGAIN || rc == -DER_UNREACH) && i < TRIES_MAX; i++)

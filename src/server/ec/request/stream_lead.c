@@ -96,8 +96,8 @@ group_allows(const struct obj_stream *s, const struct stream_plan *p)
 	if (loss_rolled_back(s->cont, head->oid, head->shard, 0) || (p->changed & absent) != 0 ||
 	    (p->changed != 0 && absent >> s->ec->k != 0))
 		return false;
-	return base == 0 || (ec_op_is_streamed(p->parity.op) && pool->stream_ver == pool->map_ver &&
-			     base > pool->stream_from);
+	return base == 0 || (ec_origin_of(p->parity.op) == EC_ORIGIN_STREAM &&
+			     pool->stream_ver == pool->map_ver && base > pool->stream_from);
 }
 
 /* Replicas are cheaper for a short update, and for a stripe whose parity would be as long as its

@@ -205,11 +205,12 @@ stream_parity_keep(const struct stream_keep *k, uint64_t *ret_clock)
 	if (rc == 0)
 		rc = stream_array_init(&a, k->cont, &l, k->m);
 	for (uint32_t i = 0; rc == 0 && i < k->deltas->nr; i++) {
-		first[i] = (struct vos_op){.kind = VOS_OP_UPDATE,
-					   .op_nr = EC_OP_STREAM + i * EC_OP_STREAM_STEP,
-					   .led = k->led,
-					   .oid = a.keys.oid,
-					   .dkey = a.keys.dkey};
+		first[i] =
+		    (struct vos_op){.kind = VOS_OP_UPDATE,
+				    .op_nr = ec_origin_op(EC_ORIGIN_STREAM) + i * EC_OP_STREAM_STEP,
+				    .led = k->led,
+				    .oid = a.keys.oid,
+				    .dkey = a.keys.dkey};
 		rc = parity_begin(k, &a, &k->deltas->v[i], part, &updates[i], &first[i].up);
 		part += stream_part_bytes(&l, k->m, &k->deltas->v[i]);
 	}

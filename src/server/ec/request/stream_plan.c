@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/hash.h"
+#include "server/ec/ec_origin.h"
 
 /* A fence has decided the prepared transactions that matter. What the result rests on is durable
  * once the prepare that follows it in the log is. */
@@ -51,7 +52,7 @@ parity_find(const struct stream_array *a, uint64_t stripe, struct stream_plan *p
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		if (parts[i].hole)
 			continue;
-		if (parts[i].recx.rx_idx != cell.rx_idx || parts[i].op >= CATCH_OP_VOID)
+		if (parts[i].recx.rx_idx != cell.rx_idx || ec_op_is_invalid(parts[i].op))
 			return STREAM_DECLINED;
 		p->parity = parts[i];
 	}
