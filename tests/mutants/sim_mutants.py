@@ -1129,7 +1129,7 @@ MUTANTS = [
      "wal_fail(heap->wal, rc); return -DER_IO;", "return -DER_IO;", "checkpoint-starved"),
     ("mixed: a delta is added although encoded records have changed", "../server/ec/request/stream_plan.c", "if (!part->hole) rc = ec_extents_add(&p->replicas",
      "adds = true; if (!part->hole && !overlaps(encoded, part->recx)) rc = ec_extents_add(&p->replicas", "mixed-streams"),
-    ("mixed: a delta replaces the old parity", "../server/ec/request/stream_member.c", "rc = stored_add(a, p->parity.recx, sum);", "rc = 0;", "mixed-streams"),
+    ("mixed: a delta replaces the old parity", "../server/ec/request/stream_member.c", "rc = stored_add(a, p->parity.recx, NULL, 0, sum);", "rc = 0;", "mixed-streams"),
     ("streams: only the participants have the fence", FC, "return f->parts != 0 && (f->parts >> member & 1) != 0;", "return f->parts != 0 && member < 32;", "ec-stream"),
     ("streams: the end of a call merges with a later write", "../server/ec/request/obj_ec_parts.c", "? VOS_IOD_PINNED : 0", "? 0 : 0", "ec-stream"),
     ("streams: a member computes the cell that only it has", CA, "was_folded(a, &io) || was_streamed(a, &io)", "was_folded(a, &io) || (0 && was_streamed(a, &io))", "ec-stream"),

@@ -102,6 +102,29 @@ ec_encode(const struct ec_code *code, size_t len, const uint8_t *const *data,
 	}
 }
 
+/* ISA-L's xor_gen() would need aligned memory. */
+static void
+multiply_add(uint8_t factor, size_t len, const uint8_t *bytes, uint8_t *sum)
+{
+	uint8_t table[TABLE_BYTES];
+
+	ec_init_tables(1, 1, &factor, table);
+	ec_encode_data_update((int)len, 1, 1, 0, table, (uint8_t *)bytes, &sum);
+}
+
+void
+ec_add(size_t len, const uint8_t *bytes, uint8_t *sum)
+{
+	multiply_add(1, len, bytes, sum);
+}
+
+void
+ec_encode_add(const struct ec_code *code, unsigned int data_idx, unsigned int parity_idx,
+	      size_t len, const uint8_t *bytes, uint8_t *sum)
+{
+	multiply_add(code->matrix[(code->k + parity_idx) * code->k + data_idx], len, bytes, sum);
+}
+
 /* Rows that give the cells of `want` from the k cells named in src. */
 static void
 recovery_rows(const struct ec_code *code, const unsigned int *src, uint32_t want, uint8_t *ret_rows)

@@ -23,6 +23,12 @@ void ec_code_destroy(struct ec_code *code); /* NULL is fine */
 void ec_encode(const struct ec_code *code, size_t len, const uint8_t *const *data,
 	       uint8_t *const *parity);
 
+/* Add bytes to a sum, which is their XOR. */
+void ec_add(size_t len, const uint8_t *bytes, uint8_t *sum);
+/* Add to one parity cell what these bytes of one data cell contribute to it. */
+void ec_encode_add(const struct ec_code *code, unsigned int data_idx, unsigned int parity_idx,
+		   size_t len, const uint8_t *bytes, uint8_t *sum);
+
 /*
  * cells[k + p], data first. The cells of the bit mask `have` hold their content; those of `want`
  * are computed into the memory given; the others are not looked at. `have` must name at least k

@@ -132,13 +132,44 @@ test_refusals(void **state)
 	ec_code_destroy(NULL);
 }
 
+/* Short and unaligned pieces take other paths in ISA-L than long ones. */
+static void
+test_adding(void **state)
+{
+	static struct stripe whole;
+
+	for (int s = 0; s < SHAPE_NR; s++) {
+		const unsigned int k = shapes[s].k, p = shapes[s].p;
+		struct ec_code *code;
+
+		assert_int_equal(ec_code_create(k, p, &code), 0);
+		stripe_fill(&whole, k, s);
+		encode(code, &whole, k);
+		for (size_t cut = 0; cut <= LEN; cut++) {
+			const unsigned int i = cut % p;
+			uint8_t sum[LEN] = {0};
+
+			for (unsigned int m = 0; m < k; m++) {
+				ec_encode_add(code, m, i, cut, whole.cell[m], sum);
+				ec_encode_add(code, m, i, LEN - cut, whole.cell[m] + cut,
+					      sum + cut);
+			}
+			assert_memory_equal(sum, whole.cell[k + i], LEN);
+			ec_add(cut, whole.cell[0], sum);
+			for (size_t b = 0; b < LEN; b++)
+				assert_int_equal(sum[b] ^ whole.cell[k + i][b],
+						 b < cut ? whole.cell[0][b] : 0);
+		}
+		ec_code_destroy(code);
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_every_loss),
-	    cmocka_unit_test(test_holes),
-	    cmocka_unit_test(test_fixed),
+	    cmocka_unit_test(test_every_loss), cmocka_unit_test(test_holes),
+	    cmocka_unit_test(test_fixed),      cmocka_unit_test(test_adding),
 	    cmocka_unit_test(test_refusals),
 	};
 

@@ -62,21 +62,6 @@ stripe_change_find(const struct ec_layout *l, const struct ec_state *st, struct 
 	return rc;
 }
 
-static void
-bytes_add(uint8_t *restrict to, const uint8_t *restrict from, size_t len)
-{
-	size_t i = 0;
-
-	for (uint64_t a, b; i + sizeof(a) <= len; i += sizeof(a)) {
-		memcpy(&a, to + i, sizeof(a));
-		memcpy(&b, from + i, sizeof(b));
-		a ^= b;
-		memcpy(to + i, &a, sizeof(a));
-	}
-	for (; i < len; i++)
-		to[i] ^= from[i];
-}
-
 /* Add the replicas to the cells, which begin at offset lo. tmp has room for one of them. */
 static int co_fn
 replicas_add(const struct ec_group *g, const struct ec_key *key, const struct ec_state *st,
@@ -94,8 +79,8 @@ replicas_add(const struct ec_group *g, const struct ec_key *key, const struct ec
 			rc = ec_local_read(g->vos, &g->oid, key, &recx, epoch, st->rec_size, tmp,
 					   g->ops, g->arg);
 			if (rc == 0)
-				bytes_add(cells[member] + off * st->rec_size, tmp,
-					  recx.rx_nr * st->rec_size);
+				ec_add(recx.rx_nr * st->rec_size, tmp,
+				       cells[member] + off * st->rec_size);
 		}
 	}
 	return rc;
@@ -182,6 +167,6 @@ ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_
 	rc = ec_local_read(vos, &parity->oid, &key, &parity->recx, delta->base, rec_size, buf, NULL,
 			   NULL);
 	if (rc == 0)
-		bytes_add(buf + delta->off_bytes, bytes->iov_base, bytes->iov_len);
+		ec_add(bytes->iov_len, bytes->iov_base, buf + delta->off_bytes);
 	return rc == 0 || rc == -DER_NOMEM ? rc : -DER_NONEXIST;
 }

@@ -28,22 +28,11 @@ struct parity_update {
 	struct vos_io io;
 };
 
-static void
-bytes_xor(uint8_t *restrict sum, const uint8_t *restrict add, uint64_t len)
-{
-	enum { STEP = 64 }; /* a fixed length, which the compiler vectorizes */
-	uint64_t i = 0;
-
-	for (; i + STEP <= len; i += STEP)
-		for (uint32_t j = 0; j < STEP; j++)
-			sum[i + j] ^= add[i + j];
-	for (; i < len; i++)
-		sum[i] ^= add[i];
-}
-
-/* Add stored records to `sum`. VOS verifies their checksums, so corruption does not spread. */
+/* Add stored parity to `sum`, or with a code the share of a replica in the parity cell i. VOS
+ * verifies their checksums, so corruption does not spread. */
 static int co_fn
-stored_add(const struct stream_array *a, daos_recx_t recx, uint8_t *sum)
+stored_add(const struct stream_array *a, daos_recx_t recx, const struct ec_code *code, uint32_t i,
+	   uint8_t *sum)
 {
 	static const struct vos_order committed = {.flags = VOS_ORDER_IGNORE};
 	const daos_iod_t iod = {
@@ -64,11 +53,14 @@ stored_add(const struct stream_array *a, daos_recx_t recx, uint8_t *sum)
 	iov = vos_fetch_iov(f, 0, &nr);
 	if (vos_fetch_size(f, 0) != a->rec_size)
 		rc = -DER_NONEXIST;
-	for (uint32_t i = 0; rc == 0 && i < nr; sum += iov[i++].iov_len) {
-		if (iov[i].iov_base != NULL)
-			bytes_xor(sum, iov[i].iov_base, iov[i].iov_len);
-		else
+	for (; rc == 0 && nr > 0; nr--, sum += iov++->iov_len) {
+		if (iov->iov_base == NULL)
 			rc = -DER_NONEXIST;
+		else if (code == NULL)
+			ec_add(iov->iov_len, iov->iov_base, sum);
+		else
+			ec_encode_add(code, ec_member_of(a->ec, recx.rx_idx), i, iov->iov_len,
+				      iov->iov_base, sum);
 	}
 	vos_fetch_end(f);
 	return rc;
@@ -80,29 +72,16 @@ replicas_add(const struct stream_array *a, const struct ec_extents *replicas, ui
 	     uint8_t *sum)
 {
 	const struct ec_layout *l = a->ec;
-	const uint64_t width = replicas->parity.rx_nr * a->rec_size;
-	CLEANUP(freep)
-	uint8_t *buf = mem_calloc(l->k + l->p, width);
-	const uint8_t *data[EC_DATA_MAX] = {NULL};
-	uint8_t *parity[EC_PARITY_MAX];
 	struct ec_code *code = NULL;
-	int rc = buf == NULL ? -DER_NOMEM : ec_code_create(l->k, l->p, &code);
+	int rc = ec_code_create(l->k, l->p, &code);
 
 	for (uint32_t r = 0; rc == 0 && r < replicas->nr; r++) {
 		daos_recx_t left = replicas->v[r], cell;
 		uint32_t m;
 
-		while (rc == 0 && ec_next_cell(l, &left, &m, &cell)) {
-			data[m] = buf + m * width;
-			rc = stored_add(a, cell,
-					buf + m * width + cell.rx_idx % l->cell_rec * a->rec_size);
-		}
-	}
-	if (rc == 0) {
-		for (uint32_t m = 0; m < l->p; m++)
-			parity[m] = buf + (l->k + m) * width;
-		ec_encode(code, width, data, parity);
-		bytes_xor(sum, parity[i], width);
+		while (rc == 0 && ec_next_cell(l, &left, &m, &cell))
+			rc = stored_add(a, cell, code, i,
+					sum + cell.rx_idx % l->cell_rec * a->rec_size);
 	}
 	ec_code_destroy(code);
 	return rc;
@@ -147,7 +126,7 @@ parity_sum(const struct stream_keep *k, const struct stream_array *a, const stru
 		return -DER_CSUM;
 	memcpy(sum + ec_delta_range(a->ec, &delta->recx).rx_idx * a->rec_size, part, len);
 	if (p->parity.epoch != 0)
-		rc = stored_add(a, p->parity.recx, sum);
+		rc = stored_add(a, p->parity.recx, NULL, 0, sum);
 	if (rc == 0 && p->replicas.nr > 0)
 		rc = replicas_add(a, &p->replicas, me, sum);
 	/* The reads have yielded, and a resync may store versions below the fence. */
