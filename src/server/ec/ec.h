@@ -109,6 +109,9 @@ int co_fn ec_local_part(struct vos_cont *vos, const struct vos_oid *oid, const s
 int co_fn ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_key *key,
 			const daos_recx_t *cell, uint64_t epoch, const struct ec_ops *ops,
 			void *arg);
+/* Have all writes up to the epoch decided. With VOS_ORDER_READ, refuse further ones. */
+int co_fn ec_local_settle(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,
+			  uint32_t flags, const struct ec_ops *ops, void *arg);
 /* A data member: the stripe has parity at epoch, durably on all parity members; needed[]: epochs of
  * older parity that reads at kept epochs use. ops may be NULL. */
 int co_fn ec_local_release(struct vos_cont *vos, const struct vos_oid *oid,
@@ -193,14 +196,11 @@ int co_fn ec_fold_make(const struct ec_group *g, const struct ec_key *key, uint6
 /* What it would be now, without any reading of data. ret_bytes, unless NULL: of its replicas. */
 int co_fn ec_fold_peek(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
 		       enum ec_step *ret_step, uint64_t *ret_bytes);
-/* Tell whether the update that writes this parity also punches all replicas of its stripe. */
-bool ec_fold_punches_stripe(const struct ec_layout *l, const struct ec_fold *f);
+/* Have these data members pin their cells as of the epoch, durably. -DER_AGAIN. */
+int co_fn ec_cells_hold(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
+			uint32_t members, uint64_t epoch);
 /* The bytes for parity member i (0 ... p - 1), data_bytes of them. */
 const uint8_t *ec_fold_data(const struct ec_fold *f, uint32_t i);
-/* Set the iods and pins of the update that writes these nr extents of a fold. */
-enum { EC_FOLD_IODS = 3 };
-void ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
-		uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io);
 void ec_fold_fini(struct ec_fold *f);
 /* Stripes of the array from *stripe on that have something beside parity: the next one.
  * -DER_NONEXIST: none. */
@@ -213,8 +213,32 @@ int co_fn ec_parity_epoch(const struct ec_group *g, const struct ec_key *key, ui
 int co_fn ec_needed(const struct ec_group *g, const struct ec_key *key, uint64_t stripe,
 		    uint64_t epoch, uint64_t **ret_needed, uint32_t *ret_nr);
 
-/* --- ec_delta.c --- */
+/* --- writing: ec_write.c --- */
 
+/* List the extents that are written and punched with the parity of these records. f has its stripe.
+ */
+int ec_fold_list(const struct ec_layout *l, const struct ec_extents *records, struct ec_fold *f);
+/* Set the iods and pins of the update that writes these nr extents of a fold. */
+enum { EC_FOLD_IODS = 3 };
+void ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
+		uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io);
+
+/* How one parity member stores a fold. It must outlast the update. */
+struct ec_write {
+	const struct ec_group *g;
+	struct ec_key key;
+	enum ec_origin origin;
+	struct vos_io io;    /* the caller sets its shard, epoch, order and gives_back */
+	const uint8_t *data; /* this member's bytes of the fold, unless pull() brings them */
+	int co_fn (*pull)(void *arg, const struct iovec *iov, uint32_t nr);
+	/* Not NULL: it replaces vos_update_begin(), to apply quotas. */
+	int co_fn (*begin)(void *arg, struct vos_cont *vos, const struct vos_io *io,
+			   struct vos_update **ret_up);
+	void *arg;
+	daos_iod_t iods[EC_FOLD_IODS];
+};
+/* Begin the update and fill it. -DER_NONEXIST: as from ec_delta_add(). */
+int co_fn ec_write(struct ec_write *w, const struct ec_fold *f, struct vos_update **ret_up);
 /* Put the sum of this member's older parity and a delta into buf, which has the size of that
  * parity. -DER_NONEXIST: it cannot be read and verified, so the stripe must be encoded anew. */
 int co_fn ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,

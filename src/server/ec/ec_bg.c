@@ -22,6 +22,7 @@
 #include "base/coding/crc.h"
 #include "base/err.h"
 #include "base/invariant.h"
+#include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/object/ec_proto.h"
@@ -36,7 +37,6 @@
 
 enum {
 	FOLD_CALL_MS = 10000,
-	SETTLE_MAX = 16,            /* looks at a stripe with intents in the way */
 	FOLD_INLINE_MAX = 32 << 10, /* parity sent in a message, beside 15 KiB of keys */
 };
 
@@ -64,8 +64,7 @@ struct fold {
 	struct vos_conflict conflict;
 	struct vos_order order;
 	struct vos_opid opid;
-	daos_iod_t iods[EC_FOLD_IODS];
-	struct vos_io io;
+	struct ec_write write;
 };
 
 static void
@@ -88,61 +87,23 @@ needs_bulk(const struct ec_fold *f)
 	       f->data_bytes + (f->data_nr + f->punch_nr - 2) * sizeof(*f->recxs) > FOLD_INLINE_MAX;
 }
 
-static void
-update_copy_in(struct vos_update *up, const uint8_t *data)
-{
-	uint32_t nr;
-	const struct iovec *iov = vos_update_iov(up, 0, &nr);
-
-	for (uint32_t i = 0; i < nr; data += iov[i++].iov_len)
-		memcpy(iov[i].iov_base, data, iov[i].iov_len);
-}
-
-/* Fill the update of a fold with the older parity plus a delta. */
-static int co_fn
-update_add_delta(struct vos_cont *vos, const struct vos_io *io, struct vos_update *up,
-		 const struct ec_delta *delta, const struct iovec *bytes)
-{
-	const daos_iod_t *iod = &io->iods[0];
-	const struct vos_range parity = {
-	    .oid = io->oid, .dkey = io->dkey, .akey = &iod->iod_name, .recx = iod->iod_recxs[0]};
-	CLEANUP(freep)
-	uint8_t *buf = mem_alloc(parity.recx.rx_nr * iod->iod_size);
-	int rc =
-	    buf == NULL ? -DER_NOMEM : ec_delta_add(vos, &parity, iod->iod_size, delta, bytes, buf);
-
-	if (rc == 0)
-		update_copy_in(up, buf);
-	return rc;
-}
-
 /* The own part into VOS's buffers; the others' where they can be fetched. */
 static int co_fn
 fold_ready(struct fold *x)
 {
 	struct ec_bound *b = x->b;
-	const struct iovec own = {(void *)ec_fold_data(&x->f, b->g.me - b->g.l.k), x->f.data_bytes};
 	int rc;
 
-	x->io = (struct vos_io){
-	    .oid = b->g.oid,
-	    .epoch = 1, /* replaced at the commit */
-	    .op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION),
-	    .dkey = x->key->dkey,
-	    .opid = &x->opid,
-	    .order = &x->order,
-	    .gives_back = x->f.gives_back,
-	};
-	INVARIANT(ec_fold_punches_stripe(&b->g.l, &x->f));
-	ec_fold_io(x->key->akey, x->f.rec_size, x->f.recxs, x->f.data_nr,
-		   x->f.data_nr + x->f.punch_nr, x->iods, &x->io);
-	rc = vos_update_begin(b->g.vos, &x->io, &x->up);
-	if (rc != 0)
-		return rc;
-	if (x->f.delta.base != 0)
-		rc = update_add_delta(b->g.vos, &x->io, x->up, &x->f.delta, &own);
-	else if (x->f.data_nr > 0)
-		update_copy_in(x->up, own.iov_base);
+	x->write = (struct ec_write){.g = &b->g,
+				     .key = *x->key,
+				     .origin = EC_ORIGIN_AGGREGATION,
+				     .io = {.oid = b->g.oid,
+					    .epoch = 1, /* replaced at the commit */
+					    .opid = &x->opid,
+					    .order = &x->order,
+					    .gives_back = x->f.gives_back},
+				     .data = ec_fold_data(&x->f, b->g.me - b->g.l.k)};
+	rc = ec_write(&x->write, &x->f, &x->up);
 	for (uint32_t i = 0; rc == 0 && needs_bulk(&x->f) && i < b->g.l.p; i++) {
 		struct iovec one = {.iov_base = (void *)ec_fold_data(&x->f, i),
 				    .iov_len = x->f.data_bytes};
@@ -422,12 +383,19 @@ ec_release_again(struct ec_svc *svc, struct cont_shard *cont, const struct ec_ms
 
 /* --- a member --- */
 
+struct request {
+	struct rpc_in *in;
+	const struct ec_msg *m;
+};
+
 /* Bring the data of the message into this memory, which has their size. */
 static int co_fn
-data_take(struct rpc_in *in, const struct ec_msg *m, const struct iovec *iov, uint32_t nr)
+data_take(void *arg, const struct iovec *iov, uint32_t nr)
 {
+	struct rpc_in *in = ((const struct request *)arg)->in;
+	const struct ec_msg *m = ((const struct request *)arg)->m;
 	struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
-	uint64_t bytes = 0, done = 0;
+	uint64_t bytes = 0;
 	uint32_t crc = 0;
 	int rc;
 
@@ -443,117 +411,66 @@ data_take(struct rpc_in *in, const struct ec_msg *m, const struct iovec *iov, ui
 	}
 	if (m->inl_len != bytes)
 		return -DER_INVAL;
-	for (uint32_t i = 0; i < nr; done += iov[i++].iov_len)
-		memcpy(iov[i].iov_base, m->inl + done, iov[i].iov_len);
+	iov_from_buf(iov, (int)nr, 0, m->inl, bytes);
 	return 0;
-}
-
-static int co_fn
-keep_delta(struct rpc_in *in, const struct ec_msg *m, struct vos_cont *vos, const struct vos_io *io,
-	   struct vos_update *up)
-{
-	const struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
-	struct iovec bytes = {.iov_len = m->bulk_len > 0 ? rpc_bulk_desc_size(&desc) : m->inl_len};
-	int rc;
-
-	if (bytes.iov_len == 0 || bytes.iov_len > io->iods[0].iod_recxs[0].rx_nr * m->rec_size)
-		return -DER_INVAL;
-	bytes.iov_base = mem_alloc(bytes.iov_len);
-	rc = bytes.iov_base == NULL ? -DER_NOMEM : data_take(in, m, &bytes, 1);
-	if (rc == 0)
-		rc = update_add_delta(vos, io, up, &m->delta, &bytes);
-	free(bytes.iov_base);
-	return rc;
-}
-
-static int co_fn
-keep_fill(struct rpc_in *in, const struct ec_msg *m, struct vos_update *up)
-{
-	const struct iovec *iov;
-	uint32_t nr;
-
-	if (m->data_nr == 0)
-		return 0;
-	iov = vos_update_iov(up, 0, &nr);
-	return data_take(in, m, iov, nr);
-}
-
-/* Changes of the stripe that are undecided here were given up by the leader, or are decided: it
- * folds alone. They must be gone, and no more come, else another leader could bring them to life
- * beneath the parity.
- */
-static int co_fn
-keep_settle(struct ec_svc *svc, const struct ec_msg *m, struct cont_shard *cont,
-	    struct vos_cont *vos)
-{
-	struct vos_range range = {.oid = {.id = m->oid, .shard = m->shard},
-				  .dkey = &m->dkey,
-				  .akey = &m->akey,
-				  .recx = m->recx};
-	struct vos_dtx_id undecided[VOS_CONFLICT_MAX];
-	struct vos_conflict conflict = {0};
-	struct vos_order order = {.flags = VOS_ORDER_READ, .conflict = &conflict};
-	struct vos_part *parts;
-	uint32_t nr = 0, round;
-	int rc = -DER_INPROGRESS;
-
-	for (round = 0; rc == -DER_INPROGRESS && round < SETTLE_MAX; round++) {
-		rc = vos_since(vos, &range, 0, m->epoch - 1, 1, &order, &parts, &nr);
-		if (rc == 0)
-			free(parts);
-		if (rc != -DER_INPROGRESS)
-			break;
-		nr = 0;
-		rc = dtx_settle(svc->dtx, cont, &conflict, undecided, &nr);
-		if (rc == 0)
-			rc = nr > 0 ? -DER_AGAIN : -DER_INPROGRESS;
-	}
-	return rc == -DER_INPROGRESS || rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
 }
 
 static int co_fn
 keep_fold(struct ec_svc *svc, struct rpc_in *in, const struct ec_msg *m, struct cont_shard *cont,
 	  daos_recx_t *recxs, uint64_t *ret_clock)
 {
+	const struct rpc_bulk_desc desc = {.bytes = m->bulk, .len = m->bulk_len};
+	const struct vos_range stripe = {
+	    {.id = m->oid, .shard = m->shard}, &m->dkey, &m->akey, m->recx};
 	struct obj_head head = {.oid = m->oid,
 				.shard = m->shard,
 				.epoch = m->epoch,
 				.client = {m->client[0], m->client[1]},
 				.seq = m->seq,
 				.low_seq = 1};
-	daos_iod_t iods[EC_FOLD_IODS];
-	struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
-			    .epoch = m->epoch,
-			    .dkey = &m->dkey,
-			    .gives_back = m->flags & EC_GIVES_BACK};
+	struct ec_fold f = {.rec_size = m->rec_size,
+			    .recxs = recxs,
+			    .data_nr = m->data_nr,
+			    .punch_nr = m->recx_nr - m->data_nr,
+			    .data_bytes = m->bulk_len > 0 ? rpc_bulk_desc_size(&desc) : m->inl_len,
+			    .delta = m->delta};
+	struct ec_bound b;
+	struct ec_write w = {
+	    .g = &b.g,
+	    .key = {&m->dkey, &m->akey},
+	    .origin = EC_ORIGIN_AGGREGATION,
+	    .io = {.oid = stripe.oid, .epoch = m->epoch, .gives_back = m->flags & EC_GIVES_BACK},
+	    .pull = data_take,
+	    .arg = &(struct request){in, m}};
 	struct vos_op op = {.kind = VOS_OP_UPDATE,
-			    .op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION),
-			    .oid = io.oid,
+			    .op_nr = ec_origin_op(w.origin),
+			    .oid = stripe.oid,
 			    .dkey = &m->dkey};
-	uint32_t parts = 0;
-	struct dtx_group group;
 	struct vos_cont *vos;
 	int rc;
 
-	if (is_short(recxs, m->recx_nr) && !ec_short_has_room(cont->pool->vos, io.gives_back))
+	if (f.delta.base != 0 && (f.data_bytes == 0 || f.data_bytes > recxs->rx_nr * f.rec_size))
+		return -DER_INVAL;
+	if (is_short(recxs, m->recx_nr) && !ec_short_has_room(cont->pool->vos, w.io.gives_back))
 		return -DER_NOSPACE;
-	ec_fold_io(&m->akey, m->rec_size, recxs, m->data_nr, m->recx_nr, iods, &io);
 	rc = ec_fence_begin(svc, cont, m->epoch);
-	if (rc == 0)
-		rc = dtx_group_of(cont, m->oid, m->shard, &group);
-	if (rc == 0) /* those with parity */
-		parts = ((1u << group.shape.parity_nr) - 1) << group.shape.data_nr;
 	if (rc == 0)
 		rc = cont_vos(cont, true, &vos);
 	if (rc == 0)
-		rc = keep_settle(svc, m, cont, vos);
+		rc = ec_bind(svc, cont, m->oid, m->shard, 0, &b);
+	/* The leader folds alone, so it has decided or given up the stripe's changes. They must be
+	 * gone here, and no more may come, or another leader could commit them beneath the parity.
+	 */
 	if (rc == 0)
-		rc = vos_update_begin(vos, &io, &op.up);
+		rc = ec_local_settle(vos, &stripe, m->epoch - 1, VOS_ORDER_READ, b.g.ops, b.g.arg);
 	if (rc != 0)
-		return rc;
-	rc = m->delta.base != 0 ? keep_delta(in, m, vos, &io, op.up) : keep_fill(in, m, op.up);
+		return rc == -DER_TX_RESTART || cont->pool->map_ver != in->map_ver ? -DER_AGAIN
+										   : rc;
+	f.stripe = ec_stripe_of(&b.g.l, m->recx.rx_idx);
+	rc = ec_write(&w, &f, &op.up);
 	if (rc == 0)
-		rc = dtx_keep(svc->dtx, cont, &head, in->map_ver, parts, &op, 1, ret_clock);
+		rc = dtx_keep(svc->dtx, cont, &head, in->map_ver, ((1u << b.g.l.p) - 1) << b.g.l.k,
+			      &op, 1, ret_clock);
 	if (op.up != NULL)
 		vos_update_cancel(op.up);
 	return rc;

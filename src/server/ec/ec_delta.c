@@ -150,23 +150,3 @@ ec_delta_make(const struct ec_group *g, const struct ec_key *key, const struct e
 		return -DER_NONEXIST;
 	return deltas_encode(g, key, st, &c, f);
 }
-
-int co_fn
-ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
-	     const struct ec_delta *delta, const struct iovec *bytes, uint8_t *buf)
-{
-	const struct ec_key key = {.dkey = parity->dkey, .akey = parity->akey};
-	const uint64_t len = parity->recx.rx_nr * rec_size;
-	int rc;
-
-	if (parity->recx.rx_idx < EC_PARITY_BIT || delta->off_bytes > len ||
-	    bytes->iov_len > len - delta->off_bytes)
-		return -DER_INVAL;
-	if (ec_loses_for_good(vos))
-		return -DER_NONEXIST;
-	rc = ec_local_read(vos, &parity->oid, &key, &parity->recx, delta->base, rec_size, buf, NULL,
-			   NULL);
-	if (rc == 0)
-		ec_add(bytes->iov_len, bytes->iov_base, buf + delta->off_bytes);
-	return rc == 0 || rc == -DER_NOMEM ? rc : -DER_NONEXIST;
-}

@@ -325,25 +325,6 @@ holes_are_zeros(const struct ec_layout *l, const struct ec_extents *records, con
 	return true;
 }
 
-/* List the extents that new parity writes and punches. */
-static int
-fold_extents(const struct ec_group *g, const struct plan *p, struct ec_fold *f)
-{
-	daos_recx_t cell = ec_parity_recx(&g->l, f->stripe), unused;
-
-	INVARIANT(p->now.nr > 0 && p->now.nr <= EC_EXTENTS_MAX);
-	f->recxs = mem_calloc(3 + p->now.nr, sizeof(*f->recxs));
-	if (f->recxs == NULL)
-		return -DER_NOMEM;
-	f->recxs[f->data_nr++] = p->now.parity;
-	punch_add(f, ec_stripe_recx(&g->l, f->stripe));
-	if (ec_extents_next_hole(&p->now, &cell, &unused))
-		punch_add(f, unused);
-	for (uint32_t i = 0; p->now.rec_nr < ec_stripe_rec(&g->l) && i < p->now.nr; i++)
-		punch_add(f, (daos_recx_t){EC_EXTENTS_IDX + p->now.v[i].rx_idx, p->now.v[i].rx_nr});
-	return 0;
-}
-
 static int
 fold_encode(const struct ec_group *g, const struct plan *p, const struct cells *c,
 	    struct ec_fold *f)
@@ -363,7 +344,7 @@ fold_encode(const struct ec_group *g, const struct plan *p, const struct cells *
 	for (uint32_t i = 0; i < g->l.p; i++)
 		parity[i] = f->data + i * f->data_bytes;
 	ec_encode(g->code, f->data_bytes, data, parity);
-	return fold_extents(g, p, f);
+	return ec_fold_list(&g->l, &p->now, f);
 }
 
 static int
@@ -416,11 +397,9 @@ holder_run(void *arg)
 	return h->g->ops->hold(h->g->arg, h->member, h->key, &cell, h->epoch);
 }
 
-/* Also those that were not written since the last parity. They are held already, but perhaps not
- * durable: what came of an intent is not written by itself, and a member that comes back relies on
- * having what a fold encoded (EC_ORIGIN_AGGREGATION). */
-static int co_fn
-cells_hold(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, uint64_t epoch)
+int co_fn
+ec_cells_hold(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, uint32_t members,
+	      uint64_t epoch)
 {
 	struct holder h[EC_DATA_MAX];
 	struct co_group grp;
@@ -430,7 +409,8 @@ cells_hold(const struct ec_group *g, const struct ec_key *key, uint64_t stripe, 
 	for (uint32_t member = 0; rc == 0 && member < g->l.k; member++) {
 		h[member] = (struct holder){
 		    .g = g, .key = key, .stripe = stripe, .epoch = epoch, .member = member};
-		rc = co_group_spawn(&grp, holder_run, &h[member]);
+		if ((members & 1u << member) != 0)
+			rc = co_group_spawn(&grp, holder_run, &h[member]);
 	}
 	rc2 = co_group_join(&grp);
 	return rc != 0 ? rc : rc2 != 0 ? -DER_AGAIN : 0;
@@ -466,11 +446,13 @@ fold_fill(const struct ec_group *g, const struct ec_key *key, const struct plan 
 	if (p->now.parity.rx_nr == p->old_parity_rec)
 		rc = ec_delta_make(g, key, &p->st, f);
 	if (rc == 0)
-		rc = fold_extents(g, p, f);
+		rc = ec_fold_list(&g->l, &p->now, f);
 	else if (rc == -DER_NONEXIST)
 		rc = fold_anew(g, key, p, f);
 	f->gives_back = gives_back(g, p);
-	return rc != 0 ? rc : cells_hold(g, key, f->stripe, f->epoch);
+	/* The unchanged cells are pinned already, but perhaps not durable. A member that comes back
+	 * relies on having what a fold has encoded (EC_ORIGIN_AGGREGATION). */
+	return rc != 0 ? rc : ec_cells_hold(g, key, f->stripe, (1u << g->l.k) - 1, f->epoch);
 }
 
 int co_fn
@@ -533,42 +515,6 @@ ec_fold_peek(const struct ec_group *g, const struct ec_key *key, uint64_t stripe
 	if (rc == 0 && ret_bytes != NULL)
 		*ret_bytes = p.replica_rec * p.rec_size;
 	return rc;
-}
-
-/* The extent list is pinned, and so is all that an unfold punches. The hole over a fold's replicas
- * is not, because a resync would take it for a user's punch. */
-void
-ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
-	   uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io)
-{
-	bool unfolds = nr > data_nr && recxs[data_nr].rx_idx >= EC_PARITY_BIT;
-	uint32_t pinned = data_nr;
-
-	while (!unfolds && pinned < nr && recxs[pinned].rx_idx < EC_EXTENTS_IDX)
-		pinned++;
-	iods[0] = (daos_iod_t){.iod_size = rec_size, .iod_nr = data_nr};
-	iods[1] = (daos_iod_t){.iod_flags = VOS_IOD_HOLDS_NOTHING, .iod_nr = pinned - data_nr};
-	iods[2] = (daos_iod_t){.iod_nr = nr - pinned};
-	io->hold = pinned < nr ? VOS_HOLD_PUNCHED : 0;
-	io->iods = iods;
-	io->iod_nr = 0;
-	for (uint32_t i = 0; i < EC_FOLD_IODS; i++) {
-		iods[i].iod_name = *akey;
-		iods[i].iod_type = DAOS_IOD_ARRAY;
-		iods[i].iod_recxs = recxs;
-		recxs += iods[i].iod_nr;
-		if (iods[i].iod_nr > 0)
-			iods[io->iod_nr++] = iods[i];
-	}
-}
-
-bool
-ec_fold_punches_stripe(const struct ec_layout *l, const struct ec_fold *f)
-{
-	const daos_recx_t stripe = ec_stripe_recx(l, f->stripe), *hole = &f->recxs[f->data_nr];
-
-	return f->step != EC_STEP_FOLD ||
-	       (f->punch_nr > 0 && hole->rx_idx == stripe.rx_idx && hole->rx_nr == stripe.rx_nr);
 }
 
 const uint8_t *

@@ -117,10 +117,9 @@ ec_local_part(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_k
 	return read_decided(vos, &io, whole, len, buf, ops, arg);
 }
 
-/* Have all writes up to the epoch decided. With VOS_ORDER_READ, refuse further ones. */
-static int co_fn
-settle_to(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch, uint32_t flags,
-	  const struct ec_ops *ops, void *arg)
+int co_fn
+ec_local_settle(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch, uint32_t flags,
+		const struct ec_ops *ops, void *arg)
 {
 	struct vos_conflict conflict = {0};
 	struct vos_order order = {.flags = flags, .conflict = &conflict};
@@ -145,7 +144,7 @@ ec_local_hold(struct vos_cont *vos, const struct vos_oid *oid, const struct ec_k
 {
 	struct vos_range range = {.oid = *oid, .dkey = key->dkey, .akey = key->akey, .recx = *cell};
 	/* up to the epoch of the parity: another coordinator may draw that very one */
-	int rc = settle_to(vos, &range, epoch + 1, VOS_ORDER_READ, ops, arg);
+	int rc = ec_local_settle(vos, &range, epoch + 1, VOS_ORDER_READ, ops, arg);
 
 	if (rc == 0)
 		rc = vos_hold_at(vos, &range, epoch);
@@ -201,7 +200,7 @@ ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epo
 int co_fn
 ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch)
 {
-	int rc = settle_to(g->vos, cell, epoch, VOS_ORDER_READ, g->ops, g->arg);
+	int rc = ec_local_settle(g->vos, cell, epoch, VOS_ORDER_READ, g->ops, g->arg);
 
 	if (rc == 0)
 		rc = ec_interval_of(g->vos, epoch).until == epoch
@@ -219,6 +218,6 @@ ec_local_release(struct vos_cont *vos, const struct vos_oid *oid, const struct e
 
 	/* A punch whose commit has not arrived yet would pin the cell afterwards. */
 	if (ops != NULL)
-		(void)settle_to(vos, &range, UINT64_MAX, 0, ops, arg);
+		(void)ec_local_settle(vos, &range, UINT64_MAX, 0, ops, arg);
 	return vos_release(vos, &range, epoch, needed, needed_nr);
 }

@@ -24,7 +24,6 @@
 #include "proto/opcodes.h"
 #include "server/cont/cont_pins.h"
 #include "server/ec/ec_internal.h"
-#include "store/vos/vos_reserve.h"
 
 enum {
 	REPLICA_DIVISOR = 16, /* replicas on top of parity may take 1/16 of its length */
@@ -301,31 +300,22 @@ cells_pin(struct stripe *s, uint64_t epoch, struct records *all)
 static int co_fn
 parity_write(const struct stripe *s, const struct ec_fold *f)
 {
-	const uint8_t *data = ec_fold_data(f, s->b.g.me - s->b.g.l.k);
-	daos_iod_t iods[EC_FOLD_IODS];
-	struct vos_io io = *s->io;
-	const struct iovec *iov;
+	struct ec_write w = {.g = &s->b.g,
+			     .key = s->key,
+			     .origin = EC_ORIGIN_LOCAL,
+			     .io = *s->io,
+			     .data = ec_fold_data(f, s->b.g.me - s->b.g.l.k)};
 	struct vos_update *up;
-	uint32_t nr;
 	int rc;
 
 	/* The parity includes the version that it replaces, and no data member is absent. */
 	INVARIANT(f->epoch >= s->io->epoch && f->epoch > s->parity.epoch);
 	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
-	INVARIANT(ec_fold_punches_stripe(&s->b.g.l, f));
-	io.epoch = f->epoch;
-	io.op_nr = ec_origin_op(EC_ORIGIN_LOCAL);
-	io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&
-			 ec_short_has_room(s->b.g.pool, true);
-	ec_fold_io(s->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr, iods,
-		   &io);
-	rc = vos_copy_begin(s->b.g.vos, &io, &up);
-	if (rc != 0)
-		return rc;
-	iov = vos_update_iov(up, 0, &nr);
-	for (uint32_t i = 0; i < nr; data += iov[i++].iov_len)
-		memcpy(iov[i].iov_base, data, iov[i].iov_len);
-	return vos_update_end(up);
+	w.io.epoch = f->epoch;
+	w.io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&
+			   ec_short_has_room(s->b.g.pool, true);
+	rc = ec_write(&w, f, &up);
+	return rc != 0 ? rc : vos_update_end(up);
 }
 
 /* Choose the parity's epoch: that of the snapshot that follows the version, or else the present

@@ -2,14 +2,13 @@
 #ifndef SERVER_EC_STREAM_INTERNAL_H
 #define SERVER_EC_STREAM_INTERNAL_H
 
-#include "server/ec/ec_extents.h"
+#include "server/ec/ec_internal.h"
 #include "server/ec/request/stream.h"
 
 /* The array of an update, on one parity member. */
 struct stream_array {
-	struct vos_cont *vos;
-	const struct ec_layout *ec;
-	struct vos_range keys; /* without an extent */
+	struct ec_group g; /* without other members */
+	struct ec_key key;
 	uint64_t rec_size;
 };
 

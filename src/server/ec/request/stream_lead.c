@@ -263,22 +263,6 @@ obj_stream_fini(struct obj_stream *s)
 
 /* --- closing the stripes --- */
 
-struct pin {
-	struct ec_bound *b;
-	const struct ec_key *key;
-	daos_recx_t cell;
-	uint32_t member;
-	uint64_t epoch;
-};
-
-static int co_fn
-pin_run(void *arg)
-{
-	const struct pin *p = arg;
-
-	return p->b->g.ops->hold(p->b->g.arg, p->member, p->key, &p->cell, p->epoch);
-}
-
 /* Have these data members pin their cells and make them durable, as EC aggregation does. */
 static int co_fn
 cells_pin(const struct obj_stream *s, uint64_t stripe, uint32_t members, uint64_t epoch)
@@ -286,21 +270,12 @@ cells_pin(const struct obj_stream *s, uint64_t stripe, uint32_t members, uint64_
 	const struct ec_key key = {.dkey = &s->m->dkey, .akey = &s->m->iods->iod_name};
 	CLEANUP(freep)
 	struct ec_bound *b = mem_new(struct ec_bound);
-	struct pin pins[EC_DATA_MAX];
-	struct co_group group;
 	int rc = b == NULL ? -DER_NOMEM
 			   : ec_bind(s->svc->ec, s->cont, s->m->head.oid, s->m->head.shard,
 				     xs_now_ns(s->svc->xs) + PIN_MS * 1000000ull, b);
 
-	co_group_init(&group);
-	for (uint32_t m = 0; rc == 0 && m < s->ec->k; m++) {
-		/* A member also refuses writes at the next epoch, which must not be the update's.
-		 */
-		pins[m] = (struct pin){b, &key, ec_cell_recx(s->ec, stripe, m), m, epoch - 2};
-		if ((members & 1u << m) != 0)
-			rc = co_group_spawn(&group, pin_run, &pins[m]);
-	}
-	return co_group_join(&group) != 0 ? -DER_AGAIN : rc;
+	/* A member also refuses writes at the next epoch, which must not be the update's. */
+	return rc != 0 ? rc : ec_cells_hold(&b->g, &key, stripe, members, epoch - 2);
 }
 
 static int co_fn

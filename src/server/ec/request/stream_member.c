@@ -12,21 +12,12 @@
 #include "base/cleanup.h"
 #include "base/code_probe.h"
 #include "base/coding/crc.h"
-#include "base/iov.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_credit.h"
-#include "server/ec/ec.h"
 #include "server/ec/request/obj_ec.h"
 #include "server/object/directory/directory.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
-
-/* The update that stores one stripe's new parity. */
-struct parity_update {
-	daos_recx_t *recxs;
-	daos_iod_t iods[EC_FOLD_IODS];
-	struct vos_io io;
-};
 
 /* Add stored parity to `sum`, or with a code the share of a replica in the parity cell i. VOS
  * verifies their checksums, so corruption does not spread. */
@@ -36,17 +27,17 @@ stored_add(const struct stream_array *a, daos_recx_t recx, const struct ec_code 
 {
 	static const struct vos_order committed = {.flags = VOS_ORDER_IGNORE};
 	const daos_iod_t iod = {
-	    .iod_name = *a->keys.akey, .iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &recx};
-	const struct vos_io io = {.oid = a->keys.oid,
+	    .iod_name = *a->key.akey, .iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &recx};
+	const struct vos_io io = {.oid = a->g.oid,
 				  .epoch = UINT64_MAX,
-				  .dkey = a->keys.dkey,
+				  .dkey = a->key.dkey,
 				  .iods = &iod,
 				  .iod_nr = 1,
 				  .order = &committed};
 	const struct iovec *iov;
 	struct vos_fetch *f;
 	uint32_t nr;
-	int rc = vos_fetch_begin(a->vos, &io, VOS_FETCH_HINT, &f);
+	int rc = vos_fetch_begin(a->g.vos, &io, VOS_FETCH_HINT, &f);
 
 	if (rc != 0)
 		return rc;
@@ -59,7 +50,7 @@ stored_add(const struct stream_array *a, daos_recx_t recx, const struct ec_code 
 		else if (code == NULL)
 			ec_add(iov->iov_len, iov->iov_base, sum);
 		else
-			ec_encode_add(code, ec_member_of(a->ec, recx.rx_idx), i, iov->iov_len,
+			ec_encode_add(code, ec_member_of(&a->g.l, recx.rx_idx), i, iov->iov_len,
 				      iov->iov_base, sum);
 	}
 	vos_fetch_end(f);
@@ -71,7 +62,7 @@ static int co_fn
 replicas_add(const struct stream_array *a, const struct ec_extents *replicas, uint32_t i,
 	     uint8_t *sum)
 {
-	const struct ec_layout *l = a->ec;
+	const struct ec_layout *l = &a->g.l;
 	struct ec_code *code = NULL;
 	int rc = ec_code_create(l->k, l->p, &code);
 
@@ -87,44 +78,20 @@ replicas_add(const struct stream_array *a, const struct ec_extents *replicas, ui
 	return rc;
 }
 
-/* Describe the update: the parity, the holes over the replicas and over the rest of the parity
- * cell, and the list. */
-static int
-update_describe(const struct stream_array *a, const struct ec_extents *after,
-		struct parity_update *u)
-{
-	const uint64_t stripe = ec_parity_stripe(a->ec, after->parity.rx_idx);
-	daos_recx_t cell = ec_parity_recx(a->ec, stripe);
-	uint32_t nr = 0;
-
-	u->recxs = mem_calloc(3 + after->nr, sizeof(*u->recxs));
-	if (u->recxs == NULL)
-		return -DER_NOMEM;
-	u->recxs[nr++] = after->parity;
-	u->recxs[nr++] = ec_stripe_recx(a->ec, stripe);
-	nr += ec_extents_next_hole(after, &cell, &u->recxs[nr]);
-	for (uint32_t i = 0; after->rec_nr < ec_stripe_rec(a->ec) && i < after->nr; i++)
-		u->recxs[nr++] =
-		    (daos_recx_t){EC_EXTENTS_IDX + after->v[i].rx_idx, after->v[i].rx_nr};
-	u->io = (struct vos_io){.oid = a->keys.oid, .epoch = 1, .dkey = a->keys.dkey};
-	ec_fold_io(a->keys.akey, (uint32_t)a->rec_size, u->recxs, 1, nr, u->iods, &u->io);
-	return 0;
-}
-
 /* Compute the new parity of one stripe into `sum`, which has zeros. */
 static int co_fn
 parity_sum(const struct stream_keep *k, const struct stream_array *a, const struct stream_plan *p,
 	   const struct obj_delta *delta, const uint8_t *part, uint8_t *sum)
 {
-	const uint32_t me = k->head->shard % (a->ec->k + a->ec->p) - a->ec->k;
-	const uint64_t len = stream_part_bytes(a->ec, k->m, delta);
+	const uint32_t me = a->g.me - a->g.l.k;
+	const uint64_t len = stream_part_bytes(&a->g.l, k->m, delta);
 	CLEANUP(stream_plan_fini)
 	struct stream_plan again = {0};
 	int rc = 0;
 
 	if (crc32c(0, part, len) != delta->crc[me])
 		return -DER_CSUM;
-	memcpy(sum + ec_delta_range(a->ec, &delta->recx).rx_idx * a->rec_size, part, len);
+	memcpy(sum + ec_delta_range(&a->g.l, &delta->recx).rx_idx * a->rec_size, part, len);
 	if (p->parity.epoch != 0)
 		rc = stored_add(a, p->parity.recx, NULL, 0, sum);
 	if (rc == 0 && p->replicas.nr > 0)
@@ -137,36 +104,50 @@ parity_sum(const struct stream_keep *k, const struct stream_array *a, const stru
 	return rc;
 }
 
+static int co_fn
+quota_begin(void *arg, struct vos_cont *vos, const struct vos_io *io, struct vos_update **ret_up)
+{
+	const struct stream_keep *k = arg;
+
+	return quota_update_begin(k->svc->quota, k->cont, k->head, vos, io, ret_up);
+}
+
 /* Begin the update of one stripe's parity, and fill it. */
 static int co_fn
 parity_begin(const struct stream_keep *k, const struct stream_array *a,
-	     const struct obj_delta *delta, const uint8_t *part, struct parity_update *u,
-	     struct vos_update **ret_up)
+	     const struct obj_delta *delta, const uint8_t *part, struct ec_fold *f,
+	     struct ec_write *w, struct vos_update **ret_up)
 {
 	CLEANUP(stream_plan_fini)
 	struct stream_plan p = {0};
 	CLEANUP(freep)
 	uint8_t *sum = NULL;
-	const struct iovec *iov;
-	uint32_t nr;
 	int rc = stream_plan_make(a, &delta->recx, &p);
 
 	if (rc != 0 || p.newest >= k->head->epoch || stream_plan_hash(&p) != delta->state)
 		return STREAM_DECLINED;
-	sum = mem_calloc(p.after.parity.rx_nr, a->rec_size);
+	*f = (struct ec_fold){.stripe = ec_stripe_of(&a->g.l, delta->recx.rx_idx),
+			      .rec_size = (uint32_t)a->rec_size,
+			      .data_bytes = p.after.parity.rx_nr * a->rec_size};
+	sum = mem_calloc(1, f->data_bytes);
+	*w = (struct ec_write){.g = &a->g,
+			       .key = a->key,
+			       .origin = EC_ORIGIN_STREAM,
+			       .io = {.oid = a->g.oid, .epoch = 1},
+			       .data = sum,
+			       .begin = quota_begin,
+			       .arg = (void *)k};
 	rc = sum == NULL ? -DER_NOMEM : parity_sum(k, a, &p, delta, part, sum);
 	if (rc == 0)
-		rc = update_describe(a, &p.after, u);
+		rc = ec_fold_list(&a->g.l, &p.after, f);
 	if (rc == 0)
-		rc = quota_update_begin(k->svc->quota, k->cont, k->head, a->vos, &u->io, ret_up);
+		rc = ec_write(w, f, ret_up);
 	if (rc != 0)
 		return rc;
 	CODE_PROBE("delta-added-to-parity", p.parity.epoch != 0);
 	CODE_PROBE("delta-added-to-replicas", p.replicas.nr > 0);
-	iov = vos_update_iov(*ret_up, 0, &nr);
-	iov_from_buf(iov, (int)nr, 0, sum, p.after.parity.rx_nr * a->rec_size);
 	/* The next call of the stream reads the parity of an incomplete stripe. */
-	if (p.after.rec_nr == ec_stripe_rec(a->ec))
+	if (p.after.rec_nr == ec_stripe_rec(&a->g.l))
 		vos_update_evict(*ret_up);
 	return 0;
 }
@@ -174,7 +155,8 @@ parity_begin(const struct stream_keep *k, const struct stream_array *a,
 int co_fn
 stream_parity_keep(const struct stream_keep *k, uint64_t *ret_clock)
 {
-	struct parity_update updates[EC_DELTA_MAX] = {0};
+	struct ec_fold folds[EC_DELTA_MAX] = {0};
+	struct ec_write writes[EC_DELTA_MAX];
 	struct vos_op ops[1 + EC_DELTA_MAX] = {0}, *first = ops + (k->op != NULL);
 	const uint8_t *part = k->bytes;
 	struct stream_array a;
@@ -188,9 +170,10 @@ stream_parity_keep(const struct stream_keep *k, uint64_t *ret_clock)
 		    (struct vos_op){.kind = VOS_OP_UPDATE,
 				    .op_nr = ec_origin_op(EC_ORIGIN_STREAM) + i * EC_OP_STREAM_STEP,
 				    .led = k->led,
-				    .oid = a.keys.oid,
-				    .dkey = a.keys.dkey};
-		rc = parity_begin(k, &a, &k->deltas->v[i], part, &updates[i], &first[i].up);
+				    .oid = a.g.oid,
+				    .dkey = a.key.dkey};
+		rc = parity_begin(k, &a, &k->deltas->v[i], part, &folds[i], &writes[i],
+				  &first[i].up);
 		part += stream_part_bytes(&l, k->m, &k->deltas->v[i]);
 	}
 	if (k->op != NULL)
@@ -204,7 +187,7 @@ stream_parity_keep(const struct stream_keep *k, uint64_t *ret_clock)
 	for (uint32_t i = 0; i < EC_DELTA_MAX; i++) {
 		if (first[i].up != NULL)
 			vos_update_cancel(first[i].up);
-		free(updates[i].recxs);
+		ec_fold_fini(&folds[i]);
 	}
 	return rc;
 }

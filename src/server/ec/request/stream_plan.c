@@ -20,21 +20,21 @@ stream_array_init(struct stream_array *a, struct cont_shard *cont, const struct 
 		  const struct obj_rw *m)
 {
 	*a = (struct stream_array){
-	    .ec = l,
-	    .keys = {.oid = obj_oid(&m->head), .dkey = &m->dkey, .akey = &m->iods->iod_name},
+	    .g = {.l = *l, .me = m->head.shard % (l->k + l->p), .oid = obj_oid(&m->head)},
+	    .key = {.dkey = &m->dkey, .akey = &m->iods->iod_name},
 	    .rec_size = m->iods->iod_size,
 	};
-	return cont_vos(cont, true, &a->vos);
+	return cont_vos(cont, true, &a->g.vos);
 }
 
 static int co_fn
 parts_since(const struct stream_array *a, daos_recx_t recx, uint64_t epoch,
 	    struct vos_part **ret_parts, uint32_t *ret_nr)
 {
-	struct vos_range range = a->keys;
+	struct vos_range range = {a->g.oid, a->key.dkey, a->key.akey};
 
 	range.recx = recx;
-	return vos_since(a->vos, &range, epoch, UINT64_MAX, EC_EXTENTS_MAX, &committed, ret_parts,
+	return vos_since(a->g.vos, &range, epoch, UINT64_MAX, EC_EXTENTS_MAX, &committed, ret_parts,
 			 ret_nr);
 }
 
@@ -43,7 +43,7 @@ static int co_fn
 parity_find(const struct stream_array *a, uint64_t stripe, struct stream_plan *p,
 	    struct ec_extents *encoded)
 {
-	const daos_recx_t cell = ec_parity_recx(a->ec, stripe);
+	const daos_recx_t cell = ec_parity_recx(&a->g.l, stripe);
 	CLEANUP(freep)
 	struct vos_part *parts = NULL;
 	uint32_t nr = 0;
@@ -59,9 +59,10 @@ parity_find(const struct stream_array *a, uint64_t stripe, struct stream_plan *p
 	if (rc != 0 || p->parity.epoch == 0)
 		return rc;
 	p->newest = p->parity.epoch;
-	rc = ec_extents_load(a->vos, &a->keys, a->ec, stripe, p->parity.epoch, encoded);
+	rc = ec_extents_load(a->g.vos, &(struct vos_range){a->g.oid, a->key.dkey, a->key.akey},
+			     &a->g.l, stripe, p->parity.epoch, encoded);
 	if (rc == 0 && encoded->nr == 0)
-		rc = ec_extents_add(encoded, a->ec, ec_stripe_recx(a->ec, stripe));
+		rc = ec_extents_add(encoded, &a->g.l, ec_stripe_recx(&a->g.l, stripe));
 	if (rc == 0 &&
 	    (p->parity.rec_size != a->rec_size || p->parity.recx.rx_nr != encoded->parity.rx_nr))
 		return STREAM_DECLINED;
@@ -97,7 +98,7 @@ changes_find(const struct stream_array *a, uint64_t stripe, const struct ec_exte
 	uint64_t punched = 0;
 	bool adds = true;
 	uint32_t nr = 0;
-	int rc = parts_since(a, ec_stripe_recx(a->ec, stripe), p->parity.epoch, &parts, &nr);
+	int rc = parts_since(a, ec_stripe_recx(&a->g.l, stripe), p->parity.epoch, &parts, &nr);
 
 	if (rc == 0 && nr > 0)
 		rc = key_punch_find(a, &punched);
@@ -109,10 +110,11 @@ changes_find(const struct stream_array *a, uint64_t stripe, const struct ec_exte
 			continue;
 		adds &=
 		    !overlaps(encoded, part->recx) && (part->hole || part->rec_size == a->rec_size);
-		for (uint32_t m = 0; m < a->ec->k; m++)
-			p->changed |= (uint32_t)(ec_member_rec_nr(a->ec, &part->recx, m) > 0) << m;
+		for (uint32_t m = 0; m < a->g.l.k; m++)
+			p->changed |= (uint32_t)(ec_member_rec_nr(&a->g.l, &part->recx, m) > 0)
+				      << m;
 		if (!part->hole)
-			rc = ec_extents_add(&p->replicas, a->ec, part->recx);
+			rc = ec_extents_add(&p->replicas, &a->g.l, part->recx);
 	}
 	return rc == 0 && (!adds || nr == EC_EXTENTS_MAX) ? STREAM_DECLINED : rc;
 }
@@ -144,19 +146,19 @@ lists_merge(const struct ec_layout *l, const struct ec_extents *encoded, const d
 int co_fn
 stream_plan_make(const struct stream_array *a, const daos_recx_t *piece, struct stream_plan *p)
 {
-	const uint64_t stripe = ec_stripe_of(a->ec, piece->rx_idx);
+	const uint64_t stripe = ec_stripe_of(&a->g.l, piece->rx_idx);
 	CLEANUP(ec_extents_fini)
 	struct ec_extents encoded = {0};
 	int rc;
 
 	*p = (struct stream_plan){.newest = 1};
-	if (stripe >= ec_stripe_of(a->ec, EC_EXTENTS_REC_MAX))
+	if (stripe >= ec_stripe_of(&a->g.l, EC_EXTENTS_REC_MAX))
 		return STREAM_DECLINED;
 	rc = parity_find(a, stripe, p, &encoded);
 	if (rc == 0)
 		rc = changes_find(a, stripe, &encoded, p);
 	p->overwrites = overlaps(&encoded, *piece) || overlaps(&p->replicas, *piece);
-	if (rc != 0 || p->overwrites || lists_merge(a->ec, &encoded, piece, p) != 0 ||
+	if (rc != 0 || p->overwrites || lists_merge(&a->g.l, &encoded, piece, p) != 0 ||
 	    p->after.nr > EC_EXTENTS_MAX ||
 	    p->after.parity.rx_nr > p->parity.recx.rx_nr + p->replicas.rec_nr + piece->rx_nr)
 		return STREAM_DECLINED;

@@ -1,0 +1,155 @@
+/*
+ * The one writer of parity that members compute: for streams, EC aggregation and rebuilds.
+ *
+ * New parity is one update on each parity member. It has the parity, a hole over the stripe's
+ * replicas, a hole over the rest of the parity cell, and the extent list of an incomplete stripe.
+ * ec_fold_list() lists those extents, and ec_write() makes the update of them. The caller ends it:
+ * through server/dtx if all parity members must agree, or else at once.
+ */
+#define LOG_FACILITY "ec"
+#include "server/ec/ec_internal.h"
+
+#include <sys/param.h>
+
+#include "base/invariant.h"
+#include "base/iov.h"
+#include "store/vos/vos_reserve.h"
+
+int
+ec_fold_list(const struct ec_layout *l, const struct ec_extents *records, struct ec_fold *f)
+{
+	daos_recx_t cell = ec_parity_recx(l, f->stripe), *next;
+
+	INVARIANT(records->nr > 0 && records->nr <= EC_EXTENTS_MAX);
+	next = f->recxs = mem_calloc(3 + records->nr, sizeof(*f->recxs));
+	if (next == NULL)
+		return -DER_NOMEM;
+	*next++ = records->parity;
+	*next++ = ec_stripe_recx(l, f->stripe);
+	next += ec_extents_next_hole(records, &cell, next);
+	for (uint32_t i = 0; records->rec_nr < ec_stripe_rec(l) && i < records->nr; i++)
+		*next++ = (daos_recx_t){EC_EXTENTS_IDX + records->v[i].rx_idx, records->v[i].rx_nr};
+	f->data_nr = 1;
+	f->punch_nr = (uint32_t)(next - f->recxs) - 1;
+	return 0;
+}
+
+/* The extent list is pinned, and so is all that an unfold punches. The hole over a fold's replicas
+ * is not, because a resync would take it for a user's punch. */
+void
+ec_fold_io(const daos_key_t *akey, uint32_t rec_size, daos_recx_t *recxs, uint32_t data_nr,
+	   uint32_t nr, daos_iod_t iods[EC_FOLD_IODS], struct vos_io *io)
+{
+	bool unfolds = nr > data_nr && recxs[data_nr].rx_idx >= EC_PARITY_BIT;
+	uint32_t pinned = data_nr;
+
+	while (!unfolds && pinned < nr && recxs[pinned].rx_idx < EC_EXTENTS_IDX)
+		pinned++;
+	iods[0] = (daos_iod_t){.iod_size = rec_size, .iod_nr = data_nr};
+	iods[1] = (daos_iod_t){.iod_flags = VOS_IOD_HOLDS_NOTHING, .iod_nr = pinned - data_nr};
+	iods[2] = (daos_iod_t){.iod_nr = nr - pinned};
+	io->hold = pinned < nr ? VOS_HOLD_PUNCHED : 0;
+	io->iods = iods;
+	io->iod_nr = 0;
+	for (uint32_t i = 0; i < EC_FOLD_IODS; i++) {
+		iods[i].iod_name = *akey;
+		iods[i].iod_type = DAOS_IOD_ARRAY;
+		iods[i].iod_recxs = recxs;
+		recxs += iods[i].iod_nr;
+		if (iods[i].iod_nr > 0)
+			iods[io->iod_nr++] = iods[i];
+	}
+}
+
+int co_fn
+ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
+	     const struct ec_delta *delta, const struct iovec *bytes, uint8_t *buf)
+{
+	const struct ec_key key = {.dkey = parity->dkey, .akey = parity->akey};
+	const uint64_t len = parity->recx.rx_nr * rec_size;
+	int rc;
+
+	if (parity->recx.rx_idx < EC_PARITY_BIT || delta->off_bytes > len ||
+	    bytes->iov_len > len - delta->off_bytes)
+		return -DER_INVAL;
+	if (ec_loses_for_good(vos))
+		return -DER_NONEXIST;
+	rc = ec_local_read(vos, &parity->oid, &key, &parity->recx, delta->base, rec_size, buf, NULL,
+			   NULL);
+	if (rc == 0)
+		ec_add(bytes->iov_len, bytes->iov_base, buf + delta->off_bytes);
+	return rc == 0 || rc == -DER_NOMEM ? rc : -DER_NONEXIST;
+}
+
+/* Invariants 1 and 3 of README.md: the parity is as long as the longest cell of its list, or whole
+ * without one, and comes with the hole over its stripe. */
+static bool
+is_whole_parity(const struct ec_layout *l, const struct ec_fold *f)
+{
+	const daos_recx_t stripe = ec_stripe_recx(l, f->stripe), *hole = &f->recxs[1];
+	uint64_t reach = 0;
+
+	for (const daos_recx_t *r = hole; r < hole + f->punch_nr; r++)
+		if (r->rx_idx >= EC_EXTENTS_IDX)
+			reach = MAX(reach, (r->rx_idx - EC_EXTENTS_IDX) % l->cell_rec + r->rx_nr);
+	return f->data_nr == 1 && f->recxs->rx_idx == ec_parity_recx(l, f->stripe).rx_idx &&
+	       f->recxs->rx_nr == (reach != 0 ? MIN(reach, l->cell_rec) : l->cell_rec) &&
+	       f->punch_nr > 0 && hole->rx_idx == stripe.rx_idx && hole->rx_nr == stripe.rx_nr;
+}
+
+static int co_fn
+delta_fill(struct ec_write *w, const struct ec_fold *f, const struct iovec *iov, uint32_t nr)
+{
+	const struct vos_range parity = {w->io.oid, w->key.dkey, w->key.akey, f->recxs[0]};
+	const uint64_t len = parity.recx.rx_nr * f->rec_size;
+	struct iovec delta = {(void *)w->data, f->data_bytes};
+	CLEANUP(freep)
+	uint8_t *sum = mem_alloc(len + (w->pull != NULL ? f->data_bytes : 0));
+	int rc = 0;
+
+	if (sum == NULL)
+		return -DER_NOMEM;
+	if (w->pull != NULL) {
+		delta.iov_base = sum + len;
+		rc = w->pull(w->arg, &delta, 1);
+	}
+	if (rc == 0)
+		rc = ec_delta_add(w->g->vos, &parity, f->rec_size, &f->delta, &delta, sum);
+	if (rc == 0)
+		iov_from_buf(iov, (int)nr, 0, sum, len);
+	return rc;
+}
+
+int co_fn
+ec_write(struct ec_write *w, const struct ec_fold *f, struct vos_update **ret_up)
+{
+	const struct iovec *iov;
+	uint32_t nr;
+	int rc;
+
+	INVARIANT(ec_is_parity(&w->g->l, w->g->me));
+	INVARIANT(f->data_nr == 0 || f->recxs->rx_idx < EC_PARITY_BIT ||
+		  is_whole_parity(&w->g->l, f));
+	w->io.dkey = w->key.dkey;
+	w->io.op_nr = ec_origin_op(w->origin);
+	ec_fold_io(w->key.akey, f->rec_size, f->recxs, f->data_nr, f->data_nr + f->punch_nr,
+		   w->iods, &w->io);
+	if (w->begin != NULL)
+		rc = w->begin(w->arg, w->g->vos, &w->io, ret_up);
+	else if (w->origin == EC_ORIGIN_LOCAL)
+		rc = vos_copy_begin(w->g->vos, &w->io, ret_up);
+	else
+		rc = vos_update_begin(w->g->vos, &w->io, ret_up);
+	if (rc != 0 || f->data_nr == 0)
+		return rc;
+	iov = vos_update_iov(*ret_up, 0, &nr);
+	if (f->delta.base != 0)
+		rc = delta_fill(w, f, iov, nr);
+	else if (w->pull != NULL)
+		rc = w->pull(w->arg, iov, nr);
+	else
+		iov_from_buf(iov, (int)nr, 0, w->data, f->data_bytes);
+	if (rc != 0)
+		vos_update_cancel(steal_ptr(*ret_up));
+	return rc;
+}
