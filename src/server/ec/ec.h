@@ -72,6 +72,9 @@ struct ec_group {
 	/* of ec_read: at an epoch that stays as it was read: nothing undecided at or below it is
 	 * passed by (-DER_AGAIN), nothing may come there any more */
 	bool fixed;
+	/* Of a stream: a fence decides the prepared transactions that matter, and the prepare that
+	 * follows makes what was seen durable. A listing ends after EC_EXTENTS_MAX parts. */
+	bool fenced;
 	/* of ec_read: the epoch is no snapshot's, so the others keep cells for the newest parity
 	 * only */
 	bool fleeting;
@@ -159,7 +162,7 @@ int co_fn ec_own_read(const struct ec_group *g, const struct ec_key *key, const 
 int co_fn ec_held_read(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,
 		       uint64_t parity, uint32_t rec_size, uint8_t *buf);
 
-/* --- folding: ec_fold.c --- */
+/* --- folding: ec_plan.c, ec_fold.c --- */
 
 enum ec_step {
 	EC_STEP_NONE,    /* nothing to do */

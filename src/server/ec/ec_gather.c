@@ -35,6 +35,10 @@ ec_since(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *
 	uint32_t rounds, nr;
 	int rc;
 
+	if (g->fenced) {
+		order.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED;
+		max_nr = max_nr != 0 ? max_nr : EC_EXTENTS_MAX;
+	}
 	for (rounds = 0;; rounds++) {
 		rc = vos_since(g->vos, &range, lo, hi, max_nr, &order, ret_parts, ret_nr);
 		if (rc != -DER_INPROGRESS)
@@ -100,6 +104,8 @@ ec_state_get(const struct ec_group *g, const struct ec_key *key, const daos_recx
 	if (nr > 0 && !part[0].hole) {
 		st.parity = part[0].epoch;
 		st.rec_size = part[0].rec_size;
+		st.rec_nr = part[0].recx.rx_nr;
+		st.origin = ec_origin_of(part[0].op);
 		st.is_lost = ec_is_lost(g->vos, part);
 	}
 	if ((st.parity != 0 && part[0].recx.rx_idx != parity.rx_idx) || (nr > 1 && !part[1].hole)) {

@@ -18,8 +18,10 @@
 
 /* What a parity member knows of a range of records of one stripe at an epoch. */
 struct ec_state {
-	uint64_t parity;           /* epoch of the newest parity; 0 = none */
-	uint64_t rec_size;         /* of its records */
+	uint64_t parity;   /* epoch of the newest parity; 0 = none */
+	uint64_t rec_size; /* of its records */
+	uint64_t rec_nr;   /* that are stored of it */
+	enum ec_origin origin;
 	bool is_lost;              /* see ec_is_lost() */
 	struct ec_extents extents; /* that it encodes, in the whole stripe */
 	struct vos_part *part;     /* newer than that, replicas and holes */
@@ -58,6 +60,28 @@ int co_fn ec_local_parts(struct vos_cont *vos, const struct vos_range *range, ui
  * -DER_NONEXIST: the epoch lies in that gap, so a read there finds the snapshot's records. */
 int co_fn ec_local_vouch(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch);
 
+/* A stripe as a parity member finds it (ec_plan.c). */
+struct ec_plan {
+	uint64_t stripe;
+	struct ec_state st;
+	struct ec_extents now; /* the records that exist; here an empty list means none */
+	uint64_t replica_rec;
+	uint64_t old_parity_rec;
+	uint32_t rec_size;
+	bool holes;   /* newer than the parity */
+	bool punched; /* some of them hide records that it encodes */
+	bool mixed;   /* the records differ in size */
+};
+/* Fill in a plan that has only its stripe. strict: as in ec_state_get(). */
+int co_fn ec_plan_make(const struct ec_group *g, const struct ec_key *key, uint64_t epoch,
+		       bool strict, struct ec_plan *p);
+void ec_plan_fini(struct ec_plan *p);
+/* Return what EC aggregation is to do with the stripe. */
+enum ec_step ec_plan_step(const struct ec_group *g, const struct ec_plan *p);
+/* Will new parity leave more space than there is now? */
+bool ec_plan_gives_back(const struct ec_group *g, const struct ec_plan *p);
+/* Return the records between the newer parts i - 1 and i, for i from 0 to their number. */
+daos_recx_t ec_plan_unchanged(const struct ec_group *g, const struct ec_plan *p, uint32_t i);
 /* Tell whether a stripe with these records is better stored as parity than as replicas. */
 bool ec_suits_parity(const struct ec_group *g, uint64_t stripe, const struct ec_extents *records,
 		     uint32_t rec_size);
@@ -65,11 +89,6 @@ bool ec_suits_parity(const struct ec_group *g, uint64_t stripe, const struct ec_
  * its stripe, epoch and record size. -DER_DATA_LOSS: a cell is corrupt. -DER_AGAIN. */
 int co_fn ec_fold_from_cells(const struct ec_group *g, const struct ec_key *key,
 			     const struct ec_extents *records, struct ec_fold *f);
-
-/* Compute the deltas of a fold that keeps the length of the parity. f has its stripe and epoch.
- * -DER_NONEXIST: the stripe is to be encoded anew. */
-int co_fn ec_delta_make(const struct ec_group *g, const struct ec_key *key,
-			const struct ec_state *st, struct ec_fold *f);
 
 /* vos_since() with intents out of the way. */
 int co_fn ec_since(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *recx,

@@ -12,12 +12,12 @@ struct stream_array {
 	uint64_t rec_size;
 };
 
-/* --- plan.c --- */
+/* --- stream_plan.c --- */
 
 /* A stripe as a write finds it, and as it leaves it. An empty list here means no records. */
 struct stream_plan {
-	struct vos_part parity;     /* its epoch is 0 if there is none */
-	struct ec_extents replicas; /* newer than that, and only in its holes */
+	struct ec_plan found;
+	struct ec_extents replicas; /* newer than the parity, and only in its holes */
 	struct ec_extents after;    /* the records that exist after the write */
 	uint64_t newest;            /* the epoch of the stripe's last change, at least 1 */
 	uint32_t changed; /* the data members whose cells have replicas or punched extents */
@@ -33,7 +33,7 @@ void stream_plan_fini(struct stream_plan *p);
 /* Return a hash of what all parity members must agree on. */
 uint64_t stream_plan_hash(const struct stream_plan *p);
 
-/* --- parity.c --- */
+/* --- stream_member.c --- */
 
 /* What a parity member prepares. */
 struct stream_keep {

@@ -89,14 +89,14 @@ group_allows(const struct obj_stream *s, const struct stream_plan *p)
 	const struct obj_head *head = &s->m->head;
 	const struct pool_shard *pool = s->cont->pool;
 	const uint32_t absent = absent_members(s);
-	const uint64_t base = p->parity.epoch;
+	const uint64_t base = p->found.st.parity;
 
 	if (absent == 0)
 		return base == 0 || !loss_rolled_back(s->cont, head->oid, head->shard, base);
 	if (loss_rolled_back(s->cont, head->oid, head->shard, 0) || (p->changed & absent) != 0 ||
 	    (p->changed != 0 && absent >> s->ec->k != 0))
 		return false;
-	return base == 0 || (ec_origin_of(p->parity.op) == EC_ORIGIN_STREAM &&
+	return base == 0 || (p->found.st.origin == EC_ORIGIN_STREAM &&
 			     pool->stream_ver == pool->map_ver && base > pool->stream_from);
 }
 

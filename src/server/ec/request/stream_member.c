@@ -92,12 +92,13 @@ parity_sum(const struct stream_keep *k, const struct stream_array *a, const stru
 	if (crc32c(0, part, len) != delta->crc[me])
 		return -DER_CSUM;
 	memcpy(sum + ec_delta_range(&a->g.l, &delta->recx).rx_idx * a->rec_size, part, len);
-	if (p->parity.epoch != 0)
-		rc = stored_add(a, p->parity.recx, NULL, 0, sum);
+	if (p->found.st.parity != 0)
+		rc = stored_add(a, (daos_recx_t){p->after.parity.rx_idx, p->found.old_parity_rec},
+				NULL, 0, sum);
 	if (rc == 0 && p->replicas.nr > 0)
 		rc = replicas_add(a, &p->replicas, me, sum);
 	/* The reads have yielded, and a resync may store versions below the fence. */
-	if (rc == 0 && (p->parity.epoch != 0 || p->replicas.nr > 0) &&
+	if (rc == 0 && (p->found.st.parity != 0 || p->replicas.nr > 0) &&
 	    (rc = stream_plan_make(a, &delta->recx, &again)) == 0 &&
 	    (again.newest != p->newest || stream_plan_hash(&again) != delta->state))
 		return STREAM_DECLINED;
@@ -144,7 +145,7 @@ parity_begin(const struct stream_keep *k, const struct stream_array *a,
 		rc = ec_write(w, f, ret_up);
 	if (rc != 0)
 		return rc;
-	CODE_PROBE("delta-added-to-parity", p.parity.epoch != 0);
+	CODE_PROBE("delta-added-to-parity", p.found.st.parity != 0);
 	CODE_PROBE("delta-added-to-replicas", p.replicas.nr > 0);
 	/* The next call of the stream reads the parity of an incomplete stripe. */
 	if (p.after.rec_nr == ec_stripe_rec(&a->g.l))
