@@ -510,7 +510,7 @@ MUTANTS = [
     ("a large cell is asked for at once", "../server/ec/ec_svc.c",
      "? EC_RECORDS_MAX / rec_size : 1;", "? UINT32_MAX : 1;", "large-cells"),
     ("punches are not fetched", CA,
-     "rc = vos_apply(vos, punch[i].epoch, &op, 1, NULL, &blind);", "rc = 0;", "away"),
+     "rc = vos_apply(vos, punch[i].epoch, &op, 1, NULL, &catch_order);", "rc = 0;", "away"),
     ("what lies below a snapshot is not taken", CA,
      "VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};", "VOS_ORDER_IGNORE | VOS_ORDER_ANEW};", "back"),
     # --- erasure-coded groups without some members
@@ -1132,7 +1132,7 @@ MUTANTS = [
     ("mixed: a delta replaces the old parity", "../server/ec/request/stream_member.c", "if (p->found.st.parity != 0) rc = stored_add(", "if (false) rc = stored_add(", "mixed-streams"),
     ("streams: only the participants have the fence", FC, "return f->parts != 0 && (f->parts >> member & 1) != 0;", "return f->parts != 0 && member < 32;", "ec-stream"),
     ("streams: the end of a call merges with a later write", "../server/ec/request/obj_ec_parts.c", "? VOS_IOD_PINNED : 0", "? 0 : 0", "ec-stream"),
-    ("streams: a member computes the cell that only it has", CA, "was_folded(a, &io) || was_streamed(a, &io)", "was_folded(a, &io) || (0 && was_streamed(a, &io))", "ec-stream"),
+    ("streams: a member computes the cell that only it has", CA, "return into->was_there && into->folded_to == 0;", "return false;", "ec-stream"),
     ("streams: a replica takes the place of parity from deltas", CA, "!part.hole && ec_origin_of(part.op) == EC_ORIGIN_STREAM", "0", "ec-stream"),
     ("mixed: an engine ignores quotas", "../server/engine/usage.c", "if (d->spare) return current ?",
      "a->unlimited[QUOTA_BYTES] = a->unlimited[QUOTA_FILES] = true; if (d->spare) return current ?", "mixed-few"),

@@ -122,6 +122,12 @@ int co_fn ec_local_release(struct vos_cont *vos, const struct vos_oid *oid,
 			   const uint64_t *needed, uint32_t needed_nr, const struct ec_ops *ops,
 			   void *arg);
 
+/* The epochs between two snapshots. `until` is UINT64_MAX after the last one. */
+struct ec_interval {
+	uint64_t after, until;
+};
+struct ec_interval ec_interval_of(const struct vos_cont *vos, uint64_t epoch);
+
 /* --- reading: ec_read.c --- */
 
 /* What is found in a range: runs in order, without gaps. */

@@ -43,12 +43,6 @@ int co_fn ec_state_holds(const struct ec_group *g, const struct ec_key *key,
 /* May this member encode an incomplete stripe? That must not take the last space from users. */
 bool ec_short_has_room(struct vos_pool *pool, bool frees_more);
 
-/* The epochs between two snapshots. `until` is UINT64_MAX after the last one. */
-struct ec_interval {
-	uint64_t after, until;
-};
-struct ec_interval ec_interval_of(const struct vos_cont *vos, uint64_t epoch);
-
 /* Pin this data member's cell for parity of that epoch, which may be a snapshot's. -DER_AGAIN: a
  * write is undecided, or newer than an epoch without a snapshot. */
 int co_fn ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch);
