@@ -600,42 +600,6 @@ overtaken_repeat(struct array_io *io)
 	return rc;
 }
 
-/* --- punch: the size stays --- */
-
-static bool
-ranges_meet(const daos_array_iod_t *iod, struct obj_span span)
-{
-	for (daos_size_t i = 0; i < iod->arr_nr; i++)
-		if (iod->arr_rgs[i].rg_idx < span.end &&
-		    span.first < iod->arr_rgs[i].rg_idx + iod->arr_rgs[i].rg_len)
-			return true;
-	return false;
-}
-
-/* The last cell becomes one of zeros instead. That may need room, so it comes first. */
-static int co_fn
-punch_end(struct array_io *io)
-{
-	const daos_array_iod_t *iod = io->args->iod;
-	uint64_t size;
-	daos_size_t i;
-	struct obj_found found;
-	int rc = array_measure(io->op, io->array, OBJ_QUERY_LAST | OBJ_QUERY_SPAN, &size, &found);
-
-	if (rc == 0 && ranges_meet(iod, found.span))
-		rc = obj_spans_end(io->op, io->array->obj);
-	if (rc != 0)
-		return rc;
-	io->cells = size > 0 ? size - 1 : 0;
-	for (i = 0; size > 0 && i < iod->arr_nr; i++) {
-		const daos_range_t *rg = &iod->arr_rgs[i];
-
-		if (rg->rg_idx <= io->cells && io->cells - rg->rg_idx < rg->rg_len)
-			return array_mark_end(io->op, io->array, io->cells);
-	}
-	return 0;
-}
-
 /* --- public calls --- */
 
 static int
@@ -701,12 +665,10 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 		rc = iod_check(args, array->cell_bytes);
 	if (rc == 0 && args->sgl != NULL)
 		rc = sgl_to_vec(args->sgl, false, sgl_data_bytes(args->sgl), &vec);
-	if (rc != 0)
-		return rc;
+	if (rc != 0 || args->kind == IO_PUNCH)
+		return rc ?: array_punch(op, array, args);
 	iov_iter_init(&it, vec.iov, (int)vec.nr);
-	rc = args->kind == IO_PUNCH ? punch_end(&io) : 0;
-	if (rc == 0)
-		rc = array_io_cut(&io, args->iod, args->sgl == NULL ? NULL : &it);
+	rc = array_io_cut(&io, args->iod, &it);
 	if (rc == 0 && args->kind == IO_WRITE && io.req_nr > 1) {
 		io.undoable = op->tx == NULL && obj_has_append(array->obj);
 		io.in_order = op->tx == NULL && order_is_wanted(&io);

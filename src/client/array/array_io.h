@@ -76,6 +76,8 @@ struct iov_iter;
 
 /* Add the requests for these ranges. it is their memory, or NULL. */
 int array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it);
+/* Punch the ranges, and keep the size. op has joined its transaction. */
+int co_fn array_punch(struct op *op, struct array *array, struct array_io_args *args);
 /* Lower io->cells to the first request that is not written, and take back what the requests have
  * added to the array from there on. */
 void co_fn array_io_undo(struct array_io *io);

@@ -28,13 +28,6 @@
 #include "proto/feature.h"
 #include "proto/object/wide_proto.h"
 
-enum {
-	/* More chunks than both of these are listed first, because they may not exist. */
-	BY_NUMBER_MIN = 256,
-	BY_NUMBER_PER_GROUP = 32,
-	LIST_NR = 512,
-};
-
 int co_fn
 array_measure(struct op *op, struct array *array, uint64_t more, uint64_t *ret_cells,
 	      struct obj_found *found)
@@ -129,9 +122,9 @@ mark_end_if(struct op *op, struct array *array, uint64_t cell, uint64_t conditio
 }
 
 int co_fn
-array_mark_end(struct op *op, struct array *array, uint64_t cell)
+array_mark_end(struct op *op, struct array *array, uint64_t cell, uint64_t epoch)
 {
-	return mark_end_if(op, array, cell, 0, 0);
+	return mark_end_if(op, array, cell, epoch != 0 ? OBJ_COND_UNCHANGED : 0, epoch);
 }
 
 static int co_fn
@@ -204,79 +197,23 @@ array_has_cell(struct op *op, struct array *array, uint64_t cell, bool *ret_ther
 	return obj_fetch(op, array->obj, &c.io);
 }
 
+int co_fn
+array_cell_is_zero(struct op *op, struct array *array, uint64_t cell, bool *ret_is_zero)
+{
+	CLEANUP(freep)
+	uint8_t *buf = mem_calloc(1, array->cell_bytes);
+	struct cell_io c;
+	int rc;
+
+	if (buf == NULL)
+		return -DER_NOMEM;
+	cell_io_init(&c, array, cell, buf);
+	rc = obj_fetch(op, array->obj, &c.io);
+	*ret_is_zero = buf[0] == 0 && memcmp(buf, buf + 1, array->cell_bytes - 1) == 0;
+	return rc;
+}
+
 /* --- shrinking --- */
-
-/* A listing costs a request for each group. A transaction has to hold all its punches. */
-static uint64_t
-by_number_max(const struct op *op, const struct obj_found *found)
-{
-	uint64_t group_nr = op->tx == NULL ? obj_groups_nr(&found->set) : 0;
-
-	return MAX(BY_NUMBER_MIN, BY_NUMBER_PER_GROUP * group_nr);
-}
-
-/* Few chunks behind the new end: punch each that is in a used group. */
-static int co_fn
-punch_range(struct op *op, struct array *array, const struct obj_found *found, uint64_t first,
-	    uint64_t last)
-{
-	CLEANUP(freep)
-	uint64_t *numbers = NULL;
-	uint32_t nr = 0;
-	int rc = 0;
-
-	if (last < first)
-		return 0;
-	numbers = mem_calloc(MIN(last - first + 1, OBJ_PUNCH_NUMBERS_MAX), sizeof(*numbers));
-	if (numbers == NULL)
-		return -DER_NOMEM;
-	for (uint64_t n = first - 1; rc == 0 && n < last; n++) { /* last may be UINT64_MAX */
-		if (obj_found_has(array->obj, found, n + 1))
-			numbers[nr++] = n + 1;
-		if (nr == OBJ_PUNCH_NUMBERS_MAX || n + 1 == last) {
-			rc = obj_punch_numbers(op, array->obj, nr, numbers);
-			nr = 0;
-		}
-	}
-	return rc;
-}
-
-/* Many: punch those that exist. */
-static int co_fn
-punch_listed(struct op *op, struct array *array, uint64_t first)
-{
-	CLEANUP(freep)
-	uint64_t *numbers = mem_calloc(OBJ_PUNCH_NUMBERS_MAX, sizeof(*numbers));
-	CLEANUP(freep)
-	daos_key_desc_t *kds = mem_calloc(LIST_NR, sizeof(*kds));
-	daos_anchor_t anchor = DAOS_ANCHOR_INIT;
-	d_iov_t iov;
-	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
-	uint32_t keep = 0;
-	int rc = 0;
-
-	if (numbers == NULL || kds == NULL)
-		return -DER_NOMEM;
-	while (rc == 0 && !daos_anchor_is_eof(&anchor)) {
-		uint64_t *page = numbers + keep;
-		uint32_t nr = LIST_NR;
-
-		d_iov_set(&iov, page, LIST_NR * sizeof(*page));
-		rc = obj_list_keys(op, array->obj, NULL, &nr, kds, &sgl, &anchor);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-			if (kds[i].kd_key_len != sizeof(*page))
-				rc = -DER_PROTO;
-			else if (page[i] >= first)
-				numbers[keep++] = page[i];
-		}
-		if (rc == 0 &&
-		    (keep > OBJ_PUNCH_NUMBERS_MAX - LIST_NR || daos_anchor_is_eof(&anchor))) {
-			rc = obj_punch_numbers(op, array->obj, keep, numbers);
-			keep = 0;
-		}
-	}
-	return rc;
-}
 
 /* Remove the cells of the last chunk behind its new end. */
 static int co_fn
@@ -299,13 +236,8 @@ chunks_remove(struct op *op, struct array *array, uint64_t size, uint64_t last,
 {
 	uint64_t chunk_cells = atomic_load(&array->chunk_cells);
 	uint64_t kept = size / chunk_cells + (size % chunk_cells != 0);
-	uint64_t first = kept + 1; /* dkey that goes whole */
-	int rc;
+	int rc = array_chunks_punch(op, array, found, kept + 1, last, NULL);
 
-	if (last >= first && last - first >= by_number_max(op, found))
-		rc = punch_listed(op, array, first);
-	else
-		rc = punch_range(op, array, found, first, last);
 	return rc == 0 ? trim_chunk(op, array, size) : rc;
 }
 
@@ -327,7 +259,7 @@ cells_remove(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 
 static int co_fn
 array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
-	     const struct obj_found *found)
+	     const struct obj_found *found, uint64_t locked_until_ns)
 {
 	const bool by_servers = obj_servers_truncate(op, array->obj);
 	bool there = true, unmarked;
@@ -354,6 +286,8 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 		if (rc == 0 && size > 0 && there)
 			rc = array_size_keep(op, array, size, -DER_NONEXIST);
 	}
+	/* Without the lock, a punch may have removed the last cell. */
+	unmarked |= size > 0 && op->tx == NULL && xs_now_ns(op->ctx->xs) >= locked_until_ns;
 	return rc == 0 && unmarked ? array_extend(op, array, size, OBJ_COND_NEW_END) : rc;
 }
 
@@ -424,6 +358,7 @@ array_get_size_op(struct op *op, void *arg)
 static int co_fn
 array_resize(struct op *op, struct array *array, uint64_t size)
 {
+	const uint64_t locked_until_ns = xs_now_ns(op->ctx->xs) + OBJ_APPEND_LOCK_MS * 1000000ull;
 	struct obj_found found;
 	uint64_t cur;
 	int rc = array_last(op, array, &cur, &found);
@@ -433,10 +368,10 @@ array_resize(struct op *op, struct array *array, uint64_t size)
 	if (size == cur)
 		return size > 0 ? array_size_keep(op, array, size, -DER_NONEXIST) : 0;
 	return size > cur ? array_extend(op, array, size, 0)
-			  : array_shrink(op, array, size, cur, &found);
+			  : array_shrink(op, array, size, cur, &found, locked_until_ns);
 }
 
-/* It takes several steps, so appenders have to wait. A punch sees to that itself. */
+/* It takes several steps, so appends and punches wait. Emptying sees to that itself. */
 static int co_fn
 array_set_size_run(struct op *op, struct array *array, const struct size_args *args)
 {

@@ -15,7 +15,7 @@ dfs_sources = files(
   'inode/holes.c', 'inode/recall.c', 'inode/rollback.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',
   'inode/writes.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/file_times.c', 'attr/permit.c', 'attr/stat.c', 'attr/xattr.c',
-  'data/ahead.c', 'data/changes.c', 'data/io.c', 'data/punch.c', 'data/read.c', 'data/seek.c', 'data/size.c',
+  'data/ahead.c', 'data/changes.c', 'data/io.c', 'data/read.c', 'data/seek.c', 'data/size.c',
   'data/small.c', 'data/write.c',
   'names/batch.c', 'names/cont_link.c', 'names/dir.c', 'names/dir_grow.c', 'names/lookup.c', 'names/move.c', 'names/obj.c', 'names/open.c',
   'names/project.c', 'names/remove.c', 'names/reopen.c', 'names/setattr.c',

@@ -7,6 +7,7 @@ client_sources = files(
   '../array/array_holes.c',
   '../array/merge.c',
   '../array/array_io.c',
+  '../array/array_punch.c',
   '../array/array_size.c',
   '../array/listed.c',
   '../cont/cont.c',

@@ -186,6 +186,9 @@ class Calls:
     def punch(self, fd, offset, size):
         check(libc.fallocate(fd, PUNCH_HOLE_KEEP_SIZE, ctypes.c_long(offset), ctypes.c_long(size)))
 
+    def allocate(self, fd: int, size: int) -> None:
+        os.posix_fallocate(fd, 0, size)
+
     def exchange(self, path, other):
         check(libc.renameat2(AT_FDCWD, path.encode(), AT_FDCWD, other.encode(), RENAME_EXCHANGE))
 

@@ -31,7 +31,7 @@ def parse_options():
     parser.add_argument("--histories", type=int, default=24, help="in each round")
     parser.add_argument("--jobs", type=int, default=12, help="further histories in each round, with programs and mappings")
     parser.add_argument("--lanes", type=int, default=6, help="sets of clients, which share the histories and races of a round")
-    parser.add_argument("--races", nargs="*", choices=races.KINDS, default=races.KINDS, help="in each round")
+    parser.add_argument("--races", nargs="*", choices=sorted({*races.KINDS, *races.ORDERS}), default=races.KINDS, help="in each round")
     parser.add_argument("--faults", nargs="*", choices=FAULTS, help="one in each round, by the seed; without names, all")
     parser.add_argument("--dfuse-option", action="append", default=[])
     parser.add_argument("--shrink", type=int, default=90, metavar="SECONDS", help="the time for shrinking a failed history")

@@ -8,6 +8,7 @@ import signal
 import threading
 import time
 
+import orders
 from calls import contents, locked, pattern, with_file
 
 VERSION_NR, RECORD_NR, RECORD_BYTES = 6, 8, 700
@@ -94,6 +95,10 @@ class Parts:
         with open(path, "wb") as file:
             file.write(bytes(size))
         os.chmod(path, 0o600)
+
+    def after_pause(self, seconds: float, call: tuple) -> object:
+        time.sleep(seconds)
+        return self.make(*call)
 
     def register_open(self, kind):
         self.register = Register(self.top, kind)
@@ -243,6 +248,8 @@ class Race:
             self.stream(*STREAMS[self.kind])
         elif self.kind in READINGS:
             getattr(self, self.kind)()
+        elif self.kind in ORDERS:
+            self.orders(*ORDERS[self.kind])
         elif self.kind in CONTESTS:
             self.contest(*CONTESTS[self.kind])
         else:
@@ -261,6 +268,11 @@ class Race:
         for client in self.clients:
             self.expect("file" in names, client, "exists", "/file")
             self.expect(names, client, "list", "/")
+
+    def orders(self, pairs: list[tuple[str, str]], nr: int) -> None:
+        drawn = self.random.sample(pairs * -(-nr // len(pairs)), nr)
+        if wrong := [text for n, pair in enumerate(drawn) if (text := orders.pair_check(self.site, f"{self.top}/{n}", pair, self.random))]:
+            raise Violation("\n".join(wrong))
 
     def register(self):
         """A read returns no version before the last that was written when it began, and none that was begun after it."""
@@ -404,5 +416,7 @@ STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
 APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/use/consistency.md, "Kernels"
+ORDERS = {"orders": (orders.PAIRS, 20), "data_orders": (orders.DATA_PAIRS, 10)}  # the pairs of calls, and how many to draw
 READINGS = ["pairs", "copies"]
-KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]
+KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, *ORDERS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]
+ORDERS |= {"all_orders": (orders.PAIRS, len(orders.PAIRS)), "all_data_orders": (orders.DATA_PAIRS, 4 * len(orders.DATA_PAIRS))}  # by name only

@@ -93,7 +93,7 @@ array_io_locked(struct handle *h, const struct call *c)
 		uint64_t n = rg->rg_len;
 		uint8_t *buf = punch || n == 0 ? NULL : mem_must(malloc(n));
 
-		if (read) {
+		if (read || punch) {
 			n = rg->rg_idx >= size               ? 0
 			    : size - rg->rg_idx < rg->rg_len ? size - rg->rg_idx
 							     : rg->rg_len;

@@ -7,7 +7,6 @@
 #include <daos/common.h>
 
 #include "client/dfs/data/data.h"
-#include "client/dfs/data/punch.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
 #include "client/dfs/inode/rollback.h"
@@ -215,6 +214,7 @@ static int
 hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
 {
 	daos_range_t rg = {.rg_idx = offset, .rg_len = len};
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
 	daos_handle_t oh;
 	int rc = inode_edit(dfs, inode, EDIT_BODY, hole_small_fn, &rg);
 
@@ -222,7 +222,8 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
 		return rc;
 	rc = write_prepare(dfs, inode, &oh);
 	if (rc == 0)
-		rc = array_changed(dfs, inode, oh, range_punch(dfs, inode, oh, rg));
+		rc = array_changed(dfs, inode, oh,
+				   daos_der2errno(daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
 	if (rc == 0)
 		rc = touch(dfs, inode, NULL);
 	/* If a server's clock is ahead, the file shows the epoch of the punch and not that time. */
@@ -270,7 +271,7 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool ex
 		rc = dfs_grow(dfs, obj, end);
 	if (rc != 0 || offset >= size)
 		return rc;
-	rc = hole(dfs, obj->inode, offset, end < size ? len : size - offset);
+	rc = hole(dfs, obj->inode, offset, len); /* the file may have grown meanwhile */
 	if (rc != 0 || !extend || end >= size)
 		return rc;
 	/* The size may come from a write that is yet to be cut back. */
