@@ -219,6 +219,7 @@ struct mgmt {
 	struct health_sources *health; /* health/sources.c */
 	struct ledger *ledger;         /* quota/ledger.h */
 	struct uvec leases;       /* of client nodes, as this leader has heard of them (lease.c) */
+	uint64_t lease_tick_ns;   /* when their present tick began, or 0 */
 	struct co_waitq lease_wq; /* woken when there may be nodes or orphans to watch */
 	struct list fences_spreading; /* svc_session.c */
 };

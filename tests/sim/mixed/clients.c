@@ -81,6 +81,7 @@ clients_strike(struct mixed *mx)
 	trace_note(&mx->st, "node %d pauses", a->role);
 	host_absent(&a->host, PAUSED, true);
 	mx->paused = a;
+	mx->paused_ns = now_of(mx);
 	mx->pause_end_ns =
 	    now_of(mx) + (PAUSE_MIN_S + roll(mx, PAUSE_MAX_S - PAUSE_MIN_S)) * SC_SEC;
 	took_effect(mx, WITH_PAUSES);

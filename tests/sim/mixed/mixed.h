@@ -171,7 +171,7 @@ struct mixed {
 	} keys;
 	bool strikes_clients;
 	struct actor *paused;
-	uint64_t pause_end_ns;
+	uint64_t paused_ns, pause_end_ns;
 	struct actor *dead; /* its node has died, and is not back yet */
 	daos_obj_id_t ballast[BALLAST_MAX];
 	bool is_ballast_at_risk[BALLAST_MAX];

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "mixed.h"
+#include "proto/leases.h"
 #include "server/engine/engine_internal.h"
 #include "server/quota/quota_slot.h"
 
@@ -239,6 +240,10 @@ reasons_check_outage(struct mixed *mx, uint64_t since_ns, const char *what)
 {
 	if (reasons_have_settled(mx, since_ns))
 		mixed_fail(mx, "%s, although the broken servers were noticed long ago", what);
+	/* The silence of a node begins with its last renewal. */
+	if (mx->paused != NULL &&
+	    now_of(mx) >= mx->paused_ns + (SESSION_SILENT_MS - NODE_RENEW_MAX_MS) * SC_MS)
+		return;
 	if (mx->reasons.outage_ns < OUTAGE_S * SC_SEC && !mx->reasons.had_full_disk &&
 	    mx->dead == NULL)
 		mixed_fail(mx, "%s, although the outages have lasted only %.1f s", what,

@@ -9,6 +9,7 @@
 
 #include "client/dfs/names/names.h"
 #include "nodes.h"
+#include "proto/leases.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 
@@ -436,6 +437,37 @@ fence_lasts(uint64_t seed)
 	site_close(s);
 }
 
+/* The service counts a node's silence in ticks, but only from its last renewal. The rounds place
+ * that renewal at different moments of a tick. */
+static void
+whole_silence(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct sim *sim = s->sc.sim;
+
+	for (uint32_t round = 0; round < 4; round++) {
+		struct node *node = s->workers[round % 2].node;
+		uint64_t heard_ns, silent_ns;
+		uint32_t round_nr;
+
+		(void)lock_wait(worker_use(s, round % 2));
+		node_agent_kill(node);
+		sim_run_for(sim, roll(s, SC_SEC));
+		round_nr = node->round_nr;
+		heard_ns = sim_now_ns(sim);
+		node_agent_start(node);
+		while (node->round_nr == round_nr)
+			sim_run_for(sim, SC_MS);
+		node_agent_kill(node);
+		(void)lock_wait(worker_use(s, 1 - round % 2));
+		silent_ns = sim_now_ns(sim) - heard_ns;
+		SC_CHECK(silent_ns >= SESSION_SILENT_MS * SC_MS &&
+			 silent_ns < (SESSION_SILENT_MS + 1000) * SC_MS);
+		node_agent_start(node);
+	}
+	site_close(s);
+}
+
 /* A silent node keeps its lock while nobody wants it, but gets no further one. */
 static void
 unwanted(uint64_t seed)
@@ -519,10 +551,13 @@ late_answer(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-	static const struct sc_scene scenes[] = {
-	    {"fence_lasts", fence_lasts},     {"unwanted", unwanted},
-	    {"late_answer", late_answer},     {"evicted_while_away", evicted_while_away},
-	    {"random_faults", random_faults}, {NULL, NULL}};
+	static const struct sc_scene scenes[] = {{"fence_lasts", fence_lasts},
+						 {"unwanted", unwanted},
+						 {"late_answer", late_answer},
+						 {"evicted_while_away", evicted_while_away},
+						 {"whole_silence", whole_silence},
+						 {"random_faults", random_faults},
+						 {NULL, NULL}};
 
 	sc_run_scenes(argc, argv, 4, scenes);
 	return 0;

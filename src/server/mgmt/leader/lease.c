@@ -80,6 +80,15 @@ ms_leases_forget(struct mgmt *mgmt)
 	mgmt->leases = (struct uvec){0};
 }
 
+/* The part of the present tick that has passed. */
+static int64_t
+tick_passed_ms(const struct mgmt *mgmt, uint64_t most_ms)
+{
+	const uint64_t ms = (xs_now_fresh_ns(mgmt->xs) - mgmt->lease_tick_ns) / 1000000;
+
+	return mgmt->lease_tick_ns == 0 ? 0 : (int64_t)(ms < most_ms ? ms : most_ms);
+}
+
 void
 ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine, uint32_t key)
 {
@@ -87,7 +96,7 @@ ms_lease_renew(struct mgmt *mgmt, const uuid_t node, const char *machine, uint32
 
 	if (lease == NULL)
 		return;
-	lease->silent_ms = 0;
+	lease->silent_ms = -tick_passed_ms(mgmt, TICK_MAX_MS); /* the whole tick will be added */
 	if (machine == NULL)
 		return;
 	snprintf(lease->machine, sizeof(lease->machine), "%s", machine);
@@ -135,10 +144,9 @@ static uint32_t
 node_silence(struct mgmt *mgmt, const struct st_node *node)
 {
 	const struct node_lease *lease = lease_get(mgmt, node->uuid);
+	const int64_t ms = lease != NULL ? lease->silent_ms + tick_passed_ms(mgmt, TICK_MS) : 0;
 
-	if (lease == NULL || lease->silent_ms < 0)
-		return 0;
-	return lease->silent_ms < INT32_MAX ? (uint32_t)lease->silent_ms : INT32_MAX;
+	return ms < 0 ? 0 : ms < INT32_MAX ? (uint32_t)ms : INT32_MAX;
 }
 
 uint32_t
@@ -323,6 +331,7 @@ tick(struct mgmt *mgmt, const struct term_state *term)
 	uint64_t end_ns = begin_ns + TICK_MS * 1000000ull;
 	uint64_t ms;
 
+	mgmt->lease_tick_ns = begin_ns;
 	while (still_leading(mgmt, term) && xs_now_fresh_ns(mgmt->xs) < end_ns)
 		co_waitq_wait(&mgmt->lease_wq, end_ns);
 	if (!still_leading(mgmt, term) || ms_confirm(mgmt, true) != 0 || !still_leading(mgmt, term))
@@ -352,6 +361,7 @@ ms_leases_watch(void *arg)
 			continue;
 		}
 		ms = tick(mgmt, &term);
+		mgmt->lease_tick_ns = 0;
 		if (ms == 0)
 			continue;
 		leases_age(mgmt, ms);
