@@ -6,96 +6,58 @@
  * that. The engines refuse such a request after the fence, however late it arrives. Other requests
  * rely on no lock, and are never refused.
  *
- * A handle that has lost a lock or delayed writes fails until it is closed. Its process does not
- * know of the loss at first, and a lock often protects other files too, such as SQLite's journal.
- * So until that close, the process cannot change a file that somebody else has changed since the
- * lock was taken. The same holds for a directory, until a call on the handle has failed. A newer
- * lock exempts only the file that it locks. A caller that dfuse cannot see in /proc counts as the
- * process of every handle.
- *
- * Times cannot tell a change of another node from one that the process made at the same moment. So
- * after its first change of a file, the process may only add to that file, and only while the file
- * has the size that the process has given it. It cannot move a directory either, because nothing
- * shows a change deep inside that.
+ * A handle that has lost a lock or delayed writes fails until it is closed. A lock often protects
+ * other files too, such as SQLite's journal. So until that close, its processes change nothing on
+ * the mount. A caller that dfuse cannot see in /proc counts as the process of every handle.
  *
  * Mapped pages come without a caller, so the processes that have opened their file stand for it.
  */
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "posix/fuse/loss.h"
 #include "posix/fuse/request.h"
 
-enum { NAME_BYTES = DFS_MAX_NAME + 1, PROCESSES_MAX = 64 };
+enum {
+	PROCESSES_MAX = 64,
+	RELEASE_ARRIVES_MS = 200, /* after close() has returned */
+	RELEASE_ENDS_MS = 5000,
+};
 
 struct request {
-	const struct fuse_in_header *in;
-	enum effect effect;
+	bool changes;
 	struct node *node;
 	struct handle *handle; /* or NULL */
-	const char *name;      /* not NULL: it removes this name from the node */
-	struct node *new_dir;  /* not NULL: it also replaces new_name there */
-	const char *new_name;
-	struct node *linked; /* not NULL: it gives this file a name in the node */
-	uint64_t from;       /* as request_overwrites_from() */
 	pid_t tid;
-	uint32_t pid_nr;
+	uint32_t pid_nr; /* 0: the caller is unknown */
 	pid_t pids[LINEAGE_MAX];
 };
 
-static struct request
-request_of(struct dfuse *d, const struct fuse_in_header *in)
-{
-	struct request r = {.in = in,
-			    .effect = request_effect(in),
-			    .node = request_node(),
-			    .handle = request_handle(in),
-			    .from = request_overwrites_from(in),
-			    .tid = (pid_t)in->pid};
-
-	if (r.effect == REMOVES_NAME || r.effect == MOVES_NAME)
-		r.name = request_old_name(in);
-	if (in->opcode == FUSE_LINK)
-		r.linked = node_of(d, ((const struct fuse_link_in *)(in + 1))->oldnodeid);
-	if (r.effect == MOVES_NAME) {
-		r.new_dir = node_of(d, ((const struct fuse_rename_in *)(in + 1))->newdir);
-		r.new_name = r.name + strlen(r.name) + 1;
-		if (r.new_dir->vol != r.node->vol) /* it gets EXDEV */
-			r.effect = CHANGES_NOTHING;
-	}
-	return r;
-}
-
 /* What the requester holds, or has lost. */
 struct standing {
-	uint64_t session;           /* of a lock that it is believed to hold */
-	uint64_t since_ns, lost_ns; /* of one that it has lost; 0: none */
-	bool told;                  /* a call has failed for that */
-	bool same_file;             /* that was a lock of the request's file */
-	bool locked;                /* it holds a lock of the request's file */
-	bool is_assumed;            /* the requester is unknown, and may hold nothing */
-	bool refused;
+	uint64_t session; /* of a lock that it is believed to hold */
+	bool has_lost;
+	uint64_t release_due_ns; /* until when that handle may turn out to be closed */
+	fuse_ino_t untold;       /* the file of a lost lock that the log has yet to name, or 0 */
 };
 
 static void
-standing_add(struct standing *s, const struct request *r, const struct handle *h)
+standing_add_locked(struct standing *s, const struct request *r, struct handle *h)
 {
-	const struct holder *o = &h->holder;
+	const uint64_t due_ns =
+	    h->closing ? UINT64_MAX : h->flushed_ns + RELEASE_ARRIVES_MS * MS_NS;
 
-	if (h->node->vol != r->node->vol)
-		return;
-	if (o->loss == LOST_NOTHING) {
-		s->session = o->session;
-		s->locked |= h->node == r->node;
+	if (h->holder.loss == LOST_NOTHING) {
+		if (h->node->vol == r->node->vol)
+			s->session = h->holder.session;
 		return;
 	}
-	s->since_ns = s->lost_ns == 0 ? o->since_ns : MIN(s->since_ns, o->since_ns);
-	s->lost_ns = MAX(s->lost_ns, o->lost_ns);
-	s->told |= o->told;
-	s->same_file |= h->node == r->node && o->told;
-	s->refused |= h->node == r->node && r->handle != NULL && r->handle->opened_ns < o->lost_ns;
+	if (!s->has_lost || due_ns < s->release_due_ns)
+		s->release_due_ns = due_ns;
+	s->has_lost = true;
+	if (!h->holder.told && !h->closing)
+		s->untold = node_id(h->node);
 }
 
 /* /proc does not tell which handle a descriptor belongs to. Has the requester or an ancestor opened
@@ -129,17 +91,17 @@ standing_find_locked(struct standing *s, const struct request *r, uint64_t value
 
 	list_for_each (pos, holders_of(r->node->vol->d, value)) {
 		const struct holder_key *key = list_entry(pos, struct holder_key, link);
-		const struct handle *h = key->handle;
+		struct handle *h = key->handle;
 
 		if (key->value != value || by_descriptor != (key == &h->holder.keys[BY_DESCRIPTOR]))
 			continue;
 		if (!by_descriptor || h->holder.loss == LOST_NOTHING ||
 		    !has_own_handle_locked(r, h))
-			standing_add(s, r, h);
+			standing_add_locked(s, r, h);
 	}
 }
 
-/* An unknown caller may have any handle. It gets the duties of all, and the exemptions of none. */
+/* An unknown caller may have any handle. */
 static void
 standing_assume_locked(struct standing *s, const struct request *r)
 {
@@ -147,9 +109,7 @@ standing_assume_locked(struct standing *s, const struct request *r)
 
 	for (uint32_t b = 0; b < HOLDER_BUCKET_NR; b++)
 		list_for_each (pos, &r->node->vol->d->holders[b])
-			standing_add(s, r, list_entry(pos, struct holder_key, link)->handle);
-	s->locked = s->told = s->same_file = false;
-	s->is_assumed = true;
+			standing_add_locked(s, r, list_entry(pos, struct holder_key, link)->handle);
 }
 
 /* A daemon, for one, keeps the lock of a parent that has ended. */
@@ -157,7 +117,6 @@ static void
 standing_inherit(struct standing *s, const struct request *r)
 {
 	struct dfuse *d = r->node->vol->d;
-	const struct standing own = *s;
 
 	for (uint32_t i = 0; i < r->pid_nr; i++) {
 		const uint64_t *inos;
@@ -168,203 +127,115 @@ standing_inherit(struct standing *s, const struct request *r)
 			standing_find_locked(s, r, inos[k], true);
 		dfuse_unlock(d);
 	}
-	/* A descriptor does not prove that the process has a newer lock. */
-	if (s->lost_ns != 0 || own.session != 0) {
-		s->session = own.session;
-		s->locked = own.locked;
-	}
 }
 
 static struct standing
 standing_of(const struct request *r)
 {
 	struct dfuse *d = r->node->vol->d;
-	struct handle *h = r->handle;
-	struct standing s = {0};
+	const uint64_t own_session = r->handle != NULL ? r->handle->holder.session : 0;
+	struct standing s = {.session = own_session};
 
-	node_lock(r->node);
-	if (h != NULL && h->holder.loss != LOST_NOTHING) {
-		h->holder.told = s.refused = true;
-	} else if (h != NULL && h->holder.session != 0) {
-		s.session = h->holder.session;
-		s.locked = true;
-	}
-	node_unlock(r->node);
-	if (r->effect != CHANGES_NOTHING && !s.refused && !s.locked) {
-		dfuse_lock(d);
-		if (r->pid_nr == 0)
-			standing_assume_locked(&s, r);
-		for (uint32_t i = 0; i < r->pid_nr; i++)
-			standing_find_locked(&s, r, (uint64_t)r->pids[i], false);
-		dfuse_unlock(d);
-	}
-	if (!s.refused && !s.locked && (s.session == 0 || d->lost_nr > 0) && d->inherited_nr > 0)
+	if (!r->changes || (own_session != 0 && d->lost_nr == 0))
+		return s;
+	dfuse_lock(d);
+	if (r->pid_nr == 0)
+		standing_assume_locked(&s, r);
+	for (uint32_t i = 0; i < r->pid_nr; i++)
+		standing_find_locked(&s, r, (uint64_t)r->pids[i], false);
+	dfuse_unlock(d);
+	if (!s.has_lost && (s.session == 0 || d->lost_nr > 0) && d->inherited_nr > 0)
 		standing_inherit(&s, r);
+	s.session = own_session ?: s.session;
 	return s;
 }
 
-/* A refused change was not made. A late reply may have waited while another node made its own. */
-bool
-session_change_time(const struct node *n, uint64_t now_ns, uint64_t *ret_ns)
+/* Returns the file with a reference, unless the log has named it meanwhile. */
+static struct node *
+untold_take(struct dfuse *d, fuse_ino_t id)
 {
-	const struct admission *a = request_admission();
+	struct node *n = NULL;
+	const struct list *pos;
 
-	*ret_ns = now_ns;
-	if (a == NULL)
-		return true;
-	*ret_ns = a->bystander ? 0 : MIN(now_ns, request_began_ns() + SECOND_NS);
-	return !dc_session_ended(n->vol->coh, a->session, false);
-}
+	dfuse_lock(d);
+	for (uint32_t b = 0; b < HOLDER_BUCKET_NR; b++) {
+		list_for_each (pos, &d->holders[b]) {
+			struct handle *h = list_entry(pos, struct holder_key, link)->handle;
 
-/* Another node may have ended the delay by a fence, and have changed the file since. */
-static bool
-delay_holds(struct node *n)
-{
-	struct dfs_known known;
-
-	dfs_obj_known(n->obj, &known);
-	return dfs_is_delaying(n->obj) && (known.e.flags & E_DELAYED) != 0 &&
-	       !dc_session_ended(n->vol->coh, known.e.delayer, true);
-}
-
-/* n may be NULL. The request would overwrite the file from that offset on. */
-static bool
-changed_by_others(struct node *n, const struct stat *st, const struct standing *s, uint64_t from)
-{
-	uint64_t own_ns = 0, own_size = 0, ctime_ns = ns_of_time(st->st_ctim);
-	bool own = false;
-
-	if (n != NULL) {
-		bypass_writes_note(n);
-		node_lock(n);
-		own_ns = n->own_ns;
-		own_size = n->own_size;
-		node_unlock(n);
-		own = own_ns != 0 && delay_holds(n);
+			if (node_id(h->node) == id && h->holder.loss != LOST_NOTHING &&
+			    !atomic_exchange(&h->holder.told, true))
+				n = h->node;
+		}
 	}
-	if (own || ctime_ns <= s->since_ns)
-		return false;
-	if (!s->is_assumed && own_ns > s->lost_ns && S_ISREG(st->st_mode) &&
-	    ((from != UINT64_MAX && from != own_size) || own_size != (uint64_t)st->st_size))
-		return true;
-	return own_ns == 0 || ctime_ns > dc_clock_ns(true) - (dfuse_now_ns() - own_ns) + MS_NS;
-}
-
-/* A program that knows of its loss may still report that in a new file. */
-static bool
-is_harmed(struct node *n, const struct stat *st, const struct standing *s, uint64_t from)
-{
-	if (!(S_ISDIR(st->st_mode) && s->told) && changed_by_others(n, st, s, from))
-		return true;
-	if (n != NULL && !s->is_assumed)
-		n->own_size = (uint64_t)st->st_size;
-	return false;
-}
-
-static bool
-data_is_harmed(struct node *n, const struct standing *s, uint64_t from)
-{
-	struct stat st;
-
-	return dfs_ostat(n->vol->dfs, n->obj, &st) == 0 && is_harmed(n, &st, s, from);
-}
-
-static bool
-node_is_harmed(struct node *n, const struct standing *s)
-{
-	return data_is_harmed(n, s, UINT64_MAX);
-}
-
-enum name_fate { NAME_REMOVED, NAME_MOVED, NAME_REPLACED };
-
-static bool
-name_is_harmed(struct node *dir, const char *name, const struct standing *s, enum name_fate fate)
-{
-	struct node *n;
-	dfs_obj_t *obj;
-	struct stat st;
-	bool changed;
-
-	if (dfs_lookup_rel(dir->vol->dfs, dir->obj, name, O_PATH | O_NOFOLLOW, &obj, NULL, &st) !=
-	    0)
-		return false;
-	n = node_by_oid(dir->vol, obj->oid);
-	changed = (fate == NAME_MOVED && S_ISDIR(st.st_mode) && !s->is_assumed) ||
-		  is_harmed(n, &st, s, fate == NAME_REPLACED ? 0 : UINT64_MAX);
 	if (n != NULL)
-		node_forget(n, 1);
-	dfs_release(obj);
-	return changed;
+		node_ref(n);
+	dfuse_unlock(d);
+	return n;
 }
 
-/* A rename adds a name too, which the next holder may have removed. A link changes its file, which
- * would afterwards pass for the requester's own. */
-static bool
-harms_others(const struct request *r, const struct standing *s)
-{
-	if (r->name == NULL)
-		return data_is_harmed(r->node, s, r->from) ||
-		       (r->linked != NULL && r->linked->obj != NULL &&
-			node_is_harmed(r->linked, s));
-	return name_is_harmed(r->node, r->name, s,
-			      r->new_dir != NULL ? NAME_MOVED : NAME_REMOVED) ||
-	       (r->new_dir != NULL && (name_is_harmed(r->new_dir, r->new_name, s, NAME_REPLACED) ||
-				       node_is_harmed(r->new_dir, s)));
-}
-
-/* The program sees EIO for a file that it has never locked, so the log explains that, once. */
+/* The program sees EIO for a file that it has never locked, so the log explains that, once for each
+ * lost lock. */
 static void
-harm_tell(const struct request *r, const struct standing *s)
+refusal_tell(const struct request *r, const struct standing *s)
 {
-	static _Atomic uint64_t told_ns;
-	char name[NAME_BYTES] = "", text[1024];
+	struct dfuse *d = r->node->vol->d;
+	struct node *n = s->untold != 0 ? untold_take(d, s->untold) : NULL;
+	char name[DFS_MAX_NAME + 1] = "", who[128], path[PATH_MAX], text[PATH_MAX + 512];
+	struct node *dir = NULL;
+	dfs_obj_t *parent;
 
-	if (atomic_exchange(&told_ns, s->lost_ns) == s->lost_ns)
+	if (n == NULL)
 		return;
-	if (r->name == NULL)
-		node_parent_id(r->node, name);
-	snprintf(text, sizeof(text),
-		 "process %u gets EIO for '%s', which somebody else may have changed, because it "
-		 "or an ancestor still has a descriptor that has lost a lock; close that "
-		 "descriptor, or run the program again",
-		 (unsigned)r->tid, r->name != NULL ? r->name : name);
-	user_tell(r->node->vol->d, text);
+	if (dfs_obj_parent(n->obj, &parent, name) == 0) {
+		dir = node_by_oid(n->vol, parent->oid);
+		dfs_release(parent);
+	}
+	snprintf(who, sizeof(who),
+		 r->pid_nr > 0 ? "process %u gets EIO for all changes, because it or an ancestor"
+			       : "programs that dfuse cannot identify get EIO for all changes, "
+				 "because a program",
+		 (unsigned)r->tid);
+	snprintf(
+	    text, sizeof(text),
+	    "%s has lost its lock on '%s'; close that file, or end the program that has it open",
+	    who, dir != NULL && node_path(dir, name, path) ? path : name);
+	user_tell(d, text);
+	if (dir != NULL)
+		node_forget(dir, 1);
+	node_forget(n, 1);
+}
+
+static bool
+handle_has_lost(const struct handle *h)
+{
+	return h != NULL && h->holder.loss != LOST_NOTHING;
 }
 
 /* Judge a request on a mount that has locks, or has lost some. */
 static int
 holder_admit(struct request *r, struct admission *a)
 {
-	struct dfuse *d = r->node->vol->d;
-	const bool changes = r->effect != CHANGES_NOTHING;
+	const uint64_t give_up_ns = dfuse_now_ns() + RELEASE_ENDS_MS * MS_NS;
 	struct standing s;
 
-	if (changes)
-		r->pid_nr = caller_lineage(caller_id(d, r->tid), r->pids);
+	if (r->changes)
+		r->pid_nr = caller_lineage(caller_id(r->node->vol->d, r->tid), r->pids);
 	s = standing_of(r);
-	if (!s.refused && session_lost(r->node->vol, s.session, true))
+	if (!s.has_lost && !handle_has_lost(r->handle) &&
+	    session_lost(r->node->vol, s.session, true))
 		s = standing_of(r);
-	if (!s.refused && !s.locked && s.lost_ns != 0 && !s.same_file && harms_others(r, &s)) {
-		harm_tell(r, &s);
-		s.refused = true;
+	if (handle_has_lost(r->handle))
+		return delay_error(r->handle) ?: EIO;
+	/* close() does not wait for the release of its handle. */
+	while (s.has_lost && dfuse_now_ns() < MIN(s.release_due_ns, give_up_ns) &&
+	       job_wait(&s, 2 * MS_NS) == 0)
+		s = standing_of(r);
+	if (s.has_lost) {
+		refusal_tell(r, &s);
+		return (r->handle != NULL ? delay_error(r->handle) : 0) ?: EIO;
 	}
-	if (!s.refused && s.lost_ns != 0 && r->effect == CHANGES_NODE) {
-		/* A write at an offset would undo a truncation that comes just before it. */
-		a->appends = r->in->opcode == FUSE_WRITE && !s.is_assumed && !s.locked &&
-			     !s.same_file && r->from == r->node->own_size;
-		r->node->own_size = request_size_after(r->in, r->node->own_size);
-	}
-	if (s.refused)
-		return r->handle != NULL && delay_error(r->handle) != 0 ? delay_error(r->handle)
-									: EIO;
 	a->session = s.session;
-	a->since_ns = s.since_ns;
-	a->lost_ns = s.lost_ns;
-	a->under_lock = s.session != 0 && changes;
-	a->is_assumed = s.is_assumed;
-	/* Taking a name out of a directory must not hide what others have changed in it. */
-	a->bystander = changes && d->lost_nr > 0 &&
-		       (s.lost_ns == 0 || (r->name != NULL && node_is_harmed(r->node, &s)));
+	a->under_lock = s.session != 0 && r->changes;
 	dc_session_bind(s.session);
 	/* A request that is given up can still arrive, after the next holder's changes. */
 	if (a->under_lock)
@@ -376,6 +247,7 @@ int
 session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission *ret_admission)
 {
 	struct volume *vol = request_node()->vol;
+	const enum effect effect = request_effect(in);
 	struct request r;
 	bool uses;
 
@@ -383,36 +255,21 @@ session_admit(struct dfuse *d, const struct fuse_in_header *in, struct admission
 	    (d->holder_nr == 0 && d->lost_nr == 0 && !vol->cache.write_behind &&
 	     !vol->refusal.is_on))
 		return 0;
-	r = request_of(d, in);
-	uses = r.handle != NULL || r.effect != CHANGES_NOTHING;
+	r = (struct request){.changes = effect != CHANGES_NOTHING,
+			     .node = request_node(),
+			     .handle = request_handle(in),
+			     .tid = (pid_t)in->pid};
+	uses = r.handle != NULL || r.changes;
 	/* A file that is opened after a loss must not share in it. */
 	if (uses || in->opcode == FUSE_OPEN || in->opcode == FUSE_OPENDIR)
 		dfs_behind_check(vol->dfs);
 	ret_admission->handle = r.handle;
-	ret_admission->changes = r.effect != CHANGES_NOTHING;
-	if (r.effect == CHANGES_PAGES) /* pages_admit() follows */
+	ret_admission->changes = r.changes;
+	if (effect == CHANGES_PAGES) /* pages_admit() follows */
 		return r.node->opened->lost_writer_nr > 0 ? delay_error(r.handle) ?: EIO : 0;
-	if (ret_admission->changes && (r.handle == NULL || r.handle->holder.loss == LOST_NOTHING) &&
-	    loss_refusal(vol) != 0)
+	if (r.changes && !handle_has_lost(r.handle) && loss_refusal(vol) != 0)
 		return EROFS;
 	return uses && (d->holder_nr > 0 || d->lost_nr > 0) ? holder_admit(&r, ret_admission) : 0;
-}
-
-int
-change_admit(struct node *n)
-{
-	const struct admission *a = request_admission();
-	const struct standing s = {
-	    .since_ns = a->since_ns, .lost_ns = a->lost_ns, .is_assumed = a->is_assumed};
-
-	if (s.lost_ns == 0)
-		return 0;
-	if (!data_is_harmed(n, &s, 0)) {
-		n->own_size = 0;
-		return 0;
-	}
-	harm_tell(&(struct request){.node = n, .tid = request_tid()}, &s);
-	return EIO;
 }
 
 /* --- mapped pages --- */
@@ -436,7 +293,7 @@ process_add(struct processes *p, pid_t pid)
 }
 
 /* Get the threads that have opened n for a writable mapping, and the processes that have lost a
- * lock in its container. Returns the standing of all those. */
+ * lock. Returns the standing of all those. */
 static struct standing
 suspects_find(struct node *n, struct processes *mappers, struct processes *losers)
 {
@@ -451,8 +308,7 @@ suspects_find(struct node *n, struct processes *mappers, struct processes *loser
 			const struct holder_key *key = list_entry(pos, struct holder_key, link);
 			const struct handle *h = key->handle;
 
-			if (h->node->vol == n->vol && h->holder.loss != LOST_NOTHING &&
-			    key == &h->holder.keys[BY_LOCKER])
+			if (h->holder.loss != LOST_NOTHING && key == &h->holder.keys[BY_LOCKER])
 				process_add(losers, caller_id(d, (pid_t)key->value));
 		}
 	}
@@ -493,38 +349,32 @@ heirs_share(const struct request *mapper, const struct processes *losers)
 	return share;
 }
 
-/* May the pages of n have changes that were made under a lost lock? The next holder may have read
- * the file and stored nothing yet, so only a case of doubt depends on the file's time. */
+/* May the pages of n have changes by a process that has lost a lock? */
 static bool
 pages_are_fenced(struct node *n, struct admission *a)
 {
 	struct processes mappers = {0}, losers = {0};
 	const struct standing all = suspects_find(n, &mappers, &losers);
-	struct request r = {.effect = CHANGES_PAGES, .node = n};
+	struct request r = {.changes = true, .node = n};
 	uint32_t certain_nr = 0;
-	pid_t suspect = -1;
+	bool is_fenced = false;
 
-	for (uint32_t i = 0; all.lost_ns != 0 && i < mappers.nr; i++) {
-		enum share share = SHARE_POSSIBLE;
+	for (uint32_t i = 0; all.has_lost && i < mappers.nr; i++) {
+		struct standing s;
+		enum share share;
 
 		r.tid = mappers.v[i];
 		r.pid_nr = caller_lineage(caller_id(n->vol->d, r.tid), r.pids);
-		if (r.pid_nr > 0) {
-			const struct standing s = standing_of(&r);
-
-			share = s.locked         ? SHARE_NONE
-				: s.lost_ns != 0 ? SHARE_CERTAIN
-						 : heirs_share(&r, &losers);
-		}
+		s = standing_of(&r);
+		share = r.pid_nr == 0 ? SHARE_POSSIBLE
+			: s.has_lost  ? SHARE_CERTAIN
+				      : heirs_share(&r, &losers);
 		certain_nr += share == SHARE_CERTAIN;
-		suspect = share != SHARE_NONE ? r.tid : suspect;
+		is_fenced |= share != SHARE_NONE;
+		refusal_tell(&r, &s);
 	}
-	a->bystander = suspect == -1;
 	a->only_lost = certain_nr > 0 && certain_nr == mappers.nr;
-	if (a->bystander || (certain_nr == 0 && !node_is_harmed(n, &all)))
-		return false;
-	harm_tell(&(struct request){.node = n, .tid = suspect}, &all);
-	return true;
+	return is_fenced;
 }
 
 /* Any lock of the mount may protect the pages. Finding their processes has to wait until that lock

@@ -290,9 +290,6 @@ struct node {
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
 	uint64_t
 	    changed_ns; /* of the last change through this mount, or when caches were dropped */
-	uint64_t
-	    own_ns; /* of the last change that a holder of locks may take for its own; 0: none */
-	_Atomic uint64_t own_size; /* that a former holder has last given the file (admit.c) */
 	_Atomic uint64_t named_ns; /* when the kernel was last given a name for it */
 	uint64_t direct_ns;        /* when a library last stopped writing it */
 	union {
@@ -342,24 +339,18 @@ struct holder_key {
 struct holder {
 	struct holder_key keys[HOLDER_KEY_NR];
 	_Atomic uint64_t session; /* of its locks */
-	uint64_t since_ns;        /* when it took them, by the wall clock */
-	uint64_t lost_ns;
 	_Atomic enum loss loss;
 	int err;           /* of LOST_WRITES */
-	_Atomic bool told; /* a request on it has failed for that */
+	_Atomic bool told; /* the log has said that its processes must close it */
 	bool keeps;        /* it has locks, with or without a session */
 };
 
 struct admission {
 	const struct handle *handle; /* that it names, if the mount has write-behind */
 	uint64_t session;            /* that the request is bound to, or 0 */
-	uint64_t since_ns, lost_ns;  /* of a lock that its process has lost; 0: none */
-	bool is_assumed;             /* its process is unknown, and may have lost nothing */
-	bool appends;                /* its write goes to the end of the file */
 	bool changes;
 	bool only_lost; /* its pages are refused, and only programs that have lost locks map them */
 	bool under_lock; /* it changes something under a lock, which must not end before it */
-	bool bystander;  /* it changes something, and others than its process have lost locks */
 };
 
 /* An open file, as the kernel's fh. */
@@ -376,16 +367,16 @@ struct handle {
 	_Atomic bool in_read;      /* the kernel has prepared a read() since its last lock */
 	_Atomic bool opening;      /* no program has it yet */
 	bool unclosed;             /* no descriptor of it has been closed yet */
-	bool closing;              /* nobody may pin it any more */
+	_Atomic bool closing;      /* nobody may pin it any more */
 	bool delays;               /* it has created a file with write-behind */
 	pid_t opener;              /* the thread */
 	uid_t uid;                 /* who is charged for its writebacks; -1 after a takeover */
 	uint64_t opened_ns;
-	uint64_t ready_ns;    /* when its open had sent all notifications */
-	uint64_t checked_ns;  /* the strayed_ns of its file that its last lock has dealt with */
-	uint64_t flushed_ns;  /* when a descriptor of it was last closed */
-	uint32_t pin_nr;      /* requests that were answered early and still use it */
-	uint32_t conflict_nr; /* that of its file when it was opened, or last reported one */
+	uint64_t ready_ns;   /* when its open had sent all notifications */
+	uint64_t checked_ns; /* the strayed_ns of its file that its last lock has dealt with */
+	_Atomic uint64_t flushed_ns; /* when a descriptor of it was last closed */
+	uint32_t pin_nr;             /* requests that were answered early and still use it */
+	uint32_t conflict_nr;        /* that of its file when it was opened, or last reported one */
 	struct holder holder;
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
 	uint64_t read_ns;
@@ -810,14 +801,10 @@ void sessions_maintain(struct dfuse *d);
 /* Before a request is served: returns its error, or binds its job to the session. */
 int session_admit(struct dfuse *d, const struct fuse_in_header *in,
 		  struct admission *ret_admission);
-/* The running request has found that it will change n, which it does not name. */
-int change_admit(struct node *n);
 /* Before mapped pages of n are stored: returns their error, or binds the job as a says. */
 int pages_admit(struct node *n, struct admission *a);
 /* After storing them has failed: may it be repeated, because they did not need their session? */
 bool pages_readmit(struct node *n, struct admission *a);
-/* Get the value of n->own_ns after a change that ended at now_ns. False: it stays as it is. */
-bool session_change_time(const struct node *n, uint64_t now_ns, uint64_t *ret_ns);
 
 /* --- tend.c: what has to be done now and then --- */
 

@@ -446,7 +446,6 @@ node_resume(struct volume *vol, struct saved_node *s)
 	node_lock(n);
 	if (n->saved == NULL) {
 		resume_locked(n, s);
-		n->own_ns = s->own_ns;
 	} else {
 		n->saved->lookup_nr += s->lookup_nr;
 		n->refs += s->lookup_nr - 1;
@@ -550,16 +549,7 @@ node_outdated(struct node *n)
 static void
 change_note(struct node *n, bool by_call)
 {
-	uint64_t own_ns;
-	bool made = session_change_time(n, dfuse_now_ns(), &own_ns);
-
 	node_lock(n);
-	/* Storing a change does not alter whose it is. */
-	made = made && (by_call || n->own_ns != 0);
-	if (made)
-		n->own_ns = own_ns;
-	if (made && n->saved != NULL)
-		n->saved->own_ns = own_ns;
 	node_outdated_locked(n);
 	if (by_call || !n->vol->cache.delays_all)
 		node_mark_unstored_locked(n);

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <linux/fs.h>
-#include <sys/param.h>
 
 /* An opcode that is missing here counts as a change. dfuse itself answers COPY_FILE_RANGE with a
  * refusal, after which the kernel writes. */
@@ -72,44 +71,6 @@ request_effect(const struct fuse_in_header *in)
 	default:
 		return in->opcode < sizeof(effects) ? effects[in->opcode] : CHANGES_NODE;
 	}
-}
-
-uint64_t
-request_overwrites_from(const struct fuse_in_header *in)
-{
-	const struct fuse_write_in *write = (const void *)(in + 1);
-	const struct fuse_open_in *open = (const void *)(in + 1);
-	const struct fuse_setattr_in *set = (const void *)(in + 1);
-	const struct fuse_fallocate_in *range = (const void *)(in + 1);
-
-	switch (in->opcode) {
-	case FUSE_WRITE:
-		return (write->flags & O_APPEND) == 0 ? write->offset : UINT64_MAX;
-	case FUSE_OPEN:
-		return (open->flags & O_TRUNC) != 0 ? 0 : UINT64_MAX;
-	case FUSE_SETATTR:
-		return (set->valid & FATTR_SIZE) != 0 ? set->size : UINT64_MAX;
-	case FUSE_FALLOCATE:
-		return (range->mode & ~FALLOC_FL_KEEP_SIZE) != 0 ? range->offset : UINT64_MAX;
-	default:
-		return UINT64_MAX;
-	}
-}
-
-uint64_t
-request_size_after(const struct fuse_in_header *in, uint64_t size)
-{
-	const struct fuse_write_in *write = (const void *)(in + 1);
-	const struct fuse_fallocate_in *range = (const void *)(in + 1);
-	const uint64_t from = request_overwrites_from(in);
-
-	if (in->opcode == FUSE_WRITE)
-		return from == UINT64_MAX ? size + write->size : MAX(size, from + write->size);
-	if (in->opcode == FUSE_FALLOCATE)
-		return (range->mode & FALLOC_FL_KEEP_SIZE) != 0
-			   ? size
-			   : MAX(size, range->offset + range->length);
-	return from == UINT64_MAX ? size : from;
 }
 
 const char *

@@ -16,10 +16,6 @@ enum effect {
 };
 
 enum effect request_effect(const struct fuse_in_header *in);
-/* The offset from which a request replaces or drops the bytes of its file; UINT64_MAX: none. */
-uint64_t request_overwrites_from(const struct fuse_in_header *in);
-/* The size that the request gives its file, which has `size` before. */
-uint64_t request_size_after(const struct fuse_in_header *in, uint64_t size);
 /* The open file that a request names, or NULL. */
 struct handle *request_handle(const struct fuse_in_header *in);
 /* The name that a request removes or moves. The new name of a move follows it. */

@@ -871,13 +871,8 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 	    (job->admission.session == 0 && err != EINVAL && err != EIO))
 		return err;
 	vol = node_of(d, job->in->nodeid)->vol;
-	if (session_lost(vol, job->admission.session, false)) {
-		struct handle *h = has_caller(job->in) ? request_handle(job->in) : NULL;
-
-		if (h != NULL && h->holder.loss != LOST_NOTHING)
-			h->holder.told = true;
+	if (session_lost(vol, job->admission.session, false))
 		return EIO;
-	}
 	if (err == EIO && job->admission.changes && vol->refusal.is_on &&
 	    job->admission.handle == NULL)
 		return EROFS; /* it has waited for the lost changes */

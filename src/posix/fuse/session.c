@@ -70,8 +70,6 @@ holder_set_locked(struct handle *h, uint64_t session, pid_t pid)
 
 	if (o->loss != LOST_NOTHING)
 		return;
-	if (o->session == 0)
-		o->since_ns = dc_clock_ns(true);
 	o->session = session;
 	if (session == 0) {
 		holder_unlink_locked(h);
@@ -149,7 +147,7 @@ lose_locked(struct handle *h, enum loss loss)
 	struct node *n = h->node;
 
 	h->holder.loss = loss;
-	h->holder.lost_ns = n->changed_ns = dfuse_now_ns();
+	n->changed_ns = dfuse_now_ns();
 	n->data_ns = 0;
 	n->opened->lost_nr++;
 	n->opened->lost_writer_nr += can_write(h);
@@ -173,13 +171,10 @@ holder_resume_locked(struct handle *h, const struct saved_handle *s)
 		vol->d->inherited_nr += has_key(h, BY_DESCRIPTOR);
 		vol->lock_session = live_session;
 	}
-	h->holder.since_ns = was.since_ns;
 	h->holder.keeps = was.locked;
 	h->holder.err = was.err;
-	h->holder.told = was.told;
 	if (was.loss != LOST_NOTHING)
 		lose_locked(h, was.loss);
-	h->holder.lost_ns = was.lost_ns;
 }
 
 void

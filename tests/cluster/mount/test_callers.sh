@@ -6,7 +6,7 @@ default_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_
 full_tests full_quota_cuts_nothing
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
-full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_spares_later_files
+full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_changes_nothing
 
 setup() { qs --ranks 1 --size 1GiB --no-copy; }
 
@@ -206,50 +206,47 @@ hidden_caller_is_fenced() {
 	fails_with 'Input/output error' sh -c 'echo late >away/journal'
 	fails_with 'Input/output error' rm away/journal
 	[ "$(cat "$mnt/journal")" = newer ]
+	fails_with 'Input/output error' mkdir away/unrelated
 	exec 9>&-
-	eventually rm away/journal
+	rm away/journal
 	fusermount3 -u away
 	wait "$pid"
 }
 
-former_holder_spares_later_files() { # also one that it has saved after the fence, or that another job of its node has delayed
+former_holder_changes_nothing() { # until it closes the lock, and its neighbour goes on
 	local agent neighbour
 	second_agent
 	mkdir former
-	dfuse -m "$work/former" --pool tank --cont home --agent-dir="$work/agent" --write-behind=on
+	D_LOG_FILE=$work/former.log dfuse -m "$work/former" --pool tank --cont home --agent-dir="$work/agent" --write-behind=on
 	mkfifo go
-	echo first >"$mnt/busy"
-	read -r <go && echo neighbour >former/beside &
+	mkdir former/job
+	echo first >"$mnt/job/own"
+	read -r <go && echo neighbour >former/job/beside &
 	neighbour=$!
 	(
-		exec 9>former/turn
+		cd former/job
+		exec 9>turn 8>>own
 		flock 9
 		kill -STOP "$agent"
-		flock "$mnt/turn" true 9>&-
+		flock "$mnt/job/turn" true 9>&- 8>&-
 		kill -CONT "$agent"
 		eventually not eval 'echo >&9'
-		echo old >former/saved
-		echo newer >"$mnt/saved"
-		echo >go
-		eventually grep -q neighbour "$mnt/beside"
-		for name in saved beside; do
-			fails_with 'Input/output error' ln former/$name former/$name.old
-			fails_with 'Input/output error' sh -c "echo late >former/$name"
-			fails_with 'Input/output error' rm former/$name
+		flock 8
+		for change in 'echo late >&8' 'echo late >>own' ': >own' ': >fresh' 'mkdir fresh' 'ln own fresh' 'mv own fresh' 'rm own' \
+			'chmod 600 own' 'touch own' 'fallocate -l 1M own' 'setfattr -n user.late own'; do
+			for library in '' "$prefix/lib64/libpil4dfs.so"; do
+				LD_PRELOAD=$library fails_with 'Input/output error' bash -c "$change"
+			done
 		done
-		echo report >former/fresh
-		echo more >>former/fresh
-		fails_with 'Input/output error' sh -c 'echo again >former/busy; echo again >former/busy; echo again >former/busy'
-		exec 8>>former/stream
-		(while echo old >&8; do :; done) &
-		eventually test -s "$mnt/stream"
-		echo 'the next holder starts again' >"$mnt/stream"
-		eventually not kill -0 $!
-		mkdir former/crash
-		echo report >former/crash/report
-		fails_with 'Input/output error' mv former/crash former/moved
+		echo >"$OLDPWD/go"
+		eventually grep -q neighbour "$mnt/job/beside"
+		[ "$(cat own)" = first ]
+		[ "$(grep -c "has lost its lock on '/job/turn'; close that file" "$work/former.log")" = 1 ]
+		exec 9>&-
+		echo again >&8
 	)
 	wait $neighbour
-	[ "$(cat "$mnt"/{saved,beside,fresh} | xargs)" = "newer neighbour report more" ]
+	[ "$(cat "$mnt"/job/{own,beside} | xargs)" = "first again neighbour" ]
+	[ ! -e "$mnt/job/fresh" ]
 	unmount "$work/former"
 }

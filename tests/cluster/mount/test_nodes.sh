@@ -78,7 +78,7 @@ nodes_come_and_go() { # nothing that was acknowledged is lost, and the same moun
 	grep -h "session of this node has ended" "$work"/sys/log/c?.dfuse.log
 }
 
-lock_is_lost() { # only the descriptor with the lock fails, the node says so once, and it grants no lock without its agent
+lock_is_lost() { # its process writes again after the close, the node says so once, and it grants no lock without its agent
 	local holder
 	small_system
 	rm -f "$work/locked" "$work/taken"
@@ -86,6 +86,8 @@ lock_is_lost() { # only the descriptor with the lock fails, the node says so onc
 	on c1 bash -ec 'exec 3<>/srv/home/f 4>/srv/home/other; flock 3; touch locked
 		until [ -e taken ]; do sleep 0.1; done
 		echo late >&3 && exit 1
+		echo late >&4 && exit 1
+		exec 3>&-
 		echo fine >&4' &
 	holder=$!
 	eventually test -e "$work/locked"

@@ -243,6 +243,12 @@ takeover_losses() { # after a crash, only descriptors that had locks or delayed 
 		        assert fd == delayed and open("delayed").read() == "lost"
 		    except OSError as e:
 		        assert e.errno == errno.EIO, e
+		try:
+		    os.write(synced, b" late")
+		    sys.exit("a process that has lost a lock has written")
+		except OSError as e:
+		    assert e.errno == errno.EIO, e
+		os.close(locked)
 		os.write(synced, b" two")
 		os.fsync(synced)
 		assert open("synced").read() == "one two"

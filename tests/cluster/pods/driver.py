@@ -658,7 +658,7 @@ class Takeover(Case):
             self.check(locked=False)
             self.start("mounts")
             self.served_by("mounts")
-            os.close(self.locked)  # A process that has lost a lock may overwrite a file only once.
+            os.close(self.locked)  # A process that has lost a lock changes nothing.
             self.locked = os.open(self.pod / self.name, os.O_RDWR)
             fcntl.flock(self.locked, fcntl.LOCK_EX)
         os.kill(eventually(lambda: dfuses(self.containers["mounts"]))[0], signal.SIGKILL)
@@ -777,7 +777,7 @@ class Takeover(Case):
             os.kill(dfuse, signal.SIGKILL)
             write.exception()
         self.fails(errno.EIO, (self.pod / f"{self.name}.plain").write_text, "again")
-        self.assertIn(f"gets EIO for '{self.name}.plain'", (self.dir / "mounts.log").read_text())
+        self.assertIn(f"{self.name}'; close that file", (self.dir / "mounts.log").read_text())
         os.dup2(self.plain, self.locked)
         eventually(lambda: self.succeeds(os.pwrite, self.plain, b"again", 0, unless=OSError))
 

@@ -275,15 +275,8 @@ bypass_writes_note(struct node *n)
 	if (n->opened != NULL && n->opened->bypass.file != NULL &&
 	    (n->opened->bypass.written || n->opened->bypass.segment == n->vol->d->bypass.shared))
 		written_ns = atomic_exchange(&n->opened->bypass.file->written_ns, 0);
-	if (written_ns != 0) {
-		struct timespec now;
-
+	if (written_ns != 0)
 		dfs_obj_written(n->obj, written_ns);
-		clock_gettime(CLOCK_REALTIME, &now);
-		n->own_ns = MAX(n->own_ns, dfuse_now_ns() + written_ns - ns_of_time(now));
-		if (n->saved != NULL)
-			n->saved->own_ns = n->own_ns;
-	}
 	node_unlock(n);
 }
 

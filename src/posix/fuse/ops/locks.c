@@ -515,7 +515,7 @@ locks_drop(struct handle *h, const uint64_t *owner)
 
 	node_lock(h->node);
 	locks = h->node->opened->locks;
-	h->flushed_ns = locks != NULL ? dfuse_now_ns() : 0;
+	h->flushed_ns = locks != NULL || has_lost_lock(h) ? dfuse_now_ns() : 0;
 	node_unlock(h->node);
 	if (locks == NULL)
 		return;

@@ -670,8 +670,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	const struct fuse_write_in *in = request_body();
 	struct handle *h = handle_of(fi);
 	struct node *n = h->node;
-	bool append =
-	    ((fi->flags & O_APPEND) != 0 || request_admission()->appends) && !fi->writepage;
+	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
 	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 	const bool is_part = request_is_write_part();
 	struct write_part part = {

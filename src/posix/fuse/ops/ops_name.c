@@ -278,8 +278,6 @@ node_make(fuse_req_t req, struct node *dir, const char *name, struct dfs_new *wh
 	} else if (S_ISDIR(what->mode)) {
 		node_lock(*ret_node);
 		(*ret_node)->nlink = 2;
-		if (!session_change_time(*ret_node, dfuse_now_ns(), &(*ret_node)->own_ns))
-			(*ret_node)->own_ns = 0;
 		node_unlock(*ret_node);
 	} else {
 		node_changed(*ret_node);
@@ -320,6 +318,21 @@ op_symlink(fuse_req_t req, const char *link, fuse_ino_t parent, const char *name
 	make_and_reply(req, parent, name, (struct dfs_new){.mode = S_IFLNK | 0777, .target = link});
 }
 
+/* Another node may have replaced the source since its lookup. The kernel repeats the call only once
+ * after ESTALE, so that is no answer to the repetition. */
+static int
+link_error(struct node *n, int rc)
+{
+	static _Atomic uint64_t repeats_until_ns[THREAD_SLOT_NR];
+	_Atomic uint64_t *slot = &repeats_until_ns[(uint32_t)request_tid() % THREAD_SLOT_NR];
+	const bool is_repeated = atomic_exchange(slot, 0) > request_began_ns();
+
+	if (rc != ENOENT || is_repeated)
+		return rc;
+	*slot = dfuse_now_ns() + 5 * SECOND_NS;
+	return gone_error(n, ESTALE);
+}
+
 void
 op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newname)
 {
@@ -328,9 +341,9 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 	struct node *setting;
 
 	if (rc == 0)
-		rc = link_once(n, dir, newname);
+		rc = link_error(n, link_once(n, dir, newname));
 	if (rc != 0) {
-		reply_rc(req, rc == ENOENT ? gone_error(n, ENOENT) : rc);
+		reply_rc(req, rc);
 		return;
 	}
 	dir_changed(dir, 0);
@@ -468,8 +481,7 @@ create_existing(fuse_req_t req, struct node *dir, const char *name, int flags,
 			 : dfs_obj_may_write(*ret_obj);
 	if (rc == 0)
 		rc = node_of_obj(dir->vol, *ret_obj, ret_node);
-	if (rc == 0 && (flags & O_TRUNC) != 0 &&
-	    (rc = change_admit(*ret_node) ?: node_truncate(*ret_node, *ret_obj)) != 0)
+	if (rc == 0 && (flags & O_TRUNC) != 0 && (rc = node_truncate(*ret_node, *ret_obj)) != 0)
 		node_forget(*ret_node, 1);
 	if (rc != 0)
 		dfs_release(*ret_obj);

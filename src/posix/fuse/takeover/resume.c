@@ -122,7 +122,6 @@ handle_judge(struct saved_handle *s, const struct node *n)
 
 	if (s->loss != LOST_NOTHING || !(writes || (s->locked && !state_get()->clean)))
 		return;
-	s->lost_ns = dfuse_now_ns();
 	s->err = EIO;
 	s->loss = writes ? LOST_WRITES : LOST_LOCKS;
 }

@@ -47,7 +47,6 @@ node_save_locked(struct node *n)
 	if (s == NULL)
 		return;
 	s->id = n->id;
-	s->own_ns = n->own_ns;
 	s->name_hash = n->name_hash;
 	s->oid = n->obj != NULL ? n->obj->oid : dir;
 	s->dir = dir;
@@ -122,8 +121,6 @@ node_synced(struct node *n, uint64_t began_ns)
 		n->saved->lost = false;
 		if (n->changed_ns < began_ns)
 			n->saved->unstored_round = 0;
-		if (n->own_ns != 0 && dfs_is_delaying(n->obj)) /* storing has set its ctime */
-			n->saved->own_ns = dfuse_now_ns();
 	}
 	node_unlock(n);
 	return lost ? EIO : 0;
@@ -182,12 +179,10 @@ handle_save_locked(const struct handle *h)
 	s->shm_id = b->file != NULL ? bypass_segment_id(h->node->vol->d, b->segment) : -1;
 	s->user = h->user;
 	s->session = o->session;
-	s->since_ns = o->since_ns;
-	s->lost_ns = o->lost_ns;
+	s->lost_ns = o->loss != LOST_NOTHING ? dfuse_now_ns() : 0;
 	for (int by = 0; by < HOLDER_KEY_NR; by++)
 		s->keys[by] = o->keys[by].handle != NULL ? o->keys[by].value : 0;
 	s->err = o->err;
-	s->told = o->told;
 	atomic_signal_fence(memory_order_seq_cst);
 	s->loss = o->loss;
 	s->locked = o->keeps;

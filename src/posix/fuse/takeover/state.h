@@ -53,7 +53,7 @@ struct saved_volume {
 
 struct saved_node {
 	struct record head;
-	uint64_t id, name_hash, lookup_nr, own_ns;
+	uint64_t id, name_hash, lookup_nr, unused;
 	daos_obj_id_t oid, dir;
 	uint32_t volume;
 	uint32_t unstored_round; /* of its last delayed change, or 0 */
@@ -70,8 +70,10 @@ struct saved_handle {
 	uint32_t file_idx; /* of its record for the interception libraries, or IL_FILE_NR */
 	int32_t shm_id;    /* of the segment that has this record */
 	uint8_t user, loss;
-	bool direct, locked, told;
-	uint64_t session, since_ns, lost_ns, keys[HOLDER_KEY_NR];
+	bool direct, locked;
+	uint64_t session, unused;
+	uint64_t lost_ns; /* only a successor of level 9 reads it */
+	uint64_t keys[HOLDER_KEY_NR];
 	struct dfs_open_grants grants;
 };
 
