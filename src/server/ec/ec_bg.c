@@ -514,7 +514,24 @@ ec_fold_handle(struct rpc_in *in, void *arg)
 
 /* --- a dkey --- */
 
-/* Encode the stripes again whose parity is lost. One that has lost a cell too stays as it is. */
+/* Encode a stripe again if its parity is lost. One that has lost a cell too stays as it is. */
+static int co_fn
+lost_stripe_replace(struct ec_bound *b, const struct ec_key *key, uint64_t stripe)
+{
+	const daos_recx_t cell = ec_parity_recx(&b->g.l, stripe);
+	CLEANUP(freep)
+	struct vos_part *part = NULL;
+	uint32_t nr;
+	int rc = ec_since(&b->g, key, &cell, 0, UINT64_MAX, 1, false, &part, &nr);
+
+	if (rc != 0 || nr == 0 || !ec_is_lost(b->g.vos, part))
+		return rc;
+	rc = fold_stripe(b, key, stripe, false);
+	CODE_PROBE("lost-parity-replaced", rc == 0);
+	return rc == -DER_DATA_LOSS || rc == -DER_NONEXIST ? 0 : rc;
+}
+
+/* One part has the parity of all stripes of an update, but tells only of the first. */
 static int co_fn
 lost_parity_replace(struct ec_bound *b, const struct ec_key *key)
 {
@@ -529,11 +546,8 @@ lost_parity_replace(struct ec_bound *b, const struct ec_key *key)
 		const uint64_t last = ec_parity_stripe(&b->g.l, r.rx_idx + r.rx_nr - 1);
 
 		for (uint64_t stripe = ec_parity_stripe(&b->g.l, r.rx_idx);
-		     rc == 0 && ec_is_lost(b->g.vos, &parts[i]) && stripe <= last; stripe++) {
-			rc = fold_stripe(b, key, stripe, false);
-			CODE_PROBE("lost-parity-replaced", rc == 0);
-			rc = rc == -DER_DATA_LOSS || rc == -DER_NONEXIST ? 0 : rc;
-		}
+		     rc == 0 && !parts[i].hole && stripe <= last; stripe++)
+			rc = lost_stripe_replace(b, key, stripe);
 	}
 	return rc;
 }

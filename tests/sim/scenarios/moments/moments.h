@@ -144,6 +144,7 @@ void scene_restored_first(uint64_t seed);
 void scene_restored_service(uint64_t seed);
 void scene_restored_whole(uint64_t seed);
 void scene_stripe_lost(uint64_t seed);
+void scene_second_parity_lost(uint64_t seed);
 void scene_repeated_after_loss(uint64_t seed);
 
 /* missed.c */

@@ -4,6 +4,7 @@
 
 #include <daos_prop.h>
 
+#include "base/code_probe.h"
 #include "findings.h"
 #include "moments.h"
 #include "proto/opcodes.h"
@@ -892,6 +893,73 @@ scene_stripe_lost(uint64_t seed)
 	sim_run_for(s->sc.sim, 60 * SC_SEC);
 	SC_CHECK(sc_finding_nr(&s->sc, "data_corrupt", SC_ANY_NODE) == 0);
 	SC_CHECK(cells_io(s->objs, 1, DAOS_TX_NONE, false, CELL_REC, 1, &byte) == -DER_DATA_LOSS);
+	stage_close(s);
+}
+
+static void
+expect_joint_stripes(struct stage *s)
+{
+	static uint8_t cells[8 * CELL_REC];
+
+	SC_RC(cells_io(s->objs, 1, DAOS_TX_NONE, false, 0, sizeof(cells), cells));
+	for (uint32_t i = 0; i < sizeof(cells); i++)
+		SC_CHECK(cells[i] == i / CELL_REC + 1);
+}
+
+static void
+joint_cells_write(struct stage *s, uint32_t first, uint32_t nr)
+{
+	static uint8_t cells[8 * CELL_REC];
+
+	for (uint32_t i = 0; i < nr * CELL_REC; i++)
+		cells[i] = first + i / CELL_REC + 1;
+	SC_RC(cells_io(s->objs, 0, DAOS_TX_NONE, true, first * CELL_REC, nr * CELL_REC, cells));
+}
+
+/* One update makes the parity of two stripes. Two data members return to older copies, and only the
+ * second stripe loses its parity, because the update did not reach them there. It must get new. */
+void
+scene_second_parity_lost(uint64_t seed)
+{
+	const struct sc_conf conf = {
+	    .seed = seed, .engine_nr = 5, .target_nr = 1, .client_nr = CLIENT_NR};
+	struct stage *s = stage_open_without_checksums(&conf, 1, OC_EC_4P1G1);
+	struct sc *sc = &s->sc;
+	uint32_t nodes[SC_ENGINES_MAX], *reverted = nodes + 2;
+	static uint8_t stripe[4 * CELL_REC];
+	struct mem_disk *copies[2];
+	daos_key_t dkey;
+	int rc;
+
+	d_iov_set(&dkey, "cells", 5);
+	sc_members(sc, s->objs[0].oid, &dkey, nodes);
+	SC_CHECK(sc_wait_replicas(sc, 5, 60 * SC_SEC));
+	joint_cells_write(s, 5, 3);
+	joint_cells_write(s, 0, 5);
+	sim_run_for(sc->sim, 2 * SC_SEC); /* the copies must have the commit */
+	for (uint32_t i = 0; i < 2; i++)
+		copies[i] = copy_of(s, reverted[i]);
+	sim_run_for(sc->sim, 30 * SC_SEC);
+	put_all(s, 0, 1);
+	sim_run_for(sc->sim, 5 * SC_SEC);
+	for (uint32_t i = 0; i < 2; i++)
+		revert(s, reverted[i], copies[i]);
+	for (uint32_t i = 0; i < 2; i++)
+		sc_start(sc, reverted[i]);
+	sim_run_for(sc->sim, 15 * SC_SEC);
+	for (uint32_t i = 0; i < 2; i++)
+		accept_storage(sc, reverted[i]);
+	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	sc_use(sc, 0);
+	SC_RC(daos_cont_status_clear(sc->clients[0].coh, NULL));
+	sim_run_for(sc->sim, 20 * SC_SEC);
+	SC_CHECK(sc_finding_nr(sc, "data_corrupt", SC_ANY_NODE) == 0);
+	/* This is beyond the redundancy, so a member that has emptied its shard loses its cell. */
+	rc = cells_io(s->objs, 1, DAOS_TX_NONE, false, 4 * CELL_REC, sizeof(stripe), stripe);
+	SC_CHECK(rc == 0 || rc == -DER_DATA_LOSS);
+	CODE_PROBE("second-stripe-survives", rc == 0);
+	if (rc == 0)
+		without_each(s, expect_joint_stripes);
 	stage_close(s);
 }
 

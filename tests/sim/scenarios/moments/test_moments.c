@@ -85,6 +85,7 @@ static const struct sc_scene scenes[] = {
     {"two-restored", scene_two_restored},
     {"restored-in-turn", scene_restored_in_turn},
     {"stripe-lost", scene_stripe_lost},
+    {"second-parity-lost", scene_second_parity_lost},
     {"repeated-after-loss", scene_repeated_after_loss},
     {"restored-beside-down", scene_restored_beside_down},
     {"given-up-restored", scene_given_up_restored},
