@@ -307,6 +307,7 @@ run_try(char *pool, char *cont, const char *path)
 {
 	FILE *file = fopen(path, "r");
 	static Mgmt__Credential altered;
+	struct fabric_key key;
 	uint8_t buf[1024];
 	struct net *net;
 	struct env env;
@@ -332,6 +333,12 @@ run_try(char *pool, char *cont, const char *path)
 			 .name = "outsider", .env = &env, .stack_bytes = 1 << 20, .cpu = -1},
 		     &o.xs) == 0,
 	     "no network");
+	/* Every user gets this key from the agent. */
+	must(o.info->fabric_key.len == sizeof(key.bytes), "no key for the fabric");
+	snprintf(key.name, sizeof(key.name), "%s", o.info->fabric_key_name);
+	memcpy(key.bytes, o.info->fabric_key.data, sizeof(key.bytes));
+	net_set_client_key(net, &key);
+	must(!o.info->encrypt_fabric || net_encrypt(net) == 0, "no encryption");
 	return xs_call(o.xs, try_all, net);
 }
 
