@@ -297,7 +297,8 @@ side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
 
 	if (rc == 0 || rc == -DER_NONEXIST)
 		return 0;
-	return cli_fail_der(cli, rc, "failed to destroy a snapshot of %s", s->text);
+	return cli_fail_der(cli, rc, "failed to destroy a snapshot of %s%s", s->text,
+			    snap_destroy_advice(rc));
 }
 
 /* --- symbolic links that have changed since a snapshot --- */

@@ -14,7 +14,7 @@
 #define PROP_PO_KEEP_DESTROYED PROP_PO_OWN_MIN /* in seconds; 0: off */
 #define PROP_PO_PROTECT        (PROP_PO_OWN_MIN + 1)
 #define PROP_PO_BY_RACKS       (PROP_PO_OWN_MIN + 2) /* version 3 of placement */
-#define PROP_PO_PRIVATE        (PROP_PO_OWN_MIN + 3) /* default ACLs lack GROUP@ */
+/* PROP_PO_OWN_MIN + 3 is private_containers of release 9, which pools may still store. */
 
 enum { KEEP_DESTROYED_MAX_S = 3650 * 86400 };
 

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Users with few rights: to a container's data but not its properties, or only through its owner's group.
+# Users with few rights: to a container's data but not its properties, or only through a group or an ACL that changes.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-default_tests data_without_properties private_containers
+default_tests data_without_properties owner_alone snapshots_of_others changed_acls
 full_tests misplaced_data_is_read misplaced_by_4_0_0
 
 setup() { DAOS_LOCAL_TARGETS=3 qs --ranks 4 --size 1GiB --no-copy; } # with few targets, the versions of placement often agree
@@ -25,18 +25,83 @@ data_without_properties() { # they find data where the owner has put it, and the
 	diff -r files written
 }
 
-private_containers() { # a colleague has the owner's primary group
-	as_colleague() { setpriv --reuid="$user2" --regid="$user1" --clear-groups "$@"; }
+as_colleague() { setpriv --reuid="$user2" --regid="$user1" --clear-groups "$@"; } # in the first user's primary group
+connect_exclusively() { # connect_exclusively AS POOL: prints the result
+	"$1" python3 -c 'import ctypes, sys
+lib = ctypes.CDLL(sys.argv[1])
+print(lib.daos_init() or lib.daos_pool_connect2(sys.argv[2].encode(), None, 4, ctypes.byref(ctypes.c_uint64()), None, None))' \
+		"$prefix/lib64/libdaos.so" "$2"
+}
+
+owner_alone() {
+	need_users
+	dmg pool create --size=1GiB --group="$user1@" project
+	says 'A:G:GROUP@:rc' dmg pool get-acl project
+	fails_with 'not a settable property' dmg pool set-prop project private_containers:on
+	as_user daos container create --type=POSIX --group="$user1@" project mine
+	[ "$(as_user daos container get-acl project mine | grep -v '^#')" = A::OWNER@:rwdtTaAo ]
+	fails_with NO_PERM as_colleague daos container query project mine
+	fails_with NO_PERM as_colleague daos container destroy project mine
+	as_colleague daos container create project other
+	as_colleague daos container destroy project other
+	[ "$(connect_exclusively as_user project)" = -1001 ]
+	[ "$(connect_exclusively command project)" = 0 ]
+	dmg pool evict project
+
+	omits GROUP@ dmg pool upgrade project
+	as_user daos container update-acl project mine -e A:G:GROUP@:rwtT
+	dmg pool update-acl project -e A:G:GROUP@:rw
+	says "daos container delete-acl project mine --principal=GROUP@ # $user1@" dmg pool upgrade project
+	says "dmg pool update-acl project --entry=A:G:GROUP@:rc" dmg pool upgrade project
+	dmg pool destroy --force --recursive project
+}
+
+snapshots_of_others() {
+	as_writer() { as_other_user daos container "$1" tank shared "${@:2}"; }
+	need_users
+	dmg pool update-acl tank -e "A::$user1@:rc"
+	dmg pool update-acl tank -e "A::$user2@:r"
+	as_user daos container create --type=POSIX tank shared
+	as_user daos container set-prop tank shared snap_schedule:7d
+	as_user daos container update-acl tank shared -e "A::$user2@:rwtT"
+	eventually says auto- as_writer list-snap
+	as_user daos container create-snap tank shared --snap=backup.of.the.owner
+	as_writer create-snap --snap=own
+	fails_with 'also d on the container' as_writer destroy-snap --snap=backup.of.the.owner
+	fails_with NO_PERM as_writer destroy-snap --snap="$(as_writer list-snap | grep -o 'auto-[^ ]*')"
+	fails_with NO_PERM as_writer destroy-snap --epcrange=1-0xfffffffffffffff0
+	as_writer destroy-snap --snap=own
+	as_writer set-prop snap_schedule:24h+7d
+	fails_with 'also d on the container' as_writer set-prop snap_schedule:48h+6d
+	fails_with NO_PERM as_writer set-prop snap_schedule:off
+	as_user daos container set-prop tank shared snap_schedule:off
+	fails_with NO_PERM as_writer set-prop snap_schedule:1min
+	dmg pool update-acl tank -e "A::$user2@:rd"
+	as_writer destroy-snap --epcrange=1-0xfffffffffffffff0
+	omits auto- as_writer list-snap
+}
+
+changed_acls() {
+	handle_nr() { daos -j container query tank changing | jq '.response.num_handles - 1'; }
+	mount_as() { run_as "$1" mkdir -p "$work/$1/m" && run_as "$1" dfuse -m "$work/$1/m" --pool tank --cont changing --disable-caching; }
 	need_users
 	allow_users tank
-	as_user daos container create --type=POSIX tank before
-	dmg pool set-prop tank private_containers:on
-	as_user daos container create --type=POSIX tank after
-	as_user daos container query tank after
-	omits GROUP@ as_user daos container get-acl tank after
-	as_colleague daos container query tank before
-	fails_with NO_PERM as_colleague daos container query tank after
-	dmg pool set-prop tank private_containers:off
+	daos container create --type=POSIX tank changing
+	daos filesystem chmod --path daos://tank/changing --mode 0777
+	for user in "$user1" "$user2"; do
+		daos container update-acl tank changing -e "A::$user@:rwtTa"
+		mount_as "$user"
+	done
+	daos container update-acl tank changing -e "A::$user1@:rw" # it would still admit that mount
+	as_user touch "$home1/m/kept"
+	daos container update-acl tank changing -e "A::$user2@:rtT"
+	[ "$(handle_nr)" = 1 ]
+	not as_other_user touch "$home2/m/late"
+	dmg pool delete-acl tank -p "u:$user1@"
+	[ "$(handle_nr)" = 0 ]
+	not as_user touch "$home1/m/late"
+	unmount "$home1/m"
+	unmount "$home2/m"
 }
 
 older_dmg() { command dmg -o "$work/older/etc/daos_control.yml" "$@"; }

@@ -33,7 +33,7 @@ share_with() { # share_with CONT ENTRY: the guide's steps, and then both users w
 	as_user mkdir "$dir1"
 	as_user chgrp team "$dir1"
 	fails_with DER_NO_PERM mount_as "$user2" "$1"
-	as_user daos container get-prop tank "$1" | grep 'Access Control List (acl) *A::OWNER@:rwdtTaAo, A:G:GROUP@:rwtT *$'
+	as_user daos container get-prop tank "$1" | grep 'Access Control List (acl) *A::OWNER@:rwdtTaAo *$'
 	as_user daos cont update-acl -e "$2" tank "$1"
 	as_user daos container get-prop tank "$1" | grep -F "$2"
 	as_other_user groups | grep -w team
@@ -53,10 +53,9 @@ share_with() { # share_with CONT ENTRY: the guide's steps, and then both users w
 	[ "$(as_other_user sort -u "$dir2/log" | wc -l)" = 200 ]
 	fails_with DER_NO_PERM mount_as "$user3" "$1"
 
-	# The owner takes the right away and evicts: the other user's mount stops working at once.
+	# The owner takes the right away: the other user's mount stops working at once.
 	as_user daos cont delete-acl -P "$3" tank "$1"
 	unmount "$home1/$1"
-	as_user daos cont evict --all tank "$1"
 	fails_with 'endpoint shutdown' as_other_user touch "$dir2/late"
 	unmount "$home2/$1"
 	fails_with DER_NO_PERM mount_as "$user2" "$1"

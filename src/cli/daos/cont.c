@@ -653,6 +653,10 @@ run_set_prop(struct cli *cli)
 					  t.cont, ms_records_advice(rc == -DER_QUOTA_LIMIT));
 		if (rc == -DER_EXIST)
 			explain_label_taken(cli, &t, prop);
+		if (rc == -DER_NO_PERM && daos_prop_entry_get(prop, PROP_CO_SNAP_SCHEDULE) != NULL)
+			cli_explain(cli,
+				    "; a schedule needs the permissions w and T, and to keep fewer "
+				    "snapshots also d on the container or its pool; ask the owner");
 	}
 	if (rc == 0)
 		fprintf(cli_out(cli), "Properties were successfully set\n");

@@ -191,8 +191,8 @@ run_destroy_snap(struct cli *cli)
 	if (rc == 0) {
 		rc = daos_cont_destroy_snap(t.coh, epr, NULL);
 		if (rc != 0)
-			rc = cli_fail_der(cli, rc, "failed to destroy snapshots of container %s",
-					  t.cont);
+			rc = cli_fail_der(cli, rc, "failed to destroy snapshots of container %s%s",
+					  t.cont, snap_destroy_advice(rc));
 		if (rc == -DER_NONEXIST)
 			cli_explain(cli, "; it has no snapshot at %s", name ?: epc ?: range);
 		if (rc != 0)

@@ -211,6 +211,34 @@ print_system_upgraded(struct cli *cli, const json_t *rep)
 		json_str(rep, "release"));
 }
 
+/* An upgrade changes no ACL, because some groups may rely on theirs. */
+static void
+print_old_acls(struct cli *cli, const char *pool, const json_t *rep)
+{
+	const json_t *list = json_object_get(rep, "containers_with_old_acl"), *c;
+	size_t i;
+
+	if (json_is_true(json_object_get(rep, "pool_has_old_acl")))
+		fprintf(
+		    cli_out(cli),
+		    "The pool's group may destroy all its containers, as was the default. To end "
+		    "that, run:\n  dmg pool update-acl %s --entry=A:G:GROUP@:rc\n",
+		    pool);
+	if (list == NULL)
+		cli_warn(cli, "the containers' ACLs could not be read; run the command again");
+	json_array_foreach(list, i, c)
+	{
+		if (i == 0)
+			fprintf(
+			    cli_out(cli),
+			    "These containers let their group read and change all files, as was "
+			    "the default. To end that, each owner runs:\n");
+		fprintf(cli_out(cli), "  daos container delete-acl %s %s --principal=GROUP@ # %s\n",
+			pool, json_str(c, json_str(c, "label")[0] != '\0' ? "label" : "uuid"),
+			json_str(c, "owner"));
+	}
+}
+
 int
 run_pool_upgrade(struct cli *cli)
 {
@@ -250,6 +278,7 @@ run_pool_upgrade(struct cli *cli)
 		fprintf(cli_out(cli), "Pool %s needs no upgrade for release %s\n", pool,
 			json_str(rep, "release"));
 	}
+	print_old_acls(cli, pool, rep);
 	cli_respond(cli, rep);
 	return 0;
 }

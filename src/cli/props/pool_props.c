@@ -21,7 +21,6 @@ static const struct prop_row rows[] = {
     {DAOS_PROP_PO_LABEL, "Pool label", false},
     {DAOS_PROP_PO_PERF_DOMAIN, "Pool performance domain", false},
     {PROP_PO_BY_RACKS, "Placement by racks", false},
-    {PROP_PO_PRIVATE, "New containers admit only their owner", false},
     {PROP_PO_PROTECT, "Protection against destroy", false},
     {DAOS_PROP_PO_REDUN_FAC, "Pool redundancy factor", true},
     {DAOS_PROP_PO_RECLAIM, "Reclaim strategy", false},

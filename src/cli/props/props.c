@@ -88,7 +88,6 @@ form_of(uint32_t type)
 	case PROP_PO_KEEP_DESTROYED:
 		return "; write off, or a time such as 90min, 12h or 7d, up to 3650d";
 	case PROP_PO_BY_RACKS:
-	case PROP_PO_PRIVATE:
 	case PROP_PO_PROTECT:
 	case PROP_CO_PROTECT:
 	case PROP_CO_USER_DIRECTORIES:

@@ -201,7 +201,6 @@ static const struct prop_desc own_descs[] = {
     {.type = PROP_CO_PROTECT, .name = "protect", .flags = RW, .words = switch_words, .max = 1},
     {.type = PROP_CO_USER_DIRECTORIES, .name = "user_directories", .flags = RW, .words = switch_words, .max = 1},
     {.type = PROP_PO_PROTECT, .name = "protect", .flags = RW, .words = switch_words, .max = 1},
-    {.type = PROP_PO_PRIVATE, .name = "private_containers", .flags = RW, .words = switch_words, .max = 1},
     {.type = PROP_PO_BY_RACKS, .name = "by_racks", .flags = PROP_CREATE, .words = switch_words, .max = 1},
     {.type = PROP_PO_KEEP_DESTROYED, .name = "keep_destroyed", .flags = RW, .words = off_words,
      .max = KEEP_DESTROYED_MAX_S},

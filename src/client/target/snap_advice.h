@@ -15,4 +15,14 @@ snap_advice(int rc)
 	return ms_records_advice(rc == -DER_QUOTA_LIMIT);
 }
 
+/* The same when it cannot destroy one. */
+static inline const char *
+snap_destroy_advice(int rc)
+{
+	return rc != -DER_NO_PERM
+		   ? ""
+		   : " (that needs the permission w, and for a snapshot of another user or a "
+		     "schedule also d on the container or its pool; ask the owner)";
+}
+
 #endif

@@ -101,8 +101,9 @@ open_as_owner(daos_handle_t poh, struct bucket *b)
 {
 	char *user = (char *)b->user->who.user, own[sizeof(b->gw->conf.owner) + 1];
 	daos_prop_t *prop = NULL;
+	daos_cont_info_t info;
 	daos_handle_t coh;
-	int rc = daos_cont_open(poh, b->name, DAOS_COO_RW, &coh, NULL, NULL), back;
+	int rc = daos_cont_open(poh, b->name, DAOS_COO_RW, &coh, &info, NULL), back;
 
 	if (rc != 0)
 		return rc;
@@ -110,6 +111,8 @@ open_as_owner(daos_handle_t poh, struct bucket *b)
 	rc = daos_cont_get_acl(coh, &prop, NULL);
 	if (rc == 0 && !equal(daos_prop_entry_get(prop, DAOS_PROP_CO_OWNER)->dpe_str, user))
 		rc = -DER_NO_PERM;
+	if (rc == 0 && info.ci_nhandles > 1) /* a new owner would close the user's handles */
+		rc = -DER_BUSY;
 	if (rc == 0 && (rc = daos_cont_set_owner_no_check(coh, user, NULL, NULL)) == 0)
 		rc = daos_cont_set_owner_no_check(coh, own, NULL, NULL);
 	daos_prop_free(prop);

@@ -117,6 +117,7 @@ mgmt_lib = static_library('mgmt',
   'weakened/requests.c',
   'weakened/restore.c',
   'state/access.c',
+  'state/rights.c',
   'state/acl_change.c',
   'state/pools/away.c',
   'state/pools/census.c',
@@ -149,7 +150,7 @@ mgmt_lib = static_library('mgmt',
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid')])
 
 mgmt_dep = declare_dependency(
-  link_with: [mgmt_lib, ms_cmd_lib, findings_lib, common_tables],
+  link_with: [mgmt_lib, ms_cmd_lib, findings_lib, common_tables, client_core_lib],
   include_directories: inc,
   sources: ms_cmd_gen[1],
   dependencies: [rdb_dep, proto_dep, map_dep, dependency('uuid'), cc.find_library('m')])

@@ -18,7 +18,7 @@
 #include "server/mgmt/leader/stability.h"
 #include "server/mgmt/mgmt.h"
 #include "server/mgmt/mscmd.pb-c.h"
-#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/rights.h"
 #include "server/mgmt/state/state.h"
 
 enum {
@@ -233,8 +233,6 @@ int co_fn ms_commit(struct mgmt *mgmt, const Ms__Cmd *cmd, struct blob *ret_rep)
 /* The same, for commands whose reply is an Ms.CmdRep: its number. */
 int co_fn ms_commit_number(struct mgmt *mgmt, const Ms__Cmd *cmd, uint64_t *ret_number);
 int co_fn ms_confirm(struct mgmt *mgmt, bool lazy);
-/* Get the rights of a pool handle with these flags, from the permissions of its user. */
-int ms_connect_rights(uint64_t perms, uint64_t flags, uint64_t *ret_rights);
 /* Something for the leader's background work. */
 void ms_kick(struct mgmt *mgmt);
 /* Count a coroutine of ours; false when the service is stopping. */

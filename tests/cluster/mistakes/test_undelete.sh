@@ -80,6 +80,7 @@ protected_ones_stay() {
 	kept_are vault 'length == 0'
 	daos container create --type=POSIX --properties=protect:on --group="$user1@" --path="$work/gold" vault gold
 	daos container get-prop vault gold | grep '(protect) *on'
+	daos container update-acl vault gold -e A:G:GROUP@:rwtT
 	refusal 'it is protected' as_other_user daos container destroy --force vault gold
 	refusal 'it is protected' daos container destroy --path="$work/gold"
 	daos container query --path="$work/gold"

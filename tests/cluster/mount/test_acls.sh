@@ -55,7 +55,6 @@ acls() { # access control lists and owners, and that they decide who gets in
 		# Owner Group: root@
 		# Entries:
 		A::OWNER@:rwdtTaAo
-		A:G:GROUP@:rwtT
 	TXT
 	fails DER_NO_PERM daos container get-acl secret his
 	[ "$(as_nobody daos container get-acl secret his | head -1)" = '# Owner: nobody@' ]
@@ -69,7 +68,7 @@ acls() { # access control lists and owners, and that they decide who gets in
 	fails DER_NO_PERM daos container set-attr secret his a:b
 	fails DER_NO_PERM daos container list-snap secret his
 	as_nobody daos container update-acl secret his -e A::root@:rwdtTaAo >/dev/null
-	daos -j container get-acl secret his | python3 -c 'import json, sys; assert json.load(sys.stdin)["response"] == {"entries": ["A::OWNER@:rwdtTaAo", "A::root@:rwdtTaAo", "A:G:GROUP@:rwtT"],
+	daos -j container get-acl secret his | python3 -c 'import json, sys; assert json.load(sys.stdin)["response"] == {"entries": ["A::OWNER@:rwdtTaAo", "A::root@:rwdtTaAo"],
 	"owner_user": "nobody@", "owner_group": sys.argv[1] + "@"}' "$(id -gn nobody)"
 	daos container delete-acl secret his -P u:root@ >/dev/null
 	fails DER_NO_PERM daos container delete-acl secret his -P u:root@

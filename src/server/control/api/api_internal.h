@@ -129,6 +129,8 @@ int do_cont_purge(struct call *call);
 int fail_protected(struct call *call);
 /* Returns whether that pool keeps a destroyed container. */
 bool keeps_destroyed(struct call *call);
+/* List the pool's containers that have the default ACL of release 9. NULL: that has failed. */
+json_t *old_acls_list(struct call *call);
 
 /* --- api_system.c --- */
 int do_system_query(struct call *call);

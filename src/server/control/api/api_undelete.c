@@ -44,6 +44,22 @@ do_cont_list_protected(struct call *call)
 }
 
 static int
+old_acls_page_fetch(void *call, Undelete__ListReq *req, Undelete__ListRep **ret_rep)
+{
+	req->old_acls = true;
+	return page_fetch(call, req, ret_rep);
+}
+
+json_t *
+old_acls_list(struct call *call)
+{
+	json_t *list = NULL;
+
+	(void)kept_fetch(old_acls_page_fetch, call, "", false, &list);
+	return list;
+}
+
+static int
 change(struct call *call, uint32_t opc)
 {
 	Undelete__ChangeReq req = UNDELETE__CHANGE_REQ__INIT;

@@ -60,5 +60,10 @@ do_upgrade(struct call *call)
 		    json_pack("{s:s,s:o,s:o}", "release", release_name(rep->release),
 			      "system_features_enabled", features_json(rep->system_gained),
 			      "pool_features_enabled", features_json(rep->pool_gained));
+	if (rc == 0 && req.pool[0] != '\0')
+		json_object_update_new(call->response,
+				       json_pack("{s:b,s:o*}", "pool_has_old_acl",
+						 rep->pool_has_old_acl, "containers_with_old_acl",
+						 old_acls_list(call)));
 	return rc;
 }

@@ -12,7 +12,7 @@
 
 #include "proto/undelete.h"
 #include "server/mgmt/state/id_use.h"
-#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/rights.h"
 #include "server/mgmt/state/pools/state_cost.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/apply/apply.h"
@@ -287,6 +287,8 @@ apply_cont_open(struct ap *a)
 	h->features = a->cmd->features;
 	state_handle_link(st, h);
 	ap_handle_lease(a, h);
+	if (!ap_handle_recheck(st, h)) /* the ACL has changed since the leader has checked it */
+		return -DER_NO_PERM;
 	if ((req->flags & DAOS_COO_RO_MDSTATS) == 0)
 		cont->open_hlc = a->cmd->now_hlc;
 	return 0;
@@ -339,8 +341,10 @@ apply_cont_prop_set(struct ap *a)
 	     prop_find(req->props, req->n_props, DAOS_PROP_CO_OWNER_GROUP) != NULL ||
 	     prop_find(req->props, req->n_props, PROP_CO_USER_DIRECTORIES) != NULL))
 		limits_changed(a->st, cont->pool);
-	if (rc == 0 && a->cmd->revoke)
+	if (rc == 0 && a->cmd->revoke) {
+		ap_handles_recheck(a->st, &cont->handles, &req->cont_handle);
 		cont->revoked_at = ++a->st->sys_version;
+	}
 	if (rc == 0 && accepts_loss)
 		state_loss_accept(a->st, cont);
 	if (rc == 0 && label != NULL)
@@ -390,6 +394,8 @@ apply_cont_snap_create(struct ap *a)
 	must0(rc);
 	if (rc != 0)
 		return rc;
+	if (a->cmd->user[0] != '\0')
+		cont->snaps[cont->snap_nr - 1].taker = must(mem_strdup(a->cmd->user));
 	cont->snaps_at = ++a->st->sys_version;
 	cont->modify_hlc = a->cmd->now_hlc;
 	state_absences_confirm(cont->pool, 1);
@@ -425,6 +431,9 @@ apply_cont_snap_destroy(struct ap *a)
 	if (cont == NULL)
 		return -DER_NONEXIST;
 	REQ(Mgmt__ContSnapDestroyReq, mgmt__cont_snap_destroy_req);
+	/* The command names only a user who lacks the permission d. */
+	if (a->cmd->user[0] != '\0' && !state_snaps_are_own(cont, req->lo, req->hi, a->cmd->user))
+		return -DER_NO_PERM;
 	if (state_snap_del(cont, req->lo, req->hi) == 0)
 		return req->lo == req->hi ? -DER_NONEXIST : 0;
 	cont->snaps_at = ++a->st->sys_version;

@@ -12,7 +12,7 @@
 #include <daos_prop.h>
 
 #include "proto/default_redundancy.h"
-#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/rights.h"
 #include "proto/quota_defs.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/undelete/kept.h"
@@ -291,7 +291,8 @@ apply_pool_connect(struct ap *a)
 		h->job = must(mem_strndup(req->job, HANDLE_JOB_MAX));
 	state_handle_link(a->st, h);
 	ap_handle_lease(a, h);
-	return 0;
+	/* The ACL may have changed since the leader has checked it. */
+	return ap_handle_recheck(a->st, h) ? 0 : -DER_NO_PERM;
 }
 
 int
@@ -321,6 +322,28 @@ ap_handle_evict(struct state *st, struct st_handle *h)
 	while (!list_empty(&h->children))
 		state_handle_free(st, list_first(&h->children, struct st_handle, child_link));
 	state_handle_free(st, h);
+}
+
+bool
+ap_handle_recheck(struct state *st, struct st_handle *h)
+{
+	if ((st->features & FEAT_LEVEL_10) == 0 || access_handle_recheck(h))
+		return true;
+	ap_handle_evict(st, h);
+	return false;
+}
+
+void
+ap_handles_recheck(struct state *st, struct list *handles, const ProtobufCBinaryData *except)
+{
+	struct list *pos, *tmp;
+
+	list_for_each_safe (pos, tmp, handles) {
+		struct st_handle *h = list_entry(pos, struct st_handle, link);
+
+		if (except->len != sizeof(uuid_t) || uuid_compare(except->data, h->uuid) != 0)
+			ap_handle_recheck(st, h);
+	}
 }
 
 static bool
@@ -387,8 +410,10 @@ apply_pool_prop_set(struct ap *a)
 		must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0));
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);
-	if (rc == 0 && a->cmd->revoke)
+	if (rc == 0 && a->cmd->revoke) {
+		ap_handles_recheck(a->st, &pool->handles, &req->pool_handle);
 		pool->revoked_at = ++a->st->sys_version;
+	}
 	/* what engines need to know goes to them like a new map */
 	if (rc == 0 && (prop_for_engines(req->props, req->n_props) ||
 			prop_find(req->props, req->n_props, DAOS_PROP_PO_SPACE_RB) != NULL))

@@ -215,18 +215,6 @@ health_name_ranks(struct health *h, struct finding *f, health_test *test)
 	return f->rank_nr > 0 ? health_rank_words(h, f->ranks, f->rank_nr) : NULL;
 }
 
-static bool
-may_read(const struct st_pool *pool, const Mgmt__Credential *cred)
-{
-	return cred == NULL ||
-	       (access_perms(&pool->props, false,
-			     &(struct access_who){.user = cred->user,
-						  .group = cred->group,
-						  .groups = cred->groups,
-						  .group_nr = (uint32_t)cred->n_groups}) &
-		DAOS_ACL_PERM_READ) != 0;
-}
-
 static int
 health_begin(struct health *h, const Mgmt__Credential *cred)
 {
@@ -248,7 +236,7 @@ health_begin(struct health *h, const Mgmt__Credential *cred)
 	for (uint32_t i = 0; i < h->st->pools.nr; i++) {
 		const struct st_pool *pool = h->st->pools.v[i];
 
-		if (pool->state == POOL_ST_READY && may_read(pool, cred))
+		if (pool->state == POOL_ST_READY && access_may_list(pool, cred))
 			h->pools[h->pool_nr++] = pool;
 	}
 	health_ranks_fill(h);

@@ -52,7 +52,8 @@ open_as(struct twin *t, const uint8_t *node, const uint8_t *handle, uint32_t ser
 	bytes16(&cmd.node, node);
 	bytes16(&req.handle, handle);
 	cmd.key = serial;
-	cred.user = "u@";
+	cred.user = "joe@";
+	req.flags = DAOS_PC_RW;
 	req.cred = &cred;
 	req.resume = resume;
 	return commit(t, &cmd, &req.base);

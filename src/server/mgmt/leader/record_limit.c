@@ -95,7 +95,8 @@ cont_bytes(const struct st_cont *cont)
 		if (cont->snaps[i].scheduled)
 			scheduled += SCHEDULED_BYTES;
 		else
-			bytes += ROOM_SNAP_BYTES + strlen(cont->snaps[i].name);
+			bytes += ROOM_SNAP_BYTES + strlen(cont->snaps[i].name) +
+				 strlen(cont->snaps[i].taker ?: "");
 	}
 	return bytes + MAX(planned, scheduled);
 }

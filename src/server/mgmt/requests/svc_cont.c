@@ -61,25 +61,6 @@ ms_cont_handle(struct mgmt *mgmt, const ProtobufCBinaryData *handle)
 	return h != NULL && h->cont != NULL ? h : NULL;
 }
 
-static struct access_who
-who_of(const struct st_handle *h)
-{
-	return (struct access_who){
-	    .user = h->user,
-	    .group = h->group,
-	    .groups = h->groups,
-	    .group_nr = h->group_nr,
-	};
-}
-
-static uint64_t
-perms_of(const struct st_cont *cont, const struct st_handle *pool_handle)
-{
-	struct access_who who = who_of(pool_handle);
-
-	return who.user != NULL ? access_perms(&cont->props, true, &who) : 0;
-}
-
 static Mgmt__ContInfo *
 info_msg(struct arena *a, const struct st_cont *cont)
 {
@@ -358,11 +339,10 @@ destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
 bool
 ms_read_only_by_choice(const struct st_handle *ph)
 {
-	struct access_who who = who_of(ph);
+	uint64_t rights;
 
 	return (ph->flags & (DAOS_PC_RW | DAOS_PC_EX)) == 0 &&
-	       (who.user == NULL || (access_perms(&ph->pool->props, false, &who) &
-				     (DAOS_ACL_PERM_CREATE_CONT | DAOS_ACL_PERM_DEL_CONT)) != 0);
+	       access_connect_rights(ph->pool, access_who_of(ph), DAOS_PC_RW, &rights) == 0;
 }
 
 int co_fn
@@ -393,10 +373,7 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	cont = state_cont_by_name(ph->pool, msg->cont);
 	if (cont != NULL) {
-		if (ms_read_only_by_choice(ph))
-			return -DER_NO_PERM;
-		if ((ph->rights & DAOS_ACL_PERM_DEL_CONT) == 0 &&
-		    (perms_of(cont, ph) & DAOS_ACL_PERM_DEL_CONT) == 0)
+		if (ms_read_only_by_choice(ph) || !access_may_delete(cont, access_who_of(ph)))
 			return -DER_NO_PERM;
 		uuid_copy(cont_uuid, cont->uuid);
 	}
@@ -417,32 +394,6 @@ svc_cont_destroy(struct mgmt *mgmt, struct ms_req *req)
 }
 
 /* --- handles --------------------------------------------------------------------------------- */
-
-static int
-open_rights(const struct st_cont *cont, const struct st_handle *ph, uint64_t flags,
-	    uint64_t *ret_rights)
-{
-	static const uint64_t read_any =
-	    DAOS_ACL_PERM_READ | DAOS_ACL_PERM_GET_PROP | DAOS_ACL_PERM_GET_ACL;
-	static const uint64_t write_any = DAOS_ACL_PERM_WRITE | DAOS_ACL_PERM_SET_PROP |
-					  DAOS_ACL_PERM_SET_ACL | DAOS_ACL_PERM_SET_OWNER;
-	uint64_t mode = flags & DAOS_COO_IO_BASE_MASK;
-	uint64_t perms = perms_of(cont, ph);
-
-	if ((flags & ~(uint64_t)DAOS_COO_MASK) != 0)
-		return -DER_INVAL;
-	if (mode != DAOS_COO_RO && mode != DAOS_COO_RW && mode != DAOS_COO_EX)
-		return -DER_INVAL;
-	/* Who wants to be alone may throw all others out; who does not, only himself. */
-	if ((flags & (mode == DAOS_COO_EX ? DAOS_COO_EVICT : DAOS_COO_EVICT_ALL)) != 0)
-		return -DER_INVAL;
-	if ((perms & read_any) == 0 || (mode != DAOS_COO_RO && (perms & write_any) == 0))
-		return -DER_NO_PERM;
-	if (mode == DAOS_COO_EX && !access_is_owner(&cont->props, ph->user))
-		return -DER_NO_PERM;
-	*ret_rights = mode == DAOS_COO_RO ? perms & read_any : perms;
-	return 0;
-}
 
 static bool
 is_unclean(const struct st_cont *cont)
@@ -545,12 +496,11 @@ may_join(struct mgmt *mgmt, const Mgmt__ContOpenReq *msg, const struct st_cont *
 	 const struct st_handle *ph, uint64_t rights)
 {
 	const struct st_handle *h = ms_cont_handle(mgmt, &msg->handle);
-	const struct access_who who = who_of(ph);
-	const uint64_t perms = access_perms(&ph->pool->props, false, &who);
 
 	return h != NULL && h->up == ph && h->cont == cont && h->rights == rights &&
 	       state_pool_by_name(mgmt->st, msg->join_pool) == ph->pool &&
-	       ms_connect_rights(perms, ph->flags, &rights) == 0 && ph->rights == rights;
+	       access_connect_rights(ph->pool, access_who_of(ph), ph->flags, &rights) == 0 &&
+	       ph->rights == rights;
 }
 
 int co_fn
@@ -576,7 +526,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NONEXIST;
 	if (is_unclean(cont) && (msg->flags & DAOS_COO_FORCE) == 0)
 		return -DER_RF;
-	rc = open_rights(cont, ph, msg->flags, &rights);
+	rc = access_open_rights(cont, access_who_of(ph), msg->flags, &rights);
 	if (rc == 0)
 		rc = ms_release_check_client(mgmt, ph->pool, "a client", ph->machine, msg->release);
 	if (rc != 0)

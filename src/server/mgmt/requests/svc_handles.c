@@ -10,19 +10,6 @@
 
 enum { HANDLES_MAX = 4096 }; /* in one answer */
 
-/* Tell whether the user may see the handles. That is whoever could evict them: the owner, or a user
- * who may destroy the container. */
-static bool
-may_list(const struct st_cont *cont, const struct st_handle *h)
-{
-	struct access_who who = {h->user, h->group, h->groups, h->group_nr};
-
-	return h->user != NULL && (access_is_owner(&cont->props, h->user) ||
-				   ((access_perms(&cont->props, true, &who) |
-				     access_perms(&h->pool->props, false, &who)) &
-				    DAOS_ACL_PERM_DEL_CONT) != 0);
-}
-
 static int
 older_first(const void *a, const void *b)
 {
@@ -64,7 +51,8 @@ svc_cont_handles(struct mgmt *mgmt, struct ms_req *req)
 	cont = state_cont_by_name(ph->pool, msg->cont);
 	if (cont == NULL)
 		return -DER_NONEXIST;
-	if (!may_list(cont, ph))
+	/* Whoever could evict the handles may see them. */
+	if (!access_is_owner(&cont->props, ph->user) && !access_may_delete(cont, access_who_of(ph)))
 		return -DER_NO_PERM;
 	msgs = arena_alloc(&req->arena, cont->handle_nr * sizeof(*msgs));
 	if (rep == NULL || msgs == NULL)

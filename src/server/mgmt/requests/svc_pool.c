@@ -426,18 +426,6 @@ svc_pool_destroy(struct mgmt *mgmt, struct ms_req *req)
 		   : 0;
 }
 
-static uint64_t
-perms_of(const struct st_pool *pool, const Mgmt__Credential *cred)
-{
-	if (cred == NULL)
-		return 0;
-	return access_perms(&pool->props, false,
-			    &(struct access_who){.user = cred->user,
-						 .group = cred->group,
-						 .groups = cred->groups,
-						 .group_nr = (uint32_t)cred->n_groups});
-}
-
 int co_fn
 svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 {
@@ -453,7 +441,7 @@ svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 	for (i = 0; i < mgmt->st->pools.nr; i++) {
 		const struct st_pool *pool = mgmt->st->pools.v[i];
 
-		if (msg->cred != NULL && (perms_of(pool, msg->cred) & DAOS_ACL_PERM_READ) == 0)
+		if (!access_may_list(pool, msg->cred))
 			continue;
 		rep->pools[rep->n_pools] = ms_pool_info_msg(mgmt, &req->arena, pool);
 		if (rep->pools[rep->n_pools] == NULL)
@@ -857,26 +845,6 @@ svc_pool_map_get(struct mgmt *mgmt, struct ms_req *req)
 
 /* --- handles --------------------------------------------------------------------------------- */
 
-/* What somebody with these permissions may do with these flags, or nothing. */
-int
-ms_connect_rights(uint64_t perms, uint64_t flags, uint64_t *ret_rights)
-{
-	uint64_t mode = flags & (DAOS_PC_RO | DAOS_PC_RW | DAOS_PC_EX);
-
-	if (mode != DAOS_PC_RO && mode != DAOS_PC_RW && mode != DAOS_PC_EX)
-		return -DER_INVAL;
-	if ((perms & DAOS_ACL_PERM_READ) == 0)
-		return -DER_NO_PERM;
-	if (mode != DAOS_PC_RO &&
-	    (perms & (DAOS_ACL_PERM_CREATE_CONT | DAOS_ACL_PERM_DEL_CONT)) == 0)
-		return -DER_NO_PERM;
-	if (mode == DAOS_PC_RO)
-		perms &= ~(uint64_t)(DAOS_ACL_PERM_WRITE | DAOS_ACL_PERM_CREATE_CONT |
-				     DAOS_ACL_PERM_DEL_CONT);
-	*ret_rights = perms;
-	return 0;
-}
-
 static int
 connect_reply(struct mgmt *mgmt, struct ms_req *req, const uuid_t handle)
 {
@@ -913,7 +881,7 @@ svc_pool_connect(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->handle.len != sizeof(uuid_t))
 		return -DER_INVAL;
 	ms_client_clock_heard(mgmt, msg->cred);
-	rc = ms_connect_rights(perms_of(pool, msg->cred), msg->flags, &rights);
+	rc = access_connect_rights(pool, access_who_of_cred(msg->cred), msg->flags, &rights);
 	if (rc == 0)
 		rc = ms_release_check_client(mgmt, pool, "a client", msg->cred->machine,
 					     msg->release);

@@ -22,6 +22,7 @@
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
+#include "server/mgmt/schedule/periods.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/pools/census.h"
@@ -125,6 +126,19 @@ svc_get_prop(struct mgmt *mgmt, struct ms_req *req)
 	return rc;
 }
 
+/* Tell whether the new schedule keeps fewer snapshots of some unit. The first one after a pause
+ * could let any of the earlier snapshots expire. */
+static bool
+shortens_schedule(const struct st_cont *cont, uint64_t schedule)
+{
+	uint64_t old = prop_num(&cont->props, PROP_CO_SNAP_SCHEDULE, 0);
+
+	for (uint32_t unit = 0; unit < SCHEDULE_UNIT_NR; unit++)
+		if (schedule_count(schedule, unit) < schedule_count(old, unit))
+			return true;
+	return old == 0 && schedule != 0 && schedule_newest(cont) != 0;
+}
+
 /* Rights for what is to be changed. */
 static bool
 may_set(const struct target *t, const Mgmt__PropSetReq *msg)
@@ -145,12 +159,16 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 			need = DAOS_ACL_PERM_SET_OWNER;
 		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE) /* it destroys snapshots */
 			need |= DAOS_ACL_PERM_WRITE;
+		if (msg->props[i]->type == PROP_CO_SNAP_SCHEDULE &&
+		    shortens_schedule(t->cont, msg->props[i]->num) &&
+		    !access_may_destroy(t->handle))
+			return false;
 		if (msg->props[i]->type ==
 		    DAOS_PROP_CO_REDUN_FAC) /* every writer may name a class */
 			need = DAOS_ACL_PERM_WRITE;
 		if (msg->props[i]->type == PROP_CO_PROTECT ||
 		    msg->props[i]->type == PROP_CO_USER_DIRECTORIES)
-			need |= DAOS_ACL_PERM_SET_ACL; /* the group has SET_PROP by default */
+			need |= DAOS_ACL_PERM_SET_ACL; /* older ACLs give the group SET_PROP */
 		if (!may(t, need))
 			return false;
 	}

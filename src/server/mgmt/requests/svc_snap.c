@@ -61,6 +61,7 @@ struct snap_op {
 	struct list link; /* mgmt->snap_ops */
 	uuid_t pool;
 	uuid_t cont;
+	char *taker; /* NULL: a schedule */
 	uint64_t id;
 	uint64_t until_ns; /* not recorded later than this */
 	bool attempting;   /* an attempt is under way, or being recorded */
@@ -316,6 +317,15 @@ tell(struct mgmt *mgmt, const uuid_t pool_uuid, const uuid_t cont_uuid)
 
 /* --- requests -------------------------------------------------------------------------------- */
 
+/* Return the name under which the handle's snapshots are recorded. Before level 10 it is "". */
+static char *
+taker_of(struct mgmt *mgmt, struct ms_req *req, const struct st_handle *h)
+{
+	if ((mgmt->st->features & FEAT_LEVEL_10) == 0)
+		return "";
+	return arena_str(&req->arena, h->up != NULL && h->up->user != NULL ? h->up->user : "@");
+}
+
 static bool
 being_taken(struct mgmt *mgmt, const uuid_t cont)
 {
@@ -386,6 +396,7 @@ record(struct mgmt *mgmt, struct ms_req *req, struct snap_op *op, int failed, ui
 	cmd.cont = msg_uuid(op->cont);
 	snap_create_args_set(&cmd, (struct snap_create_args){.epoch = epoch});
 	cmd.name = msg->name;
+	cmd.user = op->taker;
 	cmd.rc = failed;
 	rc = ms_commit(mgmt, &cmd, &rep);
 	if (rc == 0) {
@@ -412,6 +423,7 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 	const struct st_handle *h;
 	struct snap_op op = {0};
 	uint64_t epoch = 0;
+	char *taker;
 	int rc;
 
 	if (rep == NULL)
@@ -425,13 +437,17 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		return -DER_NO_HDL;
 	if ((h->rights & DAOS_ACL_PERM_WRITE) == 0)
 		return -DER_NO_PERM;
+	taker = taker_of(mgmt, req, h);
+	if (taker == NULL)
+		return -DER_NOMEM;
 	rc = ms_room_take(mgmt, msg->id, h->pool, &h->cont->props,
-			  ROOM_SNAP_BYTES + strlen(msg->name));
+			  ROOM_SNAP_BYTES + strlen(msg->name) + strlen(taker));
 	if (rc != 0)
 		return rc;
 	/* Whether the record is refused (name, number) shows when it is applied: only then is it
 	 * known whether this is a repetition. */
 	rc = op_init(mgmt, &op, h->cont);
+	op.taker = taker;
 	if (rc == 0) {
 		list_push_back(&mgmt->snap_ops, &op.link);
 		rc = take(mgmt, &op, &epoch);
@@ -553,6 +569,8 @@ svc_cont_snap_destroy(struct mgmt *mgmt, struct ms_req *req)
 	uuid_copy(pool, h->pool->uuid);
 	uuid_copy(cont, h->cont->uuid);
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_SNAP_DESTROY);
+	if (!access_may_destroy(h) && (cmd.user = taker_of(mgmt, req, h)) == NULL)
+		return -DER_NOMEM;
 	ms_cmd_ident(&cmd, msg->id);
 	ms_history_attach(req, &cmd);
 	cmd.pool = (ProtobufCBinaryData){.data = pool, .len = sizeof(pool)};

@@ -276,6 +276,7 @@ svc_upgrade(struct mgmt *mgmt, struct ms_req *req)
 	pool = state_pool_by_name(mgmt->st, msg->pool);
 	if (pool == NULL || pool->state != POOL_ST_READY)
 		return -DER_NONEXIST;
+	rep->pool_has_old_acl = access_has_old_default(&pool->props, false);
 	if ((features_of(FEATURE_OF_POOL) & ~pool->features) == 0 &&
 	    state_renewal_pct(mgmt->st, pool) == 0)
 		return 0;

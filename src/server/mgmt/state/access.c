@@ -78,46 +78,48 @@ access_acl_check(const void *acl, size_t len)
 
 /* Stored owners may have the form "name@domain@", which means "name@domain". */
 static size_t
-name_len(const char *name)
+name_len(const char *name, size_t len)
 {
-	size_t len = strlen(name);
-
 	return len > 0 && name[len - 1] == '@' ? len - 1 : len;
 }
 
-/* "name@", "name@a" and "name@b" are three different principals. */
+/* "name@", "name@a" and "name@b" are three different principals. a may be NULL. */
 static bool
-same(const char *a, const char *b)
+same(const char *a, const char *b, size_t b_len)
 {
-	size_t n = name_len(a);
+	size_t n = name_len(b, b_len);
 
-	return n == name_len(b) && strncmp(a, b, n) == 0 && n > 0;
+	return a != NULL && n > 0 && n == name_len(a, strlen(a)) && memcmp(a, b, n) == 0;
 }
 
 static bool
-in_group(const struct access_who *who, const char *group)
+in_group(const struct access_who *who, const char *group, size_t len)
 {
 	uint32_t i;
 
-	if (who->group != NULL && same(who->group, group))
-		return true;
 	for (i = 0; i < who->group_nr; i++)
-		if (same(who->groups[i], group))
+		if (same(who->groups[i], group, len))
 			return true;
-	return false;
+	return same(who->group, group, len);
 }
 
 struct found {
 	bool owner, user, group, everyone;
 	uint64_t owner_perms, user_perms, group_perms, everyone_perms;
+	uint64_t owner_group_perms; /* whether or not the user is a member */
 };
 
 static void
-look(const uint8_t *acl, size_t len, const char *owner_group, const struct access_who *who,
-     struct found *f)
+look(const struct blob *props, bool is_cont, const struct access_who *who, struct found *f)
 {
-	size_t off = sizeof(struct daos_acl);
+	size_t off = sizeof(struct daos_acl), len, group_len;
+	const uint8_t *acl =
+	    (const uint8_t *)prop_chars(props, is_cont ? DAOS_PROP_CO_ACL : DAOS_PROP_PO_ACL, &len);
+	const char *owner_group = prop_chars(
+	    props, is_cont ? DAOS_PROP_CO_OWNER_GROUP : DAOS_PROP_PO_OWNER_GROUP, &group_len);
 
+	if (access_acl_check(acl, len) != 0)
+		return;
 	while (off < len) {
 		struct daos_ace ace;
 		const char *name;
@@ -135,19 +137,20 @@ look(const uint8_t *acl, size_t len, const char *owner_group, const struct acces
 			f->owner_perms = perms;
 			break;
 		case DAOS_ACL_USER:
-			if (who->user != NULL && same(who->user, name)) {
+			if (same(who->user, name, strlen(name))) {
 				f->user = true;
 				f->user_perms = perms;
 			}
 			break;
 		case DAOS_ACL_OWNER_GROUP:
-			if (owner_group != NULL && in_group(who, owner_group)) {
+			f->owner_group_perms = perms;
+			if (in_group(who, owner_group, group_len)) {
 				f->group = true;
 				f->group_perms |= perms;
 			}
 			break;
 		case DAOS_ACL_GROUP:
-			if (in_group(who, name)) {
+			if (in_group(who, name, strlen(name))) {
 				f->group = true;
 				f->group_perms |= perms;
 			}
@@ -172,41 +175,42 @@ pool_aliases(uint64_t p)
 }
 
 bool
+access_names(const struct blob *props, uint32_t type, const char *user)
+{
+	size_t len;
+	const char *name = prop_chars(props, type, &len);
+
+	return same(user, name, len);
+}
+
+bool
 access_is_owner(const struct blob *cont_props, const char *user)
 {
-	Mgmt__PropGetRep *rep = prop_unpack(cont_props);
-	const Mgmt__Prop *owner;
-	bool owns;
+	return access_names(cont_props, DAOS_PROP_CO_OWNER, user);
+}
 
-	if (rep == NULL)
-		return false;
-	owner = prop_find(rep->props, rep->n_props, DAOS_PROP_CO_OWNER);
-	owns = owner != NULL && user != NULL && same(user, owner->str);
-	mgmt__prop_get_rep__free_unpacked(rep, NULL);
-	return owns;
+bool
+access_has_old_default(const struct blob *props, bool is_cont)
+{
+	struct found f = {0};
+
+	look(props, is_cont, &(struct access_who){0}, &f);
+	return f.owner_group_perms ==
+	       (DAOS_ACL_PERM_READ | DAOS_ACL_PERM_WRITE |
+		(is_cont ? DAOS_ACL_PERM_GET_PROP | DAOS_ACL_PERM_SET_PROP : 0));
 }
 
 uint64_t
 access_perms(const struct blob *props, bool is_cont, const struct access_who *who)
 {
-	Mgmt__PropGetRep *rep = prop_unpack(props);
-	const Mgmt__Prop *acl;
-	const Mgmt__Prop *owner;
-	const Mgmt__Prop *group;
+	bool owns =
+	    access_names(props, is_cont ? DAOS_PROP_CO_OWNER : DAOS_PROP_PO_OWNER, who->user);
 	struct found f = {0};
 	uint64_t perms = 0;
-	bool owns;
 
-	if (rep == NULL)
+	if (who->user == NULL)
 		return 0;
-	acl = prop_find(rep->props, rep->n_props, is_cont ? DAOS_PROP_CO_ACL : DAOS_PROP_PO_ACL);
-	owner =
-	    prop_find(rep->props, rep->n_props, is_cont ? DAOS_PROP_CO_OWNER : DAOS_PROP_PO_OWNER);
-	group = prop_find(rep->props, rep->n_props,
-			  is_cont ? DAOS_PROP_CO_OWNER_GROUP : DAOS_PROP_PO_OWNER_GROUP);
-	owns = owner != NULL && who->user != NULL && same(who->user, owner->str);
-	if (acl != NULL && access_acl_check(acl->blob.data, acl->blob.len) == 0)
-		look(acl->blob.data, acl->blob.len, group != NULL ? group->str : NULL, who, &f);
+	look(props, is_cont, who, &f);
 	if (owns && f.owner)
 		perms = f.owner_perms;
 	else if (f.user)
@@ -217,6 +221,5 @@ access_perms(const struct blob *props, bool is_cont, const struct access_who *wh
 		perms = f.everyone_perms;
 	if (is_cont && owns)
 		perms |= DAOS_ACL_PERM_GET_ACL | DAOS_ACL_PERM_SET_ACL;
-	mgmt__prop_get_rep__free_unpacked(rep, NULL);
 	return is_cont ? perms : pool_aliases(perms);
 }

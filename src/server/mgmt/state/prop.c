@@ -4,7 +4,7 @@
  * The default rd_fac of a pool depends on its fault domains (requests/default_redundancy.c).
  *
  * Two defaults differ from public DAOS, so that damage never passes silently: new containers
- * have crc32 checksums, and new pools scrub.
+ * have crc32 checksums, and new pools scrub. The default ACLs grant less than there.
  */
 #include "server/mgmt/state/prop.h"
 
@@ -107,7 +107,6 @@ static const struct prop_def pool_defs[] = {
 	DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MIN, DAOS_PROP_PO_SVC_OPS_ENTRY_AGE_MAX),
     OWN(PROP_PO_KEEP_DESTROYED, KEEP_DESTROYED_MAX_S),
     OWN(PROP_PO_PROTECT, 1),
-    OWN(PROP_PO_PRIVATE, 1),
     {.type = PROP_PO_BY_RACKS, .kind = PROP_KIND_NUM, .flags = PF_CREATE | PF_RARE, .max = 1},
     DEFAULT_RD_FAC(PROP_PO_DEFAULT_RD_FAC),
 };
@@ -414,7 +413,7 @@ struct peek {
 static bool
 peek_one(const void *packed, size_t len, uint32_t type, struct peek *p)
 {
-	enum { TYPE = 1 << 3, NUM = 2 << 3, STR = 3 << 3 | 2, KIND = 5 << 3, WIRE_MASK = 7 };
+	enum { TYPE = 1 << 3, NUM = 2 << 3, KIND = 5 << 3, WIRE_MASK = 7 };
 	struct codec_rd rd;
 
 	codec_rd_init(&rd, packed, len);
@@ -430,7 +429,7 @@ peek_one(const void *packed, size_t len, uint32_t type, struct peek *p)
 			p->num = value;
 		} else if (tag == KIND) {
 			p->kind = value;
-		} else if (tag == STR && bytes != NULL) {
+		} else if (bytes != NULL && value != 0) { /* str or blob */
 			p->str = bytes;
 			p->str_len = value;
 		}
@@ -475,15 +474,12 @@ prop_num(const struct blob *list, uint32_t type, uint64_t otherwise)
 	return p.kind == PROP_KIND_NUM ? p.num : otherwise;
 }
 
-/* The ACL of what was created without one, as it lies in memory. */
+/* The ACL of what was created without one, as it lies in memory. Only a pool's has the group. */
 static size_t
-default_acl(bool is_cont, bool with_group,
-	    uint8_t buf[sizeof(struct daos_acl) + 2 * sizeof(struct daos_ace)])
+default_acl(bool is_cont, uint8_t buf[sizeof(struct daos_acl) + 2 * sizeof(struct daos_ace)])
 {
-	static const uint64_t cont_group = DAOS_ACL_PERM_READ | DAOS_ACL_PERM_WRITE |
-					   DAOS_ACL_PERM_GET_PROP | DAOS_ACL_PERM_SET_PROP;
 	struct daos_acl acl = {.dal_ver = DAOS_ACL_VERSION,
-			       .dal_len = (1 + with_group) * sizeof(struct daos_ace)};
+			       .dal_len = (is_cont ? 1 : 2) * sizeof(struct daos_ace)};
 	struct daos_ace ace[2] = {
 	    {
 		.dae_access_types = DAOS_ACL_ACCESS_ALLOW,
@@ -495,7 +491,7 @@ default_acl(bool is_cont, bool with_group,
 		.dae_access_types = DAOS_ACL_ACCESS_ALLOW,
 		.dae_principal_type = DAOS_ACL_OWNER_GROUP,
 		.dae_access_flags = DAOS_ACL_FLAG_GROUP,
-		.dae_allow_perms = is_cont ? cont_group : DAOS_ACL_PERM_READ | DAOS_ACL_PERM_WRITE,
+		.dae_allow_perms = DAOS_ACL_PERM_READ | DAOS_ACL_PERM_CREATE_CONT,
 	    },
 	};
 
@@ -512,7 +508,6 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 	size_t def_nr = is_cont ? CONT_DEF_NR : POOL_DEF_NR;
 	Mgmt__PropGetRep *pool = from != NULL ? prop_unpack(from) : NULL;
 	uint8_t acl[sizeof(struct daos_acl) + 2 * sizeof(struct daos_ace)];
-	bool with_group = from == NULL || prop_num(from, PROP_PO_PRIVATE, 0) == 0;
 	Mgmt__Prop made[POOL_DEF_NR + CONT_DEF_NR];
 	Mgmt__Prop *all[POOL_DEF_NR + CONT_DEF_NR];
 	size_t all_nr = 0;
@@ -543,7 +538,7 @@ prop_complete(Mgmt__Prop *const *given, size_t nr, bool is_cont, const struct bl
 				if (def->type == DAOS_PROP_CO_ROOTS)
 					continue; /* they depend on the others (svc_cont.c) */
 				made[all_nr].blob.data = acl;
-				made[all_nr].blob.len = default_acl(is_cont, with_group, acl);
+				made[all_nr].blob.len = default_acl(is_cont, acl);
 				break;
 			default:
 				continue;

@@ -43,7 +43,7 @@ const Mgmt__Attr *attr_find(Mgmt__Attr *const *attrs, size_t nr, const char *nam
 /* Is one of them a pool's that engines need to know (Mgmt.PoolSettings)? */
 bool prop_for_engines(Mgmt__Prop *const *props, size_t nr);
 uint64_t prop_num(const struct blob *list, uint32_t type, uint64_t otherwise);
-/* A string inside the list, without a final zero. It is empty if there is none. */
+/* A string or blob inside the list, without a final zero. It is empty if there is none. */
 const char *prop_chars(const struct blob *list, uint32_t type, size_t *ret_len);
 int prop_set_num(struct blob *list, uint32_t type, uint64_t v);
 
@@ -60,9 +60,14 @@ int access_acl_check(const void *acl, size_t len);
 /* The entry at off; false when it is malformed. *ret_size is what it occupies. */
 bool access_ace_at(const uint8_t *acl, size_t len, size_t off, struct daos_ace *ret_ace,
 		   const char **ret_name, size_t *ret_size);
-/* DAOS_ACL_PERM_* that a list of properties (owner, group, ACL) grants. */
+/* DAOS_ACL_PERM_* that a list of properties (owner, group, ACL) grants. None of these allocates, so
+ * commands may use them. */
 uint64_t access_perms(const struct blob *props, bool is_cont, const struct access_who *who);
+/* Tell whether the property of this type is the user, who may be NULL. */
+bool access_names(const struct blob *props, uint32_t type, const char *user);
 bool access_is_owner(const struct blob *cont_props, const char *user);
+/* Tell whether the ACL has the entry for GROUP@ that was a default until release 9. */
+bool access_has_old_default(const struct blob *props, bool is_cont);
 
 /* --- lists from outside (acl_change.c) ------------------------------------------------------- */
 

@@ -178,19 +178,26 @@ out:
 	free(tp);
 }
 
+static size_t
+string_bytes(size_t len)
+{
+	return len == 0 ? 0 : 2 + (len >= 1 << 7) + (len >= 1 << 14) + len;
+}
+
 /* SnapCont.snapshots, with the bytes that protobuf-c would give. There can be millions, and the
  * library takes longer for them than a leader may be silent. */
 static void
 put_snaps(struct codec_wr *wr, const struct st_cont *cont)
 {
 	static const uint8_t field[] = {0xf2, 0x01}, scheduled[] = {0xb8, 0x0d, 1};
-	enum { EPOCH_TAG = 0x09, NAME_TAG = 0x12, EPOCH_BYTES = 9 };
+	enum { EPOCH_TAG = 0x09, NAME_TAG = 0x12, TAKER_TAG = 0x1a, EPOCH_BYTES = 9 };
 
 	for (uint32_t i = 0; i < cont->snap_nr; i++)
 		__builtin_prefetch(cont->snaps[i].name);
 	for (uint32_t i = 0; i < cont->snap_nr; i++) {
 		const struct st_snap *s = &cont->snaps[i];
-		size_t len = strlen(s->name), name_bytes = len == 0 ? 0 : 2 + (len > 127) + len;
+		size_t len = strlen(s->name), taker_len = strlen(s->taker ?: "");
+		size_t name_bytes = string_bytes(len) + string_bytes(taker_len);
 
 		codec_wr_bytes(wr, field, sizeof(field));
 		codec_wr_varint(wr, EPOCH_BYTES + name_bytes + s->scheduled * sizeof(scheduled));
@@ -199,6 +206,10 @@ put_snaps(struct codec_wr *wr, const struct st_cont *cont)
 		if (len > 0) {
 			codec_wr_u8(wr, NAME_TAG);
 			codec_wr_blob(wr, s->name, len);
+		}
+		if (taker_len > 0) {
+			codec_wr_u8(wr, TAKER_TAG);
+			codec_wr_blob(wr, s->taker, taker_len);
 		}
 		if (s->scheduled)
 			codec_wr_bytes(wr, scheduled, sizeof(scheduled));
@@ -570,15 +581,18 @@ get_snaps(struct st_cont *cont, const Ms__SnapCont *m)
 		return -DER_NOMEM;
 	for (uint64_t last = 0; cont->snap_nr < m->n_snapshots; cont->snap_nr++) {
 		const Ms__SnapSnapshot *s = m->snapshots[cont->snap_nr];
-		char *name;
+		char *name, *taker = NULL;
 
 		if (s->epoch <= last || s->epoch == UINT64_MAX)
 			return -DER_PROTO;
 		name = mem_strdup(s->name);
-		if (name == NULL)
+		if (name == NULL ||
+		    (s->taker[0] != '\0' && (taker = mem_strdup(s->taker)) == NULL)) {
+			free(name);
 			return -DER_NOMEM;
-		cont->snaps[cont->snap_nr] =
-		    (struct st_snap){.epoch = s->epoch, .name = name, .scheduled = s->scheduled};
+		}
+		cont->snaps[cont->snap_nr] = (struct st_snap){
+		    .epoch = s->epoch, .name = name, .taker = taker, .scheduled = s->scheduled};
 		last = s->epoch;
 	}
 	return 0;

@@ -238,6 +238,7 @@ st_records_end(const struct st_pool *pool)
 struct st_snap {
 	uint64_t epoch;
 	char *name;     /* "": none */
+	char *taker;    /* its user; NULL: a schedule, or it is from before level 10 */
 	bool scheduled; /* a schedule has taken it, and may remove it */
 };
 
@@ -514,6 +515,8 @@ void state_cont_set_label(struct st_cont *cont, const char *label);
 /* A snapshot of a name that no other one has, above all others; sys_version is that of the change.
  * -DER_EXIST, -DER_INVAL, -DER_NOSPACE (limit). */
 int state_snap_add(struct st_cont *cont, uint64_t epoch, const char *name, uint64_t limit);
+/* Tell whether the user may destroy all those in lo .. hi without the permission d. */
+bool state_snaps_are_own(const struct st_cont *cont, uint64_t lo, uint64_t hi, const char *user);
 /* Remove those in lo .. hi; returns how many. */
 uint32_t state_snap_del(struct st_cont *cont, uint64_t lo, uint64_t hi);
 /* state_snap_add() for a schedule. With the new one, the scheduled ones among expired go. */

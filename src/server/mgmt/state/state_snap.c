@@ -72,16 +72,38 @@ state_snap_add_scheduled(struct st_cont *cont, uint64_t epoch, const char *name,
 	return 0;
 }
 
+/* Nobody knows who has taken an older snapshot. Backups, clones and diffs must be able to remove
+ * theirs, which they know by these names (mover/). */
+static bool
+is_own(const struct st_snap *snap, const char *user)
+{
+	if (snap->taker != NULL)
+		return strcmp(snap->taker, user) == 0;
+	return strncmp(snap->name, "backup.", strlen("backup.")) == 0 ||
+	       strncmp(snap->name, "unfinished-", strlen("unfinished-")) == 0;
+}
+
+bool
+state_snaps_are_own(const struct st_cont *cont, uint64_t lo, uint64_t hi, const char *user)
+{
+	for (const struct st_snap *s = cont->snaps; s < cont->snaps + cont->snap_nr; s++)
+		if (s->epoch >= lo && s->epoch <= hi && !is_own(s, user))
+			return false;
+	return true;
+}
+
 uint32_t
 state_snap_del(struct st_cont *cont, uint64_t lo, uint64_t hi)
 {
 	uint32_t left = 0, nr = cont->snap_nr;
 
 	for (uint32_t i = 0; i < nr; i++) {
-		if (cont->snaps[i].epoch >= lo && cont->snaps[i].epoch <= hi)
+		if (cont->snaps[i].epoch >= lo && cont->snaps[i].epoch <= hi) {
 			free(cont->snaps[i].name);
-		else
+			free(cont->snaps[i].taker);
+		} else {
 			cont->snaps[left++] = cont->snaps[i];
+		}
 	}
 	cont->snap_nr = left;
 	return nr - left;

@@ -65,6 +65,8 @@ cont_msg(struct ms_req *req, const struct st_cont *cont, const char *user)
 static bool
 is_listed(const Undelete__ListReq *msg, const struct st_cont *cont)
 {
+	if (msg->old_acls)
+		return !st_cont_is_destroyed(cont) && access_has_old_default(&cont->props, true);
 	return (msg->protected_ones ? state_cont_is_protected(cont) : st_cont_is_destroyed(cont)) &&
 	       (msg->cont[0] == '\0' || state_cont_is_named(cont, msg->cont));
 }

@@ -158,6 +158,21 @@ joined(struct twin *t)
 	assert_int_equal(rank, 2);
 }
 
+/* The default properties of a pool or container that belongs to joe@ and staff@. */
+static void
+joes_props(bool is_cont, struct blob *ret_props)
+{
+	Mgmt__Prop owner = MGMT__PROP__INIT, group = MGMT__PROP__INIT;
+
+	owner.type = is_cont ? DAOS_PROP_CO_OWNER : DAOS_PROP_PO_OWNER;
+	group.type = is_cont ? DAOS_PROP_CO_OWNER_GROUP : DAOS_PROP_PO_OWNER_GROUP;
+	owner.kind = group.kind = PROP_KIND_STR;
+	group.str = "staff@";
+	owner.str = "joe@";
+	assert_int_equal(
+	    prop_complete((Mgmt__Prop *[]){&owner, &group}, 2, is_cont, NULL, ret_props), 0);
+}
+
 int
 pool_begin_id(struct twin *t, const uint8_t *uuid, const char *label, uint64_t scm,
 	      const uint8_t *client, uint64_t seq)
@@ -179,7 +194,7 @@ pool_begin_id(struct twin *t, const uint8_t *uuid, const char *label, uint64_t s
 	req.label = (char *)label;
 	req.scm_bytes = scm;
 	req.nvme_bytes = GIB;
-	assert_int_equal(prop_complete(NULL, 0, false, NULL, &props), 0);
+	joes_props(false, &props);
 	cmd.ranks = ranks;
 	cmd.n_ranks = 3;
 	cmd.blob.data = props.data;
@@ -281,7 +296,7 @@ cont_create(struct twin *t, const uint8_t *pool, const uint8_t *uuid, const char
 	Ms__Cmd cmd;
 
 	if (props.data == NULL)
-		assert_int_equal(prop_complete(NULL, 0, true, NULL, &props), 0);
+		joes_props(true, &props);
 	start(&cmd, t, MS_CMD_CONT_CREATE);
 	bytes16(&cmd.pool, pool);
 	bytes16(&req.uuid, uuid);

@@ -281,10 +281,10 @@ test_acl_commands(void **state)
 	furnished(t);
 	pool = state_pool(t->a, P1);
 	cont = state_cont_by_label(pool, "home");
-	acl_is(&pool->props, DAOS_PROP_PO_ACL, "o3g3");
+	acl_is(&pool->props, DAOS_PROP_PO_ACL, "o3g5");
 	assert_int_equal(acl_cmd(t, MS_CMD_POOL_PROP_SET, DAOS_PROP_PO_ACL, ACL_UPDATE, "b1e0"), 0);
 	assert_int_equal(acl_cmd(t, MS_CMD_POOL_PROP_SET, DAOS_PROP_PO_ACL, ACL_UPDATE, "b2"), 0);
-	acl_is(&pool->props, DAOS_PROP_PO_ACL, "o3b2g3e0");
+	acl_is(&pool->props, DAOS_PROP_PO_ACL, "o3b2g5e0");
 	assert_int_equal(acl_cmd(t, MS_CMD_POOL_PROP_SET, DAOS_PROP_PO_ACL, ACL_REMOVE, "c0"),
 			 -DER_NONEXIST);
 	assert_int_equal(acl_cmd(t, MS_CMD_POOL_PROP_SET, DAOS_PROP_PO_ACL, ACL_REMOVE, "g0"), 0);

@@ -26,10 +26,15 @@ leased(struct twin *t)
 {
 	Mgmt__PoolConnectReq connect = MGMT__POOL_CONNECT_REQ__INIT;
 	Mgmt__ContOpenReq open = MGMT__CONT_OPEN_REQ__INIT;
+	Mgmt__Credential cred = MGMT__CREDENTIAL__INIT;
 	uint8_t buf[128];
 	Ms__Cmd cmd;
 
 	furnished(t);
+	cred.user = "joe@";
+	connect.cred = &cred;
+	connect.flags = DAOS_PC_RW;
+	open.flags = DAOS_COO_RW;
 	start(&cmd, t, MS_CMD_POOL_CONNECT);
 	bytes16(&cmd.pool, P1);
 	bytes16(&cmd.node, N1);

@@ -114,7 +114,6 @@ def grant(label: str, users: list[str]) -> None:
     if ours != noted:
         run("dmg", "system", *(("set-attr", f"{name}:{' '.join(ours)}") if ours else ("del-attr", name)))
     for group in set(users) - listed:
-        run("dmg", "pool", "set-prop", label, "private_containers:on")
         run("dmg", "pool", "update-acl", label, f"--entry=A:G:{principal(group)}:rc")
 
 

@@ -81,7 +81,6 @@ class PoolPlanner:
         for group in users:
             if not any(entry.startswith(f"A:G:{principal(group)}:") for entry in self.pool.get("acl", [])):
                 self.steps.add("", f"let group {group} create containers of its own in pool {self.label}")
-                self.steps.add("", f"set private_containers in pool {self.label}, so that a new container admits only its owner")
             for host in self.site.clients:
                 if group in self.site.surveys[host]["unknown_groups"]:
                     self.site.problems.add(host, f"it knows no group {group}; add that, or correct 'users'")
