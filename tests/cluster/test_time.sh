@@ -110,9 +110,9 @@ restored_storage() { # of an engine with a replica of the management service
 	dmg system start --ranks="$rank"
 	whole tank
 	eventually has_replicas 3
-	health_says "Container home of pool tank may have older data"
-	not has_finding data_older '.container == "copies"'
-	dmg system accept-storage --ranks="$rank"
+	health_says "Container home of pool tank.*UNCLEAN"
+	not has_finding container_unclean '.container == "copies"'
+	daos container set-prop tank home status:HEALTHY
 	eventually is_healthy
 	for engine in 0 1 2 3; do
 		without stopped $engine diff -r --no-dereference "$small_tree" "$copies/new"

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble restart_is_careful upgrade_from_9_0_0 shared_with_9_0_0
+full_tests restart_meets_trouble restart_is_careful upgrade_from_9_0_0 shared_with_9_0_0 defaults_of_9_0_0
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
 never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild | .state == "idle" or (.state == "done" and .objects == 0 and (.degraded | not))'; }
@@ -211,4 +211,39 @@ shared_with_9_0_0() { # a client that gets its handles from a mount does not con
 	fails_with handles on c1 "$old/bin/dfuse" -m /srv/second --read-handles "$work/handles"
 	on c1 dfuse -m /srv/second --read-handles "$work/handles"
 	on c1 cmp /bin/bash /srv/second/copy
+}
+
+defaults_of_9_0_0() { # its ACLs, its snapshots without a user, and its containers with older data
+	local old dir=$nodes/s3/srv/daos
+	as_writer() { on c1 setpriv --reuid=nobody --regid=root --clear-groups daos container "$1" tank plain "${@:2}"; }
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
+	ln -sfn "$old" "$work/installed"
+	PATH=$work/installed/bin:$PATH start_cluster 3
+	dmg pool create --size=600MiB tank
+	dmg pool set-prop tank self_heal:exclude
+	on c1 daos container create --type=POSIX --properties=rd_fac:0 tank plain
+	on c1 daos container create-snap tank plain --snap=friday
+	on c1 daos container create-snap tank plain --snap=backup.0123.old
+	stop_server s3
+	cp -a --sparse=always "$dir" "$dir.copy"
+	PATH=$work/installed/bin:$PATH launch s3 daos_server start
+	eventually redundancy_is tank normal
+	with_mount c1 tank plain cp -r "$shared/small_tree" /srv/mnt/tree
+	stop_server s3
+	rm -r "$dir"
+	mv "$dir.copy" "$dir"
+	PATH=$work/installed/bin:$PATH launch s3 daos_server start
+	eventually has_finding data_older
+	eventually redundancy_is tank normal
+
+	ln -sfn "$prefix" "$work/installed"
+	dmg system restart --rolling --force
+	eventually fails_with "plain (rank 2); have their files checked" dmg pool upgrade tank
+	dmg system accept-storage --ranks=2
+	says "delete-acl tank plain --principal=GROUP@" dmg pool upgrade tank
+	dmg pool update-acl tank --entry=A:G:GROUP@:rc
+	fails_with NO_PERM as_writer destroy-snap --snap=friday
+	as_writer destroy-snap --snap=backup.0123.old
+	on c1 daos container delete-acl tank plain --principal=GROUP@
+	omits GROUP@ dmg pool upgrade tank
 }

@@ -16,6 +16,7 @@ accepted() { # health asks for that if users have changed the other history
 holds() { # holds WORD: in all files and on all replicas
 	eventually accepted
 	eventually redundancy_is tank normal
+	on c2 daos container set-prop tank c status:HEALTHY
 	# shellcheck disable=SC2016
 	with_mount c2 tank c sh -ec 'for i in $(seq 9); do yes "$0" | head -c 90000 | cmp - "/srv/mnt/$i"; done' "$1"
 	on c2 daos container check tank c
@@ -219,6 +220,8 @@ three_ranks_given_up() {
 	kill -CONT "$(engine_pid s1)"
 	eventually joined adm 4
 	eventually redundancy_is tank normal
+	finds 'Container c of.*UNCLEAN'
+	on c2 daos container set-prop tank c status:HEALTHY
 	on c2 daos filesystem check --flags=evict,unlink,relink tank c
 	on c2 daos filesystem check --flags=evict,remove tank c
 	with_mount c2 tank c sh -ec 'for file in /srv/mnt/d*/f; do yes first | head -c 200000 | cmp - "$file"; done'

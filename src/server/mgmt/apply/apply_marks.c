@@ -57,8 +57,8 @@ rank_mark_raise(struct ap *a)
 	return rank;
 }
 
-/* Record in each container without redundancy that its data on this rank went back to this
- * epoch. */
+/* Note in each container without redundancy that its data on this rank went back to this epoch.
+ * From level 10 on, such a container records a loss instead. */
 static void
 unprotected_rollback_note(struct st_pool *pool, uint32_t rank, uint64_t epoch)
 {
@@ -92,12 +92,14 @@ apply_storage_outdated(struct ap *a)
 	struct loss_question q = {.set = &set, .in_doubt = is_in_doubt, .arg = a->cmd};
 	struct storage_outdated_args args = storage_outdated_args_get(a->cmd);
 	uint64_t epoch = args.epoch != 0 ? args.epoch : 1;
+	bool records, notes = (a->st->features & FEAT_LEVEL_10) == 0;
 
 	if (rank == NULL)
 		return -DER_NONEXIST;
 	rank->diverged_at = 0; /* from now on the mark alone shows that the storage is outdated */
 	if ((rank->mark_flags & MARK_SPARING) != 0)
 		return 0; /* a repetition: the first record of the loss stays valid */
+	records = args.flags != 0 || (!notes && (rank->mark_flags & MARK_DISCARDING) == 0);
 	rank->mark_flags |= MARK_DISCARDING | args.flags;
 	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
 		struct st_pool *pool = a->st->pools.v[i];
@@ -105,8 +107,9 @@ apply_storage_outdated(struct ap *a)
 		if (pool->state == POOL_ST_DESTROYING ||
 		    !u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			continue;
-		state_targets_outdated(a->st, pool, &q, args.flags != 0 ? epoch : 0);
-		unprotected_rollback_note(pool, rank->rank, epoch);
+		state_targets_outdated(a->st, pool, &q, records ? epoch : 0, args.flags != 0);
+		if (notes)
+			unprotected_rollback_note(pool, rank->rank, epoch);
 	}
 	rank->parted_at = 0;
 	return 0;

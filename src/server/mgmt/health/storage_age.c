@@ -1,7 +1,7 @@
 /*
  * Findings about reverted storage (leader/marks.c), for judge.c: a rank whose storage is outdated,
  * a service that is older than the ranks, and containers without redundancy whose data has gone
- * back.
+ * back before level 10.
  */
 #include "server/mgmt/health/health.h"
 
@@ -34,8 +34,8 @@ outdated(struct health *h, const uint32_t *rank)
 		    health_cost(h, &(struct target_set){.ranks = rank, .rank_nr = 1}, &f);
 
 		next = "The other ranks may not have all that it had. Start those that are down, "
-		       "put its newer storage back, or go on with the newest copies that are left, "
-		       "and then repair the POSIX containers with 'daos filesystem check'.";
+		       "put its newer storage back, or go on with the newest copies that are left. "
+		       "The owners must then accept the loss, and check their containers.";
 		f.severity = HEALTH_CRITICAL;
 		f.loses = health_text(h, "the writes that only this rank had, from %s on, are lost",
 				      time_text(h, s->ceiling));

@@ -341,7 +341,7 @@ ms_storage_cost(struct mgmt *mgmt, uint32_t rank)
 
 /* Tell whether the rank may join although data is lost. An administrator can decide that. It may
  * also join if a recovery has discarded its history, users changed nothing in that history, and
- * only containers with rd_fac 0 are affected. Those get older data in any case, with a warning. */
+ * only containers with rd_fac 0 are affected. Those become UNCLEAN in any case. */
 static bool
 is_accepted(struct mgmt *mgmt, const struct st_rank *rank)
 {
@@ -359,18 +359,12 @@ has_doubted_device(struct mgmt *mgmt, const struct st_rank *rank)
 	return false;
 }
 
-/* Change the command so that the rank keeps the shards that may be the last copies. The command
- * then also lists the ranks whose storage is in doubt. */
+/* List in the command the ranks whose storage is in doubt. */
 static int
-keep_last_copies(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
+doubted_list(struct mgmt *mgmt, struct arena *a, Ms__Cmd *cmd)
 {
 	uint64_t since_ns = storage_of(mgmt, cmd->rank, false)->checked_ns;
-	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
-	uint64_t epoch = storage_outdated_args_get(cmd).epoch;
 
-	storage_outdated_args_set(
-	    cmd, (struct storage_outdated_args){.epoch = epoch > ahead ? epoch - ahead : 1,
-						.flags = MARK_SPARING});
 	cmd->ranks = arena_alloc(a, mgmt->st->rank_nr * sizeof(*cmd->ranks));
 	for (uint32_t i = 0; cmd->ranks != NULL && i < mgmt->st->rank_nr; i++)
 		if (!is_trusted(mgmt, mgmt->st->ranks[i], since_ns) ||
@@ -412,6 +406,8 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	uint32_t rank_nr = rank->rank;
 	struct beat *b = ms_beat(mgmt, rank_nr, false);
 	bool keeps = (rank->mark_flags & MARK_SPARING) != 0;
+	uint64_t ahead = CEILING_AHEAD_MS * 1000000ull * HLC_UNITS_PER_NS;
+	uint64_t epoch = outdated_since(rank, msg->storage);
 	uint32_t cost;
 	Ms__Cmd cmd;
 	int rc;
@@ -429,10 +425,11 @@ decide(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *rank, Mgmt__
 	ms_cmd_start(mgmt, &cmd, MS_CMD_STORAGE_OUTDATED);
 	cmd.rank = rank_nr;
 	storage_outdated_args_set(
-	    &cmd, (struct storage_outdated_args){.epoch = outdated_since(rank, msg->storage)});
+	    &cmd, (struct storage_outdated_args){.epoch = epoch > ahead ? epoch - ahead : 1,
+						 .flags = cost != 0 ? MARK_SPARING : 0});
 	cmd.marks = &out->mark;
 	cmd.n_marks = 1;
-	rc = cost != 0 ? keep_last_copies(mgmt, &req->arena, &cmd) : 0;
+	rc = cost != 0 ? doubted_list(mgmt, &req->arena, &cmd) : 0;
 	if (rc == 0)
 		rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc != 0)

@@ -197,6 +197,26 @@ clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 	    "'dfuse --replace'; or close their handles with 'dmg pool evict'");
 }
 
+/* Only release 9 has kept containers open that may have lost writes (apply/apply_marks.c). */
+static bool
+older_data_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
+{
+	struct names older = {0};
+	char uuid[UUID_STR_LEN];
+
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		uuid_unparse_lower(cont->uuid, uuid);
+		if (cont->older_epoch != 0)
+			names_add(&older, "%s (rank %u)",
+				  cont->label[0] != '\0' ? cont->label : uuid, cont->older_rank);
+	}
+	return names_refuse(rep, &older, "these containers may have older data (data_older): ",
+			    "; have their files checked or restored, and then run 'dmg system "
+			    "accept-storage --ranks=RANK'");
+}
+
 /* --- upgrades --- */
 
 static int co_fn
@@ -236,7 +256,7 @@ pool_upgrade(struct mgmt *mgmt, const uuid_t uuid, Mgmt__UpgradeRep *rep)
 	if (pool == NULL)
 		return -DER_NONEXIST;
 	if ((mgmt->st->features != features_supported() && ranks_refuse(mgmt, rep)) ||
-	    clients_refuse(pool, rep))
+	    clients_refuse(pool, rep) || older_data_refuse(pool, rep))
 		return 0;
 	rep->pool_gained = features_of(FEATURE_OF_POOL) & ~pool->features;
 	rc = system_upgrade(mgmt, rep);

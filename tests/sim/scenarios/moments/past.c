@@ -94,6 +94,36 @@ accept_storage(struct sc *sc, uint32_t node)
 }
 
 static bool
+is_unclean(struct sc *sc, const char *label)
+{
+	daos_handle_t coh;
+	int rc;
+
+	sc_use(sc, 0);
+	rc = daos_cont_open(sc->clients[0].poh, label, DAOS_COO_RO, &coh, NULL, NULL);
+	if (rc != -DER_RF)
+		SC_RC(rc ?: daos_cont_close(coh, NULL));
+	return rc == -DER_RF;
+}
+
+static void
+cont_add(struct sc *sc, const char *label, uint32_t rd_fac)
+{
+	struct daos_prop_entry e = {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac};
+
+	sc_use(sc, 0);
+	SC_RC(daos_cont_create_with_label(
+	    sc->clients[0].poh, label, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &e}, NULL, NULL));
+}
+
+static void
+accept_loss(struct sc *sc)
+{
+	sc_use(sc, 0);
+	SC_RC(daos_cont_status_clear(sc->clients[0].coh, NULL));
+}
+
+static bool
 serves(struct sc *sc, uint32_t node)
 {
 	return atomic_load(&sc->nodes[node].engine->lease_until_ns) > sim_now_ns(sc->sim);
@@ -149,6 +179,7 @@ scene_reverted(uint64_t seed)
 	struct sc_value v;
 
 	sc_value_init(&v, NULL, 0);
+	cont_add(sc, "safe", 1);
 	for (uint32_t node = 0; node < 3; node++) {
 		struct mem_disk *copy;
 
@@ -159,15 +190,24 @@ scene_reverted(uint64_t seed)
 		revert(s, node, copy);
 		sc_start(sc, node);
 		SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
-		for (struct obj *o = s->objs; o < s->objs + OBJ_NR; o++) {
-			uint32_t nodes[SC_ENGINES_MAX];
-			bool older =
-			    sc_members(sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] == node;
+		SC_CHECK(sc_finding_nr(sc, "container_unclean", SC_ANY_NODE) == 1);
+		SC_CHECK(!is_unclean(sc, "safe"));
+		for (int accepted = 0; accepted < 2; accepted++) {
+			for (struct obj *o = s->objs; o < s->objs + OBJ_NR; o++) {
+				uint32_t nodes[SC_ENGINES_MAX];
+				bool older =
+				    sc_members(sc, o->oid, &v.dkey, nodes) == 1 && nodes[0] == node;
 
-			expect(o, DAOS_TX_NONE, older ? 1 : 2, "after the revert");
+				sc_use(sc, 0);
+				if (older && !accepted) /* an open handle reads no older data */
+					SC_CHECK(daos_obj_fetch(o->oh[0], DAOS_TX_NONE, 0, &v.dkey,
+								1, &v.iod, NULL, NULL,
+								NULL) == -DER_DATA_LOSS);
+				else
+					expect(o, DAOS_TX_NONE, older ? 1 : 2, "after the revert");
+			}
+			accept_loss(sc);
 		}
-		SC_CHECK(sc_finding_nr(sc, "data_older", SC_ANY_NODE) == 1);
-		accept_storage(sc, node);
 		SC_CHECK(sc_wait_finding(sc, NULL, SC_ANY_NODE, false, 10 * SC_SEC));
 		SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
 	}
@@ -201,8 +241,11 @@ scene_just_reverted(uint64_t seed)
 		sim_run_for(sc->sim, 5 * SC_SEC);
 		if (seed % 2 != 0)
 			sc_start(sc, down);
-		if (seed % 2 != 0 && is_told(sc->nodes[node].engine))
+		if (seed % 2 != 0 && is_told(sc->nodes[node].engine)) {
 			accept_storage(sc, node);
+			SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+			accept_loss(sc);
+		}
 		expect_two(s);
 		SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
 		SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
@@ -231,7 +274,7 @@ scene_just_reverted_alone(uint64_t seed)
 	sc_restore(sc, node, copy);
 	for (uint32_t i = 0; i < 4; i++)
 		sc_start(sc, i);
-	SC_CHECK(sc_wait_finding(sc, "data_older", SC_ANY_NODE, true, 30 * SC_SEC));
+	SC_CHECK(sc_wait_finding(sc, "container_unclean", SC_ANY_NODE, true, 30 * SC_SEC));
 	stage_close(s);
 }
 
@@ -516,6 +559,7 @@ scene_two_restored(uint64_t seed)
 	SC_CHECK(serves(sc, a));
 	accept_storage(sc, b); /* needed if the first one was marked down before it */
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	accept_loss(sc);
 	without_each(s, expect_two);
 	stage_close(s);
 }
@@ -531,6 +575,8 @@ restored_in_turn(uint64_t seed, uint32_t first_idx)
 	const uint32_t nodes[] = {node_of(s, 3), node_of(s, 4)};
 	struct mem_disk *copies[2];
 
+	cont_add(sc, "one", 1);
+	cont_add(sc, "two", 2);
 	for (uint8_t piece = 0; piece < 3; piece++)
 		pieces_write(s, piece);
 	sim_run_for(sc->sim, OVERWRITE_WAIT_NS + 7 * SC_SEC);
@@ -554,6 +600,8 @@ restored_in_turn(uint64_t seed, uint32_t first_idx)
 		SC_CHECK(serves(sc, nodes[i ^ first_idx]));
 	}
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	SC_CHECK(is_unclean(sc, "one") && !is_unclean(sc, "two"));
+	accept_loss(sc);
 	expect_pieces(s);
 	without_each(s, expect_pieces);
 	stage_close(s);
@@ -605,6 +653,7 @@ scene_restored_beside_down(uint64_t seed)
 	SC_CHECK(!serves(sc, node) && sc_finding_nr(sc, "storage_outdated", node) == 1);
 	accept_storage(sc, node);
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	accept_loss(sc);
 	without_each(s, expect_two);
 	stage_close(s);
 }
@@ -742,6 +791,7 @@ scene_restored_replica(uint64_t seed)
 	sim_run_for(sc->sim, 10 * SC_SEC);
 	accept_storage(sc, 0); /* engine 1 was down while engine 0 had the newest data */
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	accept_loss(sc);
 	without_each(s, expect_two);
 	stage_close(s);
 }
@@ -788,6 +838,7 @@ scene_restored_first(uint64_t seed)
 	SC_CHECK(sc_finding_nr(sc, "service_outdated", SC_ANY_NODE) == 0);
 	accept_storage(sc, with[0]);
 	SC_CHECK(sc_wait_whole(sc, "tank", 60 * SC_SEC));
+	accept_loss(sc);
 	if (seed % 2 == 1)
 		without_each(s, expect_two);
 	stage_close(s);

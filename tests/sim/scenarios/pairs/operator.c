@@ -158,7 +158,6 @@ accept_storage(struct run *r, uint32_t node)
 
 	req.ranks = &r->sc.nodes[node].rank;
 	req.n_ranks = 1;
-	r->accepted = true;
 	sc_admin(&r->sc, call_run,
 		 &(struct call){OPC_MS_STORAGE_ACCEPT, &req.base, NULL, NULL, CALL_SEC});
 }
@@ -173,9 +172,11 @@ accept_loss(struct run *r, const Health__Finding *f)
 	daos_handle_t coh;
 
 	/* Health has named the price of whatever has made the container UNCLEAN. One with rd_fac 0
-	 * is also UNCLEAN while a rank that has left keeps its shards, even if they are empty. */
+	 * is also UNCLEAN while a rank that has left keeps its shards, even if they are empty, and
+	 * after a rank has returned with older storage. */
 	SC_CHECK(r->warned || (strcmp(label, "plain") == 0 &&
 			       (strstr(f->text, "Bring their ranks back") != NULL ||
+				strstr(f->text, "may lack the writes") != NULL ||
 				strstr(f->text, "has lost no data") != NULL)));
 	r->accepted |= strcmp(label, "c") == 0;
 	sc_use(&r->sc, 0);

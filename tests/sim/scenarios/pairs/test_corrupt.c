@@ -431,6 +431,9 @@ narrow_widened_of(uint64_t seed, bool to_full_width, bool reverted)
 			      30 * SC_SEC));
 	}
 	SC_CHECK(sc_wait_rebuilt(&r->sc, "tank", 120 * SC_SEC));
+	SC_CHECK(sc_finding_nr(&r->sc, "container_unclean", SC_ANY_NODE) == reverted);
+	if (reverted)
+		accept_loss(r);
 	SC_RC(transfer(r, 0, "b", false));
 	if (!reverted)
 		SC_RC(transfer(r, 1, "c", false));

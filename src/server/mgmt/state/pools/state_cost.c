@@ -782,27 +782,39 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 	return recent;
 }
 
-void
-state_loss_record_reverted(const struct state *st, struct st_pool *pool,
-			   const struct loss_question *q, uint64_t epoch)
+/* Record reverted storage in the containers. Those that may have lost writes become UNCLEAN. If the
+ * storage keeps last copies, the others get an accepted record, which their targets need. */
+static void
+reverted_append(struct st_pool *pool, struct loss *loss, uint64_t epoch, bool keeps_copies)
 {
-	struct st_target *end = st_records_end(pool);
-	struct loss loss = loss_of(st, pool, q);
+	const struct state *st = loss->st;
+	uint64_t parted_at = state_rank(st, *loss->q->set->ranks)->parted_at;
+	uint32_t costs[PROTECTION_NR] = {0};
+	bool marks = (st->features & FEAT_LEVEL_10) != 0;
 	Mgmt__Loss m = MGMT__LOSS__INIT;
 	struct arena arena = {0};
 
-	loss.reverted_to = m.from = epoch;
-	m.parted_at = state_rank(st, *q->set->ranks)->parted_at;
+	if (marks)
+		costs_of(pool, loss, costs);
+	loss->reverted_to = m.from = epoch;
+	m.parted_at = keeps_copies ? parted_at : 0;
 	m.to = epoch_of_ms(st->now_ms + EPOCH_AHEAD_MS);
 	/* A group with a vacant member may have no copy left, and the checker must reset it. */
 	m.gone = state_pool_incomplete(st, pool);
-	restart_diverged(pool, &loss);
-	m.map = loss_map(&arena, pool, &loss);
-	old_loss_trim(st, pool, q, &m);
+	if (keeps_copies)
+		restart_diverged(pool, loss);
+	m.map = loss_map(&arena, pool, loss);
+	old_loss_trim(st, pool, loss->q, &m);
 	for (uint32_t i = 0; i < pool->conts.nr; i++) {
 		struct st_cont *cont = pool->conts.v[i];
-		bool accepted = cont->accepted_ver >= cont->loss_ver;
+		uint32_t cost = costs[state_protection_idx(cont)];
+		/* No other rank has what users have written in a discarded history. */
+		bool lost = (keeps_copies ? cost : cost & COST_UNPROTECTED) != 0 ||
+			    (marks && parted_at != 0);
+		bool accepted = !lost && cont->accepted_ver >= cont->loss_ver;
 
+		if (!lost && !keeps_copies)
+			continue;
 		loss_append(cont, &m);
 		if (accepted)
 			cont->accepted_ver = cont->loss_ver;
@@ -810,6 +822,18 @@ state_loss_record_reverted(const struct state *st, struct st_pool *pool,
 			state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
 	}
 	arena_fini(&arena);
+}
+
+void
+state_loss_record_reverted(const struct state *st, struct st_pool *pool,
+			   const struct loss_question *q, uint64_t epoch, bool keeps_copies)
+{
+	struct st_target *end = st_records_end(pool);
+	struct loss loss = loss_of(st, pool, q);
+
+	reverted_append(pool, &loss, epoch, keeps_copies);
+	if (!keeps_copies)
+		return;
 	older_copies_await(pool, &loss);
 	partials_reorder(pool, loss);
 	for (struct st_target *t = pool->targets; t < end; t++) {

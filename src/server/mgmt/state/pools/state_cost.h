@@ -47,20 +47,21 @@ bool state_loss_affects_cont(const struct state *st, const struct st_cont *cont,
 /* Record the loss of the set in the containers that it affects, and make the pool wait for the
  * older copies. Returns whether the pool needs any of those. */
 bool state_loss_record(const struct state *st, struct st_pool *pool, const struct target_set *set);
-/* Record that the set has reverted storage with the writes up to this epoch, and that an
- * administrator has accepted it. That storage becomes an older copy. */
+/* Record that the set has reverted storage with the writes up to this epoch. With keeps_copies, an
+ * administrator has accepted it, and it becomes an older copy of redundant data too. */
 void state_loss_record_reverted(const struct state *st, struct st_pool *pool,
-				const struct loss_question *q, uint64_t epoch);
+				const struct loss_question *q, uint64_t epoch, bool keeps_copies);
 /* Accept a container's losses, because an administrator has set its status to HEALTHY. */
 void state_loss_accept(struct state *st, struct st_cont *cont);
 
 /* --- state_loss.c --- */
 
 /* Mark the targets of the set as down and lacking everything, because their storage is outdated.
- * They keep their shards without redundancy. If kept_to is not 0, they also keep the shards of
- * which they may have the last copy, with the writes up to that epoch. */
+ * They keep their shards without redundancy, which have the writes up to the epoch. With
+ * keeps_copies they also keep those of which they may have the last copy. An epoch of 0 records no
+ * loss. */
 void state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
-			    uint64_t kept_to);
+			    uint64_t epoch, bool keeps_copies);
 /* Tell whether the target's storage may be used as a copy; for target_set.only. The storage of a
  * target that was given up may not, even from a backup, because it can have writes that the pool
  * has rolled back. */

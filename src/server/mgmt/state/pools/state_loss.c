@@ -483,7 +483,7 @@ is_in_set(const void *set, const struct st_target *t)
 
 static void
 reverted_record(const struct state *st, struct st_pool *pool, struct loss_question q,
-		uint64_t epoch)
+		uint64_t epoch, bool keeps_copies)
 {
 	struct target_set set = *q.set;
 
@@ -491,32 +491,32 @@ reverted_record(const struct state *st, struct st_pool *pool, struct loss_questi
 		set.only = state_copy_counts;
 	q.set = &set;
 	if (state_census(st, pool, BY_RANK, is_in_set, &set) > 0)
-		state_loss_record_reverted(st, pool, &q, epoch);
+		state_loss_record_reverted(st, pool, &q, epoch, keeps_copies);
 }
 
 void
 state_targets_outdated(struct state *st, struct st_pool *pool, const struct loss_question *q,
-		       uint64_t kept_to)
+		       uint64_t epoch, bool keeps_copies)
 {
 	state_map_changed(st, pool);
 	st_move_forget_copies(&pool->move);
 	for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 		if (st_target_former(t) && target_set_has(q->set, t))
 			st_target_forget_copy(t);
-	if (kept_to != 0)
-		reverted_record(st, pool, *q, kept_to);
+	if (epoch != 0)
+		reverted_record(st, pool, *q, epoch, keeps_copies);
 	for (uint32_t i = 0; i < st_record_nr(pool); i++) {
 		struct st_target *t = &pool->targets[i];
 
 		if (!target_set_has(q->set, t))
 			continue;
-		if (t->state != TGT_ST_DOWN || kept_to != 0)
+		if (t->state != TGT_ST_DOWN || keeps_copies)
 			st_target_down(t, st->now_ms);
-		if (kept_to == 0)
+		if (!keeps_copies)
 			st_target_forget_copy(t);
 		st_target_on(t, EV_STORAGE_ERASED);
 	}
-	if (kept_to == 0)
+	if (!keeps_copies)
 		order_as_empty(pool, q->set);
 	st_move_retry(&pool->move);
 	state_rebuild_plan(st, pool, true);
