@@ -164,6 +164,8 @@ props_value_tell(const struct cli *cli, const struct prop_desc *desc, const char
 	else if (desc->type == PROP_PO_KEEP_DESTROYED && val != 0) /* 12m may be meant as a year */
 		cli_time_tell(cli, desc->name, text, (double)val,
 			      text[strlen(text) - 1] == 'm' ? 3600 : 60);
+	else if (desc->type == DAOS_PROP_CO_CSUM_SERVER_VERIFY && val == DAOS_PROP_CO_CSUM_SV_OFF)
+		cli_warn(cli, "srv_cksum stays on unless the container has cksum:off");
 	else if (desc->flags & PROP_SECONDS)
 		cli_time_tell(cli, desc->name, text, (double)val,
 			      desc->type == DAOS_PROP_PO_SCRUB_FREQ ? 3600 : 0);

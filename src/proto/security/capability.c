@@ -2,7 +2,7 @@
  * Capabilities: fixed little-endian layout plus an HMAC-SHA256 over it (RFC 2104, RFC 6234).
  *
  *	u8 version | pool 16 | cont 16 | handle 16 | u64 rights | u64 expires_ms | u64 generation |
- *	u32 csum_type | u32 csum_chunk | u8 csum_verify | u8 placement | u32 ec_cell | signature 32
+ *	u32 csum_type | u32 csum_chunk | u8 1 | u8 placement | u32 ec_cell | signature 32
  *
  * The key is one per system: the management service makes it, engines get it when they join. A
  * capability is a bearer token, so its content is never secret but its signature must not be
@@ -63,7 +63,7 @@ cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES], uint8
 	memcpy(out + 33, cap->handle, 16);
 	memcpy(out + 49, num, 24);
 	memcpy(out + 73, csum, 8);
-	out[81] = cap->csum_verify;
+	out[81] = 1; /* with 0, targets of release 9 would not verify checksums */
 	out[82] = (cap->rank_level ? BY_RANK : 0) | (cap->placement_2 ? VERSION_2 : 0);
 	out[82] |= (uint8_t)((cap->default_fac + 1) << DEFAULT_SHIFT);
 	memcpy(out + 83, &ec_cell, 4);
@@ -99,7 +99,7 @@ cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	cap.generation = codec_rd_u64(&rd);
 	cap.csum_type = codec_rd_u32(&rd);
 	cap.csum_chunk = codec_rd_u32(&rd);
-	cap.csum_verify = codec_rd_u8(&rd) != 0;
+	(void)codec_rd_u8(&rd);
 	placement = codec_rd_u8(&rd);
 	cap.rank_level = (placement & BY_RANK) != 0;
 	cap.placement_2 = (placement & VERSION_2) != 0;

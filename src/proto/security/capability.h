@@ -51,7 +51,6 @@ struct capability {
 	/* container properties that engines need to store what is written */
 	uint32_t csum_type;  /* cksum: DAOS_PROP_CO_CSUM_* */
 	uint32_t csum_chunk; /* cksum_size, bytes */
-	bool csum_verify;    /* srv_cksum */
 	bool rank_level;  /* rd_lvl: members of a redundancy group are on different ranks, not nodes
 			   */
 	bool placement_2; /* all objects have version 2 of placement */

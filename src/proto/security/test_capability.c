@@ -24,7 +24,6 @@ make(struct capability *cap, uint8_t key[CAP_KEY_BYTES])
 	cap->generation = 7;
 	cap->csum_type = 2;
 	cap->csum_chunk = 32768;
-	cap->csum_verify = true;
 	cap->rank_level = cap->placement_2 = true;
 	cap->ec_cell = 131072;
 	for (int i = 0; i < CAP_KEY_BYTES; i++)
@@ -48,7 +47,6 @@ test_round_trip(void **state)
 	assert_int_equal(cap.generation, got.generation);
 	assert_int_equal(cap.csum_type, got.csum_type);
 	assert_int_equal(cap.csum_chunk, got.csum_chunk);
-	assert_true(got.csum_verify);
 	assert_true(got.rank_level && got.placement_2);
 	assert_int_equal(got.ec_cell, cap.ec_cell);
 	cap_id(buf, id);

@@ -403,7 +403,6 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	conf = (struct vos_cont_conf){
 	    .csum_type = cap.csum_type,
 	    .csum_chunk = cap.csum_chunk,
-	    .csum_verify = cap.csum_verify,
 	};
 	e = mem_new(struct cap_ent);
 	rc = e == NULL ? -DER_NOMEM : cont_get(tab, pool, cap.cont, &conf, &e->cont);

@@ -263,7 +263,6 @@ conf_of(const Mgmt__ContConfRep *rep)
 		{
 		    .csum_type = rep->csum_type,
 		    .csum_chunk = rep->csum_chunk,
-		    .csum_verify = rep->csum_verify,
 		},
 	    .place_flags = place_flags_of(rep->rank_level, rep->placement_2),
 	    .ec_cell = rep->ec_cell,

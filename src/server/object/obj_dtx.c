@@ -195,7 +195,7 @@ update_expose(struct update *u, const struct vos_cont *vos)
 		return update_receive(u);
 	/* what everybody compares with the client's checksums is the same anyway */
 	vos_cont_conf_get(vos, &conf);
-	verified = conf.csum_verify && csum_len(conf.csum_type) != 0 && u->sums.bytes > 0;
+	verified = csum_len(conf.csum_type) != 0 && u->sums.bytes > 0;
 	u->unpulled =
 	    verified && obj_direct_possible(u->svc, u->c.in, u->m, 1) && obj_direct_attended(u->m);
 	rc = u->unpulled ? 0 : update_receive(u);

@@ -114,10 +114,9 @@ coded_sums(const struct tx_list *l, struct change *c)
 
 	if (c->sums.iods == NULL || csum_len(conf.csum_type) == 0)
 		return 0;
-	conf.csum_verify = false;
 	c->parts->sum_len = csum_len(conf.csum_type);
 	c->parts->sum_chunk = conf.csum_chunk;
-	return obj_ec_sums_check(&c->parts->ec, &conf, &c->rw, &c->sums, c->rw.inl, c->bytes);
+	return obj_ec_sums_check(&c->parts->ec, &conf, &c->rw, &c->sums, c->rw.inl, c->bytes, true);
 }
 
 /* Is the key led by a member with data? Then nobody with parity is live (obj_ec.c). */

@@ -138,7 +138,6 @@ uint64_t vos_pool_max_epoch(struct vos_pool *pool);
 struct vos_cont_conf {
 	uint32_t csum_type;  /* DAOS_PROP_CO_CSUM_*: each value is stored with checksums */
 	uint32_t csum_chunk; /* bytes under one checksum of an array, at least CSUM_CHUNK_MIN */
-	bool csum_verify; /* checksums that come with an update are checked before it is stored */
 };
 /* conf NULL: no checksums. -DER_EXIST; -DER_INVAL: no such type, or too small a chunk. */
 int co_fn vos_cont_create_with(struct vos_pool *pool, const uuid_t uuid,

@@ -77,7 +77,7 @@ cont_create_tx(struct vos_tx *t, void *arg)
 	df->floor = UINT64_MAX;
 	df->scm_used = taken;
 	df->csum_type = c->conf.csum_type;
-	df->csum_verify = c->conf.csum_verify;
+	df->csum_verify = 1;
 	df->csum_chunk = c->conf.csum_chunk;
 	df->id = pool->df->next_cont_id;
 	rc = heap_tx_add(t->tx, pool->df_off + offsetof(struct vos_pool_df, next_cont_id),
@@ -163,7 +163,6 @@ cont_load(struct vos_pool *pool, const uuid_t uuid, struct vos_cont *cont)
 	if (rc != 0)
 		return rc;
 	cont->csum_chunk = cont->df->csum_chunk;
-	cont->csum_verify = cont->df->csum_verify != 0;
 	return keep_load(pool, cont->df, &cont->keep, &cont->keep_nr);
 }
 
@@ -276,7 +275,6 @@ vos_cont_conf_get(const struct vos_cont *cont, struct vos_cont_conf *ret_conf)
 	*ret_conf = (struct vos_cont_conf){
 	    .csum_type = cont->csum.type,
 	    .csum_chunk = cont->csum_chunk,
-	    .csum_verify = cont->csum_verify,
 	};
 }
 

@@ -127,7 +127,7 @@ struct vos_cont_df {
 	uint64_t floor;      /* what reads at or above it need is kept */
 	uint64_t keep;       /* vos_keep_df: further epochs whose reads are kept */
 	uint16_t csum_type;  /* DAOS_PROP_CO_CSUM_*; of every value, 0 = they have none */
-	uint8_t csum_verify; /* 1: checksums that come with a value are checked first */
+	uint8_t csum_verify; /* 1; with 0, releases before 10 store values unverified */
 	uint8_t pad;
 	uint32_t csum_chunk; /* bytes */
 	uint64_t usage;      /* vos_usage_df; 0 = none yet */

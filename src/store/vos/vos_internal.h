@@ -225,7 +225,6 @@ struct vos_cont {
 	bool sweep_queued;      /* a job for the whole container waits (vos_reclaim.c) */
 	struct csum csum;       /* len 0: values have no checksums */
 	uint32_t csum_chunk;
-	bool csum_verify; /* what callers give is checked when it is stored */
 	struct vos_anew anew;
 	uint64_t noted[VOS_NOTED_NR]; /* some of the pool's notes, to avoid duplicates */
 };

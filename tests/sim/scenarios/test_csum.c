@@ -100,7 +100,7 @@ cont_make(struct world *w, const char *label, uint32_t type, uint32_t chunk, uin
 	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_CSUM_CHUNK_SIZE;
 	prop->dpp_entries[1].dpe_val = chunk;
 	prop->dpp_entries[2].dpe_type = DAOS_PROP_CO_CSUM_SERVER_VERIFY;
-	prop->dpp_entries[2].dpe_val = DAOS_PROP_CO_CSUM_SV_ON;
+	prop->dpp_entries[2].dpe_val = DAOS_PROP_CO_CSUM_SV_OFF; /* they verify all the same */
 	prop->dpp_entries[3].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
 	prop->dpp_entries[3].dpe_val = CELL_BYTES;
 	SC_RC(daos_cont_create_with_label(cl->poh, label, prop, NULL, NULL));

@@ -434,9 +434,8 @@ update_take(struct update *u, uint64_t bytes, const struct vos_cont *vos)
 		rc = rpc_bulk_pull(u->c.in, &desc, 0, &all, 1, u->c.in->deadline_ns);
 	vos_cont_conf_get(vos, &conf);
 	/* Copies that each member compares with the client's checksums are equal anyway. */
-	if (conf.csum_verify && csum_len(conf.csum_type) != 0 && m->sums.bytes != NULL)
+	if (csum_len(conf.csum_type) != 0 && m->sums.bytes != NULL)
 		u->copies = false;
-	conf.csum_verify &= !u->direct; /* else they are only counted here */
 	if (rc != 0 || m->sums.bytes == NULL || csum_len(conf.csum_type) == 0)
 		return rc;
 	rc = obj_sums_begin(&u->sums, m, bytes);
@@ -444,7 +443,7 @@ update_take(struct update *u, uint64_t bytes, const struct vos_cont *vos)
 		rc = obj_sums_pull(&u->sums, u->c.in, m);
 	if (rc == 0)
 		rc = obj_ec_sums_check(&u->cut.ec, &conf, m, &u->sums, u->buf,
-				       u->data_bytes + u->delta_bytes);
+				       u->data_bytes + u->delta_bytes, u->direct);
 	u->cut.sum_len = csum_len(conf.csum_type);
 	u->cut.sum_chunk = conf.csum_chunk;
 	if (rc == -DER_CSUM)

@@ -14,11 +14,11 @@ int co_fn obj_ec_update_lead(struct obj_svc *svc, struct rpc_in *in, const struc
 			     struct cont_shard *cont, uint64_t bytes, int refusal,
 			     uint64_t *ret_epoch);
 
-/* Do the checksums that came with one fit, and agree with its data (parity behind them) where the
- * container asks for that? -DER_INVAL, -DER_CSUM. (obj_ec_csum.c) */
+/* Do the checksums that came with one fit, and agree with its data (parity behind them) unless
+ * only_count is set? -DER_INVAL, -DER_CSUM. (obj_ec_csum.c) */
 int co_fn obj_ec_sums_check(const struct ec_layout *ec, const struct vos_cont_conf *conf,
 			    const struct obj_rw *m, const struct obj_sums_in *sums,
-			    const uint8_t *data, uint64_t data_bytes);
+			    const uint8_t *data, uint64_t data_bytes, bool only_count);
 
 /* --- obj_ec_query.c: what a parity member knows of an array --- */
 struct obj_ec_view {

@@ -25,6 +25,7 @@ struct check {
 	uint64_t left;      /* bytes of them */
 	const uint8_t *data, *parity;
 	uint64_t turn;
+	bool only_count;
 };
 
 /* The next `bytes` of data, under the next checksum. */
@@ -35,7 +36,7 @@ check_one(struct check *c, const uint8_t **data, uint64_t bytes)
 
 	if (c->left < c->csum.len)
 		return -DER_INVAL;
-	if (c->conf->csum_verify) {
+	if (!c->only_count) {
 		csum_buf(&c->csum, *data, bytes, got);
 		if (memcmp(got, c->sum, c->csum.len) != 0)
 			return -DER_CSUM;
@@ -107,9 +108,13 @@ check_array(struct check *c, const daos_iod_t *iod, bool parity)
 int co_fn
 obj_ec_sums_check(const struct ec_layout *ec, const struct vos_cont_conf *conf,
 		  const struct obj_rw *m, const struct obj_sums_in *sums, const uint8_t *data,
-		  uint64_t data_bytes)
+		  uint64_t data_bytes, bool only_count)
 {
-	struct check c = {.ec = ec, .conf = conf, .data = data, .parity = data + data_bytes};
+	struct check c = {.ec = ec,
+			  .conf = conf,
+			  .data = data,
+			  .parity = data + data_bytes,
+			  .only_count = only_count};
 	int rc = csum_init(&c.csum, conf->csum_type);
 
 	for (uint32_t i = 0; rc == 0 && i < m->iod_nr; i++) {

@@ -70,7 +70,6 @@ raw_cap(struct raw *r, const uuid_t pool, const uuid_t cont, uint64_t rights, ui
 	    .expires_ms = expires_ms,
 	    .csum_type = r->csum_type,
 	    .csum_chunk = 32 << 10,
-	    .csum_verify = true,
 	};
 
 	uuid_copy(cap.pool, pool);

@@ -88,8 +88,6 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 
 	cap->csum_type = (uint32_t)prop_num(props, DAOS_PROP_CO_CSUM, 0);
 	cap->csum_chunk = csum_chunk_bytes(prop_num(props, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0));
-	cap->csum_verify =
-	    prop_num(props, DAOS_PROP_CO_CSUM_SERVER_VERIFY, 0) == DAOS_PROP_CO_CSUM_SV_ON;
 	cap->rank_level = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
 	cap->placement_2 = prop_num(props, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION;
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
@@ -220,8 +218,7 @@ create_props(const struct state *st, struct arena *a, const Mgmt__ContCreateReq 
 		if (props[i] == NULL)
 			return -DER_NOMEM;
 	rc = prop_complete(props, nr, true, &ph->pool->props, ret_props);
-	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_CSUM_SERVER_VERIFY) == NULL &&
-	    prop_num(ret_props, DAOS_PROP_CO_CSUM, 0) != DAOS_PROP_CO_CSUM_OFF)
+	if (rc == 0 && prop_num(ret_props, DAOS_PROP_CO_CSUM, 0) != DAOS_PROP_CO_CSUM_OFF)
 		rc = prop_set_num(ret_props, DAOS_PROP_CO_CSUM_SERVER_VERIFY,
 				  DAOS_PROP_CO_CSUM_SV_ON);
 	if (rc == 0)
@@ -621,7 +618,7 @@ svc_cont_conf(struct mgmt *mgmt, struct ms_req *req)
 	capability_conf(cont, &cap);
 	rep->csum_type = cap.csum_type;
 	rep->csum_chunk = cap.csum_chunk;
-	rep->csum_verify = cap.csum_verify;
+	rep->csum_verify = true;
 	rep->rank_level = cap.rank_level;
 	rep->placement_2 = cap.placement_2;
 	rep->ec_cell = cap.ec_cell;

@@ -100,6 +100,9 @@ ms_props_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *
 			continue;
 		if (cont != NULL)
 			p->num = prop_num_done(p);
+		if (cont != NULL && p->type == DAOS_PROP_CO_CSUM_SERVER_VERIFY &&
+		    prop_num(&cont->props, DAOS_PROP_CO_CSUM, 0) != DAOS_PROP_CO_CSUM_OFF)
+			p->num = DAOS_PROP_CO_CSUM_SV_ON; /* whatever is stored */
 		if (p->type == DAOS_PROP_PO_GLOBAL_VERSION ||
 		    p->type == DAOS_PROP_CO_GLOBAL_VERSION)
 			p->num = features_layout(pool->features);

@@ -28,7 +28,6 @@ cap_renew(struct own_caller *c)
 	    .generation = UINT64_MAX,
 	    .csum_type = cont->conf.csum_type,
 	    .csum_chunk = cont->conf.csum_chunk,
-	    .csum_verify = cont->conf.csum_verify,
 	    .rank_level = (cont->place_flags & PLACE_BY_RANK) != 0,
 	    .placement_2 = (cont->place_flags & PLACE_VERSION_1) == 0,
 	    .ec_cell = cont->ec_cell,

@@ -476,30 +476,14 @@ given(void *arg)
 	/* the data changed on the way */
 	data[5000] ^= 4;
 	data[700] ^= 1;
-	if (c->conf.csum_verify) {
-		check_rc(put_with(c, "array", &recx, data, sizeof(data), sum, bytes), -DER_CSUM);
-		check(c->event_nr == 1 && c->event.found == VOS_CSUM_UPDATE);
-		check(!c->event.single && c->event.recx.rx_idx == 100);
-		check_rc(put_with(c, "one", NULL, data, 777, one, csum.len), -DER_CSUM);
-		check(c->event_nr == 2 && c->event.single);
-		/* what was there is untouched */
-		check_rc(sums_of(c, "array", &recx, 1, sizeof(data)), 0);
-		check_rc(sums_of(c, "one", NULL, 0, 777), 0);
-	} else {
-		/* stored as it came, and found by who reads it: also in memory */
-		check_rc(put_with(c, "array", &recx, data, sizeof(data), sum, bytes), 0);
-		check_rc(put_with(c, "one", NULL, data, 777, one, csum.len), 0);
-		check(tget(c->cont, oid, UINT64_MAX, 0, skey("dkey"), "array", &recx, c->got,
-			   ARRAY_MAX, NULL) == -DER_CSUM);
-		check(c->event_nr == 1 && c->event.found == VOS_CSUM_FETCH && c->event.nvme);
-		check(strcmp(c->dkey, "dkey") == 0 && strcmp(c->akey, "array") == 0);
-		check(c->event.oid.id.lo == oid.id.lo && c->event.epoch == c->epoch - 1);
-		check(memcmp(c->event.cont, uuid, sizeof(uuid)) == 0);
-		check(tget(c->cont, oid, UINT64_MAX, 0, skey("dkey"), "one", NULL, c->got,
-			   ARRAY_MAX, NULL) == -DER_CSUM);
-		check(c->event_nr == 2 && c->event.single && !c->event.nvme);
-		check(strcmp(c->akey, "one") == 0);
-	}
+	check_rc(put_with(c, "array", &recx, data, sizeof(data), sum, bytes), -DER_CSUM);
+	check(c->event_nr == 1 && c->event.found == VOS_CSUM_UPDATE);
+	check(!c->event.single && c->event.recx.rx_idx == 100);
+	check_rc(put_with(c, "one", NULL, data, 777, one, csum.len), -DER_CSUM);
+	check(c->event_nr == 2 && c->event.single);
+	/* what was there is untouched */
+	check_rc(sums_of(c, "array", &recx, 1, sizeof(data)), 0);
+	check_rc(sums_of(c, "one", NULL, 0, 777), 0);
 	csum_fini(&csum);
 	return cs_close(c);
 }
@@ -508,9 +492,7 @@ static void
 test_given(void **state)
 {
 	struct cs a = {.conf = {.csum_type = DAOS_PROP_CO_CSUM_CRC32, .csum_chunk = 1000}};
-	struct cs b = {.conf = {.csum_type = DAOS_PROP_CO_CSUM_SHA256,
-				.csum_chunk = 32768,
-				.csum_verify = true}};
+	struct cs b = {.conf = {.csum_type = DAOS_PROP_CO_CSUM_SHA256, .csum_chunk = 32768}};
 
 	run(given, &a);
 	run(given, &b);
@@ -638,14 +620,11 @@ static void
 test_flips(void **state)
 {
 	static const struct cs cases[] = {
-	    {.conf = {DAOS_PROP_CO_CSUM_CRC32, 32768, true}, .rec_size = 1, .seed = 1},
-	    {.conf = {DAOS_PROP_CO_CSUM_CRC32, 4096, true},
-	     .rec_size = 1,
-	     .seed = 2,
-	     .keep_all = true},
-	    {.conf = {DAOS_PROP_CO_CSUM_CRC16, 5000, true}, .rec_size = 7, .seed = 3},
-	    {.conf = {DAOS_PROP_CO_CSUM_CRC64, 300, true}, .rec_size = 8, .seed = 4},
-	    {.conf = {DAOS_PROP_CO_CSUM_SHA512, 32768, true}, .rec_size = 3, .seed = 5},
+	    {.conf = {DAOS_PROP_CO_CSUM_CRC32, 32768}, .rec_size = 1, .seed = 1},
+	    {.conf = {DAOS_PROP_CO_CSUM_CRC32, 4096}, .rec_size = 1, .seed = 2, .keep_all = true},
+	    {.conf = {DAOS_PROP_CO_CSUM_CRC16, 5000}, .rec_size = 7, .seed = 3},
+	    {.conf = {DAOS_PROP_CO_CSUM_CRC64, 300}, .rec_size = 8, .seed = 4},
+	    {.conf = {DAOS_PROP_CO_CSUM_SHA512, 32768}, .rec_size = 3, .seed = 5},
 	};
 	size_t i;
 
@@ -1106,19 +1085,18 @@ args(void *arg)
 
 	check_rc(cs_open(c), 0);
 	check_rc(vos_cont_create_with(c->t.pool, other, &conf), -DER_INVAL);
-	conf = (struct vos_cont_conf){DAOS_PROP_CO_CSUM_CRC32, CSUM_CHUNK_MIN - 1, false};
+	conf = (struct vos_cont_conf){DAOS_PROP_CO_CSUM_CRC32, CSUM_CHUNK_MIN - 1};
 	check_rc(vos_cont_create_with(c->t.pool, other, &conf), -DER_INVAL);
 	check_rc(cs_reopen(c), 0);
 	vos_cont_conf_get(c->cont, &conf);
-	check(conf.csum_type == DAOS_PROP_CO_CSUM_CRC64 && conf.csum_chunk == 65536 &&
-	      conf.csum_verify);
+	check(conf.csum_type == DAOS_PROP_CO_CSUM_CRC64 && conf.csum_chunk == 65536);
 	return cs_close(c);
 }
 
 static void
 test_args(void **state)
 {
-	struct cs c = {.conf = {DAOS_PROP_CO_CSUM_CRC64, 65536, true}};
+	struct cs c = {.conf = {DAOS_PROP_CO_CSUM_CRC64, 65536}};
 
 	run(args, &c);
 }

@@ -63,7 +63,6 @@ struct vos_update {
 	uint64_t buf_bytes;
 	uint64_t sums_bytes;
 	bool sums_filled; /* the checksums of the pieces are there */
-	bool sums_known;  /* with sums_filled: they were computed or verified here */
 	uint64_t nvme_bytes;
 	struct heap_resv resv;
 	struct vos_found found;

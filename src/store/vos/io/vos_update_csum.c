@@ -63,19 +63,16 @@ given_wrong(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *io
 static int co_fn
 fill_extent(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *iod,
 	    const daos_recx_t *recx, struct vos_piece *piece, uint32_t piece_nr,
-	    struct iov_iter *it, const uint8_t *given, bool *ret_known)
+	    struct iov_iter *it, const uint8_t *given)
 {
 	uint64_t lo = recx->rx_idx, hi = lo + recx->rx_nr,
 		 recs = csum_chunk_recs(cont->csum_chunk, iod->iod_size);
 	uint64_t bad, bad_nr;
 	struct iov_iter check = *it;
-	bool verify = cont->csum_verify || io->repair;
 	uint64_t turn = 0;
 	uint32_t i;
 
-	for (i = 0; given != NULL && i < piece_nr; i++)
-		verify = verify || !cut_well(&piece[i], lo, hi, recs);
-	if (given != NULL && verify) {
+	if (given != NULL) {
 		cont->pool->csum_stats.checked_bytes += recx->rx_nr * iod->iod_size;
 		if (!vos_sums_check(cont, lo, recx->rx_nr, iod->iod_size, &check, given, &bad,
 				    &bad_nr))
@@ -97,14 +94,13 @@ fill_extent(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *io
 			turn = 0;
 		}
 	}
-	*ret_known = *ret_known && (given == NULL || verify);
 	return 0;
 }
 
 static int co_fn
 fill_array(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *iod,
 	   struct vos_piece *piece, uint32_t piece_nr, struct iov_iter *it,
-	   const struct vos_iod_sums *given, bool *ret_known)
+	   const struct vos_iod_sums *given)
 {
 	const uint8_t *sum = given->bytes == 0 ? NULL : given->sum;
 	uint64_t bytes = 0;
@@ -124,7 +120,7 @@ fill_array(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *iod
 			assert(n < piece_nr);
 			left -= piece[n].nr;
 		}
-		rc = fill_extent(cont, io, iod, recx, piece, n, it, sum, ret_known);
+		rc = fill_extent(cont, io, iod, recx, piece, n, it, sum);
 		piece += n;
 		piece_nr -= n;
 		if (sum != NULL)
@@ -135,32 +131,25 @@ fill_array(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *iod
 
 static int
 fill_single(struct vos_cont *cont, const struct vos_io *io, const daos_iod_t *iod,
-	    struct vos_piece *piece, struct iov_iter *it, const struct vos_iod_sums *given,
-	    bool *ret_known)
+	    struct vos_piece *piece, struct iov_iter *it, const struct vos_iod_sums *given)
 {
-	bool verify = given->bytes != 0 && (cont->csum_verify || io->repair);
+	bool verify = given->bytes != 0;
 
 	if (given->bytes != 0 && given->bytes != cont->csum.len)
 		return -DER_INVAL;
-	if (given->bytes == 0 || verify) {
-		cont->pool->csum_stats.made_bytes += verify ? 0 : piece->bytes;
-		cont->pool->csum_stats.checked_bytes += verify ? piece->bytes : 0;
-		csum_iov(&cont->csum, it, piece->bytes, piece->sum);
-	}
+	cont->pool->csum_stats.made_bytes += verify ? 0 : piece->bytes;
+	cont->pool->csum_stats.checked_bytes += verify ? piece->bytes : 0;
+	csum_iov(&cont->csum, it, piece->bytes, piece->sum);
 	if (verify && memcmp(piece->sum, given->sum, cont->csum.len) != 0)
 		return given_wrong(cont, io, iod, 0, 1);
-	if (given->bytes != 0 && !verify) {
-		memcpy(piece->sum, given->sum, cont->csum.len);
-		*ret_known = false;
-	}
 	return 0;
 }
 
 /* Fill in the checksums of the pieces of an iod, whose data are in iov: those that came with it or
- * computed. *ret_known is cleared when they are not known to be right. */
+ * computed. */
 static int co_fn
 iod_fill(struct vos_cont *cont, const struct vos_io *io, uint32_t iod_idx, struct vos_piece *piece,
-	 uint32_t piece_nr, const struct iovec *iov, uint32_t iov_nr, bool *ret_known)
+	 uint32_t piece_nr, const struct iovec *iov, uint32_t iov_nr)
 {
 	const daos_iod_t *iod = &io->iods[iod_idx];
 	struct vos_iod_sums given = io->sums != NULL ? io->sums[iod_idx] : (struct vos_iod_sums){0};
@@ -170,8 +159,8 @@ iod_fill(struct vos_cont *cont, const struct vos_io *io, uint32_t iod_idx, struc
 		return 0;
 	iov_iter_init(&it, iov, iov_nr);
 	if (iod->iod_type == DAOS_IOD_SINGLE)
-		return fill_single(cont, io, iod, piece, &it, &given, ret_known);
-	return fill_array(cont, io, iod, piece, piece_nr, &it, &given, ret_known);
+		return fill_single(cont, io, iod, piece, &it, &given);
+	return fill_array(cont, io, iod, piece, piece_nr, &it, &given);
 }
 
 /* --- of a whole update ------------------------------------------------------------------------ */
@@ -214,7 +203,6 @@ vos_update_sums_prepare(struct vos_update *up)
 int co_fn
 vos_update_check(struct vos_update *up)
 {
-	bool known = true;
 	uint32_t i;
 	int rc = 0;
 
@@ -224,19 +212,17 @@ vos_update_check(struct vos_update *up)
 		const struct update_iod *ui = &up->iods[i];
 
 		rc = iod_fill(up->cont, &up->io, i, &up->pieces[ui->piece_first], ui->piece_nr,
-			      &up->iovs[ui->iov_first], ui->iov_nr, &known);
+			      &up->iovs[ui->iov_first], ui->iov_nr);
 	}
 	if (up->io.lost) {
-		known = false;
 		for (i = 0; i < up->sums_bytes; i++)
 			up->sums[i] = (uint8_t)~up->sums[i];
 	}
-	for (i = 0; rc == 0 && known && i < up->view_nr; i++)
+	for (i = 0; rc == 0 && !up->io.lost && i < up->view_nr; i++)
 		if (up->views[i].own == NULL)
 			data_view_trust(&up->views[i].view, up->views[i].ext.blk * SPACE_BLOCK,
 					(uint64_t)up->views[i].ext.blk_nr * SPACE_BLOCK);
 	up->sums_filled = rc == 0;
-	up->sums_known = known;
 	return rc;
 }
 
@@ -265,7 +251,7 @@ void
 vos_update_views_crc(struct vos_update *up)
 {
 	bool joins =
-	    up->sums_filled && up->sums_known && up->cont->csum.type == DAOS_PROP_CO_CSUM_CRC32;
+	    up->sums_filled && !up->io.lost && up->cont->csum.type == DAOS_PROP_CO_CSUM_CRC32;
 	struct update_view *v = up->views;
 
 	for (const struct vos_piece *p = up->pieces; p < up->pieces + up->piece_nr; p++)

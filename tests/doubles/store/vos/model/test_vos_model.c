@@ -130,7 +130,6 @@ conf_random(struct vm_rng *rng, struct vos_cont_conf *conf)
 	conf->csum_type = vm_below(rng, 2) ? DAOS_PROP_CO_CSUM_CRC32
 					   : 1 + vm_below(rng, DAOS_PROP_CO_CSUM_ADLER32);
 	conf->csum_chunk = chunk[vm_below(rng, sizeof(chunk) / sizeof(chunk[0]))];
-	conf->csum_verify = vm_below(rng, 2);
 }
 
 static bool

@@ -12,7 +12,7 @@ survey_settings(const struct run *r)
 	uint32_t nr;
 
 	vos_cont_conf_get(r->cont, &conf);
-	check(conf.csum_type == r->conf.csum_type && conf.csum_verify == r->conf.csum_verify);
+	check(conf.csum_type == r->conf.csum_type);
 	check(conf.csum_type == 0 || conf.csum_chunk == r->conf.csum_chunk);
 	check(vos_cont_floor(r->cont) == r->floor);
 	keep = vos_cont_kept(r->cont, &nr);
