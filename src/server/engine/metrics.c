@@ -127,6 +127,7 @@ shard_copy(struct pool_shard *shard, void *arg)
 	msg->scrub_bytes = shard->scrub.total_bytes;
 	msg->scrub_errors = shard->scrub.total_bad_nr;
 	msg->scrub_urgent = shard->scrub.urgent || target->repairs;
+	msg->has_lost_values = shard->scrub.lost != 0;
 	msg->stays_corrupt = pool_shard_stays_corrupt(shard);
 	msg->repair_full = rebuild_repair_is_full(target->dtx, shard->uuid);
 	msg->resync_full = shard->resync.full && shard->resync.map_ver == shard->map_ver;

@@ -129,6 +129,7 @@ step_due(const struct scrubber *s)
 static void co_fn
 position_store(struct scrubber *s)
 {
+	s->pos.lost = s->shard->scrub.lost;
 	(void)vos_scrub_pos_set(s->shard->vos, &s->pos); /* or more is scrubbed twice */
 	s->stored_ns = xs_now_ns(s->t->xs);
 }
@@ -382,7 +383,9 @@ pass_end(struct scrubber *s)
 	uint64_t held = held_bytes(s);
 	char uuid[37];
 
-	(void)vos_scrub_pos_set(s->shard->vos, &(struct vos_scrub_pos){0});
+	if (st->lost > (st->bad_nr != 0))
+		st->lost--;
+	(void)vos_scrub_pos_set(s->shard->vos, &(struct vos_scrub_pos){.lost = st->lost});
 	st->passed = true;
 	st->pass_nr++;
 	st->prev_ns = xs_now_ns(s->t->xs) - st->begin_ns;
@@ -502,9 +505,14 @@ void
 scrub_look(struct target *t, const uuid_t uuid)
 {
 	struct pool_shard *shard = pool_shard_find(&t->pools, uuid);
+	struct vos_scrub_pos pos;
 	struct scrubber *s;
 	int rc;
 
+	if (shard != NULL && !shard->scrubbing && shard->state == POOL_SHARD_OPEN) {
+		vos_scrub_pos_get(shard->vos, &pos);
+		shard->scrub.lost = max_u64(shard->scrub.lost, pos.lost);
+	}
 	if (shard == NULL || shard->scrubbing || shard->settings.scrub == DAOS_SCRUB_MODE_OFF ||
 	    t->stopping || pool_shard_reenter(shard) != 0)
 		return;

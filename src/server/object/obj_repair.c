@@ -721,8 +721,23 @@ log_item(const struct item *it, const char *what, int rc)
 	       d->recx.rx_idx, d->recx.rx_nr, what, err);
 }
 
+/* The pass of scrubbing that is under way may be beyond the value, so the next one decides. */
+static void co_fn
+loss_store(struct obj_svc *svc, const struct item *it)
+{
+	struct vos_scrub_pos pos;
+	struct cont_shard *cont;
+
+	if (cont_enter_known(svc->conts, it->pool, it->cont, &cont) != 0)
+		return;
+	vos_scrub_pos_get(cont->pool->vos, &pos);
+	pos.lost = cont->pool->scrub.lost = 2;
+	(void)vos_scrub_pos_set(cont->pool->vos, &pos); /* the scrubber stores it too */
+	cont_leave(cont);
+}
+
 /* What became of an attempt. Frees the item, or puts it where it is found. */
-static void
+static void co_fn
 settle(struct obj_svc *svc, struct item *it, int rc)
 {
 	struct obj_repair *r = &svc->repair;
@@ -747,6 +762,7 @@ settle(struct obj_svc *svc, struct item *it, int rc)
 	case -DER_OVERFLOW:
 		r->stats.lost_nr++;
 		log_item(it, "and no other copy to repair it from", rc);
+		loss_store(svc, it);
 		rest(r, it, xs_now_ns(svc->xs));
 		return;
 	default:
@@ -785,8 +801,8 @@ repair_run(void *arg)
 		}
 		r->now = it;
 		rc = mend(svc, it);
-		r->now = NULL;
 		settle(svc, it, rc);
+		r->now = NULL;
 	}
 	r->running = false;
 	co_waitq_wake_all(&r->ended);

@@ -145,6 +145,9 @@ struct scrub_stats {
 	uint64_t sum_nr, total_sum_nr;
 	uint64_t bytes, prev_bytes, total_bytes;
 	uint64_t bad_nr, total_bad_nr;
+	/* Not 0: it has values without a good copy, unless so many more passes end without meeting
+	 * any. This is stored with the position. */
+	uint32_t lost;
 	uint64_t due_ns;        /* monotonic: of its next step or pass; 0 = at once */
 	bool passed;            /* the last pass has ended */
 	bool interrupted;       /* the shard fell asleep during the pass */

@@ -598,7 +598,7 @@ struct vos_oid vos_scrub_at(const struct vos_scrub *scrub);
 int vos_scrub_seek(struct vos_scrub *scrub, const struct vos_oid *oid);
 /* A position that the pool stores for its caller. Zeros at first. */
 struct vos_scrub_pos {
-	uint32_t stage, page;
+	uint32_t stage, page, lost;
 	uint64_t bytes;
 	uuid_t cont;
 	struct vos_oid oid;

@@ -48,7 +48,7 @@ struct vos_scrub_df {
 	uint64_t bytes;
 	uint8_t cont[16];
 	uint8_t obj[20]; /* a key of the object tree */
-	uint32_t pad;
+	uint32_t lost;   /* the caller's; earlier releases write 0 */
 };
 static_assert(sizeof(struct vos_scrub_df) == 56, "format");
 

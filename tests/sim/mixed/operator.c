@@ -221,7 +221,7 @@ is_expected(struct mixed *mx, const Health__Finding *f)
 		return true;
 	if (strcmp(f->kind, "device_failed") == 0)
 		return mx->lacking_nr > 0;
-	if (strcmp(f->kind, "data_lost") == 0) /* an engine repeats it until it restarts */
+	if (strcmp(f->kind, "data_lost") == 0) /* it lasts until the next pass of scrubbing */
 		return mx->has_lost_data;
 	if (strcmp(f->kind, "pool_full") == 0)
 		return mx->tight;

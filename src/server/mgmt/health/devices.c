@@ -270,8 +270,9 @@ static bool
 has_lost_values(const struct health_rank *r)
 {
 	for (size_t t = 0; r->engine != NULL && t < r->engine->n_targets; t++)
-		if (r->engine->targets[t]->csum_lost > 0)
-			return true;
+		for (size_t s = 0; s < r->engine->targets[t]->n_shards; s++)
+			if (r->engine->targets[t]->shards[s]->has_lost_values)
+				return true;
 	return false;
 }
 
@@ -291,9 +292,11 @@ health_damage(struct health *h)
 			     .severity = HEALTH_WARNING,
 			     .command = "daos container check POOL CONTAINER"},
 	    "has found values without a good copy, which are corrupt or went with lost "
-	    "storage. Its log names the objects. This warning lasts until it restarts.",
+	    "storage. Its log names the objects. This warning lasts until scrubbing finds "
+	    "them gone.",
 	    "have found values without a good copy, which are corrupt or went with lost "
-	    "storage. Their logs name the objects. This warning lasts until they restart.");
+	    "storage. Their logs name the objects. This warning lasts until scrubbing finds "
+	    "them gone.");
 }
 
 static bool

@@ -747,7 +747,8 @@ vos_scrub_pos_get(const struct vos_pool *pool, struct vos_scrub_pos *ret_pos)
 {
 	const struct vos_scrub_df *df = &pool->df->scrub;
 
-	*ret_pos = (struct vos_scrub_pos){.stage = df->stage, .page = df->page, .bytes = df->bytes};
+	*ret_pos = (struct vos_scrub_pos){
+	    .stage = df->stage, .page = df->page, .lost = df->lost, .bytes = df->bytes};
 	uuid_copy(ret_pos->cont, df->cont);
 	vos_oid_decode(df->obj, &ret_pos->oid);
 }
@@ -762,7 +763,8 @@ pos_tx(struct vos_tx *t, void *arg)
 int co_fn
 vos_scrub_pos_set(struct vos_pool *pool, const struct vos_scrub_pos *pos)
 {
-	struct vos_scrub_df df = {.stage = pos->stage, .page = pos->page, .bytes = pos->bytes};
+	struct vos_scrub_df df = {
+	    .stage = pos->stage, .page = pos->page, .lost = pos->lost, .bytes = pos->bytes};
 	struct vos_tx_args args = {
 	    .pool = pool, .flags = HEAP_RESV_TRIM, .trim = true, .fn = pos_tx, .arg = &df};
 

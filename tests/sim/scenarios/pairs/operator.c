@@ -217,7 +217,7 @@ follow(struct run *r, const Health__Finding *f)
 	}
 }
 
-/* An engine reports values without a good copy until it restarts. */
+/* An engine reports values without a good copy until it has scrubbed again. */
 static bool
 is_final(const Health__Finding *f)
 {
