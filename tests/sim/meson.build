@@ -501,6 +501,7 @@ test('sim_quota_hung_drive', test_sim_quota, args: ['5', '2', '2', '24', 'hung-d
 test('sim_quota_dead_engine', test_sim_quota, args: ['5', '2', '2', '24', 'dead-engine'], suite: 'sim', timeout: 600)
 test('sim_quota_rejoin', test_sim_quota, args: ['5', '2', '2', '24', 'rejoin'], suite: 'sim', timeout: 600)
 test('sim_quota_truncation', test_sim_quota, args: ['4', '4', '1', '24', 'truncation'], suite: 'sim', timeout: 600)
+test('sim_quota_absence', test_sim_quota, args: ['4', '2', '1', '24', 'absence'], suite: 'sim', timeout: 600)
 test('sim_quota_removal', test_sim_quota, args: ['4', '4', '1', '24', 'removal'], suite: 'sim', timeout: 600)
 # A scene needs up to 11 GB at this size, so each has a process, and they run alone.
 foreach scene : ['files', 'replicas', 'new-leader']

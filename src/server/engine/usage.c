@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "server/dtx/dtx_group.h"
 #include "server/dtx/dtx_resolve.h"
 #include "server/ec/ec_room.h"
 #include "server/engine/backlog.h"
@@ -254,6 +255,29 @@ target_counts(void *arg, const struct pool_map *map)
 	return false;
 }
 
+static uint32_t
+target_down_members(void *arg, const uuid_t pool, const uuid_t uuid, const struct vos_oid *oid,
+		    uint32_t ret_ids[PLACE_SHARD_MAX])
+{
+	struct target *t = arg;
+	const struct cont_shard *cont = cont_find(&t->conts, pool, uuid);
+	const struct pool_map *map = cont != NULL && cont->known ? cont->pool->map : NULL;
+	const struct place_shard *first = NULL;
+	struct dtx_group g;
+	uint32_t nr = 0;
+
+	if (map == NULL || pool_map_target_active_nr(map) == pool_map_target_nr(map) ||
+	    dtx_group_of(cont, oid->id, oid->shard, &g) != 0)
+		return 0;
+	for (const struct place_shard *m = g.members; m < g.members + g.shape.group_size; m++) {
+		if (first == NULL && !m->absent)
+			first = m;
+		if (!dtx_takes_part(m) && !m->vacant)
+			ret_ids[nr++] = m->target_id;
+	}
+	return first != NULL && dtx_is_self(&t->dtx, cont, first->target_id) ? nr : 0;
+}
+
 static bool co_fn
 target_puts_off(void *arg, const struct cont_shard *cont, const struct vos_io *io,
 		struct reserve_space taken, bool refused)
@@ -276,6 +300,7 @@ target_usage_open(struct target *t)
 	static const struct quota_target_ops ops = {.draw = target_draw,
 						    .settle = target_settle,
 						    .counts = target_counts,
+						    .down_members = target_down_members,
 						    .puts_off = target_puts_off};
 
 	quota_target_init(&t->quota, &t->pools, &t->engine->usage_changed, &ops, t);

@@ -29,6 +29,10 @@ struct quota_target_ops {
 	void co_fn (*settle)(void *arg);
 	/* Is the target in this pool's layout, so that what it stores counts? */
 	bool (*counts)(void *arg, const struct pool_map *map);
+	/* If this target is the first live member of the shard's group, list the members that are
+	 * down. Returns their number. */
+	uint32_t (*down_members)(void *arg, const uuid_t pool, const uuid_t cont,
+				 const struct vos_oid *oid, uint32_t ret_ids[PLACE_SHARD_MAX]);
 	/* An update that takes so much has begun, or has found no room. Must its client repeat it,
 	 * because room is being made? */
 	bool co_fn (*puts_off)(void *arg, const struct cont_shard *cont, const struct vos_io *io,
@@ -41,6 +45,7 @@ struct quota_target {
 	void *ops_arg;
 	_Atomic bool *changed; /* set when quota_collect() has something to do */
 	struct htable slots;
+	bool has_absent;    /* some slot may count for absent members */
 	struct list active; /* the slots that were charged since the last collection */
 	struct list pools;
 	struct list reservations;

@@ -43,6 +43,7 @@ slot_free(struct quota_target *qt, struct quota_slot *slot)
 {
 	htable_remove(&qt->slots, &slot->node.hnode);
 	list_del(&slot->uncounted);
+	free(slot->absent);
 	free(slot);
 }
 
@@ -51,7 +52,8 @@ slot_free_if_unused(struct quota_target *qt, struct quota_slot *slot)
 {
 	const struct vos_usage *u = &slot->told;
 
-	if (list_empty(&slot->active) && (u->scm_bytes | u->nvme_bytes | u->entries) == 0)
+	if (list_empty(&slot->active) && slot->absent_nr == 0 &&
+	    (u->scm_bytes | u->nvme_bytes | u->entries) == 0)
 		slot_free(qt, slot);
 }
 
@@ -77,6 +79,8 @@ slot_tell(struct collection *c, struct quota_slot *slot, const struct vos_usage 
 	change->entries = (int64_t)(is->entries - was->entries);
 	change->uncounted = is->uncounted - was->uncounted;
 	slot->told = *is;
+	if ((is->scm_bytes | is->entries) == 0)
+		slot->absent_nr = 0;
 	slot->listing_nr = c->pool->listing_nr;
 	list_del(&slot->uncounted);
 	if (is->uncounted)
@@ -91,8 +95,12 @@ usage_heard(const uuid_t cont, uint32_t project, const struct vos_usage *usage, 
 	struct collection *c = arg;
 	struct quota_key key = quota_key_of(c->pool->uuid, cont, project);
 	struct quota_slot *slot = quota_slot_get(c->qt, &key);
+	struct vos_usage is = *usage;
 
-	return slot == NULL ? -DER_NOMEM : slot_tell(c, slot, usage);
+	if (slot == NULL)
+		return -DER_NOMEM;
+	is.entries = quota_absent_add(slot, is.entries);
+	return slot_tell(c, slot, &is);
 }
 
 static int
@@ -150,8 +158,10 @@ pool_count(struct quota_pool *pool, struct pool_shard *shard)
 static bool
 pool_counts(struct collection *c, const struct pool_shard *shard)
 {
-	if (c->pool->map_ver != shard->map_ver)
+	if (c->pool->map_ver != shard->map_ver) {
 		c->pool->counts = c->qt->ops->counts(c->qt->ops_arg, shard->map);
+		c->pool->listed &= !quota_absent_follow(c->qt, shard);
+	}
 	c->pool->map_ver = shard->map_ver;
 	return c->pool->counts;
 }
@@ -167,6 +177,7 @@ pool_read(struct collection *c, struct pool_shard *shard)
 	if (!pool_counts(c, shard))
 		return pool_list(c, NULL);
 	vos_usage_omit_stand_ins(shard->vos);
+	vos_entries_watch(shard->vos, quota_absent_note, c->qt);
 	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
 	if (rc != 0 || !c->pool->listed)
 		rc = pool_list(c, shard->vos);

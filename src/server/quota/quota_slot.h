@@ -4,12 +4,20 @@
 
 #include "server/quota/quota.h"
 
+/* The entries that a member has missed while it was down. */
+struct quota_absent {
+	uint32_t target_id;
+	int64_t entries;
+};
+
 struct quota_slot {
 	struct quota_node node;
 	struct vos_usage told; /* to the engine */
 	uint64_t listing_nr;   /* of its pool, when it was last read */
 	struct list uncounted; /* in its pool's list, or empty */
 	struct list active;
+	struct quota_absent *absent;
+	uint32_t absent_nr, absent_cap;
 	uint32_t refs;                       /* of tickets and of draws under way */
 	uint64_t owed[QUOTA_UNIT_NR];        /* drawn, and not yet reported as returned or spent */
 	uint64_t written_off[QUOTA_UNIT_NR]; /* reported as spent while tickets still held it */
@@ -23,6 +31,14 @@ struct quota_slot {
 
 /* Finds or creates it. NULL: there is no memory. */
 struct quota_slot *quota_slot_get(struct quota_target *qt, const struct quota_key *key);
+
+/* A vos_entry_fn, whose arg is the target. */
+void quota_absent_note(void *arg, const struct vos_pool *vos, const uuid_t cont,
+		       const struct vos_oid *oid, int64_t entries);
+/* Return these entries plus those that absent members have missed. */
+uint64_t quota_absent_add(const struct quota_slot *slot, uint64_t entries);
+/* Forget the members that the shard's map no longer waits for. True: figures may have changed. */
+bool quota_absent_follow(struct quota_target *qt, const struct pool_shard *shard);
 
 /* End the reservations whose lease has run out by then. */
 void quota_reservations_expire(struct quota_target *qt, uint64_t now_ns);

@@ -20,7 +20,7 @@
 #include "store/space/data.h"
 #include "store/space/space.h"
 #include "store/tree/btree.h"
-#include "store/vos/vos.h"
+#include "store/vos/usage/vos_usage.h"
 #include "store/vos/integrity/vos_csum.h"
 #include "store/vos/vos_format.h"
 #include "store/vos/index/vos_krec.h"
@@ -111,6 +111,17 @@ struct vos_usage_notes {
 	_Atomic bool *changed;
 };
 
+/* vos_entries_watch(), with the changes of the running transaction. */
+struct vos_entry_watch {
+	vos_entry_fn fn;
+	void *arg;
+	struct vos_entry_note {
+		struct vos_oid oid;
+		int64_t change;
+	} * v;
+	uint32_t nr, cap;
+};
+
 struct vos_pool {
 	struct dev_dir *dir;
 	struct xs *xs;
@@ -180,6 +191,7 @@ struct vos_pool {
 	void *csum_arg;
 	struct vos_csum_stats csum_stats;
 	struct vos_usage_notes notes;
+	struct vos_entry_watch watch;
 	struct vos_strays *strays; /* NULL: no rebuild is copying here (usage/vos_strays.c) */
 	char name[64];
 };

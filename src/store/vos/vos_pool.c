@@ -620,6 +620,7 @@ close_all(struct vos_pool *pool, bool checkpoint)
 	vos_strays_forget(pool);
 	htable_fini(&pool->conts_by_uuid);
 	free(pool->notes.v);
+	free(pool->watch.v);
 	vmem_unmap(pool->opid_places, VOS_OPID_PLACES * sizeof(*pool->opid_places));
 	vmem_unmap(pool->cache, VOS_CACHE_SLOTS * sizeof(*pool->cache));
 	free(pool);

@@ -58,6 +58,8 @@ tx_once(const struct vos_tx_args *args, struct heap_resv *resv, uint64_t *ret_ls
 		rc = vos_cont_follow(&t, args->trim ? 0 : args->ord.epoch);
 	if (t.pool->strays != NULL)
 		vos_strays_tx_end(t.pool, rc == 0);
+	if (t.pool->watch.nr > 0)
+		vos_entries_tx_end(&t, rc == 0);
 	if (rc != 0) {
 		heap_tx_abort(t.tx);
 		vos_cache_abort(t.pool);

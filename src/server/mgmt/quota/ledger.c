@@ -522,6 +522,7 @@ absent_ranks_update(struct ledger *l, struct ledger_pool *p, const struct st_poo
 	free(p->absent);
 	p->absent = ranks;
 	p->absent_nr = 0;
+	p->resyncs = false;
 	while (t < end && p->absent_nr < pool->rank_nr) {
 		bool owns = false, serves = false, resyncs = false;
 		uint32_t rank = t->rank;
@@ -531,6 +532,7 @@ absent_ranks_update(struct ledger *l, struct ledger_pool *p, const struct st_poo
 			serves |= t->state == TGT_ST_UPIN;
 			resyncs |= t->role == TGT_ROLE_IN && t->state == TGT_ST_UP;
 		}
+		p->resyncs |= resyncs;
 		if (resyncs || (owns && !serves))
 			ranks[p->absent_nr++] = rank;
 	}
@@ -615,7 +617,8 @@ cap_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, 
 	CODE_PROBE("quota-sure-between-batches",
 		   unsure && p->partly_rebuilt && l->ended_round >= p->sure_round);
 	unsure &= l->ended_round < p->sure_round;
-	if (p->uncap_round == 0 && pool->move.phase != MOVE_PURGE && !p->partly_rebuilt)
+	if (p->uncap_round == 0 && pool->move.phase != MOVE_PURGE && !p->partly_rebuilt &&
+	    !p->resyncs)
 		p->uncap_round = l->round + 1;
 	p->capped = p->uncap_round == 0 || l->ended_round < p->uncap_round;
 	if (p->capped && (p->unsure_until_ns == 0 || unsure))

@@ -75,6 +75,8 @@ struct ledger_pool {
 	/* A rebuild has replaced a failed target in some batches. That target counts in full until
 	 * the last batch. */
 	bool partly_rebuilt;
+	/* Other targets still count the entries that a resyncing one has missed. */
+	bool resyncs;
 	uint64_t uncap_round; /* not 0: the cap ends with this one */
 	/* Not 0: shards have changed owners, and until this time some engines may not know that.
 	 * The reported figures are ignored meanwhile, and nobody is refused. */

@@ -189,6 +189,31 @@ walk_has_passed(const struct vos_usage_df *df, const struct vos_oid *oid,
 					   : hash[1] < df->next_hash[1];
 }
 
+void
+vos_entries_watch(struct vos_pool *pool, vos_entry_fn fn, void *arg)
+{
+	pool->watch.fn = fn;
+	pool->watch.arg = arg;
+}
+
+/* Without memory the watcher misses the change. */
+static void
+entry_note(struct vos_entry_watch *w, const struct vos_oid *oid, int64_t nr)
+{
+	if (w->fn != NULL && mem_grow(&w->v, NULL, &w->cap, w->nr + 1, sizeof(*w->v)) == 0)
+		w->v[w->nr++] = (struct vos_entry_note){*oid, nr * vos_entry_weight(oid)};
+}
+
+void
+vos_entries_tx_end(const struct vos_tx *t, bool committed)
+{
+	struct vos_entry_watch *w = &t->pool->watch;
+
+	for (uint32_t i = 0; committed && i < w->nr; i++)
+		w->fn(w->arg, t->pool, t->cont->uuid, &w->v[i].oid, w->v[i].change);
+	w->nr = 0;
+}
+
 int
 vos_entry_changed(struct vos_tx *t, const struct vos_oid *oid, const struct vos_key *name, int was,
 		  int is)
@@ -204,6 +229,7 @@ vos_entry_changed(struct vos_tx *t, const struct vos_oid *oid, const struct vos_
 		return HEAP_MISS;
 	if (!df->counted && !walk_has_passed(df, oid, name))
 		return 0;
+	entry_note(&t->pool->watch, oid, is == VOS_ENTRY_NO ? -1 : 1);
 	return entries_add(t, df, oid, is == VOS_ENTRY_NO ? -1 : 1);
 }
 

@@ -112,6 +112,7 @@ int vos_entry_find(struct vos_cont *cont, const struct vos_oid *oid, const struc
  * them is returned. */
 int vos_entry_changed(struct vos_tx *t, const struct vos_oid *oid, const struct vos_key *name,
 		      int was, int is);
+void vos_entries_tx_end(const struct vos_tx *t, bool committed);
 /* Start the count over, because it cannot be trusted any more. */
 int vos_entries_forget(struct vos_tx *t, const struct vos_oid *oid);
 

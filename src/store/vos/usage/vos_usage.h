@@ -50,6 +50,12 @@ int vos_strays_watch(struct vos_pool *pool, uint32_t layout, vos_stray_fn is_str
 void vos_strays_follow(struct vos_pool *pool, uint32_t layout);
 void vos_strays_forget(struct vos_pool *pool);
 
+/* Call fn for each entry that begins or ceases to count, once its transaction has committed.
+ * entries is the change of the counter. fn must not yield. */
+typedef void (*vos_entry_fn)(void *arg, const struct vos_pool *pool, const uuid_t cont,
+			     const struct vos_oid *oid, int64_t entries);
+void vos_entries_watch(struct vos_pool *pool, vos_entry_fn fn, void *arg);
+
 /* Does this entry of a directory count at present? */
 int co_fn vos_entry_exists(struct vos_cont *cont, const struct vos_oid *oid, const daos_key_t *dkey,
 			   bool *ret_exists);

@@ -334,6 +334,62 @@ removal_check(void)
 	}
 }
 
+static void
+files_make(dfs_t *dfs, uint64_t max)
+{
+	static uint64_t next;
+	char name[24];
+	int rc = 0;
+
+	while (rc == 0 && write_nr < max) {
+		snprintf(name, sizeof(name), "%lu", next++);
+		rc = dfs_mkdir(dfs, NULL, name, 0755, 0);
+		write_nr += rc == 0;
+	}
+	SC_RC(rc == EDQUOT ? 0 : rc);
+}
+
+/* The files that come and go while a replica is down count in full: then, and after its return. */
+static void
+absence_check(void)
+{
+	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2GX, .da_props = daos_prop_alloc(1)};
+	uint32_t down =
+	    (sc_pool_query(&world, "tank")->info->svc_leader + 1) % world.conf.engine_nr;
+	daos_handle_t cont;
+	char name[16];
+	dfs_t *dfs;
+
+	SC_CHECK(attr.da_props != NULL);
+	attr.da_props->dpp_entries[0] =
+	    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = 1};
+	sc_use(&world, 0);
+	SC_RC(dfs_cont_create_with_label(pools[0], "absent", &attr, NULL, &cont, &dfs));
+	limit = FILE_LIMIT;
+	limit_set(cont, 0, limit);
+	files_make(dfs, limit / 4);
+	sim_run_for(world.sim, 5 * SECOND_NS);
+	sc_crash(&world, down);
+	sim_run_for(world.sim, 15 * SECOND_NS);
+	files_make(dfs, limit / 2);
+	for (uint64_t n = 0; n < limit / 2; n += 2, write_nr--) {
+		snprintf(name, sizeof(name), "%lu", n);
+		SC_RC(dfs_remove(dfs, NULL, name, false, NULL));
+	}
+	sim_run_for(world.sim, 5 * SECOND_NS);
+	SC_CHECK(usage_of(cont, QUOTA_FILES, true) == write_nr);
+	files_make(dfs, 2 * limit);
+	SC_CHECK(write_nr >= limit);
+	sc_start(&world, down);
+	for (int i = 0; i < 100; i++) {
+		files_make(dfs, 2 * limit);
+		sim_run_for(world.sim, 50 * SC_MS);
+	}
+	SC_CHECK(sc_wait_whole(&world, "tank", 60 * SC_SEC));
+	sim_run_for(world.sim, 5 * SECOND_NS);
+	SC_CHECK(write_nr <= limit + limit / 100 && usage_of(cont, QUOTA_FILES, true) == write_nr);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -380,6 +436,8 @@ main(int argc, char **argv)
 		truncation_check();
 	if (argc == 6 && strcmp(argv[5], "removal") == 0)
 		removal_check();
+	if (argc == 6 && strcmp(argv[5], "absence") == 0)
+		absence_check();
 	SC_CHECK(write_nr > 0);
 	_exit(0);
 }
