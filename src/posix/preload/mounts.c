@@ -111,8 +111,8 @@ refusal_text(const struct il_mount *info)
 {
 	switch (info->refusal) {
 	case IL_NOT_OWNER:
-		return "another user has mounted it; mount the container yourself for direct "
-		       "access";
+		return "another user has mounted it, or this process has another mount "
+		       "namespace; mount the container yourself for direct access";
 	case IL_NO_CONTAINER:
 		return "it is mounted without a container; name one for direct access";
 	case IL_NO_MEMORY:
@@ -270,11 +270,9 @@ guest_connect(const struct mount *m)
 	if (err == EPERM || err == EACCES)
 		err = libdfs.dfs_connect_checked(m->info.pool, m->info.cont, O_RDONLY, &dfs);
 	if (err != 0) {
-		say("cannot bypass %s: another user has mounted it or it shares no handles, and "
-		    "you "
-		    "cannot open its container (%s); direct access needs an entry in the ACLs of "
-		    "pool and "
-		    "container; " USING_MOUNT,
+		say("cannot bypass %s: another user has mounted it or it shares no handles with "
+		    "this process, and you cannot open its container (%s); direct access needs an "
+		    "entry in the ACLs of pool and container; " USING_MOUNT,
 		    m->info.path, strerror(err));
 		return NULL;
 	}
@@ -394,7 +392,7 @@ mailbox_claim(struct mount *m, uint32_t tid, enum il_purpose purpose)
 	static THREAD_LOCAL uint32_t call_nr;
 	struct il_mailbox *mailbox = &m->shared->mailboxes[tid % IL_MAILBOX_NR];
 
-	if (m->other_tids || !mailbox_take(mailbox, tid))
+	if (m->other_tids || is_guest(m) || !mailbox_take(mailbox, tid))
 		return NULL;
 	mailbox->object.ino = 0;
 	mailbox->call_nr = ++call_nr | IL_CALL_NUMBERED;

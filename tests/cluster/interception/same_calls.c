@@ -680,7 +680,6 @@ world_make(void)
 	CHECK(chmod(".", 0777) == 0);
 	if (no_mount)
 		return;
-	CHECK(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
 	CHECK(mkdir("other", 0777) == 0);
 	CHECK(mount("tmpfs", "other", "tmpfs", MS_NODEV, NULL) == 0);
 	fd = create("other/file");

@@ -76,13 +76,16 @@ il_random_calls_long() {
 	for seed in 3 4 5 6; do random_calls "$pil4dfs" "$seed" 10000; done
 }
 same_calls() { # same_calls LIBRARY STEPS 'SEED...' [OPTION-OF-DFUSE]: as root, on a mount for all users
-	local seed library
+	local seed library # the program makes its mounts in dfuse's namespace, since it would be a guest in another
 	mkdir -p "$work/for_all"
 	dfuse -m "$work/for_all" --pool tank --cont home --multi-user "${@:4}"
 	for seed in $3; do
 		for library in "" "$1"; do
 			env -C "$(mktemp -d "$work/for_all/XXXXXX")" LD_PRELOAD="$library" D_IL_NO_BYPASS=$((1 - seed % 2)) "${same_calls_program:-$work/same_calls}" "$seed" "$2" >"calls${library##*/}" ||
 				{ tail "calls${library##*/}"; return 1; }
+			while awk -v top="$work/for_all/" 'index($2, top) == 1 { print $2; exit }' <(tac /proc/mounts) | grep . >bound; do
+				umount --lazy --no-canonicalize "$(<bound)"
+			done
 		done
 		diff calls "calls${1##*/}" | head -n 10
 	done
@@ -368,6 +371,14 @@ il_handles() { # the uid alone gets no handle
 	name=$(grep -om 1 'system.daos.pool [0-9a-f]*' "$home1/calls")
 	as_user dfuse --replace "$home1/replaced"
 	as_user getfattr -n "$name" "$home1/replaced" >/dev/null
+
+	# In another mount namespace the secret is not enough, and a library opens the container itself.
+	confined() { unshare --mount setpriv --reuid="$user1" --regid="$user1" --clear-groups "$@"; }
+	fails_with 'not permitted' confined getfattr -n "$name" "$home1/replaced"
+	confined env LD_PRELOAD="$pil4dfs" strace -o "$home1/calls" -e trace=getxattr,fgetxattr,write \
+		dd if=/dev/zero of="$home1/replaced/direct" bs=1M count=4 status=none
+	not grep -E 'system.daos.pool|^write\(1,' "$home1/calls"
+	as_user cmp -n 4M /dev/zero "$place/direct"
 	as_user rm "$place/direct"
 	unmount "$home1/replaced"
 }

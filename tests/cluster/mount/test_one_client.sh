@@ -66,7 +66,7 @@ library_keeps_bind_mounts() { # on a name that the library has removed, and that
 }
 library_threads_agree() {
 	mkdir "$mnt/threads"
-	unshare --mount env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" D_IL_REPORT=1 \
+	LD_PRELOAD=$prefix/lib64/libpil4dfs.so D_IL_REPORT=1 \
 		/usr/bin/python3 "$helpers/interception/one_client.py" threads "$mnt"/threads{,} 2>&1 | tee report
 	served stat && served read
 }

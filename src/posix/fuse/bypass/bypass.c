@@ -8,7 +8,7 @@
 #include "client/duns/snapshot.h"
 #include "client/duns/usage.h"
 #include "posix/fuse/callers/charge.h"
-#include "posix/fuse/dfuse.h"
+#include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/intercept_job.h"
 
@@ -29,6 +29,14 @@ bypass_allowed(fuse_req_t req)
 
 	return d->bypass.shared != NULL && d->home->dfs != NULL && !d->conf.keeps_handles &&
 	       (uid == d->uid || uid == 0);
+}
+
+/* A program in another mount namespace may be confined to a bind of one directory. */
+static bool
+gets_handles(fuse_req_t req)
+{
+	return bypass_allowed(req) &&
+	       caller_shares_namespace(caller_id(dfuse_of(req), fuse_req_ctx(req)->pid), "mnt");
 }
 
 struct il_mailbox *
@@ -117,11 +125,14 @@ reply_mount(fuse_req_t req, size_t size)
 	    .data_ms = d->home->cache.pages ? to_ms(d->home->cache.attr) : 0,
 	    .coherent = others_may_write(d->home),
 	};
+	const bool is_guest = !gets_handles(req);
 
-	if (bypass_segment(req, &mount.shm_id) != NULL) {
+	/* A guest's own handles would show the present state of a mounted snapshot. */
+	if (d->home->dfs != NULL && (!is_guest || d->home->dfs->epoch == 0) &&
+	    bypass_segment(req, &mount.shm_id) != NULL) {
 		mount.state_shm_id = d->bypass.state_shm_id;
 		mount.cookie = d->bypass.state->cookie;
-		if (!bypass_allowed(req))
+		if (is_guest)
 			container_name(d->home, &mount);
 		snprintf(mount.agent_dir, sizeof(mount.agent_dir), "%s",
 			 agent_dir != NULL ? agent_dir : "");
@@ -139,7 +150,6 @@ begins_with(const char *name, const char *request)
 	return strncmp(name, request, strlen(request)) == 0;
 }
 
-/* The uid proves too little: a container often runs as root, with a bind of one directory. */
 static bool
 has_secret(const struct dfuse *d, const char *name)
 {
@@ -159,7 +169,7 @@ reply_handle(fuse_req_t req, const char *name, size_t size)
 
 	if (global.iov_buf == NULL)
 		rc = ENOMEM;
-	else if (!has_secret(d, name))
+	else if (!has_secret(d, name) || !gets_handles(req))
 		rc = EPERM;
 	else if (begins_with(name, IL_XATTR_POOL " "))
 		rc = daos_pool_local2global(d->home->poh, &global) == 0 ? 0 : E2BIG;

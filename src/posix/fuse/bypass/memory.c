@@ -256,7 +256,6 @@ guest_get_locked(struct bypass *b, uid_t uid, bool create)
 	return NULL;
 }
 
-/* A guest's own handles would show the present state of a mounted snapshot. */
 struct il_shared *
 bypass_segment(fuse_req_t req, int *ret_id)
 {

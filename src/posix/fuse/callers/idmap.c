@@ -5,15 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool
-shares_user_namespace(pid_t tid)
+bool
+caller_shares_namespace(pid_t tid, const char *kind)
 {
 	struct stat own, other;
 	char path[32];
 
-	snprintf(path, sizeof(path), "/proc/%d/ns/user", tid);
-	if (stat("/proc/self/ns/user", &own) != 0)
-		return errno == ENOENT; /* the kernel has none */
+	snprintf(path, sizeof(path), "/proc/self/ns/%s", kind);
+	if (stat(path, &own) != 0) /* the kernel may have no user namespaces */
+		return errno == ENOENT && strcmp(kind, "user") == 0;
+	snprintf(path, sizeof(path), "/proc/%d/ns/%s", tid, kind);
 	return stat(path, &other) == 0 && own.st_ino == other.st_ino;
 }
 
@@ -28,7 +29,7 @@ ids_read(fuse_req_t req)
 
 	ids.uid = ids.gid = UNKNOWN_ID;
 	snprintf(line, sizeof(line), "/proc/%d/status", tid);
-	if (!shares_user_namespace(tid) || (status = fopen(line, "re")) == NULL)
+	if (!caller_shares_namespace(tid, "user") || (status = fopen(line, "re")) == NULL)
 		return ids;
 	while (ids.gid == UNKNOWN_ID && fgets(line, sizeof(line), status) != NULL) {
 		if (strncmp(line, "Uid:\t", strlen("Uid:\t")) == 0)

@@ -17,6 +17,8 @@
 
 #define UNKNOWN_ID ((uid_t)-1)
 
+/* Is the thread known to be in dfuse's namespace of this kind, such as "mnt"? */
+bool caller_shares_namespace(pid_t tid, const char *kind);
 /* Return the caller's ids for a check of rights. They may be UNKNOWN_ID. */
 struct fuse_ctx caller_of(fuse_req_t req);
 /* Might a map stand between the caller and the files? Its groups and capabilities in /proc then say

@@ -54,17 +54,6 @@ replace_ask(const char *mountpoint)
 
 /* --- steps that can fail; each returns NULL or the reason --- */
 
-static bool
-shares_mounts(pid_t pid)
-{
-	struct stat own, other;
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/ns/mnt", pid);
-	return stat("/proc/self/ns/mnt", &own) == 0 && stat(path, &other) == 0 &&
-	       own.st_ino == other.st_ino;
-}
-
 /* A process in a container must not choose a program to run outside of it. */
 static const char *
 request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *program)
@@ -73,11 +62,12 @@ request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *
 
 	if (caller->uid != d->uid && caller->uid != 0)
 		return "only the user who has mounted it, or root, may replace its dfuse";
-	if (is_supervised() && !shares_mounts(caller->pid))
+	if (is_supervised() && !caller_shares_namespace(caller->pid, "mnt"))
 		return "only its supervisor may replace this dfuse";
 	if (program[0] != '/' || memchr(program, '\0', PATH_MAX) == NULL)
 		return "the new program has no absolute path";
-	if (strcmp(program, state_get()->program) != 0 && !shares_mounts(caller->pid))
+	if (strcmp(program, state_get()->program) != 0 &&
+	    !caller_shares_namespace(caller->pid, "mnt"))
 		return "only the mount's user, in its mount namespace, may change the program's "
 		       "path";
 	if (strncmp(program, d->conf.mountpoint, len) == 0 && program[len] == '/')
