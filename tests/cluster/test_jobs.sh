@@ -296,7 +296,10 @@ job_hooks() {
 	local agent
 	as_user start-dfuse.sh -m "$home1/before" --pool "$pool" --cont one
 	prologue "1.$pool" "$user1" group name # PBS passes more arguments
+	[ "$(stat -c %U:%a "/tmp/$pool")" = root:1777 ]
+	chown "$user2" "/tmp/$pool"
 	prologue "2.$pool" "$user1"
+	[ "$(stat -c %U:%a "/tmp/$pool")" = root:1777 ]
 	SLURM_JOB_ID=3.$pool SLURM_JOB_USER=$user2 daos-prologue.sh --state-dir state --system job_agent.yml
 	agent=$(ls state/agents)
 	is_running "$agent"

@@ -16,15 +16,6 @@ bin=$(dirname "$(realpath "$0")")
 hook_begin "$@"
 rc=0
 
-# The user controls the paths of the mounts, so root does not act on them with its own rights.
-as_user() {
-	if [ "$EUID" = "$uid" ]; then
-		"$@"
-	else
-		setpriv --reuid "$uid" --regid "$(id -g -- "$user")" --init-groups "$@" 9>&-
-	fi
-}
-
 # wait_for TENTHS PID:START...: wait that many tenths of a second at most until the processes have ended.
 wait_for() {
 	local left=$(($1 * 5)) process

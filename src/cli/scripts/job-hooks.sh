@@ -47,6 +47,15 @@ hook_begin() {
 	flock -w 120 9 || die "another prologue or epilogue has held $state/lock for two minutes"
 }
 
+# The user controls the paths of the mounts, so root does not act on them with its own rights.
+as_user() {
+	if [ "$EUID" = "$uid" ]; then
+		"$@"
+	else
+		setpriv --reuid "$uid" --regid "$(id -g -- "$user")" --init-groups "$@" 9>&-
+	fi
+}
+
 # Print the user's dfuse mounts as "DEVICE MOUNT_POINT", with the mount point escaped as in /proc.
 user_mounts() {
 	awk -v owner="user_id=$uid" '$(NF - 2) == "fuse.daos" && index("," $NF ",", "," owner ",") { print $3, $5 }' \
