@@ -404,6 +404,7 @@ static const struct {
 
 /* Pseudo-random inputs beyond those that every run tries: each was a bug. */
 static const uint32_t found_nr[] = {
+    1558,  /* inspection took as much memory as a damaged record size said */
     3130,  /* aggregation in a circle: a key that does not agree with its hash */
     3837,  /* the same in another walk */
     10702, /* a version that says both that it has checksums and that it has none */

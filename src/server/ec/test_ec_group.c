@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "server/ec/ec_internal.h"
 #include "store/heap/heap.h"
+#include "store/vos/test_vos_older.h"
 #include "store/vos/vos_internal.h"
 
 enum {
@@ -839,7 +840,7 @@ finish(struct group *g)
 
 		check_rc(aggregate(g, m), 0);
 		heap_stats(g->shard[m].pool->heap, &hs);
-		check(hs.used_bytes < 16384);
+		check(hs.used_bytes - vos_pool_slot_bytes(g->shard[m].pool) < 16384);
 		check_rc(vos_pool_verify(g->shard[m].pool), 0);
 	}
 	return 0;

@@ -1,9 +1,16 @@
-/* For the tests of how a pool of an earlier release gets the later formats. */
+/* For tests that depend on the format of a pool, such as those of its upgrade. */
 #ifndef STORE_TEST_VOS_OLDER_H
 #define STORE_TEST_VOS_OLDER_H
 
 #include "store/vos/dtx/vos_dtx.h"
 #include "store/vos/vos_internal.h"
+
+/* An empty pool uses this much of its heap for slots. */
+static inline uint64_t
+vos_pool_slot_bytes(const struct vos_pool *pool)
+{
+	return heap_alloc_size(vos_slots(pool)->nr * VOS_SLOT_BYTES);
+}
 
 static inline int
 vos_older_tx(struct heap_tx *tx, void *arg)

@@ -7,6 +7,7 @@
 #include "store/vos/test_vos_util.h"
 
 #include "base/hash.h"
+#include "store/vos/test_vos_older.h"
 #include "store/vos/vos_internal.h"
 
 enum { RECS = 48, OPS = 400, HELD = 100, EPOCHS = 700, NEEDED_MAX = 4, SEEDS = 12 };
@@ -139,7 +140,7 @@ check_small(struct walk *w)
 	struct heap_stats hs;
 
 	heap_stats(w->t.pool->heap, &hs);
-	check(hs.used_bytes < 8192);
+	check(hs.used_bytes - vos_pool_slot_bytes(w->t.pool) < 8192);
 	return 0;
 }
 

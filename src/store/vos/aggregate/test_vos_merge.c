@@ -6,6 +6,7 @@
 #include "store/vos/test_vos_util.h"
 
 #include "base/hash.h"
+#include "store/vos/test_vos_older.h"
 #include "store/vos/vos_internal.h"
 
 enum { ARRAY_MAX = 4 << 20 };
@@ -143,7 +144,7 @@ look(struct m *m, const char *akey, struct shape *s)
 		s->used_blk = ss.used_blk;
 	}
 	heap_stats(heap, &hs);
-	s->heap = hs.used_bytes;
+	s->heap = hs.used_bytes - vos_pool_slot_bytes(m->t.pool);
 	return 0;
 }
 
@@ -572,7 +573,9 @@ tiers(void *arg)
 
 	check_rc(m_open(m), 0);
 	vos_cont_space(m->cont, &was);
-	check(was.scm_used == heap_alloc_size(sizeof(struct vos_cont_df)) && was.nvme_used == 0);
+	check(was.scm_used == heap_alloc_size(sizeof(struct vos_cont_df)) +
+				  heap_alloc_size(sizeof(struct vos_usage_df)));
+	check(was.nvme_used == 0);
 	check_rc(put(m, "a", 0, 4095), 0);
 	vos_cont_space(m->cont, &is);
 	check(is.scm_used > 4095 && is.nvme_used == 0);

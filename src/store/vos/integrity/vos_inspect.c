@@ -92,11 +92,17 @@ static int co_fn
 check_sum(struct walk *w, const struct vos_inspect_key *akey, const struct vos_inspect_ver *ver,
 	  uint64_t idx, uint64_t nr, int64_t at, uint64_t len, const uint8_t *sum)
 {
+	const struct vos_pool_df *df = w->pool->df;
 	CLEANUP(freep)
-	uint8_t *buf = mem_alloc(len + 1);
+	uint8_t *buf = NULL;
 	uint8_t got[CSUM_LEN_MAX];
 	int rc;
 
+	if (len > (ver->place == VOS_PLACE_HEAP ? df->scm_bytes : df->nvme_bytes)) {
+		log_err("a version of %lu bytes is larger than its tier", (unsigned long)len);
+		return -DER_CSUM;
+	}
+	buf = mem_alloc(len + 1);
 	if (buf == NULL)
 		return -DER_NOMEM;
 	rc = read_near(w, ver, at, buf, len);
