@@ -3,6 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests stored_layouts upgrade stored_usage
+full_tests layout_3_beside_9_0_0
 
 sample=$root/tests/formats/posix_sample.py
 
@@ -11,6 +12,7 @@ setup() {
 	tar -C "$work/sys" -xf "$root/tests/formats/posix/system.tar.xz"
 	sed -i "s|@DIR@|$work/sys|; s|@PORT@|$port|" "$work"/sys/etc/*.yml
 	qs --no-copy
+	daos container create-snap tank layout3 --snap=old
 }
 
 stored_layouts() {
@@ -25,7 +27,6 @@ stored_layouts() {
 }
 
 upgrade() {
-	daos container create-snap tank layout3 --snap=old
 	dfuse -m "$work/m" --pool tank --cont layout3 2>"$work/said"
 	grep 'read-only.*daos filesystem upgrade' "$work/said"
 	fails_with 'Read-only file system' touch "$work/m/new"
@@ -62,4 +63,24 @@ stored_usage() {
 		eventually usage_is "layout$n" ".files == $(find "$work/m" -mindepth 1 -printf x | wc -c)"
 		unmount "$work/m"
 	done
+}
+
+layout_3_beside_9_0_0() { # that release still writes it
+	local old fd
+	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
+	daos container rollback tank layout3 --snap=old
+	mkdir -p "$work/former"
+	"$old/bin/dfuse" -m "$work/former" --pool tank --cont layout3 --write-behind=on
+	start-dfuse.sh -m "$work/m" --pool tank --cont layout3
+	exec {fd}>"$work/former/open"
+	echo first >&$fd
+	[ "$(cat "$work/m/open")" = first ]
+	echo second >&$fd
+	[ "$(tail -n 1 "$work/m/open")" = second ]
+	fails_with 'daos filesystem upgrade' dfuse --replace "$work/former"
+	echo third >&$fd
+	exec {fd}>&-
+	[ "$(wc -l <"$work/former/open")" = 3 ]
+	unmount "$work/m"
+	unmount "$work/former"
 }
