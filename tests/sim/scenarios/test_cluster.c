@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "client/core/ms.h"
+#include "proto/opcodes.h"
 #include "workload.h"
 
 enum {
@@ -170,6 +172,60 @@ run_silent(void)
 	sc_close(&sc);
 }
 
+static uint32_t
+system_tag(struct sc *sc)
+{
+	Mgmt__AttachInfoReq req = MGMT__ATTACH_INFO_REQ__INIT;
+	Mgmt__AttachInfoRep *rep;
+	uint32_t tag;
+
+	SC_RC(sc_call(sc, OPC_MS_ATTACH_INFO, &req.base, NULL, &mgmt__attach_info_rep__descriptor,
+		      &rep, 60 * SC_SEC));
+	tag = ms_system_tag(rep->system_uuid.data, rep->system_uuid.len);
+	mgmt__attach_info_rep__free_unpacked(rep, NULL);
+	return tag;
+}
+
+/* The first server forms another system while the others are off. They return and ignore it. */
+static void
+run_foreign(void)
+{
+	struct sc_conf conf = {
+	    .seed = 1, .engine_nr = ENGINE_NR, .target_nr = TARGET_NR, .client_nr = 1};
+	uint32_t own, foreign;
+	struct sc_whole whole;
+	struct sc sc;
+
+	sc_open(&sc, &conf);
+	SC_CHECK(sc_wait_replicas(&sc, 3, 60 * SC_SEC));
+	make_pool(&sc);
+	own = system_tag(&sc);
+	for (uint32_t node = 0; node < ENGINE_NR; node++)
+		sc_power_off(&sc, node, false);
+	sc_wipe(&sc, 0);
+	sc.nodes[0].replace = false;
+	sc_start(&sc, 0);
+	foreign = system_tag(&sc);
+	SC_CHECK(foreign != own);
+
+	for (uint32_t node = 1; node < ENGINE_NR; node++)
+		sc_start(&sc, node);
+	SC_CHECK(sc_wait_joined(&sc, 60 * SC_SEC));
+	for (int i = 0; i < 3; i++) {
+		ms_conn_set_system(sc.admin_ms, foreign);
+		SC_CHECK(system_tag(&sc) == foreign);
+		ms_conn_set_system(sc.admin_ms, own);
+		SC_RC(sc_ask_whole(&sc, "tank", &whole));
+		sim_run_for(sc.sim, 2 * SC_SEC);
+	}
+
+	sc_stop(&sc, 0);
+	sc_wipe(&sc, 0);
+	sc_start(&sc, 0);
+	SC_CHECK(sc_wait_whole(&sc, "tank", 120 * SC_SEC));
+	sc_close(&sc);
+}
+
 /* An argument is the seed of the fixed scenario. */
 int
 main(int argc, char **argv)
@@ -191,5 +247,6 @@ main(int argc, char **argv)
 	       run_fixed(seed, true));
 	run_resize();
 	run_silent();
+	run_foreign();
 	return 0;
 }
