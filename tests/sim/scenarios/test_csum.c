@@ -34,6 +34,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "server/engine/engine_internal.h"
+#include "findings.h"
 #include "stores.h"
 
 enum {
