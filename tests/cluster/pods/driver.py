@@ -588,6 +588,10 @@ class Takeover(Case):
 
     def check(self, locked=True):
         self.count += 1
+        if not locked:  # A process that has lost a lock changes nothing until it has closed that descriptor.
+            for fd in (self.locked, self.plain):
+                self.fails(errno.EIO, os.write, fd, b"late")
+            os.dup2(self.plain, self.locked)
         os.pwrite(self.plain, b"x" * self.count, 0)
         self.assertEqual(Path(f"mnt/{self.name}.plain").read_bytes(), b"x" * self.count)
         with open(f"mnt/{self.name}") as other:
@@ -595,7 +599,6 @@ class Takeover(Case):
                 self.fails(errno.EWOULDBLOCK, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 os.write(self.locked, b"delayed")
             else:
-                self.fails(errno.EIO, os.write, self.locked, b"late")
                 fcntl.flock(other, fcntl.LOCK_EX)
 
     def test_upgrades(self):
@@ -658,7 +661,7 @@ class Takeover(Case):
             self.check(locked=False)
             self.start("mounts")
             self.served_by("mounts")
-            os.close(self.locked)  # A process that has lost a lock changes nothing.
+            os.close(self.locked)
             self.locked = os.open(self.pod / self.name, os.O_RDWR)
             fcntl.flock(self.locked, fcntl.LOCK_EX)
         os.kill(eventually(lambda: dfuses(self.containers["mounts"]))[0], signal.SIGKILL)
