@@ -115,7 +115,7 @@ dry_run() { # srv4 lacks the libraries that the check of its drives needs
 	tar -cf "$(head -n 1 "$work/srv3/drives")" -C "$top" README.md
 	deploy "${first[@]}" --servers srv4 --dry-run
 	said 'srv3: 0000:80:00.0 .* has no signature but is not empty, and is left alone'
-	said 'srv\[1-2,4\]: format 0000:80:00.0, 0000:81:00.0 for'
+	said 'srv\[1-2\],srv4: format 0000:80:00.0, 0000:81:00.0 for'
 	said 'srv2: 0000:82:00.0 is read-only'
 	said 'srv\[1-4\]: port eth0 \(1 Gb/s\) is left out: data goes through eth1'
 	state srv{1..4} cn1 admin | diff "$work/before" -
