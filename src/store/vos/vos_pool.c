@@ -604,6 +604,9 @@ open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
 		rc = vos_stamp_check(pool, conf->stamp);
 	if (rc == 0)
 		rc = vos_max_epoch_load(pool);
+	/* In a pool with containers, a damaged slot concerns only its owner. */
+	if (rc == 0 && !pool->read_only && pool->df->next_cont_id == 1)
+		rc = vos_slots_load(pool);
 	return rc;
 }
 

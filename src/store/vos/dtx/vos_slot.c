@@ -115,6 +115,22 @@ vos_slots_create(struct heap_tx *tx, uint64_t scm_bytes)
 	return heap_alloc(tx, slots->nr * VOS_SLOT_BYTES, 0, &slots->table);
 }
 
+int co_fn
+vos_slots_load(struct vos_pool *pool)
+{
+	const struct vos_slots_df *slots = vos_slots(pool);
+	int rc = 0;
+
+	for (uint64_t i = 0; rc == 0 && i < slot_nr(slots); i++) {
+		const uint64_t at = slots->table + i * VOS_SLOT_BYTES;
+
+		do
+			rc = heap_try_df(pool->heap, at, VOS_SLOT_BYTES) != NULL ? 0 : HEAP_MISS;
+		while (heap_retry(pool->heap, &rc));
+	}
+	return rc;
+}
+
 static int
 add_tx(struct vos_tx *t, void *arg)
 {
