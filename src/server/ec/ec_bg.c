@@ -127,6 +127,7 @@ release_all(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, uint6
 	INVARIANT(b->away == 0 && !b->moves);
 	if (rc != 0)
 		return;
+	INVARIANT(nr == 0 || needed[nr - 1] < epoch); /* what snapshots keep is older parity */
 	for (uint32_t m = 0; m < b->g.l.k; m++)
 		if ((b->unpinned & 1u << m) == 0)
 			(void)ec_release(b, key, stripe, m, epoch, needed, nr);

@@ -51,6 +51,17 @@ frees_more(const struct pool_shard *pool)
 	       !vos_pool_reserve_is_scarce(pool->vos);
 }
 
+/* Parity is never copied, and a data member gets only the records of its own cells. */
+static bool
+suits_member(const struct catch_coded *to, const struct catch_change *c)
+{
+	if (to->l.p == 0 || c->single || c->computed || c->size == 0)
+		return true;
+	return c->recx.rx_idx < EC_PARITY_BIT &&
+	       (ec_is_parity(&to->l, to->to) ||
+		ec_member_rec_nr(&to->l, &c->recx, to->to) == c->recx.rx_nr);
+}
+
 static int co_fn
 apply_value(struct catch_work *a, struct catch_change *c)
 {
@@ -73,6 +84,7 @@ apply_value(struct catch_work *a, struct catch_change *c)
 	};
 	struct vos_range parity;
 
+	INVARIANT(suits_member(&a->into->coded, c));
 	if (a->into->encodes && !c->lost && catch_parity_of(a, c, &parity)) {
 		int rc = catch_stripe_encode(a, c, &parity, &io);
 

@@ -350,6 +350,7 @@ catch_stripe_encode(const struct catch_work *a, const struct catch_change *c,
 	struct share_copy copy;
 	int rc, how;
 
+	INVARIANT(!ec_is_parity(&into->coded.l, into->coded.from)); /* else it copies that form */
 	if (a->roomless && !has_parity_since(into, parity, c->epoch))
 		return 0;
 	co_sem_get(&into->budget->stripes);

@@ -134,6 +134,7 @@ steps_run(struct pass *p)
 	while (rc == 0 && pos->step < sizeof(steps) / sizeof(steps[0])) {
 		rc = steps[pos->step].run(at(p, steps[pos->step].name));
 		if (rc == 0) {
+			INVARIANT(!p->full); /* no step ends with a version left out */
 			pos->full &= pos->step == SURVEY_STEP;
 			pos->step++;
 			resync_rewind(p, false);

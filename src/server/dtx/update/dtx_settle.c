@@ -126,6 +126,8 @@ dtx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct obj_head *he
 			  op->dkey != NULL ? op->dkey->iov_len : 0, 0);
 	if (m == PLACE_NONE)
 		return -DER_STALE;
+	/* A new leader asks only the participants that the attempt names. */
+	INVARIANT(group.shape.parity_nr == 0 || dtx_concerns(parts, head->shard - group.first));
 	if (group.shape.parity_nr == 0) { /* concerns all of them: its leader is named */
 		part.none = htole32(group.members[m].target_id);
 		part_len = sizeof(part.none);

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/code_probe.h"
 #include "base/coding/crc.h"
+#include "base/invariant.h"
 #include "base/mem.h"
 #include "net/rpc/rpc_credit.h"
 #include "server/ec/request/obj_ec.h"
@@ -89,6 +90,13 @@ parity_sum(const struct stream_keep *k, const struct stream_array *a, const stru
 	struct stream_plan again = {0};
 	int rc = 0;
 
+	/* The sum has each record once: from the old parity, a replica or the delta. */
+	INVARIANT(p->after.rec_nr ==
+		  p->replicas.rec_nr + delta->recx.rx_nr +
+		      (p->found.st.parity == 0
+			   ? 0
+			   : ec_extents_count(&p->found.st.extents,
+					      ec_stripe_recx(&a->g.l, p->found.stripe))));
 	if (crc32c(0, part, len) != delta->crc[me])
 		return -DER_CSUM;
 	memcpy(sum + ec_delta_range(&a->g.l, &delta->recx).rx_idx * a->rec_size, part, len);
