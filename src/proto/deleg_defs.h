@@ -41,8 +41,8 @@ enum deleg_op {
 	DELEG_OP_NR,
 };
 
-enum { DELEG_UNREACHED_MAX = 8 };
-/* Some of the ranks that have not answered a holder's last claims. */
+enum { DELEG_UNREACHED_MAX = 32 };
+/* The ranks that have not answered a holder's last claims. A full set may lack some. */
 struct deleg_unreached {
 	uint32_t nr, ranks[DELEG_UNREACHED_MAX];
 };

@@ -39,6 +39,44 @@ _Static_assert(MS_GONE_MS > LEASE_MS && MS_SILENT_MS >= MS_GONE_MS,
 _Static_assert(MS_LACKS_MS > LEASE_EXPIRED_MS(DTX_AGE_MS),
 	       "a resync covers every attempt that was under way");
 
+/* --- History --- */
+
+/* Aggregation leaves younger history alone, and so also the punch of a removed directory. */
+#define AGG_SETTLED_MS (20 * LEASE_MS)
+/* It also pauses while a rank that is not marked down has been silent for this long. */
+#define AGG_SILENT_MS (2 * DTX_AGE_MS)
+/* A client that repeats an older change at a new owner first asks the former ones. */
+#define MOVED_REPEAT_MS (AGG_SETTLED_MS / 3)
+/* A client creates a name without a check if it has seen the directory within this time. */
+#define DIR_THERE_MS (AGG_SETTLED_MS / 2)
+/* A client notices when the servers' time steps forward by more than this. */
+#define DIR_STEP_MS (AGG_SETTLED_MS / 6)
+/* It checks the directory again if the creation ends later than this after it last saw that. */
+#define DIR_REMEMBERED_MS (AGG_SETTLED_MS - DIR_STEP_MS)
+
+_Static_assert(AGG_SETTLED_MS > LEASE_EXPIRED_MS(AGG_SILENT_MS + MS_LACKS_MS),
+	       "aggregation removes nothing that a silent rank may lack");
+_Static_assert(AGG_SETTLED_MS > LEASE_EXPIRED_MS(MOVED_REPEAT_MS),
+	       "a new owner still has the history of a repeated change");
+_Static_assert(DIR_THERE_MS < DIR_REMEMBERED_MS &&
+		   DIR_REMEMBERED_MS + DIR_STEP_MS <= AGG_SETTLED_MS,
+	       "the servers refuse a name in a removed directory until its client checks");
+
+/* --- Capabilities --- */
+
+/* A capability is valid for this long by the system time. Its client renews it at half of that. */
+#define CAP_LIFE_MS (200 * LEASE_MS)
+/* An engine accepts it for so much longer, because clocks differ. */
+#define CONT_CAP_GRACE_MS (LEASE_MS * 5 / 3)
+/* The service remembers an ended session or a destroyed container for this long. */
+#define MS_TOMB_LIFE_MS (CAP_LIFE_MS + 20 * LEASE_MS)
+/* A target remembers a revocation or a fence for this long. */
+#define REVOKED_KEEP_MS (2 * CAP_LIFE_MS)
+
+_Static_assert(MS_TOMB_LIFE_MS > CAP_LIFE_MS + CONT_CAP_GRACE_MS &&
+		   REVOKED_KEEP_MS > CAP_LIFE_MS + CONT_CAP_GRACE_MS,
+	       "a fence outlasts the capabilities of its session");
+
 /* --- Client nodes --- */
 
 /* An agent renews the lease of its node at least this often. */
@@ -60,17 +98,49 @@ _Static_assert(SESSION_SILENT_MS > 2 * NODE_RENEW_MAX_MS, "a session survives on
 #define DELEG_WRITE_MS (DELEG_LEASE_MS * 5 / 3)
 /* The lease of a wide directory's write delegation, whose key is 1 if names change. */
 #define DELEG_DIR_WRITE_MS (DELEG_LEASE_MS * 2 / 3)
+/* A target that may have lost those two waits them out. A former owner that has not heard of the
+ * new map may have granted for as long as its own lease. */
+#define WRITES_UNKNOWN_MS     (DELEG_WRITE_MS + LEASE_MS)
+#define DIR_WRITES_UNKNOWN_MS (DELEG_DIR_WRITE_MS + LEASE_MS)
 /* A target that may have lost open delegations gives their holders this long to ask again. */
 #define DELEG_REOPEN_MS (5 * DELEG_LEASE_MS)
 /* A mount uses no delegation for longer after its last report to the service. */
 #define DELEG_REPORT_MS (DELEG_LEASE_MS * 10 / 3)
+/* A holder that is awake reports within this time. */
+#define DELEG_REPORT_GAP_MS (DELEG_REPORT_MS / 2 + HEARTBEAT_MS)
+/* The service names the holders that a failure may concern for this long. */
+#define DELEG_SETTLED_MS (SESSION_SILENT_MS + LEASE_MS + HEARTBEAT_DEADLINE_MS)
+/* It allows this long for the way of a target's question, which names a time by its age. */
+#define DELEG_TRANSIT_MS (LEASE_MS / 15)
+/* A client that has changed a name stores the directory's time within this. */
+#define STAMP_LATE_MS (DELEG_LEASE_MS / 3)
+/* A target tells readers that time for this long. */
+#define STAMP_NOTED_MS DELEG_LEASE_MS
+/* A permission check uses a remembered inode for this long. dfs_protect() waits that out. */
+#define INODE_TRUST_MS (DELEG_LEASE_MS / 3)
+/* Only at level 9, where the safety of delayed changes rests on clocks: after a failure a target
+ * waits this long for their holders at most, and the service tries this long to fence them. */
+#define LEVEL_9_GRACE_MS (3 * SESSION_SILENT_MS)
+#define LEVEL_9_FENCE_MS (4 * DELEG_SETTLED_MS)
 
 _Static_assert(2000000ULL * DELEG_WAIT_MS < LEASE_VALID_NS(DELEG_LEASE_MS),
 	       "the next WAIT returns within the lease of the last one");
 _Static_assert(DELEG_BRIEF_MS <= DELEG_LEASE_MS,
 	       "a new owner that waits for one lease outlasts all read delegations");
+_Static_assert(WRITES_UNKNOWN_MS > LEASE_EXPIRED_MS(DELEG_WRITE_MS) &&
+		   DIR_WRITES_UNKNOWN_MS > LEASE_EXPIRED_MS(DELEG_DIR_WRITE_MS),
+	       "a new owner lets nobody cache beside a writer that it does not know");
 _Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
 	       "a silent mount stops using its cache before it is fenced");
+_Static_assert(2000000ULL * DELEG_REPORT_GAP_MS > LEASE_VALID_NS(DELEG_REPORT_MS) &&
+		   DELEG_REPORT_GAP_MS < SESSION_SILENT_MS,
+	       "a holder that reports at half of its lease is not silent");
+_Static_assert(DELEG_SETTLED_MS > LEASE_EXPIRED_MS(LEASE_MS + DELEG_LEASE_MS) + DELEG_TRANSIT_MS,
+	       "the service names a holder while a former owner's grant to it may last");
+_Static_assert(STAMP_NOTED_MS > LEASE_EXPIRED_MS(STAMP_LATE_MS),
+	       "a target knows the time of a directory until that is stored");
+_Static_assert(LEVEL_9_GRACE_MS > 2 * SESSION_SILENT_MS && LEVEL_9_FENCE_MS > LEVEL_9_GRACE_MS,
+	       "a holder is fenced in time even if the leader changes once");
 
 /* --- Open files --- */
 
@@ -84,11 +154,17 @@ _Static_assert(DELEG_LEASE_MS < SESSION_SILENT_MS,
 #define MIGRATION_MIN_MS LEASE_EXPIRED_MS(ARRAY_TRUST_MS)
 /* A writer trusts for this long that a file has no set-user-id or set-group-id bit. */
 #define SET_ID_LEASE_MS (DELEG_LEASE_MS * 5 / 3)
+/* A rollback waits this long at its end, so that every mount has noticed it. */
+#define ROLLBACK_NOTICE_MS DFS_USE_RENEW_MS
 /* Without delegations: an orphan with E_WATCHED stays this long, so that its users can register. */
 #define DFS_WATCHED_MS (LEASE_MS * 10 / 3)
+/* A target makes an open wait for a removal that it has admitted within this time. */
+#define DELEG_REMOVAL_MS DTX_AGE_MS
 /* NOLINTBEGIN(misc-redundant-expression): some of these times are equal */
+_Static_assert(DELEG_REMOVAL_MS >= DTX_AGE_MS, "a target remembers a removal until it is decided");
 _Static_assert(DELEG_REOPEN_MS > 2 * DFS_USE_RENEW_MS && DFS_WATCHED_MS > 2 * DFS_USE_RENEW_MS,
 	       "an open file survives one lost renewal");
+_Static_assert(ROLLBACK_NOTICE_MS >= DFS_USE_RENEW_MS, "a mount renews its files after a rollback");
 _Static_assert(DELEG_REOPEN_MS > 2 * TARGET_RENEW_MS, "a mount reports in time after a loss");
 _Static_assert(SESSION_SILENT_MS > DFS_USE_RENEW_MS,
 	       "a new home hears of programs before a writer");

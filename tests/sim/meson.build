@@ -250,6 +250,14 @@ test_sim_delegs = executable('test_sim_delegs', 'scenarios/delegation/test_deleg
 test('sim_delegs', test_sim_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_delegs_many', test_sim_delegs, args: ['clients_away', 'engines_away'], env: long_run + {'SIM_RUNS': '100'},
   suite: ['sim', 'long'], timeout: 3600)
+test('sim_delegs_stalls', test_sim_delegs, args: 'stalls', suite: ['sim', 'full'], timeout: 600)
+test('sim_delegs_stalls_many', test_sim_delegs, args: 'stalls', env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
+test_sim_failed_job = executable('test_sim_failed_job', 'scenarios/delegation/test_failed_job.c',
+  link_with: sim_dfs_lib,
+  dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_failed_job', test_sim_failed_job, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_failed_job_100_nodes', test_sim_failed_job, env: {'SIM_NODES': '100', 'SIM_RANKS': '16'}, suite: ['sim', 'full'], timeout: 600)
+test('sim_failed_job_1000_nodes', test_sim_failed_job, env: {'SIM_NODES': '1000', 'SIM_RANKS': '16'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_file_delegs = executable('test_sim_file_delegs', 'scenarios/delegation/test_file_delegs.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_file_delegs', test_sim_file_delegs, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)

@@ -10,6 +10,8 @@
 
 #include "client/pool/pool.h"
 
+enum { CONT_SILENT_NR = 31 };
+
 enum { CONT_USER_SLOTS = 256 };
 
 /* A session of this process in a container (session.c). */
@@ -44,6 +46,8 @@ struct cont {
 	    *_Atomic opened;            /* if shared, it answers the first query for properties */
 	_Atomic uint64_t session_kinds; /* dc_rights_intend() */
 	_Atomic uint64_t holder;        /* its last session that could have rights, or 0 */
+	/* Ranks that have failed to answer, by their remainder: the second of that << 32 | rank. */
+	_Atomic uint64_t silent[CONT_SILENT_NR];
 	_Atomic uint64_t full_until_ns; /* monotonic: until then no removal waits for room */
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 

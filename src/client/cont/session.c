@@ -84,6 +84,7 @@ session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms
 			       .rep_desc = &mgmt__session_rep__descriptor,
 			       .ret_rep = &rep,
 			       .deadline_ns = deadline_ns};
+	uint32_t silent[CONT_SILENT_NR];
 	struct hold hold = {0};
 	uint64_t age_ns = 0;
 	int rc = 0;
@@ -96,6 +97,16 @@ session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms
 		req.unreached = report->unreached.ranks;
 		req.n_unreached = report->unreached.nr;
 		req.idle_ticket = report->ticket;
+		req.claimed_version = report->claimed_ver;
+		req.stalled_ms = report->stalled_ms;
+		req.stores = report->stores;
+		req.silent = silent;
+	}
+	for (uint32_t i = 0; req.stores && i < CONT_SILENT_NR; i++) {
+		const uint64_t noted = cont->silent[i];
+
+		if (noted != 0 && (noted >> 32) * 1000 + SESSION_SILENT_MS > sent_ns / MS)
+			silent[req.n_silent++] = (uint32_t)noted;
 	}
 	if (max_age_ms == 0 || !cont->from_global ||
 	    !pool_relay(op, cont->pool, &r, max_age_ms, &age_ns))

@@ -23,7 +23,7 @@ struct dc_deleg {
 	uint32_t group;
 	uint8_t flags;    /* enum deleg_req_flags */
 	uint64_t version; /* that the caller has a copy of, or 0; then the present one */
-	uint32_t map_ver; /* of the pool map by which it was asked for */
+	uint32_t map_ver; /* of the pool map by which it was asked for; 0: not of all members */
 	bool ahead;       /* DELEG_AHEAD */
 	bool unchanged, wide;
 	bool opened;             /* DELEG_OPENED, of any member */
@@ -68,7 +68,8 @@ bool dc_rank_is_down(daos_handle_t coh, uint32_t rank);
 struct dc_report {
 	uint32_t map_ver;
 	uint64_t ticket;
-	bool claims; /* as in Mgmt.SessionReq */
+	bool claims, stores;
+	uint32_t claimed_ver, stalled_ms;
 	struct deleg_unreached unreached;
 };
 /* Send a holder's report to the management service. -DER_EVICTED: the session has ended. */

@@ -13,11 +13,12 @@
 #include "client/object/obj_moved.h"
 
 #include "base/cleanup.h"
+#include "proto/leases.h"
 #include "proto/mgmt_defs.h"
 #include "proto/object/executed.h"
 #include "proto/opcodes.h"
 
-#define OLD_NS 20000000000ull /* well below AGG_SETTLED_MS of server/engine */
+#define OLD_NS (MOVED_REPEAT_MS * 1000000ull)
 
 struct asking {
 	struct obj_rpc rpc;

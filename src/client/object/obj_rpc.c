@@ -342,8 +342,11 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 	rc = attempt_call(at, peer, &call);
 	if (rc != 0) {
 		*ret_verdict = judge_transport(rc);
-		if (*ret_verdict == V_REFRESH)
-			ctx_peer_doubt(r->op->ctx, at->rank, at->tag);
+		if (*ret_verdict != V_REFRESH)
+			return rc;
+		ctx_peer_doubt(r->op->ctx, at->rank, at->tag);
+		r->obj->cont->silent[at->rank % CONT_SILENT_NR] =
+		    xs_now_ns(r->op->ctx->xs) / 1000000000 << 32 | at->rank;
 		return rc;
 	}
 	client_hlc_note(r->op->ctx->client, call.reply_hlc);

@@ -12,13 +12,13 @@
 #include <uuid/uuid.h>
 
 #include "net/rpc/key.h"
+#include "proto/leases.h"
 
 enum {
 	CAP_VERSION = 3,
 	CAP_KEY_BYTES = 32,
 	CAP_SIG_BYTES = 32,
 	CAP_BYTES = 1 + 16 * 3 + 8 * 3 + 4 + 4 + 1 + 1 + 4 + CAP_SIG_BYTES,
-	CAP_LIFE_MS = 10 * 60 * 1000, /* renewed by the client at half of it */
 	CAP_DEFAULT_UNKNOWN = UINT8_MAX,
 };
 enum cap_rights {

@@ -9,8 +9,6 @@
 #include "proto/security/capability.h"
 #include "server/cont/cont_revoked.h"
 
-enum { KEEP_MS = 2 * CAP_LIFE_MS };
-
 struct scope {
 	uuid_t pool;
 	uuid_t cont;      /* zero: all */
@@ -90,7 +88,7 @@ cont_revoked_add(struct cont_revoked *all, const uuid_t pool, const uint8_t *con
 	}
 	if (version > e->version)
 		e->version = version;
-	e->forget_ms = now_ms + KEEP_MS;
+	e->forget_ms = now_ms + REVOKED_KEEP_MS;
 	list_push_back(&all->by_age, &e->age);
 	return 0;
 }

@@ -18,10 +18,9 @@
 #include "server/pool/pool_shard.h"
 
 enum {
-	CONT_CAP_MAX = 65536,     /* capabilities remembered; beyond it the oldest is forgotten */
-	CONT_KEPT_NR = 1024,      /* containers that stay in the table although nobody uses them */
-	CONT_TURN_NR = 64,        /* containers that a loop looks at between two yields */
-	CONT_CAP_GRACE_MS = 5000, /* accepted after expiry, for clocks that differ */
+	CONT_CAP_MAX = 65536, /* capabilities remembered; beyond it the oldest is forgotten */
+	CONT_KEPT_NR = 1024,  /* containers that stay in the table although nobody uses them */
+	CONT_TURN_NR = 64,    /* containers that a loop looks at between two yields */
 };
 
 /* Background work that a container can wait for. */
@@ -100,12 +99,13 @@ struct cont_shard {
 	uuid_t uuid;
 	uint32_t refs; /* table, capabilities, operations */
 	bool dead;
-	bool known;          /* what follows is; a capability, or cont_learn(), told it */
-	uint8_t place_flags; /* the capability's */
-	uint32_t ec_cell;    /* the capability's */
-	bool wide;           /* the service is known to have marked it so (dtx_wide_confirm()) */
-	bool viewed;         /* history is kept for transactions (cont_snaps.c) */
-	struct cont_weaker { /* server/object/obj_weaker.c */
+	bool known;           /* what follows is; a capability, or cont_learn(), told it */
+	uint8_t place_flags;  /* the capability's */
+	uint32_t ec_cell;     /* the capability's */
+	bool wide;            /* the service is known to have marked it so (dtx_wide_confirm()) */
+	bool viewed;          /* history is kept for transactions (cont_snaps.c) */
+	uint32_t claimed_ver; /* the map with which its last grace period has ended (delegation/) */
+	struct cont_weaker {  /* server/object/obj_weaker.c */
 		uint8_t default_fac; /* as in a capability */
 		bool knows_default;
 		uint32_t told_ver; /* the service knows of weaker objects, under this map version */

@@ -320,6 +320,9 @@ sessions_ask_run(void *arg)
 	req.map_version = ask->q->map_ver;
 	req.opens = ask->q->opens;
 	req.only_ended = ask->q->only_ended;
+	req.only_overdue = ask->q->only_overdue;
+	req.claim_version = ask->q->claim_ver;
+	req.rank = atomic_load(&ask->engine->rank);
 	rc = ask_service(ask->engine, OPC_MS_CONT_SESSIONS, &req.base,
 			 &delegs__sessions_rep__descriptor, &msg);
 	if (rc != 0)

@@ -27,12 +27,6 @@ enum {
 	CEILING_RENEW_MS = 300,
 	AGG_PERIOD_MS =
 	    10000, /* after a write, aggregation looks at the container this much later */
-	/* History younger than this is left alone: until it is known that a rank is away, and since
-	 * when, nothing goes that it lacks. */
-	AGG_SETTLED_MS = 60000,
-	/* Nor while a rank has been silent for this long: once it is away, it may lack changes from
-	 * up to 32 s before it was heard of last (server/mgmt: MS_LACKS_MS; WHOLE_BEFORE_MS). */
-	AGG_SILENT_MS = 20000,
 	CEILING_ALIVE_MS = 10000, /* it is moved on this often even if nothing is written */
 	AGG_TELL_MS = 3600000,    /* the log says this often how free space is cut up */
 	AGG_BUDGET_US = 1000,

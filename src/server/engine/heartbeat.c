@@ -214,14 +214,19 @@ revoke_there(struct target *t, void *arg)
 	const Mgmt__Revocation *m = r->msg;
 	uint64_t now_ms = env_real_ns(xs_env(t->xs)) / 1000000;
 	const uint8_t *cont = m->cont.len != 0 ? m->cont.data : NULL;
-	int rc;
 
 	if (m->session == 0 || cont == NULL)
 		return cont_tab_revoke(&t->conts, m->pool.data, cont, m->version, now_ms);
-	rc = cont_tab_fence(&t->conts, m->pool.data, cont, m->session, now_ms);
-	if (rc == -DER_BUSY)
-		atomic_store(&r->busy, true);
-	return rc == -DER_BUSY ? 0 : rc;
+	for (size_t i = 0; i <= m->n_further; i++) {
+		const int rc = cont_tab_fence(&t->conts, m->pool.data, cont,
+					      i == 0 ? m->session : m->further[i - 1], now_ms);
+
+		if (rc == -DER_BUSY)
+			atomic_store(&r->busy, true);
+		else if (rc != 0)
+			return rc;
+	}
+	return 0;
 }
 
 int co_fn

@@ -36,7 +36,6 @@ enum {
 	MS_REPLICAS_3_FROM = 3,       /* ranks */
 	MS_REPLICAS_5_FROM = 8,       /* ranks, in as many fault domains */
 	MS_FANOUT_MAX = 64,           /* engines asked at a time */
-	MS_TOMB_LIFE_MS = CAP_LIFE_MS + 60000,
 };
 
 /* What the leader knows from heartbeats; not replicated, empty after a change of leaders. */

@@ -1,5 +1,6 @@
 /* Comparing two maps: may the second give this target delegations to enforce that it does not know?
  */
+#include "proto/feature.h"
 #include "server/pool/pool_shard.h"
 
 bool
@@ -90,7 +91,8 @@ pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t
 		o->reads_ns = now_ns;
 	if (drops)
 		o->dropped_ver = pool_map_version(next);
-	if (reads || drops) {
+	/* A handover cannot recall what an earlier failure has lost, and is not claimed yet. */
+	if (reads || drops || (d.layout && (pool_map_features(next) & FEAT_LEVEL_10) != 0)) {
 		o->writes_ns = now_ns;
 		o->unknown_ver = pool_map_version(next);
 		/* Before a restart, the target may have granted by the same map. */

@@ -95,7 +95,7 @@ decide(struct request *r, int (*rule)(const struct request *r))
 	r->e = r->inode->e;
 	stored_ns = r->inode->stored_ns;
 	inode_unlock(r->inode);
-	if (stored_ns != 0 && mono_ns() - stored_ns < TRUSTED_MS * MS_NS && rule(r) == 0)
+	if (stored_ns != 0 && mono_ns() - stored_ns < INODE_TRUST_MS * MS_NS && rule(r) == 0)
 		return 0;
 	rc = inode_read(r->dfs, r->inode, DAOS_TX_NONE, NULL, &r->e, NULL);
 	return rc == 0 || rc == ENOENT ? rule(r) : rc;

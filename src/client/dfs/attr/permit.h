@@ -6,6 +6,7 @@
 #define CLIENT_DFS_PERMIT_H
 
 #include "client/dfs/attr/attr.h"
+#include "proto/leases.h"
 
 /* --- caller.c: the calling thread, as the kernel's file systems see it --- */
 
@@ -18,8 +19,6 @@ bool caller_capable(int capability, bool real);
 mode_t caller_umask(void);
 
 /* --- permit.c --- */
-
-enum { TRUSTED_MS = 1000 }; /* for so long, a check uses an inode that the mount remembers */
 
 /* Return entry_refusal() of the remembered inode, but read that again before a refusal. */
 int inode_refusal(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags);

@@ -106,8 +106,10 @@ int
 extension_note(struct delegs *r, struct cached *c, struct extension_get *g, struct dc_deleg *base,
 	       int rc)
 {
-	if (g == NULL)
+	if (g == NULL) {
+		base->map_ver = 0;
 		return -DER_NOMEM;
+	}
 	rc = error_merge(rc, g->rc);
 	base->wide = true;
 	for (uint32_t i = 0; i < dir_group_nr(g->oid); i++) {
@@ -116,6 +118,7 @@ extension_note(struct delegs *r, struct cached *c, struct extension_get *g, stru
 		if (!target_leases_add(r, c, g->oid, group))
 			rc = -DER_NOMEM;
 		r->map_ver = max(r->map_ver, group->map_ver);
+		base->map_ver = min(base->map_ver, group->map_ver);
 		base->unchanged &= group->unchanged;
 		base->opened |= group->opened;
 		deleg_unreached_add(&base->unreached, group->unreached.ranks, group->unreached.nr);

@@ -72,6 +72,7 @@ claim_add(struct delegs *r, struct cached *c, uint8_t claim, uint64_t seq)
 {
 	c->claim = claim;
 	c->claim_seq = seq;
+	c->claimed_ver = 0;
 	list_push_back(&r->claims, &c->of_claims);
 }
 
@@ -504,7 +505,7 @@ struct claiming {
 	struct cached *v[CLAIMS_AT_ONCE];
 	uint32_t nr;
 	bool failed;
-	struct deleg_unreached unreached;
+	struct deleg_unreached unreached; /* by this pass */
 };
 
 /* After a refusal the targets refuse the changes too, and the log reports that. */
@@ -545,6 +546,10 @@ claim_make(void *arg, uint32_t i)
 		rc = extension_note(r, c, groups, &deleg, rc);
 	if (!target_leases_add(r, c, c->oid, &deleg))
 		rc = -DER_NOMEM;
+	/* The mount may have reported the newer map already. */
+	if (rc == 0 && deleg.map_ver < r->map_ver)
+		rc = -DER_STALE;
+	c->claimed_ver = c->claim == DELEG_RECLAIM || !whole ? deleg.map_ver : 0;
 	if (c->claim == DELEG_NEW && rc == 0) {
 		c->version = deleg.version;
 		c->until_ns = report_limit(r, deleg.map_ver, sent_ns + LEASE_NS);
@@ -559,6 +564,7 @@ claim_make(void *arg, uint32_t i)
 		if (c->claim == DELEG_RECLAIM)
 			deleg_unreached_add(&cl->unreached, deleg.unreached.ranks,
 					    deleg.unreached.nr);
+		deleg_unreached_add(&r->unreached, cl->unreached.ranks, cl->unreached.nr);
 		list_del(&c->of_claims);
 		list_push_back(&r->claims, &c->of_claims);
 	}
@@ -566,19 +572,29 @@ claim_make(void *arg, uint32_t i)
 	return 0;
 }
 
+/* Try each claim once. Those that fail or are added meanwhile go to the end of the list. */
 void
 claims_make(struct delegs *r)
 {
 	struct claiming cl = {.delegs = r};
+	uint32_t left = 0;
 	struct list *pos;
+	int rc = 0;
 
 	delegs_lock(r);
-	for (pos = r->claims.next; pos != &r->claims && cl.nr < CLAIMS_AT_ONCE; pos = pos->next)
-		cl.v[cl.nr++] = list_entry(pos, struct cached, of_claims);
-	delegs_unlock(r);
-	cl.failed = cl.nr > 0 && (together(cl.nr, claim_make, &cl) != 0 || cl.failed);
-	delegs_lock(r);
-	r->unreached = cl.unreached;
+	list_for_each (pos, &r->claims)
+		left++;
+	for (; rc == 0 && left > 0; left -= cl.nr) {
+		pos = r->claims.next;
+		for (cl.nr = 0; cl.nr < min(left, CLAIMS_AT_ONCE); pos = pos->next)
+			cl.v[cl.nr++] = list_entry(pos, struct cached, of_claims);
+		delegs_unlock(r);
+		rc = together(cl.nr, claim_make, &cl);
+		delegs_lock(r);
+	}
+	cl.failed |= rc != 0;
+	if (rc == 0)
+		r->unreached = cl.unreached;
 	delegs_unlock(r);
 	jobs_start(r);
 	if (cl.failed)
@@ -613,7 +629,7 @@ changes_store(struct delegs *r, const struct leaving *l)
 	uint64_t seq, pause_ns = 0;
 
 	delegs_lock(r);
-	seq = r->seq;
+	seq = r->leave_seq = r->seq;
 	delegs_unlock(r);
 	while (log_wait(r, seq) != 0)
 		;
@@ -725,12 +741,15 @@ delegs_release(struct delegs *r, bool write)
 	target_leases_release(r, l.v, l.nr);
 
 	delegs_lock(r);
+	if (write)
+		r->progress_ns = mono_ns();
 	for (uint32_t i = 0; i < l.nr; i++) {
 		struct cached *c = l.v[i];
 
 		list_del(&c->of_state);
 		c->state = DELEG_NONE;
 		c->write = c->writable = false;
+		c->claimed_ver = 0;
 		c->until_ns = c->files = c->miss_nr = c->extension_miss_nr = 0;
 		extended[i] = c->extended;
 		c->extended = NULL;

@@ -28,6 +28,8 @@ keep(struct delegs *r, uint32_t tick)
 	all = all || dc_session_ended(r->dfs->coh, session, true);
 	now_ns = mono_ns();
 	delegs_lock(r);
+	if (!report_is_owing(r))
+		r->progress_ns = now_ns;
 	if (r->first != NULL && (all || r->first->made_ns + DELAY_MS * MS_NS < now_ns))
 		r->wanted_seq = r->seq;
 	for (struct list *pos = r->held.next, *next; pos != &r->held; pos = next) {

@@ -58,7 +58,8 @@ losses_leave(struct link *l, uint64_t sent_ns, uint32_t map_ver, int rc)
 	l->map_ver = max(l->map_ver, map_ver);
 }
 
-/* The WAIT at such a target may go without an answer for seconds. */
+/* The WAIT at a target that is down may go without an answer for seconds. No WAIT goes to a member
+ * that a claim has left out. */
 void
 links_follow_map(struct delegs *r)
 {
@@ -74,6 +75,12 @@ links_follow_map(struct delegs *r)
 
 		if (l->map_ver < map_ver && dc_rank_is_down(r->dfs->coh, l->target.rank))
 			losses_leave(l, 0, map_ver, -DER_NONEXIST);
+	}
+	list_for_each (pos, &r->leaving[true]) {
+		struct cached *c = list_entry(pos, struct cached, of_state);
+
+		if (c->claimed_ver != 0 && c->claimed_ver < map_ver)
+			deleg_leave(r, c, true);
 	}
 }
 

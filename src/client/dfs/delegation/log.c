@@ -702,6 +702,8 @@ log_store(struct delegs *r)
 		delegs_lock(r);
 		r->batch_nr =
 		    r->batch_nr == 0 ? 0 : min(r->batch_nr + r->batch_nr / 8 + 1, BATCH_NR);
+		if (r->stored_seq < r->leave_seq && list_empty(&r->releasing[true]))
+			r->progress_ns = mono_ns();
 		first = log_cut(r, last, false);
 		delegs_unlock(r);
 		changes_free(r->dfs, first);

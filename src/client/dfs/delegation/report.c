@@ -80,17 +80,80 @@ is_claiming(const struct delegs *r)
 	return false;
 }
 
+static bool
+may_have_changes(const struct delegs *r, const struct cached *c)
+{
+	return c->write && (c->state == DELEG_HELD || c->seq > r->stored_seq);
+}
+
+/*
+ * Return the newest map if its targets know every delegation under which the mount has delayed
+ * changes or may delay some, and otherwise 0. The ranks in r->unreached are exempt. So is a new
+ * directory, which nobody can find before its claim.
+ */
+static uint32_t
+claimed_version(const struct delegs *r)
+{
+	const struct list *pos, *at;
+
+	if (!r->delays || r->unreached.nr == DELEG_UNREACHED_MAX)
+		return 0;
+	list_for_each (pos, &r->claims) {
+		const struct cached *c = list_entry(pos, const struct cached, of_claims);
+
+		if (c->claim == DELEG_RECLAIM && c->claimed_ver < r->map_ver)
+			return 0;
+	}
+	list_for_each (pos, &r->leaving[true]) {
+		const struct cached *c = list_entry(pos, const struct cached, of_state);
+
+		if (c->claim == 0 && c->claimed_ver != 0 && c->claimed_ver < r->map_ver &&
+		    may_have_changes(r, c))
+			return 0;
+	}
+	list_for_each (pos, &r->links) {
+		const struct link *l = list_entry(pos, const struct link, link);
+
+		if (l->map_ver >= r->map_ver)
+			continue;
+		list_for_each (at, &l->target_leases)
+			if (may_have_changes(
+				r, list_entry(at, const struct target_lease, of_link)->cached))
+				return 0;
+	}
+	return r->map_ver;
+}
+
+bool
+report_is_owing(const struct delegs *r)
+{
+	return !list_empty(&r->leaving[true]) || !list_empty(&r->releasing[true]) || is_claiming(r);
+}
+
+/* A host that is ending does not empty its caches, so its mount confirms nothing more. */
+static bool
+is_ending(const struct delegs *r)
+{
+	return r->ending || r->ops->ending(r->host);
+}
+
 /* It releases the lock meanwhile. */
 static int
 report_send(struct delegs *r, bool idle)
 {
 	uint64_t session = r->session, sent_ns = mono_ns();
-	uint32_t confirmed_ver = max(is_confirmed(r) ? r->map_ver : r->report.map_ver, 1);
-	const bool claims = is_claiming(r);
-	const struct deleg_unreached unreached = r->unreached;
-	struct dc_report m = {confirmed_ver, idle ? r->report.ticket : 0, claims, unreached};
+	const struct dc_report sent = {
+	    .map_ver = max(!is_ending(r) && is_confirmed(r) ? r->map_ver : r->report.map_ver, 1),
+	    .ticket = idle ? r->report.ticket : 0,
+	    .claims = is_claiming(r),
+	    .stores = is_claiming(r) || r->stored_seq < r->leave_seq,
+	    .claimed_ver = claimed_version(r),
+	    .stalled_ms = report_is_owing(r) ? (sent_ns - min(r->progress_ns, sent_ns)) / MS_NS : 0,
+	    .unreached = r->unreached};
+	struct dc_report m = sent;
 	int rc;
 
+	INVARIANT(!idle || !is_claiming(r));
 	r->reporting = true;
 	r->report.idle |= idle;
 	delegs_unlock(r);
@@ -103,9 +166,10 @@ report_send(struct delegs *r, bool idle)
 		r->map_ver = max(r->map_ver, m.map_ver);
 		r->report = (struct report){.sent_ns = idle && m.ticket == 0 ? 0 : sent_ns,
 					    .ticket = m.ticket,
-					    .map_ver = confirmed_ver,
-					    .claims = claims,
-					    .unreached = unreached};
+					    .map_ver = sent.map_ver,
+					    .claimed_ver = sent.claimed_ver,
+					    .claims = sent.claims,
+					    .unreached = sent.unreached};
 	} else if (rc == -DER_EVICTED ||
 		   /* The service fences a silent session that delays, unless it is idle. */
 		   (idle && sent_ns > r->report.sent_ns + LEASE_NS &&
@@ -133,14 +197,16 @@ report_holding(struct delegs *r)
 	return is_holder(r);
 }
 
-/* A host that is ending does not empty its caches, so its mount promises nothing more. */
+/* A mount that is ending reports only so that it is not fenced while it stores its changes. */
 bool
 report_is_due(const struct delegs *r)
 {
-	if (r->report.sent_ns == 0 || r->reporting || r->ending || r->ops->ending(r->host))
+	if (r->report.sent_ns == 0 || r->reporting || (is_ending(r) && r->change_nr == 0))
 		return false;
-	return is_idle(r) || mono_ns() > r->report.sent_ns + LEASE_NS / 2 ||
-	       (r->report.map_ver < r->map_ver && is_confirmed(r)) ||
+	if (!is_ending(r) && (is_idle(r) || (r->report.map_ver < r->map_ver && is_confirmed(r))))
+		return true;
+	return mono_ns() > r->report.sent_ns + LEASE_NS / 2 ||
+	       (r->report.claimed_ver < r->map_ver && claimed_version(r) != 0) ||
 	       (r->report.claims && !is_claiming(r)) ||
 	       memcmp(&r->report.unreached, &r->unreached, sizeof(r->unreached)) != 0;
 }
@@ -151,7 +217,7 @@ report_job(struct delegs *r)
 	int rc;
 
 	delegs_lock(r);
-	rc = report_is_due(r) ? report_send(r, is_idle(r)) : 0;
+	rc = report_is_due(r) ? report_send(r, !is_ending(r) && is_idle(r)) : 0;
 	delegs_unlock(r);
 	if (rc != 0)
 		r->ops->sleep(r->host, DELEGS_TICK_MS * MS_NS);

@@ -22,7 +22,6 @@
 #include "client/lib/delegation.h"
 
 enum { DELEGS_TICK_MS = 100 };
-enum { STAMP_LATE_MS = 1000 }; /* a changer stores the directory's time within this */
 
 /* Bytes that never change. */
 struct blob {
@@ -108,6 +107,8 @@ struct cached {
 	bool writable; /* ... all have, and the directory exists */
 	uint8_t
 	    claim; /* DELEG_NEW or DELEG_RECLAIM: the targets have yet to hear of that delegation */
+	/* Not 0: the map of its last claim. Members that were absent in that do not know it. */
+	uint32_t claimed_ver;
 	uint32_t tenure;
 	uint64_t claim_seq; /* the changes from this one on need the claim */
 	uint64_t grant, used_ns;
@@ -202,7 +203,8 @@ struct report {
 	uint64_t sent_ns; /* of the last report that has made it a holder; 0: it is none */
 	uint64_t ticket;
 	uint32_t map_ver; /* that it has confirmed */
-	bool idle;        /* the service may have heard that it has no delegation */
+	uint32_t claimed_ver;
+	bool idle; /* the service may have heard that it has no delegation */
 	bool claims;
 	struct deleg_unreached unreached;
 };
@@ -245,7 +247,9 @@ struct delegs {
 	    streak_nr; /* copies that were confirmed in close succession, and when the last was */
 	uint64_t streak_ns;
 	struct report report;
-	struct deleg_unreached unreached; /* by the last claims */
+	struct deleg_unreached unreached; /* by the last attempt of any claim that is left */
+	uint64_t leave_seq;   /* the write delegations that are leaving wait for this change */
+	uint64_t progress_ns; /* when it last got closer to releasing one, or had none to give up */
 	bool reporting;
 	uint32_t map_ver;      /* the newest pool map that it knows of */
 	uint32_t followed_ver; /* of links_follow_map() */
@@ -446,6 +450,8 @@ bool report_holding(struct delegs *r);
 /* With the lock: return until when the mount may use a lease that a target has granted under this
  * map. */
 uint64_t report_limit(struct delegs *r, uint32_t map_ver, uint64_t until_ns);
+/* With the lock: has the mount write delegations to claim or to give up? */
+bool report_is_owing(const struct delegs *r);
 /* With the lock: is a report to the service due? */
 bool report_is_due(const struct delegs *r);
 void report_job(struct delegs *r);

@@ -209,10 +209,8 @@ insert_fn(dfs_t *dfs, daos_handle_t th, void *arg)
  * held one open for longer has to see that it is there, before and, if that took long, afterwards.
  * The minute is one of the servers' time, which can step forward while they restart.
  */
-enum { THERE_S = 30, STEP_S = 10, REMEMBERED_S = 60 - STEP_S };
-
 static bool
-is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
+is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t ms)
 {
 	uint64_t ns;
 
@@ -220,7 +218,7 @@ is_there(const dfs_t *dfs, const struct dfs_inode *dir, uint64_t seconds)
 	ns = dir->sure_ns;
 	inode_unlock(dir);
 	return same_oid(dir->oid, dfs->root_oid) ||
-	       (ns != 0 && ns >= dfs->stepped_ns && mono_ns() - ns < seconds * 1000 * MS_NS);
+	       (ns != 0 && ns >= dfs->stepped_ns && mono_ns() - ns < ms * MS_NS);
 }
 
 /* A directory that is no longer found at its place, but has something in it, was not removed. */
@@ -283,11 +281,11 @@ insert_confirm(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct
 	const int64_t lead_ns = servers_lead_ns(), grown_ms = (lead_ns - dfs->lead_ns) / 1000000;
 	int rc;
 
-	if (grown_ms > STEP_S * 1000)
+	if (grown_ms > DIR_STEP_MS)
 		dfs->stepped_ns = mono_ns();
 	if (llabs(grown_ms) > 1000) /* threads would contend for each store */
 		dfs->lead_ns = lead_ns;
-	rc = is_there(dfs, dir, REMEMBERED_S) ? 0 : dir_there(dfs, DAOS_TX_NONE, dir);
+	rc = is_there(dfs, dir, DIR_REMEMBERED_MS) ? 0 : dir_there(dfs, DAOS_TX_NONE, dir);
 	if (rc != ENOENT)
 		return rc;
 	rc = entry_remove(slot_in(dir, name), DAOS_TX_NONE, e);
@@ -300,7 +298,7 @@ insert_confirm(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct
 static int
 insert_relaxed(dfs_t *dfs, struct creation *c)
 {
-	int rc = is_there(dfs, c->dir, THERE_S) ? 0 : there_check(dfs, c->dir);
+	int rc = is_there(dfs, c->dir, DIR_THERE_MS) ? 0 : there_check(dfs, c->dir);
 
 	if (rc == 0)
 		rc = insert_one(dfs, c);

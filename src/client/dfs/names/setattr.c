@@ -386,7 +386,7 @@ dfs_protect(dfs_obj_t *obj, uint32_t flags)
 	if (rc != 0 || added == 0 || !S_ISDIR(obj->mode) || dfs->ignores_protection)
 		return rc;
 	return delegs_settle_all(dfs)
-		   ?: daos_der2errno(dc_sleep(LEASE_EXPIRED_MS(TRUSTED_MS) * MS_NS));
+		   ?: daos_der2errno(dc_sleep(LEASE_EXPIRED_MS(INODE_TRUST_MS) * MS_NS));
 }
 
 /* --- defaults of directories --- */

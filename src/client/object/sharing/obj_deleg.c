@@ -165,11 +165,14 @@ member_ask(void *arg, uint32_t i)
 		a.m.delegs = *deleg->further;
 	rc = ask_send(g->call.op, g->call.obj, deleg->session, g->call.map_ver, &a);
 	g->refused[i] = rc == 0 && (rep.flags & DELEG_GRANTED) == 0;
-	if ((rc == -DER_UNREACH || rc == -DER_TIMEDOUT) &&
-	    ctx_peer_doubted(g->call.op->ctx, a.target.rank, a.target.index + 1))
+	/* The service of level 9 fences a holder that names any rank that works. */
+	if ((pool_features(g->call.obj->cont->pool) & FEAT_LEVEL_10) != 0
+		? rc != 0
+		: (rc == -DER_UNREACH || rc == -DER_TIMEDOUT) &&
+		      ctx_peer_doubted(g->call.op->ctx, a.target.rank, a.target.index + 1))
 		deleg_unreached_add(&deleg->unreached, &a.target.rank, 1);
-	/* That member may have served others. The delayed changes must not wait for the other
-	 * members, because all would accept them again after the next failure. */
+	/* At level 9 that member may have served others. The delayed changes must not wait for the
+	 * other members, because all would accept them again after the next failure. */
 	if (g->refused[i] && (deleg->flags & DELEG_RECLAIM) != 0)
 		(void)cont_session_abandon(g->call.op, g->call.obj->cont, deleg->session);
 	if (rc != 0 || g->refused[i]) {
@@ -240,9 +243,12 @@ get_fn(struct call *c)
 	int rc = shape_fits(c->obj, c->oid, deleg->flags) ? members_choose(g) : -DER_NOSYS;
 
 	g->rc = 0;
-	deleg->map_ver = c->map_ver;
+	deleg->unreached.nr = 0;
 	if (rc == 0)
 		rc = op_for_each(deleg->target_nr, deleg->target_nr, member_ask, g);
+	deleg->map_ver = rc == 0 || rc == -DER_UNREACH || rc == -DER_BUSY ? c->map_ver : 0;
+	if (rc == -DER_UNREACH && (deleg->flags & DELEG_RECLAIM) != 0) /* the group is down */
+		(void)pool_refresh(c->op, c->obj->cont->pool, c->map_ver);
 	if (rc != 0)
 		return rc;
 	for (uint32_t i = 0; i < deleg->target_nr; i++) {

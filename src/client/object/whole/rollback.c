@@ -43,8 +43,7 @@ enum {
 	OID_PAGE = 128,
 	ROOM_PAUSE_MS = 100,
 	ROOM_TRIES = 300,
-	NOW = 0,          /* as an epoch */
-	NOTICE_MS = 4000, /* DFS_USE_RENEW_MS */
+	NOW = 0, /* as an epoch */
 };
 
 #define SUPER_DKEY    "DFS_SB_METADATA"
@@ -566,8 +565,8 @@ mounts_tell(struct roll *r)
 	daos_key_t dkey, akey;
 	struct obj_place at = {NULL, &dkey, &akey};
 	struct obj_value magic = {0};
-	uint64_t time_ns = htole64(dc_clock_ns(true) + NOTICE_MS / 2 * 1000000ULL);
-	uint64_t began_ns = htole64(r->tally->began_ns - NOTICE_MS / 2 * 1000000ULL);
+	uint64_t time_ns = htole64(dc_clock_ns(true) + ROLLBACK_NOTICE_MS / 2 * 1000000ULL);
+	uint64_t began_ns = htole64(r->tally->began_ns - ROLLBACK_NOTICE_MS / 2 * 1000000ULL);
 	int rc = obj_open_any(r->cont, r->tally->super, DAOS_OO_RW, &at.obj);
 
 	if (rc != 0)
@@ -587,7 +586,7 @@ mounts_tell(struct roll *r)
 	obj_unref(at.obj);
 	if (rc != 0 || magic.single == 0 || r->demand != NULL)
 		return rc;
-	return op_sleep(r->op, NOTICE_MS * 1000000ULL);
+	return op_sleep(r->op, ROLLBACK_NOTICE_MS * 1000000ULL);
 }
 
 /* A mount may be about to free a removed file (client/dfs/inode/orphan.c). It cannot once the

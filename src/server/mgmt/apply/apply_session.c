@@ -7,6 +7,7 @@
 
 #include <daos_errno.h>
 
+#include "base/invariant.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/state_fence.h"
 #include "proto/session.h"
@@ -42,34 +43,36 @@ apply_session_open(struct ap *a)
 	return 0;
 }
 
-static struct st_fence *
-fence_of(struct ap *a)
-{
-	uuid_t uuid;
-
-	return uuid_of(&a->cmd->handle, uuid) ? state_fence(a->st, uuid) : NULL;
-}
-
+/* The two commands of a fence list the uuids of their sessions as the handle. */
 int
 apply_session_fence(struct ap *a)
 {
-	struct st_fence *fence = fence_of(a);
+	const uint64_t version = a->st->sys_version + 1;
 
-	if (fence == NULL || fence->fenced_at != 0)
-		return 0;
-	if (!fence->ended)
-		state_handle_free(a->st, state_handle_or_session(a->st, fence->uuid));
-	fence->fenced_at = ++a->st->sys_version;
+	for (size_t i = 0; i < a->cmd->handle.len / sizeof(uuid_t); i++) {
+		struct st_fence *fence =
+		    state_fence(a->st, a->cmd->handle.data + i * sizeof(uuid_t));
+
+		if (fence == NULL || fence->fenced_at != 0)
+			continue;
+		if (!fence->ended)
+			state_handle_free(a->st, state_handle_or_session(a->st, fence->uuid));
+		fence->fenced_at = a->st->sys_version = version;
+	}
 	return 0;
 }
 
 int
 apply_fence_confirmed(struct ap *a)
 {
-	struct st_fence *fence = fence_of(a);
+	for (size_t i = 0; i < a->cmd->handle.len / sizeof(uuid_t); i++) {
+		struct st_fence *fence =
+		    state_fence(a->st, a->cmd->handle.data + i * sizeof(uuid_t));
 
-	if (fence != NULL && fence->fenced_at != 0)
-		fence->confirmed = true;
+		if (fence != NULL && fence->fenced_at != 0)
+			fence->confirmed = true;
+		INVARIANT(fence == NULL || !fence->confirmed || fence->ended);
+	}
 	return 0;
 }
 

@@ -15,13 +15,16 @@
 
 #include <daos_errno.h>
 
+#include "base/invariant.h"
 #include "proto/deleg_defs.h"
+#include "proto/feature.h"
+#include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opens_defs.h"
 #include "proto/session.h"
 #include "server/mgmt/state/state_fence.h"
 
-enum { REPORT_GAP_MS = DELEG_REPORT_MS / 2 + 500 }; /* a holder that is awake reports sooner */
+enum { STALLED_MS = 10000 }; /* then a holder is overdue; the next report shows that */
 
 static bool
 has_reported(const struct mgmt *mgmt, const struct st_handle *session)
@@ -102,6 +105,53 @@ ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont)
 	return MIN(age_ms, UINT32_MAX);
 }
 
+static bool
+any_rank_works(struct mgmt *mgmt, const uint32_t *ranks, size_t nr)
+{
+	const uint64_t now_ns = xs_now_ns(mgmt->xs);
+
+	for (size_t i = 0; i < nr; i++) {
+		const struct beat *b = ms_beat(mgmt, ranks[i], false);
+
+		if (b != NULL && b->seen_ns != 0 && !ms_rank_gone(mgmt, ranks[i]) &&
+		    b->stability.since_ns + SESSION_SILENT_MS * 1000000ull <= now_ns)
+			return true;
+	}
+	return false;
+}
+
+/* Does the holder wait for servers that are down, and for none that works? */
+static bool
+is_excused(struct mgmt *mgmt, const struct st_pool *pool, const Mgmt__SessionReq *req)
+{
+	if (!req->stores || req->n_unreached >= DELEG_UNREACHED_MAX ||
+	    any_rank_works(mgmt, req->unreached, req->n_unreached) ||
+	    any_rank_works(mgmt, req->silent, req->n_silent))
+		return false;
+	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
+		if (map_role_has_shards(t->role) &&
+		    (t->state != TGT_ST_UPIN || ms_rank_gone(mgmt, t->rank)))
+			return true;
+	return false;
+}
+
+/* Time counts against a holder only while it is awake and reaches the service. */
+static void
+progress_note(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionReq *req)
+{
+	struct st_report *report = &session->report;
+	const uint64_t now_ns = xs_now_fresh_ns(mgmt->xs), gap_ns = now_ns - report->heard_ns;
+	const bool wakes =
+	    !has_reported(mgmt, session) || gap_ns > DELEG_REPORT_GAP_MS * 1000000ull;
+
+	if (wakes)
+		report->awake_ns = now_ns;
+	report->stalled_ns = wakes || is_excused(mgmt, session->pool, req)
+				 ? 0
+				 : MIN(report->stalled_ns + gap_ns, req->stalled_ms * 1000000ull);
+	report->heard_ns = now_ns;
+}
+
 /* Each answer has a new ticket, and a report of idleness counts only with the latest one. A delayed
  * report thus cannot undo a newer one. */
 int co_fn
@@ -117,12 +167,10 @@ ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__Sessi
 		return -DER_AGAIN;
 	if (session_is_of_opens(session_of_uuid(session->uuid)))
 		return opens_report(mgmt, session, req, rep);
-	if (!has_reported(mgmt, session) ||
-	    xs_now_fresh_ns(mgmt->xs) > report->heard_ns + REPORT_GAP_MS * 1000000ull)
-		report->awake_ns = xs_now_fresh_ns(mgmt->xs);
-	report->heard_ns = xs_now_fresh_ns(mgmt->xs);
+	progress_note(mgmt, session, req);
 	report->ticket = idle ? 0 : env_rand_u64(xs_env(mgmt->xs)) | 1;
 	report->claims = req->claims;
+	report->claimed_ver = req->claimed_version;
 	report->unreached.nr = 0;
 	deleg_unreached_add(&report->unreached, req->unreached, req->claims ? req->n_unreached : 0);
 	if (req->confirmed_version > report->confirmed_ver)
@@ -137,27 +185,30 @@ ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__Sessi
 		   : 0;
 }
 
-/* Tell whether the targets of this map version know all delegations that the session uses. */
+/* Is the session idle, or has it confirmed this map? Either stays true for that map, because its
+ * next report tells the session the newest one. */
 static bool
-has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver)
+is_settled(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver)
 {
 	const struct st_report *report = &session->report;
-	bool reported = has_reported(mgmt, session);
-	uint64_t heard_ns = reported ? report->heard_ns : mgmt->lead_since_ns;
 
-	if (map_ver == 0 || (session_of_uuid(session->uuid) & SESSION_UNREPORTED) != 0 ||
-	    mgmt->watch_epoch != mgmt->epoch)
-		return false;
 	return (session->idle && !report->storing) ||
-	       (reported && (report->ticket == 0 || report->confirmed_ver >= map_ver)) ||
-	       xs_now_ns(mgmt->xs) > heard_ns + DELEG_REPORT_MS * 1000000ull;
+	       (has_reported(mgmt, session) &&
+		(report->ticket == 0 || report->confirmed_ver >= map_ver));
 }
 
-/* No list was lost if all ranks that have left or returned within this time had recalled theirs
- * first. A target may have granted delegations under an earlier map for as long as its lease
- * lasted.
- */
-enum { SETTLED_MS = SESSION_SILENT_MS + LEASE_MS + 1000 };
+bool
+ms_holder_has_claimed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver,
+		      uint32_t rank)
+{
+	const struct deleg_unreached *unreached = &session->report.unreached;
+	bool claimed = has_reported(mgmt, session) && session->report.claimed_ver >= map_ver;
+
+	INVARIANT(map_ver != 0 && map_ver <= session->pool->map_version);
+	for (uint32_t i = 0; i < unreached->nr; i++)
+		claimed &= rank != MGMT_RANK_NONE && rank != unreached->ranks[i];
+	return claimed || is_settled(mgmt, session, map_ver);
+}
 
 static uint64_t
 age_ms_of(struct mgmt *mgmt, uint64_t wall_ms)
@@ -174,18 +225,41 @@ ms_since(const struct mgmt *mgmt, uint64_t ns)
 	return (xs_now_ns(mgmt->xs) - MIN(ns, xs_now_ns(mgmt->xs))) / 1000000;
 }
 
-/* A new leader first needs time to tell the silent holders from the others. */
-bool
-ms_holders_are_awaited(struct mgmt *mgmt, const struct st_pool *pool)
-{
-	return mgmt->watch_epoch == mgmt->epoch &&
-	       age_ms_of(mgmt, pool->unsettled_ms) < 4 * SETTLED_MS;
-}
-
 static uint64_t
 silence_ms(const struct mgmt *mgmt, const struct st_handle *h)
 {
 	return ms_since(mgmt, has_reported(mgmt, h) ? h->report.heard_ns : mgmt->lead_since_ns);
+}
+
+/* A gap in the rank's heartbeats may have been a stall of the service, which heard nobody then. */
+bool
+ms_holder_is_overdue(struct mgmt *mgmt, const struct st_handle *session, uint32_t waited_ms,
+		     uint32_t rank)
+{
+	const struct beat *b = rank != MGMT_RANK_NONE ? ms_beat(mgmt, rank, false) : NULL;
+	uint64_t silent_ms = silence_ms(mgmt, session);
+
+	if (b != NULL)
+		silent_ms = ms_since(mgmt, b->stability.heard_ns) > MS_GONE_MS
+				? 0
+				: MIN(silent_ms, ms_since(mgmt, b->stability.since_ns));
+	if (mgmt->watch_epoch != mgmt->epoch)
+		return false;
+	if (waited_ms < SESSION_SILENT_MS)
+		return silent_ms >= DELEG_REPORT_MS;
+	return silent_ms >= SESSION_SILENT_MS ||
+	       (has_reported(mgmt, session) &&
+		session->report.stalled_ns >= STALLED_MS * 1000000ull);
+}
+
+/* --- level 9, whose targets end a grace period by their clocks --- */
+
+/* A new leader first needs time to tell the silent holders from the others. */
+bool
+ms_holders_are_awaited(struct mgmt *mgmt, const struct st_pool *pool)
+{
+	return mgmt->watch_epoch == mgmt->epoch && (pool->features & FEAT_LEVEL_10) == 0 &&
+	       age_ms_of(mgmt, pool->unsettled_ms) < LEVEL_9_FENCE_MS;
 }
 
 /* Tell whether the session may have delayed changes under delegations that the failure has lost. */
@@ -202,7 +276,8 @@ may_claim(struct mgmt *mgmt, const struct st_handle *h, uint64_t failure_ms)
 		return h->report.ticket != 0 &&
 		       (h->report.claims || ms_since(mgmt, h->report.current_ns) >= failure_ms);
 	/* One that this leader has opened has no delegation before its first report. */
-	return silent_ms + SETTLED_MS >= failure_ms && age_ms_of(mgmt, h->opened_ms) >= silent_ms;
+	return silent_ms + DELEG_SETTLED_MS >= failure_ms &&
+	       age_ms_of(mgmt, h->opened_ms) >= silent_ms;
 }
 
 /* Tell whether the holder's claims do not reach a rank that works, and had done so for this long at
@@ -244,7 +319,7 @@ is_awaited(struct mgmt *mgmt, const struct st_handle *h, uint64_t failure_ms)
 	const struct st_report *report = &h->report;
 	const uint64_t silent_ms = silence_ms(mgmt, h);
 
-	if (!has_reported(mgmt, h) || silent_ms > REPORT_GAP_MS)
+	if (!has_reported(mgmt, h) || silent_ms > DELEG_REPORT_GAP_MS)
 		return may_claim(mgmt, h, failure_ms);
 	if ((session_of_uuid(h->uuid) & SESSION_MAY_DELAY) == 0 || report->ticket == 0)
 		return false;
@@ -269,14 +344,26 @@ ms_holder_overdue(struct mgmt *mgmt, const struct st_cont *cont)
 	return NULL;
 }
 
-/* A session that was opened after the target lost its list has told the target of all its
+/* --- both levels --- */
+
+/* Tell whether the targets of this map version know all delegations that the session uses. */
+static bool
+has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver)
+{
+	if (map_ver == 0 || (session_of_uuid(session->uuid) & SESSION_UNREPORTED) != 0 ||
+	    mgmt->watch_epoch != mgmt->epoch)
+		return false;
+	return is_settled(mgmt, session, map_ver) || silence_ms(mgmt, session) > DELEG_REPORT_MS;
+}
+
+/* No table was lost if all ranks that have left or returned lately had recalled theirs first. A
+ * session that was opened after the target lost its list has told the target of all its
  * delegations. */
 uint64_t
 ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms, uint32_t map_ver)
 {
-	enum { TRANSIT_MS = 200 };
 	const uint64_t failure_ms = age_ms_of(mgmt, cont->pool->unsettled_ms);
-	const bool is_timed = age_ms < SESSION_SILENT_MS && failure_ms <= SETTLED_MS;
+	const bool is_timed = age_ms < SESSION_SILENT_MS && failure_ms <= DELEG_SETTLED_MS;
 	const bool are_awaited = ms_holders_are_awaited(mgmt, cont->pool);
 	const struct list *pos;
 	uint64_t kinds = 0;
@@ -287,8 +374,8 @@ ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_m
 		return 0;
 	list_for_each (pos, &cont->sessions) {
 		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
-		bool old =
-		    h->opened_ms > now.now_ms || now.now_ms - h->opened_ms + TRANSIT_MS >= age_ms;
+		bool old = h->opened_ms > now.now_ms ||
+			   now.now_ms - h->opened_ms + DELEG_TRANSIT_MS >= age_ms;
 
 		if (!old || has_confirmed(mgmt, h, map_ver))
 			continue;

@@ -14,11 +14,18 @@ int co_fn ms_holder_report(struct mgmt *mgmt, struct st_handle *session,
  * delegs.SessionsReq. */
 uint64_t ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms,
 			    uint32_t map_ver);
-/* Tell whether a failure in the pool is so recent that a holder can become overdue. */
+/* Tell whether the rank, or with MGMT_RANK_NONE every rank, knows all write delegations that the
+ * open session has by this map or a later one. */
+bool ms_holder_has_claimed(const struct mgmt *mgmt, const struct st_handle *session,
+			   uint32_t map_ver, uint32_t rank);
+/* Tell whether others should stop waiting for a holder, because it is silent or makes no progress.
+ * They have waited for waited_ms, at that rank or at MGMT_RANK_NONE. */
+bool ms_holder_is_overdue(struct mgmt *mgmt, const struct st_handle *session, uint32_t waited_ms,
+			  uint32_t rank);
+/* Tell whether the pool has level 9, and a failure so recent that a holder can become overdue. */
 bool ms_holders_are_awaited(struct mgmt *mgmt, const struct st_pool *pool);
-/* Return a session that delays changes, and has been silent since a failure for as long as the
- * targets wait, or NULL. It must be fenced, or it could claim its delegations after the next one.
- */
+/* At level 9, return a session that delays changes, and has been silent since a failure for as long
+ * as the targets wait, or NULL. It must be fenced, or it could claim after the next one. */
 const struct st_handle *ms_holder_overdue(struct mgmt *mgmt, const struct st_cont *cont);
 /* Return delegs.SessionsRep.opens_age_ms. */
 uint32_t ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont);

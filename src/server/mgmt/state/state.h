@@ -268,6 +268,10 @@ struct st_cont {
 	uint32_t snap_nr;
 	uint64_t snaps_at;    /* sys_version of their last change; 0 = never had one */
 	struct list sessions; /* st_handle.link */
+	/* These three are not stored, and only a leader sets them (requests/svc_session.c). */
+	uint32_t claimed_ver; /* all its sessions have claimed by this map, or are fenced */
+	uint32_t batch_nr;    /* of fences in close succession, */
+	uint64_t batch_ns;    /* and when the last one ended */
 	struct list handles;  /* st_handle.link */
 	uint32_t handle_nr;
 	/* Not 0: it is destroyed, and label is only its former one (undelete/README.md). */
@@ -317,7 +321,8 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 		uint64_t renewed_ns; /* its mount has renewed all open files since then */
 		uint64_t current_ns; /* when it last confirmed the pool's newest map */
 		uint64_t awake_ns;   /* of its first report after a silence */
-		uint32_t confirmed_ver;
+		uint64_t stalled_ns; /* for how long it had made no progress, without an excuse */
+		uint32_t confirmed_ver, claimed_ver;
 		struct deleg_unreached unreached;
 		bool claims;
 		bool storing; /* a command is under way that sets or clears idle */

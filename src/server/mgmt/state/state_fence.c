@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/msg.h"
 #include "proto/session.h"
 
@@ -85,6 +86,25 @@ state_fence_note_end(struct state *st, const struct st_handle *session)
 		return;
 	fence->ended = true;
 	fence->ended_ms = st->now_ms;
+}
+
+void
+state_fence_note_restart(struct state *st, uint32_t rank)
+{
+	const uint64_t before = st->sys_version;
+
+	for (uint32_t i = 0; i < st->fences.nr; i++) {
+		const struct st_fence *fence = st->fences.v[i];
+		struct st_pool *pool = state_pool(st, fence->pool);
+
+		if (fence->confirmed || (session_of_uuid(fence->uuid) & SESSION_MAY_DELAY) == 0 ||
+		    pool == NULL || pool->state != POOL_ST_READY || pool->changed_at > before ||
+		    (pool->features & FEAT_LEVEL_10) == 0 ||
+		    !u32s_has(pool->ranks, pool->rank_nr, rank))
+			continue;
+		pool->map_version++;
+		pool->changed_at = ++st->sys_version;
+	}
 }
 
 /* --- forgetting --- */

@@ -23,6 +23,7 @@ struct st_fence {
 	uint64_t ended_ms;
 	uint64_t fenced_at; /* sys_version; 0: nobody has wanted what the session held */
 	bool confirmed;     /* no engine executes an update of the session any more */
+	uint64_t wanted_ns; /* when the leader last chose it for a fence; not stored */
 };
 
 /* A handle that was closed because a lease expired. Its user may open it again. */
@@ -47,6 +48,9 @@ int state_fence_add(struct state *st, const struct st_fence *fence);
 int state_lapsed_add(struct state *st, const struct st_lapsed *lapsed);
 /* Record the end of a fenced session. state_handle_free() calls it. */
 void state_fence_note_end(struct state *st, const struct st_handle *session);
+/* Give a new map to the rank's pools in which a session may have delayed changes. Holders can then
+ * claim by a map that the rank's former run has never had. */
+void state_fence_note_restart(struct state *st, uint32_t rank);
 void state_lapsed_drop(struct state *st, bool (*match)(const struct st_lapsed *l, const void *arg),
 		       const void *arg);
 /* Forget the sessions that ended, and the handles that were closed, before these times. */

@@ -8,6 +8,7 @@
 #include "base/ids/dir_header.h"
 #include "base/hash.h"
 #include "base/invariant.h"
+#include "proto/feature.h"
 #include "proto/leases.h"
 #include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
@@ -17,20 +18,30 @@ enum {
 	POLL_MS = 20,
 	ASK_MS = 250, /* between two requests to fence one holder */
 	ASK_GAP_MS = 2000,
-	/* The service ends the wait for holders that delay, even if its leader changes meanwhile.
-	 */
-	UNKNOWN_MS = 3 * SESSION_SILENT_MS,
 	CHANGES_MS = 100, /* how long a grant waits for the changes under way */
 	CHANGES_POLL_NS = 200000,
 	OVERTAKEN_NS = 100000, /* how long a covered read waits for its GET */
 };
 
-static uint64_t
-unknown_kinds(const struct domain *d, const struct pool_owners *o, uint64_t now_ns)
+static bool
+has_level_10(const struct cont_shard *cont)
 {
-	return (d->asked ? d->kinds : SESSION_KINDS) &
-	       ((is_within(now_ns, o->reads_ns, DELEG_LEASE_MS) ? SESSION_MAY_CACHE : 0) |
-		(is_within(now_ns, o->writes_ns, UNKNOWN_MS) ? SESSION_MAY_DELAY : 0));
+	return cont->pool->map != NULL && (pool_map_features(cont->pool->map) & FEAT_LEVEL_10) != 0;
+}
+
+/* d is NULL if the service has not been asked. Only its answer ends a grace period. */
+static uint64_t
+unknown_kinds(const struct domain *d, const struct cont_shard *cont, uint64_t now_ns)
+{
+	const struct pool_owners *o = &cont->pool->owners;
+	const uint64_t named = d != NULL && d->asked ? d->kinds : SESSION_KINDS;
+	const bool in_grace = has_level_10(cont)
+				  ? cont->claimed_ver < o->unknown_ver
+				  : (named & SESSION_MAY_DELAY) != 0 &&
+					is_within(now_ns, o->writes_ns, LEVEL_9_GRACE_MS);
+
+	return (is_within(now_ns, o->reads_ns, DELEG_LEASE_MS) ? named & SESSION_MAY_CACHE : 0) |
+	       (in_grace ? SESSION_MAY_DELAY : 0);
 }
 
 /* The pauses grow, because thousands of targets may be waiting for one silent holder. */
@@ -42,6 +53,8 @@ service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 				    .map_ver = cont->pool->owners.confirm_ver};
 	int rc;
 
+	if (has_level_10(cont) && cont->claimed_ver < cont->pool->owners.unknown_ver)
+		q.claim_ver = cont->pool->map_ver;
 	d->asking = true;
 	rc = svc->ops->sessions(svc->ops_arg, cont, &q);
 	d->asking = false;
@@ -53,6 +66,8 @@ service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 		return -DER_AGAIN;
 	d->kinds = d->asked ? d->kinds & q.kinds : q.kinds;
 	d->asked = true;
+	if ((q.kinds & SESSION_MAY_DELAY) == 0)
+		cont->claimed_ver = MAX(cont->claimed_ver, q.claim_ver);
 	return 0;
 }
 
@@ -64,7 +79,7 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited, u
 	struct domain *d;
 
 	*ret_kinds = 0;
-	if (cont->pool->map_ns == 0 || !is_within(now_ns, o->writes_ns, UNKNOWN_MS))
+	if (cont->pool->map_ns == 0 || unknown_kinds(NULL, cont, now_ns) == 0)
 		return 0;
 	while ((d = domain_find(svc, cont, true)) != NULL && d->asking && !d->asked) {
 		if (xs_now_ns(svc->xs) - now_ns >= PATIENCE_MS * MS)
@@ -80,9 +95,9 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited, u
 		awaited = 0;
 	else if (!is_within(now_ns, o->writes_ns, SESSION_SILENT_MS))
 		awaited = SESSION_KINDS; /* also for a grant, which never waits */
-	if ((unknown_kinds(d, o, now_ns) & awaited) != 0 && service_ask(svc, cont, d) != 0)
+	if ((unknown_kinds(d, cont, now_ns) & awaited) != 0 && service_ask(svc, cont, d) != 0)
 		return -DER_AGAIN;
-	*ret_kinds = unknown_kinds(d, o, xs_now_ns(svc->xs));
+	*ret_kinds = unknown_kinds(d, cont, xs_now_ns(svc->xs));
 	return 0;
 }
 
@@ -115,10 +130,17 @@ writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 	struct domain *d;
 
 	heard_ns = h->renewed_ns > heard_ns ? h->renewed_ns : heard_ns;
-	if (now_ns - heard_ns <= DELEG_LEASE_MS * MS || now_ns - h->asked_ns < ASK_MS * MS)
+	if (deleg->wanted_ns == 0)
+		deleg->wanted_ns = now_ns;
+	q.age_ms = (now_ns - deleg->wanted_ns) / MS;
+	q.only_overdue = now_ns - heard_ns <= DELEG_LEASE_MS * MS;
+	if ((q.only_overdue && (q.age_ms < SESSION_SILENT_MS || !has_level_10(cont))) ||
+	    now_ns - h->asked_ns < ASK_MS * MS)
 		return;
 	/* A pause of this target is no silence of the holder. */
-	if (h->asked_ns > heard_ns && now_ns - h->asked_ns <= ASK_GAP_MS * MS)
+	if (q.only_overdue)
+		h->silent_ns = now_ns - heard_ns;
+	else if (h->asked_ns > heard_ns && now_ns - h->asked_ns <= ASK_GAP_MS * MS)
 		h->silent_ns += now_ns - h->asked_ns;
 	else if (h->asked_ns > heard_ns)
 		h->silent_ns += ASK_MS * MS;
@@ -351,6 +373,17 @@ change_is_excluded(const struct access *a, const struct record *r)
 	return record_is_held_by_others(r, a->head->holder, UINT64_MAX, false);
 }
 
+/* Is it another client's use of a directory, for which an unknown holder matters? */
+static bool
+needs_claims(const struct access *a)
+{
+	const struct record *r = record_of(a->svc, a->cont, a->oid, false);
+	const struct deleg *own = r != NULL ? deleg_find(r, a->head->holder) : NULL;
+
+	return !deleg_is_super(a->oid) && !(a->head->relies && a->change) &&
+	       (own == NULL || !own->write);
+}
+
 static bool
 is_covered(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_head *head)
 {
@@ -405,6 +438,11 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	}
 	if (rc == 0 && in->map_ver < cont->pool->map_ver && may_wait(in->opc))
 		rc = -DER_STALE;
+	INVARIANT(rc != 0 || !has_level_10(cont) || !needs_claims(&a) || cont->pool->map_ns == 0 ||
+		  cont->claimed_ver >= cont->pool->owners.unknown_ver);
+	INVARIANT(rc != 0 || obj_read_fixed(head) ||
+		  !record_is_held_by_others(record_of(svc, cont, oid, false), head->holder,
+					    UINT64_MAX, true));
 	if (rc != 0 || !change)
 		return rc;
 	r = record_of(svc, cont, oid, false);

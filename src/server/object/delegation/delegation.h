@@ -51,10 +51,12 @@ struct delegs_question {
 	uint64_t fence; /* not 0: fence this session. -DER_BUSY: its node is not silent. */
 	bool force;
 	uint32_t age_ms; /* else: which SESSION_KINDS have the sessions that are at least so old? */
-	uint32_t map_ver; /* and have not confirmed this map, unless it is 0 */
+	uint32_t map_ver;   /* and have not confirmed this map, unless it is 0 */
+	uint32_t claim_ver; /* as delegs.SessionsReq.claim_version */
 	uint64_t kinds;
-	bool only_ended; /* fence no session that is merely silent */
-	bool opens;      /* only ask for opens_age_ms, as in delegs.SessionsRep */
+	bool only_overdue; /* fence no holder that makes progress */
+	bool only_ended;   /* fence no session that is merely silent */
+	bool opens;        /* only ask for opens_age_ms, as in delegs.SessionsRep */
 	uint32_t opens_age_ms;
 };
 

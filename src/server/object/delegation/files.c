@@ -20,10 +20,7 @@ enum {
 	FILES_MAX = 1 << 20, /* beyond this, the one that was renewed longest ago goes */
 	/* From here on users renew file by file, so that those of dead clients are the oldest. */
 	FILES_MANY = FILES_MAX / 8 * 7,
-	REMOVAL_MS = 10000, /* no removal stays undecided for longer while its entry can be read */
 	CLIENTS_TOLD = 16,
-	/* A target that has not heard of a new map may grant for as long as its own lease. */
-	WRITES_UNKNOWN_MS = DELEG_WRITE_MS + DELEG_LEASE_MS,
 };
 
 /* --- the table --- */
@@ -230,8 +227,8 @@ obj_delegs_open(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 	if (like.record == NULL || file_deleg_add(t, &like, now_ns) == NULL)
 		return -DER_NOMEM;
 	if (in->opc == OPC_OBJ_FETCH &&
-	    (is_within(now_ns, *removal_slot(t, head->oid, like.key), REMOVAL_MS) ||
-	     is_within(now_ns, *removal_slot(t, head->oid, DELEG_KEY_ALL), REMOVAL_MS)))
+	    (is_within(now_ns, *removal_slot(t, head->oid, like.key), DELEG_REMOVAL_MS) ||
+	     is_within(now_ns, *removal_slot(t, head->oid, DELEG_KEY_ALL), DELEG_REMOVAL_MS)))
 		rc = changes_await(svc, cont, head, dkey, 0);
 	return rc == -DER_BUSY ? -DER_AGAIN : rc;
 }
@@ -383,8 +380,7 @@ home_recall_tell(struct call *c)
 bool
 dir_writes_unknown(struct call *c)
 {
-	return was_incomplete(c->svc, c->cont, c->cont->pool->map_ns,
-			      DELEG_DIR_WRITE_MS + DELEG_LEASE_MS);
+	return was_incomplete(c->svc, c->cont, c->cont->pool->map_ns, DIR_WRITES_UNKNOWN_MS);
 }
 
 /* It counts as a change, after which the target grants nothing for as long as the lease lasts. The

@@ -132,7 +132,8 @@ give(struct call *c, struct record *r, uint64_t files, uint64_t now_ns)
 	deleg->holder->client = m->client;
 	INVARIANT(!record_is_held_by_others(r, c->session, UINT64_MAX, !deleg->write));
 	INVARIANT((m->flags & (DELEG_NEW | DELEG_RECLAIM)) != 0 ||
-		  (!deleg->recalled && !c->svc->delegs.handing_over));
+		  (!deleg->recalled && !c->svc->delegs.handing_over &&
+		   !move_is_near(c->cont->pool, now_ns)));
 	return deleg;
 }
 

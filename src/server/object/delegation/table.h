@@ -10,11 +10,8 @@
 
 #define MS 1000000ull
 
-enum {
-	QUIET_MS = DELEG_DIR_WRITE_MS, /* for this long nobody else has changed, or used, what is
-					  granted */
-	TIME_MS = 3000, /* within this, whoever has changed a name stores the directory's time */
-};
+/* For this long nobody else has changed, or used, what is granted. */
+enum { QUIET_MS = DELEG_DIR_WRITE_MS };
 
 /* A container, since its shards last changed their owners or leaders. */
 struct domain {
@@ -104,9 +101,10 @@ struct deleg {
 	struct record *record;
 	struct holder *holder;
 	uint64_t grant;
-	uint64_t epoch;    /* no delayed change is older */
-	uint64_t until_ns; /* the end of its lease; renewals extend it unless it is recalled */
-	uint64_t files;    /* that it covers: all of a directory, or some of a home */
+	uint64_t epoch;     /* no delayed change is older */
+	uint64_t until_ns;  /* the end of its lease; renewals extend it unless it is recalled */
+	uint64_t wanted_ns; /* since when a request waits for this write delegation, or 0 */
+	uint64_t files;     /* that it covers: all of a directory, or some of a home */
 	struct recalled_files recalled_files;
 	bool write, recalled;
 };
@@ -146,7 +144,7 @@ is_within(uint64_t now_ns, uint64_t then_ns, uint64_t ms)
 static inline uint64_t
 record_time(const struct record *dir, uint64_t now_ns)
 {
-	return dir != NULL && is_within(now_ns, dir->noted_ns, TIME_MS) ? dir->time_ns : 0;
+	return dir != NULL && is_within(now_ns, dir->noted_ns, STAMP_NOTED_MS) ? dir->time_ns : 0;
 }
 
 /* A request of OPC_OBJ_DELEG. */
@@ -217,7 +215,8 @@ int co_fn changes_await(struct obj_svc *svc, struct cont_shard *cont, const stru
 struct delegs_pass *pass_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head,
 			       daos_obj_id_t oid);
 
-/* Have a silent holder of this write delegation fenced, and then end its delegations. */
+/* Have the holder of this recalled write delegation fenced if it is silent or makes no progress,
+ * and then end its delegations. */
 void co_fn writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg);
 
 /* --- handover.c --- */

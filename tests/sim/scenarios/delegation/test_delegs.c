@@ -14,6 +14,7 @@
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/delegation/table.h"
 #include "host.h"
+#include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
@@ -77,11 +78,14 @@ dir_widen_now(dfs_t *dfs, dfs_obj_t *dir)
 	SC_CHECK(!daos_obj_id_is_nil(extension));
 }
 
-/* With even seeds the directories are widened. */
+/* With even seeds the directories are widened. SIM_LEVEL_9 shows what that level does not survive.
+ */
 static struct site *
 site_open(uint64_t seed)
 {
 	const struct sc_conf conf = {.seed = seed,
+				     .features_held_back =
+					 getenv("SIM_LEVEL_9") != NULL ? FEAT_LEVEL_10 : 0,
 				     .engine_nr = ENGINE_NR,
 				     .target_nr = 1,
 				     .client_nr = 1,
@@ -701,6 +705,216 @@ staggered_return(uint64_t seed)
 	outcome_check(s, &reading);
 }
 
+/* --- stalls of minutes, and single links --- */
+
+static void
+engines_freeze(struct site *s, uint32_t engines, bool frozen)
+{
+	for (uint32_t i = 0; i < ENGINE_NR; i++) {
+		const struct engine *e = s->sc.nodes[i].engine;
+
+		if ((engines >> i & 1) == 0)
+			continue;
+		sim_freeze(e->sys, frozen);
+		for (uint32_t k = 0; k < e->target_nr; k++)
+			sim_freeze(e->targets[k].xs, frozen);
+	}
+}
+
+/* The leader stops, or all other engines, or all. */
+static void
+service_stall(struct site *s)
+{
+	const uint32_t leader = 1u << leader_of(s);
+	const uint32_t engines = (uint32_t[]){leader, ~leader, ~leader, UINT32_MAX}[roll(s, 4)];
+
+	engines_freeze(s, engines, true);
+	sim_run_for(s->sc.sim,
+		    roll(s, 3) == 0 ? roll(s, 30 * SC_SEC) : 45 * SC_SEC + roll(s, 150 * SC_SEC));
+	engines_freeze(s, engines, false);
+}
+
+static void
+some_restart(struct site *s)
+{
+	const uint32_t idx = roll(s, 2) == 0 ? leader_of(s) : roll(s, ENGINE_NR);
+
+	if (roll(s, 3) != 0) {
+		engines_restart(s);
+		return;
+	}
+	sc_crash(&s->sc, idx);
+	sim_run_for(s->sc.sim, roll(s, 6 * SC_SEC));
+	sc_start(&s->sc, idx);
+	SC_CHECK(sc_wait_joined(&s->sc, PATIENCE_NS));
+}
+
+/* After a minute without the service, a client's calls fail until it has found a leader again. */
+static int
+check_all_of_first(void *w)
+{
+	for (uint32_t i = 0; i < FILE_NR; i++)
+		while (file_check(w, 0, i) != 0)
+			dc_sleep(SC_SEC);
+	return 0;
+}
+
+static bool
+has_delayed_version(void *arg)
+{
+	const struct delegs *r = ((struct worker *)arg)->host.dfs->delegs;
+
+	return r->change_nr > 0 && r->closed_seq < r->seq;
+}
+
+/*
+ * The first node stalls or loses links while it has delayed changes. Servers then restart, the
+ * service stalls, and another node reads. The first node returns soon after a further failure.
+ */
+static void
+series_of_failures(struct site *s)
+{
+	struct host *h = &s->workers[0].host;
+	struct call reading = {.fn = check_all_of_first, .arg = &s->workers[3]};
+	enum { PROCESS, NODE, ONE_LINK, SOME_LINKS, KIND_NR } how = roll(s, KIND_NR);
+
+	(void)sim_run_until(s->sc.sim, has_delayed_version, &s->workers[0],
+			    sim_now_ns(s->sc.sim) + 30 * SC_SEC);
+	if (how == PROCESS)
+		process_pause(&h->process, true);
+	else if (how == NODE)
+		host_absent(h, PAUSED, true);
+	else
+		links_cut(s, how == ONE_LINK ? 1u << roll(s, ENGINE_NR) : roll(s, 1u << ENGINE_NR),
+			  true);
+	if (roll(s, 5) != 0)
+		some_restart(s);
+	sim_run_for(s->sc.sim, roll(s, 4 * SC_SEC));
+	if (roll(s, 5) != 0)
+		service_stall(s);
+	host_spawn(&s->workers[3].host, &reading);
+	OK(host_await(&s->workers[3].host, &reading, 60));
+	if (roll(s, 5) != 0)
+		some_restart(s);
+	sim_run_for(s->sc.sim, roll(s, 2 * SC_SEC));
+	host_absent(h, PAUSED, false);
+	links_cut(s, 0, false);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", PATIENCE_NS));
+}
+
+static void
+stalls(uint64_t seed)
+{
+	site_close(storm(seed, series_of_failures));
+}
+
+/* Nobody is fenced for a silence that was the service's own. */
+static void
+service_stalls_alone(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct call reading = {.fn = check_all_of_first, .arg = &s->workers[3]};
+
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	OK(on(s, 0, replace_first));
+	service_stall(s);
+	host_spawn(&s->workers[3].host, &reading);
+	sim_run_for(s->sc.sim, 25 * SC_SEC);
+	SC_CHECK(s->workers[0].host.loss_nr == 0);
+	outcome_check(s, &reading);
+}
+
+/* The targets have forgotten a paused writer, and the service stalls before it has fenced that. */
+static void
+writer_outlasts_stall(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct worker *w = &s->workers[0];
+	struct call reading = {.fn = check_all_of_first, .arg = &s->workers[3]};
+	uint32_t others;
+
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	OK(on(s, 0, replace_first));
+	process_pause(&w->host.process, true);
+	engines_restart(s);
+	others = ~(1u << leader_of(s));
+	engines_freeze(s, others, true);
+	sim_run_for(s->sc.sim, 50 * SC_SEC + roll(s, 150 * SC_SEC));
+	engines_freeze(s, others, false);
+	host_spawn(&s->workers[3].host, &reading);
+	OK(host_await(&s->workers[3].host, &reading, 60));
+	SC_CHECK(w->owes_loss);
+	engines_restart(s);
+	process_pause(&w->host.process, false);
+	host_spawn(&s->workers[3].host, &reading);
+	outcome_check(s, &reading);
+}
+
+/* The new directories lie on all servers, and the last change follows them in the log. */
+static int
+spread_and_replace(void *arg)
+{
+	struct worker *w = arg;
+
+	for (char name[] = "a"; name[0] < 'm'; name[0]++) {
+		dfs_obj_t *dir;
+
+		OK(dfs_open(w->host.dfs, w->dirs[w->idx], name, S_IFDIR | 0755, O_RDWR | O_CREAT, 0,
+			    0, NULL, &dir));
+		OK(dfs_mkdir(w->host.dfs, dir, name, 0755, 0));
+		OK(dfs_release(dir));
+	}
+	return file_replace(w, 0);
+}
+
+/* A writer that cannot reach one server holds a reader up for less than the manual's 21 s. With odd
+ * seeds another server is down, which is no excuse. */
+static void
+recall_has_deadline(uint64_t seed)
+{
+	for (uint32_t cut = 0; cut < ENGINE_NR; cut++) {
+		struct site *s = site_open(seed);
+		struct call reading = {.fn = check_of_first, .arg = &s->workers[3]};
+		const uint32_t down = (cut + 1 + roll(s, ENGINE_NR - 1)) % ENGINE_NR;
+
+		if (seed % 2 != 0)
+			sc_power_off(&s->sc, down, true);
+		sim_run_for(s->sc.sim, 20 * SC_SEC);
+		OK(on(s, 0, spread_and_replace));
+		links_cut(s, 1u << cut, true);
+		host_spawn(&s->workers[3].host, &reading);
+		OK(host_await(&s->workers[3].host, &reading, 21));
+		links_cut(s, 0, false);
+		if (seed % 2 != 0)
+			sc_start(&s->sc, down);
+		outcome_check(s, &reading);
+	}
+}
+
+/* A writer that waits for a group that is down loses nothing, however long a reader waits. */
+static void
+writer_waits_for_group(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+	struct call reading = {.fn = check_of_first, .arg = &s->workers[3]};
+	uint32_t down[2] = {0, 0};
+
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	while (s->sc.nodes[down[0]].engine->mgmt != NULL) /* the service keeps its majority */
+		down[0]++;
+	down[1] = (down[0] + 1 + roll(s, ENGINE_NR - 1)) % ENGINE_NR;
+	OK(on(s, 0, spread_and_replace));
+	for (int i = 0; i < 2; i++)
+		sc_power_off(&s->sc, down[i], roll(s, 2) == 0);
+	host_spawn(&s->workers[3].host, &reading);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	for (int i = 0; i < 2; i++)
+		sc_start(&s->sc, down[i]);
+	sim_run_for(s->sc.sim, 25 * SC_SEC);
+	SC_CHECK(s->workers[0].host.loss_nr == 0);
+	outcome_check(s, &reading);
+}
+
 /* The write is one change, and the link that follows it has several. */
 static int
 write_and_link(void *arg)
@@ -767,6 +981,7 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
+	    {"stalls", stalls}, /* it runs only by name */
 	    {"dead_reader", dead_reader},
 	    {"dead_writer", dead_writer},
 	    {"clients_away", clients_away},
@@ -777,9 +992,13 @@ main(int argc, char **argv)
 	    {"writer_reaches_only_leader", writer_reaches_only_leader},
 	    {"writer_misses_one_server", writer_misses_one_server},
 	    {"staggered_return", staggered_return},
+	    {"service_stalls_alone", service_stalls_alone},
+	    {"writer_outlasts_stall", writer_outlasts_stall},
+	    {"recall_has_deadline", recall_has_deadline},
+	    {"writer_waits_for_group", writer_waits_for_group},
 	    {"refused_batch", refused_batch},
 	    {NULL, NULL}};
 
-	sc_run_scenes(argc, argv, 2, scenes);
+	sc_run_scenes(argc, argv, 2, scenes + (argc == 1));
 	return 0;
 }

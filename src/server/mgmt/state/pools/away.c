@@ -31,6 +31,7 @@
 #include <daos_prop.h>
 
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/state_fence.h"
 #include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/pools/state_groups.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
@@ -356,6 +357,7 @@ state_target_failed(struct state *st, struct st_pool *pool, struct st_target *t,
 void
 state_rank_restarted(struct state *st, const struct st_rank *rank)
 {
+	state_fence_note_restart(st, rank->rank);
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		struct st_pool *pool = st->pools.v[i];
 		bool any = false;
