@@ -545,8 +545,6 @@ unprotected_tell(struct mover *mover, daos_handle_t poh, daos_handle_t coh, cons
 	if (cont_number_get(coh, DAOS_PROP_CO_REDUN_FAC, &rd_fac) != 0 || rd_fac != 0 ||
 	    dc_pool_redundancy(poh, 0, &pool) != 0 || pool.rd_fac == 0)
 		return;
-	if (dc_cont_placement(coh).any_class)
-		remedy = "give its weaker files the default class with 'daos filesystem migrate'";
 	text =
 	    json_sprintf("%s has no redundancy (rd_fac 0), like its source, although its pool has "
 			 "rd_fac %u; to get redundancy, %s",

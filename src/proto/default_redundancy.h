@@ -2,9 +2,8 @@
  * Redundancy that nobody has asked for.
  *
  * A pool that is created without rd_fac gets one by its fault domains, and its containers inherit
- * that. Such a container also accepts weaker classes. It has rd_fac 0 while it holds an object of
- * such a class, so nothing else in the system needs to know where an rd_fac came from.
- * server/mgmt/weakened/README.md has the protocol.
+ * that. A container's rd_fac binds and never changes, wherever it came from. Release 9 lowered a
+ * default to 0 for a weaker object, and still does while it leads a pool below level 10.
  */
 #ifndef PROTO_DEFAULT_REDUNDANCY_H
 #define PROTO_DEFAULT_REDUNDANCY_H
@@ -16,19 +15,20 @@
 /* In a request to create a pool, it replaces pool_default_rd_fac(). In a pool, it equals rd_fac
  * until an administrator sets that, and is 0 from then on. */
 #define PROP_PO_DEFAULT_RD_FAC (PROP_PO_OWN_MIN + 4)
+/* 1: an administrator has chosen the pool's rd_fac or its default, so growth does not raise it. */
+#define PROP_PO_RD_FAC_CHOSEN (PROP_PO_OWN_MIN + 5)
 /* If it is not 0, rd_fac is either this value or 0. It never changes, and clients choose classes by
  * it, because a program that generates an object id again must get the same one. */
 #define PROP_CO_DEFAULT_RD_FAC (DAOS_PROP_CO_MIN + 52)
 /* It is not stored. The reply to an open has it if the system has NARROW_CLASSES_ATTR. */
 #define PROP_CO_NARROWS (DAOS_PROP_CO_MIN + 53)
 
-/* The next four need level 9 in the pool. */
 
 /* The enum class_rule by which clients choose classes. It never changes, for the same reason. */
 #define PROP_CO_CLASS_RULE (DAOS_PROP_CO_MIN + 55)
-/* 1: the owner has set rd_fac, so it no longer follows the objects. */
+/* 1: release 9 does not lower rd_fac. */
 #define PROP_CO_RD_FAC_FIXED (DAOS_PROP_CO_MIN + 56)
-/* The epoch at which a weaker object ended rd_fac, and its user. */
+/* The epoch at which release 9 has lowered rd_fac, and for which user. */
 #define PROP_CO_WEAKENED_AT (DAOS_PROP_CO_MIN + 57)
 #define PROP_CO_WEAKENED_BY (DAOS_PROP_CO_MIN + 58)
 

@@ -38,7 +38,7 @@ enum proto_opc {
 	OPC_MS_TARGET_OUT = 0x0120,      /* the device of a target has failed, or works again */
 	OPC_MS_ABSENCE_CONFIRM = 0x0124, /* a group is about to go on without a member */
 	OPC_MS_CONT_WIDE = 0x0125, /* a class that would not survive a rack is about to be stored */
-	OPC_MS_CONT_WEAKEN = 0x0126, /* likewise, one below the default rd_fac */
+	OPC_MS_CONT_WEAKEN = 0x0126, /* may a target store a class below the default rd_fac? */
 
 	OPC_MS_HEALTH = 0x0128,        /* proto/health.proto */
 	OPC_MS_SERVER_REPORT = 0x0129, /* likewise */
@@ -132,8 +132,8 @@ enum proto_opc {
 	OPC_ENG_SNAP_HOLD = 0x0341, /* a step of taking a snapshot */
 	OPC_ENG_SNAP_SET = 0x0342,  /* the snapshots of a container */
 
-	OPC_ENG_WEAKER = 0x0348, /* questions about the classes of stored objects */
-	OPC_ENG_WIDEST,
+	/* 0x0348 is the search of release 9 for weaker objects, which no engine may answer. */
+	OPC_ENG_WIDEST = 0x0349,
 
 	OPC_ENG_RELAY = 0x03a0, /* from clients: proto/relay.proto */
 

@@ -3,8 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests guides_job weaker_classes
-full_tests running_mounts_follow_the_binding
-full_tests weaker_classes_elsewhere weaker_files_go owner_decides weakened_is_unprotected named_rd_fac_is_kept narrowing
+full_tests weaker_classes_elsewhere pool_grows named_rd_fac_is_kept narrowing
 full_tests copies_tell df_says_what_fits df_after_shrinking snapshots_hold promises one_finding_on_top default_by_domains
 
 guides_options=(--type=POSIX --chunk-size=2097152 "--properties=rd_fac:3,ec_cell_sz:131072,cksum:crc32,srv_cksum:on"
@@ -18,11 +17,9 @@ setup() {
 
 rd_fac_of() { daos -j container query "$1" "$2" | jq .response.redundancy_factor; }
 pool_rd_fac() { dmg -j pool get-prop "$1" rd_fac | jq -r '.response[0].value'; }
-weakens() { # weakens CONTAINER COMMAND...: the command succeeds with one notice, and leaves the container with rd_fac 0
-	"${@:2}" 2>said || { cat said && false; }
-	[ "$(grep -c NOTICE said)" = 1 ]
-	grep 'has less redundancy than the default rd_fac 1' said
-	[ "$(rd_fac_of tank "$1")" = 0 ]
+refuses() { # refuses CONTAINER COMMAND...: the command fails with advice, and leaves the container with rd_fac 1
+	fails_with 'rd_fac:0' "${@:2}"
+	[ "$(rd_fac_of tank "$1")" = 1 ]
 }
 plain() { daos container create --type=POSIX tank "$1" && [ "$(rd_fac_of tank "$1")" = 1 ]; }
 
@@ -63,98 +60,54 @@ guides_job() { # an engine is killed between the job's first and last write
 	whole "$pool"
 }
 
-weaker_classes() { # as in the scripts and programs of 7.0.0
+weaker_classes() {
 	[ "$(rd_fac_of tank home)" = 1 ]
 	says ' on' daos container get-prop tank home srv_cksum
-	weakens striped daos container create --type=POSIX --file-oclass=SX --dir-oclass=S1 tank striped
-	daos filesystem copy --src "$small_tree" --dst daos://tank/striped
+	says 'has no redundancy' daos container create --type=POSIX --file-oclass=SX tank striped
+	[ "$(rd_fac_of tank striped)" = 0 ]
+	./named_class tank striped S1
 	daos container create tank objects
-	weakens objects ./named_class tank objects put
-	omits NOTICE ./named_class tank objects get # the same ids, although rd_fac has changed
+	refuses objects ./named_class tank objects put
 	plain files
-	weakens files ./named_class tank files SX
-	says ' S' daos filesystem get-attr tank files --dfs-path=/SX
+	refuses files ./named_class tank files SX
 }
 
 weaker_classes_elsewhere() {
-	need_users
 	daos container create tank by_id
-	weakens by_id ./named_class tank by_id stored-id
-	plain mounted
-	start-dfuse.sh -m "$work/mounted" --pool tank --cont mounted
-	mkdir mounted/dir
-	daos filesystem set-attr --path mounted/dir --oclass S1
-	[ "$(rd_fac_of tank mounted)" = 1 ]
-	cp -r "$small_tree" mounted/dir # through a handle that is older than the change
-	[ "$(rd_fac_of tank mounted)" = 0 ]
-	diff -r --no-dereference "$small_tree" mounted/dir/small_tree
-	unmount "$work/mounted"
+	refuses by_id ./named_class tank by_id stored-id
+	plain commands
+	refuses commands daos filesystem set-attr tank commands --dfs-path=/ --oclass=S1
+	refuses commands daos filesystem set-attr tank commands --dfs-path=/new --oclass=SX
+	refuses commands daos filesystem migrate daos://tank/commands --oclass=SX
+	refuses commands daos container set-prop tank commands rd_fac:0
+	daos container set-prop tank commands rd_fac:1
 	daos container create --type=PYTHON tank python
-	weakens python env PYTHONPATH="$(echo "$prefix"/lib64/python3*/site-packages)" /usr/bin/python3 -c 'import pydaos
+	refuses python env PYTHONPATH="$(echo "$prefix"/lib64/python3*/site-packages)" /usr/bin/python3 -c 'import pydaos
 pydaos.DCont("tank", "python").dict("d", {"k": b"v"}, cid="OC_SX")'
-	allow_users tank
-	plain shared # a user who may write, but not set properties
-	daos container update-acl tank shared -e "A::$user1@:rw"
-	daos filesystem chmod tank shared --dfs-path=/ --mode=0755 # a command that is refused weakens nothing
-	fails_with 'does not let user' as_user daos filesystem set-attr tank shared --dfs-path=/ --oclass=SX
-	fails_with 'does not let user' as_user daos filesystem set-attr tank shared --dfs-path=/new --oclass=SX
-	fails_with 'No such file' daos filesystem migrate daos://tank/shared/absent --oclass=SX
-	[ "$(rd_fac_of tank shared)" = 1 ]
-	daos filesystem chmod tank shared --dfs-path=/ --mode=0777
-	weakens shared as_user ./named_class tank shared S1
-	daos container create tank source # a clone inherits both the default and its loss
+	daos container create --properties=rd_fac:0 tank source
+	./named_class tank source put
 	daos container clone --src daos://tank/source --dst daos://tank/clone
-	weakens clone ./named_class tank clone put
-	daos container clone --src daos://tank/clone --dst daos://tank/second_clone
-	./named_class tank second_clone get
+	./named_class tank clone get
 }
 
-has_rd_fac() { [ "$(rd_fac_of tank "$1")" = "$2" ]; }
 mount_plain() { plain "$1" && start-dfuse.sh -m "$work/$1" --pool tank --cont "$1"; }
 
-weaker_files_go() { # by removal and by migration
-	mount_plain bench
-	mkdir bench/scratch bench/kept
-	daos filesystem set-attr --path bench/scratch --oclass SX
-	daos filesystem set-attr --path bench/kept --oclass S1
-	mkdir bench/scratch/tree
-	touch bench/scratch/tree/file{1..20}
-	head -c 3M /dev/urandom | tee source bench/scratch/tree/large bench/safe >bench/kept/file
-	health_says "Container bench of pool tank has rd_fac 0 instead of 1, because user $(id -un)@* stored"
-	rm -r bench/scratch/tree
-	unmount "$work/bench"
-	[ "$(daos filesystem find daos://tank/bench -type f -weaker)" = daos://tank/bench/kept/file ]
-	omits 'redundancy' daos filesystem copy --src daos://tank/bench/kept --dst daos://tank/rescued
-	has_rd_fac rescued 1
-	fails_with 'holds weaker objects' daos container set-prop tank bench rd_fac:1
-	daos filesystem migrate daos://tank/bench
-	[ -z "$(daos filesystem find daos://tank/bench -weaker)" ]
-	within 60 has_rd_fac bench 1
-	not health_says 'Container bench of'
-	daos filesystem copy --src daos://tank/bench/kept/file --dst copy
-	cmp source copy
-}
-
-owner_decides() {
-	daos container create tank lasting
-	weakens lasting ./named_class tank lasting put
-	daos container set-prop tank lasting rd_fac:0
-	not health_says 'Container lasting of'
-	plain regretted
-	daos container set-prop tank regretted rd_fac:0
-	head -c 1M /dev/urandom >weak
-	daos filesystem copy --src weak --dst daos://tank/regretted
-	daos filesystem migrate daos://tank/regretted --oclass=S1
-	[ "$(daos filesystem find daos://tank/regretted -weaker)" = daos://tank/regretted/weak ]
-	daos filesystem migrate daos://tank/regretted
-	[ -z "$(daos filesystem find daos://tank/regretted -weaker)" ]
-	plain binding
-	daos filesystem set-attr tank binding --dfs-path=/ --oclass=S1
-	fails_with 'can only be 0, or its default 1' daos container set-prop tank binding rd_fac:2
-	daos container set-prop tank binding rd_fac:1
-	not ./named_class tank binding SX
-	daos filesystem copy --src "$small_tree" --dst daos://tank/binding # the directory's class gives way
-	has_rd_fac binding 1
+pool_grows() {
+	local pool
+	dmg pool create --size 256MiB --ranks 0 grown
+	daos container create --type=POSIX grown early
+	says 'stay unprotected: early\.' dmg pool extend grown --ranks 1-3 --wait
+	daos container create --type=POSIX grown late
+	[ "$(pool_rd_fac grown) $(rd_fac_of grown early) $(rd_fac_of grown late)" = '1 0 1' ]
+	dmg pool destroy --recursive grown
+	dmg pool create --size 256MiB --ranks 0 --properties=rd_fac:0 named
+	dmg pool create --size 256MiB --ranks 0 later
+	dmg pool set-prop later rd_fac:0
+	for pool in named later; do
+		dmg pool extend $pool --ranks 1 --wait
+		[ "$(pool_rd_fac $pool)" = 0 ]
+		dmg pool destroy $pool
+	done
 }
 
 copies_tell() {
@@ -212,33 +165,8 @@ df_after_shrinking() { # EC_2P1 no longer fits, so new files get two replicas
 	dmg pool drain shrunk --ranks 2 --wait
 	start-dfuse.sh -m "$work/shrunk" --pool shrunk --cont home
 	[ "$(df -B1M --output=size shrunk | tail -1 | tr -d ' ')" = 45 ]
-	daos filesystem set-attr --path shrunk/weak --oclass=S1
-	head -c 1M /dev/urandom >shrunk/weak
 	unmount "$work/shrunk"
-	daos filesystem migrate daos://shrunk/home
-	[ -z "$(daos filesystem find daos://shrunk/home -weaker)" ]
 	dmg pool destroy --recursive shrunk
-}
-
-weakened_is_unprotected() { # for health, for the guard of a restart, and for a listing through an older handle
-	local epoch
-	dmg pool create --size 1GiB --properties self_heal:exclude weak
-	daos container create weak objects
-	mkfifo epoch
-	DAOS_SILENCE_TIMEOUT=2 ./named_class weak objects list <>epoch >listed 2>&1 &
-	eventually grep open listed
-	./named_class weak objects put
-	fails_with 'weak/objects (its rd_fac is 0)' dmg -j system restart --rolling # the text names only ten containers
-	epoch=$(daos -j container create-snap weak objects | jq -r .response.epoch)
-	dmg system stop --ranks=3
-	eventually health_says 'objects of pool weak has data without redundancy'
-	printf '%x\n' "$epoch" >epoch
-	sleep 1
-	dmg system start --ranks=3
-	wait $! || grep 'daos_oit_list' listed
-	not grep -vx '22 objects' <(grep objects listed)
-	dmg pool destroy --recursive --force weak
-	whole tank
 }
 
 named_rd_fac_is_kept() {
@@ -306,23 +234,4 @@ default_by_domains() { # and a local system has as much usable space as one with
 	plain_bytes=$(DAOS_DEFAULT_RD_FAC=0 qs --no-copy | grep -o 'About .* are usable')
 	qs --clean
 	says "$plain_bytes" qs --no-copy
-}
-
-running_mounts_follow_the_binding() {
-	local mode
-	head -c 2M /dev/urandom >large
-	for mode in off all; do
-		daos container create --type=POSIX tank "follows-$mode"
-		[ $mode = off ] || daos container set-prop tank "follows-$mode" rd_fac:0
-		start-dfuse.sh -m "$work/follows" --pool tank --cont "follows-$mode" --write-behind=$mode
-		mkdir follows/weak
-		daos filesystem set-attr --path follows/weak --oclass=SX
-		daos container set-prop tank "follows-$mode" rd_fac:1
-		[ $mode = all ] || not cp large follows/weak/first
-		cp large follows/weak/file
-		sync follows/weak/file
-		cmp large follows/weak/file
-		mkdir -p follows/weak/new/below
-		unmount "$work/follows"
-	done
 }

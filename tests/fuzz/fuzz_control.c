@@ -70,7 +70,6 @@ static const struct {
     {OPC_ENG_START_MS, &eng__start_ms_req__descriptor},
     {OPC_ENG_SNAP_HOLD, &eng__snap_hold_req__descriptor},
     {OPC_ENG_SNAP_SET, &eng__snap_set_req__descriptor},
-    {OPC_ENG_WEAKER, &eng__weaker_req__descriptor},
     {OPC_ENG_WIDEST, &eng__widest_req__descriptor},
     {OPC_ENG_OVERHEAD, &eng__overhead_req__descriptor},
 };
@@ -241,7 +240,6 @@ ask_rest(struct sc *sc)
 	Eng__StopReq stop = ENG__STOP_REQ__INIT;
 	Eng__StartMsReq start = ENG__START_MS_REQ__INIT;
 	Eng__SnapSetReq snap_set = ENG__SNAP_SET_REQ__INIT;
-	Eng__WeakerReq weaker = ENG__WEAKER_REQ__INIT;
 	Eng__WidestReq widest = ENG__WIDEST_REQ__INIT;
 	Eng__OverheadReq overhead = ENG__OVERHEAD_REQ__INIT;
 	Mgmt__ContSnaps snaps = MGMT__CONT_SNAPS__INIT;
@@ -345,14 +343,11 @@ ask_rest(struct sc *sc)
 	snap_set.snaps.data = buf;
 	snap_set.snaps.len = mgmt__cont_snaps__pack(&snaps, buf);
 	remember_msg(OPC_ENG_SNAP_SET, &snap_set.base);
-	weaker.pool = widest.pool = overhead.pool = conf.pool;
-	weaker.cont = overhead.cont = conf.cont;
-	weaker.default_fac = widest.width = 1;
-	weaker.snaps = epochs;
-	weaker.n_snaps = 2;
+	widest.pool = overhead.pool = conf.pool;
+	overhead.cont = conf.cont;
+	widest.width = 1;
 	overhead.oldest_snap = epochs[0];
 	overhead.newest_snap = epochs[1];
-	remember_msg(OPC_ENG_WEAKER, &weaker.base);
 	remember_msg(OPC_ENG_WIDEST, &widest.base);
 	remember_msg(OPC_ENG_OVERHEAD, &overhead.base);
 }

@@ -160,9 +160,6 @@ test('sim_schedule', executable('test_sim_schedule', 'scenarios/snapshots/test_s
 test_sim_undelete = executable('test_sim_undelete', 'scenarios/mistakes/test_undelete.c', dependencies: sim_cluster_dep)
 test('sim_undelete', test_sim_undelete, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_undelete_many', test_sim_undelete, env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
-test_sim_weakened = executable('test_sim_weakened', 'scenarios/mistakes/test_weakened.c', dependencies: sim_cluster_dep)
-test('sim_weakened', test_sim_weakened, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
-test('sim_weakened_many', test_sim_weakened, env: long_run + {'SIM_RUNS': '20'}, suite: ['sim', 'full', 'bulk'], timeout: 1200)
 test_sim_resume = executable('test_sim_resume', 'scenarios/scale/test_resume.c', dependencies: sim_cluster_dep)
 test('sim_resume', test_sim_resume, args: 'resync', env: [unperturbed, 'SIM_RUNS=2'], suite: 'sim', timeout: 600)
 test('sim_resume_all', test_sim_resume, env: unperturbed, suite: ['sim', 'full', 'bulk'], timeout: 1200)
@@ -209,6 +206,9 @@ test('sim_fences', executable('test_sim_fences', 'scenarios/test_fences.c', depe
 
 # libdfs on the client in this process
 sim_dfs_lib = static_library('sim_dfs', objects: dfs_all_objects)
+test_sim_weak_classes = executable('test_sim_weak_classes', 'scenarios/mistakes/test_weak_classes.c', link_with: sim_dfs_lib,
+  dependencies: sim_cluster_dep)
+test('sim_weak_classes', test_sim_weak_classes, env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 
 test('sim_clocks',
   executable('test_sim_clocks', 'scenarios/test_clocks.c', link_with: sim_dfs_lib,
@@ -344,7 +344,7 @@ test_sim_storm = executable('test_sim_storm',
   'workloads/load_registers.c', 'workloads/load_slots.c', 'workloads/load_snapshots.c', 'harness/shapes.c', 'harness/sim_storm.c', 'harness/storm.c',
   'mixed/attic.c', 'mixed/beyond.c', 'mixed/checks.c', 'mixed/clients.c', 'mixed/containers.c', 'mixed/dead_drive.c', 'mixed/differences.c', 'mixed/hardware.c', 'mixed/holes.c',
   'mixed/journal.c', 'mixed/keys.c', 'mixed/minority.c', 'mixed/mixed.c', 'mixed/operator.c', 'mixed/owner.c', 'mixed/plan.c', 'mixed/reasons.c',
-  'mixed/sharing.c', 'mixed/space.c', 'mixed/streams.c', 'mixed/trees.c', 'mixed/users.c', 'mixed/weaker.c',
+  'mixed/sharing.c', 'mixed/space.c', 'mixed/streams.c', 'mixed/trees.c', 'mixed/users.c',
   'workloads/attributes.c', 'workloads/site/bench.c', 'workloads/site/containers.c', 'workloads/site/conversion.c', 'workloads/site/files.c', 'workloads/site/guests.c',
   'workloads/site/neighbours.c', 'workloads/site/ranks.c', 'workloads/site/recovery.c', 'workloads/site/site.c', 'workloads/site/values.c',
   c_args: searching_args, link_with: sim_dfs_lib,

@@ -638,7 +638,7 @@ run_set_prop(struct cli *cli)
 	if (rc == 0)
 		rc = quota_props_set(cli, &t, &quota);
 	if (rc == 0 && prop != NULL)
-		rc = rd_fac_set(cli, &t, prop);
+		rc = rd_fac_take(cli, &t, prop);
 	if (rc == 0 && prop != NULL && prop->dpp_nr > 0) {
 		rc = daos_cont_set_prop(t.coh, prop, NULL);
 		if (rc == -DER_BUSY && daos_prop_entry_get(prop, DAOS_PROP_CO_STATUS) != NULL)

@@ -8,7 +8,7 @@
  * go into it. named: the user has set rd_fac. */
 void redundancy_notice(struct cli *cli, const struct target *t, json_t *created, bool named);
 
-/* Take rd_fac out of a list for set-prop, and set it so that it lasts. Errors are reported. */
-int rd_fac_set(struct cli *cli, const struct target *t, daos_prop_t *prop);
+/* Take rd_fac out of a list for set-prop. Another value than the present one is an error. */
+int rd_fac_take(struct cli *cli, const struct target *t, daos_prop_t *prop);
 
 #endif

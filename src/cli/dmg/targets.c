@@ -85,17 +85,28 @@ wait_if_asked(struct cli *cli, const char *pool)
 	return cli_flag(cli, "wait") ? rebuild_await(cli, pool) : 0;
 }
 
+static int
+request_call(struct cli *cli, json_t *req, json_t **ret_rep)
+{
+	int rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, ret_rep);
+
+	if (rc == 0 && json_str(*ret_rep, "unprotected")[0] != '\0')
+		cli_warn(cli, "in pool %s, %s", json_str(req, "pool"),
+			 json_str(*ret_rep, "unprotected"));
+	return rc;
+}
+
 /* Send the request. If it would end a promise of the pool, say so before the change is made, and
  * give a person at a terminal the time to interrupt the command. */
 static int
 request_send(struct cli *cli, json_t *req)
 {
 	const bool dry = json_object_get(req, "supposed_ranks") != NULL;
-	json_auto_t *rep = NULL;
+	json_auto_t *rep = NULL, *second = NULL;
 	int rc;
 
 	json_object_set_new(req, "stops_at_warning", json_true());
-	rc = dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, &rep);
+	rc = request_call(cli, req, &rep);
 	if (rc != 0 || json_str(rep, "warning")[0] == '\0')
 		return rc;
 	cli_warn(cli, "with this change, pool %s %s", json_str(req, "pool"),
@@ -110,7 +121,7 @@ request_send(struct cli *cli, json_t *req)
 		sleep(WARNING_PAUSE_S);
 	}
 	json_object_del(req, "stops_at_warning");
-	return dmg_call(cli, "pool-targets", json_incref(req), DMG_CHANGE_MS, NULL, NULL);
+	return request_call(cli, req, &second);
 }
 
 /* req: taken. Adds a result for each of its ranks. */

@@ -534,7 +534,6 @@ cont_take_props(struct cont *cont, Mgmt__Prop *const *props, size_t nr)
 	cont->redun_fac = (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_FAC, 0);
 	cont->default_fac = (uint32_t)prop_msg_num(props, nr, PROP_CO_DEFAULT_RD_FAC, 0);
 	cont->class_rule = (uint8_t)prop_msg_num(props, nr, PROP_CO_CLASS_RULE, 0);
-	cont->fixed_fac = prop_msg_num(props, nr, PROP_CO_RD_FAC_FIXED, 0) != 0;
 	cont->narrows = prop_msg_num(props, nr, PROP_CO_NARROWS, 0) != 0;
 	cont->redun_lvl =
 	    (uint32_t)prop_msg_num(props, nr, DAOS_PROP_CO_REDUN_LVL, DAOS_PROP_CO_REDUN_DEFAULT);
@@ -743,7 +742,7 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	codec_wr_u8(w, cont->narrows);
 	codec_wr_u32(w, GLOB_MAGIC);
 	codec_wr_u8(w, cont->class_rule);
-	codec_wr_u8(w, cont->fixed_fac);
+	codec_wr_u8(w, 1); /* for release 9: its rd_fac binds */
 	return codec_wr_err(w);
 }
 
@@ -811,7 +810,6 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 	cont->narrows = codec_rd_u8(&rd) != 0;
 	(void)codec_rd_u32(&rd);
 	cont->class_rule = codec_rd_u8(&rd);
-	cont->fixed_fac = codec_rd_u8(&rd) != 0;
 	if (rd.err != 0)
 		return -DER_INVAL;
 	rc = cap_set(cont, cap, len, life_ms);

@@ -52,11 +52,9 @@ struct cont {
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */
-	_Atomic uint32_t redun_fac; /* with default_fac, the service may have changed it since */
+	_Atomic uint32_t redun_fac; /* a leader of release 9 may have changed it since */
 	uint32_t default_fac;       /* PROP_CO_DEFAULT_RD_FAC */
 	uint8_t class_rule;         /* PROP_CO_CLASS_RULE */
-	_Atomic bool fixed_fac;     /* PROP_CO_RD_FAC_FIXED, as of the last answer */
-	_Atomic uint64_t fixed_asked_ns; /* of dc_cont_binding_refresh() */
 	bool narrows;                    /* PROP_CO_NARROWS */
 	_Atomic bool user_directories;   /* as the last capability says */
 	_Atomic bool has_users;          /* likewise */
@@ -110,11 +108,6 @@ cont_class_fac(const struct cont *cont)
 {
 	return cont->default_fac > cont->redun_fac ? cont->default_fac : cont->redun_fac;
 }
-/* Call it before storing an object of a class that is weaker than redun_fac. It has the service set
- * a default rd_fac to 0, and tells the user. caller is as in struct obj_caller, or NULL. */
-int cont_admit_class(struct cont *cont, daos_oclass_id_t cid, const char *caller);
-/* Learn the present value of a default rd_fac. */
-int co_fn cont_rd_fac_refresh(struct op *op, struct cont *cont);
 
 /* Is there a snapshot of this epoch? -DER_NONEXIST. */
 int co_fn cont_snap_find(struct op *op, struct cont *cont, uint64_t epoch);

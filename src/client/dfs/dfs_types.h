@@ -189,7 +189,6 @@ struct dfs {
 	_Atomic uint64_t in_vain_until_ns;
 	struct open_target *open_targets; /* only dfs_opens_renew() changes the list */
 	uint32_t orphan_object_nr;        /* 0: the superblock has the orphans */
-	_Atomic uint64_t rd_fac;          /* of the container, plus 1; 0: not known yet */
 	_Atomic uint64_t dir_gen;    /* directories and links moved or removed through this mount */
 	struct dfs_connection *conn; /* of dfs_connect(), else NULL */
 	uint8_t automatic;           /* enum dfs_automatic */

@@ -11,7 +11,6 @@ client_sources = files(
   '../array/array_size.c',
   '../array/listed.c',
   '../cont/cont.c',
-  '../cont/default_redundancy.c',
   '../cont/session.c',
   '../core/client.c',
   '../core/clock.c',

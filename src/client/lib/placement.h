@@ -9,9 +9,8 @@
 
 struct dc_placement {
 	bool needs_mark;     /* an id gets version 2 only with OID_FMT_PLACEMENT_MARK */
-	bool any_class;      /* its rd_fac is only a default, so it accepts weaker classes */
-	bool refuses_weaker; /* its rd_fac is binding, and not 0 */
-	uint32_t class_fac;  /* a class that tolerates fewer failures is a weaker one */
+	uint32_t rd_fac;
+	uint32_t class_fac;  /* what default classes tolerate; at least rd_fac */
 	uint64_t cell_bytes; /* of erasure codes */
 };
 
@@ -21,11 +20,6 @@ struct dc_placement dc_cont_placement(daos_handle_t coh);
 /* Rate an array's placement: 0 if its first chunks avoid all targets that are known to be much
  * fuller than the rest. A greater number is worse. */
 uint32_t dc_array_crowding(daos_handle_t coh, daos_obj_id_t oid);
-/* If a class that tolerates so many failures is below the default redundancy, ask the service
- * whether the owner has made that binding. An answer serves for a second. A failure changes
- * nothing.
- */
-void dc_cont_binding_refresh(daos_handle_t coh, uint32_t failure_nr);
 #pragma GCC visibility pop
 
 #endif

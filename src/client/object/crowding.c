@@ -15,8 +15,7 @@ dc_cont_placement(daos_handle_t coh)
 	if (cont == NULL)
 		return p;
 	p.needs_mark = (cont->place_flags & PLACE_VERSION_1) != 0;
-	p.any_class = cont->default_fac != 0 && !cont->fixed_fac;
-	p.refuses_weaker = !p.any_class && cont->redun_fac != 0;
+	p.rd_fac = cont->redun_fac;
 	p.class_fac = cont_class_fac(cont);
 	p.cell_bytes = cont->ec_cell_bytes;
 	return p;

@@ -22,7 +22,9 @@
 #include "base/coding/ec.h"
 #include "base/err.h"
 #include "base/ids/xsf.h"
+#include "base/ids/usage.h"
 #include "base/log.h"
+#include "client/object/class_fit.h"
 #include "base/mem.h"
 #include "proto/feature.h"
 #include "proto/object/atime_defs.h"
@@ -89,27 +91,48 @@ obj_open_any(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **r
 	return 0;
 }
 
+bool
+obj_is_too_weak(const struct obj *obj)
+{
+	return obj->shape.group_size - obj->shape.data_nr < obj->cont->redun_fac;
+}
+
+/* Say why a class is refused. A container of release 9 may have empty files and directories of it. */
+static int
+class_refuse(const struct obj *obj, bool may_exist)
+{
+	char name[MAX_OBJ_CLASS_NAME_LEN], why[DC_REFUSAL_LEN];
+
+	(void)oclass_to_name(daos_obj_id2class(obj->oid), name);
+	snprintf(why, sizeof(why),
+		 "object class %s tolerates fewer failures than the container's rd_fac %u; choose "
+		 "another class or none, or create a container with rd_fac:0%s",
+		 name, obj->cont->redun_fac,
+		 !may_exist                     ? ""
+		 : usage_is_directory(obj->oid) ? ". Remove a directory of this class, and make it again"
+		 : daos_obj_id2type(obj->oid) == DAOS_OT_ARRAY_BYTE
+		     ? ". 'daos filesystem migrate' converts a file of this class"
+		     : "");
+	if (!dc_refusal_give(why))
+		log_every(1000, LOG_LVL_ERR, "%s: " ERR_F, why, ERR_P(-DER_INVAL));
+	return -DER_INVAL;
+}
+
 int
 obj_open(struct cont *cont, daos_obj_id_t oid, uint32_t mode, struct obj **ret_obj)
 {
-	char name[MAX_OBJ_CLASS_NAME_LEN];
 	struct obj *obj;
-	uint32_t bears;
 	int rc = obj_open_any(cont, oid, mode, &obj);
 
 	if (rc != 0)
 		return rc;
-	bears = obj->shape.group_size - obj->shape.data_nr;
-	if (bears >= cont->redun_fac || cont->default_fac != 0) { /* see obj_check_writable() */
+	if (!obj_is_too_weak(obj) || cont->default_fac != 0) { /* see obj_check_writable() */
 		*ret_obj = obj;
 		return 0;
 	}
+	rc = class_refuse(obj, false);
 	obj_unref(obj);
-	(void)oclass_to_name(daos_obj_id2class(oid), name);
-	log_err("object " OID_F ": class %s bears %u failures, the container's rd_fac asks for %u; "
-		"choose another class, or none: " ERR_F,
-		OID_P(oid), name, bears, cont->redun_fac, ERR_P(-DER_INVAL));
-	return -DER_INVAL;
+	return rc;
 }
 
 int
@@ -124,14 +147,7 @@ obj_check_removable(const struct obj *obj)
 int
 obj_check_writable(const struct obj *obj)
 {
-	const struct obj_caller *caller;
-	int rc = obj_check_removable(obj);
-
-	if (rc != 0 || obj->shape.group_size - obj->shape.data_nr >= obj->cont->redun_fac)
-		return rc;
-	caller = dc_caller();
-	return cont_admit_class(obj->cont, daos_obj_id2class(obj->oid),
-				caller != NULL ? caller->name : NULL);
+	return obj_check_removable(obj) ?: obj_is_too_weak(obj) ? class_refuse(obj, true) : 0;
 }
 
 int

@@ -63,7 +63,9 @@ void obj_unref(struct obj *obj);
 	PIN(obj, var, handle_pin(client_handles(client), hdl, DAOS_HTYPE_OBJ))
 /* -DER_NO_PERM when the object or its container is open for reading only. */
 int obj_check_removable(const struct obj *obj);
-/* The same before something is stored. It may wait in cont_admit_class(). */
+/* Does it tolerate fewer failures than the container's rd_fac? */
+bool obj_is_too_weak(const struct obj *obj);
+/* As obj_check_removable(), before something is stored. -DER_INVAL: obj_is_too_weak(). */
 int obj_check_writable(const struct obj *obj);
 
 /* --- read and write --- */

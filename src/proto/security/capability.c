@@ -25,7 +25,7 @@
 #include "proto/metrics/load.h"
 
 enum { BY_RANK = 1, VERSION_2 = 2 }; /* bits of placement */
-enum { DEFAULT_SHIFT = 2 }; /* its other bits, which release 8 ignores, are default_fac + 1 */
+enum { RD_FAC_SHIFT = 2 }; /* its other bits are rd_fac_max + 1 */
 enum { CAP_BODY_BYTES = CAP_BYTES - CAP_SIG_BYTES };
 static_assert(CAP_BODY_BYTES == 87, "layout of a capability");
 
@@ -65,7 +65,7 @@ cap_encode(const struct capability *cap, const uint8_t key[CAP_KEY_BYTES], uint8
 	memcpy(out + 73, csum, 8);
 	out[81] = 1; /* with 0, targets of release 9 would not verify checksums */
 	out[82] = (cap->rank_level ? BY_RANK : 0) | (cap->placement_2 ? VERSION_2 : 0);
-	out[82] |= (uint8_t)((cap->default_fac + 1) << DEFAULT_SHIFT);
+	out[82] |= (uint8_t)((cap->rd_fac_max + 1) << RD_FAC_SHIFT);
 	memcpy(out + 83, &ec_cell, 4);
 	if (!cap_sign(out, key, out + CAP_BODY_BYTES)) {
 		memset(out, 0, CAP_BYTES);
@@ -103,7 +103,7 @@ cap_decode(const uint8_t *buf, size_t len, const uint8_t key[CAP_KEY_BYTES],
 	placement = codec_rd_u8(&rd);
 	cap.rank_level = (placement & BY_RANK) != 0;
 	cap.placement_2 = (placement & VERSION_2) != 0;
-	cap.default_fac = (uint8_t)((placement >> DEFAULT_SHIFT) - 1);
+	cap.rd_fac_max = (uint8_t)((placement >> RD_FAC_SHIFT) - 1);
 	cap.ec_cell = codec_rd_u32(&rd);
 	if (codec_rd_end(&rd) != 0)
 		return -DER_INVAL;

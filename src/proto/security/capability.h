@@ -19,7 +19,7 @@ enum {
 	CAP_KEY_BYTES = 32,
 	CAP_SIG_BYTES = 32,
 	CAP_BYTES = 1 + 16 * 3 + 8 * 3 + 4 + 4 + 1 + 1 + 4 + CAP_SIG_BYTES,
-	CAP_DEFAULT_UNKNOWN = UINT8_MAX,
+	CAP_RD_FAC_UNKNOWN = UINT8_MAX,
 };
 enum cap_rights {
 	CAP_READ = 1,
@@ -55,7 +55,7 @@ struct capability {
 			   */
 	bool placement_2; /* all objects have version 2 of placement */
 	uint32_t ec_cell; /* ec_cell_sz; 0: the default */
-	uint8_t default_fac; /* PROP_CO_DEFAULT_RD_FAC, or CAP_DEFAULT_UNKNOWN from release 8 */
+	uint8_t rd_fac_max; /* rd_fac, or more below level 10; or CAP_RD_FAC_UNKNOWN */
 };
 /* The key that signs capabilities. A secure system derives it from the stored one, which it sends
  * to its engines unencrypted. system NULL: the system is insecure. */

@@ -7,9 +7,5 @@
 /* Get the class with the largest groups, or 0. Like a rebuild, it also counts removed objects that
  * aggregation has not dropped yet. */
 int co_fn cont_widest_class(struct vos_cont *vos, daos_oclass_id_t *ret_cid);
-/* Tell whether an object that survives fewer than rd_fac failures has a value now, in one of these
- * snapshots, or in a prepared transaction. */
-int co_fn cont_has_weaker(struct vos_cont *vos, uint32_t rd_fac, const uint64_t *snaps,
-			  size_t snap_nr, bool *ret_has);
 
 #endif

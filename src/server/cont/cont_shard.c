@@ -215,7 +215,7 @@ cont_get(struct cont_tab *tab, struct pool_shard *pool, const uuid_t uuid,
 		for (int i = 0; i < CONT_WORK_NR; i++)
 			list_init(&cont->work[i]);
 		co_mutex_init(&cont->opening);
-		co_mutex_init(&cont->weaker.telling);
+		co_mutex_init(&cont->admitting);
 		for (size_t i = 0; i < CONT_SETTLING_NR; i++)
 			co_mutex_init(&cont->settling[i]);
 		htable_insert(&tab->conts, &cont->node, cont_hash(pool->uuid, uuid));
@@ -413,9 +413,8 @@ cap_learn(struct cont_tab *tab, const uint8_t *encoded, uint32_t len, uint64_t n
 	}
 	/* known of before without */
 	cont_learn(e->cont, &conf, place_flags_of(cap.rank_level, cap.placement_2), cap.ec_cell);
-	if (!e->cont->weaker.knows_default)
-		e->cont->weaker.default_fac = cap.default_fac;
-	e->cont->weaker.knows_default = e->cont->weaker.default_fac != CAP_DEFAULT_UNKNOWN;
+	if (cap.rd_fac_max != CAP_RD_FAC_UNKNOWN)
+		e->cont->rd_fac_max = cap.rd_fac_max;
 	cap_id(encoded, e->id);
 	e->rights = cap.rights;
 	e->expires_ms = cap.expires_ms;

@@ -105,15 +105,9 @@ struct cont_shard {
 	bool wide;            /* the service is known to have marked it so (dtx_wide_confirm()) */
 	bool viewed;          /* history is kept for transactions (cont_snaps.c) */
 	uint32_t claimed_ver; /* the map with which its last grace period has ended (delegation/) */
-	struct cont_weaker {  /* server/object/obj_weaker.c */
-		uint8_t default_fac; /* as in a capability */
-		bool knows_default;
-		uint32_t told_ver; /* the service knows of weaker objects, under this map version */
-		uint64_t update_nr;   /* of such objects, which have begun here */
-		uint64_t found_ns;    /* written_ns when one was last found, */
-		uint64_t found_under; /* and a hash of the map's and the snapshots' versions then */
-		struct co_mutex telling;
-	} weaker;
+	uint8_t rd_fac_max;   /* the last capability's */
+	uint32_t admitted_ver; /* the service has allowed weaker objects, under this map version */
+	struct co_mutex admitting;
 	struct list work[CONT_WORK_NR]; /* in a queue of the table while it waits for that */
 	uint64_t written_ns;            /* monotonic, of the last write */
 	bool user_wrote;                /* the next call of ops->wrote() is for a user's change */

@@ -16,7 +16,6 @@
 #include "server/dtx/dtx_absence.h"
 #include "server/engine/objects.h"
 #include "server/engine/life.h"
-#include "server/object/obj_weaker.h"
 
 void co_fn
 engine_refresh_map(struct engine *e, const uuid_t pool, uint32_t known)
@@ -342,38 +341,35 @@ target_ask_sessions(void *target, const struct cont_shard *cont, struct delegs_q
 	return xs_call_remote(ask.engine->sys, sessions_ask_run, &ask);
 }
 
-struct weaken_ask {
+struct admit_ask {
 	struct engine *engine;
 	const struct cont_shard *cont;
-	struct weaker_notice *notice;
+	uint32_t tolerance;
 };
 
 static int co_fn
-weaken_ask_run(void *arg)
+admit_ask_run(void *arg)
 {
-	const struct weaken_ask *ask = arg;
+	const struct admit_ask *ask = arg;
 	Mgmt__ContWeakenReq req = MGMT__CONT_WEAKEN_REQ__INIT;
 	ProtobufCMessage *msg = NULL;
 	int rc;
 
 	req.pool = msg_uuid(ask->cont->pool->uuid);
 	req.cont = msg_uuid(ask->cont->uuid);
-	req.tolerance = ask->notice->tolerance;
-	req.who = ask->notice->who;
-	req.caller = ask->notice->caller;
+	req.tolerance = ask->tolerance;
 	rc = ask_service(ask->engine, OPC_MS_CONT_WEAKEN, &req.base,
 			 &mgmt__cont_weaken_rep__descriptor, &msg);
 	if (rc != 0)
 		return rc;
-	ask->notice->default_fac = ((const Mgmt__ContWeakenRep *)msg)->default_fac;
 	protobuf_c_message_free_unpacked(msg, NULL);
 	return 0;
 }
 
 int co_fn
-target_ask_weaken(void *target, const struct cont_shard *cont, struct weaker_notice *n)
+target_ask_admit(void *target, const struct cont_shard *cont, uint32_t tolerance)
 {
-	struct weaken_ask ask = {((struct target *)target)->engine, cont, n};
+	struct admit_ask ask = {((struct target *)target)->engine, cont, tolerance};
 
-	return xs_call_remote(ask.engine->sys, weaken_ask_run, &ask);
+	return xs_call_remote(ask.engine->sys, admit_ask_run, &ask);
 }

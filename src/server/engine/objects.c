@@ -1,7 +1,6 @@
 /*
- * Answers the management service's questions about stored objects. It asks for weaker objects
- * before it gives a container its default rd_fac back, for the widest ones before a drain, and for
- * the space of old versions and of replicas when a user queries a container.
+ * Answers the management service's questions about stored objects. It asks for the widest ones
+ * before a drain, and for the space of old versions and of replicas when a user queries a container.
  */
 #include "server/engine/objects.h"
 
@@ -16,7 +15,6 @@
 #include "server/cont/cont_classes.h"
 #include "server/cont/cont_held.h"
 #include "server/ec/ec_note.h"
-#include "server/object/obj_weaker.h"
 #include "server/pool/cont_list.h"
 
 /* Does the map of this target give it shards of the pool? Without a map, that is assumed. */
@@ -33,56 +31,6 @@ is_member(struct target *t, const uuid_t pool)
 			return map_role_has_shards(m.role);
 	}
 	return map == NULL;
-}
-
-/* --- weaker objects --- */
-
-struct weaker_work {
-	const Eng__WeakerReq *req;
-	_Atomic bool holds;
-};
-
-static int co_fn
-weaker_recall(struct target *t, void *arg)
-{
-	struct weaker_work *w = arg;
-
-	if (obj_weaker_is_unchanged(&t->objs, w->req))
-		w->holds = true;
-	return 0;
-}
-
-static int co_fn
-weaker_search(struct target *t, void *arg)
-{
-	struct weaker_work *w = arg;
-	const struct pool_shard *shard = pool_shard_find(&t->pools, w->req->pool.data);
-	bool holds = false;
-	int rc;
-
-	if (shard != NULL && shard->map_ver == w->req->map_version && !is_member(t, shard->uuid))
-		return 0;
-	rc = obj_weaker_search(&t->objs, w->req, &holds);
-	if (holds)
-		w->holds = true;
-	return rc;
-}
-
-static void co_fn
-weaker_handle(struct rpc_in *in, void *arg)
-{
-	Eng__WeakerReq *req = eng__weaker_req__unpack(NULL, in->body_len, in->body);
-	Eng__WeakerRep rep = ENG__WEAKER_REP__INIT;
-	struct weaker_work w = {.req = req};
-	int rc = -DER_PROTO;
-
-	if (req != NULL && req->pool.len == sizeof(uuid_t) && req->cont.len == sizeof(uuid_t))
-		rc = engine_each_target(arg, weaker_recall, &w);
-	if (rc == 0 && !w.holds)
-		rc = engine_each_target(arg, weaker_search, &w);
-	rep.holds = w.holds;
-	engine_reply_msg(in, rc, &rep.base);
-	eng__weaker_req__free_unpacked(req, NULL);
 }
 
 /* --- the widest classes --- */
@@ -224,9 +172,7 @@ overhead_handle(struct rpc_in *in, void *arg)
 int
 engine_objects_register(struct engine *e)
 {
-	int rc = rpc_register(e->ep, OPC_ENG_WEAKER, weaker_handle, e);
+	int rc = rpc_register(e->ep, OPC_ENG_WIDEST, widest_handle, e);
 
-	if (rc == 0)
-		rc = rpc_register(e->ep, OPC_ENG_WIDEST, widest_handle, e);
 	return rc != 0 ? rc : rpc_register(e->ep, OPC_ENG_OVERHEAD, overhead_handle, e);
 }

@@ -4,9 +4,9 @@
 
 #include "server/engine/engine_internal.h"
 
-/* Register the handlers of OPC_ENG_WEAKER, OPC_ENG_WIDEST and OPC_ENG_OVERHEAD. */
+/* Register the handlers of OPC_ENG_WIDEST and OPC_ENG_OVERHEAD. */
 int engine_objects_register(struct engine *e);
-/* obj_svc_ops.weaken, on a target's xstream. It is in ask.c. */
-int co_fn target_ask_weaken(void *target, const struct cont_shard *cont, struct weaker_notice *n);
+/* obj_svc_ops.admit, on a target's xstream. It is in ask.c. */
+int co_fn target_ask_admit(void *target, const struct cont_shard *cont, uint32_t tolerance);
 
 #endif

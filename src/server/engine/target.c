@@ -155,7 +155,7 @@ static const struct obj_svc_ops svc_ops = {
     .wrote = svc_wrote,
     .change_gap_ns = backlog_gap_ns,
     .sessions = target_ask_sessions,
-    .weaken = target_ask_weaken,
+    .admit = target_ask_admit,
 };
 
 /* --- what server/dtx asks of the engine --- */

@@ -38,7 +38,7 @@
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/undelete/undelete.h"
-#include "server/mgmt/weakened/weakened.h"
+#include "server/mgmt/requests/default_redundancy.h"
 
 const struct ms_row ms_rows[] = {
     {OPC_MS_JOIN, &mgmt__join_req__descriptor, svc_join, MS_CHANGE},
@@ -60,8 +60,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_ABSENCE_CONFIRM, &mgmt__absence_confirm_req__descriptor, svc_absence_confirm,
      MS_CHANGE},
     {OPC_MS_CONT_WIDE, &mgmt__cont_conf_req__descriptor, svc_cont_wide, MS_CHANGE},
-    {OPC_MS_CONT_WEAKEN, &mgmt__cont_weaken_req__descriptor, svc_cont_weaken, MS_CHANGE,
-     FEAT_LEVEL_9},
+    {OPC_MS_CONT_WEAKEN, &mgmt__cont_weaken_req__descriptor, svc_cont_admit, MS_READ},
     {OPC_MS_RANK_DIED, &mgmt__rank_died_req__descriptor, svc_rank_died, MS_CHANGE},
     {OPC_MS_TARGET_ANEW, &mgmt__target_anew_req__descriptor, svc_target_anew, MS_CHANGE},
     {OPC_MS_TARGET_OUT, &mgmt__target_out_req__descriptor, svc_target_out, MS_CHANGE},
@@ -562,7 +561,6 @@ lead(void *arg)
 					ms_pools_resume(mgmt);
 			} else if (mgmt->st->inited) {
 				ms_schedules_poll(mgmt);
-				ms_weakened_poll(mgmt);
 				ms_members_look_after(mgmt);
 				ms_kept_expire(mgmt);
 				ms_reap(mgmt);
@@ -657,7 +655,6 @@ mgmt_free(struct mgmt *mgmt)
 	ms_copies_forget(mgmt);
 	ms_conversion_forget(mgmt);
 	ms_schedules_forget(mgmt);
-	ms_weakened_forget(mgmt);
 	ms_leases_forget(mgmt);
 	ms_health_forget(mgmt);
 	ms_room_forget(mgmt);
@@ -687,7 +684,6 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	co_mutex_init(&mgmt->members_lock);
 	co_mutex_init(&mgmt->limits_lock);
 	co_mutex_init(&mgmt->absence_lock);
-	co_mutex_init(&mgmt->weakened_lock);
 	list_init(&mgmt->ops);
 	list_init(&mgmt->drivers);
 	list_init(&mgmt->long_calls);

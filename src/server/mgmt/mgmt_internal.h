@@ -207,8 +207,6 @@ struct mgmt {
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
 	uint64_t snap_let_in_ns; /* until then it is their turn */
 	struct schedules *schedules;   /* schedule/schedule.c */
-	struct weakened *weakened;     /* weakened/restore.c */
-	struct co_mutex weakened_lock; /* held while a command changes a container's rd_fac */
 	struct co_mutex members_lock;
 	struct ms_copies copies;
 	struct map_log *map_logs; /* map_send.c */

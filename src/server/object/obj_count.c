@@ -16,12 +16,10 @@ obj_count_handle(struct rpc_in *in, void *arg)
 	struct obj_frame frame = {.begin_ns = xs_now_ns(handler->svc->xs)};
 
 	list_init(&frame.update.link);
-	list_init(&frame.weaker.link);
 	list_init(&frame.pass.link);
 	in->priv = &frame;
 	handler->fn(in, handler->svc);
 	list_del(&frame.update.link);
-	list_del(&frame.weaker.link);
 	list_del(&frame.pass.link);
 	if (frame.share.debt != NULL) {
 		share_limits_repay(handler->svc->share.limits, &frame.share);

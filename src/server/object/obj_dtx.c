@@ -500,7 +500,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	if (rc == 0)
 		rc = dtx_told(svc->dtx, cont, commits.refs, commits.nr);
 	if (rc == 0)
-		rc = obj_weaker_admit_update(svc, in, cont, &m);
+		rc = obj_class_admit_update(svc, cont, &m);
 	if (rc != 0)
 		m.rw_flags = 0;
 	hold = obj_hold_of(m.rw_flags);

@@ -268,7 +268,7 @@ enter_serve(struct obj_svc *svc, struct rpc_in *in, const struct obj_enter *m,
 
 	rc = obj_begin(svc, in, &m->head, CAP_WRITE, ret_cont);
 	if (rc == 0)
-		rc = obj_weaker_admit(svc, in, *ret_cont, m->head.oid);
+		rc = obj_class_admit(svc, *ret_cont, m->head.oid);
 	if (rc != 0)
 		return rc;
 	map_ver = pool_plain_begin((*ret_cont)->pool);

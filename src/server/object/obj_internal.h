@@ -8,7 +8,6 @@
 #include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/object/obj_svc.h"
-#include "server/object/obj_weaker.h"
 #include "store/vos/vos.h"
 
 /* What a request has while its handler runs: rpc_in.priv. */
@@ -21,7 +20,6 @@ struct obj_frame {
 	bool keeps_inode;        /* of those: it changes nothing that a mount caches */
 	bool exempt;             /* see obj_locks_exempt() */
 	struct cont_update update;
-	struct weaker_update weaker;
 	struct delegs_pass pass;
 	const daos_key_t *dkey;
 };
@@ -379,5 +377,12 @@ void obj_pipeline_handle(struct rpc_in *in, void *arg);
 void obj_anchor_handle(struct rpc_in *in, void *arg);
 void obj_query_handle(struct rpc_in *in, void *arg);
 void obj_use_handle(struct rpc_in *in, void *arg);
+
+/* obj_class.c: call it before a request stores a value. -DER_INVAL: the object's class is too weak
+ * for the container. -DER_AGAIN. */
+int co_fn obj_class_admit(struct obj_svc *svc, struct cont_shard *cont, daos_obj_id_t oid);
+/* The same for an update, which stores nothing if it only punches values. */
+int co_fn obj_class_admit_update(struct obj_svc *svc, struct cont_shard *cont,
+				 const struct obj_rw *m);
 
 #endif

@@ -293,7 +293,7 @@ obj_update_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 	if (rc == 0 && !obj_groups_proven(svc, m)) /* before any data is moved */
 		rc = -DER_EP_OLD;
 	if (rc == 0) /* summaries and locks come only this way */
-		rc = obj_weaker_admit_update(svc, in, cont, m);
+		rc = obj_class_admit_update(svc, cont, m);
 	if (rc != 0)
 		return rc;
 	if (!redundant)
@@ -362,7 +362,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	}
 	if (rc == 0)
-		rc = obj_weaker_admit_update(svc, in, cont, &m);
+		rc = obj_class_admit_update(svc, cont, &m);
 	if (rc == 0)
 		rc = obj_delegs_open(svc, in, cont, &m.head, &m.dkey);
 	if (rc == 0)

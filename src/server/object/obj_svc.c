@@ -551,7 +551,6 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	byte_sem_init(&svc->bufs, OBJ_BUF_BYTES);
 	byte_sem_init(&svc->led, OBJ_LED_MAX);
 	list_init(&svc->flights);
-	list_init(&svc->weaker_updates);
 	co_waitq_init(&svc->landed);
 	obj_group_tab_init(&svc->groups);
 	htable_init(&svc->locks.files);

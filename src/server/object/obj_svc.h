@@ -44,7 +44,6 @@ struct obj_group_tab {
 };
 
 struct ec_svc;
-struct weaker_notice;
 struct obj_svc_ops {
 	/* May this engine answer at this moment? */
 	bool (*may_serve)(void *arg);
@@ -60,7 +59,7 @@ struct obj_svc_ops {
 	/* Ask the management service. */
 	int co_fn (*sessions)(void *arg, const struct cont_shard *cont, struct delegs_question *q);
 	/* OPC_MS_CONT_WEAKEN. */
-	int co_fn (*weaken)(void *arg, const struct cont_shard *cont, struct weaker_notice *n);
+	int co_fn (*admit)(void *arg, const struct cont_shard *cont, uint32_t tolerance);
 };
 struct obj_svc_stats {
 	uint64_t query_nr;
@@ -91,7 +90,6 @@ struct obj_svc {
 	struct byte_sem led; /* counts changes of redundant objects that are led here */
 	struct list flights; /* changes of plain objects that have an epoch, in its order */
 	struct co_waitq landed;
-	struct list weaker_updates; /* obj_weaker.c */
 	struct obj_group_tab groups;
 	struct byte_sem member_bufs; /* of changes handed over by leaders */
 	struct dtx_svc *dtx;         /* redundant objects */

@@ -277,7 +277,7 @@ list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct
 		rc = change_decode(l, i);
 	for (uint32_t i = 0; rc == 0 && i < m->op_nr; i++)
 		if (l->ops[i].kind == TX_OP_UPDATE)
-			rc = obj_weaker_admit_update(svc, in, cont, &l->changes[i].rw);
+			rc = obj_class_admit_update(svc, cont, &l->changes[i].rw);
 	return rc;
 }
 

@@ -1,5 +1,4 @@
-/* named_class POOL CONTAINER HOW: what a program of release 7 may do with classes in a plain
- * container. */
+/* named_class POOL CONTAINER HOW: uses object classes as programs do. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,25 +82,6 @@ file_create(const char *name, daos_oclass_id_t cid)
 	free(iov.iov_buf);
 }
 
-/* A handle that was opened before a weaker object was stored must not leave that out of a listing.
- * The epoch of the snapshot comes from the standard input. */
-static void
-list_later(void)
-{
-	daos_anchor_t anchor = {0};
-	daos_obj_id_t oids[64];
-	uint32_t nr = 64;
-	daos_epoch_t epoch;
-	daos_handle_t oh;
-
-	puts("open");
-	fflush(stdout);
-	CHECK(scanf("%lx", &epoch) != 1);
-	CHECK(daos_oit_open(coh, epoch, &oh, NULL));
-	CHECK(daos_oit_list(oh, oids, &nr, &anchor, NULL));
-	printf("%u objects\n", nr);
-}
-
 int
 main(int argc, char **argv)
 {
@@ -128,8 +108,6 @@ main(int argc, char **argv)
 				    .hi = (uint64_t)DAOS_OT_KV_HASHED << OID_FMT_TYPE_SHIFT |
 					  (uint64_t)OR_RP_1 << OID_FMT_CLASS_SHIFT |
 					  1ull << OID_FMT_META_SHIFT});
-	} else if (strcmp(how, "list") == 0) {
-		list_later();
 	} else {
 		coh = handle_copy();
 		file_create(how, (daos_oclass_id_t)daos_oclass_name2id(how));

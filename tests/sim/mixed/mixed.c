@@ -480,8 +480,6 @@ run(const struct storm_conf *conf, struct storm_result *ret_result)
 	plan_print(&mx->plan, stderr);
 	baseline = system_open(mx, conf);
 	for (; mx->round < ROUND_NR; mx->round++) {
-		if (mx->round == LOSS_ROUND)
-			weaker_begin(mx);
 		round_run(mx);
 		if (plan_has(&mx->plan, WITH_REPLACEMENT) &&
 		    mx->round == mx->plan.replacement_round)
@@ -497,7 +495,6 @@ run(const struct storm_conf *conf, struct storm_result *ret_result)
 		round_run(mx);
 		dead_drive_end(mx);
 	}
-	weaker_end(mx);
 	system_check(mx, baseline);
 	ret_result->features = mx->met;
 	ret_result->has_vanished = mx->st.sc.has_vanished;

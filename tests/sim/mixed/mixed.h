@@ -149,7 +149,6 @@ struct mixed {
 	struct small_cont small_conts[SMALL_CONT_NR];
 	uint32_t small_cont_nr;
 	struct streams *streams; /* NULL without WITH_STREAMS */
-	struct weaker *weaker;   /* NULL but between weaker_begin() and weaker_end() */
 	struct storm st;
 	struct plan plan;
 	struct actor actors[ACTOR_NR];
@@ -453,14 +452,6 @@ void streams_change(struct mixed *mx);
 /* Compare the object with its model. If all members are there, also check its parity. */
 void streams_check(struct mixed *mx);
 void streams_destroy(struct mixed *mx);
-
-/* --- weaker.c: these do nothing without WITH_WEAKER, or before the pool has level 9 --- */
-/* Store and remove weaker objects in a round of faults, and wait until rd_fac is back. */
-void weaker_begin(struct mixed *mx);
-/* Return whether a finding is about their container, while that may hold such objects. */
-bool weaker_explains(const struct mixed *mx, const Health__Finding *f);
-/* The container must have survived the faults since. Then weaken it again, and lose a disk. */
-void weaker_end(struct mixed *mx);
 
 /* --- checks.c --- */
 /* Put the contents of a filler into buf. */

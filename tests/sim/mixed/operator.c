@@ -217,8 +217,6 @@ remedy_apply(struct mixed *mx, const Health__Finding *f)
 static bool
 is_expected(struct mixed *mx, const Health__Finding *f)
 {
-	if (weaker_explains(mx, f))
-		return true;
 	if (strcmp(f->kind, "device_failed") == 0)
 		return mx->lacking_nr > 0;
 	if (strcmp(f->kind, "data_lost") == 0) /* it lasts until the next pass of scrubbing */

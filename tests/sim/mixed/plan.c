@@ -19,8 +19,7 @@ static const struct {
     [WITH_UNPROTECTED] = {"unprotected", 12,
 			  .excludes = FEATURE(WITH_RD_FAC_2) | FEATURE(WITH_RD_FAC_3) |
 				      FEATURE(WITH_DEAD_DRIVE) | FEATURE(WITH_RACK_LOSS) |
-				      FEATURE(WITH_BEYOND) | FEATURE(WITH_BROKEN_MINORITY) |
-				      FEATURE(WITH_WEAKER)},
+				      FEATURE(WITH_BEYOND) | FEATURE(WITH_BROKEN_MINORITY)},
     [WITH_REPLICAS] = {"replicas", 40},
     [WITH_PARITY] = {"parity", 70},
     [WITH_RD_FAC_2] = {"rd-fac-2", 25, .excludes = FEATURE(WITH_RD_FAC_3)},
@@ -53,7 +52,6 @@ static const struct {
     [WITH_RACKS] = {"racks", 40},
     [WITH_CONTAINERS] = {"containers", 15},
     [WITH_BUSY_RECOVERY] = {"busy-recovery", 35},
-    [WITH_WEAKER] = {"weaker", 25},
     [WITH_REPLACEMENT] = {"replacement", 40},
     [WITH_REMOVAL] = {"removal", 40},
     [WITH_RACK_LOSS] = {"rack-loss", 65, .needs = FEATURE(WITH_RACKS)},

@@ -430,7 +430,19 @@ dc_cont_orphan_targets(daos_handle_t coh)
 struct dc_placement
 dc_cont_placement(daos_handle_t coh)
 {
-	return (struct dc_placement){.cell_bytes = 128 << 10};
+	struct dc_placement p = {.cell_bytes = 128 << 10};
+	const struct daos_prop_entry *e = NULL;
+	struct handle *h;
+
+	pthread_mutex_lock(&mem.lock);
+	h = handle_locked(coh, DAOS_HTYPE_CO);
+	if (h != NULL)
+		e = daos_prop_entry_get(h->cont->props, DAOS_PROP_CO_REDUN_FAC);
+	p.rd_fac = p.class_fac = e != NULL ? (uint32_t)e->dpe_val : 0;
+	if (h != NULL && (e = daos_prop_entry_get(h->cont->props, DAOS_PROP_CO_EC_CELL_SZ)) != NULL)
+		p.cell_bytes = e->dpe_val;
+	pthread_mutex_unlock(&mem.lock);
+	return p;
 }
 
 uint32_t
@@ -596,12 +608,6 @@ dc_cont_room(daos_handle_t coh, uint32_t project, struct dc_room *ret_room)
 {
 	*ret_room = (struct dc_room){0};
 	return 0;
-}
-
-/* There is no service that could know better than the handle. */
-void
-dc_cont_binding_refresh(daos_handle_t coh, uint32_t failure_nr)
-{
 }
 
 bool

@@ -179,7 +179,8 @@ container_begin(struct search *s, const char *path)
 			(void)daos_oclass_id2name(fitting, name);
 		return cli_fail(s->cli, -DER_INVAL,
 				"object class %s does not fit '%s': choose one that is no wider "
-				"than the pool, and tolerates the container's rd_fac%s%s",
+				"than the pool, and tolerates the container's rd_fac%s%s; only a container "
+				"with rd_fac:0 takes classes without redundancy",
 				cli_value(s->cli, "oclass"), path,
 				name[0] != '\0' ? ", such as " : "", name);
 	}

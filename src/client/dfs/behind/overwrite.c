@@ -46,6 +46,7 @@ dfs_delay_overwrite(dfs_obj_t *obj)
 	bool marked;
 
 	if (dfs->behind == NULL || !may_delay(&e) || dfs_is_delaying(obj) ||
+	    class_is_refused(dfs, daos_obj_id2class(entry_array(&e))) ||
 	    place_last(dfs, obj->inode, &p) != 0)
 		return false;
 	if (p.at == AT_NAME)

@@ -93,6 +93,8 @@ promote_fn(struct edit *ed, void *arg)
 
 	if ((ed->e.flags & E_SMALL) == 0)
 		return EDIT_ARRAY;
+	if (class_is_refused(ed->dfs, daos_obj_id2class(entry_array(&ed->e))))
+		return ENOTSUP; /* small_promote() gives it another array */
 	p->range = (daos_range_t){.rg_len = ed->e.body_len};
 	p->iod = (daos_array_iod_t){.arr_nr = ed->e.body_len > 0, .arr_rgs = &p->range};
 	p->data = (struct array_data){
@@ -174,7 +176,7 @@ array_log(struct storing *s)
 	dfs_t *dfs = s->obj->dfs;
 	int rc = inode_edit(dfs, inode, EDIT_BODY, promote_fn, &(struct promotion){.inode = inode});
 
-	if (rc == ENOTSUP) /* no delegation of the directory */
+	if (rc == ENOTSUP) /* as without a delegation of the directory */
 		rc = small_promote(dfs, inode);
 	if (rc != 0 && rc != EDIT_ARRAY)
 		return rc;

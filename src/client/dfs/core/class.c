@@ -14,7 +14,7 @@
 #include "client/lib/placement.h"
 #include "client/object/class_fit.h"
 
-enum { EC_CHUNK_MIN = 1024 * 1024, EC_CELL_DEFAULT = 128 * 1024 };
+enum { EC_CHUNK_MIN = 1024 * 1024 };
 
 /* Why something is refused: where libdaos says such things, in the log if there is one. */
 static void
@@ -192,61 +192,29 @@ cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret)
 }
 
 int
-cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell)
+class_allowed(daos_handle_t coh, daos_oclass_id_t cid)
 {
-	daos_prop_t *prop = daos_prop_alloc(2);
-	int rc;
+	const uint32_t rd_fac = dc_cont_placement(coh).rd_fac;
 
-	if (prop == NULL)
-		return ENOMEM;
-	prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_REDUN_FAC;
-	prop->dpp_entries[1].dpe_type = DAOS_PROP_CO_EC_CELL_SZ;
-	rc = daos_der2errno(daos_cont_query(coh, NULL, prop, NULL));
-	*ret_rd_fac = dc_cont_placement(coh).any_class ? 0 : prop->dpp_entries[0].dpe_val;
-	*ret_cell = prop->dpp_entries[1].dpe_val;
-	if (*ret_cell == 0)
-		*ret_cell = EC_CELL_DEFAULT;
-	daos_prop_free(prop);
-	return rc;
-}
-
-int
-class_check(daos_oclass_id_t cid, uint64_t rd_fac)
-{
-	uint32_t data, failures;
-
-	class_strength(cid, &data, &failures);
-	if (cid == OC_UNKNOWN || cid == OC_RP_XSF || failures >= rd_fac)
+	if (cid == OC_UNKNOWN || class_failures(cid) >= rd_fac)
 		return 0;
 	tell("the object class bears %u failures, the container's rd_fac asks for %u: choose "
-	     "another class, such as RP_%uGX for files and RP_%uG1 for directories, or none",
-	     failures, (unsigned)rd_fac, (unsigned)rd_fac + 1, (unsigned)rd_fac + 1);
+	     "another class, such as RP_%uGX for files and RP_%uG1 for directories, or none, or "
+	     "create a container with rd_fac:%u",
+	     class_failures(cid), rd_fac, rd_fac + 1, rd_fac + 1, class_failures(cid));
 	return EINVAL;
-}
-
-int
-class_allowed(dfs_t *dfs, daos_oclass_id_t cid)
-{
-	uint64_t rd_fac = atomic_load(&dfs->rd_fac), cell;
-	int rc = 0;
-
-	if (rd_fac == 0) {
-		rc = cont_redundancy(dfs->coh, &rd_fac, &cell);
-		if (rc == 0)
-			atomic_store(&dfs->rd_fac, ++rd_fac);
-	}
-	return rc == 0 ? class_check(cid, rd_fac - 1) : rc;
 }
 
 int
 class_usable(daos_handle_t coh, daos_oclass_id_t cid)
 {
-	uint64_t rd_fac, cell;
-	int rc = cont_redundancy(coh, &rd_fac, &cell);
+	return class_allowed(coh, cid) ?: class_resolve(coh, false, cid, "", &cid);
+}
 
-	if (rc == 0)
-		rc = class_check(cid, rd_fac);
-	return rc == 0 ? class_resolve(coh, false, cid, "", &cid) : rc;
+bool
+class_is_refused(const dfs_t *dfs, daos_oclass_id_t cid)
+{
+	return cid != OC_UNKNOWN && class_failures(cid) < dc_cont_placement(dfs->coh).rd_fac;
 }
 
 uint64_t
@@ -300,10 +268,8 @@ class_for_new(const dfs_t *dfs, const struct dfs_entry *parent, daos_oclass_id_t
 	own = parent->oclass;
 	if (own == OC_UNKNOWN || (dir && class_is_ec(own)))
 		own = dir ? dfs->attr.da_dir_oclass_id : class_of_files(dfs);
-	/* The directory may have got its class before the owner made the default binding. */
-	return dfs_class_is_weaker(dfs, own) && dc_cont_placement(dfs->coh).refuses_weaker
-		   ? class_stronger(dfs, dir)
-		   : own;
+	/* Release 9 has let directories get such a class. */
+	return class_is_refused(dfs, own) ? class_stronger(dfs, dir) : own;
 }
 
 daos_size_t

@@ -55,9 +55,10 @@ uint64_t slot_hash(daos_obj_id_t oid, const char *name);
 
 /* Can files of this class be made in the container? Else EINVAL. */
 int class_usable(daos_handle_t coh, daos_oclass_id_t cid);
-/* Check that the class tolerates as many failures as the container promises, or return EINVAL.
- * Servers rely on this check (server/mgmt/state/pools/away.c). */
-int class_allowed(dfs_t *dfs, daos_oclass_id_t cid);
+/* Does the class tolerate fewer failures than the container's rd_fac? */
+bool class_is_refused(const dfs_t *dfs, daos_oclass_id_t cid);
+/* Return EINVAL for such a class, and say why. */
+int class_allowed(daos_handle_t coh, daos_oclass_id_t cid);
 bool class_is_ec(daos_oclass_id_t cid);
 uint32_t class_failures(daos_oclass_id_t cid); /* how many it tolerates */
 /* The replicated class that survives as many failures as a coded one. */

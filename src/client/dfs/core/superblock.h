@@ -48,11 +48,6 @@ int class_resolve(daos_handle_t coh, bool dir, daos_oclass_id_t cid, const char 
 /* Get the ids of the superblock and the root, which may be nil. EINVAL: it is no POSIX container.
  */
 int cont_roots_get(daos_handle_t coh, struct daos_prop_co_roots *ret);
-/* Get what the container's properties ask of classes. */
-int cont_redundancy(daos_handle_t coh, uint64_t *ret_rd_fac, uint64_t *ret_cell);
-/* Check that a requested class tolerates the failures that the container promises. RP_XSF always
- * does. */
-int class_check(daos_oclass_id_t cid, uint64_t rd_fac);
 /* Return the default chunk size of a class. With an erasure code it is whole stripes, and at least
  * 1 MiB. */
 uint64_t chunk_default(daos_oclass_id_t file_class, uint64_t cell);

@@ -10,7 +10,9 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/core/layout.h"
 #include "client/dfs/data/data.h"
+#include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/rollback.h"
 #include "client/lib/writes.h"
@@ -301,11 +303,56 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 	return rc;
 }
 
+static bool
+needs_other_array(const dfs_t *dfs, const struct dfs_entry *e)
+{
+	return (e->flags & (E_SMALL | E_DELAYED)) == E_SMALL &&
+	       class_is_refused(dfs, daos_obj_id2class(entry_array(e)));
+}
+
+static int
+array_replace_fn(struct edit *ed, void *arg)
+{
+	const struct dfs_entry *with = arg;
+
+	if (!needs_other_array(ed->dfs, &ed->e))
+		return EDIT_NOTHING;
+	entry_array_set(&ed->e, with->oid);
+	ed->e.chunk_size = with->chunk_size;
+	return 0;
+}
+
+/* Release 9 has let small files get a class that their container refuses. Their array is still
+ * empty, so they get another one as by a migration. Only the checker reads the record of its owner.
+ */
+static int
+array_replace(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
+{
+	const daos_oclass_id_t cid = class_stronger(dfs, false);
+	const struct dfs_entry owner = {
+	    .oid = inode->oid, .mode = S_IFREG, .flags = E_EXTENDED | E_LINK};
+	struct dfs_entry with = {.chunk_size =
+				     chunk_fit(dfs, cid, chunk_for_new(dfs, NULL, e->chunk_size))};
+	struct place p;
+	int rc = chunk_announce(dfs, with.chunk_size)
+		     ?: array_oid_new(dfs, project_of(inode->oid), cid, true, &with.oid)
+		     ?: inode_edit(dfs, inode, 0, array_replace_fn, &with);
+
+	if (rc != 0 || !same_oid(inode_array(inode), with.oid))
+		return rc;
+	if (place_side_key(dfs, with.oid, OWNER_DKEY, &p) == 0)
+		(void)entry_store_new(p.slot, DAOS_TX_NONE, &owner, NULL);
+	place_put(dfs, &p);
+	return 0;
+}
+
 static int
 promote(dfs_t *dfs, struct dfs_inode *inode)
 {
+	const struct dfs_entry e = inode_entry(inode);
 	daos_handle_t oh;
-	int open_rc = object_open(dfs, inode_array(inode), &oh);
+	int open_rc = (needs_other_array(dfs, &e) ? array_replace(dfs, inode, &e) : 0)
+			  ?: object_open(dfs, inode_array(inode), &oh);
 
 	/* The file stays small and usable if its class no longer fits the pool. */
 	if (open_rc != 0)

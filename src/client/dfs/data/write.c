@@ -13,7 +13,6 @@
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/rollback.h"
 #include "client/dfs/stream/buffered.h"
-#include "client/lib/placement.h"
 #include "client/lib/writes.h"
 
 /* refusing: the flags of chattr that forbid this change. */
@@ -75,9 +74,6 @@ write_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 int
 array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 {
-	if (rc == EINVAL) /* so that later files get another class */
-		dc_cont_binding_refresh(dfs->coh,
-					class_failures(daos_obj_id2class(inode_array(inode))));
 	if (no_room(rc) && inode->delay == NULL)
 		small_promotion_hide(dfs, inode);
 	if (inode_settles(inode) && inode->delay == NULL) {

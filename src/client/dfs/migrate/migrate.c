@@ -271,7 +271,7 @@ dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m)
 	if (rc != 0)
 		return rc;
 	m->oclass = dc_class_narrow(dfs->coh, m->oclass);
-	if (m->oclass != 0 && !transfer_class_fits(dfs, m->oclass))
+	if (m->oclass != 0 && !dc_class_fits(dfs->coh, m->oclass))
 		return EINVAL;
 	rc = session_await(dfs, &session);
 	if (rc != 0)

@@ -29,13 +29,6 @@ class_asked(const dfs_t *dfs, const struct dfs_entry *e)
 		   : cid;
 }
 
-bool
-transfer_class_fits(dfs_t *dfs, daos_oclass_id_t cid)
-{
-	return dc_cont_placement(dfs->coh).any_class ? class_usable(dfs->coh, cid) == 0
-						     : dc_class_fits(dfs->coh, cid);
-}
-
 int
 transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry *e,
 	      struct dfs_migrated *ret_plan)
@@ -54,7 +47,7 @@ transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry 
 	p->chunk_bytes = m->chunk_bytes != 0 ? m->chunk_bytes : chunk;
 	if (strengthens)
 		p->oclass = class_stronger(dfs, false);
-	if (!transfer_class_fits(dfs, p->oclass))
+	if (!dc_class_fits(dfs->coh, p->oclass))
 		return EINVAL;
 	rc = daos_obj_generate_oid(dfs->coh, &today, DAOS_OT_ARRAY_BYTE, p->oclass, 0, 0);
 	if (rc != 0)

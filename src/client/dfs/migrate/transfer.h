@@ -44,8 +44,6 @@ transfer_is_too_large(const struct transfer *t)
 
 /* --- transfer.c --- */
 
-/* May files get this class? A container with a default rd_fac also takes a weaker one. */
-bool transfer_class_fits(dfs_t *dfs, daos_oclass_id_t cid);
 /* Choose the file's class and chunk size. EALREADY, ETXTBSY. */
 int transfer_plan(dfs_t *dfs, const struct dfs_migration *m, const struct dfs_entry *e,
 		  struct dfs_migrated *ret_plan);

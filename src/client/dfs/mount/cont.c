@@ -12,7 +12,9 @@
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/mount/mount.h"
 #include "client/lib/cont_private.h"
+#include "client/lib/placement.h"
 #include "client/object/class_fit.h"
+#include "proto/default_redundancy.h"
 
 static int
 root_oids(daos_handle_t coh, daos_oclass_id_t dir_class, daos_obj_id_t *super, daos_obj_id_t *root)
@@ -27,15 +29,40 @@ root_oids(daos_handle_t coh, daos_oclass_id_t dir_class, daos_obj_id_t *super, d
 	return daos_der2errno(rc);
 }
 
-/* Properties of the new container: the caller's, with label and layout. */
+/* If the caller names a class that is weaker than the pool's default rd_fac, and no rd_fac, return
+ * what that class tolerates. Otherwise return -1. */
 static int
-cont_props(const char *label, const dfs_attr_t *attr, daos_prop_t **ret)
+rd_fac_of_classes(daos_handle_t poh, const dfs_attr_t *attr)
 {
-	daos_prop_t *own = daos_prop_alloc(label != NULL ? 2 : 1);
+	const daos_oclass_id_t dir = attr->da_dir_oclass_id ?: attr->da_oclass_id;
+	const daos_oclass_id_t file = attr->da_file_oclass_id ?: attr->da_oclass_id;
+	struct daos_prop_entry dflt = {.dpe_type = PROP_PO_DEFAULT_RD_FAC};
+	uint32_t least = file != OC_UNKNOWN ? class_failures(file) : UINT32_MAX;
+
+	if (dir != OC_UNKNOWN && !class_is_ec(dir))
+		least = min(least, class_failures(dir));
+	if (least >= DAOS_RF_MAX ||
+	    (attr->da_props != NULL &&
+	     daos_prop_entry_get(attr->da_props, DAOS_PROP_CO_REDUN_FAC) != NULL) ||
+	    daos_pool_query(poh, NULL, NULL, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &dflt},
+			    NULL) != 0)
+		return -1;
+	return least < dflt.dpe_val ? (int)least : -1;
+}
+
+/* Properties of the new container: the caller's, with label, layout and perhaps a lower rd_fac. */
+static int
+cont_props(daos_handle_t poh, const char *label, const dfs_attr_t *attr, daos_prop_t **ret)
+{
+	const int rd_fac = attr != NULL ? rd_fac_of_classes(poh, attr) : -1;
+	daos_prop_t *own = daos_prop_alloc(1 + (label != NULL) + (rd_fac >= 0));
 	daos_prop_t *merged;
 
 	if (own == NULL)
 		return ENOMEM;
+	if (rd_fac >= 0)
+		own->dpp_entries[own->dpp_nr - 1] =
+		    (struct daos_prop_entry){.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = rd_fac};
 	own->dpp_entries[0].dpe_type = DAOS_PROP_CO_LAYOUT_TYPE;
 	own->dpp_entries[0].dpe_val = DAOS_PROP_CO_LAYOUT_POSIX;
 	if (label != NULL) {
@@ -90,7 +117,6 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 {
 	static const dfs_attr_t none;
 	daos_oclass_id_t dir, file;
-	uint64_t rd_fac, cell;
 	int rc;
 
 	if (attr == NULL)
@@ -111,11 +137,7 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 	dir = dc_class_narrow(coh, dir);
 	file = dc_class_narrow(coh, file);
 	sb->dir_class_named = dir != OC_UNKNOWN;
-	rc = cont_redundancy(coh, &rd_fac, &cell);
-	if (rc == 0)
-		rc = class_check(dir, rd_fac);
-	if (rc == 0)
-		rc = class_check(file, rd_fac);
+	rc = class_allowed(coh, dir) ?: class_allowed(coh, file);
 	if (rc == 0)
 		rc = class_resolve(coh, true, dir, sb->hints, &sb->dir_oclass);
 	if (rc == 0)
@@ -123,7 +145,7 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 	if (rc != 0)
 		return rc;
 	sb->chunk_size =
-	    attr->da_chunk_size != 0 ? attr->da_chunk_size : chunk_default(sb->file_oclass, cell);
+	    attr->da_chunk_size != 0 ? attr->da_chunk_size : chunk_default(sb->file_oclass, dc_cont_placement(coh).cell_bytes);
 	sb->automatic = AUTO_KNOWN | (attr->da_chunk_size == 0 ? AUTO_CHUNK : 0) |
 			(file == OC_UNKNOWN && hints_want_widest(sb->hints) ? AUTO_WIDTH : 0);
 	return 0;
@@ -163,7 +185,7 @@ cont_create(daos_handle_t poh, const char *label, dfs_attr_t *attr, uuid_t *ret_
 
 	if (mode != DFS_RELAXED && mode != DFS_BALANCED)
 		return EINVAL;
-	rc = cont_props(label, attr, &prop);
+	rc = cont_props(poh, label, attr, &prop);
 	if (rc != 0)
 		return rc;
 	rc = acl_take(prop, &acl);

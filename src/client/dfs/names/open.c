@@ -116,13 +116,7 @@ object_prepare(dfs_t *dfs, struct creation *c, const struct dfs_entry *parent)
 	daos_handle_t oh;
 	int rc;
 
-	/* If the targets refused the class, a delayed write would be lost, and a directory could
-	 * never get an entry. */
-	if ((dfs->behind != NULL || is_dir) && own != OC_UNKNOWN) {
-		dc_cont_binding_refresh(dfs->coh, class_failures(own));
-		own = class_for_new(dfs, parent, c->cid, is_dir);
-	}
-	rc = c->cid != OC_UNKNOWN && own == c->cid ? class_allowed(dfs, c->cid) : 0;
+	rc = own == c->cid ? class_allowed(dfs->coh, c->cid) : 0;
 	if (own == c->cid)
 		own = dc_class_narrow(dfs->coh, own);
 	/* A directory's defaults are its parent's, whatever its own class. */

@@ -44,10 +44,8 @@ dc_members_get(daos_handle_t coh, daos_obj_id_t oid, const daos_key_t *dkey,
 		return -DER_NO_HDL;
 	rc = obj_open_any(cont, oid, DAOS_OO_RO, &obj);
 	if (rc == 0) {
-		/* The service may refuse a first weaker object, so its update cannot be delayed. */
-		rc = obj->shape.group_size - obj->shape.data_nr < cont->redun_fac
-			 ? -DER_INVAL
-			 : members_find(obj, dkey, ret_members);
+		/* The targets would refuse its updates, so those cannot be delayed. */
+		rc = obj_is_too_weak(obj) ? -DER_INVAL : members_find(obj, dkey, ret_members);
 		obj_unref(obj);
 	}
 	return rc;

@@ -29,7 +29,9 @@
 #include "base/ids/xsf.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "client/cont/cont_internal.h"
 #include "client/event/event.h"
+#include "proto/feature.h"
 #include "client/object/obj_internal.h"
 #include "client/object/whole/oit.h"
 #include "proto/opcodes.h"
@@ -286,6 +288,23 @@ oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
 	return has_shards(map, t, cont) && target_lost(map, t);
 }
 
+/* Below level 10, a leader of release 9 may have lowered a default rd_fac. */
+static int co_fn
+rd_fac_refresh(struct op *op, struct cont *cont)
+{
+	Mgmt__ContQueryRep *rep = NULL;
+	int rc;
+
+	if (cont->default_fac == 0 || (pool_features(cont->pool) & FEAT_LEVEL_10) != 0)
+		return 0;
+	rc = cont_query_send(op, cont, &rep);
+	if (rc != 0)
+		return rc;
+	cont->redun_fac = rep->info != NULL ? rep->info->redun_fac : 0;
+	mgmt__cont_query_rep__free_unpacked(rep, NULL);
+	return 0;
+}
+
 int co_fn
 oit_rd_fac_check(struct op *op, const struct pool_map *map, struct cont *cont)
 {
@@ -293,7 +312,7 @@ oit_rd_fac_check(struct op *op, const struct pool_map *map, struct cont *cont)
 		const struct map_target t = pool_map_target(map, i);
 
 		if (map_role_keeps(t.role) || (t.role == TGT_ROLE_IN && target_lost(map, &t)))
-			return cont_rd_fac_refresh(op, cont);
+			return rd_fac_refresh(op, cont);
 	}
 	return 0;
 }
@@ -370,7 +389,7 @@ static int co_fn
 share_leave_out(struct scan *scan, struct share *s)
 {
 	struct cont *cont = scan->oit->cont;
-	int rc = cont_rd_fac_refresh(scan->op, cont);
+	int rc = rd_fac_refresh(scan->op, cont);
 
 	if (rc != 0)
 		return rc;

@@ -79,6 +79,8 @@ targets_change(struct call *call, Mgmt__PoolTargetsReq *req, uint32_t *replaced_
 		call->response = json_pack("{s:s}", "warning", rep->reason);
 	else if (rep->status != 0)
 		rc = fail_refused(call, op_names[req->op], rep);
+	else if (rep->unprotected[0] != '\0')
+		call->response = json_pack("{s:s}", "unprotected", rep->unprotected);
 	return rc;
 }
 
@@ -102,7 +104,7 @@ do_pool_targets(struct call *call)
 	req.supposed_ranks = ranks_of(call, "supposed_ranks", &req.n_supposed_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);
-	if (rc == 0 && call->response == NULL && req.n_supposed_ranks == 0)
+	if (rc == 0 && json_object_get(call->response, "warning") == NULL && req.n_supposed_ranks == 0)
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	return rc;
 }

@@ -23,7 +23,6 @@
 #include "server/mgmt/keys/keys.h"
 #include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/weakened/weakened.h"
 
 void
 ap_reply_msg(struct ap *a, const ProtobufCMessage *msg)

@@ -18,7 +18,6 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/undelete/kept.h"
-#include "server/mgmt/weakened/weakened.h"
 
 /* --- containers ------------------------------------------------------------------------------ */
 

@@ -408,6 +408,9 @@ apply_pool_prop_set(struct ap *a)
 	if (rc == 0 && prop_find(req->props, req->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL &&
 	    prop_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0) != 0)
 		must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0));
+	if (rc == 0 && prop_find(req->props, req->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL &&
+	    (a->st->features & FEAT_LEVEL_10) != 0)
+		must0(prop_set_num(&pool->props, PROP_PO_RD_FAC_CHOSEN, 1));
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);
 	if (rc == 0 && a->cmd->revoke) {

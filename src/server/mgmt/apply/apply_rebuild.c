@@ -12,7 +12,10 @@
 #include <string.h>
 
 #include "base/hlc.h"
+#include "proto/default_redundancy.h"
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/pools/census.h"
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/pools/state_cost.h"
 #include "server/mgmt/state/pools/state_interim.h"
@@ -157,15 +160,31 @@ rank_add(struct st_pool *pool, const struct st_rank *rank)
 		    st_target_added(pool->target_id_next++, rank->rank, i, pool->map_version + 1);
 }
 
+static void
+default_rd_fac_raise(const struct state *st, struct st_pool *pool)
+{
+	const uint32_t due = state_pool_rd_fac_due(st, pool);
+
+	if (due <= prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0))
+		return;
+	must0(prop_set_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, due));
+	must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, due));
+}
+
 static int
 extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 {
+	int rc;
+
 	for (uint32_t i = 0; i < set->rank_nr; i++)
 		if (state_rank(st, set->ranks[i]) == NULL)
 			return -DER_NONEXIST;
 	for (uint32_t i = 0; i < set->rank_nr; i++)
 		rank_add(pool, state_rank(st, set->ranks[i]));
-	return admin_set(st, pool, set, TARGETS_EXTEND);
+	rc = admin_set(st, pool, set, TARGETS_EXTEND);
+	if (rc == 0 && (st->features & FEAT_LEVEL_10) != 0)
+		default_rd_fac_raise(st, pool);
+	return rc;
 }
 
 struct st_pool

@@ -194,8 +194,6 @@ void health_fault_paths(struct health *h);
 /* records.c */
 void health_records(struct health *h);
 
-/* weakened.c */
-void health_weakened(struct health *h, const struct st_pool *pool);
 
 /* schedules.c */
 void health_schedules(struct health *h, const struct st_pool *pool);

@@ -10,7 +10,6 @@
 #include "cluster/map/map.h"
 #include "server/mgmt/health/health.h"
 #include "server/mgmt/state/pools/pool_size.h"
-#include "server/mgmt/weakened/weakened.h"
 #include "server/mgmt/requests/default_redundancy.h"
 
 static const Met__Checks *

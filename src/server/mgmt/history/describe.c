@@ -11,7 +11,6 @@
 #include <daos_cont.h>
 
 #include "base/hash.h"
-#include "proto/default_redundancy.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 #include "proto/undelete.pb-c.h"
@@ -124,8 +123,8 @@ of_props(struct describing *d)
 {
 	const Mgmt__PropSetReq *msg = d->msg;
 
-	if (msg->for_class && (d->handle->pool->features & FEAT_LEVEL_9) != 0)
-		return false; /* weakened/requests.c records the one request that counts */
+	if (msg->for_class)
+		return false;
 	/* libdfs ends the creation of a container like this. */
 	if (msg->n_props == 1 && msg->props[0]->type == DAOS_PROP_CO_ROOTS &&
 	    d->handle->cont != NULL && d->handle->cont->oid_next <= 1)
@@ -139,8 +138,7 @@ of_props(struct describing *d)
 							 : "overwrite-acl";
 		else if (p->type == DAOS_PROP_CO_OWNER || p->type == DAOS_PROP_CO_OWNER_GROUP)
 			d->verb = "set-owner";
-		if (p->type != PROP_CO_RD_FAC_FIXED)
-			record_prop(d->r, p);
+		record_prop(d->r, p);
 	}
 	return true;
 }

@@ -29,7 +29,6 @@
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_rule.h"
 #include "server/mgmt/state/pools/state_seats.h"
-#include "server/mgmt/weakened/weakened.h"
 
 enum {
 	MAP_VERSION_LEAP = 1000,
@@ -410,8 +409,6 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct new_gener
 		/* The flag may be missing from a backup, and from the copies of release 7. */
 		if (r->maps_unconfirmed || r->lacks_wide_flags)
 			cont->wide = prop_num(&pool->props, PROP_PO_BY_RACKS, 0) != 0;
-		if (r->maps_unconfirmed)
-			cont_weakened_doubt(cont);
 		cont->oid_next +=
 		    cont->oid_next < UINT64_MAX - OID_LEAP ? OID_LEAP : UINT64_MAX - cont->oid_next;
 		cont->limits.last_project =

@@ -1,8 +1,7 @@
 /*
  * Chooses the rd_fac of a new pool or container whose creator has named none, for svc_pool.c and
  * svc_cont.c. A pool's default depends on its number of fault domains, and a container inherits it
- * as far as the pool's present domains allow. A property records that the value is a default,
- * because such a value may be lowered later. The file also tells queries a pool's usable space, and
+ * as far as the pool's present domains allow. The file also tells queries a pool's usable space, and
  * whether the management service survives as many failures as the data.
  */
 #include "server/mgmt/requests/default_redundancy.h"
@@ -16,6 +15,7 @@
 
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
+#include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/prop.h"
 
@@ -51,6 +51,9 @@ pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr
 	if (prop_find(msg->props, msg->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL)
 		return prop_num(props, PROP_PO_DEFAULT_RD_FAC, 0) == 0 ? 0 : -DER_INVAL;
 	rc = prop_set_num(props, DAOS_PROP_PO_REDUN_FAC, rd_fac);
+	if (rc == 0 && (st->features & FEAT_LEVEL_10) != 0 &&
+	    prop_find(msg->props, msg->n_props, PROP_PO_DEFAULT_RD_FAC) != NULL)
+		rc = prop_set_num(props, PROP_PO_RD_FAC_CHOSEN, 1);
 	return rc != 0 ? rc : prop_set_num(props, PROP_PO_DEFAULT_RD_FAC, rd_fac);
 }
 
@@ -170,13 +173,57 @@ cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
 	return rc != 0 ? rc : prop_set_num(props, DAOS_PROP_CO_REDUN_FAC, MIN(rd_fac, most));
 }
 
-bool
-cont_drops_rd_fac(const struct st_cont *cont, const Mgmt__PropSetReq *msg)
+int co_fn
+svc_cont_admit(struct mgmt *mgmt, struct ms_req *req)
 {
-	return cont != NULL && msg->n_props == 1 && msg->props[0]->type == DAOS_PROP_CO_REDUN_FAC &&
-	       msg->props[0]->kind == PROP_KIND_NUM && msg->props[0]->num == 0 &&
-	       msg->props[0]->how == ACL_REPLACE &&
-	       prop_num(&cont->props, PROP_CO_DEFAULT_RD_FAC, 0) != 0;
+	const Mgmt__ContWeakenReq *msg = req->msg;
+	Mgmt__ContWeakenRep *rep = ms_new(req, Mgmt__ContWeakenRep, mgmt__cont_weaken_rep__init);
+	const struct st_pool *pool;
+	const struct st_cont *cont;
+
+	if (rep == NULL)
+		return -DER_NOMEM;
+	if (msg->pool.len != sizeof(uuid_t) || msg->cont.len != sizeof(uuid_t))
+		return -DER_INVAL;
+	pool = state_pool(mgmt->st, msg->pool.data);
+	cont = pool != NULL ? state_cont(pool, msg->cont.data) : NULL;
+	if (cont == NULL)
+		return -DER_NONEXIST;
+	rep->default_fac = cont_choice_fac(cont);
+	req->reply = &rep->base;
+	return cont_rd_fac(cont) == 0 || msg->tolerance >= rep->default_fac ? 0 : -DER_INVAL;
+}
+
+const char *
+pool_unprotected_text(const struct state *st, struct arena *a, const struct st_pool *pool)
+{
+	enum { NAMES_MAX = 100 };
+	const uint64_t rd_fac = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
+	const size_t size = NAMES_MAX * (DAOS_PROP_MAX_LABEL_BUF_LEN + 2) + 400;
+	char *text = arena_alloc(a, size), uuid[UUID_STR_LEN];
+	uint32_t nr = 0;
+	size_t len;
+
+	if (text == NULL || (rd_fac == 0 && state_pool_rd_fac_due(st, pool) == 0))
+		return "";
+	len = snprintf(text, size, "these containers keep rd_fac 0, and stay unprotected:");
+	for (uint32_t i = 0; i < pool->conts.nr; i++) {
+		const struct st_cont *cont = pool->conts.v[i];
+
+		if (cont_rd_fac(cont) != 0 || st_cont_is_destroyed(cont) || nr++ >= NAMES_MAX)
+			continue;
+		uuid_unparse_lower(cont->uuid, uuid);
+		len += snprintf(text + len, size - len, "%s %s", nr > 1 ? "," : "",
+				cont->label[0] != '\0' ? cont->label : uuid);
+	}
+	if (nr > NAMES_MAX)
+		len += snprintf(text + len, size - len, " and %u more", nr - NAMES_MAX);
+	snprintf(text + len, size - len,
+		 ". The loss of any one server now damages them. %s, so copy their data into new "
+		 "containers",
+		 rd_fac > 0 ? "New ones get the pool's rd_fac"
+			    : "New ones get the rd_fac that you set with 'dmg pool set-prop'");
+	return nr > 0 ? text : "";
 }
 
 bool

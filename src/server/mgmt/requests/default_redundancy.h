@@ -2,10 +2,36 @@
 #ifndef MGMT_REQUESTS_DEFAULT_REDUNDANCY_H
 #define MGMT_REQUESTS_DEFAULT_REDUNDANCY_H
 
+#include <sys/param.h>
+
 #include "proto/default_class.h"
 #include "proto/default_redundancy.h"
+#include "runtime/co.h"
 #include "server/mgmt/arena.h"
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state.h"
+
+struct mgmt;
+struct ms_req;
+
+static inline uint32_t
+cont_rd_fac(const struct st_cont *cont)
+{
+	return (uint32_t)prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+}
+
+static inline uint32_t
+cont_default_fac(const struct st_cont *cont)
+{
+	return (uint32_t)prop_num(&cont->props, PROP_CO_DEFAULT_RD_FAC, 0);
+}
+
+/* Return the rd_fac by which the container's clients choose classes. */
+static inline uint32_t
+cont_choice_fac(const struct st_cont *cont)
+{
+	return MAX(cont_default_fac(cont), cont_rd_fac(cont));
+}
 
 /* Give the properties of a new pool on these ranks their rd_fac, unless the request has one. */
 int pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr,
@@ -22,8 +48,12 @@ const char *service_limit_text(const struct state *st, struct arena *a, uint32_t
  * for it, lower it, provided that it is a default or that system_narrows(). */
 int cont_rd_fac_choose(const struct state *st, const struct st_pool *pool,
 		       const Mgmt__ContCreateReq *msg, struct blob *props);
-/* Does the request only set rd_fac to 0, in a container that has it by default? */
-bool cont_drops_rd_fac(const struct st_cont *cont, const Mgmt__PropSetReq *msg);
+/* Tell a target whether a container accepts an object of some tolerance. */
+int co_fn svc_cont_admit(struct mgmt *mgmt, struct ms_req *req);
+/* Return a sentence that names the containers without redundancy, unless the administrator has
+ * declined that for the pool. Otherwise, or without memory, return "". */
+const char *pool_unprotected_text(const struct state *st, struct arena *a,
+				  const struct st_pool *pool);
 /* Tell whether the system replaces redundancy that a pool cannot have, instead of refusing it. */
 bool system_narrows(const struct state *st);
 

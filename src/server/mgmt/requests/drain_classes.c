@@ -16,7 +16,7 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/pools/state_groups.h"
-#include "server/mgmt/weakened/weakened.h"
+#include "server/mgmt/requests/default_redundancy.h"
 
 static bool
 serves(const void *arg, const struct st_target *t)

@@ -32,7 +32,6 @@
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/undelete/undelete.h"
-#include "server/mgmt/weakened/weakened.h"
 
 /* --- helpers --------------------------------------------------------------------------------- */
 
@@ -91,7 +90,9 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->rank_level = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
 	cap->placement_2 = prop_num(props, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION;
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
-	cap->default_fac = (uint8_t)cont_default_fac(cont);
+	/* Below level 10, a leader of release 9 may give the container its default back. */
+	cap->rd_fac_max =
+	    (cont->pool->features & FEAT_LEVEL_10) != 0 ? cont_rd_fac(cont) : cont_choice_fac(cont);
 }
 
 /* Handles that have lost their pool handle count as one user. */
@@ -274,10 +275,6 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 	    !ms_may_charge(ph->pool, ph, msg->props, msg->n_props))
 		return -DER_NO_PERM;
 	rc = create_props(mgmt->st, &req->arena, msg, ph, &label, &props);
-	if (rc == 0 && (ph->pool->features & FEAT_LEVEL_9) != 0 &&
-	    cont_is_weakened(&(struct st_cont){.props = props})) /* it is a copy of such a one */
-		rc = weakened_props_set(&props, ph->user ?: "",
-					hlc_from_ns(env_real_ns(xs_env(mgmt->xs))));
 	if (rc == 0 &&
 	    state_exclusions_affect(mgmt->st, &(struct st_cont){.pool = ph->pool, .props = props}))
 		ms_history_warn(req, "accept-exclusion");
@@ -303,10 +300,8 @@ svc_cont_create(struct mgmt *mgmt, struct ms_req *req)
 		rc = ms_commit(mgmt, &cmd, NULL);
 		mgmt->encrypted_create_nr -= encrypted;
 	}
-	if (rc == 0 && msg->uuid.len == sizeof(uuid_t)) {
+	if (rc == 0 && msg->uuid.len == sizeof(uuid_t))
 		ms_schedule_changed(mgmt, msg->pool.data, msg->uuid.data, msg->props, msg->n_props);
-		ms_weakened_watch(mgmt, msg->pool.data, msg->uuid.data);
-	}
 	blob_fini(&props);
 	return rc;
 }

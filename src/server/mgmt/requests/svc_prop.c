@@ -26,7 +26,6 @@
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/pools/census.h"
-#include "server/mgmt/weakened/weakened.h"
 
 struct target {
 	struct st_pool *pool;
@@ -163,9 +162,6 @@ may_set(const struct target *t, const Mgmt__PropSetReq *msg)
 		    shortens_schedule(t->cont, msg->props[i]->num) &&
 		    !access_may_destroy(t->handle))
 			return false;
-		if (msg->props[i]->type ==
-		    DAOS_PROP_CO_REDUN_FAC) /* every writer may name a class */
-			need = DAOS_ACL_PERM_WRITE;
 		if (msg->props[i]->type == PROP_CO_PROTECT ||
 		    msg->props[i]->type == PROP_CO_USER_DIRECTORIES)
 			need |= DAOS_ACL_PERM_SET_ACL; /* older ACLs give the group SET_PROP */
@@ -224,13 +220,10 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	if (msg->n_props == 0)
 		return -DER_INVAL;
-	if (t.cont != NULL && (t.pool->features & FEAT_LEVEL_9) != 0 &&
-	    prop_find(msg->props, msg->n_props, DAOS_PROP_CO_REDUN_FAC) != NULL)
-		return ms_cont_rd_fac_set(mgmt, req, t.cont, t.handle);
-	if (!cont_drops_rd_fac(t.cont, msg))
-		rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
-	else if (prop_num(&t.cont->props, DAOS_PROP_CO_REDUN_FAC, 0) == 0)
-		rc = -DER_ALREADY; /* every process of a job asks, and only one needs a commit */
+	/* A client of release 9 asks before it stores its first weaker object. */
+	if (msg->for_class && t.cont != NULL)
+		return cont_rd_fac(t.cont) == 0 ? -DER_ALREADY : -DER_INVAL;
+	rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
 	if (rc != 0)
 		return rc;
 	if (!may_set(&t, msg))
@@ -278,10 +271,8 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 	mgmt__prop_set_req__pack(&copy, cmd.req.data);
 	cmd.revoke = concerns_joining(msg);
 	rc = ms_commit(mgmt, &cmd, NULL);
-	if (t.cont != NULL) {
+	if (t.cont != NULL)
 		ms_schedule_changed(mgmt, pool, cont, msg->props, msg->n_props);
-		ms_weakened_watch(mgmt, pool, cont);
-	}
 	/* those it does not reach learn of it with a heartbeat */
 	if (rc == 0 && t.cont == NULL &&
 	    (prop_for_engines(msg->props, msg->n_props) ||

@@ -31,8 +31,7 @@ cap_renew(struct own_caller *c)
 	    .rank_level = (cont->place_flags & PLACE_BY_RANK) != 0,
 	    .placement_2 = (cont->place_flags & PLACE_VERSION_1) == 0,
 	    .ec_cell = cont->ec_cell,
-	    .default_fac =
-		cont->weaker.knows_default ? cont->weaker.default_fac : CAP_DEFAULT_UNKNOWN,
+	    .rd_fac_max = CAP_RD_FAC_UNKNOWN,
 	};
 
 	if (now_ms < c->cap_until_ms)

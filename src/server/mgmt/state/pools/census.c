@@ -7,6 +7,9 @@
 
 #include "server/mgmt/state/pools/census.h"
 
+#include "proto/default_redundancy.h"
+#include "server/mgmt/state/prop.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -82,4 +85,29 @@ state_census(const struct state *st, const struct st_pool *pool, enum census_uni
 	if (paths != few)
 		free(paths);
 	return nr;
+}
+
+static bool
+is_founder(const void *arg, const struct st_target *t)
+{
+	return t->in_ver <= 1;
+}
+
+static bool
+is_wanted(const void *arg, const struct st_target *t)
+{
+	return t->role == TGT_ROLE_NEW || t->goal == TGT_ROLE_IN;
+}
+
+/* Release 9 did not record a choice, but a value below the pool's first default shows one. */
+uint32_t
+state_pool_rd_fac_due(const struct state *st, const struct st_pool *pool)
+{
+	const uint64_t rd_fac = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
+
+	if (prop_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, UINT64_MAX) != rd_fac ||
+	    prop_num(&pool->props, PROP_PO_RD_FAC_CHOSEN, 0) != 0 ||
+	    rd_fac < pool_default_rd_fac(state_census(st, pool, BY_DOMAIN, is_founder, NULL)))
+		return 0;
+	return pool_default_rd_fac(state_census(st, pool, BY_DOMAIN, is_wanted, NULL));
 }

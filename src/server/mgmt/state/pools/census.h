@@ -23,6 +23,10 @@ enum census_unit {
 uint32_t state_census(const struct state *st, const struct st_pool *pool, enum census_unit unit,
 		      bool (*test)(const void *arg, const struct st_target *t), const void *arg);
 
+/* Return the default rd_fac for the fault domains that the pool has or is getting, or 0 if somebody
+ * has chosen its rd_fac. */
+uint32_t state_pool_rd_fac_due(const struct state *st, const struct st_pool *pool);
+
 static inline bool
 state_has_one_rank_per_node(const struct state *st, const struct st_pool *pool)
 {

@@ -132,7 +132,7 @@ def pool(label: str, size: str, rd_fac: int, is_default: bool, keep_destroyed: s
     if all(one["label"] != label for one in pools()):
         health()
         run("dmg", "system", "set-attr", f"{attribute('size', label)}:{size}")
-        named = "" if is_default else f"rd_fac:{rd_fac},"  # the containers of a pool with a named one refuse weaker classes
+        named = "" if is_default else f"rd_fac:{rd_fac},"  # a default rises when the pool grows
         made = ask("dmg", "pool", "create", f"--size={size}", f"--properties={named}keep_destroyed:{keep_destroyed}", label)
         if is_default and made.get("redundancy", {}).get("rd_fac", 0) != rd_fac:
             run("dmg", "pool", "set-prop", label, f"rd_fac:{rd_fac}")

@@ -1,25 +1,13 @@
 /*
- * The commands that take a container's default rd_fac away, give it back, and make it last. All of
- * their state is in the container's properties. The rules of apply/apply.c hold.
+ * The commands by which a leader of release 9 changes the rd_fac of a container. It does so in
+ * pools below level 10, and old logs have them. The rules of apply.c hold.
  */
 #include <daos_errno.h>
 
 #include "server/mgmt/apply/apply.h"
+#include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
-#include "server/mgmt/weakened/weakened.h"
-
-bool
-cont_follows_objects(const struct st_cont *cont)
-{
-	return cont_default_fac(cont) != 0 && prop_num(&cont->props, PROP_CO_RD_FAC_FIXED, 0) == 0;
-}
-
-bool
-cont_is_weakened(const struct st_cont *cont)
-{
-	return cont_rd_fac(cont) == 0 && cont_follows_objects(cont);
-}
 
 /* It has shards or is about to, and is not an ordinary member that is up to date. */
 static bool
@@ -31,24 +19,20 @@ is_unsettled(const struct st_target *t)
 						t->leave != 0 || st_target_in_loss(t));
 }
 
-const char *
-cont_restore_obstacle(const struct st_cont *cont)
+static bool
+may_restore(const struct st_cont *cont)
 {
 	const struct st_pool *pool = cont->pool;
 	struct daos_co_status status;
 
 	daos_prop_val_2_co_status(prop_num(&cont->props, DAOS_PROP_CO_STATUS, 0), &status);
-	if ((pool->features & FEAT_LEVEL_9) == 0)
-		return "'dmg pool upgrade' has upgraded its pool";
-	if (status.dcs_status != DAOS_PROP_CO_HEALTHY || cont->older_epoch != 0 ||
-	    cont->accepted_ver < cont->loss_ver || cont_awaits_reset(cont))
-		return "its loss of data is repaired";
-	if (pool->move.phase != MOVE_NONE || st_pool_has(pool, is_unsettled))
-		return "all targets of its pool are up, and no rebuild runs";
-	return NULL;
+	return (pool->features & FEAT_LEVEL_9) != 0 && status.dcs_status == DAOS_PROP_CO_HEALTHY &&
+	       cont->older_epoch == 0 && cont->accepted_ver >= cont->loss_ver &&
+	       !cont_awaits_reset(cont) && pool->move.phase == MOVE_NONE &&
+	       !st_pool_has(pool, is_unsettled);
 }
 
-int
+static int
 weakened_props_set(struct blob *props, const char *user, uint64_t epoch)
 {
 	Mgmt__Prop by = MGMT__PROP__INIT, *one = &by;
@@ -57,14 +41,6 @@ weakened_props_set(struct blob *props, const char *user, uint64_t epoch)
 	by.kind = PROP_KIND_STR;
 	by.str = (char *)user;
 	return prop_merge(props, &one, 1) ?: prop_set_num(props, PROP_CO_WEAKENED_AT, epoch);
-}
-
-void
-cont_weakened_doubt(struct st_cont *cont)
-{
-	if ((cont->pool->features & FEAT_LEVEL_9) != 0 && cont_follows_objects(cont) &&
-	    cont_rd_fac(cont) != 0)
-		must0(weakened_props_set(&cont->props, "", WEAKENED_UNKNOWN));
 }
 
 static bool
@@ -102,7 +78,9 @@ apply_cont_weaken(struct ap *a)
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
-	rc = cont_follows_objects(cont) ? ap_rd_fac_drop(a, cont) : -DER_INVAL;
+	if (cont_default_fac(cont) == 0 || prop_num(&cont->props, PROP_CO_RD_FAC_FIXED, 0) != 0)
+		return -DER_INVAL;
+	rc = ap_rd_fac_drop(a, cont);
 	if (rc == 0)
 		must0(weakened_props_set(&cont->props, a->cmd->user, a->cmd->now_hlc));
 	return rc;
@@ -117,7 +95,7 @@ apply_cont_restore(struct ap *a)
 	if (cont == NULL)
 		return -DER_NONEXIST;
 	if (searched.map_version != cont->pool->map_version ||
-	    searched.snaps_at != cont->snaps_at || cont_restore_obstacle(cont) != NULL)
+	    searched.snaps_at != cont->snaps_at || !may_restore(cont))
 		return -DER_BUSY;
 	must0(prop_set_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, cont_default_fac(cont)));
 	must0(weakened_props_set(&cont->props, "", 0));
