@@ -61,7 +61,8 @@ source_open(struct clone *c)
 	c->own_snapshot = !is_named && c->epoch == 0;
 	rc = side_mounts_require(c->cli, &c->src);
 	if (rc == 0)
-		rc = target_open(c->cli, &c->src.t, c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO);
+		rc = target_open(c->cli, &c->src.t,
+				 c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO | COO_SNAPSHOTS);
 	if (rc == 0 && is_named)
 		rc = snap_resolve(c->cli, &c->src.t, opt->snap, opt->epc, &c->epoch);
 	return rc;

@@ -324,7 +324,7 @@ run_snapshot_open(struct run *r, const char *name)
 
 	if (r->src.is_bucket)
 		return earlier_open(r);
-	rc = side_open_container(r->cli, &r->src, DAOS_COO_RO);
+	rc = side_open_container(r->cli, &r->src, DAOS_COO_RO | COO_SNAPSHOTS);
 	if (rc == 0)
 		rc = side_snapshot(r->cli, &r->src, name, &epoch);
 	if (rc == 0)

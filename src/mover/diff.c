@@ -41,7 +41,8 @@ epochs_find(struct differ *d)
 
 	if (from == NULL)
 		return cli_fail(d->cli, -DER_INVAL, "--from is required");
-	rc = side_open_container(d->cli, &d->side, to != NULL ? DAOS_COO_RO : DAOS_COO_RW);
+	rc = side_open_container(d->cli, &d->side,
+				 to != NULL ? DAOS_COO_RO | COO_SNAPSHOTS : DAOS_COO_RW);
 	if (rc == 0)
 		rc = side_snapshot(d->cli, &d->side, from, &d->old.epoch);
 	if (rc == 0 && to != NULL)

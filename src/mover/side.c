@@ -472,7 +472,7 @@ side_open(struct cli *cli, struct side *s, bool write)
 	cli_fail_der(cli, rc, "%s: failed to open container \"%s\"%s", s->text, t->cont,
 		     rc == -DER_RF ? ", which is UNCLEAN; `daos health check` says what to do"
 				   : "");
-	return rc == -DER_NONEXIST ? explain_cont(cli, rc, t) : rc;
+	return rc != -DER_RF && rc != -DER_NO_PERM ? explain_cont(cli, rc, t) : rc;
 }
 
 static int

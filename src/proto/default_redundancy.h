@@ -23,7 +23,6 @@
 /* It is not stored. The reply to an open has it if the system has NARROW_CLASSES_ATTR. */
 #define PROP_CO_NARROWS (DAOS_PROP_CO_MIN + 53)
 
-
 /* The enum class_rule by which clients choose classes. It never changes, for the same reason. */
 #define PROP_CO_CLASS_RULE (DAOS_PROP_CO_MIN + 55)
 /* 1: release 9 does not lower rd_fac. */

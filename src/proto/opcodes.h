@@ -108,7 +108,8 @@ enum proto_opc {
 	OPC_MS_CONT_SNAP_LIST = 0x0242,
 	OPC_MS_CONT_SNAP_DESTROY = 0x0243,
 	OPC_MS_CONT_CONF = 0x0244,
-	OPC_MS_CONT_CLIENTS = 0x0245, /* which clients of a container are alive */
+	OPC_MS_CONT_CLIENTS = 0x0245,  /* which clients of a container are alive */
+	OPC_MS_CONT_ROLLBACK = 0x0246, /* proto/rollback.h */
 
 	/* raft between replicas: tag 0; bodies of cluster/raft */
 	OPC_RAFT_MSG = 0x0281,

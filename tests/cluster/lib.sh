@@ -142,6 +142,16 @@ unmount() { # unmount DIR, and wait until dfuse has ended: it still closes what 
 	fusermount3 -u "$1"
 	while [ -e "/proc/$pid/exe" ]; do sleep 0.05; done
 }
+unmounted_for() { # unmounted_for DIR COMMAND...: run the command between an unmount and the same mount
+	local pid again status=0
+	pid=$(pgrep -f -- "^([^ ]*/)?dfuse (.* )?(-m |--mountpoint[= ])?$1( |\$)")
+	mapfile -d '' again <"/proc/$pid/cmdline"
+	[ "$(awk '/^Uid/ { print $2 }' "/proc/$pid/status")" = "$EUID" ] || again=(as_user "${again[@]}")
+	unmount "$1"
+	"${@:2}" || status=$?
+	"${again[@]}"
+	return $status
+}
 kill_mount() { # kill_mount PID: that dfuse and its keeper
 	kill -KILL "$(pgrep -P "$1" -x dfuse-keeper)" "$1"
 }

@@ -87,7 +87,7 @@ restore_exceeds_quotas() {
 }
 
 rollback_at_the_limit() {
-	local rollback=(daos container rollback tank rolled --snap=old)
+	local rollback=(daos container rollback tank rolled --snap=old --force)
 	begin rolled
 	by "$user1" 'mkdir a b; touch a/{1..6} top; head -c 1M /dev/urandom >a/large'
 	daos container create-snap tank rolled --snap=old
@@ -168,6 +168,7 @@ time_stays_after_rollback() {
 	done
 	daos container create-snap tank timed --snap=old
 	for class in SX RP_2G4 EC_2P1G2; do dd if=/dev/urandom of="$m/$class" bs=256k seek=1 count=1 conv=notrunc,fsync; done
+	unmount "$m"
 	daos container rollback tank timed --snap=old
 	first=$(time_of)
 	daos container destroy-snap tank timed --snap=old
@@ -233,6 +234,7 @@ op_restore() {
 op_rollback() {
 	daos container create-snap tank "$c" --snap=rolled
 	users_work
+	unmount "$m"
 	daos container rollback tank "$c" --snap=rolled
 	enter "$c"
 }

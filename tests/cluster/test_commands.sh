@@ -100,7 +100,7 @@ daos container query --pool=tank home more
 daos container destroy --path=$mnt tank nosuch
 daos container destroy --path=$mnt --pool=tank --cont=nosuch
 daos container set-prop tank home cksum:crc32
-daos fs set-attr tank home --dfs-path /nosuch/x --oclass S1
+daos fs set-attr tank home --dfs-path /nosuch/x --oclass RP_2G1
 dmg pool create tank --size=1G
 dmg pool create huge --size=1000TB
 dmg pool create small --size=1M

@@ -96,7 +96,7 @@ pool_grows() {
 	local pool
 	dmg pool create --size 256MiB --ranks 0 grown
 	daos container create --type=POSIX grown early
-	says 'stay unprotected: early\.' dmg pool extend grown --ranks 1-3 --wait
+	dmg pool extend grown --ranks 1-3 --wait 2>&1 | grep 'stay unprotected: early\.'
 	daos container create --type=POSIX grown late
 	[ "$(pool_rd_fac grown) $(rd_fac_of grown early) $(rd_fac_of grown late)" = '1 0 1' ]
 	dmg pool destroy --recursive grown

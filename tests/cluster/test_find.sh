@@ -9,7 +9,7 @@ full_tests find_as_user find_many
 make_random_tree() {
 	[ ! -e "$mnt/t" ] || return 0
 	mkdir -p "$mnt/t/wide"
-	daos filesystem set-attr --path "$mnt/t/wide" --oclass SX
+	daos filesystem set-attr --path "$mnt/t/wide" --oclass RP_2GX
 	python3 - "$mnt/t" <<-'END'
 		import os, random, sys, time
 		r, dirs, files = random.Random(49), [sys.argv[1], sys.argv[1] + "/wide"], []

@@ -74,7 +74,7 @@ move_whole_pool() {
 	old daos container update-acl lake results --entry=A::root@:rwtaAo
 	old daos container set-attr lake results 'note:a b,dfuse-attr-time:60'
 	old daos container set-attr lake results --attr=bytes --value=$'\xff\xfe'
-	old daos container create lake raw
+	old daos container create --properties=rd_fac:0 lake raw
 	old "$work/sample_objects" write lake raw
 	old daos container create-snap lake raw --snap first
 	old daos container create --type=HDF5 lake
@@ -212,7 +212,7 @@ move_interrupted() {
 	local pid how
 	old_system river
 	old daos filesystem copy --src "$tree" --dst daos://river/files
-	old daos container create river raw
+	old daos container create --properties=rd_fac:0 river raw
 	old "$work/sample_objects" write river raw
 	old daos container create-snap river files
 	for how in 100000 3000000 12000000; do # the link breaks after so many bytes
@@ -254,7 +254,7 @@ move_into_tight_pool() { # two versions of a file do not fit
 move_names_other_objects() { # and none of those that libdfs keeps for itself
 	local at=$work/at-old
 	old_system marsh
-	old daos container create --type=POSIX marsh mixed
+	old daos container create --type=POSIX --properties=rd_fac:0 marsh mixed
 	mount_old mixed
 	mkdir "$at/dir" "$at/excluded"
 	head -c 2M /dev/urandom | tee "$at"/{migrated,open,linked,excluded/file} >"$at/renamed"
@@ -281,7 +281,7 @@ move_names_other_objects() { # and none of those that libdfs keeps for itself
 move_unlisted_akeys() {
 	old_system fen
 	gcc -shared -fPIC -o flat_keys.so "$helpers/programs/flat_keys.c" -I"$prefix/include"
-	old daos container create fen arrays
+	old daos container create --properties=rd_fac:0 fen arrays
 	old "$work/sample_objects" arrays fen arrays >written
 	old daos container create-snap fen arrays --snap unfinished-move
 	daos pool move --src local:daos://fen --dst daos://fen --final --remote-program "env LD_PRELOAD=$work/flat_keys.so ${remote[1]}"

@@ -111,7 +111,7 @@ shared_at_the_limit() {
 }
 
 shared_rollback() { # each user's quota covers only what the rollback restores for that user
-	local rollback=(daos container rollback tank back --snap=old)
+	local rollback=(daos container rollback tank back --snap=old --force)
 	mine() { as_user bash -euc "cd '$home1/back'; $1"; }
 	others() { as_other_user bash -euc "cd '$home1/back'; $1"; }
 	share_begin back
@@ -123,7 +123,7 @@ shared_rollback() { # each user's quota covers only what the rollback restores f
 	dmg pool set-quota tank --user "$user2@" --files 2
 	fails_with "more files, and the quota of user $user2@" "${rollback[@]}"
 	dmg pool set-quota tank --user "$user2@" --files default
-	"${rollback[@]}"
+	unmounted_for "$home1/back" "${rollback[@]}"
 	[ "$(cd "$home1/back" && echo */*)" = "a/kept b/1 b/2 b/3 b/4 b/5" ]
 	share_end back
 }
@@ -298,7 +298,7 @@ project_quota() {
 # A rollback comes to its end or changes nothing.
 rollback_under_quota() {
 	local a=$work/a before
-	local rollback=(daos container rollback tank rolled --snap=old)
+	local rollback=(daos container rollback tank rolled --snap=old --force) # a refused one evicts nobody
 	daos container create --type=POSIX --properties=rd_fac:1 --file-oclass=RP_2GX tank rolled
 	two_mounts rolled
 	mkdir "$a/p"
@@ -328,14 +328,14 @@ rollback_under_quota() {
 	fails_with 'quota of user' "${rollback[@]}"
 	dmg pool set-quota tank --default --size none
 	[ -z "$(daos filesystem diff "$a" --from new)" ]
-	"${rollback[@]}"
+	unmounted_for "$a" unmounted_for "$work/b" "${rollback[@]}"
 	[ -z "$(diff -r "$work/b/.snapshots/old" "$work/b")" ]
 
 	# Beyond the quota, a rollback that only removes still works.
 	daos container set-prop tank rolled quota:none,quota_files:none
 	eventually write "$a/junk" 4
 	daos container set-prop tank rolled quota:1MiB,quota_files:5
-	"${rollback[@]}"
+	unmounted_for "$a" unmounted_for "$work/b" "${rollback[@]}"
 	not test -e "$a/junk"
 	unmount_both
 }

@@ -2,7 +2,7 @@
 # Snapshots and rollback through the daos command and dfuse.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests snapshots empty_file_rolled_back
+full_tests snapshots empty_file_rolled_back rollback_is_alone
 
 snapshots() { # taken while files are written, mounted, kept over kill -9 and changes, destroyed
 	local e err oid
@@ -77,12 +77,16 @@ snapshots() { # taken while files are written, mounted, kept over kill -9 and ch
 	[ "$(daos -j container list-snap tank home | json 'len(d["response"])')" = 12 ]
 	# back to the first, and back again
 	daos container create-snap tank home --snap=before
+	unmount "$mnt"
 	daos container rollback tank home --snap=first
 	dfuse -m "$work/snap" --pool tank --cont home --disable-caching
 	diff -r --no-dereference "$small_tree" "$work/snap/snap/a"
 	[ "$(cat "$work/snap/snap/text")" = one ]
 	[ ! -e "$work/snap/snap/f1" ]
+	unmount "$work/snap"
 	daos container rollback tank home --snap=before
+	dfuse -m "$mnt" --pool tank --cont home
+	dfuse -m "$work/snap" --pool tank --cont home --disable-caching
 	[ ! -e "$work/snap/snap/a" ]
 	[ "$(cat "$work/snap/snap/f200")" = 200 ]
 	unmount "$work/snap"
@@ -109,7 +113,59 @@ empty_file_rolled_back() { # it has its old time, and not that of a change that 
 	echo more | tee -a "$dir/removed" >>"$dir/written"
 	daos container create-snap tank emptied --snap=filled # aggregation must keep the arrays
 	rm "$dir/removed"
-	daos container rollback tank emptied --snap=empty
+	unmounted_for "$dir" daos container rollback tank emptied --snap=empty
 	diff <(echo "$before") <(stat -c '%s %y' "$dir"/*)
 	unmount "$dir"
+}
+
+rollback_is_alone() { # and an interrupted one keeps everybody out
+	local dir=$work/alone old=$work/alone.old rollback=(daos container rollback tank alone) pid
+	interrupt() { # while it waits at its end
+		"${rollback[@]}" --snap=old &
+		pid=$!
+		eventually health_says 'until its rollback has ended'
+		kill -KILL $pid
+		not wait $pid
+		fails_with 'daos container rollback tank alone' dfuse -m "$dir" --pool tank --cont alone
+	}
+	daos container create --type=POSIX tank alone
+	mkdir "$dir" "$old"
+	dfuse -m "$dir" --pool tank --cont alone
+	echo old >"$dir/file"
+	sync "$dir/file"
+	daos container create-snap tank alone --snap=old
+	echo new >"$dir/file"
+	sync "$dir/file"
+	dfuse -m "$old" --pool tank --cont alone --snap=old --disable-caching
+	fails_with "open on $(hostname) " "${rollback[@]}" --snap=old
+	fails_with "evicted mounts must be made again" "${rollback[@]}" --snap=old
+	grep -x new "$dir/file"
+	daos container update-acl tank alone -e A::nobody@:r
+	"${rollback[@]}" --snap=old --force
+	not cat "$dir/file"
+	not touch "$dir/other"
+	unmount "$dir"
+	grep -x old "$old/file"
+
+	interrupt
+	fails_with 'finishes it' daos filesystem copy --src daos://tank/alone --dst "$work/present"
+	fails_with 'finishes it' daos container destroy-snap tank alone --snap=old
+	fails_with 'finish its rollback' daos container create-snap tank alone
+	daos container query tank alone
+	daos filesystem copy --src daos://tank/alone@old/file --dst "$work/copied"
+	grep -x old "$work/copied"
+	daos filesystem find daos://tank/alone@old | grep file
+	daos container clone --src daos://tank/alone --snap=old --dst daos://tank/cloned
+	unmount "$old"
+	dfuse -m "$old" --pool tank --cont alone --snap=old
+	grep -x old "$old/file"
+	"${rollback[@]}"
+	fails_with 'no unfinished rollback' "${rollback[@]}" --accept-mixed
+	unmount "$old"
+	interrupt
+	"${rollback[@]}" --accept-mixed
+	dmg system history | grep 'container accept-mixed'
+	daos filesystem find daos://tank/alone
+	interrupt
+	daos container destroy --force tank alone
 }

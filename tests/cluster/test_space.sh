@@ -165,7 +165,7 @@ migrate_backup() {
 	cmp "$m/a" "$work/backup/a"
 	cmp "$m/c" "$work/backup/c"
 	cmp "$m/.snapshots/before/a" "$work/data"
-	daos container rollback tank saved --snap=before
+	unmounted_for "$m" daos container rollback tank saved --snap=before
 	cmp "$m/c" "$work/data"
 }
 

@@ -457,6 +457,7 @@ ask_upkeep(struct sc *sc)
 {
 	Mgmt__SessionReq session = MGMT__SESSION_REQ__INIT;
 	Mgmt__SessionFenceReq fence = MGMT__SESSION_FENCE_REQ__INIT;
+	Mgmt__ContRollbackReq rollback = MGMT__CONT_ROLLBACK_REQ__INIT;
 	Mgmt__UpgradeReq upgrade = MGMT__UPGRADE_REQ__INIT;
 	Mgmt__StorageAcceptReq accept = MGMT__STORAGE_ACCEPT_REQ__INIT;
 	Mgmt__TargetOutReq out = MGMT__TARGET_OUT_REQ__INIT;
@@ -487,6 +488,8 @@ ask_upkeep(struct sc *sc)
 	remember_msg(OPC_MS_SESSION_OPEN, &session.base);
 	remember_msg(OPC_MS_SESSION_RENEW, &session.base);
 	remember_msg(OPC_MS_SESSION_FENCE, &fence.base);
+	rollback.cont_handle = query->cont_handle;
+	remember_msg(OPC_MS_CONT_ROLLBACK, &rollback.base);
 
 	report.control_addr = "host1:10001";
 	health.report = &report;

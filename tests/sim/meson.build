@@ -169,6 +169,8 @@ test('sim_resync_cost_large', test_sim_resync_cost, args: ['coded', 'large'], en
 test_sim_many = executable('test_sim_many', 'scenarios/scale/test_many.c', dependencies: sim_cluster_dep)
 test('sim_many', test_sim_many, env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)
 test('sim_many_seeds', test_sim_many, args: ['faults'], env: long_run + {'SIM_RUNS': '30'}, suite: ['sim', 'long'], timeout: 1200)
+test('sim_rollback', executable('test_sim_rollback', 'scenarios/snapshots/test_rollback.c', dependencies: sim_cluster_dep),
+  env: unperturbed, suite: 'sim', timeout: sim_plain ? 120 : 600)
 test('sim_rollback_space',
   executable('test_sim_rollback_space', 'scenarios/snapshots/test_rollback_space.c', dependencies: sim_cluster_dep),
   env: unperturbed, suite: ['sim', 'full'], timeout: sim_plain ? 120 : 600)

@@ -764,7 +764,9 @@ static const struct cli_opt evict_opts[] = {
 static const struct cli_opt rollback_opts[] = {
     TARGET_OPTS,
     {"epc", 'e', "EPOCH", "epoch of the snapshot", false},
-    {"snap", 's', "NAME", "name of the snapshot", false},
+    {"snap", 's', "NAME", "name of the snapshot (default: that of an interrupted rollback)", false},
+    {"force", 'f', NULL, "evict the programs and mounts that have the container open", false},
+    {"accept-mixed", 0, NULL, "give up an interrupted rollback, and keep the mixed state", false},
     {0},
 };
 static const struct cli_opt list_obj_opts[] = {

@@ -15,6 +15,7 @@
 #include "client/dfs/dfs_ext.h"
 #include "client/lib/losses.h"
 #include "client/object/whole/rollback.h"
+#include "client/quota/quota.h"
 
 enum { OID_PAGE = 128 };
 
@@ -195,7 +196,9 @@ run_destroy_snap(struct cli *cli)
 					  t.cont, snap_destroy_advice(rc));
 		if (rc == -DER_NONEXIST)
 			cli_explain(cli, "; it has no snapshot at %s", name ?: epc ?: range);
-		if (rc != 0)
+		if (rc == -DER_ROLLING_BACK)
+			explain_cont(cli, rc, &t);
+		else if (rc != 0)
 			explain_snapshots(cli, rc, &t);
 	}
 	if (rc == 0 && t.pool_info.pi_ndisabled == 0) /* a mount might wait for an absent rank */
@@ -255,15 +258,49 @@ rollback_refuse(struct cli *cli, const char *cont, const struct rollback_excess 
 	    cont, needed, e->kind, e->name[0] != '\0' ? e->name : cont, left);
 }
 
+/* Name the nodes of the other handles. */
 static int
-rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_count *c)
+rollback_busy(struct cli *cli, struct target *t)
 {
+	enum { NODES_MAX = 10 };
+	const char *nodes[NODES_MAX + 1];
+	Quota__HandlesRep *rep = NULL;
+	uint32_t nr = 0;
+
+	t->opened = daos_cont_close(t->coh, NULL) != 0;
+	cli_fail_der(cli, -DER_BUSY, "failed to roll back container %s, which is unchanged",
+		     t->cont);
+	cli_explain(cli, "; others have it open");
+	(void)dc_cont_handles(t->poh, t->cont, &rep);
+	for (size_t i = 0; rep != NULL && i < rep->n_handles && nr <= NODES_MAX; i++) {
+		uint32_t at = 0;
+
+		nodes[nr] = rep->handles[i]->machine;
+		while (strcmp(nodes[at], nodes[nr]) != 0)
+			at++;
+		if (at == nr && (rep->handles[i]->flags & COO_SNAPSHOTS) == 0 && nr++ < NODES_MAX)
+			cli_explain(cli, "%s %s", at == 0 ? " on" : ",", nodes[at]);
+	}
+	if (rep != NULL)
+		protobuf_c_message_free_unpacked(&rep->base, NULL);
+	return cli_explain(cli,
+			   "%s (see `daos container list-handles %s %s`); end those programs and "
+			   "mounts, or evict them with --force; evicted mounts must be made again",
+			   nr > NODES_MAX ? " and other nodes" : "", t->pool, t->cont);
+}
+
+static int
+rollback_fail(struct cli *cli, int rc, struct target *t, const struct rollback_count *c)
+{
+	const char *cont = t->cont;
 	char needed[32], there[32];
 
 	if (c->counted)
 		return cli_fail_der(
 		    cli, rc, "failed to roll back container %s to the end; repeat the command",
 		    cont);
+	if (rc == -DER_BUSY)
+		return rollback_busy(cli, t);
 	if (rc == -DER_DATA_LOSS)
 		return cli_fail_der(
 		    cli, rc,
@@ -292,8 +329,8 @@ rollback_fail(struct cli *cli, int rc, const char *cont, const struct rollback_c
 
 /* Older copies give no errors, so only a walk can show that the snapshot is damaged. */
 static int
-rollback_checked(const struct target *t, daos_epoch_t epoch, struct rollback_watch *w,
-		 bool *ret_has_older)
+rollback_checked(const struct target *t, daos_epoch_t epoch, unsigned flags,
+		 struct rollback_watch *w, bool *ret_has_older)
 {
 	struct dc_losses losses;
 	int rc = dc_losses_query(t->coh, &losses);
@@ -302,38 +339,57 @@ rollback_checked(const struct target *t, daos_epoch_t epoch, struct rollback_wat
 	if (rc != 0)
 		return rc;
 	if (!*ret_has_older) {
-		rc = dc_cont_rollback(t->coh, epoch, rollback_tell, w);
+		rc = dc_cont_rollback(t->coh, epoch, flags, rollback_tell, w);
 		if (rc != -DER_DATA_LOSS || w->last.counted)
 			return rc;
 	}
-	return snapshot_check(t, epoch) ?: dc_cont_rollback_intact(t->coh, epoch, rollback_tell, w);
+	return snapshot_check(t, epoch)
+		   ?: dc_cont_rollback(t->coh, epoch, flags | ROLLBACK_INTACT, rollback_tell, w);
+}
+
+static int
+rollback_end(struct cli *cli, struct target *t, unsigned flags)
+{
+	int rc = dc_cont_rollback_end(t->coh, flags);
+
+	if (rc == 0 || rc == -DER_NONEXIST) /* below level 10 it has no mark */
+		return 0;
+	return rollback_fail(cli, rc, t, &(struct rollback_count){.counted = flags == 0});
 }
 
 int
 run_rollback(struct cli *cli)
 {
 	const char *name = cli_value(cli, "snap"), *epc = cli_value(cli, "epc");
+	const unsigned flags = cli_flag(cli, "force") ? ROLLBACK_FORCE : 0;
+	const bool accepts = cli_flag(cli, "accept-mixed");
 	struct target t = {0};
 	uint64_t epoch = 0;
 	int rc = 0;
 
 	if (name != NULL && epc != NULL)
 		return cli_fail(cli, 0, "cannot specify both snapshot epoch and name");
-	if (name == NULL && epc == NULL)
-		return cli_fail(cli, 0, "must specify one of snapshot name or epoch");
+	if (accepts && (name != NULL || epc != NULL))
+		return cli_fail(cli, 0, "--accept-mixed takes no snapshot");
 	if (epc != NULL)
 		rc = epoch_value(cli, epc, &epoch);
 	if (rc == 0)
 		rc = open_cont(cli, &t, true);
 	if (rc == 0 && name != NULL)
 		rc = snap_by_name(cli, &t, name, &epoch);
-	else if (rc == 0)
-		rc = snap_resolve(cli, &t, cli_value(cli, "snap"), cli_value(cli, "epc"), &epoch);
-	if (rc == 0) {
+	else if (rc == 0 && epc != NULL)
+		rc = snap_resolve(cli, &t, NULL, epc, &epoch);
+	else if (rc == 0 && (cont_number_get(t.coh, PROP_CO_ROLLBACK, &epoch) != 0 || epoch == 0))
+		rc = cli_fail(cli, 0, "%scontainer %s has no unfinished rollback",
+			      accepts ? "" : "must specify one of snapshot name or epoch, because ",
+			      t.cont);
+	if (rc == 0 && accepts) {
+		rc = rollback_end(cli, &t, flags | ROLLBACK_ACCEPTS);
+	} else if (rc == 0) {
 		struct rollback_watch w = {.progress = progress_begin(cli, counting, "objects")};
 		bool has_older;
 
-		rc = rollback_checked(&t, epoch, &w, &has_older);
+		rc = rollback_checked(&t, epoch, flags | ROLLBACK_STAYS, &w, &has_older);
 		progress_clear(&w.progress);
 		if (rc == 0 && has_older)
 			fprintf(
@@ -342,12 +398,14 @@ run_rollback(struct cli *cli)
 			    "repair; before you use it, run `daos filesystem check "
 			    "--flags=evict,unlink,relink %s %s`\n",
 			    t.cont, t.pool, t.cont);
-		if (rc == -DER_DATA_LOSS && !w.last.counted)
-			rc = snap_exists(cli, &t, epoch) ?: rollback_fail(cli, rc, t.cont, &w.last);
-		else if (rc != 0)
-			rc = rollback_fail(cli, rc, t.cont, &w.last);
-		else
+		if (rc == -DER_DATA_LOSS && !w.last.counted) {
+			rc = snap_exists(cli, &t, epoch) ?: rollback_fail(cli, rc, &t, &w.last);
+		} else if (rc != 0) {
+			rc = rollback_fail(cli, rc, &t, &w.last);
+		} else {
 			rc = times_roll_back(cli, &t, epoch);
+			rc = rollback_end(cli, &t, 0) ?: rc;
+		}
 	}
 	target_close(&t);
 	return rc;

@@ -89,7 +89,7 @@ fs_target_mount(struct cli *cli, struct fs_target *f, unsigned flags)
 
 	if (old && write)
 		return cli_fail_errno(cli, EROFS, "%s is in a snapshot", f->path);
-	rc = target_open(cli, &f->t, flags);
+	rc = target_open(cli, &f->t, flags | (old ? COO_SNAPSHOTS : 0));
 	if (rc != 0)
 		return rc;
 	if (old)

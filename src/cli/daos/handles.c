@@ -7,6 +7,8 @@
 static const char *
 mode_name(uint64_t flags)
 {
+	if ((flags & (COO_SNAPSHOTS | DAOS_COO_RO)) == (COO_SNAPSHOTS | DAOS_COO_RO))
+		return "snapshots";
 	return flags & DAOS_COO_EX ? "exclusive" : flags & DAOS_COO_RW ? "read-write" : "read-only";
 }
 

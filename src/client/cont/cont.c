@@ -37,6 +37,7 @@
 #include "proto/msg.h"
 #include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
+#include "proto/rollback.h"
 #include "runtime/fork_gen.h"
 #include "client/lib/closing.h"
 
@@ -131,7 +132,8 @@ cont_resume(struct op *op, struct cont *cont, uint64_t deadline_ns)
 	req.cont = cont->uuid_str;
 	req.handle = msg_uuid(cont->handle);
 	req.node = hold_node(&cont->hold);
-	req.flags = (cont->open_flags & ~(uint64_t)DAOS_COO_EVICT) | DAOS_COO_FORCE;
+	req.flags = (cont->open_flags & DAOS_COO_MASK & ~DAOS_COO_EVICT) | DAOS_COO_FORCE;
+	req.for_snapshots = (cont->open_flags & COO_SNAPSHOTS) != 0;
 	req.release = release_own();
 	req.resume = true;
 	rc = ms_request_send(op, &(struct ms_request){.opc = OPC_MS_CONT_OPEN,
@@ -580,13 +582,19 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	req.cont = args->name;
 	req.handle = msg_uuid(args->handle);
 	req.node = hold_node(&args->hold);
-	req.flags = args->flags;
+	req.flags = args->flags & DAOS_COO_MASK;
+	req.for_snapshots = (args->flags & COO_SNAPSHOTS) != 0;
 	req.release = release_own();
 	req.join_pool = (char *)args->join_pool;
 	if (!joins)
 		rc = pool_request(op, pool, &r);
 	else if (!pool_relay(op, pool, &r, RELAY_LASTING_MS, &age_ns))
 		rc = ms_request_send(op, &r);
+	if (rc == -DER_ROLLING_BACK) /* tools say it themselves (core/advice.h) */
+		log_write(LOG_LVL_ERR, "mgmt", __FILE__, __LINE__, __func__,
+			  "a rollback of the container has not ended; if it was interrupted, `daos "
+			  "container rollback %s %s` finishes it",
+			  pool->uuid_str, args->name);
 	if (rc != 0)
 		return rc;
 	if (rep->info == NULL || rep->info->uuid.len != sizeof(uuid_t))
@@ -596,7 +604,8 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 	if (rc == 0) {
 		uuid_copy(cont->handle, args->handle);
 		cont->hold = hold_steal(&args->hold);
-		cont->flags = cont->open_flags = args->flags;
+		cont->flags = req.flags | (rep->mixed ? COO_SNAPSHOTS : 0);
+		cont->open_flags = cont->flags | args->flags;
 		cont->rights = rep->rights;
 		if (args->info != NULL)
 			cont_info_from_msg(rep->info, args->info);
@@ -656,7 +665,8 @@ daos_cont_open2(daos_handle_t poh, const char *name, unsigned int flags, daos_ha
 	    coh == NULL)
 		return -DER_INVAL;
 	/* exactly one way to open */
-	if ((flags & ~DAOS_COO_MASK) != 0 || base == 0 || (base & (base - 1)) != 0)
+	if ((flags & ~(DAOS_COO_MASK | COO_SNAPSHOTS)) != 0 || base == 0 ||
+	    (base & (base - 1)) != 0)
 		return -DER_INVAL;
 	if (client == NULL)
 		return -DER_UNINIT;
@@ -698,6 +708,23 @@ cont_close_op(struct op *op, void *arg)
 	if (rc == 0) /* objects may still use the container, but the pool sees it gone */
 		atomic_fetch_sub(&cont->pool->cont_nr, 1);
 	return rc;
+}
+
+static int co_fn
+cont_evict_op(struct op *op, void *arg)
+{
+	CONT_PIN(cont, op->ctx->client, *(daos_handle_t *)arg);
+
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	atomic_store(&cont->evicted, true);
+	return cont_send_close(op, cont->pool, cont->handle, false);
+}
+
+int
+dc_cont_evict(daos_handle_t coh)
+{
+	return op_run(NULL, cont_evict_op, &coh, sizeof(coh));
 }
 
 int

@@ -35,7 +35,7 @@ struct cont {
 	char uuid_str[DAOS_UUID_STR_SIZE];
 	uuid_t handle;
 	struct hold hold;
-	uint64_t flags;      /* DAOS_COO_* */
+	uint64_t flags;      /* DAOS_COO_*; with COO_SNAPSHOTS it must not use the present state */
 	uint64_t open_flags; /* of the handle; a view has other flags */
 	uint64_t rights;
 	uint32_t owner_gen; /* fork_gen() of the only process that may close it */
@@ -52,12 +52,12 @@ struct cont {
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */
-	_Atomic uint32_t redun_fac; /* a leader of release 9 may have changed it since */
-	uint32_t default_fac;       /* PROP_CO_DEFAULT_RD_FAC */
-	uint8_t class_rule;         /* PROP_CO_CLASS_RULE */
-	bool narrows;                    /* PROP_CO_NARROWS */
-	_Atomic bool user_directories;   /* as the last capability says */
-	_Atomic bool has_users;          /* likewise */
+	_Atomic uint32_t redun_fac;    /* a leader of release 9 may have changed it since */
+	uint32_t default_fac;          /* PROP_CO_DEFAULT_RD_FAC */
+	uint8_t class_rule;            /* PROP_CO_CLASS_RULE */
+	bool narrows;                  /* PROP_CO_NARROWS */
+	_Atomic bool user_directories; /* as the last capability says */
+	_Atomic bool has_users;        /* likewise */
 	/* Each slot has a user's id, and in the low half that user's project. */
 	_Atomic uint64_t user_projects[CONT_USER_SLOTS];
 	_Atomic uint64_t users_until_ns; /* monotonic: when those slots expire */

@@ -14,6 +14,8 @@
 #include <daos_errno.h>
 #include <daos_mgmt.h>
 
+#include "proto/rollback.h"
+
 /* To be appended to the error; "" = nothing. */
 static inline const char *
 agent_advice(int der)
@@ -105,6 +107,12 @@ cont_advice(int der, const char *pool, const char *cont, const char *permission,
 	else if (der == -DER_RF)
 		snprintf(text, ADVICE_LEN,
 			 "; the container is UNCLEAN, and `daos health check` says what to do");
+	else if (der == -DER_ROLLING_BACK)
+		snprintf(
+		    text, ADVICE_LEN,
+		    "; a rollback of the container has not ended; if it was interrupted, `daos "
+		    "container rollback %s %s` finishes it",
+		    pool, cont);
 	return text;
 }
 

@@ -12,7 +12,7 @@ dfs_sources = files(
   'delegation/table.c', 'delegation/time.c', 'delegation/trust.c', 'delegation/walk.c', 'delegation/watch.c', 'delegation/xattrs.c',
   'delegation/helper/call.c', 'delegation/helper/follow.c', 'delegation/helper/publish.c',
   'inode/closing.c', 'inode/edit.c', 'inode/entry_copy.c', 'inode/execution.c', 'inode/guard.c', 'inode/keep.c', 'inode/lock.c', 'inode/opens.c', 'inode/orphan.c', 'inode/place.c',
-  'inode/holes.c', 'inode/recall.c', 'inode/rollback.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',
+  'inode/holes.c', 'inode/recall.c', 'inode/set_id.c', 'inode/short.c', 'inode/superblock.c', 'inode/sweep.c', 'inode/tx.c', 'inode/users.c',
   'inode/writes.c',
   'attr/caller.c', 'attr/ctime.c', 'attr/file_times.c', 'attr/permit.c', 'attr/stat.c', 'attr/xattr.c',
   'data/ahead.c', 'data/changes.c', 'data/io.c', 'data/read.c', 'data/seek.c', 'data/size.c',

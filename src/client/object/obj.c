@@ -97,7 +97,8 @@ obj_is_too_weak(const struct obj *obj)
 	return obj->shape.group_size - obj->shape.data_nr < obj->cont->redun_fac;
 }
 
-/* Say why a class is refused. A container of release 9 may have empty files and directories of it. */
+/* Say why a class is refused. A container of release 9 may have empty files and directories of it.
+ */
 static int
 class_refuse(const struct obj *obj, bool may_exist)
 {
@@ -108,8 +109,9 @@ class_refuse(const struct obj *obj, bool may_exist)
 		 "object class %s tolerates fewer failures than the container's rd_fac %u; choose "
 		 "another class or none, or create a container with rd_fac:0%s",
 		 name, obj->cont->redun_fac,
-		 !may_exist                     ? ""
-		 : usage_is_directory(obj->oid) ? ". Remove a directory of this class, and make it again"
+		 !may_exist ? ""
+		 : usage_is_directory(obj->oid)
+		     ? ". Remove a directory of this class, and make it again"
 		 : daos_obj_id2type(obj->oid) == DAOS_OT_ARRAY_BYTE
 		     ? ". 'daos filesystem migrate' converts a file of this class"
 		     : "");

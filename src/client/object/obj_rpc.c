@@ -23,6 +23,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "net/rpc/rpc_stuck.h"
+#include "proto/rollback.h"
 #include "proto/deleg_defs.h"
 #include "proto/opcodes.h"
 #include "base/log.h"
@@ -511,6 +512,12 @@ attempt_cap_get(struct attempt *at)
 	struct obj_rpc *r = at->r;
 	int rc;
 
+	if (r->obj->cont->evicted)
+		return -DER_NO_HDL;
+	/* The records of long keys never change. */
+	if ((r->obj->cont->flags & COO_SNAPSHOTS) != 0 && !reads_past(r) &&
+	    daos_obj_id2type(r->obj->oid) != DAOS_OT_OIT)
+		return -DER_ROLLING_BACK;
 	do {
 		at->session = receipt_session(r);
 		rc = at->session != 0 ? session_get_cap(r->op, r->obj->cont, at->session, &at->cap)

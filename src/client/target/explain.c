@@ -46,7 +46,7 @@ permission_of(const char *command)
 	    {"del-attr", "w (write)"},
 	    {"create-snap", "w (write)"},
 	    {"destroy-snap", "w (write)"},
-	    {"rollback", "w (write)"},
+	    {"rollback", "w (write) and d (destroy)"},
 	};
 
 	for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++)

@@ -43,7 +43,9 @@ mount_quietly(const char *sys, struct fs_target *f)
 
 	t->connected = rc == 0;
 	if (rc == 0)
-		rc = daos_cont_open(t->poh, t->cont, DAOS_COO_RO, &t->coh, NULL, NULL);
+		rc = daos_cont_open(t->poh, t->cont,
+				    DAOS_COO_RO | (target_is_snapshot(t) ? COO_SNAPSHOTS : 0),
+				    &t->coh, NULL, NULL);
 	t->opened = rc == 0;
 	if (rc != 0)
 		return daos_der2errno(rc);

@@ -4,6 +4,7 @@
 
 #include <daos_errno.h>
 
+#include "proto/rollback.h"
 #include "proto/ms_limits.h"
 
 static inline const char *
@@ -12,6 +13,8 @@ snap_advice(int rc)
 	if (rc == -DER_NOSPACE)
 		return " (it has 2,048 snapshots, or as many as its max_snapshot allows; "
 		       "destroy one)";
+	if (rc == -DER_ROLLING_BACK)
+		return " (finish its rollback first)";
 	return ms_records_advice(rc == -DER_QUOTA_LIMIT);
 }
 

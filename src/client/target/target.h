@@ -9,6 +9,7 @@
 #include <daos_fs.h>
 #include <daos_uns.h>
 
+#include "proto/rollback.h"
 #include "client/cmdline/cli.h"
 #include "client/cmdline/progress.h"
 #include "runtime/os_clock.h"

@@ -28,8 +28,7 @@ host_count(void *host, int delta)
 {
 	struct volume *vol = host;
 
-	if (atomic_fetch_add(&vol->unstored_nr, delta) == 0)
-		vol->delayed_ns = dc_clock_ns(true);
+	vol->unstored_nr += delta;
 	unstored_count(delta);
 	if (vol == vol->d->home && vol->d->bypass.shared != NULL)
 		vol->d->bypass.state->unstored_nr += delta;

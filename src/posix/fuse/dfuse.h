@@ -110,11 +110,9 @@ struct opens {
 	uint64_t renewed_ns; /* all open files were renewed after this time */
 };
 
-/* Whether a volume refuses changes (loss.h). The times are those of the wall clock. */
+/* Whether a volume refuses changes (loss.h). */
 struct refusal_state {
 	_Atomic bool is_on;
-	_Atomic uint64_t delayed_ns; /* of the oldest lost change; 0: a crash has lost it */
-	_Atomic uint64_t lost_ns;
 	uint32_t path_nr;
 	struct saved_loss *paths[LOST_PATH_NR];
 };
@@ -145,7 +143,6 @@ struct volume {
 	_Atomic uint64_t lock_session; /* in which the last of them took its lock */
 	struct opens opens;
 	_Atomic uint32_t unstored_nr; /* as write-behind counts */
-	_Atomic uint64_t delayed_ns;  /* when that last rose from 0, by the wall clock */
 	struct refusal_state refusal;
 
 	struct catalog *catalog;          /* of its snapshots; NULL: it shows none */

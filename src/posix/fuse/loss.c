@@ -26,24 +26,22 @@ refusal_set_locked(struct volume *vol, bool refuses)
 
 /* The refusal has a reference, because the kernel may forget a container that nobody uses. */
 static void
-refusal_begin_locked(struct volume *vol, uint64_t delayed_ns, uint64_t lost_ns)
+refusal_begin_locked(struct volume *vol)
 {
 	if (vol->refusal.is_on)
 		return;
 	vol->refs++;
-	vol->refusal.delayed_ns = delayed_ns;
-	vol->refusal.lost_ns = lost_ns;
 	refusal_set_locked(vol, true);
 }
 
-/* With lost_ns, only if that is still the loss. The caller has a reference too. */
+/* The caller has a reference too. */
 static void
-refusal_end(struct volume *vol, uint64_t lost_ns)
+refusal_end(struct volume *vol)
 {
 	struct refusal_state *r = &vol->refusal;
 
 	dfuse_lock(vol->d);
-	if (r->is_on && (lost_ns == 0 || lost_ns == r->lost_ns)) {
+	if (r->is_on) {
 		while (r->path_nr > 0)
 			record_free(r->paths[--r->path_nr]);
 		refusal_set_locked(vol, false);
@@ -60,15 +58,13 @@ loss_add(struct volume *vol, const char *path)
 	uint32_t i = 0;
 
 	dfuse_lock(vol->d);
-	refusal_begin_locked(vol, vol->delayed_ns, dc_clock_ns(true));
+	refusal_begin_locked(vol);
 	while (i < r->path_nr && strcmp(r->paths[i]->path, path) != 0)
 		i++;
 	if (i == r->path_nr && i < LOST_PATH_NR)
 		s = record_alloc(sizeof(*s) + strlen(path) + 1);
 	if (s != NULL) {
 		s->ino_bits = vol->ino_bits;
-		s->delayed_ns = r->delayed_ns;
-		s->lost_ns = r->lost_ns;
 		memcpy(s->path, path, strlen(path) + 1);
 		s->head.kind = RECORD_LOSS;
 		r->paths[r->path_nr++] = s;
@@ -86,7 +82,7 @@ refusals_resume(struct dfuse *d)
 			;
 		dfuse_lock(d);
 		if (vol != NULL && vol->refusal.path_nr < LOST_PATH_NR) {
-			refusal_begin_locked(vol, s->delayed_ns, s->lost_ns);
+			refusal_begin_locked(vol);
 			vol->refusal.paths[vol->refusal.path_nr++] = s;
 		} else {
 			record_free(s);
@@ -97,17 +93,9 @@ refusals_resume(struct dfuse *d)
 	}
 }
 
-/* A rollback discards delayed changes on purpose, and tells of itself only when it is complete. */
 int
 loss_refusal(struct volume *vol)
 {
-	const uint64_t delayed_ns = vol->refusal.delayed_ns, lost_ns = vol->refusal.lost_ns;
-	uint64_t began_ns, ended_ns;
-
-	if (vol->refusal.is_on && delayed_ns != 0 &&
-	    dfs_rollback_span(vol->dfs, &began_ns, &ended_ns) == 0 && began_ns <= lost_ns &&
-	    ended_ns >= delayed_ns)
-		refusal_end(vol, lost_ns);
 	return vol->refusal.is_on ? EROFS : 0;
 }
 
@@ -202,7 +190,7 @@ losses_accept(struct dfuse *d)
 	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;) {
 		dfs_behind_check(vol->dfs);
 		dfs_losses_forget(vol->dfs);
-		refusal_end(vol, 0);
+		refusal_end(vol);
 	}
 	nodes_visit(d, node_accept, NULL);
 	state_get()->loss_nr = 0;
@@ -214,5 +202,5 @@ void
 refusals_free(struct dfuse *d)
 {
 	for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
-		refusal_end(vol, 0);
+		refusal_end(vol);
 }

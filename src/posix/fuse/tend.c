@@ -70,8 +70,9 @@ tend(void *arg)
 		d->tend_due = false;
 		pressure_check(d);
 		sessions_maintain(d);
-		rollbacks_poll(d);
 		more = d->renewing;
+		for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
+			more |= rollback_poll(vol);
 		more |= bypass_early_opens_end(d, false);
 		more |= bypass_names_maintain(d);
 		more |= closings_send(d);

@@ -119,7 +119,8 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 		rc = daos_cont_open(vol->poh, cont, DAOS_COO_RW, &vol->coh, NULL, NULL);
 	if (rc == -DER_NO_PERM) {
 		read_only = true;
-		rc = daos_cont_open(vol->poh, cont, DAOS_COO_RO, &vol->coh, NULL, NULL);
+		rc = daos_cont_open(vol->poh, cont, DAOS_COO_RO | (of_snapshot ? COO_SNAPSHOTS : 0),
+				    &vol->coh, NULL, NULL);
 	}
 	if (rc != 0)
 		return fail_der(err, err_len, "cannot open container", cont, rc,
@@ -199,6 +200,7 @@ volume_ready(struct volume *vol, char *err, size_t err_len)
 	rc = cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len);
 	if (attribute_excuse(vol->d, rc, err) != 0)
 		return EINVAL;
+	(void)rollback_poll(vol);
 	delegs_begin(vol);
 	behind_begin(vol);
 	return 0;

@@ -25,7 +25,7 @@
 #include "proto/metrics/load.h"
 
 enum { BY_RANK = 1, VERSION_2 = 2 }; /* bits of placement */
-enum { RD_FAC_SHIFT = 2 }; /* its other bits are rd_fac_max + 1 */
+enum { RD_FAC_SHIFT = 2 };           /* its other bits are rd_fac_max + 1 */
 enum { CAP_BODY_BYTES = CAP_BYTES - CAP_SIG_BYTES };
 static_assert(CAP_BODY_BYTES == 87, "layout of a capability");
 

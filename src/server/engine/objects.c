@@ -1,6 +1,7 @@
 /*
  * Answers the management service's questions about stored objects. It asks for the widest ones
- * before a drain, and for the space of old versions and of replicas when a user queries a container.
+ * before a drain, and for the space of old versions and of replicas when a user queries a
+ * container.
  */
 #include "server/engine/objects.h"
 

@@ -39,6 +39,7 @@
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/undelete/undelete.h"
 #include "server/mgmt/requests/default_redundancy.h"
+#include "server/mgmt/requests/svc_rollback.h"
 
 const struct ms_row ms_rows[] = {
     {OPC_MS_JOIN, &mgmt__join_req__descriptor, svc_join, MS_CHANGE},
@@ -134,6 +135,7 @@ const struct ms_row ms_rows[] = {
     {OPC_MS_CONT_SNAP_LIST, &mgmt__cont_snap_list_req__descriptor, svc_cont_snap_list, MS_READ},
     {OPC_MS_CONT_SNAP_DESTROY, &mgmt__cont_snap_destroy_req__descriptor, svc_cont_snap_destroy,
      MS_CHANGE},
+    {OPC_MS_CONT_ROLLBACK, &mgmt__cont_rollback_req__descriptor, svc_cont_rollback, MS_CHANGE},
     {OPC_MS_CONT_CONF, &mgmt__cont_conf_req__descriptor, svc_cont_conf, MS_READ},
 };
 const uint32_t ms_row_nr = sizeof(ms_rows) / sizeof(ms_rows[0]);

@@ -206,7 +206,7 @@ struct mgmt {
 	struct co_waitq snap_wq; /* woken when one ends */
 	bool snap_turned_away;   /* an engine was, because of one, and has not had its turn since */
 	uint64_t snap_let_in_ns; /* until then it is their turn */
-	struct schedules *schedules;   /* schedule/schedule.c */
+	struct schedules *schedules; /* schedule/schedule.c */
 	struct co_mutex members_lock;
 	struct ms_copies copies;
 	struct map_log *map_logs; /* map_send.c */

@@ -359,7 +359,7 @@ restore_s3_objects() {
 	as_user daos container clone --src daos://tank/objects --dst daos://tank/cloned
 	objects cloned | diff expected -
 	as_user daos container create-snap tank objects --snap=old
-	for to in "filesystem restore --path daos://tank/objects" "container rollback tank objects"; do
+	for to in "filesystem restore --path daos://tank/objects" "container rollback --force tank objects"; do
 		s3 objects/small -T large.data
 		s3 objects/d/large -X DELETE
 		# shellcheck disable=SC2086
@@ -448,7 +448,7 @@ trouble_make() { # trouble_make KIND ROUND
 		in_dir "$m" "mv links* links$2; daos container create --type=POSIX --path links$2/linked$2 tank"
 		;;
 	rollback)
-		as_user daos container rollback tank troubled --snap="round$(($2 - RANDOM % 3))"
+		unmounted_for "$m" as_user daos container rollback tank troubled --force --snap="round$(($2 - RANDOM % 3))"
 		;;
 	full) room full ;;
 	rebuild) dmg pool "$([ $((rebuilds++ % 2)) = 0 ] && echo exclude || echo reintegrate)" tank --ranks=3 ;;

@@ -84,7 +84,7 @@ every_state_comes_back() {
 	RANDOM=$seed
 	if command -v minio >/dev/null; then minio_s3; else moody_s3; fi
 	dmg pool create --ranks=0-1 --scm-size=64MiB --nvme-size=128MiB lake
-	daos container create --type=POSIX lake changing
+	daos container create --type=POSIX --properties=rd_fac:0 lake changing
 	mkdir job
 	for round in 1 2 3 4 5; do
 		echo "seed $seed, round $round"

@@ -10,7 +10,7 @@ full_tests backup_corrected restore_from_kept restore_unlisted mount_of_destinat
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
 
 files_stay_apart() { # each process counts its files from zero, and the classes differ in their numbers of groups
-	mounted tank apart
+	mounted tank apart --properties=rd_fac:0
 	local class job file nr=0
 	for class in S1 S2 S4; do
 		mkdir apart/$class

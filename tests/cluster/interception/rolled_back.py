@@ -3,7 +3,6 @@
 The snapshot has DIR/kept and DIR/grown, which both hold "old". The rollback comes between the files READY and DONE.
 """
 
-import errno
 import os
 import sys
 import time
@@ -26,15 +25,10 @@ while not os.path.exists(done):
     assert time.monotonic() < deadline
     time.sleep(0.1)
 
-for path, fd in removed.items():
-    for call, args in ((os.pread, (100, 0)), (os.pwrite, (b"z", 0)), (os.ftruncate, (5,))):
-        try:
-            result = call(fd, *args)
-        except OSError as error:
-            assert error.errno == errno.ESTALE, (path, call, error)
-        else:
-            sys.exit(f"{path}: {call.__name__} gave {result!r}")
-assert os.pread(grown, 100, 0) == b"old", folder
-os.unlink(f"{folder}/kept")
-os.pwrite(kept, b"er", 3)
-assert os.pread(kept, 100, 0) == b"older", folder
+for fd in (*removed.values(), kept, grown):
+    try:
+        os.pwrite(fd, b"z", 0)
+        os.fsync(fd)
+    except OSError:
+        continue
+    sys.exit(f"{folder}: descriptor {fd} can still write")

@@ -602,12 +602,12 @@ delegs_rollback() { # neither a cache nor a delayed change outlasts it
 	daos container create-snap tank rolled --snap=before
 	echo new >rolled/dir/file
 	echo new >rolled/dir/other
-	daos container rollback tank rolled --snap=before
+	daos container rollback tank rolled --snap=before --force
+	not cat rolled/dir/file
+	unmount "$work/rolled"
+	mount_as rolled tank rolled --write-behind=all
 	[ "$(cat rolled/dir/file)" = old ]
 	[ "$(ls rolled/dir)" = file ]
-	echo newer >rolled/dir/file
-	not grep EROFS <(daos filesystem query rolled)
-	sync rolled/dir/file || sync rolled/dir/file
 	unmount "$work/rolled"
 	daos container destroy tank rolled
 }

@@ -31,11 +31,10 @@ export_handles() { # with hints and without, after changes on another mount, and
 	handles change first model 3 60
 	mount_again first handles --export
 	handles check first model
-	daos container rollback --snap before tank handles
-	mount -i -o remount "$work/first"
+	unmount "$work/second"
+	unmounted_for "$work/first" daos container rollback --snap before tank handles
 	handles check first before
 	unmount "$work/first"
-	unmount "$work/second"
 	daos filesystem check tank handles
 }
 

@@ -221,7 +221,7 @@ il_replaced() {
 	need_users
 	unmounted il /usr/bin/python3 "$sources/replaced.py" "$place" none 50
 }
-il_rollback() { # open files that a rollback removes, through dfuse, both libraries, and libdfs without a mount
+il_rollback() { # it evicts the holders of open files: through dfuse, both libraries, and libdfs without a mount
 	need_users
 	local at=$home1/rolled pids=() pid name
 	holder() { "${@:2}" /usr/bin/python3 "$sources/rolled_back.py" "$dir/$1" "$home1/rolled.$1" "$home1/rolled.done" & pids+=($!); }
@@ -234,9 +234,11 @@ il_rollback() { # open files that a rollback removes, through dfuse, both librar
 	dir=$at holder pil4dfs as_user env LD_PRELOAD="$pil4dfs"
 	dir=none holder alone unmounted rolled
 	for name in kernel ioil pil4dfs alone; do eventually as_user test -e "$home1/rolled.$name"; done
-	as_user daos container rollback tank rolled --snap=then
+	as_user daos container rollback tank rolled --snap=then --force
 	as_user touch "$home1/rolled.done"
 	for pid in "${pids[@]}"; do wait "$pid"; done
+	unmounted_for "$at" true
+	for name in kernel ioil pil4dfs alone; do [ "$(as_user sh -c "cat $at/$name/*")" = oldold ]; done
 	as_user fusermount3 -u "$at"
 }
 il_fs_type() { # example_programs in test_jobs.sh has a caller that must not see it

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests loss_in_crash
-full_tests loss_in_fence loss_outlasts_rollback loss_of_users_mount
+full_tests loss_in_fence loss_of_users_mount
 
 setup() {
 	start_system
@@ -93,21 +93,6 @@ loss_in_fence() { # only the container that has lost something refuses changes
 	not clean-dfuse.sh "$work/pool" 2>said
 	grep "/fence/result.*daos filesystem accept-loss $work/pool" said
 	not mountpoint -q pool
-}
-
-loss_outlasts_rollback() { # a later rollback is not its cause
-	daos container create --type=POSIX tank rolled
-	mount_delayed "$work/rolled" --pool tank --cont rolled
-	prepare rolled/dir
-	daos container create-snap tank rolled --snap=before
-	start-dfuse.sh -m "$work/rival" --pool tank --cont rolled
-	lose rolled/dir/result STOP rival/dir
-	refuses rolled/dir
-	sleep 3 # the clocks of nodes may differ by two seconds
-	daos container rollback tank rolled --snap=before
-	refuses rolled/dir
-	unmount "$work/rival"
-	unmount "$work/rolled"
 }
 
 loss_of_users_mount() { # the kernel keeps root out of it, but root can accept the loss

@@ -49,7 +49,7 @@ caching() { # as the container's attributes say: before Linux 6.6, shared mappin
 defaults() { # class and chunk size that somebody gives a directory hold in a running mount
 	local d
 	mkdir -p "$work/defaults"
-	daos container create --type=POSIX tank defaults
+	daos container create --type=POSIX --properties=rd_fac:0 tank defaults
 	dfuse -m "$work/defaults" --pool tank --cont defaults
 	mkdir "$work/defaults/d"
 	for d in "$work/defaults/d" "$work/defaults"; do
@@ -64,7 +64,7 @@ defaults() { # class and chunk size that somebody gives a directory hold in a ru
 
 created_beside() { # a file that daos makes is there at once; a class that the pool cannot hold is refused
 	mkdir "$mnt/beside"
-	daos filesystem set-attr --path="$mnt/beside/new" --oclass=S1
+	daos filesystem set-attr --path="$mnt/beside/new" --oclass=RP_2G1
 	cat "$mnt/beside/new"
 	fails_with 'needs 18 fault domains' daos filesystem set-attr --path="$mnt/beside" --oclass=EC_16P2GX
 	echo x >"$mnt/beside/f"

@@ -176,10 +176,11 @@ delegation_decides_caching() {
 }
 
 tail_asks_few_groups() { # the size of a file that is appended to needs its first group and its last
-	local before read_nr
-	daos filesystem set-attr --path="$mnt/log" --oclass=SX --chunk-size=64KiB
-	head -c 3000000 /dev/zero >>"$mnt/log"
-	exec 7>>"$mnt/log" 8<"$work/other/log"
+	local before read_nr name
+	daos container create --type=POSIX --file-oclass=SX --chunk-size=64KiB tank logs
+	for name in writer reader; do start-dfuse.sh -m "$work/$name" --pool tank --cont logs; done
+	head -c 3000000 /dev/zero >>"$work/writer/log"
+	exec 7>>"$work/writer/log" 8<"$work/reader/log"
 	echo more >&7
 	before=$(metric daos_target_requests_total query)
 	# The reads go on until dfuse has checked the reader's pages beside them.
@@ -188,6 +189,8 @@ nr, end = 0, time.monotonic() + 1.5
 while nr < 100 or time.monotonic() < end: nr += len(os.read(8, 1))
 print(nr)')
 	[ $(($(metric daos_target_requests_total query) - before)) -lt $((3 * read_nr)) ]
+	exec 7>&- 8<&-
+	for name in writer reader; do unmount "$work/$name"; done
 }
 
 appends_on_older_kernel() { # dfuse names the option when it is needed

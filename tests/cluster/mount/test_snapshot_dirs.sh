@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests snapdir_restore snapdir_names snapdir_permissions snapshot_schedule
-full_tests snapshot_urls rollback_pages rollback_times rollback_full_pool
+full_tests snapshot_urls rollback_times rollback_full_pool
 
 setup() {
 	qs --ranks 1 --size 2GiB --no-copy
@@ -132,16 +132,7 @@ snapshot_urls() {
 	unmount "$at"
 }
 
-rollback_pages() {
-	own_mount pages
-	as_user mkdir "$at.other"
-	as_user dfuse -m "$at.other" --pool tank --cont pages
-	as_user /usr/bin/python3 "$helpers/snapshots/pages.py" "$at" "$at.other" pages
-	unmount "$at.other"
-	unmount "$at"
-}
-
-# A mount that has changed a directory since the snapshot must show its old time too.
+# A directory that has changed since the snapshot gets its old time back.
 rollback_times() {
 	own_mount times
 	has_old_time() { [ "$(as_user stat -c %y "$at/dir")" = "$(as_user stat -c %y "$at/.snapshots/old/dir")" ]; }
@@ -149,7 +140,7 @@ rollback_times() {
 	as_user daos container create-snap tank times --snap=old
 	as_user mkdir "$at/dir/second"
 	not has_old_time
-	as_user daos container rollback tank times --snap=old
+	unmounted_for "$at" as_user daos container rollback tank times --snap=old
 	within 1 has_old_time
 	unmount "$at"
 }
@@ -168,10 +159,10 @@ rollback_full_pool() {
 	rm -r "$top/large" "$top/tree"
 	fails_with 'No space left' dd if=/dev/zero of="$top/filler" bs=1M
 	state >"$work/now"
-	refused 'unchanged: the bulk tier of rank 0' daos container rollback tight files --snap=then
+	refused 'unchanged: the bulk tier of rank 0' daos container rollback tight files --snap=then --force
 	state | cmp - "$work/now"
 	rm "$top/filler"
-	eventually daos container rollback tight files --snap=then
+	unmounted_for "$top" eventually daos container rollback tight files --snap=then
 	state | cmp - "$work/then"
 	unmount "$top"
 }

@@ -10,11 +10,11 @@ uns_paths() {
 	not daos container query --path="$mnt/dir/missing" 2>said
 	grep 'DER_NONEXIST\|No such file' said
 	# set-attr creates the file that a missing path names, but not its parent
-	daos filesystem set-attr --path="$mnt/dir/new" --oclass=S1
-	(cd "$mnt" && daos filesystem set-attr --path=relative --oclass=S1)
-	daos filesystem get-attr --path="$mnt/dir/new" | grep -x 'Object Class = S1'
+	daos filesystem set-attr --path="$mnt/dir/new" --oclass=RP_2G1
+	(cd "$mnt" && daos filesystem set-attr --path=relative --oclass=RP_2G1)
+	daos filesystem get-attr --path="$mnt/dir/new" | grep -x 'Object Class = RP_2G1'
 	test -f "$mnt/relative"
-	fails_with 'No such file' daos filesystem set-attr --path="$mnt/missing/new" --oclass=S1
+	fails_with 'No such file' daos filesystem set-attr --path="$mnt/missing/new" --oclass=RP_2G1
 
 	daos container create --type=POSIX tank direct
 	daos container destroy --path=daos://tank/direct

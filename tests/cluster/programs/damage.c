@@ -45,7 +45,8 @@ objects_store(daos_handle_t coh, daos_key_t *dkey)
 		daos_handle_t oh;
 
 		if (daos_cont_alloc_oids(coh, 1, &oid.lo, NULL) != 0 ||
-		    daos_obj_generate_oid(coh, &oid, types[i], OC_S1, 0, 0) != 0 ||
+		    daos_obj_generate_oid(coh, &oid, types[i], OC_UNKNOWN, DAOS_OCH_SHD_TINY, 0) !=
+			0 ||
 		    daos_obj_open(coh, oid, DAOS_OO_RW, &oh, NULL) != 0 ||
 		    daos_obj_update(oh, DAOS_TX_NONE, 0, &key, 1, &iod, &sgl, NULL) != 0 ||
 		    daos_obj_close(oh, NULL) != 0)

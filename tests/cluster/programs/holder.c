@@ -89,7 +89,7 @@ store(void)
 	daos_handle_t oh;
 	int rc;
 
-	MUST(daos_obj_generate_oid(coh, &oid, DAOS_OT_KV_HASHED, OC_S1, 0, 0));
+	MUST(daos_obj_generate_oid(coh, &oid, DAOS_OT_KV_HASHED, OC_UNKNOWN, DAOS_OCH_SHD_TINY, 0));
 	MUST(daos_kv_open(coh, oid, DAOS_OO_RW, &oh, NULL));
 	rc = daos_kv_put(oh, DAOS_TX_NONE, 0, "key", 5, "value", NULL);
 	MUST(daos_kv_close(oh, NULL));

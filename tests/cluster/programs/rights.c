@@ -29,7 +29,8 @@ try_data(void)
 	size_t bytes = 0;
 	int nr = 0;
 
-	allowed(NULL, daos_obj_generate_oid(coh, &oid, DAOS_OT_KV_HASHED, OC_S1, 0, 0));
+	allowed(NULL, daos_obj_generate_oid(coh, &oid, DAOS_OT_KV_HASHED, OC_UNKNOWN,
+					    DAOS_OCH_SHD_TINY, 0));
 	allowed(NULL, daos_kv_open(coh, oid, DAOS_OO_RW, &oh, NULL));
 	allowed("read", daos_kv_get(oh, DAOS_TX_NONE, 0, "key", &size, NULL, NULL));
 	allowed("list-attr", daos_cont_list_attr(coh, NULL, &bytes, NULL));

@@ -84,7 +84,9 @@ part_snapshots() { # taking and reading them, find, backup, and rollback
 	echo "$1" >/srv/undo/later
 	daos filesystem backup daos://tank/undo backup
 	[ "$(cat backup/later)" = "$1" ]
-	daos container rollback tank undo --snap=first
+	clean-dfuse.sh /srv/undo
+	daos container rollback tank undo --snap=first --force # the mount may still be closing
+	start-dfuse.sh -m /srv/undo --pool tank --cont undo
 	diff -r --no-dereference ref /srv/undo/ref
 	not test -e /srv/undo/later
 }

@@ -76,7 +76,7 @@ roll_back() {
 	rm -r m/gone
 	sync m
 	eventually files_count 23
-	daos container rollback tank r --snap=old
+	unmounted_for "$work/m" daos container rollback tank r --snap=old
 	eventually files_count 4
 	began=$(date +%s)
 	for dir in removed empty unchanged; do mkdir m/$dir/b; done

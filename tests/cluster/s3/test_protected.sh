@@ -59,7 +59,9 @@ protection_in_rollback() { # an immutable object gets its ETag and metadata back
 		for key in keys:
 		    with open(f"{top}/{key}", "r+") as file:
 		        file.write("changed")
-		run("daos container rollback tank home --snap=sealed")
+		run("daos container rollback tank home --snap=sealed --force")
+		s3("HEAD", "/home/back/free")  # the gateway may learn of its eviction only now
 		assert described() == before and [m for _, m in before] == ["1", "1"], (described(), before)
 	END
+	unmounted_for "$mnt" true
 }

@@ -397,6 +397,26 @@ sc_connect(struct sc *sc, const char *pool, const char *cont, daos_prop_t *prop)
 			SC_RC(daos_cont_create_with_label(cl->poh, cont, prop, NULL, NULL));
 		SC_RC(daos_cont_open(cl->poh, cont, DAOS_COO_RW, &cl->coh, NULL, NULL));
 	}
+	if (sc->conf.shares_handle)
+		sc_share_handle(sc, 0);
+}
+
+void
+sc_share_handle(struct sc *sc, uint32_t owner)
+{
+	char buf[1024];
+	d_iov_t glob = {buf, sizeof(buf), sizeof(buf)};
+
+	sc_use(sc, owner);
+	SC_RC(daos_cont_local2global(sc->clients[owner].coh, &glob));
+	for (uint32_t c = 0; c < sc->conf.client_nr; c++) {
+		if (c == owner)
+			continue;
+		sc_use(sc, c);
+		SC_RC(daos_cont_close(sc->clients[c].coh, NULL));
+		SC_RC(daos_cont_global2local(sc->clients[c].poh, glob, &sc->clients[c].coh));
+	}
+	sc_use(sc, owner);
 }
 
 void

@@ -96,6 +96,7 @@ struct sc_conf {
 	uint32_t snapshot_every, snapshot_trailing; /* entries of the service's log; 0 = default */
 	uint64_t log_bytes;                         /* of a pool on each target; 0 = default */
 
+	bool shares_handle;          /* sc_connect() ends with sc_share_handle() */
 	uint64_t features_held_back; /* until an upgrade, as if an older release had formatted it */
 	uint64_t scm_bytes, nvme_bytes; /* of each engine; 0 = 256 MiB and 1 GiB */
 	bool reserve; /* new pools keep the default space_rb; else they fill to the last block */
@@ -259,6 +260,8 @@ void sc_programs_end(struct sc *sc, uint32_t client);
 /* Connect every client to the pool; the first makes the container, all open it. prop may be NULL.
  */
 void sc_connect(struct sc *sc, const char *pool, const char *cont, daos_prop_t *prop);
+/* Give all clients the container handle of one, as in a parallel job, so that it can roll back. */
+void sc_share_handle(struct sc *sc, uint32_t owner);
 void sc_disconnect(struct sc *sc);
 /* The pool goes on without any two engines: it gets an empty container with such an rd_fac. */
 void sc_let_two_go(struct sc *sc);

@@ -379,7 +379,12 @@ round_run(struct mixed *mx)
 	attic_visit(mx);
 	records_check(mx);
 	if (plan_has(&mx->plan, WITH_ROLLBACK)) {
+		for (enum actor_role role = 0; role < ACTOR_NR; role++)
+			if (role != OWNER)
+				actor_close(&mx->actors[role]);
 		actor_run(&mx->actors[OWNER], owner_roll_back);
+		actor_close(&mx->actors[OWNER]);
+		actors_open(mx);
 		check_files(mx);
 	}
 }

@@ -6,11 +6,12 @@
 #include "client/dfs/migrate/migrate.h"
 #include "client/lib/placement.h"
 #include "client/quota/quota.h"
+#include "client/object/whole/rollback.h"
 #include "mixed.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 
-enum { QUOTA_ROOM_BYTES = 6 << 20, AFTER_ROLLBACK_S = 4, LOOK_MS = 50, FILLERS_PCT = 20 };
+enum { QUOTA_ROOM_BYTES = 6 << 20, LOOK_MS = 50, FILLERS_PCT = 20 };
 enum { LAST_QUOTA_FILES = 5 };
 static const struct limit far_limit = {1ull << 40, 1000000};
 
@@ -399,7 +400,7 @@ owner_roll_back(void *actor)
 
 	if (s->epoch == 0)
 		return 0;
-	rc = daos_cont_rollback(a->host.process.coh, s->epoch, NULL);
+	rc = dc_cont_rollback(a->host.process.coh, s->epoch, ROLLBACK_FORCE, NULL, NULL);
 	trace_note(&mx->st, "rollback to @%lx: %d", s->epoch, rc);
 	f = fullness_of(mx);
 	if (rc == -DER_NOSPACE && 2 * f.most_pct + f.reserve_pct > 100)
@@ -412,7 +413,7 @@ owner_roll_back(void *actor)
 	for (uint32_t i = 0; i < NAME_NR; i++)
 		mx->files[i].mtime_ns = 0;
 	took_effect(mx, WITH_ROLLBACK);
-	return dc_sleep(AFTER_ROLLBACK_S * SC_SEC);
+	return 0;
 }
 
 /* --- filling and emptying --- */

@@ -44,6 +44,8 @@ work(struct run *r, uint32_t sec)
 	}
 }
 
+static bool rolls_back;
+
 /* With odd seeds the bad disk is that of the leader of the management service. */
 static struct run *
 begin_with(uint64_t seed, uint32_t target_nr, uint32_t rebuild_delay_s)
@@ -52,6 +54,7 @@ begin_with(uint64_t seed, uint32_t target_nr, uint32_t rebuild_delay_s)
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = target_nr,
 			       .client_nr = 2,
+			       .shares_handle = rolls_back,
 			       .rebuild_delay_s = rebuild_delay_s};
 	struct run *r = calloc(1, sizeof(*r));
 	daos_prop_t *prop = daos_prop_alloc(1);
@@ -348,6 +351,7 @@ one_unreported(uint64_t seed)
 {
 	enum { ROLLBACK, DIFF, AGGREGATE, CALL_NR };
 
+	rolls_back = true;
 	for (uint32_t call = 0; call < CALL_NR; call++) {
 		struct run *r = begin_with(2 * seed, 2, 0);
 		const daos_handle_t coh = r->sc.clients[0].coh;
@@ -374,6 +378,7 @@ one_unreported(uint64_t seed)
 		drive_set(&r->sc, r->drive, DRIVE_WORKS);
 		end(r);
 	}
+	rolls_back = false;
 }
 
 /* A shard cannot be opened at its new size. The resize must not keep its engine from stopping. */

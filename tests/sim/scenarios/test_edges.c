@@ -460,6 +460,7 @@ rollback_punched(struct world *w)
 		SC_RC(daos_obj_punch(w->oh, DAOS_TX_NONE, 0, NULL));
 	}
 	sim_run_for(w->sc.sim, 100 * SC_SEC); /* aggregated */
+	sc_share_handle(&w->sc, 0);
 	SC_RC(daos_cont_rollback(w->coh, epoch, NULL));
 	for (uint32_t i = 0; i < OBJ_NR; i++) {
 		object_use(w, w->coh, oids[i]);
@@ -483,6 +484,7 @@ rollback_other_size(struct world *w)
 		SC_RC(daos_obj_update(w->oh, DAOS_TX_NONE, 0, &w->val.dkey, 1, &w->val.iod,
 				      &w->val.sgl, NULL));
 	}
+	sc_share_handle(&w->sc, 0);
 	SC_RC(daos_cont_rollback(w->coh, epoch, NULL));
 	SC_RC(get(w, 10, 1));
 	SC_CHECK(got(w, 0, 10, 'a'));
@@ -537,6 +539,7 @@ rollback_wide(struct world *w)
 	wide_io(w, oids, true, 2000);
 	write_ns = sim_now_ns(w->sc.sim) - begin_ns;
 
+	sc_share_handle(&w->sc, 0);
 	SC_RC(daos_eq_create(&eq));
 	SC_RC(daos_event_init(&ev, eq, NULL));
 	SC_RC(daos_cont_rollback(w->coh, epoch, &ev));

@@ -177,12 +177,12 @@ container_begin(struct search *s, const char *path)
 
 		if (dfs_suggest_oclass(s->dfs, "file:max", &fitting) == 0)
 			(void)daos_oclass_id2name(fitting, name);
-		return cli_fail(s->cli, -DER_INVAL,
-				"object class %s does not fit '%s': choose one that is no wider "
-				"than the pool, and tolerates the container's rd_fac%s%s; only a container "
-				"with rd_fac:0 takes classes without redundancy",
-				cli_value(s->cli, "oclass"), path,
-				name[0] != '\0' ? ", such as " : "", name);
+		return cli_fail(
+		    s->cli, -DER_INVAL,
+		    "object class %s does not fit '%s': choose one that is no wider "
+		    "than the pool, and tolerates the container's rd_fac%s%s; only a container "
+		    "with rd_fac:0 takes classes without redundancy",
+		    cli_value(s->cli, "oclass"), path, name[0] != '\0' ? ", such as " : "", name);
 	}
 	if (rc != 0)
 		return cli_fail_errno(s->cli, rc, "failed to migrate '%s'", path);
@@ -203,8 +203,7 @@ container_end(struct search *s)
 	progress_clear(&s->progress);
 	if (rc == ESTALE)
 		return cli_fail(s->cli, -DER_EVICTED,
-				"the container was rolled back or evicted meanwhile; run the "
-				"command again, after repeating a rollback that began before it");
+				"the command was evicted from the container; run it again");
 	if (rc == ENOSPC)
 		return cli_fail(
 		    s->cli, -DER_NOSPACE,

@@ -14,11 +14,8 @@
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
 #include "client/dfs/core/snapshots.h"
-#include "client/dfs/inode/rollback.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
-
-enum { STAMP_UNDERWAY_NS = 2000000000 }; /* less than a rollback waits at its end */
 
 /* An empty array has the time of its punch only until aggregation. A truncation stores that time in
  * the entry, but a rollback restores an earlier one. */
@@ -76,24 +73,6 @@ entry_measure(dfs_t *dfs, const struct dfs_entry *e, struct measure *ret_m)
 	rc = daos_obj_query_max_epoch(oh, DAOS_TX_NONE, &ret_m->changed, NULL);
 	daos_obj_close(oh, NULL);
 	return daos_der2errno(rc);
-}
-
-/* Forget a directory's time stamp if a rollback has replaced it by the older one that is stored. */
-static void
-stamp_recheck(dfs_t *dfs, struct dfs_inode *dir, uint64_t stored_ns)
-{
-	uint64_t known_ns, rollback_ns;
-
-	inode_lock(dir);
-	known_ns = dir->measure.changed;
-	inode_unlock(dir);
-	if (known_ns <= stored_ns || known_ns + STAMP_UNDERWAY_NS > dc_clock_ns(true) ||
-	    dfs_rollback_time(dfs, &rollback_ns) != 0 || rollback_ns < known_ns)
-		return;
-	inode_lock(dir);
-	if (dir->measure.changed == known_ns)
-		dir->measure.changed = stored_ns;
-	inode_unlock(dir);
 }
 
 bool
@@ -181,8 +160,6 @@ dir_measure(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e)
 	if (rc != 0)
 		return rc;
 	m.told = true;
-	if (stamped)
-		stamp_recheck(dfs, inode, m.changed);
 	inode_lock(inode);
 	/* This mount's last stamp may still be on its way. */
 	if (stamped && inode->measure.changed > m.changed)

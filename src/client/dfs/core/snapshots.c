@@ -73,10 +73,9 @@ snapshot_find(daos_handle_t coh, const char *name, daos_epoch_t *ret_epoch)
 
 #define SUPER_DKEY    "DFS_SB_METADATA"
 #define ROLLBACK_AKEY "DFS_ROLLBACK"
-#define BEGAN_AKEY    "DFS_ROLLBACK_BEGAN"
 
-static int
-time_read(daos_handle_t super_oh, char *akey, uint64_t *ret_ns)
+int
+rollback_time_read(daos_handle_t super_oh, uint64_t *ret_ns)
 {
 	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1, .iod_size = sizeof(uint64_t)};
 	uint64_t stored = 0;
@@ -85,25 +84,11 @@ time_read(daos_handle_t super_oh, char *akey, uint64_t *ret_ns)
 	int rc;
 
 	d_iov_set(&dkey, SUPER_DKEY, strlen(SUPER_DKEY));
-	d_iov_set(&iod.iod_name, akey, strlen(akey));
+	d_iov_set(&iod.iod_name, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
 	d_iov_set(&iov, &stored, sizeof(stored));
 	rc = daos_obj_fetch(super_oh, DAOS_TX_NONE, 0, &dkey, 1, &iod, &sgl, NULL, NULL);
 	*ret_ns = le64toh(stored);
 	return daos_der2errno(rc);
-}
-
-int
-rollback_time_read(daos_handle_t super_oh, uint64_t *ret_ns)
-{
-	return time_read(super_oh, ROLLBACK_AKEY, ret_ns);
-}
-
-/* A rollback stores its beginning first. */
-int
-dfs_rollback_span(dfs_t *dfs, uint64_t *ret_began_ns, uint64_t *ret_ended_ns)
-{
-	return dfs_rollback_time(dfs, ret_ended_ns)
-		   ?: time_read(dfs->super_oh, BEGAN_AKEY, ret_began_ns);
 }
 
 int

@@ -23,12 +23,6 @@ int snapshot_find(daos_handle_t coh, const char *name, daos_epoch_t *ret_epoch);
 int dfs_snapshots_list(daos_handle_t coh, struct dfs_snapshot **ret_snaps, uint32_t *ret_nr);
 /* Get the time in ns of the last rollback of the container, or 0. */
 int dfs_rollback_time(dfs_t *dfs, uint64_t *ret_ns);
-/* Also get a time before its first change, which is 0 or too early after a rollback by release 8.
- */
-int dfs_rollback_span(dfs_t *dfs, uint64_t *ret_began_ns, uint64_t *ret_ended_ns);
-/* Make the next read or write of an open file check that the file still exists, as is needed after
- * a rollback. */
-void dfs_obj_doubt(dfs_obj_t *obj);
 
 #pragma GCC visibility pop
 

@@ -11,7 +11,6 @@
 
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/opens.h"
-#include "client/dfs/inode/rollback.h"
 
 daos_size_t
 iovs_bytes(const d_sg_list_t *sgl)

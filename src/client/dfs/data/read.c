@@ -9,7 +9,6 @@
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
 #include "client/dfs/inode/opens.h"
-#include "client/dfs/inode/rollback.h"
 #include "client/dfs/stream/buffered.h"
 
 static int

@@ -14,7 +14,6 @@
 #include "client/dfs/data/data.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/opens.h"
-#include "client/dfs/inode/rollback.h"
 #include "client/lib/writes.h"
 
 /* Writers that meet this often in one write are better off with the array. */

@@ -11,7 +11,6 @@
 #include "client/dfs/delayed/state.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/opens.h"
-#include "client/dfs/inode/rollback.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/lib/writes.h"
 

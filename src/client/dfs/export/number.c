@@ -5,7 +5,6 @@
 #include "base/ids/oid_range.h"
 #include "client/dfs/export/hints.h"
 #include "client/dfs/find/find.h"
-#include "client/dfs/inode/rollback.h"
 #include "client/lib/cont_private.h"
 
 enum {

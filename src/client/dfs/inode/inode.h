@@ -144,6 +144,8 @@ void file_leave(dfs_t *dfs, struct dfs_inode *inode, bool user);
 /* Renew the open delegation that keeps the file from being freed, if that is due. ESTALE: it was
  * freed. */
 int file_register(dfs_t *dfs, struct dfs_inode *inode);
+/* Read the inode of a file with an array again. ESTALE: the file is gone. */
+int file_confirm(dfs_t *dfs, struct dfs_inode *inode);
 /* After a lookup: register, and wait for the delayed writes of another mount. */
 int file_opened(dfs_t *dfs, struct dfs_inode *inode);
 /* Before a change: wait for the delayed writes of another mount, if it may have any. */

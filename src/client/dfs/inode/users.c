@@ -12,7 +12,6 @@
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
-#include "client/dfs/inode/rollback.h"
 
 enum { FIRST_WATCH_MS = 1000 };
 
@@ -169,7 +168,16 @@ file_array(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 	return rc;
 }
 
-/* Another process is the file's user, so no renewal would notice a rollback here. */
+/* The data may be within reach while the directory is not, so other errors do not count. */
+int
+file_confirm(dfs_t *dfs, struct dfs_inode *inode)
+{
+	struct dfs_entry e;
+
+	return inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL) == ENOENT ? ESTALE : 0;
+}
+
+/* Another process is the file's user, so no renewal would notice here that the file is gone. */
 static int
 unregistered_confirm(dfs_t *dfs, struct dfs_inode *inode, uint64_t now_ns)
 {

@@ -13,6 +13,7 @@
 #include "client/dfs/mount/mount.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/stream/buffered.h"
+#include "proto/rollback.h"
 #include "client/lib/cont_private.h"
 
 enum { CONNECT_ALONE = 1 << 30 }; /* beside the flags of open() */
@@ -23,7 +24,8 @@ struct dfs_connection {
 	char cont[DAOS_PROP_LABEL_MAX_LEN + 1];
 	char sys[DAOS_SYS_NAME_MAX + 1];
 	int amode;
-	bool alone;       /* of dfs_connect_checked(): no other mount gets it */
+	bool alone; /* of dfs_connect_checked(): no other mount gets it */
+	bool for_snapshots;
 	uint64_t process; /* that made it: it ends when that one is done with it */
 	daos_handle_t poh, coh;
 	uint32_t refs;
@@ -54,11 +56,12 @@ connection_unlink_locked(struct dfs_connection *c)
 }
 
 static bool
-same(const struct dfs_connection *c, const char *pool, const char *sys, const char *cont, int amode)
+same(const struct dfs_connection *c, const char *pool, const char *sys, const char *cont, int amode,
+     bool snap)
 {
-	return !c->alone && c->amode == amode && strcmp(c->pool, pool) == 0 &&
-	       strcmp(c->cont, cont) == 0 && strcmp(c->sys, sys == NULL ? "" : sys) == 0 &&
-	       c->process == this_process();
+	return !c->alone && c->for_snapshots == snap && c->amode == amode &&
+	       strcmp(c->pool, pool) == 0 && strcmp(c->cont, cont) == 0 &&
+	       strcmp(c->sys, sys == NULL ? "" : sys) == 0 && c->process == this_process();
 }
 
 struct creation {
@@ -98,9 +101,11 @@ connection_open(struct dfs_connection *c, int flags, dfs_attr_t *attr)
 	const bool reads = c->alone || (c->amode == O_RDONLY && (flags & O_CREAT) == 0);
 	struct dc_connection made = {c->pool, c->sys, c->cont, reads ? DAOS_PC_RO : DAOS_PC_RW,
 				     c->amode == O_RDONLY ? DAOS_COO_RO : DAOS_COO_RW};
-	int rc = dc_connect_shared(&made, handles_open,
-				   &(struct creation){(flags & O_CREAT) != 0, attr});
+	int rc;
 
+	made.cont_flags |= c->for_snapshots ? COO_SNAPSHOTS : 0;
+	rc = dc_connect_shared(&made, handles_open,
+			       &(struct creation){(flags & O_CREAT) != 0, attr});
 	c->poh = made.poh;
 	c->coh = made.coh;
 	return rc;
@@ -109,14 +114,14 @@ connection_open(struct dfs_connection *c, int flags, dfs_attr_t *attr)
 /* Called with the lock held: connecting twice to the same place at a time gives one connection. */
 static int
 connection_get_locked(const char *pool, const char *sys, const char *cont, int flags,
-		      dfs_attr_t *attr, struct dfs_connection **ret)
+		      dfs_attr_t *attr, bool snap, struct dfs_connection **ret)
 {
 	int amode = (flags & O_ACCMODE) == O_RDONLY ? O_RDONLY : O_RDWR;
 	struct dfs_connection *c;
 	int rc;
 
 	for (c = connections; c != NULL && (flags & CONNECT_ALONE) == 0; c = c->next) {
-		if (same(c, pool, sys, cont, amode)) {
+		if (same(c, pool, sys, cont, amode, snap)) {
 			c->refs++;
 			*ret = c;
 			return 0;
@@ -129,6 +134,7 @@ connection_get_locked(const char *pool, const char *sys, const char *cont, int f
 	snprintf(c->cont, sizeof(c->cont), "%s", cont);
 	snprintf(c->sys, sizeof(c->sys), "%s", sys == NULL ? "" : sys);
 	c->amode = amode;
+	c->for_snapshots = snap;
 	c->alone = (flags & CONNECT_ALONE) != 0;
 	c->process = this_process();
 	c->refs = 1;
@@ -174,7 +180,7 @@ connect_any(const char *pool, const char *sys, const char *cont, int flags, dfs_
 	    (sys != NULL && strlen(sys) > DAOS_SYS_NAME_MAX))
 		return EINVAL;
 	dfs_lock(DFS_LOCK_CONNECTING);
-	rc = connection_get_locked(pool, sys, cont, flags, attr, &c);
+	rc = connection_get_locked(pool, sys, cont, flags, attr, snap, &c);
 	dfs_unlock(DFS_LOCK_CONNECTING);
 	if (rc != 0)
 		return rc;

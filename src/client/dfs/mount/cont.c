@@ -144,8 +144,9 @@ dfs_sb_prepare(daos_handle_t coh, const dfs_attr_t *attr, struct sb *sb)
 		rc = class_resolve(coh, false, file, sb->hints, &sb->file_oclass);
 	if (rc != 0)
 		return rc;
-	sb->chunk_size =
-	    attr->da_chunk_size != 0 ? attr->da_chunk_size : chunk_default(sb->file_oclass, dc_cont_placement(coh).cell_bytes);
+	sb->chunk_size = attr->da_chunk_size != 0
+			     ? attr->da_chunk_size
+			     : chunk_default(sb->file_oclass, dc_cont_placement(coh).cell_bytes);
 	sb->automatic = AUTO_KNOWN | (attr->da_chunk_size == 0 ? AUTO_CHUNK : 0) |
 			(file == OC_UNKNOWN && hints_want_widest(sb->hints) ? AUTO_WIDTH : 0);
 	return 0;

@@ -8,10 +8,10 @@
  *
  * Only what differs is written. Objects whose newest change is older than the snapshot are not
  * looked at; of others the values of both times are compared, in pieces; objects and dkeys side by
- * side. A call that was interrupted is completed by the next one. It is not one atomic change: who
- * uses the container meanwhile sees a mixture, and what others write meanwhile may stay or not.
+ * side. It is not one atomic change, so the service keeps others out from before the first change
+ * until a call has ended (proto/rollback.h). The next call completes an interrupted one.
  *
- * A rollback that ran out of space would leave that mixture. So the same walk is first made without
+ * A rollback that ran out of space would leave a mixture. So the same walk is first made without
  * writing, to add up what each target and quota needs (rollback_space.c). That walk reads no data,
  * and takes all values of a changed object for different. Only if they would not fit does another
  * one compare. The targets then reserve those amounts, so that other writers cannot take them.
@@ -32,29 +32,36 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "base/ids/usage.h"
+#include "client/cont/cont_internal.h"
 #include "client/event/event.h"
 #include "client/object/obj_internal.h"
 #include "client/object/obj_walk.h"
 #include "client/object/whole/oit.h"
 #include "client/object/whole/rollback_space.h"
+#include "client/pool/pool_internal.h"
+#include "proto/feature.h"
+#include "proto/msg.h"
+#include "proto/opcodes.h"
+#include "proto/quota.pb-c.h"
 
 enum {
 	PIECE_BYTES = 1 << 20, /* of an array, compared at once */
 	OID_PAGE = 128,
 	ROOM_PAUSE_MS = 100,
 	ROOM_TRIES = 300,
-	NOW = 0, /* as an epoch */
+	NOW = 0,           /* as an epoch */
+	CLOSING_MS = 3000, /* for the handles of programs and mounts that have just ended */
+	CLOSING_PAUSE_MS = 250,
 };
 
 #define SUPER_DKEY    "DFS_SB_METADATA"
 #define ROLLBACK_AKEY "DFS_ROLLBACK"
-#define BEGAN_AKEY    "DFS_ROLLBACK_BEGAN"
 
 struct tally {
 	struct rollback_count count;
 	rollback_tell_t tell; /* NULL: nobody asks */
 	void *arg;
-	uint64_t began_ns;   /* by the wall clock, before it has ended the sessions */
+	unsigned flags;      /* enum rollback_flags */
 	daos_obj_id_t super; /* the object that may be the superblock of a POSIX container, or 0 */
 };
 
@@ -554,19 +561,19 @@ objects_restore(struct roll *r)
 }
 
 /*
- * In a POSIX container, leave the time in the superblock, and wait until every mount has to look at
- * its open files again (client/dfs/inode/rollback.c). The time is the middle of that wait, so that
- * the clocks of the nodes may differ either way. The first walk learns here that the container has
+ * In a POSIX container, leave the time in the superblock, by which libdfs tells the rollback's
+ * changes from later ones. It is the middle of a wait, so that the clocks of the nodes may differ
+ * either way. Below level 10, mounts notice the rollback within that wait.
+ * The first walk learns here that the container has
  * files, and refuses an unchecked snapshot: removing a surplus name would empty its file.
  */
 static int co_fn
-mounts_tell(struct roll *r)
+time_store(struct roll *r)
 {
 	daos_key_t dkey, akey;
 	struct obj_place at = {NULL, &dkey, &akey};
 	struct obj_value magic = {0};
 	uint64_t time_ns = htole64(dc_clock_ns(true) + ROLLBACK_NOTICE_MS / 2 * 1000000ULL);
-	uint64_t began_ns = htole64(r->tally->began_ns - ROLLBACK_NOTICE_MS / 2 * 1000000ULL);
 	int rc = obj_open_any(r->cont, r->tally->super, DAOS_OO_RW, &at.obj);
 
 	if (rc != 0)
@@ -575,22 +582,20 @@ mounts_tell(struct roll *r)
 	d_iov_set(&akey, "DFS_MAGIC", strlen("DFS_MAGIC"));
 	rc = obj_value_get(r->op, &at, NOW, &magic);
 	free(magic.array.recx);
-	d_iov_set(&akey, BEGAN_AKEY, strlen(BEGAN_AKEY));
+	d_iov_set(&akey, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
 	if (rc == 0 && magic.single > 0)
 		rc = r->unchecked && r->demand != NULL
 			 ? -DER_DATA_LOSS
-			 : single_write(r, &at, &began_ns, sizeof(began_ns));
-	d_iov_set(&akey, ROLLBACK_AKEY, strlen(ROLLBACK_AKEY));
-	if (rc == 0 && magic.single > 0)
-		rc = single_write(r, &at, &time_ns, sizeof(time_ns));
+			 : single_write(r, &at, &time_ns, sizeof(time_ns));
 	obj_unref(at.obj);
 	if (rc != 0 || magic.single == 0 || r->demand != NULL)
 		return rc;
 	return op_sleep(r->op, ROLLBACK_NOTICE_MS * 1000000ULL);
 }
 
-/* A mount may be about to free a removed file (client/dfs/inode/orphan.c). It cannot once the
- * orphan and the mount's session are gone, so that comes before the file's data is compared. */
+/* Below level 10, a mount may be about to free a removed file (client/dfs/inode/orphan.c). It
+ * cannot once the orphan and the mount's session are gone, so that comes before the file's data is
+ * compared. */
 static int co_fn
 files_restore(struct roll *r)
 {
@@ -604,24 +609,85 @@ files_restore(struct roll *r)
 	return rc;
 }
 
+/* --- the other handles --- */
+
+/* Return -DER_BUSY if they would stop the rollback. Below level 10 nothing else checks that. */
+static int co_fn
+others_check(struct op *op, struct cont *cont, bool force)
+{
+	Quota__HandlesReq req = QUOTA__HANDLES_REQ__INIT;
+	Quota__HandlesRep *rep = NULL;
+	const struct ms_request r = {OPC_MS_CONT_HANDLES, &req.base, NULL,
+				     &quota__handles_rep__descriptor, &rep};
+
+	req.pool_handle = msg_uuid(cont->pool->handle);
+	req.cont = cont->uuid_str;
+	for (uint32_t waited_ms = 0;; waited_ms += CLOSING_PAUSE_MS) {
+		uint32_t nr = (cont->open_flags & COO_SNAPSHOTS) != 0;
+		int rc = pool_request(op, cont->pool, &r);
+
+		if (rc != 0)
+			return rc;
+		for (size_t i = 0; i < rep->n_handles; i++)
+			nr += (rep->handles[i]->flags & COO_SNAPSHOTS) == 0;
+		quota__handles_rep__free_unpacked(rep, NULL);
+		if (nr <= 1 || force)
+			return 0;
+		rc = waited_ms < CLOSING_MS ? op_sleep(op, CLOSING_PAUSE_MS * 1000000ULL)
+					    : -DER_BUSY;
+		if (rc != 0)
+			return rc;
+	}
+}
+
+/* Epoch 0 removes the mark. */
+static int co_fn
+mark_set(struct op *op, struct cont *cont, uint64_t epoch, unsigned flags)
+{
+	Mgmt__ContRollbackReq req = MGMT__CONT_ROLLBACK_REQ__INIT;
+	int rc;
+
+	req.cont_handle = msg_uuid(cont->handle);
+	req.epoch = epoch;
+	req.force = (flags & ROLLBACK_FORCE) != 0;
+	req.accepts = (flags & ROLLBACK_ACCEPTS) != 0;
+	rc = cont_request(
+	    op, cont,
+	    &(struct ms_request){.opc = OPC_MS_CONT_ROLLBACK, .msg = &req.base, .id = &req.id});
+	if (rc == 0) {
+		cont->open_flags &= ~(uint64_t)COO_SNAPSHOTS;
+		cont->flags &= ~(uint64_t)COO_SNAPSHOTS;
+	}
+	return rc;
+}
+
+static bool
+has_marks(struct cont *cont)
+{
+	return (pool_features(cont->pool) & FEAT_LEVEL_10) != 0;
+}
+
 /* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
  * kind may have a holder afterwards, even if the rollback fails half way. */
 static int co_fn
 restore_all(void *arg)
 {
 	struct roll *r = arg;
-	int rc, rc2;
+	int rc = has_marks(r->cont)
+		     ? mark_set(r->op, r->cont, r->then, r->tally->flags)
+		     : others_check(r->op, r->cont, r->tally->flags & ROLLBACK_FORCE);
+	int rc2;
 
-	r->tally->count.counted = true;
-	r->tally->began_ns = dc_clock_ns(true);
-	advance(r->tally, 0, 0);
-	rc = cont_sessions_end(r->op, r->cont);
+	if (rc == 0)
+		rc = cont_sessions_end(r->op, r->cont);
+	r->tally->count.counted = rc == 0;
 	if (rc != 0)
 		return rc;
+	advance(r->tally, 0, 0);
 	rc = r->tally->super.hi != 0 ? files_restore(r) : objects_restore(r);
 	rc2 = cont_sessions_end(r->op, r->cont);
 	if (rc2 == 0 && r->tally->super.hi != 0)
-		rc2 = mounts_tell(r);
+		rc2 = time_store(r);
 	return rc != 0 ? rc : rc2;
 }
 
@@ -639,7 +705,7 @@ restore_if_room(struct roll *r, bool guesses)
 	if (rc == 0)
 		rc = objects_restore(&dry);
 	if (rc == 0 && r->tally->super.hi != 0)
-		rc = mounts_tell(&dry);
+		rc = time_store(&dry);
 	if (rc == 0)
 		rc = demand_check(r->op, dry.demand, &count->lack);
 	if (rc == 0)
@@ -656,7 +722,6 @@ struct rollback_args {
 	daos_handle_t coh;
 	daos_epoch_t epoch;
 	struct tally tally;
-	bool intact;
 };
 
 static int co_fn
@@ -676,6 +741,8 @@ rollback_op(struct op *op, void *arg)
 	struct rollback_args *args = arg;
 	CONT_PIN(cont, op->ctx->client, args->coh);
 	struct roll r = {.op = op, .cont = cont, .then = args->epoch, .tally = &args->tally};
+	const unsigned flags = args->tally.flags;
+	uint64_t mixed;
 	int rc;
 
 	if (r.cont == NULL)
@@ -684,7 +751,11 @@ rollback_op(struct op *op, void *arg)
 	if (rc == 0)
 		rc = cont_snap_find(op, r.cont, args->epoch);
 	if (rc == 0)
-		rc = losses_check(&r, args->intact);
+		rc = losses_check(&r, (flags & ROLLBACK_INTACT) != 0);
+	if (rc == 0)
+		rc = others_check(op, cont, (flags & ROLLBACK_FORCE) != 0);
+	mixed = cont->flags & COO_SNAPSHOTS;
+	cont->flags &= ~mixed; /* it must compare the present state */
 	/* Whoever sees the progress needs no deadline. A silent server still ends the wait. */
 	if (r.tally->tell != NULL)
 		op->deadline_ns = 0;
@@ -694,7 +765,10 @@ rollback_op(struct op *op, void *arg)
 		rc = restore_if_room(&r, false);
 	if (rc == -DER_QUOTA_LIMIT && !r.tally->count.counted)
 		rc = restore_if_room(&r, false);
-	return rc;
+	cont->flags |= mixed & cont->open_flags;
+	return rc == 0 && has_marks(cont) && (flags & ROLLBACK_STAYS) == 0
+		   ? mark_set(op, cont, 0, 0)
+		   : rc;
 }
 
 int
@@ -706,19 +780,34 @@ daos_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev)
 }
 
 int
-dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg)
+dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, unsigned flags, rollback_tell_t tell,
+		 void *arg)
 {
 	struct rollback_args args = {
-	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg}};
+	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg, .flags = flags}};
 
 	return op_run(NULL, rollback_op, &args, sizeof(args));
 }
 
-int
-dc_cont_rollback_intact(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg)
+static int co_fn
+end_op(struct op *op, void *arg)
 {
-	struct rollback_args args = {
-	    .coh = coh, .epoch = epoch, .tally = {.tell = tell, .arg = arg}, .intact = true};
+	const struct rollback_args *args = arg;
+	const unsigned flags = args->tally.flags;
+	CONT_PIN(cont, op->ctx->client, args->coh);
 
-	return op_run(NULL, rollback_op, &args, sizeof(args));
+	if (cont == NULL)
+		return -DER_NO_HDL;
+	if (!has_marks(cont))
+		return -DER_NONEXIST;
+	return (flags == ROLLBACK_ACCEPTS ? others_check(op, cont, false) : 0)
+		   ?: mark_set(op, cont, 0, flags);
+}
+
+int
+dc_cont_rollback_end(daos_handle_t coh, unsigned flags)
+{
+	struct rollback_args args = {.coh = coh, .tally.flags = flags};
+
+	return op_run(NULL, end_op, &args, sizeof(args));
 }

@@ -4,6 +4,8 @@
 
 #include <daos_types.h>
 
+#include "proto/rollback.h"
+
 /* A target that has too little space for a rollback. */
 struct rollback_lack {
 	uint32_t rank, target;
@@ -31,15 +33,22 @@ struct rollback_count {
 /* Called often, in the caller's thread; it must not call the library. */
 typedef void (*rollback_tell_t)(const struct rollback_count *count, void *arg);
 
-__attribute__((visibility("default"))) int dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch,
-							    rollback_tell_t tell, void *arg);
-/*
- * Roll back to a snapshot in which the caller has found no damaged file. dc_cont_rollback() refuses
- * one from before a reset of lost groups with -DER_DATA_LOSS, because it would bring back the
- * entries of lost files, which would then read as empty. In a POSIX container it also refuses one
- * from before the pool went on with older copies, in which a file may have a name too many.
- */
-__attribute__((visibility("default"))) int
-dc_cont_rollback_intact(daos_handle_t coh, daos_epoch_t epoch, rollback_tell_t tell, void *arg);
+enum rollback_flags {
+	ROLLBACK_FORCE = 1, /* evict the other handles instead of failing with -DER_BUSY */
+	/* The caller has found no damaged file in the snapshot. Otherwise one from before a reset
+	 * of lost groups gives -DER_DATA_LOSS, because it would bring back the entries of lost
+	 * files, which would then read as empty. So does one of a POSIX container from before the
+	 * pool went on with older copies, in which a file may have a name too many. */
+	ROLLBACK_INTACT = 2,
+	ROLLBACK_STAYS = 4,   /* the caller has more to do, and then calls dc_cont_rollback_end() */
+	ROLLBACK_ACCEPTS = 8, /* for dc_cont_rollback_end(): the rollback is not complete */
+};
+
+#pragma GCC visibility push(default)
+int dc_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, unsigned flags, rollback_tell_t tell,
+		     void *arg);
+/* Let others open the container again. -DER_NONEXIST: it has no unfinished rollback. */
+int dc_cont_rollback_end(daos_handle_t coh, unsigned flags);
+#pragma GCC visibility pop
 
 #endif

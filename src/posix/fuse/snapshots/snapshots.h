@@ -39,8 +39,8 @@ void any_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 
 /* --- rollback.c --- */
 
-/* Drop the pages of open files if their container was rolled back. Call once a second while files
- * are open. */
-void rollbacks_poll(struct dfuse *d);
+/* Evict the volume if its container was rolled back. Call it once a second until it returns false.
+ */
+bool rollback_poll(struct volume *vol);
 
 #endif

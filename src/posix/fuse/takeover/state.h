@@ -81,7 +81,7 @@ struct saved_handle {
 struct saved_loss {
 	struct record head;
 	uint64_t ino_bits; /* of the volume */
-	uint64_t delayed_ns, lost_ns;
+	uint64_t zeros[2]; /* release 9 has times here */
 	char path[];
 };
 

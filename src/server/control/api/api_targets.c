@@ -104,7 +104,8 @@ do_pool_targets(struct call *call)
 	req.supposed_ranks = ranks_of(call, "supposed_ranks", &req.n_supposed_ranks);
 	req.indexes = ranks_of(call, "targets", &req.n_indexes);
 	rc = targets_change(call, &req, &replaced_nr);
-	if (rc == 0 && json_object_get(call->response, "warning") == NULL && req.n_supposed_ranks == 0)
+	if (rc == 0 && json_object_get(call->response, "warning") == NULL &&
+	    req.n_supposed_ranks == 0)
 		log_note("pool %s: %s was requested", req.pool, op_names[req.op]);
 	return rc;
 }

@@ -79,6 +79,7 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_CAUGHT_UP] = apply_caught_up,
     [MS_CMD_ABSENCE_CONFIRM] = apply_absence_confirm,
     [MS_CMD_CONT_WIDE] = apply_cont_wide,
+    [MS_CMD_CONT_ROLLBACK] = apply_cont_rollback,
     [MS_CMD_CONT_WEAKEN] = apply_cont_weaken,
     [MS_CMD_CONT_RESTORE] = apply_cont_restore,
     [MS_CMD_CONT_RD_FAC_FIX] = apply_cont_rd_fac_fix,

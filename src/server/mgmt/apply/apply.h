@@ -106,6 +106,7 @@ int apply_rank_remove(struct ap *a);
 int apply_caught_up(struct ap *a);
 int apply_absence_confirm(struct ap *a);
 int apply_cont_wide(struct ap *a);
+int apply_cont_rollback(struct ap *a);
 /* Set rd_fac to 0. -DER_ALREADY; -DER_BUSY: an exclusion is pending. */
 int ap_rd_fac_drop(struct ap *a, struct st_cont *cont);
 int apply_cont_weaken(struct ap *a);

@@ -17,6 +17,7 @@
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/quota/limits.h"
+#include "server/mgmt/requests/svc_rollback.h"
 #include "server/mgmt/undelete/kept.h"
 
 /* --- containers ------------------------------------------------------------------------------ */
@@ -257,6 +258,9 @@ apply_cont_open(struct ap *a)
 		return h->cont == cont ? 0 : -DER_EXIST;
 	if (req->resume && ap_handle_may_resume(st, uuid, cont->pool, cont, up->user) != 0)
 		return -DER_NO_HDL;
+	if (cont_rollback_epoch(cont) != 0 && (req->flags & COO_SNAPSHOTS) == 0 &&
+	    (req->resume || (req->flags & DAOS_COO_FORCE) == 0))
+		return req->resume ? -DER_NO_HDL : -DER_ROLLING_BACK;
 	list_for_each (pos, &cont->handles) {
 		const struct st_handle *other = list_entry(pos, struct st_handle, link);
 		bool goes = evict_all || (evict_mine && same_user(other, up));
@@ -280,7 +284,7 @@ apply_cont_open(struct ap *a)
 	h->pool = cont->pool;
 	h->cont = cont;
 	h->up = up;
-	h->flags = req->flags;
+	h->flags = req->flags | (cont_rollback_epoch(cont) != 0 ? COO_SNAPSHOTS : 0);
 	h->rights = cont_open_args_get(a->cmd).rights;
 	h->opened_ms = a->cmd->now_ms;
 	h->features = a->cmd->features;
@@ -388,6 +392,8 @@ apply_cont_snap_create(struct ap *a)
 		return a->cmd->rc; /* it could not be taken: what its creator hears */
 	if (cont == NULL)
 		return -DER_NONEXIST;
+	if (cont_rollback_epoch(cont) != 0)
+		return -DER_ROLLING_BACK;
 	rc = state_snap_add(cont, snap_create_args_get(a->cmd).epoch, a->cmd->name,
 			    prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0));
 	must0(rc);
@@ -411,6 +417,8 @@ apply_cont_snap_scheduled(struct ap *a)
 
 	if (cont == NULL)
 		return -DER_NONEXIST;
+	if (cont_rollback_epoch(cont) != 0)
+		return -DER_ROLLING_BACK;
 	rc = state_snap_add_scheduled(cont, snap_create_args_get(a->cmd).epoch, a->cmd->name,
 				      prop_num(&cont->props, DAOS_PROP_CO_SNAPSHOT_MAX, 0),
 				      a->cmd->expired, a->cmd->n_expired);
@@ -433,9 +441,44 @@ apply_cont_snap_destroy(struct ap *a)
 	/* The command names only a user who lacks the permission d. */
 	if (a->cmd->user[0] != '\0' && !state_snaps_are_own(cont, req->lo, req->hi, a->cmd->user))
 		return -DER_NO_PERM;
+	if (cont_rollback_epoch(cont) >= (req->lo ?: 1) && cont_rollback_epoch(cont) <= req->hi)
+		return -DER_ROLLING_BACK;
 	if (state_snap_del(cont, req->lo, req->hi) == 0)
 		return req->lo == req->hi ? -DER_NONEXIST : 0;
 	cont->snaps_at = ++a->st->sys_version;
+	cont->modify_hlc = a->cmd->now_hlc;
+	return 0;
+}
+
+int
+apply_cont_rollback(struct ap *a)
+{
+	REQ(Mgmt__ContRollbackReq, mgmt__cont_rollback_req);
+	struct st_cont *cont = cont_of(a);
+	uuid_t uuid;
+	struct st_handle *h = uuid_of(&req->cont_handle, uuid) ? state_handle(a->st, uuid) : NULL;
+	struct list *pos, *tmp;
+	bool found = false;
+
+	if (cont == NULL || h == NULL || h->cont != cont)
+		return -DER_NO_HDL;
+	for (uint32_t i = 0; i < cont->snap_nr; i++)
+		found |= cont->snaps[i].epoch == req->epoch;
+	if (req->epoch != 0 ? !found : cont_rollback_epoch(cont) == 0)
+		return -DER_NONEXIST;
+	list_for_each_safe (pos, tmp, &cont->handles) {
+		struct st_handle *other = list_entry(pos, struct st_handle, link);
+
+		if (other == h || (other->flags & COO_SNAPSHOTS) != 0)
+			continue;
+		if (!req->force)
+			return -DER_BUSY;
+		state_handle_free(a->st, other);
+	}
+	ap_lapsed_evict_cont(a->st, cont, NULL);
+	h->flags &= ~(uint64_t)COO_SNAPSHOTS;
+	must0(prop_set_num(&cont->props, PROP_CO_ROLLBACK, req->epoch));
+	cont->revoked_at = ++a->st->sys_version;
 	cont->modify_hlc = a->cmd->now_hlc;
 	return 0;
 }

@@ -23,7 +23,8 @@ apply_note_change(struct ap *a)
 	    MS_CMD_POOL_ATTR_SET, MS_CMD_POOL_ATTR_DEL,    MS_CMD_CONT_CREATE,
 	    MS_CMD_CONT_DESTROY,  MS_CMD_CONT_PROP_SET,    MS_CMD_CONT_ATTR_SET,
 	    MS_CMD_CONT_ATTR_DEL, MS_CMD_CONT_SNAP_CREATE, MS_CMD_CONT_SNAP_DESTROY,
-	    MS_CMD_QUOTA_SET,     MS_CMD_CONT_UNDELETE,    MS_CMD_KEYS_SET};
+	    MS_CMD_QUOTA_SET,     MS_CMD_CONT_UNDELETE,    MS_CMD_KEYS_SET,
+	    MS_CMD_CONT_ROLLBACK};
 
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
 		if (a->cmd->kind == kinds[i])

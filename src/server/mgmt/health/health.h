@@ -194,7 +194,6 @@ void health_fault_paths(struct health *h);
 /* records.c */
 void health_records(struct health *h);
 
-
 /* schedules.c */
 void health_schedules(struct health *h, const struct st_pool *pool);
 

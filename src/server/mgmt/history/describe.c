@@ -185,6 +185,12 @@ of_rollback(struct describing *d)
 	return ((const Mgmt__SessionFenceReq *)d->msg)->session == 0;
 }
 
+static bool
+of_mixed_state(struct describing *d)
+{
+	return ((const Mgmt__ContRollbackReq *)d->msg)->accepts;
+}
+
 /* One run of the checker can make several resets. */
 static bool
 of_loss_reset(struct describing *d)
@@ -230,6 +236,7 @@ static const struct change_kind {
     {OPC_MS_CONT_SNAP_CREATE, false, "create-snap", of_snap_create},
     {OPC_MS_CONT_SNAP_DESTROY, true, "destroy-snap", of_snap_destroy},
     {OPC_MS_SESSION_FENCE, true, "rollback", of_rollback},
+    {OPC_MS_CONT_ROLLBACK, true, "accept-mixed", of_mixed_state},
     {OPC_MS_LOSS_RESET, true, "repair", of_loss_reset},
     {OPC_MS_QUOTA_SET, false, "set-quota", of_quota},
     {0},

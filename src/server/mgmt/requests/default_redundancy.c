@@ -1,8 +1,8 @@
 /*
  * Chooses the rd_fac of a new pool or container whose creator has named none, for svc_pool.c and
  * svc_cont.c. A pool's default depends on its number of fault domains, and a container inherits it
- * as far as the pool's present domains allow. The file also tells queries a pool's usable space, and
- * whether the management service survives as many failures as the data.
+ * as far as the pool's present domains allow. The file also tells queries a pool's usable space,
+ * and whether the management service survives as many failures as the data.
  */
 #include "server/mgmt/requests/default_redundancy.h"
 

@@ -27,6 +27,7 @@
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/default_redundancy.h"
+#include "server/mgmt/requests/svc_rollback.h"
 #include "server/mgmt/schedule/schedule.h"
 #include "server/mgmt/quota/limits.h"
 #include "server/mgmt/quota/svc.h"
@@ -416,6 +417,7 @@ rights_to_see(uint32_t type)
 	case PROP_CO_DEFAULT_RD_FAC:
 	case PROP_CO_CLASS_RULE:
 	case PROP_CO_RD_FAC_FIXED:
+	case PROP_CO_ROLLBACK:
 	case DAOS_PROP_CO_REDUN_LVL:
 	case DAOS_PROP_CO_CSUM:
 	case DAOS_PROP_CO_CSUM_CHUNK_SIZE:
@@ -471,6 +473,8 @@ open_reply(struct mgmt *mgmt, struct ms_req *req, const ProtobufCBinaryData *han
 	rep->cap_expire_ms = CAP_LIFE_MS;
 	rep->time = ms_time_msg(mgmt, &req->arena);
 	rep->rights = h->rights;
+	rep->mixed = (h->flags & COO_SNAPSHOTS) != 0 &&
+		     !((const Mgmt__ContOpenReq *)req->msg)->for_snapshots;
 	rc = ms_capability(mgmt, a, h, &rep->capability);
 	if (rc == 0)
 		rc = ms_props_msg(a, h->pool, h->cont, &rep->props, &rep->n_props);
@@ -490,6 +494,7 @@ may_join(struct mgmt *mgmt, const Mgmt__ContOpenReq *msg, const struct st_cont *
 	const struct st_handle *h = ms_cont_handle(mgmt, &msg->handle);
 
 	return h != NULL && h->up == ph && h->cont == cont && h->rights == rights &&
+	       ((h->flags & COO_SNAPSHOTS) != 0) == msg->for_snapshots &&
 	       state_pool_by_name(mgmt->st, msg->join_pool) == ph->pool &&
 	       access_connect_rights(ph->pool, access_who_of(ph), ph->flags, &rights) == 0 &&
 	       ph->rights == rights;
@@ -499,6 +504,7 @@ int co_fn
 svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__ContOpenReq *msg = req->msg;
+	Mgmt__ContOpenReq flagged = *msg;
 	const struct st_handle *ph;
 	const struct st_cont *cont;
 	uint64_t rights;
@@ -533,8 +539,12 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool = msg->pool;
 	cmd.cont = msg_uuid(uuid);
 	cont_open_args_set(&cmd, (struct cont_open_args){.rights = rights});
-	cmd.req.data = (uint8_t *)req->body;
-	cmd.req.len = req->body_len;
+	/* Replicas of release 9 store the flags as they come. */
+	flagged.flags |= msg->for_snapshots ? COO_SNAPSHOTS : 0;
+	cmd.req.data = arena_alloc(&req->arena, mgmt__cont_open_req__get_packed_size(&flagged));
+	if (cmd.req.data == NULL)
+		return -DER_NOMEM;
+	cmd.req.len = mgmt__cont_open_req__pack(&flagged, cmd.req.data);
 	cmd.revoke = (msg->flags & (DAOS_COO_EX | DAOS_COO_EVICT)) != 0;
 	cmd.features = release_features(msg->release);
 	rc = ms_commit_for_node(mgmt, &cmd, &msg->node);

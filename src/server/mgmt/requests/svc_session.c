@@ -27,6 +27,7 @@
 #include "proto/session.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/requests/svc_holders.h"
+#include "server/mgmt/requests/svc_rollback.h"
 #include "server/mgmt/state/state_fence.h"
 
 enum {
@@ -333,24 +334,6 @@ session_fence(struct mgmt *mgmt, struct st_cont *cont, uint64_t id, const char *
 }
 
 static int co_fn
-sessions_end(struct mgmt *mgmt, const struct st_cont *cont)
-{
-	uuid_t pool_uuid, cont_uuid;
-	Ms__Cmd cmd;
-	int rc;
-
-	if (list_empty(&cont->sessions))
-		return 0;
-	uuid_copy(pool_uuid, cont->pool->uuid);
-	uuid_copy(cont_uuid, cont->uuid);
-	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSIONS_END);
-	cmd.pool = msg_uuid(pool_uuid);
-	cmd.cont = msg_uuid(cont_uuid);
-	rc = ms_commit(mgmt, &cmd, NULL);
-	return rc != 0 ? rc : ms_revoke(mgmt, pool_uuid, cont_uuid);
-}
-
-static int co_fn
 silent_fence(struct mgmt *mgmt, struct st_cont *cont, uint64_t id, bool force,
 	     const struct st_handle *asker)
 {
@@ -375,7 +358,7 @@ svc_session_fence(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	if ((h->rights & CAP_WRITE) == 0)
 		return -DER_NO_PERM;
-	return msg->session == 0 ? sessions_end(mgmt, h->cont)
+	return msg->session == 0 ? ms_rollback_sessions_end(mgmt, h)
 				 : silent_fence(mgmt, h->cont, msg->session, msg->force, h);
 }
 

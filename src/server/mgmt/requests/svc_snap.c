@@ -39,6 +39,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
+#include "proto/rollback.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/schedule/schedule.h"
@@ -370,7 +371,8 @@ op_end(struct mgmt *mgmt, struct snap_op *op)
 static bool
 is_refusal(int rc)
 {
-	return rc == -DER_EXIST || rc == -DER_NOSPACE || rc == -DER_INVAL || rc == -DER_NONEXIST;
+	return rc == -DER_EXIST || rc == -DER_NOSPACE || rc == -DER_INVAL || rc == -DER_NONEXIST ||
+	       rc == -DER_ROLLING_BACK;
 }
 
 /*

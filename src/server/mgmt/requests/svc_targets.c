@@ -635,7 +635,8 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 	rep->status = rc;
 	rep->reason = c.reason;
 	if (rc == 0 && !dry && msg->op == TARGETS_EXTEND && pool_of(&c) != NULL)
-		rep->unprotected = (char *)pool_unprotected_text(mgmt->st, &req->arena, pool_of(&c));
+		rep->unprotected =
+		    (char *)pool_unprotected_text(mgmt->st, &req->arena, pool_of(&c));
 	if (c.failed_rank != MGMT_RANK_NONE)
 		rep->failed_ranks = arena_dup(&req->arena, &c.failed_rank, sizeof(c.failed_rank));
 	rep->n_failed_ranks = rep->failed_ranks != NULL;

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/msg.h"
+#include "server/mgmt/requests/svc_rollback.h"
 #include "server/mgmt/schedule/periods.h"
 
 enum {
@@ -130,7 +131,9 @@ period_serve(struct mgmt *mgmt, struct plan *plan, uint64_t schedule, uint64_t t
 	uint64_t newest = schedule_newest(cont_of(mgmt, plan)), changed = 0;
 	int rc;
 
-	if (newest != 0 && epoch_time_s(newest) >= period_begin_s(schedule_unit(schedule), time_s))
+	if (cont_rollback_epoch(cont_of(mgmt, plan)) != 0 ||
+	    (newest != 0 &&
+	     epoch_time_s(newest) >= period_begin_s(schedule_unit(schedule), time_s)))
 		return 0;
 	rc = ms_snap_newest_change(mgmt, plan->pool, plan->cont, newest, &changed);
 	if (rc != 0 || changed <= newest)

@@ -92,7 +92,8 @@ access_handle_recheck(struct st_handle *h)
 	if (h->cont == NULL)
 		rc = access_connect_rights(h->pool, access_who_of(h), h->flags, &rights);
 	else if (h->up != NULL)
-		rc = access_open_rights(h->cont, access_who_of(h->up), h->flags, &rights);
+		rc = access_open_rights(h->cont, access_who_of(h->up), h->flags & DAOS_COO_MASK,
+					&rights);
 	if (rc != 0 || (h->rights & ~rights & data) != 0)
 		return false;
 	h->rights &= rights;

@@ -80,6 +80,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 		   MS_CMD_CONT_WEAKEN = 50,
 		   MS_CMD_CONT_RESTORE = 51,
 		   MS_CMD_CONT_RD_FAC_FIX = 52,
+		   MS_CMD_CONT_ROLLBACK = 53,
 
 		   MS_CMD_HISTORY_ADD = 222,
 

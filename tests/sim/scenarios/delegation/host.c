@@ -175,6 +175,22 @@ host_open(struct host *h, struct sc *sc, uint32_t idx, dfs_attr_t *attr)
 }
 
 void
+host_join(struct host *h, struct host *owner)
+{
+	struct process *p = &h->process;
+	char buf[1024];
+	d_iov_t glob = {buf, sizeof(buf), sizeof(buf)};
+
+	process_use(&owner->process);
+	SC_RC(daos_cont_local2global(owner->process.coh, &glob));
+	process_use(p);
+	OK(dfs_umount(h->dfs));
+	SC_RC(daos_cont_close(p->coh, NULL));
+	SC_RC(daos_cont_global2local(p->poh, glob, &p->coh));
+	OK(dfs_mount(p->poh, p->coh, O_RDWR, &h->dfs));
+}
+
+void
 host_delegate(struct host *h, enum host_mode mode)
 {
 	if (mode != HOST_PLAIN)

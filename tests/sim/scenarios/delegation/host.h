@@ -29,6 +29,8 @@ struct host {
 
 /* Start a node, and mount the container "home". Unless attr is NULL, create that first. */
 void host_open(struct host *h, struct sc *sc, uint32_t idx, dfs_attr_t *attr);
+/* Mount again with the handle of another host, whose rollbacks then do not evict this one. */
+void host_join(struct host *h, struct host *owner);
 void host_delegate(struct host *h, enum host_mode mode);
 /* The caller has unmounted. */
 void host_close(struct host *h);

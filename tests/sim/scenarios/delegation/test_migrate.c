@@ -550,6 +550,8 @@ rolled_back(uint64_t seed)
 	struct process *p = &s->actors[0].host.process;
 	daos_epoch_t epoch;
 
+	for (uint32_t i = 1; i < HOST_NR; i++)
+		host_join(&s->actors[i].host, &s->actors[0].host);
 	s->faults = true;
 	start(migrator, migrate_all);
 	sim_run_for(s->sc.sim, roll(migrator, 30 * SC_MS));

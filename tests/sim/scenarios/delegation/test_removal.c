@@ -481,6 +481,16 @@ snapshot_take(void *site)
 	return daos_cont_create_snap(s->remover.dfs->coh, &s->snapshot, NULL, NULL);
 }
 
+/* The user's mount lives through the rollbacks, as one of release 9 does. */
+static struct site *
+shared_site_open(uint64_t seed)
+{
+	struct site *s = site_open(seed);
+
+	host_join(&s->user, &s->remover);
+	return s;
+}
+
 static int
 roll_back(void *site)
 {
@@ -519,7 +529,7 @@ rollbacks_race(struct site *s)
 static void
 freed_after_rollback(uint64_t seed)
 {
-	struct site *s = site_open(seed);
+	struct site *s = shared_site_open(seed);
 
 	dfs_serve(s->user.dfs);
 	rollbacks_race(s);
@@ -530,7 +540,7 @@ freed_after_rollback(uint64_t seed)
 static void
 idle_remover(uint64_t seed)
 {
-	struct site *s = site_open(seed);
+	struct site *s = shared_site_open(seed);
 
 	s->class = OC_RP_3G2;
 	rollbacks_race(s);
@@ -552,7 +562,7 @@ array_is_empty(void *site)
 static void
 freed_without_agent(uint64_t seed)
 {
-	struct site *s = site_open(seed);
+	struct site *s = shared_site_open(seed);
 
 	dfs_serve(s->user.dfs);
 	host_absent(&s->user, NO_AGENT, true);
@@ -576,7 +586,7 @@ own_renew(void *site)
 static void
 restored_and_removed(uint64_t seed)
 {
-	struct site *s = site_open(seed);
+	struct site *s = shared_site_open(seed);
 
 	s->cell_nr = 2 * CELL_NR;
 	on(s, &s->user, file_write);
@@ -610,7 +620,7 @@ close_and_sweep(void *site)
 static void
 closed_beside_rollback(uint64_t seed)
 {
-	struct site *s = site_open(seed);
+	struct site *s = shared_site_open(seed);
 
 	on(s, &s->user, file_write);
 	on(s, &s->remover, snapshot_take);

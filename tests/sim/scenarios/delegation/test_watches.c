@@ -105,9 +105,9 @@ static int
 tick(void *arg)
 {
 	const struct ticker *t = arg;
-	uint64_t ticket = 0, reported_ns = 0, rollback_ns;
+	uint64_t ticket = 0, reported_ns = 0;
 
-	for (uint32_t i = 0; !*t->stop; i++) {
+	while (!*t->stop) {
 		const uint64_t renewed_ns = dfs_opens_renew(t->dfs);
 
 		if (ticket == 0 || (renewed_ns > reported_ns &&
@@ -116,8 +116,6 @@ tick(void *arg)
 					      &ticket);
 			reported_ns = mono_ns();
 		}
-		if (i % 2 == 0)
-			(void)dfs_rollback_time(t->dfs, &rollback_ns);
 		dc_sleep(SC_SEC);
 	}
 	return 0;
@@ -434,8 +432,7 @@ neighbours(uint64_t seed)
 	}
 	s->request_nr = 0;
 	sim_run_for(s->sc.sim, 20 * SC_SEC);
-	SC_CHECK(s->request_nr <=
-		 20 * ENGINE_NR + 10 + 5 * ENGINE_NR); /* WAIT, rollbacks and RENEW */
+	SC_CHECK(s->request_nr <= 20 * ENGINE_NR + 5 * ENGINE_NR); /* WAIT and RENEW */
 	for (uint32_t i = 0; i < FILE_NR; i++)
 		SC_CHECK(s->files[i].ended_nr == 0);
 	site_close(s);

@@ -371,6 +371,13 @@ rollback(uint64_t seed)
 	struct site *s = site_open(seed, FEW);
 	static struct moment narrow, wide;
 
+	for (uint32_t h = 1; h < HOST_NR; h++) {
+		use(s, h);
+		OK(dfs_release(s->dirs[h]));
+		host_join(&s->hosts[h], &s->hosts[0]);
+		s->hosts[h].dfs->widen_names = FEW;
+		OK(dfs_lookup_rel(use(s, h), NULL, "d", O_RDWR, &s->dirs[h], NULL, NULL));
+	}
 	files_create(s, 0, 0, 3);
 	moment_keep(s, &narrow);
 	files_remove(s, 0, 0, 2);

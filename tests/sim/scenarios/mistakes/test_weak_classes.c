@@ -250,9 +250,12 @@ scene_left_over(uint64_t seed)
 	SC_RC(dfs_cont_create_with_label(
 	    s.sc.clients[0].poh, "files",
 	    &(dfs_attr_t){.da_props = &(daos_prop_t){.dpp_nr = 2,
-						     .dpp_entries = (struct daos_prop_entry[]){
-							 {.dpe_type = DAOS_PROP_CO_REDUN_FAC, .dpe_val = DEFAULT_FAC},
-							 {.dpe_type = PROP_CO_DEFAULT_RD_FAC, .dpe_val = DEFAULT_FAC}}}},
+						     .dpp_entries =
+							 (struct daos_prop_entry[]){
+							     {.dpe_type = DAOS_PROP_CO_REDUN_FAC,
+							      .dpe_val = DEFAULT_FAC},
+							     {.dpe_type = PROP_CO_DEFAULT_RD_FAC,
+							      .dpe_val = DEFAULT_FAC}}}},
 	    NULL, &coh, &dfs));
 	s.coh = coh;
 	SC_RC(dfs_mount(s.sc.clients[0].poh, coh, O_RDONLY, &other));
@@ -275,7 +278,8 @@ scene_left_over(uint64_t seed)
 		memset(back, 0, LARGE);
 		SC_RC(i == 1 ? file_io(other, seen, back, 0, LARGE, false)
 			     : file_io(dfs, files[i], back, 0, LARGE, false));
-		SC_CHECK(memcmp(data, back, LARGE) == 0 && tolerance_of(dfs, files[i]) == DEFAULT_FAC);
+		SC_CHECK(memcmp(data, back, LARGE) == 0 &&
+			 tolerance_of(dfs, files[i]) == DEFAULT_FAC);
 		SC_RC(dfs_release(files[i]));
 	}
 	SC_RC(dfs_release(seen));

@@ -321,6 +321,8 @@ truncate_all(uint64_t seed, uint32_t faults)
 	static const uint64_t sizes[] = {0, 2 * CHUNK + 1000, 3 * CHUNK};
 
 	site_open(seed, 0);
+	if (faults & ROLL_BACK)
+		sc_share_handle(&site.sc, 1);
 	for (uint32_t i = 0; i < 3; i++) {
 		const daos_oclass_id_t class = classes[seed % 2 * 3 + i];
 		const uint64_t size = sizes[(seed / 2 + i) % 3];

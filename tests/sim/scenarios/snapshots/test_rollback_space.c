@@ -172,7 +172,7 @@ rollback_in_full_pool(struct world *w, daos_epoch_t epoch)
 	uint32_t refusal_nr = 0;
 	int rc;
 
-	while ((rc = dc_cont_rollback(w->sc.clients[0].coh, epoch, count_keep, &w->count)) ==
+	while ((rc = dc_cont_rollback(w->sc.clients[0].coh, epoch, 0, count_keep, &w->count)) ==
 	       -DER_NOSPACE) {
 		SC_CHECK(!w->count.counted && w->count.lack.bytes > w->count.lack.free_bytes);
 		contents_check(w, &w->now);
@@ -196,7 +196,7 @@ rollback_under_quota(struct world *w, daos_epoch_t epoch)
 	int rc;
 
 	quota_set(coh, bytes);
-	while ((rc = dc_cont_rollback(coh, epoch, count_keep, &w->count)) == -DER_QUOTA_LIMIT) {
+	while ((rc = dc_cont_rollback(coh, epoch, 0, count_keep, &w->count)) == -DER_QUOTA_LIMIT) {
 		SC_CHECK(!w->count.counted && w->count.excess.need > w->count.excess.left);
 		quota_set(coh, bytes += QUOTA_STEP_BYTES);
 	}
@@ -220,7 +220,7 @@ run(uint64_t seed)
 	w->bulk = bulk;
 	sc_open_tank(&w->sc, &conf, 16 << 20, bulk && !by_quota ? 24 << 20 : 64 << 20);
 	sc_connect(&w->sc, "tank", "home", NULL);
-	sc_use(&w->sc, 0);
+	sc_share_handle(&w->sc, 0);
 	coh = w->sc.clients[0].coh;
 	w->oh = object_open(coh, classes[seed % 3], 7);
 	changes_make(w, bulk ? CHANGE_NR : 10 * CHANGE_NR, bulk ? ARRAY_BYTES : 4000);
@@ -235,8 +235,10 @@ run(uint64_t seed)
 		fill(w, bulk);
 
 	sc_use(&w->sc, 1);
-	SC_RC(daos_cont_open(w->sc.clients[1].poh, by_quota ? "home" : "fill", DAOS_COO_RW,
-			     &rival_coh, NULL, NULL));
+	rival_coh = w->sc.clients[1].coh;
+	if (!by_quota)
+		SC_RC(daos_cont_open(w->sc.clients[1].poh, "fill", DAOS_COO_RW, &rival_coh, NULL,
+				     NULL));
 	w->rival_oh = object_open(rival_coh, OC_RP_3G1, 8);
 	for (uint32_t i = 0; i < RIVAL_NR; i++)
 		sc_spawn(&w->sc, 1, rival_write, w);
@@ -247,7 +249,8 @@ run(uint64_t seed)
 
 	sc_use(&w->sc, 1);
 	SC_RC(daos_obj_close(w->rival_oh, NULL));
-	SC_RC(daos_cont_close(rival_coh, NULL));
+	if (!by_quota)
+		SC_RC(daos_cont_close(rival_coh, NULL));
 	sc_use(&w->sc, 0);
 	contents_check(w, &w->then);
 	SC_RC(daos_obj_close(w->oh, NULL));

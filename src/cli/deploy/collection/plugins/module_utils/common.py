@@ -20,7 +20,7 @@ UNITS = "/etc/systemd/system"
 SAFE_FINDINGS = {"system_not_upgraded", "pool_not_upgraded", "certificate_ends", "pool_full", "service_records_full",
                  "snapshot_overdue", "clock_wrong", "client_clock_wrong", "system_time_differs", "rank_not_encrypted",
                  "device_has_old_keys", "engine_dir_in_memory", "data_older", "data_lost", "container_unclean", "device_failed",
-                 "target_failed", "rank_excluded", "rebuild_would_not_fit", "rack_protection_lost"}
+                 "target_failed", "rank_excluded", "rebuild_would_not_fit", "rack_protection_lost", "rollback_unfinished"}
 
 
 class Refusal(Exception):
