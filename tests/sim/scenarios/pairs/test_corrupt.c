@@ -385,7 +385,8 @@ narrow_reverted(uint64_t seed)
 		gone = all->n_losses == 1 && all->losses[0]->gone;
 		mgmt__losses__free_unpacked(all, NULL);
 	}
-	SC_CHECK(gone);
+	SC_CHECK(gone && sc_finding_nr(&r->sc, "container_unclean", SC_ANY_NODE) == 1);
+	accept_loss(r);
 	end(r);
 }
 
