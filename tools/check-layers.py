@@ -41,7 +41,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
 OUTSIDE = re.compile(r"(?<![\w.>])(clock_gettime|os_clock_\w+|monotonic_[mn]s|gettimeofday|time|getrandom|rand|random|uuid_generate\w*)\(")
 # The lines that may match one of those two. Plain words are found much faster.
 NOTABLE = re.compile(r"include|time|os_clock|monotonic|rand|uuid_generate|cli_|stdout|stderr|printf")
-COMMAND_WORK = re.compile(r"\b(cli_(?:value\w*|flag\w*|arg\w*|command|json|out|respond\w*|table_\w+)|printf)\(|\b(stdout|stderr)\b")
+COMMAND_WORK = re.compile(r"\b(cli_(?:value\w*|flag\w*|arg\w*|command|json|out|respond\w*|table_\w+)|printf)\(|\b(stdout|stderr|struct cli)\b")
 # the edge itself, and what the simulator does not run
 UNSIMULATED = re.compile(r"^(runtime/(env\.c|os_clock\.h)|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
                          r"|cli/|mover/|posix/|s3/|client/(control|gurt|common|target)/)|/(test|fuzz)_")
@@ -145,7 +145,7 @@ def self_test():
     good = [("server/a.c", "client/core/ms.h"), ("client/a.c", "cluster/map/map.h"), ("proto/a.c", "net/rpc/rpc.h"),
             ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h"), ("server/rebuild/a.c", "server/dtx/d.h")]
     edges = check_edge("client/dfs/a.c", "t = time(NULL);") and not check_edge("runtime/env.c", "time(NULL);")
-    edges = edges and check_edge("mover/a.c", 'cli_flag(cli, "x");') and not check_edge("mover/a.c", "cli_fail(cli);")
+    edges = edges and check_edge("mover/a.c", 'cli_flag(cli, "x");') and check_edge("mover/a.c", "struct cli *c;")
     caller, callee = "int\nf(void) { return g(); }", "int\ng(void) { return 0; }"
     up = check_calls({"server/dtx/a.c": caller, "server/ec/b.c": callee})
     down = check_calls({"server/ec/a.c": caller, "server/dtx/b.c": callee})

@@ -25,7 +25,7 @@
 
 struct clone {
 	struct mover *mover;
-	struct cli *cli; /* the mover's */
+	struct ui *ui; /* the mover's */
 	struct side src, dst;
 	char temp[64];      /* label of the unfinished container, name of our snapshot */
 	daos_epoch_t epoch; /* of the snapshot; 0: there is none yet */
@@ -48,23 +48,23 @@ source_open(struct clone *c)
 	if (rc != 0)
 		return rc;
 	if (c->src.t.cont[0] == '\0' || !c->src.is_root)
-		return cli_fail(
-		    c->cli, -DER_INVAL,
+		return ui_fail(
+		    c->ui, -DER_INVAL,
 		    "--src: %s is not a whole container; `daos filesystem copy` copies files",
 		    c->src.text);
 	if (c->src.mounts.nr > 0)
-		return cli_fail(c->cli, -DER_INVAL,
-				"--src: a clone would have the files that the mount at %s/%s "
-				"covers; give daos://%s/%s for that, or use `daos filesystem copy`",
-				c->src.text, c->src.mounts.paths[0], c->src.t.pool, c->src.t.cont);
+		return ui_fail(c->ui, -DER_INVAL,
+			       "--src: a clone would have the files that the mount at %s/%s "
+			       "covers; give daos://%s/%s for that, or use `daos filesystem copy`",
+			       c->src.text, c->src.mounts.paths[0], c->src.t.pool, c->src.t.cont);
 	c->epoch = c->src.shown_epoch;
 	c->own_snapshot = !is_named && c->epoch == 0;
-	rc = side_mounts_require(c->cli, &c->src);
+	rc = side_mounts_require(c->ui, &c->src);
 	if (rc == 0)
-		rc = target_open(c->cli, &c->src.t,
-				 c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO | COO_SNAPSHOTS);
+		rc = c->ui->target_open(
+		    c->ui, &c->src.t, c->own_snapshot ? DAOS_COO_RW : DAOS_COO_RO | COO_SNAPSHOTS);
 	if (rc == 0 && is_named)
-		rc = snap_resolve(c->cli, &c->src.t, opt->snap, opt->epc, &c->epoch);
+		rc = c->ui->snap_resolve(c->ui, &c->src.t, opt->snap, opt->epc, &c->epoch);
 	return rc;
 }
 
@@ -82,21 +82,20 @@ destination_connect(struct clone *c)
 		memcpy(dst->t.pool, c->src.t.pool, sizeof(dst->t.pool));
 	} else if (dst->exists || !dst->is_root ||
 		   (dst->t.cont[0] != '\0' && !daos_label_is_valid(dst->t.cont))) {
-		return cli_fail(
-		    c->cli, -DER_INVAL,
-		    "--dst: %s is none of daos://POOL, daos://POOL/LABEL and a new path",
-		    dst->text);
+		return ui_fail(c->ui, -DER_INVAL,
+			       "--dst: %s is none of daos://POOL, daos://POOL/LABEL and a new path",
+			       dst->text);
 	}
-	rc = target_connect(c->cli, &dst->t, DAOS_PC_RW);
+	rc = c->ui->target_connect(c->ui, &dst->t, DAOS_PC_RW);
 	if (rc != 0 || dst->t.cont[0] == '\0')
 		return rc;
 	rc = daos_cont_open(dst->t.poh, dst->t.cont, DAOS_COO_RO, &coh, NULL, NULL);
 	if (rc == 0)
 		daos_cont_close(coh, NULL);
 	if (rc == 0 || rc == -DER_NO_PERM || rc == -DER_BUSY)
-		return cli_fail_der(c->cli, -DER_EXIST,
-				    "--dst: container %s exists; name a new one", dst->text);
-	return rc == -DER_NONEXIST ? 0 : cli_fail_der(c->cli, rc, "--dst: %s", dst->text);
+		return ui_fail_der(c->ui, -DER_EXIST, "--dst: container %s exists; name a new one",
+				   dst->text);
+	return rc == -DER_NONEXIST ? 0 : ui_fail_der(c->ui, rc, "--dst: %s", dst->text);
 }
 
 static int
@@ -119,12 +118,12 @@ leftovers_remove(struct clone *c)
 		 hash_bytes(dst, strlen(dst), hash));
 	rc = dc_cont_discard(c->dst.t.poh, c->temp, false);
 	if (rc == -DER_BUSY)
-		return cli_fail(c->cli, rc, "another clone to %s is running", c->dst.text);
+		return ui_fail(c->ui, rc, "another clone to %s is running", c->dst.text);
 	if (rc != 0 && rc != -DER_NONEXIST)
-		return cli_fail_der(c->cli, rc, "failed to destroy container %s", c->temp);
-	rc = c->own_snapshot ? snap_find(c->cli, &c->src.t, c->temp, &epoch) : 0;
+		return ui_fail_der(c->ui, rc, "failed to destroy container %s", c->temp);
+	rc = c->own_snapshot ? c->ui->snap_find(c->ui, &c->src.t, c->temp, &epoch) : 0;
 	if (rc == 0 && epoch != 0 && (rc = snapshot_destroy(c, epoch)) != 0)
-		rc = cli_fail_der(c->cli, rc, "failed to destroy snapshot %s", c->temp);
+		rc = ui_fail_der(c->ui, rc, "failed to destroy snapshot %s", c->temp);
 	return rc;
 }
 
@@ -174,7 +173,7 @@ container_create(struct clone *c)
 		rc = -DER_NOMEM;
 	daos_prop_free(own);
 	if (rc != 0)
-		return cli_fail_der(c->cli, rc, "failed to read the properties of %s", c->src.text);
+		return ui_fail_der(c->ui, rc, "failed to read the properties of %s", c->src.text);
 	rc = daos_cont_create_with_label(t->poh, c->temp, all, NULL, NULL);
 	daos_prop_free(all);
 	c->dst.created = rc == 0;
@@ -187,7 +186,7 @@ container_create(struct clone *c)
 		unprotected_tell(c->dst.mover, t->poh, t->coh, c->dst.text,
 				 "create a new container, and fill it with 'daos filesystem copy', "
 				 "because a clone keeps the class of every object");
-	return rc == 0 ? 0 : cli_fail_der(c->cli, rc, "failed to create %s", c->dst.text);
+	return rc == 0 ? 0 : ui_fail_der(c->ui, rc, "failed to create %s", c->dst.text);
 }
 
 /* An older copy of an orphan may name the array of a live file. The clone has no record of the
@@ -216,7 +215,7 @@ contents_copy(struct clone *c)
 	int rc = dc_losses_query(c->src.t.coh, &losses);
 
 	if (rc != 0)
-		return cli_fail_der(c->cli, rc, "failed to query %s", c->src.text);
+		return ui_fail_der(c->ui, rc, "failed to query %s", c->src.text);
 	if (losses.older_to != 0 && c->layout == DAOS_PROP_CO_LAYOUT_POSIX) {
 		copy.skips = is_orphan;
 		mover_tell(c->mover, MOVER_WARNING,
@@ -224,7 +223,7 @@ contents_copy(struct clone *c)
 			   "state from before its repair, use `daos filesystem copy`",
 			   c->src.text);
 	}
-	c->progress = progress_begin(c->cli, "cloning", "objects");
+	c->progress = c->ui->progress_begin(c->ui, "cloning", "objects");
 	rc = objects_source_init(&src, c->src.t.coh, c->epoch);
 	if (rc == 0)
 		rc = objects_copy(&copy);
@@ -232,30 +231,29 @@ contents_copy(struct clone *c)
 	progress_clear(&c->progress);
 	oid_text(copy.failed_oid, oid);
 	if (copy.class_refused)
-		return cli_fail(
-		    c->cli, rc,
+		return ui_fail(
+		    c->ui, rc,
 		    "pool %s has too few targets or ranks for the class of object %s; use a "
 		    "larger pool, or `daos filesystem copy` for a POSIX container",
 		    c->dst.t.pool, oid);
 	if (copy.failed)
-		return cli_fail_der(c->cli, rc, "failed to copy object %s of %s", oid, c->src.text);
+		return ui_fail_der(c->ui, rc, "failed to copy object %s of %s", oid, c->src.text);
 	return rc == 0 ? 0
-		       : cli_fail_der(c->cli, rc, "failed to list the objects of %s", c->src.text);
+		       : ui_fail_der(c->ui, rc, "failed to list the objects of %s", c->src.text);
 }
 
 static int
 times_copy(struct clone *c)
 {
-	int rc = side_mount(c->cli, &c->src, O_RDONLY, c->epoch);
+	int rc = side_mount(c->ui, &c->src, O_RDONLY, c->epoch);
 
 	if (rc == 0)
-		rc = side_mount(c->cli, &c->dst, O_RDWR, 0);
+		rc = side_mount(c->ui, &c->dst, O_RDWR, 0);
 	if (rc != 0)
 		return rc;
 	c->dst.fs.dfs->ignores_protection = true; /* the objects have the flags of chattr already */
 	rc = times_clone(&c->src.fs, &c->dst.fs);
-	return rc == 0 ? 0
-		       : cli_fail_errno(c->cli, rc, "failed to set the times in %s", c->dst.text);
+	return rc == 0 ? 0 : ui_fail_errno(c->ui, rc, "failed to set the times in %s", c->dst.text);
 }
 
 static int
@@ -302,7 +300,7 @@ users_copy(struct clone *c)
 			   "the files of %s count only for you, because you do not own %s",
 			   c->dst.text, c->src.text);
 	return rc == 0 ? 0
-		       : cli_fail_der(c->cli, rc, "failed to charge the users of %s", c->dst.text);
+		       : ui_fail_der(c->ui, rc, "failed to charge the users of %s", c->dst.text);
 }
 
 /* Give the container its label, its path and the ACL of the source. */
@@ -319,15 +317,15 @@ container_publish(struct clone *c)
 	int rc = daos_cont_set_prop(t->coh, &prop, NULL);
 
 	if (rc != 0)
-		return cli_fail_der(c->cli, rc, "failed to set the label of %s", c->dst.text);
+		return ui_fail_der(c->ui, rc, "failed to set the label of %s", c->dst.text);
 	if (t->cont[0] == '\0')
 		uuid_unparse_lower(t->cont_info.ci_uuid, t->cont);
 	rc = c->dst.local[0] != '\0' ? duns_link_cont(t->poh, t->cont, c->dst.local) : 0;
 	if (rc != 0)
-		return cli_fail_errno(c->cli, rc, "failed to create path %s", c->dst.text);
+		return ui_fail_errno(c->ui, rc, "failed to create path %s", c->dst.text);
 	c->dst.created = false; /* it stays, whatever follows */
 	rc = acl != NULL ? daos_cont_overwrite_acl(t->coh, acl->dpe_val_ptr, NULL) : 0;
-	return rc == 0 ? 0 : cli_fail_der(c->cli, rc, "failed to set the ACL of %s", c->dst.text);
+	return rc == 0 ? 0 : ui_fail_der(c->ui, rc, "failed to set the ACL of %s", c->dst.text);
 }
 
 static int
@@ -344,8 +342,8 @@ clone_run(struct clone *c)
 	ends_defer();
 	rc = c->own_snapshot ? daos_cont_create_snap(c->src.t.coh, &c->epoch, c->temp, NULL) : 0;
 	if (rc != 0)
-		return cli_fail_der(c->cli, rc, "failed to create a snapshot of %s%s", c->src.text,
-				    snap_advice(rc));
+		return ui_fail_der(c->ui, rc, "failed to create a snapshot of %s%s", c->src.text,
+				   snap_advice(rc));
 	rc = container_create(c);
 	if (rc == 0)
 		rc = contents_copy(c);
@@ -357,7 +355,7 @@ clone_run(struct clone *c)
 int
 mover_clone(struct mover *mover)
 {
-	struct clone c = {.mover = mover, .cli = mover->cli};
+	struct clone c = {.mover = mover, .ui = mover->ui};
 	int rc = clone_run(&c), snap_rc = 0;
 	char uuid[37];
 
@@ -371,8 +369,8 @@ mover_clone(struct mover *mover)
 	if (c.own_snapshot && c.epoch != 0)
 		snap_rc = snapshot_destroy(&c, c.epoch);
 	if (rc == 0 && snap_rc != 0)
-		rc = cli_fail_der(c.cli, snap_rc, "failed to destroy snapshot %s of %s", c.temp,
-				  c.src.text);
+		rc = ui_fail_der(c.ui, snap_rc, "failed to destroy snapshot %s of %s", c.temp,
+				 c.src.text);
 	json_decref(c.settings);
 	daos_prop_free(c.props);
 	side_close(&c.src);

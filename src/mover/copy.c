@@ -25,10 +25,10 @@ settings_save(struct run *r, const char *file)
 	int rc = settings_get(r->src.t.coh, &settings);
 
 	if (rc != 0)
-		return cli_fail_der(r->cli, rc, "failed to read the properties of %s", r->src.text);
+		return ui_fail_der(r->ui, rc, "failed to read the properties of %s", r->src.text);
 	errno = EILSEQ;
 	if (json_dump_file(settings, file, JSON_INDENT(2)) != 0)
-		rc = cli_fail_errno(r->cli, errno, "--preserve-props: cannot write %s", file);
+		rc = ui_fail_errno(r->ui, errno, "--preserve-props: cannot write %s", file);
 	return rc;
 }
 
@@ -69,13 +69,13 @@ settings_load(struct run *r, const char *file, json_t **ret)
 
 		return name == NULL
 			   ? 0
-			   : cli_fail(r->cli, -DER_INVAL,
-				      "--preserve-props: %s: '%s' is unknown or has a wrong "
-				      "value; correct or remove it",
-				      file, name);
+			   : ui_fail(r->ui, -DER_INVAL,
+				     "--preserve-props: %s: '%s' is unknown or has a wrong "
+				     "value; correct or remove it",
+				     file, name);
 	}
-	return cli_fail(
-	    r->cli, -DER_INVAL,
+	return ui_fail(
+	    r->ui, -DER_INVAL,
 	    "--preserve-props: %s: %s; give the file that a copy out of a container wrote", file,
 	    *ret == NULL ? error.text : "it has no properties");
 }
@@ -109,27 +109,26 @@ containers_prepare(struct run *r)
 	int rc = 0;
 
 	if (file != NULL && (r->src.is_remote || r->dst.is_remote))
-		return cli_fail(
-		    r->cli, -DER_INVAL,
-		    "--preserve-props does not work with a container in another system");
+		return ui_fail(r->ui, -DER_INVAL,
+			       "--preserve-props does not work with a container in another system");
 	if (file != NULL && from == to)
-		return cli_fail(
-		    r->cli, -DER_INVAL,
+		return ui_fail(
+		    r->ui, -DER_INVAL,
 		    "--preserve-props needs a container on exactly one side of the copy");
 	if (r->copy.dry)
 		return 0;
 	if (r->dst.is_remote && !side_has_container(&r->dst) && r->copy.part_nr > 1)
-		return cli_fail(r->cli, -DER_NONEXIST,
-				"%s does not exist, and parts cannot create it in another system; "
-				"create it there first",
-				r->dst.text);
+		return ui_fail(r->ui, -DER_NONEXIST,
+			       "%s does not exist, and parts cannot create it in another system; "
+			       "create it there first",
+			       r->dst.text);
 	if (!to)
 		return file != NULL ? settings_save(r, file) : 0;
 	if (file != NULL)
 		rc = settings_load(r, file, &settings);
 	else if (from && !side_has_container(&r->dst) &&
 		 (rc = settings_get(r->src.t.coh, &settings)) != 0)
-		rc = cli_fail_der(r->cli, rc, "failed to read the properties of %s", r->src.text);
+		rc = ui_fail_der(r->ui, rc, "failed to read the properties of %s", r->src.text);
 	if (settings != NULL && r->src.fs.dfs != NULL && r->copy.keeps_layout)
 		side_defaults_add(&r->src, settings);
 	if (file == NULL && r->copy.from_backup)
@@ -138,10 +137,10 @@ containers_prepare(struct run *r)
 	if (from && !r->src.is_root && geteuid() != 0)
 		json_object_del(settings, "user_directories");
 	if (rc == 0 && !side_has_container(&r->dst))
-		rc = side_create(r->cli, &r->dst, settings);
+		rc = side_create(r->ui, &r->dst, settings);
 	if (rc == 0 && settings != NULL && !r->dst.is_remote &&
 	    (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
-		rc = cli_fail_der(r->cli, rc, "failed to set the attributes of %s", r->dst.text);
+		rc = ui_fail_der(r->ui, rc, "failed to set the attributes of %s", r->dst.text);
 	return rc;
 }
 
@@ -150,19 +149,19 @@ containers_prepare(struct run *r)
 static int
 excludes_take(const struct mover *mover, struct excludes *x)
 {
-	struct cli *cli = mover->cli;
+	struct ui *ui = mover->ui;
 	const char *text;
 
 	for (uint32_t i = 0; (text = mover->opt.excludes[i]) != NULL; i++) {
 		int rc = excludes_add(x, text);
 
 		if (rc == EINVAL)
-			return cli_fail(cli, -DER_INVAL,
-					"--exclude: \"%s\" is empty, or has a [ or \\ without its "
-					"end; write \\[ or \\\\ for the character itself",
-					text);
+			return ui_fail(ui, -DER_INVAL,
+				       "--exclude: \"%s\" is empty, or has a [ or \\ without its "
+				       "end; write \\[ or \\\\ for the character itself",
+				       text);
 		if (rc != 0)
-			return cli_fail_errno(cli, rc, "--exclude");
+			return ui_fail_errno(ui, rc, "--exclude");
 	}
 	return 0;
 }
@@ -252,21 +251,21 @@ summary(struct run *r)
 	if (c->from_backup && c->skips_state)
 		left_out_report(r->mover, manifest_notes(c->manifest));
 	if (c->stopped && s3_trouble(bucket) != NULL)
-		return cli_fail(r->cli, -DER_UNREACH,
-				"the copy has stopped, and the same command continues it: %s",
-				s3_trouble(bucket));
+		return ui_fail(r->ui, -DER_UNREACH,
+			       "the copy has stopped, and the same command continues it: %s",
+			       s3_trouble(bucket));
 	if (c->stopped)
-		return cli_fail_der(r->cli, -DER_TIMEDOUT,
-				    "the copy has stopped, and the same command continues it");
+		return ui_fail_der(r->ui, -DER_TIMEDOUT,
+				   "the copy has stopped, and the same command continues it");
 	if (manifest_error(c->manifest) != 0)
-		return cli_fail(r->cli, -DER_IO,
-				"the manifest of %s is damaged or unreadable, so files were copied "
-				"without verification and missing ones are not known; `daos "
-				"filesystem backup --full` writes a new one",
-				r->src.text);
+		return ui_fail(r->ui, -DER_IO,
+			       "the manifest of %s is damaged or unreadable, so files were copied "
+			       "without verification and missing ones are not known; `daos "
+			       "filesystem backup --full` writes a new one",
+			       r->src.text);
 	if (c->failed_nr > 0 && (c->from_backup || r->holds_backups))
-		return cli_fail(
-		    r->cli, 0,
+		return ui_fail(
+		    r->ui, 0,
 		    "%" PRIu64
 		    " %s; the same command tries again. If the destination has lost data, "
 		    "first remove what `daos filesystem check` lists there. `daos filesystem "
@@ -274,23 +273,22 @@ summary(struct run *r)
 		    "--full` repairs a damaged backup, but only from an intact source",
 		    c->failed_nr, c->failed_nr == 1 ? "error" : "errors");
 	if (c->failed_nr > 0)
-		return cli_fail(r->cli, 0,
-				"%" PRIu64 " %s; the same command copies what is missing%s",
-				c->failed_nr, c->failed_nr == 1 ? "error" : "errors",
-				c->has_io_errors && (r->src.fs.dfs != NULL || r->dst.fs.dfs != NULL)
-				    ? ", unless " DAMAGE_ADVICE
-				    : "");
+		return ui_fail(r->ui, 0,
+			       "%" PRIu64 " %s; the same command copies what is missing%s",
+			       c->failed_nr, c->failed_nr == 1 ? "error" : "errors",
+			       c->has_io_errors && (r->src.fs.dfs != NULL || r->dst.fs.dfs != NULL)
+				   ? ", unless " DAMAGE_ADVICE
+				   : "");
 	if (r->incomplete || r->holds_incomplete)
-		return cli_fail(
-		    r->cli, -DER_INPROGRESS,
-		    "%s %s an incomplete backup: all that it holds was copied, but some "
-		    "files may be older or missing",
-		    r->src.text, r->incomplete ? "is" : "holds");
+		return ui_fail(r->ui, -DER_INPROGRESS,
+			       "%s %s an incomplete backup: all that it holds was copied, but some "
+			       "files may be older or missing",
+			       r->src.text, r->incomplete ? "is" : "holds");
 	if (r->unverified && c->dry && c->verify)
-		return cli_fail(r->cli, 0,
-				"%s cannot be verified without its manifest; `daos filesystem "
-				"backup --check` compares it with its source",
-				r->src.text);
+		return ui_fail(r->ui, 0,
+			       "%s cannot be verified without its manifest; `daos filesystem "
+			       "backup --check` compares it with its source",
+			       r->src.text);
 	return 0;
 }
 
@@ -323,7 +321,7 @@ restore_resolve(struct run *r)
 	r->copy.in_place = dst == NULL;
 	r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
 	if (rc == 0 && r->snap == NULL)
-		return cli_fail(r->cli, -DER_INVAL, "--snap is required");
+		return ui_fail(r->ui, -DER_INVAL, "--snap is required");
 	return rc != 0 ? rc
 		       : side_parse(r->mover, "--dst", dst != NULL ? dst : path, r->copy.in_place,
 				    &r->dst);
@@ -358,13 +356,13 @@ copy_resolve(struct run *r)
 	    side_parse(r->mover, "--src", url_without_snap(r, r->mover->opt.src), false, &r->src);
 
 	if (rc == 0 && r->mover->opt.no_sign_request && !r->src.is_bucket)
-		return cli_fail(r->cli, -DER_INVAL, "--no-sign-request needs a bucket as --src");
+		return ui_fail(r->ui, -DER_INVAL, "--no-sign-request needs a bucket as --src");
 	if (rc == 0)
 		rc = side_parse(r->mover, "--dst", r->mover->opt.dst, false, &r->dst);
 	if (rc == 0 && r->copy.part_nr > 1 && r->dst.t.pool[0] != '\0' && r->dst.t.cont[0] == '\0')
-		return cli_fail(r->cli, -DER_INVAL,
-				"%s names no container; all parts must find the same one",
-				r->dst.text);
+		return ui_fail(r->ui, -DER_INVAL,
+			       "%s names no container; all parts must find the same one",
+			       r->dst.text);
 	return rc;
 }
 
@@ -373,15 +371,15 @@ static int
 source_side_open(struct run *r)
 {
 	struct side *src = &r->src;
-	int rc = r->snap != NULL ? run_snapshot_open(r, r->snap) : side_open(r->cli, src, false);
+	int rc = r->snap != NULL ? run_snapshot_open(r, r->snap) : side_open(r->ui, src, false);
 
 	if (rc == 0 && r->snap != NULL)
-		rc = side_mounts_require(r->cli, src);
+		rc = side_mounts_require(r->ui, src);
 	if (rc != 0)
 		return rc;
 	rc = copy_mounts_take(&r->copy, src, r->snap != NULL);
 	if (rc != 0)
-		return cli_fail_errno(r->cli, rc, "cannot read %s", src->text);
+		return ui_fail_errno(r->ui, rc, "cannot read %s", src->text);
 	copy_mounts_name(&r->copy, &src->mounts,
 			 r->snap != NULL
 			     ? MOUNT_LEFT_OUT
@@ -430,11 +428,11 @@ copy_run(struct run *r)
 	if (rc == 0)
 		rc = run_source_open(r);
 	if (rc == 0)
-		rc = side_open(r->cli, &r->dst, true);
+		rc = side_open(r->ui, &r->dst, true);
 	if (rc == 0)
 		destination_mounts_take(r);
 	if (rc == 0 && r->copy.in_place && r->src.local[0] == '\0')
-		rc = side_links_check(r->cli, &r->src, &r->src.fs, &r->dst.fs, true);
+		rc = side_links_check(r->ui, &r->src, &r->src.fs, &r->dst.fs, true);
 	if (rc == 0)
 		rc = containers_prepare(r);
 	if (rc != 0)
@@ -446,17 +444,17 @@ copy_run(struct run *r)
 	r->copy.lane_nr = MAX(fs_lane_nr(&r->src.fs), fs_lane_nr(&r->dst.fs));
 	if (r->src.is_remote || r->dst.is_remote)
 		copy_threads_far(&r->copy);
-	r->copy.progress = progress_begin(r->cli, "copying", "files");
+	r->copy.progress = r->ui->progress_begin(r->ui, "copying", "files");
 	if (r->copy.part_nr > 1)
 		rc = share_copy(&r->copy, &r->top, r->part_idx, r->version ?: r->src.fs.epoch,
 				&r->parts_left_nr);
 	else if (r->top.only == NULL || !excludes_match(&r->copy.excludes, r->source.name, false))
 		rc = tree_copy(&r->copy, &r->top);
 	if (rc == ESTALE && r->copy.part_nr > 1)
-		return cli_fail(r->cli, -DER_BUSY,
-				"%s is a mix: %u of its parts have copied another state of %s; run "
-				"those again, or all with one --snap",
-				r->dst.text, r->parts_left_nr, r->src.text);
+		return ui_fail(r->ui, -DER_BUSY,
+			       "%s is a mix: %u of its parts have copied another state of %s; run "
+			       "those again, or all with one --snap",
+			       r->dst.text, r->parts_left_nr, r->src.text);
 	if (rc != 0)
 		return run_dst_fail(r, rc);
 	if (r->top.only == NULL)
@@ -469,11 +467,11 @@ copy_run(struct run *r)
 static int
 copy_or_restore(struct mover *mover, bool restores)
 {
-	struct cli *cli = mover->cli;
+	struct ui *ui = mover->ui;
 	char top_path[] = "";
 	struct run r = {
 	    .mover = mover,
-	    .cli = cli,
+	    .ui = ui,
 	    .snap = mover->opt.snap,
 	    .restores = restores,
 	    .top.dir.path = top_path,
@@ -482,7 +480,7 @@ copy_or_restore(struct mover *mover, bool restores)
 	};
 	int rc = copy_run(&r);
 
-	rc = side_remote_result(cli, &r.dst, side_remote_result(cli, &r.src, rc));
+	rc = side_remote_result(ui, &r.dst, side_remote_result(ui, &r.src, rc));
 	fs_close(&r.top.dir.src);
 	fs_close(&r.top.dir.dst);
 	copy_fini(&r.copy);

@@ -54,8 +54,8 @@ within_source(const struct run *r, bool is_new)
 static int
 refuse_same(struct run *r)
 {
-	return cli_fail(r->cli, -DER_INVAL, "cannot copy %s into itself, %s", r->src.text,
-			r->dst.text);
+	return ui_fail(r->ui, -DER_INVAL, "cannot copy %s into itself, %s", r->src.text,
+		       r->dst.text);
 }
 
 static bool
@@ -74,15 +74,15 @@ run_dst_fail(struct run *r, int err)
 	int rc;
 
 	if (err == EREMOTE)
-		return cli_fail(r->cli, -DER_INVAL, "cannot copy %s to %s: " LINK_IN_DESTINATION,
-				r->src.text, r->dst.text);
+		return ui_fail(r->ui, -DER_INVAL, "cannot copy %s to %s: " LINK_IN_DESTINATION,
+			       r->src.text, r->dst.text);
 	s3_refusal_append(&r->dst.fs, NULL, err, words, sizeof(words));
-	rc = cli_fail_errno(r->cli, err, "cannot copy %s to %s%s", r->src.text, r->dst.text, words);
+	rc = ui_fail_errno(r->ui, err, "cannot copy %s to %s%s", r->src.text, r->dst.text, words);
 	if (err != ENOENT || words[0] != '\0')
 		return rc;
 	snprintf(words, sizeof(words), "%s", r->dst.text);
-	return cli_explain(r->cli, "; the directory %s does not exist; create it first",
-			   dirname(words));
+	return ui_explain(r->ui, "; the directory %s does not exist; create it first",
+			  dirname(words));
 }
 
 /* Keys that are limited to an empty prefix cannot ask whether its name is that of an object. */
@@ -207,8 +207,8 @@ dir_place(struct run *r)
 	if (new_name == NULL && r->copy.part_nr > 1 && ops->stat(&there, r->name, &st) == ENOENT &&
 	    parts_have_copied(&r->top.dir.src, &there)) {
 		fs_close(&there);
-		return cli_fail(
-		    r->cli, -DER_EXIST,
+		return ui_fail(
+		    r->ui, -DER_EXIST,
 		    "%s has names of the source, as if the parts had completed their copy "
 		    "there; end --src with /. to update it, or create %s in it for a new copy",
 		    r->dst.text, r->name);
@@ -221,7 +221,7 @@ dir_place(struct run *r)
 	if (rc == EPERM && fs_is_protected(&there, NULL)) {
 		fs_close(&there);
 		run_dst_fail(r, rc);
-		return cli_explain(r->cli, "; the directory is immutable or append-only");
+		return ui_explain(r->ui, "; the directory is immutable or append-only");
 	}
 	fs_close(&there);
 	return rc == 0 ? 0 : run_dst_fail(r, rc);

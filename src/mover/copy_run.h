@@ -8,7 +8,7 @@
 
 struct run {
 	struct mover *mover;
-	struct cli *cli; /* the mover's */
+	struct ui *ui; /* the mover's */
 	struct side src, dst;
 	struct copy copy;
 	struct copy_top top;

@@ -151,7 +151,7 @@ snapshot_is_named(const struct run *r, const char *name)
 	bool is = strcmp(r->snap, name) == 0;
 	uint32_t nr = 0;
 
-	if (!is && side_snapshots(r->cli, &r->src, &v, &nr) == 0)
+	if (!is && side_snapshots(r->ui, &r->src, &v, &nr) == 0)
 		for (uint32_t i = 0; i < nr; i++)
 			is |= v[i].epoch == r->src.fs.epoch && strcmp(v[i].name, name) == 0;
 	free(v);
@@ -256,7 +256,7 @@ backup_notice(struct run *r)
 		copy_notice(
 		    &r->copy, &r->top.dir, r->src.text,
 		    "if it is part of a backup, these keys cannot read the manifest, " UNVERIFIED);
-	return rc == ETIMEDOUT ? cli_fail_errno(r->cli, rc, "cannot read %s", r->src.text) : 0;
+	return rc == ETIMEDOUT ? ui_fail_errno(r->ui, rc, "cannot read %s", r->src.text) : 0;
 }
 
 /* A backup below the source is restored as it would be by itself, but together with its state. */
@@ -307,11 +307,11 @@ earlier_open(struct run *r)
 	int rc;
 
 	if (r->copy.in_place)
-		return cli_fail(r->cli, -DER_INVAL, "a restore from a bucket needs --dst");
+		return ui_fail(r->ui, -DER_INVAL, "a restore from a bucket needs --dst");
 	snprintf(path, sizeof(path), "%s", r->src.path);
-	rc = side_open(r->cli, &r->src, false);
+	rc = side_open(r->ui, &r->src, false);
 	if (rc == 0)
-		rc = history_open(r->cli, &r->src, r->snap, path, &r->earlier, &r->copy.manifest);
+		rc = history_open(r->ui, &r->src, r->snap, path, &r->earlier, &r->copy.manifest);
 	r->earlier_len = strlen(path);
 	return rc;
 }
@@ -324,12 +324,12 @@ run_snapshot_open(struct run *r, const char *name)
 
 	if (r->src.is_bucket)
 		return earlier_open(r);
-	rc = side_open_container(r->cli, &r->src, DAOS_COO_RO | COO_SNAPSHOTS);
+	rc = side_open_container(r->ui, &r->src, DAOS_COO_RO | COO_SNAPSHOTS);
 	if (rc == 0)
-		rc = side_snapshot(r->cli, &r->src, name, &epoch);
+		rc = side_snapshot(r->ui, &r->src, name, &epoch);
 	if (rc == 0)
-		rc = side_mount_checked(r->cli, &r->src, O_RDONLY, epoch);
-	return rc != 0 ? rc : side_links_check(r->cli, &r->src, &r->src.fs, NULL, r->restores);
+		rc = side_mount_checked(r->ui, &r->src, O_RDONLY, epoch);
+	return rc != 0 ? rc : side_links_check(r->ui, &r->src, &r->src.fs, NULL, r->restores);
 }
 
 /* A restore takes a symbolic link itself, and not what it leads to. */
@@ -363,21 +363,19 @@ run_source_open(struct run *r)
 	if (rc == 0)
 		rc = fs->ops->stat(dir, name, &r->source.st);
 	if ((rc == ENOENT || rc == ENOTDIR) && r->snap != NULL)
-		return cli_fail(r->cli, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
-				r->src.text);
+		return ui_fail(r->ui, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
+			       r->src.text);
 	if (rc != 0 && s3_trouble(fs) != NULL)
-		return cli_fail_errno(r->cli, rc, "cannot read %s: %s", r->src.text,
-				      s3_trouble(fs));
+		return ui_fail_errno(r->ui, rc, "cannot read %s: %s", r->src.text, s3_trouble(fs));
 	if (rc != 0) {
-		cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
-			       rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
-		return cli_explain(r->cli, "%s",
-				   rc == ENOENT ? "; the source does not exist; check its path"
-						: "");
+		ui_fail_errno(r->ui, rc, "cannot read %s%s", r->src.text,
+			      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
+		return ui_explain(
+		    r->ui, "%s", rc == ENOENT ? "; the source does not exist; check its path" : "");
 	}
 	if (r->top.only != NULL && r->copy.part_nr > 1)
-		return cli_fail(r->cli, -DER_INVAL, "--part divides a directory, but %s is none",
-				r->src.text);
+		return ui_fail(r->ui, -DER_INVAL, "--part divides a directory, but %s is none",
+			       r->src.text);
 	r->copy.backup_take = inner_backup_take;
 	rc = backup_notice(r);
 	source_name(r);
@@ -385,7 +383,7 @@ run_source_open(struct run *r)
 		(void)link_notice(&r->copy, &r->top.dir, "", dir);
 	if (rc == 0 && (r->top.only == NULL || r->copy.from_backup) &&
 	    (rc = dir_describe(&r->copy, &r->top.dir, &r->record)) != 0)
-		return cli_fail_errno(r->cli, rc, "cannot read %s%s", r->src.text,
-				      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
+		return ui_fail_errno(r->ui, rc, "cannot read %s%s", r->src.text,
+				     rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");
 	return rc;
 }

@@ -22,7 +22,7 @@ struct view {
 
 struct differ {
 	struct mover *mover;
-	struct cli *cli; /* the mover's */
+	struct ui *ui; /* the mover's */
 	void (*each)(struct mover *, const struct mover_change *);
 	struct side side;
 	struct view old, new;
@@ -40,17 +40,17 @@ epochs_find(struct differ *d)
 	int rc;
 
 	if (from == NULL)
-		return cli_fail(d->cli, -DER_INVAL, "--from is required");
-	rc = side_open_container(d->cli, &d->side,
+		return ui_fail(d->ui, -DER_INVAL, "--from is required");
+	rc = side_open_container(d->ui, &d->side,
 				 to != NULL ? DAOS_COO_RO | COO_SNAPSHOTS : DAOS_COO_RW);
 	if (rc == 0)
-		rc = side_snapshot(d->cli, &d->side, from, &d->old.epoch);
+		rc = side_snapshot(d->ui, &d->side, from, &d->old.epoch);
 	if (rc == 0 && to != NULL)
-		rc = side_snapshot(d->cli, &d->side, to, &d->new.epoch);
+		rc = side_snapshot(d->ui, &d->side, to, &d->new.epoch);
 	if (rc == 0 && to != NULL && d->new.epoch < d->old.epoch)
-		return cli_fail(d->cli, -DER_INVAL,
-				"snapshot \"%s\" is newer than \"%s\"; swap --from and --to", from,
-				to);
+		return ui_fail(d->ui, -DER_INVAL,
+			       "snapshot \"%s\" is newer than \"%s\"; swap --from and --to", from,
+			       to);
 	if (rc != 0 || to != NULL)
 		return rc;
 	ends_defer();
@@ -58,9 +58,9 @@ epochs_find(struct differ *d)
 	rc = daos_cont_create_snap(d->side.t.coh, &d->new.epoch, name, NULL);
 	d->own_snapshot = rc == 0;
 	return rc == 0 ? 0
-		       : cli_fail_der(d->cli, rc,
-				      "failed to create a snapshot of %s%s; or name one with --to",
-				      d->side.text, snap_advice(rc));
+		       : ui_fail_der(d->ui, rc,
+				     "failed to create a snapshot of %s%s; or name one with --to",
+				     d->side.text, snap_advice(rc));
 }
 
 static int
@@ -72,18 +72,18 @@ top_open(struct differ *d, struct view *v)
 	rc = v->fs.ops->open_path(&v->fs, d->side.path, &v->top);
 	if (rc == 0)
 		return 0;
-	return cli_fail_errno(d->cli, rc,
-			      "%s is not a directory that you can open in the %s snapshot",
-			      d->side.text, v == &d->old ? "older" : "newer");
+	return ui_fail_errno(d->ui, rc,
+			     "%s is not a directory that you can open in the %s snapshot",
+			     d->side.text, v == &d->old ? "older" : "newer");
 }
 
 static int
 view_open(struct differ *d, struct view *v)
 {
-	int rc = side_mount_snapshot(d->cli, &d->side, v->epoch, &v->fs);
+	int rc = side_mount_snapshot(d->ui, &d->side, v->epoch, &v->fs);
 
 	if (rc == 0)
-		rc = side_links_check(d->cli, &d->side, &v->fs, NULL, false);
+		rc = side_links_check(d->ui, &d->side, &v->fs, NULL, false);
 	return rc != 0 ? rc : top_open(d, v);
 }
 
@@ -125,7 +125,7 @@ changes_find(struct differ *d)
 {
 	int rc;
 
-	d->progress = progress_begin(d->cli, "looking for changes", "entries");
+	d->progress = d->ui->progress_begin(d->ui, "looking for changes", "entries");
 	d->diff = (struct dfs_diff){.old_top = d->old.top.obj,
 				    .new_top = d->new.top.obj,
 				    .tell = entries_tell,
@@ -133,18 +133,17 @@ changes_find(struct differ *d)
 	rc = dfs_diff(&d->diff);
 	progress_clear(&d->progress);
 	if (rc == EXDEV)
-		return cli_fail(d->cli, -DER_INVAL,
-				"%s was replaced by another directory between the snapshots; "
-				"compare its parent",
-				d->side.text);
+		return ui_fail(d->ui, -DER_INVAL,
+			       "%s was replaced by another directory between the snapshots; "
+			       "compare its parent",
+			       d->side.text);
 	if (rc == ENOTSUP)
-		return cli_fail(d->cli, -DER_NOTSUPPORTED,
-				"the servers cannot list the changes of %s, because the container "
-				"has lost data",
-				d->side.text);
-	return rc == 0
-		   ? 0
-		   : cli_fail_errno(d->cli, rc, "failed to list the changes of %s", d->side.text);
+		return ui_fail(d->ui, -DER_NOTSUPPORTED,
+			       "the servers cannot list the changes of %s, because the container "
+			       "has lost data",
+			       d->side.text);
+	return rc == 0 ? 0
+		       : ui_fail_errno(d->ui, rc, "failed to list the changes of %s", d->side.text);
 }
 
 static void
@@ -212,9 +211,9 @@ changes_report(struct differ *d)
 	}
 	if (d->hidden_nr == 0)
 		return 0;
-	return cli_fail(d->cli, -DER_NO_PERM,
-			"%" PRIu64 " %s left out, in directories that you may not list",
-			d->hidden_nr, d->hidden_nr == 1 ? "change is" : "changes are");
+	return ui_fail(d->ui, -DER_NO_PERM,
+		       "%" PRIu64 " %s left out, in directories that you may not list",
+		       d->hidden_nr, d->hidden_nr == 1 ? "change is" : "changes are");
 }
 
 static int
@@ -223,7 +222,7 @@ diff_run(struct differ *d)
 	int rc = side_parse(d->mover, "a path", d->mover->opt.src, false, &d->side);
 
 	if (rc == 0)
-		rc = side_mounts_require(d->cli, &d->side);
+		rc = side_mounts_require(d->ui, &d->side);
 	if (rc == 0)
 		rc = epochs_find(d);
 	if (rc == 0)
@@ -242,14 +241,14 @@ diff_run(struct differ *d)
 int
 mover_diff(struct mover *mover, void (*each)(struct mover *, const struct mover_change *))
 {
-	struct differ d = {.mover = mover, .cli = mover->cli, .each = each};
+	struct differ d = {.mover = mover, .ui = mover->ui, .each = each};
 	int rc = diff_run(&d);
 
 	dfs_diff_free(&d.diff);
 	view_close(&d.old);
 	view_close(&d.new);
 	if (d.own_snapshot) {
-		int snap_rc = side_snapshot_destroy(d.cli, &d.side, d.new.epoch);
+		int snap_rc = side_snapshot_destroy(d.ui, &d.side, d.new.epoch);
 
 		rc = rc != 0 ? rc : snap_rc;
 	}

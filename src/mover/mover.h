@@ -2,14 +2,14 @@
  * The mover's interface: copies, backups, clones and moves. The caller fills in the options, calls
  * one function, and presents the result. The mover reads no command line and prints nothing.
  *
- * Each function returns 0 or the error that it has recorded in `cli`. A run with errors can still
+ * Each function returns 0 or the error that it has recorded in `ui`. A run with errors can still
  * have a response. The caller then calls end_if_deferred(), because a run that holds a temporary
  * snapshot puts off the signals that would end the process.
  */
 #ifndef MOVER_MOVER_H
 #define MOVER_MOVER_H
 
-#include "client/target/target.h"
+#include "mover/ui.h"
 
 enum { MOVER_THREADS_MAX = 256, COPY_PARTS_MAX = 1024, BACKUP_KEEP_MAX = 1000 };
 
@@ -33,7 +33,7 @@ struct mover_options {
 enum mover_message { MOVER_ERROR, MOVER_WARNING, MOVER_NOTICE, MOVER_NOTE, MOVER_OUTPUT };
 
 struct mover {
-	struct cli *cli;
+	struct ui *ui;
 	struct mover_options opt;
 	/* Gets one line that cannot wait for the end of the run. Any thread may call it. */
 	void (*tell)(const struct mover *mover, enum mover_message kind, const char *line);
@@ -67,7 +67,7 @@ struct mover_change {
 int mover_diff(struct mover *mover, void (*each)(struct mover *, const struct mover_change *));
 
 /* Give the S3 objects of a container that was rolled back their times. */
-int times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch);
+int times_roll_back(struct ui *ui, const struct target *t, daos_epoch_t epoch);
 /* Return a copy of the text in which control characters are written as \xNN, or NULL without
  * memory. The caller frees it. */
 char *text_shown(const char *text);

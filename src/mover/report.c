@@ -33,6 +33,20 @@ mover_tell(const struct mover *mover, enum mover_message kind, const char *fmt, 
 	free(line);
 }
 
+int
+ui_report(struct ui *ui, enum ui_error kind, int code, const char *fmt, ...)
+{
+	CLEANUP(freep)
+	char *text = NULL;
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (vasprintf(&text, fmt, ap) < 0)
+		text = NULL;
+	va_end(ap);
+	return ui->fail(ui, kind, code, text != NULL ? text : "out of memory");
+}
+
 /* Control characters become \xNN, and with ascii all bytes beyond ASCII too. */
 static char *
 escaped(const char *text, bool ascii)

@@ -151,112 +151,110 @@ local_resolve(struct side *s, bool entry)
 }
 
 static int
-bucket_resolve(struct cli *cli, const char *what, struct side *s)
+bucket_resolve(struct ui *ui, const char *what, struct side *s)
 {
 	const char *why = s3_url_parse(s->text, NULL, s->path);
 
 	s->is_bucket = true;
 	s->is_root = strcmp(s->path, "/") == 0;
-	return why == NULL ? 0 : cli_fail(cli, -DER_INVAL, "%s: \"%s\": %s", what, s->text, why);
+	return why == NULL ? 0 : ui_fail(ui, -DER_INVAL, "%s: \"%s\": %s", what, s->text, why);
 }
 
 int
 side_parse(struct mover *mover, const char *what, const char *text, bool entry, struct side *s)
 {
 	struct duns_attr_t attr = {0};
-	struct cli *cli = mover->cli;
+	struct ui *ui = mover->ui;
 	int rc;
 
 	s->mover = mover;
 	s->text = text;
 	if (text == NULL || text[0] == '\0')
-		return cli_fail(cli, -DER_INVAL, "%s is required", what);
+		return ui_fail(ui, -DER_INVAL, "%s is required", what);
 	if (starts_with(text, S3_SCHEME))
-		return bucket_resolve(cli, what, s);
+		return bucket_resolve(ui, what, s);
 	s->is_remote = remote_url(text) != NULL;
 	if (s->is_remote && !s->may_be_remote)
-		return cli_fail(cli, -DER_INVAL,
-				"%s cannot be in another system; run the command where %s is", what,
-				text);
+		return ui_fail(ui, -DER_INVAL,
+			       "%s cannot be in another system; run the command where %s is", what,
+			       text);
 	if (!s->is_remote && !starts_with(text, DIRECT_PREFIX))
 		rc = local_resolve(s, entry);
 	else if (duns_resolve_path(s->is_remote ? remote_url(text) : text, &attr) == 0)
 		rc = container_take(s, &attr, "");
 	else
-		return cli_fail(cli, -DER_INVAL,
-				"%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", what,
-				text);
+		return ui_fail(ui, -DER_INVAL,
+			       "%s: \"%s\" is not of the form daos://POOL/CONTAINER[/PATH]", what,
+			       text);
 	if (rc == EREMOTE || rc == ESTALE)
-		return cli_fail(cli, -DER_INVAL, "%s: %s: %s", what, text, place_error_text(rc));
+		return ui_fail(ui, -DER_INVAL, "%s: %s: %s", what, text, place_error_text(rc));
 	if (rc != 0)
-		return cli_fail_errno(cli, rc, "%s: %s", what, text);
+		return ui_fail_errno(ui, rc, "%s: %s", what, text);
 	if (s->in_mount || s->is_remote || s->t.cont[0] == '\0' ||
 	    s->layout != DAOS_PROP_CO_LAYOUT_POSIX)
 		return 0;
-	rc = links_follow(cli, &s->t, s->path, entry ? O_NOFOLLOW : 0);
+	rc = ui->links_follow(ui, &s->t, s->path, entry ? O_NOFOLLOW : 0);
 	s->is_root = strcmp(s->path, "/") == 0;
 	return rc;
 }
 
 int
-side_refuse_snapshot(struct cli *cli, const struct side *s)
+side_refuse_snapshot(struct ui *ui, const struct side *s)
 {
-	return cli_fail(
-	    cli, -DER_INVAL,
+	return ui_fail(
+	    ui, -DER_INVAL,
 	    "%s is in a snapshot already; give the path %s, or copy this one with `daos filesystem "
 	    "copy`",
 	    s->text, s->read_only ? "in a mount of the present state" : "without .snapshots/NAME");
 }
 
 int
-side_mounts_require(struct cli *cli, const struct side *s)
+side_mounts_require(struct ui *ui, const struct side *s)
 {
-	return s->mounts_err == 0
-		   ? 0
-		   : cli_fail(cli, -DER_INVAL, "cannot list the mounts inside %s: %s", s->text,
-			      place_error_text(s->mounts_err));
+	return s->mounts_err == 0 ? 0
+				  : ui_fail(ui, -DER_INVAL, "cannot list the mounts inside %s: %s",
+					    s->text, place_error_text(s->mounts_err));
 }
 
 int
-side_open_container(struct cli *cli, struct side *s, unsigned flags)
+side_open_container(struct ui *ui, struct side *s, unsigned flags)
 {
 	if (s->shown_epoch != 0 && (s->t.cont[0] == '\0' || flags == DAOS_COO_RW))
-		return side_refuse_snapshot(cli, s);
+		return side_refuse_snapshot(ui, s);
 	if (s->t.cont[0] == '\0' && s->in_mount && (s->mounts.in_bind || s->mounts_err != 0))
-		return cli_fail(cli, -DER_INVAL,
-				"the mount of %s does not tell which directory of a container it "
-				"shows; give daos://POOL/CONTAINER[/PATH]",
-				s->text);
+		return ui_fail(ui, -DER_INVAL,
+			       "the mount of %s does not tell which directory of a container it "
+			       "shows; give daos://POOL/CONTAINER[/PATH]",
+			       s->text);
 	if (s->t.cont[0] == '\0')
-		return cli_fail(
-		    cli, -DER_INVAL,
-		    "%s is not in a container, so it has no snapshots; give a path in a "
-		    "mount, or daos://POOL/CONTAINER[/PATH]",
-		    s->text);
+		return ui_fail(ui, -DER_INVAL,
+			       "%s is not in a container, so it has no snapshots; give a path in a "
+			       "mount, or daos://POOL/CONTAINER[/PATH]",
+			       s->text);
 	if (s->is_remote)
-		return side_remote_connect(cli, s, false);
-	return target_open(cli, &s->t, flags);
+		return side_remote_connect(ui, s, false);
+	return ui->target_open(ui, &s->t, flags);
 }
 
 int
-side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret, uint32_t *ret_nr)
+side_snapshots(struct ui *ui, const struct side *s, struct dfs_snapshot **ret, uint32_t *ret_nr)
 {
 	int rc = s->is_remote ? remote_snapshots(s->remote, s->remote_cont, ret, ret_nr)
 			      : dfs_snapshots_list(s->t.coh, ret, ret_nr);
 
 	if (rc < 0)
-		return cli_fail_der(cli, rc, "failed to list the snapshots of %s", s->text);
-	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "failed to list the snapshots of %s", s->text);
+		return ui_fail_der(ui, rc, "failed to list the snapshots of %s", s->text);
+	return rc == 0 ? 0 : ui_fail_errno(ui, rc, "failed to list the snapshots of %s", s->text);
 }
 
 int
-side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch)
+side_snapshot(struct ui *ui, const struct side *s, const char *name, daos_epoch_t *ret_epoch)
 {
 	daos_epoch_t number = 0, by_name = 0, by_number = 0;
 	struct dfs_snapshot *v = NULL;
 	const char *end;
 	uint32_t nr = 0;
-	int rc = side_snapshots(cli, s, &v, &nr);
+	int rc = side_snapshots(ui, s, &v, &nr);
 
 	if (!number_parse(name, '\0', &number, &end))
 		number = 0;
@@ -270,25 +268,25 @@ side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoc
 	*ret_epoch = by_name != 0 ? by_name : by_number;
 	if (rc != 0 || *ret_epoch != 0)
 		return rc;
-	return cli_fail(
-	    cli, -DER_NONEXIST,
+	return ui_fail(
+	    ui, -DER_NONEXIST,
 	    "container %s has no snapshot \"%s\"; `daos container list-snaps %s %s` lists them%s",
 	    s->t.cont, name, s->t.pool, s->t.cont, s->is_remote ? " in that system" : "");
 }
 
 int
-side_snapshot_create(struct cli *cli, const struct side *s, char *name, daos_epoch_t *ret_epoch)
+side_snapshot_create(struct ui *ui, const struct side *s, char *name, daos_epoch_t *ret_epoch)
 {
 	int rc = s->is_remote ? remote_snapshot_create(s->remote, s->remote_cont, name, ret_epoch)
 			      : daos_cont_create_snap(s->t.coh, ret_epoch, name, NULL);
 
 	return rc == 0 ? 0
-		       : cli_fail_der(cli, rc, "failed to create a snapshot of %s%s", s->text,
-				      snap_advice(rc));
+		       : ui_fail_der(ui, rc, "failed to create a snapshot of %s%s", s->text,
+				     snap_advice(rc));
 }
 
 int
-side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
+side_snapshot_destroy(struct ui *ui, const struct side *s, daos_epoch_t epoch)
 {
 	int rc = s->is_remote
 		     ? remote_snapshot_destroy(s->remote, s->remote_cont, epoch)
@@ -297,8 +295,8 @@ side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
 
 	if (rc == 0 || rc == -DER_NONEXIST)
 		return 0;
-	return cli_fail_der(cli, rc, "failed to destroy a snapshot of %s%s", s->text,
-			    snap_destroy_advice(rc));
+	return ui_fail_der(ui, rc, "failed to destroy a snapshot of %s%s", s->text,
+			   snap_destroy_advice(rc));
 }
 
 /* --- symbolic links that have changed since a snapshot --- */
@@ -306,7 +304,7 @@ side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch)
 enum { LINKS_MAX = 40 }; /* in one path, as in Linux */
 
 struct links {
-	struct cli *cli;
+	struct ui *ui;
 	const struct side *side;
 	const struct fs *snapshot, *now;
 	uint32_t nr;
@@ -364,28 +362,28 @@ links_walk(struct links *l, char *path)
 		if (!name_is_safe(path_name(path)) || link_read(l->now, path, target) != 0)
 			continue;
 		if (link_has_changed(l, path, target))
-			return cli_fail(l->cli, -DER_INVAL,
-					"%s leads through the symbolic link %s, where the snapshot "
-					"has something "
-					"else; give a path without it, or restore that name itself",
-					l->side->text, path);
+			return ui_fail(l->ui, -DER_INVAL,
+				       "%s leads through the symbolic link %s, where the snapshot "
+				       "has something "
+				       "else; give a path without it, or restore that name itself",
+				       l->side->text, path);
 		if (++l->nr > LINKS_MAX ||
 		    snprintf(next, sizeof(next), "%.*s%s/",
 			     target[0] == '/' ? 0 : (int)(path_name(path) - path), path,
 			     target) >= (int)sizeof(next))
-			return cli_fail_errno(l->cli, ELOOP, "%s", l->side->text);
+			return ui_fail_errno(l->ui, ELOOP, "%s", l->side->text);
 		rc = links_walk(l, next);
 	}
 	return rc;
 }
 
 int
-side_links_check(struct cli *cli, const struct side *s, const struct fs *snapshot,
+side_links_check(struct ui *ui, const struct side *s, const struct fs *snapshot,
 		 const struct fs *now, bool entry)
 {
 	const bool is_local = s->local[0] != '\0', is_relative = is_local && s->text[0] != '/';
 	struct links l = {
-	    .cli = cli, .side = s, .snapshot = snapshot, .now = is_local ? &fs_kernel : now};
+	    .ui = ui, .side = s, .snapshot = snapshot, .now = is_local ? &fs_kernel : now};
 	char path[PATH_MAX + 4];
 
 	snprintf(path, sizeof(path), "%s%s%s", is_relative ? "./" : "",
@@ -412,12 +410,12 @@ use_kernel(struct side *s)
 }
 
 int
-side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t epoch)
+side_mount_checked(struct ui *ui, struct side *s, int access, daos_epoch_t epoch)
 {
-	int rc = side_mount(cli, s, access, epoch);
+	int rc = side_mount(ui, s, access, epoch);
 
 	if (rc == 0 && s->is_remote)
-		return side_remote_links_refuse(cli, s);
+		return side_remote_links_refuse(ui, s);
 	if (rc == 0)
 		dfs_check_permissions(s->fs.dfs);
 	return rc;
@@ -429,7 +427,7 @@ side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t epo
  * A bind gives access to a directory whatever the modes above it are.
  */
 int
-side_open(struct cli *cli, struct side *s, bool write)
+side_open(struct ui *ui, struct side *s, bool write)
 {
 	struct target *t = &s->t;
 	int rc;
@@ -437,10 +435,10 @@ side_open(struct cli *cli, struct side *s, bool write)
 	if (s->is_bucket)
 		return s3_open(s->mover, s->text, write, &s->fs);
 	if (s->is_remote) {
-		rc = side_remote_connect(cli, s, write);
+		rc = side_remote_connect(ui, s, write);
 		return rc != 0 || !side_has_container(s)
 			   ? rc
-			   : side_mount_checked(cli, s, write ? O_RDWR : O_RDONLY, 0);
+			   : side_mount_checked(ui, s, write ? O_RDWR : O_RDONLY, 0);
 	}
 	if (t->pool[0] == '\0' || s->layout != DAOS_PROP_CO_LAYOUT_POSIX || s->read_only ||
 	    s->mounts.in_bind || s->mounts_err != 0)
@@ -458,21 +456,20 @@ side_open(struct cli *cli, struct side *s, bool write)
 				    &t->cont_info, NULL);
 	t->opened = rc == 0;
 	if (rc == 0)
-		return side_mount_checked(cli, s, write ? O_RDWR : O_RDONLY, 0);
+		return side_mount_checked(ui, s, write ? O_RDWR : O_RDONLY, 0);
 	if (s->in_mount)
 		return use_kernel(s);
 	if (!t->connected)
-		return explain_pool(
-		    cli,
-		    cli_fail_der(cli, rc, "%s: failed to connect to pool \"%s\"", s->text, t->pool),
+		return ui->explain_pool(
+		    ui,
+		    ui_fail_der(ui, rc, "%s: failed to connect to pool \"%s\"", s->text, t->pool),
 		    t->pool, false);
 	if (rc == -DER_NONEXIST && write && (t->cont[0] == '\0' || daos_label_is_valid(t->cont)))
 		return 0;
 	explain_target(t, write);
-	cli_fail_der(cli, rc, "%s: failed to open container \"%s\"%s", s->text, t->cont,
-		     rc == -DER_RF ? ", which is UNCLEAN; `daos health check` says what to do"
-				   : "");
-	return rc != -DER_RF && rc != -DER_NO_PERM ? explain_cont(cli, rc, t) : rc;
+	ui_fail_der(ui, rc, "%s: failed to open container \"%s\"%s", s->text, t->cont,
+		    rc == -DER_RF ? ", which is UNCLEAN; `daos health check` says what to do" : "");
+	return rc != -DER_RF && rc != -DER_NO_PERM ? ui->explain_cont(ui, rc, t) : rc;
 }
 
 static int
@@ -569,7 +566,7 @@ default_rd_fac_restore(daos_prop_t *props)
 }
 
 int
-side_create(struct cli *cli, struct side *s, const json_t *settings)
+side_create(struct ui *ui, struct side *s, const json_t *settings)
 {
 	struct target *t = &s->t;
 	json_int_t dir = 0, file = 0, chunk = 0;
@@ -583,8 +580,8 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 	int rc = settings != NULL ? settings_props(settings, &attr.da_props) : 0;
 
 	if (rc != 0)
-		return cli_fail_der(cli, rc, "%s: the properties for the container are not valid",
-				    s->text);
+		return ui_fail_der(ui, rc, "%s: the properties for the container are not valid",
+				   s->text);
 	if (attr.da_props != NULL && !has_defaults)
 		default_rd_fac_restore(attr.da_props);
 	if (!s->is_remote) {
@@ -596,9 +593,9 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 	if (rc == 0 && label[0] != '\0')
 		rc = daos_der2errno(label_claim(t, label, &is_own));
 	if (rc != 0) {
-		cli_fail_errno(cli, rc, "%s: failed to create the container", s->text);
-		return explain_pool(cli, rc == EPERM && !s->is_remote ? -DER_NO_PERM : 0, t->pool,
-				    true);
+		ui_fail_errno(ui, rc, "%s: failed to create the container", s->text);
+		return ui->explain_pool(ui, rc == EPERM && !s->is_remote ? -DER_NO_PERM : 0,
+					t->pool, true);
 	}
 	s->created = is_own;
 	t->opened = !s->is_remote;
@@ -611,7 +608,7 @@ side_create(struct cli *cli, struct side *s, const json_t *settings)
 		unprotected_tell(s->mover, t->poh, t->coh, t->cont,
 				 "create the container with 'daos container create --type=POSIX' "
 				 "first, and repeat the command");
-	return side_mount_checked(cli, s, O_RDWR, 0);
+	return side_mount_checked(ui, s, O_RDWR, 0);
 }
 
 void
@@ -684,7 +681,7 @@ side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const 
 }
 
 static int
-mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch, struct fs *fs)
+mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch, struct fs *fs)
 {
 	int rc;
 
@@ -700,25 +697,25 @@ mount_into(struct cli *cli, const struct side *s, int access, daos_epoch_t epoch
 	if (rc == EPERM && !s->is_remote)
 		rc = mount_as(s, access | DFS_BALANCED, fs);
 	if (rc == EINVAL)
-		return cli_fail(
-		    cli, -DER_INVAL,
+		return ui_fail(
+		    ui, -DER_INVAL,
 		    "%s is not a POSIX container; `daos container clone` copies any type", s->text);
 	if (rc == EIO || rc == EUCLEAN)
-		return cli_fail_errno(cli, rc, "%s: failed to mount the container: " DAMAGE_ADVICE,
-				      s->text);
-	return rc == 0 ? 0 : cli_fail_errno(cli, rc, "%s: failed to mount the container", s->text);
+		return ui_fail_errno(ui, rc, "%s: failed to mount the container: " DAMAGE_ADVICE,
+				     s->text);
+	return rc == 0 ? 0 : ui_fail_errno(ui, rc, "%s: failed to mount the container", s->text);
 }
 
 int
-side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch)
+side_mount(struct ui *ui, struct side *s, int access, daos_epoch_t epoch)
 {
-	return mount_into(cli, s, access, epoch, &s->fs);
+	return mount_into(ui, s, access, epoch, &s->fs);
 }
 
 int
-side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret)
+side_mount_snapshot(struct ui *ui, const struct side *s, daos_epoch_t epoch, struct fs *ret)
 {
-	return mount_into(cli, s, O_RDONLY, epoch, ret);
+	return mount_into(ui, s, O_RDONLY, epoch, ret);
 }
 
 void

@@ -49,26 +49,26 @@ side_has_container(const struct side *s)
  * followed. */
 int side_parse(struct mover *mover, const char *what, const char *text, bool entry, struct side *s);
 /* Open the container of a path whose snapshots are needed, with DAOS_COO_RO or _RW. */
-int side_open_container(struct cli *cli, struct side *s, unsigned flags);
+int side_open_container(struct ui *ui, struct side *s, unsigned flags);
 /* Refuse a path that shows a snapshot, for a command that would take the present state. */
-int side_refuse_snapshot(struct cli *cli, const struct side *s);
+int side_refuse_snapshot(struct ui *ui, const struct side *s);
 /* Refuse a path whose mounts are not known, for a command that must leave them out. */
-int side_mounts_require(struct cli *cli, const struct side *s);
+int side_mounts_require(struct ui *ui, const struct side *s);
 /* Find the snapshot of that container with this name or epoch. */
-int side_snapshot(struct cli *cli, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
+int side_snapshot(struct ui *ui, const struct side *s, const char *name, daos_epoch_t *ret_epoch);
 /*
  * Refuse a path that leads through a symbolic link where the snapshot has something else, because
  * it then names another file than it did. now: the container's present state, if the links of a
  * daos:// path will be followed there; else NULL. entry: as for side_parse().
  */
-int side_links_check(struct cli *cli, const struct side *s, const struct fs *snapshot,
+int side_links_check(struct ui *ui, const struct side *s, const struct fs *snapshot,
 		     const struct fs *now, bool entry);
 /* Choose between the kernel and libdfs, and open the container if it exists. */
-int side_open(struct cli *cli, struct side *s, bool write);
+int side_open(struct ui *ui, struct side *s, bool write);
 /* Go through the kernel after all. The container stays open, for its settings. */
 void side_use_kernel(struct side *s);
 /* Create the POSIX container that side_open() did not find. settings may be NULL. */
-int side_create(struct cli *cli, struct side *s, const json_t *settings);
+int side_create(struct ui *ui, struct side *s, const json_t *settings);
 /* Tell the user if a container that was just created has no redundancy, although its pool has. */
 void unprotected_tell(struct mover *mover, daos_handle_t poh, daos_handle_t coh, const char *name,
 		      const char *remedy);
@@ -76,11 +76,11 @@ void unprotected_tell(struct mover *mover, daos_handle_t poh, daos_handle_t coh,
  * out, with a notice, what does not fit the pool. */
 void side_defaults_add(const struct side *s, json_t *settings);
 /* Mount the open container as a file system that checks no permissions; epoch 0: not a snapshot. */
-int side_mount(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
+int side_mount(struct ui *ui, struct side *s, int access, daos_epoch_t epoch);
 /* The same with the checks. A container in another system always has them. */
-int side_mount_checked(struct cli *cli, struct side *s, int access, daos_epoch_t epoch);
+int side_mount_checked(struct ui *ui, struct side *s, int access, daos_epoch_t epoch);
 /* Mount a snapshot as a further such file system. Release it with dfs_umount(). */
-int side_mount_snapshot(struct cli *cli, const struct side *s, daos_epoch_t epoch, struct fs *ret);
+int side_mount_snapshot(struct ui *ui, const struct side *s, daos_epoch_t epoch, struct fs *ret);
 void side_unmount(struct side *s);
 void side_close(struct side *s);
 /* Is the first side the second, or below it, by their paths in one container? */
@@ -93,21 +93,20 @@ bool side_is_mounted_at(const struct fs *container, const struct fs_node *dir, c
 json_t *sides_json(const struct side *src, const struct side *dst);
 
 /* List the snapshots of the open container, oldest first. The caller frees the list. */
-int side_snapshots(struct cli *cli, const struct side *s, struct dfs_snapshot **ret,
+int side_snapshots(struct ui *ui, const struct side *s, struct dfs_snapshot **ret,
 		   uint32_t *ret_nr);
-int side_snapshot_create(struct cli *cli, const struct side *s, char *name,
-			 daos_epoch_t *ret_epoch);
-int side_snapshot_destroy(struct cli *cli, const struct side *s, daos_epoch_t epoch);
+int side_snapshot_create(struct ui *ui, const struct side *s, char *name, daos_epoch_t *ret_epoch);
+int side_snapshot_destroy(struct ui *ui, const struct side *s, daos_epoch_t epoch);
 
 /* --- side_remote.c --- */
 
 /* Start the child, and open the container. For a writer it need not exist. */
-int side_remote_connect(struct cli *cli, struct side *s, bool write);
+int side_remote_connect(struct ui *ui, struct side *s, bool write);
 /* Create and open the container. Returns an errno value, and reports nothing. */
 int side_remote_create(struct side *s, const dfs_attr_t *attr);
-int side_remote_links_refuse(struct cli *cli, const struct side *s);
+int side_remote_links_refuse(struct ui *ui, const struct side *s);
 /* Return a command's result. If it has failed with a broken link, its error then says that. */
-int side_remote_result(struct cli *cli, const struct side *s, int rc);
+int side_remote_result(struct ui *ui, const struct side *s, int rc);
 
 /* --- times.c --- */
 

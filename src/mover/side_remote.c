@@ -5,7 +5,7 @@
 #include "mover/side.h"
 
 int
-side_remote_connect(struct cli *cli, struct side *s, bool write)
+side_remote_connect(struct ui *ui, struct side *s, bool write)
 {
 	struct target *t = &s->t;
 	int rc = remote_open(s->mover, s->text, &s->remote);
@@ -16,8 +16,8 @@ side_remote_connect(struct cli *cli, struct side *s, bool write)
 	if (rc == -DER_NO_PERM && write) /* enough for a container that exists */
 		rc = remote_pool_open(s->remote, t->pool, DAOS_PC_RO, &s->remote_pool);
 	if (rc != 0)
-		return cli_fail_der(cli, rc, "%s: failed to connect to pool \"%s\"", s->text,
-				    t->pool);
+		return ui_fail_der(ui, rc, "%s: failed to connect to pool \"%s\"", s->text,
+				   t->pool);
 	rc = t->cont[0] == '\0' ? -DER_NONEXIST
 				: remote_cont_open(s->remote, s->remote_pool, t->cont,
 						   write ? DAOS_COO_RW : DAOS_COO_RO,
@@ -25,7 +25,7 @@ side_remote_connect(struct cli *cli, struct side *s, bool write)
 	if (rc == 0 ||
 	    (rc == -DER_NONEXIST && write && (t->cont[0] == '\0' || daos_label_is_valid(t->cont))))
 		return 0;
-	return cli_fail_der(cli, rc, "%s: failed to open container \"%s\"", s->text, t->cont);
+	return ui_fail_der(ui, rc, "%s: failed to open container \"%s\"", s->text, t->cont);
 }
 
 int
@@ -44,7 +44,7 @@ side_remote_create(struct side *s, const dfs_attr_t *attr)
 
 /* The child follows no link to a container, and what is written beneath one would be hidden. */
 int
-side_remote_links_refuse(struct cli *cli, const struct side *s)
+side_remote_links_refuse(struct ui *ui, const struct side *s)
 {
 	char path[PATH_MAX];
 	int rc = 0;
@@ -60,8 +60,8 @@ side_remote_links_refuse(struct cli *cli, const struct side *s)
 			rc = s->fs.ops->get_xattr(&dir, DUNS_XATTR_NAME, NULL, &(size_t){0});
 		fs_close(&dir);
 		if (rc == 0)
-			return cli_fail(
-			    cli, -DER_INVAL,
+			return ui_fail(
+			    ui, -DER_INVAL,
 			    "%s: %s links to another container; name that one in the address",
 			    s->text, path);
 	}
@@ -69,11 +69,11 @@ side_remote_links_refuse(struct cli *cli, const struct side *s)
 }
 
 int
-side_remote_result(struct cli *cli, const struct side *s, int rc)
+side_remote_result(struct ui *ui, const struct side *s, int rc)
 {
 	const char *trouble = rc != 0 ? remote_trouble(s->remote) : NULL;
 
-	return trouble == NULL ? rc
-			       : cli_fail(cli, -DER_UNREACH,
-					  "%s; the same command continues the work", trouble);
+	return trouble == NULL
+		   ? rc
+		   : ui_fail(ui, -DER_UNREACH, "%s; the same command continues the work", trouble);
 }

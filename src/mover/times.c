@@ -161,7 +161,7 @@ rollback_walk(const struct fs *then, const struct fs *now)
 }
 
 int
-times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch)
+times_roll_back(struct ui *ui, const struct target *t, daos_epoch_t epoch)
 {
 	struct side s = {.text = t->cont, .t = *t};
 	struct fs then = {0};
@@ -169,16 +169,16 @@ times_roll_back(struct cli *cli, const struct target *t, daos_epoch_t epoch)
 
 	if (!cont_is_posix(t->coh))
 		return 0;
-	rc = side_mount(cli, &s, O_RDWR, 0);
+	rc = side_mount(ui, &s, O_RDWR, 0);
 	if (rc == 0) {
 		s.fs.dfs->ignores_protection = true;
-		rc = side_mount_snapshot(cli, &s, epoch, &then);
+		rc = side_mount_snapshot(ui, &s, epoch, &then);
 	}
 	if (rc == 0 && (rc = rollback_walk(&then, &s.fs)) != 0)
-		rc = cli_fail_errno(cli, rc,
-				    "container %s is rolled back, but its S3 objects lack their "
-				    "old times; repeat the command",
-				    t->cont);
+		rc = ui_fail_errno(ui, rc,
+				   "container %s is rolled back, but its S3 objects lack their "
+				   "old times; repeat the command",
+				   t->cont);
 	if (then.dfs != NULL)
 		dfs_umount(then.dfs);
 	side_unmount(&s);

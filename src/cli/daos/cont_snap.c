@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
 #include "client/target/explain.h"
-#include "mover/mover.h"
+#include "cli/daos/mover_cmd.h"
 #include "client/target/snap_advice.h"
 #include "cli/daos/snap_check.h"
 #include "client/cmdline/progress.h"
@@ -403,7 +403,7 @@ run_rollback(struct cli *cli)
 		} else if (rc != 0) {
 			rc = rollback_fail(cli, rc, &t, &w.last);
 		} else {
-			rc = times_roll_back(cli, &t, epoch);
+			rc = times_roll_back(ui_of(cli), &t, epoch);
 			rc = rollback_end(cli, &t, 0) ?: rc;
 		}
 	}

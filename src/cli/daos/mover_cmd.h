@@ -10,6 +10,11 @@
 		"remote-program", 0, "COMMAND", "what it runs there (default: daos_remote)", false \
 	}
 
+/* --- mover_ui.c. A process runs one command. --- */
+
+struct ui *ui_of(struct cli *cli);
+struct cli *cli_of(struct ui *ui);
+
 /* --- mover_options.c --- */
 
 /* Take the options that the command has. Call mover_end() in every case. */

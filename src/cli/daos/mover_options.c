@@ -14,8 +14,8 @@ tell(const struct mover *mover, enum mover_message kind, const char *line)
 	    [MOVER_OUTPUT] = "",
 	};
 
-	fprintf(kind == MOVER_OUTPUT ? cli_out(mover->cli) : stderr, "%s%s\n", prefixes[kind],
-		line);
+	fprintf(kind == MOVER_OUTPUT ? cli_out(cli_of(mover->ui)) : stderr, "%s%s\n",
+		prefixes[kind], line);
 }
 
 static int
@@ -69,7 +69,7 @@ mover_begin(struct cli *cli, struct mover *ret)
 	struct mover_options *opt = &ret->opt;
 	int rc;
 
-	*ret = (struct mover){.cli = cli, .tell = tell};
+	*ret = (struct mover){.ui = ui_of(cli), .tell = tell};
 	*opt = (struct mover_options){
 	    .src = cli_value(cli, "src"),
 	    .dst = cli_value(cli, "dst"),
@@ -108,7 +108,7 @@ mover_end(struct mover *mover, int rc)
 	if (mover->notices != NULL)
 		json_object_set_new(mover->response, "notices", mover->notices);
 	if (mover->response != NULL)
-		cli_respond(mover->cli, mover->response);
+		cli_respond(cli_of(mover->ui), mover->response);
 	json_decref(mover->left_out);
 	free((void *)mover->opt.excludes);
 	end_if_deferred();

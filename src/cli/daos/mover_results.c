@@ -36,7 +36,7 @@ counts_print(const struct mover *m)
 	    {"Unchanged:", "num_unchanged"},    {"Unsupported:", "num_unsupported"},
 	};
 	const json_t *stats = json_object_get(m->response, "copy_stats");
-	FILE *out = cli_out(m->cli);
+	FILE *out = cli_out(cli_of(m->ui));
 	char bytes[BYTES_STR_LEN];
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
@@ -55,7 +55,7 @@ part_print(const struct mover *m, const char *verb, const char *noun)
 {
 	const uint64_t left_nr = json_u64(m->response, "parts_left");
 
-	fprintf(cli_out(m->cli),
+	fprintf(cli_out(cli_of(m->ui)),
 		"%s part %u of %u to %s; the %s is incomplete until %" PRIu64 " more %s run\n",
 		verb, m->opt.part_idx + 1, m->opt.part_nr, m->opt.dst, noun, left_nr,
 		left_nr == 1 ? "has" : "have");
@@ -91,7 +91,7 @@ static void
 backup_print(const struct mover *m)
 {
 	const json_t *r = m->response;
-	FILE *out = cli_out(m->cli);
+	FILE *out = cli_out(cli_of(m->ui));
 
 	if (json_u64(r, "parts_left") > 0)
 		part_print(m, "Sent", "backup");
@@ -177,7 +177,7 @@ path_print(FILE *out, const char *path, mode_t type)
 static void
 change_print(struct mover *m, const struct mover_change *c)
 {
-	FILE *out = cli_out(m->cli);
+	FILE *out = cli_out(cli_of(m->ui));
 	json_t *row;
 
 	fprintf(out, "%-8s ", c->what);
@@ -187,7 +187,7 @@ change_print(struct mover *m, const struct mover_change *c)
 	}
 	path_print(out, c->path, c->type);
 	fputc('\n', out);
-	if (!cli_json(m->cli))
+	if (!cli_json(cli_of(m->ui)))
 		return;
 	row = json_pack("{s:s,s:s,s:o}", "change", c->what, "type", type_name(c->type), "path",
 			cli_json_text(c->path[0] != '\0' ? c->path : "."));
@@ -246,14 +246,14 @@ containers_print(const struct mover *m, const json_t *list)
 						    type, text_or(c, "new_uuid", "-"), amount,
 						    text_or(c, "state", "")});
 	}
-	cli_table_end(table, cli_out(m->cli), NULL);
+	cli_table_end(table, cli_out(cli_of(m->ui)), NULL);
 }
 
 static void
 verdict_print(const struct mover *m)
 {
 	const uint64_t left_nr = json_u64(m->response, "num_left");
-	FILE *out = cli_out(m->cli);
+	FILE *out = cli_out(cli_of(m->ui));
 
 	if (json_is_true(json_object_get(m->response, "complete")))
 		fprintf(out, "The move of pool %s is complete.\n", m->name);

@@ -32,9 +32,9 @@ options_take(struct backup *b)
 	b->copy.checks = opt->check;
 	rc = copy_init(b->mover, &b->copy);
 	if (rc == 0 && b->copy.checks && (b->copy.dry || b->full || b->force || b->keep_nr != 0))
-		return cli_fail(b->cli, -DER_INVAL,
-				"--check compares all data and changes nothing; leave out "
-				"--dry-run, --full, --force and --keep");
+		return ui_fail(b->ui, -DER_INVAL,
+			       "--check compares all data and changes nothing; leave out "
+			       "--dry-run, --full, --force and --keep");
 	b->copy.dry |= b->copy.checks;
 	b->copy.parts = b->shares;
 	b->shares[b->part_idx] = true;
@@ -47,17 +47,17 @@ source_open(struct backup *b)
 	struct fs_node top = {0};
 	int rc =
 	    b->src.shown_epoch != 0
-		? side_refuse_snapshot(b->cli, &b->src)
-		: side_open_container(b->cli, &b->src, b->copy.checks ? DAOS_COO_RO : DAOS_COO_RW);
+		? side_refuse_snapshot(b->ui, &b->src)
+		: side_open_container(b->ui, &b->src, b->copy.checks ? DAOS_COO_RO : DAOS_COO_RW);
 
 	if (rc == 0)
-		rc = side_mounts_require(b->cli, &b->src);
+		rc = side_mounts_require(b->ui, &b->src);
 	if (rc == 0 && (rc = copy_mounts_take(&b->copy, &b->src, true)) != 0)
-		return cli_fail_errno(b->cli, rc, "cannot back up %s", b->src.text);
+		return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 	if (rc == 0 && b->copy.dry) /* a run names them at its end */
 		copy_mounts_name(&b->copy, &b->src.mounts, MOUNT_LEFT_OUT);
 	if (rc == 0)
-		rc = side_mount(b->cli, &b->src, O_RDONLY, 0);
+		rc = side_mount(b->ui, &b->src, O_RDONLY, 0);
 	if (rc != 0)
 		return rc;
 	dfs_check_permissions(b->src.fs.dfs);
@@ -65,7 +65,7 @@ source_open(struct backup *b)
 	if (rc == 0)
 		rc = dfs_permits(top.obj, R_OK | X_OK, false);
 	fs_close(&top);
-	return rc == 0 ? 0 : cli_fail_errno(b->cli, rc, "cannot back up %s", b->src.text);
+	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
 static int
@@ -75,9 +75,9 @@ container_create(struct backup *b)
 	int rc = settings_get_props(b->src.t.coh, &settings);
 
 	if (rc != 0)
-		return cli_fail_der(b->cli, rc, "failed to read the properties of %s", b->src.text);
+		return ui_fail_der(b->ui, rc, "failed to read the properties of %s", b->src.text);
 	side_defaults_add(&b->src, settings);
-	return side_create(b->cli, &b->dst, settings);
+	return side_create(b->ui, &b->dst, settings);
 }
 
 static int
@@ -117,8 +117,8 @@ nesting_refuse(struct backup *b)
 		return dst_fail(b, rc);
 	if (rc != 0 || strcmp(path, b->dst.path) == 0 || side_leaves_mount(&b->dst, path))
 		return 0;
-	return cli_fail(
-	    b->cli, -DER_INVAL,
+	return ui_fail(
+	    b->ui, -DER_INVAL,
 	    "%s is inside the backup at %s, whose runs would remove it; choose another place",
 	    b->dst.text, path);
 }
@@ -129,15 +129,15 @@ destination_open(struct backup *b)
 	int rc;
 
 	if (b->dst.t.pool[0] != '\0' && b->dst.t.cont[0] == '\0')
-		return cli_fail(b->cli, -DER_INVAL,
-				"%s names no container; the next backup must find it again",
-				b->dst.text);
-	rc = side_open(b->cli, &b->dst, !b->copy.checks);
+		return ui_fail(b->ui, -DER_INVAL,
+			       "%s names no container; the next backup must find it again",
+			       b->dst.text);
+	rc = side_open(b->ui, &b->dst, !b->copy.checks);
 	if (rc == 0 && b->dst.is_remote && (remote_hello(b->dst.remote)->caps & WIRE_CAP_OURS) == 0)
-		return cli_fail(b->cli, -DER_NOSYS,
-				"%s is in a system whose snapshots have no names, so it cannot "
-				"keep backups; use `daos filesystem copy`",
-				b->dst.text);
+		return ui_fail(b->ui, -DER_NOSYS,
+			       "%s is in a system whose snapshots have no names, so it cannot "
+			       "keep backups; use `daos filesystem copy`",
+			       b->dst.text);
 	if (rc == 0 && b->copy.dry && b->dst.fs.ops == NULL)
 		return 0;
 	if (rc == 0 && (b->dst.t.connected || b->dst.is_remote) && !side_has_container(&b->dst))
@@ -149,21 +149,20 @@ destination_open(struct backup *b)
 	if (uuid_compare(side_has_container(&b->dst) ? b->dst.t.cont_info.ci_uuid
 						     : b->dst.named_cont,
 			 b->src.t.cont_info.ci_uuid) == 0)
-		return cli_fail(
-		    b->cli, -DER_INVAL,
-		    "%s is in the container that it would back up; choose another place",
-		    b->dst.text);
+		return ui_fail(b->ui, -DER_INVAL,
+			       "%s is in the container that it would back up; choose another place",
+			       b->dst.text);
 	if (fs_is_container(&b->dst.fs) && b->dst.mounts.nr > 0)
-		return cli_fail(b->cli, -DER_INVAL,
-				"%s/%s is another mount, so the destination would not show all of "
-				"the backup; unmount it, or choose another place",
-				b->dst.text, b->dst.mounts.paths[0]);
+		return ui_fail(b->ui, -DER_INVAL,
+			       "%s/%s is another mount, so the destination would not show all of "
+			       "the backup; unmount it, or choose another place",
+			       b->dst.text, b->dst.mounts.paths[0]);
 	copy_mounts_name(&b->copy, &b->dst.mounts,
 			 "in the destination it is a mount point; the backup writes there, but "
 			 "removes only its own files");
 	if (!fs_is_container(&b->dst.fs) && b->mover->opt.keep_nr != 0)
-		return cli_fail(
-		    b->cli, -DER_INVAL,
+		return ui_fail(
+		    b->ui, -DER_INVAL,
 		    "--keep needs a container as destination, because only that has snapshots%s",
 		    b->dst.is_bucket ? "; a bucket's versions and lifecycle rules do the same"
 				     : "");
@@ -171,7 +170,7 @@ destination_open(struct backup *b)
 	if (rc != 0)
 		return rc;
 	rc = top_open(b);
-	return rc == 0 ? 0 : cli_fail_errno(b->cli, rc, "cannot back up to %s", b->dst.text);
+	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up to %s", b->dst.text);
 }
 
 /* --- whose the destination is --- */
@@ -218,8 +217,8 @@ refuse_other_source(struct backup *b)
 	int rc;
 
 	uuid_unparse_lower(b->state.container, uuid);
-	rc = cli_fail(
-	    b->cli, -DER_EXIST,
+	rc = ui_fail(
+	    b->ui, -DER_EXIST,
 	    "%s is the backup of another source, %s in container %s, and was left as it is; "
 	    "--full --force replaces that backup",
 	    b->dst.text, shown != NULL ? shown : "", uuid);
@@ -254,25 +253,25 @@ destination_claim(struct backup *b)
 	if (found == 0 && !b->copy.dry && (rc = lock_other_test(b)) != 0)
 		return rc;
 	if (found == EBADMSG && !b->full)
-		return cli_fail(
-		    b->cli, -DER_INVAL,
+		return ui_fail(
+		    b->ui, -DER_INVAL,
 		    "%s/" BACKUP_DIR
 		    "/state.json is damaged or of a later release, and nothing was changed; "
 		    "--full compares all data and writes it anew",
 		    b->dst.text);
 	if (found == ENOENT && b->copy.checks)
-		return cli_fail(b->cli, -DER_NONEXIST,
-				"%s is not a backup; the command makes one without --check",
-				b->dst.text);
+		return ui_fail(b->ui, -DER_NONEXIST,
+			       "%s is not a backup; the command makes one without --check",
+			       b->dst.text);
 	if (!empty && found != 0 && found != EBADMSG)
 		rc = found == ENOENT ? top_is_empty(b, &empty) : found;
 	if (rc != 0)
-		return cli_fail_errno(b->cli, rc, "cannot back up to %s", b->dst.text);
+		return ui_fail_errno(b->ui, rc, "cannot back up to %s", b->dst.text);
 	if (!empty && !b->full)
-		return cli_fail(b->cli, -DER_EXIST,
-				"%s is neither empty nor a backup, and was left as it is; "
-				"--full makes it equal to the source",
-				b->dst.text);
+		return ui_fail(b->ui, -DER_EXIST,
+			       "%s is neither empty nor a backup, and was left as it is; "
+			       "--full makes it equal to the source",
+			       b->dst.text);
 	b->state = fresh;
 	if (!empty && !b->copy.dry && (rc = takeover_allow(b)) != 0)
 		return rc;
@@ -320,30 +319,30 @@ stop_report(struct backup *b, int err)
 	snprintf(why, sizeof(why), "%s", strerror(err));
 	s3_refusal_append(&b->dst.fs, NULL, err, why, sizeof(why));
 	if (err == EUCLEAN)
-		return cli_fail(
-		    b->cli, -DER_CSUM,
+		return ui_fail(
+		    b->ui, -DER_CSUM,
 		    "the manifest in %s/" BACKUP_DIR
 		    " is damaged; a backup with --full compares all data and writes it anew",
 		    dst);
 	if (err == ENOTUNIQ)
-		return cli_fail(b->cli, -DER_EXIST,
-				"%s keeps its last backup; make one run with that mount at a path "
-				"which the backup lacks, or give up the earlier copy with --force",
-				dst);
+		return ui_fail(b->ui, -DER_EXIST,
+			       "%s keeps its last backup; make one run with that mount at a path "
+			       "which the backup lacks, or give up the earlier copy with --force",
+			       dst);
 	if (err == ENOSPC || err == EDQUOT)
-		return cli_fail(
-		    b->cli, err == ENOSPC ? -DER_NOSPACE : -DER_QUOTA_LIMIT,
+		return ui_fail(
+		    b->ui, err == ENOSPC ? -DER_NOSPACE : -DER_QUOTA_LIMIT,
 		    "%s is full (%s), so the backup is incomplete; give it more room%s, or add %s",
 		    dst, why, fs_is_container(&b->dst.fs) ? ", destroy its older snapshots" : "",
 		    b->force ? "--exclude"
 			     : "--force, which first removes deleted files and older versions");
 	if (trouble != NULL)
-		return cli_fail(
-		    b->cli, err == ETIMEDOUT ? -DER_UNREACH : -DER_IO,
+		return ui_fail(
+		    b->ui, err == ETIMEDOUT ? -DER_UNREACH : -DER_IO,
 		    "the backup to %s has stopped, and the same command continues it: %s", dst,
 		    trouble);
-	return cli_fail_errno(
-	    b->cli, err, "the backup to %s has stopped, and the same command continues it%s", dst,
+	return ui_fail_errno(
+	    b->ui, err, "the backup to %s has stopped, and the same command continues it%s", dst,
 	    err == ETIMEDOUT ? "" : "; if the error stays, --full begins anew");
 }
 
@@ -367,16 +366,16 @@ summary(struct backup *b)
 						   "num_renamed", (json_int_t)b->renamed_nr,
 						   "num_removed", (json_int_t)b->removed_nr));
 	if (failed_nr > 0)
-		return cli_fail(
-		    b->cli, 0,
+		return ui_fail(
+		    b->ui, 0,
 		    "%" PRIu64
 		    " %s; the backup is incomplete, and the next one sends what is missing; "
 		    "correct the cause, or take those entries out of the backup with --exclude",
 		    failed_nr, failed_nr == 1 ? "error" : "errors");
 	if (!complete && left_nr == 0)
-		return cli_fail(b->cli, 0,
-				"another part had errors; the backup is incomplete, and the next "
-				"one sends what is missing");
+		return ui_fail(b->ui, 0,
+			       "another part had errors; the backup is incomplete, and the next "
+			       "one sends what is missing");
 	return 0;
 }
 
@@ -413,12 +412,12 @@ backup_run(struct backup *b)
 int
 mover_backup(struct mover *mover)
 {
-	struct backup b = {.mover = mover, .cli = mover->cli, .dst.may_be_remote = true};
+	struct backup b = {.mover = mover, .ui = mover->ui, .dst.may_be_remote = true};
 	int rc = backup_run(&b);
 
 	if (rc != 0 && b.dst_err != 0)
 		rc = stop_report(&b, b.dst_err);
-	rc = side_remote_result(b.cli, &b.dst, rc);
+	rc = side_remote_result(b.ui, &b.dst, rc);
 	plan_free(&b);
 	manifest_close(b.old_manifest);
 	copy_fini(&b.copy);

@@ -12,7 +12,7 @@
 
 struct backup {
 	struct mover *mover;
-	struct cli *cli; /* the mover's */
+	struct ui *ui; /* the mover's */
 	struct side src, dst;
 	struct copy copy;
 	uint64_t keep_nr; /* 0: as in the state */

@@ -88,16 +88,16 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 }
 
 static int
-search_fail(struct cli *cli, const struct side *s, int err)
+search_fail(struct ui *ui, const struct side *s, int err)
 {
 	if (s3_trouble(&s->fs) != NULL)
-		return cli_fail(cli, err == EACCES ? -DER_NO_PERM : -DER_UNREACH,
-				"cannot list the backups in %s: %s", s->text, s3_trouble(&s->fs));
-	return cli_fail_errno(cli, err, "cannot list the backups in %s", s->text);
+		return ui_fail(ui, err == EACCES ? -DER_NO_PERM : -DER_UNREACH,
+			       "cannot list the backups in %s: %s", s->text, s3_trouble(&s->fs));
+	return ui_fail_errno(ui, err, "cannot list the backups in %s", s->text);
 }
 
 int
-history_open(struct cli *cli, const struct side *s, const char *name, char path[PATH_MAX],
+history_open(struct ui *ui, const struct side *s, const char *name, char path[PATH_MAX],
 	     struct backup_state *ret, struct manifest **ret_manifest)
 {
 	struct history h = {.wanted = name};
@@ -106,16 +106,16 @@ history_open(struct cli *cli, const struct side *s, const char *name, char path[
 	const struct kept *kept = kept_find(&h, name);
 
 	if (rc != 0)
-		rc = search_fail(cli, s, rc);
+		rc = search_fail(ui, s, rc);
 	else if (kept == NULL)
-		rc = cli_fail(
-		    cli, -DER_NONEXIST,
+		rc = ui_fail(
+		    ui, -DER_NONEXIST,
 		    "%s has no complete backup \"%s\"; `daos filesystem list-backups` lists them",
 		    s->text, name);
 	else if (h.state.manifest == 0 ||
 		 s3_state_show(&top, h.state.manifest, kept->stored_ms, ret_manifest) != 0)
-		rc = cli_fail(
-		    cli, -DER_IO,
+		rc = ui_fail(
+		    ui, -DER_IO,
 		    "cannot restore backup \"%s\" from %s: its manifest is missing or damaged%s%s",
 		    name, s->text, s3_trouble(&s->fs) != NULL ? "; " : "",
 		    s3_trouble(&s->fs) != NULL ? s3_trouble(&s->fs) : "");
@@ -129,24 +129,24 @@ history_open(struct cli *cli, const struct side *s, const char *name, char path[
 
 /* The container may hold several backups, and be the source of others. */
 static int
-snapshots_take(struct cli *cli, const struct side *s, const char *id, struct history *h)
+snapshots_take(struct ui *ui, const struct side *s, const char *id, struct history *h)
 {
 	char prefix[sizeof(NAME_PREFIX) + BACKUP_ID_SIZE];
 	struct dfs_snapshot *v = NULL;
 	uint32_t nr = 0;
-	int rc = side_snapshots(cli, s, &v, &nr);
+	int rc = side_snapshots(ui, s, &v, &nr);
 
 	snprintf(prefix, sizeof(prefix), NAME_PREFIX "%s", id);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
 		if (strncmp(v[i].name, prefix, strlen(prefix)) == 0 &&
 		    kept_add(h, v[i].name, 0) != 0)
-			rc = search_fail(cli, s, ENOMEM);
+			rc = search_fail(ui, s, ENOMEM);
 	free(v);
 	return rc;
 }
 
 static int
-history_read(struct cli *cli, const struct side *s, struct history *h)
+history_read(struct ui *ui, const struct side *s, struct history *h)
 {
 	struct fs_node top = {0};
 	char path[PATH_MAX];
@@ -157,12 +157,12 @@ history_read(struct cli *cli, const struct side *s, struct history *h)
 			  : state_find(&s->fs, path, &top, &h->state);
 	fs_close(&top);
 	if (!s->is_bucket && s->fs.ops != fs_kernel.ops && rc != ETIMEDOUT)
-		return snapshots_take(cli, s, rc == 0 ? h->state.id : "", h);
+		return snapshots_take(ui, s, rc == 0 ? h->state.id : "", h);
 	if (!s->is_bucket && rc == 0 && state_is_complete(&h->state))
 		rc = kept_add(h, h->state.name, 0);
 	if (rc == ENOENT)
-		return cli_fail(cli, -DER_NONEXIST, "%s is not a backup", s->text);
-	return rc == 0 ? 0 : search_fail(cli, s, rc);
+		return ui_fail(ui, -DER_NONEXIST, "%s is not a backup", s->text);
+	return rc == 0 ? 0 : search_fail(ui, s, rc);
 }
 
 /* A name ends with the time of its snapshot. */
@@ -200,21 +200,21 @@ history_json(const struct history *h)
 int
 mover_list_backups(struct mover *mover)
 {
-	struct cli *cli = mover->cli;
+	struct ui *ui = mover->ui;
 	struct history h = {0};
 	struct side s = {.may_be_remote = true};
 	int rc = side_parse(mover, "the destination", mover->opt.dst, false, &s);
 
 	if (rc == 0)
-		rc = side_open(cli, &s, false);
+		rc = side_open(ui, &s, false);
 	if (rc == 0)
-		rc = history_read(cli, &s, &h);
+		rc = history_read(ui, &s, &h);
 	if (rc == 0 && h.nr > 0)
 		qsort(h.v, h.nr, sizeof(*h.v), kept_cmp);
 	if (rc == 0)
 		mover->response = history_json(&h);
 	free(h.v);
-	rc = side_remote_result(cli, &s, rc);
+	rc = side_remote_result(ui, &s, rc);
 	side_close(&s);
 	return rc;
 }

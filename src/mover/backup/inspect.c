@@ -12,7 +12,7 @@ trees_compare(struct backup *b)
 {
 	int rc;
 
-	b->copy.progress = progress_begin(b->cli, "comparing", "files");
+	b->copy.progress = b->ui->progress_begin(b->ui, "comparing", "files");
 	rc = tree_send(b);
 	if (rc == 0 && b->dst_top.fs != NULL && b->part_idx == 0)
 		rc = tidy_list(b);
@@ -120,8 +120,8 @@ backup_preview(struct backup *b)
 		return rc;
 	respond(b, &b->copy.left_out);
 	if (b->copy.failed_nr > 0)
-		return cli_fail(
-		    b->cli, 0,
+		return ui_fail(
+		    b->ui, 0,
 		    "the backup would be incomplete; correct the errors above, or use --exclude");
 	return b->dst_top.fs != NULL ? removals_allow(b, walks_all(s)) : 0;
 }
@@ -152,8 +152,8 @@ check_prepare(struct backup *b)
 	if (rc != 0 || missing)
 		return rc != 0 ? rc : refuse_without_base(b);
 	if (s->target != 0 || s->base == 0)
-		return cli_fail(
-		    b->cli, -DER_INPROGRESS,
+		return ui_fail(
+		    b->ui, -DER_INPROGRESS,
 		    "%s is an incomplete backup; the command completes it without --check",
 		    b->dst.text);
 	rc = manifest_reopen(b, s->manifest, &b->copy.manifest);
@@ -183,7 +183,7 @@ backup_check(struct backup *b)
 	respond(b, c->manifest != NULL ? manifest_notes(c->manifest) : &c->left_out);
 	if (nr == 0)
 		return 0;
-	return cli_fail(b->cli, -DER_MISMATCH,
-			"%" PRIu64 " %s or cannot be read; a backup with --full repairs %s", nr,
-			nr == 1 ? "entry differs" : "entries differ", b->dst.text);
+	return ui_fail(b->ui, -DER_MISMATCH,
+		       "%" PRIu64 " %s or cannot be read; a backup with --full repairs %s", nr,
+		       nr == 1 ? "entry differs" : "entries differ", b->dst.text);
 }

@@ -68,8 +68,8 @@ far_take(struct backup *b, const struct claim *claim, struct lock *lock)
 	int rc = b->dst.remote_cont != 0 ? tries_run(b, claim, PART_WAIT_MS, lock, far_try) : 0;
 
 	if (rc == -DER_BUSY)
-		return cli_fail(
-		    b->cli, rc,
+		return ui_fail(
+		    b->ui, rc,
 		    "the daos_remote of an interrupted backup still runs for %s, and could "
 		    "overwrite newer files; end it on that host, or wait until its connection has "
 		    "ended",
@@ -77,8 +77,8 @@ far_take(struct backup *b, const struct claim *claim, struct lock *lock)
 	if (rc == -DER_UNREACH)
 		return dst_fail(b, ETIMEDOUT);
 	return rc == 0 ? 0
-		       : cli_fail_der(
-			     b->cli, rc,
+		       : ui_fail_der(
+			     b->ui, rc,
 			     "failed to set an attribute of %s, which a backup needs as its lock",
 			     b->dst.text);
 }
@@ -89,10 +89,10 @@ lock_take(struct backup *b, const struct claim *claim, uint64_t wait_ms, struct 
 	int rc = tries_run(b, claim, wait_ms, lock, near_try);
 
 	if (rc == -DER_BUSY)
-		return cli_fail(b->cli, rc, "another backup to %s is running", b->dst.text);
+		return ui_fail(b->ui, rc, "another backup to %s is running", b->dst.text);
 	return rc == 0 ? far_take(b, claim, lock)
-		       : cli_fail_der(
-			     b->cli, rc,
+		       : ui_fail_der(
+			     b->ui, rc,
 			     "failed to set an attribute of %s, which a backup needs as its lock",
 			     b->src.text);
 }
@@ -138,9 +138,8 @@ lock_other_test(struct backup *b)
 		daos_cont_close(who.coh, NULL);
 	}
 	daos_pool_disconnect(poh, NULL);
-	return rc == -DER_BUSY
-		   ? cli_fail(b->cli, rc, "another backup to %s is running", b->dst.text)
-		   : 0;
+	return rc == -DER_BUSY ? ui_fail(b->ui, rc, "another backup to %s is running", b->dst.text)
+			       : 0;
 }
 
 int

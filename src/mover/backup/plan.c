@@ -51,12 +51,12 @@ diff_filter(struct backup *b)
 static int
 snapshot_open(struct backup *b, daos_epoch_t epoch, struct fs *fs, struct fs_node *top)
 {
-	int rc = side_mount_snapshot(b->cli, &b->src, epoch, fs);
+	int rc = side_mount_snapshot(b->ui, &b->src, epoch, fs);
 
 	if (rc != 0)
 		return rc;
 	rc = fs->ops->open_path(fs, b->src.path, top);
-	return rc == 0 ? 0 : cli_fail_errno(b->cli, rc, "cannot back up %s", b->src.text);
+	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
 void
@@ -86,7 +86,7 @@ base_drop(struct backup_state *s)
 static int
 diff_make(struct backup *b)
 {
-	struct progress progress = progress_begin(b->cli, "looking for changes", "entries");
+	struct progress progress = b->ui->progress_begin(b->ui, "looking for changes", "entries");
 	int rc;
 
 	b->diff = (struct dfs_diff){.old_top = b->old_top.obj,
@@ -102,8 +102,8 @@ diff_make(struct backup *b)
 	dfs_check_permissions(b->old_fs.dfs);
 	if (rc != ENOTSUP && rc != EXDEV)
 		return rc == 0 ? 0
-			       : cli_fail_errno(b->cli, rc, "failed to list the changes of %s",
-						b->src.text);
+			       : ui_fail_errno(b->ui, rc, "failed to list the changes of %s",
+					       b->src.text);
 	mover_tell(b->mover, MOVER_NOTICE, "%s %s, so all data is compared", b->src.text,
 		   rc == EXDEV ? "is another directory than at the last backup" : "has lost data");
 	dfs_diff_free(&b->diff);
@@ -130,7 +130,7 @@ plan_make_live(struct backup *b)
 {
 	int rc = b->src.fs.ops->open_path(&b->src.fs, b->src.path, &b->new_top);
 
-	return rc == 0 ? 0 : cli_fail_errno(b->cli, rc, "cannot back up %s", b->src.text);
+	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
 /* A diff always has the top. */
@@ -199,9 +199,9 @@ removals_allow(struct backup *b, bool by_walk)
 		return dst_fail(b, rc);
 	if (b->force || removed_nr <= file_nr / 2)
 		return 0;
-	return cli_fail(b->cli, -DER_NO_PERM,
-			"this backup would remove %" PRIu64 " of the %" PRIu64
-			" files in %s, and has removed none; "
-			"check the source, and use --force if that is right",
-			removed_nr, file_nr, b->dst.text);
+	return ui_fail(b->ui, -DER_NO_PERM,
+		       "this backup would remove %" PRIu64 " of the %" PRIu64
+		       " files in %s, and has removed none; "
+		       "check the source, and use --force if that is right",
+		       removed_nr, file_nr, b->dst.text);
 }

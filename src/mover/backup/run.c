@@ -56,7 +56,7 @@ state_lock(struct backup *b, struct lock *lock)
 	if (rc == 0 && strcmp(b->state.id, known.id) != 0) {
 		successor_warn(b, &b->state);
 		b->state = known;
-		return cli_fail(b->cli, -DER_BUSY, "another backup has taken over %s", b->dst.text);
+		return ui_fail(b->ui, -DER_BUSY, "another backup has taken over %s", b->dst.text);
 	}
 	b->state.has_owners &= b->dst.is_remote;
 	if (b->keep_nr != 0)
@@ -365,7 +365,7 @@ files_send(struct backup *b)
 	b->copy.exact = b->resumes || b->copy.part_nr > 1 || s->base != 0 || s->doubt != DOUBT_NONE;
 	b->copy.skips_dirs =
 	    !b->dst.is_bucket && (s->doubt != DOUBT_NONE || (s->base == 0 && b->copy.part_nr > 1));
-	b->copy.progress = progress_begin(b->cli, "backing up", "files");
+	b->copy.progress = b->ui->progress_begin(b->ui, "backing up", "files");
 	b->copy.tick = checkpoint_if_due;
 	b->checkpoint_ns = monotonic_ns();
 	rc = manifest_reopen(b, s->draft, &b->copy.manifest);
@@ -463,9 +463,9 @@ run_leave(struct backup *b, struct turn *t)
 	int rc;
 
 	if (s->target != t->target || strlen(s->parts) != b->copy.part_nr)
-		return cli_fail(b->cli, -DER_BUSY,
-				"another backup has taken over %s; give all parts the same options",
-				b->dst.text);
+		return ui_fail(b->ui, -DER_BUSY,
+			       "another backup has taken over %s; give all parts the same options",
+			       b->dst.text);
 	failures_note(b);
 	for (uint32_t i = 0; i < b->copy.part_nr; i++)
 		if (b->shares[i])

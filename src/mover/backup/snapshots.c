@@ -34,12 +34,12 @@ source_sync(struct backup *b)
 
 	if (fd >= 0)
 		close(fd);
-	return rc == 0 ? 0
-		       : cli_fail_errno(
-			     b->cli, rc,
-			     "the mount has lost delayed changes below %s; read dfuse's log, "
-			     "and run the backup again",
-			     b->src.text);
+	return rc == 0
+		   ? 0
+		   : ui_fail_errno(b->ui, rc,
+				   "the mount has lost delayed changes below %s; read dfuse's log, "
+				   "and run the backup again",
+				   b->src.text);
 }
 
 int
@@ -56,7 +56,7 @@ target_take(struct backup *b)
 	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &tm));
 	snprintf(b->state.name, sizeof(b->state.name), "%s%s.%03ldZ", name_prefix(b, prefix), date,
 		 now.tv_nsec / 1000000);
-	return side_snapshot_create(b->cli, &b->src, b->state.name, &b->state.target);
+	return side_snapshot_create(b->ui, &b->src, b->state.name, &b->state.target);
 }
 
 void
@@ -70,8 +70,8 @@ target_drop(struct backup *b)
 int
 refuse_without_base(struct backup *b)
 {
-	return cli_fail(
-	    b->cli, -DER_NONEXIST,
+	return ui_fail(
+	    b->ui, -DER_NONEXIST,
 	    "the snapshot of %s on which %s is based is gone, and nothing was changed; %s",
 	    b->src.text, b->dst.text,
 	    b->copy.checks ? "`daos filesystem copy --dry-run --verify` checks a backup without it"
@@ -84,7 +84,7 @@ source_snapshots_find(struct backup *b, bool trims, bool *ret_missing)
 	const struct backup_state *s = &b->state;
 	uint32_t nr = 0, needed_nr = (s->base != 0) + (s->target != 0);
 	struct dfs_snapshot *v = NULL;
-	int rc = side_snapshots(b->cli, &b->src, &v, &nr);
+	int rc = side_snapshots(b->ui, &b->src, &v, &nr);
 
 	for (uint32_t i = 0; i < nr; i++)
 		needed_nr -= v[i].epoch == s->base || v[i].epoch == s->target;
@@ -92,7 +92,7 @@ source_snapshots_find(struct backup *b, bool trims, bool *ret_missing)
 	/* With an old copy of the destination, a newer copy may still need them. */
 	for (uint32_t i = 0; rc == 0 && trims && !*ret_missing && i < nr; i++)
 		if (is_own(b, &v[i]) && v[i].epoch != s->base && v[i].epoch != s->target)
-			rc = side_snapshot_destroy(b->cli, &b->src, v[i].epoch);
+			rc = side_snapshot_destroy(b->ui, &b->src, v[i].epoch);
 	free(v);
 	return rc;
 }
@@ -108,17 +108,17 @@ destination_snapshot(struct backup *b)
 
 	if (!fs_is_container(&b->dst.fs) || !state_is_complete(&b->state))
 		return 0;
-	rc = side_snapshots(b->cli, &b->dst, &v, &nr);
+	rc = side_snapshots(b->ui, &b->dst, &v, &nr);
 	for (uint32_t i = 0; i < nr; i++)
 		if (strcmp(v[i].name, b->state.name) == 0)
 			kept_nr = 0; /* it is in the list */
 	if (rc == 0 && kept_nr > 0) {
 		dc_later_wait(0);
-		rc = side_snapshot_create(b->cli, &b->dst, b->state.name, &epoch);
+		rc = side_snapshot_create(b->ui, &b->dst, b->state.name, &epoch);
 	}
 	for (uint32_t i = nr; rc == 0 && i-- > 0;)
 		if (is_own(b, &v[i]) && ++kept_nr > b->state.keep_nr)
-			rc = side_snapshot_destroy(b->cli, &b->dst, v[i].epoch);
+			rc = side_snapshot_destroy(b->ui, &b->dst, v[i].epoch);
 	free(v);
 	return rc;
 }

@@ -98,7 +98,7 @@ int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *
 struct side;
 /* Make the side, which is in a bucket, show the complete backup of this name, until its manifest is
  * closed. Get the top of that backup as state_find() does. */
-int history_open(struct cli *cli, const struct side *s, const char *name, char path[PATH_MAX],
+int history_open(struct ui *ui, const struct side *s, const char *name, char path[PATH_MAX],
 		 struct backup_state *ret, struct manifest **ret_manifest);
 
 #endif

@@ -144,7 +144,7 @@ copy_snapshot_destroy(const struct moving *g, daos_epoch_t epoch)
 static int
 copy_snapshot_create(const struct moving *g, const char *name, daos_epoch_t *ret_epoch)
 {
-	int rc = snap_find(g->move->cli, &g->dst.t, name, ret_epoch);
+	int rc = g->move->ui->snap_find(g->move->ui, &g->dst.t, name, ret_epoch);
 
 	if (rc == 0 && *ret_epoch != 0)
 		rc = copy_snapshot_destroy(g, *ret_epoch);
@@ -155,7 +155,8 @@ static int
 objects_move(struct moving *g, daos_epoch_t epoch)
 {
 	const struct objects_source src = source_objects(&g->src, epoch);
-	struct progress progress = progress_begin(g->move->cli, cont_name(g->cont), "objects");
+	struct progress progress =
+	    g->move->ui->progress_begin(g->move->ui, cont_name(g->cont), "objects");
 	struct objects_copy copy = {
 	    .src = &src, .dst_coh = g->dst.t.coh, .progress = &progress, .completes = true};
 	char oid[OID_TEXT_LEN], what[OID_TEXT_LEN + 32];

@@ -89,7 +89,7 @@ copies_list(struct move *m)
 {
 	struct daos_pool_cont_info *v;
 	daos_size_t nr;
-	int rc = pool_conts_fetch(m->cli, &m->dst.t, &v, &nr);
+	int rc = m->ui->pool_conts_fetch(m->ui, &m->dst.t, &v, &nr);
 
 	if (rc != 0)
 		return rc;

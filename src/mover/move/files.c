@@ -252,7 +252,7 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room
 		c.thread_nr = 1;
 	c.tick = tick;
 	snprintf(name, sizeof(name), "%s %s", c.dry ? "comparing" : "copying", c.src_text);
-	c.progress = progress_begin(m->cli, name, "files");
+	c.progress = m->ui->progress_begin(m->ui, name, "files");
 	if (rc == 0)
 		trees_walk(&c, src, &g->dst.fs);
 	g->cont->bytes += c.moved_bytes;
@@ -317,7 +317,7 @@ files_move(struct moving *g, daos_epoch_t epoch)
 	struct relinked src = {.moving = g};
 	struct move *m = g->move;
 	uuid_t uuid;
-	int rc = g->dst.t.opened ? side_mount(m->cli, &g->dst, m->dry ? O_RDONLY : O_RDWR, 0) : 0;
+	int rc = g->dst.t.opened ? side_mount(m->ui, &g->dst, m->dry ? O_RDONLY : O_RDWR, 0) : 0;
 
 	if (rc != 0)
 		return move_step(m, g->cont, rc, "mount the copy");

@@ -60,16 +60,16 @@ ledger_open(struct move *m)
 				   : daos_cont_create_with_label(poh, label, props, NULL, NULL);
 		daos_prop_free(props);
 		if (rc != 0 && rc != -DER_EXIST)
-			return cli_fail_der(m->cli, rc, "failed to create a container in pool %s",
-					    m->dst.t.pool);
+			return ui_fail_der(m->ui, rc, "failed to create a container in pool %s",
+					   m->dst.t.pool);
 		rc = ledger_attach(poh, label, true, &m->ledger);
 	}
 	if (rc == -DER_NO_PERM)
-		return cli_fail(m->cli, rc,
-				"container %s records the move, so it must be yours and have only "
-				"the ACL entry " LEDGER_ACL,
-				label);
-	return rc == 0 ? 0 : cli_fail_der(m->cli, rc, "failed to open container %s", label);
+		return ui_fail(m->ui, rc,
+			       "container %s records the move, so it must be yours and have only "
+			       "the ACL entry " LEDGER_ACL,
+			       label);
+	return rc == 0 ? 0 : ui_fail_der(m->ui, rc, "failed to open container %s", label);
 }
 
 void

@@ -48,16 +48,16 @@ sides_open(struct move *m)
 	int rc;
 
 	if (src == NULL || !url_parse(remote_url(src), &m->src.t))
-		return cli_fail(
-		    m->cli, -DER_INVAL,
+		return ui_fail(
+		    m->ui, -DER_INVAL,
 		    "--src must be [USER@]HOST:daos://POOL[/CONTAINER]; the HOST \"local\" "
 		    "is this node");
 	if (!url_parse(dst, &m->dst.t) || m->dst.t.cont[0] != '\0')
-		return cli_fail(m->cli, -DER_INVAL,
-				"--dst must be daos://POOL; the containers keep their labels");
-	rc = target_connect(m->cli, &m->dst.t, DAOS_PC_RW);
+		return ui_fail(m->ui, -DER_INVAL,
+			       "--dst must be daos://POOL; the containers keep their labels");
+	rc = m->ui->target_connect(m->ui, &m->dst.t, DAOS_PC_RW);
 	if (rc == 0)
-		rc = pools_fetch(m->cli, &m->pools, &m->pool_nr);
+		rc = m->ui->pools_fetch(m->ui, &m->pools, &m->pool_nr);
 	if (rc == 0)
 		rc = remote_open(m->mover, src, &pool->remote);
 	if (rc != 0)
@@ -65,8 +65,8 @@ sides_open(struct move *m)
 	uuid_unparse_lower(m->dst.t.pool_info.pi_uuid, m->dst_uuid);
 	rc = remote_pool_open(pool->remote, m->src.t.pool, DAOS_PC_RO, &pool->id);
 	if (remote_trouble(pool->remote) != NULL)
-		return cli_fail(m->cli, -DER_UNREACH, "%s: %s", src, remote_trouble(pool->remote));
-	return rc == 0 ? 0 : cli_fail_der(m->cli, rc, "%s: failed to connect to the pool", src);
+		return ui_fail(m->ui, -DER_UNREACH, "%s: %s", src, remote_trouble(pool->remote));
+	return rc == 0 ? 0 : ui_fail_der(m->ui, rc, "%s: failed to connect to the pool", src);
 }
 
 static int
@@ -107,17 +107,17 @@ containers_list(struct move *m)
 	}
 	free(v);
 	if (rc != 0)
-		return cli_fail_der(m->cli, rc, "failed to list the containers of pool %s",
-				    m->src.t.pool);
+		return ui_fail_der(m->ui, rc, "failed to list the containers of pool %s",
+				   m->src.t.pool);
 	qsort(m->conts, m->cont_nr, sizeof(*m->conts), uuid_order);
 	uuid_unparse_lower(pool, m->src_uuid);
 	if (strcmp(m->src_uuid, m->dst_uuid) == 0)
-		return cli_fail(m->cli, -DER_INVAL,
-				"--src and --dst are the same pool; let --remote-program name the "
-				"agent and the libraries of the old system");
+		return ui_fail(m->ui, -DER_INVAL,
+			       "--src and --dst are the same pool; let --remote-program name the "
+			       "agent and the libraries of the old system");
 	return found ? 0
-		     : cli_fail(m->cli, -DER_NONEXIST, "the old pool %s has no container \"%s\"",
-				m->src.t.pool, m->src.t.cont);
+		     : ui_fail(m->ui, -DER_NONEXIST, "the old pool %s has no container \"%s\"",
+			       m->src.t.pool, m->src.t.cont);
 }
 
 static int
@@ -248,7 +248,7 @@ int
 mover_move(struct mover *mover)
 {
 	struct move m = {.mover = mover,
-			 .cli = mover->cli,
+			 .ui = mover->ui,
 			 .copies = json_object(),
 			 .errors = json_array(),
 			 .notices = json_array()};

@@ -29,7 +29,7 @@ struct ledger {
 /* One run of the command. */
 struct move {
 	struct mover *mover;
-	struct cli *cli;      /* the mover's */
+	struct ui *ui;        /* the mover's */
 	struct side src, dst; /* only their names, and the connection to dst's pool */
 	struct source_handle src_pool;
 	char src_uuid[DAOS_UUID_STR_SIZE], dst_uuid[DAOS_UUID_STR_SIZE]; /* of the pools */

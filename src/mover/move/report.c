@@ -111,13 +111,13 @@ move_summary(struct move *m)
 		      m->dst_uuid, "containers", containers_json(m), "errors", m->errors, "notices",
 		      m->notices, "num_left", (json_int_t)left_nr, "complete", complete);
 	if (move_is_stopped(m))
-		return cli_fail(m->cli, trouble != NULL ? -DER_UNREACH : -DER_CANCELED,
-				"the move has stopped, and the same command continues it: %s",
-				trouble != NULL ? trouble : "it was interrupted");
+		return ui_fail(m->ui, trouble != NULL ? -DER_UNREACH : -DER_CANCELED,
+			       "the move has stopped, and the same command continues it: %s",
+			       trouble != NULL ? trouble : "it was interrupted");
 	if (m->error_nr > 0)
-		return cli_fail(m->cli, 0,
-				"%" PRIu64 " %s; keep the old pool, and repeat the command when "
-				"you have mended what is named above",
-				m->error_nr, m->error_nr == 1 ? "error" : "errors");
+		return ui_fail(m->ui, 0,
+			       "%" PRIu64 " %s; keep the old pool, and repeat the command when "
+			       "you have mended what is named above",
+			       m->error_nr, m->error_nr == 1 ? "error" : "errors");
 	return 0;
 }

@@ -123,8 +123,9 @@ objects_judge(struct search *s, daos_epoch_t epoch)
 int
 strays_find(struct moving *g, daos_epoch_t epoch)
 {
-	struct search s = {.moving = g,
-			   .progress = progress_begin(g->move->cli, cont_name(g->cont), "entries")};
+	struct search s = {
+	    .moving = g,
+	    .progress = g->move->ui->progress_begin(g->move->ui, cont_name(g->cont), "entries")};
 	uuid_t uuid;
 	int rc;
 

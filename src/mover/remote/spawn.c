@@ -144,7 +144,7 @@ further_spawn(const struct mover *mover, char *host, struct remote_pipes *ret)
 
 /* *value stays as it is if the variable is empty. */
 static int
-variable_take(struct cli *cli, const char *name, uint32_t max, uint32_t *value)
+variable_take(struct ui *ui, const char *name, uint32_t max, uint32_t *value)
 {
 	const char *text = getenv(name);
 	unsigned long number;
@@ -154,8 +154,8 @@ variable_take(struct cli *cli, const char *name, uint32_t max, uint32_t *value)
 		return 0;
 	number = strtoul(text, &end, 10);
 	if (*end != '\0' || number < 1 || number > max)
-		return cli_fail(cli, -DER_INVAL, "%s: \"%s\" is not a number from 1 to %u", name,
-				text, max);
+		return ui_fail(ui, -DER_INVAL, "%s: \"%s\" is not a number from 1 to %u", name,
+			       text, max);
 	*value = (uint32_t)number;
 	return 0;
 }
@@ -172,7 +172,7 @@ int
 remote_open(const struct mover *mover, const char *address, struct remote **ret)
 {
 	struct remote_login login = {further_spawn, mover, sessions_default(mover->opt.part_nr)};
-	struct cli *cli = mover->cli;
+	struct ui *ui = mover->ui;
 	uint32_t timeout_s = TIMEOUT_DEFAULT_S;
 	struct remote_pipes pipes = {0};
 	struct remote *r = NULL;
@@ -180,13 +180,13 @@ remote_open(const struct mover *mover, const char *address, struct remote **ret)
 	int rc;
 
 	if (!host_parse(address, host))
-		return cli_fail(cli, -DER_INVAL,
-				"\"%s\" does not begin with [USER@]HOST:, or with " LOCAL_HOST
-				": for a child on this node",
-				address);
-	rc = variable_take(cli, "DAOS_REMOTE_TIMEOUT", TIMEOUT_MAX_S, &timeout_s);
+		return ui_fail(ui, -DER_INVAL,
+			       "\"%s\" does not begin with [USER@]HOST:, or with " LOCAL_HOST
+			       ": for a child on this node",
+			       address);
+	rc = variable_take(ui, "DAOS_REMOTE_TIMEOUT", TIMEOUT_MAX_S, &timeout_s);
 	if (rc == 0)
-		rc = variable_take(cli, "DAOS_REMOTE_SESSIONS", WIRE_SESSIONS_MAX,
+		rc = variable_take(ui, "DAOS_REMOTE_SESSIONS", WIRE_SESSIONS_MAX,
 				   &login.session_max);
 	if (rc != 0)
 		return rc;
@@ -200,15 +200,14 @@ remote_open(const struct mover *mover, const char *address, struct remote **ret)
 		return 0;
 	}
 	if (remote_trouble(r) != NULL)
-		rc = cli_fail(cli, -DER_UNREACH, "%s", remote_trouble(r));
+		rc = ui_fail(ui, -DER_UNREACH, "%s", remote_trouble(r));
 	else if (rc == EPROTONOSUPPORT)
-		rc =
-		    cli_fail(cli, -DER_PROTO,
+		rc = ui_fail(ui, -DER_PROTO,
 			     "daos_remote on %s does not speak version %d of the protocol; install "
 			     "the same release on both sides",
 			     host, WIRE_VERSION);
 	else
-		rc = cli_fail_errno(cli, rc, "cannot start daos_remote on %s", host);
+		rc = ui_fail_errno(ui, rc, "cannot start daos_remote on %s", host);
 	remote_close(r);
 	return rc;
 }

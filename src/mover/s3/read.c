@@ -492,14 +492,14 @@ s3_url_parse(const char *url, char *bucket, char path[PATH_MAX])
 int
 s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 {
-	struct cli *cli = mover->cli;
+	struct ui *ui = mover->ui;
 	char path[PATH_MAX], *why;
 	struct fs_node top = {0};
 	int rc;
 
 	*ret = (struct fs){.ops = &s3_ops, .s3 = calloc(1, sizeof(struct s3))};
 	if (ret->s3 == NULL)
-		return cli_fail_errno(cli, ENOMEM, "%s", url);
+		return ui_fail_errno(ui, ENOMEM, "%s", url);
 	s3_url_parse(url, ret->s3->bucket, path);
 	pthread_mutex_init(&ret->s3->keys_lock, NULL);
 	pthread_mutex_init(&ret->s3->refusals_lock, NULL);
@@ -509,10 +509,10 @@ s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 	why = endpoint_read(ret->s3->bucket, &ret->s3->endpoint);
 	if (why == NULL && !ret->s3->is_unsigned)
 		why = credentials_read(&ret->s3->keys);
-	rc = why != NULL ? cli_fail(cli, -DER_INVAL, "%s: %s%s", url, why,
-				    !write && strstr(why, "no keys") != NULL
-					? "; a copy from a public bucket needs --no-sign-request"
-					: "")
+	rc = why != NULL ? ui_fail(ui, -DER_INVAL, "%s: %s%s", url, why,
+				   !write && strstr(why, "no keys") != NULL
+				       ? "; a copy from a public bucket needs --no-sign-request"
+				       : "")
 			 : 0;
 	free(why);
 	if (rc != 0)
@@ -530,12 +530,12 @@ s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 	if (rc == 0 || rc == ENOENT)
 		return 0;
 	if (s3_trouble(ret) == NULL)
-		return cli_fail_errno(cli, rc, "%s", url);
-	return cli_fail(cli,
-			rc == EACCES  ? -DER_NO_PERM
-			: rc == ENXIO ? -DER_NONEXIST
-				      : -DER_UNREACH,
-			"%s: %s", url, s3_trouble(ret));
+		return ui_fail_errno(ui, rc, "%s", url);
+	return ui_fail(ui,
+		       rc == EACCES  ? -DER_NO_PERM
+		       : rc == ENXIO ? -DER_NONEXIST
+				     : -DER_UNREACH,
+		       "%s: %s", url, s3_trouble(ret));
 }
 
 void
