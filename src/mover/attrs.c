@@ -57,13 +57,13 @@ attrs_wanted(const struct copy *c, const struct stat *src)
 {
 	struct stat st = *src;
 
-	if (c->moves)
+	if (copy_moves(c))
 		return st;
 	if (c->dst_fs->remote != NULL) {
 		const struct wire_hello *account = remote_hello(c->dst_fs->remote);
 
 		remote_owner_fit(account, &st);
-		if (c->backs_up && account->uid != 0) /* or it could not restore the file */
+		if (copy_backs_up(c) && account->uid != 0) /* or it could not restore the file */
 			st.st_mode |= S_ISDIR(st.st_mode) ? S_IRUSR | S_IXUSR : S_IRUSR;
 		return st;
 	}
@@ -106,7 +106,7 @@ xattr_travels(const char *name)
 static bool
 source_drops(const struct attr_pair *p, const char *name)
 {
-	return !p->copy->in_place && link_would_hide(p->src, name);
+	return !copy_is_in_place(p->copy) && link_would_hide(p->src, name);
 }
 
 static int
@@ -122,7 +122,7 @@ xattrs_copy(const struct attr_pair *p, size_t names_len)
 	for (char *name = names; rc == 0 && name < names + names_len; name += strlen(name) + 1) {
 		size_t size = XATTR_SIZE_MAX;
 
-		if (!(p->copy->moves || xattr_travels(name)) || source_drops(p, name))
+		if (!(copy_moves(p->copy) || xattr_travels(name)) || source_drops(p, name))
 			continue;
 		if (strcmp(name, "security.capability") == 0 &&
 		    privileges_are_withheld(p->copy, p->src->fs, p->record)) {
@@ -173,7 +173,7 @@ xattrs_prune(const struct attr_pair *p)
 	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
 		size_t size = 0;
 
-		if ((p->copy->moves || xattr_travels(name)) &&
+		if ((copy_moves(p->copy) || xattr_travels(name)) &&
 		    (p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA ||
 		     source_drops(p, name)))
 			rc = ops->set_xattr(p->dst, name, NULL, 0);
@@ -199,7 +199,7 @@ special_xattrs_copy(const struct attr_pair *p)
 		rc = p->dst->fs->ops->open(p->dst, p->special, O_PATH, &dst);
 	if (rc == 0 && (rc = src.fs->ops->list_xattr(&src, NULL, &names_len)) == ENOTSUP)
 		rc = 0;
-	if (rc == 0 && p->copy->exact)
+	if (rc == 0 && p->copy->mode != COPY_PLAIN)
 		rc = xattrs_prune(&nodes);
 	if (rc == 0 && names_len > 0)
 		rc = xattrs_copy(&nodes, names_len);
@@ -239,9 +239,9 @@ attrs_copy(const struct attr_pair *p)
 	rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
 	if (rc == ENOTSUP || rc == EBADF) /* EBADF: an unreadable directory, already reported */
 		rc = 0;
-	if (p->special != NULL && (!S_ISLNK(st.st_mode) || p->copy->moves))
+	if (p->special != NULL && (!S_ISLNK(st.st_mode) || copy_moves(p->copy)))
 		rc = special_xattrs_copy(p);
-	if (rc == 0 && p->copy->exact && p->special == NULL)
+	if (rc == 0 && p->copy->mode != COPY_PLAIN && p->special == NULL)
 		rc = xattrs_prune(p);
 	/* A change of owner drops capabilities, and the mode may forbid setting attributes. */
 	if (rc == 0 && names_len > 0) {

@@ -25,7 +25,7 @@ fs_may_be_shared(const struct fs *fs)
 static bool
 may_exceed(const struct copy *c, bool restores)
 {
-	return geteuid() == 0 && !c->dry && c->dst_fs->dfs != NULL &&
+	return geteuid() == 0 && !copy_is_dry(c) && c->dst_fs->dfs != NULL &&
 	       (restores || fs_is_shared(c->dst_fs));
 }
 

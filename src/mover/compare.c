@@ -15,11 +15,11 @@ dir_compare(struct copy *c, const struct fs_node *parent, const char *name, stru
 
 	if (rc == 0 && S_ISDIR(st.st_mode))
 		return parent->fs->ops->open(parent, name, O_DIRECTORY, &dir->dst);
-	if (rc == 0 && !c->backs_up)
+	if (rc == 0 && !copy_backs_up(c))
 		return ENOTDIR;
 	if (rc != 0 && rc != ENOENT)
 		return rc;
-	copy_finding(c, c->checks ? "missing" : "create", dir->path, "");
+	copy_finding(c, c->action == COPY_CHECKS ? "missing" : "create", dir->path, "");
 	return 0;
 }
 
@@ -50,7 +50,7 @@ xattrs_compare(const struct copy *c, const struct fs_node *a, const struct fs_no
 		char *ours = names + len, *theirs = ours + XATTR_SIZE_MAX;
 		size_t size = XATTR_SIZE_MAX, their_size = XATTR_SIZE_MAX, at;
 
-		if (!c->moves && (!xattr_travels(name) || link_would_hide(a, name)))
+		if (!copy_moves(c) && (!xattr_travels(name) || link_would_hide(a, name)))
 			continue;
 		rc = a->fs->ops->get_xattr(a, name, ours, &size);
 		if (rc == 0)
@@ -116,7 +116,7 @@ contents_compare(struct file_pair *pair, const struct stat *there, const char *t
 		rc = dst->fs->ops->read_link(dst, item->dst_name, old);
 		if (rc == 0 && strcmp(old, target) != 0)
 			return EBADMSG;
-		if (rc != 0 || !item->copy->moves)
+		if (rc != 0 || !copy_moves(item->copy))
 			return rc;
 	}
 	rc = pair->src.fs != NULL ? 0
@@ -166,18 +166,18 @@ item_compare(struct file_pair *pair, const char *target)
 	const struct stat *st = &item->entry->st;
 	struct copy *c = item->copy;
 	struct stat there;
-	int rc = c->from_backup && c->verify ? item_verify(pair) : 0;
+	int rc = copy_has_records(c) && c->verify ? item_verify(pair) : 0;
 
 	if (rc != 0)
 		return rc;
 	pair->step = "compare it";
 	rc = dst->fs != NULL ? dst->fs->ops->stat(dst, item->dst_name, &there) : ENOENT;
-	if (rc == 0 && c->checks)
+	if (rc == 0 && c->action == COPY_CHECKS)
 		return item_check(pair, &there, target);
-	if (rc == ENOENT && c->checks && c->ignore_unsupported && item->record == NULL &&
-	    !S_ISREG(st->st_mode))
+	if (rc == ENOENT && c->action == COPY_CHECKS && c->ignore_unsupported &&
+	    item->record == NULL && !S_ISREG(st->st_mode))
 		return 0;
-	if (rc == 0 && S_ISDIR(there.st_mode) && !c->backs_up)
+	if (rc == 0 && S_ISDIR(there.st_mode) && !copy_backs_up(c))
 		return EISDIR;
 	if (rc == 0 && !looks_copied(st, &there))
 		rc = EBADMSG;
@@ -188,6 +188,7 @@ item_compare(struct file_pair *pair, const char *target)
 	c->unchanged_nr += rc == 0;
 	if (rc != ENOENT && rc != EBADMSG)
 		return rc;
-	copy_finding(c, c->checks ? "missing" : "copy", item->dir->path, item->entry->name);
+	copy_finding(c, c->action == COPY_CHECKS ? "missing" : "copy", item->dir->path,
+		     item->entry->name);
 	return 0;
 }

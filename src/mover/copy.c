@@ -115,7 +115,7 @@ containers_prepare(struct run *r)
 		return ui_fail(
 		    r->ui, -DER_INVAL,
 		    "--preserve-props needs a container on exactly one side of the copy");
-	if (r->copy.dry)
+	if (copy_is_dry(&r->copy))
 		return 0;
 	if (r->dst.is_remote && !side_has_container(&r->dst) && r->copy.part_nr > 1)
 		return ui_fail(r->ui, -DER_NONEXIST,
@@ -129,9 +129,9 @@ containers_prepare(struct run *r)
 	else if (from && !side_has_container(&r->dst) &&
 		 (rc = settings_get(r->src.t.coh, &settings)) != 0)
 		rc = ui_fail_der(r->ui, rc, "failed to read the properties of %s", r->src.text);
-	if (settings != NULL && r->src.fs.dfs != NULL && r->copy.keeps_layout)
+	if (settings != NULL && r->src.fs.dfs != NULL && copy_keeps_layout(&r->copy))
 		side_defaults_add(&r->src, settings);
-	if (file == NULL && r->copy.from_backup)
+	if (file == NULL && copy_has_records(&r->copy))
 		settings = settings_recorded(r->copy.manifest, settings);
 	/* A user's copy of a directory is no shared container. */
 	if (from && !r->src.is_root && geteuid() != 0)
@@ -180,7 +180,7 @@ copy_init(const struct mover *mover, struct copy *c)
 	c->notices = json_array();
 	c->classes = json_object();
 	c->findings = opt->collects_findings ? json_array() : NULL;
-	c->dry = opt->dry;
+	c->action = opt->check ? COPY_CHECKS : opt->dry ? COPY_PREVIEWS : COPY_WRITES;
 	pthread_mutex_init(&c->report_lock, NULL);
 	htable_init(&c->kept);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
@@ -228,7 +228,7 @@ copy_counts_add(const struct copy *c, json_t *response)
 		      (json_int_t)c->moved_bytes));
 	json_object_set(response, "errors", c->failures);
 	json_object_set(response, "notices", c->notices);
-	if (c->dry)
+	if (copy_is_dry(c))
 		json_object_update_new(response,
 				       json_pack("{s:O?,s:I}", "findings", c->findings,
 						 "num_findings", (json_int_t)c->finding_nr));
@@ -248,7 +248,7 @@ summary(struct run *r)
 	copy_counts_add(c, response);
 	if (c->part_nr > 1)
 		json_object_set_new(response, "parts_left", json_integer(r->parts_left_nr));
-	if (c->from_backup && c->skips_state)
+	if (copy_has_records(c) && c->skips_state)
 		left_out_report(r->mover, manifest_notes(c->manifest));
 	if (c->stopped && s3_trouble(bucket) != NULL)
 		return ui_fail(r->ui, -DER_UNREACH,
@@ -263,7 +263,7 @@ summary(struct run *r)
 			       "without verification and missing ones are not known; `daos "
 			       "filesystem backup --full` writes a new one",
 			       r->src.text);
-	if (c->failed_nr > 0 && (c->from_backup || r->holds_backups))
+	if (c->failed_nr > 0 && (copy_has_records(c) || r->holds_backups))
 		return ui_fail(
 		    r->ui, 0,
 		    "%" PRIu64
@@ -284,7 +284,7 @@ summary(struct run *r)
 			       "%s %s an incomplete backup: all that it holds was copied, but some "
 			       "files may be older or missing",
 			       r->src.text, r->incomplete ? "is" : "holds");
-	if (r->unverified && c->dry && c->verify)
+	if (r->unverified && copy_is_dry(c) && c->verify)
 		return ui_fail(r->ui, 0,
 			       "%s cannot be verified without its manifest; `daos filesystem "
 			       "backup --check` compares it with its source",
@@ -301,7 +301,8 @@ mount_refresh(const struct run *r)
 	if (!r->dst.in_mount || r->dst.fs.dfs == NULL)
 		return;
 	snprintf(inside, sizeof(inside), "%s", r->dst.local);
-	for (char *slash = inside; r->copy.in_place && (slash = strchr(slash + 1, '/')) != NULL;) {
+	for (char *slash = inside;
+	     copy_is_in_place(&r->copy) && (slash = strchr(slash + 1, '/')) != NULL;) {
 		*slash = '\0';
 		if (access(inside, F_OK) != 0) /* a parent that was restored */
 			mount_look_again(inside);
@@ -318,13 +319,12 @@ restore_resolve(struct run *r)
 	const char *path = r->mover->opt.src, *dst = r->mover->opt.dst;
 	int rc = side_parse(r->mover, "--path", path, true, &r->src);
 
-	r->copy.in_place = dst == NULL;
-	r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
+	r->copy.mode = dst == NULL ? COPY_IN_PLACE : COPY_FROM_SNAPSHOT;
 	if (rc == 0 && r->snap == NULL)
 		return ui_fail(r->ui, -DER_INVAL, "--snap is required");
 	return rc != 0 ? rc
-		       : side_parse(r->mover, "--dst", dst != NULL ? dst : path, r->copy.in_place,
-				    &r->dst);
+		       : side_parse(r->mover, "--dst", dst != NULL ? dst : path,
+				    copy_is_in_place(&r->copy), &r->dst);
 }
 
 /* Take the snapshot out of daos://POOL/CONTAINER@SNAPSHOT/PATH. */
@@ -395,7 +395,7 @@ destination_mounts_take(struct run *r)
 {
 	const struct fs_node *top = &r->top.dir.src;
 
-	for (uint32_t i = 0; !r->copy.in_place && i < r->dst.mounts.nr; i++) {
+	for (uint32_t i = 0; !copy_is_in_place(&r->copy) && i < r->dst.mounts.nr; i++) {
 		const char *point = r->dst.mounts.paths[i];
 		char name[NAME_MAX + 1];
 
@@ -416,7 +416,6 @@ copy_run(struct run *r)
 {
 	int rc = copy_init(r->mover, &r->copy);
 
-	r->copy.keeps_set_id = r->mover->opt.keep_set_id;
 	r->copy.src_fs = &r->src.fs;
 	r->copy.dst_fs = &r->dst.fs;
 	r->part_idx = r->mover->opt.part_idx;
@@ -431,13 +430,13 @@ copy_run(struct run *r)
 		rc = side_open(r->ui, &r->dst, true);
 	if (rc == 0)
 		destination_mounts_take(r);
-	if (rc == 0 && r->copy.in_place && r->src.local[0] == '\0')
+	if (rc == 0 && copy_is_in_place(&r->copy) && r->src.local[0] == '\0')
 		rc = side_links_check(r->ui, &r->src, &r->src.fs, &r->dst.fs, true);
 	if (rc == 0)
 		rc = containers_prepare(r);
 	if (rc != 0)
 		return rc;
-	charges_permit(&r->copy, r->restores || r->copy.from_backup);
+	charges_permit(&r->copy, r->restores || copy_has_records(&r->copy));
 	rc = run_place(r);
 	if (rc != 0)
 		return rc;
@@ -460,7 +459,7 @@ copy_run(struct run *r)
 	if (r->top.only == NULL)
 		run_top_finish(r);
 	mount_refresh(r);
-	charges_report(&r->copy, r->restores || r->copy.from_backup);
+	charges_report(&r->copy, r->restores || copy_has_records(&r->copy));
 	return summary(r);
 }
 

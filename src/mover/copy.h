@@ -24,30 +24,36 @@ struct copy_dir;
 struct mounts;
 struct side;
 
-/* One run of the command. */
+/* The kind of a run. The functions behind struct copy tell what follows from it. */
+enum copy_mode {
+	COPY_PLAIN,
+	COPY_FROM_BACKUP,   /* with or without its manifest */
+	COPY_FROM_SNAPSHOT, /* a restore under another name */
+	COPY_IN_PLACE,      /* a restore into the place that the source had */
+	COPY_BACKUP,        /* the source is a snapshot, and what is copied gets a record */
+	COPY_CORRECTION,    /* a backup whose files an earlier release may have confused */
+	COPY_MOVE,          /* every owner, attribute and name arrives, or that is an error */
+	COPY_MOVE_AGAIN,    /* the same, and it trusts nothing that is there */
+};
+
+/* Unless a run writes, a node of the destination that is not open does not exist. */
+enum copy_action { COPY_WRITES, COPY_PREVIEWS, COPY_CHECKS };
+
+/* What a walk completes. A directory gets its attributes when all parts have written to it. */
+enum copy_pass { PASS_ALL, PASS_FILES, PASS_DIRS };
+
 struct copy {
 	const struct mover *mover;
 	const char *src_text; /* the source directory, for messages */
-	bool verify, ignore_unsupported;
-	bool compare;      /* the data of what looks copied; implied by verify */
-	bool exact;        /* what was there before loses other links and extended attributes */
-	bool in_place;     /* a restore into the place that the source had */
-	bool backs_up;     /* the source is a snapshot, and what is copied gets a record */
-	bool from_backup;  /* the source is verified with its manifest */
-	bool all_recorded; /* that backup is complete */
-	bool corrects;     /* an earlier release may have confused the files of the destination */
-	bool moves;        /* every owner, attribute and name arrives, or that is an error */
-	bool keeps_layout; /* struct fs_layout */
-	bool keeps_set_id; /* also of files from another site */
-	bool
-	    dry; /* nothing is written; a node of the destination that is not open does not exist */
-	bool checks; /* with dry: every difference is a finding */
+	enum copy_mode mode;
+	enum copy_action action;
+	enum copy_pass pass;
+	bool verify, ignore_unsupported; /* the options */
+	bool all_recorded;               /* the source is a complete backup */
+	bool skips_state;                /* BACKUP_DIR in the top is left out */
+	bool makes_room;                 /* an older version goes first if both do not fit */
 	uint64_t
-	    base_ns;     /* of a backup's dry run: a file with a later ctime is compared; 0: none */
-	bool makes_room; /* an older version goes first if both do not fit */
-	bool skips_state;  /* BACKUP_DIR in the top is left out */
-	bool skips_dirs;   /* directories do not get their attributes */
-	bool skips_files;  /* only directories are copied */
+	    base_ns; /* of a backup's dry run: a file with a later ctime is compared; 0: none */
 	const bool *parts; /* for each of part_nr, whether its files are copied; NULL: all */
 	uint32_t part_nr;
 	struct fs_layout usual; /* of a move: the defaults of the source's container */
@@ -129,6 +135,50 @@ struct copy_item {
 };
 
 static inline bool
+copy_restores(const struct copy *c)
+{
+	return c->mode >= COPY_FROM_BACKUP && c->mode <= COPY_IN_PLACE;
+}
+
+static inline bool
+copy_backs_up(const struct copy *c)
+{
+	return c->mode == COPY_BACKUP || c->mode == COPY_CORRECTION;
+}
+
+static inline bool
+copy_moves(const struct copy *c)
+{
+	return c->mode >= COPY_MOVE;
+}
+
+/* Does the destination stand for the source itself? */
+static inline bool
+copy_is_in_place(const struct copy *c)
+{
+	return c->mode == COPY_IN_PLACE || copy_moves(c);
+}
+
+static inline bool
+copy_is_dry(const struct copy *c)
+{
+	return c->action != COPY_WRITES;
+}
+
+/* Is the source verified with a manifest? */
+static inline bool
+copy_has_records(const struct copy *c)
+{
+	return copy_restores(c) && c->manifest != NULL;
+}
+
+static inline bool
+copy_keeps_layout(const struct copy *c)
+{
+	return c->mode != COPY_PLAIN && !(copy_moves(c) && copy_is_dry(c));
+}
+
+static inline bool
 copy_has_part(const struct copy *c, ino_t ino)
 {
 	return c->parts == NULL || c->parts[hash_u64(ino) % c->part_nr];
@@ -139,7 +189,7 @@ copy_has_part(const struct copy *c, ino_t ino)
 static inline bool
 entry_has_part(const struct copy *c, const char *dir_path, const struct fs_entry *e)
 {
-	return copy_has_part(c, c->backs_up || e->st.st_nlink > 1
+	return copy_has_part(c, copy_backs_up(c) || e->st.st_nlink > 1
 				    ? e->st.st_ino
 				    : hash_bytes(e->name, strlen(e->name),
 						 hash_bytes(dir_path, strlen(dir_path), 0)));
@@ -149,7 +199,8 @@ entry_has_part(const struct copy *c, const char *dir_path, const struct fs_entry
 static inline bool
 item_is_doubted(const struct copy_item *item)
 {
-	return item->copy->compare || (item->copy->backs_up && item->record == NULL);
+	return copy_restores(item->copy) || item->copy->mode == COPY_MOVE_AGAIN ||
+	       (copy_backs_up(item->copy) && item->record == NULL);
 }
 
 /* Is the file large enough to get all lanes of a thread? A bucket takes a smaller file from one

@@ -98,9 +98,10 @@ file_place(struct run *r)
 {
 	struct fs_node *dir = &r->top.dir.dst;
 	const char *text = r->dst.text;
-	const bool names_dir = text[strlen(text) - 1] == '/' && !r->copy.in_place;
-	int rc =
-	    r->copy.in_place ? ENOTDIR : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
+	const bool names_dir = text[strlen(text) - 1] == '/' && !copy_is_in_place(&r->copy);
+	int rc = copy_is_in_place(&r->copy)
+		     ? ENOTDIR
+		     : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
 
 	r->top.only_dst_name = r->name;
 	if ((rc == ENOENT || rc == EACCES) && names_dir && r->dst.is_bucket)
@@ -167,7 +168,7 @@ prefix_place(struct run *r)
 	int rc = prefix_open(r);
 
 	r->top_is_copy = true;
-	if (rc == 0 && !r->copy.dry)
+	if (rc == 0 && !copy_is_dry(&r->copy))
 		rc = r->dst.fs.ops->create(&r->top.dir.dst, marker_name(r, r->marker), S_IFREG,
 					   &(struct fs_node){0});
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
@@ -214,7 +215,7 @@ dir_place(struct run *r)
 		    r->dst.text, r->name);
 	}
 	r->top_is_copy = true;
-	if (new_name != NULL && !r->copy.dry)
+	if (new_name != NULL && !copy_is_dry(&r->copy))
 		rc = marked_create(r, &there, new_name);
 	else
 		rc = dir_make(&r->copy, &there, new_name != NULL ? new_name : r->name, &r->top.dir);
@@ -286,7 +287,7 @@ restored_dir_place(struct run *r)
 int
 run_place(struct run *r)
 {
-	int rc = r->copy.in_place && fs_is_container(&r->dst.fs) ? parents_restore(r) : 0;
+	int rc = copy_is_in_place(&r->copy) && fs_is_container(&r->dst.fs) ? parents_restore(r) : 0;
 
 	if (r->dst.fs.ops == NULL) /* a dry run has not created the container */
 		return 0;
@@ -303,7 +304,7 @@ run_top_finish(struct run *r)
 	int rc = 0;
 
 	r->copy.dir_nr++;
-	if (r->copy.stopped || r->copy.dry || r->parts_left_nr > 0)
+	if (r->copy.stopped || copy_is_dry(&r->copy) || r->parts_left_nr > 0)
 		return;
 	if (r->marker[0] != '\0' && r->copy.failed_nr == 0) {
 		struct stat open_mode = {.st_mode = S_IFDIR | S_IRWXU};

@@ -93,7 +93,6 @@ manifest_take(struct copy *c, const struct fs_node *top, const struct backup_sta
 		return id == 0 ? "the backup has no manifest yet, " UNVERIFIED
 			       : "only the owner of the backup can read its manifest, " UNVERIFIED;
 	}
-	c->from_backup = true;
 	c->all_recorded = state_is_complete(s);
 	return NULL;
 }
@@ -248,7 +247,7 @@ backup_notice(struct run *r)
 	fs_close(&top);
 	if (rc == 0 || rc == EBADMSG) {
 		r->copy.skips_state = !is_literal && is_top;
-		r->copy.compare = r->copy.exact = r->copy.keeps_layout = true;
+		r->copy.mode = r->restores ? r->copy.mode : COPY_FROM_BACKUP;
 		r->incomplete =
 		    rc != 0 || !state_is_complete(&state) || !state_is_complete(&nearest);
 	}
@@ -284,17 +283,18 @@ inner_backup_take(struct copy *c, struct copy_dir *dir)
 		notice = OTHER_SNAPSHOT;
 	else
 		notice = manifest_take(c, &dir->src, &state);
-	r->holds_backups = c->compare = c->exact = c->keeps_layout = true;
+	r->holds_backups = true;
+	c->mode = r->restores ? c->mode : COPY_FROM_BACKUP;
 	r->unverified |= notice != NULL;
-	if (c->from_backup && manifest_find(c->manifest, 0, "", &top))
+	if (copy_has_records(c) && manifest_find(c->manifest, 0, "", &top))
 		(void)dir_describe(c, dir, &top);
-	if (c->skips_files)
+	if (c->pass == PASS_DIRS)
 		return;
 	if (notice != NULL)
 		copy_notice(c, dir, "", notice);
 	if (rc == 0 && state.is_suspect)
 		copy_notice(c, dir, "", SUSPECT_COPY);
-	if (rc == 0 && !state_is_complete(&state) && (!r->restores || c->from_backup)) {
+	if (rc == 0 && !state_is_complete(&state) && (!r->restores || copy_has_records(c))) {
 		copy_notice(c, dir, "", "it is an incomplete backup");
 		r->holds_incomplete = true;
 	}
@@ -306,7 +306,7 @@ earlier_open(struct run *r)
 	char path[PATH_MAX];
 	int rc;
 
-	if (r->copy.in_place)
+	if (copy_is_in_place(&r->copy))
 		return ui_fail(r->ui, -DER_INVAL, "a restore from a bucket needs --dst");
 	snprintf(path, sizeof(path), "%s", r->src.path);
 	rc = side_open(r->ui, &r->src, false);
@@ -381,7 +381,7 @@ run_source_open(struct run *r)
 	source_name(r);
 	if (rc == 0 && r->top.only == NULL && !r->src.is_root)
 		(void)link_notice(&r->copy, &r->top.dir, "", dir);
-	if (rc == 0 && (r->top.only == NULL || r->copy.from_backup) &&
+	if (rc == 0 && (r->top.only == NULL || copy_has_records(&r->copy)) &&
 	    (rc = dir_describe(&r->copy, &r->top.dir, &r->record)) != 0)
 		return ui_fail_errno(r->ui, rc, "cannot read %s%s", r->src.text,
 				     rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");

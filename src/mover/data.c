@@ -60,7 +60,7 @@ static bool
 may_have_holes(const struct file_pair *pair)
 {
 	/* The file system of a backup may have filled them. */
-	return pair->item->copy->keeps_layout ||
+	return copy_keeps_layout(pair->item->copy) ||
 	       (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE < size_of(pair);
 }
 

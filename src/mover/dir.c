@@ -96,19 +96,19 @@ dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded
 {
 	struct record top;
 
-	if (c->checks && c->manifest != NULL && dir->path[0] == '\0' &&
+	if (c->action == COPY_CHECKS && c->manifest != NULL && dir->path[0] == '\0' &&
 	    manifest_find(c->manifest, 0, "", &top))
 		recorded = &top;
 	if (recorded != NULL && S_ISDIR(recorded->type))
 		dir->owner = recorded->owner;
-	if (c->from_backup && recorded != NULL && S_ISDIR(recorded->type)) {
+	if (copy_has_records(c) && recorded != NULL && S_ISDIR(recorded->type)) {
 		dir->id = recorded->sum;
 		dir->layout = recorded->layout;
 		return 0;
 	}
-	if (c->backs_up)
+	if (copy_backs_up(c))
 		dir->id = dir_id_of(dir->src.obj->oid);
-	if (!c->keeps_layout || (dir->src.obj == NULL && !c->moves))
+	if (!copy_keeps_layout(c) || (dir->src.obj == NULL && !copy_moves(c)))
 		return 0;
 	return layout_read(&dir->src, &(struct stat){.st_mode = S_IFDIR}, &dir->layout);
 }
@@ -148,7 +148,7 @@ dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct 
 	struct stat st = {0};
 	int rc;
 
-	if (c->dry) {
+	if (copy_is_dry(c)) {
 		rc = dir_compare(c, parent, name, dir);
 		return rc != 0 ? rc : link_guard(c, dir);
 	}
@@ -175,8 +175,8 @@ dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st
 	int rc = 0;
 
 	owner_restore(c, dir->owner, &wanted);
-	if (c->dry)
-		return c->checks && dir->dst.fs != NULL ? attrs_check(&pair) : 0;
+	if (copy_is_dry(c))
+		return c->action == COPY_CHECKS && dir->dst.fs != NULL ? attrs_check(&pair) : 0;
 	layout.oclass = 0; /* that of an existing directory cannot change */
 	layout = layout_fit(c, dir, "", layout);
 	if (dir->layout.oclass != 0 && dir->dst.obj != NULL)

@@ -75,7 +75,7 @@ source_open(struct file_pair *pair)
 	}
 	if (rc == 0 && item->record != NULL)
 		pair->src_layout = item->record->layout;
-	else if (rc == 0 && c->keeps_layout && (pair->src.obj != NULL || c->moves))
+	else if (rc == 0 && copy_keeps_layout(c) && (pair->src.obj != NULL || copy_moves(c)))
 		rc = layout_read(&pair->src, &item->entry->st, &pair->src_layout);
 	pair->layout = layout_fit(c, item->dir, name, pair->src_layout);
 	return rc != 0 ? rc : link_notice(c, item->dir, name, &pair->src);
@@ -125,7 +125,7 @@ damaged_keep(struct file_pair *pair, const char *temp)
 static bool
 has_other_links(const struct copy_item *item, const struct stat *there)
 {
-	return item->copy->exact && item->dir->dst.fs->s3 != NULL &&
+	return item->copy->mode != COPY_PLAIN && item->dir->dst.fs->s3 != NULL &&
 	       !s3_links_match(&item->entry->st, there);
 }
 
@@ -156,20 +156,21 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	if (!differ && !compare)
 		return true;
 	rc = source_open(pair);
-	if (rc == 0 && differ && item->copy->exact)
+	if (rc == 0 && differ && item->copy->mode != COPY_PLAIN)
 		fs_permit(dir, item->dst_name, S_IRUSR | S_IWUSR);
 	if (rc == 0)
 		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
-	if (rc == 0 && !item->copy->backs_up && layout_differs(&pair->dst, pair->layout))
+	if (rc == 0 && !copy_backs_up(item->copy) && layout_differs(&pair->dst, pair->layout))
 		rc = EBADMSG;
 	if (rc == 0 && compare)
 		pair->was_wrong = (rc = data_compare(pair)) == EBADMSG;
-	if (rc == 0 && compare && item->copy->from_backup)
+	if (rc == 0 && compare && copy_has_records(item->copy))
 		rc = item_verify(pair);
 	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
 		differ = has_other_links(item, there) ||
 			 attrs_compare(item->copy, &item->entry->st, &pair->src, &pair->dst) != 0;
-	if (rc == 0 && is_doubted && !item->copy->exact) /* for the extended attributes */
+	if (rc == 0 && is_doubted &&
+	    item->copy->mode == COPY_PLAIN) /* for the extended attributes */
 		fs_permit(dir, item->dst_name, S_IWUSR);
 	if (rc == 0 && differ)
 		rc = attrs_of(pair, NULL);
@@ -217,24 +218,24 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 		const bool linked = fs_stat_below(item->same_top, item->same_path, &first) == 0 &&
 				    fs_same_inode(&first, there);
 
-		if (item->copy->exact || item->dir->src.fs->s3 == NULL)
+		if (item->copy->mode != COPY_PLAIN || item->dir->src.fs->s3 == NULL)
 			return linked;
 		if (!linked && may_link(pair, target))
 			return false;
 	}
 	if (item->differs || !looks_copied(&item->entry->st, there))
 		return false;
-	if (item->copy->exact && dir->fs->s3 == NULL &&
+	if (item->copy->mode != COPY_PLAIN && dir->fs->s3 == NULL &&
 	    (there->st_nlink > item->entry->st.st_nlink ||
 	     inode_is_shared(item->copy, &item->entry->st, there)))
 		return false;
 	/* Another part may keep the same file for another source. */
-	if (item->copy->exact && item->copy->part_nr > 1 && item_is_doubted(item) &&
+	if (item->copy->mode != COPY_PLAIN && item->copy->part_nr > 1 && item_is_doubted(item) &&
 	    dir->fs->s3 == NULL && there->st_nlink > 1)
 		return false;
 	if (has_other_links(item, there) && !(S_ISREG(there->st_mode) && item_is_doubted(item)))
 		return false;
-	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && item->copy->moves)
+	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && copy_moves(item->copy))
 		return false;
 	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && fs_uid(dir->fs) == 0 &&
 	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))
@@ -315,7 +316,7 @@ file_make(struct file_pair *pair, const char *temp)
 	if (rc != 0 && off == 0)
 		return rc;
 	rc = pair->item->patch != NULL && off == 0 ? temp_patch(pair) : data_copy(pair, off);
-	if (rc == 0 && pair->item->copy->from_backup)
+	if (rc == 0 && copy_has_records(pair->item->copy))
 		rc = item_verify(pair);
 	if (rc == 0 && pair->item->copy->verify)
 		rc = data_compare(pair);
@@ -414,7 +415,8 @@ replace(struct file_pair *pair, const char *target)
 	    dir->fs->s3 != NULL ? bucket_replace : temp_replace;
 	int rc = 0;
 
-	if (item->copy->from_backup && (dir->fs->s3 != NULL || !S_ISREG(item->entry->st.st_mode)))
+	if (copy_has_records(item->copy) &&
+	    (dir->fs->s3 != NULL || !S_ISREG(item->entry->st.st_mode)))
 		rc = item_verify(pair);
 	if (rc == 0)
 		rc = put(pair, target);
@@ -499,9 +501,9 @@ item_run(struct file_pair *pair)
 	if (!S_ISREG(item->entry->st.st_mode))
 		*item->sum = (struct file_sum){.known = true,
 					       .value = hash_bytes(target, strlen(target), 0)};
-	if (item->copy->dry)
+	if (copy_is_dry(item->copy))
 		return item_compare(pair, target);
-	if (item->copy->backs_up && item->record != NULL)
+	if (copy_backs_up(item->copy) && item->record != NULL)
 		*item->sum = (struct file_sum){.known = true, .value = item->record->sum};
 	if (item->patch != NULL && dst->fs->s3 == NULL &&
 	    (fs_is_container(dst->fs) || data_stays(item)))
@@ -512,7 +514,7 @@ item_run(struct file_pair *pair)
 	pair->step = "replace what has its name";
 	if (S_ISDIR(there.st_mode))
 		return EISDIR;
-	if (item->copy->corrects && item_is_doubted(item) && !item->unrecorded)
+	if (item->copy->mode == COPY_CORRECTION && item_is_doubted(item) && !item->unrecorded)
 		return correct(pair, &there, target);
 	if (!stays(pair, &there, target))
 		return replace(pair, target);
@@ -530,7 +532,7 @@ item_finish(struct file_pair *pair)
 			   .type = st->st_mode & S_IFMT,
 			   .size = (uint64_t)st->st_size,
 			   .owner = owner_to_record(item->copy, st)};
-	const bool records = item->copy->backs_up && !item->unrecorded &&
+	const bool records = copy_backs_up(item->copy) && !item->unrecorded &&
 			     (item->record == NULL || pair->version[0] != '\0' ||
 			      (r.owner.known && !item->record->owner.known));
 	int rc = records && S_ISREG(st->st_mode) ? source_open(pair) : 0;
@@ -569,7 +571,7 @@ item_copy(const struct copy_item *found)
 	item_owner_restore(found, &entry.st);
 	item->entry = &entry;
 	rc = item_run(&pair);
-	if (rc == 0 && !c->dry)
+	if (rc == 0 && !copy_is_dry(c))
 		rc = item_finish(&pair);
 	if (rc == 0)
 		s3_later_report(item, pair.src.fs == NULL && item->opened != NULL ? item->opened

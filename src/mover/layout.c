@@ -127,11 +127,11 @@ usual_drop(struct fs_layout usual, bool is_dir, struct fs_layout *l)
 struct fs_layout
 layout_fit(struct copy *c, const struct copy_dir *dir, const char *name, struct fs_layout l)
 {
-	if (!c->keeps_layout || c->dst_fs->dfs == NULL)
+	if (!copy_keeps_layout(c) || c->dst_fs->dfs == NULL)
 		return (struct fs_layout){0};
-	if (c->backs_up)
+	if (copy_backs_up(c))
 		defaults_drop(dir->src.fs, name[0] == '\0', &l);
-	if (c->moves)
+	if (copy_moves(c))
 		usual_drop(c->usual, name[0] == '\0', &l);
 	l.oclass = class_choose(c, dir, name, l.oclass);
 	l.default_oclass = class_choose(c, dir, name, l.default_oclass);

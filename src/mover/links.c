@@ -51,14 +51,14 @@ link_notice(struct copy *c, const struct copy_dir *dir, const char *name,
 	bool is_link, is_filled;
 	int rc = container_has_xattr(node, DUNS_XATTR_NAME, &is_link);
 
-	if (c->from_backup || c->moves ||
+	if (copy_has_records(c) || copy_moves(c) ||
 	    !(is_link || (name[0] == '\0' && foreign_dir_is_link(node))))
 		return rc;
 	is_filled = has_entries(node);
 	if (!is_filled ||
 	    (is_link && dfs_cont_link_read(node->obj, &(struct dfs_cont_link){0}) != ENODATA))
 		copy_left_out(c, dir, name, NOTE_LINK);
-	if (is_filled && !c->in_place)
+	if (is_filled && !copy_is_in_place(c))
 		copy_notice(c, dir, name,
 			    "it has both files and a link to a container; the copy gets these "
 			    "files, and no link");
@@ -72,17 +72,17 @@ link_guard(const struct copy *c, const struct copy_dir *dir)
 	bool was_link = false;
 	int rc;
 
-	if (!c->backs_up && dir->dst.remote != NULL)
+	if (!copy_backs_up(c) && dir->dst.remote != NULL)
 		return foreign_dir_is_link(&dir->dst) && has_entries(&dir->src) &&
 			       !has_entries(&dir->dst)
 			   ? EREMOTE
 			   : 0;
-	if (c->backs_up || c->moves || dir->dst.obj == NULL)
+	if (copy_backs_up(c) || copy_moves(c) || dir->dst.obj == NULL)
 		return 0;
 	rc = dfs_cont_link_read(dir->dst.obj, &(struct dfs_cont_link){0});
-	if (rc == 0 && c->in_place)
+	if (rc == 0 && copy_is_in_place(c))
 		rc = container_has_xattr(&dir->src, DUNS_XATTR_NAME, &was_link);
 	if (rc != 0)
 		return rc == ENODATA ? 0 : rc;
-	return was_link || (!c->in_place && !has_entries(&dir->src)) ? 0 : EREMOTE;
+	return was_link || (!copy_is_in_place(c) && !has_entries(&dir->src)) ? 0 : EREMOTE;
 }

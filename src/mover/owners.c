@@ -36,8 +36,8 @@ owners_missing_notice(struct copy *c, const struct fs *backup)
 bool
 privileges_are_withheld(const struct copy *c, const struct fs *src, const struct record *r)
 {
-	return !c->keeps_set_id && !c->moves && !c->backs_up && !c->in_place &&
-	       (src->remote != NULL || (r != NULL && r->owner.known));
+	return !c->mover->opt.keep_set_id && !copy_moves(c) && !copy_backs_up(c) &&
+	       !copy_is_in_place(c) && (src->remote != NULL || (r != NULL && r->owner.known));
 }
 
 /* A device node would give its owner, or everybody, a disk of this machine. */
@@ -58,7 +58,7 @@ item_is_withheld(const struct copy_item *item)
 void
 owner_restore(const struct copy *c, struct record_owner recorded, struct stat *st)
 {
-	if (!recorded.known || c->backs_up || c->in_place)
+	if (!recorded.known || copy_backs_up(c) || copy_is_in_place(c))
 		return;
 	st->st_uid = recorded.uid;
 	st->st_gid = recorded.gid;
@@ -73,8 +73,8 @@ item_owner_restore(const struct copy_item *item, struct stat *st)
 
 	if (item->record != NULL) {
 		owner_restore(c, item->record->owner, st);
-		if (!item->record->owner.known && (c->checks || !c->backs_up))
-			owners_missing_notice(c, c->checks ? c->dst_fs : src);
+		if (!item->record->owner.known && (c->action == COPY_CHECKS || !copy_backs_up(c)))
+			owners_missing_notice(c, c->action == COPY_CHECKS ? c->dst_fs : src);
 	}
 	if (!S_ISREG(st->st_mode) || !privileges_are_withheld(c, src, item->record))
 		return;

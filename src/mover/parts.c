@@ -90,8 +90,7 @@ dirs_complete(struct copy *c, struct copy_top *top)
 		return rc;
 	fs_close(&top->dir.src);
 	top->dir.src = again;
-	c->skips_dirs = false;
-	c->skips_files = true;
+	c->pass = PASS_DIRS;
 	c->dir_nr = c->done_nr = 0;
 	return tree_copy(c, top);
 }
@@ -106,14 +105,14 @@ share_copy(struct copy *c, struct copy_top *top, uint32_t idx, uint64_t version,
 
 	shares[idx] = true;
 	c->parts = shares;
-	c->skips_dirs = true;
+	c->pass = PASS_FILES;
 	top->dir.is_new = false;
 	*ret_left_nr = c->part_nr;
-	if (!c->dry)
+	if (!copy_is_dry(c))
 		mark_remove(c, dst, idx);
 	rc = tree_copy(c, top);
 	c->parts = NULL;
-	if (rc != 0 || c->dry || c->failed_nr > 0)
+	if (rc != 0 || copy_is_dry(c) || c->failed_nr > 0)
 		return rc;
 	rc = mark_make(c, dst, idx, version);
 	if (rc == 0)

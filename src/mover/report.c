@@ -159,7 +159,8 @@ void
 copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, const char *step, int err)
 {
 	/* The command says once why it has stopped. */
-	if (err == ETIMEDOUT || ((c->backs_up || c->moves) && (err == ENOSPC || err == EDQUOT))) {
+	if (err == ETIMEDOUT ||
+	    ((copy_backs_up(c) || copy_moves(c)) && (err == ENOSPC || err == EDQUOT))) {
 		c->stopped = err;
 		c->failed_nr++;
 	} else {
@@ -181,8 +182,8 @@ copy_unsupported(struct copy *c, const struct copy_dir *dir, const char *name, c
 	c->unsupported_nr++;
 	if (!c->ignore_unsupported)
 		report(c, dir, name, step, err,
-		       c->moves ? "" : "; --ignore-unsupported leaves it out");
-	else if (c->backs_up)
+		       copy_moves(c) ? "" : "; --ignore-unsupported leaves it out");
+	else if (copy_backs_up(c))
 		copy_left_out(c, dir, name, NOTE_UNSUPPORTED);
 }
 
@@ -234,11 +235,11 @@ copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const 
 void
 copy_left_out(struct copy *c, const struct copy_dir *dir, const char *name, enum note_kind why)
 {
-	char *path = c->backs_up ? path_make(c, dir->path, name) : NULL;
+	char *path = copy_backs_up(c) ? path_make(c, dir->path, name) : NULL;
 
-	if (!c->backs_up && why == NOTE_LINK)
+	if (!copy_backs_up(c) && why == NOTE_LINK)
 		copy_notice(c, dir, name, omissions[why]);
-	if (c->moves && why == NOTE_RESERVED)
+	if (copy_moves(c) && why == NOTE_RESERVED)
 		copy_fail(c, dir, name, "move it", ENOTNAM);
 	if (path == NULL)
 		return;

@@ -76,8 +76,8 @@ struct tree {
 	struct copy *copy;
 	const struct copy_top *top;
 	struct dir top_dir;
-	struct stat dst_st;                /* of the top */
-	bool compare, exact, keeps_layout; /* of the copy, outside of the backups below the top */
+	struct stat dst_st;  /* of the top */
+	enum copy_mode mode; /* of the copy, outside of the backups below the top */
 
 	pthread_mutex_t lock; /* guards the rest */
 	pthread_cond_t work, end;
@@ -173,11 +173,11 @@ dir_destroy(struct dir *dir)
 static void
 dir_finish(struct copy *c, struct dir *dir)
 {
-	int rc = c->stopped || c->skips_dirs ? 0 : dir_attrs_copy(c, &dir->pair, &dir->st);
+	int rc = c->stopped || c->pass == PASS_FILES ? 0 : dir_attrs_copy(c, &dir->pair, &dir->st);
 
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "set the attributes of the copy", rc);
-	else if (c->backs_up && !c->dry && !c->stopped && dir->pair.dst.s3 != NULL)
+	else if (copy_backs_up(c) && !copy_is_dry(c) && !c->stopped && dir->pair.dst.s3 != NULL)
 		dir_record(c, &dir->pair); /* again, with the version of its object */
 	c->dir_nr++;
 	c->done_nr++;
@@ -216,10 +216,8 @@ inner_walk_end(struct tree *t, struct dir *dir)
 	dir_finish(c, dir);
 	manifest_close(c->manifest);
 	c->manifest = NULL;
-	c->from_backup = c->all_recorded = false;
-	c->compare = t->compare;
-	c->exact = t->exact;
-	c->keeps_layout = t->keeps_layout;
+	c->all_recorded = false;
+	c->mode = t->mode;
 }
 
 /* No job is left, so this thread has the copy to itself. */
@@ -297,7 +295,7 @@ subdir_describe(struct copy *c, struct dir *dir, const char *name)
 	const struct record *r = record_find(c, dir->parent, name, &buf);
 	int rc = dir_describe(c, &dir->pair, r);
 
-	if (c->from_backup && r != NULL && !S_ISDIR(r->type))
+	if (copy_has_records(c) && r != NULL && !S_ISDIR(r->type))
 		copy_fail(c, &dir->parent->pair, name, "restore it", EUCLEAN);
 	return rc != 0 ? rc : link_notice(c, &dir->pair, "", &dir->pair.src);
 }
@@ -335,12 +333,12 @@ unrecorded_admit(struct copy *c, const struct dir *dir, const char *name,
 	    manifest_error(c->manifest) != 0)
 		return true;
 	if (is_left_over && dir->pair.id != 0) {
-		if (!c->skips_files)
+		if (c->pass != PASS_DIRS)
 			copy_notice(c, &dir->pair, name,
 				    "it is no part of the last backup, so it is not copied");
 		return false;
 	}
-	if (!c->skips_files)
+	if (c->pass != PASS_DIRS)
 		copy_notice(c, &dir->pair, name,
 			    "no backup has stored it, so it is copied without verification");
 	return true;
@@ -362,7 +360,7 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 	}
 	*dir = (struct dir){
 	    .pair.path = path, .parent = parent, .depth = parent->depth + 1, .st = e->st};
-	if (t->copy->from_backup && !t->copy->skips_files && parent->parent != NULL &&
+	if (copy_has_records(t->copy) && t->copy->pass != PASS_DIRS && parent->parent != NULL &&
 	    strcmp(e->name, BACKUP_DIR) == 0)
 		copy_notice(t->copy, &parent->pair, "", INNER_BACKUP);
 	if (is_destination(t, src, e)) {
@@ -385,7 +383,7 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 		dir_destroy(dir);
 		return;
 	}
-	if (t->copy->backs_up && !t->copy->dry && copy_has_part(t->copy, e->st.st_ino))
+	if (copy_backs_up(t->copy) && !copy_is_dry(t->copy) && copy_has_part(t->copy, e->st.st_ino))
 		dir_record(t->copy, &dir->pair);
 	parent->ref_nr++;
 	page_push(t, dir);
@@ -445,7 +443,7 @@ inode_fits(const struct inode *inode, const struct copy_item *item)
 {
 	const struct record *r = item->record;
 
-	return !item->copy->from_backup || r == NULL ||
+	return !copy_has_records(item->copy) || r == NULL ||
 	       (inode->sum.known && inode->sum.value == r->sum &&
 		(uint64_t)inode->st.st_size == r->size && (inode->st.st_mode & S_IFMT) == r->type);
 }
@@ -470,7 +468,7 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 		}
 	} else if (!first) {
 		path = inode->path != NULL && inode_fits(inode, item) ? strdup(inode->path) : NULL;
-		if (t->copy->backs_up)
+		if (copy_backs_up(t->copy))
 			*item->sum = inode->sum;
 		if (--inode->st.st_nlink == 0)
 			inode_destroy(&inode->node, &t->inodes);
@@ -535,7 +533,7 @@ entry_examine(struct worker *w, struct fs_entry *e, struct fs_node *ret_opened)
 
 	if (why == OMIT_RESERVED)
 		copy_left_out(c, dir, e->name, NOTE_RESERVED);
-	if (why != OMIT_NOT || (c->skips_files && (rc != 0 || !S_ISDIR(e->st.st_mode))))
+	if (why != OMIT_NOT || (c->pass == PASS_DIRS && (rc != 0 || !S_ISDIR(e->st.st_mode))))
 		return false;
 	if (is_bucket && !is_dir)
 		rc = s3_entry_open(c, dir, e, ret_opened);
@@ -554,8 +552,8 @@ links_split_by_owner(const struct copy *c, const struct dir *dir, struct fs_entr
 {
 	struct record r;
 
-	if (c->from_backup && !c->in_place && !S_ISDIR(e->st.st_mode) && e->st.st_nlink > 1 &&
-	    record_find(c, dir, e->name, &r) != NULL && r.owner.known)
+	if (copy_has_records(c) && !copy_is_in_place(c) && !S_ISDIR(e->st.st_mode) &&
+	    e->st.st_nlink > 1 && record_find(c, dir, e->name, &r) != NULL && r.owner.known)
 		e->st.st_dev ^= hash_combine(hash_combine(r.owner.uid, r.owner.gid), r.owner.mode);
 }
 
@@ -589,7 +587,7 @@ page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 {
 	const struct copy *c = w->tree->copy;
 
-	if (c->from_backup && dir->pair.id != 0 && !dir->records_ended)
+	if (copy_has_records(c) && dir->pair.id != 0 && !dir->records_ended)
 		*ret_nr = manifest_list(c->manifest, dir->pair.id, dir->last_recorded, w->page);
 	w->is_recorded = *ret_nr > 0;
 	if (w->is_recorded) {
@@ -608,7 +606,7 @@ page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 	const struct copy *c = w->tree->copy;
 	const struct fs_node *src = &dir->pair.src;
 
-	if (c->backup_take == NULL || c->from_backup || dir->parent == NULL)
+	if (c->backup_take == NULL || copy_has_records(c) || dir->parent == NULL)
 		return false;
 	for (uint32_t i = 0; i < nr; i++)
 		if (strcmp(w->page[i].name, BACKUP_DIR) == 0)
@@ -703,7 +701,7 @@ count_entry(const struct fs_level *l, struct fs_entry *e)
 		return ECANCELED;
 	if (l->dir.fs->ops->stat(&l->dir, e->name, &e->st) != 0 ||
 	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
-	    (!S_ISDIR(e->st.st_mode) && (c->skips_files || !entry_has_part(c, l->path, e))))
+	    (!S_ISDIR(e->st.st_mode) && (c->pass == PASS_DIRS || !entry_has_part(c, l->path, e))))
 		return 0;
 	totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
 	return ++totals->nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
@@ -760,9 +758,7 @@ tree_copy(struct copy *c, struct copy_top *top)
 	    .copy = c,
 	    .top = top,
 	    .top_dir = {.pair = top->dir, .ref_nr = 1},
-	    .compare = c->compare,
-	    .exact = c->exact,
-	    .keeps_layout = c->keeps_layout,
+	    .mode = c->mode,
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	    .work = PTHREAD_COND_INITIALIZER,
 	};

@@ -38,7 +38,7 @@ whole_send(struct file_pair *pair, const char *temp)
 	    .st = attrs_wanted(item->copy, &item->entry->st),
 	    .what = FS_OWNER | FS_MODE | FS_TIMES,
 	    .data = data.buf,
-	    .bare = item->copy->exact,
+	    .bare = item->copy->mode != COPY_PLAIN,
 	};
 	size_t names_len = 0;
 	int rc = pair->src.fs->ops->list_xattr(&pair->src, NULL, &names_len);
@@ -48,7 +48,7 @@ whole_send(struct file_pair *pair, const char *temp)
 	data_sum_begin(pair);
 	rc = data.len > 0 ? fs_read(&pair->src, data) : 0;
 	data_sum_end(pair, rc == 0);
-	if (rc != 0 || has_hole(data) || (item->copy->from_backup && item_verify(pair) != 0) ||
+	if (rc != 0 || has_hole(data) || (copy_has_records(item->copy) && item_verify(pair) != 0) ||
 	    dir->fs->ops->put(dir, &file) != 0)
 		return false;
 	item->copy->moved_bytes += data.len;

@@ -27,15 +27,14 @@ options_take(struct backup *b)
 	b->full = opt->full;
 	b->force = opt->force;
 	b->copy.lane_nr = FS_LANE_NR;
-	b->copy.skips_state = b->copy.backs_up = b->copy.keeps_layout = true;
+	b->copy.mode = COPY_BACKUP;
+	b->copy.skips_state = true;
 	b->copy.dst_fs = &b->dst.fs;
-	b->copy.checks = opt->check;
 	rc = copy_init(b->mover, &b->copy);
-	if (rc == 0 && b->copy.checks && (b->copy.dry || b->full || b->force || b->keep_nr != 0))
+	if (rc == 0 && opt->check && (opt->dry || b->full || b->force || b->keep_nr != 0))
 		return ui_fail(b->ui, -DER_INVAL,
 			       "--check compares all data and changes nothing; leave out "
 			       "--dry-run, --full, --force and --keep");
-	b->copy.dry |= b->copy.checks;
 	b->copy.parts = b->shares;
 	b->shares[b->part_idx] = true;
 	return rc;
@@ -48,13 +47,14 @@ source_open(struct backup *b)
 	int rc =
 	    b->src.shown_epoch != 0
 		? side_refuse_snapshot(b->ui, &b->src)
-		: side_open_container(b->ui, &b->src, b->copy.checks ? DAOS_COO_RO : DAOS_COO_RW);
+		: side_open_container(b->ui, &b->src,
+				      b->copy.action == COPY_CHECKS ? DAOS_COO_RO : DAOS_COO_RW);
 
 	if (rc == 0)
 		rc = side_mounts_require(b->ui, &b->src);
 	if (rc == 0 && (rc = copy_mounts_take(&b->copy, &b->src, true)) != 0)
 		return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
-	if (rc == 0 && b->copy.dry) /* a run names them at its end */
+	if (rc == 0 && copy_is_dry(&b->copy)) /* a run names them at its end */
 		copy_mounts_name(&b->copy, &b->src.mounts, MOUNT_LEFT_OUT);
 	if (rc == 0)
 		rc = side_mount(b->ui, &b->src, O_RDONLY, 0);
@@ -94,7 +94,7 @@ top_open(struct backup *b)
 		return rc;
 	snprintf(parent_path, sizeof(parent_path), "%.*s", (int)(name - b->dst.path), b->dst.path);
 	rc = fs->ops->open_path(fs, parent_path, &parent);
-	if (rc == 0 && !b->copy.dry)
+	if (rc == 0 && !copy_is_dry(&b->copy))
 		rc = fs->ops->create(&parent, name, S_IFDIR, &b->dst_top);
 	fs_close(&parent);
 	return rc;
@@ -132,13 +132,13 @@ destination_open(struct backup *b)
 		return ui_fail(b->ui, -DER_INVAL,
 			       "%s names no container; the next backup must find it again",
 			       b->dst.text);
-	rc = side_open(b->ui, &b->dst, !b->copy.checks);
+	rc = side_open(b->ui, &b->dst, b->copy.action != COPY_CHECKS);
 	if (rc == 0 && b->dst.is_remote && (remote_hello(b->dst.remote)->caps & WIRE_CAP_OURS) == 0)
 		return ui_fail(b->ui, -DER_NOSYS,
 			       "%s is in a system whose snapshots have no names, so it cannot "
 			       "keep backups; use `daos filesystem copy`",
 			       b->dst.text);
-	if (rc == 0 && b->copy.dry && b->dst.fs.ops == NULL)
+	if (rc == 0 && copy_is_dry(&b->copy) && b->dst.fs.ops == NULL)
 		return 0;
 	if (rc == 0 && (b->dst.t.connected || b->dst.is_remote) && !side_has_container(&b->dst))
 		rc = container_create(b);
@@ -250,7 +250,7 @@ destination_claim(struct backup *b)
 		return 0;
 	if (found == 0 && !(b->full && b->force))
 		return refuse_other_source(b);
-	if (found == 0 && !b->copy.dry && (rc = lock_other_test(b)) != 0)
+	if (found == 0 && !copy_is_dry(&b->copy) && (rc = lock_other_test(b)) != 0)
 		return rc;
 	if (found == EBADMSG && !b->full)
 		return ui_fail(
@@ -259,7 +259,7 @@ destination_claim(struct backup *b)
 		    "/state.json is damaged or of a later release, and nothing was changed; "
 		    "--full compares all data and writes it anew",
 		    b->dst.text);
-	if (found == ENOENT && b->copy.checks)
+	if (found == ENOENT && b->copy.action == COPY_CHECKS)
 		return ui_fail(b->ui, -DER_NONEXIST,
 			       "%s is not a backup; the command makes one without --check",
 			       b->dst.text);
@@ -273,10 +273,10 @@ destination_claim(struct backup *b)
 			       "--full makes it equal to the source",
 			       b->dst.text);
 	b->state = fresh;
-	if (!empty && !b->copy.dry && (rc = takeover_allow(b)) != 0)
+	if (!empty && !copy_is_dry(&b->copy) && (rc = takeover_allow(b)) != 0)
 		return rc;
 	b->state.doubt = empty ? DOUBT_NONE : DOUBT_CONTENTS;
-	if (b->copy.dry)
+	if (copy_is_dry(&b->copy))
 		return 0;
 	if (found != ENOENT)
 		copy_notice(
@@ -299,7 +299,7 @@ destination_take(struct backup *b)
 	int rc;
 
 	snprintf(key, sizeof(key), "%016" PRIx64, hash_bytes(name, strlen(name), 0));
-	rc = b->copy.dry ? 0 : lock_wait(b, key, &lock);
+	rc = copy_is_dry(&b->copy) ? 0 : lock_wait(b, key, &lock);
 	if (rc == 0)
 		rc = destination_open(b);
 	if (rc == 0)
@@ -394,8 +394,8 @@ backup_run(struct backup *b)
 		rc = source_open(b);
 	if (rc == 0)
 		rc = destination_take(b);
-	if (rc == 0 && b->copy.dry)
-		return b->copy.checks ? backup_check(b) : backup_preview(b);
+	if (rc == 0 && copy_is_dry(&b->copy))
+		return b->copy.action == COPY_CHECKS ? backup_check(b) : backup_preview(b);
 	if (rc == 0)
 		rc = lock_part(b, &lock);
 	if (rc == 0) {

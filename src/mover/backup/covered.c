@@ -102,9 +102,7 @@ kept_copy(struct backup *b, const char *from, const char *to)
 	struct copy c = {.src_text = b->dst.text,
 			 .src_fs = &b->dst.fs,
 			 .dst_fs = &b->dst.fs,
-			 .compare = true,
-			 .keeps_layout = true,
-			 .keeps_set_id = true,
+			 .mode = COPY_IN_PLACE,
 			 .lane_nr = fs_lane_nr(&b->dst.fs)};
 	char top_path[] = "";
 	struct copy_top top = {.dir.path = top_path, .only_dst_name = path_name(to)};

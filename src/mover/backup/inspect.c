@@ -85,8 +85,9 @@ walk_preview(struct backup *b)
 	int rc;
 
 	plan_free(b);
-	b->copy.compare = s->base == 0 && s->doubt == DOUBT_CONTENTS;
-	if (daos_hlc2timespec(MAX(s->base, s->target), &base) == 0)
+	if (s->base == 0 && s->doubt == DOUBT_CONTENTS)
+		b->copy.base_ns = 1;
+	else if (daos_hlc2timespec(MAX(s->base, s->target), &base) == 0)
 		b->copy.base_ns = time_ns(base);
 	rc = plan_make_live(b);
 	return rc != 0 ? rc : trees_compare(b);

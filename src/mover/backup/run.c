@@ -232,10 +232,10 @@ state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 
 	if (s->version != 0)
 		state_upgrade(s);
-	if (s->is_suspect && !b->copy.corrects)
+	if (s->is_suspect && b->copy.mode != COPY_CORRECTION)
 		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
 			    SUSPECT_TEXT "; this run compares all data, and corrects what differs");
-	b->copy.corrects = s->is_suspect;
+	b->copy.mode = s->is_suspect ? COPY_CORRECTION : COPY_BACKUP;
 	if (s->base == 0 && s->target == 0)
 		return 0;
 	rc = manifest_reopen(b, s->target != 0 ? s->draft : s->manifest, m);
@@ -362,9 +362,10 @@ files_send(struct backup *b)
 	uint64_t draft;
 	int rc;
 
-	b->copy.exact = b->resumes || b->copy.part_nr > 1 || s->base != 0 || s->doubt != DOUBT_NONE;
-	b->copy.skips_dirs =
-	    !b->dst.is_bucket && (s->doubt != DOUBT_NONE || (s->base == 0 && b->copy.part_nr > 1));
+	b->copy.pass =
+	    !b->dst.is_bucket && (s->doubt != DOUBT_NONE || (s->base == 0 && b->copy.part_nr > 1))
+		? PASS_FILES
+		: PASS_ALL;
 	b->copy.progress = b->ui->progress_begin(b->ui, "backing up", "files");
 	b->copy.tick = checkpoint_if_due;
 	b->checkpoint_ns = monotonic_ns();
@@ -378,7 +379,6 @@ files_send(struct backup *b)
 			rc = tree_send(b);
 	}
 	b->copy.tick = NULL;
-	b->copy.exact = true;
 	if (rc == 0)
 		rc = b->copy.stopped != 0 ? b->copy.stopped : manifest_error(b->copy.manifest);
 	return dst_fail(b, rc != 0 ? rc : manifest_error(b->old_manifest));
@@ -409,11 +409,11 @@ destination_finish(struct backup *b)
 	if (removes)
 		state_dir_empty(b, REMOVED_DIR);
 	state_dir_empty(b, MOVED_DIR);
-	if (s->doubt != DOUBT_NONE || b->copy.skips_dirs)
+	if (s->doubt != DOUBT_NONE || b->copy.pass == PASS_FILES)
 		tidy_finish(b, removes);
 	if (!walks_all(s))
 		shape_complete_dirs(b);
-	else if (!b->copy.skips_dirs)
+	else if (b->copy.pass != PASS_FILES)
 		dir_complete(b,
 			     (struct copy_dir){.src = b->new_top, .dst = b->dst_top, .path = path});
 	return dst_fail(b, b->copy.stopped);
@@ -566,7 +566,7 @@ room_make(struct backup *b)
 		return rc;
 	b->state.doubt = MAX(b->state.doubt, DOUBT_NAMES);
 	state_save(&b->dst_top, &b->state);
-	b->copy.skips_dirs = false;
+	b->copy.pass = PASS_ALL;
 	state_dir_empty(b, REMOVED_DIR);
 	tidy_finish(b, true);
 	plan_free(b);

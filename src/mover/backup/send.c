@@ -371,13 +371,15 @@ int
 tree_send(struct backup *b)
 {
 	char path[] = "";
-	struct copy_top top = {.dir = {.dst = b->dst_top, .path = path, .is_new = !b->copy.exact}};
+	const bool is_first = !b->resumes && b->copy.part_nr == 1 && b->state.base == 0 &&
+			      b->state.doubt == DOUBT_NONE;
+	struct copy_top top = {.dir = {.dst = b->dst_top, .path = path, .is_new = is_first}};
 	int rc = fs_open_below(&b->new_top, "", 0, &top.dir.src);
 
 	b->copy.seen_nr = 0;
 	if (rc == 0)
 		rc = dir_describe(&b->copy, &top.dir, NULL);
-	if (rc == 0 && !b->copy.dry) {
+	if (rc == 0 && !copy_is_dry(&b->copy)) {
 		fs_permit(&b->dst_top, NULL, S_IRWXU);
 		dir_record(&b->copy, &top.dir);
 	}

@@ -74,8 +74,9 @@ refuse_without_base(struct backup *b)
 	    b->ui, -DER_NONEXIST,
 	    "the snapshot of %s on which %s is based is gone, and nothing was changed; %s",
 	    b->src.text, b->dst.text,
-	    b->copy.checks ? "`daos filesystem copy --dry-run --verify` checks a backup without it"
-			   : "--full compares all data instead");
+	    b->copy.action == COPY_CHECKS
+		? "`daos filesystem copy --dry-run --verify` checks a backup without it"
+		: "--full compares all data instead");
 }
 
 int

@@ -91,7 +91,7 @@ entry_handle(struct tidy *t, const struct fs_level *l, const struct fs_entry *e)
 		return fs_walk_into(l, e);
 	}
 	if (t->purpose == LIST && verdict >= EXTRA)
-		copy_finding(c, c->checks ? "extra" : "remove", l->path, e->name);
+		copy_finding(c, c->action == COPY_CHECKS ? "extra" : "remove", l->path, e->name);
 	if (t->purpose == COUNT && verdict >= EXTRA && !is_temp_name(e->name))
 		return fs_remove(&l->dir, e->name, true, &t->extra_nr);
 	if (t->purpose == VACATE && verdict == CONFLICT)
@@ -120,7 +120,7 @@ dir_leave(const struct fs_level *l)
 {
 	const struct tidy *t = l->visitor->arg;
 
-	if (t->purpose >= REMOVE && t->b->copy.skips_dirs)
+	if (t->purpose >= REMOVE && t->b->copy.pass == PASS_FILES)
 		dir_complete(t->b,
 			     (struct copy_dir){.src = l->twin, .dst = l->dir, .path = l->path});
 }

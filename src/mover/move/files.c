@@ -120,7 +120,7 @@ extra_handle(const struct fs_level *l, const struct fs_entry *e)
 		copy_progress(c, 0, 0);
 		return fs_walk_into(l, e);
 	}
-	if (rc == ENOENT && !c->dry)
+	if (rc == ENOENT && !copy_is_dry(c))
 		return fs_remove(&l->dir, e->name, false, &nr);
 	if (rc == ENOENT)
 		copy_finding(c, "extra", l->path, e->name);
@@ -207,7 +207,7 @@ trees_walk(struct copy *c, const struct fs *src, const struct fs *dst)
 		step = "set the attributes of the copy";
 		rc = dir_attrs_copy(c, &top.dir, &st);
 	}
-	if (rc == 0 && c->stopped == 0 && c->failed_nr == 0 && !c->dry) {
+	if (rc == 0 && c->stopped == 0 && c->failed_nr == 0 && !copy_is_dry(c)) {
 		step = "copy the flags of chattr";
 		rc = protection_copy(&top.dir.src, &top.dir.dst, ".");
 		if (rc == 0)
@@ -239,11 +239,8 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room
 	json_decref(c.findings);
 	c.findings = json_array();
 	c.src_text = cont_name(g->cont);
-	c.moves = c.exact = c.in_place = true;
-	c.compare = pass == COPY_THOROUGHLY;
-	c.checks = pass == VERIFY;
-	c.dry = pass == VERIFY || pass == PLAN;
-	c.keeps_layout = !c.dry;
+	c.mode = pass == COPY_THOROUGHLY ? COPY_MOVE_AGAIN : COPY_MOVE;
+	c.action = pass == VERIFY ? COPY_CHECKS : pass == PLAN ? COPY_PREVIEWS : COPY_WRITES;
 	c.usual = g->usual;
 	c.dst_fs = &g->dst.fs;
 	c.lane_nr = FS_LANE_NR;
@@ -251,7 +248,8 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room
 	if (makes_room) /* or another file would take the room */
 		c.thread_nr = 1;
 	c.tick = tick;
-	snprintf(name, sizeof(name), "%s %s", c.dry ? "comparing" : "copying", c.src_text);
+	snprintf(name, sizeof(name), "%s %s", copy_is_dry(&c) ? "comparing" : "copying",
+		 c.src_text);
 	c.progress = m->ui->progress_begin(m->ui, name, "files");
 	if (rc == 0)
 		trees_walk(&c, src, &g->dst.fs);

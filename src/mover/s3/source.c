@@ -102,7 +102,7 @@ int
 s3_entry_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, struct fs_node *ret)
 {
 	const bool is_foreign = dir->src.s3->is_foreign;
-	const bool compares = c->verify || c->compare;
+	const bool compares = c->verify || copy_restores(c);
 	struct stat there = {0};
 	int rc;
 
@@ -118,7 +118,7 @@ s3_entry_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, st
 		c->done_nr++;
 		return S3_PASSED;
 	}
-	if (e->st.st_size > 0 && there.st_size != e->st.st_size && (!c->dry || c->verify) &&
+	if (e->st.st_size > 0 && there.st_size != e->st.st_size && (!copy_is_dry(c) || c->verify) &&
 	    !file_is_large(c->dst_fs, &e->st) && (c->part_nr <= 1 || is_foreign))
 		rc = open_fetched(c, dir, e, ret);
 	else
