@@ -1,94 +1,102 @@
-/* The owner, mode, times and extended attributes of a copy. */
+/*
+ * The owner, mode, times and extended attributes of a copy. It gets exactly those that its source
+ * knows. An existing entry keeps the others, and a new one inherits them.
+ */
+#include <endian.h>
 #include <errno.h>
-#include <linux/limits.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "mover/remote/remote.h"
-#include "mover/s3/s3.h"
+#include <daos_uns.h>
+
+#include "base/cleanup.h"
+#include "mover/copy.h"
 #include "client/dfs/core/idmap.h"
+#include "client/dfs/dfs_types.h"
 #include "client/s3_wire/text.h"
 
-enum { GROUPS_MAX = 1024 };
+#define CAPABILITY_XATTR "security.capability"
 
-/* What a file system or a user's rights rule out, unlike a failure. */
-static bool
-is_refusal(int err)
-{
-	return err == ENOTSUP || err == EPERM || err == ENOSYS || err == EINVAL || err == E2BIG ||
-	       err == ERANGE;
-}
+enum { GROUPS_MAX = 1024, XATTRS_BYTES_MAX = 16 << 20 };
 
-/* group_member() needs more stack than a coroutine has. */
-static bool
-in_group(gid_t gid)
+/* --- the owner and the mode --- */
+
+/* Only root gives files away, to owners that its user namespace maps. group_member() needs more
+ * stack than a coroutine has. */
+static void
+local_owner_fit(struct stat *st)
 {
 	gid_t groups[GROUPS_MAX];
+	bool is_member = geteuid() == 0 || st->st_gid == getegid();
 
-	for (int i = getgroups(GROUPS_MAX, groups); i > 0; i--)
-		if (groups[i - 1] == gid)
-			return true;
-	return false;
+	for (int i = is_member ? 0 : getgroups(GROUPS_MAX, groups); i > 0; i--)
+		is_member |= groups[i - 1] == st->st_gid;
+	if (geteuid() != 0 || !dfs_id_is_mapped(ID_USER, st->st_uid))
+		st->st_uid = geteuid();
+	if (!is_member || !dfs_id_is_mapped(ID_GROUP, st->st_gid))
+		st->st_gid = getegid();
 }
 
-/* In another system the child's user counts, and ids keep their numbers. */
-static void
-remote_owner_fit(const struct wire_hello *user, struct stat *st)
-{
-	bool is_member = user->uid == 0 || st->st_gid == user->gid;
-
-	for (uint32_t i = 0; i < user->group_nr; i++)
-		is_member |= user->groups[i] == st->st_gid;
-	if (user->uid != 0 && st->st_uid != user->uid) {
-		st->st_uid = user->uid;
-		st->st_mode &= ~S_ISUID;
-	}
-	if (!is_member) {
-		st->st_gid = user->gid;
-		st->st_mode &= ~S_ISGID;
-	}
-}
-
-/* As with cp -p: only root gives files away, to owners that its user namespace maps, and set-id
- * bits stay only with their id. */
+/* A set-id bit stays only with its id, and another group gets no more than everybody has. */
 struct stat
-attrs_wanted(const struct copy *c, const struct stat *src)
+attrs_wanted(const struct attr_pair *p)
 {
-	struct stat st = *src;
+	const struct copy *c = p->copy;
+	struct stat st = *p->st;
 
-	if (copy_moves(c))
+	if (copy_moves(c) || !fs_can(c->dst_fs).renames)
 		return st;
-	if (c->dst_fs->remote != NULL) {
-		const struct wire_hello *account = remote_hello(c->dst_fs->remote);
-
-		remote_owner_fit(account, &st);
-		if (copy_backs_up(c) && account->uid != 0) /* or it could not restore the file */
-			st.st_mode |= S_ISDIR(st.st_mode) ? S_IRUSR | S_IXUSR : S_IRUSR;
-		return st;
-	}
-	if (geteuid() == 0 ? !dfs_id_is_mapped(ID_USER, st.st_uid) : st.st_uid != geteuid()) {
-		st.st_uid = geteuid();
+	FS_CALL(c->dst_fs, fit_owner, local_owner_fit(&st), c->dst_fs, &st);
+	if (st.st_uid != p->st->st_uid)
 		st.st_mode &= ~S_ISUID;
-	}
-	if (!dfs_id_is_mapped(ID_GROUP, st.st_gid) ||
-	    (geteuid() != 0 && st.st_gid != getegid() && !in_group(st.st_gid))) {
-		st.st_gid = getegid();
-		st.st_mode &= ~S_ISGID;
-	}
+	if (st.st_gid != p->st->st_gid)
+		st.st_mode &= ~(S_ISGID | (S_IRWXG & ~(st.st_mode << 3)));
+	if (S_ISREG(st.st_mode) && (st.st_mode & (S_ISUID | S_ISGID)) != 0 &&
+	    privileges_are_withheld(p))
+		st.st_mode &= ~(S_ISUID | S_ISGID);
+	if (copy_backs_up(c) && S_ISDIR(st.st_mode) && p->dir->path[0] == '\0')
+		st.st_mode &= ~(S_IRWXG | S_IRWXO) | c->top_mode;
+	if (copy_backs_up(c) && fs_can(c->dst_fs).is_far && fs_uid(c->dst_fs) != 0)
+		st.st_mode |= S_ISDIR(st.st_mode) ? S_IRUSR | S_IXUSR : S_IRUSR; /* for a restore */
 	return st;
 }
 
-bool
-attrs_differ(const struct copy *c, const struct stat *src, const struct stat *now)
+/* What has lost its mode in a backup may have been private. */
+mode_t
+attrs_first_mode(const struct attr_pair *p, const struct fs_node *parent, mode_t own)
 {
-	struct stat st = attrs_wanted(c, src);
+	const mode_t all = S_ISDIR(own) ? S_IFDIR | ACCESSPERMS : (own & S_IFMT) | DEFFILEMODE;
 
-	return st.st_mode != now->st_mode || st.st_uid != now->st_uid || st.st_gid != now->st_gid;
+	if ((p->unknown & FS_MODE) == 0 || !fs_can(parent->fs).renames)
+		return own;
+	if (p->copy->mode != COPY_PLAIN)
+		return own & ~S_ISVTX;
+	return parent->fs->ops->get_xattr(parent, ACL_DEFAULT, NULL, &(size_t){0}) == 0
+		   ? all
+		   : all & ~p->copy->umask;
 }
 
-/* Others describe the file's place in its own file system, such as its stripes or its label. */
+static bool
+access_equal(const struct stat *a, const struct stat *b, int unknown)
+{
+	return ((unknown & FS_MODE) != 0 || S_ISLNK(a->st_mode) || a->st_mode == b->st_mode) &&
+	       ((unknown & FS_OWNER) != 0 || (a->st_uid == b->st_uid && a->st_gid == b->st_gid));
+}
+
 bool
+attrs_match(const struct attr_pair *p, const struct stat *now)
+{
+	const struct stat wanted = attrs_wanted(p);
+
+	return access_equal(&wanted, now, p->unknown) || access_equal(p->st, now, p->unknown);
+}
+
+/* --- extended attributes --- */
+
+/* Others describe the file's place in its own file system, such as its stripes or its label. */
+static bool
 xattr_travels(const char *name)
 {
 	static const char *const local[] = {"security.selinux", "trusted.lov",  "trusted.lma",
@@ -102,153 +110,253 @@ xattr_travels(const char *name)
 	       strchr(name, '.') == NULL;
 }
 
-/* A restore in place gives back what there was, also a link together with the files beneath it. */
-static bool
-source_drops(const struct attr_pair *p, const char *name)
+/* Setting an ACL sets the mode, so it must not say more than the mode that the copy gets. */
+static void
+acl_fit(uint8_t *acl, size_t size, mode_t mode)
 {
-	return !copy_is_in_place(p->copy) && link_would_hide(p->src, name);
+	struct posix_acl_xattr_entry *v = (void *)(acl + sizeof(struct posix_acl_xattr_header));
+	const size_t nr =
+	    size < sizeof(*v) ? 0 : (size - sizeof(struct posix_acl_xattr_header)) / sizeof(*v);
+
+	if (nr < 3) /* the last but one is the mask, or else the group */
+		return;
+	v[0].e_perm = htole16(mode >> 6 & 7);
+	v[nr - 2].e_perm = htole16(mode >> 3 & 7);
+	v[nr - 1].e_perm = htole16(mode & 7);
 }
 
+/* Append the extended attributes that a copy with this mode gets of a node. ENOTSUP: the node
+ * cannot tell. A restore in place gives back a link together with the files beneath it. */
 static int
-xattrs_copy(const struct attr_pair *p, size_t names_len)
+xattrs_read(const struct attr_pair *p, const struct fs_node *node, mode_t mode, struct codec_wr *to)
 {
-	char *names = malloc(names_len + XATTR_SIZE_MAX), *value;
-	int rc;
-
-	if (names == NULL)
-		return ENOMEM;
-	value = names + names_len;
-	rc = p->src->fs->ops->list_xattr(p->src, names, &names_len);
-	for (char *name = names; rc == 0 && name < names + names_len; name += strlen(name) + 1) {
-		size_t size = XATTR_SIZE_MAX;
-
-		if (!(copy_moves(p->copy) || xattr_travels(name)) || source_drops(p, name))
-			continue;
-		if (strcmp(name, "security.capability") == 0 &&
-		    privileges_are_withheld(p->copy, p->src->fs, p->record)) {
-			copy_notice(p->copy, p->dir, p->name,
-				    "the copy gets no capabilities" SET_ID_ADVICE);
-			continue;
-		}
-		if (link_would_hide(p->dst, name) && !link_would_hide(p->src, name)) {
-			copy_notice(p->copy, p->dir, p->name,
-				    "the link is not copied, because it would hide the files that "
-				    "the destination has there");
-			continue;
-		}
-		rc = p->src->fs->ops->get_xattr(p->src, name, value, &size);
-		if (rc != 0) {
-			rc = rc == ENODATA ? 0 : rc;
-			continue;
-		}
-		rc = p->dst->fs->ops->set_xattr(p->dst, name, value, size);
-		if (is_refusal(rc) && strcmp(name, ETAG_XATTR) == 0) {
-			rc = 0; /* the next copy compares the data instead */
-		} else if (is_refusal(rc)) {
-			copy_unsupported(p->copy, p->dir, p->name,
-					 starts_with(name, "system.")
-					     ? "keep its ACL"
-					     : "keep an extended attribute",
-					 rc);
-			rc = 0;
-		}
-	}
-	free(names);
-	return rc;
-}
-
-/* Remove the extended attributes that only the copy has. */
-static int
-xattrs_prune(const struct attr_pair *p)
-{
-	const struct fs_ops *ops = p->dst->fs->ops;
+	CLEANUP(freep)
+	char *value = NULL;
 	size_t len = 0;
 	char *names;
-	int rc = ops->list_xattr(p->dst, NULL, &len);
+	int rc = node->fs != NULL ? node->fs->ops->list_xattr(node, NULL, &len) : 0;
 
 	if (rc != 0 || len == 0)
-		return rc == ENOTSUP ? 0 : rc;
-	names = malloc(len);
-	rc = names == NULL ? ENOMEM : ops->list_xattr(p->dst, names, &len);
+		return rc == EBADF ? ENOTSUP : rc; /* an unreadable directory, already reported */
+	value = malloc(XATTR_SIZE_MAX + len);
+	if (value == NULL)
+		return ENOMEM;
+	names = value + XATTR_SIZE_MAX;
+	rc = node->fs->ops->list_xattr(node, names, &len);
 	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
-		size_t size = 0;
+		size_t size = XATTR_SIZE_MAX;
 
-		if ((copy_moves(p->copy) || xattr_travels(name)) &&
-		    (p->src->fs->ops->get_xattr(p->src, name, NULL, &size) == ENODATA ||
-		     source_drops(p, name)))
-			rc = ops->set_xattr(p->dst, name, NULL, 0);
-		if (is_refusal(rc) && starts_with(name, "security."))
-			rc = 0; /* a label of the destination's own */
+		if ((!copy_moves(p->copy) && !xattr_travels(name)) ||
+		    (node != p->dst && !copy_is_in_place(p->copy) && link_would_hide(node, name)))
+			continue;
+		rc = node->fs->ops->get_xattr(node, name, value, &size);
+		if (rc == 0 && strcmp(name, ACL_ACCESS) == 0)
+			acl_fit((uint8_t *)value, size, mode);
+		if (rc == 0) {
+			codec_wr_str(to, name);
+			codec_wr_blob(to, value, size);
+		}
+		rc = rc == ENODATA ? 0 : rc;
 	}
-	free(names);
-	return rc;
+	return rc == 0 && codec_wr_err(to) != 0 ? E2BIG : rc;
 }
 
-/* A FIFO, a socket or a device can have an ACL, and its copy may have inherited one. */
-static int
-special_xattrs_copy(const struct attr_pair *p)
+static bool
+xattr_take(const struct codec_wr *list, size_t *at, struct xattr *ret)
 {
-	struct fs_node src = {0}, dst = {0};
-	struct attr_pair nodes = *p;
-	size_t names_len = 0;
-	int rc = p->dir->src.fs->ops->open(&p->dir->src, p->name, O_PATH, &src);
+	struct codec_rd rd;
+	bool has;
 
-	nodes.src = &src;
-	nodes.dst = &dst;
-	if (rc == 0)
-		rc = p->dst->fs->ops->open(p->dst, p->special, O_PATH, &dst);
-	if (rc == 0 && (rc = src.fs->ops->list_xattr(&src, NULL, &names_len)) == ENOTSUP)
-		rc = 0;
-	if (rc == 0 && p->copy->mode != COPY_PLAIN)
-		rc = xattrs_prune(&nodes);
-	if (rc == 0 && names_len > 0)
-		rc = xattrs_copy(&nodes, names_len);
-	fs_close(&src);
-	fs_close(&dst);
-	return rc;
+	if (*at == list->len)
+		return false;
+	codec_rd_init(&rd, list->base + *at, list->len - *at);
+	has = xattr_next(&rd, ret) == 0;
+	*at = list->len - codec_rd_left(&rd);
+	return has;
+}
+
+/* Has the list this name, and with_value also this value? */
+static bool
+xattrs_have(const struct codec_wr *list, const struct xattr *wanted, bool with_value)
+{
+	struct xattr x;
+
+	for (size_t at = 0; xattr_take(list, &at, &x);)
+		if (strcmp(x.name, wanted->name) == 0)
+			return !with_value ||
+			       (x.size == wanted->size &&
+				(x.size == 0 || memcmp(x.value, wanted->value, x.size) == 0));
+	return false;
+}
+
+static bool
+xattr_is_withheld(const struct attr_pair *p, const struct xattr *x)
+{
+	return strcmp(x->name, CAPABILITY_XATTR) == 0 && privileges_are_withheld(p);
+}
+
+/* A plain copy removes no link to a container. */
+static bool
+xattr_is_extra(const struct attr_pair *p, const struct xattr *x, const struct codec_wr *wanted)
+{
+	return !xattrs_have(wanted, x, false) &&
+	       (p->copy->mode != COPY_PLAIN || strcmp(x->name, DUNS_XATTR_NAME) != 0);
+}
+
+int
+xattrs_compare(const struct attr_pair *p, mode_t mode, const char *prefix)
+{
+	CLEANUP(codec_wr_fini)
+	struct codec_wr ours, theirs;
+	bool prunes = (p->unknown & FS_XATTRS) == 0;
+	struct xattr x;
+	int rc;
+
+	codec_wr_init(&ours, XATTRS_BYTES_MAX);
+	codec_wr_init(&theirs, XATTRS_BYTES_MAX);
+	rc = xattrs_read(p, p->src, mode, &ours);
+	prunes &= rc != ENOTSUP;
+	if (rc == 0 || rc == ENOTSUP)
+		rc = xattrs_read(p, p->dst, mode, &theirs);
+	if (rc != 0 && rc != ENOTSUP)
+		return rc;
+	for (size_t at = 0; xattr_take(&ours, &at, &x);)
+		if (starts_with(x.name, prefix) && !xattrs_have(&theirs, &x, true) &&
+		    !xattr_is_withheld(p, &x))
+			return EBADMSG;
+	for (size_t at = 0; xattr_take(&theirs, &at, &x);)
+		if (prunes && starts_with(x.name, prefix) && xattr_is_extra(p, &x, &ours))
+			return EBADMSG;
+	return 0;
+}
+
+int
+attrs_compare(const struct attr_pair *p)
+{
+	struct stat st;
+	int rc = p->dst->fs->ops->stat(p->dst, NULL, &st);
+
+	if (rc != 0)
+		return rc;
+	st.st_size = p->st->st_size;
+	return looks_copied(p->dst->fs, p->st, &st) && attrs_match(p, &st)
+		   ? xattrs_compare(p, st.st_mode, "")
+		   : EBADMSG;
+}
+
+/* --- setting them --- */
+
+int
+attrs_take(const struct attr_pair *p, struct fs_file *f)
+{
+	const mode_t lost = S_ISREG(p->st->st_mode) ? p->st->st_mode & (S_ISUID | S_ISGID) : 0;
+	int rc = 0;
+
+	f->st = attrs_wanted(p);
+	f->what = (FS_OWNER | FS_TIMES | FS_XATTRS | FS_MODE) & ~p->unknown;
+	if (lost != 0 && privileges_are_withheld(p))
+		copy_notice(p->copy, p->dir, p->name, "the copy gets no set-id bits" SET_ID_ADVICE);
+	codec_wr_init(&f->xattrs, XATTRS_BYTES_MAX);
+	if (p->replaced != NULL) /* the later of two values counts */
+		rc = xattrs_read(p, p->replaced, f->st.st_mode, &f->xattrs);
+	if (rc == 0 || rc == ENOTSUP)
+		rc = xattrs_read(p, p->src, f->st.st_mode, &f->xattrs);
+	if (rc == ENOTSUP)
+		f->what &= ~FS_XATTRS;
+	return rc == ENOTSUP ? 0 : rc;
+}
+
+/* What a file system or a user's rights rule out, unlike a failure. */
+static bool
+is_refusal(int err)
+{
+	return err == ENOTSUP || err == EPERM || err == ENOSYS || err == EINVAL || err == E2BIG ||
+	       err == ERANGE;
+}
+
+static int
+xattr_set(const struct attr_pair *p, const struct xattr *x)
+{
+	int rc = 0;
+
+	if (xattr_is_withheld(p, x))
+		copy_notice(p->copy, p->dir, p->name,
+			    "the copy gets no capabilities" SET_ID_ADVICE);
+	else if (link_would_hide(p->dst, x->name) && !link_would_hide(p->src, x->name))
+		copy_notice(p->copy, p->dir, p->name,
+			    "the link is not copied, because it would hide the files that the "
+			    "destination has there");
+	else
+		rc = p->dst->fs->ops->set_xattr(p->dst, x->name, x->value ?: "", x->size);
+	/* Without its ETag, the next copy compares the data. */
+	if (is_refusal(rc) && strcmp(x->name, ETAG_XATTR) != 0)
+		copy_unsupported(p->copy, p->dir, p->name,
+				 starts_with(x->name, "system.") ? "keep its ACL"
+								 : "keep an extended attribute",
+				 rc);
+	return is_refusal(rc) ? 0 : rc;
+}
+
+/* Remove the extended attributes that only the copy has, but for a label of the destination's own.
+ */
+static int
+xattrs_prune(const struct attr_pair *p, const struct fs_file *f)
+{
+	CLEANUP(codec_wr_fini)
+	struct codec_wr had;
+	struct xattr x;
+	int rc;
+
+	codec_wr_init(&had, XATTRS_BYTES_MAX);
+	rc = xattrs_read(p, p->dst, f->st.st_mode, &had);
+	for (size_t at = 0; xattr_take(&had, &at, &x);)
+		if (rc == 0 && xattr_is_extra(p, &x, &f->xattrs) &&
+		    is_refusal(rc = p->dst->fs->ops->set_xattr(p->dst, x.name, NULL, 0)) &&
+		    starts_with(x.name, "security."))
+			rc = 0;
+	return rc == ENOTSUP ? 0 : rc;
 }
 
 static int
 attrs_set(const struct attr_pair *p, struct stat *st, int what)
 {
-	const struct fs_ops *ops = p->dst->fs->ops;
-	int rc = ops->set_attr(p->dst, p->special, st, what);
+	const struct fs_node *node = p->special != NULL ? &p->dir->dst : p->dst;
+	int rc = what != 0 ? node->fs->ops->set_attr(node, p->special, st, what) : 0;
 
 	if (!is_refusal(rc))
 		return rc;
 	copy_unsupported(p->copy, p->dir, p->name, "keep its owner, mode and times", rc);
 	st->st_mode &= ~(S_ISUID | S_ISGID);
 	if (what & FS_OWNER) /* the rest may be possible */
-		ops->set_attr(p->dst, p->special, st, what & ~FS_OWNER);
+		node->fs->ops->set_attr(node, p->special, st, what & ~FS_OWNER);
 	return 0;
 }
 
 int
 attrs_copy(const struct attr_pair *p)
 {
-	struct stat st = attrs_wanted(p->copy, p->st);
-	int what = FS_OWNER | FS_TIMES | (S_ISLNK(st.st_mode) ? 0 : FS_MODE);
-	size_t names_len = 0;
-	int rc;
+	struct fs_file f = {0};
+	struct xattr x;
+	int rc, what;
 
-	if (p->dst->fs->s3 != NULL)
-		return s3_attrs_set(p);
-	if (p->special == NULL && fs_is_protected(p->dst, NULL) &&
-	    attrs_compare(p->copy, p->st, p->src, p->dst) == 0)
+	if (p->special == NULL && fs_is_protected(p->dst, NULL) && attrs_compare(p) == 0)
 		return 0;
-	rc = p->special != NULL ? 0 : p->src->fs->ops->list_xattr(p->src, NULL, &names_len);
-	if (rc == ENOTSUP || rc == EBADF) /* EBADF: an unreadable directory, already reported */
-		rc = 0;
-	if (p->special != NULL && (!S_ISLNK(st.st_mode) || copy_moves(p->copy)))
-		rc = special_xattrs_copy(p);
-	if (rc == 0 && p->copy->mode != COPY_PLAIN && p->special == NULL)
-		rc = xattrs_prune(p);
-	/* A change of owner drops capabilities, and the mode may forbid setting attributes. */
-	if (rc == 0 && names_len > 0) {
-		what &= ~FS_OWNER;
-		rc = attrs_set(p, &st, FS_OWNER);
-		if (rc == 0)
-			rc = xattrs_copy(p, names_len);
+	rc = attrs_take(p, &f);
+	what = f.what & (FS_OWNER | FS_TIMES | (S_ISLNK(f.st.st_mode) ? 0 : FS_MODE));
+	if (rc == 0 && !fs_can(p->copy->dst_fs).renames) { /* a directory */
+		rc = p->dst->fs->ops->store(p->dst, &f);
+		codec_wr_fini(&f.xattrs);
+		return rc;
 	}
-	return rc != 0 ? rc : attrs_set(p, &st, what);
+	if (rc == 0 && (f.what & FS_XATTRS) != 0)
+		rc = xattrs_prune(p, &f);
+	/* A change of owner drops capabilities, and the mode may forbid setting attributes. */
+	if (rc == 0 && f.xattrs.len > 0) {
+		rc = attrs_set(p, &f.st, what & FS_OWNER);
+		what &= ~FS_OWNER;
+	}
+	for (size_t at = 0; xattr_take(&f.xattrs, &at, &x);)
+		rc = rc ?: xattr_set(p, &x);
+	codec_wr_fini(&f.xattrs);
+	return rc ?: attrs_set(p, &f.st, what);
 }

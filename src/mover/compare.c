@@ -1,11 +1,7 @@
 /* --dry-run and --check: what a copy does with an entry if it must not write. */
 #include <errno.h>
-#include <linux/limits.h>
-#include <linux/posix_acl_xattr.h>
-#include <stdlib.h>
 
 #include "mover/copy.h"
-#include "client/dfs/dfs_types.h"
 
 int
 dir_compare(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir)
@@ -23,74 +19,10 @@ dir_compare(struct copy *c, const struct fs_node *parent, const char *name, stru
 	return 0;
 }
 
-/* The first entry of an ACL repeats the owner's bits of the mode, which are compared there. A
- * backup at a second site may have added to them. */
-static size_t
-xattr_skipped_bytes(const char *name, size_t size)
-{
-	const size_t bytes =
-	    sizeof(struct posix_acl_xattr_header) + sizeof(struct posix_acl_xattr_entry);
-
-	return strcmp(name, ACL_ACCESS) == 0 && size >= bytes ? bytes : 0;
-}
-
-/* EBADMSG: the second node lacks an extended attribute of the first, or has another value. */
-static int
-xattrs_compare(const struct copy *c, const struct fs_node *a, const struct fs_node *b)
-{
-	size_t len = 0;
-	char *names;
-	int rc = a->fs->ops->list_xattr(a, NULL, &len);
-
-	if (rc != 0 || len == 0)
-		return rc == ENOTSUP ? 0 : rc;
-	names = malloc(len + 2UL * XATTR_SIZE_MAX);
-	rc = names == NULL ? ENOMEM : a->fs->ops->list_xattr(a, names, &len);
-	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
-		char *ours = names + len, *theirs = ours + XATTR_SIZE_MAX;
-		size_t size = XATTR_SIZE_MAX, their_size = XATTR_SIZE_MAX, at;
-
-		if (!copy_moves(c) && (!xattr_travels(name) || link_would_hide(a, name)))
-			continue;
-		rc = a->fs->ops->get_xattr(a, name, ours, &size);
-		if (rc == 0)
-			rc = b->fs->ops->get_xattr(b, name, theirs, &their_size);
-		at = xattr_skipped_bytes(name, size);
-		if (rc == ENODATA || rc == ENOTSUP ||
-		    (rc == 0 &&
-		     (size != their_size || memcmp(ours + at, theirs + at, size - at) != 0)))
-			rc = EBADMSG;
-	}
-	free(names);
-	return rc;
-}
-
-/* A bucket records the owner, whoever copies. */
-int
-attrs_compare(const struct copy *c, const struct stat *src_st, const struct fs_node *src,
-	      const struct fs_node *dst)
-{
-	struct stat st;
-	int rc = dst->fs->ops->stat(dst, NULL, &st);
-
-	if (rc != 0)
-		return rc;
-	st.st_size = src_st->st_size;
-	if (S_ISLNK(st.st_mode) && S_ISLNK(src_st->st_mode))
-		st.st_mode = src_st->st_mode;
-	if (!looks_copied(src_st, &st) ||
-	    ((dst->s3 != NULL || attrs_differ(c, src_st, &st)) &&
-	     (st.st_mode != src_st->st_mode || st.st_uid != src_st->st_uid ||
-	      st.st_gid != src_st->st_gid)))
-		return EBADMSG;
-	rc = xattrs_compare(c, src, dst);
-	return rc != 0 ? rc : xattrs_compare(c, dst, src);
-}
-
 int
 attrs_check(const struct attr_pair *p)
 {
-	int rc = p->copy->ignore_unsupported ? 0 : attrs_compare(p->copy, p->st, p->src, p->dst);
+	int rc = p->copy->ignore_unsupported ? 0 : attrs_compare(p);
 
 	if (rc == 0 && S_ISDIR(p->st->st_mode) && owner_differs(p->dir->owner, p->st))
 		rc = EBADMSG;
@@ -131,6 +63,7 @@ item_check(struct file_pair *pair, const struct stat *there, const char *target)
 {
 	const struct copy_item *item = pair->item;
 	struct copy *c = item->copy;
+	const struct attr_pair attrs = item_attrs(pair);
 	int rc = contents_compare(pair, there, target);
 
 	if (rc == EBADMSG) {
@@ -148,14 +81,7 @@ item_check(struct file_pair *pair, const struct stat *there, const char *target)
 		copy_finding(c, "altered", item->dir->path, item->entry->name);
 		return 0;
 	}
-	if (rc != 0 || pair->dst.fs == NULL)
-		return rc;
-	return attrs_check(&(struct attr_pair){.copy = c,
-					       .dir = item->dir,
-					       .name = item->entry->name,
-					       .st = &item->entry->st,
-					       .src = &pair->src,
-					       .dst = &pair->dst});
+	return rc != 0 || pair->dst.fs == NULL ? rc : attrs_check(&attrs);
 }
 
 int
@@ -165,13 +91,14 @@ item_compare(struct file_pair *pair, const char *target)
 	const struct fs_node *dst = &item->dir->dst;
 	const struct stat *st = &item->entry->st;
 	struct copy *c = item->copy;
-	struct stat there;
+	struct stat there = pair->there != NULL ? pair->there->st : (struct stat){0};
 	int rc = copy_has_records(c) && c->verify ? item_verify(pair) : 0;
 
 	if (rc != 0)
 		return rc;
 	pair->step = "compare it";
-	rc = dst->fs != NULL ? dst->fs->ops->stat(dst, item->dst_name, &there) : ENOENT;
+	if (pair->there == NULL)
+		rc = dst->fs != NULL ? dst->fs->ops->stat(dst, item->dst_name, &there) : ENOENT;
 	if (rc == 0 && c->action == COPY_CHECKS)
 		return item_check(pair, &there, target);
 	if (rc == ENOENT && c->action == COPY_CHECKS && c->ignore_unsupported &&
@@ -179,7 +106,7 @@ item_compare(struct file_pair *pair, const char *target)
 		return 0;
 	if (rc == 0 && S_ISDIR(there.st_mode) && !copy_backs_up(c))
 		return EISDIR;
-	if (rc == 0 && !looks_copied(st, &there))
+	if (rc == 0 && !looks_copied(dst->fs, st, &there))
 		rc = EBADMSG;
 	if (rc == 0 &&
 	    (c->verify || item_is_doubted(item) || S_ISLNK(st->st_mode) ||

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <daos_security.h>
@@ -13,7 +14,7 @@
 #include "mover/copy_run.h"
 #include "mover/remote/remote.h"
 
-enum { THREADS_DEFAULT = 4, THREADS_FAR = 16 };
+enum { THREADS_FAR = 16 };
 enum { FAR_THREAD_FILES = 4 * FS_LANE_NR }; /* a lane has a call, a file and its directory */
 
 /* --- the container's settings --- */
@@ -88,9 +89,12 @@ settings_recorded(struct manifest *m, json_t *settings)
 
 	for (uint32_t i = 0; i < notes->nr; i++) {
 		json_t *recorded = notes->v[i].kind == NOTE_SETTINGS
-				       ? json_loads(notes->v[i].text, 0, NULL)
+				       ? json_loads(notes->v[i].text, JSON_ALLOW_NUL, NULL)
 				       : NULL;
 
+		if (json_object_get(recorded, "container_attributes") != NULL)
+			json_object_set(recorded, "attributes",
+					json_object_get(recorded, "container_attributes"));
 		if (settings == NULL)
 			settings = recorded;
 		else if (recorded != NULL)
@@ -138,7 +142,7 @@ containers_prepare(struct run *r)
 		json_object_del(settings, "user_directories");
 	if (rc == 0 && !side_has_container(&r->dst))
 		rc = side_create(r->ui, &r->dst, settings);
-	if (rc == 0 && settings != NULL && !r->dst.is_remote &&
+	if (rc == 0 && settings != NULL && !r->dst.is_remote && (file != NULL || r->dst.created) &&
 	    (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
 		rc = ui_fail_der(r->ui, rc, "failed to set the attributes of %s", r->dst.text);
 	return rc;
@@ -173,7 +177,7 @@ copy_init(const struct mover *mover, struct copy *c)
 	struct rlimit files;
 
 	c->mover = mover;
-	c->thread_nr = opt->thread_nr != 0 ? opt->thread_nr : THREADS_DEFAULT;
+	c->thread_nr = opt->thread_nr != 0 ? opt->thread_nr : MOVER_THREADS;
 	c->verify = opt->verify;
 	c->ignore_unsupported = opt->ignore_unsupported;
 	c->failures = json_array();
@@ -181,6 +185,8 @@ copy_init(const struct mover *mover, struct copy *c)
 	c->classes = json_object();
 	c->findings = opt->collects_findings ? json_array() : NULL;
 	c->action = opt->check ? COPY_CHECKS : opt->dry ? COPY_PREVIEWS : COPY_WRITES;
+	umask(c->umask = umask(0));
+	clock_gettime(CLOCK_REALTIME, &c->began);
 	pthread_mutex_init(&c->report_lock, NULL);
 	htable_init(&c->kept);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
@@ -238,32 +244,36 @@ static int
 summary(struct run *r)
 {
 	const struct copy *c = &r->copy;
-	const struct fs *bucket = r->dst.is_bucket ? &r->dst.fs : &r->src.fs;
+	const char *trouble = fs_trouble(&r->dst.fs) ?: fs_trouble(&r->src.fs);
 	json_t *response = sides_json(&r->src, &r->dst);
 
 	r->mover->response = response;
-	r->mover->dst_kind = r->dst.is_bucket              ? "S3"
-			     : fs_is_container(&r->dst.fs) ? "DAOS"
-							   : "POSIX";
+	r->mover->dst_kind = fs_can(&r->dst.fs).kind;
 	copy_counts_add(c, response);
 	if (c->part_nr > 1)
 		json_object_set_new(response, "parts_left", json_integer(r->parts_left_nr));
 	if (copy_has_records(c) && c->skips_state)
 		left_out_report(r->mover, manifest_notes(c->manifest));
-	if (c->stopped && s3_trouble(bucket) != NULL)
+	if (c->stopped && trouble != NULL)
 		return ui_fail(r->ui, -DER_UNREACH,
 			       "the copy has stopped, and the same command continues it: %s",
-			       s3_trouble(bucket));
+			       trouble);
 	if (c->stopped)
 		return ui_fail_der(r->ui, -DER_TIMEDOUT,
 				   "the copy has stopped, and the same command continues it");
+	if (manifest_error(c->manifest) == ENOMEDIUM)
+		return ui_fail(r->ui, -DER_IO,
+			       "the manifest of %s is in an archive class, so files were copied "
+			       "without verification; restore the objects of " BACKUP_DIR
+			       "/ in the bucket, and repeat the command",
+			       r->src.text);
 	if (manifest_error(c->manifest) != 0)
 		return ui_fail(r->ui, -DER_IO,
 			       "the manifest of %s is damaged or unreadable, so files were copied "
 			       "without verification and missing ones are not known; `daos "
 			       "filesystem backup --full` writes a new one",
 			       r->src.text);
-	if (c->failed_nr > 0 && (copy_has_records(c) || r->holds_backups))
+	if (c->failed_nr > 0 && !c->has_archived && (copy_has_records(c) || r->holds_backups))
 		return ui_fail(
 		    r->ui, 0,
 		    "%" PRIu64
@@ -440,7 +450,7 @@ copy_run(struct run *r)
 	rc = run_place(r);
 	if (rc != 0)
 		return rc;
-	r->copy.lane_nr = MAX(fs_lane_nr(&r->src.fs), fs_lane_nr(&r->dst.fs));
+	r->copy.lane_nr = MAX(fs_can(&r->src.fs).lane_nr, fs_can(&r->dst.fs).lane_nr);
 	if (r->src.is_remote || r->dst.is_remote)
 		copy_threads_far(&r->copy);
 	r->copy.progress = r->ui->progress_begin(r->ui, "copying", "files");
@@ -458,6 +468,8 @@ copy_run(struct run *r)
 		return run_dst_fail(r, rc);
 	if (r->top.only == NULL)
 		run_top_finish(r);
+	if (!copy_is_dry(&r->copy) && !r->copy.stopped && (rc = fs_sync_all(&r->top.dir.dst)) != 0)
+		copy_fail(&r->copy, &r->top.dir, "", "make the copy durable", rc);
 	mount_refresh(r);
 	charges_report(&r->copy, r->restores || copy_has_records(&r->copy));
 	return summary(r);

@@ -12,13 +12,12 @@
 #include "mover/fs.h"
 #include "mover/manifest/manifest.h"
 #include "mover/mover.h"
-#include "client/dfs/core/reserved.h"
 
-enum {
-	TEMP_NAME_SIZE = sizeof(TEMP_PREFIX) + 16,
-	LARGE_FILE_BYTES = 8 << 20,
-	LANE_BYTES = 1 << 20, /* each lane of a thread has a buffer of this size */
-};
+enum { LARGE_FILE_BYTES = 8 << 20, FOLDED_SIZE = 4 * NAME_MAX };
+
+/* The mode of a directory that a copy has made, until it gets that of its source. The sticky bit
+ * tells a later run or another part that nobody has chosen this mode. */
+#define UNFINISHED_MODE (S_ISVTX | S_IRWXU)
 
 struct copy_dir;
 struct mounts;
@@ -53,7 +52,11 @@ struct copy {
 	bool skips_state;                /* BACKUP_DIR in the top is left out */
 	bool makes_room;                 /* an older version goes first if both do not fit */
 	uint64_t
-	    base_ns; /* of a backup's dry run: a file with a later ctime is compared; 0: none */
+	    base_ns;     /* of a backup's dry run: a file with a later ctime is compared; 0: none */
+	mode_t top_mode; /* the permissions for others and the group that the top of a backup may
+			    have */
+	mode_t umask;
+	struct timespec began;
 	const bool *parts; /* for each of part_nr, whether its files are copied; NULL: all */
 	uint32_t part_nr;
 	struct fs_layout usual; /* of a move: the defaults of the source's container */
@@ -69,13 +72,13 @@ struct copy {
 
 	_Atomic uint64_t dir_nr, file_nr, link_nr, special_nr; /* done, with those unchanged */
 	_Atomic uint64_t unchanged_nr, unsupported_nr, failed_nr;
-	bool has_io_errors;           /* under report_lock */
-	_Atomic uint64_t seen_nr;     /* entries other than directories, also of other parts */
-	_Atomic uint64_t done_nr;     /* entries, whatever became of them */
-	_Atomic uint64_t moved_bytes; /* written */
-	_Atomic uint64_t done_bytes;  /* also in holes and unchanged files */
-	_Atomic bool told_of_owners;  /* that the backup lacks them */
-	_Atomic int stopped;          /* the error after which no entry is begun; 0: none */
+	bool has_io_errors, has_archived; /* under report_lock */
+	_Atomic uint64_t seen_nr;         /* entries other than directories, also of other parts */
+	_Atomic uint64_t done_nr;         /* entries, whatever became of them */
+	_Atomic uint64_t moved_bytes;     /* written */
+	_Atomic uint64_t done_bytes;      /* also in holes and unchanged files */
+	_Atomic bool told_of_owners;      /* that the backup lacks them */
+	_Atomic int stopped;              /* the error after which no entry is begun; 0: none */
 
 	pthread_mutex_t report_lock; /* guards the rest */
 	struct progress progress;
@@ -97,16 +100,8 @@ struct copy_dir {
 	uint64_t id;               /* in the manifest; 0: none */
 	struct fs_layout layout;   /* of the source */
 	struct record_owner owner; /* in the manifest */
-};
-
-/* An older version of a file that the destination has, and where the two differ. */
-struct copy_patch {
-	const struct fs_node *dir; /* only in a bucket can it be another than the copy's */
-	const char *name;
-	ino_t ino; /* that the destination shows for it */
-	uint64_t size;
-	const daos_range_t *ranges; /* ascending */
-	uint64_t range_nr;
+	int unknown;               /* of the source: struct fs_facts */
+	mode_t had_mode;           /* of dst; 0: a copy has made it, and it is unfinished */
 };
 
 /* The checksum of a file, which all its names share. */
@@ -121,14 +116,16 @@ struct copy_item {
 	const struct copy_dir *dir;
 	const struct fs_entry *entry;
 	const char *dst_name;
-	uint8_t *buf; /* lane_nr times LANE_BYTES */
+	uint8_t *buf; /* lane_nr times FS_BUFFER_BYTES */
 	uint32_t lane_nr;
 	/* Another name of the same file that the destination already has; NULL: none. */
 	const char *same_path;
 	const struct fs_node *same_top;
-	bool differs;                   /* from what has the name, however that looks */
-	const struct copy_patch *patch; /* may be NULL */
-	const struct record *record;    /* in the copy's manifest; NULL: none */
+	bool may_be_other;            /* only their data can tell whether the two are one file */
+	struct stat *stored;          /* gets the version that was copied; may be NULL */
+	bool differs;                 /* from what has the name, however that looks */
+	const struct fs_patch *patch; /* may be NULL */
+	const struct record *record;  /* in the copy's manifest; NULL: none */
 	struct file_sum *sum;
 	struct fs_node *opened; /* not NULL: the source, if it is open, for the item to take over */
 	bool unrecorded;        /* a backup will compare it afterwards */
@@ -203,18 +200,19 @@ item_is_doubted(const struct copy_item *item)
 	       (copy_backs_up(item->copy) && item->record == NULL);
 }
 
-/* Is the file large enough to get all lanes of a thread? A bucket takes a smaller file from one
+/* Is the file large enough to get all lanes of a thread? store() takes a smaller file from one
  * buffer. */
 static inline bool
 file_is_large(const struct fs *dst, const struct stat *st)
 {
-	return dst->s3 != NULL ? st->st_size > LANE_BYTES : st->st_size >= LARGE_FILE_BYTES;
+	return !fs_can(dst).renames ? st->st_size > FS_BUFFER_BYTES
+				    : st->st_size >= LARGE_FILE_BYTES;
 }
 
 /* --- report.c --- */
 
-void mover_tell(const struct mover *mover, enum mover_message kind, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
+#define QUOTA_ADVICE "; `daos health check` and `daos container list-quotas` show the quota"
+
 /* Name an entry that was not copied, or not wholly; step says what failed. name may be "". */
 void copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, const char *step,
 	       int err);
@@ -237,43 +235,16 @@ void copy_progress(struct copy *c, uint64_t total_nr, uint64_t total_bytes);
 
 /* --- item.c --- */
 
-/* Return the name under which an entry is made, until it is whole. */
-const char *temp_name(const char *name, char temp[TEMP_NAME_SIZE]);
-bool is_temp_name(const char *name);
-/* Do the two have the same type, size and time? */
-bool looks_copied(const struct stat *src, const struct stat *dst);
+/* Do the two have the same type, size and time, as far as the file system of dst keeps that? */
+bool looks_copied(const struct fs *fs, const struct stat *src, const struct stat *dst);
 /* Counts it and reports its errors. False: the destination does not have it. */
 bool item_copy(const struct copy_item *item);
 struct file_pair;
 /* Compare the source with its record, and read it unless its sum is known. EUCLEAN: they differ. */
 int item_verify(struct file_pair *pair);
-/* Tell whether the source is an object of a bucket whose ETag the existing copy does not have. */
+struct attr_pair item_attrs(struct file_pair *pair);
+/* Tell whether the source is an object whose ETag the existing copy does not have. */
 bool item_has_other_etag(struct file_pair *pair);
-
-/* --- whole.c --- */
-
-/* Could the destination take the item in one request? */
-bool whole_may_fit(const struct copy_item *item);
-/* Try that with the open source. After false the destination is as it was. */
-bool whole_send(struct file_pair *pair, const char *temp);
-
-/* --- owners.c --- */
-
-#define SET_ID_ADVICE                                                                              \
-	", because the other site could have added them; --keep-set-id trusts that site"
-
-/* Return what a backup records of an entry's owner, group and mode. */
-struct record_owner owner_to_record(const struct copy *c, const struct stat *st);
-/* Tell whether an owner is recorded, and st has another owner, group or mode. */
-bool owner_differs(struct record_owner recorded, const struct stat *st);
-/* Replace the attributes that an entry has in a backup with the recorded ones. */
-void owner_restore(const struct copy *c, struct record_owner recorded, struct stat *st);
-/* The same for an item, which also loses the set-id bits that it must not get. */
-void item_owner_restore(const struct copy_item *item, struct stat *st);
-/* Tell whether the item must not be copied at all, and then name it in a notice. */
-bool item_is_withheld(const struct copy_item *item);
-/* Tell whether a copy of this file must lack set-id bits and capabilities. r may be NULL. */
-bool privileges_are_withheld(const struct copy *c, const struct fs *src, const struct record *r);
 
 /* --- charges.c --- */
 
@@ -328,7 +299,16 @@ void copy_mounts_name(struct copy *c, const struct mounts *m, const char *text);
 uint64_t dir_id_of(daos_obj_id_t oid);
 /* Fill in what follows from dir->src and from its record, which may be NULL. */
 int dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded);
-void dir_record(struct copy *c, const struct copy_dir *dir);
+void dir_record(struct copy *c, const struct copy_dir *dir, const struct stat *st);
+/* Where the destination ignores case: return the names of a source directory by their folded forms.
+ * Of those that collide it has the first, and true for the folded form behind a slash. */
+int dir_names_fold(struct copy *c, const struct fs_node *src, const char *path, json_t **ret);
+/* Return the folded form behind a slash. */
+const char *name_fold(const char *name, char ret[FOLDED_SIZE]);
+/* Find out whether somebody has chosen the mode of the open dir->dst. */
+void dir_mode_note(struct copy_dir *dir);
+/* Remove the temporary files that earlier runs have left in dir->dst. */
+void dir_sweep(struct copy *c, const struct copy_dir *dir);
 /* Create dir->dst, or open the directory that has the name. */
 int dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir);
 int dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st);
@@ -338,14 +318,13 @@ int dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat
 /* Find out whether the node has this extended attribute. The answer is false outside a
  * container. */
 int container_has_xattr(const struct fs_node *node, const char *name, bool *ret_has);
-int layout_read(const struct fs_node *node, const struct stat *st, struct fs_layout *ret);
+/* Get the layout of an open source, if the run keeps that. */
+int layout_read(const struct copy *c, const struct fs_node *node, const struct stat *st,
+		struct fs_layout *ret);
 /* Return what the destination takes of a layout, for the calls below. name "": it is that of
  * dir. */
 struct fs_layout layout_fit(struct copy *c, const struct copy_dir *dir, const char *name,
 			    struct fs_layout l);
-/* In a shared container, the new entry counts for the owner that it is going to get. */
-int layout_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_layout l,
-		  uid_t owner, struct fs_node *ret);
 bool layout_differs(const struct fs_node *file, struct fs_layout l);
 int layout_set_defaults(const struct fs_node *dir, struct fs_layout l);
 int layout_set_ctime(const struct fs_node *dir, const char *name, struct fs_layout l);
@@ -356,6 +335,10 @@ int layout_set_ctime(const struct fs_node *dir, const char *name, struct fs_layo
 struct file_pair {
 	const struct copy_item *item;
 	struct fs_node src, dst;
+	struct stat seen;      /* the version of the source that is being copied */
+	struct fs_facts facts; /* of it */
+	const struct fs_entry
+	    *there; /* what has the name in the destination; NULL: nothing, or not known */
 	uint64_t passed_bytes;               /* of this file, in the copy's done_bytes */
 	const char *step;                    /* that failed */
 	struct fs_layout src_layout, layout; /* once src is open */
@@ -378,34 +361,54 @@ void data_sum_end(struct file_pair *pair, bool whole);
 /* Compute the checksum of a file of this size, or of the ranges of `only`, which are whole blocks.
  * It uses the item's buffers. */
 int data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size,
-	     const struct copy_patch *only, uint64_t *ret);
+	     const struct fs_patch *only, uint64_t *ret);
 
 /* --- attrs.c --- */
 
-/* Nodes of dir/name, or with special set the directory and the name of a link or special file. */
+/* The entry dir/name, or with name "" the directory. */
 struct attr_pair {
 	struct copy *copy;
 	const struct copy_dir *dir;
 	const char *name;
 	const struct stat *st;
-	const struct fs_node *src, *dst;
-	const char *special;
+	const struct fs_node *src, *dst; /* need not be open for a symbolic link */
+	const char *special;         /* the name of a link or special file in dir->dst; else NULL */
 	const struct record *record; /* of a file; may be NULL */
+	int unknown;                 /* as in struct fs_facts */
+	const struct fs_node *replaced; /* passes on its extended attributes; may be NULL */
 };
-/* Give dst the owner, extended attributes, mode and times of the source. */
-int attrs_copy(const struct attr_pair *pair);
-/* Return the attributes that a copy can get. */
-struct stat attrs_wanted(const struct copy *c, const struct stat *src);
-/* Does a copy get the extended attribute? */
-bool xattr_travels(const char *name);
-/* Would attrs_copy() change the mode or owner of something that is now as `now` says? */
-bool attrs_differ(const struct copy *c, const struct stat *src, const struct stat *now);
+/* Return the owner and mode that the copy can and may get. */
+struct stat attrs_wanted(const struct attr_pair *p);
+/* Return the mode with which the copy is created. */
+mode_t attrs_first_mode(const struct attr_pair *p, const struct fs_node *parent, mode_t own);
+/* Fill in the attributes of f, and name what is withheld. Free f->xattrs in every case. */
+int attrs_take(const struct attr_pair *p, struct fs_file *f);
+/* Give dst all that the source knows of its owner, extended attributes, mode and times. */
+int attrs_copy(const struct attr_pair *p);
+/* Has `now` the wanted owner and mode, or those of the source? */
+bool attrs_match(const struct attr_pair *p, const struct stat *now);
+/* Compare the extended attributes whose names begin with a prefix, given the mode of dst. A node
+ * that is not open has none. EBADMSG: they differ. */
+int xattrs_compare(const struct attr_pair *p, mode_t mode, const char *prefix);
+/* Compare all that attrs_copy() sets. EBADMSG: it differs. */
+int attrs_compare(const struct attr_pair *p);
+
+/* --- owners.c --- */
+
+#define SET_ID_ADVICE                                                                              \
+	", because others could have added them to the source; --keep-set-id trusts it"
+
+/* Return what a backup records of an entry's owner, group and mode. */
+struct record_owner owner_to_record(const struct attr_pair *p);
+/* Tell whether an owner is recorded, and st has another owner, group or mode. */
+bool owner_differs(struct record_owner recorded, const struct stat *st);
+/* Replace the attributes that an entry has in a backup with the recorded ones. */
+void owner_restore(const struct copy *c, struct record_owner recorded, struct stat *st);
+/* Tell whether the copy must lack set-id bits and capabilities, and must not be a device. */
+bool privileges_are_withheld(const struct attr_pair *p);
 
 /* --- compare.c --- */
 
-/* Compare the attributes and extended attributes of two nodes. EBADMSG: they differ. */
-int attrs_compare(const struct copy *c, const struct stat *src_st, const struct fs_node *src,
-		  const struct fs_node *dst);
 /* Report differences in place of dir_make(), attrs_copy() and the copy of an item. */
 int dir_compare(struct copy *c, const struct fs_node *parent, const char *name,
 		struct copy_dir *dir);

@@ -23,8 +23,8 @@ within_source(const struct run *r, bool is_new)
 
 	if (r->src.fs.epoch != 0)
 		return false;
-	if (r->dst.is_bucket)
-		return s3_is_below(fs, r->dst.path, &r->src.fs, r->src.path);
+	if (!fs_can(fs).renames)
+		return side_is_within(&r->dst, &r->src);
 	if ((fs->dfs == NULL || r->src.fs.dfs == NULL) && side_is_within(&r->dst, &r->src))
 		return true;
 	if (len > 0 && strncmp(r->dst.local, r->src.local, len) == 0 &&
@@ -76,7 +76,9 @@ run_dst_fail(struct run *r, int err)
 	if (err == EREMOTE)
 		return ui_fail(r->ui, -DER_INVAL, "cannot copy %s to %s: " LINK_IN_DESTINATION,
 			       r->src.text, r->dst.text);
-	s3_refusal_append(&r->dst.fs, NULL, err, words, sizeof(words));
+	fs_explain(&r->dst.fs, NULL, err, words, sizeof(words));
+	if (err == EDQUOT && fs_is_container(&r->dst.fs))
+		snprintf(words, sizeof(words), QUOTA_ADVICE);
 	rc = ui_fail_errno(r->ui, err, "cannot copy %s to %s%s", r->src.text, r->dst.text, words);
 	if (err != ENOENT || words[0] != '\0')
 		return rc;
@@ -89,8 +91,8 @@ run_dst_fail(struct run *r, int err)
 static int
 prefix_open(struct run *r)
 {
-	s3_trouble_forget(&r->dst.fs);
-	return s3_open_prefix(&r->dst.fs, r->dst.path, &r->top.dir.dst);
+	fs_trouble_forget(&r->dst.fs);
+	return fs_open_place(&r->dst.fs, r->dst.path, &r->top.dir.dst);
 }
 
 static int
@@ -104,7 +106,7 @@ file_place(struct run *r)
 		     : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
 
 	r->top.only_dst_name = r->name;
-	if ((rc == ENOENT || rc == EACCES) && names_dir && r->dst.is_bucket)
+	if ((rc == ENOENT || rc == EACCES) && names_dir && !fs_can(&r->dst.fs).renames)
 		rc = prefix_open(r);
 	if ((rc == ENOENT || rc == ENOTDIR) && !names_dir)
 		rc = side_parent_open(&r->dst, dir, &r->top.only_dst_name);
@@ -119,7 +121,7 @@ marker_name(const struct run *r, char marker[TEMP_NAME_SIZE])
 {
 	char impossible[NAME_MAX + 2]; /* as the name of an entry */
 
-	if (r->name[0] == '\0' && r->dst.is_root && !r->dst.is_bucket)
+	if (r->name[0] == '\0' && r->dst.is_root && fs_can(&r->dst.fs).renames)
 		snprintf(impossible, sizeof(impossible), "//%s/%ju", r->src.t.cont,
 			 (uintmax_t)r->source.st.st_ino);
 	else
@@ -132,7 +134,7 @@ marker_create(struct run *r)
 {
 	const struct fs_node *dir = &r->top.dir.dst;
 	struct fs_node file = {0};
-	int rc = dir->fs->ops->create(dir, marker_name(r, r->marker), S_IFREG, &file);
+	int rc = fs_create(dir, marker_name(r, r->marker), S_IFREG | 0600, &file);
 
 	fs_close(&file);
 	return rc;
@@ -145,7 +147,7 @@ marked_create(struct run *r, const struct fs_node *parent, const char *name)
 	const struct fs_ops *ops = parent->fs->ops;
 	struct fs_node *dir = &r->top.dir.dst;
 	char temp[TEMP_NAME_SIZE], own[NAME_MAX + 16];
-	const bool renames = parent->fs->s3 == NULL;
+	const bool renames = ops->traits.renames;
 	int rc;
 
 	snprintf(own, sizeof(own), r->part_idx > 0 ? "%s/%u" : "%s", name, r->part_idx);
@@ -169,8 +171,7 @@ prefix_place(struct run *r)
 
 	r->top_is_copy = true;
 	if (rc == 0 && !copy_is_dry(&r->copy))
-		rc = r->dst.fs.ops->create(&r->top.dir.dst, marker_name(r, r->marker), S_IFREG,
-					   &(struct fs_node){0});
+		rc = marker_create(r);
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
 }
 
@@ -184,7 +185,7 @@ dir_place(struct run *r)
 	struct stat st;
 	int rc = ops->open_path(&r->dst.fs, r->dst.path, &there);
 
-	if (rc == EACCES && r->dst.is_bucket && !within_source(r, true))
+	if (rc == EACCES && !fs_can(&r->dst.fs).renames && !within_source(r, true))
 		return prefix_place(r);
 	if (rc == ENOENT)
 		rc = side_parent_open(&r->dst, &there, &new_name);
@@ -284,6 +285,31 @@ restored_dir_place(struct run *r)
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
 }
 
+/* A restore gives its top the attributes of the source unless that is in use. The mode tells the
+ * other parts and a later run that it was empty. */
+static void
+top_claim(struct run *r)
+{
+	struct copy_dir *dir = &r->top.dir;
+	bool is_empty = false;
+
+	if (r->marker[0] != '\0' || r->dst.created) {
+		dir->had_mode = 0;
+		return;
+	}
+	if (!copy_restores(&r->copy) || copy_is_in_place(&r->copy) || copy_is_dry(&r->copy))
+		return;
+	(void)fs_is_empty(&dir->dst, &is_empty);
+	if (is_empty && (!fs_can(dir->dst.fs).renames ||
+			 dir->dst.fs->ops->set_attr(
+			     &dir->dst, NULL, &(struct stat){.st_mode = S_IFDIR | UNFINISHED_MODE},
+			     FS_MODE) == 0))
+		dir->had_mode = 0;
+	else if (dir->had_mode == 0)
+		dir_mode_note(dir);
+	r->top_is_copy = true;
+}
+
 int
 run_place(struct run *r)
 {
@@ -293,7 +319,10 @@ run_place(struct run *r)
 		return 0;
 	if (rc != 0 || r->top.only != NULL)
 		return rc != 0 ? rc : file_place(r);
-	return r->restores ? restored_dir_place(r) : dir_place(r);
+	rc = r->restores ? restored_dir_place(r) : dir_place(r);
+	if (rc == 0)
+		top_claim(r);
+	return rc;
 }
 
 /* After a failure the marker stays, so that the same command completes the copy. */
@@ -306,19 +335,15 @@ run_top_finish(struct run *r)
 	r->copy.dir_nr++;
 	if (r->copy.stopped || copy_is_dry(&r->copy) || r->parts_left_nr > 0)
 		return;
+	dir_sweep(&r->copy, dir);
 	if (r->marker[0] != '\0' && r->copy.failed_nr == 0) {
-		struct stat open_mode = {.st_mode = S_IFDIR | S_IRWXU};
-
-		dir->dst.fs->ops->set_attr(&dir->dst, NULL, &open_mode, FS_MODE);
+		fs_permit(&dir->dst, NULL, S_IRWXU);
 		rc = dir->dst.fs->ops->unlink(&dir->dst, r->marker);
 		if (rc == ENOENT && r->copy.part_nr > 1) /* two parts can end together */
 			rc = 0;
 	}
 	if (rc == 0 && r->top_is_copy)
 		rc = dir_attrs_copy(&r->copy, dir, &r->source.st);
-	else if (rc == 0 && dir->dst.obj != NULL &&
-		 (dir->layout.default_oclass != 0 || dir->layout.chunk_bytes != 0))
-		rc = layout_set_defaults(&dir->dst, layout_fit(&r->copy, dir, "", dir->layout));
 	if (rc != 0)
 		copy_fail(&r->copy, dir, "", "set the attributes of the copy", rc);
 }

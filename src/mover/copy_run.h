@@ -3,7 +3,6 @@
 #define MOVER_COPY_RUN_H
 
 #include "mover/backup/state.h"
-#include "mover/s3/s3.h"
 #include "mover/side.h"
 
 struct run {

@@ -30,8 +30,7 @@ side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret
 	*ret_name = absolute_split(s->path, parent);
 	if (strlen(*ret_name) > NAME_MAX)
 		return ENAMETOOLONG;
-	return s->is_bucket ? s3_open_prefix(&s->fs, parent, ret_dir)
-			    : s->fs.ops->open_path(&s->fs, parent, ret_dir);
+	return fs_open_place(&s->fs, parent, ret_dir);
 }
 
 /* The root of a container has no name, and neither has "dir/.". */
@@ -140,7 +139,7 @@ outer_prefer(const struct run *r, char path[PATH_MAX], struct fs_node *top,
 		}
 		manifest_close(m);
 	}
-	s3_trouble_forget(&r->src.fs);
+	fs_trouble_forget(&r->src.fs);
 }
 
 static bool
@@ -194,7 +193,8 @@ mount_is_apart(const struct run *r, const char *path, const struct fs_node *top,
 static int
 backup_notice(struct run *r)
 {
-	const bool is_literal = r->restores && !r->src.is_bucket; /* it brings the state too */
+	const bool is_literal =
+	    r->restores && fs_is_container(&r->src.fs); /* it brings the state too */
 	struct backup_state state = {0}, nearest;
 	struct fs_node top = {0};
 	char path[PATH_MAX], real[PATH_MAX];
@@ -251,7 +251,9 @@ backup_notice(struct run *r)
 		r->incomplete =
 		    rc != 0 || !state_is_complete(&state) || !state_is_complete(&nearest);
 	}
-	if (rc == EACCES && r->src.is_bucket && s3_is_copy(&r->top.dir.src))
+	if (rc == EUCLEAN || rc == EIO) /* it may be in one */
+		r->copy.mode = r->restores ? r->copy.mode : COPY_FROM_BACKUP;
+	if (rc == EACCES && fs_facts_of(&r->top.dir.src).is_copy)
 		copy_notice(
 		    &r->copy, &r->top.dir, r->src.text,
 		    "if it is part of a backup, these keys cannot read the manifest, " UNVERIFIED);
@@ -274,12 +276,12 @@ inner_backup_take(struct copy *c, struct copy_dir *dir)
 		copy_fail(c, dir, BACKUP_DIR, "read it", rc);
 		return;
 	}
-	s3_trouble_forget(dir->src.fs);
+	fs_trouble_forget(dir->src.fs);
 	if (rc != 0)
 		notice = rc == ENOENT || rc == EBADMSG
 			     ? BAD_STATE
 			     : "the state of the backup cannot be read, " UNVERIFIED;
-	else if (r->restores && !r->src.is_bucket && !snapshot_is_named(r, state.name))
+	else if (r->restores && fs_is_container(&r->src.fs) && !snapshot_is_named(r, state.name))
 		notice = OTHER_SNAPSHOT;
 	else
 		notice = manifest_take(c, &dir->src, &state);
@@ -365,8 +367,8 @@ run_source_open(struct run *r)
 	if ((rc == ENOENT || rc == ENOTDIR) && r->snap != NULL)
 		return ui_fail(r->ui, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
 			       r->src.text);
-	if (rc != 0 && s3_trouble(fs) != NULL)
-		return ui_fail_errno(r->ui, rc, "cannot read %s: %s", r->src.text, s3_trouble(fs));
+	if (rc != 0 && fs_trouble(fs) != NULL)
+		return ui_fail_errno(r->ui, rc, "cannot read %s: %s", r->src.text, fs_trouble(fs));
 	if (rc != 0) {
 		ui_fail_errno(r->ui, rc, "cannot read %s%s", r->src.text,
 			      rc == EIO && fs->dfs != NULL ? ": " DAMAGE_ADVICE : "");

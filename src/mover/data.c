@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "mover/s3/s3.h"
+#include "mover/copy.h"
 
 #define RESUME_XATTR "user.daos-copy.resume" /* "INODE SIZE SECONDS.NANOSECONDS OFFSET" */
 
@@ -32,9 +32,9 @@ struct pass {
 	struct file_pair *pair;
 	int (*block_fn)(struct pass *p, struct fs_range block);
 	uint64_t block_bytes, lane_bytes;
-	uint32_t lane_nr;               /* of both threads */
-	bool records;                   /* how far it is */
-	const struct copy_patch *patch; /* not NULL: only its ranges */
+	uint32_t lane_nr;             /* of both threads */
+	bool records;                 /* how far it is */
+	const struct fs_patch *patch; /* not NULL: only its ranges */
 
 	pthread_mutex_t lock; /* guards the rest, and pair's step and passed_bytes */
 	uint64_t next_off, range_idx;
@@ -93,7 +93,7 @@ source_text(const struct file_pair *pair, char text[RESUME_TEXT_SIZE])
 	/* Another snapshot, backup or object can have other data with the same size and time. */
 	const uint64_t version = st->st_ino + pair->src.fs->epoch +
 				 (pair->item->record != NULL ? pair->item->record->sum : 0) +
-				 (pair->src.fs->s3 != NULL ? s3_contents_id(&pair->src) : 0);
+				 pair->facts.contents_id;
 
 	return (size_t)snprintf(text, RESUME_TEXT_SIZE, "%ju %jd %jd.%09ld ", (uintmax_t)version,
 				(intmax_t)st->st_size, (intmax_t)st->st_mtim.tv_sec,
@@ -156,7 +156,7 @@ next_data(const struct file_pair *pair, const struct fs_node *file, uint64_t off
 {
 	const uint64_t used_bytes = (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE;
 
-	if (!may_have_holes(pair) || size_of(pair) <= LANE_BYTES ||
+	if (!may_have_holes(pair) || size_of(pair) <= FS_BUFFER_BYTES ||
 	    (file->obj != NULL && used_bytes > size_of(pair) / SEEK_RATIO))
 		return off;
 	return file->fs->ops->next_data(file, off);
@@ -353,8 +353,9 @@ static int
 pass_run(struct pass *p)
 {
 	const uint64_t left_bytes = size_of(p->pair) - p->next_off;
-	const uint64_t buffer_nr = (uint64_t)p->pair->item->lane_nr * LANE_BYTES / p->lane_bytes;
-	const bool is_far = p->pair->src.remote != NULL || p->pair->dst.remote != NULL;
+	const uint64_t buffer_nr =
+	    (uint64_t)p->pair->item->lane_nr * FS_BUFFER_BYTES / p->lane_bytes;
+	const bool is_far = fs_can(p->pair->src.fs).is_far || fs_can(p->pair->dst.fs).is_far;
 	const uint64_t lane_max = is_far ? FS_LANE_NR : BLOCK_LANES_MAX;
 	struct crew first = {.pass = p}, second = {.pass = p};
 	pthread_t thread;
@@ -378,11 +379,11 @@ block_bytes_of(const struct file_pair *pair)
 {
 	daos_size_t chunk = 0;
 
-	if (pair->dst.obj != NULL && pair->item->lane_nr * LANE_BYTES >= BLOCK_MAX_BYTES)
+	if (pair->dst.obj != NULL && pair->item->lane_nr * FS_BUFFER_BYTES >= BLOCK_MAX_BYTES)
 		dfs_get_chunk_size(pair->dst.obj, &chunk);
-	if (pair->src.s3 != NULL && pair->item->lane_nr * LANE_BYTES >= BLOCK_MAX_BYTES)
-		chunk = BLOCK_MAX_BYTES; /* a request to a bucket takes long to begin */
-	return chunk > LANE_BYTES && chunk <= BLOCK_MAX_BYTES ? chunk : LANE_BYTES;
+	if (pair->item->lane_nr * FS_BUFFER_BYTES >= BLOCK_MAX_BYTES)
+		chunk = fs_can(pair->src.fs).read_bytes ?: chunk;
+	return chunk > FS_BUFFER_BYTES && chunk <= BLOCK_MAX_BYTES ? chunk : FS_BUFFER_BYTES;
 }
 
 int
@@ -420,8 +421,8 @@ data_patch(struct file_pair *pair)
 	struct pass p = {
 	    .pair = pair,
 	    .block_fn = block_copy,
-	    .block_bytes = LANE_BYTES,
-	    .lane_bytes = LANE_BYTES,
+	    .block_bytes = FS_BUFFER_BYTES,
+	    .lane_bytes = FS_BUFFER_BYTES,
 	    .patch = pair->item->patch,
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	};
@@ -436,8 +437,8 @@ data_compare(struct file_pair *pair)
 	struct pass p = {
 	    .pair = pair,
 	    .block_fn = block_compare,
-	    .block_bytes = LANE_BYTES / 2,
-	    .lane_bytes = LANE_BYTES,
+	    .block_bytes = FS_BUFFER_BYTES / 2,
+	    .lane_bytes = FS_BUFFER_BYTES,
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	};
 	int rc;
@@ -468,7 +469,7 @@ data_sum_end(struct file_pair *pair, bool whole)
 
 int
 data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size,
-	 const struct copy_patch *only, uint64_t *ret)
+	 const struct fs_patch *only, uint64_t *ret)
 {
 	const struct fs_entry entry = {.st.st_size = (off_t)size};
 	const struct copy_item sized = {
@@ -477,8 +478,8 @@ data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size
 	struct pass p = {
 	    .pair = &pair,
 	    .block_fn = block_sum,
-	    .block_bytes = LANE_BYTES,
-	    .lane_bytes = LANE_BYTES,
+	    .block_bytes = FS_BUFFER_BYTES,
+	    .lane_bytes = FS_BUFFER_BYTES,
 	    .patch = only,
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	};

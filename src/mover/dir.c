@@ -1,8 +1,10 @@
 /* Copying one directory without its entries, and which entries a copy leaves out. */
 #include <errno.h>
+#include <locale.h>
 #include <stdlib.h>
+#include <wctype.h>
 
-#include "mover/s3/s3.h"
+#include "mover/copy.h"
 #include "mover/side.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/duns/place.h"
@@ -99,6 +101,7 @@ dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded
 	if (c->action == COPY_CHECKS && c->manifest != NULL && dir->path[0] == '\0' &&
 	    manifest_find(c->manifest, 0, "", &top))
 		recorded = &top;
+	dir->unknown = fs_facts_of(&dir->src).unknown;
 	if (recorded != NULL && S_ISDIR(recorded->type))
 		dir->owner = recorded->owner;
 	if (copy_has_records(c) && recorded != NULL && S_ISDIR(recorded->type)) {
@@ -108,27 +111,17 @@ dir_describe(struct copy *c, struct copy_dir *dir, const struct record *recorded
 	}
 	if (copy_backs_up(c))
 		dir->id = dir_id_of(dir->src.obj->oid);
-	if (!copy_keeps_layout(c) || (dir->src.obj == NULL && !copy_moves(c)))
-		return 0;
-	return layout_read(&dir->src, &(struct stat){.st_mode = S_IFDIR}, &dir->layout);
+	return layout_read(c, &dir->src, &(struct stat){.st_mode = S_IFDIR}, &dir->layout);
 }
 
 void
-dir_record(struct copy *c, const struct copy_dir *dir)
+dir_record(struct copy *c, const struct copy_dir *dir, const struct stat *st)
 {
 	struct record r = {.type = S_IFDIR, .sum = dir->id, .layout = dir->layout};
 	const size_t len = strlen(dir->path);
 	struct dfs_known known;
-	struct stat st;
-	int rc;
 
-	if (c->dst_fs->remote != NULL) {
-		rc = dir->src.fs->ops->stat(&dir->src, NULL, &st);
-		if (rc == 0)
-			r.owner = owner_to_record(c, &st);
-		else
-			copy_fail(c, dir, "", "read its attributes", rc);
-	}
+	r.owner = owner_to_record(&(struct attr_pair){.copy = c, .dir = dir, .st = st});
 	if (len > 0) {
 		const char *slash = memrchr(dir->path, '/', len - 1);
 		const char *name = slash != NULL ? slash + 1 : dir->path;
@@ -137,40 +130,179 @@ dir_record(struct copy *c, const struct copy_dir *dir)
 		r.dir = dir_id_of(known.parent);
 		memcpy(r.name, name, strlen(name) - 1);
 	}
-	if (dir->dst.s3 != NULL)
-		s3_version_get(&dir->dst, NULL, r.version);
+	FS_CALL(dir->dst.fs, version, 0, &dir->dst, NULL, r.version);
 	copy_record(c, &r);
+}
+
+/* --- names that differ only in case --- */
+
+const char *
+name_fold(const char *name, char ret[FOLDED_SIZE])
+{
+	static _Thread_local locale_t utf8;
+	wchar_t wide[NAME_MAX + 1];
+	locale_t before;
+	size_t nr;
+
+	utf8 = utf8 ?: newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+	before = uselocale(utf8);
+	nr = mbstowcs(wide, name, NAME_MAX + 1);
+	snprintf(ret, FOLDED_SIZE, "/%s", name);
+	for (size_t i = 0; nr <= NAME_MAX && i < nr; i++)
+		wide[i] = (wchar_t)towlower((wint_t)wide[i]);
+	if (nr <= NAME_MAX)
+		wcstombs(ret + 1, wide, FOLDED_SIZE - 1);
+	uselocale(before);
+	return ret;
+}
+
+struct folding {
+	struct copy *copy;
+	const char *path;
+	json_t *names;
+};
+
+static int
+name_note(const struct fs_level *l, struct fs_entry *e)
+{
+	const struct folding *f = l->visitor->arg;
+	char folded[FOLDED_SIZE];
+	const char *first =
+	    json_string_value(json_object_get(f->names, name_fold(e->name, folded) + 1));
+
+	if (copy_omits(f->copy, f->path, e->name, false) != OMIT_NOT &&
+	    copy_omits(f->copy, f->path, e->name, true) != OMIT_NOT)
+		return 0;
+	if (first != NULL)
+		json_object_set_new_nocheck(f->names, folded, json_true());
+	if (first == NULL || strcmp(e->name, first) < 0)
+		return json_object_set_new_nocheck(f->names, folded + 1,
+						   json_string_nocheck(e->name)) == 0
+			   ? 0
+			   : ENOMEM;
+	return 0;
+}
+
+int
+dir_names_fold(struct copy *c, const struct fs_node *src, const char *path, json_t **ret)
+{
+	struct folding f = {c, path, *ret = json_object()};
+
+	return fs_walk(src, NULL, &(struct fs_visitor){.look = name_note, .arg = &f});
+}
+
+/* --- the directory itself --- */
+
+/* The marks of a copy in its top have at most a number. */
+static int
+leftover_remove(const struct fs_level *l, struct fs_entry *e)
+{
+	const struct attr_pair *p = l->visitor->arg;
+
+	if (is_temp_name(e->name) && fs_look(&l->dir, e, false, NULL) == 0 &&
+	    !S_ISDIR(e->st.st_mode) && time_ns(e->st.st_ctim) < time_ns(p->copy->began) &&
+	    (p->dir->path[0] != '\0' || e->st.st_size > (off_t)sizeof(uint64_t)))
+		l->dir.fs->ops->unlink(&l->dir, e->name);
+	return 0;
+}
+
+void
+dir_sweep(struct copy *c, const struct copy_dir *dir)
+{
+	if (c->mode <= COPY_IN_PLACE && !copy_is_dry(c) && c->failed_nr == 0 && !dir->is_new &&
+	    fs_can(c->dst_fs).renames)
+		(void)fs_walk(&dir->dst, NULL,
+			      &(struct fs_visitor){.look = leftover_remove,
+						   .arg = &(struct attr_pair){c, dir}});
+}
+
+void
+dir_mode_note(struct copy_dir *dir)
+{
+	struct stat st;
+
+	dir->had_mode = fs_can(dir->dst.fs).renames &&
+				dir->dst.fs->ops->stat(&dir->dst, NULL, &st) == 0 &&
+				(st.st_mode & (S_ISVTX | ACCESSPERMS)) != UNFINISHED_MODE
+			    ? st.st_mode
+			    : 0;
 }
 
 int
 dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir)
 {
 	struct stat st = {0};
+	const struct attr_pair attrs = {.copy = c, .dir = dir, .st = &st, .unknown = dir->unknown};
+	struct fs_new what;
 	int rc;
 
-	if (copy_is_dry(c)) {
-		rc = dir_compare(c, parent, name, dir);
-		return rc != 0 ? rc : link_guard(c, dir);
-	}
+	if (copy_is_dry(c))
+		return dir_compare(c, parent, name, dir) ?: link_guard(c, dir);
 	/* A source that cannot be examined is reported later, when its attributes are copied. */
 	if (fs_may_be_shared(parent->fs) && dir->src.fs != NULL)
 		(void)dir->src.fs->ops->stat(&dir->src, NULL, &st);
 	owner_restore(c, dir->owner, &st);
-	rc = layout_create(parent, name, S_IFDIR, layout_fit(c, dir, "", dir->layout),
-			   attrs_wanted(c, &st).st_uid, &dir->dst);
+	what = (struct fs_new){attrs_first_mode(&attrs, parent, S_IFDIR | UNFINISHED_MODE),
+			       attrs_wanted(&attrs).st_uid, layout_fit(c, dir, "", dir->layout)};
+	rc = parent->fs->ops->create(parent, name, &what, &dir->dst);
 	dir->is_new = rc == 0;
-	if (rc != EEXIST)
+	if (rc != EEXIST || (rc = parent->fs->ops->open(parent, name, O_DIRECTORY, &dir->dst)) != 0)
 		return rc;
-	rc = fs_open_permitted(parent, name, &dir->dst);
-	return rc != 0 ? rc : link_guard(c, dir);
+	dir_mode_note(dir);
+	if (dir->had_mode != 0 && (dir->had_mode & S_IRWXU) != S_IRWXU &&
+	    (dir->unknown & FS_MODE) == 0) {
+		fs_close(&dir->dst);
+		rc = fs_open_permitted(parent, name, &dir->dst);
+	}
+	return rc ?: link_guard(c, dir);
+}
+
+/* A restore lets nobody into a directory who could not enter it before, and leaves a top that was
+ * in use as it is. False: the directory must get nothing more. */
+static bool
+access_limit(const struct attr_pair *p, struct stat *wanted)
+{
+	const struct copy_dir *dir = p->dir;
+	const mode_t had = dir->had_mode,
+		     narrow = (wanted->st_mode & (had | ~ACCESSPERMS)) | (had & S_ISVTX);
+	const bool is_top = dir->path[0] == '\0';
+	struct attr_pair owners = *p;
+	struct stat now;
+	bool is_same;
+
+	if (had == 0 || dir->unknown != 0 ||
+	    (p->copy->mode != COPY_FROM_BACKUP && p->copy->mode != COPY_FROM_SNAPSHOT))
+		return true;
+	owners.unknown = FS_MODE;
+	is_same = dir->dst.fs->ops->stat(&dir->dst, NULL, &now) == 0 &&
+		  attrs_match(&owners, &now) && xattrs_compare(p, had, "system.") == 0;
+	now.st_mode = had;
+	is_same &= !is_top || attrs_match(p, &now);
+	if (!is_same || (!is_top && narrow != wanted->st_mode))
+		copy_notice(p->copy, dir, "",
+			    is_top ? "the destination was not empty, so it keeps its owner, mode "
+				     "and ACL, which differ from the restored ones"
+				   : "the directory exists with another owner, mode or ACL, and "
+				     "the restore gives nobody more access to it");
+	wanted->st_mode = is_same && !is_top ? narrow : had;
+	if (!is_same || is_top)
+		dir->dst.fs->ops->set_attr(&dir->dst, NULL, wanted,
+					   (is_top && !is_same ? 0 : FS_TIMES) |
+					       ((had & S_IRWXU) != S_IRWXU ? FS_MODE : 0));
+	return is_same && !is_top;
 }
 
 int
 dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st)
 {
 	struct stat wanted = *st;
-	const struct attr_pair pair = {
-	    .copy = c, .dir = dir, .name = "", .st = &wanted, .src = &dir->src, .dst = &dir->dst};
+	const struct attr_pair pair = {.copy = c,
+				       .dir = dir,
+				       .name = "",
+				       .st = &wanted,
+				       .src = &dir->src,
+				       .dst = &dir->dst,
+				       .unknown = dir->unknown};
 	struct fs_layout layout = dir->layout;
 	int rc = 0;
 
@@ -179,9 +311,11 @@ dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st
 		return c->action == COPY_CHECKS && dir->dst.fs != NULL ? attrs_check(&pair) : 0;
 	layout.oclass = 0; /* that of an existing directory cannot change */
 	layout = layout_fit(c, dir, "", layout);
-	if (dir->layout.oclass != 0 && dir->dst.obj != NULL)
+	if (dir->layout.oclass != 0 && dir->dst.obj != NULL &&
+	    (c->mode != COPY_FROM_BACKUP || dir->had_mode == 0 || layout.default_oclass != 0 ||
+	     layout.chunk_bytes != 0))
 		rc = layout_set_defaults(&dir->dst, layout);
-	if (rc == 0)
-		rc = attrs_copy(&pair);
-	return rc != 0 ? rc : layout_set_ctime(&dir->dst, ".", layout);
+	if (rc != 0 || !access_limit(&pair, &wanted))
+		return rc;
+	return attrs_copy(&pair) ?: layout_set_ctime(&dir->dst, ".", layout);
 }

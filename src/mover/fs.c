@@ -2,20 +2,157 @@
 #include "mover/fs.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "mover/remote/remote.h"
+#include "client/dfs/dfs_types.h"
 #include "client/duns/place.h"
 #include "client/target/target.h"
 
 uid_t
 fs_uid(const struct fs *fs)
 {
-	return fs->remote != NULL ? remote_hello(fs->remote)->uid : geteuid();
+	return fs_ops_of(fs)->fit_owner != NULL ? fs->account : geteuid();
+}
+
+int
+fs_create(const struct fs_node *dir, const char *name, mode_t mode, struct fs_node *ret)
+{
+	return dir->fs->ops->create(dir, name, &(struct fs_new){mode, fs_uid(dir->fs)}, ret);
+}
+
+int
+fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret)
+{
+	e->is_bare = false;
+	return FS_CALL(dir->fs, look, dir->fs->ops->stat(dir, e->name, &e->st), dir, e, with_data,
+		       ret);
+}
+
+struct fs_facts
+fs_facts_of(const struct fs_node *node)
+{
+	struct fs_facts facts = {0};
+
+	FS_CALL(node->fs, describe, (void)0, node, &facts);
+	return facts;
+}
+
+/* Nobody can choose a ctime, so it has all the digits that its file system keeps. */
+long
+fs_time_step(const struct fs *fs, const struct stat *st)
+{
+	long step = fs_can(fs).has_exact_times ? 1 : 1000000000;
+
+	while (st->st_ctim.tv_nsec % step != 0 || st->st_mtim.tv_nsec % step != 0)
+		step /= 10;
+	return step;
+}
+
+/* A name that comes or goes changes only the ctime. */
+bool
+fs_same_version(const struct stat *a, const struct stat *b)
+{
+	return a->st_ino == b->st_ino && a->st_size == b->st_size && a->st_mode == b->st_mode &&
+	       a->st_uid == b->st_uid && a->st_gid == b->st_gid &&
+	       time_ns(a->st_mtim) == time_ns(b->st_mtim) &&
+	       (time_ns(a->st_ctim) == time_ns(b->st_ctim) || a->st_nlink != b->st_nlink);
+}
+
+int
+fs_is_still(const struct fs_node *file, const struct stat *seen)
+{
+	struct stat now;
+	size_t len = 0;
+	int rc;
+
+	if (file->fs->epoch != 0 || fs_can(file->fs).lists_types)
+		return 0;
+	rc = file->fs->ops->stat(file, NULL, &now);
+	/* In a container it then moves, and its extended attributes can be missed meanwhile. */
+	if (rc == 0 && now.st_nlink != seen->st_nlink && fs_is_container(file->fs))
+		rc = file->fs->ops->list_xattr(file, NULL, &len);
+	return rc == ENOENT || (rc == 0 && (len > 0 || !fs_same_version(seen, &now))) ? ESTALE : rc;
+}
+
+const char *
+temp_name(const char *name, char temp[TEMP_NAME_SIZE])
+{
+	snprintf(temp, TEMP_NAME_SIZE, TEMP_PREFIX "%016" PRIx64,
+		 hash_bytes(name, strlen(name), 0));
+	return temp;
+}
+
+bool
+is_temp_name(const char *name)
+{
+	return strncmp(name, TEMP_PREFIX, strlen(TEMP_PREFIX)) == 0 &&
+	       strlen(name) == TEMP_NAME_SIZE - 1;
+}
+
+/* In a container, setting the attributes of a replaced file has failed already. */
+int
+fs_commit(const struct fs_node *dir, const char *name, struct fs_node *file)
+{
+	const struct fs_ops *ops = dir->fs->ops;
+	char temp[TEMP_NAME_SIZE];
+	struct stat ours, named;
+	int rc = 0;
+
+	temp_name(name, temp);
+	if (file->fs != NULL && !fs_is_container(dir->fs))
+		rc = ops->stat(file, NULL, &ours) ?: ops->stat(dir, temp, &named) ?: fs_same_inode(&ours, &named) ? 0 : ENOENT;
+	return rc ?: fs_close(file) ?: ops->rename(dir, temp, dir, name);
+}
+
+int
+fs_store_in_steps(const struct fs_node *dir, struct fs_file *f)
+{
+	const struct fs_ops *ops = dir->fs->ops;
+	const struct fs_new what = {(f->what & FS_MODE) != 0 ? S_IFREG | 0600 : f->st.st_mode,
+				    (f->what & FS_OWNER) != 0 ? f->st.st_uid : fs_uid(dir->fs),
+				    f->layout};
+	struct fs_node file = {0};
+	char temp[TEMP_NAME_SIZE];
+	size_t len = 0;
+	int rc = ops->create(dir, temp_name(f->name, temp), &what, &file);
+
+	if (rc == EEXIST && (rc = ops->unlink(dir, temp)) == 0)
+		rc = ops->create(dir, temp, &what, &file);
+	if (rc != 0)
+		return rc;
+	if ((f->what & FS_XATTRS) != 0 && ops->list_xattr(&file, NULL, &len) == 0 && len > 0)
+		rc = ops->set_xattr(&file, ACL_ACCESS, NULL, 0);
+	if (rc == ENODATA)
+		rc = 0;
+	if (rc == 0 && f->st.st_size > 0)
+		rc = ops->write(&file,
+				(struct fs_range){(void *)f->data, 0, (uint64_t)f->st.st_size});
+	if (rc == 0)
+		rc = ops->set_attr(&file, NULL, &f->st, f->what);
+	if ((rc == EPERM || rc == ENOTSUP || rc == ENOSYS) && f->what == FS_MODE)
+		rc = 0; /* a file of the mover's own, where there are no modes */
+	rc = rc ?: (f->is_durable ? ops->sync(&file) : 0) ?: fs_commit(dir, f->name, &file);
+	fs_close(&file);
+	if (rc != 0 && rc != ENOENT && rc != ETIMEDOUT)
+		ops->unlink(dir, temp);
+	else if (rc == 0 && f->is_durable && (rc = ops->sync(dir)) == EINVAL)
+		rc = 0; /* not every file system can sync a directory */
+	return rc;
+}
+
+int
+xattr_next(struct codec_rd *rd, struct xattr *ret)
+{
+	if (codec_rd_left(rd) == 0)
+		return ENODATA;
+	codec_rd_str(rd, ret->name, sizeof(ret->name));
+	ret->value = codec_rd_blob(rd, XATTR_SIZE_MAX, &ret->size);
+	return rd->err != 0 || ret->name[0] == '\0' ? EPROTO : 0;
 }
 
 int
@@ -141,7 +278,7 @@ fs_permit(const struct fs_node *node, const char *name, mode_t permissions)
 {
 	struct stat st;
 
-	if (node->fs->s3 != NULL || node->fs->ops->stat(node, name, &st) != 0 ||
+	if (!fs_can(node->fs).renames || node->fs->ops->stat(node, name, &st) != 0 ||
 	    S_ISLNK(st.st_mode) || (st.st_mode & permissions) == permissions)
 		return;
 	st.st_mode |= permissions;
@@ -156,7 +293,7 @@ fs_open_permitted(const struct fs_node *parent, const char *name, struct fs_node
 
 	if (rc == 0)
 		fs_permit(parent, name, S_IRWXU);
-	if (rc != 0 || ops != fs_kernel.ops)
+	if (rc != 0 || fs_is_container(parent->fs) || !ops->traits.renames)
 		return rc;
 	fs_close(ret); /* it may have been open only as a path */
 	return ops->open(parent, name, O_DIRECTORY, ret);
@@ -182,9 +319,9 @@ static int
 pages_walk(struct page *p)
 {
 	struct fs_level *l = &p->level;
-	const uint32_t lane_nr = l->twin.fs != NULL ? FS_LANE_NR : fs_lane_nr(l->dir.fs);
+	const uint32_t lane_nr = l->twin.fs != NULL ? FS_LANE_NR : fs_can(l->dir.fs).lane_nr;
 	uint32_t nr = 1;
-	int rc = 0;
+	int rc = l->visitor->enter != NULL ? l->visitor->enter(l) : 0;
 
 	while (rc == 0 && nr > 0) {
 		memset(p->entries, 0, nr * sizeof(*p->entries));
@@ -223,6 +360,7 @@ fs_walk_into(const struct fs_level *up, const struct fs_entry *e)
 		rc = pages_walk(p);
 	fs_close(&l->twin);
 	fs_close(&l->dir);
+	json_decref(l->names);
 	free(l->path);
 	free(p);
 	return rc;
@@ -236,6 +374,24 @@ fs_walk(const struct fs_node *dir, const struct fs_node *twin, const struct fs_v
 	if (twin != NULL)
 		above.twin = *twin;
 	return fs_walk_into(&above, &(struct fs_entry){.name = "."});
+}
+
+static int
+stranger_find(const struct fs_level *l, struct fs_entry *e)
+{
+	return strcmp(e->name, BACKUP_DIR) == 0 || strcmp(e->name, "lost+found") == 0 ||
+		       is_temp_name(e->name)
+		   ? 0
+		   : ENOTEMPTY;
+}
+
+int
+fs_is_empty(const struct fs_node *dir, bool *ret_empty)
+{
+	const int rc = fs_walk(dir, NULL, &(struct fs_visitor){.look = stranger_find});
+
+	*ret_empty = rc == 0;
+	return rc == ENOTEMPTY ? 0 : rc;
 }
 
 struct removal {

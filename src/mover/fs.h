@@ -8,6 +8,8 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/limits.h>
+#include <linux/magic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
@@ -16,17 +18,49 @@
 #include <daos.h>
 #include <daos_fs.h>
 
+#include <jansson.h>
+
+#include "base/codec.h"
 #include "base/ids/oid_range.h"
+#include "client/dfs/core/reserved.h"
 
 enum {
-	FS_PAGE_NR = 128,    /* entries of a directory that are listed and handled together */
-	FS_LANE_NR = 32,     /* of these, how many one thread has in flight */
-	FS_DEPTH_MAX = 2048, /* directories below each other */
-	FS_SUM_BYTES = 4096, /* the blocks of a checksum */
+	FS_PAGE_NR = 128,          /* entries of a directory that are listed and handled together */
+	FS_LANE_NR = 32,           /* of these, how many one thread has in flight */
+	FS_DEPTH_MAX = 2048,       /* directories below each other */
+	FS_SUM_BYTES = 4096,       /* the blocks of a checksum */
+	FS_BUFFER_BYTES = 1 << 20, /* of each lane */
+	FS_VERSION_SIZE = 128,
+	TEMP_NAME_SIZE = sizeof(TEMP_PREFIX) + 16,
 };
 
-/* What set_attr changes. */
-enum { FS_OWNER = 1, FS_MODE = 2, FS_TIMES = 4, FS_SIZE = 8 };
+/* The attributes of an entry. */
+enum { FS_OWNER = 1, FS_MODE = 2, FS_TIMES = 4, FS_SIZE = 8, FS_XATTRS = 16 };
+
+enum { FS_LATER = -1, FS_PASSED = -2 }; /* results that are no errors */
+
+#ifndef FUSE_SUPER_MAGIC
+#define FUSE_SUPER_MAGIC 0x65735546
+#endif
+
+/* In the copy of a file whose time proves nothing. */
+#define ETAG_XATTR "user.daos-copy.etag"
+
+/* What a back end can do. */
+struct fs_traits {
+	const char *kind;
+	bool is_container;
+	/* It also links, and changes files and attributes. Otherwise only store() writes, no mode
+	 * restricts anybody, and a directory exists as soon as it has an entry. */
+	bool renames;
+	/* With the size and time. An open file then keeps its version, or reads give ESTALE. */
+	bool lists_types;
+	bool is_far;          /* others control it, and a request takes long */
+	bool has_exact_times; /* else see fs_time_step() */
+	uint32_t lane_nr;
+	uint64_t whole_bytes; /* the largest file that store() takes */
+	uint64_t read_bytes;  /* the best size of a read; 0: any */
+};
 
 struct fs {
 	const struct fs_ops *ops;
@@ -34,8 +68,9 @@ struct fs {
 	int access;            /* of its mount: O_RDONLY or O_RDWR */
 	dev_t dev;             /* of a container, for fs_identify() */
 	daos_epoch_t epoch;    /* of a container's snapshot; 0: none */
-	struct s3 *s3;         /* of a bucket, whose files are written by s3_put() alone */
+	struct s3 *s3;         /* of a bucket */
 	struct remote *remote; /* of a container in another system, */
+	uid_t account;         /* who writes there, */
 	uint64_t mount;        /* and the child's handle */
 };
 
@@ -62,6 +97,7 @@ struct fs_node {
 	dfs_obj_t *obj;
 	daos_anchor_t anchor;
 	struct names_ahead *ahead; /* of a container; not NULL while a listing has more to give */
+	struct dfs_whole *whole;   /* in place of obj: a small file, as one request has found it */
 	struct s3_node *s3;
 	struct remote_node *remote;
 	struct fs_sum *sum; /* may be NULL */
@@ -70,6 +106,7 @@ struct fs_node {
 struct fs_entry {
 	char name[NAME_MAX + 1];
 	struct stat st;
+	bool is_bare; /* fs_look() has seen that it has no extended attributes */
 };
 
 struct fs_range {
@@ -77,31 +114,66 @@ struct fs_range {
 	uint64_t off, len;
 };
 
-/* A regular file with all that it has. */
-struct fs_whole {
-	const char *temp, *name;
+/* What the stat of a node does not tell. */
+struct fs_facts {
+	int unknown;          /* the attributes that were never stored, and that stat invents */
+	uint64_t contents_id; /* differs between versions with the same size and time */
+	bool is_copy;         /* the mover has written it */
+	bool is_later;        /* than the state that the file system shows */
+};
+
+/* A new entry. */
+struct fs_new {
+	mode_t mode;
+	uid_t uid; /* in a shared container it counts for this user, who does not own it yet */
+	struct fs_layout layout;
+	const char *target; /* of a symbolic link */
+	dev_t device;
+};
+
+/* An older version of a file that the destination has, and where the two differ. */
+struct fs_patch {
+	const struct fs_node *dir; /* without renames, it can be another than the copy's */
+	const char *name;
+	ino_t ino; /* that the destination shows for it */
+	uint64_t size;
+	const daos_range_t *ranges; /* ascending */
+	uint64_t range_nr;
+};
+
+/* An entry with all that it has. */
+struct fs_file {
+	const char *name; /* NULL: the directory itself */
 	struct stat st;
-	int what; /* of st is set, besides the size */
-	const void *data;
-	bool bare; /* it must not inherit an ACL */
+	int what;               /* is to be set. It inherits the rest, and with FS_XATTRS no ACL. */
+	struct codec_wr xattrs; /* see xattr_next() */
+	struct fs_layout layout;
+	const void *data; /* all of it, or a link's target */
+	bool is_durable;  /* when store() returns */
+
+	/* Only for a back end without renames: */
+	const struct fs_node *source; /* has the data, and must pass fs_is_still() for `seen` */
+	const struct stat *seen;
+	struct fs_range buffer;
+	const struct fs_patch *patch;
+	_Atomic uint64_t *sent_bytes;
+	bool source_failed;            /* a result */
+	char version[FS_VERSION_SIZE]; /* likewise */
 };
 
 struct fs_ops {
+	struct fs_traits traits;
 	/* A directory by its whole path, following links. */
 	int (*open_path)(const struct fs *fs, const char *path, struct fs_node *ret);
 	/* flags: O_RDONLY or O_RDWR for a regular file, O_DIRECTORY for a directory. "." is dir.
 	 * O_PATH opens anything, for its extended attributes. */
 	int (*open)(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret);
-	/* A new regular file or directory that only its owner can use. */
-	int (*create)(const struct fs_node *dir, const char *name, mode_t type,
+	/* It opens a regular file or a directory. */
+	int (*create)(const struct fs_node *dir, const char *name, const struct fs_new *what,
 		      struct fs_node *ret);
-	/* A symbolic link to target, a FIFO, a socket or a device, as st describes it. It counts
-	 * for the owner in st, but does not belong to that user yet. */
-	int (*create_special)(const struct fs_node *dir, const char *name, const struct stat *st,
-			      const char *target);
-	/* Create, write and rename a file in one request, or leave nothing of it. It is NULL where
-	 * requests are cheap. */
-	int (*put)(const struct fs_node *dir, const struct fs_whole *file);
+	/* Give the name to a whole entry, or leave nothing of it. A back end with renames takes
+	 * only regular files without extended attributes. */
+	int (*store)(const struct fs_node *dir, struct fs_file *file);
 	int (*close)(struct fs_node *node);
 
 	/* The next names, at most FS_PAGE_NR; none at the end. A bucket also sets the types. */
@@ -110,10 +182,10 @@ struct fs_ops {
 	int (*stat)(const struct fs_node *node, const char *name, struct stat *ret);
 	int (*set_attr)(const struct fs_node *node, const char *name, const struct stat *st,
 			int what);
+	/* Where a listing tells types, name can be NULL for the open link. */
 	int (*read_link)(const struct fs_node *dir, const char *name, char target[PATH_MAX]);
-	/* A hard link to the file at path below top. */
-	int (*link)(const struct fs_node *top, const char *path, const struct fs_node *dir,
-		    const char *name);
+	int (*link)(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+		    const char *new_name);
 	int (*rename)(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
 		      const char *new_name);
 	int (*unlink)(const struct fs_node *dir, const char *name);
@@ -127,10 +199,6 @@ struct fs_ops {
 	/* There is no data from off up to the result. */
 	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	int (*sync)(const struct fs_node *file);
-	/* These two are NULL except in the kernel. The first makes all below a directory durable.
-	 * The second fills an empty file from another, with shared blocks if that is possible. */
-	int (*sync_all)(const struct fs_node *node);
-	int (*clone)(const struct fs_node *from, const struct fs_node *to);
 
 	/* *size: the room in buf, and then the length. With no room only the length is told. */
 	int (*list_xattr)(const struct fs_node *node, char *buf, size_t *size);
@@ -138,13 +206,97 @@ struct fs_ops {
 	/* buf NULL: remove it. */
 	int (*set_xattr)(const struct fs_node *node, const char *name, const void *buf,
 			 size_t size);
+
+	/* The rest is NULL in a back end that has no need of it. */
+
+	/* Make all below a directory durable. */
+	int (*sync_all)(const struct fs_node *node);
+	/* Fill an empty file from another, with shared blocks if that is possible. */
+	int (*clone)(const struct fs_node *from, const struct fs_node *to);
+	/* See fs_look(). */
+	int (*look)(const struct fs_node *dir, struct fs_entry *e, bool with_data,
+		    struct fs_node *ret);
+	/* Prepare an open directory for a walk. FS_PASSED: it does not exist, and is not
+	 * `recorded`. */
+	int (*enter)(const struct fs_node *parent, struct fs_node *dir, bool recorded);
+	/* open_path() of a directory that need not exist yet. */
+	int (*open_place)(const struct fs *fs, const char *path, struct fs_node *ret);
+	void (*describe)(const struct fs_node *node, struct fs_facts *ret);
+	int (*layout)(const struct fs_node *node, const struct stat *st, struct fs_layout *ret);
+	/* Get the version of a name, or with NULL that which store() has given the directory. */
+	int (*version)(const struct fs_node *dir, const char *name, char ret[FS_VERSION_SIZE]);
+	/* Would a copy of what was stored get the hard links that the source has? */
+	bool (*links_match)(const struct stat *src, const struct stat *stored);
+	/* Change st to the owner and group that this process can give a file there. */
+	void (*fit_owner)(const struct fs *fs, struct stat *st);
+	/* Can only root have given its entries set-id bits and capabilities, or made devices? */
+	bool (*is_trusted)(const struct fs_node *dir);
+	/* It may create a file for a moment to find that out. */
+	bool (*ignores_case)(const struct fs_node *dir, bool may_write);
+	/* Return what the server has said about the first request that failed, or NULL. `forgets`
+	 * takes that for no error; no other thread may be making requests then. */
+	const char *(*trouble)(const struct fs *fs, bool forgets);
+	/* Append what the server has said when it refused this name, or with NULL any. */
+	void (*explain)(const struct fs *fs, const char *name, int err, char *text, size_t size);
 };
 
 extern const struct fs fs_kernel;
 extern const struct fs_ops fs_container_ops;
 
+/* A dry run does not create its container, which then has no operations. */
+static inline const struct fs_ops *
+fs_ops_of(const struct fs *fs)
+{
+	return fs != NULL && fs->ops != NULL ? fs->ops : fs_kernel.ops;
+}
+
+#define fs_can(fs)          (fs_ops_of(fs)->traits)
+#define fs_is_container(fs) (fs_can(fs).is_container)
+/* Call an operation that a back end may lack. */
+#define FS_CALL(fs, op, otherwise, ...)                                                            \
+	(fs_ops_of(fs)->op != NULL ? fs_ops_of(fs)->op(__VA_ARGS__) : (otherwise))
+#define fs_trouble(fs)          FS_CALL(fs, trouble, NULL, fs, false)
+#define fs_trouble_forget(fs)   ((void)FS_CALL(fs, trouble, NULL, fs, true))
+#define fs_explain(fs, ...)     FS_CALL(fs, explain, (void)0, fs, __VA_ARGS__)
+#define fs_sync_all(dir)        FS_CALL((dir)->fs, sync_all, 0, dir)
+#define fs_open_place(fs, ...)  ((fs)->ops->open_place ?: (fs)->ops->open_path)(fs, __VA_ARGS__)
+#define fs_ignores_case(d, may) FS_CALL((d)->fs, ignores_case, false, d, may)
+
 /* Return the user who owns what this process creates there. */
 uid_t fs_uid(const struct fs *fs);
+/* Create a regular file or directory for that user. */
+int fs_create(const struct fs_node *dir, const char *name, mode_t mode, struct fs_node *ret);
+/* Get the attributes of e->name. If ret is not NULL, a back end may also open the very version that
+ * they describe, and with_data fetch it. One that lists types takes the listed ones from e. */
+int fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret);
+/* The node need not be open. */
+struct fs_facts fs_facts_of(const struct fs_node *node);
+/* Return the step in nanoseconds in which the entry keeps its times. */
+long fs_time_step(const struct fs *fs, const struct stat *st);
+/* Do the two describe one version of one file? */
+bool fs_same_version(const struct stat *a, const struct stat *b);
+/* ESTALE: the open file is not the version that was seen. */
+int fs_is_still(const struct fs_node *file, const struct stat *seen);
+/* Return the name under which an entry is made, until it is whole. */
+const char *temp_name(const char *name, char temp[TEMP_NAME_SIZE]);
+bool is_temp_name(const char *name);
+/* Close the file that was made under temp_name(), and rename it. ENOENT: another run has put its
+ * own in its place. */
+int fs_commit(const struct fs_node *dir, const char *name, struct fs_node *file);
+/* store() by way of the other operations. */
+int fs_store_in_steps(const struct fs_node *dir, struct fs_file *file);
+/* It disregards lost+found and the mover's own names. */
+int fs_is_empty(const struct fs_node *dir, bool *ret_empty);
+
+/* A list of extended attributes has each name and value behind its length. */
+struct xattr {
+	char name[XATTR_NAME_MAX + 1];
+	const void *value;
+	size_t size;
+};
+/* ENODATA at the end. */
+int xattr_next(struct codec_rd *rd, struct xattr *ret);
+
 /* Accepts a node that is not open. */
 int fs_close(struct fs_node *node);
 /* ops->read() that also adds to the file's sum. */
@@ -218,23 +370,19 @@ fs_same_inode(const struct stat *a, const struct stat *b)
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
+static inline int
+dfs_flags_of(int what)
+{
+	return (what & FS_OWNER ? DFS_SET_ATTR_UID | DFS_SET_ATTR_GID : 0) |
+	       (what & FS_MODE ? DFS_SET_ATTR_MODE : 0) |
+	       (what & FS_TIMES ? DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME : 0) |
+	       (what & FS_SIZE ? DFS_SET_ATTR_SIZE : 0);
+}
+
 static inline uint64_t
 time_ns(struct timespec t)
 {
 	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
-}
-
-/* In this system or in another. */
-static inline bool
-fs_is_container(const struct fs *fs)
-{
-	return fs->dfs != NULL || fs->remote != NULL;
-}
-
-static inline uint32_t
-fs_lane_nr(const struct fs *fs)
-{
-	return fs_is_container(fs) || fs->s3 != NULL ? FS_LANE_NR : 1;
 }
 
 /* A directory of a walk, and that of the same path in a second tree, if the walk has one. */
@@ -243,9 +391,8 @@ struct fs_level {
 	struct fs_node dir, twin;
 	char *path; /* below the top, with a slash at its end; "" for the top */
 	uint32_t depth;
+	json_t *names; /* for the visitor; the walk releases it */
 };
-
-enum { FS_LATER = -1 };
 
 /* An error ends the walk of the directory. */
 struct fs_visitor {
@@ -253,7 +400,8 @@ struct fs_visitor {
 	int (*look)(const struct fs_level *l, struct fs_entry *e);
 	/* For one entry at a time, if look() has returned FS_LATER. It may call fs_walk_into(). */
 	int (*later)(const struct fs_level *l, const struct fs_entry *e);
-	/* After the entries of a directory; may be NULL. */
+	/* Before and after the entries of a directory; may be NULL. */
+	int (*enter)(struct fs_level *l);
 	void (*leave)(const struct fs_level *l);
 	void *arg;
 };

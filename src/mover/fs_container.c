@@ -6,9 +6,12 @@
 #include <unistd.h>
 
 #include "mover/fs.h"
+#include "client/dfs/attr/ctime.h"
 #include "client/dfs/attr/found.h"
 #include "client/dfs/core/space.h"
 #include "client/dfs/dfs_ext.h"
+#include "client/dfs/names/whole.h"
+#include "client/quota/room.h"
 
 /* Take obj if it has the type; 0 is any. */
 static int
@@ -55,34 +58,64 @@ container_open(const struct fs_node *dir, const char *name, int flags, struct fs
 }
 
 static int
-container_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
+container_create(const struct fs_node *dir, const char *name, const struct fs_new *n,
+		 struct fs_node *ret)
 {
-	const struct dfs_new what = {.mode = type | (type == S_IFDIR ? 0700 : 0600)};
-	struct stat made;
+	struct dfs_charged what = {n->uid,    n->mode,          n->target,
+				   n->device, n->layout.oclass, n->layout.chunk_bytes};
+	struct dfs_known parent;
 	dfs_obj_t *obj;
-	int rc = dfs_create_as(dir->fs->dfs, dir->obj, name, &what, &obj, &made);
+	int rc;
 
-	return rc != 0 ? rc : opened(dir->fs, obj, type, ret);
+	dfs_obj_known(dir->obj, &parent);
+	/* A directory whose class is named never widens. */
+	if (S_ISDIR(n->mode) && parent.e.oclass == 0 &&
+	    what.oclass == dir->fs->dfs->attr.da_dir_oclass_id)
+		what.oclass = 0;
+	rc = dfs_create_charged(dir->fs->dfs, dir->obj, name, &what, &obj);
+	if (rc != 0)
+		return rc;
+	return S_ISREG(n->mode) || S_ISDIR(n->mode) ? opened(dir->fs, obj, 0, ret)
+						    : dfs_release(obj);
 }
 
+/* A small file with a new name takes one request. */
 static int
-container_create_special(const struct fs_node *dir, const char *name, const struct stat *st,
-			 const char *target)
+container_store(const struct fs_node *dir, struct fs_file *f)
 {
-	const struct dfs_charged what = {st->st_uid, (st->st_mode & S_IFMT) | 0600, target,
-					 st->st_rdev};
-	dfs_obj_t *obj;
-	int rc = dfs_create_charged(dir->fs->dfs, dir->obj, name, &what, &obj);
+	const struct dfs_whole_new file = {
+	    .what.mode = f->st.st_mode,
+	    .attrs = &f->st,
+	    .attr_flags = dfs_flags_of(f->what),
+	    .size = (daos_size_t)f->st.st_size,
+	    .data = f->data,
+	    .replaces = &(daos_obj_id_t){0},
+	};
+	const bool is_usual =
+	    f->layout.oclass == 0 && f->layout.chunk_bytes == 0 && !f->is_durable &&
+	    (f->st.st_uid == geteuid() || !dc_cont_has_user_directories(dir->fs->dfs->coh));
+	const int rc = is_usual ? dfs_whole_put(dir->fs->dfs, dir->obj, f->name, &file) : ENOTSUP;
 
-	return rc != 0 ? rc : dfs_release(obj);
+	return rc == 0 || rc == ETIMEDOUT ? rc : fs_store_in_steps(dir, f);
+}
+
+static void
+stat_complete(const struct fs *fs, daos_obj_id_t oid, struct stat *st)
+{
+	fs_identify(fs, oid, st);
+	st->st_blocks = 0; /* any file may have holes */
 }
 
 static int
 container_close(struct fs_node *node)
 {
+	if (node->whole != NULL)
+		dfs_whole_fini(node->whole);
+	free(node->whole);
 	free(node->ahead);
 	node->ahead = NULL;
-	return dfs_release(node->obj);
+	node->whole = NULL;
+	return node->obj != NULL ? dfs_release(node->obj) : 0;
 }
 
 /* One request brings two pages. That pays for the lookup with which a copy recognizes a backup. */
@@ -116,13 +149,61 @@ container_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
 static int
 container_stat(const struct fs_node *node, const char *name, struct stat *ret)
 {
-	daos_obj_id_t oid = node->obj->oid;
-	int rc = name == NULL ? dfs_ostat(node->fs->dfs, node->obj, ret)
-			      : dfs_stat_with_id(node->obj, name, ret, &oid);
+	daos_obj_id_t oid = node->whole != NULL ? node->whole->oid : node->obj->oid;
+	int rc = 0;
 
-	fs_identify(node->fs, oid, ret);
-	ret->st_blocks = 0; /* any file may have holes */
+	if (node->whole != NULL)
+		*ret = node->whole->st;
+	else
+		rc = name == NULL ? dfs_ostat(node->fs->dfs, node->obj, ret)
+				  : dfs_stat_with_id(node->obj, name, ret, &oid);
+	stat_complete(node->fs, oid, ret);
 	return rc;
+}
+
+/* One request gives the attributes and the data of a small file. */
+static int
+container_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret)
+{
+	struct dfs_whole w;
+	int rc = dfs_whole_get(dir->fs->dfs, dir->obj, e->name, DFS_S3_XATTR, with_data, &w);
+
+	e->st = w.st;
+	e->is_bare = rc == 0 && (w.e.flags & E_XATTRS) == 0;
+	stat_complete(dir->fs, w.oid, &e->st);
+	if (rc == 0 && !S_ISREG(w.st.st_mode))
+		rc = container_stat(dir, e->name, &e->st);
+	else if (e->is_bare && w.data != NULL && w.file == NULL &&
+		 (ret->whole = malloc(sizeof(w))) != NULL) {
+		*ret = (struct fs_node){.fs = dir->fs, .whole = memcpy(ret->whole, &w, sizeof(w))};
+		return 0;
+	}
+	dfs_whole_fini(&w);
+	return rc;
+}
+
+/* A file's entry has the class as it was asked for, so one that spans any pool still says so. */
+static int
+container_layout(const struct fs_node *node, const struct stat *st, struct fs_layout *ret)
+{
+	const bool is_dir = S_ISDIR(st->st_mode);
+	struct dfs_known known;
+	int rc = ENODATA;
+
+	if (node->whole != NULL)
+		known.e = node->whole->e;
+	else
+		dfs_obj_known(node->obj, &known);
+	if ((known.e.flags & E_XATTRS) != 0)
+		rc = node->fs->ops->get_xattr(node, DFS_S3_XATTR, NULL, &(size_t){0});
+	*ret = (struct fs_layout){
+	    .oclass =
+		is_dir || known.e.oclass == 0 ? daos_obj_id2class(known.e.oid) : known.e.oclass,
+	    .default_oclass = is_dir ? known.e.oclass : 0,
+	    .chunk_bytes = known.e.chunk_size,
+	    .ctime_ns = rc == 0 ? time_ns(is_dir ? known.e.ctime : st->st_ctim) : 0,
+	};
+	return rc == ENODATA ? 0 : rc;
 }
 
 static int
@@ -134,11 +215,7 @@ container_set_attr(const struct fs_node *node, const char *name, const struct st
 
 	if (rc != 0)
 		return rc;
-	rc = dfs_osetattr(node->fs->dfs, obj, &in_out,
-			  (what & FS_OWNER ? DFS_SET_ATTR_UID | DFS_SET_ATTR_GID : 0) |
-			      (what & FS_MODE ? DFS_SET_ATTR_MODE : 0) |
-			      (what & FS_TIMES ? DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME : 0) |
-			      (what & FS_SIZE ? DFS_SET_ATTR_SIZE : 0));
+	rc = dfs_osetattr(node->fs->dfs, obj, &in_out, dfs_flags_of(what));
 	if (name != NULL)
 		dfs_release(obj);
 	return rc;
@@ -159,27 +236,16 @@ container_read_link(const struct fs_node *dir, const char *name, char target[PAT
 }
 
 static int
-container_link(const struct fs_node *top, const char *path, const struct fs_node *dir,
-	       const char *name)
+container_link(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+	       const char *new_name)
 {
-	char *copy = strdup(path), *rest = NULL;
-	dfs_t *dfs = top->fs->dfs;
-	dfs_obj_t *obj = NULL;
-	int rc = copy == NULL ? ENOMEM : dfs_dup(dfs, top->obj, O_PATH, &obj);
+	dfs_obj_t *obj;
+	int rc = lookup(dir, name, O_PATH, &obj);
 
-	for (char *part = copy; rc == 0 && (part = strtok_r(part, "/", &rest)) != NULL;
-	     part = NULL) {
-		dfs_obj_t *parent = obj;
-
-		obj = NULL;
-		rc = dfs_lookup_rel(dfs, parent, part, O_PATH | O_NOFOLLOW, &obj, NULL, NULL);
-		dfs_release(parent);
-	}
-	if (rc == 0) {
-		rc = dfs_link(dfs, obj, dir->obj, name);
-		dfs_release(obj);
-	}
-	free(copy);
+	if (rc != 0)
+		return rc;
+	rc = dfs_link(dir->fs->dfs, obj, new_dir->obj, new_name);
+	dfs_release(obj);
 	return rc;
 }
 
@@ -204,6 +270,12 @@ container_read(const struct fs_node *file, struct fs_range r)
 	daos_size_t len = 0;
 	int rc;
 
+	if (file->whole != NULL) {
+		if (r.off + r.len > (uint64_t)file->whole->st.st_size)
+			return ENODATA;
+		memcpy(r.buf, file->whole->data + r.off, r.len);
+		return 0;
+	}
 	d_iov_set(&iov, r.buf, r.len);
 	rc = dfs_read(file->fs->dfs, file->obj, &sgl, r.off, &len, NULL);
 	return rc == 0 && len < r.len ? ENODATA : rc;
@@ -245,8 +317,8 @@ container_sync(const struct fs_node *file)
 static int
 container_list_xattr(const struct fs_node *node, char *buf, size_t *size)
 {
-	daos_size_t len = *size;
-	int rc = dfs_listxattr(node->fs->dfs, node->obj, buf, &len);
+	daos_size_t len = node->whole != NULL ? 0 : *size;
+	int rc = node->whole != NULL ? 0 : dfs_listxattr(node->fs->dfs, node->obj, buf, &len);
 
 	if (rc == 0 && *size != 0 && len > *size)
 		return ERANGE;
@@ -258,7 +330,8 @@ static int
 container_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
 	daos_size_t len = *size;
-	int rc = dfs_getxattr(node->fs->dfs, node->obj, name, buf, &len);
+	int rc =
+	    node->whole != NULL ? ENODATA : dfs_getxattr(node->fs->dfs, node->obj, name, buf, &len);
 
 	*size = len;
 	return rc;
@@ -289,10 +362,18 @@ fs_is_protected(const struct fs_node *node, const char *name)
 }
 
 const struct fs_ops fs_container_ops = {
+    .traits = {.kind = "DAOS",
+	       .is_container = true,
+	       .renames = true,
+	       .has_exact_times = true,
+	       .lane_nr = FS_LANE_NR,
+	       .whole_bytes = DFS_SMALL_MAX},
     .open_path = container_open_path,
     .open = container_open,
     .create = container_create,
-    .create_special = container_create_special,
+    .store = container_store,
+    .look = container_look,
+    .layout = container_layout,
     .close = container_close,
     .list = container_list,
     .stat = container_stat,

@@ -1,4 +1,5 @@
 /* The file systems that the kernel has mounted. */
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -8,12 +9,18 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "mover/fs.h"
 
-enum { WRITE_BEHIND_MIN_BYTES = 1 << 20, FD_PATH_SIZE = 32 };
+#ifndef FS_CASEFOLD_FL
+#define FS_CASEFOLD_FL 0x40000000
+#endif
+
+enum { WRITE_BEHIND_MIN_BYTES = 1 << 20, FD_PATH_SIZE = 32, WHOLE_BYTES = 32 << 10 };
 
 static int
 result(long rc)
@@ -61,21 +68,19 @@ kernel_open(const struct fs_node *dir, const char *name, int flags, struct fs_no
 }
 
 static int
-kernel_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
+kernel_create(const struct fs_node *dir, const char *name, const struct fs_new *what,
+	      struct fs_node *ret)
 {
-	if (type == S_IFREG)
-		return opened(openat(dir->fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600),
-			      ret);
-	return mkdirat(dir->fd, name, 0700) != 0 ? errno : dir_open(dir->fd, name, O_NOFOLLOW, ret);
-}
+	const mode_t bits = what->mode & ALLPERMS;
 
-static int
-kernel_create_special(const struct fs_node *dir, const char *name, const struct stat *st,
-		      const char *target)
-{
-	if (S_ISLNK(st->st_mode))
-		return result(symlinkat(target, dir->fd, name));
-	return result(mknodat(dir->fd, name, (st->st_mode & S_IFMT) | 0600, st->st_rdev));
+	if (S_ISREG(what->mode))
+		return opened(openat(dir->fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, bits),
+			      ret);
+	if (S_ISDIR(what->mode))
+		return result(mkdirat(dir->fd, name, bits))
+			   ?: dir_open(dir->fd, name, O_NOFOLLOW, ret);
+	return result(S_ISLNK(what->mode) ? symlinkat(what->target, dir->fd, name)
+					  : mknodat(dir->fd, name, what->mode, what->device));
 }
 
 static int
@@ -113,9 +118,13 @@ kernel_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
 	return 0;
 }
 
+/* A network file system must not answer for an open file from its cache. */
 static int
 kernel_stat(const struct fs_node *node, const char *name, struct stat *ret)
 {
+	if (name == NULL)
+		(void)statx(node->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_BASIC_STATS,
+			    &(struct statx){0});
 	return result(name == NULL ? fstat(node->fd, ret)
 				   : fstatat(node->fd, name, ret, AT_SYMLINK_NOFOLLOW));
 }
@@ -152,10 +161,10 @@ kernel_read_link(const struct fs_node *dir, const char *name, char target[PATH_M
 }
 
 static int
-kernel_link(const struct fs_node *top, const char *path, const struct fs_node *dir,
-	    const char *name)
+kernel_link(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+	    const char *new_name)
 {
-	return result(linkat(top->fd, path, dir->fd, name, 0));
+	return result(linkat(dir->fd, name, new_dir->fd, new_name, 0));
 }
 
 static int
@@ -237,9 +246,11 @@ kernel_sync(const struct fs_node *file)
 static int
 sync_mount(int dir)
 {
-	if (fsync(dir) != 0 && errno != EINVAL)
-		return errno;
-	return result(syncfs(dir));
+	const int rc = result(fsync(dir));
+
+	if (rc == EBADF) /* the directory cannot be read */
+		sync();
+	return rc == 0 || rc == EINVAL ? result(syncfs(dir)) : rc == EBADF ? 0 : rc;
 }
 
 /* A mount that cannot be opened has not been written to. */
@@ -362,11 +373,80 @@ kernel_set_xattr(const struct fs_node *node, const char *name, const void *buf, 
 					      : fsetxattr(node->fd, name, buf, size, 0));
 }
 
+/* Whoever runs a FUSE daemon, or may write a container, can give a file any owner and mode. */
+static bool
+kernel_is_trusted(const struct fs_node *dir)
+{
+	struct statfs st;
+
+	return fstatfs(dir->fd, &st) == 0 && st.f_type != FUSE_SUPER_MAGIC &&
+	       st.f_type != DAOS_SUPER_MAGIC;
+}
+
+/* Does a name with the other case exist, and is it not listed? ENODATA: no name can tell. */
+static int
+case_probe(const struct fs_node *dir, bool *ret_ignores)
+{
+	DIR *listing = fdopendir(openat(dir->fd, ".", O_DIRECTORY | O_CLOEXEC));
+	char other[NAME_MAX + 1];
+	const struct dirent *d;
+	struct stat st;
+	int rc = ENODATA;
+
+	while (listing != NULL && (rc != 0 || *ret_ignores) && (d = readdir(listing)) != NULL) {
+		if (rc == 0) {
+			*ret_ignores = strcmp(d->d_name, other) != 0;
+			continue;
+		}
+		for (size_t i = 0; i <= strlen(d->d_name); i++)
+			other[i] =
+			    (char)(isalpha((uint8_t)d->d_name[i]) ? d->d_name[i] ^ ('a' - 'A')
+								  : d->d_name[i]);
+		*ret_ignores = kernel_stat(dir, other, &st) == 0;
+		if (strcmp(other, d->d_name) != 0 && kernel_stat(dir, d->d_name, &st) == 0)
+			rc = 0;
+	}
+	if (listing != NULL)
+		closedir(listing);
+	return rc;
+}
+
+/* Apart from the directories that have a flag for it, a file system answers alike everywhere. */
+static bool
+kernel_ignores_case(const struct fs_node *dir, bool may_write)
+{
+	static _Atomic uint64_t last; /* the device that was probed last, and the answer in bit 0 */
+	const uint64_t known = last;
+	struct fs_node file = {0};
+	char name[TEMP_NAME_SIZE];
+	bool ignores = false;
+	struct stat st;
+	int flags = 0, rc;
+
+	if (fstat(dir->fd, &st) != 0 ||
+	    (kernel_is_trusted(dir) && ioctl(dir->fd, FS_IOC_GETFLAGS, &flags) == 0 &&
+	     (flags & FS_CASEFOLD_FL) != 0))
+		return flags != 0;
+	if (st.st_dev == known >> 1)
+		return known & 1;
+	snprintf(name, sizeof(name), TEMP_PREFIX "%016x", (unsigned)syscall(SYS_gettid));
+	rc = case_probe(dir, &ignores);
+	if (rc != 0 && may_write && fs_create(dir, name, S_IFREG | 0600, &file) == 0) {
+		fs_close(&file);
+		rc = case_probe(dir, &ignores);
+		kernel_unlink(dir, name);
+	}
+	if (rc == 0)
+		last = st.st_dev << 1 | ignores;
+	return rc == 0 && ignores;
+}
+
 static const struct fs_ops kernel_ops = {
+    .traits = {.kind = "POSIX", .renames = true, .lane_nr = 1, .whole_bytes = WHOLE_BYTES},
     .open_path = kernel_open_path,
     .open = kernel_open,
     .create = kernel_create,
-    .create_special = kernel_create_special,
+    .store = fs_store_in_steps,
     .close = kernel_close,
     .list = kernel_list,
     .stat = kernel_stat,
@@ -386,6 +466,8 @@ static const struct fs_ops kernel_ops = {
     .list_xattr = kernel_list_xattr,
     .get_xattr = kernel_get_xattr,
     .set_xattr = kernel_set_xattr,
+    .is_trusted = kernel_is_trusted,
+    .ignores_case = kernel_ignores_case,
 };
 
 const struct fs fs_kernel = {.ops = &kernel_ops};

@@ -39,7 +39,7 @@ inode_is_shared(struct copy *c, const struct stat *src, const struct stat *there
 {
 	bool is_shared;
 
-	if (there->st_nlink <= 1 || c->dst_fs->s3 != NULL)
+	if (there->st_nlink <= 1 || !fs_can(c->dst_fs).renames)
 		return false;
 	pthread_mutex_lock(&c->report_lock);
 	is_shared = !claim_locked(&c->kept, src, there);

@@ -1,67 +1,79 @@
 /*
- * Copying one entry that is not a directory. It is made under a temporary name, gets its data and
- * attributes there, and is then renamed. So an entry with the final name, and with the source's
- * size and time, is a whole copy, and a later run leaves it alone.
+ * Copying one entry that is not a directory. It gets its name when its data and attributes are
+ * complete, and the source is still the version that they were read from. So an entry with the
+ * final name, and with the source's size and time, is a whole copy, and a later run leaves it
+ * alone.
  */
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-#include <unistd.h>
+#include <sys/param.h>
+#include <time.h>
 
-#include "mover/s3/s3.h"
+#include "mover/copy.h"
 #include "client/lib/for_dfs.h"
 
-const char *
-temp_name(const char *name, char temp[TEMP_NAME_SIZE])
+enum {
+	ATTEMPTS_MAX = 4,   /* for a file that changes */
+	TICK_NS = 20000000, /* of the clock that a kernel's file system takes its times from */
+};
+
+/* Return how much later the second time is, in the steps of the coarser file system. */
+static int64_t
+time_lead(long step, const struct stat *a, const struct stat *b)
 {
-	snprintf(temp, TEMP_NAME_SIZE, TEMP_PREFIX "%016" PRIx64,
-		 hash_bytes(name, strlen(name), 0));
-	return temp;
+	return b->st_mtim.tv_sec - a->st_mtim.tv_sec
+		   ?: b->st_mtim.tv_nsec / step - a->st_mtim.tv_nsec / step;
 }
 
 bool
-is_temp_name(const char *name)
-{
-	return strncmp(name, TEMP_PREFIX, strlen(TEMP_PREFIX)) == 0 &&
-	       strlen(name) == TEMP_NAME_SIZE - 1;
-}
-
-/* Some file systems keep only whole seconds. */
-bool
-looks_copied(const struct stat *src, const struct stat *dst)
+looks_copied(const struct fs *fs, const struct stat *src, const struct stat *dst)
 {
 	return ((src->st_mode ^ dst->st_mode) & S_IFMT) == 0 && src->st_size == dst->st_size &&
-	       src->st_rdev == dst->st_rdev && src->st_mtim.tv_sec == dst->st_mtim.tv_sec &&
-	       (src->st_mtim.tv_nsec == dst->st_mtim.tv_nsec || dst->st_mtim.tv_nsec == 0);
+	       src->st_rdev == dst->st_rdev && time_lead(fs_time_step(fs, dst), src, dst) == 0;
 }
 
-static int
-attrs_of(struct file_pair *pair, const char *special)
+struct attr_pair
+item_attrs(struct file_pair *pair)
 {
 	const struct copy_item *item = pair->item;
 
-	pair->step = "set the attributes of the copy";
-	return attrs_copy(&(struct attr_pair){
+	return (struct attr_pair){
 	    .copy = item->copy,
 	    .dir = item->dir,
 	    .name = item->entry->name,
 	    .st = &item->entry->st,
 	    .src = &pair->src,
-	    .dst = special != NULL ? &item->dir->dst : &pair->dst,
-	    .special = special,
+	    .dst = &pair->dst,
 	    .record = item->record,
-	});
+	    .unknown = pair->facts.unknown,
+	};
 }
 
+/* --- the source --- */
+
+/* A write in the same tick as the last one would not change the times. */
+static void
+tick_await(const struct fs *fs, const struct stat *st)
+{
+	const uint64_t wait_ns = TICK_NS + (uint64_t)fs_time_step(fs, st);
+	struct timespec now;
+	uint64_t age_ns;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	age_ns = time_ns(now) - time_ns(st->st_ctim);
+	if (!fs_can(fs).has_exact_times && age_ns < wait_ns)
+		dc_sleep(wait_ns - age_ns);
+}
+
+/* ESTALE: the name has become another version while a large file waited for its turn. */
 static int
 source_open(struct file_pair *pair)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->src;
-	const char *name = item->entry->name;
+	const bool is_file = S_ISREG(pair->seen.st_mode);
+	struct fs_entry e = *item->entry;
 	struct copy *c = item->copy;
-	int rc;
+	int rc = 0;
 
 	pair->step = "open it";
 	if (pair->src.fs != NULL)
@@ -69,16 +81,24 @@ source_open(struct file_pair *pair)
 	if (item->opened != NULL && item->opened->fs != NULL) {
 		pair->src = *item->opened;
 		item->opened->fs = NULL;
-		rc = 0;
-	} else {
-		rc = dir->fs->ops->open(dir, name, O_RDONLY, &pair->src);
+	} else if (is_file && e.is_bare && !fs_can(dir->fs).lists_types &&
+		   (uint64_t)e.st.st_size <= fs_can(dir->fs).whole_bytes) {
+		rc = fs_look(dir, &e, true, &pair->src);
 	}
+	if (rc == 0 && pair->src.fs == NULL)
+		rc = dir->fs->ops->open(dir, e.name, is_file ? O_RDONLY : O_PATH, &pair->src);
+	pair->facts = fs_facts_of(&pair->src);
+	if (rc != 0 || !is_file)
+		return rc;
+	tick_await(dir->fs, &pair->seen);
+	if (pair->seen.st_size > FS_BUFFER_BYTES)
+		rc = fs_is_still(&pair->src, &pair->seen);
 	if (rc == 0 && item->record != NULL)
 		pair->src_layout = item->record->layout;
-	else if (rc == 0 && copy_keeps_layout(c) && (pair->src.obj != NULL || copy_moves(c)))
-		rc = layout_read(&pair->src, &item->entry->st, &pair->src_layout);
-	pair->layout = layout_fit(c, item->dir, name, pair->src_layout);
-	return rc != 0 ? rc : link_notice(c, item->dir, name, &pair->src);
+	else if (rc == 0)
+		rc = layout_read(c, &pair->src, &item->entry->st, &pair->src_layout);
+	pair->layout = layout_fit(c, item->dir, e.name, pair->src_layout);
+	return rc != 0 ? rc : link_notice(c, item->dir, e.name, &pair->src);
 }
 
 static int
@@ -111,89 +131,44 @@ item_verify(struct file_pair *pair)
 	return EUCLEAN;
 }
 
-/* A damaged file is better than none. It replaces nothing, and must not look copied afterwards. */
+/* --- storing --- */
+
+/* A damaged file is better than none. It replaces nothing, and must look neither copied nor newer.
+ */
 static void
 damaged_keep(struct file_pair *pair, const char *temp)
 {
 	const struct fs_node *dir = &pair->item->dir->dst;
 	struct stat there;
 
-	if (dir->fs->ops->stat(dir, pair->item->dst_name, &there) == ENOENT)
+	if (dir->fs->ops->stat(dir, pair->item->dst_name, &there) == ENOENT) {
+		dir->fs->ops->set_attr(dir, temp, &(struct stat){.st_mtim.tv_sec = 1}, FS_TIMES);
 		dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
+	}
 }
 
-static bool
-has_other_links(const struct copy_item *item, const struct stat *there)
+/* Open the directory of the other name that the destination has. */
+static int
+same_open(const struct copy_item *item, struct fs_node *ret_dir, const char **ret_name)
 {
-	return item->copy->mode != COPY_PLAIN && item->dir->dst.fs->s3 != NULL &&
-	       !s3_links_match(&item->entry->st, there);
+	*ret_name = path_name(item->same_path);
+	return fs_open_below(item->same_top, item->same_path, (size_t)(*ret_name - item->same_path),
+			     ret_dir);
 }
 
-bool
-item_has_other_etag(struct file_pair *pair)
-{
-	const struct copy_item *item = pair->item;
-
-	return item->dir->src.s3 != NULL && S_ISREG(item->entry->st.st_mode) &&
-	       (source_open(pair) != 0 || s3_etag_differs(item, &pair->src));
-}
-
-/* Can the file that looks copied stay? Its mode and owner are then brought up to date. */
-static bool
-file_stays(struct file_pair *pair, const struct stat *there)
-{
-	const struct copy_item *item = pair->item;
-	const struct fs_node *dir = &item->dir->dst;
-	/* Only known contents may get the ETag of an S3 object. */
-	const bool lacks_ctime = dir->obj != NULL && item->record != NULL &&
-				 item->record->layout.ctime_ns != 0 &&
-				 item->record->layout.ctime_ns != time_ns(there->st_ctim);
-	const bool is_doubted = item_is_doubted(item) || item_has_other_etag(pair);
-	const bool compare = item->copy->verify || is_doubted || lacks_ctime;
-	bool differ = attrs_differ(item->copy, &item->entry->st, there) || is_doubted;
-	int rc;
-
-	if (!differ && !compare)
-		return true;
-	rc = source_open(pair);
-	if (rc == 0 && differ && item->copy->mode != COPY_PLAIN)
-		fs_permit(dir, item->dst_name, S_IRUSR | S_IWUSR);
-	if (rc == 0)
-		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
-	if (rc == 0 && !copy_backs_up(item->copy) && layout_differs(&pair->dst, pair->layout))
-		rc = EBADMSG;
-	if (rc == 0 && compare)
-		pair->was_wrong = (rc = data_compare(pair)) == EBADMSG;
-	if (rc == 0 && compare && copy_has_records(item->copy))
-		rc = item_verify(pair);
-	if (rc == 0 && differ && dir->s3 != NULL) /* new attributes are a new object there */
-		differ = has_other_links(item, there) ||
-			 attrs_compare(item->copy, &item->entry->st, &pair->src, &pair->dst) != 0;
-	if (rc == 0 && is_doubted &&
-	    item->copy->mode == COPY_PLAIN) /* for the extended attributes */
-		fs_permit(dir, item->dst_name, S_IWUSR);
-	if (rc == 0 && differ)
-		rc = attrs_of(pair, NULL);
-	fs_close(&pair->dst);
-	return rc == 0;
-}
-
-/* Objects of different runs can have one inode number, and only a manifest says that they agree. */
 static bool
 may_link(struct file_pair *pair, const char *target)
 {
 	const struct copy_item *item = pair->item;
-	const char *name = path_name(item->same_path);
 	const mode_t mode = item->entry->st.st_mode;
 	struct fs_node dir = {0};
 	char first[PATH_MAX];
+	const char *name;
 	bool same;
 
-	if (item->dir->src.fs->s3 == NULL || item->record != NULL ||
-	    (!S_ISREG(mode) && !S_ISLNK(mode)))
+	if (!item->may_be_other || (!S_ISREG(mode) && !S_ISLNK(mode)))
 		return true;
-	same = fs_open_below(item->same_top, item->same_path, (size_t)(name - item->same_path),
-			     &dir) == 0;
+	same = same_open(item, &dir, &name) == 0;
 	if (same && S_ISLNK(mode))
 		same = dir.fs->ops->read_link(&dir, name, first) == 0 && strcmp(first, target) == 0;
 	else if (same)
@@ -203,48 +178,6 @@ may_link(struct file_pair *pair, const char *target)
 	fs_close(&pair->dst);
 	fs_close(&dir);
 	return same;
-}
-
-static bool
-stays(struct file_pair *pair, const struct stat *there, const char *target)
-{
-	const struct copy_item *item = pair->item;
-	const struct fs_node *dir = &item->dir->dst;
-	char old[PATH_MAX];
-	struct stat first;
-
-	/* An interrupted run may have copied this name first. */
-	if (item->same_path != NULL && dir->fs->s3 == NULL) {
-		const bool linked = fs_stat_below(item->same_top, item->same_path, &first) == 0 &&
-				    fs_same_inode(&first, there);
-
-		if (item->copy->mode != COPY_PLAIN || item->dir->src.fs->s3 == NULL)
-			return linked;
-		if (!linked && may_link(pair, target))
-			return false;
-	}
-	if (item->differs || !looks_copied(&item->entry->st, there))
-		return false;
-	if (item->copy->mode != COPY_PLAIN && dir->fs->s3 == NULL &&
-	    (there->st_nlink > item->entry->st.st_nlink ||
-	     inode_is_shared(item->copy, &item->entry->st, there)))
-		return false;
-	/* Another part may keep the same file for another source. */
-	if (item->copy->mode != COPY_PLAIN && item->copy->part_nr > 1 && item_is_doubted(item) &&
-	    dir->fs->s3 == NULL && there->st_nlink > 1)
-		return false;
-	if (has_other_links(item, there) && !(S_ISREG(there->st_mode) && item_is_doubted(item)))
-		return false;
-	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && copy_moves(item->copy))
-		return false;
-	if (item_is_doubted(item) && S_ISLNK(there->st_mode) && fs_uid(dir->fs) == 0 &&
-	    (there->st_uid != item->entry->st.st_uid || there->st_gid != item->entry->st.st_gid))
-		return false;
-	if (S_ISREG(there->st_mode))
-		return file_stays(pair, there);
-	if (!S_ISLNK(there->st_mode))
-		return !item_is_doubted(item) && !attrs_differ(item->copy, &item->entry->st, there);
-	return dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
 }
 
 /* Open what an earlier run of this user has left, if it can be continued. Returns the offset. */
@@ -264,27 +197,11 @@ temp_resume(struct file_pair *pair, const char *temp)
 	return off;
 }
 
-/* Another run that copies to the same name replaces our temporary file with its own. */
-static int
-temp_is_ours(const struct file_pair *pair, const char *temp)
-{
-	const struct fs_node *dir = &pair->item->dir->dst;
-	struct stat ours, named;
-	int rc;
-
-	if (fs_is_container(dir->fs))
-		return 0; /* setting the attributes would have failed */
-	rc = dir->fs->ops->stat(&pair->dst, NULL, &ours);
-	if (rc == 0)
-		rc = dir->fs->ops->stat(dir, temp, &named);
-	return rc == 0 && !fs_same_inode(&ours, &named) ? ENOENT : rc;
-}
-
 /* Fill the new temporary file from the older version, and write what differs. */
 static int
 temp_patch(struct file_pair *pair)
 {
-	const struct copy_patch *patch = pair->item->patch;
+	const struct fs_patch *patch = pair->item->patch;
 	const struct fs_ops *ops = patch->dir->fs->ops;
 	struct fs_node older = {0};
 	int rc = ops->open(patch->dir, patch->name, O_RDONLY, &older);
@@ -299,18 +216,13 @@ temp_patch(struct file_pair *pair)
 }
 
 static int
-file_make(struct file_pair *pair, const char *temp)
+file_make(struct file_pair *pair, const struct attr_pair *attrs, const char *temp,
+	  const struct fs_new *what)
 {
 	const struct fs_node *dir = &pair->item->dir->dst;
 	uint64_t off = 0;
-	int rc = source_open(pair);
+	int rc = dir->fs->ops->create(dir, temp, what, &pair->dst);
 
-	if (rc != 0)
-		return rc;
-	pair->step = "create the copy";
-	rc = layout_create(dir, temp, S_IFREG, pair->layout,
-			   attrs_wanted(pair->item->copy, &pair->item->entry->st).st_uid,
-			   &pair->dst);
 	if (rc == EEXIST)
 		off = temp_resume(pair, temp);
 	if (rc != 0 && off == 0)
@@ -320,55 +232,67 @@ file_make(struct file_pair *pair, const char *temp)
 		rc = item_verify(pair);
 	if (rc == 0 && pair->item->copy->verify)
 		rc = data_compare(pair);
-	if (rc == 0)
-		rc = attrs_of(pair, NULL);
-	if (rc == 0)
-		rc = temp_is_ours(pair, temp);
 	if (rc != 0)
 		return rc;
-	pair->step = "write the copy";
-	return fs_close(&pair->dst);
+	pair->step = "set the attributes of the copy";
+	return attrs_copy(attrs) ?: fs_is_still(&pair->src, &pair->seen);
 }
 
 /* EEXIST: something else has the temporary name. */
 static int
-temp_make(struct file_pair *pair, const char *temp, const char *target)
+temp_make(struct file_pair *pair, struct attr_pair attrs, const char *temp, const char *target)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
-	const struct stat wanted = attrs_wanted(item->copy, &item->entry->st);
+	const struct stat *st = attrs.st;
+	struct fs_new what = {
+	    .uid = attrs_wanted(&attrs).st_uid, .target = target, .device = st->st_rdev};
+	struct fs_node other = {0};
+	const char *name;
 	int rc;
 
 	if (item->same_path != NULL && may_link(pair, target)) {
 		pair->step = "create the copy";
-		rc = dir->fs->ops->link(item->same_top, item->same_path, dir, temp);
+		rc = same_open(item, &other, &name) ?: dir->fs->ops->link(&other, name, dir, temp);
+		fs_close(&other);
 		if (rc == 0 || rc == EEXIST)
 			return rc;
 	}
+	rc = S_ISLNK(st->st_mode) && !copy_moves(item->copy) ? 0 : source_open(pair);
+	if (rc != 0)
+		return rc;
 	pair->step = "create the copy";
-	if (S_ISREG(item->entry->st.st_mode))
-		return file_make(pair, temp);
-	rc = dir->fs->ops->create_special(dir, temp, &wanted, target);
-	return rc != 0 ? rc : attrs_of(pair, temp);
+	what.mode = attrs_first_mode(&attrs, dir, (st->st_mode & S_IFMT) | 0600);
+	what.layout = pair->layout;
+	if (S_ISREG(st->st_mode))
+		return file_make(pair, &attrs, temp, &what);
+	rc = dir->fs->ops->create(dir, temp, &what, NULL);
+	if (rc != 0)
+		return rc;
+	pair->step = "set the attributes of the copy";
+	attrs.special = temp;
+	if (!S_ISLNK(st->st_mode) || copy_moves(item->copy))
+		rc = dir->fs->ops->open(dir, temp, O_PATH, &pair->dst);
+	else
+		attrs.src = &other;
+	rc = rc ?: attrs_copy(&attrs);
+	fs_close(&pair->dst);
+	return rc;
 }
 
+/* These steps can be resumed, and name each attribute that the destination refuses. */
 static int
-temp_replace(struct file_pair *pair, const char *target)
+store_in_steps(struct file_pair *pair, const struct attr_pair *attrs, const char *target)
 {
 	const struct fs_node *dir = &pair->item->dir->dst;
 	char temp[TEMP_NAME_SIZE];
-	const bool may_fit = whole_may_fit(pair->item);
-	int rc = may_fit ? source_open(pair) : 0;
+	int rc = temp_make(pair, *attrs, temp_name(pair->item->dst_name, temp), target);
 
-	temp_name(pair->item->dst_name, temp);
-	if (rc != 0 || (may_fit && whole_send(pair, temp)))
-		return rc;
-	rc = temp_make(pair, temp, target);
 	if (rc == EEXIST && dir->fs->ops->unlink(dir, temp) == 0)
-		rc = temp_make(pair, temp, target);
+		rc = temp_make(pair, *attrs, temp, target);
 	if (rc == 0) {
 		pair->step = "name the copy";
-		rc = dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
+		rc = fs_commit(dir, pair->item->dst_name, &pair->dst);
 	}
 	fs_close(&pair->dst);
 	if (rc == EUCLEAN)
@@ -379,54 +303,242 @@ temp_replace(struct file_pair *pair, const char *target)
 	return rc;
 }
 
+/* Read a small file into the item's buffer. ENOTSUP: it has extended attributes or a hole. */
 static int
-bucket_replace(struct file_pair *pair, const char *target)
+small_read(struct file_pair *pair, struct fs_file *f)
+{
+	static const uint8_t zeros[FS_SUM_BYTES];
+	const struct fs_range data = {.buf = pair->item->buf, .len = (uint64_t)f->st.st_size};
+	int rc = f->xattrs.len > 0 ? ENOTSUP : data.len > 0 ? fs_read(&pair->src, data) : 0;
+
+	data_sum_end(pair, rc == 0);
+	for (uint64_t at = 0; rc == 0 && at + sizeof(zeros) <= data.len; at += sizeof(zeros))
+		if (memcmp((uint8_t *)data.buf + at, zeros, sizeof(zeros)) == 0)
+			rc = ENOTSUP;
+	f->data = data.buf;
+	if (rc == 0 && copy_has_records(pair->item->copy))
+		rc = item_verify(pair);
+	return rc ?: fs_is_still(&pair->src, &pair->seen);
+}
+
+static int
+store_whole(struct file_pair *pair, const struct attr_pair *attrs, const char *target,
+	    const struct fs_patch *patch)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
-	const bool is_file = S_ISREG(item->entry->st.st_mode);
-	int rc = is_file ? source_open(pair) : 0;
+	const bool is_file = S_ISREG(attrs->st->st_mode), renames = fs_can(dir->fs).renames;
+	struct fs_file f = {
+	    .name = item->dst_name,
+	    .data = S_ISLNK(attrs->st->st_mode) ? target : NULL,
+	    .source = is_file ? &pair->src : NULL,
+	    .seen = &pair->seen,
+	    .buffer = {.buf = item->buf, .len = (uint64_t)item->lane_nr * FS_BUFFER_BYTES},
+	    .patch = patch,
+	    .sent_bytes = &item->copy->moved_bytes,
+	};
+	int rc = S_ISLNK(attrs->st->st_mode) ? 0 : source_open(pair);
 
-	if (!is_file && !S_ISLNK(item->entry->st.st_mode))
-		rc = item->dir->src.fs->ops->open(&item->dir->src, item->entry->name, O_PATH,
-						  &pair->src);
+	rc = rc ?: attrs_take(attrs, &f);
+	f.layout = pair->layout;
+	f.st.st_mode = (f.what & FS_MODE) != 0 || !renames
+			   ? f.st.st_mode
+			   : attrs_first_mode(attrs, dir, S_IFREG | 0600);
 	data_sum_begin(pair);
-	if (rc == 0)
-		rc = s3_put(pair, target);
-	data_sum_end(pair, rc == 0 && item->patch == NULL &&
-			       pair->read.bytes == (uint64_t)item->entry->st.st_size);
+	if (rc == 0 && renames)
+		rc = small_read(pair, &f);
+	if (rc == 0 && (rc = dir->fs->ops->store(dir, &f)) != 0)
+		pair->step = f.source_failed ? "read it" : "write the copy";
+	data_sum_end(pair, rc == 0 && patch == NULL && pair->read.bytes == (uint64_t)f.st.st_size);
+	codec_wr_fini(&f.xattrs);
+	memcpy(pair->version, f.version, sizeof(f.version));
+	item->copy->moved_bytes += rc == 0 && renames ? (uint64_t)f.st.st_size : 0;
 	if (rc == 0 && is_file && item->copy->verify) {
 		pair->step = "verify it";
-		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
-		if (rc == 0)
-			rc = data_compare(pair);
+		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst)
+			 ?: data_compare(pair);
 		fs_close(&pair->dst);
 	}
 	return rc;
 }
 
-/* file_make() verifies a file while it is still under its temporary name. */
+/* Whatever is unusual, or fails in one step, takes the several steps, which report it. */
+static int
+store(struct file_pair *pair, const struct attr_pair *attrs, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_traits *dst = &fs_can(item->dir->dst.fs);
+	int rc = ENOTSUP;
+
+	if (!dst->renames ||
+	    (S_ISREG(attrs->st->st_mode) && (attrs->st->st_mode & (S_ISUID | S_ISGID)) == 0 &&
+	     (uint64_t)attrs->st->st_size <= dst->whole_bytes && item->same_path == NULL &&
+	     !item->copy->verify))
+		rc = store_whole(pair, attrs, target, item->patch);
+	return rc == 0 || rc == ESTALE || rc == ETIMEDOUT || !dst->renames
+		   ? rc
+		   : store_in_steps(pair, attrs, target);
+}
+
+/* The new file takes from the old one what its source does not know. */
 static int
 replace(struct file_pair *pair, const char *target)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
-	int (*const put)(struct file_pair *, const char *) =
-	    dir->fs->s3 != NULL ? bucket_replace : temp_replace;
+	struct attr_pair attrs = item_attrs(pair);
+	struct stat st = *attrs.st;
+	struct fs_node old = {0};
 	int rc = 0;
 
-	if (copy_has_records(item->copy) &&
-	    (dir->fs->s3 != NULL || !S_ISREG(item->entry->st.st_mode)))
+	attrs.st = &st;
+	if (attrs.unknown != 0 && pair->there != NULL && S_ISREG(pair->there->st.st_mode) &&
+	    fs_can(dir->fs).renames) {
+		st.st_mode = (attrs.unknown & FS_MODE) != 0
+				 ? pair->there->st.st_mode & ~(S_ISUID | S_ISGID)
+				 : st.st_mode;
+		st.st_uid = pair->there->st.st_uid;
+		st.st_gid = pair->there->st.st_gid;
+		attrs.unknown = 0;
+		attrs.replaced = &old;
+		rc = dir->fs->ops->open(dir, item->dst_name, O_PATH, &old);
+	}
+	if (rc == 0 && copy_has_records(item->copy) &&
+	    (!fs_can(dir->fs).renames || !S_ISREG(st.st_mode)))
 		rc = item_verify(pair);
+	rc = rc ?: store(pair, &attrs, target);
+	if ((rc == ENOSPC || rc == EDQUOT) && item->copy->makes_room &&
+	    (dir->fs->ops->unlink(dir, item->dst_name) == 0 || fs_can(dir->fs).renames)) {
+		(void)dc_later_wait(
+		    0); /* libdfs frees this file and those before it in the background */
+		rc = store(pair, &attrs, target);
+	}
+	fs_close(&old);
+	return rc;
+}
+
+/* --- what the destination has --- */
+
+static bool
+has_other_links(const struct copy_item *item, const struct stat *there)
+{
+	return item->copy->mode != COPY_PLAIN &&
+	       !FS_CALL(item->dir->dst.fs, links_match, true, &item->entry->st, there);
+}
+
+bool
+item_has_other_etag(struct file_pair *pair)
+{
+	const struct fs_node *dir = &pair->item->dir->dst;
+	const struct attr_pair attrs = item_attrs(pair);
+	bool differs;
+
+	if (pair->facts.unknown == 0 || !S_ISREG(attrs.st->st_mode) || pair->item->entry->is_bare)
+		return false;
+	differs = dir->fs->ops->open(dir, pair->item->dst_name, O_PATH, &pair->dst) != 0 ||
+		  xattrs_compare(&attrs, 0, ETAG_XATTR) != 0;
+	fs_close(&pair->dst);
+	return differs;
+}
+
+/* It opens only an entry that may have extended attributes, and needs no right to read it. */
+static bool
+access_differs(struct file_pair *pair)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *src = &item->dir->src, *dst = &item->dir->dst;
+	struct attr_pair attrs = item_attrs(pair);
+	struct fs_node own = {0};
+	bool differs = !attrs_match(&attrs, &pair->there->st);
+
+	if (differs || S_ISLNK(attrs.st->st_mode) || (attrs.unknown & FS_XATTRS) != 0)
+		return differs;
+	attrs.src = pair->src.fs != NULL ? &pair->src : &own;
+	differs = (attrs.src == &own && !item->entry->is_bare &&
+		   src->fs->ops->open(src, attrs.name, O_PATH, &own) != 0) ||
+		  (!pair->there->is_bare &&
+		   dst->fs->ops->open(dst, item->dst_name, O_PATH, &pair->dst) != 0) ||
+		  xattrs_compare(&attrs, pair->there->st.st_mode, "") != 0;
+	fs_close(&own);
+	fs_close(&pair->dst);
+	return differs;
+}
+
+/* Can the file that looks copied stay? Its attributes are then brought up to date. */
+static bool
+file_stays(struct file_pair *pair, const struct stat *there)
+{
+	const struct copy_item *item = pair->item;
+	const struct fs_node *dir = &item->dir->dst;
+	const struct fs_patch same = {dir, item->dst_name, there->st_ino, (uint64_t)there->st_size};
+	const struct attr_pair attrs = item_attrs(pair);
+	/* Only known contents may get the ETag of an S3 object. */
+	const bool lacks_ctime = dir->obj != NULL && item->record != NULL &&
+				 item->record->layout.ctime_ns != 0 &&
+				 item->record->layout.ctime_ns != time_ns(there->st_ctim);
+	const bool has_other_etag = item_has_other_etag(pair);
+	const bool compare =
+	    item->copy->verify || item_is_doubted(item) || has_other_etag || lacks_ctime;
+	const bool differ = has_other_etag || has_other_links(item, there) || access_differs(pair);
+	int rc;
+
+	if (!differ && !compare)
+		return true;
+	rc = source_open(pair);
+	if (rc == 0 && (differ || item->copy->mode != COPY_PLAIN) && (attrs.unknown & FS_MODE) == 0)
+		fs_permit(dir, item->dst_name, differ ? S_IRUSR | S_IWUSR : S_IRUSR);
 	if (rc == 0)
-		rc = put(pair, target);
-	if ((rc != ENOSPC && rc != EDQUOT) || !item->copy->makes_room)
-		return rc;
-	if (dir->fs->ops->unlink(dir, item->dst_name) != 0 && dir->fs->s3 != NULL)
-		return rc;
-	/* libdfs frees this file and those before it in the background. */
-	(void)dc_later_wait(0);
-	return put(pair, target);
+		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
+	if (rc == 0 && !copy_backs_up(item->copy) && layout_differs(&pair->dst, pair->layout))
+		rc = EBADMSG;
+	if (rc == 0 && compare)
+		pair->was_wrong = (rc = data_compare(pair)) == EBADMSG;
+	if (rc == 0 && compare && copy_has_records(item->copy))
+		rc = item_verify(pair);
+	if (rc == 0 && fs_can(dir->fs).renames && (differ || (there->st_mode & S_IRUSR) == 0))
+		rc = fs_is_still(&pair->src, &pair->seen) ?: attrs_copy(&attrs);
+	fs_close(&pair->dst);
+	if (rc == 0 && !fs_can(dir->fs).renames && differ) /* new attributes are a new object */
+		rc = store_whole(pair, &attrs, "", &same);
+	return rc == 0;
+}
+
+static bool
+stays(struct file_pair *pair, const struct stat *there, const char *target)
+{
+	const struct copy_item *item = pair->item;
+	const struct copy *c = item->copy;
+	const struct fs_node *dir = &item->dir->dst;
+	const bool has_links = fs_can(dir->fs).renames;
+	char old[PATH_MAX];
+	struct stat first;
+
+	/* An interrupted run may have copied this name first. */
+	if (item->same_path != NULL && has_links) {
+		const bool linked = fs_stat_below(item->same_top, item->same_path, &first) == 0 &&
+				    fs_same_inode(&first, there);
+
+		if (c->mode != COPY_PLAIN || !item->may_be_other)
+			return linked;
+		if (linked != may_link(pair, target))
+			return false;
+	}
+	if (item->differs || !looks_copied(dir->fs, &item->entry->st, there))
+		return false;
+	/* Another part may keep the same file for another source. */
+	if (c->mode != COPY_PLAIN && has_links &&
+	    (there->st_nlink > item->entry->st.st_nlink ||
+	     inode_is_shared(item->copy, &item->entry->st, there) ||
+	     (c->part_nr > 1 && item_is_doubted(item) && there->st_nlink > 1)))
+		return false;
+	if (S_ISREG(there->st_mode) && (item_is_doubted(item) || !has_other_links(item, there)))
+		return file_stays(pair, there);
+	if (has_other_links(item, there) || access_differs(pair))
+		return false;
+	if (!S_ISLNK(there->st_mode))
+		return !item_is_doubted(item);
+	return !(item_is_doubted(item) && copy_moves(c)) &&
+	       dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
 }
 
 static bool
@@ -441,6 +553,7 @@ patch_in_place(struct file_pair *pair)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *dir = &item->dir->dst;
+	const struct attr_pair attrs = item_attrs(pair);
 	int rc = source_open(pair), close_rc;
 
 	if (rc != 0)
@@ -454,7 +567,7 @@ patch_in_place(struct file_pair *pair)
 	if (rc == 0 && item->copy->verify)
 		rc = data_compare(pair);
 	if (rc == 0)
-		rc = attrs_of(pair, NULL);
+		rc = attrs_copy(&attrs);
 	close_rc = fs_close(&pair->dst);
 	return rc != 0 ? rc : close_rc;
 }
@@ -468,12 +581,12 @@ correct(struct file_pair *pair, const struct stat *there, const char *target)
 	const bool is_right = stays(pair, there, target);
 
 	if (!is_right && !pair->was_wrong && there->st_nlink > 1 && S_ISREG(there->st_mode) &&
-	    looks_copied(&item->entry->st, there) && source_open(pair) == 0 &&
+	    looks_copied(dir->fs, &item->entry->st, there) && source_open(pair) == 0 &&
 	    dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst) == 0) {
 		pair->was_wrong = data_compare(pair) == EBADMSG;
 		fs_close(&pair->dst);
 	}
-	if (pair->was_wrong || !looks_copied(&item->entry->st, there))
+	if (pair->was_wrong || !looks_copied(dir->fs, &item->entry->st, there))
 		copy_notice(item->copy, item->dir, item->entry->name,
 			    "its copy differs from the source, and is replaced");
 	if (!is_right)
@@ -482,43 +595,81 @@ correct(struct file_pair *pair, const struct stat *there, const char *target)
 	return 0;
 }
 
+/* A file whose time is not in the backup may be older than anything. */
+static bool
+is_newer(const struct file_pair *pair, const struct stat *there)
+{
+	const struct copy_item *item = pair->item;
+	const long step = MAX(fs_time_step(item->dir->src.fs, &pair->seen),
+			      fs_time_step(item->dir->dst.fs, there));
+
+	return item->copy->mode == COPY_FROM_BACKUP && !item->copy->mover->opt.replace_newer &&
+	       !S_ISDIR(there->st_mode) &&
+	       (time_lead(step, &pair->seen, there) > 0 ||
+		(item->record != NULL && pair->facts.unknown != 0));
+}
+
+/* FS_PASSED: it is left out, with a notice. */
 static int
-item_run(struct file_pair *pair)
+item_run(struct file_pair *pair, struct fs_entry *there)
 {
 	const struct copy_item *item = pair->item;
 	const struct fs_node *src = &item->dir->src, *dst = &item->dir->dst;
+	const struct attr_pair attrs = item_attrs(pair);
+	const mode_t mode = attrs.st->st_mode;
+	struct copy *c = item->copy;
 	char target[PATH_MAX] = "";
-	struct stat there;
-	int rc = 0;
+	int rc = fs_can(src->fs).lists_types ? source_open(pair) : 0;
 
-	pair->step = "read it";
-	if (S_ISLNK(item->entry->st.st_mode))
-		rc = item->opened != NULL && item->opened->fs != NULL
-			 ? s3_link_read(item->opened, target)
-			 : src->fs->ops->read_link(src, item->entry->name, target);
+	if (rc == 0 && S_ISLNK(mode)) {
+		pair->step = "read it";
+		rc = pair->src.fs != NULL ? src->fs->ops->read_link(&pair->src, NULL, target)
+					  : src->fs->ops->read_link(src, attrs.name, target);
+	}
 	if (rc != 0)
 		return rc;
-	if (!S_ISREG(item->entry->st.st_mode))
+	if (!S_ISREG(mode))
 		*item->sum = (struct file_sum){.known = true,
 					       .value = hash_bytes(target, strlen(target), 0)};
-	if (copy_is_dry(item->copy))
+	snprintf(there->name, sizeof(there->name), "%s", item->dst_name);
+	if (dst->fs != NULL && !item->dir->is_new &&
+	    (!item->differs || item->same_path != NULL || pair->facts.unknown != 0 ||
+	     copy_restores(c)) &&
+	    fs_look(dst, there, false, NULL) == 0)
+		pair->there = there;
+	if ((S_ISCHR(mode) || S_ISBLK(mode)) && privileges_are_withheld(&attrs)) {
+		copy_notice(c, item->dir, attrs.name,
+			    "the copy gets no device nodes" SET_ID_ADVICE);
+		if (copy_backs_up(c) && !copy_is_dry(c))
+			dst->fs->ops->unlink(dst, item->dst_name);
+		return FS_PASSED;
+	}
+	if (pair->there != NULL && is_newer(pair, &there->st)) {
+		/* Damage to the backup can have changed the time. */
+		if ((!copy_is_dry(c) || c->verify) && (rc = item_verify(pair)) != 0)
+			return rc;
+		copy_notice(
+		    c, item->dir, attrs.name,
+		    "the destination has a newer file, which stays; --replace-newer replaces it");
+		return FS_PASSED;
+	}
+	if (copy_is_dry(c))
 		return item_compare(pair, target);
-	if (copy_backs_up(item->copy) && item->record != NULL)
+	if (copy_backs_up(c) && item->record != NULL)
 		*item->sum = (struct file_sum){.known = true, .value = item->record->sum};
-	if (item->patch != NULL && dst->fs->s3 == NULL &&
+	if (item->patch != NULL && fs_can(dst->fs).renames &&
 	    (fs_is_container(dst->fs) || data_stays(item)))
 		return patch_in_place(pair);
-	if (item->dir->is_new || (item->differs && item->same_path == NULL) ||
-	    dst->fs->ops->stat(dst, item->dst_name, &there) != 0)
+	if (pair->there == NULL)
 		return replace(pair, target);
 	pair->step = "replace what has its name";
-	if (S_ISDIR(there.st_mode))
+	if (S_ISDIR(there->st.st_mode))
 		return EISDIR;
-	if (item->copy->mode == COPY_CORRECTION && item_is_doubted(item) && !item->unrecorded)
-		return correct(pair, &there, target);
-	if (!stays(pair, &there, target))
+	if (c->mode == COPY_CORRECTION && item_is_doubted(item) && !item->unrecorded)
+		return correct(pair, &there->st, target);
+	if (!stays(pair, &there->st, target))
 		return replace(pair, target);
-	item->copy->unchanged_nr++;
+	c->unchanged_nr++;
 	return 0;
 }
 
@@ -527,11 +678,13 @@ static int
 item_finish(struct file_pair *pair)
 {
 	const struct copy_item *item = pair->item;
+	const struct attr_pair attrs = item_attrs(pair);
 	const struct stat *st = &item->entry->st;
 	struct record r = {.dir = item->dir->id,
 			   .type = st->st_mode & S_IFMT,
 			   .size = (uint64_t)st->st_size,
-			   .owner = owner_to_record(item->copy, st)};
+			   .owner = copy_backs_up(item->copy) ? owner_to_record(&attrs)
+							      : (struct record_owner){0}};
 	const bool records = copy_backs_up(item->copy) && !item->unrecorded &&
 			     (item->record == NULL || pair->version[0] != '\0' ||
 			      (r.owner.known && !item->record->owner.known));
@@ -547,11 +700,68 @@ item_finish(struct file_pair *pair)
 	r.sum = item->sum->value;
 	r.layout = pair->src_layout;
 	memcpy(r.version, pair->version, sizeof(r.version));
-	if (item->dir->dst.s3 != NULL && r.version[0] == '\0')
-		rc = s3_version_get(&item->dir->dst, item->dst_name, r.version);
+	if (r.version[0] == '\0')
+		rc = FS_CALL(item->dir->dst.fs, version, 0, &item->dir->dst, item->dst_name,
+			     r.version);
 	if (rc == 0)
 		copy_record(item->copy, &r);
 	return rc;
+}
+
+static void
+owners_missing_notice(const struct copy_item *item)
+{
+	struct copy *c = item->copy;
+	const struct fs *backup = c->action == COPY_CHECKS ? c->dst_fs : item->dir->src.fs;
+
+	if (item->record != NULL && !item->record->owner.known && fs_can(backup).is_far &&
+	    fs_can(backup).renames && fs_uid(backup) != 0 &&
+	    !atomic_exchange(&c->told_of_owners, true))
+		copy_notice(c, &(struct copy_dir){.path = ""}, "",
+			    "the backup does not record owners and groups, because an earlier "
+			    "release wrote it; its next run adds them");
+}
+
+/* Copy the version that e describes, which is the item's entry. */
+static int
+version_copy(struct file_pair *pair, struct fs_entry *e)
+{
+	const struct copy_item *item = pair->item;
+	struct copy *c = item->copy;
+	struct fs_entry there;
+	int rc;
+
+	*pair = (struct file_pair){.item = item, .seen = e->st};
+	if (item->record != NULL)
+		owner_restore(c, item->record->owner, &e->st);
+	rc = item_run(pair, &there);
+	pair->there = NULL;
+	if (rc == 0 && !copy_is_dry(c))
+		rc = item_finish(pair);
+	if (rc <= 0 && (pair->facts.is_later ||
+			(item->record != NULL && copy_restores(c) && pair->facts.unknown != 0)))
+		copy_fail(c, item->dir, e->name, "restore its attributes",
+			  pair->facts.is_later ? ETIME : ENOLINK);
+	fs_close(&pair->src);
+	fs_close(&pair->dst);
+	c->done_bytes -= pair->passed_bytes;
+	return rc;
+}
+
+/* After a failure: is the name another version by now? e then describes that. */
+static bool
+has_changed(const struct file_pair *pair, struct fs_entry *e, int err)
+{
+	const struct fs_node *dir = &pair->item->dir->src;
+	struct fs_entry now = *e;
+
+	if (err <= 0 || err == ETIMEDOUT || dir->fs->epoch != 0 ||
+	    (fs_can(dir->fs).lists_types && err != ESTALE) ||
+	    fs_look(dir, &now, false, NULL) != 0 || S_ISDIR(now.st.st_mode) ||
+	    (err != ESTALE && fs_same_version(&pair->seen, &now.st)))
+		return false;
+	*e = now;
+	return true;
 }
 
 bool
@@ -564,23 +774,24 @@ item_copy(const struct copy_item *found)
 	struct copy *c = item->copy;
 	int rc;
 
-	if (item_is_withheld(found)) {
-		c->done_nr++;
-		return false;
-	}
-	item_owner_restore(found, &entry.st);
 	item->entry = &entry;
-	rc = item_run(&pair);
-	if (rc == 0 && !copy_is_dry(c))
-		rc = item_finish(&pair);
-	if (rc == 0)
-		s3_later_report(item, pair.src.fs == NULL && item->opened != NULL ? item->opened
-										  : &pair.src);
-	fs_close(&pair.src);
-	fs_close(&pair.dst);
+	owners_missing_notice(item);
+	for (int nr = 1; has_changed(&pair, &entry, rc = version_copy(&pair, &entry)); nr++) {
+		if (nr == ATTEMPTS_MAX) {
+			pair.step = "copy it";
+			rc = ETXTBSY;
+			break;
+		}
+		item->same_path = NULL;
+		item->opened = NULL;
+		item->sum->known = false;
+	}
+	if (item->stored != NULL)
+		*item->stored = pair.seen;
 	c->done_nr++;
-	if (S_ISREG(st->st_mode))
-		c->done_bytes += (uint64_t)st->st_size - pair.passed_bytes;
+	c->done_bytes += S_ISREG(st->st_mode) ? (uint64_t)st->st_size : 0;
+	if (rc == FS_PASSED)
+		return false;
 	if (!S_ISREG(st->st_mode) && (rc == ENOTSUP || rc == EPERM))
 		copy_unsupported(c, item->dir, item->entry->name, pair.step, rc);
 	else if (rc != 0)

@@ -2,58 +2,32 @@
 #include <errno.h>
 
 #include "mover/copy.h"
-#include "mover/remote/remote.h"
 #include "client/dfs/attr/ctime.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/core/layout.h"
-#include "client/dfs/core/space.h"
 #include "client/object/class_fit.h"
-
-static int
-xattr_exists(const struct fs_node *node, const char *name, bool *ret_exists)
-{
-	int rc = node->fs->ops->get_xattr(node, name, NULL, &(size_t){0});
-
-	*ret_exists = rc == 0;
-	return rc == ENODATA ? 0 : rc;
-}
 
 int
 container_has_xattr(const struct fs_node *node, const char *name, bool *ret_has)
 {
 	struct dfs_known known = {0};
+	int rc = ENODATA;
 
-	*ret_has = false;
 	if (node->obj != NULL)
 		dfs_obj_known(node->obj, &known);
-	return (known.e.flags & E_XATTRS) != 0 ? xattr_exists(node, name, ret_has) : 0;
+	if ((known.e.flags & E_XATTRS) != 0)
+		rc = node->fs->ops->get_xattr(node, name, NULL, &(size_t){0});
+	*ret_has = rc == 0;
+	return rc == ENODATA ? 0 : rc;
 }
 
-/* A file's entry has the class as it was asked for, so one that spans any pool still says so. */
 int
-layout_read(const struct fs_node *node, const struct stat *st, struct fs_layout *ret)
+layout_read(const struct copy *c, const struct fs_node *node, const struct stat *st,
+	    struct fs_layout *ret)
 {
-	const bool is_dir = S_ISDIR(st->st_mode);
-	struct dfs_known known;
-	bool is_object;
-	int rc = node->remote != NULL && !is_dir
-		     ? xattr_exists(node, DFS_S3_XATTR, &is_object)
-		     : container_has_xattr(node, DFS_S3_XATTR, &is_object);
+	const bool keeps = copy_keeps_layout(c) && (copy_moves(c) || !fs_can(node->fs).is_far);
 
-	if (node->remote != NULL) {
-		rc = rc != 0 ? rc : remote_layout(node, ret);
-		ret->ctime_ns = rc == 0 && is_object ? time_ns(st->st_ctim) : 0;
-		return rc;
-	}
-	dfs_obj_known(node->obj, &known);
-	*ret = (struct fs_layout){
-	    .oclass =
-		is_dir || known.e.oclass == 0 ? daos_obj_id2class(known.e.oid) : known.e.oclass,
-	    .default_oclass = is_dir ? known.e.oclass : 0,
-	    .chunk_bytes = known.e.chunk_size,
-	    .ctime_ns = is_object ? time_ns(is_dir ? known.e.ctime : st->st_ctim) : 0,
-	};
-	return rc;
+	return keeps ? FS_CALL(node->fs, layout, 0, node, st, ret) : 0;
 }
 
 /* Once for each class. */
@@ -136,41 +110,6 @@ layout_fit(struct copy *c, const struct copy_dir *dir, const char *name, struct 
 	l.oclass = class_choose(c, dir, name, l.oclass);
 	l.default_oclass = class_choose(c, dir, name, l.default_oclass);
 	return l;
-}
-
-static bool
-is_default_for_dirs(const struct fs_node *parent, daos_oclass_id_t oclass)
-{
-	struct dfs_known known;
-	dfs_attr_t defaults;
-
-	dfs_obj_known(parent->obj, &known);
-	dfs_query(parent->fs->dfs, &defaults);
-	return known.e.oclass == 0 && oclass == defaults.da_dir_oclass_id;
-}
-
-int
-layout_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_layout l,
-	      uid_t owner, struct fs_node *ret)
-{
-	struct dfs_charged what = {.uid = owner,
-				   .mode = type | (S_ISDIR(type) ? 0700 : 0600),
-				   .oclass = l.oclass,
-				   .chunk_size = l.chunk_bytes};
-	dfs_obj_t *obj;
-	int rc;
-
-	if (dir->fs->remote != NULL)
-		return remote_create_for(dir, name, type, owner, ret);
-	if (dir->fs->dfs == NULL)
-		return dir->fs->ops->create(dir, name, type, ret);
-	/* A directory whose class is named never widens. */
-	if (S_ISDIR(type) && l.oclass != 0 && is_default_for_dirs(dir, l.oclass))
-		what.oclass = 0;
-	rc = dfs_create_charged(dir->fs->dfs, dir->obj, name, &what, &obj);
-	if (rc == 0)
-		*ret = (struct fs_node){.fs = dir->fs, .obj = obj};
-	return rc;
 }
 
 bool

@@ -40,7 +40,7 @@ link_would_hide(const struct fs_node *node, const char *xattr)
 static bool
 foreign_dir_is_link(const struct fs_node *dir)
 {
-	return dir->fs != NULL && (dir->fs->ops == fs_kernel.ops || dir->remote != NULL) &&
+	return dir->fs != NULL && dir->obj == NULL && fs_can(dir->fs).renames &&
 	       dir->fs->ops->get_xattr(dir, DUNS_XATTR_NAME, NULL, &(size_t){0}) == 0;
 }
 
@@ -72,7 +72,7 @@ link_guard(const struct copy *c, const struct copy_dir *dir)
 	bool was_link = false;
 	int rc;
 
-	if (!copy_backs_up(c) && dir->dst.remote != NULL)
+	if (!copy_backs_up(c) && fs_can(dir->dst.fs).is_far)
 		return foreign_dir_is_link(&dir->dst) && has_entries(&dir->src) &&
 			       !has_entries(&dir->dst)
 			   ? EREMOTE

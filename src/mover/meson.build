@@ -4,14 +4,14 @@ mover_deps = [client_target_dep, client_control_dep, base_dep, gurt_dep, curl_de
 mover_lib = static_library('mover', remote_link_files, s3_config_files,
   'attrs.c', 'charges.c', 'clone.c', 'compare.c', 'copy.c', 'copy_place.c', 'copy_source.c', 'data.c', 'diff.c', 'dir.c', 'exclude.c', 'fs.c', 'fs_container.c',
   'fs_kernel.c', 'inodes.c', 'item.c', 'layout.c', 'links.c', 'objects.c', 'objects_source.c', 'owners.c', 'parts.c', 'report.c', 'settings.c',
-  'side.c', 'side_remote.c', 'times.c', 'tree.c', 'whole.c',
+  'side.c', 'side_remote.c', 'times.c', 'tree.c',
   'backup/backup.c', 'backup/claim.c', 'backup/covered.c', 'backup/draft.c', 'backup/history.c', 'backup/inspect.c', 'backup/lock.c', 'backup/plan.c',
   'backup/run.c', 'backup/send.c', 'backup/shape.c', 'backup/snapshots.c', 'backup/state.c', 'backup/tidy.c',
   'manifest/read.c', 'manifest/record.c', 'manifest/write.c',
   'move/attributes.c', 'move/container.c', 'move/destination.c', 'move/files.c', 'move/ledger.c', 'move/move.c', 'move/report.c', 'move/source.c',
   'move/strays.c',
   'remote/spawn.c',
-  's3/list.c', 's3/meta.c', 's3/read.c', 's3/request.c', 's3/source.c', 's3/versions.c', 's3/write.c',
+  's3/list.c', 's3/meta.c', 's3/read.c', 's3/request.c', 's3/versions.c', 's3/write.c',
   c_args: cold_args, include_directories: inc, dependencies: mover_deps)
 mover_dep = declare_dependency(link_with: mover_lib, dependencies: mover_deps)
 

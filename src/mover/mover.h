@@ -11,7 +11,7 @@
 
 #include "mover/ui.h"
 
-enum { MOVER_THREADS_MAX = 256, COPY_PARTS_MAX = 1024, BACKUP_KEEP_MAX = 1000 };
+enum { MOVER_THREADS = 4, MOVER_THREADS_MAX = 256, COPY_PARTS_MAX = 1024, BACKUP_KEEP_MAX = 1000 };
 
 /* The manual describes the options of the same names. A text is NULL if it is not given. */
 struct mover_options {
@@ -25,7 +25,8 @@ struct mover_options {
 	uint32_t part_idx, part_nr;  /* the first counts from 0; 0 and 1 without parts */
 	bool has_parts;
 	bool dry, verify, ignore_unsupported, keep_set_id, no_sign_request;
-	bool full, force, check;                                    /* of a backup */
+	bool replace_newer;
+	bool full, force, check, accept_loss;                       /* of a backup */
 	bool final, ignore_links, ignore_snapshots, ignore_objects; /* of a move */
 	bool collects_findings; /* in the response, instead of telling each */
 };
@@ -46,6 +47,9 @@ struct mover {
 	/* The snapshot that a check has compared, or the pool of a move. */
 	char name[DAOS_PROP_LABEL_MAX_LEN + 1];
 };
+
+void mover_tell(const struct mover *mover, enum mover_message kind, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 
 int mover_copy(struct mover *mover);
 /* Copy src from its snapshot to dst, or without dst to its own place. */
@@ -68,8 +72,5 @@ int mover_diff(struct mover *mover, void (*each)(struct mover *, const struct mo
 
 /* Give the S3 objects of a container that was rolled back their times. */
 int times_roll_back(struct ui *ui, const struct target *t, daos_epoch_t epoch);
-/* Return a copy of the text in which control characters are written as \xNN, or NULL without
- * memory. The caller frees it. */
-char *text_shown(const char *text);
 
 #endif

@@ -48,12 +48,14 @@ mark_remove(const struct copy *c, const struct fs_node *top, uint32_t idx)
 static int
 mark_make(const struct copy *c, const struct fs_node *top, uint32_t idx, uint64_t version)
 {
-	char name[TEMP_NAME_SIZE], temp[TEMP_NAME_SIZE];
+	char name[TEMP_NAME_SIZE];
 
 	version = htole64(version);
 	mark_name(c, idx, name);
-	return state_file_write(top, temp_name(name, temp), name,
-				(struct fs_range){.buf = &version, .len = sizeof(version)}, false);
+	return fs_sync_all(top)
+		   ?: state_file_write(top, name,
+				       (struct fs_range){.buf = &version, .len = sizeof(version)},
+				       false);
 }
 
 /* ESTALE: all parts have run, but some on another version. */

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
-#include "mover/s3/s3.h"
+#include "mover/copy.h"
 
 enum { JSON_FAILURES_MAX = 1000, UNSUPPORTED_NOTES_MAX = 1000, REASON_SIZE = 1024 };
 
@@ -47,42 +47,6 @@ ui_report(struct ui *ui, enum ui_error kind, int code, const char *fmt, ...)
 	return ui->fail(ui, kind, code, text != NULL ? text : "out of memory");
 }
 
-/* Control characters become \xNN, and with ascii all bytes beyond ASCII too. */
-static char *
-escaped(const char *text, bool ascii)
-{
-	char *result = malloc(strlen(text) * 4 + 1), *out = result;
-
-	if (result == NULL)
-		return NULL;
-	for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {
-		if (*at < ' ' || *at == 0x7f || (ascii && *at > 0x7f))
-			out += snprintf(out, 5, "\\x%02x", *at);
-		else
-			*out++ = (char)*at;
-	}
-	*out = '\0';
-	return result;
-}
-
-char *
-text_shown(const char *text)
-{
-	return escaped(text, false);
-}
-
-static json_t *
-path_json(const char *path)
-{
-	json_t *value = json_string(path);
-	char *ascii = value == NULL ? escaped(path, true) : NULL; /* it is not UTF-8 */
-
-	if (ascii != NULL)
-		value = json_string(ascii);
-	free(ascii);
-	return value;
-}
-
 static const char *
 reason(int err)
 {
@@ -101,6 +65,13 @@ reason(int err)
 	if (err == ETIME)
 		return "a later backup has replaced its object while the bucket's versioning was "
 		       "suspended, so only its owner gets access";
+	if (err == ETXTBSY)
+		return "it keeps changing; copy it later, or from a snapshot";
+	if (err == ENOTUNIQ)
+		return "the destination ignores case, and another name differs from this one only "
+		       "in case; rename one, or give --exclude";
+	if (err == ENOMEDIUM)
+		return "it is in an archive class of its bucket; restore the object there first";
 	if (err == ENOLINK)
 		return "it is missing from the backup";
 	if (err == EUCLEAN)
@@ -119,8 +90,8 @@ reason_write(const struct copy *c, const char *path, int err, char text[REASON_S
 
 	snprintf(name, sizeof(name), "%.*s", (int)(path + len - start), start);
 	snprintf(text, REASON_SIZE, "%s", reason(err));
-	s3_refusal_append(c->src_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
-	s3_refusal_append(c->dst_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
+	fs_explain(c->src_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
+	fs_explain(c->dst_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
 }
 
 static void
@@ -133,16 +104,17 @@ report(struct copy *c, const struct copy_dir *dir, const char *name, const char 
 	if (asprintf(&path, "%s/%s%s", c->src_text, dir->path, name) < 0)
 		path = NULL;
 	else
-		shown = escaped(path, false);
+		shown = cli_printable(path);
 	pthread_mutex_lock(&c->report_lock);
 	progress_clear(&c->progress);
 	mover_tell(c->mover, MOVER_ERROR, "%s: cannot %s: %s%s", shown != NULL ? shown : name, step,
 		   why, advice);
 	c->has_io_errors |= err == EIO;
+	c->has_archived |= err == ENOMEDIUM;
 	if (++c->failed_nr <= JSON_FAILURES_MAX && path != NULL)
 		json_array_append_new(c->failures,
-				      json_pack("{s:o,s:s,s:o}", "path", path_json(path), "step",
-						step, "error", path_json(why)));
+				      json_pack("{s:o,s:s,s:o}", "path", cli_json_text(path),
+						"step", step, "error", cli_json_text(why)));
 	pthread_mutex_unlock(&c->report_lock);
 	free(shown);
 	free(path);
@@ -167,7 +139,8 @@ copy_fail(struct copy *c, const struct copy_dir *dir, const char *name, const ch
 		report(c, dir, name, step, err,
 		       flag_refuses(dir, name, err)
 			   ? "; the destination or its directory is immutable or append-only"
-			   : "");
+		       : err == EDQUOT && fs_is_container(c->dst_fs) ? QUOTA_ADVICE
+								     : "");
 	}
 }
 
@@ -202,7 +175,7 @@ path_make(struct copy *c, const char *dir_path, const char *name)
 static char *
 path_shown(const char *path)
 {
-	return text_shown(path[0] != '\0' ? path : "./");
+	return cli_printable(path[0] != '\0' ? path : "./");
 }
 
 static void
@@ -226,7 +199,7 @@ copy_notice(struct copy *c, const struct copy_dir *dir, const char *name, const 
 	notice_tell(c->mover, path, text);
 	if (json_array_size(c->notices) < JSON_FAILURES_MAX)
 		json_array_append_new(
-		    c->notices, json_pack("{s:o,s:s}", "path", path_json(path), "text", text));
+		    c->notices, json_pack("{s:o,s:s}", "path", cli_json_text(path), "text", text));
 	pthread_mutex_unlock(&c->report_lock);
 	free(path);
 }
@@ -292,7 +265,7 @@ left_out_report(struct mover *mover, const struct notes *notes)
 			json_array_append_new(mover->left_out, cli_json_text(line));
 		}
 		json_array_append_new(
-		    list, json_pack("{s:o,s:s}", "path", path_json(path), "reason", why));
+		    list, json_pack("{s:o,s:s}", "path", cli_json_text(path), "reason", why));
 	}
 	json_object_set_new(mover->response, "left_out", list);
 }
@@ -307,8 +280,8 @@ copy_finding(struct copy *c, const char *what, const char *dir_path, const char 
 	pthread_mutex_lock(&c->report_lock);
 	progress_clear(&c->progress);
 	if (++c->finding_nr <= JSON_FAILURES_MAX && c->findings != NULL)
-		json_array_append_new(
-		    c->findings, json_pack("{s:s,s:o}", "finding", what, "path", path_json(path)));
+		json_array_append_new(c->findings, json_pack("{s:s,s:o}", "finding", what, "path",
+							     cli_json_text(path)));
 	if (c->findings == NULL) {
 		CLEANUP(freep)
 		char *shown = path_shown(path);

@@ -162,7 +162,9 @@ settings_attrs_read(const struct attr_target *t, json_t *attrs)
 	if (rc == 0 && size > room)
 		rc = -DER_TRUNC;
 	for (size_t at = 0; rc == 0 && at < size; at += strlen(names + at) + 1)
-		rc = attr_get_one(t, names + at, attrs);
+		if ((rc = attr_get_one(t, names + at, attrs)) ==
+		    -DER_NONEXIST) /* it has just gone */
+			rc = 0;
 	free(names);
 	return rc;
 }

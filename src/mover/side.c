@@ -4,7 +4,6 @@
 #include "mover/side.h"
 
 #include <errno.h>
-#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -24,10 +23,6 @@
 #include "client/pool/redundancy.h"
 #include "client/lib/placement.h"
 #include "proto/default_redundancy.h"
-
-#ifndef FUSE_SUPER_MAGIC
-#define FUSE_SUPER_MAGIC 0x65735546
-#endif
 
 #define DIRECT_PREFIX "daos://"
 
@@ -648,6 +643,8 @@ uuid_of(const struct side *s)
 bool
 side_is_within(const struct side *s, const struct side *top)
 {
+	if (s->is_bucket)
+		return s3_is_below(&s->fs, s->path, &top->fs, top->path);
 	return !s->is_remote && !top->is_remote && top->shown_epoch == 0 &&
 	       !uuid_is_null(uuid_of(s)) && uuid_compare(uuid_of(s), uuid_of(top)) == 0 &&
 	       (top->is_root || path_is_within(s->fs.dfs != NULL ? s->path : s->named_path,

@@ -19,7 +19,7 @@ entry_times_copy(const struct fs_node *src, const struct fs_node *dst, const cha
 	int rc = src->fs->ops->open(src, name, O_PATH, &node);
 
 	if (rc == 0)
-		rc = layout_read(&node, st, &layout);
+		rc = fs_container_ops.layout(&node, st, &layout);
 	fs_close(&node);
 	if (rc != 0 || (only_objects && layout.ctime_ns == 0))
 		return rc;

@@ -25,7 +25,6 @@
 #include "base/htable.h"
 #include "base/list.h"
 #include "mover/copy.h"
-#include "mover/s3/s3.h"
 #include "mover/side.h"
 #include "client/lib/for_dfs.h"
 #include "runtime/os_clock.h"
@@ -48,8 +47,10 @@ struct dir {
 	/* From a backup: its manifest has given the names up to this one, and perhaps all. */
 	char last_recorded[NAME_MAX + 1];
 	bool records_ended;
-	bool is_begun;  /* a page has been copied */
-	bool is_backup; /* it waits for a walk of its own */
+	bool is_begun;    /* a page has been copied */
+	bool is_backup;   /* it waits for a walk of its own */
+	json_t *folded;   /* dir_names_fold(), if the destination ignores case */
+	json_t *recorded; /* the folded names of the manifest, if the source ignores case */
 	struct dir *next_backup;
 	uint32_t depth;
 	struct stat st;
@@ -65,7 +66,8 @@ struct entry_job {
 /* A file with several names. The first one is copied, and the others wait and become links. */
 struct inode {
 	struct hnode node;
-	struct stat st; /* st_nlink counts down the names that are still to come */
+	struct stat st;   /* st_nlink counts down the names that are still to come */
+	uint64_t version; /* version_of() what was copied */
 	bool done;
 	struct file_sum sum;
 	char *path;          /* of the copy, below the top; NULL: there is none */
@@ -166,6 +168,8 @@ dir_destroy(struct dir *dir)
 {
 	fs_close(&dir->pair.src);
 	fs_close(&dir->pair.dst);
+	json_decref(dir->folded);
+	json_decref(dir->recorded);
 	free(dir->pair.path);
 	free(dir);
 }
@@ -173,15 +177,28 @@ dir_destroy(struct dir *dir)
 static void
 dir_finish(struct copy *c, struct dir *dir)
 {
-	int rc = c->stopped || c->pass == PASS_FILES ? 0 : dir_attrs_copy(c, &dir->pair, &dir->st);
+	int rc = 0;
 
+	if (!c->stopped && c->pass != PASS_FILES) {
+		dir_sweep(c, &dir->pair);
+		rc = dir_attrs_copy(c, &dir->pair, &dir->st);
+	}
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "set the attributes of the copy", rc);
-	else if (copy_backs_up(c) && !copy_is_dry(c) && !c->stopped && dir->pair.dst.s3 != NULL)
-		dir_record(c, &dir->pair); /* again, with the version of its object */
+	else if (copy_backs_up(c) && !copy_is_dry(c) && !c->stopped &&
+		 c->dst_fs->ops->version != NULL)
+		dir_record(c, &dir->pair, &dir->st); /* again, with the version of its object */
 	c->dir_nr++;
 	c->done_nr++;
 	dir_destroy(dir);
+}
+
+static void
+top_enter(struct copy *c, struct copy_dir *top)
+{
+	if (FS_CALL(top->src.fs, enter, 0, NULL, &top->src, true) == 0 &&
+	    fs_facts_of(&top->src).is_later)
+		copy_fail(c, top, "", "restore its attributes", ETIME);
 }
 
 static void
@@ -197,8 +214,7 @@ inner_walk_begin(struct tree *t, struct dir *dir)
 		fs_close(&dir->pair.src);
 		dir->pair.src = again;
 		c->backup_take(c, &dir->pair);
-		if (again.fs->s3 != NULL)
-			s3_top_prepare(c, &dir->pair);
+		top_enter(c, &dir->pair);
 	}
 	dir->pair.is_new &= !dir->is_begun;
 	dir->records_ended = false;
@@ -300,23 +316,31 @@ subdir_describe(struct copy *c, struct dir *dir, const char *name)
 	return rc != 0 ? rc : link_notice(c, &dir->pair, "", &dir->pair.src);
 }
 
-/* A bucket gives the attributes only now. */
+/* A listing that tells types gives no attributes. */
 static int
 subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
 {
 	const struct copy_dir *parent = &dir->parent->pair;
+	const struct fs_ops *ops = parent->src.fs->ops;
+	struct fs_facts facts;
 	struct record buf;
-	int rc;
+	bool is_recorded;
+	int rc = ops->open(&parent->src, e->name, O_DIRECTORY, &dir->pair.src);
 
-	if (parent->src.fs->s3 == NULL)
-		return parent->src.fs->ops->open(&parent->src, e->name, O_DIRECTORY,
-						 &dir->pair.src);
-	rc = s3_dir_open(c, parent, e, record_find(c, dir->parent, e->name, &buf) != NULL,
-			 &dir->pair.src);
-	dir->st = e->st;
+	if (rc != 0 || !ops->traits.lists_types)
+		return rc;
+	is_recorded = record_find(c, dir->parent, e->name, &buf) != NULL;
+	rc = ops->enter(&parent->src, &dir->pair.src, is_recorded)
+		 ?: ops->stat(&dir->pair.src, NULL, &dir->st);
 	if (rc == EREMOTE)
 		copy_left_out(c, parent, e->name, NOTE_LINK);
-	return rc == EREMOTE ? S3_PASSED : rc;
+	if (rc != 0)
+		return rc == EREMOTE ? FS_PASSED : rc;
+	facts = fs_facts_of(&dir->pair.src);
+	if (facts.is_later || (is_recorded && c->all_recorded && !facts.is_copy))
+		copy_fail(c, parent, e->name, "restore its attributes",
+			  facts.is_later ? ETIME : ENOLINK);
+	return 0;
 }
 
 /* Name an entry of a complete backup that its manifest lacks. False: an earlier run has stored it,
@@ -325,14 +349,13 @@ static bool
 unrecorded_admit(struct copy *c, const struct dir *dir, const char *name,
 		 const struct fs_node *node)
 {
-	const bool is_left_over = node->fs != NULL && node->fs->s3 != NULL && s3_is_copy(node);
 	struct record buf;
 
 	if (!c->all_recorded || strcmp(name, BACKUP_DIR) == 0 ||
 	    (dir->pair.id == 0 && dir->parent != NULL) || record_find(c, dir, name, &buf) != NULL ||
 	    manifest_error(c->manifest) != 0)
 		return true;
-	if (is_left_over && dir->pair.id != 0) {
+	if (fs_facts_of(node).is_copy && dir->pair.id != 0) {
 		if (c->pass != PASS_DIRS)
 			copy_notice(c, &dir->pair, name,
 				    "it is no part of the last backup, so it is not copied");
@@ -372,19 +395,19 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 	if (rc == 0)
 		rc = unrecorded_admit(t->copy, parent, e->name, &dir->pair.src)
 			 ? subdir_describe(t->copy, dir, e->name)
-			 : S3_PASSED;
+			 : FS_PASSED;
 	if (rc == 0) {
 		step = "create the copy";
 		rc = dir_make(t->copy, &parent->pair.dst, e->name, &dir->pair);
 	}
 	if (rc != 0) {
-		if (rc != S3_PASSED)
+		if (rc != FS_PASSED)
 			copy_fail(t->copy, &parent->pair, e->name, step, rc);
 		dir_destroy(dir);
 		return;
 	}
 	if (copy_backs_up(t->copy) && !copy_is_dry(t->copy) && copy_has_part(t->copy, e->st.st_ino))
-		dir_record(t->copy, &dir->pair);
+		dir_record(t->copy, &dir->pair, &dir->st);
 	parent->ref_nr++;
 	page_push(t, dir);
 }
@@ -437,15 +460,31 @@ inode_done(struct tree *t, struct inode *inode, char *path)
 	}
 }
 
-/* Damage to a backup can join the names of different files. */
-static bool
-inode_fits(const struct inode *inode, const struct copy_item *item)
+static uint64_t
+version_of(const struct stat *st)
 {
+	const uint64_t v[] = {st->st_ino,           (uint64_t)st->st_size,
+			      time_ns(st->st_mtim), st->st_mode,
+			      st->st_uid,           st->st_gid};
+
+	return hash_bytes(v, sizeof(v), 0);
+}
+
+/* A new file can get the number of a deleted one, and damage to a backup can join the names of
+ * different files. So can the objects of different runs, unless a manifest says that they agree. */
+static bool
+inode_fits(const struct inode *inode, struct copy_item *item)
+{
+	const struct stat *st = &item->entry->st;
 	const struct record *r = item->record;
 
-	return !copy_has_records(item->copy) || r == NULL ||
-	       (inode->sum.known && inode->sum.value == r->sum &&
-		(uint64_t)inode->st.st_size == r->size && (inode->st.st_mode & S_IFMT) == r->type);
+	item->may_be_other = fs_can(item->dir->src.fs).lists_types
+				 ? r == NULL
+				 : time_ns(st->st_ctim) != time_ns(inode->st.st_ctim);
+	if (!copy_has_records(item->copy) || r == NULL)
+		return inode->version == version_of(st);
+	return inode->sum.known && inode->sum.value == r->sum &&
+	       (uint64_t)inode->st.st_size == r->size && (inode->st.st_mode & S_IFMT) == r->type;
 }
 
 static void
@@ -454,6 +493,7 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 	const struct fs_entry *e = item->entry;
 	bool first = false, waits = false;
 	struct inode *inode;
+	struct stat stored;
 	char *path = NULL;
 
 	pthread_mutex_lock(&t->lock);
@@ -482,9 +522,12 @@ linked_copy(struct tree *t, struct dir *dir, struct copy_item *item)
 		free(path);
 		return;
 	}
+	item->stored = &stored;
 	if (!item_copy(item) || asprintf(&path, "%s%s", dir->pair.path, item->dst_name) < 0)
 		path = NULL;
 	inode->sum = *item->sum;
+	inode->version = version_of(&stored);
+	item->stored = NULL;
 	inode_done(t, inode, path);
 }
 
@@ -497,13 +540,14 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 {
 	struct tree *t = w->tree;
 	struct file_sum sum = {0};
+	char folded[FOLDED_SIZE];
 	struct record buf;
 	struct copy_item item = {
 	    .copy = t->copy,
 	    .dir = &dir->pair,
 	    .entry = e,
 	    .dst_name = t->top->only != NULL ? t->top->only_dst_name : e->name,
-	    .buf = w->buf + (size_t)lane * LANE_BYTES,
+	    .buf = w->buf + (size_t)lane * FS_BUFFER_BYTES,
 	    .lane_nr = lane_nr,
 	    .same_top = &t->top_dir.pair.dst,
 	    .record = record_find(t->copy, dir, e->name, &buf),
@@ -511,6 +555,8 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 	    .opened = opened,
 	};
 
+	item.differs =
+	    dir->folded != NULL && json_object_get(dir->folded, name_fold(e->name, folded)) != NULL;
 	if (item.record == NULL && !unrecorded_admit(t->copy, dir, e->name, opened))
 		return;
 	if (e->st.st_nlink > 1)
@@ -519,28 +565,83 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 		item_copy(&item);
 }
 
+/* Open an entry whose size and time a listing has told. One of another program that the destination
+ * already has takes no request. FS_PASSED: it has it, or it belongs to another part. */
+static int
+listed_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, struct fs_node *ret)
+{
+	const bool is_foreign = dir->unknown != 0;
+	struct stat there = {0};
+	int rc;
+
+	/* Only our own metadata has hard links, which the parts divide in another way. */
+	e->st.st_nlink = 1;
+	if (is_foreign && !entry_has_part(c, dir->path, e))
+		return FS_PASSED;
+	if (!c->verify && c->mode == COPY_PLAIN && !dir->is_new && dir->dst.fs != NULL &&
+	    dir->dst.fs->ops->stat(&dir->dst, e->name, &there) == 0 && is_foreign &&
+	    looks_copied(dir->dst.fs, &e->st, &there)) {
+		c->unchanged_nr++;
+		c->file_nr++;
+		c->done_nr++;
+		return FS_PASSED;
+	}
+	rc = fs_look(&dir->src, e,
+		     e->st.st_size > 0 && there.st_size != e->st.st_size &&
+			 (!copy_is_dry(c) || c->verify) && !file_is_large(c->dst_fs, &e->st) &&
+			 (c->part_nr <= 1 || is_foreign),
+		     ret);
+	if (c->part_nr > 1 && is_foreign)
+		e->st.st_nlink = 1;
+	return rc;
+}
+
+/* A file that has got or lost a link or a name between two parts may have belonged to neither. */
+static bool
+parts_have_missed(const struct copy *c, const struct copy_dir *dir, const struct fs_entry *e)
+{
+	struct stat there;
+
+	return dir->src.fs->epoch == 0 && !fs_can(dir->src.fs).lists_types &&
+	       (S_ISREG(e->st.st_mode) || !c->ignore_unsupported) &&
+	       (dir->dst.fs->ops->stat(&dir->dst, e->name, &there) != 0 ||
+		(c->mode == COPY_PLAIN && !looks_copied(dir->dst.fs, &e->st, &there)));
+}
+
 /* Get the attributes of an entry. False: it is left out, or has been reported. */
 static bool
 entry_examine(struct worker *w, struct fs_entry *e, struct fs_node *ret_opened)
 {
 	struct copy *c = w->tree->copy;
 	const struct copy_dir *dir = &w->dir->pair;
-	const bool is_bucket = dir->src.fs->s3 != NULL; /* its listing has told the type */
-	const bool is_dir = (is_bucket || w->is_recorded) && S_ISDIR(e->st.st_mode);
-	int rc = is_bucket ? 0 : dir->src.fs->ops->stat(&dir->src, e->name, &e->st);
+	const bool is_listed = fs_can(dir->src.fs).lists_types;
+	const bool is_dir = (is_listed || w->is_recorded) && S_ISDIR(e->st.st_mode);
+	const bool fetches =
+	    dir->is_new && !copy_is_dry(c) && c->part_nr <= 1 && c->excludes.nr == 0;
+	int rc = is_listed ? 0 : fs_look(&dir->src, e, fetches, ret_opened);
 	const enum omission why =
 	    copy_omits(c, dir->path, e->name, rc == 0 ? S_ISDIR(e->st.st_mode) : is_dir);
+	char folded[FOLDED_SIZE];
 
 	if (why == OMIT_RESERVED)
 		copy_left_out(c, dir, e->name, NOTE_RESERVED);
-	if (why != OMIT_NOT || (c->pass == PASS_DIRS && (rc != 0 || !S_ISDIR(e->st.st_mode))))
+	if (why != OMIT_NOT ||
+	    (c->pass == PASS_DIRS &&
+	     (rc != 0 || (!S_ISDIR(e->st.st_mode) && !parts_have_missed(c, dir, e)))))
 		return false;
-	if (is_bucket && !is_dir)
-		rc = s3_entry_open(c, dir, e, ret_opened);
+	if (w->dir->folded != NULL && strcmp(json_string_value(json_object_get(
+						 w->dir->folded, name_fold(e->name, folded) + 1))
+						 ?: e->name,
+					     e->name) != 0) {
+		copy_fail(c, dir, e->name, "name the copy", ENOTUNIQ);
+		return false;
+	}
+	if (is_listed && !is_dir)
+		rc = listed_open(c, dir, e, ret_opened);
 	c->seen_nr += rc == 0 && !S_ISDIR(e->st.st_mode);
 	if (rc == ENOENT && w->is_recorded)
 		copy_fail(c, dir, e->name, "restore it", ENOLINK);
-	else if (rc != 0 && rc != S3_PASSED)
+	else if (rc != 0 && rc != FS_PASSED)
 		copy_fail(c, dir, e->name, "read its attributes", rc);
 	return rc == 0;
 }
@@ -564,10 +665,14 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	struct copy *c = w->tree->copy;
 	struct fs_entry *e = &w->page[idx];
 	struct fs_node opened = {0};
+	char folded[FOLDED_SIZE];
 	struct record buf;
 
 	if (c->stopped || (!w->is_recorded && strcmp(e->name, w->dir->last_recorded) <= 0 &&
 			   record_find(c, w->dir, e->name, &buf) != NULL))
+		return 0;
+	if (!w->is_recorded && w->dir->recorded != NULL &&
+	    json_object_get(w->dir->recorded, name_fold(e->name, folded)) != NULL)
 		return 0;
 	if (entry_examine(w, e, &opened) &&
 	    (S_ISDIR(e->st.st_mode) || entry_has_part(c, w->dir->pair.path, e))) {
@@ -591,6 +696,13 @@ page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 		*ret_nr = manifest_list(c->manifest, dir->pair.id, dir->last_recorded, w->page);
 	w->is_recorded = *ret_nr > 0;
 	if (w->is_recorded) {
+		char folded[FOLDED_SIZE];
+
+		if (dir->recorded == NULL && fs_ignores_case(&dir->pair.src, false))
+			dir->recorded = json_object();
+		for (uint32_t i = 0; dir->recorded != NULL && i < *ret_nr; i++)
+			json_object_set_new_nocheck(
+			    dir->recorded, name_fold(w->page[i].name, folded), json_true());
 		memcpy(dir->last_recorded, w->page[*ret_nr - 1].name, sizeof(dir->last_recorded));
 		return 0;
 	}
@@ -612,7 +724,7 @@ page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 		if (strcmp(w->page[i].name, BACKUP_DIR) == 0)
 			return true;
 	return !dir->is_begun &&
-	       (src->s3 != NULL
+	       (fs_can(src->fs).lists_types
 		    ? nr > FS_PAGE_NR / 2 && strcmp(w->page[nr - 1].name, BACKUP_DIR) < 0
 		: src->obj != NULL ? src->ahead != NULL
 				   : nr == FS_PAGE_NR) &&
@@ -626,6 +738,9 @@ page_copy(struct worker *w, struct dir *dir)
 	uint32_t nr = 0;
 	int rc = page_list(w, dir, &nr);
 
+	if (rc == 0 && nr > 0 && !dir->is_begun && dir->folded == NULL &&
+	    dir->pair.dst.fs != NULL && fs_ignores_case(&dir->pair.dst, !copy_is_dry(c)))
+		rc = dir_names_fold(c, &dir->pair.src, dir->pair.path, &dir->folded);
 	if (rc != 0)
 		copy_fail(c, &dir->pair, "", "list it", rc);
 	if (rc != 0 || nr == 0)
@@ -677,7 +792,7 @@ worker_start(struct tree *t, struct worker *w)
 	if (t->copy->makes_room)
 		(void)dc_later_wait(0);
 	w->tree = t;
-	w->buf = aligned_alloc(LANE_BYTES, (size_t)t->copy->lane_nr * LANE_BYTES);
+	w->buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)t->copy->lane_nr * FS_BUFFER_BYTES);
 	rc = w->buf == NULL ? ENOMEM : pthread_create(&w->thread, NULL, worker_run, w);
 	if (rc != 0)
 		free(w->buf);
@@ -727,7 +842,7 @@ count(struct totals *totals)
 	if (top->only != NULL) {
 		totals->nr = 1;
 		totals->bytes = (uint64_t)top->only->st.st_size;
-	} else if (top->dir.src.fs->s3 == NULL) { /* counting would double the requests */
+	} else if (!fs_can(top->dir.src.fs).lists_types) { /* counting would double the requests */
 		fs_walk(&top->dir.src, NULL, &visitor);
 	}
 }
@@ -768,8 +883,8 @@ tree_copy(struct copy *c, struct copy_top *top)
 
 	if (rc == 0 && top->dir.dst.fs != NULL)
 		rc = top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
-	if (top->only == NULL && top->dir.src.fs->s3 != NULL)
-		s3_top_prepare(c, &t.top_dir.pair);
+	if (top->only == NULL)
+		top_enter(c, &t.top_dir.pair);
 	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
 	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))
@@ -788,6 +903,8 @@ tree_copy(struct copy *c, struct copy_top *top)
 		free(workers[i].buf);
 	}
 	progress_clear(&c->progress);
+	json_decref(t.top_dir.folded);
+	json_decref(t.top_dir.recorded);
 	top->dir = t.top_dir.pair; /* with the state of its listing */
 	htable_walk(&t.inodes, inode_destroy, &t.inodes);
 	htable_fini(&t.inodes);

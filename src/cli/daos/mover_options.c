@@ -85,6 +85,8 @@ mover_begin(struct cli *cli, struct mover *ret)
 	    .ignore_unsupported = cli_flag(cli, "ignore-unsupported"),
 	    .keep_set_id = cli_flag(cli, "keep-set-id"),
 	    .no_sign_request = cli_flag(cli, "no-sign-request"),
+	    .replace_newer = cli_flag(cli, "replace-newer"),
+	    .accept_loss = cli_flag(cli, "accept-loss"),
 	    .full = cli_flag(cli, "full"),
 	    .force = cli_flag(cli, "force"),
 	    .check = cli_flag(cli, "check"),

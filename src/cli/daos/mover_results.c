@@ -168,7 +168,7 @@ type_name(mode_t type)
 static void
 path_print(FILE *out, const char *path, mode_t type)
 {
-	char *shown = text_shown(path[0] != '\0' ? path : ".");
+	char *shown = cli_printable(path[0] != '\0' ? path : ".");
 
 	fprintf(out, "%s%s", shown != NULL ? shown : "?", S_ISDIR(type) ? "/" : "");
 	free(shown);

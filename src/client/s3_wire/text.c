@@ -349,7 +349,8 @@ date_parse(const char *s, time_t *ret_time)
 {
 	static const char *const formats[] = {"%Y%m%dT%H%M%S", "%a, %d %b %Y %H:%M:%S",
 					      "%Y-%m-%dT%H:%M:%S", NULL};
-	static const char *const zones[] = {"Z", " GMT", " UTC", " +0000", " -0000", NULL};
+	static const char *const zones[] = {"Z",      " GMT",   " UTC", " +0000",
+					    " -0000", "+00:00", NULL};
 
 	for (const char *const *f = formats; s != NULL && *f != NULL; f++) {
 		struct tm tm = {0};

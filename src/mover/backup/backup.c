@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "mover/remote/remote.h"
-#include "mover/s3/s3.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/target/links.h"
 
@@ -31,10 +31,11 @@ options_take(struct backup *b)
 	b->copy.skips_state = true;
 	b->copy.dst_fs = &b->dst.fs;
 	rc = copy_init(b->mover, &b->copy);
-	if (rc == 0 && opt->check && (opt->dry || b->full || b->force || b->keep_nr != 0))
+	if (rc == 0 && opt->check &&
+	    (opt->dry || b->full || b->force || opt->accept_loss || b->keep_nr != 0))
 		return ui_fail(b->ui, -DER_INVAL,
 			       "--check compares all data and changes nothing; leave out "
-			       "--dry-run, --full, --force and --keep");
+			       "--dry-run, --full, --force, --accept-loss and --keep");
 	b->copy.parts = b->shares;
 	b->shares[b->part_idx] = true;
 	return rc;
@@ -60,6 +61,10 @@ source_open(struct backup *b)
 		rc = side_mount(b->ui, &b->src, O_RDONLY, 0);
 	if (rc != 0)
 		return rc;
+	rc = dc_losses_query(b->src.t.coh, &b->losses);
+	if (rc != 0)
+		return ui_fail_der(b->ui, rc, "failed to ask whether %s has lost data",
+				   b->src.text);
 	dfs_check_permissions(b->src.fs.dfs);
 	rc = b->src.fs.ops->open_path(&b->src.fs, b->src.path, &top);
 	if (rc == 0)
@@ -87,15 +92,14 @@ top_open(struct backup *b)
 	const char *name = path_name(b->dst.path);
 	struct fs_node parent = {0};
 	char parent_path[PATH_MAX];
-	int rc = b->dst.is_bucket ? s3_open_prefix(fs, b->dst.path, &b->dst_top)
-				  : fs->ops->open_path(fs, b->dst.path, &b->dst_top);
+	int rc = fs_open_place(fs, b->dst.path, &b->dst_top);
 
 	if (rc != ENOENT)
 		return rc;
 	snprintf(parent_path, sizeof(parent_path), "%.*s", (int)(name - b->dst.path), b->dst.path);
 	rc = fs->ops->open_path(fs, parent_path, &parent);
 	if (rc == 0 && !copy_is_dry(&b->copy))
-		rc = fs->ops->create(&parent, name, S_IFDIR, &b->dst_top);
+		rc = fs_create(&parent, name, S_IFDIR | 0700, &b->dst_top);
 	fs_close(&parent);
 	return rc;
 }
@@ -175,32 +179,12 @@ destination_open(struct backup *b)
 
 /* --- whose the destination is --- */
 
-static int
-top_is_empty(const struct backup *b, bool *ret_empty)
-{
-	struct fs_entry *entries = calloc(FS_PAGE_NR, sizeof(*entries));
-	struct fs_node dir = {0};
-	uint32_t nr = 1;
-	int rc = entries == NULL ? ENOMEM : fs_open_below(&b->dst_top, "", 0, &dir);
-
-	*ret_empty = true;
-	while (rc == 0 && nr > 0 && *ret_empty) {
-		rc = dir.fs->ops->list(&dir, entries, &nr);
-		for (uint32_t i = 0; rc == 0 && i < nr; i++)
-			*ret_empty &= strcmp(entries[i].name, BACKUP_DIR) == 0 ||
-				      strcmp(entries[i].name, "lost+found") == 0;
-	}
-	fs_close(&dir);
-	free(entries);
-	return rc;
-}
-
 static struct backup_state
 state_new(const struct backup *b)
 {
 	struct backup_state s = {.keep_nr = KEEP_DEFAULT,
 				 .path_hash = hash_bytes(b->src.path, strlen(b->src.path), 0)};
-	char *shown = text_shown(b->src.path);
+	char *shown = cli_printable(b->src.path);
 
 	snprintf(s.id, sizeof(s.id), "%012" PRIx64, dc_random() >> 16);
 	uuid_copy(s.container, b->src.t.cont_info.ci_uuid);
@@ -213,7 +197,7 @@ state_new(const struct backup *b)
 static int
 refuse_other_source(struct backup *b)
 {
-	char *shown = text_shown(b->state.source), uuid[37];
+	char *shown = cli_printable(b->state.source), uuid[37];
 	int rc;
 
 	uuid_unparse_lower(b->state.container, uuid);
@@ -238,6 +222,77 @@ takeover_allow(struct backup *b)
 	return rc;
 }
 
+/* Nothing tells which of its differences from the backup a loss has caused, so the backup stays as
+ * it is until the source has all that it holds. */
+static int
+loss_guard(struct backup *b)
+{
+	struct backup_state *s = &b->state;
+	int rc = 0;
+
+	if (s->loss_ver == b->losses.loss_ver || b->copy.action == COPY_CHECKS)
+		return 0;
+	if (!b->mover->opt.accept_loss && (rc = plan_make_live(b)) == 0) {
+		rc = manifest_reopen(b, s->target != 0 ? s->draft : s->manifest, &b->old_manifest);
+		rc = dst_fail(b, rc == ETIMEDOUT ? rc : tidy_list_lost(b));
+		plan_free(b);
+	}
+	if (rc == 0 && b->copy.finding_nr + b->copy.failed_nr > 0) {
+		if (b->copy.findings != NULL)
+			copy_counts_add(&b->copy,
+					b->mover->response = sides_json(&b->src, &b->dst));
+		return ui_fail(
+		    b->ui, -DER_DATA_LOSS,
+		    "%s has lost data, and %s may have the last good copies of %" PRIu64
+		    " entries, so it was left as it is; restore them with `daos filesystem "
+		    "copy`, or give them up with --accept-loss",
+		    b->src.text, b->dst.text, b->copy.finding_nr + b->copy.failed_nr);
+	}
+	s->loss_ver = b->losses.loss_ver;
+	s->target = 0; /* the snapshots from before the loss are damaged */
+	base_drop(s);
+	return rc;
+}
+
+/* The modes in a backup do not replace the source's ACL, or the directories above the source. So
+ * its top shuts others out until its owner opens it. A user's existing directory stays as it is,
+ * since that user could publish the files anyway. */
+static void
+top_guard(struct backup *b, bool is_fresh)
+{
+	const struct fs_ops *ops = b->dst.fs.ops;
+	const bool is_chosen =
+	    is_fresh && fs_uid(&b->dst.fs) != 0 && geteuid() != 0 && !b->dst.created;
+	const bool has_own_acl = b->dst.created && b->dst.is_root && b->src.is_root;
+	struct stat st;
+
+	b->copy.top_mode = S_IRWXG | S_IRWXO;
+	if (b->dst_top.fs == NULL || !backup_renames(b) || ops->stat(&b->dst_top, NULL, &st) != 0)
+		return;
+	if (!b->state.is_guarded && !is_chosen && !has_own_acl && !copy_is_dry(&b->copy)) {
+		st.st_mode &= ~b->copy.top_mode;
+		(void)ops->set_attr(&b->dst_top, NULL, &st, FS_MODE);
+		if (!is_fresh) /* a walk records the true mode */
+			b->state.doubt = MAX(b->state.doubt, DOUBT_NAMES);
+	}
+	b->copy.top_mode &= st.st_mode;
+	b->state.is_guarded = true;
+}
+
+/* Go on with the state that the destination has. */
+static int
+state_keep(struct backup *b)
+{
+	const bool is_current = b->state.is_guarded && b->state.loss_ver == b->losses.loss_ver;
+	int rc = loss_guard(b);
+
+	if (rc == 0)
+		top_guard(b, false);
+	return rc != 0 || is_current || copy_is_dry(&b->copy)
+		   ? rc
+		   : dst_fail(b, state_save(&b->dst_top, &b->state));
+}
+
 static int
 destination_claim(struct backup *b)
 {
@@ -247,11 +302,19 @@ destination_claim(struct backup *b)
 
 	if (found == 0 && uuid_compare(b->state.container, fresh.container) == 0 &&
 	    b->state.path_hash == fresh.path_hash)
-		return 0;
+		return state_keep(b);
 	if (found == 0 && !(b->full && b->force))
 		return refuse_other_source(b);
 	if (found == 0 && !copy_is_dry(&b->copy) && (rc = lock_other_test(b)) != 0)
 		return rc;
+	if (found == ENOMEDIUM && !b->full)
+		return ui_fail(
+		    b->ui, -DER_IO,
+		    "%s/" BACKUP_DIR
+		    "/state.json is in an archive class, and nothing was changed; restore that "
+		    "object in the bucket, or add --full, and keep " BACKUP_DIR
+		    "/ out of the lifecycle rule",
+		    b->dst.text);
 	if (found == EBADMSG && !b->full)
 		return ui_fail(
 		    b->ui, -DER_INVAL,
@@ -263,8 +326,8 @@ destination_claim(struct backup *b)
 		return ui_fail(b->ui, -DER_NONEXIST,
 			       "%s is not a backup; the command makes one without --check",
 			       b->dst.text);
-	if (!empty && found != 0 && found != EBADMSG)
-		rc = found == ENOENT ? top_is_empty(b, &empty) : found;
+	if (!empty && found != 0 && found != EBADMSG && found != ENOMEDIUM)
+		rc = found == ENOENT ? fs_is_empty(&b->dst_top, &empty) : found;
 	if (rc != 0)
 		return ui_fail_errno(b->ui, rc, "cannot back up to %s", b->dst.text);
 	if (!empty && !b->full)
@@ -273,8 +336,12 @@ destination_claim(struct backup *b)
 			       "--full makes it equal to the source",
 			       b->dst.text);
 	b->state = fresh;
+	b->state.loss_ver = empty ? b->losses.loss_ver : 0;
+	if ((rc = loss_guard(b)) != 0)
+		return rc;
 	if (!empty && !copy_is_dry(&b->copy) && (rc = takeover_allow(b)) != 0)
 		return rc;
+	top_guard(b, true);
 	b->state.doubt = empty ? DOUBT_NONE : DOUBT_CONTENTS;
 	if (copy_is_dry(&b->copy))
 		return 0;
@@ -284,7 +351,7 @@ destination_claim(struct backup *b)
 		    "this backup gets a new id, so no run lists or destroys the snapshots of "
 		    "the former one; `daos container list-snaps` shows them, and --snap "
 		    "restores them");
-	if (empty && !b->dst.is_bucket) /* every new entry would inherit it */
+	if (empty && backup_renames(b)) /* every new entry would inherit it */
 		b->dst.fs.ops->set_xattr(&b->dst_top, ACL_DEFAULT, NULL, 0);
 	return dst_fail(b, state_save(&b->dst_top, &b->state));
 }
@@ -313,17 +380,23 @@ destination_take(struct backup *b)
 static int
 stop_report(struct backup *b, int err)
 {
-	const char *dst = b->dst.text, *trouble = s3_trouble(&b->dst.fs);
+	const char *dst = b->dst.text, *trouble = fs_trouble(&b->dst.fs);
 	char why[1024];
 
 	snprintf(why, sizeof(why), "%s", strerror(err));
-	s3_refusal_append(&b->dst.fs, NULL, err, why, sizeof(why));
+	fs_explain(&b->dst.fs, NULL, err, why, sizeof(why));
 	if (err == EUCLEAN)
 		return ui_fail(
 		    b->ui, -DER_CSUM,
 		    "the manifest in %s/" BACKUP_DIR
 		    " is damaged; a backup with --full compares all data and writes it anew",
 		    dst);
+	if (err == ENOMEDIUM)
+		return ui_fail(b->ui, -DER_IO,
+			       "the manifest in %s/" BACKUP_DIR
+			       " is in an archive class; restore its objects in the bucket, or let "
+			       "a backup write it anew",
+			       dst);
 	if (err == ENOTUNIQ)
 		return ui_fail(b->ui, -DER_EXIST,
 			       "%s keeps its last backup; make one run with that mount at a path "
@@ -332,10 +405,12 @@ stop_report(struct backup *b, int err)
 	if (err == ENOSPC || err == EDQUOT)
 		return ui_fail(
 		    b->ui, err == ENOSPC ? -DER_NOSPACE : -DER_QUOTA_LIMIT,
-		    "%s is full (%s), so the backup is incomplete; give it more room%s, or add %s",
+		    "%s is full (%s), so the backup is incomplete; give it more room%s, or add "
+		    "%s%s",
 		    dst, why, fs_is_container(&b->dst.fs) ? ", destroy its older snapshots" : "",
 		    b->force ? "--exclude"
-			     : "--force, which first removes deleted files and older versions");
+			     : "--force, which first removes deleted files and older versions",
+		    err == EDQUOT && fs_is_container(&b->dst.fs) ? QUOTA_ADVICE : "");
 	if (trouble != NULL)
 		return ui_fail(
 		    b->ui, err == ETIMEDOUT ? -DER_UNREACH : -DER_IO,

@@ -6,7 +6,9 @@
 #include "mover/backup/state.h"
 #include "mover/side.h"
 #include "client/dfs/diff/diff.h"
+#include "client/lib/losses.h"
 
+#define LOCK_PREFIX "daos-backup."
 #define MOVED_DIR   "moved"   /* in BACKUP_DIR: entries between their old and new names */
 #define REMOVED_DIR "removed" /* entries that had to make way, until the run completes */
 
@@ -22,6 +24,7 @@ struct backup {
 
 	struct fs_node dst_top;
 	struct backup_state state;     /* as last read or written */
+	struct dc_losses losses;       /* of the source */
 	bool resumes;                  /* another process has begun the run */
 	bool shares[BACKUP_PARTS_MAX]; /* those that this process is sending */
 	bool borrows;                  /* the copy has the patterns of an interrupted run, */
@@ -49,6 +52,12 @@ static inline bool
 walks_all(const struct backup_state *s)
 {
 	return s->base == 0 || s->doubt != DOUBT_NONE;
+}
+
+static inline bool
+backup_renames(const struct backup *b)
+{
+	return fs_can(&b->dst.fs).renames;
 }
 
 /* Note an error of the destination, and return a result for a function that reports its errors. */
@@ -162,6 +171,8 @@ int tree_send(struct backup *b);
 int tidy_count(struct backup *b, uint64_t *ret_file_nr, uint64_t *ret_extra_nr);
 /* Make findings of what the snapshot lacks. */
 int tidy_list(struct backup *b);
+/* Make findings of the files whose copies may be better than what the source has after its loss. */
+int tidy_list_lost(struct backup *b);
 /* Vacate the names that are a directory on one side only. */
 int tidy_conflicts(struct backup *b);
 /* Complete all directories; with removes, first remove what the snapshot lacks. */

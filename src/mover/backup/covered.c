@@ -103,7 +103,7 @@ kept_copy(struct backup *b, const char *from, const char *to)
 			 .src_fs = &b->dst.fs,
 			 .dst_fs = &b->dst.fs,
 			 .mode = COPY_IN_PLACE,
-			 .lane_nr = fs_lane_nr(&b->dst.fs)};
+			 .lane_nr = fs_can(&b->dst.fs).lane_nr};
 	char top_path[] = "";
 	struct copy_top top = {.dir.path = top_path, .only_dst_name = path_name(to)};
 	struct fs_entry e = {0};
@@ -138,8 +138,8 @@ kept_copy(struct backup *b, const char *from, const char *to)
 		rc = c.stopped != 0 ? c.stopped : EIO;
 	if (rc == 0 && is_dir)
 		rc = dir_attrs_copy(&c, &top.dir, &e.st);
-	if (rc == 0 && b->dst.fs.ops->sync_all != NULL)
-		rc = b->dst.fs.ops->sync_all(&b->dst_top);
+	if (rc == 0)
+		rc = fs_sync_all(&b->dst_top);
 	fs_close(&top.dir.src);
 	fs_close(&top.dir.dst);
 	copy_fini(&c);
@@ -187,7 +187,7 @@ record_before(const struct backup *b, const char *path, uint64_t dir, struct rec
 	for (const struct dfs_change *old = v; c < end && old < end; old++)
 		if (old->old_path != NULL && (old == c || S_ISDIR(c->type)) &&
 		    memcmp(&old->oid, &c->oid, sizeof(c->oid)) == 0 &&
-		    (b->dst.is_bucket || old < v + b->diff.nr))
+		    (!backup_renames(b) || old < v + b->diff.nr))
 			return manifest_find(b->copy.manifest, dir_id_of(old->old_dir),
 					     path_name(old->old_path), ret);
 	return manifest_find(b->copy.manifest, dir, path_name(path), ret);
@@ -270,9 +270,9 @@ subtree_keep(struct backup *b, const char *path, struct subtree t)
 	fs_close(&dir);
 	if (!record_before(b, path, t.dir, &r) && !record_by_id(b, path, &r))
 		r.type = 0;
-	if (b->dst.is_bucket || b->state.base == 0)
+	if (!backup_renames(b) || b->state.base == 0)
 		rc = kept_follow(b, path, &r, &is_copied);
-	if (is_copied && b->dst.is_bucket) {
+	if (is_copied && !backup_renames(b)) {
 		rc = fs_open_below(&b->dst_top, path, (size_t)(name - path), &dir);
 		t.copied = &dir;
 		t.descends = true;
@@ -336,7 +336,7 @@ covered_records_keep(struct backup *b, struct manifest *draft)
 		if (x->v[i].is_mount)
 			rc = subtree_keep(b, x->v[i].glob, t);
 	/* If a directory above the mount has been renamed, the run can move entries out of it. */
-	for (uint64_t i = 0; batch.nr > 0 && !b->dst.is_bucket && i < b->diff.nr; i++) {
+	for (uint64_t i = 0; batch.nr > 0 && backup_renames(b) && i < b->diff.nr; i++) {
 		const struct dfs_change *c = &b->diff.changes[i];
 
 		if (c->kind != DFS_RENAMED)
@@ -347,7 +347,8 @@ covered_records_keep(struct backup *b, struct manifest *draft)
 	}
 	if (rc == 0)
 		rc = manifest_error(t.old);
-	if (rc == 0 || (rc == EUCLEAN && b->state.base == 0)) /* --full replaces a damaged one */
+	if (rc == 0 || ((rc == EUCLEAN || rc == ENOMEDIUM) &&
+			b->state.base == 0)) /* --full replaces a damaged one */
 		rc = manifest_add(draft, &batch);
 	batch_fini(&batch);
 	return rc;

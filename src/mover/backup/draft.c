@@ -152,12 +152,20 @@ static int
 settings_note(const struct backup *b, struct notes *notes)
 {
 	json_auto_t *all = NULL, *settings = NULL;
-	int rc = settings_get_props(b->src.t.coh, &all);
+	int rc = settings_get(b->src.t.coh, &all);
+	const char *name;
+	json_t *value;
 	char *text;
 
+	if (rc == -DER_NO_PERM)
+		rc = settings_get_props(b->src.t.coh, &all);
 	if (rc != 0)
 		return rc == -DER_NO_PERM ? 0 : daos_der2errno(rc);
 	settings = settings_numbers_only(all);
+	json_object_set_new(settings, "container_attributes", json_object());
+	json_object_foreach(json_object_get(all, "attributes"), name,
+			    value) if (strncmp(name, LOCK_PREFIX, strlen(LOCK_PREFIX)) != 0)
+	    json_object_set(json_object_get(settings, "container_attributes"), name, value);
 	side_defaults_add(&b->src, settings);
 	text = json_dumps(settings, JSON_COMPACT);
 	rc = text == NULL ? ENOMEM : notes_add(notes, NOTE_SETTINGS, text);
@@ -213,7 +221,6 @@ draft_begin(struct backup *b)
 int
 draft_extend(struct backup *b, struct backup_state *s)
 {
-	const struct fs_ops *ops = b->dst.fs.ops;
 	struct manifest *m = NULL;
 	struct batch batch;
 	struct notes notes;
@@ -225,7 +232,7 @@ draft_extend(struct backup *b, struct backup_state *s)
 	b->copy.records = (struct batch){0};
 	b->copy.left_out = (struct notes){0};
 	pthread_mutex_unlock(&b->copy.report_lock);
-	rc = ops->sync_all != NULL ? ops->sync_all(&b->dst_top) : 0;
+	rc = fs_sync_all(&b->dst_top);
 	if (rc == 0)
 		rc = manifest_open(&b->dst_top, s->draft, &m);
 	if (rc == 0)

@@ -16,6 +16,7 @@ struct history {
 		uint64_t stored_ms; /* by the clock of a bucket's server */
 	} * v;
 	size_t nr;
+	int err;                   /* why a state could not be read */
 	const char *wanted;        /* may be NULL */
 	struct backup_state state; /* of that name */
 };
@@ -50,7 +51,11 @@ version_take(void *arg, struct fs_range bytes, uint64_t stored_ms)
 	struct backup_state s;
 	struct kept *known;
 
-	if (!state_parse(bytes, &s) || !state_is_complete(&s))
+	if (!state_parse(bytes, &s)) {
+		h->err = EBADMSG;
+		return 0;
+	}
+	if (!state_is_complete(&s))
 		return 0;
 	if (h->wanted != NULL && strcmp(s.name, h->wanted) == 0)
 		h->state = s;
@@ -69,7 +74,7 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 	for (bool is_first = true;; is_first = false) {
 		char *slash = strrchr(path, '/');
 		struct fs_node dir = {0};
-		int rc = s3_open_prefix(fs, path, ret_top);
+		int rc = fs_open_place(fs, path, ret_top);
 
 		if (rc == 0)
 			rc = fs->ops->open(ret_top, BACKUP_DIR, O_DIRECTORY, &dir);
@@ -78,10 +83,11 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 		fs_close(&dir);
 		if (rc == ECANCELED) /* it is found */
 			return 0;
-		if ((h->wanted == NULL && h->nr > 0) || rc == ETIMEDOUT || strcmp(path, "/") == 0 ||
-		    (rc == EACCES && !is_first))
-			return rc == EACCES && h->nr > 0 ? 0 : rc;
-		s3_trouble_forget(fs);
+		if (h->wanted == NULL && h->nr > 0)
+			return rc;
+		h->err = h->err ?: rc;
+		if (rc == ETIMEDOUT || strcmp(path, "/") == 0 || (rc == EACCES && !is_first))
+			return h->nr > 0 && h->err == EACCES ? 0 : h->err;
 		fs_close(ret_top);
 		slash[slash == path] = '\0';
 	}
@@ -90,9 +96,16 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 static int
 search_fail(struct ui *ui, const struct side *s, int err)
 {
-	if (s3_trouble(&s->fs) != NULL)
+	if (fs_trouble(&s->fs) != NULL)
 		return ui_fail(ui, err == EACCES ? -DER_NO_PERM : -DER_UNREACH,
-			       "cannot list the backups in %s: %s", s->text, s3_trouble(&s->fs));
+			       "cannot list the backups in %s: %s", s->text, fs_trouble(&s->fs));
+	if (err == EBADMSG || err == EUCLEAN)
+		return ui_fail(
+		    ui, -DER_IO,
+		    "cannot list the backups in %s: its state is damaged or of a later release%s",
+		    s->text,
+		    fs_is_container(&s->fs) ? "; `daos container list-snaps` shows its snapshots"
+					    : "");
 	return ui_fail_errno(ui, err, "cannot list the backups in %s", s->text);
 }
 
@@ -117,8 +130,8 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 		rc = ui_fail(
 		    ui, -DER_IO,
 		    "cannot restore backup \"%s\" from %s: its manifest is missing or damaged%s%s",
-		    name, s->text, s3_trouble(&s->fs) != NULL ? "; " : "",
-		    s3_trouble(&s->fs) != NULL ? s3_trouble(&s->fs) : "");
+		    name, s->text, fs_trouble(&s->fs) != NULL ? "; " : "",
+		    fs_trouble(&s->fs) != NULL ? fs_trouble(&s->fs) : "");
 	*ret = h.state;
 	fs_close(&top);
 	free(h.v);
@@ -139,7 +152,7 @@ snapshots_take(struct ui *ui, const struct side *s, const char *id, struct histo
 	snprintf(prefix, sizeof(prefix), NAME_PREFIX "%s", id);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
 		if (strncmp(v[i].name, prefix, strlen(prefix)) == 0 &&
-		    kept_add(h, v[i].name, 0) != 0)
+		    strstr(v[i].name, PARTIAL) == NULL && kept_add(h, v[i].name, 0) != 0)
 			rc = search_fail(ui, s, ENOMEM);
 	free(v);
 	return rc;
@@ -156,7 +169,7 @@ history_read(struct ui *ui, const struct side *s, struct history *h)
 	rc = s->is_bucket ? bucket_search(&s->fs, path, &top, h)
 			  : state_find(&s->fs, path, &top, &h->state);
 	fs_close(&top);
-	if (!s->is_bucket && s->fs.ops != fs_kernel.ops && rc != ETIMEDOUT)
+	if (!s->is_bucket && fs_is_container(&s->fs) && (rc == 0 || rc == ENOENT))
 		return snapshots_take(ui, s, rc == 0 ? h->state.id : "", h);
 	if (!s->is_bucket && rc == 0 && state_is_complete(&h->state))
 		rc = kept_add(h, h->state.name, 0);

@@ -10,8 +10,6 @@
 #include "mover/remote/remote.h"
 #include "client/lib/for_dfs.h"
 
-#define LOCK_PREFIX "daos-backup."
-
 enum {
 	PAUSE_MIN_MS = 20,
 	PAUSE_MAX_MS = 1000,

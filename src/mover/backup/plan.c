@@ -91,7 +91,7 @@ diff_make(struct backup *b)
 
 	b->diff = (struct dfs_diff){.old_top = b->old_top.obj,
 				    .new_top = b->new_top.obj,
-				    .by_file = b->dst.is_bucket,
+				    .by_file = !backup_renames(b),
 
 				    .tell = entries_tell,
 				    .arg = &progress};
@@ -141,7 +141,8 @@ plan_is_empty(const struct backup *b)
 
 	return !walks_all(&b->state) && b->diff.nr + b->omitted_nr == 1 &&
 	       !b->diff.changes[0].attrs && b->old_fs.ops->stat(&b->old_top, NULL, &was) == 0 &&
-	       b->new_fs.ops->stat(&b->new_top, NULL, &is) == 0 && looks_copied(&is, &was);
+	       b->new_fs.ops->stat(&b->new_top, NULL, &is) == 0 &&
+	       looks_copied(&b->old_fs, &is, &was);
 }
 
 bool
@@ -155,9 +156,9 @@ plan_looks_empty(const struct backup *b)
 
 		if (c->kind != DFS_STAYED || c->attrs)
 			return false;
-		if (c->data &&
-		    (fs_stat_below(&b->old_top, c->old_path, &was) != 0 ||
-		     fs_stat_below(&b->new_top, c->path, &is) != 0 || !looks_copied(&is, &was)))
+		if (c->data && (fs_stat_below(&b->old_top, c->old_path, &was) != 0 ||
+				fs_stat_below(&b->new_top, c->path, &is) != 0 ||
+				!looks_copied(&b->old_fs, &is, &was)))
 			return false;
 	}
 	return true;

@@ -25,8 +25,7 @@ enum {
 static int
 state_record(struct backup *b, bool after_changes)
 {
-	const struct fs_ops *ops = b->dst.fs.ops;
-	int rc = after_changes && ops->sync_all != NULL ? ops->sync_all(&b->dst_top) : 0;
+	int rc = after_changes ? fs_sync_all(&b->dst_top) : 0;
 
 	if (rc == 0)
 		rc = state_save(&b->dst_top, &b->state);
@@ -69,7 +68,7 @@ state_dir_empty(struct backup *b, const char *name)
 {
 	struct fs_node dir = {0};
 	uint64_t nr = 0;
-	int rc = b->dst.is_bucket ? ENOENT : state_dir_open(&b->dst_top, NULL, &dir);
+	int rc = !backup_renames(b) ? ENOENT : state_dir_open(&b->dst_top, NULL, &dir);
 
 	if (rc == 0)
 		rc = fs_remove(&dir, name, false,
@@ -104,6 +103,9 @@ run_create(struct backup *b)
 	int rc = b->copy.part_nr == 1 ? destination_snapshot(b) : 0;
 
 	if (b->dst.is_remote && !s->has_owners && s->base != 0) /* a walk adds them */
+		s->doubt = MAX(s->doubt, DOUBT_NAMES);
+	if (s->base != 0 &&
+	    fs_ignores_case(&b->dst_top, false)) /* only a walk sees names collide */
 		s->doubt = MAX(s->doubt, DOUBT_NAMES);
 	s->has_owners = b->dst.is_remote;
 	s->step = STEP_DETACH;
@@ -310,7 +312,7 @@ run_join(struct backup *b, daos_epoch_t old)
 	rc = manifest_reopen(b, s->manifest, &b->old_manifest);
 	if (rc == 0 && s->draft == 0)
 		rc = draft_begin(b);
-	if (rc == 0 && b->dst.is_bucket)
+	if (rc == 0 && !backup_renames(b))
 		versions_note(b);
 	rc = rc != 0 ? dst_fail(b, rc) : state_record(b, false);
 	return rc != 0 ? rc : names_prepare(b);
@@ -363,14 +365,14 @@ files_send(struct backup *b)
 	int rc;
 
 	b->copy.pass =
-	    !b->dst.is_bucket && (s->doubt != DOUBT_NONE || (s->base == 0 && b->copy.part_nr > 1))
+	    backup_renames(b) && (s->doubt != DOUBT_NONE || (s->base == 0 && b->copy.part_nr > 1))
 		? PASS_FILES
 		: PASS_ALL;
 	b->copy.progress = b->ui->progress_begin(b->ui, "backing up", "files");
 	b->copy.tick = checkpoint_if_due;
 	b->checkpoint_ns = monotonic_ns();
 	rc = manifest_reopen(b, s->draft, &b->copy.manifest);
-	if (rc == 0)
+	if (rc == 0 && !(walks_all(s) && fs_ignores_case(&b->dst_top, false)))
 		rc = changes_send(b);
 	if (rc == 0 && walks_all(s) && !b->copy.stopped) {
 		if (b->copy.records.nr > 0 && (rc = checkpoint(b, &draft)) == 0)
@@ -604,8 +606,17 @@ backup_send(struct backup *b)
 	    b->force ? ROOM_ATTEMPTS : b->state.target != 0 && b->state.step == STEP_SEND;
 	int rc = turns_take(b, false);
 
+	if (b->dst_err == ENOMEDIUM && !b->full) {
+		mover_tell(b->mover, MOVER_NOTICE,
+			   "the manifest of %s is in an archive class, so all files are compared "
+			   "or sent again; keep " BACKUP_DIR "/ out of the bucket's lifecycle rule",
+			   b->dst.text);
+		errors_forget(b);
+		b->full = true;
+		rc = turns_take(b, false);
+	}
 	for (int i = 0; i < attempt_nr && (b->dst_err == ENOSPC || b->dst_err == EDQUOT); i++) {
-		if (i > 0 && b->dst.is_bucket &&
+		if (i > 0 && !backup_renames(b) &&
 		    !b->state.lacks_versions) /* a removal frees nothing */
 			break;
 		b->copy.makes_room = i > 0;

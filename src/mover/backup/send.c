@@ -42,7 +42,7 @@ struct worker {
 /* The older version of a file, in the old snapshot and in the destination. */
 struct older {
 	struct fs_node src_dir, dst_dir;
-	struct copy_patch patch;
+	struct fs_patch patch;
 	daos_range_t *ranges;
 	uint64_t sum; /* first that of the older version, then that of the file */
 };
@@ -61,7 +61,7 @@ sum_patch(struct older *o, const struct copy_item *item, const struct fs_node *w
 {
 	const uint64_t size = (uint64_t)item->entry->st.st_size, common = MIN(size, o->patch.size);
 	daos_range_t *v = calloc(o->patch.range_nr + 1, sizeof(*v));
-	struct copy_patch blocks = {.ranges = v};
+	struct fs_patch blocks = {.ranges = v};
 	uint64_t lost = 0, gained = 0;
 	int rc;
 
@@ -124,9 +124,9 @@ older_find(const struct backup *b, const struct dfs_change *c, const struct copy
 	struct stat was, there;
 	int rc = fs_open_below(&b->old_top, c->old_path, dir_len, &o->src_dir);
 
-	o->patch = (struct copy_patch){.dir = &item->dir->dst, .name = item->dst_name};
-	if (rc == 0 && b->dst.is_bucket) {
-		o->patch = (struct copy_patch){.dir = &o->dst_dir, .name = old_name};
+	o->patch = (struct fs_patch){.dir = &item->dir->dst, .name = item->dst_name};
+	if (rc == 0 && !backup_renames(b)) {
+		o->patch = (struct fs_patch){.dir = &o->dst_dir, .name = old_name};
 		rc = fs_open_below(&b->dst_top, c->old_path, dir_len, &o->dst_dir);
 	}
 	if (rc == 0)
@@ -135,7 +135,8 @@ older_find(const struct backup *b, const struct dfs_change *c, const struct copy
 		rc = b->dst_top.fs->ops->stat(o->patch.dir, o->patch.name, &there);
 	if (rc != 0)
 		return rc;
-	if (!looks_copied(&was, &there) || (b->dst.is_bucket && key_is_reused(b, c, &was, &there)))
+	if (!looks_copied(&b->dst.fs, &was, &there) ||
+	    (!backup_renames(b) && key_is_reused(b, c, &was, &there)))
 		return ESTALE;
 	/* The copy that a mount has kept can be older than the base, and its other names must not
 	 * change with this one. */
@@ -171,7 +172,7 @@ item_send(struct backup *b, const struct dfs_change *c, struct copy_item *item)
 	item->patch = rc == 0 ? &o.patch : NULL;
 	sent = item_copy(item);
 	item->patch = NULL;
-	b->renamed_nr += sent && c->kind == DFS_RENAMED && b->dst.is_bucket;
+	b->renamed_nr += sent && c->kind == DFS_RENAMED && !backup_renames(b);
 	fs_close(&o.src_dir);
 	fs_close(&o.dst_dir);
 	free(o.ranges);
@@ -185,7 +186,7 @@ entry_read(struct backup *b, struct cursor *at, const char *path, struct fs_entr
 
 	snprintf(ret->name, sizeof(ret->name), "%s", path_name(path));
 	if (rc == 0)
-		rc = at->dir.src.fs->ops->stat(&at->dir.src, ret->name, &ret->st);
+		rc = fs_look(&at->dir.src, ret, false, NULL);
 	/* With a doubt, the walk that follows makes the directory. */
 	if (rc != 0 && !(at->dst_failed && b->state.doubt != DOUBT_NONE))
 		backup_fail(
@@ -210,7 +211,7 @@ group_send(struct worker *w, struct file_changes *g, uint32_t lane, uint32_t lan
 		    .dir = &w->cursors[lane].dir,
 		    .entry = &entry,
 		    .dst_name = entry.name,
-		    .buf = w->buf + (size_t)lane * LANE_BYTES,
+		    .buf = w->buf + (size_t)lane * FS_BUFFER_BYTES,
 		    .lane_nr = lane_nr,
 		    .same_path = same_path,
 		    .same_top = &b->dst_top,
@@ -299,7 +300,7 @@ groups_make(struct sender *s)
 	}
 	qsort(s->names, s->name_nr, sizeof(struct dfs_change *), name_cmp);
 	for (uint64_t i = 0; i < s->name_nr; i++) {
-		if (i > 0 && file_cmp(s->names[i], s->names[i - 1]) == 0 && !b->dst.is_bucket)
+		if (i > 0 && file_cmp(s->names[i], s->names[i - 1]) == 0 && backup_renames(b))
 			s->groups[s->group_nr - 1].nr++;
 		else
 			s->groups[s->group_nr++] =
@@ -334,7 +335,7 @@ workers_run(struct sender *s)
 		struct worker *w = &workers[started];
 
 		w->sender = s;
-		w->buf = aligned_alloc(LANE_BYTES, (size_t)FS_LANE_NR * LANE_BYTES);
+		w->buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)FS_LANE_NR * FS_BUFFER_BYTES);
 		rc = w->buf == NULL ? ENOMEM : pthread_create(&w->thread, NULL, worker_run, w);
 		if (rc == 0)
 			started++;
@@ -371,6 +372,7 @@ int
 tree_send(struct backup *b)
 {
 	char path[] = "";
+	struct stat st;
 	const bool is_first = !b->resumes && b->copy.part_nr == 1 && b->state.base == 0 &&
 			      b->state.doubt == DOUBT_NONE;
 	struct copy_top top = {.dir = {.dst = b->dst_top, .path = path, .is_new = is_first}};
@@ -379,9 +381,10 @@ tree_send(struct backup *b)
 	b->copy.seen_nr = 0;
 	if (rc == 0)
 		rc = dir_describe(&b->copy, &top.dir, NULL);
-	if (rc == 0 && !copy_is_dry(&b->copy)) {
+	if (rc == 0 && !copy_is_dry(&b->copy) &&
+	    (rc = b->new_top.fs->ops->stat(&b->new_top, NULL, &st)) == 0) {
 		fs_permit(&b->dst_top, NULL, S_IRWXU);
-		dir_record(&b->copy, &top.dir);
+		dir_record(&b->copy, &top.dir, &st);
 	}
 	if (rc == 0)
 		rc = tree_copy(&b->copy, &top);

@@ -119,7 +119,7 @@ name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 	struct stat st;
 	int rc;
 
-	if (dir->fs->s3 != NULL)
+	if (!fs_can(dir->fs).renames)
 		return fs_remove(dir, name, false, &b->removed_nr);
 	if (dir->fs->ops->stat(dir, name, &st) == 0 && S_ISDIR(st.st_mode))
 		fs_permit(dir, name, S_IRWXU);
@@ -143,7 +143,7 @@ placeholder_make(struct backup *b, const struct fs_node *moved, const char *name
 	int rc = doubt_raise(b);
 
 	if (rc == 0)
-		rc = moved->fs->ops->create(moved, name, S_ISDIR(type) ? S_IFDIR : S_IFREG, &node);
+		rc = fs_create(moved, name, S_ISDIR(type) ? S_IFDIR | 0700 : S_IFREG | 0600, &node);
 	fs_close(&node);
 	return rc;
 }
@@ -192,7 +192,7 @@ shape_detach(struct backup *b)
 	uint64_t nr = 0;
 	int rc = renames == NULL ? ENOMEM : 0;
 
-	for (uint64_t i = 0; rc == 0 && !b->dst.is_bucket && i < b->diff.nr; i++)
+	for (uint64_t i = 0; rc == 0 && backup_renames(b) && i < b->diff.nr; i++)
 		if (b->diff.changes[i].kind == DFS_RENAMED)
 			renames[nr++] = &b->diff.changes[i];
 	if (nr > 0) {
@@ -290,7 +290,7 @@ name_prepare(struct backup *b, const struct dfs_change *c)
 	if (rc == 0 && c->kind == DFS_STAYED) /* its old mode may shut its owner out */
 		fs_permit(&dir, path_name(c->path), S_IRWXU);
 	else if (rc == 0)
-		rc = c->kind == DFS_RENAMED && !b->dst.is_bucket ? attach(b, &dir, c)
+		rc = c->kind == DFS_RENAMED && backup_renames(b) ? attach(b, &dir, c)
 								 : room_make(b, &dir, c);
 	if (rc == 0 && c->kind == DFS_ADDED && S_ISDIR(c->type))
 		rc = dir_add(b, &dir, c);
@@ -302,7 +302,7 @@ static bool
 needs_preparing(const struct backup *b, uint64_t idx)
 {
 	const struct dfs_change *c = &b->diff.changes[idx];
-	const bool is_renamed = c->kind == DFS_RENAMED && !b->dst.is_bucket;
+	const bool is_renamed = c->kind == DFS_RENAMED && backup_renames(b);
 
 	if (c->kind == DFS_REMOVED ||
 	    (c->kind == DFS_STAYED && (!S_ISDIR(c->type) || !c->attrs || idx == 0)))
@@ -464,9 +464,9 @@ shape_remove(struct backup *b)
 	struct steps s = {.b = b};
 	struct cursor at = {0};
 
-	if (fs_lane_nr(&b->dst.fs) > 1 && (s.v = calloc(b->diff.nr + 1, sizeof(*s.v))) != NULL)
+	if (fs_can(&b->dst.fs).lane_nr > 1 && (s.v = calloc(b->diff.nr + 1, sizeof(*s.v))) != NULL)
 		lanes_run(b->diff.nr, FS_LANE_NR,
-			  b->dst.is_bucket ? key_remove_in_lane : file_remove_in_lane, &s);
+			  !backup_renames(b) ? key_remove_in_lane : file_remove_in_lane, &s);
 	for (uint32_t i = 0; i < FS_LANE_NR; i++)
 		cursor_close(&s.cursors[i]);
 	for (uint64_t i = 0; i < b->diff.nr && !b->copy.stopped; i++) {
@@ -476,7 +476,7 @@ shape_remove(struct backup *b)
 			continue;
 		if (c->kind == DFS_REMOVED)
 			path_remove(b, &at, c->path);
-		else if (c->kind == DFS_RENAMED && b->dst.is_bucket)
+		else if (c->kind == DFS_RENAMED && !backup_renames(b))
 			path_remove(b, &at, c->old_path);
 	}
 	cursor_close(&at);
@@ -496,7 +496,7 @@ dir_complete(struct backup *b, struct copy_dir dir)
 	if (rc == 0)
 		rc = dir_attrs_copy(&b->copy, &dir, &st);
 	if (rc == 0)
-		dir_record(&b->copy, &dir);
+		dir_record(&b->copy, &dir, &st);
 	else
 		copy_fail(&b->copy, &dir, "", "set the attributes of the copy", rc);
 	b->copy.dir_nr++;
@@ -556,7 +556,7 @@ shape_complete_dirs(struct backup *b)
 	for (uint64_t i = 0; rc == 0 && i < b->diff.nr; i++) {
 		const struct dfs_change *c = &b->diff.changes[i];
 
-		if (c->kind != DFS_REMOVED && !b->dst.is_bucket)
+		if (c->kind != DFS_REMOVED && backup_renames(b))
 			rc = dirs_add(&d, c->path, MAX(dir_len(c->path), 1) - 1);
 		if (rc == 0 && c->kind != DFS_REMOVED && S_ISDIR(c->type))
 			rc = dirs_add(&d, c->path, strlen(c->path));

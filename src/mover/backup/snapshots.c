@@ -98,27 +98,35 @@ source_snapshots_find(struct backup *b, bool trims, bool *ret_missing)
 	return rc;
 }
 
+/* A run in which entries have failed has a snapshot too, but that displaces no complete one. */
 int
 destination_snapshot(struct backup *b)
 {
+	const bool is_partial = !state_is_complete(&b->state);
+	char name[DAOS_SNAPSHOT_MAX_LEN + sizeof(PARTIAL)];
+	uint64_t kept_nr[2] = {0}; /* complete and partial ones */
 	struct dfs_snapshot *v = NULL;
-	uint64_t kept_nr = 1;
 	daos_epoch_t epoch;
+	bool exists = false;
 	uint32_t nr = 0;
 	int rc;
 
-	if (!fs_is_container(&b->dst.fs) || !state_is_complete(&b->state))
+	if (!fs_is_container(&b->dst.fs) || b->state.base == 0 || b->state.target != 0 ||
+	    (is_partial && b->copy.failed_nr == 0))
 		return 0;
+	snprintf(name, sizeof(name), "%s%s", b->state.name, is_partial ? PARTIAL : "");
 	rc = side_snapshots(b->ui, &b->dst, &v, &nr);
 	for (uint32_t i = 0; i < nr; i++)
-		if (strcmp(v[i].name, b->state.name) == 0)
-			kept_nr = 0; /* it is in the list */
-	if (rc == 0 && kept_nr > 0) {
+		exists |= strcmp(v[i].name, name) == 0;
+	if (rc == 0 && !exists) {
 		dc_later_wait(0);
-		rc = side_snapshot_create(b->ui, &b->dst, b->state.name, &epoch);
+		rc = side_snapshot_create(b->ui, &b->dst, name, &epoch);
+		kept_nr[is_partial]++;
 	}
 	for (uint32_t i = nr; rc == 0 && i-- > 0;)
-		if (is_own(b, &v[i]) && ++kept_nr > b->state.keep_nr)
+		if (is_own(b, &v[i]) &&
+		    (kept_nr[0] >= b->state.keep_nr ||
+		     ++kept_nr[strstr(v[i].name, PARTIAL) != NULL] > b->state.keep_nr))
 			rc = side_snapshot_destroy(b->ui, &b->dst, v[i].epoch);
 	free(v);
 	return rc;

@@ -8,7 +8,6 @@
 #include <time.h>
 
 #include "client/target/target.h"
-#include "mover/s3/s3.h"
 
 enum { STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
 
@@ -33,11 +32,12 @@ state_encode(const struct backup_state *s)
 		      (json_int_t)s->file_nr, "target", hex_json(s->target), "step", (int)s->step,
 		      "target_doubt", (int)s->target_doubt, "parts", s->parts, "keep",
 		      (int)s->keep_nr);
-	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b,s:b}", "manifest",
+	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b,s:b,s:b,s:I}", "manifest",
 					    hex_json(s->manifest), "draft", hex_json(s->draft),
 					    "saved", (json_int_t)time(NULL), "overdue", s->overdue,
 					    "suspect", s->is_suspect, "unversioned",
-					    s->lacks_versions, "owners", s->has_owners));
+					    s->lacks_versions, "owners", s->has_owners, "guarded",
+					    s->is_guarded, "loss", (json_int_t)s->loss_ver));
 	return json_dumps(o, JSON_INDENT(2));
 }
 
@@ -79,18 +79,20 @@ state_decode(json_t *o, struct backup_state *s)
 	if (file_nr < 0 || keep_nr < 1 || keep_nr > BACKUP_KEEP_MAX || (unsigned)step > STEP_SEND ||
 	    (unsigned)doubt > DOUBT_CONTENTS || (unsigned)target_doubt > DOUBT_CONTENTS)
 		return false;
-	*s =
-	    (struct backup_state){.keep_nr = (uint32_t)keep_nr,
-				  .doubt = doubt,
-				  .file_nr = (uint64_t)file_nr,
-				  .saved_s = saved_s,
-				  .overdue = overdue,
-				  .version = version < STATE_VERSION ? version : 0,
-				  .is_suspect = suspect,
-				  .lacks_versions = json_is_true(json_object_get(o, "unversioned")),
-				  .has_owners = json_is_true(json_object_get(o, "owners")),
-				  .step = step,
-				  .target_doubt = target_doubt};
+	*s = (struct backup_state){
+	    .keep_nr = (uint32_t)keep_nr,
+	    .doubt = doubt,
+	    .file_nr = (uint64_t)file_nr,
+	    .saved_s = saved_s,
+	    .overdue = overdue,
+	    .version = version < STATE_VERSION ? version : 0,
+	    .is_suspect = suspect,
+	    .lacks_versions = json_is_true(json_object_get(o, "unversioned")),
+	    .has_owners = json_is_true(json_object_get(o, "owners")),
+	    .is_guarded = json_is_true(json_object_get(o, "guarded")),
+	    .loss_ver = (uint32_t)json_integer_value(json_object_get(o, "loss")),
+	    .step = step,
+	    .target_doubt = target_doubt};
 	snprintf(s->source, sizeof(s->source), "%s", source);
 	return text_take(s->id, sizeof(s->id), id, "0123456789abcdef") &&
 	       strlen(id) == sizeof(s->id) - 1 &&
@@ -145,7 +147,7 @@ state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
 		if (rc != ESTALE || tries == READ_TRIES)
 			return rc;
 		free(ret->buf);
-		s3_trouble_forget(dir->fs);
+		fs_trouble_forget(dir->fs);
 	}
 }
 
@@ -170,7 +172,8 @@ static bool
 has_manifest(const struct fs_node *top)
 {
 	static const char path[] = BACKUP_DIR "/" MANIFEST_DIR;
-	struct fs_entry *page = top->s3 != NULL ? calloc(FS_PAGE_NR, sizeof(*page)) : NULL;
+	struct fs_entry *page =
+	    fs_can(top->fs).lists_types ? calloc(FS_PAGE_NR, sizeof(*page)) : NULL;
 	struct fs_node dir = {0};
 	uint32_t nr = 0;
 
@@ -190,8 +193,7 @@ state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct back
 
 	for (bool is_first = true;; is_first = false) {
 		char *slash = strrchr(path, '/');
-		int rc = fs->s3 != NULL ? s3_open_prefix(fs, path, ret_top)
-					: fs->ops->open_path(fs, path, ret_top);
+		int rc = fs_open_place(fs, path, ret_top);
 
 		if (rc == 0)
 			rc = state_load(ret_top, ret);
@@ -204,7 +206,7 @@ state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct back
 		else if (rc != ENOENT && rc != EACCES && rc != ENOTDIR && rc != ELOOP &&
 			 rc != ENAMETOOLONG && ret_top->fs != NULL && missing != EUCLEAN)
 			missing = EIO;
-		s3_trouble_forget(fs);
+		fs_trouble_forget(fs);
 		fs_close(ret_top);
 		if (strcmp(path, "/") == 0)
 			return missing;
@@ -220,7 +222,7 @@ dir_get(const struct fs_node *parent, const char *name, mode_t mode, struct fs_n
 
 	if (rc != ENOENT)
 		return rc;
-	rc = ops->create(parent, name, S_IFDIR, ret);
+	rc = fs_create(parent, name, S_IFDIR | 0700, ret);
 	if (rc == 0)
 		ops->set_attr(ret, NULL, &(struct stat){.st_mode = S_IFDIR | mode}, FS_MODE);
 	return rc;
@@ -239,54 +241,18 @@ state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret)
 	return rc;
 }
 
-static int
-file_replace(const struct fs_node *dir, const char *temp, const char *name, struct fs_range text,
-	     bool durable)
+int
+state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes, bool durable)
 {
-	const struct fs_ops *ops = dir->fs->ops;
-	struct fs_node file = {0};
-	int rc = ops->create(dir, temp, S_IFREG, &file), close_rc;
-
-	if (rc == EEXIST && (rc = ops->unlink(dir, temp)) == 0)
-		rc = ops->create(dir, temp, S_IFREG, &file);
-	if (rc == 0) {
-		ops->set_attr(&file, NULL, &(struct stat){.st_mode = S_IFREG | 0644}, FS_MODE);
-		rc = ops->write(&file, text);
-	}
-	if (rc == 0 && durable)
-		rc = ops->sync(&file);
-	close_rc = fs_close(&file);
-	if (rc == 0)
-		rc = close_rc != 0 ? close_rc : ops->rename(dir, temp, dir, name);
-	if (rc == 0 && durable && (rc = ops->sync(dir)) == EINVAL)
-		rc = 0; /* not every file system can sync a directory */
-	return rc;
-}
-
-/* A container makes the file durable at once. */
-static int
-file_put(const struct fs_node *dir, const char *temp, const char *name, struct fs_range bytes)
-{
-	struct fs_whole file = {
-	    .temp = temp,
+	struct fs_file file = {
 	    .name = name,
 	    .st = {.st_mode = S_IFREG | 0644, .st_size = (off_t)bytes.len},
-	    .data = bytes.buf,
 	    .what = FS_MODE,
+	    .data = bytes.buf,
+	    .is_durable = durable,
 	};
 
-	return dir->fs->ops->put != NULL ? dir->fs->ops->put(dir, &file) : ENOTSUP;
-}
-
-int
-state_file_write(const struct fs_node *dir, const char *temp, const char *name,
-		 struct fs_range bytes, bool durable)
-{
-	if (dir->fs->s3 != NULL)
-		return s3_put_bytes(dir, name, bytes);
-	return file_put(dir, temp, name, bytes) == 0
-		   ? 0
-		   : file_replace(dir, temp, name, bytes, durable);
+	return dir->fs->ops->store(dir, &file);
 }
 
 int
@@ -300,7 +266,7 @@ state_save(const struct fs_node *top, const struct backup_state *s)
 		const struct fs_range all = {.buf = text, .len = strlen(text) + 1};
 
 		text[all.len - 1] = '\n';
-		rc = state_file_write(&dir, STATE_TEMP, STATE_FILE, all, true);
+		rc = state_file_write(&dir, STATE_FILE, all, true);
 	}
 	fs_close(&dir);
 	free(text);

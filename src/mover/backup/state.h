@@ -7,7 +7,7 @@
 #include "mover/copy.h"
 
 #define STATE_FILE "state.json"
-#define STATE_TEMP "state.new"
+#define PARTIAL    ".partial" /* ends the name of the snapshot of an incomplete backup */
 
 enum { STATE_VERSION = 4 };
 enum {
@@ -52,6 +52,9 @@ struct backup_state {
 	bool overdue; /* its parts have stayed away, and those of the next backup have come */
 	bool
 	    has_owners; /* in the records of the draft or the manifest; release 7 drops this flag */
+	bool is_guarded; /* its top has been closed to others, or its owner has chosen the mode */
+	uint32_t
+	    loss_ver; /* the source's last loss of data that the backup has been found safe from */
 	bool lacks_versions; /* it is in such a bucket, and the user has been told */
 
 	/* That of an earlier release, until a run of this one begins; else 0. A release refuses the
@@ -87,9 +90,9 @@ int state_save(const struct fs_node *top, const struct backup_state *s);
 /* Read a whole file. Free ret->buf in every case. EBADMSG: it is empty, too long, or no file. */
 int state_file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes,
 		    struct fs_range *ret);
-/* Replace a file of dir atomically, by way of the name temp. */
-int state_file_write(const struct fs_node *dir, const char *temp, const char *name,
-		     struct fs_range bytes, bool durable);
+/* Replace a file of dir atomically. */
+int state_file_write(const struct fs_node *dir, const char *name, struct fs_range bytes,
+		     bool durable);
 /* Open a directory in BACKUP_DIR, or with name NULL that itself. Both are created if necessary. */
 int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret);
 

@@ -1,15 +1,17 @@
 /* A walk over the destination that looks up each of its entries in the snapshot. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "mover/backup/backup.h"
 
-enum purpose { COUNT, LIST, VACATE, REMOVE, COMPLETE };
+enum purpose { COUNT, LIST, LIST_LOST, VACATE, REMOVE, COMPLETE };
 
 enum verdict {
 	LEFT_ALONE,
-	SHARED,   /* both have it, as a directory or as something else */
-	EXTRA,    /* the snapshot lacks it */
-	CONFLICT, /* only one of them has it as a directory */
+	SHARED,     /* both have it, as a directory or as something else */
+	UNREADABLE, /* in the source */
+	EXTRA,      /* the snapshot lacks it */
+	CONFLICT,   /* only one of them has it as a directory */
 };
 
 struct tidy {
@@ -57,16 +59,74 @@ entry_judge(struct backup *b, const struct fs_level *l, const struct fs_entry *e
 	    copy_omits(&b->copy, l->path, e->name, rc == 0 && S_ISDIR(st.st_mode)) != OMIT_NOT)
 		return belongs_to_mount(b, l, e->name) ? LEFT_ALONE : EXTRA;
 	if (rc != 0)
-		return LEFT_ALONE;
+		return UNREADABLE;
 	return S_ISDIR(st.st_mode) == S_ISDIR(e->st.st_mode) ? SHARED : CONFLICT;
+}
+
+static int
+sum_get(struct backup *b, const struct fs_node *dir, const char *name, uint64_t size, uint64_t *ret)
+{
+	const struct copy_item item = {
+	    .copy = &b->copy, .buf = malloc(FS_BUFFER_BYTES), .lane_nr = 1};
+	struct fs_node file = {0};
+	int rc = item.buf == NULL ? ENOMEM : dir->fs->ops->open(dir, name, O_RDONLY, &file) ?: data_sum(&item, &file, size, NULL, ret);
+
+	fs_close(&file);
+	free(item.buf);
+	return rc;
+}
+
+/* Can the source's entry be read, and does it equal its copy or was it changed on purpose? A server
+ * whose older data serves in place of a lost one can have given any file old and new parts. */
+static bool
+has_survived(struct backup *b, const struct fs_level *l, const char *name)
+{
+	struct timespec unsure = {0};
+	uint64_t ours = 0;
+	struct stat is, was;
+	struct record r;
+
+	if (l->twin.fs->ops->stat(&l->twin, name, &is) != 0 ||
+	    l->dir.fs->ops->stat(&l->dir, name, &was) != 0 ||
+	    (S_ISREG(is.st_mode) && sum_get(b, &l->twin, name, (uint64_t)is.st_size, &ours) != 0))
+		return false;
+	if (b->losses.older_to != 0)
+		daos_hlc2timespec(b->losses.older_to, &unsure);
+	if (!looks_copied(l->dir.fs, &is, &was) && time_ns(is.st_mtim) > time_ns(was.st_mtim) &&
+	    time_ns(is.st_mtim) > time_ns(unsure))
+		return true;
+	if (!S_ISREG(is.st_mode) || !S_ISREG(was.st_mode) || is.st_size != was.st_size)
+		return looks_copied(l->dir.fs, &is, &was);
+	return ((b->old_manifest != NULL &&
+		 manifest_find(b->old_manifest, dir_id_of(l->twin.obj->oid), name, &r)) ||
+		sum_get(b, &l->dir, name, (uint64_t)was.st_size, &r.sum) == 0) &&
+	       r.sum == ours;
+}
+
+/* Where the destination ignores case, the snapshot tells how a name is spelled. */
+static int
+dir_enter(struct fs_level *l)
+{
+	const struct tidy *t = l->visitor->arg;
+
+	return fs_ignores_case(&l->dir, false)
+		   ? dir_names_fold(&t->b->copy, &l->twin, l->path, &l->names)
+		   : 0;
 }
 
 static int
 entry_inspect(const struct fs_level *l, struct fs_entry *e)
 {
 	struct tidy *t = l->visitor->arg;
+	char folded[FOLDED_SIZE];
+	const char *spelled =
+	    l->names != NULL
+		? json_string_value(json_object_get(l->names, name_fold(e->name, folded) + 1))
+		: NULL;
 	int rc = t->b->copy.stopped;
 
+	if (spelled != NULL)
+		snprintf(e->name, sizeof(e->name), "%s", spelled);
 	if (rc != 0 || (l->path[0] == '\0' && strcmp(e->name, BACKUP_DIR) == 0) ||
 	    !name_is_safe(e->name))
 		return rc;
@@ -76,6 +136,8 @@ entry_inspect(const struct fs_level *l, struct fs_entry *e)
 	if (S_ISDIR(e->st.st_mode) || entry_judge(t->b, l, e) != SHARED)
 		return FS_LATER;
 	t->shared_nr++;
+	if (t->purpose == LIST_LOST && !has_survived(t->b, l, e->name))
+		copy_finding(&t->b->copy, "damaged", l->path, e->name);
 	return 0;
 }
 
@@ -92,6 +154,8 @@ entry_handle(struct tidy *t, const struct fs_level *l, const struct fs_entry *e)
 	}
 	if (t->purpose == LIST && verdict >= EXTRA)
 		copy_finding(c, c->action == COPY_CHECKS ? "extra" : "remove", l->path, e->name);
+	if (t->purpose == LIST_LOST && verdict >= UNREADABLE && !is_temp_name(e->name))
+		copy_finding(c, verdict == UNREADABLE ? "damaged" : "lost", l->path, e->name);
 	if (t->purpose == COUNT && verdict >= EXTRA && !is_temp_name(e->name))
 		return fs_remove(&l->dir, e->name, true, &t->extra_nr);
 	if (t->purpose == VACATE && verdict == CONFLICT)
@@ -128,8 +192,11 @@ dir_leave(const struct fs_level *l)
 static int
 tidy_run(struct tidy *t)
 {
-	const struct fs_visitor visitor = {
-	    .look = entry_inspect, .later = entry_later, .leave = dir_leave, .arg = t};
+	const struct fs_visitor visitor = {.look = entry_inspect,
+					   .later = entry_later,
+					   .enter = dir_enter,
+					   .leave = dir_leave,
+					   .arg = t};
 	struct backup *b = t->b;
 	int rc;
 
@@ -146,6 +213,20 @@ int
 tidy_list(struct backup *b)
 {
 	return tidy_run(&(struct tidy){.b = b, .purpose = LIST});
+}
+
+int
+tidy_list_lost(struct backup *b)
+{
+	static const char path[] = BACKUP_DIR "/" MOVED_DIR; /* of an interrupted run */
+	struct fs_node moved = {0};
+	bool is_empty = true;
+
+	if (fs_open_below(&b->dst_top, path, strlen(path), &moved) == 0 &&
+	    fs_is_empty(&moved, &is_empty) == 0 && !is_empty)
+		copy_finding(&b->copy, "unknown", "", path);
+	fs_close(&moved);
+	return tidy_run(&(struct tidy){.b = b, .purpose = LIST_LOST});
 }
 
 int

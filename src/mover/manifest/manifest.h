@@ -10,9 +10,9 @@
 
 #define MANIFEST_DIR "manifest" /* in BACKUP_DIR */
 
-enum { RECORD_VERSION_SIZE = 128 };
+enum { RECORD_VERSION_SIZE = FS_VERSION_SIZE };
 
-/* Only a backup to a second site records this. */
+/* It is recorded at a second site, and wherever the copy has another mode. */
 struct record_owner {
 	bool known;
 	uid_t uid;

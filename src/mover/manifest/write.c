@@ -19,7 +19,7 @@ file_store(struct manifest *m, const struct codec_wr *w, uint64_t *ret_id)
 	if (codec_wr_err(w) != 0)
 		return ENOMEM;
 	*ret_id = hash_bytes(w->base, w->len, 0);
-	return state_file_write(&m->dir, STATE_TEMP, manifest_file_name(*ret_id, name),
+	return state_file_write(&m->dir, manifest_file_name(*ret_id, name),
 				(struct fs_range){.buf = w->base, .len = w->len},
 				++m->written_nr <= SYNCED_FILES_MAX);
 }

@@ -130,9 +130,15 @@ copy_find(struct move *m, struct move_cont *cont)
 static bool
 is_given_at_creation(const struct moving *g, const struct daos_prop_entry *e)
 {
+	const struct daos_prop_entry *csum = daos_prop_entry_get(g->props, DAOS_PROP_CO_CSUM);
+
 	switch (e->dpe_type) {
 	case DAOS_PROP_CO_SNAPSHOT_MAX: /* the move needs snapshots of its own */
 		return false;
+	case DAOS_PROP_CO_CSUM: /* what the source has turned off gets the default of this system */
+	case DAOS_PROP_CO_CSUM_CHUNK_SIZE:
+	case DAOS_PROP_CO_CSUM_SERVER_VERIFY:
+		return e->dpe_val != 0 && csum != NULL && csum->dpe_val != DAOS_PROP_CO_CSUM_OFF;
 	case DAOS_PROP_CO_LAYOUT_TYPE:
 		return g->cont->layout != DAOS_PROP_CO_LAYOUT_POSIX;
 	case DAOS_PROP_CO_ENCRYPT:

@@ -104,7 +104,7 @@ twin_find(const struct fs_level *l, const struct fs_entry *e)
 		return ENOENT;
 	/* The old version of a file makes room only when all its names are gone. */
 	if (rc == 0 && c->makes_room && S_ISREG(e->st.st_mode) && e->st.st_nlink > 1 &&
-	    !looks_copied(&st, &e->st))
+	    !looks_copied(l->dir.fs, &st, &e->st))
 		return ENOENT;
 	return rc;
 }

@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "mover/remote/remote.h"
+#include "client/dfs/attr/ctime.h"
 #include "client/dfs/dfs_types.h"
 
 static_assert((int)WIRE_NAMES_MAX <= (int)FS_PAGE_NR, "a reply fits a page");
@@ -110,44 +111,25 @@ remote_open_entry(const struct fs_node *dir, const char *name, int flags, struct
 	return call_open(&c, WIRE_OPEN, how, dir->fs, ret);
 }
 
-static void
-charged_write(struct remote_call *c, const struct fs *fs, uid_t uid)
+static int
+remote_create(const struct fs_node *dir, const char *name, const struct fs_new *what,
+	      struct fs_node *ret)
 {
-	if ((remote_hello(fs->remote)->caps & WIRE_CAP_CHARGES) != 0)
-		codec_wr_u32(&c->args, uid);
-}
-
-int
-remote_create_for(const struct fs_node *dir, const char *name, mode_t type, uid_t owner,
-		  struct fs_node *ret)
-{
+	const bool is_special = !S_ISREG(what->mode) && !S_ISDIR(what->mode);
 	struct remote_call c;
 
 	call_begin(&c, dir, name);
-	codec_wr_u32(&c.args, type | (type == S_IFDIR ? 0700 : 0600));
-	charged_write(&c, dir->fs, owner);
-	return call_open(&c, WIRE_CREATE, type == S_IFDIR ? WIRE_OPEN_DIR : WIRE_OPEN_WRITE,
-			 dir->fs, ret);
-}
-
-static int
-remote_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
-{
-	return remote_create_for(dir, name, type, 0, ret);
-}
-
-static int
-remote_create_special(const struct fs_node *dir, const char *name, const struct stat *st,
-		      const char *target)
-{
-	struct remote_call c;
-
-	call_begin(&c, dir, name);
-	codec_wr_u32(&c.args, (st->st_mode & S_IFMT) | 0600);
-	codec_wr_u64(&c.args, st->st_rdev);
-	codec_wr_str(&c.args, S_ISLNK(st->st_mode) ? target : "");
-	charged_write(&c, dir->fs, st->st_uid);
-	return call_run(&c, WIRE_SPECIAL);
+	codec_wr_u32(&c.args, what->mode);
+	if (is_special) {
+		codec_wr_u64(&c.args, what->device);
+		codec_wr_str(&c.args, S_ISLNK(what->mode) ? what->target : "");
+	}
+	if ((remote_hello(dir->fs->remote)->caps & WIRE_CAP_CHARGES) != 0)
+		codec_wr_u32(&c.args, what->uid);
+	return is_special
+		   ? call_run(&c, WIRE_SPECIAL)
+		   : call_open(&c, WIRE_CREATE,
+			       S_ISDIR(what->mode) ? WIRE_OPEN_DIR : WIRE_OPEN_WRITE, dir->fs, ret);
 }
 
 static void
@@ -162,24 +144,40 @@ attrs_write(struct codec_wr *wr, const struct stat *st, int what)
 	if (what & FS_SIZE)
 		set.st_size = st->st_size;
 	wire_wr_stat(wr, &set, (daos_obj_id_t){0});
-	codec_wr_u32(wr, (what & FS_OWNER ? DFS_SET_ATTR_UID | DFS_SET_ATTR_GID : 0) |
-			     (what & FS_MODE ? DFS_SET_ATTR_MODE : 0) |
-			     (what & FS_TIMES ? DFS_SET_ATTR_ATIME | DFS_SET_ATTR_MTIME : 0) |
-			     (what & FS_SIZE ? DFS_SET_ATTR_SIZE : 0));
+	codec_wr_u32(wr, dfs_flags_of(what));
 }
 
+/* The child creates the file with a mode of its own, and refuses what is unusual. */
 static int
-remote_put(const struct fs_node *dir, const struct fs_whole *file)
+remote_store(const struct fs_node *dir, struct fs_file *f)
 {
+	char temp[TEMP_NAME_SIZE];
 	struct remote_call c;
+	int rc = ENOTSUP;
 
-	call_begin(&c, dir, file->temp);
-	codec_wr_str(&c.args, file->name);
-	attrs_write(&c.args, &file->st, file->what);
-	codec_wr_bool(&c.args, file->bare);
-	c.data = file->data;
-	c.data_len = (size_t)file->st.st_size;
-	return call_run(&c, WIRE_PUT);
+	if ((f->what & FS_MODE) != 0 && f->st.st_size <= WIRE_DATA_MAX) {
+		call_begin(&c, dir, temp_name(f->name, temp));
+		codec_wr_str(&c.args, f->name);
+		attrs_write(&c.args, &f->st, f->what);
+		codec_wr_bool(&c.args, (f->what & FS_XATTRS) != 0);
+		c.data = f->data;
+		c.data_len = (size_t)f->st.st_size;
+		rc = call_run(&c, WIRE_PUT);
+	}
+	return rc == 0 || rc == ETIMEDOUT ? rc : fs_store_in_steps(dir, f);
+}
+
+/* The child's user counts, and ids keep their numbers. */
+static void
+remote_fit_owner(const struct fs *fs, struct stat *st)
+{
+	const struct wire_hello *user = remote_hello(fs->remote);
+	bool is_member = user->uid == 0;
+
+	for (uint32_t i = 0; i < user->group_nr; i++)
+		is_member |= user->groups[i] == st->st_gid;
+	st->st_uid = user->uid == 0 ? st->st_uid : user->uid;
+	st->st_gid = is_member ? st->st_gid : user->gid;
 }
 
 static int
@@ -277,25 +275,22 @@ remote_read_link(const struct fs_node *dir, const char *name, char target[PATH_M
 }
 
 static int
-remote_link(const struct fs_node *top, const char *path, const struct fs_node *dir,
-	    const char *name)
+remote_link(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
+	    const char *new_name)
 {
-	struct fs_node parent = {0}, file = {0};
+	struct fs_node file = {0};
 	struct remote_call c;
-	int rc = (remote_hello(top->fs->remote)->caps & WIRE_CAP_HARD_LINKS) == 0
+	int rc = (remote_hello(dir->fs->remote)->caps & WIRE_CAP_HARD_LINKS) == 0
 		     ? ENOTSUP
-		     : fs_open_below(top, path, (size_t)(path_name(path) - path), &parent);
+		     : remote_open_entry(dir, name, O_PATH, &file);
 
-	if (rc == 0)
-		rc = remote_open_entry(&parent, path_name(path), O_PATH, &file);
 	if (rc == 0) {
 		call_begin(&c, &file, NULL);
-		codec_wr_u64(&c.args, dir->remote->handle);
-		codec_wr_str(&c.args, name);
+		codec_wr_u64(&c.args, new_dir->remote->handle);
+		codec_wr_str(&c.args, new_name);
 		rc = call_run(&c, WIRE_LINK);
 	}
 	fs_close(&file);
-	fs_close(&parent);
 	return rc;
 }
 
@@ -510,12 +505,40 @@ remote_set_xattr(const struct fs_node *node, const char *name, const void *buf, 
 	return call_run(&c, WIRE_SET_XATTR);
 }
 
+static int
+remote_layout(const struct fs_node *node, const struct stat *st, struct fs_layout *ret)
+{
+	const int etag_rc =
+	    S_ISDIR(st->st_mode) ? ENODATA : xattr_fetch(node, DFS_S3_XATTR, NULL, &(size_t){0});
+	struct remote_call c;
+	int rc;
+
+	call_begin(&c, node, NULL);
+	rc = call_send(&c, WIRE_LAYOUT);
+	if (rc == 0) {
+		*ret = (struct fs_layout){.oclass = codec_rd_u32(&c.reply),
+					  .ctime_ns = etag_rc == 0 ? time_ns(st->st_ctim) : 0};
+		ret->default_oclass = codec_rd_u32(&c.reply);
+		ret->chunk_bytes = codec_rd_u64(&c.reply);
+	}
+	return remote_call_end(&c, rc) ?: etag_rc == ENODATA ? 0 : etag_rc;
+}
+
 static const struct fs_ops remote_ops = {
+    .traits = {.kind = "DAOS",
+	       .is_container = true,
+	       .renames = true,
+	       .is_far = true,
+	       .has_exact_times = true,
+	       .lane_nr = FS_LANE_NR,
+	       .whole_bytes = FS_BUFFER_BYTES},
     .open_path = remote_open_path,
     .open = remote_open_entry,
     .create = remote_create,
-    .create_special = remote_create_special,
-    .put = remote_put,
+    .store = remote_store,
+    .layout = remote_layout,
+    .fit_owner = remote_fit_owner,
+    .sync_all = remote_sync,
     .close = remote_close_node,
     .list = remote_list,
     .stat = remote_stat,
@@ -534,22 +557,6 @@ static const struct fs_ops remote_ops = {
     .get_xattr = xattr_fetch,
     .set_xattr = remote_set_xattr,
 };
-
-int
-remote_layout(const struct fs_node *node, struct fs_layout *ret)
-{
-	struct remote_call c;
-	int rc;
-
-	call_begin(&c, node, NULL);
-	rc = call_send(&c, WIRE_LAYOUT);
-	if (rc == 0) {
-		*ret = (struct fs_layout){.oclass = codec_rd_u32(&c.reply)};
-		ret->default_oclass = codec_rd_u32(&c.reply);
-		ret->chunk_bytes = codec_rd_u64(&c.reply);
-	}
-	return remote_call_end(&c, rc);
-}
 
 int
 remote_protection(const struct fs_node *node, uint32_t *ret_flags)
@@ -599,6 +606,7 @@ remote_mount(struct remote *r, uint64_t cont, const uuid_t uuid, int access, dao
 {
 	struct fs fs = {.ops = &remote_ops,
 			.remote = r,
+			.account = remote_hello(r)->uid,
 			.access = access,
 			.epoch = epoch,
 			.dev = hash_bytes(uuid, sizeof(uuid_t), 0)};

@@ -134,7 +134,7 @@ file_use(const struct fs_node *file)
 		assert(size <= DATA_BYTES && (size == 0 || buf[size - 1] == '\0'));
 	size = DATA_BYTES;
 	assert(ops->get_xattr(file, "user.a", buf, &size) != 0 || size <= DATA_BYTES);
-	remote_layout(file, &(struct fs_layout){0});
+	ops->layout(file, &(struct stat){0}, &(struct fs_layout){0});
 	free(buf);
 }
 

@@ -101,11 +101,6 @@ int remote_mount(struct remote *r, uint64_t cont, const uuid_t uuid, int access,
 		 bool checks, struct fs *ret);
 /* Accepts any other file system, and one that is not mounted. */
 void remote_unmount(struct fs *fs);
-/* ops->create() of an entry that counts for the owner that it is going to get. */
-int remote_create_for(const struct fs_node *dir, const char *name, mode_t type, uid_t owner,
-		      struct fs_node *ret);
-/* Get the classes and the chunk size of an open node, as dfs_obj_get_info() has them. */
-int remote_layout(const struct fs_node *node, struct fs_layout *ret);
 /* Get the flags of chattr. ENOSYS: that system has none. */
 int remote_protection(const struct fs_node *node, uint32_t *ret_flags);
 

@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 #include <limits.h>
+#include <time.h>
 
 #include "client/s3_wire/text.h"
 
@@ -20,6 +21,7 @@ struct s3_endpoint {
 
 struct s3_credentials {
 	char id[SETTING_SIZE], secret[SETTING_SIZE], token[TOKEN_SIZE];
+	time_t expires;     /* 0: not known */
 	const char *origin; /* for messages */
 };
 

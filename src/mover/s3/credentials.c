@@ -40,6 +40,8 @@ keys_take(struct profile *p, const struct source *s, const json_t *section,
 	setting_copy(p, "the secret key", v[SECRET], c->secret, sizeof(c->secret));
 	setting_copy(p, "the session token", v[v[OLD_TOKEN] != NULL ? OLD_TOKEN : TOKEN], c->token,
 		     sizeof(c->token));
+	if (!date_parse(setting_get(NULL, section, "Expiration"), &c->expires))
+		c->expires = 0;
 	c->origin = s->origin;
 	return v[ID] != NULL;
 }

@@ -13,12 +13,13 @@
 #include "client/cmdline/cli.h"
 
 #define STAT_HEADER           "x-amz-meta-daos-stat"
+#define UNKNOWN_HEADER        "x-amz-meta-daos-unknown"
 #define NAME_HEADER           "x-amz-meta-daos-name"
 #define XATTRS_HEADER         "x-amz-meta-daos-xattrs"
 #define XATTRS_VERSION_HEADER "x-amz-meta-daos-xattrs-version"
 #define OUTSIDE               "-" /* as the value of XATTRS_HEADER */
 
-enum { XATTRS_BYTES_MAX = 16 << 20, SECONDS_DIGITS_MAX = 10 };
+enum { SECONDS_DIGITS_MAX = 10 };
 
 /* The numbers of STAT_HEADER, in hexadecimal and separated by colons. */
 enum { MODE, UID, GID, MTIME, MTIME_NS, ATIME, ATIME_NS, RDEV, NLINK, DEV, INO, FIELDS };
@@ -91,7 +92,8 @@ head_begin(const struct s3 *s3, struct s3_head *head)
 	*head = (struct s3_head){.st = {.st_mode = S_IFREG | (0666 & ~s3->umask),
 					.st_uid = geteuid(),
 					.st_gid = getegid(),
-					.st_nlink = 1}};
+					.st_nlink = 1},
+				 .unknown = FS_OWNER | FS_MODE | FS_XATTRS};
 }
 
 static bool
@@ -151,7 +153,7 @@ name_take(struct s3_head *head, const char *text)
 
 /* rclone writes a whole mode in octal and s3fs in decimal. Set-id bits are not taken over. */
 static void
-foreign_mode_take(struct stat *st, const char *text)
+foreign_mode_take(struct s3_head *head, const char *text)
 {
 	for (int base = 8; base <= 10; base += 2) {
 		char *end;
@@ -159,7 +161,8 @@ foreign_mode_take(struct stat *st, const char *text)
 
 		if (end != text && *end == '\0' &&
 		    ((mode & ~07777UL) == S_IFREG || (base == 8 && mode <= 07777))) {
-			st->st_mode = S_IFREG | (mode & 0777);
+			head->st.st_mode = S_IFREG | (mode & 0777);
+			head->unknown &= ~FS_MODE;
 			return;
 		}
 	}
@@ -223,23 +226,31 @@ head_take(struct s3_head *head, const char *name, char *value)
 	else if (strcasecmp(name, "last-modified") == 0)
 		head->stored = curl_getdate(value, NULL);
 	else if (strcasecmp(name, "x-amz-meta-mode") == 0 && is_foreign)
-		foreign_mode_take(&head->st, value);
+		foreign_mode_take(head, value);
 	else if (strcasecmp(name, "x-amz-meta-mtime") == 0 && is_foreign)
 		head->has_mtime = foreign_mtime_take(&head->st, value);
 	else if (strcasecmp(name, "x-amz-version-id") == 0)
 		version_take(head->version, value);
 	else if (strcasecmp(name, XATTRS_VERSION_HEADER) == 0)
 		version_take(head->xattrs_version, value);
+	else if (strcasecmp(name, "x-amz-bucket-region") == 0)
+		snprintf(head->region, sizeof(head->region), "%s", value);
+	else if (strcasecmp(name, UPLOAD_HEADER) == 0)
+		head->upload = strtoull(value, NULL, 16);
 	else if (strcasecmp(name, "etag") == 0)
 		valid = (size_t)snprintf(head->etag, ETAG_SIZE, "%s", value) < ETAG_SIZE;
 	else if (strcasecmp(name, STAT_HEADER) == 0)
 		head->is_ours = head->has_mtime = valid = stat_take(&head->st, value);
+	else if (strcasecmp(name, UNKNOWN_HEADER) == 0)
+		head->lacks = (int)strtol(value, NULL, 10);
 	else if (strcasecmp(name, XATTRS_HEADER) == 0)
 		valid = xattrs_take(head, value);
 	else if (strcasecmp(name, NAME_HEADER) == 0)
 		valid = name_take(head, value);
 	if (head->st.st_dev == 0 && !head->has_mtime)
 		head->st.st_atime = head->st.st_mtime = head->stored;
+	if (head->is_ours)
+		head->unknown = head->lacks;
 	head->damaged |= !valid || head->st.st_size < 0;
 }
 
@@ -264,35 +275,6 @@ head_add_etag(struct s3_head *head)
 }
 
 /* --- writing --- */
-
-/* A sequence of names and values, each behind its length (codec_wr_blob()). */
-static int
-xattrs_collect(const struct fs_node *node, struct codec_wr *w)
-{
-	const struct fs_ops *ops = node->fs->ops;
-	size_t len = 0;
-	char *names;
-	int rc = ops->list_xattr(node, NULL, &len);
-
-	if (rc != 0 || len == 0)
-		return rc == ENOTSUP || rc == EBADF ? 0 : rc;
-	names = malloc(len + XATTR_SIZE_MAX);
-	rc = names == NULL ? ENOMEM : ops->list_xattr(node, names, &len);
-	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
-		size_t size = XATTR_SIZE_MAX;
-
-		rc = xattr_travels(name) && !link_would_hide(node, name)
-			 ? ops->get_xattr(node, name, names + len, &size)
-			 : ENODATA;
-		if (rc == 0) {
-			codec_wr_blob(w, name, strlen(name));
-			codec_wr_blob(w, names + len, size);
-		}
-		rc = rc == ENODATA ? 0 : rc;
-	}
-	free(names);
-	return rc == 0 && codec_wr_err(w) != 0 ? E2BIG : rc;
-}
 
 static int
 xattrs_add(struct s3 *s3, struct s3_request *r, const struct codec_wr *w)
@@ -341,22 +323,16 @@ stat_add(struct s3_request *r, const struct stat *st)
 }
 
 int
-meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct stat *st,
-	 const struct fs_node *node)
+meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct fs_file *f)
 {
-	char *encoded = NULL;
-	struct codec_wr w;
-	int rc = 0;
+	const int unknown = (FS_OWNER | FS_MODE | FS_TIMES | FS_XATTRS) & ~f->what;
+	CLEANUP(freep)
+	char *encoded = name[0] != '\0' && name_is_hashed(name) ? url_encode(name, false) : NULL;
 
-	stat_add(r, st);
-	if (name[0] != '\0' && name_is_hashed(name))
-		pairs_add(&r->headers, NAME_HEADER, encoded = url_encode(name, false));
-	codec_wr_init(&w, XATTRS_BYTES_MAX);
-	if (node != NULL)
-		rc = xattrs_collect(node, &w);
-	if (rc == 0 && w.len > 0)
-		rc = xattrs_add(s3, r, &w);
-	codec_wr_fini(&w);
-	free(encoded);
-	return rc;
+	stat_add(r, &f->st);
+	if (encoded != NULL)
+		pairs_add(&r->headers, NAME_HEADER, encoded);
+	if (unknown != 0)
+		pairs_addf(&r->headers, UNKNOWN_HEADER, "%d", unknown);
+	return f->xattrs.len > 0 ? xattrs_add(s3, r, &f->xattrs) : 0;
 }

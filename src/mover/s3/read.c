@@ -7,6 +7,9 @@
 #include "base/codec.h"
 #include "mover/s3/s3_internal.h"
 #include "client/cmdline/cli.h"
+#include "client/lib/for_dfs.h"
+
+enum { FETCHED_BYTES_PER_THREAD = 16 << 20, ROOM_WAIT_NS = 1000000, READ_BYTES = 8 << 20 };
 
 /* --- objects --- */
 
@@ -18,8 +21,8 @@ version_dev(dev_t stored, const struct stat *st)
 			    hash_bytes(&st->st_mtim, sizeof(st->st_mtim), 0));
 }
 
-bool
-s3_links_match(const struct stat *src, const struct stat *object)
+static bool
+bucket_links_match(const struct stat *src, const struct stat *object)
 {
 	return object->st_nlink == src->st_nlink &&
 	       (src->st_nlink == 1 ||
@@ -110,6 +113,7 @@ dir_head(struct s3 *s3, const char *prefix, const char *version, struct s3_head 
 		ret->st.st_mode = S_IFDIR | (0777 & ~s3->umask);
 		clock_gettime(CLOCK_REALTIME, &ret->st.st_mtim);
 		ret->st.st_atim = ret->st.st_mtim;
+		ret->unknown |= FS_TIMES;
 	}
 	ret->st.st_dev = hash_bytes(s3->bucket, strlen(s3->bucket), 0);
 	ret->st.st_ino = hash_bytes(prefix, strlen(prefix), 0);
@@ -132,23 +136,37 @@ node_head(const struct fs_node *node)
 	return rc;
 }
 
-bool
-s3_is_copy(const struct fs_node *node)
+static void
+bucket_describe(const struct fs_node *node, struct fs_facts *ret)
 {
-	return node_head(node) == 0 && node->s3->head.is_ours;
+	const struct s3_head *h = &node->s3->head;
+
+	*ret = node_head(node) != 0
+		   ? (struct fs_facts){.unknown = ~0}
+		   : (struct fs_facts){h->unknown, hash_bytes(h->etag, strlen(h->etag), 0),
+				       h->is_ours, h->is_later};
 }
 
-uint64_t
-s3_contents_id(const struct fs_node *file)
-{
-	return hash_bytes(file->s3->head.etag, strlen(file->s3->head.etag), 0);
-}
-
-/* A directory is only a prefix, so opening it takes no request. */
+/* A directory of another program takes no request. */
 static int
-bucket_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
+bucket_enter(const struct fs_node *parent, struct fs_node *dir, bool recorded)
 {
-	const bool is_dir = flags == O_DIRECTORY;
+	struct s3_node *n = dir->s3;
+	int rc = index_take(dir->fs->s3, parent != NULL ? parent->s3 : NULL, n);
+
+	n->is_source = true;
+	if (rc != 0 && (rc != ENOENT || !recorded))
+		return rc == ENOENT ? FS_PASSED : rc;
+	rc = dir_head(dir->fs->s3, n->key,
+		      !recorded && index_lacks(n, DIR_OBJECT) ? NULL : n->version, &n->head);
+	n->is_foreign = rc == ENOENT;
+	n->has_head = rc == 0 || rc == ENOENT;
+	return n->has_head ? 0 : rc;
+}
+
+static int
+node_open(const struct fs_node *dir, const char *name, bool is_dir, struct fs_node *ret)
+{
 	char key[KEY_SIZE];
 	int rc;
 
@@ -161,100 +179,117 @@ bucket_open(const struct fs_node *dir, const char *name, int flags, struct fs_no
 	if (rc != 0)
 		return rc;
 	snprintf(ret->s3->name, sizeof(ret->s3->name), "%s", name);
-	rc = node_place(dir->fs->s3, dir->s3, ret->s3);
-	if (rc == 0 && !is_dir)
-		rc = node_head(ret);
-	if (rc != 0)
-		fs_close(ret);
+	return node_place(dir->fs->s3, dir->s3, ret->s3);
+}
+
+/* A directory is only a prefix, so opening it takes no request. */
+static int
+bucket_open(const struct fs_node *dir, const char *name, int flags, struct fs_node *ret)
+{
+	struct fs_node node = {0};
+	const int rc = node_open(dir, name, flags == O_DIRECTORY, &node)
+			   ?: flags == O_DIRECTORY ? 0
+						   : node_head(&node);
+
+	if (rc == 0)
+		*ret = node;
+	else
+		fs_close(&node);
 	return rc;
 }
 
-/* The size may be out of date. After any refusal, the request for the head tells what matters. */
+/* The size may be out of date. After any refusal, the request for the head tells what matters. The
+ * lanes that hold data wait for nothing that holds none, so room always comes. */
 static int
 data_fetch(struct s3 *s3, struct s3_node *n, uint64_t size)
 {
-	uint8_t *data = malloc(size);
-	int rc = data == NULL ? ENOMEM
-			      : object_read(s3, n->key, n->version,
-					    (struct fs_range){.buf = data, .len = size}, &n->head);
+	int rc;
 
+	while (atomic_fetch_add(&s3->fetched_bytes, size) + size >
+	       (uint64_t)s3->thread_nr * FETCHED_BYTES_PER_THREAD) {
+		s3->fetched_bytes -= size;
+		dc_sleep(ROOM_WAIT_NS);
+	}
+	n->data = must(malloc(size));
+	rc = object_read(s3, n->key, n->version, (struct fs_range){.buf = n->data, .len = size},
+			 &n->head);
 	n->has_head = rc == 0 && (uint64_t)n->head.st.st_size == size;
-	if (n->has_head)
-		n->data = data;
-	else
-		free(data);
+	if (!n->has_head) {
+		free(steal_ptr(n->data));
+		s3->fetched_bytes -= size;
+	}
 	return rc == ETIMEDOUT || rc == ENOENT ? rc : 0;
 }
 
-int
-object_open(const struct fs_node *dir, const char *name, uint64_t size, bool fetches,
-	    struct fs_node *ret)
+static int
+head_find(const struct fs_node *dir, const char *name, struct s3_head *ret)
 {
 	struct s3 *s3 = dir->fs->s3;
-	char key[KEY_SIZE];
-	int rc = key_find(dir, name, key);
-
-	if (rc == 0 && (rc = node_make(dir->fs, key, false, ret)) == 0) {
-		snprintf(ret->s3->name, sizeof(ret->s3->name), "%s", name);
-		rc = node_place(s3, dir->s3, ret->s3);
-	}
-	if (rc == 0 && fetches)
-		rc = data_fetch(s3, ret->s3, size);
-	if (ret->fs != NULL && ret->s3->data != NULL)
-		s3->fetched_bytes += size;
-	if (rc == 0)
-		rc = node_head(ret);
-	if (rc != 0)
-		fs_close(ret);
-	return rc;
-}
-
-/* The manifest tells the type. */
-static int
-shown_stat(const struct fs_node *dir, const char *name, struct stat *ret)
-{
 	struct fs_node node = {0};
-	int rc = bucket_open(
-	    dir, name, is_shown_dir(dir->fs->s3, dir->s3, name) ? O_DIRECTORY : O_RDONLY, &node);
+	char key[KEY_SIZE];
+	int rc;
 
-	if (rc == 0 && (rc = node_head(&node)) == 0)
-		*ret = node.s3->head.st;
-	fs_close(&node);
+	if (s3->shown != NULL) { /* the manifest tells the type */
+		rc = node_open(dir, name, is_shown_dir(s3, dir->s3, name), &node)
+			 ?: node_head(&node);
+		if (rc == 0)
+			*ret = node.s3->head;
+		fs_close(&node);
+		return rc;
+	}
+	rc = key_find(dir, name, key);
+	if (rc != 0)
+		return rc;
+	rc = object_head(s3, key, ret);
+	if (rc == 0 && S_ISDIR(ret->st.st_mode))
+		return EPROTO;
+	/* Keys that are limited to a prefix may not ask for its name without the slash. */
+	if ((rc == ENOENT || rc == EACCES) && key_append_text(key, "/") == 0) {
+		int dir_rc = dir_head(s3, key, "", ret);
+
+		if (dir_rc == ENOENT)
+			dir_rc = prefix_probe(s3, key, false);
+		rc = dir_rc == ENOENT ? rc : dir_rc;
+	}
 	return rc;
 }
 
 static int
 bucket_stat(const struct fs_node *node, const char *name, struct stat *ret)
 {
-	struct s3 *s3 = node->fs->s3;
 	struct s3_head head;
-	char key[KEY_SIZE];
-	int rc = name == NULL ? node_head(node) : key_find(node, name, key);
+	const int rc = name == NULL ? node_head(node) : head_find(node, name, &head);
 
-	if (rc == 0 && name == NULL)
-		*ret = node->s3->head.st;
-	if (rc != 0 || name == NULL)
-		return rc;
-	if (s3->shown != NULL)
-		return shown_stat(node, name, ret);
-	rc = object_head(s3, key, &head);
-	if (rc == 0 && S_ISDIR(head.st.st_mode))
-		return EPROTO;
-	/* Keys that are limited to a prefix may not ask for its name without the slash. */
-	if ((rc == ENOENT || rc == EACCES) && key_append_text(key, "/") == 0) {
-		int dir_rc = dir_head(s3, key, "", &head);
-
-		if (dir_rc == ENOENT)
-			dir_rc = prefix_probe(s3, key, false);
-		rc = dir_rc == ENOENT ? rc : dir_rc;
-	}
 	if (rc == 0)
-		*ret = head.st;
+		*ret = name == NULL ? node->s3->head.st : head.st;
 	return rc;
 }
 
-int
-s3_open_prefix(const struct fs *fs, const char *path, struct fs_node *ret)
+/* A small object takes one request for its attributes and its data. */
+static int
+bucket_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret)
+{
+	struct s3_head found, *head = &found;
+	int rc = ret != NULL ? node_open(dir, e->name, false, ret) : head_find(dir, e->name, head);
+
+	if (rc == 0 && ret != NULL) {
+		head = &ret->s3->head;
+		rc = (with_data ? data_fetch(dir->fs->s3, ret->s3, (uint64_t)e->st.st_size) : 0)
+			 ?: node_head(ret);
+		/* Only a listing has the fraction of a second, which tells two quick versions
+		 * apart. */
+		if (dir->s3->is_foreign && !head->has_mtime && head->stored == e->st.st_mtime)
+			head->st.st_mtim = e->st.st_mtim;
+	}
+	if (rc != 0)
+		return rc;
+	e->st = head->st;
+	e->is_bare = head->xattrs_len == 0 && !head->xattrs_outside;
+	return ret != NULL && S_ISDIR(e->st.st_mode) ? EPROTO : 0;
+}
+
+static int
+bucket_open_place(const struct fs *fs, const char *path, struct fs_node *ret)
 {
 	struct fs_node root = {0};
 	int rc = node_make(fs, "", true, &root);
@@ -272,14 +307,14 @@ bucket_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 {
 	struct stat st = {.st_mode = S_IFDIR};
 	struct fs_node root = {0};
-	int rc = s3_open_prefix(fs, "/", &root);
+	int rc = bucket_open_place(fs, "/", &root);
 
 	if (rc == 0 && path[1] != '\0')
 		rc = fs_stat_below(&root, path + 1, &st);
 	fs_close(&root);
 	if (rc != 0)
 		return rc;
-	return S_ISDIR(st.st_mode) ? s3_open_prefix(fs, path, ret) : ENOTDIR;
+	return S_ISDIR(st.st_mode) ? bucket_open_place(fs, path, ret) : ENOTDIR;
 }
 
 /* --- data and attributes --- */
@@ -313,26 +348,22 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 	return rc == 0 && r.received_bytes < range.len ? ENODATA : rc;
 }
 
-int
-s3_link_read(const struct fs_node *link, char target[PATH_MAX])
-{
-	const off_t len = link->s3->head.st.st_size;
-
-	if (len >= PATH_MAX)
-		return ENAMETOOLONG;
-	target[len] = '\0';
-	return bucket_read(link, (struct fs_range){.buf = target, .len = (uint64_t)len});
-}
-
+/* name NULL: the node is the open link. */
 static int
-bucket_read_link(const struct fs_node *dir, const char *name, char target[PATH_MAX])
+bucket_read_link(const struct fs_node *node, const char *name, char target[PATH_MAX])
 {
-	struct fs_node link = {0};
-	int rc = bucket_open(dir, name, O_RDONLY, &link);
+	struct fs_node own = {0};
+	const struct fs_node *link = name != NULL ? &own : node;
+	int rc = name != NULL ? bucket_open(node, name, O_RDONLY, &own) : 0;
 
-	if (rc == 0)
-		rc = s3_link_read(&link, target);
-	fs_close(&link);
+	if (rc == 0 && link->s3->head.st.st_size >= PATH_MAX)
+		rc = ENAMETOOLONG;
+	if (rc == 0) {
+		target[link->s3->head.st.st_size] = '\0';
+		rc = bucket_read(link,
+				 (struct fs_range){target, 0, (uint64_t)link->s3->head.st.st_size});
+	}
+	fs_close(&own);
 	return rc;
 }
 
@@ -372,25 +403,6 @@ xattrs_load(const struct fs_node *node, struct codec_rd *rd)
 	return rc;
 }
 
-struct xattr {
-	const char *name;
-	const void *value;
-	size_t name_len, size;
-};
-
-/* ENODATA at the end. */
-static int
-xattr_next(struct codec_rd *rd, struct xattr *ret)
-{
-	if (codec_rd_left(rd) == 0)
-		return ENODATA;
-	ret->name = codec_rd_blob(rd, XATTR_NAME_MAX, &ret->name_len);
-	ret->value = codec_rd_blob(rd, XATTR_SIZE_MAX, &ret->size);
-	return rd->err != 0 || ret->name_len == 0 || memchr(ret->name, '\0', ret->name_len) != NULL
-		   ? EPROTO
-		   : 0;
-}
-
 static int
 bucket_list_xattr(const struct fs_node *node, char *buf, size_t *size)
 {
@@ -400,11 +412,11 @@ bucket_list_xattr(const struct fs_node *node, char *buf, size_t *size)
 	int rc = xattrs_load(node, &rd);
 
 	while (rc == 0 && (rc = xattr_next(&rd, &x)) == 0) {
-		if (*size != 0 && len + x.name_len + 1 > *size)
+		if (*size != 0 && len + strlen(x.name) + 1 > *size)
 			return ERANGE;
 		if (*size != 0)
-			snprintf(buf + len, x.name_len + 1, "%.*s", (int)x.name_len, x.name);
-		len += x.name_len + 1;
+			memcpy(buf + len, x.name, strlen(x.name) + 1);
+		len += strlen(x.name) + 1;
 	}
 	*size = len;
 	return rc == ENODATA ? 0 : rc;
@@ -418,7 +430,7 @@ bucket_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t
 	int rc = xattrs_load(node, &rd);
 
 	while (rc == 0 && (rc = xattr_next(&rd, &x)) == 0) {
-		if (x.name_len != strlen(name) || memcmp(x.name, name, x.name_len) != 0)
+		if (strcmp(x.name, name) != 0)
 			continue;
 		if (*size != 0 && x.size > *size)
 			return ERANGE;
@@ -437,6 +449,13 @@ bucket_set_attr(const struct fs_node *node, const char *name, const struct stat 
 }
 
 const struct fs_ops s3_ops = {
+    .traits = {.kind = "S3",
+	       .lists_types = true,
+	       .is_far = true,
+	       .has_exact_times = true,
+	       .lane_nr = FS_LANE_NR,
+	       .whole_bytes = UINT64_MAX,
+	       .read_bytes = READ_BYTES},
     .open_path = bucket_open_path,
     .open = bucket_open,
     .create = bucket_create,
@@ -451,6 +470,15 @@ const struct fs_ops s3_ops = {
     .next_data = bucket_next_data,
     .list_xattr = bucket_list_xattr,
     .get_xattr = bucket_get_xattr,
+    .store = bucket_store,
+    .look = bucket_look,
+    .enter = bucket_enter,
+    .open_place = bucket_open_place,
+    .describe = bucket_describe,
+    .version = bucket_version,
+    .links_match = bucket_links_match,
+    .trouble = bucket_trouble,
+    .explain = bucket_explain,
 };
 
 /* --- the bucket --- */
@@ -501,8 +529,11 @@ s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 	if (ret->s3 == NULL)
 		return ui_fail_errno(ui, ENOMEM, "%s", url);
 	s3_url_parse(url, ret->s3->bucket, path);
+	pthread_mutex_init(&ret->s3->window_lock, NULL);
+	ret->s3->keys_read = time(NULL);
 	pthread_mutex_init(&ret->s3->keys_lock, NULL);
 	pthread_mutex_init(&ret->s3->refusals_lock, NULL);
+	ret->s3->thread_nr = mover->opt.thread_nr ?: MOVER_THREADS;
 	ret->s3->umask = umask(0);
 	umask(ret->s3->umask);
 	ret->s3->is_unsigned = !write && mover->opt.no_sign_request;
@@ -517,25 +548,25 @@ s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 	free(why);
 	if (rc != 0)
 		return rc;
-	rc = s3_open_prefix(ret, path, &top);
+	rc = bucket_open_place(ret, path, &top);
 	if (rc == 0)
 		rc = prefix_probe(ret->s3, top.s3->key, true);
 	fs_close(&top);
 	/* A bucket may give its objects to those who may not list it. */
 	if (rc == EACCES && !write && path[1] != '\0' &&
 	    object_head(ret->s3, path + 1, &(struct s3_head){0}) == 0) {
-		s3_trouble_forget(ret);
+		fs_trouble_forget(ret);
 		rc = 0;
 	}
 	if (rc == 0 || rc == ENOENT)
 		return 0;
-	if (s3_trouble(ret) == NULL)
+	if (fs_trouble(ret) == NULL)
 		return ui_fail_errno(ui, rc, "%s", url);
 	return ui_fail(ui,
 		       rc == EACCES  ? -DER_NO_PERM
 		       : rc == ENXIO ? -DER_NONEXIST
 				     : -DER_UNREACH,
-		       "%s: %s", url, s3_trouble(ret));
+		       "%s: %s", url, fs_trouble(ret));
 }
 
 void

@@ -26,6 +26,12 @@ enum {
 	TEXT_BYTES_MAX = 16 << 20,
 	RENEWALS_MAX = 32,  /* of the keys, for one request */
 	RENEWAL_WAIT_S = 2, /* another program may be writing new ones just now */
+	RENEWAL_AHEAD_S = 600,
+	PAUSE_STEP_US = 1000,
+	PAUSE_MAX_US = 1000000,
+	THROTTLED_MAX_MS = 1000,      /* of the backoff while other requests succeed */
+	THROTTLED_LIMIT_MS = 3600000, /* the sum of those for one request */
+	WINDOW_POLL_MS = 5,
 	BUFFER_BYTES = 128 << 10,
 	CONNECT_SECONDS = 20,
 	SILENCE_SECONDS = 120,
@@ -43,6 +49,7 @@ struct attempt {
 	uint64_t sent_bytes;
 	uint64_t window_off, window_end; /* the part of the body that is in its buffer */
 	bool starved;                    /* libcurl waits for another part */
+	uint64_t moved_bytes, moved_ms;  /* in both directions, and when that last grew */
 	bool done;
 	CURLcode result;
 	char error[CURL_ERROR_SIZE], code[64], message[400];
@@ -225,6 +232,18 @@ header_take(char *buf, size_t size, size_t nr, void *arg)
 	return size * nr;
 }
 
+/* A server that joins the parts of an upload sends only a space now and then. */
+static int
+silence_check(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
+{
+	struct attempt *a = arg;
+
+	if (a->moved_ms == 0 || a->starved || a->moved_bytes != (uint64_t)(down + up))
+		a->moved_ms = monotonic_ms();
+	a->moved_bytes = (uint64_t)(down + up);
+	return monotonic_ms() - a->moved_ms > SILENCE_SECONDS * 1000ULL;
+}
+
 static void
 options_set(const struct s3 *s3, struct attempt *a, const char *url)
 {
@@ -255,8 +274,9 @@ options_set(const struct s3 *s3, struct attempt *a, const char *url)
 	curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, a->error);
 	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
-	curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
-	curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, (long)SILENCE_SECONDS);
+	curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+	curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, silence_check);
+	curl_easy_setopt(curl, CURLOPT_XFERINFODATA, a);
 	if (s3->endpoint.ca_bundle[0] != '\0') { /* it replaces the system's authorities */
 		curl_easy_setopt(curl, CURLOPT_CAINFO, s3->endpoint.ca_bundle);
 		curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
@@ -402,6 +422,7 @@ refusal_errno(long status, const char *code)
 	    {0, "InvalidToken", EKEYEXPIRED},
 	    {0, "InvalidTokenId", EKEYEXPIRED},
 	    {0, "InvalidAccessKeyId", EKEYEXPIRED},
+	    {0, "InvalidObjectState", ENOMEDIUM},
 	    {0, "OperationAborted", EAGAIN},
 	    {0, "KeyTooLongError", ENAMETOOLONG},
 	    {0, "EntityTooLarge", EFBIG},
@@ -479,14 +500,21 @@ head_explain(struct s3 *s3, struct attempt *head, int head_rc)
 static void
 attempt_describe(const struct s3 *s3, const struct attempt *a, char *text, size_t size)
 {
-	if (a->result != CURLE_OK)
+	const char *region = a->r->head.region;
+	const bool is_elsewhere =
+	    region[0] != '\0' ? !equal(region, s3->endpoint.region) : a->r->status / 100 == 3;
+
+	if (a->result == CURLE_ABORTED_BY_CALLBACK)
+		snprintf(text, size, "%.256s has been silent for %d s", s3->endpoint.host,
+			 SILENCE_SECONDS);
+	else if (a->result != CURLE_OK)
 		snprintf(text, size, "%.256s: %s", s3->endpoint.host,
 			 a->error[0] != '\0' ? a->error : curl_easy_strerror(a->result));
 	else
-		snprintf(text, size, "%.256s answers %ld %s (%s)%s", s3->endpoint.host,
+		snprintf(text, size, "%.256s answers %ld %s (%s)%s%s%s", s3->endpoint.host,
 			 a->r->status, a->code, a->message,
-			 a->r->status / 100 == 3 ? "; AWS_REGION must name the bucket's region"
-						 : "");
+			 is_elsewhere ? "; AWS_REGION must name the bucket's region" : "",
+			 is_elsewhere && region[0] != '\0' ? ", " : "", is_elsewhere ? region : "");
 	for (; *text != '\0'; text++)
 		*text = (char)(iscntrl((uint8_t)*text) ? ' ' : *text);
 }
@@ -520,14 +548,12 @@ refusal_note(struct s3 *s3, const struct attempt *a, int err)
 }
 
 void
-s3_refusal_append(const struct fs *fs, const char *name, int err, char *text, size_t size)
+bucket_explain(const struct fs *fs, const char *name, int err, char *text, size_t size)
 {
-	struct s3 *s3 = fs != NULL ? fs->s3 : NULL;
+	struct s3 *s3 = fs->s3;
 	const size_t len = strlen(text);
 	char part[KEY_SIZE] = "";
 
-	if (s3 == NULL)
-		return;
 	if (name != NULL)
 		key_append(part, name);
 	pthread_mutex_lock(&s3->refusals_lock);
@@ -554,18 +580,11 @@ trouble_note(struct s3 *s3, const struct attempt *a, int err)
 }
 
 const char *
-s3_trouble(const struct fs *fs)
+bucket_trouble(const struct fs *fs, bool forgets)
 {
-	if (fs->s3 != NULL && fs->s3->keys_lost != NULL)
-		return fs->s3->keys_lost;
-	return fs->s3 != NULL && fs->s3->trouble_state == 2 ? fs->s3->trouble : NULL;
-}
-
-void
-s3_trouble_forget(const struct fs *fs)
-{
-	if (fs->s3 != NULL)
+	if (forgets)
 		fs->s3->trouble_state = 0;
+	return fs->s3->keys_lost ?: fs->s3->trouble_state == 2 ? fs->s3->trouble : NULL;
 }
 
 /* --- repeating --- */
@@ -577,6 +596,9 @@ keys_reread_locked(struct s3 *s3, char **why)
 
 	free(*why);
 	*why = credentials_read(&keys);
+	s3->keys_read = time(NULL);
+	if (*why == NULL)
+		s3->keys.expires = keys.expires;
 	if (*why != NULL || (equal(keys.id, s3->keys.id) && equal(keys.token, s3->keys.token)))
 		return false;
 	s3->keys = keys;
@@ -609,6 +631,80 @@ keys_renew(struct s3 *s3, const struct attempt *a, bool gives_up)
 	pthread_mutex_unlock(&s3->keys_lock);
 }
 
+/* Read temporary keys again when most of their time has passed. Some servers refuse expired ones
+ * like any other request, so do that also after a refusal. Returns whether they are newer than the
+ * attempt's. */
+static bool
+keys_refresh(struct s3 *s3, const struct attempt *refused)
+{
+	const time_t now = time(NULL);
+	CLEANUP(freep)
+	char *why = NULL;
+	bool is_due;
+
+	pthread_mutex_lock(&s3->keys_lock);
+	is_due =
+	    s3->keys.expires != 0 &&
+	    s3->keys.expires - now <= MIN(RENEWAL_AHEAD_S, (s3->keys.expires - s3->keys_read) / 2);
+	if (refused != NULL && refused->keys_version == s3->keys_version &&
+	    s3->keys.token[0] != '\0')
+		is_due = s3->keys.expires - now <= RENEWAL_AHEAD_S;
+	if (is_due && now > s3->keys_read)
+		(void)keys_reread_locked(s3, &why);
+	is_due = refused != NULL && refused->keys_version != s3->keys_version;
+	pthread_mutex_unlock(&s3->keys_lock);
+	return is_due;
+}
+
+static bool
+is_throttled(const struct s3_request *r)
+{
+	return r->status == 429 || r->status == 503;
+}
+
+/* A request that reads its body from this bucket would wait for its own place. */
+static int
+attempt_in_window(struct s3 *s3, struct attempt *a)
+{
+	const bool waits = a->r->source == NULL || a->r->source->fs->s3 != s3;
+	uint32_t window;
+	uint64_t pause_us = 0;
+	int rc;
+
+	pthread_mutex_lock(&s3->window_lock);
+	while (waits && s3->window != 0 && s3->flying_nr >= s3->window) {
+		pthread_mutex_unlock(&s3->window_lock);
+		dc_sleep(WINDOW_POLL_MS * 1000000ULL);
+		pthread_mutex_lock(&s3->window_lock);
+	}
+	s3->flying_nr += waits;
+	window = s3->window;
+	pthread_mutex_unlock(&s3->window_lock);
+	(void)keys_refresh(s3, NULL);
+	rc = attempt_run(s3, a);
+	pthread_mutex_lock(&s3->window_lock);
+	if (is_throttled(a->r) && window == 1 && s3->paused_nr != s3->success_nr) {
+		s3->paused_nr = s3->success_nr;
+		pause_us = s3->pause_us = MIN(s3->pause_us * 5 / 4 + PAUSE_STEP_US, PAUSE_MAX_US);
+	} else if (is_throttled(a->r) &&
+		   (window == s3->window || (window != 0 && window < s3->window))) {
+		s3->window = MAX((window ?: s3->flying_nr) / 2, 1);
+	} else if (a->r->status / 100 == 2) {
+		pause_us = s3->pause_us =
+		    s3->pause_us < PAUSE_STEP_US / 2 ? 0 : s3->pause_us * 31 / 32;
+		if (++s3->success_nr - s3->grown_nr >= s3->window && s3->window != 0 &&
+		    pause_us == 0) {
+			s3->window += s3->flying_nr >= s3->window;
+			s3->grown_nr = s3->success_nr;
+		}
+	}
+	pthread_mutex_unlock(&s3->window_lock);
+	if (pause_us != 0)
+		dc_sleep(pause_us * 1000);
+	s3->flying_nr -= waits;
+	return rc;
+}
+
 /* An attempt with keys that have expired does not count. */
 static int
 attempt_with_keys(struct s3 *s3, struct s3_request *r, struct attempt *a)
@@ -617,12 +713,14 @@ attempt_with_keys(struct s3 *s3, struct s3_request *r, struct attempt *a)
 		int rc;
 
 		*a = (struct attempt){.r = r};
-		rc = attempt_run(s3, a);
+		rc = attempt_in_window(s3, a);
 		if (rc != 0)
 			return rc;
 		rc = attempt_judge(a);
 		if (equal(r->method, "HEAD") && (r->status == 400 || r->status == 403))
 			rc = head_explain(s3, a, rc);
+		if (rc == EACCES && nr < 2 && keys_refresh(s3, a))
+			continue;
 		if (rc != EKEYEXPIRED || s3->is_unsigned)
 			return rc == EKEYEXPIRED ? EACCES : rc;
 		keys_renew(s3, a, nr == RENEWALS_MAX);
@@ -634,7 +732,7 @@ int
 s3_request_run(struct s3 *s3, struct s3_request *r)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	uint64_t backoff_ms = BACKOFF_FIRST_MS;
+	uint64_t backoff_ms = BACKOFF_FIRST_MS, throttled_ms = 0, success_nr = s3->success_nr;
 	struct attempt a;
 	int rc;
 
@@ -645,6 +743,14 @@ s3_request_run(struct s3 *s3, struct s3_request *r)
 			return rc;
 		if (rc == EKEYEXPIRED)
 			return r->is_probe ? EACCES : ETIMEDOUT;
+		/* A server that serves other requests meanwhile is healthy. */
+		if (is_throttled(r) && success_nr != s3->success_nr &&
+		    throttled_ms < THROTTLED_LIMIT_MS) {
+			backoff_ms = MIN(backoff_ms, THROTTLED_MAX_MS);
+			throttled_ms += backoff_ms;
+			nr = 0;
+		}
+		success_nr = s3->success_nr;
 		if ((rc != EAGAIN && rc != EBADMSG) || nr == s3->endpoint.attempt_nr ||
 		    (r->is_probe && r->status == 0 && nr == PROBE_ATTEMPTS))
 			break;

@@ -1,7 +1,12 @@
-/* What the files of this folder share. Results are 0 or an errno value. */
+/* What the files of this folder share. Results are 0 or an errno value. ETIMEDOUT: every attempt
+ * has failed, or the keys have expired. ENOMEDIUM: the object is archived. */
 #ifndef MOVER_S3_INTERNAL_H
 #define MOVER_S3_INTERNAL_H
 
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/hash.h"
 #include "mover/s3/config.h"
 #include "mover/s3/s3.h"
 #include "client/s3_wire/digest.h"
@@ -10,7 +15,8 @@
 #define DIR_OBJECT    ".daos-dir"     /* in a directory: its attributes */
 #define NAME_PREFIX   ".daos-name."   /* and a hash: stands for a name that a key cannot hold */
 #define XATTRS_PREFIX ".daos-xattrs." /* and a hash: extended attributes that are too long */
-#define NULL_VERSION  "null"          /* the next write without versioning replaces it */
+#define UPLOAD_HEADER "x-amz-meta-daos-upload"
+#define NULL_VERSION  "null" /* the next write without versioning replaces it */
 
 enum {
 	KEY_SIZE = 1025,
@@ -24,11 +30,20 @@ enum {
 struct s3 {
 	char bucket[S3_BUCKET_SIZE];
 	struct s3_endpoint endpoint;
+	uint32_t thread_nr;
 	_Atomic uint32_t part_nr; /* of all uploads, in flight */
 
-	pthread_mutex_t keys_lock; /* guards these two; nobody yields with it */
+	/* The server's throttling halves the window, and each window of successes adds one. */
+	pthread_mutex_t window_lock;        /* guards these */
+	_Atomic uint32_t window, flying_nr; /* of requests; a window of 0 has no limit */
+	uint64_t pause_us; /* between requests, where one at a time is still too many */
+	_Atomic uint64_t success_nr, grown_nr,
+	    paused_nr; /* the latter two: success_nr at those times */
+
+	pthread_mutex_t keys_lock; /* guards these three; nobody yields with it */
 	struct s3_credentials keys;
 	uint32_t keys_version;
+	time_t keys_read;        /* when that was tried last */
 	char *_Atomic keys_lost; /* not NULL: why no keys are valid; no more requests are sent */
 
 	_Atomic int trouble_state; /* 0: none, 1: being written, 2: there */
@@ -56,11 +71,13 @@ struct s3 {
 /* What the headers of an object say. */
 struct s3_head {
 	struct stat st;
-	char etag[ETAG_SIZE];
+	char etag[ETAG_SIZE], region[REGION_SIZE];
+	uint64_t upload;         /* the mark of its multipart upload */
 	char name[NAME_MAX + 1]; /* "" unless its key has a hash instead */
 	bool xattrs_outside;
 	size_t xattrs_len;
 	uint8_t xattrs[INLINE_XATTRS_BYTES + 2];
+	int unknown, lacks; /* as in struct fs_facts; what our own metadata says of that */
 	bool damaged;
 	bool is_ours;
 	bool is_later;  /* than the shown state, whose version it has replaced */
@@ -123,6 +140,8 @@ int s3_request_run(struct s3 *s3, struct s3_request *r);
 void s3_request_fini(struct s3_request *r);
 /* Name a version, unless it is "". */
 void s3_request_pin(struct s3_request *r, const char *version);
+const char *bucket_trouble(const struct fs *fs, bool forgets);
+void bucket_explain(const struct fs *fs, const char *name, int err, char *text, size_t size);
 
 /* --- meta.c --- */
 
@@ -142,9 +161,8 @@ void head_take(struct s3_head *head, const char *name, char *value);
 bool head_needs_etag(const struct s3_head *head);
 /* Give a complete head the extended attribute ETAG_XATTR, if its copies need that. */
 void head_add_etag(struct s3_head *head);
-/* Add the headers that describe an entry; store long extended attributes. node may be NULL. */
-int meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct stat *st,
-	     const struct fs_node *node);
+/* Add the headers that describe an entry, and store long extended attributes. */
+int meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct fs_file *f);
 
 /* --- list.c --- */
 
@@ -173,6 +191,7 @@ int object_get(struct s3 *s3, const char *key, const char *version, struct fs_ra
 int node_place(struct s3 *s3, const struct s3_node *dir, struct s3_node *node);
 /* Is it a directory in the shown manifest? */
 bool is_shown_dir(struct s3 *s3, const struct s3_node *dir, const char *name);
+int bucket_version(const struct fs_node *dir, const char *name, char ret[VERSION_SIZE]);
 /* Tell whether later writes leave this version as it is. */
 bool version_is_lasting(const char *version);
 /* Keep the version that a write was given. Without versions, an object has the version "null". */
@@ -187,10 +206,9 @@ int object_head(struct s3 *s3, const char *key, struct s3_head *ret);
 /* ENOENT, and default attributes, if the directory has no object of its own. version is as for
  * object_get(), or NULL if the caller knows that there is none. */
 int dir_head(struct s3 *s3, const char *prefix, const char *version, struct s3_head *ret);
-/* Open a file that is expected to have this size, with its data if fetches is set. */
-int object_open(const struct fs_node *dir, const char *name, uint64_t size, bool fetches,
-		struct fs_node *ret);
-int bucket_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret);
+int bucket_create(const struct fs_node *dir, const char *name, const struct fs_new *what,
+		  struct fs_node *ret);
+int bucket_store(const struct fs_node *dir, struct fs_file *f);
 int bucket_unlink(const struct fs_node *dir, const char *name);
 int bucket_rmdir(const struct fs_node *dir, const char *name);
 

@@ -200,7 +200,7 @@ version_keep(char to[VERSION_SIZE], const struct s3_head *answer)
 }
 
 int
-s3_version_get(const struct fs_node *dir, const char *name, char ret[RECORD_VERSION_SIZE])
+bucket_version(const struct fs_node *dir, const char *name, char ret[RECORD_VERSION_SIZE])
 {
 	struct fs_node file = {0};
 	int rc = name != NULL ? s3_ops.open(dir, name, O_RDONLY, &file) : 0;
@@ -218,7 +218,7 @@ s3_record_renew(const struct fs_node *dir, struct record *r, struct fs_node *ret
 {
 	struct s3_head head = {0};
 	int rc = S_ISDIR(r->type) ? s3_ops.open(dir, r->name, O_DIRECTORY, ret_below)
-				  : s3_version_get(dir, r->name, r->version);
+				  : bucket_version(dir, r->name, r->version);
 
 	if (rc == 0 && S_ISDIR(r->type) &&
 	    (rc = dir_head(dir->fs->s3, ret_below->s3->key, "", &head)) == 0)

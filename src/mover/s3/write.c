@@ -21,26 +21,24 @@ enum {
 };
 
 #define COPY_BYTES_MAX   (1ULL << 30) /* S3 allows 5 GB, but its answer would take minutes */
-#define OBJECT_BYTES_MAX (5ULL << 40)
+#define OBJECT_BYTES_MAX (PARTS_MAX * (5ULL << 30)) /* a part has at most 5 GiB */
 
 struct upload {
 	struct s3 *s3;
-	struct copy *copy;
-	const struct fs_node *src; /* NULL: it is a symbolic link */
-	const struct stat *st;
+	struct fs_file *file;
 	const char *name;
 	char key[KEY_SIZE];
 	uint8_t *buf;
 	uint64_t buf_bytes;
-	const char *step;
-	char *version; /* gets that of the new object; may be NULL */
+	char *version; /* gets that of the new object */
 
-	const struct copy_patch *patch; /* NULL: there is no older version */
-	char *older;                    /* as x-amz-copy-source names it */
+	const struct fs_patch *patch; /* NULL: there is no older version */
+	char *older;                  /* as x-amz-copy-source names it */
 	char older_etag[ETAG_SIZE];
 	bool spares_older; /* the server must not copy it as a whole */
 
-	char *id; /* of a multipart upload */
+	char *id;      /* of a multipart upload */
+	uint64_t mark; /* in its metadata */
 	uint64_t part_bytes, part_nr, next_idx;
 	uint64_t window_bytes; /* the share of buf that each lane has */
 	char (*etags)[ETAG_SIZE];
@@ -59,7 +57,7 @@ request_once(struct s3 *s3, struct s3_request r)
 static int
 version_note(const struct upload *u, struct s3_request *r, int rc)
 {
-	if (rc == 0 && u->version != NULL)
+	if (rc == 0)
 		version_keep(u->version, &r->head);
 	s3_request_fini(r);
 	return rc;
@@ -85,7 +83,7 @@ older_name(struct upload *u, const struct fs_node *older)
 
 /* Another lane may have replaced the older version since the caller looked at it. */
 static int
-older_open(struct upload *u, const struct copy_patch *patch)
+older_open(struct upload *u, const struct fs_patch *patch)
 {
 	struct fs_node older = {0};
 	int rc = s3_ops.open(patch->dir, patch->name, O_RDONLY, &older);
@@ -102,7 +100,7 @@ older_open(struct upload *u, const struct copy_patch *patch)
 static bool
 older_has(const struct upload *u, uint64_t off, uint64_t len)
 {
-	const struct copy_patch *p = u->patch;
+	const struct fs_patch *p = u->patch;
 	uint64_t next; /* the first range that ends behind off */
 
 	if (p == NULL || off + len > p->size)
@@ -121,23 +119,13 @@ copy_run(const struct upload *u, struct s3_request *r)
 	return s3_request_run(u->s3, r);
 }
 
-static int
-body_read(struct upload *u, struct fs_range range)
-{
-	int rc = range.len > 0 ? fs_read(u->src, range) : 0;
-
-	if (rc != 0)
-		u->step = "read it";
-	return rc;
-}
-
 /* --- in one request --- */
 
 static int
 whole_copy(struct upload *u)
 {
 	struct s3_request r = {.method = "PUT", .key = u->key};
-	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
+	int rc = meta_add(u->s3, &r, u->name, u->file);
 
 	pairs_add(&r.headers, "x-amz-metadata-directive", "REPLACE");
 	if (rc == 0)
@@ -149,7 +137,8 @@ static int
 whole_put(struct upload *u, struct fs_range body)
 {
 	struct s3_request r = {.method = "PUT", .key = u->key, .body = body};
-	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
+	const bool is_own = u->file->what == FS_MODE && S_ISREG(u->file->st.st_mode); /* a state */
+	int rc = is_own ? 0 : meta_add(u->s3, &r, u->name, u->file);
 
 	if (rc == 0)
 		rc = s3_request_run(u->s3, &r);
@@ -177,13 +166,12 @@ part_put(struct upload *u, struct s3_request *r, struct fs_range part, char etag
 	int rc;
 
 	r->body = part;
-	r->source = u->src;
+	r->source = u->file->source;
 	r->window_bytes = u->window_bytes;
 	rc = s3_request_run(u->s3, r);
-	if (r->source_failed)
-		u->step = "read it";
+	u->file->source_failed |= r->source_failed;
 	if (rc == 0)
-		u->copy->moved_bytes += part.len;
+		*u->file->sent_bytes += part.len;
 	memcpy(etag, r->head.etag, ETAG_SIZE);
 	return rc;
 }
@@ -194,7 +182,8 @@ part_send(struct upload *u, uint64_t lane, uint64_t idx)
 	const uint64_t off = idx * u->part_bytes;
 	const struct fs_range part = {.buf = u->buf + lane * u->window_bytes,
 				      .off = off,
-				      .len = MIN(u->part_bytes, (uint64_t)u->st->st_size - off)};
+				      .len =
+					  MIN(u->part_bytes, (uint64_t)u->file->st.st_size - off)};
 	CLEANUP(s3_request_fini)
 	struct s3_request put = {.method = "PUT", .key = u->key}, copy = put;
 	int rc = ENOENT;
@@ -216,7 +205,7 @@ lane_parts(void *arg, uint32_t unused, uint64_t lane)
 	int rc = 0;
 
 	while (rc == 0 && u->next_idx < u->part_nr) {
-		if (lane >= OWN_LANES && u->s3->part_nr >= u->copy->thread_nr) {
+		if (lane >= OWN_LANES && u->s3->part_nr >= u->s3->thread_nr) {
 			dc_sleep(LANE_WAIT_NS);
 			continue;
 		}
@@ -265,8 +254,9 @@ parts_begin(struct upload *u)
 {
 	CLEANUP(s3_request_fini)
 	struct s3_request r = {.method = "POST", .key = u->key, .result = "UploadId"};
-	int rc = meta_add(u->s3, &r, u->name, u->st, u->src);
+	int rc = meta_add(u->s3, &r, u->name, u->file);
 
+	pairs_addf(&r.headers, UPLOAD_HEADER, "%" PRIx64, u->mark = dc_random() | 1);
 	pairs_add(&r.query, "uploads", "");
 	leftovers_abort(u);
 	if (rc == 0)
@@ -276,11 +266,14 @@ parts_begin(struct upload *u)
 	return rc;
 }
 
+/* If the answer is lost, the next attempt finds the object in place of the upload. */
 static int
 parts_complete(const struct upload *u)
 {
 	CLEANUP(text_fini)
 	struct text t = {0};
+	struct s3_head head;
+	int rc;
 
 	text_str(&t, "<CompleteMultipartUpload>");
 	for (uint64_t i = 0; i < u->part_nr; i++) {
@@ -290,10 +283,13 @@ parts_complete(const struct upload *u)
 		text_str(&t, "</Part>");
 	}
 	text_str(&t, "</CompleteMultipartUpload>");
-	return parts_end(u, u->id,
-			 (struct s3_request){.method = "POST",
-					     .body = {.buf = t.s, .len = t.len},
-					     .result = "ETag"});
+	rc = parts_end(u, u->id,
+		       (struct s3_request){
+			   .method = "POST", .body = {.buf = t.s, .len = t.len}, .result = "ETag"});
+	if (rc != ESTALE || object_head(u->s3, u->key, &head) != 0 || head.upload != u->mark)
+		return rc;
+	version_keep(u->version, &head);
+	return 0;
 }
 
 /* The lanes share the thread's buffer, so memory depends on neither the parts' number nor size. */
@@ -303,8 +299,8 @@ parts_send(struct upload *u)
 	uint32_t lane_nr;
 	int rc;
 
-	u->part_nr = howmany((uint64_t)u->st->st_size, u->part_bytes);
-	lane_nr = (uint32_t)MIN(u->part_nr, u->copy->thread_nr);
+	u->part_nr = howmany((uint64_t)u->file->st.st_size, u->part_bytes);
+	lane_nr = (uint32_t)MIN(u->part_nr, u->s3->thread_nr);
 	for (u->window_bytes = u->buf_bytes; u->window_bytes * lane_nr > u->buf_bytes;)
 		u->window_bytes /= 2;
 	u->etags = calloc(u->part_nr, ETAG_SIZE);
@@ -312,7 +308,7 @@ parts_send(struct upload *u)
 	if (rc == 0)
 		rc = lanes_run(lane_nr, lane_nr, lane_parts, u);
 	if (rc == 0)
-		rc = parts_complete(u);
+		rc = fs_is_still(u->file->source, u->file->seen) ?: parts_complete(u);
 	if (rc != 0 && rc != ETIMEDOUT && u->id != NULL)
 		parts_abort(u, u->id);
 	free(u->etags);
@@ -325,23 +321,25 @@ parts_send(struct upload *u)
 static int
 data_send(struct upload *u)
 {
-	const struct fs_range all = {.buf = u->buf, .len = (uint64_t)u->st->st_size};
+	const struct fs_range all = {.buf = u->buf, .len = (uint64_t)u->file->st.st_size};
 	int rc;
 
 	if (all.len > u->part_bytes)
 		return parts_send(u);
-	rc = body_read(u, all);
+	rc = (all.len > 0 ? fs_read(u->file->source, all) : 0)
+		 ?: fs_is_still(u->file->source, u->file->seen);
+	u->file->source_failed = rc != 0;
 	if (rc == 0)
 		rc = whole_put(u, all);
 	if (rc == 0)
-		u->copy->moved_bytes += all.len;
+		*u->file->sent_bytes += all.len;
 	return rc;
 }
 
 static int
 file_send(struct upload *u)
 {
-	const uint64_t size = (uint64_t)u->st->st_size;
+	const uint64_t size = (uint64_t)u->file->st.st_size;
 	uint8_t *own = NULL;
 	int rc = ENOENT;
 
@@ -349,10 +347,10 @@ file_send(struct upload *u)
 		return EFBIG;
 	if (older_has(u, 0, size) && u->patch->size == size && size <= COPY_BYTES_MAX &&
 	    !u->spares_older)
-		rc = whole_copy(u);
+		rc = fs_is_still(u->file->source, u->file->seen) ?: whole_copy(u);
 	if (rc == 0 || rc == ETIMEDOUT)
 		return rc;
-	u->part_bytes = MAX(PART_BYTES, roundup(howmany(size, PARTS_MAX), LANE_BYTES));
+	u->part_bytes = MAX(PART_BYTES, roundup(howmany(size, PARTS_MAX), FS_BUFFER_BYTES));
 	if (u->buf_bytes < MIN(size, PART_BYTES)) {
 		u->buf_bytes = MIN(size, PART_BYTES);
 		u->buf = own = malloc(u->buf_bytes);
@@ -365,95 +363,48 @@ file_send(struct upload *u)
 }
 
 int
-s3_put(struct file_pair *pair, const char *target)
+bucket_store(const struct fs_node *dir, struct fs_file *f)
 {
-	const struct copy_item *item = pair->item;
-	const bool is_file = S_ISREG(item->entry->st.st_mode);
 	struct upload u = {
-	    .s3 = item->dir->dst.fs->s3,
-	    .copy = item->copy,
-	    .src = pair->src.fs != NULL ? &pair->src : NULL,
-	    .st = &item->entry->st,
-	    .name = item->dst_name,
-	    .buf = item->buf,
-	    .buf_bytes = (uint64_t)item->lane_nr * LANE_BYTES,
-	    .step = "write the copy",
-	    .version = pair->version,
+	    .s3 = dir->fs->s3,
+	    .file = f,
+	    .name = f->name ?: dir->s3->name,
+	    .buf = f->buffer.buf,
+	    .buf_bytes = f->buffer.len,
+	    .version = f->name != NULL ? f->version : dir->s3->version,
 	};
-	int rc = key_find(&item->dir->dst, item->dst_name, u.key);
+	const struct fs_range data = {(void *)f->data, 0,
+				      f->data != NULL ? (uint64_t)f->st.st_size : 0};
+	int rc = f->name != NULL ? key_find(dir, f->name, u.key) : key_append_text(u.key, dir->s3->key) ?: key_append_text(u.key, DIR_OBJECT);
 
-	if (rc == 0 && item->patch != NULL)
-		rc = older_open(&u, item->patch);
+	if (rc == 0 && f->patch != NULL)
+		rc = older_open(&u, f->patch);
 	if (rc == 0)
-		rc = is_file ? file_send(&u)
-			     : whole_put(&u, (struct fs_range){.buf = (void *)target,
-							       .len = strlen(target)});
-	free(u.older);
-	pair->step = u.step;
-	return rc;
-}
-
-int
-s3_attrs_set(const struct attr_pair *pair)
-{
-	struct s3_node *node = pair->dst->s3;
-	const struct copy_patch same = {.size = (uint64_t)node->head.st.st_size};
-	struct upload u = {.s3 = pair->dst->fs->s3,
-			   .copy = pair->copy,
-			   .src = pair->src,
-			   .st = pair->st,
-			   .version = node->version,
-			   .name = node->name};
-	int rc;
-
-	memcpy(u.key, node->key, KEY_SIZE);
-	if (node->is_dir) {
-		rc = key_append_text(u.key, DIR_OBJECT);
-		return rc != 0 ? rc : whole_put(&u, (struct fs_range){0});
-	}
-	u.patch = &same;
-	rc = older_name(&u, pair->dst);
-	if (rc == 0)
-		rc = file_send(&u);
+		rc = f->source != NULL ? file_send(&u) : whole_put(&u, data);
 	free(u.older);
 	return rc;
 }
 
 /* --- names --- */
 
-int
-s3_put_bytes(const struct fs_node *dir, const char *name, struct fs_range bytes)
-{
-	char key[KEY_SIZE];
-	int rc = key_find(dir, name, key);
-
-	return rc != 0
-		   ? rc
-		   : request_once(dir->fs->s3,
-				  (struct s3_request){.method = "PUT", .key = key, .body = bytes});
-}
-
 /* A hashed name is stored at once, because a listing needs it. A new file is not open. */
 int
-bucket_create(const struct fs_node *dir, const char *name, mode_t type, struct fs_node *ret)
+bucket_create(const struct fs_node *dir, const char *name, const struct fs_new *what,
+	      struct fs_node *ret)
 {
-	const struct stat new_dir = {.st_mode = S_IFDIR | 0700, .st_nlink = 1};
-	struct upload u = {.s3 = dir->fs->s3, .st = &new_dir, .name = name};
+	const mode_t type = what->mode & S_IFMT;
+	struct fs_file f = {.name = type == S_IFDIR ? NULL : name,
+			    .st = {.st_mode = type | 0700, .st_nlink = 1},
+			    .what = FS_MODE};
 	struct stat st;
 	int rc = s3_ops.stat(dir, name, &st);
 
 	if (rc != ENOENT)
 		return rc != 0 ? rc : type == S_IFDIR && !S_ISDIR(st.st_mode) ? ENOTDIR : EEXIST;
 	if (type != S_IFDIR)
-		return s3_put_bytes(dir, name, (struct fs_range){0});
+		return bucket_store(dir, &f);
 	rc = s3_ops.open(dir, name, O_DIRECTORY, ret);
-	if (rc != 0)
-		return rc;
-	memcpy(u.key, ret->s3->key, KEY_SIZE);
-	rc = key_append_text(u.key, DIR_OBJECT);
-	if (rc == 0 && name_is_hashed(name))
-		rc = whole_put(&u, (struct fs_range){0});
-	if (rc != 0)
+	if (rc == 0 && name_is_hashed(name) && (rc = bucket_store(ret, &f)) != 0)
 		fs_close(ret);
 	return rc;
 }

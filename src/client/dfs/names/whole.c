@@ -97,6 +97,7 @@ get_once(dfs_t *dfs, dfs_obj_t *dir, const char *name, struct value *v, struct d
 		rc = measure(dfs, s, &e, w);
 	w->oid = e.oid;
 	w->serial = e.serial;
+	w->e = e;
 	if (!w->readable || (e.flags & E_SMALL) == 0) {
 		free(w->data);
 		w->data = NULL;
@@ -228,6 +229,22 @@ put_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 }
 
 static int
+new_attrs_take(dfs_t *dfs, dfs_obj_t *obj, struct putting *p)
+{
+	struct stat st = *p->file->attrs;
+	int flags = p->file->attr_flags;
+	const int rc = may_set_attrs(dfs, obj, &st, &flags);
+
+	p->e.uid = (flags & DFS_SET_ATTR_UID) != 0 ? st.st_uid : p->e.uid;
+	p->e.gid = (flags & DFS_SET_ATTR_GID) != 0 ? st.st_gid : p->e.gid;
+	p->e.mode =
+	    (flags & DFS_SET_ATTR_MODE) != 0 ? S_IFREG | (st.st_mode & ALLPERMS) : p->e.mode;
+	p->e.atime = (flags & DFS_SET_ATTR_ATIME) != 0 ? st.st_atim : p->e.atime;
+	p->e.mtime = (flags & DFS_SET_ATTR_MTIME) != 0 ? st.st_mtim : p->e.mtime;
+	return rc;
+}
+
+static int
 small_prepare(dfs_t *dfs, dfs_obj_t *dir, struct putting *p)
 {
 	const struct dfs_whole_new *f = p->file;
@@ -237,7 +254,10 @@ small_prepare(dfs_t *dfs, dfs_obj_t *dir, struct putting *p)
 
 	if (rc != 0)
 		return rc;
+	rc = f->attrs != NULL ? new_attrs_take(dfs, obj, p) : 0;
 	dfs_release(obj);
+	if (rc != 0)
+		return rc;
 	if (f->size > ((p->e.flags & E_SMALL) != 0 ? DFS_SMALL_MAX : 0))
 		return ENOTSUP;
 	p->e.body_len = p->more.to = f->size;
@@ -319,8 +339,9 @@ put(dfs_t *dfs, struct putting *p)
 
 	p->change.time_ns = dir_time_next(dfs, p->dir);
 	slot_note(&s, &note, NOTE_OF_FILES, &p->change);
-	p->e.flags |= E_XATTRS;
-	p->e.atime = p->e.mtime = p->e.ctime = f->time;
+	p->e.flags |= f->attr != NULL ? E_XATTRS : 0;
+	if (f->attrs == NULL)
+		p->e.atime = p->e.mtime = p->e.ctime = f->time;
 	/* Servers refuse the insert if the directory was removed within the last minute. */
 	if (f->staged_dir == NULL && !dfs->balanced && !name_has_stand_in(p->dir, p->e.oid) &&
 	    (f->replaces == NULL || daos_obj_id_is_nil(*f->replaces)))
@@ -358,7 +379,8 @@ dir_confirm(dfs_t *dfs, dfs_obj_t *dir)
 int
 dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole_new *file)
 {
-	struct putting p = {.file = file, .name = name, .what = file->what, .more.value_nr = 1};
+	struct putting p = {
+	    .file = file, .name = name, .what = file->what, .more.value_nr = file->attr != NULL};
 	char akey[AKEY_BYTES];
 	uint8_t *body = NULL;
 	int rc = name_prepare(dfs, &dir, name);
@@ -366,7 +388,8 @@ dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_who
 	if (rc != 0)
 		return rc;
 	p.dir = dir->inode;
-	rc = value_make(file->attr_name, file->attr, akey, &p.more.values[0]);
+	rc = file->attr != NULL ? value_make(file->attr_name, file->attr, akey, &p.more.values[0])
+				: 0;
 	if (rc == 0)
 		rc = dir_confirm(dfs, dir);
 	if (rc == 0)

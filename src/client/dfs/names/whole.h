@@ -1,6 +1,7 @@
 /*
  * Files that are read and replaced as a whole, together with one extended attribute that holds
- * text. The S3 gateway uses these calls. They follow no symbolic link. Results are errno values.
+ * text. The S3 gateway and the mover use these calls. They follow no symbolic link. Results are
+ * errno values.
  */
 #ifndef CLIENT_DFS_NAMES_WHOLE_H
 #define CLIENT_DFS_NAMES_WHOLE_H
@@ -12,6 +13,7 @@ struct dfs_whole {
 	struct stat st; /* a directory's times do not count the changes of its names */
 	daos_obj_id_t oid;
 	uint64_t serial;
+	struct dfs_entry e;
 	bool readable;   /* by the caller; if not, the fields below are NULL */
 	char *attr;      /* NULL: there is none */
 	uint8_t *data;   /* if the data was asked for: that of a small file, */
@@ -21,8 +23,12 @@ struct dfs_whole {
 /* A file that is about to get its name. */
 struct dfs_whole_new {
 	struct dfs_new what;
-	struct timespec time; /* its mtime and ctime */
-	const char *attr_name, *attr;
+	struct timespec time;         /* its mtime and ctime */
+	const char *attr_name, *attr; /* may be NULL */
+	/* If not NULL, a small file with a new name gets these as by dfs_osetattr(), in place of
+	 * the time. */
+	const struct stat *attrs;
+	int attr_flags;
 	daos_size_t size;
 	const void *data;      /* at most DFS_SMALL_MAX bytes, */
 	dfs_obj_t *staged_dir; /* or a file that nobody writes any more and that leaves this name */
