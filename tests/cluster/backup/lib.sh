@@ -6,7 +6,7 @@ setup() {
 	[ ! -d "$home1" ] || allow_users tank
 }
 
-backup() { daos filesystem backup "$@"; }
+backup() { daos filesystem backup --keep-set-id "$@"; } # churn.py draws set-id bits
 user_backup() { as_user daos filesystem backup "$@"; }
 churn() { python3 "$helpers/backup/churn.py" "$@"; }
 said() { jq -e ".response | $1" said >/dev/null || { cat said && false; }; }
@@ -18,6 +18,9 @@ refused() { # refused TEXT COMMAND...: one line that has the text
 }
 equal() { # equal SOURCE COPY [COMMAND that runs rsync]
 	"${@:3}" rsync -aHAXn --checksum --delete --modify-window=-1 -i --exclude=/.daos-backup "$1/" "$2/" >differences
+	if "${@:3}" test -e "$2/.daos-backup" && [ "$("${@:3}" stat -L -c %a "$2")" = "$("${@:3}" stat -L -c %a "$1" | sed 's/..$/00/')" ]; then
+		sed -i '/^\.d\.\.\.p\.\.\.[.a]\. \.\/$/d' differences # the top of a backup shuts others out
+	fi
 	cat differences
 	[ ! -s differences ]
 }

@@ -8,13 +8,16 @@ GET /dump/BUCKET returns a bucket as JSON. The bucket "stored" is loaded from th
 The bucket "versioned" keeps versions, whose times all lie in one second, and goes on listing the prefixes of deleted objects.
 Only the bucket "public" serves requests without a signature. GET /count returns the number of requests since the last one, without
 those that have failed on purpose. While the bucket has the key "full", it refuses larger uploads, and removals make no room.
-While it has the key "sealed", it refuses to read the state of a backup.
+While it has the key "sealed", it refuses to read the state of a backup. Storing the key "archived" archives the manifests
+that the bucket has. While it has the key "slow", it takes 50 uploads a second, and refuses a session token that is a past time.
+While it has the key "forgetful", the answer to a completed upload is lost.
 """
 import hashlib
 import json
 import random
 import sys
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, quote_plus, unquote, urlsplit
 
@@ -26,7 +29,7 @@ buckets["hostile"]["p/folder/"] = b"", {}
 if len(sys.argv) > 2:
     with open(sys.argv[2], encoding="ascii") as dump:
         buckets["stored"] = {key: (data.encode("latin-1"), meta) for key, (data, meta) in json.load(dump).items()}
-uploads, outage, served = {}, [], []
+uploads, outage, served, archived, last_upload = {}, [], [], set(), [0.0]
 history = {}  # of each key in "versioned": its versions, oldest first; None is a deletion
 TIME = "<LastModified>2020-06-01T00:00:00.000Z</LastModified>"
 lock, rng = threading.Lock(), random.Random(1)
@@ -86,6 +89,9 @@ def store(objects, key, data, meta):
     if "full" in objects and len(data) > 60000:
         return error(400, "XMinioAdminBucketQuotaExceeded")
     objects[key] = data, meta
+    archived.discard(key)
+    if key == "archived":
+        archived.update(other for other in objects if "/manifest/" in other)
     return 200, f"<R><ETag>{etag(data)}</ETag></R>".encode(), {"ETag": etag(data), **version_add(objects, key)}
 
 
@@ -96,6 +102,12 @@ def span(data, header):
 
 def answer(method, objects, key, query, headers, body):
     meta = {name.lower(): value for name, value in headers.items() if name.lower().startswith("x-amz-meta-")}
+    if "slow" in objects and float(headers.get("x-amz-security-token", "inf")) < time.time():
+        return error(403, "AccessDenied")
+    if "slow" in objects and method == "PUT":
+        if time.time() < last_upload[0] + 0.02:
+            return error(503, "SlowDown")
+        last_upload[0] = time.time()
     if "x-amz-copy-source" in headers:
         body = objects.get(unquote(headers["x-amz-copy-source"]).split("/", 2)[2], (None,))[0]
         if body is None or etag(body) != headers["x-amz-copy-source-if-match"]:
@@ -112,6 +124,11 @@ def answer(method, objects, key, query, headers, body):
         return 200, f"<R><UploadId>{len(uploads) - 1}</UploadId></R>".encode(), {}
     if "uploadId" in query:
         meta, parts = uploads[query["uploadId"]]
+        if "forgetful" in objects and method == "POST":
+            answered = error(500, "InternalError") if parts else error(404, "NoSuchUpload")
+            if parts:
+                store(objects, key, b"".join(parts.pop(i) for i in sorted(parts)), meta)
+            return answered
         if method == "PUT":
             parts[int(query["partNumber"])] = body
             return 200, f"<R><ETag>{etag(body)}</ETag></R>".encode(), {"ETag": etag(body)}
@@ -129,6 +146,8 @@ def answer(method, objects, key, query, headers, body):
         return error(404, "NoSuchKey")
     if key.endswith("state.json") and "sealed" in objects:
         return error(400, "KMS.DisabledException")
+    if key in archived and method == "GET":
+        return error(403, "InvalidObjectState")
     data, meta = objects[key]
     meta = {**meta, "ETag": etag(data), "Last-Modified": "Mon, 01 Jun 2020 00:00:00 GMT"}
     if objects is buckets["versioned"]:

@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests restore_and_diff backup_to_directory
+full_tests backup_keeps_more
 full_tests backup_refused backup_after_errors backup_to_container backup_in_parts backup_killed
 full_tests restore_through_links backup_across_projects stored_backup stored_manifest stored_versions
 full_tests backup_to_moody_s3 s3_hostile_keys backup_to_minio
@@ -170,6 +171,34 @@ backup_refused() {
 	unmount "$work/careful"
 }
 
+backup_keeps_more() { # attributes, a history while a file is unreadable, long links, and no leftovers
+	user_mounted more
+	local m=$home1/more long
+	long=$(printf 'n%.0s' {1..250})
+	as_user daos container set-attr tank more color:blue
+	in_dir "$m" "echo x >f; for _ in {1..17}; do mkdir $long; cd $long; done; echo x >a; ln a b"
+	user_backup "$m" "$home1/more.backup"
+	[ "$(find "$home1/more.backup" -type f -links 2 | wc -l)" = 2 ]
+	as_user daos filesystem copy --src "$home1/more.backup" --dst daos://tank/more.back
+	says blue as_user daos container get-attr tank more.back color
+	user_backup "$m" daos://tank/more.shelf --keep 1
+	for _ in 1 2; do
+		in_dir "$m" 'chmod 600 f; echo y >>f; chmod 0 f'
+		not user_backup "$m" daos://tank/more.shelf
+	done
+	as_user daos -j container list-snaps tank more.shelf >said
+	said 'map(.name | endswith(".partial")) == [false, true]'
+	unmount "$m"
+
+	mkdir -p from to
+	echo unfinished data >to/.daos-copy.0123456789abcdef
+	sleep 0.1
+	daos filesystem copy --src from/. --dst to
+	[ -z "$(ls -A to)" ]
+	echo '{' >"$home1/more.backup/.daos-backup/state.json"
+	refused 'its state is damaged' daos filesystem list-backups "$home1/more.backup"
+}
+
 backup_after_errors() {
 	user_mounted errors
 	local m=$home1/errors to=$home1/errors.backup
@@ -276,9 +305,9 @@ backup_killed() {
 	backup killed survivor
 	for at in 2 3 4 5 6 8 10 12 15 18; do
 		churn killed "killed$at" 25
-		killed_at $at daos filesystem backup killed survivor --force
+		killed_at $at daos filesystem backup killed survivor --force --keep-set-id
 		churn killed "later$at" 5
-		killed_at 3 daos filesystem backup killed survivor --force
+		killed_at 3 daos filesystem backup killed survivor --force --keep-set-id
 		backup killed survivor --force
 		equal killed survivor
 		backup killed survivor --check

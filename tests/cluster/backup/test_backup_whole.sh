@@ -8,7 +8,7 @@ full_tests backup_damaged backup_excludes backup_dry_run backup_lost_parts backu
 full_tests restore_verifies backup_nested backup_parts_beside_encoding
 full_tests restore_layout restore_s3_objects backup_of_last_release backup_after_truncate backup_troubles
 
-copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
+copy() { daos filesystem copy --keep-set-id --src "$1" --dst "${@:2}"; }
 findings() { jq -r '.response.findings[] | .finding + " " + .path' said | LC_ALL=C sort | paste -sd ,; }
 untouched() { # untouched DIRECTORY COMMAND...
 	find "$1" -printf '%p %C@\n' >before
@@ -57,7 +57,7 @@ backup_damaged() {
 	cmp rot/e/sound rot.back/e/sound
 	cmp rotten/e/flipped rot.back/e/flipped
 	echo precious >kept
-	fails_with 'damaged in the backup' copy rotten/e/flipped kept
+	fails_with 'damaged in the backup' copy rotten/e/flipped kept --replace-newer
 	[ "$(cat kept)" = precious ]
 
 	backup rot rotten --full

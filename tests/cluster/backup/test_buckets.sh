@@ -5,7 +5,7 @@
 
 default_tests dataset_comes_in
 full_tests hidden_keys_on_minio resumed_from_other_state refused_state_is_told equal_inodes_stay_apart repeated_copy_joins_links parts_read_one_state
-full_tests versioning_suspended changed_object_comes_in
+full_tests habits_of_servers versioning_suspended changed_object_comes_in
 full_tests earlier_states earlier_states_on_minio bucket_is_full backup_after_disaster copy_in_parts gateway_as_source
 
 copy() { daos filesystem copy --src "$1" --dst "${@:2}"; }
@@ -254,6 +254,30 @@ refused_state_is_told() {
 	unmount "$work/sealed"
 	eventually s3 bucket/sealed -X PUT -d ''
 	says "verifies no checksums" copy s3://bucket/backup/dir unsealed
+}
+
+habits_of_servers() {
+	moody_s3
+	mounted tank habits
+	touch habits/{1..200}
+	head -c 9M /dev/urandom >habits/large
+	cat >keys <<-'END'
+		#!/bin/bash
+		end=$(($(date +%s) + 3))
+		echo "{\"Version\": 1, \"AccessKeyId\": \"id\", \"SecretAccessKey\": \"test\", \"SessionToken\": \"$end\",
+			\"Expiration\": \"$(date -u -d @$end +%FT%T+00:00)\"}"
+	END
+	printf '[default]\ncredential_process = bash %s\n' "$PWD/keys" >config
+	eventually s3 bucket/forgetful -X PUT -d ''
+	eventually s3 bucket/slow -X PUT -d ''
+	AWS_CONFIG_FILE=$PWD/config env -u AWS_ACCESS_KEY_ID -u AWS_SECRET_ACCESS_KEY daos filesystem backup habits s3://bucket/habits
+	eventually s3 bucket/slow -X DELETE
+	eventually s3 bucket/archived -X PUT -d ''
+	fails_with 'is in an archive class' daos filesystem copy --src s3://bucket/habits --dst frozen
+	echo new >habits/new
+	says 'lifecycle rule' backup habits s3://bucket/habits
+	comes_back habits s3://bucket/habits
+	unmount "$work/habits"
 }
 
 equal_inodes_stay_apart() { # a later copy stores another file under the same inode number, size and time

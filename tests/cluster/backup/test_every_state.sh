@@ -2,10 +2,11 @@
 # The model of the mover: copies, backups and restores are killed at drawn moments and repeated. After each round, the copy and every
 # kept state of every kind of destination come back. rsync judges them.
 # A second one draws mounts inside and above the trees, and has an ordinary account at the second site.
+# A third, faithful.py, changes the source during a run, and compares permissions.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests repeated_copy_completes_root every_state_comes_back mounts_are_seen
+full_tests repeated_copy_completes_root every_state_comes_back mounts_are_seen copies_are_faithful
 
 job() { # job NAME: a new mount, whose first files have the numbers that those of all others have
 	local classes=(S1 S2 SX RP_2GX) class file
@@ -58,11 +59,11 @@ is_copied_back() { # is_copied_back DIRECTORY URL [OPTION...]
 copies_come_back() { # copies_come_back ROUND
 	local to past=$((1 + RANDOM % $1))
 	for to in "copy$1" "$mnt/copy$1" "daos://tank/copy$1" "local:daos://tank/far.copy$1" "s3://bucket/copy$1"; do
-		interrupted daos filesystem copy --src daos://lake/changing --dst "$to"
+		interrupted daos filesystem copy --src daos://lake/changing --dst "$to" --keep-set-id
 		is_copied_back "was$1" "$to"
 	done
 	for to in "restored$1" "$mnt/restored$1"; do
-		interrupted daos filesystem restore --snap "round$past" --path daos://lake/changing/tree --dst "$to"
+		interrupted daos filesystem restore --snap "round$past" --path daos://lake/changing/tree --dst "$to" --keep-set-id
 		equal "was$past/tree" "$to"
 	done
 }
@@ -100,7 +101,7 @@ every_state_comes_back() {
 		for to in "${places[@]}"; do
 			keep=()
 			[[ $to != *daos://* ]] || keep=(--keep 20)
-			interrupted daos -j filesystem backup daos://lake/changing "$to" --force "${keep[@]}" --threads $((1 + RANDOM % 4)) >said
+			interrupted daos -j filesystem backup daos://lake/changing "$to" --force --keep-set-id "${keep[@]}" --threads $((1 + RANDOM % 4)) >said
 			comes_back "was$round" "$to"
 			[[ $to = *daos://* || $to = *versioned* ]] || continue
 			daos -j filesystem list-backups "$to" | jq -r '.response[].snapshot' >kept
@@ -230,7 +231,7 @@ mounts_are_seen() {
 			backup "$from" "$to" --check
 			rm -rf back
 			if [[ $to = */all/* ]]; then # from one level higher
-				daos filesystem copy --src "${to%/*}" --dst above
+				daos filesystem copy --src "${to%/*}" --dst above --keep-set-id
 				rm -r above/drawn/.daos-backup
 				touch -r "$from" above/drawn
 				mv above/drawn back
@@ -255,4 +256,18 @@ mounts_are_seen() {
 	done
 	umount "$mnt/archive"
 	unmount "$work/changes"
+}
+
+copies_are_faithful() {
+	mkdir plain disk
+	mount -t tmpfs plain plain || skip "cannot mount a tmpfs"
+	mount -t tmpfs disk disk
+	trap 'umount plain disk' EXIT
+	cc -shared -fPIC -w -o drawn_disk.so "$helpers/programs/drawn_disk.c"
+	moody_s3
+	daos container create --type=POSIX tank faithful
+	mkdir faithful
+	dfuse -m "$work/faithful" --pool tank --cont faithful
+	python3 "$helpers/backup/faithful.py" "${DAOS_TEST_SEED:-1}" "${DAOS_TEST_SEEDS:-40}" "$work"/{faithful,plain,disk,drawn_disk.so}
+	unmount "$work/faithful"
 }

@@ -105,7 +105,8 @@ restore_from_kept() { # the restore command checks a backup's snapshot as a copy
 	name=$(backup -j origin daos://tank/keeper | jq -r .response.snapshot)
 	daos -j filesystem restore --snap "$name" --path keeper --dst kept.back >said
 	said '.notices == []'
-	equal keeper kept.back
+	equal origin kept.back
+	cmp {keeper,kept.back}/.daos-backup/state.json
 	daos container destroy-snap tank keeper --snap="$name"
 	echo wrong >keeper/file
 	state_of_6_0_0 keeper

@@ -50,6 +50,7 @@ lost_root() {
 	mounted copies_store
 	daos container create-snap root c --snap=old
 	daos filesystem backup daos://root/c backup
+	daos filesystem backup daos://root/c abandoned
 	lose "$(rank_of /)"
 	fails_with 'damaged files and directories = 1' check
 	repair
@@ -58,6 +59,11 @@ lost_root() {
 	mounted copies_found 8
 	not daos container rollback root c --snap=old 2>said
 	grep 'which is unchanged: it or the snapshot has lost data' said
+	fails_with 'give them up with --accept-loss' daos filesystem backup daos://root/c backup --full --force
+	[ "$(find backup/d? -type f | wc -l)" = 8 ]
+	daos filesystem backup daos://root/c abandoned --accept-loss --force
+	not test -e abandoned/d8
+	daos filesystem backup daos://root/c abandoned
 	daos filesystem copy --src backup --dst daos://root/c
 	mounted copies_found 16
 	daos filesystem backup daos://root/c backup

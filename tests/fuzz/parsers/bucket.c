@@ -90,7 +90,7 @@ static int
 states_try(const struct fs *fs)
 {
 	struct fs_node dir = {0};
-	int nr = 0, rc = s3_open_prefix(fs, "/" BACKUP_DIR, &dir);
+	int nr = 0, rc = fs_open_place(fs, "/" BACKUP_DIR, &dir);
 
 	if (rc == 0)
 		rc = s3_versions_read(&dir, STATE_FILE, state_count, &nr);
@@ -105,7 +105,7 @@ listing_try(const struct fs *fs, bool with_index)
 	static struct fs_entry entries[FS_PAGE_NR];
 	struct fs_node dir = {0};
 	uint32_t nr = 1;
-	int rc = s3_open_prefix(fs, "/", &dir);
+	int rc = fs_open_place(fs, "/", &dir);
 
 	if (rc == 0 && with_index) {
 		dir.s3->is_source = true;
@@ -126,7 +126,7 @@ object_try(const struct fs *fs)
 	size_t len = INLINE_XATTRS_BYTES;
 	char *names = malloc(len);
 	struct stat st;
-	int rc = s3_open_prefix(fs, "/", &dir);
+	int rc = fs_open_place(fs, "/", &dir);
 
 	if (rc == 0)
 		rc = s3_ops.open(&dir, "a,b", O_RDONLY, &file);
