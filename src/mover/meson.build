@@ -30,7 +30,7 @@ test('s3_config', find_program('python3'), suite: ['s3', 'full'], timeout: 120, 
 
 fuzz_remote_files = [files('remote/fuzz_remote.c', 'fs.c', 'fs_kernel.c', '../client/target/lanes.c'), remote_link_files]
 test('fuzz_remote', executable('fuzz_remote_runs', fuzz_remote_files, '../../tests/fuzz/fuzz_runs.c', c_args: '-DFUZZ_RUNS_MAIN',
-  include_directories: [inc, include_directories('../../tests/fuzz')], dependencies: [client_dep, tests_only]), suite: 'cli')
+  include_directories: [inc, include_directories('../../tests/fuzz')], dependencies: [client_dep, dependency('jansson'), tests_only]), suite: 'cli')
 if get_option('fuzz')
-  fuzzers += executable('fuzz_remote', fuzz_remote_files, link_args: fuzz_args, dependencies: client_dep)
+  fuzzers += executable('fuzz_remote', fuzz_remote_files, link_args: fuzz_args, dependencies: [client_dep, dependency('jansson')])
 endif
