@@ -74,18 +74,20 @@ daos_link() {
 }
 
 daos_reset_and_chmod() {
-	local at=(tank home --dfs-path /dir) before
+	local at=(tank classes --dfs-path /dir) mnt=$work/classes before
+	daos container create --type=POSIX --properties=rd_fac:0 tank classes
+	start-dfuse.sh -m "$mnt" --pool tank --cont classes
 	mkdir -p "$mnt/dir/sub"
 	before=$(daos filesystem get-attr "${at[@]}")
-	daos filesystem set-attr "${at[@]}" --oclass RP_2G2 --chunk-size 4KiB
+	daos filesystem set-attr "${at[@]}" --oclass S2 --chunk-size 4KiB
 	daos filesystem reset-oclass "${at[@]}"
 	daos filesystem get-attr "${at[@]}" >said
-	not grep RP_2G2 said
+	not grep S2 said
 	grep 'Chunk Size = 4096' said
-	daos filesystem set-attr "${at[@]}" --oclass RP_2G2
+	daos filesystem set-attr "${at[@]}" --oclass S2
 	daos filesystem reset-chunk-size "${at[@]}"
 	daos filesystem get-attr "${at[@]}" >said
-	grep RP_2G2 said
+	grep S2 said
 	not grep 'Chunk Size = 4096' said
 	daos filesystem set-attr "${at[@]}" --chunk-size 4KiB
 	daos filesystem reset-attr --path "$mnt/dir"
@@ -94,7 +96,8 @@ daos_reset_and_chmod() {
 	daos filesystem chmod --path "$mnt/dir" --mode 1750
 	[ "$(stat -c %a "$mnt/dir")" = 1750 ]
 	fails_with 'not an octal mode' daos filesystem chmod "${at[@]}" --mode 789
-	daos filesystem scan tank home --dir-name /dir
+	daos filesystem scan tank classes --dir-name /dir
+	unmount "$mnt"
 }
 
 daos_mount_usage() {
