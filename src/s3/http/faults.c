@@ -49,6 +49,9 @@ static const struct {
      "gateway's lacks the right to this (see the ACLs of pool and container). "
      "To act as another user, the gateway needs the container's right 'a'. "
      "In a sticky directory, only the owner may replace or delete a file."},
+    {EKEYREJECTED, "AccessDenied",
+     "The object is a file of another user, who would lose access to it. That user can allow "
+     "writing it with chmod or setfacl, or you can delete it first."},
     {UNKNOWN_USER, "AccessDenied", "The gateway's machine does not know the key's user."},
     {EXDEV, "AccessDenied",
      "The key's user needs its own directory " STAGING_PREFIX

@@ -86,6 +86,8 @@ def versions() -> None:
     assert s3("GET", "/home", {"versioning": ""}).ok().one("Status") is None
     s3("PUT", "/home", {"versioning": ""}).fails(501, "NotImplemented")
     query = {"versions": "", "prefix": "v/", "delimiter": "/", "max-keys": 2}
+    for kind in {}, {"list-type": 2}, {"versions": ""}:
+        assert s3("GET", "/home", {**kind, "prefix": "v/c", "metadata": "true"}).ok().body.count(b"<Key>v/c</Key>") == 1
     page = s3("GET", "/home", query)
     assert [page.one(name) for name in ("Version/Key", "Version/VersionId", "CommonPrefixes/Prefix")] == ["v/a", "null", "v/b/"]
     page = s3("GET", "/home", {**query, "key-marker": page.one("NextKeyMarker"), "version-id-marker": page.one("NextVersionIdMarker")})
@@ -163,6 +165,7 @@ def as_the_kernel(*names: str) -> None:
     rng, users = random.Random(63), [(pwd.getpwnam(name), key("--user", name)) for name in names]
     (mnt / "copies").mkdir()
     (mnt / "copies").chmod(0o777)
+    (mnt / "copies/f").write_text("data")
     with tempfile.TemporaryDirectory(dir="/dev/shm") as top:
         os.chmod(top, 0o755)
         for name in (f"m{i}" for i in range(80)):
@@ -182,12 +185,54 @@ def as_the_kernel(*names: str) -> None:
             listed = s3("GET", "/home", {"prefix": name + "/"}).ok().all("Contents/Key")
             assert bool(listed) == kernel_allows(user, lambda: [path.stat() for path in twin.iterdir()]), name
             for reply, action in ((s3("GET", f"/home/{name}/f"), (twin / "f").read_text),
-                                  (s3.put("/home/copies/f", b"", {"x-amz-copy-source": f"home/{name}/f"}), (twin / "f").read_text),
+                                  (s3.put(f"/home/copies/{name}", b"", {"x-amz-copy-source": f"home/{name}/f"}), (twin / "f").read_text),
                                   (s3.put(f"/home/{name}/new", rng.choice([b"1", LARGE])), (twin / "new").touch),
                                   (s3("DELETE", f"/home/{name}/f"), (twin / "f").unlink)):
                 assert reply.status in ((200, 204) if kernel_allows(user, action) else (403,)), (name, action, reply.body)
             a, b = ({p.name: (p.stat().st_uid, p.stat().st_gid, p.stat().st_mode) for p in d.iterdir()} for d in (ours, twin))
             assert a == b, name
+
+
+def replaced_files(*names: str) -> None:
+    """An upload leaves everybody's access as it was, or fails. A user who may write the file can always replace it."""
+    rng, users = random.Random(139), [(pwd.getpwnam(name), key("--user", name)) for name in names]
+    top = mnt / "replaced"
+    top.mkdir()
+    top.chmod(0o777)
+    run("setfacl", "-d", "-m", f"u:{names[0]}:rw", top)  # a file that is replaced must not inherit this
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as twins:
+        os.chmod(twins, 0o755)
+        for i in range(60):
+            path, twin, (user, s3) = top / str(i), Path(twins, str(i)), rng.choice(users)
+            owner, group, named = (rng.choice(users)[0] for _ in range(3))
+            mode = rng.choice([0o444, 0o600, 0o644, 0o660, 0o6775, rng.getrandbits(12)])
+            acl = rng.choice(["", "", f"u:{named.pw_uid}:{rng.randrange(8)}", f"g:{named.pw_gid}:{rng.randrange(8)}"])
+            for each in path, twin:
+                each.write_text("old")
+                run("setfacl", "-b", each)
+                os.chown(each, owner.pw_uid, group.pw_gid)
+                each.chmod(mode)
+                if acl:
+                    run("setfacl", "-m", acl, each)
+            if i % 4 == 0:
+                os.link(path, top / f"{i}.link")
+            before, data = run("getfacl", "-cp", path), rng.choice([b"new", LARGE])
+            keeps_owner = user == owner or kernel_allows(user, lambda: twin.open("a").close())
+            if i % 3 == 0:
+                upload = s3.upload(f"/home/replaced/{i}")
+                s3.part(f"/home/replaced/{i}", upload, 1, data).ok()
+                reply = s3.complete(f"/home/replaced/{i}", upload, {1: data})
+                s3("DELETE", f"/home/replaced/{i}", {"uploadId": upload})
+            else:
+                reply = s3.put(f"/home/replaced/{i}", data)
+            if not keeps_owner and (acl or mode & 0o777 != mode % 8 * 0o111):
+                denied(reply)
+                assert b"would lose access" in reply.body and path.read_text() == "old", i
+                continue
+            reply.ok()
+            st, expected = path.stat(), (owner.pw_uid, group.pw_gid) if keeps_owner else (user.pw_uid, user.pw_gid)
+            assert (path.read_bytes(), run("getfacl", "-cp", path), st.st_mode & 0o7000) == (data, before, 0), i
+            assert (st.st_uid, st.st_gid) == expected, i
 
 
 def two_users(first: str, second: str) -> None:

@@ -88,6 +88,7 @@ s3_users() {
 	daos container update-acl tank home -e "A::$user3@:rwta"
 	start_gateway --threads 2
 	site_check as_the_kernel "$user1" "$user2"
+	site_check replaced_files "$user1" "$user2"
 	site_check two_users "$user1" "$user2"
 	eval "$(as_third_user daos s3 key create tank --buckets home --user "$user2")"
 	check answers GET /home/copies/f 200

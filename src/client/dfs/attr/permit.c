@@ -391,6 +391,30 @@ may_remove(dfs_t *dfs, struct dfs_inode *dir, const char *name)
 										       : rc;
 }
 
+/* Whoever may write the file could also store the new contents in place, under its owner. */
+int
+may_replace(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_entry *e,
+	    bool has_acl, bool *ret_keeps_owner)
+{
+	const mode_t others = e->mode & S_IRWXO;
+	struct dfs_inode *inode;
+	struct dfs_entry again;
+	int rc;
+
+	*ret_keeps_owner = true;
+	if (!dfs->checks || e->uid == user_uid(dfs, false))
+		return 0;
+	rc = inode_lookup(dfs, dir, name, NULL, &again, &inode);
+	if (rc != 0)
+		return rc;
+	rc = same_oid(again.oid, e->oid) ? may_access(dfs, inode, W_OK) : ENOENT;
+	inode_put(dfs, inode);
+	if (rc != EACCES)
+		return rc;
+	*ret_keeps_owner = false;
+	return !has_acl && (e->mode & 0777) == others * 0111 ? 0 : EKEYREJECTED;
+}
+
 /* A directory that gets another parent must be writable, as if it had an entry "..". */
 static int
 may_leave(dfs_t *dfs, struct dfs_inode *dir, const char *name)

@@ -33,6 +33,11 @@ int may_list(dfs_t *dfs, dfs_obj_t *dir, bool with_attrs);
 int may_create(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_new *what);
 int may_link(dfs_t *dfs, struct dfs_inode *inode, struct dfs_inode *dir, const char *name);
 int may_remove(dfs_t *dfs, struct dfs_inode *dir, const char *name);
+/* Check the permission to give the place of the regular file e to a file with the same mode and
+ * ACL. *ret_keeps_owner: the new file may have e's owner and group. EKEYREJECTED: it may not, and
+ * with the caller's, e's owner would lose access or somebody would gain it. */
+int may_replace(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_entry *e,
+		bool has_acl, bool *ret_keeps_owner);
 int may_rename(dfs_t *dfs, struct dfs_inode *dir, const char *name, struct dfs_inode *new_dir,
 	       const char *new_name, unsigned int flags);
 /* Check the permission for dfs_osetattr() with these flags. Depending on the caller's rights, it

@@ -163,6 +163,14 @@ value_make(const char *attr_name, const char *attr, char akey[AKEY_BYTES], struc
 	return 0;
 }
 
+/* Who may use a file. */
+struct access {
+	mode_t mode;
+	uid_t uid;
+	gid_t gid;
+	struct value acl; /* its len is 0 if the mode says everything */
+};
+
 struct putting {
 	const struct dfs_whole_new *file;
 	struct dfs_inode *dir;
@@ -170,29 +178,65 @@ struct putting {
 	struct dfs_new what; /* with the owner and group that the directory gives */
 	struct dfs_entry staged, e;
 	struct entry_more more;
+	struct access given, kept; /* by the directory; from the replaced file */
 	struct dropped replaced;
 	struct name_change change;
 };
 
+static void
+access_apply(struct putting *p, const struct access *a)
+{
+	p->e.mode = a->mode;
+	p->e.uid = a->uid;
+	p->e.gid = a->gid;
+	p->e.flags |= a->acl.len > 0 ? E_XATTRS : 0;
+	p->more.value_nr = p->file->attr != NULL;
+	if (a->acl.len > 0)
+		p->more.values[p->more.value_nr++] = a->acl;
+}
+
+/* Fill p->kept from the file that has the entry e. */
 static int
-name_vacate(dfs_t *dfs, daos_handle_t th, struct putting *p)
+access_keep(dfs_t *dfs, daos_handle_t th, struct putting *p, struct dfs_entry e)
+{
+	struct place place = {.slot = slot_in(p->dir, p->name)};
+	bool keeps_owner = false;
+	int rc = 0;
+
+	free(p->kept.acl.buf);
+	p->kept.acl = (struct value){.akey = XATTR_PREFIX ACL_ACCESS};
+	if ((e.flags & E_LINK) != 0 && (rc = place_side(dfs, e.oid, &place)) == 0)
+		rc = entry_read(place.slot, th, NULL, &e);
+	if (rc == 0 && (e.flags & E_XATTRS) != 0)
+		rc = entry_value_read(place.slot, th, &p->kept.acl);
+	place_put(dfs, &place);
+	if (rc == 0)
+		rc = may_replace(dfs, p->dir, p->name, &e, p->kept.acl.len > 0, &keeps_owner);
+	p->kept.mode = S_IFREG | (e.mode & 0777);
+	p->kept.uid = keeps_owner ? e.uid : p->given.uid;
+	p->kept.gid = keeps_owner ? e.gid : p->given.gid;
+	return rc;
+}
+
+/* Read the entry that is to go. Its mode is 0 if there is none. */
+static int
+replaced_read(dfs_t *dfs, daos_handle_t th, struct putting *p, struct dfs_entry *ret_old)
 {
 	const daos_obj_id_t *replaces = p->file->replaces;
-	struct slot s = slot_in(p->dir, p->name);
-	struct dfs_entry old;
-	int rc = entry_read(s, th, NULL, &old);
+	int rc = entry_read(slot_in(p->dir, p->name), th, NULL, ret_old);
 
 	p->replaced.e.mode = 0;
-	if (rc == ENOENT)
+	if (rc == ENOENT) {
+		ret_old->mode = 0;
 		return replaces == NULL || daos_obj_id_is_nil(*replaces) ? 0 : EEXIST;
+	}
 	if (rc != 0)
 		return rc;
-	if (!S_ISREG(old.mode))
-		return S_ISDIR(old.mode) ? EISDIR : ELOOP;
-	if (replaces != NULL && !same_oid(*replaces, old.oid))
+	if (!S_ISREG(ret_old->mode))
+		return S_ISDIR(ret_old->mode) ? EISDIR : ELOOP;
+	if (replaces != NULL && !same_oid(*replaces, ret_old->oid))
 		return EEXIST;
-	rc = may_remove(dfs, p->dir, p->name);
-	return rc == 0 ? name_drop(dfs, th, &p->change, s, &old, &p->replaced) : rc;
+	return may_remove(dfs, p->dir, p->name);
 }
 
 static int
@@ -219,13 +263,19 @@ static int
 put_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
 	struct putting *p = arg;
-	int rc = dir_there(dfs, th, p->dir);
+	struct slot s = slot_in(p->dir, p->name);
+	struct dfs_entry old;
+	int rc = dir_there(dfs, th, p->dir) ?: replaced_read(dfs, th, p, &old);
 
-	if (rc == 0)
-		rc = name_vacate(dfs, th, p);
-	if (rc == 0 && p->file->staged_dir != NULL)
+	if (rc == 0 && old.mode != 0)
+		rc = access_keep(dfs, th, p, old)
+			 ?: name_drop(dfs, th, &p->change, s, &old, &p->replaced);
+	if (rc != 0)
+		return rc;
+	access_apply(p, old.mode != 0 ? &p->kept : &p->given);
+	if (p->file->staged_dir != NULL)
 		rc = staged_take(dfs, th, p);
-	return rc == 0 ? entry_insert(slot_in(p->dir, p->name), th, &p->e, &p->more) : rc;
+	return rc == 0 ? entry_insert(s, th, &p->e, &p->more) : rc;
 }
 
 static int
@@ -269,7 +319,7 @@ small_prepare(dfs_t *dfs, dfs_obj_t *dir, struct putting *p)
 static int
 acl_apply(dfs_t *dfs, struct putting *p)
 {
-	struct value *v = &p->more.values[1];
+	struct value *v = &p->given.acl;
 	struct dfs_entry dir;
 	struct place place;
 	const uint8_t *acl;
@@ -283,11 +333,11 @@ acl_apply(dfs_t *dfs, struct putting *p)
 	if (rc != 0 || v->len == 0)
 		return rc;
 	acl = (uint8_t *)v->buf + 1;
-	if (!acl_valid(acl, v->len - 1))
-		return 0;
 	v->akey = XATTR_PREFIX ACL_ACCESS;
-	p->e.mode = p->what.mode & (~(mode_t)0777 | acl_to_mode(acl, v->len - 1));
-	p->more.value_nr += acl_is_extended(acl, v->len - 1);
+	if (acl_valid(acl, v->len - 1))
+		p->e.mode = p->what.mode & (~(mode_t)0777 | acl_to_mode(acl, v->len - 1));
+	if (!acl_valid(acl, v->len - 1) || !acl_is_extended(acl, v->len - 1))
+		v->len = 0;
 	return 0;
 }
 
@@ -342,6 +392,8 @@ put(dfs_t *dfs, struct putting *p)
 	p->e.flags |= f->attr != NULL ? E_XATTRS : 0;
 	if (f->attrs == NULL)
 		p->e.atime = p->e.mtime = p->e.ctime = f->time;
+	p->given = (struct access){p->e.mode, p->e.uid, p->e.gid, p->given.acl};
+	access_apply(p, &p->given);
 	/* Servers refuse the insert if the directory was removed within the last minute. */
 	if (f->staged_dir == NULL && !dfs->balanced && !name_has_stand_in(p->dir, p->e.oid) &&
 	    (f->replaces == NULL || daos_obj_id_is_nil(*f->replaces)))
@@ -379,8 +431,7 @@ dir_confirm(dfs_t *dfs, dfs_obj_t *dir)
 int
 dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole_new *file)
 {
-	struct putting p = {
-	    .file = file, .name = name, .what = file->what, .more.value_nr = file->attr != NULL};
+	struct putting p = {.file = file, .name = name, .what = file->what};
 	char akey[AKEY_BYTES];
 	uint8_t *body = NULL;
 	int rc = name_prepare(dfs, &dir, name);
@@ -405,8 +456,10 @@ dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_who
 	if (rc == 0)
 		rc = put(dfs, &p);
 	free(body);
-	free(p.more.values[0].buf);
-	free(p.more.values[1].buf);
+	if (file->attr != NULL)
+		free(p.more.values[0].buf);
+	free(p.given.acl.buf);
+	free(p.kept.acl.buf);
 	return rc;
 }
 
@@ -454,7 +507,13 @@ dfs_whole_set_attr(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct df
 static int
 remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
-	return name_vacate(dfs, th, arg);
+	struct putting *p = arg;
+	struct dfs_entry old;
+	int rc = replaced_read(dfs, th, p, &old);
+
+	return rc != 0 || old.mode == 0
+		   ? rc
+		   : name_drop(dfs, th, &p->change, slot_in(p->dir, p->name), &old, &p->replaced);
 }
 
 int

@@ -46,7 +46,9 @@ int dfs_whole_get(dfs_t *dfs, dfs_obj_t *dir, const char *name, const char *attr
 void dfs_whole_fini(struct dfs_whole *whole);
 /*
  * Store a whole file. The name appears atomically, with the owner, mode and ACL of a file that is
- * created there. ESTALE: `replaces` does not hold. EISDIR, ELOOP: the name is a directory, or
+ * created there. In place of another file it has that one's permission bits and ACL, and its owner
+ * and group if the caller owns it or may write it. EKEYREJECTED: another owner would change who has
+ * access. ESTALE: `replaces` does not hold. EISDIR, ELOOP: the name is a directory, or
  * something else that is no regular file. ENOTSUP: this directory takes only a staged file.
  */
 int dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole_new *file);
