@@ -98,11 +98,8 @@ sigv2_take(struct sigv2 *s, struct pairs *headers, struct pairs *query)
 const char *
 sigv2_unsigned_parameter(const struct pairs *query)
 {
-	static const char *const formats[] = {"encoding-type", "list-type", NULL};
-
 	for (uint32_t i = 0; i < query->nr; i++)
-		if (!is_among(query->v[i].name, subresources) &&
-		    !is_among(query->v[i].name, formats))
+		if (!is_among(query->v[i].name, subresources))
 			return query->v[i].name;
 	return NULL;
 }

@@ -16,7 +16,7 @@ bool sigv2_is_used(const struct pairs *headers, const struct pairs *query);
 /* Takes the signature out of the query, and moves the parameters that stand for headers to those.
  * False: one of them is missing or malformed, or contradicts a header. */
 bool sigv2_take(struct sigv2 *s, struct pairs *headers, struct pairs *query);
-/* Returns the name of a remaining parameter that matters and that no signature covers, or NULL. */
+/* Returns the name of a remaining parameter that no signature covers, or NULL. */
 const char *sigv2_unsigned_parameter(const struct pairs *query);
 /* Verifies the signature. path begins with the bucket, and is encoded as it was sent. */
 bool sigv2_verify(const struct sigv2 *s, const char *secret, const char *method, const char *path,

@@ -234,8 +234,7 @@ version_4_verify(struct request *r)
 	return 0;
 }
 
-/* Clients differ in whether the path of a bucket ends with a slash. Some versions of boto3 also
- * count the first parameter as a part of the path. */
+/* Some versions of boto3 count the first parameter as a part of the path. */
 static bool
 version_2_signs(const struct request *r, const struct sigv2 *s)
 {
@@ -249,12 +248,7 @@ version_2_signs(const struct request *r, const struct sigv2 *s)
 	if (sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query))
 		return true;
 	text_add(&path, query, strcspn(query, "&"));
-	if (sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query))
-		return true;
-	path.len -= strcspn(query, "&");
-	text_str(&path, "/");
-	return *r->key == '\0' &&
-	       sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query);
+	return sigv2_verify(s, r->access.secret, r->method, path.s, &r->headers, &r->query);
 }
 
 static int
@@ -272,7 +266,15 @@ version_2_verify(struct request *r)
 	snprintf(r->signature.key_id, sizeof(r->signature.key_id), "%s", s.key_id);
 	if (auth_renew(r) != 0)
 		return FAILED;
-	name = sigv2_unsigned_parameter(&r->query);
+	/* The holder of the URL could have removed the parameter that limits a listing, or that
+	 * makes the request another one. */
+	if (*r->key == '\0')
+		return fail(
+		    r, "AccessDenied",
+		    "Signature version 2 is only for objects, because it does not protect the "
+		    "parameters of a listing. Presign with version 4 (s3v4).");
+	name = header(r, "x-amz-object-attributes") != NULL ? "attributes"
+							    : sigv2_unsigned_parameter(&r->query);
 	if (name != NULL)
 		return fail(
 		    r, "AccessDenied",

@@ -1,5 +1,6 @@
 """The URLs that boto3 presigns by default, at a gateway with --domain s3.test."""
 import os
+import re
 import unittest
 from urllib.parse import urlsplit
 
@@ -24,8 +25,6 @@ class Presigned(unittest.TestCase):
             reply = s3.raw("GET", url("get_object", 30 * 86400, Key=key, ResponseContentDisposition='inline; filename="a b"')).ok()
             self.assertEqual((reply.body, reply.headers["Content-Type"], reply.headers["x-amz-meta-c"]), (b"data", "a/b", "d e"))
         s3.raw("HEAD", url("head_object", Key=key).removeprefix("/home"), {"Host": "home.s3.test"}).ok()
-        s3.raw("GET", url("list_objects")).ok()
-        s3.raw("GET", url("list_objects_v2")).ok()
         s3.raw("DELETE", url("delete_object", Key=key)).ok()
         s3("GET", f"/home/{key}").fails(404, "NoSuchKey")
 
@@ -41,6 +40,18 @@ class Presigned(unittest.TestCase):
     def test_removed_subresource(self) -> None:
         for name in "acl", "tagging", "torrent":
             s3.raw("GET", url(f"get_object_{name}", Key="url/k").replace(f"?{name}&", "?")).fails(403, "SignatureDoesNotMatch")
+
+    def test_removed_parameter(self) -> None:
+        s3.put("/home/url/private", b"data").ok()
+        for operation in "list_objects", "list_objects_v2", "list_object_versions", "list_multipart_uploads":
+            given = url(operation, Prefix="public/")
+            for sent in given, re.sub("(prefix|encoding-type|list-type)=[^&]*&", "", given):
+                reply = s3.raw("GET", sent)
+                reply.fails(403, "AccessDenied")
+                self.assertIn(b"s3v4", reply.body)
+        s3.raw("DELETE", url("delete_bucket_encryption").replace("?encryption&", "?")).fails(403, "AccessDenied")
+        attributes = url("get_object_attributes", Key="url/private", ObjectAttributes=["ETag"])
+        s3.raw("GET", attributes.replace("?attributes&", "?")).fails(403, "AccessDenied")
 
     def test_form(self) -> None:
         reply = s3.raw("POST", "/home", {"Content-Type": "multipart/form-data; boundary=x"}, b"--x--")
@@ -63,7 +74,6 @@ class Presigned(unittest.TestCase):
         for bad in (url("put_object", -5, Key="url/k"), good + "&Expires=9999999999", good + "&more", good.replace("Signature", "S"),
                     good.replace("&x-amz-meta-b=", "%0Ax-amz-meta-b:")):
             s3.raw("PUT", bad).fails(403, "AccessDenied")
-        s3.raw("GET", url("list_objects", Prefix="url/")).fails(403, "AccessDenied")
         s3("GET", "/home/url/k").fails(404, "NoSuchKey")
         s3.raw("PUT", good).ok()
 
