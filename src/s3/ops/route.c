@@ -68,12 +68,12 @@ static const struct operation operations[] = {
     {"GetBucketEncryption", "GET", BUCKET, "encryption", op_get_encryption, ANY_PREFIX},
     {"GetObjectLockConfiguration", "GET", BUCKET, "object-lock", op_get_object_lock, ANY_PREFIX},
     {"ListObjectVersions", "GET", BUCKET, "versions", op_list_versions, LISTS,
-     " prefix delimiter key-marker version-id-marker max-keys encoding-type "},
+     " prefix delimiter key-marker version-id-marker max-keys encoding-type metadata "},
     {"ListMultipartUploads", "GET", BUCKET, "uploads", op_list_uploads, LISTS,
      " prefix delimiter key-marker upload-id-marker max-uploads encoding-type "},
     {"ListObjects", "GET", BUCKET, NULL, op_list_objects, LISTS,
      " list-type prefix delimiter marker max-keys encoding-type continuation-token start-after "
-     "fetch-owner "},
+     "fetch-owner metadata "}, /* with the last, MinIO's client asks for optional elements */
     {"HeadBucket", "HEAD", BUCKET, NULL, op_head_bucket, ANY_PREFIX},
     {"CreateBucket", "PUT", BUCKET, NULL, op_create_bucket, ANY_PREFIX | WRITES | NO_BUCKET},
     {"DeleteBucket", "DELETE", BUCKET, NULL, op_delete_bucket, WRITES | NO_BUCKET},
