@@ -23,7 +23,8 @@ rm -f /data/system/run/*.pid
 
 trap 'daos-local stop "${here[@]}" >&2' EXIT
 trap '[ -n "$child" ] || exit 143; kill "$child"' TERM INT
-daos-local start "${here[@]}" --s3 "${options[@]}" >&2 8<&- || exit
+# More people can read a container's log than its volume.
+daos-local start "${here[@]}" --s3 "${options[@]}" 8<&- | sed -u '/AWS_SECRET_ACCESS_KEY=/d' >&2 8<&- || exit
 eval "$(daos-local env "${here[@]}")"
 if [ $# = 0 ]; then
 	trap "exit 0" TERM INT

@@ -58,6 +58,7 @@ image_runs_a_system() {
 	install -m 644 "$root"/tests/cluster/{pods/in_image.py,s3/client.py} "$RIG/data"
 	run_image first "$plain" 'grep -x "SigIgn:.*[0189]" /proc/self/status # SIGINT and SIGQUIT are not ignored
 		python3 /data/in_image.py write'
+	[ "$(kubectl logs first | grep -c SECRET_ACCESS_KEY)" = 0 ]
 	run_image second "$plain" 'python3 /data/in_image.py read && exit 7' || status=$?
 	[ $status = 7 ]
 	rig on hub find "$RIG/data" -mindepth 1 -delete
