@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests python_dicts python_files python_saves python_shared
-full_tests python_pandas python_torch python_ranks python_distributed python_arrays python_wheel python_full_pool
+full_tests python_pandas python_torch python_ranks python_distributed python_arrays python_newer python_wheel python_full_pool
 
 setup() {
 	qs --ranks 2 --size 2GiB --no-copy
@@ -67,6 +67,22 @@ python_arrays() { # with the other interpreter too, which has a newer fsspec
 	local python=${DAOS_TEST_TORCH2:-/usr/bin/python3}
 	"$python" -c 'import xarray, distributed, h5netcdf, h5py, scipy' 2>/dev/null || skip "$python lacks xarray, Dask, h5netcdf or SciPy"
 	with_mount sh -ec 'rm -rf "$MOUNT"/__main__.Files.*; "$0" "$1/arrays.py"; "$0" "$1/files.py"' "$python" "$helpers/python"
+}
+
+python_newer() { # DAOS_TEST_PYTHONS names further interpreters
+	local python
+	[ -n "${DAOS_TEST_PYTHONS:-}" ] || skip "DAOS_TEST_PYTHONS names no Python from conda-forge"
+	with_mount true
+	for python in $DAOS_TEST_PYTHONS; do
+		if "$python" -c 'import sys; sys.exit("t" not in sys.abiflags)'; then
+			fails_with "ImportError: pydaos does not work in a free-threaded" with_pydaos "$python" -c 'import pydaos'
+			continue
+		fi
+		as_user daos container destroy --force tank dicts
+		as_user daos container create --type=PYTHON tank dicts
+		with_pydaos env MOUNT="$home1/files" sh -ec 'rm -rf "$MOUNT"/__main__.*; for name in files saves dicts; do "$0" "$1/$name.py"; done' \
+			"$python" "$helpers/python"
+	done
 }
 
 python_wheel() {

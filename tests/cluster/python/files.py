@@ -46,6 +46,30 @@ class Files(unittest.TestCase):
             file.seek(-6, os.SEEK_END)
             self.assertEqual((file.read(100), file.read(1)), (data[-6:], b""))
 
+    def test_files_that_are_never_closed(self):
+        program = """if True:
+            import gc, sys, fsspec
+            fs, top = fsspec.filesystem("daos"), sys.argv[1]
+            def written(name, mode, **options):
+                file = fs.open(f"{top}/{name}", mode, **options)
+                file.write(b"line" if "b" in mode else "line")
+                return file
+            def each(when):
+                return [written(f"{when}.{m}", m) for m in ("w", "wb", "a", "x")] + [written(f"{when}.xz", "wb", compression="xz")]
+            gc.disable()
+            each("dropped")
+            assert fs.cat(f"{top}/dropped.w") == b"line"
+            cycle = each("cycle")
+            cycle.append(cycle)
+            del cycle
+            gc.collect()
+            assert fs.cat(f"{top}/cycle.w") == b"line"
+            kept = each("kept")"""
+        ended = subprocess.run([sys.executable, "-c", program, self.top], stderr=subprocess.PIPE, text=True)
+        self.assertEqual((ended.returncode, ended.stderr), (0, ""))
+        saved = {file.name: (lzma.decompress if file.suffix == ".xz" else bytes)(file.read_bytes()) for file in self.mounted.iterdir()}
+        self.assertEqual(saved, {f"{when}.{how}": b"line" for when in ("dropped", "cycle", "kept") for how in ("w", "wb", "a", "x", "xz")})
+
     def test_ranges(self):
         files = {f"{self.top}/d{size}/f": random.Random(size).randbytes(size) for size in (0, 1000, 100_000)}
         self.fs.pipe(files)

@@ -5,8 +5,8 @@ import errno
 import os
 import posixpath
 import stat
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -59,6 +59,20 @@ def list_names(pool: str) -> list[str]:
         raise _connect_error(error, f"daos://{pool}") from None
 
 
+class _Naming:
+    """Gives the errors of a block their URL. With a generator, each would form a cycle that keeps the caller's open files alive."""
+
+    def __init__(self, mount: Mount, path: str) -> None:
+        self._mount, self._path = mount, path
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: Any, error: Any, traceback: Any) -> None:
+        if isinstance(error, OSError):
+            raise self._mount.error(error.errno, self._path) from None
+
+
 class Mount:
     """Paths must come from `absolute()`. Every `OSError` has the URL of the path as its file name. A pickled copy connects anew.
 
@@ -102,12 +116,8 @@ class Mount:
             return OSError(errno.ESTALE, "The snapshot was destroyed", self.url(path))
         return OSError(number, os.strerror(number), self.url(path))
 
-    @contextmanager
-    def naming(self, path: str) -> Iterator[None]:
-        try:
-            yield
-        except OSError as error:
-            raise self.error(error.errno, path) from None
+    def naming(self, path: str) -> _Naming:
+        return _Naming(self, path)
 
     def _connected(self) -> _native.Mount:
         handle = self._handle

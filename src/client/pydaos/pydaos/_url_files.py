@@ -80,12 +80,33 @@ def _failing_exit() -> bool:
     return frame is not None
 
 
+class _Saver:
+    """Saves a dropped file when its memory is freed.
+
+    In a cycle of references, and so at the end of a program, the file's own finalizer may run before that of a text layer or
+    a compressor, which still has data for it. The memory is freed only after all of them.
+    """
+
+    def __init__(self, file: WriteFile) -> None:
+        self._kind, self._state = type(file), vars(file)
+
+    def __del__(self) -> None:
+        if self._state["_open"] is not None:
+            file = self._kind.__new__(self._kind)
+            vars(file).update(self._state)
+            try:
+                file.close()
+            finally:
+                file.discard()
+
+
 class WriteFile(WriteBuffer):
     """A `WriteBuffer` that can also seek, read and truncate, as the writers of HDF5 and NetCDF need.
 
     fsspec's users expect a file to be saved when it is dropped. In a transaction, `commit()` gives the file its name.
     """
 
+    __slots__ = ("_saver",)
     autocommit = True
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
@@ -180,8 +201,7 @@ class WriteFile(WriteBuffer):
 
     def __del__(self) -> None:
         if self._open is not None and self._pid == os.getpid():
-            self.close()
-            self.discard()
+            self._saver = _Saver(self)
 
 
 class UpdateFile(WriteFile):
