@@ -79,7 +79,8 @@ configure() { # configure BUILD
 	on_debian_12 || options+=" -Dwerror=false"
 	# shellcheck disable=SC2086
 	[ -f "$dir/build.ninja" ] || journal="" step "$1: configure" env CC="$compiler" meson setup "$dir" --prefix="$PWD/out" $options || return
-	# quickstart.sh turns this off after a warning.
+	# quickstart.sh may have turned these off.
+	! grep -qsxi 'tests = false' "$dir/meson-private/cmd_line.txt" || meson configure "$dir" -Dtests=true
 	! on_debian_12 || ! grep -qsxi 'werror = false' "$dir/meson-private/cmd_line.txt" || meson configure "$dir" -Dwerror=true
 }
 build_product() { configure gcc && journal="" results "gcc: product" "${idly[@]}" tests/runner/run.py --product; }

@@ -8,15 +8,20 @@ project('daos', 'c',
     'werror=true',
     'buildtype=release',
     'b_ndebug=false',
-    'libdir=lib64',
+    'libdir=lib64', # where job scripts expect the libraries
     'default_library=static',
   ])
 
 fs = import('fs')
 cc = meson.get_compiler('c')
 
-# Programs find their libraries, and job scripts name them, by these paths.
-foreach option, value : {'bindir': 'bin', 'libdir': 'lib64', 'datadir': 'share'}
+# Programs and scripts find each other by their places below the prefix, so that an installation can be moved.
+if fs.is_absolute(get_option('libdir'))
+  error('--libdir must lie below the prefix')
+endif
+bin_rpath = '$ORIGIN/..' / get_option('libdir')
+paths = {'bindir': get_option('prefix') / get_option('bindir'), 'libdir': get_option('libdir')}
+foreach option, value : {'bindir': 'bin', 'datadir': 'share'}
   if get_option(option) != value
     error('--@0@ must be @1@, not @2@; choose the place with --prefix'.format(option, value, get_option(option)))
   endif
@@ -82,8 +87,20 @@ foreach option, rows : libraries
     endforeach
   endif
 endforeach
-if not find_program('protoc-c', required: false).found()
-  lacking += 'protoc-c is missing (package protobuf-c-compiler)'
+foreach program, package : {'protoc': 'protobuf-compiler', 'protoc-gen-c': 'protobuf-c-compiler'}
+  if not find_program(program, required: false).found()
+    lacking += '@0@ is missing (package @1@)'.format(program, package)
+  endif
+endforeach
+# Both libraries can be built without a part that we use.
+if have['server'] and not cc.has_function('raft_start', dependencies: dependency('raft'))
+  lacking += 'libraft was built with --disable-v0; build it without that option'
+endif
+microhttpd = dependency('libmicrohttpd', required: false, method: 'pkg-config')
+if microhttpd.found() and meson.can_run_host_binaries() and cc.run(
+    '#include <microhttpd.h>\nint main(void) { return MHD_is_feature_supported(MHD_FEATURE_TLS) == MHD_YES ? 0 : 2; }',
+    dependencies: microhttpd, name: 'libmicrohttpd has TLS').returncode() == 2
+  lacking += 'libmicrohttpd was built without TLS; build it with --enable-https'
 endif
 if lacking.length() > 0
   error('\n  '.join(['install or update these and try again (see docs/setup/install.md):'] + lacking))

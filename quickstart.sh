@@ -4,7 +4,7 @@
 #   ./quickstart.sh             install, build, start a local system of 4 ranks, mount, do real work
 #   ./quickstart.sh --ranks N   with N ranks (1 to 20)
 #   ./quickstart.sh --dir DIR   keep the system's files in DIR (default: local/ in this clone)
-#   ./quickstart.sh --mount DIR mount there (default: where it was last; at first /tmp/daos/tank/home)
+#   ./quickstart.sh --mount DIR mount there (default: where it was last; at first /tmp/daos-USER/tank/home, or root's /tmp/daos/tank/home)
 #   ./quickstart.sh --no-mount  mount nothing; the default where this machine allows no mount, as in plain Docker
 #   ./quickstart.sh --port N    management API on port N (default: 10001); each N has its own ports for engines
 #   ./quickstart.sh --size SIZE space to reserve, as in 8GiB (default: about 6 GiB, or half of what is free)
@@ -64,21 +64,27 @@ cd "$here" || exit 1
 # a clone may belong to another user than root
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$here
 mkdir -p build || die "cannot create $here/build"
-tools/install-packages.sh || exit 1
+without_root="docs/setup/install.md#without-root shows how to get everything without root"
+if [ "$EUID" = 0 ]; then tools/install-packages.sh || exit 1; fi # otherwise meson says what is missing
 [ -n "${DAOS_TEST_PREFIX:-}" ] || tools/forget-moved-builds.sh
 built_state() { { git rev-parse HEAD || date +%N; git status --porcelain -uno; git diff HEAD; } 2>/dev/null | sha256sum; }
-build_installed() { tools/build.py --install build/quick 2>>build/quick.log; } # what is installed, and not the tests
-build_despite_warnings() { # another compiler or other headers find other things to warn of
-	build_installed && return
-	grep -qF '[-Werror' build/quick.log || return
-	say "this compiler gives warnings, so building again without -Werror"
-	meson configure build/quick -Dwerror=false >>build/quick.log 2>&1 && build_installed
+configure() {
+	local program setup=(--prefix="$here/out" --buildtype=release)
+	for program in "${CC:=gcc}" meson ninja pkg-config python3; do
+		command -v "${program%% *}" >/dev/null || die "$program is not installed; $without_root"
+	done
+	# check.sh shares this build. Other compilers and headers find other things to warn of.
+	[[ $EUID = 0 && $($CC --version) = *"(Debian 12."* ]] || setup+=(-Dwerror=false)
+	pkg-config --exists cmocka || setup+=(-Dtests=false)
+	CC=$CC meson setup build/quick "${setup[@]}" >build/quick.log 2>&1 && return
+	sed -n '/ERROR: /,/^$/p' build/quick.log >&2
+	die "cannot configure the build (log: $here/build/quick.log); $without_root"
 }
 out=${DAOS_TEST_PREFIX:-$here/out} # the tests name an installation that they have built
 if [ -z "${DAOS_TEST_PREFIX:-}" ] && { [ ! -x out/bin/daos-local ] || [ "$(cat build/quick.stamp 2>/dev/null)" != "$(built_state)" ]; }; then
 	say "building (log: build/quick.log)"
-	{ [ -f build/quick/build.ninja ] || CC=gcc meson setup build/quick --prefix="$here/out" --buildtype=release; } \
-		>build/quick.log 2>&1 && build_despite_warnings || die "the build failed" "$here/build/quick.log"
+	[ -f build/quick/build.ninja ] || configure
+	tools/build.py --install build/quick 2>build/quick.log || die "the build failed" "$here/build/quick.log"
 	ln -sfn lib64 out/lib
 	built_state >build/quick.stamp
 	say "built into out/"

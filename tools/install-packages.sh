@@ -11,12 +11,7 @@ case ${1:-} in
 --full) lists+=("$here"/packages-{test,manual,full}.txt) ;;
 --manual | --deploy | --packaging | --kubernetes | --vm | --arm) lists+=("$here/packages-${1#--}.txt") ;;
 esac
-if ! command -v dpkg-query >/dev/null; then # "meson setup" names the libraries that are missing
-	for program in gcc meson ninja pkg-config; do
-		command -v $program >/dev/null || { echo "ERROR: $program is not installed; docs/setup/install.md lists what the build needs" >&2; exit 1; }
-	done
-	exit 0
-fi
+command -v dpkg-query >/dev/null || exit 0 # "meson setup" names the libraries that are missing
 omitted='#.*'
 [[ " $* " != *" --client "* ]] || omitted+='|lib(blkid|raft|uring)-dev|e2fsprogs'
 mapfile -t wanted < <(grep -hvxE "$omitted" "${lists[@]}" | sort -u)

@@ -23,7 +23,7 @@ remote_child_files = files('backup/claim.c',
 daos_remote = executable('daos_remote', 'remote/child/main.c', remote_child_files, 'remote/wire.c', '../base/codec.c',
   c_args: cold_args, include_directories: inc,
   dependencies: [libdaos_dep, libdfs_dep, libduns_dep, gurt_dep, dependency('threads'), cc.find_library('dl', required: false)],
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)
 
 test('s3_config', find_program('python3'), suite: ['s3', 'full'], timeout: 120, args: [files('s3/test_config.py'),
   executable('test_s3_config', 's3/test_config.c', s3_config_files, dependencies: [s3_wire_dep, dependency('jansson'), tests_only])])

@@ -9,6 +9,7 @@ net_src = files(
   'fabric/fabric.c',
   'fabric/fabric_tcp.c',
   'fabric/ip.c',
+  'fabric/ofi_address.c',
   'fabric/tcp_bound.c',
   'fabric/tcp_conn.c',
   'fabric/tcp_identity.c',
@@ -42,7 +43,6 @@ if have['libfabric']
   fabric_deps += libfabric_dep
   net_src += files(
     'fabric/fabric_ofi.c',
-    'fabric/ofi_address.c',
     'fabric/ofi_cxi.c',
     'fabric/ofi_provider.c',
   )

@@ -1,4 +1,4 @@
-protoc_c = find_program('protoc-c')
+protoc_c = [find_program('protoc'), '--plugin=protoc-gen-c=' + find_program('protoc-gen-c').full_path()]
 protobuf_c_dep = dependency('libprotobuf-c')
 if protobuf_c_dep.version().version_compare('< 1.4')
   protoc_c = [find_program('protoc-c-1.3.sh'), '@OUTPUT1@', protoc_c]

@@ -5,4 +5,4 @@ daos_s3 = executable('daos_s3', 'main.c',
   c_args: cold_args,
   dependencies: [s3_wire_dep, s3_keys_dep, client_cmdline_dep, client_metrics_dep, web_dep, libdfs_dep, daos_common_dep,
     dependency('gnutls'), dependency('libmicrohttpd'), dependency('uuid')],
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)

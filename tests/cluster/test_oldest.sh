@@ -2,7 +2,7 @@
 # What the build demands, and a client that was built with the oldest tools against today's servers (docs/testing.md).
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests missing_libraries oldest_example_job oldest_python absent_fabric
+full_tests missing_libraries optional_libraries oldest_example_job oldest_python absent_fabric
 
 old=${DAOS_TEST_OLDEST:-/nonexistent} client=$work/client
 pool=oldest-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
@@ -39,6 +39,24 @@ missing_libraries() {
 	meson introspect build --installed | jq -r '.[]' >installed
 	grep bin/daos_agent installed
 	not grep -E 'daos_server|daos_engine|daos-local|vos_dump' installed
+}
+
+optional_libraries() { # everything links without each, and runs from another libdir
+	local without
+	mkdir optional && cd optional || return
+	CC=gcc meson setup build "$root" --prefix="$PWD/out" --libdir=lib/other -Dtests=false -Dpython=false -Doptimization=0 -Dwerror=false
+	for without in disabled,enabled enabled,disabled disabled,disabled; do
+		meson configure build -Dlibfabric="${without%,*}" -Dverbs="${without#*,}"
+		nice "$root/tools/build.py" --install build
+	done
+	[ ! -e out/lib64 ]
+	trap 'out/bin/daos-local remove --dir system' EXIT
+	out/bin/daos-local start --dir system --mount "$PWD/mount" --port $((sys_port + 1)) --ranks 1 --size 1GiB --copy "$root/include"
+	(eval "$(out/bin/daos-local env --dir system)" && out/bin/daos container bench tank home --time 1)
+	printf '%s\n' 'cmake_minimum_required(VERSION 3.18)' 'project(user C)' 'find_library(DAOS daos REQUIRED)' 'find_path(HEADERS daos.h REQUIRED)' \
+		>CMakeLists.txt
+	bash -ec '. /usr/share/modules/init/bash; module use "$PWD/out/share/modulefiles"; module load daos; cmake -S . -B cmake'
+	grep -F "$PWD/out/lib/other/libdaos.so" cmake/CMakeCache.txt
 }
 
 old_agent() { # starts the old client's agent, which ends with the test

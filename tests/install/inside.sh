@@ -13,8 +13,8 @@ run_example() { # run_example PREFIX
 	"$1/bin/daos-local" start --size 2GiB
 	eval "$("$1/bin/daos-local" env)"
 	"$1/share/daos/examples/job.sh"
-	LD_PRELOAD=$1/lib64/libpil4dfs.so cp /etc/os-release /tmp/daos/tank/home/kept
-	cmp /etc/os-release /tmp/daos/tank/home/kept
+	LD_PRELOAD=$1/lib64/libpil4dfs.so cp /etc/os-release /tmp/daos-user/tank/home/kept
+	cmp /etc/os-release /tmp/daos-user/tank/home/kept
 }
 
 # --- packages ---
@@ -75,7 +75,7 @@ remove_packages() {
 }
 find_data() {
 	daos-local start
-	cmp /etc/os-release /tmp/daos/tank/home/kept
+	cmp /etc/os-release /tmp/daos-user/tank/home/kept
 	daos-local remove
 }
 
@@ -147,7 +147,7 @@ clone() {
 	git clone -q file:///srv/daos.git daos
 	if [ ! -e /usr/bin/meson ]; then # an ordinary user is told what to ask for, and nothing is built
 		daos/quickstart.sh 2>refusal && return 1
-		grep 'apt-get install .*libraft-dev' refusal
+		grep 'is not installed; docs/setup/install.md#without-root' refusal
 		[ ! -e daos/build/quick ]
 	fi
 }
@@ -162,6 +162,11 @@ use_prefix() {
 	rm -rf daos # the installation must not need its sources
 	run_example "$HOME/opt"
 	daos-local remove
+}
+run_quickstart() {
+	/home/user/daos/quickstart.sh --size 2GiB | tee started
+	grep 'is back with all that it missed' started
+	/home/user/daos/quickstart.sh --clean
 }
 install_for_tests() { /home/user/daos/tools/install-packages.sh --test; }
 run_tests() { /home/user/daos/check.sh; }

@@ -2,15 +2,16 @@
 # Bare Debian systems in directories. The caller sets top to the clone, and root to the system to enter.
 roots=${DAOS_TEST_ROOTS:-$top/build/roots}
 
-bootstrap() { # bootstrap RELEASE: creates $roots/RELEASE, unless it exists
-	if [ ! -d "$roots/$1" ]; then
-		command -v debootstrap >/dev/null || apt-get install -y debootstrap
-		mkdir -p "$roots"
-		rm -rf --one-file-system "$roots/$1.new"
-		debootstrap --variant=minbase "$1" "$roots/$1.new"
-		mv "$roots/$1.new" "$roots/$1"
-	fi
-}
+bootstrap() ( # bootstrap RELEASE: creates $roots/RELEASE, unless it exists. A second caller waits for the first.
+	mkdir -p "$roots"
+	exec 9>"$roots/$1.lock"
+	flock 9
+	[ ! -d "$roots/$1" ] || exit 0
+	command -v debootstrap >/dev/null || apt-get install -y debootstrap
+	rm -rf --one-file-system "$roots/$1.new"
+	unshare --mount debootstrap --variant=minbase "$1" "$roots/$1.new" # nobody else sees the /proc that it mounts
+	mv "$roots/$1.new" "$roots/$1"
+)
 
 # enter online|offline COMMAND...: run it in the root, as process 1. Its mounts and processes end with it. Offline it has its own loopback.
 enter() {

@@ -8,7 +8,7 @@
 #   archive         build the relocatable archive; use it with glibc 2.34, and in Debian 13
 #   upgrade         replace the Debian packages of the last release while its services and a mount run
 #   prefix          in a bare Debian 12, clone a file:// URL and install it to a prefix, as an ordinary user
-#   debian13        run ./check.sh in Debian 13
+#   debian13        run ./quickstart.sh in Debian 13; debian13_tests runs ./check.sh there
 #   container       run ./quickstart.sh and ./check.sh in a bare Debian 12 with the restrictions of plain Docker
 #
 # The bare systems from debootstrap are kept in $DAOS_TEST_ROOTS (default: build/roots), and each check works on a copy.
@@ -116,6 +116,14 @@ check_debian13() {
 	new_root trixie
 	inside online root install_git
 	inside offline user clone
+	inside online root install_for_build
+	inside offline root run_quickstart
+}
+
+check_debian13_tests() {
+	new_root trixie
+	inside online root install_git
+	inside offline user clone
 	inside online root install_for_tests
 	inside offline root run_tests
 }
@@ -133,7 +141,7 @@ check_container() {
 [ $# -gt 0 ] || set -- --help
 for check in "$@"; do
 	case $check in
-	packages | rpm | archive | upgrade | prefix | debian13 | container) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
+	packages | rpm | archive | upgrade | prefix | debian13 | debian13_tests | container) [ "$EUID" = 0 ] || die "run it as root: it mounts, and enters other systems" ;;
 	-h | --help) exec sed -n '2,14s/^# \{0,1\}//p' "$0" ;;
 	*) die "no check is called '$check' (--help shows them)" ;;
 	esac

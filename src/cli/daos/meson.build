@@ -5,10 +5,10 @@ daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
   'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'mover_options.c', 'mover_results.c', 'mover_ui.c', 'quota.c', 'redundancy_notice.c', 's3_key.c',
   'bench/command.c', 'bench/processes.c', 'bench/report.c', 'bench/scratch.c', 'bench/watchdog.c',
-  c_args: cold_args,
+  c_args: [cold_args, '-DLIBDIR="@0@"'.format(get_option('libdir'))],
   include_directories: inc,
   dependencies: daos_deps,
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)
 
 # The processes of `daos container bench`. One does not link libdfs, like the programs that use a mount.
 load_phase = files('bench/load/phase.c')

@@ -1,4 +1,4 @@
-configure_file(input: 'daos-deploy', output: 'daos-deploy', configuration: {'version': meson.project_version()},
+configure_file(input: 'daos-deploy', output: 'daos-deploy', configuration: paths + {'version': meson.project_version()},
   install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
 install_subdir('collection', strip_directory: true, install_dir: 'share/ansible/collections/ansible_collections/daos/deploy',
   install_mode: 'rw-r--r--')

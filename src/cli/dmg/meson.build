@@ -5,7 +5,7 @@ dmg = executable('dmg', 'backup.c', 'default_redundancy.c', 'devices.c', 'main.c
   c_args: cold_args,
   include_directories: inc,
   dependencies: [hardware_dep, client_cmdline_dep, client_health_dep, client_quota_dep, client_undelete_dep, client_control_dep, client_metrics_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, cc.find_library('m')],
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)
 
 test('bench_judge', executable('test_bench_judge', 'bench/test_judge.c', 'bench/judge.c',
   dependencies: [client_cmdline_dep, base_dep, cmocka_dep]), suite: 'cli')

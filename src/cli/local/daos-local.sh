@@ -10,7 +10,7 @@
 #
 #   --dir DIR     the system's files (default: $XDG_DATA_HOME/daos/local, or ~/.local/share/daos/local)
 #   --ranks N     1 to 20 ranks (default: 4)
-#   --mount DIR   mount there (default: where it was last; at first /tmp/daos/tank/home)
+#   --mount DIR   mount there (default: where it was last; at first /tmp/daos-USER/tank/home, or root's /tmp/daos/tank/home)
 #   --no-mount    mount nothing; the default where this machine allows no mount
 #   --port N      management API on port N (default: 10001); each N has its own ports for engines
 #   --size SIZE   space to reserve, as in 8GiB (default: 4 GiB with the logs and more for redundancy, or half of what is free)
@@ -99,7 +99,9 @@ fi
 cd / || exit 1 # the daemons must not keep the caller's directory in use
 # run/mountpoint is there since it was mounted until it is unmounted here; etc/mountpoint remembers where it was
 last_mnt=$(cat "$dir/run/mountpoint" 2>/dev/null || cat "$dir/etc/mountpoint" 2>/dev/null)
-last_mnt=$(realpath -m -- "${last_mnt:-/tmp/daos/$pool/$cont}")
+mounts=/tmp/daos
+[ "$EUID" = 0 ] || mounts+=-$(id -un 2>/dev/null) # the users of a login node do not meet
+last_mnt=$(realpath -m -- "${last_mnt:-$mounts/$pool/$cont}")
 [ -n "$mnt" ] || mnt=$last_mnt
 where="" # the option that finds this system again
 [ "$dir" = "$default_dir" ] || where=" --dir $(printf %q "$dir")"
@@ -237,7 +239,7 @@ mib_free() { echo $(($(df -B1 --output=avail "$(nearest "$dir")" | tail -n 1) / 
 need_room() { [ $(($(mib_free) / 2 / $1)) -ge 192 ] || die "$dir has only $(mib_free) MiB free; $1 ranks need $(($1 * 400))"; }
 default_sizes() { # default_sizes RANKS: sets scm and nvme, in MiB for each rank, so that redundancy costs no usable space
 	local rd_fac data most=$(($(mib_free) / 2 / $1 - 40)) plain
-	read -r rd_fac data < <("$prefix/lib64/daos/daos-local-redundancy" "$1" ${DAOS_DEFAULT_RD_FAC:+"$DAOS_DEFAULT_RD_FAC"}) ||
+	read -r rd_fac data < <("$prefix/@libdir@/daos/daos-local-redundancy" "$1" ${DAOS_DEFAULT_RD_FAC:+"$DAOS_DEFAULT_RD_FAC"}) ||
 		die "the installation in $prefix is incomplete"
 	plain=$((4096 / $1 - 40 < most ? 4096 / $1 - 40 : most)) # the logs take the rest
 	scm=$((plain / 8 > 64 ? plain / 8 : 64))
@@ -660,8 +662,8 @@ trap 'exit 0' PIPE # a reader such as "grep -q ready" has seen enough
 say "$outcome"
 printf '\n%s\n' "$pool_state" 2>/dev/null
 q() { printf %q "$1"; }
-preload="LD_PRELOAD=$(q "$prefix")/lib64/libpil4dfs.so"
-[[ $prefix != *' '* ]] || preload="LD_LIBRARY_PATH=$(q "$prefix")/lib64 LD_PRELOAD=libpil4dfs.so" # spaces separate its libraries
+preload="LD_PRELOAD=$(q "$prefix")/@libdir@/libpil4dfs.so"
+[[ $prefix != *' '* ]] || preload="LD_LIBRARY_PATH=$(q "$prefix")/@libdir@ LD_PRELOAD=libpil4dfs.so" # spaces separate its libraries
 if [ -n "$mnt" ]; then
 	store="cp -r SOMETHING $(q "$mnt")/                          use it as any file system"
 	intercept="$preload PROGRAM   run a program on the fast path"

@@ -52,7 +52,7 @@ if ! engine=$(pgrep -P "$server_pid" -f -- "--fault-domain=/local/rank$victim( |
 	exit 0
 fi
 if [ -z "$mnt" ]; then
-	exec {lib_dir}<"$prefix/lib64" # LD_PRELOAD cannot name a path with spaces or colons
+	exec {lib_dir}<"$prefix/@libdir@" # LD_PRELOAD cannot name a path with spaces or colons
 	under=(env "LD_PRELOAD=/proc/self/fd/$lib_dir/libpil4dfs.so" D_IL_MOUNT_POINT=/daos-trial "D_IL_POOL=$pool" "D_IL_CONTAINER=$cont")
 	to=/daos-trial$to
 fi

@@ -47,7 +47,7 @@ trap clean_up EXIT
 trap 'exit 1' TERM # only when the present command has ended
 head -c ${stream_mib}M /dev/urandom >"$stream"
 # LD_PRELOAD cannot name a path with spaces or colons; the loader finds the library through this descriptor.
-exec {lib_dir}<"$prefix/lib64"
+exec {lib_dir}<"$prefix/@libdir@"
 library=/proc/self/fd/$lib_dir/libpil4dfs.so
 if [ -z "$mnt" ]; then
 	D_IL_MOUNT_POINT=/daos-trial D_IL_POOL=$pool D_IL_CONTAINER=$cont work /daos-trial/under-library "under libpil4dfs.so" "$library"

@@ -1,5 +1,4 @@
 # A copy of a script finds the installed programs by the path that is filled in here.
-paths = {'bindir': get_option('prefix') / get_option('bindir')}
 foreach script : [
   'start-dfuse.sh', 'launch-dfuse.sh', 'launch-dfuse_perf.sh', 'clean-dfuse.sh',
   'daos-agent-dir.sh', 'daos-prologue.sh', 'daos-epilogue.sh',

@@ -34,6 +34,8 @@ if {$prefix ne "/usr"} {
     prepend-path LIBRARY_PATH $prefix/@libdir@
     prepend-path LD_LIBRARY_PATH $prefix/@libdir@
     prepend-path PKG_CONFIG_PATH $prefix/share/pkgconfig
+    prepend-path CMAKE_PREFIX_PATH $prefix
+    prepend-path CMAKE_LIBRARY_PATH $prefix/@libdir@
     prepend-path MANPATH $prefix/share/man
     # The empty entry keeps the system's manual pages.
     append-path MANPATH {}

@@ -12,7 +12,7 @@ foreach daemon : server + ['daos_agent']
   install_data(daemon + '.logrotate', rename: daemon, install_dir: 'share/daos/logrotate', install_mode: 'rw-r--r--')
 endforeach
 
-install_data('set-up-host.sh', install_dir: 'share/daos', install_mode: 'rwxr-xr-x')
+configure_file(input: 'set-up-host.sh', output: 'set-up-host.sh', configuration: paths, install_dir: 'share/daos', install_mode: 'rwxr-xr-x')
 install_data('60-daos.conf', install_dir: 'share/daos/sysctl', install_mode: 'rw-r--r--')
 
 foreach command : ['daos', 'daos-deploy', 'dmg', 'daos_agent', 'daos_s3', 'dfuse', 'self_test'] + (have['server'] ? ['daos_server', 'daos-local'] : [])
@@ -26,7 +26,7 @@ foreach name, about : {
   'duns': ['paths that lead to containers', 'daos', '-lduns'],
 }
   configure_file(input: 'library.pc.in', output: name + '.pc', install_dir: 'share/pkgconfig', install_mode: 'rw-r--r--', configuration: {
-    'name': name, 'description': about[0], 'requires': about[1], 'libs': about[2],
+    'name': name, 'description': about[0], 'requires': about[1], 'libs': about[2], 'libdir': get_option('libdir'),
     'prefix': get_option('prefix').replace(' ', '\\ '), 'version': api_version, 'release': meson.project_version(),
   })
 endforeach

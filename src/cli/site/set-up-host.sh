@@ -23,8 +23,8 @@ for file in "$share"/systemd/*; do
 done
 cp --remove-destination "$share"/sysctl/* /etc/sysctl.d # systemd-sysctl runs before the prefix may be mounted
 ln -sf "$prefix"/bin/* /usr/local/bin
-ln -sf "$prefix"/lib64/lib{pil4dfs,ioil,dfs}.so /usr/lib64 # job scripts name these
-echo "$prefix/lib64" >/etc/ld.so.conf.d/daos.conf
+ln -sf "$prefix"/@libdir@/lib{pil4dfs,ioil,dfs}.so /usr/lib64 # job scripts name these
+echo "$prefix/@libdir@" >/etc/ld.so.conf.d/daos.conf
 ldconfig
 [ -e /etc/mtab ] || [ -L /etc/mtab ] || ln -s ../proc/self/mounts /etc/mtab # fusermount3 needs it to unmount
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -11,17 +11,18 @@ if not (prefix / "share/pkgconfig/daos.pc").exists():
     sys.exit(f"pydaos: DAOS's development files are not in {prefix}; install them, run `module load daos`, or set DAOS_PREFIX")
 
 # The wheel has the version of the libraries that it loads.
-release = re.search(r"^release=(.*)", (prefix / "share/pkgconfig/daos.pc").read_text(), re.MULTILINE)
-if release is None:
+installed = dict(re.findall(r"(?m)^(\w+)=(.*)", (prefix / "share/pkgconfig/daos.pc").read_text()))
+if "release" not in installed:
     sys.exit(f"pydaos: the DAOS in {prefix} is older than this source; upgrade it, or set DAOS_PREFIX to another installation")
+libdir = installed["libdir"].replace("${prefix}", str(prefix))
 stable_abi = sys.version_info >= (3, 11)  # as in native/native.h
 
 setup(
-    version=release[1],
+    version=installed["release"],
     ext_modules=[Extension(
         "pydaos._native", ["native/module.c", "native/handle.c", "native/files.c", "native/batch.c", "native/kv.c", "native/system.c"],
         depends=["native/native.h"], py_limited_api=stable_abi,
-        include_dirs=[f"{prefix}/include"], library_dirs=[f"{prefix}/lib64"], runtime_library_dirs=[f"{prefix}/lib64"],
+        include_dirs=[f"{prefix}/include"], library_dirs=[libdir], runtime_library_dirs=[libdir],
         libraries=["dfs", "duns", "daos", "daos_common", "gurt", "uuid"], extra_compile_args=["-fvisibility=hidden"])],
     options={"bdist_wheel": {"py_limited_api": "cp311"}} if stable_abi else {},
 )

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <glob.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <poll.h>
@@ -229,4 +230,24 @@ ip_probe(const union ip_addr *addr, int *fd)
 	close(*fd);
 	*fd = -1;
 	return err == ECONNREFUSED ? -DER_UNREACH : 0;
+}
+
+bool
+net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size)
+{
+	static const char *const classes[] = {"cxi", "infiniband"};
+	bool found = false;
+
+	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]) && !found; i++) {
+		char pattern[512];
+		glob_t g;
+
+		snprintf(pattern, sizeof(pattern), "%s/class/net/%s/device/%s/*", sysfs, interface,
+			 classes[i]);
+		found = glob(pattern, 0, NULL, &g) == 0;
+		if (found)
+			snprintf(name, size, "%s", strrchr(g.gl_pathv[0], '/') + 1);
+		globfree(&g);
+	}
+	return found;
 }

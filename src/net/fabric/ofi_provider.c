@@ -10,7 +10,6 @@
 
 #include <dlfcn.h>
 #include <errno.h>
-#include <glob.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,26 +150,6 @@ environment_set(const char *name)
 }
 
 /* --- domains --- */
-
-bool
-net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size)
-{
-	static const char *const classes[] = {"cxi", "infiniband"};
-	bool found = false;
-
-	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]) && !found; i++) {
-		char pattern[512];
-		glob_t g;
-
-		snprintf(pattern, sizeof(pattern), "%s/class/net/%s/device/%s/*", sysfs, interface,
-			 classes[i]);
-		found = glob(pattern, 0, NULL, &g) == 0;
-		if (found)
-			snprintf(name, size, "%s", strrchr(g.gl_pathv[0], '/') + 1);
-		globfree(&g);
-	}
-	return found;
-}
 
 /* By a source address (node), or by the name of a domain. Returns libfabric's code. */
 static int

@@ -18,4 +18,4 @@ dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c
   dependencies: [fuse3_dep, libdfs_dep, libduns_dep, libdaos_dep, gurt_dep, dependency('threads'), dependency('uuid')],
   # A successor inherits the old release's LD_LIBRARY_PATH. RPATH comes before that, for the libraries that dfuse itself names.
   link_args: '-Wl,--disable-new-dtags', override_options: ['b_asneeded=false'],
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)

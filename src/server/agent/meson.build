@@ -13,7 +13,7 @@ daos_agent = executable('daos_agent', 'main.c', 'exporter.c',
   c_args: cold_args,
   include_directories: inc, link_with: agent_lib,
   dependencies: [base_dep, proto_dep, client_control_dep, topo_dep, web_dep, client_metrics_dep],
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)
 test('agent_conf', executable('test_agent_conf', 'test_agent_conf.c',
   include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep]),
   suite: 'server')

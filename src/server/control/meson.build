@@ -62,7 +62,7 @@ daos_server = executable('daos_server', 'main.c',
   c_args: cold_args,
   include_directories: inc, link_with: control_server_lib,
   dependencies: control_server_deps,
-  install: true, install_rpath: '$ORIGIN/../lib64')
+  install: true, install_rpath: bin_rpath)
 test('supervise', executable('test_supervise', 'test_supervise.c',
   include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
 test('certs', executable('test_certs', 'certs/test_certs.c',

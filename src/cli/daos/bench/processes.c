@@ -144,7 +144,7 @@ worker_start(struct bench_job *job, uint32_t idx, const char *mount, struct chil
 {
 	CLEANUP(freep)
 	char *program =
-	    mem_printf("%s/lib64/daos/bench_%s", job->prefix, mount != NULL ? "posix" : "dfs");
+	    mem_printf("%s/" LIBDIR "/daos/bench_%s", job->prefix, mount != NULL ? "posix" : "dfs");
 	CLEANUP(freep)
 	char *library = mem_printf("%s" BENCH_LIBRARY_PATH, job->prefix);
 	CLEANUP(freep)

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#define BENCH_LIBRARY_PATH "/lib64/libpil4dfs.so" /* below the prefix */
+#define BENCH_LIBRARY_PATH "/" LIBDIR "/libpil4dfs.so" /* below the prefix */
 #define BENCH_LATE_TEXT    "the time limit has passed; 'daos health check' may say why"
 
 enum { BENCH_PROCESS_MAX = 256, BENCH_ERROR_LEN = 512 };

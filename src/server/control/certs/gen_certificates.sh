@@ -7,8 +7,9 @@ case ${1:-} in -h | --help) echo "$usage"; exit 0 ;; -*) die "unknown option '$1
 [ $# -le 1 ] || die "give at most one directory"
 
 # Sites also run a copy of this script.
-server=$(dirname "$(realpath "$0")")/../../../bin/daos_server
-[[ $server = */lib64/daos/certgen/* && -x $server ]] || server=$(command -v daos_server) || die "daos_server is not in PATH; install the server"
+server=$(realpath "$0")
+server=${server%/lib*/daos/certgen/*}/bin/daos_server
+[ -x "$server" ] || server=$(command -v daos_server) || die "daos_server is not in PATH; install the server"
 home=${1:-.}/daosCA
 [ ! -e "$home" ] || die "$home exists; to renew its certificates, run: daos_server generate-certs --renew --dir $home/certs"
 mkdir -p "${1:-.}"
