@@ -92,6 +92,14 @@ class Controller(Containers):
             raise Refusal("ALREADY_EXISTS", f"{volume.pool}/{volume.container} exists with other parameters")
         return former_size, container
 
+    def refuse_elsewhere(self, volume: Volume) -> None:
+        """A name has one volume, also after its StorageClass has changed."""
+        for pool in self.pools():
+            if volume.pool not in (pool["label"], pool["uuid"]):
+                listed = self.ask(["container", "list", "--", pool["uuid"]], pool["label"]) or []
+                if any(container["label"] == volume.container for container in listed):
+                    raise Refusal("ALREADY_EXISTS", f"{volume.container} exists in the pool '{pool['label']}'")
+
     def ControllerGetCapabilities(self, request: Message) -> Reply:
         return {"capabilities": [{"rpc": {"type": kind}} for kind in (CREATE_DELETE_VOLUME, EXPAND_VOLUME)]}
 
@@ -104,6 +112,11 @@ class Controller(Containers):
         options, wanted = create_options(request), request.capacity_range
         volume = Volume(request.parameters["pool"], label_of(request.name), "", [])
         with self.turns.take(volume.container):
+            try:
+                self.query(volume)
+            except Refusal as refusal:
+                if refusal.code == "NOT_FOUND":
+                    self.refuse_elsewhere(volume)
             size, container = self.create(volume, options, size_of(wanted))
             if not wanted.required_bytes <= size <= (wanted.limit_bytes or size):
                 raise Refusal("ALREADY_EXISTS", f"{volume.pool}/{volume.container} exists with a size of {size} bytes")

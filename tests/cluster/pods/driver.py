@@ -197,6 +197,8 @@ class Controller(Case):
             self.create(HOSTILE, 9 * MIB, {"properties": "rd_fac:1,protect:on"})
         with self.refuses("ALREADY_EXISTS.*parameters"):
             self.create(HOSTILE)
+        with self.refuses("ALREADY_EXISTS.*in the pool 'tank'"):
+            self.create(HOSTILE, parameters={"pool": "second"})
         for size in (64 * MIB, 32 * MIB):
             reply = self.twice("ControllerExpandVolume", volume_id=volume, capacity_range={"required_bytes": size})
             self.assertEqual(int(reply["capacity_bytes"]), 64 * MIB)

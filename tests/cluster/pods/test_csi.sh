@@ -9,7 +9,9 @@ driver() { DMG_CONFIG=$work/sys/etc/daos_control.yml GRPC_ENABLE_FORK_SUPPORT=0 
 
 csi_controller() {
 	dmg pool set-prop tank keep_destroyed:1d
+	dmg pool create --ranks=0 --size=256MiB second
 	driver Controller
+	dmg pool destroy second
 }
 csi_node() { driver Node; }
 csi_administration() { driver Administration; }
