@@ -12,7 +12,8 @@
 enum class_rule {
 	CLASS_RULE_8, /* up to release 8: EC_4P3 needs ten fault domains */
 	CLASS_RULE_9,
-	CLASS_RULE_NEWEST = CLASS_RULE_9,
+	CLASS_RULE_10, /* X leaves no target out if the class needs every fault domain */
+	CLASS_RULE_NEWEST = CLASS_RULE_10,
 };
 
 /* Return the number of data members of the widest code that fits a pool with so many fault domains,

@@ -4,7 +4,7 @@
 without_redundancy "the tests compare the space of named classes with that of one copy"
 
 default_tests chunks_fit migrate_refusals
-full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_sparse migrate_backup migrate_warns migrate_leaves_room class_widens fills_evenly
+full_tests migrate_tree migrate_in_use migrate_killed migrate_without_room migrate_sparse migrate_backup migrate_warns migrate_leaves_room class_widens fills_evenly one_file_fills
 
 m=$work/m
 
@@ -216,6 +216,13 @@ class_widens() {
 }
 
 # One target begins half full. The mount that fills the pool has not seen that happen.
+one_file_fills() { # where the class needs every server
+	local other=(--dir "$work/three" --mount "$work/three.mount" --port $((port + 1)))
+	trap 'daos-local remove --dir "$work/three"' EXIT
+	DAOS_LOCAL_TARGETS=3 daos-local start "${other[@]}" --ranks 3 --size 2GiB
+	dd if=/dev/zero of="$work/three.mount/f" bs=2M count=$(($(df -B2M --output=avail "$work/three.mount" | tail -n 1) * 85 / 100))
+}
+
 fills_evenly() {
 	local i=0
 	dmg pool create --scm-size=32MiB --nvme-size=32MiB uneven

@@ -7,6 +7,7 @@
  */
 #define LOG_FACILITY "object"
 
+#include <sys/param.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@
 #include "base/err.h"
 #include "base/ids/xsf.h"
 #include "base/log.h"
+#include "proto/default_class.h"
 
 /* The part of a class id that counts groups. */
 #define CLASS_GROUPS ((daos_oclass_id_t)MAX_NUM_GROUPS)
@@ -93,6 +95,10 @@ oid_class(const struct cont *cont, const struct pool_map *map, enum daos_otype_t
 		rc = oclass_max_groups(map, *cid, rank_level, env.rd_fac, gx_reserved(), &group_nr);
 		if (rc != 0)
 			return rc;
+		/* Unused targets would not help to rebuild a server that none can replace. */
+		if (env.rule >= CLASS_RULE_10 && gx_reserved() == 0 &&
+		    oclass_group_size(*cid) == pool_map_member_domain_nr(map, rank_level))
+			group_nr = MIN(env.target_nr / oclass_group_size(*cid), MAX_NUM_GROUPS - 1);
 		*cid = (*cid & ~CLASS_GROUPS) | group_nr;
 	}
 	return oclass_shape(map, *cid, cont->place_flags, &shape);

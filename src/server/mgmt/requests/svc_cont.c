@@ -16,6 +16,7 @@
 #include <daos_prop.h>
 #include <daos_security.h>
 
+#include "base/bounds.h"
 #include "base/coding/csum.h"
 #include "base/mem.h"
 #include "cluster/map/map.h"
@@ -226,8 +227,11 @@ create_props(const struct state *st, struct arena *a, const Mgmt__ContCreateReq 
 	if (rc == 0)
 		rc = cont_rd_fac_choose(st, ph->pool, msg, ret_props);
 	if (rc == 0) /* a copy brings its own rule */
-		rc = prop_set_num(ret_props, PROP_CO_CLASS_RULE,
-				  prop_num(ret_props, PROP_CO_CLASS_RULE, CLASS_RULE_9));
+		rc =
+		    prop_set_num(ret_props, PROP_CO_CLASS_RULE,
+				 min_u64(prop_num(ret_props, PROP_CO_CLASS_RULE, CLASS_RULE_10),
+					 (ph->pool->features & FEAT_LEVEL_10) != 0 ? CLASS_RULE_10
+										   : CLASS_RULE_9));
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
 	if (rc == 0)
