@@ -41,8 +41,9 @@ struct health {
 	struct mgmt *mgmt;
 	const struct state *st;
 	struct findings *findings;
-	struct health_rank *ranks;    /* in the order of st->ranks */
-	const struct st_pool **pools; /* those that are ready, and that the caller may read */
+	const Mgmt__Credential *caller; /* NULL: a server asks */
+	struct health_rank *ranks;      /* in the order of st->ranks */
+	const struct st_pool **pools;   /* those that are ready, and that the caller may read */
 	uint32_t pool_nr;
 	struct {
 		uuid_t pool;
@@ -209,6 +210,10 @@ void health_room_needed(struct health *h, struct finding *f);
 /* storage_age.c */
 void health_storage_ages(struct health *h);
 void health_older_data(struct health *h, const struct st_pool *pool);
+
+/* caller.c */
+void health_caller_limits(struct health *h);
+void health_caller_quotas(struct health *h, const struct st_pool *pool);
 
 /* clocks.c */
 void health_clocks(struct health *h);

@@ -33,6 +33,7 @@ static void (*const system_kinds[])(struct health *h) = {
     health_records,
     health_fault_paths,
     health_shared_keys,
+    health_caller_limits,
 };
 
 static void (*const pool_kinds[])(struct health *h, const struct st_pool *pool) = {
@@ -286,7 +287,7 @@ svc_health(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Health__Request *msg = req->msg;
 	struct findings findings = {.arena = &req->arena};
-	struct health h = {.mgmt = mgmt, .findings = &findings};
+	struct health h = {.mgmt = mgmt, .findings = &findings, .caller = msg->cred};
 	int rc = health_survey(mgmt);
 
 	if (rc == 0)
@@ -305,5 +306,7 @@ svc_health(struct mgmt *mgmt, struct ms_req *req)
 	for (uint32_t i = 0; i < h.pool_nr; i++)
 		for (size_t k = 0; k < sizeof(pool_kinds) / sizeof(pool_kinds[0]); k++)
 			pool_kinds[k](&h, h.pools[i]);
+	for (uint32_t i = 0; i < h.pool_nr; i++)
+		health_caller_quotas(&h, h.pools[i]);
 	return reply_make(&h, req);
 }

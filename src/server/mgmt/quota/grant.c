@@ -37,6 +37,8 @@ tally_judge(const struct ledger *l, struct tally *t, int u, const Quota__Account
 		t->starved_round = l->round;
 	else if (t->starved_round + 1 >= l->round && t->starved_round != 0)
 		part = min_u64(part, quota_amount_get(m->need, u));
+	if (first != 0 && used + first > limit)
+		t->unmet_ns[u] = l->began_ns;
 	*allowance = min_u64(*allowance, part);
 	*most = min_u64(*most, used < limit ? limit + margin - used : 0);
 }

@@ -27,6 +27,7 @@ struct tally {
 	    reserved[QUOTA_UNIT_NR]; /* allowances, and what was spent but may not be in used */
 	uint64_t holder_nr;          /* shares with an allowance */
 	uint64_t least_over[QUOTA_UNIT_NR]; /* the least used since the limit was reached */
+	uint64_t unmet_ns[QUOTA_UNIT_NR];   /* when a need was last beyond the limit, or 0 */
 	uint64_t
 	    starved_round; /* the last round in which a need had to wait for others' allowances */
 };
