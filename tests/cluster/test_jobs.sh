@@ -5,6 +5,7 @@
 default_tests modules job_nodes launch_on_nodes clean_up_forms
 full_tests launch_options launch_two_users job_hooks
 default_tests script_of_the_manual example_job example_programs
+default_tests job_array
 full_tests job_hooks_busy
 mountless_tests job_nodes
 
@@ -128,6 +129,12 @@ job_nodes() { # with each remote shell: every node once, the arguments unchanged
 	printf '#!/bin/sh\n[ "$*" = "show hostnames n[1-2].invalid" ] && seq -f n%%g.invalid 2\n' >bin/scontrol
 	chmod +x bin/scontrol
 	[ "$(SLURM_JOB_NODELIST='n[1-2].invalid' job-nodes.sh printenv NODE | sort | xargs)" = "n1.invalid n2.invalid" ]
+	[ "$(SLURM_JOB_NODELIST=a.invalid SLURM_JOB_NODELIST_HET_GROUP_0=a.invalid SLURM_JOB_NODELIST_HET_GROUP_1='n[1-2].invalid' \
+		job-nodes.sh printenv NODE | sort | xargs)" = "a.invalid n1.invalid n2.invalid" ]
+	for node in LSB_DJOB_HOSTFILE PE_HOSTFILE DAOS_HOSTFILE; do
+		[ "$(env FLUX_JOB_ID=f1 $node=nodes job-nodes.sh printenv NODE | sort | xargs)" = "a.invalid b.invalid" ]
+	done
+	refuses DAOS_HOSTFILE env FLUX_JOB_ID=f1 job-nodes.sh true
 	[ "$(job-nodes.sh echo here)" = here ]
 	# One node: from a login node, and from that node under several of its names.
 	printf '#!/bin/sh\n[ "$2" != alias.invalid ] || echo 127.0.1.1 STREAM\n' >bin/getent
@@ -204,6 +211,51 @@ script_of_the_manual() {
 	sed -n "s/=tank$/=$pool/; /^## A script from another site/,\$p" "$root/docs/use/jobs.md" >page.md
 	sed -n '/^```sh$/,/^```$/{/^```/!p}' page.md >"$home1/job.sh"
 	with_modules "export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR; python3 $helpers/programs/transcript.py" <page.md
+}
+
+task_processes() { grep -lszxF "SLURM_JOB_ID=$1-$$" /proc/[0-9]*/environ | cut -d / -f 3 || true; }
+job_array() { # the tasks of one user on one node
+	trap leave_tmp_clean EXIT
+	local dir=/tmp/$pool/root
+	task() { SLURM_JOB_ID=$1-$$ SLURM_JOB_NODELIST=localhost "$2" "daos://$pool/root" "${@:3}"; }
+	ended() { [ -z "$(task_processes "$1")" ]; }
+	task 1 launch-dfuse.sh & task 2 launch-dfuse.sh && wait $!
+	task 1 clean-dfuse.sh && task 2 clean-dfuse.sh
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+
+	for id in 1 2 3 4; do task $id launch-dfuse.sh; done
+	refuses "other options" task 5 launch-dfuse.sh --read-only
+	refuses "by this job" task 2 launch-dfuse.sh
+	exec 5>"$dir/log"
+	flock 5
+	task 4 clean-dfuse.sh 5>&-
+	task 1 clean-dfuse.sh 5>&- # its dfuse passes the mount on, with the lock
+	ended 1
+	ended 4
+	echo one >&5
+	not flock -n "$dir/log" true
+	exec 5>&- 5>>"$dir/log"
+	local serving=2 other=3
+	task_processes 2 | xargs -I{} cat /proc/{}/comm | grep -x dfuse || serving=3 other=2
+	task_processes $serving | xargs kill -KILL # as the scheduler does
+	echo two >&5
+	exec 5>&-
+	[ "$(xargs <"$dir/log")" = "one two" ]
+	task $other clean-dfuse.sh
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+	ended $other
+
+	task 6 launch-dfuse.sh
+	task_processes 6 | xargs kill -KILL
+	eventually ended 6
+	task 7 launch-dfuse.sh # in place of the dead mount
+	SLURM_JOB_ID=8-$$ bash -c 'launch-dfuse.sh "$0" && touch begun && exec sleep 600' "$pool:root" &
+	eventually test -e begun
+	task 7 clean-dfuse.sh
+	grep two "$dir/log"
+	kill -KILL $! # the last task, of which nothing else is ended
+	eventually ended 8
+	[ -z "$(mounts_below "/tmp/$pool")" ]
 }
 
 launch_options() {

@@ -51,7 +51,7 @@ optional_libraries() { # everything links without each, and runs from another li
 	done
 	[ ! -e out/lib64 ]
 	trap 'out/bin/daos-local remove --dir system' EXIT
-	out/bin/daos-local start --dir system --mount "$PWD/mount" --port $((sys_port + 1)) --ranks 1 --size 1GiB --copy "$root/include"
+	out/bin/daos-local start --dir system --mount "$PWD/mount" --port $((port + 1)) --ranks 1 --size 1GiB --copy "$root/include"
 	(eval "$(out/bin/daos-local env --dir system)" && out/bin/daos container bench tank home --time 1)
 	printf '%s\n' 'cmake_minimum_required(VERSION 3.18)' 'project(user C)' 'find_library(DAOS daos REQUIRED)' 'find_path(HEADERS daos.h REQUIRED)' \
 		>CMakeLists.txt

@@ -228,7 +228,7 @@ compiler_warns() { # a project of one file with a warning stands for this one
 	says 'go on with docs/tutorial.md' env -u DAOS_TEST_PREFIX ./quickstart.sh --no-start
 	fails_with 'takes no other option' ./quickstart.sh --no-start --ranks 2
 	cp -a . ../copy
-	says 'build/quick was configured in' env -u DAOS_TEST_PREFIX ../copy/quickstart.sh
+	says 'build/quick was configured in' env -u DAOS_TEST_PREFIX CC="$work/cc" ../copy/quickstart.sh
 	echo broken >>main.c
 	fails_with 'the build failed' env -u DAOS_TEST_PREFIX ./quickstart.sh
 }

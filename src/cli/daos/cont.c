@@ -9,6 +9,7 @@
 #include "cli/daos/cell_fit.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/cont_destroy.h"
+#include "client/cmdline/units.h"
 #include "client/target/explain.h"
 #include "client/lib/cont_private.h"
 #include "cli/daos/daos_cmd.h"
@@ -502,6 +503,10 @@ run_create(struct cli *cli)
 		query_print(cli, &t, o, false, NULL);
 		redundancy_notice(cli, &t, o,
 				  daos_prop_entry_get(prop, DAOS_PROP_CO_REDUN_FAC) != NULL);
+		if (type == NULL && strcmp(str_of(o, "container_type"), "POSIX") != 0)
+			fprintf(cli_notes(cli),
+				"NOTE: a container without a type cannot be mounted; "
+				"for files, create one with --type=POSIX\n");
 		cli_respond(cli, o);
 	}
 	daos_prop_free(prop);
@@ -791,8 +796,8 @@ const struct cli_cmd daos_cont_cmds[] = {
      cont_bench_opts, NULL, run_cont_bench, 0, 2},
     {"check", NULL, "compare the copies, or parity and data, of all objects", CONT_ARGS,
      list_obj_opts, NULL, run_check, 0, 2},
-    {"clone", NULL, "copy a container of any type into a new one", NULL, clone_opts, NULL,
-     run_clone, 0, 0},
+    {"clone", NULL, "copy a container of any type into a new one", "<source> <destination>",
+     clone_opts, NULL, run_clone, 0, 0},
     {"create", NULL, "create a container", "<pool> [label]", create_opts, NULL, run_create, 0, 2},
     {"create-snap", "snap", "take a snapshot", CONT_ARGS, create_snap_opts, NULL, run_create_snap,
      0, 2},
@@ -834,7 +839,7 @@ const struct cli_cmd daos_cont_cmds[] = {
      NULL, run_cont_attr, 0, 3},
     {"set-owner", "chown", "change the owner", CONT_ARGS, owner_opts, NULL, run_set_owner, 0, 2},
     {"set-prop", "setprop",
-     "change properties (label, status, protect, rd_fac, quota, quota_files)",
+     "change label, status, protect, rd_fac, snap_schedule, user_directories, quota, quota_files",
      CONT_ARGS " name:value[,name:value...]", prop_opts, NULL, run_set_prop, 0, 3},
     {"stat", NULL, "the same as query", CONT_ARGS, target_opts, NULL, run_query, 0, 2},
     {"undelete", NULL, "bring back a destroyed container that the pool still keeps", CONT_ARGS,

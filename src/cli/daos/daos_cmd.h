@@ -90,6 +90,12 @@ int run_fs_unmount(struct cli *cli);
 /* As target_cont(), but --path may lead into a snapshot. */
 int target_cont_or_snapshot(struct cli *cli, struct target *t);
 
+/* --- fs_calls.c --- */
+struct dfuse_calls;
+/* Print a mount's counts, or with `before` their rates since then. Returns them as JSON. */
+json_t *calls_show(struct cli *cli, const struct dfuse_calls *now,
+		   const struct dfuse_calls *before);
+
 /* --- cont.c --- */
 /* The options of `container create` that only a POSIX container takes. */
 int cont_posix_options(struct cli *cli, bool posix, dfs_attr_t *attr);
@@ -109,6 +115,7 @@ int run_query_targets(struct cli *cli);
 /* Say on standard error if some data of the open container is out of reach, and return that. */
 bool health_warn_unreadable(struct cli *cli, const struct target *t);
 
+extern const char *const daos_examples[];
 extern const struct cli_cmd daos_health_cmds[];
 extern const struct cli_cmd daos_pool_cmds[];
 extern const struct cli_cmd daos_cont_cmds[];

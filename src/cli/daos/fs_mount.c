@@ -144,9 +144,45 @@ usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_re
 	return u.refusing_nr > 0 ? refusal_print(cli, path, *ret_response) : 0;
 }
 
+static bool
+calls_ask(struct cli *cli, struct dfuse_calls *ret)
+{
+	return mount_ask(cli_arg(cli, 0), USAGE_XATTR_CALLS, ret, sizeof(*ret)) == sizeof(*ret);
+}
+
+static int
+rates_show(struct cli *cli)
+{
+	const char *text = cli_value(cli, "count"), *end;
+	uint64_t seconds, nr = cli_json(cli) ? 1 : UINT64_MAX;
+	struct dfuse_calls before, now;
+
+	if (!number_parse(cli_value(cli, "interval") ?: "1", '\0', &seconds, &end) ||
+	    seconds == 0 || seconds > 86400)
+		return cli_fail(cli, -DER_INVAL, "--interval takes 1 to 86400 seconds");
+	if (text != NULL && (!number_parse(text, '\0', &nr, &end) || nr == 0))
+		return cli_fail(cli, -DER_INVAL, "--count: \"%s\" is not a number above 0", text);
+	if (cli_flag(cli, "inode"))
+		return cli_fail(cli, -DER_INVAL, "--inode cannot be combined with rates");
+	for (uint64_t i = 0; calls_ask(cli, &now); i++) {
+		if (i > 0) /* a new dfuse counts from zero */
+			cli_respond_item(
+			    cli,
+			    calls_show(cli, &now,
+				       now.id == before.id ? &before : &(struct dfuse_calls){0}));
+		if (i == nr || fflush(stdout) != 0)
+			return 0;
+		before = now;
+		sleep((unsigned)seconds);
+	}
+	return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse that counts its calls",
+			cli_arg(cli, 0));
+}
+
 int
 run_fs_query(struct cli *cli)
 {
+	struct dfuse_calls calls;
 	const char *text = cli_value(cli, "inode"), *end;
 	char name[sizeof(USAGE_XATTR) + 20];
 	json_t *response = NULL;
@@ -154,6 +190,8 @@ run_fs_query(struct cli *cli)
 	uint64_t ino = 0;
 	int rc;
 
+	if (cli_flag(cli, "interval") || cli_flag(cli, "count"))
+		return rates_show(cli);
 	if (text != NULL && !number_parse(text, '\0', &ino, &end))
 		return cli_fail(cli, -DER_INVAL, "--inode: \"%s\" is not a number", text);
 	snprintf(name, sizeof(name), USAGE_XATTR "%" PRIu64, ino);
@@ -165,6 +203,8 @@ run_fs_query(struct cli *cli)
 			resident ? "" : "not ");
 		json_object_set_new(response, "resident", json_boolean(resident));
 	}
+	if (calls_ask(cli, &calls))
+		json_object_set_new(response, "activity", calls_show(cli, &calls, NULL));
 	cli_respond(cli, response);
 	return 0;
 }

@@ -14,6 +14,9 @@
 
 /* --- all pools --- */
 
+static const char no_pools[] = "No pools in system that you may use; an administrator can give you "
+			       "access with `dmg pool update-acl`.\n";
+
 /* Adds what a query says about each pool that the caller may connect to, and what `more` adds. */
 static int
 pools_query(struct cli *cli, bool space,
@@ -54,7 +57,11 @@ run_pool_list(struct cli *cli)
 	int rc = pools_query(cli, !cli_flag(cli, "no-query"), NULL, pools);
 
 	if (rc == 0) {
-		pool_list_print(cli, pools, cli_flag(cli, "no-query"), cli_flag(cli, "verbose"));
+		if (json_array_size(pools) == 0)
+			fputs(no_pools, cli_out(cli));
+		else
+			pool_list_print(cli, pools, cli_flag(cli, "no-query"),
+					cli_flag(cli, "verbose"));
 		cli_respond(cli, json_pack("{s:O}", "pools", pools));
 	}
 	return rc;
@@ -308,7 +315,7 @@ run_health_check(struct cli *cli)
 	for (size_t i = 0; rc == 0 && i < json_array_size(pools); i++)
 		bad_nr += health_print(cli_out(cli), rep, json_array_get(pools, i));
 	if (rc == 0 && json_array_size(pools) == 0)
-		fprintf(cli_out(cli), "No pools in system\n");
+		fputs(no_pools, cli_out(cli));
 	if (rc == 0)
 		cli_respond(cli, json_pack("{s:O,s:O,s:b}", "pools", pools, "findings", findings,
 					   "healthy", bad_nr == 0 && findings_healthy(findings)));

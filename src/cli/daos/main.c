@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <daos.h>
 #include <daos_fs.h>
@@ -15,6 +16,7 @@
 #include "cli/daos/quota.h"
 #include "client/target/links.h"
 #include "cli/daos/s3_key.h"
+#include "client/cmdline/address.h"
 #include "client/cmdline/units.h"
 #include "client/core/advice.h"
 
@@ -43,10 +45,9 @@ resolve_new_path(const char *path, struct duns_attr_t *attr)
 }
 
 static int
-take_path(struct cli *cli, struct target *t)
+take_path(struct cli *cli, struct target *t, const char *path)
 {
 	struct duns_attr_t attr = {0};
-	const char *path = cli_value(cli, "path");
 	int rc;
 
 	rc = path_to_container(path, &attr);
@@ -100,9 +101,30 @@ target_pool(struct cli *cli, struct target *t)
 	if (cli_value(cli, "path") != NULL) {
 		if (cli_value(cli, "pool") != NULL || cli_value(cli, "cont") != NULL)
 			return cli_fail(cli, 0, "--path cannot be combined with --pool and --cont");
-		return take_path(cli, t);
+		return take_path(cli, t, cli_value(cli, "path"));
 	}
 	return take_name(cli, t, "pool", "pool", t->pool, sizeof(t->pool));
+}
+
+/* Whoever names a directory might expect these to change only that. */
+static bool
+changes_whole_container(const struct cli *cli)
+{
+	static const char *const names[] = {"del-attr", "delete-acl", "destroy",  "destroy-snap",
+					    "evict",    "fix-root",   "fix-sb",   "overwrite-acl",
+					    "rollback", "set-owner",  "set-prop", "update-acl",
+					    "upgrade"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (strcmp(cli_command(cli), names[i]) == 0)
+			return true;
+	return cli_flag(cli, "flags"); /* of `filesystem check` */
+}
+
+static bool
+is_below_top(const struct target *t)
+{
+	return t->rel_path != NULL && t->rel_path[strspn(t->rel_path, "/")] != '\0';
 }
 
 int
@@ -110,6 +132,8 @@ target_cont(struct cli *cli, struct target *t)
 {
 	int rc = target_pool(cli, t);
 
+	if (rc == 0 && is_below_top(t) && changes_whole_container(cli))
+		return address_fail_below_top(cli, cli_value(cli, "path"));
 	if (rc != 0 || t->cont[0] != '\0')
 		return rc;
 	return take_name(cli, t, "cont", "container", t->cont, sizeof(t->cont));
@@ -200,11 +224,37 @@ run_version(struct cli *cli)
 	return 0;
 }
 
+/* The job scripts take POOL:CONTAINER. A copy would make a local directory of that name. */
+static int
+destination_check(struct cli *cli)
+{
+	const char *dst =
+	    strcmp(cli_command(cli), "backup") == 0 ? cli_arg(cli, 1) : cli_value(cli, "dst");
+	char pool[DAOS_PROP_LABEL_MAX_LEN + 1];
+	daos_handle_t poh;
+
+	if (dst == NULL || strchr(dst, '/') != NULL || strchr(dst, ':') == NULL ||
+	    access(dst, F_OK) == 0)
+		return 0;
+	snprintf(pool, sizeof(pool), "%.*s", (int)strcspn(dst, ":"), dst);
+	if (!daos_label_is_valid(pool) ||
+	    daos_pool_connect(pool, cli_value(cli, "sys-name"), DAOS_PC_RO, &poh, NULL, NULL) != 0)
+		return 0;
+	daos_pool_disconnect(poh, NULL);
+	return cli_fail(cli, -DER_INVAL,
+			"write daos://%s/%s for a container, or ./%s for a local name", pool,
+			strchr(dst, ':') + 1, dst);
+}
+
 static int
 begin(struct cli *cli)
 {
+	static bool begun;
 	int rc;
 
+	if (begun)
+		return 0;
+	begun = true;
 	if (cli_flag_global(cli, "debug") || cli_flag_global(cli, "verbose"))
 		setenv("D_LOG_MASK", cli_flag_global(cli, "debug") ? "DEBUG" : "INFO", 0);
 	/* programs are right to wait for a system that will come back; somebody at a terminal wants
@@ -213,7 +263,21 @@ begin(struct cli *cli)
 	advice_log_quiet();
 	explain_begin();
 	rc = daos_init();
-	return rc == 0 ? 0 : cli_fail_der(cli, rc, "failed to start the client library");
+	return rc == 0 ? destination_check(cli)
+		       : cli_fail_der(cli, rc, "failed to start the client library");
+}
+
+static int
+resolve(struct cli *cli, const char *path, struct cli_address *ret)
+{
+	struct target t = {0};
+	int rc = begin(cli) ?: take_path(cli, &t, path);
+
+	snprintf(ret->pool, sizeof(ret->pool), "%s", t.pool);
+	snprintf(ret->cont, sizeof(ret->cont), "%s", t.cont);
+	ret->is_below_top = is_below_top(&t);
+	target_close(&t);
+	return rc;
 }
 
 static const char *
@@ -257,6 +321,8 @@ static const struct cli_tool tool = {
     .cmds = cmds,
     .begin = begin,
     .advice = advice,
+    .resolve = resolve,
+    .examples = daos_examples,
     .end = explain_end,
 };
 

@@ -1,6 +1,6 @@
 daos_deps = [mover_dep, client_cmdline_dep, client_health_dep, client_quota_dep, client_undelete_dep, cli_pool_dep, cli_props_dep, cli_acl_dep, base_dep, proto_dep, libdaos_dep, libdfs_dep, libduns_dep, gurt_dep,
   s3_keys_dep, hardware_dep, daos_common_dep, curl_dep, s3_wire_dep, dependency('uuid'), dependency('threads'), cc.find_library('m')]
-daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'snap_check.c', 'fs.c',
+daos = executable('daos', 'main.c', 'attr.c', 'autotest.c', 'cont.c', 'cont_acl.c', 'cont_props.c', 'cont_snap.c', 'snap_check.c', 'examples.c', 'fs.c', 'fs_calls.c',
   'fs_check.c', 'fs_fix.c', 'fs_fix_link.c', 'fs_mount.c', 'health.c', 'object.c', 'pool.c', 'system.c',
   'find/cond.c', 'find/du.c', 'find/expr.c', 'find/find.c', 'find/format.c', 'find/migrate.c', 'find/search.c',
   'cell_fit.c', 'chunk_advice.c', 'cont_destroy.c', 'handles.c', 'mover_options.c', 'mover_results.c', 'mover_ui.c', 'quota.c', 'redundancy_notice.c', 's3_key.c',

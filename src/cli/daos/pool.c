@@ -125,6 +125,19 @@ query_ranks(struct cli *cli, struct target *t, uint64_t bits, d_rank_list_t **re
 	return rc == 0 ? 0 : cli_fail_der(cli, rc, "failed to query pool %s", t->pool);
 }
 
+static void
+redundancy_add(daos_handle_t poh, json_t *pool)
+{
+	struct dc_redundancy r;
+
+	if (dc_pool_redundancy(poh, 0, &r) == 0)
+		json_object_set_new(pool, "redundancy",
+				    json_pack("{s:i,s:i,s:i,s:I}", "rd_fac", (int)r.rd_fac,
+					      "fault_domains", (int)r.domain_nr, "data_members",
+					      (int)r.data_nr, "usable_bytes",
+					      (json_int_t)r.usable_bytes));
+}
+
 int
 pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled, json_t **ret_pool)
 {
@@ -146,26 +159,15 @@ pool_query_json(struct cli *cli, struct target *t, bool space, bool show_enabled
 		rc = query_ranks(cli, t, DPI_ENGINES_DEAD, &dead);
 	if (rc == 0 && show_enabled)
 		rc = query_ranks(cli, t, DPI_ENGINES_ENABLED, &enabled);
-	if (rc == 0)
+	if (rc == 0) {
 		*ret_pool = info_json(t, prop, enabled, disabled, dead, space ? reserves : NULL);
+		redundancy_add(t->poh, *ret_pool);
+	}
 	daos_prop_free(prop);
 	d_rank_list_free(enabled);
 	d_rank_list_free(disabled);
 	d_rank_list_free(dead);
 	return rc;
-}
-
-static void
-redundancy_add(daos_handle_t poh, json_t *pool)
-{
-	struct dc_redundancy r;
-
-	if (dc_pool_redundancy(poh, 0, &r) == 0)
-		json_object_set_new(pool, "redundancy",
-				    json_pack("{s:i,s:i,s:i,s:I}", "rd_fac", (int)r.rd_fac,
-					      "fault_domains", (int)r.domain_nr, "data_members",
-					      (int)r.data_nr, "usable_bytes",
-					      (json_int_t)r.usable_bytes));
 }
 
 static int
@@ -180,7 +182,6 @@ run_query(struct cli *cli)
 		rc = pool_query_json(cli, &t, !cli_flag(cli, "health-only"),
 				     cli_flag(cli, "show-enabled"), &o);
 	if (rc == 0) {
-		redundancy_add(t.poh, o);
 		pool_query_print(cli, o, cli_flag(cli, "show-enabled"));
 		cli_respond(cli, o);
 	}
@@ -315,8 +316,8 @@ const struct cli_cmd daos_pool_cmds[] = {
      run_pool_attr, 1, 1},
     {"list-containers", "list-cont", "containers of the pool", POOL_ARG, list_opts, NULL,
      run_list_containers, 0, 1},
-    {"move", NULL, "move the containers of a pool of another system here", NULL, move_opts, NULL,
-     run_pool_move, 0, 0},
+    {"move", NULL, "move the containers of a pool of another system here", "<source> <destination>",
+     move_opts, NULL, run_pool_move, 0, 0},
     {"query", NULL, "health and space of the pool", POOL_ARG, query_opts, NULL, run_query, 0, 1},
     {"query-targets", NULL, "state and space of the targets of a rank", POOL_ARG, targets_opts,
      NULL, run_query_targets, 0, 1},

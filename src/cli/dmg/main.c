@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
 
 #include "base/log.h"
 #include "cli/dmg/dmg.h"
+#include "client/cmdline/address.h"
 #include "client/control/conf.h"
 
 int
@@ -127,6 +129,24 @@ static const struct cli_cmd cmds[] = {
     {"version", NULL, "print the version", NULL, NULL, NULL, run_version, 0, 0},
     {0},
 };
+
+/* dmg has no client library, so it reads what a link or the top of a mount says of itself. */
+static int
+resolve(struct cli *cli, const char *path, struct cli_address *ret)
+{
+	char value[256] = "";
+
+	if (getxattr(path, "user.daos", value, sizeof(value) - 1) < 0 && errno != ENODATA &&
+	    errno != ENOTSUP)
+		return cli_fail_errno(cli, errno, "%s", path);
+	if (sscanf(value, "DAOS.%*[^:]://%127[^/]/%127[^/]", ret->pool, ret->cont) != 2)
+		return cli_fail(cli, 0,
+				"%s is neither the top of a container nor a link to one; give "
+				"that, or daos://POOL/CONTAINER",
+				path);
+	return 0;
+}
+
 static const struct cli_tool tool = {
     .name = "dmg",
     .title = "DAOS Admin Tool",
@@ -134,6 +154,7 @@ static const struct cli_tool tool = {
     .opts = global_opts,
     .cmds = cmds,
     .begin = begin,
+    .resolve = resolve,
     .end = end,
 };
 

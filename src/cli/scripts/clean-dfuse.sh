@@ -32,6 +32,7 @@ if [ "${1:-}" != --here ]; then
 	[ -n "${1:-}" ] || { usage >&2; exit 1; }
 	mounts=()
 	for arg in "$@"; do
+		[[ ! $arg =~ ^daos://([^/]+)/([^/]+)/?$ ]] || arg=${BASH_REMATCH[1]}:${BASH_REMATCH[2]}
 		if [[ $arg =~ ^[^:/]+:[^:/]+$ ]]; then
 			mounts+=("$arg")
 		elif [[ $arg = */* || -d $arg ]]; then
@@ -42,16 +43,25 @@ if [ "${1:-}" != --here ]; then
 	done
 	[ $rc = 0 ] || exit 1
 	[ -z "${PBS_NODEFILE:-}" ] || PBS_NODEFILE=$(realpath -ms -- "$PBS_NODEFILE")
+	[ -z "${DAOS_HOSTFILE:-}" ] || DAOS_HOSTFILE=$(realpath -ms -- "$DAOS_HOSTFILE")
 	cd / && exec "$bin/job-nodes.sh" "$bin/clean-dfuse.sh" --here "${mounts[@]}"
 fi
 shift
 
-# Print the /proc directories of the caller's dfuse processes that serve the directory $1, in this mount namespace.
-servers() {
-	local proc
-	for proc in $(dfuse_processes "$1"); do
-		[ -O "$proc" ] && [ "$proc/ns/mnt" -ef /proc/self/ns/mnt ] && echo "$proc"
+# Leave the mount $1 to the other jobs. If this job's dfuse serves it, one of their standbys takes over.
+leave() {
+	local proc heir="" serves=0 err
+	for proc in "${theirs[@]}"; do [ "$(<"$proc/comm")" != dfuse-standby ] || heir=$(variable_of "$proc" DFUSE_STANDBY); done 2>/dev/null
+	for proc in "${ours[@]}"; do
+		case $(<"$proc/comm") in dfuse-standby) kill -KILL "${proc#/proc/}" ;; dfuse) serves=1 ;; esac
+	done 2>/dev/null
+	[ $serves = 1 ] || return 0
+	err=$(DFUSE_STANDBY=${heir:-none} "$bin/dfuse" --replace "$1" 2>&1) || { complain "cannot pass $1 to another job: ${err#ERROR: }"; return; }
+	for _ in {1..1500}; do
+		for proc in "${ours[@]}"; do [ ! -e "$proc/exe" ] || { sleep 0.02; continue 2; }; done
+		break
 	done
+	timeout 60 stat -f -- "$1" >/dev/null || complain "the dfuse of another job has not taken $1 over"
 }
 # Working directories keep the mount $1 busy, and would keep the container open after a lazy unmount. So dfuse is asked to end, which
 # it does only if no file is open. The kernel tells it of a closed file a moment late. Prints the reason of a failure.
@@ -75,7 +85,8 @@ unmount_busy() {
 # Unmount $1 and wait until dfuse has closed the container, so that the caller can destroy it at once.
 unmount() {
 	local procs proc err usage device deadline=$((SECONDS + 30))
-	procs=$(servers "$1") device=$(mount_device "$(realpath -m "${1%/*}")/${1##*/}")
+	mount_lock "$1"
+	procs=$(own_dfuse_processes "$1") device=$(mount_device "$(realpath -m "${1%/*}")/${1##*/}")
 	# The exit of dfuse stores delayed changes too, but nobody would hear of an error.
 	err=$(LC_ALL=C sync -- "$1" 2>&1)
 	usage=$("$bin/daos" filesystem query "$1" 2>/dev/null)
@@ -86,6 +97,11 @@ unmount() {
 	elif [[ $usage = *Losses:* ]]; then # another sync has got the error
 		complain "delayed changes in $1 are lost; the log of dfuse, or syslog, names the files"
 	fi
+	mount_users "$1"
+	# Outside a job the command ends any mount. A job ends one that nobody else shares, or that no job has made.
+	for proc in "${theirs[@]}"; do
+		[[ -z $(job_task) || ( ${#ours[@]} = 0 && -z $(variable_of "$proc" DAOS_JOB_TASK) ) ]] || { leave "$1"; return; }
+	done
 	err=$(LC_ALL=C fusermount3 -u "$1" 2>&1) || { [[ $err = *busy* ]] && err=$(unmount_busy "$1"); } ||
 		{ complain "cannot unmount $1: $err"; return; }
 	for proc in $procs; do

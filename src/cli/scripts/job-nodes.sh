@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
 # Run a command on every node of the job: job-nodes.sh COMMAND [ARGUMENT...]
-# PBS_NODEFILE or SLURM_JOB_NODELIST names the nodes; clush, pdsh, ssh or srun reaches them. Without a job, or if its only node is
+# DAOS_HOSTFILE or the scheduler names the nodes; clush, pdsh, ssh or srun reaches them. Without a job, or if its only node is
 # this machine, the command runs here. Exit status 0 if it was 0 everywhere.
 set -uo pipefail
 die() { echo "ERROR: job-nodes.sh: $1" >&2; exit 1; }
 usage() { echo "Usage: job-nodes.sh COMMAND [ARGUMENT...]"; }
 case ${1:-} in -h | --help) usage; exit 0 ;; "") usage >&2; exit 1 ;; esac
+
+# shellcheck source=mount-points.sh
+. "$(dirname "$0")/../share/daos/mount-points.sh" || exit 1
 
 # As the task of a Slurm step: run the command, and report its errors and status on marked lines. Slurm kills what a task leaves
 # behind, so the task then stays for as long as a dfuse that it has started.
@@ -18,8 +21,6 @@ if [ "$1" = --task ]; then
 		done
 		return 1
 	}
-	# shellcheck source=mount-points.sh
-	. "$(dirname "$0")/../share/daos/mount-points.sh" || exit 1
 	{ "${@:3}" 2>&1 >&3 3>&- | while IFS= read -r line || [ -n "$line" ]; do printf '%s\n' "$2 error $line"; done; } 3>&1 ||
 		echo "$2 failed ${SLURMD_NODENAME:-$HOSTNAME}"
 	trap '' HUP INT QUIT TERM USR1 USR2 ALRM XCPU PIPE {34..64}
@@ -32,19 +33,27 @@ fi
 fanout=64
 ssh_options=(-oBatchMode=yes -oConnectTimeout=15)
 
-if [ -n "${PBS_NODEFILE:-}" ]; then
-	origin="PBS_NODEFILE ($PBS_NODEFILE)"
-	list=$(cat -- "$PBS_NODEFILE" 2>/dev/null) || die "cannot read $origin; unset it outside a job"
-elif [[ ${SLURM_JOB_NODELIST:-} = *\[* ]]; then
-	origin="SLURM_JOB_NODELIST ($SLURM_JOB_NODELIST)"
-	list=$(scontrol show hostnames "$SLURM_JOB_NODELIST" 2>/dev/null) || die "scontrol cannot expand $origin; is it in PATH?"
-else
-	origin=SLURM_JOB_NODELIST
-	list=$(tr , '\n' <<<"${SLURM_JOB_NODELIST:-}")
-fi
+origin="" list="" components=() # the number of nodes in each component of a Slurm job
+for name in DAOS_HOSTFILE PBS_NODEFILE LSB_DJOB_HOSTFILE PE_HOSTFILE; do
+	[[ -z $origin && -n ${!name:-} ]] || continue
+	origin="$name (${!name})"
+	list=$(cat -- "${!name}" 2>/dev/null) || die "cannot read $origin; unset it outside a job"
+done
+slurm_lists=$(compgen -v SLURM_JOB_NODELIST_HET_GROUP_ | sort -V)
+for name in ${slurm_lists:-SLURM_JOB_NODELIST}; do
+	[[ ( -z $origin || $origin = SLURM* ) && -n ${!name:-} ]] || continue
+	origin="$name (${!name})" more=$(tr , '\n' <<<"${!name}")
+	[[ $more != *\[* ]] || more=$(scontrol show hostnames "${!name}" 2>/dev/null) || die "scontrol cannot expand $origin; is it in PATH?"
+	list+=$more$'\n' components+=("$(wc -l <<<"$more")")
+done
+# Grid Engine has no file for a job on one node, and Flux has none at all.
+for name in LSB_JOBID FLUX_JOB_ID FLUX_URI COBALT_JOBID OAR_JOB_ID; do
+	[[ -n $origin || -z ${!name:-} ]] || die "this job has $name, but no list of nodes; set DAOS_HOSTFILE to a file with one host on each line"
+done
+[[ -n $origin || ${NHOSTS:-1} = 1 ]] || die "this job has $NHOSTS nodes, but no list of them; set DAOS_HOSTFILE to a file with one host on each line"
 # The first word of each line counts. A file from an editor may have a byte order mark, carriage returns and comments.
 mapfile -t nodes < <(tr '\r' '\n' <<<"${list#$'\xef\xbb\xbf'}" | awk '$1 != "" && $1 !~ /^#/ && !seen[$1]++ { print $1 }')
-[ ${#nodes[@]} -gt 0 ] || [ -z "${PBS_NODEFILE:-}${SLURM_JOB_NODELIST:-}" ] || die "$origin names no node; unset it to run on this machine alone"
+[ ${#nodes[@]} -gt 0 ] || [ -z "$origin" ] || die "$origin names no node; unset it to run on this machine alone"
 for node in "${nodes[@]}"; do
 	[[ $node =~ ^[[:alnum:]_][[:alnum:]_.:@-]*$ ]] || die "'$node' in $origin is not a host name"
 done
@@ -68,6 +77,9 @@ fi
 
 # The client's settings go along, and the job's id, by which the epilogue recognizes the job's dfuse.
 words=(env)
+unset DAOS_JOB_SCRIPT # it names a process of this machine
+DAOS_JOB_TASK=$(job_task)
+[ -z "$DAOS_JOB_TASK" ] || export DAOS_JOB_TASK
 for name in $(compgen -e); do
 	case $name in DAOS_* | DFS_* | D_* | DD_* | CRT_* | PBS_JOBID | SLURM_JOB_ID) words+=("$name=${!name}") ;; esac
 done
@@ -101,11 +113,17 @@ srun_leave() {
 	for child in $(cat "/proc/$1"/task/*/children 2>/dev/null || pgrep -P "$1") "$1"; do kill -KILL "$child"; done
 }
 
-step=(env -u LD_PRELOAD -u SLURM_LABELIO srun --job-name=daos --nodes="${#nodes[@]}" --ntasks="${#nodes[@]}" --ntasks-per-node=1
-	--overlap --whole --cpu-bind=none --mpi=none --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/)
+[ ${#components[@]} -gt 1 ] || components=("${#nodes[@]}")
+step_for() { # step_for COMPONENT: sets `step` to the srun with one task on each of its nodes
+	step=(env -u LD_PRELOAD -u SLURM_LABELIO srun --job-name=daos --nodes="${components[$1]}" --ntasks="${components[$1]}"
+		--ntasks-per-node=1 --overlap --whole --cpu-bind=none --mpi=none --kill-on-bad-exit=0 --wait=0 --export=ALL --chdir=/)
+	[ ${#components[@]} = 1 ] || step+=(--het-group="$1")
+}
 
-by_srun() {
-	local mark=daos-$$-$RANDOM$RANDOM line pid mounts="" left=${#nodes[@]} rc=0
+by_srun() { # by_srun COMPONENT COMMAND...
+	local mark=daos-$$-$RANDOM$RANDOM line pid mounts="" left=${components[$1]} rc=0
+	step_for "$1"
+	shift
 	exec 3< <(exec "${step[@]}" "$(realpath "$0")" --task "$mark" "$@" 2>"$scratch")
 	pid=$!
 	while [ "$left" -gt 0 ] && IFS= read -r -u 3 line; do
@@ -133,7 +151,11 @@ run() {
 		PDSH_SSH_ARGS_APPEND=${PDSH_SSH_ARGS_APPEND:-${ssh_options[*]}} pdsh -S -N -f $fanout -w "^$scratch" "$command"
 		;;
 	ssh) by_ssh "$1" ;;
-	srun) by_srun "$@" ;;
+	srun)
+		local component rc=0
+		for component in "${!components[@]}"; do by_srun "$component" "$@" || rc=1; done
+		return $rc
+		;;
 	esac </dev/null
 }
 
@@ -150,6 +172,9 @@ command -v "$shell" >/dev/null || die "the job has other nodes than this one, bu
 # Without PrologFlags=Alloc, Slurm runs a node's prologue, which starts the agent, only for the job's first step there.
 # If this step fails, the command itself says what is missing.
 if [ "$shell" != srun ] && [ -n "${SLURM_JOB_ID:-}" ] && command -v srun >/dev/null; then
-	"${step[@]}" --immediate=60 true </dev/null >/dev/null 2>&1
+	for component in "${!components[@]}"; do
+		step_for "$component"
+		"${step[@]}" --immediate=60 true </dev/null >/dev/null 2>&1
+	done
 fi
 run "$@" || exit 1

@@ -21,6 +21,7 @@ for arg in "$@"; do
 		die "option $arg cannot be used here; start-dfuse.sh takes it" ;;
 	-*) dfuse_options+=("$arg") ;;
 	*)
+		[[ ! $arg =~ ^daos://([^/]+)/([^/]+)/?$ ]] || arg=${BASH_REMATCH[1]}:${BASH_REMATCH[2]}
 		if [[ $arg != *:* && $previous = -* && $previous != *=* ]]; then
 			dfuse_options+=("$arg") # the value of the previous option
 		elif [[ $arg =~ ^[^:/]+:[^:/]+$ && ! :$arg: =~ :\.\.?: ]]; then
@@ -33,6 +34,18 @@ for arg in "$@"; do
 	previous=$arg
 done
 [ ${#containers[@]} -gt 0 ] || { usage >&2; exit 1; }
+
+# The job's script is the topmost of our ancestors that are in the job. When it has died, the job no longer needs its mounts.
+# shellcheck source=mount-points.sh
+. "$bin/../share/daos/mount-points.sh" || exit 1
+unset DAOS_JOB_SCRIPT
+proc=/proc/$PPID
+for name in SLURM_JOB_ID PBS_JOBID LSB_JOBID JOB_ID FLUX_JOB_ID; do
+	while [ -n "${!name:-}" ] && [ "$(variable_of "$proc" $name)" = "${!name}" ]; do
+		DAOS_JOB_SCRIPT=$proc:$(started "$proc") proc=/proc/$(sed -n 's/^PPid:\s*//p' "$proc/status")
+		export DAOS_JOB_SCRIPT
+	done
+done
 
 rc=0
 for pc in "${containers[@]}"; do

@@ -8,6 +8,8 @@ usage() { echo "Usage: start-dfuse.sh [SYSTEM] [--shared-dir] -m DIR --pool POOL
 bin=$(dirname "$(realpath "$0")")
 [ "$(stat -Lc %u "$bin/dfuse" 2>/dev/null)" = "$(stat -Lc %u "$0")" ] ||
 	bin=$(dirname "$(PATH="$PATH:@bindir@" command -v dfuse || echo "@bindir@/dfuse")")
+# shellcheck source=mount-points.sh
+. "$bin/../share/daos/mount-points.sh" || exit 1
 
 # Some sites name the agent first, which is then the one in /run/daos_agent_SYSTEM or that of a module.
 if [[ ${1:-} =~ ^[[:alnum:]][[:alnum:]_-]*$ ]]; then
@@ -31,6 +33,7 @@ while [ $# -gt 0 ]; do
 	--pool=*) pool=${1#*=} ;;
 	--cont=* | --container=*) cont=${1#*=} ;;
 	--shared-dir) shared=1 ;;
+	daos://*/*) IFS=/ read -r pool cont <<<"${1#daos://}"; cont=${cont%/} ;;
 	-h | --help) usage; exit 0 ;;
 	*) rest+=("$1") ;;
 	esac
@@ -60,10 +63,40 @@ share() {
 [ $shared = 0 ] || share "$(dirname -- "$dir")" 1777
 real=$(realpath -m -- "$dir")
 listed=${real//\\/\\134}
+[[ $dir = /*[!/] ]] || dir=$real # clean-dfuse.sh finds the process by this argument
+arguments=(-m "$dir" --pool "$pool" --cont "$cont" "${rest[@]}")
+DAOS_JOB_TASK=$(job_task)
+DAOS_MOUNT_OPTIONS=$(printf '%s\n' "$pool:$cont" "${rest[@]}" | sort | paste -sd ' ')
+export DAOS_JOB_TASK DAOS_MOUNT_OPTIONS
+
+join() { # the mount of the user's other jobs
+	local options
+	options=$(variable_of "$1" DAOS_MOUNT_OPTIONS)
+	[ "$options" = "$DAOS_MOUNT_OPTIONS" ] ||
+		die "$dir is mounted already for another job, with other options (${options:-unknown}); give the same, or $elsewhere"
+	DFUSE_STANDBY=$$-$RANDOM$RANDOM "$bin/dfuse" "${arguments[@]}" 9>&- || exit 1
+	[ -n "${DAOS_JOB_SCRIPT:-}" ] || exit 0
+	# If the job is killed, and no scheduler ends its processes, this gives up its share.
+	# shellcheck disable=SC2016
+	setsid -f bash -c 'cd /; . "$0/../share/daos/mount-points.sh"
+		while mount_users "$1"; [ ${#ours[@]} -gt 0 ]; do
+			[ "$(started "${DAOS_JOB_SCRIPT%:*}")" = "${DAOS_JOB_SCRIPT#*:}" ] || exec "$0/clean-dfuse.sh" --here "$1"
+			timeout 10 tail --pid="${2##*/}" -f /dev/null
+		done' "$bin" "$dir" "${DAOS_JOB_SCRIPT%:*}" </dev/null >/dev/null 2>&1 9>&-
+	exit 0
+}
+[[ " ${rest[*]} " = *" -f "* || " ${rest[*]} " = *" --foreground "* ]] || mount_lock "$real"
 if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 	[[ $entry =~ user_id=([0-9]+) ]] && [ "${BASH_REMATCH[1]}" != "$EUID" ] &&
 		die "$dir is mounted already by user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); $elsewhere"
-	die "$dir is mounted already; fusermount3 -u unmounts it"
+	[[ -n $DAOS_JOB_TASK && $entry = *" fuse.daos "* ]] || die "$dir is mounted already; fusermount3 -u unmounts it"
+	mapfile -t servers < <(own_dfuse_processes "$dir")
+	for server in "${servers[@]}"; do
+		[ "$(variable_of "$server" DAOS_JOB_TASK)" != "$DAOS_JOB_TASK" ] || die "$dir is mounted already by this job"
+	done
+	[ ${#servers[@]} = 0 ] || join "${servers[0]}"
+	# The scheduler has killed the last job's dfuse.
+	[[ $(LC_ALL=C stat -f -- "$dir" 2>&1) = *"not connected"* ]] && fusermount3 -uz -- "$dir" || die "$dir is mounted already; $elsewhere"
 fi
 if [ $shared = 1 ]; then
 	# fusermount3 lets a user mount on any writable directory without the sticky bit. So if nobody removes this one, the next user
@@ -78,5 +111,5 @@ else
 	# shellcheck disable=SC2174 # the mode is for the mount point alone
 	mkdir -p -m "$(printf %o $((0555 & ~0$(umask))))" -- "$dir" || die "cannot create $dir"
 fi
-[[ $dir = /*[!/] ]] || dir=$real # clean-dfuse.sh finds the process by this argument
-exec "$bin/dfuse" -m "$dir" --pool "$pool" --cont "$cont" "${rest[@]}"
+[ -e /proc/self/fd/9 ] || exec "$bin/dfuse" "${arguments[@]}"
+"$bin/dfuse" "${arguments[@]}" 9>&-

@@ -17,6 +17,7 @@
 #include <strings.h>
 
 #include "base/err.h"
+#include "client/cmdline/address.h"
 #include "client/cmdline/exit.h"
 #include "base/release.h"
 #include "client/cmdline/cli.h"
@@ -43,6 +44,7 @@ struct cli {
 	uint32_t given_nr;
 	const char *args[ARG_MAX_NR];
 	uint32_t arg_nr;
+	struct cli_address address;
 	bool json;
 	bool help;
 	FILE *out;
@@ -473,6 +475,29 @@ check_replaced(struct cli *cli, const struct cli_cmd *cmd)
 	return 0;
 }
 
+int
+cli_arg_to_option(struct cli *cli, const struct cli_opt *opt)
+{
+	const char *value = cli->args[0];
+
+	memmove((void *)cli->args, (void *)(cli->args + 1), --cli->arg_nr * sizeof(cli->args[0]));
+	return give(cli, opt, value);
+}
+
+int
+cli_arg_replace(struct cli *cli, const char *first, const char *second)
+{
+	if (second != NULL && cli->arg_nr == ARG_MAX_NR)
+		return cli_fail(cli, 0, "too many arguments");
+	if (second != NULL) {
+		memmove((void *)(cli->args + 1), (void *)cli->args,
+			cli->arg_nr++ * sizeof(cli->args[0]));
+		cli->args[1] = second;
+	}
+	cli->args[0] = first;
+	return 0;
+}
+
 /* After the command is known: does each given option belong to it? And are there as many
  * positionals as it takes? */
 static int
@@ -488,6 +513,8 @@ check(struct cli *cli)
 	}
 	if (foreign != NULL)
 		return cli_fail(cli, 0, "unknown flag `%s'", foreign->name);
+	if (cli->tool->resolve != NULL && address_take(cli, cmd, &cli->address) != 0)
+		return cli->status;
 	if (cli->arg_nr < cmd->args_min)
 		return cli_fail(cli, 0, "missing argument: %s takes %s", cmd->name,
 				cmd->args == NULL ? "none" : cmd->args);
@@ -531,10 +558,47 @@ help_opts(const struct cli *cli, const struct cli_opt *opts, const char *title)
 }
 
 static void
+help_cmds(const struct cli_cmd *c, bool repairs, const char *title)
+{
+	for (; c != NULL && c->name != NULL; c++) {
+		if (c->repairs != repairs)
+			continue;
+		printf("%s  %-16s %s", title, c->name, c->help);
+		if (c->aliases != NULL)
+			printf(" (aliases: %s)", c->aliases);
+		printf("\n");
+		title = "";
+	}
+}
+
+static void
+help_examples(const struct cli *cli)
+{
+	const char *title = "\nExample:\n";
+
+	for (const char *const *e = cli->tool->examples; e != NULL && *e != NULL; e++) {
+		const char *rest = *e + strlen(cli->tool->name);
+		uint32_t i = 0;
+
+		for (; i < cli->path_nr && rest[0] == ' '; i++) {
+			const size_t len = strcspn(++rest, " ");
+
+			if (len != strlen(cli->path[i]->name) ||
+			    memcmp(rest, cli->path[i]->name, len) != 0)
+				break;
+			rest += len;
+		}
+		if (i == cli->path_nr) {
+			printf("%s  %s\n", title, *e);
+			title = "";
+		}
+	}
+}
+
+static void
 help(const struct cli *cli)
 {
 	const struct cli_cmd *cmd = cmd_current(cli);
-	const struct cli_cmd *c;
 	uint32_t i;
 
 	printf("Usage:\n  %s [OPTIONS]", cli->tool->name);
@@ -547,22 +611,19 @@ help(const struct cli *cli)
 	if (cmd != NULL && cmd->run != NULL && cmd->args != NULL)
 		printf(" %s", cmd->args);
 	printf("\n\n%s\n", cmd == NULL ? cli->tool->help : cmd->help);
+	if (cmd != NULL && cli->tool->resolve != NULL && cmd->args != NULL &&
+	    strstr(cmd->args, "<container") != NULL)
+		printf("A path in a mount, or daos://POOL/CONTAINER, can stand for both labels.\n");
 	if (cmd != NULL && cmd->words != NULL)
 		printf("\n%s", cmd->words);
 	help_opts(cli, cli->tool->opts, "Application Options");
 	help_opts(cli, common_opts, "Help Options");
 	for (i = 0; i < cli->path_nr; i++)
 		help_opts(cli, cli->path[i]->opts, "Command Options");
-	c = cmd_choices(cli);
-	if (c == NULL)
-		return;
-	printf("\nAvailable commands:\n");
-	for (; c->name != NULL; c++) {
-		printf("  %-16s %s", c->name, c->help);
-		if (c->aliases != NULL)
-			printf(" (aliases: %s)", c->aliases);
-		printf("\n");
-	}
+	help_cmds(cmd_choices(cli), false, "\nAvailable commands:\n");
+	help_cmds(cmd_choices(cli), true, "\nCommands for repairs:\n");
+	if (cmd_choices(cli) == NULL)
+		help_examples(cli);
 }
 
 void

@@ -19,6 +19,7 @@
 #include <jansson.h>
 
 struct cli;
+struct cli_address;
 
 struct cli_opt {
 	const char *name;  /* long name without dashes; the key for cli_value() */
@@ -56,6 +57,7 @@ struct cli_cmd {
 	/* Not NULL: a word with dashes that is no option is a positional. The help shows this text.
 	 */
 	const char *words;
+	bool repairs; /* the help lists it apart */
 };
 
 struct cli_tool {
@@ -70,6 +72,9 @@ struct cli_tool {
 	const char *default_cmd;
 	/* what to do about an error (-DER_...): appended to it, "" = nothing; may be NULL */
 	const char *(*advice)(int der);
+	/* Find the container of a path. NULL: the tool takes no addresses (address.c). */
+	int (*resolve)(struct cli *cli, const char *path, struct cli_address *ret);
+	const char *const *examples; /* whole command lines, and then NULL; may be NULL */
 	/* after any command; der is 0, or its error if that may need cli_explain(); may be NULL */
 	void (*end)(struct cli *cli, const char *command, int der);
 };

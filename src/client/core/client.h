@@ -261,6 +261,9 @@ struct op {
 
 /* How often a call of this process has paused for a server or an agent that did not serve. */
 extern _Atomic uint32_t client_absence_nr;
+/* See dc_waits() and dc_thread_request_nr(). */
+extern _Atomic uint64_t client_held_ns[RPC_HELD_NR], client_absence_ns;
+extern _Thread_local uint64_t client_thread_request_nr;
 
 /* Enter a new operation, whose ctx is set, in the list of its context. */
 void op_prepare(struct op *op);

@@ -934,8 +934,12 @@ op_rpc(struct op *op, struct rpc_peer *peer, struct rpc_call *call)
 	if (op->deadline_ns != 0 && (call->deadline_ns == 0 || op->deadline_ns < call->deadline_ns))
 		call->deadline_ns = op->deadline_ns;
 	list_push_back(&op->calls, &oc.link);
+	client_thread_request_nr++;
 	rc = rpc_call_send(op->ctx->ep, peer, call);
 	list_del(&oc.link);
+	for (int i = 0; rc == 0 && i < RPC_HELD_NR; i++)
+		if (call->held_ns[i] != 0)
+			client_held_ns[i] += call->held_ns[i];
 	return rc == -DER_CANCELED && atomic_load(&op->aborted) ? -DER_OP_CANCELED : rc;
 }
 

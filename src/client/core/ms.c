@@ -497,6 +497,8 @@ attempt_deadline(const struct ms_conn *conn, uint32_t opc, uint32_t round, uint6
 }
 
 _Atomic uint32_t client_absence_nr;
+_Atomic uint64_t client_held_ns[RPC_HELD_NR], client_absence_ns;
+_Thread_local uint64_t client_thread_request_nr;
 
 /* Pause between rounds: half of it fixed, half of it chance, so that many clients spread. */
 static void co_fn

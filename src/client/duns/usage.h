@@ -20,4 +20,35 @@ struct dfuse_usage {
 	uint64_t refusing_nr; /* containers that take no changes for that */
 };
 
+#define USAGE_XATTR_CALLS USAGE_XATTR "calls" /* its value is a struct dfuse_calls */
+enum call_kind {
+	CALL_LOOKUP,
+	CALL_STAT,
+	CALL_OPEN,
+	CALL_CLOSE,
+	CALL_READ,
+	CALL_WRITE,
+	CALL_SYNC,
+	CALL_CREATE,
+	CALL_REMOVE,
+	CALL_RENAME,
+	CALL_LIST,
+	CALL_SETATTR,
+	CALL_XATTR,
+	CALL_LOCK,
+	CALL_OTHER,
+	CALL_KIND_NR
+};
+struct dfuse_call {
+	uint64_t nr, bytes, ns;
+	uint64_t cached_nr; /* answered without asking a server */
+};
+/* Sums since the process began to serve. Calls that overlap each count their whole time. */
+struct dfuse_calls {
+	uint64_t id; /* of that process */
+	uint64_t age_ns;
+	uint64_t recall_ns, limit_ns, absence_ns; /* as in struct dc_waits */
+	struct dfuse_call of[CALL_KIND_NR];
+};
+
 #endif

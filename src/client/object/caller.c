@@ -122,3 +122,16 @@ dc_absence_nr(void)
 {
 	return client_absence_nr;
 }
+
+struct dc_waits
+dc_waits(void)
+{
+	return (struct dc_waits){client_held_ns[RPC_HELD_RECALL], client_held_ns[RPC_HELD_LIMIT],
+				 client_absence_ns};
+}
+
+uint64_t
+dc_thread_request_nr(void)
+{
+	return client_thread_request_nr;
+}

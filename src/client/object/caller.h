@@ -39,6 +39,15 @@ struct dc_deputy *dc_deputy(void);
 /* Return a counter that grows while calls of this process wait for absent servers, but not while
  * they are throttled. */
 uint32_t dc_absence_nr(void);
+/* Why the requests of this process have waited, summed over all of them. */
+struct dc_waits {
+	uint64_t recall_ns;  /* for other clients to give up delegations */
+	uint64_t limit_ns;   /* for a rate limit, or for the turns of other jobs */
+	uint64_t absence_ns; /* for targets that did not serve */
+};
+struct dc_waits dc_waits(void);
+/* Return how many requests the calling thread has sent to targets. */
+uint64_t dc_thread_request_nr(void);
 
 /* Return the caller for whom the running job works, or NULL. */
 static inline const struct obj_caller *

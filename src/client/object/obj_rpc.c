@@ -635,15 +635,19 @@ attempt_pause(struct attempt *at, int rc)
 		wait_log(at, rc, now);
 		at->log_ns = now + WAIT_LOG_NEXT_MS * 1000000ull;
 	}
-	if (rc == -DER_OVERLOAD_RETRY)
+	ns = ns / 2 + env_rand_below(xs_env(xs), ns / 2 + 1);
+	if (rc == -DER_OVERLOAD_RETRY) {
 		max_ms = BACKOFF_OVERLOAD_MAX_MS;
-	else if (rc == -DER_UNREACH || now - at->since_ns > FAILOVER_MS * 1000000ull)
+		client_held_ns[RPC_HELD_LIMIT] += ns;
+	} else if (rc == -DER_UNREACH || now - at->since_ns > FAILOVER_MS * 1000000ull) {
 		client_absence_nr++;
+		client_absence_ns += ns;
+	}
 	if (at->backoff_ms < max_ms)
 		at->backoff_ms *= 2;
 	else if (at->backoff_ms >= 2 * max_ms)
 		at->backoff_ms /= 2;
-	return op_sleep(r->op, ns / 2 + env_rand_below(xs_env(xs), ns / 2 + 1));
+	return op_sleep(r->op, ns);
 }
 
 /* The target serves others, so the time until giving up begins again. */

@@ -201,6 +201,9 @@ int rpc_bulk_desc_slice(const struct rpc_bulk_desc *desc, const struct rpc_bulk_
 
 /* --- calling ---------------------------------------------------------------------------------- */
 /* Zero what is not set. May be sent again, with or without rpc_call_fini() between. */
+/* Why a server has held a request back. The reply tells for how long, to a tenth of a ms. */
+enum { RPC_HELD_RECALL, RPC_HELD_LIMIT, RPC_HELD_NR };
+
 struct rpc_call {
 	/* in */
 	uint32_t opc;
@@ -214,6 +217,7 @@ struct rpc_call {
 	int status; /* the handler's code, valid when rpc_call_send returned 0 */
 	uint32_t reply_map_ver;
 	uint64_t reply_hlc;
+	uint64_t held_ns[RPC_HELD_NR];
 	const uint8_t *reply; /* body of the reply, owned by the call until rpc_call_fini */
 	uint32_t reply_len;
 	void *priv; /* the RPC layer's */
@@ -238,6 +242,8 @@ struct rpc_in { /* a request being handled */
 	enum rpc_role role;    /* of the sender */
 	uint64_t deadline_ns;  /* the caller waits no longer than this (monotonic) */
 	void *priv;            /* the handler's */
+	uint64_t held_ns[RPC_HELD_NR];
+	bool tells_held; /* the sender is of level 10, and so takes a reply with those times */
 };
 /* Runs in a coroutine of its own. Must call rpc_reply exactly once (or return without: then
  * -DER_MISC is sent). Registered again, the new handler gets all requests of which none has begun.

@@ -211,6 +211,8 @@ rpc_call_reply(struct rpc_peer *peer, const struct wire_frame *frame, struct fab
 	call->status = (int)(int32_t)frame->opc_status;
 	call->reply_map_ver = frame->map_ver;
 	call->reply_hlc = frame->hlc;
+	for (int i = 0; i < RPC_HELD_NR; i++)
+		call->held_ns[i] = (uint64_t)(uint16_t)(frame->left_ms >> 16 * i) * WIRE_HELD_NS;
 	rpc_call_end(st, 0);
 	rpc_peer_answered(peer);
 }

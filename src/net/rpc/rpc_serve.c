@@ -16,6 +16,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bounds.h"
 #include "base/err.h"
 #include "base/iov.h"
 #include "base/log.h"
@@ -153,6 +154,10 @@ reply_within(struct rpc_in *in, int status, const struct iovec *body, uint32_t b
 	    .hlc = is->reply_hlc,
 	    .pushed = status == 0 ? is->pushed : 0,
 	};
+	for (int i = 0; in->tells_held && i < RPC_HELD_NR; i++)
+		frame.left_ms |= (uint32_t)min_u64(
+				     (in->held_ns[i] + WIRE_HELD_NS / 2) / WIRE_HELD_NS, UINT16_MAX)
+				 << 16 * i;
 	is->replied = true;
 	if (status == 0 && !is->needs_role)
 		in->ep->progress_ns = xs_now_ns(in->ep->xs);

@@ -97,7 +97,7 @@ frame_ok(const struct wire_frame *f)
 		return f->id != 0 && f->left_ms != 0;
 	case WIRE_REPLY:
 	case WIRE_PART:
-		return f->id != 0 && f->left_ms == 0;
+		return f->id != 0;
 	case WIRE_PING:
 	case WIRE_PONG:
 		return f->body_len % 8 == 0 && f->body_len / 8 <= WIRE_IDS_MAX;

@@ -42,6 +42,9 @@ enum {
 	WIRE_SLOT_BITS = 16,
 	WIRE_PROOF_BYTES = 16,
 	WIRE_CREDIT_BYTES = 24,
+	/* In place of the time until the deadline, a reply has two u16 in this unit: for how long
+	 * the request was held back, in the order of RPC_HELD_*. */
+	WIRE_HELD_NS = 100000,
 };
 
 enum wire_type {

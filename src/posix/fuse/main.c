@@ -96,13 +96,15 @@ main(int argc, char **argv)
 	if (options_parse(argc, argv, &conf) != 0)
 		return 1;
 	if (conf.replace)
-		return replace_ask(conf.mountpoint);
+		return replace_ask(conf.mountpoint, STANDBY_INHERITS);
 	if (conf.role != ROLE_FIRST) {
 		conf.mountpoint = state_get()->mountpoint;
 		return dfuse_run(&conf, -1, err, sizeof(err)) != 0 ? start_fail("%s", err) : 0;
 	}
-	if (is_supervised())
+	if (is_supervised() || standby_name() != NULL)
 		signals_mask(conf.of_job);
+	if (standby_name() != NULL)
+		return standby_start(&conf, inherited);
 	if (supervisor_ask(&conf) != 0 || mountpoint_check(&conf) != 0 || servers_await(&conf) != 0)
 		return 1;
 	if (!conf.foreground)

@@ -198,6 +198,8 @@ dfuse_run(const struct dfuse_conf *conf, int ready_fd, char *err, size_t err_len
 	memset(d, 0, sizeof(*d));
 	mallopt(M_MMAP_THRESHOLD, MMAP_MIN_BYTES);
 	mallopt(M_TRIM_THRESHOLD, TRIM_MIN_BYTES);
+	if (conf->of_job && conf->role != ROLE_TRIAL && !is_supervised())
+		state_claim(); /* for the standbys of other jobs */
 	pressure_init();
 	d->conf = *conf;
 	d->ready_fd = ready_fd;

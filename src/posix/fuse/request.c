@@ -46,9 +46,6 @@ static const uint8_t effects[] = {
     [FUSE_RENAME2] = MOVES_NAME,
 };
 
-/* Older headers lack these. The kernel stops sending them after ENOSYS, which it must get. */
-enum { OPCODE_SYNCFS = 50, OPCODE_STATX = 52 };
-
 enum effect
 request_effect(const struct fuse_in_header *in)
 {
@@ -65,9 +62,6 @@ request_effect(const struct fuse_in_header *in)
 		return (write->write_flags & FUSE_WRITE_CACHE) != 0 ? CHANGES_PAGES : CHANGES_NODE;
 	case FUSE_OPEN:
 		return (open->flags & O_TRUNC) != 0 ? CHANGES_NODE : CHANGES_NOTHING;
-	case OPCODE_SYNCFS:
-	case OPCODE_STATX:
-		return CHANGES_NOTHING;
 	default:
 		return in->opcode < sizeof(effects) ? effects[in->opcode] : CHANGES_NODE;
 	}

@@ -26,6 +26,7 @@
 #include "client/lib/interfaces.h"
 #include "posix/fuse/callers/charge.h"
 #include "posix/fuse/callers/idmap.h"
+#include "posix/fuse/calls.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/request.h"
 #include "posix/fuse/snapshots/snapshots.h"
@@ -72,6 +73,7 @@ struct job {
 	struct node *node;             /* that in names, or NULL */
 	struct request_buffer *buffer; /* that in points into; NULL: the job has a copy */
 	uint64_t unique, began_ns;
+	uint64_t request_nr; /* dc_thread_request_nr() when it began to run */
 	uid_t charged_uid;
 	uint32_t absence_nr;      /* dc_absence_nr() at the last look */
 	bool optional;            /* it may end when its caller has left */
@@ -103,6 +105,7 @@ struct worker {
 	uint64_t backlog_ns;
 	struct request_buffer *spares[SPARE_MAX];
 	uint32_t spare_nr;
+	struct call_counts calls;
 };
 
 struct server {
@@ -113,6 +116,7 @@ struct server {
 	_Atomic uint32_t
 	    arriving_nr; /* requests that are being read, and writebacks and parts without a turn */
 	uint32_t worker_nr, interface_nr;
+	uint64_t began_ns;
 	struct worker workers[];
 };
 
@@ -153,6 +157,18 @@ bool
 serve_ending(const struct dfuse *d)
 {
 	return atomic_load(&d->server->ending);
+}
+
+void
+serve_calls(const struct dfuse *d, struct dfuse_calls *sum)
+{
+	const struct server *s = d->server;
+	const struct dc_waits waits = dc_waits();
+
+	*sum = (struct dfuse_calls){s->began_ns, dfuse_now_ns() - s->began_ns, waits.recall_ns,
+				    waits.limit_ns, waits.absence_ns};
+	for (uint32_t i = 0; i < s->worker_nr; i++)
+		calls_add(&s->workers[i].calls, sum);
 }
 
 /* --- jobs --- */
@@ -524,6 +540,8 @@ request_admit(struct dfuse *d, struct job *job)
 	const struct fuse_in_header *in = job->in;
 	int rc = 0;
 
+	if (!call_is_known(in->opcode))
+		return ENOSYS;
 	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
 		return 0;
 	kernel_cache_yield(d);
@@ -567,6 +585,7 @@ request_run(struct job *job)
 	 */
 	if (job->in->opcode == OPCODE_TMPFILE)
 		job->in->opcode = FUSE_CREATE;
+	job->request_nr = dc_thread_request_nr();
 	refusal = request_admit(d, job);
 	job->charged_uid = caller_to_charge(d, job->in);
 	if (d->conf.multi_user)
@@ -902,6 +921,8 @@ reply_write(int fd, struct iovec *iov, int nr, void *userdata)
 			init_amend(userdata, job->in, iov[1].iov_base);
 		if ((job->in->opcode == FUSE_OPEN || job->in->opcode == FUSE_CREATE) && nr == 2)
 			open_amend(userdata, &iov[1]);
+		call_count(&job->worker->calls, job->in, out, dfuse_now_ns() - job->began_ns,
+			   job->request_nr == dc_thread_request_nr());
 		job_insist(job);
 	}
 	ANSWER_LEAVES((struct dfuse *)userdata);
@@ -1128,6 +1149,7 @@ serve(struct dfuse *d)
 		return rc;
 	}
 	d->server = s;
+	s->began_ns = dfuse_now_ns();
 	s->interface_nr = MIN(network.interface_nr, nr);
 	s->fd = fuse_session_fd(d->session);
 	rc = fcntl(s->fd, F_SETFL, fcntl(s->fd, F_GETFL) | O_NONBLOCK) != 0 ? errno : 0;

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "posix/fuse/calls.h"
 #include "posix/fuse/loss.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -129,6 +130,11 @@ usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 		fuse_reply_err(req, ERANGE);
 	} else if (strcmp(name, USAGE_XATTR_END) == 0) {
 		end_unless_used(d, req, size);
+	} else if (strcmp(name, USAGE_XATTR_CALLS) == 0) {
+		struct dfuse_calls calls = {0};
+
+		serve_calls(d, &calls);
+		fuse_reply_buf(req, (const char *)&calls, MIN(size, sizeof(calls)));
 	} else if (strcmp(name, USAGE_XATTR_LOST) == 0) {
 		lost_reply(d, req, size);
 	} else if (strcmp(name, USAGE_XATTR_ACCEPT) == 0) {

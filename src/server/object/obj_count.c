@@ -22,7 +22,10 @@ obj_count_handle(struct rpc_in *in, void *arg)
 	list_del(&frame.update.link);
 	list_del(&frame.pass.link);
 	if (frame.share.debt != NULL) {
+		const uint64_t begin_ns = xs_now_ns(handler->svc->xs);
+
 		share_limits_repay(handler->svc->share.limits, &frame.share);
+		in->held_ns[RPC_HELD_LIMIT] += xs_now_ns(handler->svc->xs) - begin_ns;
 		if (frame.late_reply.iov_base != NULL)
 			rpc_reply(in, frame.share.status, &frame.late_reply, 1);
 		free(frame.late_reply.iov_base);

@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "base/iov.h"
 #include "proto/deleg_defs.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "runtime/xs.h"
 #include "server/dtx/dtx_group.h"
@@ -156,7 +157,9 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 	const uint8_t *cap =
 	    head->cap != NULL && svc->ops->may_serve(svc->ops_arg) ? head->cap : NULL;
 	const struct cont_shard *cont;
+	const uint64_t begin_ns = xs_now_ns(svc->xs);
 	uint64_t rights, who;
+	int rc;
 
 	if (obj_share(in)->source != NULL)
 		return 0;
@@ -179,8 +182,12 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 	if (obj_share(in)->changes)
 		obj_share(in)->gap_ns = svc->ops->change_gap_ns(svc->ops_arg, cont, head->oid);
 	obj_share(in)->modest = (head->note.flags & NOTE_OPENS) != 0; /* it may renew a lease */
-	return share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
-			   urgency_of(svc, in, head));
+	in->tells_held =
+	    cont->pool->map != NULL && (pool_map_features(cont->pool->map) & FEAT_LEVEL_10) != 0;
+	rc = share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
+			 urgency_of(svc, in, head));
+	in->held_ns[RPC_HELD_LIMIT] += xs_now_ns(svc->xs) - begin_ns;
+	return rc;
 }
 
 static int co_fn

@@ -87,6 +87,9 @@ handles_open(struct dc_connection *c, void *creation)
 {
 	int rc = daos_pool_connect(c->pool, c->sys, c->pool_flags, &c->poh, NULL, NULL);
 
+	/* Whoever may not create containers may still write to one. */
+	if (rc == -DER_NO_PERM && c->pool_flags == DAOS_PC_RW)
+		rc = daos_pool_connect(c->pool, c->sys, DAOS_PC_RO, &c->poh, NULL, NULL);
 	if (rc != 0)
 		return daos_der2errno(rc);
 	rc = cont_open_or_create(c, creation);

@@ -556,6 +556,10 @@ operands_take(struct dfuse_conf *c, int nr, char **words)
 			   ? take_path(c, c->source)
 			   : 0;
 	}
+	if (nr > 0 && nr <= 2 && strncmp(words[nr - 1], "daos://", strlen("daos://")) == 0) {
+		c->mountpoint = nr == 2 ? words[0] : c->mountpoint;
+		return take_path(c, words[nr - 1]);
+	}
 	if (nr > 3)
 		return start_fail("unexpected argument '%s'", words[3]);
 	for (int i = 0; i < nr; i++)

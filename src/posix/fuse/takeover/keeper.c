@@ -186,11 +186,9 @@ successor_give_up(const struct dfuse *d, const char *reason)
 /* --- the keeper --- */
 
 /* Scripts that look for dfuse by its command line must find one process. */
-static void
-title_set(void)
+void
+title_set(const char *name)
 {
-	static const char name[] = "dfuse-keeper";
-
 	prctl(PR_SET_NAME, name);
 	memset(command.shown, 0, command.shown_bytes);
 	snprintf(command.shown, command.shown_bytes, "%s%c%s", name, '\0', state_get()->mountpoint);
@@ -271,7 +269,7 @@ keeper_fork(const struct dfuse_conf *conf)
 
 	if (pid != 0)
 		return pid > 0 ? pid : 0;
-	title_set();
+	title_set("dfuse-keeper");
 	if (!conf->foreground) {
 		setsid();
 		dup2(STDOUT_FILENO, STDERR_FILENO);
@@ -284,7 +282,7 @@ keeper_fork(const struct dfuse_conf *conf)
 void
 keeper_become(const struct dfuse_conf *conf)
 {
-	title_set();
+	title_set("dfuse-keeper");
 	descriptors_limit(true);
 	state_get()->keeper = getpid();
 	state_get()->failure_nr = 0;

@@ -27,8 +27,17 @@ enum {
 	AT_ONCE = 16,
 };
 
+static int heir = -1; /* the socket of the standby that is to inherit the mount */
+
+/* Another process starts the successor, so there is no trial and no way back. */
+static bool
+passes_on(void)
+{
+	return is_supervised() || heir >= 0;
+}
+
 int
-replace_ask(const char *mountpoint)
+replace_ask(const char *mountpoint, char order)
 {
 	int fd = open(mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err;
 	char text[PATH_MAX];
@@ -38,6 +47,8 @@ replace_ask(const char *mountpoint)
 				  errno == EACCES ? "; run this as the user who has mounted it"
 						  : "");
 	memcpy(text, state_get()->program, sizeof(text));
+	if (standby_name() != NULL)
+		snprintf(text, sizeof(text), "%c%s", order, standby_name());
 	err = ioctl(fd, REPLACE_IOC, text) != 0 ? errno : 0;
 	close(fd);
 	if (err != 0)
@@ -64,8 +75,10 @@ request_check(const struct dfuse *d, const struct fuse_ctx *caller, const char *
 		return "only the user who has mounted it, or root, may replace its dfuse";
 	if (is_supervised() && !caller_shares_namespace(caller->pid, "mnt"))
 		return "only its supervisor may replace this dfuse";
-	if (program[0] != '/' || memchr(program, '\0', PATH_MAX) == NULL)
+	if (memchr(program, '\0', PATH_MAX) == NULL)
 		return "the new program has no absolute path";
+	if (program[0] != '/' && (!d->conf.of_job || is_supervised()))
+		return "it is not the mount of a job";
 	if (strcmp(program, state_get()->program) != 0 &&
 	    !caller_shares_namespace(caller->pid, "mnt"))
 		return "only the mount's user, in its mount namespace, may change the program's "
@@ -219,7 +232,7 @@ way_make(struct dfuse *d, const char *program)
 	const char *reason;
 
 	state_get()->version = STATE_VERSION_REPLACING;
-	reason = is_supervised() ? NULL : trial_run(d, program);
+	reason = passes_on() ? NULL : trial_run(d, program);
 	state_get()->version = STATE_VERSION;
 	if (reason != NULL)
 		return reason;
@@ -229,7 +242,7 @@ way_make(struct dfuse *d, const char *program)
 		reason = requests_drain(d);
 	if (reason == NULL)
 		reason = changes_store(d);
-	if (reason == NULL && !is_supervised())
+	if (reason == NULL && !passes_on())
 		reason = volumes_hand_over(d);
 	if (reason != NULL)
 		return reason;
@@ -243,6 +256,32 @@ way_make(struct dfuse *d, const char *program)
 	return NULL;
 }
 
+static const char *
+standby_admit(const char *name)
+{
+	const int socket = standby_connect(name);
+	const bool sent = socket >= 0 && descriptors_send(socket, NEWS_SERVING);
+
+	if (socket >= 0)
+		close(socket);
+	return sent ? "" : "dfuse cannot reach the standby";
+}
+
+static const char *
+leave(struct dfuse *d, const char *program)
+{
+	const char *reason;
+
+	if (program[0] == STANDBY_INHERITS && (heir = standby_connect(program + 1)) < 0)
+		return "dfuse cannot reach the standby";
+	reason = way_make(d, program);
+	if (reason != NULL && heir >= 0) {
+		close(heir);
+		heir = -1;
+	}
+	return reason;
+}
+
 void
 replace_serve(fuse_req_t req, const char *program)
 {
@@ -253,15 +292,17 @@ replace_serve(fuse_req_t req, const char *program)
 	enum leaving none = LEAVING_NOT;
 
 	request_insist();
+	if (reason == NULL && program[0] == STANDBY_JOINS)
+		reason = standby_admit(program + 1);
 	if (reason == NULL && !atomic_compare_exchange_strong(&d->leaving, &none, LEAVING_SOON))
 		reason = "another replacement is under way";
-	else if (reason == NULL && (reason = way_make(d, program)) != NULL)
+	else if (reason == NULL && (reason = leave(d, program)) != NULL)
 		d->leaving = LEAVING_NOT;
 	if (reason != NULL) {
 		fuse_reply_ioctl(req, 0, reason, strlen(reason) + 1);
 		return;
 	}
-	if (is_supervised()) { /* the command's container may have to end before a successor runs */
+	if (passes_on()) { /* the command's container may have to end before a successor runs */
 		fuse_reply_ioctl(req, 0, "", 1);
 	} else {
 		memcpy(state_get()->next_program, program, PATH_MAX);
@@ -300,9 +341,10 @@ replace_finish(struct dfuse *d)
 	if (d->loss_nr > 0)
 		nodes_visit(d, loss_save, NULL);
 	handles_visit(d, handle_and_locks_save, &clean);
-	if (is_supervised()) {
+	if (passes_on()) {
 		keeper_appoint(0);
-		state_get()->clean = supervisor_tell(NEWS_LEAVING) && clean;
+		state_get()->clean =
+		    descriptors_send(heir >= 0 ? heir : STDIN_FILENO, NEWS_LEAVING) && clean;
 		supervisor_takes_over();
 		_exit(0);
 	}

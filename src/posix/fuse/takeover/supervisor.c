@@ -11,10 +11,7 @@
 #include "posix/fuse/takeover/takeover.h"
 
 enum {
-	DEVICE_IDX,
-	STATE_IDX,
-	HOLDS_IDX,
-	FD_MAX = 253, /* of one message */
+	FD_MAX = PASSED_FD_MAX,
 	HOLD_MAX = FD_MAX - HOLDS_IDX,
 	POLL_MS = 5,
 	THREADS_WAIT_MS = 1000,
@@ -44,8 +41,8 @@ is_supervised(void)
 
 /* --- one dfuse at a time: each locks the byte of the state that has its process id --- */
 
-static bool
-main_thread_runs(off_t pid)
+bool
+main_thread_runs(pid_t pid)
 {
 	char path[48], state = 'X';
 	FILE *f;
@@ -76,6 +73,16 @@ other_next(off_t after)
 	return found;
 }
 
+pid_t
+state_claimant(void)
+{
+	off_t pid = other_next(0);
+
+	while (pid != 0 && !main_thread_runs((pid_t)pid))
+		pid = other_next(pid);
+	return (pid_t)pid;
+}
+
 static void
 byte_lock(off_t byte, short type)
 {
@@ -92,7 +99,7 @@ others_await(void)
 {
 	byte_lock(0, F_WRLCK);
 	for (off_t pid = 0; (pid = other_next(pid)) != 0;)
-		while (other_next(pid - 1) == pid && main_thread_runs(pid))
+		while (other_next(pid - 1) == pid && main_thread_runs((pid_t)pid))
 			poll(NULL, 0, POLL_MS);
 	for (int ms = 0; other_next(0) != 0 && ms < THREADS_WAIT_MS; ms += POLL_MS)
 		poll(NULL, 0, POLL_MS);
@@ -122,12 +129,19 @@ hold_note(const void *hold, int fd)
 }
 
 void
-supervision_begin(void)
+state_claim(void)
 {
-	if (!is_supervised() || state_fd() < 0)
+	if (state_fd() < 0)
 		return;
 	others_await();
 	dc_holds_watch(hold_note);
+}
+
+void
+supervision_begin(void)
+{
+	if (is_supervised())
+		state_claim();
 }
 
 void
@@ -139,7 +153,7 @@ supervision_sessions_begin(void)
 /* --- messages --- */
 
 bool
-supervisor_tell(enum supervisor_news news)
+descriptors_send(int socket, enum supervisor_news news)
 {
 	int fds[FD_MAX] = {[DEVICE_IDX] = state_get()->device_fd, [STATE_IDX] = state_fd()};
 	union control control = {.bytes = {0}};
@@ -149,8 +163,6 @@ supervisor_tell(enum supervisor_news news)
 	size_t nr = HOLDS_IDX;
 	bool sent;
 
-	if (!is_supervised())
-		return false;
 	pthread_mutex_lock(&holds.lock);
 	for (uint32_t i = 0; i < holds.nr; i++)
 		if (holds.v[i].lasting || news == NEWS_LEAVING)
@@ -160,9 +172,34 @@ supervisor_tell(enum supervisor_news news)
 					  .cmsg_len = CMSG_LEN(nr * sizeof(int))};
 	memcpy(CMSG_DATA(&control.header), fds, nr * sizeof(int));
 	msg.msg_controllen = CMSG_SPACE(nr * sizeof(int));
-	sent = sendmsg(STDIN_FILENO, &msg, MSG_NOSIGNAL) == 1 && !holds.incomplete;
+	sent = sendmsg(socket, &msg, MSG_NOSIGNAL) == 1 && !holds.incomplete;
 	pthread_mutex_unlock(&holds.lock);
 	return sent;
+}
+
+bool
+supervisor_tell(enum supervisor_news news)
+{
+	return is_supervised() && descriptors_send(STDIN_FILENO, news);
+}
+
+int
+descriptors_receive(int socket, int fds[PASSED_FD_MAX], int most_nr)
+{
+	union control control = {.bytes = {0}};
+	char letter;
+	struct iovec iov = {.iov_base = &letter, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &iov,
+			     .msg_iovlen = 1,
+			     .msg_control = &control,
+			     .msg_controllen = CMSG_SPACE(most_nr * sizeof(int))};
+	size_t bytes;
+
+	if (recvmsg(socket, &msg, 0) != 1)
+		return -1;
+	bytes = msg.msg_controllen != 0 ? control.header.cmsg_len - CMSG_LEN(0) : 0;
+	memcpy(fds, CMSG_DATA(&control.header), bytes);
+	return (int)(bytes / sizeof(int));
 }
 
 /* Closing the socket would not do, because a dead dfuse may still have a thread. */
@@ -172,14 +209,11 @@ supervisor_takes_over(void)
 	return is_supervised() && shutdown(STDIN_FILENO, SHUT_WR) == 0;
 }
 
-/* The state names the device by its number. */
-static int
-mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
+int
+mount_attach(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
 {
-	char program[PATH_MAX];
 	int device_fd, fd;
 
-	memcpy(program, state_get()->program, PATH_MAX);
 	if (pread(fds[STATE_IDX], &device_fd, sizeof(device_fd),
 		  offsetof(struct state, device_fd)) != sizeof(device_fd) ||
 	    device_fd <= STDERR_FILENO ||
@@ -188,6 +222,17 @@ mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
 		return start_fail("the state of %s is damaged or of a later release, so the mount "
 				  "has to be made again",
 				  conf->mountpoint);
+	return 0;
+}
+
+static int
+mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
+{
+	char program[PATH_MAX];
+
+	memcpy(program, state_get()->program, PATH_MAX);
+	if (mount_attach(conf, fds) != 0)
+		return 1;
 	others_await();
 	if (state_get()->ending || state_get()->init.in.len == 0)
 		exit(EXIT_ENDED);
@@ -200,23 +245,14 @@ mount_inherit(const struct dfuse_conf *conf, const int fds[HOLDS_IDX])
 int
 supervisor_ask(const struct dfuse_conf *conf)
 {
-	union control control = {.bytes = {0}};
-	int fds[HOLDS_IDX];
-	char letter;
-	struct iovec iov = {.iov_base = &letter, .iov_len = 1};
-	struct msghdr msg = {.msg_iov = &iov,
-			     .msg_iovlen = 1,
-			     .msg_control = &control,
-			     .msg_controllen = CMSG_SPACE(sizeof(fds))};
+	int fds[PASSED_FD_MAX], nr;
 
 	if (!is_supervised())
 		return 0;
-	if (!conf->foreground || recvmsg(STDIN_FILENO, &msg, 0) != 1)
+	if (!conf->foreground || (nr = descriptors_receive(STDIN_FILENO, fds, HOLDS_IDX)) < 0)
 		return start_fail("DFUSE_SUPERVISED is set, but there is no supervisor; unset it");
-	if (msg.msg_controllen == 0)
+	if (nr == 0)
 		return 0;
-	if (control.header.cmsg_len != CMSG_LEN(sizeof(fds)))
-		return start_fail("the supervisor has not sent two descriptors");
-	memcpy(fds, CMSG_DATA(&control.header), sizeof(fds));
-	return mount_inherit(conf, fds);
+	return nr == HOLDS_IDX ? mount_inherit(conf, fds)
+			       : start_fail("the supervisor has not sent two descriptors");
 }

@@ -76,6 +76,8 @@ void crashes_watch(const struct dfuse_conf *conf);
 int takeover_init(int argc, char **argv, struct dfuse_conf *conf);
 /* Fork a keeper, which acts once it is appointed. Only the main thread may. 0: that has failed. */
 pid_t keeper_fork(const struct dfuse_conf *conf);
+/* Show this name and the mount point as the process's command line. */
+void title_set(const char *name);
 /* End the former keeper. pid may be 0. */
 void keeper_appoint(pid_t pid);
 /* Act as the keeper of a dfuse that has ended. Returns only if no successor starts. */
@@ -106,13 +108,37 @@ bool supervisor_tell(enum supervisor_news news);
  * there is no supervisor. */
 bool supervisor_takes_over(void);
 
+/* What standby.c shares with it: supervision_begin() for any dfuse; the message of
+ * supervisor_tell(); and receiving that. The last returns the number of descriptors, or -1. */
+enum { DEVICE_IDX, STATE_IDX, HOLDS_IDX, PASSED_FD_MAX = 253 /* of one message */ };
+void state_claim(void);
+bool descriptors_send(int socket, enum supervisor_news news);
+int descriptors_receive(int socket, int fds[PASSED_FD_MAX], int most_nr);
+/* Make the received mount this process's own. It replaces the descriptor that has the number by
+ * which the state names the device. Returns 0, or 1 after printing the error. */
+int mount_attach(const struct dfuse_conf *conf, const int fds[HOLDS_IDX]);
+bool main_thread_runs(pid_t pid);
+/* Return the dfuse that has claimed the state and runs, or 0. */
+pid_t state_claimant(void);
+
+/* --- standby.c --- */
+
+/* Return the name of the standby that the environment asks for, or NULL. */
+const char *standby_name(void);
+/* Start that standby for the mount. Returns the exit status. */
+int standby_start(const struct dfuse_conf *conf, const int *inherited);
+/* Connect to a standby of this user. Returns the socket, or -1. */
+int standby_connect(const char *name);
+
 /* --- replace.c --- */
 
-/* It sends the path of the new program, and gets back the reason of a failure or "". */
+/* It sends the path of the new program, and gets back the reason of a failure or "". Instead of a
+ * path it may send one of these, and then the name of a standby. */
+enum { STANDBY_JOINS = '+', STANDBY_INHERITS = '>' };
 #define REPLACE_IOC _IOWR(0xA3, 0x80, char[PATH_MAX])
 
-/* Run the command. Returns its exit status. */
-int replace_ask(const char *mountpoint);
+/* Run the command. Returns its exit status. order is for the standby, if there is one. */
+int replace_ask(const char *mountpoint, char order);
 void replace_serve(fuse_req_t req, const char *program);
 /* Call fn for all open files, several at a time. No request may run. */
 void handles_each(struct dfuse *d, void (*fn)(struct handle *h));

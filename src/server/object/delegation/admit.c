@@ -407,6 +407,15 @@ covered_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_hea
 	return changes_await(svc, cont, &of_dir, NULL, head->holder);
 }
 
+static void co_fn
+release_await(struct obj_svc *svc, struct rpc_in *in)
+{
+	const uint64_t now_ns = xs_now_ns(svc->xs);
+
+	co_waitq_wait(&svc->delegs.released, now_ns + POLL_MS * MS);
+	in->held_ns[RPC_HELD_RECALL] += xs_now_ns(svc->xs) - now_ns;
+}
+
 int co_fn
 obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
 		 const struct obj_head *head, daos_obj_id_t oid, bool change)
@@ -433,7 +442,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	while ((rc = attempt(&a)) == -DER_BUSY) {
 		if (!may_wait(in->opc) || xs_now_ns(svc->xs) >= until_ns)
 			return -DER_AGAIN;
-		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + POLL_MS * MS);
+		release_await(svc, in);
 		waited = true;
 	}
 	if (rc == 0 && in->map_ver < cont->pool->map_ver && may_wait(in->opc))
@@ -511,7 +520,7 @@ delegs_recall(struct call *c, bool changes_array)
 			return c->in->map_ver < c->cont->pool->map_ver ? -DER_STALE : 0;
 		if (xs_now_ns(svc->xs) >= until_ns)
 			return -DER_AGAIN;
-		co_waitq_wait(&svc->delegs.released, xs_now_ns(svc->xs) + POLL_MS * MS);
+		release_await(svc, c->in);
 	}
 	return rc;
 }

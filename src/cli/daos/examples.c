@@ -1,0 +1,36 @@
+/* The examples that --help shows. They work in this order, in a directory with a mount of the
+ * container "home" at ./home and the local directory "inputs". */
+#include "cli/daos/daos_cmd.h"
+
+const char *const daos_examples[] = {
+    "daos pool list",
+    "daos pool query tank",
+    "daos health check",
+    "daos container create --type=POSIX tank runs",
+    "daos container create --type=POSIX --properties=snap_schedule:24h daos://tank/daily",
+    "daos container list -v tank",
+    "daos container query tank runs",
+    "daos container query ./home",
+    "daos container get-prop tank runs",
+    "daos container set-prop tank runs quota:10GiB",
+    "daos container list-quotas ./home",
+    "daos container get-acl tank runs",
+    "daos container update-acl tank runs --entry A:G:users@:rt",
+    "daos container list-handles tank home",
+    "daos filesystem copy inputs daos://tank/runs",
+    "daos filesystem copy inputs ./home",
+    "daos container create-snap ./home --snap monday",
+    "daos container list-snap ./home",
+    "daos filesystem diff ./home --from monday",
+    "daos filesystem restore ./home/inputs ./home/inputs.monday --snap monday",
+    "daos container destroy-snap ./home --snap monday",
+    "daos filesystem backup daos://tank/runs ./runs.backup",
+    "daos filesystem du ./home",
+    "daos filesystem find ./home -name '*.h5' -mtime +30",
+    "daos filesystem get-attr ./home/inputs",
+    "daos filesystem set-attr ./home/inputs --chunk-size 4MiB",
+    "daos filesystem query ./home",
+    "daos filesystem query ./home --interval 1 --count 2",
+    "daos container destroy tank runs",
+    NULL,
+};

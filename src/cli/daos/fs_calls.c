@@ -1,0 +1,87 @@
+/* daos filesystem query: what a mount has been asked to do, and where the time went. */
+#include <inttypes.h>
+
+#include "base/bytes.h"
+#include "cli/daos/daos_cmd.h"
+#include "client/duns/usage.h"
+
+static const char *const call_names[CALL_KIND_NR] = {
+    [CALL_LOOKUP] = "lookup", [CALL_STAT] = "stat",     [CALL_OPEN] = "open",
+    [CALL_CLOSE] = "close",   [CALL_READ] = "read",     [CALL_WRITE] = "write",
+    [CALL_SYNC] = "fsync",    [CALL_CREATE] = "create", [CALL_REMOVE] = "remove",
+    [CALL_RENAME] = "rename", [CALL_LIST] = "readdir",  [CALL_SETATTR] = "setattr",
+    [CALL_XATTR] = "xattr",   [CALL_LOCK] = "lock",     [CALL_OTHER] = "other",
+};
+enum { TEXT_LEN = 32 };
+
+static const char *
+time_text(uint64_t ns, char text[TEXT_LEN])
+{
+	if (ns >= 1000000000 || ns == 0)
+		snprintf(text, TEXT_LEN, "%.1f s", (double)ns / 1e9);
+	else
+		snprintf(text, TEXT_LEN, ns >= 10000000 ? "%.0f ms" : "%.3f ms", (double)ns / 1e6);
+	return text;
+}
+
+static json_t *
+row_add(struct cli_table *table, const char *name, struct dfuse_call c, double per_s)
+{
+	char nr[TEXT_LEN], bytes[BYTES_STR_LEN], all[TEXT_LEN], mean[TEXT_LEN], cached[TEXT_LEN];
+
+	if (c.nr > 0) {
+		snprintf(nr, sizeof(nr), per_s == 1 ? "%.0f" : "%.1f", (double)c.nr * per_s);
+		snprintf(cached, sizeof(cached), "%" PRIu64 "%%", c.cached_nr * 100 / c.nr);
+		bytes_fmt_bin((uint64_t)((double)c.bytes * per_s), bytes);
+		cli_table_row(table, (const char *[]){name, nr, c.bytes > 0 ? bytes : "-",
+						      time_text(c.ns, all),
+						      time_text(c.ns / c.nr, mean), cached});
+	}
+	return json_pack("{s:I,s:I,s:f,s:I}", "calls", (json_int_t)c.nr, "bytes",
+			 (json_int_t)c.bytes, "seconds", (double)c.ns / 1e9, "from_cache",
+			 (json_int_t)c.cached_nr);
+}
+
+json_t *
+calls_show(struct cli *cli, const struct dfuse_calls *now, const struct dfuse_calls *before)
+{
+	const bool rates = before != NULL;
+	const struct dfuse_calls was = rates ? *before : (struct dfuse_calls){0};
+	const double seconds = (double)(now->age_ns - was.age_ns) / 1e9;
+	struct cli_table *table = cli_table_create(
+	    (const char *[]){"Call", rates ? "Calls/s" : "Calls", rates ? "Bytes/s" : "Bytes",
+			     "Time", "Mean", "From Cache"},
+	    6);
+	const struct {
+		const char *key, *text;
+		uint64_t ns;
+	} waits[] = {
+	    {"recalls", "other nodes' caches", now->recall_ns - was.recall_ns},
+	    {"locks", "locks", now->of[CALL_LOCK].ns - was.of[CALL_LOCK].ns},
+	    {"limits", "limits and other jobs", now->limit_ns - was.limit_ns},
+	    {"absent_servers", "absent servers", now->absence_ns - was.absence_ns},
+	};
+	json_t *calls = json_object(), *waited = json_object();
+	FILE *out = cli_out(cli);
+	char text[TEXT_LEN];
+
+	for (int k = 0; k < CALL_KIND_NR; k++) {
+		const struct dfuse_call *a = &now->of[k], *b = &was.of[k];
+		const struct dfuse_call c = {a->nr - b->nr, a->bytes - b->bytes, a->ns - b->ns,
+					     a->cached_nr - b->cached_nr};
+
+		json_object_set_new(calls, call_names[k],
+				    row_add(table, call_names[k], c, rates ? 1 / seconds : 1));
+	}
+	fprintf(out, rates ? "\nIn the last %.1f s:\n" : "\nSince dfuse started, %.0f s ago:\n",
+		seconds);
+	cli_table_end(table, out, "No calls.\n");
+	for (size_t i = 0; i < sizeof(waits) / sizeof(waits[0]); i++) {
+		fprintf(out, "%s %s %s", i == 0 ? "Waited for" : ",", waits[i].text,
+			time_text(waits[i].ns, text));
+		json_object_set_new(waited, waits[i].key, json_real((double)waits[i].ns / 1e9));
+	}
+	fprintf(out, ".\n");
+	return json_pack("{s:f,s:o,s:o}", "seconds", seconds, "calls", calls, "waited_seconds",
+			 waited);
+}

@@ -1,0 +1,94 @@
+# shellcheck shell=bash
+# What a new user meets: one form of address for all commands, the examples of --help, and the reasons why a job is slow.
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+default_tests addresses help_examples why_slow own_limits
+
+addresses() {
+	local command
+	mkdir "$mnt/dir" && echo text >"$mnt/dir/file"
+	daos container create --type=POSIX daos://tank/other
+	daos container link daos://tank/other --path "$work/link"
+	for address in "$mnt" "$mnt/dir/file" daos://tank/home DAOS://tank/home/dir; do
+		says ': POSIX' daos container query "$address"
+		says other daos container list "$address"
+		says ntarget daos pool query "$address"
+	done
+	daos container set-attr "$work/link" colour:red
+	says red daos container get-attr daos://tank/other colour
+	(cd "$mnt/dir" && says OID daos filesystem get-attr file && says OID daos filesystem get-attr .)
+	daos filesystem copy "$mnt/dir/file" --dst daos://tank/other
+	daos container clone "$work/link" daos://tank/twin
+	daos filesystem copy daos://tank/twin/file copy
+	cmp copy "$mnt/dir/file"
+	fails_with 'write daos://tank/data' daos filesystem copy copy tank:data
+	daos container create-snap "$mnt/dir" --snap monday
+	for command in destroy evict 'rollback --snap monday' 'set-owner --user root@' 'update-acl -e A::EVERYONE@:r'; do
+		for address in "$mnt/dir" daos://tank/home/dir "--path=$mnt/dir/file"; do
+			# shellcheck disable=SC2086
+			fails_with 'acts on the whole container' daos container $command "$address"
+		done
+	done
+	fails_with 'acts on the whole container' dmg container set-owner daos://tank/home/dir --user root@
+	fails_with 'neither the top' dmg container set-owner "$mnt/dir" --user root@
+	dmg container set-owner "$work/link" --user root@
+	dmg container set-owner "$mnt" --user root@
+	mkdir other && dfuse other daos://tank/other && cmp copy other/file && unmount other
+	daos container destroy daos://tank/twin
+	daos container destroy "$work/link"
+	[ ! -e "$work/link" ]
+	says 'cannot be mounted' daos container create tank untyped
+}
+
+help_examples() {
+	local example words
+	mkdir -p examples/inputs && cd examples && echo text >inputs/a.h5 && mkdir home && dfuse home daos://tank/home
+	trap 'unmount home' EXIT
+	sed -n 's/^ *"\(daos .*\)",$/\1/p' "$root/src/cli/daos/examples.c" >all
+	[ "$(cut -d ' ' -f 2,3 all | sort -u | wc -l)" -ge 20 ]
+	while read -r example; do
+		read -ra words <<<"$example"
+		"${words[@]:0:3}" --help | grep -xF "  $example"
+		eval "$example" </dev/null
+	done <all
+	daos filesystem --help | sed -n '/^Commands for repairs/,$p' | grep fix-sb
+}
+
+figure() { daos -j filesystem query "$1" | jq -e ".response.activity | $2"; } # figure MOUNT EXPRESSION
+why_slow() {
+	mkdir first second
+	for dir in first second; do DAOS_JOBID=slow dfuse -m $dir --pool tank --cont home; done
+	trap 'dmg system del-limit --job slow; unmount first; unmount second' EXIT
+	dd if=/dev/zero of=first/counted bs=64k count=50 conv=fsync status=none
+	cat second/counted >/dev/null
+	figure first '.calls | .write.calls == 50 and .write.bytes == 50 * 65536 and .create.calls == 1 and .write.from_cache == 0'
+	figure second '.calls.read.bytes == 50 * 65536 and .calls.read.seconds > 0 and .calls.write.calls == 0'
+
+	flock first/counted sh -c 'touch held; sleep 0.5' &
+	eventually test -e held
+	flock second/counted true
+	figure second '.waited_seconds.locks > 0'
+	recalled() { # a reader gets a delegation only after a pause of the writer
+		sleep 2 && cat second/counted >/dev/null && ls -l second >/dev/null && echo more >>first/counted && mkdir "first/$RANDOM" &&
+			figure first '.waited_seconds.recalls > 0'
+	}
+	within 20 recalled
+
+	dmg system set-limit --job slow --bytes 1MB
+	health_says 'limited job slow of user root@ to'
+	limited() { dd if=/dev/zero of=first/counted bs=256k count=4 status=none && figure first '.waited_seconds.limits > 0.2'; }
+	eventually limited
+	daos -j filesystem query first --interval 1 | jq -e '.response | length == 1 and .[0].calls.write.calls == 0'
+}
+
+own_limits() {
+	need_users
+	allow_users tank
+	dmg pool set-quota tank --user "$user1@" --size 20MiB
+	as_user daos container create --type=POSIX tank quota
+	head -c 32M /dev/urandom >"$home1/large"
+	not as_user daos filesystem copy "$home1/large" daos://tank/quota
+	as_user daos health check | xargs -d "\n" | grep "quota of user $user1@.*list-quotas tank quota"
+	omits quota.of as_other_user daos health check
+	omits quota.of dmg system query
+}
