@@ -79,15 +79,15 @@ daos_reset_and_chmod() {
 	start-dfuse.sh -m "$mnt" --pool tank --cont classes
 	mkdir -p "$mnt/dir/sub"
 	before=$(daos filesystem get-attr "${at[@]}")
-	daos filesystem set-attr "${at[@]}" --oclass S2 --chunk-size 4KiB
+	daos filesystem set-attr "${at[@]}" --oclass RP_2G1 --chunk-size 4KiB
 	daos filesystem reset-oclass "${at[@]}"
 	daos filesystem get-attr "${at[@]}" >said
-	not grep S2 said
+	not grep RP_2G1 said
 	grep 'Chunk Size = 4096' said
-	daos filesystem set-attr "${at[@]}" --oclass S2
+	daos filesystem set-attr "${at[@]}" --oclass RP_2G1
 	daos filesystem reset-chunk-size "${at[@]}"
 	daos filesystem get-attr "${at[@]}" >said
-	grep S2 said
+	grep RP_2G1 said
 	not grep 'Chunk Size = 4096' said
 	daos filesystem set-attr "${at[@]}" --chunk-size 4KiB
 	daos filesystem reset-attr --path "$mnt/dir"
