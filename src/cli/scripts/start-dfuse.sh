@@ -96,7 +96,8 @@ if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 	done
 	[ ${#servers[@]} = 0 ] || join "${servers[0]}"
 	# The scheduler has killed the last job's dfuse.
-	[[ $(LC_ALL=C stat -f -- "$dir" 2>&1) = *"not connected"* ]] && fusermount3 -uz -- "$dir" || die "$dir is mounted already; $elsewhere"
+	[[ $(LC_ALL=C stat -f -- "$dir" 2>&1) = *"not connected"* ]] || die "$dir is mounted already; $elsewhere"
+	fusermount3 -uz -- "$dir" || exit 1
 fi
 if [ $shared = 1 ]; then
 	# fusermount3 lets a user mount on any writable directory without the sticky bit. So if nobody removes this one, the next user
