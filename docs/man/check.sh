@@ -1,19 +1,32 @@
 #!/usr/bin/env bash
-# check.sh TOOL PAGE: every command and every global option that TOOL --help names stands in its manual page.
+# check.sh [--write] TOOL PAGE: every command and every option that TOOL --help names stands in its manual page.
+# A page's section OPTIONS OF THE COMMANDS must be what the help says, and --write makes it so.
 set -uo pipefail
-tool=$1 name=$(basename "$2") rc=0
+write=false
+[ "$1" != --write ] || { write=true; shift; }
+tool=$1 name=$(basename "$2") rc=0 heading='.SH OPTIONS OF THE COMMANDS' section=""
 page=$(sed 's/\\-/-/g; s/\\f[BIRP]//g' "$2")
 has() { grep -qE -- "(^|[^[:alnum:]_-])$1($|[^[:alnum:]_-])" <<<"$page" || { echo "$name lacks $1"; rc=1; }; }
+options_in() { sed -nE 's/^ +(-[a-zA-Z],?)? *(--[a-z_-]+).*/\2/p' | grep -vx -e --help; }
 walk() { # walk COMMAND...: what stands below it
-	local c help
+	local c help own
 	help=$("$tool" "$@" --help) && [ -n "$help" ] || { echo "$tool $* --help fails or prints nothing"; rc=1; }
-	for c in $(sed -n '/^Available commands:/,$ s/^  \([a-z][a-z-]*\) .*/\1/p' <<<"$help"); do
+	own=$(sed -n '/^Command Options:/,/^$/ { /^ /p }' <<<"$help")
+	[ -z "$own" ] || section+=$'\n'".SS $*"$'\n'$(sed -E 's/\\/\\e/g; s/^ +((-., )?--[^ ]+) +(.*)/.TP\n.B \1\n\\\&\3/; s/-/\\-/g' <<<"$own")
+	if [[ $page != *"$heading"* ]]; then for c in $(options_in <<<"$own"); do has "$c"; done; fi
+	for c in $(sed -nE '/^(Available commands|Commands for repairs):/,/^$/ s/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help"); do
 		has "$c"
 		walk "$@" "$c"
 	done
 }
-for o in $("$tool" --help | sed -nE 's/^ +(-[a-zA-Z],?)? *(--[a-z_-]+).*/\2/p'); do
-	[ "$o" = --help ] || has "$o"
-done
+for o in $("$tool" --help | options_in); do has "$o"; done
 walk
+[[ $page = *"$heading"* ]] || exit $rc
+wanted=$(SECTION=$heading$section awk -v heading="$heading" '/^\.SH / { skips = $0 == heading; if (skips) print ENVIRON["SECTION"] } !skips' "$2")
+if $write; then
+	echo "$wanted" >"$2"
+elif ! diff "$2" - <<<"$wanted"; then
+	echo "$name differs from the help; run docs/man/check.sh --write out/bin/${tool##*/} docs/man/$name"
+	rc=1
+fi
 exit $rc
