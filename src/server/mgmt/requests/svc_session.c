@@ -234,7 +234,7 @@ job_want(struct mgmt *mgmt, const struct st_cont *cont, uint64_t kinds)
 			continue;
 		h = state_handle_or_session(mgmt->st, fence->uuid);
 		if (ms_session_silence(mgmt, h) >= SESSION_SILENT_MS ||
-		    ((id & SESSION_MAY_DELAY) != 0 && !h->idle &&
+		    ((id & SESSION_MAY_DELAY) != 0 && !h->idle && h->report.ticket != 0 &&
 		     ms_holder_is_overdue(mgmt, h, UINT32_MAX, MGMT_RANK_NONE)))
 			fence_want(mgmt, fence, "many of its nodes have failed at once");
 	}
