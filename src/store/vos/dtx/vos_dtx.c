@@ -17,6 +17,7 @@
 #include "store/vos/dtx/vos_coordinator.h"
 #include "store/vos/dtx/vos_order.h"
 #include "store/vos/io/vos_update.h"
+#include "store/vos/usage/vos_charge.h"
 
 #include "base/err.h"
 #include "base/hlc.h"
@@ -188,6 +189,7 @@ trial(struct prepare *p)
 	used = heap_tx_log_bytes(t.tx);
 	net = heap_tx_net_bytes(t.tx);
 	p->takes = net > 0 && (uint64_t)net > data ? (uint64_t)net : data;
+	vos_entries_tx_end(&t, false);
 	heap_tx_abort(t.tx);
 	vos_cache_abort(t.pool);
 	vos_ops_unpublish(&p->ops);
