@@ -74,7 +74,7 @@ move_whole_pool() {
 	old daos container update-acl lake results --entry=A::root@:rwtaAo
 	old daos container set-attr lake results 'note:a b,dfuse-attr-time:60'
 	old daos container set-attr lake results --attr=bytes --value=$'\xff\xfe'
-	old daos container create --properties=rd_fac:0 lake raw
+	old daos container create --properties=rd_fac:0,cksum:off lake raw
 	old "$work/sample_objects" write lake raw
 	old daos container create-snap lake raw --snap first
 	old daos container create --type=HDF5 lake
@@ -139,6 +139,7 @@ cont.dict("new", {"0": b"other"})
 assert cont["old"].dump() == {str(i): b"x" * (i + 1) for i in range(300)}' "$work/at-new/sub/dicts"
 	diff <(old daos container get-acl lake results) <(daos container get-acl lake results)
 	daos container get-prop lake results | grep crc64
+	says crc32 daos container get-prop lake raw cksum
 	daos filesystem get-attr --path "$work/at-new" | grep 2097152
 	daos filesystem get-attr --path "$work/at-new/sub/chunked" | grep 65536
 	daos -j container list-attrs --verbose lake results | jq -e '.response == {bytes: "//4="}'

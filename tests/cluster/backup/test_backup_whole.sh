@@ -109,6 +109,7 @@ restore_verifies() {
 		[ "$(cat strayed/{a,b} | xargs)" = "a b" ]
 	done
 	cp -a "$dir" foreign
+	chmod 755 foreign
 	not as_other_user daos filesystem copy --src "$work/foreign" --dst "$work/nowhere" --dry-run --verify 2>said
 	grep 'cannot be verified without its manifest' said
 	unmount "$m"

@@ -357,13 +357,24 @@ stored_owners() {
 	says 'gets no set-id bits' daos filesystem copy --src sample --dst sample.back
 }
 
+extensions_hide() { # plain.so lets a program find no symbols but those of the libraries that it opens itself
+	cc -D_GNU_SOURCE -shared -fPIC -o plain.so -x c - <<-'END'
+		#include <dlfcn.h>
+		void *dlsym(void *handle, const char *name)
+		{
+			void *(*real)(void *, const char *) = dlvsym(RTLD_NEXT, "dlsym", "GLIBC_2.34");
+			return handle == RTLD_DEFAULT ? 0 : real(handle, name);
+		}
+	END
+}
+
 far_public_api() { # DAOS's libraries must have every symbol that the child needs
 	nm -D --undefined-only "$prefix/bin/daos_remote" | awk '$1 == "U" && $2 !~ /@GLIBC|^__/ { print $2 }' >needed
 	grep -x dfs_lookup needed
 	while read -r symbol; do grep -rqw -- "$symbol" "$root/include" || { echo "$symbol is not public"; false; }; done <needed
 
 	# Then it finds nothing at run time, either.
-	echo 'void *dlsym(void *handle, const char *name) { return 0; }' | cc -shared -fPIC -o plain.so -x c -
+	extensions_hide
 	export DAOS_REMOTE_PROGRAM="LD_PRELOAD=$work/plain.so daos_remote"
 	cp -a "$small_tree" public
 	truncate -s 5M public/sparse
@@ -385,7 +396,7 @@ far_holes() { # the child finds them without our extensions, also in a snapshot
 	for sent in $(seq 40); do echo data | dd of=holey/scattered bs=1M seek="$sent" conv=notrunc status=none; done
 	daos container create-snap tank holey --snap before
 	truncate -s 0 holey/huge
-	echo 'void *dlsym(void *handle, const char *name) { return 0; }' | cc -shared -fPIC -o plain.so -x c -
+	extensions_hide
 	timeout 100 daos filesystem copy --src "$far/holey@before" --dst daos://tank/holey/back --rsh "$relay --count $work/count" \
 		--remote-program "LD_PRELOAD=$work/plain.so daos_remote"
 	read -r sent received <count
