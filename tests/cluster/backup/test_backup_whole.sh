@@ -459,7 +459,7 @@ restores_equal() { # restores_equal DESTINATION TROUBLE
 	local link
 	for link in seen/links*/*; do [[ $link = *\* ]] || grep "${link#seen/}: it links to another container" said; done
 	rm -rf "$home1/back"
-	if [ "$2" = unreadable ]; then copy "$1" "$home1/back"; else user_fs copy --src "$1" --dst "$home1/back"; fi
+	if [ "$2" = unreadable ]; then copy "$1" "$home1/back"; else user_fs copy --src "$1" --dst "$home1/back" --keep-set-id; fi
 	rsync -aHAXn -i --checksum --delete --modify-window=-1 --exclude='.daos-s3.*' --exclude='linked*' seen/ "$home1/back" | diff /dev/null - ||
 		{ find seen/{,.snapshots/*/}tree "$home1/back" -type f -printf '%T+ %C+ %s %n %p\n' && false; }
 }
