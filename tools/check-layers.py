@@ -3,7 +3,7 @@
 
 A file in src/<layer>/ may include its own folder's headers and those of lower layers; never upward, never sideways between
 store and net. `client` sees of `cluster` only map and ec. Public headers (include/) include nothing of src/.
-Within client/dfs and within the services of a target, the folders have an order too (STACKS). There calls count as well as includes.
+Within client/dfs, server and server/mgmt, the folders have an order too (STACKS). There calls count as well as includes.
 Only server/dtx sees dtx_internal.h. The commands see only mover.h of the mover, which reads no option and prints nothing.
 What the simulator runs takes time and randomness from runtime/env.c alone.
 Prints one line per violation; exit status 1 if there is any. `--self-test` proves that it can fail.
@@ -29,6 +29,8 @@ STACKS = {
     "client/dfs/": ["", "core", "atime", "widen", "entry", "stream", "delayed", "delegation", "inode", "attr", "data", "names", "find",
                     "behind", "mount", "sys", "export", "diff", "migrate", "check"],
     "server/": ["topo", "mgmt", "pool", "cont", "quota", "share", "dtx", "ec", "object", "rebuild", "engine", "control", "agent", "vos_dump"],
+    "server/mgmt/": ["", "state", "apply", "recovery", "leader", "history", "jobs", "clients", "keys", "quota", "schedule", "requests",
+                     "undelete", "health", "conversion", "replica"],
 }
 # Subfolders that lie with their topic, but belong to the layer of another folder.
 LAYER_OF = {"server/ec/request/": "server/object/"}
@@ -46,7 +48,6 @@ COMMAND_WORK = re.compile(r"\b(cli_(?:value\w*|flag\w*|arg\w*|command|json|out|r
 UNSIMULATED = re.compile(r"^(runtime/(env\.c|os_clock\.h)|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
                          r"|cli/|mover/|posix/|s3/|client/(control|gurt|common|target)/)|/(test|fuzz)_")
 
-
 def check_edge(user, line):
     m = OUTSIDE.search(line)
     if m and not UNSIMULATED.search(user):
@@ -56,22 +57,19 @@ def check_edge(user, line):
         return f"{user}: uses {m.group(1) or m.group(2)}, but options and printing belong to the command"
     return None
 
-
-def place_of(path: str) -> tuple[str, str]:
-    """Return the stack and the folder of a file. The stack is "" for a file outside all of them."""
+def places_of(path: str) -> dict[str, str]:
+    """Return the folder of a file in each stack that contains it, from the outermost stack on."""
     path = next((layer for folder, layer in LAYER_OF.items() if path.startswith(folder)), path)
-    for stack in STACKS:
-        if path.startswith(stack):
-            return stack, os.path.dirname(path[len(stack):]).split("/")[0]
-    return "", ""
-
+    return {stack: os.path.dirname(path[len(stack):]).split("/")[0] for stack in STACKS if path.startswith(stack)}
 
 def points_up(user: str, used: str) -> bool:
-    """Tell whether the second file is in a higher folder of the same stack."""
-    (stack, low), (other, high) = place_of(user), place_of(used)
-    order = STACKS.get(stack, [])
-    return stack == other and low in order and high in order and order.index(low) < order.index(high) and not TEST.search(user)
-
+    """Tell whether the second file is in a higher folder of a stack that contains both."""
+    places = places_of(used)
+    for stack, low in places_of(user).items():
+        order, high = STACKS[stack], places.get(stack)
+        if low in order and high in order and order.index(low) < order.index(high):
+            return not TEST.search(user)
+    return False
 
 def check_calls(sources: dict[str, str]) -> list[str]:
     """Return the upward uses of functions and variables. Includes alone miss those that a low or a public header declares."""
@@ -80,17 +78,16 @@ def check_calls(sources: dict[str, str]) -> list[str]:
     found = []
     for path, text in code.items():
         for name in re.findall(r"^(?!static).+\n(\w+)\(", text, re.M) + re.findall(VARIABLE, text):
-            homes.setdefault((place_of(path)[0], name), []).append(path)
+            homes.setdefault((min(places_of(path)), name), []).append(path)
     for path, text in code.items():
-        stack, folder = place_of(path)
-        if folder not in STACKS[stack]:
+        places = places_of(path)
+        if any(folder not in STACKS[stack] for stack, folder in places.items()):
             found.append(f"{path}: its folder has no place in STACKS of tools/check-layers.py")
         for name in sorted(set(re.findall(USE, text)) - set(re.findall(r"^(\w+)\(", text, re.M))):
-            used = homes.get((stack, name), [])
+            used = homes.get((min(places), name), [])
             if used and all(points_up(path, home) for home in used):
                 found.append(f"{path}: uses {name} of {used[0]}, which is in a higher folder")
     return found
-
 
 def check_line(user, used):
     """user, used: paths relative to src/. Returns a complaint or None."""
@@ -105,7 +102,6 @@ def check_line(user, used):
     if points_up(user, used):
         return f"{user}: includes {used}, which is in a higher folder"
     return None
-
 
 def complaints(root):
     src = Path(root, "src")
@@ -135,13 +131,13 @@ def complaints(root):
                         if c:
                             yield c
 
-
 def self_test():
     bad = [("base/a.c", "runtime/co.h"), ("store/x.c", "net/rpc/rpc.h"), ("client/a.c", "store/vos/vos.h"),
            ("client/a.c", "server/mgmt/mgmt.h"), ("client/a.c", "cluster/raft/r.h"), ("cli/a.c", "server/e.h"),
            ("mover/a.c", "cli/daos/daos_cmd.h"), ("cli/daos/a.c", "mover/side.h"),
            ("net/a.c", "proto/o.h"), ("client/dfs/core/a.c", "client/dfs/names/n.h"), ("server/dtx/tx/a.c", "server/rebuild/r.h"),
-           ("server/ec/a.c", "server/dtx/dtx_internal.h"), ("server/ec/a.c", "server/ec/request/r.h")]
+           ("server/ec/a.c", "server/dtx/dtx_internal.h"), ("server/ec/a.c", "server/ec/request/r.h"),
+           ("server/mgmt/state/pools/a.c", "server/mgmt/apply/a.h"), ("server/mgmt/leader/a.c", "server/dtx/d.h")]
     good = [("server/a.c", "client/core/ms.h"), ("client/a.c", "cluster/map/map.h"), ("proto/a.c", "net/rpc/rpc.h"),
             ("store/a.c", "runtime/co.h"), ("base/a.c", "base/list.h"), ("server/rebuild/a.c", "server/dtx/d.h")]
     edges = check_edge("client/dfs/a.c", "t = time(NULL);") and not check_edge("runtime/env.c", "time(NULL);")
@@ -150,8 +146,8 @@ def self_test():
     up = check_calls({"server/dtx/a.c": caller, "server/ec/b.c": callee})
     down = check_calls({"server/ec/a.c": caller, "server/dtx/b.c": callee})
     table = check_calls({"server/dtx/a.c": "int\nf(void) { return all_calls.g(); }", "server/ec/b.c": "const struct t all_calls = {g};"})
-    return up and table and not down and edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
-
+    nested = check_calls({"server/mgmt/leader/a.c": caller, "server/mgmt/requests/b.c": callee})
+    return up and nested and table and not down and edges and all(check_line(*b) for b in bad) and not any(check_line(*g) for g in good)
 
 if __name__ == "__main__":
     root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))

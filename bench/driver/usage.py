@@ -20,7 +20,7 @@ from .versus import running
 
 GROUP = "usage"
 SOURCES = ("src/server/quota/*.c", "src/server/mgmt/quota/*.c", "src/server/object/obj_quota.c", "src/server/engine/usage.c",
-           "src/store/vos/usage/vos_*.[ch]")
+           "src/server/mgmt/state/records/limits.c", "src/server/mgmt/apply/apply_quota.c", "src/store/vos/usage/vos_*.[ch]")
 NODE_NR = 2
 
 

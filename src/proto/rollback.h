@@ -1,5 +1,5 @@
 /*
- * A rollback has its container to itself (server/mgmt/requests/svc_rollback.c).
+ * A rollback has its container to itself (server/mgmt/clients/svc_rollback.c).
  *
  * While a container has the mark of a rollback, the service answers -DER_ROLLING_BACK to every open
  * of its present state and to every new snapshot, and keeps the snapshot that the mark names.

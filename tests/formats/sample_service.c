@@ -8,7 +8,7 @@
 #include "proto/object/reset_defs.h"
 #include "server/engine/storage/stamps.h"
 #include "server/engine/storage/superblock_format.h"
-#include "server/mgmt/history/store.h"
+#include "server/mgmt/state/records/history.h"
 #include "server/mgmt/keys/keys.h"
 #include "server/mgmt/mscmd.pb-c.h"
 #include "server/mgmt/recovery/image.h"
@@ -17,7 +17,7 @@
 #include "server/mgmt/state/snapshot_format.h"
 #include "server/mgmt/state/state.h"
 #include "server/mgmt/state/state_fence.h"
-#include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/records/kept.h"
 #include "tests/formats/sample.h"
 
 static const char system_name[] = "sample_system";

@@ -38,7 +38,7 @@
 #include "proto/relay.pb-c.h"
 #include "proto/security/senders.h"
 #include "proto/share.pb-c.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/replica/dispatch.h"
 #include "tests/fuzz/fuzz_msg.h"
 #include "tests/fuzz/fuzz_runs.h"
 #include "tests/sim/harness/cluster.h"

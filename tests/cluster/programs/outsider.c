@@ -32,7 +32,7 @@
 #include "proto/object/lock_proto.h"
 #include "proto/object/use_proto.h"
 #include "proto/object/wide_proto.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/replica/dispatch.h"
 
 enum { NO_CRED, OWN_CRED, ALTERED_CRED, EXPIRED_CRED, CRED_NR };
 

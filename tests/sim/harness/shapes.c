@@ -8,7 +8,7 @@
 
 #include "cluster/map/map.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { ROUND_SEEDS = 16 }; /* each workload with copies and without */
 

@@ -4,7 +4,7 @@
  */
 #include "mixed.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum {
 	NOTICED_S = 22, /* a drive that hangs is the slowest: docs/setup/storage.md gives 17 s */

@@ -7,7 +7,7 @@
 #include "proto/conversion.h"
 #include "proto/feature.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 static inline struct state *
 leader_state(struct sc *sc)

@@ -11,7 +11,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/engine/storage/devices.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "stores.h"
 #include "workload.h"
 

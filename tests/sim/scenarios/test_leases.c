@@ -10,7 +10,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { ENGINE_NR = 3, NODE_NR = 3, LEASE_S = 20, BLOB_MAX = 4096 };
 

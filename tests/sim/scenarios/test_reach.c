@@ -10,7 +10,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "service.h"
 
 enum { ENGINE_NR = 5, SCM_BYTES = 24 << 20, NVME_BYTES = 64 << 20, FAULT_SEC = 15, FRAME = 1500 };

@@ -21,7 +21,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "starved.h"
 
 enum { ENGINE_NR = 3, TARGET_NR = 2, CELL_BYTES = 32768 };

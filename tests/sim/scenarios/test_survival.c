@@ -9,7 +9,7 @@
 #include "drives.h"
 #include "findings.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "service.h"
 
 enum {

@@ -10,7 +10,7 @@
 #include "base/os/text_file.h"
 #include "proto/conversion.h"
 #include "server/control/recovery/survey.h"
-#include "server/mgmt/conversion/old_rules.h"
+#include "server/mgmt/apply/old_rules.h"
 
 static bool
 parent_is_server(void)

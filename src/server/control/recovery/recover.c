@@ -27,11 +27,11 @@
 #include "runtime/xs.h"
 #include "server/control/recovery/histories.h"
 #include "server/control/storage/storage.h"
-#include "server/mgmt/conversion/old_rules.h"
+#include "server/mgmt/apply/old_rules.h"
 #include "server/mgmt/history/record.h"
-#include "server/mgmt/history/store.h"
+#include "server/mgmt/state/records/history.h"
 #include "server/mgmt/recovery/reconcile.h"
-#include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/records/kept.h"
 
 /* Generations count time, so that two recoveries that know nothing of each other differ. */
 enum { GENERATION_FROM_S = 1767225600, GENERATION_S = 16, GENERATION_TIME_MAX = 1 << 26 };

@@ -18,11 +18,10 @@
 
 #include "proto/msg.h"
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/conversion/old_rules.h"
-#include "server/mgmt/history/store.h"
-#include "server/mgmt/keys/keys.h"
-#include "server/mgmt/requests/loss_reset.h"
+#include "server/mgmt/apply/old_rules.h"
+#include "server/mgmt/state/records/history.h"
 #include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/records/keys.h"
 
 void
 ap_reply_msg(struct ap *a, const ProtobufCMessage *msg)

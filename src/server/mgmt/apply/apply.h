@@ -1,18 +1,10 @@
-/*
- * The commands of the state machine, one function each, and what they share. Private to apply*.c.
- */
+/* The commands of the state machine, one function each, and what they share. */
 #ifndef SERVER_MGMT_APPLY_H
 #define SERVER_MGMT_APPLY_H
 
-#include <stdlib.h>
-#include <string.h>
-
-#include <daos_errno.h>
-
 #include "base/cleanup.h"
-#include "base/log.h"
-#include "base/mem.h"
 #include "server/mgmt/apply/args.h"
+#include "server/mgmt/state/must.h"
 #include "server/mgmt/state/state.h"
 
 /* A command being applied. */
@@ -22,30 +14,6 @@ struct ap {
 	uint8_t *reply; /* packed, malloced */
 	size_t reply_len;
 };
-
-static inline void *
-must(void *p)
-{
-	if (p == NULL) {
-		log_crit("no memory to apply a committed command");
-		abort();
-	}
-	return p;
-}
-
-static inline void
-must0(int rc)
-{
-	if (rc == -DER_NOMEM)
-		must(NULL);
-}
-
-static inline void
-replace_str(char **dst, const char *src)
-{
-	free(*dst);
-	*dst = must(mem_strdup(src != NULL ? src : ""));
-}
 
 static inline struct st_pool *
 pool_of(struct ap *a)
@@ -130,7 +98,7 @@ int apply_storage_marks(struct ap *a);
 int apply_storage_outdated(struct ap *a);
 int apply_storage_accept(struct ap *a);
 
-/* --- quota/limits.c --- */
+/* --- apply_quota.c --- */
 
 int apply_quota_set(struct ap *a);
 
@@ -194,6 +162,10 @@ int apply_ended_forget(struct ap *a);
 
 /* --- apply_rebuild.c --- */
 
+/* Return a copy of the pool with the goals of a drain or an extension, for state_pool_map_fini().
+ * It shares the containers and the properties, so those are valid only until the next yield. */
+struct st_pool ap_pool_suppose(const struct state *st, const struct st_pool *pool,
+			       const struct target_set *set, bool drain);
 int apply_pool_targets(struct ap *a);
 int ap_pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req);
 int apply_targets_leave(struct ap *a);
@@ -223,5 +195,31 @@ int apply_cont_alloc_oids(struct ap *a);
 int apply_cont_snap_create(struct ap *a);
 int apply_cont_snap_scheduled(struct ap *a);
 int apply_cont_snap_destroy(struct ap *a);
+
+/* --- apply_keys.c --- */
+
+/* Both do nothing for the serial 0. The node may be NULL. */
+void ap_handle_key_add(struct st_handle *h, uint32_t serial);
+void ap_node_key_set(const struct st_node *node, uint32_t serial);
+int apply_key_used(struct ap *a);
+int apply_keys_set(struct ap *a);
+
+/* --- apply_loss.c --- */
+
+struct arena;
+/* Unpack the container's losses, and give each a reset epoch for every scope. NULL: no memory. */
+Mgmt__Losses *losses_unpack(struct arena *a, const struct st_cont *cont);
+/* Tell whether the loss has groups of this scope that are yet to be reset. Only the losses of a
+ * POSIX container can be reset, and only those have an oid_from. Groups that were merely rolled
+ * back need no reset. */
+bool loss_awaits_reset(const Mgmt__Loss *loss, uint32_t scope);
+/* Has the container lost groups that the checker has yet to reset? */
+bool cont_awaits_reset(const struct st_cont *cont);
+/* Record a reset in the container's losses. */
+int apply_loss_reset(struct ap *a);
+/* Add the hashes in cmd->marks to Loss.program_objects. */
+int apply_loss_programs(struct ap *a);
+/* Add the hashes in cmd->marks to Loss.parted_groups. */
+int apply_loss_parted(struct ap *a);
 
 #endif

@@ -12,13 +12,13 @@
 
 #include "proto/undelete.h"
 #include "server/mgmt/state/id_use.h"
+#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/rights.h"
 #include "server/mgmt/state/pools/state_cost.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/quota/limits.h"
-#include "server/mgmt/requests/svc_rollback.h"
-#include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/records/limits.h"
+#include "server/mgmt/state/records/kept.h"
 
 /* --- containers ------------------------------------------------------------------------------ */
 

@@ -11,7 +11,6 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/keys/keys.h"
 #include "server/mgmt/state/state_fence.h"
 
 void

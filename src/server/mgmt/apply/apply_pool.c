@@ -15,7 +15,7 @@
 #include "server/mgmt/state/rights.h"
 #include "proto/quota_defs.h"
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/records/kept.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/pools/pool_size.h"
 

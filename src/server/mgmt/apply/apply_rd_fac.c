@@ -5,9 +5,8 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/requests/default_redundancy.h"
-#include "server/mgmt/requests/loss_reset.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
+#include "server/mgmt/state/prop.h"
 
 /* It has shards or is about to, and is not an ordinary member that is up to date. */
 static bool

@@ -16,7 +16,6 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/mgmt_internal.h"
 #include "server/mgmt/state/pools/state_cost.h"
 #include "server/mgmt/state/pools/state_interim.h"
 #include "server/mgmt/state/pools/state_exclusion.h"

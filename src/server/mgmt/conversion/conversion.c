@@ -14,10 +14,11 @@
 #include "base/mem.h"
 #include "proto/conversion.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/conversion/old_rules.h"
+#include "server/mgmt/apply/old_rules.h"
 #include "server/mgmt/health/findings.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/requests/refusal.h"
+#include "server/mgmt/requests/requests.h"
 
 /* Every engine and every agent that runs calls within this time. */
 enum { CALL_EVERY_MS = NODE_RENEW_MAX_MS + 2000 };

@@ -2,7 +2,7 @@
 #ifndef MGMT_CONVERSION_H
 #define MGMT_CONVERSION_H
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 /* The replica has gained or lost the leadership, or has applied a command as such a leader. This
  * sets mgmt->leading and mgmt->awaits_conversion. */

@@ -1,7 +1,7 @@
 /* Commands of a state below level 9, and its conversion. */
 #include "server/mgmt/state/tests/test_state.h"
 
-#include "server/mgmt/conversion/old_rules.h"
+#include "server/mgmt/apply/old_rules.h"
 
 #define LEVEL_9 (features_supported() & ~FEAT_LEVEL_10)
 #define LEVEL_8 (LEVEL_9 & ~FEAT_LEVEL_9)

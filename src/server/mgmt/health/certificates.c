@@ -7,8 +7,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "server/mgmt/clients/clients.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/keys/keys.h"
+#include "server/mgmt/state/records/keys.h"
 
 enum { DAY_S = 86400, CRITICAL_DAYS = 3, NAMED_NODES_MAX = 16 };
 

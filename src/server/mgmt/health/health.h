@@ -9,7 +9,7 @@
 #include "proto/metrics.pb-c.h"
 #include "server/mgmt/health/findings.h"
 #include "server/mgmt/leader/cost.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/forecast.h"
 
 /* What is known of one rank. */
 struct health_rank {
@@ -20,20 +20,6 @@ struct health_rank {
 	uint32_t state;     /* enum sys_rank_state; SYS_ST_JOINED: it sends heartbeats */
 	const char *reason; /* for the state, or NULL */
 	bool explained;     /* a finding says why it does not serve */
-};
-
-/* LOSS_REMOVAL: the lost server is then removed, if that makes the pool renew its placement. */
-enum loss_kind { LOSS_SERVER, LOSS_REMOVAL, LOSS_SERVERS, LOSS_RACK, LOSS_KIND_NR };
-
-/* A growth is the factor by which the data on the fullest target grows. All fields describe the
- * layout after the pool's pending rebuilds, drains and extensions. */
-struct forecast {
-	double pending_growth;       /* through those changes */
-	double renewal_growth;       /* by removing the servers that have left; 0: nothing moves */
-	double growth[LOSS_KIND_NR]; /* by the worst further loss; 0: not promised */
-	uint32_t rd_fac;             /* the highest; LOSS_SERVERS loses so many */
-	bool has_spare;              /* the default classes leave a server to rebuild on */
-	bool needs_every_rack;       /* a class that has once survived a rack's loss does not now */
 };
 
 /* One judgement. Nothing yields while it is made, so pointers into the state stay valid. */
@@ -99,11 +85,6 @@ const char *health_pool_name(struct health *h, const struct st_pool *pool);
 const char *health_cont_name(struct health *h, const struct st_cont *cont);
 
 /* --- sources.c --- */
-/* Run a survey: ask every engine to check its storage. Callers that arrive meanwhile share the
- * answers. */
-int co_fn health_survey(struct mgmt *mgmt);
-/* Tell whether the last survey has failed to show that the target's devices work. */
-bool health_device_doubted(struct mgmt *mgmt, uint32_t rank, uint32_t target);
 /* Fills in h->ranks from the state, the heartbeats, the survey and the servers' reports. */
 void health_ranks_fill(struct health *h);
 /* Return what its engine has answered about a target of a pool, or NULL. */
@@ -112,26 +93,6 @@ const Met__Shard *health_shard(const struct health *h, const struct st_pool *poo
 int health_report_store(struct mgmt *mgmt, const Health__ServerReport *report);
 /* Return the current report with this index; NULL after the last one. */
 const Health__ServerReport *health_report(const struct health *h, uint32_t idx);
-
-/* --- forecast.c --- */
-/* A rebuild may always fill a target to this share. */
-#define REBUILD_FILL 0.92
-
-/* Without with_losses, this computes only pending_growth. It yields, so look the pool up again. */
-int co_fn forecast_get(struct mgmt *mgmt, const struct st_pool *pool, bool with_losses,
-		       struct forecast *ret_forecast);
-/* Return the share of the fullest target that may be used, if a rebuild with this growth is to fit.
- * It fits if it ends within REBUILD_FILL, half of the free space, or what space_rb has kept. */
-double forecast_fill_max(const struct st_pool *pool, double growth);
-/* Tell whether a move fits by that rule. A drain needs no margin, as the administrator chose it. */
-bool forecast_has_room(const struct st_pool *pool, double fill, double growth, bool drains);
-
-/* Return the share of a tier that is used. */
-static inline double
-tier_fill(uint64_t total, uint64_t free_bytes)
-{
-	return total > free_bytes ? (double)(total - free_bytes) / (double)total : 0;
-}
 
 /* --- the kinds of findings, in the order of the table in judge.c --- */
 
@@ -226,5 +187,10 @@ void health_shared_keys(struct health *h);
 void health_system_upgrade(struct health *h);
 void health_pool_upgrade(struct health *h, const struct st_pool *pool);
 void health_rolling_restart(struct health *h);
+
+/* --- what the replica calls --- */
+int co_fn svc_health(struct mgmt *mgmt, struct ms_req *req);
+int co_fn svc_server_report(struct mgmt *mgmt, struct ms_req *req);
+void ms_health_forget(struct mgmt *mgmt);
 
 #endif

@@ -288,7 +288,7 @@ svc_health(struct mgmt *mgmt, struct ms_req *req)
 	const Health__Request *msg = req->msg;
 	struct findings findings = {.arena = &req->arena};
 	struct health h = {.mgmt = mgmt, .findings = &findings, .caller = msg->cred};
-	int rc = health_survey(mgmt);
+	int rc = ms_survey(mgmt);
 
 	if (rc == 0)
 		rc = health_forecasts_fill(&h);

@@ -7,8 +7,8 @@
 
 #include "base/err.h"
 #include "server/mgmt/health/health.h"
-#include "server/mgmt/requests/svc_rollback.h"
 #include "server/mgmt/schedule/schedule.h"
+#include "server/mgmt/state/prop.h"
 
 static void
 rollback_judge(struct health *h, const struct st_cont *cont)

@@ -15,7 +15,7 @@
 #include "proto/quota_defs.h"
 #include "proto/undelete.pb-c.h"
 #include "server/mgmt/history/history.h"
-#include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/records/kept.h"
 
 struct describing {
 	struct change_record *r;

@@ -10,7 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/hash.h"
-#include "server/mgmt/history/store.h"
+#include "server/mgmt/state/records/history.h"
 
 enum { MERGE_MS = 60000 }; /* equal requests without an id share an entry for so long */
 

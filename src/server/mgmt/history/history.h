@@ -3,7 +3,7 @@
 #define MGMT_HISTORY_H
 
 #include "server/mgmt/history/record.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 /* --- history.c --- */
 

@@ -3,7 +3,7 @@
 #define MGMT_JOBS_H
 
 #include "proto/metrics/load.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 /* --- names.c --- */
 /* Return a pool handle's cap_who(), and remember its names for a while after it is closed. */

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/keys/keys.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/clients/clients.h"
 
 enum {
 	STORE_USE_MS = 24 * 3600 * 1000, /* the stored time of a key's last use may be so old */

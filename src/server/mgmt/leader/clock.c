@@ -26,7 +26,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/system_clock.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 #define MS 1000000ll
 /* Epochs overflow in 2057. A wall clock beyond 2055 counts as the earliest possible time. */

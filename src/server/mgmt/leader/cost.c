@@ -11,7 +11,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "server/mgmt/health/health.h"
+#include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/pools/state_groups.h"
 
 struct doubt {
@@ -31,7 +31,7 @@ is_in_doubt(const void *arg, const struct st_target *t)
 		return false; /* it was given up */
 	return t->state == TGT_ST_DOWN || st_target_failed(t) || rank == NULL || b == NULL ||
 	       !ms_rank_runs(mgmt, rank) || ms_storage_age(mgmt, t->rank) == STORAGE_OUTDATED ||
-	       (w->surveyed && health_device_doubted(mgmt, t->rank, t->index));
+	       (w->surveyed && ms_device_doubted(mgmt, t->rank, t->index));
 }
 
 uint32_t

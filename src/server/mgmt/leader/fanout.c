@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 /* One that may take minutes, or of which many may follow each other: an engine that is to stop does
  * not wait for it. The next leader goes on with it. */

@@ -12,7 +12,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 static bool
 same_server(const struct st_rank *a, const struct st_rank *b)

@@ -37,8 +37,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/msg.h"
-#include "server/mgmt/health/health.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/cost.h"
+#include "server/mgmt/leader/leader.h"
 #include "server/mgmt/recovery/reconcile.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_cost.h"
@@ -300,7 +300,7 @@ is_in_doubt(const void *arg, const struct st_target *t)
 	if (t->leave == TGT_ROLE_OUT && st_target_wanted_out(t) && t->copy_to == 0)
 		return false; /* it was given up */
 	return t->state == TGT_ST_DOWN || st_target_failed(t) ||
-	       health_device_doubted(s->mgmt, t->rank, t->index) ||
+	       ms_device_doubted(s->mgmt, t->rank, t->index) ||
 	       !is_trusted(s->mgmt, state_rank(s->mgmt->st, t->rank), s->since_ns);
 }
 
@@ -354,7 +354,7 @@ static bool
 has_doubted_device(struct mgmt *mgmt, const struct st_rank *rank)
 {
 	for (uint32_t i = 0; i < rank->target_nr; i++)
-		if (health_device_doubted(mgmt, rank->rank, i))
+		if (ms_device_doubted(mgmt, rank->rank, i))
 			return true;
 	return false;
 }
@@ -484,7 +484,7 @@ answer_outdated(struct mgmt *mgmt, struct ms_req *req, const struct st_rank *ran
 	if (ms_storage_cost(mgmt, rank->rank) == 0 ||
 	    xs_now_ns(mgmt->xs) - s->tested_ns > TEST_EVERY_MS * 1000000ull) {
 		uint32_t rank_nr = rank->rank;
-		int rc = health_survey(mgmt);
+		int rc = ms_survey(mgmt);
 
 		s = storage_of(mgmt, rank_nr, false);
 		if (rc != 0 || s == NULL || s->age != STORAGE_OUTDATED)

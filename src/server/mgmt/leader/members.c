@@ -24,7 +24,7 @@
 #include "proto/fault_path.h"
 #include "proto/feature.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { FAILED_LATELY_MS = 60000, ANSWER_MS = 3000 };
 

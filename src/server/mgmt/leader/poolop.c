@@ -24,7 +24,7 @@
 #include "base/mem.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum {
 	REAP_TOMBS_MAX = 256, /* tombstones looked at in one pass */

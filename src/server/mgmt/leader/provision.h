@@ -2,7 +2,7 @@
 #ifndef MGMT_LEADER_PROVISION_H
 #define MGMT_LEADER_PROVISION_H
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 /* Tell whether a running rank has targets that may be down only because it could not create the
  * pool. */

@@ -5,7 +5,7 @@
 #ifndef MGMT_LEADER_REACH_H
 #define MGMT_LEADER_REACH_H
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum {
 	REACH_FAULT_S = 2, /* probes that fail for so long are a fault */

@@ -20,9 +20,9 @@
 #include "proto/object/catch_proto.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/health/health.h"
+#include "server/mgmt/leader/forecast.h"
 #include "server/mgmt/leader/provision.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_interim.h"
 #include "server/mgmt/state/pools/state_rule.h"
@@ -413,12 +413,12 @@ may_need_formers(struct driver *d, const struct st_pool *pool, uint64_t took_ms)
 		any |= st_target_former(&pool->targets[i]) && pool->targets[i].state == TGT_ST_UPIN;
 	if (!any || took_ms > WAIT_MAX_MS)
 		return false;
-	pool = health_survey(d->mgmt) == 0 ? driver_pool(d) : NULL;
+	pool = ms_survey(d->mgmt) == 0 ? driver_pool(d) : NULL;
 	if (pool == NULL || pool->map_version != d->map_ver)
 		return true;
 	for (const struct st_target *t = pool->targets; t < pool->targets + pool->target_nr; t++)
 		if (t->role == TGT_ROLE_IN && t->state == TGT_ST_UPIN &&
-		    health_device_doubted(d->mgmt, t->rank, t->index))
+		    ms_device_doubted(d->mgmt, t->rank, t->index))
 			return true;
 	return false;
 }

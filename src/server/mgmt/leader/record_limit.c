@@ -21,8 +21,8 @@
 #include "base/log.h"
 #include "proto/ms_limits.h"
 #include "proto/snap_schedule.h"
-#include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/quota/limits.h"
+#include "server/mgmt/leader/leader.h"
+#include "server/mgmt/state/records/limits.h"
 
 enum {
 	POOL_BYTES = 256,

@@ -12,7 +12,7 @@
  */
 #include <daos_errno.h>
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { ALL_HEARD_MS = 2 * HEARTBEAT_MS }; /* by then a new leader has heard all running ranks */
 

@@ -6,7 +6,7 @@
  */
 #include <sys/param.h>
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { NAMED_AFTER_S = 5 }; /* well before engines stop aggregating */
 #define NS_PER_S 1000000000ull

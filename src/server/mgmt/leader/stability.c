@@ -20,7 +20,7 @@
 #include <daos_errno.h>
 
 #include "base/log.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_groups.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/ids/usage.h"
 #include "proto/quota_key.h"
-#include "server/mgmt/quota/limits.h"
+#include "server/mgmt/state/records/limits.h"
 #include "server/mgmt/quota/svc.h"
 
 /* The usage and the allowance of one rank in one account. */

@@ -3,7 +3,7 @@
 #define MGMT_QUOTA_SVC_H
 
 #include "proto/quota_defs.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 int co_fn svc_usage_report(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_usage_query(struct mgmt *mgmt, struct ms_req *req);

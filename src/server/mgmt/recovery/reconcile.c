@@ -19,12 +19,13 @@
 #include <daos_errno.h>
 
 #include "base/compare.h"
+#include "base/hlc.h"
 #include "base/mem.h"
 #include "base/ids/oid_range.h"
 #include "cluster/map/map.h"
 #include "proto/undelete.h"
-#include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/quota/limits.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/records/limits.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_rule.h"

@@ -11,17 +11,8 @@
 #include "proto/security/credential.h"
 #include "proto/security/senders.h"
 #include "runtime/system_clock.h"
-#include "server/mgmt/keys/keys.h"
-#include "server/mgmt/mgmt_internal.h"
-
-const void *
-ms_req_field(const struct ms_req *req, const char *name)
-{
-	const ProtobufCFieldDescriptor *field =
-	    protobuf_c_message_descriptor_get_field_by_name(req->row->desc, name);
-
-	return field != NULL ? (const char *)req->msg + field->offset : NULL;
-}
+#include "server/mgmt/requests/requests.h"
+#include "server/mgmt/state/records/keys.h"
 
 /* Verify a credential's age. While clocks are being set, the client's may match that of most
  * servers, that of this server, or the system time, so each is tried. -DER_HLC_SYNC: only the
@@ -99,14 +90,4 @@ ms_admit(struct mgmt *mgmt, struct ms_req *req, const struct rpc_in *in)
 	if (rc == 0)
 		rpc_peer_admit(in->peer);
 	return rc;
-}
-
-bool
-ms_may_see_pool(struct mgmt *mgmt, const struct ms_req *req, const struct st_pool *pool,
-		const ProtobufCBinaryData *handle)
-{
-	const struct st_handle *h =
-	    handle->len == sizeof(uuid_t) ? state_handle(mgmt->st, handle->data) : NULL;
-
-	return req->from_member || (h != NULL && h->pool == pool);
 }

@@ -15,7 +15,7 @@
 
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/prop.h"
 

@@ -2,8 +2,6 @@
 #ifndef MGMT_REQUESTS_DEFAULT_REDUNDANCY_H
 #define MGMT_REQUESTS_DEFAULT_REDUNDANCY_H
 
-#include <sys/param.h>
-
 #include "proto/default_class.h"
 #include "proto/default_redundancy.h"
 #include "runtime/co.h"
@@ -13,25 +11,6 @@
 
 struct mgmt;
 struct ms_req;
-
-static inline uint32_t
-cont_rd_fac(const struct st_cont *cont)
-{
-	return (uint32_t)prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
-}
-
-static inline uint32_t
-cont_default_fac(const struct st_cont *cont)
-{
-	return (uint32_t)prop_num(&cont->props, PROP_CO_DEFAULT_RD_FAC, 0);
-}
-
-/* Return the rd_fac by which the container's clients choose classes. */
-static inline uint32_t
-cont_choice_fac(const struct st_cont *cont)
-{
-	return MAX(cont_default_fac(cont), cont_rd_fac(cont));
-}
 
 /* Give the properties of a new pool on these ranks their rd_fac, unless the request has one. */
 int pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr,

@@ -2,7 +2,7 @@
 #ifndef MGMT_REQUESTS_DRAIN_CLASSES_H
 #define MGMT_REQUESTS_DRAIN_CLASSES_H
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 /* Ask the engines for a class that would make a drain fail, and describe it with its remedy in
  * text. Returns false if none is found. `stays` tells which targets have shards afterwards. */

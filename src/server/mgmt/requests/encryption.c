@@ -12,7 +12,7 @@
 #include <daos_prop.h>
 
 #include "base/log.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 
 void
 ms_encryption_heard(struct beat *b, const Mgmt__Encryption *msg)

@@ -1,134 +1,23 @@
 /*
- * Serves and applies the requests that change a container's recorded losses.
+ * Serves the requests that change a container's recorded losses.
  *
  * A lost group answers every request with an error. The checker of POSIX containers can reset such
- * groups, which makes them empty and usable again, and this file records the epoch of that reset.
+ * groups, which makes them empty and usable again, and the service records the epoch of that reset.
  * The checker also lists the objects that programs created outside the file system.
  *
  * After a recovery has discarded one of two histories, the ranks of that history report the groups
  * that they changed in it. Those are added to the loss, as `parted_groups`.
  */
-#include "server/mgmt/requests/loss_reset.h"
-
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include <daos_cont.h>
 
-#include "base/compare.h"
 #include "proto/object/reset_defs.h"
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/id_use.h"
-#include "server/mgmt/state/pools/state_cost.h"
-#include "server/mgmt/state/pools/state_rebuild.h"
-
-/* Unpack the container's losses, and give each a reset epoch for every scope. NULL: no memory. */
-static Mgmt__Losses *
-losses_unpack(struct arena *a, const struct st_cont *cont)
-{
-	ProtobufCAllocator in_arena = {
-	    .alloc = arena_pb_alloc, .free = arena_pb_free, .allocator_data = a};
-	Mgmt__Losses *all = mgmt__losses__unpack(&in_arena, cont->losses.len, cont->losses.data);
-	const uint64_t none[RESET_SCOPE_NR] = {0};
-
-	for (size_t i = 0; all != NULL && i < all->n_losses; i++) {
-		Mgmt__Loss *loss = all->losses[i];
-
-		if (loss->n_reset_epochs >= RESET_SCOPE_NR)
-			continue;
-		loss->n_reset_epochs = RESET_SCOPE_NR;
-		loss->reset_epochs = arena_dup(a, none, sizeof(none));
-		if (loss->reset_epochs == NULL)
-			return NULL;
-	}
-	return all;
-}
-
-/* Tell whether the loss has groups of this scope that are yet to be reset. Only the losses of a
- * POSIX container can be reset, and only those have an oid_from. Groups that were merely rolled
- * back need no reset. */
-static bool
-awaits_reset(const Mgmt__Loss *loss, uint32_t scope)
-{
-	return loss->oid_from != UINT64_MAX && (loss->to == 0 || loss->gone) &&
-	       loss->reset_epochs[scope] == 0;
-}
-
-bool
-cont_awaits_reset(const struct st_cont *cont)
-{
-	struct arena arena = {0};
-	const Mgmt__Losses *all = cont->losses.len > 0 ? must(losses_unpack(&arena, cont)) : NULL;
-	bool awaits = false;
-
-	for (size_t i = 0; all != NULL && i < all->n_losses; i++)
-		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++)
-			awaits |= awaits_reset(all->losses[i], scope);
-	arena_fini(&arena);
-	return awaits;
-}
-
-static void
-losses_store(struct state *st, struct st_cont *cont, struct arena *a, const Mgmt__Losses *all)
-{
-	uint8_t *packed = must(arena_alloc(a, mgmt__losses__get_packed_size(all) + 1));
-
-	must0(blob_set(&cont->losses, packed, mgmt__losses__pack(all, packed)));
-	state_map_changed(st, cont->pool);
-	st_move_loss(&cont->pool->move, cont->pool->map_version);
-}
-
-/* Add the hashes in cmd->marks to a sorted list. Returns false, and leaves the list as it was, if
- * they do not fit. */
-static bool
-hashes_add(struct arena *a, const Ms__Cmd *cmd, uint64_t **list, size_t *nr)
-{
-	uint64_t *all = must(arena_alloc(a, (*nr + cmd->n_marks + 1) * sizeof(*all)));
-	size_t all_nr = 0;
-
-	for (; all_nr < *nr; all_nr++)
-		all[all_nr] = (*list)[all_nr];
-	for (size_t i = 0; i < cmd->n_marks; i++)
-		if (!loss_list_has((struct loss_list){*list, *nr}, cmd->marks[i]))
-			all[all_nr++] = cmd->marks[i];
-	if (all_nr > LOSS_HASHES_MAX)
-		return false;
-	qsort(all, all_nr, sizeof(*all), compare_u64);
-	*list = all;
-	*nr = all_nr;
-	return true;
-}
 
 /* --- groups that another history has changed --- */
-
-int
-apply_loss_parted(struct ap *a)
-{
-	struct st_cont *cont = any_cont_of(a);
-	struct arena arena = {0};
-	Mgmt__Losses *all;
-	Mgmt__Loss *loss;
-	int rc = -DER_INVAL;
-
-	if (cont == NULL)
-		return -DER_NONEXIST;
-	all = must(losses_unpack(&arena, cont));
-	loss = loss_parted_args_get(a->cmd).loss_idx < all->n_losses
-		   ? all->losses[loss_parted_args_get(a->cmd).loss_idx]
-		   : NULL;
-	if (loss != NULL && loss->parted_at != 0) {
-		loss->parted_all |=
-		    !hashes_add(&arena, a->cmd, &loss->parted_groups, &loss->n_parted_groups);
-		loss->gone = true;
-		cont->accepted_ver = MIN(cont->accepted_ver, loss->map->version - 1);
-		losses_store(a->st, cont, &arena, all);
-		state_cont_status_set(cont, DAOS_PROP_CO_UNCLEAN);
-		rc = 0;
-	}
-	arena_fini(&arena);
-	return rc;
-}
 
 int co_fn
 svc_loss_parted(struct mgmt *mgmt, struct ms_req *req)
@@ -152,54 +41,6 @@ svc_loss_parted(struct mgmt *mgmt, struct ms_req *req)
 }
 
 /* --- resets --- */
-
-int
-apply_loss_programs(struct ap *a)
-{
-	struct st_cont *cont = cont_of(a);
-	struct arena arena = {0};
-	Mgmt__Losses *all;
-	bool fits = true;
-
-	if (cont == NULL)
-		return -DER_NONEXIST;
-	all = must(losses_unpack(&arena, cont));
-	for (size_t i = 0; fits && i < all->n_losses; i++) {
-		Mgmt__Loss *loss = all->losses[i];
-
-		if (awaits_reset(loss, RESET_DATA)) /* the scope that is reset last */
-			fits = hashes_add(&arena, a->cmd, &loss->program_objects,
-					  &loss->n_program_objects);
-	}
-	if (fits)
-		losses_store(a->st, cont, &arena, all);
-	arena_fini(&arena);
-	return fits ? 0 : -DER_OVERFLOW;
-}
-
-int
-apply_loss_reset(struct ap *a)
-{
-	struct st_cont *cont = cont_of(a);
-	struct arena arena = {0};
-	Mgmt__Losses *all;
-
-	if (cont == NULL)
-		return -DER_NONEXIST;
-	/* Under another map, a rebuild may have copied the shards that the targets have deleted. */
-	if (cont->pool->map_version != a->cmd->known_map_version)
-		return -DER_STALE;
-	all = must(losses_unpack(&arena, cont));
-	for (size_t i = 0; i < all->n_losses; i++)
-		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++)
-			if ((loss_reset_args_get(a->cmd).scopes >> scope & 1) != 0 &&
-			    awaits_reset(all->losses[i], scope))
-				all->losses[i]->reset_epochs[scope] =
-				    loss_reset_args_get(a->cmd).epoch;
-	losses_store(a->st, cont, &arena, all);
-	arena_fini(&arena);
-	return 0;
-}
 
 static int co_fn
 reset_commit(struct mgmt *mgmt, const struct st_handle *h, const Mgmt__LossResetReq *msg)
@@ -248,7 +89,7 @@ svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
 	for (size_t i = 0; i < all->n_losses; i++) {
 		rep->older_to = MAX(rep->older_to, all->losses[i]->to);
 		for (uint32_t scope = 0; scope < RESET_SCOPE_NR; scope++) {
-			rep->pending |= (uint32_t)awaits_reset(all->losses[i], scope) << scope;
+			rep->pending |= (uint32_t)loss_awaits_reset(all->losses[i], scope) << scope;
 			rep->epoch = MAX(rep->epoch, all->losses[i]->reset_epochs[scope]);
 		}
 	}

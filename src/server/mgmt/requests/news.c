@@ -16,6 +16,7 @@
 #include <daos_errno.h>
 
 #include "proto/msg.h"
+#include "server/mgmt/clients/clients.h"
 #include "server/mgmt/state/state_fence.h"
 
 enum stage { STAGE_POOLS, STAGE_TOMBS, STAGE_CONTS, STAGE_FENCES };

@@ -2,7 +2,7 @@
 #ifndef SERVER_MGMT_NEWS_H
 #define SERVER_MGMT_NEWS_H
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { NEWS_PAGE_BYTES = 256 << 10 };
 

@@ -13,7 +13,7 @@
 #include "proto/fault_path.h"
 #include "cluster/map/racks.h"
 #include "proto/undelete.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/prop.h"

@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "cluster/map/map.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 
 static bool
 is_in_pool(const struct state *st, uint32_t rank, bool with_shards)

@@ -2,7 +2,7 @@
 #ifndef MGMT_REQUESTS_REFUSAL_H
 #define MGMT_REQUESTS_REFUSAL_H
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { REFUSAL_LEN = 900, REFUSAL_NAME_MAX = 8, REFUSAL_NAME_LEN = 80 };
 

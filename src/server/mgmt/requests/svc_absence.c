@@ -6,7 +6,7 @@
  */
 #include <daos_errno.h>
 
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 
 enum { DOUBT_MS = MS_GONE_MS - 2 * HEARTBEAT_MS };

@@ -26,14 +26,13 @@
 #include "proto/opcodes.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/requests/default_redundancy.h"
-#include "server/mgmt/requests/svc_rollback.h"
 #include "server/mgmt/schedule/schedule.h"
-#include "server/mgmt/quota/limits.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/records/limits.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
-#include "server/mgmt/undelete/undelete.h"
 
 /* --- helpers --------------------------------------------------------------------------------- */
 
@@ -49,17 +48,6 @@ pool_handle_of(struct mgmt *mgmt, const ProtobufCBinaryData *pool,
 	if (h == NULL || h->cont != NULL || memcmp(h->pool->uuid, pool->data, sizeof(uuid_t)) != 0)
 		return NULL;
 	return h;
-}
-
-struct st_handle *
-ms_cont_handle(struct mgmt *mgmt, const ProtobufCBinaryData *handle)
-{
-	struct st_handle *h;
-
-	if (handle->len != sizeof(uuid_t))
-		return NULL;
-	h = state_handle(mgmt->st, handle->data);
-	return h != NULL && h->cont != NULL ? h : NULL;
 }
 
 static Mgmt__ContInfo *
@@ -79,73 +67,6 @@ info_msg(struct arena *a, const struct st_cont *cont)
 	m->snapshot_nr = cont->snap_nr;
 	m->latest_snapshot = cont->snap_nr > 0 ? cont->snaps[cont->snap_nr - 1].epoch : 0;
 	return m->uuid.data != NULL && m->label != NULL ? m : NULL;
-}
-
-/* What engines need to know of the container, beside who may use it. */
-static void
-capability_conf(const struct st_cont *cont, struct capability *cap)
-{
-	const struct blob *props = &cont->props;
-
-	cap->csum_type = (uint32_t)prop_num(props, DAOS_PROP_CO_CSUM, 0);
-	cap->csum_chunk = csum_chunk_bytes(prop_num(props, DAOS_PROP_CO_CSUM_CHUNK_SIZE, 0));
-	cap->rank_level = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
-	cap->placement_2 = prop_num(props, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION;
-	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
-	/* Below level 10, a leader of release 9 may give the container its default back. */
-	cap->rd_fac_max =
-	    (cont->pool->features & FEAT_LEVEL_10) != 0 ? cont_rd_fac(cont) : cont_choice_fac(cont);
-}
-
-/* Handles that have lost their pool handle count as one user. */
-static uint64_t
-user_bits(struct mgmt *mgmt, const struct st_handle *h)
-{
-	while (h->up != NULL)
-		h = h->up;
-	if (h->user != NULL && strcmp(h->user, "root@") == 0)
-		return ms_names_note(mgmt, h) | CAP_CALLERS;
-	return ms_names_note(mgmt, h);
-}
-
-static uint64_t
-atime_bit(const struct st_handle *h)
-{
-	bool has_atimes =
-	    prop_num(&h->cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
-
-	return (h->rights & (has_atimes ? CAP_READ | CAP_WRITE : CAP_WRITE)) != 0 ? CAP_ATIME : 0;
-}
-
-int
-ms_capability(struct mgmt *mgmt, struct arena *a, const struct st_handle *h,
-	      ProtobufCBinaryData *ret)
-{
-	struct capability cap = {
-	    .rights = (h->rights & (CAP_READ | CAP_WRITE)) | (h->is_session ? CAP_SESSION : 0) |
-		      atime_bit(h) | user_bits(mgmt, h) | CAP_JOBS,
-	    .expires_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000 + CAP_LIFE_MS,
-	    .generation = mgmt->st->sys_version,
-	};
-	uint8_t key[CAP_KEY_BYTES];
-	int rc;
-
-	_Static_assert(CAP_READ == (int)DAOS_ACL_PERM_READ && CAP_WRITE == (int)DAOS_ACL_PERM_WRITE,
-		       "rights of handles and capabilities are the same bits");
-	capability_conf(h->cont, &cap);
-	if (prop_num(&h->cont->props, PROP_CO_USER_DIRECTORIES, 0) != 0)
-		cap.rights |= CAP_USER_DIRECTORIES;
-	if (cont_has_users(h->cont))
-		cap.rights |= CAP_HAS_USERS;
-	uuid_copy(cap.pool, h->pool->uuid);
-	uuid_copy(cap.cont, h->cont->uuid);
-	uuid_copy(cap.handle, h->uuid);
-	ret->data = arena_alloc(a, CAP_BYTES);
-	ret->len = CAP_BYTES;
-	if (ret->data == NULL)
-		return -DER_NOMEM;
-	rc = cap_key_derive(rpc_ep_key(mgmt->conf.ep), mgmt->st->cap_key, key);
-	return rc != 0 ? rc : cap_encode(&cap, key, ret->data);
 }
 
 /* --- create and destroy ---------------------------------------------------------------------- */

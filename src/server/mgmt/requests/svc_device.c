@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "runtime/system_clock.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "server/mgmt/state/pools/state_groups.h"
 

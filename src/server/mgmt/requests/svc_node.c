@@ -8,7 +8,7 @@
 #include <daos_errno.h>
 
 #include "server/mgmt/keys/keys.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 
 /* Record the key with which the agent renews. A key from before level 8 has no serial and is
  * refused, so the agent fetches a new one. The node's handles then get the new serial. */

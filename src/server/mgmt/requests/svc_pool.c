@@ -20,7 +20,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "runtime/answers.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/racks.h"
 #include "server/mgmt/state/pools/state_rebuild.h"

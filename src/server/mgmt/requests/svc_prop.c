@@ -19,7 +19,7 @@
 #include "proto/object/atime_defs.h"
 #include "proto/undelete.h"
 #include "server/mgmt/history/history.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/schedule/periods.h"

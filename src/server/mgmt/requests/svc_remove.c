@@ -12,6 +12,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/requests/refusal.h"
+#include "server/mgmt/requests/requests.h"
 
 enum { REPLICAS_WAIT_MS = 20000, POLL_MS = 100 };
 

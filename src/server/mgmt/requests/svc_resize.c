@@ -15,6 +15,7 @@
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/requests/refusal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/pools/pool_size.h"
 #include "server/mgmt/state/pools/census.h"
 

@@ -1,322 +1,13 @@
-/*
- * Snapshots of containers: taking one, listing, destroying.
- *
- * A snapshot is an epoch S at which the container can be read for ever with the same result. It is
- * taken in two steps before it is recorded:
- *
- *	1. Every engine of the pool keeps the container's history from now on, durably, and tells
- *	   its clock. S is above all of them.
- *	2. Every engine refuses changes at or below S from now on, also those on their way, and has
- *	   everything at or below S decided; its clock goes above S.
- *	3. S is recorded. Engines learn of it at once, or with their next heartbeat.
- *
- * So what is visible at S does not change after step 2, and nothing of it is lost from step 1 on. S
- * counts from its record on; if that fails the hold of step 1 is given up (server/engine/snap.c
- * says when, if nobody tells).
- *
- * An engine is left out, and not even asked, when it cannot hold a lease any more. It changes
- * nothing without one, and gets its next lease together with the record: while the snapshot is
- * being taken engines that were left out get none, and none may join (ms_snap_blocks). All that is
- * known only to this leader; if another one takes over, the record is either in its log before it
- * grants anything, or it will never be.
- *
- * That holds from the beginning of an attempt to its failure or its record. Attempts could follow
- * each other for ever, the more so if they fail for want of the very engines that they keep out: so
- * when one was turned away, no attempt begins until it has had time to come again.
- */
-#define LOG_FACILITY "mgmt"
-
-#include <stdlib.h>
+/* Serves the requests that take, list and destroy the snapshots of a container. */
 #include <string.h>
 
 #include <daos_cont.h>
 #include <daos_errno.h>
-#include <daos_prop.h>
-#include <daos_security.h>
 
-#include "base/err.h"
-#include "base/log.h"
-#include "base/mem.h"
 #include "proto/msg.h"
-#include "proto/opcodes.h"
-#include "proto/rollback.h"
 #include "server/mgmt/history/history.h"
-#include "server/mgmt/mgmt_internal.h"
-#include "server/mgmt/schedule/schedule.h"
-
-enum {
-	STEP_HOLD = 1,
-	STEP_CLOSE = 2,
-	STEP_RELEASE = 3,
-	STEP_NEWEST =
-	    4, /* no step of a snapshot: the engines tell the newest change instead of a clock */
-	STEP_CALL_MS = 4000,
-	STEP_PAUSE_MS = 50,
-	LET_IN_MS = 1000, /* engines that were turned away ask twice in that time */
-	/* clocks drift; and its last epochs, which may be ahead, are to be below the snapshot's */
-	LEASE_OVER_MS = MS_GONE_MS + HLC_AHEAD_MAX_NS / 1000000,
-};
-
-/* One that is being taken. */
-struct snap_op {
-	struct list link; /* mgmt->snap_ops */
-	uuid_t pool;
-	uuid_t cont;
-	char *taker; /* NULL: a schedule */
-	uint64_t id;
-	uint64_t until_ns; /* not recorded later than this */
-	bool attempting;   /* an attempt is under way, or being recorded */
-	uint32_t *ranks;
-	bool *absent;
-	uint32_t rank_nr;
-};
-
-bool
-ms_snap_blocks(struct mgmt *mgmt, uint32_t rank, bool joining)
-{
-	bool blocks = false;
-	struct list *l;
-
-	list_for_each (l, &mgmt->snap_ops) {
-		struct snap_op *op = list_entry(l, struct snap_op, link);
-
-		for (uint32_t i = 0; i < op->rank_nr; i++) {
-			if (op->ranks[i] != rank)
-				continue;
-			if (op->attempting)
-				blocks |= joining || op->absent[i];
-			else
-				op->absent[i] = false; /* it may have a lease by the next attempt */
-		}
-	}
-	mgmt->snap_turned_away |= blocks;
-	return blocks;
-}
-
-bool
-ms_snap_is_being_taken(const struct mgmt *mgmt, const uuid_t cont)
-{
-	const struct list *l;
-
-	list_for_each (l, &mgmt->snap_ops)
-		if (uuid_compare(list_entry(l, const struct snap_op, link)->cont, cont) == 0)
-			return true;
-	return false;
-}
-
-Mgmt__ContSnaps *
-ms_cont_snaps_msg(struct arena *a, const struct st_cont *cont)
-{
-	Mgmt__ContSnaps *m = arena_alloc(a, sizeof(*m));
-
-	if (m == NULL)
-		return NULL;
-	mgmt__cont_snaps__init(m);
-	m->pool = msg_uuid(arena_dup(a, cont->pool->uuid, sizeof(uuid_t)));
-	m->cont = msg_uuid(arena_dup(a, cont->uuid, sizeof(uuid_t)));
-	m->epochs = arena_alloc(a, (cont->snap_nr + 1) * sizeof(*m->epochs));
-	if (m->pool.data == NULL || m->cont.data == NULL || m->epochs == NULL)
-		return NULL;
-	m->version = cont->snaps_at;
-	for (uint32_t i = 0; i < cont->snap_nr; i++)
-		m->epochs[m->n_epochs++] = cont->snaps[i].epoch;
-	return m;
-}
-
-/* --- steps ----------------------------------------------------------------------------------- */
-
-/* Can this rank still answer data requests? */
-static bool
-lease_over(struct mgmt *mgmt, uint32_t rank)
-{
-	const struct beat *b = ms_beat(mgmt, rank, false);
-	uint64_t since = mgmt->lead_since_ns;
-
-	if (b != NULL && b->heard_ns > since)
-		since = b->heard_ns;
-	return xs_now_fresh_ns(mgmt->xs) > since + LEASE_OVER_MS * 1000000ull;
-}
-
-/* A step on all ranks that may have a lease. The others are left out, also if the lease ends during
- * the call. *ret_clock is raised to theirs. -DER_AGAIN: some rank did not do it. */
-static int co_fn
-step_all(struct mgmt *mgmt, struct snap_op *op, uint32_t step, uint64_t epoch, uint64_t *ret_clock)
-{
-	struct ms_answer *answers = mem_calloc(op->rank_nr + 1, sizeof(*answers));
-	uint32_t *idx = mem_calloc(op->rank_nr + 1, sizeof(*idx));
-	Eng__SnapHoldReq msg = ENG__SNAP_HOLD_REQ__INIT;
-	uint32_t nr = 0;
-	int rc = 0;
-
-	if (answers == NULL || idx == NULL) {
-		rc = -DER_NOMEM;
-		goto out;
-	}
-	msg.pool = msg_uuid(op->pool);
-	msg.cont = msg_uuid(op->cont);
-	msg.id = op->id;
-	msg.step = step;
-	msg.epoch = epoch;
-	for (uint32_t i = 0; i < op->rank_nr; i++) {
-		op->absent[i] |= lease_over(mgmt, op->ranks[i]);
-		if (op->absent[i] || state_rank_is_removed(mgmt->st, op->ranks[i]))
-			continue;
-		idx[nr] = i;
-		answers[nr++].rank = op->ranks[i];
-	}
-	(void)ms_fanout(mgmt, OPC_ENG_SNAP_HOLD, &msg.base, &eng__snap_hold_rep__descriptor,
-			answers, nr, STEP_CALL_MS);
-	for (uint32_t i = 0; i < nr; i++) {
-		if (answers[i].rc == 0) {
-			uint64_t clock = ((const Eng__SnapHoldRep *)answers[i].rep)->clock;
-
-			if (clock > *ret_clock)
-				*ret_clock = clock;
-		} else if (step != STEP_RELEASE && lease_over(mgmt, answers[i].rank)) {
-			op->absent[idx[i]] = true;
-		} else {
-			log_every(1000, LOG_LVL_NOTE, "snapshot: rank %u, step %u: " ERR_F,
-				  answers[i].rank, step, ERR_P(answers[i].rc));
-			rc = -DER_AGAIN;
-		}
-	}
-out:
-	free(idx);
-	if (answers != NULL)
-		ms_answers_free(answers, nr);
-	return rc;
-}
-
-static bool
-same_ranks(struct mgmt *mgmt, const struct snap_op *op)
-{
-	const struct st_pool *pool = state_pool(mgmt->st, op->pool);
-
-	return pool != NULL && pool->rank_nr == op->rank_nr &&
-	       memcmp(pool->ranks, op->ranks, op->rank_nr * sizeof(*op->ranks)) == 0;
-}
-
-/* Both steps, on all, with one identity. */
-static int co_fn
-attempt(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
-{
-	uint64_t clock = 0, ignored = 0;
-	int rc;
-
-	env_rand_fill(xs_env(mgmt->xs), &op->id, sizeof(op->id));
-	op->id |= 1;
-	rc = step_all(mgmt, op, STEP_HOLD, 0, &clock);
-	if (rc != 0)
-		return rc;
-	/* Above this clock too, and above what all of them heard of each other meanwhile. */
-	*ret_epoch = hlc_now(&mgmt->hlc, env_real_ns(xs_env(mgmt->xs)));
-	if (*ret_epoch <= clock)
-		*ret_epoch = clock + 1;
-	rc = step_all(mgmt, op, STEP_CLOSE, *ret_epoch, &ignored);
-	if (rc == 0 && !same_ranks(mgmt, op))
-		rc = -DER_STALE; /* the pool was extended */
-	return rc;
-}
-
-static bool
-any_attempting(struct mgmt *mgmt)
-{
-	struct list *l;
-
-	list_for_each (l, &mgmt->snap_ops)
-		if (list_entry(l, struct snap_op, link)->attempting)
-			return true;
-	return false;
-}
-
-/* Is it the turn of engines that were turned away? */
-static bool
-letting_in(struct mgmt *mgmt)
-{
-	uint64_t now = xs_now_fresh_ns(mgmt->xs);
-
-	if (mgmt->snap_turned_away && !any_attempting(mgmt)) {
-		mgmt->snap_turned_away = false;
-		mgmt->snap_let_in_ns = now + LET_IN_MS * 1000000ull;
-	}
-	return mgmt->snap_turned_away || now < mgmt->snap_let_in_ns;
-}
-
-/* A new leader must wait out the lease of a rank that is down. If it asked that rank meanwhile, the
- * call would outlast the lease by up to STEP_CALL_MS. */
-static bool
-awaits_lease_end(struct mgmt *mgmt, const struct snap_op *op)
-{
-	const struct st_pool *pool = state_pool(mgmt->st, op->pool);
-
-	for (uint32_t i = 0; pool != NULL && i < pool->target_nr; i++) {
-		const struct st_target *t = &pool->targets[i];
-		const struct beat *b =
-		    t->state == TGT_ST_DOWN ? ms_beat(mgmt, t->rank, false) : NULL;
-
-		if (b != NULL && b->seen_ns == 0 && !lease_over(mgmt, t->rank) &&
-		    !state_rank_is_removed(mgmt->st, t->rank))
-			return true;
-	}
-	return false;
-}
-
-static int co_fn
-take(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
-{
-	uint64_t ignored = 0;
-	int rc;
-
-	for (;;) {
-		if (!mgmt->leading || mgmt->stopping)
-			return -DER_NOTLEADER;
-		op->attempting = !letting_in(mgmt) && !awaits_lease_end(mgmt, op);
-		rc = op->attempting ? attempt(mgmt, op, ret_epoch) : -DER_AGAIN;
-		if (rc == 0 && xs_now_fresh_ns(mgmt->xs) < op->until_ns)
-			return 0;
-		op->attempting = false;
-		if (rc != -DER_AGAIN || xs_now_fresh_ns(mgmt->xs) >= op->until_ns)
-			break;
-		co_sleep_ns(STEP_PAUSE_MS * 1000000ull);
-	}
-	(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);
-	if (rc == -DER_STALE)
-		return -DER_AGAIN; /* the client repeats its request */
-	return rc == 0 || rc == -DER_AGAIN ? -DER_TIMEDOUT : rc;
-}
-
-/* Tell the engines at once; those that miss it hear of it with a heartbeat. */
-static void co_fn
-tell(struct mgmt *mgmt, const uuid_t pool_uuid, const uuid_t cont_uuid)
-{
-	const struct st_pool *pool = state_pool(mgmt->st, pool_uuid);
-	const struct st_cont *cont = pool != NULL ? state_cont(pool, cont_uuid) : NULL;
-	Eng__SnapSetReq msg = ENG__SNAP_SET_REQ__INIT;
-	struct ms_answer *answers = NULL;
-	struct arena arena = {0};
-	Mgmt__ContSnaps *list;
-	uint32_t nr = 0;
-
-	if (cont == NULL)
-		return;
-	list = ms_cont_snaps_msg(&arena, cont);
-	answers = mem_calloc(pool->rank_nr + 1, sizeof(*answers));
-	if (list != NULL && answers != NULL) {
-		msg.snaps.data = arena_alloc(&arena, mgmt__cont_snaps__get_packed_size(list) + 1);
-		for (uint32_t i = 0; i < pool->rank_nr; i++)
-			if (!ms_rank_gone(mgmt, pool->ranks[i]))
-				answers[nr++].rank = pool->ranks[i];
-	}
-	if (msg.snaps.data != NULL) {
-		msg.snaps.len = mgmt__cont_snaps__pack(list, msg.snaps.data);
-		(void)ms_fanout(mgmt, OPC_ENG_SNAP_SET, &msg.base, NULL, answers, nr, STEP_CALL_MS);
-	}
-	if (answers != NULL)
-		ms_answers_free(answers, nr);
-	arena_fini(&arena);
-}
-
-/* --- requests -------------------------------------------------------------------------------- */
+#include "server/mgmt/leader/snapshots.h"
+#include "server/mgmt/requests/requests.h"
 
 /* Return the name under which the handle's snapshots are recorded. Before level 10 it is "". */
 static char *
@@ -325,54 +16,6 @@ taker_of(struct mgmt *mgmt, struct ms_req *req, const struct st_handle *h)
 	if ((mgmt->st->features & FEAT_LEVEL_10) == 0)
 		return "";
 	return arena_str(&req->arena, h->up != NULL && h->up->user != NULL ? h->up->user : "@");
-}
-
-static bool
-being_taken(struct mgmt *mgmt, const uuid_t cont)
-{
-	struct list *l;
-
-	list_for_each (l, &mgmt->snap_ops)
-		if (uuid_compare(list_entry(l, struct snap_op, link)->cont, cont) == 0)
-			return true;
-	return false;
-}
-
-static int
-op_init(struct mgmt *mgmt, struct snap_op *op, const struct st_cont *cont)
-{
-	*op = (struct snap_op){
-	    .until_ns = xs_now_fresh_ns(mgmt->xs) + (SNAP_TAKE_MS - STEP_CALL_MS) * 1000000ull,
-	};
-	uuid_copy(op->pool, cont->pool->uuid);
-	uuid_copy(op->cont, cont->uuid);
-	op->absent = mem_calloc(cont->pool->rank_nr + 1, sizeof(*op->absent));
-	if (op->absent == NULL)
-		return -DER_NOMEM;
-	return u32s_copy(&op->ranks, &op->rank_nr, cont->pool->ranks, cont->pool->rank_nr);
-}
-
-static void
-op_fini(struct snap_op *op)
-{
-	free(op->ranks);
-	free(op->absent);
-}
-
-static void
-op_end(struct mgmt *mgmt, struct snap_op *op)
-{
-	list_del(&op->link);
-	(void)letting_in(mgmt); /* their turn begins now, not with the next snapshot */
-	co_waitq_wake_all(&mgmt->snap_wq);
-}
-
-/* Is it certain that the snapshot has not been recorded, and will not be? */
-static bool
-is_refusal(int rc)
-{
-	return rc == -DER_EXIST || rc == -DER_NOSPACE || rc == -DER_INVAL || rc == -DER_NONEXIST ||
-	       rc == -DER_ROLLING_BACK;
 }
 
 /*
@@ -387,7 +30,6 @@ record(struct mgmt *mgmt, struct ms_req *req, struct snap_op *op, int failed, ui
 	const Mgmt__ContSnapCreateReq *msg = req->msg;
 	Mgmt__ContSnapCreateRep *got;
 	struct blob rep = {0};
-	uint64_t ignored = 0;
 	Ms__Cmd cmd;
 	int rc;
 
@@ -408,9 +50,9 @@ record(struct mgmt *mgmt, struct ms_req *req, struct snap_op *op, int failed, ui
 		mgmt__cont_snap_create_rep__free_unpacked(got, NULL);
 		/* a repetition: it was taken before */
 		if (rc == 0 && *ret_epoch != epoch)
-			(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);
-	} else if (is_refusal(rc)) {
-		(void)step_all(mgmt, op, STEP_RELEASE, 0, &ignored);
+			snap_op_release(mgmt, op);
+	} else if (snap_is_refusal(rc)) {
+		snap_op_release(mgmt, op);
 	}
 	blob_fini(&rep);
 	return rc;
@@ -433,7 +75,7 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 	if (strlen(msg->name) >= DAOS_SNAPSHOT_MAX_LEN)
 		return -DER_INVAL;
 	while ((h = ms_cont_handle(mgmt, &msg->cont_handle)) != NULL &&
-	       being_taken(mgmt, h->cont->uuid) && !mgmt->stopping)
+	       ms_snap_is_being_taken(mgmt, h->cont->uuid) && !mgmt->stopping)
 		co_waitq_wait(&mgmt->snap_wq, 0);
 	if (h == NULL)
 		return -DER_NO_HDL;
@@ -448,67 +90,19 @@ svc_cont_snap_create(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	/* Whether the record is refused (name, number) shows when it is applied: only then is it
 	 * known whether this is a repetition. */
-	rc = op_init(mgmt, &op, h->cont);
+	rc = snap_op_init(mgmt, &op, h->cont);
 	op.taker = taker;
 	if (rc == 0) {
 		list_push_back(&mgmt->snap_ops, &op.link);
-		rc = take(mgmt, &op, &epoch);
+		rc = snap_op_take(mgmt, &op, &epoch);
 		if (rc != -DER_NOTLEADER && rc != -DER_AGAIN) /* a recorded result is final */
 			rc = record(mgmt, req, &op, rc, epoch, &rep->epoch);
-		op_end(mgmt, &op);
+		snap_op_end(mgmt, &op);
 	}
 	if (rc == 0)
-		tell(mgmt, op.pool, op.cont);
-	op_fini(&op);
+		ms_snaps_tell(mgmt, op.pool, op.cont);
+	snap_op_fini(&op);
 	req->reply = &rep->base;
-	return rc;
-}
-
-static int
-op_init_own(struct mgmt *mgmt, struct snap_op *op, const uuid_t pool_uuid, const uuid_t uuid)
-{
-	const struct st_pool *pool = state_pool(mgmt->st, pool_uuid);
-	const struct st_cont *cont = pool != NULL ? state_cont(pool, uuid) : NULL;
-
-	return cont != NULL ? op_init(mgmt, op, cont) : -DER_NONEXIST;
-}
-
-int co_fn
-ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, uint64_t since,
-		      uint64_t *ret_epoch)
-{
-	struct snap_op op = {0};
-	int rc = op_init_own(mgmt, &op, pool, cont);
-
-	*ret_epoch = 0;
-	op.id = 1;
-	if (rc == 0)
-		rc = step_all(mgmt, &op, STEP_NEWEST, since, ret_epoch);
-	op_fini(&op);
-	return rc;
-}
-
-int co_fn
-ms_snap_take(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont, ms_snap_record_fn record_fn,
-	     void *arg)
-{
-	uint64_t epoch = 0, ignored = 0;
-	struct snap_op op = {0};
-	int rc;
-
-	while (being_taken(mgmt, cont) && !mgmt->stopping)
-		co_waitq_wait(&mgmt->snap_wq, 0);
-	rc = op_init_own(mgmt, &op, pool, cont);
-	if (rc == 0) {
-		list_push_back(&mgmt->snap_ops, &op.link);
-		rc = take(mgmt, &op, &epoch);
-		if (rc == 0 && is_refusal(rc = record_fn(mgmt, epoch, arg)))
-			(void)step_all(mgmt, &op, STEP_RELEASE, 0, &ignored);
-		op_end(mgmt, &op);
-	}
-	if (rc == 0)
-		tell(mgmt, op.pool, op.cont);
-	op_fini(&op);
 	return rc;
 }
 
@@ -581,6 +175,6 @@ svc_cont_snap_destroy(struct mgmt *mgmt, struct ms_req *req)
 	cmd.req.len = req->body_len;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc == 0)
-		tell(mgmt, pool, cont);
+		ms_snaps_tell(mgmt, pool, cont);
 	return rc;
 }

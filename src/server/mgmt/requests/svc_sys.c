@@ -24,7 +24,7 @@
 #include "server/mgmt/leader/reach.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/keys/keys.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/quota/svc.h"
 #include "server/mgmt/recovery/image.h"
 #include "server/mgmt/requests/news.h"
@@ -391,14 +391,6 @@ ms_replica_ranks(struct mgmt *mgmt, struct arena *a, uint32_t **ret_ranks, size_
 				ranks[(*ret_nr)++] = mgmt->st->ranks[i]->rank;
 	*ret_ranks = ranks;
 	return 0;
-}
-
-uint32_t
-ms_leader_rank(const struct mgmt *mgmt)
-{
-	const struct st_rank *rank = state_rank_by_raft_id(mgmt->st, rnode_id(rdb_node(mgmt->rdb)));
-
-	return rank != NULL ? rank->rank : MGMT_RANK_NONE;
 }
 
 int co_fn

@@ -18,9 +18,12 @@
 #include "base/bytes.h"
 #include "proto/msg.h"
 #include "proto/undelete.h"
-#include "server/mgmt/health/health.h"
+#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/leader/cost.h"
+#include "server/mgmt/leader/forecast.h"
 #include "server/mgmt/requests/default_redundancy.h"
 #include "server/mgmt/requests/drain_classes.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/state/pools/state_groups.h"
 #include "server/mgmt/state/pools/pool_size.h"
@@ -54,7 +57,7 @@ refuse(struct change *c, int rc, const char *fmt, ...)
 }
 
 static const struct st_pool *
-pool_of(const struct change *c)
+change_pool(const struct change *c)
 {
 	const struct st_pool *pool = state_pool(c->mgmt->st, c->uuid);
 
@@ -295,7 +298,7 @@ check_room(struct change *c)
 	const struct st_pool *pool;
 	int rc = c->msg->force ? 0 : ms_pool_space(c->mgmt, c->req, c->uuid, &space);
 
-	pool = pool_of(c);
+	pool = change_pool(c);
 	if (rc != 0 || pool == NULL)
 		return rc != 0 ? rc : -DER_NONEXIST;
 	rc = check_ranks_left(c, pool);
@@ -342,15 +345,16 @@ check_promises(struct change *c)
 	const char *room;
 	int rc = ms_pool_space(c->mgmt, c->req, c->uuid, &space);
 
-	if (rc != 0 || pool_of(c) == NULL)
+	if (rc != 0 || change_pool(c) == NULL)
 		return 0;
-	after = ap_pool_suppose(c->mgmt->st, pool_of(c), &c->set, c->msg->op == TARGETS_DRAIN);
+	after = ap_pool_suppose(c->mgmt->st, change_pool(c), &c->set, c->msg->op == TARGETS_DRAIN);
 	rc = forecast_get(c->mgmt, &after, true, &ahead);
 	state_pool_map_fini(&after);
-	if (rc != 0 || pool_of(c) == NULL)
+	if (rc != 0 || change_pool(c) == NULL)
 		return 0;
-	room = room_warning(pool_of(c), &ahead, MAX(fullest_of(space.scm), fullest_of(space.nvme)),
-			    c->msg->op == TARGETS_DRAIN);
+	room =
+	    room_warning(change_pool(c), &ahead, MAX(fullest_of(space.scm), fullest_of(space.nvme)),
+			 c->msg->op == TARGETS_DRAIN);
 	if (!ahead.needs_every_rack && room[0] == '\0')
 		return 0;
 	return refuse(c, -DER_OP_CANCELED, "%s%s%s",
@@ -371,7 +375,7 @@ check_classes(struct change *c)
 	char text[MISFIT_BYTES];
 
 	if (c->msg->force ||
-	    !drain_meets_class(c->mgmt, pool_of(c), stays_or_enters, c, text, sizeof(text)))
+	    !drain_meets_class(c->mgmt, change_pool(c), stays_or_enters, c, text, sizeof(text)))
 		return 0;
 	return c->msg->n_supposed_ranks > 0
 		   ? refuse(c, -DER_OP_CANCELED, "will fail to drain, because %s", text)
@@ -462,7 +466,7 @@ find_gone(struct change *c, Ms__Cmd *cmd)
 static int
 check_cost(struct change *c, const struct target_set *set, uint32_t refused, const char *remedy)
 {
-	const struct st_pool *pool = pool_of(c);
+	const struct st_pool *pool = change_pool(c);
 	char text[COST_TEXT_LEN];
 	struct ms_cost cost = {0};
 
@@ -556,7 +560,7 @@ commit(struct change *c, Mgmt__PoolTargetsRep *rep)
 static int co_fn
 leave_now(struct change *c)
 {
-	const struct st_pool *pool = pool_of(c);
+	const struct st_pool *pool = change_pool(c);
 	int rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
 
 	if (rc == -DER_RF)
@@ -584,7 +588,7 @@ any_going(struct change *c, const struct st_pool *pool)
 static int co_fn
 extend_without_absent(struct change *c)
 {
-	const struct st_pool *pool = pool_of(c);
+	const struct st_pool *pool = change_pool(c);
 	int rc;
 
 	if (pool == NULL || !enters_despite_down(c, pool))
@@ -592,7 +596,7 @@ extend_without_absent(struct change *c)
 	for (uint32_t ms = 0; pool != NULL && ms < MS_SILENT_MS && any_going(c, pool);
 	     ms += QUIET_PAUSE_MS) {
 		co_sleep_ns(QUIET_PAUSE_MS * 1000000ull);
-		pool = pool_of(c);
+		pool = change_pool(c);
 	}
 	rc = pool != NULL ? ms_targets_leave(c->mgmt, pool, UINT64_MAX) : -DER_NONEXIST;
 	return rc == -DER_ALREADY || rc == -DER_RF ? 0 : rc;
@@ -634,9 +638,9 @@ svc_pool_targets(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	rep->status = rc;
 	rep->reason = c.reason;
-	if (rc == 0 && !dry && msg->op == TARGETS_EXTEND && pool_of(&c) != NULL)
+	if (rc == 0 && !dry && msg->op == TARGETS_EXTEND && change_pool(&c) != NULL)
 		rep->unprotected =
-		    (char *)pool_unprotected_text(mgmt->st, &req->arena, pool_of(&c));
+		    (char *)pool_unprotected_text(mgmt->st, &req->arena, change_pool(&c));
 	if (c.failed_rank != MGMT_RANK_NONE)
 		rep->failed_ranks = arena_dup(&req->arena, &c.failed_rank, sizeof(c.failed_rank));
 	rep->n_failed_ranks = rep->failed_ranks != NULL;

@@ -19,7 +19,7 @@
 #include "base/log.h"
 #include "proto/feature.h"
 #include "proto/msg.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/requests/refusal.h"
 #include "server/mgmt/state/pools/state_seats.h"
 

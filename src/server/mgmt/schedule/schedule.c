@@ -18,8 +18,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proto/msg.h"
-#include "server/mgmt/requests/svc_rollback.h"
+#include "server/mgmt/leader/snapshots.h"
 #include "server/mgmt/schedule/periods.h"
+#include "server/mgmt/state/prop.h"
 
 enum {
 	WORKER_MAX = 32, /* containers at a time */

@@ -3,9 +3,7 @@
 #define MGMT_SCHEDULE_H
 
 #include "proto/snap_schedule.h"
-#include "server/mgmt/mgmt_internal.h"
-
-/* --- schedule.c --- */
+#include "server/mgmt/leader/leader.h"
 
 /* Start the scheduled work that is due, in the leader's background. It does not yield. */
 void ms_schedules_poll(struct mgmt *mgmt);
@@ -17,16 +15,5 @@ void ms_schedule_changed(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont
 /* Return why the container has not got its snapshot, or 0. -DER_OVERFLOW: it has too many. */
 int ms_schedule_failure(const struct mgmt *mgmt, const struct st_cont *cont);
 void ms_schedules_forget(struct mgmt *mgmt);
-
-/* --- requests/svc_snap.c; these give -DER_NONEXIST if the container is gone --- */
-
-/* Get the epoch of the newest change on the ranks that serve, or 0. Access times after `since` do
- * not count. */
-int co_fn ms_snap_newest_change(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
-				uint64_t since, uint64_t *ret_epoch);
-/* Take a snapshot that record() commits. */
-typedef int co_fn (*ms_snap_record_fn)(struct mgmt *mgmt, uint64_t epoch, void *arg);
-int co_fn ms_snap_take(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont,
-		       ms_snap_record_fn record, void *arg);
 
 #endif

@@ -9,7 +9,7 @@
 #include <sys/param.h>
 
 #include "proto/object/reset_defs.h"
-#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/must.h"
 
 Mgmt__IdUse *
 id_use_unpack(struct arena *a, const struct st_cont *cont)

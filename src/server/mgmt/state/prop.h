@@ -7,9 +7,12 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/param.h>
 
 #include <daos_security.h>
 
+#include "proto/default_redundancy.h"
+#include "proto/rollback.h"
 #include "server/mgmt/state/state.h"
 
 enum prop_when {
@@ -81,5 +84,31 @@ int acl_change(const void *acl, size_t len, const void *given, size_t given_len,
 /* Replace changes of ACLs among props (malloced, of an unpacked message) by the lists that they
  * make of those in list. */
 int acl_changes_resolve(const struct blob *list, Mgmt__Prop **props, size_t nr);
+
+static inline uint32_t
+cont_rd_fac(const struct st_cont *cont)
+{
+	return (uint32_t)prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
+}
+
+static inline uint32_t
+cont_default_fac(const struct st_cont *cont)
+{
+	return (uint32_t)prop_num(&cont->props, PROP_CO_DEFAULT_RD_FAC, 0);
+}
+
+/* Return the rd_fac by which the container's clients choose classes. */
+static inline uint32_t
+cont_choice_fac(const struct st_cont *cont)
+{
+	return MAX(cont_default_fac(cont), cont_rd_fac(cont));
+}
+
+/* Return the snapshot of the container's unfinished rollback, or 0. */
+static inline uint64_t
+cont_rollback_epoch(const struct st_cont *cont)
+{
+	return prop_num(&cont->props, PROP_CO_ROLLBACK, 0);
+}
 
 #endif

@@ -18,9 +18,9 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "server/mgmt/history/store.h"
+#include "server/mgmt/state/records/history.h"
 #include "server/mgmt/state/pools/census.h"
-#include "server/mgmt/quota/limits.h"
+#include "server/mgmt/state/records/limits.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 #include "proto/cont_alias.h"
 

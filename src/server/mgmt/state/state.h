@@ -169,7 +169,7 @@ struct st_rank {
 	bool handed_over;     /* it is down, and had no delegations when it stopped; not stored */
 };
 
-/* The quotas of a pool's owners, or of a container and its projects (quota/limits.h). */
+/* The quotas of a pool's owners, or of a container and its projects (records/limits.h). */
 struct st_limits {
 	struct st_limit *v; /* by kind, and then by name or project */
 	uint32_t nr, cap;
@@ -269,7 +269,7 @@ struct st_cont {
 	uint32_t snap_nr;
 	uint64_t snaps_at;    /* sys_version of their last change; 0 = never had one */
 	struct list sessions; /* st_handle.link */
-	/* These three are not stored, and only a leader sets them (requests/svc_session.c). */
+	/* These three are not stored, and only a leader sets them (clients/svc_session.c). */
 	uint32_t claimed_ver; /* all its sessions have claimed by this map, or are fenced */
 	uint32_t batch_nr;    /* of fences in close succession, */
 	uint64_t batch_ns;    /* and when the last one ended */
@@ -316,7 +316,7 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	bool lapsed;             /* a node has lost it because the node's lease expired */
 	bool is_session;         /* state_fence.h; up is then a container handle */
 	bool idle;               /* a session that is known to use no delegation */
-	/* A session's last report. Only the leader has it (requests/svc_holders.c). */
+	/* A session's last report. Only the leader has it (clients/svc_holders.c). */
 	struct st_report {
 		uint64_t heard_ns, ticket;
 		uint64_t renewed_ns; /* its mount has renewed all open files since then */
@@ -363,7 +363,7 @@ struct st_session { /* a client incarnation */
 	uint32_t result_nr;
 };
 
-struct st_history {          /* history/store.h */
+struct st_history {          /* records/history.h */
 	struct list changes; /* the oldest first */
 	struct uvec queues;
 	uint32_t nr, bytes;

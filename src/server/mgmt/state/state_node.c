@@ -1,7 +1,7 @@
 /*
  * Records which client nodes hold which handles, for the commands in apply/apply_node.c. Each node
  * lists its handles, and each handle lists its nodes. A handle that loses its last node becomes an
- * orphan, which the leader closes soon after (leader/lease.c). A session ends at once instead.
+ * orphan, which the leader closes soon after (clients/lease.c). A session ends at once instead.
  */
 #include <stdlib.h>
 

@@ -11,8 +11,9 @@
 
 #include "proto/msg.h"
 #include "server/mgmt/history/history.h"
+#include "server/mgmt/requests/requests.h"
 #include "server/mgmt/schedule/schedule.h"
-#include "server/mgmt/undelete/kept.h"
+#include "server/mgmt/state/records/kept.h"
 
 enum { EXPIRE_BATCH_NR = 32 };
 

@@ -1,6 +1,6 @@
 /* The service with one replica and with three, on stubs, in the simulator. */
 #include "requests.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "server/mgmt/state/prop.h"
 
 static const uint8_t ph[16] = {1};

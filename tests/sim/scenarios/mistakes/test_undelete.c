@@ -9,8 +9,8 @@
 #include "proto/snap_schedule.h"
 #include "proto/undelete.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/history/store.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/state/records/history.h"
+#include "server/mgmt/leader/leader.h"
 
 enum { ENGINE_NR = 5, OBJECT_NR = 12, VALUE_BYTES = 20000, ROUND_NR = 12 };
 

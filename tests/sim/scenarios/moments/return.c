@@ -7,7 +7,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "stores.h"
 
 /*

@@ -13,7 +13,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "stores.h"
 
 enum { ENGINE_NR = 7, TIER_BYTES = 16 << 20, OBJ_NR = 4, VALUE_BYTES = 32 << 10 };

@@ -32,7 +32,7 @@
 #include "drives.h"
 #include "pairs.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "stores.h"
 #include "trace.h"
 

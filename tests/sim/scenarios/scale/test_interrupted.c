@@ -15,7 +15,7 @@
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
 #include "server/engine/engine_internal.h"
-#include "server/mgmt/mgmt_internal.h"
+#include "server/mgmt/leader/leader.h"
 #include "traffic.h"
 
 enum {

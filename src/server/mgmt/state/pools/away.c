@@ -30,9 +30,9 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "server/mgmt/state/old_hooks.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_fence.h"
-#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/pools/state_groups.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 

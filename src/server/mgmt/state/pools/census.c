@@ -15,7 +15,7 @@
 
 #include "base/bisect.h"
 #include "base/compare.h"
-#include "server/mgmt/apply/apply.h"
+#include "server/mgmt/state/must.h"
 
 /* The targets are in the order of their ranks, unless an extension has added a lower rank. */
 static uint32_t

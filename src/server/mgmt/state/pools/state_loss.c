@@ -18,8 +18,8 @@
 
 #include <daos_prop.h>
 
-#include "server/mgmt/apply/apply.h"
-#include "server/mgmt/conversion/old_rules.h"
+#include "server/mgmt/state/must.h"
+#include "server/mgmt/state/old_hooks.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_cost.h"
 #include "server/mgmt/state/pools/state_racks.h"

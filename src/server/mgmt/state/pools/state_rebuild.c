@@ -17,8 +17,8 @@
 #include <daos_errno.h>
 
 #include "proto/feature.h"
+#include "server/mgmt/state/old_hooks.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/conversion/old_rules.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/state/pools/state_skip.h"
 #include "server/mgmt/state/pools/state_rebuild.h"

@@ -16,7 +16,7 @@
 #include <sys/param.h>
 
 #include "cluster/map/interim.h"
-#include "server/mgmt/conversion/old_rules.h"
+#include "server/mgmt/state/old_hooks.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_groups.h"
 #include "server/mgmt/state/pools/state_rebuild.h"

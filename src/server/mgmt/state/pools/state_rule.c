@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "server/mgmt/apply/apply.h"
 #include "base/hash.h"
 #include "cluster/map/map.h"
+#include "server/mgmt/state/must.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
 
 bool

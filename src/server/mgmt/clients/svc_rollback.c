@@ -1,0 +1,93 @@
+/*
+ * Gives a rollback its container. One command refuses or evicts the other handles and sets the
+ * mark, and the reply waits until no engine accepts their capabilities. The same command removes
+ * the mark, so nobody can accept the mixed state beside a rollback that still runs.
+ */
+#include "proto/feature.h"
+#include "proto/msg.h"
+#include "server/mgmt/history/history.h"
+#include "server/mgmt/clients/clients.h"
+#include "server/mgmt/state/prop.h"
+#include "server/mgmt/state/rights.h"
+
+static bool
+may_roll_back(const struct st_handle *h)
+{
+	return (h->rights & DAOS_ACL_PERM_WRITE) != 0 && access_may_destroy(h);
+}
+
+static int co_fn
+commit_and_revoke(struct mgmt *mgmt, Ms__Cmd *cmd, const struct st_cont *cont)
+{
+	uuid_t pool_uuid, cont_uuid;
+
+	uuid_copy(pool_uuid, cont->pool->uuid);
+	uuid_copy(cont_uuid, cont->uuid);
+	cmd->pool = msg_uuid(pool_uuid);
+	cmd->cont = msg_uuid(cont_uuid);
+	return ms_commit(mgmt, cmd, NULL) ?: ms_revoke(mgmt, pool_uuid, cont_uuid);
+}
+
+int co_fn
+svc_cont_rollback(struct mgmt *mgmt, struct ms_req *req)
+{
+	const Mgmt__ContRollbackReq *msg = req->msg;
+	const struct st_handle *h = ms_cont_handle(mgmt, &msg->cont_handle);
+	Ms__Cmd cmd;
+
+	if (h == NULL)
+		return -DER_NO_HDL;
+	if ((h->pool->features & FEAT_LEVEL_10) == 0)
+		return -DER_NOTSUPPORTED;
+	if (!may_roll_back(h))
+		return -DER_NO_PERM;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_ROLLBACK);
+	ms_cmd_ident(&cmd, msg->id);
+	ms_history_attach(req, &cmd);
+	cmd.req = (ProtobufCBinaryData){.data = (uint8_t *)req->body, .len = req->body_len};
+	return commit_and_revoke(mgmt, &cmd, h->cont);
+}
+
+/* Below level 10 nothing keeps others out, and only clients of release 9 survive a rollback. */
+static const struct st_handle *
+victim_find(const struct st_handle *h)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &h->cont->handles) {
+		const struct st_handle *other = list_entry(pos, const struct st_handle, link);
+
+		if (other != h && (other->flags & COO_SNAPSHOTS) == 0 &&
+		    (other->features & FEAT_LEVEL_10) != 0)
+			return other;
+	}
+	return NULL;
+}
+
+int co_fn
+ms_rollback_sessions_end(struct mgmt *mgmt, const struct st_handle *h)
+{
+	const struct st_handle *victim;
+	uuid_t own, other;
+	Ms__Cmd cmd;
+
+	if (!may_roll_back(h))
+		return -DER_NO_PERM;
+	/* At level 10 it comes only from a rollback that has the mark. */
+	if ((h->pool->features & FEAT_LEVEL_10) != 0 && cont_rollback_epoch(h->cont) == 0)
+		return -DER_NOTSUPPORTED;
+	uuid_copy(own, h->uuid);
+	while ((victim = victim_find(h)) != NULL) {
+		int rc;
+
+		uuid_copy(other, victim->uuid);
+		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CLOSE);
+		cmd.handle = msg_uuid(other);
+		rc = ms_commit(mgmt, &cmd, NULL);
+		h = state_handle(mgmt->st, own);
+		if (rc != 0 || h == NULL)
+			return rc ?: -DER_NO_HDL;
+	}
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSIONS_END);
+	return commit_and_revoke(mgmt, &cmd, h->cont);
+}
