@@ -9,12 +9,16 @@ page=$(sed 's/\\-/-/g; s/\\f[BIRP]//g' "$2")
 has() { grep -qE -- "(^|[^[:alnum:]_-])$1($|[^[:alnum:]_-])" <<<"$page" || { echo "$name lacks $1"; rc=1; }; }
 options_in() { sed -nE 's/^ +(-[a-zA-Z],?)? *(--[a-z_-]+).*/\2/p' | grep -vx -e --help; }
 walk() { # walk COMMAND...: what stands below it
-	local c help own
-	help=$("$tool" "$@" --help) && [ -n "$help" ] || { echo "$tool $* --help fails or prints nothing"; rc=1; }
+	local c help own below
+	if ! help=$("$tool" "$@" --help) || [ -z "$help" ]; then
+		echo "$tool $* --help fails or prints nothing"
+		rc=1
+	fi
 	own=$(sed -n '/^Command Options:/,/^$/ { /^ /p }' <<<"$help")
 	[ -z "$own" ] || section+=$'\n'".SS $*"$'\n'$(sed -E 's/\\/\\e/g; s/^ +((-., )?--[^ ]+) +(.*)/.TP\n.B \1\n\\\&\3/; s/-/\\-/g' <<<"$own")
 	if [[ $page != *"$heading"* ]]; then for c in $(options_in <<<"$own"); do has "$c"; done; fi
-	for c in $(sed -nE '/^(Available commands|Commands for repairs):/,/^$/ s/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help"); do
+	below=$(sed -nE '/^(Available commands|Commands for repairs):/,/^$/ s/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help")
+	for c in $below; do
 		has "$c"
 		walk "$@" "$c"
 	done
