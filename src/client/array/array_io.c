@@ -2,8 +2,9 @@
  * Reading and writing ranges.
  *
  * The ranges are cut at chunk boundaries; neighbours in the same chunk become the extents of one
- * request. Requests to different chunks run at the same time, except those of a short write that
- * extends the array. A call that stays in one chunk, by far the most frequent, needs no allocation.
+ * request. Requests to different chunks run at the same time, except those of a write in order
+ * that extend the array. A call that stays in one chunk, by far the most frequent, needs no
+ * allocation.
  *
  * A read remembers the holes that it met, and array_holes.c decides what they mean.
  */
@@ -221,7 +222,7 @@ chunk_on_reply(struct obj_io *oio, const struct obj_rw_rep *rep)
 static void
 req_check(const struct array_io *io, const struct chunk_req *req)
 {
-	const uint64_t first = req->chunk * io->chunk_cells + req->recxs[0].rx_idx;
+	const uint64_t first = req_first(req);
 	uint64_t cells = 0;
 
 	for (const daos_recx_t *x = req->recxs; x < req->recxs + req->recx_nr; x++) {
@@ -259,7 +260,6 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 					     ? io->args->iod->arr_rgs->rg_len
 					     : 0,
 			     .abandons = io->args->kind == IO_ABANDON,
-			     .no_wait = req->no_wait,
 			     .on_reply = chunk_on_reply,
 			     .arg = &cf};
 	int rc;
@@ -268,7 +268,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 		req_check(io, req);
 	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
 	array_akey(&iod.iod_name);
-	if (io->undoable && !req->answered)
+	if (io->undoable)
 		oio.ret_stored = &req->stored;
 	if (req->name != 0 && io->op->tx == NULL && obj_has_append(io->array->obj))
 		oio.name = req->name;
@@ -405,8 +405,8 @@ first_hole_find(const struct array_io *io)
 
 /* --- a failed write: the array does not grow past the first part that is missing --- */
 
-static int co_fn
-chunk_undo(void *arg, uint32_t i)
+int co_fn
+array_io_take_back(void *arg, uint32_t i)
 {
 	struct array_io *io = arg;
 	const struct chunk_req *req = &io->reqs[i];
@@ -432,50 +432,41 @@ chunk_undo(void *arg, uint32_t i)
 	return 0;
 }
 
-void co_fn
-array_io_undo(struct array_io *io)
+static void co_fn
+write_undo(struct array_io *io)
 {
 	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
 		if (!req->written)
-			io->cells =
-			    MIN(io->cells, req->chunk * io->chunk_cells + req->recxs[0].rx_idx);
-	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, chunk_undo, io);
+			io->cells = MIN(io->cells, req_first(req));
+	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, array_io_take_back, io);
 }
 
 /* --- the order of a write: the array grows only by what follows its stored cells --- */
 
-enum { IN_ORDER_CHUNK_BYTES = 1 << 20 };
+enum { LONG_REQ_NR = 4 }; /* from so many requests on, a write gains by knowing the size */
 
-/* Longer calls would take a round trip for each chunk. */
+/* Only files need the order of longer calls, which costs a round trip for each chunk. */
 static bool
 order_is_wanted(const struct array_io *io)
 {
-	const uint64_t cell_bytes = io->array->cell_bytes;
-
-	return sgl_data_bytes(io->args->sgl) / cell_bytes <= io->chunk_cells ||
-	       ((io->array->obj->mode & DC_OO_IN_ORDER) != 0 &&
-		io->chunk_cells >= IN_ORDER_CHUNK_BYTES / cell_bytes);
+	return (io->array->obj->mode & DC_OO_IN_ORDER) != 0 ||
+	       sgl_data_bytes(io->args->sgl) / io->array->cell_bytes <= io->chunk_cells;
 }
 
-/* Does the request have to wait for the one before it, because it continues that in a new chunk? */
+/* Does the request have to wait for the one before it, because it may extend the array from there?
+ */
 static bool
 req_follows(const struct array_io *io, const struct chunk_req *req)
 {
-	const daos_recx_t *before;
-
-	if (!io->in_order || req == io->reqs || req == io->reqs + io->req_nr)
-		return false;
-	before = &req[-1].recxs[req[-1].recx_nr - 1];
-	return req[-1].chunk * io->chunk_cells + before->rx_idx + before->rx_nr ==
-	       req->chunk * io->chunk_cells + req->recxs[0].rx_idx;
+	return io->in_order && req > io->reqs && req < io->reqs + io->req_nr &&
+	       req_end(req - 1) == req_first(req) &&
+	       req_first(req) + req->recxs[0].rx_nr > io->size;
 }
 
 static bool
 req_has_extended(const struct chunk_req *req)
 {
-	const daos_recx_t *last = &req->recxs[req->recx_nr - 1];
-
-	return req->stored.former_end < last->rx_idx + last->rx_nr;
+	return req->stored.former_end < req_end(req) - req->chunk * req->io->chunk_cells;
 }
 
 /* Send a request that follows none, and then those that follow it. */
@@ -499,34 +490,76 @@ inside_send(void *arg, uint32_t i)
 {
 	struct array_io *io = arg;
 	struct chunk_req *req = &io->reqs[i];
-	const bool follows = req_follows(io, req);
 	int rc;
 
-	req->if_inside = follows;
+	req->if_inside = req_follows(io, req);
 	rc = chunk_do(io, req);
 	req->if_inside = false;
-	return follows && rc == -DER_NONEXIST ? 0 : rc;
+	return rc;
+}
+
+/* Send the first request that is left, and ask for the size meanwhile. That is only a shortcut. */
+static int co_fn
+measuring_send(void *arg, uint32_t i)
+{
+	struct array_io *io = arg;
+	struct chunk_req *req = io->reqs;
+
+	if (i == 1) {
+		(void)array_last(io->op, io->array, &io->size, &(struct obj_found){0});
+		return 0;
+	}
+	while (req->written)
+		req++;
+	return chunk_do(io, req);
+}
+
+static uint32_t
+followers_left(const struct array_io *io)
+{
+	uint32_t nr = 0;
+
+	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
+		nr += !req->written && req_follows(io, req);
+	return nr;
 }
 
 /*
- * An overwrite needs no order, but only a chunk's leader knows whether a piece is one. So all
- * pieces go at once, and the leaders refuse those that are too early. A handle whose last such
- * write has extended the array spares itself that attempt.
+ * Two kinds of pieces need no order:
+ *	- Overwrites, which only a chunk's leader can tell. All pieces go at once, until a leader
+ *	  refuses one. A handle spares itself that attempt if its last such write has added cells.
+ *	- Those that fill holes below the size. A long write asks for the size, unless it continues
+ *	  one that has extended the array.
  */
 static int co_fn
 writes_send(struct array_io *io)
 {
-	const bool tries = io->undoable && !atomic_load(&io->array->extends);
+	const struct chunk_req *last = &io->reqs[io->req_nr - 1];
+	const uint64_t stream_end = atomic_load(&io->array->stream_end);
+	const bool is_long = followers_left(io) + 1 >= LONG_REQ_NR;
+	const bool tries =
+	    io->undoable && !atomic_load(&io->array->extends) && (!is_long || stream_end != 0);
 	int rc = tries ? op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io) : 0;
 
+	if (rc == -DER_NONEXIST)
+		rc = 0;
+	if (rc == 0 && followers_left(io) + 1 >= LONG_REQ_NR &&
+	    (stream_end == 0 || stream_end != req_first(io->reqs)))
+		rc = op_for_each(2, 2, measuring_send, io);
 	if (rc == 0)
 		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, run_send, io);
 	if (rc == 0)
-		atomic_store(&io->array->extends, req_has_extended(&io->reqs[io->req_nr - 1]));
+		atomic_store(&io->array->extends, req_has_extended(last));
+	if (rc == 0 && is_long)
+		atomic_store(&io->array->stream_end, req_has_extended(last) && req_follows(io, last)
+							 ? req_end(last)
+							 : UINT64_MAX);
 	return rc;
 }
 
 /* --- a write that a truncation has overtaken --- */
+
+enum { LOCK_MS_PER_REQ = 64 };
 
 /* A write of several chunks: have all their groups entered by one request. */
 static int co_fn
@@ -581,14 +614,17 @@ overtaken_unmark(struct array_io *io, uint64_t truncated)
 static int co_fn
 overtaken_repeat(struct array_io *io)
 {
+	const uint64_t hold_ms = OBJ_APPEND_LOCK_MS + (uint64_t)io->req_nr * LOCK_MS_PER_REQ;
 	uint64_t owner = 0, pause_ms = 0, truncated;
 	int rc;
 
+	io->size = 0;
 	while ((rc = truncated_get(io, &truncated)) == 0 && overtaken_unmark(io, truncated)) {
 		rc = pause_ms > 0 ? op_sleep(io->op, pause_ms * 1000000) : 0;
 		pause_ms = MIN(4 * pause_ms + 1, OBJ_APPEND_LOCK_MS);
 		if (rc == 0)
-			rc = obj_append_lock(io->op, io->array->obj, OBJ_APPEND_LOCK_MS, &owner);
+			rc = obj_append_lock(io->op, io->array->obj,
+					     MIN(hold_ms, APPEND_LOCK_MAX_MS), &owner);
 		if (rc == 0)
 			rc = io_announce(io);
 		if (rc == 0)
@@ -687,7 +723,7 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 	for (uint32_t i = 0; invariants_are_checked() && rc == 0 && i < io.req_nr; i++)
 		INVARIANT(args->kind == IO_READ || io.reqs[i].written);
 	if (rc != 0 && io.undoable)
-		array_io_undo(&io);
+		write_undo(&io);
 	if ((rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT) && io.reqs->span.end != 0)
 		(void)obj_spans_end(op, array->obj); /* its holes will stay */
 	if (rc == 0 && args->first)

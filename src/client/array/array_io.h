@@ -37,8 +37,6 @@ struct chunk_req {
 	uint64_t name;     /* of its write, or 0 */
 	bool written;
 	bool if_inside; /* it is sent with OBJ_COND_INSIDE */
-	bool no_wait;   /* for a target that is away */
-	bool answered;  /* IO_ABANDON: its leader has told what it knows */
 	struct obj_span span;
 	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
 	struct sgl_vec vec;
@@ -61,6 +59,7 @@ struct array_io {
 	uint64_t cells; /* from here on the ranges mean nothing */
 	bool undoable;  /* a write of several requests */
 	bool in_order;  /* none of them extends the array before the one that it continues */
+	uint64_t size;  /* in_order: the array had so many cells when the write began, or more */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;
@@ -72,15 +71,30 @@ struct array_io {
 	uint32_t hole_max;
 };
 
+/* Return the first cell of a request, and the one behind its last extent. */
+static inline uint64_t
+req_first(const struct chunk_req *req)
+{
+	return req->chunk * req->io->chunk_cells + req->recxs[0].rx_idx;
+}
+
+static inline uint64_t
+req_end(const struct chunk_req *req)
+{
+	const daos_recx_t *last = &req->recxs[req->recx_nr - 1];
+
+	return req->chunk * req->io->chunk_cells + last->rx_idx + last->rx_nr;
+}
+
 struct iov_iter;
 
 /* Add the requests for these ranges. it is their memory, or NULL. */
 int array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it);
 /* Punch the ranges, and keep the size. op has joined its transaction. */
 int co_fn array_punch(struct op *op, struct array *array, struct array_io_args *args);
-/* Lower io->cells to the first request that is not written, and take back what the requests have
- * added to the array from there on. */
-void co_fn array_io_undo(struct array_io *io);
+/* Take back what request i has added to the array from io->cells on, unless that has changed. The
+ * argument is a struct array_io. Returns 0. */
+int co_fn array_io_take_back(void *arg, uint32_t i);
 /* Add a request for the first cells of a hole that another read has found, into the same memory. */
 int array_io_add_hole(struct array_io *io, const struct hole *hole, uint64_t cells);
 /* Send request i. The argument is a struct array_io. */

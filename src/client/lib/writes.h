@@ -25,13 +25,13 @@ struct dc_cut {
 	/* From this cell on, the writes count as missing. It may be UINT64_MAX. A call that fails
 	 * may have removed cells already, so the next one needs the value that it leaves. */
 	uint64_t cell;
-	bool was_exposed; /* result: other clients may have got the size from before the cut */
-	bool is_longer;   /* result: the array still goes on behind that cell */
+	bool has_shortened; /* result: other clients may have got a larger size */
+	bool is_longer;     /* result: the array still goes on behind that cell */
 };
 
 /* Finish writes whose processes have died, as if they were one write that had failed. No part of
- * them arrives afterwards. Only what they have added to the array is removed. They must be in the
- * order of their offsets. */
+ * them arrives afterwards. Only what they have added to the array's end is removed. They must be in
+ * the order of their offsets. */
 int dc_array_abandon(daos_handle_t oh, const struct dc_dead_write *writes, uint32_t nr,
 		     struct dc_cut *cut);
 

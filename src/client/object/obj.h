@@ -115,7 +115,6 @@ struct obj_io {
 	uint64_t call_rec;             /* update: records of its whole call, if that has more */
 	uint64_t name;                 /* not 0: OBJ_RW_NAMED */
 	bool abandons;                 /* OBJ_RW_ABANDON */
-	bool no_wait;                  /* a target that is away gives -DER_UNREACH */
 	/* Set on the way down, for erasure-coded objects (obj_ec.c). */
 	enum obj_from from;
 	uint32_t member;           /* OBJ_FROM_DATA, _COPY, _ONE */

@@ -517,7 +517,7 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 		    .change = change,
 		    .from = io->from,
 		    .member = io->member,
-		    .no_wait = io->no_wait || io->from == OBJ_FROM_ONE,
+		    .no_wait = io->from == OBJ_FROM_ONE,
 		    .build = rw_build,
 		    .reply = change ? update_reply : fetch_reply,
 		    .end = rw_end,

@@ -1,7 +1,7 @@
-"""Writers that are killed in a write of many chunks, while one engine may be behind the others.
+"""Writers that are killed or suspended in a write of many chunks, while one engine may be behind the others.
 
-Every byte of a write that has returned must stay. A sole writer that extends a file leaves a beginning of its write, and nothing else.
-Beside other data a gap may stay, and dfuse must then log it.
+Every byte of a write that has returned must stay. A sole writer that extends a file shows a beginning of its write, also in a snapshot.
+Below other data a gap may stay, and dfuse must then log it.
 """
 import ctypes
 import errno
@@ -43,27 +43,23 @@ def runs(data):
 
 
 def gap_check(log, name, data, first):
-    """Whether the data has a gap inside the killed write."""
+    """A gap inside the killed write must be in the log."""
     gap, last = data.find(0, first), data.rfind(b"k")
     if not 0 <= gap < last:
-        return False
+        return
     with open(log) as file:
         told = re.search(rf"killed while it wrote '{name}', and bytes (\d+) to (\d+) ", file.read())
     if not told or int(told[1]) > gap or int(told[2]) < last:
         raise Violation(f"{name} has a gap at {gap}, and data up to {last}; {log} says {told and told[0]}")
-    return True
 
 
-def kill_one(site, mounts, random, name, wants_gap=False):
-    """Whether a gap has stayed."""
+def kill_one(site, mounts, random, name):
     client = random.choice([client for client in site.clients if client.environment])
     company, first, length = random.choice(COMPANY), random.randrange(6 * MIB, 9 * MIB), random.randrange(6 * MIB, 14 * MIB)
     engine, delay = random.choice([None, *site.engines()]), random.random()
     path, other, reader = (f"{mount.path}/{name}" for mount in random.choices(mounts, k=3))
     marks = {"behind": first + length + 5, "inside": first + length - random.randrange(1, 3 * MIB)}
     object_class = random.choice(CLASSES)
-    if wants_gap:
-        company, object_class, engine = "behind", "SX", random.choice(site.engines())
     subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", object_class], check=True, stdout=subprocess.DEVNULL)
     if company == "preallocated":
         os.truncate(path, first + length)
@@ -105,7 +101,7 @@ def kill_one(site, mounts, random, name, wants_gap=False):
         raise Violation(f"{client.name} was killed in a write of {length} bytes at {first} of {object_class}, "
                         f"with the company '{company}'; "
                         f"the size is {size}, the mark is {mark}, and the file begins with {runs(data)}")
-    return gap_check(os.path.dirname(path) + ".log", name, data, first)
+    gap_check(os.path.dirname(path) + ".log", name, data, first)
 
 
 def wait_for_refusal(path: str, wanted: bool = True) -> None:
@@ -174,6 +170,54 @@ def suspend_one(site, mounts, random, name, call, quota=None):
     site.call_nr += 4
 
 
+def interrupt_one(site, mounts, random, name: str, container: str, truncates: bool) -> None:
+    """A write is suspended beside a reader and a snapshot. Its writer then dies, or goes on after a truncation."""
+    def stored(path: str) -> bytes:
+        with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
+            return os.pread(file.fileno(), 64 * MIB, 0)
+
+    def beginning_check(path: str, when: str) -> int:
+        data = stored(path)
+        if len(data) < first or not whole.startswith(data):
+            raise Violation(f"{client.name} wrote {length} bytes at {first} of {name}; {when} it has {runs(data)}")
+        return len(data)
+
+    client = random.choice([client for client in site.clients if client.environment])
+    first, length = random.randrange(2 * MIB, 5 * MIB), random.randrange(16 * MIB, 32 * MIB)
+    whole, due = b"a" * first + b"k" * length, first + random.randrange(length // 2)
+    writing, other = random.sample(mounts, 2)
+    path = f"{other.path}/{name}"
+    subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", random.choice(CLASSES)], check=True, stdout=subprocess.DEVNULL)
+    job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, f"{writing.path}/{name}", str(first), str(length)],
+                           env=os.environ | client.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    try:
+        if not job.stdout.readline():
+            raise Violation(f"the first write of {client.name} has failed")
+        job.stdin.write(b"\n")
+        while os.stat(path).st_size <= due and job.poll() is None:
+            pass
+        job.send_signal(signal.SIGSTOP)
+        beginning_check(path, "beside the suspended writer")
+        subprocess.run(["daos", "container", "create-snap", site.options.pool, container, "--snap", name], check=True, stdout=subprocess.DEVNULL)
+        beginning_check(f"{other.path}/.snapshots/{name}/{name}", "in the snapshot")
+        if truncates:
+            os.truncate(path, kept := random.choice([0, random.randrange(first)]))
+            job.send_signal(signal.SIGCONT)
+            if not job.stdout.readline() or stored(path) not in (whole[:kept], whole[:kept].ljust(first, b"\0") + whole[first:]):
+                raise Violation(f"a write of {client.name} at {first} beside a truncation to {kept} has left {runs(stored(path))}")
+    finally:
+        job.kill()
+        job.communicate()
+    if not truncates:
+        size = beginning_check(path, "after the kill")
+        write_at(path, size, whole[size:])
+        if beginning_check(path, "after the restart") != len(whole):
+            raise Violation(f"a job could not continue {name} at its size of {size}")
+    os.unlink(path)
+    subprocess.run(["daos", "container", "destroy-snap", site.options.pool, container, "--snap", name], check=True, stdout=subprocess.DEVNULL)
+    site.call_nr += 5
+
+
 def killed_writers(site, histories, random):
     """They have a container of their own, which also allows files without redundancy."""
     yield
@@ -182,9 +226,10 @@ def killed_writers(site, histories, random):
                    check=True, stdout=subprocess.DEVNULL)
     mounts = [site.mount(f"killed{n}", container) for n in range(2)]
     try:
-        gaps = [kill_one(site, mounts, random, f"file{site.call_nr}") for _ in range(12)]
-        if not any(gaps) and not any(kill_one(site, mounts, random, f"gap{site.call_nr}", wants_gap=True) for _ in range(12)):
-            raise Violation("no kill has left a gap, so the log was not tested")
+        for _ in range(12):
+            kill_one(site, mounts, random, f"file{site.call_nr}")
+        for truncates in (False, True) * 4:
+            interrupt_one(site, mounts, random, f"long{site.call_nr}", container, truncates)
         for call in LATE_CALLS * 2:
             suspend_one(site, mounts, random, f"late{site.call_nr}", call)
         for call in "allocate", "truncate":

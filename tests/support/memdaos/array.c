@@ -288,7 +288,7 @@ int
 dc_array_abandon(daos_handle_t oh, const struct dc_dead_write *writes, uint32_t nr,
 		 struct dc_cut *cut)
 {
-	cut->was_exposed = cut->is_longer = false;
+	cut->has_shortened = cut->is_longer = false;
 	return 0;
 }
 

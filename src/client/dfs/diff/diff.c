@@ -158,7 +158,7 @@ digest_of(const struct dfs_entry *e, const uint8_t *body)
 				  e->nlink,         e->obj_hlc, e->mtime.tv_sec,
 				  e->mtime.tv_nsec, e->oclass,  e->chunk_size};
 	const uint64_t shape = hash_combine(S_ISDIR(e->mode) ? 0 : e->chunk_size, has_body) +
-			       e->array_hi +
+			       e->array_hi + (e->flags & E_DENSE) + /* it may hide data */
 			       ((e->flags & E_MIGRATED) != 0 ? hash_u64(e->array_lo) : 0);
 
 	return (struct digest){
@@ -663,7 +663,7 @@ dfs_diff_ranges(dfs_obj_t *old_file, dfs_obj_t *new_file, daos_size_t size,
 	int rc;
 
 	if (!same_oid(entry_array(&was), entry_array(&is)) ||
-	    ((was.flags | is.flags) & E_SMALL) != 0 ||
+	    ((was.flags | is.flags) & E_SMALL) != 0 || (was.flags & E_DENSE) != 0 ||
 	    r.chunk_bytes != chunk_for_new(old_file->dfs, NULL, was.chunk_size))
 		return ENOTSUP;
 	rc = diff_errno(dc_cont_diff(new_file->dfs->coh, &ask));

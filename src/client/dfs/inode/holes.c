@@ -3,7 +3,8 @@
  *
  * The chunks go from the end, in transactions that also read the inode. A client that stalls here
  * thus removes nothing after another one has cleared the flag, and one that dies leaves the hole
- * for the next. A read-only mount cannot cut, so it ends the file at the hole for each call.
+ * for the next. A read-only mount or a snapshot cannot cut, so it ends the file at the hole for
+ * each call.
  */
 #include "client/dfs/inode/holes.h"
 
@@ -86,13 +87,12 @@ hole_find(const struct cut *c, daos_off_t *ret_off)
 	return rc;
 }
 
-/* A snapshot shows all that is stored, or a diff would miss the hidden chunks when they appear. */
 bool
 delay_hides_holes(const dfs_t *dfs, const struct dfs_inode *inode)
 {
 	struct dfs_entry e;
 
-	if (dfs->amode != O_RDONLY || dfs->epoch != 0 || dfs->helps)
+	if ((dfs->amode != O_RDONLY && dfs->epoch == 0) || dfs->helps)
 		return false;
 	e = inode_entry(inode);
 	return may_have_holes(&e, e.delayer);

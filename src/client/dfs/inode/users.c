@@ -139,11 +139,10 @@ array_open(dfs_t *dfs, struct dfs_inode *inode)
 	const struct dfs_entry e = inode_entry(inode);
 	daos_handle_t oh;
 	bool wanted;
-	int rc =
-	    daos_array_open_with_attr(dfs->coh, entry_array(&e), DAOS_TX_NONE,
-				      (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) |
-					  DC_OO_STORED_SIZE | (dfs->serves ? DC_OO_IN_ORDER : 0),
-				      1, chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
+	int rc = daos_array_open_with_attr(dfs->coh, entry_array(&e), DAOS_TX_NONE,
+					   (dfs->amode == O_RDONLY ? DAOS_OO_RO : DAOS_OO_RW) |
+					       DC_OO_STORED_SIZE | DC_OO_IN_ORDER,
+					   1, chunk_for_new(dfs, NULL, e.chunk_size), &oh, NULL);
 
 	if (rc != 0)
 		return open_errno(rc);

@@ -1,8 +1,8 @@
 /*
- * The direct writes of processes that were killed. The chunks of a write travel side by side, so
- * the last may have arrived without the first. A library publishes each write, and dfuse has the
- * servers take back what lies beyond the first gap. The same holds for a write that has failed
- * while it waited for a server.
+ * The direct writes of processes that were killed. A library publishes each write, and dfuse has
+ * the servers refuse its late requests. Each write leaves a beginning of its data, but the threads
+ * of a process can leave a gap between theirs, so dfuse takes back what lies beyond that. It also
+ * takes back a write that has failed while it waited for a server.
  *
  * A job makes that cut, for all such writes of a file together. The dying process waits for it when
  * it closes the file, and so does every request of this node that uses or changes the size.
@@ -248,7 +248,7 @@ cut_report(struct cut *c, int rc, bool is_late)
 			 rc == ENOLCK ? "this node has lost its locks" : strerror(rc));
 	else if (c->result.is_longer)
 		gap_tell(c->node, cell, c->end, "other data may follow");
-	else if (c->result.was_exposed && is_late)
+	else if (c->result.has_shortened && c->skips && is_late)
 		gap_tell(c->node, cell, c->end, "or only after the program had ended");
 	else if (cell < c->end && c->skips)
 		skipped_set(c->node, cell, c->end);
@@ -408,7 +408,6 @@ bypass_killed_admit(struct node *n)
 	}
 }
 
-/* By then the targets that are there hold size queries up. */
 void
 bypass_write_failed(struct handle *h)
 {

@@ -586,9 +586,9 @@ stream_run(void *arg)
 	return 0;
 }
 
-/* It cannot cut the file. */
+/* It cannot cut the file. With an epoch, it mounts that snapshot. */
 static daos_size_t
-stream_read_only(const struct stream *t)
+stream_read_only(const struct stream *t, daos_epoch_t epoch)
 {
 	const dfs_t *other = t->site->other.host.dfs;
 	uint8_t *bytes = malloc(STREAM_BYTES);
@@ -598,7 +598,8 @@ stream_read_only(const struct stream *t)
 	dfs_t *dfs;
 
 	SC_CHECK(bytes != NULL);
-	OK(dfs_mount(other->poh, other->coh, O_RDONLY, &dfs));
+	OK(epoch != 0 ? dfs_mount_snap(other->poh, other->coh, O_RDONLY, epoch, NULL, &dfs)
+		      : dfs_mount(other->poh, other->coh, O_RDONLY, &dfs));
 	OK(dfs_lookup(dfs, "/own/a", O_RDONLY, &obj, NULL, &st));
 	OK(dfs_get_size(dfs, obj, &size));
 	OK(io_buffer(dfs, obj, bytes, STREAM_BYTES, 0, &got, false, NULL));
@@ -614,9 +615,13 @@ static int
 stream_inspect(void *arg)
 {
 	struct stream *t = arg;
-	const daos_size_t shown = stream_read_only(t);
+	daos_epoch_t epoch;
+	daos_size_t shown;
 	struct file f;
 
+	OK(daos_cont_create_snap(t->site->other.host.dfs->coh, &epoch, NULL, NULL));
+	SC_CHECK(stream_read_only(t, epoch) >= t->synced);
+	shown = stream_read_only(t, 0);
 	OK(file_inspect(t->site, 0, &f));
 	SC_CHECK(f.size == shown);
 	SC_CHECK(f.size >= t->synced && memcmp(f.bytes, t->bytes, f.size) == 0);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/array/order.h"
 #include "client/lib/for_dfs.h"
 #include "client/lib/writes.h"
 #include "cluster.h"
@@ -176,12 +177,12 @@ delay_append(struct sc *sc, struct writer *w, daos_size_t end)
 static void
 kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 {
-	uint32_t cut_nr = 0;
+	uint32_t partial_nr = 0;
 
 	delay_small_write(w);
 	for (daos_size_t end = 0; end <= 2 * CHUNK_CELLS; end += CHUNK_CELLS / 2)
 		delay_append(sc, w, end);
-	for (uint64_t name = 1; name <= KILL_NR || cut_nr == 0; name++) {
+	for (uint64_t name = 1; name <= KILL_NR || partial_nr == 0; name++) {
 		const uint64_t first = 1 + sim_rand_below(sc->sim, 2 * CHUNK_CELLS);
 		daos_size_t before, size, later;
 
@@ -190,20 +191,21 @@ kill_writers(struct sc *sc, struct writer *w, struct writer *reader)
 		w->range = (daos_range_t){.rg_idx = first, .rg_len = 6 * CHUNK_CELLS};
 		dc_array_write_name(name);
 		sc_spawn(sc, 0, doomed_run, w);
-		SC_RC(dc_sleep(1 + sim_rand_below(sc->sim, KILL_NS)));
+		SC_RC(dc_sleep(1 + sim_rand_below(sc->sim, 4 * KILL_NS)));
 		if (w->job != NULL)
 			dc_job_cancel(w->job, true);
 		dc_array_write_name(0);
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &before, NULL));
+		is_filled(reader, 0, before);
 		SC_RC(abandon(w, (struct dc_dead_write){.name = name, .range = w->range}));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
 		SC_CHECK(sc_join(sc, 600 * SC_SEC));
 		SC_RC(dc_sleep(11 * SC_SEC)); /* for late updates */
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
-		SC_CHECK(!w->cut.is_longer && later == size);
+		SC_CHECK(!w->cut.is_longer && later == size && size >= before);
 		SC_CHECK(size >= first + (w->rc == 0 ? w->range.rg_len : 0));
 		is_filled(reader, 0, size);
-		cut_nr += size < before;
+		partial_nr += size > first && size < first + w->range.rg_len;
 		SC_CHECK(name < 30 * KILL_NR);
 	}
 }
@@ -288,7 +290,7 @@ run_in_vain(struct sc *sc, void co_fn (*fn)(void *arg), struct writer *w, uint64
 static void
 kill_in_outages(struct sc *sc, struct writer *w, struct writer *reader)
 {
-	uint32_t cut_nr = 0;
+	uint32_t partial_nr = 0;
 
 	SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
 	for (uint32_t node = 0; node < ENGINE_NR; node++) {
@@ -306,7 +308,6 @@ kill_in_outages(struct sc *sc, struct writer *w, struct writer *reader)
 		dc_array_write_name(0);
 		run_in_vain(sc, abandon_run, w, 15 * SC_SEC);
 		SC_CHECK(w->rc != 0);
-		cut_nr += w->cut.cell != UINT64_MAX && w->cut.cell > first;
 		sc_start(sc, node);
 		SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
@@ -315,55 +316,46 @@ kill_in_outages(struct sc *sc, struct writer *w, struct writer *reader)
 		SC_RC(dc_array_abandon(w->oh, &w->dead, 1, &w->cut));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &later, NULL));
 		SC_CHECK(!w->cut.is_longer && later == size);
+		partial_nr += size > first;
+	}
+	SC_CHECK(partial_nr > 0);
+}
+
+/* An engine restarts, and so forgets its chunks of a write. The write stays if its writer was
+ * killed. If it has failed, it is taken back as far as that leaves no gap. */
+static void
+kill_before_restarts(struct sc *sc, struct writer *w, struct writer *reader)
+{
+	enum { END = 20 * CHUNK_CELLS };
+	uint32_t cut_nr = 0;
+
+	SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		const uint64_t first = 1 + sim_rand_below(sc->sim, CHUNK_CELLS - 1);
+		const daos_range_t range = {first, END - first};
+		daos_size_t size;
+
+		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
+		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
+		dc_array_write_name(1 + node);
+		SC_RC(transfer(w, range, true));
+		dc_array_write_name(0);
+		sc_power_off(sc, node, false);
+		sc_start(sc, node);
+		SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));
+		SC_RC(abandon(w, (struct dc_dead_write){1 + node, range}));
+		is_filled(reader, 0, END);
+		w->cut.cell = first;
+		SC_RC(dc_array_abandon(w->oh, &w->dead, 1, &w->cut));
+		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
+		SC_CHECK(size >= first);
+		is_filled(reader, 0, size);
+		cut_nr += size < END;
 	}
 	SC_CHECK(cut_nr > 0);
 }
 
-static void co_fn
-size_run(void *arg)
-{
-	struct writer *w = arg;
-
-	SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &w->range.rg_len, NULL));
-}
-
-static void
-link_cut(struct sc *sc, uint32_t node, bool cut)
-{
-	SC_RC(sim_net_cut(sc->sn, SC_CLIENT_NODE, node, cut));
-	SC_RC(sim_net_cut(sc->sn, node, SC_CLIENT_NODE, cut));
-}
-
-/* An engine has stored chunks behind a gap when it is cut off. The next job has asked for the size
- * long before that engine returns. */
-static void
-kill_before_outages(struct sc *sc, struct writer *w, struct writer *reader)
-{
-	SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC));
-	for (uint32_t node = 0; node < ENGINE_NR; node++) {
-		const uint64_t first = 1 + sim_rand_below(sc->sim, CHUNK_CELLS - 1);
-
-		SC_RC(daos_array_set_size(w->oh, DAOS_TX_NONE, 0, NULL));
-		SC_RC(transfer(w, (daos_range_t){.rg_len = first}, true));
-		w->dead = (struct dc_dead_write){1 + node, {first, 20 * CHUNK_CELLS - first}};
-		w->cut.cell = UINT64_MAX;
-		dc_array_write_name(w->dead.name);
-		SC_RC(transfer(w, (daos_range_t){2 * CHUNK_CELLS, 18 * CHUNK_CELLS}, true));
-		dc_array_write_name(0);
-		link_cut(sc, node, true);
-		sc_spawn(sc, 0, abandon_run, w);
-		SC_RC(dc_sleep(15 * SC_SEC));
-		sc_spawn(sc, 0, size_run, reader);
-		SC_RC(dc_sleep(10 * SC_SEC + sim_rand_below(sc->sim, 5 * SC_SEC)));
-		link_cut(sc, node, false);
-		SC_CHECK(sc_join(sc, 600 * SC_SEC));
-		SC_CHECK(w->rc == 0 && !w->cut.is_longer && !w->cut.was_exposed);
-		SC_CHECK(reader->range.rg_len == first);
-		SC_CHECK(sc_wait_whole(sc, "tank", 120 * SC_SEC));
-	}
-}
-
-/* A write has stored all chunks behind a gap. Another client then asks for a size that the array
+/* Of two dead writes, only the second is stored. Another client then asks for a size that the array
  * seems to have, perhaps after the write's span has expired. */
 static void
 resize_before_cut(struct sc *sc, struct writer *w, struct writer *other)
@@ -385,7 +377,12 @@ resize_before_cut(struct sc *sc, struct writer *w, struct writer *other)
 		SC_RC(round % 2 == 0 ? daos_array_set_size(other->oh, DAOS_TX_NONE, wanted, NULL)
 				     : dc_array_grow(other->oh, wanted));
 		SC_RC(dc_sleep(1 + sim_rand_below(sc->sim, 100 * SC_SEC)));
-		SC_RC(abandon(w, (struct dc_dead_write){1 + round, {first, END - first}}));
+		w->cut.cell = UINT64_MAX;
+		SC_RC(dc_array_abandon(
+		    w->oh,
+		    (struct dc_dead_write[]){{UINT64_MAX - round, {first, STORED - first}},
+					     {1 + round, {STORED, END - STORED}}},
+		    2, &w->cut));
 		SC_RC(daos_array_get_size(w->oh, DAOS_TX_NONE, &size, NULL));
 		SC_CHECK(size >= wanted && size <= roundup(wanted, CHUNK_CELLS));
 		if (wanted > STORED)
@@ -503,7 +500,7 @@ empty_beside(struct sc *sc, struct writer *w, struct writer *cutter)
 }
 
 static void
-run(uint64_t seed, daos_oclass_id_t class,
+run(uint64_t seed, daos_oclass_id_t class, uint32_t mode,
     void (*play)(struct sc *, struct writer *, struct writer *))
 {
 	static struct writer writer, rival;
@@ -519,7 +516,7 @@ run(uint64_t seed, daos_oclass_id_t class,
 		     SCM_BYTES, 0);
 	sc_connect(&sc, "tank", "home", NULL);
 	SC_RC(daos_obj_generate_oid(sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));
-	SC_RC(daos_array_open_with_attr(sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW, 1,
+	SC_RC(daos_array_open_with_attr(sc.clients[0].coh, oid, DAOS_TX_NONE, DAOS_OO_RW | mode, 1,
 					CHUNK_CELLS, &writer.oh, NULL));
 	writer.oid = oid;
 	rival.oh = writer.oh;
@@ -532,49 +529,55 @@ run(uint64_t seed, daos_oclass_id_t class,
 static void
 plain(uint64_t seed)
 {
-	run(seed, OC_SX, fill);
+	run(seed, OC_SX, 0, fill);
 }
 
 static void
 replicated(uint64_t seed)
 {
-	run(seed, OC_RP_2GX, fill);
+	run(seed, OC_RP_2GX, 0, fill);
 }
 
 static void
 coded(uint64_t seed)
 {
-	run(seed, OC_EC_2P1GX, fill);
+	run(seed, OC_EC_2P1GX, 0, fill);
+}
+
+static void
+in_order(uint64_t seed)
+{
+	run(seed, seed % 2 == 0 ? OC_SX : OC_EC_2P1GX, DC_OO_IN_ORDER, fill);
 }
 
 static void
 killed(uint64_t seed)
 {
-	run(seed, OC_SX, kill_writers);
-	run(seed, OC_RP_2GX, kill_writers);
-	run(seed, OC_EC_2P1GX, kill_writers);
+	run(seed, OC_SX, DC_OO_IN_ORDER, kill_writers);
+	run(seed, OC_RP_2GX, DC_OO_IN_ORDER, kill_writers);
+	run(seed, OC_EC_2P1GX, DC_OO_IN_ORDER, kill_writers);
 }
 
 static void
 killed_in_outage(uint64_t seed)
 {
-	run(seed, OC_SX, kill_in_outages);
-	run(seed, OC_SX, kill_before_outages);
+	run(seed, OC_SX, DC_OO_IN_ORDER, kill_in_outages);
+	run(seed, OC_SX, DC_OO_IN_ORDER, kill_before_restarts);
 }
 
 static void
 resized(uint64_t seed)
 {
-	run(seed, OC_SX, resize_before_cut);
-	run(seed, OC_RP_2GX, resize_before_cut);
-	run(seed, OC_EC_2P1GX, resize_before_cut);
+	run(seed, OC_SX, DC_OO_IN_ORDER, resize_before_cut);
+	run(seed, OC_RP_2GX, DC_OO_IN_ORDER, resize_before_cut);
+	run(seed, OC_EC_2P1GX, DC_OO_IN_ORDER, resize_before_cut);
 }
 
 static void
 threads(uint64_t seed)
 {
-	run(seed, OC_SX, kill_threads);
-	run(seed, OC_RP_2GX, kill_threads);
+	run(seed, OC_SX, DC_OO_IN_ORDER, kill_threads);
+	run(seed, OC_RP_2GX, DC_OO_IN_ORDER, kill_threads);
 }
 
 static void
@@ -584,7 +587,7 @@ truncated(uint64_t seed)
 					    OC_RP_2G1, OC_EC_2P1GX, OC_EC_2P2G1};
 
 	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
-		run(seed, classes[i], truncate_beside);
+		run(seed, classes[i], (seed + i) % 2 * DC_OO_IN_ORDER, truncate_beside);
 }
 
 static void
@@ -593,7 +596,7 @@ emptied(uint64_t seed)
 	const daos_oclass_id_t classes[] = {OC_S1, OC_SX, OC_RP_2G1, OC_RP_3GX, OC_EC_2P2GX};
 
 	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
-		run(seed, classes[i], empty_beside);
+		run(seed, classes[i], 0, empty_beside);
 }
 
 int
@@ -602,6 +605,7 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {{"plain", plain},
 						 {"replicated", replicated},
 						 {"coded", coded},
+						 {"in_order", in_order},
 						 {"killed", killed},
 						 {"killed_in_outage", killed_in_outage},
 						 {"resized", resized},

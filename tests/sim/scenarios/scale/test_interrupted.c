@@ -2,8 +2,8 @@
  * Calls on an array whose client or leader dies after each number of messages.
  *	- A truncation has happened completely or not at all, also in a snapshot, and it removes no
  *	  write that has begun after its client's death.
- *	- A short write leaves a beginning of its data, and pays a round trip only if it extends.
- * A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
+ *	- A write leaves a beginning of its data, also in a snapshot, and pays round trips only if
+ *it extends. A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -222,8 +222,8 @@ client_cut(bool cut)
 
 /* --- truncations --- */
 
-static void
-snapshot_check(uint64_t size)
+static daos_size_t
+snapshot_check(void)
 {
 	const daos_handle_t coh = site.sc.clients[1].coh;
 	daos_handle_t th;
@@ -233,9 +233,9 @@ snapshot_check(uint64_t size)
 	SC_RC(daos_cont_create_snap(coh, &epoch, NULL, NULL));
 	SC_RC(daos_tx_open_snap(coh, epoch, &th, NULL));
 	found = prefix_check(th);
-	SC_CHECK(found == OLD || found == size);
 	SC_RC(daos_tx_close(th, NULL));
 	SC_RC(daos_cont_destroy_snap(coh, (daos_epoch_range_t){epoch, epoch}, NULL));
+	return found;
 }
 
 /* The writer has not asked for the size, and has a proof from before the truncation. */
@@ -286,8 +286,11 @@ truncate_once(uint64_t size, uint32_t faults, uint64_t message_nr)
 		sc_start(sc, node);
 	if (faults & DRAIN)
 		targets_change(TARGETS_DRAIN, node);
-	if (faults & SNAPSHOT)
-		snapshot_check(size);
+	if (faults & SNAPSHOT) {
+		const daos_size_t found = snapshot_check();
+
+		SC_CHECK(found == OLD || found == size);
+	}
 	SC_CHECK(sc_join(sc, 600 * SC_SEC));
 	if (faults & ROLL_BACK) {
 		sim_run_for(sc->sim, 100 * SC_MS);
@@ -549,6 +552,43 @@ writer_dies(uint64_t seed)
 	site_close();
 }
 
+/* The handle has overwritten before, or has extended the array, or is new. */
+static void
+long_writer_dies(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX};
+	uint32_t partial_nr = 0;
+
+	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	for (uint32_t i = 0; i < 3; i++) {
+		bool was_done = false;
+
+		for (uint64_t nr = 1 + seed % 3; !was_done; nr += 3) {
+			const uint64_t fill_nr = sim_rand_below(site.sc.sim, 3);
+			const uint64_t had = fill_nr > 0 ? 3 * CHUNK + 128 : 0;
+			const uint64_t off = had * sim_rand_below(site.sc.sim, 3) / 2;
+			daos_size_t size;
+
+			array_open(classes[i], CHUNK, DC_OO_IN_ORDER);
+			for (uint64_t k = 0; k < fill_nr; k++)
+				SC_RC(call((daos_range_t){0, had}));
+			was_done = call_until((daos_range_t){off, OLD - off}, nr);
+			client_cut(sim_rand_below(site.sc.sim, 4) > 0);
+			SC_CHECK(snapshot_check() >= had);
+			SC_CHECK(sc_join(&site.sc, 600 * SC_SEC));
+			size = prefix_check(DAOS_TX_NONE);
+			SC_CHECK(size >= (was_done ? OLD : had));
+			partial_nr += size > had && size < OLD;
+			client_cut(false);
+			SC_RC(fill(site.other, size, OLD - size));
+			SC_CHECK(prefix_check(DAOS_TX_NONE) == OLD);
+			array_close();
+		}
+	}
+	SC_CHECK(partial_nr > 0);
+	site_close();
+}
+
 enum { ONE_WAY_MS = 50 };
 
 static uint64_t
@@ -592,6 +632,17 @@ trips(uint64_t seed)
 	SC_CHECK(site.request_nr == 2);
 	array_close();
 
+	/* A long write of a file takes a trip for each chunk, but not below the size. */
+	array_open(OC_RP_2GX, CHUNK, DC_OO_IN_ORDER);
+	SC_RC(fill(site.other, 0, 16 * CHUNK));
+	site.request_nr = 0;
+	SC_CHECK(trips_of(16 * CHUNK, 8 * CHUNK) == 8 && site.request_nr == 8);
+	SC_RC(put(site.other, 64 * CHUNK, 1, site.data));
+	SC_CHECK(trips_of(32 * CHUNK, 16 * CHUNK) <= 3);
+	SC_CHECK(trips_of(0, 16 * CHUNK) <= 3);
+	SC_CHECK(trips_of(0, 16 * CHUNK) == 1);
+	array_close();
+
 	/* The longest write of dfuse: each small piece waits, but for one trip only. */
 	array_open(OC_SX, MIB, DC_OO_IN_ORDER);
 	SC_RC(put(site.other, 7 * MIB, 1, site.data));
@@ -617,6 +668,7 @@ main(int argc, char **argv)
 						 {"full", full},
 						 {"over_quota", over_quota},
 						 {"writer_dies", writer_dies},
+						 {"long_writer_dies", long_writer_dies},
 						 {"trips", trips},
 						 {NULL, NULL}};
 
