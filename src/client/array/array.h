@@ -29,13 +29,15 @@ int co_fn array_measure(struct op *op, struct array *array, uint64_t more, uint6
 /* Find out whether a cell has been written. */
 int co_fn array_has_cell(struct op *op, struct array *array, uint64_t cell, bool *ret_there);
 int co_fn array_cell_is_zero(struct op *op, struct array *array, uint64_t cell, bool *ret_is_zero);
-/* Write zeros to one cell: the mark of an end where nothing was written. -DER_NONEXIST: epoch is
- * not 0, and the cell may have changed since. */
-int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell, uint64_t epoch);
-/* Punch the dkeys from first to last. found has the used groups. With owner, the append lock is
- * renewed on the way. */
+/* Write zeros to one cell: the mark of an end where nothing was written. */
+int co_fn array_mark_end(struct op *op, struct array *array, uint64_t cell);
+/* Punch the dkeys from first to last, or with a punch add them to that. found has the used groups.
+ */
+struct hole_punch;
 int co_fn array_chunks_punch(struct op *op, struct array *array, const struct obj_found *found,
-			     uint64_t first, uint64_t last, uint64_t *owner);
+			     uint64_t first, uint64_t last, struct hole_punch *punch);
+/* Punch cells of one chunk. */
+int co_fn array_cells_punch(struct op *op, struct array *array, uint64_t cell, uint64_t nr);
 /* Punch cells of one chunk that were written at this epoch. -DER_NONEXIST: they have changed since.
  */
 int co_fn array_take_back(struct op *op, struct array *array, uint64_t cell, uint64_t nr,

@@ -142,7 +142,7 @@ array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *
 
 			if (n > left)
 				n = left;
-			if (io->args->kind != IO_PUNCH && n > most)
+			if (n > most)
 				n = most;
 			rc = io_add(io, cell / chunk_cells, idx, n, it);
 			cell += n;
@@ -794,6 +794,17 @@ daos_array_punch(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, daos
 	struct array_io_args args = {.oh = oh, .th = th, .iod = iod, .kind = IO_PUNCH};
 
 	return array_io_start(&args, ev);
+}
+
+int
+dc_array_punch_end(daos_handle_t oh, daos_range_t range)
+{
+	struct array_io_args args = {.oh = oh,
+				     .iod = &(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &range},
+				     .kind = IO_PUNCH,
+				     .shortens = true};
+
+	return array_io_start(&args, NULL);
 }
 
 int

@@ -18,6 +18,7 @@ struct array_io_args {
 	d_sg_list_t *sgl; /* NULL: punch */
 	enum { IO_READ, IO_WRITE, IO_PUNCH, IO_ABANDON } kind;
 	uint64_t name; /* dc_array_write_name() */
+	bool shortens; /* dc_array_punch_end() */
 	bool dense;    /* dc_array_read_dense() */
 	bool first;    /* dc_array_read_first() */
 };
@@ -90,7 +91,7 @@ struct iov_iter;
 
 /* Add the requests for these ranges. it is their memory, or NULL. */
 int array_io_cut(struct array_io *io, const daos_array_iod_t *iod, struct iov_iter *it);
-/* Punch the ranges, and keep the size. op has joined its transaction. */
+/* Punch the ranges. op has joined its transaction. */
 int co_fn array_punch(struct op *op, struct array *array, struct array_io_args *args);
 /* Take back what request i has added to the array from io->cells on, unless that has changed. The
  * argument is a struct array_io. Returns 0. */

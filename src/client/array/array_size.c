@@ -122,9 +122,9 @@ mark_end_if(struct op *op, struct array *array, uint64_t cell, uint64_t conditio
 }
 
 int co_fn
-array_mark_end(struct op *op, struct array *array, uint64_t cell, uint64_t epoch)
+array_mark_end(struct op *op, struct array *array, uint64_t cell)
 {
-	return mark_end_if(op, array, cell, epoch != 0 ? OBJ_COND_UNCHANGED : 0, epoch);
+	return mark_end_if(op, array, cell, 0, 0);
 }
 
 static int co_fn
@@ -142,6 +142,15 @@ cells_punch_init(struct cell_io *c, const struct array *array, uint64_t cell, ui
 	c->iod.iod_size = 0;
 	c->bytes = 0;
 	c->io.iov_nr = 0;
+}
+
+int co_fn
+array_cells_punch(struct op *op, struct array *array, uint64_t cell, uint64_t nr)
+{
+	struct cell_io c;
+
+	cells_punch_init(&c, array, cell, nr);
+	return obj_update(op, array->obj, &c.io);
 }
 
 int co_fn
@@ -221,12 +230,8 @@ trim_chunk(struct op *op, struct array *array, uint64_t size)
 {
 	uint64_t chunk_cells = atomic_load(&array->chunk_cells);
 	uint64_t keep = size % chunk_cells;
-	struct cell_io c;
 
-	if (keep == 0)
-		return 0;
-	cells_punch_init(&c, array, size, chunk_cells - keep);
-	return obj_update(op, array->obj, &c.io);
+	return keep != 0 ? array_cells_punch(op, array, size, chunk_cells - keep) : 0;
 }
 
 /* last is the last dkey, and found has the groups. */
@@ -286,8 +291,11 @@ array_shrink(struct op *op, struct array *array, uint64_t size, uint64_t cur,
 		if (rc == 0 && size > 0 && there)
 			rc = array_size_keep(op, array, size, -DER_NONEXIST);
 	}
-	/* Without the lock, a punch may have removed the last cell. */
-	unmarked |= size > 0 && op->tx == NULL && xs_now_ns(op->ctx->xs) >= locked_until_ns;
+	/* Without the lock, a punch may have removed the last cell. The servers restore that only
+	 * in an array of bytes. */
+	unmarked |= size > 0 && op->tx == NULL &&
+		    (!by_servers || daos_obj_id2type(array->obj->oid) != DAOS_OT_ARRAY_BYTE) &&
+		    xs_now_ns(op->ctx->xs) >= locked_until_ns;
 	return rc == 0 && unmarked ? array_extend(op, array, size, OBJ_COND_NEW_END) : rc;
 }
 

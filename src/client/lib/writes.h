@@ -13,6 +13,9 @@
 int dc_job_launch_write(daos_event_t *ev, dc_job_fn_t fn, void *arg);
 void dc_job_data_next(void);
 
+/* Punch a range. If it has the last cell, the array then ends where the range begins. */
+int dc_array_punch_end(daos_handle_t oh, daos_range_t range);
+
 /* Give the following array writes of this thread a random name, or with 0 none. */
 void dc_array_write_name(uint64_t name);
 

@@ -9,6 +9,7 @@
 #include "client/object/obj_internal.h"
 #include "client/object/obj_truncate.h"
 #include "proto/feature.h"
+#include "proto/object/mark_defs.h"
 #include "proto/opcodes.h"
 
 enum { UNLOCK_MS = 1000, BUSY_PAUSE_MIN_MS = 2, BUSY_PAUSE_MAX_MS = 2000 };
@@ -265,31 +266,53 @@ obj_limit_lower(struct op *op, struct obj *obj, uint64_t dkey)
 
 /* --- reading a summary --- */
 
+/* Fetch the single value of a hidden object. -DER_NONEXIST: there is none. */
+static int co_fn
+hidden_fetch(struct op *op, struct obj *obj, daos_obj_id_t oid, const char *dkey_name,
+	     const char *akey_name, struct iovec iov)
+{
+	uint64_t size = iov.iov_len;
+	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_size = size, .iod_nr = 1};
+	daos_key_t dkey;
+	struct obj_io io = {
+	    .dkey = &dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .iov = &iov, .iov_nr = 1};
+	struct obj *own;
+	int rc = obj_open_any(obj->cont, oid, DAOS_OO_RO, &own);
+
+	if (rc != 0)
+		return rc;
+	d_iov_set(&dkey, (void *)dkey_name, strlen(dkey_name));
+	d_iov_set(&iod.iod_name, (void *)akey_name, strlen(akey_name));
+	rc = obj_fetch(op, own, &io);
+	obj_unref(own);
+	if (rc != 0 || iod.iod_size == iov.iov_len)
+		return rc;
+	return iod.iod_size == 0 ? -DER_NONEXIST : -DER_DF_INVAL;
+}
+
 int co_fn
 obj_summary_fetch(struct op *op, struct obj *obj, struct obj_groups *ret_set)
 {
 	uint8_t bytes[SUMMARY_BYTES];
-	uint64_t size = sizeof(bytes);
-	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_size = size, .iod_nr = 1};
-	struct iovec iov = {.iov_base = bytes, .iov_len = size};
-	daos_key_t dkey;
-	struct obj_io io = {
-	    .dkey = &dkey, .iod_nr = 1, .iods = &iod, .sizes = &size, .iov = &iov, .iov_nr = 1};
 	struct summary summary = {0};
-	struct obj *own;
-	int rc = obj_open_any(obj->cont, summary_oid(obj->oid), DAOS_OO_RO, &own);
+	const int rc = hidden_fetch(op, obj, summary_oid(obj->oid), SUMMARY_DKEY, SUMMARY_AKEY,
+				    (struct iovec){bytes, sizeof(bytes)})
+			   ?: summary_load(bytes, &summary);
 
-	if (rc != 0)
+	if (rc != 0 && rc != -DER_NONEXIST)
 		return rc;
-	d_iov_set(&dkey, SUMMARY_DKEY, strlen(SUMMARY_DKEY));
-	d_iov_set(&iod.iod_name, SUMMARY_AKEY, strlen(SUMMARY_AKEY));
-	rc = obj_fetch(op, own, &io);
-	obj_unref(own);
-	if (rc == 0 && iod.iod_size != 0)
-		rc = iod.iod_size == sizeof(bytes) ? summary_load(bytes, &summary) : -DER_DF_INVAL;
-	if (rc == 0)
-		*ret_set = summary.set;
-	return rc;
+	*ret_set = summary.set;
+	return 0;
+}
+
+int co_fn
+obj_truncation_exclude(struct op *op, struct obj *obj)
+{
+	uint8_t bytes[MARK_BYTES];
+	const int rc = hidden_fetch(op, obj, mark_oid(obj->oid), MARK_DKEY, MARK_AKEY,
+				    (struct iovec){bytes, sizeof(bytes)});
+
+	return rc == -DER_NONEXIST ? 0 : rc ?: -DER_TX_RESTART;
 }
 
 /* --- the append lock --- */

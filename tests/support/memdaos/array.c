@@ -283,6 +283,20 @@ dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t t
 	return end_change(oh, sgl, 0, check, arg, ret_off);
 }
 
+int
+dc_array_punch_end(daos_handle_t oh, daos_range_t range)
+{
+	daos_size_t size;
+	const int rc = daos_array_get_size(oh, DAOS_TX_NONE, &size, NULL);
+
+	if (rc != 0 || range.rg_idx >= size)
+		return rc;
+	return range.rg_len >= size - range.rg_idx
+		   ? daos_array_set_size(oh, DAOS_TX_NONE, range.rg_idx, NULL)
+		   : daos_array_punch(oh, DAOS_TX_NONE,
+				      &(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &range}, NULL);
+}
+
 /* Every write is atomic here. */
 int
 dc_array_abandon(daos_handle_t oh, const struct dc_dead_write *writes, uint32_t nr,

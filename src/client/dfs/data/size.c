@@ -10,6 +10,7 @@
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
 #include "client/dfs/stream/buffered.h"
+#include "client/lib/writes.h"
 
 enum { TOUCH_CONFLICTS_MAX = 2 };
 
@@ -210,19 +211,33 @@ hole_small_fn(struct edit *ed, void *arg)
 }
 
 static int
-hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len)
+end_hole_small_fn(struct edit *ed, void *arg)
+{
+	const daos_range_t *rg = arg;
+
+	if (rg->rg_idx < ed->e.body_len && rg->rg_len >= ed->e.body_len - rg->rg_idx)
+		return small_resize(ed, rg->rg_idx);
+	return hole_small_fn(ed, arg);
+}
+
+/* shortens: a hole that reaches the end cuts the file off. */
+static int
+hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len, bool shortens)
 {
 	daos_range_t rg = {.rg_idx = offset, .rg_len = len};
 	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &rg};
 	daos_handle_t oh;
-	int rc = inode_edit(dfs, inode, EDIT_BODY, hole_small_fn, &rg);
+	int rc =
+	    inode_edit(dfs, inode, EDIT_BODY, shortens ? end_hole_small_fn : hole_small_fn, &rg);
 
 	if (rc != EDIT_ARRAY)
 		return rc;
 	rc = write_prepare(dfs, inode, &oh);
 	if (rc == 0)
-		rc = array_changed(dfs, inode, oh,
-				   daos_der2errno(daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
+		rc = array_changed(
+		    dfs, inode, oh,
+		    daos_der2errno(shortens ? dc_array_punch_end(oh, rg)
+					    : daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
 	if (rc == 0)
 		rc = touch(dfs, inode, NULL);
 	/* If a server's clock is ahead, the file shows the epoch of the punch and not that time. */
@@ -249,9 +264,7 @@ dfs_punch(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len)
 	rc = size_get(dfs, obj->inode, &size);
 	if (rc != 0 || offset >= size || len == 0)
 		return rc;
-	if (len >= size - offset)
-		return file_truncate(dfs, obj->inode, offset);
-	return hole(dfs, obj->inode, offset, len);
+	return hole(dfs, obj->inode, offset, min(len, UINT64_MAX - offset), true);
 }
 
 int
@@ -270,7 +283,7 @@ dfs_zero(dfs_t *dfs, dfs_obj_t *obj, daos_off_t offset, daos_size_t len, bool ex
 		rc = dfs_grow(dfs, obj, end);
 	if (rc != 0 || offset >= size)
 		return rc;
-	rc = hole(dfs, obj->inode, offset, len); /* the file may have grown meanwhile */
+	rc = hole(dfs, obj->inode, offset, len, false); /* the file may have grown meanwhile */
 	if (rc != 0 || !extend || end >= size)
 		return rc;
 	/* The size may come from a write that is yet to be cut back. */

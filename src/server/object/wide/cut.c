@@ -356,6 +356,39 @@ chunk_trim(struct cut *c)
 	return rc == -DER_INVAL ? 0 : rc;
 }
 
+/* The client has written the last cell, but a punch may have removed it before there was a mark. A
+ * chunk that the summary does not cover has been emptied by then, and stays so. */
+static int co_fn
+end_secure(struct cut *c)
+{
+	uint64_t number = mark_kept(&c->mark);
+	const uint32_t group = (number - 1) % c->shape.group_nr;
+	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY,
+			  .iod_size = 1,
+			  .iod_nr = 1,
+			  .iod_recxs = &(daos_recx_t){(c->mark.size - 1) % c->mark.chunk_cells, 1}};
+	struct obj_rw m = {.iod_nr = 1, .iods = &iod, .inl = (const uint8_t[]){0}, .inl_len = 1};
+	int rc;
+
+	if (number == 0 || number > c->mark.last ||
+	    daos_obj_id2type(c->oid) != DAOS_OT_ARRAY_BYTE ||
+	    (group != 0 && !obj_groups_have(&c->mark.set, group, group)))
+		return 0;
+	d_iov_set(&m.dkey, &number, sizeof(number));
+	d_iov_set(&iod.iod_name, "0", 1);
+	rc = change_send(c,
+			 &(struct own_call){.opc = OPC_OBJ_UPDATE,
+					    .head = {.oid = c->oid,
+						     .seq = TRIM_PART_NR,
+						     .flags = OBJ_COND_PAST_END | OBJ_COND_NEW_END},
+					    .group = group_at(c, group),
+					    .dkey = &m.dkey,
+					    .encode = trim_encode,
+					    .arg = &m},
+			 SEQ_TRIM);
+	return rc == -DER_AGAIN || rc == -DER_STALE ? rc : 0; /* a full pool must not stop it */
+}
+
 uint64_t
 cut_seq_nr(const struct cut *c)
 {
@@ -371,7 +404,7 @@ cut_run(struct cut *c)
 	int rc = own_each(group_nr(c), AT_ONCE, empties ? group_empty : group_shorten, c);
 
 	if (rc == 0)
-		rc = chunk_trim(c);
+		rc = chunk_trim(c) ?: end_secure(c);
 	if (rc != 0)
 		return rc;
 	cut_end(c, c->caller.svc->hlc.last);

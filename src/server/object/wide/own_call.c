@@ -86,6 +86,7 @@ reply_take(struct own_caller *c, const struct own_call *call, const struct rpc_c
 		return -DER_AGAIN;
 	case -DER_NONEXIST:
 	case -DER_NOSPACE:
+	case -DER_QUOTA_LIMIT:
 	case -DER_DATA_LOSS:
 	case -DER_CSUM:
 	case -DER_INVAL:

@@ -2,14 +2,16 @@
  * Calls on an array whose client or leader dies after each number of messages.
  *	- A truncation has happened completely or not at all, also in a snapshot, and it removes no
  *	  write that has begun after its client's death.
- *	- A write leaves a beginning of its data, also in a snapshot, and pays round trips only if
- *it extends. A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
+ *	- A write leaves a beginning of its data, also in a snapshot. Only an extension takes trips.
+ *	- A punch beside a truncation or a write gives one of their orders, even if one stalls.
+ * A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
  */
 #include <string.h>
 #include <sys/param.h>
 
 #include "client/array/order.h"
 #include "client/lib/for_dfs.h"
+#include "client/lib/writes.h"
 #include "client/quota/quota.h"
 #include "proto/feature.h"
 #include "proto/opcodes.h"
@@ -45,6 +47,7 @@ static struct site {
 	uint64_t until_nr;
 	uint32_t leader, request_nr;
 	daos_range_t range; /* of the doomed write; rg_len 0: it truncates to rg_idx */
+	int (*punch)(daos_handle_t oh, daos_range_t range); /* not NULL: it does this instead */
 	uint64_t session;
 	struct dc_job *job;
 	bool is_done;
@@ -169,7 +172,8 @@ static int
 doomed_job(void *arg)
 {
 	site.job = dc_job_self();
-	site.rc = site.range.rg_len > 0
+	site.rc = site.punch != NULL ? site.punch(site.doomed, site.range)
+		  : site.range.rg_len > 0
 		      ? fill(site.doomed, site.range.rg_idx, site.range.rg_len)
 		      : daos_array_set_size(site.doomed, DAOS_TX_NONE, site.range.rg_idx, NULL);
 	site.job = NULL;
@@ -208,14 +212,20 @@ call(daos_range_t range)
 	return site.rc;
 }
 
-/* No engine hears of the client again, not even that it has cancelled its call. */
 static void
-client_cut(bool cut)
+links_cut(bool cut)
 {
 	for (uint32_t node = 0; node < ENGINE_NR; node++) {
 		SC_RC(sim_net_cut(site.sc.sn, SC_CLIENT_NODE, node, cut));
 		SC_RC(sim_net_cut(site.sc.sn, node, SC_CLIENT_NODE, cut));
 	}
+}
+
+/* No engine hears of the client again, not even that it has cancelled its call. */
+static void
+client_cut(bool cut)
+{
+	links_cut(cut);
 	if (cut && site.job != NULL)
 		dc_job_cancel(site.job, true);
 }
@@ -526,6 +536,100 @@ over_quota(uint64_t seed)
 	site_close();
 }
 
+/* --- punches --- */
+
+enum { HOLE = CHUNK + 5, HOLE_END = 8 * CHUNK + 5 };
+
+static int
+hole_punch(daos_handle_t oh, daos_range_t range)
+{
+	return daos_array_punch(oh, DAOS_TX_NONE,
+				&(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &range}, NULL);
+}
+
+static void
+hole_check(uint64_t size, uint64_t hole_end)
+{
+	SC_CHECK(size_of(DAOS_TX_NONE) == size && get(DAOS_TX_NONE, 0, 2 * OLD) == size);
+	for (uint64_t i = 0; i < size; i++)
+		SC_CHECK(site.buf[i] == (i >= HOLE && i < hole_end ? 0 : site.data[i]));
+}
+
+enum stall { PUNCH_STALLS, TRUNCATION_STALLS, END_IS_CUT, END_GROWS, STALL_NR };
+
+/* One call stalls for longer than its lock lasts, and the other one runs meanwhile. */
+static bool
+stall_once(enum stall stall, uint64_t message_nr)
+{
+	const daos_range_t hole = {HOLE, (stall >= END_IS_CUT ? OLD : HOLE_END) - HOLE};
+	uint64_t size = (2 + sim_rand_below(site.sc.sim, 7)) * CHUNK + message_nr % 3;
+	bool was_done;
+
+	if (stall >= END_IS_CUT)
+		size = stall == END_IS_CUT ? 9 : OLD + 50 + message_nr % 3 * CHUNK;
+	SC_RC(daos_array_set_size(site.other, DAOS_TX_NONE, 0, NULL));
+	SC_RC(fill(site.other, 0, OLD));
+	if (stall != TRUNCATION_STALLS)
+		site.punch = stall == PUNCH_STALLS ? hole_punch : dc_array_punch_end;
+	was_done = call_until(site.punch != NULL ? hole : (daos_range_t){size, 0}, message_nr);
+	links_cut(true);
+	sim_run_for(site.sc.sim, 4 * SC_SEC);
+	if (stall == TRUNCATION_STALLS)
+		SC_RC(hole_punch(site.other, hole));
+	else if (stall == END_GROWS)
+		SC_RC(fill(site.other, OLD, size - OLD));
+	else
+		SC_RC(daos_array_set_size(site.other, DAOS_TX_NONE, size, NULL));
+	links_cut(false);
+	SC_CHECK(sc_join(&site.sc, 600 * SC_SEC) && site.rc == 0);
+	site.punch = NULL;
+	hole_check(size, HOLE + hole.rg_len);
+	return was_done;
+}
+
+static void
+punch_stalls(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX, OC_RP_3G1};
+
+	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	for (enum stall stall = 0; stall < STALL_NR; stall++) {
+		array_open(classes[(seed + stall) % 4], CHUNK, DC_OO_IN_ORDER);
+		for (uint64_t nr = 1 + seed % 2; !stall_once(stall, nr); nr += 2)
+			;
+		SC_RC(daos_array_set_size(site.other, DAOS_TX_NONE, 5 * CHUNK, NULL));
+		SC_RC(hole_punch(site.other, (daos_range_t){HOLE, CHUNK}));
+		SC_RC(dc_array_punch_end(site.other, (daos_range_t){2 * CHUNK, OLD}));
+		SC_CHECK(size_of(DAOS_TX_NONE) == 2 * CHUNK);
+		array_close();
+	}
+	site_close();
+}
+
+static void co_fn
+last_cell_write(void *arg)
+{
+	while (!site.is_done)
+		SC_RC(fill(site.other, OLD - 1, 1));
+}
+
+static void
+punch_beside_writer(uint64_t seed)
+{
+	site_open(seed, 0);
+	array_open(seed % 2 == 0 ? OC_EC_2P1GX : OC_SX, CHUNK, DC_OO_IN_ORDER);
+	SC_RC(fill(site.other, 0, OLD));
+	site.is_done = false;
+	for (int i = 0; i < 4; i++)
+		sc_spawn(&site.sc, 1, last_cell_write, NULL);
+	site.punch = hole_punch;
+	SC_RC(call((daos_range_t){HOLE, HOLE_END - HOLE}));
+	site.punch = NULL;
+	hole_check(OLD, HOLE_END);
+	array_close();
+	site_close();
+}
+
 /* --- writes --- */
 
 static void
@@ -667,6 +771,8 @@ main(int argc, char **argv)
 						 {"fenced", fenced},
 						 {"full", full},
 						 {"over_quota", over_quota},
+						 {"punch_stalls", punch_stalls},
+						 {"punch_beside_writer", punch_beside_writer},
 						 {"writer_dies", writer_dies},
 						 {"long_writer_dies", long_writer_dies},
 						 {"trips", trips},
