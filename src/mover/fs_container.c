@@ -13,6 +13,8 @@
 #include "client/dfs/names/whole.h"
 #include "client/quota/room.h"
 
+enum { WHOLE_BYTES = 256 << 10 };
+
 /* Take obj if it has the type; 0 is any. */
 static int
 opened(const struct fs *fs, dfs_obj_t *obj, mode_t type, struct fs_node *ret)
@@ -79,7 +81,7 @@ container_create(const struct fs_node *dir, const char *name, const struct fs_ne
 						    : dfs_release(obj);
 }
 
-/* A small file with a new name takes one request. */
+/* A file with a new name needs no temporary one. */
 static int
 container_store(const struct fs_node *dir, struct fs_file *f)
 {
@@ -165,8 +167,9 @@ container_stat(const struct fs_node *node, const char *name, struct stat *ret)
 static int
 container_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret)
 {
+	const struct dfs_whole_ask ask = {.data_max = with_data ? WHOLE_BYTES : 0};
 	struct dfs_whole w;
-	int rc = dfs_whole_get(dir->fs->dfs, dir->obj, e->name, DFS_S3_XATTR, with_data, &w);
+	int rc = dfs_whole_get(dir->fs->dfs, dir->obj, e->name, &ask, &w);
 
 	e->st = w.st;
 	e->is_bare = rc == 0 && (w.e.flags & E_XATTRS) == 0;
@@ -367,7 +370,7 @@ const struct fs_ops fs_container_ops = {
 	       .renames = true,
 	       .has_exact_times = true,
 	       .lane_nr = FS_LANE_NR,
-	       .whole_bytes = DFS_SMALL_MAX},
+	       .whole_bytes = WHOLE_BYTES},
     .open_path = container_open_path,
     .open = container_open,
     .create = container_create,

@@ -822,11 +822,12 @@ dc_array_read_dense(daos_handle_t oh, void *buf, daos_size_t size)
 }
 
 int
-dc_array_read_first(daos_handle_t oh, void *buf, daos_size_t *inout_len)
+dc_array_read_first(daos_handle_t oh, daos_handle_t th, void *buf, daos_size_t *inout_len)
 {
 	d_iov_t iov = {.iov_buf = buf, .iov_buf_len = *inout_len, .iov_len = *inout_len};
 	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &(daos_range_t){.rg_len = *inout_len}};
 	struct array_io_args args = {.oh = oh,
+				     .th = th,
 				     .iod = &iod,
 				     .sgl = &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov},
 				     .kind = IO_READ,

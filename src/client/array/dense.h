@@ -9,7 +9,7 @@
 __attribute__((visibility("default"))) int dc_array_read_dense(daos_handle_t oh, void *buf,
 							       daos_size_t size);
 /* Read from the beginning up to the first hole or the end, and at most *inout_len bytes. */
-__attribute__((visibility("default"))) int dc_array_read_first(daos_handle_t oh, void *buf,
-							       daos_size_t *inout_len);
+__attribute__((visibility("default"))) int dc_array_read_first(daos_handle_t oh, daos_handle_t th,
+							       void *buf, daos_size_t *inout_len);
 
 #endif

@@ -125,6 +125,8 @@ int path_open(struct bucket *b, const char *key, bool create, struct path *p);
 void path_fini(struct path *p);
 /* Remove the empty directories above the key for which dir_is_disposable() holds. */
 void path_prune(struct bucket *b, const char *key);
+/* May path_prune() remove this directory? It takes at most one request. */
+bool dir_may_go(struct bucket *b, dfs_obj_t *dir);
 /* Call fn for each name, in no order, until it returns something but 0. */
 typedef int (*name_fn_t)(const char *name, mode_t mode, void *arg);
 int dir_each(struct bucket *b, dfs_obj_t *dir, name_fn_t fn, void *arg);
@@ -144,6 +146,7 @@ struct object {
 	struct pairs meta; /* the fields of README.md that are still valid */
 	uint64_t size;
 	char etag[ETAG_BYTES];
+	bool trusts_stamp; /* set by a caller that does not need the size for certain */
 };
 
 /* Read the object at a path. Returns ENOENT for anything that is no object. */

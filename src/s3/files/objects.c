@@ -9,7 +9,7 @@
 
 #define EMPTY_MD5 "d41d8cd98f00b204e9800998ecf8427e"
 
-enum { TRIES = 64, STAMP_BYTES = 64 };
+enum { TRIES = 64, STAMP_BYTES = 64, AT_ONCE_BYTES = 256 << 10 };
 
 static char *
 stamp(uint64_t size, struct timespec time, char out[STAMP_BYTES])
@@ -19,13 +19,32 @@ stamp(uint64_t size, struct timespec time, char out[STAMP_BYTES])
 	return out;
 }
 
+static daos_size_t
+stamped_size(const char *attr, const struct dfs_entry *e)
+{
+	CLEANUP(pairs_fini)
+	struct pairs meta = {0};
+	const char *stored = pairs_parse(&meta, attr) ? or_empty(pairs_get(&meta, "stamp")) : "";
+	const uint64_t size = strtoull(stored, NULL, 10);
+	char text[STAMP_BYTES];
+
+	return equal(stored, stamp(size, e->mtime, text)) &&
+		       equal(stored, stamp(size, e->ctime, text))
+		   ? size
+		   : 0;
+}
+
 int
 record_get(struct bucket *b, dfs_obj_t *dir, const char *name, bool with_data, struct object *o)
 {
+	const struct dfs_whole_ask ask = {.attr_name = META_ATTR,
+					  .data_max = with_data ? AT_ONCE_BYTES : 0,
+					  .size_of =
+					      with_data || o->trusts_stamp ? stamped_size : NULL};
 	int rc;
 
 	object_fini(o);
-	rc = dfs_whole_get(b->dfs, dir, name, META_ATTR, with_data, &o->whole);
+	rc = dfs_whole_get(b->dfs, dir, name, &ask, &o->whole);
 	if (rc != 0)
 		return rc;
 	if (!pairs_parse(&o->meta, or_empty(o->whole.attr)) ||
@@ -301,8 +320,7 @@ static int
 delete_once(struct bucket *b, const struct path *p, const struct conditions *c)
 {
 	CLEANUP(object_fini)
-	struct object o = {0};
-	struct dfs_entry removed;
+	struct object o = {.trusts_stamp = c->match == NULL && c->size == NULL && c->mtime == NULL};
 	daos_obj_id_t oid;
 	int rc = object_get(b, p, false, &o);
 
@@ -314,10 +332,7 @@ delete_once(struct bucket *b, const struct path *p, const struct conditions *c)
 		rc = conditions_check(c, &o);
 	if (rc != 0 || p->is_dir)
 		return rc != 0 ? rc : marker_delete(b, p, &o);
-	rc = dfs_whole_remove(b->dfs, p->dir, p->name, o.whole.oid);
-	if (no_room(rc) && c->match == NULL && c->size == NULL && c->mtime == NULL)
-		rc = dfs_unlink(b->dfs, p->dir, p->name, true, &removed);
-	return rc;
+	return dfs_whole_remove(b->dfs, p->dir, p->name, &o.whole);
 }
 
 int
@@ -329,7 +344,7 @@ object_delete(struct bucket *b, const char *key, const struct conditions *c)
 
 	for (int i = 0; (i == 0 ? rc == 0 : rc == ESTALE) && i < TRIES; i++)
 		rc = delete_once(b, &p, c);
-	if (rc == 0)
+	if (rc == 0 && (p.is_dir || dir_may_go(b, p.dir)))
 		path_prune(b, key);
 	if (rc == ENOENT || rc == ENOTDIR)
 		rc = symlink_refusal(b, key);

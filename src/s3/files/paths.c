@@ -117,6 +117,19 @@ prune_one(struct bucket *b, const char *key)
 	return rc == 0 ? ENOENT : rc;
 }
 
+bool
+dir_may_go(struct bucket *b, dfs_obj_t *dir)
+{
+	daos_anchor_t anchor = {0};
+	struct dfs_known known;
+	struct dirent name;
+	uint32_t nr = 1;
+
+	dfs_obj_known(dir, &known);
+	return (known.e.flags & E_XATTRS) != 0 &&
+	       (dfs_readdir(b->dfs, dir, &anchor, &nr, &name) != 0 || nr == 0);
+}
+
 void
 path_prune(struct bucket *b, const char *key)
 {

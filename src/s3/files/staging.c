@@ -247,7 +247,7 @@ sink_write(struct sink *s, const void *data, size_t len, bool last)
 {
 	int rc = 0;
 
-	if (s->file != NULL || !last || len > DFS_SMALL_MAX)
+	if (s->file != NULL || !last || len > DFS_WHOLE_MAX)
 		rc = file_write(s, data, len, s->off + s->size);
 	else if (len > 0)
 		s->small = memcpy(must(malloc(len)), data, len);

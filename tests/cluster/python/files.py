@@ -92,7 +92,7 @@ class Files(unittest.TestCase):
         native = sys.modules["pydaos._native"]
         for fs, rounds in (self.fs, [4, 1]), (trusting, [1]):
             fs.cat_file(path)
-            with mock.patch.object(native, "lookup_each", wraps=native.lookup_each) as lookups:
+            with mock.patch.object(native, "call_each", wraps=native.call_each) as lookups:
                 self.assertEqual(fs.cat_file(path), b"old")
             self.assertEqual([len(call.args[0]) for call in lookups.call_args_list], rounds)
         os.rename(self.mounted / "a/b", self.mounted / "old")
@@ -128,6 +128,43 @@ class Files(unittest.TestCase):
         (self.mounted / "f").chmod(0o600)
         self.fs.pipe(f"{self.top}/f", b"new")
         self.assertEqual(self.fs.info(f"{self.top}/f")["mode"], 0o100600)
+
+    def test_lists_of_files(self):
+        sizes = 0, 1, 32768, 32769, 131072, 200_000, 300_000, MIB, MIB + 1
+        (self.mounted / "target").touch()
+        (self.mounted / "link").symlink_to("target")
+        for turn in range(len(sizes)):  # each size replaces another
+            files = {f"{self.top}/{name}": random.Random(turn).randbytes(size)
+                     for name, size in zip(("link", *(f"{i % 3}/d/{i}" for i in range(8))), sizes[turn:] + sizes[:turn])}
+            self.fs.pipe(files)
+            self.assertTrue(self.fs.cat(list(files)) == files)
+            self.assertTrue(all((self.mounted / url[len(self.top) + 1:]).read_bytes() == data for url, data in files.items()))
+        self.assertTrue((self.mounted / "link").is_symlink())
+        others = [f"{self.top}/{name}" for name in ("0", "missing", "target/f")]
+        self.assertEqual([type(error) for error in self.fs.cat(others, on_error="return").values()],
+                         [IsADirectoryError, FileNotFoundError, NotADirectoryError])
+        self.assertRaises(IsADirectoryError, self.fs.pipe, others[0], b"")
+        self.assertRaises(FileExistsError, self.fs.pipe_file, f"{self.top}/target", b"", mode="create")
+        self.fs.rm([*files, f"{self.top}/0/d"])
+        self.assertEqual(sorted(path.name for path in self.mounted.rglob("*")), ["0", "1", "2", "d", "d", "target"])
+        self.assertRaises(FileNotFoundError, self.fs.rm, others[1])
+
+    def test_stored_file_changes_like_any_other(self):
+        url, path = f"{self.top}/f", self.mounted / "f"
+        subprocess.run(["setfacl", "-m", "d:u:4242:r", self.mounted], check=True)
+        self.fs.pipe(url, bytes(100_000))
+        self.assertIn("user:4242:r", subprocess.check_output(["getfacl", "-pn", path], text=True))
+        before_ns = path.stat().st_mtime_ns
+        with path.open("r+b") as file:
+            file.seek(200_000)
+            file.write(b"beyond a hole")
+        self.assertGreater(path.stat().st_mtime_ns, before_ns)
+        self.assertTrue(self.fs.cat(url) == bytes(200_000) + b"beyond a hole")
+        with path.open("rb") as reader:
+            self.fs.pipe(url, b"\1" * 50_000)
+            self.assertTrue(reader.read() == bytes(200_000) + b"beyond a hole")
+        path.chmod(0o400)
+        self.assertRaises(PermissionError, self.fs.pipe, url, b"refused")
 
     def test_whole_or_not_at_all(self):
         path = f"{self.top}/f"
@@ -561,7 +598,8 @@ class Files(unittest.TestCase):
         self.assertRaisesRegex(OSError, "Invalid", self.fs.pipe, f"{self.top}/outside", b"")
 
     def test_unfinished_files_are_not_listed(self):
-        with self.fs.open(f"{self.top}/f", "wb"):
+        with self.fs.open(f"{self.top}/f", "wb") as file:
+            file.write(bytes(9 * MIB))
             self.assertEqual((len(os.listdir(self.mounted)), self.fs.glob(f"{self.top}/*")), (1, []))
 
     def test_ends_that_are_no_errors(self):

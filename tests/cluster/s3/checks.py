@@ -76,11 +76,12 @@ def objects():
 
 
 def shared_files():
-    for size in 10, 100000:
+    for size in 10, 100000, 2 * MIB:
         file = mnt / f"job/{size}"
         file.parent.mkdir(exist_ok=True)
         s3.put(f"/home/job/{size}", bytes(size), {"x-amz-meta-md5": "old", "x-amz-checksum-crc32": crc32(bytes(size))}).ok()
         etags, was = {md5(bytes(size))}, file.stat()
+        assert s3("GET", f"/home/job/{size}").ok().headers["etag"] in etags
         for set_time_back in False, True, True:
             data = rng.randbytes(size)
             with file.open("r+b") as stream:
@@ -100,7 +101,7 @@ def shared_files():
             s3("DELETE", f"/home/job/{name}").ok()
     assert not os.listdir(mnt / "job"), "a program's directory stays"
     subprocess.run(["setfacl", "-d", "-m", "u:1234:rw", mnt / "job"], check=True)
-    for size in 10, 100000:
+    for size in 10, 2 * MIB, 100000:
         s3.put("/home/job/acl", bytes(size)).ok()
         assert b"user:1234:rw-\n" in subprocess.check_output(["getfacl", "-pn", mnt / "job/acl"])
     # An upload is invisible until it has ended.
@@ -194,7 +195,7 @@ def bad_keys():
     for key in "k/" + "x" * 256, "x/" * 512 + "x":
         s3.put("/home/" + key, b"").fails(400, "KeyTooLongError")
     for key in "k/dir", "k/dir/file/x", "k/dir/file/", "k/up/file", "k/link", "k/fifo":
-        for size in (0,) if key.endswith("/") else (3, 100000):
+        for size in (0,) if key.endswith("/") else (3, 100000, 2 * MIB):
             s3.put("/home/" + key, bytes(size)).fails(400, "InvalidRequest")
         s3("GET", "/home/" + key).fails(404, "NoSuchKey")
         s3("DELETE", "/home/" + key).ok()
@@ -448,7 +449,7 @@ def quota():
 
 
 def put_both(directory):
-    for size in 10, 100000:
+    for size in 10, 100000, 2 * MIB:
         s3.put(f"{directory}/{size}", bytes(size)).ok()
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from client import Client, Reply
 
 PORTS = os.environ["GATEWAYS"].split()
-LARGE = bytes(100000)
+MEDIUM, LARGE = bytes(100000), bytes(2 << 20)  # only the second needs a staging area
 mnt = Path(os.environ["MNT"])
 
 
@@ -186,7 +186,7 @@ def as_the_kernel(*names: str) -> None:
             assert bool(listed) == kernel_allows(user, lambda: [path.stat() for path in twin.iterdir()]), name
             for reply, action in ((s3("GET", f"/home/{name}/f"), (twin / "f").read_text),
                                   (s3.put(f"/home/copies/{name}", b"", {"x-amz-copy-source": f"home/{name}/f"}), (twin / "f").read_text),
-                                  (s3.put(f"/home/{name}/new", rng.choice([b"1", LARGE])), (twin / "new").touch),
+                                  (s3.put(f"/home/{name}/new", rng.choice([b"1", MEDIUM, LARGE])), (twin / "new").touch),
                                   (s3("DELETE", f"/home/{name}/f"), (twin / "f").unlink)):
                 assert reply.status in ((200, 204) if kernel_allows(user, action) else (403,)), (name, action, reply.body)
             a, b = ({p.name: (p.stat().st_uid, p.stat().st_gid, p.stat().st_mode) for p in d.iterdir()} for d in (ours, twin))
@@ -216,7 +216,7 @@ def replaced_files(*names: str) -> None:
                     run("setfacl", "-m", acl, each)
             if i % 4 == 0:
                 os.link(path, top / f"{i}.link")
-            before, data = run("getfacl", "-cp", path), rng.choice([b"new", LARGE])
+            before, data = run("getfacl", "-cp", path), rng.choice([b"new", MEDIUM, LARGE])
             keeps_owner = user == owner or kernel_allows(user, lambda: twin.open("a").close())
             if i % 3 == 0:
                 upload = s3.upload(f"/home/replaced/{i}")

@@ -133,7 +133,7 @@ s3_keys() {
 	install -d -m 2777 -g 1234 "$MNT/open"
 	install -d -m 700 -o "$user1" "$MNT/.daos-s3.$(id -u "$user1")"
 	check put_both /home/open/d
-	[ "$(stat -c '%U %g %a' "$MNT"/open/d/* | uniq -c | xargs)" = "2 $user1 1234 644" ]
+	[ "$(stat -c '%U %g %a' "$MNT"/open/d/* | uniq -c | xargs)" = "3 $user1 1234 644" ]
 	check answers GET "/s3_keys:$(id -u "$user1")" 403 AccessDenied
 }
 

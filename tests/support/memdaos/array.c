@@ -228,7 +228,7 @@ dc_array_stat(daos_handle_t oh, daos_size_t *ret_size, daos_epoch_t *ret_epoch,
 
 /* The double does not tell holes from zeros, so its callers always take their other way. */
 int
-dc_array_read_first(daos_handle_t oh, void *buf, daos_size_t *inout_len)
+dc_array_read_first(daos_handle_t oh, daos_handle_t th, void *buf, daos_size_t *inout_len)
 {
 	*inout_len = 0;
 	return -DER_NOSYS;

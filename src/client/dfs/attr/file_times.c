@@ -7,6 +7,7 @@
  * long as it stays within one cell, because the servers never encode such a file.
  */
 #include "client/dfs/attr/attr.h"
+#include "client/dfs/core/series.h"
 #include "client/lib/placement.h"
 
 enum { SETTLE_CONFLICTS_MAX = 2 };
@@ -19,18 +20,31 @@ struct settling {
 static int
 unsettle_fn(struct edit *ed, void *arg)
 {
+	const struct measure *m = arg;
+
 	if ((ed->e.flags & E_SETTLED) == 0)
 		return EDIT_NOTHING;
 	ed->e.flags &= ~E_SETTLED;
+	if (ed->e.obj_hlc == 1 && m->changed != 0)
+		ed->e.obj_hlc = m->changed;
 	return 0;
 }
 
+/* A time that was stored together with the data lacks the epoch of that. It must still hold if no
+ * write follows. */
 int
 file_unsettle(dfs_t *dfs, struct dfs_inode *inode)
 {
-	int rc =
-	    atomic_load(&inode->open->settled) ? inode_edit(dfs, inode, 0, unsettle_fn, NULL) : 0;
+	struct measure m = {0};
+	struct dfs_entry e;
+	int rc;
 
+	if (!atomic_load(&inode->open->settled))
+		return 0;
+	e = inode_entry(inode);
+	if (e.obj_hlc == 1 && inode->delay == NULL)
+		(void)entry_measure(dfs, &e, &m);
+	rc = inode_edit(dfs, inode, 0, unsettle_fn, &m);
 	return no_room(rc) ? 0 : rc; /* a full pool must not keep anybody from truncating */
 }
 
@@ -68,20 +82,23 @@ file_settle(dfs_t *dfs, struct dfs_inode *inode)
 	uint64_t wrote_ns = atomic_load(&o->wrote_ns);
 	struct settling s = {.time = time_of_ns(wrote_ns), .own = true};
 	const bool exported = atomic_exchange(&o->exported, false);
+	const uint64_t cell_bytes = dc_cont_placement(dfs->coh).cell_bytes;
 	bool needed = true;
 	struct stat st;
 	int rc = 0;
 
 	if (!exported && wrote_ns == 0)
 		return 0;
-	if (exported || shows_array_time(inode)) {
+	/* Whoever makes the file longer than a cell stores the time. */
+	if (!exported && shows_array_time(inode) && o->written_end <= cell_bytes) {
+		needed = false;
+	} else if (exported || shows_array_time(inode)) {
 		rc = inode_refresh(dfs, inode, NULL);
 		inode_stat(dfs, inode, &st);
 		s.own = wrote_ns != 0;
 		if (!s.own || shows_array_time(inode) || time_after(st.st_mtim, s.time))
 			s.time = st.st_mtim;
-		needed = exported || !shows_array_time(inode) ||
-			 (uint64_t)st.st_size > dc_cont_placement(dfs->coh).cell_bytes;
+		needed = exported || !shows_array_time(inode) || (uint64_t)st.st_size > cell_bytes;
 	}
 	if (rc == 0 && needed)
 		rc = inode_edit(dfs, inode, 0, settle_fn, &s);
@@ -144,6 +161,8 @@ dfs_obj_flush(dfs_obj_t *obj)
 void
 dfs_obj_written(dfs_obj_t *obj, uint64_t wall_ns)
 {
+	if (shows_array_time(obj->inode)) /* the helper does not say how far */
+		series_reached(obj->inode, dc_cont_placement(obj->dfs->coh).cell_bytes + 1);
 	if (inode_settles(obj->inode) && wall_ns > atomic_load(&obj->inode->open->wrote_ns))
 		atomic_store(&obj->inode->open->wrote_ns, wall_ns);
 	inode_lock(obj->inode);

@@ -217,7 +217,7 @@ opening_read_part(void *arg, uint32_t i)
 	if (r->data == NULL || array_open(r->dfs, r->e, &oh) != 0)
 		return 0;
 	r->len = min(chunk_for_new(r->dfs, NULL, r->e->chunk_size), FIRST_CHUNK_BYTES);
-	(void)dc_array_read_first(oh, r->data, &r->len);
+	(void)dc_array_read_first(oh, DAOS_TX_NONE, r->data, &r->len);
 	daos_array_close(oh, NULL);
 	return 0;
 }

@@ -56,13 +56,19 @@ series_flags(const dfs_t *dfs, const struct dfs_entry *e)
 }
 
 void
+series_reached(struct dfs_inode *inode, uint64_t end)
+{
+	uint64_t known = inode->open->written_end;
+
+	while (known < end && !atomic_compare_exchange_weak(&inode->open->written_end, &known, end))
+		;
+}
+
+void
 series_written(struct dfs_inode *inode, const daos_array_iod_t *iod)
 {
-	struct dfs_open *o = inode->open;
-
 	for (daos_size_t i = 0; i < iod->arr_nr; i++)
-		if (iod->arr_rgs[i].rg_idx + iod->arr_rgs[i].rg_len > o->written_end)
-			o->written_end = iod->arr_rgs[i].rg_idx + iod->arr_rgs[i].rg_len;
+		series_reached(inode, iod->arr_rgs[i].rg_idx + iod->arr_rgs[i].rg_len);
 }
 
 bool

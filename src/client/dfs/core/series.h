@@ -14,7 +14,9 @@ bool series_take(struct dfs_inode *dir);
 /* Return the flags with which such a file begins. If the last one had at most a cell, it gets
  * E_ARRAY_TIME, because the servers never encode a file of that size. */
 uint32_t series_flags(const dfs_t *dfs, const struct dfs_entry *e);
-/* Record how far a file has been written. This and the next function need file_enter() first. */
+/* Record how far a change reaches into a file's array, which file_settle() relies on too. These
+ * functions need file_enter() first. */
+void series_reached(struct dfs_inode *inode, uint64_t end);
 void series_written(struct dfs_inode *inode, const daos_array_iod_t *iod);
 /* Record that the file's last user leaves. Returns true if its write delegation may end with those
  * of the next files. */

@@ -11,6 +11,7 @@
 #include <daos/common.h>
 
 #include "client/array/merge.h"
+#include "client/dfs/core/series.h"
 #include "client/dfs/data/data.h"
 #include "client/dfs/delegation/host.h"
 
@@ -35,6 +36,7 @@ array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 		rc = write_prepare(obj->dfs, obj->inode, &oh);
 	if (rc != 0)
 		return rc;
+	series_reached(obj->inode, c->off + c->len);
 	der = c->original != NULL ? dc_array_merge(oh, c->data, c->original, c->off, c->len)
 				  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since);
 	rc = array_changed(obj->dfs, obj->inode, oh, der == -DER_AGAIN ? 0 : daos_der2errno(der));

@@ -6,6 +6,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/core/series.h"
 #include "client/dfs/data/data.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
@@ -148,6 +149,7 @@ file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 		return rc;
 	rc = inode_edit(dfs, inode, EDIT_BODY, truncate_small_fn, &t);
 	if (rc == EDIT_ARRAY) {
+		series_reached(inode, size);
 		rc = write_prepare(dfs, inode, &oh);
 		if (rc == 0) {
 			rc =
@@ -188,6 +190,7 @@ dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
 	rc = inode_edit(dfs, obj->inode, EDIT_BODY, grow_small_fn, &size);
 	if (rc != EDIT_ARRAY)
 		return rc;
+	series_reached(obj->inode, size);
 	rc = write_prepare(dfs, obj->inode, &oh);
 	return rc == 0 ? array_changed(dfs, obj->inode, oh, daos_der2errno(dc_array_grow(oh, size)))
 		       : rc;

@@ -223,6 +223,7 @@ dfs_write_abandon(dfs_obj_t *obj, const struct dc_dead_write *writes, uint32_t n
 			   : file_array(obj->dfs, obj->inode, &oh);
 	if (rc != 0)
 		return rc;
+	series_reached(obj->inode, DFS_MAX_FSIZE);
 	rc = daos_der2errno(dc_array_abandon(oh, writes, nr, cut));
 	if (rc == 0)
 		rc = write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});

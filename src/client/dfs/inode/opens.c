@@ -401,7 +401,7 @@ open_end(dfs_t *dfs, struct dfs_inode *inode, bool in_series)
 		return false;
 	}
 	if (in_series && at_home.grant == 0) {
-		grant_close_soon(dfs, inode->oid, at_entry);
+		(dfs->serves ? grant_close_gathered : grant_close_soon)(dfs, inode->oid, at_entry);
 		return false;
 	}
 	wanted = grant_close(dfs, inode->oid, at_entry);

@@ -35,7 +35,7 @@ bool
 short_array_punch(dfs_t *dfs, daos_handle_t th, const struct name_change *nc, struct slot s,
 		  const struct dfs_entry *e)
 {
-	daos_size_t size = size_last_seen(dfs, e->oid);
+	daos_size_t size = nc->likely_size ?: size_last_seen(dfs, e->oid);
 	daos_handle_t oh;
 	int rc;
 

@@ -4,6 +4,8 @@
 
 #include "client/dfs/data/data.h"
 
+struct dfs_new;
+
 /* --- setattr.c --- */
 
 /* Apply new attributes to ed, in an edit function. changed is as in struct measure, for a new
@@ -24,6 +26,12 @@ int obj_enter(dfs_obj_t *obj, bool user, const struct dfs_entry *e, const uint8_
 int obj_opened(dfs_t *dfs, struct dfs_inode *inode, const struct dfs_entry *e,
 	       struct for_open *open, int flags, dfs_obj_t **ret_obj);
 int link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target);
+
+/* --- open.c --- */
+
+/* dfs_create_prepare() without its checks, and as if the directory had no default ACL. */
+int file_draft(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_new *what,
+	       struct dfs_entry *ret_e, dfs_obj_t **ret_obj);
 
 /* --- move.c --- */
 

@@ -33,6 +33,7 @@ struct creation {
 	const char *name;
 	const uid_t *charged; /* for whom it counts; NULL: its owner */
 	uint32_t project;
+	bool ignores_acl;
 	struct dfs_entry e;
 	struct entry_more more;
 	struct value inherited; /* the directory's default ACL; buf is from malloc() */
@@ -178,7 +179,9 @@ entry_prepare(dfs_t *dfs, struct creation *c)
 	} else {
 		rc = object_prepare(dfs, c, &parent);
 	}
-	return rc == 0 && (parent.flags & E_DEFAULT_ACL) != 0 ? acl_inherit(dfs, c) : rc;
+	return rc == 0 && (parent.flags & E_DEFAULT_ACL) != 0 && !c->ignores_acl
+		   ? acl_inherit(dfs, c)
+		   : rc;
 }
 
 /* --- giving it its name --- */
@@ -554,23 +557,30 @@ dfs_create_charged(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct
 }
 
 int
+file_draft(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_new *what,
+	   struct dfs_entry *ret_e, dfs_obj_t **ret_obj)
+{
+	struct creation c = {.what = *what, .dir = dir, .name = name, .ignores_acl = true};
+	const int rc = entry_prepare(dfs, &c) ?: obj_of_new(dfs, &c, O_RDWR, ret_obj);
+
+	*ret_e = c.e;
+	return rc;
+}
+
+int
 dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
 		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
 {
-	struct creation c = {.what = *what, .name = name};
 	uint32_t needs_checks = E_DEFAULT_ACL | E_IMMUTABLE;
 	int rc = S_ISREG(what->mode) ? name_prepare(dfs, &parent, name) : EINVAL;
 
 	if (rc != 0)
 		return rc;
-	c.dir = parent->inode;
 	if (dfs_name_reserved(name, false) == DFS_RESERVED_UNFINISHED)
 		needs_checks |= E_APPEND;
-	rc = (inode_entry(c.dir).flags & needs_checks) != 0 ? ENOTSUP : entry_prepare(dfs, &c);
-	if (rc == 0)
-		rc = obj_of_new(dfs, &c, O_RDWR, obj);
-	creation_fini(&c);
-	*ret_e = c.e;
+	if ((inode_entry(parent->inode).flags & needs_checks) != 0)
+		return ENOTSUP;
+	rc = file_draft(dfs, parent->inode, name, what, ret_e, obj);
 	entry_to_stat(dfs, ret_e, NULL, stbuf);
 	return rc;
 }

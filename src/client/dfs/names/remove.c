@@ -17,6 +17,7 @@
 #include "client/dfs/delegation/charge.h"
 #include "client/dfs/delegation/helper/hooks.h"
 #include "client/dfs/names/names.h"
+#include "client/dfs/names/whole.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/inode/short.h"
 #include "client/dfs/stream/buffered.h"
@@ -283,10 +284,11 @@ enum removable { FILES = 1, DIRS = 2 };
 struct removal {
 	struct dfs_inode *dir;
 	const char *name;
-	uint32_t kinds;              /* enum removable */
-	bool read_first;             /* the caller wants to know what it was */
-	struct dfs_entry e;          /* what was found there; mode 0: nothing */
-	const struct stat *expected; /* NULL, or what alone may be removed from parent */
+	uint32_t kinds;               /* enum removable */
+	bool read_first;              /* the caller wants to know what it was */
+	struct dfs_entry e;           /* what was found there; mode 0: nothing */
+	const struct stat *expected;  /* NULL, or what alone may be removed from parent */
+	const struct dfs_whole *seen; /* the same, but it may have changed since */
 	dfs_obj_t *parent;
 	struct dropped dropped;
 	struct name_change change;
@@ -310,6 +312,28 @@ check_unchanged(daos_handle_t th, struct removal *r)
 	return rc;
 }
 
+/* What the caller has seen is good enough for a condition. */
+static int
+removed_read(dfs_t *dfs, daos_handle_t th, struct removal *r)
+{
+	const struct slot s = slot_in(r->dir, r->name);
+	struct name_change *nc = &r->change;
+	int rc;
+
+	if (r->seen != NULL && !r->seen->is_linked && nc->conditional &&
+	    !delegs_tx_is_delayed(dfs, th)) {
+		r->e = r->seen->e;
+		expected_init(&nc->expected[nc->expected_nr++], s, &r->e);
+		nc->of_files = true;
+		nc->likely_size = r->seen->st.st_size;
+		return 0;
+	}
+	rc = name_read(nc, s, th, NULL, &r->e);
+	return r->seen != NULL && (rc == ENOENT || (rc == 0 && !same_oid(r->e.oid, r->seen->oid)))
+		   ? ESTALE
+		   : rc;
+}
+
 static int
 remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {
@@ -317,7 +341,7 @@ remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	int rc;
 
 	r->e.mode = 0;
-	rc = name_read(&r->change, slot_in(r->dir, r->name), th, NULL, &r->e);
+	rc = removed_read(dfs, th, r);
 	if (rc == 0 && r->expected != NULL)
 		rc = check_unchanged(th, r);
 	if (rc != 0)
@@ -588,6 +612,14 @@ dfs_remove_unchanged(dfs_t *dfs, dfs_obj_t *parent, const char *name, const stru
 	    .name = name, .kinds = FILES | DIRS, .read_first = true, .expected = expected};
 
 	return remove_in(dfs, parent, &r, false);
+}
+
+int
+dfs_whole_remove(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole *seen)
+{
+	struct removal r = {.name = name, .kinds = FILES, .read_first = seen != NULL, .seen = seen};
+
+	return remove_in(dfs, dir, &r, false);
 }
 
 int

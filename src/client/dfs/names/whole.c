@@ -1,6 +1,10 @@
 /*
  * Whole files (whole.h). A small file with a new name is one conditional insert. Anything else is
- * a transaction that reads the name, so its condition also holds against other clients.
+ * one transaction, which also writes the array of a larger file. So a client that dies leaves
+ * nothing behind.
+ *
+ * A reader does not open the file. Freeing an array only makes holes, and ids are never used again,
+ * so data without a hole is the file's.
  */
 #include "client/dfs/names/whole.h"
 
@@ -8,8 +12,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <daos/common.h>
+
+#include "base/cleanup.h"
+#include "client/array/dense.h"
+#include "client/array/listed.h"
 #include "client/dfs/atime/atime.h"
 #include "client/dfs/attr/permit.h"
+#include "client/dfs/core/layout.h"
 #include "client/dfs/core/space.h"
 #include "client/dfs/delegation/charge.h"
 #include "client/dfs/inode/guard.h"
@@ -17,121 +27,237 @@
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), USUAL_ATTR_BYTES = 2048 };
 
+static int
+array_open(dfs_t *dfs, const struct dfs_entry *e, unsigned int mode, daos_handle_t *ret_oh)
+{
+	return daos_array_open_with_attr(dfs->coh, entry_array(e), DAOS_TX_NONE,
+					 mode | DC_OO_STORED_SIZE, 1,
+					 chunk_for_new(dfs, NULL, e->chunk_size), ret_oh, NULL);
+}
+
 /* --- reading --- */
 
-/* Read the name's entry or, if inode is not NULL, that inode. v->buf has room for one more byte. */
+struct getting {
+	dfs_t *dfs;
+	const struct dfs_whole_ask *ask;
+	struct slot slot;
+	daos_handle_t th; /* if valid, the entry is read in it */
+	struct value attr;
+	struct measure m;
+	bool is_measured, is_trusted; /* m is filled; its array cannot have been freed */
+	struct dfs_whole *w;
+};
+
+/* Read the name's entry or, if inode is not NULL, that inode. */
 static int
-read_with_value(dfs_t *dfs, struct slot s, struct dfs_inode *inode, uint8_t *body, struct value *v,
-		struct dfs_entry *ret_e)
+read_with_value(struct getting *g, struct dfs_inode *inode)
 {
+	struct value *v = &g->attr;
 	int rc = ERANGE;
 
 	for (v->len = USUAL_ATTR_BYTES; rc == ERANGE;) {
-		struct entry_more more = {.body = body, .value_nr = 1};
+		struct entry_more more = {.body = g->w->data, .value_nr = v->akey != NULL};
 
 		free(v->buf);
-		v->buf = malloc(v->len + 1);
+		v->buf = calloc(1, v->len + 1);
 		if (v->buf == NULL)
 			return ENOMEM;
 		more.values[0] = *v;
-		rc = inode != NULL ? inode_read(dfs, inode, DAOS_TX_NONE, &more, ret_e, NULL)
-				   : entry_read(s, DAOS_TX_NONE, &more, ret_e);
-		v->len = more.values[0].len;
+		rc = inode != NULL ? inode_read(g->dfs, inode, DAOS_TX_NONE, &more, &g->w->e, NULL)
+				   : entry_read(g->slot, g->th, &more, &g->w->e);
+		v->len = more.value_nr > 0 ? more.values[0].len : 0;
 	}
 	return rc;
 }
 
-/* The array of a file that is not open may have been freed while it was measured. */
-static int
-measure(dfs_t *dfs, struct slot s, const struct dfs_entry *e, struct dfs_whole *w)
+/* Return the data if it has the size of g->m and no hole. Whoever opens the file instead gets the
+ * errors. */
+static uint8_t *
+array_read(struct getting *g, daos_handle_t th, daos_size_t len)
 {
-	bool has_array = S_ISREG(e->mode) && entry_is_measured(e);
-	struct dfs_entry after;
-	struct measure m;
-	int rc = has_array ? entry_measure(dfs, e, &m) : 0;
+	uint8_t *data = g->m.size > 0 && g->m.size <= g->ask->data_max ? malloc(len) : NULL;
+	daos_handle_t oh;
+	int rc = data != NULL ? array_open(g->dfs, &g->w->e, DAOS_OO_RO, &oh) : ENOMEM;
 
-	if (rc == 0 && has_array && w->file == NULL) {
-		rc = entry_read(s, DAOS_TX_NONE, NULL, &after);
-		if (rc == 0 && (!same_oid(after.oid, e->oid) ||
-				((after.flags & E_LINK) == 0 &&
-				 !same_oid(entry_array(&after), entry_array(e)))))
-			rc = ESTALE;
+	if (rc == 0) {
+		rc = dc_array_read_first(oh, th, data, &len);
+		daos_array_close(oh, NULL);
 	}
+	if (rc == 0 && len == g->m.size)
+		return data;
+	free(data);
+	return NULL;
+}
+
+/* Has nobody written since the entry was read and measured? A writer first clears E_SETTLED. */
+static bool
+is_unchanged(struct getting *g)
+{
+	const struct dfs_entry *e = &g->w->e;
+	struct dfs_entry now;
+	struct measure m;
+
+	if ((e->flags & E_SETTLED) == 0)
+		return entry_measure(g->dfs, e, &m) == 0 && m.size == g->m.size &&
+		       m.changed == g->m.changed;
+	return entry_read(g->slot, DAOS_TX_NONE, NULL, &now) == 0 && same_oid(now.oid, e->oid) &&
+	       now.serial == e->serial;
+}
+
+/* The transaction that has found the file settled reads the data of that moment, because all of it
+ * is older than the entry. */
+static int
+array_get(struct getting *g, uint8_t **ret_data)
+{
+	const struct dfs_entry *e = &g->w->e;
+	int rc;
+
+	g->m = (struct measure){.chunk_nr = UINT32_MAX};
+	if (g->ask->size_of != NULL && g->attr.len > 0 && (e->flags & E_SETTLED) != 0)
+		g->m.size = g->ask->size_of((char *)g->attr.buf + 1, e);
+	*ret_data = daos_handle_is_valid(g->th) ? array_read(g, g->th, g->m.size + 1) : NULL;
+	g->is_measured = true;
+	g->is_trusted = *ret_data != NULL || (g->m.size > 0 && g->ask->data_max == 0);
+	if (g->is_trusted)
+		return 0;
+	rc = entry_measure(g->dfs, e, &g->m);
+	*ret_data = rc == 0 ? array_read(g, DAOS_TX_NONE, g->m.size) : NULL;
+	g->is_trusted = *ret_data != NULL && (g->dfs->epoch != 0 || is_unchanged(g));
+	if (*ret_data != NULL && !g->is_trusted) {
+		free(*ret_data);
+		*ret_data = NULL;
+		g->is_measured = false;
+	}
+	return rc;
+}
+
+/* The array of a file that is not open may have been freed, in whole chunks. */
+static int
+stat_get(struct getting *g)
+{
+	struct dfs_whole *w = g->w;
+	const struct dfs_entry *e = &w->e;
+	const bool has_array = S_ISREG(e->mode) && entry_is_measured(e);
+	struct dfs_entry after;
+	int rc = has_array && !g->is_measured ? entry_measure(g->dfs, e, &g->m) : 0;
+
 	if (rc == 0)
-		entry_to_stat(dfs, e, has_array ? &m : NULL, &w->st);
+		entry_to_stat(g->dfs, e, has_array ? &g->m : NULL, &w->st);
+	if (rc != 0 || !has_array || g->is_trusted || w->file != NULL ||
+	    w->st.st_size % w->st.st_blksize != 0)
+		return rc;
+	rc = entry_read(g->slot, DAOS_TX_NONE, NULL, &after);
+	if (rc == 0 &&
+	    (!same_oid(after.oid, e->oid) ||
+	     ((after.flags & E_LINK) == 0 && !same_oid(entry_array(&after), entry_array(e)))))
+		rc = ESTALE;
 	return rc;
 }
 
 /* ESTALE: the name has changed meanwhile. */
 static int
-get_once(dfs_t *dfs, dfs_obj_t *dir, const char *name, struct value *v, struct dfs_whole *w)
+get_once(struct getting *g)
 {
 	struct sighting seen = {
-	    .at = AT_NAME, .dir = dir->inode, .name = name, .began_ns = mono_ns()};
-	struct slot s = slot_in(dir->inode, name);
+	    .at = AT_NAME, .dir = g->slot.dir, .name = g->slot.key, .began_ns = mono_ns()};
+	struct dfs_whole *w = g->w;
+	struct dfs_entry *e = &w->e;
 	struct dfs_inode *inode;
-	struct dfs_entry e;
+	uint8_t *data = NULL;
+	dfs_t *dfs = g->dfs;
+	const daos_obj_id_t routed = slot_object(g->slot);
 	bool read_again;
-	int rc = read_with_value(dfs, s, NULL, w->data, v, &e);
+	int rc = read_with_value(g, NULL);
 
-	if (rc != 0)
-		return rc;
-	read_again = (e.flags & (E_LINK | E_DELAYED)) != 0;
-	rc = inode_of_entry(dfs, &e, &seen, NULL, &inode);
-	if (rc != 0)
-		return rc;
+	/* After a widening, the epoch may be that of another server, whose clock is behind. */
+	if (daos_handle_is_valid(g->th) && !same_oid(routed, slot_object(g->slot)))
+		return ESTALE;
+	w->is_linked = (e->flags & E_LINK) != 0;
+	read_again = (e->flags & (E_LINK | E_DELAYED)) != 0;
+	if (rc != 0 || (rc = inode_of_entry(dfs, e, &seen, NULL, &inode)) != 0)
+		return rc == ERESTART ? ESTALE : rc;
 	rc = may_access(dfs, inode, R_OK);
 	w->readable = rc == 0;
 	if (rc == EACCES)
 		rc = 0;
+	if (w->readable && S_ISREG(e->mode) && !read_again &&
+	    (e->flags & (E_SMALL | E_MIGRATING | E_HANDED_OUT)) == 0)
+		rc = array_get(g, &data);
 	/* Opening waits for the delayed writes of a mount. */
-	if (w->readable && S_ISREG(e.mode) &&
-	    (read_again || (w->data != NULL && (e.flags & E_SMALL) == 0)))
-		rc = obj_opened(dfs, inode_ref(inode), &e, NULL, O_RDONLY | O_NOATIME, &w->file);
+	if (rc == 0 && w->readable && S_ISREG(e->mode) &&
+	    (read_again || (w->data != NULL && data == NULL && (e->flags & E_SMALL) == 0)))
+		rc = obj_opened(dfs, inode_ref(inode), e, NULL, O_RDONLY | O_NOATIME, &w->file);
 	if (rc == 0 && w->readable)
-		atime_note(dfs, &e, w->data != NULL ? O_RDONLY : O_PATH);
-	if (rc == 0 && (read_again || array_has_changed(inode, &e)))
-		rc = read_with_value(dfs, s, inode, w->data, v, &e);
-	inode_put(dfs, inode);
-	if (rc == 0)
-		rc = measure(dfs, s, &e, w);
-	w->oid = e.oid;
-	w->serial = e.serial;
-	w->e = e;
-	if (!w->readable || (e.flags & E_SMALL) == 0) {
-		free(w->data);
-		w->data = NULL;
+		atime_note(dfs, e, w->data != NULL ? O_RDONLY : O_PATH);
+	if (rc == 0 && data == NULL && (read_again || array_has_changed(inode, e))) {
+		g->is_measured = g->is_trusted = false;
+		rc = read_with_value(g, inode);
 	}
+	inode_put(dfs, inode);
+	if (data != NULL || !w->readable || (e->flags & E_SMALL) == 0) {
+		free(w->data);
+		w->data = data;
+	}
+	w->oid = e->oid;
+	w->serial = e->serial;
+	rc = rc ?: stat_get(g);
 	return rc == ENOENT ? ESTALE : rc;
 }
 
 int
-dfs_whole_get(dfs_t *dfs, dfs_obj_t *dir, const char *name, const char *attr_name, bool with_data,
+dfs_whole_get(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_whole_ask *ask,
 	      struct dfs_whole *ret_whole)
 {
+	struct getting g = {
+	    .dfs = dfs, .ask = ask, .slot = slot_in(dir->inode, name), .w = ret_whole};
 	char akey[AKEY_BYTES];
-	struct value v = {.akey = akey};
-	int rc = name_check(name, NULL);
+	int rc = name_check(name, NULL) ?: may_access(dfs, dir->inode, X_OK);
 
 	*ret_whole = (struct dfs_whole){0};
-	snprintf(akey, sizeof(akey), XATTR_PREFIX "%s", attr_name);
-	if (rc == 0)
-		rc = may_access(dfs, dir->inode, X_OK);
 	if (rc != 0)
 		return rc;
+	if (ask->attr_name != NULL) {
+		snprintf(akey, sizeof(akey), XATTR_PREFIX "%s", ask->attr_name);
+		g.attr.akey = akey;
+	}
+	if (ask->size_of == NULL || ask->data_max == 0 || dfs->epoch != 0 ||
+	    daos_tx_open(dfs->coh, &g.th, DC_TF_NO_HISTORY, NULL) != 0)
+		g.th = DAOS_TX_NONE;
 	do {
 		dfs_whole_fini(ret_whole);
-		if (with_data && (ret_whole->data = malloc(DFS_SMALL_MAX)) == NULL)
+		g.is_measured = g.is_trusted = false;
+		if (ask->data_max > 0 && (ret_whole->data = malloc(DFS_SMALL_MAX)) == NULL)
 			rc = ENOMEM;
 		else
-			rc = get_once(dfs, dir, name, &v, ret_whole);
+			rc = get_once(&g);
+		if (daos_handle_is_valid(g.th))
+			daos_tx_close(g.th, NULL);
+		g.th = DAOS_TX_NONE;
 	} while (rc == ESTALE);
-	if (rc == 0 && ret_whole->readable && v.len > 0) {
-		ret_whole->attr = memmove(v.buf, (char *)v.buf + 1, v.len - 1);
-		ret_whole->attr[v.len - 1] = '\0';
-	} else {
-		free(v.buf);
+	if (rc == 0 && ret_whole->readable && g.attr.len > 0)
+		ret_whole->attr = memmove(g.attr.buf, (char *)g.attr.buf + 1, g.attr.len);
+	else
+		free(g.attr.buf);
+	return rc;
+}
+
+int
+dfs_whole_load(dfs_t *dfs, dfs_obj_t *dir, const char *name, void **ret_data, daos_size_t *ret_size,
+	       dfs_obj_t **ret_obj)
+{
+	struct dfs_whole w;
+	int rc =
+	    dfs_whole_get(dfs, dir, name, &(struct dfs_whole_ask){.data_max = DFS_WHOLE_MAX}, &w);
+
+	if (rc == 0 && w.data != NULL) {
+		*ret_size = w.st.st_size;
+		*ret_data = steal_ptr(w.data);
+	} else if (rc == 0 && w.file != NULL) {
+		*ret_obj = steal_ptr(w.file);
+	} else if (rc == 0) {
+		rc = dfs_lookup_rel(dfs, dir, name, O_RDONLY, ret_obj, NULL, NULL);
 	}
+	dfs_whole_fini(&w);
 	return rc;
 }
 
@@ -179,6 +305,7 @@ struct putting {
 	struct dfs_entry staged, e;
 	struct entry_more more;
 	struct access given, kept; /* by the directory; from the replaced file */
+	daos_handle_t array;       /* valid if the transaction writes it */
 	struct dropped replaced;
 	struct name_change change;
 };
@@ -210,6 +337,9 @@ access_keep(dfs_t *dfs, daos_handle_t th, struct putting *p, struct dfs_entry e)
 	if (rc == 0 && (e.flags & E_XATTRS) != 0)
 		rc = entry_value_read(place.slot, th, &p->kept.acl);
 	place_put(dfs, &place);
+	if (rc == 0 && p->file->own_only &&
+	    (e.uid != p->given.uid || e.gid != p->given.gid || (e.mode & S_IWUSR) == 0))
+		rc = ENOTSUP;
 	if (rc == 0)
 		rc = may_replace(dfs, p->dir, p->name, &e, p->kept.acl.len > 0, &keeps_owner);
 	p->kept.mode = S_IFREG | (e.mode & 0777);
@@ -223,7 +353,7 @@ static int
 replaced_read(dfs_t *dfs, daos_handle_t th, struct putting *p, struct dfs_entry *ret_old)
 {
 	const daos_obj_id_t *replaces = p->file->replaces;
-	int rc = entry_read(slot_in(p->dir, p->name), th, NULL, ret_old);
+	int rc = name_read(&p->change, slot_in(p->dir, p->name), th, NULL, ret_old);
 
 	p->replaced.e.mode = 0;
 	if (rc == ENOENT) {
@@ -258,6 +388,16 @@ staged_take(dfs_t *dfs, daos_handle_t th, struct putting *p)
 	return rc == 0 ? forward_write(dfs, th, &p->e, p->dir, p->name) : rc;
 }
 
+static int
+array_write(struct putting *p, daos_handle_t th)
+{
+	const daos_size_t size = p->file->size;
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &(daos_range_t){.rg_len = size}};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){(void *)p->file->data, size, size}};
+
+	return daos_der2errno(daos_array_write(p->array, th, &iod, &sgl, NULL));
+}
+
 /* EEXIST: the condition does not hold. */
 static int
 put_tx(dfs_t *dfs, daos_handle_t th, void *arg)
@@ -265,9 +405,12 @@ put_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	struct putting *p = arg;
 	struct slot s = slot_in(p->dir, p->name);
 	struct dfs_entry old;
-	int rc = dir_there(dfs, th, p->dir) ?: replaced_read(dfs, th, p, &old);
+	int rc = replaced_read(dfs, th, p, &old);
 
-	if (rc == 0 && old.mode != 0)
+	p->change.of_files = true;
+	if (rc == 0 && old.mode == 0) /* else the old name keeps the directory there */
+		rc = dir_there(dfs, th, p->dir);
+	else if (rc == 0)
 		rc = access_keep(dfs, th, p, old)
 			 ?: name_drop(dfs, th, &p->change, s, &old, &p->replaced);
 	if (rc != 0)
@@ -275,7 +418,9 @@ put_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	access_apply(p, old.mode != 0 ? &p->kept : &p->given);
 	if (p->file->staged_dir != NULL)
 		rc = staged_take(dfs, th, p);
-	return rc == 0 ? entry_insert(s, th, &p->e, &p->more) : rc;
+	if (rc == 0)
+		rc = entry_insert(s, th, &p->e, &p->more);
+	return rc == 0 && daos_handle_is_valid(p->array) ? array_write(p, th) : rc;
 }
 
 static int
@@ -294,13 +439,25 @@ new_attrs_take(dfs_t *dfs, dfs_obj_t *obj, struct putting *p)
 	return rc;
 }
 
+/* A transaction would store a full stripe as replicas first. And its decision must not wait for an
+ * array that is easier to lose than the directory. */
+static bool
+array_fits_tx(dfs_t *dfs, const struct putting *p)
+{
+	const daos_oclass_id_t class = daos_obj_id2class(p->e.oid);
+	const daos_size_t size = p->file->size;
+
+	return size <= min(DFS_WHOLE_MAX, chunk_for_new(dfs, NULL, p->e.chunk_size)) &&
+	       (!class_is_ec(class) || size < dfs_stripe_bytes(dfs->coh, class)) &&
+	       class_failures(class) >= class_failures(daos_obj_id2class(p->dir->oid));
+}
+
 static int
-small_prepare(dfs_t *dfs, dfs_obj_t *dir, struct putting *p)
+new_prepare(dfs_t *dfs, struct putting *p)
 {
 	const struct dfs_whole_new *f = p->file;
 	dfs_obj_t *obj;
-	struct stat st;
-	int rc = dfs_create_prepare(dfs, dir, p->name, &p->what, &p->e, &obj, &st);
+	int rc = file_draft(dfs, p->dir, p->name, &p->what, &p->e, &obj);
 
 	if (rc != 0)
 		return rc;
@@ -308,11 +465,15 @@ small_prepare(dfs_t *dfs, dfs_obj_t *dir, struct putting *p)
 	dfs_release(obj);
 	if (rc != 0)
 		return rc;
-	if (f->size > ((p->e.flags & E_SMALL) != 0 ? DFS_SMALL_MAX : 0))
-		return ENOTSUP;
-	p->e.body_len = p->more.to = f->size;
-	p->more.body = (uint8_t *)f->data;
-	return 0;
+	if (f->size <= ((p->e.flags & E_SMALL) != 0 ? DFS_SMALL_MAX : 0)) {
+		p->e.body_len = p->more.to = f->size;
+		p->more.body = (uint8_t *)f->data;
+		return 0;
+	}
+	entry_promote(&p->e);
+	p->e.flags |= E_SETTLED; /* the epoch of the write is not known yet */
+	return array_fits_tx(dfs, p) ? open_errno(array_open(dfs, &p->e, DAOS_OO_RW, &p->array))
+				     : ENOTSUP;
 }
 
 /* The directory's default ACL becomes the file's access ACL, and takes the place of the umask. */
@@ -375,7 +536,7 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 	if ((p->e.flags & E_SMALL) == 0 && file_settles(&p->e))
 		p->e.flags |= E_SETTLED;
 	p->more.to = p->e.body_len;
-	return (inode_entry(p->dir).flags & E_DEFAULT_ACL) != 0 ? acl_apply(dfs, p) : 0;
+	return 0;
 }
 
 static int
@@ -387,7 +548,8 @@ put(dfs_t *dfs, struct putting *p)
 	struct dc_note note;
 	int rc = EEXIST;
 
-	p->change.time_ns = dir_time_next(dfs, p->dir);
+	p->change =
+	    (struct name_change){.time_ns = dir_time_next(dfs, p->dir), .conditional = true};
 	slot_note(&s, &note, NOTE_OF_FILES, &p->change);
 	p->e.flags |= f->attr != NULL ? E_XATTRS : 0;
 	if (f->attrs == NULL)
@@ -395,7 +557,8 @@ put(dfs_t *dfs, struct putting *p)
 	p->given = (struct access){p->e.mode, p->e.uid, p->e.gid, p->given.acl};
 	access_apply(p, &p->given);
 	/* Servers refuse the insert if the directory was removed within the last minute. */
-	if (f->staged_dir == NULL && !dfs->balanced && !name_has_stand_in(p->dir, p->e.oid) &&
+	if (f->staged_dir == NULL && daos_handle_is_inval(p->array) && !dfs->balanced &&
+	    !name_has_stand_in(p->dir, p->e.oid) &&
 	    (f->replaces == NULL || daos_obj_id_is_nil(*f->replaces)))
 		rc = entry_insert(s, DAOS_TX_NONE, &p->e, &p->more);
 	if (rc == 0)
@@ -446,21 +609,43 @@ dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_who
 	if (rc == 0)
 		rc = may_create(dfs, p.dir, name, &p.what);
 	if (rc == 0 && file->staged_dir == NULL) {
-		rc = small_prepare(dfs, dir, &p);
+		rc = new_prepare(dfs, &p);
 	} else if (rc == 0) {
 		p.more.body = body = malloc(DFS_SMALL_MAX);
 		rc = body == NULL ? ENOMEM : staged_prepare(dfs, &p);
 	}
+	if (rc == 0 && (inode_entry(p.dir).flags & E_DEFAULT_ACL) != 0)
+		rc = file->attrs != NULL ? ENOTSUP : acl_apply(dfs, &p);
 	if (rc == EEXIST) /* the name exists in a directory that the caller may not write */
 		rc = inode_refusal(dfs, p.dir, E_IMMUTABLE) ?: EACCES;
 	if (rc == 0)
 		rc = put(dfs, &p);
+	if (daos_handle_is_valid(p.array))
+		daos_array_close(p.array, NULL);
 	free(body);
 	if (file->attr != NULL)
 		free(p.more.values[0].buf);
 	free(p.given.acl.buf);
 	free(p.kept.acl.buf);
 	return rc;
+}
+
+/* The hidden name of a larger file could not leave an append-only directory. */
+int
+dfs_whole_store(dfs_t *dfs, dfs_obj_t *dir, const char *name, mode_t mode, bool exclusive,
+		const void *data, daos_size_t size)
+{
+	struct dfs_whole_new file = {
+	    .what = {.mode = S_IFREG | mode, .owner.umask = caller_umask()},
+	    .size = size,
+	    .data = data,
+	    .replaces = exclusive ? &(daos_obj_id_t){0} : NULL,
+	    .own_only = true};
+	int rc = inode_refusal(dfs, dir->inode, E_PROTECTED);
+
+	now(&file.time);
+	rc = rc ?: dfs_whole_put(dfs, dir, name, &file);
+	return rc == ESTALE ? EEXIST : rc;
 }
 
 struct setting {
@@ -502,36 +687,4 @@ dfs_whole_set_attr(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct df
 	inode_put(dfs, inode);
 	free(s.value.buf);
 	return rc;
-}
-
-static int
-remove_tx(dfs_t *dfs, daos_handle_t th, void *arg)
-{
-	struct putting *p = arg;
-	struct dfs_entry old;
-	int rc = replaced_read(dfs, th, p, &old);
-
-	return rc != 0 || old.mode == 0
-		   ? rc
-		   : name_drop(dfs, th, &p->change, slot_in(p->dir, p->name), &old, &p->replaced);
-}
-
-int
-dfs_whole_remove(dfs_t *dfs, dfs_obj_t *dir, const char *name, daos_obj_id_t oid)
-{
-	struct dfs_whole_new none = {.replaces = &oid};
-	struct putting p = {.file = &none, .name = name};
-	int rc = name_prepare(dfs, &dir, name);
-
-	if (rc != 0)
-		return rc;
-	p.dir = dir->inode;
-	p.change.time_ns = dir_time_next(dfs, p.dir);
-	rc = tx_run_names(dfs, remove_tx, &p, &p.change);
-	if (rc != 0)
-		return rc == EEXIST || rc == EISDIR || rc == ELOOP ? ESTALE : rc;
-	if (p.replaced.e.mode != 0)
-		dropped_finish(dfs, &p.replaced);
-	dir_stamp_at(dfs, p.dir, p.change.time_ns);
-	return 0;
 }

@@ -1,6 +1,6 @@
 /*
- * Many lookups or reads at once. Each function takes a tuple of requests and returns a list, in
- * which an errno value stands for a request that has failed.
+ * Many lookups, reads or changes at once. Each function takes a tuple of requests and returns a
+ * list, in which an errno value stands for a request that has failed.
  */
 #include "native.h"
 
@@ -15,83 +15,118 @@ struct dfs_sample {
 	int rc;
 };
 int dfs_batch_read(dfs_t *dfs, struct dfs_sample *samples, size_t nr);
+/* client/dfs/names/whole.h */
+int dfs_whole_load(dfs_t *dfs, dfs_obj_t *dir, const char *name, void **ret_data,
+		   daos_size_t *ret_size, dfs_obj_t **ret_obj);
+int dfs_whole_store(dfs_t *dfs, dfs_obj_t *dir, const char *name, mode_t mode, bool exclusive,
+		    const void *data, daos_size_t size);
+int dfs_whole_remove(dfs_t *dfs, dfs_obj_t *dir, const char *name, const void *seen);
 
 enum { BATCH_IN_FLIGHT = 64, READ_BYTES_MAX = 64 << 20 };
 
 /* --- names --- */
 
-struct lookup {
+enum verb { LOOK, LOAD, STORE, REMOVE }; /* as in _paths.py */
+
+struct named {
 	struct file *dir;
 	const char *name;
-	int flags, rc;
-	dfs_obj_t *obj;
+	int verb, flags, rc;
 	mode_t mode;
+	const char *stored;
+	Py_ssize_t stored_bytes;
+	dfs_obj_t *obj;
+	void *loaded;
 	daos_size_t size;
 };
 
 static int
-lookup_run(void *arg, size_t idx)
+named_call(struct named *n, dfs_t *dfs, dfs_obj_t *dir)
 {
-	struct lookup *l = (struct lookup *)arg + idx;
-	dfs_t *dfs = l->dir->dfs;
+	struct stat st = {0};
+	int rc;
 
-	l->rc = dfs_lookup_rel(dfs, l->dir->obj, l->name, l->flags, &l->obj, &l->mode, NULL);
-	if (l->rc == 0 && !S_ISDIR(l->mode) && (l->flags & O_PATH) == 0)
-		l->rc = dfs_get_size(dfs, l->obj, &l->size);
+	switch (n->verb) {
+	case LOOK:
+		rc = dfs_lookup_rel(dfs, dir, n->name, n->flags, &n->obj, &n->mode,
+				    (n->flags & O_PATH) == 0 ? &st : NULL);
+		n->size = st.st_size;
+		return rc;
+	case LOAD:
+		rc = dfs_whole_load(dfs, dir, n->name, &n->loaded, &n->size, &n->obj);
+		if (rc != 0 || n->obj == NULL || (rc = dfs_get_mode(n->obj, &n->mode)) != 0)
+			return rc;
+		return S_ISDIR(n->mode) ? 0 : dfs_get_size(dfs, n->obj, &n->size);
+	case STORE:
+		return dfs_whole_store(dfs, dir, n->name, n->mode, (n->flags & O_EXCL) != 0,
+				       n->stored, n->stored_bytes);
+	default:
+		return dfs_whole_remove(dfs, dir, n->name, NULL);
+	}
+}
+
+static int
+named_run(void *arg, size_t idx)
+{
+	struct named *n = (struct named *)arg + idx;
+
+	n->rc = named_call(n, n->dir->dfs, n->dir->obj);
 	return 0;
 }
 
 static PyObject *
-lookup_result(struct lookup *l)
+named_result(struct named *n)
 {
-	dfs_obj_t *obj = l->obj;
+	dfs_obj_t *obj = n->obj;
 	daos_obj_id_t id;
-	int rc = l->rc != 0 ? l->rc : dfs_obj2id(obj, &id);
 
-	if (rc != 0)
-		return PyLong_FromLong(rc);
-	l->obj = NULL;
-	return Py_BuildValue("NI(KK)K", file_wrap(l->dir->mount, obj), l->mode,
+	if (n->loaded != NULL)
+		return PyBytes_FromStringAndSize(n->loaded, (Py_ssize_t)n->size);
+	if (n->rc != 0 || obj == NULL || (n->rc = dfs_obj2id(obj, &id)) != 0)
+		return PyLong_FromLong(n->rc);
+	n->obj = NULL;
+	return Py_BuildValue("NI(KK)K", file_wrap(n->dir->mount, obj), n->mode,
 			     (unsigned long long)id.hi, (unsigned long long)id.lo,
-			     (unsigned long long)l->size);
+			     (unsigned long long)n->size);
 }
 
 static PyObject *
-lookups_run(PyObject *requests, int flags, struct lookup *lookups)
+names_run(PyObject *requests, struct named model, struct named *all)
 {
 	Py_ssize_t nr = PyTuple_Size(requests);
 	PyObject *results;
 	int rc;
 
 	for (Py_ssize_t i = 0; i < nr; i++) {
-		lookups[i].flags = flags;
-		if (!PyArg_ParseTuple(PyTuple_GetItem(requests, i), "O&y", as_file, &lookups[i].dir,
-				      &lookups[i].name))
+		all[i] = model;
+		if (!PyArg_ParseTuple(PyTuple_GetItem(requests, i), "O&y|y#I", as_file, &all[i].dir,
+				      &all[i].name, &all[i].stored, &all[i].stored_bytes,
+				      &all[i].mode))
 			return NULL;
 	}
-	rc = run_each(nr, BATCH_IN_FLIGHT, lookup_run, lookups);
+	rc = run_each(nr, BATCH_IN_FLIGHT, named_run, all);
 	results = rc != 0 ? raise_either(rc) : PyList_New(0);
 	for (Py_ssize_t i = 0; i < nr; i++) {
-		if (results != NULL && list_take(results, lookup_result(&lookups[i])) != 0)
+		if (results != NULL && list_take(results, named_result(&all[i])) != 0)
 			Py_CLEAR(results);
-		if (lookups[i].obj != NULL)
-			dfs_release(lookups[i].obj);
+		if (all[i].obj != NULL)
+			dfs_release(all[i].obj);
+		free(all[i].loaded);
 	}
 	return results;
 }
 
 static PyObject *
-names_lookup(PyObject *module, PyObject *args)
+names_each(PyObject *module, PyObject *args)
 {
 	PyObject *requests, *results;
-	struct lookup *lookups;
-	int flags;
+	struct named model = {0}, *all;
 
-	if (!PyArg_ParseTuple(args, "O!i", &PyTuple_Type, &requests, &flags))
+	if (!PyArg_ParseTuple(args, "O!ii", &PyTuple_Type, &requests, &model.verb, &model.flags))
 		return NULL;
-	lookups = calloc(PyTuple_Size(requests) + 1, sizeof(*lookups));
-	results = lookups == NULL ? PyErr_NoMemory() : lookups_run(requests, flags, lookups);
-	free(lookups);
+	all = calloc(PyTuple_Size(requests) + 1, sizeof(*all));
+	results = all == NULL ? PyErr_NoMemory() : names_run(requests, model, all);
+	free(all);
 	return results;
 }
 
@@ -261,7 +296,7 @@ files_read(PyObject *module, PyObject *args)
 }
 
 PyMethodDef batch_methods[] = {
-    {"lookup_each", names_lookup, METH_VARARGS},
+    {"call_each", names_each, METH_VARARGS},
     {"read_ranges", ranges_read, METH_VARARGS},
     {"read_files", files_read, METH_VARARGS},
     {NULL},

@@ -5,14 +5,14 @@ import errno
 import os
 import posixpath
 import stat
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from . import _native
 from ._errors import EVICTED, require_names
-from ._paths import O_PATH, Opened, Walker
+from ._paths import LOOK, O_PATH, STORE, Opened, Result, Walker
 
 BACKUP_STATE = 2  # a result of reserved()
 LIST_BATCH = 128
@@ -136,24 +136,33 @@ class Mount:
         with self.naming(path):
             return _native.lookup(self._connected(), os.fsencode(path), flags)
 
-    def open_files(self, paths: Sequence[str]) -> dict[str, Opened | int]:
-        """For reading, in parallel. An int is an errno value."""
+    def call_each(self, paths: Mapping[str, tuple[Any, ...]], verb: int, flags: int = os.O_RDONLY) -> dict[str, Result]:
+        """In parallel, and with one lookup for each directory. LOAD opens a file that it does not fetch."""
         walker = self._walker = self._walker or Walker(self.lookup("/")[0], self._expiry_s)
-        return walker.open_files(paths)
+        return walker.call(paths, verb, flags)
+
+    def store_files(self, files: Mapping[str, bytes], flags: int) -> dict[str, Result]:
+        """Store whole files, and create their directories. The flag may be O_EXCL."""
+        requests = {path: (data, 0o666) for path, data in files.items()}
+        results = self.call_each(requests, STORE, flags)
+        homeless = {path: requests[path] for path, result in results.items() if result == errno.ENOENT}
+        for directory in sorted({posixpath.dirname(path) for path in homeless}):
+            self.makedirs(directory)
+        return {**results, **self.call_each(homeless, STORE, flags)} if homeless else results
 
     def open_file(self, path: str) -> Opened:
         with self.naming(path):
             if absolute(path) != path:  # follow() leaves ".." to libdfs
                 file, mode = self.lookup(path, os.O_RDONLY)
                 return Opened(file, mode, (0, 0), _native.size(file))
-            result = self.open_files([path])[path]
+            result = self.call_each({path: ()}, LOOK)[path]
         if isinstance(result, int):
             raise self.error(result, path)
-        return result
+        return cast(Opened, result)
 
     def read_ranges(self, ranges: Sequence[tuple[str, slice]]) -> list[bytes | int]:
         """Exactly these parts of files, in parallel. An int is an errno value."""
-        files = self.open_files([path for path, _ in ranges])
+        files = self.call_each({path: () for path, _ in ranges}, LOOK)
         parts = [(opened.file, range(opened.size)[part]) for path, part in ranges if isinstance(opened := files[path], Opened)]
         data = iter(_native.read_ranges(tuple((file, part.start, len(part)) for file, part in parts)))
         return [result if isinstance(result := files[path], int) else next(data) for path, _ in ranges]

@@ -48,7 +48,9 @@ def read(file: File, buffer: Any, offset: int, chunk_bytes: int, in_flight: int)
 def read_ahead(file: File, buffer: Any, offset: int, file_bytes: int) -> bool: ...  # False: call read()
 def write(file: File, buffer: Any, offset: int, chunk_bytes: int, in_flight: int) -> int: ...
 def append(file: File, buffer: Any) -> None: ...  # atomically; FileNotFoundError if it has no name
-def lookup_each(requests: tuple[tuple[File, bytes], ...], flags: int) -> list[tuple[File, int, _Oid, int] | int]: ...  # mode, id, size
+# A request has a directory and a name, and for STORE the data and a mode. A result is a file with its mode, id and size, or the data
+# of LOAD, or an errno value.
+def call_each(requests: tuple[tuple[Any, ...], ...], verb: int, flags: int) -> list[tuple[File, int, _Oid, int] | bytes | int]: ...
 def read_ranges(requests: tuple[tuple[File, int, int], ...]) -> list[bytes | int]: ...  # offset, length; ESTALE if one is short
 def read_files(requests: tuple[tuple[File, int, str], ...]) -> list[bytearray | int]: ...  # an int is an errno value
 

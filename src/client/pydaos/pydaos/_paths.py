@@ -1,4 +1,4 @@
-"""Opening files by path in few round trips."""
+"""Calls on many paths in few round trips."""
 from __future__ import annotations
 
 import errno
@@ -7,11 +7,12 @@ import posixpath
 import stat
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple, Union
+from typing import Any, NamedTuple, Union
 
 from . import _native
 
 O_PATH = 0o10000000  # the module os lacks it in Pythons that were built for an old glibc, such as those of conda
+LOOK, LOAD, STORE, REMOVE = range(4)  # as in native/batch.c
 _KNOWN_MAX = 1024
 
 
@@ -22,13 +23,21 @@ class Opened(NamedTuple):
     size: int
 
 
-Result = Union[Opened, int]  # or an errno value
+Result = Union[Opened, bytes, int]  # an int is an errno value, or 0
 
 
-def _lookup_each(parents: Mapping[str, Opened], flags: int) -> dict[str, Result]:
-    """The last name of each path, in the directory that is given for it."""
-    requests = tuple((parent.file, os.fsencode(posixpath.basename(path))) for path, parent in parents.items())
-    return {path: got if isinstance(got, int) else Opened(*got) for path, got in zip(parents, _native.lookup_each(requests, flags))}
+def _call_each(parents: Mapping[str, Opened], verb: int, flags: int, arguments: Mapping[str, tuple[Any, ...]]) -> dict[str, Result]:
+    """On the last name of each path, in the directory that is given for it."""
+    requests = tuple((parent.file, os.fsencode(posixpath.basename(path)), *arguments.get(path, ())) for path, parent in parents.items())
+    return {path: Opened(*got) if isinstance(got, tuple) else got for path, got in zip(parents, _native.call_each(requests, verb, flags))}
+
+
+def call_one(verb: int, flags: int, *request: Any) -> Any:
+    """On a directory and a name. It raises an error."""
+    result = _native.call_each((request,), verb, flags)[0]
+    if isinstance(result, int) and result != 0:
+        raise OSError(result, "")
+    return result
 
 
 def _ancestors(paths: Iterable[str]) -> list[str]:
@@ -42,7 +51,7 @@ def _ancestors(paths: Iterable[str]) -> list[str]:
 
 def _searchable(result: Result) -> Result:
     """A lookup in the directory may have run before its present mode was known."""
-    if isinstance(result, int):
+    if not isinstance(result, Opened):
         return result
     if not stat.S_ISDIR(result.mode):
         return errno.ENOTDIR
@@ -74,12 +83,12 @@ class Walker:
         while pending := [path for path in pending if path not in found]:
             likely: dict[str, Result] = {**guesses, **found}
             asked = {path: guess for path in pending if isinstance(guess := likely.get(posixpath.dirname(path)), Opened)}
-            answers, guesses = _lookup_each(asked, O_PATH), {}
+            answers, guesses = _call_each(asked, LOOK, O_PATH, {}), {}
             for path in pending:
                 parent = found.get(posixpath.dirname(path))
                 if isinstance(parent, int):
                     found[path] = parent
-                elif parent is not None and path in asked and asked[path].id == parent.id:
+                elif isinstance(parent, Opened) and path in asked and asked[path].id == parent.id:
                     found[path] = result = _searchable(answers[path])
                     if isinstance(result, Opened):
                         known[path] = result, now
@@ -87,15 +96,15 @@ class Walker:
             self._known = {}
         return found
 
-    def _open(self, paths: Sequence[str], expiry_s: float) -> dict[str, Result]:
-        directories = self._directories(paths, expiry_s)
+    def _call(self, paths: Mapping[str, tuple[Any, ...]], verb: int, flags: int, expiry_s: float) -> dict[str, Result]:
+        directories = self._directories(list(paths), expiry_s)
         parents = {path: directories[posixpath.dirname(path)] for path in paths}
         asked = {path: parent for path, parent in parents.items() if isinstance(parent, Opened) and path != "/"}
         return {path: errno.EISDIR if isinstance(result, Opened) and stat.S_ISDIR(result.mode) else result
-                for path, result in {**parents, **_lookup_each(asked, os.O_RDONLY)}.items()}
+                for path, result in {**parents, **_call_each(asked, verb, flags, paths)}.items()}
 
-    def open_files(self, paths: Sequence[str]) -> dict[str, Result]:
-        """For reading. An error never rests on a directory that was not looked up again."""
-        results = self._open(paths, self._expiry_s)
-        failed = [path for path, result in results.items() if isinstance(result, int)]
-        return {**results, **self._open(failed, 0)} if failed and self._expiry_s > 0 else results
+    def call(self, paths: Mapping[str, tuple[Any, ...]], verb: int, flags: int) -> dict[str, Result]:
+        """On files, each with its further arguments. An error never rests on a directory that was not looked up again."""
+        results = self._call(paths, verb, flags, self._expiry_s)
+        failed = {path: paths[path] for path, result in results.items() if isinstance(result, int) and result != 0}
+        return {**results, **self._call(failed, verb, flags, 0)} if failed and self._expiry_s > 0 else results

@@ -75,10 +75,11 @@ class _Replacement(WriteBuffer):
     """A file that replaces only `version`, or that must be new if `version` is empty."""
 
     version = b""
+    _needs_hidden = True
 
     def _publish(self) -> None:
         if self.version:
-            _native.replace(self._opened()[0], self._partial_name, self._final_name, self.version)
+            _native.replace(self._opened(), self._partial_name, self._final_name, self.version)
             self._open = None
         else:
             self._rename(exclusive=True)

@@ -5,6 +5,7 @@ import errno
 import io
 import mmap
 import os
+import posixpath
 import stat
 import sys
 import threading
@@ -16,7 +17,7 @@ from typing import Any, Callable
 from . import _native
 from ._behind import BEHIND_BYTES, WriteBehind
 from ._mount import Mount
-from ._paths import O_PATH
+from ._paths import LOOK, O_PATH, STORE, Opened, call_one
 
 MIB = 1024 * 1024
 GATHER_BYTES = 8 * MIB  # a multiple of the usual chunk and stripe sizes, so that writes stay aligned
@@ -24,6 +25,8 @@ CALL_BYTES = 1024 * MIB  # per call of the extension, which Ctrl-C cannot interr
 STEP_BYTES = 8 * 1024  # smaller reads do not each call the extension
 KEPT_STEP_NR = 4
 WHOLE_BYTES = 64 * 1024  # a stream reads a file of up to this size at once
+STORE_BYTES = MIB  # libdfs stores no larger file in one call
+NEEDS_HIDDEN = errno.ENOTSUP, errno.ELOOP, errno.EISDIR, errno.ENOSPC, errno.EDQUOT  # results of that call
 
 
 @dataclass(frozen=True)
@@ -36,6 +39,8 @@ class Options:
     file_chunk_bytes: int = 0
     transfer_bytes: int = 64 * MIB
     in_flight: int = 4
+    makes_directories: bool = False
+    follows_link: bool = False  # instead of replacing it
 
 
 def bytes_of(data: Any) -> memoryview:
@@ -48,12 +53,12 @@ class Reader(io.RawIOBase):
 
     mode = "rb"
 
-    def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
+    def __init__(self, mount: Mount, path: str, options: Options = Options(), opened: Opened | None = None) -> None:
         super().__init__()
         self._mount, self._path, self._options = mount, path, options
         self.name = mount.url(path)
         self._position = 0
-        opened = mount.open_file(path)
+        opened = opened or mount.open_file(path)
         self._file: _native.File | None = opened.file
         self.size = opened.size
 
@@ -165,59 +170,92 @@ class BufferedReader(io.BufferedReader):
 class WriteBuffer(io.BufferedIOBase):
     """A file that is written from beginning to end, and appears under its name, whole, at `close()`.
 
-    Until then the data goes to a hidden file in the same directory. A failed write, an exception that leaves the `with` block, and
-    `discard()` remove that file, and an older file of the same name stays as it was.
+    Until then the data of a large file goes to a hidden file in the same directory. A failed write, an exception that leaves the `with`
+    block, and `discard()` remove that file, and an older file of the same name stays as it was.
     """
 
     mode = "wb"
+    _needs_hidden = False  # also for a small file
 
     def __init__(self, mount: Mount, path: str, options: Options = Options()) -> None:
         super().__init__()
-        self._open: tuple[_native.File, _native.File] | None = None  # the directory and the hidden file
+        self._open: _native.File | None = None  # the directory
+        self._hidden: _native.File | None = None
         self._behind: WriteBehind | None = None  # from the first full buffer on
         self._mount, self._path, self._options = mount, path, options
-        self.name = mount.url(path)
         self._pid = os.getpid()
         self._failure: BaseException | None = None
         self._stored_bytes = self._gathered_bytes = 0
         self._gathered = mmap.mmap(-1, GATHER_BYTES, mmap.MAP_PRIVATE)  # takes memory only as it fills
-        self._create_hidden()
+        try:
+            self._locate()
+            if options.class_id or options.file_chunk_bytes or not mount.writable or "@" in mount.cont:
+                self._file()
+        except BaseException:
+            self.discard()
+            raise
 
-    def _create_hidden(self, place: tuple[_native.File, bytes] | None = None) -> None:
-        mount, path, options = self._mount, self._path, self._options
-        self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
-        old = self._check_target()
-        mode = options.mode if old is None else options.mode & 0o700
-        directory, self._final_name = place or mount.place(path)
-        with mount.naming(path):
-            self._open = directory, _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
-                                                   options.class_id, options.file_chunk_bytes)
-            try:
-                self._take_permissions(old)
-            except BaseException:
-                self.discard()
+    def _locate(self) -> None:
+        """Find the directory, and fail before the data is written, not at the end."""
+        mount, options = self._mount, self._options
+        try:
+            self._open, self._final_name = mount.place(self._path)
+        except FileNotFoundError:
+            if not options.makes_directories:
                 raise
+            mount.makedirs(posixpath.dirname(self._path))
+            self._open, self._final_name = mount.place(self._path)
+        found = self._find()
+        if options.follows_link and found is not None and stat.S_ISLNK(found.mode):
+            self._path = mount.follow(self._path)
+            self._open, self._final_name = mount.place(self._path)
+            found = self._find()
+        self.name = mount.url(self._path)
+        self._check_target(found)
+        if mount.writable and "@" not in mount.cont:
+            with mount.naming(self._path):
+                _native.require(self._opened(), os.W_OK | os.X_OK)
+
+    def _find(self) -> Opened | None:
+        """What has the file's name now."""
+        if self._final_name in (b"", b".", b".."):
+            raise self._mount.error(errno.EISDIR, self._path)
+        with suppress(FileNotFoundError), self._mount.naming(self._path):
+            return Opened(*call_one(LOOK, O_PATH | os.O_NOFOLLOW, self._opened(), self._final_name))
+        return None
+
+    def _file(self) -> _native.File:
+        """The hidden file, which is created when it is first needed."""
+        directory, options = self._opened(), self._options
+        if self._hidden is None:
+            old = self._check_target(self._find())
+            mode = options.mode if old is None else options.mode & 0o700
+            self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
+            with self._mount.naming(self._path):
+                self._hidden = _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
+                                              options.class_id, options.file_chunk_bytes)
+                self._take_permissions(old)
+        return self._hidden
 
     def _take_permissions(self, old: _native.File | None) -> None:
         """Those of the file to replace, or of its successor if another writer has just replaced it."""
         for _ in range(20):
             try:
                 if old is not None:
-                    _native.copy_permissions(old, self._opened()[1])
+                    _native.copy_permissions(old, self._file())
                 return
             except OSError as error:
                 if error.errno not in (errno.ENOENT, errno.ESTALE):
                     raise
-            old = self._check_target()
+            old = self._check_target(self._find())
 
-    def _check_target(self) -> _native.File | None:
-        """Fail before the data is written, not at the rename. Returns the file to replace, which must be writable."""
-        try:
-            old, mode = self._mount.lookup(self._path, O_PATH | os.O_NOFOLLOW)
-        except FileNotFoundError:
+    def _check_target(self, found: Opened | None) -> _native.File | None:
+        """Returns the file to replace, which must be writable."""
+        if found is None:
             if self._options.open_flags & os.O_CREAT:
                 return None
-            raise
+            raise self._mount.error(errno.ENOENT, self._path)
+        old, mode = found.file, found.mode
         if stat.S_ISDIR(mode):
             self._mount.refuse_cont_link(self._path)
             raise self._mount.error(errno.EISDIR, self._path)
@@ -231,17 +269,17 @@ class WriteBuffer(io.BufferedIOBase):
                 return old
         return None
 
-    def _opened(self) -> tuple[_native.File, _native.File]:
-        handles = self._open
+    def _opened(self) -> _native.File:
+        directory = self._open
         if self._failure is not None:
             raise self._failure
-        if handles is None:
+        if directory is None:
             raise ValueError(f"{self.name} is closed")
-        return handles
+        return directory
 
     def _next_store(self, nr: int) -> Callable[[memoryview], None]:
         """A function that stores the next nr bytes of the file. It holds no reference to this stream."""
-        file, offset, mount, path, options = self._opened()[1], self._stored_bytes, self._mount, self._path, self._options
+        file, offset, mount, path, options = self._file(), self._stored_bytes, self._mount, self._path, self._options
         self._stored_bytes += nr
 
         def store(data: memoryview) -> None:
@@ -304,13 +342,24 @@ class WriteBuffer(io.BufferedIOBase):
         return self._stored_bytes + self._gathered_bytes
 
     def _rename(self, exclusive: bool) -> None:
-        directory = self._opened()[0]
+        directory = self._opened()
         _native.move(directory, self._partial_name, directory, self._final_name, exclusive)
         self._open = None
 
     def _publish(self) -> None:
         """Make the stored data visible under the file's name."""
         self._rename(bool(self._options.open_flags & os.O_EXCL))
+
+    def _store_whole(self) -> bool:
+        try:
+            with self._mount.naming(self._path):
+                call_one(STORE, self._options.open_flags, self._opened(), self._final_name, self._gathered[:self._gathered_bytes],
+                         stat.S_IMODE(self._options.mode))
+        except OSError as error:
+            if error.errno not in NEEDS_HIDDEN:
+                raise
+            return False
+        return True
 
     def close(self) -> None:
         """Store the rest and give the file its name. If a write has failed, this raises its error again."""
@@ -319,21 +368,22 @@ class WriteBuffer(io.BufferedIOBase):
         if self._open is None:
             return
         try:
-            self._store_rest()
-            with self._mount.naming(self._path):
-                self._publish()
+            if self._needs_hidden or self._hidden is not None or self._gathered_bytes > STORE_BYTES or not self._store_whole():
+                self._store_rest()
+                with self._mount.naming(self._path):
+                    self._publish()
         finally:
             self.discard()
 
     def discard(self) -> None:
         """Close the file without giving it its name."""
-        handles, self._open = self._open, None
+        directory, hidden, self._open, self._hidden = self._open, self._hidden, None, None
         behind, self._behind = self._behind, None
         if behind is not None:
             behind.end()
-        if handles is not None and self._pid == os.getpid():  # a forked child must leave its parent's file alone
+        if directory is not None and hidden is not None and self._pid == os.getpid():  # a forked child must leave its parent's file alone
             with suppress(OSError):
-                _native.remove(handles[0], self._partial_name, False)
+                _native.remove(directory, self._partial_name, False)
         self._gathered = mmap.mmap(-1, 1, mmap.MAP_PRIVATE)
         io.BufferedIOBase.close(self)
 

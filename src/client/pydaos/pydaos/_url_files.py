@@ -19,6 +19,7 @@ from fsspec.spec import AbstractBufferedFile
 from . import _native
 from ._compressed import Compression
 from ._mount import Mount, Stat
+from ._paths import LOOK, Opened, call_one
 from ._signals import Result, uninterrupted
 from ._streams import CALL_BYTES, GATHER_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer, bytes_of
 
@@ -123,11 +124,11 @@ class WriteFile(WriteBuffer):
     @contextmanager
     def _settled(self) -> Iterator[_native.File]:
         """The hidden file, with all that was written so far."""
-        file = self._opened()[1]
+        self._opened()
         try:
             self._store_rest()
             with self._mount.naming(self._path):
-                yield file
+                yield self._file()
         except BaseException as failure:
             self._fail(failure)
             raise
@@ -207,7 +208,7 @@ class WriteFile(WriteBuffer):
 class UpdateFile(WriteFile):
     """Mode `r+`: a changed copy replaces the file. That fails with ESTALE if somebody else has changed the file meanwhile."""
 
-    _loads_at_once = True
+    _loads_at_once = _needs_hidden = True
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         super().__init__(mount, path, options)
@@ -223,7 +224,7 @@ class UpdateFile(WriteFile):
         """Take the file as it is now for the old contents."""
         self._loaded, self._old_bytes, self._version = False, 0, b""
         with suppress(FileNotFoundError), self._mount.naming(self._path):
-            self._old_bytes, self._version = _native.version(self._opened()[0], self._final_name)
+            self._old_bytes, self._version = _native.version(self._opened(), self._final_name)
         self._bytes = self._old_bytes
 
     def _load(self) -> None:
@@ -242,7 +243,7 @@ class UpdateFile(WriteFile):
     def _publish(self) -> None:
         if not self._version:  # the file was removed while it was being opened
             raise OSError(errno.ESTALE, "")
-        _native.replace(self._opened()[0], self._partial_name, self._final_name, self._version)
+        _native.replace(self._opened(), self._partial_name, self._final_name, self._version)
         self._open = None
 
 
@@ -301,14 +302,13 @@ class AppendFile(UpdateFile):
 
     def _leave_parent(self) -> None:
         """Give a forked child its own hidden file. It inherits what is buffered in memory, unless the parent was storing that."""
-        place, parent_flushes = (self._opened()[0], self._final_name), self._busy_thread != 0
-        self._open = self._behind = None
+        parent_flushes = self._busy_thread != 0
+        self._hidden = self._behind = None
         self._busy_thread, self._flush_wanted = 0, False
         self._pid, self._loaded = os.getpid(), False
         try:
             if not parent_flushes and (self._truncated or self._bytes - self._gathered_bytes > self._old_bytes):
                 raise OSError(errno.EBUSY, "The parent process has unflushed changes; call flush() before the fork", self.name)
-            self._create_hidden(place)
             if parent_flushes:
                 self._queue.clear()
                 self._look()
@@ -366,11 +366,11 @@ class AppendFile(UpdateFile):
             return
         self._flushed = True
         position = self.tell() if self.tell() != self._bytes else None
-        place = self._opened()[0], self._final_name
+        directory = self._opened()
         with self._settled() as hidden:
             self._publish()
             if self._open is None:
-                self._create_hidden(place)
+                self._open, self._hidden = directory, None
             else:
                 _native.truncate(hidden, 0)
             self._look()
@@ -422,15 +422,12 @@ class AppendFile(UpdateFile):
 
     def _target(self) -> _native.File:
         """Open the file in its directory, which may have been renamed. Create it if it has gone, as a rotated log has."""
-        place = self._opened()[0], self._final_name
-        found = _native.lookup_each((place,), os.O_WRONLY)[0]
-        if found == errno.ENOENT:
-            with suppress(FileExistsError):
-                _native.create(*place, stat.S_IFREG | stat.S_IMODE(Stat(*_native.stat(self._opened()[1])).mode), 0, 0)
-            found = _native.lookup_each((place,), os.O_WRONLY)[0]
-        if isinstance(found, int):
-            raise OSError(found, "")
-        return found[0]
+        place = self._opened(), self._final_name
+        with suppress(FileNotFoundError):
+            return Opened(*call_one(LOOK, os.O_WRONLY, *place)).file
+        with suppress(FileExistsError):
+            _native.create(*place, stat.S_IFREG | stat.S_IMODE(Stat(*_native.stat(self._file())).mode), 0, 0)
+        return Opened(*call_one(LOOK, os.O_WRONLY, *place)).file
 
     def _publish(self) -> None:
         if self._truncated:

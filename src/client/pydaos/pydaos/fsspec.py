@@ -29,22 +29,24 @@ from __future__ import annotations
 
 import datetime
 import errno
+import itertools
 import os
 import shutil
 import stat
 import sys
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
+from functools import partial
 from pathlib import PurePosixPath
 from typing import Any
 
 from fsspec import AbstractFileSystem
 
 from ._mount import BACKUP_STATE, Mount, Stat, absolute, list_names, reserved
-from ._paths import O_PATH
-from ._streams import GATHER_BYTES, Options, Reader
+from ._paths import LOAD, O_PATH, REMOVE, Opened, Result
+from ._streams import GATHER_BYTES, NEEDS_HIDDEN, STORE_BYTES, Options, Reader, bytes_of
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
 from ._zarr2 import ChunkError, escalate, escalating, present_in_doubt
 
@@ -52,13 +54,20 @@ __all__ = ["DaosFileSystem"]
 
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no file can be at such a path
 _CACHE_OPEN = "fsspec.implementations.cached", "_open"  # it makes FileNotFoundError of a False from exists()
-_RANGES_MAX = 256  # per call of the extension, which Ctrl-C cannot interrupt
+_BATCH_MAX = 256  # per call of the extension, which Ctrl-C cannot interrupt
 _LISTED: ContextVar[tuple[int, ...]] = ContextVar("listed", default=(0,))  # results of reserved()
 
 
 def _info(mount: Mount, path: str, st: Stat) -> dict[str, Any]:
     kind = {stat.S_IFDIR: "directory", stat.S_IFREG: "file", stat.S_IFLNK: "link"}.get(stat.S_IFMT(st.mode), "other")
     return {"name": f"{mount.pool}/{mount.cont}{path}".rstrip("/"), "type": kind, "created": st.ctime, **st._asdict()}
+
+
+def _batches(places: Iterable[tuple[Mount, str]]) -> Iterator[tuple[Mount, list[str]]]:
+    """Neighbours that one call of the extension can take."""
+    for mount, group in itertools.groupby(places, lambda place: place[0]):
+        while paths := [path for _, path in itertools.islice(group, _BATCH_MAX)]:
+            yield mount, paths
 
 
 def _upper_info(name: str) -> dict[str, Any]:
@@ -249,9 +258,18 @@ class DaosFileSystem(AbstractFileSystem):
         mount.remove(inner)
 
     def rm_file(self, path: str) -> None:
-        mount, inner = self._locate(path, writable=True)
-        mount.remove(inner)
-        self.invalidate_cache()
+        self._remove([path], False)
+
+    def _remove(self, urls: list[str], recursive: bool) -> None:
+        try:
+            for mount, paths in _batches(dict.fromkeys(self._locate(url, writable=True) for url in urls)):
+                for path, result in mount.call_each(dict.fromkeys(paths, ()), REMOVE).items():
+                    if result == errno.EISDIR:
+                        mount.remove(path, recursive)
+                    elif isinstance(result, int) and result != 0:
+                        raise mount.error(result, path)
+        finally:
+            self.invalidate_cache()
 
     def _is_pattern(self, path: str) -> bool:
         """The name of an existing file is not a pattern, even if it looks like one."""
@@ -265,10 +283,7 @@ class DaosFileSystem(AbstractFileSystem):
         """Remove files and directories. Symbolic links are removed, not followed."""
         if maxdepth is not None:
             raise ValueError("rm() does not support maxdepth")
-        for match in sorted(self._matches(path), reverse=True):
-            mount, inner = self._locate(match, writable=True)
-            mount.remove(inner, recursive)
-            self.invalidate_cache()
+        self._remove(sorted(self._matches(path), reverse=True), recursive)
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
         """Within a container, each file or directory is renamed atomically. Between containers it is copied and then removed.
@@ -342,12 +357,41 @@ class DaosFileSystem(AbstractFileSystem):
             self._open(rpath).close()
         super().get_file(rpath, *args, **kwargs)
 
+    @escalating
+    def _contents(self, mount: Mount, path: str, loaded: Result) -> bytes:
+        if isinstance(loaded, int):
+            raise mount.error(loaded, path)
+        if not isinstance(loaded, Opened):
+            return loaded
+        with Reader(mount, path, opened=loaded) as file:
+            return file.readall()
+
+    def _load(self, urls: list[str]) -> Iterator[Callable[[], bytes]]:
+        """For each file a function that returns its contents, or raises its error."""
+        try:
+            places = [self._locate(url) for url in urls]
+        except (OSError, ValueError):
+            yield from (partial(self.cat_file, url) for url in urls)
+            return
+        for mount, paths in _batches(places):
+            loaded = mount.call_each(dict.fromkeys(paths, ()), LOAD)
+            yield from (partial(self._contents, mount, path, loaded[path]) for path in paths)
+
     def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **kwargs: Any) -> Any:
-        """This never returns a `ChunkError`, which older releases of Zarr 2 would ignore."""
-        results = super().cat(path, recursive=recursive, on_error=on_error, **kwargs)
-        for result in results.values() if isinstance(results, dict) else ():
-            if isinstance(result, ChunkError):
-                raise result
+        """This fetches many files in parallel. It never returns a `ChunkError`, which older releases of Zarr 2 would ignore."""
+        urls = self.expand_path(path, recursive=recursive)
+        if not isinstance(path, list) and urls == [self._strip_protocol(path)]:
+            return self.cat_file(urls[0], **kwargs)
+        results: dict[str, Any] = {}
+        reads: Iterable[Callable[[], bytes]] = [partial(self.cat_file, url, **kwargs) for url in urls] if kwargs else self._load(urls)
+        for url, read in zip(urls, reads):
+            try:
+                results[url] = read()
+            except Exception as error:
+                if on_error == "raise" or isinstance(error, ChunkError):
+                    raise
+                if on_error == "return":
+                    results[url] = error
         return results
 
     @escalating
@@ -355,7 +399,10 @@ class DaosFileSystem(AbstractFileSystem):
         """This fetches only the bytes from `start` to `end`, which count as in a slice."""
         if kwargs.get("compression"):
             return bytes(super().cat_file(path, start, end, **kwargs))
-        with Reader(*self._locate_file(path)) as file:
+        mount, inner = self._locate_file(path)
+        if start is None and end is None:
+            return self._contents(mount, inner, mount.call_each({inner: ()}, LOAD)[inner])
+        with Reader(mount, inner) as file:
             part = range(file.size)[start:end]
             file.seek(part.start)
             return file.load(len(part)).getvalue()
@@ -370,7 +417,7 @@ class DaosFileSystem(AbstractFileSystem):
                 by_mount.setdefault(mount, {})[idx] = inner, part
             for mount, ranges in by_mount.items():
                 indices = list(ranges)
-                for some in (indices[begin:begin + _RANGES_MAX] for begin in range(0, len(indices), _RANGES_MAX)):
+                for some in (indices[begin:begin + _BATCH_MAX] for begin in range(0, len(indices), _BATCH_MAX)):
                     read = mount.read_ranges([ranges[idx] for idx in some])
                     results.update((idx, data) for idx, data in zip(some, read) if isinstance(data, bytes))
         return results
@@ -385,9 +432,25 @@ class DaosFileSystem(AbstractFileSystem):
         return [read[idx] if idx in read else in_turn([path], [starts[idx]], [ends[idx]], None, *args, **kwargs)[0]
                 for idx, path in enumerate(paths)]
 
+    def pipe(self, path: Any, value: Any = None, mode: str = "overwrite", **kwargs: Any) -> None:
+        """This stores many files in parallel. After an error, some of the others may have been stored."""
+        if not isinstance(path, (str, dict)):
+            raise ValueError("path must be str or dict")
+        files = {self._locate(url, writable=True): data for url, data in (path.items() if isinstance(path, dict) else [(path, value)])}
+        for mount, paths in _batches(files):
+            small = {} if kwargs or self._intrans else {inner: bytes(view) for inner in paths
+                                                        if len(view := bytes_of(files[mount, inner])) <= STORE_BYTES}
+            results = mount.store_files(small, os.O_EXCL if mode == "create" else 0) if small else {}
+            for inner in paths:
+                result = results.get(inner, errno.ENOTSUP)
+                if result in NEEDS_HIDDEN:
+                    with self.open(mount.url(inner), "xb" if mode == "create" else "wb", **kwargs) as file:
+                        file.write(files[mount, inner])
+                elif isinstance(result, int) and result != 0:
+                    raise mount.error(result, inner)
+
     def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **kwargs: Any) -> None:
-        with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
-            file.write(value)
+        self.pipe({path: value}, mode=mode, **kwargs)
 
     @escalating
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None, autocommit: bool = True,
@@ -401,11 +464,8 @@ class DaosFileSystem(AbstractFileSystem):
         if kind not in ("w", "x", "a", "r+", "w+", "x+", "a+"):
             raise ValueError(f"cannot open daos://{path} in mode {mode!r}; use r, w, x or a")
         mount, inner = self._locate(path, writable=True)
-        if kind != "r+":
-            mount.makedirs(os.path.dirname(inner))
-        if kind[0] != "x":
-            inner = mount.follow(inner)
-        options = Options(open_flags={"r": 0, "x": os.O_CREAT | os.O_EXCL}.get(kind[0], os.O_CREAT))
+        options = Options(open_flags={"r": 0, "x": os.O_CREAT | os.O_EXCL}.get(kind[0], os.O_CREAT), makes_directories=kind != "r+",
+                          follows_link=kind[0] != "x")
         file = {"r": UpdateFile, "a": AppendFile}.get(kind[0], WriteFile)(mount, inner, options)
         file.autocommit = autocommit
         return file

@@ -1,8 +1,8 @@
 """Checkpoint files."""
 from __future__ import annotations
 
+import dataclasses
 import os
-import posixpath
 import stat
 from typing import Any, BinaryIO
 
@@ -65,10 +65,7 @@ class Checkpoint:
         The stream sends large tensors in parallel chunks from their own memory. It copies small writes and the last 64 MiB of a large
         one, and stores them while PyTorch prepares the next tensor. That takes up to 136 MiB, and a later call may raise an error.
         """
-        path = self._path(file)
-        if ensure_path:
-            self._mount.makedirs(posixpath.dirname(path))
-        return WriteBuffer(self._mount, path, self._options)
+        return WriteBuffer(self._mount, self._path(file), dataclasses.replace(self._options, makes_directories=ensure_path))
 
     def close(self) -> None:
         """Disconnect. Streams that are open can still be used."""
