@@ -70,6 +70,8 @@ snapshots_of_others() {
 	fails_with 'also d on the container' as_writer destroy-snap --snap=backup.of.the.owner
 	fails_with NO_PERM as_writer destroy-snap --snap="$(as_writer list-snap | grep -o 'auto-[^ ]*')"
 	fails_with NO_PERM as_writer destroy-snap --epcrange=1-0xfffffffffffffff0
+	[[ $(as_writer destroy-snap --snap=backup.of.the.owner 2>&1) != *'w (write)'* ]] # it has that
+	fails_with 'd (destroy)' as_writer rollback --snap=own --force
 	as_writer destroy-snap --snap=own
 	as_writer set-prop snap_schedule:24h+7d
 	fails_with 'also d on the container' as_writer set-prop snap_schedule:48h+6d
@@ -93,6 +95,7 @@ changed_acls() {
 		mount_as "$user"
 	done
 	daos container update-acl tank changing -e "A::$user1@:rw" # it would still admit that mount
+	dmg pool update-acl tank -e "A::$user1@:r" # a mount creates no containers
 	as_user touch "$home1/m/kept"
 	daos container update-acl tank changing -e "A::$user2@:rtT"
 	[ "$(handle_nr)" = 1 ]

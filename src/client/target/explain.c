@@ -45,7 +45,6 @@ permission_of(const char *command)
 	    {"set-attr", "w (write)"},
 	    {"del-attr", "w (write)"},
 	    {"create-snap", "w (write)"},
-	    {"destroy-snap", "w (write)"},
 	    {"rollback", "w (write) and d (destroy)"},
 	};
 

@@ -90,20 +90,6 @@ is_gone(int rc)
 	return rc == ENOENT || rc == ERESTART;
 }
 
-/* The right to write a pool is that to create containers: a mount does without it. */
-static int
-pool_connect(struct volume *vol, const char *pool)
-{
-	const struct dfuse_conf *conf = &vol->d->conf;
-	int rc = -DER_NO_PERM;
-
-	if (!conf->read_only)
-		rc = daos_pool_connect(pool, conf->sys, DAOS_PC_RW, &vol->poh, NULL, NULL);
-	if (rc == -DER_NO_PERM)
-		rc = daos_pool_connect(pool, conf->sys, DAOS_PC_RO, &vol->poh, NULL, NULL);
-	return rc;
-}
-
 /* A user who may only read the container gets it read-only. */
 static int
 cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
@@ -153,7 +139,10 @@ cont_mount(struct volume *vol, const char *cont, char *err, size_t err_len)
 static int
 volume_connect(struct volume *vol, const char *pool, const char *cont, char *err, size_t err_len)
 {
-	int rc = pool != NULL ? pool_connect(vol, pool) : 0;
+	/* A read-write handle would be closed when its user may no longer create containers. */
+	int rc = pool != NULL
+		     ? daos_pool_connect(pool, vol->d->conf.sys, DAOS_PC_RO, &vol->poh, NULL, NULL)
+		     : 0;
 	char advice[ADVICE_LEN];
 
 	if (rc != 0)
