@@ -22,7 +22,7 @@ extern "C" {
 #define DAOS_COO_RO         (1U << 0)
 #define DAOS_COO_RW         (1U << 1)
 #define DAOS_COO_EX         (1U << 2) /* for its owner; -DER_BUSY if anybody has it open */
-#define DAOS_COO_FORCE      (1U << 3) /* even if the container is unclean */
+#define DAOS_COO_FORCE      (1U << 3) /* even if it is unclean, or a rollback has not ended */
 #define DAOS_COO_RO_MDSTATS (1U << 4) /* leave the open and close times alone */
 #define DAOS_COO_EVICT      (1U << 5) /* not with EX: close this user's other handles first */
 #define DAOS_COO_EVICT_ALL  (1U << 6) /* only with EX: close everybody's handles first */
@@ -105,11 +105,11 @@ int daos_cont_alloc_oids(daos_handle_t coh, daos_size_t num_oids, uint64_t *oid,
  */
 int daos_cont_aggregate(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev);
 
-/**
- * Make the container what it was at a snapshot (-DER_NONEXIST: there is none at epoch). What
- * differs is written as new changes, one by one: other snapshots stay, files that change get a new
- * mtime, and a call that was interrupted is completed by the next.
- */
+/** Make the container what it was at a snapshot. All snapshots stay; changed files get a new mtime.
+ * -DER_NONEXIST: epoch has no snapshot. -DER_NO_PERM: it needs the permissions w and d. -DER_BUSY:
+ * another handle is open, except a read-only one that has read snapshots and nothing else.
+ * -DER_NOSPACE, -DER_QUOTA_LIMIT: the old data has no room. Until it has ended, daos_cont_open()
+ * fails with -DER_INPROGRESS. After an interruption, open with DAOS_COO_FORCE and call it again. */
 int daos_cont_rollback(daos_handle_t coh, daos_epoch_t epoch, daos_event_t *ev);
 /** Not available: -DER_NOSYS. */
 int daos_cont_subscribe(daos_handle_t coh, daos_epoch_t *epoch, daos_event_t *ev);
@@ -136,8 +136,8 @@ int daos_cont_create_snap_opt(daos_handle_t coh, daos_epoch_t *epoch, char *name
 int daos_cont_list_snap(daos_handle_t coh, int *nr, daos_epoch_t *epochs, char **names,
 			daos_anchor_t *anchor, daos_event_t *ev);
 
-/** Destroy the snapshots in a range, both ends included; -DER_NONEXIST for one that is not there.
- */
+/** Destroy the snapshots in a range, with both ends; -DER_NONEXIST. Those of others need the
+ * permission d (-DER_NO_PERM). -DER_INPROGRESS: an unfinished rollback needs one of them. */
 int daos_cont_destroy_snap(daos_handle_t coh, daos_epoch_range_t epr, daos_event_t *ev);
 
 /** DAOS_ACL_PERM_* of a user, from the ACL and owners in a container's properties. */

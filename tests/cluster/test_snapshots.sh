@@ -146,6 +146,22 @@ rollback_is_alone() { # and an interrupted one keeps everybody out
 	not touch "$dir/other"
 	unmount "$dir"
 	grep -x old "$old/file"
+	python3 - "$prefix/lib64" <<-'END' # a plain read-only handle that has mounted only a snapshot
+		import ctypes, os, subprocess, sys
+		daos, dfs = (ctypes.CDLL(f"{sys.argv[1]}/lib{name}.so") for name in ("daos", "dfs"))
+		poh, coh, fs, obj = (ctypes.c_uint64() for _ in range(4))
+		ref, rollback = ctypes.byref, ["daos", "container", "rollback", "tank", "alone", "--snap=old"]
+		assert daos.daos_init() == 0
+		assert daos.daos_pool_connect2(b"tank", None, 1, ref(poh), None, None) == 0
+		assert daos.daos_cont_open2(poh, b"alone", 1, ref(coh), None, None) == 0
+		assert dfs.dfs_mount_snap(poh, coh, os.O_RDONLY, ctypes.c_uint64(0), b"old", ref(fs)) == 0
+		assert dfs.dfs_lookup(fs, b"/file", os.O_RDONLY, ref(obj), None, None) == 0
+		assert subprocess.call(rollback) == 0
+		assert dfs.dfs_lookup(fs, b"/file", os.O_RDONLY, ref(obj), None, None) == 0
+		assert dfs.dfs_mount(poh, coh, os.O_RDONLY, ref(fs)) == 0
+		assert subprocess.call(rollback) == 1
+		assert daos.daos_cont_close(coh, None) == 0
+	END
 
 	interrupt
 	fails_with 'finishes it' daos filesystem copy --src daos://tank/alone --dst "$work/present"

@@ -49,6 +49,15 @@ enum {
 	RENEW_DEADLINE_MS = 1000,   /* for a renewal that is not urgent … */
 	RENEW_AGAIN_MS = 10000,     /* … and the next try after it failed */
 	EC_CELL_DEFAULT = 128 * 1024,
+	GLOB_USE_SNAPSHOTS = COO_SNAPSHOTS << 1, /* among the flags */
+};
+
+/* A read-only handle that begins with a snapshot tells the service so, and a rollback then leaves
+ * it alone. It must take that back before it uses the present state. */
+enum cont_use {
+	USE_SETTLED,   /* there is nothing to tell */
+	USE_UNKNOWN,   /* it has read nothing, and only the process that has opened it may decide */
+	USE_SNAPSHOTS, /* the service may count it as a reader of snapshots */
 };
 
 struct cont *
@@ -119,23 +128,33 @@ cont_publish(struct cont *cont, daos_handle_t *coh)
 
 /* --- requests --- */
 
-static int co_fn
-cont_resume(struct op *op, struct cont *cont, uint64_t deadline_ns)
+/* For a handle that is still open, the request only says whether it is for snapshots. */
+static Mgmt__ContOpenReq
+resume_req(struct cont *cont, bool for_snapshots)
 {
 	Mgmt__ContOpenReq req = MGMT__CONT_OPEN_REQ__INIT;
-	int rc = pool_resume(op, cont->pool, deadline_ns);
 
-	if (rc != 0)
-		return rc;
 	req.pool = msg_uuid(cont->pool->uuid);
 	req.pool_handle = msg_uuid(cont->pool->handle);
 	req.cont = cont->uuid_str;
 	req.handle = msg_uuid(cont->handle);
 	req.node = hold_node(&cont->hold);
 	req.flags = (cont->open_flags & DAOS_COO_MASK & ~DAOS_COO_EVICT) | DAOS_COO_FORCE;
-	req.for_snapshots = (cont->open_flags & COO_SNAPSHOTS) != 0;
+	req.for_snapshots = for_snapshots;
 	req.release = release_own();
 	req.resume = true;
+	return req;
+}
+
+static int co_fn
+cont_resume(struct op *op, struct cont *cont, uint64_t deadline_ns)
+{
+	Mgmt__ContOpenReq req;
+	int rc = pool_resume(op, cont->pool, deadline_ns);
+
+	if (rc != 0)
+		return rc;
+	req = resume_req(cont, (cont->open_flags & COO_SNAPSHOTS) != 0);
 	rc = ms_request_send(op, &(struct ms_request){.opc = OPC_MS_CONT_OPEN,
 						      .msg = &req.base,
 						      .deadline_ns = deadline_ns});
@@ -162,6 +181,44 @@ cont_request(struct op *op, struct cont *cont, const struct ms_request *r)
 		client_say_evicted(cont->client);
 	}
 	return rc;
+}
+
+static bool
+use_decide(struct cont *cont, enum cont_use use)
+{
+	return cont->use == USE_UNKNOWN && cont->owner_gen == fork_gen() &&
+	       atomic_compare_exchange_strong(&cont->use, &(uint8_t){USE_UNKNOWN}, use);
+}
+
+static int co_fn
+use_tell(struct op *op, struct cont *cont, bool for_snapshots)
+{
+	Mgmt__ContOpenReq req = resume_req(cont, for_snapshots);
+
+	return cont_request(op, cont,
+			    &(struct ms_request){.opc = OPC_MS_CONT_OPEN, .msg = &req.base});
+}
+
+int co_fn
+cont_use_present(struct op *op, struct cont *cont)
+{
+	int rc;
+
+	if ((cont->flags & COO_SNAPSHOTS) != 0)
+		return -DER_ROLLING_BACK;
+	if (cont->use == USE_SETTLED || use_decide(cont, USE_SETTLED))
+		return 0;
+	rc = use_tell(op, cont, false);
+	if (rc == 0)
+		cont->use = USE_SETTLED;
+	return rc;
+}
+
+void co_fn
+cont_use_snapshot(struct op *op, struct cont *cont)
+{
+	if (use_decide(cont, cont->shared ? USE_SETTLED : USE_SNAPSHOTS) && !cont->shared)
+		(void)use_tell(op, cont, true); /* after a failure it only blocks a rollback */
 }
 
 bool
@@ -606,6 +663,9 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 		cont->hold = hold_steal(&args->hold);
 		cont->flags = req.flags | (rep->mixed ? COO_SNAPSHOTS : 0);
 		cont->open_flags = cont->flags | args->flags;
+		if (!joins && (cont->open_flags & (DAOS_COO_RO | COO_SNAPSHOTS)) == DAOS_COO_RO &&
+		    (pool_features(pool) & FEAT_LEVEL_10) != 0)
+			cont->use = USE_UNKNOWN;
 		cont->rights = rep->rights;
 		if (args->info != NULL)
 			cont_info_from_msg(rep->info, args->info);
@@ -750,7 +810,8 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	codec_wr_uuid(w, cont->pool->uuid);
 	codec_wr_uuid(w, cont->uuid);
 	codec_wr_uuid(w, cont->handle);
-	codec_wr_u64(w, cont->flags);
+	(void)use_decide(cont, USE_SETTLED); /* or each process of a job would ask the service */
+	codec_wr_u64(w, cont->flags | (cont->use != USE_SETTLED ? GLOB_USE_SNAPSHOTS : 0));
 	codec_wr_u64(w, cont->rights);
 	codec_wr_u32(w, cont->redun_fac);
 	codec_wr_u32(w, cont->redun_lvl);
@@ -819,7 +880,9 @@ cont_decode(struct pool *pool, const d_iov_t *glob, struct cont **ret_cont)
 		return rc;
 	cont->summaries = version >= GLOB_VERSION_SUMMARIES;
 	codec_rd_uuid(&rd, cont->handle);
-	cont->flags = cont->open_flags = codec_rd_u64(&rd);
+	cont->flags = codec_rd_u64(&rd);
+	cont->use = (cont->flags & GLOB_USE_SNAPSHOTS) != 0 ? USE_SNAPSHOTS : USE_SETTLED;
+	cont->open_flags = cont->flags &= ~(uint64_t)GLOB_USE_SNAPSHOTS;
 	cont->rights = codec_rd_u64(&rd);
 	cont->redun_fac = codec_rd_u32(&rd);
 	cont->redun_lvl = codec_rd_u32(&rd);
@@ -896,6 +959,13 @@ view_make(struct cont *cont, uint64_t epoch, struct cont **ret_view)
 	return 0;
 }
 
+static int co_fn
+use_snapshot_op(struct op *op, void *cont)
+{
+	cont_use_snapshot(op, cont);
+	return 0;
+}
+
 int
 dc_cont_open_view(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *ret_view)
 {
@@ -910,6 +980,8 @@ dc_cont_open_view(daos_handle_t coh, daos_epoch_t epoch, daos_handle_t *ret_view
 		return -DER_INVAL;
 	if (cont == NULL)
 		return -DER_NO_HDL;
+	if (cont->use == USE_UNKNOWN)
+		(void)op_call(client, use_snapshot_op, cont);
 	rc = view_make(cont, epoch, &view);
 	if (rc == 0) {
 		rc = cont_publish(view, ret_view);

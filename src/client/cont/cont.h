@@ -37,6 +37,7 @@ struct cont {
 	struct hold hold;
 	uint64_t flags;      /* DAOS_COO_*; with COO_SNAPSHOTS it must not use the present state */
 	uint64_t open_flags; /* of the handle; a view has other flags */
+	_Atomic uint8_t use; /* enum cont_use of cont.c */
 	uint64_t rights;
 	uint32_t owner_gen; /* fork_gen() of the only process that may close it */
 	_Atomic bool from_global;
@@ -97,6 +98,9 @@ void cont_unref(struct cont *cont);
 
 /* As pool_request(), for a request that names the container handle. */
 int co_fn cont_request(struct op *op, struct cont *cont, const struct ms_request *r);
+/* Call these before the handle uses the present state (-DER_ROLLING_BACK) or reads a snapshot. */
+int co_fn cont_use_present(struct op *op, struct cont *cont);
+void co_fn cont_use_snapshot(struct op *op, struct cont *cont);
 /* End the sessions of all clients, whose locks and delayed writes are then lost. */
 int co_fn cont_sessions_end(struct op *op, struct cont *cont);
 /* dc_session_abandon() as a part of an operation, which then ends within a second. */

@@ -507,17 +507,27 @@ needs_new_session(const struct attempt *at, int rc)
 }
 
 static int co_fn
+use_declare(const struct obj_rpc *r)
+{
+	const struct tx *tx = r->op->tx;
+
+	if (daos_obj_id2type(r->obj->oid) == DAOS_OT_OIT) /* records of long keys never change */
+		return 0;
+	if (!reads_past(r) || (tx != NULL && tx->kind != TX_SNAP))
+		return cont_use_present(r->op, r->obj->cont);
+	if (tx != NULL)
+		cont_use_snapshot(r->op, r->obj->cont);
+	return 0;
+}
+
+static int co_fn
 attempt_cap_get(struct attempt *at)
 {
 	struct obj_rpc *r = at->r;
-	int rc;
+	int rc = r->obj->cont->evicted ? -DER_NO_HDL : use_declare(r);
 
-	if (r->obj->cont->evicted)
-		return -DER_NO_HDL;
-	/* The records of long keys never change. */
-	if ((r->obj->cont->flags & COO_SNAPSHOTS) != 0 && !reads_past(r) &&
-	    daos_obj_id2type(r->obj->oid) != DAOS_OT_OIT)
-		return -DER_ROLLING_BACK;
+	if (rc != 0)
+		return rc;
 	do {
 		at->session = receipt_session(r);
 		rc = at->session != 0 ? session_get_cap(r->op, r->obj->cont, at->session, &at->cap)

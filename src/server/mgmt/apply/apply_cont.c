@@ -230,6 +230,25 @@ same_user(const struct st_handle *x, const struct st_handle *y)
 	return u != NULL && v != NULL && strcmp(u, v) == 0;
 }
 
+/* A client resumes a read-only handle to say what it reads. The present state is final, because
+ * several threads and processes may use the handle, and their requests come in any order. */
+static int
+handle_use_set(struct st_handle *h, const Mgmt__ContOpenReq *req)
+{
+	enum { USES_PRESENT = COO_SNAPSHOTS << 1 };
+
+	if (!req->resume || (h->pool->features & FEAT_LEVEL_10) == 0 ||
+	    (h->flags & (DAOS_COO_RO | USES_PRESENT)) != DAOS_COO_RO)
+		return 0;
+	if ((req->flags & COO_SNAPSHOTS) != 0)
+		h->flags |= COO_SNAPSHOTS;
+	else if (cont_rollback_epoch(h->cont) != 0)
+		return -DER_ROLLING_BACK;
+	else
+		h->flags = (h->flags & ~(uint64_t)COO_SNAPSHOTS) | USES_PRESENT;
+	return 0;
+}
+
 int
 apply_cont_open(struct ap *a)
 {
@@ -255,7 +274,7 @@ apply_cont_open(struct ap *a)
 		return -DER_NO_HDL;
 	h = state_handle_or_session(st, uuid);
 	if (h != NULL)
-		return h->cont == cont ? 0 : -DER_EXIST;
+		return h->cont == cont ? handle_use_set(h, req) : -DER_EXIST;
 	if (req->resume && ap_handle_may_resume(st, uuid, cont->pool, cont, up->user) != 0)
 		return -DER_NO_HDL;
 	if (cont_rollback_epoch(cont) != 0 && (req->flags & COO_SNAPSHOTS) == 0 &&
@@ -285,6 +304,7 @@ apply_cont_open(struct ap *a)
 	h->cont = cont;
 	h->up = up;
 	h->flags = req->flags | (cont_rollback_epoch(cont) != 0 ? COO_SNAPSHOTS : 0);
+	(void)handle_use_set(h, req);
 	h->rights = cont_open_args_get(a->cmd).rights;
 	h->opened_ms = a->cmd->now_ms;
 	h->features = a->cmd->features;

@@ -123,6 +123,69 @@ scene_alone(uint64_t seed)
 	}
 }
 
+static daos_handle_t
+handle_copy(daos_handle_t coh)
+{
+	char bytes[4096];
+	d_iov_t glob = {bytes, sizeof(bytes)};
+	daos_handle_t copy;
+
+	SC_RC(daos_cont_local2global(coh, &glob));
+	SC_RC(daos_cont_global2local(s.sc.clients[OTHER].poh, glob, &copy));
+	return copy;
+}
+
+/* Replace the second client's handle by a read-only one. */
+static daos_handle_t
+reader_open(void)
+{
+	SC_RC(daos_cont_close(use(OTHER), NULL));
+	SC_RC(open_as(OTHER, DAOS_COO_RO, &s.sc.clients[OTHER].coh));
+	return use(OTHER);
+}
+
+static void
+busy_check(void)
+{
+	SC_CHECK(daos_cont_rollback(use(OWNER), s.epoch, NULL) == -DER_BUSY);
+}
+
+/* A plain read-only handle blocks a rollback, unless it has read snapshots and nothing else. */
+static void
+scene_readers(uint64_t seed)
+{
+	daos_handle_t copy, th;
+
+	site_open(seed, 0);
+	reader_open();
+	busy_check();
+	SC_CHECK(old_count(use(OTHER), DAOS_TX_NONE) == 0);
+	snapshot_check(use(OTHER));
+	busy_check();
+
+	copy = handle_copy(reader_open());
+	snapshot_check(use(OTHER));
+	busy_check();
+	sc_use(&s.sc, OTHER);
+	SC_RC(daos_cont_close(copy, NULL));
+
+	snapshot_check(reader_open());
+	copy = handle_copy(use(OTHER));
+	SC_RC(dc_cont_rollback(use(OWNER), s.epoch, ROLLBACK_STAYS, NULL, NULL));
+	snapshot_check(use(OTHER));
+	SC_CHECK(value_io(use(OTHER), DAOS_TX_NONE, 0, 0) == -DER_ROLLING_BACK);
+	SC_RC(daos_tx_open(copy, &th, DAOS_TF_RDONLY, NULL));
+	SC_CHECK(value_io(copy, th, 0, 0) == -DER_ROLLING_BACK);
+	SC_RC(daos_tx_close(th, NULL));
+	SC_RC(dc_cont_rollback(use(OWNER), s.epoch, ROLLBACK_FORCE, NULL, NULL));
+	snapshot_check(use(OTHER));
+	SC_CHECK(old_count(copy, DAOS_TX_NONE) == OBJ_NR);
+	SC_RC(daos_cont_close(copy, NULL));
+	snapshot_check(use(OTHER));
+	busy_check();
+	site_close();
+}
+
 /* Leave a mixed state, and no open handle but the owner's, which cannot use the present. */
 static void
 interrupt(void)
@@ -189,6 +252,7 @@ main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {
 	    {"alone", scene_alone},
+	    {"readers", scene_readers},
 	    {"finished", scene_finished},
 	    {"accepted", scene_accepted},
 	    {0},
