@@ -33,7 +33,16 @@ addresses() {
 	fails_with 'neither the top' dmg container set-owner "$mnt/dir" --user root@
 	dmg container set-owner "$work/link" --user root@
 	dmg container set-owner "$mnt" --user root@
-	mkdir other && dfuse other daos://tank/other && cmp copy other/file && unmount other
+	mkdir other
+	fails_with 'mounts a whole one' dfuse other daos://tank/home/dir
+	dfuse other daos://tank/twin/
+	cmp copy other/file
+	fails_with 'give --force' daos container destroy daos://tank/twin
+	fails_with busy daos container destroy ./other
+	daos container destroy --force ./other
+	not daos container query tank twin
+	unmount other
+	daos container create tank twin
 	daos container destroy daos://tank/twin
 	daos container destroy "$work/link"
 	[ ! -e "$work/link" ]

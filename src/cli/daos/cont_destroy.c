@@ -3,6 +3,8 @@
 
 #include <sys/stat.h>
 
+#include <daos_uns.h>
+
 #include "base/duration.h"
 #include "client/target/links.h"
 #include "cli/daos/quota.h"
@@ -58,6 +60,19 @@ kept_change(daos_handle_t poh, bool purge, const char *cont, const char *label,
 
 /* --- destroy --- */
 
+/* Check whether the path is only another spelling of the pool and the label. duns_destroy_path()
+ * would destroy that container although it is in use. */
+static bool
+is_plain_url(const char *path)
+{
+	struct duns_attr_t attr = {0};
+	const bool plain =
+	    path_is_url(path) && duns_resolve_path(path, &attr) == 0 && attr.da_rel_path == NULL;
+
+	duns_destroy_attr(&attr);
+	return plain;
+}
+
 static int
 destroy(struct cli *cli, const struct target *t, const char *path)
 {
@@ -67,6 +82,8 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 
 	if (rc == 0)
 		return 0;
+	if (rc == EBUSY && cli_flag(cli, "force")) /* a mount point cannot be removed */
+		return destroy(cli, t, NULL);
 	if ((rc == EPERM || rc == -DER_NO_PERM) && count_named(t->poh, t->cont) > 0)
 		return cli_fail_der(
 		    cli, -DER_NO_PERM,
@@ -122,7 +139,7 @@ run_destroy(struct cli *cli)
 	if (rc == 0)
 		rc = target_connect(cli, &t, DAOS_PC_RW | DAOS_PC_RO);
 	if (rc == 0)
-		rc = destroy(cli, &t, path);
+		rc = destroy(cli, &t, path != NULL && is_plain_url(path) ? NULL : path);
 	if (rc == 0 && !cli_json(cli)) {
 		fprintf(cli_out(cli), "Successfully destroyed container %s\n",
 			path != NULL ? path : t.cont);

@@ -558,7 +558,13 @@ operands_take(struct dfuse_conf *c, int nr, char **words)
 	}
 	if (nr > 0 && nr <= 2 && strncmp(words[nr - 1], "daos://", strlen("daos://")) == 0) {
 		c->mountpoint = nr == 2 ? words[0] : c->mountpoint;
-		return take_path(c, words[nr - 1]);
+		if (take_path(c, words[nr - 1]) != 0)
+			return 1;
+		return c->rel_path == NULL
+			   ? 0
+			   : start_fail("%s is a path inside a container, and dfuse "
+					"mounts a whole one; give its top",
+					words[nr - 1]);
 	}
 	if (nr > 3)
 		return start_fail("unexpected argument '%s'", words[3]);
