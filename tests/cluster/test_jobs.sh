@@ -225,6 +225,7 @@ job_array() { # the tasks of one user on one node
 
 	for id in 1 2 3 4; do task $id launch-dfuse.sh; done
 	refuses "other options" task 5 launch-dfuse.sh --read-only
+	DAOS_AGENT_DRPC_DIR=$work refuses "other options" task 5 launch-dfuse.sh # it may be that of another system
 	refuses "by this job" task 2 launch-dfuse.sh
 	exec 5>"$dir/log"
 	flock 5
@@ -255,6 +256,14 @@ job_array() { # the tasks of one user on one node
 	grep two "$dir/log"
 	kill -KILL $! # the last task, of which nothing else is ended
 	eventually ended 8
+	[ -z "$(mounts_below "/tmp/$pool")" ]
+
+	SLURM_JOB_ID=9-$$ bash -c 'launch-dfuse.sh "$0" -t 2 -e 1 && touch first && exec sleep 600' "$pool:root" &
+	eventually test -e first
+	refuses "other options" task 10 launch-dfuse.sh -t 1 -e 2
+	SLURM_JOB_ID=10-$$ bash -ec 'exec 5>lock; flock 5; launch-dfuse.sh "$0" -e 1 -t 2; exec 5>&-; flock -n lock clean-dfuse.sh "$0"; :' "$pool:root"
+	kill -KILL $! # the first task is the last
+	eventually ended 9
 	[ -z "$(mounts_below "/tmp/$pool")" ]
 }
 

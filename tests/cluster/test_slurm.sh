@@ -26,11 +26,13 @@ slurm_start() {
 		SlurmctldPidFile=$work/slurmctld.pid
 		SlurmdPidFile=$work/slurmd.%n.pid
 		SlurmdParameters=config_overrides
+		SelectType=select/cons_tres
+		SelectTypeParameters=CR_CPU
 		MailProg=/bin/true
 		Prolog=$work/prologue
 		Epilog=$work/epilogue
-		NodeName=a NodeHostname=a.invalid NodeAddr=127.0.0.1 Port=6821
-		NodeName=b NodeHostname=b.invalid NodeAddr=127.0.0.1 Port=6822
+		NodeName=a NodeHostname=a.invalid NodeAddr=127.0.0.1 Port=6821 CPUs=4
+		NodeName=b NodeHostname=b.invalid NodeAddr=127.0.0.1 Port=6822 CPUs=4
 		PartitionName=all Nodes=a,b Default=YES
 	CONF
 	mkdir slurm slurm.{a,b} bin
@@ -39,14 +41,15 @@ slurm_start() {
 	for node in a b; do unshare --mount slurmd -D -N $node & done
 }
 
-submit() { # submit SCRIPT: prints the job's id
+submit() { # submit SCRIPT [OPTION...]: prints the job's id
 	as_user env SLURM_CONF="$SLURM_CONF" PATH="$work/bin:$prefix/bin:/usr/bin:/bin" pool="$pool" dir="/tmp/$pool/job" \
-		sbatch --parsable -N 2 -D "$home1" -o job.out <<<"#!/bin/bash -x"$'\n'"$1"
+		sbatch --parsable -N 2 -D "$home1" -o job.out "${@:2}" <<<"#!/bin/bash -x"$'\n'"$1"
 }
+jobs_are() { [ "$(squeue -h | wc -l)" = "$1" ]; }
 is_idle() { [ -z "$(squeue -h)" ]; }
 
 slurm_steps() {
-	local job
+	local job nodes task
 	ip link set lo up
 	ip address add 192.0.2.1/32 dev lo # Slurm resolves no address on a machine that has only 127.0.0.1
 	qs --ranks 1 --size 1GiB --no-copy
@@ -88,6 +91,29 @@ slurm_steps() {
 	eventually is_idle
 	not grep -F "/tmp/$pool" "/proc/$(cat slurmd.a.pid)/mounts" "/proc/$(cat slurmd.b.pid)/mounts"
 	as_user daos filesystem find "daos://$pool/job/checkpoint"
+
+	# A job array, on one node and on both. The first task ends, the second is cancelled, and the others go on writing.
+	for nodes in 1 2; do
+		job=$(submit 'set -e
+			me=$SLURM_NNODES.$SLURM_ARRAY_TASK_ID
+			[ $SLURM_ARRAY_TASK_ID = 1 ] || until [ -e up.$SLURM_NNODES.1 ]; do sleep 0.3; done
+			launch-dfuse.sh $pool:job
+			touch up.$me
+			srun sh -ec "exec >$dir/$me.\$SLURMD_NODENAME; until [ -e stop.$me ]; do echo line; sleep 0.3; done; echo end"
+			clean-dfuse.sh $pool:job
+			touch done.$me' --array=1-4 -N $nodes -w a --open-mode=append)
+		for task in 1 2 3 4; do eventually test -e "$home1/up.$nodes.$task"; done
+		touch "$home1/stop.$nodes.1"
+		eventually test -e "$home1/done.$nodes.1"
+		scancel "${job}_2"
+		eventually jobs_are 2
+		touch "$home1/stop.$nodes".{3,4}
+		eventually is_idle
+		ls "$home1/done.$nodes".{3,4}
+		not grep -F "/tmp/$pool" "/proc/$(cat slurmd.a.pid)/mounts" "/proc/$(cat slurmd.b.pid)/mounts"
+	done
+	as_user daos filesystem copy "daos://$pool/job" "$home1/results"
+	[ "$(grep -rlx end "$home1/results" | wc -l)" = 9 ]
 }
 
 slurm_job() { # without authentication, so in a network of its own; everything ends with its namespace of processes

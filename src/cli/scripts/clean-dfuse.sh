@@ -51,7 +51,8 @@ shift
 # Leave the mount $1 to the other jobs. If this job's dfuse serves it, one of their standbys takes over.
 leave() {
 	local proc heir="" serves=0 err
-	for proc in "${theirs[@]}"; do [ "$(<"$proc/comm")" != dfuse-standby ] || heir=$(variable_of "$proc" DFUSE_STANDBY); done 2>/dev/null
+	for proc in "${theirs[@]}"; do [ "$(<"$proc/comm")" != dfuse-standby ] || heir=${heir:-$(variable_of "$proc" DFUSE_STANDBY)}; done 2>/dev/null
+	[ ${#ours[@]} -gt 0 ] || echo "clean-dfuse.sh: $1 stays mounted for another job; if that has ended, run this outside a job" >&2
 	for proc in "${ours[@]}"; do
 		case $(<"$proc/comm") in dfuse-standby) kill -KILL "${proc#/proc/}" ;; dfuse) serves=1 ;; esac
 	done 2>/dev/null
@@ -91,7 +92,7 @@ unmount() {
 	err=$(LC_ALL=C sync -- "$1" 2>&1)
 	usage=$("$bin/daos" filesystem query "$1" 2>/dev/null)
 	if [[ $usage = *"Changes fail with EROFS"* ]]; then
-		complain "delayed changes in $1 are lost, in these paths: $(sed -n 's/^ *Lost path: //p' <<<"$usage" | paste -sd ' '). Run their programs again. A mount that is still needed takes changes again after: ${usage##*, run: }"
+		complain "delayed changes in $1 are lost, in these paths: $(sed -n 's/^ *Lost path: //p' <<<"$usage" | paste -sd ' '). Run their programs again. A mount that is still needed takes changes again after: $(sed -n 's/^Changes fail with EROFS[^:]*: //p' <<<"$usage")"
 	elif [[ $err = *"error syncing"* && $err != *"not connected"* ]]; then
 		complain "delayed changes in $1 are lost (${err##*: }); the log of dfuse, or syslog, names the files"
 	elif [[ $usage = *Losses:* ]]; then # another sync has got the error

@@ -42,8 +42,9 @@ unset DAOS_JOB_SCRIPT
 proc=/proc/$PPID
 for name in SLURM_JOB_ID PBS_JOBID LSB_JOBID JOB_ID FLUX_JOB_ID; do
 	while [ -n "${!name:-}" ] && [ "$(variable_of "$proc" $name)" = "${!name}" ]; do
-		DAOS_JOB_SCRIPT=$proc:$(started "$proc") proc=/proc/$(sed -n 's/^PPid:\s*//p' "$proc/status")
-		export DAOS_JOB_SCRIPT
+		started "$proc"
+		export DAOS_JOB_SCRIPT=$mark
+		proc=/proc/$(sed -n 's/^PPid:\s*//p' "$proc/status")
 	done
 done
 

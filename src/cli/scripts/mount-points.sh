@@ -3,10 +3,8 @@
 
 # dfuse_processes [DIR]: print the /proc directories of all dfuse processes, or of those that have DIR as an argument.
 dfuse_processes() {
-	local comm
-	while read -r comm; do
-		if [ $# = 0 ] || grep -qszxF -- "$1" "${comm%/comm}/cmdline"; then echo "${comm%/comm}"; fi
-	done < <(grep -lsxE 'dfuse(-.*)?' /proc/[0-9]*/comm </dev/null)
+	grep -lsxE 'dfuse(-.*)?' /proc/[0-9]*/comm </dev/null |
+		if [ $# = 0 ]; then cat; else sed 's/comm$/cmdline/' | xargs -r grep -lszxF -e "$1"; fi | sed 's|/[a-z]*$||' || :
 }
 
 # mount_point_remove DIR [PREFIX-OF-RMDIR...]: remove an empty, write-protected /tmp/POOL/CONT, so that the next user creates and
@@ -43,8 +41,13 @@ job_task() {
 	echo "${DAOS_JOB_TASK:-$id}"
 }
 variable_of() { sed -zn "s/^$2=//p" "$1/environ" 2>/dev/null | tr -d '\0'; } # variable_of /proc/PID NAME
-# Print when the process /proc/PID started; nothing if it has ended.
-started() { sed -nE 's/.*\) [^Z] ([^ ]+ ){18}([0-9]+) .*/\2/p' "$1/stat" 2>/dev/null; }
+# started /proc/PID: set `mark` to /proc/PID:START, which no later process has; to nothing if it has ended.
+started() {
+	local fields=()
+	{ read -r mark <"$1/stat"; } 2>/dev/null && read -ra fields <<<"${mark##*) }"
+	[ "${fields[0]:-Z}" = Z ] && mark="" || mark=$1:${fields[19]}
+}
+runs() { local mark; started "${1%:*}"; [ "$mark" = "$1" ]; } # runs MARK
 
 # own_dfuse_processes DIR: those of the caller, in this mount namespace.
 own_dfuse_processes() {
@@ -56,17 +59,33 @@ own_dfuse_processes() {
 
 # mount_users DIR: sort them into the arrays `ours`, of this job and of jobs whose script has died, and `theirs`.
 mount_users() {
-	local proc script task
+	local proc procs line task
+	local -A values=()
 	task=$(job_task) ours=() theirs=()
-	for proc in $(own_dfuse_processes "$1"); do
-		script=$(variable_of "$proc" DAOS_JOB_SCRIPT)
-		if [[ $(variable_of "$proc" DAOS_JOB_TASK) = "$task" || ( -n $script && $(started "${script%:*}") != "${script#*:}" ) ]]; then
+	mapfile -t procs < <(own_dfuse_processes "$1")
+	while IFS= read -rd '' line; do # one program for all, because a node may have a hundred tasks
+		values[${line%%=*}]=${line#*=}
+	done < <(grep -szHE '^DAOS_JOB_(TASK|SCRIPT)=' "${procs[@]/%//environ}" </dev/null)
+	for proc in "${procs[@]}"; do
+		line=${values[$proc/environ:DAOS_JOB_SCRIPT]:-}
+		if [ "${values[$proc/environ:DAOS_JOB_TASK]:-}" = "$task" ] || { [ -n "$line" ] && ! runs "$line"; }; then
 			ours+=("$proc")
 		else
 			theirs+=("$proc")
 		fi
 	done
 }
+
+# share_watch /proc/PID DIR BIN: give up the share of that dfuse or standby when its job's script dies, since no scheduler may end it.
+# One watcher for each is enough. It keeps none of the caller's files open.
+share_watch() (
+	for fd in /proc/self/fd/*; do fd=${fd##*/} && [ "$fd" -gt 2 ] && exec {fd}>&-; done
+	script=$(variable_of "$1" DAOS_JOB_SCRIPT)
+	# shellcheck disable=SC2016
+	[ -z "$script" ] || DAOS_JOB_TASK=$(variable_of "$1" DAOS_JOB_TASK) LD_PRELOAD='' setsid -f bash -c '
+		cd / && . "$0/../share/daos/mount-points.sh" && exec 8<"$1" && flock -n 8 || exit
+		while [ -e /proc/self/fd/8/exe ]; do runs "$3" || exec "$0/clean-dfuse.sh" --here "$2"; sleep 2; done' "$3" "$1" "$2" "$script"
+) </dev/null >/dev/null 2>&1
 
 # mount_lock DIR: wait for other jobs that mount or unmount beside DIR, but not for ever, because any user can take the lock.
 mount_lock() { [ -z "$(job_task)" ] || ! { exec 9<"${1%/*}/"; } 2>/dev/null || flock -w 60 9 || :; }

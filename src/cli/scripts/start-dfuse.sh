@@ -66,23 +66,22 @@ listed=${real//\\/\\134}
 [[ $dir = /*[!/] ]] || dir=$real # clean-dfuse.sh finds the process by this argument
 arguments=(-m "$dir" --pool "$pool" --cont "$cont" "${rest[@]}")
 DAOS_JOB_TASK=$(job_task)
-DAOS_MOUNT_OPTIONS=$(printf '%s\n' "$pool:$cont" "${rest[@]}" | sort | paste -sd ' ')
+# Each option stays with its value. The agent decides which system the labels belong to.
+DAOS_MOUNT_OPTIONS="$pool:$cont$(sed 's/=/ /g; s/ -/\n-/g' <<<" ${rest[*]}" | LC_ALL=C sort | paste -sd ' ')"
+DAOS_MOUNT_OPTIONS+=", agent in $(realpath -m -- "${DAOS_AGENT_DRPC_DIR:-/var/run/daos_agent}")"
 export DAOS_JOB_TASK DAOS_MOUNT_OPTIONS
 
 join() { # the mount of the user's other jobs
-	local options
+	local options name proc
 	options=$(variable_of "$1" DAOS_MOUNT_OPTIONS)
 	[ "$options" = "$DAOS_MOUNT_OPTIONS" ] ||
 		die "$dir is mounted already for another job, with other options (${options:-unknown}); give the same, or $elsewhere"
+	[[ " ${rest[*]} " = *" --job "* ]] || die "$dir is mounted already for another job; to share it, give --job in all of them"
 	DFUSE_STANDBY=$$-$RANDOM$RANDOM "$bin/dfuse" "${arguments[@]}" 9>&- || exit 1
-	[ -n "${DAOS_JOB_SCRIPT:-}" ] || exit 0
-	# If the job is killed, and no scheduler ends its processes, this gives up its share.
-	# shellcheck disable=SC2016
-	setsid -f bash -c 'cd /; . "$0/../share/daos/mount-points.sh"
-		while mount_users "$1"; [ ${#ours[@]} -gt 0 ]; do
-			[ "$(started "${DAOS_JOB_SCRIPT%:*}")" = "${DAOS_JOB_SCRIPT#*:}" ] || exec "$0/clean-dfuse.sh" --here "$1"
-			timeout 10 tail --pid="${2##*/}" -f /dev/null
-		done' "$bin" "$dir" "${DAOS_JOB_SCRIPT%:*}" </dev/null >/dev/null 2>&1 9>&-
+	for proc in $(own_dfuse_processes "$dir"); do # the new standby, and the dfuse of a job that has been alone
+		read -r name <"$proc/comm"
+		[[ $name != dfuse && " ${servers[*]} " = *" $proc "* ]] || share_watch "$proc" "$dir" "$bin"
+	done 2>/dev/null
 	exit 0
 }
 [[ " ${rest[*]} " = *" -f "* || " ${rest[*]} " = *" --foreground "* ]] || mount_lock "$real"
@@ -91,9 +90,7 @@ if entry=$(grep -sF " ${listed// /\\040} fuse" /proc/mounts); then
 		die "$dir is mounted already by user $(id -nu "${BASH_REMATCH[1]}" 2>/dev/null); $elsewhere"
 	[[ -n $DAOS_JOB_TASK && $entry = *" fuse.daos "* ]] || die "$dir is mounted already; fusermount3 -u unmounts it"
 	mapfile -t servers < <(own_dfuse_processes "$dir")
-	for server in "${servers[@]}"; do
-		[ "$(variable_of "$server" DAOS_JOB_TASK)" != "$DAOS_JOB_TASK" ] || die "$dir is mounted already by this job"
-	done
+	! grep -qszxF "DAOS_JOB_TASK=$DAOS_JOB_TASK" "${servers[@]/%//environ}" </dev/null || die "$dir is mounted already by this job"
 	[ ${#servers[@]} = 0 ] || join "${servers[0]}"
 	# The scheduler has killed the last job's dfuse.
 	[[ $(LC_ALL=C stat -f -- "$dir" 2>&1) = *"not connected"* ]] || die "$dir is mounted already; $elsewhere"

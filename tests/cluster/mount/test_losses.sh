@@ -92,6 +92,7 @@ loss_in_fence() { # only the container that has lost something refuses changes
 	daos filesystem query pool | grep 'Lost path: daos://tank/home/fence/result'
 	not clean-dfuse.sh "$work/pool" 2>said
 	grep "/fence/result.*daos filesystem accept-loss $work/pool" said
+	[ "$(wc -l <said)" = 1 ]
 	not mountpoint -q pool
 }
 
