@@ -28,7 +28,7 @@ links_in_commands() {
 	[ "$(daos filesystem find "$url/link" -type f)" = "$url/link/dir/file" ]
 	[ "$(daos filesystem find "$url/short")" = "$url/short" ]
 	daos filesystem scan tank home --dfs-path /followed/link/dir
-	daos filesystem set-attr tank home --dfs-path /followed/link/new --oclass RP_2G1
+	daos filesystem set-attr tank home --dfs-path /followed/link/new --oclass S1
 	daos filesystem chmod --path "$url/link/new" --mode 0604
 	[ "$(stat -c %a "$top/link/new")" = 604 ]
 	fails_with "/followed/link links to" daos filesystem du "$url/link/.."
