@@ -177,6 +177,8 @@ rollback_is_alone() { # and an interrupted one keeps everybody out
 	grep -x old "$old/file"
 	"${rollback[@]}"
 	fails_with 'no unfinished rollback' "${rollback[@]}" --accept-mixed
+	daos container evict --all tank alone
+	fails_with 'endpoint shutdown' cat "$old/other"
 	unmount "$old"
 	interrupt
 	"${rollback[@]}" --accept-mixed

@@ -895,7 +895,12 @@ error_amend(struct dfuse *d, const struct job *job, int err)
 	if (err == EIO && job->admission.changes && vol->refusal.is_on &&
 	    job->admission.handle == NULL)
 		return EROFS; /* it has waited for the lost changes */
-	return (err == EINVAL || err == EIO) && dc_cont_evicted(vol->coh) ? ESHUTDOWN : err;
+	if (err != EINVAL && err != EIO)
+		return err;
+	/* The mount of a snapshot reads through a second handle, which learns of it first. */
+	if (vol == d->home && vol->dfs != NULL && dc_cont_evicted(vol->dfs->coh))
+		return ESHUTDOWN;
+	return dc_cont_evicted(vol->coh) ? ESHUTDOWN : err;
 }
 
 /* All that libfuse sends passes here. What a job does after its reply is not given up. */
