@@ -236,7 +236,7 @@ class Files(unittest.TestCase):
 
         self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         file, written = self.fs.open(f"{self.top}/f", "ab"), b""
-        for step, call in ("_store_rest", file.flush), ("_look", file.flush), ("_target", file.close):
+        for step, call in ("_store_whole", file.flush), ("_look", file.flush), ("_target", file.close):
             written += step.encode()
             file.write(step.encode())
             interrupt(step)
@@ -312,6 +312,18 @@ class Files(unittest.TestCase):
         with self.assertRaises(OSError), self.fs.open(f"{self.top}/c/log", "ab") as file:
             self.fs.rm(f"{self.top}/c", recursive=True)
             file.write(b"nowhere")
+
+    def test_rotated_log_stays_private(self):
+        log = self.mounted / "log"
+        for old in b"", b"old":
+            log.write_bytes(old)
+            log.chmod(0o600)
+            with self.fs.open(f"{self.top}/log", "ab") as file:
+                for data in b"short", bytes(2 * MIB):
+                    log.unlink()
+                    file.write(data)
+                    file.flush()
+                    self.assertEqual((log.stat().st_mode, log.stat().st_size), (0o100600, len(data)))
 
     def test_append_only_whole_compressed_streams(self):
         url, member = f"daos://{self.top}/f", gzip.compress(os.urandom(40000))

@@ -248,9 +248,20 @@ class Mount:
             _native.remove(*self.place(path), recursive)
 
     def rename(self, path: str, new_path: str) -> None:
-        self.refuse_cont_link(new_path)
+        """It creates missing directories."""
+        directory, name = self.place(path)
+        new_parent, new_name = posixpath.split(new_path)
         try:
-            _native.move(*self.place(path), *self.place(new_path))
+            new_directory = directory if new_parent == posixpath.dirname(path) else self.open_dir(new_parent)
+        except FileNotFoundError:
+            self.lookup(path, O_PATH | os.O_NOFOLLOW)
+            self.makedirs(new_parent)
+            new_directory = self.open_dir(new_parent)
+        found = _native.call_each(((new_directory, os.fsencode(new_name)),), LOOK, O_PATH | os.O_NOFOLLOW)[0]
+        if isinstance(found, tuple) and stat.S_ISDIR(found[1]):
+            self.refuse_cont_link(new_path)
+        try:
+            _native.move(directory, name, new_directory, os.fsencode(new_name))
         except OSError as error:
             named = self.error(error.errno, path)
             raise OSError(named.errno, named.strerror, named.filename, None, self.url(new_path)) from None

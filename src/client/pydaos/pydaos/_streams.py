@@ -211,7 +211,8 @@ class WriteBuffer(io.BufferedIOBase):
             self._open, self._final_name = mount.place(self._path)
             found = self._find()
         self.name = mount.url(self._path)
-        self._check_target(found)
+        old = self._check_target(found)
+        self._new_mode = stat.S_IMODE(options.mode) & (found.mode if found and old else ~0)  # a private file may be gone by then
         if mount.writable and "@" not in mount.cont:
             with mount.naming(self._path):
                 _native.require(self._opened(), os.W_OK | os.X_OK)
@@ -229,7 +230,7 @@ class WriteBuffer(io.BufferedIOBase):
         directory, options = self._opened(), self._options
         if self._hidden is None:
             old = self._check_target(self._find())
-            mode = options.mode if old is None else options.mode & 0o700
+            mode = self._new_mode if old is None else options.mode & 0o700
             self._partial_name = f".pydaos-{os.urandom(8).hex()}.partial".encode()
             with self._mount.naming(self._path):
                 self._hidden = _native.create(directory, self._partial_name, stat.S_IFREG | stat.S_IMODE(mode),
@@ -350,15 +351,21 @@ class WriteBuffer(io.BufferedIOBase):
         """Make the stored data visible under the file's name."""
         self._rename(bool(self._options.open_flags & os.O_EXCL))
 
+    def _publish_whole(self, data: bytes, flags: int) -> None:
+        call_one(STORE, flags, self._opened(), self._final_name, data, self._new_mode)
+
     def _store_whole(self) -> bool:
+        """Publish what is gathered without a hidden file, if that is possible."""
+        if self._needs_hidden or self._hidden is not None or self._gathered_bytes > STORE_BYTES:
+            return False
         try:
             with self._mount.naming(self._path):
-                call_one(STORE, self._options.open_flags, self._opened(), self._final_name, self._gathered[:self._gathered_bytes],
-                         stat.S_IMODE(self._options.mode))
+                self._publish_whole(self._gathered[:self._gathered_bytes], self._options.open_flags)
         except OSError as error:
             if error.errno not in NEEDS_HIDDEN:
                 raise
             return False
+        self._gathered_bytes = 0
         return True
 
     def close(self) -> None:
@@ -368,7 +375,7 @@ class WriteBuffer(io.BufferedIOBase):
         if self._open is None:
             return
         try:
-            if self._needs_hidden or self._hidden is not None or self._gathered_bytes > STORE_BYTES or not self._store_whole():
+            if not self._store_whole():
                 self._store_rest()
                 with self._mount.naming(self._path):
                     self._publish()

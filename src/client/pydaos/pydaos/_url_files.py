@@ -9,7 +9,7 @@ import sys
 import threading
 import warnings
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Callable
@@ -18,7 +18,7 @@ from fsspec.spec import AbstractBufferedFile
 
 from . import _native
 from ._compressed import Compression
-from ._mount import Mount, Stat
+from ._mount import Mount
 from ._paths import LOOK, Opened, call_one
 from ._signals import Result, uninterrupted
 from ._streams import CALL_BYTES, GATHER_BYTES, MIB, BufferedReader, Options, Reader, WriteBuffer, bytes_of
@@ -263,7 +263,7 @@ class AppendFile(UpdateFile):
     A small write only joins a queue. All other work happens in `_run()`, where no signal handler can leave it half done.
     """
 
-    _loads_at_once = False
+    _loads_at_once = _needs_hidden = False
 
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         self._truncated = self._flushed = False
@@ -367,13 +367,18 @@ class AppendFile(UpdateFile):
         self._flushed = True
         position = self.tell() if self.tell() != self._bytes else None
         directory = self._opened()
-        with self._settled() as hidden:
-            self._publish()
-            if self._open is None:
-                self._open, self._hidden = directory, None
-            else:
-                _native.truncate(hidden, 0)
+        try:
+            if not self._store_whole():
+                with self._settled() as hidden:
+                    self._publish()
+                    if self._open is None:
+                        self._open, self._hidden = directory, None
+                    else:
+                        _native.truncate(hidden, 0)
             self._look()
+        except BaseException as failure:
+            self._fail(failure)
+            raise
         self._truncated, self._stored_bytes = False, self._bytes if position is None else position
 
     def _end(self, error: BaseException | None) -> None:
@@ -426,8 +431,21 @@ class AppendFile(UpdateFile):
         with suppress(FileNotFoundError):
             return Opened(*call_one(LOOK, os.O_WRONLY, *place)).file
         with suppress(FileExistsError):
-            _native.create(*place, stat.S_IFREG | stat.S_IMODE(Stat(*_native.stat(self._file())).mode), 0, 0)
+            _native.create(*place, stat.S_IFREG | self._new_mode, 0, 0)
         return Opened(*call_one(LOOK, os.O_WRONLY, *place)).file
+
+    def _append(self, pieces: Iterable[memoryview]) -> None:
+        target = self._target()
+        for piece in pieces:
+            while not _appended(target, piece):  # another writer has replaced the file
+                target = self._target()
+
+    def _publish_whole(self, data: bytes, flags: int) -> None:
+        if self._old_bytes == 0:
+            with suppress(FileExistsError):
+                super()._publish_whole(data, os.O_EXCL)
+                return
+        self._append([memoryview(data)] if data else [])
 
     def _publish(self) -> None:
         if self._truncated:
@@ -437,9 +455,6 @@ class AppendFile(UpdateFile):
             with suppress(FileExistsError):
                 self._rename(exclusive=True)
                 return
-        target = self._target()
         buffer = memoryview(bytearray(min(self._bytes - self._old_bytes, _APPEND_BYTES)))
         self.seek(self._old_bytes)
-        while nr := WriteFile.readinto(self, buffer):
-            while not _appended(target, buffer[:nr]):  # another writer has replaced the file
-                target = self._target()
+        self._append(buffer[:nr] for nr in iter(partial(WriteFile.readinto, self, buffer), 0))

@@ -20,7 +20,7 @@ Mode `a` adds its data to the file at `flush()` and `close()`, so many processes
 - `io.BufferedWriter` does not pass `flush()` on, so others see its data when the file itself is flushed or closed.
 - In a transaction only the commit appends. If the file is renamed or removed, the next flush creates it again.
 - Threads may share the file. Forked children may append too, if you flush before the fork. A child that does not close the file
-  leaves an empty hidden file.
+  may leave an empty hidden file.
 
 `ls("")` lists the pools, and `ls("tank")` a pool's containers. Listings leave out the reserved names of the manual.
 The file system stays connected to each container that it has used, until you call its `close()`.
@@ -299,12 +299,12 @@ class DaosFileSystem(AbstractFileSystem):
             names.add(new)
         for old, new in moves:
             (mount, old_inner), (other, new_inner) = self._locate(old, writable=True), self._locate(new, writable=True)
-            mount.lookup(old_inner, O_PATH | os.O_NOFOLLOW)
             if mount is other or mount.uuids == other.uuids and "@" not in other.cont:
-                mount.makedirs(os.path.dirname(new_inner))
                 mount.rename(old_inner, new_inner)
                 self.invalidate_cache()
-            elif not recursive and self.isdir(old):
+                continue
+            mount.lookup(old_inner, O_PATH | os.O_NOFOLLOW)
+            if not recursive and self.isdir(old):
                 raise mount.error(errno.EISDIR, old_inner)
             elif maxdepth is not None and self.isdir(old):
                 raise ValueError("mv() between containers does not support maxdepth")
