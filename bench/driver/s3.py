@@ -48,9 +48,9 @@ class Server:
         signature = hmac.digest(self.signing_key, f"AWS4-HMAC-SHA256\n{self.date}\n{self.scope}\n{digest}".encode(), "sha256")
         return f"{path}?{text}&X-Amz-Signature={signature.hex()}"
 
-    def ask(self, method: str, key: str, query: dict[str, str] | None = None) -> str:
+    def ask(self, method: str, key: str, query: dict[str, str] | None = None, body: bytes | None = None) -> str:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=600)
-        connection.request(method, self.target(method, key, query))
+        connection.request(method, self.target(method, key, query), body)
         reply = connection.getresponse()
         if reply.status >= 300:
             raise Failed(f"{method} {key}: status {reply.status}")
