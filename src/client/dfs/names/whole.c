@@ -175,7 +175,7 @@ get_once(struct getting *g)
 	w->is_linked = (e->flags & E_LINK) != 0;
 	read_again = (e->flags & (E_LINK | E_DELAYED)) != 0;
 	if (rc != 0 || (rc = inode_of_entry(dfs, e, &seen, NULL, &inode)) != 0)
-		return rc == ERESTART ? ESTALE : rc;
+		return rc == ERESTART && daos_handle_is_valid(g->th) ? ESTALE : rc;
 	rc = may_access(dfs, inode, R_OK);
 	w->readable = rc == 0;
 	if (rc == EACCES)
