@@ -56,11 +56,18 @@ idiom_alone(void **state)
 {
 	const unsigned all = DAOS_COO_EX | DAOS_COO_EVICT_ALL;
 	daos_handle_t first, coh;
+	struct daos_ace *ace;
+	struct daos_acl *acl;
 
 	ok(daos_cont_create_with_label(scene.poh, "alone", NULL, NULL, NULL));
 	ok(daos_cont_open(scene.poh, "alone", DAOS_COO_RW, &first, NULL, NULL));
 	ok(daos_cont_open(scene.poh, "alone", all, &coh, NULL, NULL));
 	ok(daos_cont_close(first, NULL));
+	ok(daos_ace_from_str("A:G:GROUP@:rwt", &ace));
+	acl = daos_acl_create(&ace, 1);
+	ok(daos_cont_update_acl(coh, acl, NULL));
+	daos_acl_free(acl);
+	daos_ace_free(ace);
 	ok(daos_cont_set_owner_no_check(coh, "somebody@", NULL, NULL));
 	ok(daos_cont_close(coh, NULL));
 	assert_int_equal(daos_cont_open(scene.poh, "alone", all, &coh, NULL, NULL), -DER_NO_PERM);

@@ -210,10 +210,10 @@ shared_rights() {
 	has_handles rights 2
 	as_user daos container update-acl tank rights -e "A::$user2@:rt"
 	who=$user2 refused 1 tank rights
-	stores r2 DER_SUCCESS # an open handle keeps its rights
+	stores r2 DER_NO_HDL # the new list would refuse its handle
 
 	hold o2 connect tank rights
-	dmg pool update-acl tank -e "A::$user1@:r"
+	dmg pool delete-acl tank --principal "u:$user1@"
 	refused 1 tank rights
 	allow_users tank
 

@@ -219,6 +219,7 @@ job_array() { # the tasks of one user on one node
 	local dir=/tmp/$pool/root
 	task() { SLURM_JOB_ID=$1-$$ SLURM_JOB_NODELIST=localhost "$2" "daos://$pool/root" "${@:3}"; }
 	ended() { [ -z "$(task_processes "$1")" ]; }
+	killed() { task_processes "$1" | xargs -r kill -KILL || true; ended "$1"; } # as by a scheduler; a keeper may start a further dfuse
 	task 1 launch-dfuse.sh & task 2 launch-dfuse.sh && wait $!
 	task 1 clean-dfuse.sh && task 2 clean-dfuse.sh
 	[ -z "$(mounts_below "/tmp/$pool")" ]
@@ -238,7 +239,7 @@ job_array() { # the tasks of one user on one node
 	exec 5>&- 5>>"$dir/log"
 	local serving=2 other=3
 	task_processes 2 | xargs -I{} cat /proc/{}/comm | grep -x dfuse || serving=3 other=2
-	task_processes $serving | xargs kill -KILL # as the scheduler does
+	eventually killed $serving
 	echo two >&5
 	exec 5>&-
 	[ "$(xargs <"$dir/log")" = "one two" ]
@@ -247,8 +248,7 @@ job_array() { # the tasks of one user on one node
 	ended $other
 
 	task 6 launch-dfuse.sh
-	task_processes 6 | xargs kill -KILL
-	eventually ended 6
+	eventually killed 6
 	task 7 launch-dfuse.sh # in place of the dead mount
 	SLURM_JOB_ID=8-$$ bash -c 'launch-dfuse.sh "$0" && touch begun && exec sleep 600' "$pool:root" &
 	eventually test -e begun

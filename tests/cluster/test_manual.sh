@@ -133,7 +133,7 @@ tutorial() {
 }
 
 findings_are_explained() { # a kind is a string of lower-case words, and begins with its subject
-	local subjects='access|certificate|client|clock|container|conversion|data|device|engine|file|io|large|master|metadata|old|pool|ranks?|rebuild|repair|roles|rolling'
+	local subjects='access|certificate|client|clock|container|conversion|data|device|engine|file|io|large|master|metadata|old|pool|ranks?|rebuild|repair|roles|rollback|rolling'
 	subjects+='|copies|drives|key|fault|neighbour|rack|server|service|snapshot|storage|system|targets?'
 	diff <(sed -n 's/^### //p' "$root/docs/reference/findings.md" | sort) \
 		<(cat "$root"/src/{server/mgmt,server/control,client}/health/*.c "$root/src/proto/conversion.h" | grep -oE "\"($subjects)_[a-z_]+\"" | tr -d '"' | grep -vxE 'service_up|client_nodes' | sort -u)

@@ -22,8 +22,8 @@ addresses() {
 	daos filesystem copy daos://tank/twin/file copy
 	cmp copy "$mnt/dir/file"
 	fails_with 'write daos://tank/data' daos filesystem copy copy tank:data
-	daos container create-snap "$mnt/dir" --snap monday
-	for command in destroy evict 'rollback --snap monday' 'set-owner --user root@' 'update-acl -e A::EVERYONE@:r'; do
+	daos container create-snap "$mnt/dir" --snap first
+	for command in destroy evict 'rollback --snap first' 'set-owner --user root@' 'update-acl -e A::EVERYONE@:r'; do
 		for address in "$mnt/dir" daos://tank/home/dir "--path=$mnt/dir/file"; do
 			# shellcheck disable=SC2086
 			fails_with 'acts on the whole container' daos container $command "$address"

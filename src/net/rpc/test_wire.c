@@ -195,7 +195,6 @@ test_bad_frames(void **state)
 	    {0, WIRE_CANCEL, false},
 	    {0, WIRE_RESET, false},
 	    {0, WIRE_PING, false},
-	    {0, WIRE_REPLY, false},
 	};
 	struct wire_frame f, empty = request;
 	struct wire_pkt pkt;

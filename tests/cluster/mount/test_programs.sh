@@ -42,7 +42,8 @@ autotest() { omits $'\e' daos pool autotest --skip-big tank; } # a pipe gets no 
 dfs_sample() {
 	gcc -o "$work/sample" "$root/tests/api/dfs_sample.c" -I"$root/out/include" -L"$root/out/lib64" \
 		-Wl,-rpath,"$root/out/lib64" -ldaos -ldfs
-	"$work/sample" tank home
+	daos container create --type=POSIX --properties=rd_fac:0 tank sample # its file has the class SX
+	"$work/sample" tank sample
 }
 
 fio_dfs_engine() { "$root/tests/clients/fio.sh" tank home; }

@@ -84,14 +84,9 @@ value_write(struct with_pool *w, struct value *v)
 static int co_fn
 writes(struct with_pool *w)
 {
-	static const uint8_t wrong[CELL / CHUNK * 4];
 	struct value values[] = {
-	    {{0, CELL}, 1},
-	    {{CHUNK - 1, 100000}, 1},
-	    {{5000, 12345}, 7},
-	    {{1, 3}, 40000},
+	    {{0, CELL}, 1}, {{CHUNK - 1, 100000}, 1}, {{5000, 12345}, 7}, {{1, 3}, 40000},
 	    {{0}, 99999},
-	    {{0, CELL}, 1, &(struct vos_iod_sums){.sum = wrong, .bytes = sizeof(wrong)}},
 	};
 
 	check_rc(use_checksums(w), 0);
@@ -121,6 +116,7 @@ reads(struct with_pool *w)
 {
 	static const uint8_t zero[CELL / CHUNK * 4];
 	struct value whole = {{0, CELL}, 1}, single = {{0}, CELL}, inner;
+	struct vos_update *up;
 
 	check_rc(use_checksums(w), 0);
 	check_rc(value_write(w, &whole), 0);
@@ -141,10 +137,12 @@ reads(struct with_pool *w)
 		check_rc(compared(w, inner, READER), edge ? -DER_CSUM : 2 * CHUNK);
 		check_rc(mem_disk_flip_bit(w->t.disk, POOL_NAME ".data", bit), 0);
 	}
-	/* A reader would skip a checksum of zero, so the target finds that these are wrong. */
+	/* A reader would skip a checksum of zero, so the target must not store wrong ones. */
 	whole.sums = &(struct vos_iod_sums){.sum = zero, .bytes = sizeof(zero)};
-	check_rc(value_write(w, &whole), 0);
-	check_rc(compared(w, whole, READER), -DER_CSUM);
+	check_rc(vos_update_begin(w->cont, io_of(&whole), &up), 0);
+	memcpy(up->iovs->iov_base, data, up->iovs->iov_len);
+	check_rc(vos_update_write_start(up), -DER_CSUM);
+	vos_update_cancel(up);
 	return 0;
 }
 

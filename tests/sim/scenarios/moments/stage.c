@@ -121,6 +121,15 @@ stage_create(const struct sc_conf *conf, uint64_t losses, const daos_oclass_id_t
 
 	SC_CHECK(s != NULL);
 	sc_open_tank(&s->sc, conf, SCM_BYTES, nvme_bytes);
+	/* The scenes count the rounds of aggregation from here. */
+	for (uint32_t i = 0; i < conf->engine_nr; i++) {
+		for (uint32_t k = 0; s->sc.nodes[i].engine != NULL && k < conf->target_nr; k++) {
+			struct target *t = &s->sc.nodes[i].engine->targets[k];
+
+			t->agg_urgent = t->agg_wanted = true;
+			co_waitq_wake_all(&t->agg_wake);
+		}
+	}
 	connect(s, losses, checksums);
 	s->obj_nr = obj_nr;
 	for (uint32_t i = 0; i < obj_nr; i++) {

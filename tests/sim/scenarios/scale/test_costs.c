@@ -167,13 +167,15 @@ rebuilt(uint64_t seed)
 	static const uint32_t sizes[] = {BYTES / 2, 47008};
 
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-		const uint32_t lost = ENGINE_NR - 1;
-		uint32_t members[SC_ENGINES_MAX];
+		uint32_t members[SC_ENGINES_MAX], lost = 0;
 		struct costs before;
 		daos_obj_id_t oid;
 		struct sc_value v;
 
 		world_open(seed);
+		/* It has no replica, so the management service outlasts a second failure. */
+		while (w.sc.nodes[lost].rank != ENGINE_NR - 1)
+			lost++;
 		oid = array_led_by(OC_EC_2P1G1, lost);
 		transfer(oid, true, sizes[i]);
 		sim_run_for(w.sc.sim, REST_S * SC_SEC);

@@ -200,6 +200,21 @@ refusals_check(struct visit *v)
 	SC_CHECK(history_count(s, "container open", v->label, -DER_NO_PERM) == 1);
 }
 
+static void
+group_admit(daos_handle_t coh)
+{
+	struct daos_ace *ace = daos_ace_create(DAOS_ACL_OWNER_GROUP, NULL);
+	struct daos_acl *acl;
+
+	SC_CHECK(ace != NULL);
+	ace->dae_access_types = DAOS_ACL_ACCESS_ALLOW;
+	ace->dae_allow_perms = DAOS_ACL_PERM_READ | DAOS_ACL_PERM_WRITE | DAOS_ACL_PERM_GET_PROP;
+	acl = daos_acl_create(&ace, 1);
+	SC_RC(daos_cont_update_acl(coh, acl, NULL));
+	daos_acl_free(acl);
+	daos_ace_free(ace);
+}
+
 void
 guest_visit(struct site *s)
 {
@@ -209,6 +224,7 @@ guest_visit(struct site *s)
 	snprintf(v.label, sizeof(v.label), "shared%u", ++s->serial);
 	v.coh = container_create(s->sc.clients[OWNER].poh, v.label, &shared);
 	project_ask(v.coh, "me@");
+	group_admit(v.coh);
 	limit_set(s, LIMIT_BYTES);
 	guest_work(&v);
 	for (enum load_by by = LOAD_BY_JOB; by <= LOAD_BY_CONT; by++)
