@@ -3,7 +3,7 @@ project('daos', 'c',
   license: 'Apache-2.0',
   meson_version: '>= 0.61.0',
   default_options: [
-    'c_std=gnu11',
+    'c_std=gnu2x', # C23, by the name that every release of meson knows
     'warning_level=2',
     'werror=true',
     'buildtype=release',

@@ -24,6 +24,7 @@
  */
 #include "cluster/map/ring.h"
 
+#include <assert.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -311,6 +312,7 @@ most_crowded(const struct rack_tally *c, const int32_t *ties, uint32_t size, int
 {
 	int32_t most = INT32_MIN;
 
+	assert(size > 0);
 #pragma GCC unroll 19
 	for (uint32_t m = 0; m < size; m++)
 		most = MAX(most, (int32_t)(c->counts[c->of_member[m]] << COUNT_SHIFT) + ties[m]);

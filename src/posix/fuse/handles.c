@@ -17,7 +17,7 @@
 
 enum { POOL, CONT, DFS, HANDLE_NR, HANDLE_BYTES_MAX = 16 << 20 };
 
-static const char magic[8] = "dfuse-h1";
+[[gnu::nonstring]] static const char magic[8] = "dfuse-h1";
 
 static int
 handle_export(const struct volume *vol, int which, d_iov_t *global)

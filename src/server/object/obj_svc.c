@@ -399,9 +399,9 @@ int co_fn
 obj_queue_wait(struct obj_svc *svc, const struct rpc_in *in, struct byte_sem *queue, uint64_t bytes,
 	       uint64_t *ret_taken)
 {
-	enum { WAIT_MS = RPC_DEADLINE_DEFAULT_MS / 4 };
-	int rc =
-	    byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + WAIT_MS * 1000000ull, ret_taken);
+	enum { QUEUE_WAIT_MS = RPC_DEADLINE_DEFAULT_MS / 4 };
+	int rc = byte_sem_get_until(queue, bytes, xs_now_ns(svc->xs) + QUEUE_WAIT_MS * 1000000ull,
+				    ret_taken);
 
 	/* The requests of one job keep their order here. */
 	if (rc == 0 && in->priv != NULL && obj_share(in)->begin_ns < svc->share.jobs_until_ns &&

@@ -331,14 +331,14 @@ part_of(const struct change *c, uint32_t shard)
 static bool
 is_removal(const struct tx_list *l)
 {
-	enum { REMOVAL_BYTES = 256 << 10 };
+	enum { REMOVAL_LIST_BYTES = 256 << 10 };
 	const struct tx_msg *m = l->m;
 	struct vos_space space = {0};
 
 	if ((m->head.note.flags & NOTE_RENAMES) != 0)
 		vos_pool_space(l->cont->pool->vos, &space);
-	return ((m->head.note.flags & NOTE_REMOVES) != 0 || space.scm_free > REMOVAL_BYTES) &&
-	       m->list_len <= REMOVAL_BYTES;
+	return ((m->head.note.flags & NOTE_REMOVES) != 0 || space.scm_free > REMOVAL_LIST_BYTES) &&
+	       m->list_len <= REMOVAL_LIST_BYTES;
 }
 
 static int co_fn
