@@ -71,6 +71,7 @@ struct saved_handle {
 	int32_t shm_id;    /* of the segment that has this record */
 	uint8_t user, loss;
 	bool direct, locked;
+	bool told; /* only a successor of level 9 reads it */
 	uint64_t session, unused;
 	uint64_t lost_ns; /* only a successor of level 9 reads it */
 	uint64_t keys[HOLDER_KEY_NR];

@@ -7,6 +7,13 @@
 
 #define IS_TEXT(array) (memchr(array, '\0', sizeof(array)) != NULL)
 
+/* The dfuse of the other live level reads and writes the same records. */
+static_assert(sizeof(struct state) == 23232 && sizeof(struct saved_volume) == 408 &&
+	      offsetof(struct saved_node, name) == 91 && sizeof(struct saved_handle) == 168 &&
+	      sizeof(struct saved_lock) == 64 && sizeof(struct saved_guest) == 24 &&
+	      sizeof(struct saved_request) == 408 && sizeof(struct saved_pages) == 1016 &&
+	      sizeof(struct saved_loss) == 40);
+
 /* An offset stays that of a record, but the record may have been freed and used again. */
 static bool
 is_record(uint32_t off)
