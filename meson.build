@@ -125,6 +125,10 @@ add_project_arguments(
   '-Wmissing-prototypes',
   language: 'c')
 
+# The linker of conda-forge has other defaults than those of distributions. LD_LIBRARY_PATH must override the path that a program
+# carries, and packages find their debugging symbols by the build ID.
+add_project_link_arguments('-Wl,--enable-new-dtags,--build-id,--hash-style=gnu', language: 'c')
+
 # Only gcc knows this one.
 add_project_arguments(cc.get_supported_arguments('-Wno-format-truncation'), language: 'c')
 

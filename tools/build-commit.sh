@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 builder=$PWD/tools/build.py suffix="" options=(--buildtype=release)
 if [ "${1:-}" = --unoptimized ]; then
-	suffix=-O0 options=(-Doptimization=0 -Ddebug=false -Dwerror=false)
+	suffix=-O0 options=(-Doptimization=0 -Ddebug=false)
 	shift
 fi
 name=$(git rev-parse --quiet --verify --short=12 "${1:?usage: build-commit.sh [--unoptimized] COMMIT}^{commit}") ||
@@ -22,7 +22,8 @@ if [ ! -e "$top/installed" ]; then
 	cd "$top"
 	trap '[ -e installed ] || tail -n 20 log >&2' EXIT
 	! grep -qs "^option(.quick." source/meson_options.txt || options+=(-Dquick=enabled) # like the build that it is compared with
-	meson setup build source --prefix="$top/out" "${options[@]}" >log 2>&1
+	# The compiler may be newer than the commit, and its linker may have other defaults (see meson.build).
+	LDFLAGS="-Wl,--enable-new-dtags ${LDFLAGS:-}" meson setup build source --prefix="$top/out" -Dwerror=false "${options[@]}" >log 2>&1
 	"$builder" --install build >>log 2>&1
 	touch installed
 fi

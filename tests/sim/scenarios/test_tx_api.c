@@ -630,7 +630,7 @@ static void
 scene_other_size(struct stage *s)
 {
 	daos_recx_t recx = {.rx_nr = 1};
-	char buf[4] = "abcd";
+	char buf[] = {'a', 'b', 'c', 'd'};
 	struct sc_value v;
 
 	sc_value_init(&v, buf, sizeof(buf));

@@ -99,11 +99,11 @@ test_io(void **state)
 static int
 body_list(struct world *w)
 {
-	enum { KEY_NR = 1000 };
+	enum { LISTED_NR = 1000 };
 	struct raw *r = &w->raw[0];
 	struct obj_list m = {.kind = OBJ_LIST_DKEY, .max_nr = 100, .max_bytes = 4096};
 	struct obj_query q = {0};
-	uint8_t seen[KEY_NR] = {0};
+	uint8_t seen[LISTED_NR] = {0};
 	struct rpc_call call;
 	struct codec_wr wr;
 	uint32_t rounds = 0, found = 0;
@@ -111,7 +111,7 @@ body_list(struct world *w)
 
 	make_pool(w);
 	fresh_cap(w, CAP_READ | CAP_WRITE);
-	for (int i = 0; i < KEY_NR; i++) {
+	for (int i = 0; i < LISTED_NR; i++) {
 		char key[32];
 
 		snprintf(key, sizeof(key), "key-%d", i);
@@ -146,7 +146,7 @@ body_list(struct world *w)
 		codec_wr_fini(&wr);
 		assert_true(rounds < 100);
 	}
-	assert_int_equal(found, KEY_NR);
+	assert_int_equal(found, LISTED_NR);
 
 	/* a key that does not fit says how long it is */
 	{

@@ -127,14 +127,14 @@ scene_renewal_too_narrow(uint64_t seed)
 void
 scene_removed_ranks(uint64_t seed)
 {
-	enum { NODE_NR = 9, LEFT_NR = 4 };
-	struct site *s = site_create(seed, NODE_NR, 1, 0);
+	enum { SITE_NODES = 9, LEFT_NR = 4 };
+	struct site *s = site_create(seed, SITE_NODES, 1, 0);
 
-	for (uint32_t node = LEFT_NR; node < NODE_NR; node++)
+	for (uint32_t node = LEFT_NR; node < SITE_NODES; node++)
 		server_remove(s, node, roll(s, 2) == 0);
 	sc_crash(&s->sc, 0);
 	SC_CHECK(sc_wait_finding(&s->sc, "pool_degraded", 0, true, LIMIT_NS));
-	for (uint32_t node = 1; node < NODE_NR; node++)
+	for (uint32_t node = 1; node < SITE_NODES; node++)
 		SC_CHECK(sc_finding_nr(&s->sc, "pool_degraded", node) == 0);
 	site_check(s, 0);
 	site_destroy(s);

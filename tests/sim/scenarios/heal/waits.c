@@ -73,9 +73,9 @@ scene_slow_resyncs(uint64_t seed)
 void
 scene_old_attempt(uint64_t seed)
 {
-	enum { NODE_NR = 7 };
+	enum { SITE_NODES = 7 };
 	enum { STAY_OFF, REBUILT, REBOOT, POWER_CUT } how = seed % 4;
-	struct site *s = site_create(seed, NODE_NR, 2, how == REBUILT ? 5 : 0);
+	struct site *s = site_create(seed, SITE_NODES, 2, how == REBUILT ? 5 : 0);
 	struct file *f = &s->files[seed / 4 % 4];
 	uint32_t members[SC_ENGINES_MAX], other;
 	struct sc_value v;
@@ -86,12 +86,12 @@ scene_old_attempt(uint64_t seed)
 	sim_net_lose_if(s->sc.sn, site_is_decision, NULL);
 	file_check(f);
 	site_pass_ms(s, 130000);
-	for (uint32_t n = 0; n < NODE_NR; n++)
+	for (uint32_t n = 0; n < SITE_NODES; n++)
 		if (how == POWER_CUT || n == members[0] || n == other)
 			sc_crash(&s->sc, n);
 	site_pass_ms(s, 5000);
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
-	for (uint32_t n = 0; how >= REBOOT && n < NODE_NR; n++)
+	for (uint32_t n = 0; how >= REBOOT && n < SITE_NODES; n++)
 		if (s->sc.nodes[n].engine == NULL && n != members[0])
 			sc_start(&s->sc, n);
 	site_pass_ms(s, 10000);

@@ -223,7 +223,7 @@ static void
 last_to_go(uint64_t seed, bool tx)
 {
 	static const daos_oclass_id_t classes[] = {OC_RP_3G1};
-	enum { LEADER, HOLDER, DEAF, BEGUN_MS = 3 };
+	enum { LEADING, HOLDER, DEAF, BEGUN_MS = 3 };
 	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
 	uint32_t nodes[SC_ENGINES_MAX], value;
 	struct sc_value v;
@@ -239,11 +239,11 @@ last_to_go(uint64_t seed, bool tx)
 	cut_client(s, true, false);
 	sim_run_for(s->sc.sim, 20 * SC_SEC);
 	SC_CHECK(stores_undecided(&s->sc, nodes[HOLDER]));
-	SC_CHECK(stores_undecided(&s->sc, nodes[LEADER]));
+	SC_CHECK(stores_undecided(&s->sc, nodes[LEADING]));
 	s->healed = true;
 	sim_run_for(s->sc.sim, 10 * SC_SEC);
 	SC_CHECK(!stores_undecided(&s->sc, nodes[HOLDER]));
-	SC_CHECK(!stores_undecided(&s->sc, nodes[LEADER]));
+	SC_CHECK(!stores_undecided(&s->sc, nodes[LEADING]));
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	expect_all(s, DAOS_TX_NONE, 1, "given up");
 	cut_client(s, false, false);
