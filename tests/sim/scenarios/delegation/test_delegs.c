@@ -35,6 +35,8 @@ enum {
 
 struct file {
 	uint32_t tried, acked, synced;
+	uint32_t loss_nr; /* of its node, before that wrote the acknowledged version */
+	uint64_t seq;     /* of that version in the node's log */
 	bool missed[VERSION_MAX];
 };
 
@@ -44,7 +46,9 @@ struct worker {
 	struct host host;
 	dfs_obj_t *dirs[NODE_NR];
 	struct file files[FILE_NR];
-	bool owes_loss; /* somebody has missed what it was acknowledged */
+	bool owes_loss;        /* somebody has missed what it was acknowledged */
+	uint32_t owed_loss_nr; /* an earlier loss is no excuse for that */
+	bool syncs_next, rests;
 	uint32_t turn_nr, error_nr;
 };
 
@@ -52,6 +56,7 @@ struct site {
 	struct sc sc;
 	struct worker workers[NODE_NR];
 	bool stop;
+	bool spares_first; /* the other nodes keep out of its directory */
 	uint32_t prize_nr;
 	bool won[PRIZE_MAX];
 };
@@ -129,7 +134,7 @@ site_close(struct site *s)
 		struct worker *w = worker_use(s, i);
 
 		OK(dfs_umount(w->host.dfs));
-		SC_CHECK(!w->owes_loss || w->host.loss_nr > 0);
+		SC_CHECK(w->host.loss_nr >= w->owed_loss_nr);
 		for (uint32_t k = 0; k < NODE_NR; k++)
 			OK(dfs_release(w->dirs[k]));
 		host_close(&w->host);
@@ -184,7 +189,7 @@ static int
 file_replace(struct worker *w, uint32_t idx)
 {
 	struct file *f = &w->files[idx];
-	uint32_t version = ++f->tried;
+	uint32_t version = ++f->tried, loss_nr = w->host.loss_nr;
 	dfs_obj_t *own = w->dirs[w->idx], *scratch;
 	char name[] = {(char)('0' + idx), '\0'}, scratch_name[32];
 	int rc;
@@ -198,8 +203,11 @@ file_replace(struct worker *w, uint32_t idx)
 	rc = text_write(w, scratch, "draft", version);
 	if (rc == 0)
 		rc = dfs_move(w->host.dfs, scratch, "draft", own, name, NULL);
-	if (rc == 0)
+	if (rc == 0) {
 		f->acked = version;
+		f->loss_nr = loss_nr;
+		f->seq = w->idx < DELAYER_NR ? w->host.dfs->delegs->seq : 0;
+	}
 	OK(dfs_release(scratch));
 	return rc != 0 ? rc : dfs_remove(w->host.dfs, own, scratch_name, false, NULL);
 }
@@ -233,7 +241,7 @@ file_check(struct worker *w, uint32_t owner_idx, uint32_t idx)
 {
 	struct worker *owner = &w->site->workers[owner_idx];
 	struct file *f = &owner->files[idx];
-	uint32_t acked = f->acked, synced = f->synced, version;
+	uint32_t acked = f->acked, synced = f->synced, loss_nr = f->loss_nr, version;
 	bool missed[VERSION_MAX];
 	int rc;
 
@@ -244,6 +252,8 @@ file_check(struct worker *w, uint32_t owner_idx, uint32_t idx)
 	SC_CHECK(version >= synced && version <= f->tried && !missed[version]);
 	SC_CHECK(version >= acked || owner_idx < DELAYER_NR);
 	owner->owes_loss |= version < acked;
+	if (version < acked)
+		owner->owed_loss_nr = max(owner->owed_loss_nr, loss_nr + 1);
 	while (version < acked)
 		f->missed[++version] = true;
 	return 0;
@@ -252,8 +262,10 @@ file_check(struct worker *w, uint32_t owner_idx, uint32_t idx)
 static int
 files_sync(struct worker *w)
 {
+	const uint32_t owed_loss_nr = w->owed_loss_nr;
 	int rc = dfs_obj_sync(w->dirs[w->idx]);
 
+	SC_CHECK(rc != 0 || w->host.loss_nr >= owed_loss_nr);
 	/* An error says that the versions since the last sync may be lost. */
 	for (struct file *f = w->files; f < w->files + FILE_NR; f++) {
 		if (rc == 0)
@@ -291,16 +303,21 @@ step(struct worker *w)
 {
 	struct site *s = w->site;
 	uint64_t kind = roll(s, 100);
+	uint32_t owner;
 
+	if (w->syncs_next) {
+		w->syncs_next = false;
+		return files_sync(w);
+	}
 	if (kind < (w->idx < DELAYER_NR ? 60 : 10))
 		return file_replace(w, roll(s, FILE_NR));
-	if (kind >= 98)
+	if (kind >= 98 && !s->spares_first)
 		return prize_take(w);
 	if (kind >= 92)
 		return files_sync(w);
 	/* A node that is disturbed all the time gets no delegation. */
-	return file_check(w, roll(s, 12) == 0 ? roll(s, NODE_NR) : max(w->idx, roll(s, 2) * 3),
-			  roll(s, FILE_NR));
+	owner = roll(s, 12) == 0 ? roll(s, NODE_NR) : max(w->idx, roll(s, 2) * 3);
+	return file_check(w, owner == 0 && s->spares_first ? w->idx : owner, roll(s, FILE_NR));
 }
 
 static int
@@ -309,6 +326,8 @@ work(void *arg)
 	struct worker *w = arg;
 
 	for (; !w->site->stop; co_sleep_ns(roll(w->site, 700 * SC_MS))) {
+		if (w->rests)
+			continue;
 		if (step(w) == 0)
 			w->turn_nr++;
 		else
@@ -762,9 +781,32 @@ check_all_of_first(void *w)
 static bool
 has_delayed_version(void *arg)
 {
-	const struct delegs *r = ((struct worker *)arg)->host.dfs->delegs;
+	const struct worker *w = arg;
+	const struct delegs *r = w->host.dfs->delegs;
 
-	return r->change_nr > 0 && r->closed_seq < r->seq;
+	for (const struct file *f = w->files; f < w->files + FILE_NR; f++)
+		if (r->change_nr > 0 && r->closed_seq < f->seq)
+			return true;
+	return false;
+}
+
+/* A replacement is delayed only under a delegation that began when no other node had a file of the
+ * directory open. So the first node rests until it has released the one that it has. */
+static void
+delayed_version_await(struct site *s)
+{
+	const uint64_t give_up_ns = sim_now_ns(s->sc.sim) + PATIENCE_NS;
+	struct worker *w = &s->workers[0];
+
+	s->spares_first = true;
+	while (sim_run_until(s->sc.sim, has_delayed_version, w,
+			     sim_now_ns(s->sc.sim) + 4 * SC_SEC) != 0) {
+		SC_CHECK(sim_now_ns(s->sc.sim) < give_up_ns);
+		w->rests = true;
+		sim_run_for(s->sc.sim, 8 * SC_SEC);
+		w->rests = false;
+	}
+	s->spares_first = false;
 }
 
 /*
@@ -778,8 +820,7 @@ series_of_failures(struct site *s)
 	struct call reading = {.fn = check_all_of_first, .arg = &s->workers[3]};
 	enum { PROCESS, NODE, ONE_LINK, SOME_LINKS, KIND_NR } how = roll(s, KIND_NR);
 
-	(void)sim_run_until(s->sc.sim, has_delayed_version, &s->workers[0],
-			    sim_now_ns(s->sc.sim) + 30 * SC_SEC);
+	delayed_version_await(s);
 	if (how == PROCESS)
 		process_pause(&h->process, true);
 	else if (how == NODE)
@@ -797,6 +838,7 @@ series_of_failures(struct site *s)
 	if (roll(s, 5) != 0)
 		some_restart(s);
 	sim_run_for(s->sc.sim, roll(s, 2 * SC_SEC));
+	s->workers[0].syncs_next = true;
 	host_absent(h, PAUSED, false);
 	links_cut(s, 0, false);
 	SC_CHECK(sc_wait_whole(&s->sc, "tank", PATIENCE_NS));
