@@ -63,25 +63,26 @@ command_for() { echo ./check.sh "${tier_option[@]}" --only "${1%%[ :]*}"; }
 
 # --- builds, and the tests that the meson files declare ---
 
-# Other releases of the compilers, of clang-format and of the linters find other things to warn of.
+# Other releases of the compiler, of clang-format and of the linters find other things to warn of.
+with_gcc_16() { [[ $(gcc -dumpfullversion) = 16.* ]]; }
 on_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
 # The builds by name: folder, compiler, options. -g1: lines for backtraces are enough, and it compiles in half the time.
 declare -A builds=(
 	[gcc]="build/quick gcc --buildtype=release" # as quickstart.sh has it: built once
-	[clang]="build/clang clang -Dbuildtype=debugoptimized"
+	[clang]="build/clang clang-22 -Dbuildtype=debugoptimized"
 	[asan]="build/asan gcc -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false"
-	[tsan]="build/tsan clang -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false"
-	[fuzz]="build/fuzz clang -Dbuildtype=plain -Doptimization=$long -Dfuzz=true -Db_lundef=false" # short runs are mostly building
+	[tsan]="build/tsan clang-22 -Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false"
+	[fuzz]="build/fuzz clang-22 -Dbuildtype=plain -Doptimization=$long -Dfuzz=true -Db_lundef=false" # short runs are mostly building
 )
 configure() { # configure BUILD
 	local dir compiler options
 	read -r dir compiler options <<<"${builds[$1]}"
-	on_debian_12 || options+=" -Dwerror=false"
+	with_gcc_16 || options+=" -Dwerror=false"
 	# shellcheck disable=SC2086
 	[ -f "$dir/build.ninja" ] || journal="" step "$1: configure" env CC="$compiler" meson setup "$dir" --prefix="$PWD/out" $options || return
 	# quickstart.sh may have turned these off.
 	! grep -qsxi 'tests = false' "$dir/meson-private/cmd_line.txt" || meson configure "$dir" -Dtests=true
-	! on_debian_12 || ! grep -qsxi 'werror = false' "$dir/meson-private/cmd_line.txt" || meson configure "$dir" -Dwerror=true
+	! with_gcc_16 || ! grep -qsxi 'werror = false' "$dir/meson-private/cmd_line.txt" || meson configure "$dir" -Dwerror=true
 }
 build_product() { configure gcc && journal="" results "gcc: product" "${idly[@]}" tests/runner/run.py --product; }
 install_product() {

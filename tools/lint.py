@@ -92,7 +92,7 @@ class CFlags:
             flags = [f"-I{(build / w[2:]).resolve()}" if w.startswith("-I") else w for w in words]
             self.by_file.setdefault((build / entry["file"]).resolve(), flags)
         mpi = subprocess.run(["pkg-config", "--silence-errors", "--cflags-only-I", "mpich"], stdout=subprocess.PIPE, text=True)
-        self.common = ["-std=gnu11", "-D_GNU_SOURCE", "-Iinclude", f"-I{build}/include", "-Isrc", *mpi.stdout.split()]
+        self.common = ["-std=gnu23", "-D_GNU_SOURCE", "-Iinclude", f"-I{build}/include", "-Isrc", *mpi.stdout.split()]
 
     @staticmethod
     def run(command: list[str]) -> str:
@@ -163,7 +163,7 @@ def commands(files: list[str], build: Path, analyzer: bool) -> list[list[str]]:
         for options, units in alike.items():
             for batch in (units[i:i + TIDY_BATCH] for i in range(0, len(units), TIDY_BATCH)):
                 only = json.dumps([{"name": name} for unit in batch for name in by_unit[unit]])
-                result.append(["clang-tidy", "--quiet", "--config-file=.clang-tidy", "--header-filter=.*", f"--line-filter={only}",
+                result.append(["clang-tidy-22", "--quiet", "--config-file=.clang-tidy", "--header-filter=.*", f"--line-filter={only}",
                                *batch, *options])
     if python:
         result.append(["flake8", *python])

@@ -2,7 +2,7 @@
 # A short run of each libFuzzer target. Prints one line for each: "ok fuzz_wire", "fail fuzz_wire"; what a failing one said, and
 # the input that did it, are in BUILDDIR/fuzz. At the end "fuzz runs: N".
 #
-#   tests/fuzz/run.sh BUILDDIR [SECONDS]     BUILDDIR: meson setup with CC=clang and -Dfuzz=true -Db_lundef=false; ninja fuzzers. 3 seconds each
+#   tests/fuzz/run.sh BUILDDIR [SECONDS]     BUILDDIR: meson setup with CC=clang-22 and -Dfuzz=true -Db_lundef=false; ninja fuzzers. 3 seconds each
 set -uo pipefail
 case ${1:-} in -h | --help) sed -n '2,5s/^# \{0,1\}//p' "$0"; exit 0 ;; esac
 [ $# -ge 1 ] || { sed -n '5s/^# *//p' "$0" >&2; exit 2; }

@@ -322,8 +322,8 @@ multi_drive(CURLM *multi)
 		if (message->msg != CURLMSG_DONE)
 			continue;
 		curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &owner);
-		((struct attempt *)(void *)owner)->result = message->data.result;
-		((struct attempt *)(void *)owner)->done = true;
+		((struct attempt *)owner)->result = message->data.result;
+		((struct attempt *)owner)->done = true;
 	}
 	return 0;
 }

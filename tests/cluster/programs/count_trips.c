@@ -189,10 +189,11 @@ end_read(int idx, volatile uint64_t *counts)
 {
 	const int other = ends[idx].other;
 	struct end *to = &ends[other];
+	void *grown = realloc(to->bytes, (to->len / READ_BYTES + 2) * READ_BYTES);
 	ssize_t len;
 
-	to->bytes = realloc(to->bytes, (to->len / READ_BYTES + 2) * READ_BYTES);
-	must(to->bytes != NULL, "realloc");
+	must(grown != NULL, "realloc");
+	to->bytes = grown;
 	len = recv(polls[idx].fd, to->bytes + to->len, READ_BYTES, MSG_DONTWAIT);
 	if (len <= 0) {
 		if (len == 0 || errno != EAGAIN) {

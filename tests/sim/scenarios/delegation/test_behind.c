@@ -275,7 +275,10 @@ step_write(struct site *s, struct descriptor *d)
 	off = off < FILE_MAX ? off : 0;
 	size = min(size, MIB - off % MIB);
 	if (off + size > f->size) {
-		SC_CHECK((f->bytes = realloc(f->bytes, off + size)) != NULL);
+		void *grown = realloc(f->bytes, off + size);
+
+		SC_CHECK(grown != NULL);
+		f->bytes = grown;
 		memset(f->bytes + f->size, 0, off + size - f->size);
 		f->size = off + size;
 	}

@@ -87,6 +87,7 @@ rank_run(struct job_rank *r, const char *agent_prefix)
 static double
 requests_so_far(const char *command)
 {
+	/* NOLINTNEXTLINE(bugprone-command-processor): the commands are those of this test */
 	FILE *out = popen(command, "r");
 	char line[64];
 

@@ -114,7 +114,8 @@ rounds_run(uint64_t seed, bool encoded)
 	link.reorder = 0.3;
 	link.reorder_ns = 2 * SC_MS;
 	SC_RC(sim_net_set_link(w.sc.sn, SIM_NODE_ANY, SIM_NODE_ANY, &link));
-	for (w.round = 1; w.round <= ROUND_NR; w.round++) {
+	for (int nr = 1; nr <= ROUND_NR; nr++) {
+		w.round = nr;
 		oid.lo += w.round % 2; /* each array is punched twice */
 		SC_RC(daos_obj_generate_oid(w.sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE,
 					    OC_EC_4P2G1, 0, 0));
