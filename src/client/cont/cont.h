@@ -105,6 +105,9 @@ void co_fn cont_use_snapshot(struct op *op, struct cont *cont);
 int co_fn cont_sessions_end(struct op *op, struct cont *cont);
 /* dc_session_abandon() as a part of an operation, which then ends within a second. */
 int co_fn cont_session_abandon(struct op *op, struct cont *cont, uint64_t id);
+/* Get the ranks that have lately failed to answer, and return their number. */
+uint32_t cont_silent_ranks(const struct cont *cont, uint64_t now_ns,
+			   uint32_t ret_ranks[CONT_SILENT_NR]);
 
 /* The rd_fac by which classes and their numbers of groups are chosen. It never changes. */
 static inline uint32_t

@@ -69,6 +69,20 @@ answer_note_locked(struct cont_session *s, const Mgmt__SessionRep *rep, uint64_t
 	return 0;
 }
 
+uint32_t
+cont_silent_ranks(const struct cont *cont, uint64_t now_ns, uint32_t ret_ranks[CONT_SILENT_NR])
+{
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < CONT_SILENT_NR; i++) {
+		const uint64_t noted = cont->silent[i];
+
+		if (noted != 0 && (noted >> 32) * 1000 + SESSION_SILENT_MS > now_ns / MS)
+			ret_ranks[nr++] = (uint32_t)noted;
+	}
+	return nr;
+}
+
 /* -DER_EVICTED: the session has ended. A process that has joined another's session can do with an
  * older answer if it needs only the capability. report may be NULL. */
 static int co_fn
@@ -101,12 +115,7 @@ session_renew(struct op *op, struct cont *cont, uint64_t id, uint32_t max_age_ms
 		req.stalled_ms = report->stalled_ms;
 		req.stores = report->stores;
 		req.silent = silent;
-	}
-	for (uint32_t i = 0; req.stores && i < CONT_SILENT_NR; i++) {
-		const uint64_t noted = cont->silent[i];
-
-		if (noted != 0 && (noted >> 32) * 1000 + SESSION_SILENT_MS > sent_ns / MS)
-			silent[req.n_silent++] = (uint32_t)noted;
+		req.n_silent = report->stores ? cont_silent_ranks(cont, sent_ns, silent) : 0;
 	}
 	if (max_age_ms == 0 || !cont->from_global ||
 	    !pool_relay(op, cont->pool, &r, max_age_ms, &age_ns))

@@ -63,6 +63,8 @@ int dc_rights_release(daos_handle_t coh, uint64_t session, uint64_t user,
 /* Return the version of the pool map that this process has; 0: the handle is closed. */
 uint32_t dc_map_version(daos_handle_t coh);
 bool dc_rank_is_down(daos_handle_t coh, uint32_t rank);
+/* Has a rank that the pool map shows as up lately failed to answer this process? */
+bool dc_misses_working_rank(daos_handle_t coh);
 
 /* As in mgmt.SessionReq, and afterwards as in mgmt.SessionRep. */
 struct dc_report {

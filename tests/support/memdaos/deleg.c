@@ -181,6 +181,12 @@ dc_rank_is_down(daos_handle_t coh, uint32_t rank)
 	return false;
 }
 
+bool
+dc_misses_working_rank(daos_handle_t coh)
+{
+	return false;
+}
+
 int
 dc_holder_report(daos_handle_t coh, uint64_t session, struct dc_report *report)
 {

@@ -111,6 +111,7 @@ sealed_run(struct buffer *buf)
 		list_del(&buf->link);
 		buffer_free(dl, buf);
 		dl->sealed_nr--;
+		dl->progress_ns = mono_ns();
 		delay_count(dl);
 		dl->behind->ops->wake(dl->inode);
 	} while (dl->passing && (buf = list_first(&dl->sealed, struct buffer, link)) != NULL);

@@ -568,7 +568,7 @@ delay_end(struct delay *dl)
 	const void *key = dl->inode;
 
 	dl->ending = true;
-	dl->ending_ns = mono_ns();
+	dl->progress_ns = dl->ending_ns = mono_ns();
 	b->ops->insist();
 	buffers_end(dl);
 	while (dl->user_nr > 0)

@@ -10,6 +10,7 @@ enum {
 	AGE_MS = 800,   /* after this a change is stored */
 	IDLE_MS = 1000, /* the tick of a file that has not changed for so long */
 	SIGN_MS = 1000,
+	STALLED_MS = 5000,
 };
 
 static bool
@@ -117,7 +118,8 @@ is_wanted(struct delay *dl)
 	return r == NULL || (dl->hidden_seq <= r->stored_seq && !home_keep(dl));
 }
 
-/* Tell those who wait that the mount is alive. The delegation ends with its lease. */
+/* Tell those who wait that the mount is alive. The delegation ends with its lease. A mount that is
+ * stuck because it cannot reach a working server gives no sign, and so is fenced. */
 static void
 sign_give(const struct delay *dl)
 {
@@ -125,7 +127,8 @@ sign_give(const struct delay *dl)
 	struct dc_deleg_call call = delay_call(dfs, dl->oid, DELEG_CHANGE);
 
 	call.grant = (call.oid.hi ^ call.oid.lo << 32) & ~1ULL;
-	(void)dc_deleg_call(dfs->coh, &call);
+	if (mono_ns() < dl->progress_ns + STALLED_MS * MS_NS || !dc_misses_working_rank(dfs->coh))
+		(void)dc_deleg_call(dfs->coh, &call);
 }
 
 /* --- watching --- */

@@ -67,7 +67,8 @@ struct delay {
 	bool recalled;       /* a job is to end it */
 	bool failed, ending, ended;
 	uint64_t ending_ns;
-	uint64_t watched_ns; /* when nobody wanted the file, for all the mount knew */
+	_Atomic uint64_t progress_ns; /* when the end began, or a buffer was last stored */
+	uint64_t watched_ns;          /* when nobody wanted the file, for all the mount knew */
 	bool written;
 	uint64_t written_bytes, changed_ns;
 	uint64_t set_ns; /* since when attributes have been waiting for the end, or 0 */

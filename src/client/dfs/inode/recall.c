@@ -11,6 +11,7 @@ enum {
 	ALIVE_CHECK_MS = 500,
 	NOTICE_MS = 1200,    /* a mount that delays writes notices another client within this */
 	UNCLAIMED_MS = 7000, /* and it gives a sign well before this */
+	OUTAGE_MS = DELEG_LEASE_MS * 3 / 2, /* a recall alone holds no round up for so long */
 };
 
 /* No file has this home, because the numbers of theirs are smaller. */
@@ -46,7 +47,7 @@ delay_break_fn(struct edit *ed, void *arg)
 }
 
 struct waiting {
-	uint64_t pause_ns, began_ns, checked_ns, claimed_ns;
+	uint64_t pause_ns, began_ns, checked_ns, claimed_ns, judged_ns;
 	uint8_t *body;
 	bool busy; /* the mount has given a sign */
 };
@@ -132,6 +133,10 @@ delay_wait(dfs_t *dfs, struct dfs_inode *inode, struct waiting *w, struct dfs_en
 		rc = inode_read(dfs, inode, DAOS_TX_NONE, &more, e, NULL);
 	if (rc != 0 || (e->flags & E_DELAYED) == 0)
 		return rc;
+	/* The mount could give no sign while the servers were away. */
+	if (mono_ns() - w->judged_ns > OUTAGE_MS * MS_NS)
+		w->claimed_ns = mono_ns();
+	w->judged_ns = mono_ns();
 	rc = delay_break(dfs, inode, w, e);
 	if (rc != EBUSY)
 		return rc == 0 ? inode_read(dfs, inode, DAOS_TX_NONE, &more, e, NULL) : rc;
@@ -164,7 +169,7 @@ file_opened(dfs_t *dfs, struct dfs_inode *inode)
 
 	if (!is_delayed_elsewhere(dfs, inode, &e))
 		return file_register(dfs, inode);
-	w.began_ns = w.claimed_ns = mono_ns();
+	w.began_ns = w.claimed_ns = w.judged_ns = mono_ns();
 	w.body = malloc(DFS_SMALL_MAX);
 	if (w.body == NULL)
 		return ENOMEM;

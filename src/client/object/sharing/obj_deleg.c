@@ -359,6 +359,18 @@ dc_rank_is_down(daos_handle_t coh, uint32_t rank)
 	return is_down(map, rank);
 }
 
+bool
+dc_misses_working_rank(daos_handle_t coh)
+{
+	CONT_PIN(cont, client_default(), coh);
+	uint32_t ranks[CONT_SILENT_NR];
+	uint32_t nr = cont != NULL ? cont_silent_ranks(cont, dc_clock_ns(false), ranks) : 0;
+
+	while (nr > 0 && dc_rank_is_down(coh, ranks[nr - 1]))
+		nr--;
+	return nr > 0;
+}
+
 static int co_fn
 tell_fn(struct call *c)
 {

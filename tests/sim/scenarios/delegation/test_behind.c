@@ -447,6 +447,103 @@ recall_is_prompt(uint64_t seed)
 	site_close(s);
 }
 
+enum { STUCK_BYTES = 300000 };
+
+static int
+stuck_write(void *arg)
+{
+	static char bytes[STUCK_BYTES];
+	struct site *s = arg;
+
+	/* Its number decides which servers have the file and its home. */
+	for (uint32_t nr = roll(s, 26); nr > 0; nr--)
+		OK(dfs_mkdir(s->writer.host.dfs, s->writer.dirs[1], NAME(nr - 1), 0755, 0));
+	OK(file_create(s->writer.dirs[1], "stuck", &s->open->obj));
+	return file_write(s->open->obj, bytes, sizeof(bytes), 0);
+}
+
+static int
+stuck_stat(void *arg)
+{
+	struct site *s = arg;
+	struct stat st;
+	int rc = dfs_stat(s->other.host.dfs, s->other.dirs[1], "stuck", &st);
+
+	s->seen = st.st_size;
+	return rc;
+}
+
+static int
+stuck_close(void *arg)
+{
+	struct site *s = arg;
+
+	OK(dfs_delay_flush(s->open->obj, DFS_FLUSH_END));
+	return dfs_release(s->open->obj);
+}
+
+static struct site *
+stuck_open(uint64_t seed, uint32_t engine_nr)
+{
+	struct site *s = site_open_with((struct sc_conf){.seed = seed, .engine_nr = engine_nr},
+					HOST_ON, 16 << 20, true);
+
+	OK(host_run(&s->writer.host, stuck_write, s));
+	sim_run_for(s->sc.sim, 200 * SC_MS);
+	SC_CHECK(dfs_is_delaying(s->open->obj) && s->writer.host.unstored_nr > 0);
+	return s;
+}
+
+static void
+writer_cut(struct site *s, uint32_t engine, bool cut)
+{
+	SC_RC(sim_net_cut(s->sc.sn, s->writer.host.node->id, engine, cut));
+	SC_RC(sim_net_cut(s->sc.sn, engine, s->writer.host.node->id, cut));
+}
+
+/* A writer that cannot reach one server holds a reader up for less than the manual's 21 s. */
+static void
+recall_has_deadline(uint64_t seed)
+{
+	for (uint32_t cut = 0; cut < 4; cut++) {
+		struct site *s = stuck_open(seed, 4);
+		struct call reading = {.fn = stuck_stat, .arg = s};
+		struct call closing = {.fn = stuck_close, .arg = s};
+
+		writer_cut(s, cut, true);
+		host_spawn(&s->other.host, &reading);
+		OK(host_await(&s->other.host, &reading, 21));
+		writer_cut(s, cut, false);
+		host_spawn(&s->writer.host, &closing);
+		OK(host_await(&s->writer.host, &closing, 30));
+		SC_CHECK(s->seen == STUCK_BYTES || s->writer.host.loss_nr > 0);
+		site_close(s);
+	}
+}
+
+/* A writer that waits for servers that are down loses nothing, however long a reader waits. */
+static void
+writer_waits_for_servers(uint64_t seed)
+{
+	for (uint32_t first = 0; first < 4; first++) {
+		struct site *s = stuck_open(seed, 4);
+		struct call reading = {.fn = stuck_stat, .arg = s};
+		const uint32_t down[] = {first, (first + 1 + roll(s, 3)) % 4};
+		const uint32_t down_nr = 1 + (roll(s, 4) != 0);
+
+		for (uint32_t i = 0; i < down_nr; i++)
+			sc_power_off(&s->sc, down[i], roll(s, 2) == 0);
+		host_spawn(&s->other.host, &reading);
+		sim_run_for(s->sc.sim, 15 * SC_SEC + roll(s, 20 * SC_SEC));
+		for (uint32_t i = 0; i < down_nr; i++)
+			sc_start(&s->sc, down[i]);
+		OK(host_await(&s->other.host, &reading, 60));
+		OK(host_run(&s->writer.host, stuck_close, s));
+		SC_CHECK(s->seen == STUCK_BYTES && s->writer.host.loss_nr == 0);
+		site_close(s);
+	}
+}
+
 /* --- a crash --- */
 
 static int
@@ -1483,6 +1580,8 @@ main(int argc, char **argv)
 	    {"overlapping_writers_keep_order", overlapping_writers_keep_order},
 	    {"seen_write_comes_first", seen_write_comes_first},
 	    {"recall_is_prompt", recall_is_prompt},
+	    {"recall_has_deadline", recall_has_deadline},
+	    {"writer_waits_for_servers", writer_waits_for_servers},
 	    {"rolling_restart", rolling_restart},
 	    {"full_pool", full_pool},
 	    {"full_quota", full_quota},
