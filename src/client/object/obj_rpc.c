@@ -641,7 +641,9 @@ attempt_pause(struct attempt *at, int rc)
 	uint32_t max_ms =
 	    now - at->begin_ns < FAILOVER_MS * 1000000ull ? BACKOFF_FAILOVER_MS : BACKOFF_MAX_MS;
 
-	if (now >= at->log_ns) {
+	/* A target may put a request off until the delegations of an ended client have run out. */
+	if (now >= at->log_ns &&
+	    (rc != -DER_AGAIN || now - at->begin_ns > DELEG_SETTLED_MS * 1000000ull)) {
 		wait_log(at, rc, now);
 		at->log_ns = now + WAIT_LOG_NEXT_MS * 1000000ull;
 	}

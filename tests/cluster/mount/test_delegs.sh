@@ -602,7 +602,7 @@ delegs_rollback() { # neither a cache nor a delayed change outlasts it
 	daos container create-snap tank rolled --snap=before
 	echo new >rolled/dir/file
 	echo new >rolled/dir/other
-	daos container rollback tank rolled --snap=before --force
+	omits 'waits for' daos container rollback tank rolled --snap=before --force # the delegations run out first
 	not cat rolled/dir/file
 	unmount "$work/rolled"
 	mount_as rolled tank rolled --write-behind=all
