@@ -117,7 +117,8 @@ page_upgrade() { # on a system of its own, whose installation is overwritten as 
 	installed/bin/daos container destroy tank home # it has no redundancy
 	eventually older_has_replicas
 	cp -a --remove-destination "$prefix/." installed
-	page operation/upgrade 's/now has: release 9/now has: .../' # a local daos_server never restarts, so it lacks the feature's name
+	# A local daos_server never restarts, so it lacks the feature's name and the check of the ACLs.
+	page operation/upgrade 's/now has: release 10/now has: ...\n   WARNING: dmg: daos_server still runs an earlier release, .../'
 }
 
 tutorial() {

@@ -225,7 +225,10 @@ print_old_acls(struct cli *cli, const char *pool, const json_t *rep)
 		    "The pool's group may destroy all its containers, as was the default. To end "
 		    "that, run:\n  dmg pool update-acl %s --entry=A:G:GROUP@:rc\n",
 		    pool);
-	if (list == NULL)
+	if (json_object_get(rep, "pool_has_old_acl") == NULL)
+		cli_warn(cli, "daos_server still runs an earlier release, which cannot check the "
+			      "ACLs; restart it, and repeat this command");
+	else if (list == NULL)
 		cli_warn(cli, "the containers' ACLs could not be read; run the command again");
 	json_array_foreach(list, i, c)
 	{
