@@ -533,7 +533,8 @@ static const struct cli_opt stop_opts[] = {
     {"ranks", 'r', "RANKS", "only these, as in 0-3,7", false},
     RANK_HOSTS_OPT,
     IGNORE_EXCLUDED_OPT,
-    {"force", 0, NULL, "do not wait for requests under way", false},
+    {"force", 0, NULL,
+     "do not wait for requests under way, and also stop ranks that would not start again", false},
     {0},
 };
 static const struct cli_opt restart_opts[] = {

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 without_redundancy "health advises a drain only for deleted storage that has the only copy"
 
-full_tests io_threads_serve restart_is_checked
+full_tests io_threads_serve restart_is_checked keyless_rank_keeps_running
 full_tests metadata_and_log_hang deleted_storage_is_drained replica_leaves_crowded_domain
 
 export DAOS_IO_URING=0
@@ -40,6 +40,25 @@ restart_is_checked() {
 	while_moved "$sys/etc/storage.key" master_key_missing
 	while_moved "$sys/storage/engine1/nvme" storage_deleted
 	while_moved "$sys/storage/engine2/scm/engine.keys" storage_deleted
+}
+
+keyless_rank_keeps_running() { # no health check has looked for the key before these commands
+	local before
+	before=$(engines)
+	mv "$sys/etc/storage.key" "$sys/etc/storage.moved"
+	sleep 1 # an engine repeats its last answer for so long
+	fails_with 'would not start again without its master key' dmg system stop
+	fails_with 'rank 1 would not start again' dmg system stop --ranks=1
+	fails_with 'would not start again' dmg system restart --force
+	fails_with 'would not start again' dmg system restart --rolling --force
+	[ "$(engines)" = "$before" ]
+	dmg system stop --ranks=1 --force
+	mv "$sys/etc/storage.moved" "$sys/etc/storage.key"
+	dmg system start
+	whole tank
+	dmg system stop --ranks=2
+	dmg system start
+	whole tank
 }
 
 metadata_and_log_hang() {

@@ -536,20 +536,53 @@ svc_system_exclude(struct mgmt *mgmt, struct ms_req *req)
 	return ms_commit(mgmt, &cmd, NULL);
 }
 
-/* An engine whose files were deleted loses them when it ends. 1: req has the refusal. */
-static int
-stop_check(struct mgmt *mgmt, struct ms_req *req, uint32_t *ranks)
+/* Have the engines get their master keys now. Returns a rank that could not, or NULL. */
+static const struct ms_answer *co_fn
+keyless_find(struct mgmt *mgmt, const Mgmt__SystemStopReq *msg)
 {
-	enum { REASON_BYTES = COST_TEXT_LEN + 200 };
+	bool encrypts = false;
+
+	for (uint32_t i = 0; i < mgmt->beat_nr; i++)
+		encrypts |= mgmt->beats[i].encryption.storage;
+	if (msg->force || !encrypts || ms_survey(mgmt) != 0)
+		return NULL;
+	for (uint32_t i = 0; i < mgmt->survey.answer_nr; i++) {
+		const struct ms_answer *a = &mgmt->survey.answers[i];
+		const Met__Reply *rep = (const Met__Reply *)a->rep;
+
+		if (stop_wants(msg, a->rank) && rep != NULL && rep->checks != NULL &&
+		    rep->checks->key_error[0] != '\0' && rep->checks->lost_file[0] == '\0')
+			return a;
+	}
+	return NULL;
+}
+
+/* An engine whose files were deleted loses them when it ends, and one without its master key does
+ * not start again. 1: req has the refusal. */
+static int co_fn
+stop_check(struct mgmt *mgmt, struct ms_req *req)
+{
+	enum { REASON_BYTES = COST_TEXT_LEN + 800 };
 	const Mgmt__SystemStopReq *msg = req->msg;
 	Mgmt__SystemStopRep *rep = ms_new(req, Mgmt__SystemStopRep, mgmt__system_stop_rep__init);
 	char *reason = arena_alloc(&req->arena, REASON_BYTES), text[COST_TEXT_LEN];
+	const struct ms_answer *keyless = keyless_find(mgmt, msg);
+	uint32_t *ranks = arena_alloc(&req->arena, mgmt->st->rank_nr * sizeof(*ranks));
 	struct target_set set = {.ranks = ranks};
 	struct ms_cost cost = {0};
 
-	if (rep == NULL || reason == NULL)
+	if (rep == NULL || reason == NULL || ranks == NULL)
 		return -DER_NOMEM;
 	req->reply = &rep->base;
+	if (keyless != NULL) {
+		snprintf(reason, REASON_BYTES,
+			 "rank %u would not start again without its master key: %s; restore the "
+			 "key first, or run 'dmg system stop --force'",
+			 keyless->rank, ((const Met__Reply *)keyless->rep)->checks->key_error);
+		rep->status = -DER_BUSY;
+		rep->reason = reason;
+		return 1;
+	}
 	for (uint32_t i = 0; !msg->force && i < mgmt->st->rank_nr; i++) {
 		const struct st_rank *rank = mgmt->st->ranks[i];
 
@@ -575,22 +608,21 @@ int co_fn
 svc_system_stop(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__SystemStopReq *msg = req->msg;
-	int marks_rc = ms_marks_record(mgmt); /* afterwards there may be no majority */
-	uint32_t *ranks = arena_alloc(&req->arena, mgmt->st->rank_nr * sizeof(*ranks));
+	int rc = msg->may_refuse ? stop_check(mgmt, req) : 0;
+	uint32_t *ranks;
 	struct stop *s;
 	uint32_t nr = 0;
 	uint32_t i;
 	Ms__Cmd cmd;
-	int rc;
 
-	if (marks_rc != 0)
-		return marks_rc;
+	if (rc == 0)
+		rc = ms_marks_record(mgmt); /* afterwards there may be no majority */
+	if (rc != 0)
+		return rc < 0 ? rc : 0;
 	for (i = 0; i < msg->n_ranks; i++)
 		if (state_member(mgmt->st, msg->ranks[i]) == NULL)
 			return -DER_NONEXIST;
-	rc = msg->may_refuse && ranks != NULL ? stop_check(mgmt, req, ranks) : 0;
-	if (rc != 0)
-		return rc < 0 ? rc : 0;
+	ranks = arena_alloc(&req->arena, mgmt->st->rank_nr * sizeof(*ranks));
 	s = mem_new(struct stop);
 	if (ranks == NULL || s == NULL) {
 		free(s);
