@@ -372,6 +372,7 @@ tcp_ep_close(struct fab_ep *base)
 	tcp_listen_watch(ep, false);
 	close_fdp(&ep->listen_fd);
 	close_fdp(&ep->local_fd);
+	close_fdp(&ep->proof_fd);
 	ep_free(ep);
 }
 
@@ -407,7 +408,9 @@ ep_listen(struct tcp_ep *ep, const struct tcp_net *net, uint16_t port)
 	ip_set_port(&ep->sin, port);
 	rc = tcp_sock_listen(&ep->sin, &ep->listen_fd);
 	if (rc == 0 && !net->no_local)
-		rc = tcp_sock_listen_local(&ep->sin, &ep->local_fd);
+		rc = tcp_sock_listen_local(&ep->sin, false, &ep->local_fd);
+	if (rc == 0 && !net->no_local && ep->has_key && !ep->is_client)
+		rc = tcp_sock_listen_local(&ep->sin, true, &ep->proof_fd);
 	if (rc != 0)
 		return rc;
 	tcp_listen_watch(ep, true);
@@ -447,7 +450,7 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 		atomic_fetch_add(&ep->budget->ep_nr, 1);
 	}
 	ep->listen_fd = -1;
-	ep->local_fd = -1;
+	ep->local_fd = ep->proof_fd = -1;
 	ep->src.fd = -1;
 	ep->src.poll = tcp_poll;
 	ep->src.prepare_sleep = tcp_prepare_sleep;

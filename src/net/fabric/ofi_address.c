@@ -115,7 +115,7 @@ ofi_address_lookup(const union ip_addr *from, const union ip_addr *to, int *fd,
 	uint8_t answer[1 + sizeof(ret_address->bytes)];
 	bool connecting;
 	ssize_t n;
-	int rc = *fd >= 0 ? 0 : tcp_sock_connect(from, to, false, fd, &connecting);
+	int rc = *fd >= 0 ? 0 : tcp_sock_connect(from, to, fd, &connecting);
 
 	if (rc != 0)
 		return rc;

@@ -196,18 +196,27 @@ question_push(struct tcp_conn *conn)
 	return 0;
 }
 
+static int
+socket_try(struct tcp_ep *ep, struct fab_peer *peer, const char *challenge, int *ret_fd,
+	   bool *ret_connecting)
+{
+	if (tcp_is_neighbour(ep, &peer->sin) &&
+	    tcp_sock_connect_local(&peer->sin, challenge, ret_fd))
+		return 0;
+	return tcp_sock_connect(&ep->sin, &peer->sin, ret_fd, ret_connecting);
+}
+
 /* A client that has connections waits until one is idle. One without any would wait in vain. */
 static int
-socket_connect(struct tcp_ep *ep, struct fab_peer *peer, int *ret_fd, bool *ret_connecting)
+socket_connect(struct tcp_ep *ep, struct fab_peer *peer, const char *challenge, int *ret_fd,
+	       bool *ret_connecting)
 {
 	int rc = -DER_BUSY;
 
 	if (tcp_make_room(ep))
-		rc = tcp_sock_connect(&ep->sin, &peer->sin, ep->local_fd >= 0, ret_fd,
-				      ret_connecting);
+		rc = socket_try(ep, peer, challenge, ret_fd, ret_connecting);
 	if (rc == -DER_NOMEM && tcp_free_descriptor(ep))
-		rc = tcp_sock_connect(&ep->sin, &peer->sin, ep->local_fd >= 0, ret_fd,
-				      ret_connecting);
+		rc = socket_try(ep, peer, challenge, ret_fd, ret_connecting);
 	if (rc == -DER_NOMEM && ep->is_client)
 		rc = ep->conn_nr > 0 && ep->budget != NULL ? -DER_BUSY : -DER_OVERFLOW;
 	peer->waits_for_room = rc == -DER_BUSY;
@@ -218,9 +227,11 @@ socket_connect(struct tcp_ep *ep, struct fab_peer *peer, int *ret_fd, bool *ret_
 int
 tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_conn **ret_conn)
 {
+	char challenge[TCP_CHALLENGE_LEN + 1];
+	uint8_t proof[MAC_BYTES] = {};
 	struct tcp_conn *conn;
 	struct hnode *n;
-	bool connecting = false;
+	bool connecting = false, asks;
 	int fd = -1;
 	int rc;
 
@@ -238,7 +249,10 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_c
 	*ret_conn = peer->tx;
 	if (peer->tx != NULL)
 		return 0;
-	rc = socket_connect(ep, peer, &fd, &connecting);
+	asks = peer->token == 0 && tcp_is_neighbour(ep, &peer->sin) && tcp_has_key(ep);
+	if (asks && !tcp_challenge_make(ep, &peer->sin, challenge, proof))
+		return -DER_UNREACH;
+	rc = socket_connect(ep, peer, asks ? challenge : NULL, &fd, &connecting);
 	if (rc != 0)
 		return rc;
 	conn = tcp_conn_new(ep, fd, false);
@@ -246,7 +260,9 @@ tcp_peer_conn(struct tcp_ep *ep, struct fab_peer *peer, bool reads, struct tcp_c
 		return -DER_NOMEM;
 	tcp_conn_identify(conn, &peer->sin, peer->token);
 	conn->connecting = connecting;
-	rc = conn->local ? 0 : tcp_tls_connect(conn, peer);
+	conn->undecided |= asks;
+	memcpy(conn->proof, proof, sizeof(proof));
+	rc = conn->local ? 0 : tcp_tls_connect(conn, peer, asks);
 	if (rc == 0)
 		rc = tcp_hello_push(conn);
 	if (rc == 0 && conn->held)
@@ -281,7 +297,7 @@ tcp_conn_connected(struct tcp_conn *conn)
 void
 tcp_listen_watch(struct tcp_ep *ep, bool on)
 {
-	const int fds[] = {ep->listen_fd, ep->local_fd};
+	const int fds[] = {ep->listen_fd, ep->local_fd, ep->proof_fd};
 
 	for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
 		if (fds[i] >= 0 && on)
@@ -357,6 +373,10 @@ accept_from(struct tcp_ep *ep, int listen_fd)
 				     xs_now_ns(ep->base.xs) + 100000000);
 			break;
 		}
+		if (listen_fd == ep->proof_fd && !tcp_proof_send(ep, fd)) {
+			close(fd);
+			continue;
+		}
 		strangers_trim(ep);
 		(void)tcp_make_room(ep);
 		(void)tcp_conn_new(ep, fd, true);
@@ -371,5 +391,7 @@ tcp_accept(struct tcp_ep *ep)
 
 	if (ep->local_fd >= 0 && !ep->accept_off)
 		nr += accept_from(ep, ep->local_fd);
+	if (ep->proof_fd >= 0 && !ep->accept_off)
+		nr += accept_from(ep, ep->proof_fd);
 	return nr;
 }

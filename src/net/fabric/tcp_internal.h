@@ -212,6 +212,7 @@ struct tcp_conn {
 	bool undecided; /* the first byte from the other end will tell whether it stays plain */
 	bool held;      /* until then only ITEM_ANSWER leaves */
 	bool unproven;  /* likewise, until the client that was called has sent its HELLO */
+	uint8_t proof[MAC_BYTES]; /* local and undecided: nothing leaves until this has arrived */
 
 	enum rx_state rx;
 	uint8_t head[TCP_HEAD_LONG + TCP_HELLO];
@@ -277,6 +278,7 @@ struct tcp_ep {
 	union ip_addr sin;
 	int listen_fd;
 	int local_fd; /* listens for those on this host; -1: TCP for them, too */
+	int proof_fd; /* likewise, for those that want a proof of the system key; or -1 */
 	struct xs_source src;
 	struct xs_watch listen_watch;
 	bool src_added;
@@ -328,6 +330,13 @@ static inline struct tcp_ep *
 tcp_ep(struct fab_ep *base)
 {
 	return container_of(base, struct tcp_ep, base);
+}
+
+/* Can the endpoint at sin be reached through a local socket? */
+static inline bool
+tcp_is_neighbour(const struct tcp_ep *ep, const union ip_addr *sin)
+{
+	return ep->local_fd >= 0 && ip_same_host(&ep->sin, sin);
 }
 
 static inline struct tcp_rma_priv *

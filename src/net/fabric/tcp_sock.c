@@ -25,6 +25,7 @@ enum {
 	KEEPALIVE_S = 30,
 	NEARBY_US = 500,     /* of a round trip */
 	LOCAL_BUF = 1 << 20, /* asked for; the system may allow less */
+	CHALLENGE_NAME_LEN = offsetof(struct sockaddr_un, sun_path) + 1 + TCP_CHALLENGE_LEN,
 };
 
 /* --- tuning --- */
@@ -148,7 +149,7 @@ tcp_sock_listen(union ip_addr *sin, int *ret_fd)
 
 /* A name without a file: it goes with the last descriptor. Returns its length. */
 static socklen_t
-local_name(const union ip_addr *sin, struct sockaddr_un *un)
+local_name(const union ip_addr *sin, bool proves, struct sockaddr_un *un)
 {
 	char ip[INET6_ADDRSTRLEN];
 	int n;
@@ -156,16 +157,16 @@ local_name(const union ip_addr *sin, struct sockaddr_un *un)
 	ip_host_text(sin, ip);
 	memset(un, 0, sizeof(*un));
 	un->sun_family = AF_UNIX;
-	n = snprintf(un->sun_path + 1, sizeof(un->sun_path) - 1, "daos-tcp-%s:%u", ip,
-		     ip_port(sin));
+	n = snprintf(un->sun_path + 1, sizeof(un->sun_path) - 1, "daos-tcp-%s:%u%s", ip,
+		     ip_port(sin), proves ? "/key" : "");
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
 }
 
 int
-tcp_sock_listen_local(const union ip_addr *sin, int *ret_fd)
+tcp_sock_listen_local(const union ip_addr *sin, bool proves, int *ret_fd)
 {
 	struct sockaddr_un un;
-	socklen_t len = local_name(sin, &un);
+	socklen_t len = local_name(sin, proves, &un);
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	int rc = 0;
 
@@ -225,16 +226,19 @@ connect_err(int err)
 	}
 }
 
-static bool
-connect_local(const union ip_addr *to, int *ret_fd)
+bool
+tcp_sock_connect_local(const union ip_addr *to, const char *challenge, int *ret_fd)
 {
-	struct sockaddr_un un;
-	socklen_t len = local_name(to, &un);
+	struct sockaddr_un un, own = {.sun_family = AF_UNIX};
+	socklen_t len = local_name(to, challenge != NULL, &un);
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return false;
-	if (connect(fd, (struct sockaddr *)&un, len) != 0) {
+	if (challenge != NULL)
+		memcpy(own.sun_path + 1, challenge, TCP_CHALLENGE_LEN);
+	if ((challenge != NULL && bind(fd, (struct sockaddr *)&own, CHALLENGE_NAME_LEN) != 0) ||
+	    connect(fd, (struct sockaddr *)&un, len) != 0) {
 		close(fd);
 		return false;
 	}
@@ -243,9 +247,23 @@ connect_local(const union ip_addr *to, int *ret_fd)
 	return true;
 }
 
+bool
+tcp_sock_challenge(int fd, char ret_challenge[TCP_CHALLENGE_LEN])
+{
+	struct sockaddr_un un = {};
+	socklen_t len = sizeof(un);
+
+	if (getpeername(fd, (struct sockaddr *)&un, &len) != 0 || len != CHALLENGE_NAME_LEN ||
+	    un.sun_path[0] != '\0')
+		return false;
+	memcpy(ret_challenge, un.sun_path + 1, TCP_CHALLENGE_LEN);
+	return true;
+}
+
 /* Bound to our interface. */
-static int
-connect_tcp(const union ip_addr *own, const union ip_addr *to, int *ret_fd, bool *ret_connecting)
+int
+tcp_sock_connect(const union ip_addr *own, const union ip_addr *to, int *ret_fd,
+		 bool *ret_connecting)
 {
 	union ip_addr from = *own;
 	int one = 1;
@@ -274,14 +292,4 @@ connect_tcp(const union ip_addr *own, const union ip_addr *to, int *ret_fd, bool
 	else
 		*ret_fd = fd;
 	return rc;
-}
-
-int
-tcp_sock_connect(const union ip_addr *from, const union ip_addr *to, bool local, int *ret_fd,
-		 bool *ret_connecting)
-{
-	*ret_connecting = false;
-	if (local && ip_same_host(from, to) && connect_local(to, ret_fd))
-		return 0;
-	return connect_tcp(from, to, ret_fd, ret_connecting);
 }

@@ -10,6 +10,8 @@
 #include "net/fabric/tcp_tls.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -89,16 +91,15 @@ key_bind(struct fabric_key *key, const union ip_addr *called)
 }
 
 static bool
-own_key(const struct tcp_conn *conn, struct fabric_key *ret_key)
+own_key(const struct tcp_ep *ep, const union ip_addr *called, struct fabric_key *ret_key)
 {
-	const struct tcp_ep *ep = conn->ep;
 	struct tcp_keys *keys = &ep->net->keys;
 
 	pthread_mutex_lock(&keys->lock);
 	*ret_key = keys->client_key;
 	pthread_mutex_unlock(&keys->lock);
 	if (ep->has_key ? fabric_key_own(&ep->key, ret_key) == 0 : ret_key->name[0] != '\0')
-		return key_bind(ret_key, conn->accepted ? NULL : &conn->sin);
+		return key_bind(ret_key, called);
 	log_every(60000, LOG_LVL_ERR,
 		  "the fabric is encrypted, and this program has no key for it; daos_agent and "
 		  "daos_server must be of this release and run without allow_insecure");
@@ -112,6 +113,79 @@ key_find(void *arg, struct fabric_key *key)
 
 	return fabric_key_find(&conn->ep->key, key) == 0 &&
 	       key_bind(key, conn->accepted ? &conn->ep->sin : NULL);
+}
+
+bool
+tcp_has_key(const struct tcp_ep *ep)
+{
+	struct tcp_keys *keys = &ep->net->keys;
+	bool has;
+
+	pthread_mutex_lock(&keys->lock);
+	has = ep->has_key || keys->client_key.name[0] != '\0';
+	pthread_mutex_unlock(&keys->lock);
+	return has;
+}
+
+/* --- the proof on a local socket --- */
+
+static bool
+proof_of(struct fabric_key *key, const char *challenge, uint8_t ret_proof[MAC_BYTES])
+{
+	struct mac_key mac = {};
+	int rc;
+
+	memcpy(mac.bytes, key->bytes, sizeof(mac.bytes));
+	rc = key_mac(&mac, "local socket", challenge, TCP_CHALLENGE_LEN, ret_proof);
+	OPENSSL_cleanse(&mac, sizeof(mac));
+	OPENSSL_cleanse(key, sizeof(*key));
+	return rc == 0;
+}
+
+bool
+tcp_challenge_make(const struct tcp_ep *ep, const union ip_addr *to,
+		   char ret_challenge[TCP_CHALLENGE_LEN + 1], uint8_t ret_proof[MAC_BYTES])
+{
+	struct fabric_key key;
+	uint64_t random[2];
+
+	static_assert(TCP_CHALLENGE_LEN == FABRIC_KEY_NAME_LEN + 2 * sizeof(random));
+	if (!own_key(ep, to, &key))
+		return false;
+	env_rand_fill(xs_env(ep->base.xs), random, sizeof(random));
+	snprintf(ret_challenge, TCP_CHALLENGE_LEN + 1, "%s%016" PRIx64 "%016" PRIx64, key.name,
+		 random[0], random[1]);
+	return proof_of(&key, ret_challenge, ret_proof);
+}
+
+bool
+tcp_proof_send(const struct tcp_ep *ep, int fd)
+{
+	char challenge[TCP_CHALLENGE_LEN];
+	struct fabric_key key = {};
+	uint8_t proof[MAC_BYTES];
+
+	if (!tcp_sock_challenge(fd, challenge))
+		return false;
+	memcpy(key.name, challenge, FABRIC_KEY_NAME_LEN);
+	return fabric_key_find(&ep->key, &key) == 0 && key_bind(&key, &ep->sin) &&
+	       proof_of(&key, challenge, proof) &&
+	       send(fd, proof, sizeof(proof), MSG_NOSIGNAL | MSG_DONTWAIT) == sizeof(proof);
+}
+
+/* The server has sent it in one piece. */
+static bool
+proof_take(struct tcp_conn *conn)
+{
+	uint8_t proof[MAC_BYTES];
+
+	if (recv(conn->fd, proof, sizeof(proof), 0) == sizeof(proof) &&
+	    CRYPTO_memcmp(proof, conn->proof, sizeof(proof)) == 0)
+		tcp_conn_flush_later(conn);
+	else
+		tcp_conn_bad(
+		    conn, "no proof of the key; is it of this system, with the same server.key?");
+	return !conn->closed;
 }
 
 /* --- sending --- */
@@ -236,7 +310,7 @@ handshake_step(struct tcp_conn *conn, const uint8_t *record, size_t len)
 		tls_handshake_destroy(tls->handshake);
 		tls->handshake = NULL;
 	}
-	if (rc == 0 && conn->ep->is_client)
+	if (rc == 0 && conn->ep->is_client && !tcp_is_neighbour(conn->ep, &conn->sin))
 		conn->ep->net->net.encrypts = true;
 	if (rc == 0 || rc == -DER_INPROGRESS) {
 		tcp_conn_flush_later(conn);
@@ -353,7 +427,7 @@ tls_begin(struct tcp_conn *conn, bool leads)
 	conn->tls = ep->tls_in != NULL && ep->tls_out != NULL ? mem_new(struct tcp_tls) : NULL;
 	if (conn->tls == NULL)
 		return false;
-	if (!leads || own_key(conn, &key))
+	if (!leads || own_key(ep, conn->accepted ? NULL : &conn->sin, &key))
 		conn->tls->handshake = tls_handshake_create(leads ? &key : NULL, &ops, conn);
 	OPENSSL_cleanse(&key, sizeof(key));
 	conn->tls->invited = leads && conn->accepted;
@@ -361,12 +435,12 @@ tls_begin(struct tcp_conn *conn, bool leads)
 }
 
 int
-tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer)
+tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer, bool insists)
 {
 	/* The HelloRequest of TLS 1.2. A client of release 9 closes the connection on it. */
 	static const uint8_t invitation[] = {TLS_HANDSHAKE, 3, 3, 0, 4, 0, 0, 0, 0};
 	struct tcp_ep *ep = conn->ep;
-	bool encrypt = ep->net->net.encrypts || peer->wants_tls;
+	bool encrypt = ep->net->net.encrypts || peer->wants_tls || insists;
 
 	peer->wants_tls = false;
 	if (!encrypt) {
@@ -412,6 +486,8 @@ tcp_tls_decide(struct tcp_conn *conn)
 		return false;
 	}
 	conn->undecided = false;
+	if (conn->local)
+		return proof_take(conn);
 	if (conn->accepted)
 		return accepted_decide(conn, first);
 	if (first == TLS_ALERT) {

@@ -19,6 +19,12 @@
  * others, so the engine only invites it to begin the handshake with its own key. Every user has
  * such a key. The client therefore sends its HELLO inside TLS, and the engine neither asks for nor
  * takes anything until the secret in it matches the token of the address (tcp_identity.c).
+ *
+ * Within a host, any user can take the sockets of a server that is down. An endpoint with a key
+ * therefore sends nothing on a local socket until the server has answered its challenge, which has
+ * the name of the key and a random number. The challenge is the address of the caller's socket, so
+ * nobody can pass it on to the real server. Without such a socket it uses TLS, whatever its
+ * setting.
  */
 #ifndef NET_FABRIC_TCP_TLS_H
 #define NET_FABRIC_TCP_TLS_H
@@ -26,17 +32,25 @@
 #include <sys/types.h>
 
 #include "net/fabric/tcp_internal.h"
+#include "net/fabric/tcp_sock.h"
 
 void tcp_keys_init(struct tcp_keys *keys);
 void tcp_keys_fini(struct tcp_keys *keys);
 int tcp_net_encrypt(struct net *net);
 void tcp_net_set_client_key(struct net *net, const struct fabric_key *key);
 
-/* Begin TLS, if it is needed, on a connection that this side has made and not yet used. After an
- * error the caller closes it. */
-int tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer);
-/* Decide from its first bytes whether a connection with conn->undecided uses TLS. False: there is
- * nothing to read. */
+bool tcp_has_key(const struct tcp_ep *ep);
+/* Make a challenge for the server at `to`, and the proof that it must send. */
+bool tcp_challenge_make(const struct tcp_ep *ep, const union ip_addr *to,
+			char ret_challenge[TCP_CHALLENGE_LEN + 1], uint8_t ret_proof[MAC_BYTES]);
+/* Answer the challenge of a socket that was just accepted. */
+bool tcp_proof_send(const struct tcp_ep *ep, int fd);
+
+/* Begin TLS, if it is needed or `insists`, on a connection that this side has made and not yet
+ * used. After an error the caller closes it. */
+int tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer, bool insists);
+/* Decide from its first bytes whether a connection with conn->undecided uses TLS, or has its proof.
+ * False: there is nothing to read. */
 bool tcp_tls_decide(struct tcp_conn *conn);
 void tcp_tls_lost(struct tcp_conn *conn);
 void tcp_tls_free(struct tcp_tls *tls);

@@ -191,7 +191,7 @@ tcp_conn_flush(struct tcp_conn *conn)
 	size_t n;
 
 	list_del(&conn->flush_link);
-	if (conn->connecting)
+	if (conn->connecting || (conn->local && conn->undecided))
 		return;
 	for (;;) {
 		if (conn->tls != NULL && !tcp_tls_flush(conn))

@@ -588,7 +588,7 @@ test_taken(void **state)
 
 	sin.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	assert_int_equal(tcp_sock_listen(&sin, &tcp), 0);
-	assert_int_equal(tcp_sock_listen_local(&sin, &squatter), 0);
+	assert_int_equal(tcp_sock_listen_local(&sin, false, &squatter), 0);
 	close(tcp);
 	pair_open(&p);
 	conf.xs = p.xs;
@@ -614,7 +614,7 @@ borrowed_is_free(int server, const union ip_addr *to)
 	bool connecting, during, after;
 	int out, in, late;
 
-	assert_int_equal(tcp_sock_connect(to, to, false, &out, &connecting), 0);
+	assert_int_equal(tcp_sock_connect(to, to, &out, &connecting), 0);
 	assert_int_equal(poll(&(struct pollfd){.fd = server, .events = POLLIN}, 1, -1), 1);
 	in = tcp_sock_accept(server);
 	assert_true(in >= 0);

@@ -7,6 +7,7 @@
 
 #include <openssl/ssl.h>
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "net/fabric/tcp_tls.h"
 #include "net/fabric/test_relay.h"
@@ -21,6 +22,7 @@ static const struct mac_key system_key = {.bytes = {1, 2, 3}};
 static struct mac_key agent_key;
 static struct env env;
 static struct xs *xs;
+static bool with_local; /* endpoints may use local sockets */
 
 struct server {
 	struct net *net;
@@ -39,7 +41,8 @@ net_new(const struct mac_key *key, bool encrypt)
 	struct net *net;
 
 	assert_int_equal(
-	    net_open_fabric(&(struct net_conf){.interface = "lo", .no_local = true}, &net), 0);
+	    net_open_fabric(&(struct net_conf){.interface = "lo", .no_local = !with_local}, &net),
+	    0);
 	net_set_key(net, key);
 	if (encrypt)
 		assert_int_equal(net_encrypt(net), 0);
@@ -487,7 +490,7 @@ openssl_understands_it(void *arg)
 	openssl_key = key_new();
 	assert_int_equal(fabric_key_bind(&openssl_key, s.uri), 0);
 	assert_int_equal(ip_parse_uri(s.uri, &sin), 0);
-	assert_int_equal(tcp_sock_connect(&sin, &sin, false, &fd, &connecting), 0);
+	assert_int_equal(tcp_sock_connect(&sin, &sin, &fd, &connecting), 0);
 	SSL_CTX_set_options(ctx, SSL_OP_ALLOW_NO_DHE_KEX);
 	SSL_CTX_set_psk_client_callback(ctx, openssl_key_give);
 	SSL_CTX_set_block_padding(ctx, 64);
@@ -513,6 +516,135 @@ openssl_understands_it(void *arg)
 	return 0;
 }
 
+/* --- within a host --- */
+
+static const struct tcp_conn *
+conn_of(const struct client *c)
+{
+	return list_first(&tcp_ep(c->t.ep->fab)->conns, struct tcp_conn, link);
+}
+
+static int
+a_neighbour_needs_no_tls(void *arg)
+{
+	struct fabric_key key = key_new();
+
+	with_local = true;
+	for (int encrypt = 0; encrypt < 2; encrypt++) {
+		struct server s = {0};
+		struct client c;
+
+		server_open(&s, encrypt);
+		client_open(&c, &key, encrypt, s.uri);
+		assert_int_equal(say_marker(&c.t), 0);
+		assert_int_equal(move(&c.t, true), RIGHT);
+		assert_true(conn_of(&c)->local && conn_of(&c)->tls == NULL);
+		client_close(&c);
+
+		/* A server of release 9 has no socket that proves. */
+		tcp_listen_watch(tcp_ep(s.t.ep->fab), false);
+		close_fdp(&tcp_ep(s.t.ep->fab)->proof_fd);
+		tcp_listen_watch(tcp_ep(s.t.ep->fab), true);
+		client_open(&c, &key, encrypt, s.uri);
+		assert_int_equal(say_marker(&c.t), 0);
+		assert_non_null(conn_of(&c)->tls);
+		assert_int_equal(net_encrypts(c.net), encrypt);
+		client_close(&c);
+		server_close(&s);
+	}
+	return 0;
+}
+
+enum stand_in { SILENT, GUESSES, REPEATS, STAND_IN_END };
+
+/* It has all sockets of a server that is down. */
+struct squatter {
+	enum stand_in kind;
+	int fds[3];
+	uint8_t proof[MAC_BYTES];
+	int conns[64];
+	uint32_t conn_nr;
+	bool ends, has_ended;
+};
+
+static void
+squatter_run(void *arg)
+{
+	struct squatter *q = arg;
+
+	for (; !q->ends; co_sleep_ns(T_MS))
+		for (int i = 0; i < 3 && q->conn_nr < 64; i++) {
+			int fd = tcp_sock_accept(q->fds[i]);
+
+			if (fd < 0)
+				continue;
+			q->conns[q->conn_nr++] = fd;
+			if (q->kind != SILENT)
+				(void)send(fd, q->proof, sizeof(q->proof), MSG_NOSIGNAL);
+		}
+	q->has_ended = true;
+}
+
+/* Keep what the server has answered to a challenge with the client's key. */
+static void
+proof_record(const struct client *c, const union ip_addr *sin, uint8_t ret_proof[MAC_BYTES])
+{
+	char challenge[TCP_CHALLENGE_LEN + 1];
+	uint8_t expected[MAC_BYTES];
+	int fd, second;
+
+	assert_true(tcp_challenge_make(tcp_ep(c->t.ep->fab), sin, challenge, expected));
+	assert_true(tcp_sock_connect_local(sin, challenge, &fd));
+	assert_false(tcp_sock_connect_local(sin, challenge, &second)); /* nobody can pass it on */
+	while (recv(fd, ret_proof, MAC_BYTES, 0) < 0)
+		co_sleep_ns(T_MS);
+	assert_memory_equal(ret_proof, expected, MAC_BYTES);
+	close(fd);
+}
+
+static int
+a_squatter_gets_no_byte(void *arg)
+{
+	struct fabric_key key = key_new();
+
+	with_local = true;
+	for (enum stand_in kind = SILENT; kind < STAND_IN_END; kind++) {
+		struct squatter q = {.kind = kind};
+		struct server s = {0};
+		union ip_addr sin;
+		struct client c;
+		char byte;
+
+		server_open(&s, false);
+		client_open(&c, &key, false, s.uri);
+		assert_int_equal(ip_parse_uri(s.uri, &sin), 0);
+		if (kind == REPEATS)
+			proof_record(&c, &sin, q.proof);
+		server_close(&s);
+		assert_int_equal(tcp_sock_listen(&sin, &q.fds[0]), 0);
+		assert_int_equal(tcp_sock_listen_local(&sin, false, &q.fds[1]), 0);
+		assert_int_equal(tcp_sock_listen_local(&sin, true, &q.fds[2]), 0);
+		assert_int_equal(co_spawn(xs, squatter_run, &q), 0);
+		assert_int_not_equal(t_call(&c.t, T_ECHO, MARKER, strlen(MARKER), 200 * T_MS), 0);
+		for (q.ends = true; !q.has_ended;)
+			co_sleep_ns(T_MS);
+		assert_true(q.conn_nr > 0);
+		for (uint32_t i = 0; i < q.conn_nr; i++) {
+			assert_true(recv(q.conns[i], &byte, 1, 0) <= 0);
+			close(q.conns[i]);
+		}
+		for (int i = 0; i < 3; i++)
+			close(q.fds[i]);
+
+		server_open(&s, false);
+		for (int i = 0; say_marker(&c.t) != 0; i++)
+			assert_in_range(i, 0, 100);
+		client_close(&c);
+		server_close(&s);
+	}
+	return 0;
+}
+
 struct body {
 	int (*fn)(void *arg);
 };
@@ -522,6 +654,7 @@ run(void **state)
 {
 	const struct body *body = *state;
 
+	with_local = false;
 	env_init_real(&env);
 	assert_int_equal(xs_create(&(struct xs_conf){.name = "t", .env = &env, .cpu = -1}, &xs), 0);
 	assert_int_equal(xs_call(xs, body->fn, NULL), 0);
@@ -548,6 +681,8 @@ main(int argc, char **argv)
 	    TEST(a_running_client_changes_over),
 	    TEST(a_server_calls_a_client),
 	    TEST(openssl_understands_it),
+	    TEST(a_neighbour_needs_no_tls),
+	    TEST(a_squatter_gets_no_byte),
 	};
 
 	log_set_level(argc == 2 ? LOG_LVL_INFO : LOG_LVL_CRIT);

@@ -109,7 +109,8 @@ claim(const struct rpc_ep *to, uint16_t port, const uint8_t *secret)
 	put32(hello + 16, port | (uint32_t)TCP_VERSION << 16);
 	if (secret != NULL)
 		memcpy(hello + TCP_HEAD + TCP_HELLO, secret, TCP_SECRET);
-	assert_int_equal(tcp_sock_connect(&addr, &addr, true, &fd, &connecting), 0);
+	if (!tcp_sock_connect_local(&addr, NULL, &fd))
+		assert_int_equal(tcp_sock_connect(&addr, &addr, &fd, &connecting), 0);
 	assert_int_equal(write(fd, hello, TCP_HEAD + len), TCP_HEAD + len);
 	return fd;
 }
@@ -258,10 +259,14 @@ claimed_server(void)
 static void co_fn
 reused_port(void)
 {
-	struct rpc_ep *server = ep_open(&system_key, true, 0),
-		      *other = ep_open(&system_key, true, 0);
-	union ip_addr addr = address_of(other);
+	struct rpc_ep *server, *other;
+	union ip_addr addr;
 
+	/* With local sockets, it would not even get the refusal (fabric/test_tls.c). */
+	container_of(w.net, struct tcp_net, net)->no_local = true;
+	server = ep_open(&system_key, true, 0);
+	other = ep_open(&system_key, true, 0);
+	addr = address_of(other);
 	assert_int_equal(call(other, server, OPC_MEMBER), RPC_MEMBER);
 	rpc_ep_close(w.eps[--w.ep_nr]);
 	other = ep_open(NULL, true, ip_port(&addr));
