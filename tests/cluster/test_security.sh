@@ -4,7 +4,7 @@
 
 default_tests sharing
 full_tests no_rights
-full_tests each_right pool_rights many_groups domains bad_certificates rsa_certificates quiet_logs insecure_system
+full_tests each_right pool_rights many_groups domains bad_certificates rsa_certificates quiet_logs insecure_system new_keys_close_handles
 
 certs=$work/sys/etc/certs
 
@@ -233,7 +233,11 @@ bad_certificates() {
 	all_fail "$dir/ROLE.crt: the certificate is not from the CA $dir/daosCA.crt"
 }
 
-own_system() { "$root/quickstart.sh" --dir "$work/own" --mount "$work/own.mnt" --port $((port + 1)) "$@"; }
+own_system() {
+	local where=(--mount "$work/own.mnt")
+	[[ " $* " != *" --no-mount "* ]] || where=()
+	"$root/quickstart.sh" --dir "$work/own" "${where[@]}" --port $((port + 1)) "$@"
+}
 rsa_certificates() { # as sites make them with openssl: RSA, and no alternative names; and the list of agents
 	local dir=$work/own/etc/certs role usage
 	own_system --ranks 1 --size 1GiB --no-copy
@@ -284,5 +288,38 @@ insecure_system() {
 	grep -q 'insecure mode' "$work/own/log/daos_agent.log"
 	command dmg -i -l "localhost:$((port + 1))" system query
 	fails 'runs with allow_insecure' dmg -l "localhost:$((port + 1))" system query
+	own_system --clean
+}
+
+new_keys_close_handles() { # so do the first keys, but neither a restart nor a renewal does
+	local own=$work/own holders=()
+	local -x DAOS_AGENT_DRPC_DIR=$own/run/agent
+	hold() {
+		"$work/holder" open tank home "$work/$1" 2>"$work/$1.log" &
+		holders+=($!)
+		eventually test -e "$work/$1.pid"
+	}
+	restart_after() { own_system --stop && "$@" && own_system --no-copy --no-mount; }
+	has_holders() { [ "$(daos -j container query tank home | jq .response.num_handles)" = $(($1 + 1)) ]; }
+	closings() { [ "$(grep -c 'all handles were closed' "$own/log/engine0.log" || true)" = "$1" ]; }
+	insecure() { sed -i "s/allow_insecure: .*/allow_insecure: $1/" "$own"/etc/daos_*.yml; }
+	gcc -O2 -o "$work/holder" "$root/tests/cluster/programs/holder.c" -I"$prefix/include" \
+		-L"$prefix/lib64" -Wl,-rpath,"$prefix/lib64" -ldaos -ldfs -lgurt
+	own_system --ranks 1 --size 1GiB --no-copy --no-mount
+	hold first
+	restart_after daos_server generate-certs --dir "$own/etc/certs" --renew
+	eventually has_holders 1
+	closings 0
+	restart_after rm -r "$own/etc/certs"
+	has_holders 0
+	closings 1
+	restart_after insecure true
+	hold plain
+	restart_after true
+	eventually has_holders 1
+	restart_after insecure false
+	has_holders 0
+	closings 3
+	kill -KILL "${holders[@]}"
 	own_system --clean
 }

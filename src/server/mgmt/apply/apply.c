@@ -108,6 +108,7 @@ static const apply_fn apply_fns[] = {
     [MS_CMD_HISTORY_ADD] = apply_nothing,
     [MS_CMD_KEY_USED] = apply_key_used,
     [MS_CMD_KEYS_SET] = apply_keys_set,
+    [MS_CMD_SYS_KEY_CHANGED] = apply_sys_key_changed,
     [MS_CMD_CONT_REAPED] = apply_cont_reaped,
     [MS_CMD_CONT_FORGET] = apply_cont_forget,
     [MS_CMD_CONT_OPEN] = apply_cont_open,

@@ -203,6 +203,7 @@ void ap_handle_key_add(struct st_handle *h, uint32_t serial);
 void ap_node_key_set(const struct st_node *node, uint32_t serial);
 int apply_key_used(struct ap *a);
 int apply_keys_set(struct ap *a);
+int apply_sys_key_changed(struct ap *a);
 
 /* --- apply_loss.c --- */
 

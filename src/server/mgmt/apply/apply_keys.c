@@ -119,3 +119,23 @@ apply_keys_set(struct ap *a)
 		handles_end(a->st);
 	return refused ? -DER_NO_PERM : 0;
 }
+
+int
+apply_sys_key_changed(struct ap *a)
+{
+	static const Mgmt__PoolEvictReq all = MGMT__POOL_EVICT_REQ__INIT;
+	struct state *st = a->st;
+
+	if (st->key_check == a->cmd->key_check)
+		return -DER_ALREADY;
+	st->key_check = a->cmd->key_check;
+	for (uint32_t i = 0; i < st->pools.nr; i++) {
+		struct st_pool *pool = st->pools.v[i];
+
+		while (!list_empty(&pool->handles))
+			ap_handle_evict(st, list_first(&pool->handles, struct st_handle, link));
+		ap_lapsed_evict_pool(st, pool, &all);
+		pool->revoked_at = ++st->sys_version;
+	}
+	return 0;
+}

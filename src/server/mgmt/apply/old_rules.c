@@ -315,6 +315,7 @@ old_apply(struct ap *a, int (*fn)(struct ap *a))
 
 	if (kind == MS_CMD_SYS_UPGRADE && (a->cmd->features & FEAT_LEVEL_10) != 0) {
 		state_convert(a->st);
+		a->st->key_check = a->cmd->key_check;
 		return 0;
 	}
 	if ((a->st->features & FEAT_LEVEL_9) != 0 || !state_is_below(a->st, FEAT_LEVEL_8))

@@ -238,6 +238,7 @@ convert_locked(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 		return rc;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_UPGRADE);
 	cmd.features = gained;
+	cmd.key_check = mgmt->key_check;
 	rc = ms_commit(mgmt, &cmd, NULL);
 	if (rc != 0)
 		return rc;

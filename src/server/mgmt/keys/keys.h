@@ -12,6 +12,8 @@ int co_fn ms_key_used(struct mgmt *mgmt, struct st_key *key, const char *from);
 /* Enrol or find the key of a caller of daos_server. -DER_NO_PERM: it is withdrawn. Without a key,
  * or below level 8, this succeeds without a result. */
 int co_fn ms_key_admit(struct mgmt *mgmt, Mgmt__Key *msg, uint32_t *ret_serial);
+/* Close all handles if they were opened under another system key. Call this before each request. */
+int co_fn ms_key_change_note(struct mgmt *mgmt);
 int co_fn svc_keys_list(struct mgmt *mgmt, struct ms_req *req);
 int co_fn svc_keys_set(struct mgmt *mgmt, struct ms_req *req);
 

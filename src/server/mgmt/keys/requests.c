@@ -226,3 +226,19 @@ svc_keys_set(struct mgmt *mgmt, struct ms_req *req)
 	}
 	return rc == 0 && ends ? pools_revoke(mgmt) : rc;
 }
+
+int co_fn
+ms_key_change_note(struct mgmt *mgmt)
+{
+	Ms__Cmd cmd;
+	int rc;
+
+	if ((mgmt->st->features & FEAT_LEVEL_10) == 0 || mgmt->st->key_check == mgmt->key_check)
+		return 0;
+	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_KEY_CHANGED);
+	cmd.key_check = mgmt->key_check;
+	rc = ms_commit(mgmt, &cmd, NULL);
+	if (rc == 0 && mgmt->st->pools.nr > 0)
+		log_note("the servers' key has changed, so all handles were closed");
+	return rc == -DER_ALREADY ? 0 : rc;
+}

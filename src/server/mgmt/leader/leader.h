@@ -160,6 +160,7 @@ struct mgmt {
 	struct xs *xs;
 	char *system_name;
 	char *provider;
+	uint64_t key_check; /* a hash of the system key; 0 without certificates */
 	struct rdb *rdb;
 	struct state *st;
 	bool opened;           /* rdb is valid */

@@ -17,6 +17,7 @@
 
 #include <daos_errno.h>
 
+#include "base/le.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/core/ms.h"
@@ -299,7 +300,7 @@ ms_request_run(struct mgmt *mgmt, const struct ms_row *row, struct ms_req *req,
 		return -DER_NOTLEADER;
 	if (!mgmt->st->inited)
 		return -DER_AGAIN;
-	rc = ms_admit(mgmt, req, in);
+	rc = ms_key_change_note(mgmt) ?: ms_admit(mgmt, req, in);
 	if (rc == -DER_NO_HDL) { /* a deposed leader may not know the handle */
 		if (ms_confirm(mgmt, false) != 0)
 			return -DER_NOTLEADER;
@@ -501,7 +502,9 @@ mgmt_free(struct mgmt *mgmt)
 static int
 mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 {
+	const struct mac_key *key = rpc_ep_key(conf->ep);
 	struct mgmt *mgmt = mem_new(struct mgmt);
+	uint8_t check[MAC_BYTES] = {};
 	uint32_t i;
 
 	if (mgmt == NULL)
@@ -528,10 +531,12 @@ mgmt_alloc(const struct mgmt_conf *conf, struct mgmt **ret_mgmt)
 	mgmt->provider = mem_strdup(conf->provider != NULL ? conf->provider : "");
 	mgmt->bound = mem_calloc(ms_row_nr, sizeof(*mgmt->bound));
 	if (mgmt->system_name == NULL || mgmt->provider == NULL || mgmt->bound == NULL ||
-	    state_create(&mgmt->st) != 0) {
+	    state_create(&mgmt->st) != 0 ||
+	    (key != NULL && key_mac(key, "check", "", 0, check) != 0)) {
 		mgmt_free(mgmt);
 		return -DER_NOMEM;
 	}
+	mgmt->key_check = get64(check);
 	for (i = 0; i < ms_row_nr; i++)
 		mgmt->bound[i] = (struct ms_bound){.mgmt = mgmt, .row = &ms_rows[i]};
 	*ret_mgmt = mgmt;

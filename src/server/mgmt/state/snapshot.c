@@ -73,6 +73,7 @@ put_system(struct codec_wr *wr, const struct state *st)
 
 	m.version = st->features != 0 ? SNAP_VERSION : SNAP_PLAIN;
 	m.features = st->features;
+	m.key_check = st->key_check;
 	if (st->inited) {
 		set_bytes(&m.uuid, st->uuid, sizeof(uuid_t));
 		set_bytes(&m.cap_key, st->cap_key, sizeof(st->cap_key));
@@ -449,6 +450,7 @@ get_system(struct state *st, const Ms__SnapSystem *m)
 	    (m->features & ~features_supported()) != 0)
 		return -DER_DF_INCOMPT;
 	st->features = m->features;
+	st->key_check = m->key_check;
 	st->sys_version = m->sys_version;
 	st->recovered_version = m->recovered_version;
 	st->changed_ms = m->changed_ms;

@@ -86,6 +86,7 @@ enum ms_cmd_kind { /* part of the log's format: never reused */
 
 		   MS_CMD_KEY_USED = 230,
 		   MS_CMD_KEYS_SET = 231,
+		   MS_CMD_SYS_KEY_CHANGED = 232,
 
 		   MS_CMD_NODE_HOLD = 60,
 		   MS_CMD_NODE_EXPIRE = 61,
@@ -374,6 +375,7 @@ struct state {
 	uuid_t uuid;
 	char *name;
 	uint8_t cap_key[CAP_KEY_BYTES];
+	uint64_t key_check; /* at level 10: of the system key under which the handles were opened */
 	uint64_t sys_version; /* raised by every change that ranks must hear of */
 	uint64_t features; /* that are enabled; a pool's feature here is one that new pools get */
 	uint64_t recovered_version; /* the highest that the last recovery knew of; 0: none was */

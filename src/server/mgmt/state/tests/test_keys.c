@@ -202,6 +202,40 @@ serials_are_distinct(void **state)
 	assert_int_equal(key_serial(key_number_make(0, 253402300799)), 0); /* the year 9999 */
 }
 
+static int
+system_key_set(struct twin *t, uint32_t kind, uint64_t check)
+{
+	Ms__Cmd cmd;
+
+	start(&cmd, t, kind);
+	cmd.features = FEAT_LEVEL_10;
+	cmd.key_check = check;
+	return commit(t, &cmd, NULL);
+}
+
+static void
+another_system_key_ends_all_handles(void **state)
+{
+	struct twin *t = two_nodes(state);
+	uint64_t version;
+
+	lapse(t, N1);
+	assert_int_equal(system_key_set(t, MS_CMD_SYS_UPGRADE, 7), 0);
+	assert_int_equal(system_key_set(t, MS_CMD_SYS_KEY_CHANGED, 7), -DER_ALREADY);
+	assert_non_null(state_lapsed(t->a, PH1));
+	assert_non_null(state_handle(t->a, PH2));
+
+	version = t->a->sys_version;
+	assert_int_equal(system_key_set(t, MS_CMD_SYS_KEY_CHANGED, 8), 0);
+	assert_null(state_handle(t->a, PH2));
+	assert_int_equal(open_as(t, N1, PH1, S1, true), -DER_NO_HDL);
+	assert_true(state_pool(t->a, P1)->revoked_at > version);
+
+	assert_int_equal(open_as(t, N2, PH2, S2, false), 0);
+	assert_int_equal(system_key_set(t, MS_CMD_SYS_KEY_CHANGED, 8), -DER_ALREADY);
+	assert_non_null(state_handle(t->a, PH2));
+}
+
 int
 keys_tests(void)
 {
@@ -214,6 +248,7 @@ keys_tests(void)
 					    teardown),
 	    cmocka_unit_test_setup_teardown(one_administrator_remains, setup, teardown),
 	    cmocka_unit_test_setup_teardown(serials_are_distinct, setup, teardown),
+	    cmocka_unit_test_setup_teardown(another_system_key_ends_all_handles, setup, teardown),
 	};
 
 	return cmocka_run_group_tests_name("keys", tests, NULL, NULL);
