@@ -18,6 +18,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import zipfile
 from unittest import mock
 
 import fsspec
@@ -69,6 +70,34 @@ class Files(unittest.TestCase):
         self.assertEqual((ended.returncode, ended.stderr), (0, ""))
         saved = {file.name: (lzma.decompress if file.suffix == ".xz" else bytes)(file.read_bytes()) for file in self.mounted.iterdir()}
         self.assertEqual(saved, {f"{when}.{how}": b"line" for when in ("dropped", "cycle", "kept") for how in ("w", "wb", "a", "x", "xz")})
+
+    def test_open_files_of_a_program_whose_variables_outlive_it(self):
+        program = """if True:
+            import sys, threading, typing, zipfile, fsspec
+            fs, top = fsspec.filesystem("daos"), sys.argv[1]
+            class Row:
+                def method(self): pass
+            text = fs.open(f"{top}/text", "w")
+            text.write("line")
+            archive = zipfile.ZipFile(fs.open(f"{top}/zip", "wb"), "w")
+            archive.writestr("member", "line")
+            begun = threading.Event()
+            def unfinished():
+                with fs.open(f"{top}/half", "wb") as file:
+                    file.write(b"half")
+                    begun.set()
+                    threading.Event().wait()
+            """
+        for keeper in "typing.List[Row]", "sys.excepthook = lambda *_: None", "threading.Thread(target=unfinished, daemon=True).start(); begun.wait()":
+            with self.subTest(keeper):
+                ended = subprocess.run([sys.executable, "-c", program + keeper, self.top], stderr=subprocess.PIPE, text=True)
+                self.assertEqual(ended.returncode, 0)
+                self.assertRegex(ended.stderr, "/half may not be saved" if "daemon" in keeper else "^$")
+                self.assertEqual(self.fs.cat(f"{self.top}/text"), b"line")
+                with self.fs.open(f"{self.top}/zip") as file:
+                    self.assertEqual(zipfile.ZipFile(file).read("member"), b"line")
+                self.assertFalse(self.fs.exists(f"{self.top}/half"))
+                self.fs.rm([f"{self.top}/text", f"{self.top}/zip"])
 
     def test_ranges(self):
         files = {f"{self.top}/d{size}/f": random.Random(size).randbytes(size) for size in (0, 1000, 100_000)}

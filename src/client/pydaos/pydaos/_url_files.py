@@ -16,7 +16,7 @@ from typing import Any, Callable
 
 from fsspec.spec import AbstractBufferedFile
 
-from . import _native
+from . import _exit, _native
 from ._compressed import Compression
 from ._mount import Mount
 from ._paths import LOOK, Opened, call_one
@@ -114,6 +114,7 @@ class WriteFile(WriteBuffer):
         self._handled = sys.exc_info()[1]  # the program may write this file because of that exception
         self._bytes = 0  # the size
         super().__init__(mount, path, options)
+        _exit.files.add(self)
 
     def readable(self) -> bool:
         return True
