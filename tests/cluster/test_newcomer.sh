@@ -23,7 +23,7 @@ addresses() {
 	cmp copy "$mnt/dir/file"
 	fails_with 'write daos://tank/data' daos filesystem copy copy tank:data
 	daos container create-snap "$mnt/dir" --snap first
-	for command in destroy evict 'rollback --snap first' 'set-owner --user root@' 'update-acl -e A::EVERYONE@:r'; do
+	for command in destroy evict 'set-attr --attr k --value v' 'rollback --snap first' 'set-owner --user root@' 'update-acl -e A::EVERYONE@:r'; do
 		for address in "$mnt/dir" daos://tank/home/dir "--path=$mnt/dir/file"; do
 			# shellcheck disable=SC2086
 			fails_with 'acts on the whole container' daos container $command "$address"
@@ -31,6 +31,15 @@ addresses() {
 	done
 	fails_with 'acts on the whole container' dmg container set-owner daos://tank/home/dir --user root@
 	fails_with 'neither the top' dmg container set-owner "$mnt/dir" --user root@
+	for address in "$mnt" daos://tank/home daos://tank/home/dir; do
+		fails_with 'acts on the whole pool' dmg pool destroy --recursive --force "$address"
+		fails_with 'acts on the whole pool' dmg pool evict "$address"
+		fails_with 'acts on the whole pool' daos pool set-attr "$address" k:v
+		says ntarget dmg pool query "$address"
+	done
+	daos pool set-attr daos://tank k:v
+	daos filesystem set-attr "$mnt/dir" --chunk-size 2MiB
+	fails_with 'leads into snapshots' daos container evict "$mnt/.snapshots/first"
 	dmg container set-owner "$work/link" --user root@
 	dmg container set-owner "$mnt" --user root@
 	mkdir other
@@ -38,6 +47,11 @@ addresses() {
 	dfuse other daos://tank/twin/
 	cmp copy other/file
 	fails_with 'give --force' daos container destroy daos://tank/twin
+	for address in "$work/twin" "$mnt/twin"; do
+		daos container link daos://tank/twin --path "$address"
+		fails_with 'give --force' daos container destroy "$address"
+		cmp copy other/file
+	done
 	fails_with busy daos container destroy ./other
 	daos container destroy --force ./other
 	not daos container query tank twin
@@ -46,6 +60,9 @@ addresses() {
 	daos container destroy daos://tank/twin
 	daos container destroy "$work/link"
 	[ ! -e "$work/link" ]
+	daos container create --type=POSIX --path "$mnt/inner" tank inner
+	echo text >"$mnt/inner/file"
+	daos container destroy "$mnt/inner" # the mount that shows the link does not count
 	says 'cannot be mounted' daos container create tank untyped
 }
 

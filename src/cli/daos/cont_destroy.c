@@ -2,6 +2,7 @@
 #include "cli/daos/cont_destroy.h"
 
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include <daos_uns.h>
 
@@ -9,6 +10,8 @@
 #include "client/target/links.h"
 #include "cli/daos/quota.h"
 #include "client/core/advice.h"
+#include "client/duns/usage.h"
+#include "client/quota/quota.h"
 #include "client/undelete/show.h"
 #include "client/undelete/undelete.h"
 #include "proto/undelete.h"
@@ -73,16 +76,37 @@ is_plain_url(const char *path)
 	return plain;
 }
 
+/* duns_destroy_path() always evicts, because a mount has the containers behind its links open.
+ * Check for handles besides that one. */
+static bool
+is_used_elsewhere(const struct target *t, const char *link)
+{
+	Quota__HandlesRep *rep;
+	struct dfuse_usage usage;
+	const bool in_mount = getxattr(link, USAGE_XATTR "0", &usage, sizeof(usage)) > 0;
+	bool used;
+
+	if (dc_cont_handles(t->poh, t->cont, &rep) != 0)
+		return false;
+	used = rep->handle_nr > (in_mount ? 1 : 0);
+	protobuf_c_message_free_unpacked(&rep->base, NULL);
+	return used;
+}
+
 static int
 destroy(struct cli *cli, const struct target *t, const char *path)
 {
-	int rc = path != NULL ? duns_destroy_path(t->poh, path)
-			      : daos_cont_destroy(t->poh, t->cont, cli_flag(cli, "force"), NULL);
+	const bool force = cli_flag(cli, "force");
 	char busy[BUSY_TEXT_LEN], advice[ADVICE_LEN];
+	int rc = -DER_BUSY;
 
+	if (path == NULL)
+		rc = daos_cont_destroy(t->poh, t->cont, force, NULL);
+	else if (force || path_is_url(path) || !is_used_elsewhere(t, path))
+		rc = duns_destroy_path(t->poh, path);
 	if (rc == 0)
 		return 0;
-	if (rc == EBUSY && cli_flag(cli, "force")) /* a mount point cannot be removed */
+	if (rc == EBUSY && force) /* a mount point cannot be removed */
 		return destroy(cli, t, NULL);
 	if ((rc == EPERM || rc == -DER_NO_PERM) && count_named(t->poh, t->cont) > 0)
 		return cli_fail_der(
@@ -101,7 +125,7 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 		    "failed to destroy container at path %s (files lie beneath the link; in a "
 		    "container, `daos filesystem fix-link` moves them out)",
 		    path);
-	if (path != NULL)
+	if (rc > 0)
 		return cli_fail_errno(cli, rc, "failed to destroy container at path %s%s", path,
 				      busy_advice(rc == EBUSY ? -DER_BUSY : 0, t, busy));
 	cli_fail_der(cli, rc, "failed to destroy container %s%s", t->cont,

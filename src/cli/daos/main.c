@@ -55,6 +55,10 @@ take_path(struct cli *cli, struct target *t, const char *path)
 		rc = resolve_new_path(path, &attr);
 	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s", path, place_error_text(rc));
+	if (rc == EXDEV)
+		return cli_fail(cli, -DER_INVAL,
+				"%s leads into snapshots, and %s takes the container itself", path,
+				cli_command(cli));
 	if (rc == ENODATA)
 		return cli_fail(cli, 0,
 				"path %s leads to no container; give a path in a mount, or "
@@ -108,17 +112,17 @@ target_pool(struct cli *cli, struct target *t)
 
 /* Whoever names a directory might expect these to change only that. */
 static bool
-changes_whole_container(const struct cli *cli)
+changes_whole_container(const struct cli *cli, const struct target *t)
 {
-	static const char *const names[] = {"del-attr", "delete-acl", "destroy",  "destroy-snap",
-					    "evict",    "fix-root",   "fix-sb",   "overwrite-acl",
-					    "rollback", "set-owner",  "set-prop", "update-acl",
-					    "upgrade"};
+	static const char *const names[] = {
+	    "del-attr",  "delete-acl", "destroy",       "destroy-snap", "evict",
+	    "fix-root",  "fix-sb",     "overwrite-acl", "rollback",     "set-attr",
+	    "set-owner", "set-prop",   "update-acl",    "upgrade"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (strcmp(cli_command(cli), names[i]) == 0)
-			return true;
-	return cli_flag(cli, "flags"); /* of `filesystem check` */
+			return !t->path_may_be_new; /* as in `filesystem set-attr` */
+	return cli_flag(cli, "flags");              /* of `filesystem check` */
 }
 
 static bool
@@ -132,7 +136,7 @@ target_cont(struct cli *cli, struct target *t)
 {
 	int rc = target_pool(cli, t);
 
-	if (rc == 0 && is_below_top(t) && changes_whole_container(cli))
+	if (rc == 0 && is_below_top(t) && changes_whole_container(cli, t))
 		return address_fail_below_top(cli, cli_value(cli, "path"));
 	if (rc != 0 || t->cont[0] != '\0')
 		return rc;

@@ -60,6 +60,13 @@ url_split(struct cli *cli, const char *url, struct cli_address *ret)
 	return 0;
 }
 
+static bool
+leaves_pool_alone(const struct cli_cmd *cmd)
+{
+	return strncmp(cmd->name, "get-", 4) == 0 || strncmp(cmd->name, "list", 4) == 0 ||
+	       strncmp(cmd->name, "query", 5) == 0 || strcmp(cmd->name, "autotest") == 0;
+}
+
 static int
 names_take(struct cli *cli, const struct cli_cmd *cmd, struct cli_address *names)
 {
@@ -78,6 +85,11 @@ names_take(struct cli *cli, const struct cli_cmd *cmd, struct cli_address *names
 		rc = cli_tool(cli)->resolve(cli, word, names);
 	if (rc != 0)
 		return rc;
+	if (!wants_cont && names->cont[0] != '\0' && !leaves_pool_alone(cmd))
+		return cli_fail(cli, 0,
+				"%s leads to a container, and %s acts on the whole pool; give the "
+				"pool's label, or " URL "POOL",
+				word, cmd->name);
 	if (wants_cont && names->is_below_top)
 		return address_fail_below_top(cli, word);
 	return cli_arg_replace(cli, names->pool,
