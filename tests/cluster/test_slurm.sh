@@ -33,7 +33,8 @@ slurm_start() {
 		Epilog=$work/epilogue
 		NodeName=a NodeHostname=a.invalid NodeAddr=127.0.0.1 Port=6821 CPUs=4
 		NodeName=b NodeHostname=b.invalid NodeAddr=127.0.0.1 Port=6822 CPUs=4
-		PartitionName=all Nodes=a,b Default=YES
+		PartitionName=all Nodes=a,b Default=YES Hidden=YES
+		PrivateData=jobs
 	CONF
 	mkdir slurm slurm.{a,b} bin
 	for hook in ssh clush pdsh; do ln -s /bin/false bin/$hook; done
@@ -114,6 +115,64 @@ slurm_steps() {
 	done
 	as_user daos filesystem copy "daos://$pool/job" "$home1/results"
 	[ "$(grep -rlx end "$home1/results" | wc -l)" = 9 ]
+	slurm_logins
+}
+
+# No scheduler ends what a login has started, and the epilogue is switched off. The test's own namespace stands for node b.
+slurm_logins() {
+	local first second
+	sed -i '2i exit' epilogue prologue
+	mkfifo -m 666 logins/requests
+	install -d -m 777 logins/commands
+	install /dev/stdin logins/ssh <<-END
+		#!/bin/sh
+		[ "\$3" = b ] || exit 0
+		file=\$(mktemp -p $work/logins/commands) && echo "\$4" >"\$file" && echo "\$file" >$work/logins/requests
+		until [ -s "\$file.status" ]; do sleep 0.1; done
+		cat "\$file.out" >&2
+		exit "\$(cat "\$file.status")"
+	END
+	(set +e; while read -r file; do as_user sh -c 'sh "$0" >"$0.out" 2>&1; echo $? >"$0.status"' "$file" </dev/null; done <>logins/requests) &
+	mounted() { grep -qF " /tmp/$pool/job " /proc/mounts; }
+	has_ended() { [ -z "$(squeue -h -j "$1")" ]; }
+	start() { # start NAME [OPTION-OF-DFUSE]: sets `job`
+		job=$(submit "export PATH=$work/logins:\$PATH DAOS_REMOTE_SHELL=ssh
+			launch-dfuse.sh \$pool:job ${2:-} && touch up.$1 && until [ -e stop.$1 ]; do sleep 0.3; done &&
+			clean-dfuse.sh \$pool:job && touch done.$1" --open-mode=append)
+		eventually test -e "$home1/up.$1"
+	}
+	kill_job() { scancel "$1"; eventually has_ended "$1"; }
+	finish() { touch "$home1/stop.$1"; eventually test -e "$home1/done.$1"; }
+	runs() { as_user env SLURM_CONF="$SLURM_CONF" SLURM_CLUSTER_NAME=test bash -c '. "$0" && runs "$1"' "$prefix/share/daos/mount-points.sh" "$1"; }
+
+	not runs ,test:99999 # Slurm has forgotten it
+	runs ,elsewhere:99999
+	start killed; kill_job "$job"
+	start other --read-only # it replaces the mount that only a killed job has
+	first=$job
+	start last --read-only; kill_job "$first"
+	as_user ls "/tmp/$pool/job/checkpoint"
+	finish last
+	not mounted
+
+	start stays; first=$job
+	start leaves; finish leaves
+	start unanswered # a controller that does not answer is no evidence
+	install /dev/stdin bin/squeue <<<$'#!/bin/sh\necho "slurm_load_jobs error: Unable to contact slurm controller (connect failure)"; exit 1'
+	finish unanswered
+	rm bin/squeue
+	as_user ls "/tmp/$pool/job/checkpoint"
+	kill_job "$first" # the last job
+	eventually not mounted
+
+	# The step that has mounted ends before its job does.
+	first=$(submit 'srun bash -c "launch-dfuse.sh $pool:job; true" && touch up.step && sleep 200' -N 1 -w a)
+	eventually test -e "$home1/up.step"
+	second=$(submit 'launch-dfuse.sh $pool:job && clean-dfuse.sh $pool:job && ls $dir/checkpoint && touch kept' -N 1 -w a)
+	eventually has_ended "$second"
+	test -e "$home1/kept"
+	kill_job "$first"
+	eventually not grep -F "/tmp/$pool" "/proc/$(cat slurmd.a.pid)/mounts"
 }
 
 slurm_job() { # without authentication, so in a network of its own; everything ends with its namespace of processes

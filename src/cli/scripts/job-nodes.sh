@@ -77,7 +77,13 @@ fi
 
 # The client's settings go along, and the job's id, by which the epilogue recognizes the job's dfuse.
 words=(env)
-unset DAOS_JOB_SCRIPT # it names a process of this machine
+if [[ $origin = SLURM* && -n ${SLURM_CLUSTER_NAME:-} && -n ${SLURM_JOB_ID:-} ]]; then # the nodes cannot see the job's script, but they can ask Slurm
+	DAOS_SQUEUE=$(command -v squeue)
+	export DAOS_SQUEUE DAOS_JOB_SCRIPT=,$SLURM_CLUSTER_NAME:$SLURM_JOB_ID
+	words+=("SLURM_CLUSTER_NAME=$SLURM_CLUSTER_NAME" ${SLURM_CONF:+"SLURM_CONF=$SLURM_CONF"})
+else
+	unset DAOS_JOB_SCRIPT
+fi
 DAOS_JOB_TASK=$(job_task)
 [ -z "$DAOS_JOB_TASK" ] || export DAOS_JOB_TASK
 for name in $(compgen -e); do

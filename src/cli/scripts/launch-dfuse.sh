@@ -38,15 +38,14 @@ done
 # The job's script is the topmost of our ancestors that are in the job. When it has died, the job no longer needs its mounts.
 # shellcheck source=mount-points.sh
 . "$bin/../share/daos/mount-points.sh" || exit 1
-unset DAOS_JOB_SCRIPT
-proc=/proc/$PPID
+proc=/proc/$PPID mark=""
 for name in SLURM_JOB_ID PBS_JOBID LSB_JOBID JOB_ID FLUX_JOB_ID; do
 	while [ -n "${!name:-}" ] && [ "$(variable_of "$proc" $name)" = "${!name}" ]; do
 		started "$proc"
-		export DAOS_JOB_SCRIPT=$mark
 		proc=/proc/$(sed -n 's/^PPid:\s*//p' "$proc/status")
 	done
 done
+export DAOS_JOB_SCRIPT=$mark,${SLURM_CLUSTER_NAME:+${SLURM_JOB_ID:+$SLURM_CLUSTER_NAME:$SLURM_JOB_ID}}
 
 rc=0
 for pc in "${containers[@]}"; do

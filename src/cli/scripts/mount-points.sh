@@ -38,7 +38,7 @@ mount_survivor() {
 job_task() {
 	local name id=""
 	for name in SLURM_JOB_ID SLURM_ARRAY_TASK_ID PBS_JOBID LSB_JOBID LSB_JOBINDEX JOB_ID SGE_TASK_ID FLUX_JOB_ID; do id+=${!name:+${!name}.}; done
-	echo "${DAOS_JOB_TASK:-$id}"
+	echo "${DAOS_JOB_TASK:-$id${SLURM_RESTART_COUNT:+restart$SLURM_RESTART_COUNT}}" # a requeued job keeps its id
 }
 variable_of() { sed -zn "s/^$2=//p" "$1/environ" 2>/dev/null | tr -d '\0'; } # variable_of /proc/PID NAME
 # started /proc/PID: set `mark` to /proc/PID:START, which no later process has; to nothing if it has ended.
@@ -47,7 +47,24 @@ started() {
 	{ read -r mark <"$1/stat"; } 2>/dev/null && read -ra fields <<<"${mark##*) }"
 	[ "${fields[0]:-Z}" = Z ] && mark="" || mark=$1:${fields[19]}
 }
-runs() { local mark; started "${1%:*}"; [ "$mark" = "$1" ]; } # runs MARK
+# runs [MARK],[CLUSTER:ID]: does the job with that script on this node, and that id of Slurm, still run? Without any evidence it does.
+# Asking Slurm lengthens `pause`, the seconds until the next look.
+runs() {
+	local mark said script=${1%%,*} id=${1##*:}
+	[ -z "$script" ] || { started "${script%:*}"; [ "$mark" != "$script" ]; } || return 0
+	if [ "${1#*,}" = "${SLURM_CLUSTER_NAME:-}:$id" ]; then
+		pause=$((${pause:-2} < 64 ? ${pause:-2} * 2 : 64))
+		# The user's variables could filter the list. The id of an array's last task also selects the other tasks.
+		said=$(env -i PATH="$PATH" ${SLURM_CONF:+"SLURM_CONF=$SLURM_CONF"} \
+			timeout 10 "${DAOS_SQUEUE:-squeue}" -h -a -t all -j "$id" -o '%A %T' 2>&1)
+		[ "$said" != "slurm_load_jobs error: Invalid job id specified" ] || return 1
+		case $(sed -n "s/^$id //p" <<<"$said") in
+		BOOT_FAIL | CANCELLED | COMPLETED | DEADLINE | FAILED | NODE_FAIL | OUT_OF_MEMORY | PREEMPTED | TIMEOUT) return 1 ;;
+		RUNNING | SUSPENDED | STOPPED) return 0 ;; # what has ended was a step or a login
+		esac
+	fi
+	[ -z "$script" ]
+}
 
 # own_dfuse_processes DIR: those of the caller, in this mount namespace.
 own_dfuse_processes() {
@@ -57,34 +74,37 @@ own_dfuse_processes() {
 	done
 }
 
-# mount_users DIR: sort them into the arrays `ours`, of this job and of jobs whose script has died, and `theirs`.
+# mount_users DIR: sort them into the arrays `ours`, of this job and of jobs that have ended, and `theirs`.
 mount_users() {
 	local proc procs line task
-	local -A values=()
+	local -A values=() ended=()
 	task=$(job_task) ours=() theirs=()
 	mapfile -t procs < <(own_dfuse_processes "$1")
 	while IFS= read -rd '' line; do # one program for all, because a node may have a hundred tasks
 		values[${line%%=*}]=${line#*=}
 	done < <(grep -szHE '^DAOS_JOB_(TASK|SCRIPT)=' "${procs[@]/%//environ}" </dev/null)
 	for proc in "${procs[@]}"; do
-		line=${values[$proc/environ:DAOS_JOB_SCRIPT]:-}
-		if [ "${values[$proc/environ:DAOS_JOB_TASK]:-}" = "$task" ] || { [ -n "$line" ] && ! runs "$line"; }; then
+		line=${values[$proc/environ:DAOS_JOB_SCRIPT]:-,}
+		if [[ ${values[$proc/environ:DAOS_JOB_TASK]:-} = "$task" || -n ${ended[$line]:-} ]]; then
 			ours+=("$proc")
+		elif [[ $line = /* || ${#theirs[@]} = 0 ]] && ! runs "$line"; then # one living job spares Slurm further questions
+			ours+=("$proc") ended[$line]=1
 		else
 			theirs+=("$proc")
 		fi
 	done
 }
 
-# share_watch /proc/PID DIR BIN: give up the share of that dfuse or standby when its job's script dies, since no scheduler may end it.
+# share_watch /proc/PID DIR BIN: give up the share of that dfuse or standby when its job has ended, since no scheduler may end it.
 # One watcher for each is enough. It keeps none of the caller's files open.
 share_watch() (
 	for fd in /proc/self/fd/*; do fd=${fd##*/} && [ "$fd" -gt 2 ] && exec {fd}>&-; done
 	script=$(variable_of "$1" DAOS_JOB_SCRIPT)
 	# shellcheck disable=SC2016
-	[ -z "$script" ] || DAOS_JOB_TASK=$(variable_of "$1" DAOS_JOB_TASK) LD_PRELOAD='' setsid -f bash -c '
+	[ "${script:-,}" = , ] || DAOS_JOB_TASK=$(variable_of "$1" DAOS_JOB_TASK) LD_PRELOAD='' setsid -f bash -c '
 		cd / && . "$0/../share/daos/mount-points.sh" && exec 8<"$1" && flock -n 8 || exit
-		while [ -e /proc/self/fd/8/exe ]; do runs "$3" || exec "$0/clean-dfuse.sh" --here "$2"; sleep 2; done' "$3" "$1" "$2" "$script"
+		pause=2
+		while [ -e /proc/self/fd/8/exe ]; do runs "$3" || exec "$0/clean-dfuse.sh" --here "$2"; sleep $pause; done' "$3" "$1" "$2" "$script"
 ) </dev/null >/dev/null 2>&1
 
 # mount_lock DIR: wait for other jobs that mount or unmount beside DIR, but not for ever, because any user can take the lock.

@@ -21,7 +21,7 @@ if [[ ${1:-} =~ ^[[:alnum:]][[:alnum:]_-]*$ ]]; then
 fi
 
 dir="" pool="" cont="" shared=0
-rest=()
+rest=() given=("$@")
 while [ $# -gt 0 ]; do
 	case $1 in
 	-m | --mountpoint | --pool | --cont | --container)
@@ -74,8 +74,14 @@ export DAOS_JOB_TASK DAOS_MOUNT_OPTIONS
 join() { # the mount of the user's other jobs
 	local options name proc
 	options=$(variable_of "$1" DAOS_MOUNT_OPTIONS)
-	[ "$options" = "$DAOS_MOUNT_OPTIONS" ] ||
-		die "$dir is mounted already for another job, with other options (${options:-unknown}); give the same, or $elsewhere"
+	if [ "$options" != "$DAOS_MOUNT_OPTIONS" ]; then
+		mount_users "$dir"
+		[ ${#theirs[@]} = 0 ] ||
+			die "$dir is mounted already for another job, with other options (${options:-unknown}); give the same, or $elsewhere"
+		exec 9>&- # only killed jobs have the mount
+		"$bin/clean-dfuse.sh" --here "$real" && exec "$0" "${given[@]}"
+		exit 1
+	fi
 	[[ " ${rest[*]} " = *" --job "* ]] || die "$dir is mounted already for another job; to share it, give --job in all of them"
 	DFUSE_STANDBY=$$-$RANDOM$RANDOM "$bin/dfuse" "${arguments[@]}" 9>&- || exit 1
 	for proc in $(own_dfuse_processes "$dir"); do # the new standby, and the dfuse of a job that has been alone
