@@ -255,7 +255,7 @@ struct kernel_size {
 
 #define SIZE_UNKNOWN UINT64_MAX /* most, after a takeover */
 
-/* The name that the kernel was last given for a directory. */
+/* A name and its directory. */
 struct dir_name {
 	daos_obj_id_t parent;
 	char text[];
@@ -268,6 +268,8 @@ struct node {
 	pthread_mutex_t lock;
 	fuse_ino_t id;
 	_Atomic uint64_t name_hash; /* of the name that the kernel was last given; 0: none */
+	_Atomic uint64_t cleared_name; /* the hash of a new one that needs no second id */
+	struct dir_name *dir_name; /* only for directories and hard links; may be NULL */
 	struct volume *vol;
 	dfs_obj_t *obj;        /* names the object; NULL in a volume without dfs */
 	_Atomic uint64_t refs; /* lookups that the kernel has not forgotten, handles and callers */
@@ -282,7 +284,7 @@ struct node {
 	_Atomic bool stamping;      /* directories: a job will store the time */
 	_Atomic bool unread;        /* this successor has yet to read the inode */
 	_Atomic uint16_t name_slot; /* of the name that the kernel was last given */
-	_Atomic bool name_kept;     /* the kernel may have used that name without a lookup */
+	_Atomic bool name_lost;     /* a lookup has found that name gone */
 	_Atomic bool paged;         /* the kernel may hold pages */
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
 	uint64_t
@@ -310,7 +312,6 @@ struct node {
 			uint8_t made_nr; /* files that were made in a row, the last at made_ns */
 			uint64_t made_ns;
 			uint64_t batch_ns; /* when a name last got the time of a batch, or 0 */
-			struct dir_name *dir_name; /* may be NULL */
 		};
 	};
 };
@@ -752,7 +753,6 @@ int caller_in_ftruncate(pid_t tid);
 struct rename_name {
 	int dir_fd;
 	unsigned long address;
-	bool exchanged;
 };
 /* Outside of jobs: 1 if the thread is in a rename, 0 if it is not, and -1 if that is unknown. */
 int caller_rename_names(pid_t tid, struct rename_name ret_names[2]);
@@ -823,11 +823,6 @@ uint16_t name_slot(const char *name);
 /* Returns ESTALE. Lookups of the name keep their files open from now on. */
 int name_contest(struct dfuse *d, uint16_t slot);
 bool name_is_contested(const struct dfuse *d, const char *name);
-/* Note a lookup that has found n, or with NULL nothing. Returns the error for it if the thread is
- * in a rename whose last lookup has found n under another name, and otherwise 0. */
-int lookup_check_move(struct node *dir, const char *name, struct node *n, bool linked);
-/* The thread's lookups so far have served their call. */
-void lookups_end(bool by_rename);
 /* After such a lookup: wait until no call can need the file. */
 void contested_hold(struct node *n);
 

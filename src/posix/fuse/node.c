@@ -60,10 +60,9 @@ node_free(struct node *n)
 {
 	struct volume *vol = n->vol;
 
-	if (n->obj != NULL && S_ISDIR(n->mode)) {
+	if (n->obj != NULL && S_ISDIR(n->mode))
 		bypass_busy(n, -1);
-		free(n->dir_name);
-	}
+	free(n->dir_name);
 	if (n->obj != NULL)
 		dfs_release(n->obj);
 	if (n->opened != NULL)
@@ -370,17 +369,24 @@ void
 node_named(struct node *n, const struct node *dir, const char *name)
 {
 	uint64_t hash = dir != NULL ? name_hash(dir, name) : 0;
+	struct dfs_known known = {0};
 
 	node_lock(n);
 	n->unlinked |= dir == NULL;
 	n->named_ns = dfuse_now_ns();
-	if (dir != NULL)
+	if (dir != NULL) {
 		n->name_slot = name_slot(name);
+		n->name_lost = false;
+		n->cleared_name = 0;
+	}
+	if (n->obj != NULL && !S_ISDIR(n->mode))
+		dfs_obj_known(n->obj, &known);
+	if (S_ISDIR(n->mode) ? n->obj != NULL && n->name_hash != hash
+			     : known.e.nlink > 1 || n->dir_name != NULL)
+		dir_name_set_locked(n, dir != NULL && dir->vol == n->vol ? &dir->obj->oid : NULL,
+				    name);
 	if (n->obj != NULL && n->name_hash != hash) {
 		name_set_locked(n, hash);
-		if (S_ISDIR(n->mode))
-			dir_name_set_locked(
-			    n, dir != NULL && dir->vol == n->vol ? &dir->obj->oid : NULL, name);
 		node_save_locked(n);
 	}
 	node_unlock(n);

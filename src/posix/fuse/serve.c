@@ -28,6 +28,7 @@
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/calls.h"
 #include "posix/fuse/names/kernel_cache.h"
+#include "posix/fuse/names/second_id.h"
 #include "posix/fuse/request.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -538,16 +539,18 @@ static int
 request_admit(struct dfuse *d, struct job *job)
 {
 	const struct fuse_in_header *in = job->in;
-	int rc = 0;
+	bool is_second;
+	int rc;
 
 	if (!call_is_known(in->opcode))
 		return ENOSYS;
-	if (in->nodeid == 0 || in->opcode == FUSE_FORGET || is_by_handle(in))
+	if (in->nodeid == 0 || in->opcode == FUSE_FORGET)
 		return 0;
+	rc = second_id_admit(d, in, &is_second);
+	if (is_second || is_by_handle(in))
+		return rc;
 	kernel_cache_yield(d);
 	dfs_helpers_follow(d->home->dfs);
-	if (in->opcode != FUSE_LOOKUP)
-		lookups_end(in->opcode == FUSE_RENAME || in->opcode == FUSE_RENAME2);
 	job->node = node_of(d, in->nodeid);
 	if (job->saved == NULL)
 		return ENOMEM;
@@ -695,7 +698,7 @@ insisting_watch(struct job *job, uint64_t now_ns)
 
 	job->absence_nr = dc_absence_nr();
 	if (!d->conf.hard || job->in == NULL || !has_caller(job->in) || job->answered ||
-	    job->left_behind || job->in->opcode == FUSE_IOCTL || is_by_handle(job->in))
+	    job->left_behind || job->in->opcode == FUSE_IOCTL || job->node == NULL)
 		return false;
 	if (now_ns - job->began_ns < WATCH_MS * MS_NS || job->absence_nr == absence_nr ||
 	    !is_abandoned(job))

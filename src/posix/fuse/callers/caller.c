@@ -358,8 +358,7 @@ caller_rename_names(pid_t tid, struct rename_name ret_names[2])
 	for (size_t i = 0; i < 2; i++)
 		ret_names[i] = (struct rename_name){
 		    .dir_fd = c->arg_nr == 2 ? AT_FDCWD : (int)args[2 * i],
-		    .address = args[c->arg_nr == 2 ? i : 2 * i + 1],
-		    .exchanged = c->arg_nr == 5 && (args[4] & RENAME_EXCHANGE) != 0};
+		    .address = args[c->arg_nr == 2 ? i : 2 * i + 1]};
 	return 1;
 }
 

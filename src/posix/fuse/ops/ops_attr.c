@@ -7,6 +7,7 @@
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/names/moved.h"
+#include "posix/fuse/names/second_id.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/names/path_walk.h"
 
@@ -344,6 +345,10 @@ op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	uint64_t asked_ns = request_began_ns();
 	int rc = 0;
 
+	if (n == NULL) {
+		second_id_getattr(req, ino);
+		return;
+	}
 	if (S_ISREG(n->mode)) {
 		file_getattr(req, n, fi != NULL ? handle_of(fi) : NULL);
 		return;

@@ -11,6 +11,7 @@
 #include "posix/fuse/callers/idmap.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/names/moved.h"
+#include "posix/fuse/names/second_id.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/snapshots/snapshots.h"
 #include "posix/fuse/takeover/takeover.h"
@@ -31,8 +32,6 @@ entry_fill_via(struct node *dir, const char *name, daos_obj_id_t oid, struct nod
 	e->attr_timeout = node_stat(n, asked_ns, &e->attr);
 	if (n->name_hash != 0 && n->name_hash != name_hash(dir, name))
 		name_note_former(n->name_hash);
-	if (e->entry_timeout > 0 || n->name_hash != name_hash(dir, name))
-		n->name_kept = e->entry_timeout > 0;
 	node_named(n, dir, name);
 	e->entry_timeout = bypass_keep(dir, name, e->entry_timeout, asked_ns);
 }
@@ -67,12 +66,8 @@ static void
 reply_none(fuse_req_t req, const struct node *dir, const char *name)
 {
 	struct fuse_entry_param e = {.entry_timeout = dir->vol->cache.negative};
-	struct node *was = node_by_name(dir, name);
 
-	if (was != NULL) {
-		node_named(was, NULL, NULL);
-		node_forget(was, 1);
-	}
+	name_note_lost(dir, name);
 	e.entry_timeout = bypass_keep(dir, name, e.entry_timeout, request_began_ns());
 	if (e.entry_timeout > 0)
 		fuse_reply_entry(req, &e);
@@ -99,18 +94,17 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 	struct node *n = NULL;
 	dfs_obj_t *obj = NULL;
 	struct stat st;
-	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st), refusal;
+	int rc = dfs_lookup_rel(vol->dfs, dir->obj, name, flags, &obj, NULL, &st);
 
 	if (rc == 0 && volume_follow(vol, obj, &n) != 0)
 		rc = node_of_obj(vol, obj, &n);
-	refusal = lookup_check_move(dir, name, rc == 0 && n->vol == vol ? n : NULL,
-				    rc == 0 && !S_ISDIR(obj->mode) && st.st_nlink > 1);
+	if (rc == 0 && second_id_lookup(req, dir, name, n)) {
+		node_forget(n, 1);
+		dfs_release(obj);
+		return;
+	}
 	if (rc == 0 && S_ISDIR(n->mode))
 		moved_check(n, dir, name);
-	if (refusal != 0) {
-		node_forget(n, 1);
-		rc = refusal;
-	}
 	held = rc == 0 && contested && obj->is_open && node_open(n) == 0;
 	if (rc == 0) {
 		if (!S_ISDIR(n->mode) && vol->d->conf.multi_user)
@@ -122,7 +116,7 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 			return;
 		}
 		reply_entry(req, dir, name, n, obj);
-	} else if (rc == ENOENT && refusal == 0) {
+	} else if (rc == ENOENT) {
 		if (!snapdir_reply(req, dir, name))
 			reply_none(req, dir, name);
 	} else {

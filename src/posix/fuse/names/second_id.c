@@ -1,0 +1,171 @@
+/*
+ * For a rename the kernel looks both names up. If another client makes the same rename in between,
+ * both lead to one inode, and the kernel reports success without a request.
+ *
+ * A lookup that finds a file under a new name therefore answers with a second id. The kernel takes
+ * that for another file, and sends the rename. Any request for the second id gets ESTALE, and the
+ * kernel repeats its call. Such a request also proves that a lookup has had the lock of the new
+ * name's directory, which a rename holds from its first lookup on. The file gets its own id again.
+ *
+ * A descriptor with O_PATH or a file handle would keep the second id. A caller that is known not to
+ * be in a rename is therefore spared it. An unknown one gets ESTALE for a directory at once.
+ */
+#include "posix/fuse/names/second_id.h"
+
+#include <stdio.h>
+
+enum { SLOT_NR = 4096 };
+#define SECOND_ID_BITS 0xffffffff00000000ULL
+
+/* A slot that is used again, or a takeover, only costs a further ESTALE. */
+static struct slot_of_id {
+	_Atomic fuse_ino_t second, first;
+	_Atomic uint64_t name_hash;
+} slots[SLOT_NR];
+static _Atomic uint32_t second_nr;
+
+void
+name_note_lost(const struct node *dir, const char *name)
+{
+	struct node *n;
+
+	while ((n = node_by_name(dir, name)) != NULL) {
+		n->name_lost = true;
+		node_named(n, NULL, NULL);
+		node_forget(n, 1);
+	}
+}
+
+/* The kernel itself refuses to move a directory to another parent during a rename (moved.c). */
+static bool
+has_new_name(struct node *n, const struct node *dir, uint64_t hash)
+{
+	bool is_new;
+
+	node_lock(n);
+	is_new = n->name_hash != 0 ? n->name_hash != hash : n->name_lost;
+	if (S_ISDIR(n->mode) && n->dir_name != NULL)
+		is_new &= same_oid(n->dir_name->parent, dir->obj->oid);
+	node_unlock(n);
+	return is_new && n->cleared_name != hash;
+}
+
+/* Does a file with hard links still have the name that the kernel was last given? */
+static bool
+keeps_last_name(struct node *n)
+{
+	char name[DFS_MAX_NAME + 1];
+	daos_obj_id_t parent = {0};
+	struct dfs_entry e;
+	struct node *dir;
+	bool keeps;
+
+	node_lock(n);
+	if (!S_ISDIR(n->mode) && n->dir_name != NULL) {
+		parent = n->dir_name->parent;
+		snprintf(name, sizeof(name), "%s", n->dir_name->text);
+	}
+	node_unlock(n);
+	if (daos_obj_id_is_nil(parent))
+		return false;
+	dir = node_by_oid(n->vol, parent);
+	if (dir == NULL)
+		return true; /* the kernel would not forget the directory of a rename */
+	keeps = dfs_entry_get(n->vol->dfs, dir->obj, name, &e) == 0 && same_oid(e.oid, n->obj->oid);
+	node_forget(dir, 1);
+	return keeps;
+}
+
+static void
+reply_second(fuse_req_t req, struct node *n, uint64_t hash)
+{
+	const uint32_t nr = second_nr++;
+	struct fuse_entry_param e = {.ino = SECOND_ID_BITS | nr};
+	struct slot_of_id *slot = &slots[nr % SLOT_NR];
+
+	slot->second = 0;
+	slot->first = node_id(n);
+	slot->name_hash = hash;
+	slot->second = e.ino;
+	node_stat_known(n, &e.attr);
+	fuse_reply_entry(req, &e);
+}
+
+bool
+second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node *n)
+{
+	const uint64_t hash = name_hash(dir, name);
+	struct rename_name names[2];
+	struct node *replaced;
+	int renames;
+
+	if (n->vol != dir->vol || n->vol->dfs->epoch != 0 || !has_new_name(n, dir, hash))
+		return false;
+	/* The kernel checks its entry for another file without a lock, and then asks again. */
+	replaced = node_by_name(dir, name);
+	renames = replaced == NULL
+		      ? caller_rename_names(caller_id(n->vol->d, request_tid()), names)
+		      : -1;
+	if (replaced != NULL)
+		node_forget(replaced, 1);
+	if (renames == 0 || replaced == n || keeps_last_name(n))
+		return false;
+	name_note_lost(dir, name);
+	if (renames > 0 || !S_ISDIR(n->mode)) {
+		reply_second(req, n, hash);
+		return true;
+	}
+	if (replaced == NULL)
+		n->cleared_name = hash;
+	fuse_reply_err(req, ESTALE);
+	return true;
+}
+
+/* Return the node with a reference, or NULL. */
+static struct node *
+first_get(struct dfuse *d, fuse_ino_t id)
+{
+	struct slot_of_id *slot = &slots[(uint32_t)id % SLOT_NR];
+	const fuse_ino_t first = slot->first;
+	const uint64_t hash = slot->name_hash;
+	struct node *n = slot->second == id ? node_by_id(d, first) : NULL;
+
+	if (n != NULL)
+		n->cleared_name = hash;
+	return n;
+}
+
+int
+second_id_admit(struct dfuse *d, const struct fuse_in_header *in, bool *ret_is_second)
+{
+	const fuse_ino_t id = in->opcode == FUSE_LINK
+				  ? ((const struct fuse_link_in *)(in + 1))->oldnodeid
+				  : in->nodeid;
+	struct node *n;
+
+	*ret_is_second = (id & SECOND_ID_BITS) == SECOND_ID_BITS && node_of(d, id) == NULL;
+	if (!*ret_is_second || in->opcode == FUSE_GETATTR)
+		return 0;
+	n = first_get(d, id);
+	if (n != NULL)
+		node_forget(n, 1);
+	return ESTALE;
+}
+
+/* The kernel repeats a call only once, and an open asks for the attributes first. It opens a pipe
+ * or enters a directory without a further request, so those get the error here. */
+void
+second_id_getattr(fuse_req_t req, fuse_ino_t id)
+{
+	struct node *n = first_get(dfuse_of(req), id);
+	struct stat st;
+
+	if (n != NULL && S_ISREG(n->mode) && dfs_ostat(n->vol->dfs, n->obj, &st) == 0) {
+		node_stat_known(n, &st);
+		fuse_reply_attr(req, &st, 0);
+	} else {
+		fuse_reply_err(req, ESTALE);
+	}
+	if (n != NULL)
+		node_forget(n, 1);
+}
