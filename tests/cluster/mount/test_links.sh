@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../s3/lib.sh"
 
 default_tests links_in_commands links_in_copies links_hide_files links_to_nothing links_in_python_and_s3
-full_tests links_of_a_user
+full_tests links_of_a_user links_refuse_new_names
 
 linked() { # linked NAME: $top/link leads to the container NAME, which has dir/file. It sets $top and its $url
 	top=$MNT/$1 url=daos://tank/home/$1
@@ -97,6 +97,20 @@ links_hide_files() {
 	test -e saved/old.hidden/70
 	is_link saved/old
 	fails_with "is no link" daos filesystem fix-link --path daos://tank/outer/old.hidden
+}
+
+links_refuse_new_names() { # libdfs stops at no link, but puts nothing below one
+	linked refusing
+	python3 - "$prefix/lib64/libdfs.so" <<'P'
+import ctypes, errno, os, sys
+dfs, mount, link = ctypes.CDLL(sys.argv[1]), ctypes.c_void_p(), ctypes.c_void_p()
+assert dfs.dfs_init() == 0 and dfs.dfs_connect(b"tank", None, b"home", os.O_RDWR, None, ctypes.byref(mount)) == 0
+assert dfs.dfs_lookup(mount, b"/refusing/link", os.O_RDWR, ctypes.byref(link), None, None) == 0
+assert dfs.dfs_mkdir(mount, link, b"new", 0o755, 0) == errno.EREMOTE
+assert dfs.dfs_mkdir(mount, None, b"beside", 0o755, 0) == 0
+assert dfs.dfs_move(mount, None, b"beside", link, b"moved", None) == errno.EREMOTE
+assert dfs.dfs_release(link) == 0 and dfs.dfs_disconnect(mount) == 0 and dfs.dfs_fini() == 0
+P
 }
 
 links_of_a_user() {

@@ -104,6 +104,21 @@ cont_link_read(struct dfs_inode *dir, struct dfs_cont_link *ret_link)
 	return rc;
 }
 
+/* A mount that has come here shows the directory itself. */
+int
+cont_link_refusal(struct dfs_inode *dir, const char *name)
+{
+	struct dfs_cont_link link;
+	struct dfs_inode *inode;
+
+	if (dir->dfs->serves || dir->dfs->helps || cont_link_read(dir, &link) != 0)
+		return 0;
+	if (inode_lookup(dir->dfs, dir, name, NULL, &(struct dfs_entry){0}, &inode) != 0)
+		return EREMOTE;
+	inode_put(dir->dfs, inode);
+	return 0;
+}
+
 int
 dfs_cont_link_read(dfs_obj_t *dir, struct dfs_cont_link *ret_link)
 {

@@ -24,6 +24,8 @@ struct dfs_link_path {
 
 /* Do what dfs_cont_link_read() does, for an inode. */
 int cont_link_read(struct dfs_inode *dir, struct dfs_cont_link *ret_link);
+/* Return EREMOTE if the name would be a new one below a link, and otherwise 0. */
+int cont_link_refusal(struct dfs_inode *dir, const char *name);
 
 #pragma GCC visibility push(default)
 

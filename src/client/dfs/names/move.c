@@ -15,6 +15,7 @@
 
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/space.h"
+#include "client/dfs/names/cont_link.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
@@ -465,6 +466,8 @@ rename_if(dfs_t *dfs, dfs_obj_t *parent, const char *name, dfs_obj_t *new_parent
 	if (dfs_project_of(dfs, parent->oid) != dfs_project_of(dfs, new_parent->oid))
 		return EXDEV;
 	rc = may_rename(dfs, parent->inode, name, new_parent->inode, new_name, flags);
+	if (rc == 0)
+		rc = cont_link_refusal(new_parent->inode, new_name);
 	if (rc == 0 && leaves_account(dfs, parent->inode, new_parent->inode))
 		rc = name_promote(dfs, parent->inode, name);
 	if (rc == 0 && flags == RENAME_EXCHANGE &&
@@ -698,7 +701,8 @@ dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name)
 	if (rc == 0 && !is_in_project(obj->inode, parent->oid))
 		rc = EXDEV;
 	if (rc == 0)
-		rc = may_link(dfs, obj->inode, parent->inode, name);
+		rc = may_link(dfs, obj->inode, parent->inode, name)
+			 ?: cont_link_refusal(parent->inode, name);
 	/* In the entry, its data would count for another project. */
 	if (rc == 0 &&
 	    (inode_entry(obj->inode).flags & (E_LINKABLE | E_SMALL)) == (E_LINKABLE | E_SMALL) &&

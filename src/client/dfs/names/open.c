@@ -14,6 +14,7 @@
 #include "client/dfs/attr/permit.h"
 #include "client/dfs/core/layout.h"
 #include "client/dfs/delegation/charge.h"
+#include "client/dfs/names/cont_link.h"
 #include "client/dfs/names/names.h"
 #include "client/dfs/core/reserved.h"
 #include "client/dfs/inode/holes.h"
@@ -390,7 +391,7 @@ create(dfs_t *dfs, struct creation *c, int flags, dfs_obj_t **ret_obj)
 	dfs_obj_t *obj = NULL;
 	uint64_t generation = 0;
 	bool large = false;
-	int rc = may_create(dfs, c->dir, c->name, &c->what);
+	int rc = may_create(dfs, c->dir, c->name, &c->what) ?: cont_link_refusal(c->dir, c->name);
 
 	if (rc == 0)
 		rc = entry_prepare(dfs, c);

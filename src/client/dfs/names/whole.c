@@ -23,6 +23,7 @@
 #include "client/dfs/core/space.h"
 #include "client/dfs/delegation/charge.h"
 #include "client/dfs/inode/guard.h"
+#include "client/dfs/names/cont_link.h"
 #include "client/dfs/names/names.h"
 
 enum { AKEY_BYTES = DFS_MAX_XATTR_NAME + sizeof(XATTR_PREFIX), USUAL_ATTR_BYTES = 2048 };
@@ -607,7 +608,7 @@ dfs_whole_put(dfs_t *dfs, dfs_obj_t *dir, const char *name, const struct dfs_who
 	if (rc == 0)
 		rc = dir_confirm(dfs, dir);
 	if (rc == 0)
-		rc = may_create(dfs, p.dir, name, &p.what);
+		rc = may_create(dfs, p.dir, name, &p.what) ?: cont_link_refusal(p.dir, name);
 	if (rc == 0 && file->staged_dir == NULL) {
 		rc = new_prepare(dfs, &p);
 	} else if (rc == 0) {
