@@ -29,8 +29,7 @@ model() {
 contract_on_debian_kernel() {
 	local seed=${DAOS_TEST_SEED:-1} end=$((SECONDS + ${DAOS_TEST_SECONDS:-0}))
 	while :; do
-		guest model --seed="$seed" --delay=$((seed % 2 ? 0 : 5)) -append_plus "${DAOS_TEST_MODEL:-}"
-		guest model --seed="$seed" --dfuse-option=--atomic-append append_plus
+		guest model --seed="$seed" --delay=$((seed % 2 ? 0 : 5)) "${DAOS_TEST_MODEL:-}"
 		guest model --seed="$seed" --pid-namespace truncate rewrite emptied
 		[ $SECONDS -lt $end ] || break
 		seed=$((seed + 1))

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "client/array/array.h"
 #include "client/event/event.h"
+#include "client/lib/append_hold.h"
 #include "client/lib/for_dfs.h"
 #include "client/object/receipt.h"
 #include "client/tx/tx_rw.h"
@@ -31,6 +32,7 @@ enum {
 	CHUNKS_AT_ONCE = 32,
 	UPDATE_BYTES_MAX = 16 << 20,
 	LOCK_BYTES_PER_MS = 16 << 10, /* the lock lasts longer for more data */
+	HOLD_MS = 5000,               /* and for a caller that keeps it */
 	PAUSE_MAX_MS = 64,
 	FEW_GROUPS = 2, /* asking them all costs no more than a limit would */
 	NEEDS_TX = 1,
@@ -44,7 +46,9 @@ struct append {
 	daos_off_t *first_off; /* the caller's; set before each attempt, for a dfuse that may die */
 	int (*check)(daos_handle_t th, void *arg);
 	void *check_arg;
-	uint64_t owner; /* of the append lock, or 0 */
+	uint64_t owner;              /* of the append lock, or 0 */
+	struct dc_append_hold *hold; /* may be NULL */
+	bool has_lapsed;             /* others may have had the lock since the hold's last part */
 	uint32_t conflict_nr;
 	bool is_named; /* dc_array_abandon() can stop it only if it is a transaction */
 	/* The next part: all that is left, unless no transaction can hold that. */
@@ -178,13 +182,31 @@ end_find(struct op *op, struct append *a, struct obj_found *ret_found)
 	return rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT ? 0 : rc;
 }
 
+/* Take the lock, and find the end. While a hold lasts, only a plain write can move that. */
+static int co_fn
+end_lock(struct op *op, struct append *a, struct obj_found *ret_found)
+{
+	struct dc_append_hold *hold = a->hold;
+	const uint64_t hold_ms = (hold != NULL ? HOLD_MS : OBJ_APPEND_LOCK_MS) +
+				 MIN(a->bytes, TX_BYTES_MAX) / LOCK_BYTES_PER_MS;
+	const uint64_t asked_ns = xs_now_ns(op->ctx->xs);
+	int rc = obj_append_lock(op, a->array->obj, hold_ms, &a->owner);
+
+	if (rc == 0)
+		rc = end_find(op, a, ret_found);
+	if (rc != 0 || hold == NULL)
+		return rc;
+	a->has_lapsed |= xs_now_ns(op->ctx->xs) >= hold->until_ns;
+	hold->until_ns = a->owner != 0 ? asked_ns + hold_ms * 1000000 : 0;
+	return a->has_lapsed && hold->end != 0 && a->off != hold->end + a->done ? -DER_IO : 0;
+}
+
 /* Append the next part if one update can. -DER_TX_RESTART: the end has moved. */
 static int co_fn
 part_op(struct op *op, void *arg)
 {
 	struct append *a = arg;
 	struct obj *obj = a->array->obj;
-	uint64_t hold_ms = OBJ_APPEND_LOCK_MS + MIN(a->bytes, TX_BYTES_MAX) / LOCK_BYTES_PER_MS;
 	uint64_t pause_ns = MIN(1ull << MIN(a->conflict_nr, 16), PAUSE_MAX_MS) * 1000000;
 	uint64_t first, last;
 	struct obj_found found;
@@ -192,9 +214,7 @@ part_op(struct op *op, void *arg)
 	    a->conflict_nr > 1 ? op_sleep(op, env_rand_below(xs_env(op->ctx->xs), pause_ns)) : 0;
 
 	if (rc == 0)
-		rc = obj_append_lock(op, obj, hold_ms, &a->owner);
-	if (rc == 0)
-		rc = end_find(op, a, &found);
+		rc = end_lock(op, a, &found);
 	if (rc != 0 || a->bytes == 0)
 		return rc;
 	if (a->off > INT64_MAX || a->bytes - a->done > INT64_MAX - a->off)
@@ -270,10 +290,20 @@ part_tx(daos_handle_t th, void *arg)
 static int co_fn
 unlock_op(struct op *op, void *arg)
 {
-	struct append *a = arg;
+	const struct dc_append_hold *hold = arg;
 
-	obj_append_unlock(op, a->array->obj, a->owner);
+	obj_append_unlock(op, hold->obj, hold->owner);
 	return 0;
+}
+
+void
+dc_append_hold_end(struct dc_append_hold *hold)
+{
+	if (hold->owner != 0)
+		(void)op_run(NULL, unlock_op, hold, sizeof(*hold));
+	if (hold->obj != NULL)
+		obj_unref(hold->obj);
+	*hold = (struct dc_append_hold){0};
 }
 
 static int
@@ -289,8 +319,6 @@ parts_append(struct append *a)
 		a->done += rc == 0 ? a->len : 0;
 		a->conflict_nr = rc == 0 ? 0 : a->conflict_nr + 1;
 	} while (rc == -DER_TX_RESTART || (rc == 0 && a->done < a->bytes));
-	if (a->owner != 0)
-		(void)op_run(NULL, unlock_op, a, sizeof(*a));
 	return rc;
 }
 
@@ -306,30 +334,49 @@ sgl_cut(d_sg_list_t *sgl, uint64_t bytes)
 	}
 }
 
-int
-dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t th, void *arg),
-		void *arg, daos_off_t *ret_off)
+static int
+append_run(daos_handle_t oh, d_sg_list_t *sgl, struct append *a, struct dc_append_hold *hold)
 {
 	ARRAY_PIN(array, client_default(), oh);
-	struct append a = {.array = array,
-			   .bytes = sgl_data_bytes(sgl),
-			   .first_off = ret_off,
-			   .check = check,
-			   .check_arg = arg};
 	int rc = bytes_check(array, true);
 
 	if (rc != 0)
 		return rc;
-	a.chunk_cells = chunk_cells_of(a.array);
-	a.is_named = array_write_name() != 0;
-	sgl_vec_init(&a.data);
-	rc = sgl_to_vec(sgl, false, a.bytes, &a.data);
+	a->array = array;
+	a->bytes = sgl_data_bytes(sgl);
+	a->chunk_cells = chunk_cells_of(array);
+	a->is_named = array_write_name() != 0;
+	a->owner = hold->owner;
+	sgl_vec_init(&a->data);
+	rc = sgl_to_vec(sgl, false, a->bytes, &a->data);
 	if (rc == 0)
-		rc = parts_append(&a);
+		rc = parts_append(a);
 	if (rc != 0)
-		sgl_cut(sgl, a.done);
-	sgl_vec_fini(&a.data);
+		sgl_cut(sgl, a->done);
+	sgl_vec_fini(&a->data);
+	hold->owner = a->owner;
+	if (hold->obj == NULL)
+		hold->obj = obj_ref(array->obj);
 	return rc;
+}
+
+int
+dc_array_append(daos_handle_t oh, d_sg_list_t *sgl, int (*check)(daos_handle_t th, void *arg),
+		void *arg, daos_off_t *ret_off)
+{
+	struct append a = {.first_off = ret_off, .check = check, .check_arg = arg};
+	struct dc_append_hold hold = {0};
+	const int rc = append_run(oh, sgl, &a, &hold);
+
+	dc_append_hold_end(&hold);
+	return rc;
+}
+
+int
+dc_array_append_held(daos_handle_t oh, d_sg_list_t *sgl, struct dc_append_hold *hold,
+		     daos_off_t *ret_off)
+{
+	return append_run(oh, sgl, &(struct append){.first_off = ret_off, .hold = hold}, hold);
 }
 
 /* --- growing: a zero in the last cell, unless its chunk has that cell or a later one --- */

@@ -28,6 +28,7 @@
 #include "client/dfs/export/export.h"
 #include "client/dfs/core/space.h"
 #include "client/dfs/delegation/host.h"
+#include "client/lib/append_hold.h"
 #include "posix/fuse/bypass/bypass.h"
 #include "posix/fuse/names/notify.h"
 #include "posix/fuse/shard.h"
@@ -85,10 +86,8 @@ struct dfuse_conf {
 	uint64_t snap_epoch;   /* ... its epoch; 0 = none */
 	bool foreground, read_only, multi_user;
 	bool disable_caching, local_locks, parallel_writes, driver_buffers;
-	bool atomic_append; /* descriptors that append are direct, even if they cannot be mapped
-			       then */
-	bool hard;          /* calls wait for absent servers without limit */
-	bool of_job;        /* no signal ends it but SIGKILL */
+	bool hard;   /* calls wait for absent servers without limit */
+	bool of_job; /* no signal ends it but SIGKILL */
 	bool no_atime;
 	bool no_links;        /* a link to another container shows as a plain directory */
 	bool keeps_handles;   /* the libraries of all users open the container themselves */
@@ -177,6 +176,18 @@ struct mappings {
 	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
 };
 
+/* The system call for which the mount holds a file's append lock (pages/split_call.h). */
+struct split_call {
+	enum { CALL_NONE, CALL_APPENDS, CALL_TRUNCATES } kind;
+	bool is_busy;          /* a request is using the hold */
+	bool is_due;           /* a job has to wait for its end */
+	bool is_last, is_long; /* of the latest part */
+	uint32_t part_nr, watcher_nr;
+	uint64_t fh;
+	off_t next_off;
+	struct dc_append_hold hold;
+};
+
 /* What a node has only while it is open. It changes under the node's lock. */
 struct opened {
 	struct list handles; /* of a file, oldest first */
@@ -237,6 +248,7 @@ struct opened {
 	struct list zeroings;                /* see pages/zeroing.c */
 	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
+	struct split_call call;
 	struct bypass_file bypass;
 	struct dfs_ahead *ahead; /* it ends with the last handle */
 	uint64_t emptied_ns;     /* when an open last made the kernel drop the pages */
@@ -267,9 +279,9 @@ struct node {
 	struct hnode by_id, by_name; /* under the locks of their shards */
 	pthread_mutex_t lock;
 	fuse_ino_t id;
-	_Atomic uint64_t name_hash; /* of the name that the kernel was last given; 0: none */
+	_Atomic uint64_t name_hash;    /* of the name that the kernel was last given; 0: none */
 	_Atomic uint64_t cleared_name; /* the hash of a new one that needs no second id */
-	struct dir_name *dir_name; /* only for directories and hard links; may be NULL */
+	struct dir_name *dir_name;     /* only for directories and hard links; may be NULL */
 	struct volume *vol;
 	dfs_obj_t *obj;        /* names the object; NULL in a volume without dfs */
 	_Atomic uint64_t refs; /* lookups that the kernel has not forgotten, handles and callers */
@@ -378,6 +390,7 @@ struct handle {
 	struct holder holder;
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
 	uint64_t read_ns;
+	uint64_t least_size, least_size_ns; /* of the kernel, at its open or its last write */
 };
 
 struct cache_entry;
@@ -396,9 +409,8 @@ struct dfuse {
 	bool direct_maps;   /* handles without a page cache stay coherent with it */
 	bool async_direct;  /* it sends asynchronous I/O in the background even without O_DIRECT */
 	bool expires_names; /* it can drop a name without dropping what is mounted there */
-	bool waits_for_pages; /* a page counts as under writeback until dfuse has answered */
-	bool may_map_ids;     /* this dfuse or an earlier one may have allowed id-mapped mounts */
-	_Atomic bool told_of_appends;
+	bool waits_for_pages;  /* a page counts as under writeback until dfuse has answered */
+	bool may_map_ids;      /* this dfuse or an earlier one may have allowed id-mapped mounts */
 	bool sees_callers;     /* the ids in requests are those of /proc */
 	dev_t device;          /* of the mount; 0: dfuse does not know where that is */
 	uint64_t alias_secret; /* see pages/alias.c */
@@ -747,6 +759,8 @@ enum { SYSCALL_UNKNOWN = -1, SYSCALL_RUNNING = -2 };
 long caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* Outside of jobs: the same, once the thread has begun to wait for its answer. */
 long caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
+/* The same in a job. */
+long caller_syscall_settled(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR]);
 /* In a job: 1 if the thread is in ftruncate(), 0 if it is not, and -1 if that is unknown. */
 int caller_in_ftruncate(pid_t tid);
 /* One of the two paths of a rename, in the caller's memory. */

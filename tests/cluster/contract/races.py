@@ -209,7 +209,7 @@ class Race:
         if kind in STREAMS:
             self.size = STREAM_NR * STREAM_BYTES
         self.first = self.random.choice(self.clients)
-        self.writers = self.clients + [site.hidden] * (kind != "rename")  # a hidden rename is an exception of the contract
+        self.writers = [*self.clients, site.hidden]
         if kind == "mapped_counter" and "CONTRACT_BEFORE_6_6" in os.environ:  # the kernel maps no uncached file for writing
             self.writers = site.clients
         self.clients = self.writers + [site.reader] * (kind in REGISTER_KINDS or kind in READINGS)
@@ -253,7 +253,7 @@ class Race:
         elif self.kind in CONTESTS:
             self.contest(*CONTESTS[self.kind])
         else:
-            flags = APPEND_FLAGS if self.kind == "appends" else "RDWR"
+            flags = "RDWR|APPEND" if self.kind == "appends" else "RDWR"
             self.succeed(self.at_once(lambda n: ("open", "#file", "/file", flags)))
             getattr(self, self.kind)()
         for client in self.clients:
@@ -343,9 +343,6 @@ class Race:
         """Every record is there once and whole, and after all that were appended before it began."""
         results = self.succeed(self.at_once(lambda n: ("append_records", "#file", n)))
         times = {record(client, n): call for client, calls in enumerate(results) for n, call in enumerate(calls)}
-        if "RDWR" not in APPEND_FLAGS:
-            self.succeed(self.at_once(lambda n: ("close", "#file")))
-            self.succeed(self.at_once(lambda n: ("open", "#file", "/file", "RDONLY")))
         data = self.first.make(self.top, "raw", "#file")
         records = [data[at:at + RECORD_BYTES] for at in range(self.size, len(data), RECORD_BYTES)]
         if sorted(records) != sorted(times):
@@ -415,7 +412,6 @@ CONTESTS = {  # the call of client n, the error of the losers, and the listing a
 STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
-APPEND_FLAGS = "WRONLY|APPEND" if "CONTRACT_BEFORE_6_6" in os.environ else "RDWR|APPEND"  # docs/use/consistency.md, "Kernels"
 ORDERS = {"orders": (orders.PAIRS, 20), "data_orders": (orders.DATA_PAIRS, 10)}  # the pairs of calls, and how many to draw
 READINGS = ["pairs", "copies"]
 KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, *ORDERS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]

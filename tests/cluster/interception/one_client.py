@@ -204,8 +204,8 @@ def exchanged():
 
 
 def hidden():
-    """RENAME_NOREPLACE has one winner without any help from dfuse."""
-    claimed(flags=1)
+    """A rename has one winner also if dfuse cannot see its callers."""
+    claimed()
 
 
 def token():

@@ -124,8 +124,8 @@ is_safe() { # is_safe SETTING [CASE...]: also tries each remedy of the manual, o
 		rm -r "$mnt/$1.$case"
 	done
 	mount_end "$1"
-	DAOS_TEST_KERNEL=6.5 "mount_$1" "$1" --atomic-append
-	uninspected "$1" all_cache shrunk_mapping copies "${remedies[@]}" atomic_append_remedy "${@:2}"
+	DAOS_TEST_KERNEL=6.5 "mount_$1" "$1"
+	uninspected "$1" all_cache shrunk_mapping copies "${remedies[@]}" appends_that_can_read "${@:2}"
 	mount_end "$1"
 	for kernel in "${DAOS_TEST_KERNEL:-}" 6.5; do
 		DAOS_TEST_KERNEL=$kernel "mount_$1" "$1" --disable-caching

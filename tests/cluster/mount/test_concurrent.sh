@@ -38,8 +38,8 @@ concurrent_on_local_files() { # the control: the model demands nothing that a lo
 concurrent_with_delays() { check_concurrent delays --calls=40000 --delay=5; }
 
 concurrent_on_older_kernels() {
-	check_concurrent linux_6_1 --calls=30000 --kernel=6.1 --delay=2 -append_plus
-	check_concurrent linux_5_14 --calls=30000 --kernel=5.14 --dfuse-option=--atomic-append -locked_plus
+	check_concurrent linux_6_1 --calls=30000 --kernel=6.1 --delay=2
+	check_concurrent linux_5_14 --calls=30000 --kernel=5.14
 }
 
 concurrent_with_libraries() { check_concurrent libraries --calls=30000 --libraries; }
@@ -64,6 +64,6 @@ concurrent_with_remedies() { # the manual's options help also where dfuse knows 
 
 concurrent_at_length() {
 	check_concurrent long --calls=200000 --delay=2 --libraries --replace --crash
-	check_concurrent long_6_1 --calls=200000 --delay=2 --kernel=6.1 -append_plus
+	check_concurrent long_6_1 --calls=200000 --delay=2 --kernel=6.1
 	check_concurrent preempted --calls=200000 --preempt --rest=0 --kernel=5.14 modes truncate
 }

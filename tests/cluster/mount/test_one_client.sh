@@ -4,7 +4,7 @@
 
 default_tests library_agrees_with_kernel library_paths_end library_creates_once lazy_descriptors
 full_tests library_keeps_bind_mounts library_threads_agree
-full_tests exchanges_happen stalled_rename_loses hidden_renames_without_replacing library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
+full_tests exchanges_happen stalled_rename_loses hidden_rename_wins library_in_user_namespace library_follows_a_recall rename_as_mutex calls_after_a_move library_removes_delayed library_suspended one_rename_wins library_stopped_or_killed library_keeps_the_cache
 
 setup() {
 	local side
@@ -34,7 +34,7 @@ library_creates_once() { run_case exclusive; }
 library_stopped_or_killed() { run_case signalled; }
 one_rename_wins() { run_case claimed; }
 stalled_rename_loses() { run_case stalled; }
-hidden_renames_without_replacing() { # dfuse has a PID namespace of its own
+hidden_rename_wins() { # dfuse has a PID namespace of its own
 	local side
 	need_users
 	for side in a b; do

@@ -4,7 +4,7 @@
 
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
-default_tests shrunk_beside_writers async_writes_beside_reader appends_on_older_kernel
+default_tests shrunk_beside_writers async_writes_beside_reader split_appends
 default_tests neighbours_share_a_page mappings_take_turns
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
 default_tests lock_orders_other_mappings lock_gives_mappings_their_size running_program_is_protected
@@ -193,16 +193,10 @@ print(nr)')
 	for name in writer reader; do unmount "$work/$name"; done
 }
 
-appends_on_older_kernel() { # dfuse names the option when it is needed
-	gcc -U_FORTIFY_SOURCE -shared -fPIC -o channel.so "$helpers/programs/fuse_channel.c" -ldl
+split_appends() { # the kernel divides them, also because of the cache of an older one
 	mkdir older
-	CHANNEL_KERNEL=6.1 LD_PRELOAD=$work/channel.so dfuse -f -m "$work/older" --pool tank --cont home 2>older.log &
-	eventually mountpoint -q older
-	python3 -c 'open("older/lines", "ab+", 0).write(b"alone")'
-	not grep -e --atomic-append older.log
-	python3 -c 'import sys; own = open("older/lines", "ab+", 0); open(sys.argv[1], "ab", 0).write(b"other"); own.write(b"own")' "$mnt/lines"
-	grep -e "'lines'.*--atomic-append" older.log
-	[ "$(cat older/lines)" = aloneotherown ]
+	DAOS_TEST_KERNEL=6.1 dfuse -m "$work/older" --pool tank --cont home
+	python3 "$helpers/programs/split_appends.py" "$work/older" "$mnt"
 	unmount "$work/older"
 }
 

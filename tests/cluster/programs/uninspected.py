@@ -258,7 +258,7 @@ def append_remedies(modes=("ab",)):
     check(LARGE_BYTES, [6])
 
 
-def atomic_append_remedy():
+def appends_that_can_read():
     append_remedies(["ab+"])
 
 

@@ -7,6 +7,7 @@
 #include "client/dfs/core/layout.h"
 #include "client/dfs/core/series.h"
 #include "client/dfs/data/abandon.h"
+#include "client/dfs/data/held.h"
 #include "client/dfs/data/io.h"
 #include "client/dfs/delayed/state.h"
 #include "client/dfs/inode/guard.h"
@@ -242,6 +243,7 @@ struct appending {
 	daos_array_iod_t iod;
 	daos_off_t *off;
 	struct dfs_inode *named; /* not NULL: refuse if this file has no name */
+	struct dc_append_hold *hold;
 };
 
 static int
@@ -278,8 +280,10 @@ append_array(struct appending *a, struct dfs_inode *inode)
 
 	if (rc != 0)
 		return rc;
-	rc = dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a, a->off);
-	if (rc == 0) {
+	rc = a->hold != NULL
+		 ? dc_array_append_held(oh, a->sgl, a->hold, a->off)
+		 : dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a, a->off);
+	if (rc == 0 && a->range.rg_len > 0) {
 		a->range.rg_idx = *a->off;
 		series_written(inode, &a->iod);
 	}
@@ -315,6 +319,26 @@ int
 dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl)
 {
 	return append(dfs, obj, sgl, true, &(daos_off_t){0});
+}
+
+int
+dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, daos_off_t *ret_off)
+{
+	struct appending a = {.dfs = obj->dfs,
+			      .sgl = sgl,
+			      .range.rg_len = iovs_bytes(sgl),
+			      .iod = {.arr_nr = 1, .arr_rgs = &a.range},
+			      .off = ret_off,
+			      .hold = hold};
+	int rc = obj->is_open ? access_check(a.dfs, obj, E_IMMUTABLE) : writable(a.dfs);
+
+	if (rc == 0)
+		rc = file_enter(a.dfs, obj->inode, false);
+	if (rc != 0)
+		return rc;
+	rc = append_array(&a, obj->inode);
+	file_leave(a.dfs, obj->inode, false);
+	return rc;
 }
 
 int

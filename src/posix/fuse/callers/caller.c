@@ -310,20 +310,28 @@ caller_syscall_await(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 	return number;
 }
 
+long
+caller_syscall_settled(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
+{
+	long number = caller_syscall(tid, ret_args);
+
+	/* It has sent its request, but has yet to go to sleep. */
+	for (int i = 0; number == SYSCALL_RUNNING && i < 10 * APPLY_MS; i++) {
+		if (job_wait(ret_args, SECOND_NS / 10000) != 0)
+			break;
+		number = caller_syscall(tid, ret_args);
+	}
+	return number;
+}
+
 enum { I386_FTRUNCATE = 93, I386_FTRUNCATE64 = 194 }; /* the numbers of 32-bit Arm too */
 
 int
 caller_in_ftruncate(pid_t tid)
 {
 	unsigned long args[SYSCALL_ARG_NR];
-	long number = caller_syscall(tid, args);
+	const long number = caller_syscall_settled(tid, args);
 
-	/* It has sent its request, but has yet to go to sleep. */
-	for (int i = 0; number == SYSCALL_RUNNING && i < 10 * APPLY_MS; i++) {
-		if (job_wait(args, SECOND_NS / 10000) != 0)
-			break;
-		number = caller_syscall(tid, args);
-	}
 	if (number < 0)
 		return -1;
 	return number == SYS_ftruncate || number == I386_FTRUNCATE || number == I386_FTRUNCATE64;
@@ -356,9 +364,9 @@ caller_rename_names(pid_t tid, struct rename_name ret_names[2])
 	if (c == end)
 		return number < 0 ? -1 : 0;
 	for (size_t i = 0; i < 2; i++)
-		ret_names[i] = (struct rename_name){
-		    .dir_fd = c->arg_nr == 2 ? AT_FDCWD : (int)args[2 * i],
-		    .address = args[c->arg_nr == 2 ? i : 2 * i + 1]};
+		ret_names[i] =
+		    (struct rename_name){.dir_fd = c->arg_nr == 2 ? AT_FDCWD : (int)args[2 * i],
+					 .address = args[c->arg_nr == 2 ? i : 2 * i + 1]};
 	return 1;
 }
 

@@ -59,6 +59,39 @@ caller_path(pid_t tid, const struct rename_name *name, char path[PATH_MAX])
 	return snprintf(path, PATH_MAX, "/proc/%d/fd/%d/%s", tid, name->dir_fd, text) < PATH_MAX;
 }
 
+struct target_read {
+	pid_t tid;
+	struct rename_name name;
+	char path[PATH_MAX];
+	bool is_known;
+};
+
+static void
+target_read_run(const struct dfuse *d, void *data)
+{
+	struct target_read *t = data;
+
+	t->is_known = caller_path(t->tid, &t->name, t->path);
+}
+
+/* The caller's memory may be a mapping of this mount, so another thread reads it. */
+int
+caller_renames_to(struct dfuse *d, const char *name)
+{
+	struct target_read t = {.tid = caller_id(d, request_tid())};
+	struct rename_name names[2];
+	const int renames = caller_rename_names(t.tid, names);
+
+	if (renames <= 0)
+		return renames;
+	t.name = names[1];
+	call_in_thread(&d->call_threads, target_read_run, &t, sizeof(t),
+		       dfuse_now_ns() + SECOND_NS);
+	for (size_t len = strlen(t.path); len > 1 && t.path[len - 1] == '/';)
+		t.path[--len] = '\0';
+	return !t.is_known || strcmp(strrchr(t.path, '/') + 1, name) == 0;
+}
+
 /* Any other rename on the mount can keep the kernel from moving the name. */
 static void
 look_up(const char *path, uint64_t until_ns)

@@ -10,5 +10,8 @@ void moved_check(struct node *n, struct node *dir, const char *name);
 void moved_await(struct dfuse *d);
 /* While this holds, the kernel must not keep the attributes of dir. */
 bool moved_is_arriving(const struct node *dir);
+/* 1: the running request's caller may be renaming something to this name. 0: it is not. -1: its
+ * call is unknown. */
+int caller_renames_to(struct dfuse *d, const char *name);
 
 #endif

@@ -8,11 +8,13 @@
  * name's directory, which a rename holds from its first lookup on. The file gets its own id again.
  *
  * A descriptor with O_PATH or a file handle would keep the second id. A caller that is known not to
- * be in a rename is therefore spared it. An unknown one gets ESTALE for a directory at once.
+ * rename to that name is therefore spared it. An unknown one gets ESTALE for a directory at once.
  */
 #include "posix/fuse/names/second_id.h"
 
 #include <stdio.h>
+
+#include "posix/fuse/names/moved.h"
 
 enum { SLOT_NR = 4096 };
 #define SECOND_ID_BITS 0xffffffff00000000ULL
@@ -20,7 +22,7 @@ enum { SLOT_NR = 4096 };
 /* A slot that is used again, or a takeover, only costs a further ESTALE. */
 static struct slot_of_id {
 	_Atomic fuse_ino_t second, first;
-	_Atomic uint64_t name_hash;
+	_Atomic uint64_t name_hash, named_ns;
 } slots[SLOT_NR];
 static _Atomic uint32_t second_nr;
 
@@ -86,6 +88,7 @@ reply_second(fuse_req_t req, struct node *n, uint64_t hash)
 	slot->second = 0;
 	slot->first = node_id(n);
 	slot->name_hash = hash;
+	slot->named_ns = n->named_ns;
 	slot->second = e.ino;
 	node_stat_known(n, &e.attr);
 	fuse_reply_entry(req, &e);
@@ -95,19 +98,17 @@ bool
 second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node *n)
 {
 	const uint64_t hash = name_hash(dir, name);
-	struct rename_name names[2];
 	struct node *replaced;
-	int renames;
+	int renames = -1;
 
 	if (n->vol != dir->vol || n->vol->dfs->epoch != 0 || !has_new_name(n, dir, hash))
 		return false;
-	/* The kernel checks its entry for another file without a lock, and then asks again. */
+	/* The kernel checks an entry that it has without a lock, and then asks again. */
 	replaced = node_by_name(dir, name);
-	renames = replaced == NULL
-		      ? caller_rename_names(caller_id(n->vol->d, request_tid()), names)
-		      : -1;
 	if (replaced != NULL)
 		node_forget(replaced, 1);
+	else if (!S_ISREG(n->mode) || !name_may_be_former(dir, name))
+		renames = caller_renames_to(n->vol->d, name);
 	if (renames == 0 || replaced == n || keeps_last_name(n))
 		return false;
 	name_note_lost(dir, name);
@@ -127,10 +128,10 @@ first_get(struct dfuse *d, fuse_ino_t id)
 {
 	struct slot_of_id *slot = &slots[(uint32_t)id % SLOT_NR];
 	const fuse_ino_t first = slot->first;
-	const uint64_t hash = slot->name_hash;
+	const uint64_t hash = slot->name_hash, named_ns = slot->named_ns;
 	struct node *n = slot->second == id ? node_by_id(d, first) : NULL;
 
-	if (n != NULL)
+	if (n != NULL && n->named_ns == named_ns) /* or else a later rename may be under way */
 		n->cleared_name = hash;
 	return n;
 }

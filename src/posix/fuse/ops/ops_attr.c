@@ -9,6 +9,7 @@
 #include "posix/fuse/names/moved.h"
 #include "posix/fuse/names/second_id.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/names/path_walk.h"
 
 enum {
@@ -495,7 +496,10 @@ static void
 setattr_answer(fuse_req_t req, struct node *n, const struct stat *attr, int to_set,
 	       const struct fuse_file_info *fi, bool has_size)
 {
+	const bool holds = (to_set & FUSE_SET_ATTR_SIZE) != 0 &&
+			   truncation_begin(n, fi != NULL ? handle_of(fi) : NULL, attr->st_size);
 	struct node *setting = size_set_begin(n);
+	uint64_t size = attr->st_size;
 	struct stat st = *attr;
 	int flags = flags_of(n, to_set, &st), rc;
 
@@ -511,6 +515,8 @@ setattr_answer(fuse_req_t req, struct node *n, const struct stat *attr, int to_s
 		rc = setgid_clear(req, n, false);
 	if (rc == ENOENT)
 		rc = dfs_removed_setattr(n->obj, &st, flags);
+	if (holds)
+		size = truncation_end(n, size, rc);
 	if (rc == 0) {
 		node_stat_known(n, &st);
 		node_lock(n);
@@ -518,7 +524,7 @@ setattr_answer(fuse_req_t req, struct node *n, const struct stat *attr, int to_s
 		node_unlock(n);
 		node_changed(n);
 		if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && S_ISREG(st.st_mode))
-			size_set(n, attr->st_size);
+			size_set(n, size);
 		/* The kernel would apply this answer even after bypass_uncache(). */
 		reply_attr(req, n,
 			   S_ISDIR(st.st_mode) && n->vol->d->bypass.described_ns != 0
@@ -538,6 +544,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	struct file_state state = {0};
 	int rc = TRUNCATION_WANTED;
 
+	split_call_end(n);
 	if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && fi != NULL)
 		rc = truncation_check(handle_of(fi), attr->st_size, &state);
 	else if ((to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) != 0)

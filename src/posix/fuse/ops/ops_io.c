@@ -15,6 +15,7 @@
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/pages/parts.h"
 #include "posix/fuse/pages/page_io.h"
+#include "posix/fuse/pages/split_call.h"
 #include "posix/fuse/renew.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/callers/charge.h"
@@ -247,6 +248,7 @@ open_truncate(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct node **ret_
 		return rc;
 	*ret_setting = size_set_begin(n);
 	node_close(n);
+	split_call_end(n);
 	write_event_note(n, OPEN_TRUNCATED);
 	delay_overwrite(n, obj, (int)in->flags);
 	rc = node_truncate(n, obj);
@@ -352,6 +354,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		mapping_track_locked(n, false);
 		node_unlock(n);
 		access_note(n->vol, n->obj, fi->flags);
+		write_note_end(handle_of(fi), UINT64_MAX, 0);
 		handle_of(fi)->ready_ns = dfuse_now_ns();
 		handle_of(fi)->opening = false;
 		if (fuse_reply_open(req, fi) == -ENOENT)
@@ -390,6 +393,7 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		rc = writes_finish(h, dfs_delay_flush(h->obj, DFS_FLUSH_CLOSE));
 	if (rc == 0)
 		rc = conflict_report(h);
+	split_call_await(h);
 	locks_drop(h, &fi->lock_owner);
 	flush_descriptor_end(h);
 	reply_rc(req, rc);
@@ -542,7 +546,8 @@ op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file
 }
 
 static int
-write_now(struct handle *h, const char *data, size_t size, off_t *off, bool append)
+write_now(struct handle *h, const char *data, size_t size, off_t *off,
+	  const struct append_part *append)
 {
 	dfs_t *dfs = h->node->vol->dfs;
 	daos_off_t at = *off;
@@ -551,7 +556,8 @@ write_now(struct handle *h, const char *data, size_t size, off_t *off, bool appe
 	int rc;
 
 	d_iov_set(&iov, (void *)data, size);
-	rc = append ? append_once(h, &sgl, &at) : dfs_write(dfs, h->obj, &sgl, at, NULL);
+	rc = append != NULL ? append_once(h, &sgl, append->hold, &at)
+			    : dfs_write(dfs, h->obj, &sgl, at, NULL);
 	*off = (off_t)at;
 	return rc;
 }
@@ -605,7 +611,7 @@ mapping_write(struct handle *h, char *data, size_t len, off_t off)
 	bypass_page_io(n, false);
 	for (rc = rc ?: pages_admit(n, &a); rc == 0; rc = 0) {
 		if (!dfs_delay_write(n->obj, data, len, &off, false, &rc))
-			rc = write_now(h, data, len, &off, false);
+			rc = write_now(h, data, len, &off, NULL);
 		if (rc == 0 || !pages_readmit(n, &a))
 			break;
 	}
@@ -631,23 +637,6 @@ writeback_run(struct handle *h, const char *data, size_t size, off_t off)
 			rc = writeback_store(h, data, size, len, off);
 	} while (rc != 0 && pages_readmit(h->node, request_admission()));
 	return rc;
-}
-
-/* The kernel sends an append through its cache in two parts, and does not say that one follows. */
-static void
-appends_tell(struct node *n)
-{
-	char name[DFS_MAX_NAME + 1] = "", text[DFS_MAX_NAME + 256];
-
-	if (atomic_exchange(&n->vol->d->told_of_appends, true))
-		return;
-	node_parent_id(n, name);
-	snprintf(text, sizeof(text),
-		 "several nodes append to '%s', and a program here has it open for reading too "
-		 "(mode a+). Its records can be split by those of other nodes; "
-		 "mount with --atomic-append",
-		 name);
-	user_tell(n->vol->d, text);
 }
 
 /* The pages have the data already. The kernel may also have cleared them from its size on. */
@@ -680,6 +669,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 			      .data = (char *)data,
 			      .size = size,
 			      .off = off};
+	struct append_part appended = {
+	    .off = off, .size = size, .is_cached = (in->write_flags & FUSE_WRITE_LOCKOWNER) == 0};
 	off_t at = off;
 
 	if ((fi->flags & O_DIRECT) != 0)
@@ -697,7 +688,9 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if (rc == 0 && !append && (h->flags & O_APPEND) != 0 && obj_has_flag(n->obj, E_APPEND))
 		rc = EPERM;
 	if (rc == 0 && append)
-		rc = bypass_append_await(n);
+		rc = bypass_append_await(n) ?: append_part_begin(h, &appended);
+	else if (!fi->writepage)
+		split_call_end(n);
 	if (page_io_begin(n, &pio) != 0)
 		rc = ECANCELED;
 	bypass_page_io(n, pio.kind != PAGE_IO_DIRECT);
@@ -707,7 +700,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		rc = writeback_run(h, data, size, off);
 	else if (rc == 0 && size > 0 && !dfs_delay_write(n->obj, data, size, &at, append, &rc) &&
 		 h->holder.loss == LOST_NOTHING)
-		rc = write_now(h, data, size, &at, append);
+		rc = write_now(h, data, size, &at, append ? &appended : NULL);
+	append_part_end(h, &appended, at, rc);
 	if (rc == 0 && kill && !fi->writepage) /* the write may have met a new set-id bit */
 		rc = node_kill_suid(req, n);
 	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
@@ -722,8 +716,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	rc = page_io_end(n, &pio, at, rc);
 	if (is_part)
 		write_part_end(n, &part, rc);
-	if (rc == 0 && pio.kind == PAGE_IO_CACHED && at > off)
-		appends_tell(n);
+	if (!fi->writepage)
+		write_note_end(h, off + size, rc);
 	if (rc != 0 && pio.kind == PAGE_IO_DIRECT)
 		write_event_note(n, WRITE_FAILED);
 	if (rc == ENOSPC || rc == EDQUOT)
@@ -779,6 +773,7 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 	int kind = mode & ~FALLOC_FL_KEEP_SIZE;
 	int rc = offset < 0 || length <= 0 || length > INT64_MAX - offset ? EINVAL : 0;
 
+	split_call_end(h->node);
 	write_event_note(h->node, CAPABILITIES_USED);
 	if (rc == 0 && obj_has_flag(h->obj, kind != 0 ? E_PROTECTED : E_IMMUTABLE) &&
 	    dfs_obj_check(h->obj) == 0 &&

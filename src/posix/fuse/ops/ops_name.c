@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "client/dfs/inode/execution.h"
 #include "posix/fuse/callers/charge.h"
@@ -132,11 +133,16 @@ lookup_in(fuse_req_t req, struct node *dir, const char *name)
 
 /* A caller that passes its own mount may use it before FUSE_INIT. The kernel then takes root for
  * the owner of the top directory, and in a user namespace refuses to create anything there. After
- * ESTALE it walks the path again, and asks. */
+ * ESTALE it walks the path again, and asks. mkdir() does not, so the host's root is spared that. */
 static bool
 is_too_early(struct dfuse *d)
 {
+	constexpr ino_t first_user_namespace = 0xeffffffd;
+	struct stat ns;
+
 	return !d->root_known && mountpoint_descriptor(d->conf.mountpoint) >= 0 &&
+	       (geteuid() != 0 || stat("/proc/self/ns/user", &ns) != 0 ||
+		ns.st_ino != first_user_namespace) &&
 	       !atomic_exchange(&d->root_known, true);
 }
 

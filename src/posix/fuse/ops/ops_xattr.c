@@ -5,6 +5,7 @@
 
 #include "posix/fuse/dfuse.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/split_call.h"
 
 static bool
 is_acl(const char *name)
@@ -163,9 +164,12 @@ op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 	struct node *n = request_node();
 	int rc;
 
+	split_call_end(n);
 	if (bypass_append_turn(req, n, name))
 		return;
-	if (n->vol->dfs->amode == O_RDONLY)
+	if (request_is_own()) /* see inode_lock_await() */
+		rc = ENODATA;
+	else if (n->vol->dfs->amode == O_RDONLY)
 		rc = EROFS;
 	else if (surely_lacks(n, name) && !obj_has_flag(n->obj, E_PROTECTED))
 		rc = ENODATA;

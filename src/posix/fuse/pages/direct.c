@@ -44,10 +44,8 @@ is_quiet(struct node *n, bool writes)
 static bool
 is_output(struct node *n, int flags)
 {
-	const struct dfuse_conf *conf = &n->vol->d->conf;
-
-	return (flags & (O_APPEND | O_TRUNC)) != 0 || conf->atomic_append ||
-	       conf->parallel_writes || file_state_known(n, 0).size == 0;
+	return (flags & (O_APPEND | O_TRUNC)) != 0 || n->vol->d->conf.parallel_writes ||
+	       file_state_known(n, 0).size == 0;
 }
 
 bool
@@ -63,10 +61,8 @@ opens_direct(struct node *n, int flags)
 	if (!n->vol->cache.pages || (flags & O_ACCMODE) == O_WRONLY)
 		return true;
 	/* O_DIRECT bypasses the cache anyway, and asks for the size before an asynchronous read. */
-	if ((flags & O_DIRECT) != 0)
+	if ((flags & O_DIRECT) != 0 || !d->direct_maps)
 		return false;
-	if (!d->direct_maps)
-		return writes && (flags & O_APPEND) != 0 && d->conf.atomic_append;
 	/* eof_hole.c has to reach the file through the mount. */
 	if (writes && d->device == 0 && others_may_write(n->vol))
 		return true;

@@ -186,6 +186,11 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	/* A short read has to lower the size, and the kernel ignores it after a notification. */
 	if (rc == 0 && purpose == FOR_MAPPING && o->shrunk && n->size.most > n->size.newest)
 		none_await_locked(&n->lock, &o->refresh_nr);
+	/* The kernel will ignore this answer, and the request may be that of a seek to the end. */
+	if (rc == 0 && cuts && purpose == FOR_READ && n->vol->d->device == 0) {
+		n->size.too_large &= !n->paged; /* the next attempt must not cut again */
+		rc = EINTR;
+	}
 	node_unlock(n);
 	return rc;
 }

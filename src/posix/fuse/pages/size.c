@@ -270,7 +270,7 @@ size_set(struct node *n, uint64_t size)
 	least = MIN(n->size.least, size);
 	set_locked(&n->size, size);
 	n->size.least = least;
-	n->size.shrunk_ns = dfuse_now_ns();
+	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
 	node_unlock(n);
 }
 
@@ -436,6 +436,17 @@ size_check_full_read(struct node *n, struct page_io *load)
 	node_unlock(n);
 }
 
+/* The kernel takes no size during a truncation on this node, whose request may be yet to come. One
+ * that has no lock, or has lost it, may be waiting for this load. */
+static bool
+may_be_truncating_locked(const struct opened *o)
+{
+	enum { PATIENCE_S = 10 };
+
+	return (o->call.kind == CALL_TRUNCATES || o->cached_writer_nr == 0) &&
+	       dfuse_now_ns() < request_began_ns() + PATIENCE_S * SECOND_NS;
+}
+
 int
 size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
@@ -457,6 +468,8 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 	if (rc == 0 && (end < s->most || s->unchecked)) {
 		rc = size_lower_for_load_locked(n, load, end, asked_ns);
 		too_large = s->most != SIZE_UNKNOWN ? end < s->most : found;
+		if (rc == EBUSY && may_be_truncating_locked(o))
+			rc = EAGAIN;
 		unsure = rc == EBUSY || (rc == ENOENT && found);
 		if (rc == EBUSY || (rc == ENOENT && too_large))
 			rc = short_read_check_locked(h, load, end, found, &unsure);

@@ -25,7 +25,6 @@ enum opt {
 	OPT_FLOCK,
 	OPT_PARALLEL_WRITES,
 	OPT_DRIVER_BUFFERS,
-	OPT_ATOMIC_APPEND,
 	OPT_MULTI_USER,
 	OPT_READ_ONLY,
 	OPT_SNAP,
@@ -68,7 +67,6 @@ static const struct option options[] = {
     {"disable-wb-cache", no_argument, NULL, OPT_DISABLE_WB},
     {"write-behind", required_argument, NULL, OPT_WRITE_BEHIND},
     {"enable-local-flock", no_argument, NULL, OPT_FLOCK},
-    {"atomic-append", no_argument, NULL, OPT_ATOMIC_APPEND},
     {"parallel-writes", no_argument, NULL, OPT_PARALLEL_WRITES},
     {"driver-buffers", no_argument, NULL, OPT_DRIVER_BUFFERS},
     {"disable-handle-sharing", no_argument, NULL, OPT_KEEP_HANDLES},
@@ -166,9 +164,6 @@ usage(FILE *out)
 	    "     --write-behind=MODE  off or on, as those two; or all: also delay closed files\n"
 	    "                          and changes of names, until fsync or for 5 s at most\n"
 	    "     --enable-local-flock locks hold on this node only\n"
-	    "     --atomic-append      before Linux 6.6: keep appends in mode a+ whole, and "
-	    "refuse\n"
-	    "                          shared mappings of such descriptors\n"
 	    "     --parallel-writes    processes write one file at the same time; one that maps a\n"
 	    "                          file while its threads write it can hang\n"
 	    "     --driver-buffers     accept the host buffers of GPU drivers; all reads and "
@@ -285,9 +280,6 @@ flag_set(struct parser *p, int opt)
 		break;
 	case OPT_FLOCK:
 		c->local_locks = true;
-		break;
-	case OPT_ATOMIC_APPEND:
-		c->atomic_append = true;
 		break;
 	case OPT_DRIVER_BUFFERS:
 		c->driver_buffers = true;

@@ -11,6 +11,7 @@
 
 #include <daos/common.h>
 
+#include "client/dfs/data/held.h"
 #include "posix/fuse/request.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -280,7 +281,7 @@ append_outcome(struct handle *h, size_t bytes, daos_off_t off)
 
 /* libdfs stores the offset before each attempt, and tracks only the update that has the data. */
 int
-append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off)
+append_once(struct handle *h, d_sg_list_t *sgl, struct dc_append_hold *hold, daos_off_t *ret_off)
 {
 	struct intent *intent = request_intent();
 	int rc = intent->noted ? append_outcome(h, sgl->sg_iovs->iov_len, intent->off) : 0;
@@ -288,7 +289,8 @@ append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off)
 	if (rc == 0) {
 		dc_receipt_clear(&intent->receipt);
 		intent_note(intent);
-		rc = dfs_append(h->obj->dfs, h->obj, sgl, &intent->off);
+		rc = hold != NULL ? dfs_append_held(h->obj, sgl, hold, &intent->off)
+				  : dfs_append(h->obj->dfs, h->obj, sgl, &intent->off);
 	}
 	if (rc != 0 && rc != REPEAT_DONE)
 		return rc;

@@ -62,7 +62,8 @@ int repeat_admit_change(struct dfuse *d);
 /* These make their change unless a predecessor has. */
 int create_once(struct node *dir, const char *name, struct dfs_new *what, dfs_obj_t **ret_obj);
 int link_once(struct node *n, struct node *dir, const char *name);
-int append_once(struct handle *h, d_sg_list_t *sgl, daos_off_t *ret_off);
+int append_once(struct handle *h, d_sg_list_t *sgl, struct dc_append_hold *hold,
+		daos_off_t *ret_off);
 
 /* --- crash.c --- */
 

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/sendfile.h>
+#include <sys/uio.h>
 
 static sigjmp_buf before_access;
 
@@ -91,13 +92,34 @@ file_write(struct process *p, long off, long len)
 		grown(p, off + len);
 }
 
+/* The end of such a call is unknown after a crash, and on a passed mount. */
+bool
+appends_may_be_long(void)
+{
+	return getenv("MODEL_PASSED") == NULL && getenv("MODEL_CRASH") == NULL;
+}
+
+static long
+write_in_pieces(int fd, const char *data, long len)
+{
+	enum { PIECE_NR = 600 };
+	struct iovec pieces[PIECE_NR];
+
+	for (long i = 0; i < PIECE_NR; i++)
+		pieces[i] = (struct iovec){(char *)data + len * i / PIECE_NR,
+					   len * (i + 1) / PIECE_NR - len * i / PIECE_NR};
+	return writev(fd, pieces, PIECE_NR);
+}
+
 struct call *
 file_append(struct process *p, long off, long len)
 {
 	struct call *c = call_begin(p, APPEND, off, len, "append %s", mode_of(p));
 
 	c->split = (p->flags & O_RDWR) != 0 && getenv("MODEL_SPLITS") != NULL;
-	if (call_end(c, write(p->fd, data_of(c), len)))
+	if (call_end(c, off < 0 && appends_may_be_long() && chance(p, 20)
+			    ? write_in_pieces(p->fd, (const char *)data_of(c), len)
+			    : write(p->fd, data_of(c), len)))
 		shared->round.size += len;
 	return c;
 }

@@ -149,6 +149,7 @@ void file_init(struct process *p);
 bool file_open(struct process *p, int flags);
 void file_close(struct process *p);
 void file_write(struct process *p, long off, long len);
+bool appends_may_be_long(void);
 struct call *file_append(struct process *p, long off, long len);
 void file_truncate(struct process *p, long size);
 void file_empty(struct process *p);

@@ -122,13 +122,20 @@ overwrite_step(struct process *p)
 	look(p);
 }
 
+static bool
+wants_long_append(struct process *p)
+{
+	return p->local_idx == 0 && shared->round.size < 2 * CHUNK_BYTES && appends_may_be_long() &&
+	       chance(p, 10);
+}
+
 static void
 append_in_mode(struct process *p, int flags)
 {
 	if (!reopen_sometimes(p, p->local_idx == 0 || chance(p, 40) ? flags | O_APPEND : O_RDONLY))
 		return;
 	if (wants_change(p))
-		file_append(p, -1, some_bytes(p));
+		file_append(p, -1, some_bytes(p) + (wants_long_append(p) ? CHUNK_BYTES : 0));
 	if (chance(p, 70))
 		look(p);
 }

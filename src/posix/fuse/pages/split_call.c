@@ -1,0 +1,274 @@
+/* See split_call.h. */
+#include "posix/fuse/pages/split_call.h"
+
+#include <fcntl.h>
+#include <sys/param.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "client/dfs/data/held.h"
+#include "posix/fuse/pages/pages.h"
+
+enum {
+	LINGER_MS = 1000, /* the wait for a further part, if dfuse cannot reach its mount */
+	RETRY_S = 10,
+};
+
+/* A thread may find no path, as after a lazy unmount. The next one tries at this time. */
+static _Atomic uint64_t retry_ns;
+
+static bool
+reaches_mount(const struct dfuse *d)
+{
+	return d->device != 0 && request_began_ns() >= retry_ns;
+}
+
+/* --- the end of a call --- */
+
+/* With keeps_end, a further part still has to continue the last one. The lock is released
+ * meanwhile. */
+static void
+call_end_locked(struct node *n, bool keeps_end)
+{
+	struct split_call *c = &n->opened->call;
+	struct dc_append_hold hold = c->hold;
+
+	if (c->is_busy || c->kind == CALL_NONE)
+		return;
+	c->hold = (struct dc_append_hold){.end = keeps_end ? hold.end : 0};
+	c->kind = keeps_end ? c->kind : CALL_NONE;
+	c->is_due = false;
+	node_unlock(n);
+	dc_append_hold_end(&hold);
+	node_lock(n);
+}
+
+void
+split_call_end(struct node *n)
+{
+	node_lock(n);
+	if (n->opened != NULL)
+		call_end_locked(n, false);
+	node_unlock(n);
+}
+
+struct waited_inode {
+	uint64_t ino;
+	fuse_ino_t id;
+	bool is_reached;
+};
+
+static void
+inode_await(const struct dfuse *d, void *data)
+{
+	struct waited_inode *w = data;
+
+	w->is_reached = inode_lock_await(d, 0, w->ino, w->id);
+}
+
+/* The request of that thread normally ends the call itself, before the next one can begin. A
+ * replacement waits for such threads, so it comes between two calls. */
+static void
+call_watch(void *arg)
+{
+	struct node *n = arg;
+	struct dfuse *d = n->vol->d;
+	struct split_call *c = &n->opened->call;
+
+	node_lock(n);
+	while (c->is_due && !serve_ending(d)) {
+		struct waited_inode w = {.ino = node_ino(n), .id = node_id(n)};
+		const uint32_t part_nr = c->part_nr;
+
+		node_unlock(n);
+		if (d->device != 0 && d->leaving != LEAVING_NOW)
+			call_in_thread(&d->inode_lock_threads, inode_await, &w, sizeof(w),
+				       UINT64_MAX);
+		retry_ns = w.is_reached ? 0 : dfuse_now_ns() + RETRY_S * SECOND_NS;
+		if (!w.is_reached)
+			job_wait(c, LINGER_MS * MS_NS);
+		node_lock(n);
+		if (part_nr == c->part_nr)
+			call_end_locked(n, !w.is_reached && c->is_long);
+	}
+	if (c->is_due)
+		call_end_locked(n, false);
+	c->watcher_nr = 0;
+	node_unlock(n);
+	job_wake(&c->watcher_nr);
+	node_close(n);
+}
+
+/* Without a job for it, the lock lapses. */
+static void
+part_end_locked(struct node *n)
+{
+	struct split_call *c = &n->opened->call;
+
+	c->is_busy = false;
+	c->is_due = true;
+	c->part_nr++;
+	job_wake(&c->is_busy);
+	if (c->watcher_nr > 0 || job_start(call_watch, n) != 0)
+		return;
+	c->watcher_nr = 1;
+	n->opened->handle_nr++;
+	n->refs++;
+}
+
+void
+split_call_await(const struct handle *h)
+{
+	struct node *n = h->node;
+
+	node_lock(n);
+	if (reaches_mount(n->vol->d) && n->opened->call.fh == h->fh)
+		none_await_locked(&n->lock, &n->opened->call.watcher_nr);
+	node_unlock(n);
+}
+
+/* --- appends --- */
+
+static bool
+is_long(const struct append_part *part)
+{
+	return part->size + getpagesize() >= IL_APPEND_BYTES;
+}
+
+/* A direct part ends when its buffers fill the request. One through the cache ends at a page, or
+ * where the caller's memory was not resident. Without its mount dfuse has to wait for a time, which
+ * would hold up all short appends. */
+static bool
+may_be_followed(const struct dfuse *d, const struct append_part *part)
+{
+	const bool ends_at_page = (part->off + part->size) % getpagesize() == 0;
+	unsigned long args[SYSCALL_ARG_NR];
+	long call;
+
+	if ((!part->is_cached && part->size < IL_APPEND_PAGES) ||
+	    (!reaches_mount(d) && !is_long(part) && !(part->is_cached && ends_at_page)))
+		return false;
+	call = caller_syscall_settled(caller_id(d, request_tid()), args);
+	if (call == SYS_write || call == SYS_pwrite64)
+		return args[2] != part->size;
+	return part->is_cached || call != SYS_writev ||
+	       part->size / getpagesize() + 2 * args[2] >= IL_APPEND_PAGES;
+}
+
+/* An append has the kernel's size as its offset. */
+static bool
+is_inside_locked(const struct handle *h, off_t off)
+{
+	const struct kernel_size *s = &h->node->size;
+
+	return (uint64_t)off < MIN(h->least_size, s->least) && s->shrunk_ns < h->least_size_ns;
+}
+
+void
+write_note_end(struct handle *h, uint64_t end, int rc)
+{
+	node_lock(h->node);
+	h->least_size = rc == 0 ? MIN(end, h->node->size.least) : 0;
+	h->least_size_ns = request_began_ns();
+	node_unlock(h->node);
+}
+
+int
+append_part_begin(struct handle *h, struct append_part *part)
+{
+	struct node *n = h->node;
+	struct split_call *c = &n->opened->call;
+	const bool is_followed = may_be_followed(n->vol->d, part);
+	int rc;
+
+	node_lock(n);
+	rc = is_inside_locked(h, part->off) ? EOPNOTSUPP : 0;
+	while (rc == 0 && c->is_busy) {
+		node_unlock(n);
+		rc = job_await(&c->is_busy);
+		node_lock(n);
+	}
+	if (rc == 0 && (c->kind != CALL_APPENDS || c->fh != h->fh || c->next_off != part->off))
+		call_end_locked(n, false);
+	if (rc == 0 && !c->is_busy && (is_followed || c->kind == CALL_APPENDS)) {
+		c->kind = CALL_APPENDS;
+		c->is_busy = true;
+		c->is_last = !is_followed;
+		part->hold = &c->hold;
+	}
+	node_unlock(n);
+	return rc;
+}
+
+void
+append_part_end(struct handle *h, const struct append_part *part, off_t at, int rc)
+{
+	struct node *n = h->node;
+	struct split_call *c = &n->opened->call;
+
+	if (part->hold == NULL)
+		return;
+	node_lock(n);
+	c->fh = h->fh;
+	c->next_off = part->off + (off_t)part->size;
+	c->hold.end = at + part->size;
+	c->is_long = is_long(part);
+	if (rc != 0 || c->is_last) {
+		c->is_busy = false;
+		job_wake(&c->is_busy);
+		call_end_locked(n, false);
+	} else {
+		part_end_locked(n);
+	}
+	node_unlock(n);
+}
+
+/* --- truncations --- */
+
+/* Only a reader of pages can meet the truncation. One that is alone with its file pays nothing. */
+static bool
+has_readers_locked(const struct node *n, const struct handle *h)
+{
+	const struct opened *o = n->opened;
+	const bool reads =
+	    h != NULL && (h->flags & O_ACCMODE) == O_RDWR && n->size.truncated_s == 0;
+
+	return o != NULL && o->reader_nr > reads && (n->paged || o->cached_nr > 0);
+}
+
+bool
+truncation_begin(struct node *n, const struct handle *h, uint64_t size)
+{
+	bool holds = size > 0 && others_may_write(n->vol) && reaches_mount(n->vol->d) &&
+		     !n->vol->cache.delays_all && !dfs_is_delaying(n->obj);
+
+	node_lock(n);
+	holds = holds && has_readers_locked(n, h) && !n->opened->call.is_busy;
+	if (holds) {
+		n->opened->call.kind = CALL_TRUNCATES;
+		n->opened->call.is_busy = true;
+		n->opened->call.is_long = false;
+		n->opened->call.fh = h != NULL ? h->fh : 0;
+		n->opened->handle_nr++;
+		n->refs++;
+	}
+	node_unlock(n);
+	return holds;
+}
+
+/* The truncation takes the lock itself, so another one may have followed it. */
+uint64_t
+truncation_end(struct node *n, uint64_t size, int rc)
+{
+	daos_off_t end = size;
+
+	if (rc == 0)
+		rc = dfs_append_held(n->obj, &(d_sg_list_t){0}, &n->opened->call.hold, &end);
+	node_lock(n);
+	part_end_locked(n);
+	if (rc != 0)
+		call_end_locked(n, false);
+	node_unlock(n);
+	node_close(n);
+	return rc == 0 ? MIN(size, end) : size;
+}

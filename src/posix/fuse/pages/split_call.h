@@ -1,0 +1,32 @@
+/* Holding a file's append lock until a system call has ended. README.md has the reasons. */
+#ifndef POSIX_FUSE_SPLIT_CALL_H
+#define POSIX_FUSE_SPLIT_CALL_H
+
+#include "posix/fuse/dfuse.h"
+
+/* One request of an append. */
+struct append_part {
+	off_t off; /* as the kernel believes */
+	size_t size;
+	bool is_cached;
+	struct dc_append_hold *hold; /* result: NULL if the request is a whole call */
+};
+
+/* EOPNOTSUPP: the caller has passed RWF_NOAPPEND. */
+int append_part_begin(struct handle *h, struct append_part *part);
+/* Call after that has succeeded. The data has gone to the offset `at`. */
+void append_part_end(struct handle *h, const struct append_part *part, off_t at, int rc);
+/* Record the result of any write through the handle, which the kernel believes to end there. */
+void write_note_end(struct handle *h, uint64_t end, int rc);
+
+/* Enclose a truncation, through the handle h or with NULL by name. The second returns the size for
+ * the kernel, and keeps other nodes from lowering it until the kernel has applied the answer. */
+bool truncation_begin(struct node *n, const struct handle *h, uint64_t size);
+uint64_t truncation_end(struct node *n, uint64_t size, int rc);
+
+/* The running request has the lock of the inode, and is no part of an earlier call. */
+void split_call_end(struct node *n);
+/* Wait briefly until no thread of dfuse uses the file for that, which would fail an unmount. */
+void split_call_await(const struct handle *h);
+
+#endif
