@@ -366,7 +366,6 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(vos_cont_create(pool, slotted), 0);
 	check_rc(fill_one(pool, slotted, fill_slotted), 0);
 	check_rc(stripe_make(pool), 0);
-	vos_usage_omit_stand_ins(pool);
 	check_rc(vos_cont_create(pool, shared), 0);
 	check_rc(fill_one(pool, shared, fill_shared), 0);
 	return vos_cont_destroy(pool, gone);

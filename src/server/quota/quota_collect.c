@@ -136,7 +136,7 @@ static int co_fn
 pool_count(struct quota_pool *pool, struct pool_shard *shard)
 {
 	uint64_t until_ns = xs_now_fresh_ns(shard->tab->xs) + COUNT_MS * 1000000ull;
-	int rc = vos_pool_count_usage(shard->vos);
+	int rc = 0;
 
 	for (int i = 0; rc == 0 && i < COUNT_STEPS && !list_empty(&pool->uncounted); i++) {
 		struct quota_slot *slot =
@@ -176,7 +176,6 @@ pool_read(struct collection *c, struct pool_shard *shard)
 	shard->usage_ver = shard->map_ver;
 	if (!pool_counts(c, shard))
 		return pool_list(c, NULL);
-	vos_usage_omit_stand_ins(shard->vos);
 	vos_entries_watch(shard->vos, quota_absent_note, c->qt);
 	rc = vos_usage_changes(shard->vos, c->qt->changed, usage_heard, c);
 	if (rc != 0 || !c->pool->listed)

@@ -115,11 +115,13 @@ older(struct with_pool *w)
 	check(t->pool->df->version == VOS_FORMAT_OLDEST);
 	t->conf.read_only = false;
 	check_rc(reopen(w), 0);
-	check(t->pool->df->version == VOS_FORMAT_UNCOUNTED);
+	check(t->pool->df->version == VOS_FORMAT_OLDEST);
+	check_rc(vos_pool_index_changes(t->pool), 0);
+	check(t->pool->df->version == VOS_FORMAT_PAIRS);
 	return 0;
 }
 
-/* Pools of the formats that this program knows are brought up to date when they are opened. */
+/* Pools of the formats that this program knows open unchanged, and are raised on request. */
 static void
 test_older(void **state)
 {

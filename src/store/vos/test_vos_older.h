@@ -38,4 +38,26 @@ vos_pool_make_older(struct vos_pool *pool)
 	return heap_tx_run(pool->heap, 0, 0, 0, vos_older_tx, pool, NULL);
 }
 
+static inline int
+vos_counted_tx(struct heap_tx *tx, void *arg)
+{
+	struct vos_pool *pool = arg;
+	int rc = heap_tx_add(tx, pool->df_off, sizeof(*pool->df));
+
+	if (rc != 0 || pool->df->version > VOS_FORMAT_COUNTED)
+		return rc;
+	pool->df->version = VOS_FORMAT_COUNTED;
+	pool->df->csum = vos_root_csum(pool->df);
+	return 0;
+}
+
+/* Raise such a pool to VOS_FORMAT_COUNTED and no further, as earlier releases did. */
+static inline int co_fn
+vos_pool_count_usage(struct vos_pool *pool)
+{
+	if (pool->df->version > VOS_FORMAT_UNCOUNTED)
+		return 0;
+	return heap_tx_run(pool->heap, 0, 0, HEAP_RESV_RECLAIM, vos_counted_tx, pool, NULL);
+}
+
 #endif

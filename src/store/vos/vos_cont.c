@@ -91,7 +91,7 @@ cont_create_tx(struct vos_tx *t, void *arg)
 		    btree_create(t->tx, off + offsetof(struct vos_cont_df, opids), &opid_tree_conf);
 	if (rc == 0)
 		rc = btree_create(t->tx, off + offsetof(struct vos_cont_df, dtxs), &dtx_tree_conf);
-	if (rc != 0 || pool->df->version == VOS_FORMAT_UNCOUNTED)
+	if (rc != 0 || pool->df->version < VOS_FORMAT_COUNTED)
 		return rc;
 	taken = -heap_tx_net_bytes(t->tx);
 	rc = vos_usage_create(t, off, true);

@@ -22,7 +22,7 @@
 #define VOS_MAGIC 0x31534f5644414f44ull /* "DOADVOS1" */
 /* Version 7 knew no parts of single values; what it has is the same in 8. Version 9 adds
  * vos_usage_df, 10 the index of changes, 11 pairs of akeys and the position of aggregation, and 12
- * slots for prepared transactions. A pool gets each only on request. */
+ * slots for prepared transactions. An older pool gets them only on request. */
 enum {
 	VOS_FORMAT_VERSION = 12,
 	VOS_FORMAT_SLOTS = 12,

@@ -107,7 +107,6 @@ struct vos_usage_notes {
 	uint32_t nr, cap;
 	uint64_t read_nr;
 	bool complete;
-	bool omits_stand_ins; /* vos_usage_omit_stand_ins() */
 	_Atomic bool *changed;
 };
 

@@ -320,19 +320,6 @@ root_check(const struct vos_pool *pool)
 	return 0;
 }
 
-static int
-root_renew(struct heap_tx *tx, void *arg)
-{
-	struct vos_pool *pool = arg;
-	int rc = heap_tx_add(tx, pool->df_off, sizeof(*pool->df));
-
-	if (rc != 0)
-		return rc;
-	pool->df->version = VOS_FORMAT_UNCOUNTED;
-	pool->df->csum = vos_root_csum(pool->df);
-	return 0;
-}
-
 static int co_fn
 open_data(struct vos_pool *pool, const struct vos_pool_conf *conf)
 {
@@ -595,9 +582,6 @@ open_all(struct vos_pool *pool, const struct vos_pool_conf *conf)
 
 	if (rc == 0 && conf->grow && !pool->read_only)
 		rc = grow(pool, conf);
-	/* a program that does not know what may be written from now on must not open it any more */
-	if (rc == 0 && !pool->read_only && pool->df->version < VOS_FORMAT_UNCOUNTED)
-		rc = heap_tx_run(pool->heap, 0, 0, HEAP_RESV_RECLAIM, root_renew, pool, NULL);
 	if (rc == 0 && pool->df->nvme_bytes != 0)
 		rc = open_data(pool, conf);
 	if (rc == 0)

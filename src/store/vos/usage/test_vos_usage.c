@@ -97,6 +97,19 @@ changes_are_told(struct with_pool *w)
 	return 0;
 }
 
+/* Make an empty container count stand-ins for itself, as those from before level 9 do. */
+static int
+older_usage_tx(struct heap_tx *tx, void *arg)
+{
+	const struct vos_cont *cont = arg;
+	struct vos_usage_df *df = heap_ptr(heap_tx_heap(tx), cont->df->usage);
+
+	check_rc(heap_tx_add(tx, cont->df->usage, sizeof(*df)), 0);
+	check(df->omits_stand_ins);
+	df->omits_stand_ins = false;
+	return 0;
+}
+
 static int co_fn
 stand_ins_count_once(struct with_pool *w)
 {
@@ -104,12 +117,11 @@ stand_ins_count_once(struct with_pool *w)
 	struct heard h = {0};
 	bool more;
 
-	check_rc(vos_usage_count(w->t.pool, cont_a, &more), 0);
+	check_rc(heap_tx_run(w->t.pool->heap, 0, 0, 0, older_usage_tx, w->cont, NULL), 0);
 	for (uint32_t n = 0; n < 6; n++) {
 		check_rc(entry_change(w->cont, dir_of(1), n, 8), 0);
 		check_rc(entry_change(w->cont, stand_ins, n, 8), 0);
 	}
-	vos_usage_omit_stand_ins(w->t.pool);
 	check_rc(vos_usage_list(w->t.pool, hear, &h), 0);
 	check(h.project.uncounted && h.cont.entries == 4 * ENTRY_UNIT);
 	check_rc(vos_pool_verify(w->t.pool), 0);

@@ -33,7 +33,7 @@ vos_usage_create(struct vos_tx *t, uint64_t cont_off, bool empty)
 		return rc;
 	df = heap_ptr(t->heap, off);
 	df->counted = df->from_start = empty;
-	df->omits_stand_ins = t->pool->notes.omits_stand_ins;
+	df->omits_stand_ins = true;
 	rc = btree_create(t->tx, off + offsetof(struct vos_usage_df, projects), &project_tree_conf);
 	return rc != 0 ? rc
 		       : heap_tx_write(t->tx, cont_off + offsetof(struct vos_cont_df, usage), &off,
@@ -238,8 +238,7 @@ count_restart(struct vos_tx *t, struct vos_usage_df *df)
 {
 	*df = (struct vos_usage_df){.count_nr = df->count_nr + 1,
 				    .from_start = df->from_start,
-				    .omits_stand_ins =
-					df->omits_stand_ins || t->pool->notes.omits_stand_ins,
+				    .omits_stand_ins = true,
 				    .projects = df->projects};
 	vos_usage_note_all(t->pool);
 }
@@ -347,7 +346,7 @@ count_tx(struct vos_tx *t, void *arg)
 	rc = df == NULL ? HEAP_MISS : heap_tx_add(t->tx, t->cont->df->usage, sizeof(*df));
 	if (rc != 0)
 		return rc;
-	if (t->pool->notes.omits_stand_ins > df->omits_stand_ins)
+	if (!df->omits_stand_ins)
 		count_restart(t, df);
 	btree_cursor_init(&cur, objs);
 	if (!df->counted)
@@ -370,7 +369,7 @@ vos_usage_count(struct vos_pool *pool, const uuid_t uuid, bool *ret_more)
 				   .trim = true,
 				   .fn = count_tx,
 				   .arg = ret_more};
-	int rc = vos_pool_count_usage(pool);
+	int rc = vos_pool_index_changes(pool);
 
 	if (rc == 0)
 		rc = vos_cont_open(pool, uuid, &args.cont);
@@ -379,25 +378,4 @@ vos_usage_count(struct vos_pool *pool, const uuid_t uuid, bool *ret_more)
 	rc = vos_tx_run(&args);
 	vos_cont_close(args.cont);
 	return rc;
-}
-
-static int
-raise_tx(struct heap_tx *tx, void *arg)
-{
-	struct vos_pool *pool = arg;
-	int rc = heap_tx_add(tx, pool->df_off, sizeof(*pool->df));
-
-	if (rc != 0 || pool->df->version > VOS_FORMAT_COUNTED)
-		return rc;
-	pool->df->version = VOS_FORMAT_COUNTED;
-	pool->df->csum = vos_root_csum(pool->df);
-	return 0;
-}
-
-int co_fn
-vos_pool_count_usage(struct vos_pool *pool)
-{
-	if (pool->df->version > VOS_FORMAT_UNCOUNTED)
-		return 0;
-	return heap_tx_run(pool->heap, 0, 0, HEAP_RESV_RECLAIM, raise_tx, pool, NULL);
 }

@@ -69,18 +69,10 @@ usage_read(struct vos_pool *pool, const uuid_t uuid, uint32_t *project, struct v
 		return rc != 0 ? rc : -DER_CSUM;
 	p = heap_ptr(pool->heap, off);
 	*project = (uint32_t)key.num;
-	*ret = (struct vos_usage){
-	    p->scm_used, p->nvme_used, p->count_nr == usage->count_nr ? p->entries : 0,
-	    *project >= USER_PROJECT_MIN && pool->notes.omits_stand_ins > usage->omits_stand_ins};
+	*ret = (struct vos_usage){p->scm_used, p->nvme_used,
+				  p->count_nr == usage->count_nr ? p->entries : 0,
+				  *project >= USER_PROJECT_MIN && !usage->omits_stand_ins};
 	return 0;
-}
-
-void
-vos_usage_omit_stand_ins(struct vos_pool *pool)
-{
-	if (!pool->notes.omits_stand_ins)
-		vos_usage_note_all(pool);
-	pool->notes.omits_stand_ins = true;
 }
 
 static int co_fn
@@ -130,10 +122,8 @@ vos_usage_changes(struct vos_pool *pool, _Atomic bool *changed, vos_usage_fn fn,
 	struct vos_usage_notes n = pool->notes;
 	int rc = n.complete ? 0 : -DER_STALE;
 
-	pool->notes = (struct vos_usage_notes){.omits_stand_ins = n.omits_stand_ins,
-					       .changed = changed,
-					       .read_nr = n.read_nr + 1,
-					       .complete = true};
+	pool->notes = (struct vos_usage_notes){
+	    .changed = changed, .read_nr = n.read_nr + 1, .complete = true};
 	for (uint32_t i = 0; rc == 0 && i < n.nr; i++) {
 		uint32_t project = n.v[i].project;
 		struct vos_usage usage;

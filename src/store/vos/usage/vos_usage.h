@@ -3,7 +3,7 @@
  * (base/ids/usage.h).
  *
  * A container's bytes are always counted. Its directory entries and its projects are counted from
- * vos_pool_count_usage() on, which raises the version of the format.
+ * VOS_FORMAT_COUNTED on. vos_usage_count() raises the format of an older pool.
  */
 #ifndef STORE_VOS_USAGE_H
 #define STORE_VOS_USAGE_H
@@ -19,13 +19,8 @@ struct vos_usage {
 	bool uncounted;   /* entries is too low until vos_usage_count() has ended */
 };
 
-/* Raise the pool's format so that it counts usage. Earlier releases cannot open the pool
- * afterwards. Repeating it costs nothing. */
-int co_fn vos_pool_count_usage(struct vos_pool *pool);
-/* Count stand-ins only for their projects, until the pool is closed. The users of a container that
- * has counted them for itself are uncounted, and vos_usage_count() counts that container again. */
-void vos_usage_omit_stand_ins(struct vos_pool *pool);
-/* Do one bounded step of counting the entries that a container had before. */
+/* Do one bounded step of counting the entries that a container had before. A container that has
+ * counted stand-ins for itself is counted again, and its users are uncounted until then. */
 int co_fn vos_usage_count(struct vos_pool *pool, const uuid_t cont, bool *ret_more);
 
 /* project 0 is the whole container, with its projects. Must not yield. */
