@@ -56,8 +56,7 @@ int dfs_permits(dfs_obj_t *obj, int access, bool real);
 /* A further flag of dfs_osetattr(): both times are the present one, which any writer may set. */
 #define DFS_SET_ATTR_NOW (1 << 20)
 
-/* Replace the flags of E_PROTECTED. The caller checks who may. ENOTSUP: the pool or the container
- * needs an upgrade. */
+/* Replace the flags of E_PROTECTED. The caller checks who may. */
 int dfs_protect(dfs_obj_t *obj, uint32_t flags);
 
 /* --- creating --- */
@@ -80,14 +79,7 @@ struct dfs_new {
 /* Create a name exclusively. A regular file is open afterwards. */
 int dfs_create_as(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
 		  dfs_obj_t **obj, struct stat *stbuf);
-/* The same for a file in two steps. The first makes an object that only names it, and fills its
- * entry; ENOTSUP in a directory that is immutable or has a default ACL. The second gives the file
- * its name. */
-int dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
-		       struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf);
-int dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e);
-/* Create an open regular file as if in parent, but without a name. dfs_link() can give it one.
- * ENOTSUP: the pool or the container needs an upgrade. */
+/* Create an open regular file as if in parent, but without a name. dfs_link() can give it one. */
 int dfs_create_unnamed(dfs_t *dfs, dfs_obj_t *parent, const struct dfs_new *what, dfs_obj_t **obj);
 int dfs_link(dfs_t *dfs, dfs_obj_t *obj, dfs_obj_t *parent, const char *name);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/dfs/inode/keep.h"
+#include "client/dfs/inode/opens.h"
 #include "client/dfs/names/names.h"
 #include "client/lib/opens.h"
 #include "client/object/sharing/obj_lock.h"
@@ -479,7 +480,7 @@ user_pauses(uint64_t seed)
 	for (int round = 0; round < 5; round++) {
 		const uint64_t began_ns = dc_clock_ns(false);
 
-		SC_CHECK(dfs_obj_keep(v.file) >= began_ns);
+		SC_CHECK(open_renew(v.dfs, v.file->inode) >= began_ns);
 		SC_RC(dc_opens_report(v.dfs->coh, OPENS_RENEWED, &ticket));
 		sim_run_for(s->sc.sim, 5 * SC_SEC);
 		SC_CHECK(sweep_leaves_some(s));

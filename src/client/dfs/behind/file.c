@@ -464,7 +464,7 @@ dfs_delay_resized(dfs_obj_t *obj, off_t size, bool only_up)
 	struct delay *dl;
 
 	if (size == 0 && !only_up) /* an emptied file has lost nothing */
-		(void)loss_get(b, obj->oid, UINT64_MAX, true);
+		(void)loss_get(b, obj->oid, true);
 	if (b == NULL || obj->inode->delay == NULL)
 		return;
 	delays_lock(delay_shard(b, obj->inode));

@@ -86,17 +86,11 @@ dfs_obj_settle(dfs_obj_t *obj)
 }
 
 int
-dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns)
+dfs_obj_sync(dfs_obj_t *obj)
 {
 	int rc = obj->dfs->behind != NULL ? delegs_settle_all(obj->dfs) : 0;
 
-	return rc != 0 ? rc : loss_get(obj->dfs->behind, obj->oid, opened_ns, true);
-}
-
-int
-dfs_obj_sync(dfs_obj_t *obj)
-{
-	return dfs_obj_sync_since(obj, UINT64_MAX);
+	return rc != 0 ? rc : loss_get(obj->dfs->behind, obj->oid, true);
 }
 
 /* Fail the files whose session has ended. The lock is released for each, so the search restarts. */

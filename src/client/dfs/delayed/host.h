@@ -88,8 +88,6 @@ int dfs_delay_flush(dfs_obj_t *obj, enum dfs_flush what);
 int dfs_obj_sync(dfs_obj_t *obj);
 /* Return the error of the file's lost changes, or 0. dfs_obj_sync() will still report it. */
 int dfs_obj_loss(dfs_obj_t *obj);
-/* As dfs_obj_sync(), and every time if they were lost after opened_ns, by the monotonic clock. */
-int dfs_obj_sync_since(dfs_obj_t *obj, uint64_t opened_ns);
 /* Drop the errors that dfs_obj_sync() has yet to report. */
 void dfs_losses_forget(dfs_t *dfs);
 /* Store what is delayed, so that another process can use the file's array. */

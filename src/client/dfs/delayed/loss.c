@@ -11,7 +11,6 @@ struct loss {
 	struct hnode node;
 	struct list link;
 	daos_obj_id_t oid;
-	uint64_t ns;
 	int err;
 	bool told; /* a program has got the error, or a descriptor has it */
 };
@@ -52,7 +51,6 @@ loss_add(const struct losing *losing, daos_obj_id_t oid, bool told)
 		htable_insert(&b->losses, &l->node, hash_combine(oid.lo, oid.hi));
 	if (l != NULL) {
 		l->oid = oid;
-		l->ns = mono_ns();
 		l->err = error_of(losing);
 		l->told = told;
 		list_push_back(&b->losses_by_age, &l->link);
@@ -193,7 +191,7 @@ loss_end(struct losing *l)
 /* --- reporting --- */
 
 int
-loss_get(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns, bool takes)
+loss_get(struct behind *b, daos_obj_id_t oid, bool takes)
 {
 	struct loss *l;
 	int err;
@@ -202,7 +200,7 @@ loss_get(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns, bool takes)
 		return 0;
 	behind_lock(b);
 	l = loss_find(b, oid);
-	err = l != NULL && (!l->told || l->ns >= opened_ns) ? l->err : 0;
+	err = l != NULL && !l->told ? l->err : 0;
 	if (l != NULL)
 		l->told |= takes;
 	behind_unlock(b);
@@ -212,5 +210,5 @@ loss_get(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns, bool takes)
 int
 dfs_obj_loss(dfs_obj_t *obj)
 {
-	return loss_get(obj->dfs->behind, obj->oid, UINT64_MAX, false);
+	return loss_get(obj->dfs->behind, obj->oid, false);
 }

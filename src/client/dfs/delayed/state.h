@@ -224,8 +224,7 @@ void loss_of_file(struct losing *l, daos_obj_id_t oid, bool born);
 void loss_of_name(struct losing *l, struct dfs_inode *dir, const char *name);
 void loss_of_inode(struct losing *l, struct dfs_inode *inode);
 void loss_end(struct losing *l);
-/* Return the error of an inode's lost changes: until a call takes it, and every time if they were
- * lost after opened_ns. b may be NULL. */
-int loss_get(struct behind *b, daos_obj_id_t oid, uint64_t opened_ns, bool takes);
+/* Return the error of an inode's lost changes, until a call takes it. b may be NULL. */
+int loss_get(struct behind *b, daos_obj_id_t oid, bool takes);
 
 #endif

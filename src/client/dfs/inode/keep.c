@@ -358,9 +358,3 @@ dfs_opens_renew(dfs_t *dfs)
 	sure_ns = targets_tidy(dfs);
 	return min(b.renewed_ns, sure_ns);
 }
-
-uint64_t
-dfs_obj_keep(dfs_obj_t *obj)
-{
-	return open_renew(obj->dfs, obj->inode);
-}

@@ -12,8 +12,6 @@
  * files were renewed, or UINT64_MAX if there are none.
  */
 uint64_t dfs_opens_renew(dfs_t *dfs);
-/* The same for one file, in a job under dc_impatient(). */
-uint64_t dfs_obj_keep(dfs_obj_t *obj);
 
 #pragma GCC visibility pop
 

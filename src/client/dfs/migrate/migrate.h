@@ -30,8 +30,8 @@ struct dfs_migration {
 };
 
 #pragma GCC visibility push(default)
-/* Prepare a migration. The mount must have no open file. ENOTSUP: the pool or the container needs
- * an upgrade. EINVAL: the container does not allow the class. */
+/* Prepare a migration. The mount must have no open file. EINVAL: the container does not allow the
+ * class. */
 int dfs_migration_begin(dfs_t *dfs, struct dfs_migration *m);
 /* Migrate a regular file, now or later. An error concerns all files, so the caller should end. */
 int dfs_migration_add(struct dfs_migration *m, const struct dfs_found *file);

@@ -29,7 +29,8 @@ int link_target(dfs_t *dfs, struct dfs_inode *inode, const char **ret_target);
 
 /* --- open.c --- */
 
-/* dfs_create_prepare() without its checks, and as if the directory had no default ACL. */
+/* Make an object for a new file without giving it its name, and fill its entry. This checks
+ * nothing, and ignores the directory's default ACL. */
 int file_draft(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs_new *what,
 	       struct dfs_entry *ret_e, dfs_obj_t **ret_obj);
 

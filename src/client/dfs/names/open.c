@@ -568,33 +568,6 @@ file_draft(dfs_t *dfs, struct dfs_inode *dir, const char *name, const struct dfs
 	return rc;
 }
 
-int
-dfs_create_prepare(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_new *what,
-		   struct dfs_entry *ret_e, dfs_obj_t **obj, struct stat *stbuf)
-{
-	uint32_t needs_checks = E_DEFAULT_ACL | E_IMMUTABLE;
-	int rc = S_ISREG(what->mode) ? name_prepare(dfs, &parent, name) : EINVAL;
-
-	if (rc != 0)
-		return rc;
-	if (dfs_name_reserved(name, false) == DFS_RESERVED_UNFINISHED)
-		needs_checks |= E_APPEND;
-	if ((inode_entry(parent->inode).flags & needs_checks) != 0)
-		return ENOTSUP;
-	rc = file_draft(dfs, parent->inode, name, what, ret_e, obj);
-	entry_to_stat(dfs, ret_e, NULL, stbuf);
-	return rc;
-}
-
-int
-dfs_create_commit(dfs_t *dfs, dfs_obj_t *parent, const char *name, const struct dfs_entry *e)
-{
-	struct creation c = {
-	    .what.mode = e->mode, .dir = dir_or_root(dfs, parent)->inode, .name = name, .e = *e};
-
-	return insert(dfs, &c);
-}
-
 static int
 unnamed_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 {

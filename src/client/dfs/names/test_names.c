@@ -391,26 +391,6 @@ test_passed_dir(void **state)
 }
 
 static void
-test_create_in_steps(void **state)
-{
-	const struct dfs_new what = {.mode = S_IFREG | 0640, .owner = {.uid = 7, .gid = 8}};
-	struct dfs_entry first, second;
-	dfs_obj_t *a, *b;
-	struct stat st;
-
-	ok(dfs_create_prepare(t_dfs, NULL, "f", &what, &first, &a, &st));
-	ok(dfs_create_prepare(t_dfs, NULL, "f", &what, &second, &b, &st));
-	rc_is(t_exists(NULL, "f"), ENOENT);
-	ok(dfs_create_commit(t_dfs, NULL, "f", &first));
-	rc_is(dfs_create_commit(t_dfs, NULL, "f", &second), EEXIST);
-	ok(dfs_ostat(t_dfs, a, &st));
-	assert_true(st.st_mode == (S_IFREG | 0640) && st.st_uid == 7 && st.st_gid == 8);
-	rc_is(dfs_ostat(t_dfs, b, &st), ENOENT);
-	ok(dfs_release(a));
-	ok(dfs_release(b));
-}
-
-static void
 test_noreplace(void **state)
 {
 	struct dfs_entry e[2];
@@ -447,10 +427,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    T(test_lookup),    T(test_links),      T(test_loops),      T(test_link_values),
-	    T(test_open),      T(test_open_fails), T(test_long_names), T(test_prefix),
-	    T(test_defaults),  T(test_dup),        T(test_passed_dir), T(test_create_in_steps),
-	    T(test_noreplace), T(test_grow),
+	    T(test_lookup),   T(test_links),      T(test_loops),      T(test_link_values),
+	    T(test_open),     T(test_open_fails), T(test_long_names), T(test_prefix),
+	    T(test_defaults), T(test_dup),        T(test_passed_dir), T(test_noreplace),
+	    T(test_grow),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
