@@ -127,7 +127,7 @@ usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_re
 
 	if (len < 0 && errno != ENOTSUP && errno != ENODATA)
 		return cli_fail_errno(cli, errno, "%s", path);
-	if (len < (ssize_t)offsetof(struct dfuse_usage, loss_nr))
+	if (len < (ssize_t)sizeof(u))
 		return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path);
 	*ret_response = json_pack("{s:I,s:I,s:I,s:I}", "pools", (json_int_t)u.pool_nr, "containers",
 				  (json_int_t)u.cont_nr, "inodes", (json_int_t)u.inode_nr,

@@ -69,9 +69,4 @@ default_redundancy_print(FILE *out, const json_t *rep)
 		return;
 	}
 	fprintf(out, "have no redundancy by default.\nAbout %s are usable for files.\n", usable);
-	if (domain_nr > 1 && default_setting() == NULL)
-		fprintf(out,
-			"New pools are redundant after 'dmg system upgrade'. For this one, run "
-			"'dmg pool set-prop' with rd_fac:%u.\n",
-			pool_default_rd_fac(domain_nr));
 }

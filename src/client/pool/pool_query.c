@@ -24,7 +24,6 @@
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "proto/rebuild_reserve.h"
 #include "client/pool/redundancy.h"
 #include "client/pool/ask.h"
 
@@ -129,8 +128,8 @@ svc_list_from_rep(const Mgmt__PoolQueryRep *rep, daos_prop_t *prop)
 static void
 rebuild_space_deduct(const Mgmt__PoolQueryRep *rep, struct daos_space *s)
 {
-	s->s_total[DAOS_MEDIA_SCM] -= rebuild_reserve_of(rep->scm);
-	s->s_total[DAOS_MEDIA_NVME] -= rebuild_reserve_of(rep->nvme);
+	s->s_total[DAOS_MEDIA_SCM] -= rep->scm != NULL ? rep->scm->reserve : 0;
+	s->s_total[DAOS_MEDIA_NVME] -= rep->nvme != NULL ? rep->nvme->reserve : 0;
 }
 
 static int co_fn
@@ -167,8 +166,8 @@ query_run(struct op *op, struct pool *pool, bool for_df, d_rank_list_t **ranks,
 	if (rc == 0 && info != NULL && for_df)
 		rebuild_space_deduct(rep, &info->pi_space.ps_space);
 	if (rc == 0 && reserves != NULL) {
-		reserves[DAOS_MEDIA_SCM] = rebuild_reserve_of(rep->scm);
-		reserves[DAOS_MEDIA_NVME] = rebuild_reserve_of(rep->nvme);
+		reserves[DAOS_MEDIA_SCM] = rep->scm != NULL ? rep->scm->reserve : 0;
+		reserves[DAOS_MEDIA_NVME] = rep->nvme != NULL ? rep->nvme->reserve : 0;
 	}
 	mgmt__pool_query_rep__free_unpacked(rep, NULL);
 	return rc;

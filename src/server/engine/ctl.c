@@ -551,7 +551,6 @@ space_there(struct target *t, void *arg)
 	}
 	if (rc != 0)
 		return rc == -DER_NO_HDL ? -DER_NONEXIST : rc;
-	space->told_case = ENG__TARGET_SPACE__TOLD_RESERVE;
 	space->reserve = vs.scm_free + vs.nvme_free;
 	(void)pool_shard_spare(shard, &vs);
 	space->reserve -= vs.scm_free + vs.nvme_free;

@@ -18,7 +18,6 @@
 enum {
 	MS_SHORT_MS = 1500, /* where there is another source of the answer */
 	MS_QUERY_MS = 5000,
-	MS_KEY_USERS_MS = 15000, /* after an upgrade, the service first waits for the agents */
 	MS_CHANGE_MS = 120000,
 	API_PROP_MAX = 64, /* in a request */
 };

@@ -41,7 +41,7 @@ do_system_list_keys(struct call *call)
 	for (bool more = true; more;) {
 		Mgmt__KeysRep *rep = NULL;
 		int rc = call_ask(call, OPC_MS_KEYS_LIST, &req.base, &mgmt__keys_rep__descriptor,
-				  &rep, one.id != 0 ? MS_KEY_USERS_MS : MS_QUERY_MS);
+				  &rep, MS_QUERY_MS);
 
 		if (rc != 0)
 			return call->error[0] != '\0'

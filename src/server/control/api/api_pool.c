@@ -19,7 +19,6 @@
 #include "proto/mgmt_defs.h"
 #include "proto/ms_limits.h"
 #include "proto/opcodes.h"
-#include "proto/rebuild_reserve.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/session.h"
 
@@ -55,7 +54,7 @@ tier_stats(const Mgmt__TierSpace *t, const char *media)
 	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:s,s:I}", "total", (json_int_t)t->total, "free",
 			 (json_int_t)t->free, "min", (json_int_t)t->min, "max", (json_int_t)t->max,
 			 "mean", (json_int_t)t->mean, "media_type", media, "reserve",
-			 (json_int_t)rebuild_reserve_of(t));
+			 (json_int_t)t->reserve);
 }
 
 /* Imbalance: how far the emptiest target is from the fullest, in percent of a target's size. */

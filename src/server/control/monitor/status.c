@@ -10,7 +10,6 @@
 #include "base/err.h"
 #include "base/release.h"
 #include "client/cmdline/cli.h"
-#include "proto/rebuild_reserve.h"
 #include "client/health/show.h"
 #include "server/control/monitor/monitor_internal.h"
 #include "store/dev/roles.h"
@@ -108,12 +107,12 @@ rank_json(const json_t *system, const json_t *member, const struct engine_answer
 /* --- pools --- */
 
 static void
-tier_add(json_t *tiers, const char *name, const Mgmt__TierSpace *tier, uint64_t reserve)
+tier_add(json_t *tiers, const char *name, const Mgmt__TierSpace *tier)
 {
 	/* Ranks that do not answer are in neither sum, so this is the usable size of one target. */
 	double target_bytes =
 	    tier != NULL && tier->free > 0
-		? (double)(tier->total - reserve) * (double)tier->mean / (double)tier->free
+		? (double)(tier->total - tier->reserve) * (double)tier->mean / (double)tier->free
 		: 0;
 
 	if (tier == NULL || tier->total == 0)
@@ -121,9 +120,9 @@ tier_add(json_t *tiers, const char *name, const Mgmt__TierSpace *tier, uint64_t 
 	json_array_append_new(
 	    tiers,
 	    json_pack("{s:s,s:I,s:I,s:I,s:f,s:f}", "name", name, "size", (json_int_t)tier->total,
-		      "free", (json_int_t)tier->free, "reserve", (json_int_t)reserve, "fullest",
-		      target_bytes > 0 ? 1 - (double)tier->min / target_bytes : 1.0, "emptiest",
-		      target_bytes > 0 ? 1 - (double)tier->max / target_bytes : 1.0));
+		      "free", (json_int_t)tier->free, "reserve", (json_int_t)tier->reserve,
+		      "fullest", target_bytes > 0 ? 1 - (double)tier->min / target_bytes : 1.0,
+		      "emptiest", target_bytes > 0 ? 1 - (double)tier->max / target_bytes : 1.0));
 }
 
 static json_t *
@@ -151,8 +150,8 @@ pool_json(const Mgmt__PoolQueryRep *p)
 	char uuid[37];
 
 	uuid_text(&p->info->uuid, uuid);
-	tier_add(tiers, "scm", p->scm, rebuild_reserve_of(p->scm));
-	tier_add(tiers, "nvme", p->nvme, rebuild_reserve_of(p->nvme));
+	tier_add(tiers, "scm", p->scm);
+	tier_add(tiers, "nvme", p->nvme);
 	return json_pack("{s:o,s:s,s:I,s:I,s:I,s:b,s:o,s:o,s:o,s:o*,s:o*}", "label",
 			 cli_json_text(p->info->label[0] != '\0' ? p->info->label : uuid), "uuid",
 			 uuid, "ranks", (json_int_t)p->rank_nr, "targets", (json_int_t)p->target_nr,

@@ -15,8 +15,6 @@
 enum {
 	STORE_USE_MS = 24 * 3600 * 1000, /* the stored time of a key's last use may be so old */
 	PAGE_NR = 8192,
-	SERIALS_WAIT_MS = 8000, /* after an upgrade, for the agents to fetch keys with serials */
-	POLL_MS = 200,
 };
 
 /* Commit a command, with an entry of the history unless record is NULL. */
@@ -96,7 +94,7 @@ page_fill(const struct state *st, struct ms_req *req, uint32_t after, Mgmt__Keys
 	return 0;
 }
 
-/* Count the pool handles with this serial, or for 0 those that have none. */
+/* Count the pool handles with this serial. */
 static uint32_t
 handles_count(const struct state *st, uint32_t serial)
 {
@@ -107,20 +105,10 @@ handles_count(const struct state *st, uint32_t serial)
 		list_for_each (pos, &((const struct st_pool *)st->pools.v[i])->handles) {
 			const struct st_handle *h = list_entry(pos, const struct st_handle, link);
 
-			nr += serial == 0 ? h->key_nr == 0 : state_handle_has_key(h, serial);
+			nr += state_handle_has_key(h, serial);
 		}
 	}
 	return nr;
-}
-
-/* Just after an upgrade, nobody knows yet which key has opened a handle. */
-static void co_fn
-serials_await(struct mgmt *mgmt)
-{
-	for (uint32_t ms = 0;
-	     ms < SERIALS_WAIT_MS && !mgmt->stopping && handles_count(mgmt->st, 0) > 0;
-	     ms += POLL_MS)
-		co_sleep_ns(POLL_MS * 1000000ull);
 }
 
 static int
@@ -155,8 +143,6 @@ svc_keys_list(struct mgmt *mgmt, struct ms_req *req)
 	req->reply = &rep->base;
 	if (msg->n_keys == 0)
 		return page_fill(mgmt->st, req, msg->after, rep);
-	if ((msg->keys[0]->id & KEY_ID_ADMIN) == 0)
-		serials_await(mgmt);
 	key = state_key(mgmt->st, msg->keys[0]->id);
 	return key != NULL ? users_fill(mgmt, req, key->serial, rep) : 0;
 }
@@ -218,12 +204,9 @@ svc_keys_set(struct mgmt *mgmt, struct ms_req *req)
 	struct change_record record;
 	int rc = 0;
 
-	if (changes_describe(mgmt->st, msg, &record)) {
-		if (ends)
-			serials_await(mgmt);
+	if (changes_describe(mgmt->st, msg, &record))
 		rc = commit(mgmt, MS_CMD_KEYS_SET, &msg->base,
 			    msg->server[0] != '\0' ? &record : NULL);
-	}
 	return rc == 0 && ends ? pools_revoke(mgmt) : rc;
 }
 

@@ -121,8 +121,8 @@ set_commit(struct mgmt *mgmt, struct ms_req *req, const struct st_pool *pool,
 	return rc;
 }
 
-/* Remove the rows of users for whom nothing is stored. Clients must have forgotten their numbers,
- * which those from before level 9 never do. A failure only leaves the rows there. */
+/* Remove the rows of users for whom nothing is stored. Clients must have forgotten their numbers.
+ * A failure only leaves the rows there. */
 static void co_fn
 former_users_remove(struct mgmt *mgmt, struct ms_req *req)
 {

@@ -95,7 +95,6 @@ svc_loss_reset(struct mgmt *mgmt, struct ms_req *req)
 	}
 	rep->loss_ver = h->cont->loss_ver;
 	rep->map_version = h->pool->map_version;
-	rep->enabled = true;
 	req->reply = &rep->base;
 	return (msg->scopes & rep->pending) != 0 || msg->n_program_objects > 0
 		   ? reset_commit(mgmt, h, msg)

@@ -535,7 +535,6 @@ space_fetch(void *arg, struct answer *answer)
 	}
 	answer->len = sizeof(*sum);
 	*sum = (struct space){.scm = MGMT__TIER_SPACE__INIT, .nvme = MGMT__TIER_SPACE__INIT};
-	sum->scm.told_case = sum->nvme.told_case = MGMT__TIER_SPACE__TOLD_RESERVE;
 	for (i = 0; i < pool->rank_nr; i++) {
 		const struct st_rank *rank = state_rank(mgmt->st, pool->ranks[i]);
 

@@ -412,11 +412,9 @@ obj_mark_truncate(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *con
 	struct cut c;
 	int rc = cut_init(&c, svc, cont, array.oid);
 
-	if (rc != 0 || m->head.seq == 0 ||
+	if (rc != 0 || m->head.seq == 0 || !summary_possible(array.oid) ||
 	    (c.shape.parity_nr > 0 && m->chunk_cells > EC_PARITY_BIT))
 		return -DER_INVAL;
-	if (!summary_possible(array.oid))
-		return in->map_ver > cont->pool->map_ver ? -DER_AGAIN : -DER_NOTSUPPORTED;
 	rc = obj_mark_admit_proof(svc, cont, &array);
 	if (rc == 0)
 		rc = obj_unless_committed(cont, &m->head, 1);
