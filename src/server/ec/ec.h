@@ -75,6 +75,9 @@ struct ec_group {
 	/* Of a stream: a fence decides the prepared transactions that matter, and the prepare that
 	 * follows makes what was seen durable. A listing ends after EC_EXTENTS_MAX parts. */
 	bool fenced;
+	/* Of a copy: a listing ignores prepared transactions, and the versions up to `after`. */
+	bool copying;
+	uint64_t after;
 	/* of ec_read: the epoch is no snapshot's, so the others keep cells for the newest parity
 	 * only */
 	bool fleeting;

@@ -35,10 +35,11 @@ ec_since(const struct ec_group *g, const struct ec_key *key, const daos_recx_t *
 	uint32_t rounds, nr;
 	int rc;
 
-	if (g->fenced) {
+	if (g->fenced || g->copying)
 		order.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED;
-		max_nr = max_nr != 0 ? max_nr : EC_EXTENTS_MAX;
-	}
+	if (g->fenced && max_nr == 0)
+		max_nr = EC_EXTENTS_MAX;
+	lo = lo > g->after ? lo : g->after;
 	for (rounds = 0;; rounds++) {
 		rc = vos_since(g->vos, &range, lo, hi, max_nr, &order, ret_parts, ret_nr);
 		if (rc != -DER_INPROGRESS)

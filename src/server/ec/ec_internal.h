@@ -72,6 +72,10 @@ int co_fn ec_plan_make(const struct ec_group *g, const struct ec_key *key, uint6
 void ec_plan_fini(struct ec_plan *p);
 /* Return what EC aggregation is to do with the stripe. */
 enum ec_step ec_plan_step(const struct ec_group *g, const struct ec_plan *p);
+/* Tell whether a member that copies this version is to encode the stripe instead of storing a
+ * replica. The version is newer than the plan's parity. */
+bool ec_plan_encodes_copy(const struct ec_group *g, const struct ec_plan *p,
+			  const struct vos_io *io, bool is_full);
 /* Will new parity leave more space than there is now? */
 bool ec_plan_gives_back(const struct ec_group *g, const struct ec_plan *p);
 /* Return the records between the newer parts i - 1 and i, for i from 0 to their number. */

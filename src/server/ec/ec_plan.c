@@ -1,7 +1,7 @@
 /*
  * The plan of a stripe: which records exist, which of them the parity encodes, and what the stripe
- * needs. It comes from a parity member's index alone. Streams and EC aggregation both begin with
- * it.
+ * needs. It comes from a parity member's index alone. Streams, EC aggregation and rebuilds all
+ * begin with it.
  *
  * A stripe with replicas or holes newer than its parity gets new parity. An incomplete stripe gets
  * it only if that saves space. Otherwise it stays replicated, or is unfolded: what only the parity
@@ -9,6 +9,8 @@
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
+
+#include <sys/param.h>
 
 #include "base/invariant.h"
 #include "store/vos/vos_reserve.h"
@@ -22,6 +24,7 @@ enum {
 	/* Overwrites wait for more while their copies take at most this part of a stripe's space.
 	 */
 	WAITING_PARTS = 16,
+	COPIED_PARTS = 16, /* copied replicas on top of parity may take this part of its length */
 	SHORT_PARITY_BYTES_MAX = 16 << 20, /* a fold needs k + p times as much memory */
 };
 
@@ -162,6 +165,52 @@ ec_plan_step(const struct ec_group *g, const struct ec_plan *p)
 	}
 	return ec_short_has_room(g->pool, ec_plan_gives_back(g, p)) ? EC_STEP_FOLD
 								    : EC_STEP_NO_ROOM;
+}
+
+static uint64_t
+overlap_of(daos_recx_t a, daos_recx_t b)
+{
+	uint64_t from = MAX(a.rx_idx, b.rx_idx), to = MIN(a.rx_idx + a.rx_nr, b.rx_idx + b.rx_nr);
+
+	return to > from ? to - from : 0;
+}
+
+/* Tell whether a version touches a border between two cells of its stripe. The data then mostly
+ * goes on beyond it, and the pins show that before any replica is stored. */
+static bool
+borders_a_cell(const struct ec_layout *l, daos_recx_t recx)
+{
+	const uint64_t from = recx.rx_idx % ec_stripe_rec(l), to = from + recx.rx_nr;
+
+	return (from > 0 && from % l->cell_rec == 0) ||
+	       (to < ec_stripe_rec(l) && to % l->cell_rec == 0);
+}
+
+/* If newer versions hide this one, only a full target encodes. It thereby replaces the replicas
+ * that programs have written during its resync. */
+bool
+ec_plan_encodes_copy(const struct ec_group *g, const struct ec_plan *p, const struct vos_io *io,
+		     bool is_full)
+{
+	const daos_recx_t version = *io->iods->iod_recxs;
+	const uint64_t reach = MIN(version.rx_idx % g->l.cell_rec + version.rx_nr, g->l.cell_rec);
+	/* The replicas and the version together; only the counts are set. */
+	struct ec_extents both = {.rec_nr = p->replica_rec + version.rx_nr,
+				  .parity.rx_nr = MAX(p->now.parity.rx_nr, reach)};
+	uint64_t hidden_rec = 0;
+
+	for (const struct vos_part *part = p->st.part; part < p->st.part + p->st.nr; part++) {
+		const uint64_t common = overlap_of(part->recx, version);
+
+		hidden_rec += part->epoch >= io->epoch ? common : 0;
+		both.rec_nr -= part->hole ? 0 : common;
+	}
+	if (hidden_rec == version.rx_nr && (p->replica_rec == 0 || !is_full))
+		return false;
+	if (p->st.parity != 0)
+		return both.rec_nr > p->st.rec_nr / COPIED_PARTS;
+	return borders_a_cell(&g->l, version) ||
+	       ec_suits_parity(g, p->stripe, &both, (uint32_t)io->iods->iod_size);
 }
 
 int co_fn

@@ -6,7 +6,7 @@
  * correct, but takes k times the space of parity. So server/rebuild calls ec_parity_rebuild() for
  * each version that it copies, and the member does this:
  *
- * 1. It looks at what it has of the version's stripe, and decides whether parity would save space.
+ * 1. It makes the plan of the version's stripe, which tells whether parity would save space.
  * 2. It chooses an epoch, and has every data member pin its cell as of that epoch (OPC_EC_PIN).
  * 3. It reads the cells, computes its parity, and stores that in place of the stripe's replicas.
  *
@@ -26,14 +26,11 @@
 #include "server/ec/ec_internal.h"
 
 enum {
-	REPLICA_DIVISOR = 16, /* replicas on top of parity may take 1/16 of its length */
-	TRIES_MAX = 4,        /* attempts at a stripe that programs keep writing */
+	TRIES_MAX = 4, /* attempts at a stripe that programs keep writing */
 	SNAPSHOT_WAIT_MS = 1000,
 	PAUSE_MS = 10,
 	CALL_MS = 10000,
 };
-
-static const struct vos_order ignore_prepared = {.flags = VOS_ORDER_IGNORE | VOS_ORDER_UNSYNCED};
 
 /* The records of a cell or a stripe. Here an empty list means none. */
 struct records {
@@ -133,110 +130,26 @@ ec_pin_handle(struct rpc_in *in, void *arg)
 	codec_wr_fini(&w);
 }
 
-/* --- the parity member: whether to encode --- */
+/* --- the parity member --- */
 
 struct stripe {
 	struct ec_bound b;
 	const struct vos_io *io; /* the version that is being copied */
 	struct ec_key key;
-	uint64_t idx;
-	struct ec_interval interval; /* the snapshots before and after that version */
-	/* What this member has of the stripe from that interval: */
-	struct vos_part parity; /* epoch 0: none */
-	uint64_t replica_rec;
-	uint64_t new_rec; /* records of the version that nothing newer hides here */
-	/* the replicas and the version together; only the counts are set */
-	struct ec_extents combined;
+	struct ec_plan plan; /* of the interval between two snapshots that has the version */
 };
-
-/* List what this member stores of a range, from the version's interval. */
-static int co_fn
-stored_list(const struct stripe *s, daos_recx_t recx, struct vos_part **ret_stored,
-	    uint32_t *ret_nr)
-{
-	const struct vos_range range = {
-	    .oid = s->io->oid, .dkey = s->key.dkey, .akey = s->key.akey, .recx = recx};
-
-	return vos_since(s->b.g.vos, &range, s->interval.after, s->interval.until, 0,
-			 &ignore_prepared, ret_stored, ret_nr);
-}
-
-static uint64_t
-overlap_of(daos_recx_t a, daos_recx_t b)
-{
-	uint64_t from = MAX(a.rx_idx, b.rx_idx), to = MIN(a.rx_idx + a.rx_nr, b.rx_idx + b.rx_nr);
-
-	return to > from ? to - from : 0;
-}
-
-/* Add an extent to s->combined. counted_rec of its records are included there already. */
-static void
-combined_add(struct stripe *s, daos_recx_t recx, uint64_t counted_rec)
-{
-	uint64_t cell_rec = s->b.g.l.cell_rec;
-	uint64_t reach = MIN(recx.rx_idx % cell_rec + recx.rx_nr, cell_rec);
-
-	s->combined.rec_nr += recx.rx_nr - counted_rec;
-	s->combined.parity.rx_nr = MAX(s->combined.parity.rx_nr, reach);
-}
 
 static int co_fn
 stripe_examine(struct stripe *s)
 {
-	const daos_recx_t version = *s->io->iods->iod_recxs;
-	CLEANUP(freep)
-	struct vos_part *parity = NULL;
-	CLEANUP(freep)
-	struct vos_part *stored = NULL;
-	uint32_t nr = 0;
-	int rc = stored_list(s, ec_parity_recx(&s->b.g.l, s->idx), &parity, &nr);
+	const struct ec_interval interval = ec_interval_of(s->b.g.vos, s->io->epoch);
+	struct ec_group g = s->b.g;
 
-	if (rc == 0 && nr > 0 && !parity->hole)
-		s->parity = *parity;
-	if (rc == 0)
-		rc = stored_list(s, ec_stripe_recx(&s->b.g.l, s->idx), &stored, &nr);
-	s->new_rec = version.rx_nr;
-	combined_add(s, version, 0);
-	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-		uint64_t common = overlap_of(stored[i].recx, version);
-
-		if (stored[i].epoch >= s->io->epoch)
-			s->new_rec -= common;
-		if (!stored[i].hole) {
-			s->replica_rec += stored[i].recx.rx_nr;
-			combined_add(s, stored[i].recx, common);
-		}
-	}
-	return rc;
+	g.oid = s->io->oid;
+	g.copying = true;
+	g.after = interval.after;
+	return ec_plan_make(&g, &s->key, interval.until, false, &s->plan);
 }
-
-/* Tell whether the version touches a border between two cells of its stripe. The data then mostly
- * goes on beyond it, and the pins show that before any replica is stored. */
-static bool
-borders_a_cell(const struct stripe *s)
-{
-	const struct ec_layout *l = &s->b.g.l;
-	const daos_recx_t *recx = s->io->iods->iod_recxs;
-	const uint64_t from = recx->rx_idx % ec_stripe_rec(l), to = from + recx->rx_nr;
-
-	return (from > 0 && from % l->cell_rec == 0) ||
-	       (to < ec_stripe_rec(l) && to % l->cell_rec == 0);
-}
-
-/* Return whether to encode the stripe. If newer versions hide this one, only a full target encodes.
- * It thereby replaces the replicas that programs have written during its resync. */
-static bool
-saves_space(const struct stripe *s)
-{
-	if (s->new_rec == 0 && (s->replica_rec == 0 || !s->b.cont->pool->resync.full))
-		return false;
-	if (s->parity.epoch != 0)
-		return s->combined.rec_nr > s->parity.recx.rx_nr / REPLICA_DIVISOR;
-	return borders_a_cell(s) ||
-	       ec_suits_parity(&s->b.g, s->idx, &s->combined, (uint32_t)s->io->iods->iod_size);
-}
-
-/* --- the parity member: encoding --- */
 
 struct pin {
 	struct stripe *s;
@@ -250,7 +163,7 @@ pin_request(void *arg)
 {
 	struct pin *p = arg;
 	struct ec_bound *b = &p->s->b;
-	daos_recx_t cell = ec_cell_recx(&b->g.l, p->s->idx, p->member);
+	daos_recx_t cell = ec_cell_recx(&b->g.l, p->s->plan.stripe, p->member);
 	struct ec_msg m = ec_msg_of(b, p->member, &p->s->key, &cell, p->epoch);
 	struct rpc_call call = {.opc = OPC_EC_PIN};
 	struct ec_extents *extents = &p->cell.extents;
@@ -263,7 +176,7 @@ pin_request(void *arg)
 	if (rc == 0) {
 		codec_rd_init(&rd, call.reply, call.reply_len);
 		p->cell.rec_size = (uint32_t)codec_rd_varint_max(&rd, UINT32_MAX);
-		rc = ec_extents_decode(&rd, &b->g.l, p->s->idx, extents);
+		rc = ec_extents_decode(&rd, &b->g.l, p->s->plan.stripe, extents);
 	}
 	if (rc == 0 && extents->nr > 0 && ec_extents_count(extents, cell) != extents->rec_nr)
 		rc = -DER_PROTO;
@@ -309,10 +222,10 @@ parity_write(const struct stripe *s, const struct ec_fold *f)
 	int rc;
 
 	/* The parity includes the version that it replaces, and no data member is absent. */
-	INVARIANT(f->epoch >= s->io->epoch && f->epoch > s->parity.epoch);
+	INVARIANT(f->epoch >= s->io->epoch && f->epoch > s->plan.st.parity);
 	INVARIANT((s->b.away & ((1u << s->b.g.l.k) - 1)) == 0);
 	w.io.epoch = f->epoch;
-	w.io.gives_back |= s->parity.recx.rx_nr + s->replica_rec >= f->recxs[0].rx_nr &&
+	w.io.gives_back |= s->plan.st.rec_nr + s->plan.replica_rec >= f->recxs[0].rx_nr &&
 			   ec_short_has_room(s->b.g.pool, true);
 	rc = ec_write(&w, f, &up);
 	return rc != 0 ? rc : vos_update_end(up);
@@ -346,7 +259,7 @@ static int co_fn
 stripe_encode(struct stripe *s)
 {
 	CLEANUP(ec_fold_fini)
-	struct ec_fold f = {.stripe = s->idx};
+	struct ec_fold f = {.stripe = s->plan.stripe};
 	CLEANUP(records_fini)
 	struct records all = {0};
 	int rc = epoch_choose(s, &f.epoch);
@@ -357,14 +270,14 @@ stripe_encode(struct stripe *s)
 		rc = cells_pin(s, f.epoch, &all);
 	if (rc != 0)
 		return rc;
-	if (!ec_suits_parity(&s->b.g, s->idx, &all.extents, all.rec_size))
+	if (!ec_suits_parity(&s->b.g, s->plan.stripe, &all.extents, all.rec_size))
 		return -DER_MISMATCH;
 	f.rec_size = all.rec_size;
 	rc = ec_fold_from_cells(&s->b.g, &s->key, &all.extents, &f);
 	if (rc == 0)
 		rc = ec_attempt_is_over(&s->b) ? -DER_STALE : parity_write(s, &f);
 	log_debug("object %016lx.%016lx: stripe %lu encoded during a copy @%lx: " ERR_F,
-		  s->b.oid.hi, s->b.oid.lo, s->idx, f.epoch, ERR_P(rc));
+		  s->b.oid.hi, s->b.oid.lo, s->plan.stripe, f.epoch, ERR_P(rc));
 	return rc;
 }
 
@@ -376,14 +289,13 @@ version_encode(struct stripe *s)
 	const daos_recx_t *recx = s->io->iods->iod_recxs;
 	int rc = -DER_AGAIN;
 
-	s->idx = ec_stripe_of(&s->b.g.l, recx->rx_idx);
-	s->interval = ec_interval_of(s->b.g.vos, s->io->epoch);
-	if (s->idx != ec_stripe_of(&s->b.g.l, recx->rx_idx + recx->rx_nr - 1) ||
+	s->plan.stripe = ec_stripe_of(&s->b.g.l, recx->rx_idx);
+	if (s->plan.stripe != ec_stripe_of(&s->b.g.l, recx->rx_idx + recx->rx_nr - 1) ||
 	    stripe_examine(s) != 0)
 		return 0;
-	if (s->parity.epoch >= s->io->epoch)
-		return ec_origin_of(s->parity.op) == EC_ORIGIN_LOCAL ? DTX_THERE : 0;
-	if (!saves_space(s))
+	if (s->plan.st.parity >= s->io->epoch)
+		return s->plan.st.origin == EC_ORIGIN_LOCAL ? DTX_THERE : 0;
+	if (!ec_plan_encodes_copy(&s->b.g, &s->plan, s->io, s->b.cont->pool->resync.full))
 		return 0;
 	for (uint32_t i = 0; (rc == -DER_AGAIN || rc == -DER_UNREACH) && i < TRIES_MAX; i++)
 		rc = stripe_encode(s);
@@ -410,6 +322,7 @@ ec_parity_rebuild(void *arg, struct cont_shard *cont, const struct vos_io *io)
 	rc = ec_bind_fetching(svc, cont, &io->oid, &s->b);
 	if (rc == 0)
 		rc = version_encode(s);
+	ec_plan_fini(&s->plan);
 	svc->catching_nr--;
 	co_waitq_wake_all(&svc->work);
 	return rc;
