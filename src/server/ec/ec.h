@@ -255,6 +255,17 @@ int co_fn ec_write(struct ec_write *w, const struct ec_fold *f, struct vos_updat
  * parity. -DER_NONEXIST: it cannot be read and verified, so the stripe must be encoded anew. */
 int co_fn ec_delta_add(struct vos_cont *vos, const struct vos_range *parity, uint32_t rec_size,
 		       const struct ec_delta *delta, const struct iovec *bytes, uint8_t *buf);
+/* Store an extent of a version that this member has missed. io has all but the records; a rec_size
+ * of 0 makes a hole. */
+int co_fn ec_write_extent(struct vos_cont *vos, struct vos_io io, daos_recx_t recx,
+			  uint64_t rec_size, const uint8_t *data);
+/* Store the holes of this member's cell of such parity, which hide what it keeps there for
+ * snapshots. A parity member also gets the extent list, which must precede the parity. */
+int co_fn ec_write_holes(const struct ec_group *g, struct vos_io io, daos_recx_t cell,
+			 const struct ec_extents *records);
+/* Store the cell that another member's message names. Without data it is flagged as lost. */
+int co_fn ec_write_sent(struct vos_cont *vos, const struct ec_msg *m, uint16_t op_nr,
+			const uint8_t *data);
 
 /* --- comparing: ec_scrub.c --- */
 

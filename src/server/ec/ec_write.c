@@ -5,6 +5,10 @@
  * replicas, a hole over the rest of the parity cell, and the extent list of an incomplete stripe.
  * ec_fold_list() lists those extents, and ec_write() makes the update of them. The caller ends it:
  * through server/dtx if all parity members must agree, or else at once.
+ *
+ * A member that has missed existing parity stores its own cell of it, with that parity's epoch and
+ * origin. That takes an update for each extent, because it may have some of them already. The hole
+ * over the replicas is not among them: the source sends it as a version of its own.
  */
 #define LOG_FACILITY "ec"
 #include "server/ec/ec_internal.h"
@@ -13,7 +17,15 @@
 
 #include "base/invariant.h"
 #include "base/iov.h"
+#include "server/dtx/dtx.h"
 #include "store/vos/vos_reserve.h"
+
+/* Return where an extent list stores this extent. */
+static daos_recx_t
+listed(daos_recx_t recx)
+{
+	return (daos_recx_t){EC_EXTENTS_IDX + recx.rx_idx, recx.rx_nr};
+}
 
 int
 ec_fold_list(const struct ec_layout *l, const struct ec_extents *records, struct ec_fold *f)
@@ -28,7 +40,7 @@ ec_fold_list(const struct ec_layout *l, const struct ec_extents *records, struct
 	*next++ = ec_stripe_recx(l, f->stripe);
 	next += ec_extents_next_hole(records, &cell, next);
 	for (uint32_t i = 0; records->rec_nr < ec_stripe_rec(l) && i < records->nr; i++)
-		*next++ = (daos_recx_t){EC_EXTENTS_IDX + records->v[i].rx_idx, records->v[i].rx_nr};
+		*next++ = listed(records->v[i]);
 	f->data_nr = 1;
 	f->punch_nr = (uint32_t)(next - f->recxs) - 1;
 	return 0;
@@ -152,4 +164,55 @@ ec_write(struct ec_write *w, const struct ec_fold *f, struct vos_update **ret_up
 	if (rc != 0)
 		vos_update_cancel(steal_ptr(*ret_up));
 	return rc;
+}
+
+/* --- cells of existing parity --- */
+
+int co_fn
+ec_write_extent(struct vos_cont *vos, struct vos_io io, daos_recx_t recx, uint64_t rec_size,
+		const uint8_t *data)
+{
+	daos_iod_t iod = io.iods[0];
+
+	iod.iod_size = rec_size;
+	iod.iod_nr = 1;
+	iod.iod_recxs = &recx;
+	io.iods = &iod;
+	return dtx_copy_write(vos, &io, data);
+}
+
+int co_fn
+ec_write_holes(const struct ec_group *g, struct vos_io io, daos_recx_t cell,
+	       const struct ec_extents *records)
+{
+	daos_recx_t recx;
+	int rc = 0;
+
+	io.op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION);
+	io.hold = 0;
+	io.lost = false;
+	while (rc == 0 && ec_extents_next_hole(records, &cell, &recx))
+		rc = ec_write_extent(g->vos, io, recx, 0, NULL);
+	io.hold = VOS_HOLD_PUNCHED;
+	for (uint32_t i = 0; rc == 0 && ec_is_parity(&g->l, g->me) && i < records->nr; i++)
+		rc = ec_write_extent(g->vos, io, listed(records->v[i]), 0, NULL);
+	return rc;
+}
+
+int co_fn
+ec_write_sent(struct vos_cont *vos, const struct ec_msg *m, uint16_t op_nr, const uint8_t *data)
+{
+	static const struct vos_order ignore_prepared = {
+	    .flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
+	const daos_iod_t iod = {.iod_name = m->akey, .iod_type = DAOS_IOD_ARRAY};
+	const struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
+				  .epoch = m->epoch,
+				  .op_nr = op_nr,
+				  .dkey = &m->dkey,
+				  .iods = &iod,
+				  .iod_nr = 1,
+				  .lost = data == NULL,
+				  .order = &ignore_prepared};
+
+	return ec_write_extent(vos, io, m->recx, m->rec_size, data);
 }

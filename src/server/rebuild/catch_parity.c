@@ -32,17 +32,12 @@ catch_parity_of(const struct catch_work *a, const struct catch_change *c,
 static int co_fn
 parity_punch(struct vos_cont *vos, const struct vos_range *parity, const struct vos_io *copy)
 {
-	daos_recx_t recx = parity->recx;
-	daos_iod_t iod = copy->iods[0];
 	struct vos_io io = *copy;
 
-	iod.iod_size = 0;
-	iod.iod_recxs = &recx;
-	io.iods = &iod;
 	io.op_nr = EC_OP_REMOVAL;
 	io.hold = VOS_HOLD_PUNCHED;
 	io.lost = false;
-	return dtx_copy_write(vos, &io, NULL);
+	return ec_write_extent(vos, io, parity->recx, 0, NULL);
 }
 
 static uint64_t
@@ -114,8 +109,6 @@ parity_doubt(const struct catch_work *a, uint64_t pins_to, const struct vos_rang
 	     const struct vos_io *copy)
 {
 	const struct catch_into *into = a->into;
-	daos_recx_t recx = parity->recx;
-	daos_iod_t iod = copy->iods[0];
 	struct vos_io io = *copy;
 	struct vos_range replica = *parity;
 	struct vos_part old, part;
@@ -125,7 +118,7 @@ parity_doubt(const struct catch_work *a, uint64_t pins_to, const struct vos_rang
 	if (into->folded_to == 0 || pins_to >= copy->epoch || !cont_snaps_ever(into->cont) ||
 	    !loss_rolled_back(into->cont, io.oid.id, io.oid.shard, io.epoch))
 		return 0;
-	replica.recx = *iod.iod_recxs;
+	replica.recx = *io.iods->iod_recxs;
 	/* A replica shows a partial write, unless an interrupted resync may have brought it. */
 	has_replica = vos_first_at(into->vos, &replica, io.epoch, &catch_order, &part) == 0;
 	if (into->folded_to == UINT64_MAX && has_replica &&
@@ -135,15 +128,12 @@ parity_doubt(const struct catch_work *a, uint64_t pins_to, const struct vos_rang
 	if (rc == 0 && !old.hole && old.epoch < copy->epoch && old.epoch > pins_to) {
 		const bool is_full = into->folded_to == UINT64_MAX && !has_replica;
 
-		iod.iod_size = old.rec_size;
-		iod.iod_recxs = &recx;
-		io.iods = &iod;
 		io.epoch = is_full && snapshot_needs(into, &old, copy->epoch) ? copy->epoch - 1
 									      : old.epoch;
 		io.op_nr = ec_origin_op(EC_ORIGIN_INVALID);
 		io.hold = 0;
 		io.lost = true;
-		rc = dtx_copy_write(into->vos, &io, NULL);
+		rc = ec_write_extent(into->vos, io, parity->recx, old.rec_size, NULL);
 	}
 	return rc == -DER_INVAL ? 0 : rc;
 }

@@ -162,27 +162,17 @@ is_doubted(const struct ec_bound *b, const struct vos_io *io)
 }
 
 static int co_fn
-write_unless_kept(const struct ec_bound *b, const struct vos_io *io, const uint8_t *data)
-{
-	if (io->lost && loss_awaits_good_copy(b->svc->dtx, b->cont, io))
-		return -DER_RF;
-	return dtx_copy_write(b->g.vos, io, data);
-}
-
-static int co_fn
 enter(const struct cell *c, const uint8_t *data, bool lost)
 {
-	daos_recx_t recx = c->at.recx;
-	daos_iod_t iod = c->io->iods[0];
 	struct vos_io io = *c->io;
 
-	INVARIANT(ec_extents_count(c->extents, recx) == recx.rx_nr); /* no zeros for a hole */
-	iod.iod_nr = 1;
-	iod.iod_recxs = &recx;
-	io.iods = &iod;
+	/* No zeros are stored for a hole. */
+	INVARIANT(ec_extents_count(c->extents, c->at.recx) == c->at.recx.rx_nr);
+	if (lost && loss_awaits_good_copy(c->b->svc->dtx, c->b->cont, &io))
+		return -DER_RF;
 	io.hold = borders_hole(c) ? VOS_HOLD_WRITTEN : 0;
 	io.lost = lost;
-	return write_unless_kept(c->b, &io, data);
+	return ec_write_extent(c->b->g.vos, io, c->at.recx, io.iods->iod_size, data);
 }
 
 static daos_recx_t
@@ -423,35 +413,6 @@ streamed_catch(const struct cell *c)
 	return has_records(c) ? cell_compare(c, false) : cell_catch(c);
 }
 
-/*
- * Enter the holes of this member's cell, which hide what it keeps there for snapshots. A parity
- * member also gets the extent list, before the parity.
- */
-static int co_fn
-holes_enter(const struct cell *c)
-{
-	const struct ec_group *g = &c->b->g;
-	daos_recx_t left = recx_of(&g->l, c->stripe, g->me), recx;
-	daos_iod_t iod = {
-	    .iod_name = *c->key.akey, .iod_type = DAOS_IOD_ARRAY, .iod_nr = 1, .iod_recxs = &recx};
-	struct vos_io io = *c->io;
-	int rc = 0;
-
-	io.iods = &iod;
-	io.op_nr = ec_origin_op(EC_ORIGIN_AGGREGATION);
-	io.hold = 0;
-	io.lost = false;
-	while (rc == 0 && ec_extents_next_hole(c->extents, &left, &recx))
-		rc = dtx_copy_write(g->vos, &io, NULL);
-	io.hold = VOS_HOLD_PUNCHED;
-	for (uint32_t i = 0; rc == 0 && ec_is_parity(&g->l, g->me) && i < c->extents->nr; i++) {
-		recx = c->extents->v[i];
-		recx.rx_idx += EC_EXTENTS_IDX;
-		rc = dtx_copy_write(g->vos, &io, NULL);
-	}
-	return rc;
-}
-
 /* All stripes that the parity touches. A repair cuts a cell into pieces, which come one by one: the
  * first brings the whole. */
 static int co_fn
@@ -482,7 +443,7 @@ stripes_catch(struct ec_svc *svc, struct cont_shard *cont, const struct vos_io *
 		};
 		daos_recx_t left = recx_of(&b->g.l, stripe, b->g.me);
 
-		rc = holes_enter(&c);
+		rc = ec_write_holes(&b->g, *io, left, extents);
 		while (rc == 0 && ec_extents_next(extents, &left, &c.at.recx)) {
 			if (had && ec_origin_of(io->op_nr) == EC_ORIGIN_STREAM)
 				rc = streamed_catch(&c);
@@ -506,11 +467,13 @@ part_enter(const struct ec_bound *b, const struct vos_io *from, const uint8_t *d
 	daos_iod_t iod = from->iods[0];
 	struct vos_io io = *from;
 
+	if (lost && loss_awaits_good_copy(b->svc->dtx, b->cont, from))
+		return -DER_RF;
 	iod.iod_flags = vos_iod_part_of(iod.iod_size);
 	iod.iod_size = len;
 	io.iods = &iod;
 	io.lost = lost;
-	return write_unless_kept(b, &io, data);
+	return dtx_copy_write(b->g.vos, &io, data);
 }
 
 /* Has it come with the change? Damaged or not: repairs are made elsewhere. */

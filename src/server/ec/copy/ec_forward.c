@@ -69,28 +69,13 @@ ec_forward_cell(const struct ec_bound *b, uint32_t member, uint32_t target_id,
 static int co_fn
 cell_store(struct cont_shard *cont, const struct ec_msg *m, const uint8_t *data)
 {
-	static const struct vos_order ignore_prepared = {
-	    .flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
-	daos_recx_t recx = m->recx;
-	daos_iod_t iod = {.iod_name = m->akey,
-			  .iod_type = DAOS_IOD_ARRAY,
-			  .iod_size = m->rec_size,
-			  .iod_nr = 1,
-			  .iod_recxs = &recx};
-	struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
-			    .epoch = m->epoch,
-			    .op_nr = (uint16_t)m->seq,
-			    .dkey = &m->dkey,
-			    .iods = &iod,
-			    .iod_nr = 1,
-			    .order = &ignore_prepared};
 	struct vos_cont *vos;
 	int rc = cont_vos(cont, true, &vos);
 
 	if (rc == 0)
-		rc = dtx_copy_write(vos, &io, data);
+		rc = ec_write_sent(vos, m, (uint16_t)m->seq, data);
 	if (rc == 0)
-		cont->pool->move.bytes += recx.rx_nr * m->rec_size;
+		cont->pool->move.bytes += m->recx.rx_nr * m->rec_size;
 	return rc;
 }
 

@@ -38,23 +38,8 @@ ec_invalidate_parity(struct ec_bound *b, const struct vos_io *io, uint64_t strip
 /* The parity member's side. The version has the parity's epoch and a higher operation number, so it
  * hides the parity. Only a group that was rolled back to older copies accepts it. */
 static int co_fn
-lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
+lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m)
 {
-	static const struct vos_order ignore_prepared = {
-	    .flags = VOS_ORDER_IGNORE | VOS_ORDER_REPLAY | VOS_ORDER_ANEW};
-	daos_iod_t iod = {.iod_name = m->akey,
-			  .iod_type = DAOS_IOD_ARRAY,
-			  .iod_size = m->rec_size,
-			  .iod_nr = 1,
-			  .iod_recxs = &m->recx};
-	struct vos_io io = {.oid = {.id = m->oid, .shard = m->shard},
-			    .epoch = m->epoch,
-			    .op_nr = ec_origin_op(EC_ORIGIN_INVALID),
-			    .dkey = &m->dkey,
-			    .iods = &iod,
-			    .iod_nr = 1,
-			    .lost = true,
-			    .order = &ignore_prepared};
 	struct ec_bound b;
 	int rc = ec_bind(svc, cont, m->oid, m->shard, 0, &b);
 
@@ -63,7 +48,7 @@ lost_parity_store(struct ec_svc *svc, struct cont_shard *cont, struct ec_msg *m)
 	if (m->recx.rx_idx < EC_PARITY_BIT || m->recx.rx_nr != b.g.l.cell_rec || m->rec_size == 0 ||
 	    !loss_rolled_back(cont, m->oid, m->shard, m->epoch))
 		return -DER_INVAL;
-	rc = dtx_copy_write(b.g.vos, &io, NULL);
+	rc = ec_write_sent(b.g.vos, m, ec_origin_op(EC_ORIGIN_INVALID), NULL);
 	if (rc == 0 && ec_loses_for_good(b.g.vos))
 		ec_note_lost(svc, cont, m->oid, m->shard, &m->dkey);
 	return rc;
