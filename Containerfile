@@ -2,7 +2,7 @@
 #
 #   tools/build-packages.sh && podman build -f Containerfile -t daos build/packages
 #
-# BASE must be the distribution for which the packages were built.
+# BASE must be the distribution for which the packages were built. On Debian 12, their build needs tools/install-toolchain.sh first.
 ARG BASE=debian:12
 FROM $BASE
 RUN --mount=type=bind,target=/packages cd /packages && apt-get update && \

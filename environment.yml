@@ -4,7 +4,8 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - c-compiler
+  - gcc=16
+  - binutils
   - meson
   - ninja
   - pkg-config

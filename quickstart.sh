@@ -73,8 +73,8 @@ configure() {
 	for program in "${CC:=gcc}" meson ninja pkg-config python3; do
 		command -v "${program%% *}" >/dev/null || die "$program is not installed; $without_root"
 	done
-	# check.sh shares this build. Other compilers and headers find other things to warn of.
-	[[ $EUID = 0 && $($CC --version) = *"(Debian 12."* ]] || setup+=(-Dwerror=false)
+	# check.sh shares this build, and with GCC 16 its warnings are errors. Other compilers and headers find other things to warn of.
+	[[ $EUID = 0 && $($CC -dumpversion) = 16* && $(cat /etc/debian_version 2>/dev/null) = 12.* ]] || setup+=(-Dwerror=false)
 	pkg-config --exists cmocka || setup+=(-Dtests=false)
 	CC=$CC meson setup build/quick "${setup[@]}" >build/quick.log 2>&1 && return
 	sed -n '/ERROR: /,/^$/p' build/quick.log >&2

@@ -40,13 +40,15 @@ if not get_option('tests')
   subdir_done()
 endif
 
-# Each header is compiled as the first and only one of a file, as C and, where there is a compiler,
-# as C++.
+# Each header is compiled as the first and only one of a file, as C23 and, where there is a compiler,
+# as C++23. Programs may be older, so all together are also compiled as C11 and C++11.
 have_cpp = add_languages('cpp', native: false, required: false)
 alone_c = []
 alone_cpp = []
+together = []
 foreach name : all_headers
   unit = name.underscorify()
+  together += ['-include', name]
   alone_c += configure_file(input: 'alone.c.in', output: 'alone_' + unit + '.c',
     configuration: {'HEADER': name, 'UNIT': unit})
   alone_cpp += configure_file(input: 'alone.c.in', output: 'alone_' + unit + '.cc',
@@ -54,9 +56,13 @@ foreach name : all_headers
 endforeach
 compiled_alone = [static_library('headers_alone', alone_c, 'test_abi.c', 'test_signatures.c',
   include_directories: inc, build_by_default: true)]
+compiled_alone += static_library('headers_c11', alone_c[0], c_args: together,
+  override_options: ['c_std=gnu11'], include_directories: inc, build_by_default: true)
 if have_cpp
-  compiled_alone += static_library('headers_alone_cpp', alone_cpp,
-    cpp_args: ['-Wno-unused-parameter', '-Wno-missing-field-initializers'],
+  cpp_args = ['-Wno-unused-parameter', '-Wno-missing-field-initializers']
+  compiled_alone += static_library('headers_alone_cpp', alone_cpp, cpp_args: cpp_args + ['-std=gnu++23'],
+    include_directories: inc, build_by_default: true)
+  compiled_alone += static_library('headers_cpp11', alone_cpp[0], cpp_args: cpp_args + ['-std=gnu++11'] + together,
     include_directories: inc, build_by_default: true)
 endif
 

@@ -51,6 +51,7 @@ build_rpm() {
 build_archive() {
 	meson setup "$work" --prefix=/opt/daos -Dtests=false -Dwerror=false
 	meson install -C "$work" --quiet --destdir "$work/root"
+	tools/check-linking.sh "$work/root"
 	tools/archive/make.py "$work/root/opt/daos" "$out" >/dev/null
 }
 

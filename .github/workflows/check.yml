@@ -27,6 +27,11 @@ jobs:
         with:
           fetch-depth: 0 # the lint compares with earlier releases
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Install GCC 16 and CMake 4.4
+        run: tools/install-toolchain.sh
       - run: ./check.sh
       - if: failure()
         uses: actions/upload-artifact@v4

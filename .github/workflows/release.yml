@@ -20,6 +20,11 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Install GCC 16 and CMake 4.4
+        run: tools/install-toolchain.sh
       - name: The quickstart must work in Debian 13
         run: git config --global safe.directory '*' && tests/install/run.sh debian13
       - run: tools/build-packages.sh --archive

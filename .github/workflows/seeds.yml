@@ -22,6 +22,11 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Install GCC 16 and CMake 4.4
+        run: tools/install-toolchain.sh
       - run: mkdir -p build/traces && TMPDIR=$PWD/build/traces ./check.sh --long 3h --only storms
       - if: failure()
         uses: actions/upload-artifact@v4

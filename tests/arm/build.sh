@@ -3,7 +3,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=${here%/tests/arm}
-build=$root/build/arm sysroot=$root/build/arm-sysroot
+build=$root/build/arm sysroot=$root/build/arm-sysroot compiler=$root/build/arm-compiler
 
 # apt works with lists of its own here, so this system gets no second architecture.
 make_sysroot() {
@@ -26,12 +26,20 @@ make_sysroot() {
 	echo "${libraries[*]}" >"$sysroot/contents"
 }
 
+make_compiler() { # Debian 12's cross compiler is too old
+	[ ! -e "$compiler/installed" ] || return 0
+	rm -rf "$compiler" "$build"
+	micromamba create -q -y -p "$compiler" -c conda-forge 'gcc_impl_linux-aarch64>=15'
+	rm -f "$compiler"/lib/gcc/*/*/specs # it adds the environment to every program's search path
+	touch "$compiler/installed"
+}
+
 configure() {
 	mkdir -p "$build"
 	cat >"$build/cross.ini" <<-EOF
 		[binaries]
-		c = ['ccache', 'aarch64-linux-gnu-gcc', '--sysroot=$sysroot']
-		ar = 'aarch64-linux-gnu-ar'
+		c = ['ccache', '$compiler/bin/aarch64-conda-linux-gnu-gcc', '--sysroot=$sysroot']
+		ar = '$compiler/bin/aarch64-conda-linux-gnu-ar'
 		pkgconfig = 'pkg-config'
 		exe_wrapper = ['qemu-aarch64-static', '-L', '$sysroot']
 		[properties]
@@ -49,6 +57,7 @@ configure() {
 
 "$root/tools/install-packages.sh" --arm
 make_sysroot
+make_compiler
 [ -f "$build/build.ninja" ] || configure
 "$root/tools/build.py" --install "$build" tests/arm/libpwritev2.so
 "$root/tests/runner/run.py" --build "$build" --build-only "$@"

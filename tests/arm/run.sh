@@ -36,6 +36,7 @@ unit_tests() {
 if [ "${1:-}" != --inside ]; then
 	[ $# = 0 ] || exec sed -n '2,3s/^# //p' "$0"
 	[ "$(uname -m)" = x86_64 ] || exec echo "skip build (the cross-build runs on x86-64)"
+	command -v micromamba >/dev/null || exec echo "skip build (micromamba is not installed, and the compiler comes from conda-forge)"
 	mkdir -p "$root/build"
 	step build "$here/build.sh" "${units[@]}" || exit 1
 	isolate=(unshare --map-root-user --mount --net --pid --kill-child --mount-proc)

@@ -2,7 +2,7 @@
 # What the build demands, and a client that was built with the oldest tools against today's servers (docs/testing.md).
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests missing_libraries optional_libraries oldest_example_job oldest_python absent_fabric
+full_tests old_compiler linked_to_compiler missing_libraries optional_libraries oldest_example_job oldest_python absent_fabric
 
 old=${DAOS_TEST_OLDEST:-/nonexistent} client=$work/client
 pool=oldest-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
@@ -12,6 +12,21 @@ setup() {
 	nice "$root/tests/install/build-oldest.sh" "$old" "$client"
 	qs --ranks 2 --size 2GiB --no-copy
 	allow_users tank
+}
+
+old_compiler() { # meson reads the version from the compiler's macros
+	not env CC="gcc -U__GNUC__ -D__GNUC__=13" meson setup by-gcc "$root" >said
+	grep 'ERROR: .*gcc 13[.0-9]* is too old for C23; use GCC 16' said
+}
+
+linked_to_compiler() { # the builds of packages make this check
+	"$root/tools/check-linking.sh" "$prefix"
+	mkdir linked
+	echo 'int main(void) { return 0; }' >main.c
+	gcc -o linked/program main.c -Wl,-rpath,'$ORIGIN:/opt/compiler/lib'
+	fails_with 'linked/program searches /opt/compiler/lib' "$root/tools/check-linking.sh" linked
+	gcc -o linked/program main.c -Wl,--no-as-needed -lgcc_s
+	fails_with 'linked/program needs libgcc_s.so.1' "$root/tools/check-linking.sh" linked
 }
 
 missing_libraries() {
@@ -53,7 +68,8 @@ optional_libraries() { # everything links without each, and runs from another li
 	trap 'out/bin/daos-local remove --dir system' EXIT
 	out/bin/daos-local start --dir system --mount "$PWD/mount" --port $((port + 1)) --ranks 1 --size 1GiB --copy "$root/include"
 	(eval "$(out/bin/daos-local env --dir system)" && out/bin/daos container bench tank home --time 1)
-	printf '%s\n' 'cmake_minimum_required(VERSION 3.18)' 'project(user C)' 'find_library(DAOS daos REQUIRED)' 'find_path(HEADERS daos.h REQUIRED)' \
+	cmake --version | grep -E 'version (4\.([4-9]|[1-9][0-9])|[5-9])' || skip "the rest needs CMake 4.4, which tools/install-toolchain.sh installs"
+	printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(user C)' 'find_library(DAOS daos REQUIRED)' 'find_path(HEADERS daos.h REQUIRED)' \
 		>CMakeLists.txt
 	bash -ec '. /usr/share/modules/init/bash; module use "$PWD/out/share/modulefiles"; module load daos; cmake -S . -B cmake'
 	grep -F "$PWD/out/lib/other/libdaos.so" cmake/CMakeCache.txt

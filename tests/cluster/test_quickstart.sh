@@ -223,7 +223,7 @@ compiler_warns() { # a project of one file with a warning stands for this one
 	echo 'int main(void) { int unused; return 0; }' >main.c
 	printf '%s\n' "project('warns', 'c', default_options: ['werror=true'])" "executable('daos-local', 'main.c', install: true)" >meson.build
 	# shellcheck disable=SC2016
-	printf '#!/bin/sh\n[ "$1" != --version ] || exec echo "gcc (GCC) 12.2.0 Free Software Foundation"\nexec gcc "$@"\n' >"$work/cc"
+	printf '#!/bin/sh\n[ "$1" != -dumpversion ] || exec echo 14\nexec gcc "$@"\n' >"$work/cc"
 	chmod +x "$work/cc"
 	env -u DAOS_TEST_PREFIX CC="$work/cc" ./quickstart.sh
 	says 'go on with docs/tutorial.md' env -u DAOS_TEST_PREFIX ./quickstart.sh --no-start

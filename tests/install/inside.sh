@@ -168,7 +168,10 @@ run_quickstart() {
 	grep 'is back with all that it missed' started
 	/home/user/daos/quickstart.sh --clean
 }
-install_for_tests() { /home/user/daos/tools/install-packages.sh --test; }
+install_for_tests() { # debootstrap omits the security updates, which have clang 22
+	echo "deb http://deb.debian.org/debian-security $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)-security main" >>/etc/apt/sources.list
+	/home/user/daos/tools/install-packages.sh --test
+}
 run_tests() { /home/user/daos/check.sh; }
 contained() { time /home/user/daos/tests/install/contained.py "/home/user/daos/$1" "${@:2}"; }
 start_contained() {

@@ -106,6 +106,7 @@ check_upgrade() {
 
 check_prefix() {
 	new_root bookworm
+	"$top/tools/install-toolchain.sh" "$root/usr/local"
 	inside online root install_git
 	inside offline user clone
 	inside online root install_dependencies
@@ -130,6 +131,7 @@ check_debian13_tests() {
 
 check_container() {
 	new_root bookworm
+	"$top/tools/install-toolchain.sh" "$root/usr/local"
 	inside online root install_git
 	inside offline user clone
 	inside online root install_for_build
