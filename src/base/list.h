@@ -36,7 +36,7 @@ list_empty(const struct list *l)
  * Entries on the stack of a coroutine that waits are ordinary here; gcc takes them for a mistake,
  * since it cannot see that somebody else unlinks them before the function returns.
  */
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 12
+#ifndef __clang__
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdangling-pointer"
 #endif
@@ -48,7 +48,7 @@ list_insert_between(struct list *e, struct list *prev, struct list *next)
 	e->prev = prev;
 	prev->next = e;
 }
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 12
+#ifndef __clang__
 #pragma GCC diagnostic pop
 #endif
 

@@ -92,7 +92,7 @@ envelope_seal(const struct master_key *key, const struct env *env, const void *c
 
 	if (len > INT_MAX)
 		return -DER_OVERFLOW;
-	assert(out != NULL); /* or GCC 12 warns about the writes below */
+	assert(out != NULL); /* or GCC warns about the writes below */
 	codec_wr_init_fixed(&head, out, ENVELOPE_HEAD_BYTES);
 	codec_wr_u64(&head, ENVELOPE_MAGIC);
 	codec_wr_u32(&head, ENVELOPE_VERSION);
