@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include <daos_api.h>
+
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"

@@ -75,7 +75,7 @@ teardown(void **state)
 static void
 test_line(void **state)
 {
-	char *text;
+	char *text = NULL;
 
 	assert_int_equal(d_log_init(), 0);
 	D_INFO("not seen\n");
