@@ -22,6 +22,9 @@
 int close_range(unsigned int first, unsigned int last, int flags); /* only for its type */
 #endif
 
+#ifndef SYS_pidfd_open
+#define SYS_pidfd_open 434
+#endif
 #ifndef SYS_epoll_pwait2
 #define SYS_epoll_pwait2 441
 #endif

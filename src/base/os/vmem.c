@@ -9,12 +9,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/os/compat.h"
+
 #ifndef MADV_COLLAPSE
 #define MADV_COLLAPSE 25 /* Linux 6.1 */
-#endif
-
-#ifndef SYS_pidfd_open
-#define SYS_pidfd_open 434
 #endif
 #ifndef SYS_process_madvise
 #define SYS_process_madvise 440 /* takes MADV_DONTNEED from Linux 6.13 on */

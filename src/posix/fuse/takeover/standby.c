@@ -10,6 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/os/compat.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 

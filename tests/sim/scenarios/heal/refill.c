@@ -251,9 +251,12 @@ scene_refill_interrupted(uint64_t seed)
 	site_pass_ms(s, 20000);
 	sim_net_lose_if(s->sc.sn, holds_count, &left);
 	sc_start(&s->sc, s->order[0]);
-	for (const int all = left; left > 0; sim_run_for(s->sc.sim, SC_SEC / 5000))
+	const int all = left;
+	while (left > 0) { /* holds_count() counts it down */
 		if (left < all && roll(s, 8) == 0)
 			array_write(&a, roll(s, ARRAY_NR), roll(s, ARRAY_CELL_NR), 1);
+		sim_run_for(s->sc.sim, SC_SEC / 5000);
+	}
 	sim_net_lose_if(s->sc.sn, NULL, NULL);
 	sc_crash(&s->sc, victim);
 	if (s->rd_fac == 2 && roll(s, 2) == 0) {

@@ -7,6 +7,7 @@
 
 #include "moments.h"
 #include "proto/opcodes.h"
+#include "server/engine/engine_internal.h"
 
 enum {
 	SCM_BYTES = 32 << 20, /* per target */
