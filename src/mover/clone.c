@@ -99,13 +99,6 @@ destination_connect(struct clone *c)
 }
 
 static int
-snapshot_destroy(const struct clone *c, daos_epoch_t epoch)
-{
-	return daos_cont_destroy_snap(c->src.t.coh,
-				      (daos_epoch_range_t){.epr_lo = epoch, .epr_hi = epoch}, NULL);
-}
-
-static int
 leftovers_remove(struct clone *c)
 {
 	const char *dst = c->dst.local[0] != '\0' ? c->dst.local : c->dst.t.cont;
@@ -122,7 +115,7 @@ leftovers_remove(struct clone *c)
 	if (rc != 0 && rc != -DER_NONEXIST)
 		return ui_fail_der(c->ui, rc, "failed to destroy container %s", c->temp);
 	rc = c->own_snapshot ? c->ui->snap_find(c->ui, &c->src.t, c->temp, &epoch) : 0;
-	if (rc == 0 && epoch != 0 && (rc = snapshot_destroy(c, epoch)) != 0)
+	if (rc == 0 && epoch != 0 && (rc = snapshot_destroy(c->src.t.coh, epoch)) != 0)
 		rc = ui_fail_der(c->ui, rc, "failed to destroy snapshot %s", c->temp);
 	return rc;
 }
@@ -163,7 +156,7 @@ container_create(struct clone *c)
 {
 	struct target *t = &c->dst.t;
 	daos_prop_t *own = NULL, *all = NULL;
-	int rc = settings_get(c->src.t.coh, &c->settings);
+	int rc = settings_get(c->src.t.coh, true, &c->settings);
 
 	if (rc == 0)
 		rc = settings_props(c->settings, &c->props);
@@ -367,7 +360,7 @@ mover_clone(struct mover *mover)
 	if (c.dst.created)
 		dc_cont_discard(c.dst.t.poh, c.dst.t.opened ? uuid : c.temp, true);
 	if (c.own_snapshot && c.epoch != 0)
-		snap_rc = snapshot_destroy(&c, c.epoch);
+		snap_rc = snapshot_destroy(c.src.t.coh, c.epoch);
 	if (rc == 0 && snap_rc != 0)
 		rc = ui_fail_der(c.ui, snap_rc, "failed to destroy snapshot %s of %s", c.temp,
 				 c.src.text);

@@ -23,7 +23,7 @@ static int
 settings_save(struct run *r, const char *file)
 {
 	json_auto_t *settings = NULL;
-	int rc = settings_get(r->src.t.coh, &settings);
+	int rc = settings_get(r->src.t.coh, true, &settings);
 
 	if (rc != 0)
 		return ui_fail_der(r->ui, rc, "failed to read the properties of %s", r->src.text);
@@ -131,7 +131,7 @@ containers_prepare(struct run *r)
 	if (file != NULL)
 		rc = settings_load(r, file, &settings);
 	else if (from && !side_has_container(&r->dst) &&
-		 (rc = settings_get(r->src.t.coh, &settings)) != 0)
+		 (rc = settings_get(r->src.t.coh, true, &settings)) != 0)
 		rc = ui_fail_der(r->ui, rc, "failed to read the properties of %s", r->src.text);
 	if (settings != NULL && r->src.fs.dfs != NULL && copy_keeps_layout(&r->copy))
 		side_defaults_add(&r->src, settings);

@@ -15,14 +15,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include <daos.h>
-#include <daos_fs.h>
-
 #include <jansson.h>
 
 #include "base/codec.h"
 #include "base/ids/oid_range.h"
 #include "client/dfs/core/reserved.h"
+#include "mover/public_api.h"
 
 enum {
 	FS_PAGE_NR = 128,          /* entries of a directory that are listed and handled together */

@@ -19,15 +19,11 @@ enum { WHOLE_BYTES = 256 << 10 };
 static int
 opened(const struct fs *fs, dfs_obj_t *obj, mode_t type, struct fs_node *ret)
 {
-	mode_t mode = 0;
+	const int rc = type_require(obj, type);
 
-	dfs_get_mode(obj, &mode);
-	if (type != 0 && (mode & S_IFMT) != type) {
-		dfs_release(obj);
-		return type == S_IFDIR ? ENOTDIR : EINVAL;
-	}
-	*ret = (struct fs_node){.fs = fs, .obj = obj};
-	return 0;
+	if (rc == 0)
+		*ret = (struct fs_node){.fs = fs, .obj = obj};
+	return rc;
 }
 
 static int

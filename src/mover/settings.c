@@ -127,75 +127,43 @@ value_json(const char *value, size_t size)
 	return bytes;
 }
 
-static int
-attr_get_one(const struct attr_target *t, const char *name, json_t *attrs)
-{
-	size_t size = 0, room;
-	void *value;
-	int rc = t->get(t->h, 1, &name, NULL, &size, NULL);
-
-	if (rc != 0)
-		return rc;
-	room = size;
-	value = malloc(room + 1);
-	rc = value == NULL ? -DER_NOMEM : t->get(t->h, 1, &name, &value, &size, NULL);
-	if (rc == 0 && size > room)
-		rc = -DER_TRUNC;
-	if (rc == 0 && json_object_set_new_nocheck(attrs, name, value_json(value, size)) != 0)
-		rc = -DER_NOMEM;
-	free(value);
-	return rc;
-}
-
 int
-settings_attrs_read(const struct attr_target *t, json_t *attrs)
+settings_attrs_read(typeof(attr_fetch) *fetch, const void *owner, json_t *attrs)
 {
-	size_t size = 0, room;
-	char *names;
-	int rc = t->list(t->h, NULL, &size, NULL);
+	d_iov_t list;
+	int rc = fetch(owner, NULL, &list);
+	char *names = list.iov_buf;
 
-	if (rc != 0 || size == 0)
-		return rc;
-	room = size;
-	names = malloc(room);
-	rc = names == NULL ? -DER_NOMEM : t->list(t->h, names, &size, NULL);
-	if (rc == 0 && size > room)
-		rc = -DER_TRUNC;
-	for (size_t at = 0; rc == 0 && at < size; at += strlen(names + at) + 1)
-		if ((rc = attr_get_one(t, names + at, attrs)) ==
-		    -DER_NONEXIST) /* it has just gone */
+	for (size_t at = 0; rc == 0 && at < list.iov_len; at += strlen(names + at) + 1) {
+		d_iov_t value;
+
+		rc = fetch(owner, names + at, &value);
+		if (rc == 0 &&
+		    json_object_set_new_nocheck(attrs, names + at,
+						value_json(value.iov_buf, value.iov_len)) != 0)
+			rc = -DER_NOMEM;
+		else if (rc == -DER_NONEXIST) /* it has just gone */
 			rc = 0;
+		free(value.iov_buf);
+	}
 	free(names);
 	return rc;
 }
 
-static int
-settings_read(daos_handle_t coh, bool with_attrs, json_t **ret_settings)
+int
+settings_get(daos_handle_t coh, bool with_attrs, json_t **ret_settings)
 {
-	const struct attr_target t = {
-	    .h = coh, .list = daos_cont_list_attr, .get = daos_cont_get_attr};
 	json_t *settings = json_pack("{s:{},s:{}}", "properties", "attributes");
 	int rc = settings == NULL ? -DER_NOMEM : props_get(coh, settings);
 
 	if (rc == 0 && with_attrs)
-		rc = settings_attrs_read(&t, json_object_get(settings, "attributes"));
+		rc = settings_attrs_read(attr_fetch, &(struct attr_owner){coh},
+					 json_object_get(settings, "attributes"));
 	if (rc == 0)
 		*ret_settings = settings;
 	else
 		json_decref(settings);
 	return rc;
-}
-
-int
-settings_get(daos_handle_t coh, json_t **ret_settings)
-{
-	return settings_read(coh, true, ret_settings);
-}
-
-int
-settings_get_props(daos_handle_t coh, json_t **ret_settings)
-{
-	return settings_read(coh, false, ret_settings);
 }
 
 /* --- to a container; the settings may come from a file that somebody has edited --- */
@@ -273,7 +241,7 @@ settings_props(const json_t *settings, daos_prop_t **ret)
 }
 
 int
-settings_attr_write(const struct attr_target *t, const char *name, const json_t *value)
+settings_attr_write(struct attr_owner owner, const char *name, const json_t *value)
 {
 	size_t size = json_is_string(value) ? json_string_length(value) : json_array_size(value);
 	const void *bytes = json_string_value(value);
@@ -287,7 +255,9 @@ settings_attr_write(const struct attr_target *t, const char *name, const json_t 
 		for (size_t i = 0; i < size; i++)
 			decoded[i] = (uint8_t)json_integer_value(json_array_get(value, i));
 	}
-	rc = bytes == NULL ? -DER_INVAL : t->set(t->h, 1, &name, &bytes, &size, NULL);
+	rc = bytes == NULL ? -DER_INVAL
+			   : (owner.is_pool ? daos_pool_set_attr : daos_cont_set_attr)(
+				 owner.h, 1, &name, &bytes, &size, NULL);
 	free(decoded);
 	return rc;
 }
@@ -295,12 +265,12 @@ settings_attr_write(const struct attr_target *t, const char *name, const json_t 
 int
 settings_set_attrs(const json_t *settings, daos_handle_t coh)
 {
-	const struct attr_target t = {.h = coh, .set = daos_cont_set_attr};
 	json_t *attrs = json_object_get(settings, "attributes");
 	int rc = 0;
 
 	for (void *at = json_object_iter(attrs); rc == 0 && at != NULL;
 	     at = json_object_iter_next(attrs, at))
-		rc = settings_attr_write(&t, json_object_iter_key(at), json_object_iter_value(at));
+		rc = settings_attr_write((struct attr_owner){coh}, json_object_iter_key(at),
+					 json_object_iter_value(at));
 	return rc;
 }

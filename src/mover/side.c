@@ -283,10 +283,8 @@ side_snapshot_create(struct ui *ui, const struct side *s, char *name, daos_epoch
 int
 side_snapshot_destroy(struct ui *ui, const struct side *s, daos_epoch_t epoch)
 {
-	int rc = s->is_remote
-		     ? remote_snapshot_destroy(s->remote, s->remote_cont, epoch)
-		     : daos_cont_destroy_snap(
-			   s->t.coh, (daos_epoch_range_t){.epr_lo = epoch, .epr_hi = epoch}, NULL);
+	int rc = s->is_remote ? remote_snapshot_destroy(s->remote, s->remote_cont, epoch)
+			      : snapshot_destroy(s->t.coh, epoch);
 
 	if (rc == 0 || rc == -DER_NONEXIST)
 		return 0;
@@ -620,14 +618,6 @@ side_defaults_add(const struct side *s, json_t *settings)
 				      (json_int_t)attr.da_chunk_size));
 }
 
-static int
-mount_as(const struct side *s, int flags, struct fs *fs)
-{
-	return fs->epoch == 0
-		   ? dfs_mount(s->t.poh, s->t.coh, flags, &fs->dfs)
-		   : dfs_mount_snap(s->t.poh, s->t.coh, flags, fs->epoch, NULL, &fs->dfs);
-}
-
 static dev_t
 container_dev(const uuid_t uuid)
 {
@@ -690,9 +680,7 @@ mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch, 
 	};
 	rc = s->is_remote ? remote_mount(s->remote, s->remote_cont, s->t.cont_info.ci_uuid, access,
 					 epoch, true, fs)
-			  : mount_as(s, access, fs);
-	if (rc == EPERM && !s->is_remote)
-		rc = mount_as(s, access | DFS_BALANCED, fs);
+			  : container_mount(s->t.poh, s->t.coh, access, epoch, &fs->dfs);
 	if (rc == EINVAL)
 		return ui_fail(
 		    ui, -DER_INVAL,

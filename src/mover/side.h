@@ -116,9 +116,7 @@ int times_clone(const struct fs *from, const struct fs *to);
 /* --- settings.c: {"properties": {NAME: NUMBER}, "group": NAME, "acl": [ENTRY], "attributes":
  * {NAME: TEXT or [BYTE]}}. These return 0 or -DER_*. --- */
 
-int settings_get(daos_handle_t coh, json_t **ret_settings);
-/* The same without the attributes. */
-int settings_get_props(daos_handle_t coh, json_t **ret_settings);
+int settings_get(daos_handle_t coh, bool with_attrs, json_t **ret_settings);
 /* Return a copy without the group, the ACL and the attributes. */
 json_t *settings_numbers_only(const json_t *settings);
 /* Convert the settings to properties for a new container. *ret is NULL if there are none. */
@@ -127,7 +125,7 @@ int settings_set_attrs(const json_t *settings, daos_handle_t coh);
 /* Is it among the "properties"? */
 bool settings_keep_number(uint32_t type);
 /* Add the attributes of any pool or container to attrs, or set one of them. */
-int settings_attrs_read(const struct attr_target *t, json_t *attrs);
-int settings_attr_write(const struct attr_target *t, const char *name, const json_t *value);
+int settings_attrs_read(typeof(attr_fetch) *fetch, const void *owner, json_t *attrs);
+int settings_attr_write(struct attr_owner owner, const char *name, const json_t *value);
 
 #endif

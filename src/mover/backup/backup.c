@@ -77,7 +77,7 @@ static int
 container_create(struct backup *b)
 {
 	json_auto_t *settings = NULL;
-	int rc = settings_get_props(b->src.t.coh, &settings);
+	int rc = settings_get(b->src.t.coh, false, &settings);
 
 	if (rc != 0)
 		return ui_fail_der(b->ui, rc, "failed to read the properties of %s", b->src.text);

@@ -7,29 +7,10 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/for_dfs.h"
-
-enum { LIST_SPARE_BYTES = 4096 };
-
-static int
-names_list(daos_handle_t coh, char **ret_names, size_t *ret_len)
-{
-	size_t room = 0, len = 1;
-	int rc = 0;
-
-	while (rc == 0 && len > room) {
-		len = room = len + LIST_SPARE_BYTES;
-		free(*ret_names);
-		*ret_names = calloc(1, room + 1);
-		rc = *ret_names == NULL ? -DER_NOMEM
-					: daos_cont_list_attr(coh, *ret_names, &len, NULL);
-	}
-	*ret_len = len;
-	return rc;
-}
+#include "mover/public_api.h"
 
 /* The attribute is FAMILY, then PART/PARTS.TOKEN. */
 static bool
@@ -54,11 +35,12 @@ is_rival(const struct claim *claim, const char *name, uint64_t *ret_token)
 static int
 rivals_check(const struct claimer *who, const struct claim *claim, const char *own_name)
 {
-	char *names = NULL;
-	size_t len = 0;
-	int rc = names_list(who->coh, &names, &len);
+	d_iov_t list;
+	int rc = attr_fetch(&(struct attr_owner){who->coh}, NULL, &list);
+	char *names = list.iov_buf;
 
-	for (const char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
+	for (const char *name = names; rc == 0 && name < names + list.iov_len;
+	     name += strlen(name) + 1) {
 		uint32_t silent_ms = 0;
 		uint64_t token;
 

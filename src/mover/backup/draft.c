@@ -152,13 +152,13 @@ static int
 settings_note(const struct backup *b, struct notes *notes)
 {
 	json_auto_t *all = NULL, *settings = NULL;
-	int rc = settings_get(b->src.t.coh, &all);
+	int rc = settings_get(b->src.t.coh, true, &all);
 	const char *name;
 	json_t *value;
 	char *text;
 
 	if (rc == -DER_NO_PERM)
-		rc = settings_get_props(b->src.t.coh, &all);
+		rc = settings_get(b->src.t.coh, false, &all);
 	if (rc != 0)
 		return rc == -DER_NO_PERM ? 0 : daos_der2errno(rc);
 	settings = settings_numbers_only(all);

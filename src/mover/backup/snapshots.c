@@ -62,8 +62,7 @@ target_take(struct backup *b)
 void
 target_drop(struct backup *b)
 {
-	daos_cont_destroy_snap(b->src.t.coh, (daos_epoch_range_t){b->state.target, b->state.target},
-			       NULL);
+	snapshot_destroy(b->src.t.coh, b->state.target);
 	b->state.target = 0;
 }
 

@@ -13,7 +13,7 @@ is_cache_time(const char *name)
 }
 
 static int
-attr_put(struct move *m, struct move_cont *cont, const struct attr_target *dst, const char *name,
+attr_put(struct move *m, struct move_cont *cont, struct attr_owner dst, const char *name,
 	 const json_t *value)
 {
 	int rc = settings_attr_write(dst, name, value);
@@ -30,17 +30,14 @@ attr_put(struct move *m, struct move_cont *cont, const struct attr_target *dst, 
 int
 cont_attrs_move(struct moving *g)
 {
-	const struct attr_target src = source_attrs(&g->src);
-	const struct attr_target dst = {.h = g->dst.t.coh,
-					.list = daos_cont_list_attr,
-					.get = daos_cont_get_attr,
-					.set = daos_cont_set_attr};
+	const struct attr_owner dst = {g->dst.t.coh};
 	json_auto_t *wanted = json_object(), *found = json_object();
 	json_t *value;
 	struct move *m = g->move;
 	const char *name;
 	void *next;
-	int rc = move_step(m, g->cont, settings_attrs_read(&src, wanted), "read its attributes");
+	int rc = move_step(m, g->cont, settings_attrs_read(source_attr_fetch, &g->src, wanted),
+			   "read its attributes");
 
 	json_object_foreach_safe(wanted, next, name, value)
 	{
@@ -53,7 +50,7 @@ cont_attrs_move(struct moving *g)
 		json_object_del(wanted, name);
 	}
 	if (rc == 0 && !m->dry)
-		rc = move_step(m, g->cont, settings_attrs_read(&dst, found),
+		rc = move_step(m, g->cont, settings_attrs_read(attr_fetch, &dst, found),
 			       "read the attributes of the copy");
 	json_object_foreach(found, name,
 			    value) if (rc == 0 && json_object_get(wanted, name) == NULL) rc =
@@ -62,7 +59,7 @@ cont_attrs_move(struct moving *g)
 	json_object_foreach(wanted, name,
 			    value) if (rc == 0 && !m->dry &&
 				       !json_equal(value, json_object_get(found, name))) rc =
-	    attr_put(m, g->cont, &dst, name, value);
+	    attr_put(m, g->cont, dst, name, value);
 	return rc;
 }
 
@@ -71,18 +68,14 @@ cont_attrs_move(struct moving *g)
 void
 pool_attrs_move(struct move *m)
 {
-	const struct attr_target src = source_attrs(&m->src_pool);
-	const struct attr_target dst = {.h = m->dst.t.poh,
-					.list = daos_pool_list_attr,
-					.get = daos_pool_get_attr,
-					.set = daos_pool_set_attr};
+	const struct attr_owner dst = {m->dst.t.poh, .is_pool = true};
 	json_auto_t *wanted = json_object(), *found = json_object();
 	json_t *value;
 	const char *name;
-	int rc = settings_attrs_read(&src, wanted);
+	int rc = settings_attrs_read(source_attr_fetch, &m->src_pool, wanted);
 
 	if (rc == 0)
-		rc = settings_attrs_read(&dst, found);
+		rc = settings_attrs_read(attr_fetch, &dst, found);
 	if (move_step(m, NULL, rc, "read the attributes of the pools") != 0)
 		json_object_clear(wanted);
 	json_object_foreach(wanted, name, value)
@@ -90,7 +83,7 @@ pool_attrs_move(struct move *m)
 		const json_t *there = json_object_get(found, name);
 
 		if (there == NULL && m->final && !m->dry)
-			attr_put(m, NULL, &dst, name, value);
+			attr_put(m, NULL, dst, name, value);
 		else if (there != NULL && !json_equal(there, value))
 			move_fail(m, NULL, -DER_EXIST,
 				  "the attribute \"%s\" has another value in the new pool; delete "

@@ -101,10 +101,8 @@ prop_reply(struct request *q, const struct daos_prop_entry *e)
 	} else if (e->dpe_type == DAOS_PROP_CO_ACL) {
 		codec_wr_blob(&q->reply, acl, sizeof(*acl) + acl->dal_len);
 	} else if (e->dpe_type == DAOS_PROP_CO_ROOTS) {
-		for (size_t i = 0; i < sizeof(roots->cr_oids) / sizeof(roots->cr_oids[0]); i++) {
-			codec_wr_u64(&q->reply, roots->cr_oids[i].lo);
-			codec_wr_u64(&q->reply, roots->cr_oids[i].hi);
-		}
+		for (size_t i = 0; i < sizeof(roots->cr_oids) / sizeof(roots->cr_oids[0]); i++)
+			wire_wr_oid(&q->reply, roots->cr_oids[i]);
 	} else {
 		codec_wr_str(&q->reply, e->dpe_str);
 	}
@@ -124,8 +122,7 @@ op_query(struct request *q)
 	rc = request_end(q);
 	if (rc == 0)
 		rc = daos_cont_query(cont->coh, info, props.dpp_nr > 0 ? &props : NULL, NULL);
-	codec_wr_u32(&q->reply, info->ci_nhandles);
-	codec_wr_u64(&q->reply, info->ci_md_otime);
+	wire_write(&q->reply, info->ci_nhandles, info->ci_md_otime);
 	for (uint32_t i = 0; rc == 0 && i < props.dpp_nr; i++) {
 		prop_reply(q, &entries[i]);
 		if (prop_is_pointer(entries[i].dpe_type))
@@ -152,52 +149,35 @@ op_defaults(struct request *q)
 	dfs_t *dfs;
 	int rc = request_end(q);
 
-	if (rc == 0 && (rc = dfs_mount(cont->poh, cont->coh, O_RDONLY, &dfs)) == EPERM)
-		rc = dfs_mount(cont->poh, cont->coh, O_RDONLY | DFS_BALANCED, &dfs);
+	if (rc == 0)
+		rc = container_mount(cont->poh, cont->coh, O_RDONLY, 0, &dfs);
 	if (rc != 0)
 		return rc;
 	rc = dfs_query(dfs, attr);
 	dfs_umount(dfs);
 	attr->da_hints[sizeof(attr->da_hints) - 1] = '\0';
-	codec_wr_u64(&q->reply, attr->da_id);
-	codec_wr_u64(&q->reply, attr->da_chunk_size);
-	codec_wr_bool(&q->reply, (attr->da_mode & DFS_BALANCED) != 0);
+	wire_write(&q->reply, attr->da_id, attr->da_chunk_size,
+		   (bool)(attr->da_mode & DFS_BALANCED));
 	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_MULTI_HASHED, attr->da_dir_oclass_id));
 	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_ARRAY_BYTE, attr->da_file_oclass_id));
-	codec_wr_str(&q->reply, attr->da_hints);
-	codec_wr_u32(&q->reply, attr->da_dir_oclass_id);
-	codec_wr_u32(&q->reply, attr->da_file_oclass_id);
+	wire_write(&q->reply, attr->da_hints, attr->da_dir_oclass_id, attr->da_file_oclass_id);
 	return rc;
 }
 
 /* name NULL: the list of names. */
 static int
-attr_read(const struct handle *h, const char *name, void *buf, size_t *size)
-{
-	if (name == NULL)
-		return h->kind == HANDLE_POOL ? daos_pool_list_attr(h->poh, buf, size, NULL)
-					      : daos_cont_list_attr(h->coh, buf, size, NULL);
-	return h->kind == HANDLE_POOL
-		   ? daos_pool_get_attr(h->poh, 1, &name, buf != NULL ? &buf : NULL, size, NULL)
-		   : daos_cont_get_attr(h->coh, 1, &name, buf != NULL ? &buf : NULL, size, NULL);
-}
-
-static int
 attr_reply(struct request *q, const struct handle *h, const char *name)
 {
-	size_t room = 0, size = 0;
-	void *buf = NULL;
+	d_iov_t value = {0};
 	int rc = request_end(q);
 
-	if (rc == 0)
-		rc = attr_read(h, name, NULL, &size);
-	while (rc == 0 && size > room) {
-		free(buf);
-		room = size;
-		buf = malloc(room);
-		rc = buf == NULL ? -DER_NOMEM : attr_read(h, name, buf, &size);
+	if (rc == 0) {
+		const bool is_pool = h->kind == HANDLE_POOL;
+
+		rc = attr_fetch(&(struct attr_owner){is_pool ? h->poh : h->coh, is_pool}, name,
+				&value);
 	}
-	return value_reply(q, rc, buf, size);
+	return value_reply(q, rc, value.iov_buf, value.iov_len);
 }
 
 static int
@@ -269,14 +249,14 @@ key_read(struct request *q)
 	return key;
 }
 
-static void
-place_read(struct request *q, struct place *p)
+static struct place
+place_read(struct request *q)
 {
-	p->cont = request_handle(q, HANDLE_CONT);
-	p->epoch = codec_rd_u64(&q->args);
-	p->oid.lo = codec_rd_u64(&q->args);
-	p->oid.hi = codec_rd_u64(&q->args);
-	p->dkey = key_read(q);
+	struct place p = {.cont = request_handle(q, HANDLE_CONT)};
+
+	wire_read(&q->args, &p.epoch, &p.oid);
+	p.dkey = key_read(q);
+	return p;
 }
 
 static int
@@ -324,10 +304,8 @@ op_objects(struct request *q)
 	objects_source_fini(&source);
 	anchor_reply(q, &anchor);
 	codec_wr_varint(&q->reply, nr);
-	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
-		codec_wr_u64(&q->reply, oids[i].lo);
-		codec_wr_u64(&q->reply, oids[i].hi);
-	}
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		wire_wr_oid(&q->reply, oids[i]);
 	return rc;
 }
 
@@ -337,11 +315,10 @@ op_keys(struct request *q)
 	daos_key_desc_t kds[KEY_PAGE];
 	daos_anchor_t anchor;
 	d_iov_t buf = {0};
-	struct place p;
+	struct place p = place_read(q);
 	uint32_t nr;
 	int rc;
 
-	place_read(q, &p);
 	nr = (uint32_t)codec_rd_varint_max(&q->args, KEY_PAGE);
 	buf.iov_buf_len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
 	codec_rd_bytes(&q->args, &anchor, sizeof(anchor));
@@ -370,10 +347,9 @@ op_extents(struct request *q)
 	daos_recx_t recxs[RECX_PAGE];
 	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY, .iod_nr = RECX_PAGE, .iod_recxs = recxs};
 	daos_anchor_t anchor;
-	struct place p;
+	struct place p = place_read(q);
 	int rc;
 
-	place_read(q, &p);
 	iod.iod_name = key_read(q);
 	codec_rd_bytes(&q->args, &anchor, sizeof(anchor));
 	rc = place_open(q, &p);
@@ -391,10 +367,9 @@ static int
 op_size(struct request *q)
 {
 	daos_iod_t iod = {.iod_type = DAOS_IOD_SINGLE, .iod_nr = 1};
-	struct place p;
+	struct place p = place_read(q);
 	int rc;
 
-	place_read(q, &p);
 	iod.iod_name = key_read(q);
 	rc = place_open(q, &p);
 	if (rc != 0)
@@ -411,11 +386,10 @@ op_fetch(struct request *q)
 	daos_recx_t recxs[RECX_PAGE];
 	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY, .iod_recxs = recxs};
 	uint64_t bytes = 0;
-	struct place p;
+	struct place p = place_read(q);
 	void *buf;
 	int rc;
 
-	place_read(q, &p);
 	iod.iod_name = key_read(q);
 	move_rd_extents(&q->args, &iod);
 	for (uint32_t i = 0; i < iod.iod_nr && bytes <= MOVE_VALUE_MAX; i++)
@@ -441,12 +415,10 @@ static int
 op_is_internal(struct request *q)
 {
 	const struct handle *mount = request_handle(q, HANDLE_MOUNT);
-	daos_obj_id_t oid = {.lo = codec_rd_u64(&q->args)};
+	daos_obj_id_t oid;
 	bool is = false;
-	int rc;
+	int rc = request_read(q, &oid);
 
-	oid.hi = codec_rd_u64(&q->args);
-	rc = request_end(q);
 	if (rc == 0 && q->extras->is_internal != NULL)
 		rc = q->extras->is_internal(mount->dfs, oid, &is);
 	codec_wr_bool(&q->reply, is);

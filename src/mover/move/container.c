@@ -135,7 +135,7 @@ own_snapshot_create(struct moving *g, daos_epoch_t *ret_epoch)
 static int
 copy_snapshot_destroy(const struct moving *g, daos_epoch_t epoch)
 {
-	int rc = daos_cont_destroy_snap(g->dst.t.coh, (daos_epoch_range_t){epoch, epoch}, NULL);
+	int rc = snapshot_destroy(g->dst.t.coh, epoch);
 
 	return rc == -DER_NONEXIST ? 0 : rc;
 }

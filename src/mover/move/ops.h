@@ -42,10 +42,8 @@ move_wr_extents(struct codec_wr *wr, const daos_iod_t *iod)
 
 	codec_wr_u64(wr, iod->iod_size);
 	codec_wr_varint(wr, nr);
-	for (uint32_t i = 0; i < nr; i++) {
-		codec_wr_u64(wr, iod->iod_recxs[i].rx_idx);
-		codec_wr_u64(wr, iod->iod_recxs[i].rx_nr);
-	}
+	for (uint32_t i = 0; i < nr; i++)
+		wire_write(wr, iod->iod_recxs[i].rx_idx, iod->iod_recxs[i].rx_nr);
 }
 
 /* iod_recxs has room for RECX_PAGE. */
@@ -54,10 +52,8 @@ move_rd_extents(struct codec_rd *rd, daos_iod_t *iod)
 {
 	iod->iod_size = codec_rd_u64(rd);
 	iod->iod_nr = (uint32_t)codec_rd_varint_max(rd, RECX_PAGE);
-	for (uint32_t i = 0; i < iod->iod_nr; i++) {
-		iod->iod_recxs[i].rx_idx = codec_rd_u64(rd);
-		iod->iod_recxs[i].rx_nr = codec_rd_u64(rd);
-	}
+	for (uint32_t i = 0; i < iod->iod_nr; i++)
+		wire_read(rd, &iod->iod_recxs[i].rx_idx, &iod->iod_recxs[i].rx_nr);
 }
 
 #endif

@@ -11,23 +11,14 @@
 #include "client/common/prop_desc.h"
 #include "proto/snap_schedule.h"
 
-static void
-call_begin(struct remote_call *c, const struct source_handle *h)
-{
-	remote_call_init(c, h->remote);
-	codec_wr_u64(&c->args, h->id);
-}
-
 static int
 value_read(const struct source_handle *value, uint8_t *buf, uint64_t len)
 {
 	int rc = 0;
 
 	for (uint64_t off = 0; rc == 0 && off < len; off += WIRE_DATA_MAX) {
-		struct remote_call c;
+		struct remote_call c = remote_call_of(value->remote, value->id, off);
 
-		call_begin(&c, value);
-		codec_wr_u64(&c.args, off);
 		rc = remote_call(&c, MOVE_READ);
 		if (rc == 0)
 			codec_rd_bytes(&c.reply, buf + off, MIN(WIRE_DATA_MAX, len - off));
@@ -67,24 +58,20 @@ int
 source_containers(const struct source_handle *pool, uuid_t ret_pool,
 		  struct daos_pool_cont_info **ret, uint64_t *ret_nr)
 {
+	struct remote_call c = remote_call_of(pool->remote, pool->id);
 	struct daos_pool_cont_info *v;
-	struct remote_call c;
 	struct codec_rd rd;
 	uint64_t nr = 0;
 	d_iov_t list;
-	int rc;
+	int rc = call_value(&c, MOVE_CONTAINERS, &list);
 
-	call_begin(&c, pool);
-	rc = call_value(&c, MOVE_CONTAINERS, &list);
 	if (rc != 0)
 		return rc;
 	codec_rd_init(&rd, list.iov_buf, list.iov_len);
 	codec_rd_uuid(&rd, ret_pool);
 	v = calloc(list.iov_len / sizeof(uuid_t) + 1, sizeof(*v));
-	for (; v != NULL && codec_rd_left(&rd) > 0; nr++) {
-		codec_rd_uuid(&rd, v[nr].pci_uuid);
-		codec_rd_str(&rd, v[nr].pci_label, sizeof(v[nr].pci_label));
-	}
+	for (; v != NULL && codec_rd_left(&rd) > 0; nr++)
+		wire_read(&rd, v[nr].pci_uuid, &v[nr].pci_label);
 	rc = v == NULL ? -DER_NOMEM : codec_rd_end(&rd);
 	free(list.iov_buf);
 	if (rc != 0) {
@@ -99,16 +86,8 @@ source_containers(const struct source_handle *pool, uuid_t ret_pool,
 int
 source_query(const struct source_handle *cont, struct source_info *ret)
 {
-	struct remote_call c;
-	int rc;
-
-	call_begin(&c, cont);
-	rc = remote_call(&c, MOVE_QUERY);
-	if (rc == 0) {
-		ret->handle_nr = codec_rd_u32(&c.reply);
-		ret->opened_hlc = codec_rd_u64(&c.reply);
-	}
-	return remote_call_end_der(&c, rc);
+	return remote_ask_der(cont->remote, MOVE_QUERY, (cont->id),
+			      (&ret->handle_nr, &ret->opened_hlc));
 }
 
 static struct daos_acl *
@@ -130,10 +109,8 @@ roots_read(struct codec_rd *rd)
 {
 	struct daos_prop_co_roots *roots = malloc(sizeof(*roots));
 
-	for (size_t i = 0; roots != NULL && i < sizeof(*roots) / sizeof(daos_obj_id_t); i++) {
-		roots->cr_oids[i].lo = codec_rd_u64(rd);
-		roots->cr_oids[i].hi = codec_rd_u64(rd);
-	}
+	for (size_t i = 0; roots != NULL && i < sizeof(*roots) / sizeof(daos_obj_id_t); i++)
+		wire_read(rd, &roots->cr_oids[i]);
 	return roots;
 }
 
@@ -178,7 +155,7 @@ source_props(const struct source_handle *cont, const uint32_t *types, uint32_t t
 
 	if (props == NULL)
 		return -DER_NOMEM;
-	call_begin(&c, cont);
+	c = remote_call_of(cont->remote, cont->id);
 	for (uint32_t i = 0; i < type_nr; i++)
 		codec_wr_u32(&c.args, types[i]);
 	for (size_t i = 0; type_nr == 0 && i < desc_nr && descs[i].type < PROP_CO_SNAP_SCHEDULE;
@@ -201,95 +178,50 @@ source_props(const struct source_handle *cont, const uint32_t *types, uint32_t t
 int
 source_defaults(const struct source_handle *cont, dfs_attr_t *ret, struct fs_layout *ret_usual)
 {
-	struct remote_call c;
-	int rc;
+	struct remote_call c = remote_call_of(cont->remote, cont->id);
+	const int rc = remote_call(&c, MOVE_DEFAULTS);
+	bool is_balanced;
 
-	call_begin(&c, cont);
-	rc = remote_call(&c, MOVE_DEFAULTS);
 	if (rc == 0) {
-		*ret = (dfs_attr_t){.da_id = codec_rd_u64(&c.reply)};
-		ret->da_chunk_size = codec_rd_u64(&c.reply);
-		ret->da_mode = codec_rd_bool(&c.reply) ? DFS_BALANCED : DFS_RELAXED;
-		ret->da_dir_oclass_id = codec_rd_u32(&c.reply);
-		ret->da_file_oclass_id = codec_rd_u32(&c.reply);
-		codec_rd_str(&c.reply, ret->da_hints, sizeof(ret->da_hints));
-		*ret_usual = (struct fs_layout){.oclass = codec_rd_u32(&c.reply),
-						.chunk_bytes = ret->da_chunk_size};
-		ret_usual->default_oclass = codec_rd_u32(&c.reply);
+		*ret = (dfs_attr_t){0};
+		wire_read(&c.reply, &ret->da_id, &ret->da_chunk_size, &is_balanced,
+			  &ret->da_dir_oclass_id, &ret->da_file_oclass_id, &ret->da_hints);
+		ret->da_mode = is_balanced ? DFS_BALANCED : DFS_RELAXED;
+		*ret_usual = (struct fs_layout){.chunk_bytes = ret->da_chunk_size};
+		wire_read(&c.reply, &ret_usual->oclass, &ret_usual->default_oclass);
 	}
 	return remote_call_end_der(&c, rc);
 }
 
-/* name NULL: the list of names. The cookie is the address of a struct source_handle. */
-static int
-attr_read(daos_handle_t h, const char *name, void *buf, size_t *size)
+int
+source_attr_fetch(const void *handle, const char *name, d_iov_t *ret)
 {
-	struct remote_call c;
-	d_iov_t value;
+	const struct source_handle *h = handle;
+	struct remote_call c = remote_call_of(h->remote, h->id);
 	int rc;
 
-	call_begin(&c, (const struct source_handle *)(uintptr_t)h.cookie);
+	*ret = (d_iov_t){0};
 	if (name != NULL)
 		codec_wr_str(&c.args, name);
-	rc = call_value(&c, name != NULL ? MOVE_GET_ATTR : MOVE_LIST_ATTRS, &value);
-	if (rc != 0)
-		return rc;
-	if (name == NULL && value.iov_len > 0 && ((char *)value.iov_buf)[value.iov_len - 1] != '\0')
-		rc = -DER_PROTO;
-	if (buf != NULL)
-		memcpy(buf, value.iov_buf, MIN(*size, value.iov_len));
-	*size = value.iov_len;
-	free(value.iov_buf);
-	return rc;
-}
-
-static int
-attrs_list(daos_handle_t h, char *buf, size_t *size, daos_event_t *ev)
-{
-	return attr_read(h, NULL, buf, size);
-}
-
-static int
-attrs_get(daos_handle_t h, int n, char const *const names[], void *const bufs[], size_t sizes[],
-	  daos_event_t *ev)
-{
-	int rc = 0;
-
-	for (int i = 0; rc == 0 && i < n; i++)
-		rc = attr_read(h, names[i], bufs != NULL ? bufs[i] : NULL, &sizes[i]);
-	return rc;
-}
-
-struct attr_target
-source_attrs(const struct source_handle *h)
-{
-	return (struct attr_target){.h.cookie = (uintptr_t)h, .list = attrs_list, .get = attrs_get};
+	rc = call_value(&c, name != NULL ? MOVE_GET_ATTR : MOVE_LIST_ATTRS, ret);
+	return name == NULL && ret->iov_len > 0 && ((char *)ret->iov_buf)[ret->iov_len - 1] != '\0'
+		   ? -DER_PROTO
+		   : rc;
 }
 
 int
 source_snapshot_create(const struct source_handle *cont, bool indexed, daos_epoch_t *ret_epoch)
 {
-	struct remote_call c;
-	int rc;
-
-	if (!indexed)
-		return remote_snapshot_create(cont->remote, cont->id, "", ret_epoch);
-	call_begin(&c, cont);
-	rc = remote_call(&c, MOVE_SNAPSHOT_INDEXED);
-	if (rc == 0)
-		*ret_epoch = codec_rd_u64(&c.reply);
-	return remote_call_end_der(&c, rc);
+	return indexed
+		   ? remote_ask_der(cont->remote, MOVE_SNAPSHOT_INDEXED, (cont->id), (ret_epoch))
+		   : remote_snapshot_create(cont->remote, cont->id, "", ret_epoch);
 }
 
 int
 source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch)
 {
-	struct remote_call c;
-	int rc;
+	const int rc = remote_ask_der(cont->remote, MOVE_INDEX_DESTROY, (cont->id, epoch), ());
 
-	call_begin(&c, cont);
-	codec_wr_u64(&c.args, epoch);
-	rc = remote_call_end_der(&c, remote_call(&c, MOVE_INDEX_DESTROY));
 	return rc != 0 && rc != -DER_NONEXIST
 		   ? rc
 		   : remote_snapshot_destroy(cont->remote, cont->id, epoch);
@@ -300,59 +232,51 @@ source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch)
 int
 source_object_is_internal(const struct fs *mount, daos_obj_id_t oid, bool *ret_is)
 {
-	struct remote_call c;
+	return remote_ask_der(mount->remote, MOVE_IS_INTERNAL, (mount->mount, oid), (ret_is));
+}
+
+static struct remote_call
+object_call(const struct source_object *obj, const daos_key_t *dkey, const daos_key_t *akey)
+{
+	const struct source_handle *cont = obj->source->arg;
+	struct remote_call c = remote_call_of(cont->remote, cont->id, obj->source->epoch, obj->oid);
+
+	codec_wr_blob(&c.args, dkey != NULL ? dkey->iov_buf : "", dkey != NULL ? dkey->iov_len : 0);
+	if (akey != NULL)
+		codec_wr_blob(&c.args, akey->iov_buf, akey->iov_len);
+	return c;
+}
+
+/* Send a request that ends with an anchor. With needed, that number precedes the reply's anchor. */
+static int
+call_page(struct remote_call *c, uint32_t op, daos_anchor_t *anchor, uint64_t *needed)
+{
 	int rc;
 
-	call_begin(&c, &(struct source_handle){mount->remote, mount->mount});
-	codec_wr_u64(&c.args, oid.lo);
-	codec_wr_u64(&c.args, oid.hi);
-	rc = remote_call(&c, MOVE_IS_INTERNAL);
-	if (rc == 0)
-		*ret_is = codec_rd_bool(&c.reply);
-	return remote_call_end_der(&c, rc);
-}
-
-static void
-object_begin(struct remote_call *c, const struct source_object *obj, const daos_key_t *dkey,
-	     const daos_key_t *akey)
-{
-	call_begin(c, obj->source->arg);
-	codec_wr_u64(&c->args, obj->source->epoch);
-	codec_wr_u64(&c->args, obj->oid.lo);
-	codec_wr_u64(&c->args, obj->oid.hi);
-	codec_wr_blob(&c->args, dkey != NULL ? dkey->iov_buf : "",
-		      dkey != NULL ? dkey->iov_len : 0);
-	if (akey != NULL)
-		codec_wr_blob(&c->args, akey->iov_buf, akey->iov_len);
-}
-
-static void
-anchor_read(struct codec_rd *rd, daos_anchor_t *anchor)
-{
-	codec_rd_bytes(rd, anchor, sizeof(*anchor));
-	if (codec_rd_bool(rd))
+	codec_wr_bytes(&c->args, anchor, sizeof(*anchor));
+	rc = remote_call(c, op);
+	if (rc != 0)
+		return rc;
+	if (needed != NULL)
+		*needed = codec_rd_u64(&c->reply);
+	codec_rd_bytes(&c->reply, anchor, sizeof(*anchor));
+	if (codec_rd_bool(&c->reply))
 		anchor->da_type = DAOS_ANCHOR_TYPE_EOF;
+	return 0;
 }
 
 static int
 objects_list(const struct objects_source *s, daos_obj_id_t *oids, uint32_t *nr,
 	     daos_anchor_t *anchor)
 {
-	struct remote_call c;
-	int rc;
+	const struct source_handle *cont = s->arg;
+	struct remote_call c = remote_call_of(cont->remote, cont->id, s->epoch);
+	const int rc = call_page(&c, MOVE_OBJECTS, anchor, NULL);
 
-	call_begin(&c, s->arg);
-	codec_wr_u64(&c.args, s->epoch);
-	codec_wr_bytes(&c.args, anchor, sizeof(*anchor));
-	rc = remote_call(&c, MOVE_OBJECTS);
-	if (rc == 0) {
-		anchor_read(&c.reply, anchor);
+	if (rc == 0)
 		*nr = (uint32_t)codec_rd_varint_max(&c.reply, *nr);
-	}
-	for (uint32_t i = 0; rc == 0 && i < *nr; i++) {
-		oids[i].lo = codec_rd_u64(&c.reply);
-		oids[i].hi = codec_rd_u64(&c.reply);
-	}
+	for (uint32_t i = 0; rc == 0 && i < *nr; i++)
+		wire_read(&c.reply, &oids[i]);
 	return remote_call_end_der(&c, rc);
 }
 
@@ -360,18 +284,15 @@ static int
 keys_list(const struct source_object *obj, daos_key_t *dkey, uint32_t *nr, daos_key_desc_t *kds,
 	  d_iov_t *buf, daos_anchor_t *anchor)
 {
-	struct remote_call c;
+	struct remote_call c = object_call(obj, dkey, NULL);
 	uint64_t needed = 0;
 	int rc;
 
-	object_begin(&c, obj, dkey, NULL);
 	codec_wr_varint(&c.args, *nr);
 	codec_wr_varint(&c.args, buf->iov_buf_len);
-	codec_wr_bytes(&c.args, anchor, sizeof(*anchor));
-	rc = remote_call(&c, MOVE_KEYS);
+	rc = call_page(&c, MOVE_KEYS, anchor, &needed);
 	if (rc == 0) {
-		needed = kds[0].kd_key_len = codec_rd_u64(&c.reply);
-		anchor_read(&c.reply, anchor);
+		kds[0].kd_key_len = needed;
 		*nr = (uint32_t)codec_rd_varint_max(&c.reply, *nr);
 	}
 	for (size_t i = 0, at = 0; rc == 0 && i < *nr; at += kds[i++].kd_key_len) {
@@ -386,27 +307,21 @@ static int
 extents_list(const struct source_object *obj, daos_key_t *dkey, daos_iod_t *iod,
 	     daos_anchor_t *anchor)
 {
-	struct remote_call c;
-	int rc;
+	struct remote_call c = object_call(obj, dkey, &iod->iod_name);
+	const int rc = call_page(&c, MOVE_EXTENTS, anchor, NULL);
 
-	object_begin(&c, obj, dkey, &iod->iod_name);
-	codec_wr_bytes(&c.args, anchor, sizeof(*anchor));
-	rc = remote_call(&c, MOVE_EXTENTS);
-	if (rc == 0) {
-		anchor_read(&c.reply, anchor);
+	if (rc == 0)
 		move_rd_extents(&c.reply, iod);
-	}
 	return remote_call_end_der(&c, rc);
 }
 
 static int
 fetch(const struct source_object *obj, daos_key_t *dkey, daos_iod_t *iod, void *buf, uint64_t bytes)
 {
-	struct remote_call c;
+	struct remote_call c = object_call(obj, dkey, &iod->iod_name);
 	d_iov_t value;
 	int rc;
 
-	object_begin(&c, obj, dkey, &iod->iod_name);
 	if (buf == NULL) {
 		rc = remote_call(&c, MOVE_SIZE);
 		if (rc == 0)

@@ -38,8 +38,8 @@ int source_props(const struct source_handle *cont, const uint32_t *types, uint32
 /* Get the settings of a POSIX container. In *ret a class is 0 if it is the automatic one.
  * *ret_usual has the classes of directories and files in any case. */
 int source_defaults(const struct source_handle *cont, dfs_attr_t *ret, struct fs_layout *ret_usual);
-/* Describe the attributes of a pool or container for reading. h must stay. */
-struct attr_target source_attrs(const struct source_handle *h);
+/* attr_fetch() for a struct source_handle. */
+int source_attr_fetch(const void *handle, const char *name, d_iov_t *ret);
 /* indexed: its objects can be listed. */
 int source_snapshot_create(const struct source_handle *cont, bool indexed, daos_epoch_t *ret_epoch);
 int source_snapshot_destroy(const struct source_handle *cont, daos_epoch_t epoch);

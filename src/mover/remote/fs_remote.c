@@ -24,29 +24,30 @@ struct remote_node {
 	uint8_t head[];
 };
 
-/* Begin a request about a node, or with a name about an entry of it. */
-static void
-call_begin(struct remote_call *c, const struct fs_node *node, const char *name)
-{
-	remote_call_init(c, node->fs->remote);
-	codec_wr_u64(&c->args, node->remote->handle);
-	if (name != NULL)
-		codec_wr_str(&c->args, name);
-}
+/* remote_call_of() and remote_ask() with a node as the first argument. */
+#define node_call(node, ...)                                                                       \
+	remote_call_of((node)->fs->remote, (node)->remote->handle __VA_OPT__(, ) __VA_ARGS__)
+#define node_ask(node, op, arguments, results)                                                     \
+	errno_of(remote_ask((node)->fs->remote, op,                                                \
+			    ((node)->remote->handle, WIRE_LIST_OF arguments), results))
 
 static int
-call_send(struct remote_call *c, uint32_t op)
+errno_of(int status)
 {
-	const int rc = remote_call(c, op);
+	return status < 0 ? EIO : status;
+}
 
-	return rc < 0 ? EIO : rc;
+static bool
+child_has(const struct fs *fs, enum wire_cap cap)
+{
+	return (remote_hello(fs->remote)->caps & cap) != 0;
 }
 
 /* For a request without results. */
 static int
 call_run(struct remote_call *c, uint32_t op)
 {
-	return remote_call_end(c, call_send(c, op));
+	return errno_of(remote_call_end(c, remote_call(c, op)));
 }
 
 /* Send a request that opens a node. */
@@ -56,7 +57,7 @@ call_open(struct remote_call *c, uint32_t op, enum wire_open how, const struct f
 {
 	struct remote_node fields = {.writes = how == WIRE_OPEN_WRITE}, *node = NULL;
 	const void *head = "";
-	int rc = call_send(c, op);
+	int rc = errno_of(remote_call(c, op));
 
 	if (rc == 0 && how == WIRE_OPEN_HEAD) {
 		fields.no_xattrs = !codec_rd_bool(&c->reply);
@@ -88,11 +89,8 @@ call_open(struct remote_call *c, uint32_t op, enum wire_open how, const struct f
 static int
 remote_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 {
-	struct remote_call c;
+	struct remote_call c = remote_call_of(fs->remote, fs->mount, path);
 
-	remote_call_init(&c, fs->remote);
-	codec_wr_u64(&c.args, fs->mount);
-	codec_wr_str(&c.args, path);
 	return call_open(&c, WIRE_OPEN_PATH, WIRE_OPEN_DIR, fs, ret);
 }
 
@@ -104,9 +102,8 @@ remote_open_entry(const struct fs_node *dir, const char *name, int flags, struct
 				   : flags == O_RDWR             ? WIRE_OPEN_WRITE
 				   : dir->fs->access == O_RDONLY ? WIRE_OPEN_HEAD
 								 : WIRE_OPEN_READ;
-	struct remote_call c;
+	struct remote_call c = node_call(dir, name);
 
-	call_begin(&c, dir, name);
 	codec_wr_varint(&c.args, how);
 	return call_open(&c, WIRE_OPEN, how, dir->fs, ret);
 }
@@ -116,15 +113,11 @@ remote_create(const struct fs_node *dir, const char *name, const struct fs_new *
 	      struct fs_node *ret)
 {
 	const bool is_special = !S_ISREG(what->mode) && !S_ISDIR(what->mode);
-	struct remote_call c;
+	struct remote_call c = node_call(dir, name, what->mode);
 
-	call_begin(&c, dir, name);
-	codec_wr_u32(&c.args, what->mode);
-	if (is_special) {
-		codec_wr_u64(&c.args, what->device);
-		codec_wr_str(&c.args, S_ISLNK(what->mode) ? what->target : "");
-	}
-	if ((remote_hello(dir->fs->remote)->caps & WIRE_CAP_CHARGES) != 0)
+	if (is_special)
+		wire_write(&c.args, what->device, S_ISLNK(what->mode) ? what->target : "");
+	if (child_has(dir->fs, WIRE_CAP_CHARGES))
 		codec_wr_u32(&c.args, what->uid);
 	return is_special
 		   ? call_run(&c, WIRE_SPECIAL)
@@ -152,12 +145,11 @@ static int
 remote_store(const struct fs_node *dir, struct fs_file *f)
 {
 	char temp[TEMP_NAME_SIZE];
-	struct remote_call c;
 	int rc = ENOTSUP;
 
 	if ((f->what & FS_MODE) != 0 && f->st.st_size <= WIRE_DATA_MAX) {
-		call_begin(&c, dir, temp_name(f->name, temp));
-		codec_wr_str(&c.args, f->name);
+		struct remote_call c = node_call(dir, temp_name(f->name, temp), f->name);
+
 		attrs_write(&c.args, &f->st, f->what);
 		codec_wr_bool(&c.args, (f->what & FS_XATTRS) != 0);
 		c.data = f->data;
@@ -183,15 +175,12 @@ remote_fit_owner(const struct fs *fs, struct stat *st)
 static int
 remote_close_node(struct fs_node *node)
 {
-	struct remote_call c;
 	int rc = 0;
 
-	if (node->remote->writes) {
-		call_begin(&c, node, NULL);
-		rc = call_run(&c, WIRE_RELEASE);
-	} else {
+	if (node->remote->writes)
+		rc = node_ask(node, WIRE_RELEASE, (), ());
+	else
 		remote_release_later(node->fs->remote, node->remote->handle);
-	}
 	free(node->remote);
 	node->remote = NULL;
 	return rc;
@@ -208,8 +197,8 @@ remote_list(struct fs_node *dir, struct fs_entry *entries, uint32_t *ret_nr)
 	*ret_nr = 0;
 	if (dir->remote->listed)
 		return 0;
-	call_begin(&c, dir, NULL);
-	rc = call_send(&c, WIRE_LIST);
+	c = node_call(dir);
+	rc = errno_of(remote_call(&c, WIRE_LIST));
 	if (rc == 0) {
 		ends = codec_rd_bool(&c.reply);
 		nr = (uint32_t)codec_rd_varint_max(&c.reply, WIRE_NAMES_MAX);
@@ -237,12 +226,10 @@ type_is_known(mode_t mode)
 static int
 remote_stat(const struct fs_node *node, const char *name, struct stat *ret)
 {
-	struct remote_call c;
+	struct remote_call c = node_call(node, name != NULL ? name : "");
+	int rc = errno_of(remote_call(&c, WIRE_STAT));
 	daos_obj_id_t oid;
-	int rc;
 
-	call_begin(&c, node, name != NULL ? name : "");
-	rc = call_send(&c, WIRE_STAT);
 	if (rc == 0) {
 		wire_rd_stat(&c.reply, ret, &oid);
 		fs_identify(node->fs, oid, ret);
@@ -254,9 +241,8 @@ remote_stat(const struct fs_node *node, const char *name, struct stat *ret)
 static int
 remote_set_attr(const struct fs_node *node, const char *name, const struct stat *st, int what)
 {
-	struct remote_call c;
+	struct remote_call c = node_call(node, name != NULL ? name : "");
 
-	call_begin(&c, node, name != NULL ? name : "");
 	attrs_write(&c.args, st, what);
 	return call_run(&c, WIRE_SET_ATTR);
 }
@@ -264,14 +250,7 @@ remote_set_attr(const struct fs_node *node, const char *name, const struct stat 
 static int
 remote_read_link(const struct fs_node *dir, const char *name, char target[PATH_MAX])
 {
-	struct remote_call c;
-	int rc;
-
-	call_begin(&c, dir, name);
-	rc = call_send(&c, WIRE_READ_LINK);
-	if (rc == 0)
-		codec_rd_str(&c.reply, target, PATH_MAX);
-	return remote_call_end(&c, rc);
+	return node_ask(dir, WIRE_READ_LINK, (name), ((char(*)[PATH_MAX])target));
 }
 
 static int
@@ -279,17 +258,12 @@ remote_link(const struct fs_node *dir, const char *name, const struct fs_node *n
 	    const char *new_name)
 {
 	struct fs_node file = {0};
-	struct remote_call c;
-	int rc = (remote_hello(dir->fs->remote)->caps & WIRE_CAP_HARD_LINKS) == 0
-		     ? ENOTSUP
-		     : remote_open_entry(dir, name, O_PATH, &file);
+	int rc = child_has(dir->fs, WIRE_CAP_HARD_LINKS)
+		     ? remote_open_entry(dir, name, O_PATH, &file)
+		     : ENOTSUP;
 
-	if (rc == 0) {
-		call_begin(&c, &file, NULL);
-		codec_wr_u64(&c.args, new_dir->remote->handle);
-		codec_wr_str(&c.args, new_name);
-		rc = call_run(&c, WIRE_LINK);
-	}
+	if (rc == 0)
+		rc = node_ask(&file, WIRE_LINK, (new_dir->remote->handle, new_name), ());
 	fs_close(&file);
 	return rc;
 }
@@ -298,34 +272,13 @@ static int
 remote_rename(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
 	      const char *new_name)
 {
-	struct remote_call c;
-
-	call_begin(&c, dir, name);
-	codec_wr_u64(&c.args, new_dir->remote->handle);
-	codec_wr_str(&c.args, new_name);
-	return call_run(&c, WIRE_RENAME);
+	return node_ask(dir, WIRE_RENAME, (name, new_dir->remote->handle, new_name), ());
 }
 
 static int
 remote_unlink(const struct fs_node *dir, const char *name)
 {
-	struct remote_call c;
-
-	call_begin(&c, dir, name);
-	return call_run(&c, WIRE_REMOVE);
-}
-
-/* Call fn for pieces of the range that fit a request. */
-static int
-pieces_run(const struct fs_node *file, struct fs_range r,
-	   int (*fn)(const struct fs_node *file, struct fs_range r))
-{
-	int rc = 0;
-
-	for (uint64_t at = 0; rc == 0 && at < r.len; at += WIRE_DATA_MAX)
-		rc = fn(file, (struct fs_range){(uint8_t *)r.buf + at, r.off + at,
-						MIN(WIRE_DATA_MAX, r.len - at)});
-	return rc;
+	return node_ask(dir, WIRE_REMOVE, (name), ());
 }
 
 /* Decode a reply to WIRE_READ_SPARSE, and return the number of bytes that it stands for. */
@@ -353,20 +306,14 @@ sparse_take(struct codec_rd *rd, struct fs_range into)
 static int
 piece_read(const struct fs_node *file, struct fs_range r)
 {
-	const bool is_sparse = (remote_hello(file->fs->remote)->caps & WIRE_CAP_READ_SPARSE) != 0;
-	struct remote_call c;
+	const bool is_sparse = child_has(file->fs, WIRE_CAP_READ_SPARSE);
+	struct remote_call c = node_call(file, r.off);
 	size_t len = 0;
 	int rc;
 
-	if (r.off <= file->remote->head_len && r.len <= file->remote->head_len - r.off) {
-		memcpy(r.buf, file->remote->head + r.off, r.len);
-		return 0;
-	}
-	call_begin(&c, file, NULL);
-	codec_wr_u64(&c.args, r.off);
 	codec_wr_varint(&c.args, r.len);
 	c.expected_bytes = r.len;
-	rc = call_send(&c, is_sparse ? WIRE_READ_SPARSE : WIRE_READ);
+	rc = errno_of(remote_call(&c, is_sparse ? WIRE_READ_SPARSE : WIRE_READ));
 	if (rc == 0 && is_sparse) {
 		len = sparse_take(&c.reply, r);
 	} else if (rc == 0) {
@@ -378,73 +325,66 @@ piece_read(const struct fs_node *file, struct fs_range r)
 }
 
 static int
-piece_write(const struct fs_node *file, struct fs_range r)
-{
-	struct remote_call c;
-
-	call_begin(&c, file, NULL);
-	codec_wr_u64(&c.args, r.off);
-	c.data = r.buf;
-	c.data_len = r.len;
-	return call_run(&c, WIRE_WRITE);
-}
-
-static int
-piece_punch(const struct fs_node *file, struct fs_range r)
-{
-	struct remote_call c;
-
-	call_begin(&c, file, NULL);
-	codec_wr_u64(&c.args, r.off);
-	codec_wr_varint(&c.args, r.len);
-	return call_run(&c, WIRE_ZERO);
-}
-
-static int
 remote_read(const struct fs_node *file, struct fs_range r)
 {
-	return pieces_run(file, r, piece_read);
+	int rc = 0;
+
+	if (r.len > 0 && r.off <= file->remote->head_len &&
+	    r.len <= file->remote->head_len - r.off) {
+		memcpy(r.buf, file->remote->head + r.off, r.len);
+		return 0;
+	}
+	for (uint64_t at = 0; rc == 0 && at < r.len; at += WIRE_DATA_MAX)
+		rc = piece_read(file, (struct fs_range){(uint8_t *)r.buf + at, r.off + at,
+							MIN(WIRE_DATA_MAX, r.len - at)});
+	return rc;
 }
 
 static int
 remote_write(const struct fs_node *file, struct fs_range r)
 {
-	return pieces_run(file, r, piece_write);
+	int rc = 0;
+
+	for (uint64_t at = 0; rc == 0 && at < r.len; at += WIRE_DATA_MAX) {
+		struct remote_call c = node_call(file, r.off + at);
+
+		c.data = (uint8_t *)r.buf + at;
+		c.data_len = MIN(WIRE_DATA_MAX, r.len - at);
+		rc = call_run(&c, WIRE_WRITE);
+	}
+	return rc;
 }
 
 static int
 remote_punch(const struct fs_node *file, struct fs_range r)
 {
-	return pieces_run(file, r, piece_punch);
+	int rc = 0;
+
+	for (uint64_t at = 0; rc == 0 && at < r.len; at += WIRE_DATA_MAX) {
+		struct remote_call c = node_call(file, r.off + at);
+
+		codec_wr_varint(&c.args, MIN(WIRE_DATA_MAX, r.len - at));
+		rc = call_run(&c, WIRE_ZERO);
+	}
+	return rc;
 }
 
 static uint64_t
 remote_next_data(const struct fs_node *file, uint64_t off)
 {
-	struct remote_call c;
 	uint64_t data = off;
-	int rc;
 
-	if ((remote_hello(file->fs->remote)->caps & WIRE_CAP_HOLES) == 0)
-		return off;
-	call_begin(&c, file, NULL);
-	codec_wr_u64(&c.args, off);
-	rc = call_send(&c, WIRE_NEXT_DATA);
-	if (rc == 0)
-		data = codec_rd_u64(&c.reply);
-	return remote_call_end(&c, rc) == 0 && data > off ? data : off;
+	return child_has(file->fs, WIRE_CAP_HOLES) &&
+		       node_ask(file, WIRE_NEXT_DATA, (off), (&data)) == 0 && data > off
+		   ? data
+		   : off;
 }
 
 /* In this project's libdfs a write is durable when it returns. */
 static int
 remote_sync(const struct fs_node *file)
 {
-	struct remote_call c;
-
-	if ((remote_hello(file->fs->remote)->caps & WIRE_CAP_OURS) != 0)
-		return 0;
-	call_begin(&c, file, NULL);
-	return call_run(&c, WIRE_SYNC);
+	return child_has(file->fs, WIRE_CAP_OURS) ? 0 : node_ask(file, WIRE_SYNC, (), ());
 }
 
 /* Each name of a list has its end, and fits an entry's. */
@@ -470,8 +410,8 @@ xattr_fetch(const struct fs_node *node, const char *name, void *buf, size_t *siz
 		*size = 0;
 		return name != NULL ? ENODATA : 0;
 	}
-	call_begin(&c, node, name);
-	rc = call_send(&c, name != NULL ? WIRE_GET_XATTR : WIRE_LIST_XATTR);
+	c = name != NULL ? node_call(node, name) : node_call(node);
+	rc = errno_of(remote_call(&c, name != NULL ? WIRE_GET_XATTR : WIRE_LIST_XATTR));
 	if (rc == 0) {
 		bytes = wire_rd_rest(&c.reply, size);
 		if (*size > XATTR_SIZE_MAX || (name == NULL && !names_are_valid(bytes, *size)))
@@ -492,14 +432,13 @@ remote_list_xattr(const struct fs_node *node, char *buf, size_t *size)
 static int
 remote_set_xattr(const struct fs_node *node, const char *name, const void *buf, size_t size)
 {
-	const bool has_acls = (remote_hello(node->fs->remote)->caps & WIRE_CAP_OURS) != 0;
+	const bool has_acls = child_has(node->fs, WIRE_CAP_OURS);
 	struct remote_call c;
 
 	if (strncmp(name, "system.", strlen("system.")) == 0 &&
 	    (!has_acls || (strcmp(name, ACL_ACCESS) != 0 && strcmp(name, ACL_DEFAULT) != 0)))
 		return ENOTSUP; /* libdfs would store an ACL that nothing enforces */
-	call_begin(&c, node, name);
-	codec_wr_bool(&c.args, buf == NULL);
+	c = node_call(node, name, (bool)(buf == NULL));
 	c.data = buf;
 	c.data_len = buf != NULL ? size : 0;
 	return call_run(&c, WIRE_SET_XATTR);
@@ -510,18 +449,12 @@ remote_layout(const struct fs_node *node, const struct stat *st, struct fs_layou
 {
 	const int etag_rc =
 	    S_ISDIR(st->st_mode) ? ENODATA : xattr_fetch(node, DFS_S3_XATTR, NULL, &(size_t){0});
-	struct remote_call c;
-	int rc;
 
-	call_begin(&c, node, NULL);
-	rc = call_send(&c, WIRE_LAYOUT);
-	if (rc == 0) {
-		*ret = (struct fs_layout){.oclass = codec_rd_u32(&c.reply),
-					  .ctime_ns = etag_rc == 0 ? time_ns(st->st_ctim) : 0};
-		ret->default_oclass = codec_rd_u32(&c.reply);
-		ret->chunk_bytes = codec_rd_u64(&c.reply);
-	}
-	return remote_call_end(&c, rc) ?: etag_rc == ENODATA ? 0 : etag_rc;
+	ret->ctime_ns = etag_rc == 0 ? time_ns(st->st_ctim) : 0;
+	return node_ask(node, WIRE_LAYOUT, (),
+			(&ret->oclass, &ret->default_oclass, &ret->chunk_bytes))
+		   ?: etag_rc == ENODATA ? 0
+					 : etag_rc;
 }
 
 static const struct fs_ops remote_ops = {
@@ -561,14 +494,7 @@ static const struct fs_ops remote_ops = {
 int
 remote_protection(const struct fs_node *node, uint32_t *ret_flags)
 {
-	struct remote_call c;
-	int rc;
-
-	call_begin(&c, node, NULL);
-	rc = call_send(&c, WIRE_PROTECTION);
-	if (rc == 0)
-		*ret_flags = codec_rd_u32(&c.reply);
-	return remote_call_end(&c, rc);
+	return node_ask(node, WIRE_PROTECTION, (), (ret_flags));
 }
 
 /* The group and the ACL stay behind: their names belong to this system. */
@@ -577,24 +503,17 @@ remote_cont_create(struct remote *r, uint64_t pool, const char *label, const dfs
 		   uuid_t ret_uuid)
 {
 	const uint32_t nr = attr->da_props != NULL ? attr->da_props->dpp_nr : 0;
-	struct remote_call c;
+	struct remote_call c = remote_call_of(r, pool, label, attr->da_dir_oclass_id,
+					      attr->da_file_oclass_id, attr->da_chunk_size);
 	int rc;
 
-	remote_call_init(&c, r);
-	codec_wr_u64(&c.args, pool);
-	codec_wr_str(&c.args, label);
-	codec_wr_u32(&c.args, attr->da_dir_oclass_id);
-	codec_wr_u32(&c.args, attr->da_file_oclass_id);
-	codec_wr_u64(&c.args, attr->da_chunk_size);
 	for (uint32_t i = 0; i < nr; i++) {
 		const struct daos_prop_entry *e = &attr->da_props->dpp_entries[i];
 
-		if (wire_prop_is_number(e->dpe_type)) {
-			codec_wr_u32(&c.args, e->dpe_type);
-			codec_wr_u64(&c.args, e->dpe_val);
-		}
+		if (wire_prop_is_number(e->dpe_type))
+			wire_write(&c.args, e->dpe_type, e->dpe_val);
 	}
-	rc = call_send(&c, WIRE_CONT_CREATE);
+	rc = errno_of(remote_call(&c, WIRE_CONT_CREATE));
 	if (rc == 0)
 		codec_rd_uuid(&c.reply, ret_uuid);
 	return remote_call_end(&c, rc);
@@ -610,18 +529,10 @@ remote_mount(struct remote *r, uint64_t cont, const uuid_t uuid, int access, dao
 			.access = access,
 			.epoch = epoch,
 			.dev = hash_bytes(uuid, sizeof(uuid_t), 0)};
-	struct remote_call c;
-	int rc;
+	const bool writes = access != O_RDONLY;
+	const int rc =
+	    errno_of(remote_ask(r, WIRE_MOUNT, (cont, writes, checks, epoch), (&fs.mount)));
 
-	remote_call_init(&c, r);
-	codec_wr_u64(&c.args, cont);
-	codec_wr_bool(&c.args, access != O_RDONLY);
-	codec_wr_bool(&c.args, checks);
-	codec_wr_u64(&c.args, epoch);
-	rc = call_send(&c, WIRE_MOUNT);
-	if (rc == 0)
-		fs.mount = codec_rd_u64(&c.reply);
-	rc = remote_call_end(&c, rc);
 	if (rc == 0)
 		*ret = fs;
 	return rc;

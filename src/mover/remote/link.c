@@ -107,7 +107,7 @@ session_ask(struct remote *r, struct session *s, uint32_t op)
 
 	if (c == NULL)
 		return;
-	remote_call_init(c, r);
+	*c = remote_call_of(r);
 	if (op == WIRE_JOIN)
 		codec_wr_uuid(&c->args, r->invitation);
 	pthread_mutex_lock(&r->lock);
@@ -287,13 +287,6 @@ link_run(void *arg)
 
 /* --- calls --- */
 
-void
-remote_call_init(struct remote_call *c, struct remote *r)
-{
-	*c = (struct remote_call){.remote = r, .wake_fd = -1};
-	codec_wr_init(&c->args, WIRE_BODY_MAX);
-}
-
 static int
 call_queue(struct remote_call *c, uint32_t op)
 {
@@ -371,8 +364,7 @@ remote_release_later(struct remote *r, uint64_t handle)
 
 	if (c == NULL)
 		return;
-	remote_call_init(c, r);
-	codec_wr_u64(&c->args, handle);
+	*c = remote_call_of(r, handle);
 	if (call_queue(c, WIRE_RELEASE) != 0) {
 		codec_wr_fini(&c->args);
 		free(c);
@@ -384,13 +376,10 @@ remote_release_later(struct remote *r, uint64_t handle)
 static int
 greet(struct remote *r)
 {
-	struct remote_call c;
-	int rc;
+	/* With twice its own timeout, the mover is the first to give up. */
+	struct remote_call c = remote_call_of(r, (uint32_t)WIRE_VERSION, 2 * r->timeout_s);
+	int rc = remote_call(&c, WIRE_HELLO);
 
-	remote_call_init(&c, r);
-	codec_wr_u32(&c.args, WIRE_VERSION);
-	codec_wr_u32(&c.args, 2 * r->timeout_s); /* so that the mover is the first to give up */
-	rc = remote_call(&c, WIRE_HELLO);
 	if (rc == 0)
 		wire_rd_hello(&c.reply, &r->hello);
 	rc = remote_call_end(&c, rc);
@@ -430,11 +419,9 @@ trip_measure_ms(struct remote *r)
 
 	for (int i = 0; i < TRIP_SAMPLES && trip_ms >= NEAR_TRIP_MS; i++) {
 		const uint64_t sent_ms = monotonic_ms();
-		struct remote_call c;
 		uint64_t took_ms;
 
-		remote_call_init(&c, r);
-		if (remote_call_end(&c, remote_call(&c, WIRE_PING)) != 0)
+		if (remote_ask(r, WIRE_PING, (), ()) != 0)
 			return 0;
 		took_ms = monotonic_ms() - sent_ms;
 		trip_ms = MIN(trip_ms, took_ms);
@@ -447,16 +434,8 @@ remote_sessions_add(struct remote *r, struct remote_login login)
 {
 	const uint64_t trip_ms = login.session_max > 1 ? trip_measure_ms(r) : 0;
 	const uint32_t nr = (uint32_t)MIN(1 + trip_ms / TRIP_MS_PER_SESSION, login.session_max);
-	struct remote_call c;
-	int rc;
 
-	if (trip_ms < NEAR_TRIP_MS)
-		return;
-	remote_call_init(&c, r);
-	rc = remote_call(&c, WIRE_INVITE);
-	if (rc == 0)
-		codec_rd_uuid(&c.reply, r->invitation);
-	if (remote_call_end(&c, rc) != 0)
+	if (trip_ms < NEAR_TRIP_MS || remote_ask(r, WIRE_INVITE, (), (r->invitation)) != 0)
 		return;
 	r->login = login;
 	r->wanted_nr = nr;

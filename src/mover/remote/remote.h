@@ -63,11 +63,28 @@ struct remote_call {
 	int status;
 	void *body;
 };
-void remote_call_init(struct remote_call *c, struct remote *r);
+/* Return a request with these first arguments. */
+#define remote_call_of(r, ...)                                                                     \
+	({                                                                                         \
+		struct remote_call new_ = {.remote = (r), .wake_fd = -1};                          \
+		codec_wr_init(&new_.args, WIRE_BODY_MAX);                                          \
+		wire_write(&new_.args, __VA_ARGS__);                                               \
+		new_;                                                                              \
+	})
 /* Send it, and return the status of the reply: 0, an errno value or -DER_*. */
 int remote_call(struct remote_call *c, uint32_t op);
 /* Free the reply, and return rc. If that is 0 but the reply is malformed, the link breaks. */
 int remote_call_end(struct remote_call *c, int rc);
+/* All three, with the arguments and the pointers to the results in parentheses. */
+#define remote_ask(r, op, arguments, results)                                                      \
+	({                                                                                         \
+		struct remote_call c_ = remote_call_of(r, WIRE_LIST_OF arguments);                 \
+		const int rc_ = remote_call(&c_, op);                                              \
+		if (rc_ == 0)                                                                      \
+			wire_read(&c_.reply, WIRE_LIST_OF results);                                \
+		remote_call_end(&c_, rc_);                                                         \
+	})
+#define remote_ask_der(r, ...) remote_der(r, remote_ask(r, __VA_ARGS__))
 /* Release a handle of any kind, and do not wait. */
 void remote_release_later(struct remote *r, uint64_t handle);
 

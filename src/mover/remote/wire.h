@@ -53,7 +53,7 @@ enum wire_op {
 	WIRE_LINK,        /* file, directory, name */
 	WIRE_RENAME,      /* node, name, node, name */
 	WIRE_REMOVE,      /* node, name */
-	WIRE_READ,        /* node, offset, length -> data */
+	WIRE_READ,        /* node, offset, length -> data; only without WIRE_CAP_READ_SPARSE */
 	WIRE_WRITE,       /* node, offset, data */
 	WIRE_ZERO,        /* node, offset, length */
 	WIRE_NEXT_DATA,   /* node, offset -> offset */
@@ -66,13 +66,13 @@ enum wire_op {
 	WIRE_CLAIM, /* container, family, part, parts -> name, or "" where locks are unknown */
 	WIRE_CLAIM_RELEASE, /* container, name */
 
-	/* These are new in release 8, and fail with errno values. */
+	/* These fail with errno values again. */
 	WIRE_PING,
 	WIRE_INVITE,      /* -> an invitation of 16 bytes, with which further sessions join */
 	WIRE_JOIN,        /* invitation; it is the only request to the process of such a session */
 	WIRE_READ_SPARSE, /* node, offset, length -> {number of zeros, blob of data} */
 
-	WIRE_PROTECTION, /* release 9, with errno values: node -> its E_PROTECTED */
+	WIRE_PROTECTION, /* node -> its E_PROTECTED */
 
 	WIRE_OP_MOVE = 64, /* up to 127: ../move */
 };
@@ -116,6 +116,35 @@ void wire_wr_hello(struct codec_wr *wr, const struct wire_hello *hello);
 void wire_rd_hello(struct codec_rd *rd, struct wire_hello *ret);
 void wire_wr_stat(struct codec_wr *wr, const struct stat *st, daos_obj_id_t oid);
 void wire_rd_stat(struct codec_rd *rd, struct stat *ret, daos_obj_id_t *ret_oid);
+
+enum wire_type { WIRE_BOOL, WIRE_U32, WIRE_U64, WIRE_TEXT, WIRE_UUID, WIRE_OID };
+
+void wire_wr_oid(struct codec_wr *wr, daos_obj_id_t oid);
+void wire_rd_value(struct codec_rd *rd, enum wire_type type, void *to, size_t size);
+
+/* wire_write(wr, values...) and wire_read(rd, pointers...) take up to six. The type of each decides
+ * its encoding, and a text is read through a pointer to its whole array. */
+#define wire_write(...) ({WIRE_EACH(WIRE_WRITE_ONE, __VA_ARGS__)})
+#define wire_read(...)  ({WIRE_EACH(WIRE_READ_ONE, __VA_ARGS__)})
+
+/* clang-format off */
+#define WIRE_WRITE_ONE(wr, v) \
+	_Generic(v, bool: codec_wr_bool, uint32_t: codec_wr_u32, uint64_t: codec_wr_u64, \
+		 char *: codec_wr_str, const char *: codec_wr_str, \
+		 daos_obj_id_t: wire_wr_oid)(wr, v);
+#define WIRE_READ_ONE(rd, p) \
+	wire_rd_value(rd, _Generic(p, bool *: WIRE_BOOL, uint32_t *: WIRE_U32, \
+				   uint64_t *: WIRE_U64, char (*)[]: WIRE_TEXT, \
+				   uint8_t *: WIRE_UUID, daos_obj_id_t *: WIRE_OID), \
+		      p, sizeof(*(p)));
+/* clang-format on */
+#define WIRE_EACH(f, io, ...) __VA_OPT__(WIRE_6(f, io, __VA_ARGS__))
+#define WIRE_6(f, io, v, ...) f(io, v) __VA_OPT__(WIRE_5(f, io, __VA_ARGS__))
+#define WIRE_5(f, io, v, ...) f(io, v) __VA_OPT__(WIRE_4(f, io, __VA_ARGS__))
+#define WIRE_4(f, io, v, ...) f(io, v) __VA_OPT__(WIRE_3(f, io, __VA_ARGS__))
+#define WIRE_3(f, io, v, ...) f(io, v) __VA_OPT__(WIRE_2(f, io, __VA_ARGS__))
+#define WIRE_2(f, io, v, ...) f(io, v) __VA_OPT__(f(io, __VA_ARGS__))
+#define WIRE_LIST_OF(...)     __VA_ARGS__
 
 /* The other properties of a container hold pointers. */
 static inline bool

@@ -68,7 +68,6 @@ parser_start(uint8_t sample[SAMPLE_MAX])
 	    {WIRE_OPEN_PATH, "hs", {"/"}, {MOUNT}},
 	    {WIRE_CREATE, "hsi", {"file"}, {ROOT, S_IFREG | 0644}},
 	    {WIRE_WRITE, "hll", {0}, {FILE_NODE, 5, 42}},
-	    {WIRE_READ, "hlb", {0}, {FILE_NODE, 0, 100}},
 	    {WIRE_READ_SPARSE, "hlb", {0}, {FILE_NODE, 0, 100}},
 	    {WIRE_PING, "", {0}, {0}},
 	    {WIRE_ZERO, "hlb", {0}, {FILE_NODE, 6, 2}},

@@ -5,14 +5,11 @@
 #ifndef MOVER_REMOTE_CHILD_H
 #define MOVER_REMOTE_CHILD_H
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include <daos.h>
-#include <daos_fs.h>
-
+#include "mover/public_api.h"
 #include "mover/remote/wire.h"
 
 /* A pointer to a zeroed structure with spare room behind it. The libraries of a later DAOS may have
@@ -135,6 +132,8 @@ void invitation_leave(int fd);
 struct handle *request_handle(struct request *q, unsigned kinds);
 /* Return EPROTO unless all arguments were read, and were valid. */
 int request_end(struct request *q);
+/* The same after wire_read() of the last arguments. */
+#define request_read(q, ...) (wire_read(&(q)->args, __VA_ARGS__), request_end(q))
 /* Register a copy of h, and add its number to the reply. After an error h has been released. */
 int handle_reply(struct request *q, struct handle *h);
 /* Answer requests until the input ends, and then release all handles. False: it was malformed. */

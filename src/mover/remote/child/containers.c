@@ -22,11 +22,8 @@ op_pool_open(struct request *q)
 	struct handle pool = {.kind = HANDLE_POOL, .release = pool_release};
 	char name[LABEL_SIZE];
 	uint32_t flags;
-	int rc;
+	int rc = request_read(q, &name, &flags);
 
-	codec_rd_str(&q->args, name, sizeof(name));
-	flags = codec_rd_u32(&q->args);
-	rc = request_end(q);
 	if (rc == 0)
 		rc = daos_pool_connect(name, NULL, flags, &pool.poh, NULL, NULL);
 	return rc != 0 ? rc : handle_reply(q, &pool);
@@ -46,11 +43,8 @@ op_cont_open(struct request *q)
 	daos_cont_info_t *info = WITH_ROOM(daos_cont_info_t);
 	char name[LABEL_SIZE];
 	uint32_t flags;
-	int rc;
+	int rc = request_read(q, &name, &flags);
 
-	codec_rd_str(&q->args, name, sizeof(name));
-	flags = codec_rd_u32(&q->args);
-	rc = request_end(q);
 	if (rc == 0)
 		rc = daos_cont_open(cont.parent->poh, name, flags, &cont.coh, info, NULL);
 	if (rc == 0)
@@ -70,14 +64,11 @@ op_cont_create(struct request *q)
 	uuid_t uuid = {0};
 	int rc;
 
-	codec_rd_str(&q->args, label, sizeof(label));
-	attr->da_dir_oclass_id = codec_rd_u32(&q->args);
-	attr->da_file_oclass_id = codec_rd_u32(&q->args);
-	attr->da_chunk_size = codec_rd_u64(&q->args);
+	wire_read(&q->args, &label, &attr->da_dir_oclass_id, &attr->da_file_oclass_id,
+		  &attr->da_chunk_size);
 	for (uint32_t i = 0; i < WIRE_PROPS_MAX && codec_rd_left(&q->args) > 0;
 	     props.dpp_nr = ++i) {
-		entries[i].dpe_type = codec_rd_u32(&q->args);
-		entries[i].dpe_val = codec_rd_u64(&q->args);
+		wire_read(&q->args, &entries[i].dpe_type, &entries[i].dpe_val);
 		if (!wire_prop_is_number(entries[i].dpe_type))
 			codec_rd_fail(&q->args);
 	}
@@ -116,10 +107,8 @@ snapshots_reply(struct request *q, daos_handle_t coh, int *nr)
 			v[i].epoch = epochs[i];
 		qsort(v, *nr, sizeof(*v), compare_u64);
 		codec_wr_varint(&q->reply, *nr);
-		for (int i = 0; i < *nr; i++) {
-			codec_wr_u64(&q->reply, v[i].epoch);
-			codec_wr_str(&q->reply, v[i].name);
-		}
+		for (int i = 0; i < *nr; i++)
+			wire_write(&q->reply, v[i].epoch, v[i].name);
 	}
 	free(names);
 	free(epochs);
@@ -148,10 +137,8 @@ op_snapshot_create(struct request *q)
 	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	char name[DAOS_SNAPSHOT_MAX_LEN];
 	daos_epoch_t epoch = 0;
-	int rc;
+	int rc = request_read(q, &name);
 
-	codec_rd_str(&q->args, name, sizeof(name));
-	rc = request_end(q);
 	if (rc == 0)
 		rc = daos_cont_create_snap(cont->coh, &epoch, name[0] != '\0' ? name : NULL, NULL);
 	codec_wr_u64(&q->reply, epoch);
@@ -165,9 +152,7 @@ op_snapshot_destroy(struct request *q)
 	const daos_epoch_t epoch = codec_rd_u64(&q->args);
 	const int rc = request_end(q);
 
-	return rc != 0
-		   ? rc
-		   : daos_cont_destroy_snap(cont->coh, (daos_epoch_range_t){epoch, epoch}, NULL);
+	return rc != 0 ? rc : snapshot_destroy(cont->coh, epoch);
 }
 
 static int
@@ -176,12 +161,8 @@ op_claim(struct request *q)
 	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	char name[LOCK_NAME_SIZE] = "";
 	struct claim claim;
-	int rc;
+	int rc = request_read(q, &claim.family, &claim.part_idx, &claim.part_nr);
 
-	codec_rd_str(&q->args, claim.family, sizeof(claim.family));
-	claim.part_idx = codec_rd_u32(&q->args);
-	claim.part_nr = codec_rd_u32(&q->args);
-	rc = request_end(q);
 	if (rc == 0 && q->extras->token != NULL && q->extras->silence != NULL)
 		rc = claim_try(&(struct claimer){cont->coh, q->extras->token, q->extras->silence},
 			       &claim, name);
@@ -194,10 +175,8 @@ op_claim_release(struct request *q)
 {
 	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	char name[LOCK_NAME_SIZE];
-	int rc;
+	int rc = request_read(q, &name);
 
-	codec_rd_str(&q->args, name, sizeof(name));
-	rc = request_end(q);
 	if (rc == 0)
 		claim_release(cont->coh, name);
 	return rc;
@@ -210,29 +189,19 @@ mount_release(struct handle *h)
 }
 
 static int
-mount_as(const struct handle *cont, int flags, daos_epoch_t epoch, dfs_t **ret)
-{
-	return epoch == 0 ? dfs_mount(cont->poh, cont->coh, flags, ret)
-			  : dfs_mount_snap(cont->poh, cont->coh, flags, epoch, NULL, ret);
-}
-
-static int
 op_mount(struct request *q)
 {
 	struct handle mount = {.kind = HANDLE_MOUNT,
 			       .parent = request_handle(q, HANDLE_CONT),
 			       .release = mount_release};
-	const bool writes = codec_rd_bool(&q->args), checks = codec_rd_bool(&q->args);
-	const daos_epoch_t epoch = codec_rd_u64(&q->args);
-	int rc = request_end(q);
+	bool writes, checks;
+	int rc = request_read(q, &writes, &checks, &mount.epoch);
 
 	if (rc != 0)
 		return rc;
-	mount.epoch = epoch;
 	mount.access = writes ? O_RDWR : O_RDONLY;
-	rc = mount_as(mount.parent, mount.access, epoch, &mount.dfs);
-	if (rc == EPERM)
-		rc = mount_as(mount.parent, mount.access | DFS_BALANCED, epoch, &mount.dfs);
+	rc = container_mount(mount.parent->poh, mount.parent->coh, mount.access, mount.epoch,
+			     &mount.dfs);
 	if (rc == 0 && checks && q->extras->check_permissions != NULL)
 		q->extras->check_permissions(mount.dfs);
 	if (rc == 0 && writes && geteuid() == 0 && q->extras->exceed != NULL)

@@ -23,11 +23,13 @@ struct place {
 	char name[NAME_MAX + 1];
 };
 
-static void
-place_read(struct request *q, struct place *ret)
+static struct place
+place_read(struct request *q)
 {
-	ret->at = request_handle(q, HANDLE_NODE);
-	codec_rd_str(&q->args, ret->name, sizeof(ret->name));
+	struct place p = {.at = request_handle(q, HANDLE_NODE)};
+
+	wire_read(&q->args, &p.name);
+	return p;
 }
 
 /* Return the flags that only name a file, for which no permission on it is needed. */
@@ -57,20 +59,15 @@ node_release(struct handle *h)
 static int
 node_reply(struct request *q, struct handle *from, dfs_obj_t *obj, mode_t type)
 {
-	mode_t mode = 0;
+	struct handle node = {
+	    .kind = HANDLE_NODE,
+	    .parent = from->kind == HANDLE_MOUNT ? from : from->parent,
+	    .release = node_release,
+	    .obj = obj,
+	    .chunks.lock = PTHREAD_MUTEX_INITIALIZER,
+	};
 
-	dfs_get_mode(obj, &mode);
-	if (type != 0 && (mode & S_IFMT) != type) {
-		dfs_release(obj);
-		return type == S_IFDIR ? ENOTDIR : EINVAL;
-	}
-	return handle_reply(q, &(struct handle){
-				   .kind = HANDLE_NODE,
-				   .parent = from->kind == HANDLE_MOUNT ? from : from->parent,
-				   .release = node_release,
-				   .obj = obj,
-				   .chunks.lock = PTHREAD_MUTEX_INITIALIZER,
-			       });
+	return type_require(obj, type) ?: handle_reply(q, &node);
 }
 
 /* --- data --- */
@@ -103,17 +100,6 @@ data_write(dfs_t *dfs, dfs_obj_t *obj, uint64_t off, const void *data, size_t le
 	return len == 0
 		   ? 0
 		   : dfs_write(dfs, obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, off, NULL);
-}
-
-static int
-op_read(struct request *q)
-{
-	const struct handle *h = request_handle(q, HANDLE_NODE);
-	const uint64_t off = codec_rd_u64(&q->args);
-	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
-	const int rc = request_end(q);
-
-	return rc != 0 ? rc : data_append(&q->reply, h->dfs, h->obj, off, len);
 }
 
 /* Return the end of the blocks from `at` on that are all zeros, or that are all not. */
@@ -214,10 +200,8 @@ op_open_path(struct request *q)
 	struct handle *mount = request_handle(q, HANDLE_MOUNT);
 	char path[PATH_MAX];
 	dfs_obj_t *obj = NULL;
-	int rc;
+	int rc = request_read(q, &path);
 
-	codec_rd_str(&q->args, path, sizeof(path));
-	rc = request_end(q);
 	if (rc == 0)
 		rc = dfs_lookup(mount->dfs, path, naming(q, mount), &obj, NULL, NULL);
 	return rc != 0 ? rc : node_reply(q, mount, obj, S_IFDIR);
@@ -241,14 +225,11 @@ head_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj)
 static int
 op_open(struct request *q)
 {
+	const struct place p = place_read(q);
+	const uint64_t how = codec_rd_varint_max(&q->args, WIRE_OPEN_HEAD);
 	dfs_obj_t *obj = NULL;
-	struct place p;
-	uint64_t how;
-	int rc;
+	int rc = request_end(q);
 
-	place_read(q, &p);
-	how = codec_rd_varint_max(&q->args, WIRE_OPEN_HEAD);
-	rc = request_end(q);
 	if (rc == 0)
 		rc = lookup(&p,
 			    how <= WIRE_OPEN_DIR     ? naming(q, p.at)
@@ -290,13 +271,11 @@ create(const struct request *q, const struct place *p, struct dfs_charged what, 
 static int
 op_create(struct request *q)
 {
+	const struct place p = place_read(q);
+	struct dfs_charged what = {.mode = codec_rd_u32(&q->args)};
 	dfs_obj_t *obj = NULL;
-	struct place p;
-	struct dfs_charged what = {0};
 	int rc;
 
-	place_read(q, &p);
-	what.mode = codec_rd_u32(&q->args);
 	what.uid = charged_read(q);
 	rc = request_end(q);
 	if (rc == 0)
@@ -311,14 +290,11 @@ op_special(struct request *q)
 	char target[PATH_MAX];
 	dfs_obj_t *obj = NULL;
 	struct stat made;
-	struct place p;
+	const struct place p = place_read(q);
 	uid_t charged;
 	int rc;
 
-	place_read(q, &p);
-	what.mode = codec_rd_u32(&q->args);
-	what.device = codec_rd_u64(&q->args);
-	codec_rd_str(&q->args, target, sizeof(target));
+	wire_read(&q->args, &what.mode, &what.device, &target);
 	charged = charged_read(q);
 	rc = request_end(q);
 	if (rc != 0)
@@ -343,7 +319,7 @@ op_put(struct request *q)
 	char name[NAME_MAX + 1];
 	daos_size_t names_len = 0;
 	dfs_obj_t *obj = NULL;
-	struct place temp;
+	const struct place temp = place_read(q);
 	daos_obj_id_t oid;
 	const void *data;
 	struct stat st;
@@ -351,7 +327,6 @@ op_put(struct request *q)
 	size_t len;
 	bool bare;
 
-	place_read(q, &temp);
 	codec_rd_str(&q->args, name, sizeof(name));
 	wire_rd_stat(&q->args, &st, &oid);
 	what = (int)(codec_rd_u32(&q->args) & SET_ATTR_BITS);
@@ -409,11 +384,9 @@ op_read_link(struct request *q)
 	char target[PATH_MAX + 1] = "";
 	daos_size_t size = PATH_MAX;
 	dfs_obj_t *obj = NULL;
-	struct place p;
-	int rc;
+	const struct place p = place_read(q);
+	int rc = request_end(q);
 
-	place_read(q, &p);
-	rc = request_end(q);
 	if (rc == 0)
 		rc = lookup(&p, O_RDONLY, &obj, NULL);
 	if (rc != 0)
@@ -428,11 +401,9 @@ static int
 op_link(struct request *q)
 {
 	const struct handle *file = request_handle(q, HANDLE_NODE);
-	struct place to;
-	int rc;
+	const struct place to = place_read(q);
+	const int rc = request_end(q);
 
-	place_read(q, &to);
-	rc = request_end(q);
 	if (rc != 0 || file->dfs != to.at->dfs)
 		return rc != 0 ? rc : EXDEV;
 	return q->extras->link == NULL ? ENOTSUP
@@ -442,12 +413,9 @@ op_link(struct request *q)
 static int
 op_rename(struct request *q)
 {
-	struct place from, to;
-	int rc;
+	const struct place from = place_read(q), to = place_read(q);
+	const int rc = request_end(q);
 
-	place_read(q, &from);
-	place_read(q, &to);
-	rc = request_end(q);
 	if (rc != 0 || from.at->dfs != to.at->dfs)
 		return rc != 0 ? rc : EXDEV;
 	return dfs_move(from.at->dfs, from.at->obj, from.name, to.at->obj, to.name, NULL);
@@ -456,11 +424,9 @@ op_rename(struct request *q)
 static int
 op_remove(struct request *q)
 {
-	struct place p;
-	int rc;
+	const struct place p = place_read(q);
+	int rc = request_end(q);
 
-	place_read(q, &p);
-	rc = request_end(q);
 	return rc != 0 ? rc : dfs_remove(p.at->dfs, p.at->obj, p.name, false, NULL);
 }
 
@@ -472,11 +438,9 @@ op_stat(struct request *q)
 	daos_obj_id_t oid = {0};
 	dfs_obj_t *obj = NULL;
 	struct stat st = {0};
-	struct place p;
-	int rc;
+	const struct place p = place_read(q);
+	int rc = request_end(q);
 
-	place_read(q, &p);
-	rc = request_end(q);
 	if (rc == 0)
 		rc = p.name[0] == '\0' ? dfs_ostat(p.at->dfs, p.at->obj, &st)
 				       : lookup(&p, naming(q, p.at), &obj, &st);
@@ -493,11 +457,10 @@ op_set_attr(struct request *q)
 {
 	dfs_obj_t *obj = NULL;
 	daos_obj_id_t oid;
-	struct place p;
+	const struct place p = place_read(q);
 	struct stat st;
 	int what, rc;
 
-	place_read(q, &p);
 	wire_rd_stat(&q->args, &st, &oid);
 	what = (int)(codec_rd_u32(&q->args) & SET_ATTR_BITS);
 	rc = request_end(q);
@@ -519,9 +482,7 @@ op_layout(struct request *q)
 
 	if (rc == 0)
 		rc = dfs_obj_get_info(h->dfs, h->obj, info);
-	codec_wr_u32(&q->reply, info->doi_oclass_id);
-	codec_wr_u32(&q->reply, info->doi_file_oclass_id);
-	codec_wr_u64(&q->reply, info->doi_chunk_size);
+	wire_write(&q->reply, info->doi_oclass_id, info->doi_file_oclass_id, info->doi_chunk_size);
 	return rc;
 }
 
@@ -567,27 +528,21 @@ op_list_xattr(struct request *q)
 static int
 op_get_xattr(struct request *q)
 {
-	struct place p;
-	int rc;
+	const struct place p = place_read(q);
+	int rc = request_end(q);
 
-	place_read(q, &p);
-	rc = request_end(q);
 	return rc != 0 ? rc : xattr_reply(q, p.at, p.name);
 }
 
 static int
 op_set_xattr(struct request *q)
 {
-	const void *value;
-	struct place p;
-	bool removes;
+	const struct place p = place_read(q);
+	const bool removes = codec_rd_bool(&q->args);
 	size_t len;
-	int rc;
+	const void *value = wire_rd_rest(&q->args, &len);
+	const int rc = request_end(q);
 
-	place_read(q, &p);
-	removes = codec_rd_bool(&q->args);
-	value = wire_rd_rest(&q->args, &len);
-	rc = request_end(q);
 	if (rc != 0)
 		return rc;
 	return removes ? dfs_removexattr(p.at->dfs, p.at->obj, p.name)
@@ -609,7 +564,6 @@ const struct child_op file_ops[] = {
     {WIRE_LINK, op_link},
     {WIRE_RENAME, op_rename},
     {WIRE_REMOVE, op_remove},
-    {WIRE_READ, op_read},
     {WIRE_READ_SPARSE, op_read_sparse},
     {WIRE_WRITE, op_write},
     {WIRE_ZERO, op_zero},

@@ -211,12 +211,6 @@ op_release(struct request *q)
 	return h != NULL ? handle_put(h) : EPROTO;
 }
 
-static int
-op_ping(struct request *q)
-{
-	return request_end(q);
-}
-
 static void guest_serve(struct child *c, FILE *in, int out_fd);
 
 static int
@@ -238,11 +232,9 @@ static int
 op_join(struct request *q)
 {
 	struct child *c = q->child;
-	int rc, fd = -1;
 	uuid_t id;
+	int fd = -1, rc = request_read(q, id);
 
-	codec_rd_uuid(&q->args, id);
-	rc = request_end(q);
 	if (rc == 0)
 		rc = invitation_follow(id, fileno(c->first.in), c->first.out_fd, &fd);
 	c->host_fd = fd;
@@ -251,7 +243,7 @@ op_join(struct request *q)
 }
 
 static const struct child_op link_ops[] = {
-    {WIRE_HELLO, op_hello},   {WIRE_RELEASE, op_release}, {WIRE_PING, op_ping},
+    {WIRE_HELLO, op_hello},   {WIRE_RELEASE, op_release}, {WIRE_PING, request_end},
     {WIRE_INVITE, op_invite}, {WIRE_JOIN, op_join},       {0},
 };
 static const struct child_op *const op_tables[] = {link_ops, container_ops, file_ops, move_ops};
