@@ -5,6 +5,7 @@ A file in src/<layer>/ may include its own folder's headers and those of lower l
 store and net. `client` sees of `cluster` only map and ec. Public headers (include/) include nothing of src/.
 Within client/dfs, server and server/mgmt, the folders have an order too (STACKS). There calls count as well as includes.
 Only server/dtx sees dtx_internal.h. The commands see only mover.h of the mover, which reads no option and prints nothing.
+The copier sees no back end, and no back end sees the copier.
 What the simulator runs takes time and randomness from runtime/env.c alone.
 Prints one line per violation; exit status 1 if there is any. `--self-test` proves that it can fail.
 """
@@ -22,6 +23,8 @@ FORBIDDEN = [
     (r"^s3/", r"^(server|store|cluster|net)/"),
     (r"^posix/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix|s3)/"),
     (r"^mover/", r"^(store|cluster|net)/"), (r"^cli/", r"^mover/(?!mover\.h$)"),
+    (r"^mover/(?!side|s3/|remote/|move/)", r"^mover/(s3|remote)/"),
+    (r"^mover/(fs|s3/|remote/)", r"^mover/(copy|side|backup/(?!claim))"),
     (r"^(?!server/dtx/)", r"^server/dtx/dtx_internal\.h$"),
 ]
 # Folders from the lowest to the highest; "" is the parent itself. A subfolder belongs to its parent. Unit tests may use any of them.
@@ -135,6 +138,7 @@ def self_test():
     bad = [("base/a.c", "runtime/co.h"), ("store/x.c", "net/rpc/rpc.h"), ("client/a.c", "store/vos/vos.h"),
            ("client/a.c", "server/mgmt/mgmt.h"), ("client/a.c", "cluster/raft/r.h"), ("cli/a.c", "server/e.h"),
            ("mover/a.c", "cli/daos/daos_cmd.h"), ("cli/daos/a.c", "mover/side.h"),
+           ("mover/backup/a.c", "mover/s3/s3.h"), ("mover/s3/a.c", "mover/copy.h"),
            ("net/a.c", "proto/o.h"), ("client/dfs/core/a.c", "client/dfs/names/n.h"), ("server/dtx/tx/a.c", "server/rebuild/r.h"),
            ("server/ec/a.c", "server/dtx/dtx_internal.h"), ("server/ec/a.c", "server/ec/request/r.h"),
            ("server/mgmt/state/pools/a.c", "server/mgmt/apply/a.h"), ("server/mgmt/leader/a.c", "server/dtx/d.h")]

@@ -58,7 +58,7 @@ attrs_wanted(const struct attr_pair *p)
 		st.st_mode &= ~(S_ISUID | S_ISGID);
 	if (copy_backs_up(c) && S_ISDIR(st.st_mode) && p->dir->path[0] == '\0')
 		st.st_mode &= ~(S_IRWXG | S_IRWXO) | c->top_mode;
-	if (copy_backs_up(c) && fs_can(c->dst_fs).is_far && fs_uid(c->dst_fs) != 0)
+	if (copy_backs_up(c) && fs_can(c->dst_fs).has_account && fs_uid(c->dst_fs) != 0)
 		st.st_mode |= S_ISDIR(st.st_mode) ? S_IRUSR | S_IXUSR : S_IRUSR; /* for a restore */
 	return st;
 }

@@ -19,7 +19,7 @@ fs_is_shared(const struct fs *fs)
 bool
 fs_may_be_shared(const struct fs *fs)
 {
-	return fs_is_shared(fs) || (fs_can(fs).is_far && fs_is_container(fs) && fs_uid(fs) == 0);
+	return fs_is_shared(fs) || (fs_can(fs).has_account && fs_uid(fs) == 0);
 }
 
 static bool

@@ -348,7 +348,8 @@ clone_run(struct clone *c)
 int
 mover_clone(struct mover *mover)
 {
-	struct clone c = {.mover = mover, .ui = mover->ui};
+	struct clone c = {
+	    .mover = mover, .ui = mover->ui, .src.must_be_here = true, .dst.must_be_here = true};
 	int rc = clone_run(&c), snap_rc = 0;
 	char uuid[37];
 

@@ -12,9 +12,7 @@
 #include "client/common/prop_desc.h"
 #include "client/target/links.h"
 #include "mover/copy_run.h"
-#include "mover/remote/remote.h"
 
-enum { THREADS_FAR = 16 };
 enum { FAR_THREAD_FILES = 4 * FS_LANE_NR }; /* a lane has a call, a file and its directory */
 
 /* --- the container's settings --- */
@@ -108,24 +106,18 @@ static int
 containers_prepare(struct run *r)
 {
 	const char *file = r->mover->opt.props_file;
-	bool from = r->src.t.opened, to = r->dst.t.connected || r->dst.is_remote;
+	bool from = r->src.t.opened, to = side_has_pool(&r->dst);
 	json_auto_t *settings = NULL;
-	int rc = 0;
+	int rc = sides_allow_copy(&r->src, &r->dst);
 
-	if (file != NULL && (r->src.is_remote || r->dst.is_remote))
-		return ui_fail(r->ui, -DER_INVAL,
-			       "--preserve-props does not work with a container in another system");
+	if (rc != 0)
+		return rc;
 	if (file != NULL && from == to)
 		return ui_fail(
 		    r->ui, -DER_INVAL,
 		    "--preserve-props needs a container on exactly one side of the copy");
 	if (copy_is_dry(&r->copy))
 		return 0;
-	if (r->dst.is_remote && !side_has_container(&r->dst) && r->copy.part_nr > 1)
-		return ui_fail(r->ui, -DER_NONEXIST,
-			       "%s does not exist, and parts cannot create it in another system; "
-			       "create it there first",
-			       r->dst.text);
 	if (!to)
 		return file != NULL ? settings_save(r, file) : 0;
 	if (file != NULL)
@@ -142,7 +134,7 @@ containers_prepare(struct run *r)
 		json_object_del(settings, "user_directories");
 	if (rc == 0 && !side_has_container(&r->dst))
 		rc = side_create(r->ui, &r->dst, settings);
-	if (rc == 0 && settings != NULL && !r->dst.is_remote && (file != NULL || r->dst.created) &&
+	if (rc == 0 && settings != NULL && r->dst.t.opened && (file != NULL || r->dst.created) &&
 	    (rc = settings_set_attrs(settings, r->dst.t.coh)) != 0)
 		rc = ui_fail_der(r->ui, rc, "failed to set the attributes of %s", r->dst.text);
 	return rc;
@@ -197,14 +189,14 @@ copy_init(const struct mover *mover, struct copy *c)
 }
 
 void
-copy_threads_far(struct copy *c)
+copy_threads_fit(struct copy *c)
 {
+	const uint32_t nr = MAX(fs_can(c->src_fs).thread_nr, fs_can(c->dst_fs).thread_nr);
 	struct rlimit files = {.rlim_cur = RLIM_INFINITY};
 
 	getrlimit(RLIMIT_NOFILE, &files);
-	if (c->mover->opt.thread_nr == 0)
-		c->thread_nr =
-		    (uint32_t)MAX(MIN(THREADS_FAR, files.rlim_cur / FAR_THREAD_FILES), 1);
+	if (c->mover->opt.thread_nr == 0 && nr != 0)
+		c->thread_nr = (uint32_t)MAX(MIN(nr, files.rlim_cur / FAR_THREAD_FILES), 1);
 }
 
 void
@@ -265,8 +257,8 @@ summary(struct run *r)
 		return ui_fail(r->ui, -DER_IO,
 			       "the manifest of %s is in an archive class, so files were copied "
 			       "without verification; restore the objects of " BACKUP_DIR
-			       "/ in the bucket, and repeat the command",
-			       r->src.text);
+			       "/ in the %s, and repeat the command",
+			       r->src.text, fs_can(&r->src.fs).noun);
 	if (manifest_error(c->manifest) != 0)
 		return ui_fail(r->ui, -DER_IO,
 			       "the manifest of %s is damaged or unreadable, so files were copied "
@@ -345,8 +337,7 @@ url_without_snap(struct run *r, const char *url)
 
 	if (url == NULL || r->snap != NULL || strlen(url) >= sizeof(r->url))
 		return url;
-	if (remote_url(url) != NULL)
-		host = (int)(remote_url(url) - url);
+	host = (int)(side_url(url) - url);
 	(void)sscanf(url + host, "daos://%*[^/]/%*[^/@]%n@%*[^/]%n", &mark, &end);
 	if (end == 0 || end - mark > DAOS_SNAPSHOT_MAX_LEN)
 		return url;
@@ -365,8 +356,6 @@ copy_resolve(struct run *r)
 	int rc =
 	    side_parse(r->mover, "--src", url_without_snap(r, r->mover->opt.src), false, &r->src);
 
-	if (rc == 0 && r->mover->opt.no_sign_request && !r->src.is_bucket)
-		return ui_fail(r->ui, -DER_INVAL, "--no-sign-request needs a bucket as --src");
 	if (rc == 0)
 		rc = side_parse(r->mover, "--dst", r->mover->opt.dst, false, &r->dst);
 	if (rc == 0 && r->copy.part_nr > 1 && r->dst.t.pool[0] != '\0' && r->dst.t.cont[0] == '\0')
@@ -451,8 +440,7 @@ copy_run(struct run *r)
 	if (rc != 0)
 		return rc;
 	r->copy.lane_nr = MAX(fs_can(&r->src.fs).lane_nr, fs_can(&r->dst.fs).lane_nr);
-	if (r->src.is_remote || r->dst.is_remote)
-		copy_threads_far(&r->copy);
+	copy_threads_fit(&r->copy);
 	r->copy.progress = r->ui->progress_begin(r->ui, "copying", "files");
 	if (r->copy.part_nr > 1)
 		rc = share_copy(&r->copy, &r->top, r->part_idx, r->version ?: r->src.fs.epoch,
@@ -486,12 +474,10 @@ copy_or_restore(struct mover *mover, bool restores)
 	    .snap = mover->opt.snap,
 	    .restores = restores,
 	    .top.dir.path = top_path,
-	    .src.may_be_remote = true,
-	    .dst.may_be_remote = true,
 	};
 	int rc = copy_run(&r);
 
-	rc = side_remote_result(ui, &r.dst, side_remote_result(ui, &r.src, rc));
+	rc = side_result(ui, &r.dst, side_result(ui, &r.src, rc));
 	fs_close(&r.top.dir.src);
 	fs_close(&r.top.dir.dst);
 	copy_fini(&r.copy);

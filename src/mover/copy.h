@@ -343,7 +343,7 @@ struct file_pair {
 	const char *step;                    /* that failed */
 	struct fs_layout src_layout, layout; /* once src is open */
 	struct fs_sum read;
-	char version[RECORD_VERSION_SIZE]; /* that a bucket has given the copy; "": none */
+	char version[RECORD_VERSION_SIZE]; /* that the back end has given the copy; "": none */
 	bool was_wrong;                    /* the data of an earlier copy differs */
 };
 /* Return the offset up to which an earlier run has written dst from this source; 0: it has not. */
@@ -419,8 +419,8 @@ int item_compare(struct file_pair *pair, const char *target);
 
 /* Take the options that all copying commands have into c, which must be zeroed. */
 int copy_init(const struct mover *mover, struct copy *c);
-/* Raise the default of --threads for another system, where a thread mostly waits. */
-void copy_threads_far(struct copy *c);
+/* Take the default of --threads from the back ends. */
+void copy_threads_fit(struct copy *c);
 void copy_fini(struct copy *c);
 /* Add the counts, errors and notices to a response. */
 void copy_counts_add(const struct copy *c, json_t *response);

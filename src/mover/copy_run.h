@@ -23,7 +23,7 @@ struct run {
 	bool holds_backups, holds_incomplete; /* below the source's top */
 	bool unverified;                      /* it is a backup without a manifest for this user */
 	struct record record; /* of top.dir.src in that backup's manifest; type 0: none */
-	/* With --snap in a bucket: that backup, and the length of its top's path. */
+	/* With --snap of versions: that backup, and the length of its top's path. */
 	struct backup_state earlier;
 	size_t earlier_len;
 	uint64_t version; /* a hash of the name of the backup that is the source, or 0 */

@@ -166,7 +166,7 @@ origin_is_in_backup(const struct run *r)
 	int rc = ENOENT;
 
 	memcpy(path, r->src.mounts.origin, PATH_MAX);
-	if (r->src.fs.ops == fs_kernel.ops && r->src.exists && path[0] != '\0' &&
+	if (fs_can(&r->src.fs).has_mounts && r->src.exists && path[0] != '\0' &&
 	    (r->top.only == NULL || strcmp(path_name(path), r->source.name) == 0))
 		rc = state_find(&r->src.fs, path, &top, &state);
 	fs_close(&top);
@@ -309,7 +309,8 @@ earlier_open(struct run *r)
 	int rc;
 
 	if (copy_is_in_place(&r->copy))
-		return ui_fail(r->ui, -DER_INVAL, "a restore from a bucket needs --dst");
+		return ui_fail(r->ui, -DER_INVAL, "a restore from a %s needs --dst",
+			       fs_can(&r->src.fs).noun);
 	snprintf(path, sizeof(path), "%s", r->src.path);
 	rc = side_open(r->ui, &r->src, false);
 	if (rc == 0)
@@ -324,7 +325,7 @@ run_snapshot_open(struct run *r, const char *name)
 	daos_epoch_t epoch = 0;
 	int rc;
 
-	if (r->src.is_bucket)
+	if (fs_versions(&r->src.fs) != NULL)
 		return earlier_open(r);
 	rc = side_open_container(r->ui, &r->src, DAOS_COO_RO | COO_SNAPSHOTS);
 	if (rc == 0)

@@ -241,7 +241,8 @@ diff_run(struct differ *d)
 int
 mover_diff(struct mover *mover, void (*each)(struct mover *, const struct mover_change *))
 {
-	struct differ d = {.mover = mover, .ui = mover->ui, .each = each};
+	struct differ d = {
+	    .mover = mover, .ui = mover->ui, .each = each, .side.must_be_here = true};
 	int rc = diff_run(&d);
 
 	dfs_diff_free(&d.diff);

@@ -16,7 +16,7 @@
 uid_t
 fs_uid(const struct fs *fs)
 {
-	return fs_ops_of(fs)->fit_owner != NULL ? fs->account : geteuid();
+	return fs_can(fs).has_account ? fs->account : geteuid();
 }
 
 int
@@ -417,8 +417,7 @@ is_mount_point(const struct fs_node *dir, const char *name)
 {
 	struct file_id above, id;
 
-	return dir->fs->ops == fs_kernel.ops &&
-	       file_id_get(dir->fd, "", AT_EMPTY_PATH, &above) == 0 &&
+	return fs_can(dir->fs).has_mounts && file_id_get(dir->fd, "", AT_EMPTY_PATH, &above) == 0 &&
 	       file_id_get(dir->fd, name, AT_SYMLINK_NOFOLLOW, &id) == 0 && id.mount != above.mount;
 }
 

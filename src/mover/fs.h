@@ -47,6 +47,7 @@ enum { FS_LATER = -1, FS_PASSED = -2 }; /* results that are no errors */
 /* What a back end can do. */
 struct fs_traits {
 	const char *kind;
+	const char *noun; /* for messages */
 	bool is_container;
 	/* It also links, and changes files and attributes. Otherwise only store() writes, no mode
 	 * restricts anybody, and a directory exists as soon as it has an entry. */
@@ -55,7 +56,11 @@ struct fs_traits {
 	bool lists_types;
 	bool is_far;          /* others control it, and a request takes long */
 	bool has_exact_times; /* else see fs_time_step() */
+	bool has_account; /* which may own all entries, so that a manifest must record their owners
+			   */
+	bool has_mounts;  /* its paths are those of this process */
 	uint32_t lane_nr;
+	uint32_t thread_nr;   /* where threads mostly wait: their default; else 0 */
 	uint64_t whole_bytes; /* the largest file that store() takes */
 	uint64_t read_bytes;  /* the best size of a read; 0: any */
 };
@@ -159,6 +164,25 @@ struct fs_file {
 	char version[FS_VERSION_SIZE]; /* likewise */
 };
 
+struct manifest;
+struct record;
+
+/* A back end that keeps the versions of its files has the earlier states of a backup in them. */
+struct fs_versions {
+	/* Is that turned on? Ask after a write. */
+	bool (*are_kept)(const struct fs *fs);
+	/* Call fn in lanes with each version of a small file, and the time at which it was stored.
+	 * The newest come first, and a result other than 0 ends it. */
+	int (*read)(const struct fs_node *dir, const char *name,
+		    int (*fn)(void *arg, struct fs_range bytes, uint64_t stored_ms), void *arg);
+	/* Open a manifest of the backup in top, and from now on show the entries that it names, in
+	 * their versions. Its state was stored at that time. Directories then list nothing. */
+	int (*show)(const struct fs_node *top, uint64_t manifest, uint64_t stored_ms,
+		    struct manifest **ret);
+	/* Give a record in dir the present version of its file, if any. A directory is opened. */
+	int (*renew)(const struct fs_node *dir, struct record *r, struct fs_node *ret_below);
+};
+
 struct fs_ops {
 	struct fs_traits traits;
 	/* A directory by its whole path, following links. */
@@ -207,6 +231,7 @@ struct fs_ops {
 
 	/* The rest is NULL in a back end that has no need of it. */
 
+	const struct fs_versions *versions;
 	/* Make all below a directory durable. */
 	int (*sync_all)(const struct fs_node *node);
 	/* Fill an empty file from another, with shared blocks if that is possible. */
@@ -234,6 +259,8 @@ struct fs_ops {
 	/* Return what the server has said about the first request that failed, or NULL. `forgets`
 	 * takes that for no error; no other thread may be making requests then. */
 	const char *(*trouble)(const struct fs *fs, bool forgets);
+	/* Return its own words for an error, or NULL. */
+	const char *(*reason)(int err);
 	/* Append what the server has said when it refused this name, or with NULL any. */
 	void (*explain)(const struct fs *fs, const char *name, int err, char *text, size_t size);
 };
@@ -249,6 +276,7 @@ fs_ops_of(const struct fs *fs)
 }
 
 #define fs_can(fs)          (fs_ops_of(fs)->traits)
+#define fs_versions(fs)     (fs_ops_of(fs)->versions)
 #define fs_is_container(fs) (fs_can(fs).is_container)
 /* Call an operation that a back end may lack. */
 #define FS_CALL(fs, op, otherwise, ...)                                                            \

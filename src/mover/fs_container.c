@@ -362,6 +362,7 @@ fs_is_protected(const struct fs_node *node, const char *name)
 
 const struct fs_ops fs_container_ops = {
     .traits = {.kind = "DAOS",
+	       .noun = "container",
 	       .is_container = true,
 	       .renames = true,
 	       .has_exact_times = true,

@@ -442,7 +442,12 @@ kernel_ignores_case(const struct fs_node *dir, bool may_write)
 }
 
 static const struct fs_ops kernel_ops = {
-    .traits = {.kind = "POSIX", .renames = true, .lane_nr = 1, .whole_bytes = WHOLE_BYTES},
+    .traits = {.kind = "POSIX",
+	       .noun = "file system",
+	       .renames = true,
+	       .has_mounts = true,
+	       .lane_nr = 1,
+	       .whole_bytes = WHOLE_BYTES},
     .open_path = kernel_open_path,
     .open = kernel_open,
     .create = kernel_create,

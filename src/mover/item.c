@@ -714,9 +714,8 @@ owners_missing_notice(const struct copy_item *item)
 	struct copy *c = item->copy;
 	const struct fs *backup = c->action == COPY_CHECKS ? c->dst_fs : item->dir->src.fs;
 
-	if (item->record != NULL && !item->record->owner.known && fs_can(backup).is_far &&
-	    fs_can(backup).renames && fs_uid(backup) != 0 &&
-	    !atomic_exchange(&c->told_of_owners, true))
+	if (item->record != NULL && !item->record->owner.known && fs_can(backup).has_account &&
+	    fs_uid(backup) != 0 && !atomic_exchange(&c->told_of_owners, true))
 		copy_notice(c, &(struct copy_dir){.path = ""}, "",
 			    "the backup does not record owners and groups, because an earlier "
 			    "release wrote it; its next run adds them");

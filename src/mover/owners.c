@@ -1,5 +1,5 @@
 /*
- * Owners and modes that a copy cannot or must not have. An ordinary account at a second site owns
+ * Owners and modes that a copy cannot or must not have. The account of a back end may own
  * every file there, the top of a backup is private, and root's backup has no set-id bits. The
  * manifest records the true ones, and a restore takes them from there.
  */
@@ -11,7 +11,7 @@ owner_to_record(const struct attr_pair *p)
 	const struct fs_traits *dst = &fs_can(p->copy->dst_fs);
 	const struct stat *st = p->st;
 
-	if (!dst->renames || (!dst->is_far && attrs_wanted(p).st_mode == st->st_mode))
+	if (!dst->renames || (!dst->has_account && attrs_wanted(p).st_mode == st->st_mode))
 		return (struct record_owner){0};
 	return (struct record_owner){
 	    .known = true, .uid = st->st_uid, .gid = st->st_gid, .mode = st->st_mode & ALLPERMS};

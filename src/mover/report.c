@@ -62,16 +62,11 @@ reason(int err)
 	if (err == ENOTNAM)
 		return "its name is reserved for unfinished copies and uploads; rename it, or give "
 		       "--exclude";
-	if (err == ETIME)
-		return "a later backup has replaced its object while the bucket's versioning was "
-		       "suspended, so only its owner gets access";
 	if (err == ETXTBSY)
 		return "it keeps changing; copy it later, or from a snapshot";
 	if (err == ENOTUNIQ)
 		return "the destination ignores case, and another name differs from this one only "
 		       "in case; rename one, or give --exclude";
-	if (err == ENOMEDIUM)
-		return "it is in an archive class of its bucket; restore the object there first";
 	if (err == ENOLINK)
 		return "it is missing from the backup";
 	if (err == EUCLEAN)
@@ -80,7 +75,7 @@ reason(int err)
 	return err == EBADMSG ? "the copy differs from the source" : strerror(err);
 }
 
-/* If a bucket has refused the entry, its own words follow. */
+/* If a server has refused the entry, its own words follow. */
 static void
 reason_write(const struct copy *c, const char *path, int err, char text[REASON_SIZE])
 {
@@ -89,7 +84,7 @@ reason_write(const struct copy *c, const char *path, int err, char text[REASON_S
 	char name[NAME_MAX + 1];
 
 	snprintf(name, sizeof(name), "%.*s", (int)(path + len - start), start);
-	snprintf(text, REASON_SIZE, "%s", reason(err));
+	snprintf(text, REASON_SIZE, "%s", FS_CALL(c->src_fs, reason, NULL, err) ?: FS_CALL(c->dst_fs, reason, NULL, err) ?: reason(err));
 	fs_explain(c->src_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
 	fs_explain(c->dst_fs, name[0] != '\0' ? name : NULL, err, text, REASON_SIZE);
 }

@@ -150,9 +150,15 @@ bucket_resolve(struct ui *ui, const char *what, struct side *s)
 {
 	const char *why = s3_url_parse(s->text, NULL, s->path);
 
-	s->is_bucket = true;
+	s->fs.ops = &s3_ops;
 	s->is_root = strcmp(s->path, "/") == 0;
 	return why == NULL ? 0 : ui_fail(ui, -DER_INVAL, "%s: \"%s\": %s", what, s->text, why);
+}
+
+const char *
+side_url(const char *text)
+{
+	return remote_url(text) ?: text;
 }
 
 int
@@ -168,14 +174,16 @@ side_parse(struct mover *mover, const char *what, const char *text, bool entry, 
 		return ui_fail(ui, -DER_INVAL, "%s is required", what);
 	if (starts_with(text, S3_SCHEME))
 		return bucket_resolve(ui, what, s);
+	if (mover->opt.no_sign_request && strcmp(what, "--src") == 0)
+		return ui_fail(ui, -DER_INVAL, "--no-sign-request needs a bucket as --src");
 	s->is_remote = remote_url(text) != NULL;
-	if (s->is_remote && !s->may_be_remote)
+	if (s->is_remote && s->must_be_here)
 		return ui_fail(ui, -DER_INVAL,
 			       "%s cannot be in another system; run the command where %s is", what,
 			       text);
 	if (!s->is_remote && !starts_with(text, DIRECT_PREFIX))
 		rc = local_resolve(s, entry);
-	else if (duns_resolve_path(s->is_remote ? remote_url(text) : text, &attr) == 0)
+	else if (duns_resolve_path(side_url(text), &attr) == 0)
 		rc = container_take(s, &attr, "");
 	else
 		return ui_fail(ui, -DER_INVAL,
@@ -425,7 +433,7 @@ side_open(struct ui *ui, struct side *s, bool write)
 	struct target *t = &s->t;
 	int rc;
 
-	if (s->is_bucket)
+	if (s->fs.ops == &s3_ops)
 		return s3_open(s->mover, s->text, write, &s->fs);
 	if (s->is_remote) {
 		rc = side_remote_connect(ui, s, write);
@@ -633,7 +641,7 @@ uuid_of(const struct side *s)
 bool
 side_is_within(const struct side *s, const struct side *top)
 {
-	if (s->is_bucket)
+	if (s->fs.ops == &s3_ops)
 		return s3_is_below(&s->fs, s->path, &top->fs, top->path);
 	return !s->is_remote && !top->is_remote && top->shown_epoch == 0 &&
 	       !uuid_is_null(uuid_of(s)) && uuid_compare(uuid_of(s), uuid_of(top)) == 0 &&

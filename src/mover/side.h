@@ -3,6 +3,7 @@
 #define MOVER_SIDE_H
 
 #include "client/target/mounts.h"
+#include "mover/backup/claim.h"
 #include "mover/fs.h"
 #include "mover/mover.h"
 #include "client/dfs/core/snapshots.h"
@@ -23,15 +24,14 @@ struct side {
 	int mounts_err;            /* or why they are not known */
 	struct target t;           /* t.pool is "" if the path leads to no container */
 	uint64_t layout;           /* that a link to a container names; POSIX for daos://... */
-	char path[PATH_MAX];       /* within the container */
+	char path[PATH_MAX];       /* within the container; of s3://BUCKET/PREFIX it is /PREFIX */
 	uuid_t named_cont;         /* t.cont if that is a UUID, and path; */
 	char named_path[PATH_MAX]; /* they stay when the side goes through the kernel */
 	bool is_root;              /* path names the whole container */
-	struct fs fs;              /* after side_mount() */
-	bool is_bucket;            /* s3://BUCKET/PREFIX, and path is /PREFIX */
-	bool created;              /* the container, by this run */
-	bool may_be_remote;        /* set before side_parse(), if the command allows that */
-	bool is_remote; /* HOST:daos://...; t has the names and the uuid, but no handles */
+	struct fs fs;      /* after side_mount(); one that has versions tells that at once */
+	bool created;      /* the container, by this run */
+	bool must_be_here; /* set before side_parse(), to refuse another system */
+	bool is_remote;    /* HOST:daos://...; t has the names and the uuid, but no handles */
 	struct remote *remote;
 	uint64_t remote_pool, remote_cont; /* the child's handles; 0: none */
 };
@@ -43,7 +43,17 @@ side_has_container(const struct side *s)
 	return s->t.opened || s->remote_cont != 0;
 }
 
+/* Does it name a container, which need not exist? Ask after side_open(). */
+static inline bool
+side_has_pool(const struct side *s)
+{
+	return s->t.connected || s->remote_pool != 0;
+}
+
 /* --- side.c. All report their errors. --- */
+
+/* Return the text without a HOST: before daos://. */
+const char *side_url(const char *text);
 
 /* Find out what a text names. `what` names it in errors. With entry, a link at its end is not
  * followed. */
@@ -105,8 +115,16 @@ int side_remote_connect(struct ui *ui, struct side *s, bool write);
 /* Create and open the container. Returns an errno value, and reports nothing. */
 int side_remote_create(struct side *s, const dfs_attr_t *attr);
 int side_remote_links_refuse(struct ui *ui, const struct side *s);
+/* Refuse the options of a copy, or a backup, that do not work with another system. */
+int sides_allow_copy(const struct side *src, const struct side *dst);
+int side_allows_backups(const struct side *s);
+/* claim_try() and claim_release() by the child, if there is one. They report nothing, but
+ * side_refuse_claimed() says what -DER_BUSY means. */
+int side_claim(const struct side *s, const struct claim *claim, char name[LOCK_NAME_SIZE]);
+void side_claim_release(const struct side *s, char name[LOCK_NAME_SIZE]);
+int side_refuse_claimed(const struct side *s);
 /* Return a command's result. If it has failed with a broken link, its error then says that. */
-int side_remote_result(struct ui *ui, const struct side *s, int rc);
+int side_result(struct ui *ui, const struct side *s, int rc);
 
 /* --- times.c --- */
 

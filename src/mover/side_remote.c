@@ -69,7 +69,63 @@ side_remote_links_refuse(struct ui *ui, const struct side *s)
 }
 
 int
-side_remote_result(struct ui *ui, const struct side *s, int rc)
+sides_allow_copy(const struct side *src, const struct side *dst)
+{
+	const struct mover *m = dst->mover;
+
+	if (m->opt.props_file != NULL && (src->is_remote || dst->is_remote))
+		return ui_fail(m->ui, -DER_INVAL,
+			       "--preserve-props does not work with a container in another system");
+	if (!m->opt.dry && dst->is_remote && !side_has_container(dst) && m->opt.part_nr > 1)
+		return ui_fail(m->ui, -DER_NONEXIST,
+			       "%s does not exist, and parts cannot create it in another system; "
+			       "create it there first",
+			       dst->text);
+	return 0;
+}
+
+int
+side_allows_backups(const struct side *s)
+{
+	if (!s->is_remote || (remote_hello(s->remote)->caps & WIRE_CAP_OURS) != 0)
+		return 0;
+	return ui_fail(s->mover->ui, -DER_NOSYS,
+		       "%s is in a system whose snapshots have no names, so it cannot "
+		       "keep backups; use `daos filesystem copy`",
+		       s->text);
+}
+
+/* The child can outlive its mover, and execute requests that a stalled link delivers late. */
+int
+side_claim(const struct side *s, const struct claim *claim, char name[LOCK_NAME_SIZE])
+{
+	if (s->remote_cont == 0)
+		return 0;
+	return remote_ask_der(s->remote, WIRE_CLAIM,
+			      (s->remote_cont, claim->family, claim->part_idx, claim->part_nr),
+			      ((char(*)[LOCK_NAME_SIZE])name));
+}
+
+void
+side_claim_release(const struct side *s, char name[LOCK_NAME_SIZE])
+{
+	if (name[0] != '\0')
+		(void)remote_ask(s->remote, WIRE_CLAIM_RELEASE, (s->remote_cont, name), ());
+	name[0] = '\0';
+}
+
+int
+side_refuse_claimed(const struct side *s)
+{
+	return ui_fail(
+	    s->mover->ui, -DER_BUSY,
+	    "the daos_remote of an interrupted backup still runs for %s, and could "
+	    "overwrite newer files; end it on that host, or wait until its connection has ended",
+	    s->text);
+}
+
+int
+side_result(struct ui *ui, const struct side *s, int rc)
 {
 	const char *trouble = rc != 0 ? remote_trouble(s->remote) : NULL;
 

@@ -288,9 +288,9 @@ is_destination(const struct tree *t, const struct fs_node *parent, const struct 
 	if (parent->fs->epoch != 0 || t->top->dir.dst.fs == NULL ||
 	    e->st.st_ino != t->dst_st.st_ino)
 		return false;
-	if (t->copy->dst_fs->dfs != NULL && parent->fs->ops == fs_kernel.ops)
+	if (t->copy->dst_fs->dfs != NULL && fs_can(parent->fs).has_mounts)
 		return side_is_mounted_at(t->copy->dst_fs, parent, e->name);
-	if (parent->fs->dfs != NULL && t->copy->dst_fs->ops == fs_kernel.ops)
+	if (parent->fs->dfs != NULL && fs_can(t->copy->dst_fs).has_mounts)
 		return side_is_mounted_at(parent->fs, &t->top->dir.dst, ".");
 	return e->st.st_dev == t->dst_st.st_dev;
 }
@@ -344,7 +344,7 @@ subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
 }
 
 /* Name an entry of a complete backup that its manifest lacks. False: an earlier run has stored it,
- * and a bucket has hidden it from the run that should have removed it. */
+ * and a listing has hidden it from the run that should have removed it. */
 static bool
 unrecorded_admit(struct copy *c, const struct dir *dir, const char *name,
 		 const struct fs_node *node)
@@ -711,7 +711,7 @@ page_list(struct worker *w, struct dir *dir, uint32_t *ret_nr)
 }
 
 /* No file of a backup may be copied without its manifest, so a lookup stands in for the later pages
- * of a long listing. A bucket's listing is sorted, and has usually passed the name. */
+ * of a long listing. One that tells types is sorted, and has usually passed the name. */
 static bool
 page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 {

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "mover/remote/remote.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/target/links.h"
 
@@ -137,19 +136,15 @@ destination_open(struct backup *b)
 			       "%s names no container; the next backup must find it again",
 			       b->dst.text);
 	rc = side_open(b->ui, &b->dst, b->copy.action != COPY_CHECKS);
-	if (rc == 0 && b->dst.is_remote && (remote_hello(b->dst.remote)->caps & WIRE_CAP_OURS) == 0)
-		return ui_fail(b->ui, -DER_NOSYS,
-			       "%s is in a system whose snapshots have no names, so it cannot "
-			       "keep backups; use `daos filesystem copy`",
-			       b->dst.text);
+	if (rc == 0)
+		rc = side_allows_backups(&b->dst);
 	if (rc == 0 && copy_is_dry(&b->copy) && b->dst.fs.ops == NULL)
 		return 0;
-	if (rc == 0 && (b->dst.t.connected || b->dst.is_remote) && !side_has_container(&b->dst))
+	if (rc == 0 && side_has_pool(&b->dst) && !side_has_container(&b->dst))
 		rc = container_create(b);
 	if (rc != 0)
 		return rc;
-	if (b->dst.is_remote)
-		copy_threads_far(&b->copy);
+	copy_threads_fit(&b->copy);
 	if (uuid_compare(side_has_container(&b->dst) ? b->dst.t.cont_info.ci_uuid
 						     : b->dst.named_cont,
 			 b->src.t.cont_info.ci_uuid) == 0)
@@ -164,12 +159,15 @@ destination_open(struct backup *b)
 	copy_mounts_name(&b->copy, &b->dst.mounts,
 			 "in the destination it is a mount point; the backup writes there, but "
 			 "removes only its own files");
-	if (!fs_is_container(&b->dst.fs) && b->mover->opt.keep_nr != 0)
-		return ui_fail(
+	if (!fs_is_container(&b->dst.fs) && b->mover->opt.keep_nr != 0) {
+		rc = ui_fail(
 		    b->ui, -DER_INVAL,
-		    "--keep needs a container as destination, because only that has snapshots%s",
-		    b->dst.is_bucket ? "; a bucket's versions and lifecycle rules do the same"
-				     : "");
+		    "--keep needs a container as destination, because only that has snapshots");
+		return fs_versions(&b->dst.fs) == NULL
+			   ? rc
+			   : ui_explain(b->ui, "; a %s's versions and lifecycle rules do the same",
+					fs_can(&b->dst.fs).noun);
+	}
 	rc = nesting_refuse(b);
 	if (rc != 0)
 		return rc;
@@ -312,9 +310,9 @@ destination_claim(struct backup *b)
 		    b->ui, -DER_IO,
 		    "%s/" BACKUP_DIR
 		    "/state.json is in an archive class, and nothing was changed; restore that "
-		    "object in the bucket, or add --full, and keep " BACKUP_DIR
+		    "object in the %s, or add --full, and keep " BACKUP_DIR
 		    "/ out of the lifecycle rule",
-		    b->dst.text);
+		    b->dst.text, fs_can(&b->dst.fs).noun);
 	if (found == EBADMSG && !b->full)
 		return ui_fail(
 		    b->ui, -DER_INVAL,
@@ -394,9 +392,9 @@ stop_report(struct backup *b, int err)
 	if (err == ENOMEDIUM)
 		return ui_fail(b->ui, -DER_IO,
 			       "the manifest in %s/" BACKUP_DIR
-			       " is in an archive class; restore its objects in the bucket, or let "
+			       " is in an archive class; restore its objects in the %s, or let "
 			       "a backup write it anew",
-			       dst);
+			       dst, fs_can(&b->dst.fs).noun);
 	if (err == ENOTUNIQ)
 		return ui_fail(b->ui, -DER_EXIST,
 			       "%s keeps its last backup; make one run with that mount at a path "
@@ -487,12 +485,12 @@ backup_run(struct backup *b)
 int
 mover_backup(struct mover *mover)
 {
-	struct backup b = {.mover = mover, .ui = mover->ui, .dst.may_be_remote = true};
+	struct backup b = {.mover = mover, .ui = mover->ui, .src.must_be_here = true};
 	int rc = backup_run(&b);
 
 	if (rc != 0 && b.dst_err != 0)
 		rc = stop_report(&b, b.dst_err);
-	rc = side_remote_result(b.ui, &b.dst, rc);
+	rc = side_result(b.ui, &b.dst, rc);
 	plan_free(&b);
 	manifest_close(b.old_manifest);
 	copy_fini(&b.copy);

@@ -74,7 +74,7 @@ dst_fail(struct backup *b, int err)
 
 struct lock {
 	char name[LOCK_NAME_SIZE];     /* "": not held */
-	char far_name[LOCK_NAME_SIZE]; /* at a second site */
+	char far_name[LOCK_NAME_SIZE]; /* in the destination: side_claim() */
 };
 /* Wait until no other process has the lock of this key. */
 int lock_wait(struct backup *b, const char *key, struct lock *lock);

@@ -6,14 +6,13 @@
  * so they are *frozen*: their directories get other ids. No run finds them then, and the first run
  * without the mount compares all that it covered.
  *
- * The copy follows its directory to a new path. A run with a base renames it like any other. In a
- * bucket and without a base it is copied there first, and the run then removes the old one.
+ * The copy follows its directory to a new path. A run with a base renames it like any other.
+ * Without renames or a base it is copied there first, and the run then removes the old one.
  */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "mover/backup/backup.h"
-#include "mover/s3/s3.h"
 
 enum { FROZEN_SIZE = 1 }; /* in the record of a directory whose id has been changed */
 
@@ -21,7 +20,7 @@ struct subtree {
 	struct manifest *old, *draft;
 	struct batch *batch;
 	bool keeps, descends;
-	const struct fs_node *copied; /* the directory in a bucket, if its objects are new */
+	const struct fs_node *copied; /* the directory, if its files have new versions */
 	uint64_t dir;                 /* the new id of the directory */
 	uint32_t depth;
 };
@@ -48,7 +47,7 @@ subtree_move(void *arg, const struct record *r)
 	batch_add(t.batch, moved);
 	moved->type = r->type;
 	moved->dir = t.dir;
-	rc = t.copied != NULL ? s3_record_renew(t.copied, moved, &below) : 0;
+	rc = t.copied != NULL ? fs_versions(t.copied->fs)->renew(t.copied, moved, &below) : 0;
 	t.copied = below.fs != NULL ? &below : NULL;
 	if (S_ISDIR(r->type) && r->size != FROZEN_SIZE) {
 		moved->size = FROZEN_SIZE;

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "mover/backup/state.h"
-#include "mover/s3/s3.h"
 #include "mover/side.h"
 #include "client/cmdline/times.h"
 #include "client/dfs/dfs_ext.h"
@@ -13,7 +12,7 @@
 struct history {
 	struct kept {
 		char name[DAOS_SNAPSHOT_MAX_LEN];
-		uint64_t stored_ms; /* by the clock of a bucket's server */
+		uint64_t stored_ms; /* by the clock of the server */
 	} * v;
 	size_t nr;
 	int err;                   /* why a state could not be read */
@@ -69,7 +68,7 @@ version_take(void *arg, struct fs_range bytes, uint64_t stored_ms)
 
 /* The present state may be deleted, so only its versions tell where the top is. */
 static int
-bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct history *h)
+versions_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct history *h)
 {
 	for (bool is_first = true;; is_first = false) {
 		char *slash = strrchr(path, '/');
@@ -79,7 +78,7 @@ bucket_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct h
 		if (rc == 0)
 			rc = fs->ops->open(ret_top, BACKUP_DIR, O_DIRECTORY, &dir);
 		if (rc == 0)
-			rc = s3_versions_read(&dir, STATE_FILE, version_take, h);
+			rc = fs_versions(fs)->read(&dir, STATE_FILE, version_take, h);
 		fs_close(&dir);
 		if (rc == ECANCELED) /* it is found */
 			return 0;
@@ -115,7 +114,7 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 {
 	struct history h = {.wanted = name};
 	struct fs_node top = {0};
-	int rc = bucket_search(&s->fs, path, &top, &h);
+	int rc = versions_search(&s->fs, path, &top, &h);
 	const struct kept *kept = kept_find(&h, name);
 
 	if (rc != 0)
@@ -126,7 +125,8 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 		    "%s has no complete backup \"%s\"; `daos filesystem list-backups` lists them",
 		    s->text, name);
 	else if (h.state.manifest == 0 ||
-		 s3_state_show(&top, h.state.manifest, kept->stored_ms, ret_manifest) != 0)
+		 fs_versions(&s->fs)->show(&top, h.state.manifest, kept->stored_ms, ret_manifest) !=
+		     0)
 		rc = ui_fail(
 		    ui, -DER_IO,
 		    "cannot restore backup \"%s\" from %s: its manifest is missing or damaged%s%s",
@@ -163,15 +163,16 @@ history_read(struct ui *ui, const struct side *s, struct history *h)
 {
 	struct fs_node top = {0};
 	char path[PATH_MAX];
+	const bool has_versions = fs_versions(&s->fs) != NULL;
 	int rc;
 
-	snprintf(path, sizeof(path), "%s", s->fs.ops == fs_kernel.ops ? s->local : s->path);
-	rc = s->is_bucket ? bucket_search(&s->fs, path, &top, h)
+	snprintf(path, sizeof(path), "%s", s->path);
+	rc = has_versions ? versions_search(&s->fs, path, &top, h)
 			  : state_find(&s->fs, path, &top, &h->state);
 	fs_close(&top);
-	if (!s->is_bucket && fs_is_container(&s->fs) && (rc == 0 || rc == ENOENT))
+	if (fs_is_container(&s->fs) && (rc == 0 || rc == ENOENT))
 		return snapshots_take(ui, s, rc == 0 ? h->state.id : "", h);
-	if (!s->is_bucket && rc == 0 && state_is_complete(&h->state))
+	if (!has_versions && rc == 0 && state_is_complete(&h->state))
 		rc = kept_add(h, h->state.name, 0);
 	if (rc == ENOENT)
 		return ui_fail(ui, -DER_NONEXIST, "%s is not a backup", s->text);
@@ -215,7 +216,7 @@ mover_list_backups(struct mover *mover)
 {
 	struct ui *ui = mover->ui;
 	struct history h = {0};
-	struct side s = {.may_be_remote = true};
+	struct side s = {0};
 	int rc = side_parse(mover, "the destination", mover->opt.dst, false, &s);
 
 	if (rc == 0)
@@ -227,7 +228,7 @@ mover_list_backups(struct mover *mover)
 	if (rc == 0)
 		mover->response = history_json(&h);
 	free(h.v);
-	rc = side_remote_result(ui, &s, rc);
+	rc = side_result(ui, &s, rc);
 	side_close(&s);
 	return rc;
 }

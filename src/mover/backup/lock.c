@@ -1,13 +1,13 @@
 /*
  * Locks between the processes of a backup, which may run on several nodes.
  *
- * A lock is an attribute of the source container (claim.h). The child at a second site can outlive
- * its mover, and execute requests that a stalled link delivers late. It therefore takes each lock
- * in the destination too.
+ * A lock is an attribute of the source container (claim.h). A destination whose writes can
+ * outlive this process takes each lock too (side_claim()).
  */
 
 #include "mover/backup/backup.h"
-#include "mover/remote/remote.h"
+#include <sys/param.h>
+
 #include "client/lib/for_dfs.h"
 
 enum {
@@ -19,98 +19,73 @@ enum {
 void
 lock_release(struct backup *b, struct lock *lock)
 {
-	if (lock->far_name[0] != '\0')
-		remote_claim_release(b->dst.remote, b->dst.remote_cont, lock->far_name);
-	lock->far_name[0] = '\0';
+	side_claim_release(&b->dst, lock->far_name);
 	claim_release(b->src.t.coh, lock->name);
 }
 
 /* A rival that only looks sets no attribute, so waiting processes do not keep each other out. */
 static int
-near_try(struct backup *b, const struct claim *claim, bool again, struct lock *lock)
+tries_run(struct backup *b, const struct claim *claim, uint64_t wait_ms, bool is_far, char *name)
 {
 	const struct claimer who = {b->src.t.coh, dc_cont_token, dc_cont_silence};
-	int rc = again ? claim_test(&who, claim) : 0;
-
-	return rc != 0 ? rc : claim_try(&who, claim, lock->name);
-}
-
-static int
-far_try(struct backup *b, const struct claim *claim, bool again, struct lock *lock)
-{
-	return remote_claim(b->dst.remote, b->dst.remote_cont, claim, lock->far_name);
-}
-
-static int
-tries_run(struct backup *b, const struct claim *claim, uint64_t wait_ms, struct lock *lock,
-	  int (*try)(struct backup *b, const struct claim *claim, bool again, struct lock *lock))
-{
 	uint64_t pause_ms = PAUSE_MIN_MS, waited_ms = 0;
-	int rc = try(b, claim, false, lock);
+	int rc = is_far ? side_claim(&b->dst, claim, name) : claim_try(&who, claim, name);
 
 	while (rc == -DER_BUSY && waited_ms < wait_ms) {
 		const uint64_t ms = 1 + dc_random() % pause_ms;
 
 		dc_sleep(ms * 1000000);
 		waited_ms += ms;
-		pause_ms = pause_ms * 2 < PAUSE_MAX_MS ? pause_ms * 2 : PAUSE_MAX_MS;
-		rc = try(b, claim, true, lock);
+		pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS);
+		rc = is_far ? side_claim(&b->dst, claim, name) : claim_test(&who, claim) ?: claim_try(&who, claim, name);
 	}
 	return rc;
 }
 
-/* Whoever has the lock there has lost its mover, or we would not have the lock here. */
-static int
-far_take(struct backup *b, const struct claim *claim, struct lock *lock)
+static struct claim
+claim_of(const char *key, const char *kind, uint32_t part_idx, uint32_t part_nr)
 {
-	int rc = b->dst.remote_cont != 0 ? tries_run(b, claim, PART_WAIT_MS, lock, far_try) : 0;
+	struct claim claim = {.part_idx = part_idx, .part_nr = part_nr};
+
+	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.%s.", key, kind);
+	return claim;
+}
+
+static int
+lock_take(struct backup *b, struct claim claim, uint64_t wait_ms, struct lock *lock)
+{
+	const struct side *at = &b->src;
+	int rc = tries_run(b, &claim, wait_ms, false, lock->name);
 
 	if (rc == -DER_BUSY)
-		return ui_fail(
-		    b->ui, rc,
-		    "the daos_remote of an interrupted backup still runs for %s, and could "
-		    "overwrite newer files; end it on that host, or wait until its connection has "
-		    "ended",
-		    b->dst.text);
-	if (rc == -DER_UNREACH)
+		return ui_fail(b->ui, rc, "another backup to %s is running", b->dst.text);
+	if (rc == 0) {
+		at = &b->dst;
+		rc = tries_run(b, &claim, PART_WAIT_MS, true, lock->far_name);
+	}
+	/* Whoever has the lock there has lost its mover, or we would not have the lock here. */
+	if (rc == -DER_BUSY)
+		return side_refuse_claimed(at);
+	if (rc == -DER_UNREACH && at == &b->dst)
 		return dst_fail(b, ETIMEDOUT);
 	return rc == 0 ? 0
 		       : ui_fail_der(
 			     b->ui, rc,
 			     "failed to set an attribute of %s, which a backup needs as its lock",
-			     b->dst.text);
-}
-
-static int
-lock_take(struct backup *b, const struct claim *claim, uint64_t wait_ms, struct lock *lock)
-{
-	int rc = tries_run(b, claim, wait_ms, lock, near_try);
-
-	if (rc == -DER_BUSY)
-		return ui_fail(b->ui, rc, "another backup to %s is running", b->dst.text);
-	return rc == 0 ? far_take(b, claim, lock)
-		       : ui_fail_der(
-			     b->ui, rc,
-			     "failed to set an attribute of %s, which a backup needs as its lock",
-			     b->src.text);
+			     at->text);
 }
 
 int
 lock_wait(struct backup *b, const char *key, struct lock *lock)
 {
-	struct claim claim = {0};
-
-	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.state.", key);
-	return lock_take(b, &claim, UINT64_MAX, lock);
+	return lock_take(b, claim_of(key, "state", 0, 0), UINT64_MAX, lock);
 }
 
 int
 lock_part(struct backup *b, struct lock *lock)
 {
-	struct claim claim = {.part_idx = b->part_idx + 1, .part_nr = b->copy.part_nr};
-
-	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.part.", b->state.id);
-	return lock_take(b, &claim, PART_WAIT_MS, lock);
+	return lock_take(b, claim_of(b->state.id, "part", b->part_idx + 1, b->copy.part_nr),
+			 PART_WAIT_MS, lock);
 }
 
 /* Its source may be gone, closed to this user, or in another system. */
@@ -119,11 +94,10 @@ lock_other_test(struct backup *b)
 {
 	char pool[DAOS_PROP_MAX_LABEL_BUF_LEN] = "", cont[DAOS_UUID_STR_SIZE];
 	struct claimer who = {.token = dc_cont_token, .silence = dc_cont_silence};
-	struct claim claim = {0};
+	const struct claim claim = claim_of(b->state.id, "part", 0, 0);
 	daos_handle_t poh;
 	int rc = 0;
 
-	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.part.", b->state.id);
 	uuid_unparse_lower(b->state.container, cont);
 	if (sscanf(b->state.source, "daos://%127[^/]", pool) != 1 ||
 	    daos_pool_connect(pool, NULL, DAOS_PC_RO, &poh, NULL, NULL) != 0)
@@ -143,9 +117,8 @@ lock_other_test(struct backup *b)
 int
 lock_shares(struct backup *b, bool all, struct lock *lock)
 {
-	struct claim claim = {.part_idx = all ? 0 : b->part_idx + 1,
-			      .part_nr = all ? 0 : b->copy.part_nr};
+	const struct claim claim =
+	    claim_of(b->state.id, "send", all ? 0 : b->part_idx + 1, all ? 0 : b->copy.part_nr);
 
-	snprintf(claim.family, sizeof(claim.family), LOCK_PREFIX "%s.send.", b->state.id);
-	return b->copy.part_nr > 1 ? lock_take(b, &claim, UINT64_MAX, lock) : 0;
+	return b->copy.part_nr > 1 ? lock_take(b, claim, UINT64_MAX, lock) : 0;
 }

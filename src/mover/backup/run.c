@@ -11,7 +11,6 @@
 
 #include "base/list.h"
 #include "mover/backup/backup.h"
-#include "mover/s3/s3.h"
 
 enum {
 	CHECKPOINT_S = 60,
@@ -57,7 +56,7 @@ state_lock(struct backup *b, struct lock *lock)
 		b->state = known;
 		return ui_fail(b->ui, -DER_BUSY, "another backup has taken over %s", b->dst.text);
 	}
-	b->state.has_owners &= b->dst.is_remote;
+	b->state.has_owners &= fs_can(&b->dst.fs).has_account;
 	if (b->keep_nr != 0)
 		b->state.keep_nr = (uint32_t)b->keep_nr;
 	return rc == 0 ? 0 : dst_fail(b, rc);
@@ -102,12 +101,12 @@ run_create(struct backup *b)
 	const struct backup_state before = *s;
 	int rc = b->copy.part_nr == 1 ? destination_snapshot(b) : 0;
 
-	if (b->dst.is_remote && !s->has_owners && s->base != 0) /* a walk adds them */
+	if (fs_can(&b->dst.fs).has_account && !s->has_owners && s->base != 0) /* a walk adds them */
 		s->doubt = MAX(s->doubt, DOUBT_NAMES);
 	if (s->base != 0 &&
 	    fs_ignores_case(&b->dst_top, false)) /* only a walk sees names collide */
 		s->doubt = MAX(s->doubt, DOUBT_NAMES);
-	s->has_owners = b->dst.is_remote;
+	s->has_owners = fs_can(&b->dst.fs).has_account;
 	s->step = STEP_DETACH;
 	s->target_doubt = DOUBT_NONE;
 	s->parts[0] = '\0';
@@ -275,16 +274,19 @@ state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 	return 0;
 }
 
-/* The state begins with the assumption that the bucket has versions, so that this is said once. */
+/* The state begins with the assumption that versions are kept, so that this is said once. */
 static void
 versions_note(struct backup *b)
 {
-	const bool has = s3_has_versions(&b->dst.fs);
+	const bool has = fs_versions(&b->dst.fs)->are_kept(&b->dst.fs);
+	char text[160];
 
+	snprintf(text, sizeof(text),
+		 "the %s has no versions, so it keeps only the last state; turn its "
+		 "versioning on to be able to restore earlier ones",
+		 fs_can(&b->dst.fs).noun);
 	if (!has && !b->state.lacks_versions)
-		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
-			    "the bucket has no versions, so it keeps only the last state; turn its "
-			    "versioning on to be able to restore earlier ones");
+		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text, text);
 	b->state.lacks_versions = !has;
 }
 
@@ -312,7 +314,7 @@ run_join(struct backup *b, daos_epoch_t old)
 	rc = manifest_reopen(b, s->manifest, &b->old_manifest);
 	if (rc == 0 && s->draft == 0)
 		rc = draft_begin(b);
-	if (rc == 0 && !backup_renames(b))
+	if (rc == 0 && fs_versions(&b->dst.fs) != NULL)
 		versions_note(b);
 	rc = rc != 0 ? dst_fail(b, rc) : state_record(b, false);
 	return rc != 0 ? rc : names_prepare(b);
@@ -609,8 +611,8 @@ backup_send(struct backup *b)
 	if (b->dst_err == ENOMEDIUM && !b->full) {
 		mover_tell(b->mover, MOVER_NOTICE,
 			   "the manifest of %s is in an archive class, so all files are compared "
-			   "or sent again; keep " BACKUP_DIR "/ out of the bucket's lifecycle rule",
-			   b->dst.text);
+			   "or sent again; keep " BACKUP_DIR "/ out of the %s's lifecycle rule",
+			   b->dst.text, fs_can(&b->dst.fs).noun);
 		errors_forget(b);
 		b->full = true;
 		rc = turns_take(b, false);

@@ -102,7 +102,7 @@ ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 	return rc;
 }
 
-/* A bucket has no renames, so this run may already have stored another file under the old key. An
+/* Without renames, this run may already have stored another file under the old key. An
  * object that it has not stored can have any inode number, such as one of a lost container. */
 static bool
 key_is_reused(const struct backup *b, const struct dfs_change *c, const struct stat *was,
@@ -285,7 +285,7 @@ name_cmp(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* In a bucket every name is an object of its own. */
+/* Without renames, every name is an object of its own. */
 static void
 groups_make(struct sender *s)
 {

@@ -4,7 +4,7 @@
  * Renames can depend on each other in any way, so they take two steps. First every renamed entry
  * goes to MOVED_DIR under its object id, children before parents. Then it gets its new name,
  * parents first. Whether an entry is in MOVED_DIR tells a later run how far either step has got.
- * A bucket has no renames: there send.c copies from the old key, and that is removed with the rest.
+ * Without renames, send.c copies from the old key, and that is removed with the rest.
  *
  * No rename crosses the border of a project directory or mount in the destination. Such an entry
  * is put aside instead, and the run gets a doubt, whose walks copy it again and remove the old one.

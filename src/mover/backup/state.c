@@ -167,7 +167,7 @@ state_load(const struct fs_node *top, struct backup_state *ret)
 	return rc;
 }
 
-/* In a bucket, a listing takes fewer requests than a stat. */
+/* A listing that tells types takes fewer requests than a stat. */
 static bool
 has_manifest(const struct fs_node *top)
 {

@@ -55,7 +55,7 @@ struct backup_state {
 	bool is_guarded; /* its top has been closed to others, or its owner has chosen the mode */
 	uint32_t
 	    loss_ver; /* the source's last loss of data that the backup has been found safe from */
-	bool lacks_versions; /* it is in such a bucket, and the user has been told */
+	bool lacks_versions; /* they are turned off, and the user has been told */
 
 	/* That of an earlier release, until a run of this one begins; else 0. A release refuses the
 	 * later versions, so its parts never share a run with ours. */
@@ -99,7 +99,7 @@ int state_dir_open(const struct fs_node *top, const char *name, struct fs_node *
 /* --- history.c. It reports its errors. --- */
 
 struct side;
-/* Make the side, which is in a bucket, show the complete backup of this name, until its manifest is
+/* Make the side, which has versions, show the complete backup of this name, until its manifest is
  * closed. Get the top of that backup as state_find() does. */
 int history_open(struct ui *ui, const struct side *s, const char *name, char path[PATH_MAX],
 		 struct backup_state *ret, struct manifest **ret_manifest);

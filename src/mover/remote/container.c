@@ -70,16 +70,3 @@ remote_snapshot_destroy(struct remote *r, uint64_t cont, daos_epoch_t epoch)
 {
 	return remote_ask_der(r, WIRE_SNAPSHOT_DESTROY, (cont, epoch), ());
 }
-
-int
-remote_claim(struct remote *r, uint64_t cont, const struct claim *claim, char name[LOCK_NAME_SIZE])
-{
-	return remote_ask_der(r, WIRE_CLAIM, (cont, claim->family, claim->part_idx, claim->part_nr),
-			      ((char(*)[LOCK_NAME_SIZE])name));
-}
-
-int
-remote_claim_release(struct remote *r, uint64_t cont, const char *name)
-{
-	return remote_ask_der(r, WIRE_CLAIM_RELEASE, (cont, name), ());
-}

@@ -459,11 +459,14 @@ remote_layout(const struct fs_node *node, const struct stat *st, struct fs_layou
 
 static const struct fs_ops remote_ops = {
     .traits = {.kind = "DAOS",
+	       .noun = "container",
 	       .is_container = true,
 	       .renames = true,
 	       .is_far = true,
 	       .has_exact_times = true,
+	       .has_account = true,
 	       .lane_nr = FS_LANE_NR,
+	       .thread_nr = 16,
 	       .whole_bytes = FS_BUFFER_BYTES},
     .open_path = remote_open_path,
     .open = remote_open_entry,

@@ -5,7 +5,6 @@
 #include <uuid/uuid.h>
 
 #include "base/list.h"
-#include "mover/backup/claim.h"
 #include "mover/fs.h"
 #include "mover/remote/wire.h"
 
@@ -103,10 +102,6 @@ int remote_snapshots(struct remote *r, uint64_t cont, struct dfs_snapshot **ret,
 int remote_snapshot_create(struct remote *r, uint64_t cont, const char *name,
 			   daos_epoch_t *ret_epoch);
 int remote_snapshot_destroy(struct remote *r, uint64_t cont, daos_epoch_t epoch);
-/* claim_try() and claim_release() by the child. */
-int remote_claim(struct remote *r, uint64_t cont, const struct claim *claim,
-		 char name[LOCK_NAME_SIZE]);
-int remote_claim_release(struct remote *r, uint64_t cont, const char *name);
 
 /* --- fs_remote.c. These return 0 or an errno value. --- */
 

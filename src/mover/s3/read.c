@@ -448,8 +448,20 @@ bucket_set_attr(const struct fs_node *node, const char *name, const struct stat 
 	return ENOTSUP;
 }
 
+static const char *
+bucket_reason(int err)
+{
+	if (err == ETIME)
+		return "a later backup has replaced its object while the bucket's versioning was "
+		       "suspended, so only its owner gets access";
+	return err == ENOMEDIUM
+		   ? "it is in an archive class of its bucket; restore the object there first"
+		   : NULL;
+}
+
 const struct fs_ops s3_ops = {
     .traits = {.kind = "S3",
+	       .noun = "bucket",
 	       .lists_types = true,
 	       .is_far = true,
 	       .has_exact_times = true,
@@ -477,6 +489,8 @@ const struct fs_ops s3_ops = {
     .describe = bucket_describe,
     .version = bucket_version,
     .links_match = bucket_links_match,
+    .versions = &s3_versions,
+    .reason = bucket_reason,
     .trouble = bucket_trouble,
     .explain = bucket_explain,
 };

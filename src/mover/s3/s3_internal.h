@@ -183,6 +183,8 @@ bool key_is_used(struct s3 *s3, const char *key);
 
 /* --- versions.c --- */
 
+extern const struct fs_versions s3_versions;
+
 /* Get an object's head, and with a buffer its data, as the shown state has them. version is what
  * its manifest says, or "". */
 int object_get(struct s3 *s3, const char *key, const char *version, struct fs_range into,
@@ -191,6 +193,7 @@ int object_get(struct s3 *s3, const char *key, const char *version, struct fs_ra
 int node_place(struct s3 *s3, const struct s3_node *dir, struct s3_node *node);
 /* Is it a directory in the shown manifest? */
 bool is_shown_dir(struct s3 *s3, const struct s3_node *dir, const char *name);
+bool s3_has_versions(const struct fs *fs);
 int bucket_version(const struct fs_node *dir, const char *name, char ret[VERSION_SIZE]);
 /* Tell whether later writes leave this version as it is. */
 bool version_is_lasting(const char *version);
@@ -199,7 +202,6 @@ void version_keep(char to[VERSION_SIZE], const struct s3_head *answer);
 
 /* --- read.c, write.c --- */
 
-extern const struct fs_ops s3_ops;
 /* Get the key of a name in a directory. */
 int key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE]);
 int object_head(struct s3 *s3, const char *key, struct s3_head *ret);

@@ -213,8 +213,8 @@ bucket_version(const struct fs_node *dir, const char *name, char ret[RECORD_VERS
 	return rc;
 }
 
-int
-s3_record_renew(const struct fs_node *dir, struct record *r, struct fs_node *ret_below)
+static int
+record_renew(const struct fs_node *dir, struct record *r, struct fs_node *ret_below)
 {
 	struct s3_head head = {0};
 	int rc = S_ISDIR(r->type) ? s3_ops.open(dir, r->name, O_DIRECTORY, ret_below)
@@ -228,9 +228,8 @@ s3_record_renew(const struct fs_node *dir, struct record *r, struct fs_node *ret
 
 /* --- the shown state --- */
 
-int
-s3_state_show(const struct fs_node *top, uint64_t manifest, uint64_t stored_ms,
-	      struct manifest **ret)
+static int
+state_show(const struct fs_node *top, uint64_t manifest, uint64_t stored_ms, struct manifest **ret)
 {
 	struct s3 *s3 = top->fs->s3;
 	int rc;
@@ -315,9 +314,9 @@ version_read(void *arg, uint32_t lane, uint64_t idx)
 	return rc == ENOENT || rc == EPROTO ? 0 : rc;
 }
 
-int
-s3_versions_read(const struct fs_node *dir, const char *name,
-		 int (*fn)(void *arg, struct fs_range bytes, uint64_t stored_ms), void *arg)
+static int
+versions_read(const struct fs_node *dir, const char *name,
+	      int (*fn)(void *arg, struct fs_range bytes, uint64_t stored_ms), void *arg)
 {
 	char key[KEY_SIZE];
 	struct reading r = {.versions = {.s3 = dir->fs->s3, .key = key}, .fn = fn, .arg = arg};
@@ -332,3 +331,6 @@ s3_versions_read(const struct fs_node *dir, const char *name,
 	versions_fini(&r.versions);
 	return rc;
 }
+
+const struct fs_versions s3_versions = {
+    .are_kept = s3_has_versions, .read = versions_read, .show = state_show, .renew = record_renew};
