@@ -73,9 +73,8 @@ attrs_first_mode(const struct attr_pair *p, const struct fs_node *parent, mode_t
 		return own;
 	if (p->copy->mode != COPY_PLAIN)
 		return own & ~S_ISVTX;
-	return parent->fs->ops->get_xattr(parent, ACL_DEFAULT, NULL, &(size_t){0}) == 0
-		   ? all
-		   : all & ~p->copy->umask;
+	return fs_get_xattr(parent, ACL_DEFAULT, NULL, &(size_t){0}) == 0 ? all
+									  : all & ~p->copy->umask;
 }
 
 static bool
@@ -149,7 +148,7 @@ xattrs_read(const struct attr_pair *p, const struct fs_node *node, mode_t mode, 
 		if ((!copy_moves(p->copy) && !xattr_travels(name)) ||
 		    (node != p->dst && !copy_is_in_place(p->copy) && link_would_hide(node, name)))
 			continue;
-		rc = node->fs->ops->get_xattr(node, name, value, &size);
+		rc = fs_get_xattr(node, name, value, &size);
 		if (rc == 0 && strcmp(name, ACL_ACCESS) == 0)
 			acl_fit((uint8_t *)value, size, mode);
 		if (rc == 0) {
@@ -234,7 +233,7 @@ int
 attrs_compare(const struct attr_pair *p)
 {
 	struct stat st;
-	int rc = p->dst->fs->ops->stat(p->dst, NULL, &st);
+	int rc = fs_stat(p->dst, NULL, &st);
 
 	if (rc != 0)
 		return rc;
@@ -287,7 +286,7 @@ xattr_set(const struct attr_pair *p, const struct xattr *x)
 			    "the link is not copied, because it would hide the files that the "
 			    "destination has there");
 	else
-		rc = p->dst->fs->ops->set_xattr(p->dst, x->name, x->value ?: "", x->size);
+		rc = fs_set_xattr(p->dst, x->name, x->value ?: "", x->size);
 	/* Without its ETag, the next copy compares the data. */
 	if (is_refusal(rc) && strcmp(x->name, ETAG_XATTR) != 0)
 		copy_unsupported(p->copy, p->dir, p->name,
@@ -311,7 +310,7 @@ xattrs_prune(const struct attr_pair *p, const struct fs_file *f)
 	rc = xattrs_read(p, p->dst, f->st.st_mode, &had);
 	for (size_t at = 0; xattr_take(&had, &at, &x);)
 		if (rc == 0 && xattr_is_extra(p, &x, &f->xattrs) &&
-		    is_refusal(rc = p->dst->fs->ops->set_xattr(p->dst, x.name, NULL, 0)) &&
+		    is_refusal(rc = fs_set_xattr(p->dst, x.name, NULL, 0)) &&
 		    starts_with(x.name, "security."))
 			rc = 0;
 	return rc == ENOTSUP ? 0 : rc;
@@ -321,14 +320,14 @@ static int
 attrs_set(const struct attr_pair *p, struct stat *st, int what)
 {
 	const struct fs_node *node = p->special != NULL ? &p->dir->dst : p->dst;
-	int rc = what != 0 ? node->fs->ops->set_attr(node, p->special, st, what) : 0;
+	int rc = what != 0 ? fs_set_attr(node, p->special, st, what) : 0;
 
 	if (!is_refusal(rc))
 		return rc;
 	copy_unsupported(p->copy, p->dir, p->name, "keep its owner, mode and times", rc);
 	st->st_mode &= ~(S_ISUID | S_ISGID);
 	if (what & FS_OWNER) /* the rest may be possible */
-		node->fs->ops->set_attr(node, p->special, st, what & ~FS_OWNER);
+		fs_set_attr(node, p->special, st, what & ~FS_OWNER);
 	return 0;
 }
 

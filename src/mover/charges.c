@@ -82,7 +82,7 @@ excess_tell(const Quota__Usage *u, void *arg)
 	snprintf(text, sizeof(text),
 		 "user %s now exceeds the quota of %s, and has to delete files before writing more",
 		 limit->name, files ? "files" : "bytes");
-	copy_notice(arg, &(struct copy_dir){.path = ""}, "", text);
+	copy_notice(arg, TOP_DIR, "", text);
 	return true;
 }
 

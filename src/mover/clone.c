@@ -179,7 +179,7 @@ container_create(struct clone *c)
 		unprotected_tell(c->dst.mover, t->poh, t->coh, c->dst.text,
 				 "create a new container, and fill it with 'daos filesystem copy', "
 				 "because a clone keeps the class of every object");
-	return rc == 0 ? 0 : ui_fail_der(c->ui, rc, "failed to create %s", c->dst.text);
+	return ui_fail_der(c->ui, rc, "failed to create %s", c->dst.text);
 }
 
 /* An older copy of an orphan may name the array of a live file. The clone has no record of the
@@ -231,8 +231,7 @@ contents_copy(struct clone *c)
 		    c->dst.t.pool, oid);
 	if (copy.failed)
 		return ui_fail_der(c->ui, rc, "failed to copy object %s of %s", oid, c->src.text);
-	return rc == 0 ? 0
-		       : ui_fail_der(c->ui, rc, "failed to list the objects of %s", c->src.text);
+	return ui_fail_der(c->ui, rc, "failed to list the objects of %s", c->src.text);
 }
 
 static int
@@ -246,7 +245,7 @@ times_copy(struct clone *c)
 		return rc;
 	c->dst.fs.dfs->ignores_protection = true; /* the objects have the flags of chattr already */
 	rc = times_clone(&c->src.fs, &c->dst.fs);
-	return rc == 0 ? 0 : ui_fail_errno(c->ui, rc, "failed to set the times in %s", c->dst.text);
+	return ui_fail_errno(c->ui, rc, "failed to set the times in %s", c->dst.text);
 }
 
 static int
@@ -292,8 +291,7 @@ users_copy(struct clone *c)
 		mover_tell(c->mover, MOVER_WARNING,
 			   "the files of %s count only for you, because you do not own %s",
 			   c->dst.text, c->src.text);
-	return rc == 0 ? 0
-		       : ui_fail_der(c->ui, rc, "failed to charge the users of %s", c->dst.text);
+	return ui_fail_der(c->ui, rc, "failed to charge the users of %s", c->dst.text);
 }
 
 /* Give the container its label, its path and the ACL of the source. */
@@ -318,7 +316,7 @@ container_publish(struct clone *c)
 		return ui_fail_errno(c->ui, rc, "failed to create path %s", c->dst.text);
 	c->dst.created = false; /* it stays, whatever follows */
 	rc = acl != NULL ? daos_cont_overwrite_acl(t->coh, acl->dpe_val_ptr, NULL) : 0;
-	return rc == 0 ? 0 : ui_fail_der(c->ui, rc, "failed to set the ACL of %s", c->dst.text);
+	return ui_fail_der(c->ui, rc, "failed to set the ACL of %s", c->dst.text);
 }
 
 static int
@@ -355,8 +353,8 @@ mover_clone(struct mover *mover)
 
 	if (rc == 0)
 		mover->response = sides_json(&c.src, &c.dst);
-	side_unmount(&c.src);
-	side_unmount(&c.dst);
+	fs_unmount(&c.src.fs);
+	fs_unmount(&c.dst.fs);
 	uuid_unparse_lower(c.dst.t.cont_info.ci_uuid, uuid);
 	if (c.dst.created)
 		dc_cont_discard(c.dst.t.poh, c.dst.t.opened ? uuid : c.temp, true);

@@ -7,10 +7,10 @@ int
 dir_compare(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir)
 {
 	struct stat st;
-	int rc = parent->fs != NULL ? parent->fs->ops->stat(parent, name, &st) : ENOENT;
+	int rc = parent->fs != NULL ? fs_stat(parent, name, &st) : ENOENT;
 
 	if (rc == 0 && S_ISDIR(st.st_mode))
-		return parent->fs->ops->open(parent, name, O_DIRECTORY, &dir->dst);
+		return fs_open(parent, name, O_DIRECTORY, &dir->dst);
 	if (rc == 0 && !copy_backs_up(c))
 		return ENOTDIR;
 	if (rc != 0 && rc != ENOENT)
@@ -45,16 +45,15 @@ contents_compare(struct file_pair *pair, const struct stat *there, const char *t
 	if (((st->st_mode ^ there->st_mode) & S_IFMT) != 0 || st->st_size != there->st_size)
 		return EBADMSG;
 	if (S_ISLNK(st->st_mode)) {
-		rc = dst->fs->ops->read_link(dst, item->dst_name, old);
+		rc = fs_read_link(dst, item->dst_name, old);
 		if (rc == 0 && strcmp(old, target) != 0)
 			return EBADMSG;
 		if (rc != 0 || !copy_moves(item->copy))
 			return rc;
 	}
-	rc = pair->src.fs != NULL ? 0
-				  : src->fs->ops->open(src, item->entry->name, flags, &pair->src);
+	rc = pair->src.fs != NULL ? 0 : fs_open(src, item->entry->name, flags, &pair->src);
 	if (rc == 0)
-		rc = dst->fs->ops->open(dst, item->dst_name, flags, &pair->dst);
+		rc = fs_open(dst, item->dst_name, flags, &pair->dst);
 	return rc == 0 && S_ISREG(st->st_mode) ? data_compare(pair) : rc;
 }
 
@@ -98,7 +97,7 @@ item_compare(struct file_pair *pair, const char *target)
 		return rc;
 	pair->step = "compare it";
 	if (pair->there == NULL)
-		rc = dst->fs != NULL ? dst->fs->ops->stat(dst, item->dst_name, &there) : ENOENT;
+		rc = dst->fs != NULL ? fs_stat(dst, item->dst_name, &there) : ENOENT;
 	if (rc == 0 && c->action == COPY_CHECKS)
 		return item_check(pair, &there, target);
 	if (rc == ENOENT && c->action == COPY_CHECKS && c->ignore_unsupported &&

@@ -37,7 +37,7 @@ settings_fault(const json_t *settings)
 {
 	json_t *properties = json_object_get(settings, "properties"), *value;
 	const json_t *group = json_object_get(settings, "group");
-	daos_prop_t *prop = NULL;
+	scoped_props *prop = NULL;
 	const char *name;
 	int rc;
 
@@ -53,7 +53,6 @@ settings_fault(const json_t *settings)
 	if (group != NULL && !daos_acl_principal_is_valid(json_string_value(group)))
 		return "group";
 	rc = settings_props(settings, &prop);
-	daos_prop_free(prop);
 	return rc == -DER_INVAL ? "acl" : NULL;
 }
 
@@ -400,8 +399,7 @@ destination_mounts_take(struct run *r)
 
 		snprintf(name, sizeof(name), "%.*s", (int)strcspn(point, "/"), point);
 		if (strcmp(name, r->name) != 0 &&
-		    (r->top.only != NULL ||
-		     top->fs->ops->stat(top, name, &(struct stat){0}) == ENOENT))
+		    (r->top.only != NULL || fs_stat(top, name, &(struct stat){0}) == ENOENT))
 			continue;
 		copy_notice(&r->copy, &r->top.dir, point,
 			    "in the destination it is a mount point, so what belongs there goes "
@@ -467,13 +465,12 @@ static int
 copy_or_restore(struct mover *mover, bool restores)
 {
 	struct ui *ui = mover->ui;
-	char top_path[] = "";
 	struct run r = {
 	    .mover = mover,
 	    .ui = ui,
 	    .snap = mover->opt.snap,
 	    .restores = restores,
-	    .top.dir.path = top_path,
+	    .top.dir.path = "",
 	};
 	int rc = copy_run(&r);
 

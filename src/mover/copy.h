@@ -104,6 +104,9 @@ struct copy_dir {
 	mode_t had_mode;           /* of dst; 0: a copy has made it, and it is unfinished */
 };
 
+/* For a message about a path below the top, or about the whole run. */
+#define TOP_DIR (&(const struct copy_dir){.path = ""})
+
 /* The checksum of a file, which all its names share. */
 struct file_sum {
 	bool known;
@@ -433,6 +436,9 @@ struct copy_top {
 	const struct fs_entry *only; /* NULL: all entries of dir */
 	const char *only_dst_name;
 };
+/* Start a thread of the copy, with its lane_nr buffers. After an error there are none. */
+int copy_thread_start(const struct copy *c, void *(*fn)(void *), void *arg, pthread_t *ret,
+		      uint8_t **ret_buf);
 /* Returns when all is copied or reported. An error means that it could not begin. */
 int tree_copy(struct copy *c, struct copy_top *top);
 

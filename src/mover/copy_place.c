@@ -28,7 +28,7 @@ within_source(const struct run *r, bool is_new)
 	if ((fs->dfs == NULL || r->src.fs.dfs == NULL) && side_is_within(&r->dst, &r->src))
 		return true;
 	if (len > 0 && strncmp(r->dst.local, r->src.local, len) == 0 &&
-	    (len == 1 || r->dst.local[len] == '/' || r->dst.local[len] == '\0'))
+	    (len == 1 || path_is_within(r->dst.local, r->src.local)))
 		return true;
 	if (is_new)
 		absolute_split(r->dst.path, path);
@@ -37,10 +37,10 @@ within_source(const struct run *r, bool is_new)
 	for (len = strlen(path); len + sizeof("/..") <= sizeof(path); len += strlen("/..")) {
 		const struct stat below = st;
 		struct fs_node dir = {0};
-		int rc = fs->ops->open_path(fs, path, &dir);
+		int rc = fs_open_path(fs, path, &dir);
 
 		if (rc == 0)
-			rc = fs->ops->stat(&dir, NULL, &st);
+			rc = fs_stat(&dir, NULL, &st);
 		fs_close(&dir);
 		if (rc != 0 || fs_same_inode(&st, &below))
 			return false;
@@ -63,7 +63,7 @@ is_source(const struct run *r, const struct fs_node *dir, const char *name)
 {
 	struct stat st;
 
-	return r->src.fs.epoch == 0 && dir->fs->ops->stat(dir, name, &st) == 0 &&
+	return r->src.fs.epoch == 0 && fs_stat(dir, name, &st) == 0 &&
 	       fs_same_inode(&st, &r->source.st);
 }
 
@@ -101,9 +101,7 @@ file_place(struct run *r)
 	struct fs_node *dir = &r->top.dir.dst;
 	const char *text = r->dst.text;
 	const bool names_dir = text[strlen(text) - 1] == '/' && !copy_is_in_place(&r->copy);
-	int rc = copy_is_in_place(&r->copy)
-		     ? ENOTDIR
-		     : r->dst.fs.ops->open_path(&r->dst.fs, r->dst.path, dir);
+	int rc = copy_is_in_place(&r->copy) ? ENOTDIR : fs_open_path(&r->dst.fs, r->dst.path, dir);
 
 	r->top.only_dst_name = r->name;
 	if ((rc == ENOENT || rc == EACCES) && names_dir && !fs_can(&r->dst.fs).renames)
@@ -133,10 +131,9 @@ static int
 marker_create(struct run *r)
 {
 	const struct fs_node *dir = &r->top.dir.dst;
-	struct fs_node file = {0};
+	scoped_node file = {0};
 	int rc = fs_create(dir, marker_name(r, r->marker), S_IFREG | 0600, &file);
 
-	fs_close(&file);
 	return rc;
 }
 
@@ -158,10 +155,10 @@ marked_create(struct run *r, const struct fs_node *parent, const char *name)
 		return rc == EEXIST ? 0 : rc;
 	fs_close(dir);
 	if (rc == 0 || rc == EEXIST)
-		rc = ops->rename(parent, temp, parent, name);
+		rc = fs_rename(parent, temp, parent, name);
 	if ((rc == ENOTEMPTY || rc == EEXIST) && r->copy.part_nr > 1)
 		rc = fs_remove(parent, temp, false, &(uint64_t){0});
-	return rc != 0 ? rc : ops->open(parent, name, O_DIRECTORY, dir);
+	return rc != 0 ? rc : fs_open(parent, name, O_DIRECTORY, dir);
 }
 
 static int
@@ -178,12 +175,11 @@ prefix_place(struct run *r)
 static int
 dir_place(struct run *r)
 {
-	const struct fs_ops *ops = r->dst.fs.ops;
 	char marker[TEMP_NAME_SIZE];
-	struct fs_node there = {0};
+	scoped_node there = {0};
 	const char *new_name = NULL;
 	struct stat st;
-	int rc = ops->open_path(&r->dst.fs, r->dst.path, &there);
+	int rc = fs_open_path(&r->dst.fs, r->dst.path, &there);
 
 	if (rc == EACCES && !fs_can(&r->dst.fs).renames && !within_source(r, true))
 		return prefix_place(r);
@@ -191,41 +187,36 @@ dir_place(struct run *r)
 		rc = side_parent_open(&r->dst, &there, &new_name);
 	if (rc != 0)
 		return run_dst_fail(r, rc);
-	if (new_name == NULL && ops->stat(&there, marker_name(r, marker), &st) == 0)
+	if (new_name == NULL && fs_stat(&there, marker_name(r, marker), &st) == 0)
 		marker_name(r, r->marker);
 	if (within_source(r, new_name != NULL) ||
-	    (new_name == NULL && r->name[0] != '\0' && is_source(r, &there, r->name))) {
-		fs_close(&there);
+	    (new_name == NULL && r->name[0] != '\0' && is_source(r, &there, r->name)))
 		return refuse_same(r);
-	}
 	if (new_name == NULL && (r->marker[0] != '\0' || r->name[0] == '\0')) {
 		r->top.dir.dst = there;
+		there.fs = NULL;
 		r->top.dir.is_new = r->dst.created;
 		r->top_is_copy = r->marker[0] != '\0' || r->dst.created;
 		/* The marker tells a repeated command that the new container's root is the copy. */
 		rc = r->dst.created && r->marker[0] == '\0' ? marker_create(r) : 0;
 		return rc == 0 ? 0 : run_dst_fail(r, rc);
 	}
-	if (new_name == NULL && r->copy.part_nr > 1 && ops->stat(&there, r->name, &st) == ENOENT &&
-	    parts_have_copied(&r->top.dir.src, &there)) {
-		fs_close(&there);
+	if (new_name == NULL && r->copy.part_nr > 1 && fs_stat(&there, r->name, &st) == ENOENT &&
+	    parts_have_copied(&r->top.dir.src, &there))
 		return ui_fail(
 		    r->ui, -DER_EXIST,
 		    "%s has names of the source, as if the parts had completed their copy "
 		    "there; end --src with /. to update it, or create %s in it for a new copy",
 		    r->dst.text, r->name);
-	}
 	r->top_is_copy = true;
 	if (new_name != NULL && !copy_is_dry(&r->copy))
 		rc = marked_create(r, &there, new_name);
 	else
 		rc = dir_make(&r->copy, &there, new_name != NULL ? new_name : r->name, &r->top.dir);
 	if (rc == EPERM && fs_is_protected(&there, NULL)) {
-		fs_close(&there);
 		run_dst_fail(r, rc);
 		return ui_explain(r->ui, "; the directory is immutable or append-only");
 	}
-	fs_close(&there);
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
 }
 
@@ -233,25 +224,24 @@ dir_place(struct run *r)
 static int
 parents_restore(struct run *r)
 {
-	const struct fs_ops *ops = r->dst.fs.ops;
 	struct copy_dir dir = {.path = r->top.dir.path};
 	char path[PATH_MAX];
 	char *name = path + 1, *slash;
-	int rc = ops->open_path(&r->src.fs, "/", &dir.src);
+	int rc = fs_open_path(&r->src.fs, "/", &dir.src);
 
 	snprintf(path, sizeof(path), "%s", r->dst.path);
 	if (rc == 0)
-		rc = ops->open_path(&r->dst.fs, "/", &dir.dst);
+		rc = fs_open_path(&r->dst.fs, "/", &dir.dst);
 	for (; rc == 0 && (slash = strchr(name, '/')) != NULL; name = slash + 1) {
 		struct copy_dir below = {.path = dir.path};
 		struct stat st;
 
 		*slash = '\0';
-		rc = ops->open_path(&r->src.fs, path, &below.src);
+		rc = fs_open_path(&r->src.fs, path, &below.src);
 		if (rc == 0)
-			rc = ops->open_path(&r->dst.fs, path, &below.dst);
+			rc = fs_open_path(&r->dst.fs, path, &below.dst);
 		if (rc == ENOENT && below.src.fs != NULL) {
-			rc = ops->stat(&below.src, NULL, &st);
+			rc = fs_stat(&below.src, NULL, &st);
 			st.st_mode |= S_IRWXU;
 			if (rc == 0)
 				rc = dir_describe(&r->copy, &below, NULL);
@@ -300,10 +290,10 @@ top_claim(struct run *r)
 	if (!copy_restores(&r->copy) || copy_is_in_place(&r->copy) || copy_is_dry(&r->copy))
 		return;
 	(void)fs_is_empty(&dir->dst, &is_empty);
-	if (is_empty && (!fs_can(dir->dst.fs).renames ||
-			 dir->dst.fs->ops->set_attr(
-			     &dir->dst, NULL, &(struct stat){.st_mode = S_IFDIR | UNFINISHED_MODE},
-			     FS_MODE) == 0))
+	if (is_empty &&
+	    (!fs_can(dir->dst.fs).renames ||
+	     fs_set_attr(&dir->dst, NULL, &(struct stat){.st_mode = S_IFDIR | UNFINISHED_MODE},
+			 FS_MODE) == 0))
 		dir->had_mode = 0;
 	else if (dir->had_mode == 0)
 		dir_mode_note(dir);
@@ -338,7 +328,7 @@ run_top_finish(struct run *r)
 	dir_sweep(&r->copy, dir);
 	if (r->marker[0] != '\0' && r->copy.failed_nr == 0) {
 		fs_permit(&dir->dst, NULL, S_IRWXU);
-		rc = dir->dst.fs->ops->unlink(&dir->dst, r->marker);
+		rc = fs_unlink(&dir->dst, r->marker);
 		if (rc == ENOENT && r->copy.part_nr > 1) /* two parts can end together */
 			rc = 0;
 	}

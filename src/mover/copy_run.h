@@ -32,10 +32,6 @@ struct run {
 
 /* --- copy_source.c --- */
 
-/* Cut an absolute path in two. The name of the root is "". */
-const char *absolute_split(const char *path, char parent[PATH_MAX]);
-/* Open the directory above a side's path. Returns an errno value. */
-int side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name);
 /* Open the source's side at a snapshot, and then what its path names. These report their errors. */
 int run_snapshot_open(struct run *r, const char *name);
 int run_source_open(struct run *r);

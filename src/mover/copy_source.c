@@ -13,26 +13,6 @@
 	SUSPECT_TEXT                                                                               \
 	", so this copy may be wrong; check the files that were renamed or have hard links"
 
-const char *
-absolute_split(const char *path, char parent[PATH_MAX])
-{
-	const char *slash = strrchr(path, '/');
-
-	snprintf(parent, PATH_MAX, "%.*s", slash == path ? 1 : (int)(slash - path), path);
-	return slash + 1;
-}
-
-int
-side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name)
-{
-	char parent[PATH_MAX];
-
-	*ret_name = absolute_split(s->path, parent);
-	if (strlen(*ret_name) > NAME_MAX)
-		return ENAMETOOLONG;
-	return fs_open_place(&s->fs, parent, ret_dir);
-}
-
 /* The root of a container has no name, and neither has "dir/.". */
 static void
 source_name(struct run *r)
@@ -55,12 +35,6 @@ source_name(struct run *r)
 		r->copy.src_text = ".";
 	else
 		name[-1] = '\0';
-}
-
-static uint64_t
-manifest_of(const struct backup_state *s)
-{
-	return s->target != 0 ? s->draft : s->manifest;
 }
 
 bool
@@ -161,7 +135,7 @@ static bool
 origin_is_in_backup(const struct run *r)
 {
 	struct backup_state state;
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	char path[PATH_MAX];
 	int rc = ENOENT;
 
@@ -169,7 +143,6 @@ origin_is_in_backup(const struct run *r)
 	if (fs_can(&r->src.fs).has_mounts && r->src.exists && path[0] != '\0' &&
 	    (r->top.only == NULL || strcmp(path_name(path), r->source.name) == 0))
 		rc = state_find(&r->src.fs, path, &top, &state);
-	fs_close(&top);
 	return rc == 0 || rc == EUCLEAN;
 }
 
@@ -339,13 +312,12 @@ run_snapshot_open(struct run *r, const char *name)
 static bool
 restores_link(struct run *r)
 {
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	const char *name = NULL;
 	struct stat st;
 	bool is_link = r->restores && side_parent_open(&r->src, &dir, &name) == 0 &&
-		       dir.fs->ops->stat(&dir, name, &st) == 0 && S_ISLNK(st.st_mode);
+		       fs_stat(&dir, name, &st) == 0 && S_ISLNK(st.st_mode);
 
-	fs_close(&dir);
 	return is_link;
 }
 
@@ -355,7 +327,7 @@ run_source_open(struct run *r)
 	const struct fs *fs = &r->src.fs;
 	struct fs_node *dir = &r->top.dir.src;
 	const char *name = NULL;
-	int rc = restores_link(r) ? ENOTDIR : fs->ops->open_path(fs, r->src.path, dir);
+	int rc = restores_link(r) ? ENOTDIR : fs_open_path(fs, r->src.path, dir);
 
 	if (rc == ENOTDIR || rc == ENOENT) { /* ENOENT: perhaps a dangling link */
 		r->top.only = &r->source;
@@ -364,7 +336,7 @@ run_source_open(struct run *r)
 			snprintf(r->source.name, sizeof(r->source.name), "%s", name);
 	}
 	if (rc == 0)
-		rc = fs->ops->stat(dir, name, &r->source.st);
+		rc = fs_stat(dir, name, &r->source.st);
 	if ((rc == ENOENT || rc == ENOTDIR) && r->snap != NULL)
 		return ui_fail(r->ui, -DER_NONEXIST, "snapshot \"%s\" has no %s", r->snap,
 			       r->src.text);

@@ -107,7 +107,7 @@ data_resume_off(const struct file_pair *pair)
 	size_t len = source_text(pair, source), size = sizeof(text) - 1;
 	uint64_t off;
 
-	if (pair->dst.fs->ops->get_xattr(&pair->dst, RESUME_XATTR, text, &size) != 0 ||
+	if (fs_get_xattr(&pair->dst, RESUME_XATTR, text, &size) != 0 ||
 	    strncmp(text, source, len) != 0)
 		return 0;
 	off = strtoull(text + len, NULL, 10);
@@ -125,7 +125,7 @@ resume_record(struct pass *p, uint64_t off)
 
 	snprintf(text + len, sizeof(text) - len, "%" PRIu64, off);
 	recorded = failed(p, "write the copy", dst->fs->ops->sync(dst)) == 0 &&
-		   dst->fs->ops->set_xattr(dst, RESUME_XATTR, text, strlen(text)) == 0;
+		   fs_set_xattr(dst, RESUME_XATTR, text, strlen(text)) == 0;
 	pthread_mutex_lock(&p->lock);
 	p->recorded |= recorded;
 	p->recorded_off = off;
@@ -159,7 +159,7 @@ next_data(const struct file_pair *pair, const struct fs_node *file, uint64_t off
 	if (!may_have_holes(pair) || size_of(pair) <= FS_BUFFER_BYTES ||
 	    (file->obj != NULL && used_bytes > size_of(pair) / SEEK_RATIO))
 		return off;
-	return file->fs->ops->next_data(file, off);
+	return FS_CALL(file->fs, next_data, off, file, off);
 }
 
 /* Does the block end before data_off? Then no lane takes the further blocks that do. */
@@ -349,6 +349,17 @@ crew_run(void *arg)
 	return NULL;
 }
 
+static struct pass
+pass_of(struct file_pair *pair, int (*block_fn)(struct pass *, struct fs_range),
+	uint64_t block_bytes)
+{
+	return (struct pass){.pair = pair,
+			     .block_fn = block_fn,
+			     .block_bytes = block_bytes,
+			     .lane_bytes = MAX(block_bytes, FS_BUFFER_BYTES),
+			     .lock = PTHREAD_MUTEX_INITIALIZER};
+}
+
 static int
 pass_run(struct pass *p)
 {
@@ -389,58 +400,37 @@ block_bytes_of(const struct file_pair *pair)
 int
 data_copy(struct file_pair *pair, uint64_t off)
 {
-	const uint64_t block_bytes = block_bytes_of(pair);
-	const struct fs_ops *ops = pair->dst.fs->ops;
-	struct pass p = {
-	    .pair = pair,
-	    .block_fn = block_copy,
-	    .block_bytes = block_bytes,
-	    .lane_bytes = block_bytes,
-	    .records = true,
-	    .lock = PTHREAD_MUTEX_INITIALIZER,
-	    .next_off = off,
-	    .recorded_off = off,
-	    .recorded = off > 0,
-	};
+	struct pass p = pass_of(pair, block_copy, block_bytes_of(pair));
 	int rc;
 
+	p.records = true;
+	p.next_off = p.recorded_off = off;
+	p.recorded = off > 0;
 	passed(pair, off);
 	data_sum_begin(pair);
 	rc = pass_run(&p);
 	data_sum_end(pair, rc == 0 && off == 0);
 	if (rc == 0 && p.written_end < size_of(pair))
-		rc = ops->set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
+		rc = fs_set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
 	if (rc == 0 && p.recorded)
-		rc = ops->set_xattr(&pair->dst, RESUME_XATTR, NULL, 0);
+		rc = fs_set_xattr(&pair->dst, RESUME_XATTR, NULL, 0);
 	return failed(&p, "write the copy", rc);
 }
 
 int
 data_patch(struct file_pair *pair)
 {
-	struct pass p = {
-	    .pair = pair,
-	    .block_fn = block_copy,
-	    .block_bytes = FS_BUFFER_BYTES,
-	    .lane_bytes = FS_BUFFER_BYTES,
-	    .patch = pair->item->patch,
-	    .lock = PTHREAD_MUTEX_INITIALIZER,
-	};
-	int rc = pair->dst.fs->ops->set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
+	struct pass p = pass_of(pair, block_copy, FS_BUFFER_BYTES);
+	int rc = fs_set_attr(&pair->dst, NULL, &pair->item->entry->st, FS_SIZE);
 
+	p.patch = pair->item->patch;
 	return rc != 0 ? failed(&p, "write the copy", rc) : pass_run(&p);
 }
 
 int
 data_compare(struct file_pair *pair)
 {
-	struct pass p = {
-	    .pair = pair,
-	    .block_fn = block_compare,
-	    .block_bytes = FS_BUFFER_BYTES / 2,
-	    .lane_bytes = FS_BUFFER_BYTES,
-	    .lock = PTHREAD_MUTEX_INITIALIZER,
-	};
+	struct pass p = pass_of(pair, block_compare, FS_BUFFER_BYTES / 2);
 	int rc;
 
 	data_sum_begin(pair);
@@ -475,16 +465,10 @@ data_sum(const struct copy_item *item, const struct fs_node *file, uint64_t size
 	const struct copy_item sized = {
 	    .copy = item->copy, .entry = &entry, .buf = item->buf, .lane_nr = item->lane_nr};
 	struct file_pair pair = {.item = &sized, .src = *file};
-	struct pass p = {
-	    .pair = &pair,
-	    .block_fn = block_sum,
-	    .block_bytes = FS_BUFFER_BYTES,
-	    .lane_bytes = FS_BUFFER_BYTES,
-	    .patch = only,
-	    .lock = PTHREAD_MUTEX_INITIALIZER,
-	};
+	struct pass p = pass_of(&pair, block_sum, FS_BUFFER_BYTES);
 	int rc;
 
+	p.patch = only;
 	pair.src.sum = &pair.read;
 	rc = pass_run(&p);
 	*ret = pair.read.value;

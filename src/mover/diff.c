@@ -57,10 +57,8 @@ epochs_find(struct differ *d)
 	snprintf(name, sizeof(name), "unfinished-diff.%016" PRIx64, dc_random());
 	rc = daos_cont_create_snap(d->side.t.coh, &d->new.epoch, name, NULL);
 	d->own_snapshot = rc == 0;
-	return rc == 0 ? 0
-		       : ui_fail_der(d->ui, rc,
-				     "failed to create a snapshot of %s%s; or name one with --to",
-				     d->side.text, snap_advice(rc));
+	return ui_fail_der(d->ui, rc, "failed to create a snapshot of %s%s; or name one with --to",
+			   d->side.text, snap_advice(rc));
 }
 
 static int
@@ -69,7 +67,7 @@ top_open(struct differ *d, struct view *v)
 	int rc;
 
 	fs_close(&v->top);
-	rc = v->fs.ops->open_path(&v->fs, d->side.path, &v->top);
+	rc = fs_open_path(&v->fs, d->side.path, &v->top);
 	if (rc == 0)
 		return 0;
 	return ui_fail_errno(d->ui, rc,
@@ -80,7 +78,7 @@ top_open(struct differ *d, struct view *v)
 static int
 view_open(struct differ *d, struct view *v)
 {
-	int rc = side_mount_snapshot(d->ui, &d->side, v->epoch, &v->fs);
+	int rc = side_mount_into(d->ui, &d->side, O_RDONLY, v->epoch, &v->fs);
 
 	if (rc == 0)
 		rc = side_links_check(d->ui, &d->side, &v->fs, NULL, false);
@@ -98,8 +96,7 @@ static void
 view_close(struct view *v)
 {
 	fs_close(&v->top);
-	if (v->fs.dfs != NULL)
-		dfs_umount(v->fs.dfs);
+	fs_unmount(&v->fs);
 	free(v->dir);
 }
 
@@ -108,7 +105,7 @@ static bool
 is_visible(struct view *v, const char *path)
 {
 	const size_t len = (size_t)(path_name(path) - path);
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 
 	if (v->dir != NULL && strlen(v->dir) == len && strncmp(v->dir, path, len) == 0)
 		return v->may_list;
@@ -116,7 +113,6 @@ is_visible(struct view *v, const char *path)
 	v->dir = strndup(path, len);
 	v->may_list =
 	    fs_open_below(&v->top, path, len, &dir) == 0 && dfs_permits(dir.obj, R_OK, false) == 0;
-	fs_close(&dir);
 	return v->may_list;
 }
 
@@ -142,8 +138,7 @@ changes_find(struct differ *d)
 			       "the servers cannot list the changes of %s, because the container "
 			       "has lost data",
 			       d->side.text);
-	return rc == 0 ? 0
-		       : ui_fail_errno(d->ui, rc, "failed to list the changes of %s", d->side.text);
+	return ui_fail_errno(d->ui, rc, "failed to list the changes of %s", d->side.text);
 }
 
 static void

@@ -84,7 +84,7 @@ void
 copy_mounts_name(struct copy *c, const struct mounts *m, const char *text)
 {
 	for (uint32_t i = 0; i < m->nr; i++)
-		copy_notice(c, &(struct copy_dir){.path = ""}, m->paths[i], text);
+		copy_notice(c, TOP_DIR, m->paths[i], text);
 }
 
 uint64_t
@@ -202,7 +202,7 @@ leftover_remove(const struct fs_level *l, struct fs_entry *e)
 	if (is_temp_name(e->name) && fs_look(&l->dir, e, false, NULL) == 0 &&
 	    !S_ISDIR(e->st.st_mode) && time_ns(e->st.st_ctim) < time_ns(p->copy->began) &&
 	    (p->dir->path[0] != '\0' || e->st.st_size > (off_t)sizeof(uint64_t)))
-		l->dir.fs->ops->unlink(&l->dir, e->name);
+		fs_unlink(&l->dir, e->name);
 	return 0;
 }
 
@@ -221,8 +221,7 @@ dir_mode_note(struct copy_dir *dir)
 {
 	struct stat st;
 
-	dir->had_mode = fs_can(dir->dst.fs).renames &&
-				dir->dst.fs->ops->stat(&dir->dst, NULL, &st) == 0 &&
+	dir->had_mode = fs_can(dir->dst.fs).renames && fs_stat(&dir->dst, NULL, &st) == 0 &&
 				(st.st_mode & (S_ISVTX | ACCESSPERMS)) != UNFINISHED_MODE
 			    ? st.st_mode
 			    : 0;
@@ -240,13 +239,13 @@ dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct 
 		return dir_compare(c, parent, name, dir) ?: link_guard(c, dir);
 	/* A source that cannot be examined is reported later, when its attributes are copied. */
 	if (fs_may_be_shared(parent->fs) && dir->src.fs != NULL)
-		(void)dir->src.fs->ops->stat(&dir->src, NULL, &st);
+		(void)fs_stat(&dir->src, NULL, &st);
 	owner_restore(c, dir->owner, &st);
 	what = (struct fs_new){attrs_first_mode(&attrs, parent, S_IFDIR | UNFINISHED_MODE),
 			       attrs_wanted(&attrs).st_uid, layout_fit(c, dir, "", dir->layout)};
 	rc = parent->fs->ops->create(parent, name, &what, &dir->dst);
 	dir->is_new = rc == 0;
-	if (rc != EEXIST || (rc = parent->fs->ops->open(parent, name, O_DIRECTORY, &dir->dst)) != 0)
+	if (rc != EEXIST || (rc = fs_open(parent, name, O_DIRECTORY, &dir->dst)) != 0)
 		return rc;
 	dir_mode_note(dir);
 	if (dir->had_mode != 0 && (dir->had_mode & S_IRWXU) != S_IRWXU &&
@@ -274,8 +273,8 @@ access_limit(const struct attr_pair *p, struct stat *wanted)
 	    (p->copy->mode != COPY_FROM_BACKUP && p->copy->mode != COPY_FROM_SNAPSHOT))
 		return true;
 	owners.unknown = FS_MODE;
-	is_same = dir->dst.fs->ops->stat(&dir->dst, NULL, &now) == 0 &&
-		  attrs_match(&owners, &now) && xattrs_compare(p, had, "system.") == 0;
+	is_same = fs_stat(&dir->dst, NULL, &now) == 0 && attrs_match(&owners, &now) &&
+		  xattrs_compare(p, had, "system.") == 0;
 	now.st_mode = had;
 	is_same &= !is_top || attrs_match(p, &now);
 	if (!is_same || (!is_top && narrow != wanted->st_mode))
@@ -286,9 +285,9 @@ access_limit(const struct attr_pair *p, struct stat *wanted)
 				     "the restore gives nobody more access to it");
 	wanted->st_mode = is_same && !is_top ? narrow : had;
 	if (!is_same || is_top)
-		dir->dst.fs->ops->set_attr(&dir->dst, NULL, wanted,
-					   (is_top && !is_same ? 0 : FS_TIMES) |
-					       ((had & S_IRWXU) != S_IRWXU ? FS_MODE : 0));
+		fs_set_attr(&dir->dst, NULL, wanted,
+			    (is_top && !is_same ? 0 : FS_TIMES) |
+				((had & S_IRWXU) != S_IRWXU ? FS_MODE : 0));
 	return is_same && !is_top;
 }
 

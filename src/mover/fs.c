@@ -29,8 +29,7 @@ int
 fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret)
 {
 	e->is_bare = false;
-	return FS_CALL(dir->fs, look, dir->fs->ops->stat(dir, e->name, &e->st), dir, e, with_data,
-		       ret);
+	return FS_CALL(dir->fs, look, fs_stat(dir, e->name, &e->st), dir, e, with_data, ret);
 }
 
 struct fs_facts
@@ -72,7 +71,7 @@ fs_is_still(const struct fs_node *file, const struct stat *seen)
 
 	if (file->fs->epoch != 0 || fs_can(file->fs).lists_types)
 		return 0;
-	rc = file->fs->ops->stat(file, NULL, &now);
+	rc = fs_stat(file, NULL, &now);
 	/* In a container it then moves, and its extended attributes can be missed meanwhile. */
 	if (rc == 0 && now.st_nlink != seen->st_nlink && fs_is_container(file->fs))
 		rc = file->fs->ops->list_xattr(file, NULL, &len);
@@ -98,15 +97,14 @@ is_temp_name(const char *name)
 int
 fs_commit(const struct fs_node *dir, const char *name, struct fs_node *file)
 {
-	const struct fs_ops *ops = dir->fs->ops;
 	char temp[TEMP_NAME_SIZE];
 	struct stat ours, named;
 	int rc = 0;
 
 	temp_name(name, temp);
 	if (file->fs != NULL && !fs_is_container(dir->fs))
-		rc = ops->stat(file, NULL, &ours) ?: ops->stat(dir, temp, &named) ?: fs_same_inode(&ours, &named) ? 0 : ENOENT;
-	return rc ?: fs_close(file) ?: ops->rename(dir, temp, dir, name);
+		rc = fs_stat(file, NULL, &ours) ?: fs_stat(dir, temp, &named) ?: fs_same_inode(&ours, &named) ? 0 : ENOENT;
+	return rc ?: fs_close(file) ?: fs_rename(dir, temp, dir, name);
 }
 
 int
@@ -121,25 +119,25 @@ fs_store_in_steps(const struct fs_node *dir, struct fs_file *f)
 	size_t len = 0;
 	int rc = ops->create(dir, temp_name(f->name, temp), &what, &file);
 
-	if (rc == EEXIST && (rc = ops->unlink(dir, temp)) == 0)
+	if (rc == EEXIST && (rc = fs_unlink(dir, temp)) == 0)
 		rc = ops->create(dir, temp, &what, &file);
 	if (rc != 0)
 		return rc;
 	if ((f->what & FS_XATTRS) != 0 && ops->list_xattr(&file, NULL, &len) == 0 && len > 0)
-		rc = ops->set_xattr(&file, ACL_ACCESS, NULL, 0);
+		rc = fs_set_xattr(&file, ACL_ACCESS, NULL, 0);
 	if (rc == ENODATA)
 		rc = 0;
 	if (rc == 0 && f->st.st_size > 0)
 		rc = ops->write(&file,
 				(struct fs_range){(void *)f->data, 0, (uint64_t)f->st.st_size});
 	if (rc == 0)
-		rc = ops->set_attr(&file, NULL, &f->st, f->what);
+		rc = fs_set_attr(&file, NULL, &f->st, f->what);
 	if ((rc == EPERM || rc == ENOTSUP || rc == ENOSYS) && f->what == FS_MODE)
 		rc = 0; /* a file of the mover's own, where there are no modes */
 	rc = rc ?: (f->is_durable ? ops->sync(&file) : 0) ?: fs_commit(dir, f->name, &file);
 	fs_close(&file);
 	if (rc != 0 && rc != ENOENT && rc != ETIMEDOUT)
-		ops->unlink(dir, temp);
+		fs_unlink(dir, temp);
 	else if (rc == 0 && f->is_durable && (rc = ops->sync(dir)) == EINVAL)
 		rc = 0; /* not every file system can sync a directory */
 	return rc;
@@ -190,9 +188,8 @@ fs_read(const struct fs_node *file, struct fs_range range)
 int
 fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs_node *ret)
 {
-	const struct fs_ops *ops = top->fs->ops;
 	struct fs_node dir = {0};
-	int rc = len == 0 ? ops->open(top, ".", O_DIRECTORY, &dir) : 0;
+	int rc = len == 0 ? fs_open(top, ".", O_DIRECTORY, &dir) : 0;
 
 	for (size_t at = 0; rc == 0 && at < len;) {
 		const size_t name_len = strcspn(path + at, "/");
@@ -201,7 +198,7 @@ fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs
 
 		snprintf(name, sizeof(name), "%.*s", (int)name_len, path + at);
 		dir = (struct fs_node){0};
-		rc = ops->open(at == 0 ? top : &parent, name, O_DIRECTORY, &dir);
+		rc = fs_open(at == 0 ? top : &parent, name, O_DIRECTORY, &dir);
 		fs_close(&parent);
 		at += name_len + 1;
 	}
@@ -213,28 +210,48 @@ fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs
 int
 fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret)
 {
-	struct fs_node dir = {0};
-	int rc = fs_open_below(top, path, (size_t)(path_name(path) - path), &dir);
+	scoped_node dir = {0};
+	int rc = fs_open_above(top, path, &dir);
 
-	if (rc == 0)
-		rc = top->fs->ops->stat(&dir, path_name(path), ret);
-	fs_close(&dir);
+	return rc != 0 ? rc : fs_stat(&dir, path_name(path), ret);
+}
+
+int
+fs_rewind(struct fs_node *dir)
+{
+	scoped_node old = *dir;
+	const int rc = fs_open_below(&old, "", 0, dir);
+
+	if (rc != 0)
+		old.fs = NULL;
 	return rc;
 }
 
-/* target is "" if the entry is no link. */
-static int
-link_target(const struct fs *fs, const char *dir_path, const char *name, char target[PATH_MAX])
+uint32_t
+fs_first_page(const struct fs_node *dir, struct fs_entry **ret)
 {
-	struct fs_node dir = {0};
-	struct stat st;
-	int rc = fs->ops->open_path(fs, dir_path[0] != '\0' ? dir_path : "/", &dir);
+	scoped_node own = {0};
+	uint32_t nr = 0;
 
+	*ret = calloc(FS_PAGE_NR, sizeof(**ret));
+	return *ret != NULL && fs_open_below(dir, "", 0, &own) == 0 &&
+		       own.fs->ops->list(&own, *ret, &nr) == 0
+		   ? nr
+		   : 0;
+}
+
+int
+fs_path_link(const struct fs *fs, const char *path, char target[PATH_MAX])
+{
+	const char *name = path_name(path);
+	scoped_node dir = {0};
+	struct stat st;
+	int rc;
+
+	snprintf(target, PATH_MAX, "%.*s.", (int)(name - path), path);
+	rc = fs_open_path(fs, target, &dir) ?: fs_stat(&dir, name, &st);
 	target[0] = '\0';
-	if (rc == 0 && (rc = fs->ops->stat(&dir, name, &st)) == 0 && S_ISLNK(st.st_mode))
-		rc = fs->ops->read_link(&dir, name, target);
-	fs_close(&dir);
-	return rc == 0 && target[0] == '/' ? EXDEV : rc;
+	return rc != 0 ? rc : S_ISLNK(st.st_mode) ? fs_read_link(&dir, name, target) : EINVAL;
 }
 
 int
@@ -246,7 +263,7 @@ fs_path_resolve(const struct fs *fs, const char *path, char ret[PATH_MAX])
 
 	snprintf(rest, sizeof(rest), "%s", path);
 	ret[0] = '\0';
-	while (rc == 0 && *(at += strspn(at, "/")) != '\0') {
+	while (*(at += strspn(at, "/")) != '\0') {
 		const size_t len = strcspn(at, "/"), ret_len = strlen(ret);
 
 		snprintf(name, sizeof(name), "%.*s", (int)len, at);
@@ -254,16 +271,19 @@ fs_path_resolve(const struct fs *fs, const char *path, char ret[PATH_MAX])
 		target[0] = '\0';
 		if (strcmp(name, "..") == 0 && ret_len > 0)
 			*strrchr(ret, '/') = '\0';
-		if (!name_is_safe(name) ||
-		    (*at == '/' && (rc = link_target(fs, ret, name, target)) != 0))
+		if (!name_is_safe(name))
 			continue;
+		snprintf(ret + ret_len, PATH_MAX - ret_len, "/%s", name);
+		rc = *at == '/' ? fs_path_link(fs, ret, target) : 0;
+		rc = rc == EINVAL ? 0 : target[0] == '/' ? EXDEV : rc;
+		if (rc != 0)
+			return rc;
 		if (ret_len + len + strlen(target) + strlen(at) + 2 > PATH_MAX ||
 		    link_nr > MAXSYMLINKS)
 			return ELOOP;
-		if (target[0] == '\0') {
-			snprintf(ret + ret_len, PATH_MAX - ret_len, "/%s", name);
+		if (target[0] == '\0')
 			continue;
-		}
+		ret[ret_len] = '\0';
 		memcpy(target + strlen(target), at, strlen(at) + 1);
 		at = memcpy(rest, target, strlen(target) + 1);
 		link_nr++;
@@ -278,25 +298,25 @@ fs_permit(const struct fs_node *node, const char *name, mode_t permissions)
 {
 	struct stat st;
 
-	if (!fs_can(node->fs).renames || node->fs->ops->stat(node, name, &st) != 0 ||
-	    S_ISLNK(st.st_mode) || (st.st_mode & permissions) == permissions)
+	if (!fs_can(node->fs).renames || fs_stat(node, name, &st) != 0 || S_ISLNK(st.st_mode) ||
+	    (st.st_mode & permissions) == permissions)
 		return;
 	st.st_mode |= permissions;
-	node->fs->ops->set_attr(node, name, &st, FS_MODE);
+	fs_set_attr(node, name, &st, FS_MODE);
 }
 
 int
 fs_open_permitted(const struct fs_node *parent, const char *name, struct fs_node *ret)
 {
 	const struct fs_ops *ops = parent->fs->ops;
-	int rc = ops->open(parent, name, O_DIRECTORY, ret);
+	int rc = fs_open(parent, name, O_DIRECTORY, ret);
 
 	if (rc == 0)
 		fs_permit(parent, name, S_IRWXU);
 	if (rc != 0 || fs_is_container(parent->fs) || !ops->traits.renames)
 		return rc;
 	fs_close(ret); /* it may have been open only as a path */
-	return ops->open(parent, name, O_DIRECTORY, ret);
+	return fs_open(parent, name, O_DIRECTORY, ret);
 }
 
 struct page {
@@ -352,10 +372,9 @@ fs_walk_into(const struct fs_level *up, const struct fs_entry *e)
 		l->path = strdup("");
 	else if (asprintf(&l->path, "%s%s/", up->path, e->name) < 0)
 		l->path = NULL;
-	rc = l->path == NULL ? ENOMEM
-			     : up->dir.fs->ops->open(&up->dir, e->name, O_DIRECTORY, &l->dir);
+	rc = l->path == NULL ? ENOMEM : fs_open(&up->dir, e->name, O_DIRECTORY, &l->dir);
 	if (rc == 0 && up->twin.fs != NULL)
-		rc = up->twin.fs->ops->open(&up->twin, e->name, O_DIRECTORY, &l->twin);
+		rc = fs_open(&up->twin, e->name, O_DIRECTORY, &l->twin);
 	if (rc == 0)
 		rc = pages_walk(p);
 	fs_close(&l->twin);
@@ -402,14 +421,13 @@ struct removal {
 static int
 leaf_remove(const struct fs_level *l, struct fs_entry *e)
 {
-	const struct fs_ops *ops = l->dir.fs->ops;
 	struct removal *r = l->visitor->arg;
-	int rc = e->st.st_mode != 0 ? 0 : ops->stat(&l->dir, e->name, &e->st);
+	int rc = e->st.st_mode != 0 ? 0 : fs_stat(&l->dir, e->name, &e->st);
 
 	if (rc != 0 || S_ISDIR(e->st.st_mode))
 		return rc != 0 ? rc : FS_LATER;
 	r->nr++;
-	return r->count_only ? 0 : ops->unlink(&l->dir, e->name);
+	return r->count_only ? 0 : fs_unlink(&l->dir, e->name);
 }
 
 static bool

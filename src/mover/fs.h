@@ -17,6 +17,7 @@
 
 #include <jansson.h>
 
+#include "base/cleanup.h"
 #include "base/codec.h"
 #include "base/ids/oid_range.h"
 #include "client/dfs/core/reserved.h"
@@ -218,8 +219,6 @@ struct fs_ops {
 	int (*write)(const struct fs_node *file, struct fs_range range);
 	/* Make a hole of the range, whose buffer holds zeros. */
 	int (*punch)(const struct fs_node *file, struct fs_range range);
-	/* There is no data from off up to the result. */
-	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	int (*sync)(const struct fs_node *file);
 
 	/* *size: the room in buf, and then the length. With no room only the length is told. */
@@ -232,6 +231,8 @@ struct fs_ops {
 	/* The rest is NULL in a back end that has no need of it. */
 
 	const struct fs_versions *versions;
+	/* There is no data from off up to the result. */
+	uint64_t (*next_data)(const struct fs_node *file, uint64_t off);
 	/* Make all below a directory durable. */
 	int (*sync_all)(const struct fs_node *node);
 	/* Fill an empty file from another, with shared blocks if that is possible. */
@@ -278,6 +279,17 @@ fs_ops_of(const struct fs *fs)
 #define fs_can(fs)          (fs_ops_of(fs)->traits)
 #define fs_versions(fs)     (fs_ops_of(fs)->versions)
 #define fs_is_container(fs) (fs_can(fs).is_container)
+/* The operations, for an open node. */
+#define FS_OP(op, node, ...)  (node)->fs->ops->op(node, __VA_ARGS__)
+#define fs_open(...)          FS_OP(open, __VA_ARGS__)
+#define fs_stat(...)          FS_OP(stat, __VA_ARGS__)
+#define fs_set_attr(...)      FS_OP(set_attr, __VA_ARGS__)
+#define fs_read_link(...)     FS_OP(read_link, __VA_ARGS__)
+#define fs_rename(...)        FS_OP(rename, __VA_ARGS__)
+#define fs_unlink(...)        FS_OP(unlink, __VA_ARGS__)
+#define fs_get_xattr(...)     FS_OP(get_xattr, __VA_ARGS__)
+#define fs_set_xattr(...)     FS_OP(set_xattr, __VA_ARGS__)
+#define fs_open_path(fs, ...) (fs)->ops->open_path(fs, __VA_ARGS__)
 /* Call an operation that a back end may lack. */
 #define FS_CALL(fs, op, otherwise, ...)                                                            \
 	(fs_ops_of(fs)->op != NULL ? fs_ops_of(fs)->op(__VA_ARGS__) : (otherwise))
@@ -325,11 +337,23 @@ int xattr_next(struct codec_rd *rd, struct xattr *ret);
 
 /* Accepts a node that is not open. */
 int fs_close(struct fs_node *node);
+/* The type of a variable whose node is closed at the end of its scope. */
+#define scoped_node                                                                                \
+	CLEANUP(fs_close)                                                                          \
+	struct fs_node
 /* ops->read() that also adds to the file's sum. */
 int fs_read(const struct fs_node *file, struct fs_range range);
 
 /* Open the directory at the first len bytes of a path below top. It follows no link. */
 int fs_open_below(const struct fs_node *top, const char *path, size_t len, struct fs_node *ret);
+/* The same for the directory of the path's last component. */
+#define fs_open_above(top, path, ret) fs_open_below(top, path, path_name(path) - (path), ret)
+/* Let the listing of an open directory begin again. */
+int fs_rewind(struct fs_node *dir);
+/* Get the first page of a directory, to be freed, and return its length; 0 after an error. */
+uint32_t fs_first_page(const struct fs_node *dir, struct fs_entry **ret);
+/* Read the link at a path. EINVAL: the entry is no link. */
+int fs_path_link(const struct fs *fs, const char *path, char target[PATH_MAX]);
 int fs_stat_below(const struct fs_node *top, const char *path, struct stat *ret);
 /* Take the relative symbolic links, "." and ".." out of an absolute path. A link at its end stays,
  * unless the path ends with a slash. */

@@ -194,7 +194,7 @@ container_layout(const struct fs_node *node, const struct stat *st, struct fs_la
 	else
 		dfs_obj_known(node->obj, &known);
 	if ((known.e.flags & E_XATTRS) != 0)
-		rc = node->fs->ops->get_xattr(node, DFS_S3_XATTR, NULL, &(size_t){0});
+		rc = fs_get_xattr(node, DFS_S3_XATTR, NULL, &(size_t){0});
 	*ret = (struct fs_layout){
 	    .oclass =
 		is_dir || known.e.oclass == 0 ? daos_obj_id2class(known.e.oid) : known.e.oclass,
@@ -350,13 +350,12 @@ bool
 fs_is_protected(const struct fs_node *node, const char *name)
 {
 	struct dfs_known known = {0};
-	struct fs_node named = {0};
+	scoped_node named = {0};
 
 	if (node->fs == NULL || node->obj == NULL)
 		return false;
-	if (name == NULL || node->fs->ops->open(node, name, O_PATH, &named) == 0)
+	if (name == NULL || fs_open(node, name, O_PATH, &named) == 0)
 		dfs_obj_known(name == NULL ? node->obj : named.obj, &known);
-	fs_close(&named);
 	return entry_refusal(node->fs->dfs, &known.e, E_PROTECTED) != 0;
 }
 

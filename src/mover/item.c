@@ -86,7 +86,7 @@ source_open(struct file_pair *pair)
 		rc = fs_look(dir, &e, true, &pair->src);
 	}
 	if (rc == 0 && pair->src.fs == NULL)
-		rc = dir->fs->ops->open(dir, e.name, is_file ? O_RDONLY : O_PATH, &pair->src);
+		rc = fs_open(dir, e.name, is_file ? O_RDONLY : O_PATH, &pair->src);
 	pair->facts = fs_facts_of(&pair->src);
 	if (rc != 0 || !is_file)
 		return rc;
@@ -141,19 +141,10 @@ damaged_keep(struct file_pair *pair, const char *temp)
 	const struct fs_node *dir = &pair->item->dir->dst;
 	struct stat there;
 
-	if (dir->fs->ops->stat(dir, pair->item->dst_name, &there) == ENOENT) {
-		dir->fs->ops->set_attr(dir, temp, &(struct stat){.st_mtim.tv_sec = 1}, FS_TIMES);
-		dir->fs->ops->rename(dir, temp, dir, pair->item->dst_name);
+	if (fs_stat(dir, pair->item->dst_name, &there) == ENOENT) {
+		fs_set_attr(dir, temp, &(struct stat){.st_mtim.tv_sec = 1}, FS_TIMES);
+		fs_rename(dir, temp, dir, pair->item->dst_name);
 	}
-}
-
-/* Open the directory of the other name that the destination has. */
-static int
-same_open(const struct copy_item *item, struct fs_node *ret_dir, const char **ret_name)
-{
-	*ret_name = path_name(item->same_path);
-	return fs_open_below(item->same_top, item->same_path, (size_t)(*ret_name - item->same_path),
-			     ret_dir);
 }
 
 static bool
@@ -161,22 +152,20 @@ may_link(struct file_pair *pair, const char *target)
 {
 	const struct copy_item *item = pair->item;
 	const mode_t mode = item->entry->st.st_mode;
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	char first[PATH_MAX];
-	const char *name;
+	const char *name = path_name(item->same_path);
 	bool same;
 
 	if (!item->may_be_other || (!S_ISREG(mode) && !S_ISLNK(mode)))
 		return true;
-	same = same_open(item, &dir, &name) == 0;
+	same = fs_open_above(item->same_top, item->same_path, &dir) == 0;
 	if (same && S_ISLNK(mode))
-		same = dir.fs->ops->read_link(&dir, name, first) == 0 && strcmp(first, target) == 0;
+		same = fs_read_link(&dir, name, first) == 0 && strcmp(first, target) == 0;
 	else if (same)
-		same = source_open(pair) == 0 &&
-		       dir.fs->ops->open(&dir, name, O_RDONLY, &pair->dst) == 0 &&
+		same = source_open(pair) == 0 && fs_open(&dir, name, O_RDONLY, &pair->dst) == 0 &&
 		       data_compare(pair) == 0;
 	fs_close(&pair->dst);
-	fs_close(&dir);
 	return same;
 }
 
@@ -188,9 +177,8 @@ temp_resume(struct file_pair *pair, const char *temp)
 	uint64_t off = 0;
 	struct stat st;
 
-	if (dir->fs->ops->open(dir, temp, O_RDWR, &pair->dst) == 0 &&
-	    dir->fs->ops->stat(&pair->dst, NULL, &st) == 0 && S_ISREG(st.st_mode) &&
-	    st.st_uid == fs_uid(dir->fs) && st.st_nlink == 1)
+	if (fs_open(dir, temp, O_RDWR, &pair->dst) == 0 && fs_stat(&pair->dst, NULL, &st) == 0 &&
+	    S_ISREG(st.st_mode) && st.st_uid == fs_uid(dir->fs) && st.st_nlink == 1)
 		off = data_resume_off(pair);
 	if (off == 0)
 		fs_close(&pair->dst);
@@ -204,14 +192,14 @@ temp_patch(struct file_pair *pair)
 	const struct fs_patch *patch = pair->item->patch;
 	const struct fs_ops *ops = patch->dir->fs->ops;
 	struct fs_node older = {0};
-	int rc = ops->open(patch->dir, patch->name, O_RDONLY, &older);
+	int rc = fs_open(patch->dir, patch->name, O_RDONLY, &older);
 
 	if (rc == 0)
 		rc = ops->clone(&older, &pair->dst);
 	fs_close(&older);
 	if (rc == 0)
 		return data_patch(pair);
-	rc = ops->set_attr(&pair->dst, NULL, &(struct stat){0}, FS_SIZE);
+	rc = fs_set_attr(&pair->dst, NULL, &(struct stat){0}, FS_SIZE);
 	return rc != 0 ? rc : data_copy(pair, 0);
 }
 
@@ -248,12 +236,12 @@ temp_make(struct file_pair *pair, struct attr_pair attrs, const char *temp, cons
 	struct fs_new what = {
 	    .uid = attrs_wanted(&attrs).st_uid, .target = target, .device = st->st_rdev};
 	struct fs_node other = {0};
-	const char *name;
 	int rc;
 
 	if (item->same_path != NULL && may_link(pair, target)) {
 		pair->step = "create the copy";
-		rc = same_open(item, &other, &name) ?: dir->fs->ops->link(&other, name, dir, temp);
+		rc = fs_open_above(item->same_top, item->same_path, &other)
+			 ?: dir->fs->ops->link(&other, path_name(item->same_path), dir, temp);
 		fs_close(&other);
 		if (rc == 0 || rc == EEXIST)
 			return rc;
@@ -272,7 +260,7 @@ temp_make(struct file_pair *pair, struct attr_pair attrs, const char *temp, cons
 	pair->step = "set the attributes of the copy";
 	attrs.special = temp;
 	if (!S_ISLNK(st->st_mode) || copy_moves(item->copy))
-		rc = dir->fs->ops->open(dir, temp, O_PATH, &pair->dst);
+		rc = fs_open(dir, temp, O_PATH, &pair->dst);
 	else
 		attrs.src = &other;
 	rc = rc ?: attrs_copy(&attrs);
@@ -288,7 +276,7 @@ store_in_steps(struct file_pair *pair, const struct attr_pair *attrs, const char
 	char temp[TEMP_NAME_SIZE];
 	int rc = temp_make(pair, *attrs, temp_name(pair->item->dst_name, temp), target);
 
-	if (rc == EEXIST && dir->fs->ops->unlink(dir, temp) == 0)
+	if (rc == EEXIST && fs_unlink(dir, temp) == 0)
 		rc = temp_make(pair, *attrs, temp, target);
 	if (rc == 0) {
 		pair->step = "name the copy";
@@ -299,7 +287,7 @@ store_in_steps(struct file_pair *pair, const struct attr_pair *attrs, const char
 		damaged_keep(pair, temp);
 	/* After ENOENT the name is not ours, and after ETIMEDOUT the next run goes on with it. */
 	if (rc != 0 && rc != ENOENT && rc != ETIMEDOUT)
-		dir->fs->ops->unlink(dir, temp);
+		fs_unlink(dir, temp);
 	return rc;
 }
 
@@ -355,8 +343,7 @@ store_whole(struct file_pair *pair, const struct attr_pair *attrs, const char *t
 	item->copy->moved_bytes += rc == 0 && renames ? (uint64_t)f.st.st_size : 0;
 	if (rc == 0 && is_file && item->copy->verify) {
 		pair->step = "verify it";
-		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst)
-			 ?: data_compare(pair);
+		rc = fs_open(dir, item->dst_name, O_RDONLY, &pair->dst) ?: data_compare(pair);
 		fs_close(&pair->dst);
 	}
 	return rc;
@@ -388,7 +375,7 @@ replace(struct file_pair *pair, const char *target)
 	const struct fs_node *dir = &item->dir->dst;
 	struct attr_pair attrs = item_attrs(pair);
 	struct stat st = *attrs.st;
-	struct fs_node old = {0};
+	scoped_node old = {0};
 	int rc = 0;
 
 	attrs.st = &st;
@@ -401,19 +388,18 @@ replace(struct file_pair *pair, const char *target)
 		st.st_gid = pair->there->st.st_gid;
 		attrs.unknown = 0;
 		attrs.replaced = &old;
-		rc = dir->fs->ops->open(dir, item->dst_name, O_PATH, &old);
+		rc = fs_open(dir, item->dst_name, O_PATH, &old);
 	}
 	if (rc == 0 && copy_has_records(item->copy) &&
 	    (!fs_can(dir->fs).renames || !S_ISREG(st.st_mode)))
 		rc = item_verify(pair);
 	rc = rc ?: store(pair, &attrs, target);
 	if ((rc == ENOSPC || rc == EDQUOT) && item->copy->makes_room &&
-	    (dir->fs->ops->unlink(dir, item->dst_name) == 0 || fs_can(dir->fs).renames)) {
+	    (fs_unlink(dir, item->dst_name) == 0 || fs_can(dir->fs).renames)) {
 		(void)dc_later_wait(
 		    0); /* libdfs frees this file and those before it in the background */
 		rc = store(pair, &attrs, target);
 	}
-	fs_close(&old);
 	return rc;
 }
 
@@ -435,7 +421,7 @@ item_has_other_etag(struct file_pair *pair)
 
 	if (pair->facts.unknown == 0 || !S_ISREG(attrs.st->st_mode) || pair->item->entry->is_bare)
 		return false;
-	differs = dir->fs->ops->open(dir, pair->item->dst_name, O_PATH, &pair->dst) != 0 ||
+	differs = fs_open(dir, pair->item->dst_name, O_PATH, &pair->dst) != 0 ||
 		  xattrs_compare(&attrs, 0, ETAG_XATTR) != 0;
 	fs_close(&pair->dst);
 	return differs;
@@ -448,18 +434,17 @@ access_differs(struct file_pair *pair)
 	const struct copy_item *item = pair->item;
 	const struct fs_node *src = &item->dir->src, *dst = &item->dir->dst;
 	struct attr_pair attrs = item_attrs(pair);
-	struct fs_node own = {0};
+	scoped_node own = {0};
 	bool differs = !attrs_match(&attrs, &pair->there->st);
 
 	if (differs || S_ISLNK(attrs.st->st_mode) || (attrs.unknown & FS_XATTRS) != 0)
 		return differs;
 	attrs.src = pair->src.fs != NULL ? &pair->src : &own;
-	differs = (attrs.src == &own && !item->entry->is_bare &&
-		   src->fs->ops->open(src, attrs.name, O_PATH, &own) != 0) ||
-		  (!pair->there->is_bare &&
-		   dst->fs->ops->open(dst, item->dst_name, O_PATH, &pair->dst) != 0) ||
-		  xattrs_compare(&attrs, pair->there->st.st_mode, "") != 0;
-	fs_close(&own);
+	differs =
+	    (attrs.src == &own && !item->entry->is_bare &&
+	     fs_open(src, attrs.name, O_PATH, &own) != 0) ||
+	    (!pair->there->is_bare && fs_open(dst, item->dst_name, O_PATH, &pair->dst) != 0) ||
+	    xattrs_compare(&attrs, pair->there->st.st_mode, "") != 0;
 	fs_close(&pair->dst);
 	return differs;
 }
@@ -488,7 +473,7 @@ file_stays(struct file_pair *pair, const struct stat *there)
 	if (rc == 0 && (differ || item->copy->mode != COPY_PLAIN) && (attrs.unknown & FS_MODE) == 0)
 		fs_permit(dir, item->dst_name, differ ? S_IRUSR | S_IWUSR : S_IRUSR);
 	if (rc == 0)
-		rc = dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst);
+		rc = fs_open(dir, item->dst_name, O_RDONLY, &pair->dst);
 	if (rc == 0 && !copy_backs_up(item->copy) && layout_differs(&pair->dst, pair->layout))
 		rc = EBADMSG;
 	if (rc == 0 && compare)
@@ -538,7 +523,7 @@ stays(struct file_pair *pair, const struct stat *there, const char *target)
 	if (!S_ISLNK(there->st_mode))
 		return !item_is_doubted(item);
 	return !(item_is_doubted(item) && copy_moves(c)) &&
-	       dir->fs->ops->read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
+	       fs_read_link(dir, item->dst_name, old) == 0 && strcmp(old, target) == 0;
 }
 
 static bool
@@ -560,8 +545,7 @@ patch_in_place(struct file_pair *pair)
 		return rc;
 	pair->step = "write the copy";
 	fs_permit(dir, item->dst_name, S_IRUSR | S_IWUSR);
-	rc = dir->fs->ops->open(dir, item->dst_name, data_stays(item) ? O_RDONLY : O_RDWR,
-				&pair->dst);
+	rc = fs_open(dir, item->dst_name, data_stays(item) ? O_RDONLY : O_RDWR, &pair->dst);
 	if (rc == 0 && !data_stays(item))
 		rc = data_patch(pair);
 	if (rc == 0 && item->copy->verify)
@@ -582,7 +566,7 @@ correct(struct file_pair *pair, const struct stat *there, const char *target)
 
 	if (!is_right && !pair->was_wrong && there->st_nlink > 1 && S_ISREG(there->st_mode) &&
 	    looks_copied(dir->fs, &item->entry->st, there) && source_open(pair) == 0 &&
-	    dir->fs->ops->open(dir, item->dst_name, O_RDONLY, &pair->dst) == 0) {
+	    fs_open(dir, item->dst_name, O_RDONLY, &pair->dst) == 0) {
 		pair->was_wrong = data_compare(pair) == EBADMSG;
 		fs_close(&pair->dst);
 	}
@@ -623,8 +607,8 @@ item_run(struct file_pair *pair, struct fs_entry *there)
 
 	if (rc == 0 && S_ISLNK(mode)) {
 		pair->step = "read it";
-		rc = pair->src.fs != NULL ? src->fs->ops->read_link(&pair->src, NULL, target)
-					  : src->fs->ops->read_link(src, attrs.name, target);
+		rc = pair->src.fs != NULL ? fs_read_link(&pair->src, NULL, target)
+					  : fs_read_link(src, attrs.name, target);
 	}
 	if (rc != 0)
 		return rc;
@@ -641,7 +625,7 @@ item_run(struct file_pair *pair, struct fs_entry *there)
 		copy_notice(c, item->dir, attrs.name,
 			    "the copy gets no device nodes" SET_ID_ADVICE);
 		if (copy_backs_up(c) && !copy_is_dry(c))
-			dst->fs->ops->unlink(dst, item->dst_name);
+			fs_unlink(dst, item->dst_name);
 		return FS_PASSED;
 	}
 	if (pair->there != NULL && is_newer(pair, &there->st)) {
@@ -716,7 +700,7 @@ owners_missing_notice(const struct copy_item *item)
 
 	if (item->record != NULL && !item->record->owner.known && fs_can(backup).has_account &&
 	    fs_uid(backup) != 0 && !atomic_exchange(&c->told_of_owners, true))
-		copy_notice(c, &(struct copy_dir){.path = ""}, "",
+		copy_notice(c, TOP_DIR, "",
 			    "the backup does not record owners and groups, because an earlier "
 			    "release wrote it; its next run adds them");
 }

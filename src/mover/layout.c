@@ -16,7 +16,7 @@ container_has_xattr(const struct fs_node *node, const char *name, bool *ret_has)
 	if (node->obj != NULL)
 		dfs_obj_known(node->obj, &known);
 	if ((known.e.flags & E_XATTRS) != 0)
-		rc = node->fs->ops->get_xattr(node, name, NULL, &(size_t){0});
+		rc = fs_get_xattr(node, name, NULL, &(size_t){0});
 	*ret_has = rc == 0;
 	return rc == ENODATA ? 0 : rc;
 }
@@ -142,14 +142,13 @@ layout_set_defaults(const struct fs_node *dir, struct fs_layout l)
 int
 layout_set_ctime(const struct fs_node *dir, const char *name, struct fs_layout l)
 {
-	struct fs_node node = {0};
+	scoped_node node = {0};
 	int rc;
 
 	if (l.ctime_ns == 0)
 		return 0;
-	rc = dir->fs->ops->open(dir, name, O_PATH, &node);
+	rc = fs_open(dir, name, O_PATH, &node);
 	if (rc == 0 && !fs_is_protected(&node, NULL))
 		rc = dfs_ctime_set(dir->fs->dfs, node.obj, l.ctime_ns);
-	fs_close(&node);
 	return rc;
 }

@@ -16,18 +16,12 @@
 static bool
 has_entries(const struct fs_node *node)
 {
-	const struct fs_ops *ops = node->fs->ops;
-	struct fs_entry *page = calloc(FS_PAGE_NR, sizeof(*page));
-	struct fs_node dir = {0};
-	uint32_t nr = 0;
+	CLEANUP(freep)
+	struct fs_entry *page = NULL;
 	struct stat st;
-	bool has = page != NULL && ops->stat(node, NULL, &st) == 0 && S_ISDIR(st.st_mode) &&
-		   ops->open(node, ".", O_DIRECTORY, &dir) == 0 &&
-		   ops->list(&dir, page, &nr) == 0 && nr > 0;
 
-	fs_close(&dir);
-	free(page);
-	return has;
+	return fs_stat(node, NULL, &st) == 0 && S_ISDIR(st.st_mode) &&
+	       fs_first_page(node, &page) > 0;
 }
 
 bool
@@ -41,7 +35,7 @@ static bool
 foreign_dir_is_link(const struct fs_node *dir)
 {
 	return dir->fs != NULL && dir->obj == NULL && fs_can(dir->fs).renames &&
-	       dir->fs->ops->get_xattr(dir, DUNS_XATTR_NAME, NULL, &(size_t){0}) == 0;
+	       fs_get_xattr(dir, DUNS_XATTR_NAME, NULL, &(size_t){0}) == 0;
 }
 
 int

@@ -17,18 +17,6 @@ local_list(const struct objects_source *s, daos_obj_id_t *oids, uint32_t *nr, da
 }
 
 static int
-local_open(struct source_object *obj)
-{
-	return daos_obj_open(obj->source->coh, obj->oid, DAOS_OO_RO, &obj->oh, NULL);
-}
-
-static void
-local_close(struct source_object *obj)
-{
-	daos_obj_close(obj->oh, NULL);
-}
-
-static int
 local_list_keys(const struct source_object *obj, daos_key_t *dkey, uint32_t *nr,
 		daos_key_desc_t *kds, d_iov_t *buf, daos_anchor_t *anchor)
 {
@@ -80,8 +68,6 @@ objects_source_init(struct objects_source *s, daos_handle_t coh, daos_epoch_t ep
 {
 	static const struct objects_ops ops = {
 	    .list = local_list,
-	    .open = local_open,
-	    .close = local_close,
 	    .list_keys = local_list_keys,
 	    .list_extents = local_list_extents,
 	    .fetch = local_fetch,

@@ -26,9 +26,6 @@ struct source_object {
 struct objects_ops {
 	int (*list)(const struct objects_source *s, daos_obj_id_t *oids, uint32_t *nr,
 		    daos_anchor_t *anchor);
-	/* These two may be NULL. */
-	int (*open)(struct source_object *obj);
-	void (*close)(struct source_object *obj);
 	/* The akeys of dkey, or with NULL the dkeys. -DER_KEY2BIG: kds[0] has the needed room. */
 	int (*list_keys)(const struct source_object *obj, daos_key_t *dkey, uint32_t *nr,
 			 daos_key_desc_t *kds, d_iov_t *buf, daos_anchor_t *anchor);
@@ -50,14 +47,14 @@ static inline int
 source_object_open(const struct objects_source *s, daos_obj_id_t oid, struct source_object *ret)
 {
 	*ret = (struct source_object){.source = s, .oid = oid};
-	return s->ops->open != NULL ? s->ops->open(ret) : 0;
+	return s->arg == NULL ? daos_obj_open(s->coh, oid, DAOS_OO_RO, &ret->oh, NULL) : 0;
 }
 
 static inline void
 source_object_close(struct source_object *obj)
 {
-	if (obj->source->ops->close != NULL)
-		obj->source->ops->close(obj);
+	if (obj->source->arg == NULL)
+		daos_obj_close(obj->oh, NULL);
 }
 
 #endif

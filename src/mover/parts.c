@@ -13,19 +13,14 @@
 bool
 parts_have_copied(const struct fs_node *src, const struct fs_node *dst)
 {
-	struct fs_entry *page = calloc(FS_PAGE_NR, sizeof(*page));
-	struct fs_node dir = {0};
-	bool shares = false;
-	uint32_t nr = 0;
+	CLEANUP(freep)
+	struct fs_entry *page = NULL;
+	const uint32_t nr = fs_first_page(src, &page);
 
-	if (page != NULL && fs_open_below(src, "", 0, &dir) == 0 &&
-	    dir.fs->ops->list(&dir, page, &nr) == 0)
-		for (uint32_t i = 0; i < nr && !shares; i++)
-			shares = name_is_safe(page[i].name) &&
-				 dst->fs->ops->stat(dst, page[i].name, &page[i].st) == 0;
-	fs_close(&dir);
-	free(page);
-	return shares;
+	for (uint32_t i = 0; i < nr; i++)
+		if (name_is_safe(page[i].name) && fs_stat(dst, page[i].name, &page[i].st) == 0)
+			return true;
+	return false;
 }
 
 static const char *
@@ -42,7 +37,7 @@ mark_remove(const struct copy *c, const struct fs_node *top, uint32_t idx)
 {
 	char name[TEMP_NAME_SIZE];
 
-	top->fs->ops->unlink(top, mark_name(c, idx, name));
+	fs_unlink(top, mark_name(c, idx, name));
 }
 
 static int
@@ -85,13 +80,10 @@ marks_count(const struct copy *c, const struct fs_node *top, uint64_t version, u
 static int
 dirs_complete(struct copy *c, struct copy_top *top)
 {
-	struct fs_node again = {0};
-	int rc = fs_open_below(&top->dir.src, "", 0, &again);
+	const int rc = fs_rewind(&top->dir.src);
 
 	if (rc != 0)
 		return rc;
-	fs_close(&top->dir.src);
-	top->dir.src = again;
 	c->pass = PASS_DIRS;
 	c->dir_nr = c->done_nr = 0;
 	return tree_copy(c, top);

@@ -40,6 +40,8 @@ ui_report(struct ui *ui, enum ui_error kind, int code, const char *fmt, ...)
 	char *text = NULL;
 	va_list ap;
 
+	if (code == 0 && (kind == UI_DER || kind == UI_ERRNO))
+		return 0;
 	va_start(ap, fmt);
 	if (vasprintf(&text, fmt, ap) < 0)
 		text = NULL;

@@ -84,7 +84,7 @@ acl_get(struct daos_acl *acl, json_t *settings)
 static int
 props_get(daos_handle_t coh, json_t *settings)
 {
-	daos_prop_t *prop = daos_prop_alloc(PROP_NR);
+	scoped_props *prop = daos_prop_alloc(PROP_NR);
 	struct daos_prop_entry *e;
 	int rc;
 
@@ -110,7 +110,6 @@ props_get(daos_handle_t coh, json_t *settings)
 		json_object_set_new(settings, "group", json_string(e[GROUP_IDX].dpe_str));
 	if (rc == 0 && e[ACL_IDX].dpe_val_ptr != NULL) /* else the caller may not read it */
 		rc = acl_get(e[ACL_IDX].dpe_val_ptr, settings);
-	daos_prop_free(prop);
 	return rc;
 }
 

@@ -247,7 +247,7 @@ side_snapshots(struct ui *ui, const struct side *s, struct dfs_snapshot **ret, u
 
 	if (rc < 0)
 		return ui_fail_der(ui, rc, "failed to list the snapshots of %s", s->text);
-	return rc == 0 ? 0 : ui_fail_errno(ui, rc, "failed to list the snapshots of %s", s->text);
+	return ui_fail_errno(ui, rc, "failed to list the snapshots of %s", s->text);
 }
 
 int
@@ -283,9 +283,7 @@ side_snapshot_create(struct ui *ui, const struct side *s, char *name, daos_epoch
 	int rc = s->is_remote ? remote_snapshot_create(s->remote, s->remote_cont, name, ret_epoch)
 			      : daos_cont_create_snap(s->t.coh, ret_epoch, name, NULL);
 
-	return rc == 0 ? 0
-		       : ui_fail_der(ui, rc, "failed to create a snapshot of %s%s", s->text,
-				     snap_advice(rc));
+	return ui_fail_der(ui, rc, "failed to create a snapshot of %s%s", s->text, snap_advice(rc));
 }
 
 int
@@ -311,25 +309,6 @@ struct links {
 	uint32_t nr;
 };
 
-/* EINVAL: the entry at this path is no link. */
-static int
-link_read(const struct fs *fs, const char *path, char target[PATH_MAX])
-{
-	const char *name = path_name(path);
-	struct fs_node dir = {0};
-	struct stat st;
-	int rc;
-
-	snprintf(target, PATH_MAX, "%.*s.", (int)(name - path), path);
-	rc = fs->ops->open_path(fs, target, &dir);
-	if (rc == 0)
-		rc = fs->ops->stat(&dir, name, &st);
-	if (rc == 0)
-		rc = S_ISLNK(st.st_mode) ? fs->ops->read_link(&dir, name, target) : EINVAL;
-	fs_close(&dir);
-	return rc;
-}
-
 /* A link that is merely new, or outside the container, hides nothing of the snapshot. */
 static bool
 link_has_changed(const struct links *l, const char *path, const char *target)
@@ -346,7 +325,7 @@ link_has_changed(const struct links *l, const char *path, const char *target)
 			return false;
 		path = link.path;
 	}
-	rc = link_read(l->snapshot, path, old);
+	rc = fs_path_link(l->snapshot, path, old);
 	return rc == EINVAL || (rc == 0 && strcmp(old, target) != 0);
 }
 
@@ -360,7 +339,7 @@ links_walk(struct links *l, char *path)
 	for (char *slash = path; rc == 0 && (slash = strchr(slash + 1, '/')) != NULL;
 	     *slash = '/') {
 		*slash = '\0';
-		if (!name_is_safe(path_name(path)) || link_read(l->now, path, target) != 0)
+		if (!name_is_safe(path_name(path)) || fs_path_link(l->now, path, target) != 0)
 			continue;
 		if (link_has_changed(l, path, target))
 			return ui_fail(l->ui, -DER_INVAL,
@@ -397,7 +376,7 @@ side_links_check(struct ui *ui, const struct side *s, const struct fs *snapshot,
 void
 side_use_kernel(struct side *s)
 {
-	side_unmount(s);
+	fs_unmount(&s->fs);
 	s->fs = fs_kernel;
 	snprintf(s->path, sizeof(s->path), "%s", s->local);
 }
@@ -638,6 +617,26 @@ uuid_of(const struct side *s)
 	return s->t.opened ? s->t.cont_info.ci_uuid : s->named_cont;
 }
 
+const char *
+absolute_split(const char *path, char parent[PATH_MAX])
+{
+	const char *slash = strrchr(path, '/');
+
+	snprintf(parent, PATH_MAX, "%.*s", slash == path ? 1 : (int)(slash - path), path);
+	return slash + 1;
+}
+
+int
+side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name)
+{
+	char parent[PATH_MAX];
+
+	*ret_name = absolute_split(s->path, parent);
+	if (strlen(*ret_name) > NAME_MAX)
+		return ENAMETOOLONG;
+	return fs_open_place(&s->fs, parent, ret_dir);
+}
+
 bool
 side_is_within(const struct side *s, const struct side *top)
 {
@@ -675,8 +674,8 @@ side_is_mounted_at(const struct fs *container, const struct fs_node *dir, const 
 	return is;
 }
 
-static int
-mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch, struct fs *fs)
+int
+side_mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch, struct fs *fs)
 {
 	int rc;
 
@@ -696,34 +695,28 @@ mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch, 
 	if (rc == EIO || rc == EUCLEAN)
 		return ui_fail_errno(ui, rc, "%s: failed to mount the container: " DAMAGE_ADVICE,
 				     s->text);
-	return rc == 0 ? 0 : ui_fail_errno(ui, rc, "%s: failed to mount the container", s->text);
+	return ui_fail_errno(ui, rc, "%s: failed to mount the container", s->text);
 }
 
 int
 side_mount(struct ui *ui, struct side *s, int access, daos_epoch_t epoch)
 {
-	return mount_into(ui, s, access, epoch, &s->fs);
-}
-
-int
-side_mount_snapshot(struct ui *ui, const struct side *s, daos_epoch_t epoch, struct fs *ret)
-{
-	return mount_into(ui, s, O_RDONLY, epoch, ret);
+	return side_mount_into(ui, s, access, epoch, &s->fs);
 }
 
 void
-side_unmount(struct side *s)
+fs_unmount(struct fs *fs)
 {
-	if (s->fs.dfs != NULL)
-		dfs_umount(s->fs.dfs);
-	s->fs.dfs = NULL;
-	remote_unmount(&s->fs);
+	if (fs->dfs != NULL)
+		dfs_umount(fs->dfs);
+	fs->dfs = NULL;
+	remote_unmount(fs);
 }
 
 void
 side_close(struct side *s)
 {
-	side_unmount(s);
+	fs_unmount(&s->fs);
 	mounts_fini(&s->mounts);
 	s3_close(&s->fs);
 	target_close(&s->t);

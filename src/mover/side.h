@@ -89,10 +89,16 @@ void side_defaults_add(const struct side *s, json_t *settings);
 int side_mount(struct ui *ui, struct side *s, int access, daos_epoch_t epoch);
 /* The same with the checks. A container in another system always has them. */
 int side_mount_checked(struct ui *ui, struct side *s, int access, daos_epoch_t epoch);
-/* Mount a snapshot as a further such file system. Release it with dfs_umount(). */
-int side_mount_snapshot(struct ui *ui, const struct side *s, daos_epoch_t epoch, struct fs *ret);
-void side_unmount(struct side *s);
+/* Mount it as a further such file system. Release that with fs_unmount(). */
+int side_mount_into(struct ui *ui, const struct side *s, int access, daos_epoch_t epoch,
+		    struct fs *ret);
+/* Accepts any file system, and one that is not mounted. */
+void fs_unmount(struct fs *fs);
 void side_close(struct side *s);
+/* Cut an absolute path in two. The name of the root is "". */
+const char *absolute_split(const char *path, char parent[PATH_MAX]);
+/* Open the directory above a side's path. Returns an errno value. */
+int side_parent_open(const struct side *s, struct fs_node *ret_dir, const char **ret_name);
 /* Is the first side the second, or below it, by their paths in one container? */
 bool side_is_within(const struct side *s, const struct side *top);
 /* Does the kernel show the side in another mount than this directory above it? */
@@ -130,6 +136,16 @@ int side_result(struct ui *ui, const struct side *s, int rc);
 
 /* Give all files and directories of a clone the times of the source. Returns an errno value. */
 int times_clone(const struct fs *from, const struct fs *to);
+
+static inline void
+props_freep(daos_prop_t **props)
+{
+	daos_prop_free(*props);
+}
+
+#define scoped_props                                                                               \
+	CLEANUP(props_freep)                                                                       \
+	daos_prop_t
 
 /* --- settings.c: {"properties": {NAME: NUMBER}, "group": NAME, "acl": [ENTRY], "attributes":
  * {NAME: TEXT or [BYTE]}}. These return 0 or -DER_*. --- */

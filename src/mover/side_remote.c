@@ -55,9 +55,9 @@ side_remote_links_refuse(struct ui *ui, const struct side *s)
 
 		end = strchrnul(end + 1, '/');
 		snprintf(path, sizeof(path), "%.*s", (int)(end - s->path), s->path);
-		rc = s->fs.ops->open_path(&s->fs, path, &dir);
+		rc = fs_open_path(&s->fs, path, &dir);
 		if (rc == 0)
-			rc = s->fs.ops->get_xattr(&dir, DUNS_XATTR_NAME, NULL, &(size_t){0});
+			rc = fs_get_xattr(&dir, DUNS_XATTR_NAME, NULL, &(size_t){0});
 		fs_close(&dir);
 		if (rc == 0)
 			return ui_fail(

@@ -16,14 +16,14 @@ entry_times_copy(const struct fs_node *src, const struct fs_node *dst, const cha
 {
 	struct fs_node node = {0};
 	struct fs_layout layout;
-	int rc = src->fs->ops->open(src, name, O_PATH, &node);
+	int rc = fs_open(src, name, O_PATH, &node);
 
 	if (rc == 0)
 		rc = fs_container_ops.layout(&node, st, &layout);
 	fs_close(&node);
 	if (rc != 0 || (only_objects && layout.ctime_ns == 0))
 		return rc;
-	rc = dst->fs->ops->set_attr(dst, name, st, FS_TIMES);
+	rc = fs_set_attr(dst, name, st, FS_TIMES);
 	return rc != 0 ? rc : layout_set_ctime(dst, name, layout);
 }
 
@@ -32,7 +32,7 @@ entry_times_copy(const struct fs_node *src, const struct fs_node *dst, const cha
 static int
 clone_examine(const struct fs_level *l, struct fs_entry *e)
 {
-	int rc = end_is_deferred() ? ECANCELED : l->dir.fs->ops->stat(&l->dir, e->name, &e->st);
+	int rc = end_is_deferred() ? ECANCELED : fs_stat(&l->dir, e->name, &e->st);
 
 	if (rc == 0 && S_ISDIR(e->st.st_mode))
 		return FS_LATER;
@@ -52,23 +52,18 @@ clone_enter(const struct fs_level *l, const struct fs_entry *e)
 int
 times_clone(const struct fs *from, const struct fs *to)
 {
-	const struct fs_ops *ops = from->ops;
-	struct fs_node src = {0}, dst = {0};
+	scoped_node src = {0}, dst = {0};
 	struct stat st;
-	int rc = ops->open_path(from, "/", &src);
+	int rc = fs_open_path(from, "/", &src);
 
 	if (rc == 0)
-		rc = ops->open_path(to, "/", &dst);
+		rc = fs_open_path(to, "/", &dst);
 	if (rc == 0)
 		rc = fs_walk(&src, &dst,
 			     &(struct fs_visitor){.look = clone_examine, .later = clone_enter});
 	if (rc == 0)
-		rc = ops->stat(&src, NULL, &st);
-	if (rc == 0)
-		rc = ops->set_attr(&dst, NULL, &st, FS_TIMES);
-	fs_close(&src);
-	fs_close(&dst);
-	return rc;
+		rc = fs_stat(&src, NULL, &st);
+	return rc != 0 ? rc : fs_set_attr(&dst, NULL, &st, FS_TIMES);
 }
 
 /* --- a rollback --- */
@@ -101,14 +96,14 @@ object_restore(void *arg, uint32_t lane, uint64_t idx)
 	const char *path = r->paths[idx], *name = path_name(path);
 	struct fs_node then = {0}, now = {0};
 	struct stat was, is;
-	int rc = fs_open_below(&r->then, path, (size_t)(name - path), &then);
+	int rc = fs_open_above(&r->then, path, &then);
 
 	if (rc == 0)
-		rc = fs_open_below(&r->now, path, (size_t)(name - path), &now);
+		rc = fs_open_above(&r->now, path, &now);
 	if (rc == 0)
-		rc = then.fs->ops->stat(&then, name, &was);
+		rc = fs_stat(&then, name, &was);
 	if (rc == 0)
-		rc = now.fs->ops->stat(&now, name, &is);
+		rc = fs_stat(&now, name, &is);
 	if (rc == 0 && is.st_ino == was.st_ino && is.st_size == was.st_size &&
 	    time_ns(is.st_ctim) != time_ns(was.st_ctim) && time_ns(is.st_ctim) < r->end_ns)
 		rc = entry_times_copy(&then, &now, name, &was, true);
@@ -149,9 +144,9 @@ rollback_walk(const struct fs *then, const struct fs *now)
 	int rc = dfs_rollback_time(now->dfs, &r.end_ns);
 
 	if (rc == 0)
-		rc = then->ops->open_path(then, "/", &r.then);
+		rc = fs_open_path(then, "/", &r.then);
 	if (rc == 0)
-		rc = now->ops->open_path(now, "/", &r.now);
+		rc = fs_open_path(now, "/", &r.now);
 	if (rc == 0)
 		rc = dfs_walk(then->dfs, r.then.obj, "/", &r.walk);
 	objects_restore(&r);
@@ -172,15 +167,14 @@ times_roll_back(struct ui *ui, const struct target *t, daos_epoch_t epoch)
 	rc = side_mount(ui, &s, O_RDWR, 0);
 	if (rc == 0) {
 		s.fs.dfs->ignores_protection = true;
-		rc = side_mount_snapshot(ui, &s, epoch, &then);
+		rc = side_mount_into(ui, &s, O_RDONLY, epoch, &then);
 	}
 	if (rc == 0 && (rc = rollback_walk(&then, &s.fs)) != 0)
 		rc = ui_fail_errno(ui, rc,
 				   "container %s is rolled back, but its S3 objects lack their "
 				   "old times; repeat the command",
 				   t->cont);
-	if (then.dfs != NULL)
-		dfs_umount(then.dfs);
-	side_unmount(&s);
+	fs_unmount(&then);
+	fs_unmount(&s.fs);
 	return rc;
 }

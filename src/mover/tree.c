@@ -205,14 +205,11 @@ static void
 inner_walk_begin(struct tree *t, struct dir *dir)
 {
 	struct copy *c = t->copy;
-	struct fs_node again = {0};
-	int rc = c->stopped ? 0 : fs_open_below(&dir->pair.src, "", 0, &again);
+	const int rc = c->stopped ? FS_PASSED : fs_rewind(&dir->pair.src);
 
-	if (rc != 0)
+	if (rc > 0)
 		copy_fail(c, &dir->pair, "", "list it", rc);
-	if (again.fs != NULL) {
-		fs_close(&dir->pair.src);
-		dir->pair.src = again;
+	if (rc == 0) {
 		c->backup_take(c, &dir->pair);
 		top_enter(c, &dir->pair);
 	}
@@ -325,13 +322,13 @@ subdir_open(struct copy *c, struct dir *dir, struct fs_entry *e)
 	struct fs_facts facts;
 	struct record buf;
 	bool is_recorded;
-	int rc = ops->open(&parent->src, e->name, O_DIRECTORY, &dir->pair.src);
+	int rc = fs_open(&parent->src, e->name, O_DIRECTORY, &dir->pair.src);
 
 	if (rc != 0 || !ops->traits.lists_types)
 		return rc;
 	is_recorded = record_find(c, dir->parent, e->name, &buf) != NULL;
 	rc = ops->enter(&parent->src, &dir->pair.src, is_recorded)
-		 ?: ops->stat(&dir->pair.src, NULL, &dir->st);
+		 ?: fs_stat(&dir->pair.src, NULL, &dir->st);
 	if (rc == EREMOTE)
 		copy_left_out(c, parent, e->name, NOTE_LINK);
 	if (rc != 0)
@@ -418,9 +415,9 @@ static struct inode *
 inode_find_locked(struct tree *t, const struct stat *st, bool *ret_first)
 {
 	uint64_t hash = hash_combine(st->st_dev, st->st_ino);
-	struct inode *inode;
+	struct inode *inode =
+	    HTABLE_FIND(it, struct inode, node, &t->inodes, hash, fs_same_inode(&it->st, st));
 
-	inode = HTABLE_FIND(it, struct inode, node, &t->inodes, hash, fs_same_inode(&it->st, st));
 	if (inode != NULL)
 		return inode;
 	*ret_first = true;
@@ -579,7 +576,7 @@ listed_open(struct copy *c, const struct copy_dir *dir, struct fs_entry *e, stru
 	if (is_foreign && !entry_has_part(c, dir->path, e))
 		return FS_PASSED;
 	if (!c->verify && c->mode == COPY_PLAIN && !dir->is_new && dir->dst.fs != NULL &&
-	    dir->dst.fs->ops->stat(&dir->dst, e->name, &there) == 0 && is_foreign &&
+	    fs_stat(&dir->dst, e->name, &there) == 0 && is_foreign &&
 	    looks_copied(dir->dst.fs, &e->st, &there)) {
 		c->unchanged_nr++;
 		c->file_nr++;
@@ -604,7 +601,7 @@ parts_have_missed(const struct copy *c, const struct copy_dir *dir, const struct
 
 	return dir->src.fs->epoch == 0 && !fs_can(dir->src.fs).lists_types &&
 	       (S_ISREG(e->st.st_mode) || !c->ignore_unsupported) &&
-	       (dir->dst.fs->ops->stat(&dir->dst, e->name, &there) != 0 ||
+	       (fs_stat(&dir->dst, e->name, &there) != 0 ||
 		(c->mode == COPY_PLAIN && !looks_copied(dir->dst.fs, &e->st, &there)));
 }
 
@@ -664,7 +661,7 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 	struct worker *w = arg;
 	struct copy *c = w->tree->copy;
 	struct fs_entry *e = &w->page[idx];
-	struct fs_node opened = {0};
+	scoped_node opened = {0};
 	char folded[FOLDED_SIZE];
 	struct record buf;
 
@@ -682,7 +679,6 @@ page_entry(void *arg, uint32_t lane, uint64_t idx)
 		else
 			entry_copy(w, w->dir, e, &opened, lane, 1);
 	}
-	fs_close(&opened);
 	return 0;
 }
 
@@ -728,7 +724,7 @@ page_shows_backup(const struct worker *w, const struct dir *dir, uint32_t nr)
 		    ? nr > FS_PAGE_NR / 2 && strcmp(w->page[nr - 1].name, BACKUP_DIR) < 0
 		: src->obj != NULL ? src->ahead != NULL
 				   : nr == FS_PAGE_NR) &&
-	       src->fs->ops->stat(src, BACKUP_DIR, &(struct stat){0}) == 0;
+	       fs_stat(src, BACKUP_DIR, &(struct stat){0}) == 0;
 }
 
 static void
@@ -783,19 +779,19 @@ worker_run(void *arg)
 	return NULL;
 }
 
-static int
-worker_start(struct tree *t, struct worker *w)
+int
+copy_thread_start(const struct copy *c, void *(*fn)(void *), void *arg, pthread_t *ret,
+		  uint8_t **ret_buf)
 {
 	int rc;
 
 	/* libdfs frees the files that this thread has removed only while this thread calls it. */
-	if (t->copy->makes_room)
+	if (c->makes_room)
 		(void)dc_later_wait(0);
-	w->tree = t;
-	w->buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)t->copy->lane_nr * FS_BUFFER_BYTES);
-	rc = w->buf == NULL ? ENOMEM : pthread_create(&w->thread, NULL, worker_run, w);
+	*ret_buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)c->lane_nr * FS_BUFFER_BYTES);
+	rc = *ret_buf == NULL ? ENOMEM : pthread_create(ret, NULL, fn, arg);
 	if (rc != 0)
-		free(w->buf);
+		free(*ret_buf);
 	return rc;
 }
 
@@ -814,7 +810,7 @@ count_entry(const struct fs_level *l, struct fs_entry *e)
 
 	if (totals->tree->ended)
 		return ECANCELED;
-	if (l->dir.fs->ops->stat(&l->dir, e->name, &e->st) != 0 ||
+	if (fs_stat(&l->dir, e->name, &e->st) != 0 ||
 	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
 	    (!S_ISDIR(e->st.st_mode) && (c->pass == PASS_DIRS || !entry_has_part(c, l->path, e))))
 		return 0;
@@ -853,9 +849,8 @@ watch(struct tree *t)
 	struct totals totals = {.tree = t};
 
 	for (uint64_t tick = 1; !t->ended; tick++) {
-		struct timespec until;
+		const struct timespec until = os_clock_after(CLOCK_MONOTONIC, TICK_MS * 1000000L);
 
-		until = os_clock_after(CLOCK_MONOTONIC, TICK_MS * 1000000L);
 		pthread_mutex_lock(&t->lock);
 		if (!t->ended)
 			pthread_cond_timedwait(&t->end, &t->lock, &until);
@@ -882,14 +877,18 @@ tree_copy(struct copy *c, struct copy_top *top)
 	uint32_t started = 0;
 
 	if (rc == 0 && top->dir.dst.fs != NULL)
-		rc = top->dir.dst.fs->ops->stat(&top->dir.dst, NULL, &t.dst_st);
+		rc = fs_stat(&top->dir.dst, NULL, &t.dst_st);
 	if (top->only == NULL)
 		top_enter(c, &t.top_dir.pair);
 	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
-	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr))
-		if ((rc = worker_start(&t, &workers[started])) == 0)
-			started++;
+	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr)) {
+		struct worker *w = &workers[started];
+
+		w->tree = &t;
+		rc = copy_thread_start(c, worker_run, w, &w->thread, &w->buf);
+		started += rc == 0;
+	}
 	if (started > 0) {
 		if (top->only != NULL)
 			entry_push(&t, &t.top_dir, top->only, &(struct fs_node){0});

@@ -25,6 +25,7 @@ struct ui {
 	int (*explain_cont)(struct ui *ui, int der, const struct target *t);
 };
 
+/* UI_DER and UI_ERRNO do nothing if the code is 0. */
 int ui_report(struct ui *ui, enum ui_error kind, int code, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 #define ui_fail(ui, ...)       ui_report(ui, UI_PLAIN, __VA_ARGS__)

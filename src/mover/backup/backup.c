@@ -43,7 +43,7 @@ options_take(struct backup *b)
 static int
 source_open(struct backup *b)
 {
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	int rc =
 	    b->src.shown_epoch != 0
 		? side_refuse_snapshot(b->ui, &b->src)
@@ -65,11 +65,10 @@ source_open(struct backup *b)
 		return ui_fail_der(b->ui, rc, "failed to ask whether %s has lost data",
 				   b->src.text);
 	dfs_check_permissions(b->src.fs.dfs);
-	rc = b->src.fs.ops->open_path(&b->src.fs, b->src.path, &top);
+	rc = fs_open_path(&b->src.fs, b->src.path, &top);
 	if (rc == 0)
 		rc = dfs_permits(top.obj, R_OK | X_OK, false);
-	fs_close(&top);
-	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
+	return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
 static int
@@ -87,19 +86,15 @@ container_create(struct backup *b)
 static int
 top_open(struct backup *b)
 {
-	const struct fs *fs = &b->dst.fs;
-	const char *name = path_name(b->dst.path);
-	struct fs_node parent = {0};
-	char parent_path[PATH_MAX];
-	int rc = fs_open_place(fs, b->dst.path, &b->dst_top);
+	scoped_node parent = {0};
+	const char *name;
+	int rc = fs_open_place(&b->dst.fs, b->dst.path, &b->dst_top);
 
 	if (rc != ENOENT)
 		return rc;
-	snprintf(parent_path, sizeof(parent_path), "%.*s", (int)(name - b->dst.path), b->dst.path);
-	rc = fs->ops->open_path(fs, parent_path, &parent);
+	rc = side_parent_open(&b->dst, &parent, &name);
 	if (rc == 0 && !copy_is_dry(&b->copy))
 		rc = fs_create(&parent, name, S_IFDIR | 0700, &b->dst_top);
-	fs_close(&parent);
 	return rc;
 }
 
@@ -172,7 +167,7 @@ destination_open(struct backup *b)
 	if (rc != 0)
 		return rc;
 	rc = top_open(b);
-	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up to %s", b->dst.text);
+	return ui_fail_errno(b->ui, rc, "cannot back up to %s", b->dst.text);
 }
 
 /* --- whose the destination is --- */
@@ -231,7 +226,7 @@ loss_guard(struct backup *b)
 	if (s->loss_ver == b->losses.loss_ver || b->copy.action == COPY_CHECKS)
 		return 0;
 	if (!b->mover->opt.accept_loss && (rc = plan_make_live(b)) == 0) {
-		rc = manifest_reopen(b, s->target != 0 ? s->draft : s->manifest, &b->old_manifest);
+		rc = manifest_reopen(b, manifest_of(s), &b->old_manifest);
 		rc = dst_fail(b, rc == ETIMEDOUT ? rc : tidy_list_lost(b));
 		plan_free(b);
 	}
@@ -258,18 +253,17 @@ loss_guard(struct backup *b)
 static void
 top_guard(struct backup *b, bool is_fresh)
 {
-	const struct fs_ops *ops = b->dst.fs.ops;
 	const bool is_chosen =
 	    is_fresh && fs_uid(&b->dst.fs) != 0 && geteuid() != 0 && !b->dst.created;
 	const bool has_own_acl = b->dst.created && b->dst.is_root && b->src.is_root;
 	struct stat st;
 
 	b->copy.top_mode = S_IRWXG | S_IRWXO;
-	if (b->dst_top.fs == NULL || !backup_renames(b) || ops->stat(&b->dst_top, NULL, &st) != 0)
+	if (b->dst_top.fs == NULL || !backup_renames(b) || fs_stat(&b->dst_top, NULL, &st) != 0)
 		return;
 	if (!b->state.is_guarded && !is_chosen && !has_own_acl && !copy_is_dry(&b->copy)) {
 		st.st_mode &= ~b->copy.top_mode;
-		(void)ops->set_attr(&b->dst_top, NULL, &st, FS_MODE);
+		(void)fs_set_attr(&b->dst_top, NULL, &st, FS_MODE);
 		if (!is_fresh) /* a walk records the true mode */
 			b->state.doubt = MAX(b->state.doubt, DOUBT_NAMES);
 	}
@@ -345,12 +339,12 @@ destination_claim(struct backup *b)
 		return 0;
 	if (found != ENOENT)
 		copy_notice(
-		    &b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+		    &b->copy, TOP_DIR, b->dst.text,
 		    "this backup gets a new id, so no run lists or destroys the snapshots of "
 		    "the former one; `daos container list-snaps` shows them, and --snap "
 		    "restores them");
 	if (empty && backup_renames(b)) /* every new entry would inherit it */
-		b->dst.fs.ops->set_xattr(&b->dst_top, ACL_DEFAULT, NULL, 0);
+		fs_set_xattr(&b->dst_top, ACL_DEFAULT, NULL, 0);
 	return dst_fail(b, state_save(&b->dst_top, &b->state));
 }
 

@@ -132,6 +132,7 @@ const char *covered_since(const struct backup *b, struct manifest *m);
 
 /* Replace *m with the manifest of this id, or for id 0 with NULL. */
 int manifest_reopen(const struct backup *b, uint64_t id, struct manifest **m);
+int patterns_adopt(struct backup *b, const struct notes *notes);
 bool patterns_differ(const struct backup *b, struct manifest *m);
 /* Store the base's manifest without all that has changed, as the state's draft. */
 int draft_begin(struct backup *b);
@@ -167,15 +168,21 @@ int tree_send(struct backup *b);
 
 /* --- tidy.c: walks over the whole destination, for a run that cannot rely on the diff --- */
 
-/* Count the files of the destination, and those of them that the snapshot lacks. */
-int tidy_count(struct backup *b, uint64_t *ret_file_nr, uint64_t *ret_extra_nr);
-/* Make findings of what the snapshot lacks. */
-int tidy_list(struct backup *b);
+struct tidy {
+	struct backup *b;
+	enum {
+		TIDY_COUNT,
+		TIDY_LIST,      /* make findings of what the snapshot lacks */
+		TIDY_LIST_LOST, /* see tidy_list_lost() */
+		TIDY_VACATE,    /* the names that are a directory on one side only */
+		TIDY_REMOVE,    /* what the snapshot lacks, and complete all directories */
+		TIDY_COMPLETE,  /* only the latter */
+	} purpose;
+	uint64_t shared_nr, extra_nr; /* the files that the snapshot has and lacks */
+};
+
+int tidy_run(struct tidy *t);
 /* Make findings of the files whose copies may be better than what the source has after its loss. */
 int tidy_list_lost(struct backup *b);
-/* Vacate the names that are a directory on one side only. */
-int tidy_conflicts(struct backup *b);
-/* Complete all directories; with removes, first remove what the snapshot lacks. */
-void tidy_finish(struct backup *b, bool removes);
 
 #endif

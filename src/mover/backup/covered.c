@@ -37,7 +37,7 @@ subtree_move(void *arg, const struct record *r)
 {
 	struct subtree t = *(struct subtree *)arg;
 	struct record *moved = malloc(sizeof(*moved)); /* a deep tree would fill the stack */
-	struct fs_node below = {0};
+	scoped_node below = {0};
 	int rc;
 
 	if (moved == NULL)
@@ -60,7 +60,6 @@ subtree_move(void *arg, const struct record *r)
 	free(moved);
 	if (rc == 0 && S_ISDIR(r->type) && t.descends && ++t.depth <= FS_DEPTH_MAX)
 		rc = manifest_each(t.old, r->sum, subtree_move, &t);
-	fs_close(&below);
 	return rc;
 }
 
@@ -103,8 +102,7 @@ kept_copy(struct backup *b, const char *from, const char *to)
 			 .dst_fs = &b->dst.fs,
 			 .mode = COPY_IN_PLACE,
 			 .lane_nr = fs_can(&b->dst.fs).lane_nr};
-	char top_path[] = "";
-	struct copy_top top = {.dir.path = top_path, .only_dst_name = path_name(to)};
+	struct copy_top top = {.dir.path = "", .only_dst_name = path_name(to)};
 	struct fs_entry e = {0};
 	int rc = fs_stat_below(&b->dst_top, from, &e.st);
 	const bool is_dir = S_ISDIR(e.st.st_mode);
@@ -170,9 +168,21 @@ kept_follow(struct backup *b, const char *path, struct record *r, bool *ret_copi
 		backup_fail(b, path, "keep its earlier copy under this new name", EEXIST);
 		return ENOTUNIQ;
 	}
-	copy_notice(&b->copy, &(struct copy_dir){.path = ""}, path, "its earlier copy is given up");
+	copy_notice(&b->copy, TOP_DIR, path, "its earlier copy is given up");
 	*r = there;
 	return is_taken ? 0 : ENOENT;
+}
+
+/* Get the id of the directory of the new snapshot at the first len bytes of a path. */
+static int
+id_at(const struct backup *b, const char *path, size_t len, uint64_t *ret)
+{
+	scoped_node dir = {0};
+	const int rc = fs_open_below(&b->new_top, path, len, &dir);
+
+	if (rc == 0)
+		*ret = dir_id_of(dir.obj->oid);
+	return rc;
 }
 
 /* Find the record of the entry at a path of the new snapshot, whose directory has this id. */
@@ -218,14 +228,10 @@ static bool
 record_by_id(const struct backup *b, const char *path, struct record *ret)
 {
 	struct id_search s = {.m = b->copy.manifest, .found = ret};
-	struct fs_node dir = {0};
 	struct record top;
 
-	if (b->state.base != 0 || fs_open_below(&b->new_top, path, strlen(path), &dir) != 0)
-		return false;
-	s.id = dir_id_of(dir.obj->oid);
-	fs_close(&dir);
-	return manifest_find(s.m, 0, "", &top) &&
+	return b->state.base == 0 && id_at(b, path, strlen(path), &s.id) == 0 &&
+	       manifest_find(s.m, 0, "", &top) &&
 	       manifest_each(s.m, top.sum, id_search, &s) == EEXIST;
 }
 
@@ -237,13 +243,10 @@ parents_record(struct backup *b, const char *path, const struct subtree *t)
 	struct record r = {.type = S_IFDIR}, there;
 
 	for (const char *at = path;; at += strlen(r.name) + 1) {
-		struct fs_node dir = {0};
-		int rc = fs_open_below(&b->new_top, path, (size_t)(at - path), &dir);
+		const int rc = id_at(b, path, (size_t)(at - path), &r.sum);
 
 		if (rc != 0)
 			return rc;
-		r.sum = dir_id_of(dir.obj->oid);
-		fs_close(&dir);
 		if (!manifest_find(t->draft, r.dir, r.name, &there))
 			batch_add(t->batch, &r);
 		if (at == path_name(path))
@@ -257,22 +260,20 @@ static int
 subtree_keep(struct backup *b, const char *path, struct subtree t)
 {
 	const char *name = path_name(path);
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	bool is_copied = false;
 	struct record r;
-	int rc = fs_open_below(&b->new_top, path, (size_t)(name - path), &dir);
+	int rc = id_at(b, path, (size_t)(name - path), &t.dir);
 
 	if (rc != 0) /* the run reports what it cannot open */
 		return rc == ETIMEDOUT ? rc : 0;
 	t.keeps = true;
-	t.dir = dir_id_of(dir.obj->oid);
-	fs_close(&dir);
 	if (!record_before(b, path, t.dir, &r) && !record_by_id(b, path, &r))
 		r.type = 0;
 	if (!backup_renames(b) || b->state.base == 0)
 		rc = kept_follow(b, path, &r, &is_copied);
 	if (is_copied && !backup_renames(b)) {
-		rc = fs_open_below(&b->dst_top, path, (size_t)(name - path), &dir);
+		rc = fs_open_above(&b->dst_top, path, &dir);
 		t.copied = &dir;
 		t.descends = true;
 	}
@@ -281,7 +282,6 @@ subtree_keep(struct backup *b, const char *path, struct subtree t)
 	r.dir = t.dir;
 	snprintf(r.name, sizeof(r.name), "%s", name);
 	rc = subtree_move(&t, &r);
-	fs_close(&dir);
 	return rc != 0 ? rc : parents_record(b, path, &t);
 }
 
@@ -338,11 +338,9 @@ covered_records_keep(struct backup *b, struct manifest *draft)
 	for (uint64_t i = 0; batch.nr > 0 && backup_renames(b) && i < b->diff.nr; i++) {
 		const struct dfs_change *c = &b->diff.changes[i];
 
-		if (c->kind != DFS_RENAMED)
-			continue;
-		r = (struct record){.dir = frozen_id(dir_id_of(c->old_dir))};
-		snprintf(r.name, sizeof(r.name), "%s", path_name(c->old_path));
-		batch_add(&batch, &r);
+		if (c->kind == DFS_RENAMED)
+			batch_remove(&batch, frozen_id(dir_id_of(c->old_dir)),
+				     path_name(c->old_path));
 	}
 	if (rc == 0)
 		rc = manifest_error(t.old);

@@ -17,6 +17,17 @@ manifest_reopen(const struct backup *b, uint64_t id, struct manifest **m)
 	return id != 0 ? manifest_open(&b->dst_top, id, m) : 0;
 }
 
+int
+patterns_adopt(struct backup *b, const struct notes *notes)
+{
+	int rc = 0;
+
+	for (uint32_t i = 0; rc == 0 && i < notes->nr; i++)
+		if (notes->v[i].kind == NOTE_PATTERN)
+			rc = excludes_add(&b->copy.excludes, notes->v[i].text);
+	return rc;
+}
+
 bool
 patterns_differ(const struct backup *b, struct manifest *m)
 {
@@ -39,15 +50,6 @@ change_nr(const struct backup *b)
 	return b->diff.nr + b->omitted_nr;
 }
 
-static void
-removal_add(struct batch *batch, uint64_t dir, const char *name)
-{
-	struct record r = {.dir = dir};
-
-	snprintf(r.name, sizeof(r.name), "%s", name);
-	batch_add(batch, &r);
-}
-
 /* A directory that stays keeps its record, which leads to those of its entries. */
 static int
 changes_remove(const struct backup *b, struct manifest *m)
@@ -59,7 +61,7 @@ changes_remove(const struct backup *b, struct manifest *m)
 		const struct dfs_change *c = &b->diff.changes[i];
 
 		if (c->old_path != NULL && !(S_ISDIR(c->type) && c->kind == DFS_STAYED))
-			removal_add(&batch, dir_id_of(c->old_dir), path_name(c->old_path));
+			batch_remove(&batch, dir_id_of(c->old_dir), path_name(c->old_path));
 	}
 	rc = manifest_add(m, &batch);
 	batch_fini(&batch);
@@ -86,7 +88,7 @@ record_prune(void *arg, const struct record *r)
 		return ENOMEM;
 	p.path = path;
 	if (copy_omits_path(&p.b->copy, path, S_ISDIR(r->type)) != OMIT_NOT)
-		removal_add(p.batch, r->dir, r->name);
+		batch_remove(p.batch, r->dir, r->name);
 	if (S_ISDIR(r->type) && ++p.depth <= FS_DEPTH_MAX)
 		rc = manifest_each(p.m, r->sum, record_prune, &p);
 	free(path);

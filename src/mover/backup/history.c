@@ -76,7 +76,7 @@ versions_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct
 		int rc = fs_open_place(fs, path, ret_top);
 
 		if (rc == 0)
-			rc = fs->ops->open(ret_top, BACKUP_DIR, O_DIRECTORY, &dir);
+			rc = fs_open(ret_top, BACKUP_DIR, O_DIRECTORY, &dir);
 		if (rc == 0)
 			rc = fs_versions(fs)->read(&dir, STATE_FILE, version_take, h);
 		fs_close(&dir);
@@ -113,7 +113,7 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 	     struct backup_state *ret, struct manifest **ret_manifest)
 {
 	struct history h = {.wanted = name};
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	int rc = versions_search(&s->fs, path, &top, &h);
 	const struct kept *kept = kept_find(&h, name);
 
@@ -133,7 +133,6 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 		    name, s->text, fs_trouble(&s->fs) != NULL ? "; " : "",
 		    fs_trouble(&s->fs) != NULL ? fs_trouble(&s->fs) : "");
 	*ret = h.state;
-	fs_close(&top);
 	free(h.v);
 	return rc;
 }

@@ -15,7 +15,7 @@ trees_compare(struct backup *b)
 	b->copy.progress = b->ui->progress_begin(b->ui, "comparing", "files");
 	rc = tree_send(b);
 	if (rc == 0 && b->dst_top.fs != NULL && b->part_idx == 0)
-		rc = tidy_list(b);
+		rc = tidy_run(&(struct tidy){b, TIDY_LIST});
 	if (rc == 0)
 		rc = b->copy.stopped != 0 ? b->copy.stopped : manifest_error(b->copy.manifest);
 	return dst_fail(b, rc);
@@ -103,14 +103,13 @@ backup_preview(struct backup *b)
 	if (rc == 0 && missing && !b->full)
 		return refuse_without_base(b);
 	if (s->is_suspect)
-		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+		copy_notice(&b->copy, TOP_DIR, b->dst.text,
 			    SUSPECT_TEXT
 			    "; the next run compares all data, and corrects what differs");
 	if (b->full)
 		base_drop(s);
 	if (rc == 0)
-		rc = dst_fail(b, manifest_reopen(b, s->target != 0 ? s->draft : s->manifest,
-						 &b->copy.manifest));
+		rc = dst_fail(b, manifest_reopen(b, manifest_of(s), &b->copy.manifest));
 	if (s->target != 0 || patterns_differ(b, b->copy.manifest))
 		s->doubt = MAX(s->doubt, DOUBT_NAMES);
 	if (rc == 0 && !walks_all(s))
@@ -133,14 +132,8 @@ backup_preview(struct backup *b)
 static int
 options_adopt(struct backup *b, struct manifest *m)
 {
-	const struct notes *notes = manifest_notes(m);
-	int rc = 0;
-
-	b->copy.ignore_unsupported |= notes_have(notes, NOTE_UNSUPPORTED);
-	for (uint32_t i = 0; rc == 0 && i < notes->nr; i++)
-		if (notes->v[i].kind == NOTE_PATTERN)
-			rc = excludes_add(&b->copy.excludes, notes->v[i].text);
-	return rc;
+	b->copy.ignore_unsupported |= notes_have(manifest_notes(m), NOTE_UNSUPPORTED);
+	return patterns_adopt(b, manifest_notes(m));
 }
 
 static int
@@ -170,7 +163,6 @@ int
 backup_check(struct backup *b)
 {
 	struct copy *c = &b->copy;
-	char path[] = "";
 	uint64_t nr;
 	int rc = check_prepare(b);
 
@@ -178,7 +170,7 @@ backup_check(struct backup *b)
 		rc = trees_compare(b);
 	if (rc != 0)
 		return rc;
-	dir_complete(b, (struct copy_dir){.src = b->new_top, .dst = b->dst_top, .path = path});
+	dir_complete(b, (struct copy_dir){.src = b->new_top, .dst = b->dst_top, .path = ""});
 	nr = c->finding_nr + c->failed_nr;
 	snprintf(b->mover->name, sizeof(b->mover->name), "%s", b->state.name);
 	respond(b, c->manifest != NULL ? manifest_notes(c->manifest) : &c->left_out);

@@ -68,11 +68,9 @@ lock_take(struct backup *b, struct claim claim, uint64_t wait_ms, struct lock *l
 		return side_refuse_claimed(at);
 	if (rc == -DER_UNREACH && at == &b->dst)
 		return dst_fail(b, ETIMEDOUT);
-	return rc == 0 ? 0
-		       : ui_fail_der(
-			     b->ui, rc,
-			     "failed to set an attribute of %s, which a backup needs as its lock",
-			     at->text);
+	return ui_fail_der(b->ui, rc,
+			   "failed to set an attribute of %s, which a backup needs as its lock",
+			   at->text);
 }
 
 int

@@ -51,12 +51,12 @@ diff_filter(struct backup *b)
 static int
 snapshot_open(struct backup *b, daos_epoch_t epoch, struct fs *fs, struct fs_node *top)
 {
-	int rc = side_mount_snapshot(b->ui, &b->src, epoch, fs);
+	int rc = side_mount_into(b->ui, &b->src, O_RDONLY, epoch, fs);
 
 	if (rc != 0)
 		return rc;
-	rc = fs->ops->open_path(fs, b->src.path, top);
-	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
+	rc = fs_open_path(fs, b->src.path, top);
+	return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
 void
@@ -67,11 +67,8 @@ plan_free(struct backup *b)
 	dfs_diff_free(&b->diff);
 	fs_close(&b->old_top);
 	fs_close(&b->new_top);
-	if (b->old_fs.dfs != NULL)
-		dfs_umount(b->old_fs.dfs);
-	if (b->new_fs.dfs != NULL)
-		dfs_umount(b->new_fs.dfs);
-	b->old_fs.dfs = b->new_fs.dfs = NULL;
+	fs_unmount(&b->old_fs);
+	fs_unmount(&b->new_fs);
 }
 
 void
@@ -101,9 +98,7 @@ diff_make(struct backup *b)
 		diff_filter(b);
 	dfs_check_permissions(b->old_fs.dfs);
 	if (rc != ENOTSUP && rc != EXDEV)
-		return rc == 0 ? 0
-			       : ui_fail_errno(b->ui, rc, "failed to list the changes of %s",
-					       b->src.text);
+		return ui_fail_errno(b->ui, rc, "failed to list the changes of %s", b->src.text);
 	mover_tell(b->mover, MOVER_NOTICE, "%s %s, so all data is compared", b->src.text,
 		   rc == EXDEV ? "is another directory than at the last backup" : "has lost data");
 	dfs_diff_free(&b->diff);
@@ -128,9 +123,9 @@ plan_make(struct backup *b)
 int
 plan_make_live(struct backup *b)
 {
-	int rc = b->src.fs.ops->open_path(&b->src.fs, b->src.path, &b->new_top);
+	int rc = fs_open_path(&b->src.fs, b->src.path, &b->new_top);
 
-	return rc == 0 ? 0 : ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
+	return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
 }
 
 /* A diff always has the top. */
@@ -140,9 +135,8 @@ plan_is_empty(const struct backup *b)
 	struct stat was, is;
 
 	return !walks_all(&b->state) && b->diff.nr + b->omitted_nr == 1 &&
-	       !b->diff.changes[0].attrs && b->old_fs.ops->stat(&b->old_top, NULL, &was) == 0 &&
-	       b->new_fs.ops->stat(&b->new_top, NULL, &is) == 0 &&
-	       looks_copied(&b->old_fs, &is, &was);
+	       !b->diff.changes[0].attrs && fs_stat(&b->old_top, NULL, &was) == 0 &&
+	       fs_stat(&b->new_top, NULL, &is) == 0 && looks_copied(&b->old_fs, &is, &was);
 }
 
 bool
@@ -193,8 +187,10 @@ removals_count(const struct dfs_diff *diff)
 int
 removals_allow(struct backup *b, bool by_walk)
 {
-	uint64_t file_nr = b->state.file_nr, removed_nr = removals_count(&b->diff);
-	int rc = by_walk && !b->force ? tidy_count(b, &file_nr, &removed_nr) : 0;
+	struct tidy t = {b, TIDY_COUNT};
+	const int rc = by_walk && !b->force ? tidy_run(&t) : 0;
+	const uint64_t file_nr = by_walk ? t.shared_nr + t.extra_nr : b->state.file_nr;
+	const uint64_t removed_nr = by_walk ? t.extra_nr : removals_count(&b->diff);
 
 	if (rc != 0)
 		return dst_fail(b, rc);

@@ -65,7 +65,7 @@ state_lock(struct backup *b, struct lock *lock)
 static void
 state_dir_empty(struct backup *b, const char *name)
 {
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	uint64_t nr = 0;
 	int rc = !backup_renames(b) ? ENOENT : state_dir_open(&b->dst_top, NULL, &dir);
 
@@ -74,7 +74,6 @@ state_dir_empty(struct backup *b, const char *name)
 			       strcmp(name, REMOVED_DIR) == 0 ? &b->removed_nr : &nr);
 	if (rc != 0 && rc != ENOENT)
 		backup_fail(b, BACKUP_DIR, "empty it in the destination", rc);
-	fs_close(&dir);
 }
 
 /* --- beginning a run --- */
@@ -150,7 +149,7 @@ names_prepare(struct backup *b)
 		return 0;
 	rc = shape_attach(b);
 	if (rc == 0 && b->state.doubt != DOUBT_NONE)
-		rc = tidy_conflicts(b);
+		rc = tidy_run(&(struct tidy){b, TIDY_VACATE});
 	b->state.step = STEP_SEND;
 	return rc == 0 ? state_record(b, renames) : dst_fail(b, rc);
 }
@@ -183,15 +182,10 @@ errors_forget(struct backup *b)
 static int
 patterns_borrow(struct backup *b, const struct notes *notes)
 {
-	int rc = 0;
-
 	b->borrows = true;
 	b->own_excludes = b->copy.excludes;
 	b->copy.excludes = (struct excludes){0};
-	for (uint32_t i = 0; rc == 0 && i < notes->nr; i++)
-		if (notes->v[i].kind == NOTE_PATTERN)
-			rc = excludes_add(&b->copy.excludes, notes->v[i].text);
-	return dst_fail(b, rc);
+	return dst_fail(b, patterns_adopt(b, notes));
 }
 
 static void
@@ -234,12 +228,12 @@ state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 	if (s->version != 0)
 		state_upgrade(s);
 	if (s->is_suspect && b->copy.mode != COPY_CORRECTION)
-		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text,
+		copy_notice(&b->copy, TOP_DIR, b->dst.text,
 			    SUSPECT_TEXT "; this run compares all data, and corrects what differs");
 	b->copy.mode = s->is_suspect ? COPY_CORRECTION : COPY_BACKUP;
 	if (s->base == 0 && s->target == 0)
 		return 0;
-	rc = manifest_reopen(b, s->target != 0 ? s->draft : s->manifest, m);
+	rc = manifest_reopen(b, manifest_of(s), m);
 	if (rc == 0 && *m != NULL)
 		rc = manifest_verify(*m, b->full && s->base == 0 ? UINT64_MAX : SAMPLED_PAGES);
 	if (rc != 0 && (!b->full || rc == ETIMEDOUT))
@@ -250,7 +244,7 @@ state_adapt(struct backup *b, bool lacks_snapshot, daos_epoch_t old)
 	if (point != NULL && s->target != 0 && s->target == old && !lacks_snapshot)
 		return patterns_borrow(b, manifest_notes(*m));
 	if (point != NULL && !state_is_complete(s))
-		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, point,
+		copy_notice(&b->copy, TOP_DIR, point,
 			    "its earlier copy can lack what the last run has failed to send");
 	if (rc == 0 && *m != NULL && s->target != 0 && s->base != 0 && s->step != STEP_SEND &&
 	    !lacks_snapshot && (b->full || patterns_differ(b, *m)) &&
@@ -286,7 +280,7 @@ versions_note(struct backup *b)
 		 "versioning on to be able to restore earlier ones",
 		 fs_can(&b->dst.fs).noun);
 	if (!has && !b->state.lacks_versions)
-		copy_notice(&b->copy, &(struct copy_dir){.path = ""}, b->dst.text, text);
+		copy_notice(&b->copy, TOP_DIR, b->dst.text, text);
 	b->state.lacks_versions = !has;
 }
 
@@ -403,7 +397,6 @@ destination_finish(struct backup *b)
 {
 	const struct backup_state *s = &b->state;
 	const bool removes = s->target_doubt == DOUBT_NONE;
-	char path[] = "";
 	int rc = removes && s->base != 0 && s->doubt != DOUBT_NONE ? removals_allow(b, true) : 0;
 
 	if (rc != 0)
@@ -414,12 +407,12 @@ destination_finish(struct backup *b)
 		state_dir_empty(b, REMOVED_DIR);
 	state_dir_empty(b, MOVED_DIR);
 	if (s->doubt != DOUBT_NONE || b->copy.pass == PASS_FILES)
-		tidy_finish(b, removes);
+		tidy_run(&(struct tidy){b, removes ? TIDY_REMOVE : TIDY_COMPLETE});
 	if (!walks_all(s))
 		shape_complete_dirs(b);
 	else if (b->copy.pass != PASS_FILES)
 		dir_complete(b,
-			     (struct copy_dir){.src = b->new_top, .dst = b->dst_top, .path = path});
+			     (struct copy_dir){.src = b->new_top, .dst = b->dst_top, .path = ""});
 	return dst_fail(b, b->copy.stopped);
 }
 
@@ -572,7 +565,7 @@ room_make(struct backup *b)
 	state_save(&b->dst_top, &b->state);
 	b->copy.pass = PASS_ALL;
 	state_dir_empty(b, REMOVED_DIR);
-	tidy_finish(b, true);
+	tidy_run(&(struct tidy){b, TIDY_REMOVE});
 	plan_free(b);
 	return 0;
 }

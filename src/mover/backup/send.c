@@ -10,7 +10,6 @@
 #include <time.h>
 
 #include "mover/backup/backup.h"
-#include "client/lib/for_dfs.h"
 #include "runtime/os_clock.h"
 
 enum { TICK_NS = 250000000 };
@@ -83,13 +82,12 @@ sum_patch(struct older *o, const struct copy_item *item, const struct fs_node *w
 static int
 ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 {
-	const struct fs_ops *ops = o->src_dir.fs->ops;
 	const uint64_t size = (uint64_t)item->entry->st.st_size;
 	struct fs_node was = {0}, is = {0};
-	int rc = ops->open(&o->src_dir, old_name, O_RDONLY, &was);
+	int rc = fs_open(&o->src_dir, old_name, O_RDONLY, &was);
 
 	if (rc == 0)
-		rc = ops->open(&item->dir->src, item->entry->name, O_RDONLY, &is);
+		rc = fs_open(&item->dir->src, item->entry->name, O_RDONLY, &is);
 	if (rc == 0)
 		rc = dfs_diff_ranges(was.obj, is.obj, size, &o->ranges, &o->patch.range_nr);
 	if (rc == 0)
@@ -130,9 +128,9 @@ older_find(const struct backup *b, const struct dfs_change *c, const struct copy
 		rc = fs_open_below(&b->dst_top, c->old_path, dir_len, &o->dst_dir);
 	}
 	if (rc == 0)
-		rc = o->src_dir.fs->ops->stat(&o->src_dir, old_name, &was);
+		rc = fs_stat(&o->src_dir, old_name, &was);
 	if (rc == 0)
-		rc = b->dst_top.fs->ops->stat(o->patch.dir, o->patch.name, &there);
+		rc = fs_stat(o->patch.dir, o->patch.name, &there);
 	if (rc != 0)
 		return rc;
 	if (!looks_copied(&b->dst.fs, &was, &there) ||
@@ -329,18 +327,12 @@ workers_run(struct sender *s)
 	int rc = workers == NULL ? ENOMEM : 0;
 	uint64_t started = 0;
 
-	if (s->b->copy.makes_room) /* that of the files which this thread has removed */
-		(void)dc_later_wait(0);
 	while (rc == 0 && started < nr) {
 		struct worker *w = &workers[started];
 
 		w->sender = s;
-		w->buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)FS_LANE_NR * FS_BUFFER_BYTES);
-		rc = w->buf == NULL ? ENOMEM : pthread_create(&w->thread, NULL, worker_run, w);
-		if (rc == 0)
-			started++;
-		else
-			free(w->buf);
+		rc = copy_thread_start(&s->b->copy, worker_run, w, &w->thread, &w->buf);
+		started += rc == 0;
 	}
 	for (uint64_t i = 0; i < started; i++)
 		worker_join(&workers[i]);
@@ -371,18 +363,16 @@ changes_send(struct backup *b)
 int
 tree_send(struct backup *b)
 {
-	char path[] = "";
 	struct stat st;
 	const bool is_first = !b->resumes && b->copy.part_nr == 1 && b->state.base == 0 &&
 			      b->state.doubt == DOUBT_NONE;
-	struct copy_top top = {.dir = {.dst = b->dst_top, .path = path, .is_new = is_first}};
+	struct copy_top top = {.dir = {.dst = b->dst_top, .path = "", .is_new = is_first}};
 	int rc = fs_open_below(&b->new_top, "", 0, &top.dir.src);
 
 	b->copy.seen_nr = 0;
 	if (rc == 0)
 		rc = dir_describe(&b->copy, &top.dir, NULL);
-	if (rc == 0 && !copy_is_dry(&b->copy) &&
-	    (rc = b->new_top.fs->ops->stat(&b->new_top, NULL, &st)) == 0) {
+	if (rc == 0 && !copy_is_dry(&b->copy) && (rc = fs_stat(&b->new_top, NULL, &st)) == 0) {
 		fs_permit(&b->dst_top, NULL, S_IRWXU);
 		dir_record(&b->copy, &top.dir, &st);
 	}

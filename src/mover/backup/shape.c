@@ -77,9 +77,7 @@ cursor_seek(const struct backup *b, struct cursor *c, const char *path)
 void
 backup_fail(struct backup *b, const char *path, const char *step, int err)
 {
-	char top[] = "";
-
-	copy_fail(&b->copy, &(struct copy_dir){.path = top}, path, step, err);
+	copy_fail(&b->copy, TOP_DIR, path, step, err);
 }
 
 bool
@@ -115,21 +113,20 @@ int
 name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 {
 	char new_name[NUMBER_NAME_SIZE], temp[TEMP_NAME_SIZE];
-	struct fs_node removed = {0};
+	scoped_node removed = {0};
 	struct stat st;
 	int rc;
 
 	if (!fs_can(dir->fs).renames)
 		return fs_remove(dir, name, false, &b->removed_nr);
-	if (dir->fs->ops->stat(dir, name, &st) == 0 && S_ISDIR(st.st_mode))
+	if (fs_stat(dir, name, &st) == 0 && S_ISDIR(st.st_mode))
 		fs_permit(dir, name, S_IRWXU);
 	rc = state_dir_open(&b->dst_top, REMOVED_DIR, &removed);
 	number_name((daos_obj_id_t){.lo = dc_random()}, new_name);
 	if (rc == 0)
-		rc = dir->fs->ops->rename(dir, name, &removed, new_name);
+		rc = fs_rename(dir, name, &removed, new_name);
 	if (rc == EXDEV && (rc = doubt_raise(b)) == 0)
-		rc = dir->fs->ops->rename(dir, name, dir, temp_name(new_name, temp));
-	fs_close(&removed);
+		rc = fs_rename(dir, name, dir, temp_name(new_name, temp));
 	return rc;
 }
 
@@ -139,40 +136,37 @@ name_vacate(struct backup *b, const struct fs_node *dir, const char *name)
 static int
 placeholder_make(struct backup *b, const struct fs_node *moved, const char *name, mode_t type)
 {
-	struct fs_node node = {0};
+	scoped_node node = {0};
 	int rc = doubt_raise(b);
 
-	if (rc == 0)
-		rc = fs_create(moved, name, S_ISDIR(type) ? S_IFDIR | 0700 : S_IFREG | 0600, &node);
-	fs_close(&node);
-	return rc;
+	return rc != 0
+		   ? rc
+		   : fs_create(moved, name, S_ISDIR(type) ? S_IFDIR | 0700 : S_IFREG | 0600, &node);
 }
 
 static int
 detach(struct backup *b, const struct fs_node *moved, const struct dfs_change *c)
 {
-	const struct fs_ops *ops = moved->fs->ops;
 	const char *old_name = path_name(c->old_path);
 	char name[NUMBER_NAME_SIZE];
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	struct stat st;
-	int rc = ops->stat(moved, number_name(c->oid, name), &st);
+	int rc = fs_stat(moved, number_name(c->oid, name), &st);
 
 	if (rc != ENOENT)
 		return rc;
 	rc = dst_dir_open(b, c->old_path, &dir);
 	if (rc == 0)
-		rc = ops->stat(&dir, old_name, &st);
+		rc = fs_stat(&dir, old_name, &st);
 	if (is_absence(rc) || (rc == 0 && (st.st_mode & S_IFMT) != c->type)) {
 		rc = placeholder_make(b, moved, name, c->type);
 	} else if (rc == 0) {
 		if (S_ISDIR(c->type))
 			fs_permit(&dir, old_name, S_IRWXU);
-		rc = ops->rename(&dir, old_name, moved, name);
+		rc = fs_rename(&dir, old_name, moved, name);
 		if (rc == EXDEV && (rc = name_vacate(b, &dir, old_name)) == 0)
 			rc = placeholder_make(b, moved, name, c->type);
 	}
-	fs_close(&dir);
 	return rc;
 }
 
@@ -188,7 +182,7 @@ int
 shape_detach(struct backup *b)
 {
 	const struct dfs_change **renames = calloc(b->diff.nr + 1, sizeof(struct dfs_change *));
-	struct fs_node moved = {0};
+	scoped_node moved = {0};
 	uint64_t nr = 0;
 	int rc = renames == NULL ? ENOMEM : 0;
 
@@ -206,7 +200,6 @@ shape_detach(struct backup *b)
 		if (rc != 0)
 			backup_fail(b, renames[i]->old_path, "rename its copy", rc);
 	}
-	fs_close(&moved);
 	free(renames);
 	return rc;
 }
@@ -217,7 +210,7 @@ room_make(struct backup *b, const struct fs_node *dir, const struct dfs_change *
 {
 	const char *name = path_name(c->path);
 	struct stat st;
-	int rc = dir->fs->ops->stat(dir, name, &st);
+	int rc = fs_stat(dir, name, &st);
 
 	if (rc != 0)
 		return rc == ENOENT ? 0 : rc;
@@ -234,7 +227,7 @@ attach_give_up(struct backup *b, const struct fs_node *moved, const char *name,
 	struct stat st;
 	int rc = doubt_raise(b);
 
-	if (rc == 0 && (rc = dir->fs->ops->stat(dir, new_name, &st)) == 0)
+	if (rc == 0 && (rc = fs_stat(dir, new_name, &st)) == 0)
 		rc = name_vacate(b, dir, new_name);
 	return rc != 0 && rc != ENOENT ? rc : name_vacate(b, moved, name);
 }
@@ -242,23 +235,21 @@ attach_give_up(struct backup *b, const struct fs_node *moved, const char *name,
 static int
 attach(struct backup *b, const struct fs_node *dir, const struct dfs_change *c)
 {
-	const struct fs_ops *ops = dir->fs->ops;
 	char name[NUMBER_NAME_SIZE];
-	struct fs_node moved = {0};
+	scoped_node moved = {0};
 	struct stat st;
 	int rc = state_dir_open(&b->dst_top, MOVED_DIR, &moved);
 
 	if (rc == 0)
-		rc = ops->stat(&moved, number_name(c->oid, name), &st);
+		rc = fs_stat(&moved, number_name(c->oid, name), &st);
 	if (rc == 0 && (rc = room_make(b, dir, c)) == 0) {
-		rc = ops->rename(&moved, name, dir, path_name(c->path));
+		rc = fs_rename(&moved, name, dir, path_name(c->path));
 		b->renamed_nr += rc == 0;
 		if (rc == EXDEV)
 			rc = attach_give_up(b, &moved, name, dir, path_name(c->path));
 	} else if (rc == ENOENT) {
 		rc = 0; /* an earlier run has done it */
 	}
-	fs_close(&moved);
 	return rc;
 }
 
@@ -282,7 +273,7 @@ dir_add(struct backup *b, const struct fs_node *parent, const struct dfs_change 
 static int
 name_prepare(struct backup *b, const struct dfs_change *c)
 {
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	int rc = dst_dir_open(b, c->path, &dir);
 
 	if (is_absence(rc))
@@ -294,7 +285,6 @@ name_prepare(struct backup *b, const struct dfs_change *c)
 								 : room_make(b, &dir, c);
 	if (rc == 0 && c->kind == DFS_ADDED && S_ISDIR(c->type))
 		rc = dir_add(b, &dir, c);
-	fs_close(&dir);
 	return rc;
 }
 
@@ -354,14 +344,13 @@ dir_prepare_in_lane(void *arg, uint32_t lane, uint64_t idx)
 {
 	const struct steps *s = arg;
 	const struct dfs_change *c = s->v[idx].change;
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 
 	if (!S_ISDIR(c->type) || c->kind == DFS_RENAMED || dst_dir_open(s->b, c->path, &dir) != 0)
 		return 0;
 	if (c->kind == DFS_STAYED)
 		fs_permit(&dir, path_name(c->path), S_IRWXU);
 	s->v[idx].done = c->kind == DFS_STAYED || dir_add(s->b, &dir, c) == 0;
-	fs_close(&dir);
 	return 0;
 }
 
@@ -408,7 +397,7 @@ path_remove(struct backup *b, struct cursor *at, const char *path)
 	int rc = cursor_seek(b, at, path);
 
 	if (rc == 0 &&
-	    ((rc = at->dir.src.fs->ops->stat(&at->dir.src, path_name(path), &st)) == ENOENT ||
+	    ((rc = fs_stat(&at->dir.src, path_name(path), &st)) == ENOENT ||
 	     (rc == 0 && copy_omits_path(&b->copy, path, S_ISDIR(st.st_mode)) != OMIT_NOT)))
 		rc = fs_remove(&at->dir.dst, path_name(path), false, &b->removed_nr);
 	if (rc != 0 && !is_absence(rc))
@@ -428,8 +417,7 @@ file_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	if (c->kind != DFS_REMOVED || S_ISDIR(c->type) || s->b->copy.stopped)
 		return 0;
 	s->v[idx].done = cursor_seek(s->b, &s->cursors[lane], c->path) == 0 &&
-			 dir->src.fs->ops->stat(&dir->src, name, &st) == ENOENT &&
-			 dir->dst.fs->ops->unlink(&dir->dst, name) == 0;
+			 fs_stat(&dir->src, name, &st) == ENOENT && fs_unlink(&dir->dst, name) == 0;
 	s->b->removed_nr += s->v[idx].done;
 	return 0;
 }
@@ -441,7 +429,7 @@ key_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	struct steps *s = arg;
 	const struct dfs_change *c = &s->b->diff.changes[idx];
 	const char *path = c->old_path;
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	struct stat st;
 	int rc;
 
@@ -449,12 +437,11 @@ key_remove_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	    s->b->copy.stopped)
 		return 0;
 	rc = fs_stat_below(&s->b->new_top, path, &st);
-	if (!is_absence(rc) || fs_open_below(&s->b->dst_top, path, dir_len(path), &dir) != 0)
+	if (!is_absence(rc) || fs_open_above(&s->b->dst_top, path, &dir) != 0)
 		return 0;
-	rc = dir.fs->ops->unlink(&dir, path_name(path));
+	rc = fs_unlink(&dir, path_name(path));
 	s->v[idx].done = rc == 0 || rc == ENOENT;
 	s->b->removed_nr += rc == 0;
-	fs_close(&dir);
 	return 0;
 }
 
@@ -487,7 +474,7 @@ void
 dir_complete(struct backup *b, struct copy_dir dir)
 {
 	struct stat st;
-	int rc = dir.src.fs->ops->stat(&dir.src, NULL, &st);
+	int rc = fs_stat(&dir.src, NULL, &st);
 
 	if (rc == 0)
 		rc = dir_describe(&b->copy, &dir, NULL);

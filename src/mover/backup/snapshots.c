@@ -34,12 +34,10 @@ source_sync(struct backup *b)
 
 	if (fd >= 0)
 		close(fd);
-	return rc == 0
-		   ? 0
-		   : ui_fail_errno(b->ui, rc,
-				   "the mount has lost delayed changes below %s; read dfuse's log, "
-				   "and run the backup again",
-				   b->src.text);
+	return ui_fail_errno(b->ui, rc,
+			     "the mount has lost delayed changes below %s; read dfuse's log, "
+			     "and run the backup again",
+			     b->src.text);
 }
 
 int

@@ -116,12 +116,12 @@ static int
 file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes, struct fs_range *ret)
 {
 	const struct fs_ops *ops = dir->fs->ops;
-	struct fs_node file = {0};
+	scoped_node file = {0};
 	struct stat st;
-	int rc = ops->open(dir, name, O_RDONLY, &file);
+	int rc = fs_open(dir, name, O_RDONLY, &file);
 
 	if (rc == 0)
-		rc = ops->stat(&file, NULL, &st);
+		rc = fs_stat(&file, NULL, &st);
 	if (rc == 0 &&
 	    (!S_ISREG(st.st_mode) || st.st_size == 0 || (uint64_t)st.st_size > max_bytes))
 		rc = EBADMSG;
@@ -130,7 +130,6 @@ file_read(const struct fs_node *dir, const char *name, uint64_t max_bytes, struc
 					 .len = (uint64_t)st.st_size};
 		rc = ret->buf == NULL ? ENOMEM : ops->read(&file, *ret);
 	}
-	fs_close(&file);
 	return rc;
 }
 
@@ -155,15 +154,14 @@ int
 state_load(const struct fs_node *top, struct backup_state *ret)
 {
 	struct fs_range text = {0};
-	struct fs_node dir = {0};
-	int rc = top->fs->ops->open(top, BACKUP_DIR, O_DIRECTORY, &dir);
+	scoped_node dir = {0};
+	int rc = fs_open(top, BACKUP_DIR, O_DIRECTORY, &dir);
 
 	if (rc == 0)
 		rc = state_file_read(&dir, STATE_FILE, STATE_BYTES_MAX, &text);
 	if (rc == 0 && !state_parse(text, ret))
 		rc = EBADMSG;
 	free(text.buf);
-	fs_close(&dir);
 	return rc;
 }
 
@@ -172,18 +170,13 @@ static bool
 has_manifest(const struct fs_node *top)
 {
 	static const char path[] = BACKUP_DIR "/" MANIFEST_DIR;
-	struct fs_entry *page =
-	    fs_can(top->fs).lists_types ? calloc(FS_PAGE_NR, sizeof(*page)) : NULL;
-	struct fs_node dir = {0};
-	uint32_t nr = 0;
+	CLEANUP(freep)
+	struct fs_entry *page = NULL;
+	scoped_node dir = {0};
 
-	if (page == NULL)
+	if (!fs_can(top->fs).lists_types)
 		return fs_stat_below(top, path, &(struct stat){0}) == 0;
-	if (fs_open_below(top, path, strlen(path), &dir) == 0)
-		dir.fs->ops->list(&dir, page, &nr);
-	fs_close(&dir);
-	free(page);
-	return nr > 0;
+	return fs_open_below(top, path, strlen(path), &dir) == 0 && fs_first_page(&dir, &page) > 0;
 }
 
 int
@@ -217,14 +210,13 @@ state_find(const struct fs *fs, char *path, struct fs_node *ret_top, struct back
 static int
 dir_get(const struct fs_node *parent, const char *name, mode_t mode, struct fs_node *ret)
 {
-	const struct fs_ops *ops = parent->fs->ops;
-	int rc = ops->open(parent, name, O_DIRECTORY, ret);
+	int rc = fs_open(parent, name, O_DIRECTORY, ret);
 
 	if (rc != ENOENT)
 		return rc;
 	rc = fs_create(parent, name, S_IFDIR | 0700, ret);
 	if (rc == 0)
-		ops->set_attr(ret, NULL, &(struct stat){.st_mode = S_IFDIR | mode}, FS_MODE);
+		fs_set_attr(ret, NULL, &(struct stat){.st_mode = S_IFDIR | mode}, FS_MODE);
 	return rc;
 }
 
@@ -232,12 +224,11 @@ dir_get(const struct fs_node *parent, const char *name, mode_t mode, struct fs_n
 int
 state_dir_open(const struct fs_node *top, const char *name, struct fs_node *ret)
 {
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	int rc = dir_get(top, BACKUP_DIR, 0755, name != NULL ? &dir : ret);
 
 	if (rc == 0 && name != NULL)
 		rc = dir_get(&dir, name, 0700, ret);
-	fs_close(&dir);
 	return rc;
 }
 
@@ -259,7 +250,7 @@ int
 state_save(const struct fs_node *top, const struct backup_state *s)
 {
 	char *text = state_encode(s);
-	struct fs_node dir = {0};
+	scoped_node dir = {0};
 	int rc = text == NULL ? ENOMEM : state_dir_open(top, NULL, &dir);
 
 	if (rc == 0) {
@@ -268,7 +259,6 @@ state_save(const struct fs_node *top, const struct backup_state *s)
 		text[all.len - 1] = '\n';
 		rc = state_file_write(&dir, STATE_FILE, all, true);
 	}
-	fs_close(&dir);
 	free(text);
 	return rc;
 }

@@ -75,6 +75,13 @@ state_is_complete(const struct backup_state *s)
 	return s->base != 0 && s->target == 0 && s->doubt == DOUBT_NONE;
 }
 
+/* Return the manifest of what the destination has. */
+static inline uint64_t
+manifest_of(const struct backup_state *s)
+{
+	return s->target != 0 ? s->draft : s->manifest;
+}
+
 bool state_parse(struct fs_range text, struct backup_state *ret);
 /* Read the state of the backup in top. ENOENT: it has none. EBADMSG: the state is damaged, or from
  * a later release. */

@@ -4,20 +4,12 @@
 
 #include "mover/backup/backup.h"
 
-enum purpose { COUNT, LIST, LIST_LOST, VACATE, REMOVE, COMPLETE };
-
 enum verdict {
 	LEFT_ALONE,
 	SHARED,     /* both have it, as a directory or as something else */
 	UNREADABLE, /* in the source */
 	EXTRA,      /* the snapshot lacks it */
 	CONFLICT,   /* only one of them has it as a directory */
-};
-
-struct tidy {
-	struct backup *b;
-	enum purpose purpose;
-	uint64_t shared_nr, extra_nr; /* files */
 };
 
 /* Does the entry lead to a mount in the destination, or lie in one without being the backup's? */
@@ -49,7 +41,7 @@ entry_judge(struct backup *b, const struct fs_level *l, const struct fs_entry *e
 
 	if (excludes_have_mount(&b->copy.excludes, l->path, e->name))
 		return LEFT_ALONE;
-	rc = l->twin.fs->ops->stat(&l->twin, e->name, &st);
+	rc = fs_stat(&l->twin, e->name, &st);
 	if (rc == ETIMEDOUT)
 		b->copy.stopped = rc;
 	if (rc == ENOENT && l->path[0] == '\0' && S_ISDIR(e->st.st_mode) &&
@@ -68,10 +60,9 @@ sum_get(struct backup *b, const struct fs_node *dir, const char *name, uint64_t 
 {
 	const struct copy_item item = {
 	    .copy = &b->copy, .buf = malloc(FS_BUFFER_BYTES), .lane_nr = 1};
-	struct fs_node file = {0};
-	int rc = item.buf == NULL ? ENOMEM : dir->fs->ops->open(dir, name, O_RDONLY, &file) ?: data_sum(&item, &file, size, NULL, ret);
+	scoped_node file = {0};
+	int rc = item.buf == NULL ? ENOMEM : fs_open(dir, name, O_RDONLY, &file) ?: data_sum(&item, &file, size, NULL, ret);
 
-	fs_close(&file);
 	free(item.buf);
 	return rc;
 }
@@ -86,8 +77,7 @@ has_survived(struct backup *b, const struct fs_level *l, const char *name)
 	struct stat is, was;
 	struct record r;
 
-	if (l->twin.fs->ops->stat(&l->twin, name, &is) != 0 ||
-	    l->dir.fs->ops->stat(&l->dir, name, &was) != 0 ||
+	if (fs_stat(&l->twin, name, &is) != 0 || fs_stat(&l->dir, name, &was) != 0 ||
 	    (S_ISREG(is.st_mode) && sum_get(b, &l->twin, name, (uint64_t)is.st_size, &ours) != 0))
 		return false;
 	if (b->losses.older_to != 0)
@@ -130,13 +120,13 @@ entry_inspect(const struct fs_level *l, struct fs_entry *e)
 	if (rc != 0 || (l->path[0] == '\0' && strcmp(e->name, BACKUP_DIR) == 0) ||
 	    !name_is_safe(e->name))
 		return rc;
-	rc = e->st.st_mode != 0 ? 0 : l->dir.fs->ops->stat(&l->dir, e->name, &e->st);
+	rc = e->st.st_mode != 0 ? 0 : fs_stat(&l->dir, e->name, &e->st);
 	if (rc != 0)
 		return rc == ENOENT ? 0 : rc;
 	if (S_ISDIR(e->st.st_mode) || entry_judge(t->b, l, e) != SHARED)
 		return FS_LATER;
 	t->shared_nr++;
-	if (t->purpose == LIST_LOST && !has_survived(t->b, l, e->name))
+	if (t->purpose == TIDY_LIST_LOST && !has_survived(t->b, l, e->name))
 		copy_finding(&t->b->copy, "damaged", l->path, e->name);
 	return 0;
 }
@@ -148,19 +138,19 @@ entry_handle(struct tidy *t, const struct fs_level *l, const struct fs_entry *e)
 	struct copy *c = &t->b->copy;
 
 	if (verdict == SHARED && S_ISDIR(e->st.st_mode)) {
-		if (t->purpose >= VACATE)
+		if (t->purpose >= TIDY_VACATE)
 			fs_permit(&l->dir, e->name, S_IRWXU);
 		return fs_walk_into(l, e);
 	}
-	if (t->purpose == LIST && verdict >= EXTRA)
+	if (t->purpose == TIDY_LIST && verdict >= EXTRA)
 		copy_finding(c, c->action == COPY_CHECKS ? "extra" : "remove", l->path, e->name);
-	if (t->purpose == LIST_LOST && verdict >= UNREADABLE && !is_temp_name(e->name))
+	if (t->purpose == TIDY_LIST_LOST && verdict >= UNREADABLE && !is_temp_name(e->name))
 		copy_finding(c, verdict == UNREADABLE ? "damaged" : "lost", l->path, e->name);
-	if (t->purpose == COUNT && verdict >= EXTRA && !is_temp_name(e->name))
+	if (t->purpose == TIDY_COUNT && verdict >= EXTRA && !is_temp_name(e->name))
 		return fs_remove(&l->dir, e->name, true, &t->extra_nr);
-	if (t->purpose == VACATE && verdict == CONFLICT)
+	if (t->purpose == TIDY_VACATE && verdict == CONFLICT)
 		return name_vacate(t->b, &l->dir, e->name);
-	if (t->purpose == REMOVE && verdict == EXTRA)
+	if (t->purpose == TIDY_REMOVE && verdict == EXTRA)
 		return fs_remove(&l->dir, e->name, false, &t->b->removed_nr);
 	return 0;
 }
@@ -173,7 +163,7 @@ entry_later(const struct fs_level *l, const struct fs_entry *e)
 	struct copy *c = &t->b->copy;
 	int rc = entry_handle(t, l, e);
 
-	if (rc != 0 && !c->stopped && !(t->purpose == COUNT && rc == EACCES))
+	if (rc != 0 && !c->stopped && !(t->purpose == TIDY_COUNT && rc == EACCES))
 		copy_fail(c, &(struct copy_dir){.path = l->path}, e->name, "tidy its copy", rc);
 	copy_progress(c, 0, 0);
 	return c->stopped;
@@ -184,12 +174,12 @@ dir_leave(const struct fs_level *l)
 {
 	const struct tidy *t = l->visitor->arg;
 
-	if (t->purpose >= REMOVE && t->b->copy.pass == PASS_FILES)
+	if (t->purpose >= TIDY_REMOVE && t->b->copy.pass == PASS_FILES)
 		dir_complete(t->b,
 			     (struct copy_dir){.src = l->twin, .dst = l->dir, .path = l->path});
 }
 
-static int
+int
 tidy_run(struct tidy *t)
 {
 	const struct fs_visitor visitor = {.look = entry_inspect,
@@ -200,7 +190,7 @@ tidy_run(struct tidy *t)
 	struct backup *b = t->b;
 	int rc;
 
-	if (t->purpose >= VACATE)
+	if (t->purpose >= TIDY_VACATE)
 		fs_permit(&b->dst_top, NULL, S_IRWXU);
 	rc = fs_walk(&b->dst_top, &b->new_top, &visitor);
 	if (rc != 0 && !b->copy.stopped)
@@ -210,44 +200,14 @@ tidy_run(struct tidy *t)
 }
 
 int
-tidy_list(struct backup *b)
-{
-	return tidy_run(&(struct tidy){.b = b, .purpose = LIST});
-}
-
-int
 tidy_list_lost(struct backup *b)
 {
 	static const char path[] = BACKUP_DIR "/" MOVED_DIR; /* of an interrupted run */
-	struct fs_node moved = {0};
+	scoped_node moved = {0};
 	bool is_empty = true;
 
 	if (fs_open_below(&b->dst_top, path, strlen(path), &moved) == 0 &&
 	    fs_is_empty(&moved, &is_empty) == 0 && !is_empty)
 		copy_finding(&b->copy, "unknown", "", path);
-	fs_close(&moved);
-	return tidy_run(&(struct tidy){.b = b, .purpose = LIST_LOST});
-}
-
-int
-tidy_count(struct backup *b, uint64_t *ret_file_nr, uint64_t *ret_extra_nr)
-{
-	struct tidy t = {.b = b, .purpose = COUNT};
-	int rc = tidy_run(&t);
-
-	*ret_file_nr = t.shared_nr + t.extra_nr;
-	*ret_extra_nr = t.extra_nr;
-	return rc;
-}
-
-int
-tidy_conflicts(struct backup *b)
-{
-	return tidy_run(&(struct tidy){.b = b, .purpose = VACATE});
-}
-
-void
-tidy_finish(struct backup *b, bool removes)
-{
-	tidy_run(&(struct tidy){.b = b, .purpose = removes ? REMOVE : COMPLETE});
+	return tidy_run(&(struct tidy){.b = b, .purpose = TIDY_LIST_LOST});
 }

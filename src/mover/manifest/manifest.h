@@ -39,6 +39,7 @@ struct batch {
 };
 /* Append a record to the batch. manifest_add() reports any error. */
 void batch_add(struct batch *b, const struct record *r);
+void batch_remove(struct batch *batch, uint64_t dir, const char *name);
 void batch_fini(struct batch *b);
 
 /* These numbers are stored. */

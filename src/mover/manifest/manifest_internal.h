@@ -58,8 +58,8 @@ int key_cmp(uint64_t dir, const char *name, uint64_t other_dir, const char *othe
 const char *manifest_file_name(uint64_t id, char name[MANIFEST_NAME_SIZE]);
 int table_append(struct table *t, uint64_t id, uint64_t dir, const char *name);
 void table_fini(struct table *t);
-/* Call fn with the newest record of each key in the tables from `first` on, also with those that
- * remove. dir NULL: of all directories; else of that one, from this name on. */
+/* Call fn with the newest record of each key in the tables from `first` on. dir NULL: of all
+ * directories, also with those that remove; else of that one, from this name on. */
 int tables_each(struct manifest *m, uint32_t first, const uint64_t *dir, const char *name,
 		int (*fn)(void *arg, const struct record *r), void *arg);
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/bisect.h"
 #include "mover/backup/state.h"
 #include "mover/manifest/manifest_internal.h"
 #include "client/lib/for_dfs.h"
@@ -171,33 +172,28 @@ reader_move(struct reader *r, uint32_t idx)
 	return rc;
 }
 
+static bool
+record_is_below(struct reader *r, uint64_t idx, uint64_t dir, const char *name)
+{
+	page_record(r->page, (uint32_t)idx, &r->record);
+	return key_cmp(r->record.dir, r->record.name, dir, name) < 0;
+}
+
 /* To the first record whose key is not below this one. */
 static int
 reader_seek(struct reader *r, uint64_t dir, const char *name)
 {
-	uint64_t lo = 0, hi = r->table->page_nr;
+	const struct page_ref *refs = r->table->pages;
+	uint64_t idx;
 	int rc;
 
-	while (lo + 1 < hi) {
-		const uint64_t mid = (lo + hi) / 2;
-		const struct page_ref *ref = &r->table->pages[mid];
-
-		*(key_cmp(ref->dir, ref->name, dir, name) <= 0 ? &lo : &hi) = mid;
-	}
-	r->page_idx = lo;
-	rc = page_get(r->m, r->table, lo, r->caches, &r->page);
+	r->page_idx =
+	    BISECT(i, 1, r->table->page_nr, key_cmp(refs[i].dir, refs[i].name, dir, name) <= 0) - 1;
+	rc = page_get(r->m, r->table, r->page_idx, r->caches, &r->page);
 	if (r->page == NULL)
 		return rc;
-	for (lo = 0, hi = r->page->nr; lo < hi;) {
-		const uint64_t mid = (lo + hi) / 2;
-
-		page_record(r->page, (uint32_t)mid, &r->record);
-		if (key_cmp(r->record.dir, r->record.name, dir, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return reader_move(r, (uint32_t)lo);
+	idx = BISECT(i, 0, r->page->nr, record_is_below(r, i, dir, name));
+	return reader_move(r, (uint32_t)idx);
 }
 
 static int
@@ -265,7 +261,7 @@ tables_each(struct manifest *m, uint32_t first, const uint64_t *dir, const char 
 
 		if (next_rc == ENODATA || (next_rc == 0 && dir != NULL && r.dir != *dir))
 			break;
-		rc = next_rc != 0 ? next_rc : fn(arg, &r);
+		rc = next_rc != 0 || (dir != NULL && r.type == 0) ? next_rc : fn(arg, &r);
 	}
 	for (uint32_t i = 0; i < nr; i++)
 		page_put(v[i].page);
@@ -273,24 +269,11 @@ tables_each(struct manifest *m, uint32_t first, const uint64_t *dir, const char 
 	return rc;
 }
 
-struct visitor {
-	int (*fn)(void *arg, const struct record *r);
-	void *arg;
-};
-
-static int
-present_visit(void *arg, const struct record *r)
-{
-	const struct visitor *v = arg;
-
-	return r->type != 0 ? v->fn(v->arg, r) : 0;
-}
-
 int
 manifest_each(struct manifest *m, uint64_t dir, int (*fn)(void *arg, const struct record *r),
 	      void *arg)
 {
-	return tables_each(m, 0, &dir, "", present_visit, &(struct visitor){fn, arg});
+	return tables_each(m, 0, &dir, "", fn, arg);
 }
 
 struct names {
@@ -304,7 +287,7 @@ name_take(void *arg, const struct record *r)
 {
 	struct names *n = arg;
 
-	if (r->type == 0 || strcmp(r->name, n->after) == 0)
+	if (strcmp(r->name, n->after) == 0)
 		return 0;
 	n->entries[n->nr] =
 	    (struct fs_entry){.st = {.st_mode = r->type, .st_size = (off_t)r->size}};

@@ -96,6 +96,15 @@ batch_add(struct batch *b, const struct record *r)
 }
 
 void
+batch_remove(struct batch *batch, uint64_t dir, const char *name)
+{
+	struct record r = {.dir = dir};
+
+	snprintf(r.name, sizeof(r.name), "%s", name);
+	batch_add(batch, &r);
+}
+
+void
 batch_fini(struct batch *b)
 {
 	codec_wr_fini(&b->bytes);

@@ -166,7 +166,6 @@ table_encode(struct codec_wr *w, const struct table *t)
 int
 manifest_save(struct manifest *m, uint64_t *ret_id)
 {
-	const struct fs_ops *ops = m->dir.fs->ops;
 	struct codec_wr w;
 	int rc;
 
@@ -181,8 +180,8 @@ manifest_save(struct manifest *m, uint64_t *ret_id)
 	}
 	rc = file_store(m, &w, &m->id);
 	codec_wr_fini(&w);
-	if (rc == 0 && m->written_nr > SYNCED_FILES_MAX && ops->sync_all != NULL)
-		rc = ops->sync_all(&m->dir);
+	if (rc == 0 && m->written_nr > SYNCED_FILES_MAX)
+		rc = fs_sync_all(&m->dir);
 	if (rc == 0)
 		*ret_id = m->id;
 	return rc;
@@ -196,33 +195,13 @@ struct ids {
 };
 
 static int
-ids_add(struct ids *ids, const struct manifest *m)
-{
-	size_t nr = ids->nr + 1;
-	uint64_t *v;
-
-	for (uint32_t i = 0; i < m->table_nr; i++)
-		nr += m->tables[i].page_nr;
-	v = reallocarray(ids->v, nr, sizeof(*v));
-	if (v == NULL)
-		return ENOMEM;
-	ids->v = v;
-	v[ids->nr++] = m->id;
-	for (uint32_t i = 0; i < m->table_nr; i++)
-		for (uint64_t k = 0; k < m->tables[i].page_nr; k++)
-			v[ids->nr++] = m->tables[i].pages[k].id;
-	qsort(v, nr, sizeof(*v), compare_u64);
-	return 0;
-}
-
-static int
 file_sweep(const struct fs_level *l, struct fs_entry *e)
 {
 	const struct ids *needed = l->visitor->arg;
 	const uint64_t id = strtoull(e->name, NULL, 16);
 
 	if (bsearch(&id, needed->v, needed->nr, sizeof(id), compare_u64) == NULL)
-		l->dir.fs->ops->unlink(&l->dir, e->name); /* or else the next sweep does */
+		fs_unlink(&l->dir, e->name); /* or else the next sweep does */
 	return 0;
 }
 
@@ -230,11 +209,20 @@ int
 manifest_sweep(const struct manifest *m)
 {
 	struct ids needed = {0};
-	int rc = ids_add(&needed, m);
+	size_t nr = 1;
+	int rc;
 
-	if (rc == 0)
-		rc = fs_walk(&m->dir, NULL,
-			     &(struct fs_visitor){.look = file_sweep, .arg = &needed});
+	for (uint32_t i = 0; i < m->table_nr; i++)
+		nr += m->tables[i].page_nr;
+	needed.v = calloc(nr, sizeof(*needed.v));
+	if (needed.v == NULL)
+		return ENOMEM;
+	needed.v[needed.nr++] = m->id;
+	for (uint32_t i = 0; i < m->table_nr; i++)
+		for (uint64_t k = 0; k < m->tables[i].page_nr; k++)
+			needed.v[needed.nr++] = m->tables[i].pages[k].id;
+	qsort(needed.v, nr, sizeof(*needed.v), compare_u64);
+	rc = fs_walk(&m->dir, NULL, &(struct fs_visitor){.look = file_sweep, .arg = &needed});
 	free(needed.v);
 	return rc;
 }

@@ -49,7 +49,7 @@ cont_attrs_move(struct moving *g)
 			    name);
 		json_object_del(wanted, name);
 	}
-	if (rc == 0 && !m->dry)
+	if (rc == 0 && !m->opt->dry)
 		rc = move_step(m, g->cont, settings_attrs_read(attr_fetch, &dst, found),
 			       "read the attributes of the copy");
 	json_object_foreach(found, name,
@@ -57,7 +57,7 @@ cont_attrs_move(struct moving *g)
 	    move_step(m, g->cont, daos_cont_del_attr(dst.h, 1, &name, NULL),
 		      "delete an attribute of the copy");
 	json_object_foreach(wanted, name,
-			    value) if (rc == 0 && !m->dry &&
+			    value) if (rc == 0 && !m->opt->dry &&
 				       !json_equal(value, json_object_get(found, name))) rc =
 	    attr_put(m, g->cont, dst, name, value);
 	return rc;
@@ -82,7 +82,7 @@ pool_attrs_move(struct move *m)
 	{
 		const json_t *there = json_object_get(found, name);
 
-		if (there == NULL && m->final && !m->dry)
+		if (there == NULL && m->opt->final && !m->opt->dry)
 			attr_put(m, NULL, dst, name, value);
 		else if (there != NULL && !json_equal(there, value))
 			move_fail(m, NULL, -DER_EXIST,

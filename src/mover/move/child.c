@@ -35,14 +35,13 @@ value_reply(struct request *q, int rc, void *bytes, size_t len)
 static int
 op_read(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_VALUE);
 	const uint64_t off = codec_rd_u64(&q->args);
 	const int rc = request_end(q);
 
-	if (rc != 0 || off > h->value.iov_len)
+	if (rc != 0 || off > q->at->value.iov_len)
 		return EPROTO;
-	codec_wr_bytes(&q->reply, (uint8_t *)h->value.iov_buf + off,
-		       MIN(WIRE_DATA_MAX, h->value.iov_len - off));
+	codec_wr_bytes(&q->reply, (uint8_t *)q->at->value.iov_buf + off,
+		       MIN(WIRE_DATA_MAX, q->at->value.iov_len - off));
 	return 0;
 }
 
@@ -51,22 +50,19 @@ op_read(struct request *q)
 static int
 op_containers(struct request *q)
 {
-	const struct handle *pool = request_handle(q, HANDLE_POOL);
 	struct daos_pool_cont_info *v = NULL;
 	daos_pool_info_t *info = WITH_ROOM(daos_pool_info_t);
 	struct codec_wr list;
 	daos_size_t nr = 0;
 	size_t len;
 	void *bytes;
-	int rc = request_end(q);
+	int rc = daos_pool_query(q->at->poh, NULL, info, NULL, NULL);
 
-	if (rc == 0)
-		rc = daos_pool_query(pool->poh, NULL, info, NULL, NULL);
 	while ((rc == 0 && v == NULL) || rc == -DER_TRUNC) {
 		free(v);
 		nr += CONTAINERS_SPARE;
 		v = calloc(nr, sizeof(*v));
-		rc = v == NULL ? -DER_NOMEM : daos_pool_list_cont(pool->poh, &nr, v, NULL);
+		rc = v == NULL ? -DER_NOMEM : daos_pool_list_cont(q->at->poh, &nr, v, NULL);
 	}
 	codec_wr_init(&list, 0);
 	codec_wr_uuid(&list, info->pi_uuid);
@@ -111,7 +107,6 @@ prop_reply(struct request *q, const struct daos_prop_entry *e)
 static int
 op_query(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	struct daos_prop_entry entries[WIRE_PROPS_MAX] = {0};
 	daos_prop_t props = {.dpp_entries = entries};
 	daos_cont_info_t *info = WITH_ROOM(daos_cont_info_t);
@@ -121,7 +116,7 @@ op_query(struct request *q)
 		entries[props.dpp_nr++].dpe_type = codec_rd_u32(&q->args);
 	rc = request_end(q);
 	if (rc == 0)
-		rc = daos_cont_query(cont->coh, info, props.dpp_nr > 0 ? &props : NULL, NULL);
+		rc = daos_cont_query(q->at->coh, info, props.dpp_nr > 0 ? &props : NULL, NULL);
 	wire_write(&q->reply, info->ci_nhandles, info->ci_md_otime);
 	for (uint32_t i = 0; rc == 0 && i < props.dpp_nr; i++) {
 		prop_reply(q, &entries[i]);
@@ -144,13 +139,10 @@ class_chosen(const struct handle *cont, enum daos_otype_t type, daos_oclass_id_t
 static int
 op_defaults(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	dfs_attr_t *attr = WITH_ROOM(dfs_attr_t);
 	dfs_t *dfs;
-	int rc = request_end(q);
+	int rc = container_mount(q->at->poh, q->at->coh, O_RDONLY, 0, &dfs);
 
-	if (rc == 0)
-		rc = container_mount(cont->poh, cont->coh, O_RDONLY, 0, &dfs);
 	if (rc != 0)
 		return rc;
 	rc = dfs_query(dfs, attr);
@@ -158,54 +150,45 @@ op_defaults(struct request *q)
 	attr->da_hints[sizeof(attr->da_hints) - 1] = '\0';
 	wire_write(&q->reply, attr->da_id, attr->da_chunk_size,
 		   (bool)(attr->da_mode & DFS_BALANCED));
-	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_MULTI_HASHED, attr->da_dir_oclass_id));
-	codec_wr_u32(&q->reply, class_chosen(cont, DAOS_OT_ARRAY_BYTE, attr->da_file_oclass_id));
+	codec_wr_u32(&q->reply, class_chosen(q->at, DAOS_OT_MULTI_HASHED, attr->da_dir_oclass_id));
+	codec_wr_u32(&q->reply, class_chosen(q->at, DAOS_OT_ARRAY_BYTE, attr->da_file_oclass_id));
 	wire_write(&q->reply, attr->da_hints, attr->da_dir_oclass_id, attr->da_file_oclass_id);
 	return rc;
 }
 
 /* name NULL: the list of names. */
 static int
-attr_reply(struct request *q, const struct handle *h, const char *name)
+attr_reply(struct request *q, const char *name)
 {
-	d_iov_t value = {0};
-	int rc = request_end(q);
+	const bool is_pool = q->at->kind == HANDLE_POOL;
+	d_iov_t value;
+	const int rc = attr_fetch(&(struct attr_owner){is_pool ? q->at->poh : q->at->coh, is_pool},
+				  name, &value);
 
-	if (rc == 0) {
-		const bool is_pool = h->kind == HANDLE_POOL;
-
-		rc = attr_fetch(&(struct attr_owner){is_pool ? h->poh : h->coh, is_pool}, name,
-				&value);
-	}
 	return value_reply(q, rc, value.iov_buf, value.iov_len);
 }
 
 static int
 op_list_attrs(struct request *q)
 {
-	return attr_reply(q, request_handle(q, HANDLE_POOL | HANDLE_CONT), NULL);
+	return attr_reply(q, NULL);
 }
 
 static int
 op_get_attr(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_POOL | HANDLE_CONT);
 	char name[DAOS_ATTR_NAME_MAX + 1];
 
-	codec_rd_str(&q->args, name, sizeof(name));
-	return attr_reply(q, h, name);
+	return request_read(q, &name) ?: attr_reply(q, name);
 }
 
 static int
 op_snapshot_indexed(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	daos_epoch_t epoch = 0;
-	int rc = request_end(q);
+	const int rc = daos_cont_create_snap_opt(q->at->coh, &epoch, NULL,
+						 DAOS_SNAP_OPT_CR | DAOS_SNAP_OPT_OIT, NULL);
 
-	if (rc == 0)
-		rc = daos_cont_create_snap_opt(cont->coh, &epoch, NULL,
-					       DAOS_SNAP_OPT_CR | DAOS_SNAP_OPT_OIT, NULL);
 	codec_wr_u64(&q->reply, epoch);
 	return rc;
 }
@@ -214,16 +197,15 @@ op_snapshot_indexed(struct request *q)
 static int
 op_index_destroy(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	const daos_epoch_t epoch = codec_rd_u64(&q->args);
 	daos_handle_t oit;
 	int rc = request_end(q);
 
 	if (rc == 0)
-		rc = daos_oit_open(cont->coh, epoch, &oit, NULL);
+		rc = daos_oit_open(q->at->coh, epoch, &oit, NULL);
 	if (rc != 0)
 		return rc;
-	rc = daos_cont_snap_oit_destroy(cont->coh, oit, NULL);
+	rc = daos_cont_snap_oit_destroy(q->at->coh, oit, NULL);
 	daos_oit_close(oit, NULL);
 	return rc;
 }
@@ -231,7 +213,6 @@ op_index_destroy(struct request *q)
 /* --- objects. Each request opens its object, which costs no request to the servers. --- */
 
 struct place {
-	const struct handle *cont;
 	daos_epoch_t epoch;
 	daos_obj_id_t oid;
 	daos_key_t dkey;
@@ -252,7 +233,7 @@ key_read(struct request *q)
 static struct place
 place_read(struct request *q)
 {
-	struct place p = {.cont = request_handle(q, HANDLE_CONT)};
+	struct place p = {0};
 
 	wire_read(&q->args, &p.epoch, &p.oid);
 	p.dkey = key_read(q);
@@ -265,7 +246,7 @@ place_open(struct request *q, struct place *p)
 	int rc = request_end(q);
 
 	if (rc == 0)
-		rc = objects_source_init(&p->source, p->cont->coh, p->epoch);
+		rc = objects_source_init(&p->source, q->at->coh, p->epoch);
 	if (rc == 0 && (rc = source_object_open(&p->source, p->oid, &p->obj)) != 0)
 		objects_source_fini(&p->source);
 	return rc;
@@ -288,7 +269,6 @@ anchor_reply(struct request *q, daos_anchor_t *anchor)
 static int
 op_objects(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	const daos_epoch_t epoch = codec_rd_u64(&q->args);
 	struct objects_source source;
 	daos_obj_id_t oids[OID_PAGE];
@@ -298,7 +278,7 @@ op_objects(struct request *q)
 
 	codec_rd_bytes(&q->args, &anchor, sizeof(anchor));
 	rc = request_end(q);
-	if (rc != 0 || (rc = objects_source_init(&source, cont->coh, epoch)) != 0)
+	if (rc != 0 || (rc = objects_source_init(&source, q->at->coh, epoch)) != 0)
 		return rc;
 	rc = source.ops->list(&source, oids, &nr, &anchor);
 	objects_source_fini(&source);
@@ -414,31 +394,30 @@ op_fetch(struct request *q)
 static int
 op_is_internal(struct request *q)
 {
-	const struct handle *mount = request_handle(q, HANDLE_MOUNT);
 	daos_obj_id_t oid;
 	bool is = false;
 	int rc = request_read(q, &oid);
 
 	if (rc == 0 && q->extras->is_internal != NULL)
-		rc = q->extras->is_internal(mount->dfs, oid, &is);
+		rc = q->extras->is_internal(q->at->dfs, oid, &is);
 	codec_wr_bool(&q->reply, is);
 	return rc;
 }
 
 const struct child_op move_ops[] = {
-    {MOVE_CONTAINERS, op_containers},
-    {MOVE_QUERY, op_query},
-    {MOVE_DEFAULTS, op_defaults},
-    {MOVE_LIST_ATTRS, op_list_attrs},
-    {MOVE_GET_ATTR, op_get_attr},
-    {MOVE_SNAPSHOT_INDEXED, op_snapshot_indexed},
-    {MOVE_INDEX_DESTROY, op_index_destroy},
-    {MOVE_OBJECTS, op_objects},
-    {MOVE_KEYS, op_keys},
-    {MOVE_EXTENTS, op_extents},
-    {MOVE_SIZE, op_size},
-    {MOVE_FETCH, op_fetch},
-    {MOVE_READ, op_read},
-    {MOVE_IS_INTERNAL, op_is_internal},
+    {MOVE_CONTAINERS, op_containers, HANDLE_POOL},
+    {MOVE_QUERY, op_query, HANDLE_CONT | OP_MORE},
+    {MOVE_DEFAULTS, op_defaults, HANDLE_CONT},
+    {MOVE_LIST_ATTRS, op_list_attrs, HANDLE_POOL | HANDLE_CONT},
+    {MOVE_GET_ATTR, op_get_attr, HANDLE_POOL | HANDLE_CONT | OP_MORE},
+    {MOVE_SNAPSHOT_INDEXED, op_snapshot_indexed, HANDLE_CONT},
+    {MOVE_INDEX_DESTROY, op_index_destroy, HANDLE_CONT | OP_MORE},
+    {MOVE_OBJECTS, op_objects, HANDLE_CONT | OP_MORE},
+    {MOVE_KEYS, op_keys, HANDLE_CONT | OP_MORE},
+    {MOVE_EXTENTS, op_extents, HANDLE_CONT | OP_MORE},
+    {MOVE_SIZE, op_size, HANDLE_CONT | OP_MORE},
+    {MOVE_FETCH, op_fetch, HANDLE_CONT | OP_MORE},
+    {MOVE_READ, op_read, HANDLE_VALUE | OP_MORE},
+    {MOVE_IS_INTERNAL, op_is_internal, HANDLE_MOUNT | OP_MORE},
     {0},
 };

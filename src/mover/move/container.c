@@ -34,7 +34,7 @@ is_posix(const struct moving *g)
 static bool
 seeks_strays(const struct moving *g)
 {
-	return is_posix(g) && !g->move->ignores_objects && (!g->is_live || g->move->final);
+	return is_posix(g) && !g->move->opt->ignore_objects && (!g->is_live || g->move->opt->final);
 }
 
 static int
@@ -195,7 +195,7 @@ ids_move(struct moving *g)
 	static const uint32_t types[] = {DAOS_PROP_CO_ALLOCED_OID, DAOS_PROP_CO_LAYOUT_TYPE,
 					 DAOS_PROP_CO_LAYOUT_VER, DAOS_PROP_CO_ROOTS};
 	const daos_handle_t coh = g->dst.t.coh;
-	daos_prop_t *props = NULL;
+	scoped_props *props = NULL;
 	uint64_t first, next = 0;
 	int rc = source_props(&g->src, types, 4, &props);
 
@@ -210,7 +210,6 @@ ids_move(struct moving *g)
 	if (rc == 0)
 		rc = daos_cont_set_prop(
 		    coh, &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props->dpp_entries + 1}, NULL);
-	daos_prop_free(props);
 	return step(g, rc, "give the copy its roots and its highest object id");
 }
 
@@ -248,7 +247,7 @@ snapshot_move(struct moving *g, const struct dfs_snapshot *snap, const char *key
 	daos_epoch_t epoch;
 	int rc;
 
-	if (g->move->ignores_snapshots) {
+	if (g->move->opt->ignore_snapshots) {
 		move_notice(g->move, g->cont, "snapshot %s is left out", key);
 		return 0;
 	}
@@ -261,7 +260,7 @@ snapshot_move(struct moving *g, const struct dfs_snapshot *snap, const char *key
 				     : "it has no index of its objects");
 		return 0;
 	}
-	if (g->move->dry)
+	if (g->move->opt->dry)
 		return 0;
 	snprintf(name, sizeof(name), "%s%s", snap->name[0] != '\0' ? snap->name : "epoch-",
 		 snap->name[0] != '\0' ? "" : key);
@@ -285,12 +284,12 @@ omissions_list(const struct move *m)
 	const char *pattern;
 	char key[40];
 
-	for (uint32_t i = 0; (pattern = m->mover->opt.excludes[i]) != NULL; i++) {
+	for (uint32_t i = 0; (pattern = m->opt->excludes[i]) != NULL; i++) {
 		snprintf(key, sizeof(key), "exclude %" PRIx64,
 			 hash_bytes(pattern, strlen(pattern), 0));
 		json_object_set_new(all, key, json_true());
 	}
-	if (m->ignores_links)
+	if (m->opt->ignore_links)
 		json_object_set_new(all, "ignore-links", json_true());
 	return all;
 }
@@ -341,7 +340,7 @@ snapshots_move(struct moving *g, daos_epoch_t own_epoch)
 	}
 	json_object_foreach(gone, old, epoch)
 	{
-		if (rc != 0 || g->move->dry)
+		if (rc != 0 || g->move->opt->dry)
 			break;
 		rc = step(g, copy_snapshot_destroy(g, json_integer_value(epoch)),
 			  "destroy a snapshot of the copy");
@@ -380,10 +379,10 @@ contents_move(struct moving *g)
 	if (rc != 0)
 		return step(g, rc, "read its superblock");
 	g->is_live = attr.da_mode == DFS_BALANCED && !source_is_ours(g->src.remote);
-	if (is_posix(g) && !g->move->dry &&
+	if (is_posix(g) && !g->move->opt->dry &&
 	    (rc = omissions_review(g, json_object_get(g->record, "snapshots"))) != 0)
 		return rc;
-	if (g->move->dry || (g->is_live && !seeks_strays(g))) {
+	if (g->move->opt->dry || (g->is_live && !seeks_strays(g))) {
 		rc = snapshots_move(g, epoch);
 		return rc == 0 && is_posix(g) ? files_move(g, 0) : rc;
 	}
@@ -407,7 +406,7 @@ contents_move(struct moving *g)
 void
 container_late_use_tell(struct move *m, struct move_cont *cont)
 {
-	const char *name = cont->label[0] != '\0' ? cont->label : cont->uuid;
+	const char *name = cont_name(cont);
 	struct moving g = {.move = m, .cont = cont, .src.remote = m->src_pool.remote};
 	uuid_t uuid;
 	int rc = ledger_get(&m->ledger, cont->uuid, &g.record);
@@ -440,7 +439,7 @@ container_prepare(struct move *m, struct move_cont *cont)
 
 	if (source_open(&g, DAOS_COO_RO | DAOS_COO_RO_MDSTATS) == 0 && cont->copy[0] == '\0')
 		copy_create(&g);
-	else if (m->final && cont->is_selected && cont->outcome != MOVE_FAILED)
+	else if (m->opt->final && cont->is_selected && cont->outcome != MOVE_FAILED)
 		copy_open(&g); /* no link to a copy that is refused may be handed over */
 	moving_end(&g);
 }
@@ -448,16 +447,16 @@ container_prepare(struct move *m, struct move_cont *cont)
 void
 container_move(struct move *m, struct move_cont *cont)
 {
-	const bool hands_over = m->final && !m->dry;
+	const bool hands_over = m->opt->final && !m->opt->dry;
 	struct moving g = {.move = m, .cont = cont};
 	int rc;
 
-	rc = m->dry && cont->copy[0] == '\0' ? 0 : copy_open(&g);
+	rc = m->opt->dry && cont->copy[0] == '\0' ? 0 : copy_open(&g);
 	if (rc == 0)
 		rc = record_load(&g);
 	if (rc == 0)
 		rc = source_open(&g, DAOS_COO_RW);
-	if (rc == 0 && m->final)
+	if (rc == 0 && m->opt->final)
 		rc = users_check(&g);
 	if (rc == 0)
 		rc = contents_move(&g);
@@ -468,6 +467,8 @@ container_move(struct move *m, struct move_cont *cont)
 	if (rc == 0 && hands_over && cont->outcome != MOVE_FAILED)
 		rc = copy_hand_over(&g);
 	if (rc == 0 && cont->outcome != MOVE_FAILED)
-		cont->outcome = m->dry ? MOVE_PLANNED : m->final ? MOVE_HANDED_OVER : MOVE_VERIFIED;
+		cont->outcome = m->opt->dry     ? MOVE_PLANNED
+				: m->opt->final ? MOVE_HANDED_OVER
+						: MOVE_VERIFIED;
 	moving_end(&g);
 }

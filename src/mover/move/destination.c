@@ -28,7 +28,7 @@ enum { CHUNK_USUAL_BYTES = 1 << 20 }; /* DAOS stores it if none was chosen */
 bool
 is_private(daos_handle_t coh, const char *entry)
 {
-	daos_prop_t *is = daos_prop_alloc(2), *wanted = private_props(entry, 0);
+	scoped_props *is = daos_prop_alloc(2), *wanted = private_props(entry, 0);
 	char *user = NULL;
 	bool same = false;
 
@@ -44,8 +44,6 @@ is_private(daos_handle_t coh, const char *entry)
 		       strcmp(is->dpp_entries[1].dpe_str, user) == 0;
 	}
 	free(user);
-	daos_prop_free(wanted);
-	daos_prop_free(is);
 	return same;
 }
 
@@ -68,10 +66,9 @@ private_props(const char *entry, uint32_t more_nr)
 static int
 acl_set(daos_handle_t coh, const char *entry)
 {
-	daos_prop_t *props = private_props(entry, 0);
+	scoped_props *props = private_props(entry, 0);
 	int rc = props == NULL ? -DER_NOMEM : daos_cont_set_prop(coh, props, NULL);
 
-	daos_prop_free(props);
 	return rc;
 }
 
@@ -159,7 +156,7 @@ class_props_add(struct moving *g, daos_prop_t *props)
 	static const uint32_t types[CLASS_PROP_NR] = {PROP_CO_CLASS_RULE, PROP_CO_DEFAULT_RD_FAC,
 						      PROP_CO_RD_FAC_FIXED,
 						      PROP_CO_USER_DIRECTORIES};
-	daos_prop_t *own = NULL;
+	scoped_props *own = NULL;
 	int rc =
 	    source_is_ours(g->src.remote) ? source_props(&g->src, types, CLASS_PROP_NR, &own) : 0;
 
@@ -171,7 +168,6 @@ class_props_add(struct moving *g, daos_prop_t *props)
 			props->dpp_entries[props->dpp_nr++] =
 			    (struct daos_prop_entry){.dpe_type = types[i], .dpe_val = value};
 	}
-	daos_prop_free(own);
 	return rc;
 }
 
@@ -250,11 +246,12 @@ copy_create(struct moving *g)
 	uuid_t uuid;
 	int rc;
 
-	if (props == NULL || m->dry) {
+	if (props == NULL || m->opt->dry) {
 		daos_prop_free(props);
 		return move_step(m, g->cont, props == NULL ? -DER_NOMEM : 0, "create the copy");
 	}
-	snprintf(first, sizeof(first), UNFINISHED_PREFIX "%s.%u", g->cont->uuid, m->part_idx + 1);
+	snprintf(first, sizeof(first), UNFINISHED_PREFIX "%s.%u", g->cont->uuid,
+		 m->opt->part_idx + 1);
 	dc_cont_discard(poh, first, false);
 	rc = g->cont->layout == DAOS_PROP_CO_LAYOUT_POSIX
 		 ? posix_create(g, first, props, &uuid)
@@ -301,14 +298,13 @@ static bool
 is_unfinished(const struct moving *g)
 {
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
-	daos_prop_t *prop = daos_prop_alloc(1);
+	scoped_props *prop = daos_prop_alloc(1);
 	bool is = prop != NULL;
 
 	if (is)
 		prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LABEL;
 	is = is && daos_cont_query(g->dst.t.coh, NULL, prop, NULL) == 0 &&
 	     strcmp(prop->dpp_entries[0].dpe_str, unfinished_label(g->cont, label)) == 0;
-	daos_prop_free(prop);
 	return is &&
 	       (is_private(g->dst.t.coh, ACL_AT_REST) || is_private(g->dst.t.coh, ACL_OPENING));
 }
@@ -316,7 +312,7 @@ is_unfinished(const struct moving *g)
 int
 copy_open(struct moving *g)
 {
-	const bool dry = g->move->dry;
+	const bool dry = g->move->opt->dry;
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
 	int rc;
 

@@ -28,12 +28,6 @@ struct relinked {
 	_Atomic bool has_dangling, has_ignored;
 };
 
-static int
-uuid_order(const void *uuid, const void *cont)
-{
-	return strcmp(uuid, ((const struct move_cont *)cont)->uuid);
-}
-
 /* ENOTCONN: the container has no copy. */
 static int
 link_translate(struct relinked *r, char pool[DAOS_UUID_STR_SIZE], char cont[DAOS_UUID_STR_SIZE])
@@ -43,16 +37,16 @@ link_translate(struct relinked *r, char pool[DAOS_UUID_STR_SIZE], char cont[DAOS
 
 	if (strcmp(pool, m->src_uuid) != 0)
 		return ledgers_translate(m, pool, cont) == 0 ? 0 : ENOTCONN;
-	target = bsearch(cont, m->conts, m->cont_nr, sizeof(*m->conts), uuid_order);
+	target = move_cont_find(m, cont);
 	if (target == NULL) {
 		r->has_dangling = true;
 		return 0;
 	}
 	if (target->copy[0] == '\0')
-		return m->dry && (target->is_selected || m->part_nr > 1) ? 0 : ENOTCONN;
+		return m->opt->dry && (target->is_selected || m->opt->part_nr > 1) ? 0 : ENOTCONN;
 	/* A copy that has failed may be replaced by another before it is handed over. */
-	if (m->final && target->outcome == MOVE_FAILED && target != r->moving->cont &&
-	    !m->ignores_links)
+	if (m->opt->final && target->outcome == MOVE_FAILED && target != r->moving->cont &&
+	    !m->opt->ignore_links)
 		return ENOTCONN;
 	memcpy(pool, m->dst_uuid, DAOS_UUID_STR_SIZE);
 	memcpy(cont, target->copy, DAOS_UUID_STR_SIZE);
@@ -84,8 +78,8 @@ relinked_get_xattr(const struct fs_node *node, const char *name, void *buf, size
 		memcpy((char *)buf + at, pool, LEN);
 		memcpy((char *)buf + at + LEN + 1, cont, LEN);
 	}
-	r->has_ignored |= rc != 0 && r->moving->move->ignores_links;
-	return r->moving->move->ignores_links ? 0 : rc;
+	r->has_ignored |= rc != 0 && r->moving->move->opt->ignore_links;
+	return r->moving->move->opt->ignore_links ? 0 : rc;
 }
 
 /* --- entries that only the copy has --- */
@@ -96,7 +90,7 @@ twin_find(const struct fs_level *l, const struct fs_entry *e)
 {
 	const struct copy *c = l->visitor->arg;
 	struct stat st;
-	int rc = l->twin.fs->ops->stat(&l->twin, e->name, &st);
+	int rc = fs_stat(&l->twin, e->name, &st);
 
 	if (rc == 0 &&
 	    (S_ISDIR(st.st_mode) != S_ISDIR(e->st.st_mode) ||
@@ -131,7 +125,7 @@ static int
 extra_look(const struct fs_level *l, struct fs_entry *e)
 {
 	const struct copy *c = l->visitor->arg;
-	int rc = c->stopped != 0 ? c->stopped : l->dir.fs->ops->stat(&l->dir, e->name, &e->st);
+	int rc = c->stopped != 0 ? c->stopped : fs_stat(&l->dir, e->name, &e->st);
 
 	return rc != 0 ? rc : S_ISDIR(e->st.st_mode) ? FS_LATER : extra_handle(l, e);
 }
@@ -141,27 +135,25 @@ extra_look(const struct fs_level *l, struct fs_entry *e)
 static int
 protection_copy(const struct fs_node *src_dir, const struct fs_node *dst_dir, const char *name)
 {
-	struct fs_node src = {0}, dst = {0};
+	scoped_node src = {0}, dst = {0};
 	struct dfs_known known;
 	uint32_t flags;
-	int rc = src_dir->fs->ops->open(src_dir, name, O_PATH, &src);
+	int rc = fs_open(src_dir, name, O_PATH, &src);
 
 	if (rc == 0)
 		rc = remote_protection(&src, &flags);
-	if (rc == 0 && (rc = dst_dir->fs->ops->open(dst_dir, name, O_PATH, &dst)) == 0) {
+	if (rc == 0 && (rc = fs_open(dst_dir, name, O_PATH, &dst)) == 0) {
 		dfs_obj_known(dst.obj, &known);
 		if ((known.e.flags & E_PROTECTED) != flags)
 			rc = dfs_protect(dst.obj, flags & E_PROTECTED);
 	}
-	fs_close(&src);
-	fs_close(&dst);
 	return rc;
 }
 
 static int
 protection_look(const struct fs_level *l, struct fs_entry *e)
 {
-	int rc = e->st.st_mode != 0 ? 0 : l->dir.fs->ops->stat(&l->dir, e->name, &e->st);
+	int rc = e->st.st_mode != 0 ? 0 : fs_stat(&l->dir, e->name, &e->st);
 
 	if (rc == 0 && (S_ISREG(e->st.st_mode) || S_ISDIR(e->st.st_mode)))
 		rc = protection_copy(&l->twin, &l->dir, e->name);
@@ -185,15 +177,15 @@ trees_walk(struct copy *c, const struct fs *src, const struct fs *dst)
 	struct copy_top top = {.dir.path = (char[]){""}};
 	const char *step = "open it";
 	struct stat st;
-	int rc = src->ops->open_path(src, "/", &top.dir.src);
+	int rc = fs_open_path(src, "/", &top.dir.src);
 
 	if (rc == 0)
-		rc = src->ops->stat(&top.dir.src, NULL, &st);
+		rc = fs_stat(&top.dir.src, NULL, &st);
 	if (rc == 0)
 		rc = dir_describe(c, &top.dir, NULL);
 	if (rc == 0 && dst->ops != NULL) {
 		step = "tidy its copy";
-		rc = dst->ops->open_path(dst, "/", &top.dir.dst);
+		rc = fs_open_path(dst, "/", &top.dir.dst);
 		if (rc == 0)
 			rc = fs_walk(&top.dir.dst, &top.dir.src, &extras);
 	}
@@ -281,7 +273,7 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room
 static int
 passes_run(struct moving *g, const struct fs *src)
 {
-	json_t *findings = NULL;
+	json_auto_t *findings = NULL;
 	int rc = 0;
 
 	for (enum pass pass = COPY; rc == 0 && pass <= COPY_THOROUGHLY; pass++) {
@@ -305,7 +297,6 @@ passes_run(struct moving *g, const struct fs *src)
 				       path, what, g->cont->differing_nr);
 		}
 	}
-	json_decref(findings);
 	return rc;
 }
 
@@ -315,7 +306,8 @@ files_move(struct moving *g, daos_epoch_t epoch)
 	struct relinked src = {.moving = g};
 	struct move *m = g->move;
 	uuid_t uuid;
-	int rc = g->dst.t.opened ? side_mount(m->ui, &g->dst, m->dry ? O_RDONLY : O_RDWR, 0) : 0;
+	int rc =
+	    g->dst.t.opened ? side_mount(m->ui, &g->dst, m->opt->dry ? O_RDONLY : O_RDWR, 0) : 0;
 
 	if (rc != 0)
 		return move_step(m, g->cont, rc, "mount the copy");
@@ -324,16 +316,16 @@ files_move(struct moving *g, daos_epoch_t epoch)
 	uuid_parse(g->cont->uuid, uuid);
 	rc = remote_mount(g->src.remote, g->src.id, uuid, O_RDONLY, epoch, false, &src.fs);
 	if (rc != 0) {
-		side_unmount(&g->dst);
+		fs_unmount(&g->dst.fs);
 		return move_step(m, g->cont, remote_der(g->src.remote, rc), "mount it");
 	}
 	src.plain = src.fs.ops;
 	src.ops = *src.plain;
 	src.ops.get_xattr = relinked_get_xattr;
 	src.fs.ops = &src.ops;
-	rc = m->dry ? pass_run(g, &src.fs, PLAN, false, NULL) : passes_run(g, &src.fs);
+	rc = m->opt->dry ? pass_run(g, &src.fs, PLAN, false, NULL) : passes_run(g, &src.fs);
 	remote_unmount(&src.fs);
-	side_unmount(&g->dst);
+	fs_unmount(&g->dst.fs);
 	if (src.has_dangling)
 		move_notice(m, g->cont,
 			    "it has links to containers that no longer exist; they are copied as "

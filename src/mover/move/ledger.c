@@ -49,9 +49,9 @@ ledger_open(struct move *m)
 {
 	const daos_handle_t poh = m->dst.t.poh;
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
-	int rc = ledger_attach(poh, ledger_label(m->src_uuid, label), !m->dry, &m->ledger);
+	int rc = ledger_attach(poh, ledger_label(m->src_uuid, label), !m->opt->dry, &m->ledger);
 
-	if (rc == -DER_NONEXIST && m->dry)
+	if (rc == -DER_NONEXIST && m->opt->dry)
 		return 0;
 	if (rc == -DER_NONEXIST) {
 		daos_prop_t *props = private_props(LEDGER_ACL, 0);
@@ -69,7 +69,7 @@ ledger_open(struct move *m)
 			       "container %s records the move, so it must be yours and have only "
 			       "the ACL entry " LEDGER_ACL,
 			       label);
-	return rc == 0 ? 0 : ui_fail_der(m->ui, rc, "failed to open container %s", label);
+	return ui_fail_der(m->ui, rc, "failed to open container %s", label);
 }
 
 void
@@ -123,7 +123,7 @@ pool_search(const struct move *m, const char *name, const char *label,
 	json_auto_t *record = NULL;
 	const char *copy;
 	daos_handle_t poh;
-	int rc = daos_pool_connect(name, m->mover->opt.sys_name, DAOS_PC_RO, &poh, NULL, NULL);
+	int rc = daos_pool_connect(name, m->opt->sys_name, DAOS_PC_RO, &poh, NULL, NULL);
 
 	if (rc != 0)
 		return rc;

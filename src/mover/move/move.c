@@ -5,24 +5,6 @@
 #include "mover/copy.h"
 #include "mover/move/move.h"
 
-static int
-options_take(struct move *m)
-{
-	const struct mover_options *opt = &m->mover->opt;
-	struct copy trial = {0};
-	int rc = copy_init(m->mover, &trial);
-
-	copy_fini(&trial);
-	m->part_idx = opt->part_idx;
-	m->part_nr = opt->part_nr;
-	m->dry = opt->dry;
-	m->final = opt->final;
-	m->ignores_links = opt->ignore_links;
-	m->ignores_snapshots = opt->ignore_snapshots;
-	m->ignores_objects = opt->ignore_objects;
-	return rc;
-}
-
 /* Is it daos://POOL or daos://POOL/CONTAINER? */
 static bool
 url_parse(const char *url, struct target *t)
@@ -43,7 +25,7 @@ url_parse(const char *url, struct target *t)
 static int
 sides_open(struct move *m)
 {
-	const char *src = m->mover->opt.src, *dst = m->mover->opt.dst;
+	const char *src = m->opt->src, *dst = m->opt->dst;
 	struct source_handle *pool = &m->src_pool;
 	int rc;
 
@@ -66,13 +48,20 @@ sides_open(struct move *m)
 	rc = remote_pool_open(pool->remote, m->src.t.pool, DAOS_PC_RO, &pool->id);
 	if (remote_trouble(pool->remote) != NULL)
 		return ui_fail(m->ui, -DER_UNREACH, "%s: %s", src, remote_trouble(pool->remote));
-	return rc == 0 ? 0 : ui_fail_der(m->ui, rc, "%s: failed to connect to the pool", src);
+	return ui_fail_der(m->ui, rc, "%s: failed to connect to the pool", src);
 }
 
+/* A struct move_cont begins with its uuid. */
 static int
 uuid_order(const void *a, const void *b)
 {
-	return strcmp(((const struct move_cont *)a)->uuid, ((const struct move_cont *)b)->uuid);
+	return strcmp(a, b);
+}
+
+const struct move_cont *
+move_cont_find(const struct move *m, const char *uuid)
+{
+	return bsearch(uuid, m->conts, m->cont_nr, sizeof(*m->conts), uuid_order);
 }
 
 static bool
@@ -101,9 +90,9 @@ containers_list(struct move *m)
 		if (strcmp(v[i].pci_label, DAOS_PROP_CO_LABEL_DEFAULT) != 0)
 			snprintf(c->label, sizeof(c->label), "%s", v[i].pci_label);
 		found |= is_named(m, c);
-		c->is_selected =
-		    is_named(m, c) &&
-		    hash_bytes(v[i].pci_uuid, sizeof(uuid_t), 0) % m->part_nr == m->part_idx;
+		c->is_selected = is_named(m, c) &&
+				 hash_bytes(v[i].pci_uuid, sizeof(uuid_t), 0) % m->opt->part_nr ==
+				     m->opt->part_idx;
 	}
 	free(v);
 	if (rc != 0)
@@ -145,7 +134,7 @@ containers_prepare(struct move *m)
 			    "pool %s has another container with this label; change one of the "
 			    "labels with `daos container set-prop`",
 			    m->dst.t.pool);
-		else if (c->is_selected || (c->copy[0] == '\0' && !m->dry))
+		else if (c->is_selected || (c->copy[0] == '\0' && !m->opt->dry))
 			container_prepare(m, c);
 	}
 }
@@ -163,7 +152,7 @@ containers_move(struct move *m, bool posix)
 static void
 late_uses_tell(struct move *m)
 {
-	bool is_last = m->final;
+	bool is_last = m->opt->final;
 
 	for (uint64_t i = 0; i < m->cont_nr; i++)
 		is_last &= m->conts[i].outcome == MOVE_HANDED_OVER;
@@ -177,27 +166,27 @@ static void
 changes_tell(struct move *m)
 {
 	struct daos_pool_cont_info *v = NULL;
-	struct move_cont key = {0};
+	char source[DAOS_UUID_STR_SIZE];
 	const char *label;
 	json_t *uuid;
 	uint64_t nr = 0;
 	uuid_t pool;
 
 	move_step(m, NULL, source_containers(&m->src_pool, pool, &v, &nr), "list its containers");
-	for (uint64_t i = 0; m->final && i < nr; i++) {
-		uuid_unparse_lower(v[i].pci_uuid, key.uuid);
-		if (bsearch(&key, m->conts, m->cont_nr, sizeof(key), uuid_order) == NULL)
+	for (uint64_t i = 0; m->opt->final && i < nr; i++) {
+		uuid_unparse_lower(v[i].pci_uuid, source);
+		if (move_cont_find(m, source) == NULL)
 			move_fail(m, NULL, -DER_BUSY, "container %s was created during this run",
-				  key.uuid);
+				  source);
 	}
 	free(v);
 	json_object_foreach(m->copies, label, uuid)
 	{
 		json_auto_t *record = NULL;
 
-		if (sscanf(label, UNFINISHED_PREFIX "%36s", key.uuid) == 1 &&
-		    bsearch(&key, m->conts, m->cont_nr, sizeof(key), uuid_order) == NULL &&
-		    ledger_get(&m->ledger, key.uuid, &record) == 0 &&
+		if (sscanf(label, UNFINISHED_PREFIX "%36s", source) == 1 &&
+		    move_cont_find(m, source) == NULL &&
+		    ledger_get(&m->ledger, source, &record) == 0 &&
 		    json_equal(uuid, json_object_get(record, "copy")))
 			move_notice(m, NULL,
 				    "the source of %s is gone, so you can destroy that copy",
@@ -208,8 +197,10 @@ changes_tell(struct move *m)
 static int
 move_run(struct move *m)
 {
-	int rc = options_take(m);
+	struct copy trial = {0};
+	int rc = copy_init(m->mover, &trial); /* it checks the patterns */
 
+	copy_fini(&trial);
 	if (rc == 0)
 		rc = sides_open(m);
 	if (rc == 0)
@@ -220,10 +211,10 @@ move_run(struct move *m)
 		rc = copies_find(m);
 	if (rc != 0)
 		return rc;
-	for (uint32_t i = 0; m->mover->opt.excludes[i] != NULL; i++)
+	for (uint32_t i = 0; m->opt->excludes[i] != NULL; i++)
 		move_notice(m, NULL, "the files that match \"%s\" are left out",
-			    m->mover->opt.excludes[i]);
-	if (m->ignores_objects)
+			    m->opt->excludes[i]);
+	if (m->opt->ignore_objects)
 		move_notice(m, NULL, "objects beside the files of POSIX containers are left out");
 	if (source_is_ours(m->src_pool.remote))
 		move_notice(m, NULL,
@@ -249,6 +240,7 @@ mover_move(struct mover *mover)
 {
 	struct move m = {.mover = mover,
 			 .ui = mover->ui,
+			 .opt = &mover->opt,
 			 .copies = json_object(),
 			 .errors = json_array(),
 			 .notices = json_array()};
@@ -256,8 +248,7 @@ mover_move(struct mover *mover)
 
 	if (m.src_pool.id != 0)
 		remote_release(m.src_pool.remote, m.src_pool.id);
-	if (m.src_pool.remote != NULL)
-		remote_close(m.src_pool.remote);
+	remote_close(m.src_pool.remote);
 	ledger_close(&m.ledger);
 	target_close(&m.dst.t);
 	pools_free(m.pools, m.pool_nr);

@@ -33,8 +33,7 @@ struct move {
 	struct side src, dst; /* only their names, and the connection to dst's pool */
 	struct source_handle src_pool;
 	char src_uuid[DAOS_UUID_STR_SIZE], dst_uuid[DAOS_UUID_STR_SIZE]; /* of the pools */
-	bool dry, final, ignores_links, ignores_snapshots, ignores_objects;
-	uint32_t part_idx, part_nr;
+	const struct mover_options *opt;                                 /* the mover's */
 	struct ledger ledger;
 	struct move_cont *conts; /* sorted by uuid */
 	uint64_t cont_nr;
@@ -63,6 +62,9 @@ cont_name(const struct move_cont *cont)
 {
 	return cont->label[0] != '\0' ? cont->label : cont->uuid;
 }
+
+/* Return the container of the source pool, or NULL. */
+const struct move_cont *move_cont_find(const struct move *m, const char *uuid);
 
 /* --- report.c --- */
 

@@ -104,7 +104,8 @@ move_summary(struct move *m)
 
 	for (uint64_t i = 0; i < m->cont_nr; i++)
 		left_nr += m->conts[i].outcome != MOVE_HANDED_OVER;
-	complete = m->final && !m->dry && m->error_nr == 0 && left_nr == 0 && !move_is_stopped(m);
+	complete = m->opt->final && !m->opt->dry && m->error_nr == 0 && left_nr == 0 &&
+		   !move_is_stopped(m);
 	snprintf(m->mover->name, sizeof(m->mover->name), "%s", m->src.t.pool);
 	m->mover->response =
 	    json_pack("{s:s,s:s,s:o,s:O,s:O,s:I,s:b}", "src_pool", m->src_uuid, "dst_pool",

@@ -49,7 +49,7 @@ named_add(struct search *s, daos_obj_id_t oid)
 static int
 entry_look(const struct fs_level *l, struct fs_entry *e)
 {
-	int rc = l->dir.fs->ops->stat(&l->dir, e->name, &e->st);
+	int rc = fs_stat(&l->dir, e->name, &e->st);
 
 	if (rc == 0)
 		rc = named_add(l->visitor->arg, fs_object_id(l->dir.fs, &e->st));
@@ -65,7 +65,7 @@ named_collect(struct search *s)
 	    daos_prop_entry_get(s->moving->props, DAOS_PROP_CO_ROOTS);
 	const struct fs_visitor visitor = {.look = entry_look, .later = fs_walk_into, .arg = s};
 	struct fs_node top = {0};
-	int rc = prop != NULL ? s->fs.ops->open_path(&s->fs, "/", &top) : EPROTO;
+	int rc = prop != NULL ? fs_open_path(&s->fs, "/", &top) : EPROTO;
 
 	for (int i = 0; rc == 0 && i < 2; i++) {
 		roots = prop->dpe_val_ptr;

@@ -257,15 +257,12 @@ static int
 remote_link(const struct fs_node *dir, const char *name, const struct fs_node *new_dir,
 	    const char *new_name)
 {
-	struct fs_node file = {0};
+	scoped_node file = {0};
 	int rc = child_has(dir->fs, WIRE_CAP_HARD_LINKS)
 		     ? remote_open_entry(dir, name, O_PATH, &file)
 		     : ENOTSUP;
 
-	if (rc == 0)
-		rc = node_ask(&file, WIRE_LINK, (new_dir->remote->handle, new_name), ());
-	fs_close(&file);
-	return rc;
+	return rc != 0 ? rc : node_ask(&file, WIRE_LINK, (new_dir->remote->handle, new_name), ());
 }
 
 static int

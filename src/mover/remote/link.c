@@ -135,7 +135,7 @@ sessions_start(struct remote *r)
 		struct session *s = &r->sessions[r->session_nr];
 		struct remote_pipes pipes;
 
-		if (r->login.spawn(r->login.mover, r->host, &pipes) != 0) {
+		if (r->login.spawn(r->login.mover, r->host, true, &pipes) != 0) {
 			r->wanted_nr = 0;
 			return;
 		}

@@ -32,7 +32,8 @@ int remote_attach(const char *host, struct remote_pipes pipes, uint32_t timeout_
 		  struct remote **ret);
 /* How the link's thread starts a further session, which must lead a process group. */
 struct remote_login {
-	int (*spawn)(const struct mover *mover, char *host, struct remote_pipes *ret);
+	int (*spawn)(const struct mover *mover, char *host, bool is_further,
+		     struct remote_pipes *ret);
 	const struct mover *mover;
 	uint32_t session_max; /* with the first; at most WIRE_SESSIONS_MAX */
 };

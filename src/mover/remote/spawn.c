@@ -136,12 +136,6 @@ child_spawn(const struct mover *mover, char *host, bool is_further, struct remot
 	return rc;
 }
 
-static int
-further_spawn(const struct mover *mover, char *host, struct remote_pipes *ret)
-{
-	return child_spawn(mover, host, true, ret);
-}
-
 /* *value stays as it is if the variable is empty. */
 static int
 variable_take(struct ui *ui, const char *name, uint32_t max, uint32_t *value)
@@ -171,7 +165,7 @@ sessions_default(uint32_t part_nr)
 int
 remote_open(const struct mover *mover, const char *address, struct remote **ret)
 {
-	struct remote_login login = {further_spawn, mover, sessions_default(mover->opt.part_nr)};
+	struct remote_login login = {child_spawn, mover, sessions_default(mover->opt.part_nr)};
 	struct ui *ui = mover->ui;
 	uint32_t timeout_s = TIMEOUT_DEFAULT_S;
 	struct remote_pipes pipes = {0};

@@ -165,7 +165,7 @@ key_is_used(struct s3 *s3, const char *key)
 	char prefix[KEY_SIZE] = "";
 
 	return s3_request_run(s3, &r) == 0 ||
-	       (key_append_text(prefix, key) == 0 && key_append_text(prefix, "/") == 0 &&
+	       (key_join(prefix, key, "/") == 0 &&
 		first_key_find(s3, (struct listing){.prefix = prefix,
 						    .is_flat = true,
 						    .has_fallback = true}) == 0);
@@ -379,8 +379,7 @@ entry_check(void *arg, uint32_t lane, uint64_t idx)
 
 	if (!name_is_safe(e->name) || (!is_dir && !name_is_reserved(e->name)))
 		return 0;
-	memcpy(key, l->dir->s3->key, KEY_SIZE);
-	rc = key_append_text(key, e->name);
+	rc = key_join(key, l->dir->s3->key, e->name);
 	if (rc == 0)
 		rc = is_dir ? subdir_check(l->dir, e->name, key, &head)
 			    : object_head(l->dir->fs->s3, key, &head);

@@ -56,6 +56,12 @@ key_append_text(char key[KEY_SIZE], const char *text)
 		   : ENAMETOOLONG;
 }
 
+int
+key_join(char key[KEY_SIZE], const char *head, const char *tail)
+{
+	return snprintf(key, KEY_SIZE, "%s%s", head, tail) < KEY_SIZE ? 0 : ENAMETOOLONG;
+}
+
 static int
 key_append_hash(char key[KEY_SIZE], const char *prefix, const char *name)
 {
@@ -254,18 +260,12 @@ head_take(struct s3_head *head, const char *name, char *value)
 	head->damaged |= !valid || head->st.st_size < 0;
 }
 
-bool
-head_needs_etag(const struct s3_head *head)
-{
-	return !head->is_ours && head->has_mtime && head->etag[0] != '\0';
-}
-
 void
 head_add_etag(struct s3_head *head)
 {
 	struct codec_wr w;
 
-	if (!head_needs_etag(head))
+	if (head->is_ours || !head->has_mtime || head->etag[0] == '\0')
 		return;
 	codec_wr_init_fixed(&w, head->xattrs, sizeof(head->xattrs));
 	codec_wr_blob(&w, ETAG_XATTR, strlen(ETAG_XATTR));

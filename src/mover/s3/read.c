@@ -55,10 +55,9 @@ object_head(struct s3 *s3, const char *key, struct s3_head *ret)
 int
 key_find(const struct fs_node *dir, const char *name, char key[KEY_SIZE])
 {
-	memcpy(key, dir->s3->key, KEY_SIZE);
 	if (dir->fs->s3->shown_ms == 0 && name_is_safe(name) && name_is_hashed(name) &&
-	    !name_is_reserved(name) && cli_is_utf8(name) && key_append_text(key, name) == 0 &&
-	    key_is_used(dir->fs->s3, key))
+	    !name_is_reserved(name) && cli_is_utf8(name) &&
+	    key_join(key, dir->s3->key, name) == 0 && key_is_used(dir->fs->s3, key))
 		return 0;
 	memcpy(key, dir->s3->key, KEY_SIZE);
 	return key_append(key, name);
@@ -70,10 +69,9 @@ static int
 node_make(const struct fs *fs, const char *key, bool is_dir, struct fs_node *ret)
 {
 	struct s3_node *node = calloc(1, sizeof(*node));
-	int rc = node == NULL ? ENOMEM : key_append_text(node->key, key);
+	const char *slash = is_dir && path_name(key)[0] != '\0' ? "/" : "";
+	const int rc = node == NULL ? ENOMEM : key_join(node->key, key, slash);
 
-	if (rc == 0 && is_dir && key[0] != '\0' && path_name(key)[0] != '\0')
-		rc = key_append_text(node->key, "/");
 	if (rc != 0) {
 		free(node);
 		return rc;
@@ -99,13 +97,11 @@ bucket_close(struct fs_node *node)
 int
 dir_head(struct s3 *s3, const char *prefix, const char *version, struct s3_head *ret)
 {
-	char key[KEY_SIZE] = "";
-	int rc = key_append_text(key, prefix);
+	char key[KEY_SIZE];
+	int rc = version != NULL && key_join(key, prefix, DIR_OBJECT) == 0
+		     ? object_read(s3, key, version, (struct fs_range){0}, ret)
+		     : ENOENT;
 
-	if (rc == 0)
-		rc = version != NULL && key_append_text(key, DIR_OBJECT) == 0
-			 ? object_read(s3, key, version, (struct fs_range){0}, ret)
-			 : ENOENT;
 	if (rc == 0 && !S_ISDIR(ret->st.st_mode))
 		rc = ENOENT;
 	if (rc == ENOENT) {
@@ -291,15 +287,12 @@ bucket_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struc
 static int
 bucket_open_place(const struct fs *fs, const char *path, struct fs_node *ret)
 {
-	struct fs_node root = {0};
+	scoped_node root = {0};
 	int rc = node_make(fs, "", true, &root);
 
 	if (rc == 0)
 		rc = node_place(fs->s3, NULL, root.s3);
-	if (rc == 0)
-		rc = fs_open_below(&root, path + 1, strlen(path + 1), ret);
-	fs_close(&root);
-	return rc;
+	return rc != 0 ? rc : fs_open_below(&root, path + 1, strlen(path + 1), ret);
 }
 
 static int
@@ -352,7 +345,7 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 static int
 bucket_read_link(const struct fs_node *node, const char *name, char target[PATH_MAX])
 {
-	struct fs_node own = {0};
+	scoped_node own = {0};
 	const struct fs_node *link = name != NULL ? &own : node;
 	int rc = name != NULL ? bucket_open(node, name, O_RDONLY, &own) : 0;
 
@@ -363,14 +356,7 @@ bucket_read_link(const struct fs_node *node, const char *name, char target[PATH_
 		rc = bucket_read(link,
 				 (struct fs_range){target, 0, (uint64_t)link->s3->head.st.st_size});
 	}
-	fs_close(&own);
 	return rc;
-}
-
-static uint64_t
-bucket_next_data(const struct fs_node *file, uint64_t off)
-{
-	return off;
 }
 
 static int
@@ -382,8 +368,7 @@ xattrs_load(const struct fs_node *node, struct codec_rd *rd)
 	int rc = node_head(node);
 
 	if (rc == 0 && n->head.xattrs_outside && n->xattrs == NULL) {
-		memcpy(own, n->key, KEY_SIZE);
-		rc = key_append_text(own, n->is_dir ? DIR_OBJECT : "");
+		rc = key_join(own, n->key, n->is_dir ? DIR_OBJECT : "");
 		if (rc == 0)
 			rc = key_of_xattrs(own, key);
 		if (rc == 0 && node->fs->s3->shown_ms != 0 &&
@@ -479,7 +464,6 @@ const struct fs_ops s3_ops = {
     .unlink = bucket_unlink,
     .rmdir = bucket_rmdir,
     .read = bucket_read,
-    .next_data = bucket_next_data,
     .list_xattr = bucket_list_xattr,
     .get_xattr = bucket_get_xattr,
     .store = bucket_store,
@@ -598,9 +582,6 @@ s3_close(struct fs *fs)
 bool
 s3_is_below(const struct fs *fs, const char *path, const struct fs *other, const char *other_path)
 {
-	const size_t len = strlen(other_path);
-
 	return other->s3 != NULL && strcmp(fs->s3->bucket, other->s3->bucket) == 0 &&
-	       strncmp(path, other_path, len) == 0 &&
-	       (len == 1 || path[len] == '/' || path[len] == '\0');
+	       (other_path[1] == '\0' || path_is_within(path, other_path));
 }

@@ -533,12 +533,16 @@ subject_hash(const struct s3_request *r)
 }
 
 static void
-refusal_note(struct s3 *s3, const struct attempt *a, int err)
+trouble_note(struct s3 *s3, const struct attempt *a, int err)
 {
 	char text[sizeof(s3->trouble)];
 	struct refusal *r;
 
 	attempt_describe(s3, a, text, sizeof(text));
+	if (atomic_compare_exchange_strong(&s3->trouble_state, &(int){0}, 1)) {
+		memcpy(s3->trouble, text, sizeof(text));
+		s3->trouble_state = 2;
+	}
 	pthread_mutex_lock(&s3->refusals_lock);
 	r = &s3->refusals[s3->refusal_nr++ % REFUSAL_NR];
 	free(r->text);
@@ -565,18 +569,6 @@ bucket_explain(const struct fs *fs, const char *name, int err, char *text, size_
 			snprintf(text + len, size - len, "; %s", r->text);
 	}
 	pthread_mutex_unlock(&s3->refusals_lock);
-}
-
-static void
-trouble_note(struct s3 *s3, const struct attempt *a, int err)
-{
-	int none = 0;
-
-	refusal_note(s3, a, err);
-	if (!atomic_compare_exchange_strong(&s3->trouble_state, &none, 1))
-		return;
-	attempt_describe(s3, a, s3->trouble, sizeof(s3->trouble));
-	s3->trouble_state = 2;
 }
 
 const char *

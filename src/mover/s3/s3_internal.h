@@ -151,15 +151,16 @@ bool name_is_reserved(const char *name);
 /* Append the part that stands for a name. EILSEQ: no entry can have that name. */
 int key_append(char key[KEY_SIZE], const char *name);
 int key_append_text(char key[KEY_SIZE], const char *text);
+/* Make a key of two texts. */
+int key_join(char key[KEY_SIZE], const char *head, const char *tail);
 /* Get the key of the object that holds the long extended attributes of another. */
 int key_of_xattrs(const char *key, char ret[KEY_SIZE]);
 /* Parse a date of RFC 3339 in UTC, with its fraction. text may be NULL. */
 bool time_parse(const char *text, struct timespec *ret);
 void head_begin(const struct s3 *s3, struct s3_head *head);
 void head_take(struct s3_head *head, const char *name, char *value);
-/* Tell whether another program has chosen the object's time, which then proves nothing. */
-bool head_needs_etag(const struct s3_head *head);
-/* Give a complete head the extended attribute ETAG_XATTR, if its copies need that. */
+/* Give a complete head the extended attribute ETAG_XATTR if another program has chosen the object's
+ * time, which then proves nothing. */
 void head_add_etag(struct s3_head *head);
 /* Add the headers that describe an entry, and store long extended attributes. */
 int meta_add(struct s3 *s3, struct s3_request *r, const char *name, const struct fs_file *f);

@@ -202,14 +202,13 @@ version_keep(char to[VERSION_SIZE], const struct s3_head *answer)
 int
 bucket_version(const struct fs_node *dir, const char *name, char ret[RECORD_VERSION_SIZE])
 {
-	struct fs_node file = {0};
+	scoped_node file = {0};
 	int rc = name != NULL ? s3_ops.open(dir, name, O_RDONLY, &file) : 0;
 
 	if (name == NULL)
 		memcpy(ret, dir->s3->version, VERSION_SIZE);
 	else if (rc == 0)
 		version_keep(ret, &file.s3->head);
-	fs_close(&file);
 	return rc;
 }
 

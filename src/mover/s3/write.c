@@ -33,7 +33,7 @@ struct upload {
 	char *version; /* gets that of the new object */
 
 	const struct fs_patch *patch; /* NULL: there is no older version */
-	char *older;                  /* as x-amz-copy-source names it */
+	struct text older;            /* as x-amz-copy-source names it */
 	char older_etag[ETAG_SIZE];
 	bool spares_older; /* the server must not copy it as a whole */
 
@@ -43,15 +43,6 @@ struct upload {
 	uint64_t window_bytes; /* the share of buf that each lane has */
 	char (*etags)[ETAG_SIZE];
 };
-
-static int
-request_once(struct s3 *s3, struct s3_request r)
-{
-	int rc = s3_request_run(s3, &r);
-
-	s3_request_fini(&r);
-	return rc;
-}
 
 /* The request makes the object appear. */
 static int
@@ -65,35 +56,30 @@ version_note(const struct upload *u, struct s3_request *r, int rc)
 
 /* While versioning is suspended, MinIO answers a copy of an object onto itself by changing the
  * metadata of its last version, which an earlier state of the backup still needs. */
-static int
+static void
 older_name(struct upload *u, const struct fs_node *older)
 {
 	const struct s3_head *head = &older->s3->head;
-	char *encoded = url_encode(older->s3->key, true);
-	int len = asprintf(&u->older, "/%s/%s", u->s3->bucket, encoded);
 
-	free(encoded);
+	text_printf(&u->older, "/%s/", u->s3->bucket);
+	text_url(&u->older, older->s3->key, true);
 	snprintf(u->older_etag, ETAG_SIZE, "%s", head->etag);
 	u->spares_older = strcmp(u->key, older->s3->key) == 0 &&
 			  version_is_lasting(head->version) && !s3_has_versions(older->fs);
-	if (len < 0)
-		u->older = NULL;
-	return len < 0 ? ENOMEM : 0;
 }
 
 /* Another lane may have replaced the older version since the caller looked at it. */
 static int
 older_open(struct upload *u, const struct fs_patch *patch)
 {
-	struct fs_node older = {0};
+	scoped_node older = {0};
 	int rc = s3_ops.open(patch->dir, patch->name, O_RDONLY, &older);
 
 	if (rc == 0 && older.s3->head.st.st_ino == patch->ino && older.s3->head.etag[0] != '\0' &&
 	    (uint64_t)older.s3->head.st.st_size == patch->size) {
 		u->patch = patch;
-		rc = older_name(u, &older);
+		older_name(u, &older);
 	}
-	fs_close(&older);
 	return rc == ENOENT ? 0 : rc;
 }
 
@@ -112,7 +98,7 @@ older_has(const struct upload *u, uint64_t off, uint64_t len)
 static int
 copy_run(const struct upload *u, struct s3_request *r)
 {
-	pairs_add(&r->headers, "x-amz-copy-source", u->older);
+	pairs_add(&r->headers, "x-amz-copy-source", u->older.s);
 	pairs_add(&r->headers, "x-amz-copy-source-if-match", u->older_etag);
 	r->result = "ETag";
 	r->has_fallback = true;
@@ -217,19 +203,14 @@ lane_parts(void *arg, uint32_t unused, uint64_t lane)
 	return rc;
 }
 
-static int
-parts_end(const struct upload *u, const char *id, struct s3_request r)
-{
-	r.key = u->key;
-	pairs_add(&r.query, "uploadId", id);
-	return r.result != NULL ? version_note(u, &r, s3_request_run(u->s3, &r))
-				: request_once(u->s3, r);
-}
-
 static void
 parts_abort(const struct upload *u, const char *id)
 {
-	parts_end(u, id, (struct s3_request){.method = "DELETE", .has_fallback = true});
+	CLEANUP(s3_request_fini)
+	struct s3_request r = {.method = "DELETE", .key = u->key, .has_fallback = true};
+
+	pairs_add(&r.query, "uploadId", id);
+	s3_request_run(u->s3, &r);
 }
 
 /* The parts that a killed run has sent take space until their upload is aborted. */
@@ -272,6 +253,7 @@ parts_complete(const struct upload *u)
 {
 	CLEANUP(text_fini)
 	struct text t = {0};
+	struct s3_request r = {.method = "POST", .key = u->key, .result = "ETag"};
 	struct s3_head head;
 	int rc;
 
@@ -283,9 +265,9 @@ parts_complete(const struct upload *u)
 		text_str(&t, "</Part>");
 	}
 	text_str(&t, "</CompleteMultipartUpload>");
-	rc = parts_end(u, u->id,
-		       (struct s3_request){
-			   .method = "POST", .body = {.buf = t.s, .len = t.len}, .result = "ETag"});
+	r.body = (struct fs_range){.buf = t.s, .len = t.len};
+	pairs_add(&r.query, "uploadId", u->id);
+	rc = version_note(u, &r, s3_request_run(u->s3, &r));
 	if (rc != ESTALE || object_head(u->s3, u->key, &head) != 0 || head.upload != u->mark)
 		return rc;
 	version_keep(u->version, &head);
@@ -375,13 +357,14 @@ bucket_store(const struct fs_node *dir, struct fs_file *f)
 	};
 	const struct fs_range data = {(void *)f->data, 0,
 				      f->data != NULL ? (uint64_t)f->st.st_size : 0};
-	int rc = f->name != NULL ? key_find(dir, f->name, u.key) : key_append_text(u.key, dir->s3->key) ?: key_append_text(u.key, DIR_OBJECT);
+	int rc = f->name != NULL ? key_find(dir, f->name, u.key)
+				 : key_join(u.key, dir->s3->key, DIR_OBJECT);
 
 	if (rc == 0 && f->patch != NULL)
 		rc = older_open(&u, f->patch);
 	if (rc == 0)
 		rc = f->source != NULL ? file_send(&u) : whole_put(&u, data);
-	free(u.older);
+	text_fini(&u.older);
 	return rc;
 }
 
@@ -412,7 +395,9 @@ bucket_create(const struct fs_node *dir, const char *name, const struct fs_new *
 static int
 key_delete(struct s3 *s3, const char *key)
 {
-	int rc = request_once(s3, (struct s3_request){.method = "DELETE", .key = key});
+	CLEANUP(s3_request_fini)
+	struct s3_request r = {.method = "DELETE", .key = key};
+	const int rc = s3_request_run(s3, &r);
 
 	return rc == ENOENT ? 0 : rc;
 }
@@ -442,8 +427,7 @@ remnant_delete(void *arg, const struct listed *l)
 	char key[KEY_SIZE];
 	int rc;
 
-	memcpy(key, dir->s3->key, KEY_SIZE);
-	if (key_append_text(key, l->rest) != 0)
+	if (key_join(key, dir->s3->key, l->rest) != 0)
 		return EPROTO;
 	if (strcmp(l->rest, DIR_OBJECT) == 0)
 		return 0;
@@ -456,13 +440,12 @@ remnant_delete(void *arg, const struct listed *l)
 int
 bucket_rmdir(const struct fs_node *dir, const char *name)
 {
-	struct fs_node node = {0};
+	scoped_node node = {0};
 	int rc = s3_ops.open(dir, name, O_DIRECTORY, &node);
 
 	while (rc == 0 && !node.s3->listed)
 		rc = page_list(dir->fs->s3, node.s3, remnant_delete, &node);
 	if (rc == 0 && key_append_text(node.s3->key, DIR_OBJECT) == 0)
 		rc = key_delete(dir->fs->s3, node.s3->key);
-	fs_close(&node);
 	return rc;
 }

@@ -5,6 +5,7 @@
 #ifndef MOVER_REMOTE_CHILD_H
 #define MOVER_REMOTE_CHILD_H
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -82,17 +83,24 @@ struct child;
 
 struct request {
 	struct codec_rd args;
-	struct codec_wr reply; /* it is sent only with status 0 */
+	struct codec_wr reply;   /* it is sent only with status 0 */
+	struct handle *at;       /* the first argument, if the operation begins with a handle, */
+	char name[NAME_MAX + 1]; /* and with OP_NAME the second */
 	const struct extras *extras;
 	struct child *child;
 	struct handle *held[REQUEST_HANDLES_MAX];
 	uint32_t held_nr;
 };
 
+enum { OP_NAME = 32, OP_MORE = 64 };
+
 /* fn returns the status: 0, an errno value or -DER_*. Several threads call it at once. */
 struct child_op {
 	uint32_t op;
 	int (*fn)(struct request *q);
+	/* The kinds of the handle with which it begins, and OP_NAME if a name follows. With
+	 * OP_MORE, fn reads further arguments and calls request_end(). */
+	unsigned takes;
 };
 
 /* Tables end with {0}. */

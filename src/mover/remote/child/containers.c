@@ -38,8 +38,7 @@ cont_release(struct handle *h)
 static int
 op_cont_open(struct request *q)
 {
-	struct handle cont = {
-	    .kind = HANDLE_CONT, .parent = request_handle(q, HANDLE_POOL), .release = cont_release};
+	struct handle cont = {.kind = HANDLE_CONT, .parent = q->at, .release = cont_release};
 	daos_cont_info_t *info = WITH_ROOM(daos_cont_info_t);
 	char name[LABEL_SIZE];
 	uint32_t flags;
@@ -56,7 +55,6 @@ op_cont_open(struct request *q)
 static int
 op_cont_create(struct request *q)
 {
-	const struct handle *pool = request_handle(q, HANDLE_POOL);
 	struct daos_prop_entry entries[WIRE_PROPS_MAX] = {0};
 	daos_prop_t props = {.dpp_entries = entries};
 	char label[LABEL_SIZE];
@@ -75,9 +73,9 @@ op_cont_create(struct request *q)
 	attr->da_props = props.dpp_nr > 0 ? &props : NULL;
 	rc = request_end(q);
 	if (rc == 0 && label[0] == '\0')
-		rc = dfs_cont_create(pool->poh, &uuid, attr, NULL, NULL);
+		rc = dfs_cont_create(q->at->poh, &uuid, attr, NULL, NULL);
 	else if (rc == 0)
-		rc = dfs_cont_create_with_label(pool->poh, label, attr, &uuid, NULL, NULL);
+		rc = dfs_cont_create_with_label(q->at->poh, label, attr, &uuid, NULL, NULL);
 	codec_wr_uuid(&q->reply, uuid);
 	return rc;
 }
@@ -119,14 +117,13 @@ snapshots_reply(struct request *q, daos_handle_t coh, int *nr)
 static int
 op_snapshots(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
-	int rc = request_end(q), room = -1, nr = 0;
+	int rc = 0, room = -1, nr = 0;
 
 	while (rc == 0 && nr > room) {
 		if (nr > WIRE_SNAPSHOTS_MAX)
 			return -DER_OVERFLOW;
 		nr = room = nr + SNAPSHOTS_SPARE;
-		rc = snapshots_reply(q, cont->coh, &nr);
+		rc = snapshots_reply(q, q->at->coh, &nr);
 	}
 	return rc;
 }
@@ -134,13 +131,12 @@ op_snapshots(struct request *q)
 static int
 op_snapshot_create(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	char name[DAOS_SNAPSHOT_MAX_LEN];
 	daos_epoch_t epoch = 0;
 	int rc = request_read(q, &name);
 
 	if (rc == 0)
-		rc = daos_cont_create_snap(cont->coh, &epoch, name[0] != '\0' ? name : NULL, NULL);
+		rc = daos_cont_create_snap(q->at->coh, &epoch, name[0] != '\0' ? name : NULL, NULL);
 	codec_wr_u64(&q->reply, epoch);
 	return rc;
 }
@@ -148,23 +144,21 @@ op_snapshot_create(struct request *q)
 static int
 op_snapshot_destroy(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	const daos_epoch_t epoch = codec_rd_u64(&q->args);
 	const int rc = request_end(q);
 
-	return rc != 0 ? rc : snapshot_destroy(cont->coh, epoch);
+	return rc != 0 ? rc : snapshot_destroy(q->at->coh, epoch);
 }
 
 static int
 op_claim(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	char name[LOCK_NAME_SIZE] = "";
 	struct claim claim;
 	int rc = request_read(q, &claim.family, &claim.part_idx, &claim.part_nr);
 
 	if (rc == 0 && q->extras->token != NULL && q->extras->silence != NULL)
-		rc = claim_try(&(struct claimer){cont->coh, q->extras->token, q->extras->silence},
+		rc = claim_try(&(struct claimer){q->at->coh, q->extras->token, q->extras->silence},
 			       &claim, name);
 	codec_wr_str(&q->reply, name);
 	return rc;
@@ -173,12 +167,11 @@ op_claim(struct request *q)
 static int
 op_claim_release(struct request *q)
 {
-	const struct handle *cont = request_handle(q, HANDLE_CONT);
 	char name[LOCK_NAME_SIZE];
 	int rc = request_read(q, &name);
 
 	if (rc == 0)
-		claim_release(cont->coh, name);
+		claim_release(q->at->coh, name);
 	return rc;
 }
 
@@ -191,9 +184,7 @@ mount_release(struct handle *h)
 static int
 op_mount(struct request *q)
 {
-	struct handle mount = {.kind = HANDLE_MOUNT,
-			       .parent = request_handle(q, HANDLE_CONT),
-			       .release = mount_release};
+	struct handle mount = {.kind = HANDLE_MOUNT, .parent = q->at, .release = mount_release};
 	bool writes, checks;
 	int rc = request_read(q, &writes, &checks, &mount.epoch);
 
@@ -210,14 +201,14 @@ op_mount(struct request *q)
 }
 
 const struct child_op container_ops[] = {
-    {WIRE_POOL_OPEN, op_pool_open},
-    {WIRE_CONT_OPEN, op_cont_open},
-    {WIRE_CONT_CREATE, op_cont_create},
-    {WIRE_SNAPSHOTS, op_snapshots},
-    {WIRE_SNAPSHOT_CREATE, op_snapshot_create},
-    {WIRE_SNAPSHOT_DESTROY, op_snapshot_destroy},
-    {WIRE_MOUNT, op_mount},
-    {WIRE_CLAIM, op_claim},
-    {WIRE_CLAIM_RELEASE, op_claim_release},
+    {WIRE_POOL_OPEN, op_pool_open, OP_MORE},
+    {WIRE_CONT_OPEN, op_cont_open, HANDLE_POOL | OP_MORE},
+    {WIRE_CONT_CREATE, op_cont_create, HANDLE_POOL | OP_MORE},
+    {WIRE_SNAPSHOTS, op_snapshots, HANDLE_CONT},
+    {WIRE_SNAPSHOT_CREATE, op_snapshot_create, HANDLE_CONT | OP_MORE},
+    {WIRE_SNAPSHOT_DESTROY, op_snapshot_destroy, HANDLE_CONT | OP_MORE},
+    {WIRE_MOUNT, op_mount, HANDLE_CONT | OP_MORE},
+    {WIRE_CLAIM, op_claim, HANDLE_CONT | OP_MORE},
+    {WIRE_CLAIM_RELEASE, op_claim_release, HANDLE_CONT | OP_MORE},
     {0},
 };

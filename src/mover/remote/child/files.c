@@ -17,34 +17,19 @@ enum {
 	ZERO_BLOCK_BYTES = 4096,
 };
 
-/* A node, and a name in it. */
-struct place {
-	struct handle *at;
-	char name[NAME_MAX + 1];
-};
-
-static struct place
-place_read(struct request *q)
-{
-	struct place p = {.at = request_handle(q, HANDLE_NODE)};
-
-	wire_read(&q->args, &p.name);
-	return p;
-}
-
 /* Return the flags that only name a file, for which no permission on it is needed. */
 static int
-naming(const struct request *q, const struct handle *h)
+naming(const struct request *q)
 {
-	return h->access | (q->extras->check_permissions != NULL ? O_PATH : 0);
+	return q->at->access | (q->extras->check_permissions != NULL ? O_PATH : 0);
 }
 
 static int
-lookup(const struct place *p, int flags, dfs_obj_t **ret, struct stat *ret_st)
+lookup(const struct request *q, int flags, dfs_obj_t **ret, struct stat *ret_st)
 {
-	if (strcmp(p->name, ".") == 0 && ret_st == NULL)
-		return dfs_dup(p->at->dfs, p->at->obj, flags, ret);
-	return dfs_lookup_rel(p->at->dfs, p->at->obj, p->name, flags | O_NOFOLLOW, ret, NULL,
+	if (strcmp(q->name, ".") == 0 && ret_st == NULL)
+		return dfs_dup(q->at->dfs, q->at->obj, flags, ret);
+	return dfs_lookup_rel(q->at->dfs, q->at->obj, q->name, flags | O_NOFOLLOW, ret, NULL,
 			      ret_st);
 }
 
@@ -55,13 +40,13 @@ node_release(struct handle *h)
 	return dfs_release(h->obj);
 }
 
-/* Take obj if it has the type; 0 is any. from: the mount, or one of its nodes. */
+/* Take obj if it has the type; 0 is any.   */
 static int
-node_reply(struct request *q, struct handle *from, dfs_obj_t *obj, mode_t type)
+node_reply(struct request *q, dfs_obj_t *obj, mode_t type)
 {
 	struct handle node = {
 	    .kind = HANDLE_NODE,
-	    .parent = from->kind == HANDLE_MOUNT ? from : from->parent,
+	    .parent = q->at->kind == HANDLE_MOUNT ? q->at : q->at->parent,
 	    .release = node_release,
 	    .obj = obj,
 	    .chunks.lock = PTHREAD_MUTEX_INITIALIZER,
@@ -117,7 +102,6 @@ blocks_end(const struct codec_wr *data, size_t at, bool are_zero)
 static int
 op_read_sparse(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
 	const uint64_t off = codec_rd_u64(&q->args);
 	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
 	int rc = request_end(q);
@@ -125,7 +109,7 @@ op_read_sparse(struct request *q)
 
 	codec_wr_init(&data, WIRE_BODY_MAX);
 	if (rc == 0)
-		rc = data_append(&data, h->dfs, h->obj, off, len);
+		rc = data_append(&data, q->at->dfs, q->at->obj, off, len);
 	for (size_t at = 0; rc == 0 && at < data.len;) {
 		const size_t begin = blocks_end(&data, at, true),
 			     end = blocks_end(&data, begin, false);
@@ -141,29 +125,27 @@ op_read_sparse(struct request *q)
 static int
 op_write(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
 	const uint64_t off = codec_rd_u64(&q->args);
 	size_t len;
 	const void *data = wire_rd_rest(&q->args, &len);
 	const int rc = request_end(q);
 
-	return rc != 0 ? rc : data_write(h->dfs, h->obj, off, data, len);
+	return rc != 0 ? rc : data_write(q->at->dfs, q->at->obj, off, data, len);
 }
 
 /* dfs_punch() would shorten a file whose end is in the range. */
 static int
 op_zero(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
 	const uint64_t off = codec_rd_u64(&q->args);
 	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
 	int rc = request_end(q);
 	void *zeros;
 
 	if (rc != 0 || q->extras->zero != NULL)
-		return rc != 0 ? rc : q->extras->zero(h->dfs, h->obj, off, len, false);
+		return rc != 0 ? rc : q->extras->zero(q->at->dfs, q->at->obj, off, len, false);
 	zeros = calloc(1, len + 1);
-	rc = zeros == NULL ? ENOMEM : data_write(h->dfs, h->obj, off, zeros, len);
+	rc = zeros == NULL ? ENOMEM : data_write(q->at->dfs, q->at->obj, off, zeros, len);
 	free(zeros);
 	return rc;
 }
@@ -171,14 +153,13 @@ op_zero(struct request *q)
 static int
 op_next_data(struct request *q)
 {
-	struct handle *h = request_handle(q, HANDLE_NODE);
 	daos_off_t off = codec_rd_u64(&q->args);
 	int rc = request_end(q);
 
 	if (rc == 0)
 		rc = q->extras->seek == NULL
-			 ? chunks_next_data(h, &off)
-			 : q->extras->seek(h->dfs, h->obj, off, SEEK_DATA, &off);
+			 ? chunks_next_data(q->at, &off)
+			 : q->extras->seek(q->at->dfs, q->at->obj, off, SEEK_DATA, &off);
 	codec_wr_u64(&q->reply, off);
 	return rc;
 }
@@ -186,10 +167,7 @@ op_next_data(struct request *q)
 static int
 op_sync(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
-	const int rc = request_end(q);
-
-	return rc != 0 ? rc : dfs_sync(h->dfs);
+	return dfs_sync(q->at->dfs);
 }
 
 /* --- opening and creating --- */
@@ -197,14 +175,13 @@ op_sync(struct request *q)
 static int
 op_open_path(struct request *q)
 {
-	struct handle *mount = request_handle(q, HANDLE_MOUNT);
 	char path[PATH_MAX];
 	dfs_obj_t *obj = NULL;
 	int rc = request_read(q, &path);
 
 	if (rc == 0)
-		rc = dfs_lookup(mount->dfs, path, naming(q, mount), &obj, NULL, NULL);
-	return rc != 0 ? rc : node_reply(q, mount, obj, S_IFDIR);
+		rc = dfs_lookup(q->at->dfs, path, naming(q), &obj, NULL, NULL);
+	return rc != 0 ? rc : node_reply(q, obj, S_IFDIR);
 }
 
 /* After an error the mover asks again, and so meets the error where it can report it. */
@@ -225,22 +202,21 @@ head_reply(struct request *q, dfs_t *dfs, dfs_obj_t *obj)
 static int
 op_open(struct request *q)
 {
-	const struct place p = place_read(q);
 	const uint64_t how = codec_rd_varint_max(&q->args, WIRE_OPEN_HEAD);
 	dfs_obj_t *obj = NULL;
 	int rc = request_end(q);
 
 	if (rc == 0)
-		rc = lookup(&p,
-			    how <= WIRE_OPEN_DIR     ? naming(q, p.at)
+		rc = lookup(q,
+			    how <= WIRE_OPEN_DIR     ? naming(q)
 			    : how == WIRE_OPEN_WRITE ? O_RDWR
 						     : O_RDONLY,
 			    &obj, NULL);
 	if (rc != 0)
 		return rc;
 	if (how == WIRE_OPEN_HEAD)
-		head_reply(q, p.at->dfs, obj);
-	return node_reply(q, p.at, obj,
+		head_reply(q, q->at->dfs, obj);
+	return node_reply(q, obj,
 			  how == WIRE_OPEN_ANY   ? 0
 			  : how == WIRE_OPEN_DIR ? S_IFDIR
 						 : S_IFREG);
@@ -260,18 +236,17 @@ is_for_another(const struct request *q, uid_t uid)
 }
 
 static int
-create(const struct request *q, const struct place *p, struct dfs_charged what, dfs_obj_t **ret)
+create(const struct request *q, struct dfs_charged what, dfs_obj_t **ret)
 {
 	if (is_for_another(q, what.uid))
-		return q->extras->create_charged(p->at->dfs, p->at->obj, p->name, &what, ret);
-	return dfs_open(p->at->dfs, p->at->obj, p->name, what.mode, O_RDWR | O_CREAT | O_EXCL, 0, 0,
+		return q->extras->create_charged(q->at->dfs, q->at->obj, q->name, &what, ret);
+	return dfs_open(q->at->dfs, q->at->obj, q->name, what.mode, O_RDWR | O_CREAT | O_EXCL, 0, 0,
 			what.target, ret);
 }
 
 static int
 op_create(struct request *q)
 {
-	const struct place p = place_read(q);
 	struct dfs_charged what = {.mode = codec_rd_u32(&q->args)};
 	dfs_obj_t *obj = NULL;
 	int rc;
@@ -279,8 +254,8 @@ op_create(struct request *q)
 	what.uid = charged_read(q);
 	rc = request_end(q);
 	if (rc == 0)
-		rc = S_ISDIR(what.mode) || S_ISREG(what.mode) ? create(q, &p, what, &obj) : EINVAL;
-	return rc != 0 ? rc : node_reply(q, p.at, obj, 0);
+		rc = S_ISDIR(what.mode) || S_ISREG(what.mode) ? create(q, what, &obj) : EINVAL;
+	return rc != 0 ? rc : node_reply(q, obj, 0);
 }
 
 static int
@@ -290,7 +265,6 @@ op_special(struct request *q)
 	char target[PATH_MAX];
 	dfs_obj_t *obj = NULL;
 	struct stat made;
-	const struct place p = place_read(q);
 	uid_t charged;
 	int rc;
 
@@ -303,12 +277,11 @@ op_special(struct request *q)
 	    !S_ISCHR(what.mode) && !S_ISBLK(what.mode))
 		rc = EINVAL;
 	else if (S_ISLNK(what.mode) || is_for_another(q, charged))
-		rc = create(q, &p, (struct dfs_charged){charged, what.mode, target, what.device},
-			    &obj);
+		rc = create(q, (struct dfs_charged){charged, what.mode, target, what.device}, &obj);
 	else if (q->extras->create_as == NULL)
 		rc = ENOTSUP;
 	else
-		rc = q->extras->create_as(p.at->dfs, p.at->obj, p.name, &what, &obj, &made);
+		rc = q->extras->create_as(q->at->dfs, q->at->obj, q->name, &what, &obj, &made);
 	return rc != 0 ? rc : dfs_release(obj);
 }
 
@@ -319,7 +292,6 @@ op_put(struct request *q)
 	char name[NAME_MAX + 1];
 	daos_size_t names_len = 0;
 	dfs_obj_t *obj = NULL;
-	const struct place temp = place_read(q);
 	daos_obj_id_t oid;
 	const void *data;
 	struct stat st;
@@ -334,20 +306,20 @@ op_put(struct request *q)
 	data = wire_rd_rest(&q->args, &len);
 	rc = request_end(q);
 	if (rc == 0)
-		rc = create(q, &temp, (struct dfs_charged){st.st_uid, S_IFREG | 0600}, &obj);
+		rc = create(q, (struct dfs_charged){st.st_uid, S_IFREG | 0600}, &obj);
 	if (rc != 0)
 		return rc;
-	if (bare && (rc = dfs_listxattr(temp.at->dfs, obj, NULL, &names_len)) == 0 && names_len > 0)
+	if (bare && (rc = dfs_listxattr(q->at->dfs, obj, NULL, &names_len)) == 0 && names_len > 0)
 		rc = ENOTEMPTY;
 	if (rc == 0)
-		rc = data_write(temp.at->dfs, obj, 0, data, len);
+		rc = data_write(q->at->dfs, obj, 0, data, len);
 	if (rc == 0)
-		rc = dfs_osetattr(temp.at->dfs, obj, &st, what);
+		rc = dfs_osetattr(q->at->dfs, obj, &st, what);
 	close_rc = dfs_release(obj);
 	if (rc == 0 && (rc = close_rc) == 0)
-		rc = dfs_move(temp.at->dfs, temp.at->obj, temp.name, temp.at->obj, name, NULL);
+		rc = dfs_move(q->at->dfs, q->at->obj, q->name, q->at->obj, name, NULL);
 	if (rc != 0 && rc != ENOENT)
-		dfs_remove(temp.at->dfs, temp.at->obj, temp.name, false, NULL);
+		dfs_remove(q->at->dfs, q->at->obj, q->name, false, NULL);
 	return rc;
 }
 
@@ -356,21 +328,20 @@ op_put(struct request *q)
 static int
 op_list(struct request *q)
 {
-	struct handle *h = request_handle(q, HANDLE_NODE);
 	struct dirent *names;
 	uint32_t nr = 0;
-	int rc = request_end(q);
+	int rc;
 
-	if (rc != 0 || atomic_exchange(&h->listing, true))
-		return rc != 0 ? rc : EBUSY;
+	if (atomic_exchange(&q->at->listing, true))
+		return EBUSY;
 	names = calloc(WIRE_NAMES_MAX, sizeof(*names));
 	rc = names == NULL ? ENOMEM : 0;
-	while (rc == 0 && nr == 0 && !daos_anchor_is_eof(&h->anchor)) {
+	while (rc == 0 && nr == 0 && !daos_anchor_is_eof(&q->at->anchor)) {
 		nr = WIRE_NAMES_MAX;
-		rc = dfs_readdir(h->dfs, h->obj, &h->anchor, &nr, names);
+		rc = dfs_readdir(q->at->dfs, q->at->obj, &q->at->anchor, &nr, names);
 	}
-	codec_wr_bool(&q->reply, daos_anchor_is_eof(&h->anchor));
-	h->listing = false;
+	codec_wr_bool(&q->reply, daos_anchor_is_eof(&q->at->anchor));
+	q->at->listing = false;
 	codec_wr_varint(&q->reply, nr);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
 		codec_wr_str(&q->reply, names[i].d_name);
@@ -384,11 +355,8 @@ op_read_link(struct request *q)
 	char target[PATH_MAX + 1] = "";
 	daos_size_t size = PATH_MAX;
 	dfs_obj_t *obj = NULL;
-	const struct place p = place_read(q);
-	int rc = request_end(q);
+	int rc = lookup(q, O_RDONLY, &obj, NULL);
 
-	if (rc == 0)
-		rc = lookup(&p, O_RDONLY, &obj, NULL);
 	if (rc != 0)
 		return rc;
 	rc = dfs_get_symlink_value(obj, target, &size);
@@ -397,37 +365,39 @@ op_read_link(struct request *q)
 	return rc == 0 && size > PATH_MAX ? ENAMETOOLONG : rc;
 }
 
+/* Read a second directory of the same mount, and a name in it. */
+static int
+target_read(struct request *q, const struct handle **ret_dir, char (*name)[NAME_MAX + 1])
+{
+	*ret_dir = request_handle(q, HANDLE_NODE);
+	return request_read(q, name) ?: (*ret_dir)->dfs != q->at->dfs ? EXDEV : 0;
+}
+
 static int
 op_link(struct request *q)
 {
-	const struct handle *file = request_handle(q, HANDLE_NODE);
-	const struct place to = place_read(q);
-	const int rc = request_end(q);
+	const struct handle *dir;
+	const int rc = target_read(q, &dir, &q->name);
 
-	if (rc != 0 || file->dfs != to.at->dfs)
-		return rc != 0 ? rc : EXDEV;
-	return q->extras->link == NULL ? ENOTSUP
-				       : q->extras->link(file->dfs, file->obj, to.at->obj, to.name);
+	if (rc != 0 || q->extras->link == NULL)
+		return rc != 0 ? rc : ENOTSUP;
+	return q->extras->link(dir->dfs, q->at->obj, dir->obj, q->name);
 }
 
 static int
 op_rename(struct request *q)
 {
-	const struct place from = place_read(q), to = place_read(q);
-	const int rc = request_end(q);
+	const struct handle *dir;
+	char name[NAME_MAX + 1];
+	const int rc = target_read(q, &dir, &name);
 
-	if (rc != 0 || from.at->dfs != to.at->dfs)
-		return rc != 0 ? rc : EXDEV;
-	return dfs_move(from.at->dfs, from.at->obj, from.name, to.at->obj, to.name, NULL);
+	return rc != 0 ? rc : dfs_move(dir->dfs, q->at->obj, q->name, dir->obj, name, NULL);
 }
 
 static int
 op_remove(struct request *q)
 {
-	const struct place p = place_read(q);
-	int rc = request_end(q);
-
-	return rc != 0 ? rc : dfs_remove(p.at->dfs, p.at->obj, p.name, false, NULL);
+	return dfs_remove(q->at->dfs, q->at->obj, q->name, false, NULL);
 }
 
 /* --- attributes --- */
@@ -438,14 +408,11 @@ op_stat(struct request *q)
 	daos_obj_id_t oid = {0};
 	dfs_obj_t *obj = NULL;
 	struct stat st = {0};
-	const struct place p = place_read(q);
-	int rc = request_end(q);
+	int rc = q->name[0] == '\0' ? dfs_ostat(q->at->dfs, q->at->obj, &st)
+				    : lookup(q, naming(q), &obj, &st);
 
 	if (rc == 0)
-		rc = p.name[0] == '\0' ? dfs_ostat(p.at->dfs, p.at->obj, &st)
-				       : lookup(&p, naming(q, p.at), &obj, &st);
-	if (rc == 0)
-		rc = dfs_obj2id(obj != NULL ? obj : p.at->obj, &oid);
+		rc = dfs_obj2id(obj != NULL ? obj : q->at->obj, &oid);
 	if (obj != NULL)
 		dfs_release(obj);
 	wire_wr_stat(&q->reply, &st, oid);
@@ -457,17 +424,16 @@ op_set_attr(struct request *q)
 {
 	dfs_obj_t *obj = NULL;
 	daos_obj_id_t oid;
-	const struct place p = place_read(q);
 	struct stat st;
 	int what, rc;
 
 	wire_rd_stat(&q->args, &st, &oid);
 	what = (int)(codec_rd_u32(&q->args) & SET_ATTR_BITS);
 	rc = request_end(q);
-	if (rc == 0 && p.name[0] != '\0')
-		rc = lookup(&p, naming(q, p.at), &obj, NULL);
+	if (rc == 0 && q->name[0] != '\0')
+		rc = lookup(q, naming(q), &obj, NULL);
 	if (rc == 0)
-		rc = dfs_osetattr(p.at->dfs, obj != NULL ? obj : p.at->obj, &st, what);
+		rc = dfs_osetattr(q->at->dfs, obj != NULL ? obj : q->at->obj, &st, what);
 	if (obj != NULL)
 		dfs_release(obj);
 	return rc;
@@ -476,12 +442,9 @@ op_set_attr(struct request *q)
 static int
 op_layout(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
 	dfs_obj_info_t *info = WITH_ROOM(dfs_obj_info_t);
-	int rc = request_end(q);
+	const int rc = dfs_obj_get_info(q->at->dfs, q->at->obj, info);
 
-	if (rc == 0)
-		rc = dfs_obj_get_info(h->dfs, h->obj, info);
 	wire_write(&q->reply, info->doi_oclass_id, info->doi_file_oclass_id, info->doi_chunk_size);
 	return rc;
 }
@@ -489,24 +452,21 @@ op_layout(struct request *q)
 static int
 op_protection(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
-	const int rc = request_end(q);
-
-	if (rc != 0 || q->extras->protection == NULL)
-		return rc != 0 ? rc : ENOSYS;
-	codec_wr_u32(&q->reply, q->extras->protection(h->obj));
+	if (q->extras->protection == NULL)
+		return ENOSYS;
+	codec_wr_u32(&q->reply, q->extras->protection(q->at->obj));
 	return 0;
 }
 
 /* Add the value of an extended attribute to the reply, or with name NULL the list of names. */
 static int
-xattr_reply(struct request *q, const struct handle *h, const char *name)
+xattr_reply(struct request *q, const char *name)
 {
 	void *buf = calloc(1, XATTR_SIZE_MAX);
 	daos_size_t len = XATTR_SIZE_MAX;
 	int rc = buf == NULL    ? ENOMEM
-		 : name == NULL ? dfs_listxattr(h->dfs, h->obj, buf, &len)
-				: dfs_getxattr(h->dfs, h->obj, name, buf, &len);
+		 : name == NULL ? dfs_listxattr(q->at->dfs, q->at->obj, buf, &len)
+				: dfs_getxattr(q->at->dfs, q->at->obj, name, buf, &len);
 
 	if (rc == 0 && len > XATTR_SIZE_MAX)
 		rc = E2BIG;
@@ -519,25 +479,18 @@ xattr_reply(struct request *q, const struct handle *h, const char *name)
 static int
 op_list_xattr(struct request *q)
 {
-	const struct handle *h = request_handle(q, HANDLE_NODE);
-	const int rc = request_end(q);
-
-	return rc != 0 ? rc : xattr_reply(q, h, NULL);
+	return xattr_reply(q, NULL);
 }
 
 static int
 op_get_xattr(struct request *q)
 {
-	const struct place p = place_read(q);
-	int rc = request_end(q);
-
-	return rc != 0 ? rc : xattr_reply(q, p.at, p.name);
+	return xattr_reply(q, q->name);
 }
 
 static int
 op_set_xattr(struct request *q)
 {
-	const struct place p = place_read(q);
 	const bool removes = codec_rd_bool(&q->args);
 	size_t len;
 	const void *value = wire_rd_rest(&q->args, &len);
@@ -545,32 +498,32 @@ op_set_xattr(struct request *q)
 
 	if (rc != 0)
 		return rc;
-	return removes ? dfs_removexattr(p.at->dfs, p.at->obj, p.name)
-		       : dfs_setxattr(p.at->dfs, p.at->obj, p.name, value, len, 0);
+	return removes ? dfs_removexattr(q->at->dfs, q->at->obj, q->name)
+		       : dfs_setxattr(q->at->dfs, q->at->obj, q->name, value, len, 0);
 }
 
 const struct child_op file_ops[] = {
-    {WIRE_OPEN_PATH, op_open_path},
-    {WIRE_OPEN, op_open},
-    {WIRE_CREATE, op_create},
-    {WIRE_SPECIAL, op_special},
-    {WIRE_PUT, op_put},
-    {WIRE_LIST, op_list},
-    {WIRE_STAT, op_stat},
-    {WIRE_SET_ATTR, op_set_attr},
-    {WIRE_LAYOUT, op_layout},
-    {WIRE_PROTECTION, op_protection},
-    {WIRE_READ_LINK, op_read_link},
-    {WIRE_LINK, op_link},
-    {WIRE_RENAME, op_rename},
-    {WIRE_REMOVE, op_remove},
-    {WIRE_READ_SPARSE, op_read_sparse},
-    {WIRE_WRITE, op_write},
-    {WIRE_ZERO, op_zero},
-    {WIRE_NEXT_DATA, op_next_data},
-    {WIRE_SYNC, op_sync},
-    {WIRE_LIST_XATTR, op_list_xattr},
-    {WIRE_GET_XATTR, op_get_xattr},
-    {WIRE_SET_XATTR, op_set_xattr},
+    {WIRE_OPEN_PATH, op_open_path, HANDLE_MOUNT | OP_MORE},
+    {WIRE_OPEN, op_open, HANDLE_NODE | OP_NAME | OP_MORE},
+    {WIRE_CREATE, op_create, HANDLE_NODE | OP_NAME | OP_MORE},
+    {WIRE_SPECIAL, op_special, HANDLE_NODE | OP_NAME | OP_MORE},
+    {WIRE_PUT, op_put, HANDLE_NODE | OP_NAME | OP_MORE},
+    {WIRE_LIST, op_list, HANDLE_NODE},
+    {WIRE_STAT, op_stat, HANDLE_NODE | OP_NAME},
+    {WIRE_SET_ATTR, op_set_attr, HANDLE_NODE | OP_NAME | OP_MORE},
+    {WIRE_LAYOUT, op_layout, HANDLE_NODE},
+    {WIRE_PROTECTION, op_protection, HANDLE_NODE},
+    {WIRE_READ_LINK, op_read_link, HANDLE_NODE | OP_NAME},
+    {WIRE_LINK, op_link, HANDLE_NODE | OP_MORE},
+    {WIRE_RENAME, op_rename, HANDLE_NODE | OP_NAME | OP_MORE},
+    {WIRE_REMOVE, op_remove, HANDLE_NODE | OP_NAME},
+    {WIRE_READ_SPARSE, op_read_sparse, HANDLE_NODE | OP_MORE},
+    {WIRE_WRITE, op_write, HANDLE_NODE | OP_MORE},
+    {WIRE_ZERO, op_zero, HANDLE_NODE | OP_MORE},
+    {WIRE_NEXT_DATA, op_next_data, HANDLE_NODE | OP_MORE},
+    {WIRE_SYNC, op_sync, HANDLE_NODE},
+    {WIRE_LIST_XATTR, op_list_xattr, HANDLE_NODE},
+    {WIRE_GET_XATTR, op_get_xattr, HANDLE_NODE | OP_NAME},
+    {WIRE_SET_XATTR, op_set_xattr, HANDLE_NODE | OP_NAME | OP_MORE},
     {0},
 };

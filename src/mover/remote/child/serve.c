@@ -243,10 +243,23 @@ op_join(struct request *q)
 }
 
 static const struct child_op link_ops[] = {
-    {WIRE_HELLO, op_hello},   {WIRE_RELEASE, op_release}, {WIRE_PING, request_end},
-    {WIRE_INVITE, op_invite}, {WIRE_JOIN, op_join},       {0},
+    {WIRE_HELLO, op_hello, OP_MORE},   {WIRE_RELEASE, op_release, OP_MORE},
+    {WIRE_PING, request_end, OP_MORE}, {WIRE_INVITE, op_invite, OP_MORE},
+    {WIRE_JOIN, op_join, OP_MORE},     {0},
 };
 static const struct child_op *const op_tables[] = {link_ops, container_ops, file_ops, move_ops};
+
+static int
+op_run(struct request *q, const struct child_op *op)
+{
+	const unsigned kinds = op->takes & ~(OP_NAME | OP_MORE);
+
+	if (kinds != 0 && (q->at = request_handle(q, kinds)) == NULL)
+		return EPROTO;
+	if (op->takes & OP_NAME)
+		wire_read(&q->args, &q->name);
+	return (op->takes & OP_MORE) == 0 && request_end(q) != 0 ? EPROTO : op->fn(q);
+}
 
 /* The handles are put before the reply, so that a release which follows it is their last use. */
 static int
@@ -257,7 +270,7 @@ request_run(struct request *q, uint32_t op)
 	for (size_t i = 0; i < sizeof(op_tables) / sizeof(op_tables[0]); i++)
 		for (const struct child_op *row = op_tables[i]; row->fn != NULL; row++)
 			if (row->op == op)
-				rc = row->fn(q);
+				rc = op_run(q, row);
 	while (q->held_nr > 0)
 		handle_put(q->held[--q->held_nr]);
 	if (rc == 0 && codec_wr_err(&q->reply) != 0)
