@@ -133,7 +133,7 @@ xattrs_read(const struct attr_pair *p, const struct fs_node *node, mode_t mode, 
 	char *value = NULL;
 	size_t len = 0;
 	char *names;
-	int rc = node->fs != NULL ? node->fs->ops->list_xattr(node, NULL, &len) : 0;
+	int rc = node->fs != NULL ? fs_list_xattr(node, NULL, &len) : 0;
 
 	if (rc != 0 || len == 0)
 		return rc == EBADF ? ENOTSUP : rc; /* an unreadable directory, already reported */
@@ -141,7 +141,7 @@ xattrs_read(const struct attr_pair *p, const struct fs_node *node, mode_t mode, 
 	if (value == NULL)
 		return ENOMEM;
 	names = value + XATTR_SIZE_MAX;
-	rc = node->fs->ops->list_xattr(node, names, &len);
+	rc = fs_list_xattr(node, names, &len);
 	for (char *name = names; rc == 0 && name < names + len; name += strlen(name) + 1) {
 		size_t size = XATTR_SIZE_MAX;
 

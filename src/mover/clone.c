@@ -155,7 +155,7 @@ static int
 container_create(struct clone *c)
 {
 	struct target *t = &c->dst.t;
-	daos_prop_t *own = NULL, *all = NULL;
+	scoped_props *own = NULL, *all = NULL;
 	int rc = settings_get(c->src.t.coh, true, &c->settings);
 
 	if (rc == 0)
@@ -164,11 +164,9 @@ container_create(struct clone *c)
 		rc = object_props(c, &own);
 	if (rc == 0 && (all = daos_prop_merge(c->props, own)) == NULL)
 		rc = -DER_NOMEM;
-	daos_prop_free(own);
 	if (rc != 0)
 		return ui_fail_der(c->ui, rc, "failed to read the properties of %s", c->src.text);
 	rc = daos_cont_create_with_label(t->poh, c->temp, all, NULL, NULL);
-	daos_prop_free(all);
 	c->dst.created = rc == 0;
 	if (rc == 0)
 		rc = daos_cont_open(t->poh, c->temp, DAOS_COO_RW, &t->coh, &t->cont_info, NULL);
@@ -260,17 +258,12 @@ user_copy(uint32_t project, const char *user, const char *path, void *arg)
 static int
 may_charge_users(struct clone *c, bool *ret_may)
 {
-	daos_prop_t *props[2] = {daos_prop_alloc(1), daos_prop_alloc(1)};
-	int rc = props[0] != NULL && props[1] != NULL ? 0 : -DER_NOMEM;
+	scoped_props *theirs = NULL, *ours = NULL;
+	const int rc = cont_prop_get(c->src.t.coh, DAOS_PROP_CO_OWNER, &theirs)
+			   ?: cont_prop_get(c->dst.t.coh, DAOS_PROP_CO_OWNER, &ours);
 
-	for (int i = 0; rc == 0 && i < 2; i++) {
-		props[i]->dpp_entries[0].dpe_type = DAOS_PROP_CO_OWNER;
-		rc = daos_cont_query(i == 0 ? c->src.t.coh : c->dst.t.coh, NULL, props[i], NULL);
-	}
-	*ret_may = geteuid() == 0 || (rc == 0 && strcmp(props[0]->dpp_entries[0].dpe_str,
-							props[1]->dpp_entries[0].dpe_str) == 0);
-	daos_prop_free(props[0]);
-	daos_prop_free(props[1]);
+	*ret_may = geteuid() == 0 || (rc == 0 && strcmp(theirs->dpp_entries->dpe_str,
+							ours->dpp_entries->dpe_str) == 0);
 	return rc == -DER_NO_PERM ? 0 : rc;
 }
 
@@ -300,12 +293,7 @@ container_publish(struct clone *c)
 {
 	const struct daos_prop_entry *acl = daos_prop_entry_get(c->props, DAOS_PROP_CO_ACL);
 	struct target *t = &c->dst.t;
-	struct daos_prop_entry label = {
-	    .dpe_type = DAOS_PROP_CO_LABEL,
-	    .dpe_str = t->cont[0] != '\0' ? t->cont : (char *)DAOS_PROP_NO_CO_LABEL,
-	};
-	daos_prop_t prop = {.dpp_nr = 1, .dpp_entries = &label};
-	int rc = daos_cont_set_prop(t->coh, &prop, NULL);
+	int rc = cont_label_set(t->coh, t->cont[0] != '\0' ? t->cont : DAOS_PROP_NO_CO_LABEL);
 
 	if (rc != 0)
 		return ui_fail_der(c->ui, rc, "failed to set the label of %s", c->dst.text);

@@ -346,8 +346,8 @@ struct file_pair {
 	const char *step;                    /* that failed */
 	struct fs_layout src_layout, layout; /* once src is open */
 	struct fs_sum read;
-	char version[RECORD_VERSION_SIZE]; /* that the back end has given the copy; "": none */
-	bool was_wrong;                    /* the data of an earlier copy differs */
+	char version[FS_VERSION_SIZE]; /* that the back end has given the copy; "": none */
+	bool was_wrong;                /* the data of an earlier copy differs */
 };
 /* Return the offset up to which an earlier run has written dst from this source; 0: it has not. */
 uint64_t data_resume_off(const struct file_pair *pair);

@@ -4,7 +4,6 @@
 
 #include "base/list.h"
 #include "mover/copy_run.h"
-#include "client/dfs/dfs_ext.h"
 
 #define UNVERIFIED     "so this copy verifies no checksums and may lack object classes"
 #define BAD_STATE      "the state of the backup is missing, damaged or of a later release, " UNVERIFIED

@@ -74,7 +74,7 @@ fs_is_still(const struct fs_node *file, const struct stat *seen)
 	rc = fs_stat(file, NULL, &now);
 	/* In a container it then moves, and its extended attributes can be missed meanwhile. */
 	if (rc == 0 && now.st_nlink != seen->st_nlink && fs_is_container(file->fs))
-		rc = file->fs->ops->list_xattr(file, NULL, &len);
+		rc = fs_list_xattr(file, NULL, &len);
 	return rc == ENOENT || (rc == 0 && (len > 0 || !fs_same_version(seen, &now))) ? ESTALE : rc;
 }
 
@@ -123,7 +123,7 @@ fs_store_in_steps(const struct fs_node *dir, struct fs_file *f)
 		rc = ops->create(dir, temp, &what, &file);
 	if (rc != 0)
 		return rc;
-	if ((f->what & FS_XATTRS) != 0 && ops->list_xattr(&file, NULL, &len) == 0 && len > 0)
+	if ((f->what & FS_XATTRS) != 0 && fs_list_xattr(&file, NULL, &len) == 0 && len > 0)
 		rc = fs_set_xattr(&file, ACL_ACCESS, NULL, 0);
 	if (rc == ENODATA)
 		rc = 0;

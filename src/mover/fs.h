@@ -10,7 +10,6 @@
 #include <limits.h>
 #include <linux/limits.h>
 #include <linux/magic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -221,8 +220,8 @@ struct fs_ops {
 	int (*punch)(const struct fs_node *file, struct fs_range range);
 	int (*sync)(const struct fs_node *file);
 
-	/* *size: the room in buf, and then the length. With no room only the length is told. */
-	int (*list_xattr)(const struct fs_node *node, char *buf, size_t *size);
+	/* *size: the room in buf, and then the length. With no room only the length is told. name
+	 * NULL: the list of names. */
 	int (*get_xattr)(const struct fs_node *node, const char *name, void *buf, size_t *size);
 	/* buf NULL: remove it. */
 	int (*set_xattr)(const struct fs_node *node, const char *name, const void *buf,
@@ -280,16 +279,17 @@ fs_ops_of(const struct fs *fs)
 #define fs_versions(fs)     (fs_ops_of(fs)->versions)
 #define fs_is_container(fs) (fs_can(fs).is_container)
 /* The operations, for an open node. */
-#define FS_OP(op, node, ...)  (node)->fs->ops->op(node, __VA_ARGS__)
-#define fs_open(...)          FS_OP(open, __VA_ARGS__)
-#define fs_stat(...)          FS_OP(stat, __VA_ARGS__)
-#define fs_set_attr(...)      FS_OP(set_attr, __VA_ARGS__)
-#define fs_read_link(...)     FS_OP(read_link, __VA_ARGS__)
-#define fs_rename(...)        FS_OP(rename, __VA_ARGS__)
-#define fs_unlink(...)        FS_OP(unlink, __VA_ARGS__)
-#define fs_get_xattr(...)     FS_OP(get_xattr, __VA_ARGS__)
-#define fs_set_xattr(...)     FS_OP(set_xattr, __VA_ARGS__)
-#define fs_open_path(fs, ...) (fs)->ops->open_path(fs, __VA_ARGS__)
+#define FS_OP(op, node, ...)     (node)->fs->ops->op(node, __VA_ARGS__)
+#define fs_open(...)             FS_OP(open, __VA_ARGS__)
+#define fs_stat(...)             FS_OP(stat, __VA_ARGS__)
+#define fs_set_attr(...)         FS_OP(set_attr, __VA_ARGS__)
+#define fs_read_link(...)        FS_OP(read_link, __VA_ARGS__)
+#define fs_rename(...)           FS_OP(rename, __VA_ARGS__)
+#define fs_unlink(...)           FS_OP(unlink, __VA_ARGS__)
+#define fs_get_xattr(...)        FS_OP(get_xattr, __VA_ARGS__)
+#define fs_list_xattr(node, ...) fs_get_xattr(node, NULL, __VA_ARGS__)
+#define fs_set_xattr(...)        FS_OP(set_xattr, __VA_ARGS__)
+#define fs_open_path(fs, ...)    (fs)->ops->open_path(fs, __VA_ARGS__)
 /* Call an operation that a back end may lack. */
 #define FS_CALL(fs, op, otherwise, ...)                                                            \
 	(fs_ops_of(fs)->op != NULL ? fs_ops_of(fs)->op(__VA_ARGS__) : (otherwise))

@@ -314,24 +314,16 @@ container_sync(const struct fs_node *file)
 }
 
 static int
-container_list_xattr(const struct fs_node *node, char *buf, size_t *size)
-{
-	daos_size_t len = node->whole != NULL ? 0 : *size;
-	int rc = node->whole != NULL ? 0 : dfs_listxattr(node->fs->dfs, node->obj, buf, &len);
-
-	if (rc == 0 && *size != 0 && len > *size)
-		return ERANGE;
-	*size = len;
-	return rc;
-}
-
-static int
 container_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
-	daos_size_t len = *size;
-	int rc =
-	    node->whole != NULL ? ENODATA : dfs_getxattr(node->fs->dfs, node->obj, name, buf, &len);
+	daos_size_t len = node->whole != NULL ? 0 : *size;
+	int rc = name != NULL ? ENODATA : 0;
 
+	if (node->whole == NULL)
+		rc = name != NULL ? dfs_getxattr(node->fs->dfs, node->obj, name, buf, &len)
+				  : dfs_listxattr(node->fs->dfs, node->obj, buf, &len);
+	if (rc == 0 && *size != 0 && len > *size)
+		return ERANGE;
 	*size = len;
 	return rc;
 }
@@ -387,7 +379,6 @@ const struct fs_ops fs_container_ops = {
     .punch = container_punch,
     .next_data = container_next_data,
     .sync = container_sync,
-    .list_xattr = container_list_xattr,
     .get_xattr = container_get_xattr,
     .set_xattr = container_set_xattr,
 };

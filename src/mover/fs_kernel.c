@@ -276,6 +276,14 @@ sync_mounts_below(const char *top, size_t len)
 	return rc;
 }
 
+/* The descriptor of a special file only names it, and so needs the calls that take a path. */
+static const char *
+special_path(const struct fs_node *node, char path[FD_PATH_SIZE])
+{
+	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", node->fd);
+	return path;
+}
+
 static int
 kernel_sync_all(const struct fs_node *node)
 {
@@ -283,8 +291,7 @@ kernel_sync_all(const struct fs_node *node)
 	int rc = sync_mount(node->fd);
 	ssize_t len;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", node->fd);
-	len = readlink(link, top, sizeof(top));
+	len = readlink(special_path(node, link), top, sizeof(top));
 	return rc == 0 && len > 0 ? sync_mounts_below(top, len) : rc;
 }
 
@@ -313,40 +320,21 @@ kernel_clone(const struct fs_node *from, const struct fs_node *to)
 }
 
 static int
-sized(ssize_t len, size_t *size)
-{
-	if (len >= 0)
-		*size = (size_t)len;
-	return result(len);
-}
-
-/* The descriptor of a special file only names it, and so needs the calls that take a path. */
-static const char *
-special_path(const struct fs_node *node, char path[FD_PATH_SIZE])
-{
-	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", node->fd);
-	return path;
-}
-
-static int
-kernel_list_xattr(const struct fs_node *node, char *buf, size_t *size)
-{
-	char path[FD_PATH_SIZE];
-	int rc = sized(node->is_special ? listxattr(special_path(node, path), buf, *size)
-					: flistxattr(node->fd, buf, *size),
-		       size);
-
-	return rc == ENOENT && node->is_special ? ENOTSUP : rc; /* there is no /proc */
-}
-
-static int
 kernel_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
 	char path[FD_PATH_SIZE];
+	ssize_t len;
 
-	return sized(node->is_special ? getxattr(special_path(node, path), name, buf, *size)
-				      : fgetxattr(node->fd, name, buf, *size),
-		     size);
+	if (node->is_special)
+		len = name == NULL ? listxattr(special_path(node, path), buf, *size)
+				   : getxattr(special_path(node, path), name, buf, *size);
+	else
+		len = name == NULL ? flistxattr(node->fd, buf, *size)
+				   : fgetxattr(node->fd, name, buf, *size);
+	if (len >= 0)
+		*size = (size_t)len;
+	/* With ENOENT there is no /proc. */
+	return result(len) == ENOENT && node->is_special && name == NULL ? ENOTSUP : result(len);
 }
 
 /* ext4 says ENOSPC also when the attributes of one file exceed a block. */
@@ -468,7 +456,6 @@ static const struct fs_ops kernel_ops = {
     .sync = kernel_sync,
     .sync_all = kernel_sync_all,
     .clone = kernel_clone,
-    .list_xattr = kernel_list_xattr,
     .get_xattr = kernel_get_xattr,
     .set_xattr = kernel_set_xattr,
     .is_trusted = kernel_is_trusted,

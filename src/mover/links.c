@@ -4,7 +4,6 @@
  * them.
  */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <daos_uns.h>

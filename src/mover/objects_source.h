@@ -2,8 +2,6 @@
 #ifndef MOVER_OBJECTS_SOURCE_H
 #define MOVER_OBJECTS_SOURCE_H
 
-#include <stdbool.h>
-
 #include <daos.h>
 
 /* DAOS refuses to list more than 128 extents at once. */

@@ -95,13 +95,10 @@ static void
 report(struct copy *c, const struct copy_dir *dir, const char *name, const char *step, int err,
        const char *advice)
 {
-	char *path = NULL, *shown = NULL, why[REASON_SIZE];
+	char *path = mem_printf("%s/%s%s", c->src_text, dir->path, name);
+	char *shown = path != NULL ? cli_printable(path) : NULL, why[REASON_SIZE];
 
 	reason_write(c, name[0] != '\0' ? name : dir->path, err, why);
-	if (asprintf(&path, "%s/%s%s", c->src_text, dir->path, name) < 0)
-		path = NULL;
-	else
-		shown = cli_printable(path);
 	pthread_mutex_lock(&c->report_lock);
 	progress_clear(&c->progress);
 	mover_tell(c->mover, MOVER_ERROR, "%s: cannot %s: %s%s", shown != NULL ? shown : name, step,

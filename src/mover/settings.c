@@ -60,6 +60,24 @@ settings_numbers_only(const json_t *settings)
 	return some;
 }
 
+int
+cont_prop_get(daos_handle_t coh, uint32_t type, daos_prop_t **ret)
+{
+	*ret = daos_prop_alloc(1);
+	if (*ret == NULL)
+		return -DER_NOMEM;
+	(*ret)->dpp_entries->dpe_type = type;
+	return daos_cont_query(coh, NULL, *ret, NULL);
+}
+
+int
+cont_label_set(daos_handle_t coh, const char *label)
+{
+	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_LABEL, .dpe_str = (char *)label};
+
+	return daos_cont_set_prop(coh, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &entry}, NULL);
+}
+
 /* --- from a container --- */
 
 static int

@@ -494,9 +494,7 @@ container_create_fitting(struct side *s, dfs_attr_t attr)
 static int
 label_claim(struct target *t, const char *label, bool *ret_is_own)
 {
-	struct daos_prop_entry entry = {.dpe_type = DAOS_PROP_CO_LABEL, .dpe_str = (char *)label};
-	int rc =
-	    daos_cont_set_prop(t->coh, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &entry}, NULL);
+	int rc = cont_label_set(t->coh, label);
 	char uuid[37];
 
 	snprintf(t->cont, sizeof(t->cont), "%s", label);

@@ -156,6 +156,9 @@ json_t *settings_numbers_only(const json_t *settings);
 /* Convert the settings to properties for a new container. *ret is NULL if there are none. */
 int settings_props(const json_t *settings, daos_prop_t **ret);
 int settings_set_attrs(const json_t *settings, daos_handle_t coh);
+/* Query one property. Free *ret in every case. */
+int cont_prop_get(daos_handle_t coh, uint32_t type, daos_prop_t **ret);
+int cont_label_set(daos_handle_t coh, const char *label);
 /* Is it among the "properties"? */
 bool settings_keep_number(uint32_t type);
 /* Add the attributes of any pool or container to attrs, or set one of them. */

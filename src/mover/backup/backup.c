@@ -12,6 +12,15 @@
 
 enum { KEEP_DEFAULT = 7 };
 
+void
+backup_respond(struct backup *b, const struct notes *left_out)
+{
+	b->mover->response = sides_json(&b->src, &b->dst);
+	copy_counts_add(&b->copy, b->mover->response);
+	if (left_out != NULL)
+		left_out_report(b->mover, left_out);
+}
+
 /* --- options and the two sides --- */
 
 static int
@@ -232,8 +241,7 @@ loss_guard(struct backup *b)
 	}
 	if (rc == 0 && b->copy.finding_nr + b->copy.failed_nr > 0) {
 		if (b->copy.findings != NULL)
-			copy_counts_add(&b->copy,
-					b->mover->response = sides_json(&b->src, &b->dst));
+			backup_respond(b, NULL);
 		return ui_fail(
 		    b->ui, -DER_DATA_LOSS,
 		    "%s has lost data, and %s may have the last good copies of %" PRIu64
@@ -419,19 +427,16 @@ summary(struct backup *b)
 	const struct backup_state *s = &b->state;
 	const uint64_t failed_nr = b->copy.failed_nr;
 	const bool complete = state_is_complete(s);
-	json_t *response = sides_json(&b->src, &b->dst);
 	int left_nr = 0;
 
 	for (const char *part = s->parts; s->target != 0 && *part != '\0'; part++)
 		left_nr += *part == '0';
-	b->mover->response = response;
-	copy_counts_add(&b->copy, response);
-	if (b->copy.manifest != NULL)
-		left_out_report(b->mover, manifest_notes(b->copy.manifest));
-	json_object_update_new(response, json_pack("{s:s,s:b,s:i,s:I,s:I}", "snapshot", s->name,
-						   "complete", complete, "parts_left", left_nr,
-						   "num_renamed", (json_int_t)b->renamed_nr,
-						   "num_removed", (json_int_t)b->removed_nr));
+	backup_respond(b, b->copy.manifest != NULL ? manifest_notes(b->copy.manifest) : NULL);
+	json_object_update_new(b->mover->response,
+			       json_pack("{s:s,s:b,s:i,s:I,s:I}", "snapshot", s->name, "complete",
+					 complete, "parts_left", left_nr, "num_renamed",
+					 (json_int_t)b->renamed_nr, "num_removed",
+					 (json_int_t)b->removed_nr));
 	if (failed_nr > 0)
 		return ui_fail(
 		    b->ui, 0,

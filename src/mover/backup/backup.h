@@ -23,12 +23,12 @@ struct backup {
 	int dst_err; /* why the command has stopped, if that is still to be reported */
 
 	struct fs_node dst_top;
-	struct backup_state state;     /* as last read or written */
-	struct dc_losses losses;       /* of the source */
-	bool resumes;                  /* another process has begun the run */
-	bool shares[BACKUP_PARTS_MAX]; /* those that this process is sending */
-	bool borrows;                  /* the copy has the patterns of an interrupted run, */
-	struct excludes own_excludes;  /* and those of this command wait here */
+	struct backup_state state;    /* as last read or written */
+	struct dc_losses losses;      /* of the source */
+	bool resumes;                 /* another process has begun the run */
+	bool shares[COPY_PARTS_MAX];  /* those that this process is sending */
+	bool borrows;                 /* the copy has the patterns of an interrupted run, */
+	struct excludes own_excludes; /* and those of this command wait here */
 	uint64_t checkpoint_ns;
 	struct manifest *old_manifest; /* that of the base, or NULL; the copy has the draft */
 
@@ -69,6 +69,9 @@ dst_fail(struct backup *b, int err)
 }
 
 /* Unless a comment says otherwise, results are 0 or an errno value. */
+
+/* Begin the response. left_out may be NULL. */
+void backup_respond(struct backup *b, const struct notes *left_out);
 
 /* --- lock.c: locks are attributes of the source container. These report their errors. --- */
 

@@ -63,11 +63,12 @@ subtree_move(void *arg, const struct record *r)
 	return rc;
 }
 
-/* The search for the path of a record. */
+/* The search for the path of a record, or for the record of a directory. */
 struct search {
 	struct manifest *m;
-	const struct record *wanted;
-	char *path; /* of PATH_MAX bytes */
+	struct record *wanted;
+	uint64_t id; /* not 0: *wanted gets the directory that has or had this id */
+	char *path;  /* of PATH_MAX bytes */
 	size_t len;
 };
 
@@ -87,9 +88,21 @@ path_search(void *arg, const struct record *r)
 	    (size_t)snprintf(s.path + s.len, PATH_MAX - s.len, s.len > 0 ? "/%s" : "%s", r->name);
 	if (s.len >= PATH_MAX)
 		return 0;
-	if (keys_equal(r, s.wanted))
+	if (s.id != 0 ? S_ISDIR(r->type) && (r->sum == s.id || r->sum == frozen_id(s.id))
+		      : keys_equal(r, s.wanted)) {
+		*s.wanted = *r;
 		return EEXIST;
+	}
 	return S_ISDIR(r->type) ? manifest_each(s.m, r->sum, path_search, &s) : 0;
+}
+
+static bool
+search_run(struct search *s)
+{
+	struct record top;
+
+	return manifest_find(s->m, 0, "", &top) &&
+	       manifest_each(s->m, top.sum, path_search, s) == EEXIST;
 }
 
 /* Copy a file or a tree within the destination, and make the directories above it. ENOLINK: it is
@@ -151,12 +164,11 @@ kept_follow(struct backup *b, const char *path, struct record *r, bool *ret_copi
 	struct manifest *m = b->copy.manifest;
 	char from[PATH_MAX];
 	struct search s = {.m = m, .wanted = r, .path = from};
-	struct record there, top;
+	struct record there;
 	const bool is_taken = record_at(m, path, strchr(path, 0), &there);
 	int rc;
 
-	if (r->type == 0 || (is_taken && keys_equal(r, &there)) || !manifest_find(m, 0, "", &top) ||
-	    manifest_each(m, top.sum, path_search, &s) != EEXIST) {
+	if (r->type == 0 || (is_taken && keys_equal(r, &there)) || !search_run(&s)) {
 		*r = there;
 		return is_taken ? 0 : ENOENT;
 	}
@@ -202,37 +214,14 @@ record_before(const struct backup *b, const char *path, uint64_t dir, struct rec
 	return manifest_find(b->copy.manifest, dir, path_name(path), ret);
 }
 
-struct id_search {
-	struct manifest *m;
-	uint64_t id;
-	struct record *found;
-	uint32_t depth;
-};
-
-/* EEXIST: the directory has been found. */
-static int
-id_search(void *arg, const struct record *r)
-{
-	struct id_search s = *(struct id_search *)arg;
-
-	if (!S_ISDIR(r->type) || ++s.depth > FS_DEPTH_MAX)
-		return 0;
-	if (r->sum != s.id && r->sum != frozen_id(s.id))
-		return manifest_each(s.m, r->sum, id_search, &s);
-	*s.found = *r;
-	return EEXIST;
-}
-
 /* Without a base no diff tells the former name of a directory, so its id must find the record. */
 static bool
 record_by_id(const struct backup *b, const char *path, struct record *ret)
 {
-	struct id_search s = {.m = b->copy.manifest, .found = ret};
-	struct record top;
+	char found[PATH_MAX];
+	struct search s = {.m = b->copy.manifest, .wanted = ret, .path = found};
 
-	return b->state.base == 0 && id_at(b, path, strlen(path), &s.id) == 0 &&
-	       manifest_find(s.m, 0, "", &top) &&
-	       manifest_each(s.m, top.sum, id_search, &s) == EEXIST;
+	return b->state.base == 0 && id_at(b, path, strlen(path), &s.id) == 0 && search_run(&s);
 }
 
 /* A run that follows an interrupted one finds the copy through the records of the directories above

@@ -5,9 +5,6 @@
 #include "mover/backup/state.h"
 #include "mover/side.h"
 #include "client/cmdline/times.h"
-#include "client/dfs/dfs_ext.h"
-
-#define NAME_PREFIX "backup."
 
 struct history {
 	struct kept {
@@ -143,15 +140,13 @@ history_open(struct ui *ui, const struct side *s, const char *name, char path[PA
 static int
 snapshots_take(struct ui *ui, const struct side *s, const char *id, struct history *h)
 {
-	char prefix[sizeof(NAME_PREFIX) + BACKUP_ID_SIZE];
 	struct dfs_snapshot *v = NULL;
 	uint32_t nr = 0;
 	int rc = side_snapshots(ui, s, &v, &nr);
 
-	snprintf(prefix, sizeof(prefix), NAME_PREFIX "%s", id);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++)
-		if (strncmp(v[i].name, prefix, strlen(prefix)) == 0 &&
-		    strstr(v[i].name, PARTIAL) == NULL && kept_add(h, v[i].name, 0) != 0)
+		if (snapshot_is_of(v[i].name, id) && strstr(v[i].name, PARTIAL) == NULL &&
+		    kept_add(h, v[i].name, 0) != 0)
 			rc = search_fail(ui, s, ENOMEM);
 	free(v);
 	return rc;
@@ -182,7 +177,7 @@ history_read(struct ui *ui, const struct side *s, struct history *h)
 static const char *
 time_in(const char *name)
 {
-	return name + strnlen(name, strlen(NAME_PREFIX) + BACKUP_ID_SIZE);
+	return name + strnlen(name, strlen(SNAPSHOT_PREFIX) + BACKUP_ID_SIZE);
 }
 
 static int

@@ -21,14 +21,6 @@ trees_compare(struct backup *b)
 	return dst_fail(b, rc);
 }
 
-static void
-respond(struct backup *b, const struct notes *left_out)
-{
-	b->mover->response = sides_json(&b->src, &b->dst);
-	copy_counts_add(&b->copy, b->mover->response);
-	left_out_report(b->mover, left_out);
-}
-
 /* --- --dry-run --- */
 
 static int
@@ -118,7 +110,7 @@ backup_preview(struct backup *b)
 		rc = walk_preview(b);
 	if (rc != 0)
 		return rc;
-	respond(b, &b->copy.left_out);
+	backup_respond(b, &b->copy.left_out);
 	if (b->copy.failed_nr > 0)
 		return ui_fail(
 		    b->ui, 0,
@@ -173,7 +165,7 @@ backup_check(struct backup *b)
 	dir_complete(b, (struct copy_dir){.src = b->new_top, .dst = b->dst_top, .path = ""});
 	nr = c->finding_nr + c->failed_nr;
 	snprintf(b->mover->name, sizeof(b->mover->name), "%s", b->state.name);
-	respond(b, c->manifest != NULL ? manifest_notes(c->manifest) : &c->left_out);
+	backup_respond(b, c->manifest != NULL ? manifest_notes(c->manifest) : &c->left_out);
 	if (nr == 0)
 		return 0;
 	return ui_fail(b->ui, -DER_MISMATCH,

@@ -53,10 +53,9 @@ snapshot_open(struct backup *b, daos_epoch_t epoch, struct fs *fs, struct fs_nod
 {
 	int rc = side_mount_into(b->ui, &b->src, O_RDONLY, epoch, fs);
 
-	if (rc != 0)
-		return rc;
-	rc = fs_open_path(fs, b->src.path, top);
-	return ui_fail_errno(b->ui, rc, "cannot back up %s", b->src.text);
+	return rc != 0 ? rc
+		       : ui_fail_errno(b->ui, fs_open_path(fs, b->src.path, top),
+				       "cannot back up %s", b->src.text);
 }
 
 void

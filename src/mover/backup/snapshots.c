@@ -7,24 +7,6 @@
 #include "mover/backup/backup.h"
 #include "client/lib/for_dfs.h"
 
-enum { PREFIX_SIZE = 32 };
-
-static const char *
-name_prefix(const struct backup *b, char prefix[PREFIX_SIZE])
-{
-	snprintf(prefix, PREFIX_SIZE, "backup.%s.", b->state.id);
-	return prefix;
-}
-
-static bool
-is_own(const struct backup *b, const struct dfs_snapshot *snap)
-{
-	char prefix[PREFIX_SIZE];
-
-	name_prefix(b, prefix);
-	return strncmp(snap->name, prefix, strlen(prefix)) == 0;
-}
-
 /* The snapshot has only what is stored, and this node's mount may have delayed changes. */
 static int
 source_sync(struct backup *b)
@@ -43,7 +25,7 @@ source_sync(struct backup *b)
 int
 target_take(struct backup *b)
 {
-	char prefix[PREFIX_SIZE], date[32];
+	char date[32];
 	struct timespec now;
 	struct tm tm;
 	int rc = source_sync(b);
@@ -52,8 +34,8 @@ target_take(struct backup *b)
 		return rc;
 	clock_gettime(CLOCK_REALTIME, &now);
 	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &tm));
-	snprintf(b->state.name, sizeof(b->state.name), "%s%s.%03ldZ", name_prefix(b, prefix), date,
-		 now.tv_nsec / 1000000);
+	snprintf(b->state.name, sizeof(b->state.name), SNAPSHOT_PREFIX "%s.%s.%03ldZ", b->state.id,
+		 date, now.tv_nsec / 1000000);
 	return side_snapshot_create(b->ui, &b->src, b->state.name, &b->state.target);
 }
 
@@ -89,7 +71,8 @@ source_snapshots_find(struct backup *b, bool trims, bool *ret_missing)
 	*ret_missing = needed_nr > 0;
 	/* With an old copy of the destination, a newer copy may still need them. */
 	for (uint32_t i = 0; rc == 0 && trims && !*ret_missing && i < nr; i++)
-		if (is_own(b, &v[i]) && v[i].epoch != s->base && v[i].epoch != s->target)
+		if (snapshot_is_of(v[i].name, b->state.id) && v[i].epoch != s->base &&
+		    v[i].epoch != s->target)
 			rc = side_snapshot_destroy(b->ui, &b->src, v[i].epoch);
 	free(v);
 	return rc;
@@ -121,7 +104,7 @@ destination_snapshot(struct backup *b)
 		kept_nr[is_partial]++;
 	}
 	for (uint32_t i = nr; rc == 0 && i-- > 0;)
-		if (is_own(b, &v[i]) &&
+		if (snapshot_is_of(v[i].name, b->state.id) &&
 		    (kept_nr[0] >= b->state.keep_nr ||
 		     ++kept_nr[strstr(v[i].name, PARTIAL) != NULL] > b->state.keep_nr))
 			rc = side_snapshot_destroy(b->ui, &b->dst, v[i].epoch);

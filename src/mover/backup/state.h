@@ -6,14 +6,11 @@
 
 #include "mover/copy.h"
 
-#define STATE_FILE "state.json"
-#define PARTIAL    ".partial" /* ends the name of the snapshot of an incomplete backup */
+#define STATE_FILE      "state.json"
+#define SNAPSHOT_PREFIX "backup."
+#define PARTIAL         ".partial" /* ends the name of the snapshot of an incomplete backup */
 
-enum { STATE_VERSION = 4 };
-enum {
-	BACKUP_ID_SIZE = 13,
-	BACKUP_PARTS_MAX = COPY_PARTS_MAX,
-};
+enum { STATE_VERSION = 4, BACKUP_ID_SIZE = 13 };
 
 /* The steps of a run. Each can be repeated until the next one is recorded. */
 enum backup_step {
@@ -45,10 +42,10 @@ struct backup_state {
 	daos_epoch_t target;              /* of the run that is under way; 0: none */
 	char name[DAOS_SNAPSHOT_MAX_LEN]; /* of target, or else of base */
 	enum backup_step step;
-	enum backup_doubt target_doubt;   /* from the failures of the parts that have ended */
-	char parts[BACKUP_PARTS_MAX + 1]; /* for each, '1' if it has ended, else '0' */
-	uint64_t draft;                   /* the manifest of what the destination has of target */
-	int64_t saved_s;                  /* wall-clock time */
+	enum backup_doubt target_doubt; /* from the failures of the parts that have ended */
+	char parts[COPY_PARTS_MAX + 1]; /* for each, '1' if it has ended, else '0' */
+	uint64_t draft;                 /* the manifest of what the destination has of target */
+	int64_t saved_s;                /* wall-clock time */
 	bool overdue; /* its parts have stayed away, and those of the next backup have come */
 	bool
 	    has_owners; /* in the records of the draft or the manifest; release 7 drops this flag */
@@ -73,6 +70,17 @@ static inline bool
 state_is_complete(const struct backup_state *s)
 {
 	return s->base != 0 && s->target == 0 && s->doubt == DOUBT_NONE;
+}
+
+/* Has the backup with this id, or with "" any backup, named the snapshot? */
+static inline bool
+snapshot_is_of(const char *name, const char *id)
+{
+	const size_t len = strlen(SNAPSHOT_PREFIX);
+
+	return strncmp(name, SNAPSHOT_PREFIX, len) == 0 &&
+	       strncmp(name + len, id, strlen(id)) == 0 &&
+	       (id[0] == '\0' || name[len + strlen(id)] == '.');
 }
 
 /* Return the manifest of what the destination has. */

@@ -10,8 +10,6 @@
 
 #define MANIFEST_DIR "manifest" /* in BACKUP_DIR */
 
-enum { RECORD_VERSION_SIZE = FS_VERSION_SIZE };
-
 /* It is recorded at a second site, and wherever the copy has another mode. */
 struct record_owner {
 	bool known;
@@ -28,8 +26,8 @@ struct record {
 	uint64_t size;
 	uint64_t sum; /* of a file's data or a link's target; of a directory its id */
 	struct fs_layout layout;
-	char version[RECORD_VERSION_SIZE]; /* of its object in a bucket; "": not known */
-	struct record_owner owner;         /* a record with a version has none */
+	char version[FS_VERSION_SIZE]; /* of its object in a bucket; "": not known */
+	struct record_owner owner;     /* a record with a version has none */
 };
 
 /* Records in any order. Of two with one key, the later counts. Zero-initialise. */

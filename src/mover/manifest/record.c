@@ -37,7 +37,7 @@ owner_parse(const char *text)
 void
 record_encode(struct codec_wr *w, const struct record *r)
 {
-	char owner[RECORD_VERSION_SIZE];
+	char owner[FS_VERSION_SIZE];
 	const char *text = r->owner.known ? owner : r->version;
 
 	if (r->owner.known)

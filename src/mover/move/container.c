@@ -2,8 +2,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include <daos/common.h>
-
 #include "base/hash.h"
 #include "mover/move/move.h"
 #include "mover/objects.h"

@@ -223,13 +223,12 @@ posix_create(struct moving *g, const char *label, daos_prop_t *props, uuid_t *re
 static int
 relabel(daos_handle_t poh, const char *from, const char *to)
 {
-	struct daos_prop_entry label = {.dpe_type = DAOS_PROP_CO_LABEL, .dpe_str = (char *)to};
 	daos_handle_t coh;
 	int rc = daos_cont_open(poh, from, DAOS_COO_RW, &coh, NULL, NULL);
 
 	if (rc != 0)
 		return rc;
-	rc = daos_cont_set_prop(coh, &(daos_prop_t){.dpp_nr = 1, .dpp_entries = &label}, NULL);
+	rc = cont_label_set(coh, to);
 	daos_cont_close(coh, NULL);
 	return rc;
 }
@@ -242,21 +241,18 @@ copy_create(struct moving *g)
 	struct move *m = g->move;
 	const daos_handle_t poh = m->dst.t.poh;
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN], first[DAOS_PROP_MAX_LABEL_BUF_LEN];
-	daos_prop_t *props = creation_props(g);
+	scoped_props *props = creation_props(g);
 	uuid_t uuid;
 	int rc;
 
-	if (props == NULL || m->opt->dry) {
-		daos_prop_free(props);
+	if (props == NULL || m->opt->dry)
 		return move_step(m, g->cont, props == NULL ? -DER_NOMEM : 0, "create the copy");
-	}
 	snprintf(first, sizeof(first), UNFINISHED_PREFIX "%s.%u", g->cont->uuid,
 		 m->opt->part_idx + 1);
 	dc_cont_discard(poh, first, false);
 	rc = g->cont->layout == DAOS_PROP_CO_LAYOUT_POSIX
 		 ? posix_create(g, first, props, &uuid)
 		 : daos_cont_create_with_label(poh, first, props, &uuid, NULL);
-	daos_prop_free(props);
 	if (rc == 0 && (rc = relabel(poh, first, unfinished_label(g->cont, label))) != 0) {
 		dc_cont_discard(poh, first, false);
 		if (rc == -DER_EXIST)
@@ -298,14 +294,10 @@ static bool
 is_unfinished(const struct moving *g)
 {
 	char label[DAOS_PROP_MAX_LABEL_BUF_LEN];
-	scoped_props *prop = daos_prop_alloc(1);
-	bool is = prop != NULL;
+	scoped_props *prop = NULL;
 
-	if (is)
-		prop->dpp_entries[0].dpe_type = DAOS_PROP_CO_LABEL;
-	is = is && daos_cont_query(g->dst.t.coh, NULL, prop, NULL) == 0 &&
-	     strcmp(prop->dpp_entries[0].dpe_str, unfinished_label(g->cont, label)) == 0;
-	return is &&
+	return cont_prop_get(g->dst.t.coh, DAOS_PROP_CO_LABEL, &prop) == 0 &&
+	       strcmp(prop->dpp_entries->dpe_str, unfinished_label(g->cont, label)) == 0 &&
 	       (is_private(g->dst.t.coh, ACL_AT_REST) || is_private(g->dst.t.coh, ACL_OPENING));
 }
 

@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <uuid/uuid.h>
 
 #include <daos/common.h>
@@ -64,7 +63,8 @@ relinked_get_xattr(const struct fs_node *node, const char *name, void *buf, size
 	uuid_t pool_uuid, cont_uuid;
 	int at = 0, rc = r->plain->get_xattr(node, name, buf, size);
 
-	if (rc != 0 || room == 0 || *size >= sizeof(text) || strcmp(name, DUNS_XATTR_NAME) != 0)
+	if (rc != 0 || room == 0 || name == NULL || *size >= sizeof(text) ||
+	    strcmp(name, DUNS_XATTR_NAME) != 0)
 		return rc;
 	memcpy(text, buf, *size);
 	text[*size] = '\0';
@@ -285,7 +285,7 @@ passes_run(struct moving *g, const struct fs *src)
 		if (json_array_size(findings) == 0)
 			break;
 	}
-	if (rc == 0 && json_array_size(findings) > 0) {
+	if (rc == 0) {
 		for (size_t i = 0; i < json_array_size(findings) && i < FINDINGS_SHOWN; i++) {
 			const char *what = "", *path = "";
 
@@ -301,11 +301,20 @@ passes_run(struct moving *g, const struct fs *src)
 }
 
 int
+source_mount(const struct moving *g, daos_epoch_t epoch, struct fs *ret)
+{
+	uuid_t uuid;
+
+	uuid_parse(g->cont->uuid, uuid);
+	return remote_der(g->src.remote, remote_mount(g->src.remote, g->src.id, uuid, O_RDONLY,
+						      epoch, false, ret));
+}
+
+int
 files_move(struct moving *g, daos_epoch_t epoch)
 {
 	struct relinked src = {.moving = g};
 	struct move *m = g->move;
-	uuid_t uuid;
 	int rc =
 	    g->dst.t.opened ? side_mount(m->ui, &g->dst, m->opt->dry ? O_RDONLY : O_RDWR, 0) : 0;
 
@@ -313,11 +322,10 @@ files_move(struct moving *g, daos_epoch_t epoch)
 		return move_step(m, g->cont, rc, "mount the copy");
 	if (g->dst.fs.dfs != NULL) /* the source may have changed since an earlier state */
 		g->dst.fs.dfs->ignores_protection = true;
-	uuid_parse(g->cont->uuid, uuid);
-	rc = remote_mount(g->src.remote, g->src.id, uuid, O_RDONLY, epoch, false, &src.fs);
+	rc = source_mount(g, epoch, &src.fs);
 	if (rc != 0) {
 		fs_unmount(&g->dst.fs);
-		return move_step(m, g->cont, remote_der(g->src.remote, rc), "mount it");
+		return move_step(m, g->cont, rc, "mount it");
 	}
 	src.plain = src.fs.ops;
 	src.ops = *src.plain;

@@ -21,26 +21,20 @@ ledger_label(const char *src_pool, char label[DAOS_PROP_MAX_LABEL_BUF_LEN])
 static int
 ledger_attach(daos_handle_t poh, const char *label, bool writes, struct ledger *l)
 {
-	struct daos_prop_entry *roots;
-	daos_prop_t *prop;
+	scoped_props *prop = NULL;
 	int rc =
 	    daos_cont_open(poh, label, writes ? DAOS_COO_RW : DAOS_COO_RO, &l->coh, NULL, NULL);
 
 	if (rc != 0 || !is_private(l->coh, LEDGER_ACL))
 		return rc != 0 ? rc : -DER_NO_PERM;
-	prop = daos_prop_alloc(1);
-	if (prop == NULL)
-		return -DER_NOMEM;
-	roots = &prop->dpp_entries[0];
-	roots->dpe_type = DAOS_PROP_CO_ROOTS;
-	rc = daos_cont_query(l->coh, NULL, prop, NULL);
+	rc = cont_prop_get(l->coh, DAOS_PROP_CO_ROOTS, &prop);
 	if (rc == 0) {
-		daos_obj_id_t oid = ((struct daos_prop_co_roots *)roots->dpe_val_ptr)->cr_oids[0];
+		daos_obj_id_t oid =
+		    ((struct daos_prop_co_roots *)prop->dpp_entries->dpe_val_ptr)->cr_oids[0];
 
 		oid.hi |= (uint64_t)DAOS_OT_KV_HASHED << OID_FMT_TYPE_SHIFT;
 		rc = daos_kv_open(l->coh, oid, writes ? DAOS_OO_RW : DAOS_OO_RO, &l->oh, NULL);
 	}
-	daos_prop_free(prop);
 	return rc;
 }
 

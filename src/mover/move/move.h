@@ -125,6 +125,8 @@ void pool_attrs_move(struct move *m);
 
 /* --- files.c --- */
 
+/* It reports nothing. */
+int source_mount(const struct moving *g, daos_epoch_t epoch, struct fs *ret);
 /* Make the copy of a POSIX container equal to a snapshot of the source, or with epoch 0 to its
  * present state, and verify it. A dry run counts the differences from the present state. */
 int files_move(struct moving *g, daos_epoch_t epoch);

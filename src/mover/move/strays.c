@@ -5,9 +5,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <uuid/uuid.h>
-
-#include <daos/common.h>
 
 #include "base/compare.h"
 #include "base/hash.h"
@@ -126,12 +123,8 @@ strays_find(struct moving *g, daos_epoch_t epoch)
 	struct search s = {
 	    .moving = g,
 	    .progress = g->move->ui->progress_begin(g->move->ui, cont_name(g->cont), "entries")};
-	uuid_t uuid;
-	int rc;
+	int rc = source_mount(g, g->is_live ? 0 : epoch, &s.fs);
 
-	uuid_parse(g->cont->uuid, uuid);
-	rc = remote_der(g->src.remote, remote_mount(g->src.remote, g->src.id, uuid, O_RDONLY,
-						    g->is_live ? 0 : epoch, false, &s.fs));
 	if (rc == 0) {
 		rc = named_collect(&s);
 		if (rc == 0)

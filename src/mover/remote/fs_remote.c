@@ -396,7 +396,7 @@ names_are_valid(const char *names, size_t len)
 
 /* name NULL: the list of names. */
 static int
-xattr_fetch(const struct fs_node *node, const char *name, void *buf, size_t *size)
+remote_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
 	const size_t room = *size;
 	struct remote_call c;
@@ -421,12 +421,6 @@ xattr_fetch(const struct fs_node *node, const char *name, void *buf, size_t *siz
 }
 
 static int
-remote_list_xattr(const struct fs_node *node, char *buf, size_t *size)
-{
-	return xattr_fetch(node, NULL, buf, size);
-}
-
-static int
 remote_set_xattr(const struct fs_node *node, const char *name, const void *buf, size_t size)
 {
 	const bool has_acls = child_has(node->fs, WIRE_CAP_OURS);
@@ -444,8 +438,9 @@ remote_set_xattr(const struct fs_node *node, const char *name, const void *buf, 
 static int
 remote_layout(const struct fs_node *node, const struct stat *st, struct fs_layout *ret)
 {
-	const int etag_rc =
-	    S_ISDIR(st->st_mode) ? ENODATA : xattr_fetch(node, DFS_S3_XATTR, NULL, &(size_t){0});
+	const int etag_rc = S_ISDIR(st->st_mode)
+				? ENODATA
+				: remote_get_xattr(node, DFS_S3_XATTR, NULL, &(size_t){0});
 
 	ret->ctime_ns = etag_rc == 0 ? time_ns(st->st_ctim) : 0;
 	return node_ask(node, WIRE_LAYOUT, (),
@@ -486,8 +481,7 @@ static const struct fs_ops remote_ops = {
     .punch = remote_punch,
     .next_data = remote_next_data,
     .sync = remote_sync,
-    .list_xattr = remote_list_xattr,
-    .get_xattr = xattr_fetch,
+    .get_xattr = remote_get_xattr,
     .set_xattr = remote_set_xattr,
 };
 

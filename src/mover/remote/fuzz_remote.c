@@ -130,7 +130,7 @@ file_use(const struct fs_node *file)
 	assert(ops->read(file, (struct fs_range){buf, 10, 10}) >= 0);
 	assert(ops->read(file, (struct fs_range){buf, 0, DATA_BYTES}) >= 0);
 	assert(ops->next_data(file, 5) >= 5);
-	if (ops->list_xattr(file, buf, &size) == 0)
+	if (fs_list_xattr(file, buf, &size) == 0)
 		assert(size <= DATA_BYTES && (size == 0 || buf[size - 1] == '\0'));
 	size = DATA_BYTES;
 	assert(ops->get_xattr(file, "user.a", buf, &size) != 0 || size <= DATA_BYTES);

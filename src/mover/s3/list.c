@@ -8,7 +8,6 @@
  */
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "base/bisect.h"
 #include "mover/s3/s3_internal.h"

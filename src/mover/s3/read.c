@@ -389,42 +389,27 @@ xattrs_load(const struct fs_node *node, struct codec_rd *rd)
 }
 
 static int
-bucket_list_xattr(const struct fs_node *node, char *buf, size_t *size)
-{
-	struct codec_rd rd;
-	struct xattr x;
-	size_t len = 0;
-	int rc = xattrs_load(node, &rd);
-
-	while (rc == 0 && (rc = xattr_next(&rd, &x)) == 0) {
-		if (*size != 0 && len + strlen(x.name) + 1 > *size)
-			return ERANGE;
-		if (*size != 0)
-			memcpy(buf + len, x.name, strlen(x.name) + 1);
-		len += strlen(x.name) + 1;
-	}
-	*size = len;
-	return rc == ENODATA ? 0 : rc;
-}
-
-static int
 bucket_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t *size)
 {
+	const size_t room = *size;
 	struct codec_rd rd;
 	struct xattr x;
 	int rc = xattrs_load(node, &rd);
 
-	while (rc == 0 && (rc = xattr_next(&rd, &x)) == 0) {
-		if (strcmp(x.name, name) != 0)
+	for (*size = 0; rc == 0 && (rc = xattr_next(&rd, &x)) == 0;) {
+		const size_t len = name != NULL ? x.size : strlen(x.name) + 1;
+
+		if (name != NULL && strcmp(x.name, name) != 0)
 			continue;
-		if (*size != 0 && x.size > *size)
+		if (room != 0 && *size + len > room)
 			return ERANGE;
-		if (*size != 0 && x.size != 0)
-			memcpy(buf, x.value, x.size);
-		*size = x.size;
-		break;
+		if (room != 0 && len != 0)
+			memcpy((char *)buf + *size, name != NULL ? x.value : x.name, len);
+		*size += len;
+		if (name != NULL)
+			break;
 	}
-	return rc;
+	return rc == ENODATA && name == NULL ? 0 : rc;
 }
 
 static int
@@ -464,7 +449,6 @@ const struct fs_ops s3_ops = {
     .unlink = bucket_unlink,
     .rmdir = bucket_rmdir,
     .read = bucket_read,
-    .list_xattr = bucket_list_xattr,
     .get_xattr = bucket_get_xattr,
     .store = bucket_store,
     .look = bucket_look,

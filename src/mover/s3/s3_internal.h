@@ -22,7 +22,7 @@ enum {
 	KEY_SIZE = 1025,
 	ETAG_SIZE = 128,
 	HASH_DIGITS = 32,
-	VERSION_SIZE = RECORD_VERSION_SIZE,
+	VERSION_SIZE = FS_VERSION_SIZE,
 	REFUSAL_NR = 256,          /* the last ones are kept */
 	INLINE_XATTRS_BYTES = 720, /* with the name and the rest, metadata stays below 2 KB */
 };

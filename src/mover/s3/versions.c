@@ -200,7 +200,7 @@ version_keep(char to[VERSION_SIZE], const struct s3_head *answer)
 }
 
 int
-bucket_version(const struct fs_node *dir, const char *name, char ret[RECORD_VERSION_SIZE])
+bucket_version(const struct fs_node *dir, const char *name, char ret[FS_VERSION_SIZE])
 {
 	scoped_node file = {0};
 	int rc = name != NULL ? s3_ops.open(dir, name, O_RDONLY, &file) : 0;

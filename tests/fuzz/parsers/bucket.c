@@ -133,7 +133,7 @@ object_try(const struct fs *fs)
 	if (rc == 0 && (rc = s3_ops.stat(&file, NULL, &st)) == 0)
 		must(st.st_size >= 0 && (st.st_mode & S_IFMT) != 0 &&
 		     st.st_mtim.tv_nsec < 1000000000);
-	if (rc == 0 && (rc = s3_ops.list_xattr(&file, names, &len)) == 0)
+	if (rc == 0 && (rc = fs_list_xattr(&file, names, &len)) == 0)
 		must(len <= INLINE_XATTRS_BYTES && (len == 0 || names[len - 1] == '\0'));
 	len = 1;
 	if (rc == 0)

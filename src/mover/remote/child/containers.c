@@ -5,6 +5,7 @@
 
 #include "base/compare.h"
 #include "base/ids/usage.h"
+#include "client/dfs/core/snapshots.h" /* for struct dfs_snapshot alone */
 #include "mover/backup/claim.h"
 #include "mover/remote/child/child.h"
 
@@ -80,17 +81,12 @@ op_cont_create(struct request *q)
 	return rc;
 }
 
-struct snapshot {
-	daos_epoch_t epoch;
-	char name[DAOS_SNAPSHOT_MAX_LEN];
-};
-
 /* *nr: the room, and then how many exist. The reply is written only if they fit. */
 static int
 snapshots_reply(struct request *q, daos_handle_t coh, int *nr)
 {
 	const int room = *nr;
-	struct snapshot *v = calloc(room, sizeof(*v));
+	struct dfs_snapshot *v = calloc(room, sizeof(*v));
 	daos_epoch_t *epochs = calloc(room, sizeof(*epochs));
 	char **names = calloc(room, sizeof(*names));
 	daos_anchor_t anchor = {0};
