@@ -160,18 +160,11 @@ xattrs_read(const struct attr_pair *p, const struct fs_node *node, mode_t mode, 
 	return rc == 0 && codec_wr_err(to) != 0 ? E2BIG : rc;
 }
 
-static bool
-xattr_take(const struct codec_wr *list, size_t *at, struct xattr *ret)
+static struct codec_rd
+xattrs_of(const struct codec_wr *list)
 {
-	struct codec_rd rd;
-	bool has;
-
-	if (*at == list->len)
-		return false;
-	codec_rd_init(&rd, list->base + *at, list->len - *at);
-	has = xattr_next(&rd, ret) == 0;
-	*at = list->len - codec_rd_left(&rd);
-	return has;
+	return list->len > 0 ? (struct codec_rd){list->base, list->base + list->len}
+			     : (struct codec_rd){0};
 }
 
 /* Has the list this name, and with_value also this value? */
@@ -180,7 +173,7 @@ xattrs_have(const struct codec_wr *list, const struct xattr *wanted, bool with_v
 {
 	struct xattr x;
 
-	for (size_t at = 0; xattr_take(list, &at, &x);)
+	for (struct codec_rd rd = xattrs_of(list); xattr_next(&rd, &x) == 0;)
 		if (strcmp(x.name, wanted->name) == 0)
 			return !with_value ||
 			       (x.size == wanted->size &&
@@ -219,11 +212,11 @@ xattrs_compare(const struct attr_pair *p, mode_t mode, const char *prefix)
 		rc = xattrs_read(p, p->dst, mode, &theirs);
 	if (rc != 0 && rc != ENOTSUP)
 		return rc;
-	for (size_t at = 0; xattr_take(&ours, &at, &x);)
+	for (struct codec_rd rd = xattrs_of(&ours); xattr_next(&rd, &x) == 0;)
 		if (starts_with(x.name, prefix) && !xattrs_have(&theirs, &x, true) &&
 		    !xattr_is_withheld(p, &x))
 			return EBADMSG;
-	for (size_t at = 0; xattr_take(&theirs, &at, &x);)
+	for (struct codec_rd rd = xattrs_of(&theirs); xattr_next(&rd, &x) == 0;)
 		if (prunes && starts_with(x.name, prefix) && xattr_is_extra(p, &x, &ours))
 			return EBADMSG;
 	return 0;
@@ -308,7 +301,7 @@ xattrs_prune(const struct attr_pair *p, const struct fs_file *f)
 
 	codec_wr_init(&had, XATTRS_BYTES_MAX);
 	rc = xattrs_read(p, p->dst, f->st.st_mode, &had);
-	for (size_t at = 0; xattr_take(&had, &at, &x);)
+	for (struct codec_rd rd = xattrs_of(&had); xattr_next(&rd, &x) == 0;)
 		if (rc == 0 && xattr_is_extra(p, &x, &f->xattrs) &&
 		    is_refusal(rc = fs_set_xattr(p->dst, x.name, NULL, 0)) &&
 		    starts_with(x.name, "security."))
@@ -354,7 +347,7 @@ attrs_copy(const struct attr_pair *p)
 		rc = attrs_set(p, &f.st, what & FS_OWNER);
 		what &= ~FS_OWNER;
 	}
-	for (size_t at = 0; xattr_take(&f.xattrs, &at, &x);)
+	for (struct codec_rd rd = xattrs_of(&f.xattrs); xattr_next(&rd, &x) == 0;)
 		rc = rc ?: xattr_set(p, &x);
 	codec_wr_fini(&f.xattrs);
 	return rc ?: attrs_set(p, &f.st, what);

@@ -36,13 +36,10 @@ within_source(const struct run *r, bool is_new)
 		snprintf(path, sizeof(path), "%s", r->dst.path);
 	for (len = strlen(path); len + sizeof("/..") <= sizeof(path); len += strlen("/..")) {
 		const struct stat below = st;
-		struct fs_node dir = {0};
-		int rc = fs_open_path(fs, path, &dir);
+		scoped_node dir = {0};
 
-		if (rc == 0)
-			rc = fs_stat(&dir, NULL, &st);
-		fs_close(&dir);
-		if (rc != 0 || fs_same_inode(&st, &below))
+		if (fs_open_path(fs, path, &dir) != 0 || fs_stat(&dir, NULL, &st) != 0 ||
+		    fs_same_inode(&st, &below))
 			return false;
 		if (fs_same_inode(&st, &r->source.st))
 			return true;
@@ -130,11 +127,9 @@ marker_name(const struct run *r, char marker[TEMP_NAME_SIZE])
 static int
 marker_create(struct run *r)
 {
-	const struct fs_node *dir = &r->top.dir.dst;
 	scoped_node file = {0};
-	int rc = fs_create(dir, marker_name(r, r->marker), S_IFREG | 0600, &file);
 
-	return rc;
+	return fs_create(&r->top.dir.dst, marker_name(r, r->marker), S_IFREG | 0600, &file);
 }
 
 /* The destination appears together with its marker. Another part may be faster. */
@@ -263,14 +258,13 @@ parents_restore(struct run *r)
 static int
 restored_dir_place(struct run *r)
 {
-	struct fs_node parent = {0};
+	scoped_node parent = {0};
 	const char *name = NULL;
 	int rc = side_parent_open(&r->dst, &parent, &name);
 
 	if (rc == 0)
 		rc = name[0] == '\0' ? fs_open_below(&parent, "", 0, &r->top.dir.dst)
 				     : dir_make(&r->copy, &parent, name, &r->top.dir);
-	fs_close(&parent);
 	r->top_is_copy = true;
 	return rc == 0 ? 0 : run_dst_fail(r, rc);
 }

@@ -168,7 +168,7 @@ backup_notice(struct run *r)
 	const bool is_literal =
 	    r->restores && fs_is_container(&r->src.fs); /* it brings the state too */
 	struct backup_state state = {0}, nearest;
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	char path[PATH_MAX], real[PATH_MAX];
 	bool is_top;
 	int rc;
@@ -216,7 +216,6 @@ backup_notice(struct run *r)
 		top_record_take(r, &top, &state, real + strlen(path));
 		r->version = hash_bytes(state.name, strlen(state.name), 0);
 	}
-	fs_close(&top);
 	if (rc == 0 || rc == EBADMSG) {
 		r->copy.skips_state = !is_literal && is_top;
 		r->copy.mode = r->restores ? r->copy.mode : COPY_FROM_BACKUP;
@@ -314,10 +313,9 @@ restores_link(struct run *r)
 	scoped_node dir = {0};
 	const char *name = NULL;
 	struct stat st;
-	bool is_link = r->restores && side_parent_open(&r->src, &dir, &name) == 0 &&
-		       fs_stat(&dir, name, &st) == 0 && S_ISLNK(st.st_mode);
 
-	return is_link;
+	return r->restores && side_parent_open(&r->src, &dir, &name) == 0 &&
+	       fs_stat(&dir, name, &st) == 0 && S_ISLNK(st.st_mode);
 }
 
 int

@@ -32,15 +32,6 @@ fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs
 	return FS_CALL(dir->fs, look, fs_stat(dir, e->name, &e->st), dir, e, with_data, ret);
 }
 
-struct fs_facts
-fs_facts_of(const struct fs_node *node)
-{
-	struct fs_facts facts = {0};
-
-	FS_CALL(node->fs, describe, (void)0, node, &facts);
-	return facts;
-}
-
 /* Nobody can choose a ctime, so it has all the digits that its file system keeps. */
 long
 fs_time_step(const struct fs *fs, const struct stat *st)

@@ -244,7 +244,7 @@ struct fs_ops {
 	int (*enter)(const struct fs_node *parent, struct fs_node *dir, bool recorded);
 	/* open_path() of a directory that need not exist yet. */
 	int (*open_place)(const struct fs *fs, const char *path, struct fs_node *ret);
-	void (*describe)(const struct fs_node *node, struct fs_facts *ret);
+	struct fs_facts (*describe)(const struct fs_node *node);
 	int (*layout)(const struct fs_node *node, const struct stat *st, struct fs_layout *ret);
 	/* Get the version of a name, or with NULL that which store() has given the directory. */
 	int (*version)(const struct fs_node *dir, const char *name, char ret[FS_VERSION_SIZE]);
@@ -282,7 +282,7 @@ fs_ops_of(const struct fs *fs)
 #define FS_OP(op, node, ...)     (node)->fs->ops->op(node, __VA_ARGS__)
 #define fs_open(...)             FS_OP(open, __VA_ARGS__)
 #define fs_stat(...)             FS_OP(stat, __VA_ARGS__)
-#define fs_set_attr(...)         FS_OP(set_attr, __VA_ARGS__)
+#define fs_set_attr(node, ...)   FS_CALL((node)->fs, set_attr, ENOTSUP, node, __VA_ARGS__)
 #define fs_read_link(...)        FS_OP(read_link, __VA_ARGS__)
 #define fs_rename(...)           FS_OP(rename, __VA_ARGS__)
 #define fs_unlink(...)           FS_OP(unlink, __VA_ARGS__)
@@ -308,7 +308,7 @@ int fs_create(const struct fs_node *dir, const char *name, mode_t mode, struct f
  * they describe, and with_data fetch it. One that lists types takes the listed ones from e. */
 int fs_look(const struct fs_node *dir, struct fs_entry *e, bool with_data, struct fs_node *ret);
 /* The node need not be open. */
-struct fs_facts fs_facts_of(const struct fs_node *node);
+#define fs_facts_of(node) FS_CALL((node)->fs, describe, (struct fs_facts){0}, node)
 /* Return the step in nanoseconds in which the entry keeps its times. */
 long fs_time_step(const struct fs *fs, const struct stat *st);
 /* Do the two describe one version of one file? */

@@ -50,9 +50,12 @@ container_open(const struct fs_node *dir, const char *name, int flags, struct fs
 	int rc = strcmp(name, ".") == 0 ? dfs_dup(dir->fs->dfs, dir->obj, how, &obj)
 					: lookup(dir, name, how, &obj);
 
-	if (rc != 0 || flags == O_PATH)
-		return rc != 0 ? rc : opened(dir->fs, obj, 0, ret);
-	return opened(dir->fs, obj, flags == O_DIRECTORY ? S_IFDIR : S_IFREG, ret);
+	return rc != 0 ? rc
+		       : opened(dir->fs, obj,
+				flags == O_PATH        ? 0
+				: flags == O_DIRECTORY ? S_IFDIR
+						       : S_IFREG,
+				ret);
 }
 
 static int

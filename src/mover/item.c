@@ -191,12 +191,11 @@ temp_patch(struct file_pair *pair)
 {
 	const struct fs_patch *patch = pair->item->patch;
 	const struct fs_ops *ops = patch->dir->fs->ops;
-	struct fs_node older = {0};
+	scoped_node older = {0};
 	int rc = fs_open(patch->dir, patch->name, O_RDONLY, &older);
 
 	if (rc == 0)
 		rc = ops->clone(&older, &pair->dst);
-	fs_close(&older);
 	if (rc == 0)
 		return data_patch(pair);
 	rc = fs_set_attr(&pair->dst, NULL, &(struct stat){0}, FS_SIZE);

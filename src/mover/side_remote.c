@@ -51,14 +51,13 @@ side_remote_links_refuse(struct ui *ui, const struct side *s)
 
 	for (const char *end = s->path;
 	     !s->is_root && *end != '\0' && (rc == 0 || rc == ENODATA);) {
-		struct fs_node dir = {0};
+		scoped_node dir = {0};
 
 		end = strchrnul(end + 1, '/');
 		snprintf(path, sizeof(path), "%.*s", (int)(end - s->path), s->path);
 		rc = fs_open_path(&s->fs, path, &dir);
 		if (rc == 0)
 			rc = fs_get_xattr(&dir, DUNS_XATTR_NAME, NULL, &(size_t){0});
-		fs_close(&dir);
 		if (rc == 0)
 			return ui_fail(
 			    ui, -DER_INVAL,

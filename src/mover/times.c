@@ -14,13 +14,12 @@ static int
 entry_times_copy(const struct fs_node *src, const struct fs_node *dst, const char *name,
 		 const struct stat *st, bool only_objects)
 {
-	struct fs_node node = {0};
+	scoped_node node = {0};
 	struct fs_layout layout;
 	int rc = fs_open(src, name, O_PATH, &node);
 
 	if (rc == 0)
 		rc = fs_container_ops.layout(&node, st, &layout);
-	fs_close(&node);
 	if (rc != 0 || (only_objects && layout.ctime_ns == 0))
 		return rc;
 	rc = fs_set_attr(dst, name, st, FS_TIMES);
@@ -94,7 +93,7 @@ object_restore(void *arg, uint32_t lane, uint64_t idx)
 {
 	struct rollback *r = arg;
 	const char *path = r->paths[idx], *name = path_name(path);
-	struct fs_node then = {0}, now = {0};
+	scoped_node then = {0}, now = {0};
 	struct stat was, is;
 	int rc = fs_open_above(&r->then, path, &then);
 
@@ -107,8 +106,6 @@ object_restore(void *arg, uint32_t lane, uint64_t idx)
 	if (rc == 0 && is.st_ino == was.st_ino && is.st_size == was.st_size &&
 	    time_ns(is.st_ctim) != time_ns(was.st_ctim) && time_ns(is.st_ctim) < r->end_ns)
 		rc = entry_times_copy(&then, &now, name, &was, true);
-	fs_close(&then);
-	fs_close(&now);
 	if (rc != 0 && rc != ENOENT)
 		rollback_fail(&r->walk, path, rc);
 	return r->rc;

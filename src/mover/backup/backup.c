@@ -26,26 +26,23 @@ backup_respond(struct backup *b, const struct notes *left_out)
 static int
 options_take(struct backup *b)
 {
-	const struct mover_options *opt = &b->mover->opt;
+	const struct mover_options *opt = b->opt;
 	int rc;
 
-	b->keep_nr = opt->keep_nr;
-	b->part_idx = opt->part_idx;
 	b->copy.part_nr = opt->part_nr;
 	b->full = opt->full;
-	b->force = opt->force;
 	b->copy.lane_nr = FS_LANE_NR;
 	b->copy.mode = COPY_BACKUP;
 	b->copy.skips_state = true;
 	b->copy.dst_fs = &b->dst.fs;
 	rc = copy_init(b->mover, &b->copy);
 	if (rc == 0 && opt->check &&
-	    (opt->dry || b->full || b->force || opt->accept_loss || b->keep_nr != 0))
+	    (opt->dry || b->full || b->opt->force || opt->accept_loss || b->opt->keep_nr != 0))
 		return ui_fail(b->ui, -DER_INVAL,
 			       "--check compares all data and changes nothing; leave out "
 			       "--dry-run, --full, --force, --accept-loss and --keep");
 	b->copy.parts = b->shares;
-	b->shares[b->part_idx] = true;
+	b->shares[b->opt->part_idx] = true;
 	return rc;
 }
 
@@ -113,13 +110,12 @@ static int
 nesting_refuse(struct backup *b)
 {
 	struct backup_state state;
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	char path[PATH_MAX];
 	int rc;
 
 	snprintf(path, sizeof(path), "%s", b->dst.path);
 	rc = state_find(&b->dst.fs, path, &top, &state);
-	fs_close(&top);
 	if (rc == ETIMEDOUT)
 		return dst_fail(b, rc);
 	if (rc != 0 || strcmp(path, b->dst.path) == 0 || side_leaves_mount(&b->dst, path))
@@ -163,7 +159,7 @@ destination_open(struct backup *b)
 	copy_mounts_name(&b->copy, &b->dst.mounts,
 			 "in the destination it is a mount point; the backup writes there, but "
 			 "removes only its own files");
-	if (!fs_is_container(&b->dst.fs) && b->mover->opt.keep_nr != 0) {
+	if (!fs_is_container(&b->dst.fs) && b->opt->keep_nr != 0) {
 		rc = ui_fail(
 		    b->ui, -DER_INVAL,
 		    "--keep needs a container as destination, because only that has snapshots");
@@ -234,7 +230,7 @@ loss_guard(struct backup *b)
 
 	if (s->loss_ver == b->losses.loss_ver || b->copy.action == COPY_CHECKS)
 		return 0;
-	if (!b->mover->opt.accept_loss && (rc = plan_make_live(b)) == 0) {
+	if (!b->opt->accept_loss && (rc = plan_make_live(b)) == 0) {
 		rc = manifest_reopen(b, manifest_of(s), &b->old_manifest);
 		rc = dst_fail(b, rc == ETIMEDOUT ? rc : tidy_list_lost(b));
 		plan_free(b);
@@ -303,7 +299,7 @@ destination_claim(struct backup *b)
 	if (found == 0 && uuid_compare(b->state.container, fresh.container) == 0 &&
 	    b->state.path_hash == fresh.path_hash)
 		return state_keep(b);
-	if (found == 0 && !(b->full && b->force))
+	if (found == 0 && !(b->full && b->opt->force))
 		return refuse_other_source(b);
 	if (found == 0 && !copy_is_dry(&b->copy) && (rc = lock_other_test(b)) != 0)
 		return rc;
@@ -408,8 +404,8 @@ stop_report(struct backup *b, int err)
 		    "%s is full (%s), so the backup is incomplete; give it more room%s, or add "
 		    "%s%s",
 		    dst, why, fs_is_container(&b->dst.fs) ? ", destroy its older snapshots" : "",
-		    b->force ? "--exclude"
-			     : "--force, which first removes deleted files and older versions",
+		    b->opt->force ? "--exclude"
+				  : "--force, which first removes deleted files and older versions",
 		    err == EDQUOT && fs_is_container(&b->dst.fs) ? QUOTA_ADVICE : "");
 	if (trouble != NULL)
 		return ui_fail(
@@ -458,9 +454,9 @@ backup_run(struct backup *b)
 	int rc = options_take(b);
 
 	if (rc == 0)
-		rc = side_parse(b->mover, "the source", b->mover->opt.src, false, &b->src);
+		rc = side_parse(b->mover, "the source", b->opt->src, false, &b->src);
 	if (rc == 0)
-		rc = side_parse(b->mover, "the destination", b->mover->opt.dst, false, &b->dst);
+		rc = side_parse(b->mover, "the destination", b->opt->dst, false, &b->dst);
 	b->copy.src_text = b->src.text;
 	if (rc == 0)
 		rc = source_open(b);
@@ -484,7 +480,8 @@ backup_run(struct backup *b)
 int
 mover_backup(struct mover *mover)
 {
-	struct backup b = {.mover = mover, .ui = mover->ui, .src.must_be_here = true};
+	struct backup b = {
+	    .mover = mover, .ui = mover->ui, .opt = &mover->opt, .src.must_be_here = true};
 	int rc = backup_run(&b);
 
 	if (rc != 0 && b.dst_err != 0)

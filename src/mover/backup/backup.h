@@ -17,9 +17,8 @@ struct backup {
 	struct ui *ui; /* the mover's */
 	struct side src, dst;
 	struct copy copy;
-	uint64_t keep_nr; /* 0: as in the state */
-	bool full, force;
-	uint32_t part_idx;
+	const struct mover_options *opt; /* the mover's */
+	bool full;
 	int dst_err; /* why the command has stopped, if that is still to be reported */
 
 	struct fs_node dst_top;

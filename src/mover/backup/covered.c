@@ -176,7 +176,7 @@ kept_follow(struct backup *b, const char *path, struct record *r, bool *ret_copi
 	*ret_copied = rc == 0;
 	if (rc != EEXIST && rc != ENOTDIR && rc != ENOLINK)
 		return rc;
-	if (!b->force && rc != ENOLINK) {
+	if (!b->opt->force && rc != ENOLINK) {
 		backup_fail(b, path, "keep its earlier copy under this new name", EEXIST);
 		return ENOTUNIQ;
 	}

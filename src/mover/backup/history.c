@@ -69,14 +69,13 @@ versions_search(const struct fs *fs, char *path, struct fs_node *ret_top, struct
 {
 	for (bool is_first = true;; is_first = false) {
 		char *slash = strrchr(path, '/');
-		struct fs_node dir = {0};
+		scoped_node dir = {0};
 		int rc = fs_open_place(fs, path, ret_top);
 
 		if (rc == 0)
 			rc = fs_open(ret_top, BACKUP_DIR, O_DIRECTORY, &dir);
 		if (rc == 0)
 			rc = fs_versions(fs)->read(&dir, STATE_FILE, version_take, h);
-		fs_close(&dir);
 		if (rc == ECANCELED) /* it is found */
 			return 0;
 		if (h->wanted == NULL && h->nr > 0)
@@ -155,7 +154,7 @@ snapshots_take(struct ui *ui, const struct side *s, const char *id, struct histo
 static int
 history_read(struct ui *ui, const struct side *s, struct history *h)
 {
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	char path[PATH_MAX];
 	const bool has_versions = fs_versions(&s->fs) != NULL;
 	int rc;
@@ -163,7 +162,6 @@ history_read(struct ui *ui, const struct side *s, struct history *h)
 	snprintf(path, sizeof(path), "%s", s->path);
 	rc = has_versions ? versions_search(&s->fs, path, &top, h)
 			  : state_find(&s->fs, path, &top, &h->state);
-	fs_close(&top);
 	if (fs_is_container(&s->fs) && (rc == 0 || rc == ENOENT))
 		return snapshots_take(ui, s, rc == 0 ? h->state.id : "", h);
 	if (!has_versions && rc == 0 && state_is_complete(&h->state))

@@ -14,7 +14,7 @@ trees_compare(struct backup *b)
 
 	b->copy.progress = b->ui->progress_begin(b->ui, "comparing", "files");
 	rc = tree_send(b);
-	if (rc == 0 && b->dst_top.fs != NULL && b->part_idx == 0)
+	if (rc == 0 && b->dst_top.fs != NULL && b->opt->part_idx == 0)
 		rc = tidy_run(&(struct tidy){b, TIDY_LIST});
 	if (rc == 0)
 		rc = b->copy.stopped != 0 ? b->copy.stopped : manifest_error(b->copy.manifest);
@@ -120,14 +120,6 @@ backup_preview(struct backup *b)
 
 /* --- --check --- */
 
-/* The check leaves out what the backup has left out. */
-static int
-options_adopt(struct backup *b, struct manifest *m)
-{
-	b->copy.ignore_unsupported |= notes_have(manifest_notes(m), NOTE_UNSUPPORTED);
-	return patterns_adopt(b, manifest_notes(m));
-}
-
 static int
 check_prepare(struct backup *b)
 {
@@ -144,8 +136,13 @@ check_prepare(struct backup *b)
 		    b->dst.text);
 	rc = manifest_reopen(b, s->manifest, &b->copy.manifest);
 	if (rc == 0 && b->copy.manifest != NULL &&
-	    (rc = manifest_verify(b->copy.manifest, UINT64_MAX)) == 0)
-		rc = options_adopt(b, b->copy.manifest);
+	    (rc = manifest_verify(b->copy.manifest, UINT64_MAX)) == 0) {
+		const struct notes *notes = manifest_notes(b->copy.manifest);
+
+		/* The check leaves out what the backup has left out. */
+		b->copy.ignore_unsupported |= notes_have(notes, NOTE_UNSUPPORTED);
+		rc = patterns_adopt(b, notes);
+	}
 	s->target = s->base;
 	s->base = 0;
 	return rc != 0 ? dst_fail(b, rc) : plan_make(b);

@@ -82,7 +82,7 @@ lock_wait(struct backup *b, const char *key, struct lock *lock)
 int
 lock_part(struct backup *b, struct lock *lock)
 {
-	return lock_take(b, claim_of(b->state.id, "part", b->part_idx + 1, b->copy.part_nr),
+	return lock_take(b, claim_of(b->state.id, "part", b->opt->part_idx + 1, b->copy.part_nr),
 			 PART_WAIT_MS, lock);
 }
 
@@ -115,8 +115,8 @@ lock_other_test(struct backup *b)
 int
 lock_shares(struct backup *b, bool all, struct lock *lock)
 {
-	const struct claim claim =
-	    claim_of(b->state.id, "send", all ? 0 : b->part_idx + 1, all ? 0 : b->copy.part_nr);
+	const struct claim claim = claim_of(b->state.id, "send", all ? 0 : b->opt->part_idx + 1,
+					    all ? 0 : b->copy.part_nr);
 
 	return b->copy.part_nr > 1 ? lock_take(b, claim, UINT64_MAX, lock) : 0;
 }

@@ -187,13 +187,13 @@ int
 removals_allow(struct backup *b, bool by_walk)
 {
 	struct tidy t = {b, TIDY_COUNT};
-	const int rc = by_walk && !b->force ? tidy_run(&t) : 0;
+	const int rc = by_walk && !b->opt->force ? tidy_run(&t) : 0;
 	const uint64_t file_nr = by_walk ? t.shared_nr + t.extra_nr : b->state.file_nr;
 	const uint64_t removed_nr = by_walk ? t.extra_nr : removals_count(&b->diff);
 
 	if (rc != 0)
 		return dst_fail(b, rc);
-	if (b->force || removed_nr <= file_nr / 2)
+	if (b->opt->force || removed_nr <= file_nr / 2)
 		return 0;
 	return ui_fail(b->ui, -DER_NO_PERM,
 		       "this backup would remove %" PRIu64 " of the %" PRIu64

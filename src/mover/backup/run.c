@@ -57,8 +57,8 @@ state_lock(struct backup *b, struct lock *lock)
 		return ui_fail(b->ui, -DER_BUSY, "another backup has taken over %s", b->dst.text);
 	}
 	b->state.has_owners &= fs_can(&b->dst.fs).has_account;
-	if (b->keep_nr != 0)
-		b->state.keep_nr = (uint32_t)b->keep_nr;
+	if (b->opt->keep_nr != 0)
+		b->state.keep_nr = b->opt->keep_nr;
 	return rc == 0 ? 0 : dst_fail(b, rc);
 }
 
@@ -490,7 +490,7 @@ shares_send(struct backup *b, struct turn *t, bool all)
 	lock_release(b, &lock);
 	for (uint32_t i = 0; i < b->copy.part_nr; i++) {
 		b->shares[i] = b->state.target == t->target && b->state.parts[i] == '0' &&
-			       (all || i == b->part_idx);
+			       (all || i == b->opt->part_idx);
 		any |= b->shares[i];
 	}
 	b->resumes |= all;
@@ -585,7 +585,7 @@ run_give_up(struct backup *b)
 		b->full &= b->state.base != 0;
 		run_close(&b->state, DOUBT_NAMES);
 	}
-	if (rc == 0 && b->force)
+	if (rc == 0 && b->opt->force)
 		rc = room_make(b);
 	if (rc == 0)
 		rc = state_record(b, false);
@@ -598,7 +598,7 @@ int
 backup_send(struct backup *b)
 {
 	const int attempt_nr =
-	    b->force ? ROOM_ATTEMPTS : b->state.target != 0 && b->state.step == STEP_SEND;
+	    b->opt->force ? ROOM_ATTEMPTS : b->state.target != 0 && b->state.step == STEP_SEND;
 	int rc = turns_take(b, false);
 
 	if (b->dst_err == ENOMEDIUM && !b->full) {

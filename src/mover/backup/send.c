@@ -83,7 +83,7 @@ static int
 ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 {
 	const uint64_t size = (uint64_t)item->entry->st.st_size;
-	struct fs_node was = {0}, is = {0};
+	scoped_node was = {0}, is = {0};
 	int rc = fs_open(&o->src_dir, old_name, O_RDONLY, &was);
 
 	if (rc == 0)
@@ -94,8 +94,6 @@ ranges_get(struct older *o, const struct copy_item *item, const char *old_name)
 		rc = o->patch.range_nr == 1 && o->ranges[0].rg_len == size
 			 ? ENOTSUP
 			 : sum_patch(o, item, &was, &is);
-	fs_close(&was);
-	fs_close(&is);
 	o->patch.ranges = o->ranges;
 	return rc;
 }

@@ -35,13 +35,12 @@ value_reply(struct request *q, int rc, void *bytes, size_t len)
 static int
 op_read(struct request *q)
 {
-	const uint64_t off = codec_rd_u64(&q->args);
-	const int rc = request_end(q);
+	const d_iov_t value = q->at->value;
 
-	if (rc != 0 || off > q->at->value.iov_len)
+	if (q->number > value.iov_len)
 		return EPROTO;
-	codec_wr_bytes(&q->reply, (uint8_t *)q->at->value.iov_buf + off,
-		       MIN(WIRE_DATA_MAX, q->at->value.iov_len - off));
+	codec_wr_bytes(&q->reply, (uint8_t *)value.iov_buf + q->number,
+		       MIN(WIRE_DATA_MAX, value.iov_len - q->number));
 	return 0;
 }
 
@@ -197,12 +196,9 @@ op_snapshot_indexed(struct request *q)
 static int
 op_index_destroy(struct request *q)
 {
-	const daos_epoch_t epoch = codec_rd_u64(&q->args);
 	daos_handle_t oit;
-	int rc = request_end(q);
+	int rc = daos_oit_open(q->at->coh, q->number, &oit, NULL);
 
-	if (rc == 0)
-		rc = daos_oit_open(q->at->coh, epoch, &oit, NULL);
 	if (rc != 0)
 		return rc;
 	rc = daos_cont_snap_oit_destroy(q->at->coh, oit, NULL);
@@ -213,7 +209,6 @@ op_index_destroy(struct request *q)
 /* --- objects. Each request opens its object, which costs no request to the servers. --- */
 
 struct place {
-	daos_epoch_t epoch;
 	daos_obj_id_t oid;
 	daos_key_t dkey;
 	struct objects_source source;
@@ -235,7 +230,7 @@ place_read(struct request *q)
 {
 	struct place p = {0};
 
-	wire_read(&q->args, &p.epoch, &p.oid);
+	wire_read(&q->args, &p.oid);
 	p.dkey = key_read(q);
 	return p;
 }
@@ -246,7 +241,7 @@ place_open(struct request *q, struct place *p)
 	int rc = request_end(q);
 
 	if (rc == 0)
-		rc = objects_source_init(&p->source, q->at->coh, p->epoch);
+		rc = objects_source_init(&p->source, q->at->coh, q->number);
 	if (rc == 0 && (rc = source_object_open(&p->source, p->oid, &p->obj)) != 0)
 		objects_source_fini(&p->source);
 	return rc;
@@ -269,7 +264,6 @@ anchor_reply(struct request *q, daos_anchor_t *anchor)
 static int
 op_objects(struct request *q)
 {
-	const daos_epoch_t epoch = codec_rd_u64(&q->args);
 	struct objects_source source;
 	daos_obj_id_t oids[OID_PAGE];
 	uint32_t nr = OID_PAGE;
@@ -278,7 +272,7 @@ op_objects(struct request *q)
 
 	codec_rd_bytes(&q->args, &anchor, sizeof(anchor));
 	rc = request_end(q);
-	if (rc != 0 || (rc = objects_source_init(&source, q->at->coh, epoch)) != 0)
+	if (rc != 0 || (rc = objects_source_init(&source, q->at->coh, q->number)) != 0)
 		return rc;
 	rc = source.ops->list(&source, oids, &nr, &anchor);
 	objects_source_fini(&source);
@@ -411,13 +405,13 @@ const struct child_op move_ops[] = {
     {MOVE_LIST_ATTRS, op_list_attrs, HANDLE_POOL | HANDLE_CONT},
     {MOVE_GET_ATTR, op_get_attr, HANDLE_POOL | HANDLE_CONT | OP_MORE},
     {MOVE_SNAPSHOT_INDEXED, op_snapshot_indexed, HANDLE_CONT},
-    {MOVE_INDEX_DESTROY, op_index_destroy, HANDLE_CONT | OP_MORE},
-    {MOVE_OBJECTS, op_objects, HANDLE_CONT | OP_MORE},
-    {MOVE_KEYS, op_keys, HANDLE_CONT | OP_MORE},
-    {MOVE_EXTENTS, op_extents, HANDLE_CONT | OP_MORE},
-    {MOVE_SIZE, op_size, HANDLE_CONT | OP_MORE},
-    {MOVE_FETCH, op_fetch, HANDLE_CONT | OP_MORE},
-    {MOVE_READ, op_read, HANDLE_VALUE | OP_MORE},
+    {MOVE_INDEX_DESTROY, op_index_destroy, HANDLE_CONT | OP_NUMBER},
+    {MOVE_OBJECTS, op_objects, HANDLE_CONT | OP_NUMBER | OP_MORE},
+    {MOVE_KEYS, op_keys, HANDLE_CONT | OP_NUMBER | OP_MORE},
+    {MOVE_EXTENTS, op_extents, HANDLE_CONT | OP_NUMBER | OP_MORE},
+    {MOVE_SIZE, op_size, HANDLE_CONT | OP_NUMBER | OP_MORE},
+    {MOVE_FETCH, op_fetch, HANDLE_CONT | OP_NUMBER | OP_MORE},
+    {MOVE_READ, op_read, HANDLE_VALUE | OP_NUMBER},
     {MOVE_IS_INTERNAL, op_is_internal, HANDLE_MOUNT | OP_MORE},
     {0},
 };

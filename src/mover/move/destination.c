@@ -67,9 +67,8 @@ static int
 acl_set(daos_handle_t coh, const char *entry)
 {
 	scoped_props *props = private_props(entry, 0);
-	int rc = props == NULL ? -DER_NOMEM : daos_cont_set_prop(coh, props, NULL);
 
-	return rc;
+	return props == NULL ? -DER_NOMEM : daos_cont_set_prop(coh, props, NULL);
 }
 
 /* --- finding it --- */

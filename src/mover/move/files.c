@@ -285,17 +285,17 @@ passes_run(struct moving *g, const struct fs *src)
 		if (json_array_size(findings) == 0)
 			break;
 	}
-	if (rc == 0) {
-		for (size_t i = 0; i < json_array_size(findings) && i < FINDINGS_SHOWN; i++) {
-			const char *what = "", *path = "";
+	if (rc != 0)
+		return rc;
+	for (size_t i = 0; i < json_array_size(findings) && i < FINDINGS_SHOWN; i++) {
+		const char *what = "", *path = "";
 
-			json_unpack(json_array_get(findings, i), "{s:s,s:s}", "finding", &what,
-				    "path", &path);
-			rc = move_fail(g->move, g->cont, -DER_MISMATCH,
-				       "/%s is %s in the copy, as one of %" PRIu64
-				       " entries that differ from the source",
-				       path, what, g->cont->differing_nr);
-		}
+		json_unpack(json_array_get(findings, i), "{s:s,s:s}", "finding", &what, "path",
+			    &path);
+		rc = move_fail(g->move, g->cont, -DER_MISMATCH,
+			       "/%s is %s in the copy, as one of %" PRIu64
+			       " entries that differ from the source",
+			       path, what, g->cont->differing_nr);
 	}
 	return rc;
 }

@@ -48,11 +48,10 @@ ledger_open(struct move *m)
 	if (rc == -DER_NONEXIST && m->opt->dry)
 		return 0;
 	if (rc == -DER_NONEXIST) {
-		daos_prop_t *props = private_props(LEDGER_ACL, 0);
+		scoped_props *props = private_props(LEDGER_ACL, 0);
 
 		rc = props == NULL ? -DER_NOMEM
 				   : daos_cont_create_with_label(poh, label, props, NULL, NULL);
-		daos_prop_free(props);
 		if (rc != 0 && rc != -DER_EXIST)
 			return ui_fail_der(m->ui, rc, "failed to create a container in pool %s",
 					   m->dst.t.pool);

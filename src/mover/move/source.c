@@ -74,13 +74,9 @@ source_containers(const struct source_handle *pool, uuid_t ret_pool,
 		wire_read(&rd, v[nr].pci_uuid, &v[nr].pci_label);
 	rc = v == NULL ? -DER_NOMEM : codec_rd_end(&rd);
 	free(list.iov_buf);
-	if (rc != 0) {
-		free(v);
-		return rc;
-	}
 	*ret = v;
-	*ret_nr = nr;
-	return 0;
+	*ret_nr = rc == 0 ? nr : 0;
+	return rc;
 }
 
 int

@@ -27,7 +27,7 @@ source_is_ours(const struct remote *r)
 	return (remote_hello(r)->caps & WIRE_CAP_OURS) != 0;
 }
 
-/* Get the pool's uuid and its containers. The caller frees *ret. */
+/* Get the pool's uuid and its containers. Free *ret, which must be NULL, in every case. */
 int source_containers(const struct source_handle *pool, uuid_t ret_pool,
 		      struct daos_pool_cont_info **ret, uint64_t *ret_nr);
 int source_query(const struct source_handle *cont, struct source_info *ret);

@@ -61,7 +61,7 @@ named_collect(struct search *s)
 	const struct daos_prop_entry *prop =
 	    daos_prop_entry_get(s->moving->props, DAOS_PROP_CO_ROOTS);
 	const struct fs_visitor visitor = {.look = entry_look, .later = fs_walk_into, .arg = s};
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	int rc = prop != NULL ? fs_open_path(&s->fs, "/", &top) : EPROTO;
 
 	for (int i = 0; rc == 0 && i < 2; i++) {
@@ -70,7 +70,6 @@ named_collect(struct search *s)
 	}
 	if (rc == 0)
 		rc = fs_walk(&top, NULL, &visitor);
-	fs_close(&top);
 	if (rc == 0)
 		qsort(s->named, s->named_nr, sizeof(*s->named), compare_u64);
 	return remote_der(s->fs.remote, rc);

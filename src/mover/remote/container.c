@@ -50,13 +50,9 @@ remote_snapshots(struct remote *r, uint64_t cont, struct dfs_snapshot **ret, uin
 	for (uint32_t i = 0; v != NULL && i < nr; i++)
 		wire_read(&c.reply, &v[i].epoch, &v[i].name);
 	rc = remote_call_end_der(&c, rc == 0 && v == NULL ? ENOMEM : rc);
-	if (rc != 0) {
-		free(v);
-		return rc;
-	}
 	*ret = v;
-	*ret_nr = nr;
-	return 0;
+	*ret_nr = rc == 0 ? nr : 0;
+	return rc;
 }
 
 int

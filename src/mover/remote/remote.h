@@ -98,7 +98,7 @@ int remote_cont_open(struct remote *r, uint64_t pool, const char *name, unsigned
 		     uint64_t *ret_cont, uuid_t ret_uuid);
 /* The child keeps a handle until all that was opened through it is released too. */
 int remote_release(struct remote *r, uint64_t handle);
-/* The caller frees the list, which begins with the oldest. */
+/* The list begins with the oldest. Free it in every case. */
 int remote_snapshots(struct remote *r, uint64_t cont, struct dfs_snapshot **ret, uint32_t *ret_nr);
 int remote_snapshot_create(struct remote *r, uint64_t cont, const char *name,
 			   daos_epoch_t *ret_epoch);

@@ -132,12 +132,12 @@ node_head(const struct fs_node *node)
 	return rc;
 }
 
-static void
-bucket_describe(const struct fs_node *node, struct fs_facts *ret)
+static struct fs_facts
+bucket_describe(const struct fs_node *node)
 {
 	const struct s3_head *h = &node->s3->head;
 
-	*ret = node_head(node) != 0
+	return node_head(node) != 0
 		   ? (struct fs_facts){.unknown = ~0}
 		   : (struct fs_facts){h->unknown, hash_bytes(h->etag, strlen(h->etag), 0),
 				       h->is_ours, h->is_later};
@@ -221,7 +221,7 @@ static int
 head_find(const struct fs_node *dir, const char *name, struct s3_head *ret)
 {
 	struct s3 *s3 = dir->fs->s3;
-	struct fs_node node = {0};
+	scoped_node node = {0};
 	char key[KEY_SIZE];
 	int rc;
 
@@ -230,7 +230,6 @@ head_find(const struct fs_node *dir, const char *name, struct s3_head *ret)
 			 ?: node_head(&node);
 		if (rc == 0)
 			*ret = node.s3->head;
-		fs_close(&node);
 		return rc;
 	}
 	rc = key_find(dir, name, key);
@@ -299,12 +298,11 @@ static int
 bucket_open_path(const struct fs *fs, const char *path, struct fs_node *ret)
 {
 	struct stat st = {.st_mode = S_IFDIR};
-	struct fs_node root = {0};
+	scoped_node root = {0};
 	int rc = bucket_open_place(fs, "/", &root);
 
 	if (rc == 0 && path[1] != '\0')
 		rc = fs_stat_below(&root, path + 1, &st);
-	fs_close(&root);
 	if (rc != 0)
 		return rc;
 	return S_ISDIR(st.st_mode) ? bucket_open_place(fs, path, ret) : ENOTDIR;
@@ -412,12 +410,6 @@ bucket_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t
 	return rc == ENODATA && name == NULL ? 0 : rc;
 }
 
-static int
-bucket_set_attr(const struct fs_node *node, const char *name, const struct stat *st, int what)
-{
-	return ENOTSUP;
-}
-
 static const char *
 bucket_reason(int err)
 {
@@ -444,7 +436,6 @@ const struct fs_ops s3_ops = {
     .close = bucket_close,
     .list = bucket_list,
     .stat = bucket_stat,
-    .set_attr = bucket_set_attr,
     .read_link = bucket_read_link,
     .unlink = bucket_unlink,
     .rmdir = bucket_rmdir,
@@ -504,7 +495,7 @@ s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 {
 	struct ui *ui = mover->ui;
 	char path[PATH_MAX], *why;
-	struct fs_node top = {0};
+	scoped_node top = {0};
 	int rc;
 
 	*ret = (struct fs){.ops = &s3_ops, .s3 = calloc(1, sizeof(struct s3))};
@@ -533,7 +524,6 @@ s3_open(const struct mover *mover, const char *url, bool write, struct fs *ret)
 	rc = bucket_open_place(ret, path, &top);
 	if (rc == 0)
 		rc = prefix_probe(ret->s3, top.s3->key, true);
-	fs_close(&top);
 	/* A bucket may give its objects to those who may not list it. */
 	if (rc == EACCES && !write && path[1] != '\0' &&
 	    object_head(ret->s3, path + 1, &(struct s3_head){0}) == 0) {

@@ -93,7 +93,7 @@ states_try(const struct fs *fs)
 	int nr = 0, rc = fs_open_place(fs, "/" BACKUP_DIR, &dir);
 
 	if (rc == 0)
-		rc = s3_versions_read(&dir, STATE_FILE, state_count, &nr);
+		rc = s3_versions.read(&dir, STATE_FILE, state_count, &nr);
 	fs_close(&dir);
 	return rc == 0 && nr == 2 ? 0 : EPROTO;
 }

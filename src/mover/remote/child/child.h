@@ -83,24 +83,27 @@ struct child;
 
 struct request {
 	struct codec_rd args;
-	struct codec_wr reply;   /* it is sent only with status 0 */
-	struct handle *at;       /* the first argument, if the operation begins with a handle, */
-	char name[NAME_MAX + 1]; /* and with OP_NAME the second */
+	struct codec_wr reply; /* it is sent only with status 0 */
+	struct handle *at;     /* the first argument, if the operation begins with a handle */
+	char name[NAME_MAX + 1];
+	uint64_t number; /* an offset or an epoch */
+	size_t len;      /* also of data */
+	const void *data;
 	const struct extras *extras;
 	struct child *child;
 	struct handle *held[REQUEST_HANDLES_MAX];
 	uint32_t held_nr;
 };
 
-enum { OP_NAME = 32, OP_MORE = 64 };
+/* What follows the handle of a request, in this order: the fields of these names. With OP_MORE the
+ * operation reads further arguments, and calls request_end(). */
+enum { OP_NAME = 32, OP_NUMBER = 64, OP_LEN = 128, OP_DATA = 256, OP_MORE = 512 };
 
 /* fn returns the status: 0, an errno value or -DER_*. Several threads call it at once. */
 struct child_op {
 	uint32_t op;
 	int (*fn)(struct request *q);
-	/* The kinds of the handle with which it begins, and OP_NAME if a name follows. With
-	 * OP_MORE, fn reads further arguments and calls request_end(). */
-	unsigned takes;
+	unsigned takes; /* the kinds of its first handle, if any, and OP_* */
 };
 
 /* Tables end with {0}. */

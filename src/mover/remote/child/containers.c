@@ -140,10 +140,7 @@ op_snapshot_create(struct request *q)
 static int
 op_snapshot_destroy(struct request *q)
 {
-	const daos_epoch_t epoch = codec_rd_u64(&q->args);
-	const int rc = request_end(q);
-
-	return rc != 0 ? rc : snapshot_destroy(q->at->coh, epoch);
+	return snapshot_destroy(q->at->coh, q->number);
 }
 
 static int
@@ -163,12 +160,8 @@ op_claim(struct request *q)
 static int
 op_claim_release(struct request *q)
 {
-	char name[LOCK_NAME_SIZE];
-	int rc = request_read(q, &name);
-
-	if (rc == 0)
-		claim_release(q->at->coh, name);
-	return rc;
+	claim_release(q->at->coh, q->name);
+	return 0;
 }
 
 static int
@@ -202,9 +195,9 @@ const struct child_op container_ops[] = {
     {WIRE_CONT_CREATE, op_cont_create, HANDLE_POOL | OP_MORE},
     {WIRE_SNAPSHOTS, op_snapshots, HANDLE_CONT},
     {WIRE_SNAPSHOT_CREATE, op_snapshot_create, HANDLE_CONT | OP_MORE},
-    {WIRE_SNAPSHOT_DESTROY, op_snapshot_destroy, HANDLE_CONT | OP_MORE},
+    {WIRE_SNAPSHOT_DESTROY, op_snapshot_destroy, HANDLE_CONT | OP_NUMBER},
     {WIRE_MOUNT, op_mount, HANDLE_CONT | OP_MORE},
     {WIRE_CLAIM, op_claim, HANDLE_CONT | OP_MORE},
-    {WIRE_CLAIM_RELEASE, op_claim_release, HANDLE_CONT | OP_MORE},
+    {WIRE_CLAIM_RELEASE, op_claim_release, HANDLE_CONT | OP_NAME},
     {0},
 };

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "mover/remote/child/child.h"
 #include "client/dfs/core/space.h" /* for struct dfs_charged alone */
 #include "client/dfs/dfs_ext.h"    /* for struct dfs_new alone */
@@ -40,7 +41,7 @@ node_release(struct handle *h)
 	return dfs_release(h->obj);
 }
 
-/* Take obj if it has the type; 0 is any.   */
+/* Take obj if it has the type; 0 is any. */
 static int
 node_reply(struct request *q, dfs_obj_t *obj, mode_t type)
 {
@@ -102,14 +103,11 @@ blocks_end(const struct codec_wr *data, size_t at, bool are_zero)
 static int
 op_read_sparse(struct request *q)
 {
-	const uint64_t off = codec_rd_u64(&q->args);
-	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
-	int rc = request_end(q);
 	struct codec_wr data;
+	int rc;
 
 	codec_wr_init(&data, WIRE_BODY_MAX);
-	if (rc == 0)
-		rc = data_append(&data, q->at->dfs, q->at->obj, off, len);
+	rc = data_append(&data, q->at->dfs, q->at->obj, q->number, q->len);
 	for (size_t at = 0; rc == 0 && at < data.len;) {
 		const size_t begin = blocks_end(&data, at, true),
 			     end = blocks_end(&data, begin, false);
@@ -125,41 +123,30 @@ op_read_sparse(struct request *q)
 static int
 op_write(struct request *q)
 {
-	const uint64_t off = codec_rd_u64(&q->args);
-	size_t len;
-	const void *data = wire_rd_rest(&q->args, &len);
-	const int rc = request_end(q);
-
-	return rc != 0 ? rc : data_write(q->at->dfs, q->at->obj, off, data, len);
+	return data_write(q->at->dfs, q->at->obj, q->number, q->data, q->len);
 }
 
 /* dfs_punch() would shorten a file whose end is in the range. */
 static int
 op_zero(struct request *q)
 {
-	const uint64_t off = codec_rd_u64(&q->args);
-	const size_t len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
-	int rc = request_end(q);
-	void *zeros;
+	CLEANUP(freep)
+	void *zeros = NULL;
 
-	if (rc != 0 || q->extras->zero != NULL)
-		return rc != 0 ? rc : q->extras->zero(q->at->dfs, q->at->obj, off, len, false);
-	zeros = calloc(1, len + 1);
-	rc = zeros == NULL ? ENOMEM : data_write(q->at->dfs, q->at->obj, off, zeros, len);
-	free(zeros);
-	return rc;
+	if (q->extras->zero != NULL)
+		return q->extras->zero(q->at->dfs, q->at->obj, q->number, q->len, false);
+	q->data = zeros = calloc(1, q->len + 1);
+	return zeros == NULL ? ENOMEM : op_write(q);
 }
 
 static int
 op_next_data(struct request *q)
 {
-	daos_off_t off = codec_rd_u64(&q->args);
-	int rc = request_end(q);
+	daos_off_t off = q->number;
+	const int rc = q->extras->seek == NULL
+			   ? chunks_next_data(q->at, &off)
+			   : q->extras->seek(q->at->dfs, q->at->obj, off, SEEK_DATA, &off);
 
-	if (rc == 0)
-		rc = q->extras->seek == NULL
-			 ? chunks_next_data(q->at, &off)
-			 : q->extras->seek(q->at->dfs, q->at->obj, off, SEEK_DATA, &off);
 	codec_wr_u64(&q->reply, off);
 	return rc;
 }
@@ -517,10 +504,10 @@ const struct child_op file_ops[] = {
     {WIRE_LINK, op_link, HANDLE_NODE | OP_MORE},
     {WIRE_RENAME, op_rename, HANDLE_NODE | OP_NAME | OP_MORE},
     {WIRE_REMOVE, op_remove, HANDLE_NODE | OP_NAME},
-    {WIRE_READ_SPARSE, op_read_sparse, HANDLE_NODE | OP_MORE},
-    {WIRE_WRITE, op_write, HANDLE_NODE | OP_MORE},
-    {WIRE_ZERO, op_zero, HANDLE_NODE | OP_MORE},
-    {WIRE_NEXT_DATA, op_next_data, HANDLE_NODE | OP_MORE},
+    {WIRE_READ_SPARSE, op_read_sparse, HANDLE_NODE | OP_NUMBER | OP_LEN},
+    {WIRE_WRITE, op_write, HANDLE_NODE | OP_NUMBER | OP_DATA},
+    {WIRE_ZERO, op_zero, HANDLE_NODE | OP_NUMBER | OP_LEN},
+    {WIRE_NEXT_DATA, op_next_data, HANDLE_NODE | OP_NUMBER},
     {WIRE_SYNC, op_sync, HANDLE_NODE},
     {WIRE_LIST_XATTR, op_list_xattr, HANDLE_NODE},
     {WIRE_GET_XATTR, op_get_xattr, HANDLE_NODE | OP_NAME},

@@ -205,8 +205,7 @@ op_hello(struct request *q)
 static int
 op_release(struct request *q)
 {
-	const uint64_t number = codec_rd_u64(&q->args);
-	struct handle *h = request_end(q) == 0 ? handle_get(q->child, number, true) : NULL;
+	struct handle *h = handle_get(q->child, q->number, true);
 
 	return h != NULL ? handle_put(h) : EPROTO;
 }
@@ -217,12 +216,10 @@ static int
 op_invite(struct request *q)
 {
 	struct child *c = q->child;
-	int rc = request_end(q);
+	const int rc = atomic_exchange(&c->invites, true)
+			   ? EALREADY
+			   : invitation_open(&c->invitation, c, guest_serve);
 
-	if (rc == 0)
-		rc = atomic_exchange(&c->invites, true)
-			 ? EALREADY
-			 : invitation_open(&c->invitation, c, guest_serve);
 	codec_wr_uuid(&q->reply, c->invitation.id);
 	return rc;
 }
@@ -243,8 +240,8 @@ op_join(struct request *q)
 }
 
 static const struct child_op link_ops[] = {
-    {WIRE_HELLO, op_hello, OP_MORE},   {WIRE_RELEASE, op_release, OP_MORE},
-    {WIRE_PING, request_end, OP_MORE}, {WIRE_INVITE, op_invite, OP_MORE},
+    {WIRE_HELLO, op_hello, OP_MORE},   {WIRE_RELEASE, op_release, OP_NUMBER},
+    {WIRE_PING, request_end, OP_MORE}, {WIRE_INVITE, op_invite},
     {WIRE_JOIN, op_join, OP_MORE},     {0},
 };
 static const struct child_op *const op_tables[] = {link_ops, container_ops, file_ops, move_ops};
@@ -252,12 +249,18 @@ static const struct child_op *const op_tables[] = {link_ops, container_ops, file
 static int
 op_run(struct request *q, const struct child_op *op)
 {
-	const unsigned kinds = op->takes & ~(OP_NAME | OP_MORE);
+	const unsigned kinds = op->takes & (OP_NAME - 1);
 
 	if (kinds != 0 && (q->at = request_handle(q, kinds)) == NULL)
 		return EPROTO;
 	if (op->takes & OP_NAME)
 		wire_read(&q->args, &q->name);
+	if (op->takes & OP_NUMBER)
+		q->number = codec_rd_u64(&q->args);
+	if (op->takes & OP_LEN)
+		q->len = codec_rd_varint_max(&q->args, WIRE_DATA_MAX);
+	if (op->takes & OP_DATA)
+		q->data = wire_rd_rest(&q->args, &q->len);
 	return (op->takes & OP_MORE) == 0 && request_end(q) != 0 ? EPROTO : op->fn(q);
 }
 
