@@ -20,21 +20,23 @@ attr_fetch(const void *owner, const char *name, d_iov_t *ret)
 {
 	enum { SPARE_BYTES = 4096 };
 	const struct attr_owner *o = owner;
+	size_t *size = &ret->iov_len;
+	void *buf;
 	int rc;
 
 	*ret = (d_iov_t){0};
 	do {
 		ret->iov_buf_len = ret->iov_len += SPARE_BYTES;
 		free(ret->iov_buf);
-		ret->iov_buf = calloc(1, ret->iov_len + 1);
-		if (ret->iov_buf == NULL)
+		ret->iov_buf = buf = calloc(1, ret->iov_len + 1);
+		if (buf == NULL)
 			return -DER_NOMEM;
 		if (name == NULL)
-			rc = (o->is_pool ? daos_pool_list_attr : daos_cont_list_attr)(
-			    o->h, ret->iov_buf, &ret->iov_len, NULL);
+			rc = o->is_pool ? daos_pool_list_attr(o->h, buf, size, NULL)
+					: daos_cont_list_attr(o->h, buf, size, NULL);
 		else
-			rc = (o->is_pool ? daos_pool_get_attr : daos_cont_get_attr)(
-			    o->h, 1, &name, &ret->iov_buf, &ret->iov_len, NULL);
+			rc = o->is_pool ? daos_pool_get_attr(o->h, 1, &name, &buf, size, NULL)
+					: daos_cont_get_attr(o->h, 1, &name, &buf, size, NULL);
 	} while (rc == 0 && ret->iov_len > ret->iov_buf_len);
 	return rc;
 }
