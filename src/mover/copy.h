@@ -436,9 +436,10 @@ struct copy_top {
 	const struct fs_entry *only; /* NULL: all entries of dir */
 	const char *only_dst_name;
 };
-/* Start a thread of the copy, with its lane_nr buffers. After an error there are none. */
-int copy_thread_start(const struct copy *c, void *(*fn)(void *), void *arg, pthread_t *ret,
-		      uint8_t **ret_buf);
+/* Call work() in up to nr threads, each with lane_nr buffers, and watch() now and then until they
+ * have ended. An error means that none could start. */
+int copy_threads_run(struct copy *c, uint32_t nr, void (*work)(void *arg, uint8_t *buf),
+		     void (*watch)(void *arg), void *arg);
 /* Returns when all is copied or reported. An error means that it could not begin. */
 int tree_copy(struct copy *c, struct copy_top *top);
 

@@ -56,9 +56,8 @@ struct fs_traits {
 	bool lists_types;
 	bool is_far;          /* others control it, and a request takes long */
 	bool has_exact_times; /* else see fs_time_step() */
-	bool has_account; /* which may own all entries, so that a manifest must record their owners
-			   */
-	bool has_mounts;  /* its paths are those of this process */
+	bool has_account;     /* it may own all entries, so a manifest records their owners */
+	bool has_mounts;      /* its paths are those of this process */
 	uint32_t lane_nr;
 	uint32_t thread_nr;   /* where threads mostly wait: their default; else 0 */
 	uint64_t whole_bytes; /* the largest file that store() takes */

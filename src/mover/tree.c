@@ -16,18 +16,18 @@
  * directory gets its attributes when the last reference goes, because nothing changes it then.
  */
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/eventfd.h>
+#include <sys/param.h>
 
-#include "base/os/compat.h"
 #include "base/hash.h"
 #include "base/htable.h"
 #include "base/list.h"
 #include "mover/copy.h"
 #include "mover/side.h"
 #include "client/lib/for_dfs.h"
-#include "runtime/os_clock.h"
 
 enum {
 	TICK_MS = 250,
@@ -80,9 +80,10 @@ struct tree {
 	struct dir top_dir;
 	struct stat dst_st;  /* of the top */
 	enum copy_mode mode; /* of the copy, outside of the backups below the top */
+	uint64_t tick_nr, total_nr, total_bytes; /* of the caller's thread */
 
 	pthread_mutex_t lock; /* guards the rest */
-	pthread_cond_t work, end;
+	pthread_cond_t work;
 	struct job *jobs;
 	struct dir *backups; /* that have been put aside */
 	_Atomic bool ended;
@@ -91,7 +92,6 @@ struct tree {
 
 struct worker {
 	struct tree *tree;
-	pthread_t thread;
 	uint8_t *buf;
 	struct dir *dir;  /* of the page */
 	bool is_recorded; /* the page comes from the manifest */
@@ -248,7 +248,6 @@ walk_end(struct tree *t, struct dir *top)
 	} else {
 		t->ended = true;
 		pthread_cond_broadcast(&t->work);
-		pthread_cond_signal(&t->end);
 	}
 	pthread_mutex_unlock(&t->lock);
 	if (next != NULL)
@@ -761,10 +760,10 @@ entry_job_run(struct worker *w, struct entry_job *j)
 	free(j);
 }
 
-static void *
-worker_run(void *arg)
+static void
+worker_run(void *arg, uint8_t *buf)
 {
-	struct worker *w = arg;
+	struct worker *w = &(struct worker){.tree = arg, .buf = buf};
 	struct job *job;
 
 	while ((job = job_pop(w->tree)) != NULL) {
@@ -776,89 +775,111 @@ worker_run(void *arg)
 			page_copy(w, dir);
 		dir_put(w->tree, dir);
 	}
+}
+
+struct thread {
+	pthread_t id;
+	void (*work)(void *arg, uint8_t *buf);
+	void *arg;
+	uint8_t *buf;
+	int end_fd; /* counts the threads that have ended */
+};
+
+static void *
+thread_run(void *arg)
+{
+	const struct thread *t = arg;
+
+	t->work(t->arg, t->buf);
+	eventfd_write(t->end_fd, 1);
 	return NULL;
 }
 
 int
-copy_thread_start(const struct copy *c, void *(*fn)(void *), void *arg, pthread_t *ret,
-		  uint8_t **ret_buf)
+copy_threads_run(struct copy *c, uint32_t nr, void (*work)(void *arg, uint8_t *buf),
+		 void (*watch)(void *arg), void *arg)
 {
-	int rc;
+	struct pollfd end = {.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), .events = POLLIN};
+	struct thread threads[MOVER_THREADS_MAX];
+	uint32_t started = 0;
+	int rc = end.fd < 0 ? errno : 0;
 
 	/* libdfs frees the files that this thread has removed only while this thread calls it. */
 	if (c->makes_room)
 		(void)dc_later_wait(0);
-	*ret_buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)c->lane_nr * FS_BUFFER_BYTES);
-	rc = *ret_buf == NULL ? ENOMEM : pthread_create(ret, NULL, fn, arg);
-	if (rc != 0)
-		free(*ret_buf);
-	return rc;
+	while (rc == 0 && started < MIN(nr, MOVER_THREADS_MAX)) {
+		struct thread *t = &threads[started];
+
+		*t = (struct thread){.work = work, .arg = arg, .end_fd = end.fd};
+		t->buf = aligned_alloc(FS_BUFFER_BYTES, (size_t)c->lane_nr * FS_BUFFER_BYTES);
+		rc = t->buf == NULL ? ENOMEM : pthread_create(&t->id, NULL, thread_run, t);
+		if (rc == 0)
+			started++;
+		else
+			free(t->buf);
+	}
+	for (eventfd_t ended = 0, more; ended < started; watch(arg))
+		if (poll(&end, 1, TICK_MS) > 0 && eventfd_read(end.fd, &more) == 0)
+			ended += more;
+	for (uint32_t i = 0; i < started; i++) {
+		pthread_join(threads[i].id, NULL);
+		free(threads[i].buf);
+	}
+	close_fdp(&end.fd);
+	progress_clear(&c->progress);
+	return started > 0 ? 0 : rc;
 }
 
 /* --- the caller's thread: totals and progress --- */
 
-struct totals {
-	struct tree *tree;
-	uint64_t nr, bytes;
-};
-
 static int
 count_entry(const struct fs_level *l, struct fs_entry *e)
 {
-	struct totals *totals = l->visitor->arg;
-	struct copy *c = totals->tree->copy;
+	struct tree *t = l->visitor->arg;
+	struct copy *c = t->copy;
 
-	if (totals->tree->ended)
+	if (t->ended)
 		return ECANCELED;
 	if (fs_stat(&l->dir, e->name, &e->st) != 0 ||
 	    copy_omits(c, l->path, e->name, S_ISDIR(e->st.st_mode)) != OMIT_NOT ||
 	    (!S_ISDIR(e->st.st_mode) && (c->pass == PASS_DIRS || !entry_has_part(c, l->path, e))))
 		return 0;
-	totals->bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
-	return ++totals->nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
+	t->total_bytes += S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0;
+	return ++t->total_nr % FS_PAGE_NR == 0 || S_ISDIR(e->st.st_mode) ? FS_LATER : 0;
 }
 
 /* The copy reports what cannot be read. */
 static int
 count_later(const struct fs_level *l, const struct fs_entry *e)
 {
-	const struct totals *totals = l->visitor->arg;
+	const struct tree *t = l->visitor->arg;
 
-	copy_progress(totals->tree->copy, 0, 0);
+	copy_progress(t->copy, 0, 0);
 	return S_ISDIR(e->st.st_mode) && fs_walk_into(l, e) == ECANCELED ? ECANCELED : 0;
 }
 
 static void
-count(struct totals *totals)
+count(struct tree *t)
 {
-	const struct copy_top *top = totals->tree->top;
-	const struct fs_visitor visitor = {
-	    .look = count_entry, .later = count_later, .arg = totals};
+	const struct copy_top *top = t->top;
+	const struct fs_visitor visitor = {.look = count_entry, .later = count_later, .arg = t};
 
 	if (top->only != NULL) {
-		totals->nr = 1;
-		totals->bytes = (uint64_t)top->only->st.st_size;
+		t->total_nr = 1;
+		t->total_bytes = (uint64_t)top->only->st.st_size;
 	} else if (!fs_can(top->dir.src.fs).lists_types) { /* counting would double the requests */
 		fs_walk(&top->dir.src, NULL, &visitor);
 	}
 }
 
 static void
-watch(struct tree *t)
+watch(void *arg)
 {
-	struct totals totals = {.tree = t};
+	struct tree *t = arg;
 
-	for (uint64_t tick = 1; !t->ended; tick++) {
-		const struct timespec until = os_clock_after(CLOCK_MONOTONIC, TICK_MS * 1000000L);
-
-		pthread_mutex_lock(&t->lock);
-		if (!t->ended)
-			pthread_cond_timedwait(&t->end, &t->lock, &until);
-		pthread_mutex_unlock(&t->lock);
-		if (tick == COUNT_AFTER_TICKS && t->copy->progress.out != NULL)
-			count(&totals);
-		copy_progress(t->copy, totals.nr, totals.bytes);
-	}
+	if (++t->tick_nr == COUNT_AFTER_TICKS && t->copy->progress.out != NULL && !t->ended)
+		count(t);
+	copy_progress(t->copy, t->total_nr, t->total_bytes);
 }
 
 int
@@ -872,41 +893,26 @@ tree_copy(struct copy *c, struct copy_top *top)
 	    .lock = PTHREAD_MUTEX_INITIALIZER,
 	    .work = PTHREAD_COND_INITIALIZER,
 	};
-	struct worker *workers = calloc(c->thread_nr, sizeof(*workers));
-	int rc = workers == NULL ? ENOMEM : 0;
-	uint32_t started = 0;
+	int rc = top->dir.dst.fs != NULL ? fs_stat(&top->dir.dst, NULL, &t.dst_st) : 0;
 
-	if (rc == 0 && top->dir.dst.fs != NULL)
-		rc = fs_stat(&top->dir.dst, NULL, &t.dst_st);
 	if (top->only == NULL)
 		top_enter(c, &t.top_dir.pair);
-	cond_init_monotonic(&t.end);
 	htable_init(&t.inodes);
-	while (rc == 0 && started < (top->only != NULL ? 1 : c->thread_nr)) {
-		struct worker *w = &workers[started];
-
-		w->tree = &t;
-		rc = copy_thread_start(c, worker_run, w, &w->thread, &w->buf);
-		started += rc == 0;
-	}
-	if (started > 0) {
+	if (rc == 0) {
 		if (top->only != NULL)
 			entry_push(&t, &t.top_dir, top->only, &(struct fs_node){0});
 		else
 			page_push(&t, &t.top_dir);
 		dir_put(&t, &t.top_dir);
-		watch(&t);
+		rc = copy_threads_run(c, top->only != NULL ? 1 : c->thread_nr, worker_run, watch,
+				      &t);
 	}
-	for (uint32_t i = 0; i < started; i++) {
-		pthread_join(workers[i].thread, NULL);
-		free(workers[i].buf);
-	}
-	progress_clear(&c->progress);
+	if (top->only != NULL) /* its job is left if no thread has started */
+		free(t.jobs);
 	json_decref(t.top_dir.folded);
 	json_decref(t.top_dir.recorded);
 	top->dir = t.top_dir.pair; /* with the state of its listing */
 	htable_walk(&t.inodes, inode_destroy, &t.inodes);
 	htable_fini(&t.inodes);
-	free(workers);
-	return started > 0 ? 0 : rc;
+	return rc;
 }

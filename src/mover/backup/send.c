@@ -7,12 +7,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 
 #include "mover/backup/backup.h"
-#include "runtime/os_clock.h"
-
-enum { TICK_NS = 250000000 };
 
 /* Changes that belong to one file. */
 struct file_changes {
@@ -32,7 +28,6 @@ struct sender {
 
 struct worker {
 	struct sender *sender;
-	pthread_t thread;
 	uint8_t *buf;
 	struct file_changes *batch;
 	struct cursor cursors[FS_LANE_NR];
@@ -237,11 +232,11 @@ batch_lane(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
-static void *
-worker_run(void *arg)
+static void
+worker_run(void *arg, uint8_t *buf)
 {
-	struct worker *w = arg;
-	struct sender *s = w->sender;
+	struct sender *s = arg;
+	struct worker *w = &(struct worker){.sender = s, .buf = buf};
 	uint64_t first;
 
 	while ((first = atomic_fetch_add(&s->next, s->batch_nr)) < s->group_nr) {
@@ -255,7 +250,6 @@ worker_run(void *arg)
 	}
 	for (uint32_t i = 0; i < FS_LANE_NR; i++)
 		cursor_close(&w->cursors[i]);
-	return NULL;
 }
 
 static int
@@ -306,37 +300,11 @@ groups_make(struct sender *s)
 }
 
 static void
-worker_join(struct worker *w)
+watch(void *arg)
 {
-	struct timespec until;
+	const struct sender *s = arg;
 
-	do {
-		copy_progress(&w->sender->b->copy, w->sender->name_nr, 0);
-		until = os_clock_after(CLOCK_REALTIME, TICK_NS);
-	} while (pthread_timedjoin_np(w->thread, NULL, &until) == ETIMEDOUT);
-	free(w->buf);
-}
-
-static int
-workers_run(struct sender *s)
-{
-	const uint64_t nr = MIN(s->b->copy.thread_nr, s->group_nr);
-	struct worker *workers = calloc(nr, sizeof(*workers));
-	int rc = workers == NULL ? ENOMEM : 0;
-	uint64_t started = 0;
-
-	while (rc == 0 && started < nr) {
-		struct worker *w = &workers[started];
-
-		w->sender = s;
-		rc = copy_thread_start(&s->b->copy, worker_run, w, &w->thread, &w->buf);
-		started += rc == 0;
-	}
-	for (uint64_t i = 0; i < started; i++)
-		worker_join(&workers[i]);
-	progress_clear(&s->b->copy.progress);
-	free(workers);
-	return started > 0 ? 0 : rc;
+	copy_progress(&s->b->copy, s->name_nr, 0);
 }
 
 int
@@ -352,7 +320,8 @@ changes_send(struct backup *b)
 	if (rc == 0)
 		groups_make(&s);
 	if (s.group_nr > 0)
-		rc = workers_run(&s);
+		rc = copy_threads_run(&b->copy, (uint32_t)MIN(b->copy.thread_nr, s.group_nr),
+				      worker_run, watch, &s);
 	free(s.names);
 	free(s.groups);
 	return rc;
