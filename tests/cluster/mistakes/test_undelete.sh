@@ -101,7 +101,8 @@ undeleted_links() {
 	daos container undelete tank linked
 	eventually touch "$mnt/link/again"
 	daos container link tank linked --path="$work/link"
-	daos container destroy --path="$work/link"
+	refusal 'give --force' daos container destroy --path="$work/link" # the mount has it open
+	daos container destroy --force --path="$work/link"
 	not test -e "$work/link"
 	daos container undelete tank linked --path="$work/link"
 	daos container query --path="$work/link" | grep linked
