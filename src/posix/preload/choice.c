@@ -1,6 +1,7 @@
 /*
  * Which reads and writes go to the servers, and which to the mount. The mount keeps what its caches
- * serve: small files, and files that are read again. Either way gives the right result.
+ * serve: small files, and files that are read again. It also serves a process that reads little.
+ * Either way gives the right result.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -103,6 +104,23 @@ reread_uses_mount(struct file *f, int fd, int flags, uint64_t off, uint64_t len)
 	if (before_kib < bytes >> 10 || !read_uses_mount(f, fd, flags, bytes))
 		return false;
 	f->shared->read_kib -= kib;
+	return true;
+}
+
+/* Connecting takes longer than the mount needs for these bytes, or for 64 small reads. With more,
+ * the mount would read far ahead of a stream that then leaves it. */
+bool
+first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len)
+{
+	constexpr size_t first_bytes = 2 << 20;
+	struct mount *m = f->mount;
+
+	if (m->dfs != NULL || !mount_keeps_files(m) ||
+	    (m->passed_bytes += MAX(len, first_bytes / 64)) > first_bytes)
+		return false;
+	/* It counts towards what the node has read of the file. */
+	reread_uses_mount(f, fd, flags, off != AT_POSITION ? off : REAL(lseek)(fd, 0, SEEK_CUR),
+			  len);
 	return true;
 }
 

@@ -122,29 +122,6 @@ may_write(const struct file *f, int fd)
 	return !kernel_uses(f) && il_before(f->shared->write_ms, IL_LEASE_MS);
 }
 
-/* The flags are read at every call: a process that shares the descriptor may change them. */
-static bool
-may_bypass(struct file *f, int fd, int flags, bool write, const struct libdfs_changes **ret_permit)
-{
-	int refused_mode = write ? O_RDONLY : O_WRONLY;
-
-	if (flags < 0 || (flags & O_PATH) != 0 || (flags & O_ACCMODE) == refused_mode ||
-	    (flags & O_ACCMODE) == O_ACCMODE)
-		return false;
-	/* Only the kernel can find the end and write there in one step. */
-	if ((flags & O_APPEND) != 0) {
-		file_disown(fd);
-		fd_table_set(fd, FD_OTHER);
-		return false;
-	}
-	if ((!write && read_uses_mount(f, fd, flags, f->size)) || file_object(f, fd) == NULL)
-		return false;
-	if (write)
-		*ret_permit = write_permit(f->mount);
-	return write ? *ret_permit != NULL && may_write(f, fd)
-		     : (f->shared->flags & IL_FILE_KERNEL_READS) == 0;
-}
-
 static uint64_t
 wall_ns(void)
 {
@@ -419,6 +396,29 @@ direct_in(uint64_t session, struct file *f, struct io *io)
 	return d.err;
 }
 
+/* The flags are read at every call: a process that shares the descriptor may change them. */
+static bool
+may_bypass(struct file *f, struct io *io)
+{
+	const int fd = io->fd, flags = io->flags, refused_mode = io->write ? O_RDONLY : O_WRONLY;
+
+	if (flags < 0 || (flags & O_PATH) != 0 || (flags & O_ACCMODE) == refused_mode ||
+	    (flags & O_ACCMODE) == O_ACCMODE)
+		return false;
+	/* Only the kernel can find the end and write there in one step. */
+	if ((flags & O_APPEND) != 0) {
+		file_disown(fd);
+		fd_table_set(fd, FD_OTHER);
+		return false;
+	}
+	if (!io->write)
+		return !read_uses_mount(f, fd, flags, f->size) &&
+		       !first_read_uses_mount(f, fd, flags, io->at, io->bytes) &&
+		       file_object(f, fd) != NULL && (f->shared->flags & IL_FILE_KERNEL_READS) == 0;
+	io->permit = file_object(f, fd) != NULL ? write_permit(f->mount) : NULL;
+	return io->permit != NULL && may_write(f, fd);
+}
+
 static bool
 mounted_io(struct file *f, struct io *io)
 {
@@ -432,10 +432,10 @@ mounted_io(struct file *f, struct io *io)
 	/* Only the owner's handles can join the mount's session. */
 	if (io->session != 0 && f->mount->info.cont[0] != '\0')
 		return false;
-	if (len <= 0 || !may_bypass(f, io->fd, io->flags, io->write, &io->permit))
+	io->bytes = len;
+	if (len <= 0 || !may_bypass(f, io))
 		return false;
 	INVARIANT(il_ino(f->obj->oid) == f->ino);
-	io->bytes = len;
 	err = direct_in(io->session, f, io);
 	/* Only dfuse knows whether this process has lost a lock with the session. */
 	if (err != 0 && as_precaution && is_fenced(f, io))

@@ -29,6 +29,7 @@ struct mount {
 	struct il_names *_Atomic names;
 	_Atomic bool lacks_names;
 	_Atomic uint32_t passed_nr; /* calls by name that have gone to the mount for lack of dfs */
+	_Atomic uint64_t passed_bytes; /* the same for reads */
 };
 
 /* An open regular file whose I/O the library does; without a mount also a directory. */
@@ -125,6 +126,9 @@ bool read_uses_mount(const struct file *f, int fd, int flags, uint64_t size);
 /* Should a read go through the mount because it repeats earlier ones? Call for every read that
  * would be direct. */
 bool repeat_uses_mount(struct file *f, int fd, int flags, int64_t off, int64_t len);
+/* Should a read go through the mount because the process has read too little for a connection to
+ * pay? off may be AT_POSITION. */
+bool first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len);
 /* May the node keep data of the file? If necessary, dfuse gets the delegation. */
 bool file_may_keep(const struct file *f, int fd);
 

@@ -4,7 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../interception/old_glibc.sh"
 
 full_tests il_system_calls
-default_tests il_random_calls il_same_calls il_reports il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts il_replaced
+default_tests il_random_calls il_same_calls il_reports il_reads_little il_untouched il_fs_type il_no_mount il_exec il_space_freed il_two_mounts il_replaced
 default_tests il_bad_input il_few_descriptors il_read_only il_mount_dies
 full_tests il_programs il_rollback il_random_calls_long il_same_calls_long il_same_calls_no_mount il_programs_ioil il_uncached il_servers_silent
 default_tests il_symbol_versions il_handles
@@ -185,6 +185,29 @@ print("libdfs" in open("/proc/self/maps").read())'
 	[ "$(under "$pil4dfs" D_IL_NO_BYPASS=0 /usr/bin/python3 -c "$connects" 400)" = True ]
 	under "$ioil" D_IL_REPORT=3 dd if=/dev/zero of=f bs=5000 count=10 status=none 2>report
 	[ "$(uniq -c report | xargs)" = "3 [libioil] Intercepting write of size 5000" ]
+}
+il_reads_little() { # only a process that reads more than a little connects, unless the node has the data
+	need_users
+	local library reads='import os, sys
+size, nr = map(int, sys.argv[2:])
+fd, whole = os.open(sys.argv[1], os.O_RDONLY), open(os.environ["WHOLE"], "rb")
+for _ in range(nr):
+    assert os.read(fd, size) == whole.read(size)
+print("libdfs" in open("/proc/self/maps").read())'
+	connects() { under "$library" D_IL_NO_BYPASS=0 WHOLE="$home1/large" /usr/bin/python3 -c "$reads" "$place/$1" "${@:2}"; }
+	as_user dd if=/dev/urandom of="$home1/large" bs=1M count=5 status=none
+	for library in "$ioil" "$pil4dfs"; do
+		as_user cp "$home1/large" "$place/large"
+		[ "$(connects large 100 64)" = False ]
+		[ "$(connects large 100 65)" = True ]
+		as_user cp "$home1/large" "$place/large"
+		[ "$(connects large $((1 << 20)) 2)" = False ]
+		as_user cp "$home1/large" "$place/large"
+		[ "$(connects large $((1 << 20)) 5)" = True ]
+	done
+	not_again() { [ "$(connects large $((1 << 20)) 5)" = False ]; }
+	eventually not_again # a file that has just changed gets no delegation
+	as_user rm "$home1/large" "$place/large"
 }
 il_untouched() { # a process that touches no container loads nothing, opens no socket and says nothing
 	need_users
