@@ -46,6 +46,7 @@ run(void *arg)
 	} parts[] = {
 	    {"superblock", superblock_make, superblock_check},
 	    {"management service", service_make, service_check},
+	    {"level 10", level_10_make, level_10_check},
 	    {"target", target_make, target_check},
 	    {"backup and news", NULL, copies_check},
 	    {"gaps and rules", NULL, groups_check},

@@ -21,10 +21,19 @@ int co_fn superblock_make(struct dev_dir *dir, struct xs *xs);
 int co_fn superblock_check(struct dev_dir *dir, struct xs *xs);
 int co_fn service_make(struct dev_dir *dir, struct xs *xs);
 int co_fn service_check(struct dev_dir *dir, struct xs *xs);
+int co_fn level_10_make(struct dev_dir *dir, struct xs *xs);
+int co_fn level_10_check(struct dev_dir *dir, struct xs *xs);
 int co_fn copies_check(struct dev_dir *dir, struct xs *xs);
 int co_fn groups_check(struct dev_dir *dir, struct xs *xs);
 int co_fn sizes_check(struct dev_dir *dir, struct xs *xs);
 int co_fn racks_check(struct dev_dir *dir, struct xs *xs);
+
+/* superblock_check() sets it, and runs first. */
+extern bool sample_has_level_10;
+
+struct raft_entry;
+/* Free what rlog_load() has returned. */
+void entries_free(struct raft_entry *entries, size_t nr);
 
 struct vos_pool;
 int co_fn stripe_make(struct vos_pool *pool);

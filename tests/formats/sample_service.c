@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "cluster/raft/rlog.h"
+#include "proto/feature.h"
 #include "proto/object/reset_defs.h"
 #include "server/engine/storage/stamps.h"
 #include "server/engine/storage/superblock_format.h"
@@ -31,6 +32,8 @@ enum { PLAIN_CEILING = 1000, PLAIN_SYS_VERSION = 12 };
 
 /* --- superblock ------------------------------------------------------------------------------ */
 
+bool sample_has_level_10;
+
 int co_fn
 superblock_make(struct dev_dir *dir, struct xs *xs)
 {
@@ -46,8 +49,8 @@ superblock_make(struct dev_dir *dir, struct xs *xs)
 	strcpy(sb->system_name, system_name);
 	sb->rank = 3;
 	sb->target_nr = 1;
-	sb->epoch_ceiling = PLAIN_CEILING + 2;
-	sb->features = SAMPLE_FEATURES | SB_HAS_CHANGED;
+	sb->epoch_ceiling = PLAIN_CEILING + 3;
+	sb->features = SAMPLE_FEATURES | SB_HAS_CHANGED | FEAT_LEVEL_10;
 	sb->changed = 750;
 	sb->whole_to = 700;
 	sb->recorded = 800;
@@ -68,11 +71,13 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 
 	check_rc(sb_open(dir, xs, &sb, &is_new), 0);
 	check(!is_new && sb->rank == 3 && sb->target_nr == 1);
+	sample_has_level_10 = sb->epoch_ceiling == PLAIN_CEILING + 3;
 	if (sb->epoch_ceiling == PLAIN_CEILING) {
 		check(sb->features == 0 && sb->mark_nr == 0);
 	} else {
-		if (sb->epoch_ceiling == PLAIN_CEILING + 2)
-			check(sb->features == (SAMPLE_FEATURES | SB_HAS_CHANGED) &&
+		if (sb->epoch_ceiling == PLAIN_CEILING + 2 || sample_has_level_10)
+			check(sb->features == (SAMPLE_FEATURES | SB_HAS_CHANGED |
+					       (sample_has_level_10 ? FEAT_LEVEL_10 : 0)) &&
 			      sb->changed == 750);
 		else
 			check(sb->epoch_ceiling == PLAIN_CEILING + 1 &&
@@ -308,7 +313,7 @@ save_snapshot(struct rlog *log)
 	return 0;
 }
 
-static void
+void
 entries_free(struct raft_entry *entries, size_t nr)
 {
 	void *last = NULL;

@@ -357,7 +357,9 @@ target_make(struct dev_dir *dir, struct xs *xs)
 	check_rc(fill_one(pool, counted, fill_counted), 0);
 	check_rc(vos_pool_index_changes(pool), 0);
 	check_rc(fill_one(pool, summed, fill_indexed), 0);
-	check_rc(vos_scrub_pos_set(pool, &(struct vos_scrub_pos){.stage = 1, .bytes = 4096}), 0);
+	check_rc(
+	    vos_scrub_pos_set(pool, &(struct vos_scrub_pos){.stage = 1, .lost = 2, .bytes = 4096}),
+	    0);
 	check_rc(vos_compact(pool, 0, true, &(bool){false}), 0); /* it stores its position */
 	check_rc(vos_cont_create(pool, copied), 0);
 	check_rc(vos_copied_set(pool, VOS_COPY_RESYNC, position_of(VOS_COPY_RESYNC)), 0);
@@ -465,6 +467,10 @@ check_position(struct vos_pool *pool, enum vos_copy_kind kind)
 static int co_fn
 check_all(struct vos_pool *pool)
 {
+	struct vos_scrub_pos scrub;
+
+	vos_scrub_pos_get(pool, &scrub);
+	check(scrub.lost == (sample_has_level_10 ? 2 : 0));
 	check_rc(check_position(pool, VOS_COPY_RESYNC), 0);
 	check_rc(check_position(pool, VOS_COPY_REBUILD), 0);
 	check_rc(vos_pool_verify(pool), 0);
