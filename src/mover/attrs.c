@@ -249,10 +249,13 @@ attrs_take(const struct attr_pair *p, struct fs_file *f)
 	if (lost != 0 && privileges_are_withheld(p))
 		copy_notice(p->copy, p->dir, p->name, "the copy gets no set-id bits" SET_ID_ADVICE);
 	codec_wr_init(&f->xattrs, XATTRS_BYTES_MAX);
+	/* The owner must be able to write until the last attribute is set. */
+	const mode_t mode = f->st.st_mode | (fs_can(p->copy->dst_fs).renames ? S_IWUSR : 0);
+
 	if (p->replaced != NULL) /* the later of two values counts */
-		rc = xattrs_read(p, p->replaced, f->st.st_mode, &f->xattrs);
+		rc = xattrs_read(p, p->replaced, mode, &f->xattrs);
 	if (rc == 0 || rc == ENOTSUP)
-		rc = xattrs_read(p, p->src, f->st.st_mode, &f->xattrs);
+		rc = xattrs_read(p, p->src, mode, &f->xattrs);
 	if (rc == ENOTSUP)
 		f->what &= ~FS_XATTRS;
 	return rc == ENOTSUP ? 0 : rc;
@@ -266,8 +269,23 @@ is_refusal(int err)
 	       err == ERANGE;
 }
 
+/* Without its ACL, an entry's mode must give nobody more than the ACL did. */
+static void
+acl_fold(const struct xattr *acl, mode_t *mode)
+{
+	struct posix_acl_xattr_entry e;
+
+	for (size_t at = sizeof(struct posix_acl_xattr_header); at + sizeof(e) <= acl->size;
+	     at += sizeof(e)) {
+		memcpy(&e, (const uint8_t *)acl->value + at, sizeof(e));
+		if ((le16toh(e.e_tag) & (ACL_USER | ACL_GROUP_OBJ | ACL_GROUP)) != 0)
+			*mode &= ~((~le16toh(e.e_perm) & 7U) *
+				   (le16toh(e.e_tag) == ACL_GROUP_OBJ ? 010 : 011));
+	}
+}
+
 static int
-xattr_set(const struct attr_pair *p, const struct xattr *x)
+xattr_set(const struct attr_pair *p, const struct xattr *x, mode_t *mode)
 {
 	int rc = 0;
 
@@ -280,6 +298,8 @@ xattr_set(const struct attr_pair *p, const struct xattr *x)
 			    "destination has there");
 	else
 		rc = fs_set_xattr(p->dst, x->name, x->value ?: "", x->size);
+	if (is_refusal(rc) && strcmp(x->name, ACL_ACCESS) == 0)
+		acl_fold(x, mode);
 	/* Without its ETag, the next copy compares the data. */
 	if (is_refusal(rc) && strcmp(x->name, ETAG_XATTR) != 0)
 		copy_unsupported(p->copy, p->dir, p->name,
@@ -348,7 +368,7 @@ attrs_copy(const struct attr_pair *p)
 		what &= ~FS_OWNER;
 	}
 	for (struct codec_rd rd = xattrs_of(&f.xattrs); xattr_next(&rd, &x) == 0;)
-		rc = rc ?: xattr_set(p, &x);
+		rc = rc ?: xattr_set(p, &x, &f.st.st_mode);
 	codec_wr_fini(&f.xattrs);
 	return rc ?: attrs_set(p, &f.st, what);
 }

@@ -239,6 +239,7 @@ inner_backup_take(struct copy *c, struct copy_dir *dir)
 	const char *notice = NULL;
 	struct backup_state state;
 	struct record top;
+	struct stat st;
 	int rc = state_load(&dir->src, &state);
 
 	if (rc == ENOTDIR || rc == ELOOP)
@@ -261,6 +262,8 @@ inner_backup_take(struct copy *c, struct copy_dir *dir)
 	r->unverified |= notice != NULL;
 	if (copy_has_records(c) && manifest_find(c->manifest, 0, "", &top))
 		(void)dir_describe(c, dir, &top);
+	if (fs_stat(&dir->src, NULL, &st) == 0) /* the copy is a backup too, and stays as closed */
+		dir->owner.mode &= st.st_mode | ~(S_IRWXG | S_IRWXO);
 	if (c->pass == PASS_DIRS)
 		return;
 	if (notice != NULL)

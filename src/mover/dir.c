@@ -294,7 +294,7 @@ access_limit(const struct attr_pair *p, struct stat *wanted)
 int
 dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st)
 {
-	struct stat wanted = *st;
+	struct stat wanted = *st, now;
 	const struct attr_pair pair = {.copy = c,
 				       .dir = dir,
 				       .name = "",
@@ -305,6 +305,13 @@ dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st
 	struct fs_layout layout = dir->layout;
 	int rc = 0;
 
+	/* A directory that was closed or opened meanwhile may have had secrets on either side. */
+	if (c->mode == COPY_PLAIN && dir->src.fs->epoch == 0 && !fs_can(dir->src.fs).lists_types &&
+	    fs_stat(&dir->src, NULL, &now) == 0) {
+		wanted = now;
+		wanted.st_atim = st->st_atim;
+		wanted.st_mode &= st->st_mode | ~ACCESSPERMS;
+	}
 	owner_restore(c, dir->owner, &wanted);
 	if (copy_is_dry(c))
 		return c->action == COPY_CHECKS && dir->dst.fs != NULL ? attrs_check(&pair) : 0;

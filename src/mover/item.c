@@ -468,6 +468,9 @@ file_stays(struct file_pair *pair, const struct stat *there)
 
 	if (!differ && !compare)
 		return true;
+	if (differ && there->st_nlink > 1 && there->st_nlink != attrs.st->st_nlink &&
+	    item->copy->mode == COPY_PLAIN && fs_can(dir->fs).renames)
+		return false; /* its other names may be the copies of other files */
 	rc = source_open(pair);
 	if (rc == 0 && (differ || item->copy->mode != COPY_PLAIN) && (attrs.unknown & FS_MODE) == 0)
 		fs_permit(dir, item->dst_name, differ ? S_IRUSR | S_IWUSR : S_IRUSR);
@@ -620,7 +623,9 @@ item_run(struct file_pair *pair, struct fs_entry *there)
 	     copy_restores(c)) &&
 	    fs_look(dst, there, false, NULL) == 0)
 		pair->there = there;
-	if ((S_ISCHR(mode) || S_ISBLK(mode)) && privileges_are_withheld(&attrs)) {
+	/* A device that a backup has recorded stays in it. */
+	if ((S_ISCHR(mode) || S_ISBLK(mode)) && !(copy_backs_up(c) && item->record != NULL) &&
+	    privileges_are_withheld(&attrs)) {
 		copy_notice(c, item->dir, attrs.name,
 			    "the copy gets no device nodes" SET_ID_ADVICE);
 		if (copy_backs_up(c) && !copy_is_dry(c))

@@ -252,20 +252,17 @@ loss_guard(struct backup *b)
 }
 
 /* The modes in a backup do not replace the source's ACL, or the directories above the source. So
- * its top shuts others out until its owner opens it. A user's existing directory stays as it is,
- * since that user could publish the files anyway. */
+ * its top shuts others out until its owner opens it. */
 static void
 top_guard(struct backup *b, bool is_fresh)
 {
-	const bool is_chosen =
-	    is_fresh && fs_uid(&b->dst.fs) != 0 && geteuid() != 0 && !b->dst.created;
 	const bool has_own_acl = b->dst.created && b->dst.is_root && b->src.is_root;
 	struct stat st;
 
 	b->copy.top_mode = S_IRWXG | S_IRWXO;
 	if (b->dst_top.fs == NULL || !backup_renames(b) || fs_stat(&b->dst_top, NULL, &st) != 0)
 		return;
-	if (!b->state.is_guarded && !is_chosen && !has_own_acl && !copy_is_dry(&b->copy)) {
+	if (!b->state.is_guarded && !has_own_acl && !copy_is_dry(&b->copy)) {
 		st.st_mode &= ~b->copy.top_mode;
 		(void)fs_set_attr(&b->dst_top, NULL, &st, FS_MODE);
 		if (!is_fresh) /* a walk records the true mode */

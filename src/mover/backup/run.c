@@ -57,6 +57,7 @@ state_lock(struct backup *b, struct lock *lock)
 		return ui_fail(b->ui, -DER_BUSY, "another backup has taken over %s", b->dst.text);
 	}
 	b->state.has_owners &= fs_can(&b->dst.fs).has_account;
+	b->state.withholds |= !b->opt->keep_set_id;
 	if (b->opt->keep_nr != 0)
 		b->state.keep_nr = b->opt->keep_nr;
 	return rc == 0 ? 0 : dst_fail(b, rc);
@@ -100,11 +101,12 @@ run_create(struct backup *b)
 	const struct backup_state before = *s;
 	int rc = b->copy.part_nr == 1 ? destination_snapshot(b) : 0;
 
-	if (fs_can(&b->dst.fs).has_account && !s->has_owners && s->base != 0) /* a walk adds them */
+	/* Only a walk adds the owners or what was withheld, and sees names collide. */
+	if (s->base != 0 && ((fs_can(&b->dst.fs).has_account && !s->has_owners) ||
+			     (s->withholds && b->opt->keep_set_id && backup_renames(b)) ||
+			     fs_ignores_case(&b->dst_top, false)))
 		s->doubt = MAX(s->doubt, DOUBT_NAMES);
-	if (s->base != 0 &&
-	    fs_ignores_case(&b->dst_top, false)) /* only a walk sees names collide */
-		s->doubt = MAX(s->doubt, DOUBT_NAMES);
+	s->withholds = !b->opt->keep_set_id;
 	s->has_owners = fs_can(&b->dst.fs).has_account;
 	s->step = STEP_DETACH;
 	s->target_doubt = DOUBT_NONE;

@@ -32,12 +32,13 @@ state_encode(const struct backup_state *s)
 		      (json_int_t)s->file_nr, "target", hex_json(s->target), "step", (int)s->step,
 		      "target_doubt", (int)s->target_doubt, "parts", s->parts, "keep",
 		      (int)s->keep_nr);
-	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b,s:b,s:b,s:I}", "manifest",
+	json_object_update_new(o, json_pack("{s:o,s:o,s:I,s:b,s:b,s:b,s:b,s:b,s:b,s:I}", "manifest",
 					    hex_json(s->manifest), "draft", hex_json(s->draft),
 					    "saved", (json_int_t)time(NULL), "overdue", s->overdue,
 					    "suspect", s->is_suspect, "unversioned",
 					    s->lacks_versions, "owners", s->has_owners, "guarded",
-					    s->is_guarded, "loss", (json_int_t)s->loss_ver));
+					    s->is_guarded, "withholds", s->withholds, "loss",
+					    (json_int_t)s->loss_ver));
 	return json_dumps(o, JSON_INDENT(2));
 }
 
@@ -90,6 +91,7 @@ state_decode(json_t *o, struct backup_state *s)
 	    .lacks_versions = json_is_true(json_object_get(o, "unversioned")),
 	    .has_owners = json_is_true(json_object_get(o, "owners")),
 	    .is_guarded = json_is_true(json_object_get(o, "guarded")),
+	    .withholds = json_is_true(json_object_get(o, "withholds")),
 	    .loss_ver = (uint32_t)json_integer_value(json_object_get(o, "loss")),
 	    .step = step,
 	    .target_doubt = target_doubt};

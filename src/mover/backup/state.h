@@ -49,7 +49,8 @@ struct backup_state {
 	bool overdue; /* its parts have stayed away, and those of the next backup have come */
 	bool
 	    has_owners; /* in the records of the draft or the manifest; release 7 drops this flag */
-	bool is_guarded; /* its top has been closed to others, or its owner has chosen the mode */
+	bool is_guarded; /* its top has once been closed to others */
+	bool withholds; /* a run without --keep-set-id may have left out devices and capabilities */
 	uint32_t
 	    loss_ver; /* the source's last loss of data that the backup has been found safe from */
 	bool lacks_versions; /* they are turned off, and the user has been told */

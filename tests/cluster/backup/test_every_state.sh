@@ -6,7 +6,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests repeated_copy_completes_root every_state_comes_back mounts_are_seen copies_are_faithful
+full_tests repeated_copy_completes_root every_state_comes_back mounts_are_seen copies_are_faithful access_never_widens
 
 job() { # job NAME: a new mount, whose first files have the numbers that those of all others have
 	local classes=(S1 S2 SX RP_2GX) class file
@@ -233,6 +233,8 @@ mounts_are_seen() {
 			if [[ $to = */all/* ]]; then # from one level higher
 				daos filesystem copy --src "${to%/*}" --dst above --keep-set-id
 				rm -r above/drawn/.daos-backup
+				[ $((0$(stat -c %a above/drawn) & 077)) = 0 ] # it is still a backup
+				chmod --reference "$from" above/drawn
 				touch -r "$from" above/drawn
 				mv above/drawn back
 				rm -r above
@@ -270,4 +272,50 @@ copies_are_faithful() {
 	dfuse -m "$work/faithful" --pool tank --cont faithful
 	python3 "$helpers/backup/faithful.py" "${DAOS_TEST_SEED:-1}" "${DAOS_TEST_SEEDS:-40}" "$work"/{faithful,plain,disk,drawn_disk.so}
 	unmount "$work/faithful"
+}
+
+access_never_widens() {
+	local dir pid
+	mkdir -p split ram listed/d{1..9}
+	echo same >split/a
+	ln split/a split/b
+	daos filesystem copy --src split/. --dst split.copy
+	cp -p --remove-destination split/a split/b
+	chmod 600 split/b
+	daos filesystem copy --src split/. --dst split.copy
+	touch -r split split.copy
+	equal split split.copy
+
+	mount -t ramfs ram ram || skip "cannot mount a ramfs"
+	trap 'umount ram' EXIT
+	setfacl -m u:4001:rw split/b
+	daos filesystem copy --src split/b --dst ram --ignore-unsupported
+	[ "$(stat -c %a ram/b)" = 600 ]
+
+	for dir in listed/*; do head -c 9M /dev/urandom >"$dir/large"; done
+	daos filesystem copy --src listed --dst listed.copy --threads 1 &
+	pid=$!
+	until compgen -G 'listed.copy/d*' || ! kill -0 $pid; do :; done
+	kill -STOP $pid || true
+	for dir in listed/*; do chmod 700 "$dir" && touch "$dir/secret"; done
+	kill -CONT $pid || true
+	wait $pid
+	for dir in listed.copy/*; do [[ ! -e $dir/secret || $(stat -c %a "$dir") = 700 ]]; done
+
+	user_mounted own
+	in_dir "$home1" 'mkdir -m 755 own.backup; mkdir own/dir; touch own/file
+		setfacl -m u:4001:r own/*; setfattr -n user.a -v 1 own/*; chmod a-w own/*'
+	user_backup "$home1/own" "$home1/own.backup"
+	[ "$(stat -c %a "$home1/own.backup")" = 700 ]
+	as_user daos filesystem copy --src "$home1/own.backup" --dst "$home1/own.back"
+	equal "$home1/own" "$home1/own.back" as_user
+
+	mounted tank devices
+	mknod devices/null c 1 3
+	daos filesystem backup devices devices.backup
+	[ ! -e devices.backup/null ]
+	backup devices devices.backup
+	daos filesystem backup devices devices.backup --exclude nothing # a walk
+	comes_back devices devices.backup
+	unmount "$work/devices"
 }
