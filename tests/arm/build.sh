@@ -8,7 +8,7 @@ build=$root/build/arm sysroot=$root/build/arm-sysroot compiler=$root/build/arm-c
 # apt works with lists of its own here, so this system gets no second architecture.
 make_sysroot() {
 	local state=$sysroot.apt package link apt libraries
-	mapfile -t libraries < <(grep -e '-dev$' "$root/tools/packages.txt" | grep -vx python3-dev)
+	mapfile -t libraries < <(grep -e '-dev$' "$root/tools/packages.txt" | grep -vx python3-dev; echo libcmocka-dev)
 	[ "$(cat "$sysroot/contents" 2>/dev/null)" != "${libraries[*]}" ] || return 0
 	rm -rf "$sysroot" "$state"
 	mkdir -p "$state"/{lists,archives}/partial
@@ -35,16 +35,18 @@ make_compiler() { # Debian 12's cross compiler is too old
 }
 
 configure() {
+	local arch=aarch64-linux-gnu # the compiler does not know these folders of Debian
 	mkdir -p "$build"
 	cat >"$build/cross.ini" <<-EOF
 		[binaries]
-		c = ['ccache', '$compiler/bin/aarch64-conda-linux-gnu-gcc', '--sysroot=$sysroot']
+		c = ['ccache', '$compiler/bin/aarch64-conda-linux-gnu-gcc', '--sysroot=$sysroot', '-idirafter', '$sysroot/usr/include/$arch',
+		  '-B$sysroot/usr/lib/$arch', '-Wl,-rpath-link,$sysroot/usr/lib/$arch:$sysroot/lib/$arch']
 		ar = '$compiler/bin/aarch64-conda-linux-gnu-ar'
 		pkgconfig = 'pkg-config'
 		exe_wrapper = ['qemu-aarch64-static', '-L', '$sysroot']
 		[properties]
 		sys_root = '$sysroot'
-		pkg_config_libdir = '$sysroot/usr/lib/aarch64-linux-gnu/pkgconfig'
+		pkg_config_libdir = '$sysroot/usr/lib/$arch/pkgconfig'
 		[host_machine]
 		system = 'linux'
 		cpu_family = 'aarch64'
