@@ -283,11 +283,11 @@ access_limit(const struct attr_pair *p, struct stat *wanted)
 				     "and ACL, which differ from the restored ones"
 				   : "the directory exists with another owner, mode or ACL, and "
 				     "the restore gives nobody more access to it");
-	wanted->st_mode = is_same && !is_top ? narrow : had;
+	wanted->st_mode = is_top ? had : is_same ? narrow : had & (narrow | ~(S_IRWXG | S_IRWXO));
 	if (!is_same || is_top)
 		fs_set_attr(&dir->dst, NULL, wanted,
 			    (is_top && !is_same ? 0 : FS_TIMES) |
-				((had & S_IRWXU) != S_IRWXU ? FS_MODE : 0));
+				((had | S_IRWXU) != wanted->st_mode ? FS_MODE : 0));
 	return is_same && !is_top;
 }
 

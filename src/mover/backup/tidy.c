@@ -83,8 +83,8 @@ has_survived(struct backup *b, const struct fs_level *l, const char *name)
 	if (b->losses.older_to != 0)
 		daos_hlc2timespec(b->losses.older_to, &unsure);
 	if (!looks_copied(l->dir.fs, &is, &was) && time_ns(is.st_mtim) > time_ns(was.st_mtim) &&
-	    time_ns(is.st_mtim) > time_ns(unsure))
-		return true;
+	    time_ns(is.st_mtim) > time_ns(unsure)) /* a program may have made a lost name anew */
+		return is.st_size > 0 || was.st_size == 0;
 	if (!S_ISREG(is.st_mode) || !S_ISREG(was.st_mode) || is.st_size != was.st_size)
 		return looks_copied(l->dir.fs, &is, &was);
 	return ((b->old_manifest != NULL &&

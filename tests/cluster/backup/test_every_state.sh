@@ -317,5 +317,11 @@ access_never_widens() {
 	backup devices devices.backup
 	daos filesystem backup devices devices.backup --exclude nothing # a walk
 	comes_back devices devices.backup
+
+	install -d -m 700 -o 4001 devices/private
+	backup devices devices.backup
+	install -d -m 755 anew/private
+	daos filesystem copy --src devices.backup --dst anew
+	[ "$(stat -c '%u %a' anew/private)" = "0 700" ]
 	unmount "$work/devices"
 }

@@ -66,6 +66,10 @@ lost_root() {
 	daos filesystem backup daos://root/c abandoned
 	daos filesystem copy --src backup --dst daos://root/c
 	mounted copies_found 16
+	touch empty
+	daos filesystem copy --src empty --dst daos://root/c/d8/f
+	fails_with 'last good copies of 1 entries' daos filesystem backup daos://root/c backup
+	daos filesystem copy --src backup --dst daos://root/c --replace-newer
 	daos filesystem backup daos://root/c backup
 	cmp data backup/d8/f
 }
