@@ -161,7 +161,7 @@ delegs_dead_reader() {
 delegs_paused_mount() { # a library that waits long for its dfuse reads the new data, and gets no error
 	head -c 3000000 /dev/zero >"$mnt/paused_read"
 	mount_as frozen tank home
-	LD_PRELOAD=$prefix/lib64/libioil.so python3 -c 'import os, signal, subprocess, sys, time
+	D_IL_NO_BYPASS=1 LD_PRELOAD=$prefix/lib64/libioil.so python3 -c 'import os, signal, subprocess, sys, time
 there, dfuse = sys.argv[1], int(sys.argv[2])
 fd = os.open("frozen/paused_read", os.O_RDONLY)
 for _ in range(50):

@@ -134,7 +134,7 @@ open_file_is_not_delayed() {
 	far_mount --write-behind=on
 	for reader in "$mnt/file" far/file; do
 		head -c 2M /dev/zero >far/file
-		far env LD_PRELOAD="$prefix/lib64/libpil4dfs.so" python3 - "$reader" <<-'END'
+		far env D_IL_NO_BYPASS=1 LD_PRELOAD="$prefix/lib64/libpil4dfs.so" python3 - "$reader" <<-'END'
 			import os, subprocess, sys
 			fd = os.open(sys.argv[1], os.O_RDONLY)
 			assert os.pread(fd, 1 << 20, 0) == bytes(1 << 20)
