@@ -107,16 +107,15 @@ reread_uses_mount(struct file *f, int fd, int flags, uint64_t off, uint64_t len)
 	return true;
 }
 
-/* Connecting takes longer than the mount needs for these bytes, or for 64 small reads. With more,
- * the mount would read far ahead of a stream that then leaves it. */
+/* Connecting takes longer than the mount needs for a small file's bytes, or for 64 small reads.
+ * More would delay a stream, whose read-ahead begins again when it leaves the mount. */
 bool
 first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len)
 {
-	constexpr size_t first_bytes = 2 << 20;
 	struct mount *m = f->mount;
 
 	if (m->dfs != NULL || !mount_keeps_files(m) ||
-	    (m->passed_bytes += MAX(len, first_bytes / 64)) > first_bytes)
+	    (m->passed_bytes += MAX(len, LARGE_BYTES / 64)) > LARGE_BYTES)
 		return false;
 	/* It counts towards what the node has read of the file. */
 	reread_uses_mount(f, fd, flags, off != AT_POSITION ? off : REAL(lseek)(fd, 0, SEEK_CUR),

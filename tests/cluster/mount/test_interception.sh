@@ -201,7 +201,7 @@ print("libdfs" in open("/proc/self/maps").read())'
 		[ "$(connects large 100 64)" = False ]
 		[ "$(connects large 100 65)" = True ]
 		as_user cp "$home1/large" "$place/large"
-		[ "$(connects large $((1 << 20)) 2)" = False ]
+		[ "$(connects large $((1 << 20)) 1)" = False ]
 		as_user cp "$home1/large" "$place/large"
 		[ "$(connects large $((1 << 20)) 5)" = True ]
 	done
