@@ -187,7 +187,8 @@ def interrupt_one(site, mounts, random, name: str, container: str, truncates: bo
     whole, due = b"a" * first + b"k" * length, first + random.randrange(length // 2)
     writing, other = random.sample(mounts, 2)
     path = f"{other.path}/{name}"
-    subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", random.choice(CLASSES)], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", random.choice(CLASSES)],
+                   check=True, stdout=subprocess.DEVNULL)
     job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, f"{writing.path}/{name}", str(first), str(length)],
                            env=os.environ | client.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     try:
@@ -198,7 +199,8 @@ def interrupt_one(site, mounts, random, name: str, container: str, truncates: bo
             pass
         job.send_signal(signal.SIGSTOP)
         beginning_check(path, "beside the suspended writer")
-        subprocess.run(["daos", "container", "create-snap", site.options.pool, container, "--snap", name], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["daos", "container", "create-snap", site.options.pool, container, "--snap", name],
+                       check=True, stdout=subprocess.DEVNULL)
         beginning_check(f"{other.path}/.snapshots/{name}/{name}", "in the snapshot")
         if truncates:
             os.truncate(path, kept := random.choice([0, random.randrange(first)]))
@@ -214,7 +216,8 @@ def interrupt_one(site, mounts, random, name: str, container: str, truncates: bo
         if beginning_check(path, "after the restart") != len(whole):
             raise Violation(f"a job could not continue {name} at its size of {size}")
     os.unlink(path)
-    subprocess.run(["daos", "container", "destroy-snap", site.options.pool, container, "--snap", name], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["daos", "container", "destroy-snap", site.options.pool, container, "--snap", name],
+                   check=True, stdout=subprocess.DEVNULL)
     site.call_nr += 5
 
 

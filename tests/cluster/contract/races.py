@@ -415,4 +415,5 @@ STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
 ORDERS = {"orders": (orders.PAIRS, 20), "data_orders": (orders.DATA_PAIRS, 10)}  # the pairs of calls, and how many to draw
 READINGS = ["pairs", "copies"]
 KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, *ORDERS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]
-ORDERS |= {"all_orders": (orders.PAIRS, len(orders.PAIRS)), "all_data_orders": (orders.DATA_PAIRS, 4 * len(orders.DATA_PAIRS))}  # by name only
+# These are chosen by name only.
+ORDERS |= {"all_orders": (orders.PAIRS, len(orders.PAIRS)), "all_data_orders": (orders.DATA_PAIRS, 4 * len(orders.DATA_PAIRS))}

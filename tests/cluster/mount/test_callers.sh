@@ -224,7 +224,7 @@ former_holder_changes_nothing() { # until it closes the lock, and its neighbour 
 	read -r <go && echo neighbour >former/job/beside &
 	neighbour=$!
 	(
-		cd former/job
+		cd former/job || exit
 		exec 9>turn 8>>own
 		flock 9
 		kill -STOP "$agent"

@@ -69,7 +69,8 @@ def await_refusal() -> None:
 MODES = [os.O_RDWR | os.O_DIRECT, os.O_WRONLY | os.O_DIRECT, os.O_WRONLY, os.O_WRONLY | os.O_TRUNC, os.O_RDWR]
 # Without a trace or a request, nothing shows that a write has failed, and the file may get its former length back.
 SIZES = [8 * BLOCK] + [BLOCK] * (failure == "quota" or setting == "traced")
-cases = [(f".{n}", flags, write, size) for n, (flags, write, size) in enumerate(itertools.product(MODES, [write_at_once, write_with_aio], SIZES))]
+cases = [(f".{n}", flags, write, size)
+         for n, (flags, write, size) in enumerate(itertools.product(MODES, [write_at_once, write_with_aio], SIZES))]
 fds = [outdated(name, flags, size) for name, flags, _, size in cases]
 probe = os.open(here, os.O_WRONLY | os.O_CREAT)
 if failure == "quota":

@@ -88,7 +88,8 @@ class Files(unittest.TestCase):
                     begun.set()
                     threading.Event().wait()
             """
-        for keeper in "typing.List[Row]", "sys.excepthook = lambda *_: None", "threading.Thread(target=unfinished, daemon=True).start(); begun.wait()":
+        for keeper in ("typing.List[Row]", "sys.excepthook = lambda *_: None",
+                       "threading.Thread(target=unfinished, daemon=True).start(); begun.wait()"):
             with self.subTest(keeper):
                 ended = subprocess.run([sys.executable, "-c", program + keeper, self.top], stderr=subprocess.PIPE, text=True)
                 self.assertEqual(ended.returncode, 0)
