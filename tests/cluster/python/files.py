@@ -100,6 +100,38 @@ class Files(unittest.TestCase):
                 self.assertFalse(self.fs.exists(f"{self.top}/half"))
                 self.fs.rm([f"{self.top}/text", f"{self.top}/zip"])
 
+    def test_open_files_outside_of_the_variables_of_a_script(self):
+        start = """if True:
+            import atexit, ctypes, logging, sys, types, typing, weakref, fsspec
+            def opened(text=""):
+                file = fsspec.filesystem("daos").open(sys.argv[1], "w")
+                file.write(text)
+                return file
+            class Row:
+                def method(self): pass
+            class Report:
+                def __del__(self): self.file.write(LINES[0])
+            class Summary:
+                def __del__(self): file.write("line\\n")
+            typing.List[Row]
+            """
+        programs = {
+            "logging": 'logging.basicConfig(stream=opened(), format="%(message)s"); logging.error("line")',
+            "class": r'Row.file = opened("line\n")',
+            "module": r'sys.modules["other"] = other = types.ModuleType("other"); other.file = opened("line\n"); Row.module = other',
+            "exit_handler": r'atexit.register(lambda: globals().update(file=opened("line\n")))',
+            "later_constant": r'report = Report(); report.file = opened(); LINES = ["line\n"]',
+            "last_words": "file = opened(); summary = Summary()",
+            "extension": r'holder = Row(); file = opened("line\n"); ctypes.pythonapi.Py_IncRef(ctypes.py_object(file));'
+                         "watch = weakref.ref(holder, lambda _, drop=ctypes.pythonapi.Py_DecRef, at=ctypes.c_void_p(id(file)): drop(at));"
+                         "sys.watch = watch",
+        }
+        for name, program in programs.items():
+            with self.subTest(name):
+                ended = subprocess.run([sys.executable, "-c", start + program, f"{self.top}/{name}"], stderr=subprocess.PIPE, text=True)
+                self.assertEqual((ended.returncode, ended.stderr), (0, ""))
+                self.assertEqual(self.fs.cat(f"{self.top}/{name}"), b"line\n")
+
     def test_ranges(self):
         files = {f"{self.top}/d{size}/f": random.Random(size).randbytes(size) for size in (0, 1000, 100_000)}
         self.fs.pipe(files)

@@ -4,7 +4,7 @@ from __future__ import annotations
 import mmap
 import os
 import threading
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent import futures
 from contextlib import suppress
 from typing import Callable
 
@@ -16,8 +16,8 @@ class WriteBehind:
 
     def __init__(self) -> None:
         self._buffers = [mmap.mmap(-1, BEHIND_BYTES, mmap.MAP_PRIVATE) for _ in range(2)]
-        self._thread = ThreadPoolExecutor(1, "pydaos")
-        self._pending: Future[None] | None = None
+        self._thread: futures.ThreadPoolExecutor | None = None
+        self._pending: futures.Future[None] | None = None
         self._pid = os.getpid()
 
     def start(self, data: memoryview, store: Callable[[memoryview], None]) -> None:
@@ -32,8 +32,9 @@ class WriteBehind:
             begun.set()
             store(copy)
         try:
+            self._thread = self._thread or futures.ThreadPoolExecutor(1, "pydaos")
             self._pending = self._thread.submit(run)
-        except RuntimeError:  # there are no new threads while the interpreter ends
+        except (RuntimeError, ImportError):  # while the interpreter ends, there are no new threads, and the class cannot be loaded
             store(copy)
             return
         begun.wait()  # else a caller that keeps the GIL would hold the thread up
@@ -48,7 +49,7 @@ class WriteBehind:
 
     def end(self) -> None:
         """Wait without raising, and let the thread go."""
-        if self._pid == os.getpid():
+        if self._thread is not None and self._pid == os.getpid():
             with suppress(OSError):
                 self.wait()
             self._thread.shutdown(wait=False)

@@ -1,7 +1,7 @@
 """Frees the files that a program has left open, while they can still be saved.
 
-Python frees the program's variables in time only if nothing else refers to them. A hook, a thread or the cache of `typing` does,
-through any function of the program. The files would then be freed after the modules that they need, or never.
+Python frees the variables of a module or class in time only if nothing else refers to them. A hook, a thread or the cache of `typing`
+does, through any of their functions. The files would then be freed after the modules that they need, or never.
 """
 from __future__ import annotations
 
@@ -11,20 +11,51 @@ import os
 import sys
 import warnings
 import weakref
+from collections import defaultdict
 from types import FunctionType, ModuleType
 from typing import Any
 
 files: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
-def _open_names() -> list[str]:
-    return [file.name for file in list(files) if file._open is not None and file._pid == os.getpid()]
+def _open_files() -> list[Any]:
+    return [file for file in list(files) if file._open is not None and file._pid == os.getpid()]
 
 
 def _any_survives() -> bool:
-    if _open_names():
+    if _open_files():
         gc.collect()
-    return bool(_open_names())
+    return bool(_open_files())
+
+
+def _is_scope(thing: Any) -> bool:
+    return issubclass(type(thing), type) or (type(thing) is dict and ("__builtins__" in thing or "__spec__" in thing))
+
+
+def _variables_to_drop() -> list[tuple[Any, str]]:
+    """The variables that lead to an open file, the newest first. All others stay, because finalizers may need them.
+
+    The script's objects with a finalizer are among them too, because they may still write to a file.
+    """
+    holders = defaultdict(list)
+    for holder in gc.get_objects():
+        for held in filter(gc.is_tracked, gc.get_referents(holder)):
+            holders[id(held)].append(holder)
+    scopes, leading, pending = {}, set(), _open_files()
+    while pending:
+        thing = pending.pop()
+        if _is_scope(thing):
+            scopes[id(thing)] = thing
+        elif id(thing) not in leading:
+            leading.add(id(thing))
+            pending += holders[id(thing)]
+    found: dict[bool, list[tuple[Any, str]]] = {True: [], False: []}
+    for scope in scopes.values():
+        variables = scope if type(scope) is dict else vars(scope)
+        is_script = variables.get("__name__") == "__main__"
+        found[is_script] += [(scope, name) for name, value in reversed(list(variables.items()))
+                             if id(value) in leading or (is_script and hasattr(type(value), "__del__"))]
+    return found[True] + found[False]
 
 
 class _LastModule(ModuleType):
@@ -34,18 +65,29 @@ class _LastModule(ModuleType):
         if not sys.is_finalizing() or not _any_survives():
             return
         gc.unfreeze()
-        scopes = [d for d in gc.get_objects() if type(d) is dict and "__builtins__" in d and d.get("__name__") == "__main__"]
-        for kept in (ModuleType, FunctionType, type), ():  # finalizers may need those
-            for scope in scopes:
-                for name in reversed(list(scope)):
-                    if not name.startswith("__") and not issubclass(type(scope.get(name)), kept):
-                        scope.pop(name, None)
-            if not _any_survives():
-                return
-        for name in _open_names():
-            warnings.warn(f"{name} may not be saved, because it is in use when the program ends; close it", RuntimeWarning, stacklevel=1)
+        variables = _variables_to_drop()
+        gc.collect()  # the search has left cycles, which would delay the finalizers
+        for scope, name in variables:
+            if type(scope) is dict:
+                scope.pop(name, None)
+            elif name in vars(scope):
+                type.__delattr__(scope, name)
+        scripts = [d for d in gc.get_objects() if type(d) is dict and "__builtins__" in d and d.get("__name__") == "__main__"]
+        for kept in (ModuleType, FunctionType, type), ():  # the collector does not see what an extension such as h5py holds
+            for script in scripts if _any_survives() else ():
+                for name in reversed(list(script)):
+                    if not name.startswith("__") and not issubclass(type(script.get(name)), kept):
+                        script.pop(name, None)
+        gc.collect()
+        for file in _open_files():
+            warnings.warn(f"{file.name} may not be saved, because it is in use when the program ends; close it",
+                          RuntimeWarning, stacklevel=1)
 
 
 @atexit.register
 def _arrange() -> None:
+    sys.modules.pop(f"{__name__}_last", None)
     sys.modules[f"{__name__}_last"] = _LastModule(f"{__name__}_last")
+
+
+_arrange()  # Python calls no exit handler that another one has registered
