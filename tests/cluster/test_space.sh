@@ -215,14 +215,15 @@ class_widens() {
 	cmp "$m/old" "$work/data"
 }
 
-# One target begins half full. The mount that fills the pool has not seen that happen.
 one_file_fills() { # where the class needs every server
 	local other=(--dir "$work/three" --mount "$work/three.mount" --port $((port + 1)))
 	trap 'daos-local remove --dir "$work/three"' EXIT
-	DAOS_LOCAL_TARGETS=3 daos-local start "${other[@]}" --ranks 3 --size 2GiB
+	DAOS_LOCAL_TARGETS=3 env -u DAOS_DEFAULT_RD_FAC daos-local start "${other[@]}" --ranks 3 --size 2GiB
 	dd if=/dev/zero of="$work/three.mount/f" bs=2M count=$(($(df -B2M --output=avail "$work/three.mount" | tail -n 1) * 85 / 100))
+	DAOS_AGENT_DRPC_DIR=$work/three/run/agent eventually health_says 'only if its data is replicated'
 }
 
+# One target begins half full. The mount that fills the pool has not seen that happen.
 fills_evenly() {
 	local i=0
 	dmg pool create --scm-size=32MiB --nvme-size=32MiB uneven

@@ -267,10 +267,15 @@ losses_judge(struct health *h, const struct st_pool *pool, const struct forecast
 		health_say(h, f,
 			   "Pool %s %s too little free space to rebuild %s, which would fill the "
 			   "%s tier of one target to %.0f %%. The pool may be %.0f %% full, and is "
-			   "%.0f %% full. Delete data, or enlarge the pool.",
+			   "%.0f %% full. %s",
 			   name, fits ? "will soon have" : "has", losses[kind], fill.name,
 			   100 * at_risk * growth, 100 * fill.mean * most / at_risk,
-			   100 * fill.mean);
+			   100 * fill.mean,
+			   ahead->has_spare
+			       ? "Delete data, or enlarge the pool."
+			       : "This holds only if its data is replicated, as small files are; "
+				 "then delete data, or enlarge the pool. Erasure-coded files need "
+				 "no room, because no spare server could take them.");
 		return;
 	}
 }
