@@ -23,6 +23,18 @@ addresses() {
 	cmp copy "$mnt/dir/file"
 	fails_with 'write daos://tank/data' daos filesystem copy copy tank:data
 	daos container create-snap "$mnt/dir" --snap first
+	echo other >"$mnt/dir/other"
+	fails_with 'unexpected argument' daos filesystem restore --snap first "$mnt"/dir/*
+	grep -x other "$mnt/dir/other"
+	ln -s dir/file "$mnt/symlink"
+	ln -s "$mnt/dir" shortcut
+	fails_with '/symlink is not damaged' daos filesystem unlink "$mnt/symlink"
+	diff <(daos filesystem get-attr "$mnt/symlink") <(daos filesystem get-attr daos://tank/home/symlink)
+	diff <(daos filesystem get-attr shortcut) <(daos filesystem get-attr daos://tank/home/dir)
+	for command in query 'query --interval 1' evict unmount accept-loss; do
+		# shellcheck disable=SC2086
+		fails_with 'names no mount' daos filesystem $command daos://tank/home
+	done
 	for command in destroy evict 'set-attr --attr k --value v' 'rollback --snap first' 'set-owner --user root@' 'update-acl -e A::EVERYONE@:r'; do
 		for address in "$mnt/dir" daos://tank/home/dir "--path=$mnt/dir/file"; do
 			# shellcheck disable=SC2086
@@ -40,6 +52,11 @@ addresses() {
 	daos pool set-attr daos://tank k:v
 	daos filesystem set-attr "$mnt/dir" --chunk-size 2MiB
 	fails_with 'leads into snapshots' daos container evict "$mnt/.snapshots/first"
+	fails_with 'leads into snapshots' daos container destroy daos://tank/home@first
+	mkdir old
+	dfuse -m old --pool tank --cont home --snap first
+	fails_with 'shows a snapshot' daos container destroy --force ./old
+	unmount old
 	dmg container set-owner "$work/link" --user root@
 	dmg container set-owner "$mnt" --user root@
 	mkdir other
@@ -55,6 +72,11 @@ addresses() {
 	fails_with busy daos container destroy ./other
 	daos container destroy --force ./other
 	not daos container query tank twin
+	unmount other
+	daos container create --type=POSIX tank twin
+	dfuse -m other --pool tank
+	fails_with 'give --force' daos container destroy other/twin
+	daos container destroy --force other/twin
 	unmount other
 	daos container create tank twin
 	daos container destroy daos://tank/twin

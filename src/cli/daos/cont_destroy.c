@@ -106,7 +106,8 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 		rc = duns_destroy_path(t->poh, path);
 	if (rc == 0)
 		return 0;
-	if (rc == EBUSY && force) /* a mount point cannot be removed */
+	/* Neither a mount point nor a container's directory in its pool's mount can be removed. */
+	if (path != NULL && ((rc == EBUSY && force) || rc == ENOTSUP))
 		return destroy(cli, t, NULL);
 	if ((rc == EPERM || rc == -DER_NO_PERM) && count_named(t->poh, t->cont) > 0)
 		return cli_fail_der(
@@ -119,6 +120,10 @@ destroy(struct cli *cli, const struct target *t, const char *path)
 		    cli, -DER_INVAL,
 		    "%s is a link to container %s; give its path in a mount to destroy both", path,
 		    t->cont);
+	if (rc == EXDEV)
+		return cli_fail(cli, -DER_INVAL,
+				"%s shows a snapshot; `daos container destroy-snap` destroys one",
+				path);
 	if (rc == ENOTEMPTY && path != NULL)
 		return cli_fail_errno(
 		    cli, rc,

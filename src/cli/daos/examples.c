@@ -22,7 +22,7 @@ const char *const daos_examples[] = {
     "daos container create-snap ./home --snap monday",
     "daos container list-snap ./home",
     "daos filesystem diff ./home --from monday",
-    "daos filesystem restore ./home/inputs ./home/inputs.monday --snap monday",
+    "daos filesystem restore ./home/inputs --snap monday --dst ./home/inputs.monday",
     "daos container destroy-snap ./home --snap monday",
     "daos filesystem backup daos://tank/runs ./runs.backup",
     "daos filesystem du ./home",

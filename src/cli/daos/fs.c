@@ -375,7 +375,7 @@ unlink_path(struct fs_target *f)
 static int
 run_unlink(struct cli *cli)
 {
-	struct fs_target f = {.t.ignores_links = true};
+	struct fs_target f = {.t.ignores_links = true, .t.path_flags = O_NOFOLLOW};
 	int rc = fs_target_open(cli, &f, DAOS_COO_RW);
 
 	if (rc == 0) {
@@ -555,7 +555,7 @@ const struct cli_cmd daos_fs_cmds[] = {
      run_reset, 0, 2},
     {"reset-oclass", NULL, "the same for the object class alone", FS_ARGS, get_opts, NULL,
      run_reset, 0, 2},
-    {"restore", NULL, "bring a file or a tree back from a snapshot", "<path> [<destination>]",
+    {"restore", NULL, "bring a file or a tree back from a snapshot", "<path> [--dst <destination>]",
      restore_opts, NULL, run_fs_copy, 0, 0},
     {"scan", NULL, "count files, directories and bytes", "[<pool> <container>]", scan_opts, NULL,
      run_fs_scan, 0, 2},

@@ -96,6 +96,23 @@ mount_ask(const char *path, const char *name, void *value, size_t size)
 	return -1;
 }
 
+/* Report the errno of a question to the mount at the command's path. */
+static int
+ask_fail(struct cli *cli, int en, const char *verb)
+{
+	const char *path = cli_arg(cli, 0);
+
+	if (path_is_url(path))
+		return cli_fail(
+		    cli, -DER_INVAL,
+		    "%s names no mount, and %s acts on one; `findmnt -t fuse.daos` lists them",
+		    path, cli_command(cli));
+	if (en == ENOTSUP || en == ENODATA)
+		return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path);
+	return cli_fail_errno(cli, en, "%s%s%s", verb, path,
+			      en == EPERM ? ", which another user has mounted" : "");
+}
+
 static int
 refusal_print(struct cli *cli, const char *path, json_t *response)
 {
@@ -125,10 +142,8 @@ usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_re
 	struct dfuse_usage u = {0};
 	ssize_t len = mount_ask(path, name, &u, sizeof(u));
 
-	if (len < 0 && errno != ENOTSUP && errno != ENODATA)
-		return cli_fail_errno(cli, errno, "%s", path);
 	if (len < (ssize_t)sizeof(u))
-		return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path);
+		return ask_fail(cli, len < 0 ? errno : ENODATA, "");
 	*ret_response = json_pack("{s:I,s:I,s:I,s:I}", "pools", (json_int_t)u.pool_nr, "containers",
 				  (json_int_t)u.cont_nr, "inodes", (json_int_t)u.inode_nr,
 				  "open_files", (json_int_t)u.open_nr);
@@ -175,6 +190,8 @@ rates_show(struct cli *cli)
 		before = now;
 		sleep((unsigned)seconds);
 	}
+	if (path_is_url(cli_arg(cli, 0)))
+		return ask_fail(cli, ENOENT, "");
 	return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse that counts its calls",
 			cli_arg(cli, 0));
 }
@@ -218,7 +235,7 @@ run_fs_evict(struct cli *cli)
 	int rc;
 
 	if (stat(cli_arg(cli, 0), &st) != 0)
-		return cli_fail_errno(cli, errno, "%s", cli_arg(cli, 0));
+		return ask_fail(cli, errno, "");
 	rc = usage_ask(cli, USAGE_XATTR_EVICT, &response, &resident);
 	if (rc != 0)
 		return rc;
@@ -235,11 +252,7 @@ run_fs_unmount(struct cli *cli)
 	struct dfuse_usage u = {0};
 
 	if (getxattr(path, USAGE_XATTR_END, &u, sizeof(u)) < 0)
-		return errno == ENOTSUP || errno == ENODATA
-			   ? cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path)
-			   : cli_fail_errno(cli, errno, "failed to unmount %s%s", path,
-					    errno == EPERM ? ", which another user has mounted"
-							   : "");
+		return ask_fail(cli, errno, "failed to unmount ");
 	if (u.open_nr == 0)
 		return 0;
 	return cli_fail(cli, -DER_BUSY,
@@ -252,13 +265,9 @@ run_fs_accept_loss(struct cli *cli)
 {
 	const char *path = cli_arg(cli, 0);
 	struct dfuse_usage u = {0};
-	const ssize_t len = mount_ask(path, USAGE_XATTR_ACCEPT, &u, sizeof(u));
 
-	if (len < 0 && errno != ENOTSUP && errno != ENODATA)
-		return cli_fail_errno(cli, errno, "failed to accept the loss in %s%s", path,
-				      errno == EPERM ? ", which another user has mounted" : "");
-	if (len < 0)
-		return cli_fail(cli, -DER_INVAL, "%s is not in a mount of dfuse", path);
+	if (mount_ask(path, USAGE_XATTR_ACCEPT, &u, sizeof(u)) < 0)
+		return ask_fail(cli, errno, "failed to accept the loss in ");
 	fprintf(cli_out(cli), "%s\n",
 		u.refusing_nr > 0 ? "The loss is accepted, and the mount takes changes again."
 		: u.loss_nr > 0   ? "The loss is accepted."

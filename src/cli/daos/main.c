@@ -22,9 +22,9 @@
 
 /* --- targets --- */
 
-/* Resolve the parent of a path that does not exist yet, and append the last name to da_rel_path. */
+/* Resolve the parent of a path, and append the last name to da_rel_path. */
 static int
-resolve_new_path(const char *path, struct duns_attr_t *attr)
+resolve_by_parent(const char *path, struct duns_attr_t *attr)
 {
 	char dir[PATH_MAX], name[PATH_MAX];
 	char *rel;
@@ -48,14 +48,17 @@ static int
 take_path(struct cli *cli, struct target *t, const char *path)
 {
 	struct duns_attr_t attr = {0};
-	int rc;
+	int rc = ENODATA;
 
-	rc = path_to_container(path, &attr);
+	if ((t->path_flags & O_NOFOLLOW) != 0 && readlink(path, &(char){0}, 1) > 0)
+		rc = resolve_by_parent(path, &attr);
+	if (rc == ENODATA) /* a symbolic link outside of containers is only a way into one */
+		rc = path_to_container(path, &attr);
 	if (rc == ENOENT && t->path_may_be_new)
-		rc = resolve_new_path(path, &attr);
+		rc = resolve_by_parent(path, &attr);
 	if (rc == EREMOTE || rc == ESTALE)
 		return cli_fail(cli, -DER_INVAL, "%s: %s", path, place_error_text(rc));
-	if (rc == EXDEV)
+	if (rc == EXDEV || (rc == EINVAL && path_is_url(path) && strchr(path, '@') != NULL))
 		return cli_fail(cli, -DER_INVAL,
 				"%s leads into snapshots, and %s takes the container itself", path,
 				cli_command(cli));

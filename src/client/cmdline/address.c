@@ -103,8 +103,9 @@ address_take(struct cli *cli, const struct cli_cmd *cmd, struct cli_address *nam
 	const struct cli_opt *ends[] = {option_of(cmd, "src") ?: path, dst};
 	int rc = 0;
 
-	for (int i = 0; dst != NULL && ends[0] != NULL && i < 2 && rc == 0; i++)
-		if (cli_arg_nr(cli) > 0 && !cli_flag(cli, ends[i]->name))
+	/* A restore needs no destination. Whoever gives it two paths wants both files back. */
+	for (int i = 0; dst != NULL && i < (ends[0] == path ? 1 : 2) && rc == 0; i++)
+		if (ends[i] != NULL && cli_arg_nr(cli) > 0 && !cli_flag(cli, ends[i]->name))
 			rc = cli_arg_to_option(cli, ends[i]);
 	if (dst != NULL || cli_arg_nr(cli) == 0 || cmd->args == NULL ||
 	    strcasestr(cmd->args, "pool") == NULL || !is_address(cli, cmd, cli_arg(cli, 0)))
