@@ -601,7 +601,9 @@ parts_have_missed(const struct copy *c, const struct copy_dir *dir, const struct
 	return dir->src.fs->epoch == 0 && !fs_can(dir->src.fs).lists_types &&
 	       (S_ISREG(e->st.st_mode) || !c->ignore_unsupported) &&
 	       (fs_stat(&dir->dst, e->name, &there) != 0 ||
-		(c->mode == COPY_PLAIN && !looks_copied(dir->dst.fs, &e->st, &there)));
+		(c->mode == COPY_PLAIN && !looks_copied(dir->dst.fs, &e->st, &there)) ||
+		(c->mode == COPY_PLAIN && there.st_ctime != 0 &&
+		 time_ns(e->st.st_ctim) > time_ns(there.st_ctim)));
 }
 
 /* Get the attributes of an entry. False: it is left out, or has been reported. */

@@ -286,6 +286,17 @@ access_never_widens() {
 	touch -r split split.copy
 	equal split split.copy
 
+	mkdir parts
+	touch parts/{1..40}
+	daos filesystem copy --src parts/. --dst parts.copy
+	sleep 0.05 # a tick of the kernel's clock
+	chmod 600 parts/*
+	daos filesystem copy --src parts/. --dst parts.copy --part 1/2
+	cp -al parts parts.links
+	daos filesystem copy --src parts/. --dst parts.copy --part 2/2
+	touch -r parts parts.copy
+	equal parts parts.copy
+
 	mount -t ramfs ram ram || skip "cannot mount a ramfs"
 	trap 'umount ram' EXIT
 	setfacl -m u:4001:rw split/b

@@ -257,6 +257,8 @@ far_owners() {
 
 	backup lab "$far/labs/first"
 	daos filesystem copy --src "$far/labs" --dst labs --keep-set-id
+	[ "$(stat -c %a labs/first)" = 700 ] # it is still a backup
+	chmod --reference lab labs/first
 	diff <(owners lab) <(owners labs/first)
 
 	says 'program: the copy gets no set-id bits' daos filesystem copy --src "$far/lab_far" --dst wary
