@@ -131,6 +131,12 @@ class Files(unittest.TestCase):
                 ended = subprocess.run([sys.executable, "-c", start + program, f"{self.top}/{name}"], stderr=subprocess.PIPE, text=True)
                 self.assertEqual((ended.returncode, ended.stderr), (0, ""))
                 self.assertEqual(self.fs.cat(f"{self.top}/{name}"), b"line\n")
+        forks = """if True:
+            import multiprocessing
+            child = multiprocessing.get_context("fork").Process(target=lambda: globals().update(file=opened("line")))
+            child.start(); child.join()"""
+        ended = subprocess.run([sys.executable, "-c", start + "pass\n" + forks, f"{self.top}/forked"], stderr=subprocess.PIPE, text=True)
+        self.assertIn("forked may not be saved", ended.stderr)
 
     def test_ranges(self):
         files = {f"{self.top}/d{size}/f": random.Random(size).randbytes(size) for size in (0, 1000, 100_000)}

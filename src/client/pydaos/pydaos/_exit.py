@@ -16,6 +16,7 @@ from types import FunctionType, ModuleType
 from typing import Any
 
 files: weakref.WeakSet[Any] = weakref.WeakSet()
+_watching_pid = 0
 
 
 def _open_files() -> list[Any]:
@@ -58,6 +59,22 @@ def _variables_to_drop() -> list[tuple[Any, str]]:
     return found[True] + found[False]
 
 
+def _warn() -> None:
+    for file in _open_files():
+        warnings.warn(f"{file.name} may not be saved, because it is in use when the program ends; close it", RuntimeWarning, stacklevel=1)
+
+
+def watch(file: Any) -> None:
+    """A forked child of multiprocessing ends with os._exit(). Freeing its variables would run the finalizers of its parent's objects."""
+    global _watching_pid
+    files.add(file)
+    if _watching_pid != os.getpid() and "multiprocessing.util" in sys.modules:
+        _watching_pid = os.getpid()
+        processes = sys.modules["multiprocessing"]
+        if processes.parent_process() is not None and processes.get_start_method(allow_none=True) != "spawn":
+            processes.util.Finalize(None, _warn, exitpriority=-1000)
+
+
 class _LastModule(ModuleType):
     """Python drops it after all exit handlers have run and all other threads have stopped, and before it empties any module."""
 
@@ -79,9 +96,7 @@ class _LastModule(ModuleType):
                     if not name.startswith("__") and not issubclass(type(script.get(name)), kept):
                         script.pop(name, None)
         gc.collect()
-        for file in _open_files():
-            warnings.warn(f"{file.name} may not be saved, because it is in use when the program ends; close it",
-                          RuntimeWarning, stacklevel=1)
+        _warn()
 
 
 @atexit.register

@@ -114,7 +114,7 @@ class WriteFile(WriteBuffer):
         self._handled = sys.exc_info()[1]  # the program may write this file because of that exception
         self._bytes = 0  # the size
         super().__init__(mount, path, options)
-        _exit.files.add(self)
+        _exit.watch(self)
 
     def readable(self) -> bool:
         return True

@@ -5,7 +5,7 @@ The modes are `r`, `w`, `x` and `a`, also with `+`. A file appears whole when it
 - Except in mode `a`, if an exception leaves the `with` block, the old file stays, also behind text mode and compression. That includes
   `sys.exit()`, which gives a warning. An explicit `close()` saves the file.
 - A file that you never close is saved when it is dropped, or when the program ends. If a daemon thread still has it then, you get a
-  warning instead. `os._exit()` saves nothing, so close your files in the children of `multiprocessing`.
+  warning instead, and so you do in a forked child of `multiprocessing`. `os._exit()` and signals save nothing.
 - Of several writers in mode `x`, the first to close succeeds. The others get `FileExistsError`.
 - Writing replaces a file, so you need write permission for both the file and its directory. The file keeps its mode and ACL, and its
   group and owner if you may set them. New files and directories follow the umask. A symbolic link is followed, and other hard links
