@@ -38,6 +38,10 @@ enum deleg_op {
 	DELEG_FREE,      /* may a file be freed? */
 	DELEG_RENEW,     /* renew all open delegations of the user at this target */
 	DELEG_EXECUTORS, /* which other users are executing a file of this home? */
+	/* For page delegations, from level 10 on: */
+	DELEG_TELL,  /* the bytes from grant up to version have changed; wait for the holders */
+	DELEG_HEARD, /* the holder has followed the changes up to the number in grant */
+	DELEG_MARK,  /* to a file's object: refuse changes without NOTE_TELLS for one write lease */
 	DELEG_OP_NR,
 };
 
@@ -67,7 +71,8 @@ enum deleg_req_flags {
 	DELEG_AT_ONCE = 1 << 3,  /* WAIT: only renew */
 	DELEG_EXTENDED = 1 << 4, /* request and reply have the fields that name a user */
 	DELEG_BRIEF = 1 << 5,    /* GET at a home: for DELEG_BRIEF_MS, without WAIT or RELEASE */
-	DELEG_PART = 1 << 6,     /* GET: only that part of a directory whose key is given */
+	/* GET: only that part of a directory whose key is given; at a home, a page delegation. */
+	DELEG_PART = 1 << 6,
 	/* GET with DELEG_WRITE: the caller asks every group of a widened directory. */
 	DELEG_ALL_GROUPS = 1 << 7,
 };
@@ -78,17 +83,19 @@ enum deleg_rep_flags {
 	DELEG_UNCHANGED = 1 << 1, /* GET: only the holder has changed it since that version */
 	DELEG_POLL = 1 << 2, /* WAIT: the target holds too many already; pause before the next */
 	/* GET, FREE: others may have files open there. CHANGE: a silent holder may have this one.
-	 */
+	 * GET of a page delegation: a writer may not know of it, so MARK is needed. */
 	DELEG_OPENED = 1 << 3,
 	DELEG_FREED = 1 << 4, /* OPEN: this target allowed the file to be freed, age_ms ago */
 	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
 	DELEG_SET_ID = 1 << 5,
 	DELEG_WIDE = 1 << 6,   /* GET without DELEG_UNCHANGED: the directory has further groups */
+	DELEG_PAGED = 1 << 6,  /* CHANGE, TELL: another session has the file's page delegation */
 	DELEG_UNSURE = 1 << 7, /* FREE with DELEG_ONLY_ASK: the target may lack open delegations */
 };
 
-enum { DELEG_ONLY_ASK = 1 }; /* as the grant of a FREE: the file is not going to be freed */
-enum { DELEG_AHEAD = 1 };    /* as the tag of a GET: no call waits for it, so it recalls nothing */
+enum { DELEG_ONLY_ASK = 1 };  /* as the grant of a FREE: the file is not going to be freed */
+enum { DELEG_AHEAD = 1 };     /* as the tag of a GET: no call waits for it, so it recalls nothing */
+enum { DELEG_FOR_PAGES = 2 }; /* as the tag of an entry's GET: recent changes do not refuse it */
 
 /* Tags of requests to a home: */
 enum {
@@ -123,7 +130,8 @@ struct deleg_rep {
 	    unchanged;   /* GET at a home: the files that nobody has changed since that version */
 	uint32_t age_ms; /* RENEW: the target has all open delegations that it has granted since */
 	/* WAIT, for each recalled home: the files to give up, and those whose arrays will change.
-	 */
+	 * An entry whose `all` is below `changing` recalls nothing. It tells a page delegation that
+	 * the bytes between them have changed, and has the number of that change as its grant. */
 	struct recalled_files {
 		uint64_t all, changing;
 	} recalled_files[DELEG_LIST_MAX];
@@ -152,6 +160,13 @@ deleg_part_id(daos_obj_id_t dir, const char *name, size_t len)
 	return (daos_obj_id_t){.lo = key,
 			       .hi = (uint64_t)DAOS_OT_AKEY_LEXICAL << OID_FMT_TYPE_SHIFT |
 				     (dir.hi & UINT32_MAX)};
+}
+
+/* Return the id of a file's page delegation, which is a part of its home. */
+static inline daos_obj_id_t
+deleg_pages_id(daos_obj_id_t home, uint64_t key)
+{
+	return deleg_part_id(home, &(char){(char)key}, 1);
 }
 
 static inline bool

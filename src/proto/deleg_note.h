@@ -20,7 +20,9 @@ enum deleg_note_flags {
 	/* A read of a directory or its header: -DER_BUSY unless the target has given the caller's
 	 * session a delegation of the directory, by this grant or a later one. */
 	NOTE_COVERED = 1 << 5,
-	NOTE_FLAGS = 63,
+	/* A change of a marked object: the caller asks the file's home afterwards. */
+	NOTE_TELLS = 1 << 6,
+	NOTE_FLAGS = 127,
 };
 
 struct deleg_note {

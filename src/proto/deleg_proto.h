@@ -27,8 +27,8 @@ struct deleg_req {
 	/* With DELEG_EXTENDED: */
 	uint64_t user, client; /* as in struct deleg_note, like tag */
 	uint64_t key;          /* the number of a file in its home, or deleg_key() of an entry */
-	/* CLOSE: also end the open delegations of so many predecessors of the user. GET: 0 or
-	 * DELEG_AHEAD. */
+	/* CLOSE: also end the open delegations of so many predecessors of the user. GET: 0,
+	 * DELEG_AHEAD or DELEG_FOR_PAGES. */
 	uint32_t tag;
 };
 

@@ -981,7 +981,7 @@ MUTANTS = [
     ("cold: a first page is read without its delegation", "../server/object/delegation/admit.c",
      "return covered_admit(svc, cont, head);", "return covered_admit(svc, cont, head) * 0;", "cold"),
     ("cold: a walk recalls what it fetches ahead", "../server/object/delegation/serve.c",
-     "m->tag != DELEG_AHEAD && others_hold(", "others_hold(", "cold"),
+     "? m->tag != DELEG_AHEAD :", "? true :", "cold"),
     ("cold: a first chunk outlives its size", "../client/dfs/delegation/first_chunk.c",
      "one->asked_ns == asked_ns &&", "", "cold"),
     ("cold: a size outlives an overwrite", "../client/dfs/entry/inode_table.c",

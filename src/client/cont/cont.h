@@ -46,6 +46,7 @@ struct cont {
 	Mgmt__ContOpenRep
 	    *_Atomic opened;            /* if shared, it answers the first query for properties */
 	_Atomic uint64_t session_kinds; /* dc_rights_intend() */
+	_Atomic uint64_t marks_met_nr;  /* changes that have carried NOTE_TELLS */
 	_Atomic uint64_t holder;        /* its last session that could have rights, or 0 */
 	/* Ranks that have failed to answer, by their remainder: the second of that << 32 | rank. */
 	_Atomic uint64_t silent[CONT_SILENT_NR];

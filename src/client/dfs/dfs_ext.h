@@ -143,7 +143,7 @@ int dfs_obj_describe(dfs_t *dfs, dfs_obj_t *obj, d_iov_t *glob);
 /* Does this read-only mount end the file at a hole that a dead delayer has left? */
 bool dfs_obj_hides_holes(const dfs_obj_t *obj);
 /* Let such processes write an open file until *ret_until_ns (monotonic). They have to call again
- * before they return from a write that ends later. */
+ * before they return from a write that ends later. 0: they may begin no further write. */
 int dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns);
 void dfs_obj_lend_end(dfs_obj_t *obj);
 /* Make the changes of the inode that the first write of the array needs. */

@@ -264,8 +264,10 @@ struct dfs_open {
 	struct file_grant executing;
 	uint64_t executing_ns;     /* as granted_ns */
 	_Atomic uint64_t write_ns; /* when it last asked for the write delegation; 0: it has none */
-	_Atomic bool kept;         /* it has had an open delegation since it had a name */
-	_Atomic bool lent;         /* other processes write under that write delegation */
+	_Atomic uint64_t marks_met; /* dc_marks_met() at that time */
+	_Atomic bool paged;         /* another mount may have the page delegation */
+	_Atomic bool kept;          /* it has had an open delegation since it had a name */
+	_Atomic bool lent;          /* other processes write under that write delegation */
 	bool at_home_asked;
 	bool named_though_freed; /* its home has allowed a removal that has not taken place */
 	_Atomic bool resumed;    /* counted in dfs.resumed_nr */

@@ -24,7 +24,7 @@ struct dc_deleg {
 	uint8_t flags;    /* enum deleg_req_flags */
 	uint64_t version; /* that the caller has a copy of, or 0; then the present one */
 	uint32_t map_ver; /* of the pool map by which it was asked for; 0: not of all members */
-	bool ahead;       /* DELEG_AHEAD */
+	uint32_t tag;     /* as in struct deleg_req */
 	bool unchanged, wide;
 	bool opened;             /* DELEG_OPENED, of any member */
 	uint64_t files, time_ns; /* as in struct deleg_rep */
@@ -104,14 +104,18 @@ int dc_noted(struct dc_note *note, dc_job_fn_t fn, void *arg);
 
 enum { DC_MACHINES_BYTES = 256 };
 
-/* LOOK, OPEN, CHANGE, RECALL, FREE or EXECUTORS. */
+/* Return a number that changes whenever a change of this process has met a mark. */
+uint64_t dc_marks_met(daos_handle_t coh);
+
+/* LOOK, OPEN, CHANGE, RECALL, FREE, EXECUTORS, TELL, HEARD, or MARK at all targets of the object.
+ */
 struct dc_deleg_call {
 	uint8_t op; /* enum deleg_op */
 	daos_obj_id_t oid;
 	const char *name; /* FREE at an entry: its dkey; else NULL */
 	uint64_t user, grant, key;
 	uint32_t tag;
-	/* FREE at a home: bits in place of key; then those that are unused */
+	/* FREE at a home: bits in place of key; then those that are unused. TELL: the end. */
 	uint64_t files;
 	char
 	    *machines; /* EXECUTORS: DC_MACHINES_BYTES for the names of nodes that are not silent */
@@ -122,8 +126,8 @@ struct dc_deleg_call {
 	bool sent;
 	struct dc_deleg_target target;
 };
-/* Send a request about an object's delegations. Except for OPEN, it waits for servers as a write
- * does. -DER_NONEXIST: the map has no member of the group in service. */
+/* Send a request about an object's delegations. Except for OPEN, HEARD and MARK, it waits for
+ * servers as a write does. -DER_NONEXIST: the map has no member of the group in service. */
 int dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *call);
 /* Send CLOSE for a list of delegations. The list becomes that of the delegations that a FREE was
  * waiting for. -DER_NONEXIST: the target is down. */

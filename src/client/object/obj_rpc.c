@@ -25,6 +25,7 @@
 #include "net/rpc/rpc_stuck.h"
 #include "proto/rollback.h"
 #include "proto/deleg_defs.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 #include "base/log.h"
 
@@ -133,6 +134,7 @@ struct attempt {
 	struct cont_cap cap; /* as sent */
 	uint64_t session;    /* of that; 0: the job's own */
 	bool put_off;        /* by somebody, since the last pause */
+	bool tells;          /* NOTE_TELLS */
 	struct obj_sent sent;
 	uint64_t begin_ns;
 	uint64_t since_ns; /* of the time that counts toward giving up */
@@ -168,6 +170,10 @@ head_fill(const struct attempt *at, struct obj_head *head)
 	if (head->dir.widener != 0)
 		head->holder = 0;
 	obj_note_fill(r, at->rank, at->tag - 1, &head->note);
+	if (at->tells) {
+		head->note.user = head->note.user ?: 1;
+		head->note.flags |= NOTE_TELLS;
+	}
 	if (r->change) {
 		head->excess = r->obj->cont->excess;
 		head->client[0] = at->ident->client[0];
@@ -305,6 +311,17 @@ attempt_call(const struct attempt *at, struct rpc_peer *peer, struct rpc_call *c
 		   : rc;
 }
 
+/* The refusal may have another reason, which only costs the writer a request to the home. */
+static bool
+may_have_met_mark(const struct attempt *at, int rc)
+{
+	const struct obj_rpc *r = at->r;
+
+	return r->change && !at->tells &&
+	       rc == (r->opc == OPC_TX_COMMIT ? -DER_AGAIN : -DER_UPDATE_AGAIN) &&
+	       (pool_features(r->obj->cont->pool) & FEAT_LEVEL_10) != 0;
+}
+
 /* Send once. *ret_verdict says what the result means. A short request gives *buf back before it
  * waits, so that many in flight use one buffer. */
 static int co_fn
@@ -364,6 +381,10 @@ attempt_send(struct attempt *at, struct rpc_peer *peer, void **buf, enum verdict
 	r->met_damage |= rc == -DER_FETCH_AGAIN;
 	if (rc == -DER_AGAIN)
 		obj_note_put_off(r);
+	if (may_have_met_mark(at, rc)) {
+		at->tells = true;
+		*ret_verdict = rc == -DER_AGAIN ? V_AGAIN : V_NOW;
+	}
 	/* A server that cannot compute what a member has: wait for the member. */
 	if (rc == -DER_NOSYS && r->lost != 0)
 		*ret_verdict = V_REFRESH;
@@ -850,6 +871,8 @@ obj_rpc_run(struct obj_rpc *r)
 		retry_nr += verdict != V_LOCKED;
 	}
 	obj_layout_put(at.sent.layout);
+	if (at.tells)
+		r->obj->cont->marks_met_nr++;
 	if (own_ident)
 		op_ident_end(r->op, &ident);
 	if (counts_enabled())

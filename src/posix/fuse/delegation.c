@@ -34,7 +34,7 @@ static void
 host_recall(void *host, const daos_obj_id_t *oids, uint32_t nr)
 {
 	if (!host_ending(host))
-		mappings_drop_recalled(((struct volume *)host)->d);
+		mappings_recalls_await(((struct volume *)host)->d);
 	kernel_cache_recall(host, oids, nr);
 }
 
@@ -54,6 +54,7 @@ delegs_begin(struct volume *vol)
 					    .ending = host_ending,
 					    .recall = host_recall,
 					    .watch_ended = mapping_watch_ended,
+					    .pages_changed = pages_changed,
 					    .opens_to_read = host_opens_to_read,
 					    .waits_without_limit = host_is_hard};
 

@@ -155,24 +155,36 @@ struct volume {
 struct coherence {
 	struct node *node;
 	struct dfs_watch watch;
-	_Atomic bool tracked;  /* it has a watch, or is in a list of unchecked files */
-	_Atomic bool writable; /* it is in that list of the mount */
-	_Atomic bool listed;   /* it may be in one of the other lists */
+	_Atomic bool filled;    /* the kernel may have valid pages */
+	_Atomic bool tracked;   /* it has a watch, or is in a list of unchecked files */
+	_Atomic bool covered;   /* the watch has seen every change since its pages were right */
+	_Atomic bool writable;  /* it is in that list of the mount */
+	_Atomic bool listed;    /* it may be in one of the other lists */
+	_Atomic bool synced;    /* a program has called fsync() since its pages were dropped */
+	_Atomic bool contended; /* another node has changed the small file under its pages */
+	_Atomic uint64_t changed_ns; /* the data of a small file is good only if it is newer */
+	_Atomic uint32_t told_nr;    /* changes of other nodes since the last load */
 	/* Under the lock of the mount's mappings: */
-	struct list of_unchecked, of_recalled, of_writable;
+	struct list of_unchecked, of_writable;
 	_Atomic uint32_t doubt_nr;
 	uint64_t check_ns; /* when the next check is due; UINT64_MAX: a job is at it */
 	_Atomic uint32_t futile_nr;
-	int flush_fd; /* of the thread of pages/flush.c, or -1; under the node's lock */
+	/* Under the node's lock: */
+	bool covering;                  /* the first load is getting the watch */
+	off_t written_off, written_end; /* by writebacks since the last fsync() */
+	struct list tells;              /* of writebacks, oldest first (pages/tell.c) */
+	int tell_rc;                    /* of one that has failed, until a program hears of it */
+	uint64_t grown_to, grown_ns;    /* the size after another node's change, and when asked */
+	bool growing;                   /* a job gives that to the kernel */
+	int flush_fd;                   /* of the thread of pages/flush.c, or -1 */
 };
 
 struct mappings {
 	pthread_mutex_t lock;
 	struct list unchecked;      /* no delegation vouches for their pages */
-	struct list until_locked;   /* the same, but only a lock may drop those pages */
-	struct list recalled;       /* their files are about to change */
+	struct list until_locked;   /* only a lock checks them */
 	struct list writable;       /* they may have dirty pages */
-	uint32_t drop_nr;           /* jobs that drop the pages of recalled files */
+	uint32_t drop_nr;           /* jobs for which the release of a delegation waits */
 	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
 };
 
@@ -228,6 +240,7 @@ struct opened {
 	struct list lowerings;  /* their threads */
 	uint32_t starved_nr;    /* loads that wait for that, and for which direct writes wait */
 	uint64_t lower_to;
+	uint64_t raised_to; /* the size that the last raise has given the kernel */
 	uint64_t
 	    raised_from; /* the kernel's size before the last raise; see pages/failed_write.c */
 	uint64_t dropped_end; /* a size whose last page was dropped since the file shrank, or 0 */
@@ -237,15 +250,8 @@ struct opened {
 	_Atomic uint64_t lowered_ns;
 	uint32_t conflict_nr; /* writebacks that have failed for a write of another node */
 	struct coherence coherence;
-	uint32_t flush_nr;          /* threads of dfuse that are opening it (pages/flush.c) */
-	uint64_t synced_generation; /* that covered all pages at the last fsync(), or 0 */
-	uint32_t mapped_drop_nr; /* requests for a drop of all pages that its job has yet to meet */
-	struct mapped_pages {    /* what was loaded or written back since the last fsync() */
-		uint64_t generation;
-		bool in_doubt;                  /* not all of it was under that delegation */
-		off_t written_off, written_end; /* these stay until their pages are dropped */
-	} mapped;
-	struct list zeroings;                /* see pages/zeroing.c */
+	uint32_t flush_nr;    /* threads of dfuse that are opening it (pages/flush.c) */
+	struct list zeroings; /* see pages/zeroing.c */
 	uint64_t eof_hole_off, eof_hole_end; /* see pages/eof_hole.c */
 	uint64_t looked_ns; /* of the last lookup that keeps it open (gone.c); 0: none does */
 	struct split_call call;

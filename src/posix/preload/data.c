@@ -275,8 +275,8 @@ direct_write(struct file *f, struct io *io)
 	    ioctl(io->fd, IL_IOC_WRITE) != 0)
 		err = EIO;
 	/* The kernel has begun to use the file meanwhile, and may have read the old bytes. Writing
-	 * the new ones through it corrects its pages and its size. */
-	if (err == 0 && kernel_uses(f))
+	 * the new ones through it corrects its pages and its size, and those of other nodes. */
+	if (err == 0 && (kernel_uses(f) || !il_before(f->shared->write_ms, IL_LEASE_MS)))
 		REAL(pwritev)(io->fd, io->iov, io->iov_nr, off);
 	if (err != 0 && io->at == AT_POSITION)
 		REAL(lseek)(io->fd, -len, SEEK_CUR);

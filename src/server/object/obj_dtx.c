@@ -493,6 +493,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	/* The leader has checked what a reader may store. */
 	frame->of_locks = rc == 0 && obj_locks_are_all(&m);
 	frame->keeps_inode = frame->of_locks && m.iod_nr == 1;
+	frame->has_body = rc == 0 && obj_rw_has_body(&m);
 	if (rc == 0)
 		rc = keep_check(&m.head);
 	if (rc == 0)

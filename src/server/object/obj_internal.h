@@ -17,6 +17,7 @@ struct obj_frame {
 	struct iovec late_reply; /* a copy, which is sent when share.debt is repaid */
 	bool remains;            /* a fetch from a lost group */
 	bool of_locks;           /* it changes only locks, which a reader may */
+	bool has_body;           /* an update of an entry with the data of a small file */
 	bool keeps_inode;        /* of those: it changes nothing that a mount caches */
 	bool exempt;             /* see obj_locks_exempt() */
 	struct cont_update update;
@@ -384,5 +385,12 @@ int co_fn obj_class_admit(struct obj_svc *svc, struct cont_shard *cont, daos_obj
 /* The same for an update, which stores nothing if it only punches values. */
 int co_fn obj_class_admit_update(struct obj_svc *svc, struct cont_shard *cont,
 				 const struct obj_rw *m);
+
+/* In the update of an entry, libdfs puts the inode first and the data of a small file last. */
+static inline bool
+obj_rw_has_body(const struct obj_rw *m)
+{
+	return m->iod_nr > 1 && m->iods[m->iod_nr - 1].iod_type == DAOS_IOD_ARRAY;
+}
 
 #endif

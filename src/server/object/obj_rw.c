@@ -359,6 +359,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		obj_rw_from_client(&m);
 		(void)obj_rw_bytes(&m, &obj_share(in)->bytes);
 		obj_changes_only(in, &m.dkey);
+		((struct obj_frame *)in->priv)->has_body = obj_rw_has_body(&m);
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	}
 	if (rc == 0)

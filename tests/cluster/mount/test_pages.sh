@@ -5,7 +5,7 @@
 default_tests rewritten_under_dirty_page read_into_mapping end_after_truncation
 default_tests dirty_last_byte lock_gives_size shared_last_page unaligned_write_is_one_update tail_asks_few_groups
 default_tests shrunk_beside_writers async_writes_beside_reader split_appends
-default_tests neighbours_share_a_page mappings_take_turns
+default_tests neighbours_share_a_page mappings_take_turns mappings_follow_a_writer
 default_tests mapping_restores_old_bytes mapping_without_copies copy_into_mapping fstat_refreshes_the_size
 default_tests lock_orders_other_mappings lock_gives_mappings_their_size running_program_is_protected
 default_tests lock_gives_unread_mappings_their_size open_files_cost_locks_no_request
@@ -32,6 +32,11 @@ shrunk_beside_writers() { pages; }
 neighbours_share_a_page() { pages; }
 mapping_restores_old_bytes() { pages; }
 mappings_take_turns() { pages; }
+mappings_follow_a_writer() {
+	pages
+	rm "$mnt"/mappings_follow_a_writer.*
+	LD_PRELOAD=$prefix/lib64/libioil.so pages
+}
 successor_keeps_dirty_pages() { pages; }
 punch_beside_mapping() { pages; }
 mapping_without_descriptor() { pages; }

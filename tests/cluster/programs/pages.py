@@ -56,7 +56,7 @@ def shows(mapping, byte):
 
 
 def reader_mapping_follows():
-    """A read-only mapping sees the first change of a quiet file at once, and all others by itself."""
+    """A read-only mapping sees every change of a file that was quiet at once."""
     for size in 300_000, 5000:
         path = Path(f"{there}.{size}")
         path.write_bytes(b"a" * size)
@@ -67,13 +67,43 @@ def reader_mapping_follows():
         time.sleep(5)  # an unused delegation would end
         other = opened(path, os.O_WRONLY)
         os.pwrite(other, b"b", 0)
-        assert mapping[:1] == b"b" or (size == 5000 and shows(mapping, b"b"))
+        assert mapping[:1] == b"b"
         os.pwrite(other, b"c", 0)
-        assert shows(mapping, b"c")
+        assert mapping[:1] == b"c"
+
+
+def mappings_follow_a_writer() -> None:
+    """So does any mapping of a file that another node was already writing, and it keeps its other pages."""
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    for size, flags in itertools.product((5000, 300_000), (os.O_RDONLY, os.O_RDWR)):
+        other = opened(f"{there}.{size}.{flags}")
+        os.pwrite(other, b"a" * size, 0)
+        own = os.open(f"{here}.{size}.{flags}", flags)
+        base = libc.mmap(None, ctypes.c_size_t(1 << 20), mmap.PROT_READ, mmap.MAP_SHARED, own, ctypes.c_long(0))
+        assert ctypes.string_at(base, size) == b"a" * size
+        for byte in b"b", b"c":
+            os.pwrite(other, byte, 9)
+            if size > 5000:
+                resident = (ctypes.c_ubyte * 2)()
+                assert libc.mincore(ctypes.c_void_p(base), ctypes.c_size_t(2 * mmap.PAGESIZE), resident) == 0
+                assert [page & 1 for page in resident] == [0, 1]
+            assert ctypes.string_at(base + 9, 1) == byte
+        with mmap.mmap(other, size) as mapping:
+            mapping[9:10] = b"d"
+            mapping.flush()
+        assert ctypes.string_at(base + 9, 1) == b"d"
+        os.ftruncate(other, 5)
+        os.ftruncate(other, size)
+        assert ctypes.string_at(base + 9, 1) == b"\0"
+        for end in 400_000, 500_000:
+            os.pwrite(other, b"e", end)
+            assert ctypes.string_at(base + 9, 1) == b"\0"  # a file that was small needs this load
+            assert ctypes.string_at(base + end, 1) == b"e"
 
 
 def uncached_mapping_follows():
-    """So does one on a mount without delegations."""
+    """A mount without delegations finds the changes by itself."""
     for size in 300_000, 5000:
         path = Path(f"{there}.{size}")
         path.write_bytes(b"a" * size)
@@ -323,18 +353,18 @@ def mapping_without_copies():
     mapping = mmap.mmap(own, 0)
     expected = bytearray(mapping)
     forget_copies()
+    for off in range(100, 9 * page, page):  # a page of its own, and one end of shared ones
+        mapping[off] = expected[off] = ord("+")
     for off in range(page + 200, 9 * page, page):
         os.pwrite(other, b"o", off)
         expected[off] = ord("o")
-    for off in range(100, 9 * page, page):  # a page of its own, and one end of shared ones
-        mapping[off] = expected[off] = ord("+")
     mapping.flush()
     assert there.read_bytes() == expected
     assert mapping[10 * page] == ord("-")
     forget_copies()
+    mapping[10 * page + 100] = mapping[10 * page + 300] = ord("+")
     os.pwrite(other, b"o", 10 * page + 200)
     expected[10 * page + 200] = ord("o")
-    mapping[10 * page + 100] = mapping[10 * page + 300] = ord("+")
     for call in mapping.flush, lambda: os.close(own):
         try:
             call()

@@ -136,6 +136,12 @@ note_time_locked(struct container *c, daos_obj_id_t dir, const daos_key_t *dkey)
 				     .sgls = &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}});
 }
 
+uint64_t
+dc_marks_met(daos_handle_t coh)
+{
+	return 0;
+}
+
 int
 dc_rights_intend(daos_handle_t coh, uint64_t kinds)
 {

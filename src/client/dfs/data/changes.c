@@ -39,7 +39,10 @@ array_write(dfs_obj_t *obj, const struct changes *c, daos_epoch_t since)
 	series_reached(obj->inode, c->off + c->len);
 	der = c->original != NULL ? dc_array_merge(oh, c->data, c->original, c->off, c->len)
 				  : dc_array_write_unchanged(oh, c->data, c->off, c->len, since);
-	rc = array_changed(obj->dfs, obj->inode, oh, der == -DER_AGAIN ? 0 : daos_der2errno(der));
+	rc = array_written(
+	    obj->dfs, obj->inode, oh,
+	    &(daos_array_iod_t){.arr_nr = 1, .arr_rgs = &(daos_range_t){c->off, c->len}},
+	    der == -DER_AGAIN ? 0 : daos_der2errno(der));
 	return rc == ESTALE || (rc == 0 && der != 0) ? EAGAIN : rc;
 }
 

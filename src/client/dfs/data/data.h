@@ -36,6 +36,9 @@ int write_check(dfs_t *dfs, dfs_obj_t *obj);
 int write_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh);
 /* Finish a change of the array whose result is rc. ESTALE: the file has moved to another array. */
 int array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc);
+/* The same for a write of these ranges, with write_tell() unless that is left to the host. */
+int array_written(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh,
+		  const daos_array_iod_t *iod, int rc);
 /* dfs_write() with one buffer. */
 int write_buffer(dfs_t *dfs, dfs_obj_t *obj, const void *buf, daos_size_t size, daos_off_t off,
 		 daos_event_t *ev);

@@ -10,6 +10,7 @@
 #include "client/dfs/data/data.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
+#include "client/dfs/inode/opens.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/lib/writes.h"
 
@@ -60,6 +61,18 @@ dfs_get_size(dfs_t *dfs, dfs_obj_t *obj, daos_size_t *size)
 	rc = size_get(dfs, obj->inode, size);
 	if (rc == 0)
 		buffered_size_seen(obj->inode, *size);
+	return rc;
+}
+
+int
+dfs_obj_size(dfs_obj_t *obj, daos_size_t *ret_size)
+{
+	int rc = file_enter(obj->dfs, obj->inode, false);
+
+	if (rc != 0)
+		return rc;
+	rc = size_get(obj->dfs, obj->inode, ret_size);
+	file_leave(obj->dfs, obj->inode, false);
 	return rc;
 }
 
@@ -157,6 +170,7 @@ file_truncate(dfs_t *dfs, struct dfs_inode *inode, daos_size_t size)
 				? array_empty(dfs, inode_array(inode))
 				: daos_der2errno(daos_array_set_size(oh, DAOS_TX_NONE, size, NULL));
 			rc = array_changed(dfs, inode, oh, rc);
+			rc = write_tell(dfs, inode, size, UINT64_MAX, rc);
 		}
 		if (rc == 0)
 			rc = touch(dfs, inode, &t);
@@ -192,8 +206,10 @@ dfs_grow(dfs_t *dfs, dfs_obj_t *obj, daos_size_t size)
 		return rc;
 	series_reached(obj->inode, size);
 	rc = write_prepare(dfs, obj->inode, &oh);
-	return rc == 0 ? array_changed(dfs, obj->inode, oh, daos_der2errno(dc_array_grow(oh, size)))
-		       : rc;
+	if (rc != 0)
+		return rc;
+	rc = array_changed(dfs, obj->inode, oh, daos_der2errno(dc_array_grow(oh, size)));
+	return write_tell(dfs, obj->inode, size - 1, size, rc);
 }
 
 static int
@@ -241,6 +257,7 @@ hole(dfs_t *dfs, struct dfs_inode *inode, daos_off_t offset, daos_size_t len, bo
 		    dfs, inode, oh,
 		    daos_der2errno(shortens ? dc_array_punch_end(oh, rg)
 					    : daos_array_punch(oh, DAOS_TX_NONE, &iod, NULL)));
+	rc = write_tell(dfs, inode, offset, offset + min(len, UINT64_MAX - offset), rc);
 	if (rc == 0)
 		rc = touch(dfs, inode, NULL);
 	/* If a server's clock is ahead, the file shows the epoch of the punch and not that time. */

@@ -91,6 +91,22 @@ array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 	return rc == 0 && !array_is_current(inode, oh) ? ESTALE : rc;
 }
 
+int
+array_written(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, const daos_array_iod_t *iod,
+	      int rc)
+{
+	uint64_t off = UINT64_MAX, end = 0;
+
+	rc = array_changed(dfs, inode, oh, rc);
+	if (dfs->delegs != NULL || !inode->open->paged) /* see dfs_obj_tell() */
+		return rc;
+	for (const daos_range_t *rg = iod->arr_rgs; rg < iod->arr_rgs + iod->arr_nr; rg++) {
+		off = min(off, rg->rg_idx);
+		end = max(end, rg->rg_idx + rg->rg_len);
+	}
+	return write_tell(dfs, inode, off, end, rc);
+}
+
 /* Returns a DER code. */
 static int
 write_array(struct io *io, daos_handle_t oh)
@@ -101,7 +117,7 @@ write_array(struct io *io, daos_handle_t oh)
 	series_written(io->inode, &io->iod);
 	dc_job_data_next();
 	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
-	rc = array_changed(io->dfs, io->inode, oh, daos_der2errno(der));
+	rc = array_written(io->dfs, io->inode, oh, &io->iod, daos_der2errno(der));
 	if (no_room(daos_der2errno(der)))
 		file_times_keep(io->dfs, io->inode);
 	return der != 0 ? der : daos_errno2der(rc);
@@ -228,7 +244,8 @@ dfs_write_abandon(dfs_obj_t *obj, const struct dc_dead_write *writes, uint32_t n
 	rc = daos_der2errno(dc_array_abandon(oh, writes, nr, cut));
 	if (rc == 0)
 		rc = write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
-	return array_changed(obj->dfs, obj->inode, oh, rc);
+	rc = array_changed(obj->dfs, obj->inode, oh, rc);
+	return write_tell(obj->dfs, obj->inode, cut->cell, UINT64_MAX, rc);
 }
 
 /* --- appending --- */
@@ -287,7 +304,8 @@ append_array(struct appending *a, struct dfs_inode *inode)
 		a->range.rg_idx = *a->off;
 		series_written(inode, &a->iod);
 	}
-	return array_changed(a->dfs, inode, oh, rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
+	return array_written(a->dfs, inode, oh, &a->iod,
+			     rc == -DER_OVERFLOW ? EFBIG : daos_der2errno(rc));
 }
 
 static int

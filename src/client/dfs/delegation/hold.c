@@ -91,7 +91,7 @@ deleg_leave(struct delegs *r, struct cached *c, bool lost)
 	if (r->dfs->epoch != 0)
 		return;
 	lease_publish(r, c, 0);
-	watches_end(r, c, (struct recalled_files){.all = UINT64_MAX});
+	watches_end(r, c, (struct recalled_files){.all = UINT64_MAX}, 0);
 	if (lost && c->write && c->claim == 0 && c->seq > r->stored_seq)
 		claim_add(r, c, DELEG_RECLAIM, 0);
 	if (lost)
@@ -122,6 +122,7 @@ struct asking {
 	daos_obj_id_t extension; /* or nil */
 	struct dc_deleg deleg;
 	struct first_page *first; /* may be NULL */
+	daos_obj_id_t file, data; /* WANT_PAGES */
 };
 
 static uint32_t
@@ -161,6 +162,8 @@ is_worth_asking(struct delegs *r, struct cached *c, const struct asking *a)
 	if (want == WANT_FILE)
 		return (c->state == DELEG_NONE || (c->files >> key & 1) == 0) &&
 		       (now_ns >= c->retry_ns[GET_READ] || (c->refused >> key & 1) == 0);
+	if (want == WANT_PAGES || want == WANT_PAGED_ENTRY)
+		return c->state == DELEG_NONE;
 	if (now_ns < c->retry_ns[a->kind])
 		return false;
 	if ((a->kind & GET_EXTENSION) != 0)
@@ -228,7 +231,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 {
 	if (deleg_is_home(c->oid)) {
 		generations_advance(r, c, deleg, held);
-		watches_end(r, c, (struct recalled_files){.all = ~held});
+		watches_end(r, c, (struct recalled_files){.all = ~held}, 0);
 	}
 	if (!deleg->unchanged || c->version == 0) {
 		cached_clear(r, c);
@@ -344,6 +347,10 @@ ask_and_lock(struct delegs *r, struct cached *c, struct asking *a)
 	if (rc == 0)
 		rc = a->first != NULL ? first_page_ask(a->first, &deleg)
 				      : dc_right_get(r->dfs->coh, a->s.oid, &deleg);
+	if (rc == 0 && a->want == WANT_PAGES && deleg.opened)
+		rc = dc_deleg_call(
+		    r->dfs->coh,
+		    &(struct dc_deleg_call){.op = DELEG_MARK, .oid = a->data, .user = deleg.user});
 	extends &= rc == 0;
 	if (extends)
 		groups = extension_ask(r, c, a->extension, &deleg);
@@ -390,7 +397,7 @@ may_be_worth_asking(struct delegs *r, daos_obj_id_t id, struct asking *a)
 }
 
 static bool
-obtain(struct slot s, enum want want, uint64_t key)
+obtain(struct slot s, enum want want, uint64_t key, const daos_obj_id_t file_and_data[2])
 {
 	struct delegs *r = s.dfs->delegs;
 	struct asking a = {
@@ -398,7 +405,9 @@ obtain(struct slot s, enum want want, uint64_t key)
 	    .want = want,
 	    .deleg = {.flags = want == WANT_WRITE ? DELEG_WRITE : 0,
 		      .user = dfs_user(r->dfs),
-		      .ahead = want == WANT_AHEAD,
+		      .tag = want == WANT_AHEAD         ? DELEG_AHEAD
+			     : want == WANT_PAGED_ENTRY ? DELEG_FOR_PAGES
+							: 0,
 		      .name = deleg_possible(s.oid) && deleg_is_super(s.oid) ? ROOT_NAME : NULL,
 		      .key = key}};
 	daos_obj_id_t id = s.oid;
@@ -410,7 +419,12 @@ obtain(struct slot s, enum want want, uint64_t key)
 
 	if (dc_job_self() == NULL)
 		return false;
-	if (want == WANT_PART || want == WANT_ENTRY) {
+	if (want == WANT_PAGES) {
+		id = deleg_pages_id(s.oid, key);
+		a.deleg.flags = DELEG_PART;
+		a.file = file_and_data[0];
+		a.data = file_and_data[1];
+	} else if (want >= WANT_PART && want <= WANT_PAGED_ENTRY) {
 		id = deleg_part_id(s.oid, s.key, strlen(s.key));
 		a.deleg.flags = DELEG_PART;
 		a.deleg.key = id.lo;
@@ -435,6 +449,7 @@ obtain(struct slot s, enum want want, uint64_t key)
 		a.deleg.session = r->session;
 		a.deleg.grant = ++r->grant;
 		a.deleg.version = c->version;
+		c->file = a.file;
 		c->group_nr = dir_group_nr(a.s.oid);
 		if (want == WANT_FILE && c->state == DELEG_NONE && r->link_nr >= LINKS_MANY)
 			a.deleg.flags = DELEG_BRIEF;
@@ -475,13 +490,22 @@ deleg_obtain(struct slot s, enum want want)
 {
 	if (want >= WANT_PART && s.dir == NULL)
 		return false;
-	return obtain(s, want, 0);
+	return obtain(s, want, 0, NULL);
 }
 
 bool
 deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key)
 {
-	return obtain((struct slot){.dfs = r->dfs, .oid = home}, WANT_FILE, key);
+	return obtain((struct slot){.dfs = r->dfs, .oid = home}, WANT_FILE, key, NULL);
+}
+
+bool
+deleg_obtain_pages(struct delegs *r, daos_obj_id_t file, daos_obj_id_t data)
+{
+	uint64_t key;
+	const struct slot home = {.dfs = r->dfs, .oid = file_home(r->dfs, file, &key)};
+
+	return obtain(home, WANT_PAGES, key, (daos_obj_id_t[]){file, data});
 }
 
 bool

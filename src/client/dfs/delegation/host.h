@@ -13,6 +13,9 @@ struct dfs_watch {
 	struct list link; /* empty: it has ended */
 	daos_obj_id_t by; /* the delegation's object */
 	uint64_t file;    /* the file's bit at a home */
+	enum { WATCHES_ENTRY, WATCHES_HOME, WATCHES_PAGES } kind;
+	/* After its end: what dfs_watch_obtain() gets until this time continues it. */
+	uint64_t until_ns;
 };
 
 struct dfs_host {
@@ -25,8 +28,12 @@ struct dfs_host {
 	 * host keeps nothing under them. May be NULL. */
 	void (*recall)(void *host, const daos_obj_id_t *oids, uint32_t nr);
 	/* A watch has ended, and recall() follows. is_changing: another client is about to change
-	 * the file's array. The caller holds a lock, so this must not call libdfs. */
+	 * the file's data, or that of another in its directory. The caller holds a lock, so this
+	 * must not call libdfs. */
 	void (*watch_ended)(void *host, struct dfs_watch *watch, bool is_changing);
+	/* Another client has changed these bytes of a file under its page delegation. Return when
+	 * the host has dropped them, and knows the size. */
+	void (*pages_changed)(void *host, daos_obj_id_t file, uint64_t off, uint64_t end);
 	/* Is the running job the lookup of a file that its caller opens for reading? May be NULL.
 	 */
 	bool (*opens_to_read)(void *host);
@@ -65,15 +72,25 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
 /* Return a number that stays the same while no other client can have changed the file's array. 0:
  * the mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
-/* Ask for a delegation that a watch of an open file can use. */
+/* Ask for a read delegation that a watch of an open file can use. */
 void dfs_watch_prepare(dfs_obj_t *obj);
-/* Begin a watch, or move it to where the file is now, unless the mount lacks the delegation. It
- * vouches for what the mount reads afterwards if it is then still current. None makes a request. */
-bool dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch);
+/* Get a delegation for such a watch even if others are changing the file. False: none is to be had.
+ * in_recall: dfs_host.recall waits for the caller, so no release can end meanwhile. */
+bool dfs_watch_obtain(dfs_obj_t *obj, bool in_recall);
+/* Begin a watch, or move it to where the file is now, unless the mount lacks the delegation. A page
+ * delegation counts only with has_pages. The watch vouches for what the mount reads afterwards if
+ * it is then still current. None makes a request. */
+bool dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages);
 bool dfs_watch_is_current(dfs_obj_t *obj, const struct dfs_watch *watch);
 void dfs_watch_end(dfs_t *dfs, struct dfs_watch *watch);
 /* End the watches whose leases have run out before the mount's jobs have noticed. */
 void dfs_watches_expire(dfs_t *dfs);
+/* A write or an append of this mount to an array returns before other mounts have dropped their
+ * pages. The host has to tell them before it answers, if the first of these says so. */
+bool dfs_obj_must_tell(const dfs_obj_t *obj);
+int dfs_obj_tell(dfs_obj_t *obj, uint64_t off, uint64_t end);
+/* dfs_get_size() for an object that need not be open. */
+int dfs_obj_size(dfs_obj_t *obj, daos_size_t *ret_size);
 /* Read bytes that have come with the file's size, if the mount has all of them. */
 bool dfs_read_first_chunk(dfs_obj_t *obj, void *buf, size_t len, uint64_t off);
 /* Ask for a delegation that covers a directory's time. False: each look at it costs requests. */

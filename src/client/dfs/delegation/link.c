@@ -122,12 +122,14 @@ static void
 recall_follow(struct delegs *r, struct cached *c, struct recalled_files files,
 	      struct narrowed *narrowed)
 {
+	const bool may_continue =
+	    deleg_is_home(c->oid) ? files.all != UINT64_MAX : !deleg_is_part(c->oid);
 	uint64_t kept;
 
-	if (!deleg_is_home(c->oid))
-		files = (struct recalled_files){.all = UINT64_MAX};
-	watches_end(r, c, files);
-	kept = c->getting ? 0 : watched_files(c);
+	if (!deleg_is_home(c->oid) || c->getting)
+		files.all = UINT64_MAX;
+	watches_end(r, c, files, may_continue ? deleg_until(r, c) : 0);
+	kept = watched_files(c);
 	if (kept == 0) {
 		deleg_leave(r, c, false);
 		return;
@@ -139,7 +141,7 @@ recall_follow(struct delegs *r, struct cached *c, struct recalled_files files,
 
 /* What is left in the reply's list are delegations that the mount does not know of. */
 static void
-recalls_leave(const struct link *l, struct deleg_rep *rep, struct narrowed *narrowed)
+recalls_leave(struct link *l, struct deleg_rep *rep, struct narrowed *narrowed)
 {
 	struct deleg_list *list = &rep->recalled;
 	uint32_t unknown_nr = 0;
@@ -148,7 +150,10 @@ recalls_leave(const struct link *l, struct deleg_rep *rep, struct narrowed *narr
 	for (uint32_t i = 0; i < list->nr; i++) {
 		struct cached *c = recalled_find(l, list->v[i].oid);
 
-		if (c != NULL)
+		if (deleg_is_part(list->v[i].oid) &&
+		    rep->recalled_files[i].all < rep->recalled_files[i].changing)
+			pages_change_follow(l, list->v[i], rep->recalled_files[i]);
+		else if (c != NULL)
 			recall_follow(l->delegs, c, rep->recalled_files[i], narrowed);
 		else
 			list->v[unknown_nr++] = list->v[i];
@@ -167,6 +172,8 @@ link_renew(struct link *l, bool waits, uint32_t map_ver, struct narrowed *narrow
 				narrowed->last_grant, &map_ver, &rep);
 
 	delegs_lock(r);
+	if (l->era != rep.era)
+		l->told = 0;
 	recalls_leave(l, &rep, narrowed);
 	if (rc != 0 || l->era != rep.era)
 		l->until_ns = 0;

@@ -117,6 +117,9 @@ struct cached {
 	uint64_t retry_ns[GET_KIND_NR];
 	struct list target_leases;
 	struct list watches;
+	daos_obj_id_t file;     /* a page delegation: its file, */
+	uint32_t told_nr;       /* the changes that the host is following, */
+	uint64_t told;          /* and the number of the last */
 	struct delay *delay;    /* a home that stands for this; it is held until that has ended */
 	uint64_t generations[]; /* a home: one for each file */
 };
@@ -138,6 +141,7 @@ struct link {
 	struct dc_deleg_target target;
 	struct list target_leases;
 	uint64_t era, until_ns;
+	uint64_t told; /* the number of the last change that the target has told in this era */
 	uint32_t
 	    map_ver; /* by this pool map the target knew all delegations that are not leaving */
 	uint32_t pin_nr;
@@ -379,8 +383,10 @@ enum want {
 	WANT_AHEAD, /* no call waits for it */
 	WANT_WRITE,
 	WANT_FILE,
+	WANT_PAGES,
 	WANT_PART,
-	WANT_ENTRY, /* such a part, without waiting for misses */
+	WANT_ENTRY,       /* such a part, without waiting for misses */
+	WANT_PAGED_ENTRY, /* the same, although it keeps changing */
 	/* These extend the read delegation of a widened directory: after some misses, and at once.
 	 */
 	WANT_EXTENSION,
@@ -393,6 +399,8 @@ void delegs_session_set(struct delegs *r, uint64_t session);
 bool deleg_obtain(struct slot s, enum want want);
 /* The same for a file of a home. */
 bool deleg_obtain_file(struct delegs *r, daos_obj_id_t home, uint64_t key);
+/* The same for a file's page delegation. Its writers change the object `data`. */
+bool deleg_obtain_pages(struct delegs *r, daos_obj_id_t file, daos_obj_id_t data);
 /* With the lock: return when the delegation's lease ends, or 0 if the mount does not hold it. */
 uint64_t deleg_until(const struct delegs *r, const struct cached *c);
 /* With the lock: does the delegation keep others from changing the object, and also from seeing
@@ -440,7 +448,10 @@ void regain_count(struct delegs *r);
 /* Return the files of a home that have watches. */
 uint64_t watched_files(const struct cached *c);
 /* End the watches of these files of a home. A directory or a part counts as all files. */
-void watches_end(struct delegs *r, struct cached *c, struct recalled_files files);
+void watches_end(struct delegs *r, struct cached *c, struct recalled_files files,
+		 uint64_t until_ns);
+/* Have the host follow a change that the link's target has told of. */
+void pages_change_follow(struct link *l, struct deleg_ref change, struct recalled_files range);
 
 /* --- report.c --- */
 

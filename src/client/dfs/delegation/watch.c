@@ -8,6 +8,7 @@
 /* What a change of the file's data recalls: its home, or else its entry and its directory. */
 struct cover {
 	daos_obj_id_t home;
+	daos_obj_id_t data; /* the object that the writers of a home's file change */
 	uint64_t key;
 	struct dfs_inode *dir; /* counted; NULL: the home counts */
 	char name[DFS_MAX_NAME + 1];
@@ -29,14 +30,25 @@ cover_get(const dfs_obj_t *obj, struct cover *ret_cover)
 		return false;
 	ret_cover->home = file_home(dfs, obj->oid, &ret_cover->key);
 	ret_cover->dir = NULL;
+	ret_cover->data = (flags & E_SMALL) == 0 ? inode_array(obj->inode)
+			  : at == AT_SIDE        ? side_oid(dfs->super_oid, obj->oid)
+						 : dfs->super_oid;
 	if ((flags & E_SMALL) == 0 || at == AT_SIDE || at == AT_ORPHAN)
 		return true;
 	ret_cover->dir = inode_parent(obj->inode, ret_cover->name);
 	return ret_cover->dir != NULL;
 }
 
-/* Lock the cover's object, and return the delegations that the mount holds of it. A part comes
- * first, because it outlasts the changes of other names. Either may be NULL. */
+/* With the lock of the cover's object: its entry, or its page delegation. */
+static struct cached *
+cover_part(struct delegs *r, const struct cover *cover)
+{
+	return cover->dir != NULL ? part_find(r, cover->dir->oid, cover->name)
+				  : cached_find(r, deleg_pages_id(cover->home, cover->key), false);
+}
+
+/* Lock the cover's object, and return the delegations that the mount holds of it: the part, and
+ * the whole. Either may be NULL. */
 static daos_obj_id_t
 cover_lock(struct delegs *r, const struct cover *cover, struct cached *ret_held[2])
 {
@@ -46,9 +58,11 @@ cover_lock(struct delegs *r, const struct cover *cover, struct cached *ret_held[
 	struct cached *part, *whole;
 
 	object_lock(r, oid);
-	part = cover->dir != NULL ? part_find(r, oid, cover->name) : NULL;
+	part = cover_part(r, cover);
 	whole = cached_find(r, oid, false);
-	ret_held[0] = deleg_holds(r, part) && part->group_nr == group_nr ? part : NULL;
+	ret_held[0] = deleg_holds(r, part) && (cover->dir == NULL || part->group_nr == group_nr)
+			  ? part
+			  : NULL;
 	ret_held[1] =
 	    deleg_holds(r, whole) && (cover->dir != NULL || (whole->files >> cover->key & 1) != 0)
 		? whole
@@ -80,6 +94,45 @@ dfs_watch_prepare(dfs_obj_t *obj)
 	inode_put(obj->dfs, cover.dir);
 }
 
+/* Will the mount soon have the part, or be able to ask for it again? */
+static bool
+part_is_in_transit(struct delegs *r, const struct cover *cover, bool in_recall)
+{
+	const daos_obj_id_t locked = cover_lock(r, cover, (struct cached *[2]){0});
+	const struct cached *c = cover_part(r, cover);
+	const bool is_in_transit =
+	    c != NULL && (c->getting || (c->state != DELEG_NONE && !in_recall));
+
+	object_unlock(r, locked);
+	return is_in_transit;
+}
+
+bool
+dfs_watch_obtain(dfs_obj_t *obj, bool in_recall)
+{
+	const uint64_t until_ns = mono_ns() + DELEG_LEASE_MS * MS_NS;
+	struct delegs *r = obj->dfs->delegs;
+	uint32_t refusal_nr = 0;
+	uint64_t pause_ns = 0;
+	struct cover cover;
+	bool is_held;
+
+	if (!cover_get(obj, &cover))
+		return false;
+	while (!(is_held = cover_is_held(r, &cover))) {
+		if (cover.dir != NULL)
+			deleg_obtain(slot_in(cover.dir, cover.name), WANT_PAGED_ENTRY);
+		else
+			deleg_obtain_pages(r, obj->oid, cover.data);
+		is_held = cover_is_held(r, &cover);
+		if (is_held || (!part_is_in_transit(r, &cover, in_recall) && ++refusal_nr == 2) ||
+		    mono_ns() >= until_ns || jobs_pause(&pause_ns) != 0)
+			break;
+	}
+	inode_put(obj->dfs, cover.dir);
+	return is_held;
+}
+
 bool
 dfs_watch_is_current(dfs_obj_t *obj, const struct dfs_watch *watch)
 {
@@ -99,23 +152,34 @@ dfs_watch_is_current(dfs_obj_t *obj, const struct dfs_watch *watch)
 	return is_current;
 }
 
+/* An entry outlasts the changes of other names, so it is better than its directory. A home costs
+ * the writers less than a page delegation. */
 bool
-dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch)
+dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages)
 {
+	const bool is_current = !daos_obj_id_is_nil(watch->by) && dfs_watch_is_current(obj, watch);
 	struct cached *held[2], *c;
 	struct cover cover;
 	daos_obj_id_t locked;
 
-	if (!daos_obj_id_is_nil(watch->by) && dfs_watch_is_current(obj, watch))
+	if (is_current && watch->kind != WATCHES_PAGES)
 		return true;
-	dfs_watch_end(obj->dfs, watch);
+	if (!is_current)
+		dfs_watch_end(obj->dfs, watch);
 	if (!cover_get(obj, &cover))
 		return false;
+	if (is_current && cover.dir != NULL) /* the file has just moved */
+		dfs_watch_end(obj->dfs, watch);
 	locked = cover_lock(obj->dfs->delegs, &cover, held);
-	c = held[0] != NULL ? held[0] : held[1];
+	c = cover.dir != NULL ? held[0] ?: held[1] : held[1] ?: has_pages ? held[0] : NULL;
+	if (!daos_obj_id_is_nil(watch->by))
+		list_del(&watch->link);
 	if (c != NULL) {
 		watch->by = c->oid;
 		watch->file = 1ULL << cover.key;
+		watch->kind = cover.dir != NULL ? WATCHES_ENTRY
+			      : c == held[1]    ? WATCHES_HOME
+						: WATCHES_PAGES;
 		list_push_back(&c->watches, &watch->link);
 	}
 	object_unlock(obj->dfs->delegs, locked);
@@ -146,7 +210,7 @@ watched_files(const struct cached *c)
 }
 
 void
-watches_end(struct delegs *r, struct cached *c, struct recalled_files files)
+watches_end(struct delegs *r, struct cached *c, struct recalled_files files, uint64_t until_ns)
 {
 	struct list *pos, *next;
 
@@ -156,6 +220,7 @@ watches_end(struct delegs *r, struct cached *c, struct recalled_files files)
 		if ((watch->file & files.all) == 0)
 			continue;
 		list_del(&watch->link);
+		watch->until_ns = until_ns;
 		r->ops->watch_ended(r->host, watch, (watch->file & files.changing) != 0);
 	}
 }
@@ -179,8 +244,66 @@ dfs_watches_expire(dfs_t *dfs)
 			struct cached *c = list_entry(at, struct target_lease, of_link)->cached;
 
 			if (!list_empty(&c->watches) && !deleg_holds(r, c))
-				watches_end(r, c, (struct recalled_files){.all = UINT64_MAX});
+				watches_end(r, c, (struct recalled_files){.all = UINT64_MAX}, 0);
 		}
 	}
 	delegs_unlock(r);
+}
+
+/* --- changes under a page delegation --- */
+
+struct following {
+	struct link *link;
+	struct cached *cached;
+	struct recalled_files range;
+};
+
+/* A delegation without a watch is given up, so that the writer need not tell again. */
+static void
+following_run(void *arg)
+{
+	const struct following f = *(struct following *)arg;
+	struct delegs *r = f.link->delegs;
+	struct cached *c = f.cached;
+	struct dc_deleg_call call = home_call(r->dfs, c->file, DELEG_HEARD);
+
+	free(arg);
+	r->ops->pages_changed(r->host, c->file, f.range.all, f.range.changing);
+	delegs_lock(r);
+	if (--c->told_nr == 0 && list_empty(&c->watches) && !c->getting)
+		deleg_leave(r, c, false);
+	call.grant = c->told_nr == 0 && c->state != DELEG_LEAVING ? c->told : 0;
+	c->pin_nr--;
+	delegs_unlock(r);
+	jobs_start(r);
+	if (call.grant != 0)
+		(void)dc_deleg_call(r->dfs->coh, &call);
+	delegs_lock(r);
+	f.link->pin_nr--;
+	delegs_unlock(r);
+}
+
+/* The target repeats a change until it has had the answer, and lists them in order. */
+void
+pages_change_follow(struct link *l, struct deleg_ref change, struct recalled_files range)
+{
+	struct delegs *r = l->delegs;
+	struct cached *c = cached_find(r, change.oid, false);
+	struct following *f;
+
+	if (change.grant <= l->told || c == NULL || (!c->getting && c->state != DELEG_HELD))
+		return;
+	l->told = change.grant;
+	f = malloc(sizeof(*f));
+	if (f != NULL)
+		*f = (struct following){l, c, range};
+	if (f == NULL || r->ops->start(r->host, following_run, f) != 0) {
+		free(f);
+		deleg_leave(r, c, false);
+		return;
+	}
+	c->told = change.grant;
+	c->told_nr++;
+	c->pin_nr++;
+	l->pin_nr++;
 }

@@ -182,6 +182,8 @@ inode_edit(dfs_t *dfs, struct dfs_inode *inode, uint32_t flags,
 	buffered_changed(inode);
 	if (r.entered) {
 		rc = write_end(dfs, inode, rc);
+		if ((flags & EDIT_BODY) != 0)
+			rc = write_tell(dfs, inode, 0, DFS_SMALL_MAX, rc);
 		file_leave(dfs, inode, false);
 	}
 	return rc == EDIT_NOTHING ? 0 : rc;

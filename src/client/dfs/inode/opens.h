@@ -76,6 +76,9 @@ void execution_announce(struct dfs_inode *inode);
  * its array, or of its inode in the side object. */
 int write_begin(dfs_t *dfs, struct dfs_inode *inode);
 int write_end(dfs_t *dfs, struct dfs_inode *inode, int rc);
+/* After write_end(): wait until other mounts have dropped their pages of these bytes, and know the
+ * size. Returns the result of the change, which has been rc so far. */
+int write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc);
 /* write_begin() for a change of the inode alone, for which other mounts keep their pages. */
 int inode_write_begin(dfs_t *dfs, struct dfs_inode *inode);
 /* Would write_begin() do nothing? */

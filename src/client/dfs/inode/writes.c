@@ -32,6 +32,7 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode, uint32_t tag)
 {
 	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_CHANGE);
 	struct dfs_open *o = inode->open;
+	const uint64_t marks_met = dc_marks_met(dfs->coh);
 	uint64_t sent_ns = mono_ns(), last_ns;
 	int rc;
 
@@ -52,6 +53,8 @@ write_renew(dfs_t *dfs, struct dfs_inode *inode, uint32_t tag)
 	inode_lock(inode);
 	if (rc == 0 && o->writing.grant == call.grant && sent_ns > o->write_ns) {
 		o->writing.target = call.target;
+		o->paged = (call.flags & DELEG_PAGED) != 0;
+		o->marks_met = marks_met;
 		o->write_ns = sent_ns;
 	}
 	inode_unlock(inode);
@@ -88,17 +91,58 @@ inode_write_begin(dfs_t *dfs, struct dfs_inode *inode)
 }
 
 /* A change that has outlasted the lease may have come after another mount's grant. A failed one may
- * have been made in part. */
+ * have been made in part. A mark shows that another mount has got the page delegation since. */
 int
 write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 {
-	int rc2 = is_younger(dfs, inode, VALID_NS) || (rc != 0 && !no_room(rc))
+	const struct dfs_open *o = inode->open;
+	const bool is_informed = o->paged || o->marks_met == dc_marks_met(dfs->coh);
+	int rc2 = (is_informed && is_younger(dfs, inode, VALID_NS)) || (rc != 0 && !no_room(rc))
 		      ? 0
 		      : write_renew(dfs, inode, 0);
 
 	if (dfs->delegs != NULL)
 		own_change_note(inode);
 	return rc != 0 ? rc : rc2;
+}
+
+int
+write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc)
+{
+	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_TELL);
+	struct dfs_open *o = inode->open;
+	uint64_t sent_ns;
+	int der;
+
+	if (!o->paged || off >= end || (rc != 0 && !no_room(rc)))
+		return rc;
+	call.grant = off;
+	call.files = end;
+	sent_ns = mono_ns();
+	der = dc_deleg_call(dfs->coh, &call);
+	inode_lock(inode);
+	if (der == 0 && (call.flags & DELEG_PAGED) == 0 && sent_ns > o->write_ns)
+		o->paged = false;
+	inode_unlock(inode);
+	return rc != 0 || der == -DER_NONEXIST ? rc : daos_der2errno(der);
+}
+
+bool
+dfs_obj_must_tell(const dfs_obj_t *obj)
+{
+	return obj->dfs->delegs != NULL && obj->inode->open->paged;
+}
+
+int
+dfs_obj_tell(dfs_obj_t *obj, uint64_t off, uint64_t end)
+{
+	int rc = file_enter(obj->dfs, obj->inode, false);
+
+	if (rc != 0)
+		return rc;
+	rc = write_tell(obj->dfs, obj->inode, off, end, 0);
+	file_leave(obj->dfs, obj->inode, false);
+	return rc;
 }
 
 void
@@ -131,8 +175,10 @@ dfs_obj_lend(dfs_obj_t *obj, uint64_t *ret_until_ns)
 	rc = write_begin(obj->dfs, obj->inode);
 	if (rc == 0)
 		rc = write_guard(obj->dfs, obj->inode);
-	/* The pool may get the feature at any time. */
-	*ret_until_ns = (o->write_ns != 0 ? o->write_ns : mono_ns()) + VALID_NS;
+	/* A library would not know that it has to tell. */
+	inode_lock(obj->inode);
+	*ret_until_ns = o->paged ? 0 : (o->write_ns != 0 ? o->write_ns : mono_ns()) + VALID_NS;
+	inode_unlock(obj->inode);
 	return rc;
 }
 

@@ -156,7 +156,7 @@ member_ask(void *arg, uint32_t i)
 		  .version = g->version,
 		  .user = deleg->user,
 		  .key = deleg->key,
-		  .tag = deleg->ahead ? DELEG_AHEAD : 0},
+		  .tag = deleg->tag},
 	    .rep = &rep,
 	};
 	int rc;
@@ -240,8 +240,14 @@ get_fn(struct call *c)
 	struct getting *g = container_of(c, struct getting, call);
 	struct dc_deleg *deleg = g->deleg;
 	uint32_t kept = 0;
-	int rc = shape_fits(c->obj, c->oid, deleg->flags) ? members_choose(g) : -DER_NOSYS;
+	const bool has_pages = (pool_features(c->obj->cont->pool) & FEAT_LEVEL_10) != 0;
+	const bool of_pages = deleg_is_home(c->oid) && (deleg->flags & DELEG_PART) != 0;
+	int rc = shape_fits(c->obj, c->oid, deleg->flags) && (has_pages || !of_pages)
+		     ? members_choose(g)
+		     : -DER_NOSYS;
 
+	if (!has_pages && deleg->tag == DELEG_FOR_PAGES)
+		deleg->tag = 0;
 	g->rc = 0;
 	deleg->unreached.nr = 0;
 	if (rc == 0)
@@ -323,6 +329,14 @@ dc_map_version(daos_handle_t coh)
 	CONT_PIN(cont, client_default(), coh);
 
 	return cont != NULL ? atomic_load(&cont->pool->map_ver) : 0;
+}
+
+uint64_t
+dc_marks_met(daos_handle_t coh)
+{
+	CONT_PIN(cont, client_default(), coh);
+
+	return cont != NULL ? cont->marks_met_nr : 0;
 }
 
 /* --- requests about all delegations on a target --- */
@@ -635,11 +649,37 @@ ask_fn(struct call *c)
 	return 0;
 }
 
+static int co_fn
+shard_mark(void *arg, uint32_t shard)
+{
+	const struct asking *g = arg;
+	const struct call *c = &g->call;
+	const uint32_t size = c->obj->shape.group_size;
+	struct deleg_rep rep;
+	struct ask a = {.shard = shard, .m = {.op = DELEG_MARK, .user = g->q->user}, .rep = &rep};
+	const int rc = obj_layout_target(c->obj, c->layout, shard / size, shard % size, &a.target);
+
+	return rc != 0 || a.target.absent ? rc : ask_send(c->op, c->obj, 0, c->map_ver, &a);
+}
+
+static int co_fn
+mark_fn(struct call *c)
+{
+	enum { AT_ONCE = 64 };
+
+	return op_for_each(c->obj->shape.group_nr * c->obj->shape.group_size, AT_ONCE, shard_mark,
+			   container_of(c, struct asking, call));
+}
+
 int
 dc_deleg_call(daos_handle_t coh, struct dc_deleg_call *q)
 {
+	const bool of_holder = q->op == DELEG_HEARD || q->op == DELEG_MARK;
 	struct asking g = {
-	    .call = {.coh = coh, .oid = q->oid, .fn = ask_fn},
+	    .call = {.coh = coh,
+		     .oid = q->oid,
+		     .ms = of_holder ? DELEG_LEASE_MS : 0,
+		     .fn = q->op == DELEG_MARK ? mark_fn : ask_fn},
 	    .q = q,
 	    .ask = {.m = {.op = q->op,
 			  .user = q->user,

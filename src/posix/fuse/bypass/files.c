@@ -447,7 +447,8 @@ ioctl_write(fuse_req_t req, struct handle *h)
 	node_lock(n);
 	n->mode = mode;
 	publish_locked(n);
-	n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
+	if (until_ns != 0)
+		n->opened->bypass.file->write_ms = (uint32_t)(until_ns / MS_NS);
 	node_unlock(n);
 	caches_drop(req, n);
 }

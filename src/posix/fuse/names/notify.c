@@ -15,12 +15,15 @@
 #include "base/os/compat.h"
 #include "posix/fuse/dfuse.h"
 
+enum { STOP_POLL_NS = 250000 };
 enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */
 
 struct notice_wait {
 	void *worker;
 	bool done;
-	void *result; /* gets the data of a struct call */
+	void *result;             /* gets the data of a struct call */
+	bool (*stops)(void *arg); /* may be NULL; it counts once the notice has a sender */
+	void *arg;
 };
 
 struct call {
@@ -160,21 +163,24 @@ notify(struct dfuse *d, struct notice *notice)
 }
 
 static bool
-enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, void *result)
+enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, struct notice_wait wait)
 {
-	struct notice_wait wait = {.worker = job_worker(), .result = result};
+	const _Atomic pid_t *sender = notice->sender;
+	const uint64_t pause_ns = wait.stops != NULL ? STOP_POLL_NS : SECOND_NS;
 	uint64_t now_ns = dfuse_now_ns();
 	bool over = false;
 
+	wait.worker = job_worker();
 	notice->wait = &wait;
 	enqueue(t, notice);
 	while (!over) {
 		if (job_wait(wait.worker,
-			     until_ns > now_ns ? MIN(until_ns - now_ns, SECOND_NS) : 1) != 0)
+			     until_ns > now_ns ? MIN(until_ns - now_ns, pause_ns) : 1) != 0)
 			request_insist();
 		now_ns = dfuse_now_ns();
+		over = wait.stops != NULL && *sender != 0 && wait.stops(wait.arg);
 		pthread_mutex_lock(&t->lock);
-		over = wait.done || serve_ending(t->d) || now_ns >= until_ns;
+		over |= wait.done || serve_ending(t->d) || now_ns >= until_ns;
 		if (over && !wait.done)
 			notice->wait = NULL;
 		pthread_mutex_unlock(&t->lock);
@@ -185,7 +191,7 @@ enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, void
 bool
 notify_until(struct dfuse *d, struct notice *notice, uint64_t until_ns)
 {
-	return enqueue_until(&d->notifier, notice, until_ns, NULL);
+	return enqueue_until(&d->notifier, notice, until_ns, (struct notice_wait){0});
 }
 
 /* A thread that waits for an answer of dfuse survives SIGKILL. If it had the descriptor of the
@@ -216,7 +222,9 @@ call_in_thread(struct notifier *t, void (*fn)(const struct dfuse *d, void *data)
 		return ENOMEM;
 	*call = (struct call){.notice.send = call_send, .fn = fn, .bytes = bytes};
 	memcpy(call->data, data, bytes);
-	return enqueue_until(t, &call->notice, until_ns, data) ? 0 : EIO;
+	return enqueue_until(t, &call->notice, until_ns, (struct notice_wait){.result = data})
+		   ? 0
+		   : EIO;
 }
 
 /* Not every libfuse can send the flag. */
@@ -327,7 +335,7 @@ size_send(struct dfuse *d, struct notice *notice)
  * limit.
  */
 static int
-range_send(struct node *n, struct flush like)
+range_send(struct node *n, struct flush like, struct notice_wait wait)
 {
 	struct flush *flush = malloc(sizeof(*flush));
 	bool async = request_may_be_async(), sent;
@@ -341,25 +349,42 @@ range_send(struct node *n, struct flush like)
 	if (async && d->range_waiter_nr++ >= DFUSE_BACKGROUND_NR / 2)
 		until_ns = dfuse_now_ns() + LOCKED_WAIT_MS * MS_NS;
 	n->opened->drop_nr++;
-	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, NULL);
+	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait);
 	n->opened->overtaken = true;
 	n->opened->notified_ns = dfuse_now_ns();
 	n->opened->drop_nr--;
 	d->range_waiter_nr -= async;
-	return sent ? 0 : EIO;
+	return sent                                                                  ? 0
+	       : wait.stops != NULL && !serve_ending(d) && dfuse_now_ns() < until_ns ? EAGAIN
+										     : EIO;
 }
 
 int
 notify_range(struct node *n, off_t off, off_t len)
 {
-	return range_send(n, (struct flush){.notice.send = flush_send, .off = off, .len = len});
+	return range_send(n, (struct flush){.notice.send = flush_send, .off = off, .len = len},
+			  (struct notice_wait){0});
+}
+
+int
+notify_range_unless(struct node *n, off_t off, off_t len, bool (*stops)(void *arg), void *arg)
+{
+	_Atomic pid_t sender = 0;
+
+	return range_send(n,
+			  (struct flush){.notice = {.send = flush_send, .sender = &sender},
+					 .off = off,
+					 .len = len},
+			  (struct notice_wait){.stops = stops, .arg = arg});
 }
 
 int
 notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender)
 {
-	return range_send(n, (struct flush){.notice = {.send = size_send, .sender = ret_sender},
-					    .off = (off_t)size - 1});
+	return range_send(n,
+			  (struct flush){.notice = {.send = size_send, .sender = ret_sender},
+					 .off = (off_t)size - 1},
+			  (struct notice_wait){0});
 }
 
 void

@@ -350,9 +350,7 @@ op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (rc == 0 && !truncates && (rc = open_pages(handle_of(fi), &state, fi)) != 0)
 		handle_release(handle_of(fi));
 	if (rc == 0) {
-		node_lock(n);
-		mapping_track_locked(n, false);
-		node_unlock(n);
+		mapping_open(n);
 		access_note(n->vol, n->obj, fi->flags);
 		write_note_end(handle_of(fi), UINT64_MAX, 0);
 		handle_of(fi)->ready_ns = dfuse_now_ns();
@@ -392,7 +390,7 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (writes(h->flags) || h->delays)
 		rc = writes_finish(h, dfs_delay_flush(h->obj, DFS_FLUSH_CLOSE));
 	if (rc == 0)
-		rc = conflict_report(h);
+		rc = conflict_report(h) ?: writeback_tells_await(h->node);
 	split_call_await(h);
 	locks_drop(h, &fi->lock_owner);
 	flush_descriptor_end(h);
@@ -419,7 +417,7 @@ op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi
 
 	if (rc == 0 && loss_refusal(h->node->vol) != 0) /* it vouches for all earlier changes */
 		rc = EIO;
-	reply_rc(req, rc != 0 ? rc : mapping_synced(h->node));
+	reply_rc(req, rc ?: writeback_tells_await(h->node) ?: mapping_synced(h->node));
 }
 
 void
@@ -443,7 +441,8 @@ read_known(struct handle *h, void *buf, size_t size, off_t off, daos_size_t *ret
 	return (in->read_flags & FUSE_READ_LOCKOWNER) == 0 && (in->flags & O_DIRECT) == 0 &&
 	       h->node->vol->cache.coherent &&
 	       ((h->node->opened->mapper_nr == 0 &&
-		 known.sure_ns >= h->node->vol->d->mappings.locked_ns) ||
+		 known.sure_ns >= MAX(h->node->vol->d->mappings.locked_ns,
+				      h->node->opened->coherence.changed_ns)) ||
 		dfs_data_trust(h->obj, &(struct dfs_trust){0})) &&
 	       dfs_read_known(h->obj, buf, size, off, UINT64_MAX, ret_size);
 }
@@ -486,11 +485,14 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 	struct page_io pio = {.kind = PAGE_IO_LOAD, .size = size, .off = off};
 	struct node *n = h->node;
 	int rc = loads ? page_io_begin(n, &pio) : 0;
-	uint64_t asked_ns = dfuse_now_ns();
+	uint64_t asked_ns;
 	bool answered, again = false;
 	daos_size_t got = 0;
 	char *buf = NULL;
 
+	if (rc == 0 && loads)
+		mapping_cover(n, &pio);
+	asked_ns = dfuse_now_ns();
 	if (rc == 0)
 		rc = dfs_delay_flush(n->obj, DFS_FLUSH_READ);
 	if (h->holder.loss != LOST_NOTHING)
@@ -500,12 +502,14 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 	if (rc == 0 && !answered) {
 		buf = malloc(size + 1);
 		rc = buf != NULL ? read_now(h, buf, size, off, &got) : ENOMEM;
+		pio.waits = true; /* for a truncation on this node */
 		if (rc == 0 && loads && got < size) {
 			rc = size_check_read(h, &pio, off + got, asked_ns);
 			again = rc == EAGAIN;
 		} else if (rc == 0 && loads) {
 			size_check_full_read(n, &pio);
 		}
+		pio.waits = false;
 		if (rc == 0 && !pio.stale)
 			rc = load_record(n, &pio, buf, got);
 		if (rc == 0 && got > 0 && read_may_be_mapped(h))
@@ -671,6 +675,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 			      .off = off};
 	struct append_part appended = {
 	    .off = off, .size = size, .is_cached = (in->write_flags & FUSE_WRITE_LOCKOWNER) == 0};
+	struct writeback_tell tell = {0};
 	off_t at = off;
 
 	if ((fi->flags & O_DIRECT) != 0)
@@ -722,11 +727,14 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		write_event_note(n, WRITE_FAILED);
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
+	if (rc == 0 && fi->writepage)
+		writeback_tell_begin(n, &tell);
 	if (rc != 0)
 		reply_rc(req, delay_error(h) != 0 ? delay_error(h) : rc);
 	else
 		fuse_reply_write(req, size);
 	page_io_answered(n, &pio);
+	writeback_tell_end(n, &tell, off, size);
 }
 
 static int

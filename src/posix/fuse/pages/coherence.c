@@ -2,13 +2,12 @@
  * Keeping the pages of open files current, in case they are mapped.
  *
  * The kernel asks for nothing before it uses a mapped page, and does not say which files are
- * mapped. Every open file with pages therefore has a watch on its delegation. If a recall says that
- * the file will change, its pages go at once. After any other end of the watch the file is
- * *unchecked*: dfuse gets the delegation again, and keeps the pages if their generation or version
- * is the same.
+ * mapped. Every open file with pages therefore has a watch on a delegation. Before that is released
+ * for a writer, the file gets a page delegation. A small one gets its entry instead, and loses its
+ * pages when that is recalled for a write.
  *
- * Only a lock drops the pages of a writable mapping, unless msync() has ended the node's turn. The
- * kernel would also drop the pages that a direct read or an adapter is filling.
+ * Where no delegation is to be had, the file is *unchecked*, and dfuse compares its version from
+ * time to time. Only a lock or an fsync() drops the pages of a writable mapping then.
  *
  * A mapping gets SIGBUS beyond the size that the kernel has, even if it has no page yet. While
  * programs take locks, all readable files are therefore tracked. Only a lock checks those without
@@ -36,7 +35,6 @@ mappings_init(struct mappings *all)
 	all->lock = BRIEF_LOCK;
 	list_init(&all->unchecked);
 	list_init(&all->until_locked);
-	list_init(&all->recalled);
 	list_init(&all->writable);
 }
 
@@ -44,9 +42,10 @@ void
 mapping_init(struct coherence *m, struct node *n)
 {
 	m->node = n;
+	m->filled = n->paged;
 	m->flush_fd = -1;
 	list_init(&m->of_unchecked);
-	list_init(&m->of_recalled);
+	list_init(&m->tells);
 	list_init(&m->of_writable);
 }
 
@@ -73,22 +72,33 @@ list_move(struct list *to, struct list *link)
 }
 
 static void
-doubt(struct coherence *m, bool is_changing)
+doubt(struct coherence *m)
 {
 	struct mappings *all = mappings_lock(m->node);
 
 	m->listed = true;
+	m->covered = false;
 	m->doubt_nr++;
 	list_move(&all->unchecked, &m->of_unchecked);
-	if (is_changing)
-		list_move(&all->recalled, &m->of_recalled);
 	mappings_unlock(all);
 }
 
-void
-mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
+/* Record that the watch covers the pages, unless it has ended since doubt_nr was read. A writer may
+ * die before it tells, so a lock still checks the pages that no read delegation vouches for. */
+static void
+covered_locked(struct coherence *m, uint32_t doubt_nr, bool is_vouched_for)
 {
-	doubt(container_of(watch, struct coherence, watch), is_changing);
+	struct mappings *all = mappings_lock(m->node);
+
+	if (doubt_nr == m->doubt_nr) {
+		m->covered = true;
+		list_del(&m->of_unchecked);
+		if (!is_vouched_for || m->watch.kind == WATCHES_PAGES) {
+			m->listed = true;
+			list_push_back(&all->until_locked, &m->of_unchecked);
+		}
+	}
+	mappings_unlock(all);
 }
 
 /* With cache times, the user has given up seeing the changes of other nodes in time. A lock still
@@ -116,11 +126,11 @@ untrack_locked(struct coherence *m)
 	struct mappings *all;
 
 	dfs_watch_end(m->node->vol->dfs, &m->watch);
+	m->covered = false;
 	if (!atomic_exchange(&m->listed, false))
 		return;
 	all = mappings_lock(m->node);
 	list_del(&m->of_unchecked);
-	list_del(&m->of_recalled);
 	mappings_unlock(all);
 }
 
@@ -131,8 +141,9 @@ mapping_track_locked(struct node *n, bool again)
 	struct coherence *m = &o->coherence;
 	const bool writable = n->paged && o->mapper_nr > 0;
 	const bool may_be_mapped =
-	    n->paged || dfuse_now_ns() < n->vol->d->mappings.locked_ns + LOCKING_S * SECOND_NS;
+	    m->filled || dfuse_now_ns() < n->vol->d->mappings.locked_ns + LOCKING_S * SECOND_NS;
 	const bool tracked = writable || (may_be_mapped && o->reader_nr > 0 && is_coherent(n->vol));
+	const uint32_t doubt_nr = m->doubt_nr;
 
 	if (writable != m->writable) {
 		struct mappings *all = mappings_lock(n);
@@ -149,20 +160,16 @@ mapping_track_locked(struct node *n, bool again)
 	m->tracked = tracked;
 	if (!tracked)
 		untrack_locked(m);
-	else if (!others_may_write(n->vol) || !dfs_watch_begin(n->obj, &m->watch) ||
-		 !is_vouched_for_locked(n))
-		doubt(m, false);
+	else if (m->covered)
+		covered_locked(m, doubt_nr, is_vouched_for_locked(n));
+	else if (others_may_write(n->vol) && dfs_watch_begin(n->obj, &m->watch, m->filled) &&
+		 is_vouched_for_locked(n))
+		covered_locked(m, doubt_nr, true);
+	else
+		doubt(m);
 }
 
-void
-mapping_follow_locked(struct node *n)
-{
-	struct coherence *m = n->opened != NULL ? &n->opened->coherence : NULL;
-
-	if (m != NULL && m->tracked && !daos_obj_id_is_nil(m->watch.by) &&
-	    !deleg_is_home(m->watch.by) && !dfs_watch_is_current(n->obj, &m->watch))
-		doubt(m, false);
-}
+/* --- loads --- */
 
 /* Let pages that are loaded from now on outlast the lack of a delegation. The generation that this
  * gives is no real one, so it stays the same only if the version does. */
@@ -229,83 +236,136 @@ mapping_load_begin(struct handle *h)
 	node_unlock(n);
 }
 
+/* The file may have grown, or have left its entry, while the node had no watch. */
+static void
+cover_first(struct node *n)
+{
+	enum { ATTEMPT_NR = 8 };
+	struct coherence *m = &n->opened->coherence;
+
+	/* The writebacks of two nodes would wait for each other's entry. */
+	if (m->contended && n->opened->mapper_nr > 0 && obj_has_flag(n->obj, E_SMALL))
+		(void)dfs_obj_prepare_array(n->obj);
+	for (int i = 0; i < ATTEMPT_NR && !m->covered && m->filled; i++) {
+		uint32_t doubt_nr;
+		bool is_watched, is_vouched_for;
+
+		if (!obj_has_flag(n->obj, E_SMALL))
+			dfs_watch_prepare(n->obj);
+		if (!dfs_watch_obtain(n->obj, false))
+			return;
+		node_lock(n);
+		doubt_nr = m->doubt_nr;
+		is_watched = m->tracked && dfs_watch_begin(n->obj, &m->watch, true);
+		is_vouched_for = is_watched && is_vouched_for_locked(n);
+		node_unlock(n);
+		if (is_watched && !is_vouched_for) {
+			m->changed_ns = dfuse_now_ns();
+			ahead_drop(n);
+			size_follow(n, true);
+		}
+		node_lock(n);
+		if (is_watched && m->tracked && dfs_watch_is_current(n->obj, &m->watch))
+			covered_locked(m, doubt_nr, is_vouched_for);
+		node_unlock(n);
+	}
+}
+
+void
+mapping_cover(struct node *n, struct page_io *load)
+{
+	struct coherence *m = &n->opened->coherence;
+
+	m->told_nr = 0;
+	node_lock(n);
+	while (m->covering) {
+		load->waits = true;
+		node_unlock(n);
+		if (job_await(&m->covering) != 0)
+			request_insist();
+		node_lock(n);
+	}
+	if (!atomic_exchange(&m->filled, true)) {
+		mapping_track_locked(n, true);
+		load->waits = m->covering = m->tracked && !m->covered && others_may_write(n->vol);
+	}
+	if (m->covering) {
+		node_unlock(n);
+		cover_first(n);
+		node_lock(n);
+		m->covering = false;
+		job_wake(&m->covering);
+	}
+	load->waits = false;
+	node_unlock(n);
+}
+
 /* --- dropping and checking --- */
 
-static int
+int
 pages_discard(struct node *n)
 {
+	struct coherence *m = &n->opened->coherence;
 	uint32_t io_nr;
 	int rc;
 
 	node_lock(n);
 	io_nr = n->opened->bypass.page_io_nr;
+	m->filled = m->synced = false;
+	m->doubt_nr++;
+	untrack_locked(m);
 	node_unlock(n);
 	pages_distrust(n);
-	rc = pages_evict(n, 0, 0);
+	rc = pages_drop_range(n, 0, UINT64_MAX);
 	node_lock(n);
 	if (rc == 0 && io_nr == n->opened->bypass.page_io_nr && list_empty(&n->opened->page_ios))
 		n->paged = false;
-	mapping_track_locked(n, false);
+	if (rc != 0)
+		m->filled = true;
+	mapping_track_locked(n, rc != 0);
 	node_unlock(n);
 	return rc;
 }
 
-static void
-synced_mapping_drop(struct node *n)
+void
+mapping_written_locked(struct node *n, off_t off, size_t len)
 {
-	bool was_synced;
+	struct coherence *m = &n->opened->coherence;
+
+	m->written_off = m->written_end != 0 ? MIN(m->written_off, off) : off;
+	m->written_end = MAX(m->written_end, off + (off_t)len);
+}
+
+/* A mount without delegations would never keep a page, so it drops only those that were written. */
+int
+mapping_synced(struct node *n)
+{
+	struct coherence *m = &n->opened->coherence;
+	off_t off, end;
 
 	node_lock(n);
-	was_synced = n->opened->synced_generation != 0;
-	n->opened->synced_generation = 0;
+	off = m->written_off;
+	end = m->written_end;
+	m->written_end = 0;
 	node_unlock(n);
-	if (was_synced)
-		mapping_drop(n);
+	m->synced = true;
+	if (!n->paged || n->opened->mapper_nr == 0 || m->covered)
+		return 0;
+	if (!others_may_write(n->vol) || n->vol->dfs->delegs == NULL)
+		return end != 0 ? pages_evict(n, off, end - off) : 0;
+	return m->filled ? pages_discard(n) : 0;
 }
 
-/* The change is still to come, so a check would not find it. */
-static void
-recalled_drop(void *arg)
+static bool
+may_drop(const struct opened *o)
 {
-	struct node *n = arg;
-	struct mappings *all;
-
-	if (node_open(n) == 0) {
-		if (n->opened->mapper_nr > 0)
-			synced_mapping_drop(n);
-		else
-			pages_discard(n);
-		node_close(n);
-	}
-	all = mappings_lock(n);
-	all->drop_nr--;
-	mappings_unlock(all);
-	job_wake(&all->drop_nr);
-	node_forget(n, 1);
-}
-
-void
-mappings_drop_recalled(struct dfuse *d)
-{
-	struct mappings *all = &d->mappings;
-	struct coherence *m;
-
-	pthread_mutex_lock(&all->lock);
-	while ((m = list_first(&all->recalled, struct coherence, of_recalled)) != NULL) {
-		list_del(&m->of_recalled);
-		if (d->leaving == LEAVING_NOT && job_start(recalled_drop, m->node) == 0) {
-			node_ref(m->node);
-			all->drop_nr++;
-		}
-	}
-	none_await_locked(&all->lock, &all->drop_nr);
-	mappings_unlock(all);
+	return o->mapper_nr == 0 || o->coherence.synced;
 }
 
 /* Compare the pages with the file. Returns whether they are current afterwards. Pages without
  * a generation go too, because their version can miss a write (pages.c). */
 static bool
-pages_compare(struct node *n, bool for_lock)
+pages_compare(struct node *n, bool for_lock, bool is_watched)
 {
 	const uint64_t asked_ns = dfuse_now_ns();
 	struct file_state state;
@@ -318,8 +378,9 @@ pages_compare(struct node *n, bool for_lock)
 	changed = n->data_ns == 0 || n->version != state.known.version;
 	good = pages_are_good_locked(n);
 	node_unlock(n);
-	if (!for_lock && n->opened->mapper_nr > 0 && !good) {
-		synced_mapping_drop(n);
+	if (!for_lock && !is_watched && n->opened->mapper_nr > 0 && !good) {
+		if (may_drop(n->opened))
+			pages_discard(n);
 		return false;
 	}
 	if (!others_may_write(n->vol)) {
@@ -346,53 +407,48 @@ check(struct node *n, bool for_lock)
 
 	if (others_may_write(n->vol) && m->tracked)
 		dfs_watch_prepare(n->obj);
+	if (others_may_write(n->vol) && m->tracked && m->filled)
+		dfs_watch_obtain(n->obj, false);
 	node_lock(n);
 	mapping_track_locked(n, false);
 	doubt_nr = m->doubt_nr;
-	watched = m->tracked && others_may_write(n->vol) && dfs_watch_begin(n->obj, &m->watch);
+	watched =
+	    m->tracked && others_may_write(n->vol) && dfs_watch_begin(n->obj, &m->watch, m->filled);
 	current = !m->tracked || (watched && is_vouched_for_locked(n)) || dfs_is_delaying(n->obj);
 	node_unlock(n);
-	current = current || pages_compare(n, for_lock);
+	if (!current && (for_lock || watched || may_drop(n->opened)))
+		current = pages_compare(n, for_lock, watched);
 	node_lock(n);
 	mapping_track_locked(n, false);
 	watched = watched && current && m->tracked && dfs_watch_is_current(n->obj, &m->watch);
-	if (watched && n->opened->synced_generation != 0)
-		n->opened->synced_generation = n->generation;
+	if (watched)
+		covered_locked(m, doubt_nr, true);
 	all = mappings_lock(n);
-	if (watched && doubt_nr == m->doubt_nr)
-		list_del(&m->of_unchecked);
 	if (!for_lock)
 		m->check_ns = watched ? 0 : dfuse_now_ns() + AGAIN_MS * MS_NS;
 	mappings_unlock(all);
 	node_unlock(n);
 }
 
-/* A writable mapping waits for a lock unless it is synced, and has lost that generation. So does a
- * file without pages. */
+/* A file without pages waits for a lock. So does a writable mapping that can have no watch. */
 static bool
 check_is_put_off(struct node *n)
 {
-	struct opened *o = n->opened;
-	struct coherence *m = &o->coherence;
+	struct coherence *m = &n->opened->coherence;
 	struct mappings *all;
-	uint32_t doubt_nr;
 	bool is_put_off;
 
-	if (o->mapper_nr > 0 && o->synced_generation != 0)
-		dfs_watch_prepare(n->obj);
 	node_lock(n);
-	doubt_nr = m->doubt_nr;
-	is_put_off =
-	    m->tracked && o->mapper_nr > 0 &&
-	    (o->synced_generation == 0 || (dfs_watch_begin(n->obj, &m->watch) &&
-					   o->synced_generation == dfs_obj_cover(n->obj, false)));
-	is_put_off |= m->tracked && !n->paged;
+	is_put_off = !m->filled || m->covered ||
+		     (n->opened->mapper_nr > 0 &&
+		      (!others_may_write(n->vol) || n->vol->dfs->delegs == NULL));
 	all = mappings_lock(n);
-	if (is_put_off && doubt_nr == m->doubt_nr && !list_empty(&m->of_unchecked))
+	if (is_put_off && !m->covered && !list_empty(&m->of_unchecked))
 		list_move(&all->until_locked, &m->of_unchecked);
-	if (is_put_off)
+	if (is_put_off || m->covering)
 		m->check_ns = 0;
 	mappings_unlock(all);
+	is_put_off |= m->covering;
 	node_unlock(n);
 	return is_put_off;
 }
@@ -419,6 +475,137 @@ check_job(void *arg)
 	}
 	node_forget(n, 1);
 }
+
+void
+mapping_open(struct node *n)
+{
+	struct coherence *m = &n->opened->coherence;
+	bool is_unchecked;
+
+	node_lock(n);
+	if (!n->paged && !m->covered)
+		m->filled = false;
+	is_unchecked = !m->tracked;
+	mapping_track_locked(n, false);
+	is_unchecked &= m->tracked && m->filled && !m->covered && others_may_write(n->vol);
+	node_unlock(n);
+	if (is_unchecked && dfs_watch_obtain(n->obj, false))
+		check(n, false);
+}
+
+/* --- the end of a watch --- */
+
+struct ending {
+	struct node *node;
+	uint64_t until_ns; /* as in struct dfs_watch */
+	bool of_entry, is_changing;
+};
+
+static bool
+is_awaited(const struct ending *e)
+{
+	return e->is_changing || e->until_ns != 0;
+}
+
+static bool
+watch_continue(struct node *n, uint64_t until_ns)
+{
+	struct coherence *m = &n->opened->coherence;
+	uint32_t doubt_nr;
+
+	if (until_ns == 0 || !dfs_watch_obtain(n->obj, true))
+		return false;
+	node_lock(n);
+	doubt_nr = m->doubt_nr;
+	if (m->tracked && dfs_watch_begin(n->obj, &m->watch, m->filled) &&
+	    dfuse_now_ns() < until_ns)
+		covered_locked(m, doubt_nr, false);
+	node_unlock(n);
+	return m->covered;
+}
+
+/* A change that has recalled the file is still to come, so a check would not find it. */
+static void
+ending_run(void *arg)
+{
+	const struct ending e = *(struct ending *)arg;
+	struct node *n = e.node;
+	const bool is_open = node_open(n) == 0;
+	struct mappings *all;
+
+	free(arg);
+	if (is_open && e.of_entry && e.is_changing && e.until_ns == 0)
+		n->opened->coherence.contended = true;
+	if (is_open && !watch_continue(n, e.until_ns) && e.is_changing &&
+	    (e.of_entry || may_drop(n->opened)))
+		pages_discard(n);
+	all = mappings_lock(n);
+	all->drop_nr -= is_awaited(&e);
+	mappings_unlock(all);
+	job_wake(&all->drop_nr);
+	if (is_open && !check_is_put_off(n))
+		check(n, false);
+	if (is_open)
+		node_close(n);
+	node_forget(n, 1);
+}
+
+static void
+ending_start(struct coherence *m, struct ending like)
+{
+	struct dfuse *d = m->node->vol->d;
+	struct ending *e = NULL;
+	struct mappings *all;
+
+	doubt(m);
+	if (m->filled && d->leaving == LEAVING_NOT && !serve_ending(d))
+		e = malloc(sizeof(*e));
+	if (e == NULL)
+		return;
+	*e = like;
+	all = mappings_lock(m->node);
+	if (job_start(ending_run, e) == 0) {
+		node_ref(m->node);
+		all->drop_nr += is_awaited(&like);
+	} else {
+		free(e);
+	}
+	mappings_unlock(all);
+}
+
+void
+mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
+{
+	struct coherence *m = container_of(watch, struct coherence, watch);
+
+	ending_start(m, (struct ending){.node = m->node,
+					.until_ns = m->covered ? watch->until_ns : 0,
+					.of_entry = watch->kind == WATCHES_ENTRY,
+					.is_changing = is_changing});
+}
+
+void
+mapping_follow_locked(struct node *n)
+{
+	struct coherence *m = n->opened != NULL ? &n->opened->coherence : NULL;
+
+	if (m == NULL || !m->tracked || daos_obj_id_is_nil(m->watch.by) ||
+	    m->watch.kind != WATCHES_ENTRY || dfs_watch_is_current(n->obj, &m->watch))
+		return;
+	dfs_watch_end(n->vol->dfs, &m->watch);
+	ending_start(m, (struct ending){.node = n});
+}
+
+void
+mappings_recalls_await(struct dfuse *d)
+{
+	pthread_mutex_lock(&d->mappings.lock);
+	for (int s = 0; s < DELEG_LEASE_MS / 1000; s++)
+		none_await_locked(&d->mappings.lock, &d->mappings.drop_nr);
+	mappings_unlock(&d->mappings);
+}
+
+/* --- all files --- */
 
 void
 mappings_check_due(struct dfuse *d)

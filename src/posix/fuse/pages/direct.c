@@ -33,8 +33,6 @@ is_quiet(struct node *n, bool writes)
 		return !writes;
 	if (!obj_has_flag(n->obj, E_SMALL))
 		dfs_obj_cover(n->obj, true);
-	else if (!writes)
-		return true; /* a small file has only the delegation of its whole directory */
 	/* The kernel drops all pages of a file when a direct descriptor is mapped. */
 	return dfs_data_trust(n->obj, &(struct dfs_trust){0}) ||
 	       (!writes && has_good_pages(n, false));

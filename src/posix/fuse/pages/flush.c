@@ -140,7 +140,7 @@ static int
 flush_end(const struct flushed *file)
 {
 	struct node *n = file->node;
-	int rc = file->reached ? 0 : pages_evict(n, 0, 0);
+	int rc = (file->reached ? 0 : pages_evict(n, 0, 0)) ?: writeback_tells_await(n);
 
 	node_lock(n);
 	n->opened->flush_nr--;

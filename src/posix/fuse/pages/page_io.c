@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "posix/fuse/pages/pages.h"
 
@@ -33,6 +34,8 @@ must_wait_locked(const struct opened *o, const struct page_io *pio)
 	for (struct list *pos = o->page_ios.next; pos != &pio->link; pos = pos->next) {
 		const struct page_io *t = list_entry(pos, struct page_io, link);
 
+		if (t->tells)
+			continue;
 		if ((pio->kind == PAGE_IO_DIRECT && t->kind == PAGE_IO_WRITEBACK) ||
 		    (pio->kind == PAGE_IO_WRITEBACK && t->kind == PAGE_IO_DIRECT && !t->stored) ||
 		    (pio->kind == PAGE_IO_WRITEBACK && t->kind == PAGE_IO_CACHED) ||
@@ -47,6 +50,10 @@ page_io_begin(struct node *n, struct page_io *pio)
 {
 	struct dfuse *d = n->vol->d;
 	struct opened *o = n->opened;
+	/* A notification keeps the page locked that it writes back. Any other writeback does not.
+	 */
+	const bool locks = pio->kind != PAGE_IO_WRITEBACK ||
+			   (o->drop_nr > 0 && pio->size <= (size_t)getpagesize());
 	struct list *pos;
 	int rc = 0;
 
@@ -69,15 +76,19 @@ page_io_begin(struct node *n, struct page_io *pio)
 	if (pio->kind == PAGE_IO_WRITEBACK) {
 		o->written_back_ns = dfuse_now_ns();
 		d->mapping_ns = o->written_back_ns;
+		mapping_written_locked(n, pio->off, pio->size);
 	}
 	if ((!o->shrunk || o->set_by_write) &&
 	    (pio->kind == PAGE_IO_DIRECT || pio->kind == PAGE_IO_CACHED))
 		o->set_ns = 0; /* it has the file's lock, which the last setter has released */
 	while (rc == 0 && must_wait_locked(o, pio)) {
+		pio->waits = locks;
 		node_unlock(n);
 		rc = job_await(&o->page_ios);
 		node_lock(n);
 	}
+	/* The change of a small file recalls its entry. */
+	pio->waits = locks && pio->kind == PAGE_IO_WRITEBACK && obj_has_flag(n->obj, E_SMALL);
 	node_unlock(n);
 	return rc;
 }
@@ -229,6 +240,8 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 		rc = direct_finish(n, pio, at);
 	else if (is_call)
 		pages_distrust(n);
+	if (is_call && rc == 0)
+		rc = write_tell_others(n, pio, at);
 	if (is_call && (rc != 0 || (pio->kind == PAGE_IO_CACHED && at != off))) {
 		node_attrs_drop(n);
 		notify_pages(n, NULL);

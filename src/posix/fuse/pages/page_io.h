@@ -32,6 +32,8 @@ struct page_io {
 	bool counted;         /* in unanswered_nr of struct opened */
 	bool awaited;         /* only for a load */
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
+	_Atomic bool waits;   /* for something that may wait for another node (told.c) */
+	bool tells;           /* only for a write: it is stored, and waits for other nodes */
 	bool starved;         /* in starved_nr of struct opened */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */
 };

@@ -61,6 +61,14 @@ pages_version_follow_locked(struct node *n)
 		mapping_track_locked(n, true);
 }
 
+uint64_t
+pages_generation(struct node *n, bool obtain)
+{
+	return others_may_write(n->vol) && !obj_has_flag(n->obj, E_SMALL | E_DELAYED)
+		   ? dfs_obj_cover(n->obj, obtain)
+		   : 0;
+}
+
 static void
 version_note_locked(struct node *n, const struct dfs_known *known)
 {
@@ -91,6 +99,8 @@ pages_distrust(struct node *n)
 	node_lock(n);
 	n->generation = n->data_ns = 0;
 	n->opened->distrust_nr++;
+	if (n->opened->mapper_nr == 0)
+		n->opened->coherence.covered = false;
 	mapping_track_locked(n, true);
 	node_unlock(n);
 }

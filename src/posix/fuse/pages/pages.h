@@ -25,6 +25,8 @@ enum refresh_for {
 struct file_state file_state_known(struct node *n, uint64_t asked_ns);
 /* Are the pages of the data that the mount knows? */
 bool pages_are_good_locked(struct node *n);
+/* Return the generation of the file's read delegation, or 0. A small file has none of its own. */
+uint64_t pages_generation(struct node *n, bool obtain);
 /* Call before an answer with attributes. A new time changes the version without ending a watch, and
  * would otherwise cost the pages much later. */
 void pages_version_follow_locked(struct node *n);
@@ -190,23 +192,45 @@ int writeback_store(struct handle *h, const char *data, size_t size, size_t len,
 /* Return EIO if that has happened since the handle was opened, or since the last call. */
 int conflict_report(struct handle *h);
 
-/* --- mapped.c --- */
+/* --- tell.c --- */
 
-/* Return the generation of the file's read delegation, or 0. A small file has none of its own. */
-uint64_t pages_generation(struct node *n, bool obtain);
-/* Note a load or a writeback under the delegation of this generation, or with 0 under none. */
-void mapping_note(struct node *n, uint64_t generation, off_t written_off, size_t written_len);
-/* At fsync(), drop the pages unless one delegation covers them all. */
-int mapping_synced(struct node *n);
-/* Drop the pages of a writable mapping, without waiting long for the dirty ones. */
-int mapping_drop(struct node *n);
+/* A writeback of which other nodes have yet to hear. */
+struct writeback_tell {
+	struct list link;
+	uint64_t began_ns; /* 0: they need not */
+};
+
+/* Wait until other nodes have followed a write that has gone to the offset `at`. */
+int write_tell_others(struct node *n, struct page_io *write, off_t at);
+/* Enclose the answer to a writeback that has succeeded. */
+void writeback_tell_begin(struct node *n, struct writeback_tell *tell);
+void writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_t len);
+/* Wait until other nodes have followed the writebacks so far. */
+int writeback_tells_await(struct node *n);
+
+/* --- told.c --- */
+
+/* This is dfs_host.pages_changed. */
+void pages_changed(void *vol, daos_obj_id_t file, uint64_t off, uint64_t end);
+/* Drop the pages of a range, but wait for none whose lock another node may be holding up. */
+int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
+/* Let mappings reach the present end of the file. in_load: the running request has locked pages. */
+void size_follow(struct node *n, bool in_load);
 
 /* --- coherence.c --- */
 
 void mappings_init(struct mappings *all);
 void mapping_init(struct coherence *m, struct node *n);
-/* Call before a load gives the kernel a page. */
+/* Call before a load, and the second before each of its attempts. */
 void mapping_load_begin(struct handle *h);
+void mapping_cover(struct node *n, struct page_io *load);
+/* Call before the answer to an open, whose handle can use the pages of earlier ones. */
+void mapping_open(struct node *n);
+void mapping_written_locked(struct node *n, off_t off, size_t len);
+/* Call at fsync(). Without a watch, that ends the node's turn with its writable mappings. */
+int mapping_synced(struct node *n);
+/* Drop all pages, and give up their watch. */
+int pages_discard(struct node *n);
 /* Begin or end the tracking of an open file, after its pages or handles have changed. With again,
  * decide anew whether its pages need a check. */
 void mapping_track_locked(struct node *n, bool again);
@@ -214,8 +238,8 @@ void mapping_track_locked(struct node *n, bool again);
 void mapping_follow_locked(struct node *n);
 /* This is dfs_host.watch_ended. */
 void mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing);
-/* Drop the pages of the files that are about to change. It waits for a second at most. */
-void mappings_drop_recalled(struct dfuse *d);
+/* Wait until no page depends on a recalled delegation, or its lease has ended. */
+void mappings_recalls_await(struct dfuse *d);
 /* Start the checks of the files that no delegation vouches for. Call every second. */
 void mappings_check_due(struct dfuse *d);
 /* For a new lock on n: drop the outdated pages of all other files. */

@@ -163,6 +163,7 @@ raise_locked(struct node *n, uint64_t size)
 	rc = notify_size(n, size, &raise.sender);
 	node_lock(n);
 	o->raise_nr--;
+	o->raised_to = size;
 	list_del(&raise.link);
 	if (is_unknown) /* a writer may have opened the file meanwhile */
 		eof_hole_note_locked(n, from, size);

@@ -64,11 +64,7 @@ mapper_open(struct handle *h)
 void
 load_begin(struct node *n, struct page_io *load)
 {
-	uint64_t generation = load->recorded ? pages_generation(n, true) : 0;
-
-	load->generation = (uint32_t)generation;
-	if (load->recorded)
-		mapping_note(n, generation, 0, 0);
+	load->generation = load->recorded ? (uint32_t)pages_generation(n, true) : 0;
 }
 
 int
@@ -278,7 +274,6 @@ writeback_store(struct handle *h, const char *data, size_t size, size_t len, off
 				generation = 0;
 		rc = dfs_write_covered(h->obj, data, off, len, generation);
 	}
-	mapping_note(n, rc == 0 ? generation : 0, off, size);
 	if (rc == EAGAIN)
 		return differences_store(h, data, size, len, off);
 	return rc != 0 ? rc : originals_put(n, off, size, data, size, (uint32_t)generation);

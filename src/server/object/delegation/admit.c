@@ -14,7 +14,6 @@
 #include "server/object/delegation/table.h"
 
 enum {
-	PATIENCE_MS = 500, /* then the client has to repeat its request */
 	POLL_MS = 20,
 	ASK_MS = 250, /* between two requests to fence one holder */
 	ASK_GAP_MS = 2000,
@@ -82,9 +81,9 @@ delegs_unknown(struct obj_svc *svc, struct cont_shard *cont, uint64_t awaited, u
 	if (cont->pool->map_ns == 0 || unknown_kinds(NULL, cont, now_ns) == 0)
 		return 0;
 	while ((d = domain_find(svc, cont, true)) != NULL && d->asking && !d->asked) {
-		if (xs_now_ns(svc->xs) - now_ns >= PATIENCE_MS * MS)
+		if (xs_now_ns(svc->xs) - now_ns >= DELEG_PATIENCE_MS * MS)
 			return -DER_AGAIN;
-		co_waitq_wait(&svc->delegs.released, now_ns + PATIENCE_MS * MS);
+		co_waitq_wait(&svc->delegs.released, now_ns + DELEG_PATIENCE_MS * MS);
 	}
 	if (d == NULL)
 		return -DER_AGAIN;
@@ -116,7 +115,7 @@ struct access {
 	const struct obj_head *head;
 	daos_obj_id_t oid;
 	const daos_key_t *dkey; /* NULL: it may change any */
-	bool change, of_names;
+	bool change, of_names, of_data;
 };
 
 /* The holder's delayed changes may still come, until it is fenced. */
@@ -183,7 +182,8 @@ conflicts_recall(const struct access *a, struct record *r)
 			deleg_revoke(&a->svc->delegs, deleg, now_ns);
 			continue;
 		}
-		deleg_recall(deleg);
+		deleg_recall_files(
+		    deleg, (struct recalled_files){UINT64_MAX, a->of_data ? UINT64_MAX : 0});
 		found = deleg;
 	}
 	return found;
@@ -355,6 +355,15 @@ may_change_names(uint32_t opc, const struct obj_head *head)
 					opc != OPC_OBJ_LOCK && opc != OPC_OBJ_DELEG);
 }
 
+/* A commit that changes no name may move a small file to its array. */
+static bool
+may_change_data(const struct rpc_in *in, const struct obj_head *head)
+{
+	if (in->opc == OPC_TX_COMMIT || in->opc == OPC_TX_PREPARE)
+		return (head->note.flags & ~NOTE_TELLS) == 0 && head->note.time_ns == 0;
+	return ((const struct obj_frame *)in->priv)->has_body;
+}
+
 /* Does another session hold the object, or a part that the change concerns? */
 static bool
 change_is_excluded(const struct access *a, const struct record *r)
@@ -407,7 +416,7 @@ covered_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_hea
 	return changes_await(svc, cont, &of_dir, NULL, head->holder);
 }
 
-static void co_fn
+void co_fn
 release_await(struct obj_svc *svc, struct rpc_in *in)
 {
 	const uint64_t now_ns = xs_now_ns(svc->xs);
@@ -426,14 +435,17 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 				 .oid = oid,
 				 .dkey = ((const struct obj_frame *)in->priv)->dkey,
 				 .change = change,
-				 .of_names = may_change_names(in->opc, head)};
-	uint64_t until_ns = xs_now_ns(svc->xs) + PATIENCE_MS * MS;
+				 .of_names = may_change_names(in->opc, head),
+				 .of_data = change && may_change_data(in, head)};
+	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS;
 	bool waited = false;
 	struct record *r;
 	int rc;
 
 	if ((head->note.flags & NOTE_COVERED) != 0 && !change)
 		return covered_admit(svc, cont, head);
+	if (change && (rc = pages_admit_change(svc, in, cont, head, oid)) != 0)
+		return rc;
 	if ((head->note.flags & NOTE_UNOPENED) != 0)
 		opens_inquire(svc, cont, NULL);
 	/* A member that is resyncing has granted nothing, and the others enforce. */
@@ -509,7 +521,7 @@ int co_fn
 delegs_recall(struct call *c, bool changes_array)
 {
 	struct obj_svc *svc = c->svc;
-	uint64_t until_ns = xs_now_ns(svc->xs) + PATIENCE_MS * MS, unknown;
+	uint64_t until_ns = xs_now_ns(svc->xs) + DELEG_PATIENCE_MS * MS, unknown;
 	int rc;
 
 	while ((rc = delegs_unknown(svc, c->cont, SESSION_MAY_CACHE, &unknown)) == 0) {

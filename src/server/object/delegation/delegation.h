@@ -24,6 +24,7 @@ struct obj_delegs {
 	struct list unheld;       /* records without delegations, oldest first */
 	struct list by_renewal;   /* holders, oldest first */
 	struct list changes;      /* struct delegs_pass */
+	struct list tells;        /* changes that wait for page delegations, oldest first */
 	struct co_waitq released; /* a delegation has gone */
 	uint32_t unheld_nr, deleg_nr, waiter_nr;
 	uint64_t brief_ns;   /* of the last brief delegation */

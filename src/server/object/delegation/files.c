@@ -355,6 +355,8 @@ home_change(struct call *c, struct record *r)
 		c->rep.flags |= DELEG_OPENED;
 	if (is_within(xs_now_ns(c->svc->xs), t->set_id_ns, WRITES_UNKNOWN_MS) || writes_unknown(c))
 		c->rep.flags |= DELEG_SET_ID;
+	if (pages_are_held(c))
+		c->rep.flags |= DELEG_PAGED;
 	return rc;
 }
 
@@ -555,6 +557,8 @@ files_serve(struct call *c)
 		(m->version != 0 ? may_free_several : may_free)(c);
 		return 0;
 	}
+	if (m->op >= DELEG_TELL)
+		return pages_serve(c);
 	if (m->op == DELEG_RENEW) {
 		opens_renew(c);
 		return 0;

@@ -65,6 +65,8 @@ is_calm_part(const struct call *c, const struct record *r)
 {
 	enum { RECALL_MAX = 3 };
 
+	if (c->m.tag == DELEG_FOR_PAGES)
+		return deleg_is_part(r->oid);
 	return deleg_is_part(r->oid) && !r->awaited && r->recall_nr <= RECALL_MAX &&
 	       r->oid.lo != deleg_part_id(c->m.head.oid, ".", 1).lo;
 }
@@ -265,6 +267,48 @@ home_get(struct call *c, struct record *r, uint64_t now_ns)
 	version_tell(c, r);
 }
 
+/* While the session has the file's read delegation, no writer has had its answer. */
+static int
+pages_get(struct call *c, struct record *home, uint64_t now_ns)
+{
+	const uint64_t file = 1ull << c->m.key;
+	const struct deleg *reading = deleg_find(home, c->session);
+	struct deleg *deleg;
+	struct record *r;
+
+	if ((reading == NULL || (reading->files & file) == 0) &&
+	    files_unwritten(c, home, file) == 0)
+		c->rep.flags |= DELEG_OPENED;
+	r = record_of(c->svc, c->cont, deleg_pages_id(c->m.head.oid, c->m.key), true);
+	if (r == NULL)
+		return -DER_NOMEM;
+	r->interim = c->m.head.shard != 0;
+	if (may_add(c, deleg_find(r, c->session)))
+		grant(c, r, UINT64_MAX, now_ns);
+	deleg = deleg_find(r, c->session);
+	if (deleg != NULL)
+		deleg->heard = c->svc->delegs.counter;
+	return 0;
+}
+
+/* A change that has recalled the entry comes first. One that has not asked again is gone. */
+static int co_fn
+entry_change_await(struct call *c)
+{
+	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS;
+	daos_obj_id_t id = deleg_part_id(c->m.head.oid, "", 0);
+	const struct record *part;
+
+	id.lo = c->m.key;
+	while ((part = record_of(c->svc, c->cont, id, false)) != NULL && part->awaited &&
+	       is_within(xs_now_ns(c->svc->xs), part->changes.ns, DELEG_PATIENCE_MS)) {
+		if (xs_now_ns(c->svc->xs) >= until_ns)
+			return -DER_AGAIN;
+		co_sleep_ns(MS / 2);
+	}
+	return 0;
+}
+
 static bool
 may_give_again(struct call *c, struct record *r, uint64_t now_ns)
 {
@@ -300,7 +344,7 @@ get(struct call *c)
 	int rc;
 
 	if (home ? m->user == 0 || m->key >= DELEG_HOME_FILES ||
-		       (m->flags & ~(DELEG_EXTENDED | DELEG_BRIEF)) != 0
+		       (m->flags & ~(DELEG_EXTENDED | DELEG_BRIEF | DELEG_PART)) != 0
 		 : !deleg_possible(m->head.oid))
 		return -DER_INVAL;
 	if ((m->flags & DELEG_PART) != 0 && m->flags != (DELEG_PART | DELEG_EXTENDED))
@@ -309,10 +353,13 @@ get(struct call *c)
 		opens_inquire(c->svc, c->cont, NULL);
 	/* The caller's next read would recall a holder of delayed changes anyway. */
 	r = home ? NULL : record_of(c->svc, c->cont, m->head.oid, false);
-	if (r != NULL && m->flags == DELEG_EXTENDED && m->tag != DELEG_AHEAD &&
+	if (r != NULL &&
+	    (m->flags == DELEG_EXTENDED ? m->tag != DELEG_AHEAD : m->tag == DELEG_FOR_PAGES) &&
 	    others_hold(c, r, xs_now_ns(c->svc->xs)))
 		(void)obj_delegs_admit(c->svc, c->in, c->cont, &m->head, m->head.oid, false);
-	rc = delegs_unknown(c->svc, c->cont, 0, &unknown);
+	rc = m->tag == DELEG_FOR_PAGES ? entry_change_await(c) : 0;
+	if (rc == 0)
+		rc = delegs_unknown(c->svc, c->cont, 0, &unknown);
 	if (rc != 0)
 		return rc;
 	if (c->in->map_ver < c->cont->pool->map_ver) /* the handover may be over by now */
@@ -320,7 +367,9 @@ get(struct call *c)
 	r = record_of(c->svc, c->cont, m->head.oid, true);
 	if (r == NULL)
 		return -DER_NOMEM;
-	if (home)
+	if (home && (m->flags & DELEG_PART) != 0)
+		rc = pages_get(c, r, xs_now_ns(c->svc->xs));
+	else if (home)
 		home_get(c, r, xs_now_ns(c->svc->xs));
 	else if ((m->flags & DELEG_PART) != 0)
 		rc = part_get(c, r, unknown, xs_now_ns(c->svc->xs));
@@ -414,6 +463,7 @@ wait_for_recall(struct call *c)
 	(void)domain_find(c->svc, c->cont, false);
 	h->waiter_nr--;
 	recalls_tell(h, &c->rep);
+	pages_changes_list(&c->svc->delegs, h, &c->rep);
 	c->rep.flags |= crowded ? DELEG_POLL : 0;
 	holder_put(&c->svc->delegs, h);
 }
@@ -451,7 +501,7 @@ call_serve(struct call *c)
 {
 	const struct deleg_req *m = &c->m;
 	bool write = (m->flags & (DELEG_WRITE | DELEG_NEW | DELEG_RECLAIM)) != 0;
-	bool of_writer = m->op == DELEG_CHANGE || m->op == DELEG_FREE ||
+	bool of_writer = m->op == DELEG_CHANGE || m->op == DELEG_FREE || m->op == DELEG_TELL ||
 			 (m->op == DELEG_EXECUTORS && m->tag == DELEG_FOR_WRITER);
 	uint64_t rights = write || of_writer ? CAP_WRITE : CAP_READ;
 	int rc = m->op == DELEG_GET && !deleg_is_home(m->head.oid)

@@ -577,6 +577,7 @@ obj_delegs_init(struct obj_delegs *t)
 	list_init(&t->unheld);
 	list_init(&t->by_renewal);
 	list_init(&t->changes);
+	list_init(&t->tells);
 	co_waitq_init(&t->released);
 }
 

@@ -12,6 +12,7 @@
 
 /* For this long nobody else has changed, or used, what is granted. */
 enum { QUIET_MS = DELEG_DIR_WRITE_MS };
+enum { DELEG_PATIENCE_MS = 500 }; /* then the client has to repeat its request */
 
 /* A container, since its shards last changed their owners or leaders. */
 struct domain {
@@ -60,6 +61,7 @@ struct record {
 			/* The time of the last change of names, and when that was noted. */
 			uint64_t time_ns, noted_ns;
 		};
+		uint64_t marked_ns; /* of a mark (pages.c) */
 		struct { /* homes; each set of files has the time when it was last added to */
 			uint64_t recalled, recalled_ns;
 			uint64_t cleared_ns; /* when recalled was last emptied */
@@ -102,8 +104,9 @@ struct deleg {
 	struct holder *holder;
 	uint64_t grant;
 	uint64_t epoch;     /* no delayed change is older */
+	uint64_t heard;     /* of pages: the number of the last change that it has followed */
 	uint64_t until_ns;  /* the end of its lease; renewals extend it unless it is recalled */
-	uint64_t wanted_ns; /* since when a request waits for this write delegation, or 0 */
+	uint64_t wanted_ns; /* since when a request waits for its release or for HEARD, or 0 */
 	uint64_t files;     /* that it covers: all of a directory, or some of a home */
 	struct recalled_files recalled_files;
 	bool write, recalled;
@@ -211,6 +214,9 @@ int co_fn delegs_recall(struct call *c, bool changes_array);
 int co_fn changes_await(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *head,
 			const daos_key_t *dkey, uint64_t session);
 
+/* Wait briefly for the end of a delegation. */
+void co_fn release_await(struct obj_svc *svc, struct rpc_in *in);
+
 /* Record that the request is changing the object, until its handler ends. */
 struct delegs_pass *pass_begin(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head,
 			       daos_obj_id_t oid);
@@ -223,6 +229,18 @@ void co_fn writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct del
 
 /* May the pool's shards change their owners at any moment? The target then grants nothing. */
 bool move_is_near(const struct pool_shard *pool, uint64_t now_ns);
+
+/* --- pages.c --- */
+
+/* Has another session the page delegation of the call's file? */
+bool pages_are_held(struct call *c);
+/* Add the changes that the holder has yet to follow to the answer to its WAIT. */
+void pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep);
+/* Refuse a change of a marked object unless its caller will ask the home. */
+int pages_admit_change(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont,
+		       const struct obj_head *head, daos_obj_id_t oid);
+/* Serve TELL, HEARD and MARK. */
+int co_fn pages_serve(struct call *c);
 
 /* --- reopen.c --- */
 

@@ -8,6 +8,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "proto/feature.h"
 #include "server/dtx/dtx_group.h"
 #include "server/object/wide/cut.h"
 
@@ -123,6 +124,9 @@ own_call_send(struct own_caller *c, const struct own_call *call)
 		return -DER_STALE;
 	if (cap_renew(c) != 0 || receiver_find(c, call, &head.shard, &peer) != 0)
 		return -DER_AGAIN;
+	/* The client of the truncation tells the file's home. */
+	if ((pool_map_features(c->cont->pool->map) & FEAT_LEVEL_10) != 0)
+		head.note = (struct deleg_note){.user = 1, .flags = NOTE_TELLS};
 	head.cap = c->cap;
 	head.cap_len = sizeof(c->cap);
 	cap_id(c->cap, head.cap_id);

@@ -36,6 +36,19 @@ covers(const struct call *c, long off)
 	return c->off <= off && off < reach_of(c);
 }
 
+/* sendfile() asks for no size. No delegation covers a mapping while its dfuse is taken over, or on
+ * a mount without a cache. */
+static bool
+may_lag(const struct call *c)
+{
+	static int is_uncovered = -1;
+
+	if (is_uncovered < 0)
+		is_uncovered = getenv("MODEL_REPLACE") != NULL || getenv("MODEL_CRASH") != NULL ||
+			       getenv("MODEL_DIRECT") != NULL;
+	return c->kind == SEND || (c->kind == LOAD && is_uncovered);
+}
+
 /* The contract: must that call see the effect of this change? */
 static bool
 is_due(const struct call *change, const struct call *c)
@@ -47,7 +60,7 @@ is_due(const struct call *change, const struct call *c)
 	if (change->process == c->process || (change->locked && c->locked) ||
 	    (same_pages && c->kind != SEND))
 		return change->returned < c->began;
-	return change->published < (c->kind == SEND || c->kind == LOAD ? c->refreshed : c->began);
+	return change->published < (may_lag(c) ? c->refreshed : c->began);
 }
 
 /* The rivals are the changes of one register. */

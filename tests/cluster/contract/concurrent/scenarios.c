@@ -310,8 +310,30 @@ mapped_records_step(struct process *p)
 		file_write(p, off, len);
 	if (chance(p, 40))
 		look(p);
+	if (can_read(p) && chance(p, 40))
+		file_access_map(p, LOAD, near_end(p, p->known_bytes), READ_MAX_BYTES);
 	if (chance(p, 20))
 		file_sync(p);
+}
+
+/* One process of each node writes. The others only load from mappings, so no request of theirs
+ * refreshes a page. */
+static void
+watched_step(struct process *p)
+{
+	const long off = near_end(p, p->known_bytes);
+
+	if (p->fd < 0 && !file_open(p, p->local_idx == 0 ? O_WRONLY
+				       : chance(p, 50)   ? O_RDWR
+							 : O_RDONLY))
+		return;
+	if (!can_read(p))
+		file_write(p, off, some_bytes(p));
+	else if (p->known_bytes > 0)
+		file_access_map(p, LOAD, off, READ_MAX_BYTES);
+	else
+		file_close(p);
+	usleep(pick(p, POLL_US));
 }
 
 /* In turns, a process dirties the end of the file, reads, and moves the end to a new page. */
@@ -445,6 +467,7 @@ const struct scenario scenarios[] = {
     {"rewrite", rewrite_step, file_verify, CRASH_NEVER},
     {"emptied", emptied_step, file_verify, CRASH_NEVER},
     {"mapped_records", mapped_records_step, file_verify, CRASH_IF_RESENT},
+    {"watched", watched_step, file_verify, CRASH_IF_RESENT},
 };
 const int scenario_nr = COUNT(scenarios);
 

@@ -62,6 +62,12 @@ host_watch_ended(void *host, struct dfs_watch *watch, bool is_changing)
 	((struct host *)host)->watch_ended(host, watch, is_changing);
 }
 
+static void
+host_pages_changed(void *host, daos_obj_id_t file, uint64_t off, uint64_t end)
+{
+	((struct host *)host)->pages_changed(host, file, off, end);
+}
+
 static bool
 host_opens_to_read(void *host)
 {
@@ -72,6 +78,7 @@ static const struct dfs_host host_ops = {.start = host_start,
 					 .opens_to_read = host_opens_to_read,
 					 .recall = host_recall,
 					 .watch_ended = host_watch_ended,
+					 .pages_changed = host_pages_changed,
 					 .sleep = host_sleep,
 					 .ending = host_says_no,
 					 .waits_without_limit = host_says_no};

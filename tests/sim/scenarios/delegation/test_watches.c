@@ -3,6 +3,7 @@
  *
  * A watch that is current has missed no change, and the change of one file ends no watch of
  * another. Idle open files cause no requests of their own, and keep their data through restarts.
+ * No change returns while the holder of a page delegation has the old bytes.
  * Nobody opens a running program for writing, until it has ended or its node is silent.
  */
 #include <errno.h>
@@ -38,6 +39,9 @@ struct file {
 	uint32_t word;      /* the last one whose write has returned */
 	uint32_t seen_word; /* by the job, after its watch began */
 	uint32_t ended_nr, changing_nr;
+	dfs_obj_t *writer; /* of the other node, which keeps its write delegation */
+	uint32_t told_nr;
+	bool has_page; /* with seen_word */
 };
 
 struct site {
@@ -266,7 +270,7 @@ watch_renew(struct site *s, uint32_t idx)
 	if (dfs_watch_is_current(f->obj, &f->watch))
 		return true;
 	dfs_watch_prepare(f->obj);
-	dfs_watch_begin(f->obj, &f->watch);
+	dfs_watch_begin(f->obj, &f->watch, false);
 	if (dfs_ostat(f->obj->dfs, f->obj, &(struct stat){0}) != 0 || word_read(s, idx) != 0 ||
 	    !dfs_watch_is_current(f->obj, &f->watch))
 		dfs_watch_end(f->obj->dfs, &f->watch);
@@ -289,7 +293,31 @@ watch_ended(struct host *h, struct dfs_watch *watch, bool is_changing)
 	struct file *f = (struct file *)watch;
 
 	f->ended_nr++;
+	f->has_page = false;
 	f->changing_nr += is_changing;
+}
+
+static uint64_t
+word_off(uint32_t idx)
+{
+	return idx % 2 == 0 ? LARGE_BYTES : 0;
+}
+
+static void
+pages_changed(struct host *h, daos_obj_id_t oid, uint64_t off, uint64_t end)
+{
+	struct site *s = container_of(h, struct site, hosts[JOB]);
+
+	dc_sleep(roll(s, 5 * SC_MS));
+	for (uint32_t i = 0; i < FILE_NR; i++) {
+		struct file *f = &s->files[i];
+
+		if (f->obj == NULL || !same_oid(f->obj->oid, oid))
+			continue;
+		SC_CHECK(off <= word_off(i) && word_off(i) < end);
+		f->has_page = false;
+		f->told_nr++;
+	}
 }
 
 static int
@@ -337,6 +365,7 @@ site_open_with(uint64_t seed, uint64_t held_back, uint32_t target_nr)
 	host_open(&s->hosts[OTHER], &s->sc, OTHER, &attr);
 	OK(on(s, OTHER, files_create, 0));
 	s->hosts[JOB].watch_ended = watch_ended;
+	s->hosts[JOB].pages_changed = pages_changed;
 	host_open(&s->hosts[JOB], &s->sc, JOB, NULL);
 	dfs_serve(s->hosts[JOB].dfs);
 	host_delegate(&s->hosts[JOB], HOST_CACHES);
@@ -425,7 +454,10 @@ neighbours(uint64_t seed)
 		for (uint32_t i = 0; i < FILE_NR; i++) {
 			SC_CHECK(s->files[i].ended_nr == (i == changed) ||
 				 (i == FILE_NR - 1 && changed % 2 != 0));
-			SC_CHECK(s->files[i].changing_nr == (i == changed && i % 2 == 0));
+			SC_CHECK(s->files[i].changing_nr == (i % 2 == 0 ? i == changed
+							     : i < LINKED_NR
+								 ? 0
+								 : s->files[i].ended_nr));
 		}
 		watches_await(s);
 		SC_CHECK(known_of(s, changed ^ 2).generation == generation);
@@ -460,6 +492,125 @@ versions_stay(uint64_t seed)
 		watches_await(s);
 		SC_CHECK(known_of(s, i).version != versions[i]);
 	}
+	site_close(s);
+}
+
+/* --- page delegations --- */
+
+static int
+page_load(void *arg)
+{
+	struct site *s = arg;
+	const uint32_t idx = s->idx;
+	struct file *f = &s->files[idx];
+	const uint32_t event_nr = f->told_nr + f->ended_nr;
+
+	if (!dfs_watch_obtain(f->obj, false) || !dfs_watch_begin(f->obj, &f->watch, true))
+		return EAGAIN;
+	OK(word_read(s, idx));
+	f->has_page = event_nr == f->told_nr + f->ended_nr;
+	return f->has_page ? 0 : EAGAIN;
+}
+
+static int
+writer_open(void *arg)
+{
+	struct site *s = arg;
+
+	return other_open(s, s->idx, O_RDWR, &s->files[s->idx].writer);
+}
+
+static int
+writer_close(void *arg)
+{
+	struct site *s = arg;
+
+	return dfs_release(s->files[s->idx].writer);
+}
+
+static int
+writer_write(void *arg)
+{
+	struct site *s = arg;
+	const uint32_t idx = s->idx;
+	struct file *f = &s->files[idx];
+	uint32_t word = f->word + 1;
+
+	dc_sleep(roll(s, 2 * SC_MS));
+	OK(io_buffer(f->writer->dfs, f->writer, &word, sizeof(word), word_off(idx), NULL, true,
+		     NULL));
+	f->word = word;
+	return f->has_page && f->seen_word != word ? ESTALE : 0;
+}
+
+/* The page goes with a truncation or a hole, and comes back with a write. */
+static int
+writer_remove(void *arg)
+{
+	struct site *s = arg;
+	struct file *f = &s->files[s->idx];
+
+	OK(dfs_punch(f->writer->dfs, f->writer, word_off(s->idx),
+		     roll(s, 2) == 0 ? DFS_MAX_FSIZE : 1));
+	return f->has_page ? ESTALE : writer_write(s);
+}
+
+/* The writer has its delegation before the job loads, or gets it at the same time. */
+static void
+pages_follow(uint64_t seed)
+{
+	struct site *s = site_open(seed, 0);
+
+	each_file(s, file_open);
+	for (uint32_t idx = 0; idx < 4; idx++) {
+		struct file *f = &s->files[idx];
+
+		OK(on(s, OTHER, writer_open, idx));
+		for (uint32_t round = 0; round < 25; round++) {
+			struct call write = {.fn = writer_write, .arg = s};
+
+			host_spawn(&s->hosts[OTHER], &write);
+			(void)on(s, JOB, page_load, idx);
+			OK(host_await(&s->hosts[OTHER], &write, 10));
+			for (uint32_t i = 0; on(s, JOB, page_load, idx) != 0; i++)
+				SC_CHECK(i < 3);
+			sim_run_for(s->sc.sim, roll(s, 4) == 0 ? roll(s, 7 * SC_SEC) : 0);
+			SC_CHECK(f->has_page);
+			OK(on(s, OTHER, roll(s, 3) == 0 ? writer_remove : writer_write, idx));
+			SC_CHECK(!f->has_page);
+			if (roll(s, 2) == 0) { /* the next write is the last to tell */
+				process_use(&s->hosts[JOB].process);
+				dfs_watch_end(f->obj->dfs, &f->watch);
+				OK(on(s, OTHER, writer_write, idx));
+				OK(on(s, OTHER, writer_write, idx));
+				SC_CHECK(!f->writer->inode->open->paged);
+			}
+		}
+		OK(on(s, OTHER, writer_close, idx));
+	}
+	site_close(s);
+}
+
+/* A silent holder costs the writer one lease, and learns of the loss when it returns. */
+static void
+pages_of_paused_node(uint64_t seed)
+{
+	struct site *s = site_open(seed, 0);
+	uint64_t began_ns;
+
+	each_file(s, file_open);
+	OK(on(s, OTHER, writer_open, 2));
+	OK(on(s, OTHER, writer_write, 2));
+	OK(on(s, JOB, page_load, 2));
+	host_absent(&s->hosts[JOB], PAUSED, true);
+	began_ns = sim_now_ns(s->sc.sim);
+	SC_CHECK(on(s, OTHER, writer_write, 2) == ESTALE);
+	SC_CHECK(sim_now_ns(s->sc.sim) - began_ns > (DELEG_LEASE_MS - DELEG_WAIT_MS) * SC_MS);
+	SC_CHECK(sim_now_ns(s->sc.sim) - began_ns < (DELEG_LEASE_MS + DELEG_WAIT_MS) * SC_MS);
+	host_absent(&s->hosts[JOB], PAUSED, false);
+	sim_run_for(s->sc.sim, 5 * SC_SEC);
+	SC_CHECK(!s->files[2].has_page);
+	OK(on(s, OTHER, writer_close, 2));
 	site_close(s);
 }
 
@@ -916,6 +1067,8 @@ main(int argc, char **argv)
 	    {"versions_stay", versions_stay},
 	    {"one_request_checks", one_request_checks},
 	    {"fixed_versions_change", fixed_versions_change},
+	    {"pages_follow", pages_follow},
+	    {"pages_of_paused_node", pages_of_paused_node},
 	    {"absent_homes", absent_homes},
 	    {"storm", storm},
 	    {"idle_files_stay", idle_files_stay},

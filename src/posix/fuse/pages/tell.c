@@ -1,0 +1,102 @@
+/* Telling other nodes of this one's writes. libdfs tells them of all other changes by itself. */
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "posix/fuse/pages/pages.h"
+
+/* A small file has told them already, or has recalled them. */
+static bool
+must_tell(const struct node *n)
+{
+	return !obj_has_flag(n->obj, E_SMALL) && dfs_obj_must_tell(n->obj);
+}
+
+/* A node that only writes would otherwise hear of every write of the others. Returns whether the
+ * whole pages of the write have to go for that. */
+static bool
+written_pages_go_locked(struct node *n)
+{
+	struct opened *o = n->opened;
+
+	if (o->coherence.filled)
+		return false;
+	if (others_may_write(n->vol) && n->vol->dfs->delegs != NULL && o->reader_nr > 0 &&
+	    !dfs_is_delaying(n->obj))
+		return true;
+	o->coherence.filled = true;
+	mapping_track_locked(n, true);
+	return false;
+}
+
+int
+write_tell_others(struct node *n, struct page_io *write, off_t at)
+{
+	const uint64_t first = roundup(write->off, getpagesize());
+	const uint64_t last = (write->off + write->size) / getpagesize() * getpagesize();
+	const bool tells = must_tell(n);
+	bool drops;
+	int rc;
+
+	node_lock(n);
+	drops = write->kind == PAGE_IO_CACHED && first < last && written_pages_go_locked(n);
+	write->tells = tells || drops;
+	node_unlock(n);
+	if (!write->tells)
+		return 0;
+	job_wake(&n->opened->page_ios);
+	rc = drops ? pages_drop_range(n, first, last) : 0;
+	return rc == 0 && tells ? dfs_obj_tell(n->obj, at, at + write->size) : rc;
+}
+
+/* Two nodes whose writebacks waited for each other could drop neither page. */
+void
+writeback_tell_begin(struct node *n, struct writeback_tell *tell)
+{
+	if (!must_tell(n) || node_open(n) != 0)
+		return;
+	node_lock(n);
+	tell->began_ns = dfuse_now_ns();
+	list_push_back(&n->opened->coherence.tells, &tell->link);
+	node_unlock(n);
+}
+
+void
+writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_t len)
+{
+	struct coherence *m;
+	int rc;
+
+	if (tell->began_ns == 0)
+		return;
+	m = &n->opened->coherence;
+	rc = dfs_obj_tell(n->obj, off, off + len);
+	node_lock(n);
+	m->tell_rc = m->tell_rc ?: rc;
+	list_del(&tell->link);
+	node_unlock(n);
+	job_wake(&m->tells);
+	node_close(n);
+}
+
+int
+writeback_tells_await(struct node *n)
+{
+	const uint64_t began_ns = dfuse_now_ns();
+	struct coherence *m = &n->opened->coherence;
+	const struct writeback_tell *tell;
+	int rc = 0;
+
+	node_lock(n);
+	while (rc == 0 && (tell = list_first(&m->tells, struct writeback_tell, link)) != NULL &&
+	       tell->began_ns <= began_ns) {
+		node_unlock(n);
+		rc = job_await(&m->tells);
+		node_lock(n);
+	}
+	if (rc == 0 && m->tell_rc != 0) {
+		rc = EIO;
+		m->tell_rc = 0;
+	}
+	node_unlock(n);
+	return rc;
+}

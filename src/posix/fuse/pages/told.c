@@ -1,0 +1,234 @@
+/*
+ * Following the changes of other nodes, whose calls wait for that.
+ *
+ * A request of this node may hold the lock of a page while it waits for one of those nodes in turn.
+ * Nobody can read a locked page, so it counts as dropped.
+ */
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "posix/fuse/pages/pages.h"
+
+enum {
+	IDLE_TOLD_NR = 64, /* changes without a load, after which the node gives its pages up */
+	GROWTH_POLL_NS = 200000,
+	GROWTH_BESIDE_MS = 5, /* the wait for a size that a call of this node may hold up */
+};
+
+/* --- pages --- */
+
+struct page_range {
+	struct node *node;
+	uint64_t off, end;
+};
+
+/* Return the request that holds the lowest pages of the range, and those in *ret_held. A write
+ * through the cache keeps the lock of its last page if it fills only a part of that. */
+static struct page_io *
+holder_find_locked(const struct page_range *range, struct page_range *ret_held)
+{
+	const uint64_t page_bytes = getpagesize();
+	struct page_io *found = NULL;
+	struct list *pos;
+
+	list_for_each (pos, &range->node->opened->page_ios) {
+		struct page_io *pio = list_entry(pos, struct page_io, link);
+		const uint64_t end = pio->off + pio->size;
+		const uint64_t last = (end - 1) / page_bytes * page_bytes;
+		const bool is_partial = end % page_bytes != 0 || (uint64_t)pio->off > last;
+		const uint64_t off = pio->kind == PAGE_IO_CACHED ? last : (uint64_t)pio->off;
+		const bool holds = pio->kind == PAGE_IO_CACHED
+				       ? is_partial
+				       : pio->waits && pio->kind != PAGE_IO_DIRECT;
+		const struct page_range held = {range->node, MAX(off, range->off),
+						MIN(roundup(end, page_bytes), range->end)};
+
+		if (holds && held.off < held.end && (found == NULL || held.off < ret_held->off)) {
+			found = pio;
+			*ret_held = held;
+		}
+	}
+	return found;
+}
+
+static bool
+is_held_up(void *arg)
+{
+	const struct page_range *range = arg;
+	bool is_held;
+
+	node_lock(range->node);
+	is_held = holder_find_locked(range, &(struct page_range){0}) != NULL;
+	node_unlock(range->node);
+	return is_held;
+}
+
+int
+pages_drop_range(struct node *n, uint64_t off, uint64_t end)
+{
+	const uint64_t page_bytes = getpagesize(), last = INT64_MAX / page_bytes * page_bytes;
+	struct page_range left = {n, off - off % page_bytes, roundup(MIN(end, last), page_bytes)};
+	int rc = 0;
+
+	while (rc == 0 && left.off < left.end) {
+		struct page_range piece = left, held;
+		struct page_io *holder;
+		bool is_held, is_load;
+
+		node_lock(n);
+		rc = lowerings_await_locked(n);
+		holder = holder_find_locked(&left, &held);
+		is_held = holder != NULL && held.off == left.off;
+		is_load = is_held && holder->kind == PAGE_IO_LOAD;
+		if (holder != NULL)
+			piece.end = is_held ? held.end : held.off;
+		if (is_load)
+			holder->stale = true;
+		node_unlock(n);
+		if (rc == 0 && !is_load)
+			rc =
+			    notify_range_unless(n, (off_t)piece.off, (off_t)(piece.end - piece.off),
+						is_held_up, &piece);
+		if (rc != EAGAIN || is_held)
+			left.off = piece.end;
+		rc = rc == EAGAIN ? 0 : rc;
+	}
+	return rc;
+}
+
+/* --- the size --- */
+
+/* The result is due for growth_run(), unless a later one is. */
+static int
+growth_ask(struct node *n, daos_size_t *ret_size)
+{
+	const uint64_t asked_ns = dfuse_now_ns();
+	struct coherence *m = &n->opened->coherence;
+	const int rc = dfs_obj_size(n->obj, ret_size);
+
+	node_lock(n);
+	if (rc == 0 && asked_ns > m->grown_ns) {
+		m->grown_to = *ret_size;
+		m->grown_ns = asked_ns;
+	}
+	node_unlock(n);
+	return rc;
+}
+
+static int
+growth_apply_locked(struct node *n, uint64_t size, uint64_t asked_ns)
+{
+	const uint64_t least = n->size.least;
+	int rc;
+
+	if (size <= least)
+		return 0;
+	size_expect_locked(n, size, asked_ns);
+	node_unlock(n);
+	rc = pages_drop_range(n, least, size) ?: size_raise(n, size, asked_ns);
+	if (rc == EAGAIN)
+		rc = growth_ask(n, &(daos_size_t){0});
+	node_lock(n);
+	return rc;
+}
+
+/* A raise may wait long for a page, with a thread, so a file has one at a time. */
+static void
+growth_run(void *arg)
+{
+	struct node *n = arg;
+	struct coherence *m = &n->opened->coherence;
+
+	node_lock(n);
+	for (uint64_t applied_ns = 0; applied_ns != m->grown_ns;) {
+		applied_ns = m->grown_ns;
+		if (growth_apply_locked(n, m->grown_to, applied_ns) != 0)
+			break;
+	}
+	m->growing = false;
+	node_unlock(n);
+	job_wake(&n->opened->raised_to);
+	node_close(n);
+}
+
+/* A mapping gets SIGBUS beyond the kernel's size, so it reads nothing wrong if that comes late. */
+static void
+growth_await_locked(struct node *n, uint64_t size)
+{
+	const uint64_t began_ns = dfuse_now_ns();
+	struct opened *o = n->opened;
+
+	while (o->coherence.growing && o->raised_to < size) {
+		const bool is_beside = o->setter_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED);
+		const uint64_t wait_ns = is_beside ? GROWTH_BESIDE_MS * MS_NS : SECOND_NS;
+		int rc;
+
+		if (dfuse_now_ns() >= began_ns + wait_ns)
+			return;
+		node_unlock(n);
+		rc = job_wait(&o->raised_to, GROWTH_POLL_NS);
+		node_lock(n);
+		if (rc != 0)
+			return;
+	}
+}
+
+void
+size_follow(struct node *n, bool in_load)
+{
+	struct opened *o = n->opened;
+	daos_size_t size;
+
+	if (growth_ask(n, &size) != 0)
+		return;
+	node_lock(n);
+	if (size > (in_load ? roundup(n->size.least, getpagesize()) : n->size.least)) {
+		if (!o->coherence.growing && job_start(growth_run, n) == 0) {
+			o->coherence.growing = true;
+			o->raised_to = MIN(o->raised_to, n->size.least);
+			o->handle_nr++;
+			n->refs++;
+		}
+		growth_await_locked(n, size);
+	}
+	node_unlock(n);
+}
+
+/* --- changes --- */
+
+/* A writable mapping can have pinned pages, so only a node that uses write() gives those up. */
+static bool
+is_idle(struct node *n)
+{
+	const struct opened *o = n->opened;
+
+	return ++n->opened->coherence.told_nr >= IDLE_TOLD_NR &&
+	       (o->mapper_nr == 0 || (o->wrote_ns != 0 && o->written_back_ns == 0));
+}
+
+static void
+change_follow(struct node *n, uint64_t off, uint64_t end)
+{
+	n->opened->coherence.changed_ns = dfuse_now_ns();
+	ahead_drop(n);
+	if (!n->opened->coherence.filled)
+		return;
+	if (is_idle(n) || pages_drop_range(n, off, end) != 0)
+		pages_discard(n);
+	else if (end > n->size.least)
+		size_follow(n, false);
+}
+
+void
+pages_changed(void *vol, daos_obj_id_t file, uint64_t off, uint64_t end)
+{
+	struct node *n = node_by_oid(vol, file);
+
+	if (n == NULL)
+		return;
+	if (n->opened != NULL && node_open(n) == 0) {
+		change_follow(n, off, end);
+		node_close(n);
+	}
+	node_forget(n, 1);
+}
