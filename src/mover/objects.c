@@ -429,7 +429,8 @@ object_copy(void *arg, uint32_t lane, uint64_t idx)
 	struct cloning *all = arg;
 	const daos_obj_id_t oid = all->oids[idx];
 
-	/* Besides a layout, a header has only the time, which the clone sets later. */
+	/* Besides a layout, a header has the time, which the clone sets later, and traces of
+	 * renames, which only the source's clients need. */
 	if (oid_is_dir_header(oid) &&
 	    (!header_fits(all->copy, oid) || is_merged(all, dir_of_header(oid)))) {
 		all->copy->done_nr++;

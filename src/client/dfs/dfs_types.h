@@ -38,7 +38,7 @@ enum entry_flags {
 	E_LOCKS = 1 << 4,       /* LOCKS_AKEY may exist */
 	E_SIDE = 1 << 5,        /* the side object has a record */
 	E_LINK = 1 << 6,        /* a hard link: the inode is in the side object */
-	E_FORWARD = 1 << 7,     /* in a side object: the body says where the inode is */
+	E_FORWARD = 1 << 7,     /* in a side object or header: the body says where the inode is */
 	E_STAMPED = 1 << 8,     /* a directory whose side object has the time of its last change */
 	E_SETTLED = 1 << 9,     /* mtime holds, whatever epochs the array has */
 	E_DELAYED = 1 << 10,    /* the client delayer may have writes that are not stored yet */
@@ -59,6 +59,7 @@ enum entry_flags {
 	E_LINKABLE = 1 << 27,       /* an orphan that was made without a name, and may get one */
 	E_IMMUTABLE = 1 << 28,      /* chattr +i */
 	E_APPEND = 1 << 29,         /* chattr +a */
+	E_RENAMED = 1 << 30,        /* the header of its directory has a forward record */
 	E_PROTECTED = E_IMMUTABLE | E_APPEND,
 	/* Such an entry can be removed without being read. */
 	E_PLAIN_SMALL = E_EXTENDED | E_SMALL,
@@ -201,6 +202,7 @@ enum place_kind {
 	AT_NAME,    /* in the entry of its only name */
 	AT_SIDE,    /* in its side object, because it has had hard links */
 	AT_ORPHAN,  /* in an orphan object, because it has lost its last name */
+	AT_HEADER,  /* only a forward record is there, so no inode remembers this place */
 };
 
 /* What the objects behind an inode say: a file's array, or a directory's time stamps. */

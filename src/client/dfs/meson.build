@@ -71,6 +71,8 @@ foreach t, folder : {'mount': 'mount', 'layout': 'mount', 'names': 'names', 'mov
 endforeach
 test('dfs_hints', executable('test_dfs_hints', 'export/test_hints.c', objects: libdfs.extract_objects('export/hints.c'),
   dependencies: dfs_test_dep), suite: 'dfs')
+test('dfs_traces', executable('test_dfs_traces', 'names/test_traces.c',
+  objects: [libdfs.extract_objects('export/hints.c'), dfs_cold.extract_objects('export/number.c')], dependencies: dfs_test_dep), suite: 'dfs')
 test('dfs_entry', executable('test_dfs_entry', 'entry/test_entry.c', dependencies: dfs_test_dep), suite: 'dfs')
 test('dfs_record', executable('test_dfs_record', 'widen/test_record.c', dependencies: dfs_test_dep), suite: 'dfs')
 test('dfs_model', executable('test_dfs_model', 'test_model.c', '../../../tests/support/dfs_model.c',

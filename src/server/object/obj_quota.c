@@ -28,6 +28,7 @@ enum {
 	INODE_BYTES = 128,         /* an array of at most this size holds attributes, */
 	ATTRIBUTE_BYTES = 4096,    /* and so does a single value of this */
 	SIDE_KEY_MAX = 3,          /* of a side object (client/dfs/FORMAT.md) */
+	HEADER_KEY_MAX = 17,       /* of a directory's header */
 	REMOVAL_BYTES = 512 << 10, /* a rename or unlink copies small files and their attributes */
 	WAIT_MS = 2000,
 };
@@ -217,7 +218,7 @@ obj_charge_update(struct obj_svc *svc, struct cont_shard *cont, const struct obj
 		cost.grows =
 		    false; /* a truncation may need both, and the summary has a fixed size */
 	} else if ((daos_obj_id2type(oid) != DAOS_OT_DKEY_LEXICAL && !oid_is_dir_header(oid)) ||
-		   m->dkey.iov_len > SIDE_KEY_MAX) {
+		   m->dkey.iov_len > (oid_is_dir_header(oid) ? HEADER_KEY_MAX : SIDE_KEY_MAX)) {
 		cost.grows |= cost.data > 0 && oid.lo != 0; /* lo 0: orphans in the superblock */
 	}
 	return charge_add(charge, oid, &cost);

@@ -136,9 +136,9 @@ move_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 		rc = entry_copy_read(m->from, th, &e, NULL, &copy);
 	if (rc == 0)
 		rc = entry_remove(m->from, th, &e);
-	if (rc == 0 && (e.flags & (E_SIDE | E_LINK)) == E_SIDE) {
+	if (rc == 0 && (e.flags & E_LINK) == 0 && (e.flags & (E_SIDE | E_RENAMED)) != 0) {
 		entry_advance(&e);
-		rc = forward_write(dfs, th, &e, m->to.dir, m->to.key);
+		rc = trace_write(th, &e, m->from, m->to);
 	}
 	if (rc == 0)
 		rc = entry_copy_write(copy, &e, m->to, th);

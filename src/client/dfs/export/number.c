@@ -49,6 +49,7 @@ static int
 hint_follow(dfs_t *dfs, const struct hint *hint, dfs_obj_t **ret_obj)
 {
 	struct dfs_inode *inode;
+	struct entry_more more = {.left_dir = hint->dir};
 	struct dfs_entry e;
 	int rc = entry_inspect(dfs, hint, &inode);
 	bool vague = rc == ESPIPE, moved = vague || rc == ENOENT;
@@ -57,7 +58,7 @@ hint_follow(dfs_t *dfs, const struct hint *hint, dfs_obj_t **ret_obj)
 		rc = inode_get(dfs, hint->oid, hint->type, &inode);
 	if (rc != 0)
 		return rc;
-	if (moved && (rc = inode_read(dfs, inode, DAOS_TX_NONE, NULL, &e, NULL)) == 0 &&
+	if (moved && (rc = inode_read(dfs, inode, DAOS_TX_NONE, &more, &e, NULL)) == 0 &&
 	    e.nlink == 0)
 		rc = ENOENT;
 	if (rc == 0)
@@ -97,14 +98,33 @@ struct search {
 	struct hint found; /* its type is 0 until then */
 	uint64_t renamed;  /* a digest of the entries that have moved */
 	int error;         /* of a directory that could not be read */
+	bool repeats;
 };
+
+/* Look for the file's forward record or inode in p, which is in dir or else a side object. */
+static void
+record_take(struct search *s, struct place *p, const struct dfs_inode *dir)
+{
+	struct dfs_entry e;
+
+	if (entry_read(p->slot, DAOS_TX_NONE, NULL, &e) == 0 && oid_ino(e.oid) == s->number) {
+		s->found = hint_make(&e, dir, "");
+		s->walk.reads_no_more = true;
+	}
+	place_put(s->hints->dfs, p);
+}
 
 static enum dfs_walk_next
 search_visit(struct dfs_walk *walk, struct dfs_found *f)
 {
 	struct search *s = container_of(walk, struct search, walk);
 	struct hint hint;
+	struct place p;
 
+	/* A rename within the directory may have hidden the file from the last search. */
+	if (s->repeats && s->found.type == 0 && f->obj != NULL &&
+	    place_header(s->hints->dfs, f->oid, s->number, &p) == 0)
+		record_take(s, &p, f->obj->inode);
 	if (f->entry == NULL)
 		return DFS_WALK_ON;
 	hint = hint_make(f->entry, f->parent->inode, f->name);
@@ -113,7 +133,7 @@ search_visit(struct dfs_walk *walk, struct dfs_found *f)
 		s->found = hint;
 		walk->reads_no_more = true; /* the entries beside it still become hints */
 	}
-	if ((f->entry->flags & (E_SIDE | E_LINK)) != 0)
+	if ((f->entry->flags & (E_SIDE | E_RENAMED | E_LINK)) != 0)
 		s->renamed += hash_combine(hash_combine(oid_ino(f->oid), hint.position),
 					   oid_ino(f->parent->oid));
 	return DFS_WALK_ON;
@@ -128,22 +148,18 @@ search_fail(struct dfs_walk *walk, const char *path, int rc)
 	walk->reads_no_more |= rc != EIO;
 }
 
-/* A file that was renamed has a record in its side object. The number gives that object's id,
- * except for directories, in projects and after a recovery. */
+/* A file that has changed its directory has a record in its side object. The number gives that
+ * object's id, except for directories, in projects and after a recovery. */
 static void
 side_guess(struct search *s)
 {
 	const daos_obj_id_t oid = {.lo = s->number >> 32,
 				   .hi = (uint64_t)DAOS_OT_ARRAY_BYTE << OID_FMT_TYPE_SHIFT |
 					 (uint32_t)s->number};
-	struct dfs_entry e;
 	struct place side;
 
-	if (place_side(s->hints->dfs, oid, &side) != 0)
-		return;
-	if (entry_read(side.slot, DAOS_TX_NONE, NULL, &e) == 0 && oid_ino(e.oid) == s->number)
-		s->found = hint_make(&e, NULL, NULL);
-	place_put(s->hints->dfs, &side);
+	if (place_side(s->hints->dfs, oid, &side) == 0)
+		record_take(s, &side, NULL);
 }
 
 static int
@@ -170,6 +186,7 @@ search(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 	for (int i = 1; rc == 0 && s.found.type == 0 && i < SEARCHES_MAX; i++) {
 		uint64_t before = s.renamed;
 
+		s.repeats = true;
 		rc = tree_search(&s);
 		if (s.renamed == before)
 			break;

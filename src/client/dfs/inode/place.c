@@ -2,10 +2,16 @@
  * Finding an inode by its id.
  *
  * An inode is stored in the entry of its name, so that a lookup reads it in one request. Whatever
- * moves it away leaves a trace under its id, in the same transaction: a rename writes a forward
- * record into the inode's side object, a hard link moves the inode there, and an unlink moves an
- * open file's inode to an orphan object. A client that misses the inode where it was looks in these
- * places, in that order.
+ * moves it away leaves a trace under its id, in the same transaction:
+ *
+ * 1. A rename within a directory of one group writes a forward record into the directory's header,
+ *    which has the same targets. That record stays until the inode leaves the directory.
+ * 2. Any other rename writes a forward record into the inode's side object, and a hard link moves
+ *    the inode there.
+ * 3. An unlink moves an open file's inode to an orphan object.
+ *
+ * A client that misses the inode at a name looks in these places, in that order. It begins again
+ * whenever it finds a record that it has not just followed.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -18,10 +24,13 @@
 
 #include "base/cleanup.h"
 #include "base/hash.h"
+#include "base/ids/oid_range.h"
+#include "client/cont/adopt.h"
 #include "client/dfs/core/superblock.h"
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
 #include "client/object/multi_get.h"
+#include "proto/feature.h"
 
 enum { STEPS_MAX = 1000, OID_BYTES = 16, EARLY_BYTES_MAX = 32 << 20, PROBES_AT_ONCE = 32 };
 
@@ -68,10 +77,19 @@ place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
 	return place_open(dfs, AT_ORPHAN, orphan_home(dfs, oid), ret_p);
 }
 
+int
+place_header(dfs_t *dfs, daos_obj_id_t dir, uint64_t number, struct place *ret_p)
+{
+	if (dir_group_nr(dir) != 1)
+		return ENOENT;
+	snprintf(ret_p->key, sizeof(ret_p->key), "r%016" PRIx64, number);
+	return place_open(dfs, AT_HEADER, dir_header_oid(dir), ret_p);
+}
+
 void
 place_put(dfs_t *dfs, struct place *p)
 {
-	if (p->at == AT_SIDE || p->at == AT_ORPHAN)
+	if (p->at != AT_UNKNOWN && p->at != AT_NAME)
 		daos_obj_close(p->slot.oh, NULL);
 	inode_put(dfs, p->dir);
 	p->at = AT_UNKNOWN;
@@ -111,9 +129,10 @@ place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p)
 
 /* --- forward records: the directory's id, and the name --- */
 
-int
-forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const struct dfs_inode *dir,
-	      const char *name)
+/* It puts p. */
+static int
+record_write(struct place *p, daos_handle_t th, const struct dfs_entry *e,
+	     const struct dfs_inode *dir, const char *name)
 {
 	const uint64_t id[2] = {htole64(dir->oid.lo), htole64(dir->oid.hi)};
 	struct dfs_entry record = {.oid = e->oid,
@@ -122,16 +141,64 @@ forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const str
 				   .body_len = OID_BYTES + strlen(name),
 				   .serial = e->serial};
 	uint8_t body[OID_BYTES + DFS_MAX_NAME];
-	struct place side;
-	int rc = place_side(dfs, e->oid, &side);
+	int rc;
 
-	if (rc != 0)
-		return rc;
 	memcpy(body, id, OID_BYTES);
 	memcpy(body + OID_BYTES, name, record.body_len - OID_BYTES);
-	rc = entry_insert(side.slot, th, &record,
+	rc = entry_insert(p->slot, th, &record,
 			  &(struct entry_more){.body = body, .to = record.body_len});
-	place_put(dfs, &side);
+	place_put(dir->dfs, p);
+	return rc;
+}
+
+int
+forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const struct dfs_inode *dir,
+	      const char *name)
+{
+	struct place side;
+
+	return place_side(dfs, e->oid, &side) ?: record_write(&side, th, e, dir, name);
+}
+
+/* The header gains nothing for a name in the extension, and counts for the directory's project. A
+ * body with blocks needs the side object's target as the coordinator. */
+static bool
+stays_in_group(const struct dfs_entry *e, struct slot from, struct slot to)
+{
+	const daos_obj_id_t dir = from.dir->oid;
+
+	return from.dir == to.dir && dir_group_nr(dir) == 1 && same_oid(slot_object(from), dir) &&
+	       same_oid(slot_object(to), dir) && project_of(e->oid) == project_of(dir) &&
+	       !entry_has_blocks(e) && dc_cont_has_feature(from.dfs->coh, FEAT_LEVEL_10);
+}
+
+int
+trace_write(daos_handle_t th, struct dfs_entry *e, struct slot from, struct slot to)
+{
+	struct place p;
+
+	if (!stays_in_group(e, from, to)) {
+		e->flags |= E_SIDE;
+		return forward_write(from.dfs, th, e, to.dir, to.key) ?: trace_drop(th, e, from);
+	}
+	e->flags |= E_RENAMED;
+	return place_header(from.dfs, from.dir->oid, oid_ino(e->oid), &p)
+		   ?: record_write(&p, th, e, to.dir, to.key);
+}
+
+/* After a clone, a client below level 10 may have moved the inode with its flag. */
+int
+trace_drop(daos_handle_t th, struct dfs_entry *e, struct slot from)
+{
+	const bool has_record = (e->flags & E_RENAMED) != 0 && from.dir != NULL;
+	struct place p;
+	int rc = has_record ? place_header(from.dfs, from.dir->oid, oid_ino(e->oid), &p) : ENOENT;
+
+	e->flags &= ~E_RENAMED;
+	if (rc != 0)
+		return rc == ENOENT ? 0 : rc;
+	rc = entry_remove(p.slot, th, NULL);
+	place_put(from.dfs, &p);
 	return rc;
 }
 
@@ -163,7 +230,7 @@ struct search {
 	daos_handle_t th;
 	struct entry_more *more; /* the caller's */
 	uint8_t *own_body;       /* for forward records, if the caller wants no body */
-	uint64_t followed;       /* serial of the last forward record */
+	uint64_t followed[2];    /* serials of the last records of a side object and a header */
 	bool linkable;           /* it may have left its orphan object for a name */
 	struct dfs_entry e;
 	struct place *p;
@@ -171,16 +238,28 @@ struct search {
 
 enum { SEARCH_ON = -1 };
 
+/* Go on after the inode has left an entry of this directory. A mount that does not know yet that
+ * the pool has level 10 must read the header too. */
+static int
+search_after_name(struct search *s, daos_obj_id_t dir)
+{
+	const int rc = place_header(s->dfs, dir, oid_ino(s->inode->oid), s->p);
+
+	return rc == ENOENT ? place_side(s->dfs, s->inode->oid, s->p) : rc;
+}
+
 /* Look at one place. SEARCH_ON: s->p is now the next one. */
 static int
 search_step(struct search *s, struct entry_more more)
 {
 	enum place_kind at = s->p->at;
 	struct slot slot = s->p->slot;
+	const bool has_records = at == AT_SIDE || at == AT_HEADER;
+	uint64_t *followed = &s->followed[at == AT_HEADER];
 	bool found;
 	int rc;
 
-	if (at == AT_SIDE && more.body == NULL) {
+	if (has_records && more.body == NULL) {
 		if (s->own_body == NULL)
 			s->own_body = malloc(DFS_SMALL_MAX);
 		if (s->own_body == NULL)
@@ -201,12 +280,14 @@ search_step(struct search *s, struct entry_more more)
 	if (rc != 0 && rc != ENOENT)
 		return rc;
 	place_put(s->dfs, s->p);
-	if (at == AT_NAME || (at == AT_ORPHAN && s->linkable)) {
-		s->linkable &= at == AT_NAME;
-		rc = place_side(s->dfs, s->inode->oid, s->p);
-	} else if (at == AT_SIDE && found && s->e.serial != s->followed) {
-		s->followed = s->e.serial;
+	if (at == AT_NAME && !found && slot.dir != NULL) {
+		rc = search_after_name(s, slot.oid);
+	} else if (has_records && found && s->e.serial != *followed) {
+		*followed = s->e.serial;
 		rc = forward_follow(s->dfs, &s->e, more.body, s->p);
+	} else if (at == AT_NAME || at == AT_HEADER || (at == AT_ORPHAN && s->linkable)) {
+		s->linkable &= at != AT_ORPHAN;
+		rc = place_side(s->dfs, s->inode->oid, s->p);
 	} else if (at == AT_SIDE && S_ISREG(s->inode->type)) {
 		rc = place_orphan(s->dfs, s->inode->oid, s->p);
 	} else {
@@ -336,7 +417,9 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 			asked.opening->found = true;
 		return 0;
 	}
-	rc = place_last(dfs, inode, s.p);
+	rc = !daos_obj_id_is_nil(asked.left_dir) && is_unplaced(inode)
+		 ? search_after_name(&s, asked.left_dir)
+		 : place_last(dfs, inode, s.p);
 	if (rc != 0)
 		return rc;
 	if (daos_handle_is_inval(th) && s.p->at == AT_SIDE && S_ISREG(inode->type) && !asked.fresh)

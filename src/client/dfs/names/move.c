@@ -21,7 +21,7 @@
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
 
-enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16, BLOCK_BYTES = 4096 };
+enum { TREE_DEPTH_MAX = 512, BATCH = 64, PATH_DEPTH_MAX = 1 << 16 };
 
 /* --- which directory is in which --- */
 
@@ -164,10 +164,9 @@ depart(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct mover *from,
 	if ((from->e.flags & E_LINK) != 0) {
 		rc = link_touch(dfs, th, nc, from->e.oid);
 	} else {
-		from->e.flags |= E_SIDE;
 		from->e.ctime = ctime_next(&from->e);
 		entry_advance(&from->e);
-		rc = forward_write(dfs, th, &from->e, to->dir, to->name);
+		rc = trace_write(th, &from->e, slot_of(from), slot_of(to));
 	}
 	return rc;
 }
@@ -306,7 +305,7 @@ static int
 move_write(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
 	struct mover *from = &m->from, *to = &m->to;
-	bool has_blocks = from->old.body_len >= BLOCK_BYTES;
+	bool has_blocks = entry_has_blocks(&from->old);
 	int rc = has_blocks ? depart(dfs, th, &m->change, from, to) : 0;
 
 	if (rc == 0 && to->old.mode != 0)
@@ -586,7 +585,7 @@ inode_move_aside(dfs_t *dfs, daos_handle_t th, const struct place *p, struct lin
 	if (rc == 0 && opened)
 		rc = opened_record(copy, &m->e, p->slot);
 	if (rc == 0)
-		rc = entry_copy_write(copy, &m->e, side.slot, th);
+		rc = trace_drop(th, &m->e, p->slot) ?: entry_copy_write(copy, &m->e, side.slot, th);
 	if (rc == 0)
 		rc = entry_remove(p->slot, th, &m->old);
 	if (rc == 0)

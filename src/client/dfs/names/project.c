@@ -57,7 +57,7 @@ begin_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	if (!S_ISDIR(old.mode) || dfs_project_of(dfs, old.oid) != 0)
 		return S_ISDIR(old.mode) ? EEXIST : ENOTDIR;
 	e = old;
-	e.flags &= ~E_SIDE;
+	e.flags &= ~(E_SIDE | E_RENAMED);
 	e.ctime = ctime_next(&old);
 	entry_advance(&e);
 	rc = oid_new(dfs, b->project, true, daos_obj_id2class(old.oid), &e.oid);

@@ -163,6 +163,9 @@ inode_drop(dfs_t *dfs, daos_handle_t th, struct name_change *nc, struct slot s, 
 		d->at = AT_SIDE;
 		return entry_insert(s, th, &d->e, NULL);
 	}
+	rc = trace_drop(th, &d->e, s);
+	if (rc != 0)
+		return rc;
 	if (is_dir)
 		rc = dir_end(dfs, th, d->e.oid);
 	else if ((rc = inode_leaves(dfs, th, nc, s, &d->old, &opened)) == 0 &&
@@ -362,6 +365,15 @@ remove_unopened(struct removal *r, const struct dfs_entry *old)
 	return entry_remove(s, DAOS_TX_NONE, old);
 }
 
+static int
+trace_tx(dfs_t *dfs, daos_handle_t th, void *arg)
+{
+	const struct removal *r = arg;
+	struct dfs_entry e = r->e;
+
+	return trace_drop(th, &e, slot_in(r->dir, r->name));
+}
+
 /* A file goes without becoming an orphan. EEXIST: it may have users, and stays. */
 static int
 remove_directly(dfs_t *dfs, struct removal *r)
@@ -387,6 +399,8 @@ remove_directly(dfs_t *dfs, struct removal *r)
 		return rc == ENOENT ? EAGAIN : rc;
 	r->dropped = (struct dropped){.old = r->e, .e = r->e, .at = AT_UNKNOWN};
 	objects_drop(dfs, &r->e);
+	if ((r->e.flags & E_RENAMED) != 0) /* a record that stays goes with its directory */
+		(void)tx_run(dfs, trace_tx, r);
 	return 0;
 }
 

@@ -384,9 +384,9 @@ staged_take(dfs_t *dfs, daos_handle_t th, struct putting *p)
 	if (!same_oid(entry_array(&found), entry_array(&p->staged)))
 		return EAGAIN; /* it was migrated */
 	p->e.serial = found.serial;
+	p->e.flags = (p->e.flags & ~E_RENAMED) | (found.flags & (E_SIDE | E_RENAMED));
 	entry_advance(&p->e);
-	rc = entry_remove(s, th, &found);
-	return rc == 0 ? forward_write(dfs, th, &p->e, p->dir, p->name) : rc;
+	return entry_remove(s, th, &found) ?: trace_write(th, &p->e, s, slot_in(p->dir, p->name));
 }
 
 static int
@@ -532,7 +532,6 @@ staged_prepare(dfs_t *dfs, struct putting *p)
 	p->e.mode = p->what.mode & ~(p->what.owner.umask & 0777);
 	p->e.uid = p->what.owner.uid;
 	p->e.gid = p->what.owner.gid;
-	p->e.flags |= E_SIDE;
 	p->e.obj_hlc = m.changed != 0 ? m.changed : 1;
 	if ((p->e.flags & E_SMALL) == 0 && file_settles(&p->e))
 		p->e.flags |= E_SETTLED;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "host.h"
+#include "proto/feature.h"
 #include "proto/opcodes.h"
 
 enum {
@@ -22,18 +23,20 @@ struct site {
 	dfs_t *snapshot;
 	size_t bytes; /* of the file */
 	uint8_t data[LARGE_BYTES];
-	uint32_t fetch_nr;
+	uint32_t fetch_nr, prepare_nr;
+	dfs_obj_t *held; /* by the reader */
 	uint64_t rename_ns, link_ns;
 	bool stop;
 };
 
 static struct site *
-site_open(uint64_t seed, enum host_mode writer_mode)
+site_open_without(uint64_t seed, enum host_mode writer_mode, uint64_t features)
 {
 	struct sc_conf conf = {.seed = seed,
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = 4,
 			       .client_nr = 1,
+			       .features_held_back = features,
 			       .node_lease_s = 300};
 	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2G1,
 			   .da_file_oclass_id = OC_RP_2GX,
@@ -49,6 +52,12 @@ site_open(uint64_t seed, enum host_mode writer_mode)
 	for (size_t i = 0; i < sizeof(s->data); i++)
 		s->data[i] = sim_rand_below(s->sc.sim, 256);
 	return s;
+}
+
+static struct site *
+site_open(uint64_t seed, enum host_mode writer_mode)
+{
+	return site_open_without(seed, writer_mode, 0);
 }
 
 static void
@@ -86,6 +95,14 @@ file_replace(void *arg)
 
 	file_create(s, "next");
 	return dfs_move(s->writer.dfs, NULL, "next", NULL, "file", NULL);
+}
+
+static int
+file_remove(void *arg)
+{
+	const struct site *s = arg;
+
+	return dfs_remove(s->writer.dfs, NULL, "file", false, NULL);
 }
 
 static void
@@ -272,6 +289,105 @@ power_cut(uint64_t seed)
 	site_close(s);
 }
 
+/* --- renames within a group --- */
+
+static void
+prepares_count(const struct sim_net_msg *msg, void *arg)
+{
+	struct site *s = arg;
+
+	s->prepare_nr += msg->event == SIM_NET_SENT && sc_msg_has(msg, OPC_TX_PREPARE, 0);
+}
+
+/* The directory has two replicas, so its coordinator asks one other target for each call. */
+static void
+one_group(uint64_t seed)
+{
+	for (uint32_t level = 9; level <= 10; level++) {
+		struct site *s = site_open_without(seed, seed % 2 == 0 ? HOST_PLAIN : HOST_CACHES,
+						   level == 9 ? FEAT_LEVEL_10 : 0);
+
+		s->bytes = 100;
+		sim_net_on_message(s->sc.sn, prepares_count, s);
+		for (uint32_t i = 0; i < ROUND_NR; i++) {
+			OK(host_run(&s->writer, file_replace, s));
+			sim_run_for(s->sc.sim, SC_SEC);
+			OK(host_run(&s->writer, file_remove, s));
+		}
+		printf("level %u: %u prepares for %d calls\n", level, s->prepare_nr, 2 * ROUND_NR);
+		SC_CHECK(level == 10 ? s->prepare_nr == 2 * ROUND_NR
+				     : s->prepare_nr > 4 * ROUND_NR);
+		sim_net_on_message(s->sc.sn, NULL, NULL);
+		site_close(s);
+	}
+}
+
+static int
+file_wander(void *arg)
+{
+	struct site *s = arg;
+	dfs_t *dfs = s->writer.dfs;
+	dfs_obj_t *dir;
+
+	OK(dfs_open(dfs, NULL, "dir", S_IFDIR | 0755, O_RDWR | O_CREAT, 0, 0, NULL, &dir));
+	for (uint32_t i = 0; i < ROUND_NR; i++) {
+		dfs_obj_t *there = sim_rand_below(s->sc.sim, 3) == 0 ? dir : NULL;
+
+		OK(dfs_move(dfs, NULL, "file", there, "one", NULL));
+		co_sleep_ns(sim_rand_below(s->sc.sim, 2 * SC_MS));
+		OK(dfs_move(dfs, there, "one", there, "two", NULL));
+		OK(dfs_move(dfs, there, "two", NULL, "file", NULL));
+		co_sleep_ns(sim_rand_below(s->sc.sim, 100 * SC_MS));
+	}
+	s->stop = true;
+	return dfs_release(dir);
+}
+
+static int
+held_follow(void *arg)
+{
+	struct site *s = arg;
+	struct stat st;
+
+	while (!s->stop) {
+		OK(dfs_ostat(s->reader.dfs, s->held, &st));
+		SC_CHECK(st.st_size == s->bytes && st.st_nlink == 1);
+		co_sleep_ns(sim_rand_below(s->sc.sim, 50 * SC_MS));
+	}
+	return 0;
+}
+
+/* Another node has the file open, or only knows it. */
+static void
+followed(uint64_t seed)
+{
+	for (uint32_t i = 0; i < 4; i++) {
+		struct site *s = site_open(seed, i < 2 ? HOST_PLAIN : HOST_ALL);
+		struct call moving = {.fn = file_wander, .arg = s};
+		struct call following = {.fn = held_follow, .arg = s};
+		const bool opens = i % 2 == 0;
+
+		s->bytes = seed % 2 == 0 ? 100 : LARGE_BYTES;
+		OK(host_run(&s->writer, file_replace, s));
+		process_use(&s->reader.process);
+		OK(dfs_lookup_rel(s->reader.dfs, NULL, "file", opens ? O_RDONLY : O_PATH, &s->held,
+				  NULL, NULL));
+		host_spawn(&s->writer, &moving);
+		host_spawn(&s->reader, &following);
+		OK(host_await(&s->writer, &moving, 300));
+		OK(host_await(&s->reader, &following, 60));
+		OK(host_run(&s->writer, file_remove, s));
+		sim_run_for(s->sc.sim, SETTLED_S * SC_SEC); /* an unused orphan is freed by then */
+		process_use(&s->reader.process);
+		if (opens)
+			data_check(s, s->held);
+		else
+			SC_CHECK(dfs_ostat(s->reader.dfs, s->held, &(struct stat){0}) == ENOENT);
+		OK(dfs_release(s->held));
+		site_close(s);
+	}
+}
+
 /* --- a name that always exists --- */
 
 static void
@@ -333,6 +449,8 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {{"snapshot_read", snapshot_read},
 						 {"one_flush", one_flush},
 						 {"power_cut", power_cut},
+						 {"one_group", one_group},
+						 {"followed", followed},
 						 {"replaced", replaced},
 						 {NULL, NULL}};
 
