@@ -52,7 +52,7 @@ attrs_wanted(const struct attr_pair *p)
 	if (st.st_uid != p->st->st_uid)
 		st.st_mode &= ~S_ISUID;
 	if (st.st_gid != p->st->st_gid)
-		st.st_mode &= ~(S_ISGID | (S_IRWXG & ~(st.st_mode << 3)));
+		st.st_mode &= ~(S_ISGID | (c->checks_older ? 0 : S_IRWXG & ~(st.st_mode << 3)));
 	if (S_ISREG(st.st_mode) && (st.st_mode & (S_ISUID | S_ISGID)) != 0 &&
 	    privileges_are_withheld(p))
 		st.st_mode &= ~(S_ISUID | S_ISGID);

@@ -51,10 +51,9 @@ struct copy {
 	bool all_recorded;               /* the source is a complete backup */
 	bool skips_state;                /* BACKUP_DIR in the top is left out */
 	bool makes_room;                 /* an older version goes first if both do not fit */
-	uint64_t
-	    base_ns;     /* of a backup's dry run: a file with a later ctime is compared; 0: none */
-	mode_t top_mode; /* the permissions for others and the group that the top of a backup may
-			    have */
+	bool checks_older; /* a backup whose release gave any group the rights of the source's */
+	uint64_t base_ns;  /* of a backup's dry run: a file with a later ctime is compared */
+	mode_t top_mode;   /* what the top of a backup may give its group and others */
 	mode_t umask;
 	struct timespec began;
 	const bool *parts; /* for each of part_nr, whether its files are copied; NULL: all */

@@ -260,6 +260,7 @@ top_guard(struct backup *b, bool is_fresh)
 	struct stat st;
 
 	b->copy.top_mode = S_IRWXG | S_IRWXO;
+	b->copy.checks_older = b->copy.action == COPY_CHECKS && !b->state.is_guarded;
 	if (b->dst_top.fs == NULL || !backup_renames(b) || fs_stat(&b->dst_top, NULL, &st) != 0)
 		return;
 	if (!b->state.is_guarded && !has_own_acl && !copy_is_dry(&b->copy)) {

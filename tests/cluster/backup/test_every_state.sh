@@ -233,8 +233,10 @@ mounts_are_seen() {
 			if [[ $to = */all/* ]]; then # from one level higher
 				daos filesystem copy --src "${to%/*}" --dst above --keep-set-id
 				rm -r above/drawn/.daos-backup
-				[ $((0$(stat -c %a above/drawn) & 077)) = 0 ] # it is still a backup
-				chmod --reference "$from" above/drawn
+				if [[ $to != s3:* ]]; then # the copy is as closed as the backup
+					[ $((0$(stat -c %a above/drawn) & 077)) = 0 ]
+					chmod --reference "$from" above/drawn
+				fi
 				touch -r "$from" above/drawn
 				mv above/drawn back
 				rm -r above
