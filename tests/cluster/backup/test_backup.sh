@@ -6,7 +6,7 @@
 default_tests restore_and_diff backup_to_directory
 full_tests backup_keeps_more
 full_tests backup_refused backup_after_errors backup_to_container backup_in_parts backup_killed
-full_tests restore_through_links backup_across_projects stored_backup stored_manifest stored_versions
+full_tests restore_through_links backup_across_projects stored_backup stored_manifest stored_versions stored_unknown
 full_tests backup_to_moody_s3 s3_hostile_keys backup_to_minio
 long_tests backup_rounds
 
@@ -392,6 +392,13 @@ stored_versions() {
 	daos filesystem copy --src s3://stored/sample --dst versions.back -j >said
 	said '.notices == []'
 	[ "$(cat versions.back/dir/file)" = text ]
+}
+
+stored_unknown() { # the sample has mode 644, but says that its source did not know the mode
+	moody_s3 "$root/tests/formats/backup/unknown.json"
+	install -m 600 /dev/null unknown.back
+	daos filesystem copy --src s3://stored/sample/file --dst unknown.back
+	[ "$(cat unknown.back) $(stat -c %a unknown.back)" = "text 600" ]
 }
 
 stored_manifest() {
