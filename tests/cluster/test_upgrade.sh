@@ -103,14 +103,14 @@ for _ in range(2): s.accept()[0].close()' &
 	says "No system attributes" dmg system get-attr
 }
 
-replace_client() { # replace_client NODE PREFIX [OPTION-OF-DFUSE]
+replace_client() { # replace_client NODE PREFIX [OPTION-OF-DFUSE...]
 	local cont agent
 	agent=$(cat "$nodes/$1.daos_agent.pid")
 	for cont in rp ec; do on "$1" fusermount3 -u "/srv/$cont"; done
 	kill "$agent"
 	wait "$agent"
 	PATH=$2/bin:$PATH start_agent "$1"
-	for cont in rp ec; do PATH=$2/bin:$PATH mount_on "$1" tank $cont "${3:---disable-caching}"; done
+	for cont in rp ec; do PATH=$2/bin:$PATH mount_on "$1" tank $cont "${3:---disable-caching}" "${@:4}"; done
 }
 checksums() { on "$1" sh -c 'cd /srv && find rp ec -type f | sort | xargs md5sum'; }
 
@@ -130,8 +130,8 @@ upgrade_from_9_0_0() { # no writer stops, and no mount is made again
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers
-	replace_client c1 "$old" --write-behind=all
-	replace_client c2 "$old" --write-behind=overwrites # a successor takes that for on
+	replace_client c1 "$old" --write-behind=all -o wait=soon # a successor takes what this release refuses
+	replace_client c2 "$old" --write-behind=overwrites --atomic-append
 	on c2 cp -r "$shared/small_tree" /srv/ec/tree
 	on c2 "$old/bin/daos" container create-snap tank ec --snap=before
 	start_writers c1:rp c1:ec c2:rp c2:ec

@@ -59,14 +59,16 @@ fstab_options() {
 	echo old >"$mnt/version"
 	daos container create-snap tank home --snap=old
 	echo new >"$mnt/version"
-	fstab_mount boot pool=tank,cont=home,snap=old,allow_dev,noexec,noatime,allow_other,_netdev,nofail,x-systemd.after=a,colour=red,thread_count=x 2>said
+	fstab_mount boot pool=tank,cont=home,snap=old,allow_dev,noexec,noatime,allow_other,_netdev,nofail,x-systemd.after=a,colour=red 2>said
 	[ "$(cat boot/version)" = old ]
 	options=$(findmnt -no OPTIONS "$work/boot")
 	[[ $options = ro,nosuid,noexec,noatime,*allow_other* ]]
 	grep 'warning.*colour=red' said
-	grep 'warning.*thread-count' said
-	[ "$(wc -l <said)" = 2 ]
+	[ "$(wc -l <said)" = 1 ]
 	unmount "$work/boot"
+	fails_with "-o thread-count: 'x'" fstab_mount boot pool=tank,cont=home,thread_count=x
+	fails_with 'is not off, on or all' fstab_mount boot pool=tank,cont=home,write-behind=overwrites
+	fails_with '-o snap: it needs a value' fstab_mount boot pool=tank,cont=home,snap
 
 	mount.fuse3 daos://tank/home "$work/boot" -t fuse.dfuse -o suid,sync
 	[[ $(findmnt -no SOURCE,OPTIONS "$work/boot") = "daos://tank/home rw,nodev,relatime,sync,"* ]]
@@ -92,7 +94,7 @@ for i in range(1, 1501):
         if late: break
     else: assert not late, "a library in another mount namespace still writes"' &
 	eventually test -e purging
-	mount --fstab fstab -o remount,ro "$work/boot"
+	eventually mount --fstab fstab -o remount,ro "$work/boot" # the kernel refuses during an unlink
 	touch remounted
 	wait $!
 	fails_with 'Read-only file system' touch boot/new

@@ -49,6 +49,7 @@ enum opt {
 	OPT_SYNC,
 	OPT_REMOUNT,
 	OPT_KERNEL,
+	OPT_GONE, /* a running mount of release 9 may have it */
 };
 
 static const struct option options[] = {
@@ -86,6 +87,7 @@ static const struct option options[] = {
     {"snap-epoch", required_argument, NULL, OPT_SNAP_EPOCH},
     {"dump-handles", required_argument, NULL, OPT_DUMP_HANDLES},
     {"read-handles", required_argument, NULL, OPT_READ_HANDLES},
+    {"atomic-append", no_argument, NULL, OPT_GONE},
     {"version", no_argument, NULL, 'v'},
     {"help", no_argument, NULL, 'h'},
     {0},
@@ -392,8 +394,7 @@ value_set(struct parser *p, int opt, char *value)
 	return NULL;
 }
 
-/* Released lines of fstab must go on mounting, so a bad value after -o is only a warning, unless
- * the mount would then show other data. */
+/* A successor skips what its predecessor has accepted: release 9 has ignored bad words of -o. */
 static int
 option_take(struct parser *p, const struct option *o, char *value, bool after_o)
 {
@@ -406,12 +407,9 @@ option_take(struct parser *p, const struct option *o, char *value, bool after_o)
 	if (o->val == OPT_PATH)
 		return take_path(p->conf, value);
 	wrong = value_set(p, o->val, value);
-	if (wrong == NULL)
+	if (wrong == NULL || (after_o && p->conf->role != ROLE_FIRST))
 		return 0;
-	if (!after_o || o->val == OPT_SNAP || o->val == OPT_SNAP_EPOCH || o->val == OPT_AGENT_DIR)
-		return start_fail("%s%s: '%s' %s", after_o ? "-o " : "--", o->name, value, wrong);
-	fprintf(stderr, "dfuse: warning: ignoring -o %s: '%s' %s\n", o->name, value, wrong);
-	return 0;
+	return start_fail("%s%s: '%s' %s", after_o ? "-o " : "--", o->name, value, wrong);
 }
 
 /* --- the words of -o --- */
@@ -421,7 +419,7 @@ option_named(const struct option *o, const char *name)
 {
 	while (o->name != NULL && strcmp(o->name, name) != 0)
 		o++;
-	return o->name != NULL && o->val != 'h' && o->val != 'v' ? o : NULL;
+	return o->name != NULL && o->val != 'h' && o->val != 'v' && o->val != OPT_GONE ? o : NULL;
 }
 
 static bool
@@ -468,13 +466,17 @@ word_take(struct parser *p, char *word)
 		*equals = '\0';
 		equals = NULL;
 	}
-	if (o == NULL || (o->has_arg == required_argument) != (equals != NULL)) {
-		fprintf(stderr, "dfuse: warning: ignoring -o %s: %s\n", word,
-			o == NULL        ? "unknown option (man dfuse lists them)"
-			: equals != NULL ? "it takes no value"
-					 : "it needs a value");
+	if (o == NULL) {
+		fprintf(stderr,
+			"dfuse: warning: ignoring -o %s: unknown option (man dfuse lists them)\n",
+			word);
 		return 0;
 	}
+	if ((o->has_arg == required_argument) != (equals != NULL))
+		return p->conf->role != ROLE_FIRST
+			   ? 0
+			   : start_fail("-o %s: it %s value", word,
+					equals != NULL ? "takes no" : "needs a");
 	/* mount(8) does not pass dev and suid on, so they have second names. */
 	if (strncmp(name, "allow-", strlen("allow-")) == 0) {
 		word += strlen("allow-");
@@ -635,6 +637,11 @@ options_parse(int argc, char **argv, struct dfuse_conf *c)
 		case 'h':
 			usage(stdout);
 			exit(0);
+		case OPT_GONE:
+			if (c->role == ROLE_FIRST)
+				return start_fail("%s is no longer needed; remove it",
+						  argv[optind - 1]);
+			break;
 		case ':':
 			return start_fail("option %s needs a value", argv[optind - 1]);
 		case '?':
