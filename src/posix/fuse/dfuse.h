@@ -39,7 +39,7 @@ enum {
 	DFUSE_WRITE_MAX = 2 << 20,  /* a stripe of the widest classes, with cells of 128 KiB */
 	DFUSE_BACKGROUND_NR = 64,   /* asynchronous requests that the kernel sends at a time */
 	THREAD_SLOT_NR = 1024,
-	SYSCALL_ARG_NR = 5,
+	SYSCALL_ARG_NR = 6,
 	NAME_SLOT_NR = 4096,
 	HOLDER_BUCKET_NR = 64,
 	LINEAGE_MAX = 64,
@@ -267,6 +267,7 @@ struct kernel_size {
 	uint64_t coming;              /* the largest size that a request is about to raise it to */
 	uint64_t grown_ns, shrunk_ns; /* when newest or coming last changed */
 	bool too_large;               /* the file has shrunk, and no answer has said so */
+	bool is_inherited;            /* from an earlier dfuse */
 	bool unchecked; /* the file has shrunk, and size_lower() has not seen the kernel follow */
 	_Atomic uint32_t truncated_s; /* when it was last found shorter; 0: never */
 };
@@ -380,6 +381,7 @@ struct handle {
 	_Atomic enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool direct;               /* its reads and writes bypass the page cache */
 	_Atomic bool has_o_direct; /* its open or one of its writes had that flag */
+	_Atomic bool has_noappend; /* one of its writes had RWF_NOAPPEND */
 	_Atomic bool in_read;      /* the kernel has prepared a read() since its last lock */
 	_Atomic bool opening;      /* no program has it yet */
 	bool unclosed;             /* no descriptor of it has been closed yet */

@@ -429,6 +429,7 @@ resume_locked(struct node *n, struct saved_node *s)
 	n->unrecorded = n->paged;
 	if (n->paged)
 		n->size.most = SIZE_UNKNOWN;
+	n->size.is_inherited = true;
 	n->told = UINT64_MAX;
 }
 

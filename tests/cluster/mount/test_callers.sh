@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_cuts_nothing
-full_tests full_quota_cuts_nothing
+full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
 full_tests hidden_caller_is_interrupted hidden_caller_is_fenced former_holder_changes_nothing
@@ -58,6 +58,16 @@ mount_passed() { # mount_passed NAME [OPTION...]: as Apptainer does it; sets $pi
 		dfuse --pool tank --cont "${container:-home}" /dev/fd/7 -f "${@:2}" &
 	} 7<>/dev/fuse
 	pid=$!
+}
+
+unappended_writes_keep_their_offset() {
+	need_kernel 6.9
+	start-dfuse.sh -m "$work/other" --pool tank --cont home
+	python3 "$helpers/programs/no_append.py" traced "$mnt" other
+	mount_passed passed
+	python3 "$helpers/programs/no_append.py" passed passed other
+	mount_end passed
+	unmount "$work/other"
 }
 
 held_directories_move_on() {

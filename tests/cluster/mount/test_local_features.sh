@@ -220,11 +220,11 @@ protected_files() { # every front end must refuse what the local disk refuses
 		        calls += [(opened, by_descriptor, 0), (opened, by_descriptor, os.O_TRUNC | os.O_APPEND)]
 		        allowed += [(opened, file, os.O_APPEND), (opened, by_descriptor, os.O_APPEND), (os.utime, file)]
 		        assert open(by_descriptor, "rb").read() == open(file, "rb").read()
-		        if flag == "a":  # a plain mount is not told of RWF_NOAPPEND, and appends
+		        if flag == "a":
 		            data, fd = open(file, "rb").read(), os.open(file, os.O_WRONLY | os.O_APPEND)
 		            try:
-		                data += b"y" * os.pwritev(fd, [b"y"], 0, 0x20)
-		                assert sys.argv[2] == "plain"
+		                os.pwritev(fd, [b"y"], 0, 0x20)
+		                sys.exit("a write with RWF_NOAPPEND was accepted")
 		            except OSError as error:
 		                assert error.errno in (errno.EPERM, errno.EOPNOTSUPP)
 		            os.close(fd)

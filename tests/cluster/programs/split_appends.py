@@ -1,12 +1,10 @@
 """split_appends.py DIR DIR: two mounts append at once, in calls that the kernel divides. Every record stays whole."""
-import errno
 import fcntl
 import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-RWF_NOAPPEND = 0x20
 KINDS = {"long": (os.O_WRONLY, 1, 2500000, 3), "vector": (os.O_WRONLY, 1000, 10, 15), "cached": (os.O_RDWR, 1, 3000, 40)}
 
 
@@ -28,12 +26,3 @@ for kind, how in KINDS.items():
     data = file.read_bytes()
     records = sorted(data[at:at + size] for at in range(0, len(data), size))
     assert records == [b"a" * size] * how[3] + [b"b" * size] * how[3], kind
-
-with open(file, "ab", buffering=0) as log:
-    try:
-        os.pwritev(log.fileno(), [b"x"], 0, RWF_NOAPPEND)
-        sys.exit("a write with RWF_NOAPPEND was accepted")
-    except OSError as error:
-        assert error.errno == errno.EOPNOTSUPP
-    log.write(b"end")
-assert file.read_bytes() == data + b"end"

@@ -292,8 +292,8 @@ caller_syscall(pid_t tid, unsigned long ret_args[SYSCALL_ARG_NR])
 	/* A worker of io_uring has no stack or program counter, and shows its creator's call. */
 	if (!proc_read(tid, "syscall", text) || strstr(text, " 0x0 0x0\n") != NULL)
 		return SYSCALL_UNKNOWN;
-	if (sscanf(text, "%ld %lx %lx %lx %lx %lx", &number, &ret_args[0], &ret_args[1],
-		   &ret_args[2], &ret_args[3], &ret_args[4]) == 1 + SYSCALL_ARG_NR)
+	if (sscanf(text, "%ld %lx %lx %lx %lx %lx %lx", &number, &ret_args[0], &ret_args[1],
+		   &ret_args[2], &ret_args[3], &ret_args[4], &ret_args[5]) == 1 + SYSCALL_ARG_NR)
 		return number;
 	return text[0] == 'r' ? SYSCALL_RUNNING : SYSCALL_UNKNOWN;
 }

@@ -663,7 +663,10 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	const struct fuse_write_in *in = request_body();
 	struct handle *h = handle_of(fi);
 	struct node *n = h->node;
-	bool append = (fi->flags & O_APPEND) != 0 && !fi->writepage;
+	struct append_part appended = {
+	    .off = off, .size = size, .is_cached = (in->write_flags & FUSE_WRITE_LOCKOWNER) == 0};
+	bool append =
+	    (fi->flags & O_APPEND) != 0 && !fi->writepage && append_part_judge(h, &appended);
 	bool kill = !n->vol->d->kills_suid || (in->write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 	const bool is_part = request_is_write_part();
 	struct write_part part = {
@@ -673,8 +676,6 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 			      .data = (char *)data,
 			      .size = size,
 			      .off = off};
-	struct append_part appended = {
-	    .off = off, .size = size, .is_cached = (in->write_flags & FUSE_WRITE_LOCKOWNER) == 0};
 	struct writeback_tell tell = {0};
 	off_t at = off;
 

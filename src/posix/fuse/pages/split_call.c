@@ -12,6 +12,7 @@
 enum {
 	LINGER_MS = 1000, /* the wait for a further part, if dfuse cannot reach its mount */
 	RETRY_S = 10,
+	NOAPPEND = 0x20, /* RWF_NOAPPEND of Linux 6.9 */
 };
 
 /* A thread may find no path, as after a lazy unmount. The next one tries at this time. */
@@ -139,29 +140,54 @@ is_long(const struct append_part *part)
  * where the caller's memory was not resident. Without its mount dfuse has to wait for a time, which
  * would hold up all short appends. */
 static bool
-may_be_followed(const struct dfuse *d, const struct append_part *part)
+may_be_cut(const struct dfuse *d, const struct append_part *part)
 {
 	const bool ends_at_page = (part->off + part->size) % getpagesize() == 0;
-	unsigned long args[SYSCALL_ARG_NR];
-	long call;
 
-	if ((!part->is_cached && part->size < IL_APPEND_PAGES) ||
-	    (!reaches_mount(d) && !is_long(part) && !(part->is_cached && ends_at_page)))
-		return false;
-	call = caller_syscall_settled(caller_id(d, request_tid()), args);
+	return (part->is_cached || part->size >= IL_APPEND_PAGES) &&
+	       (reaches_mount(d) || is_long(part) || (part->is_cached && ends_at_page));
+}
+
+static bool
+may_be_followed(const struct append_part *part, long call, const unsigned long *args)
+{
 	if (call == SYS_write || call == SYS_pwrite64)
 		return args[2] != part->size;
 	return part->is_cached || call != SYS_writev ||
 	       part->size / getpagesize() + 2 * args[2] >= IL_APPEND_PAGES;
 }
 
-/* An append has the kernel's size as its offset. */
+/* The kernel waits for every append. Other requests may stem from an earlier call of the thread. */
+bool
+append_part_judge(struct handle *h, struct append_part *part)
+{
+	const struct dfuse *d = h->node->vol->d;
+	const bool is_cut = may_be_cut(d, part);
+	unsigned long args[SYSCALL_ARG_NR];
+	long call = SYSCALL_UNKNOWN;
+
+	if (is_cut || h->has_noappend || (uint64_t)part->off != h->node->size.most)
+		call = caller_syscall_settled(caller_id(d, request_tid()), args);
+	if (call == SYS_pwritev2 && (args[5] & NOAPPEND) != 0) {
+		h->has_noappend = true;
+		return false;
+	}
+	part->is_plain = call == SYS_write || call == SYS_writev;
+	part->is_followed = is_cut && may_be_followed(part, call, args);
+	return true;
+}
+
+/* An append has the kernel's size as its offset. That size can be above `most` if the kernel has
+ * ignored the news of a truncation. */
 static bool
-is_inside_locked(const struct handle *h, off_t off)
+is_misplaced_locked(const struct handle *h, const struct append_part *part)
 {
 	const struct kernel_size *s = &h->node->size;
 
-	return (uint64_t)off < MIN(h->least_size, s->least) && s->shrunk_ns < h->least_size_ns;
+	if ((uint64_t)part->off > s->most)
+		return !part->is_plain && s->truncated_s == 0 && !s->is_inherited;
+	return (uint64_t)part->off < MIN(h->least_size, s->least) &&
+	       s->shrunk_ns < h->least_size_ns;
 }
 
 void
@@ -178,11 +204,10 @@ append_part_begin(struct handle *h, struct append_part *part)
 {
 	struct node *n = h->node;
 	struct split_call *c = &n->opened->call;
-	const bool is_followed = may_be_followed(n->vol->d, part);
 	int rc;
 
 	node_lock(n);
-	rc = is_inside_locked(h, part->off) ? EOPNOTSUPP : 0;
+	rc = is_misplaced_locked(h, part) ? EOPNOTSUPP : 0;
 	while (rc == 0 && c->is_busy) {
 		node_unlock(n);
 		rc = job_await(&c->is_busy);
@@ -190,10 +215,10 @@ append_part_begin(struct handle *h, struct append_part *part)
 	}
 	if (rc == 0 && (c->kind != CALL_APPENDS || c->fh != h->fh || c->next_off != part->off))
 		call_end_locked(n, false);
-	if (rc == 0 && !c->is_busy && (is_followed || c->kind == CALL_APPENDS)) {
+	if (rc == 0 && !c->is_busy && (part->is_followed || c->kind == CALL_APPENDS)) {
 		c->kind = CALL_APPENDS;
 		c->is_busy = true;
-		c->is_last = !is_followed;
+		c->is_last = !part->is_followed;
 		part->hold = &c->hold;
 	}
 	node_unlock(n);

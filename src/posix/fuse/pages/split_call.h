@@ -9,10 +9,14 @@ struct append_part {
 	off_t off; /* as the kernel believes */
 	size_t size;
 	bool is_cached;
+	bool is_followed;            /* its call may send another one */
+	bool is_plain;               /* its call is known to have no flags */
 	struct dc_append_hold *hold; /* result: NULL if the request is a whole call */
 };
 
-/* EOPNOTSUPP: the caller has passed RWF_NOAPPEND. */
+/* Call first for a request with O_APPEND. Returns false if the caller has passed RWF_NOAPPEND. */
+bool append_part_judge(struct handle *h, struct append_part *part);
+/* EOPNOTSUPP: only the offset suggests that flag. */
 int append_part_begin(struct handle *h, struct append_part *part);
 /* Call after that has succeeded. The data has gone to the offset `at`. */
 void append_part_end(struct handle *h, const struct append_part *part, off_t at, int rc);
