@@ -102,6 +102,24 @@ def mappings_follow_a_writer() -> None:
             assert ctypes.string_at(base + end, 1) == b"e"
 
 
+def mappings_follow_a_moved_file() -> None:
+    """The same holds for a small file that has left its entry, before the first load or after it."""
+    moves = {"unlink": os.unlink, "rename": lambda path: os.rename(path, f"{path}.new"),
+             "link": lambda path: os.link(path, f"{path}.new")}
+    for (name, move), loads_first in itertools.product(moves.items(), (False, True)):
+        suffix = f".{name}.{loads_first}"
+        other = opened(f"{there}{suffix}", os.O_WRONLY)
+        os.pwrite(other, b"a" * 5000, 0)
+        mapping = mmap.mmap(os.open(f"{here}{suffix}", os.O_RDONLY), 0, prot=mmap.PROT_READ)
+        assert not loads_first or mapping[:1] == b"a"
+        move(f"{there}{suffix}")
+        if loads_first:
+            time.sleep(1)  # the mount has to find the file again, and its timer would take 3 s
+        for byte in b"b", b"c", b"d":
+            os.pwrite(other, byte, 0)
+            assert mapping[:1] == byte, (suffix, byte)
+
+
 def uncached_mapping_follows():
     """A mount without delegations finds the changes by itself."""
     for size in 300_000, 5000:

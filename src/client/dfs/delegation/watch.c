@@ -32,7 +32,7 @@ cover_get(const dfs_obj_t *obj, struct cover *ret_cover)
 	ret_cover->dir = NULL;
 	ret_cover->data = (flags & E_SMALL) == 0 ? inode_array(obj->inode)
 			  : at == AT_SIDE        ? side_oid(dfs->super_oid, obj->oid)
-						 : dfs->super_oid;
+						 : orphan_home(dfs, obj->oid);
 	if ((flags & E_SMALL) == 0 || at == AT_SIDE || at == AT_ORPHAN)
 		return true;
 	ret_cover->dir = inode_parent(obj->inode, ret_cover->name);

@@ -427,6 +427,8 @@ check(struct node *n, bool for_lock)
 	if (!for_lock)
 		m->check_ns = watched ? 0 : dfuse_now_ns() + AGAIN_MS * MS_NS;
 	mappings_unlock(all);
+	if (!watched) /* the comparison may have found the file under another name */
+		mapping_follow_locked(n);
 	node_unlock(n);
 }
 
