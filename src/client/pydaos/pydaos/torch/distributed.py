@@ -11,13 +11,14 @@ import pickle
 import re
 import threading
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, cast
 
 import torch
 from torch.futures import Future
 
 from .. import _native
 from .._mount import Mount, absolute
+from .._paths import LOOK, Opened
 from .._saves import Save, metadata_name, require_no_collective
 from .._streams import MIB, BufferedReader, WriteBuffer
 
@@ -177,10 +178,10 @@ class DaosReader(_Directory, storage.StorageReader):
     def read_data(self, plan: Any, load_planner: Any) -> Future[Any]:
         paths = {item.storage_index: absolute(self.path, self._places[item.storage_index].relative_path) for item in plan.items}
         files = {}
-        for path, opened in self._mount.open_files(list(set(paths.values()))).items():
+        for path, opened in self._mount.call_each(dict.fromkeys(paths.values(), ()), LOOK).items():
             if isinstance(opened, int):
                 raise self._mount.error(opened, path)
-            files[path] = opened.file
+            files[path] = cast(Opened, opened).file
         for batch in self._batches(plan.items):
             ranges = tuple((files[paths[index]], self._places[index].offset, self._places[index].length) for index in batch)
             for index, data in zip(batch, _native.read_ranges(ranges)):
