@@ -78,6 +78,25 @@ class Distributed(unittest.TestCase):
         future.result()
         self.assertEqual(load(DaosReader("tank", "files", "/final"))[1], 2)
 
+    def test_saves_to_a_url_keep_their_order(self):
+        url, saved = "daos://tank/files/plain", threading.Event()
+
+        def save_async(step, **options):
+            return dcp.async_save({"view": torch.ones(10) * step, "step": step}, checkpoint_id=url, **options)
+
+        for later in (lambda: save_async(2).result(60)), (lambda: dcp.save({"view": torch.ones(10) * 2, "step": 2}, checkpoint_id=url)):
+            slow = dcp.DefaultSavePlanner()
+            slow.finish_plan = lambda plan: (saved.wait(1), dcp.DefaultSavePlanner.finish_plan(slow, plan))[1]
+            future = save_async(1, planner=slow)
+            later()
+            saved.set()
+            future.result()
+            saved.clear()
+            self.assertEqual(load(DaosReader("tank", "files", "/plain")), ([2] * 10, 2))
+        save_async(3, planner=slow).add_done_callback(lambda _: (save_async(4).result(60), saved.set()))
+        self.assertTrue(saved.wait(60))
+        self.assertEqual(load(DaosReader("tank", "files", "/plain"))[1], 4)
+
     def test_cached_plan_overwrites_nothing(self):
         writer = DaosWriter("tank", "files", "/cached")
         save(writer, 1, planner=dcp.DefaultSavePlanner(enable_plan_caching=True))

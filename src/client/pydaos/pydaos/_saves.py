@@ -2,11 +2,14 @@
 from __future__ import annotations
 
 import errno
+import itertools
 import os
 import posixpath
 import re
+import sys
 import threading
 import time
+import traceback
 import weakref
 from collections.abc import Collection
 from contextlib import suppress
@@ -32,6 +35,26 @@ def _number(name: str) -> int:
     return int(parts["number"], 16) if parts and parts["number"] else 0
 
 
+def _async_threads() -> list[threading.Thread]:
+    threads = [thread for thread in threading.enumerate() if thread.name.startswith(_ASYNC_THREAD)]
+    with suppress(OSError):  # Linux lists threads in the order of their creation, and Python only nearly so
+        places = {name: place for place, name in enumerate(os.listdir("/proc/self/task"))}
+        threads.sort(key=lambda thread: places.get(str(thread.native_id), len(places)))
+    return threads
+
+
+def _is_in_callback(thread: threading.Thread) -> bool:
+    frame = sys._current_frames().get(thread.ident or 0)
+    return frame is not None and any(caller.f_code.co_name == "_invoke_callbacks" for caller, _ in traceback.walk_stack(frame))
+
+
+def await_earlier_saves() -> None:
+    """Wait for the earlier `async_save()` calls of this process, but not for their callbacks, which may wait for this save."""
+    for thread in itertools.takewhile(lambda other: other is not threading.current_thread(), _async_threads()):
+        while thread.is_alive() and not _is_in_callback(thread):
+            thread.join(0.05)
+
+
 class _Order:
     """Numbers the saves of this process in the order of the program's calls, however late their threads run."""
 
@@ -48,12 +71,8 @@ class _Order:
     def begin(self) -> int:
         """Return a time for the calling thread's save, after giving one to every asynchronous save that has none."""
         with self._lock:
-            threads = [thread for thread in threading.enumerate() if thread.name.startswith(_ASYNC_THREAD) and thread not in self._began]
-            with suppress(OSError):  # Linux lists threads in the order of their creation, and Python only nearly so
-                places = {name: place for place, name in enumerate(os.listdir("/proc/self/task"))}
-                threads.sort(key=lambda thread: places.get(str(thread.native_id), len(places)))
-            for thread in threads:
-                self._began[thread] = self._now_ns()
+            for thread in _async_threads():
+                self._began.setdefault(thread, self._now_ns())
             began_ns = self._began.get(threading.current_thread())
             self._began[threading.current_thread()] = 0  # a callback of the future may save again in this thread
             return began_ns or self._now_ns()

@@ -48,6 +48,7 @@ from fsspec import AbstractFileSystem
 
 from ._mount import BACKUP_STATE, Mount, Stat, absolute, list_names, reserved
 from ._paths import LOAD, O_PATH, REMOVE, Opened, Result
+from ._saves import await_earlier_saves
 from ._streams import GATHER_BYTES, NEEDS_HIDDEN, STORE_BYTES, Options, Reader, bytes_of
 from ._url_files import AppendFile, CachedFile, ReadFile, UpdateFile, WriteFile
 from ._zarr2 import ChunkError, escalate, escalating, present_in_doubt
@@ -56,6 +57,7 @@ __all__ = ["DaosFileSystem"]
 
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)  # no file can be at such a path
 _CACHE_OPEN = "fsspec.implementations.cached", "_open"  # it makes FileNotFoundError of a False from exists()
+_TORCH_SAVE = "torch.distributed.checkpoint._fsspec_filesystem", "mkdir"  # all its saves write the same names
 _BATCH_MAX = 256  # per call of the extension, which Ctrl-C cannot interrupt
 _LISTED: ContextVar[tuple[int, ...]] = ContextVar("listed", default=(0,))  # results of reserved()
 
@@ -70,6 +72,11 @@ def _batches(places: Iterable[tuple[Mount, str]]) -> Iterator[tuple[Mount, list[
     for mount, group in itertools.groupby(places, lambda place: place[0]):
         while paths := [path for _, path in itertools.islice(group, _BATCH_MAX)]:
             yield mount, paths
+
+
+def _callers_caller() -> tuple[object, str]:
+    frame = sys._getframe(1).f_back
+    return (frame.f_globals.get("__name__"), frame.f_code.co_name) if frame else (None, "")
 
 
 def _upper_info(name: str) -> dict[str, Any]:
@@ -162,8 +169,7 @@ class DaosFileSystem(AbstractFileSystem):
         return mount.is_link(inner)
 
     def exists(self, path: str, **kwargs: Any) -> bool:
-        caller = sys._getframe().f_back
-        if caller and (caller.f_globals.get("__name__"), caller.f_code.co_name) == _CACHE_OPEN:
+        if _callers_caller() == _CACHE_OPEN:
             self._locate_file(path)
         return self._type(path) is not None
 
@@ -247,6 +253,8 @@ class DaosFileSystem(AbstractFileSystem):
         mount.mkdir(inner)
 
     def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        if _callers_caller() == _TORCH_SAVE:
+            await_earlier_saves()
         if exist_ok:
             mount, inner = self._locate(path, writable=True)
             mount.makedirs(inner)
