@@ -15,7 +15,8 @@
 #include "base/ids/usage.h"
 
 enum { OID_RECOVERY_SHIFT = 40, OID_SERIAL_LEAP_SHIFT = 24 };
-#define OID_LEAP ((1ull << OID_RECOVERY_SHIFT) + (1ull << OID_SERIAL_LEAP_SHIFT))
+#define OID_LEAP      ((1ull << OID_RECOVERY_SHIFT) + (1ull << OID_SERIAL_LEAP_SHIFT))
+#define OID_UNREACHED (1ull << 56) /* it would take 65,536 recoveries */
 
 static inline uint64_t
 oid_serial(uint64_t lo)

@@ -81,6 +81,19 @@ stand_ins_apply(const struct loss_replay *g, const struct pool_map *map,
 	}
 }
 
+/* Has the object got its id since the loss? Those that the system derives from epochs and hashes
+ * are no program's. The mask is for an array's summary and mark. */
+static bool
+is_newer(const struct cont_loss *loss, daos_obj_id_t oid)
+{
+	const enum daos_otype_t type =
+	    daos_obj_id2type((daos_obj_id_t){.hi = oid.hi & UINT64_MAX >> 2});
+
+	return oid_is_from(oid, loss->oid_from) &&
+	       (!program_ranges_have(loss->program_ranges, oid) || type == DAOS_OT_OIT ||
+		type == DAOS_OT_OIT_V2 || type == DAOS_OT_AKEY_LEXICAL);
+}
+
 /* Place the group by the map of a loss. Return false if the object is newer than that loss. */
 static bool
 replay_place(struct loss_replay *g, uint32_t idx)
@@ -89,7 +102,7 @@ replay_place(struct loss_replay *g, uint32_t idx)
 
 	g->loss = loss;
 	/* An object whose class did not fit the pool at that time must be newer too. */
-	if (oid_is_from(g->oid, loss->oid_from) ||
+	if (is_newer(loss, g->oid) ||
 	    oclass_shape(loss->map, daos_obj_id2class(g->oid), g->cont->place_flags, &g->shape) !=
 		0 ||
 	    place_group(loss->map, g->oid, &g->shape, g->shard / g->shape.group_size, g->members) !=

@@ -7,6 +7,7 @@
 
 #include <daos/common.h>
 
+#include "base/ids/oid_range.h"
 #include "client/dfs/check/check.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/core/superblock.h"
@@ -120,8 +121,8 @@ leak_kind_of(dfs_t *dfs, daos_obj_id_t oid, enum leak_kind *ret_kind)
 {
 	int rc = ENOENT;
 
-	if (oid_is_dir_header(oid)) {
-		*ret_kind = LEAK_SIDE;
+	if (oid_is_dir_header(oid) || project_plain_lo(oid) >= OID_UNREACHED) {
+		*ret_kind = oid_is_dir_header(oid) ? LEAK_SIDE : LEAK_FOREIGN;
 		return 0;
 	}
 	switch (daos_obj_id2type(oid)) {

@@ -8,6 +8,7 @@
 
 #include <sys/param.h>
 
+#include "base/ids/oid_range.h"
 #include "proto/object/reset_defs.h"
 #include "server/mgmt/state/must.h"
 
@@ -55,6 +56,27 @@ id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req)
 	must0(blob_set(&cont->id_use, packed, mgmt__id_use__pack(&use, packed)));
 	arena_fini(&arena);
 	return use.chunk_max;
+}
+
+/* Small ids are counters, ranks and process ids. Large ones are random, or times in nanoseconds.
+ * An oid_next of 1 must stay, because it shows that there are no files. */
+Mgmt__IdUse *
+id_use_concede(struct arena *a, struct st_cont *cont)
+{
+	constexpr uint64_t small_end = 1 << 22;
+	Mgmt__ContAllocOidsReq req = MGMT__CONT_ALLOC_OIDS_REQ__INIT;
+	Mgmt__IdUse *use;
+
+	if (cont->oid_next > 1 && cont->oid_next < small_end) {
+		req.for_program = true;
+		req.nr = small_end - cont->oid_next;
+		id_use_note(cont, &req);
+		cont->oid_next = small_end;
+	}
+	use = must(id_use_unpack(a, cont));
+	if (cont->oid_next < OID_UNREACHED)
+		range_add(a, use, OID_UNREACHED, UINT64_MAX);
+	return use;
 }
 
 void

@@ -12,6 +12,9 @@
 Mgmt__IdUse *id_use_unpack(struct arena *a, const struct st_cont *cont);
 /* Record a request that is about to get the next ids, and return IdUse.chunk_max. */
 uint64_t id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req);
+/* Return the record for a loss. It counts the ids that programs tend to make up as theirs, and
+ * later allocations skip them. */
+Mgmt__IdUse *id_use_concede(struct arena *a, struct st_cont *cont);
 /* Record that files may have been created of which the state knows nothing. */
 void id_use_set_unknown(struct st_cont *cont);
 

@@ -339,7 +339,7 @@ loss(uint64_t seed)
 	site_close(s);
 }
 
-enum { OWN_OBJECT_NR = 24, OWN_KEY_NR = 12 };
+enum { OWN_OBJECT_NR = 48, OWN_KEY_NR = 12 };
 
 /* Store or check a value in an object of a program. Under the akey "0" it looks like a file's. */
 static int
@@ -364,7 +364,8 @@ own_value_io(struct site *s, daos_obj_id_t oid, uint64_t key, bool write)
 	return rc;
 }
 
-/* Objects of a program have the types of the file system. The first has an id of its own choice. */
+/* Objects of a program have the types of the file system. The first and the later half have ids
+ * of its own choice, like process ids or random. */
 static void
 programs(uint64_t seed)
 {
@@ -378,10 +379,12 @@ programs(uint64_t seed)
 	OK(mount_try(s));
 	tree_create(s, 1);
 	for (uint32_t i = 0; i < OWN_OBJECT_NR; i++) {
-		if (i > 0)
+		if (i >= OWN_OBJECT_NR / 2)
+			oids[i].lo = i % 8 < 4 ? 30000 + i : 0x9e3779b97f4a7c15 + i;
+		else if (i > 0)
 			OK(daos_cont_alloc_oids(s->process.coh, 1, &oids[i].lo, NULL));
 		OK(daos_obj_generate_oid(s->process.coh, &oids[i], types[i % 4],
-					 i < 4 ? OC_SX : OC_S1, 0, 0));
+					 i % (OWN_OBJECT_NR / 2) < 8 ? OC_SX : OC_S1, 0, 0));
 		for (uint64_t key = 1; key < OWN_KEY_NR; key++) {
 			OK(own_value_io(s, oids[i], key, true));
 			survives[i][key] = dkey_survives(s, oids[i], &key, sizeof(key));
@@ -400,6 +403,9 @@ programs(uint64_t seed)
 		for (uint64_t key = 1; key < OWN_KEY_NR; key++)
 			SC_CHECK(own_value_io(s, oids[i], key, false) ==
 				 (survives[i][key] ? 0 : -DER_DATA_LOSS));
+	OK(daos_cont_alloc_oids(s->process.coh, 1, &oids[0].lo, NULL));
+	for (uint64_t key = 1; key < OWN_KEY_NR; key++)
+		OK(own_value_io(s, oids[0], key, true));
 	survivors_check(s);
 	survivors_grow(s);
 	unmount(s);

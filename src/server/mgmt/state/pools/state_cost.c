@@ -701,14 +701,16 @@ loss_map(struct arena *a, const struct st_pool *pool, const struct loss *loss)
 
 /* Append a loss to the container's packed list. Protobuf allows that by concatenation. */
 static void
-loss_append(struct st_cont *cont, Mgmt__Loss *loss)
+loss_append(const struct state *st, struct st_cont *cont, Mgmt__Loss *loss)
 {
 	bool posix =
 	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX;
 	Mgmt__Losses list = MGMT__LOSSES__INIT;
 	struct blob *all = &cont->losses;
 	struct arena arena = {0};
-	const Mgmt__IdUse *use = must(id_use_unpack(&arena, cont));
+	const Mgmt__IdUse *use = posix && (st->features & FEAT_LEVEL_10) != 0
+				     ? id_use_concede(&arena, cont)
+				     : must(id_use_unpack(&arena, cont));
 
 	/* Objects with later ids are not affected. That holds only for libdfs, which gets all its
 	 * ids from the service. */
@@ -756,7 +758,7 @@ state_loss_record(const struct state *st, struct st_pool *pool, const struct tar
 		m.to = (cost & COST_RECENT) != 0 ? span.to : 0;
 		m.gone = m.to != 0 && cost != COST_RECENT;
 		old_loss_trim(st, pool, &q, &m);
-		loss_append(pool->conts.v[i], &m);
+		loss_append(st, pool->conts.v[i], &m);
 		state_cont_status_set(pool->conts.v[i], DAOS_PROP_CO_UNCLEAN);
 		recent |= m.to != 0;
 	}
@@ -815,7 +817,7 @@ reverted_append(struct st_pool *pool, struct loss *loss, uint64_t epoch, bool ke
 
 		if (!lost && !keeps_copies)
 			continue;
-		loss_append(cont, &m);
+		loss_append(st, cont, &m);
 		if (accepted)
 			cont->accepted_ver = cont->loss_ver;
 		else
