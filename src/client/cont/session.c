@@ -15,6 +15,7 @@
 
 #include "base/err.h"
 #include "client/cont/cont_internal.h"
+#include "client/core/hold_watch.h"
 #include "client/event/event.h"
 #include "client/lib/delegation.h"
 #include "client/lib/opens.h"
@@ -506,6 +507,21 @@ dc_session_is_sure(daos_handle_t coh, uint64_t token)
 
 	return cont != NULL && dc_clock_ns(false) < session_at(cont, token)->sure_ns &&
 	       session_at(cont, token)->id == token;
+}
+
+const void *
+dc_session_hold(daos_handle_t coh, uint64_t token)
+{
+	CONT_PIN(cont, client_default(), coh);
+	const void *hold = NULL;
+
+	if (cont == NULL)
+		return NULL;
+	pthread_mutex_lock(cont->lock);
+	if (session_at(cont, token)->id == token)
+		hold = (const void *)session_at(cont, token)->hold.doubts;
+	pthread_mutex_unlock(cont->lock);
+	return hold;
 }
 
 void

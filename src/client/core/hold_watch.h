@@ -3,10 +3,16 @@
 #define CLIENT_HOLD_WATCH_H
 
 #include <stdbool.h>
+#include <stdint.h>
+
+#include <daos_types.h>
 
 /* Have fn called with the descriptor of each new hold, and with -1 when that hold ends. A copy of
  * the descriptor keeps the hold. Call it before daos_init(). Any thread may run fn. */
 __attribute__((visibility("default"))) void dc_holds_watch(void (*fn)(const void *hold, int fd));
+/* Return the hold of a session of this process, as fn has got it; or NULL. */
+__attribute__((visibility("default"))) const void *dc_session_hold(daos_handle_t coh,
+								   uint64_t token);
 /* Has this process gone on without a hold, because the agent did not answer? */
 __attribute__((visibility("default"))) bool dc_holds_missed(void);
 

@@ -217,6 +217,8 @@ struct dfs_range_lock {
 	bool exclusive;
 	bool is_flock; /* flock() and fcntl() locks do not meet */
 	bool closing;  /* its descriptor may have been closed; the holder will soon know */
+	bool kept; /* its mount grants it to programs, and gives it back on demand; from level 10 on
+		    */
 };
 struct dfs_locks {
 	uint64_t session; /* dc_session_get() */
@@ -235,6 +237,12 @@ int dfs_locks_set(dfs_obj_t *obj, const struct dfs_locks *locks,
  * waited_ms. ENOTSUP: the pool has no queues, so the caller has to poll. */
 int dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 		  uint32_t waited_ms);
+/* After EAGAIN for a kept lock: ask its mount to give it back, and wait up to a second for that.
+ * dfs_lock_wait() does so too. */
+int dfs_lock_recall(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted);
+/* A mount must be in this call while it keeps a lock. 0: call it again. EAGAIN: others want the
+ * lock. ENOLCK: it is not stored any more. */
+int dfs_lock_watch(dfs_obj_t *obj, uint64_t session);
 /* Test a lock. Returns EAGAIN and sets *ret_other if it conflicts with a lock of another mount. */
 int dfs_lock_test(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
 		  struct dfs_range_lock *ret_other);

@@ -109,6 +109,16 @@ struct opens {
 	uint64_t renewed_ns; /* all open files were renewed after this time */
 };
 
+/* The locks that a volume keeps (ops/kept_locks.c), under the mount's lock. */
+struct keeping {
+	uint32_t file_nr;
+	uint32_t taker_nr; /* requests that may be about to get a lock */
+	int hold_fd;       /* of the session, while there are such files */
+	off_t limit;       /* the last byte of that hold's time, or 0 */
+	uint64_t session;
+	uint64_t lapsed; /* the last session whose limit has passed, or 0 */
+};
+
 /* Whether a volume refuses changes (loss.h). */
 struct refusal_state {
 	_Atomic bool is_on;
@@ -140,6 +150,7 @@ struct volume {
 	uint64_t space_ns;
 	uint32_t holder_nr;            /* under the lock */
 	_Atomic uint64_t lock_session; /* in which the last of them took its lock */
+	struct keeping keeping;
 	struct opens opens;
 	_Atomic uint32_t unstored_nr; /* as write-behind counts */
 	struct refusal_state refusal;
@@ -204,8 +215,9 @@ struct split_call {
 struct opened {
 	struct list handles; /* of a file, oldest first */
 	uint32_t handle_nr;
-	struct locks *locks; /* NULL: there have been none */
-	int page_error;      /* of the last mapped page that could not be written */
+	struct locks *locks;  /* NULL: there have been none */
+	_Atomic bool is_kept; /* the mount keeps its lock */
+	int page_error;       /* of the last mapped page that could not be written */
 	uint32_t page_error_nr;
 	_Atomic uint64_t lock_session; /* in which this mount holds locks on it; 0: it holds none */
 	_Atomic uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
@@ -317,6 +329,8 @@ struct node {
 			struct kernel_size size;
 			uint32_t read_kib, read_version; /* as in struct il_file */
 			uint64_t read_parts;
+			_Atomic uint64_t
+			    keep_ns; /* when its lock may be kept; 0: it has had none */
 		};
 		struct { /* directories: st_nlink, and the time stamp it goes with; 0: not known */
 			uint64_t counted_ns;

@@ -29,7 +29,12 @@ enum {
 	READER_TARGET_LOCKS_MAX = 65536,                  /* on one target */
 };
 
-enum lock_flags { LOCK_F_EXCLUSIVE = 1, LOCK_F_FLOCK = 2, LOCK_F_CLOSING = 4 };
+enum lock_flags {
+	LOCK_F_EXCLUSIVE = 1,
+	LOCK_F_FLOCK = 2,
+	LOCK_F_CLOSING = 4,
+	LOCK_F_KEPT = 8, /* from level 10 on: its mount gives it back when another one wants it */
+};
 
 /* As stored and sent: little-endian. */
 struct lock_record {
@@ -43,6 +48,12 @@ static inline bool
 lock_same_holder(const struct lock_record *a, const struct lock_record *b)
 {
 	return a->session == b->session && a->mount == b->mount;
+}
+
+static inline bool
+lock_is_kept(const struct lock_record *r)
+{
+	return r != NULL && (le32toh(r->flags) & LOCK_F_KEPT) != 0;
 }
 
 static inline bool
@@ -65,6 +76,9 @@ enum lock_op {
 	LOCK_OP_TAKE,    /* replace the holder's locks, unless `wanted` conflicts with another's */
 	LOCK_OP_RELEASE, /* replace them in any case */
 	LOCK_OP_WAIT,    /* wait until it is the holder's turn to take `wanted` */
+	/* From level 10 on: */
+	LOCK_OP_RECALL, /* wait until no kept lock alone is in the way of `wanted` */
+	LOCK_OP_WATCH,  /* wait until the holder has to give its kept lock back (LOCK_HELD) */
 	LOCK_OP_NR,
 };
 

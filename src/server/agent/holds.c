@@ -28,6 +28,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <daos_errno.h>
@@ -38,6 +39,7 @@
 #include "base/mem.h"
 #include "client/core/hold.h"
 #include "proto/hold_report.h"
+#include "proto/hold_time.h"
 #include "proto/mgmt_defs.h"
 #include "server/agent/agent_internal.h"
 
@@ -165,11 +167,19 @@ holds_take(struct holds *holds, const uuid_t handle, uint32_t *ret_number)
 }
 
 static bool
-is_held(int own_fd)
+is_locked(int own_fd, off_t start, off_t len)
 {
-	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+	struct flock lock = {.l_type = F_WRLCK, .l_start = start, .l_len = len};
 
 	return fcntl(own_fd, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
+}
+
+static bool
+is_held(int own_fd)
+{
+	const off_t now_byte = HOLD_TIMES_OFF + time(NULL);
+
+	return is_locked(own_fd, 0, HOLD_TIMES_OFF) || is_locked(own_fd, now_byte, 1);
 }
 
 /* The count is in the file, so it outlives the agent. */

@@ -1,5 +1,6 @@
 /* The files by which the agent knows which handles its processes have. */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,12 +12,14 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 #include <cmocka.h>
 
 #include <daos_errno.h>
 
 #include "proto/hold_report.h"
+#include "proto/hold_time.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "server/agent/agent_internal.h"
@@ -78,6 +81,36 @@ test_last_mapping(void **state)
 	assert_true(holds_changed(holds));
 	expect(holds, "1");
 	munmap(b, 1);
+	holds_close(holds);
+}
+
+static void
+lock_until(int fd, off_t end)
+{
+	struct flock all = {.l_type = F_UNLCK};
+	struct flock times = {
+	    .l_type = F_RDLCK, .l_start = HOLD_TIMES_OFF, .l_len = end - HOLD_TIMES_OFF};
+
+	assert_int_equal(fcntl(fd, F_OFD_SETLK, &all), 0);
+	assert_int_equal(fcntl(fd, F_OFD_SETLK, &times), 0);
+}
+
+/* A limit ends only its own hold. */
+static void
+test_time_limit(void **state)
+{
+	struct holds *holds = opened();
+	const int fd = holds_take(holds, first, &last_number);
+	uint8_t *other;
+
+	lock_until(fd, HOLD_TIMES_OFF + time(NULL) + 1000);
+	expect(holds, "1");
+	other = take(holds, first);
+	lock_until(fd, HOLD_TIMES_OFF + time(NULL));
+	expect(holds, "1");
+	munmap(other, 1);
+	expect(holds, "");
+	close(fd);
 	holds_close(holds);
 }
 
@@ -278,10 +311,15 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_last_mapping),    cmocka_unit_test(test_restart),
-	    cmocka_unit_test(test_file_deleted),    cmocka_unit_test(test_directory_of_others),
-	    cmocka_unit_test(test_few_descriptors), cmocka_unit_test(test_shared_connection),
-	    cmocka_unit_test(test_ended_holds),     cmocka_unit_test(test_nothing_left),
+	    cmocka_unit_test(test_last_mapping),
+	    cmocka_unit_test(test_time_limit),
+	    cmocka_unit_test(test_restart),
+	    cmocka_unit_test(test_file_deleted),
+	    cmocka_unit_test(test_directory_of_others),
+	    cmocka_unit_test(test_few_descriptors),
+	    cmocka_unit_test(test_shared_connection),
+	    cmocka_unit_test(test_ended_holds),
+	    cmocka_unit_test(test_nothing_left),
 	};
 
 	return cmocka_run_group_tests(tests, setup, NULL);

@@ -59,7 +59,7 @@ dc_obj_lock(daos_handle_t oh, const char *key, const struct lock_req *req, struc
 	daos_key_t dkey, akey;
 	struct object *o;
 	struct dkey *d;
-	int rc = req->op == LOCK_OP_WAIT ? -DER_NOSYS : mem_enter(MEM_OP_DELEG);
+	int rc = req->op >= LOCK_OP_WAIT ? -DER_NOSYS : mem_enter(MEM_OP_DELEG);
 
 	if (rc != 0)
 		return rc;

@@ -4,7 +4,7 @@
  * The locks of a file are a value in its inode's entry, which the entry's leader changes
  * (server/object/locks). A lock names its holder's session. A client that meets the lock of a
  * silent session has that fenced, and then removes all of its locks. A read-only mount waits
- * until such a session has ended.
+ * until such a session has ended, or until a target has had it fenced for a kept lock.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -30,20 +30,22 @@ lock_of(const struct lock_record *r)
 				       .pid = le32toh(r->pid),
 				       .exclusive = (le32toh(r->flags) & LOCK_F_EXCLUSIVE) != 0,
 				       .is_flock = (le32toh(r->flags) & LOCK_F_FLOCK) != 0,
-				       .closing = (le32toh(r->flags) & LOCK_F_CLOSING) != 0};
+				       .closing = (le32toh(r->flags) & LOCK_F_CLOSING) != 0,
+				       .kept = lock_is_kept(r)};
 }
 
 static struct lock_record
 record_of(const struct dfs_range_lock *l, uint64_t client, const dfs_t *dfs)
 {
-	return (struct lock_record){.session = htole64(client),
-				    .mount = htole64(dfs->id),
-				    .first = htole64(l->first),
-				    .last = htole64(l->last),
-				    .pid = htole32(l->pid),
-				    .flags = htole32((l->exclusive ? LOCK_F_EXCLUSIVE : 0) |
-						     (l->is_flock ? LOCK_F_FLOCK : 0) |
-						     (l->closing ? LOCK_F_CLOSING : 0))};
+	return (struct lock_record){
+	    .session = htole64(client),
+	    .mount = htole64(dfs->id),
+	    .first = htole64(l->first),
+	    .last = htole64(l->last),
+	    .pid = htole32(l->pid),
+	    .flags =
+		htole32((l->exclusive ? LOCK_F_EXCLUSIVE : 0) | (l->is_flock ? LOCK_F_FLOCK : 0) |
+			(l->closing ? LOCK_F_CLOSING : 0) | (l->kept ? LOCK_F_KEPT : 0))};
 }
 
 struct locking {
@@ -221,11 +223,11 @@ merge(void *arg)
 	return rc;
 }
 
-int
-dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
-	      uint32_t waited_ms)
+static int
+queue_wait(dfs_obj_t *obj, enum lock_op op, uint64_t session, const struct dfs_range_lock *wanted,
+	   uint32_t waited_ms)
 {
-	const struct lock_req req = {.op = LOCK_OP_WAIT,
+	const struct lock_req req = {.op = op,
 				     .file = obj->oid,
 				     .wanted = record_of(wanted, session, obj->dfs),
 				     .waited_ms = waited_ms};
@@ -236,6 +238,42 @@ dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wan
 		rc = daos_der2errno(
 		    dc_sleep(CROWDED_MS * MS_NS / 2 + dc_random() % (CROWDED_MS * MS_NS)));
 	return rc;
+}
+
+int
+dfs_lock_wait(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted,
+	      uint32_t waited_ms)
+{
+	return queue_wait(obj, LOCK_OP_WAIT, session, wanted, waited_ms);
+}
+
+int
+dfs_lock_recall(dfs_obj_t *obj, uint64_t session, const struct dfs_range_lock *wanted)
+{
+	return queue_wait(obj, LOCK_OP_RECALL, session, wanted, 0);
+}
+
+static int
+watch(void *arg)
+{
+	const struct locking *l = arg;
+	const struct lock_req req = {
+	    .op = LOCK_OP_WATCH,
+	    .file = l->obj->oid,
+	    .wanted = record_of(&(struct dfs_range_lock){}, l->own.session, l->obj->dfs)};
+	struct lock_rep rep = {};
+	const int rc = leader_ask(l->obj, &req, &rep);
+
+	return rc != 0 || rep.result == LOCK_DONE ? rc
+	       : rep.result == LOCK_DIFFERENT     ? ENOLCK
+						  : EAGAIN;
+}
+
+int
+dfs_lock_watch(dfs_obj_t *obj, uint64_t session)
+{
+	return dc_session_run(session, watch,
+			      &(struct locking){.obj = obj, .own.session = session});
 }
 
 int

@@ -3,7 +3,8 @@
  *
  * dfuse keeps the locks of its own programs, and settles conflicts among them by itself. It stores
  * the distinct ones through libdfs, where other mounts meet them. A request that waits for another
- * mount does so in the queue of a target.
+ * mount does so in the queue of a target. A mount that locks a file again asks for all of it, and
+ * keeps that until another mount wants it. The locks below a kept one are not stored.
  *
  * The locks of an open file description end with its last descriptor, but the kernel says so only
  * after close() has returned. So every close marks them as closing, and a request that meets the
@@ -18,6 +19,7 @@
 #include <daos/common.h>
 
 #include "client/object/sharing/obj_lock.h"
+#include "posix/fuse/ops/kept_locks.h"
 #include "posix/fuse/pages/pages.h"
 #include "posix/fuse/takeover/takeover.h"
 
@@ -28,6 +30,8 @@ enum {
 	CLOSING_PATIENCE_MS = 2000, /* of a request that must not block */
 	UNMAP_PATIENCE_MS = 10,     /* a description may also end with its last mapping, unmarked */
 	SILENT_PATIENCE_MS = 5000,  /* for the node's agent to renew its lease */
+	KEPT_PATIENCE_MS = 20000,   /* for a kept lock to come back, or its session to end */
+	COVERED_MAX = 64,           /* so many can always be stored when a kept lock goes back */
 	CHAIN_MAX = 16,             /* owners in a deadlock that is detected */
 };
 
@@ -41,10 +45,13 @@ struct lock {
 struct locks {
 	bool busy;     /* under the node's lock */
 	bool unstored; /* the servers may have other locks of this mount than these */
-	bool tended;   /* a job looks after the marks and after unstored */
+	bool tended;   /* a job looks after the marks, unstored and the kept lock */
 	uint64_t session;
 	uint32_t nr;
 	struct lock *v;
+	struct dfs_range_lock whole; /* counts only if it is kept */
+	pid_t pid;                   /* that has taken the last lock */
+	uint64_t changed_ns;
 	struct queued *queued; /* under the node's lock */
 };
 
@@ -66,6 +73,16 @@ locks_free(struct locks *locks)
 	if (locks != NULL)
 		free(locks->v);
 	free(locks);
+}
+
+static void
+whole_set(struct node *n, struct locks *locks, struct dfs_range_lock whole)
+{
+	const bool ends = locks->whole.kept && !whole.kept;
+
+	locks->whole = whole;
+	if (ends)
+		keep_end(n);
 }
 
 /* It takes next. */
@@ -96,14 +113,32 @@ locks_replace(struct node *n, struct locks *locks, const struct locks *next)
 	free(locks->v);
 	locks->v = next->v;
 	locks->nr = next->nr;
+	locks->changed_ns = dfuse_now_ns();
+	whole_set(n, locks, next->whole);
+	keeping_update(n->vol, 0);
 	job_wake(locks);
+}
+
+static bool
+stores_nothing(const struct locks *locks)
+{
+	return locks->nr == 0 && !locks->unstored && !locks->whole.kept;
+}
+
+/* Does the kept lock stand for this one? */
+static bool
+is_covered(const struct locks *locks, const struct dfs_range_lock *range)
+{
+	return locks->whole.kept && locks->nr <= COVERED_MAX &&
+	       locks->whole.is_flock == range->is_flock &&
+	       (locks->whole.exclusive || !range->exclusive);
 }
 
 /* The stored locks of a session that has ended stay until somebody fences it. */
 static bool
 locks_forget_lost(struct node *n, struct locks *locks)
 {
-	if ((locks->nr == 0 && !locks->unstored) || !session_lost(n->vol, locks->session, false))
+	if (stores_nothing(locks) || !session_lost(n->vol, locks->session, false))
 		return false;
 	locks_replace(n, locks, &(struct locks){0});
 	locks->unstored = false;
@@ -164,7 +199,7 @@ locks_after(const struct locks *from, struct lock change, bool take, struct lock
 {
 	const struct dfs_range_lock cut = change.range;
 
-	*to = (struct locks){.v = calloc(from->nr + 2, sizeof(*to->v))};
+	*to = (struct locks){.v = calloc(from->nr + 2, sizeof(*to->v)), .whole = from->whole};
 	if (to->v == NULL)
 		return ENOLCK;
 	for (const struct lock *l = from->v; l < from->v + from->nr; l++) {
@@ -201,8 +236,8 @@ range_cmp(const void *p, const void *q)
 		return a->first < b->first ? -1 : 1;
 	if (a->last != b->last)
 		return a->last < b->last ? -1 : 1;
-	return (4 * a->exclusive + 2 * a->is_flock + a->closing) -
-	       (4 * b->exclusive + 2 * b->is_flock + b->closing);
+	return (8 * a->kept + 4 * a->exclusive + 2 * a->is_flock + a->closing) -
+	       (8 * b->kept + 4 * b->exclusive + 2 * b->is_flock + b->closing);
 }
 
 /* A closing lock changes nothing for other mounts while the same one stays. */
@@ -213,19 +248,23 @@ repeats(const struct dfs_range_lock *last, struct dfs_range_lock next)
 	return range_cmp(last, &next) == 0;
 }
 
-/* Sorted, and each only once. NULL without memory. */
+/* Return those to store: sorted, and each only once. NULL without memory. */
 static struct dfs_range_lock *
 distinct(const struct locks *locks, uint32_t *ret_nr)
 {
 	struct dfs_range_lock *v = calloc(locks->nr + 1, sizeof(*v));
+	uint32_t nr = 0;
 
 	*ret_nr = 0;
 	if (v == NULL)
 		return NULL;
 	for (uint32_t i = 0; i < locks->nr; i++)
-		v[i] = locks->v[i].range;
-	qsort(v, locks->nr, sizeof(*v), range_cmp);
-	for (uint32_t i = 0; i < locks->nr; i++)
+		if (!is_covered(locks, &locks->v[i].range))
+			v[nr++] = locks->v[i].range;
+	if (locks->whole.kept)
+		v[nr++] = locks->whole;
+	qsort(v, nr, sizeof(*v), range_cmp);
+	for (uint32_t i = 0; i < nr; i++)
 		if (*ret_nr == 0 || !repeats(&v[*ret_nr - 1], v[i]))
 			v[(*ret_nr)++] = v[i];
 	return v;
@@ -257,7 +296,40 @@ struct tending {
 	struct node *node;
 	dfs_obj_t *obj;
 	struct locks *locks;
+	uint64_t session; /* of the kept lock */
+	bool watching;    /* a further job on this thread waits for its recall */
+	int watch_rc;
 };
+
+static void
+watch(void *arg)
+{
+	struct tending *t = arg;
+
+	request_interruptible(true);
+	t->watch_rc = dfs_lock_watch(t->obj, t->session);
+	t->watching = false;
+	job_wake(&t->locks->tended);
+}
+
+/* Returns whether the lock stays kept. */
+static bool
+watch_renew(struct tending *t, const struct locks *locks)
+{
+	const int rc = t->watch_rc;
+
+	t->watch_rc = 0;
+	if (rc != 0 && rc != ENOLCK)
+		keep_contended(t->node);
+	if (!locks->whole.kept || rc != 0 ||
+	    keep_has_expired(t->node, locks->pid, locks->changed_ns))
+		return false;
+	if (!t->watching) {
+		t->session = locks->session;
+		t->watching = job_start(watch, t) == 0;
+	}
+	return t->watching;
+}
 
 /* Returns whether there is more to do. */
 static bool
@@ -269,7 +341,9 @@ tend_round(struct tending *t, struct locks *locks)
 	int rc;
 
 	if (next.v == NULL)
-		return true;
+		return job_wait(t, PAUSE_MAX_NS) == 0;
+	if (watch_renew(t, locks))
+		next.whole = locks->whole;
 	node_lock(t->node);
 	for (uint32_t i = 0; i < next.nr; i++) {
 		struct lock *l = memcpy(&next.v[i], &locks->v[i], sizeof(*l));
@@ -282,8 +356,10 @@ tend_round(struct tending *t, struct locks *locks)
 	rc = store(t->obj, locks, &next, NULL, NULL);
 	free(locks->v);
 	locks->v = next.v;
-	return !locks_forget_lost(t->node, locks) &&
-	       (rc == 0 ? marked : rc != ESTALE && rc != EINVAL);
+	whole_set(t->node, locks, next.whole);
+	return (!locks_forget_lost(t->node, locks) &&
+		(rc == 0 ? marked : rc != ESTALE && rc != EINVAL)) ||
+	       t->watching || locks->whole.kept;
 }
 
 /* Other mounts would wait for ever for a lock whose release has not reached the servers. */
@@ -295,15 +371,22 @@ tend(void *arg)
 	struct locks *locks;
 	bool more = true, unstored = false;
 
-	while (more && job_wait(&t->locks->tended, pause_ns) == 0 &&
-	       !serve_ending(t->node->vol->d) && locks_enter(t->node, &locks) == 0) {
+	while (more &&
+	       (t->watch_rc != 0 || (t->node->opened->is_kept && !t->watching) ||
+		job_wait(&t->locks->tended, pause_ns) == 0) &&
+	       (!serve_ending(t->node->vol->d) || t->node->opened->is_kept) &&
+	       locks_enter(t->node, &locks) == 0) {
 		more = locks->tended = tend_round(t, locks);
 		t->node->vol->d->unstored_lock_nr += locks->unstored - unstored;
 		unstored = locks->unstored;
-		if (locks->unstored)
-			pause_ns = SECOND_NS;
+		pause_ns = unstored            ? SECOND_NS
+			   : locks->whole.kept ? KEEP_CHECK_MS * MS_NS
+					       : CLOSING_MS * MS_NS / 4;
 		locks_leave(t->node, locks);
 	}
+	while (t->watching)
+		if (job_wait(&t->locks->tended, SECOND_NS) != 0)
+			request_insist();
 	t->node->vol->d->unstored_lock_nr -= unstored;
 	dfs_release(t->obj);
 	node_close(t->node);
@@ -313,7 +396,7 @@ tend(void *arg)
 static void
 tend_start(struct handle *h, struct locks *locks)
 {
-	struct tending *t = locks->tended ? NULL : malloc(sizeof(*t));
+	struct tending *t = locks->tended ? NULL : calloc(1, sizeof(*t));
 
 	if (t != NULL && dfs_dup(h->obj->dfs, h->obj, h->obj->dfs->amode, &t->obj) == 0) {
 		t->node = h->node;
@@ -347,7 +430,7 @@ locks_change(struct handle *h, struct locks *locks, struct locks *next,
 		return rc;
 	}
 	locks_replace(h->node, locks, next);
-	if (locks->nr == 0 && !locks->unstored)
+	if (stores_nothing(locks))
 		job_wake(&locks->tended);
 	return 0;
 }
@@ -393,6 +476,7 @@ lock_resume(struct handle *h, const struct saved_lock *s)
 	if (v == NULL)
 		return ENOMEM;
 	v[o->locks->nr++] = (struct lock){.range = s->range, .owner = s->owner, .handle = h};
+	v[o->locks->nr - 1].range.kept = false; /* release 9 has left that byte undefined */
 	o->locks->v = v;
 	o->lock_session = o->locks->session = s->session;
 	if (s->range.closing)
@@ -526,6 +610,7 @@ locks_drop(struct handle *h, const uint64_t *owner)
 	while (locks_enter(h->node, &locks) != 0)
 		request_insist();
 	next.v = calloc(locks->nr + 1, sizeof(*next.v));
+	next.whole = locks->whole;
 	for (uint32_t i = 0; i < locks->nr; i++) {
 		struct lock *l = &locks->v[i];
 		bool ends =
@@ -572,9 +657,38 @@ session_of(struct volume *vol, uint64_t *ret_session)
 	return locks_are_local(vol) ? 0 : daos_der2errno(dc_session_get(vol->coh, ret_session));
 }
 
+/* Ask for the whole file instead of the wanted lock. EAGAIN: the mount does not get that. */
+static int
+whole_take(struct handle *h, struct locks *locks, const struct lock *wanted)
+{
+	const bool was_kept = locks->whole.kept;
+	const struct dfs_range_lock whole = {.last = INT64_MAX,
+					     .exclusive = wanted->range.exclusive,
+					     .is_flock = wanted->range.is_flock,
+					     .kept = true};
+	struct locks next;
+	int rc;
+
+	if (locks->session == 0 || locks->nr >= COVERED_MAX || is_covered(locks, &whole) ||
+	    (was_kept && locks->whole.is_flock != whole.is_flock) || !keep_is_worthwhile(h->node) ||
+	    (!was_kept && !keep_begin(h->node, locks->session, (pid_t)wanted->range.pid)))
+		return EAGAIN;
+	tend_start(h, locks);
+	rc = locks->tended ? locks_after(locks, *wanted, true, &next) : ENOLCK;
+	next.whole = whole;
+	if (rc == 0)
+		rc = locks_change(h, locks, &next, &whole, NULL);
+	if (rc != 0)
+		keep_contended(h->node);
+	if (rc != 0 && !was_kept)
+		keep_end(h->node);
+	return rc;
+}
+
 static int
 take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 {
+	const bool has_met_node = r->locks != NULL && r->by == BY_NODE;
 	const struct lock *blocker;
 	struct locks *locks, next;
 	uint64_t session;
@@ -588,8 +702,10 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		rc = locks_enter(h->node, &locks);
 	if (rc != 0)
 		return rc;
-	if (locks->nr == 0 && !locks->unstored)
+	if (stores_nothing(locks))
 		locks->session = session;
+	if (has_met_node)
+		keep_contended(h->node);
 	if (session != 0)
 		h->node->vol->saved->lock_session = session;
 	blocker = blocker_of(locks, wanted);
@@ -602,13 +718,27 @@ take_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 		r->owner = blocker->owner;
 		r->other = blocker->range;
 		rc = EAGAIN;
-	} else if ((rc = locks_after(locks, *wanted, true, &next)) == 0) {
+	} else if ((rc = whole_take(h, locks, wanted)) == EAGAIN &&
+		   (rc = locks_after(locks, *wanted, true, &next)) == 0) {
 		rc = locks_change(h, locks, &next, &wanted->range, &r->other);
 	}
+	if (rc == 0)
+		locks->pid = (pid_t)wanted->range.pid;
 	locks_leave(h->node, locks);
 	if (rc == ESHUTDOWN)
 		r->by = BY_SILENCE; /* a new session will do, unless this handle had a lock */
 	return rc == ESHUTDOWN ? EAGAIN : rc;
+}
+
+static int
+take_counted(struct handle *h, const struct lock *wanted, struct refusal *r)
+{
+	int rc;
+
+	keeping_update(h->node->vol, 1);
+	rc = take_once(h, wanted, r);
+	keeping_update(h->node->vol, -1);
+	return rc;
 }
 
 /* The waiters of the cycle that me would close; 0 if there is none. */
@@ -740,9 +870,19 @@ is_passing(const struct lock *wanted, const struct refusal *r)
 
 	if (r->by == BY_SILENCE)
 		return waited_ms < SILENT_PATIENCE_MS;
+	if (r->other.kept)
+		return waited_ms < KEPT_PATIENCE_MS;
 	if (r->other.closing)
 		return waited_ms < CLOSING_PATIENCE_MS;
 	return r->by == BY_NODE && wanted->range.is_flock && waited_ms < UNMAP_PATIENCE_MS;
+}
+
+static int
+passing_await(const struct lock *wanted, const struct refusal *r, uint64_t pause_ns)
+{
+	if (r->other.kept && dfs_lock_recall(wanted->handle->obj, r->session, &wanted->range) == 0)
+		return 0;
+	return job_wait(r->locks, pause_ns);
 }
 
 static void
@@ -785,7 +925,7 @@ take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 	int rc = !wanted->range.exclusive && ends_lock(h, wanted, true) ? writes_publish(h, true)
 									: delay_end(h->node);
 
-	while (rc == 0 && (rc = take_once(h, wanted, &r)) == EAGAIN) {
+	while (rc == 0 && (rc = take_counted(h, wanted, &r)) == EAGAIN) {
 		/* flock() gives up the old lock before it asks for the new one. */
 		if (wanted->range.is_flock && r.by != BY_SILENCE && !released) {
 			released = true;
@@ -797,7 +937,8 @@ take(fuse_req_t req, struct handle *h, const struct lock *wanted, bool sleep)
 		if (!sleep && !is_passing(wanted, &r))
 			rc = r.by == BY_SILENCE ? ENOLCK : EAGAIN;
 		else
-			rc = sleep ? block(req, wanted, &r, pause_ns) : job_wait(r.locks, pause_ns);
+			rc = sleep ? block(req, wanted, &r, pause_ns)
+				   : passing_await(wanted, &r, pause_ns);
 		if (r.by == BY_SILENCE)
 			silence_tell(dfuse_of(req));
 		pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);
@@ -952,22 +1093,26 @@ test_once(struct handle *h, const struct lock *wanted, struct refusal *r)
 {
 	const struct lock *blocker;
 	struct locks *locks;
-	uint64_t session;
+	bool covered;
 	int rc = locks_enter(h->node, &locks);
 
 	if (rc != 0)
 		return rc;
 	blocker = blocker_of(locks, wanted);
-	*r = (struct refusal){.locks = locks, .by = blocker != NULL ? BY_PROGRAM : BY_NODE};
+	*r = (struct refusal){.locks = locks,
+			      .session = locks->session,
+			      .by = blocker != NULL ? BY_PROGRAM : BY_NODE};
 	if (blocker != NULL)
 		r->other = blocker->range;
-	session = locks->session;
+	covered =
+	    is_covered(locks, &wanted->range) && dc_session_is_sure(h->node->vol->coh, r->session);
 	locks_leave(h->node, locks);
 	if (blocker != NULL)
 		return EAGAIN;
-	if (locks_are_local(h->node->vol)) /* no other node's lock would refuse this one */
+	if (covered ||
+	    locks_are_local(h->node->vol)) /* no other node's lock would refuse this one */
 		return 0;
-	rc = dfs_lock_test(h->obj, session, &wanted->range, &r->other);
+	rc = dfs_lock_test(h->obj, r->session, &wanted->range, &r->other);
 	r->other.pid = 0; /* another node's means nothing here */
 	return rc;
 }
@@ -982,7 +1127,7 @@ op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock
 	int rc;
 
 	while ((rc = test_once(handle_of(fi), &wanted, &r)) == EAGAIN && is_passing(&wanted, &r) &&
-	       (rc = job_wait(r.locks, pause_ns)) == 0)
+	       (rc = passing_await(&wanted, &r, pause_ns)) == 0)
 		pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);
 	other = &r.other;
 	if (rc == EAGAIN)

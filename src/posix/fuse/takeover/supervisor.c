@@ -128,18 +128,30 @@ hold_note(const void *hold, int fd)
 	pthread_mutex_unlock(&holds.lock);
 }
 
+int
+hold_dup(const void *hold)
+{
+	int fd = -1;
+
+	pthread_mutex_lock(&holds.lock);
+	for (uint32_t i = 0; fd < 0 && i < holds.nr; i++)
+		if (holds.v[i].hold == hold)
+			fd = fcntl(holds.v[i].fd, F_DUPFD_CLOEXEC, 0);
+	pthread_mutex_unlock(&holds.lock);
+	return fd;
+}
+
 void
 state_claim(void)
 {
-	if (state_fd() < 0)
-		return;
-	others_await();
-	dc_holds_watch(hold_note);
+	if (state_fd() >= 0)
+		others_await();
 }
 
 void
 supervision_begin(void)
 {
+	dc_holds_watch(hold_note);
 	if (is_supervised())
 		state_claim();
 }

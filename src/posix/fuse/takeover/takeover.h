@@ -98,6 +98,8 @@ enum { EXIT_ENDED = 3 }; /* no successor can serve this mount */
 bool is_supervised(void);
 /* Wait until no other dfuse uses the state. Call before the records or the library are used. */
 void supervision_begin(void);
+/* Return a new descriptor of a hold (client/core/hold_watch.h), or -1. */
+int hold_dup(const void *hold);
 /* Note that later holds must end with this process, as the keeper lacks them too. */
 void supervision_sessions_begin(void);
 /* Get the supervisor's order, and become the successor if it sends a mount. Returns 0 to make a

@@ -9,7 +9,7 @@ enum { LOCK_SESSION_SLOTS = 256 };
 
 struct obj_locks {
 	struct htable files; /* those with a request under way */
-	uint32_t waiter_nr;
+	uint32_t waiter_nr, watcher_nr;
 	/* When a session last showed life, or the service was asked about it. */
 	struct lock_session {
 		uint64_t id, alive_ns, asked_ns;

@@ -14,8 +14,9 @@ struct lock_file {
 	struct lock_record *records; /* as last read or written */
 	uint32_t record_nr;
 	uint64_t read_ns;
-	struct list waiters; /* the one that has waited longest comes first */
-	struct list called;  /* waiters whose turn has come */
+	struct list waiters;  /* the one that has waited longest comes first */
+	struct list called;   /* waiters whose turn has come */
+	struct list watchers; /* the mounts that keep a lock */
 	struct co_waitq turn_ended;
 };
 
@@ -39,7 +40,8 @@ int co_fn lock_records_write(struct lock_call *c, struct lock_record *records, u
 
 /* --- queue.c --- */
 
-/* Return a stored lock that is in the way, apart from those of the session `fenced`; or NULL. */
+/* Return a stored lock that is in the way, apart from those of the session `fenced`; or NULL. It is
+ * a kept one only if there is no other. */
 const struct lock_record *lock_blocker(const struct lock_file *f, const struct lock_record *wanted,
 				       uint64_t fenced);
 /* Return the count of a session's locks on this target. The target may forget it. */
@@ -50,7 +52,7 @@ bool lock_session_alive(struct obj_svc *svc, uint64_t session);
 void co_fn lock_queue_give_way(struct lock_call *c);
 /* After a change or a refusal: end the caller's turn, and call the next waiters. */
 void lock_queue_advance(struct lock_call *c);
-/* Serve a LOCK_OP_WAIT, including its reply. */
+/* Serve a LOCK_OP_WAIT, _RECALL or _WATCH, including its reply. */
 void co_fn lock_queue_wait(struct lock_call *c);
 
 /* --- merge.c --- */

@@ -27,6 +27,7 @@ file_get(struct obj_locks *t, const struct cont_shard *cont, daos_obj_id_t oid)
 	co_mutex_init(&f->merging);
 	list_init(&f->waiters);
 	list_init(&f->called);
+	list_init(&f->watchers);
 	co_waitq_init(&f->turn_ended);
 	htable_insert(&t->files, &f->node, hash);
 	return f;
@@ -224,9 +225,9 @@ reader_check(struct lock_call *c)
 	const uint64_t session = cont_cap_session(c->svc->conts, c->m.head.cap_id);
 	int rc;
 
-	if (needs_write_access(&req->wanted))
+	if (needs_write_access(&req->wanted) && req->op != LOCK_OP_RECALL)
 		return -DER_NO_PERM;
-	if (req->op == LOCK_OP_WAIT)
+	if (req->op >= LOCK_OP_WAIT)
 		return 0;
 	if (session == 0 || session != le64toh(req->wanted.session))
 		return -DER_NO_PERM;
@@ -246,7 +247,7 @@ call_begin(struct lock_call *c)
 	obj_changes_only(c->in, &c->m.dkey);
 	((struct obj_frame *)c->in->priv)->of_locks = true;
 	((struct obj_frame *)c->in->priv)->keeps_inode = true; /* see lock_records_write() */
-	rc = (c->m.req.op == LOCK_OP_WAIT ? obj_begin_cont : obj_begin)(c->svc, c->in, &c->m.head,
+	rc = (c->m.req.op >= LOCK_OP_WAIT ? obj_begin_cont : obj_begin)(c->svc, c->in, &c->m.head,
 									CAP_WRITE, &c->cont);
 	if (rc != 0)
 		return rc;
@@ -278,7 +279,7 @@ obj_lock_handle(struct rpc_in *in, void *arg)
 	struct lock_call c = {.svc = arg, .in = in};
 	int rc = call_begin(&c);
 
-	if (rc == 0 && c.m.req.op == LOCK_OP_WAIT)
+	if (rc == 0 && c.m.req.op >= LOCK_OP_WAIT)
 		lock_queue_wait(&c);
 	else
 		lock_reply(&c, rc == 0 ? merge(&c) : rc);

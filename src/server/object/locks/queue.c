@@ -1,4 +1,5 @@
-/* The mounts that wait for a lock. The queue decides who tries next, and grants nothing. */
+/* The mounts that wait for a lock. The queue decides who tries next, and grants nothing. It also
+ * tells the mounts that keep a lock when somebody is waiting for it. */
 #include <daos_errno.h>
 
 #include "proto/session.h"
@@ -8,16 +9,19 @@
 
 enum {
 	WAITERS_MAX = 1024, /* each occupies a handler */
-	HOLD_MS = 30000,    /* then a waiter asks again, and keeps its place */
-	TURN_MS = 100,      /* for a waiter that was called to take its lock */
+	WATCHERS_MAX = 256,
+	RECALL_MS = 1000,
+	HOLD_MS = 30000, /* then a waiter asks again, and keeps its place */
+	TURN_MS = 100,   /* for a waiter that was called to take its lock */
 	POLL_MS = 250,
 	ALIVE_MS = 1000,
 };
 
 struct waiter {
-	struct list link; /* in waiters or called; in neither once its turn has ended */
+	struct list link; /* in one of the file's lists, until its turn has ended */
 	const struct lock_record *wanted;
 	int64_t since_ns;
+	bool recalls; /* it only waits for kept locks to go, and gets no turn */
 	bool called;
 	struct co_waitq news;
 };
@@ -59,11 +63,16 @@ lock_session_alive(struct obj_svc *svc, uint64_t session)
 const struct lock_record *
 lock_blocker(const struct lock_file *f, const struct lock_record *wanted, uint64_t fenced)
 {
-	for (uint32_t i = 0; i < f->record_nr; i++)
-		if (lock_conflict(&f->records[i], wanted) &&
-		    le64toh(f->records[i].session) != fenced)
-			return &f->records[i];
-	return NULL;
+	const struct lock_record *kept = NULL;
+
+	for (const struct lock_record *r = f->records; r < f->records + f->record_nr; r++) {
+		if (!lock_conflict(r, wanted) || le64toh(r->session) == fenced)
+			continue;
+		if (!lock_is_kept(r))
+			return r;
+		kept = r;
+	}
+	return kept;
 }
 
 static bool
@@ -78,6 +87,21 @@ is_others_turn(const struct lock_file *f, const struct lock_record *wanted)
 }
 
 static void
+waiter_call(struct waiter *w)
+{
+	list_del(&w->link);
+	w->called = true;
+	co_waitq_wake_all(&w->news);
+}
+
+static void
+watchers_call(struct lock_file *f)
+{
+	while (!list_empty(&f->watchers))
+		waiter_call(list_first(&f->watchers, struct waiter, link));
+}
+
+static void
 waiters_call(struct lock_file *f)
 {
 	struct list *pos, *next;
@@ -85,13 +109,16 @@ waiters_call(struct lock_file *f)
 	co_waitq_wake_all(&f->turn_ended);
 	list_for_each_safe (pos, next, &f->waiters) {
 		struct waiter *w = list_entry(pos, struct waiter, link);
+		const struct lock_record *other = lock_blocker(f, w->wanted, 0);
 
-		if (is_others_turn(f, w->wanted) || lock_blocker(f, w->wanted, 0) != NULL)
-			continue;
-		list_del(&w->link);
-		list_push_back(&f->called, &w->link);
-		w->called = true;
-		co_waitq_wake_all(&w->news);
+		if (lock_is_kept(other)) {
+			watchers_call(f);
+		} else if (w->recalls) {
+			waiter_call(w);
+		} else if (other == NULL && !is_others_turn(f, w->wanted)) {
+			waiter_call(w);
+			list_push_back(&f->called, &w->link);
+		}
 	}
 }
 
@@ -134,7 +161,8 @@ waiter_insert(struct lock_file *f, struct waiter *w)
 {
 	struct list *before;
 
-	waiters_dismiss(&f->waiters, w->wanted);
+	if (!w->recalls)
+		waiters_dismiss(&f->waiters, w->wanted);
 	before = f->waiters.prev;
 	while (before != &f->waiters &&
 	       list_entry(before, struct waiter, link)->since_ns > w->since_ns)
@@ -169,25 +197,73 @@ holder_is_gone(struct lock_call *c)
 {
 	const struct lock_record *other = lock_blocker(c->file, &c->m.req.wanted, 0);
 	struct delegs_question q = {.fence = other != NULL ? le64toh(other->session) : 0,
-				    .only_ended = c->of_reader};
+				    .only_ended = c->of_reader && !lock_is_kept(other)};
 	struct lock_session *s = other != NULL ? session_slot(c->svc, q.fence) : NULL;
 
 	if (s == NULL || is_recent(c->svc, s->alive_ns) || is_recent(c->svc, s->asked_ns) ||
-	    (c->of_reader && is_recent(c->svc, s->reader_asked_ns)))
+	    (q.only_ended && is_recent(c->svc, s->reader_asked_ns)))
 		return false;
-	*(c->of_reader ? &s->reader_asked_ns : &s->asked_ns) = xs_now_ns(c->svc->xs);
+	*(q.only_ended ? &s->reader_asked_ns : &s->asked_ns) = xs_now_ns(c->svc->xs);
 	return !token_is_session(q.fence) ||
 	       c->svc->ops->sessions(c->svc->ops_arg, c->cont, &q) == 0;
+}
+
+/* Return when to answer a request that may wait for ms. */
+static uint64_t
+answer_due_ns(const struct lock_call *c, uint32_t ms)
+{
+	const uint64_t now_ns = xs_now_ns(c->svc->xs);
+
+	return c->in->deadline_ns < now_ns + ms * MS * 2 ? now_ns / 2 + c->in->deadline_ns / 2
+							 : now_ns + ms * MS;
+}
+
+static bool
+caller_keeps(const struct lock_call *c)
+{
+	for (uint32_t i = 0; i < c->file->record_nr; i++)
+		if (lock_is_kept(&c->file->records[i]) &&
+		    lock_same_holder(&c->file->records[i], &c->m.req.wanted))
+			return true;
+	return false;
+}
+
+static bool
+caller_is_revoked(const struct lock_call *c)
+{
+	const uint64_t session = cont_cap_session(c->svc->conts, c->m.head.cap_id);
+
+	return session == 0 || cont_revoked_session(&c->svc->conts->revoked, c->cont->pool->uuid,
+						    c->cont->uuid, session);
+}
+
+/* A mount whose capability is revoked has to ask again, and so learns of that. */
+static int co_fn
+recall_await(struct lock_call *c, struct waiter *w)
+{
+	const uint64_t until_ns = answer_due_ns(c, HOLD_MS);
+	int rc = file_inspect(c);
+
+	if (rc != 0)
+		return rc;
+	list_push_back(&c->file->watchers, &w->link);
+	waiters_call(c->file);
+	while (rc == 0 && !w->called && caller_keeps(c)) {
+		co_waitq_wait(&w->news, xs_now_ns(c->svc->xs) + POLL_MS * MS);
+		if (!w->called && (xs_now_ns(c->svc->xs) >= until_ns || caller_is_revoked(c)))
+			return 0;
+		rc = w->called ? 0 : file_inspect(c);
+	}
+	c->rep.result = w->called ? LOCK_HELD : LOCK_DIFFERENT;
+	return rc;
 }
 
 static int co_fn
 turn_await(struct lock_call *c, struct waiter *w)
 {
-	uint64_t now_ns = xs_now_ns(c->svc->xs), until_ns = now_ns + HOLD_MS * MS;
+	const uint64_t until_ns = answer_due_ns(c, w->recalls ? RECALL_MS : HOLD_MS);
 	int rc = file_inspect(c);
 
-	if (c->in->deadline_ns < until_ns + HOLD_MS * MS)
-		until_ns = now_ns / 2 + c->in->deadline_ns / 2;
 	if (rc != 0)
 		return rc;
 	waiter_insert(c->file, w);
@@ -209,26 +285,31 @@ lock_queue_wait(struct lock_call *c)
 {
 	struct obj_locks *t = &c->svc->locks;
 	struct obj_frame *frame = c->in->priv;
+	const bool watches = c->m.req.op == LOCK_OP_WATCH;
+	uint32_t *nr = watches ? &t->watcher_nr : &t->waiter_nr;
 	struct waiter w = {.wanted = &c->m.req.wanted,
+			   .recalls = c->m.req.op == LOCK_OP_RECALL,
 			   .since_ns = (int64_t)(xs_now_ns(c->svc->xs) - c->m.req.waited_ms * MS)};
 	int rc;
 
 	list_del(&frame->update.link); /* a fence need not wait for this request */
-	if (t->waiter_nr == WAITERS_MAX) {
+	if (*nr == (watches ? WATCHERS_MAX : WAITERS_MAX)) {
+		if (!watches)
+			watchers_call(c->file);
 		c->rep.result = LOCK_TOO_MANY;
 		lock_reply(c, 0);
 		return;
 	}
-	t->waiter_nr++;
+	++*nr;
 	list_init(&w.link);
 	co_waitq_init(&w.news);
-	rc = turn_await(c, &w);
+	rc = watches ? recall_await(c, &w) : turn_await(c, &w);
 	frame->begin_ns = xs_now_ns(c->svc->xs); /* the wait is no latency of the target */
 	lock_reply(c, rc);
 	if (rc == 0 && w.called && !list_empty(&w.link))
 		co_waitq_wait(&w.news, xs_now_ns(c->svc->xs) + TURN_MS * MS);
 	list_del(&w.link);
-	if (w.called)
+	if (w.called && !watches)
 		waiters_call(c->file);
-	t->waiter_nr--;
+	--*nr;
 }

@@ -301,6 +301,88 @@ lock_holder_dies(uint64_t seed)
 	site_close(s);
 }
 
+static const struct dfs_range_lock kept = {.last = INT64_MAX, .exclusive = true, .kept = true};
+
+static void co_fn
+keeper(void *arg)
+{
+	struct actor *a = arg;
+	int rc;
+
+	while ((rc = dfs_lock_watch(a->file, a->session)) == 0)
+		;
+	SC_CHECK(rc == EAGAIN);
+	release(a);
+}
+
+static void co_fn
+recaller(void *arg)
+{
+	struct actor *a = arg;
+	struct dfs_range_lock other;
+	int rc;
+
+	while ((rc = dfs_lock_test(a->file, a->session, &whole, &other)) == EAGAIN) {
+		SC_CHECK(other.kept);
+		OK(dfs_lock_recall(a->file, a->session, &whole));
+	}
+	OK(rc);
+}
+
+/* A kept lock costs next to nothing, outlasts failures and a rename, and comes back at once. */
+static void
+lock_kept(uint64_t seed)
+{
+	struct site *s = site_open(seed, 1);
+
+	OK(dfs_mkdir(actor_use(s, 0)->dfs, NULL, "g", 0755, 0));
+	take(&s->actors[0], kept);
+	sc_spawn(&s->sc, 0, keeper, &s->actors[0]);
+	storm(s);
+	OK(dfs_exchange(actor_use(s, 1)->dfs, NULL, "f", NULL, "g"));
+	SC_CHECK(is_locked(&s->actors[1], &whole));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	s->counted_opc = OPC_OBJ_LOCK;
+	sim_run_for(s->sc.sim, 60 * SC_SEC);
+	SC_CHECK(s->counted_nr <= 6 && s->actors[0].holds);
+	sc_spawn(&s->sc, 1, seed % 2 == 0 ? waiter : recaller, &s->actors[1]);
+	SC_CHECK(sc_join(&s->sc, 90 * SC_MS));
+	site_close(s);
+}
+
+/* A read-only mount gets the kept lock of a dead node. */
+static void
+lock_keeper_dies(uint64_t seed)
+{
+	struct site *s = site_open(seed, 1);
+	struct node *node = node_open(&s->sc, CLIENT_NR);
+	struct actor holder = {.site = s}, reader = {.site = s};
+	const struct dfs_range_lock shared = {.last = 9};
+	daos_handle_t coh;
+	struct process p;
+
+	process_start(&p, node, true);
+	SC_RC(daos_pool_connect("tank", NULL, DAOS_PC_RW, &p.poh, NULL, NULL));
+	actor_mount(&holder, p.poh, &p.coh);
+	take(&holder, kept);
+	actor_abandon(&holder);
+	node_agent_kill(node);
+	process_kill(&p);
+	sc_use(&s->sc, 0);
+	SC_RC(daos_cont_open(s->sc.clients[0].poh, "home", DAOS_COO_RO, &coh, NULL, NULL));
+	OK(dfs_mount(s->sc.clients[0].poh, coh, O_RDONLY, &reader.dfs));
+	OK(dfs_lookup_rel(reader.dfs, NULL, "f", O_RDONLY, &reader.file, NULL, NULL));
+	SC_RC(dc_session_get(coh, &reader.session));
+	sc_spawn(&s->sc, 0, recaller, &reader);
+	SC_CHECK(sc_join(&s->sc, 9 * SC_SEC));
+	sc_use(&s->sc, 0);
+	take(&reader, shared);
+	actor_abandon(&reader);
+	SC_RC(daos_cont_close(coh, NULL));
+	node_close(node);
+	site_close(s);
+}
+
 /* --- orphans --- */
 
 static int
@@ -436,6 +518,8 @@ main(int argc, char **argv)
 	static const struct sc_scene scenes[] = {{"lock_storm", lock_storm},
 						 {"lock_queue", lock_queue},
 						 {"lock_holder_dies", lock_holder_dies},
+						 {"lock_kept", lock_kept},
+						 {"lock_keeper_dies", lock_keeper_dies},
 						 {"orphan_storm", orphan_storm},
 						 {"orphan_cost", orphan_cost},
 						 {NULL, NULL}};
