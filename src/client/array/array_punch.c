@@ -27,6 +27,9 @@ enum {
 	/* More chunks than both of these are listed first, because they may not exist. */
 	BY_NUMBER_MIN = 256,
 	BY_NUMBER_PER_GROUP = 32,
+	/* So are more than these in a hole, which a program may punch again and again. */
+	HOLE_MIN = 8,
+	HOLE_PER_GROUP = 2,
 	LIST_NR = 512,
 	BATCH_NR = 256,
 	/* A writer may change the end without a pause. */
@@ -242,7 +245,10 @@ array_chunks_punch(struct op *op, struct array *array, const struct obj_found *f
 		   uint64_t first, uint64_t last, struct hole_punch *punch)
 {
 	const uint64_t group_nr = op->tx == NULL ? obj_groups_nr(&found->set) : 0;
-	const bool lists = last - first >= MAX(BY_NUMBER_MIN, BY_NUMBER_PER_GROUP * group_nr);
+	const bool lists =
+	    last - first >= MAX(BY_NUMBER_MIN, BY_NUMBER_PER_GROUP * group_nr) ||
+	    (punch != NULL && op->tx == NULL &&
+	     last - first >= MAX(HOLE_MIN, HOLE_PER_GROUP * (group_nr + found->dkey / LIST_NR)));
 	struct chunk_batch b = {op, array, first, last, .punch = punch};
 	CLEANUP(freep)
 	uint64_t *numbers = NULL;

@@ -413,6 +413,7 @@ struct handle {
 	struct dir_name *name; /* by which it was opened, if locks are stored; may be NULL */
 	uint64_t read_ns;
 	uint64_t least_size, least_size_ns; /* of the kernel, at its open or its last write */
+	_Atomic uint32_t check_nr; /* how often the kernel has asked for attributes before a read */
 };
 
 struct cache_entry;

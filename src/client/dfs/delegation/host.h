@@ -72,6 +72,9 @@ bool dfs_data_trust(dfs_obj_t *obj, struct dfs_trust *ret_trust);
 /* Return a number that stays the same while no other client can have changed the file's array. 0:
  * the mount has no read delegation of the file. obtain: ask for one. */
 uint64_t dfs_obj_cover(dfs_obj_t *obj, bool obtain);
+/* Get the delegation of an open file's entry, unless the mount holds its directory. Returns whether
+ * it has either. */
+bool dfs_entry_cover(dfs_obj_t *obj);
 /* Ask for a read delegation that a watch of an open file can use. */
 void dfs_watch_prepare(dfs_obj_t *obj);
 /* Get a delegation for such a watch even if others are changing the file. False: none is to be had.

@@ -38,7 +38,7 @@ item_give(const struct item *item, struct entry_more *more, struct dfs_entry *re
 	return 0;
 }
 
-/* A part has an item only for a subdirectory. */
+/* A part has an item only for a subdirectory or a file, and keeps no file open. */
 static int
 part_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entry *ret_e,
 	  struct probe *probe)
@@ -48,9 +48,12 @@ part_read(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_e
 
 	if (!deleg_holds(r, part))
 		return DELEGS_MISS;
+	item = item_find(r, part, s.key, false);
+	if (s.note != NULL && (s.note->m.flags & NOTE_OPENS) != 0 &&
+	    (item == NULL || !S_ISDIR(item->e.mode)))
+		return DELEGS_MISS;
 	probe->of = part->oid;
 	probe->change_nr = part->change_nr;
-	item = item_find(r, part, s.key, false);
 	if (item == NULL)
 		return DELEGS_MISS;
 	cached_use(r, part);
@@ -170,6 +173,17 @@ lookup(struct delegs *r, struct slot s, struct entry_more *more, struct dfs_entr
 	return rc;
 }
 
+/* The kernel may keep a file's attributes, and does not hear when a library's change ends. */
+static bool
+part_may_have(struct delegs *r, struct slot s, const struct dfs_entry *e)
+{
+	struct cached *dir = cached_find(r, s.oid, false);
+	const struct item *item = dir != NULL ? item_find(r, dir, s.key, false) : NULL;
+
+	return e != NULL &&
+	       (S_ISDIR(e->mode) || (S_ISREG(e->mode) && (item == NULL || item->busy_nr == 0)));
+}
+
 static void
 fill(struct delegs *r, struct slot s, const struct probe *probe, const struct dfs_entry *e,
      const struct entry_more *more)
@@ -186,7 +200,7 @@ fill(struct delegs *r, struct slot s, const struct probe *probe, const struct df
 	object_lock(r, probe->of);
 	c = cached_find(r, probe->of, false);
 	if (c != NULL && c->change_nr == probe->change_nr &&
-	    (!is_part || (e != NULL && S_ISDIR(e->mode) && c->group_nr == group_nr)))
+	    (!is_part || (part_may_have(r, s, e) && c->group_nr == group_nr)))
 		item = item_find(r, c, s.key, true);
 	if (item != NULL) {
 		c->body_credit -= c->body_credit > 0;

@@ -148,8 +148,8 @@ remembered_get(const struct dfs_inode *inode, struct remembered *m)
 	m->measure = inode->measure;
 	m->generation = inode->generation;
 	m->at = root ? AT_NAME : inode->at;
-	named =
-	    !inode->gone && (root || m->at == AT_SIDE || (m->at == AT_NAME && inode->dir != NULL));
+	named = !inode->gone && (root || m->at == AT_SIDE || m->at == AT_ORPHAN ||
+				 (m->at == AT_NAME && inode->dir != NULL));
 	if (named && m->at == AT_NAME) {
 		m->dir = root ? dfs->super_oid : inode->dir->oid;
 		strcpy(m->name, root ? ROOT_NAME : inode->name); /* NOLINT: names are checked */
@@ -178,7 +178,7 @@ file_trust(struct delegs *r, const struct remembered *m, bool measured, struct d
 {
 	const uint64_t generation = home_trust(r, m->e.oid, t);
 
-	return generation != 0 && (m->at != AT_SIDE || m->generation == generation) &&
+	return generation != 0 && (m->at == AT_NAME || m->generation == generation) &&
 	       (!measured || m->measure.generation == generation);
 }
 
@@ -219,9 +219,9 @@ dfs_obj_trust(dfs_obj_t *obj, bool measured, struct dfs_trust *ret_trust)
 		       (e->flags & E_LINK) == 0;
 		object_unlock(r, m.dir);
 	}
-	if (sure && measured && S_ISDIR(m.e.mode))
+	if (sure && measured && S_ISDIR(m.e.mode) && m.at != AT_ORPHAN)
 		sure = dir_trust(r, &m, ret_trust);
-	else if (sure && (measured || m.at == AT_SIDE))
+	else if (sure && (measured || m.at != AT_NAME))
 		sure = S_ISREG(m.e.mode) && file_trust(r, &m, measured, ret_trust);
 	return sure;
 }

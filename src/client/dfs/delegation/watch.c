@@ -3,7 +3,9 @@
  * change. A watch ties the file to the delegation that such a change recalls, and keeps that in
  * use. One WAIT renews all delegations at a target, so a watched file causes no request of its own.
  */
+#include "client/cont/adopt.h"
 #include "client/dfs/delegation/table.h"
+#include "proto/feature.h"
 
 /* What a change of the file's data recalls: its home, or else its entry and its directory. */
 struct cover {
@@ -131,6 +133,26 @@ dfs_watch_obtain(dfs_obj_t *obj, bool in_recall)
 	}
 	inode_put(obj->dfs, cover.dir);
 	return is_held;
+}
+
+bool
+dfs_entry_cover(dfs_obj_t *obj)
+{
+	struct cover cover = {};
+	bool is_named, is_removed, covered;
+
+	inode_lock(obj->inode);
+	is_named = obj->inode->at == AT_NAME && !obj->inode->gone;
+	is_removed = obj->inode->at == AT_ORPHAN && (obj->inode->e.flags & E_LINKABLE) == 0;
+	inode_unlock(obj->inode);
+	if (is_removed) /* the home covers its inode */
+		return dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_10);
+	if (is_named && obj->dfs->delegs != NULL)
+		cover.dir = inode_parent(obj->inode, cover.name);
+	covered = cover.dir != NULL && (cover_is_held(obj->dfs->delegs, &cover) ||
+					deleg_obtain(slot_in(cover.dir, cover.name), WANT_ENTRY));
+	inode_put(obj->dfs, cover.dir);
+	return covered;
 }
 
 bool

@@ -61,12 +61,13 @@ load_stored(struct editor *r)
 	return dfs->helps || file_has_users(dfs, r->inode->oid) ? ESTALE : ENOENT;
 }
 
-/* The delegations of a directory cover the inodes in it, but not one with hard links, nor the data
- * of a small orphan. */
+/* The delegations of a directory cover the inodes in it, but not one with hard links, nor an
+ * orphan. Of a file that has yet to get a name, others cache only the data. */
 static int
 side_prepare(struct editor *r)
 {
-	const bool of_orphan = r->place.at == AT_ORPHAN && wants_body(r);
+	const bool of_orphan =
+	    r->place.at == AT_ORPHAN && (wants_body(r) || (r->ed.e.flags & E_LINKABLE) == 0);
 	int rc = 0;
 
 	if ((r->place.at != AT_SIDE && !of_orphan) || !S_ISREG(r->inode->type))

@@ -346,7 +346,8 @@ side_generation_note(struct dfs_inode *inode, const struct dfs_entry *e,
 		     struct generation_probe probe)
 {
 	inode_lock(inode);
-	if (probe.generation != 0 && inode->at == AT_SIDE && inode->e.serial == e->serial)
+	if (probe.generation != 0 && inode->e.serial == e->serial &&
+	    (inode->at == AT_SIDE || (inode->at == AT_ORPHAN && (e->flags & E_LINKABLE) == 0)))
 		inode->generation = generation_of_locked(inode, probe);
 	inode_unlock(inode);
 }
@@ -422,7 +423,10 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 		 : place_last(dfs, inode, s.p);
 	if (rc != 0)
 		return rc;
-	if (daos_handle_is_inval(th) && s.p->at == AT_SIDE && S_ISREG(inode->type) && !asked.fresh)
+	if (daos_handle_is_inval(th) && S_ISREG(inode->type) && !asked.fresh &&
+	    (s.p->at == AT_SIDE ||
+	     (s.p->at == AT_ORPHAN && dfs->delegs != NULL && asked.opening == NULL &&
+	      dc_cont_has_feature(dfs->coh, FEAT_LEVEL_10))))
 		probe = generation_probe(inode);
 	s.linkable = (inode_entry(inode).flags & E_LINKABLE) != 0;
 	rc = SEARCH_ON;

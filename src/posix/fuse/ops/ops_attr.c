@@ -14,6 +14,7 @@
 
 enum {
 	SETTLED_MS = 100, /* a directory's time stamp covers the changes of its tick */
+	CHECKS_MIN = 4,   /* before the reads of a file are worth the delegation of its entry */
 	LARGE_S = 5,      /* a directory that is too large to count is left alone for this long */
 	STAT_BLOCK_BYTES = 4096,
 };
@@ -263,6 +264,10 @@ size_is_enough(struct handle *h, struct file_state *state)
 	if (!others_may_write(n->vol) || dfs_obj_renew(n->obj) != 0)
 		return false;
 	*state = file_state_known(n, request_began_ns());
+	if (!h->direct && ++h->check_nr >= CHECKS_MIN &&
+	    ((state->known.e.flags & E_SMALL) != 0 || dfs_obj_cover(n->obj, false) != 0) &&
+	    dfs_entry_cover(n->obj))
+		return false; /* the kernel may keep the whole answer */
 	if ((state->known.e.flags & (E_SMALL | E_DELAYED)) != 0)
 		return false;
 	if (dfs_obj_cover(n->obj, true) == 0 && !n->vol->cache.delays_all) {

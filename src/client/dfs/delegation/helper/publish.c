@@ -79,8 +79,8 @@ item_publish(struct delegs *r, struct item *item, daos_obj_id_t dir)
 	uint32_t seq;
 
 	if (r->shared == NULL || item->state != ITEM_PRESENT || item->busy_nr > 0 ||
-	    !deleg_possible(dir) || !slot_is_coverable(dir, item->name) ||
-	    !attrs_get(r->dfs, &item->e, &attrs))
+	    (deleg_is_part(item->of->oid) && !S_ISDIR(item->e.mode)) || !deleg_possible(dir) ||
+	    !slot_is_coverable(dir, item->name) || !attrs_get(r->dfs, &item->e, &attrs))
 		return;
 	atime = (uint64_t)attrs.atime.tv_sec << 32 | attrs.atime_until_s;
 	if (item->shared_seq != 0 && item->shared_atime == atime &&
