@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "client/array/array.h"
+#include "client/array/known_end.h"
 #include "client/event/event.h"
 #include "client/lib/append_hold.h"
 #include "client/lib/for_dfs.h"
@@ -66,7 +67,7 @@ chunk_cells_of(const struct array *array)
 /* Write cells of one chunk. */
 static int co_fn
 chunk_write(struct op *op, struct array *array, uint64_t flags, uint64_t cell,
-	    const struct iovec *iov, uint32_t iov_nr)
+	    const struct iovec *iov, uint32_t iov_nr, struct obj_stored *ret_stored)
 {
 	uint64_t bytes = iov_total(iov, (int)iov_nr), number = cell / chunk_cells_of(array) + 1;
 	daos_recx_t recx = {.rx_idx = cell % chunk_cells_of(array), .rx_nr = bytes};
@@ -79,7 +80,8 @@ chunk_write(struct op *op, struct array *array, uint64_t flags, uint64_t cell,
 			    .iods = &iod,
 			    .sizes = &bytes,
 			    .iov = iov,
-			    .iov_nr = iov_nr};
+			    .iov_nr = iov_nr,
+			    .ret_stored = ret_stored};
 
 	/* Only a condition or a transaction keeps it off the cells of another writer. */
 	INVARIANT(flags != 0 || op->tx != NULL);
@@ -142,7 +144,7 @@ data_write(struct op *op, struct append *a, uint64_t flags, uint64_t cell, uint6
 			     : iov_slice(a->data.iov, (int)a->data.nr, a->done + cell - a->off, len,
 					 iov, (int)a->data.nr);
 
-	return nr < 0 ? nr : chunk_write(op, a->array, flags, cell, iov, (uint32_t)nr);
+	return nr < 0 ? nr : chunk_write(op, a->array, flags, cell, iov, (uint32_t)nr, NULL);
 }
 
 /* As many bytes as one transaction can take. Its list also has keys and checksums. */
@@ -379,6 +381,55 @@ dc_array_append_held(daos_handle_t oh, d_sg_list_t *sgl, struct dc_append_hold *
 	return append_run(oh, sgl, &(struct append){.first_off = ret_off, .hold = hold}, hold);
 }
 
+/* --- appending at a known end --- */
+
+struct known_end {
+	struct array *array;
+	struct sgl_vec data;
+	uint64_t size;
+	struct obj_stored stored;
+};
+
+static int co_fn
+known_end_op(struct op *op, void *arg)
+{
+	struct known_end *k = arg;
+	const uint64_t number = k->size / chunk_cells_of(k->array) + 1;
+	int rc = obj_will_extend(op, k->array->obj, number, number);
+
+	if (rc != 0)
+		return rc;
+	dc_receipt_track(true);
+	rc = chunk_write(op, k->array, OBJ_COND_AT_END, k->size, k->data.iov, k->data.nr,
+			 &k->stored);
+	return rc == -DER_NONEXIST ? -DER_TX_RESTART : rc;
+}
+
+/* An empty chunk would not show that the array has been shortened. */
+int
+dc_array_append_at(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size, daos_epoch_t *ret_epoch)
+{
+	ARRAY_PIN(array, client_default(), oh);
+	struct known_end k = {.array = array, .size = size};
+	const uint64_t bytes = sgl_data_bytes(sgl);
+	int rc = bytes_check(array, true);
+
+	if (rc != 0)
+		return rc;
+	if (!obj_has_append(array->obj) || bytes > UPDATE_BYTES_MAX || size > INT64_MAX - bytes ||
+	    size % chunk_cells_of(array) == 0 ||
+	    bytes > chunk_cells_of(array) - size % chunk_cells_of(array))
+		return -DER_TX_RESTART;
+	sgl_vec_init(&k.data);
+	rc = sgl_to_vec(sgl, false, bytes, &k.data) ?: op_run(NULL, known_end_op, &k, sizeof(k));
+	dc_receipt_track(false);
+	if (rc != 0 && rc != -DER_TX_RESTART)
+		sgl_cut(sgl, 0);
+	sgl_vec_fini(&k.data);
+	*ret_epoch = k.stored.epoch;
+	return rc;
+}
+
 /* --- growing: a zero in the last cell, unless its chunk has that cell or a later one --- */
 
 struct end_args {
@@ -393,7 +444,7 @@ zero_write(struct op *op, const struct end_args *e, uint64_t flags)
 	static const char zero;
 
 	return chunk_write(op, e->array, flags, e->size - 1,
-			   &(struct iovec){.iov_base = (void *)&zero, .iov_len = 1}, 1);
+			   &(struct iovec){.iov_base = (void *)&zero, .iov_len = 1}, 1, NULL);
 }
 
 static int co_fn

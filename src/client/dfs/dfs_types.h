@@ -270,6 +270,7 @@ struct dfs_open {
 	_Atomic bool paged;         /* another mount may have the page delegation */
 	_Atomic bool kept;          /* it has had an open delegation since it had a name */
 	_Atomic bool lent;          /* other processes write under that write delegation */
+	_Atomic bool appended; /* the mount has appended to it, and nobody else was writing it */
 	bool at_home_asked;
 	bool named_though_freed; /* its home has allowed a removal that has not taken place */
 	_Atomic bool resumed;    /* counted in dfs.resumed_nr */
@@ -319,9 +320,12 @@ struct dfs_inode {
 	_Atomic uint8_t series_credit; /* of a directory: core/series.c */
 	_Atomic uint8_t grown_nr;      /* of a directory: names/dir_grow.c */
 	_Atomic bool should_widen;
+	bool was_appended;                 /* struct dfs_open has had that flag */
 	struct dir_layout *_Atomic layout; /* counted; NULL unless it is a widened directory */
-	uint64_t stored_ns;                /* when e was stored here */
-	uint64_t sure_ns;                  /* when it last had a name for certain; 0: not known */
+	/* As in struct dfs_open, if the write delegation has outlasted the close: */
+	uint64_t write_ns, marks_met;
+	uint64_t stored_ns;  /* when e was stored here */
+	uint64_t sure_ns;    /* when it last had a name for certain; 0: not known */
 	uint64_t strayed_ns; /* when it was found with another name, owner or mode than expected */
 	union {
 		struct dfs_open *open; /* regular files; NULL while closed */

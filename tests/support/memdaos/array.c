@@ -1,5 +1,6 @@
 /* Arrays of the double. */
 #include "client/array/dense.h"
+#include "client/array/known_end.h"
 #include "client/array/merge.h"
 #include "client/lib/for_dfs.h"
 #include "memdaos_internal.h"
@@ -274,6 +275,13 @@ end_change(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size,
 	} while (rc == -DER_TX_RESTART && (rc = daos_tx_restart(th, NULL)) == 0);
 	daos_tx_close(th, NULL);
 	return rc;
+}
+
+/* The double has no delegations, so nobody knows an end. */
+int
+dc_array_append_at(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size, daos_epoch_t *ret_epoch)
+{
+	return -DER_TX_RESTART;
 }
 
 int

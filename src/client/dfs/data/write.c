@@ -4,6 +4,8 @@
  */
 #include <daos/common.h>
 
+#include "client/array/known_end.h"
+#include "client/dfs/attr/attr.h"
 #include "client/dfs/core/layout.h"
 #include "client/dfs/core/series.h"
 #include "client/dfs/data/abandon.h"
@@ -289,13 +291,66 @@ name_check_tx(daos_handle_t th, void *arg)
 	return daos_errno2der(rc == 0 && e.nlink == 0 ? ENOENT : rc);
 }
 
+/* Get the file's measure if the read delegation vouches for it. */
+static bool
+measure_trusted(struct dfs_inode *inode, struct generation_probe probe, struct measure *ret_m)
+{
+	bool trusted;
+
+	inode_lock(inode);
+	*ret_m = inode->measure;
+	trusted = ret_m->generation != 0 && ret_m->generation == generation_of_locked(inode, probe);
+	inode_unlock(inode);
+	return trusted;
+}
+
+/* A mount with the file's read delegation knows the end, and needs no lock because every other
+ * writer recalls that first. EDIT_ARRAY: nothing was appended. */
+static int
+append_alone(struct appending *a, struct dfs_inode *inode, daos_handle_t oh)
+{
+	enum { RECORDS_PER_CHUNK_MIN = 8 }; /* the record that begins a chunk needs the lock */
+	const daos_size_t chunk_bytes = chunk_for_new(a->dfs, NULL, inode_entry(inode).chunk_size);
+	struct generation_probe probe = {};
+	struct measure m;
+	int rc;
+
+	if (a->named == NULL && a->hold == NULL && a->range.rg_len > 0 && inode->delay == NULL)
+		probe = generation_probe(inode);
+	if (probe.generation == 0 || inode->open->lent)
+		return EDIT_ARRAY;
+	if (!measure_trusted(inode, probe, &m) &&
+	    (a->range.rg_len > chunk_bytes / RECORDS_PER_CHUNK_MIN ||
+	     inode_measure(a->dfs, inode) != 0 || !measure_trusted(inode, probe, &m)))
+		return EDIT_ARRAY;
+	*a->off = a->range.rg_idx = m.size;
+	rc = dc_array_append_at(oh, a->sgl, m.size, &m.changed);
+	if (rc == -DER_TX_RESTART)
+		return EDIT_ARRAY;
+	if (rc == 0)
+		series_written(inode, &a->iod);
+	rc = array_written(a->dfs, inode, oh, &a->iod, daos_der2errno(rc));
+	if (rc != 0)
+		return rc;
+	inode->open->appended = true;
+	m.size += a->range.rg_len;
+	m.asked_ns = mono_ns();
+	probe.change_nr++; /* for this very change */
+	inode_lock(inode);
+	m.generation = generation_of_locked(inode, probe);
+	if (m.generation != 0 && m.changed != 0 && !inode->gone)
+		inode->measure = m;
+	inode_unlock(inode);
+	return 0;
+}
+
 static int
 append_array(struct appending *a, struct dfs_inode *inode)
 {
 	daos_handle_t oh;
 	int rc = write_prepare(a->dfs, inode, &oh);
 
-	if (rc != 0)
+	if (rc != 0 || (rc = append_alone(a, inode, oh)) != EDIT_ARRAY)
 		return rc;
 	rc = a->hold != NULL
 		 ? dc_array_append_held(oh, a->sgl, a->hold, a->off)
@@ -348,13 +403,16 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 			      .iod = {.arr_nr = 1, .arr_rgs = &a.range},
 			      .off = ret_off,
 			      .hold = hold};
+	uint64_t until_ns;
 	int rc = obj->is_open ? access_check(a.dfs, obj, E_IMMUTABLE) : writable(a.dfs);
 
 	if (rc == 0)
 		rc = file_enter(a.dfs, obj->inode, false);
 	if (rc != 0)
 		return rc;
-	rc = append_array(&a, obj->inode);
+	/* A sole appender takes no lock, so only the write delegation keeps that off. */
+	rc = write_refresh(a.dfs, obj->inode, &until_ns) ?: append_array(&a, obj->inode);
+	hold->until_ns = min(hold->until_ns, until_ns);
 	file_leave(a.dfs, obj->inode, false);
 	return rc;
 }

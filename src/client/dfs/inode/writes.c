@@ -11,6 +11,7 @@
 #include "client/dfs/inode/orphan.h"
 
 enum {
+	FRESH_NS = DELEG_WRITE_MS * 100000ULL,
 	RENEW_NS = DELEG_WRITE_MS * 600000ULL,
 	VALID_NS = LEASE_VALID_NS(DELEG_WRITE_MS),
 };
@@ -81,7 +82,26 @@ write_is_covered(dfs_t *dfs, const struct dfs_inode *inode)
 int
 write_begin(dfs_t *dfs, struct dfs_inode *inode)
 {
+	struct dfs_open *o = inode->open;
+
+	inode_lock(inode);
+	if (inode->write_ns != 0 && o->write_ns == 0) {
+		o->writing.user = dfs_user(dfs);
+		o->marks_met = inode->marks_met;
+		o->write_ns = inode->write_ns;
+	}
+	inode->write_ns = 0;
+	inode_unlock(inode);
 	return write_is_covered(dfs, inode) ? 0 : write_renew(dfs, inode, 0);
+}
+
+int
+write_refresh(dfs_t *dfs, struct dfs_inode *inode, uint64_t *ret_until_ns)
+{
+	const int rc = is_younger(dfs, inode, FRESH_NS) ? 0 : write_renew(dfs, inode, 0);
+
+	*ret_until_ns = inode->open->write_ns + VALID_NS;
+	return rc;
 }
 
 int
@@ -145,6 +165,7 @@ dfs_obj_tell(dfs_obj_t *obj, uint64_t off, uint64_t end)
 	return rc;
 }
 
+/* A program that opens its log for each line needs the delegation again, so that only expires. */
 void
 write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 {
@@ -153,7 +174,12 @@ write_close(dfs_t *dfs, struct dfs_inode *inode, bool later)
 
 	inode_lock(inode);
 	if (o->open_nr == 1 && o->write_ns != 0) {
-		g = o->writing;
+		inode->marks_met = o->marks_met;
+		if (o->appended && inode->was_appended && !o->paged)
+			inode->write_ns = o->write_ns;
+		else
+			g = o->writing;
+		inode->was_appended = o->appended;
 		o->writing.grant = 0;
 		o->write_ns = 0;
 	}
