@@ -92,7 +92,8 @@ file_settle(dfs_t *dfs, struct dfs_inode *inode)
 	/* Whoever makes the file longer than a cell stores the time. */
 	if (!exported && shows_array_time(inode) && o->written_end <= cell_bytes) {
 		needed = false;
-	} else if (exported || shows_array_time(inode)) {
+	} else if (exported ||
+		   (shows_array_time(inode) && !series_is_outgrown(dfs, o->written_end))) {
 		rc = inode_refresh(dfs, inode, NULL);
 		inode_stat(dfs, inode, &st);
 		s.own = wrote_ns != 0;

@@ -13,6 +13,7 @@
 #include "client/dfs/core/idmap.h"
 #include "client/dfs/inode/guard.h"
 #include "client/dfs/inode/holes.h"
+#include "client/dfs/core/series.h"
 #include "client/dfs/core/snapshots.h"
 #include "client/dfs/stream/buffered.h"
 #include "client/dfs/stream/stat_ahead.h"
@@ -96,7 +97,7 @@ void
 inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 {
 	const struct dfs_open *o;
-	uint64_t wrote_ns = 0;
+	uint64_t wrote_ns = 0, written_end = 0;
 	struct dfs_entry e;
 	struct measure m;
 
@@ -104,13 +105,17 @@ inode_stat(dfs_t *dfs, struct dfs_inode *inode, struct stat *ret_st)
 	e = inode->e;
 	m = inode->measure;
 	o = S_ISREG(inode->type) ? inode->open : NULL;
-	if (o != NULL && (e.flags & (E_SMALL | E_ARRAY_TIME)) == 0 && file_settles(&e))
+	if (o != NULL && (e.flags & E_SMALL) == 0 && file_settles(&e)) {
 		wrote_ns = atomic_load(&o->wrote_ns);
+		written_end = o->written_end;
+	}
 	if (inode->gone)
 		e.nlink = 0;
 	if (inode->gone && o != NULL && o->copy_serial != 0)
 		e.body_len = o->copy_len;
 	inode_unlock(inode);
+	if (wrote_ns != 0 && (e.flags & E_ARRAY_TIME) != 0 && !series_is_outgrown(dfs, written_end))
+		wrote_ns = 0;
 	/* As in file_settle(), a time that another client has set since then prevails. */
 	if ((e.flags & E_SETTLED) != 0 && time_after(e.ctime, time_of_ns(wrote_ns)))
 		wrote_ns = 0;

@@ -55,6 +55,12 @@ series_flags(const dfs_t *dfs, const struct dfs_entry *e)
 		   : 0;
 }
 
+bool
+series_is_outgrown(const dfs_t *dfs, uint64_t written_end)
+{
+	return written_end > dc_cont_placement(dfs->coh).cell_bytes + 1;
+}
+
 void
 series_reached(struct dfs_inode *inode, uint64_t end)
 {

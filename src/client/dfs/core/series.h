@@ -22,4 +22,8 @@ void series_written(struct dfs_inode *inode, const daos_array_iod_t *iod);
  * of the next files. */
 bool series_closed_locked(struct dfs_inode *inode);
 
+/* Has this mount written beyond the first cell of a file with E_ARRAY_TIME? Its close then stores
+ * the time. An end of one byte more only says that a library has written somewhere. */
+bool series_is_outgrown(const dfs_t *dfs, uint64_t written_end);
+
 #endif
