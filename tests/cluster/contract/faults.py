@@ -13,6 +13,7 @@ import time
 from typing import Any
 
 from client import Client
+from keepers import absent_keepers
 from killed import killed_writers
 from nodes import dead_nodes, fenced_nodes
 from races import Violation
@@ -265,4 +266,4 @@ def full_pool(site, histories, random):
 
 
 FAULTS = {fault.__name__: fault for fault in (killed_mount, snapshot, killed_engines, full_quota, paused_mount, restarted_engine, full_pool,
-                                              killed_writers, missed_restart, dead_nodes, fenced_nodes)}
+                                              killed_writers, missed_restart, dead_nodes, fenced_nodes, absent_keepers)}

@@ -53,13 +53,14 @@ def run_turn(pids):
 
 
 class Node:
-    def __init__(self, site, mode):
+    def __init__(self, site, mode, name=None):
         self.site, self.mode, self.jobs = site, mode, []
-        self.directory = f"{site.scratch}/node-{mode}"
+        name = name or f"node-{mode}"
+        self.directory = f"{site.scratch}/{name}"
         self.environment = {"DAOS_AGENT_DRPC_DIR": self.directory}
         os.makedirs(self.directory, exist_ok=True)
         self.start_agent()
-        self.mount = site.mount(f"node-{mode}/mount", site.options.container, f"--write-behind={mode}", environment=self.environment)
+        self.mount = site.mount(f"{name}/mount", site.options.container, f"--write-behind={mode}", environment=self.environment)
 
     def start_agent(self):
         path = f"{self.directory}/daos_agent.sock"

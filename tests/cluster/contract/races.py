@@ -5,6 +5,7 @@ import fcntl
 import os
 import random
 import signal
+import struct
 import threading
 import time
 
@@ -15,6 +16,7 @@ VERSION_NR, RECORD_NR, RECORD_BYTES = 6, 8, 700
 READ_PAUSE_S = 0.002
 REWRITE_NR = 100
 STREAM_NR, STREAM_BYTES = 72, 47008
+LONE_PATHS, LOG_BYTES = ["/a", "/b", "/c", "/d"], 65536
 
 
 class Violation(Exception):
@@ -128,6 +130,19 @@ class Parts:
             os.pwrite(fd, bytes([os.pread(fd, 1, 0)[0] + 1]), 0)
             getattr(fcntl, lock)(fd, fcntl.LOCK_UN)
 
+    def lock_often(self, fd: int, lock: str, exclusive: bool, holds: bool, stopped: list[int]) -> None:
+        """The mount then keeps the lock. The processes stop at once, before it can store anything else."""
+        for operation in ([fcntl.LOCK_EX if exclusive else fcntl.LOCK_SH, fcntl.LOCK_UN] * 4)[:8 - holds]:
+            getattr(fcntl, lock)(fd, operation)
+        for pid in stopped:
+            os.kill(pid, signal.SIGSTOP)
+
+    def lock_try(self, fd: int, lock: str, exclusive: bool) -> None:
+        getattr(fcntl, lock)(fd, (fcntl.LOCK_EX if exclusive else fcntl.LOCK_SH) | fcntl.LOCK_NB)
+
+    def lock_found(self, fd: int) -> int:
+        return struct.unpack_from("h", fcntl.fcntl(fd, fcntl.F_GETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0)))[0]
+
     def count_in_mapping(self, mapping, lock, way):
         data = self.held[mapping].bytes
         for _ in range(RECORD_NR):
@@ -238,6 +253,8 @@ class Race:
     def prepare(self):
         self.expect(None, self.first, "mkdir", "/")
         self.expect(None, self.first, "zeros", "/file", self.size)
+        for path in LONE_PATHS if self.kind in ("kept_locks", "sole_appends") else []:
+            self.expect(None, self.first, "zeros", path, LOG_BYTES if self.kind == "sole_appends" else self.size)
 
     def run(self):
         for path in ["/file", "/new"] * (0 if self.kind in STREAMS else 2):
@@ -375,6 +392,56 @@ class Race:
             if any(first != last for first, last in pairs or []):
                 raise Violation(f"{client.name} read {pairs} under a shared {lock}")
 
+    def kept_locks(self) -> None:
+        """A client locks a file several times. Other mounts then meet its lock only if it still holds that."""
+        for path in LONE_PATHS:
+            keeper, lock, holds = self.random.choice(self.clients), self.random.choice(["flock", "lockf"]), self.random.random() < 0.5
+            other = self.random.choice([client for client in self.clients if client.mount is not keeper.mount])
+            exclusive = {client: (client in self.writers or lock == "flock") and self.random.random() < 0.7 for client in (keeper, other)}
+            for client in keeper, other:
+                self.expect(None, client, "open", "#lock", path, "RDWR" if client in self.writers else "RDONLY")
+            self.expect(None, keeper, "lock_often", "#lock", lock, exclusive[keeper], holds, [])
+            if self.random.random() < 0.3:
+                self.expect(None, self.first, "rename", path, path + ".moved")
+            if lock == "lockf" and self.random.random() < 0.5:
+                held = fcntl.F_WRLCK if exclusive[keeper] else fcntl.F_RDLCK
+                self.expect(held if holds else fcntl.F_UNLCK, other, "lock_found", "#lock")
+            refused = holds and any(exclusive.values())
+            self.expect("EAGAIN" if refused else None, other, "lock_try", "#lock", lock, exclusive[other])
+            if not holds:
+                self.expect("EAGAIN" if any(exclusive.values()) else None, keeper, "lock_try", "#lock", lock, exclusive[keeper])
+            for client in keeper, other:
+                self.expect(None, client, "close", "#lock")
+
+    def sole_appends(self) -> None:
+        """A client appends alone, another one moves the end, and the next record follows that."""
+        for path in LONE_PATHS:
+            appender, other = self.random.sample(self.writers, 2)
+            data = bytes(LOG_BYTES)
+            far = os.stat(other.mount.path + self.top + path).st_blksize + self.random.randrange(LOG_BYTES)
+            self.expect(None, appender, "open", "#log", path, "WRONLY|APPEND")
+            for n in range(6):
+                if n == 3:
+                    size = self.random.choice([far, far, len(data) + RECORD_BYTES, len(data) - RECORD_BYTES, 0])
+                    self.expect(None, other, "open", "#end", path, "WRONLY")
+                    if size > len(data) and self.random.random() < 0.5:
+                        self.expect(1, other, "pwrite", "#end", size - 1, 1, n)
+                        data = data.ljust(size - 1, b"\0") + pattern(1, n)
+                    else:
+                        self.expect(None, other, "truncate", "#end", size)
+                        data = data[:size].ljust(size, b"\0")
+                    self.expect(None, other, "close", "#end")
+                self.expect(RECORD_BYTES, appender, "write", "#log", RECORD_BYTES, n)
+                data += pattern(RECORD_BYTES, n)
+                if self.random.random() < 0.4:
+                    self.expect(None, appender, "close", "#log")
+                    self.expect(None, appender, "open", "#log", path, "WRONLY|APPEND")
+            self.expect(None, appender, "close", "#log")
+            for client in appender, self.random.choice(self.clients):
+                self.expect(None, client, "open", "#all", path, "RDONLY")
+                self.expect(data, client, "raw", "#all")
+                self.expect(None, client, "close", "#all")
+
     def copies(self):
         """A file that is being rewritten shows no zeros."""
         writer, done_path = self.random.choice(self.site.clients), self.site.scratch + self.top
@@ -413,7 +480,7 @@ STREAMS = {f"{fate}_{role}": (path, role != "reader", number)
            for fate, number in (("killed", signal.SIGKILL), ("stopped", signal.SIGSTOP))
            for role, path in (("creator", "/new"), ("writer", "/file"), ("reader", "/file"))}
 ORDERS = {"orders": (orders.PAIRS, 20), "data_orders": (orders.DATA_PAIRS, 10)}  # the pairs of calls, and how many to draw
-READINGS = ["pairs", "copies"]
+READINGS = ["pairs", "copies", "kept_locks", "sole_appends"]
 KINDS = [*REGISTER_KINDS, *CONTESTS, *READINGS, *ORDERS, "appends", "counter", "mapped_counter", "neighbours", *STREAMS]
 # These are chosen by name only.
 ORDERS |= {"all_orders": (orders.PAIRS, len(orders.PAIRS)), "all_data_orders": (orders.DATA_PAIRS, 4 * len(orders.DATA_PAIRS))}

@@ -4,6 +4,7 @@
 
 default_tests contract_holds
 full_tests contract_whole_round contract_with_write_behind contract_with_faults contract_of_streams contract_of_killed_writers contract_of_orders
+full_tests contract_of_keepers
 long_tests contract_at_length
 
 setup() {
@@ -12,7 +13,7 @@ setup() {
 	no_rebuilds
 }
 
-contract_holds() { check_contract brief --lanes 3 --histories 8 --jobs 3 --races data replaced create rename appends counter mapped_counter pairs data_orders; }
+contract_holds() { check_contract brief --lanes 3 --histories 8 --jobs 3 --races data replaced create rename appends counter mapped_counter pairs kept_locks sole_appends data_orders; }
 
 contract_whole_round() { check_contract plain; }
 
@@ -28,6 +29,8 @@ contract_of_streams() {
 }
 
 contract_of_killed_writers() { check_contract killed --lanes 1 --histories 1 --jobs 0 --races --faults killed_writers; }
+
+contract_of_keepers() { check_contract keepers --lanes 1 --histories 1 --jobs 0 --races kept_locks sole_appends --faults absent_keepers; }
 
 contract_of_orders() { check_contract orders --lanes 2 --histories 2 --jobs 0 --races all_orders all_data_orders; }
 

@@ -108,6 +108,7 @@ struct share {
 	bool locks;
 	size_t off, len, piece; /* without a lock */
 	bool is_wanted;         /* the partner has yet to do its part */
+	bool user_locks;        /* the user has yet to take its turns */
 	bool has_failed;        /* under the lock */
 	bool is_synced;         /* the user has stored the file's delayed changes */
 	int rc;                 /* of the partner */

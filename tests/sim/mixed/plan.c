@@ -68,6 +68,8 @@ static const struct {
     [WITH_USER_QUOTAS] = {"user-quotas", 40, .needs = FEATURE(WITH_QUOTAS)},
     [WITH_ATTRIBUTES] = {"attributes", 35},
     [WITH_DIFFERENCES] = {"differences", 70, .needs = FEATURE(WITH_SNAPSHOTS)},
+    [WITH_KEPT_LOCKS] = {"kept-locks", 75, .needs = FEATURE(WITH_LOCKS)},
+    [WITH_APPENDS] = {"appends", 60},
 };
 
 static uint64_t

@@ -56,6 +56,8 @@ enum plan_feature {
 	WITH_USER_QUOTAS,
 	WITH_ATTRIBUTES,
 	WITH_DIFFERENCES,
+	WITH_KEPT_LOCKS,
+	WITH_APPENDS,
 	WITH_NR,
 };
 #define FEATURE(feature) (1ull << (feature))
@@ -83,7 +85,8 @@ plan_has(const struct plan *plan, enum plan_feature feature)
 static inline bool
 plan_shares(const struct plan *plan)
 {
-	return plan_has(plan, WITH_SHARING) || plan_has(plan, WITH_LOCKS);
+	return plan_has(plan, WITH_SHARING) || plan_has(plan, WITH_LOCKS) ||
+	       plan_has(plan, WITH_APPENDS);
 }
 
 /* Draw the plan of conf->seed. conf->with, conf->without and conf->faults change it, and leave the

@@ -1,14 +1,18 @@
 /*
  * Two nodes change one file at the same time: the user who holds its name, and the partner. They
- * either write alternate pieces of a range without a lock, or append records under one. Both build
+ * either write alternate pieces of a range without a lock, or append records under one, or the
+ * partner moves the end between the user's appends. Both build
  * the expected file in the user's `next`, so all other checks cover the result.
  */
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/cont/adopt.h"
 #include "mixed.h"
+#include "proto/feature.h"
 
 enum { LOOK_MS = 10, PIECES_MAX = 8, TURNS_MAX = 3, RECORD_BYTES = 9000, HOLD_MS = 40 };
+enum { LINE_BYTES = 500 };
 
 /* --- without a lock --- */
 
@@ -27,18 +31,46 @@ pieces_write(struct share *s, dfs_obj_t *obj, bool is_partner)
 struct turn {
 	struct actor *actor;
 	dfs_obj_t *obj;
+	uint64_t session;
+	bool keeps; /* the lock, until the other node wants it */
 };
 
 static int
-lock_set(dfs_obj_t *obj, uint64_t session, bool takes, uint32_t waited_ms)
+lock_set(const struct turn *t, bool takes, uint32_t waited_ms)
 {
-	static const struct dfs_range_lock whole = {.last = UINT64_MAX, .exclusive = true};
-	const int rc = dfs_locks_set(obj, &(struct dfs_locks){session, &whole, takes},
-				     takes ? &whole : NULL, NULL);
+	const struct dfs_range_lock whole = {
+	    .last = UINT64_MAX, .exclusive = true, .kept = t->keeps};
+	struct dfs_range_lock other = {};
+	const int rc = dfs_locks_set(t->obj, &(struct dfs_locks){t->session, &whole, takes},
+				     takes ? &whole : NULL, &other);
 
-	if (rc == EAGAIN && dfs_lock_wait(obj, session, &whole, waited_ms) != 0)
+	if (rc == EAGAIN && (other.kept && roll(t->actor->mx, 2) == 0
+				 ? dfs_lock_recall(t->obj, t->session, &whole)
+				 : dfs_lock_wait(t->obj, t->session, &whole, waited_ms)) != 0)
 		dc_sleep(LOOK_MS * SC_MS);
 	return rc;
+}
+
+/* One part waits for the recall. The other ends that wait if no recall can come any more. */
+static int
+keep_part(void *arg, uint32_t i)
+{
+	struct turn *t = arg;
+	struct mixed *mx = t->actor->mx;
+	const bool *is_wanted =
+	    t->actor->role == PARTNER ? &mx->share.user_locks : &mx->share.is_wanted;
+	int rc = 0;
+
+	while (i == 0 && t->keeps && rc == 0)
+		rc = dfs_lock_watch(t->obj, t->session);
+	while (i == 1 && t->keeps && *is_wanted && mx->dead == NULL)
+		dc_sleep(LOOK_MS * SC_MS);
+	if (rc == EAGAIN)
+		took_effect(mx, WITH_KEPT_LOCKS);
+	if (i == 1 && t->keeps)
+		dc_job_cancel(dc_job_self(), true);
+	t->keeps = false;
+	return 0;
 }
 
 /* The holder of a lock sees all that the earlier ones have written. */
@@ -73,16 +105,19 @@ turn_take(struct actor *a, dfs_obj_t *obj)
 	const daos_handle_t coh = a->host.process.coh;
 	const uint64_t begin_ns = now_of(a->mx);
 	struct share *s = &a->mx->share;
-	uint64_t session;
+	struct turn t = {.actor = a,
+			 .obj = obj,
+			 .keeps = plan_has(&a->mx->plan, WITH_KEPT_LOCKS) &&
+				  dc_cont_has_feature(coh, FEAT_LEVEL_10) && roll(a->mx, 4) != 0};
 	int rc;
 
 	do {
 		call_check_time(a->mx, begin_ns, "lock");
-		rc = dc_session_get(coh, &session);
+		rc = dc_session_get(coh, &t.session);
 		if (rc == -DER_AGAIN)
 			dc_sleep(LOOK_MS * SC_MS);
 		else if (rc == 0)
-			rc = lock_set(obj, session, true, (now_of(a->mx) - begin_ns) / SC_MS);
+			rc = lock_set(&t, true, (now_of(a->mx) - begin_ns) / SC_MS);
 	} while (rc == -DER_AGAIN || rc == EAGAIN);
 	if (rc == 0 && s->holder != NULL) {
 		reasons_check_outage(a->mx, s->holder->locked_ns, "two nodes hold one lock");
@@ -91,12 +126,16 @@ turn_take(struct actor *a, dfs_obj_t *obj)
 	if (rc == 0) {
 		s->holder = a;
 		a->locked_ns = now_of(a->mx);
-		rc = dc_session_run(session, record_append, &(struct turn){a, obj});
+		rc = dc_session_run(t.session, record_append, &t);
 		s->has_failed |= rc != 0;
 		s->holder = s->holder == a ? NULL : s->holder;
-		rc = lock_set(obj, session, false, 0) ?: rc;
+		if (rc == 0 && t.keeps) {
+			dc_together(2, keep_part, &t);
+			dc_job_cancel(dc_job_self(), false);
+		}
+		rc = lock_set(&t, false, 0) ?: rc;
 	}
-	if (rc == 0 || rc == EDQUOT || rc == ENOSPC || !dc_session_ended(coh, session, true))
+	if (rc == 0 || rc == EDQUOT || rc == ENOSPC || !dc_session_ended(coh, t.session, true))
 		return rc;
 	reasons_check_outage(a->mx, a->locked_ns, "a lock is lost");
 	a->locked_ns = now_of(a->mx);
@@ -113,6 +152,62 @@ records_append(struct actor *a, dfs_obj_t *obj)
 	     nr > 0 && !a->mx->share.has_failed && rc == 0; nr--)
 		rc = turn_take(a, obj);
 	return rc ?: a->mx->share.has_failed ? ENOLCK : 0;
+}
+
+/* --- appends --- */
+
+static int
+lines_append(struct actor *a, dfs_obj_t *obj)
+{
+	struct file *f = &a->next;
+	int rc = 0;
+
+	for (uint64_t nr = 2 + roll(a->mx, TURNS_MAX);
+	     rc == 0 && nr > 0 && f->size + LINE_BYTES <= FILE_BYTES; nr--) {
+		const size_t off = f->size, len = 1 + roll(a->mx, LINE_BYTES);
+		daos_off_t got;
+
+		bytes_draw(a->mx, f, off, len);
+		version_add(a->mx, f);
+		rc = dfs_append(
+		    obj->dfs, obj,
+		    &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &(d_iov_t){f->data + off, len, len}},
+		    &got);
+		if (rc == 0 && got != off && a->host.loss_nr == a->known_loss_nr)
+			mixed_fail(a->mx, "user %d appends at %lu instead of %zu", a->role, got,
+				   off);
+		if (obj->inode->open->appended)
+			took_effect(a->mx, WITH_APPENDS);
+	}
+	return rc ?: dfs_obj_sync(obj);
+}
+
+/* The partner writes one piece, which may leave the end of the last chunk as it is. */
+static int
+change_appended(struct actor *a, dfs_obj_t *obj, uint32_t name)
+{
+	struct mixed *mx = a->mx;
+	struct share *s = &mx->share;
+	struct file *f = &a->next;
+	size_t off;
+	int rc;
+
+	*s = (struct share){.user = a, .name = name, .is_synced = true};
+	trace_note(&mx->st, "user %d appends to %lx.%lx", a->role, obj->oid.hi, obj->oid.lo);
+	rc = dfs_delay_flush(obj, DFS_FLUSH_END) ?: dfs_obj_sync(obj) ?: lines_append(a, obj);
+	if (rc == 0 && !mx->stop && f->size + LINE_BYTES < FILE_BYTES) {
+		off = f->size + roll(mx, 2) * roll(mx, FILE_BYTES - LINE_BYTES - f->size);
+		s->piece = 1 + roll(mx, MIN(off, LINE_BYTES));
+		s->off = off - s->piece;
+		s->len = 2 * s->piece;
+		bytes_draw(mx, f, off, s->piece);
+		version_add(mx, f);
+		for (s->is_wanted = true; s->is_wanted;)
+			dc_sleep(SC_MS);
+		rc = s->rc ?: lines_append(a, obj);
+	}
+	s->user = NULL;
+	return dfs_obj_sync(a->host.dfs->root) ?: rc;
 }
 
 /* --- the two sides --- */
@@ -175,7 +270,11 @@ change_shared(struct actor *a, dfs_obj_t *obj, uint32_t name)
 			   (!plan_has(&mx->plan, WITH_SHARING) || roll(mx, 2) == 0);
 	int rc = 0;
 
-	*s = (struct share){.user = a, .name = name, .locks = locks};
+	if (plan_has(&mx->plan, WITH_APPENDS) && a->role == DELAYING_USER && roll(mx, 3) != 0)
+		return change_appended(a, obj, name);
+	if (!plan_has(&mx->plan, WITH_SHARING) && !plan_has(&mx->plan, WITH_LOCKS))
+		return 0;
+	*s = (struct share){.user = a, .name = name, .locks = locks, .user_locks = locks};
 	trace_note(&mx->st, "user %d shares %lx.%lx %s a lock", a->role, obj->oid.hi, obj->oid.lo,
 		   locks ? "under" : "without");
 	took_effect(mx, locks ? WITH_LOCKS : WITH_SHARING);
@@ -193,6 +292,7 @@ change_shared(struct actor *a, dfs_obj_t *obj, uint32_t name)
 	s->is_synced = true;
 	if (rc == 0)
 		rc = locks ? records_append(a, obj) : pieces_write(s, obj, false);
+	s->user_locks = false;
 	while (s->is_wanted)
 		dc_sleep(SC_MS);
 	rc = rc == 0 || (rc == ENOLCK && s->rc != 0) ? s->rc : rc;

@@ -194,7 +194,9 @@ step_change(struct actor *a, uint32_t name, uint32_t other)
 		return !a->mx->files[name].exists && is_refusal(a->mx, rc) ? 0 : rc;
 	a->mx->files[name].mtime_ns = 0;
 	a->next = a->mx->files[name];
-	if (kind == 5 && share_is_possible(a))
+	if ((kind == 5 ||
+	     (kind > 7 && a->role == DELAYING_USER && plan_has(&a->mx->plan, WITH_APPENDS))) &&
+	    share_is_possible(a))
 		rc = change_shared(a, obj, name);
 	else
 		rc = (kind == 0   ? change_size

@@ -1,0 +1,107 @@
+# shellcheck shell=bash
+# What a program costs that is alone with its file, in requests. contract/ tests what other nodes see meanwhile.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+full_tests alone_locks alone_appends alone_reads alone_closes alone_punches
+
+setup() {
+	qs --ranks 3 --size 2GiB --no-copy
+	eventually has_replicas 3
+	mkdir -p "$work/other"
+	dfuse -m "$work/other" --pool tank --cont home
+}
+
+requests() { metric daos_engine_requests_total 'kind=client'; }
+kernel_requests() { daos -j filesystem query "$mnt" | grep -o '"calls": *[0-9]\+' | awk -F: '{ sum += $2 } END { print sum }'; }
+costs() { # [meter=METER] costs MOST COMMAND...
+	local before nr
+	before=$(${meter:-requests})
+	"${@:2}" || return
+	nr=$(($(${meter:-requests}) - before))
+	echo "${*:2}: $nr requests"
+	[ "$before" -gt 0 ] && [ "$nr" -le "$1" ]
+}
+
+queries() {
+	python3 -c 'import sqlite3, sys
+db = sqlite3.connect(sys.argv[1], isolation_level=None)
+db.execute("create table if not exists t(a)")
+for _ in range(300):
+    db.execute("select count(*) from t").fetchall()' "$1"
+}
+lock_files() { for _ in $(seq 100); do flock "$1" true; done; }
+
+alone_locks() {
+	eventually costs 30 queries "$mnt/db"
+	touch "$mnt/lock"
+	eventually costs 30 lock_files "$mnt/lock"
+	flock -n other/lock true
+}
+
+lines_kept_open() { for n in $(seq 100); do echo "line $n"; done >>"$1"; }
+lines_reopened() { for n in $(seq 100); do echo "line $n" >>"$1"; done; }
+
+alone_appends() { # a replicated file shows the epoch of its last write as its time
+	local log
+	mkdir "$mnt"/{coded,replicated}
+	daos filesystem set-attr --path="$mnt/replicated" --oclass=RP_2G1
+	for log in {coded,replicated}/{1000000,30000000}; do
+		head -c "${log#*/}" /dev/zero >"$mnt/$log"
+		eventually costs 130 lines_kept_open "$mnt/$log"
+		eventually costs 400 lines_reopened "$mnt/$log"
+		[ "$(stat -c '%s %b %y' "$mnt/$log")" = "$(stat -c '%s %b %y' "other/$log")" ]
+		tail -n 100 "other/$log" | cmp - <(seq -f 'line %g' 100)
+	done
+}
+
+rereads() { python3 -c 'import os
+for _ in range(2000):
+    assert len(os.pread(3, 4096, 0)) == 4096'; }
+beside_changes() { # the other mount keeps the directory from being cached
+	while [ ! -e enough ]; do
+		touch other/job/log
+		rm other/job/log
+		sleep 0.2
+	done
+}
+
+alone_reads() { # also after another node has renamed or removed the file, whose changes still show at once
+	local size change changer
+	mkdir other/job
+	beside_changes &
+	changer=$!
+	for size in 8192 1000000; do
+		head -c "$size" /dev/zero >other/job/input
+		exec 3<"$mnt/job/input" 4<other/job/input
+		for change in true 'mv other/job/input other/job/moved' 'rm other/job/moved'; do
+			$change
+			meter=kernel_requests eventually costs 150 rereads
+			chmod 600 /proc/self/fd/4
+			[ "$(stat -L -c %a /proc/self/fd/3)" = 600 ]
+			chmod 644 /proc/self/fd/4
+		done
+		exec 3<&- 4<&-
+	done
+	touch enough
+	wait "$changer"
+}
+
+reads() { metric daos_engine_requests_total 'obj_(fetch|query_key)'; }
+series() { python3 -c 'import os, tempfile, sys
+os.chdir(tempfile.mkdtemp(dir=sys.argv[1]))
+for n in range(60):
+    with open(str(n), "wb", 0) as file:
+        file.write(bytes(900000 if n % 2 else 40000))' "$mnt"; }
+
+alone_closes() { meter=reads eventually costs 10 series; } # also of a file that outgrows its series
+
+alone_punches() { # a program that trims its log punches from the beginning each time
+	local mib
+	for mib in 100 3000; do
+		truncate -s "$((mib + 8))M" "$mnt/trimmed$mib"
+		dd if=/dev/urandom of="$mnt/trimmed$mib" bs=1M seek="$mib" count=8 conv=notrunc status=none
+		costs 30 fallocate --punch-hole -o 0 -l "$((mib + 4))M" "$mnt/trimmed$mib"
+		cmp -i "${mib}M:0" -n 4M "other/trimmed$mib" /dev/zero
+		not cmp -s -i "$((mib + 4))M:0" -n 4M "other/trimmed$mib" /dev/zero
+	done
+}
