@@ -311,6 +311,8 @@ const char *name_fold(const char *name, char ret[FOLDED_SIZE]);
 void dir_mode_note(struct copy_dir *dir);
 /* Remove the temporary files that earlier runs have left in dir->dst. */
 void dir_sweep(struct copy *c, const struct copy_dir *dir);
+/* Before dir->dst gets files, shut out those whom its source shuts out. */
+void dir_narrow(struct copy *c, const struct copy_dir *dir);
 /* Create dir->dst, or open the directory that has the name. */
 int dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir);
 int dir_attrs_copy(struct copy *c, const struct copy_dir *dir, const struct stat *st);

@@ -306,6 +306,8 @@ run_place(struct run *r)
 	rc = r->restores ? restored_dir_place(r) : dir_place(r);
 	if (rc == 0)
 		top_claim(r);
+	if (rc == 0 && r->top_is_copy)
+		dir_narrow(&r->copy, &r->top.dir);
 	return rc;
 }
 

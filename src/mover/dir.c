@@ -227,6 +227,38 @@ dir_mode_note(struct copy_dir *dir)
 			    : 0;
 }
 
+/* Does an existing directory keep its owner and ACL, and an existing top also its mode? */
+static bool
+spares_dirs(const struct copy *c)
+{
+	return c->mode == COPY_FROM_BACKUP || c->mode == COPY_FROM_SNAPSHOT;
+}
+
+/* No entry of an ACL counts while the group has no rights. dir_attrs_copy() reports failures. */
+void
+dir_narrow(struct copy *c, const struct copy_dir *dir)
+{
+	struct stat src, now, wanted;
+	const struct attr_pair p = {c, dir, "", &src, &dir->src, &dir->dst, .unknown = FS_MODE};
+	mode_t closed = S_IRWXG | S_IRWXO;
+	bool keeps_owner;
+
+	if (dir->is_new || dir->unknown != 0 || copy_is_dry(c) || !fs_can(c->dst_fs).renames ||
+	    (spares_dirs(c) && dir->path[0] == '\0') || fs_stat(&dir->src, NULL, &src) != 0 ||
+	    fs_stat(&dir->dst, NULL, &now) != 0)
+		return;
+	owner_restore(c, dir->owner, &src);
+	wanted = attrs_wanted(&p);
+	keeps_owner = spares_dirs(c) || attrs_match(&p, &now);
+	if (spares_dirs(c) || (keeps_owner && xattrs_compare(&p, now.st_mode, ACL_ACCESS) == 0))
+		closed &= ~wanted.st_mode;
+	wanted.st_mode = now.st_mode & ~closed;
+	if (wanted.st_mode != now.st_mode)
+		(void)fs_set_attr(&dir->dst, NULL, &wanted, FS_MODE);
+	if (!keeps_owner)
+		(void)fs_set_attr(&dir->dst, NULL, &wanted, FS_OWNER);
+}
+
 int
 dir_make(struct copy *c, const struct fs_node *parent, const char *name, struct copy_dir *dir)
 {
@@ -269,8 +301,7 @@ access_limit(const struct attr_pair *p, struct stat *wanted)
 	struct stat now;
 	bool is_same;
 
-	if (had == 0 || dir->unknown != 0 ||
-	    (p->copy->mode != COPY_FROM_BACKUP && p->copy->mode != COPY_FROM_SNAPSHOT))
+	if (had == 0 || dir->unknown != 0 || !spares_dirs(p->copy))
 		return true;
 	owners.unknown = FS_MODE;
 	is_same = fs_stat(&dir->dst, NULL, &now) == 0 && attrs_match(&owners, &now) &&

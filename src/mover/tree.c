@@ -402,6 +402,7 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 		dir_destroy(dir);
 		return;
 	}
+	dir_narrow(t->copy, &dir->pair);
 	if (copy_backs_up(t->copy) && !copy_is_dry(t->copy) && copy_has_part(t->copy, e->st.st_ino))
 		dir_record(t->copy, &dir->pair, &dir->st);
 	parent->ref_nr++;

@@ -354,6 +354,24 @@ dir_prepare_in_lane(void *arg, uint32_t lane, uint64_t idx)
 	return 0;
 }
 
+/* Only a backup that others may enter needs this. */
+static int
+dir_narrow_in_lane(void *arg, uint32_t lane, uint64_t idx)
+{
+	const struct steps *s = arg;
+	const struct dfs_change *c = s->v[idx].change;
+	struct cursor at = {0};
+	CLEANUP(freep)
+	char *inside = NULL;
+
+	if (S_ISDIR(c->type) &&
+	    (c->attrs || change_replaces(&s->b->diff, c - s->b->diff.changes)) &&
+	    asprintf(&inside, "%s/", c->path) > 0 && cursor_seek(s->b, &at, inside) == 0)
+		dir_narrow(&s->b->copy, &at.dir);
+	cursor_close(&at);
+	return 0;
+}
+
 /* A name depends only on the directories above it, so the changes go level by level. */
 int
 shape_attach(struct backup *b)
@@ -382,6 +400,8 @@ shape_attach(struct backup *b)
 		if (!v[i].done)
 			rc = name_settle(b, v[i].change);
 	}
+	if (rc == 0 && b->copy.top_mode != 0 && backup_renames(b))
+		lanes_run(nr, FS_LANE_NR, dir_narrow_in_lane, &(struct steps){.b = b, .v = v});
 	free(v);
 	return rc;
 }

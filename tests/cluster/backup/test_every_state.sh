@@ -277,7 +277,7 @@ copies_are_faithful() {
 }
 
 access_never_widens() {
-	local dir pid
+	local change dir pid
 	mkdir -p split ram listed/d{1..9}
 	echo same >split/a
 	ln split/a split/b
@@ -314,6 +314,26 @@ access_never_widens() {
 	kill -CONT $pid || true
 	wait $pid
 	for dir in listed.copy/*; do [[ ! -e $dir/secret || $(stat -c %a "$dir") = 700 ]]; done
+
+	mounted tank early
+	for change in 'chmod 700' 'setfacl -x u:4001' 'chgrp 4002'; do # before the first new file arrives
+		rm -rf early/dir early.copy early.backup
+		mkdir -m 755 early/dir
+		setfacl -m u:4001:rx early/dir
+		daos filesystem copy --src early/. --dst early.copy
+		backup early early.backup
+		chmod 755 early.backup
+		$change early/dir
+		touch early/dir/{1..40}
+		daos filesystem copy --src early/. --dst early.copy --part 1/2
+		backup early early.backup --part 1/2
+		[ "$(stat -c %a early.{copy,backup}/dir | xargs)" = "700 700" ]
+		daos filesystem copy --src early/. --dst early.copy --part 2/2
+		backup early early.backup --part 2/2
+		equal early/dir early.copy/dir
+		equal early/dir early.backup/dir
+	done
+	unmount "$work/early"
 
 	user_mounted own
 	in_dir "$home1" 'mkdir -m 755 own.backup; mkdir own/dir; touch own/file
