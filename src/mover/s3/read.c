@@ -335,6 +335,9 @@ bucket_read(const struct fs_node *file, struct fs_range range)
 	rc = s3_request_run(file->fs->s3, &r);
 	if (rc == 0 && r.status != 206 && range.off != 0)
 		rc = EPROTO;
+	if (rc == 0 && n->head.etag[0] != '\0' && r.head.etag[0] != '\0' &&
+	    !equal(r.head.etag, n->head.etag))
+		rc = ESTALE; /* not every server heeds If-Match */
 	s3_request_fini(&r);
 	return rc == 0 && r.received_bytes < range.len ? ENODATA : rc;
 }

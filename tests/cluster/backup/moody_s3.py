@@ -11,6 +11,7 @@ those that have failed on purpose. While the bucket has the key "full", it refus
 While it has the key "sealed", it refuses to read the state of a backup. Storing the key "archived" archives the manifests
 that the bucket has. While it has the key "slow", it takes 50 uploads a second, and refuses a session token that is a past time.
 While it has the key "forgetful", the answer to a completed upload is lost.
+Reads ignore If-Match, and an object whose key ends with "replaced" turns to upper case when a read begins inside it.
 """
 import hashlib
 import json
@@ -148,6 +149,8 @@ def answer(method, objects, key, query, headers, body):
         return error(400, "KMS.DisabledException")
     if key in archived and method == "GET":
         return error(403, "InvalidObjectState")
+    if key.endswith("replaced") and not headers.get("range", "bytes=0-").startswith("bytes=0-"):
+        objects[key] = objects[key][0].upper(), objects[key][1]
     data, meta = objects[key]
     meta = {**meta, "ETag": etag(data), "Last-Modified": "Mon, 01 Jun 2020 00:00:00 GMT"}
     if objects is buckets["versioned"]:

@@ -99,6 +99,10 @@ changed_object_comes_in() { # its size and the time in its metadata stay the sam
 		getfattr -n user.daos-copy.etag "$to/file"
 		[ "$(stat -c '%a %Y' "$to/file")" = "444 1500000000" ]
 	done
+	head -c 9M /dev/zero | tr '\0' a >replaced
+	copy replaced s3://public/replaced
+	copy s3://public/replaced replaced.copy
+	tr a A <replaced | cmp - replaced.copy
 }
 
 hidden_keys_on_minio() { # it lists nothing below a key that was an object's
