@@ -1,8 +1,10 @@
 /* A walk over the destination that looks up each of its entries in the snapshot. */
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "mover/backup/backup.h"
+#include "mover/public_api.h"
 
 enum verdict {
 	LEFT_ALONE,
@@ -67,30 +69,49 @@ sum_get(struct backup *b, const struct fs_node *dir, const char *name, uint64_t 
 	return rc;
 }
 
+static bool
+begins_with(struct backup *b, const struct fs_node *dir, const char *name, off_t size, uint64_t sum)
+{
+	uint64_t found;
+
+	return sum_get(b, dir, name, (uint64_t)size, &found) == 0 && found == sum;
+}
+
 /* Can the source's entry be read, and does it equal its copy or was it changed on purpose? A server
- * whose older data serves in place of a lost one can have given any file old and new parts. */
+ * whose older data serves in place of a lost one can have given any file old and new parts. A job
+ * may have made a lost file anew, so the data of the copy must begin a newer file, or be in the
+ * base.
+ */
 static bool
 has_survived(struct backup *b, const struct fs_level *l, const char *name)
 {
 	struct timespec unsure = {0};
+	scoped_node base = {0};
 	uint64_t ours = 0;
 	struct stat is, was;
 	struct record r;
+	bool is_newer;
 
 	if (fs_stat(&l->twin, name, &is) != 0 || fs_stat(&l->dir, name, &was) != 0 ||
 	    (S_ISREG(is.st_mode) && sum_get(b, &l->twin, name, (uint64_t)is.st_size, &ours) != 0))
 		return false;
 	if (b->losses.older_to != 0)
 		daos_hlc2timespec(b->losses.older_to, &unsure);
-	if (!looks_copied(l->dir.fs, &is, &was) && time_ns(is.st_mtim) > time_ns(was.st_mtim) &&
-	    time_ns(is.st_mtim) > time_ns(unsure)) /* a program may have made a lost name anew */
-		return is.st_size > 0 || was.st_size == 0;
-	if (!S_ISREG(is.st_mode) || !S_ISREG(was.st_mode) || is.st_size != was.st_size)
-		return looks_copied(l->dir.fs, &is, &was);
-	return ((b->old_manifest != NULL &&
-		 manifest_find(b->old_manifest, dir_id_of(l->twin.obj->oid), name, &r)) ||
-		sum_get(b, &l->dir, name, (uint64_t)was.st_size, &r.sum) == 0) &&
-	       r.sum == ours;
+	is_newer = !looks_copied(l->dir.fs, &is, &was) &&
+		   time_ns(is.st_mtim) > MAX(time_ns(was.st_mtim), time_ns(unsure));
+	if (!S_ISREG(was.st_mode))
+		return is_newer || looks_copied(l->dir.fs, &is, &was);
+	if ((b->old_manifest == NULL ||
+	     !manifest_find(b->old_manifest, dir_id_of(l->twin.obj->oid), name, &r)) &&
+	    sum_get(b, &l->dir, name, (uint64_t)was.st_size, &r.sum) != 0)
+		return false;
+	if (S_ISREG(is.st_mode) && is.st_size == was.st_size && ours == r.sum)
+		return true;
+	return is_newer && ((S_ISREG(is.st_mode) && is.st_size > was.st_size &&
+			     begins_with(b, &l->twin, name, was.st_size, r.sum)) ||
+			    (b->old_top.fs != NULL &&
+			     fs_open_below(&b->old_top, l->path, strlen(l->path), &base) == 0 &&
+			     begins_with(b, &base, name, was.st_size, r.sum)));
 }
 
 /* Where the destination ignores case, the snapshot tells how a name is spelled. */
@@ -209,5 +230,9 @@ tidy_list_lost(struct backup *b)
 	if (fs_open_below(&b->dst_top, path, strlen(path), &moved) == 0 &&
 	    fs_is_empty(&moved, &is_empty) == 0 && !is_empty)
 		copy_finding(&b->copy, "unknown", "", path);
+	b->old_fs = (struct fs){.ops = &fs_container_ops, .epoch = b->state.base};
+	if (b->state.base != 0 && container_mount(b->src.t.poh, b->src.t.coh, O_RDONLY,
+						  b->state.base, &b->old_fs.dfs) == 0)
+		(void)fs_open_path(&b->old_fs, b->src.path, &b->old_top);
 	return tidy_run(&(struct tidy){.b = b, .purpose = TIDY_LIST_LOST});
 }

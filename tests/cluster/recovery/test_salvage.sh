@@ -67,11 +67,16 @@ lost_root() {
 	daos filesystem copy --src backup --dst daos://root/c
 	mounted copies_found 16
 	touch empty
+	cat data data >appended
 	daos filesystem copy --src empty --dst daos://root/c/d8/f
-	fails_with 'last good copies of 1 entries' daos filesystem backup daos://root/c backup
+	cp large anew
+	daos filesystem copy --src anew --dst daos://root/c/d7/f
+	fails_with 'last good copies of 2 entries' daos filesystem backup daos://root/c backup
 	daos filesystem copy --src backup --dst daos://root/c --replace-newer
+	daos filesystem copy --src appended --dst daos://root/c/d6/f
 	daos filesystem backup daos://root/c backup
 	cmp data backup/d8/f
+	cmp appended backup/d6/f
 }
 
 lost_superblock() {
