@@ -66,21 +66,26 @@ beside_changes() { # the other mount keeps the directory from being cached
 }
 
 alone_reads() { # also after another node has renamed or removed the file, whose changes still show at once
-	local size change changer
+	local size change changer fd
+	local -A mine theirs
 	mkdir other/job
+	for size in 8192 1000000; do head -c "$size" /dev/zero >"other/job/$size"; done
+	sleep 9 # a descriptor is cached only if it is opened under a delegation
+	ls -l "$mnt/job"
+	for size in 8192 1000000; do
+		exec {fd}<"$mnt/job/$size" && mine[$size]=$fd
+		exec {fd}<"other/job/$size" && theirs[$size]=$fd
+	done
 	beside_changes &
 	changer=$!
 	for size in 8192 1000000; do
-		head -c "$size" /dev/zero >other/job/input
-		exec 3<"$mnt/job/input" 4<other/job/input
-		for change in true 'mv other/job/input other/job/moved' 'rm other/job/moved'; do
+		for change in 'touch other/job/new' "mv other/job/$size other/job/moved" 'rm other/job/moved'; do
 			$change
-			meter=kernel_requests eventually costs 150 rereads
-			chmod 600 /proc/self/fd/4
-			[ "$(stat -L -c %a /proc/self/fd/3)" = 600 ]
-			chmod 644 /proc/self/fd/4
+			meter=kernel_requests eventually costs 150 rereads 3<&"${mine[$size]}"
+			chmod 600 "/proc/self/fd/${theirs[$size]}"
+			[ "$(stat -L -c %a "/proc/self/fd/${mine[$size]}")" = 600 ]
+			chmod 644 "/proc/self/fd/${theirs[$size]}"
 		done
-		exec 3<&- 4<&-
 	done
 	touch enough
 	wait "$changer"
