@@ -345,6 +345,7 @@ struct node {
 			uint8_t made_nr; /* files that were made in a row, the last at made_ns */
 			uint64_t made_ns;
 			uint64_t batch_ns; /* when a name last got the time of a batch, or 0 */
+			_Atomic fuse_ino_t lost_from; /* with name_lost: the former parent */
 		};
 	};
 };

@@ -32,6 +32,8 @@ name_note_lost(const struct node *dir, const char *name)
 	struct node *n;
 
 	while ((n = node_by_name(dir, name)) != NULL) {
+		if (S_ISDIR(n->mode))
+			n->lost_from = node_id(dir);
 		n->name_lost = true;
 		node_named(n, NULL, NULL);
 		node_forget(n, 1);
@@ -48,6 +50,8 @@ has_new_name(struct node *n, const struct node *dir, uint64_t hash)
 	is_new = n->name_hash != 0 ? n->name_hash != hash : n->name_lost;
 	if (S_ISDIR(n->mode) && n->dir_name != NULL)
 		is_new &= same_oid(n->dir_name->parent, dir->obj->oid);
+	else if (S_ISDIR(n->mode) && n->name_lost)
+		is_new &= n->lost_from == node_id(dir);
 	node_unlock(n);
 	return is_new && n->cleared_name != hash;
 }
