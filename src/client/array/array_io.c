@@ -17,6 +17,7 @@
 #include "client/array/array_io.h"
 #include "client/array/dense.h"
 #include "client/array/order.h"
+#include "client/core/launch.h"
 #include "client/event/event.h"
 #include "client/lib/writes.h"
 #include "base/cleanup.h"
@@ -479,9 +480,11 @@ run_send(void *arg, uint32_t i)
 
 	if (req_follows(io, req))
 		return 0;
-	do
+	do {
+		if (io->unsent_nr > 0 && --io->unsent_nr == 0)
+			io->launch->data = req->written ? OP_DATA_GONE : OP_DATA_NEXT;
 		rc = req->written ? 0 : chunk_do(io, req);
-	while (rc == 0 && req_follows(io, ++req));
+	} while (rc == 0 && req_follows(io, ++req));
 	return rc;
 }
 
@@ -524,6 +527,19 @@ followers_left(const struct array_io *io)
 	return nr;
 }
 
+/* After its launch, only a poll would send the pieces that wait for others. */
+static void
+launch_prolong(struct array_io *io)
+{
+	struct op *whole = io->op->whole ?: io->op;
+
+	if (whole->data == OP_DATA_NEXT && followers_left(io) > 0 && op_is_alone(whole)) {
+		whole->data = OP_DATA_LATER;
+		io->launch = whole;
+		io->unsent_nr = io->req_nr;
+	}
+}
+
 /*
  * Two kinds of pieces need no order:
  *	- Overwrites, which only a chunk's leader can tell. All pieces go at once, until a leader
@@ -539,8 +555,11 @@ writes_send(struct array_io *io)
 	const bool is_long = followers_left(io) + 1 >= LONG_REQ_NR;
 	const bool tries =
 	    io->undoable && !atomic_load(&io->array->extends) && (!is_long || stream_end != 0);
-	int rc = tries ? op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io) : 0;
+	int rc;
 
+	if (!tries || !atomic_load(&io->array->overwrites))
+		launch_prolong(io);
+	rc = tries ? op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io) : 0;
 	if (rc == -DER_NONEXIST)
 		rc = 0;
 	if (rc == 0 && followers_left(io) + 1 >= LONG_REQ_NR &&
@@ -548,8 +567,10 @@ writes_send(struct array_io *io)
 		rc = op_for_each(2, 2, measuring_send, io);
 	if (rc == 0)
 		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, run_send, io);
-	if (rc == 0)
+	if (rc == 0) {
 		atomic_store(&io->array->extends, req_has_extended(last));
+		atomic_store(&io->array->overwrites, !req_has_extended(last));
+	}
 	if (rc == 0 && is_long)
 		atomic_store(&io->array->stream_end, req_has_extended(last) && req_follows(io, last)
 							 ? req_end(last)

@@ -57,10 +57,12 @@ struct array_io {
 	struct array *array;
 	uint64_t chunk_cells;
 	struct array_io_args *args;
-	uint64_t cells; /* from here on the ranges mean nothing */
-	bool undoable;  /* a write of several requests */
-	bool in_order;  /* none of them extends the array before the one that it continues */
-	uint64_t size;  /* in_order: the array had so many cells when the write began, or more */
+	uint64_t cells;    /* from here on the ranges mean nothing */
+	bool undoable;     /* a write of several requests */
+	bool in_order;     /* none of them extends the array before the one that it continues */
+	uint64_t size;     /* in_order: the array had so many cells when the write began, or more */
+	struct op *launch; /* the operation, if its launch waits for the last request */
+	uint32_t unsent_nr; /* of the requests that it waits for */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;

@@ -57,6 +57,33 @@ write_file(dfs_t *dfs, const char *mount, int write_nr, size_t len, size_t strid
 	assert(dfs_release(file) == 0 && daos_eq_destroy(eq, 0) == 0);
 }
 
+/* The later writes need no requests before their data, and are too short to be pulled. */
+static void
+extend_file(dfs_t *dfs, const char *mount)
+{
+	enum { CHUNK = 4096, LEN = 5 * CHUNK + 100 };
+	d_iov_t iov = {data, LEN, LEN};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	daos_event_t event, *ev;
+	char path[4096];
+	daos_handle_t eq;
+	dfs_obj_t *file;
+
+	snprintf(path, sizeof(path), "%s/extended", mount);
+	puts("extended");
+	assert(daos_eq_create(&eq) == 0 && daos_event_init(&event, eq, NULL) == 0);
+	assert(dfs_open(dfs, NULL, "extended", S_IFREG | 0644, O_RDWR | O_CREAT, 0, CHUNK, NULL,
+			&file) == 0);
+	for (int nr = 1; nr <= WRITE_NR; nr++) {
+		assert(dfs_write(dfs, file, &sgl, (nr - 1) * LEN, &event) == 0);
+		for (int i = 0; !has_arrived(path, nr, LEN, LEN); i++)
+			assert(i < LOOK_MAX && usleep(10000) == 0);
+		assert(daos_eq_poll(eq, 1, DAOS_EQ_WAIT, 1, &ev) == 1 && ev->ev_error == 0);
+	}
+	assert(daos_event_fini(&event) == 0);
+	assert(dfs_release(file) == 0 && daos_eq_destroy(eq, 0) == 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -70,5 +97,6 @@ main(int argc, char **argv)
 	write_file(dfs, argv[3], WRITE_NR, 4096, 1 << 20);
 	write_file(dfs, argv[3], 1, 100000, 0); /* the servers pull these */
 	write_file(dfs, argv[3], 1, BYTES_MAX, 0);
+	extend_file(dfs, argv[3]);
 	return dfs_disconnect(dfs) != 0 || dfs_fini() != 0;
 }
