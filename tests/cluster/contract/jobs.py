@@ -4,10 +4,11 @@ import time
 from typing import Any, Iterator, Optional
 
 from calls import PROGRAMS, Mapping, Program, contents, with_file
-from turns import OPEN_FLAGS, REST, Author, History
+from turns import OPEN_FLAGS, REST, SMALL_SIZES, Author, History
 
 LOCK, LOCK_WAYS = "/lock", ["flock", "lockf", "flock+close", "lockf+close"]
 CHANGE_DATA = {"write", "install", "pwrite", "punch", "truncate", "utime", "store_locked"}
+CHANGE_ENTRY = {"rename", "rename_noreplace", "exchange", "link", "unlink", "chmod", "chgrp", "setxattr", "removexattr"}
 BUSY_MAX_S = 20  # after the end of a program; that of a killed mount counts as running for seven seconds
 
 Steps = Iterator[tuple]
@@ -65,9 +66,13 @@ class JobHistory(History):
 
     def step(self, client: int, name: str, *args: Any) -> None:
         step_nr = len(self.steps)
+        # A small file loses its pages with the delegation of its entry, because a write may follow at once.
+        files = args[:2 if name in ("rename", "rename_noreplace", "exchange") else 1] if name in CHANGE_ENTRY else ()
+        recalled = {self.inode(file) for file in files if (self.size(file) or 0) <= SMALL_SIZES[-1]}
         super().step(client, name, *args)
         if len(self.steps) == step_nr:
             return
+        self.loaded = {mapping for mapping in self.loaded if self.inode(mapping) not in recalled}
         if name == "execute":
             self.executed.add(self.inode(args[1]))
         if name == "store_locked":  # a local file system notices only the first store into a clean page
@@ -155,7 +160,7 @@ class JobAuthor(Author):
         yield from self.release([mapping[:2] for mapping in mappings])
 
     def cache_burst(self) -> Steps:
-        """Clients map a file, and keep its pages while its neighbours, names and modes change."""
+        """Clients map a file, and keep its pages while its neighbours change. A large one also keeps them while its names and modes do."""
         path, other, log, mappings = self.path(), self.path(), self.path(), []
         yield self.client(), "unlink", path
         for file in path, log:

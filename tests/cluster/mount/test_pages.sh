@@ -11,7 +11,7 @@ default_tests lock_orders_other_mappings lock_gives_mappings_their_size running_
 default_tests lock_gives_unread_mappings_their_size open_files_cost_locks_no_request
 full_tests unchanged_pages_stay reader_mapping_follows uncached_mapping_follows turns_beside_dirty_pages rewritten_file_is_not_sparse
 full_tests scattered_changes_beside_writer successor_keeps_dirty_pages punch_beside_mapping mapping_without_descriptor
-full_tests moved_directory_beside_renames pages_stay_after_own_change mappings_follow_a_moved_file
+full_tests moved_directory_beside_renames pages_stay_after_own_change mappings_follow_a_moved_file first_msyncs_meet
 full_tests new_executables_ask_no_home closed_lock_flushes_once executable_input_stays_cached lock_orders_mappings_with_cache_times
 full_tests mapping_beyond_the_hashes writes_run_in_parallel delegation_decides_caching stalled_write lockers_after_truncation
 
@@ -38,6 +38,7 @@ mappings_follow_a_writer() {
 	LD_PRELOAD=$prefix/lib64/libioil.so pages
 }
 mappings_follow_a_moved_file() { pages; }
+first_msyncs_meet() { pages; }
 successor_keeps_dirty_pages() { pages; }
 punch_beside_mapping() { pages; }
 mapping_without_descriptor() { pages; }

@@ -103,21 +103,50 @@ def mappings_follow_a_writer() -> None:
 
 
 def mappings_follow_a_moved_file() -> None:
-    """The same holds for a small file that has left its entry, before the first load or after it."""
-    moves = {"unlink": os.unlink, "rename": lambda path: os.rename(path, f"{path}.new"),
-             "link": lambda path: os.link(path, f"{path}.new")}
-    for (name, move), loads_first in itertools.product(moves.items(), (False, True)):
-        suffix = f".{name}.{loads_first}"
-        other = opened(f"{there}{suffix}", os.O_WRONLY)
+    """The same holds for a small file whose entry either node has just changed, before the first load or after it."""
+    changes = {"unlink": os.unlink, "rename": lambda path: os.rename(path, f"{path}.new"),
+               "link": lambda path: os.link(path, f"{path}.new"), "chmod": lambda path: os.chmod(path, 0o600),
+               "utime": os.utime, "setxattr": lambda path: os.setxattr(path, "user.a", b"1")}
+    for index, (name, top, flags, loads_first) in enumerate(
+            itertools.product(changes, (there, here), (os.O_RDONLY, os.O_RDWR), (False, True, True))):
+        other = opened(f"{there}.{index}", os.O_WRONLY)
         os.pwrite(other, b"a" * 5000, 0)
-        mapping = mmap.mmap(os.open(f"{here}{suffix}", os.O_RDONLY), 0, prot=mmap.PROT_READ)
+        mapping = mmap.mmap(os.open(f"{here}.{index}", flags), 0, prot=mmap.PROT_READ)
         assert not loads_first or mapping[:1] == b"a"
-        move(f"{there}{suffix}")
-        if loads_first:
-            time.sleep(1)  # the mount has to find the file again, and its timer would take 3 s
+        changes[name](f"{top}.{index}")
         for byte in b"b", b"c", b"d":
             os.pwrite(other, byte, 0)
-            assert mapping[:1] == byte, (suffix, byte)
+            assert mapping[:1] == byte, (name, top, flags, loads_first, byte)
+
+
+def first_msyncs_meet() -> None:
+    """Two nodes store a small file at once. They see each other's bytes, and do not wait until a lease ends."""
+    context = multiprocessing.get_context("fork")
+    barrier, rounds, lease_s = context.Barrier(2, timeout=60), [100, 16384, 32768] * 3, 3
+
+    def store(top: Path, own: int) -> None:
+        lapse_nr = 0
+        for index, size in enumerate(rounds):
+            mapping = mmap.mmap(os.open(f"{top}.{index}", os.O_RDWR), 0)
+            assert mapping[:] == b"0" * size
+            barrier.wait()
+            for page in range(0, size, mmap.PAGESIZE):
+                mapping[page + own] = ord("1")
+            barrier.wait()
+            began = time.monotonic()
+            mapping.flush()
+            lapse_nr += time.monotonic() - began > lease_s - 1
+            barrier.wait()
+            assert all(mapping[page:page + 3] == b"110" for page in range(0, size, mmap.PAGESIZE)), size
+        assert lapse_nr <= 1, lapse_nr  # a busy machine may stall once
+
+    for index, size in enumerate(rounds):
+        Path(f"{there}.{index}").write_bytes(b"0" * size)
+    other = context.Process(target=store, args=(there, 1), daemon=True)
+    other.start()
+    store(here, 0)
+    other.join()
+    assert other.exitcode == 0
 
 
 def uncached_mapping_follows():
@@ -620,6 +649,8 @@ def unchanged_pages_stay():
     for step in append, lock, rename, link, lock, absence, lock, restart, lock:
         step()
         time.sleep(2)
+        if step in (rename, link):  # a small file loses its pages with the delegation of its entry
+            assert ctypes.string_at(addresses["small"], 9000) == b"a" * 9000
         for name, (size, _) in kinds.items():
             assert os.read(opened(here / name, os.O_RDONLY), 1) == b"a"
             assert is_resident(addresses[name], size), (step.__name__, name)

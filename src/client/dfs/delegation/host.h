@@ -16,6 +16,8 @@ struct dfs_watch {
 	enum { WATCHES_ENTRY, WATCHES_HOME, WATCHES_PAGES } kind;
 	/* After its end: what dfs_watch_obtain() gets until this time continues it. */
 	uint64_t until_ns;
+	/* After its end: another client is about to change the entry, or one in its directory. */
+	bool is_entry_changing;
 };
 
 struct dfs_host {

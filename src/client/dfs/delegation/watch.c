@@ -243,7 +243,10 @@ watches_end(struct delegs *r, struct cached *c, struct recalled_files files, uin
 			continue;
 		list_del(&watch->link);
 		watch->until_ns = until_ns;
-		r->ops->watch_ended(r->host, watch, (watch->file & files.changing) != 0);
+		watch->is_entry_changing = watch->kind == WATCHES_ENTRY && files.changing != 0;
+		r->ops->watch_ended(r->host, watch,
+				    watch->is_entry_changing ? files.changing == UINT64_MAX
+							     : (watch->file & files.changing) != 0);
 	}
 }
 

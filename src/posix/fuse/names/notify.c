@@ -178,7 +178,8 @@ enqueue_until(struct notifier *t, struct notice *notice, uint64_t until_ns, stru
 			     until_ns > now_ns ? MIN(until_ns - now_ns, pause_ns) : 1) != 0)
 			request_insist();
 		now_ns = dfuse_now_ns();
-		over = wait.stops != NULL && *sender != 0 && wait.stops(wait.arg);
+		over = wait.stops != NULL && *sender != 0 && wait.stops(wait.arg) &&
+		       !own_thread_may_run(t->d, *sender);
 		pthread_mutex_lock(&t->lock);
 		over |= wait.done || serve_ending(t->d) || now_ns >= until_ns;
 		if (over && !wait.done)

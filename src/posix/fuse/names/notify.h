@@ -57,8 +57,8 @@ void notify_pages(struct node *n, fuse_req_t req);
  * pages in it. A len of 0 means all. The caller's request may hold the kernel's lock of the file.
  */
 int notify_range(struct node *n, off_t off, off_t len);
-/* The same, but once a thread has begun to send it, wait only until stops(arg). EAGAIN: the thread
- * goes on. */
+/* The same, but once the thread that sends it is blocked, wait only until stops(arg). EAGAIN: the
+ * thread goes on. */
 int notify_range_unless(struct node *n, off_t off, off_t len, bool (*stops)(void *arg), void *arg);
 /* In a job: raise the size that the kernel has of an open file. No page changes. */
 int notify_size(struct node *n, uint64_t size, _Atomic pid_t *ret_sender);

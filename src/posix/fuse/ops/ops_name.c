@@ -348,6 +348,7 @@ op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const char *newnam
 	}
 	dir_changed(dir, 0);
 	node_changed(n);
+	mapping_moved(n);
 	node_ref(n);
 	setting = size_set_begin(n);
 	reply_entry(req, dir, newname, n, NULL);
@@ -523,6 +524,7 @@ name_gone(struct node *n)
 		return;
 	node_named(n, NULL, NULL);
 	node_changed(n);
+	mapping_moved(n);
 	if (n->opened != NULL || S_ISDIR(n->mode))
 		node_attrs_drop(n); /* the delegation of its directory no longer vouches for them */
 	node_forget(n, 1);
@@ -580,6 +582,7 @@ name_arrived(struct node *dir, const char *name, const struct dfs_entry *e)
 		return;
 	node_named(n, dir, name);
 	node_changed(n);
+	mapping_moved(n);
 	node_attrs_drop(n);
 	node_forget(n, 1);
 }

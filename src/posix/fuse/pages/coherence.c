@@ -4,7 +4,7 @@
  * The kernel asks for nothing before it uses a mapped page, and does not say which files are
  * mapped. Every open file with pages therefore has a watch on a delegation. Before that is released
  * for a writer, the file gets a page delegation. A small one gets its entry instead, and loses its
- * pages when that is recalled for a write.
+ * pages when that is recalled for any change, because a write may follow at once.
  *
  * Where no delegation is to be had, the file is *unchecked*, and dfuse compares its version from
  * time to time. Only a lock or an fsync() drops the pages of a writable mapping then.
@@ -500,13 +500,13 @@ mapping_open(struct node *n)
 struct ending {
 	struct node *node;
 	uint64_t until_ns; /* as in struct dfs_watch */
-	bool of_entry, is_changing;
+	bool is_entry_changing, is_changing;
 };
 
 static bool
 is_awaited(const struct ending *e)
 {
-	return e->is_changing || e->until_ns != 0;
+	return e->is_entry_changing || e->is_changing || e->until_ns != 0;
 }
 
 static bool
@@ -536,10 +536,10 @@ ending_run(void *arg)
 	struct mappings *all;
 
 	free(arg);
-	if (is_open && e.of_entry && e.is_changing && e.until_ns == 0)
+	if (is_open && e.is_entry_changing && e.is_changing && e.until_ns == 0)
 		n->opened->coherence.contended = true;
-	if (is_open && !watch_continue(n, e.until_ns) && e.is_changing &&
-	    (e.of_entry || may_drop(n->opened)))
+	if (is_open && !watch_continue(n, e.until_ns) &&
+	    (e.is_entry_changing || (e.is_changing && may_drop(n->opened))))
 		pages_discard(n);
 	all = mappings_lock(n);
 	all->drop_nr -= is_awaited(&e);
@@ -582,7 +582,7 @@ mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing)
 
 	ending_start(m, (struct ending){.node = m->node,
 					.until_ns = m->covered ? watch->until_ns : 0,
-					.of_entry = watch->kind == WATCHES_ENTRY,
+					.is_entry_changing = watch->is_entry_changing,
 					.is_changing = is_changing});
 }
 
@@ -596,6 +596,20 @@ mapping_follow_locked(struct node *n)
 		return;
 	dfs_watch_end(n->vol->dfs, &m->watch);
 	ending_start(m, (struct ending){.node = n});
+}
+
+void
+mapping_moved(struct node *n)
+{
+	struct coherence *m;
+
+	if (n->opened == NULL || !others_may_write(n->vol) || !obj_has_flag(n->obj, E_SMALL) ||
+	    node_open(n) != 0)
+		return;
+	m = &n->opened->coherence;
+	if (m->tracked && m->filled && !m->covered && !dfs_is_delaying(n->obj))
+		pages_discard(n);
+	node_close(n);
 }
 
 void

@@ -87,8 +87,9 @@ page_io_begin(struct node *n, struct page_io *pio)
 		rc = job_await(&o->page_ios);
 		node_lock(n);
 	}
-	/* The change of a small file recalls its entry. */
-	pio->waits = locks && pio->kind == PAGE_IO_WRITEBACK && obj_has_flag(n->obj, E_SMALL);
+	/* The change of a small file recalls its entry, and a notification waits for a writeback.
+	 */
+	pio->waits = pio->kind == PAGE_IO_WRITEBACK && obj_has_flag(n->obj, E_SMALL);
 	node_unlock(n);
 	return rc;
 }

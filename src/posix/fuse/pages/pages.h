@@ -236,6 +236,9 @@ int pages_discard(struct node *n);
 void mapping_track_locked(struct node *n, bool again);
 /* Call after a change of this mount, which may have moved a small file. */
 void mapping_follow_locked(struct node *n);
+/* Call after that, and before the answer to a change of the file's names. A small file that has
+ * lost its watch loses its pages too. */
+void mapping_moved(struct node *n);
 /* This is dfs_host.watch_ended. */
 void mapping_watch_ended(void *vol, struct dfs_watch *watch, bool is_changing);
 /* Wait until no page depends on a recalled delegation, or its lease has ended. */

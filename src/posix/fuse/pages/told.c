@@ -2,7 +2,8 @@
  * Following the changes of other nodes, whose calls wait for that.
  *
  * A request of this node may hold the lock of a page while it waits for one of those nodes in turn.
- * Nobody can read a locked page, so it counts as dropped.
+ * Nobody can read a locked page, so it counts as dropped. A notification locks a page before it
+ * waits for the page's writeback, so each such page gets one of its own.
  */
 #include <sys/param.h>
 #include <unistd.h>
@@ -63,6 +64,13 @@ is_held_up(void *arg)
 	return is_held;
 }
 
+static int
+piece_drop(struct page_range *piece)
+{
+	return notify_range_unless(piece->node, (off_t)piece->off, (off_t)(piece->end - piece->off),
+				   is_held_up, piece);
+}
+
 int
 pages_drop_range(struct node *n, uint64_t off, uint64_t end)
 {
@@ -73,22 +81,26 @@ pages_drop_range(struct node *n, uint64_t off, uint64_t end)
 	while (rc == 0 && left.off < left.end) {
 		struct page_range piece = left, held;
 		struct page_io *holder;
-		bool is_held, is_load;
+		bool is_held, is_load, is_writeback;
 
 		node_lock(n);
 		rc = lowerings_await_locked(n);
 		holder = holder_find_locked(&left, &held);
 		is_held = holder != NULL && held.off == left.off;
 		is_load = is_held && holder->kind == PAGE_IO_LOAD;
+		is_writeback = is_held && holder->kind == PAGE_IO_WRITEBACK;
 		if (holder != NULL)
 			piece.end = is_held ? held.end : held.off;
+		if (is_writeback)
+			piece.end = piece.off + page_bytes;
 		if (is_load)
 			holder->stale = true;
 		node_unlock(n);
 		if (rc == 0 && !is_load)
-			rc =
-			    notify_range_unless(n, (off_t)piece.off, (off_t)(piece.end - piece.off),
-						is_held_up, &piece);
+			rc = piece_drop(&piece);
+		/* A fault may have mapped the page again just before the kernel locked it. */
+		if (rc == EAGAIN && is_writeback)
+			rc = piece_drop(&piece);
 		if (rc != EAGAIN || is_held)
 			left.off = piece.end;
 		rc = rc == EAGAIN ? 0 : rc;

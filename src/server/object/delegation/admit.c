@@ -155,6 +155,15 @@ writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 		holder_prune(t, h, true, xs_now_ns(svc->xs));
 }
 
+/* A recall in a directory says whether data will change (all bits), or only an entry (one bit). */
+static struct recalled_files
+recall_reason(const struct access *a)
+{
+	return (struct recalled_files){.all = UINT64_MAX,
+				       .changing = a->of_data ? UINT64_MAX
+							      : a->change && has_level_10(a->cont)};
+}
+
 /* Recall what is in the way. Returns one such delegation, or NULL. */
 static struct deleg *
 conflicts_recall(const struct access *a, struct record *r)
@@ -182,8 +191,7 @@ conflicts_recall(const struct access *a, struct record *r)
 			deleg_revoke(&a->svc->delegs, deleg, now_ns);
 			continue;
 		}
-		deleg_recall_files(
-		    deleg, (struct recalled_files){UINT64_MAX, a->of_data ? UINT64_MAX : 0});
+		deleg_recall_files(deleg, recall_reason(a));
 		found = deleg;
 	}
 	return found;
