@@ -357,7 +357,7 @@ chunk_trim(struct cut *c)
 }
 
 /* The client has written the last cell, but a punch may have removed it before there was a mark. A
- * chunk that the summary does not cover has been emptied by then, and stays so. */
+ * chunk that no open summary covers has been emptied by then, or will be, and stays so. */
 static int co_fn
 end_secure(struct cut *c)
 {
@@ -372,7 +372,7 @@ end_secure(struct cut *c)
 
 	if (number == 0 || number > c->mark.last ||
 	    daos_obj_id2type(c->oid) != DAOS_OT_ARRAY_BYTE ||
-	    (group != 0 && !obj_groups_have(&c->mark.set, group, group)))
+	    (group != 0 && !obj_groups_have(&c->open_set, group, group)))
 		return 0;
 	d_iov_set(&m.dkey, &number, sizeof(number));
 	d_iov_set(&iod.iod_name, "0", 1);

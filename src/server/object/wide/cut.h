@@ -47,6 +47,8 @@ struct cut {
 	daos_obj_id_t oid; /* of the array */
 	struct oclass_shape shape;
 	struct mark mark;
+	struct obj_groups
+	    open_set;         /* of the summary; empty if a punch of the array has closed it */
 	uint64_t revoke;      /* the generation of the summary */
 	uint64_t spare;       /* tells its second request ids from those of other runs */
 	uint64_t progress_ns; /* when a punch last succeeded */

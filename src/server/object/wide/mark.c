@@ -184,6 +184,22 @@ is_leader(const struct cut *c, const struct obj_head *array)
 	       dtx_is_self(svc->dtx, cont, group.members[leader].target_id);
 }
 
+/* Nobody opens or closes the summary while this leader is at work. */
+static int co_fn
+open_set_read(struct cut *c, const struct obj_head *array)
+{
+	struct obj_svc *svc = c->caller.svc;
+	const struct obj_head head = {.oid = summary_oid(c->oid), .shard = array->shard};
+	struct rpc_in in = {.deadline_ns = xs_now_ns(svc->xs) + WAIT_MS * MS_NS};
+	struct summary summary = {0};
+	int rc = 0;
+
+	if (c->mark.size > 0 && c->mark.set.prefix != 0)
+		rc = obj_summary_read_decided(svc, &in, c->caller.cont, &head, &summary);
+	c->open_set = rc == 0 && !summary.closed ? summary.set : (struct obj_groups){0};
+	return rc == -DER_CSUM || rc == -DER_DATA_LOSS ? 0 : rc;
+}
+
 /* Under each new map it looks again, because another leader may have finished meanwhile. */
 static int co_fn
 cut_finish(struct cut *c, const struct obj_head *array)
@@ -198,7 +214,7 @@ cut_finish(struct cut *c, const struct obj_head *array)
 			 : -DER_AGAIN;
 		if (rc != 0)
 			return rc == -DER_NONEXIST ? 0 : rc;
-		rc = cut_run(c);
+		rc = open_set_read(c, array) ?: cut_run(c);
 	} while (rc != 0 && c->caller.map_ver != cont->pool->map_ver);
 	if (rc != 0 && rc != -DER_STALE)
 		log_every(10000, LOG_LVL_WARN,

@@ -306,7 +306,8 @@ gives_proof(const struct summary_req *m)
 static bool
 must_wait(const struct call *c)
 {
-	if (gives_proof(&c->m) && obj_mark_is_near(c->svc, c->cont, summary_array(c->m.head.oid)))
+	if ((gives_proof(&c->m) || c->m.verb == SUMMARY_CLOSE) &&
+	    obj_mark_is_near(c->svc, c->cont, summary_array(c->m.head.oid)))
 		return true;
 	return (c->m.verb == SUMMARY_ENTER || c->m.verb == SUMMARY_EXTEND) &&
 	       truncated(c) == UINT64_MAX;
