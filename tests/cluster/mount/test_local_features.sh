@@ -51,7 +51,7 @@ waiting_mount() { # one of the ranks has the superblock
 	grep "stopped or unreachable ranks: $rank; .daos health check" said
 }
 
-fetches() { metric daos_engine_requests_total 'op="obj_(fetch|multi_get)"'; }
+fetches() { metric daos_engine_requests_total 'op=obj_(fetch|multi_get)[,)]'; }
 fetched() { # COMMAND...: sets n to the requests that have read objects meanwhile
 	local before
 	sleep 2.2 # for the metrics
@@ -71,6 +71,7 @@ linked_environment() { # as conda and uv make it
 	sleep 3 # the write delegations end
 	fetched ls -l "$work"/other/copied
 	copied=$n
+	[ "$copied" -gt 0 ]
 	fetched ls -l "$work"/other/linked
 	[ "$n" -le $((copied + 6)) ] # a request for each target, not for each file
 	fetched ls -l "$work"/other/linked
