@@ -123,9 +123,10 @@ struct copy_item {
 	/* Another name of the same file that the destination already has; NULL: none. */
 	const char *same_path;
 	const struct fs_node *same_top;
-	bool may_be_other;            /* only their data can tell whether the two are one file */
-	struct stat *stored;          /* gets the version that was copied; may be NULL */
-	bool differs;                 /* from what has the name, however that looks */
+	bool may_be_other;   /* only their data can tell whether the two are one file */
+	struct stat *stored; /* gets the version that was copied; may be NULL */
+	bool differs;        /* from what has the name, however that looks */
+	bool collides;       /* the destination takes another path of the source for its own */
 	const struct fs_patch *patch; /* may be NULL */
 	const struct record *record;  /* in the copy's manifest; NULL: none */
 	struct file_sum *sum;

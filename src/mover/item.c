@@ -12,7 +12,8 @@
 #include "client/lib/for_dfs.h"
 
 enum {
-	ATTEMPTS_MAX = 4,   /* for a file that changes */
+	ATTEMPTS_MAX = 4, /* for a file that changes */
+	FAT_STEP_S = 2,
 	TICK_NS = 20000000, /* of the clock that a kernel's file system takes its times from */
 };
 
@@ -721,6 +722,8 @@ version_copy(struct file_pair *pair, struct fs_entry *e)
 	*pair = (struct file_pair){.item = item, .seen = e->st};
 	if (item->record != NULL)
 		owner_restore(c, item->record->owner, &e->st);
+	if (item->collides) /* or it could later pass for the copy of the other path */
+		e->st.st_mtim.tv_sec -= FAT_STEP_S;
 	rc = item_run(pair, &there);
 	pair->there = NULL;
 	if (rc == 0 && !copy_is_dry(c))

@@ -49,6 +49,7 @@ struct dir {
 	bool records_ended;
 	bool is_begun;    /* a page has been copied */
 	bool is_backup;   /* it waits for a walk of its own */
+	bool collides;    /* name_collides() holds for it, or for a directory above it */
 	json_t *folded;   /* dir_names_fold(), if the destination ignores case */
 	json_t *recorded; /* the folded names of the manifest, if the source ignores case */
 	struct dir *next_backup;
@@ -363,6 +364,15 @@ unrecorded_admit(struct copy *c, const struct dir *dir, const char *name,
 	return true;
 }
 
+/* Does the destination take the name of another entry for this one? */
+static bool
+name_collides(const struct dir *dir, const char *name)
+{
+	char folded[FOLDED_SIZE];
+
+	return dir->folded != NULL && json_object_get(dir->folded, name_fold(name, folded)) != NULL;
+}
+
 static void
 subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 {
@@ -379,6 +389,7 @@ subdir_begin(struct tree *t, struct dir *parent, struct fs_entry *e)
 	}
 	*dir = (struct dir){
 	    .pair.path = path, .parent = parent, .depth = parent->depth + 1, .st = e->st};
+	dir->collides = parent->collides || name_collides(parent, e->name);
 	if (copy_has_records(t->copy) && t->copy->pass != PASS_DIRS && parent->parent != NULL &&
 	    strcmp(e->name, BACKUP_DIR) == 0)
 		copy_notice(t->copy, &parent->pair, "", INNER_BACKUP);
@@ -537,7 +548,6 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 {
 	struct tree *t = w->tree;
 	struct file_sum sum = {0};
-	char folded[FOLDED_SIZE];
 	struct record buf;
 	struct copy_item item = {
 	    .copy = t->copy,
@@ -552,11 +562,11 @@ entry_copy(struct worker *w, struct dir *dir, const struct fs_entry *e, struct f
 	    .opened = opened,
 	};
 
-	item.differs =
-	    dir->folded != NULL && json_object_get(dir->folded, name_fold(e->name, folded)) != NULL;
+	item.differs = name_collides(dir, e->name);
+	item.collides = item.differs || dir->collides;
 	if (item.record == NULL && !unrecorded_admit(t->copy, dir, e->name, opened))
 		return;
-	if (e->st.st_nlink > 1)
+	if (e->st.st_nlink > 1 && !item.collides)
 		linked_copy(t, dir, &item);
 	else
 		item_copy(&item);

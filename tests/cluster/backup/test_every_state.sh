@@ -7,6 +7,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests repeated_copy_completes_root every_state_comes_back mounts_are_seen copies_are_faithful access_never_widens
+full_tests collision_leaves_no_wrong_data
 
 job() { # job NAME: a new mount, whose first files have the numbers that those of all others have
 	local classes=(S1 S2 SX RP_2GX) class file
@@ -274,6 +275,37 @@ copies_are_faithful() {
 	dfuse -m "$work/faithful" --pool tank --cont faithful
 	python3 "$helpers/backup/faithful.py" "${DAOS_TEST_SEED:-1}" "${DAOS_TEST_SEEDS:-40}" "$work"/{faithful,plain,disk,drawn_disk.so}
 	unmount "$work/faithful"
+}
+
+collision_leaves_no_wrong_data() { # although the files have the same size and time
+	local name
+	mkdir folding
+	mount -t tmpfs folding folding || skip "cannot mount a tmpfs"
+	trap 'umount folding' EXIT
+	cc -shared -fPIC -w -o drawn_disk.so "$helpers/programs/drawn_disk.c"
+	folds() { LD_PRELOAD=$work/drawn_disk.so DISK_DEV=$(stat -c %d folding) DISK_FOLDS=1 daos filesystem "$@"; }
+	mounted tank twins
+	mkdir twins/dir
+	touch twins/{1..4} # a backup removes at most half of the files
+	for name in file dir/file link; do echo small >"twins/$name"; done
+	ln twins/link twins/link.other
+	touch -d @1600000000 twins/{file,dir/file,link}
+	folds backup twins folding/backup
+	mkdir twins/DIR
+	for name in FILE DIR/file LINK; do echo LARGE >"twins/$name"; done
+	ln twins/LINK twins/first
+	touch -d @1600000000 twins/{FILE,DIR/file,LINK}
+	fails_with "ignores case" folds backup twins folding/backup
+	fails_with "ignores case" folds copy --src twins/. --dst folding/copy
+	rm -r twins/{FILE,DIR,LINK}
+	folds backup twins folding/backup
+	folds copy --src twins/. --dst folding/copy
+	for name in backup copy; do
+		diff -r -x .daos-backup twins "folding/$name"
+		[ "$(stat -c %Y "folding/$name"/{file,dir/file,link,first} | uniq)" = 1600000000 ]
+		[ "folding/$name/link" -ef "folding/$name/link.other" ]
+	done
+	unmount "$work/twins"
 }
 
 access_never_widens() {
