@@ -104,12 +104,15 @@ leftovers_remove(struct clone *c)
 	const char *dst = c->dst.local[0] != '\0' ? c->dst.local : c->dst.t.cont;
 	uint64_t hash = hash_bytes(c->src.t.cont_info.ci_uuid, sizeof(uuid_t), 0);
 	daos_epoch_t epoch = 0;
+	uint32_t waited_ms = 0;
 	int rc;
 
 	hash = hash_bytes(c->dst.t.pool_info.pi_uuid, sizeof(uuid_t), hash);
 	snprintf(c->temp, sizeof(c->temp), "unfinished-clone.%016" PRIx64,
 		 hash_bytes(dst, strlen(dst), hash));
-	rc = dc_cont_discard(c->dst.t.poh, c->temp, false);
+	do
+		rc = dc_cont_discard(c->dst.t.poh, c->temp, false);
+	while (rc == -DER_BUSY && handles_await(&waited_ms));
 	if (rc == -DER_BUSY)
 		return ui_fail(c->ui, rc, "another clone to %s is running", c->dst.text);
 	if (rc != 0 && rc != -DER_NONEXIST)

@@ -21,6 +21,7 @@
 #include "client/dfs/widen/extension.h"
 #include "client/s3_wire/text.h"
 #include "client/pool/redundancy.h"
+#include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"
 #include "proto/default_redundancy.h"
 
@@ -727,4 +728,13 @@ sides_json(const struct side *src, const struct side *dst)
 {
 	return json_pack("{s:s,s:s,s:s,s:s}", "src_pool", src->t.pool, "src_cont", src->t.cont,
 			 "dst_pool", dst->t.pool, "dst_cont", dst->t.cont);
+}
+
+enum { HANDLES_WAIT_MS = 3000, HANDLES_PAUSE_MS = 100 };
+
+bool
+handles_await(uint32_t *waited_ms)
+{
+	*waited_ms += HANDLES_PAUSE_MS;
+	return *waited_ms <= HANDLES_WAIT_MS && dc_sleep(HANDLES_PAUSE_MS * 1000000ULL) == 0;
 }

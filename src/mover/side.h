@@ -113,6 +113,8 @@ int side_snapshots(struct ui *ui, const struct side *s, struct dfs_snapshot **re
 		   uint32_t *ret_nr);
 int side_snapshot_create(struct ui *ui, const struct side *s, char *name, daos_epoch_t *ret_epoch);
 int side_snapshot_destroy(struct ui *ui, const struct side *s, daos_epoch_t epoch);
+/* Pause, unless the handles of a process that was just killed must be closed by now. */
+bool handles_await(uint32_t *waited_ms);
 
 /* --- side_remote.c --- */
 

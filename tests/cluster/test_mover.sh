@@ -372,7 +372,7 @@ clone_killed() {
 	no_leftovers many
 	interrupt KILL "$begun" "${command[@]}"
 	fails_with DER_NONEXIST as_user daos container query tank many2
-	eventually as_user "${command[@]}" # once the agent has closed the handles of the killed process
+	as_user "${command[@]}" # it waits until the agent has closed the handles of the killed process
 	no_leftovers many
 	copy -s daos://tank/many2/tree -d "$home1/many"
 	same "$tree" "$home1/many"

@@ -5,16 +5,6 @@
 #include "base/hash.h"
 #include "mover/move/move.h"
 #include "mover/objects.h"
-#include "client/lib/for_dfs.h"
-
-enum { HANDLES_WAIT_MS = 3000, HANDLES_PAUSE_MS = 100 };
-
-bool
-handles_await(uint32_t *waited_ms)
-{
-	*waited_ms += HANDLES_PAUSE_MS;
-	return *waited_ms <= HANDLES_WAIT_MS && dc_sleep(HANDLES_PAUSE_MS * 1000000ULL) == 0;
-}
 
 static int
 step(struct moving *g, int der, const char *what)

@@ -110,8 +110,6 @@ int copy_hand_over(struct moving *g);
 
 /* --- container.c --- */
 
-/* Pause, unless the handles of a process that was just killed must be closed by now. */
-bool handles_await(uint32_t *waited_ms);
 /* Learn the type of the container, and create its copy, so that links can name it. */
 void container_prepare(struct move *m, struct move_cont *cont);
 void container_move(struct move *m, struct move_cont *cont);
