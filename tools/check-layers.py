@@ -37,7 +37,7 @@ STACKS = {
 }
 # Subfolders that lie with their topic, but belong to the layer of another folder.
 LAYER_OF = {"server/ec/request/": "server/object/"}
-TEST = re.compile(r"/(test_|fuzz_|tests/)")
+TEST = re.compile(r"/(test_|tests/)")
 VARIABLE = re.compile(r"^(?!static|extern|typedef|#)\w[\w *]*[ *](\w+)(?:\[\w*\])? =", re.M)
 # A call, or any use of a name with an underscore: other words are mostly local variables.
 USE = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )(\w+(?=\()|\w+_\w+)")
@@ -49,7 +49,7 @@ NOTABLE = re.compile(r"include|time|os_clock|monotonic|rand|uuid_generate|cli_|s
 COMMAND_WORK = re.compile(r"\b(cli_(?:value\w*|flag\w*|arg\w*|command|json|out|respond\w*|table_\w+)|printf)\(|\b(stdout|stderr|struct cli)\b")
 # the edge itself, and what the simulator does not run
 UNSIMULATED = re.compile(r"^(runtime/(env\.c|os_clock\.h)|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
-                         r"|cli/|mover/|posix/|s3/|client/(control|gurt|common|target)/)|/(test|fuzz)_")
+                         r"|cli/|mover/|posix/|s3/|client/(control|gurt|common|target)/)|/test_")
 
 def check_edge(user, line):
     m = OUTSIDE.search(line)

@@ -27,10 +27,3 @@ daos_remote = executable('daos_remote', 'remote/child/main.c', remote_child_file
 
 test('s3_config', find_program('python3'), suite: ['s3', 'full'], timeout: 120, args: [files('s3/test_config.py'),
   executable('test_s3_config', 's3/test_config.c', s3_config_files, dependencies: [s3_wire_dep, dependency('jansson'), tests_only])])
-
-fuzz_remote_files = [files('remote/fuzz_remote.c', 'fs.c', 'fs_kernel.c', '../client/target/lanes.c'), remote_link_files]
-test('fuzz_remote', executable('fuzz_remote_runs', fuzz_remote_files, '../../tests/fuzz/fuzz_runs.c', c_args: '-DFUZZ_RUNS_MAIN',
-  include_directories: [inc, include_directories('../../tests/fuzz')], dependencies: [client_dep, dependency('jansson'), tests_only]), suite: 'cli')
-if get_option('fuzz')
-  fuzzers += executable('fuzz_remote', fuzz_remote_files, link_args: fuzz_args, dependencies: [client_dep, dependency('jansson')])
-endif

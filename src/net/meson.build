@@ -97,21 +97,6 @@ test('rpc_wire',
   executable('test_wire', 'rpc/test_wire.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')
 
-# The fuzz targets' bodies as ordinary tests over the kept corpora; with -Dfuzz=true also the
-# libFuzzer programs (tests/fuzz/run.sh).
-test('fuzz_wire_corpus',
-  executable('fuzz_wire_corpus', 'rpc/fuzz_wire.c',
-    c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [net_dep, tests_only]),
-  args: [meson.current_source_dir() / 'rpc' / 'corpus_wire'], suite: 'net')
-test('fuzz_tcp_corpus',
-  executable('fuzz_tcp_corpus', 'fabric/fuzz_tcp.c',
-    c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [net_dep, tests_only]),
-  args: [meson.current_source_dir() / 'fabric' / 'corpus_tcp'], suite: 'net')
-if get_option('fuzz')
-  fuzzers += executable('fuzz_wire', 'rpc/fuzz_wire.c', link_args: fuzz_args, dependencies: [net_dep, tests_only])
-  fuzzers += executable('fuzz_tcp', 'fabric/fuzz_tcp.c', link_args: fuzz_args, dependencies: [net_dep, tests_only])
-endif
-
 test_rpc_fabric = executable('test_rpc_fabric', 'rpc/test_rpc_fabric.c',
   dependencies: [net_dep, cmocka_dep])
 test('rpc_local', test_rpc_fabric, suite: 'net', timeout: 120)

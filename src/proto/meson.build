@@ -59,14 +59,3 @@ test('senders', executable('test_senders', 'security/test_senders.c', dependenci
   args: files('opcodes.h'), suite: 'proto')
 test('capability', executable('test_capability', 'security/test_capability.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-
-subdir('pipeline')
-
-# The fuzz target's body as an ordinary test over the kept corpus; with -Dfuzz=true also the libFuzzer program.
-fuzz_obj_proto_corpus = executable('fuzz_obj_proto_corpus', 'object/fuzz_obj_proto.c',
-  c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [proto_dep, tests_only])
-test('fuzz_obj_proto_corpus', fuzz_obj_proto_corpus,
-  args: [meson.current_source_dir() / 'object/corpus_obj_proto'], suite: 'proto')
-if get_option('fuzz')
-  fuzzers += executable('fuzz_obj_proto', 'object/fuzz_obj_proto.c', link_args: fuzz_args, dependencies: proto_dep)
-endif

@@ -17,4 +17,5 @@ if get_option('fuzz')
   fuzzers += executable('fuzz_store', fuzz_store_src, link_args: fuzz_args,
     include_directories: [inc, include_directories('../..')], dependencies: vos_model_dep)
 endif
+subdir('modules')
 subdir('parsers')

@@ -6,7 +6,7 @@
 set -uo pipefail
 case ${1:-} in -h | --help) sed -n '2,5s/^# \{0,1\}//p' "$0"; exit 0 ;; esac
 [ $# -ge 1 ] || { sed -n '5s/^# *//p' "$0" >&2; exit 2; }
-src=$(cd "$(dirname "$0")/../../src" && pwd)
+kept=$(cd "$(dirname "$0")/modules/corpus" && pwd)
 build=$1 seconds=${2:-3} all=0 failed=0
 new=$(mktemp -d) # inputs found on the way are not kept
 trap 'rm -rf "$new"' EXIT
@@ -18,7 +18,7 @@ while read -r target corpus; do
 	log=$build/fuzz/$name.log
 	mkdir "$new/$name"
 	if "$build/$target" -seed=1 -len_control=0 -max_total_time="$seconds" -timeout=30 -rss_limit_mb=1024 -print_final_stats=1 \
-		-artifact_prefix="$build/fuzz/$name-" "$new/$name" ${corpus:+"$src/$corpus"} >"$log" 2>&1; then
+		-artifact_prefix="$build/fuzz/$name-" "$new/$name" ${corpus:+"$kept/$corpus"} >"$log" 2>&1; then
 		echo "ok $name"
 	else
 		echo "fail $name"
@@ -28,14 +28,14 @@ while read -r target corpus; do
 	runs=$(awk '/^stat::number_of_executed_units:/ { print $2 }' "$log")
 	all=$((all + ${runs:-0}))
 done <<-END
-	src/net/fuzz_wire net/rpc/corpus_wire
-	src/net/fuzz_tcp net/fabric/corpus_tcp
-	src/proto/fuzz_obj_proto proto/object/corpus_obj_proto
-	src/proto/pipeline/fuzz_pipeline proto/pipeline/corpus
-	src/cluster/raft/fuzz_rcodec cluster/raft/corpus_rcodec
-	src/server/agent/fuzz_agent server/agent/corpus_agent
-	src/client/s3_wire/fuzz_s3_wire client/s3_wire/corpus
-	src/cli/daos/fuzz_remote
+	tests/fuzz/modules/fuzz_wire wire
+	tests/fuzz/modules/fuzz_tcp tcp
+	tests/fuzz/modules/fuzz_obj_proto obj_proto
+	tests/fuzz/modules/fuzz_pipeline pipeline
+	tests/fuzz/modules/fuzz_rcodec rcodec
+	tests/fuzz/modules/fuzz_agent agent
+	tests/fuzz/modules/fuzz_s3_wire s3_wire
+	tests/fuzz/modules/fuzz_remote
 	tests/fuzz/fuzz_store
 	tests/fuzz/fuzz_control
 	tests/fuzz/parsers/fuzz_label

@@ -101,7 +101,7 @@ def apply_row(row, root):
     named = os.path.join(root, "src/store", rel)
     folder = os.path.dirname(named)
     others = sorted(os.path.join(folder, f) for f in os.listdir(folder)
-                    if f.endswith(".c") and not f.startswith(("test_", "fuzz_")) and "bench" not in f and "model" not in f)
+                    if f.endswith(".c") and not f.startswith("test_") and "bench" not in f and "model" not in f)
     found = []
     for paths in [named], [p for p in others if p != named]:
         for path in paths:

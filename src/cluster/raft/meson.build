@@ -36,10 +36,3 @@ test('rcodec', executable('test_rcodec', 'test_rcodec.c', dependencies: [raft_de
   suite: 'raft')
 test('rnode', executable('test_rnode', 'test_rnode.c', dependencies: [raft_dep, cmocka_dep]),
   suite: 'raft')
-# The fuzz target's body as an ordinary test over the kept corpus; with -Dfuzz=true also the libFuzzer program.
-test('fuzz_rcodec_corpus', executable('fuzz_rcodec_corpus', 'fuzz_rcodec.c',
-  c_args: '-DFUZZ_CORPUS_MAIN', dependencies: [raft_dep, tests_only]),
-  args: [meson.current_source_dir() / 'corpus_rcodec'], suite: 'raft')
-if get_option('fuzz')
-  fuzzers += executable('fuzz_rcodec', 'fuzz_rcodec.c', link_args: fuzz_args, dependencies: raft_dep)
-endif

@@ -20,14 +20,6 @@ test('agent_conf', executable('test_agent_conf', 'test_agent_conf.c',
 test('agent_holds', executable('test_agent_holds', 'test_holds.c',
   include_directories: inc, link_with: agent_lib, dependencies: [client_control_dep, cmocka_dep, dependency('uuid')]),
   suite: 'server')
-fuzz_agent_deps = [proto_dep, client_control_dep, dependency('threads')]
-test('fuzz_agent_corpus', executable('fuzz_agent_corpus', 'fuzz_agent.c', c_args: '-DFUZZ_CORPUS_MAIN',
-  include_directories: inc, link_with: agent_lib, dependencies: [fuzz_agent_deps, tests_only]),
-  args: [meson.current_source_dir() / 'corpus_agent'], suite: 'server')
-if get_option('fuzz')
-  fuzzers += executable('fuzz_agent', 'fuzz_agent.c', link_args: fuzz_args,
-    include_directories: inc, link_with: agent_lib, dependencies: fuzz_agent_deps)
-endif
 test('agent', executable('test_agent', 'test_agent.c',
   include_directories: inc, link_with: agent_lib,
   dependencies: [proto_dep, client_control_dep, cmocka_dep, dependency('threads')]),

@@ -1,6 +1,6 @@
 /*
  * The requests that the mover's child gets, on libdaos in memory. An input is what the child reads.
- * It must leave nothing open. mover/remote/fuzz_remote.c is the other end of the link.
+ * It must leave nothing open. modules/fuzz_remote.c is the other end of the link.
  */
 #include <fcntl.h>
 #include <sys/mman.h>

@@ -3,8 +3,8 @@
  * target over every file of the directories given, each also cut short at every length and with
  * every byte disturbed. Include after the system's headers.
  */
-#ifndef NET_FUZZ_CORPUS_H
-#define NET_FUZZ_CORPUS_H
+#ifndef FUZZ_CORPUS_H
+#define FUZZ_CORPUS_H
 
 #include <dirent.h>
 #include <stdint.h>
@@ -13,6 +13,10 @@
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+#ifndef FUZZ_MASKS /* each byte is flipped by each of them */
+#define FUZZ_MASKS 0x01, 0x80, 0xff
+#endif
 
 #ifdef FUZZ_CORPUS_MAIN
 /* A copy of exactly that size, so that a sanitizer sees the first byte read beyond it. */
@@ -31,7 +35,7 @@ run_copy(const uint8_t *data, size_t size, size_t disturb, uint8_t with)
 static int
 run_file(const char *path)
 {
-	static const uint8_t with[] = {0x01, 0x80, 0xff};
+	static const uint8_t with[] = {FUZZ_MASKS};
 	static uint8_t data[65536];
 	FILE *f = fopen(path, "rb");
 	size_t size, i, j;

@@ -17,7 +17,7 @@
 
 #include "base/log.h"
 #include "net/fabric/fabric_internal.h"
-#include "net/fuzz_corpus.h"
+#include "fuzz_corpus.h"
 #include "net/rpc/rpc.h"
 #include "runtime/xs.h"
 

@@ -2,16 +2,13 @@
  * Fuzz target of the codecs of object I/O. The first byte chooses the decoder, the rest is the
  * message. Whatever decodes is encoded again and must then be a fixed point: decoding and encoding
  * it once more gives the same bytes.
- *
- * Built two ways: as a libFuzzer program (option fuzz), and with FUZZ_CORPUS_MAIN as an ordinary
- * test that runs every file of the directories given, each also cut short at every length and with
- * every byte disturbed.
  */
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define FUZZ_MASKS 0x01, 0x80, 0xff, 0x7f, 0x10
+#include "fuzz_corpus.h"
 #include "proto/object/diff_proto.h"
 #include "proto/object/multi_get.h"
 #include "proto/object/dtx_proto.h"
@@ -47,8 +44,6 @@ enum {
 	MSG_MULTI_RESULT,
 	MSG_NR,
 };
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* A list of a transaction; how many changes and reads are in it comes first. */
 static int
@@ -317,68 +312,3 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	free(copy);
 	return 0;
 }
-
-#ifdef FUZZ_CORPUS_MAIN
-
-enum { FILE_MAX = 1 << 16 };
-
-static void
-run_disturbed(uint8_t *buf, size_t len)
-{
-	LLVMFuzzerTestOneInput(buf, len);
-	for (size_t cut = 0; cut < len; cut++)
-		LLVMFuzzerTestOneInput(buf, cut);
-	for (size_t i = 1; i < len; i++) {
-		static const uint8_t masks[] = {0x01, 0x80, 0xff, 0x7f, 0x10};
-		uint8_t was = buf[i];
-
-		for (size_t m = 0; m < sizeof(masks); m++) {
-			buf[i] = was ^ masks[m];
-			LLVMFuzzerTestOneInput(buf, len);
-		}
-		buf[i] = was;
-	}
-}
-
-static int
-run_dir(const char *path)
-{
-	static uint8_t buf[FILE_MAX];
-	DIR *dir = opendir(path);
-	struct dirent *de;
-	int nr = 0;
-
-	if (dir == NULL)
-		return 0;
-	while ((de = readdir(dir)) != NULL) {
-		char name[4096];
-		size_t len;
-		FILE *f;
-
-		if (de->d_name[0] == '.')
-			continue;
-		snprintf(name, sizeof(name), "%s/%s", path, de->d_name);
-		f = fopen(name, "rb");
-		if (f == NULL)
-			continue;
-		len = fread(buf, 1, sizeof(buf), f);
-		fclose(f);
-		run_disturbed(buf, len);
-		nr++;
-	}
-	closedir(dir);
-	return nr;
-}
-
-int
-main(int argc, char **argv)
-{
-	int nr = 0;
-
-	for (int i = 1; i < argc; i++)
-		nr += run_dir(argv[i]);
-	printf("%d corpus files\n", nr);
-	return nr > 0 ? 0 : 1;
-}
-
-#endif

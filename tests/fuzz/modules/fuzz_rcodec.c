@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "cluster/raft/rcodec.h"
-#include "net/fuzz_corpus.h"
+#include "fuzz_corpus.h"
 
 static void
 must(bool ok)

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "net/fuzz_corpus.h"
+#include "fuzz_corpus.h"
 #include "server/agent/agent.h"
 
 static char dir[] = "/tmp/fuzz_agent.XXXXXX";

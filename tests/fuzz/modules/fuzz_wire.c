@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "net/fabric/fabric.h"
-#include "net/fuzz_corpus.h"
+#include "fuzz_corpus.h"
 #include "net/rpc/rpc.h"
 #include "net/rpc/wire.h"
 

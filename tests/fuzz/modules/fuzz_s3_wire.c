@@ -1,7 +1,7 @@
-/* The parsers of requests. An input's first byte chooses one; see corpus/ for examples. */
+/* The parsers of requests. An input's first byte chooses one; see corpus/s3_wire for examples. */
 #include <assert.h>
 
-#include "net/fuzz_corpus.h"
+#include "fuzz_corpus.h"
 #include "client/s3_wire/chunked.h"
 #include "client/s3_wire/sigv2.h"
 #include "client/s3_wire/xml.h"
