@@ -28,7 +28,7 @@ enum {
 	INODE_BYTES = 128,         /* an array of at most this size holds attributes, */
 	ATTRIBUTE_BYTES = 4096,    /* and so does a single value of this */
 	SIDE_KEY_MAX = 3,          /* of a side object (client/dfs/FORMAT.md) */
-	HEADER_KEY_MAX = 17,       /* of a directory's header */
+	HEADER_KEY_MAX = 21,       /* of a directory's header */
 	REMOVAL_BYTES = 512 << 10, /* a rename or unlink copies small files and their attributes */
 	WAIT_MS = 2000,
 };

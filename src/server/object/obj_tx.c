@@ -718,7 +718,7 @@ commit_keep(struct dtx_tx *tx, const struct obj_head *head, uint64_t *ret_clock)
 		    .map_ver = tx->plan->map_ver,
 		    .ops = w.ops,
 		    .op_nr = w.op_nr,
-		    .own = true,
+		    .own = tx,
 		};
 
 		rc = tx_keep(cm->svc->dtx, tx->c.cont, &k, ret_clock);

@@ -34,7 +34,7 @@ struct entry_more {
 	bool cut;                /* remove those bytes instead */
 	struct opening *opening; /* inode_read(): it asks for that where the inode was last seen */
 	bool fresh;              /* inode_read(): no generation may answer */
-	daos_obj_id_t left_dir;  /* inode_read(): the inode has left an entry of it; may be nil */
+	const struct dir_group *left; /* inode_read(): the inode has left an entry of it; or NULL */
 	uint32_t value_nr;
 	struct value values[2];
 	bool born;      /* an insert: nobody knows the id yet */

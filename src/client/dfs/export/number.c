@@ -18,7 +18,8 @@ enum {
 
 /* ENOENT: the entry no longer has the file. ESPIPE: the hint may not name the entry. */
 static int
-entry_inspect(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
+entry_inspect(dfs_t *dfs, const struct hint *hint, struct dir_group *ret_group,
+	      struct dfs_inode **ret_inode)
 {
 	struct sighting seen = {.at = AT_NAME, .began_ns = mono_ns()};
 	struct dfs_entry entries[NEAR_NR];
@@ -33,6 +34,7 @@ entry_inspect(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
 		return rc;
 	anchor = dir_anchor_at(seen.dir, hint->position);
 	rc = dir_entries_read(seen.dir, &anchor, &nr, names, entries);
+	*ret_group = dir_group_at(seen.dir, hint->position);
 	while (rc == 0 && i < nr && !same_oid(entries[i].oid, hint->oid))
 		i++;
 	if (rc == 0 && i == nr)
@@ -45,13 +47,14 @@ entry_inspect(dfs_t *dfs, const struct hint *hint, struct dfs_inode **ret_inode)
 	return rc;
 }
 
+/* group is that of a record in a header, or else has a nil directory. */
 static int
-hint_follow(dfs_t *dfs, const struct hint *hint, dfs_obj_t **ret_obj)
+hint_follow(dfs_t *dfs, const struct hint *hint, struct dir_group group, dfs_obj_t **ret_obj)
 {
 	struct dfs_inode *inode;
-	struct entry_more more = {.left_dir = hint->dir};
 	struct dfs_entry e;
-	int rc = entry_inspect(dfs, hint, &inode);
+	int rc = daos_obj_id_is_nil(group.dir) ? entry_inspect(dfs, hint, &group, &inode) : ENOENT;
+	struct entry_more more = {.left = daos_obj_id_is_nil(group.dir) ? NULL : &group};
 	bool vague = rc == ESPIPE, moved = vague || rc == ENOENT;
 
 	if (moved)
@@ -83,7 +86,8 @@ hint_try(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 		return rc;
 	if (hint.type == 0 && time_of_ns(dc_clock_ns(true)).tv_sec > hint.noted_s + MISSING_S)
 		return ENOENT;
-	rc = hint.type != 0 ? hint_follow(hints->dfs, &hint, ret_obj) : ESTALE;
+	rc = hint.type != 0 ? hint_follow(hints->dfs, &hint, (struct dir_group){0}, ret_obj)
+			    : ESTALE;
 	if (rc != ESTALE || (rc = rollback_time_read(hints->dfs->super_oh, &rollback_ns)) != 0)
 		return rc;
 	return time_of_ns(rollback_ns).tv_sec >= hint.noted_s ? ENOENT : ESTALE;
@@ -95,23 +99,43 @@ struct search {
 	struct dfs_walk walk;
 	struct dfs_hints *hints;
 	uint64_t number;
-	struct hint found; /* its type is 0 until then */
-	uint64_t renamed;  /* a digest of the entries that have moved */
-	int error;         /* of a directory that could not be read */
+	struct hint found;      /* its type is 0 until then */
+	struct dir_group group; /* whose header has the file's record */
+	uint64_t renamed;       /* a digest of the entries that have moved */
+	int error;              /* of a directory that could not be read */
 	bool repeats;
 };
 
-/* Look for the file's forward record or inode in p, which is in dir or else a side object. */
+/* Look for the file's forward record or inode in p, which is in a header or else a side object. */
 static void
-record_take(struct search *s, struct place *p, const struct dfs_inode *dir)
+record_take(struct search *s, struct place *p, struct dir_group group)
 {
 	struct dfs_entry e;
 
 	if (entry_read(p->slot, DAOS_TX_NONE, NULL, &e) == 0 && oid_ino(e.oid) == s->number) {
-		s->found = hint_make(&e, dir, "");
+		s->found = hint_make(&e, NULL, NULL);
+		s->group = group;
 		s->walk.reads_no_more = true;
 	}
 	place_put(s->hints->dfs, p);
+}
+
+/* A rename within a group may have hidden the file from the last search. */
+static void
+headers_search(struct search *s, daos_obj_id_t dir)
+{
+	dfs_t *dfs = s->hints->dfs;
+	daos_obj_id_t objects[2] = {dir};
+	struct place p;
+
+	if (dir_group_nr(dir) == 1)
+		(void)dir_extension_read(dfs, dir, &objects[1]);
+	for (int i = 0; i < 2; i++)
+		for (struct dir_group g = {dir, objects[i]};
+		     g.number < dir_group_nr(g.object) && s->found.type == 0 &&
+		     place_header(dfs, g, s->number, &p) == 0;
+		     g.number++)
+			record_take(s, &p, g);
 }
 
 static enum dfs_walk_next
@@ -119,18 +143,16 @@ search_visit(struct dfs_walk *walk, struct dfs_found *f)
 {
 	struct search *s = container_of(walk, struct search, walk);
 	struct hint hint;
-	struct place p;
 
-	/* A rename within the directory may have hidden the file from the last search. */
-	if (s->repeats && s->found.type == 0 && f->obj != NULL &&
-	    place_header(s->hints->dfs, f->oid, s->number, &p) == 0)
-		record_take(s, &p, f->obj->inode);
+	if (s->repeats && s->found.type == 0 && f->obj != NULL)
+		headers_search(s, f->oid);
 	if (f->entry == NULL)
 		return DFS_WALK_ON;
 	hint = hint_make(f->entry, f->parent->inode, f->name);
 	hint_remember(s->hints, &hint);
 	if (oid_ino(f->oid) == s->number) {
 		s->found = hint;
+		s->group = (struct dir_group){0};
 		walk->reads_no_more = true; /* the entries beside it still become hints */
 	}
 	if ((f->entry->flags & (E_SIDE | E_RENAMED | E_LINK)) != 0)
@@ -159,7 +181,7 @@ side_guess(struct search *s)
 	struct place side;
 
 	if (place_side(s->hints->dfs, oid, &side) == 0)
-		record_take(s, &side, NULL);
+		record_take(s, &side, (struct dir_group){0});
 }
 
 static int
@@ -195,8 +217,9 @@ search(struct dfs_hints *hints, uint64_t number, dfs_obj_t **ret_obj)
 		return rc;
 	if (s.found.type == 0)
 		s.found = hint_make(&none, NULL, NULL);
-	hint_remember(hints, &s.found);
-	return s.found.type != 0 ? hint_follow(hints->dfs, &s.found, ret_obj) : ESTALE;
+	if (daos_obj_id_is_nil(s.group.dir)) /* no hint can name a group */
+		hint_remember(hints, &s.found);
+	return s.found.type != 0 ? hint_follow(hints->dfs, &s.found, s.group, ret_obj) : ESTALE;
 }
 
 /* Only a mount that may write can ask how many ids the container has given out. */

@@ -62,9 +62,9 @@ struct place {
 
 int place_side(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
 int place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p);
-/* Get the slot of the file with this number in the header of a directory. ENOENT: the directory
- * cannot have one. */
-int place_header(dfs_t *dfs, daos_obj_id_t dir, uint64_t number, struct place *ret_p);
+/* Get the slot of the file with this number in the header of a directory's group. ENOENT: the
+ * directory has no header. */
+int place_header(dfs_t *dfs, struct dir_group group, uint64_t number, struct place *ret_p);
 void place_put(dfs_t *dfs, struct place *p);
 /* Get where the inode was last seen. */
 int place_last(dfs_t *dfs, struct dfs_inode *inode, struct place *ret_p);
@@ -104,13 +104,6 @@ uint64_t generation_of_locked(const struct dfs_inode *inode, struct generation_p
 /* Record in the side object that e is now name in dir. */
 int forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e,
 		  const struct dfs_inode *dir, const char *name);
-/* Does the body need data blocks? A transaction waits for two flushes in a row if its coordinator
- * has to store them. */
-static inline bool
-entry_has_blocks(const struct dfs_entry *e)
-{
-	return e->body_len >= 4096;
-}
 /* Record that e moves from one entry to another, and set the flags in e that say where. */
 int trace_write(daos_handle_t th, struct dfs_entry *e, struct slot from, struct slot to);
 /* Remove the record that the directory has of e, which leaves the slot, and clear E_RENAMED. */

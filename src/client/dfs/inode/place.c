@@ -4,8 +4,8 @@
  * An inode is stored in the entry of its name, so that a lookup reads it in one request. Whatever
  * moves it away leaves a trace under its id, in the same transaction:
  *
- * 1. A rename within a directory of one group writes a forward record into the directory's header,
- *    which has the same targets. That record stays until the inode leaves the directory.
+ * 1. A rename within one group of a directory writes a forward record into the directory's header,
+ *    on the same targets. That record stays until the inode leaves the group.
  * 2. Any other rename writes a forward record into the inode's side object, and a hard link moves
  *    the inode there.
  * 3. An unlink moves an open file's inode to an orphan object.
@@ -30,6 +30,7 @@
 #include "client/dfs/inode/inode.h"
 #include "client/dfs/inode/opens.h"
 #include "client/object/multi_get.h"
+#include "client/object/obj_position.h"
 #include "proto/feature.h"
 
 enum { STEPS_MAX = 1000, OID_BYTES = 16, EARLY_BYTES_MAX = 32 << 20, PROBES_AT_ONCE = 32 };
@@ -77,13 +78,30 @@ place_orphan(dfs_t *dfs, daos_obj_id_t oid, struct place *ret_p)
 	return place_open(dfs, AT_ORPHAN, orphan_home(dfs, oid), ret_p);
 }
 
-int
-place_header(dfs_t *dfs, daos_obj_id_t dir, uint64_t number, struct place *ret_p)
+static uint32_t
+group_number(struct slot s)
 {
-	if (dir_group_nr(dir) != 1)
-		return ENOENT;
-	snprintf(ret_p->key, sizeof(ret_p->key), "r%016" PRIx64, number);
-	return place_open(dfs, AT_HEADER, dir_header_oid(dir), ret_p);
+	return dc_obj_anchor_at(s.oh, dc_obj_position(s.oh, s.key, strlen(s.key))).da_shard;
+}
+
+/* The key gets the first suffix that puts it into the group. */
+int
+place_header(dfs_t *dfs, struct dir_group group, uint64_t number, struct place *ret_p)
+{
+	const int len = snprintf(ret_p->key, sizeof(ret_p->key), "r%016" PRIx64, number);
+	const int rc = dir_groups_store_time(group.object)
+			   ? place_open(dfs, AT_HEADER, dir_header_oid(group.object), ret_p)
+			   : ENOENT;
+
+	for (uint16_t i = 1; rc == 0 && i != 0 && group_number(ret_p->slot) != group.number; i++)
+		snprintf(ret_p->key + len, sizeof(ret_p->key) - len, "%x", i);
+	return rc;
+}
+
+static struct dir_group
+group_of(struct slot name)
+{
+	return dir_group_at(name.dir, dir_position(name.dir, name.key));
 }
 
 void
@@ -160,16 +178,16 @@ forward_write(dfs_t *dfs, daos_handle_t th, const struct dfs_entry *e, const str
 	return place_side(dfs, e->oid, &side) ?: record_write(&side, th, e, dir, name);
 }
 
-/* The header gains nothing for a name in the extension, and counts for the directory's project. A
- * body with blocks needs the side object's target as the coordinator. */
+/* The header counts for the directory's project. */
 static bool
 stays_in_group(const struct dfs_entry *e, struct slot from, struct slot to)
 {
-	const daos_obj_id_t dir = from.dir->oid;
+	const struct dir_group old = group_of(from), new = group_of(to);
 
-	return from.dir == to.dir && dir_group_nr(dir) == 1 && same_oid(slot_object(from), dir) &&
-	       same_oid(slot_object(to), dir) && project_of(e->oid) == project_of(dir) &&
-	       !entry_has_blocks(e) && dc_cont_has_feature(from.dfs->coh, FEAT_LEVEL_10);
+	return same_oid(old.object, new.object) &&
+	       old.number == new.number &&dir_groups_store_time(old.object) &&
+	       project_of(e->oid) == project_of(old.dir) &&
+	       dc_cont_has_feature(from.dfs->coh, FEAT_LEVEL_10);
 }
 
 int
@@ -182,7 +200,7 @@ trace_write(daos_handle_t th, struct dfs_entry *e, struct slot from, struct slot
 		return forward_write(from.dfs, th, e, to.dir, to.key) ?: trace_drop(th, e, from);
 	}
 	e->flags |= E_RENAMED;
-	return place_header(from.dfs, from.dir->oid, oid_ino(e->oid), &p)
+	return place_header(from.dfs, group_of(from), oid_ino(e->oid), &p)
 		   ?: record_write(&p, th, e, to.dir, to.key);
 }
 
@@ -192,7 +210,7 @@ trace_drop(daos_handle_t th, struct dfs_entry *e, struct slot from)
 {
 	const bool has_record = (e->flags & E_RENAMED) != 0 && from.dir != NULL;
 	struct place p;
-	int rc = has_record ? place_header(from.dfs, from.dir->oid, oid_ino(e->oid), &p) : ENOENT;
+	int rc = has_record ? place_header(from.dfs, group_of(from), oid_ino(e->oid), &p) : ENOENT;
 
 	e->flags &= ~E_RENAMED;
 	if (rc != 0)
@@ -230,7 +248,8 @@ struct search {
 	daos_handle_t th;
 	struct entry_more *more; /* the caller's */
 	uint8_t *own_body;       /* for forward records, if the caller wants no body */
-	uint64_t followed[2];    /* serials of the last records of a side object and a header */
+	uint64_t followed[3];    /* serials of the last records of a side object and two headers */
+	daos_obj_id_t next_dir;  /* nil, or the directory whose base has the next header to read */
 	bool linkable;           /* it may have left its orphan object for a name */
 	struct dfs_entry e;
 	struct place *p;
@@ -238,13 +257,15 @@ struct search {
 
 enum { SEARCH_ON = -1 };
 
-/* Go on after the inode has left an entry of this directory. A mount that does not know yet that
- * the pool has level 10 must read the header too. */
+/* Go on after the inode has left an entry of this group. A mount that does not know yet that the
+ * pool has level 10 must read the header too. A name of the extension may have been in the base
+ * before the directory widened. */
 static int
-search_after_name(struct search *s, daos_obj_id_t dir)
+search_after_name(struct search *s, struct dir_group group)
 {
-	const int rc = place_header(s->dfs, dir, oid_ino(s->inode->oid), s->p);
+	const int rc = place_header(s->dfs, group, oid_ino(s->inode->oid), s->p);
 
+	s->next_dir = same_oid(group.object, group.dir) ? (daos_obj_id_t){0} : group.dir;
 	return rc == ENOENT ? place_side(s->dfs, s->inode->oid, s->p) : rc;
 }
 
@@ -255,7 +276,9 @@ search_step(struct search *s, struct entry_more more)
 	enum place_kind at = s->p->at;
 	struct slot slot = s->p->slot;
 	const bool has_records = at == AT_SIDE || at == AT_HEADER;
-	uint64_t *followed = &s->followed[at == AT_HEADER];
+	const bool precedes_base = at == AT_HEADER && !daos_obj_id_is_nil(s->next_dir);
+	uint64_t *followed = &s->followed[(at == AT_HEADER) + precedes_base];
+	struct dir_group group = {s->next_dir, s->next_dir};
 	bool found;
 	int rc;
 
@@ -279,12 +302,16 @@ search_step(struct search *s, struct entry_more more)
 	}
 	if (rc != 0 && rc != ENOENT)
 		return rc;
+	if (at == AT_NAME && slot.dir != NULL)
+		group = group_of(slot);
 	place_put(s->dfs, s->p);
 	if (at == AT_NAME && !found && slot.dir != NULL) {
-		rc = search_after_name(s, slot.oid);
+		rc = search_after_name(s, group);
 	} else if (has_records && found && s->e.serial != *followed) {
 		*followed = s->e.serial;
 		rc = forward_follow(s->dfs, &s->e, more.body, s->p);
+	} else if (precedes_base) {
+		rc = search_after_name(s, group);
 	} else if (at == AT_NAME || at == AT_HEADER || (at == AT_ORPHAN && s->linkable)) {
 		s->linkable &= at != AT_ORPHAN;
 		rc = place_side(s->dfs, s->inode->oid, s->p);
@@ -418,9 +445,8 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 			asked.opening->found = true;
 		return 0;
 	}
-	rc = !daos_obj_id_is_nil(asked.left_dir) && is_unplaced(inode)
-		 ? search_after_name(&s, asked.left_dir)
-		 : place_last(dfs, inode, s.p);
+	rc = asked.left != NULL && is_unplaced(inode) ? search_after_name(&s, *asked.left)
+						      : place_last(dfs, inode, s.p);
 	if (rc != 0)
 		return rc;
 	if (daos_handle_is_inval(th) && S_ISREG(inode->type) && !asked.fresh &&

@@ -1,10 +1,6 @@
 /*
  * Rename, exchange and hard links. Each is one transaction: nobody sees it half done, and two
  * renames cannot put two directories into each other. An inode that moves leaves a trace (place.c).
- *
- * The target of a transaction's first write coordinates it, and stores its own data blocks before
- * it asks the others. The data of a small file therefore goes to another object than the first
- * write.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -300,19 +296,17 @@ whiteout_prepare(dfs_t *dfs, struct move *m)
 	return oid_new(dfs, project_of(dir.oid), false, OC_UNKNOWN, &e->oid);
 }
 
-/* Without data blocks the directory's target should coordinate, because it has the reads. */
+/* The target of the first write coordinates. That should be the directory's, which has the reads.
+ */
 static int
 move_write(dfs_t *dfs, daos_handle_t th, struct move *m)
 {
 	struct mover *from = &m->from, *to = &m->to;
-	bool has_blocks = entry_has_blocks(&from->old);
-	int rc = has_blocks ? depart(dfs, th, &m->change, from, to) : 0;
+	int rc = to->old.mode != 0 ? displace(dfs, th, m) : 0;
 
-	if (rc == 0 && to->old.mode != 0)
-		rc = displace(dfs, th, m);
 	if (rc == 0)
 		rc = entry_remove(slot_of(from), th, &from->old);
-	if (rc == 0 && !has_blocks)
+	if (rc == 0)
 		rc = depart(dfs, th, &m->change, from, to);
 	if (rc == 0)
 		rc = arrive(th, from, to);

@@ -49,7 +49,8 @@ test_sample(void **state)
 	bytes_store(sample_header, SAMPLE_DKEY, "DFS_INODE", sample_record, sizeof(sample_record));
 	bytes_store(sample_header, SAMPLE_DKEY, "DFS_SLINK", sample_body, sizeof(sample_body));
 	ok(inode_get(t_dfs, sample_file, S_IFREG, &inode));
-	ok(inode_read(t_dfs, inode, DAOS_TX_NONE, &(struct entry_more){.left_dir = sample_dir}, &e,
+	ok(inode_read(t_dfs, inode, DAOS_TX_NONE,
+		      &(struct entry_more){.left = &(struct dir_group){sample_dir, sample_dir}}, &e,
 		      &p));
 	assert_true(same_oid(p.dir->oid, sample_dir));
 	assert_string_equal(p.key, "new");
@@ -82,7 +83,7 @@ has_record(const dfs_obj_t *dir, daos_obj_id_t oid)
 	struct place p;
 	int rc;
 
-	ok(place_header(t_dfs, dir->oid, oid_ino(oid), &p));
+	ok(place_header(t_dfs, (struct dir_group){dir->oid, dir->oid}, oid_ino(oid), &p));
 	rc = entry_read(p.slot, DAOS_TX_NONE, NULL, &(struct dfs_entry){0});
 	place_put(t_dfs, &p);
 	assert_true(rc == 0 || rc == ENOENT);

@@ -309,6 +309,19 @@ dir_anchor_at(const struct dfs_inode *dir, uint64_t position)
 	return anchor;
 }
 
+struct dir_group
+dir_group_at(const struct dfs_inode *dir, uint64_t position)
+{
+	struct dir_layout *layout = layout_get(dir);
+	const struct dir_objects objects = objects_of(dir, layout);
+	const uint32_t part = position >= EXTENSION_POSITION && layout != NULL ? EXTENSION : BASE;
+	const daos_anchor_t anchor = dc_obj_anchor_at(
+	    objects.ohs[part], part == BASE ? position : (position - EXTENSION_POSITION) * 2);
+
+	layout_put(layout);
+	return (struct dir_group){dir->oid, objects.oids[part], anchor.da_shard};
+}
+
 bool
 dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position)
 {

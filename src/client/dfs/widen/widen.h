@@ -33,6 +33,12 @@ struct dir_objects {
 	daos_handle_t ohs[2];
 };
 
+/* A redundancy group of a directory. */
+struct dir_group {
+	daos_obj_id_t dir, object; /* the object is the directory's base or its extension */
+	uint32_t number;
+};
+
 /* Call fn with the directory's objects. This and the next three functions call fn again if it
  * returns -DER_MISMATCH because the layout has changed. All results are DER codes. */
 int dir_call(struct dfs_inode *dir, daos_handle_t th,
@@ -57,6 +63,7 @@ int dir_anchor_of(struct dfs_inode *dir, const char *name, daos_anchor_t *ret_an
 daos_obj_id_t slot_object(struct slot s);
 uint64_t dir_position(const struct dfs_inode *dir, const char *name);
 daos_anchor_t dir_anchor_at(const struct dfs_inode *dir, uint64_t position);
+struct dir_group dir_group_at(const struct dfs_inode *dir, uint64_t position);
 /* Was this position computed without knowing that the directory has widened? */
 bool dir_position_is_outdated(const struct dfs_inode *dir, uint64_t position);
 

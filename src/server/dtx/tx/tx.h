@@ -55,6 +55,7 @@ struct dtx_tx {
 	struct dtx_change c;
 	uint64_t since; /* the reads were done at it; 0: none */
 	const struct tx_plan *plan;
+	struct vos_update *writing; /* of the own part, from keep() until its vote */
 	/* Append what a participant has to look at again (reads), or to keep. Sets their number
 	 * in msg, and what of it the participant pulls from the client (direct.bulk is to be
 	 * freed). */
@@ -88,7 +89,8 @@ struct tx_keep {
 	uint32_t map_ver; /* the coordinator's */
 	struct vos_op *ops;
 	uint32_t op_nr;
-	bool own; /* of the coordinator, which waits for its log in tx_lead() */
+	struct dtx_tx
+	    *own; /* NULL, or the coordinator's, which waits for its drives in tx_lead() */
 };
 /* Keep the changes as an intent. *ret_clock: for -DER_TX_RESTART, what would do. */
 int co_fn tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k,

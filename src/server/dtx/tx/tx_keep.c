@@ -214,8 +214,13 @@ tx_keep(struct dtx_svc *svc, struct cont_shard *cont, const struct tx_keep *k, u
 		rc = cont_vos(cont, true, &vos);
 		if (rc != 0)
 			return rc;
-		rc = (k->own ? vos_dtx_prepare_unsynced : vos_dtx_prepare)(
-		    vos, &ref, head->low_seq, k->who, k->who_len, k->ops, k->op_nr, &conflict);
+		if (k->own != NULL)
+			rc =
+			    vos_dtx_prepare_unsynced(vos, &ref, head->low_seq, k->who, k->who_len,
+						     k->ops, k->op_nr, &conflict, &k->own->writing);
+		else
+			rc = vos_dtx_prepare(vos, &ref, head->low_seq, k->who, k->who_len, k->ops,
+					     k->op_nr, &conflict);
 	} while (rc == -DER_INPROGRESS && (rc = wait_for(&wait, &conflict)) == 0);
 	if (rc != 0)
 		dtx_log_state(&ref, "kept", rc);

@@ -3,7 +3,7 @@
  * "The path of a transaction".
  *
  * One member of each group validates the reads, while the others record read timestamps. The
- * coordinator then prepares its own part, and the others prepare theirs while its log is written.
+ * coordinator then prepares its own part, and the others prepare theirs while that is written.
  * So whoever finds that everybody holds the attempt (tx_adopt.c) knows that nothing spoke against
  * it, and commits it. The coordinator's own commit therefore need not be durable.
  */
@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/coding/crc.h"
 #include "net/rpc/rpc_alive.h"
 #include "net/rpc/rpc_credit.h"
@@ -203,10 +204,13 @@ own_vote(struct attempt *at)
 {
 	struct obj_head head = head_of(at);
 	struct vos_cont *vos;
+	int rc;
 
 	if (at->reads)
 		return at->tx->check(at->tx, &head);
-	return cont_vos(at->tx->c.cont, true, &vos) == 0 && vos_dtx_sync(vos) == 0 ? 0 : -DER_AGAIN;
+	rc = cont_vos(at->tx->c.cont, true, &vos) ?: vos_dtx_sync(vos);
+	vos_dtx_write_end(steal_ptr(at->tx->writing));
+	return rc == 0 ? 0 : -DER_AGAIN;
 }
 
 static int co_fn
@@ -426,6 +430,7 @@ attempt_run(struct attempt *at, bool *ret_again)
 		rc = at->tx->keep(at->tx, &head, &at->clock);
 	if (rc == 0)
 		rc = round_run(at, false);
+	vos_dtx_write_end(steal_ptr(at->tx->writing));
 	if (rc == 0)
 		rc = decide(at);
 	if (rc == 0)

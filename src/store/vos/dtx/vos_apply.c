@@ -75,7 +75,7 @@ vos_ops_consume(struct vos_op *ops, uint32_t op_nr)
 	uint32_t i;
 
 	for (i = 0; i < op_nr; i++) {
-		if (ops[i].kind != VOS_OP_UPDATE || ops[i].led)
+		if (ops[i].kind != VOS_OP_UPDATE || ops[i].led || ops[i].up == NULL)
 			continue;
 		vos_update_release(ops[i].up);
 		ops[i].up = NULL;

@@ -19,6 +19,7 @@
 #include "store/vos/io/vos_update.h"
 #include "store/vos/usage/vos_charge.h"
 
+#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/hlc.h"
 #include "base/invariant.h"
@@ -126,6 +127,7 @@ struct prepare {
 	struct heap_resv resv; /* for the record */
 	bool holes;            /* no slab is free for it: it must find place beside others */
 	bool unsynced;         /* the caller waits for the log */
+	struct vos_update **ret_writing; /* not NULL: the caller waits for beside too */
 	uint32_t resv_flags;
 	uint64_t takes; /* heap space that the commit needs as things are */
 	uint64_t lsn;
@@ -539,7 +541,11 @@ prepare_new(struct prepare p, const struct vos_dtx_ref *ref, uint64_t low_seq, c
 		p.unsynced |= waits_last;
 		rc = prepare_run(&p);
 	}
-	if (p.beside != NULL) {
+	if (rc == 0 && p.beside != NULL && p.ret_writing != NULL) {
+		for (struct vos_op *op = ops; op < ops + op_nr; op++)
+			if (op->kind == VOS_OP_UPDATE && op->up == p.beside)
+				*p.ret_writing = steal_ptr(op->up);
+	} else if (p.beside != NULL) {
 		rc2 = vos_update_write_end(p.beside);
 		rc = rc != 0 ? rc : rc2;
 	}
@@ -567,11 +573,23 @@ vos_dtx_prepare(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t l
 int co_fn
 vos_dtx_prepare_unsynced(struct vos_cont *cont, const struct vos_dtx_ref *ref, uint64_t low_seq,
 			 const void *part, uint32_t part_len, struct vos_op *ops, uint32_t op_nr,
-			 struct vos_conflict *conflict)
+			 struct vos_conflict *conflict, struct vos_update **ret_writing)
 {
-	struct prepare p = {.cont = cont, .order = prepare_order(ref, conflict), .unsynced = true};
+	struct prepare p = {.cont = cont,
+			    .order = prepare_order(ref, conflict),
+			    .unsynced = true,
+			    .ret_writing = ret_writing};
 
 	return prepare_new(p, ref, low_seq, part, part_len, ops, op_nr);
+}
+
+void co_fn
+vos_dtx_write_end(struct vos_update *up)
+{
+	if (up == NULL)
+		return;
+	(void)vos_update_write_end(up);
+	vos_update_release(up);
 }
 
 int co_fn

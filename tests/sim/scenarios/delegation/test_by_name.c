@@ -240,8 +240,8 @@ size_choose(struct site *s, uint32_t round)
 	s->data[0]++;
 }
 
-/* A call takes longer if it meets a background flush, or if its coordinator also stores the data.
- * Two flushes in a row, on two replicas, hardly ever fit into the limit. */
+/* A call takes longer if it meets a background flush. Two flushes in a row, on two replicas, hardly
+ * ever fit into the limit. */
 static void
 one_flush(uint64_t seed)
 {
@@ -307,9 +307,9 @@ one_group(uint64_t seed)
 		struct site *s = site_open_without(seed, seed % 2 == 0 ? HOST_PLAIN : HOST_CACHES,
 						   level == 9 ? FEAT_LEVEL_10 : 0);
 
-		s->bytes = 100;
 		sim_net_on_message(s->sc.sn, prepares_count, s);
 		for (uint32_t i = 0; i < ROUND_NR; i++) {
+			s->bytes = i % 2 == 0 ? 100 : DFS_SMALL_MAX;
 			OK(host_run(&s->writer, file_replace, s));
 			sim_run_for(s->sc.sim, SC_SEC);
 			OK(host_run(&s->writer, file_remove, s));

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "../delegation/host.h"
+#include "client/dfs/export/hints.h"
 #include "proto/opcodes.h"
 
 enum { ENGINE_NR = 4, HOST_NR = 3, SETTLED_S = 20, FEW = 8, NAME_NR = 48, NAMES_MAX = 6000 };
@@ -712,6 +713,94 @@ time_of_overtaken(uint64_t seed)
 	site_close(s);
 }
 
+/* --- renames within a group --- */
+
+static void
+prepares_count(const struct sim_net_msg *msg, void *arg)
+{
+	*(uint32_t *)arg += msg->event == SIM_NET_SENT && sc_msg_has(msg, OPC_TX_PREPARE, 0);
+}
+
+static struct dir_group
+group_of(const struct site *s, uint32_t name)
+{
+	const struct dfs_inode *dir = s->dirs[0]->inode;
+
+	return dir_group_at(dir, dir_position(dir, name_of(name).text));
+}
+
+/* One mount has last seen the file under an earlier name, and another has a hint of its first. */
+static void
+followers_check(struct site *s, dfs_obj_t *known, const struct hint *hint)
+{
+	struct dfs_hints *hints;
+	dfs_obj_t *found;
+
+	OK(dfs_ostat(use(s, 1), known, &(struct stat){0}));
+	hints = dfs_hints_create(use(s, 2));
+	hint_remember(hints, hint);
+	OK(dfs_lookup_number(hints, oid_ino(known->oid), &found));
+	OK(dfs_release(found));
+	dfs_hints_destroy(hints);
+}
+
+/* A group has two replicas, so its coordinator asks one other target. The directory has many groups
+ * from the start, or widens after the first rename. */
+static void
+renamed_in_group(uint64_t seed)
+{
+	struct site *s = site_open(2 * seed, FEW);
+	uint32_t name = 1001, prepare_nr, inside_nr = 0;
+	struct dfs_entry e;
+	struct dir_group last;
+	struct hint hint;
+	dfs_obj_t *known;
+
+	if (seed % 2 == 0)
+		dir_renew(s, OC_RP_2GX);
+	use(s, 0);
+	OK(file_create(s->dirs[0], 1000, 5000));
+	OK(dfs_lookup_rel(use(s, 1), s->dirs[1], "1000", O_PATH, &known, NULL, NULL));
+	e = inode_entry(known->inode);
+	hint = hint_make(&e, s->dirs[1]->inode, "1000");
+	OK(dfs_move(use(s, 0), s->dirs[0], "1000", s->dirs[0], name_of(name).text, NULL));
+	files_create(s, 0, 0, NAME_NR);
+	SC_CHECK(is_widened(s) == (seed % 2 != 0));
+	sim_net_on_message(s->sc.sn, prepares_count, &prepare_nr);
+	for (uint32_t i = 0; i < 100; i++) {
+		const uint32_t old = name;
+		struct dir_group from, to;
+
+		if (sim_rand_below(s->sc.sim, 3) == 0 || i == 0)
+			followers_check(s, known, &hint);
+		name += 1 + sim_rand_below(s->sc.sim, 10);
+		prepare_nr = 0;
+		OK(dfs_move(use(s, 0), s->dirs[0], name_of(old).text, s->dirs[0],
+			    name_of(name).text, NULL));
+		from = group_of(s, old);
+		to = group_of(s, name);
+		if (same_oid(from.object, to.object) && from.number == to.number) {
+			SC_CHECK(prepare_nr == 1);
+			inside_nr += dir_group_nr(to.object) > 1;
+		}
+	}
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	SC_CHECK(inside_nr > 5);
+	OK(dfs_remove(use(s, 0), s->dirs[0], name_of(name).text, false, NULL));
+	last = group_of(s, name);
+	for (struct dir_group g = {last.dir, last.object}; g.number < dir_group_nr(g.object);
+	     g.number++) {
+		struct place p;
+
+		OK(place_header(s->hosts[0].dfs, g, oid_ino(known->oid), &p));
+		SC_CHECK(entry_read(p.slot, DAOS_TX_NONE, NULL, &e) == ENOENT);
+		place_put(s->hosts[0].dfs, &p);
+	}
+	SC_CHECK(dfs_ostat(use(s, 1), known, &(struct stat){0}) == ENOENT);
+	OK(dfs_release(known));
+	site_close(s);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -724,6 +813,7 @@ main(int argc, char **argv)
 						 {"renamed_while_written", renamed_while_written},
 						 {"time_is_stored", time_is_stored},
 						 {"time_of_overtaken", time_of_overtaken},
+						 {"renamed_in_group", renamed_in_group},
 						 {"budget", budget},
 						 {"grows", grows},
 						 {NULL, NULL}};
