@@ -9,7 +9,7 @@
 #   ./check.sh --only PART     one part of the tier: style lint gcc system released deploy asan tsan fuzz storms vm arm mutants clang
 #   ./check.sh --restart       with --full or --long: also repeat the tests that have passed on this commit
 #
-# docs/testing.md says what each tier runs.
+# tests/README.md says what each tier runs.
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD # a clone may belong to another user

@@ -7,7 +7,7 @@ write=false
 tool=$1 name=$(basename "$2") rc=0 heading='.SH OPTIONS OF THE COMMANDS' section=""
 page=$(sed 's/\\-/-/g; s/\\f[BIRP]//g' "$2")
 has() { grep -qE -- "(^|[^[:alnum:]_-])$1($|[^[:alnum:]_-])" <<<"$page" || { echo "$name lacks $1"; rc=1; }; }
-options_in() { sed -nE 's/^ +(-[a-zA-Z],?)? *(--[a-z_-]+).*/\2/p' | grep -vx -e --help; }
+options_in() { sed -nE 's/^ +(-[a-zA-Z],?)? *(--[a-z0-9_-]+).*/\2/p' | grep -vx -e --help; }
 walk() { # walk COMMAND...: what stands below it
 	local c help own below
 	if ! help=$("$tool" "$@" --help) || [ -z "$help" ]; then

@@ -15,3 +15,6 @@ foreach page : ['daos.1', 'dmg.8', 'daos_metrics.1', 'self_test.1', 'dfuse.1', '
     test('man_' + tool, find_program('check.sh'), args: [get_variable(tool), files(page)], suite: 'cli')
   endif
 endforeach
+if have['server']
+  test('man_daos_local', find_program('check.sh'), args: files('../../src/cli/local/daos-local.sh', 'daos-local.1'), suite: 'cli')
+endif

@@ -445,13 +445,16 @@ example_programs() {
 	local dir=/tmp/$pool/mpi
 	with_modules "export DAOS_AGENT_DRPC_DIR=$DAOS_AGENT_DRPC_DIR
 		module load daos
-		make -f $examples/Makefile CFLAGS='-O1 -Wall -Wextra -Werror' dfs_io mpi_io hdf5_io
+		make -f $examples/Makefile CFLAGS='-O1 -Wall -Wextra -Werror' dfs_io mpi_io hdf5_io counter
+		daos container create $pool objects
+		{ ./counter $pool objects && ./counter $pool objects; } >runs
 		daos container create --type=POSIX --properties=rd_fac:1 $pool mpi
 		launch-dfuse.sh $pool:mpi
 		mpiexec.mpich -np 3 ./dfs_io $pool mpi dfs.dat
 		export ROMIO_HINTS=$examples/romio_hints.txt
 		ROMIO_PRINT_HINTS=1 mpiexec.mpich -np 3 ./mpi_io $dir/mpi.dat >hints
 		D_IL_REPORT=1 LD_PRELOAD=$prefix/lib64/libpil4dfs.so mpiexec.mpich -np 3 ./hdf5_io $dir/values.h5 2>report"
+	diff "$home1/runs" <(printf 'run %s\n' 1 2)
 	grep -E '^\[write +\] +[1-9]' "$home1/report"
 	grep -E 'romio_cb_write +value = enable' "$home1/hints"
 	grep -E 'striping_unit +value = 2097152' "$home1/hints"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# What the build demands, and a client that was built with the oldest tools against today's servers (docs/testing.md).
+# What the build demands, and a client that was built with the oldest tools against today's servers (tests/README.md).
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 full_tests old_compiler linked_to_compiler missing_libraries optional_libraries oldest_example_job oldest_python absent_fabric
