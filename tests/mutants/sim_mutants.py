@@ -328,7 +328,8 @@ MUTANTS = [
     ("who did not answer counts as yes", TL,
      "default: return ANS_UNSURE;", "default: return ANS_YES;", "midway"),
     ("the coordinator decides before the others answer", TL,
-     "rc = round_run(at, false); if (rc == 0) rc = decide(at);", "rc = decide(at); if (rc == 0) rc = round_run(at, false);", "midway"),
+     "rc = round_run(at, false); vos_dtx_write_end(steal_ptr(at->tx->writing)); if (rc == 0) rc = decide(at);",
+     "rc = decide(at); if (rc == 0) rc = round_run(at, false); vos_dtx_write_end(steal_ptr(at->tx->writing));", "midway"),
     ("nobody knows of a transaction under way", TL,
      "dtx_active_enter(svc, c); rc = plan->wide", "rc = plan->wide", "bank;tx_api"),
     ("an identity is not looked up before it is tried", TL,
@@ -345,7 +346,7 @@ MUTANTS = [
     ("a restarted coordinator aborts what it has acknowledged", TA,
      "rc = fellows_make(o);", "o->abandoned |= o->begun_here; rc = fellows_make(o);", "commit-lost"),
     ("a coordinator replies before its own part is durable", TL,
-     "&& vos_dtx_sync(vos) == 0", "", "commit-lost"),
+     "?: vos_dtx_sync(vos)", "", "commit-lost"),
     ("a coordinator forgets that it has sent aborts", TA,
      "vos_dtx_abandon(vos, id);", "0;", "abandoned"),
     # --- without the coordinator
