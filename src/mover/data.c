@@ -35,6 +35,7 @@ struct pass {
 	uint32_t lane_nr;             /* of both threads */
 	bool records;                 /* how far it is */
 	const struct fs_patch *patch; /* not NULL: only its ranges */
+	_Atomic bool has_met_zeros;   /* a whole block of them */
 
 	pthread_mutex_t lock; /* guards the rest, and pair's step and passed_bytes */
 	uint64_t next_off, range_idx;
@@ -150,14 +151,15 @@ record_due_locked(struct pass *p)
 
 /* --- blocks --- */
 
-/* In a container, seeking takes more requests than reading a short hole. */
+/* In a container, seeking takes more requests than reading a block or a short hole. */
 static uint64_t
-next_data(const struct file_pair *pair, const struct fs_node *file, uint64_t off)
+next_data(const struct pass *p, const struct fs_node *file, uint64_t off)
 {
+	const struct file_pair *pair = p->pair;
 	const uint64_t used_bytes = (uint64_t)pair->item->entry->st.st_blocks * S_BLKSIZE;
 
 	if (!may_have_holes(pair) || size_of(pair) <= FS_BUFFER_BYTES ||
-	    (file->obj != NULL && used_bytes > size_of(pair) / SEEK_RATIO))
+	    (file->obj != NULL && (!p->has_met_zeros || used_bytes > size_of(pair) / SEEK_RATIO)))
 		return off;
 	return FS_CALL(file->fs, next_data, off, file, off);
 }
@@ -237,15 +239,21 @@ block_write(struct pass *p, struct fs_range block)
 }
 
 static int
+block_read(struct pass *p, struct fs_range block)
+{
+	const int rc = fs_read(&p->pair->src, block);
+
+	if (rc == 0 && page_is_zero(block, 0) && data_in(block, 0).len == 0)
+		p->has_met_zeros = true;
+	return failed(p, "read it", rc);
+}
+
+static int
 block_copy(struct pass *p, struct fs_range block)
 {
-	const struct fs_node *src = &p->pair->src;
-	int rc;
-
-	if (p->patch == NULL && hole_skip(p, block, next_data(p->pair, src, block.off)))
+	if (p->patch == NULL && hole_skip(p, block, next_data(p, &p->pair->src, block.off)))
 		return 0;
-	rc = fs_read(src, block);
-	return rc != 0 ? failed(p, "read it", rc) : block_write(p, block);
+	return block_read(p, block) ?: block_write(p, block);
 }
 
 static int
@@ -253,9 +261,9 @@ block_sum(struct pass *p, struct fs_range block)
 {
 	const struct fs_node *src = &p->pair->src;
 
-	if (block.len == p->block_bytes && hole_skip(p, block, next_data(p->pair, src, block.off)))
+	if (block.len == p->block_bytes && hole_skip(p, block, next_data(p, src, block.off)))
 		return 0;
-	return failed(p, "read it", fs_read(src, block));
+	return block_read(p, block);
 }
 
 static int
@@ -263,20 +271,20 @@ block_compare(struct pass *p, struct fs_range ours)
 {
 	struct file_pair *pair = p->pair;
 	struct fs_range theirs = ours;
-	uint64_t data_off = next_data(pair, &pair->src, ours.off);
+	uint64_t data_off = next_data(p, &pair->src, ours.off);
 	int rc;
 
 	if (data_off >= ours.off + ours.len) {
-		uint64_t their_off = next_data(pair, &pair->dst, ours.off);
+		uint64_t their_off = next_data(p, &pair->dst, ours.off);
 
 		data_off = MIN(data_off, their_off);
 	}
 	if (hole_skip(p, ours, data_off))
 		return 0;
 	theirs.buf = (uint8_t *)ours.buf + p->block_bytes;
-	rc = fs_read(&pair->src, ours);
+	rc = block_read(p, ours);
 	if (rc != 0)
-		return failed(p, "read it", rc);
+		return rc;
 	rc = pair->dst.fs->ops->read(&pair->dst, theirs);
 	if (rc == ENODATA || (rc == 0 && memcmp(ours.buf, theirs.buf, ours.len) != 0))
 		rc = EBADMSG;
