@@ -49,7 +49,7 @@ named_call(struct named *n, dfs_t *dfs, dfs_obj_t *dir)
 	switch (n->verb) {
 	case LOOK:
 		rc = dfs_lookup_rel(dfs, dir, n->name, n->flags, &n->obj, &n->mode,
-				    (n->flags & O_PATH) == 0 ? &st : NULL);
+				    (n->flags & (O_PATH | O_WRONLY)) == 0 ? &st : NULL);
 		n->size = st.st_size;
 		return rc;
 	case LOAD:

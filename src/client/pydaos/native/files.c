@@ -15,7 +15,8 @@ int dfs_replace(dfs_t *dfs, dfs_obj_t *parent, const char *name, const char *new
 		const struct stat *expected);
 int dfs_append_named(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl);
 int dfs_permits(dfs_obj_t *obj, int access, bool real);
-/* And these (client/dfs/names/cont_link.h and core/reserved.h). */
+/* And these (client/dfs/attr/found.h, names/cont_link.h and core/reserved.h). */
+int dfs_stat_found(dfs_obj_t *obj, struct stat *ret_st);
 void dfs_stop_at_links(dfs_t *dfs);
 int dfs_cont_link_describe(dfs_t *dfs, const char *path, char **ret_link, char **ret_url);
 unsigned int dfs_name_reserved(const char *name, bool is_dir);
@@ -333,18 +334,22 @@ file_move(PyObject *module, PyObject *args)
 	return rc != 0 ? raise_errno(rc) : Py_NewRef(Py_None);
 }
 
-/* The size of a file, and the bytes by which file_replace() recognises its present contents. */
+/* The size of a file, and the bytes by which file_replace() recognises its present contents. What
+ * a lookup of the name has just found spares a second one. */
 static PyObject *
 file_version(PyObject *module, PyObject *args)
 {
 	struct stat st = {0};
-	struct file *dir;
+	struct file *dir, *found = NULL;
 	const char *name;
-	int rc;
+	int rc = ESTALE;
 
-	if (!PyArg_ParseTuple(args, "O&y", as_file, &dir, &name))
+	if (!PyArg_ParseTuple(args, "O&y|O&", as_file, &dir, &name, as_file, &found))
 		return NULL;
-	WITHOUT_GIL(rc = dfs_stat(dir->dfs, dir->obj, name, &st));
+	if (found != NULL)
+		WITHOUT_GIL(rc = dfs_stat_found(found->obj, &st));
+	if (rc != 0)
+		WITHOUT_GIL(rc = dfs_stat(dir->dfs, dir->obj, name, &st));
 	return rc != 0 ? raise_errno(rc)
 		       : Py_BuildValue("Ly#", (long long)st.st_size, &st, (Py_ssize_t)sizeof(st));
 }

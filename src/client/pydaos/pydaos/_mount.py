@@ -247,8 +247,8 @@ class Mount:
         with self.naming(path):
             _native.remove(*self.place(path), recursive)
 
-    def rename(self, path: str, new_path: str) -> None:
-        """It creates missing directories."""
+    def rename(self, path: str, new_path: str, only_over_file: bool = False) -> bool:
+        """It creates missing directories. With `only_over_file` it returns False if `new_path` may lead to a directory."""
         directory, name = self.place(path)
         new_parent, new_name = posixpath.split(new_path)
         try:
@@ -258,6 +258,8 @@ class Mount:
             self.makedirs(new_parent)
             new_directory = self.open_dir(new_parent)
         found = _native.call_each(((new_directory, os.fsencode(new_name)),), LOOK, O_PATH | os.O_NOFOLLOW)[0]
+        if only_over_file and not (stat.S_ISREG(found[1]) if isinstance(found, tuple) else found == errno.ENOENT):
+            return False
         if isinstance(found, tuple) and stat.S_ISDIR(found[1]):
             self.refuse_cont_link(new_path)
         try:
@@ -265,3 +267,4 @@ class Mount:
         except OSError as error:
             named = self.error(error.errno, path)
             raise OSError(named.errno, named.strerror, named.filename, None, self.url(new_path)) from None
+        return True

@@ -181,6 +181,7 @@ class WriteBuffer(io.BufferedIOBase):
         super().__init__()
         self._open: _native.File | None = None  # the directory
         self._hidden: _native.File | None = None
+        self._found: Opened | None = None  # under the file's name, at the open
         self._behind: WriteBehind | None = None  # from the first full buffer on
         self._mount, self._path, self._options = mount, path, options
         self._pid = os.getpid()
@@ -188,15 +189,15 @@ class WriteBuffer(io.BufferedIOBase):
         self._stored_bytes = self._gathered_bytes = 0
         self._gathered = mmap.mmap(-1, GATHER_BYTES, mmap.MAP_PRIVATE)  # takes memory only as it fills
         try:
-            self._locate()
+            self._found = self._locate()
             if options.class_id or options.file_chunk_bytes or not mount.writable or "@" in mount.cont:
                 self._file()
         except BaseException:
             self.discard()
             raise
 
-    def _locate(self) -> None:
-        """Find the directory, and fail before the data is written, not at the end."""
+    def _locate(self) -> Opened | None:
+        """Find the directory and what has the file's name, and fail before the data is written, not at the end."""
         mount, options = self._mount, self._options
         try:
             self._open, self._final_name = mount.place(self._path)
@@ -216,6 +217,7 @@ class WriteBuffer(io.BufferedIOBase):
         if mount.writable and "@" not in mount.cont:
             with mount.naming(self._path):
                 _native.require(self._opened(), os.W_OK | os.X_OK)
+        return found
 
     def _find(self) -> Opened | None:
         """What has the file's name now."""
@@ -385,7 +387,7 @@ class WriteBuffer(io.BufferedIOBase):
     def discard(self) -> None:
         """Close the file without giving it its name."""
         directory, hidden, self._open, self._hidden = self._open, self._hidden, None, None
-        behind, self._behind = self._behind, None
+        behind, self._behind, self._found = self._behind, None, None
         if behind is not None:
             behind.end()
         if directory is not None and hidden is not None and self._pid == os.getpid():  # a forked child must leave its parent's file alone

@@ -214,18 +214,18 @@ class UpdateFile(WriteFile):
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         super().__init__(mount, path, options)
         try:
-            self._look()
+            self._look(*self._found[:1] if self._found else ())
             if self._loads_at_once:
                 self._load()
         except BaseException:
             self.discard()
             raise
 
-    def _look(self) -> None:
+    def _look(self, *found: _native.File) -> None:
         """Take the file as it is now for the old contents."""
         self._loaded, self._old_bytes, self._version = False, 0, b""
         with suppress(FileNotFoundError), self._mount.naming(self._path):
-            self._old_bytes, self._version = _native.version(self._opened(), self._final_name)
+            self._old_bytes, self._version = _native.version(self._opened(), self._final_name, *found)
         self._bytes = self._old_bytes
 
     def _load(self) -> None:

@@ -300,6 +300,8 @@ class DaosFileSystem(AbstractFileSystem):
 
         fsspec's own method removes whatever matches `path1` after the copy, which may include the copies and files that it skipped.
         """
+        if self._renames_plainly(path1, path2):
+            return
         moves = self._moves(path1, path2, recursive)
         names = {old for old, _ in moves}
         for old, new in moves:
@@ -321,6 +323,18 @@ class DaosFileSystem(AbstractFileSystem):
             else:
                 for copied in self._copy_tree(old, new):
                     self.rm_file(copied)
+
+    def _renames_plainly(self, source: Any, target: Any) -> bool:
+        """The usual move needs no further walk to learn that its target is not a directory. False: nothing was moved."""
+        if not isinstance(source, str) or not isinstance(target, str) or target.endswith("/") or self._is_pattern(source):
+            return False
+        old, new = self._split(source), self._split(target)
+        if old[:2] != new[:2] or "/" in (absolute(old[2]), absolute(new[2])):
+            return False
+        mount, inner = self._locate(source, writable=True)
+        if renamed := mount.rename(inner, absolute(new[2]), only_over_file=True):
+            self.invalidate_cache()
+        return renamed
 
     def _name(self, url: str) -> str:
         pool, cont, path = self._split(url)
