@@ -48,7 +48,8 @@ main(int argc, char **argv)
 	check(daos_init(), "daos_init");
 	check(daos_pool_connect(argv[1], NULL, DAOS_PC_RW, &pool, NULL, NULL), "daos_pool_connect");
 	check(daos_cont_open(pool, argv[2], DAOS_COO_RW, &cont, NULL, NULL), "daos_cont_open");
-	check(daos_obj_generate_oid(cont, &oid, DAOS_OT_KV_HASHED, OC_RP_2G1, 0, 0), "daos_obj_generate_oid");
+	check(daos_obj_generate_oid(cont, &oid, DAOS_OT_KV_HASHED, OC_RP_2G1, 0, 0),
+	      "daos_obj_generate_oid");
 	check(daos_kv_open(cont, oid, DAOS_OO_RW, &kv, NULL), "daos_kv_open");
 
 	check(daos_tx_open(cont, &tx, 0, NULL), "daos_tx_open");

@@ -322,6 +322,8 @@ opening_begin(struct opening *o, int flags)
 void
 opening_end(struct opening *o, int fd)
 {
+	const bool needs_answer =
+	    o->nr != 1 || mount_first()->next != NULL || !mount_keeps_files(mount_first());
 	struct il_object answer;
 	bool answered = false;
 
@@ -329,7 +331,8 @@ opening_end(struct opening *o, int fd)
 		const struct il_mailbox *mailbox = o->mailboxes[i];
 
 		if (mailbox->object.ino != 0 && mailbox->claim >> 32 == o->tid) {
-			answer = mailbox->object;
+			if (needs_answer)
+				answer = mailbox->object;
 			answered = true;
 		}
 		mailbox_release(o->mailboxes[i], o->tid);
@@ -340,8 +343,7 @@ opening_end(struct opening *o, int fd)
 		fd_table_set(fd, FD_UNKNOWN);
 		return;
 	}
-	if (answered && o->nr == 1 && mount_first()->next == NULL &&
-	    mount_keeps_files(mount_first())) {
+	if (answered && !needs_answer) {
 		file_note_delayed(fd, 0); /* as is_left_to_mount() would, after a system call */
 		fd_table_set(fd, FD_UNKNOWN);
 		return;

@@ -13,15 +13,16 @@
 #include "posix/fuse/takeover/takeover.h"
 
 /* The records are scattered, so that threads with different files share no cache line. The range
- * grows only while it is crowded, because the segment's pages stay resident. */
+ * grows only while it is crowded, because the segment's pages stay resident. A thread that opens
+ * one file after another gets the same record, which is still in the processor's cache. */
 static struct il_file *
 file_alloc(struct bypass *b, struct il_shared *segment, uint64_t ino)
 {
 	enum { FIRST_NR = 4096, TRY_NR = 64 };
 
 	for (uint32_t i = 0; i < TRY_NR; i++) {
-		const uint64_t idx =
-		    hash_combine(ino, i) % MIN((uint64_t)FIRST_NR << i / 2, IL_FILE_NR);
+		const uint64_t idx = hash_combine(i == 0 ? (uint64_t)request_tid() : ino, i) %
+				     MIN((uint64_t)FIRST_NR << i / 2, IL_FILE_NR);
 
 		if (!atomic_exchange(&b->used_files[idx], true))
 			return &segment->files[idx];

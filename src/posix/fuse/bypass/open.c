@@ -215,12 +215,14 @@ bypass_lookup(fuse_req_t req, struct node *dir, const char *name)
 	    mailbox->creation.dir_ino != node_ino(dir) ||
 	    strncmp(mailbox->creation.name, name, NAME_MAX + 1) != 0)
 		return false;
+	if (mailbox->purpose == IL_INSERTS && !is_shared(dir))
+		return false;
 	known = node_by_name(dir, name);
 	if (known != NULL)
 		node_forget(known, 1);
 	if (mailbox->purpose == IL_INSERTS) {
 		/* ENOENT would make the kernel drop its entry, and unmount what is on it. */
-		if (known != NULL || !is_shared(dir) || name_may_be_former(dir, name))
+		if (known != NULL || name_may_be_former(dir, name))
 			return false;
 		fuse_reply_err(req, ENOENT);
 		return true;

@@ -5,7 +5,7 @@
  * directory too, the library therefore opens the name without O_CREAT, and has dfuse create the
  * file in the lookup (fuse/bypass/open.c).
  */
-#include <stdio.h>
+#include <string.h>
 
 #include "posix/preload/names/names.h"
 
@@ -81,9 +81,12 @@ open_told(const struct creation *c, enum il_purpose purpose, int flags, uint64_t
 	if (mailbox == NULL)
 		return result_of(EBUSY);
 	told = &mailbox->creation;
-	*told =
-	    (struct il_creation){.dir_ino = c->dir_ino, .mode = c->mode, .umask = process_umask};
-	snprintf(told->name, sizeof(told->name), "%s", c->name.last);
+	/* Each cache line that this writes moves to dfuse's core and back. */
+	told->dir_ino = c->dir_ino;
+	told->ino = told->err = 0;
+	told->mode = c->mode;
+	told->umask = process_umask;
+	memcpy(told->name, c->name.last, strlen(c->name.last) + 1);
 	atomic_store(&mailbox->purpose, purpose);
 	fd = REAL(openat)(c->dir_fd, c->path, flags, c->mode);
 	*ret_ino = told->ino;
