@@ -43,8 +43,9 @@ def main(paths: list[str]) -> None:
         for k, (setting, (_, colour)) in enumerate(SETTINGS.items()):
             y = TOP + i * step + k * BAR
             if setting in row:
+                label_at = max(row[setting], 1)  # clear of the line at 1
                 parts += [f'<rect x="{LEFT}" y="{y}" width="{row[setting] * UNIT:.0f}" height="{BAR - 1}" fill="{colour}"/>',
-                          text(LEFT + row[setting] * UNIT + 4, y + BAR - 1, f"{row[setting]:.1f}", size=9)]
+                          text(LEFT + label_at * UNIT + 4, y + BAR - 1, f"{row[setting]:.1f}", size=9)]
     print("\n".join([*parts, "</svg>"]))
 
 
