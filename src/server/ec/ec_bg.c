@@ -323,13 +323,16 @@ fold_stripe(struct ec_bound *b, const struct ec_key *key, uint64_t stripe, bool 
 	return rc;
 }
 
-/* Small changes of an incomplete stripe wait for more, and keep what they hide pinned. */
+/* Small changes wait for more, and keep what they hide pinned. A note would not end that wait,
+ * because it counts as a write. */
 static int co_fn
 fold_small_changes(struct ec_bound *b, const struct ec_key *key, uint64_t stripe)
 {
 	enum ec_step usual = EC_STEP_NONE, forced = EC_STEP_NONE;
-	int rc = ec_fold_peek(&b->g, key, stripe, &usual, NULL);
+	int rc;
 
+	b->g.overwrites_wait = true;
+	rc = ec_fold_peek(&b->g, key, stripe, &usual, NULL);
 	b->g.encodes = EC_SHORT_ALL;
 	if (rc == 0)
 		rc = ec_fold_peek(&b->g, key, stripe, &forced, NULL);

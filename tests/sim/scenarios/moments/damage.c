@@ -320,3 +320,42 @@ scene_asked_member_fails(uint64_t seed)
 	expect_all(s, DAOS_TX_NONE, 1, "after the failure");
 	stage_close(s);
 }
+
+static uint64_t
+rot_draw(void *sim)
+{
+	return sim_rand_u64(sim);
+}
+
+/* A small overwrite has pinned a part of a corrupt cell. Only EC aggregation releases that part,
+ * and scrubbing finds it more often than such overwrites may wait. */
+void
+scene_pinned_rot(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1G1};
+	static uint8_t buf[2 * CELL_REC];
+	struct stage *s = stage_open(seed, 3, 1, classes, 1, 1);
+	const uint32_t owner = member_node(s, s->objs, 0);
+	char pool[37], name[STORES_NAME];
+	uint64_t found_nr;
+
+	memset(buf, 7, sizeof(buf));
+	SC_RC(cells_io(s->objs, 0, DAOS_TX_NONE, true, 0, sizeof(buf), buf));
+	mem_disk_rest(s->sc.nodes[owner].disk);
+	sim_run_for(s->sc.sim, 8 * SC_SEC);
+	stores_pool(&s->sc, owner, pool);
+	stores_data_name(pool, 0, name);
+	mem_disk_rot(s->sc.nodes[owner].disk, name, MEM_ROT_BIT, 1, rot_draw, s->sc.sim);
+	SC_RC(cells_io(s->objs, 0, DAOS_TX_NONE, true, 100, 10, buf));
+	stores_scrub(&s->sc, 2);
+	sim_run_for(s->sc.sim, 2 * OVERWRITE_WAIT_NS);
+	found_nr = stores_repairs(&s->sc).found_nr;
+	sim_run_for(s->sc.sim, 2 * OVERWRITE_WAIT_NS);
+	SC_CHECK(found_nr > 0 && stores_repairs(&s->sc).found_nr == found_nr);
+	stores_scrub(&s->sc, 0);
+	memset(buf, 0, sizeof(buf));
+	SC_RC(cells_io(s->objs, 1, DAOS_TX_NONE, false, 0, sizeof(buf), buf));
+	for (uint32_t i = 0; i < sizeof(buf); i++)
+		SC_CHECK(buf[i] == 7);
+	stage_close(s);
+}

@@ -190,6 +190,7 @@ void scene_mutual(uint64_t seed);
 void scene_needed(uint64_t seed);
 void scene_unreadable(uint64_t seed);
 void scene_uncomputable(uint64_t seed);
+void scene_pinned_rot(uint64_t seed);
 
 /* move.c */
 void scene_drained_untold(uint64_t seed);

@@ -38,6 +38,7 @@ static const struct sc_scene scenes[] = {
     {"needed", scene_needed},
     {"unreadable", scene_unreadable},
     {"uncomputable", scene_uncomputable},
+    {"pinned-rot", scene_pinned_rot},
     {"starved", scene_starved},
     {"checkpoint-starved", scene_checkpoint_starved},
     {"seen", scene_seen},
