@@ -18,6 +18,7 @@ executable('dfs_churn', 'dfs_churn.c', load_phase, include_directories: inc, dep
 executable('bare_target', 'bare_target.c', load_phase, include_directories: inc, dependencies: dependency('liburing'))
 executable('paced_drive', 'paced_drive.c', dependencies: dependency('fuse3'))
 executable('dfs_io', 'dfs_io.c', load_phase, include_directories: inc, dependencies: bench_dfs)
+executable('dfs_checkpoint', 'dfs_checkpoint.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('dfs_stream', 'dfs_stream.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 foreach load : ['intercept', 'job']
   executable(load + '_dfs', load + '_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs)
