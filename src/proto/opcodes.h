@@ -179,6 +179,7 @@ enum proto_opc {
 	OPC_OBJ_SUMMARY = 0x0430, /* proto/object/wide_proto.h */
 	OPC_OBJ_APPEND_LOCK,
 	OPC_OBJ_SPREAD,
+	OPC_OBJ_PIECE,
 
 	OPC_OBJ_EXECUTED = 0x0460, /* proto/object/executed.h */
 	OPC_OBJ_RESET = 0x0468,    /* proto/object/reset_defs.h */
@@ -187,6 +188,7 @@ enum proto_opc {
 	OPC_DTX_UPDATE = 0x0481,
 	OPC_DTX_PUNCH,
 	OPC_DTX_RESOLVE,
+	OPC_DTX_STAGE,
 
 	/* transactions (proto/object/tx_proto.h): tags of targets */
 	OPC_TX_COMMIT = 0x0501, /* client to coordinator */

@@ -13,9 +13,6 @@ struct array {
 	_Atomic uint64_t chunk_cells; /* changed only by daos_array_update_chunk_size() */
 	_Atomic uint64_t end_seen;    /* a digest of the last size query of a read; 0: none */
 	_Atomic bool extends;         /* the last write across a chunk's end has added cells */
-	_Atomic bool overwrites;      /* it has added none */
-	/* Of the last long write in order. UINT64_MAX: it has not extended the array; 0: none. */
-	_Atomic uint64_t stream_end;
 };
 
 #define ARRAY_PIN(var, client, hdl)                                                                \

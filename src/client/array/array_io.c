@@ -2,9 +2,8 @@
  * Reading and writing ranges.
  *
  * The ranges are cut at chunk boundaries; neighbours in the same chunk become the extents of one
- * request. Requests to different chunks run at the same time, except those of a write in order
- * that extend the array. A call that stays in one chunk, by far the most frequent, needs no
- * allocation.
+ * request. Requests to different chunks run at the same time. A call that stays in one chunk, by
+ * far the most frequent, needs no allocation.
  *
  * A read remembers the holes that it met, and array_holes.c decides what they mean.
  */
@@ -17,7 +16,6 @@
 #include "client/array/array_io.h"
 #include "client/array/dense.h"
 #include "client/array/order.h"
-#include "client/core/launch.h"
 #include "client/event/event.h"
 #include "client/lib/writes.h"
 #include "base/cleanup.h"
@@ -257,6 +255,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .iov = req->vec.iov,
 			     .iov_nr = req->vec.nr,
 			     .span = req->span,
+			     .order = req->order,
 			     .call_rec = io->args->kind == IO_WRITE && io->args->iod->arr_nr == 1
 					     ? io->args->iod->arr_rgs->rg_len
 					     : 0,
@@ -444,9 +443,7 @@ write_undo(struct array_io *io)
 
 /* --- the order of a write: the array grows only by what follows its stored cells --- */
 
-enum { LONG_REQ_NR = 4 }; /* from so many requests on, a write gains by knowing the size */
-
-/* Only files need the order of longer calls, which costs a round trip for each chunk. */
+/* Only files need the order of longer calls, which costs a commit of its own for each chunk. */
 static bool
 order_is_wanted(const struct array_io *io)
 {
@@ -454,14 +451,12 @@ order_is_wanted(const struct array_io *io)
 	       sgl_data_bytes(io->args->sgl) / io->array->cell_bytes <= io->chunk_cells;
 }
 
-/* Does the request have to wait for the one before it, because it may extend the array from there?
- */
+/* Does the request continue the one before it, so that it may extend the array only after that? */
 static bool
 req_follows(const struct array_io *io, const struct chunk_req *req)
 {
 	return io->in_order && req > io->reqs && req < io->reqs + io->req_nr &&
-	       req_end(req - 1) == req_first(req) &&
-	       req_first(req) + req->recxs[0].rx_nr > io->size;
+	       req_end(req - 1) == req_first(req);
 }
 
 static bool
@@ -480,11 +475,9 @@ run_send(void *arg, uint32_t i)
 
 	if (req_follows(io, req))
 		return 0;
-	do {
-		if (io->unsent_nr > 0 && --io->unsent_nr == 0)
-			io->launch->data = req->written ? OP_DATA_GONE : OP_DATA_NEXT;
+	do
 		rc = req->written ? 0 : chunk_do(io, req);
-	} while (rc == 0 && req_follows(io, ++req));
+	while (rc == 0 && req_follows(io, ++req));
 	return rc;
 }
 
@@ -501,80 +494,44 @@ inside_send(void *arg, uint32_t i)
 	return rc;
 }
 
-/* Send the first request that is left, and ask for the size meanwhile. That is only a shortcut. */
+/* Send a request at once, and have its leader wait for the one that it continues. */
 static int co_fn
-measuring_send(void *arg, uint32_t i)
+ordered_send(void *arg, uint32_t i)
 {
 	struct array_io *io = arg;
-	struct chunk_req *req = io->reqs;
+	struct chunk_req *req = &io->reqs[i];
+	int rc;
 
-	if (i == 1) {
-		(void)array_last(io->op, io->array, &io->size, &(struct obj_found){0});
-		return 0;
-	}
-	while (req->written)
-		req++;
-	return chunk_do(io, req);
-}
-
-static uint32_t
-followers_left(const struct array_io *io)
-{
-	uint32_t nr = 0;
-
-	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
-		nr += !req->written && req_follows(io, req);
-	return nr;
-}
-
-/* After its launch, only a poll would send the pieces that wait for others. */
-static void
-launch_prolong(struct array_io *io)
-{
-	struct op *whole = io->op->whole ?: io->op;
-
-	if (whole->data == OP_DATA_NEXT && followers_left(io) > 0 && op_is_alone(whole)) {
-		whole->data = OP_DATA_LATER;
-		io->launch = whole;
-		io->unsent_nr = io->req_nr;
-	}
+	while (io->written_nr < i && io->reqs[io->written_nr].written)
+		io->written_nr++;
+	if (req_follows(io, req + 1))
+		req->order.ticket = io->ticket + i;
+	if (req_follows(io, req) && io->written_nr < i)
+		req->order.after = (struct obj_piece){io->ticket + i - 1, req[-1].chunk + 1};
+	rc = chunk_do(io, req);
+	req->order = (struct obj_order){0};
+	return rc;
 }
 
 /*
- * Two kinds of pieces need no order:
- *	- Overwrites, which only a chunk's leader can tell. All pieces go at once, until a leader
- *	  refuses one. A handle spares itself that attempt if its last such write has added cells.
- *	- Those that fill holes below the size. A long write asks for the size, unless it continues
- *	  one that has extended the array.
+ * All pieces go at once, until a leader refuses one. The rest then go one by one. Leaders of level
+ * 9 accept only overwrites at once, so a handle does not try after a write that has added cells.
  */
 static int co_fn
 writes_send(struct array_io *io)
 {
-	const struct chunk_req *last = &io->reqs[io->req_nr - 1];
-	const uint64_t stream_end = atomic_load(&io->array->stream_end);
-	const bool is_long = followers_left(io) + 1 >= LONG_REQ_NR;
-	const bool tries =
-	    io->undoable && !atomic_load(&io->array->extends) && (!is_long || stream_end != 0);
-	int rc;
+	int rc = -DER_NONEXIST;
 
-	if (!tries || !atomic_load(&io->array->overwrites))
-		launch_prolong(io);
-	rc = tries ? op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io) : 0;
-	if (rc == -DER_NONEXIST)
-		rc = 0;
-	if (rc == 0 && followers_left(io) + 1 >= LONG_REQ_NR &&
-	    (stream_end == 0 || stream_end != req_first(io->reqs)))
-		rc = op_for_each(2, 2, measuring_send, io);
-	if (rc == 0)
-		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, run_send, io);
-	if (rc == 0) {
-		atomic_store(&io->array->extends, req_has_extended(last));
-		atomic_store(&io->array->overwrites, !req_has_extended(last));
+	if ((pool_features(io->array->obj->cont->pool) & FEAT_LEVEL_10) != 0) {
+		io->ticket = env_rand_below(xs_env(io->op->ctx->xs), INT64_MAX) + 1;
+		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, ordered_send, io);
+	} else if (io->undoable && !atomic_load(&io->array->extends)) {
+		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io);
 	}
-	if (rc == 0 && is_long)
-		atomic_store(&io->array->stream_end, req_has_extended(last) && req_follows(io, last)
-							 ? req_end(last)
-							 : UINT64_MAX);
+	if (rc == -DER_NONEXIST)
+		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, run_send, io);
+	if (rc == 0)
+		atomic_store(&io->array->extends, req_has_extended(&io->reqs[io->req_nr - 1]));
 	return rc;
 }
 
@@ -639,7 +596,6 @@ overtaken_repeat(struct array_io *io)
 	uint64_t owner = 0, pause_ms = 0, truncated;
 	int rc;
 
-	io->size = 0;
 	while ((rc = truncated_get(io, &truncated)) == 0 && overtaken_unmark(io, truncated)) {
 		rc = pause_ms > 0 ? op_sleep(io->op, pause_ms * 1000000) : 0;
 		pause_ms = MIN(4 * pause_ms + 1, OBJ_APPEND_LOCK_MS);

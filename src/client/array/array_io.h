@@ -38,6 +38,7 @@ struct chunk_req {
 	uint64_t name;     /* of its write, or 0 */
 	bool written;
 	bool if_inside; /* it is sent with OBJ_COND_INSIDE */
+	struct obj_order order;
 	struct obj_span span;
 	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
 	struct sgl_vec vec;
@@ -57,12 +58,11 @@ struct array_io {
 	struct array *array;
 	uint64_t chunk_cells;
 	struct array_io_args *args;
-	uint64_t cells;    /* from here on the ranges mean nothing */
-	bool undoable;     /* a write of several requests */
-	bool in_order;     /* none of them extends the array before the one that it continues */
-	uint64_t size;     /* in_order: the array had so many cells when the write began, or more */
-	struct op *launch; /* the operation, if its launch waits for the last request */
-	uint32_t unsent_nr; /* of the requests that it waits for */
+	uint64_t cells;      /* from here on the ranges mean nothing */
+	bool undoable;       /* a write of several requests */
+	bool in_order;       /* none of them extends the array before the one that it continues */
+	uint64_t ticket;     /* in_order: that of request 0, to which the others add their index */
+	uint32_t written_nr; /* in_order: so many requests at the beginning are written, or more */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;

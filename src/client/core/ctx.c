@@ -19,7 +19,6 @@
 
 #include "base/os/compat.h"
 #include "client/core/client_internal.h"
-#include "client/core/launch.h"
 #include "client/core/ms_endpoint.h"
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
@@ -705,20 +704,6 @@ data_is_gone(void *arg)
 	return true;
 }
 
-bool
-op_is_alone(const struct op *op)
-{
-	const struct list *pos;
-
-	list_for_each (pos, &op->ctx->ops) {
-		const struct op *other = list_entry(pos, struct op, link);
-
-		if (other != op && other->whole != op && !other->left)
-			return false;
-	}
-	return true;
-}
-
 /* It also holds if the context has other operations, which a wait would hold up. */
 static bool
 bulks_are_gone(void *arg)
@@ -730,6 +715,8 @@ bulks_are_gone(void *arg)
 	list_for_each (pos, &op->ctx->ops) {
 		const struct op *part = list_entry(pos, struct op, link);
 
+		if (part != op && part->whole != op && !part->left)
+			return true;
 		list_for_each (cpos, &part->calls) {
 			const struct rpc_call *call =
 			    list_entry(cpos, struct op_rpc_call, link)->call;
@@ -737,7 +724,7 @@ bulks_are_gone(void *arg)
 			gone &= call->bulk == NULL || !rpc_bulk_needs_owner(call->bulk);
 		}
 	}
-	return gone || op->ended || !op_is_alone(op);
+	return gone || op->ended;
 }
 
 /* No thread runs the context until the program polls, so the launch makes the requests that have to

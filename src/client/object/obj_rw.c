@@ -178,6 +178,7 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .data_sizes = r->change ? NULL : io->sizes,
 	    .span = io->span,
 	    .name = io->name,
+	    .order = io->order,
 	    .deltas = io->deltas,
 	};
 	int rc;
@@ -208,6 +209,8 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		m.rw_flags |= OBJ_RW_FORMER_END;
 	if (io->name != 0)
 		m.rw_flags |= OBJ_RW_NAMED | (io->abandons ? OBJ_RW_ABANDON : 0);
+	if (io->order.ticket != 0 || io->order.after.ticket != 0)
+		m.rw_flags |= OBJ_RW_ORDERED;
 	if (io->unchanged_since != 0)
 		m.head.epoch = io->unchanged_since;
 	if (r->distrust)
@@ -600,7 +603,7 @@ static int co_fn
 halves_update(struct op *op, struct obj *obj, struct obj_io io)
 {
 	struct obj_stored *const ret_stored = io.ret_stored, second = {0};
-	const uint64_t name = io.name;
+	const uint64_t name = io.name, ticket = io.order.ticket;
 	uint64_t nr = 0;
 	int rc;
 
@@ -611,9 +614,11 @@ halves_update(struct op *op, struct obj *obj, struct obj_io io)
 		nr += io.iods->iod_recxs[i].rx_nr;
 	if (nr < 2)
 		return -DER_REC2BIG;
-	io.name = 0; /* the name stands for all of the update, so only its last part has it */
+	/* They stand for all of the update, so only its last part has them. */
+	io.name = io.order.ticket = 0;
 	rc = part_update(op, obj, io, 0, nr / 2);
 	io.name = name;
+	io.order.ticket = ticket;
 	io.ret_stored = ret_stored != NULL ? &second : NULL;
 	rc = rc ?: part_update(op, obj, io, nr / 2, nr - nr / 2);
 	if (second.epoch != 0)

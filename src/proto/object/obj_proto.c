@@ -724,6 +724,11 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		wr_span(w, m->span);
 	if (m->rw_flags & OBJ_RW_NAMED)
 		codec_wr_u64(w, m->name);
+	if (m->rw_flags & OBJ_RW_ORDERED) {
+		codec_wr_u64(w, m->order.ticket);
+		codec_wr_u64(w, m->order.after.ticket);
+		wr_var(w, m->order.after.dkey);
+	}
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		wr_var(w, m->members);
 	if (m->rw_flags & OBJ_RW_DELTAS)
@@ -766,6 +771,12 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 	m->proof = (bits & RW_PROOF) ? codec_rd_u64(&rd) : 0;
 	m->span = rd_span_if(&rd, bits & RW_SPAN, false);
 	m->name = (m->rw_flags & OBJ_RW_NAMED) ? codec_rd_u64(&rd) : 0;
+	m->order = (struct obj_order){0};
+	if (m->rw_flags & OBJ_RW_ORDERED) {
+		m->order.ticket = codec_rd_u64(&rd);
+		m->order.after.ticket = codec_rd_u64(&rd);
+		m->order.after.dkey = rd_var(&rd);
+	}
 	m->members = 0;
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		m->members = (uint32_t)rd_var_max(&rd, UINT32_MAX);

@@ -155,6 +155,8 @@ enum obj_rw_flags {
 	OBJ_RW_ABANDON = 1 << 17,
 	/* Update of one extent of an erasure-coded array: see struct obj_deltas. */
 	OBJ_RW_DELTAS = 1 << 24,
+	/* Update of one array, without conditions: see struct obj_order. */
+	OBJ_RW_ORDERED = 1 << 25,
 };
 /* Whose memory a member pulls from, if not its leader's. */
 struct obj_origin {
@@ -192,6 +194,15 @@ obj_sums_in_packet(uint32_t csum_type, bool bulk)
  * all of them have arrived, it leaves holes there (server/object/wide/README.md). */
 struct obj_span {
 	uint64_t first, end; /* end 0: there is none */
+};
+
+/* The place of an update among the pieces of its write (server/object/wide/README.md). */
+struct obj_order {
+	uint64_t ticket; /* a random name for its result; 0: no piece asks for that */
+	/* It may extend the array only after this piece. A ticket of 0 stands for none. */
+	struct obj_piece {
+		uint64_t ticket, dkey;
+	} after;
 };
 
 /*
@@ -236,8 +247,9 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	/* Mask of members of the group. RECONSTRUCT: which cannot be asked; PARTS: which take part,
 	 * the leader included. */
 	uint32_t members;
-	struct obj_span span; /* update: what its call writes without a gap, up to this request */
-	uint64_t name;        /* OBJ_RW_NAMED: of that call */
+	struct obj_span span;   /* update: what its call writes without a gap, up to this request */
+	uint64_t name;          /* OBJ_RW_NAMED: of that call */
+	struct obj_order order; /* OBJ_RW_ORDERED; else zeros */
 	struct obj_deltas *deltas; /* OBJ_RW_DELTAS; else NULL */
 	struct obj_sums sums;      /* update, OBJ_RW_SUMS */
 	uint64_t sums_room; /* fetch, OBJ_RW_SUMS: bytes in the bulk for checksums; 0 = none */

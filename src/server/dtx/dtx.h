@@ -187,7 +187,8 @@ struct dtx_change {
 	 * what was encoded, at most *tail_nr of them. */
 	int (*build)(struct dtx_change *c, const struct obj_head *head, struct codec_wr *w,
 		     const struct iovec **ret_tail, uint32_t *ret_tail_nr);
-	struct rpc_bulk *bulk; /* set by build(): what the member is to pull, or NULL */
+	struct rpc_bulk *bulk;   /* set by build(): what the member is to pull, or NULL */
+	struct dtx_stage *stage; /* update/dtx_stage.h; may be NULL */
 	/* Do the conditions hold at epoch? NULL when there are none. */
 	int co_fn (*would)(struct dtx_change *c, uint64_t epoch);
 	/* Keep this target's own part as members do (dtx_keep(), with vos_op.led); head has the

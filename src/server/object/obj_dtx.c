@@ -24,9 +24,11 @@
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_credit.h"
 #include "proto/object/dtx_proto.h"
+#include "server/dtx/update/dtx_stage.h"
 #include "server/ec/request/obj_ec.h"
 #include "server/object/directory/directory.h"
 #include "server/ec/request/stream.h"
+#include "server/object/wide/order.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
@@ -131,19 +133,21 @@ update_would(struct dtx_change *c, uint64_t epoch)
 }
 
 static int co_fn
+own_pull(struct update *u)
+{
+	struct rpc_bulk_desc desc = {.bytes = u->m->bulk, .len = u->m->bulk_len};
+	int rc = u->unpulled ? obj_direct_pull_own(u->svc, u->c.in, &desc, u->up, u->m->iod_nr) : 0;
+
+	u->unpulled = rc != 0;
+	return rc;
+}
+
+static int co_fn
 update_keep(struct dtx_change *c, const struct obj_head *head, uint64_t *ret_clock)
 {
 	struct update *u = container_of(c, struct update, c);
 
-	if (u->unpulled) {
-		struct rpc_bulk_desc desc = {.bytes = u->m->bulk, .len = u->m->bulk_len};
-		int rc = obj_direct_pull_own(u->svc, c->in, &desc, u->up, u->m->iod_nr);
-
-		if (rc != 0)
-			return rc;
-		u->unpulled = false;
-	}
-	return obj_update_keep(u->svc, c, u->up, head, ret_clock);
+	return own_pull(u) ?: obj_update_keep(u->svc, c, u->up, head, ret_clock);
 }
 
 /* Memory that members pull from: the data, and the checksums when they did not come in the message.
@@ -258,8 +262,13 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		return rc;
 	}
 	rc = update_expose(&u, vos);
+	if (rc == 0 && m->order.after.ticket != 0) {
+		dtx_stage_start(svc->dtx, &u.c);
+		rc = own_pull(&u) ?: obj_order_wait(svc, in, cont, m, u.up);
+	}
 	if (rc == 0)
 		rc = dtx_lead(svc->dtx, &u.c, ret_epoch);
+	dtx_stage_end(&u.c);
 	if (u.origin.uri != NULL)
 		obj_direct_ended(svc, in, u.m, rc);
 	rpc_bulk_destroy(u.bulk);
@@ -406,49 +415,87 @@ is_parity_member(const struct cont_shard *cont, const struct obj_head *head)
 	       ec_is_parity(&l, head->shard % (l.k + l.p));
 }
 
-static int co_fn
-keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
-	    uint64_t bytes, uint8_t hold, uint64_t *ret_clock)
+int
+obj_keep_check(struct obj_rw *m, uint8_t *ret_hold, uint64_t *ret_bytes)
+{
+	*ret_hold = obj_hold_of(m->rw_flags);
+	m->rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES | OBJ_RW_DIRECT |
+				   OBJ_RW_DELTAS);
+	return update_check(m, ret_bytes);
+}
+
+int co_fn
+obj_keep_receive(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+		 struct cont_shard *cont, uint64_t bytes, uint8_t hold, struct obj_sums_in *sums,
+		 struct vos_update **ret_up)
 {
 	struct vos_io io = {
 	    .oid = obj_oid(&m->head),
-	    .epoch = m->head.epoch,
+	    .epoch = 1, /* replaced by that of the prepare */
 	    .hold = hold,
 	    .dkey = &m->dkey,
 	    .iods = m->iods,
 	    .iod_nr = m->iod_nr,
 	    .gives_back = obj_locks_have_room(in, cont, m),
 	};
-	struct vos_op op = {.kind = VOS_OP_UPDATE, .oid = io.oid, .dkey = &m->dkey};
-	struct obj_sums_in sums;
+	struct vos_update *up = NULL;
 	struct vos_cont *vos;
 	int rc;
 
-	rc = obj_sums_begin(&sums, m, bytes);
+	rc = obj_sums_begin(sums, m, bytes);
 	if (rc != 0)
 		return rc;
-	io.sums = sums.iods;
-	rc = cont_vos(cont, true, &vos);
+	io.sums = sums->iods;
+	rc = cont_vos(cont, true, &vos)
+		 ?: quota_update_begin(svc->quota, cont, &m->head, vos, &io, &up);
+	/* Of the parity members only the leader reads its data while the group is whole. */
+	if (rc == 0 && is_parity_member(cont, &m->head))
+		vos_update_evict(up);
 	if (rc == 0)
-		rc = quota_update_begin(svc->quota, cont, &m->head, vos, &io, &op.up);
+		rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, up)
+					   : update_stream(in, m, up, bytes);
+	if (rc == 0)
+		rc = obj_sums_pull(sums, in, m);
 	if (rc != 0) {
-		obj_sums_end(&sums);
+		vos_update_cancel(up);
+		obj_sums_end(sums);
 		return rc;
 	}
-	/* Of the parity members only the leader reads its data while the group is whole. */
-	if (is_parity_member(cont, &m->head))
-		vos_update_evict(op.up);
-	rc = m->origin.uri_len > 0 ? obj_direct_fill(svc, in, m, op.up)
-				   : update_stream(in, m, op.up, bytes);
-	if (rc == 0)
-		rc = obj_sums_pull(&sums, in, m);
-	if (rc == 0)
-		rc = m->deltas != NULL
-			 ? obj_stream_keep(svc, in, cont, m, &op, ret_clock)
-			 : obj_keep(svc, cont, &m->head, in->map_ver, m->members, &op, ret_clock);
-	if (op.up != NULL)
-		vos_update_cancel(op.up);
-	obj_sums_end(&sums);
+	*ret_up = up;
+	return 0;
+}
+
+/* It ends the update. */
+static int co_fn
+keep_received(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+	      struct cont_shard *cont, struct vos_update *up, uint64_t *ret_clock)
+{
+	struct vos_op op = {
+	    .kind = VOS_OP_UPDATE, .oid = obj_oid(&m->head), .dkey = &m->dkey, .up = up};
+	int rc;
+
+	vos_update_set_epoch(up, m->head.epoch);
+	rc = m->deltas != NULL
+		 ? obj_stream_keep(svc, in, cont, m, &op, ret_clock)
+		 : obj_keep(svc, cont, &m->head, in->map_ver, m->members, &op, ret_clock);
+	vos_update_cancel(op.up);
+	return rc;
+}
+
+static int co_fn
+keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struct cont_shard *cont,
+	    uint64_t bytes, uint8_t hold, uint64_t *ret_clock)
+{
+	const uint64_t taken = byte_sem_get(&svc->member_bufs, bytes);
+	struct obj_sums_in sums;
+	struct vos_update *up;
+	int rc = obj_keep_receive(svc, in, m, cont, bytes, hold, &sums, &up);
+
+	if (rc == 0) {
+		rc = keep_received(svc, in, m, cont, up, ret_clock);
+		obj_sums_end(&sums);
+	}
+	byte_sem_put(&svc->member_bufs, taken);
 	return rc;
 }
 
@@ -480,7 +527,9 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_scratch scratch;
-	uint64_t bytes, taken, clock = 0;
+	struct staged *staged = NULL;
+	uint64_t bytes, clock = 0;
+	struct vos_update *up;
 	struct obj_rw m;
 	uint8_t hold;
 	struct dtx_commits commits;
@@ -502,13 +551,8 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		rc = dtx_told(svc->dtx, cont, commits.refs, commits.nr);
 	if (rc == 0)
 		rc = obj_class_admit_update(svc, cont, &m);
-	if (rc != 0)
-		m.rw_flags = 0;
-	hold = obj_hold_of(m.rw_flags);
-	m.rw_flags &= ~(uint32_t)(OBJ_RW_PARTS | OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES | OBJ_RW_DIRECT |
-				  OBJ_RW_DELTAS);
 	if (rc == 0)
-		rc = update_check(&m, &bytes);
+		rc = obj_keep_check(&m, &hold, &bytes);
 	if (rc == 0 && obj_delegs_refuse(svc, in, cont, &m.head, m.head.oid, &m.dkey))
 		rc = -DER_EXIST;
 	if (rc == 0)
@@ -519,10 +563,13 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		obj_groups_admitted(svc, &m.head);
 		rc = keep_fence(svc, cont, &m.head, &m.dkey);
 	}
-	if (rc == 0) {
-		taken = byte_sem_get(&svc->member_bufs, bytes);
+	if (rc == 0)
+		staged = obj_staged_get(svc, cont, commits.rest, commits.rest_len, &up);
+	if (staged != NULL) {
+		rc = keep_received(svc, in, &m, cont, up, &clock);
+		obj_staged_put(staged);
+	} else if (rc == 0) {
 		rc = keep_update(svc, in, &m, cont, bytes, hold, &clock);
-		byte_sem_put(&svc->member_bufs, taken);
 	}
 	if (rc == 0)
 		obj_count_bytes(in, cont, bytes);

@@ -285,6 +285,12 @@ int co_fn obj_update_would(struct obj_svc *svc, const struct dtx_change *c, stru
 /* dtx_change.keep of one. */
 int co_fn obj_update_keep(struct obj_svc *svc, const struct dtx_change *c, struct vos_update *up,
 			  const struct obj_head *head, uint64_t *ret_clock);
+/* A member checks the update that its leader has sent, and takes the leader's flags off it. */
+int obj_keep_check(struct obj_rw *m, uint8_t *ret_hold, uint64_t *ret_bytes);
+/* It then gets the data. On success, the caller ends *ret_up and sums. */
+int co_fn obj_keep_receive(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+			   struct cont_shard *cont, uint64_t bytes, uint8_t hold,
+			   struct obj_sums_in *sums, struct vos_update **ret_up);
 /* Answer a leader; leaves the container. clock: for -DER_TX_RESTART. */
 void keep_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int rc,
 		uint64_t clock);

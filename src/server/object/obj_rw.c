@@ -16,6 +16,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -31,6 +32,7 @@
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/directory/directory.h"
+#include "server/object/wide/order.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/pool/fill.h"
 #include "store/vos/vos_stream.h"
@@ -196,6 +198,8 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 		rc = obj_wanted_check(svc, in);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
+	if (rc == 0 && m->order.after.ticket != 0)
+		rc = obj_order_wait(svc, in, cont, m, up);
 	if (rc == 0)
 		rc = rpc_caller_has_left(in) ? -DER_AGAIN : obj_flight_begin(svc, &flight, &epoch);
 	if (rc == 0) {
@@ -317,6 +321,29 @@ obj_rw_from_client(struct obj_rw *m)
 		m->iods[i].iod_flags &= DAOS_COND_MASK;
 }
 
+/* Serve an update that may extend its array only after another piece. Its data moves meanwhile,
+ * unless that is small, depends on the state of a stripe, or finds no room. */
+static int co_fn
+update_following(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct cont_shard *cont,
+		 uint64_t *ret_epoch)
+{
+	const uint64_t bytes = obj_share(in)->bytes, room = MAX(bytes, OBJ_BUF_BYTES / OBJ_LED_MAX);
+	int rc;
+
+	if (m->head.flags != 0)
+		return -DER_INVAL;
+	if (m->bulk != NULL && (m->deltas == NULL || m->deltas->nr == 0) &&
+	    obj_order_room_take(svc, room)) {
+		rc = obj_update_entered(svc, in, m, cont, ret_epoch);
+		obj_order_room_put(svc, room);
+	} else {
+		rc = obj_order_wait(svc, in, cont, m, NULL);
+		m->order.after.ticket = 0;
+		rc = rc ?: obj_update_entered(svc, in, m, cont, ret_epoch);
+	}
+	return rc == -DER_NONEXIST ? obj_refuse(svc, cont, &m->head, rc, ret_epoch) : rc;
+}
+
 static int co_fn
 update_serve(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct cont_shard *cont,
 	     uint64_t *ret_epoch, uint64_t *ret_former_end)
@@ -327,13 +354,17 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct co
 
 	if (rc != 0)
 		return rc;
-	m->rw_flags &= ~(uint32_t)(OBJ_RW_FORMER_END | OBJ_RW_NAMED); /* they concern the leader */
+	/* They concern the leader. */
+	m->rw_flags &= ~(uint32_t)(OBJ_RW_FORMER_END | OBJ_RW_NAMED | OBJ_RW_ORDERED);
 	if ((asked & OBJ_RW_FORMER_END) != 0)
 		*ret_former_end = obj_end_at(svc, in, cont, m, DAOS_EPOCH_MAX);
 	rc = obj_locks_bypassed(m) ? -DER_NONEXIST
 				   : obj_inside_check(svc, cont, m, *ret_former_end, ret_epoch);
+	if (m->order.after.ticket != 0 && obj_is_inside(m, *ret_former_end))
+		m->order.after = (struct obj_piece){0};
 	if (rc == 1)
-		rc = obj_update_entered(svc, in, m, cont, ret_epoch);
+		rc = m->order.after.ticket != 0 ? update_following(svc, in, m, cont, ret_epoch)
+						: obj_update_entered(svc, in, m, cont, ret_epoch);
 	if (refused_for_room(rc) && (m->head.flags & OBJ_COND_UNCHANGED) != 0)
 		obj_chunk_keep(svc, m);
 	obj_named_end(named, rc == 0 ? *ret_epoch : 0, *ret_former_end);
@@ -347,6 +378,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	struct cont_shard *cont = NULL;
 	uint64_t sizes[2] = {0};
 	struct obj_rw_rep rep = {.sizes = sizes};
+	struct obj_order order = {0};
 	struct obj_scratch scratch;
 	uint8_t buf[48];
 	struct codec_wr wr;
@@ -356,6 +388,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	obj_scratch_init(&scratch);
 	rc = obj_rw_decode(in->body, in->body_len, &scratch, &m);
 	if (rc == 0) {
+		order = m.order;
 		obj_rw_from_client(&m);
 		(void)obj_rw_bytes(&m, &obj_share(in)->bytes);
 		obj_changes_only(in, &m.dkey);
@@ -388,10 +421,14 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		(void)dtx_self_of(svc->dtx, cont->pool, NULL);
 		rep.target_id = cont->pool->self_id;
 	}
+	if (rc == 0 && order.after.ticket != 0 && !obj_is_inside(&m, sizes[0]))
+		order.after = (struct obj_piece){0}; /* it has waited for that */
 	obj_scratch_fini(&scratch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_rw_rep_encode(&wr, &rep);
 	obj_finish(svc, in, cont, rc, &wr);
+	if (cont != NULL)
+		obj_order_post(svc, obj_share(in), &order, rep.epoch);
 }
 
 /* --- fetch --- */

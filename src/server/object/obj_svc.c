@@ -539,6 +539,8 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_OBJ_LOCK, obj_lock_handle},
 	    {OPC_OBJ_SUMMARY, obj_summary_handle},
 	    {OPC_OBJ_SPREAD, obj_spread_handle},
+	    {OPC_OBJ_PIECE, obj_piece_handle},
+	    {OPC_DTX_STAGE, obj_stage_handle},
 	    {OPC_OBJ_APPEND_LOCK, obj_append_lock_handle, true},
 	    {OPC_OBJ_RESERVE, obj_reserve_handle},
 	    {OPC_OBJ_EXECUTED, obj_executed_handle},

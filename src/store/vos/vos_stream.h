@@ -15,6 +15,9 @@ bool vos_update_streams(const struct vos_update *up);
  */
 int co_fn vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg);
 
+/* Write the data of a filled update now. If that fails, its end tries again and reports it. */
+void co_fn vos_update_write_ahead(struct vos_update *up);
+
 /* Drop the update's data from the cache when it ends, because nobody is likely to read it. */
 void vos_update_evict(struct vos_update *up);
 

@@ -219,7 +219,7 @@ member_start(struct member *m, struct rpc_peer *peer)
 		    .body = body,
 		    .body_nr = 1,
 		    .deadline_ns = at->until_ns,
-		    .bulk = c->bulk,
+		    .bulk = c->stage == NULL ? c->bulk : NULL, /* else it has gone ahead */
 		};
 		body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 		for (uint32_t i = 0; tail != NULL && i < tail_nr; i++)

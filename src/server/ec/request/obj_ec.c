@@ -28,10 +28,12 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_credit.h"
+#include "server/dtx/update/dtx_stage.h"
 #include "server/ec/ec_svc.h"
 #include "server/ec/request/obj_ec.h"
 #include "server/ec/request/obj_ec_parts.h"
 #include "server/ec/request/stream.h"
+#include "server/object/wide/order.h"
 #include "server/object/wide/wide_internal.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
@@ -272,20 +274,26 @@ update_would(struct dtx_change *c, uint64_t epoch)
 }
 
 static int co_fn
+own_pull_late(struct update *u)
+{
+	int rc = u->unpulled ? obj_direct_pull_own(u->svc, u->c.in, &u->slice[u->leader], u->up,
+						   u->io.iod_nr)
+			     : 0;
+
+	u->unpulled = rc != 0;
+	return rc;
+}
+
+static int co_fn
 update_keep(struct dtx_change *c, const struct obj_head *head, uint64_t *ret_clock)
 {
 	struct update *u = container_of(c, struct update, c);
 	struct vos_op op = {
 	    .kind = VOS_OP_UPDATE, .oid = u->io.oid, .dkey = c->dkey, .up = u->up, .led = true};
+	const int rc = own_pull_late(u);
 
-	if (u->unpulled) {
-		int rc =
-		    obj_direct_pull_own(u->svc, c->in, &u->slice[u->leader], u->up, u->io.iod_nr);
-
-		if (rc != 0)
-			return rc;
-		u->unpulled = false;
-	}
+	if (rc != 0)
+		return rc;
 	if (u->cut.deltas != NULL)
 		return obj_stream_keep_own(&u->stream, c, u->up != NULL ? &op : NULL, head,
 					   ret_clock);
@@ -546,7 +554,13 @@ update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 		u->c.refusal = rc;
 		rc = 0;
 	}
-	return rc != 0 ? rc : dtx_lead(u->svc->dtx, &u->c, ret_epoch);
+	if (rc == 0 && u->c.refusal == 0 && u->m->order.after.ticket != 0) {
+		dtx_stage_start(u->svc->dtx, &u->c);
+		rc = own_pull_late(u) ?: obj_order_wait(u->svc, u->c.in, u->c.cont, u->m, u->up);
+	}
+	rc = rc ?: dtx_lead(u->svc->dtx, &u->c, ret_epoch);
+	dtx_stage_end(&u->c);
+	return rc;
 }
 
 static void

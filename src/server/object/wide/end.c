@@ -94,20 +94,27 @@ obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont
 										  : UINT64_MAX;
 }
 
+bool
+obj_is_inside(const struct obj_rw *m, uint64_t end)
+{
+	bool inside = end != UINT64_MAX && m->iod_nr == 1 && m->iods[0].iod_type == DAOS_IOD_ARRAY;
+
+	for (uint32_t i = 0; inside && i < m->iods[0].iod_nr; i++)
+		inside = m->iods[0].iod_recxs[i].rx_idx + m->iods[0].iod_recxs[i].rx_nr <= end;
+	return inside;
+}
+
 int co_fn
 obj_inside_check(struct obj_svc *svc, struct cont_shard *cont, struct obj_rw *m, uint64_t end,
 		 uint64_t *ret_epoch)
 {
-	bool inside = end != UINT64_MAX;
-
 	if ((m->head.flags & OBJ_COND_INSIDE) == 0)
 		return 1;
 	m->head.flags &= ~OBJ_COND_INSIDE;
 	if (m->iod_nr != 1 || m->iods[0].iod_type != DAOS_IOD_ARRAY)
 		return -DER_INVAL;
-	for (uint32_t i = 0; i < m->iods[0].iod_nr; i++)
-		inside &= m->iods[0].iod_recxs[i].rx_idx + m->iods[0].iod_recxs[i].rx_nr <= end;
-	return inside ? 1 : obj_refuse(svc, cont, &m->head, -DER_NONEXIST, ret_epoch);
+	return obj_is_inside(m, end) ? 1
+				     : obj_refuse(svc, cont, &m->head, -DER_NONEXIST, ret_epoch);
 }
 
 static int co_fn

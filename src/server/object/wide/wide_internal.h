@@ -40,6 +40,8 @@ int co_fn obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct con
 /* Return where the array of an update ends at an epoch. UINT64_MAX: that is not known. */
 uint64_t co_fn obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			  const struct obj_rw *m, uint64_t epoch);
+/* Does an update of one array stay below this result of obj_end_at()? */
+bool obj_is_inside(const struct obj_rw *m, uint64_t end);
 /* Take OBJ_COND_INSIDE off an update whose chunk has this end. Returns 1 if the update is to be
  * stored, and otherwise its result. */
 int co_fn obj_inside_check(struct obj_svc *svc, struct cont_shard *cont, struct obj_rw *m,

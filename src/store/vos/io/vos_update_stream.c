@@ -104,6 +104,12 @@ vos_update_stream(struct vos_update *up, vos_receive_fn *receive, void *arg)
 	return s.rc;
 }
 
+void co_fn
+vos_update_write_ahead(struct vos_update *up)
+{
+	(void)vos_update_write(up);
+}
+
 void
 vos_update_evict(struct vos_update *up)
 {

@@ -2,7 +2,8 @@
  * Calls on an array whose client or leader dies after each number of messages.
  *	- A truncation has happened completely or not at all, also in a snapshot, and it removes no
  *	  write that has begun after its client's death.
- *	- A write leaves a beginning of its data, also in a snapshot. Only an extension takes trips.
+ *	- A write leaves a beginning of its data, also in a snapshot. It takes no more trips for
+ *that.
  *	- A punch beside a truncation or a write gives one of their orders, even if one stalls.
  * A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
  */
@@ -45,7 +46,8 @@ static struct site {
 	daos_handle_t doomed, other; /* the array, in clients 0 and 1 */
 	struct traffic traffic;
 	uint64_t until_nr;
-	uint32_t leader, request_nr;
+	uint32_t leader, request_nr, stage_nr;
+	uint64_t len;       /* of the whole data */
 	daos_range_t range; /* of the doomed write; rg_len 0: it truncates to rg_idx */
 	int (*punch)(daos_handle_t oh, daos_range_t range); /* not NULL: it does this instead */
 	uint64_t session;
@@ -59,6 +61,7 @@ static void
 request_note(const struct traffic_request *req)
 {
 	site.request_nr += req->from_client && req->tag != 0;
+	site.stage_nr += req->opc == OPC_DTX_STAGE;
 	if (req->from_client && (req->opc == OPC_OBJ_APPEND_LOCK || req->opc == OPC_OBJ_PUNCH))
 		site.leader = req->server;
 }
@@ -70,8 +73,9 @@ message_note(const struct sim_net_msg *msg, void *sc)
 }
 
 static void
-site_open(uint64_t seed, uint64_t features_held_back)
+site_open_with(uint64_t seed, uint64_t features_held_back, uint64_t nvme_bytes)
 {
+	site.len = OLD;
 	site.session = 0;
 	site.traffic = (struct traffic){.on_request = request_note};
 	for (size_t i = 0; i < sizeof(site.data); i++)
@@ -83,8 +87,14 @@ site_open(uint64_t seed, uint64_t features_held_back)
 				       .client_nr = 2,
 				       .features_held_back = features_held_back,
 				       .on_message = message_note},
-		     8 * MIB, 0);
+		     8 * MIB, nvme_bytes);
 	sc_connect(&site.sc, "tank", "home", NULL);
+}
+
+static void
+site_open(uint64_t seed, uint64_t features_held_back)
+{
+	site_open_with(seed, features_held_back, 0);
 }
 
 static void
@@ -162,7 +172,7 @@ prefix_check(daos_handle_t th)
 {
 	const daos_size_t size = size_of(th);
 
-	SC_CHECK(get(th, 0, OLD) == size && memcmp(site.buf, site.data, size) == 0);
+	SC_CHECK(get(th, 0, site.len) == size && memcmp(site.buf, site.data, size) == 0);
 	return size;
 }
 
@@ -676,10 +686,15 @@ long_writer_dies(uint64_t seed)
 			array_open(classes[i], CHUNK, DC_OO_IN_ORDER);
 			for (uint64_t k = 0; k < fill_nr; k++)
 				SC_RC(call((daos_range_t){0, had}));
+			if (sim_rand_below(site.sc.sim, 2) == 0) /* some pieces do not arrive */
+				SC_RC(
+				    sim_net_cut(site.sc.sn, SC_CLIENT_NODE, nr % ENGINE_NR, true));
 			was_done = call_until((daos_range_t){off, OLD - off}, nr);
 			client_cut(sim_rand_below(site.sc.sim, 4) > 0);
 			SC_CHECK(snapshot_check() >= had);
 			SC_CHECK(sc_join(&site.sc, 600 * SC_SEC));
+			sim_run_for(site.sc.sim,
+				    100 * SC_MS); /* for the pieces that have arrived */
 			size = prefix_check(DAOS_TX_NONE);
 			SC_CHECK(size >= (was_done ? OLD : had));
 			partial_nr += size > had && size < OLD;
@@ -690,6 +705,110 @@ long_writer_dies(uint64_t seed)
 		}
 	}
 	SC_CHECK(partial_nr > 0);
+	site_close();
+}
+
+enum { LARGE_CHUNK = 256 << 10, LARGE = 8 * LARGE_CHUNK };
+
+static void
+large_open(uint64_t seed, daos_oclass_id_t class)
+{
+	site_open_with(seed, 0, 64 * MIB);
+	site.len = LARGE;
+	array_open(class, LARGE_CHUNK, DC_OO_IN_ORDER);
+	SC_RC(call((daos_range_t){0, LARGE})); /* the targets meet */
+	SC_RC(call((daos_range_t){0}));
+}
+
+/* The members hold the data of all pieces when the client dies, or a server, or both. */
+static void
+large_writer_dies(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_3GX, OC_RP_2G1};
+	struct sc *sc = &site.sc;
+	bool was_done = false;
+
+	large_open(seed, classes[seed % 3]);
+	site.stage_nr = 0;
+	for (uint64_t nr = 1 + seed % STRIDE; !was_done; nr += STRIDE) {
+		const uint32_t faults = 1 + sim_rand_below(sc->sim, KILL_CLIENT | KILL_LEADER);
+		const uint32_t node = sim_rand_below(sc->sim, ENGINE_NR);
+		daos_size_t size;
+
+		was_done = call_until((daos_range_t){0, LARGE}, nr);
+		client_cut((faults & KILL_CLIENT) != 0);
+		if (faults & KILL_LEADER)
+			sc_power_off(sc, node, false);
+		(void)snapshot_check();
+		SC_CHECK(sc_join(sc, 600 * SC_SEC));
+		sim_run_for(sc->sim, 5 * SC_SEC);
+		size = prefix_check(DAOS_TX_NONE);
+		SC_CHECK(site.rc == 0 ? size == LARGE : (faults & KILL_CLIENT) != 0);
+		client_cut(false);
+		if (faults & KILL_LEADER)
+			sc_start(sc, node);
+		SC_CHECK(sc_wait_whole(sc, "tank", 300 * SC_SEC));
+		SC_RC(fill(site.other, size, LARGE - size));
+		SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
+		SC_RC(call((daos_range_t){0}));
+	}
+	SC_CHECK(site.stage_nr > 0);
+	array_close();
+	site_close();
+}
+
+/* The client cannot reach one server for longer than leaders wait. The write begins with chunks
+ * that exist, and its new cells must not show before it has overwritten all of those. */
+static void
+piece_is_late(uint64_t seed)
+{
+	static uint8_t old[LARGE / 2];
+	struct sc *sc = &site.sc;
+
+	memset(old, LATE_BYTE, sizeof(old));
+	large_open(seed, seed % 2 == 0 ? OC_SX : OC_RP_2GX);
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		SC_RC(put(site.other, 0, sizeof(old), old));
+		SC_RC(sim_net_cut(sc->sn, SC_CLIENT_NODE, node, true));
+		(void)call_until((daos_range_t){0, LARGE}, 0);
+		for (int i = 0; i < 3; i++) {
+			sim_run_for(sc->sim, SC_SEC);
+			SC_CHECK(size_of(DAOS_TX_NONE) == sizeof(old) ||
+				 prefix_check(DAOS_TX_NONE) > 0);
+		}
+		links_cut(false);
+		SC_CHECK(sc_join(sc, 600 * SC_SEC) && site.rc == 0);
+		SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
+		SC_RC(call((daos_range_t){0}));
+	}
+	array_close();
+	site_close();
+}
+
+/* New chunks take no more round trips of the client than an overwrite. */
+static void
+transfers_overlap(uint64_t seed)
+{
+	struct sim_link link = sim_link_default;
+	uint64_t ns[2];
+
+	large_open(seed, seed % 2 == 0 ? OC_EC_2P1GX : OC_RP_3GX);
+	link.delay_min_ns = link.delay_max_ns = 10 * SC_MS;
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		SC_RC(sim_net_set_link(site.sc.sn, SC_CLIENT_NODE + 1, node, &link));
+		SC_RC(sim_net_set_link(site.sc.sn, node, SC_CLIENT_NODE + 1, &link));
+	}
+	SC_RC(fill(site.other, 0, LARGE)); /* this client meets the targets too */
+	SC_RC(daos_array_set_size(site.other, DAOS_TX_NONE, 0, NULL));
+	SC_RC(put(site.other, 2 * LARGE, 1, site.data)); /* it gets the proof */
+	SC_RC(put(site.other, LARGE, LARGE, site.data));
+	for (int overwrites = 0; overwrites < 2; overwrites++) {
+		ns[overwrites] = sim_now_ns(site.sc.sim);
+		SC_RC(fill(site.other, 0, LARGE));
+		ns[overwrites] = sim_now_ns(site.sc.sim) - ns[overwrites];
+	}
+	SC_CHECK(ns[0] < ns[1] + 10 * SC_MS);
+	array_close();
 	site_close();
 }
 
@@ -704,13 +823,15 @@ trips_of(uint64_t off, uint64_t len)
 	return (sim_now_ns(site.sc.sim) - began_ns) / (2 * ONE_WAY_MS * SC_MS);
 }
 
+/* At level 9 the client keeps the order, and takes a trip for each piece that extends the array. */
 static void
-trips(uint64_t seed)
+trips_at(uint64_t seed, bool is_old)
 {
 	struct sim_link link = sim_link_default;
+	const uint64_t two = is_old ? 2 : 1;
 	uint64_t one;
 
-	site_open(seed, 0);
+	site_open(seed, is_old ? FEAT_LEVEL_10 : 0);
 	link.delay_min_ns = link.delay_max_ns = ONE_WAY_MS * SC_MS;
 	for (uint32_t node = 0; node < ENGINE_NR; node++) {
 		SC_RC(sim_net_set_link(site.sc.sn, SC_CLIENT_NODE + 1, node, &link));
@@ -720,11 +841,11 @@ trips(uint64_t seed)
 	SC_RC(fill(site.other, 0, 16 * CHUNK)); /* it gets the proof, and meets all targets */
 	SC_CHECK(trips_of(16 * CHUNK, 128) == 1);
 	SC_CHECK(trips_of(128, CHUNK) == 1); /* an overwrite */
-	SC_CHECK(trips_of(16 * CHUNK + 128, CHUNK) == 2);
+	SC_CHECK(trips_of(16 * CHUNK + 128, CHUNK) == two);
 	site.request_nr = 0;
-	SC_CHECK(trips_of(17 * CHUNK + 128, CHUNK) == 2 && site.request_nr == 2);
+	SC_CHECK(trips_of(17 * CHUNK + 128, CHUNK) == two && site.request_nr == 2);
 	SC_CHECK(trips_of(18 * CHUNK + 128, 8 * CHUNK) == 1); /* a long call */
-	SC_CHECK(trips_of(128, CHUNK) == 2);                  /* it might have extended too */
+	SC_CHECK(trips_of(128, CHUNK) == two);                /* it might have extended too */
 	SC_CHECK(trips_of(CHUNK + 128, CHUNK) == 1);
 	array_close();
 
@@ -736,25 +857,33 @@ trips(uint64_t seed)
 	SC_CHECK(site.request_nr == 2);
 	array_close();
 
-	/* A long write of a file takes a trip for each chunk, but not below the size. */
+	/* Long writes of a file. */
 	array_open(OC_RP_2GX, CHUNK, DC_OO_IN_ORDER);
 	SC_RC(fill(site.other, 0, 16 * CHUNK));
 	site.request_nr = 0;
-	SC_CHECK(trips_of(16 * CHUNK, 8 * CHUNK) == 8 && site.request_nr == 8);
+	SC_CHECK(trips_of(16 * CHUNK, 8 * CHUNK) == (is_old ? 8 : 1) && site.request_nr == 8);
 	SC_RC(put(site.other, 64 * CHUNK, 1, site.data));
-	SC_CHECK(trips_of(32 * CHUNK, 16 * CHUNK) <= 3);
-	SC_CHECK(trips_of(0, 16 * CHUNK) <= 3);
+	SC_CHECK(trips_of(32 * CHUNK, 16 * CHUNK) == (is_old ? 16 : 1));
+	SC_CHECK(trips_of(0, 16 * CHUNK) == (is_old ? 16 : 1));
 	SC_CHECK(trips_of(0, 16 * CHUNK) == 1);
 	array_close();
 
-	/* The longest write of dfuse: each small piece waits, but for one trip only. */
+	/* The longest write of dfuse: a small piece waits for one trip at most. */
 	array_open(OC_SX, MIB, DC_OO_IN_ORDER);
 	SC_RC(put(site.other, 7 * MIB, 1, site.data));
 	SC_RC(fill(site.other, 0, MIB - 1));
 	one = trips_of(MIB, MIB);
-	SC_CHECK(trips_of(MIB - 1, MIB + 2) >= one + 1 && trips_of(MIB - 1, MIB + 3) <= one + 2);
+	SC_CHECK(trips_of(MIB - 1, MIB + 2) >= one + is_old);
+	SC_CHECK(trips_of(MIB - 1, MIB + 3) <= one + 2 * is_old);
 	array_close();
 	site_close();
+}
+
+static void
+trips(uint64_t seed)
+{
+	trips_at(seed, false);
+	trips_at(seed, true);
 }
 
 int
@@ -775,6 +904,9 @@ main(int argc, char **argv)
 						 {"punch_beside_writer", punch_beside_writer},
 						 {"writer_dies", writer_dies},
 						 {"long_writer_dies", long_writer_dies},
+						 {"large_writer_dies", large_writer_dies},
+						 {"piece_is_late", piece_is_late},
+						 {"transfers_overlap", transfers_overlap},
 						 {"trips", trips},
 						 {NULL, NULL}};
 
