@@ -15,8 +15,11 @@
 #include "base/ids/usage.h"
 
 enum { OID_RECOVERY_SHIFT = 40, OID_SERIAL_LEAP_SHIFT = 24 };
-#define OID_LEAP      ((1ull << OID_RECOVERY_SHIFT) + (1ull << OID_SERIAL_LEAP_SHIFT))
-#define OID_UNREACHED (1ull << 56) /* it would take 65,536 recoveries */
+#define OID_LEAP ((1ull << OID_RECOVERY_SHIFT) + (1ull << OID_SERIAL_LEAP_SHIFT))
+/* A container's first loss of data takes its ids to where programs make up none. That is above
+ * times in microseconds, and leaves their low 32 bits and the room for a project as they are. */
+#define OID_LOSS_LEAP (3072 * OID_LEAP)
+#define OID_UNREACHED (1ull << 52) /* it would take 1,024 recoveries more */
 
 static inline uint64_t
 oid_serial(uint64_t lo)

@@ -10,6 +10,7 @@
 #include <daos_errno.h>
 #include <daos_prop.h>
 
+#include "proto/feature.h"
 #include "proto/undelete.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
@@ -388,6 +389,9 @@ apply_cont_alloc_oids(struct ap *a)
 		return -DER_NONEXIST;
 	if (alloc_oids_args_get(a->cmd).oid_nr == 0)
 		return -DER_INVAL;
+	if (cont->loss_ver != 0 && (a->st->features & FEAT_LEVEL_10) != 0 &&
+	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
+		id_use_leap(cont);
 	if (cont->oid_next > UINT64_MAX - alloc_oids_args_get(a->cmd).oid_nr)
 		return -DER_NOSPACE;
 	REQ(Mgmt__ContAllocOidsReq,

@@ -22,14 +22,14 @@ id_use_unpack(struct arena *a, const struct st_cont *cont)
 }
 
 static void
-range_add(struct arena *a, Mgmt__IdUse *use, uint64_t first, uint64_t end)
+range_add(struct arena *a, Mgmt__IdUse *use, uint64_t first, uint64_t end, size_t max_nr)
 {
 	const size_t nr = use->n_program_ranges;
 	uint64_t *ranges;
 
 	if (nr > 0 && use->program_ranges[nr - 1] == first) {
 		use->program_ranges[nr - 1] = end;
-	} else if (nr / 2 < PROGRAM_RANGES_MAX) {
+	} else if (nr / 2 < max_nr) {
 		ranges = must(arena_alloc(a, (nr + 2) * sizeof(*ranges)));
 		for (size_t i = 0; i < nr; i++)
 			ranges[i] = use->program_ranges[i];
@@ -40,6 +40,14 @@ range_add(struct arena *a, Mgmt__IdUse *use, uint64_t first, uint64_t end)
 	}
 }
 
+static void
+use_store(struct arena *a, struct st_cont *cont, const Mgmt__IdUse *use)
+{
+	uint8_t *packed = must(arena_alloc(a, mgmt__id_use__get_packed_size(use) + 1));
+
+	must0(blob_set(&cont->id_use, packed, mgmt__id_use__pack(use, packed)));
+}
+
 uint64_t
 id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req)
 {
@@ -47,35 +55,53 @@ id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req)
 	struct arena arena = {0};
 	Mgmt__IdUse use = *(Mgmt__IdUse *)must(id_use_unpack(&arena, cont));
 	const bool is_known = chunk != 0 && (cont->oid_next == 1 || use.chunk_max != 0);
-	uint8_t *packed;
 
 	use.chunk_max = is_known ? MAX(use.chunk_max, chunk) : 0;
 	if (req->for_program)
-		range_add(&arena, &use, cont->oid_next, cont->oid_next + req->nr);
-	packed = must(arena_alloc(&arena, mgmt__id_use__get_packed_size(&use) + 1));
-	must0(blob_set(&cont->id_use, packed, mgmt__id_use__pack(&use, packed)));
+		range_add(&arena, &use, cont->oid_next, cont->oid_next + req->nr,
+			  PROGRAM_RANGES_MAX);
+	use_store(&arena, cont, &use);
 	arena_fini(&arena);
 	return use.chunk_max;
 }
 
-/* Small ids are counters, ranks and process ids. Large ones are random, or times in nanoseconds.
- * An oid_next of 1 must stay, because it shows that there are no files. */
-Mgmt__IdUse *
-id_use_concede(struct arena *a, struct st_cont *cont)
+/* Return the next id after a loss, and give the ones before it to programs. */
+static uint64_t
+leap(struct arena *a, const struct st_cont *cont, Mgmt__IdUse *use)
 {
-	constexpr uint64_t small_end = 1 << 22;
-	Mgmt__ContAllocOidsReq req = MGMT__CONT_ALLOC_OIDS_REQ__INIT;
+	const uint64_t next = cont->oid_next;
+
+	if (next >= OID_UNREACHED / 8 || oid_serial(next) >= 1ull << (PROJECT_SHIFT - 3))
+		return next;
+	range_add(a, use, next, next + OID_LOSS_LEAP, SIZE_MAX);
+	return next + OID_LOSS_LEAP;
+}
+
+void
+id_use_leap(struct st_cont *cont)
+{
+	struct arena arena = {0};
+	Mgmt__IdUse *use = must(id_use_unpack(&arena, cont));
+
+	if (cont->oid_next == 1)
+		use->chunk_max = 1; /* it is known, because there are no files */
+	cont->oid_next = leap(&arena, cont, use);
+	use_store(&arena, cont, use);
+	arena_fini(&arena);
+}
+
+/* An oid_next of 1 shows that there are no files, so it stays until the next allocation. */
+Mgmt__IdUse *
+id_use_concede(struct arena *a, struct st_cont *cont, uint64_t *ret_next)
+{
 	Mgmt__IdUse *use;
 
-	if (cont->oid_next > 1 && cont->oid_next < small_end) {
-		req.for_program = true;
-		req.nr = small_end - cont->oid_next;
-		id_use_note(cont, &req);
-		cont->oid_next = small_end;
-	}
+	if (cont->oid_next > 1)
+		id_use_leap(cont);
 	use = must(id_use_unpack(a, cont));
-	if (cont->oid_next < OID_UNREACHED)
-		range_add(a, use, OID_UNREACHED, UINT64_MAX);
+	*ret_next = leap(a, cont, use);
+	if (*ret_next < OID_UNREACHED)
+		range_add(a, use, OID_UNREACHED, UINT64_MAX, SIZE_MAX);
 	return use;
 }
 

@@ -12,9 +12,11 @@
 Mgmt__IdUse *id_use_unpack(struct arena *a, const struct st_cont *cont);
 /* Record a request that is about to get the next ids, and return IdUse.chunk_max. */
 uint64_t id_use_note(struct st_cont *cont, const Mgmt__ContAllocOidsReq *req);
-/* Return the record for a loss. It counts the ids that programs tend to make up as theirs, and
- * later allocations skip them. */
-Mgmt__IdUse *id_use_concede(struct arena *a, struct st_cont *cont);
+/* Return the record for a loss, and the first id that is newer. It gives programs all unused ids
+ * except a narrow range, from which later allocations come. */
+Mgmt__IdUse *id_use_concede(struct arena *a, struct st_cont *cont, uint64_t *ret_next);
+/* Advance to that range, before an allocation in a container that has had a loss. */
+void id_use_leap(struct st_cont *cont);
 /* Record that files may have been created of which the state knows nothing. */
 void id_use_set_unknown(struct st_cont *cont);
 

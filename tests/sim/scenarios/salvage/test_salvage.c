@@ -365,12 +365,14 @@ own_value_io(struct site *s, daos_obj_id_t oid, uint64_t key, bool write)
 }
 
 /* Objects of a program have the types of the file system. The first and the later half have ids
- * of its own choice, like process ids or random. */
+ * of its own choice, like process ids, hashes, times or random numbers. */
 static void
 programs(uint64_t seed)
 {
 	static const enum daos_otype_t types[] = {DAOS_OT_MULTI_HASHED, DAOS_OT_ARRAY_BYTE,
 						  DAOS_OT_DKEY_LEXICAL, DAOS_OT_DKEY_UINT64};
+	static const uint64_t made_up[] = {30000,         0x9e3779b9,       1800000000,
+					   1800000000000, 1800000000000000, 0x9e3779b97f4a7c15};
 	struct site *s = site_open(2 * seed);
 	const uint32_t nodes = victims_choose(s, 1);
 	daos_obj_id_t oids[OWN_OBJECT_NR] = {{.hi = 4711}};
@@ -380,7 +382,8 @@ programs(uint64_t seed)
 	tree_create(s, 1);
 	for (uint32_t i = 0; i < OWN_OBJECT_NR; i++) {
 		if (i >= OWN_OBJECT_NR / 2)
-			oids[i].lo = i % 8 < 4 ? 30000 + i : 0x9e3779b97f4a7c15 + i;
+			oids[i].lo =
+			    made_up[(i / 4 + seed) % (sizeof(made_up) / sizeof(*made_up))] + i;
 		else if (i > 0)
 			OK(daos_cont_alloc_oids(s->process.coh, 1, &oids[i].lo, NULL));
 		OK(daos_obj_generate_oid(s->process.coh, &oids[i], types[i % 4],

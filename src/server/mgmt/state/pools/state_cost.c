@@ -708,13 +708,14 @@ loss_append(const struct state *st, struct st_cont *cont, Mgmt__Loss *loss)
 	Mgmt__Losses list = MGMT__LOSSES__INIT;
 	struct blob *all = &cont->losses;
 	struct arena arena = {0};
+	uint64_t next = cont->oid_next;
 	const Mgmt__IdUse *use = posix && (st->features & FEAT_LEVEL_10) != 0
-				     ? id_use_concede(&arena, cont)
+				     ? id_use_concede(&arena, cont, &next)
 				     : must(id_use_unpack(&arena, cont));
 
 	/* Objects with later ids are not affected. That holds only for libdfs, which gets all its
 	 * ids from the service. */
-	loss->oid_from = posix ? cont->oid_next : UINT64_MAX;
+	loss->oid_from = posix ? next : UINT64_MAX;
 	loss->program_ranges = use->program_ranges;
 	loss->n_program_ranges = use->n_program_ranges;
 	list.losses = &loss;
