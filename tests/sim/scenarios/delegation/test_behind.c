@@ -1221,7 +1221,10 @@ refused_keeps_time(uint64_t seed)
 	uint32_t empty_nr = 0;
 	dfs_obj_t *obj;
 
-	mem_disk_thin(disk);
+	mem_disk_thin(disk); /* for the devices that are opened from now on */
+	sc_stop(&s->sc, seed % 4);
+	sc_start(&s->sc, seed % 4);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
 	mem_disk_break(disk, ".data", -DER_NOSPACE);
 	process_use(&s->writer.host.process);
 	for (int i = 0; i < FILE_NR; i++) {
