@@ -214,7 +214,7 @@ class UpdateFile(WriteFile):
     def __init__(self, mount: Mount, path: str, options: Options) -> None:
         super().__init__(mount, path, options)
         try:
-            self._look(*self._found[:1] if self._found else ())
+            self._look(*[self._found.file] if self._found else [])
             if self._loads_at_once:
                 self._load()
         except BaseException:
