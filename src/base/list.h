@@ -90,6 +90,28 @@ list_splice_back(struct list *to, struct list *from)
 #define list_entry(ptr, type, member) container_of(ptr, type, member)
 #define list_first(head, type, member)                                                             \
 	(list_empty(head) ? NULL : list_entry((head)->next, type, member))
+/* Unlink the first entry and yield it, or NULL if the list is empty. */
+#define list_pop_front(head, type, member)                                                         \
+	({                                                                                         \
+		type *list_popped_ = list_first(head, type, member);                               \
+                                                                                                   \
+		if (list_popped_ != NULL)                                                          \
+			list_del(&list_popped_->member);                                           \
+		list_popped_;                                                                      \
+	})
+/* The entry after e, or NULL if e is the last. */
+#define list_next(head, e, type, member)                                                           \
+	((e)->member.next == (head) ? NULL : list_entry((e)->member.next, type, member))
+
+/* Declare `var` and point it to each entry. Only the safe form lets the body unlink that entry. */
+#define list_for_each_entry(var, type, member, head)                                               \
+	for (type *var = list_first(head, type, member); var != NULL;                              \
+	     var = list_next(head, var, type, member))
+#define list_for_each_entry_safe(var, type, member, head)                                          \
+	for (type *var = list_first(head, type, member), *var##_next_ = NULL;                      \
+	     var != NULL && (var##_next_ = list_next(head, var, type, member), true);              \
+	     var = var##_next_)
+/* The same for the links, with variables of the caller. */
 #define list_for_each(pos, head) for (pos = (head)->next; pos != (head); pos = pos->next)
 #define list_for_each_safe(pos, tmp, head)                                                         \
 	for (pos = (head)->next, tmp = pos->next; pos != (head); pos = tmp, tmp = pos->next)

@@ -45,11 +45,7 @@ entry_free(struct answers *t, struct entry *e)
 static void
 trim(struct answers *t)
 {
-	struct list *pos, *tmp;
-
-	list_for_each_safe (pos, tmp, &t->by_use) {
-		struct entry *e = list_entry(pos, struct entry, link);
-
+	list_for_each_entry_safe (e, struct entry, link, &t->by_use) {
 		if (t->bytes <= ANSWERS_BYTES)
 			break;
 		if (e->user_nr == 0)

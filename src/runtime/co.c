@@ -129,13 +129,8 @@ co_trim(struct xs *xs, uint32_t keep, uint32_t max)
 void
 co_drop_unstarted(struct xs *xs)
 {
-	struct list *l;
-	struct list *tmp;
-
 	list_splice_back(&xs->runq, &xs->yielded);
-	list_for_each_safe (l, tmp, &xs->runq) {
-		struct co *co = list_entry(l, struct co, link);
-
+	list_for_each_entry_safe (co, struct co, link, &xs->runq) {
 		if (co->started)
 			continue;
 		list_del(&co->link);

@@ -17,15 +17,10 @@ struct caller {
 static struct caller *
 run_find(struct list *runs, const struct co_question *q, bool begun)
 {
-	struct list *pos;
-
-	list_for_each (pos, runs) {
-		struct caller *c = list_entry(pos, struct caller, link);
-
+	list_for_each_entry (c, struct caller, link, runs)
 		if (c->begun == begun && c->q->key_len == q->key_len &&
 		    memcmp(c->q->key, q->key, q->key_len) == 0)
 			return c;
-	}
 	return NULL;
 }
 

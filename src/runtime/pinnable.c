@@ -6,15 +6,10 @@
 void
 pinnable_resize(struct xs *xs, struct pinnable *p, size_t bytes)
 {
-	struct list *pos;
-
 	bytes -= bytes % PINNABLE_UNIT;
-	list_for_each (pos, &xs->pinners) {
-		struct pinner *pinner = list_entry(pos, struct pinner, link);
-
+	list_for_each_entry (pinner, struct pinner, link, &xs->pinners)
 		for (size_t off = bytes; off < p->bytes; off += PINNABLE_UNIT)
 			pinner->forget(pinner, p->mem + off);
-	}
 	if (p->bytes > 0)
 		list_del(&p->link);
 	p->bytes = bytes;
@@ -25,14 +20,9 @@ pinnable_resize(struct xs *xs, struct pinnable *p, size_t bytes)
 bool
 pinnable_has(const struct xs *xs, const void *address)
 {
-	const struct list *pos;
-
-	list_for_each (pos, &xs->pinnables) {
-		const struct pinnable *p = list_entry(pos, struct pinnable, link);
-
+	list_for_each_entry (p, const struct pinnable, link, &xs->pinnables)
 		if ((uintptr_t)address - (uintptr_t)p->mem < p->bytes)
 			return true;
-	}
 	return false;
 }
 

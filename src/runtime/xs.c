@@ -434,16 +434,11 @@ xs_turn(struct xs *xs)
 bool
 xs_has_work(struct xs *xs)
 {
-	struct list *l;
-
 	if (!list_empty(&xs->runq) || xs->unflushed_nr > 0)
 		return true;
-	list_for_each (l, &xs->sources) {
-		struct xs_source *src = list_entry(l, struct xs_source, link);
-
+	list_for_each_entry (src, struct xs_source, link, &xs->sources)
 		if (src->prepare_sleep != NULL && !src->prepare_sleep(src))
 			return true;
-	}
 	return false;
 }
 

@@ -273,8 +273,7 @@ health_print(FILE *out, const Health__Reply *rep, const json_t *pool)
 
 	fprintf(out, "Pool %s: %s, rebuild %s\n", json_str(pool, "label"),
 		degraded ? "degraded" : state, json_str(rebuild, "derived_state"));
-	for (size_t i = 0; i < json_array_size(conts); i++) {
-		const json_t *cont = json_array_get(conts, i);
+	json_array_each (cont, conts) {
 		bool unclean = strcmp(json_str(cont, "health"), "UNCLEAN") == 0;
 
 		fprintf(out, "  Container %s: %s\n", json_str(cont, "label"),

@@ -143,12 +143,9 @@ run_fs_list_backups(struct cli *cli)
 	if (m.response == NULL)
 		return mover_end(&m, rc);
 	table = cli_table_create(titles, 2);
-	for (size_t i = 0; i < json_array_size(m.response); i++) {
-		const json_t *row = json_array_get(m.response, i);
-
+	json_array_each (row, m.response)
 		cli_table_row(table, (const char *[]){text_or(row, "time", ""),
 						      text_or(row, "snapshot", "")});
-	}
 	cli_table_end(table, cli_out(cli), "No complete backups.\n");
 	return mover_end(&m, rc);
 }
@@ -232,8 +229,7 @@ containers_print(const struct mover *m, const json_t *list)
 				      "State"};
 	struct cli_table *table = cli_table_create(titles, 5);
 
-	for (size_t i = 0; i < json_array_size(list); i++) {
-		const json_t *c = json_array_get(list, i);
+	json_array_each (c, list) {
 		const char *type = text_or(c, "type", "-");
 		char amount[BYTES_STR_LEN] = "-";
 

@@ -11,6 +11,7 @@
 #include "cli/daos/mover_cmd.h"
 #include "cli/daos/quota.h"
 #include "cli/pool/pool_text.h"
+#include "client/cmdline/json_fields.h"
 #include "client/quota/room.h"
 #include "proto/feature.h"
 #include "client/pool/redundancy.h"
@@ -216,12 +217,9 @@ run_list_containers(struct cli *cli)
 	}
 	list = json_array();
 	report = verbose ? pool_usage_fetch(&t) : NULL;
-	for (i = 0; i < json_array_size(json_object_get(report, "usage")); i++) {
-		json_t *row = json_array_get(json_object_get(report, "usage"), i);
-
+	json_array_each (row, json_object_get(report, "usage"))
 		json_object_set(rows, json_string_value(json_object_get(row, "container_uuid")),
 				row);
-	}
 	table = cli_table_create(titles, report != NULL ? 5 : verbose ? 3 : 2);
 	for (i = 0; i < nr; i++) {
 		const char *label =

@@ -331,14 +331,9 @@ project_of_row(const json_t *row)
 static json_t *
 project_row(const json_t *report, uint32_t project)
 {
-	json_t *row;
-	size_t i;
-
-	json_array_foreach(json_object_get(report, "usage"), i, row)
-	{
+	json_array_each (row, json_object_get(report, "usage"))
 		if (project_of_row(row) == project)
 			return row;
-	}
 	return NULL;
 }
 

@@ -92,8 +92,7 @@ entries_print(FILE *out, const json_t *entries)
 	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
 
 	cli_table_ragged(table);
-	for (size_t i = 0; i < json_array_size(entries); i++) {
-		const json_t *e = json_array_get(entries, i);
+	json_array_each (e, entries) {
 		char user[CELL_LEN], label[CELL_LEN], result[CELL_LEN];
 
 		cli_table_row(

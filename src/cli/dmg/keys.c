@@ -66,14 +66,13 @@ static int
 key_of_word(struct cli *cli, const char *word, json_t **ret_key)
 {
 	json_auto_t *rep = NULL;
-	json_t *key, *found = NULL;
-	size_t i, valid_nr = 0;
+	json_t *found = NULL;
+	size_t valid_nr = 0;
 	int rc = dmg_call(cli, "system-list-keys", NULL, DMG_QUERY_MS, NULL, &rep);
 
 	if (rc != 0)
 		return rc;
-	json_array_foreach(json_object_get(rep, "keys"), i, key)
-	{
+	json_array_each (key, json_object_get(rep, "keys")) {
 		bool valid = strcmp(json_str(key, "state"), "revoked") != 0;
 
 		if (strcmp(json_str(key, "key"), word) != 0 &&

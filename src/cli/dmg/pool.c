@@ -92,8 +92,7 @@ free_space_of(const json_t *usage, json_t *left, struct least *least)
 	static const char *const tiers[] = {"scm", "nvme"};
 	const json_t *engines = json_object_get(usage, "engines");
 
-	for (size_t i = 0; i < json_array_size(engines); i++) {
-		const json_t *e = json_array_get(engines, i);
+	json_array_each (e, engines) {
 		uint64_t target_nr = json_u64(e, "targets");
 		char rank[24];
 
@@ -117,14 +116,11 @@ failed_drive(const json_t *system, const json_t *member)
 {
 	const json_t *findings = json_object_get(system, "findings");
 
-	for (size_t i = 0; i < json_array_size(findings); i++) {
-		const json_t *f = json_array_get(findings, i);
-
+	json_array_each (f, findings)
 		if ((strcmp(json_str(f, "kind"), "device_failed") == 0 ||
 		     strcmp(json_str(f, "kind"), "metadata_device_failed") == 0) &&
 		    json_array_has(json_object_get(f, "ranks"), json_object_get(member, "rank")))
 			return json_str(f, "text");
-	}
 	return NULL;
 }
 
@@ -273,19 +269,15 @@ in_same_rack(const json_t *a, const json_t *b)
 static json_t *
 ranks_choose(const json_t *system, size_t want)
 {
-	json_t *ranks = json_array(), *left = json_array(), *m;
-	size_t i;
+	json_t *ranks = json_array(), *left = json_array();
 
-	json_array_foreach(json_object_get(system, "members"), i, m)
-	{
+	json_array_each (m, json_object_get(system, "members"))
 		if (takes_new_pools(system, m))
 			json_array_append(left, m);
-	}
 	while (json_array_size(left) > 0 && json_array_size(ranks) < want) {
 		json_t *taken = json_array(), *rest = json_array();
 
-		json_array_foreach(left, i, m)
-		{
+		json_array_each (m, left) {
 			size_t k = 0;
 
 			while (k < json_array_size(taken) &&
@@ -461,13 +453,10 @@ create_note_absent(struct cli *cli, const json_t *rep)
 {
 	json_auto_t *req = json_pack("{s:b}", "health", true);
 	json_auto_t *system = NULL, *absent = json_array();
-	json_t *m;
-	size_t i;
 
 	if (cli_value(cli, "ranks") == NULL && cli_value(cli, "nranks") == NULL)
 		system = dmg_ask("system-query", req);
-	json_array_foreach(json_object_get(system, "members"), i, m)
-	{
+	json_array_each (m, json_object_get(system, "members")) {
 		if (strcmp(json_str(m, "state"), "joined") != 0)
 			json_array_append(absent, json_object_get(m, "rank"));
 		else if (failed_drive(system, m) != NULL &&

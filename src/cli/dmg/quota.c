@@ -64,18 +64,13 @@ limit_add(struct cli *cli, json_t *req, enum quota_kind kind, enum quota_unit un
 static void
 warn_all(const json_t *report, enum quota_kind kind, const char *name)
 {
-	json_t *row;
-	size_t i;
-
 	if (kind != QUOTA_DEFAULT_USER) {
 		usage_warn_if_over(usage_row_find(report, kind, name));
 		return;
 	}
-	json_array_foreach(json_object_get(report, "usage"), i, row)
-	{
+	json_array_each (row, json_object_get(report, "usage"))
 		if (json_is_true(json_object_get(row, "by_default")))
 			usage_warn_if_over(row);
-	}
 }
 
 int

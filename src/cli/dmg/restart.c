@@ -246,18 +246,14 @@ waiting_print(struct restart *r, const char *pool)
 {
 	json_auto_t *rep = NULL;
 	bool full = false;
-	json_t *tier;
-	size_t i;
 	int rc = dmg_call(r->cli, "pool-query", json_pack("{s:s}", "pool", pool), DMG_QUERY_MS,
 			  "system restart failed", &rep);
 
 	if (rc != 0)
 		return rc;
-	json_array_foreach(json_object_get(rep, "tier_stats"), i, tier)
-	{
+	json_array_each (tier, json_object_get(rep, "tier_stats"))
 		full |= json_u64(tier, "min") * json_u64(rep, "active_targets") <
 			json_u64(tier, "total") / 100 * (100 - FULL_PERCENT);
-	}
 	fprintf(cli_out(r->cli), "  waiting for the full redundancy of pool %s%s\n", pool,
 		full ? ", which has a full target; delete data, or run 'dmg pool resize'" : "");
 	return 0;
@@ -303,28 +299,20 @@ wait_for_redundancy(struct restart *r)
 static int
 members_get(struct restart *r, json_t **ret_system)
 {
-	json_t *m;
-	size_t i;
 	int rc = dmg_call(r->cli, "system-query", NULL, DMG_QUERY_MS, "system restart failed",
 			  ret_system);
 
 	if (rc != 0)
 		return rc;
-	json_array_foreach(json_object_get(*ret_system, "members"), i, m)
-	{
-		const json_t *step;
-		size_t k;
-
+	json_array_each (m, json_object_get(*ret_system, "members")) {
 		if (strcmp(json_str(m, "state"), "joined") == 0)
 			continue;
-		json_array_foreach(json_object_get(r->plan, "steps"), k, step)
-		{
+		json_array_each (step, json_object_get(r->plan, "steps"))
 			if (in_ranks(json_object_get(step, "ranks"), m))
 				return cli_fail(
 				    r->cli, -DER_BUSY,
 				    "rank %u is %s; start it, and run this command again",
 				    (unsigned)json_u64(m, "rank"), json_str(m, "state"));
-		}
 	}
 	return 0;
 }
@@ -336,16 +324,13 @@ rank_poll(struct restart *r, const json_t *before, double waited_s)
 	unsigned rank = (unsigned)json_u64(before, "rank");
 	const char *host = json_str(before, "addr");
 	json_auto_t *rep = NULL;
-	json_t *m;
-	size_t i;
 
 	if (ask_host(r, host, "system-query", &rep) != 0)
 		return waited_s < SERVER_S
 			   ? 1
 			   : cli_fail(r->cli, -DER_UNREACH,
 				      "daos_server at %s has not come back; see its log", host);
-	json_array_foreach(json_object_get(rep, "members"), i, m)
-	{
+	json_array_each (m, json_object_get(rep, "members")) {
 		const char *state = json_str(m, "state");
 
 		if (json_u64(m, "rank") != rank)
@@ -388,12 +373,10 @@ servers_check(struct restart *r, const json_t *members, const json_t *ranks)
 {
 	json_auto_t *hosts = json_array(), *seen = json_object();
 	struct dmg_answers answers;
-	json_t *m;
 	size_t i;
 	int rc;
 
-	json_array_foreach(members, i, m)
-	{
+	json_array_each (m, members) {
 		const char *host = json_str(m, "addr");
 
 		if (in_ranks(ranks, m) && json_object_get(seen, host) == NULL &&
@@ -416,11 +399,9 @@ static json_t *
 servers_restart(struct restart *r, const json_t *members, const json_t *ranks)
 {
 	json_auto_t *restarted = json_object();
-	json_t *left = json_array(), *m;
-	size_t i;
+	json_t *left = json_array();
 
-	json_array_foreach(members, i, m)
-	{
+	json_array_each (m, members) {
 		const char *host = json_str(m, "addr");
 
 		if (!in_ranks(ranks, m))

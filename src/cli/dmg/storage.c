@@ -17,11 +17,8 @@ static struct tier_sum
 tier_sum(const json_t *rep, const char *tier)
 {
 	struct tier_sum s = {0};
-	json_t *e;
-	size_t i;
 
-	json_array_foreach(json_object_get(rep, "engines"), i, e)
-	{
+	json_array_each (e, json_object_get(rep, "engines")) {
 		s.total += json_u64(json_object_get(e, tier), "total_bytes");
 		s.avail += json_u64(json_object_get(e, tier), "avail_bytes");
 	}
@@ -42,11 +39,9 @@ used_text(struct tier_sum s, char *buf, size_t len)
 static json_t *
 host_json(const json_t *rep)
 {
-	json_t *scm = json_array(), *nvme = json_array(), *e;
-	size_t i;
+	json_t *scm = json_array(), *nvme = json_array();
 
-	json_array_foreach(json_object_get(rep, "engines"), i, e)
-	{
+	json_array_each (e, json_object_get(rep, "engines")) {
 		json_t *s = json_object_get(e, "scm");
 		json_t *n = json_object_get(e, "nvme");
 
@@ -165,11 +160,9 @@ print_health(FILE *out, const json_t *health)
 static json_t *
 smd_devices(FILE *out, const json_t *rep, const struct smd_filter *f)
 {
-	json_t *kept = json_array(), *o;
-	size_t i;
+	json_t *kept = json_array();
 
-	json_array_foreach(json_object_get(rep, "devices"), i, o)
-	{
+	json_array_each (o, json_object_get(rep, "devices")) {
 		json_t *ctrlr = json_object_get(o, "ctrlr");
 
 		if (!smd_wanted(f, o))
@@ -199,12 +192,10 @@ smd_devices(FILE *out, const json_t *rep, const struct smd_filter *f)
 static json_t *
 smd_pools(FILE *out, const json_t *rep, const struct smd_filter *f, bool verbose)
 {
-	json_t *kept = json_object(), *list, *o;
+	json_t *kept = json_object(), *list;
 	const char *uuid;
-	size_t i;
 
-	json_array_foreach(json_object_get(rep, "pools"), i, o)
-	{
+	json_array_each (o, json_object_get(rep, "pools")) {
 		if (!smd_wanted(f, o))
 			continue;
 		list = json_object_get(kept, json_str(o, "uuid"));
@@ -218,8 +209,7 @@ smd_pools(FILE *out, const json_t *rep, const struct smd_filter *f, bool verbose
 	json_object_foreach(kept, uuid, list)
 	{
 		fprintf(out, "    UUID:%s\n", uuid);
-		json_array_foreach(list, i, o)
-		{
+		json_array_each (o, list) {
 			fprintf(out, "      Rank:%" JSON_INTEGER_FORMAT " ",
 				json_integer_value(json_object_get(o, "rank")));
 			print_numbers(out, "Targets", json_object_get(o, "tgt_ids"));

@@ -120,10 +120,8 @@ static int
 ranks_of_hosts(struct cli *cli, const char *list, json_t **ret)
 {
 	json_auto_t *rep = NULL, *ranks = json_array();
-	json_t *m;
 	char **hosts = NULL;
 	uint32_t nr = 0, i;
-	size_t j;
 	int rc = hosts_expand(list, &hosts, &nr);
 
 	if (rc != 0)
@@ -133,11 +131,9 @@ ranks_of_hosts(struct cli *cli, const char *list, json_t **ret)
 	for (i = 0; rc == 0 && i < nr; i++) {
 		size_t before = json_array_size(ranks);
 
-		json_array_foreach(json_object_get(rep, "members"), j, m)
-		{
+		json_array_each (m, json_object_get(rep, "members"))
 			if (addr_is_of(json_str(m, "addr"), hosts[i]))
 				json_array_append(ranks, json_object_get(m, "rank"));
-		}
 		if (json_array_size(ranks) == before)
 			rc = cli_fail(cli, -DER_NONEXIST, "--rank-hosts: '%s' has no ranks",
 				      hosts[i]);
@@ -239,10 +235,8 @@ print_members(struct cli *cli, const json_t *members)
 					     "Fault Domain", "State", "Release",
 					     "Encryption",   "API",   "Reason"};
 	struct cli_table *t = cli_table_create(titles, 9);
-	size_t i;
 
-	for (i = 0; i < json_array_size(members); i++) {
-		const json_t *m = json_array_get(members, i);
+	json_array_each (m, members) {
 		char rank[16], encryption[48];
 		const char *row[] = {rank,
 				     json_str(m, "uuid"),
@@ -468,22 +462,18 @@ run_leader(struct cli *cli)
 	json_auto_t *rep = NULL;
 	json_auto_t *addrs = json_array();
 	json_auto_t *down = json_array();
-	json_t *m, *replica;
 	const char *leader = "";
-	size_t i, j;
 	int rc;
 
 	rc = dmg_call(cli, "system-query", NULL, DMG_QUERY_MS, "system leader-query failed", &rep);
 	if (rc != 0)
 		return rc;
-	json_array_foreach(json_object_get(rep, "members"), i, m)
-	{
+	json_array_each (m, json_object_get(rep, "members")) {
 		json_t *addr = json_object_get(m, "addr");
 
 		if (json_equal(json_object_get(m, "rank"), json_object_get(rep, "leader")))
 			leader = json_str(m, "addr");
-		json_array_foreach(json_object_get(rep, "replicas"), j, replica)
-		{
+		json_array_each (replica, json_object_get(rep, "replicas")) {
 			if (!json_equal(json_object_get(m, "rank"), replica))
 				continue;
 			/* Ranks of one server have one address. */

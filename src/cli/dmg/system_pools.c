@@ -45,8 +45,6 @@ run_system_cleanup(struct cli *cli)
 	json_auto_t *results = NULL;
 	struct cli_table *table;
 	uint64_t sum = 0;
-	json_t *result;
-	size_t i;
 	int rc;
 
 	/* Without a machine, the method would close the handles of all machines. */
@@ -57,8 +55,7 @@ run_system_cleanup(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	table = cli_table_create(titles, 2);
-	json_array_foreach(results, i, result)
-	{
+	json_array_each (result, results) {
 		char count[24];
 
 		sum += json_u64(result, "count");

@@ -128,17 +128,13 @@ request_send(struct cli *cli, json_t *req)
 static int
 change(struct cli *cli, json_t *req, json_t *results)
 {
-	json_t *rank;
-	size_t i;
 	int rc = request_send(cli, req);
 
-	json_array_foreach(json_object_get(req, "ranks"), i, rank)
-	{
+	json_array_each (rank, json_object_get(req, "ranks"))
 		if (rc == 0)
 			json_array_append_new(results, json_pack("{s:s,s:O,s:b,s:s}", "id",
 								 json_str(req, "pool"), "rank",
 								 rank, "errored", 0, "msg", ""));
-	}
 	json_decref(req);
 	return rc;
 }
@@ -202,15 +198,12 @@ run_pool_targets(struct cli *cli)
 static json_t *
 ranks_in_pool(const json_t *ranks, const json_t *pool)
 {
-	json_t *found = json_array(), *rank;
-	size_t i;
+	json_t *found = json_array();
 
-	json_array_foreach(ranks, i, rank)
-	{
+	json_array_each (rank, ranks)
 		if (json_array_has(json_object_get(pool, "enabled_ranks"), rank) ||
 		    json_array_has(json_object_get(pool, "disabled_ranks"), rank))
 			json_array_append(found, rank);
-	}
 	return found;
 }
 

@@ -57,15 +57,13 @@ run_list(struct cli *cli)
 {
 	static const char *const titles[] = {"Metric Set", "Type", "Description"};
 	struct cli_table *table;
-	json_t *sets = NULL, *set;
-	size_t i;
+	json_t *sets = NULL;
 	int rc = fetch(cli, "list", &sets);
 
 	if (rc != 0)
 		return rc;
 	table = cli_table_create(titles, 3);
-	json_array_foreach(sets, i, set)
-	{
+	json_array_each (set, sets) {
 		cli_table_row(table, (const char *[]){json_str(set, "name"), json_str(set, "type"),
 						      json_str(set, "description")});
 		json_object_set_new(set, "metrics", json_null());

@@ -27,8 +27,7 @@ run_cont_list_protected(struct cli *cli)
 {
 	static const char *const titles[] = {"Label", "UUID", "Owner"};
 	struct cli_table *table;
-	json_t *list = NULL, *c;
-	size_t i;
+	json_t *list = NULL;
 	int rc = dmg_call(cli, "cont-list-protected",
 			  json_pack("{s:o}", "pool", cli_json_text(cli_arg(cli, 0))), DMG_QUERY_MS,
 			  NULL, &list);
@@ -36,11 +35,9 @@ run_cont_list_protected(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
-	json_array_foreach(list, i, c)
-	{
+	json_array_each (c, list)
 		cli_table_row(table, (const char *[]){json_cell(c, "label"), json_cell(c, "uuid"),
 						      json_cell(c, "owner")});
-	}
 	cli_table_end(table, cli_out(cli), "No protected containers.\n");
 	cli_respond(cli, list);
 	return 0;

@@ -18,11 +18,9 @@ dmg_releases_add(struct cli *cli, json_t *members)
 {
 	json_auto_t *releases = json_object(), *hosts = json_array();
 	struct dmg_answers answers = {0};
-	json_t *m;
 	size_t i;
 
-	json_array_foreach(members, i, m)
-	{
+	json_array_each (m, members) {
 		const char *addr = json_str(m, "addr");
 
 		if (json_str(m, "release")[0] == '\0' && json_object_get(releases, addr) == NULL &&
@@ -41,12 +39,10 @@ dmg_releases_add(struct cli *cli, json_t *members)
 					    json_string(name[0] != '\0' ? name : "unknown"));
 	}
 	dmg_answers_free(&answers);
-	json_array_foreach(members, i, m)
-	{
+	json_array_each (m, members)
 		if (json_str(m, "release")[0] == '\0')
 			json_object_set(m, "release",
 					json_object_get(releases, json_str(m, "addr")));
-	}
 }
 
 static bool
@@ -92,13 +88,11 @@ system_get(struct cli *cli, const char *what, json_t **ret_system, json_t **ret_
 static bool
 is_below_level_9(struct cli *cli, json_t *system)
 {
-	json_t *members = json_object_get(system, "members"), *m;
+	json_t *members = json_object_get(system, "members");
 	unsigned long oldest = ULONG_MAX, newest = 0;
-	size_t i;
 
 	dmg_releases_add(cli, members);
-	json_array_foreach(members, i, m)
-	{
+	json_array_each (m, members) {
 		if (strcmp(json_str(m, "state"), "joined") != 0 ||
 		    json_str(m, "release")[0] == '\0')
 			continue;
@@ -116,9 +110,8 @@ dmg_levels_check(struct cli *cli)
 	char *names = NULL;
 	CLEANUP(freep)
 	char *commands = NULL;
-	size_t names_len = 0, commands_len = 0, i, nr = 0;
+	size_t names_len = 0, commands_len = 0, nr = 0;
 	FILE *to_names, *to_commands;
-	json_t *pool;
 	int rc = system_get(cli, "system restart failed", &system, &list);
 
 	if (rc != 0)
@@ -134,8 +127,7 @@ dmg_levels_check(struct cli *cli)
 		fputs("'dmg system upgrade'", to_commands);
 		nr++;
 	}
-	json_array_foreach(json_object_get(list, "pools"), i, pool)
-	{
+	json_array_each (pool, json_object_get(list, "pools")) {
 		const char *name =
 		    json_str(pool, json_str(pool, "label")[0] != '\0' ? "label" : "uuid");
 
@@ -156,12 +148,10 @@ dmg_levels_check(struct cli *cli)
 static int
 older_servers_refuse(struct cli *cli, json_t *system)
 {
-	json_t *members = json_object_get(system, "members"), *m;
-	size_t i;
+	json_t *members = json_object_get(system, "members");
 
 	dmg_releases_add(cli, members);
-	json_array_foreach(members, i, m)
-	{
+	json_array_each (m, members) {
 		const char *release = json_str(m, "release");
 
 		if (release[0] != '\0' && major_of(release) < major_of(RELEASE_NAME))
@@ -181,16 +171,13 @@ upgrade_call(struct cli *cli, json_t *req, json_t **ret_rep)
 	json_auto_t *system = NULL;
 	int rc = dmg_call(cli, "upgrade", req, DMG_CHANGE_MS, NULL, ret_rep);
 	const char *leader;
-	json_t *m;
-	size_t i;
 
 	if (rc != 0 || gained(*ret_rep, "system_features_enabled") ||
 	    gained(*ret_rep, "pool_features_enabled"))
 		return rc;
 	leader = json_str(*ret_rep, "release");
 	system = dmg_ask("system-query", NULL);
-	json_array_foreach(json_object_get(system, "members"), i, m)
-	{
+	json_array_each (m, json_object_get(system, "members")) {
 		if (major_of(json_str(m, "release")) <= major_of(leader))
 			continue;
 		rc = cli_fail(

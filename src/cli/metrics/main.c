@@ -48,14 +48,11 @@ clients_read(struct cli *cli, const struct request *req, json_t **ret_sets)
 static const json_t *
 engine_find(const json_t *sets, long engine)
 {
-	for (size_t i = 0; i < json_array_size(sets); i++) {
-		const json_t *set = json_array_get(sets, i);
-
+	json_array_each (set, sets)
 		if (strcmp(json_str(set, "name"), "daos_engine_up") == 0)
 			return json_object_get(
 			    json_array_get(json_object_get(set, "metrics"), (size_t)engine),
 			    "labels");
-	}
 	return NULL;
 }
 
@@ -210,9 +207,7 @@ sets_print(struct cli *cli, const json_t *sets, bool first)
 		const json_t *set = json_array_get(sets, i),
 			     *metrics = json_object_get(set, "metrics");
 
-		for (size_t m = 0; m < json_array_size(metrics); m++) {
-			const json_t *metric = json_array_get(metrics, m);
-
+		json_array_each (metric, metrics) {
 			if (json_object_get(metric, "buckets") == NULL) {
 				row_print(&p, set, "", metric, "value");
 				continue;

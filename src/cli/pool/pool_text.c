@@ -68,14 +68,11 @@ survival_print(FILE *out, const json_t *racks)
 		fprintf(out, ", and already lacks data on %u server%s", away_nr,
 			away_nr > 1 ? "s" : "");
 	fprintf(out, "): ");
-	for (size_t i = 0; i < json_array_size(classes); i++) {
-		const json_t *c = json_array_get(classes, i);
-
+	json_array_each (c, classes)
 		if (json_is_true(json_object_get(c, "survives_rack")))
 			fprintf(out, "%s%u",
 				nr++ == 0 ? "the default classes survive it with rd_fac " : ", ",
 				(unsigned)json_u64(c, "rd_fac"));
-	}
 	if (nr == 0)
 		fprintf(out, "containers survive only rd_fac servers%s",
 			json_is_true(json_object_get(racks, "by_racks")) ? ""
@@ -116,8 +113,7 @@ pool_racks_print(FILE *out, const json_t *racks)
 		"The pool spreads each redundancy group over its %llu racks. Files get these "
 		"classes by default:\n",
 		(unsigned long long)json_u64(racks, "count"));
-	for (size_t i = 0; i < json_array_size(classes); i++) {
-		const json_t *c = json_array_get(classes, i);
+	json_array_each (c, classes) {
 		const unsigned rd_fac = (unsigned)json_u64(c, "rd_fac");
 
 		fprintf(out, "  rd_fac %u: ", rd_fac);
@@ -144,8 +140,7 @@ pool_targets_print(struct cli *cli, const json_t *infos)
 {
 	char total[BYTES_STR_LEN], free_text[BYTES_STR_LEN];
 
-	for (size_t i = 0; i < json_array_size(infos); i++) {
-		const json_t *info = json_array_get(infos, i);
+	json_array_each (info, infos) {
 		const json_t *tiers = json_object_get(info, "space");
 
 		fprintf(cli_out(cli), "Target: state %s\n", json_str(info, "target_state"));
@@ -368,8 +363,7 @@ pool_list_print(struct cli *cli, const json_t *pools, bool brief, bool verbose)
 	titles[nr + 1] = "Usable";
 	t = brief && !verbose ? cli_table_create(brief_titles, 2)
 			      : cli_table_create(titles, nr + 2);
-	for (i = 0; i < json_array_size(pools); i++) {
-		const json_t *pool = json_array_get(pools, i);
+	json_array_each (pool, pools) {
 		const char *name = json_str(pool, "label")[0] != '\0' ? json_str(pool, "label")
 								      : json_str(pool, "uuid");
 		char upgrade[32], usable[2][BYTES_STR_LEN] = {"-", "-"};

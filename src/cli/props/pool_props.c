@@ -7,6 +7,7 @@
 #include <daos_prop.h>
 
 #include "cli/props/props.h"
+#include "client/cmdline/json_fields.h"
 #include "proto/undelete.h"
 
 static const struct prop_row rows[] = {
@@ -151,12 +152,9 @@ value_json(const struct prop_row *row, const json_t *given, char *text, size_t s
 static const json_t *
 prop_given(const json_t *list, uint32_t type)
 {
-	for (size_t i = 0; i < json_array_size(list); i++) {
-		const json_t *one = json_array_get(list, i);
-
+	json_array_each (one, list)
 		if (json_integer_value(json_object_get(one, "type")) == type)
 			return one;
-	}
 	return NULL;
 }
 

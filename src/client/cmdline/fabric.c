@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "client/cmdline/cli.h"
+#include "client/cmdline/json_fields.h"
 
 void
 cli_heading_print(FILE *out, const char *indent, const char *name)
@@ -39,8 +40,7 @@ row_add(struct cli_table *t, const json_t *interfaces, json_int_t node, const js
 {
 	char names[1024] = "";
 
-	for (size_t i = 0; i < json_array_size(interfaces); i++) {
-		const json_t *one = json_array_get(interfaces, i);
+	json_array_each (one, interfaces) {
 		const char *name = json_string_value(json_object_get(one, "Device"));
 		size_t len = strlen(names);
 

@@ -6,6 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Declare `var` and point it to each item of the array, which may be NULL. */
+#define json_array_each(var, array)                                                                \
+	for (size_t var##_idx_ = 0, var##_once_ = 1; var##_once_; var##_once_ = 0)                 \
+		for (json_t * var; (var = json_array_get(array, var##_idx_)) != NULL; var##_idx_++)
+
 static inline uint64_t
 json_u64(const json_t *o, const char *key)
 {
@@ -36,8 +41,8 @@ json_cell(const json_t *o, const char *key)
 static inline bool
 json_array_has(const json_t *array, const json_t *value)
 {
-	for (size_t i = 0; i < json_array_size(array); i++)
-		if (json_equal(json_array_get(array, i), value))
+	json_array_each (item, array)
+		if (json_equal(item, value))
 			return true;
 	return false;
 }

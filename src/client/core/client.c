@@ -161,22 +161,18 @@ client_learn_rank(struct client *client, const char *uri, uint32_t rank)
 static void
 fork_prepare(void)
 {
-	struct list *pos;
-
 	pthread_mutex_lock(&live_lock);
-	list_for_each (pos, &live_clients)
-		pthread_mutex_lock(&list_entry(pos, struct client, live_link)->lock);
+	list_for_each_entry (client, struct client, live_link, &live_clients)
+		pthread_mutex_lock(&client->lock);
 	locks_take_all();
 }
 
 static void
 fork_over(void)
 {
-	struct list *pos;
-
 	locks_release_all();
-	list_for_each (pos, &live_clients)
-		pthread_mutex_unlock(&list_entry(pos, struct client, live_link)->lock);
+	list_for_each_entry (client, struct client, live_link, &live_clients)
+		pthread_mutex_unlock(&client->lock);
 	pthread_mutex_unlock(&live_lock);
 }
 
@@ -293,12 +289,11 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 bool
 client_is_in_call(struct client *client)
 {
-	struct list *pos;
 	bool found = false;
 
 	pthread_mutex_lock(&client->lock);
-	list_for_each (pos, &client->ctxs)
-		found |= ctx_is_driven(list_entry(pos, struct ctx, link));
+	list_for_each_entry (ctx, struct ctx, link, &client->ctxs)
+		found |= ctx_is_driven(ctx);
 	pthread_mutex_unlock(&client->lock);
 	return found;
 }
@@ -306,7 +301,6 @@ client_is_in_call(struct client *client)
 void
 client_destroy(struct client *client)
 {
-	struct list *pos;
 	uint32_t i;
 
 	if (client == NULL)
@@ -314,9 +308,9 @@ client_destroy(struct client *client)
 	pthread_mutex_lock(&live_lock);
 	list_del(&client->live_link);
 	pthread_mutex_unlock(&live_lock);
-	list_for_each (pos, &client->ctxs) { /* operations hold handles */
-		ctx_end_left(list_entry(pos, struct ctx, link));
-		ctx_end_ops(list_entry(pos, struct ctx, link));
+	list_for_each_entry (ctx, struct ctx, link, &client->ctxs) { /* operations hold handles */
+		ctx_end_left(ctx);
+		ctx_end_ops(ctx);
 	}
 	handle_tbl_destroy(client->handles);
 	while (!list_empty(&client->ctxs))
@@ -407,17 +401,12 @@ client_patience_ns(const struct client *client)
 void
 client_wait_without_limit(struct client *client)
 {
-	struct list *pos;
-
 	pthread_mutex_lock(&client->lock);
 	client->op_timeout_ns = 0;
 	client->patience_ns = UINT64_MAX;
-	list_for_each (pos, &client->ctxs) {
-		struct ctx *ctx = list_entry(pos, struct ctx, link);
-
+	list_for_each_entry (ctx, struct ctx, link, &client->ctxs)
 		if (ctx->ms != NULL)
 			ms_conn_give_up_after(ctx->ms, &client->silence, client->patience_ns);
-	}
 	pthread_mutex_unlock(&client->lock);
 }
 
@@ -971,14 +960,9 @@ client_ctx_idle(struct client *client, struct ctx *ctx)
 static bool
 client_lives_locked(const struct client *client, uint64_t serial)
 {
-	struct list *pos;
-
-	list_for_each (pos, &live_clients) {
-		const struct client *c = list_entry(pos, struct client, live_link);
-
+	list_for_each_entry (c, const struct client, live_link, &live_clients)
 		if (c == client && c->serial == serial)
 			return true;
-	}
 	return false;
 }
 

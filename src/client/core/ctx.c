@@ -334,17 +334,12 @@ ctx_none_left(void *arg)
 void
 ctx_end_left(struct ctx *ctx)
 {
-	struct list *pos;
-
 	if (ctx->left_nr == 0 || ctx->fork_gen != fork_gen() ||
 	    xs_run_until(ctx->xs, ctx_none_left, ctx, xs_now_fresh_ns(ctx->xs) + 1000000000) == 0)
 		return;
-	list_for_each (pos, &ctx->ops) {
-		struct op *op = list_entry(pos, struct op, link);
-
+	list_for_each_entry (op, struct op, link, &ctx->ops)
 		if (op->left)
 			atomic_store(&op->aborted, true);
-	}
 	ctx_sweep(&ctx->sweep_msg);
 	xs_run_until(ctx->xs, ctx_none_left, ctx, 0);
 }
@@ -367,12 +362,10 @@ ctx_is_driven(struct ctx *ctx)
 void
 ctx_end_ops(struct ctx *ctx)
 {
-	struct list *pos;
-
 	if (ctx->fork_gen != fork_gen())
 		return;
-	list_for_each (pos, &ctx->ops)
-		atomic_store(&list_entry(pos, struct op, link)->aborted, true);
+	list_for_each_entry (op, struct op, link, &ctx->ops)
+		atomic_store(&op->aborted, true);
 	if (ctx->ms != NULL)
 		ms_conn_cancel(ctx->ms);
 	ctx_sweep(&ctx->sweep_msg);
@@ -459,14 +452,9 @@ op_has_ended(void *arg)
 static void
 ctx_give_up(struct ctx *ctx)
 {
-	struct list *pos;
-
-	list_for_each (pos, &ctx->ops) {
-		struct op *op = list_entry(pos, struct op, link);
-
+	list_for_each_entry (op, struct op, link, &ctx->ops)
 		if (!op->left)
 			op_abort(op);
-	}
 }
 
 static _Thread_local volatile bool in_call;
@@ -687,7 +675,6 @@ static bool
 data_is_gone(void *arg)
 {
 	const struct op *op = arg;
-	const struct list *cpos;
 
 	if (op->ended || op->data != OP_DATA_GONE)
 		return op->ended;
@@ -696,9 +683,8 @@ data_is_gone(void *arg)
 
 		if (part != op && part->whole != op)
 			continue;
-		list_for_each (cpos, &part->calls)
-			if (rpc_peer_is_connecting(
-				list_entry(cpos, struct op_rpc_call, link)->peer))
+		list_for_each_entry (call, struct op_rpc_call, link, &part->calls)
+			if (rpc_peer_is_connecting(call->peer))
 				return false;
 	}
 	return true;
@@ -709,12 +695,10 @@ static bool
 bulks_are_gone(void *arg)
 {
 	const struct op *op = arg;
-	const struct list *pos, *cpos;
+	const struct list *cpos;
 	bool gone = true;
 
-	list_for_each (pos, &op->ctx->ops) {
-		const struct op *part = list_entry(pos, struct op, link);
-
+	list_for_each_entry (part, const struct op, link, &op->ctx->ops) {
 		if (part != op && part->whole != op && !part->left)
 			return true;
 		list_for_each (cpos, &part->calls) {
@@ -770,20 +754,17 @@ static void
 ctx_sweep(struct xs_msg *msg)
 {
 	struct ctx *ctx = container_of(msg, struct ctx, sweep_msg);
-	struct list *pos, *cpos;
 
 	atomic_store(&ctx->sweeping, false);
-	list_for_each (pos, &ctx->ops) {
-		struct op *op = list_entry(pos, struct op, link);
-
+	list_for_each_entry (op, struct op, link, &ctx->ops) {
 		if (op->whole != NULL && atomic_load(&op->whole->aborted))
 			atomic_store(&op->aborted, true);
 		if (!atomic_load(&op->aborted))
 			continue;
-		list_for_each (cpos, &op->calls)
-			rpc_call_cancel(list_entry(cpos, struct op_rpc_call, link)->call);
-		list_for_each (cpos, &op->ms_calls)
-			ms_cancel(list_entry(cpos, struct ms_handle, link));
+		list_for_each_entry (call, struct op_rpc_call, link, &op->calls)
+			rpc_call_cancel(call->call);
+		list_for_each_entry (handle, struct ms_handle, link, &op->ms_calls)
+			ms_cancel(handle);
 		co_waitq_wake_all(&op->sleepq);
 	}
 }

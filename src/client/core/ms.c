@@ -301,11 +301,9 @@ ms_conn_destroy(struct ms_conn *conn)
 void
 ms_conn_cancel(struct ms_conn *conn)
 {
-	struct list *pos;
-
 	conn->canceled = true;
-	list_for_each (pos, &conn->calls)
-		rpc_call_cancel(&list_entry(pos, struct ms_attempt, link)->call);
+	list_for_each_entry (attempt, struct ms_attempt, link, &conn->calls)
+		rpc_call_cancel(&attempt->call);
 }
 
 void

@@ -42,11 +42,9 @@ devices_describe(struct plan *p, const struct http_answer *scan, bool nvme)
 {
 	const json_t *all = json_object_get(json_object_get(scan->response, "storage"),
 					    nvme ? "nvme_devices" : "scm_namespaces");
-	json_t *unused = json_array(), *d;
-	size_t i;
+	json_t *unused = json_array();
 
-	json_array_foreach(all, i, d)
-	{
+	json_array_each (d, all) {
 		const json_t *first =
 		    nvme ? json_array_get(json_object_get(d, "namespaces"), 0) : d;
 		const char *name = json_str(d, nvme ? "pci_addr" : "blockdev");
@@ -240,17 +238,14 @@ host_generate(struct plan *p, const json_t *replicas, const struct http_answer *
 	      const json_t *planned, char **ret_text)
 {
 	const json_t *engines = json_object_get(planned, "engines");
-	json_t *note;
-	size_t len, i;
+	size_t len;
 	FILE *out;
 
 	if (p->port_nr != 0 && p->port_nr < json_array_size(engines))
 		return cli_fail(p->cli, -DER_INVAL, "--fabric-ports: %zu engines need a port each",
 				json_array_size(engines));
-	json_array_foreach(json_object_get(planned, "notes"), i, note)
-	{
+	json_array_each (note, json_object_get(planned, "notes"))
 		note_add(p, network->host, json_string_value(note));
-	}
 	out = open_memstream(ret_text, &len);
 	if (out != NULL)
 		file_write(out, p, replicas, network->response, engines);

@@ -67,17 +67,14 @@ static json_t *
 logs_take(const struct plan_server *s, json_t *drives)
 {
 	json_auto_t *others = json_array();
-	json_t *logs = json_array(), *drive;
+	json_t *logs = json_array();
 	uint64_t least = UINT64_MAX;
 	size_t i, socket_nr = 0;
 
-	json_array_foreach(drives, i, drive)
-	{
+	json_array_each (drive, drives)
 		if (json_u64(drive, "write_bytes") > LOG_WRITE_BYTES)
 			least = MIN(least, json_u64(drive, "size"));
-	}
-	json_array_foreach(drives, i, drive)
-	{
+	json_array_each (drive, drives) {
 		bool fits = least < UINT64_MAX && json_u64(drive, "size") < least / 2 &&
 			    json_u64(drive, "write_bytes") <= LOG_WRITE_BYTES;
 
@@ -99,13 +96,11 @@ logs_take(const struct plan_server *s, json_t *drives)
 static json_t *
 drives_select(struct plan_server *s, const json_t *all)
 {
-	json_t *taken = json_array(), *drive;
+	json_t *taken = json_array();
 	uint64_t least = 0, most_bytes = 0;
 	char size[BYTES_STR_LEN];
-	size_t i;
 
-	json_array_foreach(all, i, drive)
-	{
+	json_array_each (drive, all) {
 		uint64_t bytes = json_u64(drive, "size"), sum = 0;
 
 		for (size_t k = 0; k < json_array_size(all); k++)
@@ -116,8 +111,7 @@ drives_select(struct plan_server *s, const json_t *all)
 			least = bytes;
 		}
 	}
-	json_array_foreach(all, i, drive)
-	{
+	json_array_each (drive, all) {
 		if (json_u64(drive, "size") >= least)
 			json_array_append(taken, drive);
 		else
@@ -153,12 +147,10 @@ share_find(const struct plan_server *s, enum plan_device kind, uint32_t socket, 
 static void
 devices_deal(struct plan_server *s, const json_t *devices, enum plan_device kind, bool equal)
 {
-	json_t *device, *few, *many;
-	size_t i;
+	json_t *few, *many;
 
 	for (int far = 0; far < 2; far++) {
-		json_array_foreach(devices, i, device)
-		{
+		json_array_each (device, devices) {
 			json_t *near = share_find(s, kind, socket_of(s, device), false);
 
 			if (far == (near == NULL))
@@ -360,11 +352,9 @@ static void
 drives_explain(struct plan_server *s, const struct plan_engine *e, uint64_t target_bytes)
 {
 	uint64_t used = target_bytes * howmany(e->target_nr, drive_nr_of(e));
-	json_t *device;
 	size_t i;
 
-	json_array_foreach(e->devices[PLAN_DRIVE], i, device)
-	{
+	json_array_each (device, e->devices[PLAN_DRIVE]) {
 		const char *name = json_str(device, "name");
 		uint64_t size = json_u64(device, "size");
 

@@ -91,15 +91,10 @@ port_fault(const struct plan *p, const json_t *port)
 static const char *
 client_without(const struct plan *p, const char *provider)
 {
-	json_t *client;
-	size_t i;
-
-	json_array_foreach(json_object_get(p->in, "clients"), i, client)
-	{
+	json_array_each (client, json_object_get(p->in, "clients"))
 		if (json_str(p->in, "provider")[0] == '\0' &&
 		    !has_text(json_object_get(client, "providers"), provider))
 			return json_str(client, "host");
-	}
 	return NULL;
 }
 
@@ -112,11 +107,8 @@ subnet_worth(const struct search *q, const struct plan_server *s, const json_t *
 	const json_t *names = json_object_get(s->in, "interfaces");
 	json_auto_t *fit = json_array();
 	uint64_t best = 0, sum = 0;
-	json_t *port;
-	size_t i;
 
-	json_array_foreach(ports_of(s), i, port)
-	{
+	json_array_each (port, ports_of(s)) {
 		if (same(port, like, "Provider") && same(port, like, "Subnet") &&
 		    json_u64(port, "NetDevClass") == json_u64(like, "NetDevClass") &&
 		    (json_array_size(names) > 0 ? has_text(names, json_str(port, "Device"))
@@ -125,8 +117,7 @@ subnet_worth(const struct search *q, const struct plan_server *s, const json_t *
 			best = MAX(best, port_worth(q, port));
 		}
 	}
-	json_array_foreach(fit, i, port)
-	{
+	json_array_each (port, fit) {
 		if (2 * port_worth(q, port) > best) {
 			sum += port_worth(q, port);
 			json_array_append(ret_ports, port);
@@ -143,11 +134,8 @@ routed_port(const struct search *q, const struct plan_server *s, const json_t *l
 	bool named = json_array_size(json_object_get(s->in, "interfaces")) > 0;
 	const json_t *best = NULL;
 	uint64_t best_worth = 0;
-	json_t *port;
-	size_t i;
 
-	json_array_foreach(ports_of(s), i, port)
-	{
+	json_array_each (port, ports_of(s)) {
 		uint64_t worth = subnet_worth(q, s, port, NULL);
 
 		if (worth > best_worth && same(port, like, "Provider") &&
@@ -179,28 +167,21 @@ network_worth(const struct search *q, const json_t *like, bool routed, bool take
 static json_t *
 port_named(const struct plan *p, const struct plan_server *s, const char *name)
 {
-	json_t *port;
-	size_t i;
-
-	json_array_foreach(ports_of(s), i, port)
-	{
+	json_array_each (port, ports_of(s))
 		if (strcmp(json_str(port, "Device"), name) == 0 &&
 		    strcmp(json_str(port, "Provider"), p->provider) == 0)
 			return port;
-	}
 	return NULL;
 }
 
 static bool
 named_take(struct plan *p, struct plan_server *s)
 {
-	json_t *names = json_object_get(s->in, "interfaces"), *name;
-	size_t i;
+	json_t *names = json_object_get(s->in, "interfaces");
 
 	if (json_array_size(names) > 0)
 		json_array_clear(s->ports);
-	json_array_foreach(names, i, name)
-	{
+	json_array_each (name, names) {
 		const char *text = json_string_value(name) ?: "";
 
 		if (json_array_append(s->ports, port_named(p, s, text)) != 0) {
@@ -221,7 +202,6 @@ plan_network_choose(struct plan *p)
 	const json_t *best = NULL;
 	uint64_t best_worth = 0;
 	bool best_is_routed = false, tried = json_flag(p->in, "tried");
-	json_t *port;
 	size_t i;
 
 	for (i = 0; i < p->server_nr; i++)
@@ -231,8 +211,7 @@ plan_network_choose(struct plan *p)
 	for (int routed = 0; routed <= (best_worth < DEVICE_FACTOR || tried); routed++) {
 		uint64_t least = best_worth > LOCAL_WORTH && !tried ? DEVICE_FACTOR : 0;
 
-		json_array_foreach(ports_of(&p->servers[0]), i, port)
-		{
+		json_array_each (port, ports_of(&p->servers[0])) {
 			uint64_t worth = network_worth(&q, port, routed, false);
 
 			if (worth > best_worth && worth >= least &&
@@ -307,7 +286,6 @@ plan_network_explain(const struct plan *p, struct plan_server *s)
 	bool formatted = json_flag(s->in, "formatted");
 	json_auto_t *told = json_object();
 	char speed[SPEED_TEXT_LEN];
-	json_t *port;
 	size_t i;
 
 	for (i = 0; i < (formatted ? json_array_size(s->ports) : s->engine_nr); i++)
@@ -316,8 +294,7 @@ plan_network_explain(const struct plan *p, struct plan_server *s)
 		    json_str(formatted ? json_array_get(s->ports, i) : s->engines[i].port,
 			     "Device"),
 		    json_true());
-	json_array_foreach(ports_of(s), i, port)
-	{
+	json_array_each (port, ports_of(s)) {
 		json_auto_t *reason = NULL;
 
 		if (json_flag(told, json_str(port, "Device")) ||

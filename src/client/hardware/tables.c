@@ -36,8 +36,7 @@ hardware_blockdevs_print(FILE *out, const json_t *devices, const char *title, co
 	const char *const titles[] = {title, "Socket", "Capacity", "In Use"};
 	struct cli_table *t = cli_table_create(titles, 4);
 
-	for (size_t i = 0; i < json_array_size(devices); i++) {
-		const json_t *d = json_array_get(devices, i);
+	json_array_each (d, devices) {
 		char node[16], size[BYTES_STR_LEN];
 
 		snprintf(node, sizeof(node), "%u", (unsigned)json_u64(d, "numa_node"));
@@ -55,8 +54,7 @@ hardware_controllers_print(FILE *out, const json_t *devices)
 					     "Socket",   "Capacity", "In Use"};
 	struct cli_table *t = cli_table_create(titles, 6);
 
-	for (size_t i = 0; i < json_array_size(devices); i++) {
-		const json_t *d = json_array_get(devices, i);
+	json_array_each (d, devices) {
 		char node[16], size[BYTES_STR_LEN];
 
 		snprintf(node, sizeof(node), "%u", (unsigned)json_u64(d, "socket_id"));

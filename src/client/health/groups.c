@@ -144,11 +144,7 @@ effect_finish(json_t *effect, const json_t *group)
 static void
 effect_place(json_t *finding, json_t *groups, json_t *rest, bool merge)
 {
-	json_t *group;
-	size_t i;
-
-	json_array_foreach(groups, i, group)
-	{
+	json_array_each (group, groups) {
 		if (is_one_of(finding, effects) && follows(finding, group)) {
 			effect_add(group, finding, merge);
 			return;

@@ -101,15 +101,10 @@ usage_report_add(json_t *report, const Quota__UsageRep *rep)
 json_t *
 usage_row_find(const json_t *report, enum quota_kind kind, const char *name)
 {
-	json_t *row;
-	size_t i;
-
-	json_array_foreach(json_object_get(report, "usage"), i, row)
-	{
+	json_array_each (row, json_object_get(report, "usage"))
 		if (strcmp(json_str(row, "type"), quota_kind_name(kind)) == 0 &&
 		    (name == NULL || strcmp(json_str(row, "name"), name) == 0))
 			return row;
-	}
 	return NULL;
 }
 
@@ -164,11 +159,8 @@ usage_table_print(FILE *out, const json_t *report)
 	static const char *const titles[] = {"Type",  "Name",       "Used", "Quota",
 					     "Files", "File Quota", "Use%"};
 	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
-	json_t *row;
-	size_t i;
 
-	json_array_foreach(json_object_get(report, "usage"), i, row)
-	{
+	json_array_each (row, json_object_get(report, "usage")) {
 		double bytes = percent_of(row, QUOTA_BYTES), files = percent_of(row, QUOTA_FILES);
 		char name[2 * QUOTA_NAME_MAX], cells[5][USAGE_TEXT_LEN] = {[4] = "-"};
 

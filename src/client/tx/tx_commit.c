@@ -203,17 +203,13 @@ static int co_fn
 arrays_enter(const struct commit *cm)
 {
 	struct entering e = {.op = cm->rpc.op};
-	const struct list *l;
 	uint32_t nr = 0;
 
-	list_for_each (l, &cm->rw->changes) {
-		const struct tx_change *c = list_entry(l, const struct tx_change, link);
-
+	list_for_each_entry (c, const struct tx_change, link, &cm->rw->changes)
 		if (nr < ENTERING_MAX && obj_has_summary(c->obj) && stores(c) &&
 		    obj_group_of(c->obj, &c->dkey) != obj_group_at(c->obj, 0) &&
 		    (nr == 0 || e.v[nr - 1]->obj != c->obj))
 			e.v[nr++] = c;
-	}
 	return nr > 1 ? op_for_each(nr, nr, array_enter, &e) : 0;
 }
 
@@ -308,10 +304,8 @@ static bool
 commit_lost_too(struct obj_rpc *r, const struct pool_gone *gone)
 {
 	const struct commit *cm = container_of(r, struct commit, rpc);
-	struct list *l;
 
-	list_for_each (l, &cm->rw->changes) {
-		const struct tx_change *c = list_entry(l, struct tx_change, link);
+	list_for_each_entry (c, const struct tx_change, link, &cm->rw->changes) {
 		uint32_t end, g = groups_of(c, &end);
 
 		for (; g < end; g++)
@@ -326,10 +320,8 @@ commit_lost_too(struct obj_rpc *r, const struct pool_gone *gone)
 static void
 forget_proofs(struct tx_rw *rw)
 {
-	struct list *l;
-
-	list_for_each (l, &rw->changes)
-		obj_groups_forget(list_entry(l, struct tx_change, link)->obj, UINT64_MAX);
+	list_for_each_entry (change, struct tx_change, link, &rw->changes)
+		obj_groups_forget(change->obj, UINT64_MAX);
 }
 
 static int co_fn
@@ -358,14 +350,9 @@ commit_send(struct commit *cm)
 static bool
 only_removes(const struct tx_rw *rw)
 {
-	const struct list *l;
-
-	list_for_each (l, &rw->changes) {
-		const struct tx_change *c = list_entry(l, const struct tx_change, link);
-
+	list_for_each_entry (c, const struct tx_change, link, &rw->changes)
 		if (!c->punch && stores(c))
 			return false;
-	}
 	return true;
 }
 
@@ -374,14 +361,9 @@ only_removes(const struct tx_rw *rw)
 static const struct tx_change *
 lead_of(const struct tx_rw *rw)
 {
-	const struct list *l;
-
-	list_for_each (l, &rw->changes) {
-		const struct tx_change *c = list_entry(l, const struct tx_change, link);
-
+	list_for_each_entry (c, const struct tx_change, link, &rw->changes)
 		if (c->obj->shape.group_size > 1 && !c->is_short)
 			return c;
-	}
 	return list_first(&rw->changes, struct tx_change, link);
 }
 

@@ -512,16 +512,16 @@ static int co_fn
 akey_merge(struct merge *m, uint32_t i)
 {
 	const daos_iod_t *iod = &m->io->iods[i];
-	struct list *hidden = hidden_up_to(m, &iod->iod_name), *l;
+	struct list *hidden = hidden_up_to(m, &iod->iod_name);
 
 	if (iod->iod_type == DAOS_IOD_SINGLE)
 		return akey_single(m, i, hidden);
 	if (hidden != NULL)
 		return akey_array(m, i, hidden);
-	list_for_each (l, &m->rw->changes) {
+	list_for_each_entry (change, struct tx_change, link, &m->rw->changes) {
 		uint32_t j = 0;
 
-		if (iod_next(list_entry(l, struct tx_change, link), m, &iod->iod_name, &j))
+		if (iod_next(change, m, &iod->iod_name, &j))
 			return akey_array(m, i, NULL);
 	}
 	return akey_plain(m, i);

@@ -50,10 +50,8 @@ tx_cursors_fini(struct tx_rw *rw)
 {
 	struct tx_cursor *cur;
 
-	while ((cur = list_first(&rw->cursors, struct tx_cursor, link)) != NULL) {
-		list_del(&cur->link);
+	while ((cur = list_pop_front(&rw->cursors, struct tx_cursor, link)) != NULL)
 		tx_cursor_destroy(cur);
-	}
 }
 
 static int
@@ -128,15 +126,10 @@ touched(struct gather *g, const daos_key_t *key, const struct list *before)
 static bool
 base_hidden(const struct gather *g)
 {
-	struct list *l;
-
-	list_for_each (l, &g->rw->changes) {
-		const struct tx_change *c = list_entry(l, struct tx_change, link);
-
+	list_for_each_entry (c, const struct tx_change, link, &g->rw->changes)
 		if (c->punch && c->akey_nr == 0 && tx_touches(c, g->obj, g->dkey) &&
 		    (g->dkey != NULL || !c->has_dkey))
 			return true;
-	}
 	return false;
 }
 
@@ -314,14 +307,9 @@ cursor_create(struct op *op, struct obj *obj, const daos_key_t *dkey, const daos
 static struct tx_cursor *
 cursor_find(struct tx_rw *rw, uint64_t id)
 {
-	struct list *l;
-
-	list_for_each (l, &rw->cursors) {
-		struct tx_cursor *cur = list_entry(l, struct tx_cursor, link);
-
+	list_for_each_entry (cur, struct tx_cursor, link, &rw->cursors)
 		if (cur->id == id)
 			return cur;
-	}
 	return NULL;
 }
 

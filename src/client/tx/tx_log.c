@@ -224,8 +224,7 @@ tx_changes_fini(struct tx_rw *rw)
 {
 	struct tx_change *c;
 
-	while ((c = list_first(&rw->changes, struct tx_change, link)) != NULL) {
-		list_del(&c->link);
+	while ((c = list_pop_front(&rw->changes, struct tx_change, link)) != NULL) {
 		obj_unref(c->obj);
 		free(c);
 	}
@@ -262,12 +261,9 @@ tx_hides(const struct tx_change *c, const struct obj *obj, const daos_key_t *dke
 bool
 tx_changed(const struct tx_rw *rw, const struct obj *obj, const daos_key_t *dkey)
 {
-	struct list *l;
-
-	list_for_each (l, &rw->changes) {
-		if (tx_touches(list_entry(l, struct tx_change, link), obj, dkey))
+	list_for_each_entry (change, struct tx_change, link, &rw->changes)
+		if (tx_touches(change, obj, dkey))
 			return true;
-	}
 	return false;
 }
 

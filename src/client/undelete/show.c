@@ -62,8 +62,7 @@ kept_sizes_add(json_t *list, const json_t *report)
 	for (size_t i = 0; i < json_array_size(list); i++)
 		json_object_set(by_uuid, json_str(json_array_get(list, i), "uuid"),
 				json_array_get(list, i));
-	for (size_t i = 0; i < json_array_size(rows); i++) {
-		const json_t *row = json_array_get(rows, i);
+	json_array_each (row, rows) {
 		json_t *cont = json_object_get(by_uuid, json_str(row, "container_uuid"));
 
 		if (cont != NULL && json_object_get(row, "project") == NULL)
@@ -78,8 +77,7 @@ kept_show(struct cli *cli, const char *pool, json_t *list)
 					     "Destroyed By", "Destroyed", "Kept Until"};
 	struct cli_table *table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
 
-	for (size_t i = 0; i < json_array_size(list); i++) {
-		const json_t *c = json_array_get(list, i);
+	json_array_each (c, list) {
 		char used[USAGE_TEXT_LEN];
 
 		cli_table_row(table, (const char *[]){

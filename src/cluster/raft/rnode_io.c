@@ -383,8 +383,7 @@ write_appends(struct rnode *node)
 		list_splice_back(&node->writes, &done);
 		return;
 	}
-	while ((w = list_first(&done, struct rnode_write, link)) != NULL) {
-		list_del(&w->link);
+	while ((w = list_pop_front(&done, struct rnode_write, link)) != NULL) {
 		rnode_post(node, &w->ev, write_done); /* status 0, also when closing */
 	}
 }
@@ -434,8 +433,7 @@ rnode_writer(void *arg)
 		else
 			write_snapshot(node);
 	}
-	while ((w = list_first(&node->writes, struct rnode_write, link)) != NULL) {
-		list_del(&w->link);
+	while ((w = list_pop_front(&node->writes, struct rnode_write, link)) != NULL) {
 		w->status = w->kind == WRITE_APPEND ? 0 : RAFT_CANCELED;
 		rnode_post(node, &w->ev, write_done);
 	}
@@ -460,17 +458,12 @@ io_close(struct raft_io *io, raft_io_close_cb cb)
 void
 rnode_io_check_closed(struct rnode *node)
 {
-	struct list *pos;
-
 	if (node->close_cb == NULL || node->io_closed || !node->writer_done ||
 	    !list_empty(&node->events))
 		return;
-	list_for_each (pos, &node->peers) {
-		const struct rnode_peer *peer = list_entry(pos, struct rnode_peer, link);
-
+	list_for_each_entry (peer, const struct rnode_peer, link, &node->peers)
 		if (peer->sending || !list_empty(&peer->queue))
 			return;
-	}
 	node->io_closed = true;
 	node->close_cb(&node->io);
 }

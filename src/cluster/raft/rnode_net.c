@@ -42,14 +42,9 @@
 struct rnode_peer *
 rnode_peer_find(const struct rnode *node, uint64_t id)
 {
-	struct list *pos;
-
-	list_for_each (pos, &node->peers) {
-		struct rnode_peer *peer = list_entry(pos, struct rnode_peer, link);
-
+	list_for_each_entry (peer, struct rnode_peer, link, &node->peers)
 		if (peer->id == id)
 			return peer;
-	}
 	return NULL;
 }
 
@@ -543,10 +538,8 @@ send_list(struct rnode *node, struct rnode_peer *peer, struct rpc_call **slot, s
 	if (rc != 0)
 		log_debug("to replica %llu at %s: " ERR_F, (unsigned long long)peer->id, peer->uri,
 			  ERR_P(rc));
-	while ((out = list_first(taken, struct rnode_out, link)) != NULL) {
-		list_del(&out->link);
+	while ((out = list_pop_front(taken, struct rnode_out, link)) != NULL)
 		out_end(node, out, rc != 0 ? RAFT_NOCONNECTION : 0);
-	}
 }
 
 static void co_fn
@@ -605,10 +598,8 @@ sender(void *arg)
 
 	while (!node->closing && !list_empty(&peer->queue))
 		send_some(node, peer);
-	while ((out = list_first(&peer->queue, struct rnode_out, link)) != NULL) {
-		list_del(&out->link);
+	while ((out = list_pop_front(&peer->queue, struct rnode_out, link)) != NULL)
 		out_end(node, out, RAFT_CANCELED);
-	}
 	peer->queue_bytes = 0;
 	peer->sending = false;
 	rnode_coroutine_end(node);
@@ -804,17 +795,13 @@ is_known_address(const struct rnode *node, const char *uri)
 {
 	struct rnode_server servers[RNODE_SERVERS_MAX];
 	uint32_t nr = rnode_servers(node, servers);
-	struct list *pos;
 
 	for (uint32_t i = 0; i < nr; i++)
 		if (strcmp(servers[i].uri, uri) == 0)
 			return true;
-	list_for_each (pos, &node->peers) {
-		const struct rnode_peer *peer = list_entry(pos, struct rnode_peer, link);
-
+	list_for_each_entry (peer, const struct rnode_peer, link, &node->peers)
 		if (peer->id == 0 && strcmp(peer->uri, uri) == 0)
 			return true;
-	}
 	return false;
 }
 
@@ -860,11 +847,7 @@ rnode_net_stop(struct rnode *node)
 void
 rnode_net_cancel(struct rnode *node)
 {
-	struct list *pos;
-
-	list_for_each (pos, &node->peers) {
-		struct rnode_peer *peer = list_entry(pos, struct rnode_peer, link);
-
+	list_for_each_entry (peer, struct rnode_peer, link, &node->peers) {
 		if (peer->send_call != NULL)
 			rpc_call_cancel(peer->send_call);
 		if (peer->snap_call != NULL)
@@ -872,7 +855,7 @@ rnode_net_cancel(struct rnode *node)
 		if (peer->confirm_call != NULL)
 			rpc_call_cancel(peer->confirm_call);
 	}
-	list_for_each (pos, &node->pulls)
-		rpc_request_drop(list_entry(pos, struct pull, link)->rpc);
+	list_for_each_entry (pull, struct pull, link, &node->pulls)
+		rpc_request_drop(pull->rpc);
 	rnode_net_undefer(node);
 }

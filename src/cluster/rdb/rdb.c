@@ -145,8 +145,7 @@ hand_out(struct list *batch, int rc, struct result *res)
 	struct prop *p;
 	uint32_t i = 0;
 
-	while ((p = list_first(batch, struct prop, link)) != NULL) {
-		list_del(&p->link);
+	while ((p = list_pop_front(batch, struct prop, link)) != NULL) {
 		p->rc = rc;
 		if (rc == 0 && res == NULL)
 			p->rc = -DER_NOMEM;

@@ -10,6 +10,7 @@
 #include <daos/common.h>
 
 #include "base/list.h"
+#include "client/cmdline/json_fields.h"
 #include "client/dfs/dfs_ext.h"
 #include "mover/copy.h"
 #include "mover/move/move.h"
@@ -224,8 +225,6 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room
 	struct move *m = g->move;
 	char name[DAOS_PROP_MAX_LABEL_BUF_LEN + 16];
 	struct copy c = {0};
-	json_t *failure;
-	size_t i;
 	int rc = copy_init(m->mover, &c);
 
 	json_decref(c.findings);
@@ -247,8 +246,7 @@ pass_run(struct moving *g, const struct fs *src, enum pass pass, bool makes_room
 		trees_walk(&c, src, &g->dst.fs);
 	g->cont->bytes += c.moved_bytes;
 	g->cont->differing_nr = c.finding_nr;
-	json_array_foreach(c.failures, i, failure)
-	{
+	json_array_each (failure, c.failures) {
 		json_object_set_new(failure, "container", cli_json_text(c.src_text));
 		json_array_append(m->errors, failure);
 	}

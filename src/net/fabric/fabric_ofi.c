@@ -538,10 +538,8 @@ ofi_poll(struct xs_source *src)
 	nr = cq_drain(ep);
 	list_init(&again);
 	list_splice_back(&again, &ep->rx_unposted);
-	while ((rx = list_first(&again, struct fab_rx, link)) != NULL) {
-		list_del(&rx->link);
+	while ((rx = list_pop_front(&again, struct fab_rx, link)) != NULL)
 		rx_post(ep, rx);
-	}
 	if (ep->refused) {
 		ep->refused = false;
 		ep->base.events->ready(ep->base.arg);
@@ -885,10 +883,8 @@ tx_list_free(struct list *pool)
 {
 	struct fab_tx *tx;
 
-	while ((tx = list_first(pool, struct fab_tx, link)) != NULL) {
-		list_del(&tx->link);
+	while ((tx = list_pop_front(pool, struct fab_tx, link)) != NULL)
 		tx_destroy(tx);
-	}
 }
 
 static void

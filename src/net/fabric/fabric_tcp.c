@@ -309,10 +309,8 @@ list_free_items(struct list *head)
 {
 	struct tcp_item *item;
 
-	while ((item = list_first(head, struct tcp_item, link)) != NULL) {
-		list_del(&item->link);
+	while ((item = list_pop_front(head, struct tcp_item, link)) != NULL)
 		free(item);
-	}
 }
 
 static void
@@ -320,10 +318,8 @@ list_free_tx(struct list *head)
 {
 	struct fab_tx *tx;
 
-	while ((tx = list_first(head, struct fab_tx, link)) != NULL) {
-		list_del(&tx->link);
+	while ((tx = list_pop_front(head, struct fab_tx, link)) != NULL)
 		free(tx);
-	}
 }
 
 static void
@@ -332,19 +328,15 @@ ep_free(struct tcp_ep *ep)
 	struct fab_rx *rx;
 	struct tcp_end *end;
 
-	while ((end = list_first(&ep->ended, struct tcp_end, link)) != NULL) {
-		list_del(&end->link);
+	while ((end = list_pop_front(&ep->ended, struct tcp_end, link)) != NULL)
 		free(end->tx);
-	}
 	tcp_dead_free(ep);
 	list_free_tx(&ep->tx_small);
 	list_free_tx(&ep->tx_large);
 	list_free_items(&ep->answers);
 	tcp_block_put(ep, ep->rx);
-	while ((rx = list_first(&ep->rx_pool, struct fab_rx, link)) != NULL) {
-		list_del(&rx->link);
+	while ((rx = list_pop_front(&ep->rx_pool, struct fab_rx, link)) != NULL)
 		free(rx);
-	}
 	htable_fini(&ep->peers);
 	htable_fini(&ep->by_sin);
 	htable_fini(&ep->mrs);

@@ -146,13 +146,10 @@ static bool
 close_one(struct tcp_ep *ep, uint64_t unused_ns)
 {
 	uint64_t now = xs_now_ns(ep->base.xs);
-	struct list *pos;
 
 	if (ep->full_ns == now) /* thousands of messages may be waiting */
 		return false;
-	list_for_each (pos, &ep->conns) {
-		struct tcp_conn *conn = list_entry(pos, struct tcp_conn, link);
-
+	list_for_each_entry (conn, struct tcp_conn, link, &ep->conns) {
 		if (!is_idle(conn))
 			continue;
 		if (!unused_for(conn, unused_ns))
@@ -212,12 +209,9 @@ tcp_sweep(struct xs_timer *timer)
 	uint64_t now = xs_now_ns(ep->base.xs), idle_ns = ep->budget->idle_ns;
 	uint64_t oldest_ns = now;
 	uint32_t max = conn_max(ep);
-	struct list *pos, *tmp;
 
 	server_trim(ep, max);
-	list_for_each_safe (pos, tmp, &ep->conns) {
-		struct tcp_conn *conn = list_entry(pos, struct tcp_conn, link);
-
+	list_for_each_entry_safe (conn, struct tcp_conn, link, &ep->conns) {
 		if (!unused_for(conn, idle_ns))
 			oldest_ns = conn->used_ns < oldest_ns ? conn->used_ns : oldest_ns;
 		else if (is_idle(conn) || (conn->accepted && !conn->known))

@@ -61,8 +61,7 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 	conn->msg = NULL;
 	while ((p = list_first(&conn->rmas, struct tcp_rma_priv, conn_link)) != NULL)
 		tcp_rma_end(ep, rma_of_item(&p->item), -DER_UNREACH);
-	while ((item = list_first(&conn->txq, struct tcp_item, link)) != NULL) {
-		list_del(&item->link);
+	while ((item = list_pop_front(&conn->txq, struct tcp_item, link)) != NULL) {
 		if (item->kind == ITEM_MSG)
 			tcp_tx_end(ep, tx_of_item(item), -DER_UNREACH);
 		else
@@ -84,8 +83,7 @@ tcp_dead_free(struct tcp_ep *ep)
 {
 	struct tcp_conn *conn;
 
-	while ((conn = list_first(&ep->dead, struct tcp_conn, link)) != NULL) {
-		list_del(&conn->link);
+	while ((conn = list_pop_front(&ep->dead, struct tcp_conn, link)) != NULL) {
 		tcp_tls_free(conn->tls);
 		free(conn);
 	}
@@ -127,8 +125,7 @@ tcp_lost_report(struct tcp_ep *ep)
 	struct fab_peer *peer;
 	uint32_t nr = 0;
 
-	while ((peer = list_first(&ep->lost, struct fab_peer, lost_link)) != NULL) {
-		list_del(&peer->lost_link);
+	while ((peer = list_pop_front(&ep->lost, struct fab_peer, lost_link)) != NULL) {
 		ep->base.events->lost(ep->base.arg, peer->arg);
 		nr++;
 	}
@@ -318,13 +315,9 @@ tcp_accept_again(struct xs_timer *t)
 static void
 strangers_trim(struct tcp_ep *ep)
 {
-	struct tcp_conn *conn;
-	struct list *pos;
-
 	if (ep->stranger_nr < TCP_STRANGERS)
 		return;
-	list_for_each (pos, &ep->conns) {
-		conn = list_entry(pos, struct tcp_conn, link);
+	list_for_each_entry (conn, struct tcp_conn, link, &ep->conns) {
 		if (conn->stranger) {
 			tcp_conn_close(conn, false);
 			return;

@@ -166,8 +166,7 @@ tcp_ended_report(struct tcp_ep *ep)
 	struct tcp_end *e, end;
 	uint32_t nr = 0;
 
-	while ((e = list_first(&ep->ended, struct tcp_end, link)) != NULL) {
-		list_del(&e->link);
+	while ((e = list_pop_front(&ep->ended, struct tcp_end, link)) != NULL) {
 		end = *e; /* done() may free or reuse the operation */
 		nr++;
 		if (end.tx != NULL)

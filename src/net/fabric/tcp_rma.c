@@ -138,12 +138,9 @@ tcp_mr_close(struct fab_ep *base, struct fab_mr *fmr)
 	struct tcp_item *item;
 	struct tcp_conn *conn;
 
-	while ((item = list_first(&mr->items, struct tcp_item, mr_link)) != NULL) {
-		list_del(&item->mr_link);
+	while ((item = list_pop_front(&mr->items, struct tcp_item, mr_link)) != NULL)
 		item_void(item);
-	}
-	while ((conn = list_first(&mr->conns, struct tcp_conn, mr_link)) != NULL) {
-		list_del(&conn->mr_link);
+	while ((conn = list_pop_front(&mr->conns, struct tcp_conn, mr_link)) != NULL) {
 		conn->iov_nr = 0;
 		conn->rx_mr = NULL;
 		conn->rx_rc = -DER_CANCELED;

@@ -164,12 +164,9 @@ item_sent(struct tcp_conn *conn, struct tcp_item *item)
 static uint32_t
 queue_gather(struct tcp_conn *conn, struct iovec iov[TCP_TX_IOV])
 {
-	struct list *pos;
 	uint32_t nr = 0;
 
-	list_for_each (pos, &conn->txq) {
-		struct tcp_item *item = list_entry(pos, struct tcp_item, link);
-
+	list_for_each_entry (item, struct tcp_item, link, &conn->txq) {
 		if (nr + FAB_RMA_IOV_MAX + 2 > TCP_TX_IOV ||
 		    ((conn->held || conn->unproven) && item->kind != ITEM_ANSWER))
 			break;

@@ -53,21 +53,15 @@ rpc_request_drop(struct rpc_in *in)
 void
 rpc_caller_drop(struct rpc_peer *peer)
 {
-	struct list *pos;
-
-	list_for_each (pos, &peer->ins)
-		rpc_request_drop(&list_entry(pos, struct rpc_in_state, link)->in);
+	list_for_each_entry (state, struct rpc_in_state, link, &peer->ins)
+		rpc_request_drop(&state->in);
 	rpc_peer_fail(peer);
 }
 
 void
 rpc_alive_cut_off(struct rpc_peer *peer)
 {
-	struct list *pos;
-
-	list_for_each (pos, &peer->ins) {
-		struct rpc_in_state *is = list_entry(pos, struct rpc_in_state, link);
-
+	list_for_each_entry (is, struct rpc_in_state, link, &peer->ins) {
 		is->cut_off = true;
 		rpc_credit_stop(is->credit);
 	}

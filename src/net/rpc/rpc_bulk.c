@@ -321,14 +321,9 @@ bulk_close(struct rpc_bulk *bulk)
 static struct rpc_peer *
 bulk_suspect(const struct rpc_bulk *bulk)
 {
-	struct rpc_unsettled *u;
-	struct list *pos;
-
-	list_for_each (pos, &bulk->ep->unsettled) {
-		u = list_entry(pos, struct rpc_unsettled, link);
+	list_for_each_entry (u, struct rpc_unsettled, link, &bulk->ep->unsettled)
 		if (u->seq > bulk->seq)
 			return u->peer;
-	}
 	return NULL;
 }
 
@@ -693,12 +688,8 @@ xfer_check_guard(struct xfer *x, uint64_t deadline_ns)
 void
 rpc_bulk_wake(struct rpc_in_state *is, int rc)
 {
-	struct xfer *x;
-	struct list *pos;
-
 	rpc_credit_stop(is->credit);
-	list_for_each (pos, &is->xfers) {
-		x = list_entry(pos, struct xfer, link);
+	list_for_each_entry (x, struct xfer, link, &is->xfers) {
 		if (x->rc == 0)
 			x->rc = rc;
 		co_waitq_wake_all(&x->wq);

@@ -263,11 +263,7 @@ unsettled_drop(struct rpc_unsettled *u)
 void
 rpc_call_cancelled(struct rpc_peer *peer, uint64_t id)
 {
-	struct rpc_unsettled *u;
-	struct list *pos;
-
-	list_for_each (pos, &peer->ep->unsettled) {
-		u = list_entry(pos, struct rpc_unsettled, link);
+	list_for_each_entry (u, struct rpc_unsettled, link, &peer->ep->unsettled) {
 		if (u->peer == peer && u->id == id) {
 			unsettled_drop(u);
 			return;
@@ -278,16 +274,11 @@ rpc_call_cancelled(struct rpc_peer *peer, uint64_t id)
 void
 rpc_unsettled_clear(struct rpc_peer *peer)
 {
-	struct rpc_unsettled *u;
-	struct list *pos, *tmp;
-
 	if (peer->unsettled_nr == 0)
 		return;
-	list_for_each_safe (pos, tmp, &peer->ep->unsettled) {
-		u = list_entry(pos, struct rpc_unsettled, link);
+	list_for_each_entry_safe (u, struct rpc_unsettled, link, &peer->ep->unsettled)
 		if (u->peer == peer)
 			unsettled_drop(u);
-	}
 }
 
 /* The call ended without an answer: have the peer stop what it does with our memory. */
@@ -339,14 +330,9 @@ call_greet(struct rpc_call_state *st)
 void
 rpc_calls_resume(struct rpc_peer *peer)
 {
-	struct list *pos;
-
-	list_for_each (pos, &peer->calls) {
-		struct rpc_call_state *st = list_entry(pos, struct rpc_call_state, peer_link);
-
+	list_for_each_entry (st, struct rpc_call_state, peer_link, &peer->calls)
 		if (st->greeting)
 			co_wake(st->waiter);
-	}
 }
 
 /* The request leaves first, so that its handler can say where the data belongs. */
@@ -548,8 +534,7 @@ rpc_calls_fini(struct rpc_ep *ep)
 
 	while ((u = list_first(&ep->unsettled, struct rpc_unsettled, link)) != NULL)
 		unsettled_drop(u);
-	while ((st = list_first(&ep->states, struct rpc_call_state, link)) != NULL) {
-		list_del(&st->link);
+	while ((st = list_pop_front(&ep->states, struct rpc_call_state, link)) != NULL) {
 		if (st->rx != NULL) {
 			st->heap = mem_dup(st->call->reply, st->call->reply_len);
 			st->call->reply = st->heap;
@@ -560,10 +545,8 @@ rpc_calls_fini(struct rpc_ep *ep)
 		}
 		st->ep = NULL;
 	}
-	while ((st = list_first(&ep->state_pool, struct rpc_call_state, link)) != NULL) {
-		list_del(&st->link);
+	while ((st = list_pop_front(&ep->state_pool, struct rpc_call_state, link)) != NULL)
 		free(st);
-	}
 	free(ep->slots);
 	ep->slots = NULL;
 	ep->slot_nr = 0;

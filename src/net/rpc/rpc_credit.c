@@ -87,15 +87,12 @@ static uint32_t
 credit_place(void *arg, uint64_t off, uint64_t len, struct iovec *iov)
 {
 	struct rpc_credit *c = arg;
-	struct list *pos;
 
 	if (off != c->arrived)
 		rpc_credit_stop(c);
 	if (c->stopped)
 		return 0;
-	list_for_each (pos, &c->pulls) {
-		const struct pull *p = list_entry(pos, struct pull, link);
-
+	list_for_each_entry (p, const struct pull, link, &c->pulls) {
 		if (off >= p->off && off < p->end)
 			return pull_place(p, off, len, iov);
 		if (off < p->off)
@@ -181,11 +178,7 @@ rpc_credits_withdraw(struct rpc_peer *peer)
 struct rpc_credit *
 rpc_credit_take(struct rpc_peer *peer, uint32_t id)
 {
-	struct list *pos;
-
-	list_for_each (pos, &peer->credits) {
-		struct rpc_credit *c = list_entry(pos, struct rpc_credit, peer_link);
-
+	list_for_each_entry (c, struct rpc_credit, peer_link, &peer->credits) {
 		if (wire_credit_id(c->mr->key) != id)
 			continue;
 		list_del(&c->link);

@@ -68,12 +68,11 @@ ep_tick(struct xs_timer *t)
 	struct rpc_ep *ep = t->arg;
 	uint64_t now = xs_now_ns(ep->xs);
 	uint64_t next = UINT64_MAX;
-	struct list *pos, *tmp;
 	uint64_t at;
 
 	rpc_peers_retry(ep);
-	list_for_each_safe (pos, tmp, &ep->active) {
-		at = rpc_peer_check(list_entry(pos, struct rpc_peer, active_link), now);
+	list_for_each_entry_safe (peer, struct rpc_peer, active_link, &ep->active) {
+		at = rpc_peer_check(peer, now);
 		if (at < next)
 			next = at;
 	}
@@ -324,14 +323,9 @@ rpc_ep_idle_check(struct rpc_ep *ep)
 static bool
 ep_drained(struct rpc_ep *ep)
 {
-	struct rpc_peer *peer;
-	struct list *pos;
-
-	list_for_each (pos, &ep->peers) {
-		peer = list_entry(pos, struct rpc_peer, link);
+	list_for_each_entry (peer, struct rpc_peer, link, &ep->peers)
 		if (peer->tx_nr != 0 || !list_empty(&peer->txq))
 			return false;
-	}
 	return true;
 }
 

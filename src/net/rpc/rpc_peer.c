@@ -237,20 +237,15 @@ rpc_peer_put(struct rpc_peer *peer)
 void
 rpc_peer_set_inc(struct rpc_peer *peer, uint64_t inc)
 {
-	struct rpc_call_state *st;
-	struct list *pos, *tmp;
-
 	if (peer->inc != 0) {
 		peer->old_inc = peer->inc;
 		rpc_alive_cut_off(peer);
 		fab_peer_renew(peer->ep->fab, peer->fab);
 		rpc_peer_forget_seen(peer);
 		rpc_unsettled_clear(peer);
-		list_for_each_safe (pos, tmp, &peer->calls) {
-			st = list_entry(pos, struct rpc_call_state, peer_link);
+		list_for_each_entry_safe (st, struct rpc_call_state, peer_link, &peer->calls)
 			if (st->inc != 0)
 				rpc_call_end(st, -DER_UNREACH);
-		}
 	}
 	peer->inc = inc;
 }
@@ -563,24 +558,18 @@ rpc_peers_flush(struct rpc_ep *ep)
 {
 	struct rpc_peer *peer;
 
-	while ((peer = list_first(&ep->dirty, struct rpc_peer, dirty_link)) != NULL) {
-		list_del(&peer->dirty_link);
+	while ((peer = list_pop_front(&ep->dirty, struct rpc_peer, dirty_link)) != NULL)
 		rpc_peer_flush(peer);
-	}
 }
 
 void
 rpc_peers_retry(struct rpc_ep *ep)
 {
 	uint64_t now = xs_now_ns(ep->xs);
-	struct list *pos, *tmp;
-	struct rpc_peer *peer;
 
-	list_for_each_safe (pos, tmp, &ep->blocked) {
-		peer = list_entry(pos, struct rpc_peer, blocked_link);
+	list_for_each_entry_safe (peer, struct rpc_peer, blocked_link, &ep->blocked)
 		if (now >= peer->retry_ns)
 			peer_flush(peer);
-	}
 }
 
 /* --- liveness --------------------------------------------------------------------------------- */
@@ -656,10 +645,8 @@ peer_fail_with(struct rpc_peer *peer, int rc)
 	answer_expect(ep);
 	peer->doubt = true;
 	rpc_alive_cut_off(peer);
-	while ((tx = list_first(&peer->txq, struct fab_tx, link)) != NULL) {
-		list_del(&tx->link);
+	while ((tx = list_pop_front(&peer->txq, struct fab_tx, link)) != NULL)
 		fab_tx_free(ep->fab, tx);
-	}
 	peer->txq_bytes = 0;
 	peer_unblock(peer);
 	(void)rpc_peer_break(peer);
@@ -681,13 +668,10 @@ peer_ping(struct rpc_peer *peer, uint64_t now)
 {
 	struct wire_frame frame = {.type = WIRE_PING, .id = ++peer->ping_seq};
 	uint64_t ids[RPC_PING_IDS];
-	struct rpc_call_state *st;
 	struct iovec body;
-	struct list *pos;
 	uint32_t nr = 0;
 
-	list_for_each (pos, &peer->calls) {
-		st = list_entry(pos, struct rpc_call_state, peer_link);
+	list_for_each_entry (st, struct rpc_call_state, peer_link, &peer->calls) {
 		if (nr == RPC_PING_IDS ||
 		    (!peer->ping_now && now - st->sent_ns < RPC_PING_FIRST_NS))
 			break;
@@ -774,12 +758,9 @@ peer_check_calls(struct rpc_peer *peer, uint64_t now, uint64_t *next)
 static uint64_t
 peer_expire(struct rpc_peer *peer, uint64_t now)
 {
-	struct rpc_call_state *st;
-	struct list *pos, *tmp;
 	uint64_t next = UINT64_MAX;
 
-	list_for_each_safe (pos, tmp, &peer->calls) {
-		st = list_entry(pos, struct rpc_call_state, peer_link);
+	list_for_each_entry_safe (st, struct rpc_call_state, peer_link, &peer->calls) {
 		if (now >= st->deadline_ns)
 			rpc_call_end(st, -DER_TIMEDOUT);
 		else
@@ -842,10 +823,8 @@ rpc_peers_close(struct rpc_ep *ep)
 
 	while ((peer = list_first(&ep->peers, struct rpc_peer, link)) != NULL) {
 		/* What could not leave while the endpoint drained. */
-		while ((tx = list_first(&peer->txq, struct fab_tx, link)) != NULL) {
-			list_del(&tx->link);
+		while ((tx = list_pop_front(&peer->txq, struct fab_tx, link)) != NULL)
 			fab_tx_free(ep->fab, tx);
-		}
 		peer_unhash(peer);
 		peer->ep = NULL;
 		if (peer->ref == 0)

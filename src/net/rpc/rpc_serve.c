@@ -333,14 +333,9 @@ rpc_serve_request(struct rpc_peer *peer, const struct wire_frame *frame, enum rp
 static struct rpc_in_state *
 in_find(const struct rpc_peer *peer, uint64_t id)
 {
-	struct rpc_in_state *is;
-	struct list *pos;
-
-	list_for_each (pos, &peer->ins) {
-		is = list_entry(pos, struct rpc_in_state, link);
+	list_for_each_entry (is, struct rpc_in_state, link, &peer->ins)
 		if (is->id == id)
 			return is;
-	}
 	return NULL;
 }
 
@@ -390,14 +385,9 @@ rpc_serve_settle(struct rpc_in_state *is)
 void
 rpc_serve_close(struct rpc_ep *ep)
 {
-	struct rpc_peer *peer;
-	struct list *pos, *in;
-
-	list_for_each (pos, &ep->peers) {
-		peer = list_entry(pos, struct rpc_peer, link);
-		list_for_each (in, &peer->ins)
-			rpc_bulk_wake(list_entry(in, struct rpc_in_state, link), -DER_SHUTDOWN);
-	}
+	list_for_each_entry (peer, struct rpc_peer, link, &ep->peers)
+		list_for_each_entry (state, struct rpc_in_state, link, &peer->ins)
+			rpc_bulk_wake(state, -DER_SHUTDOWN);
 }
 
 void
@@ -406,10 +396,8 @@ rpc_serve_fini(struct rpc_ep *ep)
 	struct rpc_in_state *is;
 	uint32_t i;
 
-	while ((is = list_first(&ep->in_pool, struct rpc_in_state, link)) != NULL) {
-		list_del(&is->link);
+	while ((is = list_pop_front(&ep->in_pool, struct rpc_in_state, link)) != NULL)
 		free(is);
-	}
 	for (i = 0; i < RPC_OPC_PAGES; i++)
 		free(ep->ops[i]);
 }

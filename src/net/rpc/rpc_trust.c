@@ -264,16 +264,13 @@ void
 rpc_stranger_note(struct rpc_peer *peer)
 {
 	struct rpc_ep *ep = peer->ep;
-	struct list *pos;
 
 	if (peer->admitted || !list_empty(&peer->stranger_link))
 		return;
 	list_push_back(&ep->strangers, &peer->stranger_link);
 	if (++ep->stranger_nr <= RPC_STRANGER_MAX)
 		return;
-	list_for_each (pos, &ep->strangers) {
-		struct rpc_peer *oldest = list_entry(pos, struct rpc_peer, stranger_link);
-
+	list_for_each_entry (oldest, struct rpc_peer, stranger_link, &ep->strangers) {
 		if (oldest->ref == 0) {
 			rpc_stranger_forget(oldest);
 			rpc_peer_fail(oldest);

@@ -456,12 +456,9 @@ static int
 watchdog_run(void *arg)
 {
 	struct worker *w = arg;
-	struct list *pos;
 
 	while (dc_sleep((list_empty(&w->connections) ? LONG_SLEEP_S : 1) * SECOND_NS) == 0) {
-		list_for_each (pos, &w->connections) {
-			struct connection *c = list_entry(pos, struct connection, link);
-
+		list_for_each_entry (c, struct connection, link, &w->connections) {
 			connection_notice_end(c);
 			if (c->suspended || c->closing ||
 			    monotonic_ns() - c->since_ns <= w->gw->conf.timeout_s * SECOND_NS)
@@ -479,13 +476,9 @@ watchdog_run(void *arg)
 static bool
 room_make(struct worker *w)
 {
-	struct list *pos;
-
 	if (atomic_load(&w->gw->connection_nr) <= w->gw->conf.connection_max)
 		return true;
-	list_for_each (pos, &w->connections) {
-		struct connection *c = list_entry(pos, struct connection, link);
-
+	list_for_each_entry (c, struct connection, link, &w->connections) {
 		if (c->request == NULL && !c->closing) {
 			connection_close(c);
 			return true;

@@ -305,14 +305,9 @@ caps_forget_all(struct cont_tab *tab)
 static void
 caps_forget(struct cont_tab *tab, const struct pool_shard *pool, const struct cont_shard *cont)
 {
-	struct list *l, *tmp;
-
-	list_for_each_safe (l, tmp, &tab->caps_by_age) {
-		struct cap_ent *e = list_entry(l, struct cap_ent, age);
-
+	list_for_each_entry_safe (e, struct cap_ent, age, &tab->caps_by_age)
 		if (e->cont->pool == pool && (cont == NULL || e->cont == cont))
 			cap_forget(tab, e);
-	}
 }
 
 void
@@ -329,15 +324,10 @@ int
 cont_tab_revoke(struct cont_tab *tab, const uuid_t pool, const uint8_t *cont, uint64_t version,
 		uint64_t now_ms)
 {
-	struct list *l, *tmp;
-
-	list_for_each_safe (l, tmp, &tab->caps_by_age) {
-		struct cap_ent *e = list_entry(l, struct cap_ent, age);
-
+	list_for_each_entry_safe (e, struct cap_ent, age, &tab->caps_by_age)
 		if (e->generation < version && uuid_compare(e->cont->pool->uuid, pool) == 0 &&
 		    (cont == NULL || uuid_compare(e->cont->uuid, cont) == 0))
 			cap_forget(tab, e);
-	}
 	return cont_revoked_add(&tab->revoked, pool, cont, 0, version, now_ms);
 }
 
@@ -346,12 +336,9 @@ cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint6
 	       uint64_t now_ms)
 {
 	int rc = cont_revoked_add(&tab->revoked, pool, cont, session, 0, now_ms);
-	const struct list *pos;
 	bool busy = false;
 
-	list_for_each (pos, &tab->session_updates) {
-		struct cont_update *update = list_entry(pos, struct cont_update, link);
-
+	list_for_each_entry (update, struct cont_update, link, &tab->session_updates) {
 		if (rc != 0 || update->session != session)
 			continue;
 		/* The data of a silent client would hold the fence up until the request's deadline.

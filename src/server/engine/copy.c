@@ -60,14 +60,9 @@ item_free(struct engine_copy *c, struct news_item *item)
 static void
 news_drop_to(struct engine_copy *c, uint64_t version)
 {
-	struct list *pos, *tmp;
-
-	list_for_each_safe (pos, tmp, &c->news) {
-		struct news_item *item = list_entry(pos, struct news_item, link);
-
+	list_for_each_entry_safe (item, struct news_item, link, &c->news)
 		if (item->version <= version)
 			item_free(c, item);
-	}
 }
 
 /* --- writing --- */
@@ -88,8 +83,7 @@ news_write(struct engine *e)
 	news.maps = arena_alloc(&arena, nr * sizeof(*news.maps));
 	news.snaps = arena_alloc(&arena, nr * sizeof(*news.snaps));
 	if (news.maps != NULL && news.snaps != NULL) {
-		list_for_each (pos, &e->copy.news) {
-			const struct news_item *item = list_entry(pos, struct news_item, link);
+		list_for_each_entry (item, const struct news_item, link, &e->copy.news) {
 			ProtobufCBinaryData *slot = uuid_is_null(item->cont)
 							? &news.maps[news.n_maps++]
 							: &news.snaps[news.n_snaps++];

@@ -60,14 +60,12 @@ survey_there(struct target *t, void *arg)
 	uint64_t now_ns = xs_now_ns(t->xs), period_ns = 1ull << SOURCE_PERIOD_SHIFT;
 	double seconds = (double)(period_ns + now_ns % period_ns) / 1e9;
 	struct row *rows = arena_alloc(&part->arena, htable_nr(&share->sources) * sizeof(*rows));
-	struct list *pos;
 
 	part->rows = (Share__Load **)arena_alloc(&part->arena, htable_nr(&share->sources) *
 								   sizeof(Share__Load *));
 	if (rows == NULL || part->rows == NULL)
 		return -DER_NOMEM;
-	list_for_each (pos, &share->sources_by_age) {
-		const struct share_source *s = list_entry(pos, struct share_source, age);
+	list_for_each_entry (s, const struct share_source, age, &share->sources_by_age) {
 		uint64_t age = now_ns / period_ns - s->period;
 		struct row *row = &rows[part->nr];
 

@@ -133,12 +133,11 @@ static int
 lend_spare(struct engine *e, struct account *a, struct quota_draw *d)
 {
 	bool awaited = false;
-	const struct list *pos;
 
 	if (a->blocked)
 		return -DER_QUOTA_LIMIT;
-	list_for_each (pos, &a->waiters)
-		awaited |= !list_entry(pos, const struct waiter, link)->draw->spare;
+	list_for_each_entry (waiter, const struct waiter, link, &a->waiters)
+		awaited |= !waiter->draw->spare;
 	for (int i = 0; i < QUOTA_UNIT_NR; i++) {
 		uint64_t spare = awaited ? 0 : a->unspent[i] / 2;
 
@@ -365,11 +364,7 @@ is_idle(const struct engine *e, const struct account *a)
 static void
 active_due(struct engine *e)
 {
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &e->usage->active) {
-		struct account *a = list_entry(pos, struct account, active);
-
+	list_for_each_entry_safe (a, struct account, active, &e->usage->active) {
 		account_due(e->usage, a);
 		if (!is_idle(e, a))
 			continue;
@@ -386,7 +381,6 @@ static void
 account_msg(const struct account *a, Quota__Account *m, Quota__Amount amounts[5])
 {
 	uint64_t need[QUOTA_UNIT_NR] = {0};
-	const struct list *pos;
 
 	quota__account__init(m);
 	m->pool = msg_uuid(a->node.key.pool);
@@ -401,8 +395,8 @@ account_msg(const struct account *a, Quota__Account *m, Quota__Amount amounts[5]
 		return;
 	m->unspent = quota_amount_set(&amounts[1], a->unspent);
 	m->lent = quota_amount_set(&amounts[2], a->lent);
-	list_for_each (pos, &a->waiters) {
-		const struct quota_draw *d = list_entry(pos, const struct waiter, link)->draw;
+	list_for_each_entry (waiter, const struct waiter, link, &a->waiters) {
+		const struct quota_draw *d = waiter->draw;
 
 		if (d->spare)
 			continue;
@@ -485,11 +479,9 @@ fills_there(struct target *t, void *arg)
 static void co_fn
 fills_collect(struct engine *e, struct page *p)
 {
-	const struct list *pos;
-
 	p->pool_nr = 0;
-	list_for_each (pos, &e->usage->due) {
-		const uint8_t *pool = list_entry(pos, const struct account, due)->node.key.pool;
+	list_for_each_entry (account, const struct account, due, &e->usage->due) {
+		const uint8_t *pool = account->node.key.pool;
 		uint32_t i = 0;
 
 		while (i < p->pool_nr && uuid_compare(p->pools[i].pool.data, pool) != 0)
@@ -578,7 +570,6 @@ report_run(void *arg)
 	struct engine *e = arg;
 	struct engine_usage *u = e->usage;
 	uint64_t retry_us = RETRY_MIN_US;
-	struct list *pos;
 
 	while (!e->stopping) {
 		if (!u->wanted)
@@ -594,8 +585,8 @@ report_run(void *arg)
 		if (report(e) != 0)
 			atomic_store(&e->usage_changed, true);
 	}
-	list_for_each (pos, &u->active)
-		co_waitq_wake_all(&list_entry(pos, struct account, active)->granted);
+	list_for_each_entry (account, struct account, active, &u->active)
+		co_waitq_wake_all(&account->granted);
 	engine_helper_end(e);
 }
 
@@ -614,12 +605,9 @@ engine_usage_beat(struct engine *e, const Mgmt__HeartbeatRep *rep)
 	struct engine_usage *u = e->usage;
 	bool due = atomic_load(&e->usage_changed);
 	bool lease_lapsed = xs_now_fresh_ns(e->sys) >= atomic_load(&e->lease_until_ns);
-	struct list *pos;
 
 	u->has_maps = true;
-	list_for_each (pos, &u->active) {
-		struct account *a = list_entry(pos, struct account, active);
-
+	list_for_each_entry (a, struct account, active, &u->active) {
 		if (lease_lapsed) /* the service may have given that room to others */
 			memset(a->unspent, 0, sizeof(a->unspent));
 		due = due || is_idle(e, a) || (a->lent[QUOTA_BYTES] | a->lent[QUOTA_FILES]) != 0;

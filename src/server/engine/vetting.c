@@ -97,11 +97,7 @@ peer_ask_run(void *arg)
 static void
 peers_ask(struct engine *e)
 {
-	struct list *pos;
-
-	list_for_each (pos, &e->vetting->peers) {
-		struct peer *p = list_entry(pos, struct peer, link);
-
+	list_for_each_entry (p, struct peer, link, &e->vetting->peers) {
 		if (p->answered || p->asking)
 			continue;
 		p->asking = engine_helper(e, peer_ask_run, p) == 0;
@@ -236,11 +232,9 @@ life_vetting_fail(struct engine *e, uint64_t mark)
 void
 life_vetting_fini(struct engine *e)
 {
-	struct list *pos, *next;
-
 	if (e->vetting == NULL)
 		return;
-	list_for_each_safe (pos, next, &e->vetting->peers)
-		free(list_entry(pos, struct peer, link));
+	list_for_each_entry_safe (peer, struct peer, link, &e->vetting->peers)
+		free(peer);
 	free(e->vetting);
 }

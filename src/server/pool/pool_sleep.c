@@ -264,25 +264,20 @@ static const struct waiter *
 waiter_next(struct pool_room *room)
 {
 	const struct waiter *best = NULL;
-	struct list *pos;
 
-	list_for_each (pos, &room->waiters) {
-		const struct waiter *w = list_entry(pos, struct waiter, link);
-
+	list_for_each_entry (w, const struct waiter, link, &room->waiters)
 		if (best == NULL || waiter_priority(w) > waiter_priority(best))
 			best = w;
-	}
 	return best;
 }
 
 static uint32_t
 waiters_above(struct pool_room *room, uint64_t priority)
 {
-	struct list *pos;
 	uint32_t nr = 0;
 
-	list_for_each (pos, &room->waiters)
-		nr += waiter_priority(list_entry(pos, struct waiter, link)) > priority;
+	list_for_each_entry (waiter, struct waiter, link, &room->waiters)
+		nr += waiter_priority(waiter) > priority;
 	return nr;
 }
 

@@ -280,11 +280,8 @@ static void co_fn
 spending_settle(struct quota_target *qt)
 {
 	bool any = false;
-	struct list *pos;
 
-	list_for_each (pos, &qt->active) {
-		struct quota_slot *slot = list_entry(pos, struct quota_slot, active);
-
+	list_for_each_entry (slot, struct quota_slot, active, &qt->active) {
 		for (int u = 0; u < QUOTA_UNIT_NR; u++) {
 			any |= slot->spent[u] != 0;
 			slot->settled[u] += slot->spent[u];
@@ -298,13 +295,11 @@ spending_settle(struct quota_target *qt)
 void co_fn
 quota_collect(struct quota_target *qt, struct quota_changes *changes)
 {
-	struct list *pos, *next;
-
 	quota_reservations_expire(qt, xs_now_ns(qt->shards->xs));
 	spending_settle(qt);
 	pool_tab_walk(qt->shards, pool_note, qt);
-	list_for_each_safe (pos, next, &qt->pools) {
-		struct collection c = {qt, list_entry(pos, struct quota_pool, link), changes};
+	list_for_each_entry_safe (pool, struct quota_pool, link, &qt->pools) {
+		struct collection c = {qt, pool, changes};
 		int rc = pool_collect(&c);
 
 		if (rc == -DER_NOMEM)
@@ -313,8 +308,8 @@ quota_collect(struct quota_target *qt, struct quota_changes *changes)
 			log_every(60000, LOG_LVL_WARN, "usage cannot be counted: " ERR_F,
 				  ERR_P(rc));
 	}
-	list_for_each_safe (pos, next, &qt->active)
-		if (allowance_return(qt, list_entry(pos, struct quota_slot, active), changes) != 0)
+	list_for_each_entry_safe (slot, struct quota_slot, active, &qt->active)
+		if (allowance_return(qt, slot, changes) != 0)
 			atomic_store(qt->changed, true);
 }
 
@@ -341,12 +336,10 @@ free_one(struct hnode *n, void *arg)
 void
 quota_target_fini(struct quota_target *qt)
 {
-	struct list *pos, *next;
-
 	quota_reservations_expire(qt, UINT64_MAX);
 	quota_grants_fini(qt);
 	htable_walk(&qt->slots, free_one, qt);
 	htable_fini(&qt->slots);
-	list_for_each_safe (pos, next, &qt->pools)
-		free(list_entry(pos, struct quota_pool, link));
+	list_for_each_entry_safe (pool, struct quota_pool, link, &qt->pools)
+		free(pool);
 }

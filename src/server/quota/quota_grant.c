@@ -66,11 +66,9 @@ struct grant {
 static struct pool_sum *
 pool_find(const struct quota_target *qt, const uuid_t uuid)
 {
-	struct list *pos;
-
-	list_for_each (pos, &qt->granting_pools)
-		if (uuid_compare(list_entry(pos, struct pool_sum, link)->uuid, uuid) == 0)
-			return list_entry(pos, struct pool_sum, link);
+	list_for_each_entry (sum, struct pool_sum, link, &qt->granting_pools)
+		if (uuid_compare(sum->uuid, uuid) == 0)
+			return sum;
 	return NULL;
 }
 
@@ -110,11 +108,8 @@ tick(struct xs_timer *timer)
 {
 	struct quota_target *qt = container_of(timer, struct quota_target, grant_timer);
 	uint64_t now_ns = xs_now_ns(qt->shards->xs);
-	struct list *pos, *next;
 
-	list_for_each_safe (pos, next, &qt->grants) {
-		struct grant *g = list_entry(pos, struct grant, link);
-
+	list_for_each_entry_safe (g, struct grant, link, &qt->grants) {
 		if (!g->busy && now_ns > g->renewed_ns + SPACE_LEASE_MS * MS)
 			grant_free(qt, g);
 		else if (!g->busy && now_ns > g->renewed_ns + QUOTA_LEASE_MS * MS)
@@ -180,11 +175,9 @@ quota_grants_init(struct quota_target *qt)
 void
 quota_grants_fini(struct quota_target *qt)
 {
-	struct list *pos, *next;
-
 	xs_timer_cancel(&qt->grant_timer);
-	list_for_each_safe (pos, next, &qt->grants)
-		grant_free(qt, list_entry(pos, struct grant, link));
+	list_for_each_entry_safe (grant, struct grant, link, &qt->grants)
+		grant_free(qt, grant);
 	htable_fini(&qt->grants_by_session);
 }
 

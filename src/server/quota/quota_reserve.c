@@ -57,30 +57,20 @@ reservation_end(struct reservation *r)
 void
 quota_reservations_expire(struct quota_target *qt, uint64_t now_ns)
 {
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &qt->reservations) {
-		struct reservation *r = list_entry(pos, struct reservation, link);
-
+	list_for_each_entry_safe (r, struct reservation, link, &qt->reservations)
 		if (r->until_ns <= now_ns)
 			reservation_end(r);
-	}
 }
 
 /* client NULL: whoever has it. The result is valid until the next yield. */
 static struct reservation *
 reservation_find(struct quota_target *qt, const struct cont_shard *cont, const uint64_t client[2])
 {
-	struct list *pos;
-
-	list_for_each (pos, &qt->reservations) {
-		struct reservation *r = list_entry(pos, struct reservation, link);
-
+	list_for_each_entry (r, struct reservation, link, &qt->reservations)
 		if (uuid_compare(r->key.cont, cont->uuid) == 0 &&
 		    uuid_compare(r->key.pool, cont->pool->uuid) == 0 &&
 		    (client == NULL || memcmp(r->client, client, sizeof(r->client)) == 0))
 			return r;
-	}
 	return NULL;
 }
 
@@ -98,12 +88,9 @@ struct reserve_space
 quota_space_reserved(struct quota_target *qt, const struct pool_shard *pool)
 {
 	struct reserve_space sum = quota_space_granted(qt, pool);
-	struct list *pos;
 
 	quota_reservations_expire(qt, xs_now_ns(qt->shards->xs));
-	list_for_each (pos, &qt->reservations) {
-		const struct reservation *r = list_entry(pos, struct reservation, link);
-
+	list_for_each_entry (r, const struct reservation, link, &qt->reservations) {
 		if (uuid_compare(r->key.pool, pool->uuid) != 0)
 			continue;
 		sum.heap_bytes += r->left.heap_bytes;

@@ -63,11 +63,7 @@ source_remove(struct share_target *t, struct share_source *s)
 static void
 sources_trim(struct share_target *t, uint32_t period)
 {
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &t->sources_by_age) {
-		struct share_source *s = list_entry(pos, struct share_source, age);
-
+	list_for_each_entry_safe (s, struct share_source, age, &t->sources_by_age) {
 		if (s->period + 1 >= period && htable_nr(&t->sources) < SOURCE_MAX)
 			break;
 		if (s->held_nr == 0)

@@ -29,14 +29,9 @@ budget_heap_del(struct budget *b, struct budget_heap *heap)
 static void
 caches_resize(struct budget *b)
 {
-	struct list *pos;
-
-	list_for_each (pos, &b->caches) {
-		struct budget_cache *cache = list_entry(pos, struct budget_cache, link);
-
+	list_for_each_entry (cache, struct budget_cache, link, &b->caches)
 		cache->resize(cache, b->max_bytes == 0 ? UINT64_MAX
 						       : b->max_bytes / CACHES_SHARE / b->cache_nr);
-	}
 }
 
 void

@@ -178,14 +178,9 @@ static const struct dev_ops ov_dev_ops = {
 static struct ov_file *
 file_find(const struct ov_dir *dir, const char *name)
 {
-	struct list *pos;
-
-	list_for_each (pos, &dir->files) {
-		struct ov_file *file = list_entry(pos, struct ov_file, link);
-
+	list_for_each_entry (file, struct ov_file, link, &dir->files)
 		if (strcmp(file->name, name) == 0)
 			return file;
-	}
 	return NULL;
 }
 
@@ -341,12 +336,9 @@ ov_dir_rename(struct dev_dir *dir, const char *from, const char *to)
 static int co_fn
 ov_dir_list(struct dev_dir *dir, int (*fn)(const char *name, uint64_t size, void *arg), void *arg)
 {
-	struct list *pos;
 	int rc = 0;
 
-	list_for_each (pos, &to_dir(dir)->files) {
-		const struct ov_file *file = list_entry(pos, struct ov_file, link);
-
+	list_for_each_entry (file, const struct ov_file, link, &to_dir(dir)->files) {
 		rc = fn(file->name, file->size_bytes, arg);
 		if (rc != 0)
 			break;
@@ -359,14 +351,10 @@ ov_dir_space(struct dev_dir *dir, uint64_t *ret_free, uint64_t *ret_total)
 {
 	struct ov_dir *odir = to_dir(dir);
 	uint64_t made = 0;
-	struct list *pos;
 	int rc;
 
-	list_for_each (pos, &odir->files) {
-		const struct ov_file *file = list_entry(pos, struct ov_file, link);
-
+	list_for_each_entry (file, const struct ov_file, link, &odir->files)
 		made += file->lower[0] == '\0' ? file->size_bytes : 0;
-	}
 	rc = odir->lower->ops->space(odir->lower, ret_free, ret_total);
 	if (rc == 0)
 		*ret_free = made < *ret_free ? *ret_free - made : 0;
@@ -377,10 +365,9 @@ static void
 ov_dir_close(struct dev_dir *dir)
 {
 	struct ov_dir *odir = to_dir(dir);
-	struct list *pos, *tmp;
 
-	list_for_each_safe (pos, tmp, &odir->files)
-		file_free(odir, list_entry(pos, struct ov_file, link));
+	list_for_each_entry_safe (file, struct ov_file, link, &odir->files)
+		file_free(odir, file);
 	free(odir);
 }
 

@@ -89,11 +89,10 @@ static uint64_t
 writing_bytes(const struct watched *w)
 {
 	const struct dev_queue *q = w->role == DEV_ROLE_DATA ? w->tier->queue : NULL;
-	const struct list *pos;
 	uint64_t bytes = 0;
 
-	list_for_each (pos, &w->tier->requests)
-		bytes += list_entry(pos, const struct request, link)->write_bytes;
+	list_for_each_entry (request, const struct request, link, &w->tier->requests)
+		bytes += request->write_bytes;
 	return q != NULL && q->busy_nr > 0 ? bytes * q->gauge->busy_nr / q->busy_nr : bytes;
 }
 

@@ -74,8 +74,7 @@ write_job_main(void *arg)
 		co_sleep_ns(RETRY_NS);
 		rc = write_out(job);
 	}
-	while ((req = list_first(&job->reqs, struct data_write, link)) != NULL) {
-		list_del(&req->link);
+	while ((req = list_pop_front(&job->reqs, struct data_write, link)) != NULL) {
 		if (rc == 0)
 			data_view_show(req->view);
 		else
@@ -145,10 +144,8 @@ dispatch(struct data *d)
 		d->writing_nr++;
 		if (co_spawn(d->conf.xs, write_job_main, job) != 0) {
 			d->writing_nr--;
-			while ((req = list_first(&job->reqs, struct data_write, link)) != NULL) {
-				list_del(&req->link);
+			while ((req = list_pop_front(&job->reqs, struct data_write, link)) != NULL)
 				enqueue(d, req);
-			}
 			free(job);
 			dispatch_later(d);
 			return;

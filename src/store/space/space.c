@@ -75,15 +75,10 @@ prove_later(struct space *space)
 static struct space_pin *
 pin_of(const struct space *space, const struct free_batch *batch)
 {
-	struct list *pos;
-
-	list_for_each (pos, &space->pins) {
-		struct space_pin *pin = list_entry(pos, struct space_pin, link);
-
+	list_for_each_entry (pin, struct space_pin, link, &space->pins)
 		for (const struct space_ext *ext = batch->ext; ext < batch->ext + batch->nr; ext++)
 			if (ext->blk < pin->end && pin->first < ext->blk + ext->blk_nr)
 				return pin;
-	}
 	return NULL;
 }
 

@@ -535,16 +535,13 @@ static struct wal_batch *
 batch_take(struct wal *wal)
 {
 	struct wal_batch *first = list_first(&wal->batches, struct wal_batch, link);
-	struct list *pos;
 
 	if (wal->rc != 0)
 		return NULL;
 	if (first != NULL && first->state >= WAL_BATCH_WRITING &&
 	    wal_open_lsn(wal) - first->lsn > WAL_AHEAD_MAX)
 		return NULL;
-	list_for_each (pos, &wal->batches) {
-		struct wal_batch *batch = list_entry(pos, struct wal_batch, link);
-
+	list_for_each_entry (batch, struct wal_batch, link, &wal->batches) {
 		if (wal->zeroing && batch_end(batch) > wal->zeroed_lsn)
 			return NULL;
 		if (batch->state == WAL_BATCH_CLOSED)

@@ -27,25 +27,20 @@ enum {
 static uint64_t
 unwritten_bytes(const struct wal *wal)
 {
-	const struct list *pos;
 	uint64_t bytes = 0;
 
-	list_for_each (pos, &wal->batches) {
-		const struct wal_batch *batch = list_entry(pos, const struct wal_batch, link);
-
+	list_for_each_entry (batch, const struct wal_batch, link, &wal->batches)
 		bytes += batch->state != WAL_BATCH_WRITTEN ? batch->len_bytes : 0;
-	}
 	return bytes;
 }
 
 static uint64_t
 writing_bytes(const struct dev_logs *t)
 {
-	const struct list *pos;
 	uint64_t bytes = 0;
 
-	list_for_each (pos, &t->writing)
-		bytes += unwritten_bytes(list_entry(pos, const struct wal, of_writing));
+	list_for_each_entry (wal, const struct wal, of_writing, &t->writing)
+		bytes += unwritten_bytes(wal);
 	return bytes;
 }
 

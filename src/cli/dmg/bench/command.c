@@ -21,16 +21,12 @@ use_text(void)
 {
 	json_auto_t *by_job = json_pack("{s:s,s:i}", "by", "job", "rows", 1);
 	json_auto_t *top = dmg_ask("system-top", by_job), *list = dmg_ask("pool-list", NULL);
-	json_t *pool;
-	size_t i;
 
 	if (json_array_size(json_object_get(top, "rows")) > 0)
 		return "clients are using the system (see 'dmg system top')";
-	json_array_foreach(json_object_get(list, "pools"), i, pool)
-	{
+	json_array_each (pool, json_object_get(list, "pools"))
 		if (strcmp(json_str(json_object_get(pool, "rebuild"), "state"), "busy") == 0)
 			return "a pool is being rebuilt";
-	}
 	return top == NULL || list == NULL ? "the system may be in use" : NULL;
 }
 
@@ -67,11 +63,7 @@ measure(struct bench *b, const json_t *members)
 static bool
 is_complete(const json_t *report)
 {
-	json_t *finding;
-	size_t i;
-
-	json_array_foreach(json_object_get(report, "findings"), i, finding)
-	{
+	json_array_each (finding, json_object_get(report, "findings")) {
 		const char *kind = json_str(finding, "kind");
 
 		if (strstr(kind, "_slow") == NULL)

@@ -77,12 +77,11 @@ static void
 groups_compare(json_t *items, bool by_model)
 {
 	json_auto_t *groups = json_object();
-	json_t *item, *group;
+	json_t *group;
 	const char *name;
 	size_t i;
 
-	json_array_foreach(items, i, item)
-	{
+	json_array_each (item, items) {
 		char key[TEXT_LEN];
 
 		if (json_is_true(json_object_get(item, "in_memory")))
@@ -226,15 +225,10 @@ void
 bench_judge(json_t *report)
 {
 	char text[TEXT_LEN];
-	json_t *item;
-	size_t i;
 
-	json_array_foreach(json_object_get(report, "drives"), i, item)
-	{
+	json_array_each (item, json_object_get(report, "drives"))
 		drive_judge(report, item);
-	}
-	json_array_foreach(json_object_get(report, "links"), i, item)
-	{
+	json_array_each (item, json_object_get(report, "links"))
 		if (bench_is_slow(item))
 			bench_finding_add(
 			    report, "link_slow", item,
@@ -242,7 +236,6 @@ bench_judge(json_t *report)
 			    "and the server's load.",
 			    json_cell(item, "interface"), json_str(item, "host"),
 			    json_str(item, "server"), slowness_text(item, text));
-	}
 }
 
 /* --- the limit --- */

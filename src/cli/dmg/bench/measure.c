@@ -66,22 +66,16 @@ static int
 drives_repeat(struct bench *b, json_t *drives, int round)
 {
 	json_auto_t *work = json_object(), *results = json_object();
-	json_t *drive;
-	size_t i;
 	int rc;
 
-	json_array_foreach(drives, i, drive)
-	{
+	json_array_each (drive, drives)
 		if (bench_is_slow(drive))
 			by_rank_set(work, json_object_get(drive, "rank"), json_array());
-	}
 	if (json_object_size(work) > 0)
 		tell(b, "the slow drives again", round, REPEAT_NR);
 	rc = bench_step(b, BENCH__STEP__DRIVES, work, results);
-	json_array_foreach(drives, i, drive)
-	{
+	json_array_each (drive, drives)
 		bench_improve(drive, drive_in(results, drive));
-	}
 	return rc;
 }
 
@@ -133,14 +127,11 @@ link_at(const struct bench *b, const json_t *pair, size_t side)
 static json_t *
 live_ranks(const struct bench *b, const json_t *link)
 {
-	json_t *ranks = json_array(), *rank;
-	size_t i;
+	json_t *ranks = json_array();
 
-	json_array_foreach(json_object_get(link, "ranks"), i, rank)
-	{
+	json_array_each (rank, json_object_get(link, "ranks"))
 		if (by_rank(b->engines, rank) != NULL)
 			json_array_append(ranks, rank);
-	}
 	return ranks;
 }
 
@@ -167,11 +158,8 @@ static void
 pair_note(struct bench *b, json_t *from, json_t *to, const json_t *results)
 {
 	uint64_t rate = 0;
-	json_t *rank;
-	size_t i;
 
-	json_array_foreach(json_object_get(from, "ranks"), i, rank)
-	{
+	json_array_each (rank, json_object_get(from, "ranks")) {
 		const json_t *result = by_rank(results, rank);
 
 		if (step_status(result) != 0) {
@@ -196,18 +184,12 @@ pairs_measure(struct bench *b, const json_t *pairs)
 
 	for (size_t side = 0; rc == 0 && side < 2; side++) {
 		json_auto_t *work = json_object(), *results = json_object();
-		json_t *pair;
-		size_t i;
 
-		json_array_foreach(pairs, i, pair)
-		{
+		json_array_each (pair, pairs)
 			pair_plan(b, link_at(b, pair, side), link_at(b, pair, 1 - side), work);
-		}
 		rc = bench_step(b, BENCH__STEP__LINK, work, results);
-		json_array_foreach(pairs, i, pair)
-		{
+		json_array_each (pair, pairs)
 			pair_note(b, link_at(b, pair, side), link_at(b, pair, 1 - side), results);
-		}
 	}
 	return rc;
 }
@@ -250,11 +232,8 @@ direction_json(struct bench *b, const json_t *results, bool write)
 	const char *link_key = write ? "receive_bytes_per_second" : "send_bytes_per_second";
 	struct bench_totals t = {.in_memory = true};
 	uint32_t drive_nr = 0;
-	json_t *item;
-	size_t i;
 
-	json_array_foreach(json_object_get(b->report, "drives"), i, item)
-	{
+	json_array_each (item, json_object_get(b->report, "drives")) {
 		const json_t *loaded = drive_in(results, item);
 
 		if (json_u64(item, "status") == 0 && loaded != NULL)
@@ -271,8 +250,7 @@ direction_json(struct bench *b, const json_t *results, bool write)
 	if (drive_nr == 0)
 		return json_null();
 	t.busy_pct /= drive_nr;
-	json_array_foreach(json_object_get(b->report, "links"), i, item)
-	{
+	json_array_each (item, json_object_get(b->report, "links")) {
 		t.network += bench_rate_together(item, link_key);
 		if (json_u64(item, link_key) > 0)
 			t.network_nominal += json_u64(item, "nominal_bytes_per_second");

@@ -92,11 +92,8 @@ static void
 server_add(struct bench *b, const char *name, json_t *server, const json_t *joined)
 {
 	json_auto_t *links = json_object();
-	json_t *engine;
-	size_t i;
 
-	json_array_foreach(json_object_get(server, "engines"), i, engine)
-	{
+	json_array_each (engine, json_object_get(server, "engines")) {
 		json_t *rank = json_object_get(engine, "rank"),
 		       *network = json_object_get(engine, "network");
 		json_t *link = json_object_get(links, json_str(network, "interface"));

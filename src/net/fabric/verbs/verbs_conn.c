@@ -131,23 +131,15 @@ void
 verbs_conns_settle(struct verbs_ep *ep)
 {
 	uint64_t now = xs_now_ns(ep->base.xs);
-	struct list *pos;
 
-	list_for_each (pos, &ep->closed) {
-		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
-
+	list_for_each_entry (conn, struct verbs_conn, link, &ep->closed)
 		conn->settled = !conn->receives || now >= conn->since_ns + SETTLE_MAX_MS * VERBS_MS;
-	}
 }
 
 void
 verbs_conns_reap(struct verbs_ep *ep, bool all)
 {
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &ep->closed) {
-		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
-
+	list_for_each_entry_safe (conn, struct verbs_conn, link, &ep->closed) {
 		if (!all && !conn->settled) {
 			verbs_ep_wake_in(ep, POLL_MS * VERBS_MS);
 			continue;

@@ -44,12 +44,8 @@ sizes_for(const struct verbs_ep *ep)
 static void
 news_tell(struct verbs_ep *ep)
 {
-	struct list *pos;
-
 	ep->news = false;
-	list_for_each (pos, &ep->closed) {
-		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
-
+	list_for_each_entry (conn, struct verbs_conn, link, &ep->closed) {
 		if (conn->lost)
 			verbs_peers_tell_lost(conn);
 		conn->lost = false;

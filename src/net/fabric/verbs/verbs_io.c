@@ -101,17 +101,13 @@ static void
 stalled_close(struct verbs_ep *ep)
 {
 	uint64_t now = xs_now_ns(ep->base.xs);
-	struct list *pos, *tmp;
 
 	if (now < ep->stall_poll_ns)
 		return;
 	ep->stall_poll_ns = now + STALL_POLL_MS * VERBS_MS;
-	list_for_each_safe (pos, tmp, &ep->conns) {
-		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
-
+	list_for_each_entry_safe (conn, struct verbs_conn, link, &ep->conns)
 		if (conn->posted_nr > 0 && now >= conn->progress_ns + STALL_MS * VERBS_MS)
 			verbs_conn_close(conn, true);
-	}
 }
 
 /* --- sending --- */
@@ -352,10 +348,8 @@ verbs_rmas_resume(struct verbs_ep *ep)
 			(void)transfer_start(t);
 		}
 	}
-	while ((t = list_first(&ended, struct transfer, link)) != NULL) {
-		list_del(&t->link);
+	while ((t = list_pop_front(&ended, struct transfer, link)) != NULL)
 		t->rma->done(t->rma, -DER_UNREACH);
-	}
 	if (list_empty(&ep->waiting))
 		return;
 	if (ep->stage.free_nr == 0)

@@ -148,11 +148,7 @@ verbs_pool_grow(struct verbs_ep *ep, struct verbs_pool *pool)
 void
 verbs_pool_fini(struct verbs_ep *ep, struct verbs_pool *pool)
 {
-	struct list *pos, *tmp;
-
-	list_for_each_safe (pos, tmp, &pool->slabs) {
-		struct slab *slab = list_entry(pos, struct slab, link);
-
+	list_for_each_entry_safe (slab, struct slab, link, &pool->slabs) {
 		ep->lib->dereg_mr(slab->mr);
 		vmem_unmap(slab->mem, slab_bytes(pool));
 		verbs_account(ep)->pool_bytes -= slab_bytes(pool);

@@ -145,13 +145,9 @@ is_idle(const struct verbs_conn *conn)
 static bool
 close_one(struct verbs_ep *ep)
 {
-	struct list *pos;
-
 	if (ep->full_ns == xs_now_ns(ep->base.xs))
 		return false;
-	list_for_each (pos, &ep->conns) {
-		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
-
+	list_for_each_entry (conn, struct verbs_conn, link, &ep->conns) {
 		if (is_idle(conn)) {
 			verbs_conn_close(conn, false);
 			return true;
@@ -195,13 +191,9 @@ idle_limit_ns(const struct verbs_ep *ep)
 void
 verbs_sweep(struct verbs_ep *ep)
 {
-	struct list *pos, *next;
-
 	if (ep->bounded || ep->conn_nr == 0)
 		return;
-	list_for_each_safe (pos, next, &ep->conns) {
-		struct verbs_conn *conn = list_entry(pos, struct verbs_conn, link);
-
+	list_for_each_entry_safe (conn, struct verbs_conn, link, &ep->conns) {
 		if (!unused_for(conn, idle_limit_ns(ep)))
 			break;
 		/* A peer connects because it has a request, which may be slow to arrive. */

@@ -42,10 +42,8 @@ static void
 sessions_resume(struct dfuse *d)
 {
 	bool clean = state_get()->clean;
-	struct list *pos;
 
-	list_for_each (pos, &d->volumes) {
-		struct volume *vol = list_entry(pos, struct volume, link);
+	list_for_each_entry (vol, struct volume, link, &d->volumes) {
 		uint64_t session = vol->saved->lock_session;
 		bool keeps = clean && vol->inherited;
 

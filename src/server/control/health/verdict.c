@@ -165,9 +165,7 @@ judge_here(struct api *api, const json_t *system, int rc)
 static void
 members_update(json_t *members, const Health__Reply *rep)
 {
-	for (size_t i = 0; i < json_array_size(members); i++) {
-		json_t *member = json_array_get(members, i);
-
+	json_array_each (member, members) {
 		for (size_t k = 0; k < rep->n_ranks; k++) {
 			if (rep->ranks[k]->rank != number_at(member, "rank"))
 				continue;

@@ -348,8 +348,7 @@ ranks_write(FILE *out, const json_t *system)
 
 	for (int info = 0; json_flag(system, "service_up") && info <= 1; info++) {
 		prom_metric(out, metrics[info][0], metrics[info][1]);
-		for (size_t i = 0; i < json_array_size(members); i++) {
-			const json_t *member = json_array_get(members, i);
+		json_array_each (member, members) {
 			struct prom_labels labels = {0};
 
 			prom_label_number(&labels, "rank", number_at(member, "rank"));
@@ -376,8 +375,7 @@ findings_write(FILE *out, const json_t *findings)
 		    "1 if no finding about the system is a warning or critical.");
 	prom_sample(out, "daos_healthy", NULL, findings_healthy(findings));
 	prom_metric(out, name, "1 for each finding about the health of the system.");
-	for (size_t i = 0; i < json_array_size(findings); i++) {
-		const json_t *finding = json_array_get(findings, i);
+	json_array_each (finding, findings) {
 		struct prom_labels labels = {0};
 
 		for (size_t k = 0; k < COUNT(keys); k++)

@@ -92,8 +92,7 @@ usage_write(FILE *out, struct api *api)
 
 	for (size_t m = 0; m < sizeof(metrics) / sizeof(metrics[0]); m++) {
 		prom_metric(out, metrics[m][0], metrics[m][2]);
-		for (size_t i = 0; i < json_array_size(rows); i++) {
-			const json_t *row = json_array_get(rows, i);
+		json_array_each (row, rows) {
 			struct prom_labels labels = {0};
 
 			if (!may_name(api, row) ||
@@ -129,17 +128,15 @@ usage_json(struct api *api)
 {
 	json_auto_t *rows = rows_get(api);
 	json_t **sorted = rows != NULL ? calloc(json_array_size(rows) + 1, sizeof(json_t *)) : NULL;
-	json_t *list, *row;
+	json_t *list;
 	size_t nr = 0, i;
 
 	if (sorted == NULL)
 		return json_null();
-	json_array_foreach(rows, i, row)
-	{
+	json_array_each (row, rows)
 		if (!is_kind(row, QUOTA_DEFAULT_USER) &&
 		    (may_name(api, row) || used_part(row) >= 0))
 			sorted[nr++] = row;
-	}
 	qsort(sorted, nr, sizeof(json_t *), more_urgent);
 	list = json_array();
 	for (i = 0; i < nr && i < PAGE_ROWS; i++) {

@@ -144,12 +144,10 @@ static void
 time_advance(struct state *st, uint64_t now_ms)
 {
 	enum { GAP_MAX_MS = ST_SESSION_LIFE_MS / 6 };
-	struct list *pos;
 
 	if (now_ms - st->now_ms > GAP_MAX_MS)
-		list_for_each (pos, &st->session_lru)
-			list_entry(pos, struct st_session, link)->last_ms +=
-			    now_ms - st->now_ms - GAP_MAX_MS;
+		list_for_each_entry (session, struct st_session, link, &st->session_lru)
+			session->last_ms += now_ms - st->now_ms - GAP_MAX_MS;
 	st->now_ms = now_ms;
 }
 
@@ -197,7 +195,6 @@ apply_once(struct ap *a)
 	const Ms__Cmd *cmd = a->cmd;
 	struct state *st = a->st;
 	struct st_session *s;
-	struct list *pos;
 	int rc;
 
 	if (cmd->client.len != 16 || cmd->seq == 0)
@@ -208,9 +205,7 @@ apply_once(struct ap *a)
 	list_del(&s->link);
 	list_push_back(&st->session_lru, &s->link);
 	s->last_ms = st->now_ms;
-	list_for_each (pos, &s->results) {
-		const struct st_result *r = list_entry(pos, struct st_result, link);
-
+	list_for_each_entry (r, const struct st_result, link, &s->results) {
 		if (r->seq != cmd->seq)
 			continue;
 		a->reply = must(mem_alloc(r->reply.len + 1));

@@ -181,15 +181,10 @@ apply_cont_purge(struct ap *a)
 static struct st_tomb *
 tomb_of(struct ap *a)
 {
-	struct list *pos;
-
-	list_for_each (pos, &a->st->tombs) {
-		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry (tomb, struct st_tomb, link, &a->st->tombs)
 		if (a->cmd->cont.len == sizeof(uuid_t) &&
 		    memcmp(tomb->cont, a->cmd->cont.data, sizeof(uuid_t)) == 0)
 			return tomb;
-	}
 	return NULL;
 }
 
@@ -209,16 +204,10 @@ apply_cont_reaped(struct ap *a)
 int
 apply_cont_forget(struct ap *a)
 {
-	struct list *pos;
-	struct list *tmp;
-
-	list_for_each_safe (pos, tmp, &a->st->tombs) {
-		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry_safe (tomb, struct st_tomb, link, &a->st->tombs)
 		if (tomb->pending_nr == 0 &&
 		    tomb->died_ms < cont_forget_args_get(a->cmd).ended_before_ms)
 			state_tomb_free(a->st, tomb);
-	}
 	return 0;
 }
 
@@ -260,8 +249,6 @@ apply_cont_open(struct ap *a)
 	bool evict_mine = (req->flags & DAOS_COO_EVICT) != 0;
 	struct st_handle *up = NULL;
 	struct st_handle *h;
-	struct list *pos;
-	struct list *tmp;
 	uuid_t uuid;
 	uuid_t up_uuid;
 
@@ -281,19 +268,15 @@ apply_cont_open(struct ap *a)
 	if (cont_rollback_epoch(cont) != 0 && (req->flags & COO_SNAPSHOTS) == 0 &&
 	    (req->resume || (req->flags & DAOS_COO_FORCE) == 0))
 		return req->resume ? -DER_NO_HDL : -DER_ROLLING_BACK;
-	list_for_each (pos, &cont->handles) {
-		const struct st_handle *other = list_entry(pos, struct st_handle, link);
+	list_for_each_entry (other, const struct st_handle, link, &cont->handles) {
 		bool goes = evict_all || (evict_mine && same_user(other, up));
 
 		if (!goes && ((req->flags | other->flags) & DAOS_COO_EX) != 0)
 			return -DER_BUSY;
 	}
-	list_for_each_safe (pos, tmp, &cont->handles) {
-		struct st_handle *other = list_entry(pos, struct st_handle, link);
-
+	list_for_each_entry_safe (other, struct st_handle, link, &cont->handles)
 		if (evict_all || (evict_mine && same_user(other, up)))
 			state_handle_free(st, other);
-	}
 	if (evict_all || (evict_mine && up->user != NULL))
 		ap_lapsed_evict_cont(st, cont, evict_all ? NULL : up->user);
 	if (a->cmd->revoke)
@@ -481,7 +464,6 @@ apply_cont_rollback(struct ap *a)
 	struct st_cont *cont = cont_of(a);
 	uuid_t uuid;
 	struct st_handle *h = uuid_of(&req->cont_handle, uuid) ? state_handle(a->st, uuid) : NULL;
-	struct list *pos, *tmp;
 	bool found = false;
 
 	if (cont == NULL || h == NULL || h->cont != cont)
@@ -490,9 +472,7 @@ apply_cont_rollback(struct ap *a)
 		found |= cont->snaps[i].epoch == req->epoch;
 	if (req->epoch != 0 ? !found : cont_rollback_epoch(cont) == 0)
 		return -DER_NONEXIST;
-	list_for_each_safe (pos, tmp, &cont->handles) {
-		struct st_handle *other = list_entry(pos, struct st_handle, link);
-
+	list_for_each_entry_safe (other, struct st_handle, link, &cont->handles) {
 		if (other == h || (other->flags & COO_SNAPSHOTS) != 0)
 			continue;
 		if (!req->force)

@@ -84,11 +84,8 @@ handles_end(struct state *st)
 	state_lapsed_drop(st, lapsed_is_withdrawn, st);
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
 		struct st_pool *pool = st->pools.v[i];
-		struct list *pos, *tmp;
 
-		list_for_each_safe (pos, tmp, &pool->handles) {
-			struct st_handle *h = list_entry(pos, struct st_handle, link);
-
+		list_for_each_entry_safe (h, struct st_handle, link, &pool->handles) {
 			if (h->key_nr == 0)
 				ap_handle_lapse(st, h);
 			else if (any_withdrawn(st, h->keys, h->key_nr))

@@ -92,14 +92,12 @@ lapsed_note(struct state *st, const struct st_handle *h)
 static void
 orphan_note(struct state *st, const struct st_handle *h)
 {
-	const struct list *pos;
-
 	if (!h->lapsed)
 		return;
 	lapsed_note(st, h);
 	if (h->cont == NULL)
-		list_for_each (pos, &h->children)
-			lapsed_note(st, list_entry(pos, const struct st_handle, child_link));
+		list_for_each_entry (handle, const struct st_handle, child_link, &h->children)
+			lapsed_note(st, handle);
 }
 
 void
@@ -113,20 +111,18 @@ ap_handle_lapse(struct state *st, struct st_handle *h)
 int
 apply_orphans_close(struct ap *a)
 {
-	struct list *pos, *tmp;
 	struct list due;
 	uint64_t nr = 0;
 
 	/* Collect the orphans first, because closing a pool handle also removes its container
 	 * handles from the list. */
 	list_init(&due);
-	list_for_each_safe (pos, tmp, &a->st->orphans) {
-		if (list_entry(pos, struct st_handle, orphan_link)->orphan_seq >
-		    orphans_close_args_get(a->cmd).orphan_seq)
+	list_for_each_entry_safe (handle, struct st_handle, orphan_link, &a->st->orphans) {
+		if (handle->orphan_seq > orphans_close_args_get(a->cmd).orphan_seq)
 			continue;
-		orphan_note(a->st, list_entry(pos, struct st_handle, orphan_link));
-		list_del(pos);
-		list_push_back(&due, pos);
+		orphan_note(a->st, handle);
+		list_del(&handle->orphan_link);
+		list_push_back(&due, &handle->orphan_link);
 		nr++;
 	}
 	while (!list_empty(&due))

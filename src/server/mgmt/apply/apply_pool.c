@@ -125,15 +125,9 @@ apply_pool_ready(struct ap *a)
 static void
 tombs_of_pool_free(struct state *st, const uuid_t uuid)
 {
-	struct list *pos;
-	struct list *tmp;
-
-	list_for_each_safe (pos, tmp, &st->tombs) {
-		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry_safe (tomb, struct st_tomb, link, &st->tombs)
 		if (uuid_compare(tomb->pool, uuid) == 0)
 			state_tomb_free(st, tomb);
-	}
 }
 
 /* From here on nobody can open it; the ranks in pending still have to give its space back. */
@@ -236,11 +230,9 @@ ap_handle_take_cred(struct st_handle *h, const Mgmt__Credential *cred)
 static void
 handle_features_set(struct st_handle *h, uint64_t features)
 {
-	struct list *pos;
-
 	h->features = features;
-	list_for_each (pos, &h->children)
-		list_entry(pos, struct st_handle, child_link)->features = features;
+	list_for_each_entry (handle, struct st_handle, child_link, &h->children)
+		handle->features = features;
 }
 
 int
@@ -248,7 +240,6 @@ apply_pool_connect(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
 	struct st_handle *h;
-	struct list *pos;
 	uuid_t uuid;
 
 	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
@@ -272,10 +263,9 @@ apply_pool_connect(struct ap *a)
 		return -DER_NO_HDL;
 	if ((req->flags & DAOS_PC_EX) != 0 && pool->handle_nr > 0)
 		return -DER_BUSY;
-	list_for_each (pos, &pool->handles) {
-		if ((list_entry(pos, struct st_handle, link)->flags & DAOS_PC_EX) != 0)
+	list_for_each_entry (handle, struct st_handle, link, &pool->handles)
+		if ((handle->flags & DAOS_PC_EX) != 0)
 			return -DER_BUSY;
-	}
 	if (a->cmd->revoke)
 		pool->revoked_at = ++a->st->sys_version;
 	h = must(state_handle_new(uuid));
@@ -336,14 +326,9 @@ ap_handle_recheck(struct state *st, struct st_handle *h)
 void
 ap_handles_recheck(struct state *st, struct list *handles, const ProtobufCBinaryData *except)
 {
-	struct list *pos, *tmp;
-
-	list_for_each_safe (pos, tmp, handles) {
-		struct st_handle *h = list_entry(pos, struct st_handle, link);
-
+	list_for_each_entry_safe (h, struct st_handle, link, handles)
 		if (except->len != sizeof(uuid_t) || uuid_compare(except->data, h->uuid) != 0)
 			ap_handle_recheck(st, h);
-	}
 }
 
 static bool
@@ -366,16 +351,12 @@ int
 apply_pool_evict(struct ap *a)
 {
 	struct st_pool *pool = pool_of(a);
-	struct list *pos;
-	struct list *tmp;
 	uint64_t nr = 0;
 
 	if (pool == NULL || pool->state == POOL_ST_DESTROYING)
 		return -DER_NONEXIST;
 	REQ(Mgmt__PoolEvictReq, mgmt__pool_evict_req);
-	list_for_each_safe (pos, tmp, &pool->handles) {
-		struct st_handle *h = list_entry(pos, struct st_handle, link);
-
+	list_for_each_entry_safe (h, struct st_handle, link, &pool->handles) {
 		if (evict_matches(h, req)) {
 			ap_handle_evict(a->st, h);
 			nr++;

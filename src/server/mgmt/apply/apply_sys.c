@@ -198,13 +198,8 @@ rank_is_needed(const struct state *st, const struct st_rank *rank)
 static void
 forget_pending(struct state *st)
 {
-	struct list *pos;
-
-	list_for_each (pos, &st->tombs) {
-		struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry (tomb, struct st_tomb, link, &st->tombs)
 		state_drop_removed(st, tomb->pending, &tomb->pending_nr);
-	}
 	for (uint32_t i = st->pools.nr; i-- > 0;) {
 		struct st_pool *pool = st->pools.v[i];
 

@@ -133,10 +133,8 @@ state_convert(struct state *st)
 static void
 lapses_forget(struct list *handles)
 {
-	struct list *pos;
-
-	list_for_each (pos, handles)
-		list_entry(pos, struct st_handle, link)->lapsed = false;
+	list_for_each_entry (handle, struct st_handle, link, handles)
+		handle->lapsed = false;
 }
 
 /* Remove what the present rules have recorded, and the old ones did not. */

@@ -188,12 +188,9 @@ static uint32_t
 client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token,
 	       const struct st_node **ret_node)
 {
-	const struct list *pos;
-
 	if (token_is_session(token))
 		return ms_session_silence(mgmt, state_cont_session(mgmt->st, cont, token));
-	list_for_each (pos, &cont->handles) {
-		const struct st_handle *h = list_entry(pos, struct st_handle, link);
+	list_for_each_entry (h, const struct st_handle, link, &cont->handles) {
 		const uint64_t plain = client_token(h->uuid, NULL);
 		const uint64_t number = (plain ^ token) >> TOKEN_HOLD_SHIFT;
 		const uint64_t of_node = token ^ number << TOKEN_HOLD_SHIFT;

@@ -89,12 +89,9 @@ uint32_t
 ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont)
 {
 	const uint64_t now_ns = xs_now_fresh_ns(mgmt->xs);
-	const struct list *pos;
 	uint64_t age_ms = 0;
 
-	list_for_each (pos, &cont->sessions) {
-		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
-
+	list_for_each_entry (h, const struct st_handle, link, &cont->sessions) {
 		if (!session_is_of_opens(session_of_uuid(h->uuid)) ||
 		    (h->idle && !h->report.storing))
 			continue;
@@ -334,13 +331,12 @@ const struct st_handle *
 ms_holder_overdue(struct mgmt *mgmt, const struct st_cont *cont)
 {
 	const uint64_t failure_ms = age_ms_of(mgmt, cont->pool->unsettled_ms);
-	const struct list *pos;
 
 	if (!ms_holders_are_awaited(mgmt, cont->pool))
 		return NULL;
-	list_for_each (pos, &cont->sessions)
-		if (is_overdue(mgmt, list_entry(pos, const struct st_handle, link), failure_ms))
-			return list_entry(pos, const struct st_handle, link);
+	list_for_each_entry (handle, const struct st_handle, link, &cont->sessions)
+		if (is_overdue(mgmt, handle, failure_ms))
+			return handle;
 	return NULL;
 }
 
@@ -365,15 +361,13 @@ ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_m
 	const uint64_t failure_ms = age_ms_of(mgmt, cont->pool->unsettled_ms);
 	const bool is_timed = age_ms < SESSION_SILENT_MS && failure_ms <= DELEG_SETTLED_MS;
 	const bool are_awaited = ms_holders_are_awaited(mgmt, cont->pool);
-	const struct list *pos;
 	uint64_t kinds = 0;
 	Ms__Cmd now;
 
 	ms_cmd_start(mgmt, &now, 0);
 	if (!is_timed && !are_awaited)
 		return 0;
-	list_for_each (pos, &cont->sessions) {
-		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
+	list_for_each_entry (h, const struct st_handle, link, &cont->sessions) {
 		bool old = h->opened_ms > now.now_ms ||
 			   now.now_ms - h->opened_ms + DELEG_TRANSIT_MS >= age_ms;
 

@@ -52,15 +52,10 @@ svc_cont_rollback(struct mgmt *mgmt, struct ms_req *req)
 static const struct st_handle *
 victim_find(const struct st_handle *h)
 {
-	const struct list *pos;
-
-	list_for_each (pos, &h->cont->handles) {
-		const struct st_handle *other = list_entry(pos, const struct st_handle, link);
-
+	list_for_each_entry (other, const struct st_handle, link, &h->cont->handles)
 		if (other != h && (other->flags & COO_SNAPSHOTS) == 0 &&
 		    (other->features & FEAT_LEVEL_10) != 0)
 			return other;
-	}
 	return NULL;
 }
 

@@ -280,10 +280,8 @@ batch_run(struct mgmt *mgmt, struct batch *b, uint64_t kinds, uint64_t until_ns)
 static bool
 is_spreading(const struct mgmt *mgmt, const uuid_t cont)
 {
-	const struct list *pos;
-
-	list_for_each (pos, &mgmt->fences_spreading)
-		if (uuid_compare(list_entry(pos, const struct batch, link)->cont, cont) == 0)
+	list_for_each_entry (batch, const struct batch, link, &mgmt->fences_spreading)
+		if (uuid_compare(batch->cont, cont) == 0)
 			return true;
 	return false;
 }
@@ -374,15 +372,12 @@ claims_survey(struct mgmt *mgmt, struct st_cont *cont, const Delegs__SessionsReq
 	const uint32_t map_ver = msg->claim_version;
 	enum claims claims = CLAIMS_DONE;
 	bool at_all_ranks = true;
-	const struct list *pos;
 
 	if (cont == NULL || cont->claimed_ver >= map_ver)
 		return CLAIMS_DONE;
 	if (map_ver > cont->pool->map_version)
 		return CLAIMS_AWAITED;
-	list_for_each (pos, &cont->sessions) {
-		const struct st_handle *h = list_entry(pos, const struct st_handle, link);
-
+	list_for_each_entry (h, const struct st_handle, link, &cont->sessions) {
 		if ((session_of_uuid(h->uuid) & SESSION_MAY_DELAY) == 0)
 			continue;
 		at_all_ranks &= ms_holder_has_claimed(mgmt, h, map_ver, MGMT_RANK_NONE);

@@ -129,10 +129,7 @@ has_called(const struct mgmt *mgmt, const uuid_t uuid)
 static void
 running_clients_add(const struct mgmt *mgmt, struct names *n, const struct list *handles)
 {
-	const struct list *pos;
-
-	list_for_each (pos, handles) {
-		const struct st_handle *h = list_entry(pos, struct st_handle, link);
+	list_for_each_entry (h, const struct st_handle, link, handles) {
 		bool runs = h->orphan_seq == 0 && has_called(mgmt, h->uuid);
 
 		for (uint32_t i = 0; i < h->nodes.nr; i++)

@@ -179,7 +179,6 @@ int co_fn
 svc_history_list(struct mgmt *mgmt, struct ms_req *req)
 {
 	History__ListRep *rep = ms_new(req, History__ListRep, history__list_rep__init);
-	struct list *pos;
 
 	_Static_assert(2 * HISTORY_BYTES <= RPC_REPLY_MAX, "the history fits into one reply");
 	if (rep == NULL)
@@ -187,12 +186,9 @@ svc_history_list(struct mgmt *mgmt, struct ms_req *req)
 	rep->entries = arena_alloc(&req->arena, mgmt->st->history.nr * sizeof(*rep->entries));
 	if (rep->entries == NULL)
 		return -DER_NOMEM;
-	list_for_each (pos, &mgmt->st->history.changes) {
-		struct st_change *c = list_entry(pos, struct st_change, link);
-
+	list_for_each_entry (c, struct st_change, link, &mgmt->st->history.changes)
 		rep->entries[rep->n_entries++] =
 		    (ProtobufCBinaryData){.data = c->packed, .len = c->len};
-	}
 	req->reply = &rep->base;
 	return 0;
 }

@@ -23,11 +23,8 @@ batches_add(struct arena *a, struct st_pool *pool, const struct job_subject *sub
 {
 	uint32_t most = pool->handle_nr < BATCH_NR ? pool->handle_nr : BATCH_NR;
 	struct batch *b = NULL;
-	struct list *pos;
 
-	list_for_each (pos, &pool->handles) {
-		const struct st_handle *h = list_entry(pos, struct st_handle, link);
-
+	list_for_each_entry (h, const struct st_handle, link, &pool->handles) {
 		if (!ms_subject_has(subject, h))
 			continue;
 		if (b == NULL || b->nr == most) {

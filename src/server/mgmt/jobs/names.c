@@ -58,17 +58,12 @@ typedef bool (*name_fn)(const char *user, const char *job, void *arg);
 static void
 handles_walk(struct mgmt *mgmt, name_fn fn, void *arg)
 {
-	struct list *pos;
-
 	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
 		struct st_pool *pool = mgmt->st->pools.v[p];
 
-		list_for_each (pos, &pool->handles) {
-			const struct st_handle *h = list_entry(pos, struct st_handle, link);
-
+		list_for_each_entry (h, const struct st_handle, link, &pool->handles)
 			if (!fn(h->user ?: "", h->job ?: "", arg))
 				return;
-		}
 	}
 }
 

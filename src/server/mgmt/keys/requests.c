@@ -7,6 +7,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/keys/keys.h"
@@ -98,15 +99,12 @@ page_fill(const struct state *st, struct ms_req *req, uint32_t after, Mgmt__Keys
 static uint32_t
 handles_count(const struct state *st, uint32_t serial)
 {
-	const struct list *pos;
 	uint32_t nr = 0;
 
 	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		list_for_each (pos, &((const struct st_pool *)st->pools.v[i])->handles) {
-			const struct st_handle *h = list_entry(pos, const struct st_handle, link);
-
+		list_for_each_entry (h, const struct st_handle, link,
+				     &((const struct st_pool *)st->pools.v[i])->handles)
 			nr += state_handle_has_key(h, serial);
-		}
 	}
 	return nr;
 }

@@ -44,10 +44,8 @@ long_call_send(struct mgmt *mgmt, struct rpc_peer *peer, struct rpc_call *call)
 void
 ms_long_calls_cancel(struct mgmt *mgmt)
 {
-	struct list *pos;
-
-	list_for_each (pos, &mgmt->long_calls)
-		rpc_call_cancel(list_entry(pos, struct long_call, link)->call);
+	list_for_each_entry (call, struct long_call, link, &mgmt->long_calls)
+		rpc_call_cancel(call->call);
 }
 
 static int co_fn

@@ -257,14 +257,9 @@ finish_create(struct mgmt *mgmt, const uuid_t uuid)
 static struct pool_op *
 op_find(const struct mgmt *mgmt, const uuid_t uuid)
 {
-	struct list *pos;
-
-	list_for_each (pos, &mgmt->ops) {
-		struct pool_op *op = list_entry(pos, struct pool_op, link);
-
+	list_for_each_entry (op, struct pool_op, link, &mgmt->ops)
 		if (uuid_compare(op->pool, uuid) == 0)
 			return op;
-	}
 	return NULL;
 }
 
@@ -376,7 +371,6 @@ ms_cont_reap(struct mgmt *mgmt, const uuid_t pool_in, const uuid_t cont_in)
 	uint32_t *gone = NULL;
 	const struct st_tomb *tomb = NULL;
 	struct ms_answer *answers;
-	struct list *pos;
 	uuid_t pool;
 	uuid_t cont;
 	Ms__Cmd cmd;
@@ -385,12 +379,9 @@ ms_cont_reap(struct mgmt *mgmt, const uuid_t pool_in, const uuid_t cont_in)
 
 	uuid_copy(pool, pool_in);
 	uuid_copy(cont, cont_in);
-	list_for_each (pos, &mgmt->st->tombs) {
-		const struct st_tomb *t = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry (t, const struct st_tomb, link, &mgmt->st->tombs)
 		if (uuid_compare(t->cont, cont) == 0)
 			tomb = t;
-	}
 	if (tomb == NULL || tomb->pending_nr == 0)
 		return 0;
 	answers = mem_calloc(tomb->pending_nr, sizeof(*answers));
@@ -461,16 +452,13 @@ reap_conts(struct mgmt *mgmt)
 	struct pair *todo = mem_calloc(REAP_TOMBS_MAX, sizeof(*todo));
 	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
 	bool forget = false;
-	struct list *pos;
 	uint32_t nr = 0;
 	uint32_t i;
 	Ms__Cmd cmd;
 
 	if (todo == NULL)
 		return;
-	list_for_each (pos, &mgmt->st->tombs) {
-		const struct st_tomb *t = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry (t, const struct st_tomb, link, &mgmt->st->tombs) {
 		if (t->pending_nr == 0 && t->died_ms + MS_TOMB_LIFE_MS < now_ms)
 			forget = true;
 		if (nr < REAP_TOMBS_MAX && pending_alive(mgmt, t->pending, t->pending_nr)) {

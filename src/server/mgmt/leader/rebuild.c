@@ -104,14 +104,9 @@ struct poll {
 static struct driver *
 driver_find(struct mgmt *mgmt, const uuid_t pool)
 {
-	struct list *l;
-
-	list_for_each (l, &mgmt->drivers) {
-		struct driver *d = list_entry(l, struct driver, link);
-
+	list_for_each_entry (d, struct driver, link, &mgmt->drivers)
 		if (uuid_compare(d->pool, pool) == 0)
 			return d;
-	}
 	return NULL;
 }
 

@@ -56,11 +56,8 @@ bool
 ms_snap_blocks(struct mgmt *mgmt, uint32_t rank, bool joining)
 {
 	bool blocks = false;
-	struct list *l;
 
-	list_for_each (l, &mgmt->snap_ops) {
-		struct snap_op *op = list_entry(l, struct snap_op, link);
-
+	list_for_each_entry (op, struct snap_op, link, &mgmt->snap_ops) {
 		for (uint32_t i = 0; i < op->rank_nr; i++) {
 			if (op->ranks[i] != rank)
 				continue;
@@ -77,10 +74,8 @@ ms_snap_blocks(struct mgmt *mgmt, uint32_t rank, bool joining)
 bool
 ms_snap_is_being_taken(const struct mgmt *mgmt, const uuid_t cont)
 {
-	const struct list *l;
-
-	list_for_each (l, &mgmt->snap_ops)
-		if (uuid_compare(list_entry(l, const struct snap_op, link)->cont, cont) == 0)
+	list_for_each_entry (op, const struct snap_op, link, &mgmt->snap_ops)
+		if (uuid_compare(op->cont, cont) == 0)
 			return true;
 	return false;
 }
@@ -210,10 +205,8 @@ attempt(struct mgmt *mgmt, struct snap_op *op, uint64_t *ret_epoch)
 static bool
 any_attempting(struct mgmt *mgmt)
 {
-	struct list *l;
-
-	list_for_each (l, &mgmt->snap_ops)
-		if (list_entry(l, struct snap_op, link)->attempting)
+	list_for_each_entry (op, struct snap_op, link, &mgmt->snap_ops)
+		if (op->attempting)
 			return true;
 	return false;
 }

@@ -125,11 +125,7 @@ account_free(struct ledger *l, struct account *a)
 void
 ledger_settle_begin(struct ledger *l)
 {
-	struct list *pos;
-
-	list_for_each (pos, &l->spending) {
-		struct account *a = list_entry(pos, struct account, spending);
-
+	list_for_each_entry (a, struct account, spending, &l->spending) {
 		for (int u = 0; u < QUOTA_UNIT_NR; u++) {
 			a->settling[u] += a->spent[u];
 			a->spent[u] = 0;
@@ -140,11 +136,7 @@ ledger_settle_begin(struct ledger *l)
 void
 ledger_settle_end(struct ledger *l)
 {
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &l->spending) {
-		struct account *a = list_entry(pos, struct account, spending);
-
+	list_for_each_entry_safe (a, struct account, spending, &l->spending) {
 		a->cap[QUOTA_BYTES] += a->settling[QUOTA_BYTES];
 		a->cap[QUOTA_FILES] += a->settling[QUOTA_FILES] * ENTRY_UNIT;
 		account_update(a);
@@ -254,17 +246,13 @@ owner_clear(struct hnode *n, void *arg)
 static int
 pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 {
-	struct list *pos;
 	int rc = 0;
 
 	p->ready_round = l->round + 1; /* so far nobody was charged under these limits */
 	htable_walk(&p->owners, owner_clear, NULL);
-	list_for_each (pos, &p->accounts) {
-		struct account *a = list_entry(pos, struct account, link);
-
+	list_for_each_entry (a, struct account, link, &p->accounts)
 		if (account_link(a, state_cont(pool, a->node.key.cont)) != 0)
 			rc = -DER_NOMEM;
-	}
 	if (rc == 0)
 		p->limits_version = pool->limits.version;
 	return rc;
@@ -485,7 +473,6 @@ static int
 pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 {
 	uint32_t *ranks = mem_calloc(pool->rank_nr + 1, sizeof(*ranks)), nr;
-	struct list *pos;
 
 	if (ranks == NULL)
 		return -DER_NOMEM;
@@ -493,8 +480,7 @@ pool_drop_ranks(struct ledger *l, struct ledger_pool *p, const struct st_pool *p
 	for (struct ledger_rank *r = l->ranks; r < l->ranks + l->rank_nr; r++) {
 		if (u32s_has(ranks, nr, r->rank))
 			continue;
-		list_for_each (pos, &p->accounts) {
-			struct account *a = list_entry(pos, struct account, link);
+		list_for_each_entry (a, struct account, link, &p->accounts) {
 			uint32_t at = share_pos(a, r->rank);
 
 			if (at == a->share_nr || a->shares[at].rank != r->rank)
@@ -566,14 +552,11 @@ static void
 cap_begin(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, uint64_t now_ns)
 {
 	bool moved = p->layout_version != pool->move.layout_ver;
-	struct list *pos;
 
 	p->layout_version = pool->move.layout_ver;
 	if (pool->limits.version == 0 || (!p->capped && lacks_rank(l, p, pool)))
 		return;
-	list_for_each (pos, &p->accounts) {
-		struct account *a = list_entry(pos, struct account, link);
-
+	list_for_each_entry (a, struct account, link, &p->accounts) {
 		for (int u = 0; u < QUOTA_UNIT_NR; u++) {
 			if (!a->capped[u])
 				a->cap[u] = a->own.used[u];
@@ -605,7 +588,6 @@ is_partly_rebuilt(const struct st_pool *pool)
 static void
 cap_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, uint64_t now_ns)
 {
-	struct list *pos, *next;
 	bool unsure = p->unsure_until_ns > now_ns;
 
 	if (unsure && pool->move.phase == MOVE_PURGE)
@@ -624,9 +606,7 @@ cap_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, 
 	if (p->capped && (p->unsure_until_ns == 0 || unsure))
 		return;
 	p->unsure_until_ns = 0;
-	list_for_each_safe (pos, next, &p->accounts) {
-		struct account *a = list_entry(pos, struct account, link);
-
+	list_for_each_entry_safe (a, struct account, link, &p->accounts) {
 		for (int u = 0; u < QUOTA_UNIT_NR; u++)
 			a->capped[u] &= p->capped;
 		account_update(a);
@@ -660,14 +640,9 @@ owner_free(struct hnode *n, void *arg)
 static int
 pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool, uint64_t now_ns)
 {
-	struct list *pos, *next;
-
-	list_for_each_safe (pos, next, &p->accounts) {
-		struct account *a = list_entry(pos, struct account, link);
-
+	list_for_each_entry_safe (a, struct account, link, &p->accounts)
 		if (pool == NULL || state_cont(pool, a->node.key.cont) == NULL)
 			account_free(l, a);
-	}
 	if (pool == NULL) {
 		htable_walk(&p->owners, owner_free, &p->owners);
 		htable_fini(&p->owners);

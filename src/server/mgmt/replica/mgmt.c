@@ -651,10 +651,8 @@ mgmt_stop(struct mgmt *mgmt)
 	while (mgmt->busy_nr > 0)
 		co_waitq_wait(&mgmt->idle_wq, 0);
 	rdb_close(mgmt->rdb);
-	while ((op = list_first(&mgmt->ops, struct pool_op, link)) != NULL) {
-		list_del(&op->link);
+	while ((op = list_pop_front(&mgmt->ops, struct pool_op, link)) != NULL)
 		free(op);
-	}
 	mgmt_free(mgmt);
 }
 

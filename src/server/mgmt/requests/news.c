@@ -124,10 +124,8 @@ add_tombs(struct page *p)
 {
 	const struct state *st = p->mgmt->st;
 	struct news *news = p->news;
-	const struct list *pos;
 
-	list_for_each (pos, &st->tombs) {
-		const struct st_tomb *tomb = list_entry(pos, const struct st_tomb, link);
+	list_for_each_entry (tomb, const struct st_tomb, link, &st->tombs) {
 		const struct st_pool *pool;
 		uint8_t *pair;
 

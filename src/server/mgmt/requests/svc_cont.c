@@ -238,18 +238,14 @@ destroyed_tell(struct mgmt *mgmt, const uuid_t pool, const uuid_t cont)
 {
 	uint64_t since_ns = xs_now_fresh_ns(mgmt->xs);
 	const struct st_pool *record = state_pool(mgmt->st, pool);
-	struct list *pos;
 
 	if (record != NULL && state_cont(record, cont) != NULL) /* it is kept */
 		return ms_revoke(mgmt, pool, cont);
 	ms_cont_reap(mgmt, pool, cont);
-	list_for_each (pos, &mgmt->st->tombs) {
-		const struct st_tomb *tomb = list_entry(pos, struct st_tomb, link);
-
+	list_for_each_entry (tomb, const struct st_tomb, link, &mgmt->st->tombs)
 		if (uuid_compare(tomb->cont, cont) == 0 && uuid_compare(tomb->pool, pool) == 0)
 			return ms_leases_await_expiry(mgmt, tomb->pending, tomb->pending_nr,
 						      since_ns);
-	}
 	return 0;
 }
 

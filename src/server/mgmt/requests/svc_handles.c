@@ -43,7 +43,6 @@ svc_cont_handles(struct mgmt *mgmt, struct ms_req *req)
 	Quota__HandlesRep *rep = ms_new(req, Quota__HandlesRep, quota__handles_rep__init);
 	uint64_t now_ms = env_real_ns(xs_env(mgmt->xs)) / 1000000;
 	const struct st_cont *cont;
-	const struct list *pos;
 	Quota__Handle *msgs;
 
 	if (ph == NULL || ph->cont != NULL)
@@ -60,8 +59,8 @@ svc_cont_handles(struct mgmt *mgmt, struct ms_req *req)
 	rep->handles = arena_alloc(&req->arena, cont->handle_nr * sizeof(Quota__Handle *));
 	if (rep->handles == NULL)
 		return -DER_NOMEM;
-	list_for_each (pos, &cont->handles) {
-		handle_msg(list_entry(pos, const struct st_handle, link), now_ms, msgs);
+	list_for_each_entry (handle, const struct st_handle, link, &cont->handles) {
+		handle_msg(handle, now_ms, msgs);
 		rep->handles[rep->handle_nr++] = msgs++;
 	}
 	qsort(rep->handles, rep->handle_nr, sizeof(Quota__Handle *), older_first);

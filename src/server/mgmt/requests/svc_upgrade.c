@@ -172,14 +172,9 @@ ranks_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 static void
 old_clients_add(struct names *n, const struct list *handles)
 {
-	const struct list *pos;
-
-	list_for_each (pos, handles) {
-		const struct st_handle *h = list_entry(pos, struct st_handle, link);
-
+	list_for_each_entry (h, const struct st_handle, link, handles)
 		if ((features_of(FEATURE_OF_CLIENTS) & ~h->features) != 0)
 			names_add_client(n, h);
-	}
 }
 
 static bool

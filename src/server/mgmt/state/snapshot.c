@@ -318,10 +318,8 @@ put_handle(struct codec_wr *wr, const struct st_handle *h)
 static void
 put_handles(struct codec_wr *wr, const struct list *handles)
 {
-	struct list *pos;
-
-	list_for_each (pos, handles)
-		put_handle(wr, list_entry(pos, struct st_handle, link));
+	list_for_each_entry (handle, struct st_handle, link, handles)
+		put_handle(wr, handle);
 }
 
 static void
@@ -344,16 +342,13 @@ put_session(struct codec_wr *wr, const struct st_session *s)
 	Ms__SnapSession m = MS__SNAP_SESSION__INIT;
 	Ms__SnapResult *r = mem_calloc(s->result_nr + 1, sizeof(*r));
 	Ms__SnapResult **rp = mem_calloc(s->result_nr + 1, sizeof(*rp));
-	struct list *pos;
 	size_t n = 0;
 
 	if (r == NULL || rp == NULL) {
 		wr->err = -DER_NOMEM;
 		goto out;
 	}
-	list_for_each (pos, &s->results) {
-		const struct st_result *res = list_entry(pos, struct st_result, link);
-
+	list_for_each_entry (res, const struct st_result, link, &s->results) {
 		ms__snap_result__init(&r[n]);
 		r[n].seq = res->seq;
 		r[n].rc = res->rc;
@@ -391,7 +386,6 @@ int
 state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 {
 	struct codec_wr wr, scratch;
-	struct list *pos;
 	uint32_t i;
 	uint32_t k;
 	int rc;
@@ -416,19 +410,17 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 			put_handles(&wr, &cont->sessions);
 		}
 	}
-	list_for_each (pos, &st->tombs)
-		put_tomb(&wr, list_entry(pos, struct st_tomb, link));
-	list_for_each (pos, &st->session_lru)
-		put_session(&wr, list_entry(pos, struct st_session, link));
+	list_for_each_entry (tomb, struct st_tomb, link, &st->tombs)
+		put_tomb(&wr, tomb);
+	list_for_each_entry (session, struct st_session, link, &st->session_lru)
+		put_session(&wr, session);
 	put_ended(&wr, st);
 	for (i = 0; i < st->keys.nr; i++) {
 		Mgmt__Key m = state_key_msg(st->keys.v[i]);
 
 		put(&wr, SNAP_KEY, &m.base);
 	}
-	list_for_each (pos, &st->history.changes) {
-		const struct st_change *change = list_entry(pos, struct st_change, link);
-
+	list_for_each_entry (change, const struct st_change, link, &st->history.changes) {
 		codec_wr_u8(&wr, SNAP_CHANGE);
 		codec_wr_blob(&wr, change->packed, change->len);
 	}

@@ -756,12 +756,11 @@ state_result_known(const struct state *st, const Mgmt__CmdId *id)
 {
 	const struct st_session *s =
 	    id != NULL && id->client.len == 16 ? state_session(st, id->client.data) : NULL;
-	const struct list *pos;
 
 	if (s == NULL)
 		return false;
-	list_for_each (pos, &s->results)
-		if (list_entry(pos, const struct st_result, link)->seq == id->seq)
+	list_for_each_entry (result, const struct st_result, link, &s->results)
+		if (result->seq == id->seq)
 			return true;
 	return false;
 }

@@ -36,17 +36,13 @@ static uint64_t
 below_flights(const struct vos_cont *cont, uint64_t below)
 {
 	uint64_t oldest = vos_dtx_oldest(cont);
-	const struct list *l;
 
 	if (oldest <= below)
 		below = oldest - 1;
 
-	list_for_each (l, &cont->flights) {
-		const struct vos_flight *flight = list_entry(l, struct vos_flight, link);
-
+	list_for_each_entry (flight, const struct vos_flight, link, &cont->flights)
 		if (flight->epoch <= below)
 			below = flight->epoch - 1;
-	}
 	return below;
 }
 

@@ -120,12 +120,9 @@ same_scope(const struct vos_reclaim_job *a, const struct vos_reclaim_job *b)
 static void
 job_defer(struct vos_pool *pool, struct vos_reclaim_job *job)
 {
-	struct list *pos;
 	uint32_t nr = 0;
 
-	list_for_each (pos, &pool->reclaim_long) {
-		struct vos_reclaim_job *other = list_entry(pos, struct vos_reclaim_job, link);
-
+	list_for_each_entry (other, struct vos_reclaim_job, link, &pool->reclaim_long) {
 		if (same_scope(job, other)) {
 			other->again = true;
 			job_destroy(pool, job);

@@ -468,16 +468,12 @@ uint64_t
 vos_dtx_oldest(const struct vos_cont *cont)
 {
 	uint64_t oldest = UINT64_MAX;
-	const struct list *l;
 
 	if (cont->intents == NULL)
 		return oldest;
-	list_for_each (l, &cont->intents->all) {
-		const struct vos_intent *in = list_entry(l, struct vos_intent, link);
-
+	list_for_each_entry (in, const struct vos_intent, link, &cont->intents->all)
 		if (in->ref.epoch < oldest)
 			oldest = in->ref.epoch;
-	}
 	return oldest;
 }
 
@@ -553,13 +549,12 @@ vos_intents_overlap(const struct vos_cont *cont, const struct vos_scope *scope, 
 {
 	const struct vos_intents *all = cont->intents;
 	const struct vos_touch_link *n;
-	const struct list *l;
 
 	if (all == NULL)
 		return;
 	if (scope->oid == NULL) {
-		list_for_each (l, &all->all)
-			if (!fn(&list_entry(l, struct vos_intent, link)->touch[0], arg))
+		list_for_each_entry (intent, struct vos_intent, link, &all->all)
+			if (!fn(&intent->touch[0], arg))
 				return;
 		return;
 	}

@@ -118,12 +118,11 @@ vos_pool_set_folded(struct vos_pool *pool, uint32_t layout_ver, uint64_t epoch)
 				   .fn = vos_folded_write,
 				   .arg = &df};
 	uint64_t was = vos_pool_folded(pool, layout_ver);
-	struct list *pos;
 
 	if (!vos_is_indexed(pool) || was >= pool->max_epoch)
 		return 0;
-	list_for_each (pos, &pool->conts) {
-		uint64_t oldest = vos_dtx_oldest(list_entry(pos, struct vos_cont, link));
+	list_for_each_entry (cont, struct vos_cont, link, &pool->conts) {
+		uint64_t oldest = vos_dtx_oldest(cont);
 
 		epoch = oldest <= epoch ? oldest - 1 : epoch;
 	}

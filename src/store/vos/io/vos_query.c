@@ -316,17 +316,12 @@ query_check(struct query *s)
 void
 vos_query_disturb(struct vos_cont *cont, const struct vos_oid *oid)
 {
-	struct list *l;
-
 	if (vos_anew_of(cont, oid))
 		cont->anew.changes++;
-	list_for_each (l, &cont->queries) {
-		struct query *s = list_entry(l, struct query, link);
-
+	list_for_each_entry (s, struct query, link, &cont->queries)
 		if (oid->id.lo == s->q->oid.id.lo && oid->id.hi == s->q->oid.id.hi &&
 		    oid->shard == s->q->oid.shard)
 			s->disturbed = true;
-	}
 }
 
 int co_fn
