@@ -9,7 +9,6 @@
 #define BASE_CODEC_H
 
 #include <endian.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #define BASE_DURATION_H
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

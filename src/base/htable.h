@@ -10,7 +10,6 @@
 #ifndef BASE_HTABLE_H
 #define BASE_HTABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,8 +10,6 @@
 #ifndef BASE_INVARIANT_H
 #define BASE_INVARIANT_H
 
-#include <stdbool.h>
-
 /* Each shared library has its own copy. Set it only before there are threads. */
 extern bool invariants_enabled __attribute__((visibility("hidden")));
 

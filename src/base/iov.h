@@ -2,7 +2,6 @@
 #ifndef BASE_IOV_H
 #define BASE_IOV_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>

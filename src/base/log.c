@@ -6,7 +6,6 @@
  * facilities is looked through for messages that pass it. A line is written by one write(), so
  * lines of several threads and processes do not mix.
  */
-#include <ctype.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>

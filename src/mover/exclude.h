@@ -2,7 +2,6 @@
 #ifndef MOVER_EXCLUDE_H
 #define MOVER_EXCLUDE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* With this before it, a path is a pattern that stands for a mount point. It precedes all others. A

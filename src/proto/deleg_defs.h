@@ -2,7 +2,6 @@
 #ifndef PROTO_DELEG_DEFS_H
 #define PROTO_DELEG_DEFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_types.h>

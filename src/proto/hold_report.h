@@ -12,7 +12,6 @@
 #ifndef PROTO_HOLD_REPORT_H
 #define PROTO_HOLD_REPORT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <uuid/uuid.h>
 

@@ -2,8 +2,6 @@
 #ifndef PROTO_MS_LIMITS_H
 #define PROTO_MS_LIMITS_H
 
-#include <stdbool.h>
-
 enum {
 	MS_POOL_MAX = 16384,      /* their list fits into one reply */
 	MS_RECORDS_MAX_MIB = 256, /* beyond it the service answers -DER_QUOTA_LIMIT */

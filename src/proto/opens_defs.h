@@ -5,7 +5,6 @@
 #ifndef PROTO_OPENS_DEFS_H
 #define PROTO_OPENS_DEFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/deleg_defs.h"

@@ -2,7 +2,6 @@
 #ifndef PROTO_QUOTA_DEFS_H
 #define PROTO_QUOTA_DEFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/mgmt_defs.h"

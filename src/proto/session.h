@@ -11,7 +11,6 @@
 #define PROTO_SESSION_H
 
 #include <endian.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <uuid/uuid.h>

@@ -2,7 +2,6 @@
 #ifndef PROTO_SNAP_SCHEDULE_H
 #define PROTO_SNAP_SCHEDULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_prop.h>

@@ -10,7 +10,6 @@
 #ifndef RUNTIME_CO_H
 #define RUNTIME_CO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

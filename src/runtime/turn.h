@@ -2,8 +2,6 @@
 #ifndef RUNTIME_TURN_H
 #define RUNTIME_TURN_H
 
-#include <stdbool.h>
-
 /* End this turn of the event loop when the calling coroutine next waits. Its messages then leave,
  * and the loop looks for events, before the other ready coroutines run. */
 void turn_end_soon(void);

@@ -44,7 +44,6 @@
 #include "base/os/compat.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "runtime/fair.h"
 #include "runtime/fork_gen.h"
 #include "runtime/turn.h"

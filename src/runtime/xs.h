@@ -15,7 +15,6 @@
 #ifndef RUNTIME_XS_H
 #define RUNTIME_XS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -32,6 +32,7 @@
 #include "runtime/co.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/vos/vos_internal.h"
 #include "store/vos/model/vos_model.h"
 #include "tests/crash/fixed_keyring.h"

@@ -21,6 +21,7 @@
 
 #include "base/log.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/vos/vos_internal.h"
 #include "store/vos/model/vos_model.h"
 

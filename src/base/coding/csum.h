@@ -16,7 +16,6 @@
 #ifndef BASE_CSUM_H
 #define BASE_CSUM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>

@@ -6,7 +6,6 @@
 #ifndef BASE_DIR_HEADER_H
 #define BASE_DIR_HEADER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_obj.h>

@@ -10,8 +10,6 @@
 #ifndef BASE_OID_RANGE_H
 #define BASE_OID_RANGE_H
 
-#include <stdbool.h>
-
 #include "base/ids/usage.h"
 
 enum { OID_RECOVERY_SHIFT = 40, OID_SERIAL_LEAP_SHIFT = 24 };

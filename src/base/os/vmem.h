@@ -8,7 +8,6 @@
 #ifndef VMEM_H
 #define VMEM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/uio.h>
 

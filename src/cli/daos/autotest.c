@@ -3,7 +3,6 @@
  * layouts, values of several sizes written, read back and compared, removed. A table of numbered
  * steps; a step that fails jumps to the teardown of what was set up before it.
  */
-#include <math.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,6 @@
 #include <uuid/uuid.h>
 
 #include <gurt/common.h>
-#include <daos_mgmt.h>
 
 #include "cli/daos/cont_destroy.h"
 #include "cli/daos/daos_cmd.h"

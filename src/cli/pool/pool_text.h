@@ -2,7 +2,6 @@
 #ifndef CLI_POOL_TEXT_H
 #define CLI_POOL_TEXT_H
 
-#include <stdbool.h>
 #include <jansson.h>
 
 #include "client/cmdline/cli.h"

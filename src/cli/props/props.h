@@ -2,7 +2,6 @@
 #ifndef CLI_PROPS_H
 #define CLI_PROPS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <jansson.h>
 

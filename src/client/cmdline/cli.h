@@ -12,7 +12,6 @@
 #ifndef CLIENT_CMDLINE_CLI_H
 #define CLIENT_CMDLINE_CLI_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

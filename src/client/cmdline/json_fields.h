@@ -3,7 +3,6 @@
 #define CLIENT_CMDLINE_JSON_FIELDS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Declare `var` and point it to each item of the array, which may be NULL. */

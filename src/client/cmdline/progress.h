@@ -5,7 +5,6 @@
 #ifndef CLIENT_CMDLINE_PROGRESS_H
 #define CLIENT_CMDLINE_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

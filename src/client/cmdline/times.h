@@ -2,7 +2,6 @@
 #ifndef CLIENT_CMDLINE_TIMES_H
 #define CLIENT_CMDLINE_TIMES_H
 
-#include <stdbool.h>
 #include <time.h>
 
 enum { CLI_TIME_LEN = 32 };

@@ -5,7 +5,6 @@
 #ifndef CLIENT_COMMON_PROP_DESC_H
 #define CLIENT_COMMON_PROP_DESC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* See changes.h. A member that may hold a secret must not be among the details. */
 #include "client/control/changes.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "client/cmdline/json_fields.h"

@@ -7,7 +7,6 @@
 #ifndef CLIENT_CONTROL_CONF_H
 #define CLIENT_CONTROL_CONF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef CLIENT_CONTROL_HOST_H
 #define CLIENT_CONTROL_HOST_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Create a directory with its parents (those with 0755, the last one with mode); 0 (also when it

@@ -3,7 +3,6 @@
 #ifndef CLIENT_CONTROL_HOSTLIST_H
 #define CLIENT_CONTROL_HOSTLIST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

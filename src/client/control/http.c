@@ -2,7 +2,6 @@
  * control traffic is rare. */
 #define LOG_FACILITY "control"
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -12,7 +12,6 @@
 #ifndef CLIENT_CONTROL_HTTP_H
 #define CLIENT_CONTROL_HTTP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <jansson.h>

@@ -8,7 +8,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 
 enum { MET_MAX = 8 };
 

@@ -6,7 +6,6 @@
 #define CLIENT_ADVICE_H
 
 #include <pwd.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>

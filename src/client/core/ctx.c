@@ -26,7 +26,6 @@
 #include "net/rpc/rpc_attended.h"
 #include "net/rpc/rpc_start.h"
 #include "runtime/turn.h"
-#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/invariant.h"

@@ -2,7 +2,6 @@
 #ifndef CLIENT_HOLD_WATCH_H
 #define CLIENT_HOLD_WATCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_types.h>

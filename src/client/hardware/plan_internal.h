@@ -2,8 +2,6 @@
 #ifndef CLIENT_HARDWARE_PLAN_INTERNAL_H
 #define CLIENT_HARDWARE_PLAN_INTERNAL_H
 
-#include <stdbool.h>
-
 #include "client/cmdline/json_fields.h"
 #include "client/hardware/plan.h"
 

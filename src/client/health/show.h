@@ -3,7 +3,6 @@
 #define CLIENT_HEALTH_SHOW_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "proto/health_defs.h"

@@ -3,7 +3,6 @@
 #define CLIENT_METRICS_COUNTS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct counts;

@@ -5,7 +5,6 @@
 #ifndef CLIENT_METRICS_COUNTS_LAYOUT_H
 #define CLIENT_METRICS_COUNTS_LAYOUT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #define CLIENT_METRICS_PROM_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -16,7 +16,6 @@
 #include "client/pool/pool.h"
 #include "client/pool/pool_internal.h"
 #include "client/quota/room.h"
-#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"

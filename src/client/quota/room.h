@@ -2,7 +2,6 @@
 #ifndef CLIENT_QUOTA_ROOM_H
 #define CLIENT_QUOTA_ROOM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

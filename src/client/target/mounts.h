@@ -3,7 +3,6 @@
 #define CLIENT_TARGET_MOUNTS_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Zero-initialise. */

@@ -5,7 +5,6 @@
 #define CLIENT_TX_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/cont/cont.h"

@@ -14,7 +14,6 @@
 #include "base/invariant.h"
 #include "base/iov.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "client/lib/for_dfs.h"
 #include "client/lib/delegation.h"
 #include "client/object/obj_csum.h"

@@ -10,7 +10,6 @@
 
 #include <string.h>
 
-#include "base/mem.h"
 #include "client/object/obj_internal.h"
 #include "client/tx/tx_rw.h"
 

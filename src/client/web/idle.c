@@ -1,7 +1,6 @@
 /* A bound on idle connections: see idle.h. */
 #include "client/web/idle.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 

@@ -2,7 +2,6 @@
 #ifndef CLIENT_WEB_H
 #define CLIENT_WEB_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "client/control/listeners.h"

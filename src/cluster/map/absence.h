@@ -12,7 +12,6 @@
 #ifndef CLUSTER_MAP_ABSENCE_H
 #define CLUSTER_MAP_ABSENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { ABSENCE_TOLERATED_MAX = 4 }; /* a group that tolerates more counts as tolerating this */

@@ -18,7 +18,6 @@
 #ifndef CLUSTER_EC_LAYOUT_H
 #define CLUSTER_EC_LAYOUT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <daos_obj.h>
 

@@ -11,7 +11,6 @@
 #define CLUSTER_MAP_H
 
 #include <stdint.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <uuid/uuid.h>
 #include <daos_types.h>

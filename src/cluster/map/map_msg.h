@@ -11,8 +11,6 @@
 #ifndef CLUSTER_MAP_MSG_H
 #define CLUSTER_MAP_MSG_H
 
-#include <stdbool.h>
-
 #include "proto/mgmt.pb-c.h"
 
 /* Return whether two targets are equal in all fields but id, index and more. */

@@ -13,7 +13,6 @@
 #ifndef CLUSTER_MAP_RULE_H
 #define CLUSTER_MAP_RULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What a rule says about its targets. The values are stored and sent. interim.h has one more. */

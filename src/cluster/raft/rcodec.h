@@ -19,7 +19,6 @@
 #ifndef RCODEC_H
 #define RCODEC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/codec.h"

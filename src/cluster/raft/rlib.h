@@ -7,7 +7,6 @@
 #define RLIB_H
 
 #include <raft.h>
-#include <stdbool.h>
 
 #ifndef RLIB_HAS_IO_MESSAGE_NAMES
 #define RAFT_IO_APPEND_ENTRIES        RAFT_APPEND_ENTRIES

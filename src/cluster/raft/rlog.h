@@ -10,7 +10,6 @@
 #define RLOG_H
 
 #include <raft.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/co.h"

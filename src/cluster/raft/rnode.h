@@ -8,7 +8,6 @@
 #ifndef RNODE_H
 #define RNODE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,6 +15,7 @@
 #include "cluster/raft/rlog.h"
 #include "runtime/xs.h"
 #include "store/dev/dev.h"
+#include "store/dev/mem.h"
 
 static const struct rlog_ident ident = {.id = 7, .group = {1, 2, 3}};
 

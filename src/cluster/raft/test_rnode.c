@@ -16,6 +16,7 @@
 #include "net/fabric/sim.h"
 #include "proto/opcodes.h"
 #include "runtime/sim.h"
+#include "store/dev/mem.h"
 
 enum { OWN = 1, FIRST = 2, SECOND = 3, ID_END, PORT = 5000, TYPE_END = 8, ENTRIES_MAX = 4 };
 static const uint64_t MS = 1000000;

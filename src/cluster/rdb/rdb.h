@@ -6,7 +6,6 @@
 #ifndef RDB_H
 #define RDB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -25,6 +25,7 @@
 #include "runtime/sim.h"
 #include "runtime/xs.h"
 #include "store/dev/dev.h"
+#include "store/dev/mem.h"
 
 enum {
 	NODES = 5,

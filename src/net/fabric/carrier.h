@@ -2,8 +2,6 @@
 #ifndef NET_FABRIC_CARRIER_H
 #define NET_FABRIC_CARRIER_H
 
-#include <stdbool.h>
-
 /* Ask the kernel whether the interface is up, plugged in and has an address. */
 bool net_link_is_up(const char *interface);
 

@@ -1,7 +1,6 @@
 /* What is common to all networks, and which one a configuration means. */
 #define LOG_FACILITY "net"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>

@@ -16,7 +16,6 @@
 #ifndef NET_FABRIC_H
 #define NET_FABRIC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>

@@ -4,7 +4,6 @@
 #define NET_FABRIC_IP_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,8 +12,6 @@
 #ifndef NET_FABRIC_TCP_SOCK_H
 #define NET_FABRIC_TCP_SOCK_H
 
-#include <stdbool.h>
-
 #include "net/fabric/ip.h"
 
 /* Listen at sin, whose port is filled in when it is 0. -DER_BUSY: the port is in use. */

@@ -8,7 +8,6 @@
 #ifndef NET_FABRIC_TLS_RECORD_H
 #define NET_FABRIC_TLS_RECORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #include <assert.h>
 #include <endian.h>
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>

@@ -21,7 +21,6 @@
 
 #include <stddef.h>
 #include <stdint.h>
-#include <stdbool.h>
 #include <sys/uio.h>
 
 #include "net/rpc/key.h"
@@ -83,14 +82,6 @@ bool net_interface_usable(const char *interface);
 int net_auth_key_check(const char *provider, const char *text);
 /* The RDMA adapter of an interface, such as mlx5_0 or cxi0. sysfs: "/sys". False: it has none. */
 bool net_adapter_of(const char *sysfs, const char *interface, char *name, size_t size);
-
-/* The simulated network (net/fabric/sim.h has the faults). node names the simulated host of the
- * endpoints opened through the returned net. */
-struct sim_net;
-struct sim;
-int sim_net_create(struct sim *sim, struct sim_net **ret_net);
-void sim_net_destroy(struct sim_net *sn);
-int net_open_sim(struct sim_net *sn, uint32_t node, struct net **ret_net);
 
 /* --- endpoint --------------------------------------------------------------------------------- */
 /* What a sender has proved. To an endpoint without a key, everybody is a member. */

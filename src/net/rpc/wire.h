@@ -28,7 +28,6 @@
 #ifndef NET_RPC_WIRE_H
 #define NET_RPC_WIRE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

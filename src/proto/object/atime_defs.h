@@ -6,7 +6,6 @@
 #ifndef PROTO_OBJECT_ATIME_DEFS_H
 #define PROTO_OBJECT_ATIME_DEFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_obj.h>

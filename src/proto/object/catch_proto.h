@@ -33,7 +33,6 @@
 #ifndef PROTO_CATCH_PROTO_H
 #define PROTO_CATCH_PROTO_H
 
-#include <stdbool.h>
 #include <uuid/uuid.h>
 #include <daos_types.h>
 #include <daos_obj.h>

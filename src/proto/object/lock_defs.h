@@ -4,7 +4,6 @@
 
 #include <assert.h>
 #include <endian.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_types.h>

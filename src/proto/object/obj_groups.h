@@ -11,7 +11,6 @@
 #ifndef PROTO_OBJ_GROUPS_H
 #define PROTO_OBJ_GROUPS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

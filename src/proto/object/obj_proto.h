@@ -48,7 +48,6 @@
 
 #include <stdint.h>
 #include <stddef.h>
-#include <stdbool.h>
 #include <daos_types.h>
 #include <daos_obj.h>
 #include <daos_prop.h>

@@ -12,7 +12,6 @@
 #ifndef PROTO_SUMMARY_DEFS_H
 #define PROTO_SUMMARY_DEFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <daos_obj.h>

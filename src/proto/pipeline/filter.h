@@ -13,7 +13,6 @@
 #ifndef PROTO_PIPELINE_FILTER_H
 #define PROTO_PIPELINE_FILTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

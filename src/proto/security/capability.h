@@ -7,7 +7,6 @@
 #define PROTO_CAPABILITY_H
 
 #include <stdint.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <uuid/uuid.h>
 

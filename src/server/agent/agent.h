@@ -8,7 +8,6 @@
 #ifndef SERVER_AGENT_H
 #define SERVER_AGENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

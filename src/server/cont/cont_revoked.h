@@ -3,7 +3,6 @@
 #ifndef SERVER_CONT_REVOKED_H
 #define SERVER_CONT_REVOKED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
 

@@ -5,7 +5,6 @@
 #ifndef SERVER_CONT_SHARD_H
 #define SERVER_CONT_SHARD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
 

@@ -14,7 +14,6 @@
 #define SERVER_CONTROL_PEERS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
 

@@ -18,7 +18,6 @@
 #ifndef SERVER_CONTROL_SUPERVISE_H
 #define SERVER_CONTROL_SUPERVISE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "server/control/peers.h"

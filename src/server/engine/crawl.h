@@ -5,7 +5,6 @@
 #ifndef SERVER_ENGINE_CRAWL_H
 #define SERVER_ENGINE_CRAWL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/mgmt_defs.h"

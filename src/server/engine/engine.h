@@ -37,7 +37,6 @@
 #define SERVER_ENGINE_H
 
 #include <stdint.h>
-#include <stdbool.h>
 
 #include "runtime/xs.h"
 #include "net/rpc/rpc.h"

@@ -2,7 +2,6 @@
 #ifndef SERVER_ENGINE_MACHINE_H
 #define SERVER_ENGINE_MACHINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Return the machine's memory, or the lowest limit of this process's control groups if that is

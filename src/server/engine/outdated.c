@@ -25,7 +25,6 @@
 #include "proto/leases.h"
 #include "proto/msg.h"
 #include "proto/object/obj_groups.h"
-#include "proto/object/obj_text.h"
 #include "proto/opcodes.h"
 #include "server/pool/cont_list.h"
 #include "server/dtx/move.h"

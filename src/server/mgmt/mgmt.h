@@ -7,7 +7,6 @@
 #define SERVER_MGMT_H
 
 #include <stdint.h>
-#include <stdbool.h>
 #include <uuid/uuid.h>
 
 #include "net/rpc/rpc.h"

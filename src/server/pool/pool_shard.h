@@ -6,7 +6,6 @@
 #define SERVER_POOL_SHARD_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
 

@@ -16,7 +16,6 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "runtime/xs.h"
 
 enum { COUNT_MS = 50, COUNT_STEPS = 256 };

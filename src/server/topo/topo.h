@@ -4,7 +4,6 @@
 #define SERVER_TOPO_H
 
 #include <net/if.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -5,7 +5,6 @@
 
 #include <daos_errno.h>
 
-#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "server/vos_dump/dump.h"

@@ -5,7 +5,6 @@
 #ifndef STORE_BUDGET_H
 #define STORE_BUDGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "runtime/test_support.h"
 #include "store/crypt/crypt_internal.h"
+#include "store/dev/mem.h"
 #include "store/test_check.h"
 
 #define KEY_A    "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"

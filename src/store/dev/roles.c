@@ -1,7 +1,6 @@
 /* The roles of devices: see roles.h. */
 #include "store/dev/roles.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <sys/param.h>
 

@@ -2,7 +2,6 @@
 #ifndef STORE_DEV_SIGNATURE_H
 #define STORE_DEV_SIGNATURE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DEV_SIGNATURE_LEN = 64 };

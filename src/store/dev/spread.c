@@ -12,7 +12,6 @@
 #include "base/cleanup.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "runtime/xs.h"
 #include "store/dev/block.h"
 #include "store/dev/dev_internal.h"
 

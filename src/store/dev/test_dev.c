@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "runtime/xs.h"
 #include "store/dev/dev.h"
+#include "store/dev/mem.h"
 
 #define MIB (1ull << 20)
 

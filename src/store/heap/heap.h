@@ -37,7 +37,6 @@
 #define STORE_HEAP_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

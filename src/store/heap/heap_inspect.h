@@ -2,7 +2,6 @@
 #ifndef STORE_HEAP_INSPECT_H
 #define STORE_HEAP_INSPECT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct heap_rec_iter {

@@ -22,6 +22,7 @@
 #include "runtime/co.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/heap/heap.h"
 #include "store/tree/btree.h"
 

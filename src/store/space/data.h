@@ -24,7 +24,6 @@
 #ifndef STORE_DATA_H
 #define STORE_DATA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
 

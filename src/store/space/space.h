@@ -17,7 +17,6 @@
 #ifndef STORE_SPACE_H
 #define STORE_SPACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/heap/heap.h"

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/space/data.h"
 
 enum { BLKS = 4096, WORKERS = 24, STEPS = 150 };

@@ -25,7 +25,6 @@
 #ifndef STORE_BTREE_H
 #define STORE_BTREE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/heap/heap.h"

@@ -14,6 +14,7 @@
 #include <daos_prop.h>
 
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/test_check.h"
 #include "store/dev/dev.h"
 #include "store/vos/vos.h"

@@ -18,7 +18,6 @@
 
 #include <daos_types.h>
 #include <daos_obj.h>
-#include <stdbool.h>
 #include <uuid/uuid.h>
 
 #include "runtime/co.h"

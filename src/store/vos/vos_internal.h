@@ -2,7 +2,6 @@
 #ifndef STORE_VOS_INTERNAL_H
 #define STORE_VOS_INTERNAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/wal/wal.h"
 #include "store/wal/wal_format.h"
 #include "store/wal/wal_inspect.h"

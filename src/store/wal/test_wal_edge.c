@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/dev/queue.h"
 #include "store/wal/wal_internal.h"
 

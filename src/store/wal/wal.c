@@ -22,7 +22,6 @@
 
 #include <daos_errno.h>
 
-#include "base/coding/crc.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"

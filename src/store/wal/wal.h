@@ -15,7 +15,6 @@
 #ifndef STORE_WAL_H
 #define STORE_WAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

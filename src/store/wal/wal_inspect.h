@@ -2,7 +2,6 @@
 #ifndef STORE_WAL_INSPECT_H
 #define STORE_WAL_INSPECT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/co.h"

@@ -10,6 +10,7 @@
 #include "runtime/xs.h"
 #include "server/engine/storage/superblock.h"
 #include "server/engine/storage/superblock_format.h"
+#include "store/dev/mem.h"
 
 enum { BOTH_BYTES = 2 * SB_SLOT_BYTES, VERSION_AT = 8, CRC_AT = 12, LEN_AT = 24, FLAGS_AT = 28 };
 

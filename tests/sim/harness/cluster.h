@@ -21,6 +21,7 @@
 #include "net/fabric/sim.h"
 #include "runtime/sim.h"
 #include "server/engine/engine.h"
+#include "store/dev/mem.h"
 
 /* A large system has no such bounds, and other nodes for its clients and its administrator. */
 enum {

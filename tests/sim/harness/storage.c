@@ -13,7 +13,7 @@
 #include "server/engine/storage/mirror_file.h"
 #include "server/engine/storage/superblock.h"
 #include "store/crypt/crypt.h"
-#include "store/dev/mem_peek.h"
+#include "store/dev/mem.h"
 #include "store/dev/spread.h"
 
 enum { NAME_BYTES = 64 };

@@ -13,6 +13,7 @@
 #include "client/dfs/check/check.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "trees.h"
 
 enum { VICTIM_MAX = 4, REPORTED_MS = 1500 };

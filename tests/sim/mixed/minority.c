@@ -5,6 +5,7 @@
 #include "mixed.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/leader/leader.h"
+#include "store/dev/mem.h"
 
 enum {
 	NOTICED_S = 22, /* a drive that hangs is the slowest: docs/setup/storage.md gives 17 s */

@@ -35,6 +35,7 @@
 #include "base/log.h"
 #include "server/engine/engine_internal.h"
 #include "findings.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum {

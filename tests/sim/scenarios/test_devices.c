@@ -12,6 +12,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/storage/devices.h"
 #include "server/mgmt/leader/leader.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 #include "workload.h"
 

@@ -19,6 +19,7 @@
 #include <daos_errno.h>
 
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "workload.h"
 
 enum {

@@ -16,6 +16,7 @@
 
 #include "cluster.h"
 #include "proto/mgmt_defs.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum {

@@ -25,6 +25,7 @@
 #include "findings.h"
 #include "proto/quota_defs.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum {

@@ -17,6 +17,7 @@
 #include "cluster.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum {

@@ -17,6 +17,7 @@
 #include "proto/object/atime_defs.h"
 #include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum {

@@ -29,6 +29,7 @@
 #include "proto/object/obj_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum {
 	ENGINE_NR = 8, /* five replicas of the management service bear the loss of two */

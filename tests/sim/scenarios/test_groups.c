@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "cluster.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum {
 	ENGINE_NR = 3,

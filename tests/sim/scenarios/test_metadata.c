@@ -39,6 +39,7 @@
 #include "cluster.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 #include "store/heap/heap_internal.h"
 #include "store/vos/dtx/vos_dtx.h"

@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "cluster.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum {

@@ -9,6 +9,7 @@
 #include "cluster.h"
 #include "proto/object/dtx_proto.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 
 enum {
 	ENGINE_NR = 3,

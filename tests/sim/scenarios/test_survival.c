@@ -11,6 +11,7 @@
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/leader/leader.h"
 #include "service.h"
+#include "store/dev/mem.h"
 
 enum {
 	SCM_BYTES = 24 << 20, /* per target */

@@ -2,7 +2,6 @@
 #include "cli/daos/bench/watchdog.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 static struct {

@@ -6,7 +6,6 @@
 #define CLI_DMG_BENCH_JUDGE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

@@ -28,7 +28,6 @@
 #ifndef NET_FABRIC_VERBS_WIRE_H
 #define NET_FABRIC_VERBS_WIRE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 
 #include "client/cont/adopt.h"
 #include "posix/fuse/callers/idmap.h"
-#include "posix/fuse/loss.h"
 #include "posix/fuse/names/kernel_cache.h"
 #include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"

@@ -15,7 +15,6 @@
 #include "base/err.h"
 #include "client/cmdline/json_fields.h"
 #include "proto/conversion.h"
-#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"

@@ -19,7 +19,6 @@
 #include "client/cmdline/cli.h"
 #include "proto/feature.h"
 #include "proto/metrics.pb-c.h"
-#include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/monitor/monitor.h"

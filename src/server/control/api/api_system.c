@@ -15,7 +15,6 @@
 
 #include "client/cmdline/cli.h"
 #include "net/rpc/rpc.h"
-#include "proto/feature.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"

@@ -5,7 +5,6 @@
 #ifndef SERVER_CONTROL_SESSION_H
 #define SERVER_CONTROL_SESSION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
 

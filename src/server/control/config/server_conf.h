@@ -2,7 +2,6 @@
 #ifndef SERVER_CONTROL_SERVER_CONF_H
 #define SERVER_CONTROL_SERVER_CONF_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "client/control/conf.h"

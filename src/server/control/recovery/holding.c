@@ -4,7 +4,6 @@
 #include <daos_errno.h>
 
 #include "proto/msg.h"
-#include "runtime/xs.h"
 #include "server/control/storage/storage.h"
 #include "server/engine/storage/superblock.h"
 

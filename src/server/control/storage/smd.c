@@ -4,7 +4,6 @@
  * is true also while the engine is down.
  */
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
 #ifndef SERVER_CONTROL_VOLUME_H
 #define SERVER_CONTROL_VOLUME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Did volume_create() make it, and has nobody else written a signature since? */

@@ -20,7 +20,6 @@
 #include "base/mem.h"
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
-#include "runtime/xs.h"
 #include "server/engine/storage/superblock_format.h"
 
 /* --- encoding --- */

@@ -5,7 +5,6 @@
 #ifndef SERVER_ENGINE_SUPERBLOCK_H
 #define SERVER_ENGINE_SUPERBLOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uuid/uuid.h>
 

@@ -25,6 +25,7 @@
 #include "server/engine/engine_internal.h"
 #include "server/engine/tests/engine_testing.h"
 #include "server/engine/storage/superblock_format.h"
+#include "store/dev/mem.h"
 #include "store/vos/vos_internal.h"
 
 enum {

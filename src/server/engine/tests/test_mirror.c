@@ -13,6 +13,7 @@
 #include "runtime/xs.h"
 #include "server/engine/storage/mirror_file.h"
 #include "server/engine/storage/superblock.h"
+#include "store/dev/mem.h"
 
 #define MIB (1ull << 20)
 

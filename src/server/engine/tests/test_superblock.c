@@ -15,6 +15,7 @@
 #include "runtime/xs.h"
 #include "server/engine/storage/superblock.h"
 #include "server/engine/storage/superblock_format.h"
+#include "store/dev/mem.h"
 
 static struct xs *xs;
 static struct env env;

@@ -14,7 +14,6 @@
 #include "proto/undelete.h"
 #include "server/mgmt/state/id_use.h"
 #include "server/mgmt/state/prop.h"
-#include "server/mgmt/state/rights.h"
 #include "server/mgmt/state/pools/state_cost.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/apply/apply.h"

@@ -8,7 +8,6 @@
 #include <sys/param.h>
 
 #include <daos_errno.h>
-#include <daos_pool.h>
 #include <daos_prop.h>
 
 #include "proto/default_redundancy.h"

@@ -8,7 +8,6 @@
 #include "server/mgmt/apply/old_rules.h"
 
 #include "server/mgmt/apply/apply.h"
-#include "server/mgmt/state/pools/state_cost.h"
 
 static bool
 is_running_member(const void *arg, const struct st_target *t)

@@ -27,7 +27,6 @@
 #include "proto/session.h"
 #include "server/mgmt/clients/clients.h"
 #include "server/mgmt/clients/svc_holders.h"
-#include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/state_fence.h"
 
 enum {

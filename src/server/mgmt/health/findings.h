@@ -6,7 +6,6 @@
 #define MGMT_HEALTH_FINDINGS_H
 
 #include <stdarg.h>
-#include <stdbool.h>
 
 #include "proto/health_defs.h"
 #include "server/mgmt/arena.h"

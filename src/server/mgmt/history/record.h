@@ -2,8 +2,6 @@
 #ifndef MGMT_HISTORY_RECORD_H
 #define MGMT_HISTORY_RECORD_H
 
-#include <stdbool.h>
-
 #include "proto/history.pb-c.h"
 #include "proto/mgmt.pb-c.h"
 

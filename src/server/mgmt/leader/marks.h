@@ -5,7 +5,6 @@
 #ifndef MGMT_LEADER_MARKS_H
 #define MGMT_LEADER_MARKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/mgmt.pb-c.h"

@@ -19,7 +19,6 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "proto/fault_path.h"
 #include "proto/feature.h"

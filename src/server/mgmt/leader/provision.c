@@ -18,7 +18,6 @@
 #include "base/log.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
-#include "server/mgmt/state/pools/state_rebuild.h"
 
 static bool
 creation_failed(const struct st_target *t)

@@ -5,7 +5,6 @@
 #ifndef MGMT_LEADER_STABILITY_H
 #define MGMT_LEADER_STABILITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* What the leader knows of one rank. Times are monotonic. */

@@ -12,18 +12,15 @@
 #include <daos_cont.h>
 #include <daos_errno.h>
 #include <daos_obj.h>
-#include <daos_pool.h>
 #include <daos_prop.h>
 #include <daos_security.h>
 
 #include "base/bounds.h"
 #include "base/coding/csum.h"
-#include "base/mem.h"
 #include "cluster/map/map.h"
 #include "proto/object/summary_defs.h"
 #include "proto/security/capability.h"
 #include "proto/msg.h"
-#include "proto/opcodes.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/jobs/jobs.h"
 #include "server/mgmt/requests/requests.h"

@@ -11,9 +11,7 @@
 #include <daos_errno.h>
 #include <daos_pool.h>
 #include <daos_prop.h>
-#include <daos_security.h>
 
-#include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"

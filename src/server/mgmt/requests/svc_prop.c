@@ -7,15 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <daos_cont.h>
 #include <daos_errno.h>
-#include <daos_pool.h>
 #include <daos_prop.h>
 #include <daos_security.h>
 
-#include "base/mem.h"
 #include "proto/msg.h"
-#include "proto/opcodes.h"
 #include "proto/object/atime_defs.h"
 #include "proto/undelete.h"
 #include "server/mgmt/history/history.h"

@@ -5,7 +5,6 @@
 #ifndef MGMT_PROP_H
 #define MGMT_PROP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/param.h>
 

@@ -3,7 +3,6 @@
 
 #include <daos_cont.h>
 #include <daos_errno.h>
-#include <daos_pool.h>
 
 struct access_who
 access_who_of(const struct st_handle *h)

@@ -9,7 +9,6 @@
 
 #include <daos_errno.h>
 
-#include "base/cleanup.h"
 #include "base/codec.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -6,7 +6,6 @@
 #ifndef MGMT_STATE_H
 #define MGMT_STATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

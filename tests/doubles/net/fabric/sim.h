@@ -18,6 +18,13 @@
 
 #define SIM_NODE_ANY UINT32_MAX
 
+/* node names the simulated host of the endpoints opened through the returned net. */
+struct sim_net;
+struct sim;
+int sim_net_create(struct sim *sim, struct sim_net **ret_net);
+void sim_net_destroy(struct sim_net *sn);
+int net_open_sim(struct sim_net *sn, uint32_t node, struct net **ret_net);
+
 /* One direction between two nodes. */
 struct sim_link {
 	uint64_t delay_min_ns;

@@ -33,7 +33,7 @@
 #include "runtime/sim.h"
 #include "store/dev/dev_internal.h"
 #include "store/dev/image.h"
-#include "store/dev/mem_peek.h"
+#include "store/dev/mem.h"
 
 struct mem_file {
 	struct list link; /* mem_disk.files, by name */

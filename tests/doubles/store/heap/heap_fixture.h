@@ -8,6 +8,7 @@
 #include "runtime/co.h"
 #include "runtime/sim.h"
 #include "runtime/xs.h"
+#include "store/dev/mem.h"
 #include "store/heap/heap.h"
 
 #define MIB (1ull << 20)

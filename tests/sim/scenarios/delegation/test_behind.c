@@ -17,6 +17,7 @@
 #include "host.h"
 #include "proto/opcodes.h"
 #include "proto/quota_defs.h"
+#include "store/dev/mem.h"
 
 enum {
 	NAME_NR = 8, /* in two directories; others keep using the second */

@@ -7,6 +7,7 @@
 #include "host.h"
 #include "proto/feature.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 
 enum {
 	ENGINE_NR = 4,

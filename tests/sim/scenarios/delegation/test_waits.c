@@ -7,6 +7,7 @@
 #include "host.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum {
 	ENGINE_NR = 3,

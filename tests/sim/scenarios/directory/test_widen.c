@@ -6,6 +6,7 @@
 #include "../delegation/host.h"
 #include "client/dfs/export/hints.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 
 enum { ENGINE_NR = 4, HOST_NR = 3, SETTLED_S = 20, FEW = 8, NAME_NR = 48, NAMES_MAX = 6000 };
 

@@ -7,6 +7,7 @@
 
 #include "client/lib/for_dfs.h"
 #include "client/object/caller.h"
+#include "store/dev/mem.h"
 
 enum {
 	SCM_BYTES = 24 << 20,

@@ -7,6 +7,7 @@
 
 #include "jobs.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum { BYTES = 32 << 10, REQUEST_MS = 5, MEASURED_NR = 1000 };
 

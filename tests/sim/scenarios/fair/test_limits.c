@@ -10,6 +10,7 @@
 #include "jobs.h"
 #include "proto/metrics/load.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 
 enum { BYTES = 8 << 10, RATE = 50, MEASURED_SEC = 30, KEY_NR = 64 };
 

@@ -9,6 +9,7 @@
 #include "proto/metrics/load.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum { BYTES = 128 << 10, MIB_MS = 100, MEASURED_SEC = 5, OBJECT_NR = 24, KEY_NR = 32 };
 

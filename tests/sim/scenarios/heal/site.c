@@ -8,6 +8,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum { CELL_WORDS = CELL_BYTES / sizeof(uint32_t), TIER_BYTES = 16 << 20 };

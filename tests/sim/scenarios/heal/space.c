@@ -13,6 +13,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum { BLOB_BYTES = 128 << 10, REFUSED_NR = 40 };
 enum blob_op { BLOB_PUT, BLOB_GET, BLOB_PUNCH };

@@ -8,6 +8,7 @@
 #include "drives.h"
 #include "heal.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 static void
 power_cut(struct site *s, uint32_t off_ms, uint32_t late_ms)

@@ -4,6 +4,7 @@
 #include "moments.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 /* A key whose record has pages of the heap for itself. */

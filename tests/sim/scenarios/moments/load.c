@@ -6,6 +6,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 static uint64_t
 received(const struct sc *sc, uint32_t opc)

@@ -1,6 +1,7 @@
 /* Scenes about an engine without memory, or that loses what it had there. */
 #include "moments.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum { STARVED_ONE_IN = 50 };
 

@@ -6,6 +6,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 static uint8_t cells[2 * CELL_REC];

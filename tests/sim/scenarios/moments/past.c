@@ -9,6 +9,7 @@
 #include "moments.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum { OBJ_NR = 32 };

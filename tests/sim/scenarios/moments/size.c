@@ -5,6 +5,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 
 enum { NVME_BYTES = 8 << 20, CHUNK = 256 << 10, OBJ_NR = 24, ROUNDS = 4 };
 

@@ -14,6 +14,7 @@
 #include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/leader/leader.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum { ENGINE_NR = 7, TIER_BYTES = 16 << 20, OBJ_NR = 4, VALUE_BYTES = 32 << 10 };

@@ -33,6 +33,7 @@
 #include "pairs.h"
 #include "server/engine/engine_internal.h"
 #include "server/mgmt/leader/leader.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 #include "trace.h"
 

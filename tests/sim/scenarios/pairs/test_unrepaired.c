@@ -12,6 +12,7 @@
 #include "drives.h"
 #include "findings.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum { TIER_BYTES = 16 << 20, CELL_BYTES = 64 << 10, PAGE_KEY_NR = 200 };

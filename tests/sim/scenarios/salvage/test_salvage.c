@@ -13,6 +13,7 @@
 #include "proto/object/catch_proto.h"
 #include "proto/opcodes.h"
 #include "salvage.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 
 enum { FULL_PERCENT = 85, WAIT_S = 300, KILLS_MAX = 3 };

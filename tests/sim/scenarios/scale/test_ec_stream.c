@@ -17,6 +17,7 @@
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/pool/pool_shard.h"
+#include "store/dev/mem.h"
 #include "stores.h"
 #include "stripes.h"
 

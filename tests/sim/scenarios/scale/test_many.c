@@ -9,6 +9,7 @@
 #include "proto/snap_schedule.h"
 #include "server/engine/engine_internal.h"
 #include "server/engine/storage/stamps.h"
+#include "store/dev/mem.h"
 
 enum { ENGINE_NR = 3, TARGET_NR = 2, POOL_NR = 7, OPEN_MAX = 3, TIER_BYTES = 16 << 20 };
 

@@ -3,6 +3,7 @@
 
 #include "server/engine/bench/bench_internal.h"
 #include "site.h"
+#include "store/dev/mem.h"
 
 enum { LATENCY_US = 2000, DRIVE_MS = 3, LINK_MS = 1, BODY_BYTES = 500 };
 

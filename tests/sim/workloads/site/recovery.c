@@ -11,6 +11,7 @@
 #include "server/mgmt/recovery/reconcile.h"
 #include "site.h"
 #include "storage.h"
+#include "store/dev/mem.h"
 
 enum { NAME_BYTES = 64, REPORT_BYTES = 4000 };
 

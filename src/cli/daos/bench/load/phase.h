@@ -5,7 +5,6 @@
 #ifndef BENCH_PHASE_H
 #define BENCH_PHASE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 

@@ -5,7 +5,6 @@
 #ifndef BENCH_WAY_H
 #define BENCH_WAY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 union way_file {

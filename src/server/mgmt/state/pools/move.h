@@ -3,8 +3,6 @@
 #ifndef MGMT_STATE_MOVE_H
 #define MGMT_STATE_MOVE_H
 
-#include <stdbool.h>
-
 #include "proto/mgmt.pb-c.h"
 #include "server/mgmt/mscmd.pb-c.h"
 

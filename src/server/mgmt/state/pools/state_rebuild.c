@@ -16,7 +16,6 @@
 
 #include <daos_errno.h>
 
-#include "proto/feature.h"
 #include "server/mgmt/state/old_hooks.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_exclusion.h"

@@ -9,7 +9,6 @@
 #ifndef MGMT_STATE_TARGET_H
 #define MGMT_STATE_TARGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/map/absence.h"
