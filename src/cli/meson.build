@@ -1,4 +1,3 @@
-# The tools; daos needs the client libraries.
 subdir('pool')
 subdir('props')
 subdir('acl')
@@ -11,6 +10,4 @@ if have['server']
   subdir('local')
 endif
 subdir('site')
-if is_variable('libdaos_dep') and is_variable('libdfs_dep')
-  subdir('daos')
-endif
+subdir('daos')

@@ -84,15 +84,9 @@ test('fabric_tls',
   executable('test_tls', 'fabric/test_tls.c', link_args: '-Wl,--wrap=connect',
     dependencies: [net_dep, cmocka_dep, dependency('libssl')]),
   suite: 'net')
-test('rpc_many',
-  executable('test_rpc_many', 'rpc/test_rpc_many.c', dependencies: [net_dep, cmocka_dep]),
-  suite: 'net')
-test('rpc_credit',
-  executable('test_rpc_credit', 'rpc/test_rpc_credit.c', dependencies: [net_dep, cmocka_dep]),
-  suite: 'net')
-test('rpc_trust',
-  executable('test_rpc_trust', 'rpc/test_rpc_trust.c', dependencies: [net_dep, cmocka_dep]),
-  suite: 'net')
+foreach name : ['rpc_many', 'rpc_credit', 'rpc_trust']
+  test(name, executable('test_' + name, 'rpc/test_@0@.c'.format(name), dependencies: [net_dep, cmocka_dep]), suite: 'net')
+endforeach
 test('rpc_wire',
   executable('test_wire', 'rpc/test_wire.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')

@@ -1,5 +1,2 @@
-foreach m : ['fuse', 'preload']
-  if fs.exists(m / 'meson.build')
-    subdir(m)
-  endif
-endforeach
+subdir('fuse')
+subdir('preload')

@@ -39,18 +39,9 @@ proto_dep = declare_dependency(
   sources: proto_gen_headers,
   dependencies: [base_dep, net_dep, protobuf_c_dep, openssl_crypto_dep])
 
-test('obj_proto', executable('test_obj_proto', 'object/test_obj_proto.c',
-  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('ec_proto', executable('test_ec_proto', 'object/test_ec_proto.c',
-  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('obj_groups', executable('test_obj_groups', 'object/test_obj_groups.c',
-  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('wide_proto', executable('test_wide_proto', 'object/test_wide_proto.c',
-  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('dtx_proto', executable('test_dtx_proto', 'object/test_dtx_proto.c',
-  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
-test('tx_proto', executable('test_tx_proto', 'object/test_tx_proto.c',
-  dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+foreach name : ['obj_proto', 'ec_proto', 'obj_groups', 'wide_proto', 'dtx_proto', 'tx_proto']
+  test(name, executable('test_' + name, 'object/test_@0@.c'.format(name), dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
+endforeach
 test('op_stats', executable('test_op_stats', 'metrics/test_op_stats.c',
   dependencies: [proto_dep, cmocka_dep]), suite: 'proto')
 test('metrics_pages', executable('test_metrics_pages', 'metrics/test_metrics_pages.c', dependencies: [proto_dep, cmocka_dep]),

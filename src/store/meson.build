@@ -3,9 +3,7 @@ store_low_src = []
 store_cold_src = []
 store_tests = {}
 foreach d : ['dev', 'crypt', 'wal', 'budget', 'heap', 'tree', 'space']
-  if fs.exists(d / 'meson.build')
-    subdir(d)
-  endif
+  subdir(d)
 endforeach
 store_low_cold = static_library('store_low_cold', store_cold_src,
   c_args: cold_args, include_directories: inc, dependencies: [runtime_dep, crypto_dep, dependency('blkid'), dependency('uuid')])
@@ -25,9 +23,4 @@ foreach name, srcs : store_tests
     test(name + '_large_pages', program, env: [large_pages, 'DAOS_TEST_BRIEF=1'], suite: ['store', 'full', 'bulk'], timeout: 120)
   endif
 endforeach
-if fs.exists('vos/meson.build')
-  subdir('vos')
-endif
-if not is_variable('store_dep')
-  store_dep = store_low_dep
-endif
+subdir('vos')

@@ -10,16 +10,12 @@ map_dep = declare_dependency(
   include_directories: inc,
   dependencies: [base_dep, proto_dep])
 
-test('map', executable('test_map', 'test_map.c', map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+foreach name : ['map', 'racks', 'seats', 'place_random', 'place_partial']
+  test(name, executable('test_' + name, 'test_@0@.c'.format(name), map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
+endforeach
 test('map_msg', executable('test_map_msg', 'test_map_msg.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('place', executable('test_place', 'test_place.c', map_testing_source,
   c_args: searching_args, dependencies: [map_dep, cmocka_dep]), suite: ['cluster', 'bulk'])
 test('ring', executable('test_ring', 'test_ring.c', map_testing_source, dependencies: [map_dep, cmocka_dep]),
   args: files('vectors.txt'), suite: 'cluster')
-test('racks', executable('test_racks', 'test_racks.c', map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
-test('seats', executable('test_seats', 'test_seats.c', map_testing_source, dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
 test('ec_layout', executable('test_ec_layout', 'test_ec_layout.c', dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
-test('place_random', executable('test_place_random', 'test_place_random.c', map_testing_source,
-  dependencies: [map_dep, cmocka_dep]), suite: 'cluster')
-test('place_partial', executable('test_place_partial', 'test_place_partial.c', map_testing_source,
-  dependencies: [map_dep, cmocka_dep]), suite: 'cluster')

@@ -30,9 +30,6 @@ raft_dep = declare_dependency(
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, net_dep, proto_dep, raft_lib_dep])
 
-test('rlog', executable('test_rlog', 'test_rlog.c', dependencies: [raft_dep, cmocka_dep]),
-  suite: 'raft')
-test('rcodec', executable('test_rcodec', 'test_rcodec.c', dependencies: [raft_dep, cmocka_dep]),
-  suite: 'raft')
-test('rnode', executable('test_rnode', 'test_rnode.c', dependencies: [raft_dep, cmocka_dep]),
-  suite: 'raft')
+foreach name : ['rlog', 'rcodec', 'rnode']
+  test(name, executable('test_' + name, 'test_@0@.c'.format(name), dependencies: [raft_dep, cmocka_dep]), suite: 'raft')
+endforeach

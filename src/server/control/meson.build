@@ -63,15 +63,9 @@ daos_server = executable('daos_server', 'main.c',
   include_directories: inc, link_with: control_server_lib,
   dependencies: control_server_deps,
   install: true, install_rpath: bin_rpath)
-test('supervise', executable('test_supervise', 'test_supervise.c',
-  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
-test('certs', executable('test_certs', 'certs/test_certs.c',
-  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
-test('server_conf', executable('test_server_conf', 'config/test_server_conf.c',
-  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
-  suite: 'server')
-test('verdict', executable('test_verdict', 'health/test_verdict.c',
-  include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]),
-  suite: 'server')
+foreach name, folder : {'supervise': '.', 'certs': 'certs', 'server_conf': 'config', 'verdict': 'health'}
+  test(name, executable('test_' + name, folder / 'test_@0@.c'.format(name),
+    include_directories: inc, link_with: control_server_lib, dependencies: control_server_deps + [cmocka_dep]), suite: 'server')
+endforeach
 
 install_data('certs/gen_certificates.sh', install_dir: get_option('libdir') / 'daos/certgen', install_mode: 'rwxr-xr-x')

@@ -1,8 +1,3 @@
-# The management service comes first (server/mgmt).
-if not is_variable('mgmt_dep')
-  subdir_done()
-endif
-
 superblock_lib = static_library('superblock', 'storage/superblock.c', c_args: cold_args, include_directories: inc,
   dependencies: [base_dep, runtime_dep, store_low_dep, proto_dep, dependency('uuid')], pic: true)
 superblock_dep = declare_dependency(link_with: superblock_lib, include_directories: inc,

@@ -1,7 +1,3 @@
-if not is_variable('superblock_dep')
-  subdir_done()
-endif
-
 vos_dump = executable('vos_dump', 'main.c', 'dump.c', 'text.c', 'list.c', 'verify.c', 'space.c', 'usage.c', 'wal.c',
   c_args: cold_args,
   include_directories: inc,

@@ -25,47 +25,12 @@ vos_dep = declare_dependency(link_with: vos_lib, include_directories: inc,
 
 test('vos', executable('test_vos', 'test_vos.c', 'io/test_vos_values.c', 'io/test_vos_listing.c', include_directories: inc,
   dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_dtx', executable('test_vos_dtx', 'dtx/test_vos_dtx.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_slot', executable('test_vos_slot', 'dtx/test_vos_slot.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_cuts', executable('test_vos_cuts', 'dtx/test_vos_cuts.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_early', executable('test_vos_early', 'index/test_vos_early.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+foreach source : ['test_vos_budget.c', 'test_vos_closed.c', 'test_vos_full.c', 'test_vos_grow.c', 'test_vos_tiers.c', 'aggregate/test_vos_compact.c',
+    'aggregate/test_vos_hold.c', 'aggregate/test_vos_merge.c', 'dtx/test_vos_cuts.c', 'dtx/test_vos_dtx.c', 'dtx/test_vos_slot.c',
+    'index/test_vos_changed.c', 'index/test_vos_early.c', 'index/test_vos_hist.c', 'integrity/test_vos_anew.c', 'integrity/test_vos_csum.c',
+    'integrity/test_vos_damage.c', 'integrity/test_vos_inspect.c', 'integrity/test_vos_repair.c', 'integrity/test_vos_stamp.c',
+    'usage/test_vos_usage.c']
+  test(fs.stem(source).substring(5), executable(fs.stem(source), source, dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
+endforeach
 test('vos_passes', executable('test_vos_passes', 'io/test_vos_passes.c', include_directories: inc,
   link_args: '-Wl,--wrap=crc32_iscsi', dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_hist', executable('test_vos_hist', 'index/test_vos_hist.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_hold', executable('test_vos_hold', 'aggregate/test_vos_hold.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_csum', executable('test_vos_csum', 'integrity/test_vos_csum.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_repair', executable('test_vos_repair', 'integrity/test_vos_repair.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_damage', executable('test_vos_damage', 'integrity/test_vos_damage.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_anew', executable('test_vos_anew', 'integrity/test_vos_anew.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_stamp', executable('test_vos_stamp', 'integrity/test_vos_stamp.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_full', executable('test_vos_full', 'test_vos_full.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_grow', executable('test_vos_grow', 'test_vos_grow.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_merge', executable('test_vos_merge', 'aggregate/test_vos_merge.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_inspect', executable('test_vos_inspect', 'integrity/test_vos_inspect.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_usage', executable('test_vos_usage', 'usage/test_vos_usage.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_changed', executable('test_vos_changed', 'index/test_vos_changed.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_compact', executable('test_vos_compact', 'aggregate/test_vos_compact.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_tiers', executable('test_vos_tiers', 'test_vos_tiers.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_budget', executable('test_vos_budget', 'test_vos_budget.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
-test('vos_closed', executable('test_vos_closed', 'test_vos_closed.c', include_directories: inc,
-  dependencies: [vos_dep, cmocka_dep]), suite: 'store', timeout: 120)
