@@ -1,5 +1,6 @@
 /* Sizes as people write them. The arithmetic is exact: no floating point on the way in. */
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,6 +105,17 @@ bytes_parse(const char *s, uint64_t *ret_bytes)
 		return -DER_OVERFLOW;
 	*ret_bytes = bytes;
 	return 0;
+}
+
+int64_t
+uint_parse(const char *s, int64_t min, int64_t max)
+{
+	long long nr;
+	char *end;
+
+	errno = 0;
+	nr = strtoll(s, &end, 10);
+	return errno == 0 && end != s && *end == '\0' && nr >= min && nr <= max ? nr : -1;
 }
 
 int

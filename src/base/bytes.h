@@ -1,4 +1,4 @@
-/* Sizes as people write them. */
+/* Sizes and numbers as people write them. */
 #ifndef BASE_BYTES_H
 #define BASE_BYTES_H
 
@@ -11,6 +11,9 @@
  * -DER_OVERFLOW beyond 64 bits. A fraction of a byte is cut off.
  */
 int bytes_parse(const char *s, uint64_t *ret_bytes);
+
+/* Return the decimal number that is the whole text, or -1 if it is none or out of this range. */
+int64_t uint_parse(const char *s, int64_t min, int64_t max);
 
 /* "35%" or "12.5 %": 0 to 100. -DER_INVAL for anything else. */
 int percent_parse(const char *s, double *ret_percent);

@@ -312,10 +312,9 @@ create_ranks(struct cli *cli, json_t *req)
 		return cli_fail(cli, -DER_INVAL, "--nranks and --ranks cannot be combined");
 	if (nranks != NULL) {
 		json_auto_t *rep = NULL;
-		char *end;
-		unsigned long want = strtoul(nranks, &end, 10);
+		const long want = uint_parse(nranks, 1, INT64_MAX);
 
-		if (*end != '\0' || want == 0 || nranks[0] == '-')
+		if (want < 0)
 			return cli_fail(cli, -DER_INVAL, "--nranks: '%s' is not a number of ranks",
 					nranks);
 		rc = dmg_call(cli, "system-query", json_pack("{s:b}", "health", true), DMG_QUERY_MS,
@@ -326,7 +325,7 @@ create_ranks(struct cli *cli, json_t *req)
 		if (json_array_size(ranks) < want)
 			return cli_fail(
 			    cli, -DER_INVAL,
-			    "--nranks: %lu ranks wanted, %zu have joined and have no failed drive",
+			    "--nranks: %ld ranks wanted, %zu have joined and have no failed drive",
 			    want, json_array_size(ranks));
 	}
 	if (ranks != NULL)

@@ -8,6 +8,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bytes.h"
 #include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
 #include "client/control/hostlist.h"
@@ -17,11 +18,10 @@ static int
 port_opt(struct cli *cli, uint16_t *ret_port)
 {
 	const char *text = cli_value(cli, "port");
-	char *end = NULL;
-	long port = text != NULL ? strtol(text, &end, 10) : PROM_SERVER_PORT;
+	int64_t port = text != NULL ? uint_parse(text, 1, UINT16_MAX) : PROM_SERVER_PORT;
 
 	*ret_port = (uint16_t)port;
-	if (port < 1 || port > UINT16_MAX || (end != NULL && *end != '\0'))
+	if (port < 0)
 		return cli_fail(cli, -DER_INVAL, "--port: '%s' is not a port from 1 to 65535",
 				text);
 	return 0;

@@ -13,10 +13,11 @@
 #include "base/cleanup.h"
 #include "client/cmdline/cli.h"
 #include "client/cmdline/json_fields.h"
+#include "client/cmdline/units.h"
 #include "client/metrics/prom.h"
 
 struct request {
-	long engine, iterations, delay_s, pid, port;
+	uint32_t engine, iterations, delay_s, pid, port;
 	const char *jobid;
 };
 
@@ -25,7 +26,7 @@ struct request {
 static int
 clients_read(struct cli *cli, const struct request *req, json_t **ret_sets)
 {
-	struct prom_clients which = {.jobid = req->jobid, .pid = (uint32_t)req->pid};
+	struct prom_clients which = {.jobid = req->jobid, .pid = req->pid};
 	CLEANUP(freep)
 	char *text = NULL;
 	size_t len = 0;
@@ -75,10 +76,9 @@ engine_read(struct cli *cli, const struct request *req, json_t **ret_sets)
 		return cli_fail(cli, -DER_UNREACH, "%s", err);
 	engine = json_deep_copy(engine_find(*ret_sets, req->engine));
 	if (engine == NULL)
-		return cli_fail(
-		    cli, -DER_NONEXIST,
-		    "--srv_idx: this server has no engine %ld; they are numbered from 0",
-		    req->engine);
+		return cli_fail(cli, -DER_NONEXIST,
+				"--srv_idx: this server has no engine %u; they are numbered from 0",
+				req->engine);
 	for (size_t i = 0; i < json_array_size(*ret_sets); i++) {
 		json_t *metrics = json_object_get(json_array_get(*ret_sets, i), "metrics");
 
@@ -249,30 +249,15 @@ show_once(struct cli *cli, const struct request *req, bool first)
 static int
 numbers_parse(struct cli *cli, struct request *req)
 {
-	const struct {
-		const char *opt;
-		long min, max;
-		long *value;
-	} numbers[] = {
-	    {"srv_idx", 0, INT32_MAX, &req->engine}, {"iterations", 0, INT32_MAX, &req->iterations},
-	    {"delay", 0, INT32_MAX, &req->delay_s},  {"cli_pid", 1, INT32_MAX, &req->pid},
-	    {"port", 1, UINT16_MAX, &req->port},
-	};
+	int rc = cli_number(cli, "srv_idx", 0, INT32_MAX, &req->engine);
 
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-		const char *text = cli_value(cli, numbers[i].opt);
-		char *end;
-
-		if (text == NULL)
-			continue;
-		*numbers[i].value = strtol(text, &end, 10);
-		if (end == text || *end != '\0' || *numbers[i].value < numbers[i].min ||
-		    *numbers[i].value > numbers[i].max)
-			return cli_fail(cli, -DER_INVAL,
-					"--%s: '%s' is not a number from %ld to %ld",
-					numbers[i].opt, text, numbers[i].min, numbers[i].max);
-	}
-	return 0;
+	if (rc == 0)
+		rc = cli_number(cli, "iterations", 0, INT32_MAX, &req->iterations);
+	if (rc == 0)
+		rc = cli_number(cli, "delay", 0, INT32_MAX, &req->delay_s);
+	if (rc == 0)
+		rc = cli_number(cli, "cli_pid", 1, INT32_MAX, &req->pid);
+	return rc != 0 ? rc : cli_number(cli, "port", 1, UINT16_MAX, &req->port);
 }
 
 static int
@@ -291,9 +276,9 @@ run_show(struct cli *cli)
 	if (rc == 0 && cli_json(cli) && req.iterations != 1)
 		rc = cli_fail(cli, -DER_INVAL,
 			      "--json prints one reading; use --csv with --iterations");
-	for (long i = 0; rc == 0 && (req.iterations == 0 || i < req.iterations); i++) {
+	for (uint32_t i = 0; rc == 0 && (req.iterations == 0 || i < req.iterations); i++) {
 		if (i > 0)
-			sleep((unsigned)req.delay_s);
+			sleep(req.delay_s);
 		rc = show_once(cli, &req, i == 0);
 	}
 	return rc;

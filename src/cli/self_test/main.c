@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "cli/self_test/self_test.h"
 #include "client/cmdline/cli.h"
+#include "client/cmdline/units.h"
 
 #define SIZES_DEFAULT "0,i2048,b1048576 0,0 b1048576"
 
@@ -75,23 +76,6 @@ sizes_parse(struct test *t, const char *list)
 }
 
 static int
-count_parse(struct cli *cli, const char *opt, uint32_t most, uint32_t *value)
-{
-	const char *text = cli_value(cli, opt);
-	unsigned long number;
-	char *end;
-
-	if (text == NULL)
-		return 0;
-	number = strtoul(text, &end, 10);
-	if (*end != '\0' || number == 0 || number > most)
-		return cli_fail(cli, -DER_INVAL, "--%s: '%s' is not a number from 1 to %u", opt,
-				text, most);
-	*value = number;
-	return 0;
-}
-
-static int
 endpoint_add(struct test *t, uint32_t rank, uint32_t tag)
 {
 	struct measurement *m = &t->m;
@@ -145,11 +129,11 @@ options_read(struct test *t)
 		sizes = cli_value(t->cli, "message-size");
 	rc = sizes_parse(t, sizes != NULL ? sizes : SIZES_DEFAULT);
 	if (rc == 0)
-		rc = count_parse(t->cli, "repetitions", UINT32_MAX, &t->m.repetition_nr);
+		rc = cli_number(t->cli, "repetitions", 1, UINT32_MAX, &t->m.repetition_nr);
 	if (rc == 0)
-		rc = count_parse(t->cli, "repetitions-per-size", UINT32_MAX, &t->m.repetition_nr);
+		rc = cli_number(t->cli, "repetitions-per-size", 1, UINT32_MAX, &t->m.repetition_nr);
 	return rc != 0 ? rc
-		       : count_parse(t->cli, "max-inflight-rpcs", IN_FLIGHT_MAX, &t->m.in_flight);
+		       : cli_number(t->cli, "max-inflight-rpcs", 1, IN_FLIGHT_MAX, &t->m.in_flight);
 }
 
 /* --- the report --- */

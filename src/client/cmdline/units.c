@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <stdarg.h>
 
+#include <daos_errno.h>
+
 #include "base/bytes.h"
 #include "base/duration.h"
 
@@ -68,4 +70,17 @@ cli_block_check(const struct cli *cli, const char *what, const char *text, uint6
 			 toupper((unsigned char)unit[0]));
 	else
 		cli_size_check(cli, what, text, bytes, least);
+}
+
+int
+cli_number(struct cli *cli, const char *opt, uint32_t min, uint32_t max, uint32_t *value)
+{
+	const char *text = cli_value(cli, opt);
+	const int64_t nr = text != NULL ? uint_parse(text, min, max) : *value;
+
+	if (nr < 0)
+		return cli_fail(cli, -DER_INVAL, "--%s: '%s' is not a number from %u to %u", opt,
+				text, min, max);
+	*value = nr;
+	return 0;
 }

@@ -1,5 +1,5 @@
-/* What a command says on standard error about a time or size that its user may have meant
- * otherwise. */
+/* Options that are numbers, and what a command says on standard error about a time or size that its
+ * user may have meant otherwise. */
 #ifndef CLIENT_CMDLINE_UNITS_H
 #define CLIENT_CMDLINE_UNITS_H
 
@@ -11,6 +11,8 @@ FILE *cli_notes(const struct cli *cli);
 void cli_notes_flush(const struct cli *cli);
 /* Adds "WARNING: tool: text" to them, also with -j. */
 void cli_warn(const struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Reads an option that is a whole number. *value stays as it is if the option is not given. */
+int cli_number(struct cli *cli, const char *opt, uint32_t min, uint32_t max, uint32_t *value);
 /* Says in words what `text` means as the value of `what`. It warns if that is less than least_s. */
 void cli_time_tell(const struct cli *cli, const char *what, const char *text, double seconds,
 		   uint64_t least_s);

@@ -8,6 +8,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bytes.h"
 #include "client/control/http.h"
 #include "client/control/hostlist.h"
 #include "client/hardware/hardware.h"
@@ -183,12 +184,11 @@ options_read(struct cli *cli, struct plan *p)
 {
 	const char *nr = cli_value(cli, "num-engines"), *class = cli_value(cli, "net-class");
 	const char *ports = cli_value(cli, "fabric-ports");
-	char *end = "";
 
 	if (nr != NULL) {
-		unsigned long value = strtoul(nr, &end, 10);
+		const int64_t value = uint_parse(nr, 0, PLAN_ENGINES_MAX);
 
-		if (end == nr || *end != '\0' || value > PLAN_ENGINES_MAX)
+		if (value < 0)
 			return cli_fail(cli, -DER_INVAL,
 					"--num-engines: '%s' is not a number up to %d", nr,
 					PLAN_ENGINES_MAX);

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "mover/remote/remote.h"
 #include "mover/mover.h"
 
@@ -141,13 +142,12 @@ static int
 variable_take(struct ui *ui, const char *name, uint32_t max, uint32_t *value)
 {
 	const char *text = getenv(name);
-	unsigned long number;
-	char *end;
+	int64_t number;
 
 	if (text == NULL || text[0] == '\0')
 		return 0;
-	number = strtoul(text, &end, 10);
-	if (*end != '\0' || number < 1 || number > max)
+	number = uint_parse(text, 1, max);
+	if (number < 0)
 		return ui_fail(ui, -DER_INVAL, "%s: \"%s\" is not a number from 1 to %u", name,
 			       text, max);
 	*value = (uint32_t)number;

@@ -21,6 +21,7 @@
 #include "base/release.h"
 #include "client/cmdline/cli.h"
 #include "client/cmdline/json_fields.h"
+#include "client/cmdline/units.h"
 #include "client/control/certs.h"
 #include "client/control/host.h"
 #include "client/control/http.h"
@@ -275,24 +276,6 @@ server_fini(struct server *s)
 	conf_free(s->conf->file);
 }
 
-/* A number among the options; ret stays as it is when it was not given. */
-static int
-number_opt(struct cli *cli, const char *opt, long min, long max, long *ret)
-{
-	const char *text = cli_value(cli, opt);
-	char *end;
-	long v;
-
-	if (text == NULL)
-		return 0;
-	v = strtol(text, &end, 10);
-	if (end == text || *end != '\0' || v < min || v > max)
-		return cli_fail(cli, -DER_INVAL, "--%s: '%s' is not a number from %ld to %ld", opt,
-				text, min, max);
-	*ret = v;
-	return 0;
-}
-
 static int
 conf_read(struct cli *cli, struct server *s)
 {
@@ -303,20 +286,18 @@ conf_read(struct cli *cli, struct server *s)
 	    .name = cli_value(cli, "group"),
 	    .scm_mount = cli_value(cli, "storage"),
 	};
-	long port = 0, targets = 0, core = -1;
-	uint32_t first_core;
+	uint32_t port = 0, targets = 0, first_core = 0;
 	int rc;
 
-	if ((rc = number_opt(cli, "port", 1, 65535, &port)) != 0 ||
-	    (rc = number_opt(cli, "targets", 1, SERVER_TARGET_MAX, &targets)) != 0 ||
-	    (rc = number_opt(cli, "firstcore", 0, INT32_MAX, &core)) != 0)
+	if ((rc = cli_number(cli, "port", 1, 65535, &port)) != 0 ||
+	    (rc = cli_number(cli, "targets", 1, SERVER_TARGET_MAX, &targets)) != 0 ||
+	    (rc = cli_number(cli, "firstcore", 0, INT32_MAX, &first_core)) != 0)
 		return rc;
 	if (over.name != NULL && !conf_system_name_ok(over.name))
 		return cli_fail(cli, -DER_INVAL, "--group: '%s' is not a system name", over.name);
 	over.port = port;
 	over.targets = targets;
-	first_core = core;
-	over.first_core = core >= 0 ? &first_core : NULL;
+	over.first_core = cli_value(cli, "firstcore") != NULL ? &first_core : NULL;
 	rc = server_conf_load(path != NULL ? path : CONF_DIR_DEFAULT "/daos_server.yml", &over,
 			      &s->conf, s->err);
 	return rc != 0 ? cli_fail(cli, rc, "%s", s->err) : 0;
@@ -455,11 +436,11 @@ run_generate_certs(struct cli *cli)
 	    .admins = admins,
 	};
 	char err[CONF_ERR_LEN];
-	long days = CERTGEN_DAYS_DEFAULT;
+	uint32_t days = CERTGEN_DAYS_DEFAULT;
 	json_t *report, *row;
 	int width = 0;
 	size_t i;
-	int rc = number_opt(cli, "days", 1, CERTGEN_DAYS_MAX, &days);
+	int rc = cli_number(cli, "days", 1, CERTGEN_DAYS_MAX, &days);
 
 	if (rc != 0)
 		return rc;

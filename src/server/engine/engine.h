@@ -7,18 +7,7 @@
  * shard (vos_pool) of every pool.
  */
 /*
- * daos_engine, the program, is started by daos_server with these options:
- *
- *	--name SYSTEM --provider P --interface IF --port N --targets N
- *	--rank N (wanted; absent = any)
- *	--scm DIR --scm-bytes N --nvme PATH (repeatable; absent = no second tier) --nvme-bytes N
- *	--nvme-discard --nvme-detached NAME (in the place of a --nvme that is not to be opened)
- *	--fault-domain /PATH --control-addr HOST:PORT --ms URI (repeatable) --bootstrap
- *	--key-fd FD, or --insecure
- *	--encryption-key-file FILE, or --encryption-key-command (it is in $DAOS_KEY_COMMAND)
- *	--replace --rebuild-delay SECONDS
- *	--client-lease SECONDS --first-core N --log-file FILE --log-mask MASK --status-fd FD
- *	--ms-fd FD --cores N,N,...
+ * daos_engine, the program, is started by daos_server. "daos_engine --help" lists its options.
  *
  * From the --key-fd descriptor, which may be the same as --ms-fd, it first reads the system key.
  * From the --ms-fd descriptor it reads more addresses like those of --ms, one on each line.

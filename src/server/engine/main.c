@@ -26,6 +26,7 @@
 
 #include <daos_errno.h>
 
+#include "base/bytes.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -52,6 +53,7 @@ struct options {
 	int cores[TARGETS_MAX];
 	uint32_t core_nr;
 	uint32_t engine_nr;
+	uint32_t port;
 	uint64_t memory_budget; /* 0: the default */
 	const char *log_file;
 	const char *log_mask;
@@ -63,6 +65,7 @@ struct options {
 	struct key_source key_source;
 	struct master_keys master_keys;
 	bool encrypt_fabric;
+	bool help;
 };
 
 struct process {
@@ -180,400 +183,230 @@ neighbours_crowded(void)
 
 /* --- options --- */
 
-enum option_id {
-	OPT_NAME = 256,
-	OPT_PROVIDER,
-	OPT_IF,
-	OPT_PORT,
-	OPT_TARGETS,
-	OPT_RANK,
-	OPT_SCM,
-	OPT_SCM_BYTES,
-	OPT_NVME,
-	OPT_NVME_DETACHED,
-	OPT_NVME_ROLES,
-	OPT_ROLES_DIFFER,
-	OPT_LOG_DRIVES,
-	OPT_LOG_WRITE_BYTES,
-	OPT_DIR_IN_MEMORY,
-	OPT_RESTORED,
-	OPT_NVME_BYTES,
-	OPT_NVME_DISCARD,
-	OPT_MEMORY_BYTES,
-	OPT_ENGINES,
-	OPT_FAULT_DOMAIN,
-	OPT_CONTROL_ADDR,
-	OPT_MS,
-	OPT_BOOTSTRAP,
-	OPT_LISTED,
-	OPT_INSECURE,
-	OPT_ENCRYPT_FABRIC,
-	OPT_CLIENT_LEASE,
-	OPT_REPLACE,
-	OPT_REBUILD_DELAY,
-	OPT_FIRST_CORE,
-	OPT_CORES,
-	OPT_LOG_FILE,
-	OPT_LOG_MASK,
-	OPT_STATUS_FD,
-	OPT_MS_FD,
-	OPT_KEY_FD,
-	OPT_KEY_FILE,
-	OPT_KEY_COMMAND,
-	OPT_HELP,
+static struct options given = {
+    .conf = {.system_name = "daos_server",
+	     .target_nr = 1,
+	     .rank = MGMT_RANK_NONE,
+	     .first_core = -1,
+	     .keep_copies = true},
+    .engine_nr = 1,
+    .port = 31316,
+    .status_fd = -1,
+    .ms_fd = -1,
+    .key_fd = -1,
 };
 
-static const struct option long_options[] = {
-    {"name", required_argument, NULL, OPT_NAME},
-    {"provider", required_argument, NULL, OPT_PROVIDER},
-    {"interface", required_argument, NULL, OPT_IF},
-    {"port", required_argument, NULL, OPT_PORT},
-    {"targets", required_argument, NULL, OPT_TARGETS},
-    {"rank", required_argument, NULL, OPT_RANK},
-    {"scm", required_argument, NULL, OPT_SCM},
-    {"scm-bytes", required_argument, NULL, OPT_SCM_BYTES},
-    {"nvme", required_argument, NULL, OPT_NVME},
-    {"nvme-detached", required_argument, NULL, OPT_NVME_DETACHED},
-    {"nvme-roles", required_argument, NULL, OPT_NVME_ROLES},
-    {"roles-differ", no_argument, NULL, OPT_ROLES_DIFFER},
-    {"log-drives", no_argument, NULL, OPT_LOG_DRIVES},
-    {"log-write-bytes", required_argument, NULL, OPT_LOG_WRITE_BYTES},
-    {"dir-in-memory", no_argument, NULL, OPT_DIR_IN_MEMORY},
-    {"restored", no_argument, NULL, OPT_RESTORED},
-    {"nvme-bytes", required_argument, NULL, OPT_NVME_BYTES},
-    {"nvme-discard", no_argument, NULL, OPT_NVME_DISCARD},
-    {"memory-bytes", required_argument, NULL, OPT_MEMORY_BYTES},
-    {"engines", required_argument, NULL, OPT_ENGINES},
-    {"fault-domain", required_argument, NULL, OPT_FAULT_DOMAIN},
-    {"control-addr", required_argument, NULL, OPT_CONTROL_ADDR},
-    {"ms", required_argument, NULL, OPT_MS},
-    {"bootstrap", no_argument, NULL, OPT_BOOTSTRAP},
-    {"listed", no_argument, NULL, OPT_LISTED},
-    {"insecure", no_argument, NULL, OPT_INSECURE},
-    {"encrypt-fabric", no_argument, NULL, OPT_ENCRYPT_FABRIC},
-    {"client-lease", required_argument, NULL, OPT_CLIENT_LEASE},
-    {"replace", no_argument, NULL, OPT_REPLACE},
-    {"rebuild-delay", required_argument, NULL, OPT_REBUILD_DELAY},
-    {"first-core", required_argument, NULL, OPT_FIRST_CORE},
-    {"cores", required_argument, NULL, OPT_CORES},
-    {"log-file", required_argument, NULL, OPT_LOG_FILE},
-    {"log-mask", required_argument, NULL, OPT_LOG_MASK},
-    {"status-fd", required_argument, NULL, OPT_STATUS_FD},
-    {"ms-fd", required_argument, NULL, OPT_MS_FD},
-    {"key-fd", required_argument, NULL, OPT_KEY_FD},
-    {"encryption-key-file", required_argument, NULL, OPT_KEY_FILE},
-    {"encryption-key-command", no_argument, NULL, OPT_KEY_COMMAND},
-    {"help", no_argument, NULL, OPT_HELP},
-    {NULL, 0, NULL, 0},
-};
-
-static void
-usage(FILE *f)
+/* Says what is wrong with the options, and returns -1. */
+static int __attribute__((format(printf, 1, 2))) refuse(const char *fmt, ...)
 {
-	fprintf(f, "usage: daos_engine --scm DIR [options]\n"
-		   "Started by daos_server; serves one rank of a system.\n"
-		   "  --name SYSTEM          name of the system (daos_server)\n"
-		   "  --provider P           fabric provider; default: chosen\n"
-		   "  --interface IF         network interface; default: chosen\n"
-		   "  --port N               first port; each target takes one more (31316)\n"
-		   "  --targets N            targets (1)\n"
-		   "  --rank N               wanted rank; default: any\n"
-		   "  --scm DIR              directory of metadata and small values\n"
-		   "  --scm-bytes N          capacity offered; default: that of the file system\n"
-		   "  --nvme PATH            directory or device of bulk data (repeatable)\n"
-		   "  --nvme-detached NAME   in the place of one that is not to be opened\n"
-		   "  --nvme-roles DIGITS    for each, the sum of 1 (data), 2 (meta) and 4 (wal)\n"
-		   "  --roles-differ         report that the configuration asks for others\n"
-		   "  --log-drives           the logs have block devices of their own\n"
-		   "  --log-write-bytes N    report that their devices prefer such writes\n"
-		   "  --dir-in-memory        report that a reboot would lose --scm\n"
-		   "  --restored             --scm was restored from the devices\n"
-		   "  --nvme-bytes N\n"
-		   "  --nvme-discard         give freed space back to its file system\n"
-		   "  --memory-bytes N       its budget; default: a share of the memory\n"
-		   "  --engines N            that share this machine's memory (1)\n"
-		   "  --fault-domain /PATH   where this rank is\n"
-		   "  --control-addr H:P     its daos_server\n"
-		   "  --ms URI               a replica of the management service (repeatable)\n"
-		   "  --bootstrap            may form a new system\n"
-		   "  --listed               is preferred for a replica of that service\n"
-		   "  --key-fd FD            where to read the system key\n"
-		   "  --insecure             instead: trust every sender\n"
-		   "  --encryption-key-file FILE  the master keys of the storage\n"
-		   "  --encryption-key-command    instead: $DAOS_KEY_COMMAND prints them\n"
-		   "  --encrypt-fabric       use and accept only TLS between hosts\n"
-		   "  --client-lease SECONDS until a silent client node loses its handles\n"
-		   "  --replace              empty storage takes the place of a lost rank\n"
-		   "  --rebuild-delay SECONDS until a rank that is down is rebuilt elsewhere\n"
-		   "  --first-core N         pin targets from this core on\n"
-		   "  --cores N,N,...        or each target to one of these\n"
-		   "  --log-file FILE        --log-mask MASK\n"
-		   "  --status-fd FD         where to report\n"
-		   "  --ms-fd FD             where to read more URIs for --ms\n");
+	va_list ap;
+
+	va_start(ap, fmt);
+	fputs("daos_engine: ", stderr);
+	vfprintf(stderr, fmt, ap);
+	fputc('\n', stderr);
+	va_end(ap);
+	return -1;
 }
 
-static bool
-number(const char *text, uint64_t max, uint64_t *ret_v)
+static int
+take_nvme(const char *path)
 {
-	char *end;
-	unsigned long long v;
-
-	errno = 0;
-	v = strtoull(text, &end, 10);
-	if (errno != 0 || end == text || *end != '\0' || text[0] == '-' || v > max)
-		return false;
-	*ret_v = v;
-	return true;
+	if (given.nvme_nr == BULK_MAX)
+		return refuse("more than %d --nvme", BULK_MAX);
+	given.nvme_paths[given.nvme_nr++] = path;
+	return 0;
 }
 
-/* False: wrong, and said so. */
-static bool
-option_number(int id, const char *text, struct options *o)
+static int
+take_detached(const char *name)
 {
-	uint64_t v = 0;
-	bool ok = false;
+	int rc = take_nvme(name);
 
-	switch (id) {
-	case OPT_PORT:
-		ok = number(text, 65535, &v) && v > 0;
-		o->conf.port = (uint16_t)v;
-		break;
-	case OPT_TARGETS:
-		ok = number(text, TARGETS_MAX, &v) && v > 0;
-		o->conf.target_nr = (uint32_t)v;
-		break;
-	case OPT_RANK:
-		ok = number(text, MGMT_RANK_NONE, &v);
-		o->conf.rank = (uint32_t)v;
-		break;
-	case OPT_SCM_BYTES:
-		ok = number(text, UINT64_MAX, &o->conf.scm_bytes);
-		break;
-	case OPT_NVME_BYTES:
-		ok = number(text, UINT64_MAX, &o->conf.nvme_bytes);
-		break;
-	case OPT_LOG_WRITE_BYTES:
-		ok = number(text, UINT32_MAX, &v);
-		o->conf.log_write_bytes = (uint32_t)v;
-		break;
-	case OPT_MEMORY_BYTES:
-		ok = number(text, UINT64_MAX, &o->memory_budget);
-		break;
-	case OPT_ENGINES:
-		ok = number(text, UINT16_MAX, &v) && v > 0;
-		o->engine_nr = (uint32_t)v;
-		break;
-	case OPT_CLIENT_LEASE:
-		ok = number(text, NODE_LEASE_MAX_S, &v);
-		o->conf.node_lease_s = (uint32_t)v;
-		break;
-	case OPT_REBUILD_DELAY:
-		ok = number(text, REBUILD_DELAY_MAX_S, &v);
-		o->conf.rebuild_delay_s = (uint32_t)v;
-		break;
-	case OPT_FIRST_CORE:
-		ok = number(text, 65535, &v);
-		o->conf.first_core = (int)v;
-		break;
-	case OPT_STATUS_FD:
-		ok = number(text, INT_MAX, &v);
-		o->status_fd = (int)v;
-		break;
-	case OPT_MS_FD:
-		ok = number(text, INT_MAX, &v);
-		o->ms_fd = (int)v;
-		break;
-	case OPT_KEY_FD:
-		ok = number(text, INT_MAX, &v);
-		o->key_fd = (int)v;
-		break;
-	}
-	if (!ok)
-		fprintf(stderr, "daos_engine: '%s' is not a valid number here\n", text);
-	return ok;
+	if (rc == 0)
+		given.nvme_detached[given.nvme_nr - 1] = true;
+	return rc;
 }
 
-static bool
-option_cores(const char *list, struct options *o)
+static int
+take_uri(const char *uri)
+{
+	if (given.conf.ms_uri_nr == URI_MAX)
+		return refuse("more than %d --ms", URI_MAX);
+	given.uris[given.conf.ms_uri_nr++] = uri;
+	return 0;
+}
+
+/* file NULL: a command. That is in the environment, because other users can read a command line. */
+static int
+take_key_source(const char *file)
+{
+	given.key_source = (struct key_source){
+	    .file = file, .command = file == NULL ? getenv("DAOS_KEY_COMMAND") ?: "" : NULL};
+	return 0;
+}
+
+static int
+take_cores(const char *list)
 {
 	const char *text = list;
 	char *end;
 
-	o->conf.cores = o->cores;
-	for (o->core_nr = 0; o->core_nr < TARGETS_MAX; text = end + 1) {
+	given.conf.cores = given.cores;
+	for (given.core_nr = 0; given.core_nr < TARGETS_MAX; text = end + 1) {
 		unsigned long core = strtoul(text, &end, 10);
 
 		if (end == text || core > 65535 || (*end != ',' && *end != '\0'))
 			break;
-		o->cores[o->core_nr++] = (int)core;
+		given.cores[given.core_nr++] = (int)core;
 		if (*end == '\0')
-			return true;
+			return 0;
 	}
-	fprintf(stderr, "daos_engine: '%s' is not a list of cores\n", list);
-	return false;
+	return refuse("'%s' is not a list of cores", list);
 }
 
-static bool
-option_set(int id, const char *text, struct options *o)
+/* Each row has one of the pointers. */
+static const struct setting {
+	const char *name, *value, *help; /* value NULL: it takes none */
+	bool *flag;
+	const char **text;
+	int *sint;
+	uint32_t *u32;
+	uint64_t *u64;
+	int64_t min, max; /* of those three */
+	int (*take)(const char *text);
+} settings[] = {
+    {"name", "SYSTEM", "name of the system (daos_server)", .text = &given.conf.system_name},
+    {"provider", "P", "fabric provider; default: chosen", .text = &given.net.provider},
+    {"interface", "IF", "network interface; default: chosen", .text = &given.net.interface},
+    {"port", "N", "first port; each target takes one more (31316)", .u32 = &given.port, .min = 1,
+     .max = 65535},
+    {"targets", "N", "targets (1)", .u32 = &given.conf.target_nr, .min = 1, .max = TARGETS_MAX},
+    {"rank", "N", "wanted rank; default: any", .u32 = &given.conf.rank, .max = MGMT_RANK_NONE},
+    {"scm", "DIR", "directory of metadata and small values", .text = &given.scm_path},
+    {"scm-bytes", "N", "capacity offered; default: that of the file system",
+     .u64 = &given.conf.scm_bytes, .max = INT64_MAX},
+    {"nvme", "PATH", "directory or device of bulk data (repeatable)", .take = take_nvme},
+    {"nvme-detached", "NAME", "in the place of one that is not to be opened",
+     .take = take_detached},
+    {"nvme-roles", "DIGITS", "for each, the sum of 1 (data), 2 (meta) and 4 (wal)",
+     .text = &given.nvme_roles},
+    {"roles-differ", NULL, "report that the configuration asks for others",
+     .flag = &given.conf.roles_differ},
+    {"log-drives", NULL, "the logs have block devices of their own",
+     .flag = &given.conf.log_drives},
+    {"log-write-bytes", "N", "report that their devices prefer such writes",
+     .u32 = &given.conf.log_write_bytes, .max = UINT32_MAX},
+    {"dir-in-memory", NULL, "report that a reboot would lose --scm",
+     .flag = &given.conf.dir_in_memory},
+    {"restored", NULL, "--scm was restored from the devices", .flag = &given.conf.restored},
+    {"nvme-bytes", "N", "bulk capacity offered", .u64 = &given.conf.nvme_bytes, .max = INT64_MAX},
+    {"nvme-discard", NULL, "give freed space back to its file system",
+     .flag = &given.conf.nvme_discard},
+    {"memory-bytes", "N", "its budget; default: a share of the memory", .u64 = &given.memory_budget,
+     .max = INT64_MAX},
+    {"engines", "N", "that share this machine's memory (1)", .u32 = &given.engine_nr, .min = 1,
+     .max = UINT16_MAX},
+    {"fault-domain", "/PATH", "where this rank is", .text = &given.conf.fault_domain},
+    {"control-addr", "H:P", "its daos_server", .text = &given.conf.control_addr},
+    {"ms", "URI", "a replica of the management service (repeatable)", .take = take_uri},
+    {"bootstrap", NULL, "may form a new system", .flag = &given.conf.bootstrap},
+    {"listed", NULL, "is preferred for a replica of that service", .flag = &given.conf.listed},
+    {"key-fd", "FD", "where to read the system key", .sint = &given.key_fd, .max = INT_MAX},
+    {"insecure", NULL, "instead: trust every sender", .flag = &given.insecure},
+    {"encryption-key-file", "FILE", "the master keys of the storage", .take = take_key_source},
+    {"encryption-key-command", NULL, "instead: $DAOS_KEY_COMMAND prints them",
+     .take = take_key_source},
+    {"encrypt-fabric", NULL, "use and accept only TLS between hosts",
+     .flag = &given.encrypt_fabric},
+    {"client-lease", "SECONDS", "until a silent client node loses its handles",
+     .u32 = &given.conf.node_lease_s, .max = NODE_LEASE_MAX_S},
+    {"replace", NULL, "empty storage takes the place of a lost rank", .flag = &given.conf.replace},
+    {"rebuild-delay", "SECONDS", "until a rank that is down is rebuilt elsewhere",
+     .u32 = &given.conf.rebuild_delay_s, .max = REBUILD_DELAY_MAX_S},
+    {"first-core", "N", "pin targets from this core on", .sint = &given.conf.first_core,
+     .max = 65535},
+    {"cores", "N,N,...", "or each target to one of these", .take = take_cores},
+    {"log-file", "FILE", "where to log", .text = &given.log_file},
+    {"log-mask", "MASK", "what to log", .text = &given.log_mask},
+    {"status-fd", "FD", "where to report", .sint = &given.status_fd, .max = INT_MAX},
+    {"ms-fd", "FD", "where to read more URIs for --ms", .sint = &given.ms_fd, .max = INT_MAX},
+    {"help", NULL, "show this help", .flag = &given.help},
+};
+enum { SETTING_NR = sizeof(settings) / sizeof(settings[0]) };
+
+static void
+usage(void)
 {
-	switch (id) {
-	case OPT_NAME:
-		o->conf.system_name = text;
-		return true;
-	case OPT_PROVIDER:
-		o->net.provider = text;
-		return true;
-	case OPT_IF:
-		o->net.interface = text;
-		return true;
-	case OPT_SCM:
-		o->scm_path = text;
-		return true;
-	case OPT_NVME:
-	case OPT_NVME_DETACHED:
-		if (o->nvme_nr == BULK_MAX) {
-			fprintf(stderr, "daos_engine: more than %d --nvme\n", BULK_MAX);
-			return false;
-		}
-		o->nvme_detached[o->nvme_nr] = id == OPT_NVME_DETACHED;
-		o->nvme_paths[o->nvme_nr++] = text;
-		return true;
-	case OPT_NVME_ROLES:
-		o->nvme_roles = text;
-		return true;
-	case OPT_ROLES_DIFFER:
-		o->conf.roles_differ = true;
-		return true;
-	case OPT_LOG_DRIVES:
-		o->conf.log_drives = true;
-		return true;
-	case OPT_DIR_IN_MEMORY:
-		o->conf.dir_in_memory = true;
-		return true;
-	case OPT_RESTORED:
-		o->conf.restored = true;
-		return true;
-	case OPT_CORES:
-		return option_cores(text, o);
-	case OPT_NVME_DISCARD:
-		o->conf.nvme_discard = true;
-		return true;
-	case OPT_FAULT_DOMAIN:
-		o->conf.fault_domain = text;
-		return true;
-	case OPT_CONTROL_ADDR:
-		o->conf.control_addr = text;
-		return true;
-	case OPT_MS:
-		if (o->conf.ms_uri_nr == URI_MAX) {
-			fprintf(stderr, "daos_engine: more than %d --ms\n", URI_MAX);
-			return false;
-		}
-		o->uris[o->conf.ms_uri_nr++] = text;
-		return true;
-	case OPT_LISTED:
-		o->conf.listed = true;
-		return true;
-	case OPT_BOOTSTRAP:
-		o->conf.bootstrap = true;
-		return true;
-	case OPT_REPLACE:
-		o->conf.replace = true;
-		return true;
-	case OPT_INSECURE:
-		o->insecure = true;
-		return true;
-	case OPT_KEY_FILE:
-		o->key_source = (struct key_source){.file = text};
-		return true;
-	case OPT_KEY_COMMAND:
-		text = getenv("DAOS_KEY_COMMAND"); /* other users can read a command line */
-		o->key_source = (struct key_source){.command = text != NULL ? text : ""};
-		return true;
-	case OPT_ENCRYPT_FABRIC:
-		o->encrypt_fabric = true;
-		return true;
-	case OPT_LOG_FILE:
-		o->log_file = text;
-		return true;
-	case OPT_LOG_MASK:
-		o->log_mask = text;
-		return true;
-	case '?':
-		return false; /* getopt has said why */
-	default:
-		return option_number(id, text, o);
-	}
+	printf("usage: daos_engine --scm DIR [options]\n"
+	       "Started by daos_server; serves one rank of a system.\n");
+	for (const struct setting *s = settings; s < settings + SETTING_NR; s++)
+		printf("  --%s %-*s %s\n", s->name, 24 - (int)strlen(s->name), s->value ?: "",
+		       s->help);
 }
 
-/* 0 go on, 1 help was printed, -1 wrong. */
 static int
-options_parse(int argc, char **argv, struct options *o)
+setting_take(const struct setting *s, const char *text)
 {
-	int id;
+	const int64_t nr = s->max != 0 ? uint_parse(text, s->min, s->max) : 0;
 
-	*o = (struct options){
-	    .engine_nr = 1,
-	    .conf =
-		{
-		    .system_name = "daos_server",
-		    .port = 31316,
-		    .target_nr = 1,
-		    .rank = MGMT_RANK_NONE,
-		    .first_core = -1,
-		    .keep_copies = true,
-		},
-	    .status_fd = -1,
-	    .ms_fd = -1,
-	    .key_fd = -1,
-	};
-	while ((id = getopt_long(argc, argv, "", long_options, NULL)) != -1) {
-		if (id == OPT_HELP) {
-			usage(stdout);
+	if (nr < 0)
+		return refuse("'%s' is not a valid number here", text);
+	if (s->flag != NULL)
+		*s->flag = true;
+	if (s->text != NULL)
+		*s->text = text;
+	if (s->sint != NULL)
+		*s->sint = (int)nr;
+	if (s->u32 != NULL)
+		*s->u32 = nr;
+	if (s->u64 != NULL)
+		*s->u64 = nr;
+	return s->take != NULL ? s->take(text) : 0;
+}
+
+/* Fills `given`. 0 go on, 1 help was printed, -1 wrong. */
+static int
+options_parse(int argc, char **argv)
+{
+	struct option names[SETTING_NR + 1] = {0};
+	struct options *o = &given;
+	int found, idx;
+
+	for (int i = 0; i < SETTING_NR;
+	     i++) /* with equal values, getopt would accept an ambiguous name */
+		names[i] =
+		    (struct option){settings[i].name, settings[i].value != NULL, NULL, 256 + i};
+	while ((found = getopt_long(argc, argv, "", names, &idx)) != -1) {
+		if (found == '?' || setting_take(&settings[idx], optarg) != 0)
+			return -1; /* the reason has been printed */
+		if (o->help) {
+			usage();
 			return 1;
 		}
-		if (!option_set(id, optarg, o))
-			return -1;
 	}
-	if (optind < argc) {
-		fprintf(stderr, "daos_engine: unexpected argument '%s'\n", argv[optind]);
-		return -1;
-	}
-	if (o->scm_path == NULL) {
-		fprintf(stderr, "daos_engine: --scm is required\n");
-		return -1;
-	}
-	if (o->insecure == (o->key_fd >= 0)) {
-		fprintf(stderr, "daos_engine: give either --key-fd or --insecure\n");
-		return -1;
-	}
-	if (o->insecure && o->encrypt_fabric) {
-		fprintf(stderr, "daos_engine: --encrypt-fabric needs --key-fd\n");
-		return -1;
-	}
+	o->conf.port = o->port;
+	if (optind < argc)
+		return refuse("unexpected argument '%s'", argv[optind]);
+	if (o->scm_path == NULL)
+		return refuse("--scm is required");
+	if (o->insecure == (o->key_fd >= 0))
+		return refuse("give either --key-fd or --insecure");
+	if (o->insecure && o->encrypt_fabric)
+		return refuse("--encrypt-fabric needs --key-fd");
 	if (o->encrypt_fabric)
 		keys_stay_out_of_dumps();
-	if ((uint32_t)o->conf.port + o->conf.target_nr > 65535) {
-		fprintf(stderr, "daos_engine: no room for %u targets above port %u\n",
-			o->conf.target_nr, o->conf.port);
-		return -1;
-	}
+	if (o->port + o->conf.target_nr > 65535)
+		return refuse("no room for %u targets above port %u", o->conf.target_nr,
+			      o->conf.port);
 	if (o->memory_budget != 0 &&
-	    o->memory_budget < memory_budget_for(o->conf.target_nr, MEMORY_CACHES_LEAST)) {
-		fprintf(stderr, "daos_engine: --memory-bytes is too small for %u targets\n",
-			o->conf.target_nr);
-		return -1;
-	}
-	if (o->conf.cores != NULL && o->core_nr != o->conf.target_nr) {
-		fprintf(stderr, "daos_engine: --cores must name one core for each target\n");
-		return -1;
-	}
+	    o->memory_budget < memory_budget_for(o->conf.target_nr, MEMORY_CACHES_LEAST))
+		return refuse("--memory-bytes is too small for %u targets", o->conf.target_nr);
+	if (o->conf.cores != NULL && o->core_nr != o->conf.target_nr)
+		return refuse("--cores must name one core for each target");
 	if (o->nvme_roles != NULL && (o->nvme_nr == 0 || strlen(o->nvme_roles) != o->nvme_nr ||
-				      strspn(o->nvme_roles, "1234567") != o->nvme_nr)) {
-		fprintf(stderr,
-			"daos_engine: --nvme-roles needs a digit from 1 to 7 for each --nvme\n");
-		return -1;
-	}
+				      strspn(o->nvme_roles, "1234567") != o->nvme_nr))
+		return refuse("--nvme-roles needs a digit from 1 to 7 for each --nvme");
 	o->conf.ms_uris = o->uris;
 	o->net.conn_max = net_conn_max_from_env();
 	o->net.auth_key = getenv("D_PROVIDER_AUTH_KEY"); /* other users can read a command line */
@@ -797,19 +630,18 @@ int
 main(int argc, char **argv)
 {
 	struct process p = {.status_fd = -1, .main_thread = pthread_self()};
-	struct options o;
 	sigset_t signals;
 	int rc;
 
-	rc = options_parse(argc, argv, &o);
+	rc = options_parse(argc, argv);
 	if (rc != 0)
 		return rc > 0 ? 0 : 2;
-	p.options = &o;
-	p.status_fd = o.status_fd;
+	p.options = &given;
+	p.status_fd = given.status_fd;
 	if (p.status_fd >= 0)
 		fcntl(p.status_fd, F_SETFD, FD_CLOEXEC);
-	if (o.ms_fd >= 0)
-		fcntl(o.ms_fd, F_SETFD, FD_CLOEXEC);
+	if (given.ms_fd >= 0)
+		fcntl(given.ms_fd, F_SETFD, FD_CLOEXEC);
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);
 	sigaddset(&signals, SIGINT);
@@ -817,10 +649,10 @@ main(int argc, char **argv)
 	pthread_sigmask(SIG_BLOCK, &signals, NULL);
 	signal(SIGPIPE, SIG_IGN);
 	descriptors_allow();
-	if (failed(&p, log_setup(&o), "cannot log to",
-		   o.log_file != NULL ? o.log_file : o.log_mask))
+	if (failed(&p, log_setup(&given), "cannot log to",
+		   given.log_file != NULL ? given.log_file : given.log_mask))
 		return 1;
-	rc = run(&p, &o, &signals);
+	rc = run(&p, &given, &signals);
 	log_note("ended with status %d", rc);
 	return rc;
 }
