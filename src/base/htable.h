@@ -77,6 +77,32 @@ htable_nr(const struct htable *h)
 	return h->nr;
 }
 
+struct htable_cursor {
+	uint64_t bucket;
+	struct hnode *next;
+	bool ended;
+};
+
+/* Return the next entry, which has its hnode at this offset, or NULL. */
+static inline void *
+htable_step(const struct htable *h, struct htable_cursor *at, size_t offset)
+{
+	struct hnode *n = at->next;
+
+	while (n == NULL && at->bucket <= h->mask)
+		n = h->buckets[at->bucket++];
+	if (n == NULL)
+		return NULL;
+	at->next = n->next;
+	return (char *)n - offset;
+}
+
+/* Declare `var` and point it to each entry, under the rules of htable_walk(). */
+#define htable_for_each(var, type, member, h)                                                      \
+	for (struct htable_cursor var##_at_ = {0}; !var##_at_.ended; var##_at_.ended = true)       \
+		for (type * var;                                                                   \
+		     (var = htable_step(h, &var##_at_, offsetof(type, member))) != NULL;)
+
 /*
  * Call fn for every entry; fn may remove the entry it was given (and free it), nothing else. Stops
  * at the first non-zero result and returns it. The order is that of the hashes' low bits, so it is

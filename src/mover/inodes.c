@@ -47,19 +47,12 @@ inode_is_shared(struct copy *c, const struct stat *src, const struct stat *there
 	return is_shared;
 }
 
-static int
-kept_destroy(struct hnode *n, void *arg)
-{
-	htable_remove(arg, n);
-	free(container_of(n, struct kept, node));
-	return 0;
-}
-
 void
 inodes_fini(struct copy *c)
 {
 	if (c->kept.buckets == NULL) /* copy_init() has failed */
 		return;
-	htable_walk(&c->kept, kept_destroy, &c->kept);
+	htable_for_each (kept, struct kept, node, &c->kept)
+		free(kept);
 	htable_fini(&c->kept);
 }

@@ -259,19 +259,6 @@ ctx_peer(struct ctx *ctx, uint32_t rank, const char *uri, uint32_t tag, struct r
 	return 0;
 }
 
-static int
-peer_free(struct hnode *n, void *arg)
-{
-	struct htable *peers = arg;
-	struct ctx_peer *cp = container_of(n, struct ctx_peer, node);
-
-	htable_remove(peers, n);
-	if (cp->peer != NULL)
-		rpc_peer_put(cp->peer);
-	free(cp);
-	return 0;
-}
-
 void *
 ctx_buf_get(struct ctx *ctx)
 {
@@ -306,7 +293,12 @@ ctx_close_net(void *arg)
 	struct ctx *ctx = arg;
 	struct rpc_ep **eps = container_of(ctx, struct ctx_private, ctx)->eps;
 
-	htable_walk(&ctx->peers, peer_free, &ctx->peers);
+	htable_for_each (cp, struct ctx_peer, node, &ctx->peers) {
+		htable_remove(&ctx->peers, &cp->node);
+		if (cp->peer != NULL)
+			rpc_peer_put(cp->peer);
+		free(cp);
+	}
 	ms_conn_destroy(ctx->ms);
 	for (uint32_t i = 0; i < CLIENT_NET_MAX; i++)
 		if (eps[i] != NULL)

@@ -508,21 +508,15 @@ rpc_call_send(struct rpc_ep *ep, struct rpc_peer *peer, struct rpc_call *call)
 
 /* --- closing ---------------------------------------------------------------------------------- */
 
-static int
-peer_calls_end(struct hnode *n, void *arg)
-{
-	struct rpc_peer *peer = container_of(n, struct rpc_peer, uri_node);
-	struct rpc_call_state *st;
-
-	while ((st = list_first(&peer->calls, struct rpc_call_state, peer_link)) != NULL)
-		rpc_call_end(st, -DER_CANCELED);
-	return 0;
-}
-
 void
 rpc_calls_close(struct rpc_ep *ep)
 {
-	(void)htable_walk(&ep->by_uri, peer_calls_end, NULL);
+	htable_for_each (peer, struct rpc_peer, uri_node, &ep->by_uri) {
+		struct rpc_call_state *st;
+
+		while ((st = list_first(&peer->calls, struct rpc_call_state, peer_link)) != NULL)
+			rpc_call_end(st, -DER_CANCELED);
+	}
 }
 
 /* The endpoint goes; replies not yet released keep their bytes. Before the fabric is closed. */

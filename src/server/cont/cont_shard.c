@@ -578,54 +578,32 @@ cont_tab_destroy(struct cont_tab *tab, const uuid_t pool_uuid, const uuid_t uuid
 	return rc;
 }
 
-struct drop {
-	struct cont_tab *tab;
-	struct pool_shard *pool;
-};
-
-static int
-drop_one(struct hnode *n, void *arg)
-{
-	struct cont_shard *cont = container_of(n, struct cont_shard, node);
-	struct drop *d = arg;
-
-	if (cont->pool == d->pool) {
-		assert(cont->refs == 1);
-		cont_remove(d->tab, cont);
-	}
-	return 0;
-}
-
 void
 cont_tab_drop_pool(struct cont_tab *tab, struct pool_shard *pool)
 {
-	struct drop d = {.tab = tab, .pool = pool};
-
 	caps_forget(tab, pool, NULL);
 	cont_snaps_forget(tab, pool->uuid, NULL);
-	htable_walk(&tab->conts, drop_one, &d);
-}
-
-static int
-let_go_one(struct hnode *n, void *arg)
-{
-	struct cont_shard *cont = container_of(n, struct cont_shard, node);
-
-	if (cont->pool != arg)
-		return 0;
-	if (cont->vos != NULL)
-		vos_cont_close(cont->vos);
-	cont->vos = NULL;
-	/* The survey finds that work again, except for the end of a view. */
-	for (int i = 0; !cont->viewed && i < CONT_WORK_NR; i++)
-		cont_work_set(cont, i, false);
-	return 0;
+	htable_for_each (cont, struct cont_shard, node, &tab->conts) {
+		if (cont->pool == pool) {
+			assert(cont->refs == 1);
+			cont_remove(tab, cont);
+		}
+	}
 }
 
 void
 cont_tab_let_go(struct cont_tab *tab, struct pool_shard *pool)
 {
-	htable_walk(&tab->conts, let_go_one, pool);
+	htable_for_each (cont, struct cont_shard, node, &tab->conts) {
+		if (cont->pool != pool)
+			continue;
+		if (cont->vos != NULL)
+			vos_cont_close(cont->vos);
+		cont->vos = NULL;
+		/* The survey finds that work again, except for the end of a view. */
+		for (int i = 0; !cont->viewed && i < CONT_WORK_NR; i++)
+			cont_work_set(cont, i, false);
+	}
 }
 
 struct cont_shard *co_fn

@@ -221,19 +221,14 @@ cont_pins_resume(struct cont_shard *cont)
 	return 0;
 }
 
-static int
-pins_are_pending(struct hnode *n, void *pool)
-{
-	const struct snaps *s = container_of(n, struct snaps, node);
-
-	return (s->pins.restarted || s->pins.destroyed == 1 || s->pins.search.running) &&
-	       uuid_compare(s->pool, pool) == 0;
-}
-
 bool
 cont_pins_pending(struct cont_tab *tab, const uuid_t pool)
 {
-	return htable_walk(&tab->snaps, pins_are_pending, (void *)pool) != 0;
+	htable_for_each (s, const struct snaps, node, &tab->snaps)
+		if ((s->pins.restarted || s->pins.destroyed == 1 || s->pins.search.running) &&
+		    uuid_compare(s->pool, pool) == 0)
+			return true;
+	return false;
 }
 
 /* VOS also knows the snapshots that went while this target was down. */
@@ -369,7 +364,6 @@ struct names {
 		uuid_t pool, cont;
 	} * v;
 	uint32_t nr, cap;
-	uint64_t before_ns; /* for add_expired() */
 };
 
 static int
@@ -384,23 +378,17 @@ names_add(struct names *names, const uuid_t pool, const uuid_t cont)
 	return 0;
 }
 
-static int
-add_open(struct hnode *n, void *arg)
-{
-	const struct cont_shard *cont = container_of(n, struct cont_shard, node);
-
-	return cont->vos == NULL || cont->dead ? 0 : names_add(arg, cont->pool->uuid, cont->uuid);
-}
-
 int co_fn
 cont_snaps_complete(struct cont_tab *tab)
 {
 	struct names open = {0};
-	int rc;
+	int rc = 0;
 
 	if (tab->snaps_known)
 		return 0;
-	rc = htable_walk(&tab->conts, add_open, &open);
+	htable_for_each (cont, const struct cont_shard, node, &tab->conts)
+		if (rc == 0 && cont->vos != NULL && !cont->dead)
+			rc = names_add(&open, cont->pool->uuid, cont->uuid);
 	tab->snaps_known = rc == 0;
 	for (uint32_t i = 0; rc == 0 && i < open.nr; i++) {
 		rc = snaps_tell(tab, open.v[i].pool, open.v[i].cont, false);
@@ -522,21 +510,15 @@ has_expired(const struct snaps *s, uint64_t before_ns)
 	return s != NULL && s->hold != 0 && s->hold_ns < before_ns;
 }
 
-static int
-add_expired(struct hnode *n, void *arg)
-{
-	const struct snaps *s = container_of(n, struct snaps, node);
-	struct names *names = arg;
-
-	return has_expired(s, names->before_ns) ? names_add(names, s->pool, s->cont) : 0;
-}
-
 int co_fn
 cont_snaps_expire(struct cont_tab *tab, uint64_t before_ns)
 {
-	struct names old = {.before_ns = before_ns};
-	int rc = htable_walk(&tab->snaps, add_expired, &old);
+	struct names old = {0};
+	int rc = 0;
 
+	htable_for_each (s, const struct snaps, node, &tab->snaps)
+		if (rc == 0 && has_expired(s, before_ns))
+			rc = names_add(&old, s->pool, s->cont);
 	for (uint32_t i = 0; rc == 0 && i < old.nr; i++) {
 		struct snaps *s = snaps_find(tab, old.v[i].pool, old.v[i].cont);
 
@@ -680,33 +662,18 @@ cont_snaps_sweep(struct cont_shard *cont, struct vos_cont *vos, uint64_t budget_
 
 /* --- ends --- */
 
-struct forget {
-	struct cont_tab *tab;
-	const uint8_t *pool; /* NULL: all */
-};
-
-static int
-forget_one(struct hnode *n, void *arg)
-{
-	struct snaps *s = container_of(n, struct snaps, node);
-	struct forget *f = arg;
-
-	if (f->pool != NULL && uuid_compare(s->pool, f->pool) != 0)
-		return 0;
-	snaps_free(f->tab, s);
-	return 0;
-}
-
 void
 cont_snaps_forget(struct cont_tab *tab, const uuid_t pool, const uint8_t *cont)
 {
-	struct forget f = {.tab = tab, .pool = pool};
-	struct snaps *s = cont != NULL ? snaps_find(tab, pool, cont) : NULL;
+	struct snaps *one = cont != NULL ? snaps_find(tab, pool, cont) : NULL;
 
-	if (cont == NULL)
-		htable_walk(&tab->snaps, forget_one, &f);
-	else if (s != NULL)
-		snaps_free(tab, s);
+	if (one != NULL)
+		snaps_free(tab, one);
+	if (cont != NULL)
+		return;
+	htable_for_each (s, struct snaps, node, &tab->snaps)
+		if (uuid_compare(s->pool, pool) == 0)
+			snaps_free(tab, s);
 }
 
 void
@@ -718,8 +685,7 @@ cont_snaps_init(struct cont_tab *tab)
 void
 cont_snaps_fini(struct cont_tab *tab)
 {
-	struct forget f = {.tab = tab};
-
-	htable_walk(&tab->snaps, forget_one, &f);
+	htable_for_each (s, struct snaps, node, &tab->snaps)
+		snaps_free(tab, s);
 	htable_fini(&tab->snaps);
 }

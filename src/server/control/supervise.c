@@ -126,10 +126,7 @@ struct args {
 	bool bad;
 };
 
-static void arg_add(struct args *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-
-static void
-arg_add(struct args *a, const char *fmt, ...)
+static void __attribute__((format(printf, 2, 3))) arg_add(struct args *a, const char *fmt, ...)
 {
 	va_list ap;
 

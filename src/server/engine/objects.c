@@ -117,18 +117,6 @@ struct overhead_work {
 	_Atomic bool partial;
 };
 
-/* The leader of a dkey notes its replicas, and every parity member has them. */
-static int
-noted_add(struct hnode *node, void *arg)
-{
-	const struct ec_noted *e = container_of(node, struct ec_noted, node);
-	struct overhead_work *w = arg;
-
-	if (uuid_compare(e->cont, w->req->cont.data) == 0)
-		w->parity_wait_bytes += e->bytes * oclass_tolerance(daos_obj_id2class(e->oid));
-	return 0;
-}
-
 static int co_fn
 overhead_count(struct target *t, void *arg)
 {
@@ -140,7 +128,11 @@ overhead_count(struct target *t, void *arg)
 	bool partial = true;
 	uint64_t bytes = 0;
 
-	htable_walk(&t->objs.ec->noted, noted_add, w);
+	/* The leader of a dkey notes its replicas, and every parity member has them. */
+	htable_for_each (e, const struct ec_noted, node, &t->objs.ec->noted)
+		if (uuid_compare(e->cont, w->req->cont.data) == 0)
+			w->parity_wait_bytes +=
+			    e->bytes * oclass_tolerance(daos_obj_id2class(e->oid));
 	if (q.oldest_snap == 0 || !is_member(t, w->req->pool.data))
 		return 0;
 	if (cont_enter_known(&t->conts, w->req->pool.data, w->req->cont.data, &cont) == 0) {

@@ -426,21 +426,6 @@ grant_take(struct engine *e, struct account *a, const Quota__Account *sent, cons
 	co_waitq_wake_all(&a->granted);
 }
 
-static int
-due_one(struct hnode *n, void *arg)
-{
-	account_due(arg, (struct account *)n);
-	return 0;
-}
-
-static int
-free_one(struct hnode *n, void *arg)
-{
-	htable_remove(&((struct engine_usage *)arg)->accounts, n);
-	free(n);
-	return 0;
-}
-
 static void
 page_answered(struct engine *e, struct page *p, uint32_t nr, const Quota__ReportRep *rep)
 {
@@ -456,8 +441,10 @@ page_answered(struct engine *e, struct page *p, uint32_t nr, const Quota__Report
 		struct account *a = p->accounts[i];
 
 		memset(a->spent, 0, sizeof(a->spent));
-		if (list_empty(&a->active) && (a->scm_bytes | a->nvme_bytes | a->entries) == 0)
-			free_one(&a->node.hnode, u);
+		if (list_empty(&a->active) && (a->scm_bytes | a->nvme_bytes | a->entries) == 0) {
+			htable_remove(&u->accounts, &a->node.hnode);
+			free(a);
+		}
 	}
 	u->whole = false;
 }
@@ -553,7 +540,8 @@ report(struct engine *e)
 	rc = p == NULL ? -DER_NOMEM : collect(e);
 	if (rc == 0) {
 		if (u->whole)
-			htable_walk(&u->accounts, due_one, u);
+			htable_for_each (a, struct account, node.hnode, &u->accounts)
+				account_due(u, a);
 		fills_collect(e, p);
 		active_due(e);
 		do
@@ -668,7 +656,8 @@ engine_usage_fini(struct engine *e)
 
 	if (u == NULL)
 		return;
-	htable_walk(&u->accounts, free_one, u);
+	htable_for_each (a, struct account, node.hnode, &u->accounts)
+		free(a);
 	htable_fini(&u->accounts);
 	for (uint32_t t = 0; t < e->target_nr; t++)
 		free(u->changes[t].v);

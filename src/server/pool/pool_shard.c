@@ -497,51 +497,25 @@ pool_tab_counted_on(struct pool_tab *tab, const uuid_t uuid)
 	return shard != NULL && !shard->written_off;
 }
 
-struct walk {
-	void (*fn)(struct pool_shard *shard, void *arg);
-	void *arg;
-	bool all;
-};
-
-static int
-walk_one(struct hnode *n, void *arg)
-{
-	struct walk *w = arg;
-	struct pool_shard *shard = container_of(n, struct pool_shard, node);
-
-	if (w->all || shard->state != POOL_SHARD_ASLEEP)
-		w->fn(shard, w->arg);
-	return 0;
-}
-
 void
 pool_tab_walk(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg), void *arg)
 {
-	struct walk w = {.fn = fn, .arg = arg};
-
-	htable_walk(&tab->shards, walk_one, &w);
+	htable_for_each (shard, struct pool_shard, node, &tab->shards)
+		if (shard->state != POOL_SHARD_ASLEEP)
+			fn(shard, arg);
 }
 
 void
 pool_tab_walk_all(struct pool_tab *tab, void (*fn)(struct pool_shard *shard, void *arg), void *arg)
 {
-	htable_walk(&tab->shards, walk_one, &(struct walk){.fn = fn, .arg = arg, .all = true});
-}
-
-static int
-first_one(struct hnode *n, void *arg)
-{
-	*(struct hnode **)arg = n;
-	return 1;
+	htable_for_each (shard, struct pool_shard, node, &tab->shards)
+		fn(shard, arg);
 }
 
 struct hnode *
 pool_tab_first(struct pool_tab *tab)
 {
-	struct hnode *n = NULL;
-
-	htable_walk(&tab->shards, first_one, &n);
-	return n;
+	return htable_step(&tab->shards, &(struct htable_cursor){0}, 0);
 }
 
 bool

@@ -58,35 +58,24 @@ quota_absent_add(const struct quota_slot *slot, uint64_t entries)
 	return sum > 0 ? sum : 0;
 }
 
-struct following {
-	struct quota_target *qt;
-	const struct pool_shard *shard;
-};
-
-static int
-slot_follow(struct hnode *n, void *arg)
-{
-	struct quota_slot *slot = (struct quota_slot *)n;
-	const struct following *f = arg;
-	bool is_of_pool = uuid_compare(slot->node.key.pool, f->shard->uuid) == 0;
-
-	for (uint32_t i = slot->absent_nr; is_of_pool && i-- > 0;) {
-		struct map_target t =
-		    pool_map_target_find(f->shard->map, slot->absent[i].target_id);
-
-		if (t.role != TGT_ROLE_IN || (t.state != TGT_ST_DOWN && t.state != TGT_ST_UP))
-			slot->absent[i] = slot->absent[--slot->absent_nr];
-	}
-	f->qt->has_absent |= slot->absent_nr > 0;
-	return 0;
-}
-
 bool
 quota_absent_follow(struct quota_target *qt, const struct pool_shard *shard)
 {
 	if (!qt->has_absent)
 		return false;
 	qt->has_absent = false;
-	htable_walk(&qt->slots, slot_follow, &(struct following){qt, shard});
+	htable_for_each (slot, struct quota_slot, node.hnode, &qt->slots) {
+		bool is_of_pool = uuid_compare(slot->node.key.pool, shard->uuid) == 0;
+
+		for (uint32_t i = slot->absent_nr; is_of_pool && i-- > 0;) {
+			struct map_target t =
+			    pool_map_target_find(shard->map, slot->absent[i].target_id);
+
+			if (t.role != TGT_ROLE_IN ||
+			    (t.state != TGT_ST_DOWN && t.state != TGT_ST_UP))
+				slot->absent[i] = slot->absent[--slot->absent_nr];
+		}
+		qt->has_absent |= slot->absent_nr > 0;
+	}
 	return true;
 }

@@ -102,18 +102,6 @@ usage_heard(const uuid_t cont, uint32_t project, const struct vos_usage *usage, 
 	return slot_tell(c, slot, &is);
 }
 
-static int
-zero_if_unlisted(struct hnode *n, void *arg)
-{
-	struct quota_slot *slot = (struct quota_slot *)n;
-	struct collection *c = arg;
-
-	if (uuid_compare(slot->node.key.pool, c->pool->uuid) != 0 ||
-	    slot->listing_nr == c->pool->listing_nr)
-		return 0;
-	return slot_tell(c, slot, &(struct vos_usage){0});
-}
-
 /* vos NULL: nothing counts. */
 static int co_fn
 pool_list(struct collection *c, struct vos_pool *vos)
@@ -124,7 +112,10 @@ pool_list(struct collection *c, struct vos_pool *vos)
 	if (vos != NULL)
 		rc = vos_usage_list(vos, usage_heard, c);
 	if (rc == 0 && (vos != NULL || !c->pool->empty))
-		rc = htable_walk(&c->qt->slots, zero_if_unlisted, c);
+		htable_for_each (slot, struct quota_slot, node.hnode, &c->qt->slots)
+			if (rc == 0 && uuid_compare(slot->node.key.pool, c->pool->uuid) == 0 &&
+			    slot->listing_nr != c->pool->listing_nr)
+				rc = slot_tell(c, slot, &(struct vos_usage){0});
 	c->pool->listed = rc == 0 && vos != NULL;
 	c->pool->empty = rc == 0 && vos == NULL;
 	return rc;
@@ -325,19 +316,13 @@ quota_target_init(struct quota_target *qt, struct pool_tab *shards, _Atomic bool
 	quota_grants_init(qt);
 }
 
-static int
-free_one(struct hnode *n, void *arg)
-{
-	slot_free(arg, (struct quota_slot *)n);
-	return 0;
-}
-
 void
 quota_target_fini(struct quota_target *qt)
 {
 	quota_reservations_expire(qt, UINT64_MAX);
 	quota_grants_fini(qt);
-	htable_walk(&qt->slots, free_one, qt);
+	htable_for_each (slot, struct quota_slot, node.hnode, &qt->slots)
+		slot_free(qt, slot);
 	htable_fini(&qt->slots);
 	list_for_each_entry_safe (pool, struct quota_pool, link, &qt->pools)
 		free(pool);

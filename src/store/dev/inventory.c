@@ -50,17 +50,11 @@ inventory_init(struct inventory *inv, int dir_fd)
 	htable_init(&inv->files);
 }
 
-static int
-item_drop(struct hnode *n, void *inv)
-{
-	remove_locked(inv, container_of(n, struct item, node));
-	return 0;
-}
-
 void
 inventory_fini(struct inventory *inv)
 {
-	htable_walk(&inv->files, item_drop, inv);
+	htable_for_each (item, struct item, node, &inv->files)
+		remove_locked(inv, item);
 	htable_fini(&inv->files);
 	pthread_mutex_destroy(&inv->lock);
 }
@@ -91,15 +85,6 @@ inventory_remove(struct inventory *inv, const char *name)
 	pthread_mutex_unlock(&inv->lock);
 }
 
-static int
-item_copy(struct hnode *n, void *arg)
-{
-	struct item **end = arg;
-
-	*(*end)++ = *container_of(n, struct item, node);
-	return 0;
-}
-
 /* An I/O error proves nothing about the file. */
 static bool
 is_lost(const struct inventory *inv, const struct item *item)
@@ -120,7 +105,8 @@ inventory_verify(struct inventory *inv, dev_lost_fn *lost, void *arg)
 	pthread_mutex_lock(&inv->lock);
 	copies = end = calloc(htable_nr(&inv->files) + 1, sizeof(*copies));
 	if (copies != NULL)
-		htable_walk(&inv->files, item_copy, (void *)&end);
+		htable_for_each (item, const struct item, node, &inv->files)
+			*end++ = *item;
 	pthread_mutex_unlock(&inv->lock);
 	if (copies == NULL)
 		return -DER_NOMEM;

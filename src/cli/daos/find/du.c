@@ -78,18 +78,11 @@ item_get(struct htable *table, const uint64_t key[3], bool *ret_new)
 	return item;
 }
 
-static int
-item_free(struct hnode *n, void *table)
-{
-	htable_remove(table, n);
-	free(container_of(n, struct item, node));
-	return 0;
-}
-
 static void
 table_free(struct htable *table)
 {
-	htable_walk(table, item_free, table);
+	htable_for_each (item, struct item, node, table)
+		free(item);
 	htable_fini(table);
 }
 
@@ -155,15 +148,6 @@ line_print(struct du *k, const char *path, uint64_t amount, uint64_t raw_bytes)
 }
 
 static int
-owner_collect(struct hnode *n, void *arg)
-{
-	struct item **next = arg;
-
-	*(*next)++ = *container_of(n, struct item, node);
-	return 0;
-}
-
-static int
 largest_first(const void *left, const void *right)
 {
 	const struct item *a = left, *b = right;
@@ -200,7 +184,8 @@ owners_print(struct du *k)
 	if (owners == NULL || table == NULL) {
 		rc = cli_fail_der(k->s.cli, -DER_NOMEM, "du failed");
 	} else {
-		htable_walk(&k->owners, owner_collect, &next);
+		htable_for_each (owner, const struct item, node, &k->owners)
+			*next++ = *owner;
 		qsort(owners, nr, sizeof(*owners), largest_first);
 		for (size_t i = 0; i < nr; i++) {
 			owner_print(k, table, owner_name((uint32_t)owners[i].key[0], false),

@@ -139,21 +139,14 @@ usage_add(struct ms_room *room, uint64_t key, uint64_t bytes)
 	h->bytes += bytes;
 }
 
-static int
-usage_free(struct hnode *n, void *arg)
-{
-	htable_remove(arg, n);
-	free(container_of(n, struct usage, node));
-	return 0;
-}
-
 void
 ms_room_forget(struct mgmt *mgmt)
 {
 	struct htable *usages = &mgmt->room.usages;
 
 	if (htable_nr(usages) > 0) {
-		(void)htable_walk(usages, usage_free, usages);
+		htable_for_each (usage, struct usage, node, usages)
+			free(usage);
 		htable_fini(usages);
 	}
 	mgmt->room = (struct ms_room){0};

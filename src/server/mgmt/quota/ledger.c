@@ -233,15 +233,6 @@ account_link(struct account *a, const struct st_cont *cont)
 	return rc;
 }
 
-static int
-owner_clear(struct hnode *n, void *arg)
-{
-	struct tally *t = &((struct owner *)n)->tally;
-
-	*t = (struct tally){.least_over = {t->least_over[QUOTA_BYTES], t->least_over[QUOTA_FILES]}};
-	return 0;
-}
-
 /* Look up the limits of all accounts of the pool again. Their containers must all exist. */
 static int
 pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
@@ -249,7 +240,9 @@ pool_relink(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool)
 	int rc = 0;
 
 	p->ready_round = l->round + 1; /* so far nobody was charged under these limits */
-	htable_walk(&p->owners, owner_clear, NULL);
+	htable_for_each (o, struct owner, node, &p->owners)
+		o->tally = (struct tally){.least_over = {o->tally.least_over[QUOTA_BYTES],
+							 o->tally.least_over[QUOTA_FILES]}};
 	list_for_each_entry (a, struct account, link, &p->accounts)
 		if (account_link(a, state_cont(pool, a->node.key.cont)) != 0)
 			rc = -DER_NOMEM;
@@ -401,42 +394,35 @@ ledger_keeps_figures(const struct account *a, struct ledger_rank *rank)
 	return absent;
 }
 
-struct sweep {
-	struct ledger *l;
-	struct ledger_rank *rank;
-	bool only_allowances;
-};
-
-static int
-sweep_one(struct hnode *n, void *arg)
+static void
+sweep(struct ledger *l, struct ledger_rank *rank, bool only_allowances)
 {
-	struct account *a = (struct account *)n;
-	const struct sweep *s = arg;
-	uint32_t pos = share_pos(a, s->rank->rank);
+	htable_for_each (a, struct account, node.hnode, &l->accounts) {
+		uint32_t pos = share_pos(a, rank->rank);
 
-	if (pos < a->share_nr && a->shares[pos].rank == s->rank->rank &&
-	    (s->only_allowances || a->shares[pos].full_list_nr != s->rank->full_list_nr)) {
-		struct share to = {.rank = s->rank->rank};
+		if (pos < a->share_nr && a->shares[pos].rank == rank->rank &&
+		    (only_allowances || a->shares[pos].full_list_nr != rank->full_list_nr)) {
+			struct share to = {.rank = rank->rank};
 
-		if (s->only_allowances || ledger_keeps_figures(a, s->rank))
-			to = a->shares[pos];
-		to.held[QUOTA_BYTES] = to.held[QUOTA_FILES] = 0;
-		ledger_share_set(a, &a->shares[pos], &to);
-		ledger_share_put(s->l, a, &a->shares[pos]);
+			if (only_allowances || ledger_keeps_figures(a, rank))
+				to = a->shares[pos];
+			to.held[QUOTA_BYTES] = to.held[QUOTA_FILES] = 0;
+			ledger_share_set(a, &a->shares[pos], &to);
+			ledger_share_put(l, a, &a->shares[pos]);
+		}
 	}
-	return 0;
 }
 
 void
 ledger_sweep(struct ledger *l, struct ledger_rank *rank)
 {
-	htable_walk(&l->accounts, sweep_one, &(struct sweep){l, rank});
+	sweep(l, rank, false);
 }
 
 void
 ledger_take_back(struct ledger *l, struct ledger_rank *rank)
 {
-	htable_walk(&l->accounts, sweep_one, &(struct sweep){l, rank, .only_allowances = true});
+	sweep(l, rank, true);
 	rank->may_hold = false;
 }
 
@@ -627,14 +613,6 @@ caps_follow(struct ledger *l, const struct state *st, uint64_t now_ns)
 	}
 }
 
-static int
-owner_free(struct hnode *n, void *arg)
-{
-	htable_remove(arg, n);
-	free(n);
-	return 0;
-}
-
 /* Bring the pool's ledger in step with the state. If pool is NULL, it was destroyed, and p is
  * freed. */
 static int
@@ -644,7 +622,8 @@ pool_follow(struct ledger *l, struct ledger_pool *p, const struct st_pool *pool,
 		if (pool == NULL || state_cont(pool, a->node.key.cont) == NULL)
 			account_free(l, a);
 	if (pool == NULL) {
-		htable_walk(&p->owners, owner_free, &p->owners);
+		htable_for_each (o, struct owner, node, &p->owners)
+			free(o);
 		htable_fini(&p->owners);
 		uvec_remove(&l->pools, p->uuid);
 		free(p->absent);

@@ -40,14 +40,6 @@ sum_find(const struct vos_strays *s, const uuid_t cont, uint32_t project)
 			   sum->project == project && memcmp(sum->cont, cont, sizeof(uuid_t)) == 0);
 }
 
-static int
-sum_free(struct hnode *n, void *arg)
-{
-	htable_remove(arg, n);
-	free(n);
-	return 0;
-}
-
 void
 vos_strays_forget(struct vos_pool *pool)
 {
@@ -55,7 +47,8 @@ vos_strays_forget(struct vos_pool *pool)
 
 	if (s == NULL)
 		return;
-	htable_walk(&s->sums, sum_free, &s->sums);
+	htable_for_each (sum, struct sum, node, &s->sums)
+		free(sum);
 	htable_fini(&s->sums);
 	free(s);
 	pool->strays = NULL;
