@@ -41,8 +41,7 @@ settings_fault(const json_t *settings)
 	const char *name;
 	int rc;
 
-	json_object_foreach(properties, name, value)
-	{
+	json_object_foreach (properties, name, value) {
 		const struct prop_desc *d = prop_desc_named(false, name, strlen(name));
 
 		if (d == NULL || strcmp(d->name, name) != 0 || !settings_keep_number(d->type) ||

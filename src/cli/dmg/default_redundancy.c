@@ -27,8 +27,8 @@ default_redundancy_ask(struct cli *cli, json_t *req, bool *ret_is_default)
 	size_t i;
 
 	*ret_is_default = true;
-	json_array_foreach(props, i, p) *ret_is_default &=
-	    json_u64(p, "type") != DAOS_PROP_PO_REDUN_FAC;
+	json_array_foreach (props, i, p)
+		*ret_is_default &= json_u64(p, "type") != DAOS_PROP_PO_REDUN_FAC;
 	if (!*ret_is_default || text == NULL)
 		return 0;
 	if (text[0] < '0' || text[0] > '0' + DAOS_RF_MAX || text[1] != '\0')

@@ -26,10 +26,11 @@ run_system_list_keys(struct cli *cli)
 		return rc;
 	table = cli_table_create(titles, sizeof(titles) / sizeof(titles[0]));
 	cli_table_ragged(table);
-	json_array_foreach(json_object_get(rep, "keys"), i, key) cli_table_row(
-	    table, (const char *[]){json_str(key, "key"), json_str(key, "role"),
-				    json_cell(key, "name"), json_str(key, "state"),
-				    json_cell(key, "last_use"), json_cell(key, "used_from")});
+	json_array_foreach (json_object_get(rep, "keys"), i, key)
+		cli_table_row(table, (const char *[]){
+					 json_str(key, "key"), json_str(key, "role"),
+					 json_cell(key, "name"), json_str(key, "state"),
+					 json_cell(key, "last_use"), json_cell(key, "used_from")});
 	cli_table_end(table, cli_out(cli), NULL);
 	cli_respond(cli, rep);
 	return 0;

@@ -144,8 +144,7 @@ free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 	int rc = dmg_call(cli, "system-query", json_pack("{s:b}", "health", true), DMG_QUERY_MS,
 			  "pool create failed", &system);
 
-	json_array_foreach(json_object_get(system, "members"), i, m)
-	{
+	json_array_foreach (json_object_get(system, "members"), i, m) {
 		char rank[24];
 
 		snprintf(rank, sizeof(rank), "%" PRIu64, json_u64(m, "rank"));
@@ -165,8 +164,7 @@ free_space(struct cli *cli, const json_t *ranks, struct least *ret_least)
 	*ret_least = (struct least){{UINT64_MAX, UINT64_MAX}, {UINT64_MAX, UINT64_MAX}};
 	usage = rc == 0 ? dmg_ask("storage-usage", NULL) : NULL;
 	free_space_of(usage, left, ret_least);
-	json_object_foreach(left, key, m)
-	{
+	json_object_foreach (left, key, m) {
 		if (!json_array_has(hosts, m))
 			json_array_append(hosts, m);
 	}
@@ -435,8 +433,7 @@ create_props(struct cli *cli, json_t *req, const char *label)
 		json_array_extend(props, p);
 		json_decref(p);
 	}
-	json_array_foreach(props, i, p)
-	{
+	json_array_foreach (props, i, p) {
 		if (json_u64(p, "type") == DAOS_PROP_PO_LABEL &&
 		    strcmp(json_str(p, "str"), label) != 0)
 			return cli_fail(cli, -DER_INVAL,

@@ -140,8 +140,7 @@ other_runs_get(struct restart *r, json_t *runs)
 	int rc =
 	    dmg_call(r->cli, "system-get-attr", NULL, DMG_QUERY_MS, "system restart failed", &rep);
 
-	json_object_foreach(json_object_get(rep, "attributes"), name, value)
-	{
+	json_object_foreach (json_object_get(rep, "attributes"), name, value) {
 		if (strncmp(name, RUN_ATTR_PREFIX, strlen(RUN_ATTR_PREFIX)) == 0 &&
 		    strcmp(name, r->run_attr) != 0)
 			json_object_set(runs, name, value);
@@ -205,8 +204,7 @@ run_begin(struct restart *r)
 		else if (rc == 0 && !json_equal(runs, later))
 			return fail_other_run(r);
 	}
-	json_object_foreach(runs, name, value)
-	{
+	json_object_foreach (runs, name, value) {
 		if (rc == 0)
 			rc = attr_set(r, name, "");
 	}

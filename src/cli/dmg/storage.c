@@ -133,8 +133,8 @@ print_numbers(FILE *out, const char *name, const json_t *a)
 	size_t i;
 
 	fprintf(out, "%s:[", name);
-	json_array_foreach(a, i, v)
-	    fprintf(out, "%s%" JSON_INTEGER_FORMAT, i > 0 ? " " : "", json_integer_value(v));
+	json_array_foreach (a, i, v)
+		fprintf(out, "%s%" JSON_INTEGER_FORMAT, i > 0 ? " " : "", json_integer_value(v));
 	fprintf(out, "]");
 }
 
@@ -206,8 +206,7 @@ smd_pools(FILE *out, const json_t *rep, const struct smd_filter *f, bool verbose
 		json_array_append(list, o);
 	}
 	fprintf(out, json_object_size(kept) > 0 ? "  Pools\n" : "  No pools with NVMe found\n");
-	json_object_foreach(kept, uuid, list)
-	{
+	json_object_foreach (kept, uuid, list) {
 		fprintf(out, "    UUID:%s\n", uuid);
 		json_array_each (o, list) {
 			fprintf(out, "      Rank:%" JSON_INTEGER_FORMAT " ",

@@ -78,8 +78,7 @@ run_system_get_attr(struct cli *cli)
 	if (rc != 0)
 		return rc;
 	all = json_object_get(rep, "attributes");
-	json_object_foreach(attrs, name, value)
-	{
+	json_object_foreach (attrs, name, value) {
 		if (json_object_get(all, name) == NULL)
 			return cli_fail(cli, -DER_NONEXIST, "the system has no attribute \"%s\"",
 					name);
@@ -89,8 +88,7 @@ run_system_get_attr(struct cli *cli)
 	else
 		json_object_update(attrs, all);
 	table = cli_table_create(titles, 2);
-	json_object_foreach(attrs, name, value)
-	{
+	json_object_foreach (attrs, name, value) {
 		cli_table_row(table, (const char *[]){name, json_string_value(value)});
 	}
 	cli_table_end(table, cli_out(cli), "No system attributes found.\n");
@@ -147,8 +145,7 @@ props_parse(struct cli *cli, bool with_values, json_t *items)
 	const char *key;
 	json_t *value;
 
-	json_object_foreach(items, key, value)
-	{
+	json_object_foreach (items, key, value) {
 		if (rc == 0)
 			rc = prop_check(cli, key, with_values ? json_string_value(value) : NULL);
 	}

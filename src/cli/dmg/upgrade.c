@@ -217,8 +217,7 @@ print_old_acls(struct cli *cli, const char *pool, const json_t *rep)
 			      "ACLs; restart it, and repeat this command");
 	else if (list == NULL)
 		cli_warn(cli, "the containers' ACLs could not be read; run the command again");
-	json_array_foreach(list, i, c)
-	{
+	json_array_foreach (list, i, c) {
 		if (i == 0)
 			fprintf(
 			    cli_out(cli),
@@ -262,8 +261,8 @@ run_pool_upgrade(struct cli *cli)
 		print_system_upgraded(cli, rep);
 	if (gained(rep, "pool_features_enabled")) {
 		fprintf(cli_out(cli), "Pool-upgrade command succeeded; pool %s now has", pool);
-		json_array_foreach(json_object_get(rep, "pool_features_enabled"), i, name)
-		    fprintf(cli_out(cli), "%s %s", i > 0 ? "," : ":", json_string_value(name));
+		json_array_foreach (json_object_get(rep, "pool_features_enabled"), i, name)
+			fprintf(cli_out(cli), "%s %s", i > 0 ? "," : ":", json_string_value(name));
 		fprintf(cli_out(cli), "\n");
 	} else if (moves_pct == 0) {
 		fprintf(cli_out(cli), "Pool %s needs no upgrade for release %s\n", pool,

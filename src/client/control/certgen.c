@@ -349,8 +349,7 @@ named_get(struct gen *g, enum cert_role role, const json_t *given, json_t *repor
 	}
 	if (d != NULL)
 		closedir(d);
-	json_object_foreach(names, g->name, value)
-	{
+	json_object_foreach (names, g->name, value) {
 		size_t len = strspn(g->name, NAME_CHARS);
 
 		if (rc == 0 && (len == 0 || len > NAME_BYTES_MAX || g->name[len] != '\0' ||

@@ -165,8 +165,7 @@ file_write(FILE *out, const struct plan *p, const json_t *replicas, const json_t
 	control_metadata_write(out, cli_value(p->cli, "control-metadata-path"));
 	fprintf(out, "transport_config:\n  allow_insecure: %s\nengines:\n",
 		p->secure ? "false" : "true");
-	json_array_foreach(engines, i, engine)
-	{
+	json_array_foreach (engines, i, engine) {
 		fprintf(out,
 			"- targets: %u\n  pinned_numa_node: %u\n  fabric_iface: %s\n"
 			"  fabric_iface_port: %u\n  storage:\n",
@@ -279,8 +278,7 @@ notes_print(const struct plan *p, uint32_t server_nr)
 	const char *text;
 	json_t *hosts;
 
-	json_object_foreach(p->notes, text, hosts)
-	{
+	json_object_foreach (p->notes, text, hosts) {
 		size_t nr = json_array_size(hosts);
 
 		fputs("NOTE: ", stderr);

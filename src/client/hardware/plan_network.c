@@ -47,13 +47,11 @@ sharers_count(json_t *sharers, const struct plan_server *s)
 	json_t *one;
 	size_t i;
 
-	json_array_foreach(ports_of(s), i, one)
-	{
+	json_array_foreach (ports_of(s), i, one) {
 		json_object_set(own, json_str(one, "Subnet"), one);
 		json_object_set(own, json_str(one, "Address"), one);
 	}
-	json_object_foreach(own, key, one)
-	{
+	json_object_foreach (own, key, one) {
 		json_object_set_new(sharers, key,
 				    json_integer((json_int_t)json_u64(sharers, key) + 1));
 	}

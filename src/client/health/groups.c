@@ -160,23 +160,21 @@ findings_group(const json_t *findings, bool merge)
 	json_t *sorted = json_array(), *f, *effect;
 	size_t i, k;
 
-	json_array_foreach(findings, i, f)
-	{
+	json_array_foreach (findings, i, f) {
 		if (is_one_of(f, causes) && json_array_append_new(groups, f = json_copy(f)) == 0)
 			json_object_set_new(f, "effects", json_array());
 	}
-	json_array_foreach(findings, i, f)
-	{
+	json_array_foreach (findings, i, f) {
 		if (is_one_of(f, effects) && json_array_size(json_object_get(f, "ranks")) == 0)
 			json_array_append(rankless, f);
 		else if (!is_one_of(f, causes))
 			effect_place(f, groups, rest, merge);
 	}
-	json_array_foreach(rankless, i, f) effect_place(f, groups, rest, merge);
-	json_array_foreach(groups, i, f)
-	{
-		json_array_foreach(json_object_get(f, "effects"), k, effect)
-		    effect_finish(effect, f);
+	json_array_foreach (rankless, i, f)
+		effect_place(f, groups, rest, merge);
+	json_array_foreach (groups, i, f) {
+		json_array_foreach (json_object_get(f, "effects"), k, effect)
+			effect_finish(effect, f);
 	}
 	json_array_extend(groups, rest);
 	for (int w = 2; w >= 0; w--)

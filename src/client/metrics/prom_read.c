@@ -240,8 +240,7 @@ prom_labels_text(const json_t *labels)
 
 	if (out == NULL)
 		return NULL;
-	json_object_foreach((json_t *)labels, name, value)
-	{
+	json_object_foreach ((json_t *)labels, name, value) {
 		fprintf(out, "%s%s=%s", separator, name, json_string_value(value));
 		separator = ", ";
 	}

@@ -165,9 +165,10 @@ settings_note(const struct backup *b, struct notes *notes)
 		return rc == -DER_NO_PERM ? 0 : daos_der2errno(rc);
 	settings = settings_numbers_only(all);
 	json_object_set_new(settings, "container_attributes", json_object());
-	json_object_foreach(json_object_get(all, "attributes"), name,
-			    value) if (strncmp(name, LOCK_PREFIX, strlen(LOCK_PREFIX)) != 0)
-	    json_object_set(json_object_get(settings, "container_attributes"), name, value);
+	json_object_foreach (json_object_get(all, "attributes"), name, value)
+		if (strncmp(name, LOCK_PREFIX, strlen(LOCK_PREFIX)) != 0)
+			json_object_set(json_object_get(settings, "container_attributes"), name,
+					value);
 	side_defaults_add(&b->src, settings);
 	text = json_dumps(settings, JSON_COMPACT);
 	rc = text == NULL ? ENOMEM : notes_add(notes, NOTE_SETTINGS, text);

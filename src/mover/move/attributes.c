@@ -52,14 +52,13 @@ cont_attrs_move(struct moving *g)
 	if (rc == 0 && !m->opt->dry)
 		rc = move_step(m, g->cont, settings_attrs_read(attr_fetch, &dst, found),
 			       "read the attributes of the copy");
-	json_object_foreach(found, name,
-			    value) if (rc == 0 && json_object_get(wanted, name) == NULL) rc =
-	    move_step(m, g->cont, daos_cont_del_attr(dst.h, 1, &name, NULL),
-		      "delete an attribute of the copy");
-	json_object_foreach(wanted, name,
-			    value) if (rc == 0 && !m->opt->dry &&
-				       !json_equal(value, json_object_get(found, name))) rc =
-	    attr_put(m, g->cont, dst, name, value);
+	json_object_foreach (found, name, value)
+		if (rc == 0 && json_object_get(wanted, name) == NULL)
+			rc = move_step(m, g->cont, daos_cont_del_attr(dst.h, 1, &name, NULL),
+				       "delete an attribute of the copy");
+	json_object_foreach (wanted, name, value)
+		if (rc == 0 && !m->opt->dry && !json_equal(value, json_object_get(found, name)))
+			rc = attr_put(m, g->cont, dst, name, value);
 	return rc;
 }
 
@@ -78,8 +77,7 @@ pool_attrs_move(struct move *m)
 		rc = settings_attrs_read(attr_fetch, &dst, found);
 	if (move_step(m, NULL, rc, "read the attributes of the pools") != 0)
 		json_object_clear(wanted);
-	json_object_foreach(wanted, name, value)
-	{
+	json_object_foreach (wanted, name, value) {
 		const json_t *there = json_object_get(found, name);
 
 		if (there == NULL && m->opt->final && !m->opt->dry)

@@ -291,12 +291,10 @@ omissions_review(struct moving *g, json_t *moved)
 	bool lack_more = false;
 	int rc = 0;
 
-	json_object_foreach(json_object_get(g->record, "omissions"), key, value)
-	{
+	json_object_foreach (json_object_get(g->record, "omissions"), key, value) {
 		lack_more |= json_object_get(now, key) == NULL;
 	}
-	json_object_foreach(lack_more ? moved : NULL, key, value)
-	{
+	json_object_foreach (lack_more ? moved : NULL, key, value) {
 		if (rc == 0)
 			rc = copy_snapshot_destroy(g, json_integer_value(value));
 	}
@@ -326,8 +324,7 @@ snapshots_move(struct moving *g, daos_epoch_t own_epoch)
 		if (json_object_del(gone, key) != 0 && v[i].epoch != own_epoch)
 			rc = snapshot_move(g, &v[i], key, moved);
 	}
-	json_object_foreach(gone, old, epoch)
-	{
+	json_object_foreach (gone, old, epoch) {
 		if (rc != 0 || g->move->opt->dry)
 			break;
 		rc = step(g, copy_snapshot_destroy(g, json_integer_value(epoch)),

@@ -180,8 +180,7 @@ changes_tell(struct move *m)
 				  source);
 	}
 	free(v);
-	json_object_foreach(m->copies, label, uuid)
-	{
+	json_object_foreach (m->copies, label, uuid) {
 		json_auto_t *record = NULL;
 
 		if (sscanf(label, UNFINISHED_PREFIX "%36s", source) == 1 &&

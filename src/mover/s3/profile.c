@@ -174,8 +174,8 @@ sections_parse(struct profile *profile, const char *path, char *text)
 		if ((why = line_take(&p, line)) != NULL)
 			profile_refuse(profile, "%s, line %u: %s", path, nr, why);
 	}
-	json_object_foreach(p.sections, name, section)
-	    json_object_update_missing(section, json_object_get(p.sections, INHERITED));
+	json_object_foreach (p.sections, name, section)
+		json_object_update_missing(section, json_object_get(p.sections, INHERITED));
 	json_object_del(p.sections, INHERITED);
 	return p.sections;
 }
@@ -247,8 +247,7 @@ profile_section(const struct profile *p, const char *kind, const char *name)
 	json_t *section, *found = NULL;
 	const char *title;
 
-	json_object_foreach(p->config, title, section)
-	{
+	json_object_foreach (p->config, title, section) {
 		const char *full = equal(title, "default") ? "profile default" : title;
 		CLEANUP(pairs_fini)
 		struct pairs words = {0};

@@ -451,12 +451,14 @@ run_generate_certs(struct cli *cli)
 		json_decref(report);
 		return cli_fail(cli, rc, "%s", err);
 	}
-	json_array_foreach(report, i, row) width = MAX(width, (int)strlen(json_str(row, "file")));
+	json_array_foreach (report, i, row)
+		width = MAX(width, (int)strlen(json_str(row, "file")));
 	fprintf(cli_out(cli), "Certificates in %s:\n%-*s Expires    State\n%-*s -------    -----\n",
 		conf.dir, width, "File", width, "----");
-	json_array_foreach(report, i, row) fprintf(
-	    cli_out(cli), "%-*s %s %s\n", width, json_str(row, "file"), json_str(row, "expires"),
-	    json_is_true(json_object_get(row, "issued")) ? "new" : "kept");
+	json_array_foreach (report, i, row)
+		fprintf(cli_out(cli), "%-*s %s %s\n", width, json_str(row, "file"),
+			json_str(row, "expires"),
+			json_is_true(json_object_get(row, "issued")) ? "new" : "kept");
 	cli_respond(cli, report);
 	return 0;
 }

@@ -191,8 +191,7 @@ callers_add_locked(const struct peers *peers, struct peers_view *view)
 	const char *addr;
 	json_t *caller;
 
-	json_object_foreach(peers->callers, addr, caller)
-	{
+	json_object_foreach (peers->callers, addr, caller) {
 		uint64_t at_ms = json_integer_value(json_object_get(caller, "at_ms"));
 
 		if (!json_is_true(json_object_get(caller, "member")))
@@ -609,8 +608,7 @@ peers_callers(struct peers *peers)
 	const char *addr;
 
 	pthread_mutex_lock(&peers->lock);
-	json_object_foreach(peers->callers, addr, caller)
-	{
+	json_object_foreach (peers->callers, addr, caller) {
 		json_array_append_new(addrs, json_string(addr));
 	}
 	pthread_mutex_unlock(&peers->lock);

@@ -107,8 +107,7 @@ list_targets(struct dump *d)
 	}
 	if (d->target_nr > 0)
 		cli_table_print(t, out, "");
-	json_array_foreach(s.others, k, o)
-	{
+	json_array_foreach (s.others, k, o) {
 		fprintf(out, "%s%s", k == 0 ? "other files: " : ", ",
 			json_string_value(json_object_get(o, "name")));
 	}

@@ -74,7 +74,8 @@ print_result(const struct check *c, const struct target_name *target,
 		fprintf(out, "CANNOT BE READ (%s)\n", err_text(rc));
 	else
 		fprintf(out, "DAMAGED (%s)\n", err_text(rc));
-	json_array_foreach(c->findings, i, f) fprintf(out, "  %s\n", json_string_value(f));
+	json_array_foreach (c->findings, i, f)
+		fprintf(out, "  %s\n", json_string_value(f));
 	if (c->finding_nr > FINDINGS_MAX)
 		fprintf(out, "  ... and %" PRIu64 " more\n", c->finding_nr - FINDINGS_MAX);
 }

@@ -32,8 +32,7 @@ creates(int libdfs, int library, int mount, int spread)
 	const int offsets[] = {-spread, spread, 0};
 	const char *way;
 
-	json_object_foreach(results, way, result)
-	{
+	json_object_foreach (results, way, result) {
 		for (int i = 0; i < 3; i++)
 			cont_bench_sample_add(result, "creates_per_second", *rate + offsets[i]);
 		assert_int_equal(json_u64(result, "creates_per_second"), *rate++);

@@ -92,8 +92,7 @@ groups_compare(json_t *items, bool by_model)
 			json_object_set_new(groups, key, json_array());
 		json_array_append(json_object_get(groups, key), item);
 	}
-	json_object_foreach(groups, name, group)
-	{
+	json_object_foreach (groups, name, group) {
 		json_auto_t *medians = medians_of(group);
 
 		for (i = 0; json_object_size(medians) > 0 && i < json_array_size(group); i++)
@@ -268,8 +267,7 @@ bench_agree(const json_t *samples)
 	json_t *median = NULL, *sample;
 	bool agree = nr > 1;
 
-	json_array_foreach(samples, i, sample)
-	{
+	json_array_foreach (samples, i, sample) {
 		uint64_t rate = json_u64(sample, "bytes_per_second");
 		size_t slower_nr = 0;
 

@@ -34,8 +34,7 @@ failures_note(struct bench *b, json_t *results, const char *what)
 	const char *rank;
 	json_t *result;
 
-	json_object_foreach(results, rank, result)
-	{
+	json_object_foreach (results, rank, result) {
 		const json_t *engine = json_object_get(b->engines, rank);
 
 		if (step_status(result) != 0)
@@ -88,24 +87,20 @@ drives_measure(struct bench *b, int round)
 	size_t i;
 	int rc;
 
-	json_object_foreach(b->engines, rank, engine)
-	{
+	json_object_foreach (b->engines, rank, engine) {
 		json_object_set_new(work, rank, json_array());
 	}
 	tell(b, "the drives", round, ROUND_NR);
 	rc = bench_step(b, BENCH__STEP__DRIVES, work, results);
 	failures_note(b, results, "its drives");
-	json_array_foreach(drives, i, drive)
-	{
+	json_array_foreach (drives, i, drive) {
 		bench_improve(drive, drive_in(results, drive));
 	}
 	if (round > 0)
 		return rc;
-	json_object_foreach(b->engines, rank, engine)
-	{
-		json_array_foreach(json_object_get(json_object_get(results, rank), "drives"), i,
-				   drive)
-		{
+	json_object_foreach (b->engines, rank, engine) {
+		json_array_foreach (json_object_get(json_object_get(results, rank), "drives"), i,
+				    drive) {
 			json_object_set(drive, "server", json_object_get(engine, "server"));
 			json_object_set(drive, "host", json_object_get(engine, "host"));
 			json_object_set(drive, "rank", json_object_get(engine, "rank"));
@@ -271,12 +266,10 @@ whole_measure(struct bench *b, json_t *samples, int round)
 	size_t i;
 	int rc;
 
-	json_object_foreach(b->engines, rank, engine)
-	{
+	json_object_foreach (b->engines, rank, engine) {
 		json_array_append(engines, engine);
 	}
-	json_array_foreach(engines, i, engine)
-	{
+	json_array_foreach (engines, i, engine) {
 		by_rank_set(work, json_object_get(engine, "rank"), peers_of(engines, i));
 	}
 	tell(b, "the whole system", round, ROUND_NR);

@@ -89,8 +89,7 @@ bench_print(FILE *out, const json_t *report)
 	table_print(out, drive_columns, json_object_get(report, "drives"));
 	if (server_nr > 1)
 		table_print(out, link_columns, json_object_get(report, "links"));
-	json_object_foreach(json_object_get(report, "whole"), name, item)
-	{
+	json_object_foreach (json_object_get(report, "whole"), name, item) {
 		json_t *row = json_pack("{s:s}", "direction", name);
 
 		json_object_update(row, item);
@@ -107,8 +106,7 @@ bench_print(FILE *out, const json_t *report)
 		      out);
 	if (json_array_size(findings) == 0)
 		fputs("No drive or link is slower than others of its kind.\n", out);
-	json_array_foreach(findings, i, item)
-	{
+	json_array_foreach (findings, i, item) {
 		CLEANUP(freep)
 		char *text = cli_printable(json_str(item, "text"));
 

@@ -54,8 +54,7 @@ servers_ask(struct bench *b, json_t *wanted, const char *method, json_t *req, js
 	json_t *engine;
 	int rc;
 
-	json_object_foreach(wanted, rank, engine)
-	{
+	json_object_foreach (wanted, rank, engine) {
 		if (json_object_get(by_server, json_str(engine, "server")) == NULL)
 			json_array_append(hosts, json_object_get(engine, "server"));
 		json_object_set_new(by_server, json_str(engine, "server"), json_null());
@@ -129,8 +128,7 @@ bench_survey(struct bench *b, const json_t *members)
 	int rc;
 
 	b->end_ms = monotonic_ms() + MAX(TOTAL_MS, TOTAL_PER_RATE * b->time_ms);
-	json_array_foreach(members, i, item)
-	{
+	json_array_foreach (members, i, item) {
 		json_object_set(item, "server", json_object_get(item, "addr"));
 		if (strcmp(json_str(item, "state"), "joined") == 0)
 			by_rank_set(joined, json_object_get(item, "rank"), json_incref(item));
@@ -138,13 +136,11 @@ bench_survey(struct bench *b, const json_t *members)
 			rank_leave_out(b, item, "it has not joined the system");
 	}
 	rc = servers_ask(b, joined, "bench-describe", req, by_server);
-	json_object_foreach(by_server, key, item)
-	{
+	json_object_foreach (by_server, key, item) {
 		if (json_is_object(json_object_get(item, "response")))
 			server_add(b, key, json_object_get(item, "response"), joined);
 	}
-	json_object_foreach(joined, key, item)
-	{
+	json_object_foreach (joined, key, item) {
 		if (json_object_get(b->engines, key) == NULL)
 			rank_leave_out(
 			    b, item,
@@ -174,8 +170,7 @@ engines_ask(struct bench *b, const char *method, json_t *req, uint64_t wait_ms, 
 	const char *rank;
 	int rc;
 
-	json_object_foreach(b->engines, rank, engine)
-	{
+	json_object_foreach (b->engines, rank, engine) {
 		if (json_object_get(work, rank) != NULL)
 			json_object_set(wanted, rank, engine);
 	}
@@ -183,8 +178,7 @@ engines_ask(struct bench *b, const char *method, json_t *req, uint64_t wait_ms, 
 	rc = servers_ask(b, wanted, method, req, by_server);
 	if (rc != 0)
 		return rc;
-	json_object_foreach(wanted, rank, engine)
-	{
+	json_object_foreach (wanted, rank, engine) {
 		const json_t *server = json_object_get(by_server, json_str(engine, "server"));
 		json_t *result = json_object_get(json_object_get(server, "response"), rank);
 		int status = (int)json_integer_value(json_object_get(result, "status"));

@@ -43,8 +43,7 @@ do_system_set_attr(struct call *call)
 	if (attrs == NULL || list == NULL)
 		return -DER_NOMEM;
 	req.attrs = list;
-	json_object_foreach(given, name, value)
-	{
+	json_object_foreach (given, name, value) {
 		Mgmt__Attr *attr = &attrs[req.n_attrs];
 
 		if (name[0] == '\0' || !json_is_string(value))

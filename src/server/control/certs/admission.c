@@ -221,13 +221,10 @@ copy_read_locked(const struct server_conf *conf, uint32_t engine, json_t *revoke
 	struct state *st = NULL;
 
 	if (h != NULL && h->copy != NULL && image_state(h->copy, &st) == 0) {
-		for (uint32_t i = 0; i < st->keys.nr; i++) {
-			const struct st_key *key = st->keys.v[i];
-
+		uvec_for_each (key, const struct st_key, &st->keys)
 			if (key->revoked)
 				json_object_set_new(revoked, id_text(key->id, id),
 						    json_string(key->name));
-		}
 	}
 	state_destroy(st);
 	arena_fini(&arena);

@@ -202,12 +202,13 @@ report_print(FILE *out, const json_t *report)
 		json_string_value(json_object_get(report, "source_time")));
 	fprintf(out, json_array_size(newer) > 0 ? "Newer than the source, and kept:\n"
 						: "Nothing newer than the source was found.\n");
-	json_array_foreach(newer, i, line) if (i < LINES_SHOWN)
-	    fprintf(out, "  %s\n", json_string_value(line));
+	json_array_foreach (newer, i, line)
+		if (i < LINES_SHOWN)
+			fprintf(out, "  %s\n", json_string_value(line));
 	if (json_array_size(newer) > LINES_SHOWN)
 		fprintf(out, "  and %zu more changes\n", json_array_size(newer) - LINES_SHOWN);
-	json_array_foreach(json_object_get(report, "warnings"), i, line)
-	    fprintf(out, "Warning: %s\n", json_string_value(line));
+	json_array_foreach (json_object_get(report, "warnings"), i, line)
+		fprintf(out, "Warning: %s\n", json_string_value(line));
 	if (json_is_true(json_object_get(report, "complete")))
 		fprintf(out,
 			"The management service is recovered on rank %d. Start daos_server here.\n",

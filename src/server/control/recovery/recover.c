@@ -643,9 +643,10 @@ report_log(const struct recovery *r)
 	json_t *line;
 	size_t i;
 
-	json_array_foreach(r->newer, i, line)
-	    log_note("newer than the source of the recovery: %s", json_string_value(line));
-	json_array_foreach(r->warnings, i, line) log_warn("recovery: %s", json_string_value(line));
+	json_array_foreach (r->newer, i, line)
+		log_note("newer than the source of the recovery: %s", json_string_value(line));
+	json_array_foreach (r->warnings, i, line)
+		log_warn("recovery: %s", json_string_value(line));
 	log_note("the management service is recovered on rank %u", r->new_generation.rank);
 }
 

@@ -233,7 +233,8 @@ hosts_ask(struct survey *s, json_t *hosts)
 
 	if (answers == NULL)
 		return -DER_NOMEM;
-	json_object_foreach(hosts, host, unused) answers[nr++].host = host;
+	json_object_foreach (hosts, host, unused)
+		answers[nr++].host = host;
 	http_call(answers, nr, *s->conf->port, "ms-inventory", NULL, ASK_MS);
 	for (uint32_t i = 0; i < nr; i++) {
 		if (rc == 0)

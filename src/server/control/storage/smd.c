@@ -38,8 +38,7 @@ pool_get(json_t *pools, const char *uuid, int64_t rank)
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(pools, i, o)
-	{
+	json_array_foreach (pools, i, o) {
 		if (strcmp(json_string_value(json_object_get(o, "uuid")), uuid) == 0 &&
 		    json_integer_value(json_object_get(o, "rank")) == rank)
 			return o;

@@ -82,9 +82,7 @@ handles_end(struct state *st)
 	old_keys.revoked = true;
 	must0(state_key_restore(st, &old_keys));
 	state_lapsed_drop(st, lapsed_is_withdrawn, st);
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		list_for_each_entry_safe (h, struct st_handle, link, &pool->handles) {
 			if (h->key_nr == 0)
 				ap_handle_lapse(st, h);
@@ -126,9 +124,7 @@ apply_sys_key_changed(struct ap *a)
 	if (st->key_check == a->cmd->key_check)
 		return -DER_ALREADY;
 	st->key_check = a->cmd->key_check;
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		while (!list_empty(&pool->handles))
 			ap_handle_evict(st, list_first(&pool->handles, struct st_handle, link));
 		ap_lapsed_evict_pool(st, pool, &all);

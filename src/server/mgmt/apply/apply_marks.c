@@ -63,9 +63,7 @@ rank_mark_raise(struct ap *a)
 static void
 unprotected_rollback_note(struct st_pool *pool, uint32_t rank, uint64_t epoch)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, struct st_cont, &pool->conts) {
 		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) != 0 ||
 		    (cont->older_epoch != 0 && cont->older_epoch < epoch))
 			continue;
@@ -102,9 +100,7 @@ apply_storage_outdated(struct ap *a)
 		return 0; /* a repetition: the first record of the loss stays valid */
 	records = args.flags != 0 || (!notes && (rank->mark_flags & MARK_DISCARDING) == 0);
 	rank->mark_flags |= MARK_DISCARDING | args.flags;
-	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
-		struct st_pool *pool = a->st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &a->st->pools) {
 		if (pool->state == POOL_ST_DESTROYING ||
 		    !u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			continue;
@@ -124,15 +120,10 @@ apply_storage_accept(struct ap *a)
 	if (rank == NULL)
 		return -DER_NONEXIST;
 	rank->mark_flags |= storage_accept_args_get(a->cmd).flags;
-	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
-		struct st_pool *pool = a->st->pools.v[i];
-
-		for (uint32_t k = 0; k < pool->conts.nr; k++) {
-			struct st_cont *cont = pool->conts.v[k];
-
+	uvec_for_each (pool, struct st_pool, &a->st->pools) {
+		uvec_for_each (cont, struct st_cont, &pool->conts)
 			if (cont->older_rank == rank->rank)
 				cont->older_epoch = cont->older_rank = 0;
-		}
 	}
 	return 0;
 }

@@ -44,11 +44,7 @@ rank_free_number(const struct state *st)
 static void
 rank_moved(struct state *st, const struct st_rank *rank)
 {
-	uint32_t i;
-
-	for (i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		if (!u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			continue;
 		pool->map_version++;
@@ -82,13 +78,10 @@ rank_replaced(struct state *st, struct st_rank *rank, const uuid_t uuid)
 
 	uuid_copy(rank->uuid, uuid);
 	rank->mark = rank->diverged_at = rank->parted_at = rank->mark_flags = 0;
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &st->pools)
 		if (pool->state != POOL_ST_DESTROYING &&
 		    u32s_has(pool->ranks, pool->rank_nr, rank->rank))
 			state_targets_wiped(st, pool, &set);
-	}
 }
 
 /* A PARTIAL target serves as soon as it is back, and the vacant members of its groups then give up
@@ -226,8 +219,7 @@ apply_rank_remove(struct ap *a)
 		state_rank_down(a->st, rank, a->cmd->now_hlc, false);
 		must0(state_rank_remove(a->st, rank));
 	}
-	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
-		struct st_pool *pool = a->st->pools.v[i];
+	uvec_for_each (pool, struct st_pool, &a->st->pools) {
 		bool had_any = false;
 
 		for (size_t k = 0; k < a->cmd->n_ranks; k++)

@@ -38,13 +38,10 @@ old_join(struct ap *a, int (*fn)(struct ap *a))
 	if (rank == NULL || rank->incarnation == req->incarnation ||
 	    ap_join_check(a->st, req, rank) != 0)
 		return fn(a);
-	for (uint32_t i = 0; i < a->st->pools.nr; i++) {
-		struct st_pool *pool = a->st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &a->st->pools)
 		for (struct st_target *t = pool->targets; t < st_records_end(pool); t++)
 			if (t->rank == rank->rank && st_target_broken(t))
 				st_target_on(t, EV_STORAGE_USED);
-	}
 	return fn(a);
 }
 

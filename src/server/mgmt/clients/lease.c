@@ -200,9 +200,7 @@ client_silence(struct mgmt *mgmt, const struct st_cont *cont, uint64_t token,
 			continue;
 		if (plain == token) /* a client without an agent has no lease to lose */
 			return 0;
-		for (uint32_t i = 0; i < h->nodes.nr; i++) {
-			const struct st_node *node = h->nodes.v[i];
-
+		uvec_for_each (node, const struct st_node, &h->nodes) {
 			if (client_token(h->uuid, node->uuid) == of_node &&
 			    !process_has_ended(mgmt, h, node, number)) {
 				*ret_node = node;
@@ -252,17 +250,14 @@ leases_age(struct mgmt *mgmt, uint32_t ms)
 {
 	uint32_t kept = 0;
 
-	for (uint32_t i = 0; i < mgmt->leases.nr; i++) {
-		struct node_lease *lease = mgmt->leases.v[i];
-
+	uvec_for_each (lease, struct node_lease, &mgmt->leases) {
 		if (state_node(mgmt->st, lease->node) != NULL)
 			mgmt->leases.v[kept++] = lease;
 		else
 			lease_free(lease);
 	}
 	mgmt->leases.nr = kept;
-	for (uint32_t i = 0; i < mgmt->st->nodes.nr; i++) {
-		const struct st_node *node = mgmt->st->nodes.v[i];
+	uvec_for_each (node, const struct st_node, &mgmt->st->nodes) {
 		struct node_lease *lease = lease_get(mgmt, node->uuid);
 
 		if (lease != NULL)

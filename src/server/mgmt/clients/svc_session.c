@@ -223,8 +223,7 @@ fence_want(struct mgmt *mgmt, struct st_fence *fence, const char *reason)
 static void
 job_want(struct mgmt *mgmt, const struct st_cont *cont, uint64_t kinds)
 {
-	for (uint32_t i = 0; i < mgmt->st->fences.nr; i++) {
-		struct st_fence *fence = mgmt->st->fences.v[i];
+	uvec_for_each (fence, struct st_fence, &mgmt->st->fences) {
 		const uint64_t id = session_of_uuid(fence->uuid);
 		const struct st_handle *h;
 
@@ -460,8 +459,7 @@ svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
 static const struct st_handle *
 overdue_find(struct mgmt *mgmt)
 {
-	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
-		const struct st_pool *pool = mgmt->st->pools.v[p];
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		const uint32_t nr = ms_holders_are_awaited(mgmt, pool) ? pool->conts.nr : 0;
 
 		for (uint32_t c = 0; c < nr; c++) {

@@ -150,9 +150,7 @@ running_programs_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 		if (b != NULL && (b->features & FEAT_LEVEL_10) == 0)
 			names_add(&servers, "rank %u (%s)", b->rank, b->release);
 	}
-	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
-		const struct st_pool *pool = mgmt->st->pools.v[p];
-
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		if (!state_pool_needs_conversion(pool))
 			continue;
 		running_clients_add(mgmt, &clients, &pool->handles);

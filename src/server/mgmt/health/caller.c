@@ -107,8 +107,7 @@ health_caller_quotas(struct health *h, const struct st_pool *pool)
 	for (size_t i = 0; i < who->n_groups; i++)
 		if (strcmp(who->groups[i], who->group) != 0)
 			owner_judge(h, l, pool, QUOTA_GROUP, who->groups[i]);
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		const bool owns = prop_is(cont, DAOS_PROP_CO_OWNER, who->user);
 
 		for (uint32_t k = 0; !st_cont_is_destroyed(cont) && k < cont->limits.nr; k++) {

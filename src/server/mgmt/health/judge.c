@@ -222,9 +222,7 @@ health_begin(struct health *h, const Mgmt__Credential *cred)
 	struct arena *a = h->findings->arena;
 	uint32_t most_nr = h->st->rank_nr;
 
-	for (uint32_t i = 0; i < h->st->pools.nr; i++) {
-		const struct st_pool *pool = h->st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &h->st->pools) {
 		if (pool->rank_nr > most_nr) /* an older pool keeps removed ranks */
 			most_nr = pool->rank_nr;
 	}
@@ -234,12 +232,9 @@ health_begin(struct health *h, const Mgmt__Credential *cred)
 	h->troubled = arena_alloc(a, h->st->pools.nr * sizeof(*h->troubled));
 	if (h->ranks == NULL || h->scratch == NULL || h->pools == NULL || h->troubled == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; i < h->st->pools.nr; i++) {
-		const struct st_pool *pool = h->st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &h->st->pools)
 		if (pool->state == POOL_ST_READY && access_may_list(pool, cred))
 			h->pools[h->pool_nr++] = pool;
-	}
 	health_ranks_fill(h);
 	return 0;
 }

@@ -201,8 +201,7 @@ unclean_judge(struct health *h, const struct st_cont *cont)
 void
 health_unclean(struct health *h, const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		struct daos_co_status status;
 
 		daos_prop_val_2_co_status(prop_num(&cont->props, DAOS_PROP_CO_STATUS, 0), &status);

@@ -29,8 +29,7 @@ rollback_judge(struct health *h, const struct st_cont *cont)
 void
 health_schedules(struct health *h, const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		int rc = ms_schedule_failure(h->mgmt, cont);
 		const char *pool_name, *name;
 

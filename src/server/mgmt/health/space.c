@@ -299,12 +299,9 @@ racks_judge(struct health *h, const struct st_pool *pool, bool needs_every_rack)
 	uint32_t nr = 0;
 	bool renews;
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts)
 		if (cont->widened && !st_cont_is_destroyed(cont) && nr++ == 0)
 			first = cont;
-	}
 	if (!needs_every_rack && first != NULL)
 		health_say(h, f,
 			   "Container %s of pool %s and %u more have lost their protection against "

@@ -80,9 +80,7 @@ health_storage_ages(struct health *h)
 void
 health_older_data(struct health *h, const struct st_pool *pool)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		if (cont->older_epoch == 0)
 			continue;
 		health_say(

@@ -40,9 +40,7 @@ health_unchecked(struct health *h)
 static bool
 holds_data(const struct state *st, uint32_t rank)
 {
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		for (uint32_t t = 0; pool->state == POOL_ST_READY && t < pool->target_nr; t++)
 			if (pool->targets[t].rank == rank &&
 			    map_role_has_shards(pool->targets[t].role))

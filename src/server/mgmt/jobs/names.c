@@ -58,13 +58,10 @@ typedef bool (*name_fn)(const char *user, const char *job, void *arg);
 static void
 handles_walk(struct mgmt *mgmt, name_fn fn, void *arg)
 {
-	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
-		struct st_pool *pool = mgmt->st->pools.v[p];
-
+	uvec_for_each (pool, struct st_pool, &mgmt->st->pools)
 		list_for_each_entry (h, const struct st_handle, link, &pool->handles)
 			if (!fn(h->user ?: "", h->job ?: "", arg))
 				return;
-	}
 }
 
 /* Calls fn for the recent names and then for all handles, until it returns false. */

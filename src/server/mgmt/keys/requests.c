@@ -116,8 +116,7 @@ users_fill(struct mgmt *mgmt, struct ms_req *req, uint32_t serial, Mgmt__KeysRep
 	rep->nodes = arena_alloc(&req->arena, mgmt->st->nodes.nr * sizeof(char *));
 	if (rep->nodes == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; i < mgmt->st->nodes.nr; i++) {
-		const struct st_node *node = mgmt->st->nodes.v[i];
+	uvec_for_each (node, const struct st_node, &mgmt->st->nodes) {
 		uint32_t k = 0;
 
 		while (k < node->handles.nr && !state_handle_has_key(node->handles.v[k], serial))

@@ -317,18 +317,14 @@ cost_from(struct mgmt *mgmt, uint32_t rank, uint32_t rd_fac)
 
 	if ((state_rank(st, rank)->mark_flags & MARK_DISCARDING) != 0)
 		return 0;
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		uint32_t costs[PROTECTION_NR] = {0};
 
 		if (pool->state != POOL_ST_READY || state_loss_cost(st, pool, &q, costs, NULL) == 0)
 			continue;
-		for (uint32_t k = 0; k < pool->conts.nr; k++) {
-			const struct st_cont *cont = pool->conts.v[k];
-
+		uvec_for_each (cont, const struct st_cont, &pool->conts)
 			if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0) >= rd_fac)
 				cost |= costs[state_protection_idx(cont)];
-		}
 	}
 	return cost & ~COST_UNPROTECTED; /* the engine keeps data without redundancy */
 }
@@ -379,9 +375,7 @@ pools_list(struct mgmt *mgmt, struct arena *a, Mgmt__Outdated *out)
 	out->pools = arena_alloc(a, mgmt->st->pools.nr * sizeof(*out->pools));
 	if (out->pools == NULL)
 		return -DER_NOMEM;
-	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		out->pools[out->n_pools] = msg_uuid(arena_dup(a, pool->uuid, sizeof(uuid_t)));
 		if (out->pools[out->n_pools++].data == NULL)
 			return -DER_NOMEM;

@@ -85,8 +85,7 @@ failures_to_survive(struct mgmt *mgmt)
 
 	if (mgmt->survive_index == index)
 		return mgmt->survive_nr;
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		uint64_t svc_rf = prop_num(&pool->props, DAOS_PROP_PO_SVC_REDUN_FAC, 0);
 		uint64_t rd_fac = state_pool_tolerated(pool);
 

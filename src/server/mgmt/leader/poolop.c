@@ -328,10 +328,7 @@ resume(void *arg)
 void co_fn
 ms_pools_resume(struct mgmt *mgmt)
 {
-	uint32_t i;
-
-	for (i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		struct resume *r;
 
 		if (pool->state != POOL_ST_CREATING)
@@ -425,11 +422,8 @@ pending_alive(struct mgmt *mgmt, const uint32_t *pending, uint32_t nr)
 static void co_fn
 reap_pools(struct mgmt *mgmt)
 {
-	uint32_t i;
-
 	/* The array may change under us: a pool that is passed over now gets its turn next time. */
-	for (i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		uuid_t uuid;
 
 		if (pool->state != POOL_ST_DESTROYING || op_find(mgmt, pool->uuid) != NULL ||

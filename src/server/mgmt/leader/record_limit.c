@@ -160,13 +160,11 @@ records_count(struct mgmt *mgmt)
 	ms_room_forget(mgmt);
 	*room = (struct ms_room){.epoch = mgmt->epoch, .counted_ns = xs_now_ns(mgmt->xs)};
 	htable_init(&room->usages);
-	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		uint64_t bytes = POOL_BYTES + (uint64_t)pool->target_nr * TARGET_BYTES +
 				 pool->props.len + pool->attrs.len + limits_bytes(&pool->limits);
 
-		for (uint32_t k = 0; k < pool->conts.nr; k++) {
-			const struct st_cont *cont = pool->conts.v[k];
+		uvec_for_each (cont, const struct st_cont, &pool->conts) {
 			uint64_t its = cont_bytes(cont);
 
 			usage_add(room, owner_key(&cont->props), its);

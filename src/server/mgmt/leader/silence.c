@@ -44,8 +44,7 @@ survey(struct mgmt *mgmt, struct silence *s, uint64_t now_ns)
 {
 	s->at_ns = s->since_ns = s->others_since_ns = now_ns;
 	s->pool_nr = 0;
-	for (uint32_t i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		uint64_t since_ns = all_served_ns(mgmt, pool, now_ns);
 
 		s->since_ns = MIN(s->since_ns, since_ns);

@@ -98,14 +98,9 @@ ms_map_spread(struct mgmt *mgmt, const uuid_t pool)
 void
 ms_maps_spread(struct mgmt *mgmt, uint32_t rank)
 {
-	uint32_t i;
-
-	for (i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools)
 		if (u32s_has(pool->ranks, pool->rank_nr, rank))
 			ms_map_spread(mgmt, pool->uuid);
-	}
 }
 
 /* --- who is gone ----------------------------------------------------------------------------- */

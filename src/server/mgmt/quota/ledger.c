@@ -604,9 +604,7 @@ static void
 caps_follow(struct ledger *l, const struct state *st, uint64_t now_ns)
 {
 	l->any_capped = false;
-	for (uint32_t i = 0; i < l->pools.nr; i++) {
-		struct ledger_pool *p = l->pools.v[i];
-
+	uvec_for_each (p, struct ledger_pool, &l->pools) {
 		if (p->capped)
 			cap_follow(l, p, state_pool(st, p->uuid), now_ns);
 		l->any_capped |= p->capped;

@@ -220,8 +220,7 @@ reconcile_news(struct state *st, const Rec__News *news, const struct notes *note
 void
 reconcile_counters(struct state *st, const struct state *other)
 {
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		const struct st_pool *same = state_pool(other, pool->uuid);
 
 		if (same != NULL && same->map_version > pool->map_version)
@@ -308,11 +307,8 @@ pool_compare(const struct st_pool *old, const struct st_pool *pool, const struct
 		notes_add(notes, "pool %s: properties, ACL or attributes changed", name);
 	if (old != NULL && limits_differ(&old->limits, &pool->limits))
 		notes_add(notes, "pool %s: quotas changed", name);
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts)
 		cont_compare(old != NULL ? state_cont(old, cont->uuid) : NULL, cont, notes);
-	}
 	for (uint32_t i = 0; old != NULL && i < old->conts.nr; i++) {
 		const struct st_cont *cont = old->conts.v[i];
 
@@ -348,18 +344,12 @@ reconcile_compare(const struct state *source, const struct state *st, const stru
 	for (uint32_t i = 0; i < source->rank_nr; i++)
 		if (state_rank(st, source->ranks[i]->rank) == NULL)
 			notes_add(notes, "rank %u: removed", source->ranks[i]->rank);
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools)
 		if (pool->state != POOL_ST_DESTROYING)
 			pool_compare(existing_pool(source, pool->uuid), pool, notes);
-	}
-	for (uint32_t i = 0; i < source->pools.nr; i++) {
-		const struct st_pool *old = source->pools.v[i];
-
+	uvec_for_each (old, const struct st_pool, &source->pools)
 		if (old->state != POOL_ST_DESTROYING && existing_pool(st, old->uuid) == NULL)
 			notes_add(notes, "pool %s: destroyed", name_of(old, NULL, name));
-	}
 }
 
 /* --- the new generation --- */
@@ -403,9 +393,7 @@ pool_reinit(const struct state *st, struct st_pool *pool, const struct new_gener
 	/* Running engines may hold allowances under later limits, which are lost. */
 	if (pool->limits.version != 0)
 		pool->limits.version = st->sys_version;
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, struct st_cont, &pool->conts) {
 		id_use_set_unknown(cont);
 		/* The flag may be missing from a backup, and from the copies of release 7. */
 		if (r->maps_unconfirmed || r->lacks_wide_flags)

@@ -207,9 +207,7 @@ pool_unprotected_text(const struct state *st, struct arena *a, const struct st_p
 	if (text == NULL || (rd_fac == 0 && state_pool_rd_fac_due(st, pool) == 0))
 		return "";
 	len = snprintf(text, size, "these containers keep rd_fac 0, and stay unprotected:");
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		if (cont_rd_fac(cont) != 0 || st_cont_is_destroyed(cont) || nr++ >= NAMES_MAX)
 			continue;
 		uuid_unparse_lower(cont->uuid, uuid);

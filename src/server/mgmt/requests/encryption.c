@@ -36,15 +36,10 @@ ms_encryption_msg(const struct beat *b, struct arena *a)
 static bool
 is_required(const struct state *st)
 {
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
-		for (uint32_t k = 0; k < pool->conts.nr; k++) {
-			const struct st_cont *cont = pool->conts.v[k];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
+		uvec_for_each (cont, const struct st_cont, &pool->conts)
 			if (prop_num(&cont->props, DAOS_PROP_CO_ENCRYPT, 0) == PROP_ENCRYPT_KEPT)
 				return true;
-		}
 	}
 	return false;
 }

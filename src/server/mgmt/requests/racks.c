@@ -113,12 +113,9 @@ class_describe(const struct pool_map *map, enum class_rule rule, uint32_t rd_fac
 static void
 wide_describe(struct arena *a, const struct st_pool *pool, Mgmt__Racks *racks)
 {
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts)
 		if (cont->wide && !st_cont_is_destroyed(cont) && racks->wide_nr++ == 0)
 			racks->wide_first = label_or_uuid(a, cont->label, cont->uuid) ?: "";
-	}
 }
 
 static bool

@@ -18,9 +18,7 @@
 static bool
 is_in_pool(const struct state *st, uint32_t rank, bool with_shards)
 {
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		for (uint32_t k = 0; pool->state != POOL_ST_DESTROYING && k < pool->target_nr; k++)
 			if (pool->targets[k].rank == rank &&
 			    (!with_shards || map_role_has_shards(pool->targets[k].role)))

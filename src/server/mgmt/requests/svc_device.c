@@ -78,8 +78,7 @@ slow_exclusion_allow(struct mgmt *mgmt, uint32_t rank)
 	if (b == NULL || is_recent(mgmt, mgmt->lead_since_ns) ||
 	    !state_ranks_may_go(mgmt->st, &rank, 1))
 		return -DER_BUSY;
-	for (uint32_t p = 0; p < mgmt->st->pools.nr; p++) {
-		const struct st_pool *pool = mgmt->st->pools.v[p];
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		uint32_t cont_nr = state_pool_needs(pool, rank) ? pool->conts.nr : 0;
 
 		for (uint32_t c = 0, seen = 0; c < cont_nr; c++)

@@ -317,17 +317,12 @@ create_label(const Mgmt__PoolCreateReq *msg)
 static const struct st_pool *
 created_by(const struct mgmt *mgmt, const Mgmt__CmdId *id)
 {
-	uint32_t i;
-
 	if (id == NULL || id->client.len != 16 || id->seq == 0)
 		return NULL;
-	for (i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools)
 		if (pool->create_seq == id->seq &&
 		    memcmp(pool->create_client, id->client.data, 16) == 0)
 			return pool;
-	}
 	return NULL;
 }
 
@@ -440,16 +435,13 @@ svc_pool_list(struct mgmt *mgmt, struct ms_req *req)
 {
 	const Mgmt__PoolListReq *msg = req->msg;
 	Mgmt__PoolListRep *rep = ms_new(req, Mgmt__PoolListRep, mgmt__pool_list_rep__init);
-	uint32_t i;
 
 	if (rep == NULL)
 		return -DER_NOMEM;
 	rep->pools = arena_alloc(&req->arena, mgmt->st->pools.nr * sizeof(*rep->pools));
 	if (rep->pools == NULL)
 		return -DER_NOMEM;
-	for (i = 0; i < mgmt->st->pools.nr; i++) {
-		const struct st_pool *pool = mgmt->st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
 		if (!access_may_list(pool, msg->cred))
 			continue;
 		rep->pools[rep->n_pools] = ms_pool_info_msg(mgmt, &req->arena, pool);

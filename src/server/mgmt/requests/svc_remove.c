@@ -97,9 +97,7 @@ check_pools(struct removal *r)
 	const struct st_pool *first = NULL;
 	Mgmt__SystemRemoveRep *rep = r->rep;
 
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		for (const uint32_t *rank = r->ranks; rank < r->ranks + r->rank_nr; rank++) {
 			if (!state_pool_needs(pool, *rank))
 				continue;

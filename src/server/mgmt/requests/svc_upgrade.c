@@ -199,9 +199,7 @@ older_data_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 	struct names older = {0};
 	char uuid[UUID_STR_LEN];
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		uuid_unparse_lower(cont->uuid, uuid);
 		if (cont->older_epoch != 0)
 			names_add(&older, "%s (rank %u)",

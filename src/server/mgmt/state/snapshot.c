@@ -386,7 +386,6 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 {
 	struct codec_wr wr, scratch;
 	uint32_t i;
-	uint32_t k;
 	int rc;
 
 	codec_wr_init(&wr, 0);
@@ -396,14 +395,10 @@ state_snapshot(const struct state *st, void **ret_buf, size_t *ret_len)
 		put_rank(&wr, st->ranks[i]);
 	for (i = 0; i < st->removed_nr; i++)
 		put_rank(&wr, st->removed[i]);
-	for (i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		put_pool(&wr, pool);
 		put_handles(&wr, &pool->handles);
-		for (k = 0; k < pool->conts.nr; k++) {
-			const struct st_cont *cont = pool->conts.v[k];
-
+		uvec_for_each (cont, const struct st_cont, &pool->conts) {
 			put_cont(&wr, &scratch, cont);
 			put_handles(&wr, &cont->handles);
 			put_handles(&wr, &cont->sessions);

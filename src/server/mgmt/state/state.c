@@ -734,9 +734,7 @@ record_check(const struct st_pool *pool, const struct st_target *t)
 bool
 state_check(const struct state *st, uint64_t after_version)
 {
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		for (const struct st_target *t = pool->targets;
 		     pool->changed_at > after_version && t < st_records_end(pool); t++) {
 			const char *broken = record_check(pool, t);

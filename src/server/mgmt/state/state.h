@@ -134,6 +134,12 @@ struct uvec {
 	uint32_t cap;
 };
 
+/* Declare `var` and point it to each of them. */
+#define uvec_for_each(var, type, vec)                                                              \
+	for (uint32_t var##_idx_ = 0, var##_once_ = 1; var##_once_; var##_once_ = 0)               \
+		for (type * var; var##_idx_ < (vec)->nr && (var = (vec)->v[var##_idx_], true);     \
+		     var##_idx_++)
+
 /* What was decided about a rank's storage. They hold until its next mark. Stored. */
 enum mark_flags {
 	MARK_DISCARDING = 1,   /* it is outdated, and its engine may have begun to discard it */

@@ -93,8 +93,7 @@ state_fence_note_restart(struct state *st, uint32_t rank)
 {
 	const uint64_t before = st->sys_version;
 
-	for (uint32_t i = 0; i < st->fences.nr; i++) {
-		const struct st_fence *fence = st->fences.v[i];
+	uvec_for_each (fence, const struct st_fence, &st->fences) {
 		struct st_pool *pool = state_pool(st, fence->pool);
 
 		if (fence->confirmed || (session_of_uuid(fence->uuid) & SESSION_MAY_DELAY) == 0 ||

@@ -208,12 +208,8 @@ expired_list(struct state *st, uint64_t now_ms, struct kept_id ids[EXPIRE_BATCH_
 	uint32_t nr = 0;
 
 	st->purge_due_ms = UINT64_MAX;
-	for (uint32_t p = 0; p < st->pools.nr; p++) {
-		const struct st_pool *pool = st->pools.v[p];
-
-		for (uint32_t i = 0; i < pool->conts.nr; i++) {
-			const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
+		uvec_for_each (cont, const struct st_cont, &pool->conts) {
 			if (!st_cont_is_destroyed(cont))
 				continue;
 			st->purge_due_ms = MIN(st->purge_due_ms, cont->kept_until_ms);

@@ -82,12 +82,10 @@ uint64_t
 state_pool_tolerated(const struct st_pool *pool)
 {
 	uint64_t most = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
-	uint32_t i;
 
 	if (most < 1)
 		most = 1;
-	for (i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 
 		if (fac > most)
@@ -167,8 +165,7 @@ state_ranks_may_go(const struct state *st, const uint32_t *ranks, uint32_t nr)
 {
 	enum { MOST = 256 };
 
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		uint32_t needed[MOST], needed_nr = 0;
 
 		for (uint32_t k = 0; pool->state == POOL_ST_READY && k < nr; k++) {
@@ -254,12 +251,9 @@ uint32_t
 state_rank_down(struct state *st, const struct st_rank *rank, uint64_t lacks_from, bool unsure)
 {
 	uint32_t nr = 0;
-	uint32_t i;
 	uint32_t k;
 
-	for (i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		if (!may_go(st, pool, rank->rank))
 			continue;
 		state_map_version_per_target(
@@ -316,9 +310,7 @@ void
 state_rank_doubt(struct state *st, const struct st_rank *rank, uint64_t lacks_from, bool unsure,
 		 const uint32_t *absent, uint32_t absent_nr)
 {
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		if (pool->state != POOL_ST_READY || !rank_has(pool, rank->rank, target_in) ||
 		    !can_resync(pool, rank->rank, absent, absent_nr))
 			continue;
@@ -358,8 +350,7 @@ void
 state_rank_restarted(struct state *st, const struct st_rank *rank)
 {
 	state_fence_note_restart(st, rank->rank);
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		bool any = false;
 
 		for (uint32_t k = 0; k < st_record_nr(pool); k++) {
@@ -384,11 +375,9 @@ uint32_t
 state_rank_up(struct state *st, const struct st_rank *rank, uint64_t whole_to)
 {
 	uint32_t nr = 0;
-	uint32_t i;
 	uint32_t k;
 
-	for (i = 0; i < st->pools.nr; i++) {
-		struct st_pool *pool = st->pools.v[i];
+	uvec_for_each (pool, struct st_pool, &st->pools) {
 		bool was_left = false;
 
 		if (!rank_has(pool, rank->rank, target_down))
@@ -451,8 +440,7 @@ borne(const struct state *st, const struct st_pool *pool)
 {
 	uint64_t least = pool->conts.nr == 0 ? 1 : UINT64_MAX;
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		uint64_t fac = prop_num(&cont->props, DAOS_PROP_CO_REDUN_FAC, 0);
 
 		if (fac != 0)

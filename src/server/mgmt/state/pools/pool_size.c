@@ -59,9 +59,7 @@ state_rank_used(const struct state *st, const struct st_rank *rank, const struct
 {
 	struct tiers each = {0};
 
-	for (uint32_t i = 0; i < st->pools.nr; i++) {
-		const struct st_pool *pool = st->pools.v[i];
-
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
 		if (pool == except || !takes_room(pool, rank->rank))
 			continue;
 		each.scm += pool->size.scm;

@@ -808,8 +808,7 @@ reverted_append(struct st_pool *pool, struct loss *loss, uint64_t epoch, bool ke
 		restart_diverged(pool, loss);
 	m.map = loss_map(&arena, pool, loss);
 	old_loss_trim(st, pool, loss->q, &m);
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, struct st_cont, &pool->conts) {
 		uint32_t cost = costs[state_protection_idx(cont)];
 		/* No other rank has what users have written in a discarded history. */
 		bool lost = (keeps_copies ? cost : cost & COST_UNPROTECTED) != 0 ||

@@ -131,9 +131,7 @@ state_exclusions_affect_protected(const struct state *st, const struct st_pool *
 	uint32_t costs[PROTECTION_NR] = {0};
 
 	state_loss_cost(st, pool, &q, costs, NULL);
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		if (costs[state_protection_idx(cont)] != 0 &&
 		    !access_is_owner(&cont->props, user) &&
 		    (prop_num(&pool->props, PROP_PO_PROTECT, 0) != 0 ||

@@ -258,8 +258,7 @@ state_unclean_clear(struct st_pool *pool)
 	for (uint32_t i = 0; i < st_record_nr(pool); i++)
 		if (map_role_keeps(pool->targets[i].leave) && pool->targets[i].state == TGT_ST_DOWN)
 			return;
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (cont, struct st_cont, &pool->conts) {
 		struct daos_co_status status = status_of(cont);
 
 		if (status.dcs_status == DAOS_PROP_CO_UNCLEAN && status.dcs_pm_ver > cont->loss_ver)
@@ -350,9 +349,7 @@ state_targets_leave(struct state *st, struct st_pool *pool, const struct target_
 	uint32_t role = TGT_ROLE_OUT;
 
 	state_map_changed(st, pool);
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, struct st_cont, &pool->conts) {
 		if (rd_fac(cont) != 0)
 			continue;
 		role = TGT_ROLE_EXCLUDED;

@@ -106,12 +106,9 @@ absent_nr(const struct state *st, const struct st_pool *pool)
 {
 	enum census_unit unit = BY_DOMAIN;
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts)
 		if (prop_num(&cont->props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK)
 			unit = BY_RANK;
-	}
 	return state_census(st, pool, unit, st_any_absent, NULL);
 }
 

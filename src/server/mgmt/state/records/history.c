@@ -139,13 +139,10 @@ least_wanted(const struct st_history *h, const struct st_change *newest)
 
 	if (victim->time_ms + HISTORY_RECENT_DAYS * 86400000ull < newest->time_ms)
 		return victim;
-	for (uint32_t i = 0; i < h->queues.nr; i++) {
-		const struct st_change_queue *q = h->queues.v[i];
-
+	uvec_for_each (q, const struct st_change_queue, &h->queues)
 		if (q->bytes / q->weight > victim->queue->bytes / victim->queue->weight &&
 		    oldest_of(q) != newest)
 			victim = oldest_of(q);
-	}
 	return victim;
 }
 

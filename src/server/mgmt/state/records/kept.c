@@ -51,9 +51,7 @@ state_kept_find(const struct st_pool *pool, const char *name, const char *owner,
 	const struct st_cont *found = NULL;
 	int rc = -DER_NONEXIST;
 
-	for (uint32_t i = 0; i < pool->conts.nr; i++) {
-		const struct st_cont *cont = pool->conts.v[i];
-
+	uvec_for_each (cont, const struct st_cont, &pool->conts) {
 		if (!st_cont_is_destroyed(cont) || !state_cont_is_named(cont, name))
 			continue;
 		if (owner != NULL && !access_is_owner(&cont->props, owner))
@@ -72,11 +70,8 @@ state_kept_find(const struct st_pool *pool, const char *name, const char *owner,
 void
 state_kept_postpone(struct state *st, uint64_t now_ms)
 {
-	for (uint32_t p = 0; p < st->pools.nr; p++) {
-		const struct st_pool *pool = st->pools.v[p];
-
-		for (uint32_t i = 0; i < pool->conts.nr; i++) {
-			struct st_cont *cont = pool->conts.v[i];
+	uvec_for_each (pool, const struct st_pool, &st->pools) {
+		uvec_for_each (cont, struct st_cont, &pool->conts) {
 			uint64_t grace_ms =
 			    MIN(cont->kept_until_ms - cont->destroyed_ms, POSTPONE_MAX_MS);
 
