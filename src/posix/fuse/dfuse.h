@@ -188,15 +188,6 @@ struct coherence {
 	uint64_t grown_to, grown_ns;    /* the size after another node's change, and when asked */
 	bool growing;                   /* a job gives that to the kernel */
 	int flush_fd;                   /* of the thread of pages/flush.c, or -1 */
-	struct exclusive {
-		struct deleg_range range;  /* of the exclusive pages, as far as the node knows */
-		_Atomic bool is_announced; /* the home knows of them all */
-		bool has_rivals;           /* other nodes may have some */
-		uint64_t heard_number, taken_number; /* of the last store or take, and take */
-		struct deleg_range loaded;           /* by the last load, at loaded_ns */
-		uint64_t loaded_ns;
-		uint32_t unused_nr; /* loads in a row whose pages have gone without a store */
-	} exclusive;
 };
 
 struct mappings {
@@ -205,7 +196,6 @@ struct mappings {
 	struct list until_locked;   /* only a lock checks them */
 	struct list writable;       /* they may have dirty pages */
 	uint32_t drop_nr;           /* jobs for which the release of a delegation waits */
-	_Atomic bool is_probing;    /* a job finds out when delegations are to be had again */
 	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
 };
 

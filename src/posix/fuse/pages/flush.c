@@ -17,7 +17,6 @@
 #include "posix/fuse/pages/pages.h"
 
 struct flushing {
-	struct deleg_range range; /* empty: the whole files */
 	size_t nr;
 	struct flushed {
 		struct node *node; /* open */
@@ -42,7 +41,7 @@ awaits_close_locked(const struct opened *o)
 
 /* The error of a page also reaches page_error. */
 static bool
-file_flush(const struct dfuse *d, struct node *n, struct deleg_range range, int kept_fd_max)
+file_flush(const struct dfuse *d, struct node *n, int kept_fd_max)
 {
 	struct coherence *m = &n->opened->coherence;
 	char path[PATH_MAX];
@@ -52,7 +51,7 @@ file_flush(const struct dfuse *d, struct node *n, struct deleg_range range, int 
 		fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0)
 		return false;
-	sync_file_range(fd, (off_t)range.off, (off_t)(range.end - range.off),
+	sync_file_range(fd, 0, 0,
 			SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
 			    SYNC_FILE_RANGE_WAIT_AFTER);
 	node_lock(n);
@@ -71,7 +70,7 @@ files_flush(const struct dfuse *d, void *data)
 	struct flushing *f = data;
 
 	for (size_t i = 0; i < f->nr; i++)
-		f->v[i].reached = file_flush(d, f->v[i].node, f->range, kept_fd_max);
+		f->v[i].reached = file_flush(d, f->v[i].node, kept_fd_max);
 }
 
 static void
@@ -80,7 +79,7 @@ descriptor_close(const struct dfuse *d, void *data)
 	struct node *n = *(struct node **)data;
 
 	if (n->opened->coherence.flush_fd >= 0)
-		file_flush(d, n, (struct deleg_range){}, -1);
+		file_flush(d, n, -1);
 }
 
 void
@@ -150,29 +149,6 @@ flush_end(const struct flushed *file)
 	node_unlock(n);
 	node_close(n);
 	return rc;
-}
-
-/* The caller's drop stores what is left, so this does not wait until other nodes have heard. */
-void
-range_flush(struct node *n, struct deleg_range range)
-{
-	const size_t bytes = sizeof(struct flushing) + sizeof(struct flushed);
-	struct dfuse *d = n->vol->d;
-	struct flushing *f = d->device != 0 ? calloc(1, bytes) : NULL;
-
-	if (f != NULL && node_open(n) == 0) {
-		f->range = range;
-		flush_begin(f, n);
-	}
-	/* If the mount is ending, the thread may still use the file. */
-	if (f != NULL && f->nr > 0 &&
-	    call_in_thread(&d->flush_thread, files_flush, f, bytes, UINT64_MAX) != EIO) {
-		node_lock(n);
-		n->opened->flush_nr--;
-		node_unlock(n);
-		node_close(n);
-	}
-	free(f);
 }
 
 int

@@ -182,7 +182,7 @@ has_page_io_locked(const struct opened *o, enum page_io_kind kind)
 }
 
 void
-page_ios_await_locked(struct node *n, enum page_io_kind kind)
+loads_await_locked(struct node *n)
 {
 	struct opened *o = n->opened;
 	bool any = true;
@@ -193,8 +193,7 @@ page_ios_await_locked(struct node *n, enum page_io_kind kind)
 		list_for_each (pos, &o->page_ios) {
 			struct page_io *t = list_entry(pos, struct page_io, link);
 
-			if (t->kind == kind)
-				any |= t->awaited |= first;
+			any |= t->awaited |= first && t->kind == PAGE_IO_LOAD;
 		}
 		node_unlock(n);
 		any = any && job_await(&o->page_ios) == 0;

@@ -198,7 +198,6 @@ int conflict_report(struct handle *h);
 struct writeback_tell {
 	struct list link;
 	uint64_t began_ns; /* 0: they need not */
-	enum pages_event event;
 };
 
 /* Wait until other nodes have followed a write that has gone to the offset `at`. */
@@ -212,25 +211,11 @@ int writeback_tells_await(struct node *n);
 /* --- told.c --- */
 
 /* This is dfs_host.pages_changed. */
-void pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number);
+void pages_changed(void *vol, daos_obj_id_t file, uint64_t off, uint64_t end);
 /* Drop the pages of a range, but wait for none whose lock another node may be holding up. */
 int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
 /* Let mappings reach the present end of the file. in_load: the running request has locked pages. */
 void size_follow(struct node *n, bool in_load);
-
-/* --- exclusive.c --- */
-
-/* Make the pages of a writeback exclusive, and wait until other nodes have dropped them. */
-int exclusive_announce(struct node *n, struct deleg_range range);
-/* Call before a load fetches its data, and the second before its answer. */
-int exclusive_take(struct node *n, struct page_io *load);
-void exclusive_loaded(struct node *n, const struct page_io *load);
-/* Call after a watch may have begun. has_pages: the node had some before. */
-void exclusive_join(struct node *n, bool has_pages);
-/* Record another node's store or take, before its pages are dropped. */
-void exclusive_hear(struct node *n, struct deleg_range range, uint64_t number);
-/* Store and drop the pages that another node is taking. */
-int exclusive_give_up(struct node *n, struct deleg_range range);
 
 /* --- coherence.c --- */
 
@@ -244,8 +229,6 @@ void mapping_open(struct node *n);
 void mapping_written_locked(struct node *n, off_t off, size_t len);
 /* Call at fsync(). Without a watch, that ends the node's turn with its writable mappings. */
 int mapping_synced(struct node *n);
-/* Move the watch to the page delegation, and a small file to its array. False: it has failed. */
-bool mapping_watch_pages(struct node *n);
 /* Drop all pages, and give up their watch. */
 int pages_discard(struct node *n);
 /* Begin or end the tracking of an open file, after its pages or handles have changed. With again,
@@ -269,8 +252,6 @@ void mappings_refresh(struct node *n);
 
 /* Store the changes in all mappings of the mount, except those of one file, which may be NULL. */
 int mappings_flush(struct dfuse *d, const struct node *except);
-/* Store the dirty pages of a range in few requests, if dfuse can reach the file. */
-void range_flush(struct node *n, struct deleg_range range);
 /* Call before the answer to a close() of the handle, and before its end. */
 void flush_descriptor_end(struct handle *h);
 /* Answer an open request if that has caused it. Its handle is 0. */

@@ -272,8 +272,6 @@ size_set(struct node *n, uint64_t size)
 	set_locked(&n->size, size);
 	n->size.least = least;
 	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
-	if (n->opened != NULL)
-		n->opened->coherence.exclusive.is_announced = false;
 	node_unlock(n);
 }
 

@@ -93,9 +93,7 @@ pages_drop_range(struct node *n, uint64_t off, uint64_t end)
 			piece.end = is_held ? held.end : held.off;
 		if (is_writeback)
 			piece.end = piece.off + page_bytes;
-		if (is_load && holder->takes)
-			holder->is_wanted = true;
-		else if (is_load)
+		if (is_load)
 			holder->stale = true;
 		node_unlock(n);
 		if (rc == 0 && !is_load)
@@ -221,35 +219,27 @@ is_idle(struct node *n)
 }
 
 static void
-change_follow(struct node *n, struct deleg_range range)
+change_follow(struct node *n, uint64_t off, uint64_t end)
 {
 	n->opened->coherence.changed_ns = dfuse_now_ns();
-	if (range.end == UINT64_MAX) /* a truncation ends exclusive pages */
-		n->opened->coherence.exclusive.is_announced = false;
 	ahead_drop(n);
 	if (!n->opened->coherence.filled)
 		return;
-	if (is_idle(n) || pages_drop_range(n, range.off, range.end) != 0)
+	if (is_idle(n) || pages_drop_range(n, off, end) != 0)
 		pages_discard(n);
-	else if (range.end > n->size.least)
+	else if (end > n->size.least)
 		size_follow(n, false);
 }
 
 void
-pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number)
+pages_changed(void *vol, daos_obj_id_t file, uint64_t off, uint64_t end)
 {
-	const enum pages_event event = number % PAGES_EVENT_NR;
 	struct node *n = node_by_oid(vol, file);
 
 	if (n == NULL)
 		return;
 	if (n->opened != NULL && node_open(n) == 0) {
-		if (event != PAGES_WRITTEN)
-			exclusive_hear(n, range, number);
-		if (event != PAGES_TAKEN)
-			change_follow(n, range);
-		else if (exclusive_give_up(n, range) != 0)
-			pages_discard(n);
+		change_follow(n, off, end);
 		node_close(n);
 	}
 	node_forget(n, 1);

@@ -81,7 +81,7 @@ watch(void *arg)
 
 	answer_await(d, z->tid, sent_ns);
 	node_lock(n);
-	page_ios_await_locked(n, PAGE_IO_LOAD);
+	loads_await_locked(n);
 	node_unlock(n);
 	answer_await(d, z->tid, sent_ns);
 	node_lock(n);

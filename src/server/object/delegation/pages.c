@@ -1,25 +1,19 @@
 /* Page delegations: their holders hear of a change before its call returns. See README.md. */
 #define LOG_FACILITY "object"
 
-#include <sys/param.h>
-
 #include <daos_errno.h>
 
 #include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
 
-enum { TAKES_MAX = 64 }; /* without a store, after which the pages of a file are shared again */
-
-/* A TELL or a TAKE, while its handler runs. */
+/* A TELL, while its handler runs. */
 struct tell {
 	struct list link;
 	const struct domain *domain; /* only for comparisons */
 	daos_obj_id_t id;
-	enum pages_event event;
-	uint64_t number; /* 0: it waits for its turn */
-	uint64_t session;
-	struct deleg_range range;
+	uint64_t number, session;
+	struct recalled_files range;
 };
 
 static struct record *
@@ -57,8 +51,7 @@ pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep
 			h->news = true;
 			return;
 		}
-		rep->recalled_files[rep->recalled.nr] =
-		    (struct recalled_files){tell->range.off, tell->range.end};
+		rep->recalled_files[rep->recalled.nr] = tell->range;
 		rep->recalled.v[rep->recalled.nr++] = (struct deleg_ref){tell->id, tell->number};
 	}
 }
@@ -74,6 +67,7 @@ holders_prompt(struct call *c, struct tell *tell, bool is_new)
 
 	if (r == NULL)
 		return false;
+	tell->domain = r->domain;
 	list_for_each_safe (pos, next, &r->delegs) {
 		struct deleg *deleg = list_entry(pos, struct deleg, of_record);
 
@@ -94,77 +88,30 @@ holders_prompt(struct call *c, struct tell *tell, bool is_new)
 	return is_awaited;
 }
 
-/* Nodes that want the same page get it in turn. */
-static bool
-take_must_wait(const struct obj_delegs *t, const struct tell *take)
-{
-	const struct list *pos;
-	bool is_earlier = true;
-
-	list_for_each (pos, &t->tells) {
-		const struct tell *other = list_entry(pos, const struct tell, link);
-
-		is_earlier &= other != take;
-		if (other->event == PAGES_TAKEN && (is_earlier || other->number != 0) &&
-		    other->domain == take->domain && other->id.lo == take->id.lo &&
-		    deleg_ranges_meet(other->range, take->range))
-			return true;
-	}
-	return false;
-}
-
-/* Wait until the other holders have heard of the event. The reply gets its number. */
 static int co_fn
-holders_tell(struct call *c, enum pages_event event, struct deleg_range range)
+change_tell(struct call *c)
 {
 	struct obj_delegs *t = &c->svc->delegs;
 	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS;
-	struct tell tell = {.domain = domain_find(c->svc, c->cont, false),
-			    .id = deleg_pages_id(c->m.head.oid, c->m.key),
-			    .event = event,
+	struct tell tell = {.id = deleg_pages_id(c->m.head.oid, c->m.key),
 			    .session = c->m.head.holder,
-			    .range = range};
-	bool is_awaited = true;
+			    .range = {c->m.grant, c->m.version}};
+	bool is_awaited;
 
+	if (c->m.grant >= c->m.version)
+		return -DER_INVAL;
+	if (!pages_are_held(c))
+		return 0;
+	tell.number = ++t->counter;
 	list_push_back(&t->tells, &tell.link);
+	is_awaited = holders_prompt(c, &tell, true);
 	while (is_awaited && xs_now_ns(c->svc->xs) < until_ns) {
-		if (tell.number != 0) {
-			is_awaited = holders_prompt(c, &tell, false);
-		} else if (event != PAGES_TAKEN || !take_must_wait(t, &tell)) {
-			t->counter = roundup(t->counter + 1, PAGES_EVENT_NR) + event;
-			c->rep.version = tell.number = t->counter;
-			list_del(&tell.link);
-			list_push_back(&t->tells, &tell.link);
-			is_awaited = holders_prompt(c, &tell, true);
-		}
-		if (is_awaited)
-			release_await(c->svc, c->in);
+		release_await(c->svc, c->in);
+		is_awaited = holders_prompt(c, &tell, false);
 	}
 	list_del(&tell.link);
-	if (event == PAGES_TAKEN)
-		co_waitq_wake_all(&t->released);
+	c->rep.flags |= pages_are_held(c) ? DELEG_PAGED : 0;
 	return is_awaited ? -DER_AGAIN : 0;
-}
-
-/* A mount that has the read delegation has to learn of the exclusive pages too. */
-static int co_fn
-change_tell(struct call *c, struct deleg_range range)
-{
-	struct record *r = pages_record(c);
-	int rc = 0;
-
-	if (range.off >= range.end || c->m.tag > PAGES_STORED)
-		return -DER_INVAL;
-	if (c->m.tag == PAGES_STORED && r != NULL) {
-		r->exclusive = deleg_ranges_span(r->exclusive, range);
-		r->take_nr = 0;
-		r->domain->has_exclusive = true;
-		rc = delegs_recall(c, false);
-	} else if (r != NULL && range.end == UINT64_MAX) { /* a truncation */
-		r->exclusive.end =
-		    range.off > r->exclusive.off ? MIN(r->exclusive.end, range.off) : 0;
-	}
-	return rc == 0 && pages_are_held(c) ? holders_tell(c, c->m.tag, range) : rc;
 }
 
 /* The delegation goes to the back, so that a TELL finds the others at once. */
@@ -182,43 +129,6 @@ heard_note(struct call *c)
 	list_del(&deleg->of_record);
 	list_push_back(&r->delegs, &deleg->of_record);
 	co_waitq_wake_all(&t->released);
-}
-
-/* --- exclusive pages --- */
-
-static int co_fn
-take(struct call *c, struct deleg_range range)
-{
-	struct record *r = pages_record(c);
-	int rc = 0;
-
-	c->rep.version = c->svc->delegs.counter;
-	if (r != NULL && deleg_ranges_meet(r->exclusive, range) && pages_are_held(c)) {
-		rc = holders_tell(c, PAGES_TAKEN,
-				  (struct deleg_range){MAX(range.off, r->exclusive.off),
-						       MIN(range.end, r->exclusive.end)});
-		r = pages_record(c);
-		if (r != NULL && rc == 0 && ++r->take_nr >= TAKES_MAX)
-			r->exclusive = (struct deleg_range){};
-	}
-	if (r != NULL)
-		c->rep.exclusive = r->exclusive;
-	return rc;
-}
-
-uint64_t
-pages_exclusive_files(struct call *c, const struct record *home, uint64_t files)
-{
-	uint64_t found = 0;
-
-	for (uint32_t key = 0; home->domain->has_exclusive && key < DELEG_HOME_FILES; key++) {
-		const struct record *r = record_find(&c->svc->delegs, home->domain,
-						     deleg_pages_id(home->oid, key), false);
-
-		if (r != NULL && r->exclusive.end != 0 && !list_empty(&r->delegs))
-			found |= 1ull << key;
-	}
-	return found & files;
 }
 
 /* --- marks --- */
@@ -269,18 +179,12 @@ pages_admit_change(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *co
 int co_fn
 pages_serve(struct call *c)
 {
-	const struct deleg_range range = {c->m.grant, c->m.version};
-	int rc;
-
 	if (c->m.op == DELEG_MARK)
 		return mark_set(c);
 	if (!deleg_is_home(c->m.head.oid) || c->m.key >= DELEG_HOME_FILES)
 		return -DER_INVAL;
-	if (c->m.op == DELEG_HEARD) {
-		heard_note(c);
-		return 0;
-	}
-	rc = c->m.op == DELEG_TELL ? change_tell(c, range) : take(c, range);
-	c->rep.flags |= pages_are_held(c) ? DELEG_PAGED : 0;
-	return rc;
+	if (c->m.op == DELEG_TELL)
+		return change_tell(c);
+	heard_note(c);
+	return 0;
 }

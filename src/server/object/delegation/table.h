@@ -31,8 +31,7 @@ struct domain {
 	/* Every mount has renewed all its open files since the first; the service may be asked
 	 * about that again at the second. */
 	uint64_t opens_renewed_ns, opens_ask_ns;
-	uint64_t kinds;     /* SESSION_KINDS of the sessions that may have such delegations */
-	bool has_exclusive; /* a file has had exclusive pages */
+	uint64_t kinds; /* SESSION_KINDS of the sessions that may have such delegations */
 };
 
 /* When it was last used, and when by somebody else than that user. */
@@ -63,10 +62,6 @@ struct record {
 			uint64_t time_ns, noted_ns;
 		};
 		uint64_t marked_ns; /* of a mark (pages.c) */
-		struct {            /* page delegations */
-			struct deleg_range exclusive;
-			uint32_t take_nr; /* since a mapping has last stored */
-		};
 		struct { /* homes; each set of files has the time when it was last added to */
 			uint64_t recalled, recalled_ns;
 			uint64_t cleared_ns; /* when recalled was last emptied */
@@ -239,8 +234,6 @@ bool move_is_near(const struct pool_shard *pool, uint64_t now_ns);
 
 /* Has another session the page delegation of the call's file? */
 bool pages_are_held(struct call *c);
-/* Return those of these files of a home that have exclusive pages. */
-uint64_t pages_exclusive_files(struct call *c, const struct record *home, uint64_t files);
 /* Add the changes that the holder has yet to follow to the answer to its WAIT. */
 void pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep);
 /* Refuse a change of a marked object unless its caller will ask the home. */

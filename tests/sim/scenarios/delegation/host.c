@@ -63,9 +63,9 @@ host_watch_ended(void *host, struct dfs_watch *watch, bool is_changing)
 }
 
 static void
-host_pages_changed(void *host, daos_obj_id_t file, struct deleg_range range, uint64_t number)
+host_pages_changed(void *host, daos_obj_id_t file, uint64_t off, uint64_t end)
 {
-	((struct host *)host)->pages_changed(host, file, range, number);
+	((struct host *)host)->pages_changed(host, file, off, end);
 }
 
 static bool

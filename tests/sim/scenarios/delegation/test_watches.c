@@ -304,7 +304,7 @@ word_off(uint32_t idx)
 }
 
 static void
-pages_changed(struct host *h, daos_obj_id_t oid, struct deleg_range range, uint64_t number)
+pages_changed(struct host *h, daos_obj_id_t oid, uint64_t off, uint64_t end)
 {
 	struct site *s = container_of(h, struct site, hosts[JOB]);
 
@@ -314,7 +314,7 @@ pages_changed(struct host *h, daos_obj_id_t oid, struct deleg_range range, uint6
 
 		if (f->obj == NULL || !same_oid(f->obj->oid, oid))
 			continue;
-		SC_CHECK(range.off <= word_off(i) && word_off(i) < range.end);
+		SC_CHECK(off <= word_off(i) && word_off(i) < end);
 		f->has_page = false;
 		f->told_nr++;
 	}
@@ -505,8 +505,7 @@ page_load(void *arg)
 	struct file *f = &s->files[idx];
 	const uint32_t event_nr = f->told_nr + f->ended_nr;
 
-	if (!dfs_watch_obtain(f->obj, &f->watch, false) ||
-	    !dfs_watch_begin(f->obj, &f->watch, true))
+	if (!dfs_watch_obtain(f->obj, false) || !dfs_watch_begin(f->obj, &f->watch, true))
 		return EAGAIN;
 	OK(word_read(s, idx));
 	f->has_page = event_nr == f->told_nr + f->ended_nr;
