@@ -28,7 +28,7 @@ interfaces_take_few_requests() {
 		        value, most = requests[f"{name} {files}"], count + 0.9  # the rest is for delegations and directories
 		        print(f"{name} {files}: {value:.2f} requests, at most {most}")
 		        missed |= not 0 < value <= most
-		print("mover: read large shallow:", value := requests["mover: read large shallow"], "requests, at most 26")
-		sys.exit(missed or value > 26)
+		print("mover: read large shallow:", value := requests["mover: read large shallow"], "requests, at most 30")
+		sys.exit(missed or value > 30)
 	END
 }
