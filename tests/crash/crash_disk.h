@@ -26,6 +26,7 @@
 #include "store/dev/dev.h"
 
 struct crash_disk;
+struct sim;
 struct crash_journal;
 struct crash_replay;
 
