@@ -184,6 +184,7 @@ struct il_write {
 	_Atomic uint64_t cut;    /* dc_cut.cell */
 	_Atomic uint64_t turn;   /* not 0: the write needs a turn among the file's appends */
 	_Atomic bool has_failed; /* it has returned an error, and has moved no position */
+	_Atomic bool has_offset; /* its call moves no position either */
 	_Atomic int32_t pid;     /* 0: dfuse knows the process by another id */
 };
 

@@ -49,7 +49,6 @@ struct append {
 	void *check_arg;
 	uint64_t owner;              /* of the append lock, or 0 */
 	struct dc_append_hold *hold; /* may be NULL */
-	bool has_lapsed;             /* others may have had the lock since the hold's last part */
 	uint32_t conflict_nr;
 	bool is_named; /* dc_array_abandon() can stop it only if it is a transaction */
 	/* The next part: all that is left, unless no transaction can hold that. */
@@ -184,23 +183,21 @@ end_find(struct op *op, struct append *a, struct obj_found *ret_found)
 	return rc == -DER_NOSPACE || rc == -DER_QUOTA_LIMIT ? 0 : rc;
 }
 
-/* Take the lock, and find the end. While a hold lasts, only a plain write can move that. */
+/* Take the lock, and find the end. A hold may have lapsed or been lost, so only the end counts. */
 static int co_fn
 end_lock(struct op *op, struct append *a, struct obj_found *ret_found)
 {
 	struct dc_append_hold *hold = a->hold;
 	const uint64_t hold_ms = (hold != NULL ? HOLD_MS : OBJ_APPEND_LOCK_MS) +
 				 MIN(a->bytes, TX_BYTES_MAX) / LOCK_BYTES_PER_MS;
-	const uint64_t asked_ns = xs_now_ns(op->ctx->xs);
 	int rc = obj_append_lock(op, a->array->obj, hold_ms, &a->owner);
 
 	if (rc == 0)
 		rc = end_find(op, a, ret_found);
 	if (rc != 0 || hold == NULL)
 		return rc;
-	a->has_lapsed |= xs_now_ns(op->ctx->xs) >= hold->until_ns;
-	hold->until_ns = a->owner != 0 ? asked_ns + hold_ms * 1000000 : 0;
-	return a->has_lapsed && hold->end != 0 && a->off != hold->end + a->done ? -DER_IO : 0;
+	hold->is_overtaken = hold->end != 0 && a->off != hold->end + a->done;
+	return hold->is_overtaken ? -DER_IO : 0;
 }
 
 /* Append the next part if one update can. -DER_TX_RESTART: the end has moved. */

@@ -256,6 +256,7 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .iov_nr = req->vec.nr,
 			     .span = req->span,
 			     .order = req->order,
+			     .uncut_since = io->args->uncut_since,
 			     .call_rec = io->args->kind == IO_WRITE && io->args->iod->arr_nr == 1
 					     ? io->args->iod->arr_rgs->rg_len
 					     : 0,
@@ -763,6 +764,15 @@ daos_array_write(daos_handle_t oh, daos_handle_t th, daos_array_iod_t *iod, d_sg
 	    .oh = oh, .th = th, .iod = iod, .sgl = sgl, .kind = IO_WRITE, .name = write_name};
 
 	return array_io_start(&args, ev);
+}
+
+int
+dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl, daos_epoch_t since)
+{
+	struct array_io_args args = {
+	    .oh = oh, .iod = iod, .sgl = sgl, .kind = IO_WRITE, .uncut_since = since};
+
+	return array_io_start(&args, NULL);
 }
 
 int

@@ -17,10 +17,11 @@ struct array_io_args {
 	daos_array_iod_t *iod;
 	d_sg_list_t *sgl; /* NULL: punch */
 	enum { IO_READ, IO_WRITE, IO_PUNCH, IO_ABANDON } kind;
-	uint64_t name; /* dc_array_write_name() */
-	bool shortens; /* dc_array_punch_end() */
-	bool dense;    /* dc_array_read_dense() */
-	bool first;    /* dc_array_read_first() */
+	uint64_t name;        /* dc_array_write_name() */
+	uint64_t uncut_since; /* dc_array_write_uncut() */
+	bool shortens;        /* dc_array_punch_end() */
+	bool dense;           /* dc_array_read_dense() */
+	bool first;           /* dc_array_read_first() */
 };
 
 struct array_io;

@@ -245,10 +245,11 @@ struct dfs_open {
 	_Atomic bool delaying; /* this mount has set E_DELAYED */
 	_Atomic bool exported; /* other processes, or a refused write, may have changed the array */
 	_Atomic bool settled;  /* as E_SETTLED */
-	_Atomic uint64_t array;    /* the cookie of the array's handle, once the data is there */
-	_Atomic uint64_t renew_ns; /* when to renew the open delegation; 0: there is none */
-	_Atomic uint64_t wrote_ns; /* wall clock of the last write that is not settled; 0: none */
-	_Atomic uint64_t moved_at; /* the epoch at which this mount moved the data to the array */
+	_Atomic uint64_t array;     /* the cookie of the array's handle, once the data is there */
+	_Atomic uint64_t renew_ns;  /* when to renew the open delegation; 0: there is none */
+	_Atomic uint64_t wrote_ns;  /* wall clock of the last write that is not settled; 0: none */
+	_Atomic uint64_t moved_at;  /* the epoch at which this mount moved the data to the array */
+	_Atomic uint32_t moved_len; /* of that data */
 	_Atomic uint64_t user_process; /* whose the open delegation is */
 	_Atomic uint64_t asked_ns;     /* of the last request that got the open delegation */
 	_Atomic uint64_t named_ns;     /* of the last one that got it at the file's name */

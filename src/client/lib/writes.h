@@ -16,6 +16,11 @@ void dc_job_data_next(void);
 /* Punch a range. If it has the last cell, the array then ends where the range begins. */
 int dc_array_punch_end(daos_handle_t oh, daos_range_t range);
 
+/* Write, unless a truncation may have ended after that value of dc_epoch_seen(). -DER_NONEXIST: one
+ * may have, and the write has failed. */
+int dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl,
+			 daos_epoch_t since);
+
 /* Give the following array writes of this thread a random name, or with 0 none. */
 void dc_array_write_name(uint64_t name);
 

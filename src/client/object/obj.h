@@ -110,6 +110,7 @@ struct obj_io {
 	bool want_newest;         /* fetch: the reply tells how new each extent is */
 	bool want_part;           /* fetch: of single values that are cut, what the member keeps */
 	uint64_t unchanged_since; /* update: the epoch of OBJ_COND_UNCHANGED */
+	uint64_t uncut_since;     /* update: as in struct obj_rw; older pools ignore it */
 	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
 	struct obj_span span;          /* update of an array */
 	struct obj_order order;        /* update of an array; needs level 10 */

@@ -25,6 +25,7 @@
 #include "base/iov.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/feature.h"
 #include "proto/object/wide_proto.h"
 #include "proto/opcodes.h"
 #include "runtime/turn.h"
@@ -213,6 +214,8 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		m.rw_flags |= OBJ_RW_ORDERED;
 	if (io->unchanged_since != 0)
 		m.head.epoch = io->unchanged_since;
+	if (io->uncut_since != 0 && (pool_features(r->obj->cont->pool) & FEAT_LEVEL_10) != 0)
+		m.uncut_since = io->uncut_since;
 	if (r->distrust)
 		m.rw_flags |= OBJ_RW_DISTRUST;
 	rw_build_sums(rw, &m);
@@ -463,6 +466,9 @@ rw_run_entered(struct rw *rw)
 	for (;;) {
 		rw->proof_map_ver = obj_map_ver(obj);
 		rc = obj_groups_enter(rw->rpc.op, obj, rw->io->dkey, &rw->proof);
+		/* A truncation has not told a group that was not in use. */
+		if (rc == 0 && rw->io->uncut_since != 0 && obj_truncated(obj) > rw->io->uncut_since)
+			rc = -DER_NONEXIST;
 		if (rc == 0)
 			rc = obj_rpc_run(&rw->rpc);
 		if (rc != -DER_EP_OLD || rw->proof == 0)

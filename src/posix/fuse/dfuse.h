@@ -70,6 +70,7 @@ enum leaving {
 	LEAVING_NOW,
 };
 
+struct saved_call;
 struct saved_handle;
 struct saved_lock;
 
@@ -202,9 +203,9 @@ struct mappings {
 /* The system call for which the mount holds a file's append lock (pages/split_call.h). */
 struct split_call {
 	enum { CALL_NONE, CALL_APPENDS, CALL_TRUNCATES } kind;
-	bool is_busy;          /* a request is using the hold */
-	bool is_due;           /* a job has to wait for its end */
-	bool is_last, is_long; /* of the latest part */
+	bool is_busy; /* a request is using the hold */
+	bool is_due;  /* a job has to wait for its end */
+	bool is_last; /* the latest part */
 	uint32_t part_nr, watcher_nr;
 	uint64_t fh;
 	off_t next_off;
@@ -223,14 +224,19 @@ struct opened {
 	_Atomic uint32_t lost_nr, lost_writer_nr; /* handles that have lost something */
 	struct list page_ios;                     /* what is under way (page_io.h), oldest first */
 	struct list write_parts;                  /* see pages/parts.h */
-	uint32_t reader_nr;                       /* handles that can be read or mapped */
-	_Atomic uint32_t mapper_nr;               /* of them, those that allow a writable mapping */
+	struct list write_chains;                 /* see pages/write_chain.h */
+	uint32_t chained_nr;                      /* how often a request has joined or left one */
+	uint32_t passing_nr; /* threads of dfuse that wait for the end of their calls */
+	bool watches_chains;
+	uint32_t reader_nr;         /* handles that can be read or mapped */
+	_Atomic uint32_t mapper_nr; /* of them, those that allow a writable mapping */
 	_Atomic uint32_t cached_writer_nr, cached_nr; /* handles that are not direct */
 	uint32_t distrust_nr;                         /* calls of pages_distrust() */
 	_Atomic uint32_t drop_nr; /* notifications about its pages that are under way */
 	uint32_t refresh_nr;      /* requests that may be about to send one */
 	_Atomic bool overtaken; /* the kernel has heard of it since size_check_read() last failed */
 	_Atomic uint64_t notified_ns; /* when a notification last did so */
+	uint64_t overtakes_ns;        /* it may have overtaken the requests that began until then */
 	uint64_t refused_off,
 	    refused_end; /* of that read; a read within it is its second attempt */
 	bool shrunk;     /* its size has been too large, and no write has shown it right since */
@@ -252,6 +258,11 @@ struct opened {
 	struct list lowerings;  /* their threads */
 	uint32_t starved_nr;    /* loads that wait for that, and for which direct writes wait */
 	uint64_t lower_to;
+	uint64_t cached_end, cached_ns; /* of the last write through the cache, and its beginning */
+	/* The kernel keeps this size if a notification overtakes the answer that is to lower it, at
+	 * answered_ns. That time is UINT64_MAX if none has gone out, or one may have been
+	 * overtaken. */
+	uint64_t former_size, answered_ns;
 	uint64_t raised_to; /* the size that the last raise has given the kernel */
 	uint64_t
 	    raised_from; /* the kernel's size before the last raise; see pages/failed_write.c */
@@ -396,7 +407,6 @@ struct handle {
 	_Atomic enum { HANDLE_KERNEL, HANDLE_LIBRARY, HANDLE_DISOWNED } user;
 	bool direct;               /* its reads and writes bypass the page cache */
 	_Atomic bool has_o_direct; /* its open or one of its writes had that flag */
-	_Atomic bool has_noappend; /* one of its writes had RWF_NOAPPEND */
 	_Atomic bool in_read;      /* the kernel has prepared a read() since its last lock */
 	_Atomic bool opening;      /* no program has it yet */
 	bool unclosed;             /* no descriptor of it has been closed yet */
@@ -538,6 +548,13 @@ obj_has_flag(dfs_obj_t *obj, uint32_t flags)
 
 	dfs_obj_known(obj, &known);
 	return (known.e.flags & flags) != 0;
+}
+
+/* May several direct writes of a file be under way at once? See open_amend(). */
+static inline bool
+has_parallel_writes(const struct dfuse *d)
+{
+	return !d->direct_maps || d->conf.parallel_writes;
 }
 
 /* False for a snapshot, and if the user has set cache times. */
@@ -704,6 +721,8 @@ bool request_may_be_async(void);
 /* Wait until all that the kernel has sent is read, and each writeback has called
  * writeback_arrived(). */
 void writebacks_await(struct dfuse *d);
+/* Has the kernel sent a request that has yet to begin, or to call writeback_arrived()? */
+bool requests_are_arriving(const struct dfuse *d);
 void writeback_arrived(void);
 /* Tell whether the request may be one of several that the kernel sends at once for one write. Such
  * a request also calls writeback_arrived(). */

@@ -84,7 +84,6 @@ open_amend(const struct dfuse *d, const struct iovec *body)
 	struct fuse_open_out *out =
 	    (struct fuse_open_out *)((char *)body->iov_base + body->iov_len) - 1;
 
-	if ((out->open_flags & FOPEN_DIRECT_IO) != 0 &&
-	    (!d->direct_maps || d->conf.parallel_writes))
+	if ((out->open_flags & FOPEN_DIRECT_IO) != 0 && has_parallel_writes(d))
 		out->open_flags |= PARALLEL_DIRECT_WRITES;
 }

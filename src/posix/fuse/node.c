@@ -503,6 +503,7 @@ node_open(struct node *n)
 		list_init(&o->handles);
 		list_init(&o->page_ios);
 		list_init(&o->write_parts);
+		list_init(&o->write_chains);
 		list_init(&o->zeroings);
 		list_init(&o->raises);
 		list_init(&o->lowerings);

@@ -260,16 +260,20 @@ writeback_arrived(void)
 	job->arriving = false;
 }
 
+bool
+requests_are_arriving(const struct dfuse *d)
+{
+	return poll(&(struct pollfd){.fd = d->server->fd, .events = POLLIN}, 1, 0) != 0 ||
+	       d->server->arriving_nr > 0;
+}
+
 /* Before Linux 6.16 a writeback is a copy, so dropping its page does not wait for it. Each turn of
  * the event loop reads one request. */
 void
 writebacks_await(struct dfuse *d)
 {
-	struct pollfd device = {.fd = d->server->fd, .events = POLLIN};
-
 	for (uint32_t i = 0; i < JOBS_MAX; i++)
-		if ((poll(&device, 1, 0) == 0 && d->server->arriving_nr == 0) ||
-		    job_wait(&device, 1) != 0)
+		if (!requests_are_arriving(d) || job_wait(&i, 1) != 0)
 			return;
 }
 

@@ -241,6 +241,7 @@ file_write(struct file *f, struct io *io, off_t off)
 
 	if (w == NULL)
 		return PASS;
+	w->has_offset = io->at != AT_POSITION;
 	err = recorded_write(io->permit, w, f->ino, f->obj, &t, &off, &io->bytes);
 	record_release(w, io->fd);
 	return err;

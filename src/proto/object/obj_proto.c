@@ -717,7 +717,7 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		bits |= RW_SPAN;
 	obj_head_encode(w, &m->head);
 	codec_wr_u8(w, bits);
-	wr_var(w, m->rw_flags);
+	wr_var(w, m->rw_flags | (m->uncut_since != 0 ? OBJ_RW_UNCUT : 0));
 	if (bits & RW_PROOF)
 		codec_wr_u64(w, m->proof);
 	if (bits & RW_SPAN)
@@ -729,6 +729,8 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		codec_wr_u64(w, m->order.after.ticket);
 		wr_var(w, m->order.after.dkey);
 	}
+	if (m->uncut_since != 0)
+		codec_wr_u64(w, m->uncut_since);
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		wr_var(w, m->members);
 	if (m->rw_flags & OBJ_RW_DELTAS)
@@ -777,6 +779,10 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 		m->order.after.ticket = codec_rd_u64(&rd);
 		m->order.after.dkey = rd_var(&rd);
 	}
+	m->uncut_since = 0;
+	if ((m->rw_flags & OBJ_RW_UNCUT) != 0 && (m->uncut_since = codec_rd_u64(&rd)) == 0)
+		codec_rd_fail(&rd);
+	m->rw_flags &= ~(uint32_t)OBJ_RW_UNCUT;
 	m->members = 0;
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		m->members = (uint32_t)rd_var_max(&rd, UINT32_MAX);

@@ -156,6 +156,7 @@ enum obj_rw_flags {
 	OBJ_RW_DELTAS = 1 << 24,
 	/* Update of one array, without conditions: see struct obj_order. */
 	OBJ_RW_ORDERED = 1 << 25,
+	OBJ_RW_UNCUT = 1 << 26, /* only in the encoding: uncut_since follows */
 };
 /* Whose memory a member pulls from, if not its leader's. */
 struct obj_origin {
@@ -249,6 +250,9 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	struct obj_span span;   /* update: what its call writes without a gap, up to this request */
 	uint64_t name;          /* OBJ_RW_NAMED: of that call */
 	struct obj_order order; /* OBJ_RW_ORDERED; else zeros */
+	/* Update of an array, from level 10 on. If not 0, each member refuses it with -DER_NONEXIST
+	 * if a truncation may have ended after this epoch. */
+	uint64_t uncut_since;
 	struct obj_deltas *deltas; /* OBJ_RW_DELTAS; else NULL */
 	struct obj_sums sums;      /* update, OBJ_RW_SUMS */
 	uint64_t sums_room; /* fetch, OBJ_RW_SUMS: bytes in the bulk for checksums; 0 = none */

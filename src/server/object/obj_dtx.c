@@ -557,8 +557,9 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		rc = -DER_EXIST;
 	if (rc == 0)
 		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
-	if (rc == 0)
-		rc = obj_span_update(svc, cont, &m);
+	if (rc == 0) /* the leader of a punch may have told nobody else */
+		rc =
+		    obj_span_is_cut(svc, cont, &m) ? -DER_NONEXIST : obj_span_update(svc, cont, &m);
 	if (rc == 0) {
 		obj_groups_admitted(svc, &m.head);
 		rc = keep_fence(svc, cont, &m.head, &m.dkey);

@@ -274,6 +274,9 @@ query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
 		rc = obj_truncation_note(svc, in, *ret_cont, m);
 	if (rc != 0)
 		return rc;
+	/* A truncation finds an update that has been let in, or else makes that begin again. */
+	if (m->revoke == 0 && m->truncation != 0 && m->span.end != 0)
+		return obj_epoch_next(svc, &m->head.epoch);
 	if (m->revoke == 0)
 		return obj_read_begin(svc, in, *ret_cont, &m->head,
 				      m->dkey.iov_len > 0 ? &m->dkey : NULL, NULL);

@@ -1,5 +1,6 @@
 """Jobs under a library that are killed in a large write. Usage: CASE HERE THERE [ENGINE-PID...], with two mounts of one container."""
 import contextlib
+import errno
 import fcntl
 import os
 import signal
@@ -215,19 +216,24 @@ def other_lock():
 
 
 def shared_descriptor():
-    """The position is behind the killed write, so the parent's next write leaves a gap. dfuse must log it."""
-    gap_nr = 0
+    """The position is behind the killed write, so the parent's next write must fail rather than leave a gap."""
+    refused_nr = 0
     for engine in engines:
         fd = os.open(f"{here}/shared{engine}", os.O_WRONLY | os.O_CREAT)
         with killed_beside(engine, job_start(lambda: fd)):
             time.sleep(0.3)
-        os.write(fd, b"s")
+        try:
+            os.write(fd, b"s")
+        except OSError as error:
+            assert error.errno == errno.EIO
+            refused_nr += 1
+            os.lseek(fd, 0, os.SEEK_END)
+            os.write(fd, b"s")
         os.close(fd)
-        with open(f"{there}/shared{engine}", "rb") as file, open(here + ".log") as log:
-            has_gap = 0 in file.read()
-            assert has_gap == (f"killed while it wrote 'shared{engine}'" in log.read()), has_gap
-        gap_nr += has_gap
-    assert gap_nr > 0
+        with open(f"{there}/shared{engine}", "rb") as file:
+            data = file.read()
+            assert 0 not in data and data.endswith(b"s")
+    assert refused_nr > 0
 
 
 globals()[case]()

@@ -3,6 +3,8 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 default_tests held_directories_move_on spliced_page_keeps_its_bytes bad_pointer_cuts_nothing
+default_tests truncation_ends_split_write
+full_tests split_calls_of_unknown_callers split_calls_outlast_crashes passed_mount_seeks_to_the_end
 full_tests full_quota_cuts_nothing unappended_writes_keep_their_offset
 full_tests hidden_callers_succeed untraced_callers_are_safe hidden_callers_are_safe passed_mount_is_safe
 full_tests remedies_bring_the_cache_back hidden_caller_keeps_setgid hidden_caller_reads_snapshots
@@ -70,6 +72,34 @@ unappended_writes_keep_their_offset() {
 	unmount "$work/other"
 }
 
+split_calls() { # split_calls MOUNT CASE...
+	local case
+	[ -e /proc/sys/vm/unprivileged_userfaultfd ] || skip "this kernel has no userfaultfd"
+	for case in "${@:2}"; do python3 "$helpers/programs/split_calls.py" "$case" "$work/$1" "$mnt"; done
+}
+truncation_ends_split_write() {
+	DAOS_TEST_KERNEL=6.5 start-dfuse.sh -m "$work/split" --pool tank --cont home
+	CACHES_WRITES=1 split_calls split truncations separate_calls
+	unmount "$work/split"
+}
+split_calls_of_unknown_callers() {
+	local setting
+	for setting in untraced hidden; do
+		"mount_$setting" "$setting"
+		split_calls "$setting" truncations separate_calls
+		mount_end "$setting"
+	done
+	mount_passed passed
+	IS_PASSED=1 split_calls passed truncations separate_calls stalled_append
+	mount_end passed
+}
+split_calls_outlast_crashes() {
+	mkdir crashing
+	dfuse -m "$work/crashing" --pool tank --cont home --keeper
+	split_calls crashing crashes
+	unmount "$work/crashing"
+}
+
 held_directories_move_on() {
 	local setting
 	start-dfuse.sh -m "$work/other" --pool tank --cont home
@@ -99,6 +129,15 @@ spliced_page_keeps_its_bytes() {
 	mount_hidden hidden --disable-caching
 	DFUSE_PID=$(pgrep -P "$pid") uninspected hidden page_in_pipe
 	mount_end hidden
+}
+
+passed_mount_seeks_to_the_end() {
+	local kernel
+	for kernel in "${DAOS_TEST_KERNEL:-}" 6.5; do
+		DAOS_TEST_KERNEL=$kernel mount_passed passed
+		DFUSE_PID=$pid uninspected passed seeks
+		mount_end passed
+	done
 }
 
 check_failed_writes() { # check_failed_writes FAILURE SETTING...

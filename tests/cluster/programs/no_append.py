@@ -32,4 +32,6 @@ for mode in os.O_WRONLY, os.O_RDWR:
     check(f"inside{mode}", mode, 2, b"ab", b"")
     check(f"beyond{mode}", mode, 20, b"ab", b"")
     check(f"unseen{mode}", mode, 20, b"ab", b"x" * 100)
+    if setting == "traced":  # the request equals that of an append
+        check(f"at_old_end{mode}", mode, 10, b"ab", b"x" * 100)
     check(f"long{mode}", mode, 20, b"a" * (2**20 + 5), b"x" * 2**21)

@@ -201,6 +201,49 @@ def page_in_pipe():
             assert os.read(out, page) == b"x" * page, [call.__name__ for call in calls]
 
 
+def seeks():
+    """SEEK_END gives the new size or an error, whatever other requests find the file truncated at the same moment."""
+    page, dfuse = mmap.PAGESIZE, int(os.environ["DFUSE_PID"])
+
+    def load_beyond(fd):
+        with contextlib.suppress(InterruptedError):
+            os.sendfile(sink, fd, 20 * page, 1)
+
+    def read(fd):
+        with contextlib.suppress(InterruptedError):
+            os.pread(fd, 1, 0)
+
+    def reopen(_):
+        os.close(os.open(here, os.O_RDONLY))
+
+    def seek(_):
+        with contextlib.suppress(InterruptedError):
+            found.append(os.lseek(seeker, 0, os.SEEK_END))
+
+    sink = os.memfd_create("sink")
+    others = os.fstat, load_beyond, read, reopen
+    orders = [calls for pair in itertools.combinations(others, 2) for calls in itertools.permutations((seek, *pair))]
+    for calls, size, flags in itertools.product(orders, (16 * page, 16 * page + 100), (os.O_RDONLY, os.O_WRONLY)):
+        make(b"x" * 24 * page)
+        fd, seeker, found = os.open(here, os.O_RDONLY), os.open(here, flags), []
+        os.pread(fd, 1, 16 * page)
+        os.truncate(there, size)
+        threads = [threading.Thread(target=call, args=[fd]) for call in calls]
+        os.kill(dfuse, signal.SIGSTOP)
+        for thread in threads:
+            thread.start()
+            time.sleep(0.002)
+        os.kill(dfuse, signal.SIGCONT)
+        for thread in threads:
+            thread.join()
+        give_up_at = time.monotonic() + 10
+        while not found and time.monotonic() < give_up_at:
+            seek(fd)
+        assert found == [size], (found, size, flags, [call.__name__ for call in calls])
+        os.close(fd)
+        os.close(seeker)
+
+
 def extension_remedy(flags=os.O_WRONLY):
     """Nodes that extend a file never read zeros in place of a record whose write has returned."""
     def work(path):
@@ -226,8 +269,8 @@ def extensions():
 
 def append_remedies(modes=("ab",)):
     """Records stay whole, also beside truncations. Under a lock, so do large ones, and the position is right."""
-    def append(path, mode, letter):
-        with open(path, mode, buffering=0) as file:
+    def append(path, mode, letter):  # open() would seek to the end, which may fail beside a truncation
+        with open(os.open(path, os.O_APPEND | (os.O_RDWR if "+" in mode else os.O_WRONLY)), "wb", buffering=0) as file:
             for _ in range(30):
                 file.write(letter * 3000)
 

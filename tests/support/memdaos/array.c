@@ -277,6 +277,13 @@ end_change(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size,
 	return rc;
 }
 
+/* The double keeps no record of truncations, like a pool of level 9. */
+int
+dc_array_write_uncut(daos_handle_t oh, daos_array_iod_t *iod, d_sg_list_t *sgl, daos_epoch_t since)
+{
+	return daos_array_write(oh, DAOS_TX_NONE, iod, sgl, NULL);
+}
+
 /* The double has no delegations, so nobody knows an end. */
 int
 dc_array_append_at(daos_handle_t oh, d_sg_list_t *sgl, daos_size_t size, daos_epoch_t *ret_epoch)

@@ -7,8 +7,9 @@
 /* --- small.c: files whose data is in their entry. These may return EDIT_ARRAY. --- */
 
 int small_read(dfs_t *dfs, struct dfs_inode *inode, daos_array_iod_t *iod, d_sg_list_t *sgl);
+/* EAGAIN: earlier_end is not 0, and the byte before it is zero or missing. */
 int small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
-		const d_sg_list_t *sgl);
+		const d_sg_list_t *sgl, daos_off_t earlier_end);
 /* Apply a write, or a new size, to the small file in ed. Only edit functions call these. */
 int small_put(struct edit *ed, const daos_array_iod_t *iod, const d_sg_list_t *sgl);
 int small_resize(struct edit *ed, daos_size_t size);

@@ -3,6 +3,7 @@
 #define CLIENT_DFS_DATA_IO_H
 
 #include "client/dfs/data/data.h"
+#include "client/dfs/data/held.h"
 
 /* What a call keeps until it is complete; an asynchronous one has it on the heap. */
 struct io {
@@ -17,6 +18,7 @@ struct io {
 	d_sg_list_t *sgl;
 	d_sg_list_t own_sgl; /* when the caller had none */
 	d_iov_t iov;
+	struct dfs_parts earlier; /* zeros except in dfs_write_part() */
 	int (*run)(struct io *io);
 };
 

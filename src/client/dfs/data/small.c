@@ -177,6 +177,7 @@ struct writing {
 	struct dfs_inode *inode;
 	const daos_array_iod_t *iod;
 	const d_sg_list_t *sgl;
+	daos_off_t earlier_end;
 };
 
 /* Is the running job the only call on the file? Beside another one, its update may conflict. */
@@ -195,8 +196,12 @@ static int
 write_fn(struct edit *ed, void *arg)
 {
 	const struct writing *w = arg;
-	int rc = ed->conflict_nr >= CONFLICTS_MAX ? EDIT_ARRAY : small_put(ed, w->iod, w->sgl);
+	int rc;
 
+	if (w->earlier_end > 0 && (ed->e.flags & E_SMALL) != 0 &&
+	    (ed->e.body_len < w->earlier_end || ed->more.body[w->earlier_end - 1] == 0))
+		return EAGAIN;
+	rc = ed->conflict_nr >= CONFLICTS_MAX ? EDIT_ARRAY : small_put(ed, w->iod, w->sgl);
 	if (rc == 0 && job_is_alone(w->inode))
 		dc_job_data_next();
 	return rc;
@@ -204,9 +209,9 @@ write_fn(struct edit *ed, void *arg)
 
 int
 small_write(dfs_t *dfs, struct dfs_inode *inode, const daos_array_iod_t *iod,
-	    const d_sg_list_t *sgl)
+	    const d_sg_list_t *sgl, daos_off_t earlier_end)
 {
-	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl};
+	struct writing w = {.inode = inode, .iod = iod, .sgl = sgl, .earlier_end = earlier_end};
 	int rc = inode_edit(dfs, inode, EDIT_BODY, write_fn, &w);
 
 	/* Only the directory's target may be full. */
@@ -242,6 +247,7 @@ struct promotion {
 	daos_handle_t array;
 	uint8_t *body;
 	bool moves; /* no other client has done it first */
+	uint32_t len;
 };
 
 static int
@@ -263,7 +269,7 @@ promote_tx(dfs_t *dfs, daos_handle_t th, void *arg)
 	if (!same_oid(entry_array(&e), p->array_oid)) {
 		rc = ENOENT; /* it was migrated, so the caller reads it again */
 	} else if (p->moves) {
-		more.to = rg.rg_len = e.body_len;
+		more.to = rg.rg_len = p->len = e.body_len;
 		more.cut = true;
 		d_iov_set(&iov, p->body, e.body_len);
 		entry_promote(&e);
@@ -296,8 +302,10 @@ promote_data(dfs_t *dfs, struct dfs_inode *inode)
 		rc = tx_run_dated(dfs, promote_tx, &p, &epoch);
 		daos_array_close(p.array, NULL);
 	}
-	if (rc == 0 && p.moves)
+	if (rc == 0 && p.moves) {
 		inode->open->moved_at = epoch;
+		inode->open->moved_len = p.len;
+	}
 	free(p.body);
 	return rc;
 }

@@ -5,6 +5,7 @@
 #include <daos/common.h>
 
 #include "client/array/known_end.h"
+#include "client/array/merge.h"
 #include "client/dfs/attr/attr.h"
 #include "client/dfs/core/layout.h"
 #include "client/dfs/core/series.h"
@@ -118,7 +119,11 @@ write_array(struct io *io, daos_handle_t oh)
 	io->oh = oh;
 	series_written(io->inode, &io->iod);
 	dc_job_data_next();
-	der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
+	if (io->earlier.since == 0)
+		der = daos_array_write(oh, DAOS_TX_NONE, &io->iod, io->sgl, NULL);
+	else if ((der = dc_array_write_uncut(oh, &io->iod, io->sgl, io->earlier.since)) ==
+		 -DER_NONEXIST)
+		der = -DER_AGAIN;
 	rc = array_written(io->dfs, io->inode, oh, &io->iod, daos_der2errno(der));
 	if (no_room(daos_der2errno(der)))
 		file_times_keep(io->dfs, io->inode);
@@ -135,10 +140,13 @@ write_steps(struct io *io)
 	if (rc != 0 || bytes == 0)
 		return rc;
 	rc = (inode_entry(io->inode).flags & E_SMALL) != 0
-		 ? small_write(io->dfs, io->inode, &io->iod, io->sgl)
+		 ? small_write(io->dfs, io->inode, &io->iod, io->sgl, io->earlier.end)
 		 : EDIT_ARRAY;
 	if (rc == EDIT_ARRAY) {
 		rc = write_prepare(io->dfs, io->inode, &oh);
+		/* The array knows nothing of a truncation in the entry. */
+		if (rc == 0 && io->earlier.is_small && io->inode->open->moved_len < io->earlier.end)
+			rc = EAGAIN;
 		if (rc == 0)
 			rc = daos_der2errno(write_array(io, oh));
 	}
@@ -190,6 +198,41 @@ dfs_write(dfs_t *dfs, dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, daos_eve
 	if (rc == 0)
 		rc = io_init(&io, obj, sgl, off);
 	return rc == 0 ? write_start(obj, &io, ev) : rc;
+}
+
+int
+dfs_write_part(dfs_obj_t *obj, d_sg_list_t *sgl, daos_off_t off, const struct dfs_parts *earlier)
+{
+	struct io io = {0};
+	const int rc = write_check(obj->dfs, obj) ?: io_init(&io, obj, sgl, off);
+
+	io.earlier = *earlier;
+	return rc ?: earlier->is_small ? write_run(&io) : write_direct(obj, &io, NULL);
+}
+
+/* A truncation that removes any of the data removes its last byte. The fence gives a punch that the
+ * read does not see a later epoch. */
+int
+dfs_parts_check(dfs_obj_t *obj, struct dfs_parts *earlier)
+{
+	daos_size_t got = 0;
+	daos_handle_t oh;
+	char byte = 0;
+	int rc = 0;
+
+	earlier->since = max(dc_epoch_seen(), 1);
+	if (earlier->end == 0)
+		return 0;
+	earlier->is_small = (inode_entry(obj->inode).flags & E_SMALL) != 0;
+	if (!earlier->is_small)
+		rc = read_prepare(obj->dfs, obj->inode, &oh)
+			 ?: daos_der2errno(dc_array_fence(oh, &(daos_epoch_t){0}));
+	if (rc == 0)
+		rc = read_buffer(obj->dfs, obj, &byte, 1, earlier->end - 1, &got, NULL);
+	if (rc != 0 || (got > 0 && byte != 0))
+		return rc;
+	*earlier = (struct dfs_parts){.since = earlier->since};
+	return ENODATA;
 }
 
 int
@@ -403,7 +446,6 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 			      .iod = {.arr_nr = 1, .arr_rgs = &a.range},
 			      .off = ret_off,
 			      .hold = hold};
-	uint64_t until_ns;
 	int rc = obj->is_open ? access_check(a.dfs, obj, E_IMMUTABLE) : writable(a.dfs);
 
 	if (rc == 0)
@@ -411,8 +453,7 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 	if (rc != 0)
 		return rc;
 	/* A sole appender takes no lock, so only the write delegation keeps that off. */
-	rc = write_refresh(a.dfs, obj->inode, &until_ns) ?: append_array(&a, obj->inode);
-	hold->until_ns = min(hold->until_ns, until_ns);
+	rc = write_refresh(a.dfs, obj->inode, &(uint64_t){0}) ?: append_array(&a, obj->inode);
 	file_leave(a.dfs, obj->inode, false);
 	return rc;
 }

@@ -41,12 +41,12 @@ struct bypass_file {
 	struct il_shared *segment; /* that has it; only its users adopt the file */
 	uint32_t library_nr;       /* handles whose I/O a library does */
 	uint32_t kernel_nr, kernel_writer_nr;
-	uint32_t page_io_nr; /* reads and writes that the kernel has sent */
-	bool written;        /* libraries write directly, so the kernel may keep no attributes */
-	bool cutting;        /* a job is finishing killed writes */
-	bool cut_is_late;    /* their programs have not waited for it */
-	uint64_t skipped_off, skipped_end; /* what a killed write has not stored; see killed.c */
-	struct il_shared *described;       /* of the last user of IL_IOC_DESCRIBE */
+	uint32_t page_io_nr;  /* reads and writes that the kernel has sent */
+	bool written;         /* libraries write directly, so the kernel may keep no attributes */
+	bool cutting;         /* a job is finishing killed writes */
+	bool cut_is_late;     /* their programs have not waited for it */
+	uint64_t skipped_end; /* the position behind an unfinished killed write, or 0 */
+	struct il_shared *described; /* of the last user of IL_IOC_DESCRIBE */
 	struct append_turn turn;
 };
 
@@ -136,6 +136,8 @@ bool bypass_has_write(struct il_shared *segment, const struct node *n);
 /* Remove the gaps that killed writes have left in the handle's file. Call for each close, with last
  * for the release. */
 void bypass_killed_finish(struct handle *h, bool last);
+/* EIO: this write would go on behind a killed one, and leave a gap. */
+int bypass_skipped_check(struct handle *h, uint64_t off, size_t len);
 /* Wait until a node has no such gap, if the running request could make one last. Returns an errno
  * value. */
 int bypass_killed_admit(struct node *n);

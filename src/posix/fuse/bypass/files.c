@@ -53,7 +53,8 @@ publish_locked(const struct node *n)
 	INVARIANT(n->vol == n->vol->d->home);
 	if (!b->written || n->paged)
 		flags |= IL_FILE_CACHED;
-	if (b->kernel_nr > 0 || b->cutting || (n->mode & (S_ISUID | S_ISGID)) != 0)
+	if (b->kernel_nr > 0 || b->cutting || b->skipped_end != 0 ||
+	    (n->mode & (S_ISUID | S_ISGID)) != 0)
 		flags |= IL_FILE_KERNEL_WRITES;
 	if (!b->written && n->vol->cache.pages &&
 	    n->size.newest <= n->vol->d->bypass.memory_bytes / 2)

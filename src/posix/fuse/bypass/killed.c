@@ -54,35 +54,34 @@ gap_tell(struct node *n, uint64_t gap, uint64_t end, const char *reason)
 }
 
 static void
-skipped_set(struct node *n, uint64_t off, uint64_t end)
+skipped_set(struct node *n, uint64_t end)
 {
 	node_lock(n);
-	n->opened->bypass.skipped_off = off;
 	n->opened->bypass.skipped_end = end;
+	bypass_locks_changed_locked(n);
 	node_unlock(n);
 }
 
 /* A library moves the position before it writes, and dfuse cannot move it back. A program that
- * shares the descriptor therefore goes on behind the killed write. */
-static void
-skipped_check(struct handle *h, uint64_t off, uint64_t end)
+ * shares the descriptor would therefore go on behind the killed write, and leave zeros. */
+int
+bypass_skipped_check(struct handle *h, uint64_t off, size_t len)
 {
 	struct node *n = h->node;
-	char byte;
-	d_iov_t iov = {.iov_buf = &byte, .iov_buf_len = 1, .iov_len = 1};
-	daos_size_t got = 0;
-	dfs_obj_t *obj;
+	uint64_t end;
+	daos_size_t size;
+	int rc = 0;
 
-	if (dfs_dup(n->vol->dfs, h->obj, O_RDWR, &obj) != 0)
-		return;
-	if (dfs_read(n->vol->dfs, obj, &(d_sg_list_t){.sg_nr = 1, .sg_iovs = &iov}, end - 1, &got,
-		     NULL) == 0 &&
-	    got > 0) {
-		skipped_set(n, 0, 0);
-		if (byte == 0)
-			gap_tell(n, off, end, "or a later write has begun behind that range");
-	}
-	dfs_release(obj);
+	node_lock(n);
+	end = n->opened->bypass.skipped_end;
+	node_unlock(n);
+	if (end == 0 || off + len <= end)
+		return 0;
+	if (off == end && (rc = dfs_get_size(n->vol->dfs, h->obj, &size)) == 0 && size < end)
+		rc = EIO;
+	if (rc == 0)
+		skipped_set(n, 0);
+	return rc;
 }
 
 /* --- records --- */
@@ -182,7 +181,7 @@ cut_add(struct cut *c, struct il_write *w, uint64_t name)
 {
 	const daos_range_t range = {.rg_idx = w->off, .rg_len = w->len};
 	const uint64_t cell = w->cut;
-	const bool has_failed = w->has_failed;
+	const bool skips = !w->has_failed && !w->has_offset;
 	uint32_t i = c->nr;
 
 	if (w->name != name || w->ino != node_ino(c->node)) /* it may be a later write by now */
@@ -202,7 +201,7 @@ cut_add(struct cut *c, struct il_write *w, uint64_t name)
 	c->result.cell = MIN(c->result.cell, cell);
 	c->off = MIN(c->off, range.rg_idx);
 	c->end = MAX(c->end, range.rg_idx + range.rg_len);
-	c->skips |= !has_failed;
+	c->skips |= skips;
 }
 
 /* Returns whether there are further killed writes. */
@@ -251,7 +250,7 @@ cut_report(struct cut *c, int rc, bool is_late)
 	else if (c->result.has_shortened && c->skips && is_late)
 		gap_tell(c->node, cell, c->end, "or only after the program had ended");
 	else if (cell < c->end && c->skips)
-		skipped_set(c->node, cell, c->end);
+		skipped_set(c->node, c->end);
 }
 
 /* The writes ran under the mount's locks. After a fence, the file may have the next holder's data
@@ -459,7 +458,6 @@ void
 bypass_killed_finish(struct handle *h, bool last)
 {
 	struct node *n = h->node;
-	uint64_t off, end;
 
 	if ((h->flags & O_ACCMODE) == O_RDONLY || !libraries_have_written(n->vol->d))
 		return;
@@ -468,12 +466,6 @@ bypass_killed_finish(struct handle *h, bool last)
 		cut_await(n, UINT64_MAX);
 		return;
 	}
-	node_lock(n);
-	off = n->opened->bypass.skipped_off;
-	end = n->opened->bypass.skipped_end;
-	node_unlock(n);
-	if (end != 0)
-		skipped_check(h, off, end);
 	if (cut_is_due(n))
 		cut_await(n, close_end_ns());
 }

@@ -14,6 +14,7 @@
 
 #include "base/os/compat.h"
 #include "posix/fuse/dfuse.h"
+#include "posix/fuse/pages/pages.h"
 
 enum { STOP_POLL_NS = 250000 };
 enum { LOCKED_WAIT_MS = 100 }; /* for a notification that may be waiting for its own request */
@@ -353,6 +354,7 @@ range_send(struct node *n, struct flush like, struct notice_wait wait)
 	sent = enqueue_until(&d->range_notifier, &flush->notice, until_ns, wait);
 	n->opened->overtaken = true;
 	n->opened->notified_ns = dfuse_now_ns();
+	size_note_notified(n);
 	n->opened->drop_nr--;
 	d->range_waiter_nr -= async;
 	return sent                                                                  ? 0

@@ -142,6 +142,7 @@ node_attrs_drop(struct node *n)
 	}
 	node_unlock(n);
 	fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
+	size_note_notified(n);
 }
 
 void
@@ -304,6 +305,7 @@ static void
 file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 {
 	struct file_state state = {.asked_ns = request_began_ns()};
+	bool is_lowered = true;
 	struct stat st = {0};
 	int rc = 0;
 
@@ -327,7 +329,7 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 	if (rc == 0 && h != NULL && state.size > n->size.newest)
 		n->opened->appended_ns = request_began_ns();
 	if (rc == 0)
-		size_lower(n, &state, h != NULL);
+		is_lowered = size_lower(n, &state, h != NULL);
 	if (rc == 0)
 		rc = pages_refresh(n, &state,
 				   h == NULL   ? FOR_STAT
@@ -337,6 +339,8 @@ file_getattr(fuse_req_t req, struct node *n, struct handle *h)
 		rc = eof_hole_drop(n, false);
 	if (rc == 0 && state.setting == NULL && (h == NULL || h->direct))
 		size_fall_await(n); /* a load may have begun to lower the size meanwhile */
+	if (rc == 0 && h != NULL && !is_lowered)
+		rc = size_check_seek(h, &state);
 	if (rc != 0)
 		reply_rc(req, rc);
 	else
@@ -549,7 +553,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	struct file_state state = {0};
 	int rc = TRUNCATION_WANTED;
 
-	split_call_end(n);
+	split_call_end(n, false);
 	if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && fi != NULL)
 		rc = truncation_check(handle_of(fi), attr->st_size, &state);
 	else if ((to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) != 0)

@@ -16,6 +16,7 @@
 #include "posix/fuse/pages/parts.h"
 #include "posix/fuse/pages/page_io.h"
 #include "posix/fuse/pages/split_call.h"
+#include "posix/fuse/pages/write_chain.h"
 #include "posix/fuse/renew.h"
 #include "posix/fuse/takeover/takeover.h"
 #include "posix/fuse/callers/charge.h"
@@ -130,6 +131,7 @@ handle_resume(struct node *n, const struct saved_handle *s)
 	mapping_track_locked(n, false);
 	bypass_resume_locked(h, s->shm_id, s->file_idx);
 	holder_resume_locked(h, s);
+	split_call_resume_locked(h);
 	node_unlock(n);
 	dfuse_unlock(n->vol->d);
 	return s->loss == LOST_NOTHING || s->session == 0 || lock_resume(h, NULL) == 0 ? h : NULL;
@@ -200,6 +202,7 @@ handle_release(struct handle *h)
 	if (writes(h->flags) || h->delays)
 		delay_end(n);
 	bypass_killed_finish(h, true);
+	write_chains_close(h, true);
 	locks_drop(h, NULL);
 	dfs_ahead_leave(__atomic_load_n(&n->opened->ahead, __ATOMIC_ACQUIRE), h, h->obj);
 	bypass_writes_note(n);
@@ -248,7 +251,7 @@ open_truncate(fuse_req_t req, struct node *n, dfs_obj_t *obj, struct node **ret_
 		return rc;
 	*ret_setting = size_set_begin(n);
 	node_close(n);
-	split_call_end(n);
+	split_call_end(n, false);
 	write_event_note(n, OPEN_TRUNCATED);
 	delay_overwrite(n, obj, (int)in->flags);
 	rc = node_truncate(n, obj);
@@ -392,6 +395,8 @@ op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (rc == 0)
 		rc = conflict_report(h) ?: writeback_tells_await(h->node);
 	split_call_await(h);
+	if (writes(h->flags))
+		write_chains_close(h, false);
 	locks_drop(h, &fi->lock_owner);
 	flush_descriptor_end(h);
 	reply_rc(req, rc);
@@ -671,7 +676,9 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	const bool is_part = request_is_write_part();
 	struct write_part part = {
 	    .off = off, .end = off + (off_t)size, .tid = request_tid(), .append = append};
-	int rc = is_part ? write_part_begin(n, &part) : 0;
+	struct chained_write chained = {
+	    .data = data, .off = off, .size = size, .is_cached = appended.is_cached};
+	int rc = !append && !fi->writepage ? write_chain_join(h, &chained) : 0;
 	struct page_io pio = {.kind = fi->writepage ? PAGE_IO_WRITEBACK : PAGE_IO_CACHED,
 			      .data = (char *)data,
 			      .size = size,
@@ -679,6 +686,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	struct writeback_tell tell = {0};
 	off_t at = off;
 
+	if (is_part)
+		rc = write_part_begin(n, &part) ?: rc;
 	if ((fi->flags & O_DIRECT) != 0)
 		h->has_o_direct = true;
 	if (!h->direct && !fi->writepage)
@@ -693,10 +702,12 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	/* The kernel does not know that fcntl() and mmap() should have failed. */
 	if (rc == 0 && !append && (h->flags & O_APPEND) != 0 && obj_has_flag(n->obj, E_APPEND))
 		rc = EPERM;
+	if (rc == 0 && !append && !fi->writepage)
+		rc = bypass_skipped_check(h, off, size);
 	if (rc == 0 && append)
 		rc = bypass_append_await(n) ?: append_part_begin(h, &appended);
 	else if (!fi->writepage)
-		split_call_end(n);
+		split_call_end(n, true);
 	if (page_io_begin(n, &pio) != 0)
 		rc = ECANCELED;
 	bypass_page_io(n, pio.kind != PAGE_IO_DIRECT);
@@ -706,8 +717,9 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		rc = writeback_run(h, data, size, off);
 	else if (rc == 0 && size > 0 && !dfs_delay_write(n->obj, data, size, &at, append, &rc) &&
 		 h->holder.loss == LOST_NOTHING)
-		rc = write_now(h, data, size, &at, append ? &appended : NULL);
-	append_part_end(h, &appended, at, rc);
+		rc = append ? write_now(h, data, size, &at, &appended)
+			    : write_chain_store(h, &chained);
+	rc = append_part_end(h, &appended, at, rc);
 	if (rc == 0 && kill && !fi->writepage) /* the write may have met a new set-id bit */
 		rc = node_kill_suid(req, n);
 	/* The request's flags include those of pwritev2() and fcntl(). No fsync follows a direct
@@ -720,6 +732,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		pages_failed(n, rc);
 	node_changed(n);
 	rc = page_io_end(n, &pio, at, rc);
+	write_chain_leave(h, &chained, rc);
 	if (is_part)
 		write_part_end(n, &part, rc);
 	if (!fi->writepage)
@@ -782,7 +795,7 @@ op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t lengt
 	int kind = mode & ~FALLOC_FL_KEEP_SIZE;
 	int rc = offset < 0 || length <= 0 || length > INT64_MAX - offset ? EINVAL : 0;
 
-	split_call_end(h->node);
+	split_call_end(h->node, false);
 	write_event_note(h->node, CAPABILITIES_USED);
 	if (rc == 0 && obj_has_flag(h->obj, kind != 0 ? E_PROTECTED : E_IMMUTABLE) &&
 	    dfs_obj_check(h->obj) == 0 &&

@@ -164,10 +164,10 @@ op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 	struct node *n = request_node();
 	int rc;
 
-	split_call_end(n);
+	split_call_end(n, false);
 	if (bypass_append_turn(req, n, name))
 		return;
-	if (request_is_own()) /* see inode_lock_await() */
+	if (request_is_own()) /* see inode_lock_pass() */
 		rc = ENODATA;
 	else if (n->vol->dfs->amode == O_RDONLY)
 		rc = EROFS;

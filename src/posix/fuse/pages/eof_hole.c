@@ -12,12 +12,6 @@
 
 #include "posix/fuse/pages/pages.h"
 
-struct reader {
-	pid_t tid;
-	uint64_t ino;
-	fuse_ino_t id;
-};
-
 static bool
 may_be_in_write_locked(const struct opened *o)
 {
@@ -49,40 +43,30 @@ has_eof_hole_locked(const struct node *n)
 	return n->opened->eof_hole_off < MIN(n->opened->eof_hole_end, n->size.least);
 }
 
-static void
-lock_await(const struct dfuse *d, void *data)
-{
-	const struct reader *r = data;
-
-	inode_lock_await(d, r->tid, r->ino, r->id);
-}
-
 /*
  * A seek sends the same request as a read, but holds the lock itself. If the call is unknown, a
  * seek therefore waits in vain, and has to go on. That would be frequent before Linux 6.6, where
  * appenders use the cache too.
  */
 static int
-writer_await(struct dfuse *d, struct reader *r, bool for_lock)
+writer_await(struct node *n, bool for_lock)
 {
 	enum { STALL_S = 30, I386_LSEEK = 19, I386_LLSEEK = 140 };
+	const struct dfuse *d = n->vol->d;
+	const pid_t tid = caller_id(d, request_tid());
 	unsigned long args[SYSCALL_ARG_NR];
-	const long call = for_lock ? SYS_flock : caller_syscall_settled(r->tid, args);
+	const long call = for_lock ? SYS_flock : caller_syscall_settled(tid, args);
 	const bool may_seek = call < 0 || call == I386_LSEEK || call == I386_LLSEEK;
 	int rc = 0;
 
 	if (call != SYS_lseek && (call >= 0 || d->direct_maps))
-		rc = call_in_thread(&d->inode_lock_threads, lock_await, r, sizeof(*r),
-				    dfuse_now_ns() + (may_seek ? 1 : STALL_S) * SECOND_NS);
-	return may_seek ? 0 : rc;
+		rc = inode_lock_pass(n, tid, dfuse_now_ns() + (may_seek ? 1 : STALL_S) * SECOND_NS);
+	return may_seek || rc == ENOENT ? 0 : rc;
 }
 
 int
 eof_hole_drop(struct node *n, bool for_lock)
 {
-	struct dfuse *d = n->vol->d;
-	struct reader r = {
-	    .tid = caller_id(d, request_tid()), .ino = node_ino(n), .id = node_id(n)};
 	struct opened *o = n->opened;
 	uint64_t off, end, shrunk_ns;
 	bool has_cleared;
@@ -96,7 +80,7 @@ eof_hole_drop(struct node *n, bool for_lock)
 	node_unlock(n);
 	if (off >= end)
 		return 0;
-	rc = !has_cleared && d->device != 0 ? writer_await(d, &r, for_lock) : 0;
+	rc = !has_cleared && n->vol->d->device != 0 ? writer_await(n, for_lock) : 0;
 	if (rc == 0)
 		rc = pages_evict(n, (off_t)off, (off_t)(end - off));
 	node_lock(n);

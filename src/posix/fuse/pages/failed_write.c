@@ -11,6 +11,7 @@
  * dfuse corrects the kernel's size, so that a program can repeat it.
  */
 #include <fcntl.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "posix/fuse/pages/pages.h"
@@ -49,14 +50,19 @@ write_event_note(const struct node *n, enum write_event event)
 	history_add(n, event);
 }
 
-/* The kernel has read its size before it sent the request, and a raise may have come since. */
+/* The kernel has read its size before it sent the request, and a raise may have come since. A
+ * write through the cache has ended by then. */
 static bool
 was_kernels_size(struct node *n, uint64_t size)
 {
+	const struct opened *o = n->opened;
+	uint64_t least;
 	bool was;
 
 	node_lock(n);
-	was = size == n->opened->raised_from || (size >= n->size.least && size <= n->size.most);
+	least =
+	    MAX(n->size.least, o->cached_ns > n->size.shrunk_ns && !o->shrunk ? o->cached_end : 0);
+	was = size == n->opened->raised_from || (size >= least && size <= n->size.most);
 	n->opened->raised_from = SIZE_UNKNOWN; /* the caller has the lock of the inode */
 	node_unlock(n);
 	return was;

@@ -121,7 +121,7 @@ cached_size_get(const struct dfuse *d, void *data)
 }
 
 /* The kernel takes the lock before it finds that no file can have this attribute. */
-bool
+static bool
 inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id)
 {
 	struct probe p = {.tid = tid, .fd = -1, .ino = ino, .id = id};
@@ -136,6 +136,27 @@ inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id)
 		return false;
 	(void)removexattr(path, "system.dfuse");
 	return true;
+}
+
+static void
+lock_pass(const struct dfuse *d, void *data)
+{
+	struct probe *p = data;
+
+	p->allowed = inode_lock_await(d, p->tid, p->ino, p->id);
+}
+
+int
+inode_lock_pass(struct node *n, pid_t tid, uint64_t until_ns)
+{
+	struct probe p = {.tid = tid, .ino = node_ino(n), .id = node_id(n)};
+	struct dfuse *d = n->vol->d;
+
+	if (d->device == 0 || d->leaving == LEAVING_NOW)
+		return ENOENT;
+	return call_in_thread(&d->inode_lock_threads, lock_pass, &p, sizeof(p), until_ns)
+		   ?: p.allowed ? 0
+				: ENOENT;
 }
 
 static struct probe
@@ -391,6 +412,8 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 
 	node_lock(n);
 	followed = p->size <= s->newest;
+	if (followed && s->shrunk_ns < probed_ns)
+		n->opened->former_size = 0;
 	if (followed && s->shrunk_ns < probed_ns && n->opened->raise_nr == 0 &&
 	    !is_being_written_locked(n->opened)) {
 		s->most = s->newest;
@@ -401,11 +424,12 @@ has_followed(struct node *n, const struct probe *p, uint64_t probed_ns)
 	return followed;
 }
 
-static void
+static bool
 lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 {
 	uint64_t probed_ns = dfuse_now_ns();
 	bool visible = probe_run(n, p) || (p->tid != 0 && alias_probe_run(n, p));
+	int i = 0;
 
 	if (visible)
 		size_inherit(n, p, size);
@@ -413,7 +437,7 @@ lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 	if (is_news && visible && p->size > n->size.newest && n->paged && n->opened->reader_nr > 0)
 		end_drop_locked(n, 0);
 	node_unlock(n);
-	for (int i = 0; visible && !has_followed(n, p, probed_ns) && i < ATTEMPT_NR; i++) {
+	while (visible && !has_followed(n, p, probed_ns) && i++ < ATTEMPT_NR) {
 		visible = lower_once(n, p);
 		probed_ns = dfuse_now_ns();
 		visible = visible && probe_run(n, p);
@@ -421,6 +445,7 @@ lower_for_caller(struct node *n, struct probe *p, uint64_t size, bool is_news)
 	node_lock(n);
 	n->opened->unreached = !visible;
 	node_unlock(n);
+	return visible && i <= ATTEMPT_NR;
 }
 
 bool
@@ -430,12 +455,12 @@ size_lower_is_due_locked(const struct node *n)
 	       n->opened->reader_nr > 0 && !n->opened->unreached;
 }
 
-void
+bool
 size_lower(struct node *n, const struct file_state *state, bool has_handle)
 {
 	struct probe p = probe_of(n, request_tid(), has_handle);
 	struct kernel_size *s = &n->size;
-	bool lowers = false, is_news = false;
+	bool lowers = false, is_news = false, is_lowered;
 
 	node_lock(n);
 	if (n->opened != NULL && n->vol->d->device != 0 &&
@@ -455,11 +480,12 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 		lowering_begin_locked(n);
 	node_unlock(n);
 	if (!lowers)
-		return;
-	lower_for_caller(n, &p, state->size, is_news);
+		return n->vol->d->device != 0;
+	is_lowered = lower_for_caller(n, &p, state->size, is_news);
 	if (is_news)
 		lowering_end(n);
 	node_close(n);
+	return is_lowered;
 }
 
 /* The thread of a raise has stored the size when it waits for a page. */

@@ -251,6 +251,10 @@ page_io_end(struct node *n, struct page_io *pio, off_t at, int rc)
 	INVARIANT(rc != 0 || !must_wait_locked(o, pio)); /* it has overtaken nothing */
 	if (is_call && rc == 0)
 		size_written_locked(n, off, at, pio->size);
+	if (pio->kind == PAGE_IO_CACHED && rc == 0) {
+		o->cached_end = off + pio->size;
+		o->cached_ns = request_began_ns();
+	}
 	if (is_call && rc == 0 && o->shrunk)
 		shrunk_finish_locked(n, pio, off + pio->size);
 	if (is_call) {

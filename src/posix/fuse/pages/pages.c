@@ -161,13 +161,16 @@ refresh_once(struct node *n, struct file_state *state, enum refresh_for purpose)
 	cuts = purpose != FOR_SEEK && must_cut_locked(n);
 	left =
 	    rc == 0 && purpose != FOR_MAPPING && !cuts && is_left_to_answer_locked(n, state->size);
-	alone = left && !is_being_written_locked(o) && !has_other_askers_locked(o);
+	alone = left && !is_being_written_locked(o) && !has_other_askers_locked(o) &&
+		!is_overtaken_locked(o);
 	if (checks && n->paged && o->lock_session == 0 && has_other_askers_locked(o))
 		left = false; /* if the answer were overtaken, the old pages would be read */
 	if (left) {
 		n->size.newest = state->size;
-		if (alone)
+		if (alone) {
 			n->size.most = state->size; /* nothing will overtake the answer */
+			o->answered_ns = dfuse_now_ns();
+		}
 		state->setting = size_set_begin_locked(n);
 	}
 	size_expect_locked(n, state->size, state->asked_ns);

@@ -89,6 +89,13 @@ void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
 void size_set(struct node *n, uint64_t size);
 /* Record a write of len bytes that the kernel believes to be at off, and that went to `at`. */
 void size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len);
+/* Call after a notification about a node has been sent. */
+void size_note_notified(struct node *n);
+/* Will the kernel ignore the answer to the running request because of one? */
+bool is_overtaken_locked(const struct opened *o);
+/* Call before an answer with attributes that alone can lower the kernel's size. EINTR: a seek to
+ * the end might get the old size. */
+int size_check_seek(struct handle *h, struct file_state *state);
 /* Check a read of pages that began at asked_ns and has ended early. EAGAIN: repeat it. EINTR: fail
  * it. */
 int size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns);
@@ -128,8 +135,9 @@ void zeroings_free(struct opened *o);
 
 /* --- lower.c --- */
 
-/* Lower the kernel's size if the file has shrunk. Call before pages_refresh(). */
-void size_lower(struct node *n, const struct file_state *state, bool has_handle);
+/* Lower the kernel's size if the file has shrunk. Call before pages_refresh(). False: that
+ * has failed, or dfuse cannot reach the file. */
+bool size_lower(struct node *n, const struct file_state *state, bool has_handle);
 /* Make sure, with the lock released, that the kernel's size is at most the end that a load has
  * found. EAGAIN: the file has grown. ENOENT: dfuse cannot reach the file. EBUSY: the kernel keeps
  * its size. */
@@ -143,9 +151,9 @@ bool size_lower_is_due_locked(const struct node *n);
 int lowerings_await_locked(struct node *n);
 /* Answer a request for attributes if one of those two has caused it. */
 bool size_lower_answer(fuse_req_t req, struct node *n);
-/* For inode_lock_threads: wait until the present holder has released the lock of an open file.
- * The thread may have a descriptor of it. False: dfuse cannot reach the file. */
-bool inode_lock_await(const struct dfuse *d, pid_t tid, uint64_t ino, fuse_ino_t id);
+/* Wait until the present holder has released the lock of an open file. The thread tid may have a
+ * descriptor of it. ENOENT: dfuse cannot reach the file. Other errors: the wait has ended early. */
+int inode_lock_pass(struct node *n, pid_t tid, uint64_t until_ns);
 
 /* --- alias.c --- */
 

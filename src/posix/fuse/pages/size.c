@@ -1,5 +1,6 @@
 /* The size that the kernel has of a file (struct kernel_size). README.md gives the reasons. */
 #include <sys/param.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "posix/fuse/names/kernel_cache.h"
@@ -24,6 +25,22 @@ set_locked(struct kernel_size *s, uint64_t size)
 	s->too_large = s->unchecked = false;
 }
 
+static bool
+may_keep_former_size_locked(const struct opened *o)
+{
+	return o->answered_ns == UINT64_MAX ||
+	       request_began_ns() < o->answered_ns + APPLY_MS * MS_NS;
+}
+
+static void
+former_size_note_locked(struct node *n)
+{
+	struct opened *o = n->opened;
+
+	o->former_size = MAX(may_keep_former_size_locked(o) ? o->former_size : 0, n->size.most);
+	o->answered_ns = UINT64_MAX;
+}
+
 void
 size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 {
@@ -40,6 +57,7 @@ size_found_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 		n->opened->shrunk = true;
 		n->opened->lower_to = MIN(n->opened->lower_to, size);
 		n->opened->dropped_end = 0;
+		former_size_note_locked(n);
 	}
 }
 
@@ -271,6 +289,8 @@ size_set(struct node *n, uint64_t size)
 	least = MIN(n->size.least, size);
 	set_locked(&n->size, size);
 	n->size.least = least;
+	if (n->opened != NULL)
+		n->opened->former_size = 0;
 	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
 	node_unlock(n);
 }
@@ -294,7 +314,7 @@ bool
 size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 {
 	struct kernel_size *s = &n->size;
-	bool raising, same, ignored;
+	bool raising, same, ignored, is_too_large;
 
 	node_lock(n);
 	if (n->told == 0 && s->most == 0) {
@@ -311,6 +331,7 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 	}
 	raising = n->opened != NULL && n->opened->raise_nr > 0;
 	same = (uint64_t)*size == s->newest;
+	is_too_large = (uint64_t)*size < s->newest;
 	ignored = raising || (!same && (shown || s->most == SIZE_UNKNOWN)) ||
 		  (size_lower_is_due_locked(n) && n->opened->setter_nr == 0);
 	if (!shown && (s->most != SIZE_UNKNOWN || (uint64_t)*size < s->newest))
@@ -322,6 +343,8 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 	node_unlock(n);
 	if (ignored)
 		node_attrs_drop(n);
+	else if (is_too_large) /* this answer overtakes others as a notification does */
+		size_note_notified(n);
 	return same && !ignored;
 }
 
@@ -341,6 +364,63 @@ size_written_locked(struct node *n, uint64_t off, uint64_t at, uint64_t len)
 	s->too_large |= at < off;
 	s->unchecked |= at < off;
 	n->opened->shrunk |= at < off;
+}
+
+void
+size_note_notified(struct node *n)
+{
+	const bool may_be_unread = S_ISREG(n->mode) && n->opened != NULL &&
+				   (n->vol->d->device == 0 || n->size.truncated_s != 0) &&
+				   requests_are_arriving(n->vol->d);
+	const uint64_t now_ns = dfuse_now_ns();
+	struct opened *o;
+
+	node_lock(n);
+	o = n->opened;
+	if (o != NULL) {
+		o->overtakes_ns =
+		    MAX(o->overtakes_ns, now_ns + (may_be_unread ? APPLY_MS * MS_NS : 0));
+		if (o->answered_ns != UINT64_MAX && now_ns < o->answered_ns + APPLY_MS * MS_NS)
+			o->answered_ns = UINT64_MAX;
+	}
+	node_unlock(n);
+}
+
+bool
+is_overtaken_locked(const struct opened *o)
+{
+	return o->drop_nr > 0 || request_began_ns() <= o->overtakes_ns;
+}
+
+/* A read sends the same request through a cached handle, and its loads have their own check. No
+ * write disturbs a seek, which has the lock of the inode. */
+int
+size_check_seek(struct handle *h, struct file_state *state)
+{
+	struct node *n = h->node;
+	struct kernel_size *s = &n->size;
+	struct opened *o = n->opened;
+	unsigned long args[SYSCALL_ARG_NR];
+	bool is_ignored;
+	long call;
+
+	node_lock(n);
+	if (!others_may_write(n->vol) || o->former_size <= state->size ||
+	    !may_keep_former_size_locked(o) || has_page_io_locked(o, PAGE_IO_CACHED)) {
+		node_unlock(n);
+		return 0;
+	}
+	is_ignored = is_overtaken_locked(o) || o->raise_nr > 0 || state->size != s->newest;
+	s->too_large |= is_ignored && s->most > s->newest;
+	if (!is_ignored && o->answered_ns == UINT64_MAX)
+		o->answered_ns = dfuse_now_ns();
+	if (!is_ignored && state->setting == NULL)
+		state->setting = size_set_begin_locked(n);
+	node_unlock(n);
+	if (!is_ignored || h->direct)
+		return is_ignored ? EINTR : 0;
+	call = caller_syscall_settled(caller_id(n->vol->d, request_tid()), args);
+	return call < 0 || call == SYS_lseek ? EINTR : 0;
 }
 
 /* The lowest pages count, because the reader waits for those. Their second attempt may be on its
@@ -487,7 +567,9 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 	node_unlock(n);
 	if (rc == 0 && unsure)
 		pages_distrust(n);
-	else if (rc == EINTR && found) /* so that no earlier answer disturbs the second attempt */
+	if (rc == EINTR && found) { /* so that no earlier answer disturbs the second attempt */
 		fuse_lowlevel_notify_inval_inode(n->vol->d->session, node_id(n), -1, 0);
+		size_note_notified(n);
+	}
 	return rc;
 }

@@ -8,9 +8,11 @@
 
 #include "client/dfs/data/held.h"
 #include "posix/fuse/pages/pages.h"
+#include "posix/fuse/pages/write_chain.h"
+#include "posix/fuse/takeover/takeover.h"
 
 enum {
-	LINGER_MS = 1000, /* the wait for a further part, if dfuse cannot reach its mount */
+	LINGER_MS = 1000, /* without its mount, dfuse keeps others off for so long */
 	RETRY_S = 10,
 	NOAPPEND = 0x20, /* RWF_NOAPPEND of Linux 6.9 */
 };
@@ -18,7 +20,7 @@ enum {
 /* A thread may find no path, as after a lazy unmount. The next one tries at this time. */
 static _Atomic uint64_t retry_ns;
 
-static bool
+bool
 reaches_mount(const struct dfuse *d)
 {
 	return d->device != 0 && request_began_ns() >= retry_ns;
@@ -32,10 +34,13 @@ static void
 call_end_locked(struct node *n, bool keeps_end)
 {
 	struct split_call *c = &n->opened->call;
+	struct saved_call *saved = call_record(c->fh);
 	struct dc_append_hold hold = c->hold;
 
 	if (c->is_busy || c->kind == CALL_NONE)
 		return;
+	if (!keeps_end && c->kind == CALL_APPENDS && saved != NULL && saved->kind == SAVED_APPEND)
+		saved->kind = SAVED_NOTHING;
 	c->hold = (struct dc_append_hold){.end = keeps_end ? hold.end : 0};
 	c->kind = keeps_end ? c->kind : CALL_NONE;
 	c->is_due = false;
@@ -45,29 +50,29 @@ call_end_locked(struct node *n, bool keeps_end)
 }
 
 void
-split_call_end(struct node *n)
+split_call_end(struct node *n, bool may_be_part)
 {
 	node_lock(n);
+	if (n->opened != NULL && !may_be_part)
+		write_chains_end_locked(n);
 	if (n->opened != NULL)
 		call_end_locked(n, false);
 	node_unlock(n);
 }
 
-struct waited_inode {
-	uint64_t ino;
-	fuse_ino_t id;
-	bool is_reached;
-};
-
-static void
-inode_await(const struct dfuse *d, void *data)
+void
+split_call_resume_locked(struct handle *h)
 {
-	struct waited_inode *w = data;
+	const struct saved_call *s = call_record(h->fh);
 
-	w->is_reached = inode_lock_await(d, 0, w->ino, w->id);
+	if (s != NULL && s->kind == SAVED_WRITE)
+		write_chain_resume_locked(h, s);
+	else if (s != NULL && s->kind == SAVED_APPEND)
+		h->node->opened->call = (struct split_call){
+		    .kind = CALL_APPENDS, .fh = h->fh, .next_off = s->next_off, .hold.end = s->end};
 }
 
-/* The request of that thread normally ends the call itself, before the next one can begin. A
+/* The request of inode_lock_pass() normally ends the call itself, before the next one can begin. A
  * replacement waits for such threads, so it comes between two calls. */
 static void
 call_watch(void *arg)
@@ -78,22 +83,20 @@ call_watch(void *arg)
 
 	node_lock(n);
 	while (c->is_due && !serve_ending(d)) {
-		struct waited_inode w = {.ino = node_ino(n), .id = node_id(n)};
 		const uint32_t part_nr = c->part_nr;
+		bool is_reached;
 
 		node_unlock(n);
-		if (d->device != 0 && d->leaving != LEAVING_NOW)
-			call_in_thread(&d->inode_lock_threads, inode_await, &w, sizeof(w),
-				       UINT64_MAX);
-		retry_ns = w.is_reached ? 0 : dfuse_now_ns() + RETRY_S * SECOND_NS;
-		if (!w.is_reached)
+		is_reached = inode_lock_pass(n, 0, UINT64_MAX) == 0;
+		retry_ns = is_reached ? 0 : dfuse_now_ns() + RETRY_S * SECOND_NS;
+		if (!is_reached)
 			job_wait(c, LINGER_MS * MS_NS);
 		node_lock(n);
 		if (part_nr == c->part_nr)
-			call_end_locked(n, !w.is_reached && c->is_long);
+			call_end_locked(n, !is_reached && c->kind == CALL_APPENDS);
 	}
 	if (c->is_due)
-		call_end_locked(n, false);
+		call_end_locked(n, c->kind == CALL_APPENDS);
 	c->watcher_nr = 0;
 	node_unlock(n);
 	job_wake(&c->watcher_nr);
@@ -130,22 +133,21 @@ split_call_await(const struct handle *h)
 
 /* --- appends --- */
 
-static bool
-is_long(const struct append_part *part)
+bool
+is_likely_split(off_t off, size_t size, bool is_cached)
 {
-	return part->size + getpagesize() >= IL_APPEND_BYTES;
+	return size + getpagesize() >= IL_APPEND_BYTES ||
+	       (is_cached && (off + size) % getpagesize() == 0);
 }
 
 /* A direct part ends when its buffers fill the request. One through the cache ends at a page, or
- * where the caller's memory was not resident. Without its mount dfuse has to wait for a time, which
- * would hold up all short appends. */
+ * where the caller's memory was not resident. Without its mount dfuse never learns that a call has
+ * ended, and would fail most short appends. */
 static bool
 may_be_cut(const struct dfuse *d, const struct append_part *part)
 {
-	const bool ends_at_page = (part->off + part->size) % getpagesize() == 0;
-
 	return (part->is_cached || part->size >= IL_APPEND_PAGES) &&
-	       (reaches_mount(d) || is_long(part) || (part->is_cached && ends_at_page));
+	       (reaches_mount(d) || is_likely_split(part->off, part->size, part->is_cached));
 }
 
 static bool
@@ -166,13 +168,13 @@ append_part_judge(struct handle *h, struct append_part *part)
 	unsigned long args[SYSCALL_ARG_NR];
 	long call = SYSCALL_UNKNOWN;
 
-	if (is_cut || h->has_noappend || (uint64_t)part->off != h->node->size.most)
+	/* No other node has changed the end of a file whose writes are delayed. */
+	if (is_cut || !dfs_is_delaying(h->obj) || (uint64_t)part->off != h->node->size.most)
 		call = caller_syscall_settled(caller_id(d, request_tid()), args);
-	if (call == SYS_pwritev2 && (args[5] & NOAPPEND) != 0) {
-		h->has_noappend = true;
+	if (call == SYS_pwritev2 && (args[5] & NOAPPEND) != 0)
 		return false;
-	}
 	part->is_plain = call == SYS_write || call == SYS_writev;
+	part->is_whole = (call == SYS_write || call == SYS_pwrite64) && args[2] == part->size;
 	part->is_followed = is_cut && may_be_followed(part, call, args);
 	return true;
 }
@@ -213,7 +215,8 @@ append_part_begin(struct handle *h, struct append_part *part)
 		rc = job_await(&c->is_busy);
 		node_lock(n);
 	}
-	if (rc == 0 && (c->kind != CALL_APPENDS || c->fh != h->fh || c->next_off != part->off))
+	if (rc == 0 && (c->kind != CALL_APPENDS || c->fh != h->fh || c->next_off != part->off ||
+			part->is_whole))
 		call_end_locked(n, false);
 	if (rc == 0 && !c->is_busy && (part->is_followed || c->kind == CALL_APPENDS)) {
 		c->kind = CALL_APPENDS;
@@ -225,27 +228,32 @@ append_part_begin(struct handle *h, struct append_part *part)
 	return rc;
 }
 
-void
+int
 append_part_end(struct handle *h, const struct append_part *part, off_t at, int rc)
 {
 	struct node *n = h->node;
 	struct split_call *c = &n->opened->call;
 
 	if (part->hold == NULL)
-		return;
+		return rc;
 	node_lock(n);
+	if (c->hold.is_overtaken) /* it may be a new call, which the program can repeat */
+		rc = EINTR;
 	c->fh = h->fh;
 	c->next_off = part->off + (off_t)part->size;
 	c->hold.end = at + part->size;
-	c->is_long = is_long(part);
 	if (rc != 0 || c->is_last) {
 		c->is_busy = false;
 		job_wake(&c->is_busy);
 		call_end_locked(n, false);
 	} else {
+		call_save_locked(h, (struct saved_call){.kind = SAVED_APPEND,
+							.next_off = c->next_off,
+							.end = c->hold.end});
 		part_end_locked(n);
 	}
 	node_unlock(n);
+	return rc;
 }
 
 /* --- truncations --- */
@@ -272,7 +280,6 @@ truncation_begin(struct node *n, const struct handle *h, uint64_t size)
 	if (holds) {
 		n->opened->call.kind = CALL_TRUNCATES;
 		n->opened->call.is_busy = true;
-		n->opened->call.is_long = false;
 		n->opened->call.fh = h != NULL ? h->fh : 0;
 		n->opened->handle_nr++;
 		n->refs++;

@@ -55,20 +55,6 @@ prune_locked(struct opened *o)
 	}
 }
 
-struct passage {
-	uint64_t ino;
-	fuse_ino_t id;
-	bool passed;
-};
-
-static void
-writer_await(const struct dfuse *d, void *data)
-{
-	struct passage *p = data;
-
-	p->passed = inode_lock_await(d, 0, p->ino, p->id);
-}
-
 /* The thread clears the page when it has applied the answer, and has got the page's lock. */
 static void
 watch(void *arg)
@@ -76,8 +62,8 @@ watch(void *arg)
 	struct zeroing *z = arg;
 	struct node *n = z->node;
 	struct dfuse *d = n->vol->d;
-	struct passage p = {.ino = node_ino(n), .id = node_id(n)};
 	uint64_t sent_ns = dfuse_now_ns();
+	bool has_passed;
 
 	answer_await(d, z->tid, sent_ns);
 	node_lock(n);
@@ -87,11 +73,10 @@ watch(void *arg)
 	node_lock(n);
 	z->applied_ns = dfuse_now_ns();
 	node_unlock(n);
-	if (d->device != 0 && n->opened->cached_writer_nr > 0)
-		call_in_thread(&d->inode_lock_threads, writer_await, &p, sizeof(p),
-			       z->applied_ns + SECOND_NS);
+	has_passed = n->opened->cached_writer_nr > 0 &&
+		     inode_lock_pass(n, 0, z->applied_ns + SECOND_NS) == 0;
 	node_lock(n);
-	z->harmless |= p.passed;
+	z->harmless |= has_passed;
 	z->watched = false;
 	node_unlock(n);
 	node_close(n);
@@ -153,15 +138,11 @@ looks_zeroed(const struct zeroing *z, const char *data, uint64_t off, size_t len
 	return zeroed;
 }
 
-/* Callers in another PID namespace all look the same, so their sign counts only after a while,
- * and only if dfuse cannot take the lock. */
+/* Callers in another PID namespace all look the same. */
 static bool
 has_begun_later(const struct zeroing *z, pid_t tid)
 {
-	if (tid > 0)
-		return tid == z->tid || tid == z->later_writer;
-	return z->node->vol->d->device == 0 && tid == z->later_writer &&
-	       dfuse_now_ns() > z->applied_ns + SECOND_NS;
+	return tid > 0 && (tid == z->tid || tid == z->later_writer);
 }
 
 /* An answer causes only one refusal, because the program may really be writing zeros. */

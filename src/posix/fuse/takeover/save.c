@@ -153,6 +153,23 @@ fh_record(uint64_t fh)
 	return fh != 0 && s->head.kind == RECORD_HANDLE && s->fh == fh ? s : NULL;
 }
 
+struct saved_call *
+call_record(uint64_t fh)
+{
+	struct saved_handle *s = fh_record(fh);
+
+	return s != NULL && s->head.bytes >= sizeof(*s) ? &s->call : NULL;
+}
+
+void
+call_save_locked(const struct handle *h, struct saved_call call)
+{
+	struct saved_call *s = call_record(h->fh);
+
+	if (s != NULL)
+		*s = call;
+}
+
 void *
 fh_object(uint64_t fh)
 {

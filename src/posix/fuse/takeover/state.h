@@ -62,6 +62,15 @@ struct saved_node {
 	char name[];
 };
 
+/* The last request of a system call that may send a further one (pages/README.md). */
+struct saved_call {
+	enum : uint8_t { SAVED_NOTHING, SAVED_APPEND, SAVED_WRITE } kind;
+	bool is_likely;
+	int32_t tid;
+	int64_t off, next_off; /* as the kernel believes */
+	uint64_t end;          /* of the stored data */
+};
+
 /* An open file or directory. */
 struct saved_handle {
 	struct record head;
@@ -76,6 +85,7 @@ struct saved_handle {
 	uint64_t lost_ns; /* only a successor of level 9 reads it */
 	uint64_t keys[HOLDER_KEY_NR];
 	struct dfs_open_grants grants;
+	struct saved_call call; /* release 9 has none, and leaves it alone */
 };
 
 /* A lost change, because of which a volume refuses further ones (loss.h). */

@@ -19,6 +19,9 @@ void node_lookups_add(struct node *n, int64_t nr);
 uint64_t fh_create(void *object, const struct node *n);
 /* Return the record of a file handle, or NULL if it is not open. */
 struct saved_handle *fh_record(uint64_t fh);
+/* Return that part of the record, or NULL. It is under the lock of the node. */
+struct saved_call *call_record(uint64_t fh);
+void call_save_locked(const struct handle *h, struct saved_call call);
 void handle_save_locked(const struct handle *h);
 /* Count what the mount has delayed. */
 void unstored_count(int delta);

@@ -9,10 +9,10 @@
 
 /* The dfuse of the other live level reads and writes the same records. */
 static_assert(sizeof(struct state) == 23232 && sizeof(struct saved_volume) == 408 &&
-	      offsetof(struct saved_node, name) == 91 && sizeof(struct saved_handle) == 168 &&
-	      sizeof(struct saved_lock) == 64 && sizeof(struct saved_guest) == 24 &&
-	      sizeof(struct saved_request) == 408 && sizeof(struct saved_pages) == 1016 &&
-	      sizeof(struct saved_loss) == 40);
+	      offsetof(struct saved_node, name) == 91 &&
+	      offsetof(struct saved_handle, call) == 168 && sizeof(struct saved_lock) == 64 &&
+	      sizeof(struct saved_guest) == 24 && sizeof(struct saved_request) == 408 &&
+	      sizeof(struct saved_pages) == 1016 && sizeof(struct saved_loss) == 40);
 
 /* An offset stays that of a record, but the record may have been freed and used again. */
 static bool
@@ -95,7 +95,7 @@ records_are_sound(void)
 	} kinds[] = {
 	    [RECORD_VOLUME] = {sizeof(struct saved_volume), volume_is_sound},
 	    [RECORD_NODE] = {offsetof(struct saved_node, name) + 1, node_is_sound},
-	    [RECORD_HANDLE] = {sizeof(struct saved_handle), handle_is_sound},
+	    [RECORD_HANDLE] = {offsetof(struct saved_handle, call), handle_is_sound},
 	    [RECORD_LOCK] = {sizeof(struct saved_lock), lock_is_sound},
 	    [RECORD_GUEST] = {sizeof(struct saved_guest)},
 	    [RECORD_REQUEST] = {sizeof(struct saved_request), request_is_sound},

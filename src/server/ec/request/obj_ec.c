@@ -207,6 +207,7 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	    .rw_flags = OBJ_RW_PARTS | obj_ec_hold(&u->cut, member),
 	    .members = c->parts,
 	    .span = u->m->span,
+	    .uncut_since = u->m->uncut_since,
 	};
 	struct obj_deltas deltas;
 

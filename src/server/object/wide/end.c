@@ -170,6 +170,8 @@ obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *c
 	struct vos_cont *vos;
 	int rc;
 
+	if (obj_span_is_cut(svc, cont, m))
+		return -DER_NONEXIST;
 	if ((m->head.flags & OBJ_COND_END_MASK) == 0)
 		return 0;
 	if (m->iod_nr != 1 || m->iods[0].iod_type != DAOS_IOD_ARRAY || m->iods[0].iod_nr != 1)

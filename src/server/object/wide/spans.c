@@ -208,6 +208,14 @@ obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont, const str
 	return e != NULL ? e->span.first : 0;
 }
 
+/* A target knows nothing of the time before its start. */
+bool
+obj_span_is_cut(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m)
+{
+	return m->uncut_since != 0 &&
+	       MAX(svc->groups.floor, obj_span_truncated(svc, cont, &m->head)) > m->uncut_since;
+}
+
 /* A full table only lets queries pass. */
 void
 obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m)

@@ -79,6 +79,8 @@ int co_fn obj_fence_punching(struct obj_svc *svc, const struct rpc_in *in, struc
  * in progress. */
 uint64_t obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont,
 			    const struct obj_head *head);
+/* Does obj_rw.uncut_since refuse this update? */
+bool obj_span_is_cut(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
 /* Begin, renew or end the hold of an update with OBJ_RW_ABANDON. */
 void obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
 bool obj_span_is_held(const struct obj_svc *svc, const struct cont_shard *cont,

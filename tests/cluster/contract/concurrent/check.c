@@ -95,18 +95,14 @@ may_find(const struct call *reader, long off, bool exists)
 	return false;
 }
 
-/* The offset below which the change leaves a hole. The truncation of another client can come
- * between the updates of one write, and so can a crash. */
+/* The offset below which the change leaves a hole. A write that fails in a crash may have stored
+ * only its last chunk. */
 static long
-last_part_off(const struct call *c, const struct call *truncation)
+hole_off(const struct call *c)
 {
-	bool elsewhere = c->node != truncation->node || c->has_library || truncation->has_library;
-	bool parted = elsewhere && !is_due(truncation, c);
-	long off = parted && c->split ? roundup(c->off, getpagesize()) : c->off;
-
-	if (!parted && !met_crash(c))
-		return c->off;
-	return MAX(off < end_of(c) ? off : c->off, (end_of(c) - 1) / CHUNK_BYTES * CHUNK_BYTES);
+	return met_crash(c) && c->published == NEVER
+		   ? MAX(c->off, (end_of(c) - 1) / CHUNK_BYTES * CHUNK_BYTES)
+		   : c->off;
 }
 
 /*
@@ -126,7 +122,7 @@ hole_end(const struct call *reader, const struct call *truncation)
 
 		if ((c->kind == WRITE || c->len == 0) && c->began < reader->returned &&
 		    !is_due(c, truncation))
-			end = MAX(end, last_part_off(c, truncation));
+			end = MAX(end, hole_off(c));
 	}
 	return end;
 }
@@ -344,17 +340,46 @@ follows_interrupted_call(const struct call *c)
 static bool
 is_interrupted_by_truncation(const struct call *c)
 {
-	bool ended = c->result == -EINTR || (c->result > 0 && c->result < c->len &&
+	bool ended = c->result == -EINTR || (c->result > 0 && (c->result < c->len || c->is_cut) &&
 					     (c->off + c->result) % getpagesize() == 0);
 
 	ended = ended && getenv("MODEL_DIRECT") == NULL &&
 		(getenv("MODEL_PASSED") != NULL || meets_cached_write(c));
-	for (int i = 1; ended && (c->kind == READ || c->kind == WRITE) && i < changes.nr; i++)
+	if (c->kind == SIZE && strncmp(c->text, "lseek", strlen("lseek")) == 0)
+		ended = c->result == -EINTR && getenv("MODEL_PASSED") != NULL;
+	else
+		ended = ended && (c->kind == READ || c->kind == WRITE);
+	for (int i = 1; ended && i < changes.nr; i++)
 		if (changes.at[i]->kind == TRUNCATE && changes.at[i]->began < c->returned &&
 		    (!is_due(changes.at[i], c) || !is_alone_on_node(c) ||
 		     (getenv("MODEL_PASSED") != NULL && follows_interrupted_call(c))))
 			return true;
 	return false;
+}
+
+/* A write ends at the truncation of another client. If dfuse does not know its callers, that can
+ * also fail a call that only follows another one. */
+static bool
+is_ended_by_truncation(const struct call *c)
+{
+	const bool is_in_doubt = c->result == -EINTR && getenv("MODEL_HIDDEN") != NULL;
+
+	for (int i = 1; c->kind == WRITE && (c->is_cut || is_in_doubt) && i < changes.nr; i++) {
+		const struct call *t = changes.at[i];
+
+		if (t->kind == TRUNCATE && t->began < c->returned && t->off < end_of(c) &&
+		    (t->node != c->node || t->has_library) && (is_in_doubt || !is_due(t, c)))
+			return true;
+	}
+	return false;
+}
+
+/* An append ends at that of another node if its own node cannot keep the append lock. */
+static bool
+is_overtaken_append(const struct call *c)
+{
+	return c->kind == APPEND && getenv("MODEL_PASSED") != NULL &&
+	       (c->is_cut || c->result == -EINTR);
 }
 
 static void
@@ -395,6 +420,7 @@ history_is_right(void)
 			changes.at[changes.nr++] = c;
 	for (struct call *c = shared->calls; c < end; c++) {
 		if (c->complaint[0] != '\0' && !is_interrupted_by_truncation(c) &&
+		    !is_ended_by_truncation(c) && !is_overtaken_append(c) &&
 		    is_first(FAILED_CALL)) {
 			printf("#%d, %s: %s\n", id_of(c), c->text, c->complaint);
 			context_print(c);

@@ -92,11 +92,11 @@ file_write(struct process *p, long off, long len)
 		grown(p, off + len);
 }
 
-/* The end of such a call is unknown after a crash, and on a passed mount. */
+/* Nobody could tell how much of one is stored if a crash has failed a part. */
 bool
 appends_may_be_long(void)
 {
-	return getenv("MODEL_PASSED") == NULL && getenv("MODEL_CRASH") == NULL;
+	return getenv("MODEL_CRASH") == NULL || getenv("MODEL_RESENDS") != NULL;
 }
 
 static long
@@ -111,13 +111,34 @@ write_in_pieces(int fd, const char *data, long len)
 	return writev(fd, pieces, PIECE_NR);
 }
 
+/* On a passed mount, nothing shows that a short request is a part. */
+static bool
+may_have_pieces(void)
+{
+	return appends_may_be_long() && getenv("MODEL_PASSED") == NULL;
+}
+
+/* At the beginning of the file. */
+void
+file_write_pieces(struct process *p, long len)
+{
+	struct call *c;
+
+	if (!may_have_pieces() || lseek(p->fd, 0, SEEK_SET) != 0)
+		return;
+	c = call_begin(p, WRITE, 0, len, "writev %s", mode_of(p));
+	c->split = p->flags == O_RDWR && getenv("MODEL_DIRECT") == NULL;
+	if (call_end(c, write_in_pieces(p->fd, (const char *)data_of(c), len)))
+		grown(p, len);
+}
+
 struct call *
 file_append(struct process *p, long off, long len)
 {
 	struct call *c = call_begin(p, APPEND, off, len, "append %s", mode_of(p));
 
 	c->split = (p->flags & O_RDWR) != 0 && getenv("MODEL_SPLITS") != NULL;
-	if (call_end(c, off < 0 && appends_may_be_long() && chance(p, 20)
+	if (call_end(c, off < 0 && may_have_pieces() && chance(p, 20)
 			    ? write_in_pieces(p->fd, (const char *)data_of(c), len)
 			    : write(p->fd, data_of(c), len)))
 		shared->round.size += len;

@@ -106,6 +106,12 @@ call_end_or(struct call *c, long result, int allowed_errno)
 			c->published = c->returned;
 		return true;
 	}
+	/* Without resending, the part that a crash has failed may be stored too. */
+	if (result > 0 && (!met_crash(c) || getenv("MODEL_RESENDS") != NULL)) {
+		c->is_cut = true;
+		c->len = result;
+		c->published = c->returned;
+	}
 	if (met_crash(c) && (result >= 0 || c->result == -EIO))
 		return false;
 	if (result >= 0)

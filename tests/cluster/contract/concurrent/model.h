@@ -55,6 +55,8 @@ struct call {
 	bool has_library, locked;
 	bool
 	    split; /* this write may use the cache, which sends its first, partial page by itself */
+	bool is_cut; /* a write has returned less than was asked for, and len is what it has stored
+		      */
 	unsigned began, returned;
 	unsigned published; /* from then on all nodes must see the change */
 	unsigned refreshed; /* when the process last opened or locked the file */
@@ -150,6 +152,7 @@ bool file_open(struct process *p, int flags);
 void file_close(struct process *p);
 void file_write(struct process *p, long off, long len);
 bool appends_may_be_long(void);
+void file_write_pieces(struct process *p, long len);
 struct call *file_append(struct process *p, long off, long len);
 void file_truncate(struct process *p, long size);
 void file_empty(struct process *p);

@@ -45,6 +45,7 @@ for word in "${@:6}"; do
 done
 [[ ${#wrapper[@]} = 0 || -z ${MODEL_CRASH:-}${MODEL_REPLACE:-} ]] || usage
 . "$(dirname "$0")/../../shape.sh"
+[ ${#wrapper[@]} = 0 ] || export MODEL_HIDDEN=1
 [ -z "$kernel" ] || export DAOS_TEST_KERNEL=$kernel
 if kernel_is_at_least 6.9; then export MODEL_RESENDS=1; fi
 kernel_is_at_least 6.6 || export MODEL_SPLITS=1

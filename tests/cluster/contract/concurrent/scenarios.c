@@ -178,6 +178,8 @@ truncate_step(struct process *p)
 	long size;
 
 	modes_step(p);
+	if (p->fd >= 0 && chance(p, 30))
+		file_seek_end(p);
 	if (p->fd < 0 || !wants_change(p) || !chance(p, 10))
 		return;
 	size = chance(p, 70) ? near_end(p, shared->round.size) : shared->round.size + some_bytes(p);
@@ -230,6 +232,30 @@ emptied_step(struct process *p)
 		}
 		r->writer_nr = 0;
 		usleep(pick(p, POLL_US));
+	}
+}
+
+/* Writes that the kernel splits begin at the start of the file, and others cut it back to there. No
+ * later byte may ever be zero. */
+static void
+parted_step(struct process *p)
+{
+	enum { START_BYTES = 100, LONG_STEP_NR = 60 };
+
+	if (p->local_idx == 1) {
+		watch(p, shared->round.size);
+		if (p->fd >= 0)
+			file_seek_end(p);
+	} else if (!reopen_sometimes(p, chance(p, 50) ? O_RDWR : O_WRONLY)) {
+		return;
+	} else if (chance(p, 40)) {
+		file_truncate(p, chance(p, 50) ? pick(p, START_BYTES) : 0);
+	} else if (shared->round.step_idx < LONG_STEP_NR && chance(p, 50)) {
+		file_write(p, pick(p, START_BYTES), CHUNK_BYTES + some_bytes(p));
+	} else if (chance(p, 50)) {
+		file_write(p, pick(p, START_BYTES), getpagesize() + some_bytes(p));
+	} else {
+		file_write_pieces(p, getpagesize() + some_bytes(p));
 	}
 }
 
@@ -468,6 +494,7 @@ const struct scenario scenarios[] = {
     {"emptied", emptied_step, file_verify, CRASH_NEVER},
     {"mapped_records", mapped_records_step, file_verify, CRASH_IF_RESENT},
     {"watched", watched_step, file_verify, CRASH_IF_RESENT},
+    {"parted", parted_step, file_verify, CRASH_IF_RESENT},
 };
 const int scenario_nr = COUNT(scenarios);
 

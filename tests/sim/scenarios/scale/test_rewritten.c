@@ -2,6 +2,7 @@
  * Reads beside a writer on another client, in each kind of class, also while an engine is down:
  *	- an array that is truncated and written again without holes never reads as zeros
  *	- the holes of a sparse array soon read as zeros, also while its data is overwritten
+ *	- a write in parts leaves no hole when another client truncates the array meanwhile
  *	- two clients that merge alternate cells into one range both keep theirs
  *	- a range in very many pieces, which a snapshot keeps, can be overwritten and truncated
  */
@@ -10,6 +11,7 @@
 
 #include "client/array/merge.h"
 #include "client/lib/for_dfs.h"
+#include "client/lib/writes.h"
 #include "cluster.h"
 
 enum {
@@ -26,7 +28,7 @@ struct scene {
 	struct sc sc;
 	daos_handle_t writer, reader;
 	uint64_t cells_max;
-	uint32_t data_read_nr;
+	uint32_t data_read_nr, cut_nr;
 	bool ended;
 };
 
@@ -165,6 +167,78 @@ append_run(struct scene *s)
 	SC_CHECK(sim_now_ns(s->sc.sim) - began_ns < 3 * SC_SEC);
 }
 
+/* As dfuse does it: after a refusal, the last cell of the earlier parts decides. */
+static bool co_fn
+part_fill(struct scene *s, uint64_t first, uint64_t end, daos_epoch_t *since)
+{
+	static uint8_t data[CELLS_MAX];
+	d_iov_t iov = {memset(data, FILLER, sizeof(data)), end - first, end - first};
+	daos_array_iod_t iod = {.arr_nr = 1,
+				.arr_rgs = &(daos_range_t){.rg_idx = first, .rg_len = end - first}};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &iov};
+	int rc;
+
+	while ((rc = dc_array_write_uncut(s->writer, &iod, &sgl, *since)) == -DER_NONEXIST) {
+		uint8_t last = 0;
+
+		*since = dc_epoch_seen();
+		SC_RC(dc_array_fence(s->writer, &(daos_epoch_t){0}));
+		if (first > 0 &&
+		    (transfer(s->writer, &last, first - 1, first, false) == 0 || last == 0))
+			return false;
+	}
+	SC_RC(rc);
+	return true;
+}
+
+static void co_fn
+parts_write(void *arg)
+{
+	struct scene *s = arg;
+	daos_epoch_t since = dc_epoch_seen();
+
+	for (uint64_t first = 0, end; first < s->cells_max; first = end) {
+		end = sim_rand_below(s->sc.sim, 2) == 0
+			  ? first - first % CHUNK_CELLS + CHUNK_CELLS
+			  : first + 1 + sim_rand_below(s->sc.sim, s->cells_max / 3);
+		end = end < s->cells_max ? end : s->cells_max;
+		if (!part_fill(s, first, end, &since)) {
+			s->cut_nr++;
+			return;
+		}
+	}
+}
+
+/* Each query lets the writer go a little further. */
+static void co_fn
+parts_truncate(void *arg)
+{
+	struct scene *s = arg;
+	daos_size_t size = 0;
+
+	for (uint64_t nr = sim_rand_below(s->sc.sim, 12); nr > 0; nr--)
+		SC_RC(daos_array_get_size(s->reader, DAOS_TX_NONE, &size, NULL));
+	SC_RC(daos_array_set_size(s->reader, DAOS_TX_NONE,
+				  sim_rand_below(s->sc.sim, 2) == 0 ? size / 2 : 0, NULL));
+}
+
+static void
+parts_run(struct scene *s, uint64_t cells_max)
+{
+	static uint8_t buf[CELLS_MAX];
+
+	s->cells_max = cells_max;
+	for (int i = 0; i < CHANGE_NR; i++) {
+		sc_use(&s->sc, 0);
+		SC_RC(daos_array_set_size(s->writer, DAOS_TX_NONE, 0, NULL));
+		sc_spawn(&s->sc, 0, parts_write, s);
+		sc_spawn(&s->sc, 1, parts_truncate, s);
+		SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+		sc_use(&s->sc, 0);
+		SC_CHECK(memchr(buf, 0, transfer(s->writer, buf, 0, CELLS_MAX, false)) == NULL);
+	}
+}
+
 struct merger {
 	daos_handle_t oh;
 	uint8_t parity, data[CELLS_MAX], original[CELLS_MAX];
@@ -230,6 +304,10 @@ run(uint64_t seed, daos_oclass_id_t class, bool degraded)
 	sparse_run(&s, false, false);
 	sparse_run(&s, false, true);
 	merges_run(&s);
+	s.cut_nr = 0;
+	parts_run(&s, CHUNK_CELLS);
+	parts_run(&s, CELLS_MAX);
+	SC_CHECK(s.cut_nr > 0);
 	append_run(&s);
 	for (int c = 0; c < 2; c++) {
 		sc_use(&s.sc, c);

@@ -1,0 +1,33 @@
+/*
+ * Keeping the truncation of another client from falling between the parts of a write that is no
+ * append. Adjacent writes of one thread form a chain, because they may be one call. README.md has
+ * the rule.
+ */
+#ifndef POSIX_FUSE_PAGES_WRITE_CHAIN_H
+#define POSIX_FUSE_PAGES_WRITE_CHAIN_H
+
+#include "posix/fuse/dfuse.h"
+
+struct chained_write {
+	const char *data;
+	off_t off;
+	size_t size;
+	bool is_cached;
+	bool fails_in_doubt;       /* it may well be a later part */
+	struct write_chain *chain; /* NULL: the request is a whole call */
+};
+
+/* Call when the request arrives, and write_chain_leave() before its answer. */
+int write_chain_join(struct handle *h, struct chained_write *w);
+/* EINTR: a truncation has removed an earlier part, or what may be one. */
+int write_chain_store(struct handle *h, const struct chained_write *w);
+void write_chain_leave(struct handle *h, const struct chained_write *w, int rc);
+
+/* The running request has the lock of the inode, so no write is under way. */
+void write_chains_end_locked(struct node *n);
+/* Call before the answer to a close() of the handle, and with is_last before its end. */
+void write_chains_close(struct handle *h, bool is_last);
+/* Continue the chain that a predecessor has saved. */
+void write_chain_resume_locked(struct handle *h, const struct saved_call *s);
+
+#endif
