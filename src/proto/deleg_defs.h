@@ -39,8 +39,9 @@ enum deleg_op {
 	DELEG_EXECUTORS, /* which other users are executing a file of this home? */
 	/* For page delegations, from level 10 on: */
 	DELEG_TELL,  /* the bytes from grant up to version have changed; wait for the holders */
-	DELEG_HEARD, /* the holder has followed the changes up to the number in grant */
+	DELEG_HEARD, /* the holder has followed the changes up to a number, or that take */
 	DELEG_MARK,  /* to a file's object: refuse changes without NOTE_TELLS for one write lease */
+	DELEG_TAKE,  /* as TELL, before a load: have the others give up their exclusive pages */
 	DELEG_OP_NR,
 };
 
@@ -87,12 +88,14 @@ enum deleg_rep_flags {
 	DELEG_FREED = 1 << 4, /* OPEN: this target allowed the file to be freed, age_ms ago */
 	/* CHANGE: the file may have got a set-id bit lately. RECALL: the target has noted that. */
 	DELEG_SET_ID = 1 << 5,
-	DELEG_WIDE = 1 << 6,   /* GET without DELEG_UNCHANGED: the directory has further groups */
-	DELEG_PAGED = 1 << 6,  /* CHANGE, TELL: another session has the file's page delegation */
+	DELEG_EXCLUSIVE = 1 << 5, /* TAKE: the file has exclusive pages */
+	DELEG_WIDE = 1 << 6, /* GET without DELEG_UNCHANGED: the directory has further groups */
+	/* CHANGE, TELL, TAKE: another session has the file's page delegation. */
+	DELEG_PAGED = 1 << 6,
 	DELEG_UNSURE = 1 << 7, /* FREE with DELEG_ONLY_ASK: the target may lack open delegations */
 };
 
-enum { DELEG_ONLY_ASK = 1 };  /* as the grant of a FREE: the file is not going to be freed */
+enum { DELEG_ONLY_ASK = 1 };  /* as the grant of a FREE, or the tag of a TAKE: change nothing */
 enum { DELEG_AHEAD = 1 };     /* as the tag of a GET: no call waits for it, so it recalls nothing */
 enum { DELEG_FOR_PAGES = 2 }; /* as the tag of an entry's GET: recent changes do not refuse it */
 
@@ -103,6 +106,35 @@ enum {
 	DELEG_FOR_WRITER =
 	    1, /* EXECUTORS: recall the file, whose readers may execute it unannounced */
 };
+
+/* What the holder of a page delegation hears of. It is the tag of a TELL, and the remainder of its
+ * number. The HEARD of a take that has found a store has the tag PAGES_STORED. */
+enum pages_event {
+	PAGES_WRITTEN,
+	PAGES_STORED, /* written back from a mapping, which makes them exclusive */
+	PAGES_TAKEN,
+	PAGES_EVENT_NR,
+};
+
+/* Bytes of a file. It is empty unless off is below end. */
+struct deleg_range {
+	uint64_t off, end;
+};
+
+static inline bool
+deleg_ranges_meet(struct deleg_range a, struct deleg_range b)
+{
+	return a.off < a.end && b.off < b.end && a.off < b.end && b.off < a.end;
+}
+
+/* Return the shortest range that contains both. b is not empty. */
+static inline struct deleg_range
+deleg_ranges_span(struct deleg_range a, struct deleg_range b)
+{
+	if (a.off >= a.end)
+		return b;
+	return (struct deleg_range){a.off < b.off ? a.off : b.off, a.end > b.end ? a.end : b.end};
+}
 
 /* A holder numbers its grants in ascending order, so that a late release ends no newer one. */
 struct deleg_ref {
@@ -119,12 +151,19 @@ struct deleg_rep {
 	uint8_t flags; /* enum deleg_rep_flags */
 	/* It changes when the target drops a delegation that the holder has not released. */
 	uint64_t era;
-	uint64_t version;
+	uint64_t version; /* TAKE: its number */
 	/* WAIT: the recalled. CLOSE: those that a FREE was waiting for. FREE, EXECUTORS: as grants,
 	 * the client tokens of some users. */
 	struct deleg_list recalled;
-	uint64_t files;   /* GET at a home: a bit for each file that the delegation covers */
-	uint64_t time_ns; /* GET, LOOK: of a recent change of names in the directory, or 0 */
+	union {
+		struct {
+			uint64_t files; /* GET at a home: a bit for each file that it covers */
+			/* GET, LOOK: of a recent change of names in the directory, or 0. GET at a
+			 * home: a bit for each file that has exclusive pages. */
+			uint64_t time_ns;
+		};
+		struct deleg_range exclusive; /* TAKE: the first extent that it has met */
+	};
 	uint64_t
 	    unchanged;   /* GET at a home: the files that nobody has changed since that version */
 	uint32_t age_ms; /* RENEW: the target has all open delegations that it has granted since */
@@ -161,11 +200,15 @@ deleg_part_id(daos_obj_id_t dir, const char *name, size_t len)
 				     (dir.hi & UINT32_MAX)};
 }
 
-/* Return the id of a file's page delegation, which is a part of its home. */
+/* Return the id of a file's page delegation, which is a part of its home. Only its class tells it
+ * from a part of the directory that has the home's number. */
 static inline daos_obj_id_t
 deleg_pages_id(daos_obj_id_t home, uint64_t key)
 {
-	return deleg_part_id(home, &(char){(char)key}, 1);
+	daos_obj_id_t id = deleg_part_id(home, &(char){(char)key}, 1);
+
+	id.hi |= 1ULL << OID_FMT_CLASS_SHIFT;
+	return id;
 }
 
 static inline bool

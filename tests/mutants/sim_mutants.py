@@ -77,6 +77,7 @@ TESTS = {
     "cold": ("tests/sim/test_sim_cold", ["overwrite_is_seen", "first_chunk_comes_with_size", "walk_fetches_ahead", "first_page_is_current",
                                          "new_file_takes_three_trips"]),
     "behind-locks": ("tests/sim/test_sim_behind", ["silent_holder"]),
+    "takes": ("tests/sim/test_sim_takes", [], SEEDS),
     "file-delegs": ("tests/sim/test_sim_file_delegs", ["one_recall", "removed_while_open", "drained_beside_paused"], SEEDS),
     "removal": ("tests/sim/test_sim_removal", [], {"SIM_RUNS": "4"}),
     "helpers": ("tests/sim/test_sim_helpers", [], {"SIM_RUNS": "4"}),
@@ -726,6 +727,10 @@ MUTANTS = [
      "any |= target.behind;", "any = false;", "ec_waiting;ec_values"),
     ("two that are damaged alike try their repairs without a pause", "../server/object/obj_repair.c",
      "for (uint32_t i = 0; i < 2; i++)", "for (uint32_t i = 0; i < 1; i++)", "csum"),
+    ("exclusive pages: a read delegation does not tell of them", "../server/object/delegation/serve.c",
+     "c->rep.time_ns = pages_exclusive_files(c, r, UINT64_MAX);", "", "takes"),
+    ("exclusive pages: a take does not wait for the other nodes", "../server/object/delegation/pages.c",
+     "tell->event == PAGES_TAKEN ? deleg->given : deleg->heard", "tell->event == PAGES_TAKEN ? UINT64_MAX : deleg->heard", "takes"),
     # --- doubled requests
     ("both copies of a fetch write into the caller's memory", "../net/rpc/rpc_serve.c",
      "if (id <= peer->seen[slot])", "if (id < peer->seen[slot])", "fetched-twice"),

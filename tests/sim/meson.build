@@ -269,6 +269,10 @@ test_sim_watches = executable('test_sim_watches', 'scenarios/delegation/test_wat
 test('sim_watches', test_sim_watches, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
 test('sim_watches_many', test_sim_watches, env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_watches_1000_nodes', test_sim_watches, args: 'many_nodes', env: {'SIM_NODES': '1000'}, suite: ['sim', 'long'], timeout: 3600)
+test_sim_takes = executable('test_sim_takes', 'scenarios/delegation/test_takes.c',
+  link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
+test('sim_takes', test_sim_takes, suite: ['sim', 'sanitized'], timeout: sim_plain ? 120 : 600)
+test('sim_takes_many', test_sim_takes, env: long_run + {'SIM_RUNS': '100'}, suite: ['sim', 'long'], timeout: 3600)
 test_sim_removal = executable('test_sim_removal', 'scenarios/delegation/test_removal.c',
   link_with: sim_dfs_lib, dependencies: [sim_cluster_dep, agent_lease_dep, daos_common_dep, gurt_dep])
 test('sim_removal', test_sim_removal, suite: 'sim', timeout: sim_plain ? 120 : 600)

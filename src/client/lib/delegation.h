@@ -115,7 +115,8 @@ struct dc_deleg_call {
 	const char *name; /* FREE at an entry: its dkey; else NULL */
 	uint64_t user, grant, key;
 	uint32_t tag;
-	/* FREE at a home: bits in place of key; then those that are unused. TELL: the end. */
+	/* FREE at a home: bits in place of key; then those that are unused. TELL, TAKE: the
+	 * end. */
 	uint64_t files;
 	char
 	    *machines; /* EXECUTORS: DC_MACHINES_BYTES for the names of nodes that are not silent */
@@ -123,6 +124,8 @@ struct dc_deleg_call {
 	uint8_t flags; /* enum deleg_rep_flags */
 	uint64_t time_ns;
 	uint32_t age_ms;
+	uint64_t number;              /* TAKE */
+	struct deleg_range exclusive; /* TAKE */
 	bool sent;
 	struct dc_deleg_target target;
 };

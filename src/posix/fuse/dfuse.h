@@ -189,6 +189,16 @@ struct coherence {
 	uint64_t grown_to, grown_ns;    /* the size after another node's change, and when asked */
 	bool growing;                   /* a job gives that to the kernel */
 	int flush_fd;                   /* of the thread of pages/flush.c, or -1 */
+	struct exclusive {
+		struct deleg_range span; /* of the exclusive pages that the node has heard of */
+		struct deleg_range announced; /* by itself, and surely exclusive since then */
+		bool has_rivals;              /* other nodes may have some */
+		uint64_t heard_number, taken_number; /* of the last event in the span, and take */
+		uint32_t taking_nr;                  /* loads that wait for other nodes */
+		struct deleg_range loaded;           /* by the last load, at loaded_ns */
+		uint64_t loaded_ns;
+		uint32_t unused_nr; /* loads in a row whose pages have gone without a store */
+	} exclusive;
 };
 
 struct mappings {
@@ -197,6 +207,7 @@ struct mappings {
 	struct list until_locked;   /* only a lock checks them */
 	struct list writable;       /* they may have dirty pages */
 	uint32_t drop_nr;           /* jobs for which the release of a delegation waits */
+	_Atomic bool is_probing;    /* a job finds out when delegations are to be had again */
 	_Atomic uint64_t locked_ns; /* when a program last got a lock on the mount */
 };
 

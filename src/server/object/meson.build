@@ -6,7 +6,7 @@ obj_svc_lib = static_library('obj_svc', 'obj_svc.c', 'obj_rw.c', 'obj_key.c', 'o
   'wide/append_lock.c', 'wide/cut.c', 'wide/end.c', 'wide/mark.c', 'wide/named.c', 'wide/order.c', 'wide/own_call.c', 'wide/short.c', 'wide/spans.c', 'wide/spread.c', 'wide/staged.c', 'wide/summary.c', 'wide/truncation.c',
   'directory/conditions.c', 'directory/layout.c', 'directory/precedence.c', 'directory/size.c', 'directory/time.c',
   'locks/merge.c', 'locks/queue.c', 'locks/stored.c',
-  'delegation/admit.c', 'delegation/handover.c', 'delegation/files.c', 'delegation/pages.c', 'delegation/reopen.c', 'delegation/serve.c', 'delegation/table.c',
+  'delegation/admit.c', 'delegation/exclusive.c', 'delegation/handover.c', 'delegation/files.c', 'delegation/pages.c', 'delegation/reopen.c', 'delegation/serve.c', 'delegation/table.c',
   c_args: warm_args,
   include_directories: inc,
   dependencies: [base_dep, runtime_dep, net_dep, vos_dep, proto_dep, cont_svc_dep, quota_dep, share_dep, dtx_svc_dep, ec_svc_dep],

@@ -231,6 +231,7 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 {
 	if (deleg_is_home(c->oid)) {
 		generations_advance(r, c, deleg, held);
+		c->exclusive = 0;
 		watches_end(r, c, (struct recalled_files){.all = ~held}, 0);
 	}
 	if (!deleg->unchanged || c->version == 0) {
@@ -242,7 +243,9 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 	if (deleg->time_ns == 0 && !deleg->opened && c->version == 0 && !c->wide &&
 	    c->born_ns != 0 && mono_ns() - c->born_ns < YOUNG_MS * MS_NS)
 		c->complete = c->stamp_known = true;
-	if (deleg->time_ns != 0 && !c->wide) {
+	if (deleg_is_home(c->oid) || !daos_obj_id_is_nil(c->file)) {
+		c->exclusive |= deleg->time_ns;
+	} else if (deleg->time_ns != 0 && !c->wide) {
 		c->stamp_ns = max(c->stamp_ns, deleg->time_ns);
 		c->stamp_known = true;
 	}
@@ -774,7 +777,7 @@ delegs_release(struct delegs *r, bool write)
 		c->state = DELEG_NONE;
 		c->write = c->writable = false;
 		c->claimed_ver = 0;
-		c->until_ns = c->files = c->miss_nr = c->extension_miss_nr = 0;
+		c->until_ns = c->files = c->exclusive = c->miss_nr = c->extension_miss_nr = 0;
 		extended[i] = c->extended;
 		c->extended = NULL;
 		r->deleg_nr--;

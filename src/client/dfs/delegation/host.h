@@ -6,6 +6,7 @@
 #define CLIENT_DFS_DELEGS_HOST_H
 
 #include "client/dfs/dfs_types.h"
+#include "proto/deleg_defs.h"
 
 /* It keeps the delegation of a file's data in use, and tells the host when that ends (watch.c). The
  * host must not make two calls on one watch at the same time. */
@@ -18,6 +19,19 @@ struct dfs_watch {
 	uint64_t until_ns;
 	/* After its end: another client is about to change the entry, or one in its directory. */
 	bool is_entry_changing;
+	/* The host sets this while it knows of exclusive pages, for which only the page delegation
+	 * will do. */
+	_Atomic bool needs_pages;
+	/* It has begun on a file that may have exclusive pages. The host clears this. */
+	bool may_be_exclusive;
+};
+
+/* The answer to dfs_obj_take(). */
+struct dfs_take {
+	uint64_t number;           /* events with a higher one have come later */
+	struct deleg_range extent; /* the first that the range has met, if others have pages */
+	bool is_exclusive;         /* the file has such pages */
+	bool is_shared;            /* another mount has pages of the file */
 };
 
 struct dfs_host {
@@ -33,9 +47,11 @@ struct dfs_host {
 	 * the file's data, or that of another in its directory. The caller holds a lock, so this
 	 * must not call libdfs. */
 	void (*watch_ended)(void *host, struct dfs_watch *watch, bool is_changing);
-	/* Another client has changed these bytes of a file under its page delegation. Return when
-	 * the host has dropped them, and knows the size. */
-	void (*pages_changed)(void *host, daos_obj_id_t file, uint64_t off, uint64_t end);
+	/* Another client has changed or is taking these bytes of a file under its page delegation.
+	 * The number gives the enum pages_event. Return when the host has stored and dropped them,
+	 * and knows the size. True: a take has found a store. */
+	bool (*pages_changed)(void *host, daos_obj_id_t file, struct deleg_range range,
+			      uint64_t number);
 	/* Is the running job the lookup of a file that its caller opens for reading? May be NULL.
 	 */
 	bool (*opens_to_read)(void *host);
@@ -81,7 +97,7 @@ bool dfs_entry_cover(dfs_obj_t *obj);
 void dfs_watch_prepare(dfs_obj_t *obj);
 /* Get a delegation for such a watch even if others are changing the file. False: none is to be had.
  * in_recall: dfs_host.recall waits for the caller, so no release can end meanwhile. */
-bool dfs_watch_obtain(dfs_obj_t *obj, bool in_recall);
+bool dfs_watch_obtain(dfs_obj_t *obj, const struct dfs_watch *watch, bool in_recall);
 /* Begin a watch, or move it to where the file is now, unless the mount lacks the delegation. A page
  * delegation counts only with has_pages. The watch vouches for what the mount reads afterwards if
  * it is then still current. None makes a request. */
@@ -93,7 +109,12 @@ void dfs_watches_expire(dfs_t *dfs);
 /* A write or an append of this mount to an array returns before other mounts have dropped their
  * pages. The host has to tell them before it answers, if the first of these says so. */
 bool dfs_obj_must_tell(const dfs_obj_t *obj);
-int dfs_obj_tell(dfs_obj_t *obj, uint64_t off, uint64_t end);
+int dfs_obj_tell(dfs_obj_t *obj, enum pages_event event, struct deleg_range range);
+/* Can the file have a watch even while others change it, and so exclusive pages? */
+bool dfs_watch_is_possible(dfs_obj_t *obj);
+/* Before a load: have the other mounts store and drop a range if it has exclusive pages. */
+int dfs_obj_take(dfs_obj_t *obj, struct deleg_range range, bool only_asks,
+		 struct dfs_take *ret_take);
 /* dfs_get_size() for an object that need not be open. */
 int dfs_obj_size(dfs_obj_t *obj, daos_size_t *ret_size);
 /* Read bytes that have come with the file's size, if the mount has all of them. */

@@ -88,6 +88,7 @@ struct cached {
 	uint32_t miss_nr, body_credit;
 	uint32_t body_miss_nr;   /* reads of small files that have waited for the servers */
 	uint64_t files, refused; /* a home: those that it covers, and that were refused lately */
+	uint64_t exclusive;      /* a home, or a page delegation: the files with exclusive pages */
 	bool opened, wide;       /* DELEG_OPENED, DELEG_WIDE */
 	uint32_t group_nr;       /* a part: of the object that has granted it */
 	uint32_t subdir_nr;      /* among the items; a complete part "." has the directory's */

@@ -12,6 +12,7 @@ struct cover {
 	daos_obj_id_t home;
 	daos_obj_id_t data; /* the object that the writers of a home's file change */
 	uint64_t key;
+	bool needs_pages;      /* as in struct dfs_watch */
 	struct dfs_inode *dir; /* counted; NULL: the home counts */
 	char name[DFS_MAX_NAME + 1];
 };
@@ -32,6 +33,7 @@ cover_get(const dfs_obj_t *obj, struct cover *ret_cover)
 		return false;
 	ret_cover->home = file_home(dfs, obj->oid, &ret_cover->key);
 	ret_cover->dir = NULL;
+	ret_cover->needs_pages = false;
 	ret_cover->data = (flags & E_SMALL) == 0 ? inode_array(obj->inode)
 			  : at == AT_SIDE        ? side_oid(dfs->super_oid, obj->oid)
 						 : orphan_home(dfs, obj->oid);
@@ -47,6 +49,13 @@ cover_part(struct delegs *r, const struct cover *cover)
 {
 	return cover->dir != NULL ? part_find(r, cover->dir->oid, cover->name)
 				  : cached_find(r, deleg_pages_id(cover->home, cover->key), false);
+}
+
+/* No take would reach the holder of a read delegation. */
+static bool
+home_suffices(const struct cached *home, const struct cover *cover)
+{
+	return !cover->needs_pages && ((home->files & ~home->exclusive) >> cover->key & 1) != 0;
 }
 
 /* Lock the cover's object, and return the delegations that the mount holds of it: the part, and
@@ -65,10 +74,9 @@ cover_lock(struct delegs *r, const struct cover *cover, struct cached *ret_held[
 	ret_held[0] = deleg_holds(r, part) && (cover->dir == NULL || part->group_nr == group_nr)
 			  ? part
 			  : NULL;
-	ret_held[1] =
-	    deleg_holds(r, whole) && (cover->dir != NULL || (whole->files >> cover->key & 1) != 0)
-		? whole
-		: NULL;
+	ret_held[1] = deleg_holds(r, whole) && (cover->dir != NULL || home_suffices(whole, cover))
+			  ? whole
+			  : NULL;
 	return oid;
 }
 
@@ -110,7 +118,7 @@ part_is_in_transit(struct delegs *r, const struct cover *cover, bool in_recall)
 }
 
 bool
-dfs_watch_obtain(dfs_obj_t *obj, bool in_recall)
+dfs_watch_obtain(dfs_obj_t *obj, const struct dfs_watch *watch, bool in_recall)
 {
 	const uint64_t until_ns = mono_ns() + DELEG_LEASE_MS * MS_NS;
 	struct delegs *r = obj->dfs->delegs;
@@ -121,6 +129,7 @@ dfs_watch_obtain(dfs_obj_t *obj, bool in_recall)
 
 	if (!cover_get(obj, &cover))
 		return false;
+	cover.needs_pages = watch->needs_pages;
 	while (!(is_held = cover_is_held(r, &cover))) {
 		if (cover.dir != NULL)
 			deleg_obtain(slot_in(cover.dir, cover.name), WANT_PAGED_ENTRY);
@@ -174,6 +183,17 @@ dfs_watch_is_current(dfs_obj_t *obj, const struct dfs_watch *watch)
 	return is_current;
 }
 
+static void
+watch_unlink(dfs_t *dfs, struct dfs_watch *watch)
+{
+	if (daos_obj_id_is_nil(watch->by) || dfs->delegs == NULL)
+		return;
+	object_lock(dfs->delegs, watch->by);
+	list_del(&watch->link);
+	object_unlock(dfs->delegs, watch->by);
+	watch->by = (daos_obj_id_t){0};
+}
+
 /* An entry outlasts the changes of other names, so it is better than its directory. A home costs
  * the writers less than a page delegation. */
 bool
@@ -184,19 +204,30 @@ dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages)
 	struct cover cover;
 	daos_obj_id_t locked;
 
-	if (is_current && watch->kind != WATCHES_PAGES)
+	if (is_current &&
+	    (watch->kind == WATCHES_ENTRY || (watch->kind == WATCHES_HOME && !watch->needs_pages)))
 		return true;
 	if (!is_current)
-		dfs_watch_end(obj->dfs, watch);
+		watch_unlink(obj->dfs, watch);
 	if (!cover_get(obj, &cover))
 		return false;
 	if (is_current && cover.dir != NULL) /* the file has just moved */
-		dfs_watch_end(obj->dfs, watch);
+		watch_unlink(obj->dfs, watch);
 	locked = cover_lock(obj->dfs->delegs, &cover, held);
-	c = cover.dir != NULL ? held[0] ?: held[1] : held[1] ?: has_pages ? held[0] : NULL;
+	if (cover.dir != NULL)
+		c = held[0] ?: held[1];
+	else if (held[0] != NULL && has_pages &&
+		 (held[1] == NULL || watch->needs_pages || held[0]->exclusive != 0))
+		c = held[0];
+	else
+		c = watch->needs_pages && has_pages && !is_current ? NULL : held[1];
 	if (!daos_obj_id_is_nil(watch->by))
 		list_del(&watch->link);
+	if (c != NULL && cover.dir == NULL && c == held[0] && watch->needs_pages)
+		c->exclusive = UINT64_MAX;
 	if (c != NULL) {
+		watch->may_be_exclusive |=
+		    cover.dir == NULL && c == held[0] && !is_current && c->exclusive != 0;
 		watch->by = c->oid;
 		watch->file = 1ULL << cover.key;
 		watch->kind = cover.dir != NULL ? WATCHES_ENTRY
@@ -209,15 +240,24 @@ dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages)
 	return c != NULL;
 }
 
+/* The home forgets the exclusive pages of a file with its last page delegation. */
 void
 dfs_watch_end(dfs_t *dfs, struct dfs_watch *watch)
 {
-	if (daos_obj_id_is_nil(watch->by) || dfs->delegs == NULL)
+	const daos_obj_id_t by = watch->by;
+	struct delegs *r = dfs->delegs;
+	struct cached *c;
+
+	watch_unlink(dfs, watch);
+	if (r == NULL || daos_obj_id_is_nil(by) || watch->kind != WATCHES_PAGES ||
+	    !watch->needs_pages)
 		return;
-	object_lock(dfs->delegs, watch->by);
-	list_del(&watch->link);
-	object_unlock(dfs->delegs, watch->by);
-	watch->by = (daos_obj_id_t){0};
+	delegs_lock(r);
+	c = cached_find(r, by, false);
+	if (c != NULL && !c->getting && list_empty(&c->watches))
+		deleg_leave(r, c, false);
+	delegs_unlock(r);
+	jobs_start(r);
 }
 
 uint64_t
@@ -280,7 +320,8 @@ dfs_watches_expire(dfs_t *dfs)
 struct following {
 	struct link *link;
 	struct cached *cached;
-	struct recalled_files range;
+	struct deleg_range range;
+	uint64_t number;
 };
 
 /* A delegation without a watch is given up, so that the writer need not tell again. */
@@ -291,13 +332,17 @@ following_run(void *arg)
 	struct delegs *r = f.link->delegs;
 	struct cached *c = f.cached;
 	struct dc_deleg_call call = home_call(r->dfs, c->file, DELEG_HEARD);
+	const bool is_take = f.number % PAGES_EVENT_NR == PAGES_TAKEN;
 
 	free(arg);
-	r->ops->pages_changed(r->host, c->file, f.range.all, f.range.changing);
+	if (r->ops->pages_changed(r->host, c->file, f.range, f.number))
+		call.tag = PAGES_STORED;
 	delegs_lock(r);
-	if (--c->told_nr == 0 && list_empty(&c->watches) && !c->getting)
+	c->told_nr -= !is_take;
+	if (c->told_nr == 0 && list_empty(&c->watches) && !c->getting)
 		deleg_leave(r, c, false);
-	call.grant = c->told_nr == 0 && c->state != DELEG_LEAVING ? c->told : 0;
+	if (c->state != DELEG_LEAVING)
+		call.grant = is_take ? f.number : c->told_nr == 0 ? c->told : 0;
 	c->pin_nr--;
 	delegs_unlock(r);
 	jobs_start(r);
@@ -319,16 +364,47 @@ pages_change_follow(struct link *l, struct deleg_ref change, struct recalled_fil
 	if (change.grant <= l->told || c == NULL || (!c->getting && c->state != DELEG_HELD))
 		return;
 	l->told = change.grant;
+	if (change.grant % PAGES_EVENT_NR != PAGES_WRITTEN)
+		c->exclusive = UINT64_MAX;
 	f = malloc(sizeof(*f));
 	if (f != NULL)
-		*f = (struct following){l, c, range};
+		*f = (struct following){l, c, {range.all, range.changing}, change.grant};
 	if (f == NULL || r->ops->start(r->host, following_run, f) != 0) {
 		free(f);
 		deleg_leave(r, c, false);
 		return;
 	}
-	c->told = change.grant;
-	c->told_nr++;
+	if (change.grant % PAGES_EVENT_NR != PAGES_TAKEN) {
+		c->told = change.grant;
+		c->told_nr++;
+	}
 	c->pin_nr++;
 	l->pin_nr++;
+}
+
+bool
+dfs_watch_is_possible(dfs_obj_t *obj)
+{
+	struct cover cover;
+
+	if (!dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_10) || !cover_get(obj, &cover))
+		return false;
+	inode_put(obj->dfs, cover.dir);
+	return true;
+}
+
+int
+dfs_obj_take(dfs_obj_t *obj, struct deleg_range range, bool only_asks, struct dfs_take *ret_take)
+{
+	struct dc_deleg_call call = home_call(obj->dfs, obj->oid, DELEG_TAKE);
+	int der;
+
+	call.tag = only_asks ? DELEG_ONLY_ASK : 0;
+	call.grant = range.off;
+	call.files = range.end;
+	der = dc_deleg_call(obj->dfs->coh, &call);
+	*ret_take =
+	    (struct dfs_take){call.number, call.exclusive, (call.flags & DELEG_EXCLUSIVE) != 0,
+			      (call.flags & DELEG_PAGED) != 0};
+	return der == -DER_NONEXIST ? 0 : daos_der2errno(der);
 }

@@ -126,25 +126,35 @@ write_end(dfs_t *dfs, struct dfs_inode *inode, int rc)
 	return rc != 0 ? rc : rc2;
 }
 
-int
-write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc)
+static int
+tell(dfs_t *dfs, struct dfs_inode *inode, enum pages_event event, struct deleg_range range)
 {
 	struct dc_deleg_call call = home_call(dfs, inode->oid, DELEG_TELL);
 	struct dfs_open *o = inode->open;
-	uint64_t sent_ns;
+	const uint64_t sent_ns = mono_ns();
 	int der;
 
-	if (!o->paged || off >= end || (rc != 0 && !no_room(rc)))
-		return rc;
-	call.grant = off;
-	call.files = end;
-	sent_ns = mono_ns();
+	if ((!o->paged && event == PAGES_WRITTEN) || range.off >= range.end)
+		return 0;
+	call.tag = event;
+	call.grant = range.off;
+	call.files = range.end;
 	der = dc_deleg_call(dfs->coh, &call);
 	inode_lock(inode);
 	if (der == 0 && (call.flags & DELEG_PAGED) == 0 && sent_ns > o->write_ns)
 		o->paged = false;
 	inode_unlock(inode);
-	return rc != 0 || der == -DER_NONEXIST ? rc : daos_der2errno(der);
+	return der == -DER_NONEXIST ? 0 : daos_der2errno(der);
+}
+
+int
+write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int rc)
+{
+	const int rc2 = rc == 0 || no_room(rc)
+			    ? tell(dfs, inode, PAGES_WRITTEN, (struct deleg_range){off, end})
+			    : 0;
+
+	return rc ?: rc2;
 }
 
 bool
@@ -154,13 +164,13 @@ dfs_obj_must_tell(const dfs_obj_t *obj)
 }
 
 int
-dfs_obj_tell(dfs_obj_t *obj, uint64_t off, uint64_t end)
+dfs_obj_tell(dfs_obj_t *obj, enum pages_event event, struct deleg_range range)
 {
 	int rc = file_enter(obj->dfs, obj->inode, false);
 
 	if (rc != 0)
 		return rc;
-	rc = write_tell(obj->dfs, obj->inode, off, end, 0);
+	rc = tell(obj->dfs, obj->inode, event, range);
 	file_leave(obj->dfs, obj->inode, false);
 	return rc;
 }

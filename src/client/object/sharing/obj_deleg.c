@@ -591,6 +591,8 @@ member_call(struct asking *g, const struct obj_target *target, uint32_t shard)
 		q->flags = g->rep.flags;
 		q->time_ns = g->rep.time_ns;
 		q->age_ms = g->rep.age_ms;
+		q->number = g->rep.version;
+		q->exclusive = g->rep.exclusive;
 		q->files &= g->rep.files;
 	}
 	return rc;

@@ -495,8 +495,10 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 	daos_size_t got = 0;
 	char *buf = NULL;
 
-	if (rc == 0 && loads)
+	if (rc == 0 && loads) {
 		mapping_cover(n, &pio);
+		rc = exclusive_take(n, &pio);
+	}
 	asked_ns = dfuse_now_ns();
 	if (rc == 0)
 		rc = dfs_delay_flush(n->obj, DFS_FLUSH_READ);
@@ -520,8 +522,10 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		if (rc == 0 && got > 0 && read_may_be_mapped(h))
 			rc = mapped_read_store(h, buf, got, off);
 	}
-	if (loads)
+	if (loads) {
+		exclusive_loaded(n, &pio);
 		page_io_end(n, &pio, off, rc);
+	}
 	again = !answered && (again || (rc == 0 && pio.stale));
 	if (!again && rc != 0)
 		reply_rc(req, rc);

@@ -21,6 +21,7 @@
 
 enum {
 	AGAIN_MS = 3000, /* between the checks of a file whose delegation is refused */
+	PROBE_MS = 20,   /* the same for one file, after its watch has ended */
 	FUTILE_MAX = 10, /* such checks of a file that can never have one */
 	LOCKING_S = 60,  /* after a lock, files without pages are tracked for this long */
 	FOLLOWING_S = 5, /* a home refuses delegations for this long after a write */
@@ -252,7 +253,7 @@ cover_first(struct node *n)
 
 		if (!obj_has_flag(n->obj, E_SMALL))
 			dfs_watch_prepare(n->obj);
-		if (!dfs_watch_obtain(n->obj, false))
+		if (!dfs_watch_obtain(n->obj, &m->watch, false))
 			return;
 		node_lock(n);
 		doubt_nr = m->doubt_nr;
@@ -292,6 +293,7 @@ mapping_cover(struct node *n, struct page_io *load)
 	if (m->covering) {
 		node_unlock(n);
 		cover_first(n);
+		exclusive_join(n, false);
 		node_lock(n);
 		m->covering = false;
 		job_wake(&m->covering);
@@ -408,7 +410,7 @@ check(struct node *n, bool for_lock)
 	if (others_may_write(n->vol) && m->tracked)
 		dfs_watch_prepare(n->obj);
 	if (others_may_write(n->vol) && m->tracked && m->filled)
-		dfs_watch_obtain(n->obj, false);
+		dfs_watch_obtain(n->obj, &m->watch, false);
 	node_lock(n);
 	mapping_track_locked(n, false);
 	doubt_nr = m->doubt_nr;
@@ -430,6 +432,7 @@ check(struct node *n, bool for_lock)
 	if (!watched) /* the comparison may have found the file under another name */
 		mapping_follow_locked(n);
 	node_unlock(n);
+	exclusive_join(n, true);
 }
 
 /* A file without pages waits for a lock. So does a writable mapping that can have no watch. */
@@ -491,8 +494,35 @@ mapping_open(struct node *n)
 	mapping_track_locked(n, false);
 	is_unchecked &= m->tracked && m->filled && !m->covered && others_may_write(n->vol);
 	node_unlock(n);
-	if (is_unchecked && dfs_watch_obtain(n->obj, false))
+	if (is_unchecked && dfs_watch_obtain(n->obj, &m->watch, false))
 		check(n, false);
+	exclusive_join(n, true);
+}
+
+/* The page delegation comes first, so that the watch misses no change on its way. */
+bool
+mapping_watch_pages(struct node *n)
+{
+	struct coherence *m = &n->opened->coherence;
+	uint32_t doubt_nr;
+	bool has_moved;
+
+	if (obj_has_flag(n->obj, E_SMALL) && dfs_obj_prepare_array(n->obj) != 0)
+		return false;
+	if (!m->tracked || !m->filled || !dfs_watch_obtain(n->obj, &m->watch, false))
+		return false;
+	node_lock(n);
+	doubt_nr = m->doubt_nr;
+	has_moved = m->covered && dfs_watch_is_current(n->obj, &m->watch) &&
+		    dfs_watch_begin(n->obj, &m->watch, true);
+	if (has_moved)
+		covered_locked(m, doubt_nr, false);
+	else if (m->tracked)
+		doubt(m);
+	node_unlock(n);
+	if (!has_moved)
+		check(n, false);
+	return m->covered && m->watch.kind == WATCHES_PAGES;
 }
 
 /* --- the end of a watch --- */
@@ -515,7 +545,7 @@ watch_continue(struct node *n, uint64_t until_ns)
 	struct coherence *m = &n->opened->coherence;
 	uint32_t doubt_nr;
 
-	if (until_ns == 0 || !dfs_watch_obtain(n->obj, true))
+	if (until_ns == 0 || !dfs_watch_obtain(n->obj, &m->watch, true))
 		return false;
 	node_lock(n);
 	doubt_nr = m->doubt_nr;
@@ -524,6 +554,35 @@ watch_continue(struct node *n, uint64_t until_ns)
 		covered_locked(m, doubt_nr, false);
 	node_unlock(n);
 	return m->covered;
+}
+
+/* A stop or a move ends the watches of many files, and writers no longer wait for their pages. One
+ * of the files therefore keeps asking, and has all checked as soon as it gets a delegation. */
+static void
+delegations_probe(struct node *n)
+{
+	struct coherence *m = &n->opened->coherence;
+	struct dfuse *d = n->vol->d;
+	bool has_one = false;
+	struct list *pos;
+
+	if (m->covered || !dfs_watch_is_possible(n->obj) ||
+	    atomic_exchange(&d->mappings.is_probing, true))
+		return;
+	for (int ms = 0; ms < AGAIN_MS && !has_one && m->tracked && m->filled; ms += PROBE_MS) {
+		if (d->leaving != LEAVING_NOT || serve_ending(d) ||
+		    job_wait(m, PROBE_MS * MS_NS) != 0)
+			break;
+		has_one = dfs_watch_obtain(n->obj, &m->watch, false);
+	}
+	pthread_mutex_lock(&d->mappings.lock);
+	d->mappings.is_probing = false;
+	list_for_each (pos, &d->mappings.unchecked) {
+		m = list_entry(pos, struct coherence, of_unchecked);
+		m->check_ns = has_one && m->check_ns != UINT64_MAX ? 0 : m->check_ns;
+	}
+	mappings_unlock(&d->mappings);
+	mappings_check_due(d);
 }
 
 /* A change that has recalled the file is still to come, so a check would not find it. */
@@ -545,10 +604,14 @@ ending_run(void *arg)
 	all->drop_nr -= is_awaited(&e);
 	mappings_unlock(all);
 	job_wake(&all->drop_nr);
-	if (is_open && !check_is_put_off(n))
+	if (is_open && !check_is_put_off(n)) {
 		check(n, false);
-	if (is_open)
+		delegations_probe(n);
+	}
+	if (is_open) {
+		exclusive_join(n, true);
 		node_close(n);
+	}
 	node_forget(n, 1);
 }
 

@@ -182,7 +182,7 @@ has_page_io_locked(const struct opened *o, enum page_io_kind kind)
 }
 
 void
-loads_await_locked(struct node *n)
+page_ios_await_locked(struct node *n, enum page_io_kind kind)
 {
 	struct opened *o = n->opened;
 	bool any = true;
@@ -193,7 +193,8 @@ loads_await_locked(struct node *n)
 		list_for_each (pos, &o->page_ios) {
 			struct page_io *t = list_entry(pos, struct page_io, link);
 
-			any |= t->awaited |= first && t->kind == PAGE_IO_LOAD;
+			if (t->kind == kind)
+				any |= t->awaited |= first;
 		}
 		node_unlock(n);
 		any = any && job_await(&o->page_ios) == 0;

@@ -30,7 +30,9 @@ struct page_io {
 	bool recorded;        /* only for a load: a program could map its pages for writing */
 	uint32_t generation;  /* of the delegation under which such a load has begun */
 	bool counted;         /* in unanswered_nr of struct opened */
-	bool awaited;         /* only for a load */
+	bool awaited;         /* by page_ios_await_locked() */
+	bool takes;           /* only for a load: it waits for other nodes to give up its pages, */
+	bool is_wanted;       /* and has counted as dropped meanwhile */
 	_Atomic bool lowers;  /* only for a load: it waits until the kernel has a smaller size */
 	_Atomic bool waits;   /* for something that may wait for another node (told.c) */
 	bool tells;           /* only for a write: it is stored, and waits for other nodes */
@@ -47,8 +49,8 @@ int page_io_end(struct node *n, struct page_io *pio, off_t at, int rc);
 int page_io_zero_end(struct node *n, struct page_io *pio, int rc);
 /* Record that the write request has its answer. */
 void page_io_answered(struct node *n, struct page_io *pio);
-/* Wait, with the lock released, for the loads that are under way. */
-void loads_await_locked(struct node *n);
+/* Wait, with the lock released, for the requests of one kind that are under way. */
+void page_ios_await_locked(struct node *n, enum page_io_kind kind);
 bool has_page_io_locked(const struct opened *o, enum page_io_kind kind);
 
 #endif

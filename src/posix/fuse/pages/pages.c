@@ -114,7 +114,7 @@ pages_evict(struct node *n, off_t off, off_t len)
 		node_unlock(n);
 		writebacks_await(n->vol->d);
 		node_lock(n);
-		loads_await_locked(n);
+		page_ios_await_locked(n, PAGE_IO_LOAD);
 		size_await_locked(n);
 	}
 	node_unlock(n);

@@ -206,6 +206,7 @@ int conflict_report(struct handle *h);
 struct writeback_tell {
 	struct list link;
 	uint64_t began_ns; /* 0: they need not */
+	enum pages_event event;
 };
 
 /* Wait until other nodes have followed a write that has gone to the offset `at`. */
@@ -219,11 +220,28 @@ int writeback_tells_await(struct node *n);
 /* --- told.c --- */
 
 /* This is dfs_host.pages_changed. */
-void pages_changed(void *vol, daos_obj_id_t file, uint64_t off, uint64_t end);
+bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number);
 /* Drop the pages of a range, but wait for none whose lock another node may be holding up. */
 int pages_drop_range(struct node *n, uint64_t off, uint64_t end);
+/* The same, but wait for all that are not being loaded. */
+int pages_store_and_drop(struct node *n, struct deleg_range range);
 /* Let mappings reach the present end of the file. in_load: the running request has locked pages. */
 void size_follow(struct node *n, bool in_load);
+
+/* --- exclusive.c --- */
+
+/* Make the pages of a writeback exclusive, and wait until other nodes have dropped them. */
+int exclusive_announce(struct node *n, struct deleg_range range);
+/* Call before a load fetches its data, and the second before its answer. EINTR: the kernel has to
+ * ask for single pages. */
+int exclusive_take(struct node *n, struct page_io *load);
+void exclusive_loaded(struct node *n, const struct page_io *load);
+/* Call after a watch may have begun. has_pages: the node had some before. */
+void exclusive_join(struct node *n, bool has_pages);
+/* Record another node's change or take, before its pages are dropped. */
+void exclusive_hear(struct node *n, struct deleg_range range, uint64_t number);
+/* Store and drop the pages that another node is taking. Returns whether one was dirty. */
+bool exclusive_give_up(struct node *n, struct deleg_range range);
 
 /* --- coherence.c --- */
 
@@ -237,6 +255,8 @@ void mapping_open(struct node *n);
 void mapping_written_locked(struct node *n, off_t off, size_t len);
 /* Call at fsync(). Without a watch, that ends the node's turn with its writable mappings. */
 int mapping_synced(struct node *n);
+/* Move the watch to the page delegation, and a small file to its array. False: it has failed. */
+bool mapping_watch_pages(struct node *n);
 /* Drop all pages, and give up their watch. */
 int pages_discard(struct node *n);
 /* Begin or end the tracking of an open file, after its pages or handles have changed. With again,

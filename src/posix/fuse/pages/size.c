@@ -292,6 +292,8 @@ size_set(struct node *n, uint64_t size)
 	if (n->opened != NULL)
 		n->opened->former_size = 0;
 	n->size.shrunk_ns = n->size.grown_ns = dfuse_now_ns(); /* it may have been shorter */
+	if (n->opened != NULL)
+		n->opened->coherence.exclusive.announced = (struct deleg_range){};
 	node_unlock(n);
 }
 

@@ -45,15 +45,21 @@ write_tell_others(struct node *n, struct page_io *write, off_t at)
 		return 0;
 	job_wake(&n->opened->page_ios);
 	rc = drops ? pages_drop_range(n, first, last) : 0;
-	return rc == 0 && tells ? dfs_obj_tell(n->obj, at, at + write->size) : rc;
+	return rc == 0 && tells
+		   ? dfs_obj_tell(n->obj, PAGES_WRITTEN, (struct deleg_range){at, at + write->size})
+		   : rc;
 }
 
 /* Two nodes whose writebacks waited for each other could drop neither page. */
 void
 writeback_tell_begin(struct node *n, struct writeback_tell *tell)
 {
-	if (!must_tell(n) || node_open(n) != 0)
+	const bool is_exclusive =
+	    others_may_write(n->vol) && !dfs_is_delaying(n->obj) && dfs_watch_is_possible(n->obj);
+
+	if (!(is_exclusive || must_tell(n)) || node_open(n) != 0)
 		return;
+	tell->event = is_exclusive ? PAGES_STORED : PAGES_WRITTEN;
 	node_lock(n);
 	tell->began_ns = dfuse_now_ns();
 	list_push_back(&n->opened->coherence.tells, &tell->link);
@@ -63,13 +69,15 @@ writeback_tell_begin(struct node *n, struct writeback_tell *tell)
 void
 writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_t len)
 {
+	const struct deleg_range range = {off, off + len};
 	struct coherence *m;
 	int rc;
 
 	if (tell->began_ns == 0)
 		return;
 	m = &n->opened->coherence;
-	rc = dfs_obj_tell(n->obj, off, off + len);
+	rc = tell->event == PAGES_STORED ? exclusive_announce(n, range)
+					 : dfs_obj_tell(n->obj, tell->event, range);
 	node_lock(n);
 	m->tell_rc = m->tell_rc ?: rc;
 	list_del(&tell->link);

@@ -21,6 +21,7 @@ enum {
 struct page_range {
 	struct node *node;
 	uint64_t off, end;
+	bool awaits_writes;
 };
 
 /* Return the request that holds the lowest pages of the range, and those in *ret_held. A write
@@ -44,7 +45,8 @@ holder_find_locked(const struct page_range *range, struct page_range *ret_held)
 		const struct page_range held = {range->node, MAX(off, range->off),
 						MIN(roundup(end, page_bytes), range->end)};
 
-		if (holds && held.off < held.end && (found == NULL || held.off < ret_held->off)) {
+		if (holds && (pio->kind == PAGE_IO_LOAD || !range->awaits_writes) &&
+		    held.off < held.end && (found == NULL || held.off < ret_held->off)) {
 			found = pio;
 			*ret_held = held;
 		}
@@ -71,11 +73,12 @@ piece_drop(struct page_range *piece)
 				   is_held_up, piece);
 }
 
-int
-pages_drop_range(struct node *n, uint64_t off, uint64_t end)
+static int
+range_drop(struct node *n, uint64_t off, uint64_t end, bool awaits_writes)
 {
 	const uint64_t page_bytes = getpagesize(), last = INT64_MAX / page_bytes * page_bytes;
-	struct page_range left = {n, off - off % page_bytes, roundup(MIN(end, last), page_bytes)};
+	struct page_range left = {n, off - off % page_bytes, roundup(MIN(end, last), page_bytes),
+				  awaits_writes};
 	int rc = 0;
 
 	while (rc == 0 && left.off < left.end) {
@@ -93,7 +96,9 @@ pages_drop_range(struct node *n, uint64_t off, uint64_t end)
 			piece.end = is_held ? held.end : held.off;
 		if (is_writeback)
 			piece.end = piece.off + page_bytes;
-		if (is_load)
+		if (is_load && holder->takes)
+			holder->is_wanted = true;
+		else if (is_load)
 			holder->stale = true;
 		node_unlock(n);
 		if (rc == 0 && !is_load)
@@ -106,6 +111,18 @@ pages_drop_range(struct node *n, uint64_t off, uint64_t end)
 		rc = rc == EAGAIN ? 0 : rc;
 	}
 	return rc;
+}
+
+int
+pages_drop_range(struct node *n, uint64_t off, uint64_t end)
+{
+	return range_drop(n, off, end, false);
+}
+
+int
+pages_store_and_drop(struct node *n, struct deleg_range range)
+{
+	return range_drop(n, range.off, range.end, true);
 }
 
 /* --- the size --- */
@@ -171,7 +188,8 @@ growth_await_locked(struct node *n, uint64_t size)
 	struct opened *o = n->opened;
 
 	while (o->coherence.growing && o->raised_to < size) {
-		const bool is_beside = o->setter_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED);
+		const bool is_beside = o->setter_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED) ||
+				       o->coherence.exclusive.taking_nr > 0;
 		const uint64_t wait_ns = is_beside ? GROWTH_BESIDE_MS * MS_NS : SECOND_NS;
 		int rc;
 
@@ -219,28 +237,35 @@ is_idle(struct node *n)
 }
 
 static void
-change_follow(struct node *n, uint64_t off, uint64_t end)
+change_follow(struct node *n, struct deleg_range range)
 {
 	n->opened->coherence.changed_ns = dfuse_now_ns();
 	ahead_drop(n);
 	if (!n->opened->coherence.filled)
 		return;
-	if (is_idle(n) || pages_drop_range(n, off, end) != 0)
+	if (is_idle(n) || pages_drop_range(n, range.off, range.end) != 0)
 		pages_discard(n);
-	else if (end > n->size.least)
+	else if (range.end > n->size.least)
 		size_follow(n, false);
 }
 
-void
-pages_changed(void *vol, daos_obj_id_t file, uint64_t off, uint64_t end)
+bool
+pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number)
 {
+	const enum pages_event event = number % PAGES_EVENT_NR;
 	struct node *n = node_by_oid(vol, file);
+	bool was_dirty = false;
 
 	if (n == NULL)
-		return;
+		return false;
 	if (n->opened != NULL && node_open(n) == 0) {
-		change_follow(n, off, end);
+		exclusive_hear(n, range, number);
+		if (event != PAGES_TAKEN)
+			change_follow(n, range);
+		else
+			was_dirty = exclusive_give_up(n, range);
 		node_close(n);
 	}
 	node_forget(n, 1);
+	return was_dirty;
 }

@@ -67,7 +67,7 @@ watch(void *arg)
 
 	answer_await(d, z->tid, sent_ns);
 	node_lock(n);
-	loads_await_locked(n);
+	page_ios_await_locked(n, PAGE_IO_LOAD);
 	node_unlock(n);
 	answer_await(d, z->tid, sent_ns);
 	node_lock(n);

@@ -1,19 +1,30 @@
 /* Page delegations: their holders hear of a change before its call returns. See README.md. */
 #define LOG_FACILITY "object"
 
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include <daos_errno.h>
 
 #include "proto/object/summary_defs.h"
 #include "proto/opcodes.h"
 #include "server/object/delegation/table.h"
 
-/* A TELL, while its handler runs. */
+enum {
+	TAKES_MAX = 64,            /* without a store, after which an extent is shared again */
+	LAST_TAKE_BYTES = 1 << 20, /* the last of them takes a whole extent of up to this size */
+};
+
+/* A TELL or a TAKE, while its handler runs. */
 struct tell {
 	struct list link;
 	const struct domain *domain; /* only for comparisons */
 	daos_obj_id_t id;
-	uint64_t number, session;
-	struct recalled_files range;
+	enum pages_event event;
+	uint64_t number; /* 0: it waits for its turn */
+	uint64_t session;
+	struct deleg_range range;
+	bool has_found_store; /* a take */
 };
 
 static struct record *
@@ -31,7 +42,8 @@ pages_are_held(struct call *c)
 static bool
 is_due(const struct tell *tell, const struct deleg *deleg)
 {
-	return deleg->holder->session != tell->session && deleg->heard < tell->number;
+	return deleg->holder->session != tell->session &&
+	       (tell->event == PAGES_TAKEN ? deleg->given : deleg->heard) < tell->number;
 }
 
 void
@@ -51,7 +63,8 @@ pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep
 			h->news = true;
 			return;
 		}
-		rep->recalled_files[rep->recalled.nr] = tell->range;
+		rep->recalled_files[rep->recalled.nr] =
+		    (struct recalled_files){tell->range.off, tell->range.end};
 		rep->recalled.v[rep->recalled.nr++] = (struct deleg_ref){tell->id, tell->number};
 	}
 }
@@ -67,7 +80,6 @@ holders_prompt(struct call *c, struct tell *tell, bool is_new)
 
 	if (r == NULL)
 		return false;
-	tell->domain = r->domain;
 	list_for_each_safe (pos, next, &r->delegs) {
 		struct deleg *deleg = list_entry(pos, struct deleg, of_record);
 
@@ -88,47 +100,153 @@ holders_prompt(struct call *c, struct tell *tell, bool is_new)
 	return is_awaited;
 }
 
+/* A file has one take at a time, so nodes that want the same page get it in turn. */
+static bool
+take_must_wait(const struct obj_delegs *t, const struct tell *take)
+{
+	const struct list *pos;
+	bool is_earlier = true;
+
+	list_for_each (pos, &t->tells) {
+		const struct tell *other = list_entry(pos, const struct tell, link);
+
+		is_earlier &= other != take;
+		if (other->event == PAGES_TAKEN && (is_earlier || other->number != 0) &&
+		    other->domain == take->domain && other->id.lo == take->id.lo)
+			return true;
+	}
+	return false;
+}
+
+/* Wait until the other holders have heard of an event, of which the caller gives the kind and the
+ * range. The reply gets its number. */
 static int co_fn
-change_tell(struct call *c)
+holders_tell(struct call *c, struct tell *tell)
 {
 	struct obj_delegs *t = &c->svc->delegs;
 	const uint64_t until_ns = xs_now_ns(c->svc->xs) + DELEG_PATIENCE_MS * MS;
-	struct tell tell = {.id = deleg_pages_id(c->m.head.oid, c->m.key),
-			    .session = c->m.head.holder,
-			    .range = {c->m.grant, c->m.version}};
-	bool is_awaited;
+	bool is_awaited = true;
 
-	if (c->m.grant >= c->m.version)
-		return -DER_INVAL;
-	if (!pages_are_held(c))
-		return 0;
-	tell.number = ++t->counter;
-	list_push_back(&t->tells, &tell.link);
-	is_awaited = holders_prompt(c, &tell, true);
+	tell->domain = domain_find(c->svc, c->cont, false);
+	tell->id = deleg_pages_id(c->m.head.oid, c->m.key);
+	tell->session = c->m.head.holder;
+	list_push_back(&t->tells, &tell->link);
 	while (is_awaited && xs_now_ns(c->svc->xs) < until_ns) {
-		release_await(c->svc, c->in);
-		is_awaited = holders_prompt(c, &tell, false);
+		if (tell->number != 0) {
+			is_awaited = holders_prompt(c, tell, false);
+		} else if (tell->event != PAGES_TAKEN || !take_must_wait(t, tell)) {
+			t->counter = roundup(t->counter + 1, PAGES_EVENT_NR) + tell->event;
+			c->rep.version = tell->number = t->counter;
+			list_del(&tell->link);
+			list_push_back(&t->tells, &tell->link);
+			is_awaited = holders_prompt(c, tell, true);
+		}
+		if (is_awaited)
+			release_await(c->svc, c->in);
 	}
-	list_del(&tell.link);
-	c->rep.flags |= pages_are_held(c) ? DELEG_PAGED : 0;
+	list_del(&tell->link);
+	if (tell->event == PAGES_TAKEN)
+		co_waitq_wake_all(&t->released);
 	return is_awaited ? -DER_AGAIN : 0;
 }
 
-/* The delegation goes to the back, so that a TELL finds the others at once. */
+/* A mount that has the read delegation has to learn of the exclusive pages too. */
+static int co_fn
+change_tell(struct call *c, struct deleg_range range)
+{
+	struct record *r = pages_record(c);
+	int rc = 0;
+
+	if (range.off >= range.end || c->m.tag > PAGES_STORED)
+		return -DER_INVAL;
+	if (c->m.tag == PAGES_STORED && r != NULL) {
+		r->exclusive = r->exclusive ?: calloc(1, sizeof(*r->exclusive));
+		if (r->exclusive == NULL)
+			return -DER_NOMEM;
+		exclusive_add(r->exclusive, range);
+		r->domain->has_exclusive = true;
+		rc = delegs_recall(c, false);
+	} else if (r != NULL && r->exclusive != NULL && range.end == UINT64_MAX) {
+		exclusive_remove(r->exclusive, range); /* a truncation */
+	}
+	if (rc != 0 || !pages_are_held(c))
+		return rc;
+	return holders_tell(c, &(struct tell){.event = c->m.tag, .range = range});
+}
+
+/* A holder follows a take apart from the changes, because one of those may wait for its own take.
+ * The delegation goes to the back, so that a TELL finds the others at once. */
 static void
 heard_note(struct call *c)
 {
 	struct obj_delegs *t = &c->svc->delegs;
 	struct record *r = pages_record(c);
 	struct deleg *deleg = r != NULL ? deleg_find(r, c->m.head.holder) : NULL;
+	uint64_t *last;
+	struct list *pos;
 
-	if (deleg == NULL || c->m.grant <= deleg->heard || c->m.grant > t->counter)
+	if (deleg == NULL || c->m.grant > t->counter)
 		return;
-	deleg->heard = c->m.grant;
+	last = c->m.grant % PAGES_EVENT_NR == PAGES_TAKEN ? &deleg->given : &deleg->heard;
+	*last = MAX(*last, c->m.grant);
 	deleg->wanted_ns = 0;
 	list_del(&deleg->of_record);
 	list_push_back(&r->delegs, &deleg->of_record);
+	if (c->m.tag == PAGES_STORED)
+		list_for_each (pos, &t->tells)
+			if (list_entry(pos, struct tell, link)->number == c->m.grant)
+				list_entry(pos, struct tell, link)->has_found_store = true;
 	co_waitq_wake_all(&t->released);
+}
+
+/* --- exclusive pages --- */
+
+static struct exclusive_extent *
+extent_find(const struct call *c, struct deleg_range range)
+{
+	const struct record *r = pages_record(c);
+
+	return r != NULL ? exclusive_find(r->exclusive, range) : NULL;
+}
+
+static int co_fn
+take(struct call *c, struct deleg_range range)
+{
+	struct exclusive_extent *e = extent_find(c, range);
+	struct tell tell = {.event = PAGES_TAKEN, .range = range};
+	int rc = 0;
+
+	c->rep.version = c->svc->delegs.counter;
+	if (e != NULL && pages_are_held(c))
+		c->rep.exclusive = e->range;
+	if (c->rep.exclusive.end != 0 && c->m.tag != DELEG_ONLY_ASK) {
+		if (e->take_nr + 1 >= TAKES_MAX && e->range.end - e->range.off <= LAST_TAKE_BYTES)
+			tell.range = deleg_ranges_span(e->range, range);
+		rc = holders_tell(c, &tell);
+		e = rc == 0 ? extent_find(c, range) : NULL;
+		if (e != NULL &&
+		    (e->take_nr = tell.has_found_store ? 0 : e->take_nr + 1) >= TAKES_MAX)
+			exclusive_remove(pages_record(c)->exclusive, e->range);
+	}
+	if (extent_find(c, (struct deleg_range){0, UINT64_MAX}) != NULL)
+		c->rep.flags |= DELEG_EXCLUSIVE;
+	return rc;
+}
+
+uint64_t
+pages_exclusive_files(struct call *c, const struct record *home, uint64_t files)
+{
+	uint64_t found = 0;
+
+	for (uint32_t key = 0; home->domain->has_exclusive && key < DELEG_HOME_FILES; key++) {
+		const struct record *r = record_find(&c->svc->delegs, home->domain,
+						     deleg_pages_id(home->oid, key), false);
+
+		if (r != NULL && r->exclusive != NULL && r->exclusive->nr > 0 &&
+		    !list_empty(&r->delegs))
+			found |= 1ull << key;
+	}
+	return found & files;
 }
 
 /* --- marks --- */
@@ -179,12 +297,18 @@ pages_admit_change(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *co
 int co_fn
 pages_serve(struct call *c)
 {
+	const struct deleg_range range = {c->m.grant, c->m.version};
+	int rc;
+
 	if (c->m.op == DELEG_MARK)
 		return mark_set(c);
 	if (!deleg_is_home(c->m.head.oid) || c->m.key >= DELEG_HOME_FILES)
 		return -DER_INVAL;
-	if (c->m.op == DELEG_TELL)
-		return change_tell(c);
-	heard_note(c);
-	return 0;
+	if (c->m.op == DELEG_HEARD) {
+		heard_note(c);
+		return 0;
+	}
+	rc = c->m.op == DELEG_TELL ? change_tell(c, range) : take(c, range);
+	c->rep.flags |= pages_are_held(c) ? DELEG_PAGED : 0;
+	return rc;
 }

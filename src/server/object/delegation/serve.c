@@ -255,6 +255,7 @@ home_get(struct call *c, struct record *r, uint64_t now_ns)
 	r->asked = true;
 	r->interim = c->m.head.shard != 0;
 	c->rep.unchanged = home_unchanged(r, c->m.version);
+	c->rep.time_ns = pages_exclusive_files(c, r, UINT64_MAX);
 	if (!brief) {
 		grant(c, r, files, now_ns);
 		return;
@@ -283,11 +284,14 @@ pages_get(struct call *c, struct record *home, uint64_t now_ns)
 	if (r == NULL)
 		return -DER_NOMEM;
 	r->interim = c->m.head.shard != 0;
+	if (list_empty(&r->delegs) && r->exclusive != NULL)
+		r->exclusive->nr = 0;
+	c->rep.time_ns = pages_exclusive_files(c, home, file);
 	if (may_add(c, deleg_find(r, c->session)))
 		grant(c, r, UINT64_MAX, now_ns);
 	deleg = deleg_find(r, c->session);
 	if (deleg != NULL)
-		deleg->heard = c->svc->delegs.counter;
+		deleg->heard = deleg->given = c->svc->delegs.counter;
 	return 0;
 }
 
@@ -316,7 +320,8 @@ may_give_again(struct call *c, struct record *r, uint64_t now_ns)
 		return deleg_possible(r->oid) && may_grant(c, r, 0, now_ns);
 	return !is_within(now_ns, r->recalled_ns, QUIET_MS) &&
 	       may_add(c, deleg_find(r, c->session)) &&
-	       files_unwritten(c, r, UINT64_MAX) == UINT64_MAX;
+	       files_unwritten(c, r, UINT64_MAX) == UINT64_MAX &&
+	       pages_exclusive_files(c, r, UINT64_MAX) == 0;
 }
 
 /* A current version shows that this target has granted the object before, has kept it, and has

@@ -37,6 +37,7 @@ record_free(struct obj_delegs *t, struct record *r)
 	t->unheld_nr--;
 	if (deleg_is_home(r->oid))
 		free(r->file_versions);
+	free(r->exclusive);
 	free(r);
 }
 

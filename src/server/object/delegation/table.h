@@ -6,6 +6,7 @@
 #include "base/invariant.h"
 #include "proto/deleg_proto.h"
 #include "proto/session.h"
+#include "server/object/delegation/exclusive.h"
 #include "server/object/obj_internal.h"
 
 #define MS 1000000ull
@@ -31,7 +32,8 @@ struct domain {
 	/* Every mount has renewed all its open files since the first; the service may be asked
 	 * about that again at the second. */
 	uint64_t opens_renewed_ns, opens_ask_ns;
-	uint64_t kinds; /* SESSION_KINDS of the sessions that may have such delegations */
+	uint64_t kinds;     /* SESSION_KINDS of the sessions that may have such delegations */
+	bool has_exclusive; /* a file has had exclusive pages */
 };
 
 /* When it was last used, and when by somebody else than that user. */
@@ -52,7 +54,8 @@ struct record {
 	uint32_t file_nr[FILE_MODE_NR]; /* struct file_deleg */
 	uint64_t opener;                /* the user of all the open ones, or 0 */
 	uint64_t version;
-	uint64_t changer, changer_from; /* the only one to have changed it since that version */
+	struct exclusive_set *exclusive; /* of page delegations; may be NULL */
+	uint64_t changer, changer_from;  /* the only one to have changed it since that version */
 	union {
 		struct { /* directories */
 			struct visits uses, changes;
@@ -103,7 +106,10 @@ struct deleg {
 	struct record *record;
 	struct holder *holder;
 	uint64_t grant;
-	uint64_t epoch;     /* no delayed change is older */
+	union {
+		uint64_t epoch; /* no delayed change is older */
+		uint64_t given; /* of pages: the number of the last take that it has followed */
+	};
 	uint64_t heard;     /* of pages: the number of the last change that it has followed */
 	uint64_t until_ns;  /* the end of its lease; renewals extend it unless it is recalled */
 	uint64_t wanted_ns; /* since when a request waits for its release or for HEARD, or 0 */
@@ -234,6 +240,8 @@ bool move_is_near(const struct pool_shard *pool, uint64_t now_ns);
 
 /* Has another session the page delegation of the call's file? */
 bool pages_are_held(struct call *c);
+/* Return those of these files of a home that have exclusive pages. */
+uint64_t pages_exclusive_files(struct call *c, const struct record *home, uint64_t files);
 /* Add the changes that the holder has yet to follow to the answer to its WAIT. */
 void pages_changes_list(struct obj_delegs *t, struct holder *h, struct deleg_rep *rep);
 /* Refuse a change of a marked object unless its caller will ask the home. */

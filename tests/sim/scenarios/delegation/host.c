@@ -62,10 +62,10 @@ host_watch_ended(void *host, struct dfs_watch *watch, bool is_changing)
 	((struct host *)host)->watch_ended(host, watch, is_changing);
 }
 
-static void
-host_pages_changed(void *host, daos_obj_id_t file, uint64_t off, uint64_t end)
+static bool
+host_pages_changed(void *host, daos_obj_id_t file, struct deleg_range range, uint64_t number)
 {
-	((struct host *)host)->pages_changed(host, file, off, end);
+	return ((struct host *)host)->pages_changed(host, file, range, number);
 }
 
 static bool

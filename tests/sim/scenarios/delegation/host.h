@@ -3,6 +3,7 @@
 #define SIM_DELEGATION_HOST_H
 
 #include "client/dfs/delayed/host.h"
+#include "client/dfs/delegation/host.h"
 #include "client/dfs/names/names.h"
 #include "nodes.h"
 
@@ -18,7 +19,8 @@ struct host {
 	dfs_t *dfs;
 	void (*recall)(struct host *h, const daos_obj_id_t *oids, uint32_t nr); /* may be NULL */
 	void (*watch_ended)(struct host *h, struct dfs_watch *watch, bool is_changing);
-	void (*pages_changed)(struct host *h, daos_obj_id_t file, uint64_t off, uint64_t end);
+	bool (*pages_changed)(struct host *h, daos_obj_id_t file, struct deleg_range range,
+			      uint64_t number);
 	bool opens_to_read; /* what it says of every lookup */
 	bool verifies;      /* the container that it creates has srv_cksum:on */
 	int unstored_nr;

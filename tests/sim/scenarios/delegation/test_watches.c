@@ -303,8 +303,8 @@ word_off(uint32_t idx)
 	return idx % 2 == 0 ? LARGE_BYTES : 0;
 }
 
-static void
-pages_changed(struct host *h, daos_obj_id_t oid, uint64_t off, uint64_t end)
+static bool
+pages_changed(struct host *h, daos_obj_id_t oid, struct deleg_range range, uint64_t number)
 {
 	struct site *s = container_of(h, struct site, hosts[JOB]);
 
@@ -314,10 +314,11 @@ pages_changed(struct host *h, daos_obj_id_t oid, uint64_t off, uint64_t end)
 
 		if (f->obj == NULL || !same_oid(f->obj->oid, oid))
 			continue;
-		SC_CHECK(off <= word_off(i) && word_off(i) < end);
+		SC_CHECK(range.off <= word_off(i) && word_off(i) < range.end);
 		f->has_page = false;
 		f->told_nr++;
 	}
+	return false;
 }
 
 static int
@@ -505,7 +506,8 @@ page_load(void *arg)
 	struct file *f = &s->files[idx];
 	const uint32_t event_nr = f->told_nr + f->ended_nr;
 
-	if (!dfs_watch_obtain(f->obj, false) || !dfs_watch_begin(f->obj, &f->watch, true))
+	if (!dfs_watch_obtain(f->obj, &f->watch, false) ||
+	    !dfs_watch_begin(f->obj, &f->watch, true))
 		return EAGAIN;
 	OK(word_read(s, idx));
 	f->has_page = event_nr == f->told_nr + f->ended_nr;

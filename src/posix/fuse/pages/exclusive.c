@@ -1,0 +1,216 @@
+/*
+ * Exclusive pages. The kernel reports no store into a mapping, so other nodes see one only if they
+ * have to ask for the page. A page that a mapping has stored into is therefore on one node at a
+ * time, and a load first takes it from the others. README.md has the protocol.
+ */
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "posix/fuse/pages/pages.h"
+
+enum {
+	/* A program keeps a new page for so long that it gets to use it. The time doubles whenever
+	 * it has not stored into it. */
+	HOLD_MIN_NS = 200000,
+	HOLD_DOUBLINGS_MAX = 5,
+	ANSWER_NS = MS_NS,
+};
+
+static struct deleg_range
+load_range(const struct page_io *load)
+{
+	return (struct deleg_range){load->off, load->off + load->size};
+}
+
+/* --- stores --- */
+
+int
+exclusive_announce(struct node *n, struct deleg_range range)
+{
+	struct coherence *m = &n->opened->coherence;
+	struct exclusive *x = &m->exclusive;
+	bool is_known;
+
+	node_lock(n);
+	is_known = x->announced.off <= range.off && range.end <= x->announced.end;
+	if (!is_known)
+		x->announced = range;
+	x->span = deleg_ranges_span(x->span, range);
+	m->watch.needs_pages = true;
+	node_unlock(n);
+	if (!mapping_watch_pages(n)) {
+		node_lock(n);
+		x->announced = (struct deleg_range){};
+		node_unlock(n);
+	}
+	return is_known && !dfs_obj_must_tell(n->obj) ? 0
+						      : dfs_obj_tell(n->obj, PAGES_STORED, range);
+}
+
+/* --- taking --- */
+
+/* What the node has heard since the home has answered is newer than that answer. */
+static void
+take_note_locked(struct coherence *m, const struct dfs_take *take)
+{
+	struct exclusive *x = &m->exclusive;
+
+	if (take->extent.end != 0)
+		x->span = deleg_ranges_span(x->span, take->extent);
+	if (x->heard_number > take->number)
+		return;
+	x->has_rivals = take->is_shared && take->is_exclusive;
+	if (!take->is_exclusive && x->announced.end == 0) {
+		x->span = (struct deleg_range){};
+		m->watch.needs_pages = false;
+	}
+}
+
+/* A read-ahead would take the pages that other nodes are using. The kernel follows its failure with
+ * a load of the one page that a program needs. */
+int
+exclusive_take(struct node *n, struct page_io *load)
+{
+	const bool is_ahead = load->size > (size_t)getpagesize();
+	struct coherence *m = &n->opened->coherence;
+	struct exclusive *x = &m->exclusive;
+	bool is_due;
+	int rc = 0;
+
+	node_lock(n);
+	is_due = x->has_rivals || m->watch.may_be_exclusive;
+	while (is_due) {
+		struct dfs_take take;
+
+		load->waits = load->takes = true;
+		load->is_wanted = false;
+		x->taking_nr += !is_ahead;
+		node_unlock(n);
+		rc = dfs_obj_take(n->obj, load_range(load), is_ahead, &take);
+		if (take.extent.end != 0)
+			ahead_drop(n);
+		node_lock(n);
+		x->taking_nr -= !is_ahead;
+		load->waits = load->takes = false;
+		if (rc == 0)
+			take_note_locked(m, &take);
+		if (rc == 0 && is_ahead && take.extent.end != 0)
+			rc = EINTR;
+		is_due = rc == 0 && load->is_wanted &&
+			 (take.extent.end != 0 ? x->taken_number : x->heard_number) > take.number;
+	}
+	node_unlock(n);
+	return rc;
+}
+
+void
+exclusive_loaded(struct node *n, const struct page_io *load)
+{
+	struct exclusive *x = &n->opened->coherence.exclusive;
+
+	node_lock(n);
+	x->loaded = load_range(load);
+	x->loaded_ns = dfuse_now_ns();
+	node_unlock(n);
+}
+
+/* The home may have lost its table, and no take has reached this node without a watch. */
+void
+exclusive_join(struct node *n, bool has_pages)
+{
+	struct coherence *m = &n->opened->coherence;
+	struct exclusive *x = &m->exclusive;
+	struct deleg_range known = {};
+	struct dfs_take take = {};
+	bool is_due;
+
+	node_lock(n);
+	is_due = m->watch.may_be_exclusive;
+	m->watch.may_be_exclusive = false;
+	if (is_due) {
+		known = n->opened->mapper_nr > 0 ? x->span : known;
+		x->has_rivals = m->watch.needs_pages = true;
+		x->heard_number = x->taken_number = 0;
+	}
+	node_unlock(n);
+	if (known.end != 0)
+		(void)dfs_obj_tell(n->obj, PAGES_STORED, known);
+	while (is_due && has_pages &&
+	       dfs_obj_take(n->obj, (struct deleg_range){take.extent.end, UINT64_MAX}, true,
+			    &take) == 0) {
+		node_lock(n);
+		take_note_locked(m, &take);
+		node_unlock(n);
+		is_due = take.extent.end != 0 &&
+			 pages_drop_range(n, take.extent.off, take.extent.end) == 0;
+	}
+}
+
+/* --- giving up --- */
+
+void
+exclusive_hear(struct node *n, struct deleg_range range, uint64_t number)
+{
+	struct coherence *m = &n->opened->coherence;
+	struct exclusive *x = &m->exclusive;
+
+	node_lock(n);
+	if (number % PAGES_EVENT_NR != PAGES_WRITTEN)
+		x->span = deleg_ranges_span(x->span, range);
+	if (deleg_ranges_meet(x->span, range)) { /* a write can leave pages on its node too */
+		x->has_rivals = m->watch.needs_pages = true;
+		x->heard_number = MAX(x->heard_number, number);
+		x->announced = (struct deleg_range){}; /* a take or a truncation may end it */
+	}
+	if (number % PAGES_EVENT_NR == PAGES_TAKEN)
+		x->taken_number = MAX(x->taken_number, number);
+	node_unlock(n);
+}
+
+/* The answer to a take of this node may be right behind the news of the next one. */
+static bool
+is_in_use(struct node *n, struct deleg_range range, uint64_t began_ns)
+{
+	const struct exclusive *x = &n->opened->coherence.exclusive;
+	const uint64_t now_ns = dfuse_now_ns();
+	const struct list *pos;
+	bool is_used;
+
+	node_lock(n);
+	is_used = deleg_ranges_meet(x->loaded, range) &&
+		  now_ns < x->loaded_ns + ((uint64_t)HOLD_MIN_NS << x->unused_nr);
+	list_for_each (pos, &n->opened->page_ios) {
+		const struct page_io *pio = list_entry(pos, const struct page_io, link);
+
+		is_used |= pio->kind == PAGE_IO_LOAD && deleg_ranges_meet(load_range(pio), range) &&
+			   (!pio->waits || now_ns < began_ns + ANSWER_NS);
+	}
+	node_unlock(n);
+	return is_used && now_ns < began_ns + DELEG_WAIT_MS / 10 * MS_NS;
+}
+
+bool
+exclusive_give_up(struct node *n, struct deleg_range range)
+{
+	struct exclusive *x = &n->opened->coherence.exclusive;
+	const uint64_t began_ns = dfuse_now_ns();
+	bool was_dirty;
+
+	while (is_in_use(n, range, began_ns) && job_wait(&range, HOLD_MIN_NS / 2) == 0)
+		;
+	if (pages_store_and_drop(n, range) != 0)
+		pages_discard(n);
+	/* Before Linux 6.16, a page goes while an earlier writeback of it is on its way. */
+	writebacks_await(n->vol->d);
+	node_lock(n);
+	page_ios_await_locked(n, PAGE_IO_WRITEBACK);
+	was_dirty = n->opened->written_back_ns >= began_ns;
+	if (deleg_ranges_meet(x->loaded, range)) {
+		x->unused_nr = n->opened->written_back_ns > x->loaded_ns
+				   ? 0
+				   : MIN(x->unused_nr + 1, HOLD_DOUBLINGS_MAX);
+		x->loaded = (struct deleg_range){};
+	}
+	node_unlock(n);
+	return was_dirty;
+}

@@ -1,0 +1,23 @@
+# shellcheck shell=bash
+# Exclusive pages: stores into shared mappings that no msync follows.
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+default_tests many_files_are_exclusive slices_stay_with_their_nodes
+default_tests stores_are_seen written_page_is_taken increments_are_atomic lmdb_sees_every_commit readers_keep_their_pages
+full_tests stores_outlast_restarts
+
+setup() {
+	qs --ranks 3 --no-copy
+	start-dfuse.sh -m "$work/second" --pool tank --cont home
+	start-dfuse.sh -m "$work/third" --pool tank --cont home
+}
+stores() { /usr/bin/python3 "$helpers/programs/stores.py" "${FUNCNAME[1]}" "$mnt" "$work/second" "$work/third"; }
+
+many_files_are_exclusive() { stores; }
+slices_stay_with_their_nodes() { stores; }
+stores_are_seen() { stores; }
+written_page_is_taken() { stores; }
+increments_are_atomic() { stores; }
+lmdb_sees_every_commit() { stores; }
+readers_keep_their_pages() { stores; }
+stores_outlast_restarts() { CONTROL_FILE=$work/sys/etc/daos_control.yml stores; }

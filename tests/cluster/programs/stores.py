@@ -1,0 +1,202 @@
+"""stores.py CASE DIR...: stores into shared mappings of several mounts, without msync."""
+import ctypes
+import itertools
+import mmap
+import multiprocessing
+import os
+import random
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import lmdb
+
+case = sys.argv[1]
+paths = [Path(top, case) for top in sys.argv[2:]]
+context = multiprocessing.get_context("fork")
+libc = ctypes.CDLL(None)
+
+
+def mapped(path, flags=os.O_RDWR):
+    prot = mmap.PROT_READ | (mmap.PROT_WRITE if flags == os.O_RDWR else 0)
+    fd = os.open(path, flags)
+    mapping = mmap.mmap(fd, 0, prot=prot)
+    os.close(fd)
+    return mapping
+
+
+def stored_once(path, size, off=0):
+    path.write_bytes(bytes(size))
+    mapping = mapped(path)
+    mapping[off] = 0
+    mapping.flush()
+    return mapping
+
+
+def address(mapping):
+    return ctypes.addressof(ctypes.c_char.from_buffer(mapping))
+
+
+def resident(mapping):
+    pages = (ctypes.c_ubyte * (len(mapping) // mmap.PAGESIZE))()
+    assert libc.mincore(ctypes.c_void_p(address(mapping)), ctypes.c_size_t(len(mapping)), pages) == 0
+    return sum(page & 1 for page in pages)
+
+
+def together(work):
+    workers = [context.Process(target=work, args=(nr,), daemon=True) for nr in range(len(paths))]
+    for worker in workers:
+        worker.start()
+    for worker in workers:
+        worker.join()
+    assert [worker.exitcode for worker in workers] == [0] * len(paths)
+
+
+def take_turns(mappings, off, rounds, reader=None):
+    draw = random.Random(len(mappings[0]))
+    for turn in range(1, rounds + 1):
+        draw.choice(mappings)[off] = turn
+        for mapping in draw.sample(mappings + [reader or mappings[0]], 2):
+            assert mapping[off] == turn, (len(mapping), turn, mapping[off])
+
+
+def stores_are_seen():
+    """Nodes that came before the first msync or after it, also one that only reads and one that maps the file again."""
+    for size, off in (100, 7), (8192, 5000), (3 << 20, 2 << 20):
+        names = [Path(f"{path}.{size}") for path in paths]
+        names[0].write_bytes(bytes(size))
+        early = mapped(names[1])
+        assert early[off] == 0
+        first = mapped(names[0])
+        first[off] = 0
+        first.flush()
+        late = mapped(names[2], os.O_RDONLY)
+        take_turns([first, early], off, 30, late)
+        assert late[off] == 30
+        late.close()
+        first[off] = 99
+        late = mapped(names[2])
+        assert late[off] == 99
+        first.close()
+        take_turns([early, late], off, 30)
+
+
+def written_page_is_taken():
+    """A write puts an exclusive page into the cache of its node without a load."""
+    first, fd = stored_once(paths[0], 4 << 20), os.open(paths[1], os.O_RDWR)
+    second = mmap.mmap(fd, 0)
+    assert second[-1] == 0
+    os.pwrite(fd, b"w" * mmap.PAGESIZE, 0)
+    first[0] = 1
+    assert second[:2] == b"\1w"
+
+
+def increments_are_atomic():
+    """Also while the file grows within their page."""
+    add = getattr(ctypes.CDLL("libatomic.so.1"), "__atomic_fetch_add_8")
+    add.restype = ctypes.c_uint64
+    first, barrier, rounds = stored_once(paths[0], 100), context.Barrier(len(paths), timeout=60), 200
+
+    def work(nr):
+        mapping = mapped(paths[nr])
+        barrier.wait()
+        for turn in range(rounds):
+            if turn % 20 == 19:
+                with paths[nr].open("ab") as file:
+                    file.write(b"appended")
+            add(ctypes.c_void_p(address(mapping)), ctypes.c_uint64(1), 5)
+            time.sleep(0.001)
+
+    together(work)
+    assert int.from_bytes(first[:8], sys.byteorder) == rounds * len(paths)
+
+
+def many_files_are_exclusive():
+    """They have all numbers of a home, beside the parts of the mount's first directory."""
+    paths[0].mkdir()
+    for nr in range(70):
+        first = stored_once(paths[0] / str(nr), 100)
+        take_turns([first, mapped(paths[1] / str(nr))], 0, 4)
+
+
+def slices_stay_with_their_nodes():
+    """No load takes the neighbours' pages, although they lie within its read-ahead."""
+    size = 4 * mmap.PAGESIZE
+    paths[0].write_bytes(bytes(size * len(paths)))
+    mappings = [mapped(path) for path in paths]
+    for turn in range(1, 9):
+        for nr, mapping in enumerate(mappings):
+            assert turn < 3 or resident(mapping) == 4
+            mapping[nr * size:(nr + 1) * size] = bytes([turn]) * size
+            mapping.flush()
+    assert paths[0].read_bytes() == b"\10" * size * len(paths)
+
+
+def lmdb_sees_every_commit():
+    """Each process is a node. The one that has made the database neither reads nor writes in the second half."""
+    barrier, rounds = context.Barrier(len(paths), timeout=60), 24
+
+    def work(nr):
+        for opener in range(len(paths)):
+            if opener == nr:
+                env = lmdb.open(str(paths[nr]))
+            barrier.wait()
+        for turn in range(rounds):
+            users = range(len(paths)) if turn < rounds // 2 else range(1, len(paths))
+            if nr == users[turn // 2 % len(users)]:
+                with env.begin(write=True) as txn:
+                    txn.put(b"count", b"%d" % (int(txn.get(b"count", b"0")) + 1))
+            barrier.wait()
+            if nr in users:
+                with env.begin() as txn:
+                    assert txn.get(b"count") == b"%d" % (turn + 1), (nr, turn, txn.get(b"count"))
+            barrier.wait()
+
+    together(work)
+
+
+def readers_keep_their_pages():
+    size, draw = 4 << 20, random.Random(1)
+    page_nr = size // mmap.PAGESIZE
+
+    def read_in_turns(mappings, rounds):
+        for mapping in itertools.islice(itertools.cycle(mappings), rounds):
+            assert mapping[draw.randrange(size)] == 0
+
+    def read_all(mappings):
+        for mapping in mappings:
+            assert mapping[:] == bytes(size)
+        return [resident(mapping) for mapping in mappings]
+
+    # Only the pages that have been stored into move.
+    writer = stored_once(paths[0], size)
+    writer[-1] = 0
+    writer.flush()
+    readers = [mapped(path) for path in paths[1:]]
+    assert read_all([writer] + readers) == [page_nr - 2] * len(readers) + [page_nr]
+    # All pages are shared again when nobody stores any more,
+    writer[:] = bytes(size)
+    writer.flush()
+    read_in_turns(readers + [writer], 3000)
+    assert read_all(readers + [writer]) == [page_nr] * len(paths)
+    # and at once when nobody has the file open.
+    writer[:] = bytes(size)
+    for mapping in readers + [writer]:
+        mapping.close()
+    time.sleep(1)
+    assert read_all([mapped(path) for path in paths]) == [page_nr] * len(paths)
+
+
+def stores_outlast_restarts():
+    mappings = [stored_once(paths[0], 1 << 20)] + [mapped(path) for path in paths[1:]]
+    dmg = ["dmg", "-o", os.environ["CONTROL_FILE"], "system"]
+    take_turns(mappings, 0, 10)
+    subprocess.run(dmg + ["stop", "--force"], check=True)
+    subprocess.run(dmg + ["start"], check=True)
+    paths[0].with_suffix(".served").write_bytes(b"yes")
+    time.sleep(5)
+    take_turns(mappings, 0, 30)
+
+
+globals()[case]()
