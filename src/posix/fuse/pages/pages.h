@@ -250,6 +250,8 @@ void mapping_init(struct coherence *m, struct node *n);
 /* Call before a load, and the second before each of its attempts. */
 void mapping_load_begin(struct handle *h);
 void mapping_cover(struct node *n, struct page_io *load);
+/* Call before a write through the cache is stored. */
+void mapping_write_begin(struct node *n);
 /* Call before the answer to an open, whose handle can use the pages of earlier ones. */
 void mapping_open(struct node *n);
 void mapping_written_locked(struct node *n, off_t off, size_t len);
