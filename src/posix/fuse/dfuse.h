@@ -488,6 +488,7 @@ struct dfuse {
 	_Atomic uint32_t blocked_nr;       /* requests that wait for a lock */
 	_Atomic uint32_t late_change_nr;   /* changes under locks whose programs no longer wait */
 	_Atomic uint32_t unstored_lock_nr; /* files whose released locks the servers still have */
+	_Atomic bool is_drained;           /* for a replacement, so it reads no further request */
 	_Atomic uint32_t notice_nr;        /* notifications that are not sent yet */
 	_Atomic bool resuming;             /* new nodes get the records of the predecessor */
 	pid_t keeper;                      /* the lasting one, or 0 */

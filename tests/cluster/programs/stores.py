@@ -199,4 +199,29 @@ def stores_outlast_restarts():
     take_turns(mappings, 0, 30)
 
 
+def replaced_beside_stores():
+    """Each node has its own byte of one page, so none is lost even while the page is not exclusive."""
+    stored_once(paths[0], 1 << 20).close()
+    ends, turns = context.Event(), context.Array("i", len(paths))
+
+    def work(nr):
+        mapping = mapped(paths[nr])
+        while not ends.is_set():
+            assert mapping[nr] == turns[nr] % 256
+            turns[nr] += 1
+            mapping[nr] = turns[nr] % 256
+            mapping.flush()
+
+    workers = context.Process(target=together, args=(work,))
+    workers.start()
+    try:
+        for path in paths[1:] * 3:
+            subprocess.run(["dfuse", "--replace", path.parent], check=True)
+    finally:
+        ends.set()
+        workers.join()
+    assert workers.exitcode == 0 and min(turns) > 0
+    assert paths[0].read_bytes()[:len(paths)] == bytes(turn % 256 for turn in turns)
+
+
 globals()[case]()

@@ -16,6 +16,17 @@ enum {
 	GROWTH_BESIDE_MS = 5, /* the wait for a size that a call of this node may hold up */
 };
 
+/* A notification could wait for a request that only a successor will read, and that could then not
+ * start. The successor checks the pages instead. */
+static int
+replacement_await(struct dfuse *d)
+{
+	while (d->is_drained)
+		if (serve_ending(d) || job_wait(&d->is_drained, MS_NS) != 0)
+			return ECANCELED;
+	return 0;
+}
+
 /* --- pages --- */
 
 struct page_range {
@@ -69,8 +80,9 @@ is_held_up(void *arg)
 static int
 piece_drop(struct page_range *piece)
 {
-	return notify_range_unless(piece->node, (off_t)piece->off, (off_t)(piece->end - piece->off),
-				   is_held_up, piece);
+	return replacement_await(piece->node->vol->d)
+		   ?: notify_range_unless(piece->node, (off_t)piece->off,
+					  (off_t)(piece->end - piece->off), is_held_up, piece);
 }
 
 static int
@@ -154,7 +166,7 @@ growth_apply_locked(struct node *n, uint64_t size, uint64_t asked_ns)
 		return 0;
 	size_expect_locked(n, size, asked_ns);
 	node_unlock(n);
-	rc = pages_drop_range(n, least, size) ?: size_raise(n, size, asked_ns);
+	rc = pages_drop_range(n, least, size) ?: replacement_await(n->vol->d) ?: size_raise(n, size, asked_ns);
 	if (rc == EAGAIN)
 		rc = growth_ask(n, &(daos_size_t){0});
 	node_lock(n);

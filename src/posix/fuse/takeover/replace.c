@@ -147,7 +147,8 @@ requests_drain(struct dfuse *d)
 	for (uint32_t ms = PAUSE_MIN_MS; dfuse_now_ns() < until_ns && !serve_ending(d);
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
 		d->leaving = LEAVING_PAUSED;
-		if (drains_within(d, ms))
+		d->is_drained = drains_within(d, ms);
+		if (d->is_drained)
 			return NULL;
 		d->leaving = LEAVING_SOON;
 		job_wait(&ms, SERVE_MS * MS_NS);
@@ -293,10 +294,12 @@ replace_serve(fuse_req_t req, const char *program)
 	request_insist();
 	if (reason == NULL && program[0] == STANDBY_JOINS)
 		reason = standby_admit(program + 1);
-	if (reason == NULL && !atomic_compare_exchange_strong(&d->leaving, &none, LEAVING_SOON))
+	if (reason == NULL && !atomic_compare_exchange_strong(&d->leaving, &none, LEAVING_SOON)) {
 		reason = "another replacement is under way";
-	else if (reason == NULL && (reason = leave(d, program)) != NULL)
+	} else if (reason == NULL && (reason = leave(d, program)) != NULL) {
+		d->is_drained = false;
 		d->leaving = LEAVING_NOT;
+	}
 	if (reason != NULL) {
 		fuse_reply_ioctl(req, 0, reason, strlen(reason) + 1);
 		return;
