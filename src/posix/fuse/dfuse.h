@@ -393,6 +393,7 @@ struct holder_key {
 struct holder {
 	struct holder_key keys[HOLDER_KEY_NR];
 	_Atomic uint64_t session; /* of its locks */
+	uint64_t held_ns;         /* since when it has had some */
 	_Atomic enum loss loss;
 	int err;           /* of LOST_WRITES */
 	_Atomic bool told; /* the log has said that its processes must close it */

@@ -78,6 +78,7 @@ holder_set_locked(struct handle *h, uint64_t session, pid_t pid)
 	if (!has_key(h, BY_LOCKER)) {
 		vol->d->holder_nr++;
 		vol->holder_nr++;
+		o->held_ns = dfuse_now_ns();
 		vol->lock_session = session;
 		bypass_holders_changed_locked(vol->d);
 	}

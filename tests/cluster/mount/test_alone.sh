@@ -2,7 +2,7 @@
 # What a program costs that is alone with its file, in requests. contract/ tests what other nodes see meanwhile.
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
-full_tests alone_locks alone_appends alone_reads alone_closes alone_punches
+full_tests alone_locks lasting_lock_is_stored alone_appends alone_reads alone_closes alone_punches
 
 setup() {
 	qs --ranks 3 --size 2GiB --no-copy
@@ -30,6 +30,33 @@ for _ in range(300):
     db.execute("select count(*) from t").fetchall()' "$1"
 }
 lock_files() { for _ in $(seq 100); do flock "$1" true; done; }
+
+lasting_lock_is_stored() { # beside another process's brief locks, so a stopped mount holds up no lock of other bytes
+	local pid
+	mkdir stopped
+	dfuse -f -m "$work/stopped" --pool tank --cont home &
+	pid=$!
+	eventually mountpoint -q stopped
+	python3 -c 'import fcntl, os, signal, sys, time
+fd = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+fcntl.lockf(fd, fcntl.LOCK_EX, 1, 0)
+if os.fork() == 0:
+    fd = os.open(sys.argv[1], os.O_RDWR)
+    for _ in range(50):
+        fcntl.lockf(fd, fcntl.LOCK_EX, 1, 1)
+        time.sleep(0.02)
+        fcntl.lockf(fd, fcntl.LOCK_UN, 1, 1)
+    other = os.open(sys.argv[2], os.O_RDWR)
+    os.kill(int(sys.argv[3]), signal.SIGSTOP)
+    try:
+        fcntl.lockf(other, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 5)
+    finally:
+        os.kill(int(sys.argv[3]), signal.SIGCONT)
+    sys.exit()
+assert os.wait()[1] == 0
+os.write(fd, b"still held")' stopped/lasting "$mnt/lasting" "$pid"
+	unmount "$work/stopped"
+}
 
 alone_locks() {
 	eventually costs 30 queries "$mnt/db"

@@ -6,8 +6,8 @@
  *
  * - While the session has only kept locks, its hold has a time limit. The agent then ends it if
  *   dfuse is stopped, and never while a program holds a lock.
- * - The mount keeps nothing beside another process's stored lock, and no idle lock beside any held
- *   one. A lock that is held for long is thus stored as it is.
+ * - The mount keeps nothing beside another process's stored or lasting lock, and no idle lock
+ * beside any held one. A lock that is held for long is thus stored as it is.
  */
 #include "posix/fuse/ops/kept_locks.h"
 
@@ -98,10 +98,12 @@ keeping_update(struct volume *vol, int taker_nr)
 
 /* --- keeping --- */
 
-/* May the mount keep n? A fence for its sake must not take a stored lock from another process. */
+/* May the mount keep n? A fence for its sake must not take a stored or lasting lock from another
+ * process. */
 static bool
 is_allowed_locked(const struct node *n, pid_t pid)
 {
+	const uint64_t lasting_ns = dfuse_now_ns() - KEEP_CHECK_MS * MS_NS;
 	struct dfuse *d = n->vol->d;
 	const struct list *pos;
 
@@ -111,7 +113,9 @@ is_allowed_locked(const struct node *n, pid_t pid)
 			const struct handle *h = key->handle;
 
 			if (key == &h->holder.keys[BY_LOCKER] && key->value != (uint64_t)pid &&
-			    h->node->vol == n->vol && h->node != n && !h->node->opened->is_kept)
+			    h->node->vol == n->vol &&
+			    (h->holder.held_ns < lasting_ns ||
+			     (h->node != n && !h->node->opened->is_kept)))
 				return false;
 		}
 	}
