@@ -58,6 +58,8 @@ struct obj_rpc {
 	int (*build)(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w);
 	int (*reply)(struct obj_rpc *r, int status, const uint8_t *buf, size_t len);
 	void (*end)(struct obj_rpc *r);
+	/* May be NULL. It has been put off for a while, and will be repeated. */
+	void co_fn (*stuck)(struct obj_rpc *r);
 	const struct iovec *tail;
 	uint32_t tail_nr;
 	struct rpc_bulk *bulk; /* set by build(), for rpc_call.bulk */

@@ -42,6 +42,7 @@ enum {
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
 	IMPATIENT_MS = 1000,
+	STUCK_MS = 100,
 	LOCKED_PAUSE_NS = 1000000,
 	SHORT_BYTES = 384,
 	TAIL_MAX = 64,  /* pieces of inline data sent without a copy */
@@ -863,6 +864,9 @@ obj_rpc_run(struct obj_rpc *r)
 			continue;
 		if (verdict == V_FINAL)
 			break;
+		if (r->stuck != NULL && (verdict == V_AGAIN || verdict == V_LOCKED) &&
+		    xs_now_ns(r->op->ctx->xs) - at.begin_ns > STUCK_MS * 1000000ull)
+			r->stuck(r);
 		rc2 = attempt_recover(&at, verdict, rc);
 		if (rc2 != 0) {
 			rc = rc2;

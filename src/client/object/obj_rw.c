@@ -35,6 +35,7 @@
 enum {
 	INLINE_PIECES_MAX = 48, /* more are gathered before they are sent */
 	SEND_FIRST_BYTES = 512 << 10,
+	WITHDRAW_MS = 250,
 };
 
 /* One update or fetch on its way. */
@@ -209,7 +210,9 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	if (io->ret_stored != NULL)
 		m.rw_flags |= OBJ_RW_FORMER_END;
 	if (io->name != 0)
-		m.rw_flags |= OBJ_RW_NAMED | (io->abandons ? OBJ_RW_ABANDON : 0);
+		m.rw_flags |= OBJ_RW_NAMED;
+	if (io->abandons)
+		m.rw_flags |= OBJ_RW_ABANDON;
 	if (io->order.ticket != 0 || io->order.after.ticket != 0)
 		m.rw_flags |= OBJ_RW_ORDERED;
 	if (io->unchanged_since != 0)
@@ -510,6 +513,45 @@ rw_fits(const struct rw *rw)
 		   : rw->bytes <= OBJ_INLINE_MAX && obj_io_recx_nr(io) <= INLINE_RECX_MAX;
 }
 
+struct withdrawal {
+	struct obj *obj;
+	const struct obj_io *io;
+};
+
+/* The later pieces give up by themselves in the end, so this does not wait for a silent leader. */
+static int co_fn
+withdrawal_send(struct op *part, uint32_t i, void *arg)
+{
+	const struct withdrawal *w = arg;
+	daos_iod_t iod = *w->io->iods;
+	struct obj_io io = {.dkey = w->io->dkey,
+			    .iod_nr = 1,
+			    .iods = &iod,
+			    .sizes = &(uint64_t){0},
+			    .order.ticket = w->io->order.ticket,
+			    .abandons = true};
+
+	iod.iod_size = 0;
+	part->deadline_ns = xs_now_ns(part->ctx->xs) + WITHDRAW_MS * 1000000ull;
+	return obj_rw_send(part, w->obj, &io, true);
+}
+
+/* Have the later pieces of a write refused, if any may wait for this one. */
+static void co_fn
+ticket_withdraw(struct op *op, struct obj *obj, const struct obj_io *io)
+{
+	if (io->order.ticket != 0 && !io->abandons)
+		(void)op_in_parts(op, 1, withdrawal_send, &(struct withdrawal){obj, io});
+}
+
+/* The later pieces may hold what this one lacks. */
+static void co_fn
+rw_stuck(struct obj_rpc *r)
+{
+	r->stuck = NULL;
+	ticket_withdraw(r->op, r->obj, container_of(r, struct rw, rpc)->io);
+}
+
 int co_fn
 obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 {
@@ -530,6 +572,7 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 		    .build = rw_build,
 		    .reply = change ? update_reply : fetch_reply,
 		    .end = rw_end,
+		    .stuck = rw_stuck,
 		},
 	    .io = io,
 	};
@@ -642,7 +685,11 @@ obj_update(struct op *op, struct obj *obj, struct obj_io *io)
 		return tx_update(op, obj, io);
 	rc = obj_is_ec(obj) && !io->abandons ? obj_ec_update(op, obj, io)
 					     : obj_rw_send(op, obj, io, true);
-	return rc == -DER_REC2BIG ? halves_update(op, obj, *io) : rc;
+	if (rc == -DER_REC2BIG)
+		rc = halves_update(op, obj, *io);
+	if (rc != 0)
+		ticket_withdraw(op, obj, io);
+	return rc;
 }
 
 int co_fn

@@ -23,6 +23,7 @@ struct obj_frame {
 	struct cont_update update;
 	struct delegs_pass pass;
 	const daos_key_t *dkey;
+	struct obj_charge *unpaid; /* obj_order_wait() takes it from the quotas */
 };
 
 /* Before obj_begin(): the request changes nothing else, so it recalls fewer delegations. */

@@ -274,6 +274,16 @@ update_charged(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	struct obj_charge charge = {.head = &m->head};
 	int verdict = obj_charge_update(svc, cont, m, &charge), rc;
 
+	/* It must not hold the allowance that an earlier piece needs. */
+	if (verdict == 0 && m->order.after.ticket != 0) {
+		struct obj_frame *frame = in->priv;
+
+		frame->unpaid = &charge;
+		rc = update_admitted(svc, in, m, cont, bytes, 0, ret_epoch);
+		obj_charge_end(&charge, frame->unpaid == NULL);
+		frame->unpaid = NULL;
+		return rc;
+	}
 	if (verdict == 0)
 		verdict = obj_charge_take(svc, in, cont, &charge);
 	rc = verdict == 0 || verdict == -DER_QUOTA_LIMIT
@@ -395,6 +405,8 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		((struct obj_frame *)in->priv)->has_body = obj_rw_has_body(&m);
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	}
+	if (rc == 0 && order.ticket != 0 && (m.rw_flags & OBJ_RW_ABANDON) != 0)
+		rc = -DER_NONEXIST; /* the client withdraws the ticket */
 	if (rc == 0)
 		rc = obj_class_admit_update(svc, cont, &m);
 	if (rc == 0)

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "net/rpc/rpc_alive.h"
 #include "server/dtx/dtx_group.h"
+#include "server/object/obj_quota.h"
 #include "server/object/wide/cut.h"
 #include "store/vos/vos_stream.h"
 
@@ -178,6 +179,7 @@ int co_fn
 obj_order_wait(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 	       const struct obj_rw *m, struct vos_update *up)
 {
+	struct obj_frame *frame = in->priv;
 	struct obj_piece piece = m->order.after;
 	uint64_t until_ns;
 
@@ -201,5 +203,9 @@ obj_order_wait(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *
 		alive_note(svc, in, result.quiet_ns);
 		piece = result.open;
 	}
+	/* The client repeats it as an ordinary update, which then gets the quota's answer. */
+	if (frame->unpaid != NULL && obj_charge_take(svc, in, cont, frame->unpaid) != 0)
+		return -DER_NONEXIST;
+	frame->unpaid = NULL;
 	return obj_wanted_check(svc, in);
 }

@@ -12,7 +12,7 @@ void obj_order_room_put(struct obj_svc *svc, uint64_t bytes);
 
 /* Wait until the piece that an update follows is stored, and raise the clock above its epoch. up
  * has the data, which is first written to the drive, or is NULL. -DER_NONEXIST: the piece has
- * failed, or has not come in time. */
+ * failed or has not come in time, or the quotas have not allowed the update. */
 int co_fn obj_order_wait(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			 const struct obj_rw *m, struct vos_update *up);
 /* Tell those who wait for an update of the reply that it has got. order->after is the piece that it

@@ -2,8 +2,7 @@
  * Calls on an array whose client or leader dies after each number of messages.
  *	- A truncation has happened completely or not at all, also in a snapshot, and it removes no
  *	  write that has begun after its client's death.
- *	- A write leaves a beginning of its data, also in a snapshot. It takes no more trips for
- *that.
+ *	- A write leaves a beginning of its data, also in a snapshot. That takes no more trips.
  *	- A punch beside a truncation or a write gives one of their orders, even if one stalls.
  * A seed tries every STRIDE-th moment, so that many seeds in a row try them all.
  */
@@ -757,6 +756,31 @@ large_writer_dies(uint64_t seed)
 	site_close();
 }
 
+/* A server comes back with transactions that it has prepared, which only its resync resolves. */
+static void
+snapshot_beside_resync(uint64_t seed)
+{
+	struct sc *sc = &site.sc;
+	bool was_done = false;
+
+	large_open(seed, seed % 2 == 0 ? OC_EC_2P1GX : OC_RP_2GX);
+	for (uint64_t nr = 1 + seed % STRIDE; !was_done; nr += 3 * STRIDE) {
+		const uint32_t node = sim_rand_below(sc->sim, ENGINE_NR);
+
+		was_done = call_until((daos_range_t){0, LARGE}, nr);
+		sc_power_off(sc, node, false);
+		sim_run_for(sc->sim, SC_SEC);
+		sc_start(sc, node);
+		(void)snapshot_check();
+		SC_CHECK(sc_join(sc, 600 * SC_SEC) && site.rc == 0);
+		SC_CHECK(sc_wait_whole(sc, "tank", 300 * SC_SEC));
+		SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
+		SC_RC(call((daos_range_t){0}));
+	}
+	array_close();
+	site_close();
+}
+
 /* The client cannot reach one server for longer than leaders wait. The write begins with chunks
  * that exist, and its new cells must not show before it has overwritten all of those. */
 static void
@@ -781,6 +805,62 @@ piece_is_late(uint64_t seed)
 		SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
 		SC_RC(call((daos_range_t){0}));
 	}
+	array_close();
+	site_close();
+}
+
+enum { PROMPT_MS = 1000 }; /* leaders wait twice as long for a missing piece */
+
+/* The first piece fails in the client, which has heard of a truncation. */
+static void
+piece_is_not_sent(uint64_t seed)
+{
+	daos_array_iod_t iod = {.arr_nr = 1, .arr_rgs = &(daos_range_t){0, LARGE}};
+	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){site.data, LARGE, LARGE}};
+
+	large_open(seed, seed % 2 == 0 ? OC_EC_2P1GX : OC_SX);
+	for (uint64_t size = 0; size < 10000; size += 5000) {
+		daos_epoch_t since;
+		uint64_t began_ns;
+
+		SC_RC(fill(site.other, 0, LARGE));
+		SC_RC(daos_cont_create_snap(site.sc.clients[1].coh, &since, NULL, NULL));
+		SC_RC(call((daos_range_t){.rg_idx = size}));
+		began_ns = sim_now_ns(site.sc.sim);
+		SC_CHECK(dc_array_write_uncut(site.other, &iod, &sgl, since) == -DER_NONEXIST);
+		SC_CHECK(sim_now_ns(site.sc.sim) - began_ns < PROMPT_MS * SC_MS);
+		SC_CHECK(prefix_check(DAOS_TX_NONE) == size);
+	}
+	array_close();
+	site_close();
+}
+
+/* Later pieces leave the allowance to the earlier ones. */
+static void
+pieces_reach_quota(uint64_t seed)
+{
+	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX};
+	Quota__SetReq req = QUOTA__SET_REQ__INIT;
+	Quota__Limit limit = QUOTA__LIMIT__INIT;
+	uint64_t end = 0;
+	int rc;
+
+	large_open(seed, classes[seed % 3]);
+	limit.kind = QUOTA_CONTAINER;
+	limit.bytes = 4 * LARGE + sim_rand_below(site.sc.sim, LARGE);
+	req.limit = &limit;
+	SC_RC(dc_cont_quota_set(site.sc.clients[1].coh, &req, &(uint32_t){0}));
+	sim_run_for(site.sc.sim, 30 * SC_SEC);
+	do {
+		const uint64_t began_ns = sim_now_ns(site.sc.sim);
+
+		rc = put(site.other, end, LARGE, site.data);
+		SC_CHECK(sim_now_ns(site.sc.sim) - began_ns < PROMPT_MS * SC_MS);
+		end += rc == 0 ? LARGE : 0;
+	} while (rc == 0 && end < 2 * limit.bytes);
+	SC_CHECK(rc == -DER_QUOTA_LIMIT && end > 0);
+	rc = get(DAOS_TX_NONE, end, LARGE);
+	SC_CHECK(rc < LARGE && memcmp(site.buf, site.data, rc) == 0);
 	array_close();
 	site_close();
 }
@@ -905,7 +985,10 @@ main(int argc, char **argv)
 						 {"writer_dies", writer_dies},
 						 {"long_writer_dies", long_writer_dies},
 						 {"large_writer_dies", large_writer_dies},
+						 {"snapshot_beside_resync", snapshot_beside_resync},
 						 {"piece_is_late", piece_is_late},
+						 {"piece_is_not_sent", piece_is_not_sent},
+						 {"pieces_reach_quota", pieces_reach_quota},
 						 {"transfers_overlap", transfers_overlap},
 						 {"trips", trips},
 						 {NULL, NULL}};
