@@ -490,11 +490,13 @@ found_finish(void *arg, uint64_t i)
 	return 0;
 }
 
-/* The ids of marks follow those of all other objects. */
+/* The ids of marks follow those of all other objects. The only prepared transactions left at this
+ * epoch are those of outdated copies, whose resync may wait for the snapshot. */
 int co_fn
 obj_marks_exclude(struct obj_svc *svc, struct cont_shard *cont, uint64_t epoch)
 {
-	const struct vos_list list = {.kind = VOS_LIST_OBJ, .epoch = epoch};
+	const struct vos_order order = {.flags = VOS_ORDER_IGNORE};
+	const struct vos_list list = {.kind = VOS_LIST_OBJ, .epoch = epoch, .order = &order};
 	struct marks found = {.svc = svc, .cont = cont};
 	struct vos_anchor anchor;
 	struct vos_cont *vos;

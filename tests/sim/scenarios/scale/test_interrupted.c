@@ -756,23 +756,42 @@ large_writer_dies(uint64_t seed)
 	site_close();
 }
 
-/* A server comes back with transactions that it has prepared, which only its resync resolves. */
+static void
+server_links_set(uint32_t node, uint64_t delay_ns)
+{
+	struct sim_link link = sim_link_default;
+
+	link.delay_min_ns += delay_ns;
+	link.delay_max_ns += delay_ns;
+	for (uint32_t other = 0; other < ENGINE_NR; other++)
+		if (other != node)
+			SC_RC(sim_net_set_link(site.sc.sn, node, other, &link));
+}
+
+/* A server comes back with transactions that it has prepared. Only its slow resync resolves them,
+ * and that computes no cells while a snapshot is being taken. */
 static void
 snapshot_beside_resync(uint64_t seed)
 {
 	struct sc *sc = &site.sc;
 	bool was_done = false;
 
-	large_open(seed, seed % 2 == 0 ? OC_EC_2P1GX : OC_RP_2GX);
-	for (uint64_t nr = 1 + seed % STRIDE; !was_done; nr += 3 * STRIDE) {
+	large_open(seed, OC_EC_2P1GX);
+	for (uint64_t nr = 1 + seed % STRIDE; !was_done; nr += STRIDE) {
 		const uint32_t node = sim_rand_below(sc->sim, ENGINE_NR);
+		uint64_t began_ns;
 
 		was_done = call_until((daos_range_t){0, LARGE}, nr);
 		sc_power_off(sc, node, false);
-		sim_run_for(sc->sim, SC_SEC);
-		sc_start(sc, node);
-		(void)snapshot_check();
 		SC_CHECK(sc_join(sc, 600 * SC_SEC) && site.rc == 0);
+		SC_RC(fill(site.other, 0, LARGE));
+		sc_start(sc, node);
+		server_links_set(node, 300 * SC_MS);
+		SC_CHECK(sc_wait_joined(sc, 60 * SC_SEC));
+		began_ns = sim_now_ns(sc->sim);
+		SC_CHECK(snapshot_check() == LARGE);
+		SC_CHECK(sim_now_ns(sc->sim) - began_ns < 2 * SC_SEC); /* not the whole resync */
+		server_links_set(node, 0);
 		SC_CHECK(sc_wait_whole(sc, "tank", 300 * SC_SEC));
 		SC_CHECK(prefix_check(DAOS_TX_NONE) == LARGE);
 		SC_RC(call((daos_range_t){0}));
