@@ -180,7 +180,8 @@ def run_trips(bench: Any) -> None:
             continue
         with tempfile.TemporaryDirectory(prefix="daos-bench.", dir="/dev/shm") as local:
             write_inputs(Path(local), any(row[1].command == IMPORT for row in rows))
-            system = System(bench.args.prefix, f"{local}/system", ranks, targets=targets)
+            # With certificates, a client that finds no local socket of a server on its own host would use TLS.
+            system = System(bench.args.prefix, f"{local}/system", ranks, secure=False, targets=targets)
             system.configure(1, max(1, 3 // ranks))
             try:
                 system.start()
