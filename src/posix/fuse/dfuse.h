@@ -185,6 +185,7 @@ struct coherence {
 	bool covering;                  /* the first load is getting the watch */
 	off_t written_off, written_end; /* by writebacks since the last fsync() */
 	struct list tells;              /* of writebacks, oldest first (pages/tell.c) */
+	struct list followed;           /* struct followed_write */
 	int tell_rc;                    /* of one that has failed, until a program hears of it */
 	uint64_t grown_to, grown_ns;    /* the size after another node's change, and when asked */
 	bool growing;                   /* a job gives that to the kernel */

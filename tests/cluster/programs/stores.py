@@ -82,6 +82,29 @@ def stores_are_seen():
         take_turns([early, late], off, 30)
 
 
+def first_node_returns():
+    """Its read delegation is older than the exclusive page."""
+    paths[0].write_bytes(bytes(1 << 20))
+    give_up_at = time.monotonic() + 30
+    while True:  # only a descriptor under that delegation has pages
+        with paths[0].open("rb") as file:
+            file.read()
+        if int(subprocess.check_output(["fincore", "-nbo", "RES", paths[0]])) > 0:
+            break
+        assert time.monotonic() < give_up_at
+    first = mapped(paths[0])
+    first[0] = 1
+    first.flush()
+    second = mapped(paths[1])
+    for turn in range(2, 6):
+        assert second[0] == turn - 1
+        first.flush()
+        first.close()
+        time.sleep(0.1)
+        first = mapped(paths[0])
+        first[0] = turn
+
+
 def written_page_is_taken():
     """A write puts an exclusive page into the cache of its node without a load."""
     first, fd = stored_once(paths[0], 4 << 20), os.open(paths[1], os.O_RDWR)
@@ -90,6 +113,19 @@ def written_page_is_taken():
     os.pwrite(fd, b"w" * mmap.PAGESIZE, 0)
     first[0] = 1
     assert second[:2] == b"\1w"
+
+
+def later_write_wins():
+    """It replaces the bytes of a store that has not been written back, in a shared page and in an exclusive one."""
+    paths[0].write_bytes(b"-" * (1 << 20))
+    mapping, fd = mapped(paths[0]), os.open(paths[1], os.O_WRONLY)
+    for nr, (off, size) in enumerate([(2, 6), (3, 2), (0, 10), (5, 5)]):
+        at, wanted = 100 * nr, bytearray(b"--ssssss--")
+        mapping[at + 2:at + 8] = b"ssssss"
+        os.pwrite(fd, b"w" * size, at + off)
+        wanted[off:off + size] = b"w" * size
+        mapping.flush()
+        assert mapping[at:at + 10] == paths[2].read_bytes()[at:at + 10] == wanted
 
 
 def increments_are_atomic():

@@ -231,7 +231,6 @@ granted(struct delegs *r, struct cached *c, const struct dc_deleg *deleg, uint64
 {
 	if (deleg_is_home(c->oid)) {
 		generations_advance(r, c, deleg, held);
-		c->exclusive = 0;
 		watches_end(r, c, (struct recalled_files){.all = ~held}, 0);
 	}
 	if (!deleg->unchanged || c->version == 0) {

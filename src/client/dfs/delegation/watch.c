@@ -223,8 +223,13 @@ dfs_watch_begin(dfs_obj_t *obj, struct dfs_watch *watch, bool has_pages)
 		c = watch->needs_pages && has_pages && !is_current ? NULL : held[1];
 	if (!daos_obj_id_is_nil(watch->by))
 		list_del(&watch->link);
-	if (c != NULL && cover.dir == NULL && c == held[0] && watch->needs_pages)
+	if (c != NULL && cover.dir == NULL && c == held[0] && watch->needs_pages) {
+		struct cached *home = cached_find(obj->dfs->delegs, cover.home, false);
+
 		c->exclusive = UINT64_MAX;
+		if (home != NULL) /* the mount's own store has not recalled it */
+			home->exclusive |= 1ULL << cover.key;
+	}
 	if (c != NULL) {
 		watch->may_be_exclusive |=
 		    cover.dir == NULL && c == held[0] && !is_current && c->exclusive != 0;

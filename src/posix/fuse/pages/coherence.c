@@ -47,6 +47,7 @@ mapping_init(struct coherence *m, struct node *n)
 	m->flush_fd = -1;
 	list_init(&m->of_unchecked);
 	list_init(&m->tells);
+	list_init(&m->followed);
 	list_init(&m->of_writable);
 }
 

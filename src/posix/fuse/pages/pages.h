@@ -219,6 +219,12 @@ int writeback_tells_await(struct node *n);
 
 /* --- told.c --- */
 
+/* Another node's write, which returns only when this one has dropped its range. */
+struct followed_write {
+	struct list link;
+	struct deleg_range range;
+};
+
 /* This is dfs_host.pages_changed. */
 bool pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t number);
 /* Drop the pages of a range, but wait for none whose lock another node may be holding up. */

@@ -249,16 +249,26 @@ is_idle(struct node *n)
 }
 
 static void
-change_follow(struct node *n, struct deleg_range range)
+change_follow(struct node *n, struct deleg_range range, enum pages_event event)
 {
+	struct followed_write write = {.range = range};
+
 	n->opened->coherence.changed_ns = dfuse_now_ns();
 	ahead_drop(n);
 	if (!n->opened->coherence.filled)
 		return;
+	list_init(&write.link);
+	node_lock(n);
+	if (event == PAGES_WRITTEN)
+		list_push_back(&n->opened->coherence.followed, &write.link);
+	node_unlock(n);
 	if (is_idle(n) || pages_drop_range(n, range.off, range.end) != 0)
 		pages_discard(n);
 	else if (range.end > n->size.least)
 		size_follow(n, false);
+	node_lock(n);
+	list_del(&write.link);
+	node_unlock(n);
 }
 
 bool
@@ -273,7 +283,7 @@ pages_changed(void *vol, daos_obj_id_t file, struct deleg_range range, uint64_t 
 	if (n->opened != NULL && node_open(n) == 0) {
 		exclusive_hear(n, range, number);
 		if (event != PAGES_TAKEN)
-			change_follow(n, range);
+			change_follow(n, range, event);
 		else
 			was_dirty = exclusive_give_up(n, range);
 		node_close(n);

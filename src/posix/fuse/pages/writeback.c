@@ -182,6 +182,26 @@ is_ambiguous(const struct writeback *w, size_t skip, size_t end)
 	return overwrites && keeps;
 }
 
+/* A write that waits for this page has not returned, so it comes after every store into it. */
+static void
+overwritten_forget(struct writeback *w, size_t skip, size_t end)
+{
+	struct node *n = w->handle->node;
+	const struct list *pos;
+
+	node_lock(n);
+	list_for_each (pos, &n->opened->coherence.followed) {
+		const struct deleg_range range =
+		    list_entry(pos, const struct followed_write, link)->range;
+
+		for (size_t i = skip; i < end; i++)
+			if (range.off <= w->off + i && w->off + i < range.end &&
+			    w->stored[i] != w->originals[i])
+				w->originals[i] = w->pages[i];
+	}
+	node_unlock(n);
+}
+
 /* A page with a conflict keeps its record, and nothing of it is stored. */
 static int
 changes_store(struct writeback *w, size_t len, bool *known)
@@ -190,8 +210,12 @@ changes_store(struct writeback *w, size_t len, bool *known)
 	int rc = stored_read(w->handle, w->off, w->bytes, &w->stored);
 
 	for (size_t skip = 0; rc == 0 && skip < len; skip += page_bytes) {
-		known[skip / page_bytes] =
-		    original_get(w, skip) && !is_ambiguous(w, skip, MIN(len, skip + page_bytes));
+		const size_t end = MIN(len, skip + page_bytes);
+		const bool has_original = original_get(w, skip);
+
+		if (has_original)
+			overwritten_forget(w, skip, end);
+		known[skip / page_bytes] = has_original && !is_ambiguous(w, skip, end);
 		if (known[skip / page_bytes])
 			continue;
 		memcpy(w->originals + skip, w->pages + skip, page_bytes);
