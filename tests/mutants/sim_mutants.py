@@ -623,6 +623,8 @@ MUTANTS = [
      "if (verdict == 0 && m->order.after.ticket != 0)", "if (false)", "interrupted"),
     ("interrupted: a snapshot waits for a resync", "../server/object/wide/mark.c",
      ".flags = VOS_ORDER_IGNORE", ".flags = 0", "interrupted"),
+    ("interrupted: a piece that lacks memory keeps its ticket", "../client/object/obj_rw.c",
+     ".stuck = rw_stuck,", ".stuck = false ? rw_stuck : NULL,", "interrupted"),
     ("interrupted: the members get their data only in their turn", "../server/ec/request/obj_ec.c",
      "dtx_stage_start(u->svc->dtx, &u->c);", "", "interrupted"),
     ("interrupted: the client truncates by itself", "../client/object/obj_summary.c",

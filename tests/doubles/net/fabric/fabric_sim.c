@@ -70,6 +70,7 @@ struct sim_net {
 	void *lose_if_arg;
 	bool kind_set;
 	enum sim_net_kind kind;
+	uint32_t limited_node, mr_max;
 };
 
 struct sim_fab_net {
@@ -266,6 +267,13 @@ sim_net_set_kind(struct sim_net *sn, enum sim_net_kind kind)
 {
 	sn->kind_set = true;
 	sn->kind = kind;
+}
+
+void
+sim_net_limit_registrations(struct sim_net *sn, uint32_t node, uint32_t nr)
+{
+	sn->limited_node = node;
+	sn->mr_max = nr;
 }
 
 void
@@ -848,8 +856,12 @@ static int
 sim_mr_open(struct fab_ep *fep, void *buf, size_t len, uint32_t access, struct fab_mr **ret_mr)
 {
 	struct sim_ep *ep = container_of(fep, struct sim_ep, base);
-	struct sim_mr *mr = mem_new(struct sim_mr);
+	struct sim_mr *mr;
 
+	if (ep->sn->mr_max != 0 && ep->node == ep->sn->limited_node &&
+	    htable_nr(&ep->mrs) >= ep->sn->mr_max)
+		return -DER_AGAIN;
+	mr = mem_new(struct sim_mr);
 	if (mr == NULL)
 		return -DER_NOMEM;
 	mr->mr.key = env_rand_u64(xs_env(fep->xs));

@@ -69,6 +69,8 @@ enum sim_net_kind {
 	SIM_NET_KIND_NR,
 };
 void sim_net_set_kind(struct sim_net *sn, enum sim_net_kind kind);
+/* The endpoints of one node can lock memory for only nr registrations each. 0 ends that. */
+void sim_net_limit_registrations(struct sim_net *sn, uint32_t node, uint32_t nr);
 
 /* Told of every message that is sent, arrives, or gets lost; buf is a packet (net/rpc/wire.h). */
 enum sim_net_event { SIM_NET_SENT, SIM_NET_ARRIVED, SIM_NET_LOST };

@@ -854,6 +854,26 @@ piece_is_not_sent(uint64_t seed)
 	site_close();
 }
 
+/* Later pieces take all memory that the client may lock. */
+static void
+pieces_lack_memory(uint64_t seed)
+{
+	uint64_t began_ns;
+
+	site_open_with(seed, 0, 64 * MIB);
+	site.len = sizeof(site.data);
+	array_open(seed % 2 == 0 ? OC_RP_2GX : OC_SX, 64 << 10, DC_OO_IN_ORDER);
+	SC_RC(call((daos_range_t){0, site.len})); /* the targets meet */
+	SC_RC(call((daos_range_t){0}));
+	sim_net_limit_registrations(site.sc.sn, SC_CLIENT_NODE, 4);
+	began_ns = sim_now_ns(site.sc.sim);
+	SC_RC(call((daos_range_t){0, site.len}));
+	SC_CHECK(sim_now_ns(site.sc.sim) - began_ns < PROMPT_MS * SC_MS);
+	SC_CHECK(prefix_check(DAOS_TX_NONE) == site.len);
+	array_close();
+	site_close();
+}
+
 /* Later pieces leave the allowance to the earlier ones. */
 static void
 pieces_reach_quota(uint64_t seed)
@@ -1007,6 +1027,7 @@ main(int argc, char **argv)
 						 {"snapshot_beside_resync", snapshot_beside_resync},
 						 {"piece_is_late", piece_is_late},
 						 {"piece_is_not_sent", piece_is_not_sent},
+						 {"pieces_lack_memory", pieces_lack_memory},
 						 {"pieces_reach_quota", pieces_reach_quota},
 						 {"transfers_overlap", transfers_overlap},
 						 {"trips", trips},
