@@ -2,8 +2,8 @@
  * The order of the pieces of a write. The leader of a piece posts its result under the piece's
  * ticket, and the leader of the next piece asks for it. README.md has the protocol.
  *
- * The table is direct-mapped. A result that is overwritten or lost only makes the client repeat the
- * pieces behind it.
+ * The table is set-associative, and a result replaces the oldest of its set. One that is lost makes
+ * the pieces behind it wait in vain, and the client then repeats them.
  */
 #include "server/object/wide/order.h"
 
@@ -19,30 +19,43 @@
 #include "store/vos/vos_stream.h"
 
 enum {
-	SLOT_NR = 4096,
+	SET_NR = 256,
+	SLOT_NR = 16,
 	ASK_MS = 250, /* between two questions, the leader looks whether its client has left */
 	WAIT_MS = 2000,
 	ROOM_BYTES = OBJ_BUF_BYTES / 2,
 };
 
 struct order_table {
-	struct order_slot {
-		uint64_t ticket;
-		uint64_t alive_ns; /* of the client */
-		struct piece_rep result;
+	struct order_set {
+		struct order_slot {
+			uint64_t ticket;
+			uint64_t alive_ns; /* of the client */
+			struct piece_rep result;
+		} slots[SLOT_NR];
+		uint32_t post_nr;
 		struct co_waitq posted;
-	} slots[SLOT_NR];
+	} sets[SET_NR];
 };
 
-static struct order_slot *
-slot_get(struct obj_svc *svc, uint64_t ticket)
+static struct order_set *
+set_get(struct obj_svc *svc, uint64_t ticket)
 {
 	if (svc->wide.order == NULL) {
 		svc->wide.order = mem_new(struct order_table);
-		for (uint32_t i = 0; svc->wide.order != NULL && i < SLOT_NR; i++)
-			co_waitq_init(&svc->wide.order->slots[i].posted);
+		for (uint32_t i = 0; svc->wide.order != NULL && i < SET_NR; i++)
+			co_waitq_init(&svc->wide.order->sets[i].posted);
 	}
-	return svc->wide.order != NULL ? &svc->wide.order->slots[ticket % SLOT_NR] : NULL;
+	return svc->wide.order != NULL ? &svc->wide.order->sets[ticket % SET_NR] : NULL;
+}
+
+static struct order_slot *
+slot_find(struct order_set *set, uint64_t ticket)
+{
+	for (struct order_slot *slot = set->slots; slot < set->slots + SLOT_NR; slot++)
+		if (slot->ticket == ticket)
+			return slot;
+	return NULL;
 }
 
 /* Updates that wait leave half of the buffers to those that they wait for. */
@@ -67,17 +80,19 @@ obj_order_post(struct obj_svc *svc, const struct share_request *request,
 {
 	const int status = request->status;
 	struct order_slot *slot;
+	struct order_set *set;
 
 	/* After another error, the client repeats the request. */
 	if (order->ticket == 0 || (status != 0 && !refused_is_final(status)))
 		return;
-	slot = slot_get(svc, order->ticket);
-	if (slot == NULL)
+	set = set_get(svc, order->ticket);
+	if (set == NULL)
 		return;
+	slot = slot_find(set, order->ticket) ?: &set->slots[set->post_nr++ % SLOT_NR];
 	slot->ticket = order->ticket;
 	slot->alive_ns = MAX(request->begin_ns, request->alive_ns);
 	slot->result = (struct piece_rep){.epoch = status == 0 ? epoch : 0, .open = order->after};
-	co_waitq_wake_all(&slot->posted);
+	co_waitq_wake_all(&set->posted);
 }
 
 /* -DER_BUSY: ask again. */
@@ -85,12 +100,13 @@ static int co_fn
 result_await(struct obj_svc *svc, uint64_t ticket, struct piece_rep *ret_result)
 {
 	const uint64_t until_ns = xs_now_ns(svc->xs) + ASK_MS * MS_NS;
-	struct order_slot *slot = slot_get(svc, ticket);
+	struct order_set *set = set_get(svc, ticket);
+	const struct order_slot *slot;
 
-	if (slot == NULL)
+	if (set == NULL)
 		return -DER_NOMEM;
-	while (slot->ticket != ticket)
-		if (co_waitq_wait(&slot->posted, until_ns) != 0)
+	while ((slot = slot_find(set, ticket)) == NULL)
+		if (co_waitq_wait(&set->posted, until_ns) != 0)
 			return -DER_BUSY;
 	*ret_result = slot->result;
 	ret_result->quiet_ns = xs_now_ns(svc->xs) - slot->alive_ns;

@@ -854,6 +854,31 @@ piece_is_not_sent(uint64_t seed)
 	site_close();
 }
 
+/* The leaders post many other results before the second piece of a write arrives. */
+static void
+result_is_kept(uint64_t seed)
+{
+	enum { SMALL = 16, OTHERS = 3000 * SMALL };
+	struct sc *sc = &site.sc;
+
+	site_open(seed, 0);
+	array_open(OC_RP_2G1, SMALL, DC_OO_IN_ORDER);
+	SC_RC(call((daos_range_t){0, 16 * SMALL})); /* the targets meet */
+	for (uint32_t i = 0; i < 6 * ENGINE_NR; i++) {
+		const uint64_t off = (i + 1) * 2 * OTHERS;
+
+		SC_RC(sim_net_cut(sc->sn, SC_CLIENT_NODE, i % ENGINE_NR, true));
+		(void)call_until((daos_range_t){off, 2 * SMALL}, 0);
+		sim_run_for(sc->sim, 10 * SC_MS);
+		if (!site.is_done && get(DAOS_TX_NONE, off, SMALL) == SMALL)
+			SC_RC(fill(site.other, 0, OTHERS));
+		links_cut(false);
+		SC_CHECK(sc_join(sc, PROMPT_MS * SC_MS) && site.rc == 0);
+	}
+	array_close();
+	site_close();
+}
+
 /* Later pieces take all memory that the client may lock. */
 static void
 pieces_lack_memory(uint64_t seed)
@@ -1027,6 +1052,7 @@ main(int argc, char **argv)
 						 {"snapshot_beside_resync", snapshot_beside_resync},
 						 {"piece_is_late", piece_is_late},
 						 {"piece_is_not_sent", piece_is_not_sent},
+						 {"result_is_kept", result_is_kept},
 						 {"pieces_lack_memory", pieces_lack_memory},
 						 {"pieces_reach_quota", pieces_reach_quota},
 						 {"transfers_overlap", transfers_overlap},
