@@ -268,7 +268,7 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	}
 	if (rc == 0)
 		rc = dtx_lead(svc->dtx, &u.c, ret_epoch);
-	dtx_stage_end(&u.c);
+	dtx_stage_end(svc->dtx, &u.c, rc);
 	if (u.origin.uri != NULL)
 		obj_direct_ended(svc, in, u.m, rc);
 	rpc_bulk_destroy(u.bulk);

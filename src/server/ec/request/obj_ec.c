@@ -560,7 +560,7 @@ update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 		rc = own_pull_late(u) ?: obj_order_wait(u->svc, u->c.in, u->c.cont, u->m, u->up);
 	}
 	rc = rc ?: dtx_lead(u->svc->dtx, &u->c, ret_epoch);
-	dtx_stage_end(&u->c);
+	dtx_stage_end(u->svc->dtx, &u->c, rc);
 	return rc;
 }
 

@@ -20,6 +20,7 @@ struct message {
 	struct obj_head head;
 	const uint8_t *rest;
 	size_t rest_len;
+	bool is_only_head;
 };
 
 struct staged {
@@ -41,16 +42,23 @@ message_of(const uint8_t *body, size_t len)
 	obj_head_decode(&rd, &m.head);
 	m.rest = rd.p;
 	m.rest_len = codec_rd_left(&rd);
+	m.is_only_head = codec_rd_end(&rd) == 0;
 	return m;
+}
+
+static bool
+has_same_head(const struct message *a, const struct message *b)
+{
+	return a->head.seq == b->head.seq && a->head.client[0] == b->head.client[0] &&
+	       a->head.client[1] == b->head.client[1] && a->head.oid.hi == b->head.oid.hi &&
+	       a->head.oid.lo == b->head.oid.lo && a->head.shard == b->head.shard;
 }
 
 static bool
 is_same(const struct message *a, const struct message *b)
 {
-	return a->head.seq == b->head.seq && a->head.client[0] == b->head.client[0] &&
-	       a->head.client[1] == b->head.client[1] && a->head.oid.hi == b->head.oid.hi &&
-	       a->head.oid.lo == b->head.oid.lo && a->head.shard == b->head.shard &&
-	       a->rest_len == b->rest_len && memcmp(a->rest, b->rest, a->rest_len) == 0;
+	return has_same_head(a, b) && a->rest_len == b->rest_len &&
+	       memcmp(a->rest, b->rest, a->rest_len) == 0;
 }
 
 struct staged *co_fn
@@ -87,6 +95,20 @@ obj_staged_put(struct staged *staged)
 	co_future_complete(&staged->used, 0);
 }
 
+/* End a stage after its transfer. */
+static void co_fn
+stage_drop(struct obj_svc *svc, const struct message *message)
+{
+	list_for_each_entry (s, struct staged, link, &svc->wide.staged) {
+		if (has_same_head(&s->message, message)) {
+			list_del(&s->link);
+			(void)co_future_wait(&s->received, 0);
+			obj_staged_put(s);
+			return;
+		}
+	}
+}
+
 static bool
 is_awaited(const struct staged *s, const struct rpc_in *in)
 {
@@ -114,12 +136,17 @@ obj_stage_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct obj_scratch scratch;
 	struct obj_sums_in sums;
-	struct staged s = {};
+	struct staged s = {.message = message_of(in->body, in->body_len)};
 	uint64_t bytes, taken;
 	struct obj_rw m;
 	uint8_t hold;
 	int rc;
 
+	if (s.message.is_only_head) {
+		stage_drop(svc, &s.message);
+		rpc_reply(in, 0, NULL, 0);
+		return;
+	}
 	obj_scratch_init(&scratch);
 	list_init(&s.link);
 	co_future_init(&s.received);
@@ -132,7 +159,6 @@ obj_stage_handle(struct rpc_in *in, void *arg)
 		rpc_reply(in, rc, NULL, 0);
 		return;
 	}
-	s.message = message_of(in->body, in->body_len);
 	list_push_back(&svc->wide.staged, &s.link);
 	rc = obj_keep_check(&m, &hold, &bytes)
 		 ?: obj_begin_cont(svc, in, &m.head, CAP_WRITE, &s.cont);

@@ -830,7 +830,8 @@ piece_is_late(uint64_t seed)
 
 enum { PROMPT_MS = 1000 }; /* leaders wait twice as long for a missing piece */
 
-/* The first piece fails in the client, which has heard of a truncation. */
+/* The first piece fails in the client, which has heard of a truncation. The refusal of the others
+ * breaks no connection either, although their data is on its way to the members. */
 static void
 piece_is_not_sent(uint64_t seed)
 {
@@ -838,7 +839,8 @@ piece_is_not_sent(uint64_t seed)
 	d_sg_list_t sgl = {.sg_nr = 1, .sg_iovs = &(d_iov_t){site.data, LARGE, LARGE}};
 
 	large_open(seed, seed % 2 == 0 ? OC_EC_2P1GX : OC_SX);
-	for (uint64_t size = 0; size < 10000; size += 5000) {
+	for (uint32_t i = 0; i < 40; i++) {
+		const uint64_t size = i % 2 * 5000;
 		daos_epoch_t since;
 		uint64_t began_ns;
 
@@ -849,6 +851,8 @@ piece_is_not_sent(uint64_t seed)
 		SC_CHECK(dc_array_write_uncut(site.other, &iod, &sgl, since) == -DER_NONEXIST);
 		SC_CHECK(sim_now_ns(site.sc.sim) - began_ns < PROMPT_MS * SC_MS);
 		SC_CHECK(prefix_check(DAOS_TX_NONE) == size);
+		SC_RC(daos_cont_destroy_snap(site.sc.clients[1].coh,
+					     (daos_epoch_range_t){since, since}, NULL));
 	}
 	array_close();
 	site_close();
