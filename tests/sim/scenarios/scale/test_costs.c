@@ -54,6 +54,7 @@ world_open(uint64_t seed)
 				     .on_message = message_count};
 	daos_pool_info_t info = {0};
 
+	w.serial = 0;
 	sc_open_tank(&w.sc, &conf, 32 << 20, 128 << 20);
 	sc_connect(&w.sc, "tank", "home", &(daos_prop_t){.dpp_nr = 3, .dpp_entries = props});
 	SC_RC(daos_pool_query(w.sc.clients[0].poh, NULL, &info, NULL, NULL));
@@ -137,6 +138,19 @@ array_led_by(daos_oclass_id_t class, uint32_t node)
 	return sc_place(&w.sc, DAOS_OT_MULTI_HASHED, class, &v.dkey, &node, 1, &w.serial);
 }
 
+/* After each renewal of its capability, a client repeats one request to each target. */
+static void
+capability_show(daos_obj_id_t oid)
+{
+	daos_handle_t oh;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "unused", strlen("unused"));
+	SC_RC(daos_obj_open(w.sc.clients[0].coh, oid, DAOS_OO_RW, &oh, NULL));
+	SC_RC(daos_obj_punch_dkeys(oh, DAOS_TX_NONE, 0, 1, &dkey, NULL));
+	SC_RC(daos_obj_close(oh, NULL));
+}
+
 static void
 once(uint64_t seed)
 {
@@ -152,6 +166,7 @@ once(uint64_t seed)
 		char what[64];
 
 		snprintf(what, sizeof(what), "%s, %u B", coded ? "EC_2P1" : "RP_2", size);
+		capability_show(oid);
 		transfer(oid, true, size);
 		/* The parity member reads its replicas once, and writes half as much again. */
 		check_at_rest(what, before,
