@@ -339,6 +339,7 @@ struct node {
 	_Atomic bool unread;        /* this successor has yet to read the inode */
 	_Atomic uint16_t name_slot; /* of the name that the kernel was last given */
 	_Atomic bool name_lost;     /* a lookup has found that name gone */
+	_Atomic bool has_moved;     /* a lookup has found it under another name than the last */
 	_Atomic bool paged;         /* the kernel may hold pages */
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
 	uint64_t
@@ -741,8 +742,8 @@ void writeback_arrived(void);
 /* Tell whether the request may be one of several that the kernel sends at once for one write. Such
  * a request also calls writeback_arrived(). */
 bool request_is_write_part(void);
-/* Wait until those that other threads have read by now have done that. */
-void arrivals_await(struct dfuse *d);
+/* Wait until the earlier ones for the same file have done that. */
+int arrivals_await(struct dfuse *d);
 /* What it has noted of its change, in this process or a predecessor. */
 struct intent *request_intent(void);
 bool request_is_repeated(void);
@@ -796,8 +797,8 @@ bool caller_has_left(pid_t tid, bool interrupted, uint64_t began_ns);
 bool caller_is_gone(pid_t tid);
 /* 1 or 0, and -1 if the groups of the requesting thread cannot be known. */
 int caller_in_group(fuse_req_t req, gid_t gid);
-/* False if the thread is asleep or gone. Its time in user mode is set if that is known. */
-bool caller_may_run(pid_t tid, unsigned long *ret_user_ticks);
+/* False if the thread is asleep or gone. Its times in ticks are set if they are known. */
+bool caller_may_run(pid_t tid, long *ret_user_ticks, long *ret_system_ticks);
 /* The same for a thread of dfuse, by its id in dfuse's own PID namespace. */
 bool own_thread_may_run(const struct dfuse *d, pid_t tid);
 /* The id in /proc of the thread that calls this, or 0. */
@@ -824,6 +825,7 @@ int caller_in_ftruncate(pid_t tid);
 struct rename_name {
 	int dir_fd;
 	unsigned long address;
+	bool may_exist;
 };
 /* Outside of jobs: 1 if the thread is in a rename, 0 if it is not, and -1 if that is unknown. */
 int caller_rename_names(pid_t tid, struct rename_name ret_names[2]);

@@ -82,8 +82,8 @@ struct job {
 	_Atomic bool interrupted; /* its caller has had a signal */
 	bool given_up;
 	bool lasting;
-	bool transfers; /* it counts in its worker's transfer_nr */
-	bool arriving;  /* it counts in the server's arriving_nr */
+	bool transfers;               /* it counts in its worker's transfer_nr */
+	_Atomic uint64_t arriving_id; /* its node while it counts in arriving_nr, or else 0 */
 	bool answered;
 	bool left_behind; /* its program was answered early, and it holds what its request names */
 	struct admission admission;
@@ -98,6 +98,7 @@ struct worker {
 	int event_fd;
 	_Atomic uint64_t kick_nr;
 	_Atomic bool reading;
+	_Atomic bool receiving; /* it may have read a request that is no job yet */
 	struct job main;
 	pthread_mutex_t jobs_lock; /* for changing that list, and for other threads */
 	struct list jobs, waiting;
@@ -242,12 +243,32 @@ request_is_write_part(void)
 	return is_write_part(job_self()->worker->d, job_self()->in);
 }
 
-void
+static bool
+has_arrival_before(struct worker *w, const struct job *later)
+{
+	bool has = w->receiving;
+	const struct list *pos;
+
+	pthread_mutex_lock(&w->jobs_lock);
+	list_for_each (pos, &w->jobs) {
+		const struct job *job = list_entry(pos, const struct job, link);
+
+		has |= job->arriving_id == later->in->nodeid && job->unique < later->unique;
+	}
+	pthread_mutex_unlock(&w->jobs_lock);
+	return has;
+}
+
+int
 arrivals_await(struct dfuse *d)
 {
-	for (uint32_t i = 0; i < JOBS_MAX && d->server->arriving_nr > 0; i++)
-		if (job_wait(d->server, AWAIT_NS) != 0)
-			return;
+	struct server *s = d->server;
+	int rc = 0;
+
+	for (struct worker *w = s->workers; w < s->workers + s->worker_nr; w++)
+		while (rc == 0 && s->arriving_nr > 0 && has_arrival_before(w, job_self()))
+			rc = job_wait(s, AWAIT_NS);
+	return rc;
 }
 
 void
@@ -255,9 +276,10 @@ writeback_arrived(void)
 {
 	struct job *job = job_self();
 
-	if (job->arriving)
-		job->worker->d->server->arriving_nr--;
-	job->arriving = false;
+	if (job->arriving_id == 0)
+		return;
+	job->arriving_id = 0;
+	job->worker->d->server->arriving_nr--;
 }
 
 bool
@@ -805,9 +827,10 @@ request_start(struct worker *w, struct fuse_in_header *in, struct request_buffer
 		reply_raw(in, ENOMEM);
 		return;
 	}
-	job->arriving = request_effect(in) == CHANGES_PAGES || is_write_part(w->d, in);
-	if (job->arriving)
+	if (request_effect(in) == CHANGES_PAGES || is_write_part(w->d, in)) {
+		job->arriving_id = in->nodeid;
 		w->d->server->arriving_nr++;
+	}
 	w->spare_nr -= large;
 	job->transfers = large || (in->opcode == FUSE_READ &&
 				   ((struct fuse_read_in *)(in + 1))->size > COPY_MAX);
@@ -856,6 +879,7 @@ device_poll(void *arg)
 		return -1;
 	buffer = w->spares[w->spare_nr - 1];
 	s->arriving_nr++;
+	w->receiving = true;
 	len = journal_read(w - s->workers, buffer->bytes, BUF_BYTES);
 	REQUEST_ARRIVES(w->d);
 	in = len >= (ssize_t)sizeof(*in) ? (struct fuse_in_header *)buffer->bytes : NULL;
@@ -863,6 +887,7 @@ device_poll(void *arg)
 		interrupt_serve(s, in);
 	else if (in != NULL)
 		request_start(w, in, buffer);
+	w->receiving = false;
 	s->arriving_nr--;
 	if (in != NULL) {
 		if (++w->run_nr % BACKLOG_NR == 0 || (len > COPY_MAX && w->run_nr > 1))

@@ -108,7 +108,7 @@ reread_uses_mount(struct file *f, int fd, int flags, uint64_t off, uint64_t len)
 }
 
 /* Connecting takes longer than the mount needs for a small file's bytes, or for 64 small reads.
- * More would delay a stream. */
+ * More would delay a stream, whose read-ahead begins again when it leaves the mount. */
 bool
 first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len)
 {
@@ -117,11 +117,9 @@ first_read_uses_mount(struct file *f, int fd, int flags, off_t off, size_t len)
 	if (m->dfs != NULL || !mount_keeps_files(m) ||
 	    (m->passed_bytes += MAX(len, LARGE_BYTES / 64)) > LARGE_BYTES)
 		return false;
-	off = off != AT_POSITION ? off : REAL(lseek)(fd, 0, SEEK_CUR);
-	if (off == f->passed_end)
-		f->passed_end = off + (off_t)len;
 	/* It counts towards what the node has read of the file. */
-	reread_uses_mount(f, fd, flags, off, len);
+	reread_uses_mount(f, fd, flags, off != AT_POSITION ? off : REAL(lseek)(fd, 0, SEEK_CUR),
+			  len);
 	return true;
 }
 

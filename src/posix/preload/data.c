@@ -305,16 +305,8 @@ ahead_serves(struct file *f, const struct io *io, struct dfs_ahead_read *rd)
 					     .scale_max = 8,
 					     .fetch = ahead_fetch};
 
-	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0)
-		return false;
-	/* A stream that has begun on the mount keeps its credit. */
-	if (f->ahead == NULL && rd->off == f->passed_end)
-		for (struct dfs_ahead_read past = {.obj = rd->obj}; past.off < rd->off;
-		     past.off += past.len) {
-			past.len = MIN(host.depth_bytes / 4, rd->off - past.off);
-			libdfs.dfs_ahead_note(&host, &f->ahead, &past);
-		}
-	if (!libdfs.dfs_ahead_note(&host, &f->ahead, rd) || !file_may_keep(f, io->fd))
+	if (io->iov_nr > 1 || (io->flags & O_DIRECT) != 0 ||
+	    !libdfs.dfs_ahead_note(&host, &f->ahead, rd) || !file_may_keep(f, io->fd))
 		return false;
 	rd->version[0] = f->shared->version;
 	rd->max_age_ns = f->mount->info.coherent ? 0 : f->mount->info.data_ms * MS_NS;

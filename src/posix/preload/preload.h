@@ -45,11 +45,10 @@ struct file {
 	struct dfs_ahead *ahead;
 	_Atomic int64_t last_reads[2][2]; /* begin and end, the newest first */
 	_Atomic int64_t
-	    repeat_bytes; /* that go to the mount because a read has repeated one of those */
-	_Atomic int64_t passed_end; /* of the reads from the start that went to the mount */
-	int flags;                  /* without a mount: those of open() */
-	char *path;                 /* without a mount: where it was opened */
-	struct file *next;          /* among those that have left the table */
+	    repeat_bytes;  /* that go to the mount because a read has repeated one of those */
+	int flags;         /* without a mount: those of open() */
+	char *path;        /* without a mount: where it was opened */
+	struct file *next; /* among those that have left the table */
 };
 
 /* Where a system call's path or descriptor leads, for requests to dfuse. */

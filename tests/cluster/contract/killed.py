@@ -20,7 +20,7 @@ from races import Violation
 MIB = 1 << 20
 WRITER = """
 import os, sys
-fd, first, length = os.open(sys.argv[1], os.O_WRONLY), int(sys.argv[2]), int(sys.argv[3])
+fd, first, length = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND * ("append" in sys.argv[4:])), int(sys.argv[2]), int(sys.argv[3])
 os.write(fd, b"a" * (first // 2))
 os.write(fd, b"a" * (first - first // 2))
 data = b"k" * length
@@ -170,8 +170,8 @@ def suspend_one(site, mounts, random, name, call, quota=None):
     site.call_nr += 4
 
 
-def interrupt_one(site, mounts, random, name: str, container: str, truncates: bool) -> None:
-    """A write is suspended beside a reader and a snapshot. Its writer then dies, or goes on after a truncation."""
+def interrupt_one(site, mounts, random, name: str, container: str, truncates: bool, call: str) -> None:
+    """A write or an append is suspended beside a reader and a snapshot. Its writer then dies, or goes on after a truncation."""
     def stored(path: str) -> bytes:
         with open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
             return os.pread(file.fileno(), 64 * MIB, 0)
@@ -179,7 +179,7 @@ def interrupt_one(site, mounts, random, name: str, container: str, truncates: bo
     def beginning_check(path: str, when: str) -> int:
         data = stored(path)
         if len(data) < first or not whole.startswith(data):
-            raise Violation(f"{client.name} wrote {length} bytes at {first} of {name}; {when} it has {runs(data)}")
+            raise Violation(f"{client.name} began to {call} {length} bytes at {first} of {name}; {when} it has {runs(data)}")
         return len(data)
 
     client = random.choice([client for client in site.clients if client.environment])
@@ -189,7 +189,7 @@ def interrupt_one(site, mounts, random, name: str, container: str, truncates: bo
     path = f"{other.path}/{name}"
     subprocess.run(["daos", "filesystem", "set-attr", "--path", path, "--oclass", random.choice(CLASSES)],
                    check=True, stdout=subprocess.DEVNULL)
-    job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, f"{writing.path}/{name}", str(first), str(length)],
+    job = subprocess.Popen([sys.executable, "-BS", "-c", WRITER, f"{writing.path}/{name}", str(first), str(length), call],
                            env=os.environ | client.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     try:
         if not job.stdout.readline():
@@ -205,8 +205,9 @@ def interrupt_one(site, mounts, random, name: str, container: str, truncates: bo
         if truncates:
             os.truncate(path, kept := random.choice([0, random.randrange(first)]))
             job.send_signal(signal.SIGCONT)
-            if not job.stdout.readline() or stored(path) not in (whole[:kept], whole[:kept].ljust(first, b"\0") + whole[first:]):
-                raise Violation(f"a write of {client.name} at {first} beside a truncation to {kept} has left {runs(stored(path))}")
+            later = whole[:kept].ljust(first * (call == "write"), b"\0") + whole[first:]
+            if not job.stdout.readline() or stored(path) not in (whole[:kept], later):
+                raise Violation(f"the {call} of {client.name} at {first} beside a truncation to {kept} has left {runs(stored(path))}")
     finally:
         job.kill()
         job.communicate()
@@ -231,8 +232,8 @@ def killed_writers(site, histories, random):
     try:
         for _ in range(12):
             kill_one(site, mounts, random, f"file{site.call_nr}")
-        for truncates in (False, True) * 4:
-            interrupt_one(site, mounts, random, f"long{site.call_nr}", container, truncates)
+        for call, truncates in itertools.product(["write"] * 4 + ["append"] * 3, (False, True)):
+            interrupt_one(site, mounts, random, f"long{site.call_nr}", container, truncates, call)
         for call in LATE_CALLS * 2:
             suspend_one(site, mounts, random, f"late{site.call_nr}", call)
         for call in "allocate", "truncate":

@@ -163,7 +163,7 @@ def claimed(flags=0):
 
 
 def stalled():
-    """A rename loses also if the kernel has taken the old name from its cache before dfuse stalled."""
+    """A rename loses also if the kernel has taken the old name from its cache before dfuse stalled, and has seen a third link since."""
     def serves_here(pid):
         with contextlib.suppress(OSError):
             return f"\0-m\0{os.path.dirname(HERE)}\0" in Path(f"/proc/{pid}/cmdline").read_text()
@@ -171,9 +171,9 @@ def stalled():
     daemons = [int(pid) for pid in os.listdir("/proc") if pid.isdigit() and serves_here(pid)]
     assert daemons
     for i in range(4):
-        plain(f"os.mkdir('{HERE}/{i}'), os.chdir('{HERE}/{i}'), os.mknod('a'), os.listdir()")
+        plain(f"os.mkdir('{HERE}/{i}'), os.chdir('{HERE}/{i}'), os.mknod('a'), {i} % 2 and os.link('a', 'c'), os.listdir()")
         time.sleep(2 * KERNEL_KEEPS_S)
-        print(f"[os.stat('.'), os.stat('a'), os.stat('a'), [os.kill(p, {signal.SIGSTOP:d}) for p in {daemons}],"
+        print(f"[os.stat('.'), os.stat('a'), os.stat('a'), {i} % 2 and os.stat('c'), [os.kill(p, {signal.SIGSTOP:d}) for p in {daemons}],"
               "print(flush=True)] and os.rename('a', 'b')", file=server.stdin, flush=True)
         try:
             server.stdout.readline()
@@ -209,18 +209,23 @@ def hidden():
 
 
 def token():
-    """A file that processes take by a rename is a mutex, and a loser gets only ENOENT."""
+    """A file, a directory or a hard link that processes take by a rename is a mutex, and a loser gets only ENOENT."""
     def work(rank):
-        libc, top = ctypes.CDLL("libc.so.6", use_errno=True), (HERE, THERE)[rank % 2].encode()
-        for _ in range(1500):
+        libc, top = ctypes.CDLL("libc.so.6", use_errno=True), f"{(HERE, THERE)[rank % 2]}/{kind}".encode()
+        for _ in range(1500 if kind == "file" else 600):
             libc.access(top + b"/held", os.F_OK)  # the kernel then has entries for both names
+            libc.access(top + b"/../third", os.F_OK)
             if libc.rename(top + b"/free", top + b"/held") == 0:
                 assert libc.rename(top + b"/held", top + b"/free") == 0, ctypes.get_errno()
             else:
                 assert ctypes.get_errno() == errno.ENOENT
 
-    Path(f"{HERE}/free").touch()
-    together(work, 4)
+    Path(f"{HERE}/third").touch()
+    for kind, make in {"file": Path.touch, "directory": Path.mkdir, "link": lambda path: os.link(f"{HERE}/third", path)}.items():
+        print(kind, flush=True)
+        os.mkdir(f"{HERE}/{kind}")
+        make(Path(f"{HERE}/{kind}/free"))
+        together(work, 4)
 
 
 def moved():

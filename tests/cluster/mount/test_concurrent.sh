@@ -23,7 +23,7 @@ check_concurrent() { # check_concurrent CONTAINER OPTION...: the runner keeps sy
 
 contract_concurrent() {
 	check_concurrent concurrent --rest=0
-	check_concurrent cached --rest=0 --kernel=6.1 rewrite emptied parted
+	check_concurrent cached --rest=0 --kernel=6.1 rewrite emptied parted cut_appends
 }
 
 concurrent_on_cached_files() { check_concurrent rested --calls=30000 --rest=100 -names -contested; }
@@ -51,9 +51,9 @@ concurrent_with_takeovers() {
 
 concurrent_with_hidden_callers() {
 	unshare --pid --fork true || skip "this machine does not allow PID namespaces"
-	check_concurrent hidden --calls=12000 --rest=50 --pid-namespace records modes locked truncate rewrite emptied sendfile parted names contested
+	check_concurrent hidden --calls=12000 --rest=50 --pid-namespace records modes locked truncate rewrite emptied sendfile parted cut_appends names contested
 	check_concurrent hidden_6_1 --calls=8000 --rest=0 --pid-namespace --kernel=6.1 locked truncate rewrite emptied
-	check_concurrent passed --calls=12000 --rest=50 --passed-mount modes locked truncate rewrite emptied sendfile parted append
+	check_concurrent passed --calls=12000 --rest=50 --passed-mount modes locked truncate rewrite emptied sendfile parted cut_appends append
 }
 
 concurrent_with_remedies() { # the manual's options help also where dfuse knows nothing of its callers

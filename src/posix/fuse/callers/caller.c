@@ -131,7 +131,7 @@ proc_read(pid_t tid, const char *name, char text[TEXT_BYTES])
 }
 
 bool
-caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
+caller_may_run(pid_t tid, long *ret_user_ticks, long *ret_system_ticks)
 {
 	char text[TEXT_BYTES];
 	const char *end;
@@ -139,8 +139,8 @@ caller_may_run(pid_t tid, unsigned long *ret_user_ticks)
 	if (!proc_read(tid, "stat", text))
 		return !caller_is_gone(tid);
 	end = strrchr(text, ')');
-	return end != NULL &&
-	       sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu", ret_user_ticks) == 1;
+	return end != NULL && sscanf(end, ") R %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %ld %ld",
+				     ret_user_ticks, ret_system_ticks) == 2;
 }
 
 bool
@@ -156,7 +156,7 @@ own_thread_may_run(const struct dfuse *d, pid_t tid)
 		tid = e != NULL ? atoi(e->d_name) : 0;
 		closedir(dir);
 	}
-	return tid != 0 && caller_may_run(tid, &(unsigned long){0});
+	return tid != 0 && caller_may_run(tid, &(long){0}, &(long){0});
 }
 
 pid_t
@@ -364,9 +364,10 @@ caller_rename_names(pid_t tid, struct rename_name ret_names[2])
 	if (c == end)
 		return number < 0 ? -1 : 0;
 	for (size_t i = 0; i < 2; i++)
-		ret_names[i] =
-		    (struct rename_name){.dir_fd = c->arg_nr == 2 ? AT_FDCWD : (int)args[2 * i],
-					 .address = args[c->arg_nr == 2 ? i : 2 * i + 1]};
+		ret_names[i] = (struct rename_name){
+		    .dir_fd = c->arg_nr == 2 ? AT_FDCWD : (int)args[2 * i],
+		    .address = args[c->arg_nr == 2 ? i : 2 * i + 1],
+		    .may_exist = i == 0 || c->arg_nr < 5 || (args[4] & RENAME_NOREPLACE) == 0};
 	return 1;
 }
 

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "proto/leases.h"
 
@@ -529,19 +530,29 @@ asked_again_ns(const struct dfuse *d, pid_t tid, uint64_t since_ns)
 	return last >> 32 == (uint32_t)tid && later > 0 ? since_ns + ((uint64_t)later << 10) : 0;
 }
 
-int
-answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
+/* Only the thread's own CPU time counts, if /proc shows it. One tick in user mode is enough. */
+static int
+answer_await_until(const struct dfuse *d, pid_t tid, uint64_t sent_ns, uint64_t until_ns)
 {
-	unsigned long ticks = 0, first_ticks = ULONG_MAX;
+	const long apply_ticks = sysconf(_SC_CLK_TCK) * APPLY_MS / 1000;
+	long user = -1, system = 0, enough = LONG_MAX;
 	int rc = 0;
 
-	while (rc == 0 && tid != 0 && dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS &&
-	       asked_again_ns(d, tid, sent_ns) == 0 && caller_may_run(caller_id(d, tid), &ticks) &&
-	       ticks <= first_ticks) {
-		first_ticks = ticks;
+	while (rc == 0 && tid != 0 && dfuse_now_ns() < until_ns &&
+	       asked_again_ns(d, tid, sent_ns) == 0 &&
+	       caller_may_run(caller_id(d, tid), &user, &system) &&
+	       (user >= 0 ? user * apply_ticks + system < enough
+			  : dfuse_now_ns() < sent_ns + APPLY_MS * MS_NS)) {
+		enough = MIN(enough, (user + 1) * apply_ticks + system);
 		rc = job_wait(&rc, POLL_NS);
 	}
 	return rc;
+}
+
+int
+answer_await(const struct dfuse *d, pid_t tid, uint64_t sent_ns)
+{
+	return answer_await_until(d, tid, sent_ns, UINT64_MAX);
 }
 
 struct expiry {
@@ -630,7 +641,7 @@ kernel_cache_recall(void *vol, const daos_obj_id_t *oids, uint32_t nr)
 	for (struct list *pos = r.cache_entries.prev; pos != &r.cache_entries; pos = pos->prev) {
 		const struct cache_entry *k = list_entry(pos, struct cache_entry, link);
 
-		answer_await(d, k->tid, k->sent_ns);
+		answer_await_until(d, k->tid, k->sent_ns, k->sent_ns + APPLY_MS * MS_NS);
 	}
 	if (r.until_ns != 0 && !recall_notify(&r))
 		sleep_until(d, r.until_ns);

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -62,34 +63,46 @@ caller_path(pid_t tid, const struct rename_name *name, char path[PATH_MAX])
 struct target_read {
 	pid_t tid;
 	struct rename_name name;
-	char path[PATH_MAX];
-	bool is_known;
+	uint64_t dir_ino; /* 0: any */
+	char text[DFS_MAX_NAME + 1];
+	bool differs;
 };
 
 static void
 target_read_run(const struct dfuse *d, void *data)
 {
 	struct target_read *t = data;
+	char path[PATH_MAX], *last;
+	struct statx st;
 
-	t->is_known = caller_path(t->tid, &t->name, t->path);
+	if (!caller_path(t->tid, &t->name, path))
+		return;
+	for (size_t len = strlen(path); len > 1 && path[len - 1] == '/';)
+		path[--len] = '\0';
+	last = strrchr(path, '/') + 1;
+	t->differs = strcmp(last, t->text) != 0;
+	*last = '\0';
+	if (!t->differs && t->dir_ino != 0 &&
+	    statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
+		t->differs = st.stx_ino != t->dir_ino;
 }
 
 /* The caller's memory may be a mapping of this mount, so another thread reads it. */
 int
-caller_renames_to(struct dfuse *d, const char *name)
+caller_renames_to(struct dfuse *d, const struct node *dir, const char *name)
 {
-	struct target_read t = {.tid = caller_id(d, request_tid())};
+	struct target_read t = {.tid = caller_id(d, request_tid()),
+				.dir_ino = dir != NULL ? node_ino(dir) : 0};
 	struct rename_name names[2];
 	const int renames = caller_rename_names(t.tid, names);
 
-	if (renames <= 0)
-		return renames;
+	if (renames <= 0 || !names[1].may_exist)
+		return MIN(renames, 0);
 	t.name = names[1];
-	call_in_thread(&d->call_threads, target_read_run, &t, sizeof(t),
+	snprintf(t.text, sizeof(t.text), "%s", name);
+	call_in_thread(&d->stat_threads, target_read_run, &t, sizeof(t),
 		       dfuse_now_ns() + SECOND_NS);
-	for (size_t len = strlen(t.path); len > 1 && t.path[len - 1] == '/';)
-		t.path[--len] = '\0';
-	return !t.is_known || strcmp(strrchr(t.path, '/') + 1, name) == 0;
+	return !t.differs;
 }
 
 /* Any other rename on the mount can keep the kernel from moving the name. */

@@ -9,6 +9,10 @@
  *
  * A descriptor with O_PATH or a file handle would keep the second id. A caller that is known not to
  * rename to that name is therefore spared it. An unknown one gets ESTALE for a directory at once.
+ *
+ * Other lookups can come between the two of a rename, and make its target look like the last name
+ * of a directory, or like a further link. Once either has had two names, the target of a known
+ * rename therefore always gets a second id.
  */
 #include "posix/fuse/names/second_id.h"
 
@@ -98,6 +102,22 @@ reply_second(fuse_req_t req, struct node *n, uint64_t hash)
 	fuse_reply_entry(req, &e);
 }
 
+/* Is the caller known to rename something to this name, and may the kernel have n under another? */
+static bool
+is_target(const struct node *dir, const char *name, struct node *n)
+{
+	const uint64_t hash = name_hash(dir, name);
+	struct stat st;
+
+	if (n->name_hash != 0 ? n->name_hash != hash : n->name_lost)
+		n->has_moved = true;
+	if (!n->has_moved || n->cleared_name == hash || !others_may_write(n->vol))
+		return false;
+	node_stat_known(n, &st);
+	return (S_ISDIR(st.st_mode) || st.st_nlink > 1) &&
+	       caller_renames_to(n->vol->d, dir, name) > 0;
+}
+
 bool
 second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node *n)
 {
@@ -105,14 +125,20 @@ second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node
 	struct node *replaced;
 	int renames = -1;
 
-	if (n->vol != dir->vol || n->vol->dfs->epoch != 0 || !has_new_name(n, dir, hash))
+	if (n->vol != dir->vol || n->vol->dfs->epoch != 0)
+		return false;
+	if (is_target(dir, name, n)) {
+		reply_second(req, n, hash);
+		return true;
+	}
+	if (!has_new_name(n, dir, hash))
 		return false;
 	/* The kernel checks an entry that it has without a lock, and then asks again. */
 	replaced = node_by_name(dir, name);
 	if (replaced != NULL)
 		node_forget(replaced, 1);
 	else if (!S_ISREG(n->mode) || !name_may_be_former(dir, name))
-		renames = caller_renames_to(n->vol->d, name);
+		renames = caller_renames_to(n->vol->d, NULL, name);
 	if (renames == 0 || replaced == n || keeps_last_name(n))
 		return false;
 	name_note_lost(dir, name);

@@ -660,7 +660,6 @@ cached_write_begin(struct handle *h, const char *data, size_t size, off_t off)
 	const off_t end = (off_t)MIN(most, (uint64_t)off);
 	int rc = end < off ? cache_change_record(h, end, NULL, off - end) : 0;
 
-	mapping_write_begin(h->node);
 	if (rc == 0)
 		rc = cache_change_record(h, off, data, size);
 	return rc != 0 ? rc : zeroing_check_write(h->node, data, off, size);

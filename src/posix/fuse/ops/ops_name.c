@@ -31,8 +31,10 @@ entry_fill_via(struct node *dir, const char *name, daos_obj_id_t oid, struct nod
 	else
 		e->entry_timeout = S_ISDIR(n->mode) ? cache->dentry_dir : cache->dentry;
 	e->attr_timeout = node_stat(n, asked_ns, &e->attr);
-	if (n->name_hash != 0 && n->name_hash != name_hash(dir, name))
+	if (n->name_hash != 0 && n->name_hash != name_hash(dir, name)) {
 		name_note_former(n->name_hash);
+		n->has_moved = true;
+	}
 	node_named(n, dir, name);
 	e->entry_timeout = bypass_keep(dir, name, e->entry_timeout, asked_ns);
 }
@@ -525,7 +527,7 @@ name_gone(struct node *n)
 	node_named(n, NULL, NULL);
 	node_changed(n);
 	mapping_moved(n);
-	if (n->opened != NULL || S_ISDIR(n->mode))
+	if (n->opened != NULL || S_ISDIR(n->mode) || n->has_moved)
 		node_attrs_drop(n); /* the delegation of its directory no longer vouches for them */
 	node_forget(n, 1);
 }

@@ -303,24 +303,6 @@ mapping_cover(struct node *n, struct page_io *load)
 	node_unlock(n);
 }
 
-/* Without a watch from now on, the whole pages of the write would have to be dropped. */
-void
-mapping_write_begin(struct node *n)
-{
-	struct coherence *m = &n->opened->coherence;
-
-	if (m->filled || !others_may_write(n->vol))
-		return;
-	node_lock(n);
-	if (!m->filled && dfs_watch_begin(n->obj, &m->watch, false)) {
-		m->filled = is_vouched_for_locked(n);
-		if (!m->filled && !m->tracked)
-			dfs_watch_end(n->vol->dfs, &m->watch);
-		mapping_track_locked(n, m->filled);
-	}
-	node_unlock(n);
-}
-
 /* --- dropping and checking --- */
 
 int

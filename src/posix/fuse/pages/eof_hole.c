@@ -55,11 +55,18 @@ writer_await(struct node *n, bool for_lock)
 	const struct dfuse *d = n->vol->d;
 	const pid_t tid = caller_id(d, request_tid());
 	unsigned long args[SYSCALL_ARG_NR];
-	const long call = for_lock ? SYS_flock : caller_syscall_settled(tid, args);
-	const bool may_seek = call < 0 || call == I386_LSEEK || call == I386_LLSEEK;
+	long call = for_lock ? SYS_flock : SYSCALL_RUNNING;
+	bool may_seek;
 	int rc = 0;
 
-	if (call != SYS_lseek && (call >= 0 || d->direct_maps))
+	while (rc == 0 && call == SYSCALL_RUNNING) /* it will sleep until it has the answer */
+		if ((call = caller_syscall_settled(tid, args)) == SYSCALL_RUNNING)
+			rc = job_wait(args, MS_NS);
+	/* The second argument tells the 32-bit seeks from readv(), which has the same number. */
+	may_seek =
+	    rc == 0 &&
+	    (call < 0 || ((call == I386_LSEEK || call == I386_LLSEEK) && args[1] <= UINT32_MAX));
+	if (rc == 0 && call != SYS_lseek && (call >= 0 || d->direct_maps))
 		rc = inode_lock_pass(n, tid, dfuse_now_ns() + (may_seek ? 1 : STALL_S) * SECOND_NS);
 	return may_seek || rc == ENOENT ? 0 : rc;
 }

@@ -51,7 +51,7 @@ write_event_note(const struct node *n, enum write_event event)
 }
 
 /* The kernel has read its size before it sent the request, and a raise may have come since. A
- * write through the cache has ended by then. */
+ * write through the cache has ended by then, and has made the kernel ignore all earlier answers. */
 static bool
 was_kernels_size(struct node *n, uint64_t size)
 {
@@ -60,8 +60,9 @@ was_kernels_size(struct node *n, uint64_t size)
 	bool was;
 
 	node_lock(n);
-	least =
-	    MAX(n->size.least, o->cached_ns > n->size.shrunk_ns && !o->shrunk ? o->cached_end : 0);
+	least = n->size.least;
+	if (o->cached_ns > MAX(n->size.shrunk_ns, o->lowered_ns) && o->lowering_nr == 0)
+		least = MAX(least, o->cached_end);
 	was = size == n->opened->raised_from || (size >= least && size <= n->size.most);
 	n->opened->raised_from = SIZE_UNKNOWN; /* the caller has the lock of the inode */
 	node_unlock(n);

@@ -489,8 +489,8 @@ size_lower(struct node *n, const struct file_state *state, bool has_handle)
 }
 
 /* The thread of a raise has stored the size when it waits for a page. */
-static bool
-is_rising_locked(const struct dfuse *d, const struct opened *o)
+bool
+has_running_raise_locked(const struct dfuse *d, const struct opened *o)
 {
 	const struct list *pos;
 
@@ -500,7 +500,14 @@ is_rising_locked(const struct dfuse *d, const struct opened *o)
 		if (sender == 0 || own_thread_may_run(d, sender))
 			return true;
 	}
-	return o->unanswered_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED);
+	return false;
+}
+
+static bool
+is_rising_locked(const struct dfuse *d, const struct opened *o)
+{
+	return has_running_raise_locked(d, o) || o->unanswered_nr > 0 ||
+	       has_page_io_locked(o, PAGE_IO_CACHED);
 }
 
 /* Wait, with the lock released, until the kernel has applied what may raise its size. */

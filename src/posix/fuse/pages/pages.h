@@ -83,7 +83,8 @@ struct node *size_set_begin_locked(struct node *n);
 int setters_await_locked(struct node *n);
 /* The same, and for lower.c too. The caller's request must not hold the lock of a page. */
 int size_await_locked(struct node *n);
-/* Wait, with the lock released, until *nr is 0 or a second has passed. */
+/* Wait, with the lock released, until *nr is 0 or a second has passed. No result may depend on
+ * which it was. */
 void none_await_locked(pthread_mutex_t *lock, const uint32_t *nr);
 /* Record the size in the answer to such a request. */
 void size_set(struct node *n, uint64_t size);
@@ -147,6 +148,8 @@ int size_lower_for_load_locked(struct node *n, struct page_io *load, uint64_t en
  * program may then lower the size, because dfuse cannot tell when that has cleared the last page.
  */
 bool size_lower_is_due_locked(const struct node *n);
+/* May a raise have yet to store its size in the kernel? */
+bool has_running_raise_locked(const struct dfuse *d, const struct opened *o);
 /* Wait, with the lock released, while a thread that lowers the size only lacks a processor. */
 int lowerings_await_locked(struct node *n);
 /* Answer a request for attributes if one of those two has caused it. */
@@ -256,8 +259,6 @@ void mapping_init(struct coherence *m, struct node *n);
 /* Call before a load, and the second before each of its attempts. */
 void mapping_load_begin(struct handle *h);
 void mapping_cover(struct node *n, struct page_io *load);
-/* Call before a write through the cache is stored. */
-void mapping_write_begin(struct node *n);
 /* Call before the answer to an open, whose handle can use the pages of earlier ones. */
 void mapping_open(struct node *n);
 void mapping_written_locked(struct node *n, off_t off, size_t len);

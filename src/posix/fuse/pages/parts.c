@@ -37,7 +37,7 @@ write_part_begin(struct node *n, struct write_part *part)
 	writeback_arrived();
 	if (is_early_locked(n, part) && !has_predecessor_locked(o, part)) {
 		node_unlock(n);
-		arrivals_await(n->vol->d); /* another thread may have read the predecessor */
+		rc = arrivals_await(n->vol->d); /* another thread may have read the predecessor */
 		node_lock(n);
 	}
 	while (rc == 0 && is_early_locked(n, part) && has_predecessor_locked(o, part)) {

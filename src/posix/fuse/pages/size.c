@@ -225,8 +225,6 @@ size_set_begin_locked(struct node *n)
 	return n;
 }
 
-/* A raise sets the size and then waits for a page. That page may wait for this truncation, so the
- * wait here has an end. */
 void
 none_await_locked(pthread_mutex_t *lock, const uint32_t *nr)
 {
@@ -240,7 +238,8 @@ none_await_locked(pthread_mutex_t *lock, const uint32_t *nr)
 	}
 }
 
-/* Those who have waited for the last setter come first. */
+/* Those who have waited for the last setter come first. A raise sets the size and then waits for a
+ * page, which may wait for this truncation. Only its first step therefore has to end. */
 struct node *
 size_set_begin(struct node *n)
 {
@@ -255,6 +254,8 @@ size_set_begin(struct node *n)
 		none_await_locked(&n->lock, &o->awaiting_nr);
 		o->setter_nr++;
 		none_await_locked(&n->lock, &o->raise_nr);
+		while (has_running_raise_locked(n->vol->d, o) && !serve_ending(n->vol->d))
+			none_await_locked(&n->lock, &o->raise_nr);
 	}
 	node_unlock(n);
 	return o != NULL ? n : NULL;

@@ -138,7 +138,7 @@ file_append(struct process *p, long off, long len)
 	struct call *c = call_begin(p, APPEND, off, len, "append %s", mode_of(p));
 
 	c->split = (p->flags & O_RDWR) != 0 && getenv("MODEL_SPLITS") != NULL;
-	if (call_end(c, off < 0 && may_have_pieces() && chance(p, 20)
+	if (call_end(c, may_have_pieces() && chance(p, 20)
 			    ? write_in_pieces(p->fd, (const char *)data_of(c), len)
 			    : write(p->fd, data_of(c), len)))
 		shared->round.size += len;

@@ -259,6 +259,34 @@ parted_step(struct process *p)
 	}
 }
 
+/* One append at a time begins at the first size, and all others cut the file back to there. A part
+ * that followed a truncation would land in the wrong place. */
+static void
+cut_appends_step(struct process *p)
+{
+	enum { LONG_STEP_NR = 100 };
+	struct round *r = &shared->round;
+	const long len = some_bytes(p) + (r->step_idx < LONG_STEP_NR ? CHUNK_BYTES : getpagesize());
+
+	if (p->local_idx == 1) {
+		watch(p, r->first_bytes + (chance(p, 50) ? len : 0));
+		return;
+	}
+	if (!reopen_sometimes(p, (chance(p, 50) ? O_RDWR : O_WRONLY) | O_APPEND))
+		return;
+	if (atomic_exchange(&r->writer_nr, 1) != 0) {
+		usleep(pick(p, 4 * POLL_US));
+		if (chance(p, 50))
+			file_truncate(p, r->first_bytes);
+		return;
+	}
+	file_truncate(p, r->first_bytes);
+	file_append(p, r->first_bytes, len);
+	if (can_read(p) || file_open(p, O_RDWR | O_APPEND))
+		file_read(p, READ, r->first_bytes, READ_MAX_BYTES);
+	r->writer_nr = 0;
+}
+
 static void
 sendfile_step(struct process *p)
 {
@@ -495,6 +523,7 @@ const struct scenario scenarios[] = {
     {"mapped_records", mapped_records_step, file_verify, CRASH_IF_RESENT},
     {"watched", watched_step, file_verify, CRASH_IF_RESENT},
     {"parted", parted_step, file_verify, CRASH_IF_RESENT},
+    {"cut_appends", cut_appends_step, file_verify, CRASH_IF_RESENT},
 };
 const int scenario_nr = COUNT(scenarios);
 
@@ -519,7 +548,7 @@ open_early(struct process *p, const struct scenario *s)
 {
 	bool only_reads = s->step == append_step || s->step == append_plus_step ||
 			  s->step == seek_end_step || s->step == rewrite_step ||
-			  s->step == emptied_step;
+			  s->step == emptied_step || s->step == cut_appends_step;
 
 	if ((!only_reads || p->local_idx != 0) && file_open(p, only_reads ? O_RDONLY : any_mode(p)))
 		look(p);
