@@ -148,6 +148,22 @@ match_end(const struct call *reader, const struct call *change, long off, long e
 	return off;
 }
 
+/* The kernel copies a part into its cache before that fails. Until the write returns, the readers
+ * of its node can see it. */
+static long
+failed_part_end(const struct call *reader, long off, long end)
+{
+	for (int i = 0; i < changes.nr && off < end; i++) {
+		const struct call *c = changes.at[i];
+
+		if (c->is_cut && c->split && c->node == reader->node &&
+		    c->began < reader->returned && reader->began < c->returned &&
+		    end_of(c) <= off && off < c->off + c->asked_len)
+			off = match_end(reader, c, off, MIN(end, c->off + c->asked_len));
+	}
+	return off;
+}
+
 /* The first byte from off on that no change explains, or else the end of the read. */
 static long
 right_until(const struct call *reader, long off)
@@ -177,7 +193,7 @@ right_until(const struct call *reader, long off)
 		for (int i = rivals.nr - 1; i >= 0 && off < end; i--)
 			if (may_see(reader, rivals.at[i], &rivals))
 				off = match_end(reader, rivals.at[i], off, end);
-		if (off == from)
+		if (off == from && (off = failed_part_end(reader, off, end)) == from)
 			break;
 	}
 	return off;

@@ -109,6 +109,7 @@ call_end_or(struct call *c, long result, int allowed_errno)
 	/* Without resending, the part that a crash has failed may be stored too. */
 	if (result > 0 && (!met_crash(c) || getenv("MODEL_RESENDS") != NULL)) {
 		c->is_cut = true;
+		c->asked_len = c->len;
 		c->len = result;
 		c->published = c->returned;
 	}

@@ -61,6 +61,7 @@ struct call {
 	unsigned published; /* from then on all nodes must see the change */
 	unsigned refreshed; /* when the process last opened or locked the file */
 	long off, len;      /* off is -1 for an append whose place is unknown */
+	long asked_len;     /* with is_cut */
 	long result;        /* or the negative errno */
 	long data_off;      /* of the bytes that it wrote or returned, in shared->data */
 	char text[48];
