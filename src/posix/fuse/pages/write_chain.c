@@ -27,7 +27,7 @@ struct write_chain {
 	off_t off, end;
 	struct dfs_parts stored;
 	uint32_t member_nr, sending_nr, checking_nr;
-	bool is_likely;  /* its last request has ended where the kernel splits a write() */
+	bool is_likely;  /* its last request was long, or cached and so may end anywhere */
 	bool is_watched; /* a job finds out when its call has ended */
 	bool is_broken;
 };
@@ -220,7 +220,7 @@ write_chain_join(struct handle *h, struct chained_write *w)
 	w->fails_in_doubt = c != NULL && (c->is_likely || c->is_watched || c->member_nr > 0);
 	if (c != NULL && end > c->end) {
 		c->end = end;
-		c->is_likely = is_likely_split(w->off, w->size, w->is_cached);
+		c->is_likely = w->is_cached || is_likely_split(w->off, w->size, false);
 		c->is_watched = is_watched;
 	}
 	if (c != NULL) {
