@@ -270,6 +270,7 @@ struct opened {
 	struct list lowerings;  /* their threads */
 	uint32_t starved_nr;    /* loads that wait for that, and for which direct writes wait */
 	uint64_t lower_to;
+	pid_t fresh_asker; /* no notification has come since this thread's last answer */
 	uint64_t cached_end, cached_ns; /* of the last write through the cache, and its beginning */
 	/* The kernel keeps this size if a notification overtakes the answer that is to lower it, at
 	 * answered_ns. That time is UINT64_MAX if none has gone out, or one may have been
@@ -340,6 +341,7 @@ struct node {
 	_Atomic uint16_t name_slot; /* of the name that the kernel was last given */
 	_Atomic bool name_lost;     /* a lookup has found that name gone */
 	_Atomic bool has_moved;     /* a lookup has found it under another name than the last */
+	_Atomic bool is_truncating; /* a truncation has arrived, and is no setter of the size yet */
 	_Atomic bool paged;         /* the kernel may hold pages */
 	_Atomic bool unrecorded;    /* some of them are unknown to pages/originals.c */
 	uint64_t

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "client/lib/delegation.h"
+#include "posix/fuse/start/start.h"
 #include "posix/fuse/takeover/takeover.h"
 
 /* With this flag, FUSE_INIT has a second word of flags (Linux 5.17). Older headers lack both. */
@@ -52,8 +53,11 @@ init_amend(struct dfuse *d, const struct fuse_in_header *in, struct fuse_init_ou
 	flags2 &= ~hidden_flags2();
 	state_get()->resends = (flags2 & HAS_RESEND) != 0;
 	memmove(&state_get()->init, in, MIN(in->len, sizeof(struct short_request)));
-	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
 	d->direct_maps = (flags2 & DIRECT_IO_ALLOW_MMAP) != 0;
+	/* With this flag, ftruncate() asks for no capabilities after a write through the cache. On
+	 * a passed mount nothing else identifies it (pages/failed_write.c). */
+	d->kills_suid = (offer->flags & FUSE_HANDLE_KILLPRIV_V2) != 0 &&
+			(d->direct_maps || mountpoint_descriptor(d->conf.mountpoint) < 0);
 	d->async_direct = offer->minor >= 42;                            /* Linux 6.14 */
 	d->waits_for_pages = offer->minor >= 44 && hidden_flags2() == 0; /* Linux 6.16 */
 	d->expires_names = (flags2 & HAS_EXPIRE_ONLY) != 0;

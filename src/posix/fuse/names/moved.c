@@ -62,8 +62,8 @@ caller_path(pid_t tid, const struct rename_name *name, char path[PATH_MAX])
 
 struct target_read {
 	pid_t tid;
-	struct rename_name name;
-	uint64_t dir_ino; /* 0: any */
+	struct rename_name names[2];
+	uint64_t dir_inos[2]; /* 0: any */
 	char text[DFS_MAX_NAME + 1];
 	bool differs;
 };
@@ -75,30 +75,29 @@ target_read_run(const struct dfuse *d, void *data)
 	char path[PATH_MAX], *last;
 	struct statx st;
 
-	if (!caller_path(t->tid, &t->name, path))
-		return;
-	for (size_t len = strlen(path); len > 1 && path[len - 1] == '/';)
-		path[--len] = '\0';
-	last = strrchr(path, '/') + 1;
-	t->differs = strcmp(last, t->text) != 0;
-	*last = '\0';
-	if (!t->differs && t->dir_ino != 0 &&
-	    statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
-		t->differs = st.stx_ino != t->dir_ino;
+	for (int i = 1; i >= 0 && !t->differs && caller_path(t->tid, &t->names[i], path); i--) {
+		for (size_t len = strlen(path); len > 1 && path[len - 1] == '/';)
+			path[--len] = '\0';
+		last = strrchr(path, '/') + 1;
+		t->differs = i == 1 && strcmp(last, t->text) != 0;
+		*last = '\0';
+		if (!t->differs && t->dir_inos[i] != 0 &&
+		    statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
+			t->differs = st.stx_ino != t->dir_inos[i];
+	}
 }
 
 /* The caller's memory may be a mapping of this mount, so another thread reads it. */
 int
-caller_renames_to(struct dfuse *d, const struct node *dir, const char *name)
+caller_renames_to(struct dfuse *d, const struct node *from, const struct node *to, const char *name)
 {
-	struct target_read t = {.tid = caller_id(d, request_tid()),
-				.dir_ino = dir != NULL ? node_ino(dir) : 0};
-	struct rename_name names[2];
-	const int renames = caller_rename_names(t.tid, names);
+	struct target_read t = {
+	    .tid = caller_id(d, request_tid()),
+	    .dir_inos = {from != NULL ? node_ino(from) : 0, to != NULL ? node_ino(to) : 0}};
+	const int renames = caller_rename_names(t.tid, t.names);
 
-	if (renames <= 0 || !names[1].may_exist)
+	if (renames <= 0 || !t.names[1].may_exist)
 		return MIN(renames, 0);
-	t.name = names[1];
 	snprintf(t.text, sizeof(t.text), "%s", name);
 	call_in_thread(&d->stat_threads, target_read_run, &t, sizeof(t),
 		       dfuse_now_ns() + SECOND_NS);

@@ -11,7 +11,8 @@ void moved_await(struct dfuse *d);
 /* While this holds, the kernel must not keep the attributes of dir. */
 bool moved_is_arriving(const struct node *dir);
 /* 1: the running request's caller may be renaming something to this name. 0: it is not. -1: its
- * call is unknown. dir may be NULL, and then any directory counts. */
-int caller_renames_to(struct dfuse *d, const struct node *dir, const char *name);
+ * call is unknown. Each of the two directories may be NULL, which stands for any. */
+int caller_renames_to(struct dfuse *d, const struct node *from, const struct node *to,
+		      const char *name);
 
 #endif

@@ -115,7 +115,7 @@ is_target(const struct node *dir, const char *name, struct node *n)
 		return false;
 	node_stat_known(n, &st);
 	return (S_ISDIR(st.st_mode) || st.st_nlink > 1) &&
-	       caller_renames_to(n->vol->d, dir, name) > 0;
+	       caller_renames_to(n->vol->d, S_ISDIR(st.st_mode) ? dir : NULL, dir, name) > 0;
 }
 
 bool
@@ -138,7 +138,7 @@ second_id_lookup(fuse_req_t req, struct node *dir, const char *name, struct node
 	if (replaced != NULL)
 		node_forget(replaced, 1);
 	else if (!S_ISREG(n->mode) || !name_may_be_former(dir, name))
-		renames = caller_renames_to(n->vol->d, NULL, name);
+		renames = caller_renames_to(n->vol->d, NULL, NULL, name);
 	if (renames == 0 || replaced == n || keeps_last_name(n))
 		return false;
 	name_note_lost(dir, name);

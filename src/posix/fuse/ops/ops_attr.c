@@ -512,6 +512,7 @@ setattr_answer(fuse_req_t req, struct node *n, const struct stat *attr, int to_s
 	struct stat st = *attr;
 	int flags = flags_of(n, to_set, &st), rc;
 
+	n->is_truncating = false;
 	flags |= owner_flag(req, n, to_set, &st);
 	if (has_size) {
 		flags = (flags & ~DFS_SET_ATTR_SIZE) | DFS_SET_ATTR_MTIME;
@@ -553,6 +554,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	struct file_state state = {0};
 	int rc = TRUNCATION_WANTED;
 
+	n->is_truncating = (to_set & FUSE_SET_ATTR_SIZE) != 0;
 	split_call_end(n, false);
 	if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && fi != NULL)
 		rc = truncation_check(handle_of(fi), attr->st_size, &state);
@@ -564,6 +566,7 @@ op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct
 	}
 	/* Dropping a dirty page would wait for the answer. */
 	node_ref(n);
+	n->is_truncating = false;
 	reply_rc(req, rc);
 	if (rc == EINTR && state.asked_ns != 0)
 		pages_refresh(n, &state, FOR_MAPPING);

@@ -348,6 +348,10 @@ size_answer(struct node *n, off_t *size, uint64_t asked_ns, bool shown)
 		node_attrs_drop(n);
 	else if (is_too_large) /* this answer overtakes others as a notification does */
 		size_note_notified(n);
+	node_lock(n);
+	if (n->opened != NULL)
+		n->opened->fresh_asker = request_tid();
+	node_unlock(n);
 	return same && !ignored;
 }
 
@@ -381,6 +385,7 @@ size_note_notified(struct node *n)
 	node_lock(n);
 	o = n->opened;
 	if (o != NULL) {
+		o->fresh_asker = 0;
 		o->overtakes_ns =
 		    MAX(o->overtakes_ns, now_ns + (may_be_unread ? APPLY_MS * MS_NS : 0));
 		if (o->answered_ns != UINT64_MAX && now_ns < o->answered_ns + APPLY_MS * MS_NS)
@@ -392,7 +397,8 @@ size_note_notified(struct node *n)
 bool
 is_overtaken_locked(const struct opened *o)
 {
-	return o->drop_nr > 0 || request_began_ns() <= o->overtakes_ns;
+	return o->drop_nr > 0 || (request_began_ns() <= o->overtakes_ns &&
+				  (o->fresh_asker <= 0 || o->fresh_asker != request_tid()));
 }
 
 /* A read sends the same request through a cached handle, and its loads have their own check. No
@@ -498,6 +504,7 @@ short_read_check_locked(struct handle *h, const struct page_io *load, uint64_t e
 	    (!h->in_read || h->holder.keeps) && load->size <= (size_t)getpagesize() && !overtaken;
 
 	*unsure |= (overtaken || is_being_written_locked(o)) && !is_undisturbed_locked(o, load);
+	*unsure |= h->node->is_truncating;
 	if ((*unsure && !must_succeed) || is_cut_off_locked(h, load, end)) {
 		refusal_note_locked(o, load, found);
 		/* The answer before the next read() gets another chance to lower the size. */
@@ -531,6 +538,22 @@ may_be_truncating_locked(const struct opened *o)
 	       dfuse_now_ns() < request_began_ns() + PATIENCE_S * SECOND_NS;
 }
 
+/* The kernel ignores a short read until a writer has applied its answer, between the parts of a
+ * cached write, and from before it sends a truncation. The lock is released meanwhile. */
+static int
+calls_await_locked(struct node *n)
+{
+	const uint64_t wrote_ns = n->opened->wrote_ns;
+	const pid_t writer = n->opened->writer;
+	int rc;
+
+	node_unlock(n);
+	rc = answer_await(n->vol->d, writer, wrote_ns);
+	writebacks_await(n->vol->d);
+	node_lock(n);
+	return rc;
+}
+
 int
 size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t asked_ns)
 {
@@ -538,11 +561,17 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 	struct node *n = h->node;
 	struct kernel_size *s = &n->size;
 	struct opened *o = n->opened;
+	uint64_t wrote_ns;
+	bool is_blind;
 	int rc;
 
 	node_lock(n);
+	wrote_ns = o->wrote_ns;
+	is_blind = n->vol->d->device == 0 && end < s->most;
+	rc = is_blind ? calls_await_locked(n) : 0;
 	/* A setter may be waiting for a raise, and that for this page. */
-	rc = o->raise_nr == 0 ? setters_await_locked(n) : 0;
+	if (rc == 0 && o->raise_nr == 0)
+		rc = setters_await_locked(n);
 	if (rc == 0 && has_grown_locked(n, end, asked_ns))
 		rc = EAGAIN;
 	if (rc == 0) {
@@ -566,6 +595,7 @@ size_check_read(struct handle *h, struct page_io *load, uint64_t end, uint64_t a
 			load->setting = size_set_begin_locked(n);
 		}
 	}
+	o->overtaken |= is_blind && (wrote_ns != o->wrote_ns || o->unanswered_nr > 0);
 	o->short_nr += rc == 0;
 	node_unlock(n);
 	if (rc == 0 && unsure)
