@@ -27,6 +27,15 @@ reopen_sometimes(struct process *p, int flags)
 	return file_open(p, flags);
 }
 
+/* An early descriptor may be that of a reader. */
+static bool
+reopen_to_write(struct process *p, int more_flags)
+{
+	if (p->flags == O_RDONLY)
+		file_close(p);
+	return reopen_sometimes(p, (chance(p, 50) ? O_RDWR : O_WRONLY) | more_flags);
+}
+
 static int
 any_mode(struct process *p)
 {
@@ -246,7 +255,7 @@ parted_step(struct process *p)
 		watch(p, shared->round.size);
 		if (p->fd >= 0)
 			file_seek_end(p);
-	} else if (!reopen_sometimes(p, chance(p, 50) ? O_RDWR : O_WRONLY)) {
+	} else if (!reopen_to_write(p, 0)) {
 		return;
 	} else if (chance(p, 40)) {
 		file_truncate(p, chance(p, 50) ? pick(p, START_BYTES) : 0);
@@ -272,7 +281,7 @@ cut_appends_step(struct process *p)
 		watch(p, r->first_bytes + (chance(p, 50) ? len : 0));
 		return;
 	}
-	if (!reopen_sometimes(p, (chance(p, 50) ? O_RDWR : O_WRONLY) | O_APPEND))
+	if (!reopen_to_write(p, O_APPEND))
 		return;
 	if (atomic_exchange(&r->writer_nr, 1) != 0) {
 		usleep(pick(p, 4 * POLL_US));
