@@ -8,7 +8,8 @@
 /* Declare `var` and point it to each item of the array, which may be NULL. */
 #define json_array_each(var, array)                                                                \
 	for (size_t var##_idx_ = 0, var##_once_ = 1; var##_once_; var##_once_ = 0)                 \
-		for (json_t * var; (var = json_array_get(array, var##_idx_)) != NULL; var##_idx_++)
+		for (json_t * (var); ((var) = json_array_get(array, var##_idx_)) != NULL;          \
+		     var##_idx_++)
 
 static inline uint64_t
 json_u64(const json_t *o, const char *key)
