@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/metrics.pb-c.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"
 #include "server/mgmt/leader/cost.h"
