@@ -695,7 +695,7 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 	if ((fi->flags & O_DIRECT) != 0)
 		h->has_o_direct = true;
 	if (!h->direct && !fi->writepage)
-		write_event_note(n, CAPABILITIES_USED);
+		write_event_note(n, appended.is_cached ? CACHED_WRITE_BEGINS : CAPABILITIES_USED);
 	if (rc == 0 && kill && !fi->writepage)
 		rc = node_kill_suid(req, n);
 	if (fi->writepage && n->vol->d->conf.multi_user)
@@ -743,6 +743,8 @@ op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t of
 		write_note_end(h, off + size, rc);
 	if (rc != 0 && pio.kind == PAGE_IO_DIRECT)
 		write_event_note(n, WRITE_FAILED);
+	else if (pio.kind == PAGE_IO_CACHED)
+		write_event_note(n, CACHED_WRITE_ENDS);
 	if (rc == ENOSPC || rc == EDQUOT)
 		tend_soon(n->vol->d, true);
 	if (rc == 0 && fi->writepage)

@@ -20,7 +20,8 @@
 struct history {
 	uint32_t key;
 	int16_t query_nr; /* for capabilities, less those that other requests explain */
-	uint16_t has_failed;
+	bool has_failed;
+	bool is_asked; /* since the last write through the cache was answered */
 };
 
 static _Atomic struct history histories[THREAD_SLOT_NR];
@@ -36,10 +37,15 @@ history_add(const struct node *n, enum write_event event)
 	do {
 		now = was = old.key == key ? old : (struct history){.key = key};
 		now.has_failed = event == WRITE_FAILED;
-		if (event == CAPABILITIES_ASKED)
+		if (event == CAPABILITIES_ASKED) {
 			now.query_nr += now.query_nr < (request_tid() > 0 ? 1 : INT8_MAX);
-		else if (event != WRITE_FAILED)
+			now.is_asked = true;
+		} else if (event == CACHED_WRITE_ENDS) {
+			now.is_asked = false;
+		} else if (event != WRITE_FAILED &&
+			   (event != CACHED_WRITE_BEGINS || now.is_asked)) {
 			now.query_nr -= now.query_nr > (event == OPEN_TRUNCATED ? -1 : 0);
+		}
 	} while (!atomic_compare_exchange_weak(slot, &old, now));
 	return was;
 }

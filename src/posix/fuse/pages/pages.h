@@ -111,6 +111,9 @@ enum write_event {
 	CAPABILITIES_ASKED,
 	CAPABILITIES_USED, /* the kernel may have asked for them before this request */
 	OPEN_TRUNCATED,    /* it may ask after this one */
+	/* A call asks once for all its parts, and has the lock of the inode from then on. */
+	CACHED_WRITE_BEGINS,
+	CACHED_WRITE_ENDS,
 	WRITE_FAILED,
 };
 
