@@ -82,6 +82,30 @@ def stores_are_seen():
         take_turns([early, late], off, 30)
 
 
+def moves_keep_the_time():
+    """A small file moves to its array without a write: for a truncation beside a reader, and for a load after a recall."""
+    def times():
+        return {os.stat(path).st_mtime_ns for path in paths}
+
+    with paths[0].open("wb", buffering=0) as file:
+        file.write(bytes(6000))
+        with paths[1].open("rb"):
+            os.truncate(paths[1], 4000)
+            truncated = times()
+    assert len(truncated) == 1 and times() == truncated, (truncated, times())
+
+    paths[0].unlink()
+    paths[0].write_bytes(bytes(6000))
+    mapping = mapped(paths[0])
+    assert mapping[0] == 0
+    with open(os.open(paths[1], os.O_WRONLY), "wb") as file:
+        file.write(b"\1")
+    os.utime(paths[1], ns=(1, 1))
+    assert mapping[0] == 1 and times() == {1}, times()
+    mapping.close()
+    assert times() == {1}, times()
+
+
 def first_node_returns():
     """Its read delegation is older than the exclusive page."""
     paths[0].write_bytes(bytes(1 << 20))

@@ -72,19 +72,26 @@ write_prepare(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t *ret_oh)
 	return rc == 0 ? file_array(dfs, inode, ret_oh) : rc;
 }
 
+/* Leave it to the array to say whether a write has followed write_prepare(). */
+static void
+time_leave_to_array(dfs_t *dfs, struct dfs_inode *inode)
+{
+	if (inode->delay != NULL)
+		return;
+	small_promotion_hide(dfs, inode);
+	if (inode_settles(inode))
+		atomic_store(&inode->open->exported, true);
+}
+
 /* A delayed write has an earlier time than this, which the end of the delay stores. After a refusal
  * only the array knows whether a part was written. */
 int
 array_changed(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t oh, int rc)
 {
-	if (no_room(rc) && inode->delay == NULL)
-		small_promotion_hide(dfs, inode);
-	if (inode_settles(inode) && inode->delay == NULL) {
-		if (no_room(rc))
-			atomic_store(&inode->open->exported, true);
-		else
-			atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
-	}
+	if (no_room(rc))
+		time_leave_to_array(dfs, inode);
+	else if (inode_settles(inode) && inode->delay == NULL)
+		atomic_store(&inode->open->wrote_ns, dc_clock_ns(true));
 	buffered_changed(inode);
 	rc = write_end(dfs, inode, rc);
 	if (dfs->helps) /* it has no write delegation of its own to go by */
@@ -398,7 +405,11 @@ append_array(struct appending *a, struct dfs_inode *inode)
 	rc = a->hold != NULL
 		 ? dc_array_append_held(oh, a->sgl, a->hold, a->off)
 		 : dc_array_append(oh, a->sgl, a->named != NULL ? name_check_tx : NULL, a, a->off);
-	if (rc == 0 && a->range.rg_len > 0) {
+	if (a->range.rg_len == 0) {
+		time_leave_to_array(a->dfs, inode);
+		return write_end(a->dfs, inode, daos_der2errno(rc));
+	}
+	if (rc == 0) {
 		a->range.rg_idx = *a->off;
 		series_written(inode, &a->iod);
 	}
@@ -461,5 +472,9 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 int
 dfs_obj_prepare_array(dfs_obj_t *obj)
 {
-	return write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
+	const int rc = write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
+
+	if (obj->inode->open->moved_at != 0)
+		time_leave_to_array(obj->dfs, obj->inode);
+	return rc;
 }
