@@ -142,7 +142,11 @@ quickstart --dir $work/second --port $port --mount $work/second.mnt
 TXT
 	not env DAOS_AGENT_DRPC_DIR=/nonexistent daos pool query tank 2>"$work/bad.err"
 	grep -q 'DER_AGENT_COMM.* is daos_agent running' "$work/bad.err"
+	mkdir -m 700 "$work/closed"
+	not setpriv --reuid=65534 env DAOS_AGENT_DRPC_DIR="$work/closed/agent" daos pool query tank 2>"$work/bad.err"
+	grep -q 'DER_AGENT_COMM.* you may not enter' "$work/bad.err"
 	printf 'access_points: [localhost]\nport: %d\ntransport_config:\n  allow_insecure: true\n' $((port + 1)) >"$work/alone.yml"
+	daos_agent -o "$work/alone.yml" start --check | grep -qx 'The configuration is valid.'
 	daos_agent -o "$work/alone.yml" -s "$work/alone" 2>"$work/alone.log" &
 	while [ ! -S "$work/alone/daos_agent.sock" ]; do sleep 0.05; done
 	not env DAOS_AGENT_DRPC_DIR="$work/alone" daos pool query tank 2>"$work/bad.err"

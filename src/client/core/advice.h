@@ -5,6 +5,7 @@
 #ifndef CLIENT_ADVICE_H
 #define CLIENT_ADVICE_H
 
+#include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,8 +20,12 @@
 static inline const char *
 agent_advice(int der)
 {
+	const char *dir = getenv("DAOS_AGENT_DRPC_DIR");
+
 	switch (der) {
 	case -DER_AGENT_COMM:
+		if (dir != NULL && access(dir, X_OK) != 0 && errno == EACCES)
+			return "; you may not enter the directory that DAOS_AGENT_DRPC_DIR names";
 		return "; is daos_agent running, and does DAOS_AGENT_DRPC_DIR name its "
 		       "runtime_dir?";
 	case -DER_UNREACH:

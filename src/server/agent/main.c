@@ -75,8 +75,12 @@ run_start(struct cli *cli)
 	rc = conf_read(cli, &conf);
 	if (rc != 0)
 		return rc;
-	if (cli_flag(cli, "check"))
+	if (cli_flag(cli, "check")) {
+		for (uint32_t i = 0; (warning = conf_warning(conf->file, i)) != NULL; i++)
+			fprintf(stderr, "WARNING: daos_agent: %s\n", warning);
+		fprintf(cli_out(cli), "The configuration is valid.\n");
 		goto out;
+	}
 	if (cli_flag(cli, "debug"))
 		log_set_level(LOG_LVL_DEBUG);
 	dir = cli_value(cli, "runtime_dir");
