@@ -16,7 +16,10 @@
  */
 #include "posix/fuse/names/second_id.h"
 
+#include <limits.h>
+#include <mntent.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "posix/fuse/names/moved.h"
 
@@ -102,6 +105,25 @@ reply_second(fuse_req_t req, struct node *n, uint64_t hash)
 	fuse_reply_entry(req, &e);
 }
 
+/* The kernel would detach such a mount when its name gets another id. */
+static bool
+may_be_mounted_on(const struct dfuse *d, const char *name)
+{
+	const size_t top_len = strlen(d->conf.mountpoint);
+	FILE *f = setmntent("/proc/self/mounts", "re");
+	char line[2 * PATH_MAX];
+	bool found = false;
+	struct mntent m;
+
+	if (f == NULL)
+		return false;
+	while (!found && getmntent_r(f, &m, line, sizeof(line)) != NULL)
+		found = strncmp(m.mnt_dir, d->conf.mountpoint, top_len) == 0 &&
+			m.mnt_dir[top_len] == '/' && strcmp(strrchr(m.mnt_dir, '/') + 1, name) == 0;
+	endmntent(f);
+	return found;
+}
+
 /* Is the caller known to rename something to this name, and may the kernel have n under another? */
 static bool
 is_target(const struct node *dir, const char *name, struct node *n)
@@ -115,7 +137,8 @@ is_target(const struct node *dir, const char *name, struct node *n)
 		return false;
 	node_stat_known(n, &st);
 	return (S_ISDIR(st.st_mode) || st.st_nlink > 1) &&
-	       caller_renames_to(n->vol->d, S_ISDIR(st.st_mode) ? dir : NULL, dir, name) > 0;
+	       caller_renames_to(n->vol->d, S_ISDIR(st.st_mode) ? dir : NULL, dir, name) > 0 &&
+	       !may_be_mounted_on(n->vol->d, name);
 }
 
 bool
