@@ -103,23 +103,24 @@ for _ in range(2): s.accept()[0].close()' &
 	says "No system attributes" dmg system get-attr
 }
 
-replace_client() { # replace_client NODE PREFIX [OPTION-OF-DFUSE...]
-	local cont agent
+replace_agent() { # replace_agent NODE PREFIX
+	local agent
 	agent=$(cat "$nodes/$1.daos_agent.pid")
-	for cont in rp ec; do on "$1" fusermount3 -u "/srv/$cont"; done
 	kill "$agent"
 	wait "$agent"
 	PATH=$2/bin:$PATH start_agent "$1"
+}
+replace_client() { # replace_client NODE PREFIX [OPTION-OF-DFUSE...]
+	local cont
+	for cont in rp ec; do on "$1" fusermount3 -u "/srv/$cont"; done
+	replace_agent "$1" "$2"
 	for cont in rp ec; do PATH=$2/bin:$PATH mount_on "$1" tank $cont "${3:---disable-caching}" "${@:4}"; done
 }
 checksums() { on "$1" sh -c 'cd /srv && find rp ec -type f | sort | xargs md5sum'; }
 
 replace_programs() { # replace_programs NODE PREFIX: the agent, and dfuse under its mounts
-	local agent cont
-	agent=$(cat "$nodes/$1.daos_agent.pid")
-	kill "$agent"
-	wait "$agent"
-	PATH=$2/bin:$PATH start_agent "$1"
+	local cont
+	replace_agent "$1" "$2"
 	for cont in rp ec; do on "$1" "$2/bin/dfuse" --replace /srv/$cont; done
 }
 
@@ -238,6 +239,7 @@ defaults_of_9_0_0() { # its ACLs, its snapshots without a user, and its containe
 
 	ln -sfn "$prefix" "$work/installed"
 	dmg system restart --rolling --force
+	replace_agent c1 "$prefix"
 	eventually fails_with "plain (rank 2); have their files checked" dmg pool upgrade tank
 	dmg system accept-storage --ranks=2
 	says "delete-acl tank plain --principal=GROUP@" dmg pool upgrade tank
