@@ -7,6 +7,7 @@ import os
 import random
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -150,6 +151,28 @@ def later_write_wins():
         wanted[off:off + size] = b"w" * size
         mapping.flush()
         assert mapping[at:at + 10] == paths[2].read_bytes()[at:at + 10] == wanted
+
+
+def later_store_wins():
+    """It follows a write that has not returned yet, but that a read or the mapping has shown."""
+    for nr, (writer, reads) in enumerate(itertools.product(paths[:2], (True, False))):
+        paths[0].unlink(missing_ok=True)
+        paths[0].write_bytes(bytes(1 << 20))
+        mapping, onlooker = mapped(paths[0]), mapped(paths[2], os.O_RDONLY)
+        fd = os.open(writer, os.O_WRONLY)
+        for turn in range(1, 41):
+            request, answer = bytes([turn]) * 8, bytes([100 + turn]) * 8
+            assert mapping[100] == onlooker[100] == 0
+            write = threading.Thread(target=os.pwrite, args=(fd, request, 0))
+            with paths[0].open("rb", buffering=0) as file:
+                write.start()
+                while (os.pread(file.fileno(), 8, 0) if reads else mapping[:8]) != request:
+                    time.sleep(0)
+            mapping[:8] = answer
+            mapping.flush()
+            write.join()
+            assert onlooker[:8] == answer, (nr, turn, onlooker[:8])
+        os.close(fd)
 
 
 def increments_are_atomic():

@@ -518,7 +518,8 @@ read_answer(fuse_req_t req, struct handle *h, size_t size, off_t off, bool loads
 		}
 		pio.waits = false;
 		if (rc == 0 && !pio.stale)
-			rc = load_record(n, &pio, buf, got);
+			rc = loads ? load_record(n, &pio, buf, got)
+				   : outdated_pages_drop(n, off, buf, got);
 		if (rc == 0 && got > 0 && read_may_be_mapped(h))
 			rc = mapped_read_store(h, buf, got, off);
 	}

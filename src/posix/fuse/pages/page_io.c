@@ -8,16 +8,63 @@
 
 #include "posix/fuse/pages/pages.h"
 
+/* The bytes of one page that a direct write shares with a writeback or a load. */
+struct overlap {
+	off_t off;
+	size_t len, page_idx; /* counted from the first page of the write */
+};
+
+static bool
+overlap_next(const struct page_io *write, off_t off, size_t len, struct overlap *v)
+{
+	const off_t page_bytes = getpagesize();
+	const off_t end = MIN(write->off + (off_t)write->size, off + (off_t)len);
+
+	v->off = v->len == 0 ? MAX(write->off, off) : v->off + (off_t)v->len;
+	v->len = MIN(end - v->off, page_bytes - v->off % page_bytes);
+	v->page_idx = v->off / page_bytes - write->off / page_bytes;
+	return v->off < end;
+}
+
 static void
 copy_overlap(const struct page_io *from, struct page_io *to)
 {
-	off_t start = MAX(from->off, to->off);
-	off_t end = MIN(from->off + (off_t)from->size, to->off + (off_t)to->size);
+	for (struct overlap v = {}; overlap_next(from, to->off, to->size, &v);) {
+		char *bytes = to->data + (v.off - to->off);
 
-	if (start < end && from->data == NULL)
-		memset(to->data + (start - to->off), 0, end - start);
-	else if (start < end)
-		memcpy(to->data + (start - to->off), from->data + (start - from->off), end - start);
+		if (v.page_idx < WRITE_PAGES_MAX && isset(from->reloaded, v.page_idx))
+			continue;
+		if (from->data == NULL)
+			memset(bytes, 0, v.len);
+		else
+			memcpy(bytes, from->data + (v.off - from->off), v.len);
+	}
+}
+
+/* With data NULL the load begins after the write was stored. */
+static void
+reloaded_note(struct page_io *write, off_t off, const char *data, size_t len)
+{
+	for (struct overlap v = {}; overlap_next(write, off, len, &v);)
+		if (v.page_idx < WRITE_PAGES_MAX &&
+		    (data == NULL ||
+		     memcmp(data + (v.off - off), write->data + (v.off - write->off), v.len) == 0))
+			setbit(write->reloaded, v.page_idx);
+}
+
+void
+page_io_loaded(struct node *n, const struct page_io *load, const char *data, size_t len)
+{
+	struct list *pos;
+
+	node_lock(n);
+	list_for_each (pos, &n->opened->page_ios) {
+		struct page_io *write = list_entry(pos, struct page_io, link);
+
+		if (write->kind == PAGE_IO_DIRECT && write->data != NULL)
+			reloaded_note(write, load->off, data, len);
+	}
+	node_unlock(n);
 }
 
 static bool
@@ -65,6 +112,8 @@ page_io_begin(struct node *n, struct page_io *pio)
 
 		if (pio->kind == PAGE_IO_WRITEBACK && earlier->stored)
 			copy_overlap(earlier, pio);
+		if (pio->kind == PAGE_IO_LOAD && earlier->stored)
+			reloaded_note(earlier, pio->off, NULL, pio->size);
 		if (load_needs(earlier, pio))
 			earlier->stale = true;
 	}
@@ -98,6 +147,8 @@ static void
 mark_stored_locked(struct opened *o, struct page_io *pio, off_t at)
 {
 	INVARIANT(pio->kind == PAGE_IO_DIRECT && !pio->stored);
+	if (at != pio->off)
+		memset(pio->reloaded, 0, sizeof(pio->reloaded));
 	pio->off = at;
 	pio->stored = true;
 	for (struct list *pos = pio->link.next; pos != &o->page_ios; pos = pos->next) {

@@ -8,7 +8,8 @@ enum page_io_kind {
 	/*
 	 * A write that bypasses the cache. Until dfuse has stored it, pages can have the old
 	 * contents, and a mapping can make them dirty. dfuse therefore drops them before it
-	 * answers, and copies the data into every page that the kernel writes back until then.
+	 * answers, and copies the data into every older page that the kernel writes back until
+	 * then.
 	 */
 	PAGE_IO_DIRECT,
 	PAGE_IO_WRITEBACK,
@@ -17,6 +18,8 @@ enum page_io_kind {
 	PAGE_IO_CACHED,
 	PAGE_IO_LOAD,
 };
+
+enum { WRITE_PAGES_MAX = DFUSE_MAX_IO / 4096 + 1 };
 
 /* Under the node's lock. */
 struct page_io {
@@ -38,10 +41,14 @@ struct page_io {
 	bool tells;           /* only for a write: it is stored, and waits for other nodes */
 	bool starved;         /* in starved_nr of struct opened */
 	_Atomic bool stale;   /* only for a load: it has to be repeated */
+	/* Only for a direct write: a bit for each of its pages that was loaded with its effect. */
+	uint8_t reloaded[WRITE_PAGES_MAX / 8 + 1];
 };
 
 /* Wait for the earlier requests that must come first. They may change the data of a writeback. */
 int page_io_begin(struct node *n, struct page_io *pio);
+/* Record which direct writes the data of a load contains. */
+void page_io_loaded(struct node *n, const struct page_io *load, const char *data, size_t len);
 /* End a write that went to the offset `at`, with the result rc. Returns the result for the
  * program. */
 int page_io_end(struct node *n, struct page_io *pio, off_t at, int rc);

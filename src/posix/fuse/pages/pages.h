@@ -199,6 +199,9 @@ int mapper_open(struct handle *h);
 /* Note the delegation before a load fetches its data, and record that data before the answer. */
 void load_begin(struct node *n, struct page_io *load);
 int load_record(struct node *n, const struct page_io *load, const char *data, size_t len);
+/* Drop the pages that are older than the result of a direct read, before it is answered. A store
+ * that follows the read could otherwise be taken for an earlier one, or for none. */
+int outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len);
 /* Record that the kernel has put these bytes into its pages, before they are stored. */
 int cache_change_record(struct handle *h, off_t off, const char *data, size_t len);
 /* Store the changes in the first len bytes of a writeback. EIO: it cannot tell them for a page. */

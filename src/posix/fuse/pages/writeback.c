@@ -10,6 +10,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "client/dfs/data/changes.h"
 #include "posix/fuse/pages/originals.h"
 #include "posix/fuse/pages/pages.h"
@@ -70,8 +71,53 @@ load_begin(struct node *n, struct page_io *load)
 int
 load_record(struct node *n, const struct page_io *load, const char *data, size_t len)
 {
-	return load->recorded ? originals_put(n, load->off, load->size, data, len, load->generation)
-			      : 0;
+	if (!load->recorded)
+		return 0;
+	page_io_loaded(n, load, data, len);
+	return originals_put(n, load->off, load->size, data, len, load->generation);
+}
+
+/* The bytes lie in one page. A page that was loaded under this generation is current. */
+static bool
+original_differs(const struct node *n, off_t off, const char *data, size_t len, uint32_t generation)
+{
+	const struct saved_page original = original_find(n, off);
+	CLEANUP(freep)
+	char *page = NULL;
+
+	if (original.hash == 0 || (generation != 0 && original.generation == generation))
+		return false;
+	if (len == (size_t)getpagesize())
+		return original_hash(data) != original.hash;
+	page = malloc(getpagesize());
+	return page == NULL || !original_read(original, page) ||
+	       memcmp(page + off % getpagesize(), data, len) != 0;
+}
+
+int
+outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len)
+{
+	struct deleg_range outdated = {};
+	bool is_mapped, is_written;
+	uint32_t generation;
+
+	if (!n->paged)
+		return 0;
+	node_lock(n);
+	is_mapped = n->opened->mapper_nr > 0;
+	is_written = has_page_io_locked(n->opened, PAGE_IO_DIRECT);
+	node_unlock(n);
+	if (!is_mapped)
+		return 0;
+	generation = is_written ? 0 : (uint32_t)pages_generation(n, false);
+	for (size_t done = 0, part; done < len; done += part) {
+		const uint64_t at = off + done;
+
+		part = MIN(len - done, getpagesize() - at % getpagesize());
+		if (original_differs(n, (off_t)at, data + done, part, generation))
+			outdated = deleg_ranges_span(outdated, (struct deleg_range){at, at + part});
+	}
+	return outdated.end != 0 ? pages_drop_range(n, outdated.off, outdated.end) : 0;
 }
 
 /* If another node has changed a page whose copy is gone, its original stays unknown. */
@@ -182,7 +228,8 @@ is_ambiguous(const struct writeback *w, size_t skip, size_t end)
 	return overwrites && keeps;
 }
 
-/* A write that waits for this page has not returned, so it comes after every store into it. */
+/* A write that waits for this page has not returned, so it comes after every store into it. A read
+ * that has shown the write has dropped the page first, unless a library has made it. */
 static void
 overwritten_forget(struct writeback *w, size_t skip, size_t end)
 {
@@ -194,7 +241,7 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 		const struct deleg_range range =
 		    list_entry(pos, const struct followed_write, link)->range;
 
-		for (size_t i = skip; i < end; i++)
+		for (size_t i = skip; i < end && n->opened->bypass.library_nr == 0; i++)
 			if (range.off <= w->off + i && w->off + i < range.end &&
 			    w->stored[i] != w->originals[i])
 				w->originals[i] = w->pages[i];
