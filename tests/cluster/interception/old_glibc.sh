@@ -39,8 +39,9 @@ programs_pass() { # programs_pass DIR: with our libraries in that folder
 	cp -L "$conda/lib/libgcc_s.so.1" "$old"
 	[ ! -e "$conda/lib/libcrypto.so.3" ] || cp -L "$conda/lib/libcrypto.so.3" "$old"
 	ldd "$prefix/lib64/libdfs.so" "$work/kernel_paths" | awk '$2 == "=>" { print $3 }' | sort -u | xargs cp -Ln -t "$old"
-	for name in descriptors kernel_paths same_calls streams old_names; do
+	for name in descriptors kernel_paths same_calls streams old_names; do # libgurt's own search path leads to this system's libm
 		gcc "${for_old[@]}" -D_GNU_SOURCE -D_FORTIFY_SOURCE=2 -O1 -pthread -o "$old/$name" "$sources/$name.c" "$old"/liburing.so.? \
+			-Wl,--no-as-needed -lm \
 			-Wl,-z,now,--disable-new-dtags,-rpath,"$old",--dynamic-linker,"$(echo "$old"/ld-linux*)"
 	done
 	chmod -R a+rX "$old"

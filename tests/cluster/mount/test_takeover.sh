@@ -183,6 +183,7 @@ deliver() {
 
 takeover_late() { # another node makes the same change as the dying dfuse, whose request arrives early or late
 	local size other=$work/late.other
+	local -x DAOS_TEST_TRANSPORT=local # TCP is encrypted, so no message would have the text
 	append() { echo same-bytes >>"$m/$size"; }
 	other_appends() { echo same-bytes >>"$other/$size"; }
 	both_append() { deliver && other_appends; }

@@ -772,13 +772,14 @@ lost(struct world *w, uint32_t which)
 	       DKEY_NR * ARRAY_BYTES / PART);
 	SC_CHECK(which == CODED || (bad_nr > 0 && stores_repairs(&w->sc).lost_nr > 0));
 	cont_end(w);
+	/* The finding outlasts restarts, and ends when scrubbing has found the values gone. */
+	for (uint32_t n = 0; which != CODED && n < ENGINE_NR; n++)
+		restart(w, n);
+	SC_CHECK(which == CODED ||
+		 sc_wait_finding(&w->sc, "data_lost", SC_ANY_NODE, true, 10 * SC_SEC));
 	SC_RC(daos_cont_destroy(cl->poh, "lost", 0, NULL));
 	if (which == CODED)
 		return;
-	/* Only scrubbing ends the finding. */
-	for (uint32_t n = 0; n < ENGINE_NR; n++)
-		restart(w, n);
-	SC_CHECK(sc_wait_finding(&w->sc, "data_lost", SC_ANY_NODE, true, 10 * SC_SEC));
 	stores_scrub(&w->sc, 2);
 	SC_CHECK(sc_wait_finding(&w->sc, "data_lost", SC_ANY_NODE, false, 30 * SC_SEC));
 	stores_scrub(&w->sc, 0);
