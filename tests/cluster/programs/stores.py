@@ -154,24 +154,24 @@ def later_write_wins():
 
 
 def later_store_wins():
-    """It follows a write that has not returned yet, but that a read or the mapping has shown."""
-    for nr, (writer, reads) in enumerate(itertools.product(paths[:2], (True, False))):
+    """It follows a write that has not returned yet, but whose end a read or the mapping has shown."""
+    for nr, (writer, (reads, size)) in enumerate(itertools.product(paths[:2], [(True, 8), (False, 8), (True, 12288)])):
         paths[0].unlink(missing_ok=True)
         paths[0].write_bytes(bytes(1 << 20))
         mapping, onlooker = mapped(paths[0]), mapped(paths[2], os.O_RDONLY)
-        fd = os.open(writer, os.O_WRONLY)
+        fd, stored = os.open(writer, os.O_WRONLY), min(size, mmap.PAGESIZE)
         for turn in range(1, 41):
-            request, answer = bytes([turn]) * 8, bytes([100 + turn]) * 8
-            assert mapping[100] == onlooker[100] == 0
+            request, answer = bytes([turn]) * size, bytes([100 + turn]) * stored
+            assert mapping[100] == onlooker[100]
             write = threading.Thread(target=os.pwrite, args=(fd, request, 0))
             with paths[0].open("rb", buffering=0) as file:
                 write.start()
-                while (os.pread(file.fileno(), 8, 0) if reads else mapping[:8]) != request:
+                while (os.pread(file.fileno(), 8, size - 8) if reads else mapping[:8]) != request[:8]:
                     time.sleep(0)
-            mapping[:8] = answer
+            mapping[:stored] = answer
             mapping.flush()
             write.join()
-            assert onlooker[:8] == answer, (nr, turn, onlooker[:8])
+            assert onlooker[:stored] == answer, (nr, turn, onlooker[:8])
         os.close(fd)
 
 

@@ -228,8 +228,9 @@ is_ambiguous(const struct writeback *w, size_t skip, size_t end)
 	return overwrites && keeps;
 }
 
-/* A write that waits for this page has not returned, so it comes after every store into it. A read
- * that has shown the write has dropped the page first, unless a library has made it. */
+/* A write that waits for this page has not returned, so it comes after every store into it unless
+ * a program has seen it. A read that shows it drops the page first, but a read of another page or
+ * one by a library does not. */
 static void
 overwritten_forget(struct writeback *w, size_t skip, size_t end)
 {
@@ -241,7 +242,10 @@ overwritten_forget(struct writeback *w, size_t skip, size_t end)
 		const struct deleg_range range =
 		    list_entry(pos, const struct followed_write, link)->range;
 
-		for (size_t i = skip; i < end && n->opened->bypass.library_nr == 0; i++)
+		if (range.off < w->off + skip || range.end > w->off + skip + getpagesize() ||
+		    n->opened->bypass.library_nr > 0)
+			continue;
+		for (size_t i = skip; i < end; i++)
 			if (range.off <= w->off + i && w->off + i < range.end &&
 			    w->stored[i] != w->originals[i])
 				w->originals[i] = w->pages[i];
