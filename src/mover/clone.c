@@ -240,6 +240,11 @@ times_copy(struct clone *c)
 {
 	int rc = side_mount(c->ui, &c->src, O_RDONLY, c->epoch);
 
+	/* With an older layout the clone would be read-only. */
+	if (rc == 0 && c->src.fs.dfs->layout < LAYOUT_VERSION)
+		rc = ui_fail_errno(
+		    c->ui, dfs_cont_upgrade(c->dst.t.poh, c->dst.t.coh, &(struct dfs_upgrade){}),
+		    "failed to upgrade the layout of %s", c->dst.text);
 	if (rc == 0)
 		rc = side_mount(c->ui, &c->dst, O_RDWR, 0);
 	if (rc != 0)

@@ -14,8 +14,12 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "mover/fs.h"
 
+#ifndef STATX_ATTR_MOUNT_ROOT
+#define STATX_ATTR_MOUNT_ROOT 0x2000
+#endif
 #ifndef FS_CASEFOLD_FL
 #define FS_CASEFOLD_FL 0x40000000
 #endif
@@ -36,6 +40,36 @@ opened(int fd, struct fs_node *ret)
 	return result(fd);
 }
 
+/* The descriptor of a special file only names it, and so needs the calls that take a path. */
+static const char *
+descriptor_path(int fd, char path[FD_PATH_SIZE])
+{
+	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
+	return path;
+}
+
+/* Whether a walk may have entered the mount at this path. */
+static _Atomic bool *
+entered_flag(const char *path, size_t len)
+{
+	static _Atomic bool flags[1 << 14];
+
+	return &flags[hash_bytes(path, len, 0) % sizeof(flags)];
+}
+
+static void
+entering_note(int dir)
+{
+	char link[FD_PATH_SIZE], path[PATH_MAX];
+	struct statx st;
+	ssize_t len;
+
+	if (statx(dir, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+	    (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 &&
+	    (len = readlink(descriptor_path(dir, link), path, sizeof(path))) > 0)
+		*entered_flag(path, len) = true;
+}
+
 /* A directory that may be searched but not read still serves as a parent. */
 static int
 dir_open(int at, const char *path, int flags, struct fs_node *ret)
@@ -44,6 +78,8 @@ dir_open(int at, const char *path, int flags, struct fs_node *ret)
 
 	if (fd < 0 && errno == EACCES)
 		fd = openat(at, path, flags | O_DIRECTORY | O_CLOEXEC | O_PATH);
+	if (fd >= 0)
+		entering_note(fd);
 	return opened(fd, ret);
 }
 
@@ -253,7 +289,7 @@ sync_mount(int dir)
 	return rc == 0 || rc == EINVAL ? result(syncfs(dir)) : rc == EBADF ? 0 : rc;
 }
 
-/* A mount that cannot be opened has not been written to. */
+/* Only those that were entered can have been written to, and another one might not answer. */
 static int
 sync_mounts_below(const char *top, size_t len)
 {
@@ -264,7 +300,8 @@ sync_mounts_below(const char *top, size_t len)
 	while (rc == 0 && mounts != NULL && (m = getmntent(mounts)) != NULL) {
 		int dir = -1;
 
-		if (strncmp(m->mnt_dir, top, len) == 0 && m->mnt_dir[len] == '/')
+		if (strncmp(m->mnt_dir, top, len) == 0 && m->mnt_dir[len] == '/' &&
+		    *entered_flag(m->mnt_dir, strlen(m->mnt_dir)))
 			dir = open(m->mnt_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 		if (dir >= 0) {
 			rc = sync_mount(dir);
@@ -276,14 +313,6 @@ sync_mounts_below(const char *top, size_t len)
 	return rc;
 }
 
-/* The descriptor of a special file only names it, and so needs the calls that take a path. */
-static const char *
-special_path(const struct fs_node *node, char path[FD_PATH_SIZE])
-{
-	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", node->fd);
-	return path;
-}
-
 static int
 kernel_sync_all(const struct fs_node *node)
 {
@@ -291,7 +320,7 @@ kernel_sync_all(const struct fs_node *node)
 	int rc = sync_mount(node->fd);
 	ssize_t len;
 
-	len = readlink(special_path(node, link), top, sizeof(top));
+	len = readlink(descriptor_path(node->fd, link), top, sizeof(top));
 	return rc == 0 && len > 0 ? sync_mounts_below(top, len) : rc;
 }
 
@@ -326,8 +355,8 @@ kernel_get_xattr(const struct fs_node *node, const char *name, void *buf, size_t
 	ssize_t len;
 
 	if (node->is_special)
-		len = name == NULL ? listxattr(special_path(node, path), buf, *size)
-				   : getxattr(special_path(node, path), name, buf, *size);
+		len = name == NULL ? listxattr(descriptor_path(node->fd, path), buf, *size)
+				   : getxattr(descriptor_path(node->fd, path), name, buf, *size);
 	else
 		len = name == NULL ? flistxattr(node->fd, buf, *size)
 				   : fgetxattr(node->fd, name, buf, *size);
@@ -355,8 +384,9 @@ kernel_set_xattr(const struct fs_node *node, const char *name, const void *buf, 
 	char path[FD_PATH_SIZE];
 
 	if (node->is_special)
-		return result(buf == NULL ? removexattr(special_path(node, path), name)
-					  : setxattr(special_path(node, path), name, buf, size, 0));
+		return result(buf == NULL
+				  ? removexattr(descriptor_path(node->fd, path), name)
+				  : setxattr(descriptor_path(node->fd, path), name, buf, size, 0));
 	return xattr_result(node, buf == NULL ? fremovexattr(node->fd, name)
 					      : fsetxattr(node->fd, name, buf, size, 0));
 }

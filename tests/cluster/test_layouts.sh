@@ -34,6 +34,11 @@ upgrade() {
 	fails_with 'daos filesystem upgrade' daos filesystem copy -s "$sample" -d daos://tank/layout3/new
 	fails_with DER_BUSY daos fs upgrade tank layout3
 	unmount "$work/m"
+	daos container clone --src daos://tank/layout3 --dst daos://tank/cloned
+	start-dfuse.sh -m "$work/m" --pool tank --cont cloned
+	"$sample" check "$work/m" 3
+	unmount "$work/m"
+	daos container destroy tank cloned
 	daos fs upgrade tank layout3 | grep 'it had layout 3'
 	daos fs upgrade tank layout3 | grep 'it had layout 4'
 	start-dfuse.sh -m "$work/m" --pool tank --cont layout3

@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests copy_round_trip copy_refused copy_shared clone_posix
-full_tests other_source_spares_the_root
+full_tests other_source_spares_the_root copy_beside_stopped_mount
 full_tests copy_again copy_goes_on copy_mounts copy_props copy_owners copy_killed copy_resumed copy_no_space
 full_tests clone_any_type clone_killed
 
@@ -162,6 +162,21 @@ copy_goes_on() { # and the same command then completes the copy
 	copy -s "$src" -d daos://tank/partly/new
 	copy -s daos://tank/partly/new -d "$src.back"
 	same "$src" "$src.back"
+}
+
+copy_beside_stopped_mount() { # it syncs only the mounts that it has entered
+	local stopped status=0
+	mkdir -p beside/mount
+	dfuse -f -m beside/mount --pool tank --cont home &
+	stopped=$!
+	eventually mountpoint -q beside/mount
+	echo data >"$mnt/single"
+	kill -STOP $stopped
+	timeout -s KILL 120 daos filesystem copy --src daos://tank/home/single --dst beside/copy || status=$?
+	kill -CONT $stopped
+	unmount "$PWD/beside/mount"
+	[ $status = 0 ]
+	cmp "$mnt/single" beside/copy
 }
 
 copy_mounts() {
