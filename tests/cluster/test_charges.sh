@@ -15,7 +15,7 @@ setup() {
 
 enter() { # enter CONTAINER: mount it at $m
 	c=$1
-	! mountpoint -q "$m" || unmount "$m"
+	! grep -qF " $m " /proc/mounts || unmount "$m" # it does not answer after a forced rollback
 	dfuse -m "$m" --pool tank --cont "$c" --multi-user
 	chmod 777 "$m"
 }

@@ -345,7 +345,7 @@ restore_s3_objects() {
 	as_user chmod 777 "$m"
 	s3 cellar -X PUT
 	echo small >small.data
-	head -c 200K /dev/urandom >large.data
+	head -c 5M /dev/urandom >large.data # so large that the gateway stages it
 	for key in small d/large; do s3 objects/$key -T "${key#d/}.data" -H content-type:a/b -H x-amz-meta-run:7; done
 	for to in "${places[@]}"; do user_fs backup "$m" "$to" | grep 'Left out: *.daos-s3'; done
 	s3 'objects/d/large?tagging=' -X PUT -H content-type:text/xml -d '<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>'
