@@ -472,9 +472,13 @@ dfs_append_held(dfs_obj_t *obj, d_sg_list_t *sgl, struct dc_append_hold *hold, d
 int
 dfs_obj_prepare_array(dfs_obj_t *obj)
 {
-	const int rc = write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
+	int rc = file_enter(obj->dfs, obj->inode, false);
 
+	if (rc != 0)
+		return rc;
+	rc = write_prepare(obj->dfs, obj->inode, &(daos_handle_t){0});
 	if (obj->inode->open->moved_at != 0)
 		time_leave_to_array(obj->dfs, obj->inode);
+	file_leave(obj->dfs, obj->inode, false);
 	return rc;
 }

@@ -160,7 +160,14 @@ write_tell(dfs_t *dfs, struct dfs_inode *inode, uint64_t off, uint64_t end, int 
 bool
 dfs_obj_must_tell(const dfs_obj_t *obj)
 {
-	return obj->dfs->delegs != NULL && obj->inode->open->paged;
+	bool must;
+
+	if (obj->dfs->delegs == NULL)
+		return false;
+	inode_lock(obj->inode);
+	must = obj->inode->open == NULL || obj->inode->open->paged; /* it may have been closed */
+	inode_unlock(obj->inode);
+	return must;
 }
 
 int
