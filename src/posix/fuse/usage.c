@@ -13,6 +13,7 @@
 
 struct eviction {
 	struct notice notice;
+	size_t size;
 	struct node *node; /* the request keeps it known to the kernel */
 };
 
@@ -31,19 +32,18 @@ node_add(struct node *n, void *arg)
 	c->usage->resident |= node_ino(n) == c->ino;
 }
 
-/* Returns the number of open files. size 0: the caller is no job, and sends the oldest fields. */
+/* Returns the number of open files. Only a job can count the refusals. */
 static uint64_t
-usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size)
+usage_reply(struct dfuse *d, fuse_req_t req, uint64_t ino, size_t size, bool is_job)
 {
-	struct dfuse_usage u = {.refusing_nr = size >= sizeof(u) ? refusals_count(d) : 0};
+	struct dfuse_usage u = {.refusing_nr = is_job ? refusals_count(d) : 0};
 
 	u.loss_nr = d->loss_nr;
 	dfuse_lock(d);
 	volumes_count(d, &u.pool_nr, &u.cont_nr);
 	dfuse_unlock(d);
 	nodes_visit(d, node_add, &(struct census){&u, ino});
-	fuse_reply_buf(req, (const char *)&u,
-		       MIN(MAX(size, offsetof(struct dfuse_usage, loss_nr)), sizeof(u)));
+	fuse_reply_buf(req, (const char *)&u, MIN(size, sizeof(u)));
 	return u.open_nr;
 }
 
@@ -57,7 +57,7 @@ evict(struct dfuse *d, struct notice *notice)
 	fuse_lowlevel_notify_inval_inode(d->session, node_id(n), 0, 0);
 	if (dir != 0)
 		fuse_lowlevel_notify_inval_entry(d->session, dir, name, strlen(name));
-	usage_reply(d, notice->req, 0, 0);
+	usage_reply(d, notice->req, 0, ((struct eviction *)notice)->size, false);
 }
 
 static bool
@@ -107,7 +107,7 @@ end_unless_used(struct dfuse *d, fuse_req_t req, size_t size)
 {
 	if (!is_owner(req)) {
 		fuse_reply_err(req, EPERM);
-	} else if (usage_reply(d, req, 0, size) == 0) {
+	} else if (usage_reply(d, req, 0, size, true) == 0) {
 		state_get()->ending = true;
 		serve_end(d);
 	}
@@ -140,11 +140,12 @@ usage_getxattr(fuse_req_t req, struct node *n, const char *name, size_t size)
 	} else if (strcmp(name, USAGE_XATTR_ACCEPT) == 0) {
 		accept_reply(d, req, size);
 	} else if (strcmp(name, USAGE_XATTR_EVICT) != 0) {
-		usage_reply(d, req, strtoull(name + strlen(USAGE_XATTR), NULL, 10), size);
+		usage_reply(d, req, strtoull(name + strlen(USAGE_XATTR), NULL, 10), size, true);
 	} else if ((e = malloc(sizeof(*e))) == NULL) {
 		fuse_reply_err(req, ENOMEM);
 	} else {
-		*e = (struct eviction){.notice = {.send = evict, .req = req}, .node = n};
+		*e = (struct eviction){
+		    .notice = {.send = evict, .req = req}, .node = n, .size = size};
 		notify(d, &e->notice);
 	}
 }
