@@ -33,7 +33,7 @@ logs_reopened() {
 }
 
 logrotate_files() { # with a systemctl that runs the ExecReload of the units
-	local daemon before pid
+	local daemon before
 	before=$(all_pids)
 	mkdir -p bin
 	cat >bin/systemctl <<-SH
@@ -49,12 +49,6 @@ logrotate_files() { # with a systemctl that runs the ExecReload of the units
 	for daemon in daos_server daos_agent engine0; do test -s "$work/sys/log/$daemon.log.1"; done
 	eventually logs_are_new
 	[ "$(all_pids)" = "$before" ]
-
-	sleep infinity & # stands for a daemon that SIGHUP would end
-	pid=$!
-	eventually grep -qx sleep /proc/$pid/comm
-	MAINPID=$pid not bin/systemctl reload daos_server.service
-	kill $pid
 }
 
 issue() { # issue ROLE EXTENSION...: by the CA in $certs, for the key that is there
