@@ -123,8 +123,9 @@ qs() {
 	[[ ${DAOS_TEST_TRANSPORT:-} != libfabric || " $* " = *" --encrypt "* ]] || local -x DAOS_LOCAL_PROVIDER=ofi+net
 	"$root/quickstart.sh" --dir "$work/sys" "${where[@]}" --port "$port" --no-narrow "$@"
 }
-start_system() {
-	DAOS_LOCAL_TARGETS=${DAOS_TEST_TARGETS:-1} qs --ranks 4 --size 4GiB --no-copy
+# shellcheck disable=SC2120
+start_system() { # start_system [OPTION-OF-QUICKSTART...]
+	DAOS_LOCAL_TARGETS=${DAOS_TEST_TARGETS:-1} qs --ranks 4 --size 4GiB --no-copy "$@"
 	eventually has_replicas 3 # or a test might stop the only one
 }
 dmg() { command dmg -o "$work/sys/etc/daos_control.yml" "$@"; }

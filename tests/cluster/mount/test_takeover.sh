@@ -6,6 +6,8 @@ default_tests takeover_locks takeover_libraries
 full_tests takeover_open_files takeover_after_core_dump
 full_tests takeover_once takeover_late takeover_losses takeover_fails takeover_volumes takeover_old_kernel takeover_programs
 
+setup() { start_system --insecure; } # dies_in looks for a text in messages, so TCP must be plain
+
 mount_at() { # mount_at NAME [OPTION...]: a new container at $m
 	m=$work/$1
 	mkdir "$m"
@@ -183,7 +185,6 @@ deliver() {
 
 takeover_late() { # another node makes the same change as the dying dfuse, whose request arrives early or late
 	local size other=$work/late.other
-	local -x DAOS_TEST_TRANSPORT=local # TCP is encrypted, so no message would have the text
 	append() { echo same-bytes >>"$m/$size"; }
 	other_appends() { echo same-bytes >>"$other/$size"; }
 	both_append() { deliver && other_appends; }
