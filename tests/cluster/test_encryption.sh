@@ -68,7 +68,7 @@ markers_found_without_key() {
 	local mark
 	start_new
 	write_marks "$mnt"
-	local_dmg system query -v | grep ' none'
+	omits storage: local_dmg system query -v
 	fails_with "not every rank is known to encrypt" daos container create --properties=encryption:aes-xts256 tank unmade
 	fails_with "not every rank is known to encrypt" daos container create --type=POSIX --properties=encryption:aes-xts256 tank unmade
 	qs --stop

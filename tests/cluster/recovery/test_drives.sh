@@ -161,7 +161,7 @@ drive_marked_faulty() {
 	start_server s3
 	eventually rank_is 2 joined
 	eventually disabled 1
-	fails_with "from before it was replaced; to overwrite it, add --force" dmg -l s3 storage format --replace
+	fails_with "from before it was replaced; that may be the only copy" dmg -l s3 storage format --replace
 	on s3 sed -i "s|$a]|$new]|" /etc/daos/daos_server.yml
 	uuid=$(drive "$a" EVICTED)
 	dmg storage replace nvme --old-uuid="$uuid" --new-uuid="$uuid"
