@@ -167,7 +167,7 @@ copy_goes_on() { # and the same command then completes the copy
 copy_beside_stopped_mount() { # it syncs only the mounts that it has entered
 	local stopped status=0
 	mkdir -p beside/mount
-	dfuse -f -m beside/mount --pool tank --cont home &
+	dfuse -f -m "$PWD/beside/mount" --pool tank --cont home &
 	stopped=$!
 	eventually mountpoint -q beside/mount
 	echo data >"$mnt/single"

@@ -23,7 +23,7 @@ class Impossible(Exception):
 class Parts:
     """Further calls for Calls."""
 
-    fsync, mkfifo, allocate = os.fsync, os.mkfifo, os.posix_fallocate
+    fsync, mkfifo, allocate_at = os.fsync, os.mkfifo, os.posix_fallocate
 
     def lock(self, fd, way):
         getattr(fcntl, way)(fd, fcntl.LOCK_EX)
@@ -198,7 +198,7 @@ DATA_KINDS = {
     "shorten": lambda s: s.pick([[("truncate", "/w/f", s.span()[0])], s.opened("truncate", "#f", s.span()[0])]),
     "wide_empty": lambda s: [("open", "#t", "/w/f", "WRONLY|TRUNC")],
     "wide_shorten": lambda s: s.opened("truncate", "#f", s.pick([1, s.span()[0]])),
-    "lengthen": lambda s: s.opened(*s.pick([("truncate", "#f", s.size + s.length()), ("allocate", "#f", s.size, s.length())])),
+    "lengthen": lambda s: s.opened(*s.pick([("truncate", "#f", s.size + s.length()), ("allocate_at", "#f", s.size, s.length())])),
     "overwrite": lambda s: s.opened("pwrite", "#f", *s.span(), s.seed()),
     "append": lambda s: s.opened("write", "#f", s.length(), s.seed(), flags="WRONLY|APPEND"),
     "extend_direct": lambda s: s.opened("pwrite", "#f", s.size, s.chunk if s.is_direct else 5 * s.chunk, s.seed(), flags="RDWR|DIRECT"),
