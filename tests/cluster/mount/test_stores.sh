@@ -4,6 +4,7 @@
 
 default_tests later_write_wins later_store_wins many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
 default_tests stores_are_seen written_page_is_taken increments_are_atomic lmdb_sees_every_commit readers_keep_their_pages
+default_tests first_store_meets_no_timeout
 full_tests first_node_returns replaced_beside_stores stores_outlast_restarts
 
 setup() {
@@ -19,6 +20,7 @@ replaced_beside_stores() { stores; }
 later_write_wins() { stores; }
 moves_keep_the_time() { stores; }
 later_store_wins() { stores; }
+first_store_meets_no_timeout() { stores; }
 first_node_returns() { stores; }
 stores_are_seen() { stores; }
 written_page_is_taken() { stores; }

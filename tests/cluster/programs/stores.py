@@ -107,6 +107,19 @@ def moves_keep_the_time():
     assert times() == {1}, times()
 
 
+def first_store_meets_no_timeout():
+    """No fstat() comes between the truncation and the fault, whose load has the last page. That timeout lasts a second."""
+    libc.mmap.restype, took = ctypes.c_void_p, []
+    for nr in range(10):
+        fd, size = os.open(f"{paths[0]}.{nr}", os.O_RDWR | os.O_CREAT), 1 << 20
+        os.ftruncate(fd, size)
+        at = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+        began = time.monotonic()
+        ctypes.memset(at + size - 1, 1, 1)
+        took.append(time.monotonic() - began)
+    assert min(took) < 1, took
+
+
 def first_node_returns():
     """Its read delegation is older than the exclusive page."""
     paths[0].write_bytes(bytes(1 << 20))

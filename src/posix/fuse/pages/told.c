@@ -192,16 +192,32 @@ growth_run(void *arg)
 	node_close(n);
 }
 
+/* The kernel has this page already, if a load asks for it. A raise would wait for that load. */
+static bool
+last_page_is_loading_locked(const struct opened *o, uint64_t size)
+{
+	const struct list *pos;
+
+	list_for_each (pos, &o->page_ios) {
+		const struct page_io *pio = list_entry(pos, const struct page_io, link);
+
+		if (pio->kind == PAGE_IO_LOAD && pio->off + pio->size >= size)
+			return true;
+	}
+	return false;
+}
+
 /* A mapping gets SIGBUS beyond the kernel's size, so it reads nothing wrong if that comes late. */
 static void
-growth_await_locked(struct node *n, uint64_t size)
+growth_await_locked(struct node *n, uint64_t size, bool in_load)
 {
 	const uint64_t began_ns = dfuse_now_ns();
 	struct opened *o = n->opened;
 
 	while (o->coherence.growing && o->raised_to < size) {
 		const bool is_beside = o->setter_nr > 0 || has_page_io_locked(o, PAGE_IO_CACHED) ||
-				       o->coherence.exclusive.taking_nr > 0;
+				       o->coherence.exclusive.taking_nr > 0 ||
+				       (in_load && last_page_is_loading_locked(o, size));
 		const uint64_t wait_ns = is_beside ? GROWTH_BESIDE_MS * MS_NS : SECOND_NS;
 		int rc;
 
@@ -224,14 +240,15 @@ size_follow(struct node *n, bool in_load)
 	if (growth_ask(n, &size) != 0)
 		return;
 	node_lock(n);
-	if (size > (in_load ? roundup(n->size.least, getpagesize()) : n->size.least)) {
+	if (size > (in_load ? roundup(n->size.least, getpagesize()) : n->size.least) &&
+	    !(in_load && last_page_is_loading_locked(o, size))) {
 		if (!o->coherence.growing && job_start(growth_run, n) == 0) {
 			o->coherence.growing = true;
 			o->raised_to = MIN(o->raised_to, n->size.least);
 			o->handle_nr++;
 			n->refs++;
 		}
-		growth_await_locked(n, size);
+		growth_await_locked(n, size, in_load);
 	}
 	node_unlock(n);
 }
