@@ -107,7 +107,7 @@ changed_acls() {
 	unmount "$home2/m"
 }
 
-older_dmg() { command dmg -o "$work/older/etc/daos_control.yml" "$@"; }
+older_dmg() { "$old/bin/dmg" -o "$work/older/etc/daos_control.yml" "$@"; }
 older_start() { # older_start COMMIT PREFIX: a system of that release, on which such a user has written files
 	local i
 	need_users
