@@ -321,7 +321,7 @@ kernel_sync_all(const struct fs_node *node)
 	ssize_t len;
 
 	len = readlink(descriptor_path(node->fd, link), top, sizeof(top));
-	return rc == 0 && len > 0 ? sync_mounts_below(top, len) : rc;
+	return rc == 0 && len > 0 ? sync_mounts_below(top, len > 1 ? len : 0) : rc;
 }
 
 /* Holes stay holes. A network file system copies on its server. */
