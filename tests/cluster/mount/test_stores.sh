@@ -5,7 +5,7 @@
 default_tests later_write_wins later_store_wins many_files_are_exclusive slices_stay_with_their_nodes moves_keep_the_time
 default_tests stores_are_seen written_page_is_taken increments_are_atomic lmdb_sees_every_commit readers_keep_their_pages
 default_tests first_store_meets_no_timeout
-full_tests first_node_returns replaced_beside_stores stores_outlast_restarts
+full_tests removed_before_writeback first_node_returns replaced_beside_stores stores_outlast_restarts
 
 setup() {
 	qs --ranks 3 --no-copy
@@ -28,3 +28,12 @@ increments_are_atomic() { stores; }
 lmdb_sees_every_commit() { stores; }
 readers_keep_their_pages() { stores; }
 stores_outlast_restarts() { CONTROL_FILE=$work/sys/etc/daos_control.yml stores; }
+
+removed_before_writeback() {
+	local mnt=$work/removed
+	daos container create --type=POSIX tank removed
+	start-dfuse.sh -m "$mnt" --pool tank --cont removed
+	stores
+	unmount "$mnt"
+	says 'leaked OIDs in namespace = 0' daos filesystem check tank removed --flags=print
+}

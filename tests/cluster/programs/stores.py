@@ -120,6 +120,20 @@ def first_store_meets_no_timeout():
     assert min(took) < 1, took
 
 
+def removed_before_writeback():
+    """The last reference goes with munmap(), which also writes the page back. A pause lets dfuse free each file at once."""
+    libc.mmap.restype, size = ctypes.c_void_p, ctypes.c_size_t(5000)
+    for _ in range(60):
+        paths[0].write_bytes(b"o" * size.value)
+        fd = os.open(paths[0], os.O_RDWR)
+        at = ctypes.c_void_p(libc.mmap(None, size, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)))
+        os.close(fd)
+        ctypes.memset(at, 1, size.value)
+        paths[0].unlink()
+        assert libc.munmap(at, size) == 0
+        time.sleep(0.35)
+
+
 def first_node_returns():
     """Its read delegation is older than the exclusive page."""
     paths[0].write_bytes(bytes(1 << 20))

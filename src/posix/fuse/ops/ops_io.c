@@ -199,6 +199,8 @@ handle_release(struct handle *h)
 		node_lock(n);
 	}
 	node_unlock(n);
+	if ((h->flags & O_ACCMODE) == O_RDWR)
+		writeback_tells_outlast(n);
 	if (writes(h->flags) || h->delays)
 		delay_end(n);
 	bypass_killed_finish(h, true);

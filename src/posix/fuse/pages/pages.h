@@ -225,6 +225,8 @@ void writeback_tell_begin(struct node *n, struct writeback_tell *tell);
 void writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_t len);
 /* Wait until other nodes have followed the writebacks so far. */
 int writeback_tells_await(struct node *n);
+/* Wait for them without their result. They may move a small file, which a release could free. */
+void writeback_tells_outlast(struct node *n);
 
 /* --- told.c --- */
 

@@ -86,21 +86,40 @@ writeback_tell_end(struct node *n, struct writeback_tell *tell, off_t off, size_
 	node_close(n);
 }
 
-int
-writeback_tells_await(struct node *n)
+static int
+tells_await_locked(struct node *n)
 {
 	const uint64_t began_ns = dfuse_now_ns();
 	struct coherence *m = &n->opened->coherence;
 	const struct writeback_tell *tell;
 	int rc = 0;
 
-	node_lock(n);
 	while (rc == 0 && (tell = list_first(&m->tells, struct writeback_tell, link)) != NULL &&
 	       tell->began_ns <= began_ns) {
 		node_unlock(n);
 		rc = job_await(&m->tells);
 		node_lock(n);
 	}
+	return rc;
+}
+
+void
+writeback_tells_outlast(struct node *n)
+{
+	node_lock(n);
+	while (tells_await_locked(n) != 0)
+		request_insist();
+	node_unlock(n);
+}
+
+int
+writeback_tells_await(struct node *n)
+{
+	struct coherence *m = &n->opened->coherence;
+	int rc;
+
+	node_lock(n);
+	rc = tells_await_locked(n);
 	if (rc == 0 && m->tell_rc != 0) {
 		rc = EIO;
 		m->tell_rc = 0;

@@ -98,18 +98,27 @@ int
 outdated_pages_drop(struct node *n, off_t off, const char *data, size_t len)
 {
 	struct deleg_range outdated = {};
-	bool is_mapped, is_written;
+	const struct list *pos;
 	uint32_t generation;
+	bool is_mapped;
 
 	if (!n->paged)
 		return 0;
 	node_lock(n);
 	is_mapped = n->opened->mapper_nr > 0;
-	is_written = has_page_io_locked(n->opened, PAGE_IO_DIRECT);
+	list_for_each (pos, &n->opened->page_ios) {
+		const struct page_io *pio = list_entry(pos, const struct page_io, link);
+		const struct deleg_range range = {pio->off, pio->off + pio->size};
+
+		/* Any part of a write on this node shows that all of it is there. */
+		if (pio->kind == PAGE_IO_DIRECT && range.off < off + len &&
+		    (uint64_t)off < range.end)
+			outdated = deleg_ranges_span(outdated, range);
+	}
 	node_unlock(n);
 	if (!is_mapped)
 		return 0;
-	generation = is_written ? 0 : (uint32_t)pages_generation(n, false);
+	generation = (uint32_t)pages_generation(n, false);
 	for (size_t done = 0, part; done < len; done += part) {
 		const uint64_t at = off + done;
 
