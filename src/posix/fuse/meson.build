@@ -4,7 +4,7 @@ dfuse_cold = static_library('dfuse_cold',
   'takeover/save.c', 'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c',
   'snapshots/rollback.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   c_args: cold_args, include_directories: inc,
-  dependencies: [fuse3_dep, libdfs_dep, proto_dep.partial_dependency(compile_args: true, includes: true, sources: true)])
+  dependencies: [fuse3_dep, libdfs_dep, proto_headers_dep])
 dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'callers/caller.c', 'delay.c',
   'handles.c', 'ops/kept_locks.c', 'ops/locks.c', 'node.c', 'names/notify.c', 'ops/ops_attr.c', 'ops/ops_dir.c', 'ops/ops_io.c',
   'ops/ops_name.c', 'ops/ops_xattr.c', 'names/kernel_cache.c', 'names/gone.c', 'names/second_id.c', 'names/moved.c', 'renew.c', 'delegation.c', 'serve.c', 'calls.c', 'request.c', 'admit.c', 'session.c', 'ops/setgid.c', 'ops/protection.c', 'tend.c', 'visit.c', 'volume.c',
@@ -15,7 +15,7 @@ dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c
   link_whole: dfuse_cold,
   c_args: warm_args,
   include_directories: inc,
-  dependencies: [fuse3_dep, libdfs_dep, libduns_dep, libdaos_dep, gurt_dep, dependency('threads'), dependency('uuid')],
+  dependencies: [fuse3_dep, libdfs_dep, libduns_dep, libdaos_dep, gurt_dep, proto_headers_dep, dependency('threads'), dependency('uuid')],
   # A successor inherits the old release's LD_LIBRARY_PATH. RPATH comes before that, for the libraries that dfuse itself names.
   link_args: '-Wl,--disable-new-dtags', override_options: ['b_asneeded=false'],
   install: true, install_rpath: bin_rpath)
