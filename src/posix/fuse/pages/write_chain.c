@@ -147,7 +147,7 @@ caller_is_traced(const struct dfuse *d)
 	_Atomic pid_t *slot = &known[(uint32_t)tid % THREAD_SLOT_NR];
 	unsigned long args[SYSCALL_ARG_NR];
 
-	if (tid > 0 && abs(*slot) != tid)
+	if (tid > 0 && abs(atomic_load(slot)) != tid)
 		*slot = caller_syscall(tid, args) != SYSCALL_UNKNOWN ? tid : -tid;
 	return tid > 0 && *slot == tid;
 }
