@@ -599,6 +599,14 @@ resolve(struct crash_run *r, uint32_t i)
 		return 0;
 	want = vm_expect(r->ex.model[i], &f->op);
 	rc = vm_run(r->cont, &f->op, &f->id);
+	if (rc == -DER_NOSPACE) { /* that comes before the look at the id, which an engine adds */
+		const struct vos_dtx_id id = {.client = {f->id.client[0], f->id.client[1]},
+					      .seq = f->id.seq};
+		struct vos_dtx_info info;
+
+		if (vos_dtx_status(r->cont, &id, &info) == 0 && info.state == VOS_DTX_COMMITTED)
+			rc = -DER_ALREADY;
+	}
 	if (excused(r, &f->op, rc)) /* it was not done, and cannot be now */
 		want = rc;
 	applied = rc == 0 || (rc == -DER_ALREADY && want == 0);

@@ -16,9 +16,12 @@ refused() { # refused TEXT COMMAND...: one line that has the text
 	[ "$(wc -l <said)" = 1 ]
 	grep -q -- "$1" said
 }
+is_closed_backup() { # is_closed_backup BACKUP ORIGINAL [COMMAND that runs stat]
+	"${@:3}" test -e "$1/.daos-backup" && [ "$("${@:3}" stat -L -c %a "$1")" = "$("${@:3}" stat -L -c %a "$2" | sed 's/..$/00/')" ]
+}
 equal() { # equal SOURCE COPY [COMMAND that runs rsync]
 	"${@:3}" rsync -aHAXn --checksum --delete --modify-window=-1 -i --exclude=/.daos-backup "$1/" "$2/" >differences
-	if "${@:3}" test -e "$2/.daos-backup" && [ "$("${@:3}" stat -L -c %a "$2")" = "$("${@:3}" stat -L -c %a "$1" | sed 's/..$/00/')" ]; then
+	if is_closed_backup "$2" "$1" "${@:3}" || is_closed_backup "$1" "$2" "${@:3}"; then
 		sed -i '/^\.d\.\.\.p\.\.\.[.a]\. \.\/$/d' differences # the top of a backup shuts others out
 	fi
 	cat differences

@@ -154,14 +154,13 @@ kept_after_conversion() {
 	qs --clean
 	"$old/bin/daos-local" start --dir "$work/sys" --mount "$mnt" --port "$port" --ranks 3 --size 1GiB
 	PATH=$old/bin:$PATH filled tank data --properties=rd_fac:1
-	sed 's/^name:.*/name: rehearsal/' "$work/sys/etc/daos_control.yml" >other.yml
-	refusal 'nothing was changed' command dmg -o other.yml pool destroy --force --recursive tank
-	dmg pool set-prop tank scrub:lazy
+	refusal 'runs an earlier release' dmg pool destroy --force --recursive tank
+	"$old/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool set-prop tank scrub:lazy
 	fails_with "is below level 9" daos container list --destroyed tank
 	"$old/bin/daos-local" stop --dir "$work/sys"
 
 	qs --no-copy
-	"$old/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool set-prop tank scrub:timed
+	dmg pool set-prop tank scrub:timed
 	dmg pool set-prop tank keep_destroyed:1h
 	fails_with "install the release of the servers" "$old/bin/daos" container destroy tank data
 	daos container destroy tank data
