@@ -25,6 +25,9 @@ equal() { # equal SOURCE COPY [COMMAND that runs rsync]
 		sed -i '/^\.d\.\.\.p\.\.\.[.a]\. \.\/$/d' differences # the top of a backup shuts others out
 	fi
 	cat differences
+	sed -n 's/^\....t[^ ]* //p' differences | head -n 5 | while read -r name; do
+		"${@:3}" stat -c '%n: modified %y, changed %z' "$1/$name" "$2/$name" || true
+	done
 	[ ! -s differences ]
 }
 equals_snapshot() { # equals_snapshot POOL CONTAINER SNAPSHOT [PATH IN IT, COPY]...
