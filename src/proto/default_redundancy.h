@@ -17,6 +17,8 @@
 #define PROP_PO_DEFAULT_RD_FAC (PROP_PO_OWN_MIN + 4)
 /* 1: an administrator has chosen the pool's rd_fac or its default, so growth does not raise it. */
 #define PROP_PO_RD_FAC_CHOSEN (PROP_PO_OWN_MIN + 5)
+/* The default before growth first raised it. It falls no further when servers are removed. */
+#define PROP_PO_FIRST_RD_FAC (PROP_PO_OWN_MIN + 6)
 /* If it is not 0, rd_fac is either this value or 0. It never changes, and clients choose classes by
  * it, because a program that generates an object id again must get the same one. */
 #define PROP_CO_DEFAULT_RD_FAC (DAOS_PROP_CO_MIN + 52)

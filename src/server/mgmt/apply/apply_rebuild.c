@@ -160,14 +160,42 @@ rank_add(struct st_pool *pool, const struct st_rank *rank)
 }
 
 static void
+default_rd_fac_set(struct st_pool *pool, uint64_t rd_fac)
+{
+	must0(prop_set_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, rd_fac));
+	must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, rd_fac));
+}
+
+static void
 default_rd_fac_raise(const struct state *st, struct st_pool *pool)
 {
+	const uint64_t rd_fac = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
 	const uint32_t due = state_pool_rd_fac_due(st, pool);
 
-	if (due <= prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0))
+	if (due <= rd_fac)
 		return;
-	must0(prop_set_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, due));
-	must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, due));
+	must0(prop_set_num(&pool->props, PROP_PO_FIRST_RD_FAC,
+			   prop_num(&pool->props, PROP_PO_FIRST_RD_FAC, rd_fac)));
+	default_rd_fac_set(pool, due);
+}
+
+static bool
+is_member(const void *st, const struct st_target *t)
+{
+	return state_member(st, t->rank) != NULL;
+}
+
+/* A replacement adds the new server first, and must leave the default as it was. */
+void
+ap_default_rd_fac_lower(const struct state *st, struct st_pool *pool)
+{
+	const uint64_t rd_fac = prop_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 0);
+	const uint64_t due =
+	    MAX(prop_num(&pool->props, PROP_PO_FIRST_RD_FAC, rd_fac),
+		pool_default_rd_fac(state_census(st, pool, BY_DOMAIN, is_member, st)));
+
+	if (due < rd_fac && prop_num(&pool->props, PROP_PO_RD_FAC_CHOSEN, 0) == 0)
+		default_rd_fac_set(pool, due);
 }
 
 static int

@@ -224,8 +224,10 @@ apply_rank_remove(struct ap *a)
 
 		for (size_t k = 0; k < a->cmd->n_ranks; k++)
 			had_any |= u32s_has(pool->ranks, pool->rank_nr, a->cmd->ranks[k]);
-		if (had_any)
-			state_rebuild_renew(a->st, pool);
+		if (!had_any)
+			continue;
+		ap_default_rd_fac_lower(a->st, pool);
+		state_rebuild_renew(a->st, pool);
 	}
 	forget_pending(a->st);
 	a->st->sys_version++;
