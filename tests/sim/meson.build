@@ -452,6 +452,7 @@ pinned_seeds = {
   'held-group-released': [test_sim_heal, ['undecided'], '6'],
   'rack-excluded-before-mark': [test_sim_racks, ['marked'], '1'],
   'parity-of-superseded-attempt': [test_sim_pairs, three_faults, '0xa0'],
+  'first-parity-of-dropped-attempt': [test_sim_pairs, ['third-lost', 'cut-off', 'disk-lost'], '7'],
   'copy-had-no-turn': [test_sim_pairs, three_faults, '0xa8'],
   'diverged-source-without-records': [test_sim_pairs, three_faults, '0x38'],
   'member-goes-during-failed-write': [test_sim_pairs, three_faults, '0x16'],

@@ -45,7 +45,8 @@ bool ec_short_has_room(struct vos_pool *pool, bool frees_more);
 
 /* Pin this data member's cell for parity of that epoch, which may be a snapshot's. -DER_AGAIN: a
  * write is undecided, or newer than an epoch without a snapshot. */
-int co_fn ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch);
+int co_fn ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch,
+		       uint32_t flags);
 /* List a range as of such an epoch, or with ret_parts NULL only check it. -DER_AGAIN: the range has
  * changed since, and no snapshot keeps it. */
 int co_fn ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epoch,

@@ -198,14 +198,14 @@ ec_local_parts(struct vos_cont *vos, const struct vos_range *range, uint64_t epo
 }
 
 int co_fn
-ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch)
+ec_local_pin(const struct ec_group *g, const struct vos_range *cell, uint64_t epoch, uint32_t flags)
 {
 	int rc = ec_local_settle(g->vos, cell, epoch, VOS_ORDER_READ, g->ops, g->arg);
 
+	if (ec_interval_of(g->vos, epoch).until == epoch)
+		flags |= VOS_PIN_HIDDEN;
 	if (rc == 0)
-		rc = ec_interval_of(g->vos, epoch).until == epoch
-			 ? vos_hold_kept(g->vos, cell, epoch)
-			 : vos_hold_at(g->vos, cell, epoch);
+		rc = vos_pin(g->vos, cell, epoch, flags);
 	return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
 }
 

@@ -61,6 +61,9 @@ uint64_t catch_stored_bytes(const struct catch_into *into, const struct catch_ch
 /* Is the change a replica on this member? Then get the range of its stripe's parity. */
 bool catch_parity_of(const struct catch_work *a, const struct catch_change *c,
 		     struct vos_range *ret_range);
+/* Store lost parity at this epoch in each stripe that has no data here, if `range` is of parity. */
+int co_fn catch_parity_lose(struct vos_cont *vos, const struct ec_layout *l, struct vos_range range,
+			    uint64_t epoch, uint64_t rec_size);
 int co_fn catch_replica_write(const struct catch_work *a, const struct vos_range *parity,
 			      struct vos_io *io, const struct catch_change *c);
 int co_fn catch_cell_compute(struct catch_work *a, const struct catch_change *c, struct vos_io *io);

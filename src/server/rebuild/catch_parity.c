@@ -4,6 +4,7 @@
  * computes. Without another parity member, server/ec encodes the data members' versions.
  */
 #include "base/cleanup.h"
+#include "base/code_probe.h"
 #include "server/cont/cont_snaps.h"
 #include "server/ec/ec.h"
 #include "server/ec/ec_extents.h"
@@ -136,6 +137,54 @@ parity_doubt(const struct catch_work *a, uint64_t pins_to, const struct vos_rang
 		rc = ec_write_extent(into->vos, io, parity->recx, old.rec_size, NULL);
 	}
 	return rc == -DER_INVAL ? 0 : rc;
+}
+
+static int co_fn
+has_data(struct vos_cont *vos, struct vos_range range, daos_recx_t recx, bool *ret_yes)
+{
+	CLEANUP(freep)
+	struct vos_part *parts = NULL;
+	uint32_t nr = 0;
+	int rc;
+
+	range.recx = recx;
+	rc = vos_since(vos, &range, 0, UINT64_MAX, 0, &catch_order, &parts, &nr);
+	*ret_yes = false;
+	for (uint32_t i = 0; rc == 0 && i < nr; i++)
+		*ret_yes |= !parts[i].hole;
+	return rc == -DER_TX_RESTART ? -DER_AGAIN : rc;
+}
+
+int co_fn
+catch_parity_lose(struct vos_cont *vos, const struct ec_layout *l, struct vos_range range,
+		  uint64_t epoch, uint64_t rec_size)
+{
+	const uint64_t first = range.recx.rx_idx, last = first + range.recx.rx_nr - 1;
+	daos_iod_t iod = {.iod_name = *range.akey, .iod_type = DAOS_IOD_ARRAY};
+	const struct vos_io io = {.oid = range.oid,
+				  .epoch = epoch,
+				  .op_nr = ec_origin_op(EC_ORIGIN_INVALID),
+				  .dkey = range.dkey,
+				  .iods = &iod,
+				  .iod_nr = 1,
+				  .lost = true,
+				  .order = &catch_order};
+	int rc = 0;
+
+	if (first < EC_PARITY_BIT || first >= EC_EXTENTS_IDX || range.recx.rx_nr == 0)
+		return 0;
+	for (uint64_t i = ec_parity_stripe(l, first); rc == 0 && i <= ec_parity_stripe(l, last);
+	     i++) {
+		bool has;
+
+		rc = has_data(vos, range, ec_parity_recx(l, i), &has);
+		if (rc == 0 && !has)
+			rc = has_data(vos, range, ec_stripe_recx(l, i), &has);
+		CODE_PROBE("first-parity-of-dropped-attempt", rc == 0 && !has);
+		if (rc == 0 && !has)
+			rc = ec_write_extent(vos, io, ec_parity_recx(l, i), rec_size, NULL);
+	}
+	return rc == -DER_INVAL ? 0 : rc; /* it is still a single value here */
 }
 
 /* Do newer versions here hide all of this one from the next snapshot on? */

@@ -21,6 +21,7 @@
 #include "base/code_probe.h"
 #include "base/invariant.h"
 #include "server/dtx/tx/tx.h"
+#include "server/rebuild/catch_apply.h"
 #include "server/rebuild/resync_pass.h"
 
 enum { STALE_MAX = 64 };
@@ -39,6 +40,9 @@ struct stale_value {
 	struct vos_oid oid;
 	uint8_t *keys;
 	uint32_t dkey_len, akey_len;
+	daos_recx_t *recx; /* only in an unavailable group */
+	uint32_t recx_nr;
+	uint64_t rec_size;
 };
 
 /* The stale transactions that one look at a container has found. */
@@ -64,8 +68,10 @@ stale_fini(struct stale *s)
 {
 	while (s->nr > 0) {
 		s->nr--;
-		while (s->v[s->nr].value_nr > 0)
-			free(s->v[s->nr].values[--s->v[s->nr].value_nr].keys);
+		for (uint32_t k = 0; k < s->v[s->nr].value_nr; k++) {
+			free(s->v[s->nr].values[k].keys);
+			free(s->v[s->nr].values[k].recx);
+		}
 		free(s->v[s->nr].values);
 	}
 }
@@ -112,6 +118,14 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
 		    .akey_len = k->akey_len,
 		};
 		s->v[s->nr - 1].value_nr = nr;
+		if (s->v[s->nr - 1].kind != STALE_UNAVAILABLE || k->rec_size == 0 ||
+		    k->recx_nr == 0)
+			continue;
+		values[nr - 1].recx = mem_dup(k->recx, k->recx_nr * sizeof(*k->recx));
+		if (values[nr - 1].recx == NULL)
+			return -DER_NOMEM;
+		values[nr - 1].recx_nr = k->recx_nr;
+		values[nr - 1].rec_size = k->rec_size;
 	}
 	return 0;
 }
@@ -373,6 +387,28 @@ any_member_has(const struct stale *s, uint32_t i, bool *ret_yes)
 	return rc;
 }
 
+/* The request has written these stripes, so they must not read as holes without its attempt. */
+static int co_fn
+parity_give_up(const struct stale *s, struct vos_cont *vos, uint32_t i, const struct dtx_group *g)
+{
+	struct ec_layout l;
+	int rc = ec_layout_init(&l, &g->shape, s->cont->ec_cell);
+
+	for (uint32_t k = 0; rc == 0 && k < s->v[i].value_nr; k++) {
+		const struct stale_value *value = &s->v[i].values[k];
+		daos_key_t dkey, akey;
+		struct vos_range range = {.oid = value->oid, .dkey = &dkey, .akey = &akey};
+
+		d_iov_set(&dkey, value->keys, value->dkey_len);
+		d_iov_set(&akey, value->keys + value->dkey_len, value->akey_len);
+		for (uint32_t r = 0; rc == 0 && r < value->recx_nr; r++) {
+			range.recx = value->recx[r];
+			rc = catch_parity_lose(vos, &l, range, s->v[i].ref.epoch, value->rec_size);
+		}
+	}
+	return rc;
+}
+
 /* Resolve a transaction of an unavailable group. Commit it if another member has committed it, or
  * if it is an EC aggregation on which no up-to-date member has voted. Parity that committed later
  * would escape the comparison with the others' cells. Abort a parity member's attempt if a later
@@ -391,6 +427,9 @@ resolve_unavailable(const struct stale *s, struct vos_cont *vos, uint32_t i)
 	    dtx_group_of(s->cont, s->v[i].oid.id, s->v[i].oid.shard, &g) == 0 &&
 	    g.shape.parity_nr != 0) {
 		CODE_PROBE("parity-of-superseded-attempt", true);
+		rc = parity_give_up(s, vos, i, &g);
+		if (rc != 0)
+			return rc;
 		rc = vos_dtx_abort(vos, &s->v[i].ref);
 		dtx_log_state(&s->v[i].ref, "aborted on return", rc);
 		return rc == -DER_MISMATCH || rc == -DER_NONEXIST ? 0 : rc;

@@ -752,6 +752,9 @@ struct vos_dtx_key {
 	uint32_t akey_len;
 	const void *akey; /* NULL: the dkey is punched */
 	bool punch;
+	uint32_t recx_nr; /* 0: all of the value */
+	const daos_recx_t *recx;
+	uint64_t rec_size; /* 0: nothing is written into an array */
 };
 struct vos_dtx_info {
 	struct vos_dtx_ref ref; /* epoch: of the intent, or the time of the abort */

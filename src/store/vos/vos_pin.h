@@ -7,10 +7,17 @@
 /* In iod_flags of an update of an array: VOS_HOLD_WRITTEN for this iod. It may be prepared. */
 #define VOS_IOD_PINNED (1ull << 31)
 
-/* Do what vos_hold_at() does, at an epoch that the container keeps. The call also pins the versions
- * of that epoch that newer ones have hidden. At another epoch it pins those that are still there,
- * so the caller must read them afterwards. */
-int co_fn vos_hold_kept(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch);
+enum vos_pin_flag {
+	/* Also pin the versions of the epoch that newer ones have hidden. Unless the container
+	 * keeps that epoch, only some may be left, so the caller must read them afterwards. */
+	VOS_PIN_HIDDEN = 1 << 0,
+	/* A partial write that hides a pinned version is listed as partial until vos_release(). */
+	VOS_PIN_KEEPS_PARTS = 1 << 1,
+};
+
+/* Do what vos_hold_at() does, with these flags. */
+int co_fn vos_pin(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch,
+		  uint32_t flags);
 
 /* A version that directly follows the one that a read finds. */
 struct vos_successor {

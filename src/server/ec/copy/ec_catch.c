@@ -350,7 +350,7 @@ edges_pin(const struct cell *c)
 	struct vos_range whole = c->at;
 
 	whole.recx = recx_of(&c->b->g.l, c->stripe, c->b->g.me);
-	return borders_hole(c) ? vos_hold_kept(c->b->g.vos, &whole, c->io->epoch) : 0;
+	return borders_hole(c) ? vos_pin(c->b->g.vos, &whole, c->io->epoch, VOS_PIN_HIDDEN) : 0;
 }
 
 /* This member has stored its cell, or confirmed it for a fold, but its storage may have lost that

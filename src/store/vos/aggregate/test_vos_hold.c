@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "store/vos/test_vos_older.h"
 #include "store/vos/vos_internal.h"
+#include "store/vos/vos_pin.h"
 
 enum { RECS = 48, OPS = 400, HELD = 100, EPOCHS = 700, NEEDED_MAX = 4, SEEDS = 12 };
 
@@ -179,7 +180,10 @@ release(struct walk *w)
 			return write_at(w, i, 1, false, VOS_HOLD_HIDDEN);
 	if (w->needed_nr == NEEDED_MAX || rnd(w, 2) == 0)
 		w->needed_nr = 0;
-	check_rc(vos_hold_at(w->cont, &range, w->now), 0);
+	if (rnd(w, 2) == 0)
+		check_rc(vos_hold_at(w->cont, &range, w->now), 0);
+	else
+		check_rc(vos_pin(w->cont, &range, w->now, VOS_PIN_KEEPS_PARTS), 0);
 	w->released = w->now;
 	w->needed[w->needed_nr++] = w->now;
 	return vos_release(w->cont, &range, w->now, w->needed, w->needed_nr);
@@ -572,13 +576,79 @@ test_merged(void **state)
 	free(w);
 }
 
+static int
+partial_count(const struct vos_change *change, void *arg)
+{
+	*(uint32_t *)arg += change->pins;
+	return 0;
+}
+
+static int co_fn
+check_partial(struct walk *w, uint32_t expected_nr)
+{
+	daos_key_t dkey = skey("d"), akey = skey("a");
+	struct vos_changes q = {
+	    .kind = VOS_LIST_RECX, .oid = oid, .dkey = &dkey, .akey = &akey, .hi = w->now};
+	uint32_t nr = 0;
+
+	check_rc(vos_changes(w->cont, &q, &(struct vos_anchor){0}, partial_count, &nr), 0);
+	check(nr == expected_nr);
+	return 0;
+}
+
+/* A write is listed as partial for as long as what it hides is pinned, and is pinned throughout. */
+static int co_fn
+parts_kept(void *arg)
+{
+	struct walk *w = arg;
+	daos_key_t dkey = skey("d"), akey = skey("a");
+	struct vos_range cell = {.oid = oid, .dkey = &dkey, .akey = &akey, .recx = {100, RECS}};
+
+	check_rc(vos_pool_create(w->t.dir, w->t.xs, &w->t.conf), 0);
+	check_rc(vos_pool_open(w->t.dir, w->t.xs, &w->t.conf, &w->t.pool), 0);
+	check_rc(vos_cont_create(w->t.pool, uuid), 0);
+	check_rc(vos_cont_open(w->t.pool, uuid, &w->cont), 0);
+	check_rc(write_at(w, 0, RECS, false, 0), 0);
+	check_rc(write_at(w, 0, RECS, false, VOS_HOLD_HIDDEN), 0);
+	for (uint32_t epoch = 2; epoch <= 3; epoch++) {
+		check_rc(vos_pin(w->cont, &cell, epoch, VOS_PIN_KEEPS_PARTS), 0);
+		check_rc(check_partial(w, 1), 0);
+		check_rc(check_version(w, epoch - 1, 0, RECS), 0);
+		if (epoch == 2) { /* released while it is the newest, and then while it is hidden */
+			check_rc(vos_release(w->cont, &cell, epoch, NULL, 0), 0);
+			check_rc(check_partial(w, 0), 0);
+		}
+		check_rc(write_at(w, 0, RECS, false, VOS_HOLD_HIDDEN), 0);
+	}
+	check_rc(check_partial(w, 2), 0);
+	check_rc(vos_release(w->cont, &cell, 3, NULL, 0), 0);
+	check_rc(check_partial(w, 1), 0);
+	check_rc(aggregate(w), 0);
+	check_rc(check_version(w, 3, 0, RECS), 0);
+	vos_cont_close(w->cont);
+	vos_pool_close(w->t.pool);
+	return 0;
+}
+
+static void
+test_parts_kept(void **state)
+{
+	struct walk *w = calloc(1, sizeof(*w));
+
+	tpool_init(&w->t, 16 << 20, 0);
+	tpool_run(&w->t, parts_kept, w);
+	tpool_fini(&w->t);
+	free(w);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_intent), cmocka_unit_test(test_over_and_over),
-	    cmocka_unit_test(test_exact),  cmocka_unit_test(test_appended),
-	    cmocka_unit_test(test_merged), cmocka_unit_test(test_walk),
+	    cmocka_unit_test(test_intent),     cmocka_unit_test(test_over_and_over),
+	    cmocka_unit_test(test_exact),      cmocka_unit_test(test_appended),
+	    cmocka_unit_test(test_merged),     cmocka_unit_test(test_walk),
+	    cmocka_unit_test(test_parts_kept),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,8 +59,8 @@ names_check(const struct vos_range *range, struct names *ret_n)
 struct release {
 	const struct vos_range *range;
 	struct names n;
-	bool hold; /* the other way round */
-	bool kept; /* with hold: the container keeps the versions of the epoch */
+	bool hold;    /* the other way round */
+	uint32_t how; /* with hold: enum vos_pin_flag */
 	uint64_t epoch;
 	const uint64_t *needed;
 	uint32_t needed_nr;
@@ -100,12 +100,16 @@ unmark(struct vos_tx *t, const struct release *r, const struct vos_seg *seg, uin
 		ver = *p;
 		*budget -= *budget > 0;
 		if ((ver.op_kept & VOS_VER_KEPT) == 0 || ver.kind == VOS_VER_PUNCH ||
-		    newer > r->epoch || still_needed(r, ver.epoch, newer))
+		    ver.epoch > r->epoch)
 			continue;
-		ver.op_kept &= ~(uint32_t)VOS_VER_KEPT;
-		rc = heap_tx_write(t->tx, off + offsetof(struct vos_ver_df, op_kept), &ver.op_kept,
-				   sizeof(ver.op_kept));
-		*ret_any = true;
+		ver.op_kept &= ~(uint32_t)VOS_VER_PART;
+		if (newer <= r->epoch && !still_needed(r, ver.epoch, newer)) {
+			ver.op_kept &= ~(uint32_t)VOS_VER_KEPT;
+			*ret_any = true;
+		}
+		if (ver.op_kept != p->op_kept)
+			rc = heap_tx_write(t->tx, off + offsetof(struct vos_ver_df, op_kept),
+					   &ver.op_kept, sizeof(ver.op_kept));
 	}
 	return rc;
 }
@@ -172,17 +176,38 @@ hold_hidden(struct vos_tx *t, const struct release *r, const struct vos_seg *seg
 			     sizeof(ver.op_kept));
 }
 
-/* The newest version is not a part any more. */
+static int
+hides_pinned(struct heap *heap, const struct vos_seg *seg, bool *ret_yes)
+{
+	const struct vos_ver_df *older;
+	uint64_t off;
+	int rc = vos_hist_first(heap, seg->df.ver.older, &off);
+
+	*ret_yes = false;
+	if (rc != 0 || off == 0)
+		return rc;
+	older = heap_try_df(heap, off, sizeof(*older));
+	if (older == NULL)
+		return HEAP_MISS;
+	*ret_yes = (older->op_kept & VOS_VER_KEPT) != 0;
+	return 0;
+}
+
+/* The newest version is not a part any more, or it is pinned instead. */
 static int
 hold_seg(struct vos_tx *t, const struct release *r, const struct vos_krec *k, struct vos_seg *seg)
 {
 	uint16_t op_kept = seg->df.ver.op_kept & ~(uint32_t)VOS_VER_PART;
-	bool edge = false;
+	bool edge = false, stays = false;
 	int rc = 0;
 
 	if (seg->df.ver.epoch > r->epoch)
-		return r->kept ? hold_hidden(t, r, seg) : -DER_AGAIN;
-	if (k->fold_top == 0 && is_data(r, seg))
+		return r->how & VOS_PIN_HIDDEN ? hold_hidden(t, r, seg) : -DER_AGAIN;
+	if (r->how & VOS_PIN_KEEPS_PARTS && op_kept != seg->df.ver.op_kept && is_data(r, seg))
+		rc = hides_pinned(t->heap, seg, &stays);
+	if (stays)
+		return marks_set(t, seg, seg->df.ver.op_kept | VOS_VER_KEPT);
+	if (rc == 0 && k->fold_top == 0 && is_data(r, seg))
 		rc = borders_hole(t->heap, r, k, seg, &edge);
 	return rc != 0 ? rc : marks_set(t, seg, edge ? op_kept | VOS_VER_KEPT : op_kept);
 }
@@ -191,14 +216,14 @@ static int
 unmark_newest(struct vos_tx *t, const struct release *r, const struct vos_krec *k,
 	      struct vos_seg *seg)
 {
-	bool edge;
+	const uint16_t whole = seg->df.ver.op_kept & ~(uint32_t)VOS_VER_PART;
+	bool stays = still_needed(r, seg->df.ver.epoch, UINT64_MAX);
 	int rc;
 
-	if ((seg->df.ver.op_kept & VOS_VER_KEPT) == 0 || !is_data(r, seg) ||
-	    still_needed(r, seg->df.ver.epoch, UINT64_MAX))
+	if ((whole & VOS_VER_KEPT) == 0 || !is_data(r, seg))
 		return 0;
-	rc = borders_hole(t->heap, r, k, seg, &edge);
-	return rc != 0 || edge ? rc : marks_set(t, seg, seg->df.ver.op_kept ^ VOS_VER_KEPT);
+	rc = stays ? 0 : borders_hole(t->heap, r, k, seg, &stays);
+	return rc != 0 ? rc : marks_set(t, seg, stays ? whole : whole ^ VOS_VER_KEPT);
 }
 
 /* keys: the records of the object, the dkey and the akey. */
@@ -320,15 +345,13 @@ release_run(struct vos_cont *cont, struct release *r)
 int co_fn
 vos_hold_at(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch)
 {
-	struct release r = {.range = range, .hold = true, .epoch = epoch};
-
-	return release_run(cont, &r);
+	return vos_pin(cont, range, epoch, 0);
 }
 
 int co_fn
-vos_hold_kept(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch)
+vos_pin(struct vos_cont *cont, const struct vos_range *range, uint64_t epoch, uint32_t flags)
 {
-	struct release r = {.range = range, .hold = true, .kept = true, .epoch = epoch};
+	struct release r = {.range = range, .hold = true, .how = flags, .epoch = epoch};
 
 	return release_run(cont, &r);
 }

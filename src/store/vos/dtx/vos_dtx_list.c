@@ -87,6 +87,9 @@ show_keys(const struct vos_intent *in, struct vos_dtx_info *info, struct vos_dtx
 		    .akey = t->akey.buf,
 		    .akey_len = t->akey.len,
 		    .punch = t->punch,
+		    .recx_nr = t->recx_nr,
+		    .recx = t->recx,
+		    .rec_size = t->rec_size,
 		};
 	}
 	info->part = in->part;
