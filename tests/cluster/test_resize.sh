@@ -100,9 +100,9 @@ ranks_removed() { # last, since they do not come back
 	refused 'no running rank would be left' system remove --ranks=0-5
 	refused "rank $leader holds .*B of pool .*dmg system drain --ranks=$leader" system remove --ranks="$leader"
 	after() { for i in "$@"; do echo $(((leader + i) % 6)); done | paste -sd,; }
-	rd_fac() { dmg -j pool get-prop "$1" rd_fac | jq '.response[0].value'; }
-	dmg pool create --size=256MiB --ranks="$(after 0 1 2 3)" replaced
-	dmg pool create --size=320MiB --ranks="$(after 0 1 2 3 4)" shrunk
+	rd_fac() { dmg -j pool get-prop "$1" rd_fac | jq -r '.response[0].value'; }
+	dmg pool create --size=256MiB --tier-ratio=25,75 --ranks="$(after 0 1 2 3)" replaced
+	dmg pool create --size=320MiB --tier-ratio=25,75 --ranks="$(after 0 1 2 3 4)" shrunk
 	dmg pool extend replaced --ranks="$(after 4)" --wait
 	[ "$(rd_fac replaced)" = 2 ]
 	dmg system drain --ranks="$leader" --wait
