@@ -313,6 +313,9 @@ old_storage_and_backup() {
 	accepted() { ranks_are joined || { dmg system accept-storage --ranks=1 && false; }; }
 	eventually accepted
 	eventually redundancy_is tank normal
+	serve_agent
+	here daos container set-prop tank plain status:HEALTHY # it has no redundancy, and may have lost writes
+	stop_agent
 	is_converted
 	stop_server host
 
