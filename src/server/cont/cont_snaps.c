@@ -133,6 +133,14 @@ cont_snaps_ever(const struct cont_shard *cont)
 }
 
 uint64_t
+cont_snaps_asked_ns(const struct cont_shard *cont)
+{
+	const struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);
+
+	return s != NULL && s->hold != 0 ? s->hold_ns : 0;
+}
+
+uint64_t
 cont_snaps_next(const struct cont_shard *cont, uint64_t epoch)
 {
 	const struct snaps *s = snaps_find(cont->tab, cont->pool->uuid, cont->uuid);

@@ -23,6 +23,8 @@ bool cont_snaps_ever(const struct cont_shard *cont);
 bool cont_snaps_has(const struct cont_shard *cont, uint64_t epoch);
 /* The first epoch from this one on where there is one, or may be; UINT64_MAX: none. */
 uint64_t cont_snaps_next(const struct cont_shard *cont, uint64_t epoch);
+/* When the attempt that has a hold last sent a request (monotonic); 0: there is no hold. */
+uint64_t cont_snaps_asked_ns(const struct cont_shard *cont);
 /* May there be one that its store does not know yet? */
 bool cont_snaps_unsure(const struct cont_shard *cont, const struct vos_cont *vos);
 

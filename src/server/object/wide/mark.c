@@ -12,6 +12,7 @@
 
 #include <daos_errno.h>
 
+#include "base/code_probe.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "cluster/map/ec_layout.h"
@@ -27,6 +28,7 @@ enum {
 	WAIT_MS = 2000,    /* then the client has to ask again */
 	TX_WAIT_MS = 50,   /* other targets may have prepared what the truncation has to pass */
 	WAITERS_MAX = 512, /* of a target; each occupies a handler */
+	SNAPSHOT_WAIT_MS = 5000, /* longer than one step of a snapshot */
 	CUTS_MAX = 256,
 	SEQ_MAX = 1 << 20, /* of one incarnation; targets keep a bit for each */
 	MARKS_AT_ONCE = 64,
@@ -414,10 +416,16 @@ cut_commit(struct cut *c, struct rpc_in *in, const struct summary_req *m)
 	return rc == -DER_STALE && in->map_ver >= c->caller.map_ver ? -DER_AGAIN : rc;
 }
 
+/* An abandoned attempt keeps its hold for a minute. One that was only slow meets the new mark, and
+ * tries again. */
 static bool
-awaits_snapshot(const struct cont_shard *cont)
+awaits_snapshot(struct obj_svc *svc, const struct cont_shard *cont)
 {
-	return cont_snaps_next(cont, UINT64_MAX - 1) != UINT64_MAX;
+	const uint64_t asked_ns = cont_snaps_asked_ns(cont);
+	const bool is_recent = xs_now_ns(svc->xs) - asked_ns < SNAPSHOT_WAIT_MS * MS_NS;
+
+	CODE_PROBE("truncation-passes-abandoned-hold", asked_ns != 0 && !is_recent);
+	return asked_ns != 0 && is_recent;
 }
 
 int co_fn
@@ -437,7 +445,7 @@ obj_mark_truncate(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *con
 	if (rc != 1)
 		return rc;
 	/* A stream of truncations would keep a snapshot from ever being taken. */
-	rc = is_leader(&c, &array) && !awaits_snapshot(cont) ? cut_enter(&c) : -DER_AGAIN;
+	rc = is_leader(&c, &array) && !awaits_snapshot(svc, cont) ? cut_enter(&c) : -DER_AGAIN;
 	if (rc != 0)
 		return rc;
 	rc = mark_read(svc, cont, &array, DAOS_EPOCH_MAX, &c.mark);
