@@ -863,6 +863,7 @@ static void
 result_is_kept(uint64_t seed)
 {
 	enum { SMALL = 16, OTHERS = 3000 * SMALL };
+	enum { NOTICED_MS = 1500 }; /* a client misses its second lost request after 1,250 ms */
 	struct sc *sc = &site.sc;
 
 	site_open(seed, 0);
@@ -877,7 +878,7 @@ result_is_kept(uint64_t seed)
 		if (!site.is_done && get(DAOS_TX_NONE, off, SMALL) == SMALL)
 			SC_RC(fill(site.other, 0, OTHERS));
 		links_cut(false);
-		SC_CHECK(sc_join(sc, PROMPT_MS * SC_MS) && site.rc == 0);
+		SC_CHECK(sc_join(sc, NOTICED_MS * SC_MS) && site.rc == 0);
 	}
 	array_close();
 	site_close();
