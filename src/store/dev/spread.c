@@ -171,11 +171,12 @@ int
 dev_names_add(const char *name, uint64_t size, void *arg)
 {
 	struct dev_names *n = arg;
+	const size_t len = strnlen(name, sizeof(n->names->text) - 1);
 
 	if (mem_grow(&n->names, NULL, &n->cap, n->nr + 1, sizeof(*n->names)) != 0)
 		return -DER_NOMEM;
-	strncpy(n->names[n->nr].text, name, sizeof(n->names[n->nr].text) - 1);
-	n->names[n->nr].text[sizeof(n->names[n->nr].text) - 1] = '\0';
+	memcpy(n->names[n->nr].text, name, len);
+	n->names[n->nr].text[len] = '\0';
 	n->names[n->nr++].size = size;
 	return 0;
 }

@@ -83,7 +83,7 @@ is_pending(const struct walk *w, enum reset_scope scope)
 
 /* Print a line of the report. */
 void walk_print(const struct walk *w, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+    __attribute__((format(printf, 2, 3), nonnull(2)));
 /* Show the progress of a step. */
 void step_tell(const struct walk *w, const char *step, uint64_t done, uint64_t total);
 /* Write an id as HI.LO, and return text. */
