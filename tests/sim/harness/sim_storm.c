@@ -586,7 +586,7 @@ int
 main(int argc, char **argv)
 {
 	struct options o = {.first = 1, .run_nr = RUNS, .jobs = 2, .traces = true};
-	struct storm_result result;
+	struct storm_result result = {0};
 
 	/* Large buffers come and go all the time: they stay in the process. */
 	mallopt(M_MMAP_THRESHOLD, 1 << 25);
