@@ -25,6 +25,7 @@ enum {
 	DEPTH_MAX = 64,
 	AWAY_NS = 1000,  /* a hold that was off its core for longer is timed only ... */
 	LONG_NS = 50000, /* ... if it was so long that the switch hardly adds to it */
+	SLEEP_NS = 5000, /* a longer hold may have slept */
 	TRIAL_NR = 1000,
 };
 
@@ -70,10 +71,11 @@ now_ns(void)
 
 /*
  * Read a clock that runs only while the thread is off its core. That needs a system call only after
- * a switch, at which the kernel clears the thread's pointer to a restartable sequence.
+ * a switch, at which the kernel clears the thread's pointer to a restartable sequence. Newer
+ * kernels do not clear it after a sleep in a system call, so a long hold always asks.
  */
 static int64_t
-away_ns_read(void)
+away_ns_read(bool is_long)
 {
 	struct timespec cpu, wall;
 #ifdef RSEQ_SIG
@@ -81,7 +83,7 @@ away_ns_read(void)
 	static const struct rseq_cs empty = {.abort_ip = (uintptr_t)&signature[1]};
 	volatile struct rseq *area = (void *)((char *)__builtin_thread_pointer() + __rseq_offset);
 
-	if (__rseq_size > 0 && area->rseq_cs != 0)
+	if (!is_long && __rseq_size > 0 && area->rseq_cs != 0)
 		return self.away_ns;
 	area->rseq_cs = __rseq_size > 0 ? (uintptr_t)&empty : 0;
 #endif
@@ -146,7 +148,8 @@ slot_of(const struct hold *hold)
 static void
 hold_end(const struct hold *hold)
 {
-	int64_t ended_ns = now_ns(), away_ns = away_ns_read() - hold->away_ns, spent_ns;
+	int64_t ended_ns = now_ns(), spent_ns;
+	const int64_t away_ns = away_ns_read(ended_ns - hold->since_ns > SLEEP_NS) - hold->away_ns;
 	const int64_t ns = ended_ns - hold->since_ns - away_ns;
 	const bool is_timed = llabs(away_ns) < AWAY_NS || ns > LONG_NS;
 	struct slot *s = slot_of(hold);
@@ -170,7 +173,7 @@ static int
 hold_begin(int lock_rc, pthread_mutex_t *mutex, void *caller, bool is_try)
 {
 	if (lock_rc == 0 && slots != NULL && self.depth < DEPTH_MAX) {
-		const int64_t away_ns = away_ns_read();
+		const int64_t away_ns = away_ns_read(false);
 
 		self.holds[self.depth++] = (struct hold){mutex, caller, now_ns(), away_ns, is_try};
 	}
