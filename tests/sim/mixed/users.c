@@ -57,6 +57,7 @@ file_open(struct actor *a, uint32_t name, dfs_obj_t **ret_obj)
 		f->exists = true;
 		f->oid = (*ret_obj)->oid;
 		f->mode = S_IFREG | 0644;
+		reasons_sample(a->mx); /* the file may be gone again before the next sample */
 	}
 	return rc;
 }
