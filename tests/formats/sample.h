@@ -28,8 +28,8 @@ int co_fn groups_check(struct dev_dir *dir, struct xs *xs);
 int co_fn sizes_check(struct dev_dir *dir, struct xs *xs);
 int co_fn racks_check(struct dev_dir *dir, struct xs *xs);
 
-/* superblock_check() sets it, and runs first. */
-extern bool sample_has_level_10;
+/* superblock_check() sets them, and runs first. */
+extern bool sample_has_level_10, sample_has_grown_pool;
 
 struct raft_entry;
 /* Free what rlog_load() has returned. */

@@ -130,11 +130,13 @@ props_make(bool is_cont, struct blob *ret_props)
 	return is_cont ? prop_set_num(ret_props, PROP_CO_CLASS_RULE, CLASS_RULE_10) : 0;
 }
 
+/* The pool begins on one rank, grows, and then gets an rd_fac from its administrator. */
 static int co_fn
 pool_make(struct replica *r)
 {
 	Mgmt__PoolCreateReq create = MGMT__POOL_CREATE_REQ__INIT;
 	Mgmt__PoolConnectReq connect = MGMT__POOL_CONNECT_REQ__INIT;
+	Mgmt__PoolTargetsReq extend = MGMT__POOL_TARGETS_REQ__INIT;
 	Mgmt__PropSetReq set = MGMT__PROP_SET_REQ__INIT;
 	Mgmt__Credential cred = MGMT__CREDENTIAL__INIT;
 	Mgmt__Prop rd_fac = MGMT__PROP__INIT;
@@ -142,17 +144,25 @@ pool_make(struct replica *r)
 	struct blob props = {0};
 
 	check_rc(props_make(false, &props), 0);
+	check_rc(prop_set_num(&props, DAOS_PROP_PO_REDUN_FAC, 0), 0);
+	check_rc(prop_set_num(&props, PROP_PO_DEFAULT_RD_FAC, 0), 0);
 	create.uuid = bytes_of(pool_id);
 	create.label = "tank";
 	create.scm_bytes = create.nvme_bytes = 1 << 30;
 	cmd.features = features_of(FEATURE_OF_POOL);
-	cmd.ranks = (uint32_t[RANK_NR]){0, 1, 2};
-	cmd.n_ranks = RANK_NR;
+	cmd.ranks = (uint32_t[]){0};
+	cmd.n_ranks = 1;
 	cmd.blob = (ProtobufCBinaryData){props.len, props.data};
 	check_rc(commit(r, &cmd, &create.base), 0);
 	blob_fini(&props);
 	cmd = command(MS_CMD_POOL_READY, NULL);
 	check_rc(commit(r, &cmd, NULL), 0);
+
+	extend.op = TARGETS_EXTEND;
+	extend.ranks = (uint32_t[RANK_NR - 1]){1, 2};
+	extend.n_ranks = RANK_NR - 1;
+	cmd = command(MS_CMD_POOL_TARGETS, NULL);
+	check_rc(commit(r, &cmd, &extend.base), 0);
 
 	rd_fac.type = DAOS_PROP_PO_REDUN_FAC;
 	rd_fac.kind = PROP_KIND_NUM;
@@ -293,6 +303,7 @@ state_look(const struct state *st)
 	check((st->features & FEAT_LEVEL_10) != 0 && st->key_check == SECOND_KEY);
 	check((pool->features & FEAT_LEVEL_10) != 0 && features_layout(pool->features) == 9);
 	check(prop_num(&pool->props, PROP_PO_RD_FAC_CHOSEN, 0) == 1);
+	check(!sample_has_grown_pool || prop_num(&pool->props, PROP_PO_FIRST_RD_FAC, 1) == 0);
 	check(prop_num(&cont->props, PROP_CO_CLASS_RULE, 0) == CLASS_RULE_10);
 	check(cont_rollback_epoch(cont) == SNAP_EPOCH);
 	check(cont->snap_nr == 1 && strcmp(cont->snaps[0].taker ?: "", "ann@") == 0);

@@ -32,7 +32,7 @@ enum { PLAIN_CEILING = 1000, PLAIN_SYS_VERSION = 12 };
 
 /* --- superblock ------------------------------------------------------------------------------ */
 
-bool sample_has_level_10;
+bool sample_has_level_10, sample_has_grown_pool;
 
 int co_fn
 superblock_make(struct dev_dir *dir, struct xs *xs)
@@ -49,7 +49,7 @@ superblock_make(struct dev_dir *dir, struct xs *xs)
 	strcpy(sb->system_name, system_name);
 	sb->rank = 3;
 	sb->target_nr = 1;
-	sb->epoch_ceiling = PLAIN_CEILING + 3;
+	sb->epoch_ceiling = PLAIN_CEILING + 4;
 	sb->features = SAMPLE_FEATURES | SB_HAS_CHANGED | FEAT_LEVEL_10;
 	sb->changed = 750;
 	sb->whole_to = 700;
@@ -71,7 +71,8 @@ superblock_check(struct dev_dir *dir, struct xs *xs)
 
 	check_rc(sb_open(dir, xs, &sb, &is_new), 0);
 	check(!is_new && sb->rank == 3 && sb->target_nr == 1);
-	sample_has_level_10 = sb->epoch_ceiling == PLAIN_CEILING + 3;
+	sample_has_grown_pool = sb->epoch_ceiling == PLAIN_CEILING + 4;
+	sample_has_level_10 = sb->epoch_ceiling == PLAIN_CEILING + 3 || sample_has_grown_pool;
 	if (sb->epoch_ceiling == PLAIN_CEILING) {
 		check(sb->features == 0 && sb->mark_nr == 0);
 	} else {
