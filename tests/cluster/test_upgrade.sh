@@ -99,7 +99,7 @@ for _ in range(2): s.accept()[0].close()' &
 	[ "$(incarnations)" = "$before" ]
 	touch "$work/silent"
 	wait $first
-	dmg system restart --rolling --ranks=1
+	omits "only the engines" dmg system restart --rolling --ranks=1
 	says "No system attributes" dmg system get-attr
 }
 

@@ -44,7 +44,8 @@ struct restart {
 	struct cli *cli;
 	json_t *plan;
 	json_t *results;
-	bool marked; /* the attribute exists, and this run is to remove it */
+	json_t *restarted; /* by address: whether that daos_server has restarted */
+	bool marked;       /* the attribute exists, and this run is to remove it */
 	char run_attr[sizeof(RUN_ATTR_PREFIX) + UUID_STR_LEN];
 	unsigned alive_nr; /* writes of run_attr */
 	double alive_s;
@@ -408,14 +409,28 @@ servers_restart(struct restart *r, const json_t *members, const json_t *ranks)
 			int rc = ask_host(r, host, "server-restart", NULL);
 
 			json_object_set_new(restarted, host, json_boolean(rc == 0));
-			if (rc != 0)
-				fprintf(cli_out(r->cli), "  daos_server at %s keeps running%s\n",
-					host, rc == -DER_BUSY ? " for its other engines" : "");
 		}
 		if (json_is_false(json_object_get(restarted, host)))
 			json_array_append(left, json_object_get(m, "rank"));
 	}
+	json_object_update(r->restarted, restarted);
 	return left;
+}
+
+static void
+kept_servers_warn(struct restart *r)
+{
+	const char *host;
+	json_t *restarted;
+
+	fflush(cli_out(r->cli));
+	json_object_foreach (r->restarted, host, restarted)
+		if (json_is_false(restarted))
+			cli_warn(r->cli,
+				 "only the engines at %s have restarted; a new release or "
+				 "daos_server.yml takes effect when you restart that daos_server "
+				 "(a local system: 'daos-local stop', then 'daos-local start')",
+				 host);
 }
 
 static int
@@ -545,6 +560,7 @@ run_steps(struct restart *r, const json_t *ranks)
 	rc = wait_for_redundancy(r);
 	for (size_t i = 0; rc == 0 && i < json_array_size(steps); i++)
 		rc = step_run(r, json_array_get(steps, i));
+	kept_servers_warn(r);
 	if (rc == 0)
 		fprintf(cli_out(r->cli), "Rolling restart complete\n");
 	return rc;
@@ -553,7 +569,7 @@ run_steps(struct restart *r, const json_t *ranks)
 int
 dmg_restart_rolling(struct cli *cli, const json_t *ranks)
 {
-	struct restart r = {.cli = cli, .results = json_array()};
+	struct restart r = {.cli = cli, .results = json_array(), .restarted = json_object()};
 	/* The first signal lets the stopped ranks start again; a second one ends dmg. */
 	struct sigaction sa = {.sa_handler = on_interrupt, .sa_flags = SA_RESETHAND | SA_RESTART};
 	int rc;
@@ -576,5 +592,6 @@ dmg_restart_rolling(struct cli *cli, const json_t *ranks)
 				   json_object_get(r.plan, "pauses"), "skipped_ranks",
 				   json_object_get(r.plan, "skipped_ranks")));
 	json_decref(r.plan);
+	json_decref(r.restarted);
 	return rc;
 }
