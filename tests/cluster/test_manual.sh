@@ -18,10 +18,12 @@ setup() { # the pages share one system, which is the quickstart's with less spac
 	eventually has_replicas 3
 }
 
+# The pages show servers of their own. The ranks of a local system share one daos_server, which keeps running.
+kept_server='s/^\( *\)Rolling restart complete/&\n\1WARNING: dmg: only the engines at .../'
 page() { # page NAME [SED SCRIPT]: runs the page's examples, with root as alice and the second user as bob
 	eval "$(daos-local env --dir "$sys")"
-	sed -e "s,/tmp/daos/tank/home,$mnt,g; s,/home/alice,$HOME,g; s/alice/root/g; s/bob/$user2/g; s/:10001/:$sys_port/" -e "${2:-}" "$root/docs/$1.md" |
-		python3 "$helpers/programs/transcript.py"
+	sed -e "s,/tmp/daos/tank/home,$mnt,g; s,/home/alice,$HOME,g; s/alice/root/g; s/bob/$user2/g; s/:10001/:$sys_port/" -e "$kept_server" -e "${2:-}" \
+		"$root/docs/$1.md" | python3 "$helpers/programs/transcript.py"
 }
 is_quiet() { [ "$(dmg system query | grep -c .)" = 3 ]; } # no finding follows the table
 

@@ -166,7 +166,7 @@ kept_after_conversion() {
 	daos container destroy tank data
 	history_is 'map(.operation) == ["system upgrade", "pool set-prop", "pool set-prop", "container destroy"]'
 	eventually has_replicas 3
-	says "only the engines at" dmg system restart --rolling --force # one daos_server has all ranks
+	dmg system restart --rolling --force
 	daos container undelete tank data
 	is_whole tank data
 }
