@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests restart_meets_trouble restart_is_careful upgrade_from_9_0_0 shared_with_9_0_0 defaults_of_9_0_0
+full_tests hung_engine_stops restart_meets_trouble restart_is_careful upgrade_from_9_0_0 shared_with_9_0_0 defaults_of_9_0_0
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
 never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild | .state == "idle" or (.state == "done" and .objects == 0 and (.degraded | not))'; }
@@ -31,6 +31,18 @@ rolling_restart() {
 	[ -n "$(on s2 ss -Hltn 'sport = 9292')" ] # daos_server has read its file again
 	never_rebuilt
 	not has_finding rolling_restart
+}
+
+hung_engine_stops() {
+	local pid
+	start_cluster 3
+	make_containers
+	pid=$(engine_pid s3)
+	kill -STOP "$pid"
+	dmg system stop --ranks=2
+	[ -z "$(engine_pid s3)" ]
+	dmg system start --ranks=2
+	says "[0-2] Joined" dmg system query
 }
 
 restart_meets_trouble() {

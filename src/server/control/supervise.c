@@ -1172,24 +1172,39 @@ sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr)
 	return found;
 }
 
+/* The lock is released meanwhile. A process that waits for a hung device can outlast the wait. */
+static void
+child_kill_locked(struct sup *sup, struct child *c)
+{
+	enum { PAUSE_MS = 10 };
+	const int pid = c->pub.pid;
+
+	c->stop_asked = true;
+	kill(pid, SIGKILL);
+	for (uint32_t ms = 0; c->pub.pid == pid && ms < STOP_MS; ms += PAUSE_MS) {
+		pthread_mutex_unlock(&sup->lock);
+		usleep(PAUSE_MS * 1000);
+		pthread_mutex_lock(&sup->lock);
+	}
+}
+
 void
 sup_stop_restored(struct sup *sup)
 {
-	enum { PAUSE_MS = 10 };
-
 	pthread_mutex_lock(&sup->lock);
-	for (struct child *c = sup->children; c < sup->children + sup->nr; c++) {
-		int pid = c->pub.pid;
+	for (struct child *c = sup->children; c < sup->children + sup->nr; c++)
+		if (c->pub.pid != 0 && restore_is_pending(c->conf, NULL))
+			child_kill_locked(sup, c);
+	pthread_mutex_unlock(&sup->lock);
+}
 
-		if (pid == 0 || !restore_is_pending(c->conf, NULL))
-			continue;
-		c->stop_asked = true;
-		kill(pid, SIGKILL);
-		for (uint32_t ms = 0; c->pub.pid == pid && ms < STOP_MS; ms += PAUSE_MS) {
-			pthread_mutex_unlock(&sup->lock);
-			usleep(PAUSE_MS * 1000);
-			pthread_mutex_lock(&sup->lock);
-		}
+void
+sup_kill(struct sup *sup, uint32_t idx, int pid)
+{
+	pthread_mutex_lock(&sup->lock);
+	if (pid != 0 && sup->children[idx].pub.pid == pid) {
+		log_err("engine %u has not stopped when asked; killing it", idx);
+		child_kill_locked(sup, &sup->children[idx]);
 	}
 	pthread_mutex_unlock(&sup->lock);
 }

@@ -74,6 +74,8 @@ bool sup_may_serve(struct sup *sup, uuid_t ret_system, char *why, size_t why_len
 uint32_t sup_start_ranks(struct sup *sup, const uint32_t *ranks, uint32_t nr);
 /* End the engines whose directory counts as restored (storage/restore.h), and wait for that. */
 void sup_stop_restored(struct sup *sup);
+/* Kill the engine if it is still that process, wait for its end, and do not restart it. */
+void sup_kill(struct sup *sup, uint32_t idx, int pid);
 /* Let engines in AWAIT_FORMAT, and restored ones that have ended, format their storage and begin;
  * returns how many. If one would be refused, none begins: the result is negative, and err says why.
  */

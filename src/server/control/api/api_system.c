@@ -226,6 +226,12 @@ stop_results(struct call *call, const char *action, const uint32_t *ranks, size_
 			    "it runs, but has not joined; the management service may need more "
 			    "of its ranks");
 		}
+		if (strcmp(action, "stop") == 0 && e.pid != 0) {
+			failed = true;
+			snprintf(e.error, sizeof(e.error),
+				 "its process %d still runs; if a device hangs, restart the node",
+				 e.pid);
+		}
 		if (failed && e.state == SYS_ST_AWAIT_FORMAT &&
 		    !storage_formatted(call->api->c.conf->engines[i].scm_dir))
 			snprintf(e.error, sizeof(e.error),
@@ -291,8 +297,18 @@ do_system_stopped(struct call *call)
 {
 	size_t nr;
 	uint32_t *ranks = ranks_of(call, "ranks", &nr);
+	struct sup *sup = call->api->c.sup;
+	int pids[SERVER_ENGINE_MAX];
 
+	for (uint32_t i = 0; i < sup_engine_nr(sup); i++) {
+		struct sup_engine e;
+
+		sup_snapshot(sup, i, &e);
+		pids[i] = nr == 0 || u32s_has(ranks, nr, e.rank) ? e.pid : 0;
+	}
 	wait_states(call, ranks, nr, false);
+	for (uint32_t i = 0; i < sup_engine_nr(sup); i++)
+		sup_kill(sup, i, pids[i]);
 	call->response = json_pack("{s:o}", "results", stop_results(call, "stop", ranks, nr));
 	return 0;
 }
