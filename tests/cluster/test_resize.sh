@@ -105,6 +105,11 @@ ranks_removed() { # last, since they do not come back
 	dmg pool create --size=320MiB --tier-ratio=25,75 --ranks="$(after 0 1 2 3 4)" shrunk
 	dmg pool extend replaced --ranks="$(after 4)" --wait
 	[ "$(rd_fac replaced)" = 2 ]
+	dmg pool drain replaced --ranks="$(after 4)" --wait
+	dmg pool release replaced --ranks="$(after 4)"
+	[ "$(rd_fac replaced)" = 1 ]
+	dmg pool extend replaced --ranks="$(after 5)" --wait # the released rank counts no longer
+	[ "$(rd_fac replaced)" = 2 ]
 	dmg system drain --ranks="$leader" --wait
 	dmg system remove --ranks="$leader" | grep -x "Removed from the system: rank $leader"
 	[ "$(rd_fac replaced) $(rd_fac shrunk)" = '1 2' ]

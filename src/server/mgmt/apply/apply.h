@@ -167,7 +167,7 @@ int apply_ended_forget(struct ap *a);
 struct st_pool ap_pool_suppose(const struct state *st, const struct st_pool *pool,
 			       const struct target_set *set, bool drain);
 int apply_pool_targets(struct ap *a);
-/* Take back what growth has added to the default rd_fac, after ranks were removed. */
+/* Take back what growth has added to the default rd_fac, after ranks were removed or released. */
 void ap_default_rd_fac_lower(const struct state *st, struct st_pool *pool);
 int ap_pool_targets(struct ap *a, struct st_pool *pool, const Mgmt__PoolTargetsReq *req);
 int apply_targets_leave(struct ap *a);

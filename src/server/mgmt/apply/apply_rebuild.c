@@ -182,7 +182,7 @@ default_rd_fac_raise(const struct state *st, struct st_pool *pool)
 static bool
 is_member(const void *st, const struct st_target *t)
 {
-	return state_member(st, t->rank) != NULL;
+	return state_member(st, t->rank) != NULL && t->storage != TGT_STORAGE_RELEASED;
 }
 
 /* A replacement adds the new server first, and must leave the default as it was. */
@@ -273,6 +273,7 @@ release(struct state *st, struct st_pool *pool, const struct target_set *set)
 		st_target_forget_copy(t);
 		st_target_on(t, EV_RELEASE);
 	}
+	ap_default_rd_fac_lower(st, pool);
 	state_rebuild_plan(st, pool, false);
 	return 0;
 }
