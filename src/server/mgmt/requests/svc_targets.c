@@ -260,8 +260,10 @@ check_ranks_left(struct change *c, const struct st_pool *pool)
 	if (left == 0)
 		return refuse(c, -DER_DOMAIN, "no rank would be left in the pool");
 	if (left <= rd_fac && !c->msg->force)
-		return refuse(c, -DER_DOMAIN, "%u ranks would be left, and rd_fac %u needs %u",
-			      left, rd_fac, rd_fac + 1);
+		return refuse(
+		    c, -DER_DOMAIN,
+		    "rd_fac %u needs %u ranks, and pool %s would keep %u; extend it first", rd_fac,
+		    rd_fac + 1, pool->label, left);
 	return 0;
 }
 
