@@ -8,7 +8,7 @@ full_tests layout_3_beside_9_0_0
 sample=$root/tests/formats/posix_sample.py
 
 setup() {
-	mkdir -p "$work/sys"
+	mkdir -p "$work/sys" "$work/m"
 	tar -C "$work/sys" -xf "$root/tests/formats/posix/system.tar.xz"
 	sed -i "s|@DIR@|$work/sys|; s|@PORT@|$port|" "$work"/sys/etc/*.yml
 	qs --no-copy
