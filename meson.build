@@ -1,9 +1,8 @@
 project('daos', 'c',
-  version: '10.0.0',
+  version: '11.0.0',
   license: 'Apache-2.0',
   meson_version: '>= 0.61.0',
   default_options: [
-    'c_std=gnu2x', # C23, by the name that every release of meson knows
     'warning_level=2',
     'werror=true',
     'buildtype=release',
@@ -116,6 +115,7 @@ endif
 api_version = '2.8.0'
 
 add_project_arguments(
+  '-std=gnu23', # the option c_std knows this name only from meson 1.4 on
   '-D_GNU_SOURCE',
   '-DDAOS_VERSION_STR="@0@"'.format(api_version),
   # Lines for backtraces. Full debugging information, as with -Ddebug=true, adds a third to the time of a build.

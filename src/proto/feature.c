@@ -11,6 +11,7 @@ const struct feature feature_rows[] = {
     {FEAT_LEVEL_8, "release 8", LEVEL_SCOPE, 7},
     {FEAT_LEVEL_9, "release 9", LEVEL_SCOPE, 8},
     {FEAT_LEVEL_10, "release 10", LEVEL_SCOPE, 9},
+    {FEAT_LEVEL_11, "release 11", LEVEL_SCOPE, 10},
 
     /* Up to release 6.0.0, each feature had a bit of its own. Level 7 implies them all. They are
      * still stored and sent, because release 9 demands them. */

@@ -31,13 +31,14 @@
  * so test it in the features of the one that the change concerns. A pool's level binds clients too.
  *
  * A level is stored and sent as one further bit, which earlier releases refuse like any feature
- * that they do not know. The next levels take the bits 48, 20, 19, 15, 11, 10, 9, 8, 3, 2
- * and 1, each with a row in feature.c.
+ * that they do not know. The next levels take the bits 20, 19, 15, 11, 10, 9, 8, 3, 2 and 1,
+ * each with a row in feature.c.
  */
 #define FEAT_LEVEL_7  (1ull << 60)
 #define FEAT_LEVEL_8  (1ull << 61)
 #define FEAT_LEVEL_9  (1ull << 62)
 #define FEAT_LEVEL_10 (1ull << 63)
+#define FEAT_LEVEL_11 (1ull << 48)
 
 enum feature_scope {
 	FEATURE_OF_SYSTEM = 1,  /* enabled by dmg system upgrade */

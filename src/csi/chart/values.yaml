@@ -1,4 +1,4 @@
-# The image that you have built from the Containerfile, as in example.org/daos:10.0.0. It is required.
+# The image that you have built from the Containerfile, as in example.org/daos:11.0.0. It is required.
 image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
