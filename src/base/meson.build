@@ -7,6 +7,7 @@ configure_file(input: 'release.h.in', output: 'release.h', configuration: {'VERS
 base_src = files(
   'bytes.c',
   'os/cgroup.c',
+  'os/cores.c',
   'codec.c',
   'coding/crc.c',
   'coding/csum.c',

@@ -13,6 +13,7 @@ runtime_src = files(
   'system_clock.c',
   'timer.c',
   'watch.c',
+  'workers.c',
   'xs.c',
 )
 # Only the store uses io_uring.
@@ -32,7 +33,7 @@ runtime_dep = declare_dependency(
   include_directories: inc,
   dependencies: [base_dep, uring_dep, threads_dep])
 
-foreach t : ['answers', 'co', 'co_share', 'fair', 'io_thread', 'mail_model', 'xs'] + uring_tests
+foreach t : ['answers', 'co', 'co_share', 'fair', 'io_thread', 'mail_model', 'workers', 'xs'] + uring_tests
   test(t,
     executable('test_' + t, 'test_' + t + '.c',
       dependencies: [runtime_dep, cmocka_dep]),

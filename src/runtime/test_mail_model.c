@@ -25,14 +25,14 @@
 
 static void model_point(void);
 static int model_epoll_wait(int fd, struct epoll_event *ev, int nr, int timeout);
-static ssize_t model_write(int fd, const void *buf, size_t len);
+static long model_syscall(long number, ...);
 
 #define MODEL_POINT() model_point()
 #define epoll_wait    model_epoll_wait
-#define write         model_write
+#define syscall       model_syscall
 #include "runtime/xs.c"
 #undef epoll_wait
-#undef write
+#undef syscall
 
 enum {
 	PREEMPTIONS_MAX = 3,
@@ -120,12 +120,13 @@ model_epoll_wait(int fd, struct epoll_event *ev, int nr, int timeout)
 	return 1;
 }
 
-static ssize_t
-model_write(int fd, const void *buf, size_t len)
+static long
+model_syscall(long number, ...)
 {
+	assert_int_equal(number, SYS_write);
 	m.kicked = true;
 	m.kicks++;
-	return (ssize_t)len;
+	return sizeof(uint64_t);
 }
 
 static bool

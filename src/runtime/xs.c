@@ -260,8 +260,9 @@ xs_kick(struct xs *xs)
 	uint64_t one = 1;
 
 	MODEL_POINT();
-	/* fails only when 2^64-2 kicks were never seen: then one is pending anyway */
-	if (write(xs->event_fd, &one, sizeof(one)) < 0)
+	/* It fails only when 2^64-2 kicks were never seen: then one is pending anyway. A worker
+	 * must not enter the write() of an interception library. */
+	if (syscall(SYS_write, xs->event_fd, &one, sizeof(one)) < 0)
 		assert(errno == EAGAIN);
 	MODEL_POINT();
 	atomic_fetch_add_explicit(&xs->kicks_done, 1, memory_order_release);
@@ -601,6 +602,8 @@ xs_loop(struct xs *xs, bool (*done)(void *arg), void *arg, uint64_t deadline_ns)
 			worked = true;
 			continue;
 		}
+		if (xs->workers != NULL && workers_help(xs->workers))
+			continue;
 		if (worked) { /* the wait begins after the work, which may have woken somebody */
 			xs->last_progress_ns = xs->now_ns;
 			xs->yield_ns = 0;

@@ -128,6 +128,7 @@ struct xs {
 	void (*uring_destroy)(struct xs *xs);
 	bool uring_refused;
 	struct io_threads io;
+	struct workers *workers; /* NULL: it has none */
 	struct list pinnables, pinners;
 
 	/* Written by other threads. */
@@ -186,6 +187,9 @@ bool xs_has_work(struct xs *xs);
 
 /* io_thread.c */
 void io_threads_end(struct xs *xs);
+
+/* workers.c: run one job that no worker has begun. False: there is none. */
+bool workers_help(struct workers *w);
 
 /* What the loop asks the simulator to do. It calls through a table, so that only tests link sim.c.
  */

@@ -98,6 +98,19 @@ need_release() { # need_release COMMIT [PREFIX]: sets $old to the prefix of that
 	return $status
 }
 
+# --- ThreadSanitizer ---
+
+tsan=$root/build/tsan # check.sh uses it too, with the same options
+
+tsan_build() { # tsan_build TARGET...: files below $tsan. Two test files may ask at once.
+	(
+		flock 9
+		[ -f "$tsan/build.ninja" ] || CC=clang-22 meson setup "$tsan" "$root" --prefix="$root/out" \
+			-Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false
+		nice "$root/tools/build.py" "$tsan" "$@"
+	) 9>"$tsan.lock"
+}
+
 # --- ordinary users ---
 
 need_users() { [ -d "$home1" ] || skip "this machine does not allow a private mount namespace"; }

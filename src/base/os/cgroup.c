@@ -5,89 +5,158 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#define NO_LIMIT_BYTES (1ULL << 62) /* version 1 shows a number above this */
+#define NO_LIMIT (1ULL << 62) /* version 1 shows a number above this */
+
+/* ret_second may be NULL. */
+static uint64_t
+numbers_read(const char *path, uint64_t *ret_second)
+{
+	FILE *f = fopen(path, "re");
+	uint64_t number = UINT64_MAX;
+	char text[64], *rest = "";
+
+	if (f != NULL && fgets(text, sizeof(text), f) != NULL && text[0] >= '0' && text[0] <= '9')
+		number = strtoull(text, &rest, 10);
+	if (f != NULL)
+		(void)fclose(f);
+	if (ret_second != NULL)
+		*ret_second = strtoull(rest, NULL, 10);
+	return number;
+}
 
 uint64_t
 kernel_number(const char *path)
 {
-	FILE *f = fopen(path, "re");
-	uint64_t number = UINT64_MAX;
-	char text[32];
-
-	if (f == NULL)
-		return number;
-	if (fgets(text, sizeof(text), f) != NULL && text[0] >= '0' && text[0] <= '9')
-		number = strtoull(text, NULL, 10);
-	(void)fclose(f);
-	return number;
+	return numbers_read(path, NULL);
 }
 
-struct version {
-	const char *mount, *anonymous, *shared; /* the last two begin lines of memory.stat */
-};
+/* Gets the directory of a control group. */
+typedef void (*group_fn_t)(void *arg, const char *dir, bool is_v2);
+
+static void
+ancestors_visit(const char *mount, char *group, bool is_v2, group_fn_t fn, void *arg)
+{
+	for (char *end = group + strlen(group); end != NULL; end = strrchr(group, '/')) {
+		char dir[2 * PATH_MAX];
+
+		*end = '\0';
+		snprintf(dir, sizeof(dir), "%s%s", mount, group);
+		fn(arg, dir, is_v2);
+	}
+}
+
+static bool
+list_has(char *names, const char *name)
+{
+	for (const char *next; (next = strsep(&names, ",")) != NULL;)
+		if (strcmp(next, name) == 0)
+			return true;
+	return false;
+}
+
+/* Visit the groups of this process that may have the controller, and all groups above them. */
+static void
+groups_visit(const char *root, const char *controller, group_fn_t fn, void *arg)
+{
+	char line[PATH_MAX], mount[PATH_MAX];
+	FILE *f;
+
+	snprintf(line, sizeof(line), "%s/proc/self/cgroup", root);
+	f = fopen(line, "re");
+	while (f != NULL && fgets(line, sizeof(line), f) != NULL) { /* ID:CONTROLLERS:GROUP */
+		char *group = line, *names;
+		bool is_v2;
+
+		line[strcspn(line, "\n")] = '\0';
+		(void)strsep(&group, ":");
+		names = strsep(&group, ":");
+		if (group == NULL)
+			continue;
+		is_v2 = names[0] == '\0';
+		snprintf(mount, sizeof(mount), "%s/sys/fs/cgroup/%s", root,
+			 is_v2 ? "" : controller);
+		if (is_v2 || list_has(names, controller))
+			ancestors_visit(mount, group, is_v2, fn, arg);
+	}
+	if (f != NULL)
+		(void)fclose(f);
+}
+
+/* The first of the numbers in a file of a group; UINT64_MAX if it means no limit. */
+static uint64_t
+group_numbers(const char *dir, const char *name, uint64_t *ret_second)
+{
+	char path[3 * PATH_MAX];
+	uint64_t first;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	first = numbers_read(path, ret_second);
+	return first > NO_LIMIT ? UINT64_MAX : first;
+}
 
 static uint64_t
-used_bytes(const char *path, const struct version *v)
+used_bytes(const char *dir, bool is_v2)
 {
-	FILE *f = fopen(path, "re");
+	const char *anonymous = is_v2 ? "anon " : "total_rss ";
+	const char *shared = is_v2 ? "shmem " : "total_shmem ";
+	char line[3 * PATH_MAX];
 	uint64_t bytes = 0;
-	char line[128];
+	FILE *f;
 
+	snprintf(line, sizeof(line), "%s/memory.stat", dir);
+	f = fopen(line, "re");
 	while (f != NULL && fgets(line, sizeof(line), f) != NULL)
-		if (strstr(line, v->anonymous) == line || strstr(line, v->shared) == line)
+		if (strstr(line, anonymous) == line || strstr(line, shared) == line)
 			bytes += strtoull(strchr(line, ' '), NULL, 10);
 	if (f != NULL)
 		(void)fclose(f);
 	return bytes;
 }
 
-/* Lower the limit to that in the named file of the group, or of one above it. */
 static void
-limit_lower(struct cgroup_memory *m, const char *root, const struct version *v, const char *own,
-	    const char *name)
+memory_lower(void *arg, const char *dir, bool is_v2)
 {
-	char group[PATH_MAX];
+	struct cgroup_memory *m = arg;
+	const uint64_t max =
+	    group_numbers(dir, is_v2 ? "memory.max" : "memory.limit_in_bytes", NULL);
+	const uint64_t high = is_v2 ? group_numbers(dir, "memory.high", NULL) : UINT64_MAX;
+	const uint64_t limit = MIN(max, high);
 
-	snprintf(group, sizeof(group), "%s", own);
-	for (char *end = group + strlen(group); end != NULL; end = strrchr(group, '/')) {
-		char path[2 * PATH_MAX];
-		uint64_t limit;
-
-		*end = '\0';
-		snprintf(path, sizeof(path), "%s%s%s/%s", root, v->mount, group, name);
-		limit = kernel_number(path);
-		if (limit > m->limit_bytes || limit > NO_LIMIT_BYTES)
-			continue;
-		snprintf(path, sizeof(path), "%s%s%s/memory.stat", root, v->mount, group);
-		*m = (struct cgroup_memory){limit, used_bytes(path, v)};
-	}
+	if (limit != UINT64_MAX && limit <= m->limit_bytes)
+		*m = (struct cgroup_memory){limit, used_bytes(dir, is_v2)};
 }
 
 struct cgroup_memory
 cgroup_memory(const char *root)
 {
-	static const struct version v1 = {"/sys/fs/cgroup/memory", "total_rss ", "total_shmem "};
-	static const struct version v2 = {"/sys/fs/cgroup", "anon ", "shmem "};
 	struct cgroup_memory m = {.limit_bytes = UINT64_MAX};
-	char line[PATH_MAX];
-	FILE *f;
 
-	snprintf(line, sizeof(line), "%s/proc/self/cgroup", root);
-	f = fopen(line, "re");
-	while (f != NULL && fgets(line, sizeof(line), f) != NULL) {
-		const char *of_v1 = strstr(line, ":memory:");
-
-		line[strcspn(line, "\n")] = '\0';
-		if (strncmp(line, "0::", 3) == 0) {
-			limit_lower(&m, root, &v2, line + 3, "memory.max");
-			limit_lower(&m, root, &v2, line + 3, "memory.high");
-		} else if (of_v1 != NULL) {
-			limit_lower(&m, root, &v1, of_v1 + strlen(":memory:"),
-				    "memory.limit_in_bytes");
-		}
-	}
-	if (f != NULL)
-		(void)fclose(f);
+	groups_visit(root, "memory", memory_lower, &m);
 	return m;
+}
+
+static void
+cores_lower(void *arg, const char *dir, bool is_v2)
+{
+	uint32_t *cores = arg;
+	uint64_t period;
+	const uint64_t quota = group_numbers(dir, is_v2 ? "cpu.max" : "cpu.cfs_quota_us", &period);
+
+	if (quota == UINT64_MAX)
+		return;
+	if (!is_v2)
+		period = group_numbers(dir, "cpu.cfs_period_us", NULL);
+	if (period > 0)
+		*cores = MIN(*cores, MAX(quota / period, 1));
+}
+
+uint32_t
+cgroup_cores(const char *root)
+{
+	uint32_t cores = UINT32_MAX;
+
+	groups_visit(root, "cpu", cores_lower, &cores);
+	return cores;
 }

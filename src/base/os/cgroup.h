@@ -1,4 +1,4 @@
-/* The memory that the control groups of this process allow it. */
+/* The memory and the cores that the control groups of this process allow it. */
 #ifndef BASE_CGROUP_H
 #define BASE_CGROUP_H
 
@@ -11,6 +11,8 @@ struct cgroup_memory {
 
 /* Read the limit and the use from the kernel's files below root, which is "" outside of tests. */
 struct cgroup_memory cgroup_memory(const char *root);
+/* Read for how many whole cores they allow CPU time: at least 1, or UINT32_MAX without a limit. */
+uint32_t cgroup_cores(const char *root);
 /* Read the number in a file of the kernel. UINT64_MAX: the file is missing, or says "max". */
 uint64_t kernel_number(const char *path);
 

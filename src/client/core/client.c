@@ -13,6 +13,7 @@
 #define LOG_FACILITY "client"
 
 #include <assert.h>
+#include <ctype.h>
 #include <grp.h>
 #include <net/if.h>
 #include <openssl/crypto.h>
@@ -41,6 +42,7 @@
 #include "proto/feature.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/fork_gen.h"
+#include "runtime/workers.h"
 
 enum { CLIENT_URI_MAX = MS_URI_MAX, GONE_S = 60, GONE_MIN_S = 5, GONE_MAX_S = 86400 };
 enum { OTHER_NET_MAX = CLIENT_NET_MAX - 1 };
@@ -54,6 +56,7 @@ struct client {
 	struct list live_link;
 	uint64_t op_timeout_ns;
 	uint64_t patience_ns;
+	uint32_t worker_max;
 	struct ms_silence silence;
 	_Atomic uint64_t said_ns;    /* when the log last named who of the service is silent */
 	_Atomic uint64_t agent_ns;   /* when the agent was last asked for new addresses */
@@ -247,6 +250,31 @@ timeouts_read(struct client *client)
 	return 0;
 }
 
+static int
+worker_max_read(struct client *client)
+{
+	const char *text = getenv("DAOS_WORKER_THREADS");
+	unsigned long nr;
+	char *end;
+
+	client->worker_max = WORKERS_AUTO;
+	if (text == NULL || text[0] == '\0')
+		return 0;
+	nr = strtoul(text, &end, 10);
+	client->worker_max = (uint32_t)nr;
+	if (isdigit((unsigned char)text[0]) && *end == '\0' && nr <= WORKERS_MAX)
+		return 0;
+	log_err("DAOS_WORKER_THREADS='%s' is not a number from 0 to %u; correct it, or unset it",
+		text, WORKERS_MAX);
+	return -DER_INVAL;
+}
+
+uint32_t
+client_worker_max(const struct client *client)
+{
+	return client->worker_max;
+}
+
 int
 client_create(const struct client_conf *conf, struct client **ret_client)
 {
@@ -276,6 +304,8 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	rc = handle_tbl_create((uint32_t)env_rand_u64(client->env), &client->handles);
 	if (rc == 0)
 		rc = timeouts_read(client);
+	if (rc == 0)
+		rc = worker_max_read(client);
 	if (rc == 0 && conf->ms_uri_nr > 0)
 		rc = client_set_static(client, conf);
 	if (rc != 0) {

@@ -25,6 +25,9 @@ int client_shared_ctx(struct client *client, struct ctx **ret_ctx);
 /* The calling thread's context. */
 int client_thread_ctx(struct client *client, struct ctx **ret_ctx);
 
+/* For workers_begin(), from $DAOS_WORKER_THREADS. */
+uint32_t client_worker_max(const struct client *client);
+
 /* When a wait is to be interrupted for client_given_up(), monotonic; 0 = never. */
 uint64_t client_ask_ns(const struct client *client);
 

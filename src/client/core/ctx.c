@@ -19,6 +19,7 @@
 
 #include "base/os/compat.h"
 #include "client/core/client_internal.h"
+#include "client/core/long_call.h"
 #include "client/core/ms_endpoint.h"
 #include "client/lib/changes.h"
 #include "client/lib/closing.h"
@@ -32,14 +33,17 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/fork_gen.h"
+#include "runtime/workers.h"
 
 struct ctx_private {
 	struct ctx ctx;                     /* first, so that freeing it frees all */
 	struct rpc_ep *eps[CLIENT_NET_MAX]; /* by the client's networks; ctx.ep is one of them */
 	uint32_t own_idx;
-	pthread_t driver;     /* while it is busy */
-	_Atomic bool in_call; /* its thread waits in a blocking call */
-	uint64_t check_ns;    /* when a request next looks at the links */
+	pthread_t driver;      /* while it is busy */
+	_Atomic bool in_call;  /* its thread waits in a blocking call */
+	const struct op *call; /* that call, unless it has become a long one */
+	uint64_t call_bytes;   /* what it has moved */
+	uint64_t check_ns;     /* when a request next looks at the links */
 };
 enum { LINK_CHECK_NS = 1000000000 };
 
@@ -456,12 +460,35 @@ dc_call_is_interrupted(void)
 	return in_call || turn_is_running();
 }
 
+/* call NULL: the blocking call returns. */
 static void
-in_call_set(struct ctx *ctx, bool inside)
+in_call_set(struct ctx *ctx, const struct op *call)
 {
-	in_call = inside;
-	atomic_store_explicit(&container_of(ctx, struct ctx_private, ctx)->in_call, inside,
-			      memory_order_release);
+	struct ctx_private *p = container_of(ctx, struct ctx_private, ctx);
+
+	if (call == NULL)
+		workers_end(ctx->xs);
+	in_call = call != NULL;
+	p->call = call;
+	p->call_bytes = 0;
+	atomic_store_explicit(&p->in_call, call != NULL, memory_order_release);
+}
+
+/* Operations that only share the loop of the call do not count, such as the requests of dfuse. */
+void
+long_call_count(struct op *op, uint64_t bytes, uint64_t call_bytes)
+{
+	struct ctx_private *p = container_of(op->ctx, struct ctx_private, ctx);
+
+	while (op->whole != NULL)
+		op = op->whole;
+	if (op != p->call)
+		return;
+	p->call_bytes += bytes;
+	if (p->call_bytes < LONG_CALL_BYTES && call_bytes < LONG_CALL_BYTES)
+		return;
+	p->call = NULL;
+	workers_begin(p->ctx.xs, client_worker_max(p->ctx.client));
 }
 
 static int
@@ -491,10 +518,10 @@ op_wait(struct client *client, op_fn_t fn, void *args)
 		op_entry(&op);
 		return op.rc;
 	}
-	in_call_set(op.ctx, true);
+	in_call_set(op.ctx, &op);
 	rc = co_spawn(op.ctx->xs, op_entry, &op);
 	if (rc != 0) {
-		in_call_set(op.ctx, false);
+		in_call_set(op.ctx, NULL);
 		list_del(&op.link);
 		return rc;
 	}
@@ -508,7 +535,7 @@ op_wait(struct client *client, op_fn_t fn, void *args)
 		/* The simulator found that nothing can ever happen again: a bug. */
 		assert(op.ended || rc == 0 || client_env(client)->sim == NULL);
 	}
-	in_call_set(op.ctx, false);
+	in_call_set(op.ctx, NULL);
 	return op.rc;
 }
 

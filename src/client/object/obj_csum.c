@@ -7,7 +7,8 @@
  * where the engine put it, piece by piece while the rest is on its way. Over which bytes a checksum
  * goes is said in base/coding/csum.h; of a fetch over what is returned, holes left out; of an
  * update of an erasure-coded array over what its members store: see struct obj_sums. The pass that
- * computes the checksums of an update also computes its parity.
+ * computes the checksums of an update also computes its parity. In a long call, that pass and the
+ * comparison of a fetch are jobs for the workers.
  */
 #include "client/object/obj_csum.h"
 
@@ -20,6 +21,10 @@
 #include "base/iov.h"
 #include "base/mem.h"
 #include "base/coding/stripe.h"
+#include "runtime/workers.h"
+
+/* For less, waking a worker costs as much as the checksums. */
+constexpr uint64_t JOB_BYTES_MIN = 128 << 10;
 
 static bool
 sums_on(const struct cont *cont)
@@ -28,12 +33,22 @@ sums_on(const struct cont *cont)
 }
 
 static int
-sums_begin(struct rw_sums *s, const struct cont *cont)
+sums_begin(struct rw_sums *s, const struct cont *cont, const struct obj_io *io)
 {
 	*s = (struct rw_sums){.chunk = sums_on(cont) ? cont->csum_chunk : UINT32_MAX};
+	s->is_job = workers_nr() > 0 && iov_total(io->iov, (int)io->iov_nr) >= JOB_BYTES_MIN;
 	s->sum = s->sum_fixed;
 	s->bytes = s->bytes_fixed;
 	return sums_on(cont) ? csum_init(&s->csum, cont->csum_type) : 0;
+}
+
+static void co_fn
+pass_run(const struct rw_sums *s, workers_fn_t fn, void *arg)
+{
+	if (s->is_job)
+		workers_call(fn, arg);
+	else
+		fn(arg, 0);
 }
 
 void
@@ -82,6 +97,8 @@ sums_room(struct rw_sums *s)
 /* It walks an update twice: to count the checksums, and to compute them and the parity. */
 struct maker {
 	struct rw_sums *s;
+	const struct obj *obj;
+	const struct obj_io *io;
 	const struct ec_layout *ec; /* p 0: not coded */
 	const struct ec_code *code; /* NULL: the update has no parity */
 	bool computes;
@@ -252,6 +269,8 @@ maker_count(struct rw_sums *s, const struct obj *obj, const struct obj_io *io, u
 	    uint32_t nr)
 {
 	struct maker m = {.s = s,
+			  .obj = obj,
+			  .io = io,
 			  .ec = &obj->ec,
 			  .code = io->parity_bytes > 0 ? obj->code : NULL,
 			  .scattered = io->iov_nr > 2};
@@ -272,8 +291,11 @@ rw_sums_bytes(const struct obj *obj, const struct obj_io *io)
 
 /* In each iod the checksums of the parity follow those of all data. */
 static void
-make_all(struct maker *m, const struct obj *obj, const struct obj_io *io)
+make_all(void *arg, uint32_t job)
 {
+	struct maker *m = arg;
+	const struct obj_io *io = m->io;
+
 	iov_iter_init(&m->data_at, io->iov, (int)io->iov_nr);
 	m->parity = m->code != NULL ? io->iov[io->iov_nr - 1].iov_base : NULL;
 	m->computes = true;
@@ -281,7 +303,7 @@ make_all(struct maker *m, const struct obj *obj, const struct obj_io *io)
 	for (uint32_t i = 0; i < io->iod_nr; i++) {
 		uint64_t first = m->nr;
 
-		m->parity_nr = first + maker_count(m->s, obj, io, i, 1).nr;
+		m->parity_nr = first + maker_count(m->s, m->obj, io, i, 1).nr;
 		make_iod(m, &io->iods[i]);
 		m->nr = m->parity_nr;
 		m->s->bytes[i] = (uint32_t)((m->nr - first) * m->s->csum.len);
@@ -292,12 +314,12 @@ make_all(struct maker *m, const struct obj *obj, const struct obj_io *io)
 		  m->parity == (uint8_t *)io->iov[io->iov_nr - 1].iov_base + io->parity_bytes);
 }
 
-int
+int co_fn
 rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *io)
 {
 	struct maker m;
 	uint64_t total;
-	int rc = sums_begin(s, obj->cont);
+	int rc = sums_begin(s, obj->cont, io);
 
 	if (rc != 0 || (s->csum.len == 0 && io->parity_bytes == 0))
 		return rc;
@@ -317,7 +339,7 @@ rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *io)
 		return rc;
 	if (m.scratch_bytes > 0 && (m.scratch = mem_alloc(m.scratch_bytes)) == NULL)
 		return -DER_NOMEM;
-	make_all(&m, obj, io);
+	pass_run(s, make_all, &m);
 	free(m.scratch);
 	return 0;
 }
@@ -343,7 +365,7 @@ rw_sums_expect(struct rw_sums *s, const struct cont *cont, const struct obj_io *
 	uint32_t i;
 	int rc;
 
-	rc = sums_begin(s, cont);
+	rc = sums_begin(s, cont, io);
 	if (rc != 0 || s->csum.len == 0)
 		return rc;
 	for (i = 0; i < io->iod_nr; i++)
@@ -413,8 +435,8 @@ rw_sums_follow(struct rw_sums *s, const struct obj_io *io, const struct iovec *i
 	uint64_t total;
 
 	s->live = (struct rw_live){0};
-	if (s->csum.len == 0 || s->in_bulk || io->iod_nr != 1 || iod->iod_type != DAOS_IOD_ARRAY ||
-	    iod->iod_size == DAOS_REC_ANY)
+	if (s->csum.len == 0 || s->in_bulk || s->is_job || io->iod_nr != 1 ||
+	    iod->iod_type != DAOS_IOD_ARRAY || iod->iod_size == DAOS_REC_ANY)
 		return;
 	total = iod_sums(s, iod, iod->iod_size) * s->csum.len;
 	if (s->total == 0) {
@@ -535,9 +557,9 @@ iod_wanted(const struct rw_sums *s, const daos_iod_t *iod, uint64_t rec_size, ui
 	return iod_sums(s, iod, rec_size) * s->csum.len;
 }
 
-bool
-rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_rep *rep,
-	      const struct iovec *iov, uint32_t iov_nr)
+static bool
+iods_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_rep *rep,
+	   const struct iovec *iov, uint32_t iov_nr)
 {
 	struct iovec inl = {.iov_base = (void *)rep->inl, .iov_len = rep->inl_len};
 	const uint8_t *sum = rep->sums.in_bulk ? s->sum : rep->sums.sum;
@@ -545,8 +567,6 @@ rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_re
 	uint64_t base = 0;
 	uint32_t i, j;
 
-	if (s->csum.len == 0 || rep->sums.bytes == NULL || rep->piece_nr == NULL)
-		return true;
 	if (rep->sums.in_bulk && (!s->in_bulk || rep->sums.total > s->total))
 		return false;
 	iov_iter_init(&a.it, &inl, 1);
@@ -576,4 +596,32 @@ rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_re
 		sum += rep->sums.bytes[i];
 	}
 	return true;
+}
+
+struct comparison {
+	struct rw_sums *s;
+	const struct obj_io *io;
+	const struct obj_rw_rep *rep;
+	const struct iovec *iov;
+	uint32_t iov_nr;
+	bool agrees;
+};
+
+static void
+compare(void *arg, uint32_t job)
+{
+	struct comparison *c = arg;
+
+	c->agrees = iods_agree(c->s, c->io, c->rep, c->iov, c->iov_nr);
+}
+
+bool co_fn
+rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_rep *rep,
+	      const struct iovec *iov, uint32_t iov_nr)
+{
+	struct comparison c = {s, io, rep, iov, iov_nr, .agrees = true};
+
+	if (s->csum.len != 0 && rep->sums.bytes != NULL && rep->piece_nr != NULL)
+		pass_run(s, compare, &c);
+	return c.agrees;
 }

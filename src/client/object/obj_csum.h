@@ -29,6 +29,7 @@ struct rw_sums {
 	struct csum csum; /* len 0: the container has no checksums, or there is nothing to cover */
 	uint32_t chunk;
 	bool in_bulk;    /* they travel behind the data (fetch: have room there) */
+	bool is_job;     /* the workers of a long call get the pass over the data */
 	uint32_t total;  /* update: bytes of all; fetch: room */
 	uint8_t *sum;    /* update: they; fetch: the room, if in_bulk, else for those of `live` */
 	uint32_t *bytes; /* update: per iod */
@@ -40,11 +41,11 @@ struct rw_sums {
 /* Update: how many bytes they take; compute them. With io->parity_bytes, that also fills the last
  * piece of the memory with the parity, by obj->code. */
 uint64_t rw_sums_bytes(const struct obj *obj, const struct obj_io *io);
-int rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *io);
+int co_fn rw_sums_make(struct rw_sums *s, const struct obj *obj, const struct obj_io *io);
 /* Fetch: make room for as many as can come. */
 int rw_sums_expect(struct rw_sums *s, const struct cont *cont, const struct obj_io *io);
 /* Fetch: an attempt's data will come to iov, which is registered as bulk; take their checksums
- * while they arrive. */
+ * while they arrive, unless a worker will. */
 void rw_sums_follow(struct rw_sums *s, const struct obj_io *io, const struct iovec *iov,
 		    uint32_t iov_nr);
 void rw_sums_arrived(struct rw_sums *s, const void *buf, size_t len);
@@ -53,8 +54,8 @@ void rw_sums_arrived(struct rw_sums *s, const void *buf, size_t len);
  * each iod's in iov behind the rooms of those before it. A reply without checksums says that the
  * server has none, or none that would tell more than that of the packet.
  */
-bool rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_rep *rep,
-		   const struct iovec *iov, uint32_t iov_nr);
+bool co_fn rw_sums_agree(struct rw_sums *s, const struct obj_io *io, const struct obj_rw_rep *rep,
+			 const struct iovec *iov, uint32_t iov_nr);
 /* A cleared one is fine. */
 void rw_sums_fini(struct rw_sums *s);
 

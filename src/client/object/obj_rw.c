@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/core/long_call.h"
 #include "client/object/obj_csum.h"
 #include "client/object/obj_internal.h"
 #include "client/pool/fills.h"
@@ -347,7 +348,7 @@ reply_wipe(const struct rw *rw, const struct obj_rw_rep *rep)
 }
 
 /* Is what came what was sent and once written? */
-static bool
+static bool co_fn
 reply_agrees(struct rw *rw, const struct obj_rw_rep *rep)
 {
 	const struct iovec *iov = NULL;
@@ -360,7 +361,7 @@ reply_agrees(struct rw *rw, const struct obj_rw_rep *rep)
 	return rw_sums_agree(&rw->sums, rw->io, rep, iov, nr);
 }
 
-static int
+static int co_fn
 fetch_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 {
 	struct rw *rw = container_of(r, struct rw, rpc);
@@ -585,9 +586,11 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 		return -DER_OVERFLOW;
 	for (i = 0; i < io->iod_nr; i++)
 		rw.bytes += io->sizes[i];
-	if (rw.bytes > 0 && !io->size_only)
+	if (rw.bytes > 0 && !io->size_only) {
+		long_call_count(op, rw.bytes, io->call_rec * io->iods->iod_size);
 		rc = change ? rw_sums_make(&rw.sums, obj, io)
 			    : rw_sums_expect(&rw.sums, obj->cont, io);
+	}
 	if (change)
 		rw.rpc.data_bytes = rw.bytes;
 	/* This chunk of a large call travels while the next one is encoded. */

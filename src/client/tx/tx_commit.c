@@ -105,7 +105,7 @@ stores(const struct tx_change *c)
 }
 
 /* With the checksums of the data, however many: the list is in a bulk itself if it is long. */
-static int
+static int co_fn
 update_encode(const struct tx_change *c, struct obj_rw *m, struct codec_wr *body)
 {
 	struct obj_io io = {

@@ -4,12 +4,8 @@
 
 full_tests threads_do_not_race threads_with_write_behind
 
-tsan=$root/build/tsan # check.sh uses it too, with the same options
-
 setup() {
-	[ -f "$tsan/build.ninja" ] || CC=clang-22 meson setup "$tsan" "$root" --prefix="$root/out" \
-		-Dbuildtype=debugoptimized -Doptimization=1 -Dc_args=-g1 -Db_sanitize=thread -Db_lundef=false
-	nice "$root/tools/build.py" "$tsan" src/posix/fuse/dfuse
+	tsan_build src/posix/fuse/dfuse
 	qs --ranks 2 --size 2GiB --no-copy
 }
 

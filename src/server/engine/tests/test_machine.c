@@ -1,4 +1,4 @@
-/* The memory that control groups leave an engine, from files like the kernel's. */
+/* The memory and the cores that control groups leave a process, from files like the kernel's. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <cmocka.h>
 
+#include "base/os/cgroup.h"
 #include "server/engine/machine.h"
 
 static void
@@ -60,6 +61,31 @@ test_control_groups(void **state)
 }
 
 static void
+test_cores_of_control_groups(void **state)
+{
+	char root[] = "/tmp/daos-test-machine.XXXXXX";
+
+	assert_non_null(mkdtemp(root));
+	assert_int_equal(cgroup_cores(root), UINT32_MAX);
+	put(root, "proc/self/cgroup", "0::/job/step\n");
+	put(root, "sys/fs/cgroup/job/step/cpu.max", "max 100000\n");
+	assert_int_equal(cgroup_cores(root), UINT32_MAX);
+	put(root, "sys/fs/cgroup/job/cpu.max", "175000 50000\n");
+	assert_int_equal(cgroup_cores(root), 3);
+	put(root, "sys/fs/cgroup/cpu.max", "10000 100000\n");
+	assert_int_equal(cgroup_cores(root), 1);
+	put(root, "proc/self/cgroup", "5:cpuset:/other\n4:cpu,cpuacct:/job\n");
+	put(root, "sys/fs/cgroup/cpu/other/cpu.cfs_quota_us", "100000\n");
+	put(root, "sys/fs/cgroup/cpu/other/cpu.cfs_period_us", "100000\n");
+	put(root, "sys/fs/cgroup/cpu/job/cpu.cfs_quota_us", "-1\n");
+	put(root, "sys/fs/cgroup/cpu/job/cpu.cfs_period_us", "100000\n");
+	assert_int_equal(cgroup_cores(root), UINT32_MAX);
+	put(root, "sys/fs/cgroup/cpu/job/cpu.cfs_quota_us", "200000\n");
+	assert_int_equal(cgroup_cores(root), 2);
+	assert_int_equal(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+static void
 test_neighbours(void **state)
 {
 	char root[] = "/tmp/daos-test-machine.XXXXXX";
@@ -93,9 +119,9 @@ test_pools_leave_descriptors(void **state)
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_control_groups),
-					   cmocka_unit_test(test_pools_leave_descriptors),
-					   cmocka_unit_test(test_neighbours)};
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(test_control_groups), cmocka_unit_test(test_cores_of_control_groups),
+	    cmocka_unit_test(test_pools_leave_descriptors), cmocka_unit_test(test_neighbours)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
