@@ -27,7 +27,7 @@
 enum {
 	/* It also changes with every feature that clients need, since libraries share the handles.
 	 */
-	IL_VERSION = 17,
+	IL_VERSION = 18,
 	/* Of the segments. A successor keeps them if it can, for the calls that are under way. */
 	IL_MEMORY_VERSION = 12,
 	IL_OBJECT_BYTES = 448, /* room for the result of dfs_obj_local2global() */

@@ -179,7 +179,7 @@ fake_open(struct xs *xs, struct net *net, uint16_t port, uint32_t target_nr, str
 	fake->xs = xs;
 	fake->target_nr = target_nr;
 	fake->map_ver = 1;
-	fake->features = FEAT_LEVEL_7 | FEAT_LEVEL_8 | FEAT_LEVEL_9;
+	fake->features = FEAT_LEVEL_7 | FEAT_LEVEL_8 | FEAT_LEVEL_9 | FEAT_LEVEL_10;
 	fake->epoch = 1000;
 	co_waitq_init(&fake->holdq);
 	env_rand_fill(xs_env(xs), fake->pool, sizeof(fake->pool));

@@ -31,7 +31,7 @@ uint32_t fake_repeated(const struct fake *fake);
 void fake_forget_caps(struct fake *fake, bool revoke);
 /* A new map version; requests stamped with an older one are refused. */
 void fake_new_map(struct fake *fake);
-/* The same, with these features of the pool. It starts at level 9. */
+/* The same, with these features of the pool. It starts at level 10. */
 void fake_set_features(struct fake *fake, uint64_t features);
 /* Requests for data wait until told to go on. */
 void fake_hold(struct fake *fake, bool hold);

@@ -841,13 +841,13 @@ test_global(void **state)
 
 /* Older servers offer such a pool, and an older client can save its handle. */
 static void
-test_below_level_9(void **state)
+test_below_level_10(void **state)
 {
 	daos_handle_t oh = scene_open_obj(DAOS_OT_MULTI_HASHED, OC_S1), poh;
 	struct scene_io o;
 	d_iov_t saved;
 
-	fake_set_features(w.fake, FEAT_LEVEL_7 | FEAT_LEVEL_8);
+	fake_set_features(w.fake, FEAT_LEVEL_7 | FEAT_LEVEL_8 | FEAT_LEVEL_9);
 	assert_int_equal(daos_pool_connect("tank", NULL, DAOS_PC_RW, &poh, NULL, NULL),
 			 -DER_DF_INCOMPT);
 	assert_int_equal(fake_count(w.fake, OPC_MS_POOL_DISCONNECT), 1);
@@ -855,7 +855,7 @@ test_below_level_9(void **state)
 	assert_int_equal(scene_put(oh, &o, 0), 0); /* this fetches the map */
 	to_global(daos_pool_local2global, w.poh, &saved);
 	assert_int_equal(daos_pool_global2local(saved, &poh), -DER_DF_INCOMPT);
-	fake_set_features(w.fake, FEAT_LEVEL_7 | FEAT_LEVEL_8 | FEAT_LEVEL_9);
+	fake_set_features(w.fake, FEAT_LEVEL_7 | FEAT_LEVEL_8 | FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	assert_int_equal(daos_pool_global2local(saved, &poh), 0);
 	assert_int_equal(daos_pool_disconnect(poh, NULL), 0);
 	assert_int_equal(daos_obj_close(oh, NULL), 0);
@@ -872,7 +872,7 @@ main(void)
 		T(test_array_requests) T(test_group_refused) T(test_list_requests)
 		    T(test_cap_renewal) T(test_service_hints) T(test_cut_link) T(test_event_states)
 			T(test_event_abort) T(test_event_batches) T(test_class_refused)
-			    T(test_global) T(test_below_level_9)};
+			    T(test_global) T(test_below_level_10)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,7 +88,7 @@ system_make(struct replica *r)
 	cmd.blob = (ProtobufCBinaryData){CAP_KEY_BYTES, (uint8_t[CAP_KEY_BYTES]){1, 2, 3}};
 	cmd.name = "sample_system";
 	cmd.user = (char *)first_uri;
-	cmd.features = features_supported() & ~FEAT_LEVEL_10;
+	cmd.features = features_supported() & ~(FEAT_LEVEL_10 | FEAT_LEVEL_11);
 	init_args_set(&cmd, (struct init_args){.raft_id = 1});
 	check_rc(commit(r, &cmd, NULL), 0);
 	for (uint32_t rank = 0; rank < RANK_NR; rank++) {
@@ -208,7 +208,7 @@ handle_open(struct replica *r, const uuid_t cont, const uuid_t handle, uint64_t 
 	req.handle = bytes_of(handle);
 	req.flags = flags;
 	req.resume = resume;
-	cmd.features = features_supported();
+	cmd.features = features_supported() & ~FEAT_LEVEL_11;
 	cont_open_args_set(&cmd, (struct cont_open_args){DAOS_ACL_PERM_READ});
 	return commit(r, &cmd, &req.base);
 }

@@ -518,10 +518,10 @@ class Plans(unittest.TestCase):
     def test_conversion(self):
         self.deploy()
         for survey in self.hosts.values():
-            survey.update(installed="9.0.0", version="10.0.0", packages=["p.deb"])
+            survey.update(installed="10.0.0", version="11.0.0", packages=["p.deb"])
         self.assertEqual(self.plan(convert=True)["system"].keys() & {"restart", "convert"}, {"restart"})
-        self.hosts["s1"]["system"]["below_level_9"] = {"pool tank": "dmg pool upgrade tank"}
-        self.refused("below level 9: pool tank; add --convert.*9.0.0 first and run 'dmg pool upgrade tank'")
+        self.hosts["s1"]["system"]["below_level_10"] = {"pool tank": "dmg pool upgrade tank"}
+        self.refused("below level 10: pool tank; add --convert.*10.0.0 first and run 'dmg pool upgrade tank'")
         plan = self.plan(convert=True)
         self.assertEqual(plan["system"].keys() & {"restart", "convert", "client_upgrade"}, {"convert"})
         self.assertTrue(all(plan["hosts"][host]["stop"] and not plan["hosts"][host]["server"]["rolling"] for host in ("s1", "s2", "s3")))
@@ -529,7 +529,7 @@ class Plans(unittest.TestCase):
 
         # An interrupted run has left the servers waiting.
         for survey in self.hosts.values():
-            survey.update(installed="10.0.0", packages=[])
+            survey.update(installed="11.0.0", packages=[])
         self.hosts["s1"]["system"] = {"error": "it waits", "awaits_conversion": True}
         self.refused("add --convert")
         plan = self.plan(convert=True)
@@ -538,10 +538,10 @@ class Plans(unittest.TestCase):
     def test_a_server_returns_after_the_conversion(self):
         self.deploy()
         for survey in self.hosts.values():
-            survey.update(installed="10.0.0", version="10.0.0")
+            survey.update(installed="11.0.0", version="11.0.0")
         self.hosts["s3"].update(installed="7.0.0", packages=["p.deb"])
         for member in self.hosts["s1"]["system"]["members"]:
-            member.update({"state": "excluded"} if member["rank"] == 2 else {"release": "10.0.0"})
+            member.update({"state": "excluded"} if member["rank"] == 2 else {"release": "11.0.0"})
         for convert in (False, True):
             plan = self.plan(convert=convert)
             self.assertFalse(plan["system"].keys() & {"restart", "convert"})

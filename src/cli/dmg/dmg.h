@@ -156,7 +156,7 @@ int run_system_backup(struct cli *cli);
 /* --- upgrade.c --- */
 /* Ask the servers for the release of those members whose release the service does not know. */
 void dmg_releases_add(struct cli *cli, json_t *members);
-/* Refuse a rolling restart if the system or a pool is below level 9. */
+/* Refuse a rolling restart if the system or a pool is below level 10. */
 int dmg_levels_check(struct cli *cli);
 int run_pool_upgrade(struct cli *cli);
 int run_system_upgrade(struct cli *cli);

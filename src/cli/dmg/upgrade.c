@@ -86,7 +86,7 @@ system_get(struct cli *cli, const char *what, json_t **ret_system, json_t **ret_
 
 /* The finding compares the system with the release of the leader. */
 static bool
-is_below_level_9(struct cli *cli, json_t *system)
+is_below_level_10(struct cli *cli, json_t *system)
 {
 	json_t *members = json_object_get(system, "members");
 	unsigned long oldest = ULONG_MAX, newest = 0;
@@ -99,7 +99,7 @@ is_below_level_9(struct cli *cli, json_t *system)
 		oldest = MIN(oldest, major_of(json_str(m, "release")));
 		newest = MAX(newest, major_of(json_str(m, "release")));
 	}
-	return oldest < 9 || (newest == 9 && has_finding(system, "system_not_upgraded"));
+	return oldest < 10 || (newest == 10 && has_finding(system, "system_not_upgraded"));
 }
 
 int
@@ -122,7 +122,7 @@ dmg_levels_check(struct cli *cli)
 	to_commands = open_memstream(&commands, &commands_len);
 	if (to_names == NULL || to_commands == NULL)
 		abort();
-	if (is_below_level_9(cli, system)) {
+	if (is_below_level_10(cli, system)) {
 		fputs("the system", to_names);
 		fputs("'dmg system upgrade'", to_commands);
 		nr++;
@@ -131,7 +131,7 @@ dmg_levels_check(struct cli *cli)
 		const char *name =
 		    json_str(pool, json_str(pool, "label")[0] != '\0' ? "label" : "uuid");
 
-		if (json_u64(pool, "pool_layout_ver") >= LEVEL_9_LAYOUT ||
+		if (json_u64(pool, "pool_layout_ver") >= LEVEL_10_LAYOUT ||
 		    strcmp(json_str(pool, "state"), "Destroying") == 0)
 			continue;
 		fprintf(to_names, "%spool %s", nr > 0 ? ", " : "", name);

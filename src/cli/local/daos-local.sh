@@ -529,7 +529,7 @@ while true; do
 	joined=$(grep -c '"state": "joined"' <<<"$states")
 	[ "${joined:-0}" -ge "$n" ] && break
 	if [[ $states = *'"kind": "conversion_needed"'* ]]; then
-		say "this system or one of its pools is from a release before 9.0.0; converting it, after which no earlier release can start it"
+		say "this system or one of its pools is from a release before 10.0.0; converting it, after which no earlier release can start it"
 		said=$(dmg system upgrade 2>&1) || die "cannot convert the system: ${said#ERROR: dmg: }"
 		say "converted; the earlier state of its management service is in $(echo "$dir"/storage/*/scm/service.unconverted)"
 	fi

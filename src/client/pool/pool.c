@@ -26,9 +26,9 @@
 
 enum {
 	GLOB_MAGIC = 0x4c4f4f50, /* "POOL" */
-	/* All versions have the same format. Release 9 refuses 5, which level 10 needs. */
-	GLOB_VERSION = 5,
-	GLOB_VERSION_LEVEL_9 = 4,
+	/* All versions have the same format. Release 10 refuses 6, which level 11 needs. */
+	GLOB_VERSION = 6,
+	GLOB_VERSION_LEVEL_10 = 5,
 	REFRESH_WAIT_NS = 5 * 1000 * 1000,
 	REFRESH_DEADLINE_NS = 1000 * 1000 * 1000, /* the caller has better things to do … */
 	REFRESH_STALE_NS = 1500 * 1000 * 1000,    /* … so a longer one is not being driven */
@@ -172,10 +172,10 @@ pool_refresh(struct op *op, struct pool *pool, uint32_t known_ver)
 static int
 pool_level_check(const struct pool *pool)
 {
-	if ((pool_features(pool) & FEAT_LEVEL_9) != 0)
+	if ((pool_features(pool) & FEAT_LEVEL_10) != 0)
 		return 0;
-	log_err("pool %s is below level 9, so release " RELEASE_NAME
-		" cannot use it; run 'dmg pool upgrade' with release 9.0.0 on all servers, or "
+	log_err("pool %s is below level 10, so release " RELEASE_NAME
+		" cannot use it; run 'dmg pool upgrade' with release 10.0.0 on all servers, or "
 		"convert the system",
 		pool->uuid_str);
 	return -DER_DF_INCOMPT;
@@ -406,8 +406,8 @@ pool_encode(struct pool *pool, struct codec_wr *w)
 	if (rc != 0)
 		return rc;
 	codec_wr_u32(w, GLOB_MAGIC);
-	codec_wr_u32(w, (pool_features(pool) & FEAT_LEVEL_10) != 0 ? GLOB_VERSION
-								   : GLOB_VERSION_LEVEL_9);
+	codec_wr_u32(w, (pool_features(pool) & FEAT_LEVEL_11) != 0 ? GLOB_VERSION
+								   : GLOB_VERSION_LEVEL_10);
 	codec_wr_uuid(w, pool->uuid);
 	codec_wr_uuid(w, pool->handle);
 	codec_wr_u64(w, pool->flags);
@@ -525,7 +525,7 @@ daos_pool_global2local(d_iov_t glob, daos_handle_t *poh)
 	if (rc != 0)
 		return rc;
 	client_hold_take(client, pool->handle, &pool->hold);
-	if ((pool_features(pool) & FEAT_LEVEL_9) == 0)
+	if ((pool_features(pool) & FEAT_LEVEL_10) == 0)
 		rc = op_run(NULL, saved_level_check_op, &pool, sizeof(struct pool *));
 	if (rc == 0)
 		rc = handle_add(client_handles(client), DAOS_HTYPE_POOL, pool, pool_hdl_free, poh);

@@ -692,7 +692,7 @@ int cache_read(const struct dfuse_conf *conf, daos_handle_t coh, struct dfuse_ca
 /* --- handles.c: saved handles --- */
 
 int handles_export(const struct volume *vol, FILE *f);
-/* EPROTONOSUPPORT: the pool is below level 9. */
+/* EPROTONOSUPPORT: the pool is below level 10. */
 int handles_import(struct volume *vol, bool read_only, FILE *f);
 int handles_dump(const struct volume *vol, const char *path, char *err, size_t err_len);
 int handles_read(struct volume *vol, const char *path, bool read_only, char *err, size_t err_len);

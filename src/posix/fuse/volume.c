@@ -264,10 +264,11 @@ volume_reconnect(struct volume *vol, struct saved_volume *s, char *err, size_t e
 	if (rc != 0 && d->conf.role == ROLE_TRIAL) {
 		snprintf(err, err_len, "the new dfuse cannot use the container's handle: %s%s",
 			 strerror(rc),
-			 rc == EPROTONOSUPPORT ? "; first run 'dmg pool upgrade' with release 9.0.0"
-			 : rc == EROFS         ? "; unmount it, and run `daos filesystem upgrade`"
-			 : may_pass(rc)        ? "; check that daos_agent and the servers run"
-					       : "");
+			 rc == EPROTONOSUPPORT
+			     ? "; first run 'dmg pool upgrade' with release 10.0.0"
+			 : rc == EROFS  ? "; unmount it, and run `daos filesystem upgrade`"
+			 : may_pass(rc) ? "; check that daos_agent and the servers run"
+					: "");
 		return rc;
 	}
 	if (rc != 0) {

@@ -83,9 +83,9 @@ info_accept(struct attach *attach, const uint8_t *buf, size_t len, const char *u
 	} else if (rep->n_ranks == 0) { /* the system has just formed: nothing to keep */
 		snprintf(err, HTTP_ERR_LEN, "no rank has joined yet");
 		rc = -DER_NO_SERVICE;
-	} else if ((release_features(rep->release) & FEAT_LEVEL_9) == 0) {
+	} else if ((release_features(rep->release) & FEAT_LEVEL_10) == 0) {
 		snprintf(err, HTTP_ERR_LEN,
-			 "the servers run a release before 9.0.0; upgrade and convert the system");
+			 "the servers run a release before 10.0.0; upgrade and convert the system");
 		rc = -DER_NOTSUPPORTED;
 	}
 	if (rc == 0) {

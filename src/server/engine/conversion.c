@@ -1,5 +1,5 @@
 /*
- * An engine joins only a system that has level 9 in all pools (server/mgmt/conversion/README.md).
+ * An engine joins only a system that has level 10 in all pools (server/mgmt/conversion/README.md).
  * It asks before it joins, because a leader of an earlier release would accept it in any case.
  */
 #define LOG_FACILITY "engine"
@@ -28,7 +28,7 @@ pool_levels_check(struct engine *e)
 	int rc = level_ask(e, OPC_MS_POOL_LIST, &req.base, &mgmt__pool_list_rep__descriptor, &rep);
 
 	for (size_t i = 0; rc == 0 && i < rep->n_pools; i++)
-		if ((rep->pools[i]->features & FEAT_LEVEL_9) == 0 &&
+		if ((rep->pools[i]->features & FEAT_LEVEL_10) == 0 &&
 		    rep->pools[i]->state != POOL_ST_DESTROYING)
 			rc = -DER_DF_INCOMPT;
 	mgmt__pool_list_rep__free_unpacked(rep, NULL);
@@ -45,7 +45,7 @@ life_conversion_check(struct engine *e)
 	uint64_t features;
 	int rc;
 
-	if (atomic_load(&e->has_joined) || (engine_features(e) & FEAT_LEVEL_10) != 0)
+	if (atomic_load(&e->has_joined) || (engine_features(e) & FEAT_LEVEL_11) != 0)
 		return 0;
 	req.ranks = "0"; /* the ranks are of no interest */
 	rc =
@@ -53,10 +53,10 @@ life_conversion_check(struct engine *e)
 	if (rc != 0)
 		return rc;
 	features = rep->features;
-	leader_converts = (release_features(rep->release) & FEAT_LEVEL_10) != 0;
+	leader_converts = (release_features(rep->release) & FEAT_LEVEL_11) != 0;
 	mgmt__system_query_rep__free_unpacked(rep, NULL);
-	if ((features & FEAT_LEVEL_10) == 0)
-		rc = (features & FEAT_LEVEL_9) != 0 ? pool_levels_check(e) : -DER_DF_INCOMPT;
+	if ((features & FEAT_LEVEL_11) == 0)
+		rc = (features & FEAT_LEVEL_10) != 0 ? pool_levels_check(e) : -DER_DF_INCOMPT;
 	/* This shows the leader that the rank runs. Without an incarnation it brings no lease. */
 	beat.rank = e->sb->rank;
 	beat.release = release_own();

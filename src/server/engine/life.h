@@ -31,7 +31,7 @@ void life_replica_doubt(struct engine *e);
 
 /* --- conversion.c --- */
 
-/* Call it before a join. -DER_DF_INCOMPT: the system or a pool is below level 9. */
+/* Call it before a join. -DER_DF_INCOMPT: the system or a pool is below level 10. */
 int co_fn life_conversion_check(struct engine *e);
 
 /* --- clock.c --- */

@@ -156,7 +156,7 @@ kept_after_conversion() {
 	PATH=$old/bin:$PATH filled tank data --properties=rd_fac:1
 	refusal 'runs an earlier release' dmg pool destroy --force --recursive tank
 	"$old/bin/dmg" -o "$work/sys/etc/daos_control.yml" pool set-prop tank scrub:lazy
-	fails_with "is below level 9" daos container list --destroyed tank
+	fails_with "is below level 10" daos container list --destroyed tank
 	"$old/bin/daos-local" stop --dir "$work/sys"
 
 	qs --no-copy

@@ -281,7 +281,7 @@ storm_run(const struct storm_conf *conf, struct storm_result *ret_result)
 	    .client_nr = load->client_nr,
 	    .skew_ns = 200 * SC_MS,
 	    .secure = conf->secure,
-	    .features_held_back = levels_of_seed(conf->seed) != BOTH_PRESENT ? FEAT_LEVEL_10 : 0,
+	    .features_held_back = levels_of_seed(conf->seed) != BOTH_PRESENT ? FEAT_LEVEL_11 : 0,
 	};
 	struct storm *st = calloc(1, sizeof(*st));
 	struct churn churn;

@@ -22,12 +22,12 @@ replica_hint(uint32_t i, void *sc)
 }
 
 Mgmt__Release *
-sc_release_9(void)
+sc_release_10(void)
 {
 	static Mgmt__Release release = MGMT__RELEASE__INIT;
 
-	release.name = "9.0.0";
-	release.features = features_supported() & ~FEAT_LEVEL_10;
+	release.name = "10.0.0";
+	release.features = features_supported() & ~FEAT_LEVEL_11;
 	return &release;
 }
 
@@ -270,7 +270,7 @@ join(struct stub *s)
 	req.control_addr = control;
 	req.scm_total = n->sc->conf.scm_bytes;
 	req.nvme_total = n->sc->conf.nvme_bytes;
-	req.release = s->old ? sc_release_9() : release_own();
+	req.release = s->old ? sc_release_10() : release_own();
 	s->join_rc = ms_call(s->ms, OPC_MS_JOIN, &req.base, &mgmt__join_rep__descriptor,
 			     (ProtobufCMessage **)&rep, 0);
 	if (s->join_rc != 0)
@@ -293,7 +293,7 @@ heartbeat(struct stub *s)
 	req.incarnation = s->node->start_nr;
 	req.scm_free = 1;
 	req.sys_version = s->sys_version;
-	req.release = s->old ? sc_release_9() : release_own();
+	req.release = s->old ? sc_release_10() : release_own();
 	rc = ms_call(s->ms, OPC_MS_HEARTBEAT, &req.base, &mgmt__heartbeat_rep__descriptor,
 		     (ProtobufCMessage **)&rep, xs_now_ns(s->xs) + HEARTBEAT_LIMIT_MS * SC_MS);
 	s->lapse_nr += s->up && (rc != 0 || rep->rejoin);

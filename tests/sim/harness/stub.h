@@ -34,7 +34,7 @@ struct stub {
 	/* The test sets these. */
 	int fail_create; /* the answer to the next creation of a pool */
 	bool hang_create, hang_destroy;
-	bool old; /* it is of release 9 */
+	bool old; /* it is of release 10 */
 };
 
 /* Only cluster.c calls these. sc_start() and sc_stop() of a stub also work in a coroutine. */
@@ -43,7 +43,7 @@ void stub_start(struct stub *s);
 void stub_stop(struct stub *s);
 void stub_destroy(struct stub *s);
 
-/* Return what a program of release 9 states. */
-Mgmt__Release *sc_release_9(void);
+/* Return what a program of release 10 states. */
+Mgmt__Release *sc_release_10(void);
 
 #endif

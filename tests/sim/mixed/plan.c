@@ -200,7 +200,7 @@ cluster_draw(struct plan *p, uint64_t seed)
 	    .secure = plan_has(p, WITH_ENCRYPTION),
 	    .encrypted = plan_has(p, WITH_ENCRYPTION),
 	    .roles = plan_has(p, WITH_ROLES) ? roles[seed_draw(seed, "devices", 4)] : NULL,
-	    .features_held_back = plan_has(p, WITH_OLD_RELEASE) ? FEAT_LEVEL_10 : 0,
+	    .features_held_back = plan_has(p, WITH_OLD_RELEASE) ? FEAT_LEVEL_11 : 0,
 	};
 	c->engine_nr = p->shape.engine_nr +
 		       (seed_draw(seed, "one more engine", 4) < (rebuilds ? 3 : 1)) + c->spare_nr;

@@ -107,8 +107,7 @@ turn_take(struct actor *a, dfs_obj_t *obj)
 	struct share *s = &a->mx->share;
 	struct turn t = {.actor = a,
 			 .obj = obj,
-			 .keeps = plan_has(&a->mx->plan, WITH_KEPT_LOCKS) &&
-				  dc_cont_has_feature(coh, FEAT_LEVEL_10) && roll(a->mx, 4) != 0};
+			 .keeps = plan_has(&a->mx->plan, WITH_KEPT_LOCKS) && roll(a->mx, 4) != 0};
 	int rc;
 
 	do {

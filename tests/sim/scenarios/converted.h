@@ -21,7 +21,7 @@ leader_state(struct sc *sc)
 	return NULL;
 }
 
-/* Make the leader of a system of level 9 create a pool of level 7. The next leader waits for the
+/* Make the leader of a system of level 10 create a pool of level 7. The next leader waits for the
  * conversion. The sizes are those of a rank. */
 static inline void
 unconverted_tank_create(struct sc *sc, uint64_t scm_bytes, uint64_t nvme_bytes)
@@ -31,16 +31,16 @@ unconverted_tank_create(struct sc *sc, uint64_t scm_bytes, uint64_t nvme_bytes)
 	SC_CHECK(sc_wait_replicas(sc, 3, 60 * SC_SEC) && sc_wait_joined(sc, 60 * SC_SEC));
 	st = leader_state(sc);
 	SC_CHECK(st != NULL);
-	st->features &= ~(FEAT_LEVEL_8 | FEAT_LEVEL_9);
+	st->features &= ~(FEAT_LEVEL_8 | FEAT_LEVEL_9 | FEAT_LEVEL_10);
 	SC_RC(sc_pool_create(sc, "tank", scm_bytes, nvme_bytes));
-	st->features |= FEAT_LEVEL_8 | FEAT_LEVEL_9;
+	st->features |= FEAT_LEVEL_8 | FEAT_LEVEL_9 | FEAT_LEVEL_10;
 }
 
 /* As sc_open_tank(), but with such a pool. The system is then restarted and converted. */
 static inline void
 converted_tank_open(struct sc *sc, struct sc_conf conf, uint64_t scm_bytes, uint64_t nvme_bytes)
 {
-	conf.features_held_back = FEAT_LEVEL_10;
+	conf.features_held_back = FEAT_LEVEL_11;
 	sc_open(sc, &conf);
 	unconverted_tank_create(sc, scm_bytes * conf.target_nr, nvme_bytes * conf.target_nr);
 	for (uint32_t i = 0; i < conf.engine_nr; i++)

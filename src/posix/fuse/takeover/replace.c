@@ -249,8 +249,8 @@ way_make(struct dfuse *d, const char *program)
 	bypass_unmounted(d);
 	handles_each(d, handle_hand_over);
 	closings_send(d);
-	/* A supervisor runs no trial. It may go back to release 9 until the pool is upgraded. */
-	state_get()->version = is_supervised() && dc_cont_has_feature(d->home->coh, FEAT_LEVEL_10)
+	/* A supervisor runs no trial. It may go back to release 10 until the pool is upgraded. */
+	state_get()->version = is_supervised() && dc_cont_has_feature(d->home->coh, FEAT_LEVEL_11)
 				   ? STATE_VERSION
 				   : STATE_VERSION_REPLACING;
 	return NULL;

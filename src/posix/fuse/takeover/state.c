@@ -89,7 +89,7 @@ state_attach(int fd)
 		return EBADF;
 	fcntl(fd, F_SETFD, FD_CLOEXEC);
 	return memory.state->version == STATE_VERSION_REPLACING ||
-		       memory.state->version == STATE_VERSION - 1 || /* a keeper of release 9 */
+		       memory.state->version == STATE_VERSION - 1 || /* a keeper of release 10 */
 		       memory.state->version == STATE_VERSION
 		   ? 0
 		   : EPROTO;

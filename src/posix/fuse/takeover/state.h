@@ -13,7 +13,7 @@
 #include "client/object/receipt.h"
 #include "posix/fuse/dfuse.h"
 
-enum { STATE_VERSION = 7, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
+enum { STATE_VERSION = 8, STATE_THREAD_MAX = 256, REASON_BYTES = 512 };
 /* The same format, under the number that earlier releases accept. The state has it only during
  * a replacement, which checks whether such a release may use the pools. A keeper cannot check. */
 enum { STATE_VERSION_REPLACING = 2 };

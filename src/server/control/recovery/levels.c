@@ -24,7 +24,7 @@ parent_is_server(void)
 static void
 refusal_write(const struct state *st, char err[CONF_ERR_LEN])
 {
-	bool of_system = (st->features & FEAT_LEVEL_9) == 0;
+	bool of_system = (st->features & FEAT_LEVEL_10) == 0;
 	char names[200] = "the system";
 	size_t len = of_system ? strlen(names) : 0;
 

@@ -277,7 +277,7 @@ state_assemble(struct recovery *r)
 		histories_take_marks(s, r->st);
 		r->new_generation.lacks_wide_flags = (r->st->features & FEAT_LEVEL_8) == 0;
 		/* An administrator has converted the system since this state was saved. */
-		if ((features & FEAT_LEVEL_10) != 0 && state_needs_conversion(r->st))
+		if ((features & FEAT_LEVEL_11) != 0 && state_needs_conversion(r->st))
 			state_convert(r->st);
 	}
 	state_destroy(source);

@@ -17,7 +17,6 @@ int
 apply_sys_upgrade(struct ap *a)
 {
 	a->st->features |= a->cmd->features;
-	a->st->key_check = a->cmd->key_check;
 	a->st->sys_version++;
 	return 0;
 }

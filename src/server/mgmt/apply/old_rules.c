@@ -43,14 +43,14 @@ state_is_below(const struct state *st, uint64_t level)
 bool
 state_pool_needs_conversion(const struct st_pool *pool)
 {
-	return pool_is_below(pool, FEAT_LEVEL_9);
+	return pool_is_below(pool, FEAT_LEVEL_10);
 }
 
 bool
 state_needs_conversion(const struct state *st)
 {
-	return st->inited && (st->features & FEAT_LEVEL_10) == 0 &&
-	       state_is_below(st, FEAT_LEVEL_9);
+	return st->inited && (st->features & FEAT_LEVEL_11) == 0 &&
+	       state_is_below(st, FEAT_LEVEL_10);
 }
 
 /* Tell whether the container stores a user's S3 keys, as attributes (client/s3_keys). */
@@ -112,8 +112,10 @@ pool_convert(struct state *st, struct st_pool *pool, uint64_t features)
 static void
 convert(struct state *st, uint64_t level, uint64_t pool_level)
 {
-	const uint64_t features = FEATURES_OF_LEVEL_8 | level | pool_level;
+	uint64_t features = FEATURES_OF_LEVEL_8 | level | pool_level;
 
+	if (pool_level == FEAT_LEVEL_10)
+		features |= FEAT_LEVEL_9;
 	s3_keys_protect(st);
 	st->features |= features;
 	st->sys_version++;
@@ -125,7 +127,7 @@ convert(struct state *st, uint64_t level, uint64_t pool_level)
 void
 state_convert(struct state *st)
 {
-	convert(st, FEAT_LEVEL_10, FEAT_LEVEL_9);
+	convert(st, FEAT_LEVEL_11, FEAT_LEVEL_10);
 }
 
 /* --- commands --- */
@@ -172,6 +174,22 @@ old_sys_upgrade(struct ap *a, int (*fn)(struct ap *a))
 	if (!old_lacks(a->cmd->features, OLD_NO_OLDER_COPIES))
 		s3_keys_protect(a->st);
 	return fn(a);
+}
+
+/* Upgrade or convert the system to level 10 or later. That level begins to record the key. A system
+ * that has it keeps its record, so that a new key still closes the handles that remain. */
+static int
+sys_upgrade_to_10(struct ap *a, int (*fn)(struct ap *a))
+{
+	if ((a->st->features & FEAT_LEVEL_10) == 0)
+		a->st->key_check = a->cmd->key_check;
+	if ((a->cmd->features & FEAT_LEVEL_11) != 0)
+		state_convert(a->st);
+	else if (state_is_below(a->st, FEAT_LEVEL_9))
+		convert(a->st, FEAT_LEVEL_10, FEAT_LEVEL_9); /* as release 10 did */
+	else
+		return fn(a);
+	return 0;
 }
 
 /* An upgrade that ended below level 8 began no renewal. */
@@ -311,13 +329,10 @@ old_apply(struct ap *a, int (*fn)(struct ap *a))
 	bool is_wrapped = kind < sizeof(wrappers) / sizeof(*wrappers) && wrappers[kind] != NULL;
 	int rc;
 
-	if (kind == MS_CMD_SYS_UPGRADE && (a->cmd->features & FEAT_LEVEL_10) != 0) {
-		state_convert(a->st);
-		a->st->key_check = a->cmd->key_check;
-		return 0;
-	}
+	if (kind == MS_CMD_SYS_UPGRADE && (a->cmd->features & (FEAT_LEVEL_10 | FEAT_LEVEL_11)) != 0)
+		return sys_upgrade_to_10(a, fn);
 	if ((a->st->features & FEAT_LEVEL_9) != 0 || !state_is_below(a->st, FEAT_LEVEL_8))
-		return fn(a); /* the rules of level 8 need no wrapper */
+		return fn(a); /* the rules of levels 8 and 9 need no wrapper */
 	rc = is_wrapped ? wrappers[kind](a, fn) : old_recovery_apply(a, fn);
 	for (uint32_t i = 0; i < a->st->pools.nr; i++)
 		pool_records_trim(a->st, a->st->pools.v[i], kind);

@@ -1,7 +1,7 @@
 /*
- * The rules by which releases before 9.0.0 applied commands. They are frozen: a stored log must
+ * The rules by which releases before 10.0.0 applied commands. They are frozen: a stored log must
  * give the same state as when it was written. They hold only for the commands before a conversion
- * or an upgrade to level 9, so no running system follows them. Like state.h, all of this is pure.
+ * or an upgrade to level 10, so no running system follows them. Like state.h, all of this is pure.
  */
 #ifndef MGMT_APPLY_OLD_RULES_H
 #define MGMT_APPLY_OLD_RULES_H
@@ -10,10 +10,11 @@
 
 struct ap;
 
-/* Tell whether the system or one of its pools is below level 9. */
+/* Tell whether the system or one of its pools is below level 10. */
 bool state_needs_conversion(const struct state *st);
 bool state_pool_needs_conversion(const struct st_pool *pool);
-/* Give the system this release's level, and raise its older pools to level 9. Their handles end. */
+/* Give the system this release's level, and raise its older pools to level 10. Their handles end.
+ */
 void state_convert(struct state *st);
 
 /* Apply a command to a state that needs a conversion. fn applies it by the present rules: for

@@ -81,7 +81,7 @@ engine_note(struct mgmt *mgmt, uint32_t rank_nr, const Mgmt__Release *release, b
 		b->seen_ns = xs_now_fresh_ns(mgmt->xs);
 		ms_release_heard(b, release);
 	}
-	if ((release_features(release) & FEAT_LEVEL_10) != 0)
+	if ((release_features(release) & FEAT_LEVEL_11) != 0)
 		return -DER_DF_INCOMPT;
 	if (has_joined && rank != NULL && rank->raft_id != 0)
 		rnode_hand_over(rdb_node(mgmt->rdb), rank->raft_id);
@@ -147,7 +147,7 @@ running_programs_refuse(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 	for (uint32_t i = 0; i < mgmt->st->rank_nr; i++) {
 		const struct beat *b = engine_heard(mgmt, mgmt->st->ranks[i]);
 
-		if (b != NULL && (b->features & FEAT_LEVEL_10) == 0)
+		if (b != NULL && (b->features & FEAT_LEVEL_11) == 0)
 			names_add(&servers, "rank %u (%s)", b->rank, b->release);
 	}
 	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
@@ -291,7 +291,7 @@ health_tell(struct ms_req *req)
 	    &f, &(Health__Finding){
 		    .kind = CONVERSION_FINDING,
 		    .severity = HEALTH_CRITICAL,
-		    .text = "The system or a pool lacks the features of release 9.0.0, and serves "
+		    .text = "The system or a pool lacks the features of release 10.0.0, and serves "
 			    "nothing until you convert it. That cannot be undone.",
 		    .command = "dmg system upgrade",
 		});

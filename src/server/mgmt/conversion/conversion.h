@@ -1,4 +1,4 @@
-/* The leader of a service whose state is below level 9. README.md has the steps. */
+/* The leader of a service whose state is below level 10. README.md has the steps. */
 #ifndef MGMT_CONVERSION_H
 #define MGMT_CONVERSION_H
 

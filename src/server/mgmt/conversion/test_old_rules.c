@@ -1,11 +1,12 @@
-/* Commands of a state below level 9, and its conversion. */
+/* Commands of a state below level 10, and its conversion. */
 #include "server/mgmt/state/tests/test_state.h"
 
 #include "server/mgmt/apply/old_rules.h"
 
-#define LEVEL_9 (features_supported() & ~FEAT_LEVEL_10)
-#define LEVEL_8 (LEVEL_9 & ~FEAT_LEVEL_9)
-#define LEVEL_7 (LEVEL_8 & ~FEAT_LEVEL_8)
+#define LEVEL_10 (features_supported() & ~FEAT_LEVEL_11)
+#define LEVEL_9  (LEVEL_10 & ~FEAT_LEVEL_10)
+#define LEVEL_8  (LEVEL_9 & ~FEAT_LEVEL_9)
+#define LEVEL_7  (LEVEL_8 & ~FEAT_LEVEL_8)
 
 static const uint8_t CH[16] = {0x51};
 
@@ -83,17 +84,19 @@ test_the_conversion_raises_old_pools_and_ends_their_handles(void **state)
 
 	furnished(t);
 	assert_int_equal(cont_open(t, P1, C1, H1, CH, DAOS_COO_RW), 0);
-	features_set(t, LEVEL_9, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	features_set(t, LEVEL_10, LEVEL_10 & features_of(FEATURE_OF_POOL));
 	assert_false(state_needs_conversion(t->a));
-	features_set(t, LEVEL_8, LEVEL_8 & features_of(FEATURE_OF_POOL));
+	features_set(t, LEVEL_10, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	assert_true(state_needs_conversion(t->a));
+	features_set(t, LEVEL_9, LEVEL_9 & features_of(FEATURE_OF_POOL));
 	assert_true(state_needs_conversion(t->a));
 	features_set(t, LEVEL_8, LEVEL_7 & features_of(FEATURE_OF_POOL)); /* converted by 8.0.0 */
 	assert_true(state_needs_conversion(t->a));
-	system_upgrade(t, FEAT_LEVEL_9 | FEAT_LEVEL_10);
+	system_upgrade(t, FEAT_LEVEL_9 | FEAT_LEVEL_10 | FEAT_LEVEL_11);
 	pool = state_pool(t->a, P1);
 	assert_false(state_needs_conversion(t->a));
 	assert_int_equal(t->a->features, features_supported());
-	assert_int_equal(pool->features, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	assert_int_equal(pool->features, LEVEL_10 & features_of(FEATURE_OF_POOL));
 	assert_true(pool->keeps_placement && state_pool(t->b, P1)->keeps_placement);
 	assert_null(state_handle(t->a, H1));
 	assert_null(state_handle(t->a, CH));
@@ -128,7 +131,44 @@ test_a_conversion_by_release_9_leaves_level_8(void **state)
 	assert_true(state_needs_conversion(t->a));
 	system_upgrade(t, FEAT_LEVEL_10);
 	assert_int_equal(state_pool(t->a, P1)->features, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	assert_true(state_needs_conversion(t->a));
+	system_upgrade(t, FEAT_LEVEL_11);
+	assert_int_equal(state_pool(t->a, P1)->features, LEVEL_10 & features_of(FEATURE_OF_POOL));
 	assert_true(state_pool(t->a, P1)->keeps_placement);
+}
+
+static void
+test_a_pool_of_level_9_keeps_its_handles_until_the_conversion(void **state)
+{
+	struct twin *t = *state;
+
+	furnished(t);
+	features_set(t, LEVEL_9, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	system_upgrade(t, FEAT_LEVEL_10);
+	assert_non_null(state_handle(t->a, H1));
+	system_upgrade(t, FEAT_LEVEL_11);
+	assert_null(state_handle(t->a, H1));
+	assert_false(state_pool(t->a, P1)->keeps_placement);
+}
+
+/* Otherwise a key that was changed during the stop would close no handle. */
+static void
+test_only_level_10_begins_the_record_of_the_key(void **state)
+{
+	struct twin *t = *state;
+	Ms__Cmd cmd;
+
+	furnished(t);
+	features_set(t, LEVEL_9, LEVEL_9 & features_of(FEATURE_OF_POOL));
+	start(&cmd, t, MS_CMD_SYS_UPGRADE);
+	cmd.features = FEAT_LEVEL_10;
+	cmd.key_check = 1;
+	assert_int_equal(apply(t, &cmd, NULL), 0);
+	start(&cmd, t, MS_CMD_SYS_UPGRADE);
+	cmd.features = FEAT_LEVEL_11;
+	cmd.key_check = 2;
+	assert_int_equal(apply(t, &cmd, NULL), 0);
+	assert_int_equal(t->a->key_check, 1);
 }
 
 static void
@@ -185,6 +225,8 @@ old_rules_tests(void)
 	    TEST(test_the_conversion_raises_old_pools_and_ends_their_handles),
 	    TEST(test_a_conversion_by_release_9_leaves_level_8),
 	    TEST(test_a_pool_of_level_8_keeps_its_handles_until_the_conversion),
+	    TEST(test_a_pool_of_level_9_keeps_its_handles_until_the_conversion),
+	    TEST(test_only_level_10_begins_the_record_of_the_key),
 	    TEST(test_an_upgrade_by_an_earlier_release_keeps_handles),
 	    TEST(test_a_conversion_by_release_8_leaves_level_7),
 	    TEST(test_s3_keys_get_redundancy),

@@ -220,7 +220,6 @@ system_upgrade(struct mgmt *mgmt, Mgmt__UpgradeRep *rep)
 
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_UPGRADE);
 	cmd.features = features_supported() & ~mgmt->st->features;
-	cmd.key_check = mgmt->key_check;
 	if (cmd.features == 0)
 		return 0;
 	rc = ms_commit(mgmt, &cmd, NULL);

@@ -31,13 +31,12 @@ struct site {
 };
 
 static struct site *
-site_open_without(uint64_t seed, enum host_mode writer_mode, uint64_t features)
+site_open(uint64_t seed, enum host_mode writer_mode)
 {
 	struct sc_conf conf = {.seed = seed,
 			       .engine_nr = ENGINE_NR,
 			       .target_nr = 4,
 			       .client_nr = 1,
-			       .features_held_back = features,
 			       .node_lease_s = 300};
 	dfs_attr_t attr = {.da_dir_oclass_id = OC_RP_2G1,
 			   .da_file_oclass_id = OC_RP_2GX,
@@ -53,12 +52,6 @@ site_open_without(uint64_t seed, enum host_mode writer_mode, uint64_t features)
 	for (size_t i = 0; i < sizeof(s->data); i++)
 		s->data[i] = sim_rand_below(s->sc.sim, 256);
 	return s;
-}
-
-static struct site *
-site_open(uint64_t seed, enum host_mode writer_mode)
-{
-	return site_open_without(seed, writer_mode, 0);
 }
 
 static void
@@ -304,23 +297,19 @@ prepares_count(const struct sim_net_msg *msg, void *arg)
 static void
 one_group(uint64_t seed)
 {
-	for (uint32_t level = 9; level <= 10; level++) {
-		struct site *s = site_open_without(seed, seed % 2 == 0 ? HOST_PLAIN : HOST_CACHES,
-						   level == 9 ? FEAT_LEVEL_10 : 0);
+	struct site *s = site_open(seed, seed % 2 == 0 ? HOST_PLAIN : HOST_CACHES);
 
-		sim_net_on_message(s->sc.sn, prepares_count, s);
-		for (uint32_t i = 0; i < ROUND_NR; i++) {
-			s->bytes = i % 2 == 0 ? 100 : DFS_SMALL_MAX;
-			OK(host_run(&s->writer, file_replace, s));
-			sim_run_for(s->sc.sim, SC_SEC);
-			OK(host_run(&s->writer, file_remove, s));
-		}
-		printf("level %u: %u prepares for %d calls\n", level, s->prepare_nr, 2 * ROUND_NR);
-		SC_CHECK(level == 10 ? s->prepare_nr == 2 * ROUND_NR
-				     : s->prepare_nr > 4 * ROUND_NR);
-		sim_net_on_message(s->sc.sn, NULL, NULL);
-		site_close(s);
+	sim_net_on_message(s->sc.sn, prepares_count, s);
+	for (uint32_t i = 0; i < ROUND_NR; i++) {
+		s->bytes = i % 2 == 0 ? 100 : DFS_SMALL_MAX;
+		OK(host_run(&s->writer, file_replace, s));
+		sim_run_for(s->sc.sim, SC_SEC);
+		OK(host_run(&s->writer, file_remove, s));
 	}
+	printf("%u prepares for %d calls\n", s->prepare_nr, 2 * ROUND_NR);
+	SC_CHECK(s->prepare_nr == 2 * ROUND_NR);
+	sim_net_on_message(s->sc.sn, NULL, NULL);
+	site_close(s);
 }
 
 static int

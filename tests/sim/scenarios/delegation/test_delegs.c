@@ -83,14 +83,11 @@ dir_widen_now(dfs_t *dfs, dfs_obj_t *dir)
 	SC_CHECK(!daos_obj_id_is_nil(extension));
 }
 
-/* With even seeds the directories are widened. SIM_LEVEL_9 shows what that level does not survive.
- */
+/* With even seeds the directories are widened. */
 static struct site *
 site_open(uint64_t seed)
 {
 	const struct sc_conf conf = {.seed = seed,
-				     .features_held_back =
-					 getenv("SIM_LEVEL_9") != NULL ? FEAT_LEVEL_10 : 0,
 				     .engine_nr = ENGINE_NR,
 				     .target_nr = 1,
 				     .client_nr = 1,

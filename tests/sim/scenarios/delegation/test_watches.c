@@ -771,7 +771,7 @@ changes_make(void *arg)
 static void
 storm(uint64_t seed)
 {
-	struct site *s = site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	struct site *s = site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_11 : 0);
 	struct call checker = {.fn = watches_check, .arg = s},
 		    writer = {.fn = changes_make, .arg = s};
 
@@ -814,7 +814,7 @@ is_freed(void *arg)
 static void
 idle_files_stay(uint64_t seed)
 {
-	struct site *s = site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	struct site *s = site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_11 : 0);
 	dfs_obj_t *kept;
 
 	each_file(s, file_open);

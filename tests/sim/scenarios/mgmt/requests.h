@@ -21,7 +21,7 @@
 
 enum { TC_TARGETS = 4 };
 
-static bool tc_old_client; /* the requests are of release 9 */
+static bool tc_old_client; /* the requests are of release 10 */
 static uint64_t tc_pool_nvme = SC_GIB;
 
 static inline int co_fn
@@ -106,7 +106,7 @@ tc_connect(struct sc *sc, const char *name, const void *handle, uint64_t flags)
 	cred.user = cred.group = "root@";
 	req.cred = &cred;
 	tc_bytes(&req.handle, handle);
-	req.release = cred.agent = tc_old_client ? sc_release_9() : release_own();
+	req.release = cred.agent = tc_old_client ? sc_release_10() : release_own();
 	rc = TC_COMMAND(sc, OPC_MS_POOL_CONNECT, &req, &mgmt__pool_connect_rep__descriptor, &rep);
 	if (rc == 0) {
 		assert_true(rep->map->n_targets > 0);
@@ -166,7 +166,7 @@ tc_cont_open(struct sc *sc, const uuid_t pool, const void *ph, const char *name,
 	req.cont = (char *)name;
 	req.flags = flags;
 	tc_bytes(&req.handle, handle);
-	req.release = tc_old_client ? sc_release_9() : release_own();
+	req.release = tc_old_client ? sc_release_10() : release_own();
 	rc = TC_COMMAND(sc, OPC_MS_CONT_OPEN, &req, &mgmt__cont_open_rep__descriptor, &rep);
 	if (rc == 0) {
 		assert_int_equal(rep->capability.len, CAP_BYTES);

@@ -58,17 +58,17 @@ restart(struct sc *sc, uint32_t i, bool old)
 static void
 body_upgrade(struct sc *sc)
 {
-	const uint64_t pool_level_9 = features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_10;
+	const uint64_t pool_level_10 = features_of(FEATURE_OF_POOL) & ~FEAT_LEVEL_11;
 	uuid_t pool, other, later;
 	char rank[32];
 
 	tc_settle(sc, 4, 3);
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
 	assert_int_equal(tc_pool_create(sc, "other", SC_GIB, other), 0);
-	assert_int_equal(pool_features(sc, pool), pool_level_9);
+	assert_int_equal(pool_features(sc, pool), pool_level_10);
 
 	restart(sc, 3, true);
-	snprintf(rank, sizeof(rank), "rank %u (9.0.0)", sc->nodes[3].rank);
+	snprintf(rank, sizeof(rank), "rank %u (10.0.0)", sc->nodes[3].rank);
 	assert_int_equal(upgrade(sc, "", rank), -DER_BUSY);
 	assert_int_equal(upgrade(sc, "tank", rank), -DER_BUSY);
 	restart(sc, 3, false);
@@ -82,7 +82,7 @@ body_upgrade(struct sc *sc)
 	assert_int_equal(tc_connect(sc, "tank", old_ph, DAOS_PC_RW), 0);
 	assert_int_equal(upgrade(sc, "tank", "root@"), -DER_BUSY);
 	/* A refusal leaves the way back. */
-	assert_int_equal(system_features(sc), sc_release_9()->features);
+	assert_int_equal(system_features(sc), sc_release_10()->features);
 	assert_int_equal(tc_disconnect(sc, pool, old_ph), 0);
 
 	/* An old client that has imported a new one's pool handle. */
@@ -100,7 +100,7 @@ body_upgrade(struct sc *sc)
 		restart(sc, i, false);
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(pool_features(sc, pool), features_of(FEATURE_OF_POOL));
-	assert_int_equal(pool_features(sc, other), pool_level_9);
+	assert_int_equal(pool_features(sc, other), pool_level_10);
 	assert_int_equal(tc_connect(sc, "tank", old_ph, DAOS_PC_RW), -DER_NOTSUPPORTED);
 	assert_int_equal(tc_cont_open(sc, pool, new_ph, "home", ch, DAOS_COO_RW, NULL, NULL),
 			 -DER_NOTSUPPORTED);
@@ -116,7 +116,7 @@ body_upgrade(struct sc *sc)
 static void
 test_upgrade(void **state)
 {
-	tc_run((struct sc_conf){.seed = 1, .engine_nr = 4, .features_held_back = FEAT_LEVEL_10},
+	tc_run((struct sc_conf){.seed = 1, .engine_nr = 4, .features_held_back = FEAT_LEVEL_11},
 	       body_upgrade);
 }
 
@@ -130,12 +130,12 @@ body_new(struct sc *sc)
 	tc_settle(sc, 1, 1);
 	assert_int_equal(system_features(sc), features_supported());
 	assert_int_equal(tc_pool_create(sc, "tank", SC_GIB, pool), 0);
-	assert_int_equal(features_layout(pool_features(sc, pool)), 9);
+	assert_int_equal(features_layout(pool_features(sc, pool)), 10);
 	assert_int_equal(features_layout(0), 1);
 	/* What release 6.0.0 has stored keeps its meaning, and only levels were added since. */
 	assert_int_equal(features_layout(FEATURES_OF_6_0_0), 5);
 	assert_int_equal(features_supported(), FEATURES_OF_6_0_0 | FEAT_LEVEL_7 | FEAT_LEVEL_8 |
-						   FEAT_LEVEL_9 | FEAT_LEVEL_10);
+						   FEAT_LEVEL_9 | FEAT_LEVEL_10 | FEAT_LEVEL_11);
 	/* A leader of an earlier release does not know a later request. */
 	assert_int_equal(ms_call(sc->admin_ms, OPC_MS_POOL_CREATE - 1, NULL, NULL, NULL, 0),
 			 -DER_NOTSUPPORTED);

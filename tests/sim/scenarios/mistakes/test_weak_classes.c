@@ -175,7 +175,7 @@ client_believes(uint32_t value)
 	cont->redun_fac = value;
 }
 
-static const uint64_t levels_held_back[] = {0, FEAT_LEVEL_10};
+static const uint64_t levels_held_back[] = {0, FEAT_LEVEL_11};
 
 static void
 scene_refused(uint64_t seed)
@@ -191,7 +191,7 @@ scene_refused(uint64_t seed)
 			SC_CHECK(way == IN_OTHER_GROUP || value_get(s.oid, DAOS_TX_NONE) == 0);
 		}
 		SC_CHECK(rd_fac_set(0) == -DER_INVAL && rd_fac() == DEFAULT_FAC);
-		SC_CHECK(prop_of(PROP_CO_RD_FAC_FIXED) == (levels_held_back[i] != 0));
+		SC_CHECK(prop_of(PROP_CO_RD_FAC_FIXED) == 0);
 		site_close();
 	}
 }
@@ -207,7 +207,7 @@ scene_lowered(uint64_t seed)
 			SC_CHECK(way == IN_OTHER_GROUP ||
 				 value_get(s.oid, DAOS_TX_NONE) == (int64_t)s.oid.lo);
 		}
-		SC_CHECK(levels_held_back[i] != 0 || s.question_nr == 0);
+		SC_CHECK(s.question_nr == 0);
 		SC_CHECK(rd_fac_set(DEFAULT_FAC) == -DER_INVAL && rd_fac() == 0);
 		site_close();
 	}

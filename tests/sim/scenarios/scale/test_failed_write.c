@@ -512,7 +512,7 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t mode,
 				       .engine_nr = ENGINE_NR,
 				       .target_nr = 2,
 				       .client_nr = 1,
-				       .features_held_back = seed % 3 == 2 ? FEAT_LEVEL_10 : 0},
+				       .features_held_back = seed % 3 == 2 ? FEAT_LEVEL_11 : 0},
 		     SCM_BYTES, 0);
 	sc_connect(&sc, "tank", "home", NULL);
 	SC_RC(daos_obj_generate_oid(sc.clients[0].coh, &oid, DAOS_OT_ARRAY_BYTE, class, 0, 0));

@@ -601,7 +601,7 @@ punch_stalls(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX, OC_RP_3G1};
 
-	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_11 : 0);
 	for (enum stall stall = 0; stall < STALL_NR; stall++) {
 		array_open(classes[(seed + stall) % 4], CHUNK, DC_OO_IN_ORDER);
 		for (uint64_t nr = 1 + seed % 2; !stall_once(stall, nr); nr += 2)
@@ -646,7 +646,7 @@ writer_dies(uint64_t seed)
 {
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX};
 
-	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_11 : 0);
 	for (uint32_t i = 0; i < 3; i++) {
 		bool was_done = false;
 
@@ -672,7 +672,7 @@ long_writer_dies(uint64_t seed)
 	static const daos_oclass_id_t classes[] = {OC_EC_2P1GX, OC_RP_2GX, OC_SX};
 	uint32_t partial_nr = 0;
 
-	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_10 : 0);
+	site_open(seed, seed % 4 == 0 ? FEAT_LEVEL_11 : 0);
 	for (uint32_t i = 0; i < 3; i++) {
 		bool was_done = false;
 
@@ -980,7 +980,7 @@ trips_at(uint64_t seed, bool is_old)
 	const uint64_t two = is_old ? 2 : 1;
 	uint64_t one;
 
-	site_open(seed, is_old ? FEAT_LEVEL_10 : 0);
+	site_open(seed, is_old ? FEAT_LEVEL_11 : 0);
 	link.delay_min_ns = link.delay_max_ns = ONE_WAY_MS * SC_MS;
 	for (uint32_t node = 0; node < ENGINE_NR; node++) {
 		SC_RC(sim_net_set_link(site.sc.sn, SC_CLIENT_NODE + 1, node, &link));
@@ -1032,7 +1032,6 @@ static void
 trips(uint64_t seed)
 {
 	trips_at(seed, false);
-	trips_at(seed, true);
 }
 
 int

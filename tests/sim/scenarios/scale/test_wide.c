@@ -547,7 +547,7 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t group_size, void (*work)(str
 					 seed % 3 == 1 ? 3 * group_size + 1 : group_size + 1,
 				     .client_nr = CLIENT_NR,
 				     .skew_ns = 100 * SC_MS,
-				     .features_held_back = seed % 4 == 0 ? FEAT_LEVEL_10 : 0};
+				     .features_held_back = seed % 4 == 0 ? FEAT_LEVEL_11 : 0};
 
 	SC_CHECK(w != NULL);
 	sc_open_tank(&w->sc, &conf, SCM_BYTES, 0);

@@ -103,10 +103,10 @@ site_close(void)
 static void
 scene_alone(uint64_t seed)
 {
-	for (int level = 9; level <= 10; level++) {
+	for (int level = 10; level <= 11; level++) {
 		daos_handle_t reader;
 
-		site_open(seed, level == 9 ? FEAT_LEVEL_10 : 0);
+		site_open(seed, level == 10 ? FEAT_LEVEL_11 : 0);
 		SC_RC(open_as(OTHER, DAOS_COO_RO | COO_SNAPSHOTS, &reader));
 		SC_CHECK(daos_cont_rollback(use(OWNER), s.epoch, NULL) == -DER_BUSY);
 		SC_CHECK(old_count(use(OTHER), DAOS_TX_NONE) == 0);

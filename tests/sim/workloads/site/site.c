@@ -126,7 +126,7 @@ site_open(struct site *s, const struct storm_conf *conf)
 
 	s->has_old_pool = seed_draw(conf->seed, "conversion", 2) == 0;
 	s->has_parity = seed_draw(conf->seed, "parity", 2) == 0;
-	cluster.features_held_back = s->has_old_pool ? FEAT_LEVEL_10 : 0;
+	cluster.features_held_back = s->has_old_pool ? FEAT_LEVEL_11 : 0;
 	constants_draw(&cluster);
 	sc_open(&s->sc, &cluster);
 	trace_begin(&s->sc, conf->trace,

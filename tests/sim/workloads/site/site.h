@@ -56,7 +56,7 @@ struct site {
 	uint32_t neighbour_nr;
 	uint32_t serial;
 	bool has_parity;   /* the files; otherwise they have replicas */
-	bool has_old_pool; /* "tank" has level 9 */
+	bool has_old_pool; /* "tank" has level 10 */
 	bool stop;         /* the programs are to end */
 };
 

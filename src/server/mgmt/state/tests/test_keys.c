@@ -203,12 +203,11 @@ serials_are_distinct(void **state)
 }
 
 static int
-system_key_set(struct twin *t, uint32_t kind, uint64_t check)
+system_key_set(struct twin *t, uint64_t check)
 {
 	Ms__Cmd cmd;
 
-	start(&cmd, t, kind);
-	cmd.features = FEAT_LEVEL_10;
+	start(&cmd, t, MS_CMD_SYS_KEY_CHANGED);
 	cmd.key_check = check;
 	return commit(t, &cmd, NULL);
 }
@@ -220,19 +219,19 @@ another_system_key_ends_all_handles(void **state)
 	uint64_t version;
 
 	lapse(t, N1);
-	assert_int_equal(system_key_set(t, MS_CMD_SYS_UPGRADE, 7), 0);
-	assert_int_equal(system_key_set(t, MS_CMD_SYS_KEY_CHANGED, 7), -DER_ALREADY);
+	t->a->key_check = t->b->key_check = 7;
+	assert_int_equal(system_key_set(t, 7), -DER_ALREADY);
 	assert_non_null(state_lapsed(t->a, PH1));
 	assert_non_null(state_handle(t->a, PH2));
 
 	version = t->a->sys_version;
-	assert_int_equal(system_key_set(t, MS_CMD_SYS_KEY_CHANGED, 8), 0);
+	assert_int_equal(system_key_set(t, 8), 0);
 	assert_null(state_handle(t->a, PH2));
 	assert_int_equal(open_as(t, N1, PH1, S1, true), -DER_NO_HDL);
 	assert_true(state_pool(t->a, P1)->revoked_at > version);
 
 	assert_int_equal(open_as(t, N2, PH2, S2, false), 0);
-	assert_int_equal(system_key_set(t, MS_CMD_SYS_KEY_CHANGED, 8), -DER_ALREADY);
+	assert_int_equal(system_key_set(t, 8), -DER_ALREADY);
 	assert_non_null(state_handle(t->a, PH2));
 }
 

@@ -4,7 +4,7 @@ from pathlib import Path
 from .common import STATE, Json, Refusal, address_of, has_finding, major
 from .host import ask
 
-LEVEL_9_LAYOUT = 8
+LEVEL_10_LAYOUT = 9
 
 
 def attribute(kind: str, label: str) -> str:
@@ -48,11 +48,11 @@ def replicas() -> list[str]:
         return []
 
 
-def below_level_9(system: Json, listed: list[Json]) -> dict[str, str]:
-    """Returns what release 10 cannot take over while it runs, each with the command of 9.0.0 that raises it."""
+def below_level_10(system: Json, listed: list[Json]) -> dict[str, str]:
+    """Returns what release 11 cannot take over while it runs, each with the command of 10.0.0 that raises it."""
     majors = {major(member.get("release", "")) for member in system["members"] if member["state"] == "joined"}
-    old = majors and (min(majors) < 9 or max(majors) == 9 and has_finding(system, "system_not_upgraded"))
-    names = [one["label"] or one["uuid"] for one in listed if one["pool_layout_ver"] < LEVEL_9_LAYOUT and one["state"] != "Destroying"]
+    old = majors and (min(majors) < 10 or max(majors) == 10 and has_finding(system, "system_not_upgraded"))
+    names = [one["label"] or one["uuid"] for one in listed if one["pool_layout_ver"] < LEVEL_10_LAYOUT and one["state"] != "Destroying"]
     return {**({"the system": "dmg system upgrade"} if old else {}), **{f"pool {name}": f"dmg pool upgrade {name}" for name in names}}
 
 
@@ -68,6 +68,6 @@ def state(label: str, destroying: bool) -> Json:
                         users=noted.get(attribute("users", label), "").split(),
                         acl=ask("dmg", "pool", "get-acl", label)["ACL"]["entries"])
         return {**system, "pool": pool, "pools": [one["label"] or one["uuid"] for one in listed],
-                "protections": protections() if destroying else [], "below_level_9": below_level_9(system, listed)}
+                "protections": protections() if destroying else [], "below_level_10": below_level_10(system, listed)}
     except (Refusal, FileNotFoundError) as error:
         return {"error": str(error)}

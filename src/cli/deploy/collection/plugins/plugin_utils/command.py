@@ -50,7 +50,7 @@ def make_parser(release: str = "") -> Parser:
     task = parser.add_mutually_exclusive_group()
     task.add_argument("--remove", metavar="HOSTS", action="extend", nargs="+", help="move the data off these hosts, and clear them")
     task.add_argument("--destroy", metavar="NAME", help="destroy the system of this name with all its data, and clear its hosts")
-    task.add_argument("--convert", action="store_true", help="stop a system from before release 9.0.0 and convert it, for good")
+    task.add_argument("--convert", action="store_true", help="stop a system from before release 10.0.0 and convert it, for good")
     task.add_argument("--renew-certificates", action="store_true", help="issue new certificates for the same keys")
     task.add_argument("--replace-certificates", action="store_true", help="make new keys too, which stops the system and its programs")
     task.add_argument("--revoke-key", metavar="NAME", help="revoke the key of an exported image, or with 'shared' the keys of 7.0.0")

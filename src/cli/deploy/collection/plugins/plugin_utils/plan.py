@@ -74,14 +74,14 @@ class Planner:
             site.problems.add("", "new keys need a stop of the system, and running programs fail; add --allow-pause to accept that")
 
     def conversion(self) -> None:
-        """Release 10 takes over a running system only at level 9. Anything older is stopped and converted."""
+        """Release 11 takes over a running system only at level 10. Anything older is stopped and converted."""
         site = self.site
         surveys = {host: site.surveys[host] for host in site.members if host not in site.lost}
-        if not any(major(survey["version"]) >= 10 for survey in surveys.values()):
+        if not any(major(survey["version"]) >= 11 for survey in surveys.values()):
             return
-        below = site.system.get("below_level_9", {})
-        older = [host for host, survey in surveys.items() if survey["installed"] and major(survey["installed"]) < 9]
-        if any(one["state"] == "joined" and major(one.get("release")) >= 10 for one in site.system.get("members", [])):
+        below = site.system.get("below_level_10", {})
+        older = [host for host, survey in surveys.items() if survey["installed"] and major(survey["installed"]) < 10]
+        if any(one["state"] == "joined" and major(one.get("release")) >= 11 for one in site.system.get("members", [])):
             # These servers were absent during the conversion. They cannot join, so a rolling restart would wait in vain.
             for host in site.changeable.intersection(older):
                 self.hosts[host]["stop"] = True
@@ -89,8 +89,8 @@ class Planner:
         is_old = below or older or any(survey.get("system", {}).get("awaits_conversion") for survey in site.surveys.values())
         if is_old and not site.options.convert:
             commands = ", ".join(f"'{command}'" for command in below.values())
-            rolling = f"; or, to keep it running, deploy release 9.0.0 first and run {commands}" * bool(below)
-            site.problems.add("", f"below level 9: {', '.join(below) or 'the system'}; add --convert to stop the system and convert it, "
+            rolling = f"; or, to keep it running, deploy release 10.0.0 first and run {commands}" * bool(below)
+            site.problems.add("", f"below level 10: {', '.join(below) or 'the system'}; add --convert to stop the system and convert it, "
                               f"which cannot be undone{rolling}")
         if not site.options.convert or not is_old and site.system:
             return
