@@ -3,7 +3,7 @@
  *
  * A pool that is created without rd_fac gets one by its fault domains, and its containers inherit
  * that. A container's rd_fac binds and never changes, wherever it came from. Release 9 lowered a
- * default to 0 for a weaker object, and still does while it leads a pool below level 10.
+ * default to 0 for a weaker object, and such containers remain.
  */
 #ifndef PROTO_DEFAULT_REDUNDANCY_H
 #define PROTO_DEFAULT_REDUNDANCY_H
@@ -27,7 +27,7 @@
 
 /* The enum class_rule by which clients choose classes. It never changes, for the same reason. */
 #define PROP_CO_CLASS_RULE (DAOS_PROP_CO_MIN + 55)
-/* 1: release 9 does not lower rd_fac. */
+/* 1: release 9 was not to lower rd_fac. */
 #define PROP_CO_RD_FAC_FIXED (DAOS_PROP_CO_MIN + 56)
 /* The epoch at which release 9 has lowered rd_fac, and for which user. */
 #define PROP_CO_WEAKENED_AT (DAOS_PROP_CO_MIN + 57)

@@ -37,7 +37,7 @@ enum deleg_op {
 	DELEG_FREE,      /* may a file be freed? */
 	DELEG_RENEW,     /* renew all open delegations of the user at this target */
 	DELEG_EXECUTORS, /* which other users are executing a file of this home? */
-	/* For page delegations, from level 10 on: */
+	/* For page delegations: */
 	DELEG_TELL,  /* the bytes from grant up to version have changed; wait for the holders */
 	DELEG_HEARD, /* the holder has followed the changes up to a number, or that take */
 	DELEG_MARK,  /* to a file's object: refuse changes without NOTE_TELLS for one write lease */

@@ -5,9 +5,6 @@
 
 #include "base/hash.h"
 
-/* In the byte of the operation. Release 9 sets it, and no target reads it. */
-enum { OP_UNUSED = 0x80 };
-
 uint64_t
 deleg_key(const daos_key_t *dkey)
 {
@@ -70,7 +67,7 @@ deleg_req_decode(const uint8_t *buf, size_t len, struct deleg_req *ret_m)
 
 	codec_rd_init(&rd, buf, len);
 	obj_head_decode(&rd, &ret_m->head);
-	ret_m->op = codec_rd_u8(&rd) & ~OP_UNUSED;
+	ret_m->op = codec_rd_u8(&rd);
 	ret_m->flags = codec_rd_u8(&rd);
 	ret_m->grant = codec_rd_u64(&rd);
 	ret_m->version = codec_rd_u64(&rd);

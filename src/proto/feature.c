@@ -14,7 +14,7 @@ const struct feature feature_rows[] = {
     {FEAT_LEVEL_11, "release 11", LEVEL_SCOPE, 10},
 
     /* Up to release 6.0.0, each feature had a bit of its own. Level 7 implies them all. They are
-     * still stored and sent, because release 9 demands them. */
+     * still stored and sent, because release 10 demands them. */
     {0x092210081ce33081, NULL, FEATURE_OF_SYSTEM},
     {0x0008a00703000030, NULL, FEATURE_OF_POOL, 2},
     {0x04100f3000004040, NULL, FEATURE_OF_POOL, 3},

@@ -118,10 +118,6 @@ _Static_assert(SESSION_SILENT_MS > 2 * NODE_RENEW_MAX_MS, "a session survives on
 #define STAMP_NOTED_MS DELEG_LEASE_MS
 /* A permission check uses a remembered inode for this long. dfs_protect() waits that out. */
 #define INODE_TRUST_MS (DELEG_LEASE_MS / 3)
-/* Only at level 9, where the safety of delayed changes rests on clocks: after a failure a target
- * waits this long for their holders at most, and the service tries this long to fence them. */
-#define LEVEL_9_GRACE_MS (3 * SESSION_SILENT_MS)
-#define LEVEL_9_FENCE_MS (4 * DELEG_SETTLED_MS)
 
 _Static_assert(2000000ULL * DELEG_WAIT_MS < LEASE_VALID_NS(DELEG_LEASE_MS),
 	       "the next WAIT returns within the lease of the last one");
@@ -139,8 +135,6 @@ _Static_assert(DELEG_SETTLED_MS > LEASE_EXPIRED_MS(LEASE_MS + DELEG_LEASE_MS) + 
 	       "the service names a holder while a former owner's grant to it may last");
 _Static_assert(STAMP_NOTED_MS > LEASE_EXPIRED_MS(STAMP_LATE_MS),
 	       "a target knows the time of a directory until that is stored");
-_Static_assert(LEVEL_9_GRACE_MS > 2 * SESSION_SILENT_MS && LEVEL_9_FENCE_MS > LEVEL_9_GRACE_MS,
-	       "a holder is fenced in time even if the leader changes once");
 
 /* --- Open files --- */
 
@@ -154,7 +148,7 @@ _Static_assert(LEVEL_9_GRACE_MS > 2 * SESSION_SILENT_MS && LEVEL_9_FENCE_MS > LE
 #define MIGRATION_MIN_MS LEASE_EXPIRED_MS(ARRAY_TRUST_MS)
 /* A writer trusts for this long that a file has no set-user-id or set-group-id bit. */
 #define SET_ID_LEASE_MS (DELEG_LEASE_MS * 5 / 3)
-/* A rollback waits this long at its end, so that every mount has noticed it. */
+/* A rollback waits this long at its end, so that its time is past on every node. */
 #define ROLLBACK_NOTICE_MS DFS_USE_RENEW_MS
 /* Without delegations: an orphan with E_WATCHED stays this long, so that its users can register. */
 #define DFS_WATCHED_MS (LEASE_MS * 10 / 3)

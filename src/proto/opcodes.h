@@ -166,7 +166,7 @@ enum proto_opc {
 	OPC_OBJ_GROUPS, /* enter groups of an object at its home group */
 	OPC_OBJ_ANCHOR, /* struct obj_query: the position of its last key; reply OBJ_ANCHOR_BYTES */
 	OPC_OBJ_AGGREGATE, /* struct obj_query: aggregate the container up to the head's epoch */
-	OPC_OBJ_USE,       /* proto/object/use_proto.h */
+	/* 0x0409 was a request of release 9. */
 
 	OPC_OBJ_PIPELINE = 0x0418, /* proto/pipeline/pipeline_proto.h */
 	OPC_OBJ_LOCK = 0x0428,     /* proto/object/lock_proto.h */

@@ -12,7 +12,7 @@
 
 #define DER_ROLLING_BACK DER_INPROGRESS
 
-/* The mark: the snapshot of a rollback that has begun and not ended, or 0. It needs level 10. */
+/* The mark: the snapshot of a rollback that has begun and not ended, or 0. */
 #define PROP_CO_ROLLBACK (DAOS_PROP_CO_MIN + 59)
 
 /* A flag of daos_cont_open() and of the service's handles: the handle does not use the present

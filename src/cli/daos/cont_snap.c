@@ -352,7 +352,7 @@ rollback_end(struct cli *cli, struct target *t, unsigned flags)
 {
 	int rc = dc_cont_rollback_end(t->coh, flags);
 
-	if (rc == 0 || rc == -DER_NONEXIST) /* below level 10 it has no mark */
+	if (rc == 0)
 		return 0;
 	return rollback_fail(cli, rc, t, &(struct rollback_count){.counted = flags == 0});
 }

@@ -142,7 +142,7 @@ usage_ask(struct cli *cli, const char *name, json_t **ret_response, bool *ret_re
 	struct dfuse_usage u = {0};
 	ssize_t len = mount_ask(path, name, &u, sizeof(u));
 
-	if (len < (ssize_t)offsetof(struct dfuse_usage, loss_nr)) /* as 9.0.0 answers an eviction */
+	if (len < (ssize_t)sizeof(u))
 		return ask_fail(cli, len < 0 ? errno : ENODATA, "");
 	*ret_response = json_pack("{s:I,s:I,s:I,s:I}", "pools", (json_int_t)u.pool_nr, "containers",
 				  (json_int_t)u.cont_nr, "inodes", (json_int_t)u.inode_nr,

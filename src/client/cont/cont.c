@@ -663,8 +663,7 @@ cont_open(struct op *op, struct pool *pool, struct open_args *args)
 		cont->hold = hold_steal(&args->hold);
 		cont->flags = req.flags | (rep->mixed ? COO_SNAPSHOTS : 0);
 		cont->open_flags = cont->flags | args->flags;
-		if (!joins && (cont->open_flags & (DAOS_COO_RO | COO_SNAPSHOTS)) == DAOS_COO_RO &&
-		    (pool_features(pool) & FEAT_LEVEL_10) != 0)
+		if (!joins && (cont->open_flags & (DAOS_COO_RO | COO_SNAPSHOTS)) == DAOS_COO_RO)
 			cont->use = USE_UNKNOWN;
 		cont->rights = rep->rights;
 		if (args->info != NULL)
@@ -770,23 +769,6 @@ cont_close_op(struct op *op, void *arg)
 	return rc;
 }
 
-static int co_fn
-cont_evict_op(struct op *op, void *arg)
-{
-	CONT_PIN(cont, op->ctx->client, *(daos_handle_t *)arg);
-
-	if (cont == NULL)
-		return -DER_NO_HDL;
-	atomic_store(&cont->evicted, true);
-	return cont_send_close(op, cont->pool, cont->handle, false);
-}
-
-int
-dc_cont_evict(daos_handle_t coh)
-{
-	return op_run(NULL, cont_evict_op, &coh, sizeof(coh));
-}
-
 int
 daos_cont_close(daos_handle_t coh, daos_event_t *ev)
 {
@@ -830,7 +812,6 @@ cont_encode(struct cont *cont, struct codec_wr *w)
 	codec_wr_u8(w, cont->narrows);
 	codec_wr_u32(w, GLOB_MAGIC);
 	codec_wr_u8(w, cont->class_rule);
-	codec_wr_u8(w, 1); /* for release 9: its rd_fac binds */
 	return codec_wr_err(w);
 }
 

@@ -54,7 +54,7 @@ struct cont {
 	uint64_t read_epoch; /* a view: whoever says nothing else reads at it; 0 = the latest */
 
 	/* Properties that the client acts on. */
-	_Atomic uint32_t redun_fac;    /* a leader of release 9 may have changed it since */
+	uint32_t redun_fac;
 	uint32_t default_fac;          /* PROP_CO_DEFAULT_RD_FAC */
 	uint8_t class_rule;            /* PROP_CO_CLASS_RULE */
 	bool narrows;                  /* PROP_CO_NARROWS */

@@ -217,8 +217,7 @@ struct dfs_range_lock {
 	bool exclusive;
 	bool is_flock; /* flock() and fcntl() locks do not meet */
 	bool closing;  /* its descriptor may have been closed; the holder will soon know */
-	bool kept; /* its mount grants it to programs, and gives it back on demand; from level 10 on
-		    */
+	bool kept;     /* its mount grants it to programs, and gives it back on demand */
 };
 struct dfs_locks {
 	uint64_t session; /* dc_session_get() */

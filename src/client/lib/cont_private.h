@@ -11,8 +11,6 @@
 int dc_cont_alloc_file_ids(daos_handle_t coh, uint64_t *chunk_bytes, uint64_t *ret_lo);
 /* Destroy a temporary or half-made container. The pool does not keep it if the caller owns it. */
 int dc_cont_discard(daos_handle_t poh, const char *name, bool force);
-/* Make the handle fail as after an eviction. It must still be closed. */
-int dc_cont_evict(daos_handle_t coh);
 
 struct dc_connection {
 	const char *pool, *sys, *cont;

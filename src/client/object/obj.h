@@ -113,7 +113,7 @@ struct obj_io {
 	uint64_t uncut_since;     /* update: as in struct obj_rw; older pools ignore it */
 	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
 	struct obj_span span;          /* update of an array */
-	struct obj_order order;        /* update of an array; needs level 10 */
+	struct obj_order order;        /* update of an array */
 	uint64_t call_rec;             /* update: records of its whole call, if that has more */
 	uint64_t name;                 /* not 0: OBJ_RW_NAMED */
 	bool abandons;                 /* OBJ_RW_ABANDON */

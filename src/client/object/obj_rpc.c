@@ -319,8 +319,7 @@ may_have_met_mark(const struct attempt *at, int rc)
 	const struct obj_rpc *r = at->r;
 
 	return r->change && !at->tells &&
-	       rc == (r->opc == OPC_TX_COMMIT ? -DER_AGAIN : -DER_UPDATE_AGAIN) &&
-	       (pool_features(r->obj->cont->pool) & FEAT_LEVEL_10) != 0;
+	       rc == (r->opc == OPC_TX_COMMIT ? -DER_AGAIN : -DER_UPDATE_AGAIN);
 }
 
 /* Send once. *ret_verdict says what the result means. A short request gives *buf back before it

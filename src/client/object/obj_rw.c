@@ -218,8 +218,7 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		m.rw_flags |= OBJ_RW_ORDERED;
 	if (io->unchanged_since != 0)
 		m.head.epoch = io->unchanged_since;
-	if (io->uncut_since != 0 && (pool_features(r->obj->cont->pool) & FEAT_LEVEL_10) != 0)
-		m.uncut_since = io->uncut_since;
+	m.uncut_since = io->uncut_since;
 	if (r->distrust)
 		m.rw_flags |= OBJ_RW_DISTRUST;
 	rw_build_sums(rw, &m);

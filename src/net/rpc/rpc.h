@@ -234,7 +234,6 @@ struct rpc_in { /* a request being handled */
 	uint64_t deadline_ns;  /* the caller waits no longer than this (monotonic) */
 	void *priv;            /* the handler's */
 	uint64_t held_ns[RPC_HELD_NR];
-	bool tells_held; /* the sender is of level 10, and so takes a reply with those times */
 };
 /* Runs in a coroutine of its own. Must call rpc_reply exactly once (or return without: then
  * -DER_MISC is sent). Registered again, the new handler gets all requests of which none has begun.

@@ -154,7 +154,7 @@ reply_within(struct rpc_in *in, int status, const struct iovec *body, uint32_t b
 	    .hlc = is->reply_hlc,
 	    .pushed = status == 0 ? is->pushed : 0,
 	};
-	for (int i = 0; in->tells_held && i < RPC_HELD_NR; i++)
+	for (int i = 0; i < RPC_HELD_NR; i++)
 		frame.left_ms |= (uint32_t)min_u64(
 				     (in->held_ns[i] + WIRE_HELD_NS / 2) / WIRE_HELD_NS, UINT16_MAX)
 				 << 16 * i;

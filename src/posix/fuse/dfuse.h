@@ -158,8 +158,6 @@ struct volume {
 
 	struct catalog *catalog;          /* of its snapshots; NULL: it shows none */
 	void (*free)(struct volume *vol); /* of one that borrows its handles, or NULL */
-	/* The time of the container's last rollback, and when that was read. */
-	uint64_t rollback_ns, rollback_read_ns;
 };
 
 /* How dfuse keeps the pages of an open file current, in case they are mapped (pages/coherence.c).

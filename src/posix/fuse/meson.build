@@ -2,7 +2,7 @@ fuse3_dep = dependency('fuse3')
 dfuse_cold = static_library('dfuse_cold',
   'main.c', 'ending.c', 'start/inherited.c', 'kernel_features.c', 'loss.c', 'mount.c', 'place.c', 'pressure.c', 'usage.c', '../../base/os/cgroup.c', 'takeover/crash.c', 'takeover/keeper.c', 'takeover/repeat.c', 'takeover/replace.c', 'takeover/resume.c',
   'takeover/save.c', 'takeover/standby.c', 'takeover/supervisor.c', 'takeover/verify.c', 'snapshots/catalog.c', 'snapshots/dirs.c', 'snapshots/listing.c', 'snapshots/permit.c',
-  'snapshots/rollback.c', 'start/mountpoint.c', 'start/options.c', 'start/servers.c',
+  'start/mountpoint.c', 'start/options.c', 'start/servers.c',
   c_args: cold_args, include_directories: inc,
   dependencies: [fuse3_dep, libdfs_dep, proto_headers_dep])
 dfuse = executable('dfuse', 'bypass/bypass.c', 'bypass/files.c', 'bypass/names.c', 'bypass/open.c', 'cache.c', 'callers/caller.c', 'delay.c',

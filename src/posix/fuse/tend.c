@@ -71,8 +71,6 @@ tend(void *arg)
 		pressure_check(d);
 		sessions_maintain(d);
 		more = d->renewing;
-		for (struct volume *vol = NULL; (vol = volume_next(d, vol)) != NULL;)
-			more |= rollback_poll(vol);
 		more |= bypass_early_opens_end(d, false);
 		more |= bypass_names_maintain(d);
 		more |= closings_send(d);

@@ -189,7 +189,6 @@ volume_ready(struct volume *vol, char *err, size_t err_len)
 	rc = cache_read(&vol->d->conf, vol->coh, &vol->cache, err, err_len);
 	if (attribute_excuse(vol->d, rc, err) != 0)
 		return EINVAL;
-	(void)rollback_poll(vol);
 	delegs_begin(vol);
 	behind_begin(vol);
 	return 0;

@@ -32,7 +32,7 @@ enum lock_flags {
 	LOCK_F_EXCLUSIVE = 1,
 	LOCK_F_FLOCK = 2,
 	LOCK_F_CLOSING = 4,
-	LOCK_F_KEPT = 8, /* from level 10 on: its mount gives it back when another one wants it */
+	LOCK_F_KEPT = 8, /* its mount gives it back when another one wants it */
 };
 
 /* As stored and sent: little-endian. */
@@ -75,9 +75,8 @@ enum lock_op {
 	LOCK_OP_TAKE,    /* replace the holder's locks, unless `wanted` conflicts with another's */
 	LOCK_OP_RELEASE, /* replace them in any case */
 	LOCK_OP_WAIT,    /* wait until it is the holder's turn to take `wanted` */
-	/* From level 10 on: */
-	LOCK_OP_RECALL, /* wait until no kept lock alone is in the way of `wanted` */
-	LOCK_OP_WATCH,  /* wait until the holder has to give its kept lock back (LOCK_HELD) */
+	LOCK_OP_RECALL,  /* wait until no kept lock alone is in the way of `wanted` */
+	LOCK_OP_WATCH,   /* wait until the holder has to give its kept lock back (LOCK_HELD) */
 	LOCK_OP_NR,
 };
 

@@ -250,7 +250,7 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	struct obj_span span;   /* update: what its call writes without a gap, up to this request */
 	uint64_t name;          /* OBJ_RW_NAMED: of that call */
 	struct obj_order order; /* OBJ_RW_ORDERED; else zeros */
-	/* Update of an array, from level 10 on. If not 0, each member refuses it with -DER_NONEXIST
+	/* Update of an array. If not 0, each member refuses it with -DER_NONEXIST
 	 * if a truncation may have ended after this epoch. */
 	uint64_t uncut_since;
 	struct obj_deltas *deltas; /* OBJ_RW_DELTAS; else NULL */

@@ -2,7 +2,7 @@ obj_svc_lib = static_library('obj_svc', 'obj_svc.c', 'obj_rw.c', 'obj_key.c', 'o
   'obj_newest.c', 'obj_pipeline.c', 'obj_quota.c', 'obj_direct.c', 'obj_count.c', 'obj_diff.c', 'obj_multi_get.c',
   'obj_groups.c', 'obj_csum.c', 'obj_dtx.c', ec_request_sources,
   'obj_atime.c',
-  'loss/merge.c', 'loss/reset.c', 'obj_executed.c', 'obj_fence.c', 'obj_flight.c', 'obj_repair.c', 'obj_seen.c', 'obj_tx.c', 'obj_users.c', 'obj_class.c',
+  'loss/merge.c', 'loss/reset.c', 'obj_executed.c', 'obj_fence.c', 'obj_flight.c', 'obj_repair.c', 'obj_seen.c', 'obj_tx.c', 'obj_class.c',
   'wide/append_lock.c', 'wide/cut.c', 'wide/end.c', 'wide/mark.c', 'wide/named.c', 'wide/order.c', 'wide/own_call.c', 'wide/short.c', 'wide/spans.c', 'wide/spread.c', 'wide/staged.c', 'wide/summary.c', 'wide/truncation.c',
   'directory/conditions.c', 'directory/layout.c', 'directory/precedence.c', 'directory/size.c', 'directory/time.c',
   'locks/merge.c', 'locks/queue.c', 'locks/stored.c',

@@ -2,9 +2,8 @@
  * Refuses the updates of objects that tolerate fewer failures than their container's rd_fac. Every
  * target that would store a part of such an update does that by itself.
  *
- * A capability from before level 10 may state more than the container's rd_fac, so the management
- * service has the last word. A leader of release 9 raises an rd_fac only if all targets with shards
- * run that release. Its consent therefore holds for as long as this target's map does.
+ * A capability that release 10 has signed just before it raised the pool to level 10 may state more
+ * than the container's rd_fac, so the management service has the last word.
  */
 #include <daos_errno.h>
 

@@ -384,7 +384,6 @@ void obj_list_handle(struct rpc_in *in, void *arg);
 void obj_pipeline_handle(struct rpc_in *in, void *arg);
 void obj_anchor_handle(struct rpc_in *in, void *arg);
 void obj_query_handle(struct rpc_in *in, void *arg);
-void obj_use_handle(struct rpc_in *in, void *arg);
 
 /* obj_class.c: call it before a request stores a value. -DER_INVAL: the object's class is too weak
  * for the container. -DER_AGAIN. */

@@ -136,8 +136,7 @@ urgency_of(struct obj_svc *svc, const struct rpc_in *in, const struct obj_head *
 	uint32_t opc = in->opc;
 
 	if (is_handed(opc) || opc == OPC_OBJ_DELEG || opc == OPC_OBJ_LOCK ||
-	    opc == OPC_OBJ_APPEND_LOCK || opc == OPC_OBJ_USE || opc == OPC_OBJ_RESERVE ||
-	    opc == OPC_OBJ_EXECUTED)
+	    opc == OPC_OBJ_APPEND_LOCK || opc == OPC_OBJ_RESERVE || opc == OPC_OBJ_EXECUTED)
 		return SHARE_AWAITED;
 	if (obj_share(in)->caller != NULL && head->caller.urgency != CALLER_ORDINARY)
 		return head->caller.urgency == CALLER_PRESSING ? SHARE_PRESSING : SHARE_IMMEDIATE;
@@ -182,8 +181,6 @@ admit(struct obj_svc *svc, struct rpc_in *in, const struct obj_head *head)
 	if (obj_share(in)->changes)
 		obj_share(in)->gap_ns = svc->ops->change_gap_ns(svc->ops_arg, cont, head->oid);
 	obj_share(in)->modest = (head->note.flags & NOTE_OPENS) != 0; /* it may renew a lease */
-	in->tells_held =
-	    cont->pool->map != NULL && (pool_map_features(cont->pool->map) & FEAT_LEVEL_10) != 0;
 	rc = share_enter(&svc->share, obj_share(in), in, cont->pool->uuid, cont->uuid, who,
 			 urgency_of(svc, in, head));
 	in->held_ns[RPC_HELD_LIMIT] += xs_now_ns(svc->xs) - begin_ns;
@@ -529,7 +526,6 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_OBJ_ANCHOR, obj_anchor_handle},
 	    {OPC_OBJ_AGGREGATE, aggregate_handle},
 	    {OPC_OBJ_FENCE, obj_fence_handle},
-	    {OPC_OBJ_USE, obj_use_handle},
 	    {OPC_OBJ_DIFF, obj_diff_handle},
 	    {OPC_OBJ_FETCH, obj_fetch_handle, true},
 	    {OPC_OBJ_MULTI_GET, obj_multi_get_handle, true},

@@ -92,7 +92,7 @@ pool_owners_note(struct pool_shard *shard, const struct pool_map *next, uint64_t
 	if (drops)
 		o->dropped_ver = pool_map_version(next);
 	/* A handover cannot recall what an earlier failure has lost, and is not claimed yet. */
-	if (reads || drops || (d.layout && (pool_map_features(next) & FEAT_LEVEL_10) != 0)) {
+	if (reads || d.layout) {
 		o->writes_ns = now_ns;
 		o->unknown_ver = pool_map_version(next);
 		/* Before a restart, the target may have granted by the same map. */

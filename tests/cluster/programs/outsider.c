@@ -30,7 +30,6 @@
 #include "proto/object/reserve_proto.h"
 #include "proto/object/tx_proto.h"
 #include "proto/object/lock_proto.h"
-#include "proto/object/use_proto.h"
 #include "proto/object/wide_proto.h"
 #include "server/mgmt/replica/dispatch.h"
 
@@ -150,8 +149,6 @@ object_encode(struct codec_wr *w, uint32_t opc, int variant)
 		obj_enter_encode(w, &(struct obj_enter){.head = head, .total = 2, .set.prefix = 1});
 	else if (opc == OPC_OBJ_DELEG)
 		deleg_req_encode(w, &(struct deleg_req){.head = head});
-	else if (opc == OPC_OBJ_USE)
-		obj_head_encode(w, &head);
 	else if (opc == OPC_OBJ_LOCK)
 		obj_lock_encode(w, &(struct obj_lock){.head = head, .dkey = name});
 	else if (opc == OPC_OBJ_RESERVE)

@@ -155,7 +155,7 @@ dfs_entry_cover(dfs_obj_t *obj)
 	is_removed = obj->inode->at == AT_ORPHAN && (obj->inode->e.flags & E_LINKABLE) == 0;
 	inode_unlock(obj->inode);
 	if (is_removed) /* the home covers its inode */
-		return dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_10);
+		return true;
 	if (is_named && obj->dfs->delegs != NULL)
 		cover.dir = inode_parent(obj->inode, cover.name);
 	covered = cover.dir != NULL && (cover_is_held(obj->dfs->delegs, &cover) ||
@@ -392,7 +392,7 @@ dfs_watch_is_possible(dfs_obj_t *obj)
 {
 	struct cover cover;
 
-	if (!dc_cont_has_feature(obj->dfs->coh, FEAT_LEVEL_10) || !cover_get(obj, &cover))
+	if (!cover_get(obj, &cover))
 		return false;
 	inode_put(obj->dfs, cover.dir);
 	return true;

@@ -186,8 +186,7 @@ stays_in_group(const struct dfs_entry *e, struct slot from, struct slot to)
 
 	return same_oid(old.object, new.object) &&
 	       old.number == new.number &&dir_groups_store_time(old.object) &&
-	       project_of(e->oid) == project_of(old.dir) &&
-	       dc_cont_has_feature(from.dfs->coh, FEAT_LEVEL_10);
+	       project_of(e->oid) == project_of(old.dir);
 }
 
 int
@@ -204,7 +203,7 @@ trace_write(daos_handle_t th, struct dfs_entry *e, struct slot from, struct slot
 		   ?: record_write(&p, th, e, to.dir, to.key);
 }
 
-/* After a clone, a client below level 10 may have moved the inode with its flag. */
+/* After a clone, a client of release 9 may have moved the inode with its flag. */
 int
 trace_drop(daos_handle_t th, struct dfs_entry *e, struct slot from)
 {
@@ -257,9 +256,8 @@ struct search {
 
 enum { SEARCH_ON = -1 };
 
-/* Go on after the inode has left an entry of this group. A mount that does not know yet that the
- * pool has level 10 must read the header too. A name of the extension may have been in the base
- * before the directory widened. */
+/* Go on after the inode has left an entry of this group. A name of the extension may have been in
+ * the base before the directory widened. */
 static int
 search_after_name(struct search *s, struct dir_group group)
 {
@@ -451,8 +449,7 @@ inode_read(dfs_t *dfs, struct dfs_inode *inode, daos_handle_t th, struct entry_m
 		return rc;
 	if (daos_handle_is_inval(th) && S_ISREG(inode->type) && !asked.fresh &&
 	    (s.p->at == AT_SIDE ||
-	     (s.p->at == AT_ORPHAN && dfs->delegs != NULL && asked.opening == NULL &&
-	      dc_cont_has_feature(dfs->coh, FEAT_LEVEL_10))))
+	     (s.p->at == AT_ORPHAN && dfs->delegs != NULL && asked.opening == NULL)))
 		probe = generation_probe(inode);
 	s.linkable = (inode_entry(inode).flags & E_LINKABLE) != 0;
 	rc = SEARCH_ON;

@@ -165,14 +165,9 @@ member_ask(void *arg, uint32_t i)
 		a.m.delegs = *deleg->further;
 	rc = ask_send(g->call.op, g->call.obj, deleg->session, g->call.map_ver, &a);
 	g->refused[i] = rc == 0 && (rep.flags & DELEG_GRANTED) == 0;
-	/* The service of level 9 fences a holder that names any rank that works. */
-	if ((pool_features(g->call.obj->cont->pool) & FEAT_LEVEL_10) != 0
-		? rc != 0
-		: (rc == -DER_UNREACH || rc == -DER_TIMEDOUT) &&
-		      ctx_peer_doubted(g->call.op->ctx, a.target.rank, a.target.index + 1))
+	if (rc != 0)
 		deleg_unreached_add(&deleg->unreached, &a.target.rank, 1);
-	/* At level 9 that member may have served others. The delayed changes must not wait for the
-	 * other members, because all would accept them again after the next failure. */
+	/* That member has served others, so the delayed changes are lost. */
 	if (g->refused[i] && (deleg->flags & DELEG_RECLAIM) != 0)
 		(void)cont_session_abandon(g->call.op, g->call.obj->cont, deleg->session);
 	if (rc != 0 || g->refused[i]) {
@@ -240,14 +235,8 @@ get_fn(struct call *c)
 	struct getting *g = container_of(c, struct getting, call);
 	struct dc_deleg *deleg = g->deleg;
 	uint32_t kept = 0;
-	const bool has_pages = (pool_features(c->obj->cont->pool) & FEAT_LEVEL_10) != 0;
-	const bool of_pages = deleg_is_home(c->oid) && (deleg->flags & DELEG_PART) != 0;
-	int rc = shape_fits(c->obj, c->oid, deleg->flags) && (has_pages || !of_pages)
-		     ? members_choose(g)
-		     : -DER_NOSYS;
+	int rc = shape_fits(c->obj, c->oid, deleg->flags) ? members_choose(g) : -DER_NOSYS;
 
-	if (!has_pages && deleg->tag == DELEG_FOR_PAGES)
-		deleg->tag = 0;
 	g->rc = 0;
 	deleg->unreached.nr = 0;
 	if (rc == 0)

@@ -145,11 +145,6 @@ targets_list(struct listing *l)
 	if (rc != 0)
 		return rc;
 	map = obj_layout_map(layout);
-	rc = oit_rd_fac_check(l->op, map, l->obj->cont);
-	if (rc != 0) {
-		obj_layout_put(layout);
-		return rc;
-	}
 	l->map_ver = pool_map_version(map);
 	l->targets = mem_calloc(pool_map_target_nr(map) + 1, sizeof(*l->targets));
 	if (l->targets != NULL)

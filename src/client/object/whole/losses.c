@@ -87,9 +87,6 @@ losses_read(struct reset *r)
 		return rc;
 	pool_map_put(r->map);
 	r->map = pool_cur_map(pool);
-	rc = oit_rd_fac_check(r->op, r->map, r->cont);
-	if (rc != 0)
-		return rc;
 	r->losses = (struct dc_losses){.loss_ver = rep.loss_ver,
 				       .pending = rep.pending,
 				       .reset_epoch = rep.epoch,

@@ -288,35 +288,6 @@ oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
 	return has_shards(map, t, cont) && target_lost(map, t);
 }
 
-/* Below level 10, a leader of release 9 may have lowered a default rd_fac. */
-static int co_fn
-rd_fac_refresh(struct op *op, struct cont *cont)
-{
-	Mgmt__ContQueryRep *rep = NULL;
-	int rc;
-
-	if (cont->default_fac == 0 || (pool_features(cont->pool) & FEAT_LEVEL_10) != 0)
-		return 0;
-	rc = cont_query_send(op, cont, &rep);
-	if (rc != 0)
-		return rc;
-	cont->redun_fac = rep->info != NULL ? rep->info->redun_fac : 0;
-	mgmt__cont_query_rep__free_unpacked(rep, NULL);
-	return 0;
-}
-
-int co_fn
-oit_rd_fac_check(struct op *op, const struct pool_map *map, struct cont *cont)
-{
-	for (uint32_t i = 0; cont->default_fac != 0 && i < pool_map_target_nr(map); i++) {
-		const struct map_target t = pool_map_target(map, i);
-
-		if (map_role_keeps(t.role) || (t.role == TGT_ROLE_IN && target_lost(map, &t)))
-			return rd_fac_refresh(op, cont);
-	}
-	return 0;
-}
-
 uint32_t
 oit_targets(const struct pool_map *map, const struct cont *cont, struct obj_target *ret_v,
 	    bool *ret_degraded)
@@ -363,8 +334,6 @@ scan_init(struct scan *scan, struct op *op, struct oit *oit, daos_obj_id_t after
 	if (scan->shares == NULL || targets == NULL)
 		rc = -DER_NOMEM;
 	else
-		rc = oit_rd_fac_check(op, map, oit->cont);
-	if (rc == 0)
 		nr = oit_targets(map, oit->cont, targets, &degraded);
 	for (uint32_t i = 0; rc == 0 && i < nr; i++) {
 		struct share *s = &scan->shares[scan->share_nr];

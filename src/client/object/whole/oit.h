@@ -29,8 +29,4 @@ int co_fn oit_next(struct op *op, struct oit *oit, daos_anchor_t *anchor, daos_o
 bool oit_target_is_missing(const struct pool_map *map, const struct cont *cont,
 			   const struct map_target *t);
 
-/* Call this before oit_targets() or oit_target_is_missing(). If their answers for this map depend
- * on the container's rd_fac, it asks for the present value of a default one. */
-int co_fn oit_rd_fac_check(struct op *op, const struct pool_map *map, struct cont *cont);
-
 #endif

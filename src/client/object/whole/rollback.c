@@ -563,8 +563,7 @@ objects_restore(struct roll *r)
 /*
  * In a POSIX container, leave the time in the superblock, by which libdfs tells the rollback's
  * changes from later ones. It is the middle of a wait, so that the clocks of the nodes may differ
- * either way. Below level 10, mounts notice the rollback within that wait.
- * The first walk learns here that the container has
+ * either way. The first walk learns here that the container has
  * files, and refuses an unchecked snapshot: removing a surplus name would empty its file.
  */
 static int co_fn
@@ -593,7 +592,7 @@ time_store(struct roll *r)
 	return op_sleep(r->op, ROLLBACK_NOTICE_MS * 1000000ULL);
 }
 
-/* Below level 10, a mount may be about to free a removed file (client/dfs/inode/orphan.c). It
+/* A mount on the same handle may be about to free a removed file (client/dfs/inode/orphan.c). It
  * cannot once the orphan and the mount's session are gone, so that comes before the file's data is
  * compared. */
 static int co_fn
@@ -611,7 +610,7 @@ files_restore(struct roll *r)
 
 /* --- the other handles --- */
 
-/* Return -DER_BUSY if they would stop the rollback. Below level 10 nothing else checks that. */
+/* Return -DER_BUSY if they would stop the rollback. */
 static int co_fn
 others_check(struct op *op, struct cont *cont, bool force)
 {
@@ -661,21 +660,13 @@ mark_set(struct op *op, struct cont *cont, uint64_t epoch, unsigned flags)
 	return rc;
 }
 
-static bool
-has_marks(struct cont *cont)
-{
-	return (pool_features(cont->pool) & FEAT_LEVEL_10) != 0;
-}
-
 /* Restoring removes the stored locks of the present, and brings back those of the snapshot. Neither
  * kind may have a holder afterwards, even if the rollback fails half way. */
 static int co_fn
 restore_all(void *arg)
 {
 	struct roll *r = arg;
-	int rc = has_marks(r->cont)
-		     ? mark_set(r->op, r->cont, r->then, r->tally->flags)
-		     : others_check(r->op, r->cont, r->tally->flags & ROLLBACK_FORCE);
+	int rc = mark_set(r->op, r->cont, r->then, r->tally->flags);
 	int rc2;
 
 	if (rc == 0)
@@ -766,9 +757,7 @@ rollback_op(struct op *op, void *arg)
 	if (rc == -DER_QUOTA_LIMIT && !r.tally->count.counted)
 		rc = restore_if_room(&r, false);
 	cont->flags |= mixed & cont->open_flags;
-	return rc == 0 && has_marks(cont) && (flags & ROLLBACK_STAYS) == 0
-		   ? mark_set(op, cont, 0, 0)
-		   : rc;
+	return rc == 0 && (flags & ROLLBACK_STAYS) == 0 ? mark_set(op, cont, 0, 0) : rc;
 }
 
 int
@@ -798,8 +787,6 @@ end_op(struct op *op, void *arg)
 
 	if (cont == NULL)
 		return -DER_NO_HDL;
-	if (!has_marks(cont))
-		return -DER_NONEXIST;
 	return (flags == ROLLBACK_ACCEPTS ? others_check(op, cont, false) : 0)
 		   ?: mark_set(op, cont, 0, flags);
 }

@@ -35,8 +35,7 @@ keep_is_worthwhile(struct node *n)
 
 	if (is_first)
 		n->keep_ns = 1;
-	return !is_first && dfuse_now_ns() >= n->keep_ns &&
-	       dc_cont_has_feature(n->vol->coh, FEAT_LEVEL_10);
+	return !is_first && dfuse_now_ns() >= n->keep_ns;
 }
 
 void

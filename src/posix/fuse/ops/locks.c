@@ -476,7 +476,6 @@ lock_resume(struct handle *h, const struct saved_lock *s)
 	if (v == NULL)
 		return ENOMEM;
 	v[o->locks->nr++] = (struct lock){.range = s->range, .owner = s->owner, .handle = h};
-	v[o->locks->nr - 1].range.kept = false; /* release 9 has left that byte undefined */
 	o->locks->v = v;
 	o->lock_session = o->locks->session = s->session;
 	if (s->range.closing)

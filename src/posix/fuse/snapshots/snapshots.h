@@ -37,10 +37,4 @@ void any_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		     struct fuse_file_info *fi);
 void any_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 
-/* --- rollback.c --- */
-
-/* Evict the volume if its container was rolled back. Call it once a second until it returns false.
- */
-bool rollback_poll(struct volume *vol);
-
 #endif

@@ -49,7 +49,7 @@ enum opt {
 	OPT_SYNC,
 	OPT_REMOUNT,
 	OPT_KERNEL,
-	OPT_GONE, /* a running mount of release 9 may have it */
+	OPT_GONE, /* a mount that began with release 9 may still have it */
 };
 
 static const struct option options[] = {

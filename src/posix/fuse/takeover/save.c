@@ -196,7 +196,6 @@ handle_save_locked(const struct handle *h)
 	s->shm_id = b->file != NULL ? bypass_segment_id(h->node->vol->d, b->segment) : -1;
 	s->user = h->user;
 	s->session = o->session;
-	s->lost_ns = o->loss != LOST_NOTHING ? dfuse_now_ns() : 0;
 	for (int by = 0; by < HOLDER_KEY_NR; by++)
 		s->keys[by] = o->keys[by].handle != NULL ? o->keys[by].value : 0;
 	s->err = o->err;

@@ -80,19 +80,17 @@ struct saved_handle {
 	int32_t shm_id;    /* of the segment that has this record */
 	uint8_t user, loss;
 	bool direct, locked;
-	bool told; /* only a successor of level 9 reads it */
-	uint64_t session, unused;
-	uint64_t lost_ns; /* only a successor of level 9 reads it */
+	uint64_t session, unused[2];
 	uint64_t keys[HOLDER_KEY_NR];
 	struct dfs_open_grants grants;
-	struct saved_call call; /* release 9 has none, and leaves it alone */
+	struct saved_call call;
 };
 
 /* A lost change, because of which a volume refuses further ones (loss.h). */
 struct saved_loss {
 	struct record head;
 	uint64_t ino_bits; /* of the volume */
-	uint64_t zeros[2]; /* release 9 has times here */
+	uint64_t unused[2];
 	char path[];
 };
 

@@ -99,11 +99,8 @@ pin_serve(struct ec_svc *svc, struct cont_shard *cont, const struct ec_msg *m,
 	if (ec_is_parity(&b.g.l, b.g.me) || m->recx.rx_idx >= EC_EXTENTS_REC_MAX)
 		return -DER_MISMATCH;
 	cell.recx = ec_cell_recx(&b.g.l, ec_stripe_of(&b.g.l, m->recx.rx_idx), b.g.me);
-	/* A former parity member that returns must see that its cells are still pinned. Release 9
-	 * would unpin a write that keeps its mark, and then drop it. */
-	rc = ec_local_pin(&b.g, &cell, m->epoch,
-			  pool_map_features(cont->pool->map) & FEAT_LEVEL_10 ? VOS_PIN_KEEPS_PARTS
-									     : 0);
+	/* A former parity member that returns must see that its cells are still pinned. */
+	rc = ec_local_pin(&b.g, &cell, m->epoch, VOS_PIN_KEEPS_PARTS);
 	/* No EC aggregation will release the versions that were pinned for the lost parity, so
 	 * ec_unpin.c must find them. */
 	if (rc == 0 && vos_has_older(vos, &cell))

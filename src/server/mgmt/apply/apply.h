@@ -124,7 +124,7 @@ int apply_pool_evict(struct ap *a);
 int apply_pool_prop_set(struct ap *a);
 /* Close a handle against its owner's will; a pool handle with the container handles it opened. */
 void ap_handle_evict(struct state *st, struct st_handle *h);
-/* Apply the present ACL to a handle, from level 10 on. Returns false if that has closed it. */
+/* Apply the present ACL to a handle. Returns false if that has closed it. */
 bool ap_handle_recheck(struct state *st, struct st_handle *h);
 /* The same for a list, except the handle that has made the change and may have work left. */
 void ap_handles_recheck(struct state *st, struct list *handles, const ProtobufCBinaryData *except);

@@ -19,6 +19,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/records/limits.h"
 #include "server/mgmt/state/records/kept.h"
+#include "server/mgmt/state/old_hooks.h"
 
 /* --- containers ------------------------------------------------------------------------------ */
 
@@ -226,7 +227,7 @@ handle_use_set(struct st_handle *h, const Mgmt__ContOpenReq *req)
 {
 	enum { USES_PRESENT = COO_SNAPSHOTS << 1 };
 
-	if (!req->resume || (h->pool->features & FEAT_LEVEL_10) == 0 ||
+	if (!req->resume || old_pool_rule(h->pool, OLD_POOL_OF_RELEASE_9) ||
 	    (h->flags & (DAOS_COO_RO | USES_PRESENT)) != DAOS_COO_RO)
 		return 0;
 	if ((req->flags & COO_SNAPSHOTS) != 0)
@@ -371,7 +372,7 @@ apply_cont_alloc_oids(struct ap *a)
 		return -DER_NONEXIST;
 	if (alloc_oids_args_get(a->cmd).oid_nr == 0)
 		return -DER_INVAL;
-	if (cont->loss_ver != 0 && (a->st->features & FEAT_LEVEL_10) != 0 &&
+	if (cont->loss_ver != 0 && !old_system_rule(a->st, OLD_RELEASE_9) &&
 	    prop_num(&cont->props, DAOS_PROP_CO_LAYOUT_TYPE, 0) == DAOS_PROP_CO_LAYOUT_POSIX)
 		id_use_leap(cont);
 	if (cont->oid_next > UINT64_MAX - alloc_oids_args_get(a->cmd).oid_nr)

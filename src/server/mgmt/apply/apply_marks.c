@@ -11,6 +11,7 @@
 #include "server/mgmt/apply/apply.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_cost.h"
+#include "server/mgmt/state/old_hooks.h"
 
 /* Record the time of the last command that changed what users store. A recovery uses that time to
  * choose between two histories. Membership, maps, handles and scheduled snapshots do not count,
@@ -91,7 +92,7 @@ apply_storage_outdated(struct ap *a)
 	struct loss_question q = {.set = &set, .in_doubt = is_in_doubt, .arg = a->cmd};
 	struct storage_outdated_args args = storage_outdated_args_get(a->cmd);
 	uint64_t epoch = args.epoch != 0 ? args.epoch : 1;
-	bool records, notes = (a->st->features & FEAT_LEVEL_10) == 0;
+	bool records, notes = old_system_rule(a->st, OLD_RELEASE_9);
 
 	if (rank == NULL)
 		return -DER_NONEXIST;

@@ -17,6 +17,7 @@
 #include "server/mgmt/state/records/kept.h"
 #include "server/mgmt/state/pools/census.h"
 #include "server/mgmt/state/pools/pool_size.h"
+#include "server/mgmt/state/old_hooks.h"
 
 static bool
 same_command(const struct st_pool *pool, const Ms__Cmd *cmd)
@@ -316,7 +317,7 @@ ap_handle_evict(struct state *st, struct st_handle *h)
 bool
 ap_handle_recheck(struct state *st, struct st_handle *h)
 {
-	if ((st->features & FEAT_LEVEL_10) == 0 || access_handle_recheck(h))
+	if (old_system_rule(st, OLD_RELEASE_9) || access_handle_recheck(h))
 		return true;
 	ap_handle_evict(st, h);
 	return false;
@@ -389,7 +390,7 @@ apply_pool_prop_set(struct ap *a)
 	    prop_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0) != 0)
 		must0(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 0));
 	if (rc == 0 && prop_find(req->props, req->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL &&
-	    (a->st->features & FEAT_LEVEL_10) != 0)
+	    !old_system_rule(a->st, OLD_RELEASE_9))
 		must0(prop_set_num(&pool->props, PROP_PO_RD_FAC_CHOSEN, 1));
 	if (rc == 0 && label != NULL)
 		state_pool_set_label(a->st, pool, label->str);

@@ -20,6 +20,7 @@
 #include "server/mgmt/state/pools/state_interim.h"
 #include "server/mgmt/state/pools/state_exclusion.h"
 #include "server/mgmt/state/pools/state_seats.h"
+#include "server/mgmt/state/old_hooks.h"
 
 static struct st_pool *
 ready_pool_of(struct ap *a)
@@ -209,7 +210,7 @@ extend(struct state *st, struct st_pool *pool, const struct target_set *set)
 	for (uint32_t i = 0; i < set->rank_nr; i++)
 		rank_add(pool, state_rank(st, set->ranks[i]));
 	rc = admin_set(st, pool, set, TARGETS_EXTEND);
-	if (rc == 0 && (st->features & FEAT_LEVEL_10) != 0)
+	if (rc == 0 && !old_system_rule(st, OLD_RELEASE_9))
 		default_rd_fac_raise(st, pool);
 	return rc;
 }

@@ -19,9 +19,7 @@ capability_conf(const struct st_cont *cont, struct capability *cap)
 	cap->rank_level = prop_num(props, DAOS_PROP_CO_REDUN_LVL, 0) == DAOS_PROP_CO_REDUN_RANK;
 	cap->placement_2 = prop_num(props, DAOS_PROP_CO_OBJ_VERSION, 1) >= PLACE_2_OBJ_VERSION;
 	cap->ec_cell = (uint32_t)prop_num(props, DAOS_PROP_CO_EC_CELL_SZ, 0);
-	/* Below level 10, a leader of release 9 may give the container its default back. */
-	cap->rd_fac_max =
-	    (cont->pool->features & FEAT_LEVEL_10) != 0 ? cont_rd_fac(cont) : cont_choice_fac(cont);
+	cap->rd_fac_max = cont_rd_fac(cont);
 }
 
 /* Handles that have lost their pool handle count as one user. */

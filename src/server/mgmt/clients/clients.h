@@ -26,8 +26,6 @@ int co_fn ms_commit_for_node(struct mgmt *mgmt, Ms__Cmd *cmd, const ProtobufCBin
 void ms_leases_forget(struct mgmt *mgmt);
 /* For how long the node of a session has been silent; UINT32_MAX for NULL. */
 uint32_t ms_session_silence(struct mgmt *mgmt, const struct st_handle *session);
-/* Fence the sessions of all containers that ms_holder_overdue() finds. */
-void co_fn ms_overdue_fence(struct mgmt *mgmt);
 const char *ms_session_machine(struct mgmt *mgmt, const struct st_handle *session);
 
 int co_fn svc_cont_clients(struct mgmt *mgmt, struct ms_req *req);

@@ -360,8 +360,6 @@ ms_leases_watch(void *arg)
 		leases_expire(mgmt, &term);
 		if (still_leading(mgmt, &term))
 			orphans_age(mgmt, &term, ms);
-		if (still_leading(mgmt, &term))
-			ms_overdue_fence(mgmt);
 	}
 	ms_leave(mgmt);
 }

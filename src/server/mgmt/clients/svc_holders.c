@@ -141,8 +141,6 @@ progress_note(struct mgmt *mgmt, struct st_handle *session, const Mgmt__SessionR
 	const bool wakes =
 	    !has_reported(mgmt, session) || gap_ns > DELEG_REPORT_GAP_MS * 1000000ull;
 
-	if (wakes)
-		report->awake_ns = now_ns;
 	report->stalled_ns = wakes || is_excused(mgmt, session->pool, req)
 				 ? 0
 				 : MIN(report->stalled_ns + gap_ns, req->stalled_ms * 1000000ull);
@@ -166,14 +164,11 @@ ms_holder_report(struct mgmt *mgmt, struct st_handle *session, const Mgmt__Sessi
 		return opens_report(mgmt, session, req, rep);
 	progress_note(mgmt, session, req);
 	report->ticket = idle ? 0 : env_rand_u64(xs_env(mgmt->xs)) | 1;
-	report->claims = req->claims;
 	report->claimed_ver = req->claimed_version;
 	report->unreached.nr = 0;
 	deleg_unreached_add(&report->unreached, req->unreached, req->claims ? req->n_unreached : 0);
 	if (req->confirmed_version > report->confirmed_ver)
 		report->confirmed_ver = req->confirmed_version;
-	if (req->confirmed_version >= session->pool->map_version)
-		report->current_ns = report->heard_ns;
 	rep->ticket = report->ticket;
 	rep->map_version = session->pool->map_version;
 	/* A new leader would fence a session that delays, if it took an idle one for silent. */
@@ -249,99 +244,6 @@ ms_holder_is_overdue(struct mgmt *mgmt, const struct st_handle *session, uint32_
 		session->report.stalled_ns >= STALLED_MS * 1000000ull);
 }
 
-/* --- level 9, whose targets end a grace period by their clocks --- */
-
-/* A new leader first needs time to tell the silent holders from the others. */
-bool
-ms_holders_are_awaited(struct mgmt *mgmt, const struct st_pool *pool)
-{
-	return mgmt->watch_epoch == mgmt->epoch && (pool->features & FEAT_LEVEL_10) == 0 &&
-	       age_ms_of(mgmt, pool->unsettled_ms) < LEVEL_9_FENCE_MS;
-}
-
-/* Tell whether the session may have delayed changes under delegations that the failure has lost. */
-static bool
-may_claim(struct mgmt *mgmt, const struct st_handle *h, uint64_t failure_ms)
-{
-	const uint64_t silent_ms = silence_ms(mgmt, h);
-
-	if ((session_of_uuid(h->uuid) & (SESSION_MAY_DELAY | SESSION_UNREPORTED)) !=
-		SESSION_MAY_DELAY ||
-	    h->idle)
-		return false;
-	if (has_reported(mgmt, h))
-		return h->report.ticket != 0 &&
-		       (h->report.claims || ms_since(mgmt, h->report.current_ns) >= failure_ms);
-	/* One that this leader has opened has no delegation before its first report. */
-	return silent_ms + DELEG_SETTLED_MS >= failure_ms &&
-	       age_ms_of(mgmt, h->opened_ms) >= silent_ms;
-}
-
-/* Tell whether the holder's claims do not reach a rank that works, and had done so for this long at
- * the time of the report. */
-static bool
-is_cut_off(struct mgmt *mgmt, const struct st_handle *h, uint64_t for_ms)
-{
-	const uint64_t heard_ns = h->report.heard_ns;
-
-	for (uint32_t i = 0; has_reported(mgmt, h) && i < h->report.unreached.nr; i++) {
-		const struct beat *b = ms_beat(mgmt, h->report.unreached.ranks[i], false);
-
-		if (b != NULL && b->seen_ns > heard_ns &&
-		    (for_ms == 0 ||
-		     MAX(b->stability.since_ns, mgmt->lead_since_ns) + for_ms * 1000000 <=
-			 heard_ns))
-			return true;
-	}
-	return false;
-}
-
-static bool
-is_overdue(struct mgmt *mgmt, const struct st_handle *h, uint64_t failure_ms)
-{
-	const uint64_t silent_ms = silence_ms(mgmt, h);
-
-	if (failure_ms >= SESSION_SILENT_MS && is_cut_off(mgmt, h, SESSION_SILENT_MS))
-		return true;
-	return may_claim(mgmt, h, failure_ms) &&
-	       (silent_ms >= DELEG_REPORT_MS || MIN(silent_ms, failure_ms) >= SESSION_SILENT_MS);
-}
-
-/* The targets wait for such a session until it is fenced, or its claims have reached all ranks that
- * work. After a restart that has changed no map, only a report that is a lease younger shows that.
- */
-static bool
-is_awaited(struct mgmt *mgmt, const struct st_handle *h, uint64_t failure_ms)
-{
-	const struct st_report *report = &h->report;
-	const uint64_t silent_ms = silence_ms(mgmt, h);
-
-	if (!has_reported(mgmt, h) || silent_ms > DELEG_REPORT_GAP_MS)
-		return may_claim(mgmt, h, failure_ms);
-	if ((session_of_uuid(h->uuid) & SESSION_MAY_DELAY) == 0 || report->ticket == 0)
-		return false;
-	if (report->claims)
-		return report->unreached.nr == 0 || silent_ms < HEARTBEAT_MS * 2 ||
-		       is_cut_off(mgmt, h, 0) ||
-		       ms_since(mgmt, report->awake_ns) < SESSION_SILENT_MS;
-	return MIN(ms_since(mgmt, report->awake_ns), failure_ms) < silent_ms + DELEG_LEASE_MS;
-}
-
-const struct st_handle *
-ms_holder_overdue(struct mgmt *mgmt, const struct st_cont *cont)
-{
-	const uint64_t failure_ms = age_ms_of(mgmt, cont->pool->unsettled_ms);
-
-	if (!ms_holders_are_awaited(mgmt, cont->pool))
-		return NULL;
-	list_for_each_entry (handle, const struct st_handle, link, &cont->sessions)
-		if (is_overdue(mgmt, handle, failure_ms))
-			return handle;
-	return NULL;
-}
-
-/* --- both levels --- */
-
 /* Tell whether the targets of this map version know all delegations that the session uses. */
 static bool
 has_confirmed(const struct mgmt *mgmt, const struct st_handle *session, uint32_t map_ver)
@@ -359,24 +261,18 @@ uint64_t
 ms_holders_unknown(struct mgmt *mgmt, const struct st_cont *cont, uint32_t age_ms, uint32_t map_ver)
 {
 	const uint64_t failure_ms = age_ms_of(mgmt, cont->pool->unsettled_ms);
-	const bool is_timed = age_ms < SESSION_SILENT_MS && failure_ms <= DELEG_SETTLED_MS;
-	const bool are_awaited = ms_holders_are_awaited(mgmt, cont->pool);
 	uint64_t kinds = 0;
 	Ms__Cmd now;
 
 	ms_cmd_start(mgmt, &now, 0);
-	if (!is_timed && !are_awaited)
+	if (age_ms >= SESSION_SILENT_MS || failure_ms > DELEG_SETTLED_MS)
 		return 0;
 	list_for_each_entry (h, const struct st_handle, link, &cont->sessions) {
 		bool old = h->opened_ms > now.now_ms ||
 			   now.now_ms - h->opened_ms + DELEG_TRANSIT_MS >= age_ms;
 
-		if (!old || has_confirmed(mgmt, h, map_ver))
-			continue;
-		if (is_timed)
+		if (old && !has_confirmed(mgmt, h, map_ver))
 			kinds |= session_of_uuid(h->uuid) & SESSION_KINDS;
-		else if (is_awaited(mgmt, h, failure_ms))
-			kinds |= SESSION_MAY_DELAY;
 	}
 	return kinds;
 }

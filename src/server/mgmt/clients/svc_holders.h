@@ -22,11 +22,6 @@ bool ms_holder_has_claimed(const struct mgmt *mgmt, const struct st_handle *sess
  * They have waited for waited_ms, at that rank or at MGMT_RANK_NONE. */
 bool ms_holder_is_overdue(struct mgmt *mgmt, const struct st_handle *session, uint32_t waited_ms,
 			  uint32_t rank);
-/* Tell whether the pool has level 9, and a failure so recent that a holder can become overdue. */
-bool ms_holders_are_awaited(struct mgmt *mgmt, const struct st_pool *pool);
-/* At level 9, return a session that delays changes, and has been silent since a failure for as long
- * as the targets wait, or NULL. It must be fenced, or it could claim after the next one. */
-const struct st_handle *ms_holder_overdue(struct mgmt *mgmt, const struct st_cont *cont);
 /* Return delegs.SessionsRep.opens_age_ms. */
 uint32_t ms_opens_age_ms(struct mgmt *mgmt, const struct st_cont *cont);
 

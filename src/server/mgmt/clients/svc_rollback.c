@@ -3,7 +3,6 @@
  * mark, and the reply waits until no engine accepts their capabilities. The same command removes
  * the mark, so nobody can accept the mixed state beside a rollback that still runs.
  */
-#include "proto/feature.h"
 #include "proto/msg.h"
 #include "server/mgmt/history/history.h"
 #include "server/mgmt/clients/clients.h"
@@ -37,8 +36,6 @@ svc_cont_rollback(struct mgmt *mgmt, struct ms_req *req)
 
 	if (h == NULL)
 		return -DER_NO_HDL;
-	if ((h->pool->features & FEAT_LEVEL_10) == 0)
-		return -DER_NOTSUPPORTED;
 	if (!may_roll_back(h))
 		return -DER_NO_PERM;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_ROLLBACK);
@@ -48,41 +45,16 @@ svc_cont_rollback(struct mgmt *mgmt, struct ms_req *req)
 	return commit_and_revoke(mgmt, &cmd, h->cont);
 }
 
-/* Below level 10 nothing keeps others out, and only clients of release 9 survive a rollback. */
-static const struct st_handle *
-victim_find(const struct st_handle *h)
-{
-	list_for_each_entry (other, const struct st_handle, link, &h->cont->handles)
-		if (other != h && (other->flags & COO_SNAPSHOTS) == 0 &&
-		    (other->features & FEAT_LEVEL_10) != 0)
-			return other;
-	return NULL;
-}
-
 int co_fn
 ms_rollback_sessions_end(struct mgmt *mgmt, const struct st_handle *h)
 {
-	const struct st_handle *victim;
-	uuid_t own, other;
 	Ms__Cmd cmd;
 
 	if (!may_roll_back(h))
 		return -DER_NO_PERM;
-	/* At level 10 it comes only from a rollback that has the mark. */
-	if ((h->pool->features & FEAT_LEVEL_10) != 0 && cont_rollback_epoch(h->cont) == 0)
+	/* It comes only from a rollback that has the mark. */
+	if (cont_rollback_epoch(h->cont) == 0)
 		return -DER_NOTSUPPORTED;
-	uuid_copy(own, h->uuid);
-	while ((victim = victim_find(h)) != NULL) {
-		int rc;
-
-		uuid_copy(other, victim->uuid);
-		ms_cmd_start(mgmt, &cmd, MS_CMD_CONT_CLOSE);
-		cmd.handle = msg_uuid(other);
-		rc = ms_commit(mgmt, &cmd, NULL);
-		h = state_handle(mgmt->st, own);
-		if (rc != 0 || h == NULL)
-			return rc ?: -DER_NO_HDL;
-	}
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SESSIONS_END);
 	return commit_and_revoke(mgmt, &cmd, h->cont);
 }

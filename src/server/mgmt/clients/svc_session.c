@@ -103,8 +103,7 @@ svc_session_open(struct mgmt *mgmt, struct ms_req *req)
 	/* It counts as idle for this leader until its first report. */
 	session = rc == 0 && is_new ? state_handle_or_session(mgmt->st, uuid) : NULL;
 	if (session != NULL && session->report.heard_ns == 0 &&
-	    (msg->session & SESSION_MAY_DELAY) != 0 &&
-	    (session->pool->features & FEAT_LEVEL_10) != 0)
+	    (msg->session & SESSION_MAY_DELAY) != 0)
 		session->report.heard_ns = xs_now_fresh_ns(mgmt->xs);
 	return rc != 0 ? rc : svc_session_renew(mgmt, req);
 }
@@ -241,19 +240,18 @@ job_want(struct mgmt *mgmt, const struct st_cont *cont, uint64_t kinds)
 static int co_fn
 batch_run(struct mgmt *mgmt, struct batch *b, uint64_t kinds, uint64_t until_ns)
 {
-	const uint32_t most = (mgmt->st->features & FEAT_LEVEL_10) != 0 ? BATCH_MAX : 1;
 	struct st_cont *cont = cont_find(mgmt, b->pool, b->cont);
 	bool is_stored = true;
 	int rc;
 
 	if (xs_now_ns(mgmt->xs) > cont->batch_ns + BURST_GAP_MS * 1000000ull)
 		cont->batch_nr = 0;
-	if (++cont->batch_nr > BURST_NR && most > 1) {
+	if (++cont->batch_nr > BURST_NR) {
 		co_sleep_ns(PACE_MS * 1000000ull);
 		cont = cont_find(mgmt, b->pool, b->cont);
 		job_want(mgmt, cont, kinds);
 	}
-	for (uint32_t i = 0; i < mgmt->st->fences.nr && b->nr < most; i++) {
+	for (uint32_t i = 0; i < mgmt->st->fences.nr && b->nr < BATCH_MAX; i++) {
 		const struct st_fence *fence = mgmt->st->fences.v[i];
 
 		if (!is_wanted(mgmt, fence) || !is_unfenced(fence, cont))
@@ -407,13 +405,9 @@ kinds_tell(struct mgmt *mgmt, struct st_cont *cont, const Delegs__SessionsReq *m
 	   Delegs__SessionsRep *rep)
 {
 	const uint64_t until_ns = xs_now_fresh_ns(mgmt->xs) + ATTEMPT_MS * 1000000ull;
-	const struct st_handle *overdue = ms_holder_overdue(mgmt, cont);
 	enum claims claims;
 	int rc = 0;
 
-	if (overdue != NULL) /* the target asks again */
-		return session_fence(mgmt, cont, session_of_uuid(overdue->uuid), late_reason)
-			   ?: -DER_BUSY;
 	while (rc == 0 && (claims = claims_survey(mgmt, cont, msg)) == CLAIMS_NEED_FENCES)
 		rc = batch_await(mgmt, &cont, SESSION_KINDS, until_ns);
 	if (rc != 0 || cont == NULL)
@@ -447,42 +441,11 @@ svc_cont_sessions(struct mgmt *mgmt, struct ms_req *req)
 	if (msg->fence == 0)
 		return kinds_tell(mgmt, cont, msg, rep);
 	session = state_cont_session(mgmt->st, cont, msg->fence);
-	overdue = session != NULL && (cont->pool->features & FEAT_LEVEL_10) != 0 &&
-		  (msg->fence & SESSION_MAY_DELAY) != 0 &&
+	overdue = session != NULL && (msg->fence & SESSION_MAY_DELAY) != 0 &&
 		  ms_holder_is_overdue(mgmt, session, msg->age_ms, msg->rank);
 	if (session != NULL && (msg->only_ended || (msg->only_overdue && !overdue)))
 		return -DER_BUSY;
 	return silent_fence(mgmt, cont, msg->fence, msg->force || overdue, NULL);
-}
-
-/* The targets of level 9 may stop waiting without a question. */
-static const struct st_handle *
-overdue_find(struct mgmt *mgmt)
-{
-	uvec_for_each (pool, const struct st_pool, &mgmt->st->pools) {
-		const uint32_t nr = ms_holders_are_awaited(mgmt, pool) ? pool->conts.nr : 0;
-
-		for (uint32_t c = 0; c < nr; c++) {
-			const struct st_cont *cont = pool->conts.v[c];
-			const struct st_handle *h =
-			    list_empty(&cont->sessions) ? NULL : ms_holder_overdue(mgmt, cont);
-
-			if (h != NULL)
-				return h;
-		}
-	}
-	return NULL;
-}
-
-void co_fn
-ms_overdue_fence(struct mgmt *mgmt)
-{
-	enum { FENCE_MAX = 64 }; /* the next tick goes on */
-	const struct st_handle *h;
-
-	for (uint32_t i = 0; i < FENCE_MAX && (h = overdue_find(mgmt)) != NULL; i++)
-		if (session_fence(mgmt, h->cont, session_of_uuid(h->uuid), late_reason) != 0)
-			return;
 }
 
 void co_fn

@@ -123,8 +123,6 @@ of_props(struct describing *d)
 {
 	const Mgmt__PropSetReq *msg = d->msg;
 
-	if (msg->for_class)
-		return false;
 	/* libdfs ends the creation of a container like this. */
 	if (msg->n_props == 1 && msg->props[0]->type == DAOS_PROP_CO_ROOTS &&
 	    d->handle->cont != NULL && d->handle->cont->oid_next <= 1)

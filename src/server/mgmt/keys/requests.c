@@ -213,7 +213,7 @@ ms_key_change_note(struct mgmt *mgmt)
 	Ms__Cmd cmd;
 	int rc;
 
-	if ((mgmt->st->features & FEAT_LEVEL_10) == 0 || mgmt->st->key_check == mgmt->key_check)
+	if (mgmt->st->key_check == mgmt->key_check)
 		return 0;
 	ms_cmd_start(mgmt, &cmd, MS_CMD_SYS_KEY_CHANGED);
 	cmd.key_check = mgmt->key_check;

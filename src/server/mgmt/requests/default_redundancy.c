@@ -51,8 +51,7 @@ pool_rd_fac_choose(const struct state *st, const uint32_t *ranks, size_t rank_nr
 	if (prop_find(msg->props, msg->n_props, DAOS_PROP_PO_REDUN_FAC) != NULL)
 		return prop_num(props, PROP_PO_DEFAULT_RD_FAC, 0) == 0 ? 0 : -DER_INVAL;
 	rc = prop_set_num(props, DAOS_PROP_PO_REDUN_FAC, rd_fac);
-	if (rc == 0 && (st->features & FEAT_LEVEL_10) != 0 &&
-	    prop_find(msg->props, msg->n_props, PROP_PO_DEFAULT_RD_FAC) != NULL)
+	if (rc == 0 && prop_find(msg->props, msg->n_props, PROP_PO_DEFAULT_RD_FAC) != NULL)
 		rc = prop_set_num(props, PROP_PO_RD_FAC_CHOSEN, 1);
 	return rc != 0 ? rc : prop_set_num(props, PROP_PO_DEFAULT_RD_FAC, rd_fac);
 }

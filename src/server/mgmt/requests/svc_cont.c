@@ -145,11 +145,8 @@ create_props(const struct state *st, struct arena *a, const Mgmt__ContCreateReq 
 	if (rc == 0)
 		rc = cont_rd_fac_choose(st, ph->pool, msg, ret_props);
 	if (rc == 0) /* a copy brings its own rule */
-		rc =
-		    prop_set_num(ret_props, PROP_CO_CLASS_RULE,
-				 min_u64(prop_num(ret_props, PROP_CO_CLASS_RULE, CLASS_RULE_10),
-					 (ph->pool->features & FEAT_LEVEL_10) != 0 ? CLASS_RULE_10
-										   : CLASS_RULE_9));
+		rc = prop_set_num(ret_props, PROP_CO_CLASS_RULE,
+				  prop_num(ret_props, PROP_CO_CLASS_RULE, CLASS_RULE_10));
 	if (rc == 0 && prop_find(props, nr, DAOS_PROP_CO_ROOTS) == NULL)
 		rc = roots_default(ret_props);
 	if (rc == 0)
@@ -457,7 +454,7 @@ svc_cont_open(struct mgmt *mgmt, struct ms_req *req)
 	cmd.pool = msg->pool;
 	cmd.cont = msg_uuid(uuid);
 	cont_open_args_set(&cmd, (struct cont_open_args){.rights = rights});
-	/* Replicas of release 9 store the flags as they come. */
+	/* Replicas store the flags as they come. */
 	flagged.flags |= msg->for_snapshots ? COO_SNAPSHOTS : 0;
 	cmd.req.data = arena_alloc(&req->arena, mgmt__cont_open_req__get_packed_size(&flagged));
 	if (cmd.req.data == NULL)
@@ -541,7 +538,6 @@ svc_cont_conf(struct mgmt *mgmt, struct ms_req *req)
 	capability_conf(cont, &cap);
 	rep->csum_type = cap.csum_type;
 	rep->csum_chunk = cap.csum_chunk;
-	rep->csum_verify = true;
 	rep->rank_level = cap.rank_level;
 	rep->placement_2 = cap.placement_2;
 	rep->ec_cell = cap.ec_cell;

@@ -91,7 +91,7 @@ ms_props_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *
 
 	if (rep == NULL)
 		return -DER_NOMEM;
-	props = arena_alloc(a, (rep->n_props + 2) * sizeof(*props));
+	props = arena_alloc(a, (rep->n_props + 1) * sizeof(*props));
 	for (i = 0; props != NULL && i < rep->n_props; i++) {
 		p = rep->props[i];
 		if (p->type == DAOS_PROP_PO_LABEL || p->type == DAOS_PROP_CO_LABEL)
@@ -121,14 +121,6 @@ ms_props_msg(struct arena *a, const struct st_pool *pool, const struct st_cont *
 	if (p->str == NULL)
 		return -DER_NOMEM;
 	props[nr++] = p;
-	/* Without this, a client of release 9 would go on choosing weaker classes. */
-	if (cont != NULL && (pool->features & FEAT_LEVEL_10) == 0 && cont_rd_fac(cont) != 0 &&
-	    cont_default_fac(cont) != 0 && prop_find(props, nr, PROP_CO_RD_FAC_FIXED) == NULL) {
-		if ((p = prop_new(a, PROP_CO_RD_FAC_FIXED, PROP_KIND_NUM)) == NULL)
-			return -DER_NOMEM;
-		p->num = 1;
-		props[nr++] = p;
-	}
 	*ret_props = props;
 	*ret_nr = nr;
 	return 0;

@@ -216,9 +216,6 @@ svc_set_prop(struct mgmt *mgmt, struct ms_req *req)
 		return rc;
 	if (msg->n_props == 0)
 		return -DER_INVAL;
-	/* A client of release 9 asks before it stores its first weaker object. */
-	if (msg->for_class && t.cont != NULL)
-		return cont_rd_fac(t.cont) == 0 ? -DER_ALREADY : -DER_INVAL;
 	rc = prop_check_all(msg->props, msg->n_props, t.cont != NULL, PROP_AT_SET);
 	if (rc != 0)
 		return rc;

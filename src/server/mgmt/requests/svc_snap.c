@@ -9,12 +9,10 @@
 #include "server/mgmt/leader/snapshots.h"
 #include "server/mgmt/requests/requests.h"
 
-/* Return the name under which the handle's snapshots are recorded. Before level 10 it is "". */
+/* Return the name under which the handle's snapshots are recorded. */
 static char *
 taker_of(struct mgmt *mgmt, struct ms_req *req, const struct st_handle *h)
 {
-	if ((mgmt->st->features & FEAT_LEVEL_10) == 0)
-		return "";
 	return arena_str(&req->arena, h->up != NULL && h->up->user != NULL ? h->up->user : "@");
 }
 

@@ -192,7 +192,8 @@ clients_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 	    "'dfuse --replace'; or close their handles with 'dmg pool evict'");
 }
 
-/* Only release 9 has kept containers open that may have lost writes (apply/apply_marks.c). */
+/* Release 9 has kept containers open that may have lost writes (apply/apply_marks.c). A
+ * conversion leaves them so. */
 static bool
 older_data_refuse(const struct st_pool *pool, Mgmt__UpgradeRep *rep)
 {

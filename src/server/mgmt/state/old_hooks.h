@@ -1,4 +1,4 @@
-/* What the planner asks about the frozen rules of releases before 9.0.0 (apply/old_rules.h). */
+/* What the planner asks about the frozen rules of releases before 10.0.0 (apply/old_rules.h). */
 #ifndef MGMT_STATE_OLD_HOOKS_H
 #define MGMT_STATE_OLD_HOOKS_H
 
@@ -22,12 +22,17 @@ enum old_system_rule {
 	OLD_RECLAIMS = 60,  /* accepting older storage took back a target that was given up */
 	OLD_RELEASE_7 = 61, /* drains did not wait for extensions, and fewer losses were recorded */
 	OLD_RELEASE_8 = 62, /* narrow pools, empty targets and projects had fewer rules */
+	/* A new ACL closed no handle, growth did not raise a default rd_fac, older storage made no
+	 * container UNCLEAN, and a loss did not set the ids of programs apart. */
+	OLD_RELEASE_9 = 63,
 };
 enum old_pool_rule {
 	OLD_FINAL_EXCLUSIONS = 18, /* no target entered again after an exclusion */
 	OLD_WHOLE_REBUILDS = 24,   /* a rebuild had to complete every group */
 	OLD_NO_GROUPS = 30, /* recovery counted fault domains, made no gaps and extended at once */
 	OLD_EMPTY_WAITS = 31, /* an empty target waited for all later failures */
+	/* A reader did not say whether it uses the present state, and a restart made no new map. */
+	OLD_POOL_OF_RELEASE_9 = 63,
 };
 bool old_system_rule(const struct state *st, enum old_system_rule rule);
 bool old_pool_rule(const struct st_pool *pool, enum old_pool_rule rule);

@@ -326,12 +326,9 @@ struct st_handle {   /* of a pool, or of a container (cont != NULL) */
 	struct st_report {
 		uint64_t heard_ns, ticket;
 		uint64_t renewed_ns; /* its mount has renewed all open files since then */
-		uint64_t current_ns; /* when it last confirmed the pool's newest map */
-		uint64_t awake_ns;   /* of its first report after a silence */
 		uint64_t stalled_ns; /* for how long it had made no progress, without an excuse */
 		uint32_t confirmed_ver, claimed_ver;
 		struct deleg_unreached unreached;
-		bool claims;
 		bool storing; /* a command is under way that sets or clears idle */
 	} report;
 };
@@ -380,7 +377,7 @@ struct state {
 	uuid_t uuid;
 	char *name;
 	uint8_t cap_key[CAP_KEY_BYTES];
-	uint64_t key_check; /* at level 10: of the system key under which the handles were opened */
+	uint64_t key_check;   /* of the system key under which the handles were opened */
 	uint64_t sys_version; /* raised by every change that ranks must hear of */
 	uint64_t features; /* that are enabled; a pool's feature here is one that new pools get */
 	uint64_t recovered_version; /* the highest that the last recovery knew of; 0: none was */

@@ -4,6 +4,7 @@
  * apply_session.c and apply_node.c add and remove them. Both lists are sorted by uuid.
  */
 #include "server/mgmt/state/state_fence.h"
+#include "server/mgmt/state/old_hooks.h"
 
 #include <stdlib.h>
 
@@ -98,7 +99,7 @@ state_fence_note_restart(struct state *st, uint32_t rank)
 
 		if (fence->confirmed || (session_of_uuid(fence->uuid) & SESSION_MAY_DELAY) == 0 ||
 		    pool == NULL || pool->state != POOL_ST_READY || pool->changed_at > before ||
-		    (pool->features & FEAT_LEVEL_10) == 0 ||
+		    old_pool_rule(pool, OLD_POOL_OF_RELEASE_9) ||
 		    !u32s_has(pool->ranks, pool->rank_nr, rank))
 			continue;
 		pool->map_version++;

@@ -22,22 +22,13 @@ enum {
 	OVERTAKEN_NS = 100000, /* how long a covered read waits for its GET */
 };
 
-static bool
-has_level_10(const struct cont_shard *cont)
-{
-	return cont->pool->map != NULL && (pool_map_features(cont->pool->map) & FEAT_LEVEL_10) != 0;
-}
-
 /* d is NULL if the service has not been asked. Only its answer ends a grace period. */
 static uint64_t
 unknown_kinds(const struct domain *d, const struct cont_shard *cont, uint64_t now_ns)
 {
 	const struct pool_owners *o = &cont->pool->owners;
 	const uint64_t named = d != NULL && d->asked ? d->kinds : SESSION_KINDS;
-	const bool in_grace = has_level_10(cont)
-				  ? cont->claimed_ver < o->unknown_ver
-				  : (named & SESSION_MAY_DELAY) != 0 &&
-					is_within(now_ns, o->writes_ns, LEVEL_9_GRACE_MS);
+	const bool in_grace = cont->claimed_ver < o->unknown_ver;
 
 	return (is_within(now_ns, o->reads_ns, DELEG_LEASE_MS) ? named & SESSION_MAY_CACHE : 0) |
 	       (in_grace ? SESSION_MAY_DELAY : 0);
@@ -52,7 +43,7 @@ service_ask(struct obj_svc *svc, struct cont_shard *cont, struct domain *d)
 				    .map_ver = cont->pool->owners.confirm_ver};
 	int rc;
 
-	if (has_level_10(cont) && cont->claimed_ver < cont->pool->owners.unknown_ver)
+	if (cont->claimed_ver < cont->pool->owners.unknown_ver)
 		q.claim_ver = cont->pool->map_ver;
 	d->asking = true;
 	rc = svc->ops->sessions(svc->ops_arg, cont, &q);
@@ -133,8 +124,7 @@ writer_fence(struct obj_svc *svc, struct cont_shard *cont, struct deleg *deleg)
 		deleg->wanted_ns = now_ns;
 	q.age_ms = (now_ns - deleg->wanted_ns) / MS;
 	q.only_overdue = now_ns - heard_ns <= DELEG_LEASE_MS * MS;
-	if ((q.only_overdue && (q.age_ms < SESSION_SILENT_MS || !has_level_10(cont))) ||
-	    now_ns - h->asked_ns < ASK_MS * MS)
+	if ((q.only_overdue && q.age_ms < SESSION_SILENT_MS) || now_ns - h->asked_ns < ASK_MS * MS)
 		return;
 	/* A pause of this target is no silence of the holder. */
 	if (q.only_overdue)
@@ -160,8 +150,7 @@ static struct recalled_files
 recall_reason(const struct access *a)
 {
 	return (struct recalled_files){.all = UINT64_MAX,
-				       .changing = a->of_data ? UINT64_MAX
-							      : a->change && has_level_10(a->cont)};
+				       .changing = a->of_data ? UINT64_MAX : a->change};
 }
 
 /* Recall what is in the way. Returns one such delegation, or NULL. */
@@ -467,7 +456,7 @@ obj_delegs_admit(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont
 	}
 	if (rc == 0 && in->map_ver < cont->pool->map_ver && may_wait(in->opc))
 		rc = -DER_STALE;
-	INVARIANT(rc != 0 || !has_level_10(cont) || !needs_claims(&a) || cont->pool->map_ns == 0 ||
+	INVARIANT(rc != 0 || !needs_claims(&a) || cont->pool->map_ns == 0 ||
 		  cont->claimed_ver >= cont->pool->owners.unknown_ver);
 	INVARIANT(rc != 0 || obj_read_fixed(head) ||
 		  !record_is_held_by_others(record_of(svc, cont, oid, false), head->holder,

@@ -125,8 +125,7 @@ own_call_send(struct own_caller *c, const struct own_call *call)
 	if (cap_renew(c) != 0 || receiver_find(c, call, &head.shard, &peer) != 0)
 		return -DER_AGAIN;
 	/* The client of the truncation tells the file's home. */
-	if ((pool_map_features(c->cont->pool->map) & FEAT_LEVEL_10) != 0)
-		head.note = (struct deleg_note){.user = 1, .flags = NOTE_TELLS};
+	head.note = (struct deleg_note){.user = 1, .flags = NOTE_TELLS};
 	head.cap = c->cap;
 	head.cap_len = sizeof(c->cap);
 	cap_id(c->cap, head.cap_id);

@@ -481,7 +481,7 @@ snapshot_take(void *site)
 	return daos_cont_create_snap(s->remover.dfs->coh, &s->snapshot, NULL, NULL);
 }
 
-/* The user's mount lives through the rollbacks, as one of release 9 does. */
+/* The user's mount lives through the rollbacks. */
 static struct site *
 shared_site_open(uint64_t seed)
 {

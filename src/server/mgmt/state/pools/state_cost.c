@@ -709,7 +709,7 @@ loss_append(const struct state *st, struct st_cont *cont, Mgmt__Loss *loss)
 	struct blob *all = &cont->losses;
 	struct arena arena = {0};
 	uint64_t next = cont->oid_next;
-	const Mgmt__IdUse *use = posix && (st->features & FEAT_LEVEL_10) != 0
+	const Mgmt__IdUse *use = posix && !old_system_rule(st, OLD_RELEASE_9)
 				     ? id_use_concede(&arena, cont, &next)
 				     : must(id_use_unpack(&arena, cont));
 
@@ -793,7 +793,7 @@ reverted_append(struct st_pool *pool, struct loss *loss, uint64_t epoch, bool ke
 	const struct state *st = loss->st;
 	uint64_t parted_at = state_rank(st, *loss->q->set->ranks)->parted_at;
 	uint32_t costs[PROTECTION_NR] = {0};
-	bool marks = (st->features & FEAT_LEVEL_10) != 0;
+	bool marks = !old_system_rule(st, OLD_RELEASE_9);
 	Mgmt__Loss m = MGMT__LOSS__INIT;
 	struct arena arena = {0};
 

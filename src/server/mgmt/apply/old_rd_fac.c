@@ -1,6 +1,6 @@
 /*
- * The commands by which a leader of release 9 changes the rd_fac of a container. It does so in
- * pools below level 10, and old logs have them. The rules of apply.c hold.
+ * The commands by which release 9 changed the rd_fac of a container. Only old logs have them, so
+ * they are frozen (old_rules.h). The rules of apply.c hold.
  */
 #include <daos_errno.h>
 
