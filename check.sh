@@ -63,6 +63,11 @@ command_for() { echo ./check.sh "${tier_option[@]}" --only "${1%%[ :]*}"; }
 
 # --- builds, and the tests that the meson files declare ---
 
+use_gcc_16() { # the builds and the tests call it gcc
+	local gcc
+	gcc=$(tools/find-compiler.sh) || return
+	[ "$gcc" = gcc ] || PATH=/usr/lib/ccache:${gcc%/*}:$PATH
+}
 # Other releases of the compiler, of clang-format and of the linters find other things to warn of.
 with_gcc_16() { [[ $(gcc -dumpfullversion) = 16.* ]]; }
 on_debian_12() { grep -qsx VERSION_CODENAME=bookworm /etc/os-release; }
@@ -241,6 +246,8 @@ fi
 say "installing"
 if ! tools/install-packages.sh --test; then
 	count fail installing
+elif ! use_gcc_16; then
+	count fail "finding GCC 16"
 elif [ -n "$only" ]; then
 	"part_$only"
 elif [ -n "$area" ]; then

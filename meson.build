@@ -14,10 +14,9 @@ project('daos', 'c',
 fs = import('fs')
 cc = meson.get_compiler('c')
 
-# We develop and test with GCC 16. GCC 14 is accepted because it is the compiler of Debian 13, where the quickstart must work.
-if cc.version().version_compare({'gcc': '< 14', 'clang': '< 19'}.get(cc.get_id(), '< 0'))
-  error('@0@ @1@ is too old for C23; use GCC 16, which tools/install-toolchain.sh installs, or at least GCC 14 or clang 19'.format(
-    cc.get_id(), cc.version()))
+# clang builds the fuzzers, and the tests with ThreadSanitizer.
+if cc.version().version_compare({'gcc': '< 16', 'clang': '< 22'}.get(cc.get_id(), '< 0'))
+  error('@0@ @1@ is too old; use GCC 16, which tools/install-toolchain.sh installs'.format(cc.get_id(), cc.version()))
 endif
 
 # Programs and scripts find each other by their places below the prefix, so that an installation can be moved.

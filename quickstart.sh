@@ -70,9 +70,8 @@ if [ "$EUID" = 0 ]; then tools/install-packages.sh || exit 1; fi # otherwise mes
 built_state() { { git rev-parse HEAD || date +%N; git status --porcelain -uno; git diff HEAD; } 2>/dev/null | sha256sum; }
 configure() {
 	local program setup=(--prefix="$here/out" --buildtype=release)
-	# tools/install-toolchain.sh puts its compiler there, which PATH may lack.
-	[[ -n ${CC:-} || ! -x /usr/local/bin/gcc || $(gcc -dumpversion 2>/dev/null | cut -d . -f 1) -ge 14 ]] || CC=/usr/local/bin/gcc
-	for program in "${CC:=gcc}" meson ninja pkg-config python3; do
+	CC=${CC:-$(tools/find-compiler.sh)} || exit 1
+	for program in "$CC" meson ninja pkg-config python3; do
 		command -v "${program%% *}" >/dev/null || die "$program is not installed; $without_root"
 	done
 	# check.sh shares this build, and with GCC 16 its warnings are errors. Other compilers and headers find other things to warn of.

@@ -62,6 +62,8 @@ if [ "$format" = archive ]; then
 	has dpkg || die "build the archive on Debian 12, whose libraries it carries"
 fi
 ! has dpkg || tools/install-packages.sh --packaging ${client:+--client}
+CC=${CC:-$(tools/find-compiler.sh)}
+export CC
 rm -rf "$work" "$out"/*."$suffix"
 mkdir -p "$work"
 "build_$format"

@@ -26,10 +26,11 @@ make_sysroot() {
 	echo "${libraries[*]}" >"$sysroot/contents"
 }
 
-make_compiler() { # Debian 12's cross compiler is too old
+make_compiler() { # Debian's cross compiler is too old
 	[ ! -e "$compiler/installed" ] || return 0
 	rm -rf "$compiler" "$build"
-	micromamba create -q -y -p "$compiler" -c conda-forge 'gcc_impl_linux-aarch64>=15'
+	micromamba create -q -y -p "$compiler" --override-channels -c conda-forge gcc_impl_linux-aarch64=16 ||
+		{ echo "conda-forge's GCC 16 for aarch64 cannot be installed"; exit 77; }
 	rm -f "$compiler"/lib/gcc/*/*/specs # it adds the environment to every program's search path
 	touch "$compiler/installed"
 }

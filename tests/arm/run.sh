@@ -11,6 +11,9 @@ step() { # step NAME COMMAND...
 	local log=$root/build/arm-$1.log begin=$SECONDS
 	if "${@:2}" >"$log" 2>&1; then
 		echo "ok $1 ($((SECONDS - begin)) s)"
+	elif [ $? = 77 ]; then
+		echo "skip $1 ($(tail -n 1 "$log"))"
+		exit 0
 	else
 		tail -n 30 "$log" | sed 's/^/| /'
 		echo "fail $1 ($((SECONDS - begin)) s)"

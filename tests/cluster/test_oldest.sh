@@ -2,7 +2,7 @@
 # What the build demands, and a client that was built with the oldest tools against today's servers (tests/README.md).
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-full_tests old_compiler linked_to_compiler missing_libraries optional_libraries oldest_example_job oldest_python absent_fabric
+full_tests old_compiler compiler_is_installed linked_to_compiler missing_libraries optional_libraries oldest_example_job oldest_python absent_fabric
 
 old=${DAOS_TEST_OLDEST:-/nonexistent} client=$work/client
 pool=oldest-${shared##*[./]} # /tmp is the machine's, so /tmp/POOL needs a name of its own
@@ -15,8 +15,24 @@ setup() {
 }
 
 old_compiler() { # meson reads the version from the compiler's macros
-	not env CC="gcc -U__GNUC__ -D__GNUC__=13" meson setup by-gcc "$root" >said
-	grep 'ERROR: .*gcc 13[.0-9]* is too old for C23; use GCC 16' said
+	not env CC="gcc -U__GNUC__ -D__GNUC__=15" meson setup by-gcc "$root" >said
+	grep 'ERROR: .*gcc 15[.0-9]* is too old; use GCC 16' said
+}
+
+compiler_is_installed() { # in a clone whose installer is a stand-in, on a machine with GCC 14
+	mkdir -p clone/tools commands
+	sed 's, /usr/local/bin/gcc,,' "$root/tools/find-compiler.sh" >clone/tools/find-compiler.sh
+	printf '%s\n' '#!/bin/sh' 'mkdir -p "$1/bin" && printf "#!/bin/sh\necho 16\n" >"$1/bin/gcc" && chmod +x "$1/bin/gcc"' \
+		>clone/tools/install-toolchain.sh
+	printf '%s\n' '#!/bin/sh' 'echo 14' >commands/gcc
+	chmod +x clone/tools/* commands/gcc
+	ln -s /usr/bin/{bash,dirname,echo,mkdir,chmod} commands
+	find_compiler() { PATH=$PWD/commands clone/tools/find-compiler.sh; }
+	fails_with 'needs GCC 16; install that, or install micromamba or conda' find_compiler
+	ln -s /usr/bin/true commands/conda
+	[ "$(find_compiler)" = "$PWD/clone/build/toolchain/bin/gcc" ]
+	rm commands/conda clone/tools/install-toolchain.sh
+	[ "$(find_compiler)" = "$PWD/clone/build/toolchain/bin/gcc" ]
 }
 
 linked_to_compiler() { # the builds of packages make this check

@@ -16,7 +16,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 top=${here%/tests/install}
 . "$here/roots.sh"
-last_release=330b9248
+last_release=ceeaf65ba
 die() { echo "ERROR: $1" >&2; exit 2; }
 
 new_root() { # new_root RELEASE: sets root to a fresh copy, with the user "user", this clone as /srv/daos.git, and inside.sh
@@ -115,6 +115,7 @@ check_prefix() {
 
 check_debian13() {
 	new_root trixie
+	"$top/tools/install-toolchain.sh" "$root/usr/local"
 	inside online root install_git
 	inside offline user clone
 	inside online root install_for_build
@@ -123,6 +124,7 @@ check_debian13() {
 
 check_debian13_tests() {
 	new_root trixie
+	"$top/tools/install-toolchain.sh" "$root/usr/local"
 	inside online root install_git
 	inside offline user clone
 	inside online root install_for_tests

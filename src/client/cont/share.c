@@ -7,7 +7,7 @@
  */
 #include <stdlib.h>
 #define XXH_INLINE_ALL
-#define XXH_NO_INLINE_HINTS 1 /* gcc 14 cannot follow them under -Og */
+#define XXH_NO_INLINE_HINTS 1 /* gcc cannot follow them under -Og */
 #include <xxhash.h>
 
 #include <daos/common.h>
