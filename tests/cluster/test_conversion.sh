@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# Converting the stopped systems of releases before 9.0.0.
+# Converting the stopped systems of releases before 10.0.0.
 #
 # A sample is a system of several ranks on one server, with the containers plain, rp2 and ec21 in pool tank. Each release is built to
 # write its sample, unless the directory $DAOS_TEST_SAMPLES has it as COMMIT.tar.xz. $DAOS_TEST_SEED repeats the points of the kills.
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
-full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 killed_7_0_0 killed_8_0_0 rank_returns_later
+full_tests killed_384feaa killed_750b0af9 killed_5e59c7e2 killed_4_0_0 killed_5_0_0 killed_6_0_0 killed_7_0_0 killed_8_0_0 killed_9_0_0 rank_returns_later
 full_tests converted_by_8_0_0 older_programs_are_refused rolling_upgrade_is_refused old_storage_and_backup encrypted_state_is_restored move_is_finished
 
-releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110 e77f1351 25741c0a)
+releases=(384feaa 750b0af9 5e59c7e2 55226260 1cfd71b3 d372f110 e77f1351 25741c0a 330b9248)
 containers=(plain rp2 ec21)
 sys=$work/sample
 
@@ -113,7 +113,7 @@ make_host() {
 is_converted() { # and the data is as it was
 	eventually ranks_are joined
 	says "needs no upgrade" dmg system upgrade
-	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 8)'
+	dmg -j pool list --no-query | jq -e '.response.pools | length > 0 and all(.pool_layout_ver == 9)'
 	serve_agent
 	sums | diff "$work/want" -
 	stop_agent
@@ -171,6 +171,7 @@ killed_5_0_0() { killed 1cfd71b3; }
 killed_6_0_0() { killed d372f110; }
 killed_7_0_0() { killed e77f1351; }
 killed_8_0_0() { killed 25741c0a; }
+killed_9_0_0() { killed 330b9248; }
 
 converted_by_8_0_0() { # that has left the system at level 8, and its pool at level 7
 	local old took_ms
@@ -186,7 +187,7 @@ converted_by_8_0_0() { # that has left the system at level 8, and its pool at le
 	eventually awaits_conversion
 	eventually says converted dmg system upgrade
 	is_converted
-	eventually says "release 10" dmg pool upgrade tank
+	eventually says "release 11" dmg pool upgrade tank
 }
 
 replicas_are_stored() { # and no file is left of the one that was removed
@@ -236,7 +237,7 @@ older_programs_are_refused() { # 8.0.0 still serves a system of 7.0.0
 	PATH=$old/bin:$PATH eventually ranks_are joined
 	PATH=$old/bin:$PATH serve_agent
 	PATH=$old/bin:$PATH mount_it rp2
-	fails_with "is below level 9" here daos pool query tank
+	fails_with "is below level 10" here daos pool query tank
 	fails_with "the old dfuse goes on serving" here dfuse --replace "$work/m"
 	stop_server host
 
@@ -267,25 +268,25 @@ older_programs_are_refused() { # 8.0.0 still serves a system of 7.0.0
 	stop_server host
 	serve
 	eventually dmg system upgrade
-	need_release 330b9248 "${DAOS_TEST_9_0_0:-}" # its clients may use the converted pool
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}" # its clients may use the converted pool
 	PATH=$old/bin:$PATH serve_agent
 	PATH=$old/bin:$PATH sums | diff "$work/want" -
 }
 
-rolling_upgrade_is_refused() { # 9.0.0 still serves a system of 8.0.0
+rolling_upgrade_is_refused() { # 10.0.0 still serves a system of 9.0.0
 	local old program
-	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}"
 	make_host
-	unpack 25741c0a
+	unpack 330b9248
 	ln -sfn "$old" installed
 	PATH=$work/installed/bin:$PATH serve
 	eventually ranks_are joined
 	ln -sfn "$prefix" installed
 	for program in "$prefix" "$old"; do
-		PATH=$program/bin:$PATH fails_with "level 9: the system, pool tank;" dmg system restart --rolling --force
+		PATH=$program/bin:$PATH fails_with "level 10: the system, pool tank;" dmg system restart --rolling --force
 	done
 	PATH=$old/bin:$PATH eventually dmg system upgrade
-	fails_with "level 9: pool tank; with release 9.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
+	fails_with "level 10: pool tank; with release 10.0.0 on all servers, run 'dmg pool upgrade tank'" dmg system restart --rolling --force
 	ranks_are joined
 
 	# Only the pool is left to convert.

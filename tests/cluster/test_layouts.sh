@@ -3,7 +3,6 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 default_tests stored_layouts upgrade stored_usage
-full_tests layout_3_beside_9_0_0
 
 sample=$root/tests/formats/posix_sample.py
 
@@ -68,24 +67,4 @@ stored_usage() {
 		eventually usage_is "layout$n" ".files == $(find "$work/m" -mindepth 1 -printf x | wc -c)"
 		unmount "$work/m"
 	done
-}
-
-layout_3_beside_9_0_0() { # that release still writes it
-	local old fd
-	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
-	daos container rollback tank layout3 --snap=old
-	mkdir -p "$work/former"
-	"$old/bin/dfuse" -m "$work/former" --pool tank --cont layout3 --write-behind=on
-	start-dfuse.sh -m "$work/m" --pool tank --cont layout3
-	exec {fd}>"$work/former/open"
-	echo first >&$fd
-	[ "$(cat "$work/m/open")" = first ]
-	echo second >&$fd
-	[ "$(tail -n 1 "$work/m/open")" = second ]
-	fails_with 'daos filesystem upgrade' dfuse --replace "$work/former"
-	echo third >&$fd
-	exec {fd}>&-
-	[ "$(wc -l <"$work/former/open")" = 3 ]
-	unmount "$work/m"
-	unmount "$work/former"
 }

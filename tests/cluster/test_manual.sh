@@ -110,7 +110,7 @@ page_data_loss() { # some of 60 files lie on both lost ranks, and the directorie
 
 older_has_replicas() { command dmg -o "$sys/etc/daos_control.yml" -j pool query tank | jq -e '.response.svc_reps | length >= 3'; }
 page_upgrade() { # on a system of its own, whose installation is overwritten as by a package
-	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}"
 	sys=$work/older sys_port=$((port + 1))
 	cp -a "$old" installed
 	trap 'daos-local remove --dir "$sys"' EXIT
@@ -119,8 +119,8 @@ page_upgrade() { # on a system of its own, whose installation is overwritten as 
 	installed/bin/daos container destroy tank home # it has no redundancy
 	eventually older_has_replicas
 	cp -a --remove-destination "$prefix/." installed
-	# A local daos_server never restarts, so it lacks the feature's name and the check of the ACLs.
-	page operation/upgrade 's/now has: release 10/now has: ...\n   WARNING: dmg: daos_server still runs an earlier release, .../'
+	# A local daos_server never restarts, so it lacks the feature's name.
+	page operation/upgrade 's/now has: release 11/now has: .../'
 }
 
 tutorial() {

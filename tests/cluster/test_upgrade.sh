@@ -3,7 +3,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/cluster.sh"
 
 default_tests rolling_restart
-full_tests hung_engine_stops restart_meets_trouble restart_is_careful upgrade_from_9_0_0 shared_with_9_0_0 defaults_of_9_0_0
+full_tests hung_engine_stops restart_meets_trouble restart_is_careful upgrade_from_10_0_0 shared_with_10_0_0 defaults_of_9_0_0
 
 incarnations() { dmg -j system query | jq -r '.response.members[].incarnation' | sort; }
 never_rebuilt() { dmg -j pool query tank | jq -e '.response.rebuild | .state == "idle" or (.state == "done" and .objects == 0 and (.degraded | not))'; }
@@ -136,15 +136,15 @@ replace_programs() { # replace_programs NODE PREFIX: the agent, and dfuse under 
 	for cont in rp ec; do on "$1" "$2/bin/dfuse" --replace /srv/$cont; done
 }
 
-upgrade_from_9_0_0() { # no writer stops, and no mount is made again
+upgrade_from_10_0_0() { # no writer stops, and no mount is made again
 	local old new node
-	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}"
 	new=$(command dmg -j version | jq -r .response.release)
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 5
 	PATH=$old/bin:$PATH make_containers
-	replace_client c1 "$old" --write-behind=all -o wait=soon # a successor takes what this release refuses
-	replace_client c2 "$old" --write-behind=overwrites --atomic-append
+	replace_client c1 "$old" --write-behind=all
+	replace_client c2 "$old" --write-behind=overwrites
 	on c2 cp -r "$shared/small_tree" /srv/ec/tree
 	on c2 "$old/bin/daos" container create-snap tank ec --snap=before
 	start_writers c1:rp c1:ec c2:rp c2:ec
@@ -152,23 +152,23 @@ upgrade_from_9_0_0() { # no writer stops, and no mount is made again
 	on c2 env LD_PRELOAD="$old/lib64/libpil4dfs.so" LD_LIBRARY_PATH="$old/lib64" \
 		python3 "$helpers/programs/rewriter.py" /srv/ec/intercepted "$work/enough" &
 	writers+=($!)
-	releases_are 9.0.0{,,,,}
+	releases_are 10.0.0{,,,,}
 
 	ln -sfn "$prefix" "$work/installed"
 	dmg system restart --rolling --ranks=4
-	fails_with 9.0.0 dmg -l s1 system upgrade
-	fails_with 9.0.0 dmg -l s1 pool upgrade tank
+	fails_with 10.0.0 dmg -l s1 system upgrade
+	fails_with 10.0.0 dmg -l s1 pool upgrade tank
 	dmg system restart --rolling --ranks=0-3
 	releases_are "$new"{,,,,}
 	replace_programs c1 "$prefix"
 	on c1 daos container create --type=POSIX --properties=rd_fac:1 tank between
-	says "8->9" dmg pool list
+	says "9->10" dmg pool list
 
 	# Everything can go back until the features are enabled.
 	replace_programs c1 "$old"
 	ln -sfn "$old" "$work/installed"
 	dmg system restart --rolling
-	releases_are 9.0.0{,,,,}
+	releases_are 10.0.0{,,,,}
 	on c1 "$old/bin/daos" container query tank between
 
 	ln -sfn "$prefix" "$work/installed"
@@ -178,7 +178,7 @@ upgrade_from_9_0_0() { # no writer stops, and no mount is made again
 		fails_with "root@$node" dmg pool upgrade tank
 		replace_programs $node "$prefix"
 	done
-	says "release 10" dmg pool upgrade tank
+	says "release 11" dmg pool upgrade tank
 	says "needs no upgrade" dmg pool upgrade tank
 	not has_finding pool_not_upgraded
 	dmg pool exclude tank --ranks=4 --wait
@@ -189,7 +189,7 @@ upgrade_from_9_0_0() { # no writer stops, and no mount is made again
 
 	# There is no way back now, and the refusal names the remedy.
 	fails_with DER_NOTSUPPORTED on c1 "$old/bin/daos" pool query tank
-	for node in s{1..5}; do cat "$(log_of "$node" daos_server)"; done | grep "a client on c1: .*9.0.0.*Install release $new"
+	for node in s{1..5}; do cat "$(log_of "$node" daos_server)"; done | grep "a client on c1: .*10.0.0.*Install release $new"
 	stop_server s5
 	PATH=$old/bin:$PATH launch s5 daos_server start
 	eventually says Errored dmg -l s5 system query
@@ -200,9 +200,9 @@ write_across_replacement() { # write_across_replacement FROM TO: the library is 
 		"env -u LD_PRELOAD $2/bin/dfuse --replace /srv/rp && sleep 6"
 }
 
-shared_with_9_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
+shared_with_10_0_0() { # a client that gets its handles from a mount does not connect, and still has to fit the pool
 	local old
-	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
+	need_release ceeaf65ba "${DAOS_TEST_10_0_0:-}"
 	ln -sfn "$old" "$work/installed"
 	PATH=$work/installed/bin:$PATH start_cluster 3
 	PATH=$old/bin:$PATH make_containers
@@ -226,8 +226,8 @@ shared_with_9_0_0() { # a client that gets its handles from a mount does not con
 	on c1 cmp /bin/bash /srv/second/copy
 }
 
-defaults_of_9_0_0() { # its ACLs, its snapshots without a user, and its containers with older data
-	local old dir=$nodes/s3/srv/daos
+defaults_of_9_0_0() { # a conversion keeps its ACLs, its snapshots without a user, and its containers with older data
+	local old node dir=$nodes/s3/srv/daos
 	as_writer() { on c1 setpriv --reuid=nobody --regid=root --clear-groups daos container "$1" tank plain "${@:2}"; }
 	need_release 330b9248 "${DAOS_TEST_9_0_0:-}"
 	ln -sfn "$old" "$work/installed"
@@ -249,9 +249,11 @@ defaults_of_9_0_0() { # its ACLs, its snapshots without a user, and its containe
 	eventually has_finding data_older
 	eventually redundancy_is tank normal
 
-	ln -sfn "$prefix" "$work/installed"
-	dmg system restart --rolling --force
+	for node in s{1..3}; do stop_server $node; done
+	for node in s{1..3}; do launch $node daos_server start; done
+	eventually says converted dmg system upgrade
 	replace_agent c1 "$prefix"
+	eventually has_finding data_older
 	eventually fails_with "plain (rank 2); have their files checked" dmg pool upgrade tank
 	dmg system accept-storage --ranks=2
 	says "delete-acl tank plain --principal=GROUP@" dmg pool upgrade tank

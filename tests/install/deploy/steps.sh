@@ -5,7 +5,7 @@ steps=(machines ansible_lint unfit_hosts used_drives closed_ports dry_run old_sy
 	one_reinstalled all_reinstalled nothing_but_drives removed_server new_keys unrecorded_member destroyed from_packages from_archive
 	node_image archive_upgrade)
 first=(--servers 'srv[1-3]' --clients cn1 --packages '/srv/shared/new {{ 1 + 1 }} $(x)')
-last_release=330b9248
+last_release=ceeaf65ba
 
 deploy() { on admin daos-deploy "$@" 2>&1 | tee "$work/said"; }
 said() { grep -qE -- "$1" "$work/said" || { echo "it did not say: $1" && return 1; }; }
@@ -39,7 +39,7 @@ machines() {
 	mkdir "$new" "$work/shared/archive"
 	cp "$packages"/*.deb "$new"
 	ln -s "${new##*/}" "$work/shared/new"
-	package_installation "${DAOS_TEST_9_0_0:-$("$top/tools/build-commit.sh" $last_release)}" "$work/shared/old" $last_release
+	package_installation "${DAOS_TEST_10_0_0:-$("$top/tools/build-commit.sh" $last_release)}" "$work/shared/old" $last_release
 	make_machine srv1 ready 3
 	for name in srv2 srv3; do make_machine $name ready 2; done
 	make_machine srv4 bare 2
@@ -121,7 +121,7 @@ dry_run() { # srv4 lacks the libraries that the check of its drives needs
 	state srv{1..4} cn1 admin | diff "$work/before" -
 }
 
-old_system() { # 9.0.0 deploys itself
+old_system() { # 10.0.0 deploys itself
 	on admin sh -c 'dpkg --install /srv/shared/old/daos-deploy_*.deb'
 	drive_sum srv1 /dev/nvme2n1 >"$work/foreign"
 	deploy --servers 'srv[1-3]' --clients cn1 --packages /srv/shared/old --targets 2 --yes \

@@ -358,17 +358,13 @@ static int co_fn
 share_leave_out(struct scan *scan, struct share *s)
 {
 	struct cont *cont = scan->oit->cont;
-	int rc = rd_fac_refresh(scan->op, cont);
-
-	if (rc != 0)
-		return rc;
 	MAP_PIN(map, cont->pool);
-	rc = -DER_STALE;
+
 	s->corrupt = s->eof = true;
 	s->nr = 0;
-	if (pool_map_version(map) == scan->map_ver)
-		rc = loss_covered(map, cont, scan->shares, scan->share_nr) ? 0 : -DER_CSUM;
-	return rc;
+	if (pool_map_version(map) != scan->map_ver)
+		return -DER_STALE;
+	return loss_covered(map, cont, scan->shares, scan->share_nr) ? 0 : -DER_CSUM;
 }
 
 static int co_fn

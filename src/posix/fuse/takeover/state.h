@@ -80,6 +80,7 @@ struct saved_handle {
 	int32_t shm_id;    /* of the segment that has this record */
 	uint8_t user, loss;
 	bool direct, locked;
+	bool unused_flag;
 	uint64_t session, unused[2];
 	uint64_t keys[HOLDER_KEY_NR];
 	struct dfs_open_grants grants;

@@ -1,7 +1,7 @@
 /*
- * Random logs of each old release give the states that releases 7.0.0 and 8.0.0 compute from them.
- * The hashes come from this program, built in the trees of those releases. They must never change.
- * The logs with failures reach the rules of recovery that the other logs miss.
+ * Random logs of each old release give the states that releases 7.0.0, 8.0.0 and 10.0.0 compute
+ * from them. The hashes come from this program, built in the trees of those releases. They must
+ * never change. The logs with failures reach the rules of recovery that the other logs miss.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +15,10 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "proto/default_redundancy.h"
 #include "proto/msg.h"
+#include "proto/rollback.h"
+#include "proto/session.h"
 #include "server/mgmt/apply/args.h"
 #include "server/mgmt/state/prop.h"
 #include "server/mgmt/state/pools/state_rebuild.h"
@@ -459,13 +462,148 @@ test_logs_with_failures_give_the_states_of_release_8(void **state)
 	assert_int_equal(hash, 0x00716637821ceab5);
 }
 
+/* --- logs of releases 9 and 10 --- */
+
+static const uuid_t posix_id = {4, 2}, own_pool_handle = {8}, own_cont_handle = {9};
+
+/* Add a POSIX container whose rd_fac is a default, and give the pool a default that can grow. */
+static void
+defaults_add(struct log *l)
+{
+	Mgmt__ContCreateReq req = MGMT__CONT_CREATE_REQ__INIT;
+	struct st_pool *pool = state_pool(l->st, pool_id);
+	struct blob props = {0};
+	Ms__Cmd cmd = command(l, 0);
+
+	for (uint32_t i = 0; i < 2; i++) /* as if the pool had begun with four ranks */
+		state_target(pool, 4, i)->in_ver = 2;
+	assert_int_equal(prop_set_num(&pool->props, DAOS_PROP_PO_REDUN_FAC, 1), 0);
+	assert_int_equal(prop_set_num(&pool->props, PROP_PO_DEFAULT_RD_FAC, 1), 0);
+	assert_int_equal(prop_set_num(&props, DAOS_PROP_CO_REDUN_FAC, 1), 0);
+	assert_int_equal(prop_set_num(&props, PROP_CO_DEFAULT_RD_FAC, 1), 0);
+	assert_int_equal(prop_set_num(&props, DAOS_PROP_CO_LAYOUT_TYPE, DAOS_PROP_CO_LAYOUT_POSIX),
+			 0);
+	req.uuid = msg_uuid(posix_id);
+	cmd.blob = (ProtobufCBinaryData){props.len, props.data};
+	commit(l, &cmd, MS_CMD_CONT_CREATE, &req.base);
+	blob_fini(&props);
+}
+
+/* Take a step whose rule release 10 has changed, or that only release 9 has taken. */
+static void
+release_9_step(struct log *l)
+{
+	Mgmt__PoolConnectReq connect = MGMT__POOL_CONNECT_REQ__INIT;
+	Mgmt__ContOpenReq open = MGMT__CONT_OPEN_REQ__INIT;
+	Mgmt__PropSetReq props = MGMT__PROP_SET_REQ__INIT;
+	Mgmt__Prop prop = MGMT__PROP__INIT, *prop_ptr = &prop;
+	const struct st_cont *cont = state_cont(state_pool(l->st, pool_id), posix_id);
+	const uint32_t choice = draw(l, 40);
+	Ms__Cmd cmd = command(l, 0);
+
+	cmd.cont = msg_uuid(posix_id);
+	cmd.user = draw(l, 4) != 0 ? "root@" : "ann@";
+	if (choice < 8) {
+		connect.handle = msg_uuid(own_pool_handle);
+		connect.flags = DAOS_PC_RW;
+		commit(l, &cmd, MS_CMD_POOL_CONNECT, &connect.base);
+	} else if (choice < 18) {
+		open.pool_handle = msg_uuid(own_pool_handle);
+		open.handle = msg_uuid(own_cont_handle);
+		open.flags = DAOS_COO_RO | (draw(l, 2) == 0 ? COO_SNAPSHOTS : 0);
+		open.resume = state_handle(l->st, own_cont_handle) != NULL;
+		commit(l, &cmd, MS_CMD_CONT_OPEN, &open.base);
+	} else if (choice < 24) {
+		cmd.kind = MS_CMD_SESSION_OPEN;
+		cmd.handle = msg_uuid(own_cont_handle);
+		session_open_args_set(&cmd,
+				      (struct session_open_args){SESSION_MAY_DELAY | l->now_ms});
+		commit(l, &cmd, cmd.kind, NULL);
+	} else if (choice < 32) {
+		cmd.kind = MS_CMD_CONT_ALLOC_OIDS;
+		alloc_oids_args_set(&cmd, (struct alloc_oids_args){.oid_nr = 100});
+		commit(l, &cmd, cmd.kind, NULL);
+	} else if (choice == 32) {
+		prop.type = DAOS_PROP_PO_REDUN_FAC;
+		prop.kind = PROP_KIND_NUM;
+		props.props = &prop_ptr;
+		props.n_props = 1;
+		commit(l, &cmd, MS_CMD_POOL_PROP_SET, &props.base);
+	} else if (choice < 36) {
+		commit(l, &cmd, MS_CMD_CONT_WEAKEN, NULL);
+	} else if (choice < 39) {
+		cmd.kind = MS_CMD_CONT_RESTORE;
+		cont_restore_args_set(
+		    &cmd, (struct cont_restore_args){.map_version = cont->pool->map_version,
+						     .snaps_at = cont->snaps_at});
+		commit(l, &cmd, cmd.kind, NULL);
+	} else {
+		cmd.kind = MS_CMD_CONT_RD_FAC_FIX;
+		cont_rd_fac_fix_args_set(&cmd, (struct cont_rd_fac_fix_args){draw(l, 2)});
+		commit(l, &cmd, cmd.kind, NULL);
+	}
+}
+
+static void
+mixed_steps_draw(struct log *l, uint32_t calm)
+{
+	for (uint32_t k = 0; k < COMMAND_NR / 2; k++)
+		if (draw(l, 3) == 0)
+			release_9_step(l);
+		else
+			failure_draw(l, calm);
+}
+
+static void
+upgrade_commit(struct log *l, uint32_t kind, uint64_t features, uint64_t key_check)
+{
+	const uint64_t had =
+	    kind == MS_CMD_SYS_UPGRADE ? l->st->features : state_pool(l->st, pool_id)->features;
+	Ms__Cmd cmd = command(l, 0);
+
+	cmd.features = features & ~had;
+	cmd.key_check = key_check;
+	commit(l, &cmd, kind, NULL);
+}
+
+/* A system of release 7, 8 or 9 is upgraded or converted by release 10, and some by 9 before. */
+static void
+test_upgraded_logs_give_the_states_of_release_10(void **state)
+{
+	const uint64_t level_7 = 0x1ffeffffffe770f1, level_8 = 0x3ffeffffffe770f1;
+	const uint64_t level_9 = 0x7ffeffffffe770f1, level_10 = 0xfffeffffffe770f1;
+	const uint64_t firsts[] = {level_7, level_8, level_9, level_9};
+	uint64_t hash = 0;
+
+	for (uint32_t i = 0; i < 2 * LOG_NR; i++) {
+		struct log l = {
+		    .random = (uint64_t)i << 32, .now_ms = 1000000 * SECOND, .hash = hash};
+		const uint32_t calm = 6 << draw(&l, 4);
+
+		assert_int_equal(state_create(&l.st), 0);
+		system_create(&l, firsts[i % 4], firsts[i % 4]);
+		defaults_add(&l);
+		if (firsts[i % 4] != level_9 && draw(&l, 2) == 0)
+			upgrade_commit(&l, MS_CMD_SYS_UPGRADE, level_9, 0);
+		mixed_steps_draw(&l, calm);
+		upgrade_commit(&l, MS_CMD_SYS_UPGRADE, level_10, 7);
+		mixed_steps_draw(&l, calm);
+		upgrade_commit(&l, MS_CMD_POOL_UPGRADE, level_10, 0);
+		mixed_steps_draw(&l, calm);
+		state_destroy(l.st);
+		hash = l.hash;
+	}
+	assert_int_equal(hash, 0xf27d8e486973f923);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(test_old_logs_give_the_states_of_release_7),
 	    cmocka_unit_test(test_upgraded_logs_give_the_states_of_release_8),
-	    cmocka_unit_test(test_logs_with_failures_give_the_states_of_release_8)};
+	    cmocka_unit_test(test_logs_with_failures_give_the_states_of_release_8),
+	    cmocka_unit_test(test_upgraded_logs_give_the_states_of_release_10)};
 
 	log_set_mask("NONE");
 	return cmocka_run_group_tests_name("replay", tests, NULL, NULL);
