@@ -7,6 +7,7 @@ modules = [
   'proto',
   'cluster',
   'client',
+  'toolkit',
   'server',
   'posix',
   's3',

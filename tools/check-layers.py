@@ -14,12 +14,12 @@ import re
 import sys
 from pathlib import Path
 
-RANK = {"base": 0, "runtime": 1, "store": 2, "net": 2, "proto": 3, "cluster": 4, "client": 5, "server": 6, "mover": 6,
-        "posix": 6, "s3": 6, "cli": 7}
+RANK = {"base": 0, "runtime": 1, "store": 2, "net": 2, "proto": 3, "cluster": 4, "client": 5, "toolkit": 6, "server": 7, "mover": 7,
+        "posix": 7, "s3": 7, "cli": 8}
 # (user, used): allowed although not covered by the ranks
 FORBIDDEN = [
     (r"^store/", r"^net/"), (r"^net/", r"^store/"),
-    (r"^client/", r"^store/"), (r"^client/", r"^cluster/(raft|rdb)/"),
+    (r"^(client|toolkit)/", r"^store/"), (r"^(client|toolkit)/", r"^cluster/(raft|rdb)/"),
     (r"^s3/", r"^(server|store|cluster|net)/"),
     (r"^posix/", r"^(server|store|cluster|net)/"), (r"^cli/", r"^(server|store|cluster|posix|s3)/"),
     (r"^mover/", r"^(store|cluster|net)/"), (r"^cli/", r"^mover/(?!mover\.h$)"),
@@ -49,7 +49,7 @@ NOTABLE = re.compile(r"include|time|os_clock|monotonic|rand|uuid_generate|cli_|s
 COMMAND_WORK = re.compile(r"\b(cli_(?:value\w*|flag\w*|arg\w*|command|json|out|respond\w*|table_\w+)|printf)\(|\b(stdout|stderr|struct cli)\b")
 # the edge itself, and what the simulator does not run
 UNSIMULATED = re.compile(r"^(runtime/(env\.c|os_clock\.h)|base/log(_recent|_file)?\.c|server/(agent/|control/|engine/main\.c)"
-                         r"|cli/|mover/|posix/|s3/|client/(control|gurt|common|target)/)|/test_")
+                         r"|cli/|mover/|posix/|s3/|client/(gurt|common)/|toolkit/(control|target)/)|/test_")
 
 def check_edge(user, line):
     m = OUTSIDE.search(line)

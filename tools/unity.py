@@ -17,7 +17,7 @@ MANIFEST = f"{FOLDER}/build.ninja"
 GROUP_FILES = 24
 GROUP_BYTES = 200_000  # bounds the rebuild after a change to one file
 # Programs take single objects from these libraries. A group would make them depend on libraries that they do not use.
-UNGROUPED = ("src/base/libbase.a", "src/runtime/libruntime.a", "src/client/control/libclient_control.a", "tests/doubles/libsim.a",
+UNGROUPED = ("src/base/libbase.a", "src/runtime/libruntime.a", "src/toolkit/control/libclient_control.a", "tests/doubles/libsim.a",
              "tests/sim/libsim_shared.a", "src/net/libnet.a.p/fabric_tcp_rx.c")  # a fuzzer includes the last one
 FACILITY = "LOG_FACILITY"  # base/log.h: each file may define it before its includes
 

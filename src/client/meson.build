@@ -1,3 +1,3 @@
-foreach m : ['gurt', 'cart', 'common', 'control', 'cmdline', 'hardware', 'health', 'quota', 'undelete', 's3_wire', 's3_keys', 'metrics', 'web', 'core', 'lib', 'dfs', 'duns', 'target', 'pydaos']
+foreach m : ['gurt', 'cart', 'common', 'core', 'lib', 'dfs', 'duns', 'pydaos']
   subdir(m)
 endforeach

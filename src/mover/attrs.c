@@ -15,7 +15,7 @@
 #include "mover/copy.h"
 #include "client/dfs/core/idmap.h"
 #include "client/dfs/dfs_types.h"
-#include "client/s3_wire/text.h"
+#include "toolkit/s3_wire/text.h"
 
 #define CAPABILITY_XATTR "security.capability"
 

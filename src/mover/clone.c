@@ -21,7 +21,7 @@
 #include "mover/copy.h"
 #include "mover/objects.h"
 #include "mover/side.h"
-#include "client/target/snap_advice.h"
+#include "toolkit/target/snap_advice.h"
 
 struct clone {
 	struct mover *mover;

@@ -10,7 +10,7 @@
 #include <daos_security.h>
 
 #include "client/common/prop_desc.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 #include "mover/copy_run.h"
 
 enum { FAR_THREAD_FILES = 4 * FS_LANE_NR }; /* a lane has a call, a file and its directory */

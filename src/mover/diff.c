@@ -8,7 +8,7 @@
 
 #include "mover/copy.h"
 #include "mover/side.h"
-#include "client/target/snap_advice.h"
+#include "toolkit/target/snap_advice.h"
 #include "client/dfs/dfs_ext.h"
 
 /* One of the two snapshots. */

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "client/dfs/dfs_types.h"
 #include "client/duns/place.h"
-#include "client/target/target.h"
+#include "toolkit/target/target.h"
 
 uid_t
 fs_uid(const struct fs *fs)

@@ -12,7 +12,7 @@
 #include <sys/param.h>
 
 #include "base/hash.h"
-#include "client/target/target.h"
+#include "toolkit/target/target.h"
 #include "mover/fs.h"
 #include "client/lib/directory.h"
 

@@ -3,7 +3,7 @@
 #define MOVER_OBJECTS_H
 
 #include "mover/objects_source.h"
-#include "client/cmdline/progress.h"
+#include "toolkit/cmdline/progress.h"
 
 struct objects_copy {
 	const struct objects_source *src; /* a snapshot */

@@ -12,14 +12,14 @@
 #include <uuid/uuid.h>
 
 #include "base/hash.h"
-#include "client/target/explain.h"
-#include "client/target/links.h"
+#include "toolkit/target/explain.h"
+#include "toolkit/target/links.h"
 #include "mover/remote/remote.h"
 #include "mover/s3/s3.h"
-#include "client/target/snap_advice.h"
+#include "toolkit/target/snap_advice.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/widen/extension.h"
-#include "client/s3_wire/text.h"
+#include "toolkit/s3_wire/text.h"
 #include "client/pool/redundancy.h"
 #include "client/lib/for_dfs.h"
 #include "client/lib/placement.h"

@@ -2,7 +2,7 @@
 #ifndef MOVER_SIDE_H
 #define MOVER_SIDE_H
 
-#include "client/target/mounts.h"
+#include "toolkit/target/mounts.h"
 #include "mover/backup/claim.h"
 #include "mover/fs.h"
 #include "mover/mover.h"

@@ -2,7 +2,7 @@
 #ifndef MOVER_UI_H
 #define MOVER_UI_H
 
-#include "client/target/target.h"
+#include "toolkit/target/target.h"
 
 enum ui_error { UI_PLAIN, UI_DER, UI_ERRNO, UI_MORE };
 
@@ -11,7 +11,7 @@ struct ui {
 	 * by the description of the code. UI_MORE appends to the last error. */
 	int (*fail)(struct ui *ui, enum ui_error kind, int code, const char *text);
 	struct progress (*progress_begin)(struct ui *ui, const char *what, const char *unit);
-	/* The functions of these names in client/target. They record their errors. */
+	/* The functions of these names in toolkit/target. They record their errors. */
 	int (*target_connect)(struct ui *ui, struct target *t, unsigned flags);
 	int (*target_open)(struct ui *ui, struct target *t, unsigned flags);
 	int (*links_follow)(struct ui *ui, struct target *t, char path[PATH_MAX], int flags);

@@ -7,7 +7,7 @@
 #include <daos/common.h>
 
 #include "client/dfs/names/whole.h"
-#include "client/s3_wire/text.h"
+#include "toolkit/s3_wire/text.h"
 #include "runtime/os_clock.h"
 
 #define SECOND_NS 1000000000ULL

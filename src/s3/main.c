@@ -9,8 +9,8 @@
 #include <sys/socket.h>
 
 #include "base/duration.h"
-#include "client/cmdline/cli.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/units.h"
 #include "client/core/advice.h"
 #include "s3/http/certificate.h"
 #include "s3/ops/ops.h"

@@ -5,7 +5,7 @@
  * entry that it refuses is looked at once more, field by field, for the first thing that is wrong.
  */
 #include "cli/acl/acl_file.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 
 #include <ctype.h>
 #include <errno.h>

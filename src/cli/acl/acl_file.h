@@ -5,7 +5,7 @@
 
 #include <daos_security.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 
 enum acl_of { ACL_OF_POOL, ACL_OF_CONT };
 enum { ACL_ERR_LEN = 512 };

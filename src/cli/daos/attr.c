@@ -5,8 +5,8 @@
 #include "base/cleanup.h"
 #include "cli/daos/daos_cmd.h"
 #include "base/duration.h"
-#include "client/cmdline/units.h"
-#include "client/control/base64.h"
+#include "toolkit/cmdline/units.h"
+#include "toolkit/control/base64.h"
 #include "proto/ms_limits.h"
 
 enum { ATTR_NR_MAX = 4096, ATTR_VALUE_MAX = 32 << 10, PAIR_NR_MAX = 256 };

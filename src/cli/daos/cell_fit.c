@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 #include "base/bytes.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "client/common/oclass.h"
 
 enum { CELL_UNIT = 32 << 10 }; /* the default chunk of checksums; smaller cells are slow */

@@ -7,12 +7,12 @@
 #include <daos_uns.h>
 
 #include "base/duration.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 #include "cli/daos/quota.h"
 #include "client/core/advice.h"
 #include "client/duns/usage.h"
 #include "client/quota/quota.h"
-#include "client/undelete/show.h"
+#include "toolkit/reports/undelete.h"
 #include "client/undelete/undelete.h"
 #include "proto/undelete.h"
 

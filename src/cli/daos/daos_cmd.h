@@ -2,7 +2,7 @@
 #ifndef CLI_DAOS_CMD_H
 #define CLI_DAOS_CMD_H
 
-#include "client/target/target.h"
+#include "toolkit/target/target.h"
 
 /* Take the names from the command line. A missing one is an error. Each reports its own errors. */
 int target_pool(struct cli *cli, struct target *t);

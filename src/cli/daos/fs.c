@@ -7,8 +7,8 @@
 
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/daos_cmd.h"
-#include "client/target/explain.h"
-#include "client/target/links.h"
+#include "toolkit/target/explain.h"
+#include "toolkit/target/links.h"
 #include "cli/daos/find/search.h"
 #include "cli/daos/quota.h"
 #include "client/dfs/check/check.h"

@@ -5,8 +5,8 @@
 
 #include "base/list.h"
 #include "cli/daos/daos_cmd.h"
-#include "client/target/explain.h"
-#include "client/target/links.h"
+#include "toolkit/target/explain.h"
+#include "toolkit/target/links.h"
 #include "client/dfs/check/check.h"
 
 static int

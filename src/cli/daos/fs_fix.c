@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/check/fix.h"
 

@@ -9,7 +9,7 @@
 #include "cli/daos/daos_cmd.h"
 #include "client/dfs/dfs_ext.h"
 #include "client/dfs/names/cont_link.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 
 #define HIDDEN_SUFFIX ".hidden"
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "cli/daos/daos_cmd.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 #include "client/dfs/core/snapshots.h"
 #include "client/duns/usage.h"
 

@@ -8,8 +8,8 @@
 
 #include "cli/daos/daos_cmd.h"
 #include "cli/pool/pool_text.h"
-#include "client/cmdline/json_fields.h"
-#include "client/health/show.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/health/show.h"
 #include "client/lib/health.h"
 
 /* --- all pools --- */

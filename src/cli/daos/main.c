@@ -12,12 +12,12 @@
 
 #include "base/bytes.h"
 #include "cli/daos/daos_cmd.h"
-#include "client/target/explain.h"
+#include "toolkit/target/explain.h"
 #include "cli/daos/quota.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 #include "cli/daos/s3_key.h"
-#include "client/cmdline/address.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/address.h"
+#include "toolkit/cmdline/units.h"
 #include "client/core/advice.h"
 
 /* --- targets --- */

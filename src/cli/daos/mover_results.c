@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "cli/daos/mover_cmd.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 
 static const char *
 text_or(const json_t *object, const char *key, const char *otherwise)

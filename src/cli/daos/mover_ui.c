@@ -1,8 +1,8 @@
 /* The mover's way to the user of a command. */
 #include "base/list.h"
 #include "cli/daos/mover_cmd.h"
-#include "client/target/explain.h"
-#include "client/target/links.h"
+#include "toolkit/target/explain.h"
+#include "toolkit/target/links.h"
 
 struct command_ui {
 	struct ui ui;

@@ -10,7 +10,7 @@
 #include "cli/daos/mover_cmd.h"
 #include "cli/daos/quota.h"
 #include "cli/pool/pool_text.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "client/quota/room.h"
 #include "proto/feature.h"
 #include "client/pool/redundancy.h"

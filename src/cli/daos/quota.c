@@ -9,9 +9,9 @@
 #include "client/dfs/core/space.h"
 #include "client/quota/quota.h"
 #include "base/bytes.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "client/dfs/dfs_ext.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 
 /* --- usage --- */
 

@@ -3,7 +3,7 @@
 #define CLI_DAOS_QUOTA_H
 
 #include "cli/daos/daos_cmd.h"
-#include "client/quota/show.h"
+#include "toolkit/reports/quota.h"
 
 /* The limits that a command line gives. Start with zeros. */
 struct quota_setting {
@@ -25,7 +25,7 @@ int quota_props_set(struct cli *cli, struct target *t, const struct quota_settin
  * value, text}]. */
 json_t *quota_props_get(struct target *t, const struct quota_setting *s, bool all);
 
-/* Reports (client/quota/show.h) of the open container, and of the connected pool's containers. NULL
+/* Reports (toolkit/reports/quota.h) of the open container, and of the connected pool's containers. NULL
  * if the servers cannot tell. */
 json_t *cont_usage_fetch(struct target *t, bool overhead);
 /* Say what the quota in a POSIX container's row leaves for files. */

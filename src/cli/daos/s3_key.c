@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "base/duration.h"
-#include "client/cmdline/times.h"
-#include "client/cmdline/units.h"
-#include "client/s3_keys/keys.h"
-#include "client/s3_wire/text.h"
+#include "toolkit/cmdline/times.h"
+#include "toolkit/cmdline/units.h"
+#include "toolkit/s3_keys/keys.h"
+#include "toolkit/s3_wire/text.h"
 
 static json_t *
 key_json(const struct s3_key *key, bool with_secret)

@@ -3,7 +3,7 @@
  * neither. It reads one JSON object, and prints one with the result or with "error".
  *
  *	hosts		{"list"} -> {"hosts"}
- *	plan		see client/hardware/README.md
+ *	plan		see toolkit/hardware/README.md
  *	certificates	{"directory", "renew", "agents", "admins"} -> {"certificates"}
  *	redundancy	{"domains", "rd_fac" or null} -> {"rd_fac", "data_members"}
  */
@@ -11,11 +11,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/cmdline/cli.h"
-#include "client/cmdline/json_fields.h"
-#include "client/control/certgen.h"
-#include "client/control/hostlist.h"
-#include "client/hardware/plan.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/control/certgen.h"
+#include "toolkit/control/hostlist.h"
+#include "toolkit/hardware/plan.h"
 #include "proto/default_class.h"
 #include "proto/default_redundancy.h"
 

@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "cli/dmg/dmg.h"
-#include "client/control/base64.h"
+#include "toolkit/control/base64.h"
 
 static int
 write_all(int fd, const uint8_t *data, size_t len)

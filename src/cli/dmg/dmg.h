@@ -4,9 +4,9 @@
 
 #include <jansson.h>
 
-#include "client/cmdline/cli.h"
-#include "client/cmdline/json_fields.h"
-#include "client/control/http.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/control/http.h"
 
 #define DMG_OPT_MEM_RATIO                                                                          \
 	{                                                                                          \

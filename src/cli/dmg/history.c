@@ -5,8 +5,8 @@
 
 #include "base/duration.h"
 #include "cli/dmg/dmg.h"
-#include "client/cmdline/times.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/times.h"
+#include "toolkit/cmdline/units.h"
 
 const struct cli_opt dmg_history_opts[] = {
     {"user", 'u', "NAME", "only those of this user, or of this certificate or role", false},

@@ -4,7 +4,7 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
-#include "client/control/certs.h"
+#include "toolkit/control/certs.h"
 
 const struct cli_opt dmg_revoke_key_opts[] = {
     {"cert", 0, "FILE", "the key of this certificate, even if nobody has used it yet", false},

@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "cli/acl/acl_file.h"
 #include "cli/dmg/dmg.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 
 #define USER_HELP "all jobs of this user together, or with --job the user of that job"
 #define JOB_HELP  "this job, as 'dmg system top' shows it"

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 
 /* Copy it for each log. */
 struct log_filter {

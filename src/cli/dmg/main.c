@@ -10,8 +10,8 @@
 
 #include "base/log.h"
 #include "cli/dmg/dmg.h"
-#include "client/cmdline/address.h"
-#include "client/control/conf.h"
+#include "toolkit/cmdline/address.h"
+#include "toolkit/control/conf.h"
 
 int
 dmg_ranks_opt(struct cli *cli, json_t **ret)

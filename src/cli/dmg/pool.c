@@ -17,7 +17,7 @@
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
 #include "cli/props/props.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 #include "proto/fault_path.h"
 
 #define SCM_RATIO_DEFAULT 0.06

@@ -5,7 +5,7 @@
 
 #include "cli/acl/acl_file.h"
 #include "cli/dmg/dmg.h"
-#include "client/quota/show.h"
+#include "toolkit/reports/quota.h"
 
 const struct cli_opt dmg_set_quota_opts[] = {
     {"user", 'u', "NAME@", "for the containers that this user owns", false},

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "cli/dmg/dmg.h"
-#include "client/hardware/hardware.h"
+#include "toolkit/hardware/hardware.h"
 
 /* --- storage --- */
 

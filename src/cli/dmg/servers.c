@@ -8,9 +8,9 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
-#include "client/control/certs.h"
-#include "client/control/changes.h"
-#include "client/control/hostlist.h"
+#include "toolkit/control/certs.h"
+#include "toolkit/control/changes.h"
+#include "toolkit/control/hostlist.h"
 #include "client/core/job_id.h"
 
 /* Read once for the whole command, so that each warning appears once. */

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "cli/dmg/dmg.h"
-#include "client/health/show.h"
+#include "toolkit/health/show.h"
 
 struct tier_sum {
 	uint64_t total, avail;

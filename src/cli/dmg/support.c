@@ -20,7 +20,7 @@
 #include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
 #include "cli/dmg/log_filter.h"
-#include "client/cmdline/progress.h"
+#include "toolkit/cmdline/progress.h"
 #include "runtime/os_clock.h"
 
 #define FOLDER_DEFAULT "/tmp/daos_support_server_logs"

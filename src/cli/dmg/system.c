@@ -5,9 +5,9 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
-#include "client/cmdline/units.h"
-#include "client/control/hostlist.h"
-#include "client/health/show.h"
+#include "toolkit/cmdline/units.h"
+#include "toolkit/control/hostlist.h"
+#include "toolkit/health/show.h"
 
 static const struct {
 	const char *word;  /* in JSON */

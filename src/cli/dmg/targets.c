@@ -10,7 +10,7 @@
 #include "base/err.h"
 #include "cli/dmg/dmg.h"
 #include "cli/pool/pool_text.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 
 enum { WAIT_POLL_MS = 250, WAIT_PRINT_MS = 2000, WARNING_PAUSE_S = 10 };
 

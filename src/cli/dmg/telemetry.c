@@ -11,8 +11,8 @@
 #include "base/bytes.h"
 #include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
-#include "client/control/hostlist.h"
-#include "client/metrics/prom.h"
+#include "toolkit/control/hostlist.h"
+#include "toolkit/metrics/prom.h"
 
 static int
 port_opt(struct cli *cli, uint16_t *ret_port)

@@ -2,7 +2,7 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/dmg.h"
-#include "client/undelete/show.h"
+#include "toolkit/reports/undelete.h"
 
 const struct cli_opt dmg_undelete_opts[] = {
     {"label", 0, "LABEL", "a new label instead of its former one", false},

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "cli/dmg/dmg.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 #include "proto/conversion.h"
 #include "proto/feature.h"
 

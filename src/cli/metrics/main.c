@@ -11,10 +11,10 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
-#include "client/cmdline/cli.h"
-#include "client/cmdline/json_fields.h"
-#include "client/cmdline/units.h"
-#include "client/metrics/prom.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/cmdline/units.h"
+#include "toolkit/metrics/prom.h"
 
 struct request {
 	uint32_t engine, iterations, delay_s, pid, port;

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "cli/pool/pool_text.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 
 static void
 ranks_line(FILE *out, const char *title, const json_t *a)

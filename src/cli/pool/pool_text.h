@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 
 /* The JSON object of a pool query, as text. */
 void pool_query_print(struct cli *cli, const json_t *pool, bool show_enabled);

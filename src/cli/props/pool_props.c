@@ -7,7 +7,7 @@
 #include <daos_prop.h>
 
 #include "cli/props/props.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "proto/undelete.h"
 
 static const struct prop_row rows[] = {

@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "cli/props/props.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 #include "client/common/schedule_text.h"
 #include "proto/undelete.h"
 

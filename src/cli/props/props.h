@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <jansson.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "client/common/prop_desc.h"
 
 /* A row of get-prop. */

@@ -10,8 +10,8 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "cli/self_test/self_test.h"
-#include "client/cmdline/cli.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/units.h"
 
 #define SIZES_DEFAULT "0,i2048,b1048576 0,0 b1048576"
 

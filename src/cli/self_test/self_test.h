@@ -4,7 +4,7 @@
 
 #include <daos_types.h>
 
-#include "client/cmdline/progress.h"
+#include "toolkit/cmdline/progress.h"
 
 struct payload {
 	uint32_t bytes;

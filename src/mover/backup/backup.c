@@ -8,7 +8,7 @@
 #include <sys/param.h>
 
 #include "client/dfs/dfs_ext.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 
 enum { KEEP_DEFAULT = 7 };
 

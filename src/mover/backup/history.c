@@ -4,7 +4,7 @@
 
 #include "mover/backup/state.h"
 #include "mover/side.h"
-#include "client/cmdline/times.h"
+#include "toolkit/cmdline/times.h"
 
 struct history {
 	struct kept {

@@ -7,7 +7,7 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "client/target/target.h"
+#include "toolkit/target/target.h"
 
 enum { STATE_BYTES_MAX = 16 << 10, READ_TRIES = 20 };
 

@@ -10,7 +10,7 @@
 #include <daos/common.h>
 
 #include "base/list.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "client/dfs/dfs_ext.h"
 #include "mover/copy.h"
 #include "mover/move/move.h"

@@ -5,7 +5,7 @@
 #ifndef MOVER_MOVE_SOURCE_H
 #define MOVER_MOVE_SOURCE_H
 
-#include "client/target/target.h"
+#include "toolkit/target/target.h"
 #include "mover/objects_source.h"
 #include "mover/remote/remote.h"
 

@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <time.h>
 
-#include "client/s3_wire/text.h"
+#include "toolkit/s3_wire/text.h"
 
 enum { SETTING_SIZE = 512, REGION_SIZE = 96, TOKEN_SIZE = 8192 };
 

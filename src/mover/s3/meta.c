@@ -10,7 +10,7 @@
 
 #include "base/codec.h"
 #include "mover/s3/s3_internal.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 
 #define STAT_HEADER           "x-amz-meta-daos-stat"
 #define UNKNOWN_HEADER        "x-amz-meta-daos-unknown"

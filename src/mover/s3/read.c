@@ -6,7 +6,7 @@
 
 #include "base/codec.h"
 #include "mover/s3/s3_internal.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "client/lib/for_dfs.h"
 
 enum { FETCHED_BYTES_PER_THREAD = 16 << 20, ROOM_WAIT_NS = 1000000, READ_BYTES = 8 << 20 };

@@ -17,10 +17,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "client/control/http.h"
+#include "toolkit/control/http.h"
 #include "mover/s3/s3_internal.h"
 #include "client/lib/for_dfs.h"
-#include "client/s3_wire/sigv4.h"
+#include "toolkit/s3_wire/sigv4.h"
 
 enum {
 	TEXT_BYTES_MAX = 16 << 20,

@@ -9,8 +9,8 @@
 #include "base/hash.h"
 #include "mover/s3/config.h"
 #include "mover/s3/s3.h"
-#include "client/s3_wire/digest.h"
-#include "client/s3_wire/xml.h"
+#include "toolkit/s3_wire/digest.h"
+#include "toolkit/s3_wire/xml.h"
 
 #define DIR_OBJECT    ".daos-dir"     /* in a directory: its attributes */
 #define NAME_PREFIX   ".daos-name."   /* and a hash: stands for a name that a key cannot hold */

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "s3/files/files.h"
-#include "client/s3_wire/digest.h"
+#include "toolkit/s3_wire/digest.h"
 
 #define EMPTY_MD5 "d41d8cd98f00b204e9800998ecf8427e"
 

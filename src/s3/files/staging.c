@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "s3/files/files.h"
-#include "client/s3_wire/digest.h"
+#include "toolkit/s3_wire/digest.h"
 
 enum { AREA_NAME_BYTES = 32 };
 

@@ -3,7 +3,7 @@
  * request renews while the others go on with the old one. No request uses a copy of more than
  * TRUSTED_S, and an unknown key is looked for in a copy that is younger than the request.
  */
-#include "client/s3_wire/sigv2.h"
+#include "toolkit/s3_wire/sigv2.h"
 #include "s3/http/request.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* Counters, and their page in the text format of Prometheus. */
-#include "client/metrics/prom.h"
-#include "client/web/web.h"
+#include "toolkit/metrics/prom.h"
+#include "toolkit/web/web.h"
 #include "s3/http/request.h"
 
 enum { OPERATIONS_MAX = 40, CLASSES = 6 };

@@ -6,10 +6,10 @@
 #ifndef S3_HTTP_REQUEST_H
 #define S3_HTTP_REQUEST_H
 
-#include "client/s3_keys/keys.h"
+#include "toolkit/s3_keys/keys.h"
 #include "s3/files/files.h"
-#include "client/s3_wire/chunked.h"
-#include "client/s3_wire/xml.h"
+#include "toolkit/s3_wire/chunked.h"
+#include "toolkit/s3_wire/xml.h"
 
 #define XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 #define XML_NAMESPACE   " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\""

@@ -11,7 +11,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "client/control/conf.h"
+#include "toolkit/control/conf.h"
 
 #define AGENT_RUNTIME_DIR_DEFAULT "/var/run/daos_agent"
 

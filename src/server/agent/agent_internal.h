@@ -6,7 +6,7 @@
 #include <time.h>
 #include <uuid/uuid.h>
 
-#include "client/control/http.h"
+#include "toolkit/control/http.h"
 #include "proto/agent.pb-c.h"
 #include "runtime/os_clock.h"
 #include "server/agent/agent.h"

@@ -2,9 +2,9 @@
 #ifndef SERVER_AGENT_EXPORTER_H
 #define SERVER_AGENT_EXPORTER_H
 
-#include "client/metrics/prom.h"
+#include "toolkit/metrics/prom.h"
 #include "server/agent/agent.h"
-#include "client/web/web.h"
+#include "toolkit/web/web.h"
 
 struct exporter {
 	struct web *web; /* NULL without a telemetry_port */

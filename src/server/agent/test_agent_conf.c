@@ -1,7 +1,7 @@
 /* daos_agent.yml: files of the original system load, and what they ask for in vain is named. */
 #include <daos_errno.h>
 
-#include "client/control/conf_testing.h"
+#include "toolkit/control/conf_testing.h"
 #include "server/agent/agent.h"
 
 static int

@@ -2,7 +2,7 @@
 #ifndef SERVER_CONTROL_LISTEN_H
 #define SERVER_CONTROL_LISTEN_H
 
-#include "client/control/listeners.h"
+#include "toolkit/control/listeners.h"
 #include "server/control/config/server_conf.h"
 
 /* Listen on loopback, and on control_iface. With certificates, its default is the interface that

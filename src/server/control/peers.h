@@ -6,7 +6,7 @@
  * A server that asks also tells about itself. The listed servers thus learn of those that no list
  * names, and pass on where their replicas are. That is how replicas find each other after a move,
  * and how a first server with empty storage learns that a system exists. It also asks the servers
- * that it has met before, which a file outside its storage keeps (client/control/met.h).
+ * that it has met before, which a file outside its storage keeps (toolkit/control/met.h).
  *
  * All functions are for any thread.
  */
@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <uuid/uuid.h>
 
-#include "client/control/hostlist.h"
+#include "toolkit/control/hostlist.h"
 #include "net/rpc/rpc.h"
 #include "server/control/config/server_conf.h"
 

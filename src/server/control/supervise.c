@@ -20,7 +20,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "client/control/host.h"
+#include "toolkit/control/host.h"
 #include "proto/mgmt_defs.h"
 #include "runtime/os_clock.h"
 #include "server/control/storage/bulk.h"

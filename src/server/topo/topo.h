@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 
 struct topo;
 

@@ -2,7 +2,7 @@
 #ifndef SERVER_VOS_DUMP_H
 #define SERVER_VOS_DUMP_H
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/engine/storage/superblock.h"
 #include "store/vos/integrity/vos_inspect.h"

@@ -72,5 +72,5 @@ idle() { # under 1 % of one core in total, under 64 MiB per engine
 build_in_mount() {
 	[ -d "$mnt/clone" ] || git clone -q "$root" "$mnt/clone"
 	(cd "$mnt/clone" && CCACHE_DISABLE=1 CC=gcc meson setup build/x -Dquick=enabled && ninja -C build/x)
-	"$mnt/clone/build/x/src/client/cmdline/test_cli"
+	"$mnt/clone/build/x/src/toolkit/cmdline/test_cli"
 }

@@ -2,9 +2,9 @@
 #include <assert.h>
 
 #include "fuzz_corpus.h"
-#include "client/s3_wire/chunked.h"
-#include "client/s3_wire/sigv2.h"
-#include "client/s3_wire/xml.h"
+#include "toolkit/s3_wire/chunked.h"
+#include "toolkit/s3_wire/sigv2.h"
+#include "toolkit/s3_wire/xml.h"
 
 /* The data and the verdict, with the input in pieces of that size. */
 static enum chunked_state

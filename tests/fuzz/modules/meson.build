@@ -1,4 +1,4 @@
-remote_files = [remote_link_files, files('../../../src/mover/fs.c', '../../../src/mover/fs_kernel.c', '../../../src/client/target/lanes.c')]
+remote_files = [remote_link_files, files('../../../src/mover/fs.c', '../../../src/mover/fs_kernel.c', '../../../src/toolkit/target/lanes.c')]
 agent_dep = declare_dependency(link_with: agent_lib, dependencies: [proto_dep, client_control_dep, dependency('threads')])
 # By name: the suite, what it needs, and whether its ordinary test runs over corpus/NAME or makes its own inputs.
 module_targets = {

@@ -15,11 +15,11 @@
 #include "cli/daos/bench/report.h"
 #include "cli/daos/bench/scratch.h"
 #include "cli/daos/bench/watchdog.h"
-#include "client/cmdline/exit.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/exit.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "client/dfs/core/space.h"
 #include "client/duns/usage.h"
-#include "client/hardware/node.h"
+#include "toolkit/hardware/node.h"
 
 enum {
 	TIME_S = 2,

@@ -17,7 +17,7 @@
 #include "base/cleanup.h"
 #include "base/mem.h"
 #include "cli/daos/daos_cmd.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 
 enum { POLL_MS = 10, AWAIT_MS = 500, END_MS = 5000, NUMBER_LEN = 32 };
 

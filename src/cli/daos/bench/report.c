@@ -6,8 +6,8 @@
 
 #include "base/bytes.h"
 #include "base/cleanup.h"
-#include "client/cmdline/cli.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
 
 #define GAIN_MIN 1.5 /* a smaller difference may be noise */
 enum { WAY_NR = 3, BUSY_PCT = 85, SMALL_BYTES = 4096, SMALL_LOSS = 10 };

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/daos/bench/report.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 
 #include <cmocka.h>
 

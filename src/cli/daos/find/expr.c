@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
-#include "client/cmdline/times.h"
+#include "toolkit/cmdline/times.h"
 
 struct parser {
 	struct cli *cli;

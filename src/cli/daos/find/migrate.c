@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "cli/daos/chunk_advice.h"
 #include "cli/daos/find/search.h"
-#include "client/cmdline/units.h"
+#include "toolkit/cmdline/units.h"
 #include "client/dfs/dfs_types.h"
 #include "client/dfs/migrate/migrate.h"
 #include "client/dfs/core/snapshots.h"

@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "base/list.h"
-#include "client/target/links.h"
+#include "toolkit/target/links.h"
 #include "client/dfs/dfs_types.h"
 #include "client/dfs/names/cont_link.h"
 

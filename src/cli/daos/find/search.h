@@ -3,7 +3,7 @@
 #define CLI_DAOS_SEARCH_H
 
 #include "cli/daos/daos_cmd.h"
-#include "client/target/mounts.h"
+#include "toolkit/target/mounts.h"
 #include "client/dfs/find/find.h"
 
 struct search {

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/compare.h"
 #include "base/err.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 
 enum {
 	SLOW_RATE_PCT = 70,

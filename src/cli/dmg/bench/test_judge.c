@@ -6,7 +6,7 @@
 #include <daos_errno.h>
 
 #include "cli/dmg/bench/judge.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 
 #include <cmocka.h>
 

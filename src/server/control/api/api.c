@@ -3,7 +3,7 @@
  * of the table: a function from a JSON request to a JSON response. Most of them ask the management
  * service through a session; what concerns this server alone (its processes, its storage
  * directories) is answered from the supervisor. A method that changes something also needs a row in
- * client/control/changes.c.
+ * toolkit/control/changes.c.
  */
 #define LOG_FACILITY "control"
 #include <inttypes.h>
@@ -18,8 +18,8 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "client/cmdline/cli.h"
-#include "client/control/http.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/control/http.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api.h"

@@ -5,9 +5,9 @@
 
 #include <daos_errno.h>
 
-#include "client/cmdline/cli.h"
-#include "client/cmdline/json_fields.h"
-#include "client/hardware/node.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/hardware/node.h"
 #include "proto/bench.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"

@@ -13,7 +13,7 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "proto/conversion.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"

@@ -9,9 +9,9 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "client/cmdline/cli.h"
-#include "client/cmdline/json_fields.h"
-#include "client/cmdline/times.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/cmdline/times.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "runtime/os_clock.h"

@@ -2,7 +2,7 @@
 #ifndef SERVER_CONTROL_API_HISTORY_H
 #define SERVER_CONTROL_API_HISTORY_H
 
-#include "client/control/changes.h"
+#include "toolkit/control/changes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/api/callers.h"
 

@@ -12,7 +12,7 @@
 #include "server/control/api/api.h"
 #include "server/control/api/session.h"
 #include "server/control/certs/admission.h"
-#include "client/web/idle.h"
+#include "toolkit/web/idle.h"
 #include "server/mgmt/arena.h"
 
 enum {

@@ -6,7 +6,7 @@
 
 #include <daos_errno.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "proto/metrics/load.h"
 #include "proto/opcodes.h"
 

@@ -3,8 +3,8 @@
 
 #include <daos_errno.h>
 
-#include "client/cmdline/cli.h"
-#include "client/cmdline/times.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/cmdline/times.h"
 #include "proto/opcodes.h"
 #include "proto/security/key_id.h"
 #include "server/control/api/api_internal.h"

@@ -10,7 +10,7 @@
 #include <daos_prop.h>
 
 #include "base/err.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "proto/undelete.h"

@@ -5,7 +5,7 @@
 
 #include <daos_errno.h>
 
-#include "client/quota/show.h"
+#include "toolkit/reports/quota.h"
 #include "proto/opcodes.h"
 
 int

@@ -4,7 +4,7 @@
 
 #include "server/control/api/api_internal.h"
 
-/* List or set a pool's quotas. Both answer with a report (client/quota/show.h). */
+/* List or set a pool's quotas. Both answer with a report (toolkit/reports/quota.h). */
 int do_pool_list_quotas(struct call *call);
 int do_pool_set_quota(struct call *call);
 

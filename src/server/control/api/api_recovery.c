@@ -2,8 +2,8 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
-#include "client/control/base64.h"
-#include "client/control/http.h"
+#include "toolkit/control/base64.h"
+#include "toolkit/control/http.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_internal.h"
 #include "server/control/recovery/survey.h"

@@ -23,7 +23,7 @@
 #include <daos_prop.h>
 
 #include "base/log.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "proto/mgmt_defs.h"
 #include "proto/msg.h"
 #include "proto/opcodes.h"

@@ -10,7 +10,7 @@
 
 #include <daos_errno.h>
 
-#include "client/health/show.h"
+#include "toolkit/health/show.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"

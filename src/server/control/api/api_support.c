@@ -16,7 +16,7 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "proto/feature.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/opcodes.h"

@@ -13,7 +13,7 @@
 
 #include <daos_errno.h>
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "net/rpc/rpc.h"
 #include "proto/mgmt.pb-c.h"
 #include "proto/mgmt_defs.h"

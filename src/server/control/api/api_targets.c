@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "cluster/map/map.h"
 #include "proto/engine.pb-c.h"
 #include "proto/health.pb-c.h"

@@ -2,8 +2,8 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
-#include "client/cmdline/json_fields.h"
-#include "client/undelete/show.h"
+#include "toolkit/cmdline/json_fields.h"
+#include "toolkit/reports/undelete.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_quota.h"
 

@@ -6,7 +6,7 @@
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 
-#include "client/control/certs.h"
+#include "toolkit/control/certs.h"
 #include "server/control/api/callers.h"
 #include "server/control/certs/identity.h"
 

@@ -23,9 +23,9 @@
 
 #include "base/log.h"
 #include "base/os/file_sync.h"
-#include "client/control/certs.h"
-#include "client/control/http.h"
-#include "client/control/met.h"
+#include "toolkit/control/certs.h"
+#include "toolkit/control/http.h"
+#include "toolkit/control/met.h"
 #include "proto/opcodes.h"
 #include "server/control/health/health.h"
 #include "server/control/recovery/holding.h"

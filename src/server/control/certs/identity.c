@@ -9,7 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
-#include "client/control/certs.h"
+#include "toolkit/control/certs.h"
 #include "server/control/certs/identity.h"
 
 /* HKDF-SHA256 (RFC 5869) of the private key's encoding. */

@@ -4,7 +4,7 @@
 
 #include <gnutls/gnutls.h>
 
-#include "client/control/conf.h"
+#include "toolkit/control/conf.h"
 #include "net/rpc/key.h"
 
 /* The files as they were read at one time. Connections use it, so it stays until the end. */

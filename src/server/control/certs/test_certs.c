@@ -13,8 +13,8 @@
 
 #include <daos_errno.h>
 
-#include "client/control/certs.h"
-#include "client/control/certgen.h"
+#include "toolkit/control/certs.h"
+#include "toolkit/control/certgen.h"
 #include "server/control/certs/identity.h"
 
 enum { NOW_S = 1800000000, DAY_S = 86400 }; /* 2027-01-15 */

@@ -10,7 +10,7 @@
 #include <daos_errno.h>
 
 #include "base/bytes.h"
-#include "client/control/hostlist.h"
+#include "toolkit/control/hostlist.h"
 #include "proto/memory_defs.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/config/server_conf.h"

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "client/control/conf.h"
+#include "toolkit/control/conf.h"
 #include "net/rpc/rpc.h"
 #include "store/crypt/crypt.h"
 #include "store/dev/roles.h"

@@ -1,7 +1,7 @@
 /* daos_server.yml: files of the original system load, and what they ask for in vain is named. */
 #include <daos_errno.h>
 
-#include "client/control/conf_testing.h"
+#include "toolkit/control/conf_testing.h"
 #include "server/control/config/server_conf.h"
 #include "server/control/storage/bulk.h"
 

@@ -15,7 +15,7 @@
 #include <daos_errno.h>
 
 #include "base/mem.h"
-#include "client/control/certs.h"
+#include "toolkit/control/certs.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/api/api_history.h"

@@ -4,8 +4,8 @@
  */
 #include <daos_errno.h>
 
-#include "client/cmdline/cli.h"
-#include "client/health/show.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/health/show.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
 #include "server/control/health/health.h"

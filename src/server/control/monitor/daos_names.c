@@ -4,7 +4,7 @@
  */
 #include <stddef.h>
 
-#include "client/metrics/prom.h"
+#include "toolkit/metrics/prom.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/monitor/monitor_internal.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/log_recent.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "server/control/monitor/monitor_internal.h"
 
 enum { EVENT_MAX = 100 };

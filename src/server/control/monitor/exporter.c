@@ -12,8 +12,8 @@
 #include <daos_pool.h>
 
 #include "base/os/text_file.h"
-#include "client/health/show.h"
-#include "client/metrics/prom.h"
+#include "toolkit/health/show.h"
+#include "toolkit/metrics/prom.h"
 #include "proto/mgmt_defs.h"
 #include "server/control/monitor/monitor_internal.h"
 #include "server/control/storage/bulk.h"

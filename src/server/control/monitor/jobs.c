@@ -2,7 +2,7 @@
  * telemetry_owners. */
 #include <string.h>
 
-#include "client/metrics/prom.h"
+#include "toolkit/metrics/prom.h"
 #include "server/control/api/api_jobs.h"
 #include "server/control/monitor/monitor_internal.h"
 

@@ -5,11 +5,11 @@
 #include <daos_errno.h>
 
 #include "base/log_recent.h"
-#include "client/metrics/prom.h"
+#include "toolkit/metrics/prom.h"
 #include "server/control/monitor/monitor.h"
 #include "server/control/monitor/monitor_internal.h"
 #include "server/mgmt/history/record.h"
-#include "client/web/web.h"
+#include "toolkit/web/web.h"
 
 struct monitor {
 	struct api *api;

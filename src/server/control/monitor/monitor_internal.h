@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "proto/metrics.pb-c.h"
 #include "proto/metrics/op_stats.h"
 #include "runtime/os_clock.h"

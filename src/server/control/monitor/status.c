@@ -9,8 +9,8 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/release.h"
-#include "client/cmdline/cli.h"
-#include "client/health/show.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/health/show.h"
 #include "server/control/monitor/monitor_internal.h"
 #include "store/dev/roles.h"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/metrics/prom.h"
-#include "client/quota/show.h"
+#include "toolkit/metrics/prom.h"
+#include "toolkit/reports/quota.h"
 #include "server/control/api/api_quota.h"
 #include "server/control/monitor/monitor_internal.h"
 

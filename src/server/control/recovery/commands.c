@@ -13,7 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "client/control/http.h"
+#include "toolkit/control/http.h"
 #include "proto/conversion.h"
 #include "server/control/recovery/histories.h"
 #include "server/control/recovery/recover.h"

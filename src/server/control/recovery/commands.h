@@ -2,7 +2,7 @@
 #ifndef SERVER_CONTROL_RECOVERY_COMMANDS_H
 #define SERVER_CONTROL_RECOVERY_COMMANDS_H
 
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 
 extern const struct cli_cmd recovery_cmds[];
 

@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/hlc.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "server/mgmt/recovery/reconcile.h"
 
 static uint64_t

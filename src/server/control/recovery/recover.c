@@ -23,7 +23,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "client/cmdline/cli.h"
+#include "toolkit/cmdline/cli.h"
 #include "runtime/xs.h"
 #include "server/control/recovery/histories.h"
 #include "server/control/storage/storage.h"

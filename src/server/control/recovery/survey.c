@@ -11,8 +11,8 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "client/control/base64.h"
-#include "client/control/http.h"
+#include "toolkit/control/base64.h"
+#include "toolkit/control/http.h"
 
 enum { ASK_MS = 30000, FETCH_MS = 120000 };
 

@@ -9,8 +9,8 @@
 #include <daos_errno.h>
 
 #include "base/err.h"
-#include "client/control/hostlist.h"
-#include "client/hardware/hardware.h"
+#include "toolkit/control/hostlist.h"
+#include "toolkit/hardware/hardware.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/restore.h"
 #include "server/control/storage/storage_internal.h"

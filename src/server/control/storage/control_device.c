@@ -16,7 +16,7 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "client/control/host.h"
+#include "toolkit/control/host.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/control/storage/volume.h"

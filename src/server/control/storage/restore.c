@@ -10,8 +10,8 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
-#include "client/cmdline/cli.h"
-#include "client/control/host.h"
+#include "toolkit/cmdline/cli.h"
+#include "toolkit/control/host.h"
 #include "runtime/xs.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/layout.h"

@@ -13,7 +13,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "client/control/host.h"
+#include "toolkit/control/host.h"
 #include "runtime/xs.h"
 #include "server/control/storage/bulk.h"
 #include "server/control/storage/disks.h"

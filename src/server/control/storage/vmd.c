@@ -9,7 +9,7 @@
 #include <daos_errno.h>
 
 #include "base/cleanup.h"
-#include "client/cmdline/json_fields.h"
+#include "toolkit/cmdline/json_fields.h"
 #include "server/control/storage/disks.h"
 #include "server/control/storage/storage_internal.h"
 #include "server/engine/storage/mirror_file.h"

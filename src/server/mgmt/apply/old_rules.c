@@ -53,7 +53,7 @@ state_needs_conversion(const struct state *st)
 	       state_is_below(st, FEAT_LEVEL_10);
 }
 
-/* Tell whether the container stores a user's S3 keys, as attributes (client/s3_keys). */
+/* Tell whether the container stores a user's S3 keys, as attributes (toolkit/s3_keys). */
 static bool
 holds_s3_keys(const struct st_cont *cont)
 {

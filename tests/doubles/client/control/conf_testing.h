@@ -1,6 +1,6 @@
 /* What tests of configuration files share: a file that holds the text of the case under test. */
-#ifndef CLIENT_CONTROL_CONF_TESTING_H
-#define CLIENT_CONTROL_CONF_TESTING_H
+#ifndef TOOLKIT_CONTROL_CONF_TESTING_H
+#define TOOLKIT_CONTROL_CONF_TESTING_H
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "client/control/conf.h"
+#include "toolkit/control/conf.h"
 
 static char conf_test_path[] = "/tmp/test_conf.XXXXXX";
 
