@@ -346,7 +346,9 @@ cont_tab_fence(struct cont_tab *tab, const uuid_t pool, const uuid_t cont, uint6
 		busy = update->is_fenced = true;
 		rpc_request_drop(update->in);
 	}
-	return busy ? -DER_BUSY : rc;
+	/* An update may hang on a drive for good. Once the pool has given up on that target, it is
+	 * as harmless as one on an engine without a lease. */
+	return busy && pool_tab_counted_on(tab->pools, pool) ? -DER_BUSY : rc;
 }
 
 void

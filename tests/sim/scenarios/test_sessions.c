@@ -12,6 +12,7 @@
 #include "proto/leases.h"
 #include "proto/mgmt_defs.h"
 #include "proto/opcodes.h"
+#include "store/dev/mem.h"
 
 enum {
 	ENGINE_NR = 3,
@@ -437,6 +438,64 @@ fence_lasts(uint64_t seed)
 	site_close(s);
 }
 
+enum { BULK_BYTES = 64 << 10 };
+
+static int
+bulk_write(void *file)
+{
+	static char bytes[BULK_BYTES];
+
+	return io_buffer(((dfs_obj_t *)file)->dfs, file, bytes, sizeof(bytes), 2 * DFS_SMALL_MAX,
+			 NULL, true, NULL);
+}
+
+static void co_fn
+bulk_writer(void *arg)
+{
+	struct worker *w = arg;
+	uint64_t session;
+
+	SC_RC(dc_session_get(w->process.coh, &session));
+	(void)dc_session_run(session, bulk_write, w->file);
+}
+
+static void co_fn
+lock_taker(void *arg)
+{
+	struct worker *w = arg;
+	uint64_t session;
+
+	while (dc_session_get(w->process.coh, &session) != 0 || lock_set(w, session, true) != 0)
+		co_sleep_ns(100 * SC_MS);
+	w->turn_nr++;
+}
+
+/* An update of a silent node hangs on a drive for good. The fence waits for it only until the pool
+ * has given up on that target. Each engine has the drive in turn, because only the leader of the
+ * update knows its session. */
+static void
+drive_hangs(uint64_t seed)
+{
+	for (uint32_t node = 0; node < ENGINE_NR; node++) {
+		struct site *s = site_open(seed);
+		struct worker *silent = worker_use(s, 0), *next = &s->workers[1];
+
+		OK(bulk_write(silent->file));
+		(void)lock_wait(silent);
+		mem_disk_slow(s->sc.nodes[node].disk, ".data", 3600 * SC_SEC);
+		process_spawn(&silent->process, bulk_writer, silent);
+		sim_run_for(s->sc.sim, SC_SEC);
+		node_agent_kill(silent->node);
+		process_spawn(&next->process, lock_taker, next);
+		sim_run_for(s->sc.sim, 30 * SC_SEC);
+		SC_CHECK(next->turn_nr == 1);
+		mem_disk_slow(s->sc.nodes[node].disk, NULL, 0);
+		node_agent_start(silent->node);
+		SC_CHECK(sc_join(&s->sc, PATIENCE_NS));
+		site_close(s);
+	}
+}
+
 /* The service counts a node's silence in ticks, but only from its last renewal. The rounds place
  * that renewal at different moments of a tick. */
 static void
@@ -552,6 +611,7 @@ int
 main(int argc, char **argv)
 {
 	static const struct sc_scene scenes[] = {{"fence_lasts", fence_lasts},
+						 {"drive_hangs", drive_hangs},
 						 {"unwanted", unwanted},
 						 {"late_answer", late_answer},
 						 {"evicted_while_away", evicted_while_away},
