@@ -105,8 +105,14 @@ static double co_fn
 fullest_load(struct study *s, const struct pool_map *map, const struct oclass_shape *shape)
 {
 	struct place_shard members[PLACE_SHARD_MAX];
-	double most = 0, load = 0;
-	uint32_t target_nr = 0;
+	/* Between two batches, entering targets have only a part of their share, so they are summed
+	 * apart. Those that leave have the size 0. Either kind may be the fullest. */
+	const bool is_midway = pool_map_goal(map) != NULL && s->msg->rest != 0;
+	struct {
+		double load;
+		uint32_t target_nr;
+	} sums[2] = {};
+	double most = 0;
 
 	memset(s->loads, 0, s->id_nr * sizeof(*s->loads));
 	for (uint32_t i = 0; i < MAX(SAMPLE_GROUP_NR, SAMPLE_OBJECT_NR * shape->group_nr); i++) {
@@ -121,19 +127,16 @@ fullest_load(struct study *s, const struct pool_map *map, const struct oclass_sh
 	}
 	for (const struct run *r = s->runs, *last = r + s->run_nr - 1; r <= last; r++) {
 		const struct map_target t = pool_map_target_find(map, r->t->id);
-		/* Between two batches, those that enter or leave have only a part of their share.
-		 */
-		const bool partly = pool_map_goal(map) != NULL && s->msg->rest != 0 &&
-				    ((t.copy & TGT_COPY_ENTERING) != 0 || r->goal != TGT_ROLE_IN);
+		auto sum = &sums[is_midway && (t.copy & TGT_COPY_ENTERING) != 0];
 
-		if (t.role == TGT_ROLE_IN && t.state != TGT_ST_DOWN && !partly) {
-			for (uint32_t id = t.id; id <= t.id + r->t->more; id++, target_nr++)
-				load += s->loads[id];
+		if (t.role == TGT_ROLE_IN && t.state != TGT_ST_DOWN) {
+			for (uint32_t id = t.id; id <= t.id + r->t->more; id++, sum->target_nr++)
+				sum->load += s->loads[id];
 		}
 		if (r == last || r[1].rack != r->rack || r[1].server_size != r->server_size) {
-			most = MAX(most, load / MAX(target_nr, 1));
-			load = 0;
-			target_nr = 0;
+			for (sum = sums; sum < sums + 2; sum++)
+				most = MAX(most, sum->load / MAX(sum->target_nr, 1));
+			memset(sums, 0, sizeof(sums));
 		}
 	}
 	return most;

@@ -96,6 +96,7 @@ struct poll {
 	uint64_t stored_work; /* the data on the members that have answered */
 	uint32_t stored_nr;   /* the number of those targets */
 	double fill;          /* the used share of the fullest tier among them */
+	bool all_told;        /* no member that works is missing from `fill` */
 	double room[2];       /* left in each tier, in targets, if the data spreads evenly */
 	bool drains;          /* a target that works is to leave */
 	bool fits;            /* the rest of the rebuild has room, as far as is known */
@@ -178,6 +179,7 @@ poll_add(struct poll *poll, const struct st_pool *pool, const struct st_target *
 	if (st_target_works(t)) {
 		poll->all_ready &= report != NULL && report->move_ready_ver == pool->map_version;
 		poll->all_done &= done;
+		poll->all_told &= report != NULL || t->role != TGT_ROLE_IN;
 		poll->all_counted &= report != NULL && report->map_version == pool->map_version &&
 				     report->move_counted;
 	}
@@ -271,6 +273,7 @@ poll_targets(struct driver *d, const struct st_pool *pool, struct poll *ret_poll
 				  .all_ready = true,
 				  .all_done = true,
 				  .all_counted = true,
+				  .all_told = true,
 				  .copied_to = UINT64_MAX};
 	for (uint32_t i = 0; valid && i < pool->target_nr; i++)
 		poll_add(ret_poll, pool, &pool->targets[i],
@@ -507,13 +510,16 @@ room_check(struct driver *d, const struct st_pool *pool, struct poll *poll)
 			      state_rules_have(pool, RULE_BATCH, RULES_NEXT);
 	const bool waits =
 	    batch_is_due(d, pool, poll) || (first && begins && (replaces || state_renews(pool)));
+	const bool has_fill = poll->all_told && poll->fill > 0;
 	const float reserve = (float)move_writers_reserve(100) / 100;
 
-	d->least_fill = MIN(d->least_fill, poll->fill > 0 ? poll->fill : 1);
+	/* Without the fullest target, a poll would make the pool seem to have been emptier. */
+	if (has_fill)
+		d->least_fill = MIN(d->least_fill, poll->fill);
 	d->had_room |= poll->drains && poll->all_ready && MIN(poll->room[0], poll->room[1]) > 0;
 	poll->fits = !waits || rest_fits(d, pool, poll, poll->fill);
 	/* Whatever the forecast says, such batches stop once they have taken half of the room. */
-	if (waits && replaces && poll->fill > 0) {
+	if (waits && replaces && has_fill) {
 		d->split_fill = MIN(d->split_fill ?: 1, poll->fill);
 		poll->fits &= d->split_fill >= 1 - 2 * reserve ||
 			      poll->fill <= MAX(REBUILD_FILL, (1 + d->split_fill) / 2);

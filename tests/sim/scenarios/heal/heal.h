@@ -153,6 +153,7 @@ void scene_roomless(uint64_t seed);
 void scene_space_rb(uint64_t seed);
 void scene_full_extended(uint64_t seed);
 void scene_full_replaced(uint64_t seed);
+void scene_fullest_replaced(uint64_t seed);
 void scene_other_pool(uint64_t seed);
 void scene_scrub(uint64_t seed);
 

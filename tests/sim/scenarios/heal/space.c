@@ -838,6 +838,36 @@ scene_full_replaced(uint64_t seed)
 	site_destroy(s);
 }
 
+/* The smallest of three servers is the fullest, and is replaced in batches. It restarts just
+ * before, so that one poll finds only the emptier ones. Its data fits on its successor, so nothing
+ * waits. */
+void
+scene_fullest_replaced(uint64_t seed)
+{
+	const struct sc_conf conf = {.seed = seed,
+				     .engine_nr = 4,
+				     .target_nr = 1,
+				     .doubled = 1 << 0 | 1 << 2,
+				     .spare_nr = 1,
+				     .rack_nr = 2};
+	struct site *s = site_create_with(conf, 1);
+
+	site_fill_coded(s, 90);
+	sim_net_lose_if(s->sc.sn, is_last_step, NULL);
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_EXTEND, 1 << 3, false, 10 * SC_SEC));
+	SC_RC(sc_targets(&s->sc, "tank", TARGETS_DRAIN, 1 << 1, false, 10 * SC_SEC));
+	sc_crash(&s->sc, 1);
+	site_pass_ms(s, 1500);
+	sc_start(&s->sc, 1);
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_wait_rebuilt(&s->sc, "tank", 120 * SC_SEC));
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		file_check(f);
+	for (struct file *f = s->files; f < s->files + FILE_NR; f++)
+		SC_CHECK((file_nodes(f) & 1 << 1) == 0);
+	site_destroy(s);
+}
+
 /* A pool that goes on counting on a dead rank keeps its history. Another one does not. */
 void
 scene_other_pool(uint64_t seed)

@@ -365,6 +365,7 @@ main(int argc, char **argv)
 	    {"space-rb", scene_space_rb},
 	    {"full-extended", scene_full_extended},
 	    {"full-replaced", scene_full_replaced},
+	    {"fullest-replaced", scene_fullest_replaced},
 	    {"other-pool", scene_other_pool},
 	    {"scrub", scene_scrub},
 	    {0},
