@@ -62,7 +62,7 @@ test_sim_heal = executable('test_sim_heal', 'scenarios/heal/test_heal.c', 'scena
 test('sim_heal', test_sim_heal, env: [unperturbed, 'SIM_FIRST=34', 'SIM_RUNS=1'], suite: ['sim', 'full'], timeout: sim_plain ? 300 : 1200)
 # The scenes in which the service judges, forecasts and plans the most, for the red zones of its arenas.
 test('sim_heal_service', test_sim_heal, args: ['removal-renews', 'removed-ranks', 'even-limit', 'rack-off', 'drain-warns', 'drain-overflows', 'extension-lacks',
-  'full-replaced', 'left-empty', 'taken-back', 'not-taken-back', 'one-stays-off', 'flapping', 'roomless'],
+  'full-replaced', 'fullest-replaced', 'left-empty', 'taken-back', 'not-taken-back', 'one-stays-off', 'flapping', 'roomless'],
   env: [unperturbed, 'SIM_RUNS=2'], suite: ['sim', 'full', 'sanitized'], timeout: 1200)
 test('sim_heal_variants', test_sim_heal, env: long_run + {'SIM_RUNS': sim_plain ? '16' : '4'}, suite: ['sim', 'long'], timeout: 3600)
 test('sim_heal_new_seeds', test_sim_heal, env: long_run + {'SIM_FIRST': 'random', 'SIM_RUNS': sim_plain ? '40' : '1'}, suite: ['sim', 'long'], timeout: 3600)
@@ -332,7 +332,7 @@ test('sim_behind_many', test_sim_behind, env: long_run + {'SIM_RUNS': '250'}, su
 # The default tier runs these short scenes of programs that the full tier runs whole.
 scene_samples = {
   'moments': [test_sim_moments, ['refused', 'order', 'back', 'adopted-while-led', 'last-to-go', 'abandoned', 'deaf', 'cells', 'untold',
-    'fold-salvaged', 'fold-disputed',
+    'fold-salvaged', 'fold-disputed', 'superseded',
     'briefly-back', 'asking', 'held-back', 'damaged', 'starved', 'fold', 'parity-untold', 'punch-forgotten', 'log-fails', 'interrupted',
     'knocking', 'ahead', 'step-then-silent', 'client-clock', 'reverted', 'restored-in-turn', 'restored-service', 'stripe-lost', 'second-parity-lost', 'repeated-after-loss', 'retyped', 'combed', 'view', 'snapshot-missed',
     'parity-void', 'old-parity', 'drained', 'drained-parts', 'drained-times', 'drain-called-off', 'older-beside-empty', 'wiped', 'removed']],

@@ -9,6 +9,8 @@
  * 1. A recent one, above the epoch from which the resync copies (p->lo), is aborted once the copy
  *    has ended. The copy has brought its writes if it committed.
  * 2. For an old one the target asks the up-to-date members, because the copy does not include it.
+ *    They know only whether some attempt of its request has committed. If a snapshot could show
+ *    which one, the target copies the objects whole instead.
  * 3. One whose group is unavailable stays prepared, because it may be the only copy of its writes.
  *
  * Parity members have further cases (enum stale_kind), because parity cannot always be copied.
@@ -20,6 +22,7 @@
 
 #include "base/code_probe.h"
 #include "base/invariant.h"
+#include "server/cont/cont_snaps.h"
 #include "server/dtx/tx/tx.h"
 #include "server/rebuild/catch_apply.h"
 #include "server/rebuild/resync_pass.h"
@@ -55,6 +58,8 @@ struct stale {
 		struct vos_oid oid;
 		struct stale_value *values; /* only if other members will be asked */
 		uint32_t value_nr;
+		struct vos_oid *oids; /* of its keys; likewise */
+		uint32_t oid_nr;
 		bool unverifiable; /* it also has punches or long keys, which cannot be checked */
 		uint32_t among;    /* the members that it concerns */
 		bool aggregation;
@@ -73,6 +78,7 @@ stale_fini(struct stale *s)
 			free(s->v[s->nr].values[k].recx);
 		}
 		free(s->v[s->nr].values);
+		free(s->v[s->nr].oids);
 	}
 }
 
@@ -127,6 +133,29 @@ stale_values(struct stale *s, const struct vos_dtx_info *info)
 		values[nr - 1].recx_nr = k->recx_nr;
 		values[nr - 1].rec_size = k->rec_size;
 	}
+	return 0;
+}
+
+static int
+stale_oids(struct stale *s, const struct vos_dtx_info *info)
+{
+	struct vos_oid *oids = mem_calloc(info->key_nr, sizeof(*oids));
+	uint32_t nr = 0;
+
+	if (oids == NULL)
+		return -DER_NOMEM;
+	for (uint32_t i = 0; i < info->key_nr; i++) {
+		const struct vos_oid oid = info->keys[i].oid;
+		uint32_t at = 0;
+
+		while (at < nr && (oids[at].id.lo != oid.id.lo || oids[at].id.hi != oid.id.hi ||
+				   oids[at].shard != oid.shard))
+			at++;
+		if (at == nr)
+			oids[nr++] = oid;
+	}
+	s->v[s->nr - 1].oids = oids;
+	s->v[s->nr - 1].oid_nr = nr;
 	return 0;
 }
 
@@ -238,7 +267,7 @@ stale_collect(const struct vos_dtx_info *info, void *arg)
 	s->v[s->nr++].oid = maybe_undecided ? *witness : info->keys[0].oid;
 	if (info->ref.epoch > s->p->lo && s->v[s->nr - 1].kind == STALE_PLAIN && !s->p->asks_recent)
 		return 0;
-	return stale_values(s, info);
+	return stale_values(s, info) ?: stale_oids(s, info);
 }
 
 /* Ask member m whether it still has the value, with exactly the attempt's epoch. */
@@ -343,6 +372,39 @@ old_committed(const struct stale *s, uint32_t i, bool *ret_yes, bool *ret_reques
 			return attempt_matches(s, i, ret_yes);
 	}
 	return rc;
+}
+
+/* Tell whether a snapshot may lie between this old attempt and a later one that has committed in
+ * its place, and whether the other members can give all of its objects. The first of several parity
+ * members to return must keep its parity, because that of the others has to fit it. */
+static bool
+needs_new_copies(const struct stale *s, uint32_t i)
+{
+	if (s->v[i].aggregation || s->v[i].maybe_undecided ||
+	    cont_snaps_next(s->cont, s->v[i].ref.epoch) == UINT64_MAX)
+		return false;
+	for (const struct vos_oid *oid = s->v[i].oids; oid < s->v[i].oids + s->v[i].oid_nr; oid++) {
+		struct dtx_group g;
+
+		if (dtx_group_of(s->cont, oid->id, oid->shard, &g) != 0 ||
+		    !place_goes_on(&g.shape, g.members) ||
+		    (g.shape.parity_nr > 1 && move_next_source(&g, oid->shard - g.first,
+							       oid->shard - g.first) == PLACE_NONE))
+			return false;
+	}
+	return true;
+}
+
+/* The new copies have the attempt's writes if it has committed, so it can then be aborted. */
+static int co_fn
+objects_replace(const struct stale *s, struct vos_cont *vos, uint32_t i)
+{
+	int rc = 0;
+
+	CODE_PROBE("old-attempt-under-snapshot", true);
+	for (uint32_t k = 0; rc == 0 && k < s->v[i].oid_nr; k++)
+		rc = catch_replace(s->p->svc, s->cont, vos, &s->v[i].oids[k]);
+	return rc == 0 && pass_is_over(s->p) ? -DER_AGAIN : rc;
 }
 
 /* Ask the sources whether one has a value of exactly this attempt. They have decided it by now, and
@@ -485,6 +547,13 @@ resolve_one(const struct stale *s, struct vos_cont *vos, uint32_t i)
 		rc = sources_have(s, i, &committed);
 	else if (uncopied)
 		rc = any_member_has(s, i, &committed);
+	if (rc == 0 && committed && ref->epoch <= s->p->lo && needs_new_copies(s, i)) {
+		rc = objects_replace(s, vos, i);
+		if (rc != 0 && rc != -DER_CSUM)
+			return rc;
+		committed = rc != 0; /* a corrupt source may need this copy for its own repair */
+		rc = 0;
+	}
 	if (rc == 0 && uncopied && s->v[i].value_nr == 0)
 		return 0; /* it has only punches, and stays prepared until they are copied */
 	if (rc == 0 && !committed && s->p->keeps_recent && ref->epoch > s->p->lo &&

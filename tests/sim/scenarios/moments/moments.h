@@ -114,6 +114,7 @@ void scene_just_started(uint64_t seed);
 void scene_ahead(uint64_t seed);
 void scene_late_data(uint64_t seed);
 void scene_stale_intent(uint64_t seed);
+void scene_superseded(uint64_t seed);
 
 /* clock.c */
 void scene_one_clock(uint64_t seed);

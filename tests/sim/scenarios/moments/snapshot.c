@@ -3,7 +3,10 @@
 #include <string.h>
 
 #include "moments.h"
+#include "proto/opcodes.h"
 #include "server/engine/engine_internal.h"
+#include "store/dev/mem.h"
+#include "stores.h"
 
 /* An object without copies on this rank. Of the four, only the last has no replica of the
  * management service. */
@@ -181,4 +184,77 @@ scene_stale_intent(uint64_t seed)
 	sc_stop(&s->sc, nodes[0]);
 	sc_stop(&s->sc, nodes[2]);
 	lone_close(s->objs, th);
+}
+
+static void co_fn
+dkey_punch(void *arg)
+{
+	const struct obj *o = arg;
+	daos_key_t dkey;
+
+	d_iov_set(&dkey, "dkey", 4);
+	SC_RC(daos_obj_punch_dkeys(o->oh[0], DAOS_TX_NONE, 0, 1, &dkey, NULL));
+}
+
+static bool
+is_outcome_or_retry(const struct sim_net_msg *msg, void *stage)
+{
+	return untold(msg, stage) || sc_msg_has(msg, OPC_OBJ_UPDATE, 0) ||
+	       sc_msg_has(msg, OPC_OBJ_PUNCH, 0);
+}
+
+/* A member keeps an attempt that its leader has lost in a power cut, cannot ask for it, and fails
+ * long afterwards. A snapshot is taken, and then the client's retry commits. Back again, the member
+ * must not show the first attempt in that snapshot. The seed chooses the class, and a punch or an
+ * update. */
+void
+scene_superseded(uint64_t seed)
+{
+	const daos_oclass_id_t class = seed / 2 % 2 == 0 ? OC_RP_2G1 : OC_EC_2P1G1;
+	const bool punches = seed % 2 == 1;
+	struct stage *s = stage_open(seed, 4, 1, &class, 1, 1);
+	uint32_t nodes[SC_ENGINES_MAX], leader, nr;
+	struct mem_disk *unwritten;
+	struct sc_value v;
+	daos_handle_t th;
+
+	sc_value_init(&v, NULL, 0);
+	nr = sc_members(&s->sc, s->objs[0].oid, &v.dkey, nodes);
+	leader = nodes[0];
+	put_all(s, 0, 1);
+	SC_RC(
+	    cells_io(s->objs, 0, DAOS_TX_NONE, true, 0, 2 * CELL_REC, (uint8_t[2 * CELL_REC]){0}));
+	sim_run_for(s->sc.sim, 2 * SC_SEC);
+	SC_RC(mem_disk_copy(s->sc.nodes[leader].disk, &unwritten));
+	mem_disk_slow(s->sc.nodes[leader].disk, ".wal", 60 * SC_SEC);
+	if (punches)
+		sc_spawn(&s->sc, 0, dkey_punch, s->objs);
+	else
+		spawn_writers(s, 2, false);
+	sim_run_for(s->sc.sim, 50 * SC_MS);
+	while (!stores_undecided(&s->sc, s->deaf = nodes[--nr]))
+		SC_CHECK(nr > 1);
+	sim_net_lose_if(s->sc.sn, is_outcome_or_retry, s);
+	for (uint32_t i = 0; i < s->sc.conf.engine_nr; i++)
+		sc_crash(&s->sc, i);
+	sc_restore(&s->sc, leader, unwritten);
+	for (uint32_t i = 0; i < s->sc.conf.engine_nr; i++)
+		sc_start(&s->sc, i);
+	sim_run_for(s->sc.sim, 40 * SC_SEC);
+	SC_CHECK(stores_undecided(&s->sc, s->deaf) && !stores_undecided(&s->sc, leader));
+	sc_crash(&s->sc, s->deaf);
+	SC_CHECK(sc_wait_one_lacks(&s->sc, "tank", 60 * SC_SEC));
+	th = snapshot_take(s);
+	expect_all(s, th, 1, "in the snapshot, without the member");
+	sim_net_lose_if(s->sc.sn, NULL, NULL);
+	SC_CHECK(sc_join(&s->sc, 60 * SC_SEC));
+	sim_run_for(s->sc.sim, 30 * SC_SEC);
+	sc_start(&s->sc, s->deaf);
+	SC_CHECK(sc_wait_whole(&s->sc, "tank", 60 * SC_SEC));
+	sc_crash(&s->sc, leader);
+	sim_run_for(s->sc.sim, 12 * SC_SEC);
+	expect_all(s, th, 1, "in the snapshot, from the member");
+	expect_all(s, DAOS_TX_NONE, punches ? 0 : 2, "now, from the member");
+	SC_RC(daos_tx_close(th, NULL));
+	stage_close(s);
 }

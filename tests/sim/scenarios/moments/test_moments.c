@@ -53,6 +53,7 @@ static const struct sc_scene scenes[] = {
     {"fold-salvaged", scene_fold_salvaged},
     {"fold-disputed", scene_fold_disputed},
     {"stale-intent", scene_stale_intent},
+    {"superseded", scene_superseded},
     {"fold-untold", scene_fold_untold},
     {"starved-full", scene_starved_full},
     {"starved-space", scene_starved_space},
