@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/cleanup.h"
+#include "base/os/program_dir.h"
 #include "cli/dmg/dmg.h"
 #include "toolkit/control/hostlist.h"
 #include "toolkit/metrics/prom.h"
@@ -177,12 +178,12 @@ run_query(struct cli *cli)
 static void
 config_write(FILE *out, const json_t *hosts, uint16_t port)
 {
-	char self[PATH_MAX] = "";
+	char path[PATH_MAX], *bin = program_dir(path);
 	json_auto_t *targets = json_array();
 	json_auto_t *rules = NULL;
 
-	if (readlink("/proc/self/exe", self, sizeof(self) - 1) > 0)
-		rules = json_sprintf("%s/share/daos/monitoring/alerts.yml", dirname(dirname(self)));
+	if (bin != NULL)
+		rules = json_sprintf("%s/share/daos/monitoring/alerts.yml", dirname(bin));
 	if (rules != NULL && access(json_string_value(rules), F_OK) != 0)
 		fprintf(stderr,
 			"NOTE: dmg: there will be no alerts until you copy %s from a server\n",

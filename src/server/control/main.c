@@ -18,6 +18,7 @@
 
 #include "base/log.h"
 #include "base/log_file.h"
+#include "base/os/program_dir.h"
 #include "base/release.h"
 #include "toolkit/cmdline/cli.h"
 #include "toolkit/cmdline/json_fields.h"
@@ -101,11 +102,11 @@ start_logging(struct server *s, bool debug, bool to_syslog)
 static int
 find_engine(struct server *s)
 {
-	char self[PATH_MAX] = "";
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	char path[PATH_MAX];
+	const char *dir = program_dir(path);
 
-	if (n <= 0 ||
-	    snprintf(s->engine_path, sizeof(s->engine_path), "%s/daos_engine", dirname(self)) >=
+	if (dir == NULL ||
+	    snprintf(s->engine_path, sizeof(s->engine_path), "%s/daos_engine", dir) >=
 		(int)sizeof(s->engine_path) ||
 	    access(s->engine_path, X_OK) != 0) {
 		snprintf(s->err, sizeof(s->err), "cannot find daos_engine beside daos_server (%s)",

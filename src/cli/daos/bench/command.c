@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/mem.h"
+#include "base/os/program_dir.h"
 #include "cli/daos/bench/processes.h"
 #include "cli/daos/bench/report.h"
 #include "cli/daos/bench/scratch.h"
@@ -375,16 +376,15 @@ time_limit_start(struct run *r)
 static int
 measure(struct run *r)
 {
-	CLEANUP(freep)
-	char *program = realpath("/proc/self/exe", NULL);
+	char path[PATH_MAX], *bin = program_dir(path);
 	CLEANUP(freep)
 	char *dir = mem_printf("%s/%s", r->scratch.parent_path, r->scratch.name);
 	int rc;
 
-	if (program == NULL || dir == NULL)
+	if (bin == NULL || dir == NULL)
 		return cli_fail_errno(r->cli, errno,
 				      "cannot find the installation through /proc/self/exe");
-	r->job.prefix = dirname(dirname(program));
+	r->job.prefix = dirname(bin);
 	r->job.pool = r->f.t.pool;
 	r->job.cont = r->f.t.cont;
 	r->job.dir = dir;
