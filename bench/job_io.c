@@ -18,7 +18,7 @@
 #include "cli/daos/bench/load/phase.h"
 #include "cli/daos/bench/load/way.h"
 
-enum { TRANSFER_MAX = 8 << 20, PERIOD = 251, SHUFFLE_PRIME = 1000003 };
+enum { TRANSFER_MAX = 256 << 20, PERIOD = 251, SHUFFLE_PRIME = 1000003 };
 
 struct job {
 	uint64_t rank, rank_nr;
@@ -101,6 +101,12 @@ names(struct job *j, bool write)
 }
 
 static void
+shared_unlink(struct job *j, bool write)
+{
+	way_unlink("shared");
+}
+
+static void
 renames(struct job *j, bool write)
 {
 	char new_name[sizeof(j->name) + 4];
@@ -133,6 +139,7 @@ verb_run(struct job *j, const char *name, char *args)
 	    {"load", files_in_order, false},
 	    {"shuffle", files_shuffled, false},
 	    {"unlink", names, true},
+	    {"unlink-shared", shared_unlink, true},
 	    {"rename", renames, true},
 	    {"stat", names, false},
 	    {"find", listing, false},

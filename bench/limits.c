@@ -31,6 +31,7 @@
 #include <liburing.h>
 
 #include "base/coding/crc.h"
+#include "base/coding/ec.h"
 
 #define DISK_BYTES (1ull << 30)
 #define MIB        (1ull << 20)
@@ -655,6 +656,27 @@ memcpy_run(struct limits *l, const struct limit *x)
 }
 
 static int
+parity_run(struct limits *l, const struct limit *x)
+{
+	const size_t cell_bytes = x->size / 2;
+	struct ec_code *code;
+	uint64_t ops = 0;
+	struct watch w;
+	uint8_t *buf;
+
+	if (ec_code_create(2, 1, &code) != 0)
+		return -ENOMEM;
+	buf = buffer(3 * cell_bytes);
+	for (w = begin(); elapsed(&w) < l->seconds; ops++)
+		ec_encode(code, cell_bytes, (const uint8_t *const[]){buf, buf + cell_bytes},
+			  (uint8_t *const[]){buf + x->size});
+	report(x, (double)ops, elapsed(&w), clock_s(CLOCK_PROCESS_CPUTIME_ID) - w.cpu);
+	free(buf);
+	ec_code_destroy(code);
+	return 0;
+}
+
+static int
 crc_run(struct limits *l, const struct limit *x)
 {
 	char *buf = buffer(x->size);
@@ -736,6 +758,7 @@ static const struct limit limits[] = {
     {"memcpy-4k", "4 KiB at a time over 256 MiB", memcpy_run, 4096, 1, 0},
     {"memcpy-1m", "1 MiB at a time over 256 MiB", memcpy_run, 1 << 20, 1, 0},
     {"crc32c", "CRC-32C of 64 KiB in cache", crc_run, 65536, 1, 0},
+    {"parity-2p1", "the parity of EC_2P1 for 64 KiB in cache", parity_run, 65536, 1, 0},
     {"memory-read", "dependent random reads over 256 MiB", chase_run, 64, 1, 0},
 };
 enum { LIMIT_NR = sizeof(limits) / sizeof(limits[0]) };

@@ -18,11 +18,11 @@ executable('dfs_churn', 'dfs_churn.c', load_phase, include_directories: inc, dep
 executable('bare_target', 'bare_target.c', load_phase, include_directories: inc, dependencies: dependency('liburing'))
 executable('paced_drive', 'paced_drive.c', dependencies: dependency('fuse3'))
 executable('dfs_io', 'dfs_io.c', load_phase, include_directories: inc, dependencies: bench_dfs)
-executable('dfs_checkpoint', 'dfs_checkpoint.c', load_phase, include_directories: inc, dependencies: bench_dfs)
 executable('dfs_stream', 'dfs_stream.c', load_phase, include_directories: inc, dependencies: bench_dfs)
+loads = []
 foreach load : ['intercept', 'job']
-  executable(load + '_dfs', load + '_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs)
-  executable(load + '_posix', load + '_io.c', load_ways['posix'], load_phase, include_directories: inc)
+  loads += executable(load + '_dfs', load + '_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs)
+  loads += executable(load + '_posix', load + '_io.c', load_ways['posix'], load_phase, include_directories: inc)
 endforeach
 executable('s3_load', 's3_load.c', dependencies: dependency('threads'))
 executable('obj_io', 'obj_io.c', load_phase, include_directories: inc, dependencies: bench_dfs)
@@ -36,14 +36,16 @@ executable('rpc_bench', 'rpc_bench.c', dependencies: net_dep)
 executable('bench_client', 'bench_client.c', link_with: client_scenes_lib, dependencies: sim_cluster_dep)
 lock_times = shared_module('lock_times', 'lock_times.c', include_directories: inc, dependencies: cc.find_library('dl', required: false))
 shared_module('count_sends', 'count_sends.c')
+hold_flushes = shared_module('hold_flushes', 'hold_flushes.c')
 count_fuse = shared_module('count_fuse', 'count_fuse.c', dependencies: cc.find_library('dl', required: false))
 cores_dfs = executable('cores_dfs', 'cores_io.c', load_ways['dfs'], load_phase, include_directories: inc, dependencies: bench_dfs)
 cores_posix = executable('cores_posix', 'cores_io.c', load_ways['posix'], load_phase, include_directories: inc,
   dependencies: dependency('threads'))
+alias_target('bench_checkpoints', limits, count_trips, hold_flushes, loads)
 alias_target('bench_cores', limits, count_trips, lock_times, count_fuse, cores_dfs, cores_posix)
 
 # They work: not how fast.
-test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c'],
+test('bench_limits', limits, args: ['-t', '0.3', 'tcp-64-16', 'tcp-stream', 'memcpy-1m', 'crc32c', 'parity-2p1'],
   suite: 'bench')
 test('bench_md', posix_md, args: ['-n', '2', '-t', '0.05', '-m', '200', meson.current_build_dir()],
   suite: 'bench')

@@ -104,6 +104,16 @@ def children_of(pid):
     return found
 
 
+def thread_files(pid, name):
+    """The text of that file in /proc for each living thread of a process, by thread id."""
+    texts = {}
+    with contextlib.suppress(OSError):
+        for tid in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{tid}/{name}") as f:
+                texts[int(tid)] = f.read()
+    return texts
+
+
 def written_bytes(pids):
     """What processes have sent to disks so far."""
     total = 0
@@ -142,6 +152,15 @@ class Meter:
         their end meanwhile are known; client_cpu is that of one that goes on."""
         free = self.busy - self.own - self.ended - client_cpu
         return max(0.0, min(1.0, free / (self.wall * os.cpu_count()))) if self.wall > 0 else 0.0
+
+
+def wait_idle(pids):
+    """Until the processes use less than a twentieth of a core for 50 ms, but for ten seconds at most."""
+    for _ in range(200):
+        before = sum(map(cpu_of, pids))
+        time.sleep(0.05)
+        if sum(map(cpu_of, pids)) - before < 0.0025:
+            return
 
 
 def wait_quiet(seconds):

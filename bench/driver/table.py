@@ -13,7 +13,7 @@ GROUPS = {
     "network": "libdfs over TCP between two network namespaces, on one target in memory without checksums",
     "encryption": "one call of libdfs in the default container of three servers, with TLS beside plain TCP",
     "trips": "the round trips that data work waits for, one after another, and below each the bytes that it moves",
-    "checkpoint": "blocking calls of 16 MiB that extend a file through libdfs, beside an older release",
+    "checkpoints": "large calls with the defaults of a site: rates, CPU time beside the floors of this processor, serial flushes and round trips",
     "ways": "what one file costs through each interface, beside the least and beside the best interface",
     "mount": "dfuse beside libfuse's passthrough_ll, with the storage in memory unless a row says otherwise",
     "everyday": "tar, git, Python, du, grep and rm on a tree of software, on 4 ranks on the disk",
