@@ -55,9 +55,23 @@ count_workers(void *arg)
 }
 
 static void
-increment(void *arg, uint32_t i)
+increment(void *arg)
 {
-	((uint32_t *)arg)[i]++;
+	++*(uint32_t *)arg;
+}
+
+/* Start a job for each of the counters, and finish them in the opposite order. */
+static void
+increment_each(uint32_t *counters, uint32_t nr)
+{
+	struct workers_job jobs[JOB_NR];
+
+	for (uint32_t i = 0; i < nr; i++)
+		workers_start(&jobs[i], increment, &counters[i]);
+	for (uint32_t i = nr; i-- > 0;) {
+		workers_finish(&jobs[i]);
+		assert_true(workers_has_ended(&jobs[i]));
+	}
 }
 
 static int co_fn
@@ -69,7 +83,7 @@ increment_often(void *arg)
 		uint32_t runs[JOB_NR] = {};
 
 		workers_call(increment, &own);
-		workers_run(round % JOB_NR, increment, runs);
+		increment_each(runs, round % JOB_NR);
 		assert_int_equal(own, round);
 		for (uint32_t i = 0; i < JOB_NR; i++)
 			assert_int_equal(runs[i], i < round % JOB_NR);
@@ -95,13 +109,13 @@ test_each_job_runs_once(void **state)
 
 	for (uint32_t nr = 0; nr <= WORKER_NR; nr++)
 		assert_int_equal(call_with_workers(nr, increment_together, nullptr), 0);
-	workers_run(2, increment, runs); /* outside of any loop */
+	increment_each(runs, 2); /* outside of any loop */
 	assert_true(runs[0] == 1 && runs[1] == 1);
 }
 
 /* It ends only if all threads take part. */
 static void
-meet(void *arg, uint32_t i)
+meet(void *arg)
 {
 	pthread_barrier_wait(arg);
 }
@@ -109,10 +123,15 @@ meet(void *arg, uint32_t i)
 static int
 meet_all(void *arg)
 {
+	struct workers_job jobs[WORKER_NR];
 	pthread_barrier_t barrier;
 
 	pthread_barrier_init(&barrier, nullptr, WORKER_NR + 1);
-	workers_run(WORKER_NR + 1, meet, &barrier);
+	for (int i = 0; i < WORKER_NR; i++)
+		workers_start(&jobs[i], meet, &barrier);
+	meet(&barrier);
+	for (int i = 0; i < WORKER_NR; i++)
+		workers_finish(&jobs[i]);
 	pthread_barrier_destroy(&barrier);
 	return (int)thread_count();
 }
@@ -138,7 +157,7 @@ struct gate {
 };
 
 static void
-hang(void *arg, uint32_t i)
+hang(void *arg)
 {
 	struct gate *gate = arg;
 
@@ -180,6 +199,30 @@ test_caller_takes_what_has_not_begun(void **state)
 {
 	need_two_cores();
 	assert_int_equal(call_with_workers(1, beside_hung_worker, increment_together), 0);
+}
+
+static int co_fn
+await_one_of_two(void *arg)
+{
+	struct workers_job jobs[2];
+	uint32_t runs[2] = {};
+
+	for (int i = 0; i < 2; i++)
+		workers_start(&jobs[i], increment, &runs[i]);
+	workers_await(&jobs[1]);
+	while (!workers_has_ended(&jobs[1]))
+		co_sleep_ns(1000000);
+	assert_false(workers_has_ended(&jobs[0]));
+	workers_finish(&jobs[0]);
+	assert_true(runs[0] == 1 && runs[1] == 1);
+	return 0;
+}
+
+static void
+test_loop_takes_only_awaited_jobs(void **state)
+{
+	need_two_cores();
+	assert_int_equal(call_with_workers(1, beside_hung_worker, await_one_of_two), 0);
 }
 
 static void
@@ -277,6 +320,7 @@ main(void)
 	    cmocka_unit_test(test_each_job_runs_once),
 	    cmocka_unit_test(test_threads_end_with_the_call),
 	    cmocka_unit_test(test_caller_takes_what_has_not_begun),
+	    cmocka_unit_test(test_loop_takes_only_awaited_jobs),
 	    cmocka_unit_test(test_end_finishes_jobs),
 	    cmocka_unit_test(test_bound_of_the_process),
 	    cmocka_unit_test(test_pinned_thread_has_none),

@@ -1,9 +1,7 @@
 /*
  * The workers of an xstream: see workers.h.
  *
- * Jobs come in batches, which lie on their callers' stacks. A batch stays in the queue until its
- * last job has begun. One mutex guards the queue and the counts of all batches, and nobody holds it
- * during a job.
+ * One mutex guards the queue of the jobs that have not begun, and nobody holds it during a job.
  */
 #include "runtime/workers.h"
 
@@ -21,12 +19,9 @@
 
 constexpr uint32_t AUTO_MAX = 3;
 
-struct batch {
-	struct list link;
-	workers_fn_t fn;
-	void *arg;
-	uint32_t nr, begun_nr, ended_nr;
-	struct co *waiter; /* of workers_call(), until the answer has arrived */
+/* A coroutine in workers_call(). */
+struct waiter {
+	struct co *co; /* until the answer has arrived */
 	struct xs_msg answer;
 };
 
@@ -40,7 +35,7 @@ struct workers {
 	struct xs *xs;
 	pthread_mutex_t lock;
 	pthread_cond_t queued; /* the workers wait here */
-	pthread_cond_t ended;  /* workers_run() waits here */
+	pthread_cond_t ended;  /* workers_finish() waits here */
 	struct list queue;
 	bool is_ending;
 	uint32_t nr, started_nr; /* only the xstream uses these */
@@ -82,34 +77,31 @@ count_return(uint32_t nr)
 
 /* --- jobs --- */
 
-/* Run the next job of a batch that is in the queue. The lock is released meanwhile. */
+/* Run a job that is in the queue. The lock is released meanwhile. */
 static void
-job_run_locked(struct workers *w, struct batch *b)
+job_run_locked(struct workers *w, struct workers_job *job)
 {
-	const uint32_t i = b->begun_nr++;
-
-	if (b->begun_nr == b->nr)
-		list_del(&b->link);
+	list_del(&job->link);
 	pthread_mutex_unlock(&w->lock);
-	b->fn(b->arg, i);
-	if (b->waiter != nullptr) {
-		xs_post(w->xs, &b->answer); /* b may be gone now */
+	job->fn(job->arg);
+	if (job->answer != nullptr) {
+		xs_post(w->xs, job->answer); /* the job may be gone now */
 		pthread_mutex_lock(&w->lock);
 		return;
 	}
 	pthread_mutex_lock(&w->lock);
-	if (++b->ended_nr == b->nr)
-		pthread_cond_signal(&w->ended);
+	job->has_ended = true; /* likewise */
+	pthread_cond_signal(&w->ended);
 }
 
 static bool
 oldest_run_locked(struct workers *w)
 {
-	struct batch *b = list_first(&w->queue, struct batch, link);
+	struct workers_job *job = list_first(&w->queue, struct workers_job, link);
 
-	if (b != nullptr)
-		job_run_locked(w, b);
-	return b != nullptr;
+	if (job != nullptr)
+		job_run_locked(w, job);
+	return job != nullptr;
 }
 
 /* --- threads --- */
@@ -245,33 +237,69 @@ workers_nr(void)
 bool
 workers_help(struct workers *w)
 {
-	bool ran;
+	bool ran = false;
 
 	pthread_mutex_lock(&w->lock);
-	ran = oldest_run_locked(w);
+	list_for_each_entry (job, struct workers_job, link, &w->queue) {
+		ran = job->is_awaited;
+		if (ran) {
+			job_run_locked(w, job);
+			break;
+		}
+	}
 	pthread_mutex_unlock(&w->lock);
 	return ran;
 }
 
-void
-workers_run(uint32_t nr, workers_fn_t fn, void *arg)
+/* False: there are no workers, so the job has run in place. */
+static bool
+job_start(struct workers_job *job)
 {
-	struct workers *w = nr > 1 ? workers_get() : nullptr;
-	struct batch b = {.fn = fn, .arg = arg, .nr = nr};
+	struct workers *w = workers_get();
 
 	if (w == nullptr) {
-		for (uint32_t i = 0; i < nr; i++)
-			fn(arg, i);
-		return;
+		job->fn(job->arg);
+		job->has_ended = true;
+		return false;
 	}
+	job->workers = w;
 	pthread_mutex_lock(&w->lock);
-	list_push_front(&w->queue, &b.link); /* the whole loop waits for it */
+	list_push_back(&w->queue, &job->link);
 	pthread_mutex_unlock(&w->lock);
-	pthread_cond_broadcast(&w->queued);
+	pthread_cond_signal(&w->queued);
+	return true;
+}
+
+void
+workers_start(struct workers_job *job, workers_fn_t fn, void *arg)
+{
+	*job = (struct workers_job){.fn = fn, .arg = arg};
+	job_start(job);
+}
+
+void
+workers_await(struct workers_job *job)
+{
+	job->is_awaited = true;
+}
+
+bool
+workers_has_ended(const struct workers_job *job)
+{
+	return job->has_ended;
+}
+
+void
+workers_finish(struct workers_job *job)
+{
+	struct workers *w = job->workers;
+
+	if (job->has_ended) /* its workers may be gone */
+		return;
 	pthread_mutex_lock(&w->lock);
-	while (b.begun_nr < nr)
-		job_run_locked(w, &b);
-	while (b.ended_nr < nr)
+	if (!list_empty(&job->link))
+		job_run_locked(w, job);
+	while (!job->has_ended)
 		pthread_cond_wait(&w->ended, &w->lock);
 	pthread_mutex_unlock(&w->lock);
 }
@@ -279,27 +307,21 @@ workers_run(uint32_t nr, workers_fn_t fn, void *arg)
 static void
 answer_arrived(struct xs_msg *msg)
 {
-	struct batch *b = container_of(msg, struct batch, answer);
+	struct waiter *waiter = container_of(msg, struct waiter, answer);
 
-	co_wake(b->waiter);
-	b->waiter = nullptr;
+	co_wake(waiter->co);
+	waiter->co = nullptr;
 }
 
 void co_fn
 workers_call(workers_fn_t fn, void *arg)
 {
-	struct workers *w = workers_get();
-	struct batch b = {
-	    .fn = fn, .arg = arg, .nr = 1, .waiter = co_self(), .answer.fn = answer_arrived};
+	struct waiter waiter = {.co = co_self(), .answer.fn = answer_arrived};
+	struct workers_job job = {
+	    .fn = fn, .arg = arg, .answer = &waiter.answer, .is_awaited = true};
 
-	if (w == nullptr) {
-		fn(arg, 0);
+	if (!job_start(&job))
 		return;
-	}
-	pthread_mutex_lock(&w->lock);
-	list_push_back(&w->queue, &b.link);
-	pthread_mutex_unlock(&w->lock);
-	pthread_cond_signal(&w->queued);
-	while (b.waiter != nullptr)
+	while (waiter.co != nullptr)
 		co_park();
 }

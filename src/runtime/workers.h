@@ -14,7 +14,18 @@
 constexpr uint32_t WORKERS_MAX = 16;
 constexpr uint32_t WORKERS_AUTO = UINT32_MAX;
 
-typedef void (*workers_fn_t)(void *arg, uint32_t i);
+typedef void (*workers_fn_t)(void *arg);
+
+/* Its fields are private. It must stay in place until it has ended. */
+struct workers_job {
+	struct list link; /* in the queue, until it begins */
+	struct workers *workers;
+	workers_fn_t fn;
+	void *arg;
+	struct xs_msg *answer; /* posted at the end, or nullptr */
+	bool is_awaited;       /* only the xstream uses this */
+	_Atomic bool has_ended;
+};
 
 /*
  * Give xs workers until workers_end(), so that the process has at most max_nr. WORKERS_AUTO means
@@ -29,15 +40,17 @@ void workers_end(struct xs *xs);
 /* The number of workers of the loop that runs on this thread. 0 outside of any loop. */
 [[nodiscard]] uint32_t workers_nr(void);
 
-/*
- * Run fn(arg, i) for each i below nr, in any order and on any thread, and return when all have
- * ended. The caller takes every job that no worker has begun, so without workers all run in place.
- * It does not yield, and works in a callback of the loop too.
- */
-void workers_run(uint32_t nr, workers_fn_t fn, void *arg);
+/* Let a worker run fn(arg) while the loop goes on. Without workers, fn runs in place. The end of
+ * the job does not wake the loop. */
+void workers_start(struct workers_job *job, workers_fn_t fn, void *arg);
+/* Say that work waits for the job. The loop then takes it when it has nothing else to do, unless a
+ * worker has begun it. */
+void workers_await(struct workers_job *job);
+[[nodiscard]] bool workers_has_ended(const struct workers_job *job);
+/* Run the job if no worker has begun it, and return when it has ended. This does not yield. */
+void workers_finish(struct workers_job *job);
 
-/* Run fn(arg, 0) while the loop goes on. The loop takes the job itself when it has nothing else to
- * do. Without workers, fn runs in place. */
+/* Start a job and await it. The coroutine continues when it has ended. */
 void co_fn workers_call(workers_fn_t fn, void *arg);
 
 #endif

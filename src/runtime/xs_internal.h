@@ -188,7 +188,7 @@ bool xs_has_work(struct xs *xs);
 /* io_thread.c */
 void io_threads_end(struct xs *xs);
 
-/* workers.c: run one job that no worker has begun. False: there is none. */
+/* workers.c: run one awaited job that no worker has begun. False: there is none. */
 bool workers_help(struct workers *w);
 
 /* What the loop asks the simulator to do. It calls through a table, so that only tests link sim.c.

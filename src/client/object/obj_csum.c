@@ -48,7 +48,7 @@ pass_run(const struct rw_sums *s, workers_fn_t fn, void *arg)
 	if (s->is_job)
 		workers_call(fn, arg);
 	else
-		fn(arg, 0);
+		fn(arg);
 }
 
 void
@@ -291,7 +291,7 @@ rw_sums_bytes(const struct obj *obj, const struct obj_io *io)
 
 /* In each iod the checksums of the parity follow those of all data. */
 static void
-make_all(void *arg, uint32_t job)
+make_all(void *arg)
 {
 	struct maker *m = arg;
 	const struct obj_io *io = m->io;
@@ -608,7 +608,7 @@ struct comparison {
 };
 
 static void
-compare(void *arg, uint32_t job)
+compare(void *arg)
 {
 	struct comparison *c = arg;
 
