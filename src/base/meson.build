@@ -9,6 +9,7 @@ base_src = files(
   'os/cgroup.c',
   'os/cores.c',
   'codec.c',
+  'coding/aes_gcm.c',
   'coding/crc.c',
   'coding/csum.c',
   'coding/ec.c',

@@ -2,10 +2,10 @@
 #include <assert.h>
 #include <limits.h>
 #include <openssl/core_names.h>
-#include <openssl/evp.h>
 #include <openssl/kdf.h>
 
 #include "base/codec.h"
+#include "base/coding/aes_gcm.h"
 #include "base/coding/crc.h"
 #include "runtime/xs.h"
 #include "store/crypt/crypt_internal.h"
@@ -38,24 +38,19 @@ gcm(const struct master_key *key, bool encrypt, const uint8_t *head, const void 
     uint8_t *out, uint8_t *tag)
 {
 	uint8_t secret[CRYPT_KEY_BYTES + ENVELOPE_NONCE_BYTES];
-	EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
+	struct aes_gcm *ctx = aes_gcm_create(AES_256);
 	const uint8_t *salt = head + ENVELOPE_HEAD_BYTES - ENVELOPE_SALT_BYTES;
-	int n, rc = crypt_derive(key->bytes, salt, INFO_ENVELOPE, secret, sizeof(secret));
+	int rc = crypt_derive(key->bytes, salt, INFO_ENVELOPE, secret, sizeof(secret));
 
 	if (rc != 0 || ctx == NULL ||
-	    EVP_CipherInit_ex(ctx, EVP_aes_256_gcm(), NULL, secret, secret + CRYPT_KEY_BYTES,
-			      encrypt) != 1 ||
-	    EVP_CipherUpdate(ctx, NULL, &n, head + ENVELOPE_CRC_FROM,
-			     ENVELOPE_HEAD_BYTES - ENVELOPE_CRC_FROM) != 1 ||
-	    EVP_CipherUpdate(ctx, out, &n, in, (int)len) != 1 ||
-	    (!encrypt &&
-	     EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_SET_TAG, ENVELOPE_TAG_BYTES, tag) != 1))
+	    !aes_gcm_set_key(ctx, secret, encrypt ? AES_ENCRYPT : AES_DECRYPT) ||
+	    !aes_gcm_begin(ctx, secret + CRYPT_KEY_BYTES, head + ENVELOPE_CRC_FROM,
+			   ENVELOPE_HEAD_BYTES - ENVELOPE_CRC_FROM) ||
+	    !aes_gcm_update(ctx, out, in, len))
 		rc = -DER_NOMEM;
-	else if (EVP_CipherFinal_ex(ctx, out + len, &n) != 1 ||
-		 (encrypt &&
-		  EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_GET_TAG, ENVELOPE_TAG_BYTES, tag) != 1))
+	else if (encrypt ? !aes_gcm_tag(ctx, tag) : !aes_gcm_verify(ctx, tag))
 		rc = -DER_BAD_CERT;
-	EVP_CIPHER_CTX_free(ctx);
+	aes_gcm_destroy(ctx);
 	explicit_bzero(secret, sizeof(secret));
 	return rc;
 }
