@@ -18,10 +18,13 @@ net_src = files(
   'fabric/tcp_ring.c',
   'fabric/tcp_rx.c',
   'fabric/tcp_sock.c',
-  'fabric/tcp_tls.c',
   'fabric/tcp_tx.c',
-  'fabric/tls_handshake.c',
-  'fabric/tls_record.c',
+  'fabric/tls/tcp_tls.c',
+  'fabric/tls/tls_batch.c',
+  'fabric/tls/tls_handshake.c',
+  'fabric/tls/tls_record.c',
+  'fabric/tls/tls_rx.c',
+  'fabric/tls/tls_tx.c',
   'rpc/key.c',
   'rpc/rpc_ahead.c',
   'rpc/rpc_bulk.c',
@@ -81,8 +84,11 @@ test('fabric_tcp',
   executable('test_tcp', 'fabric/test_tcp.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')
 test('fabric_tls',
-  executable('test_tls', 'fabric/test_tls.c', link_args: '-Wl,--wrap=connect',
+  executable('test_tls', 'fabric/tls/test_tls.c', link_args: '-Wl,--wrap=connect',
     dependencies: [net_dep, cmocka_dep, dependency('libssl')]),
+  suite: 'net')
+test('fabric_tls_records',
+  executable('test_tls_records', 'fabric/tls/test_tls_records.c', dependencies: [net_dep, cmocka_dep]),
   suite: 'net')
 foreach name : ['rpc_many', 'rpc_credit', 'rpc_trust']
   test(name, executable('test_' + name, 'rpc/test_@0@.c'.format(name), dependencies: [net_dep, cmocka_dep]), suite: 'net')

@@ -133,7 +133,7 @@ struct ofi_ep {
 	bool refused; /* something got -DER_AGAIN since the last ready() */
 	uint32_t fork_gen;
 	uint64_t mr_mode;
-	uint64_t next_key;
+	struct memory_keys memory_keys;
 	union ip_addr sin; /* where the provider listens, if it uses sockets */
 	struct ofi_publisher publisher;
 	struct list tx_small;
@@ -155,23 +155,19 @@ ofi_ep(struct fab_ep *base)
 
 /* --- memory ----------------------------------------------------------------------------------- */
 
-/* Keys are never used twice and not to be guessed from one another. */
-static uint64_t
-key_next(struct ofi_ep *ep)
-{
-	uint64_t key = hash_u64(ep->next_key++);
-	size_t size = ep->info->domain_attr->mr_key_size;
-
-	return size < 8 ? key & ((1ull << (size * 8)) - 1) : key;
-}
-
 static int
 mr_register(struct ofi_ep *ep, void *buf, size_t len, uint64_t access, struct fid_mr **ret_mr)
 {
 	uint64_t flags = access & (FI_REMOTE_READ | FI_REMOTE_WRITE) ? ep->net->exposed_flags : 0;
+	size_t key_bytes = ep->info->domain_attr->mr_key_size;
+	uint64_t key;
 	int rc;
 
-	rc = fi_mr_reg(ep->domain, buf, len, access, 0, key_next(ep), flags, ret_mr, NULL);
+	if (!memory_key_next(&ep->memory_keys, &key))
+		return -DER_NOMEM;
+	if (key_bytes < sizeof(key))
+		key &= (1ull << (key_bytes * 8)) - 1;
+	rc = fi_mr_reg(ep->domain, buf, len, access, 0, key, flags, ret_mr, NULL);
 	/* Providers have several answers to memory that cannot be pinned, such as a driver's. */
 	if ((access & FI_SEND) == 0 &&
 	    (rc == -FI_EFAULT || rc == -FI_EINVAL || rc == -FI_EOPNOTSUPP))
@@ -952,7 +948,7 @@ ep_setup(struct ofi_ep *ep, uint16_t port)
 	if (ep->net->ip)
 		ip_set_port(ep->info->src_addr, port);
 	ep->mr_mode = (uint64_t)ep->info->domain_attr->mr_mode;
-	ep->next_key = env_rand_u64(xs_env(ep->base.xs));
+	memory_keys_init(&ep->memory_keys, xs_env(ep->base.xs));
 	rc = ep_objects(ep);
 	if (rc == 0)
 		rc = ep_name(ep, port);

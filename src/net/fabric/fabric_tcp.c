@@ -28,9 +28,10 @@
 #include "net/fabric/ip.h"
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
-#include "net/fabric/tcp_tls.h"
+#include "net/fabric/tls/tcp_tls.h"
 #include "net/rpc/rpc.h"
 #include "runtime/fork_gen.h"
+#include "runtime/workers.h"
 
 /* --- the loop's side ------------------------------------------------------------------------- */
 
@@ -151,6 +152,7 @@ tcp_poll(struct xs_source *src)
 	nr += tcp_ended_report(ep);
 	nr += sockets_poll(ep);
 	nr += tcp_rings_poll(ep);
+	nr += tcp_tls_poll(ep);
 	nr += tcp_flush(ep);
 	nr += tcp_ended_report(ep);
 	nr += tcp_lost_report(ep);
@@ -165,7 +167,7 @@ tcp_prepare_sleep(struct xs_source *src)
 
 	ep->skip_nr = 0;
 	return ep->handled_nr == 0 && list_empty(&ep->ended) && list_empty(&ep->flush) &&
-	       list_empty(&ep->lost) && tcp_rings_sleep(ep);
+	       list_empty(&ep->lost) && tcp_tls_prepare_sleep(ep) && tcp_rings_sleep(ep);
 }
 
 /* --- peers and messages ---------------------------------------------------------------------- */
@@ -205,6 +207,8 @@ tcp_send_pieces(struct fab_ep *base, struct fab_peer *peer, struct fab_tx *tx,
 	item->more = iov;
 	item->more_nr = (uint8_t)iov_nr;
 	tcp_conn_push(conn, item);
+	if (conn->tls != NULL && workers_nr() > 0) /* they read the pieces after this call */
+		rest_keep(item, tx);
 	/* The owner has gathered already: no reason to wait. */
 	tcp_conn_flush(conn);
 	rest_keep(item, tx);
@@ -341,8 +345,7 @@ ep_free(struct tcp_ep *ep)
 	htable_fini(&ep->by_sin);
 	htable_fini(&ep->mrs);
 	htable_fini(&ep->rmas);
-	free(ep->tls_in);
-	free(ep->tls_out);
+	tcp_tls_ep_fini(ep);
 	free(ep);
 }
 
@@ -447,7 +450,8 @@ tcp_ep_open(struct net *base, const struct fab_ep_conf *conf, struct fab_ep **re
 	ep->src.poll = tcp_poll;
 	ep->src.prepare_sleep = tcp_prepare_sleep;
 	ep->src.arg = ep;
-	ep->next_key = env_rand_u64(xs_env(conf->xs));
+	memory_keys_init(&ep->memory_keys, xs_env(conf->xs));
+	tcp_tls_ep_init(ep);
 	list_init(&ep->conns);
 	list_init(&ep->dead);
 	list_init(&ep->flush);

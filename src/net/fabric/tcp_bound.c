@@ -21,7 +21,7 @@
 #include <sys/resource.h>
 
 #include "net/fabric/tcp_sock.h"
-#include "net/fabric/tcp_tls.h"
+#include "net/fabric/tls/tcp_tls.h"
 
 #define MS 1000000ull
 

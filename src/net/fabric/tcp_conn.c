@@ -24,7 +24,7 @@
 #include "net/fabric/tcp_internal.h"
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
-#include "net/fabric/tcp_tls.h"
+#include "net/fabric/tls/tcp_tls.h"
 #include "runtime/fork_gen.h"
 
 /* --- closing --------------------------------------------------------------------------------- */
@@ -49,6 +49,8 @@ tcp_conn_close(struct tcp_conn *conn, bool lost)
 		(void)shutdown(conn->fd, SHUT_RDWR);
 	}
 	close(conn->fd);
+	if (conn->tls != NULL)
+		tcp_tls_close(conn);
 	if (lost)
 		tcp_tls_lost(conn);
 	tcp_ring_free(conn);

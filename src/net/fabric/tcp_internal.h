@@ -106,9 +106,10 @@ enum item_kind {
 	ITEM_ANSWER, /* by itself: HELLO, DATA, DONE, or what is left of a cancelled RMA */
 };
 struct tcp_item {
-	struct list link;    /* conn->txq, or ep->answers */
-	struct list mr_link; /* DATA: mr->items */
-	struct fab_mr *mr;   /* while it is in that list */
+	struct list link;      /* conn->txq, or ep->answers */
+	struct list mr_link;   /* DATA: mr->items */
+	struct fab_mr *mr;     /* while it is in that list */
+	struct tcp_conn *conn; /* likewise */
 	uint32_t mr_bytes;
 	enum item_kind kind;
 	uint8_t head_len;
@@ -269,12 +270,20 @@ struct tcp_net {
 	struct tcp_keys keys;
 };
 
+/* What the connections of an endpoint share for TLS. */
+struct tcp_tls_ep {
+	uint8_t *in, *out;   /* NULL before the first connection with TLS */
+	struct list spare;   /* struct tls_batch */
+	uint32_t batch_nr;   /* spare or not */
+	struct list waiting; /* struct tls_queue */
+};
+
 struct tcp_ep {
 	struct fab_ep base;
 	struct tcp_net *net;
 	bool has_key; /* the network's, when this endpoint was opened */
 	struct mac_key key;
-	uint8_t *tls_in, *tls_out; /* NULL before the first connection with TLS */
+	struct tcp_tls_ep tls;
 	union ip_addr sin;
 	int listen_fd;
 	int local_fd; /* listens for those on this host; -1: TCP for them, too */
@@ -304,7 +313,7 @@ struct tcp_ep {
 	uint32_t writable_nr; /* of them */
 	struct htable rmas;
 	uint64_t next_id;
-	uint64_t next_key;
+	struct memory_keys memory_keys;
 	uint32_t stranger_nr;
 	bool is_client; /* fab_ep_conf.bounded */
 	uint8_t secret[TCP_SECRET];
@@ -436,6 +445,9 @@ void tcp_conn_push(struct tcp_conn *conn, struct tcp_item *item);
 struct tcp_item *tcp_conn_answer(struct tcp_conn *conn);
 void tcp_conn_pollout(struct tcp_conn *conn, bool on);
 void tcp_conn_flush(struct tcp_conn *conn);
+/* Call this before queued bytes are taken back. True: items may have been completed, or the
+ * connection closed. */
+bool tcp_conn_finish_sealing(struct tcp_conn *conn);
 uint32_t tcp_flush(struct tcp_ep *ep);
 
 /* tcp_rma.c */
@@ -456,5 +468,17 @@ uint32_t tcp_conn_read(struct tcp_conn *conn);
 bool tcp_block_ready(struct tcp_ep *ep);
 /* Take apart the next bytes of the stream, which lie in ep->rx. */
 void tcp_conn_parse(struct tcp_conn *conn, const uint8_t *p, size_t n);
+/* Find where the next bytes of the stream belong, if they continue a payload or a message. Returns
+ * the number of pieces. */
+uint32_t tcp_conn_places(struct tcp_conn *conn, struct iovec iov[FAB_RMA_IOV_MAX]);
+/* Return the place of the rest of a payload, if only tcp_mr_close() can change it. Otherwise the
+ * length is 0. */
+struct iovec tcp_conn_fixed_place(const struct tcp_conn *conn);
+/* The next n bytes are in their places. */
+void tcp_conn_placed(struct tcp_conn *conn, size_t n);
+/* Return how many bytes the next read should ask for. first: it is the first read of this turn. */
+uint64_t tcp_conn_wanted(const struct tcp_conn *conn, bool first);
+/* Should the turn end, so that the owner of the payload can say where it goes? True only once. */
+bool tcp_conn_pauses(struct tcp_conn *conn);
 
 #endif

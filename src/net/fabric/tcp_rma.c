@@ -11,7 +11,7 @@
 
 #include "base/iov.h"
 #include "base/mem.h"
-#include "net/fabric/tcp_internal.h"
+#include "net/fabric/tls/tcp_tls.h"
 
 /* --- this side's ----------------------------------------------------------------------------- */
 
@@ -77,6 +77,8 @@ tcp_rma_cancel(struct fab_ep *base, struct fab_rma *op)
 	struct tcp_ep *ep = tcp_ep(base);
 	struct tcp_item *rest;
 
+	if (p->state == RMA_QUEUED)
+		tcp_conn_finish_sealing(conn);
 	switch (p->state) {
 	case RMA_ENDED:
 		list_del(&p->end.link);
@@ -115,10 +117,10 @@ tcp_mr_open(struct fab_ep *base, void *buf, size_t len, uint32_t access, struct 
 	struct tcp_ep *ep = tcp_ep(base);
 	struct tcp_mr *mr = mem_new(struct tcp_mr);
 
-	if (mr == NULL)
+	if (mr == NULL || !memory_key_next(&ep->memory_keys, &mr->mr.key)) {
+		free(mr);
 		return -DER_NOMEM;
-	/* Never used twice, and not to be guessed from one another. */
-	mr->mr.key = hash_u64(ep->next_key++);
+	}
 	mr->mr.unread = len;
 	mr->buf = buf;
 	mr->len = len;
@@ -138,9 +140,15 @@ tcp_mr_close(struct fab_ep *base, struct fab_mr *fmr)
 	struct tcp_item *item;
 	struct tcp_conn *conn;
 
-	while ((item = list_pop_front(&mr->items, struct tcp_item, mr_link)) != NULL)
+	while ((item = list_first(&mr->items, struct tcp_item, mr_link)) != NULL) {
+		if (tcp_conn_finish_sealing(item->conn))
+			continue;
+		list_del(&item->mr_link);
 		item_void(item);
+	}
 	while ((conn = list_pop_front(&mr->conns, struct tcp_conn, mr_link)) != NULL) {
+		if (conn->tls != NULL)
+			tcp_tls_erase_unreported(conn);
 		conn->iov_nr = 0;
 		conn->rx_mr = NULL;
 		conn->rx_rc = -DER_CANCELED;
@@ -178,6 +186,7 @@ tcp_read_serve(struct tcp_conn *conn, uint64_t id, uint64_t key, uint64_t addr, 
 		item->piece = (struct iovec){.iov_base = mr->buf + addr, .iov_len = want};
 		item->trail_len = TCP_TRAILER;
 		item->mr = &mr->mr;
+		item->conn = conn;
 		item->mr_bytes = want;
 		list_push_back(&mr->items, &item->mr_link);
 		tcp_conn_admit(conn);

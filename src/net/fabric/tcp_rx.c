@@ -14,7 +14,7 @@
 #include "base/iov.h"
 #include "net/fabric/tcp_ring.h"
 #include "net/fabric/tcp_sock.h"
-#include "net/fabric/tcp_tls.h"
+#include "net/fabric/tls/tcp_tls.h"
 
 static void
 rx_head_next(struct tcp_conn *conn)
@@ -390,28 +390,51 @@ block_room(const struct tcp_conn *conn, bool first)
 									      : TCP_RX_READ;
 }
 
-/* Where the next bytes go without passing through the block; what follows them goes into it. */
-static uint32_t
-rx_gather(struct tcp_conn *conn, size_t room, struct iovec *iov, size_t *ret_direct)
+uint64_t
+tcp_conn_wanted(const struct tcp_conn *conn, bool first)
+{
+	const size_t room = block_room(conn, first);
+
+	if (conn->rx == RX_MSG)
+		return conn->msg_len - conn->msg_nr + room;
+	return conn->rx == RX_PAYLOAD ? conn->left + room : room;
+}
+
+uint32_t
+tcp_conn_places(struct tcp_conn *conn, struct iovec iov[FAB_RMA_IOV_MAX])
 {
 	uint32_t nr = 0;
-	uint32_t i;
 
-	*ret_direct = 0;
 	payload_place(conn);
 	if (conn->rx == RX_MSG && conn->msg != NULL)
 		iov[nr++] = (struct iovec){.iov_base = conn->msg->bytes + conn->msg_nr,
 					   .iov_len = conn->msg_len - conn->msg_nr};
-	for (i = conn->iov_idx; conn->rx == RX_PAYLOAD && i < conn->iov_nr; i++)
+	for (uint32_t i = conn->iov_idx; conn->rx == RX_PAYLOAD && i < conn->iov_nr; i++)
 		iov[nr++] = conn->iov[i];
-	for (i = 0; i < nr; i++)
-		*ret_direct += iov[i].iov_len;
+	return nr;
+}
+
+struct iovec
+tcp_conn_fixed_place(const struct tcp_conn *conn)
+{
+	if (conn->rx != RX_PAYLOAD || conn->rx_mr == NULL || conn->rx_mr->mr.place != NULL)
+		return (struct iovec){};
+	return conn->iov[0];
+}
+
+/* Where the next bytes go without passing through the block; what follows them goes into it. */
+static uint32_t
+rx_gather(struct tcp_conn *conn, size_t room, struct iovec *iov, size_t *ret_direct)
+{
+	uint32_t nr = tcp_conn_places(conn, iov);
+
+	*ret_direct = iov_total(iov, (int)nr);
 	iov[nr++] = (struct iovec){.iov_base = conn->ep->rx->bytes, .iov_len = room};
 	return nr;
 }
 
-static void
-direct_advance(struct tcp_conn *conn, size_t n)
+void
+tcp_conn_placed(struct tcp_conn *conn, size_t n)
 {
 	if (n == 0)
 		return;
@@ -437,8 +460,8 @@ tcp_block_ready(struct tcp_ep *ep)
 	return ep->rx != NULL;
 }
 
-static bool
-read_pauses(struct tcp_conn *conn)
+bool
+tcp_conn_pauses(struct tcp_conn *conn)
 {
 	const bool pauses = !conn->closed && conn->rx_mr != NULL && conn->rx_mr->mr.pauses;
 
@@ -475,12 +498,12 @@ tcp_conn_read(struct tcp_conn *conn)
 			break;
 		}
 		n = (size_t)got < direct ? (size_t)got : direct;
-		direct_advance(conn, n);
+		tcp_conn_placed(conn, n);
 		if (!conn->closed)
 			tcp_conn_parse(conn, conn->ep->rx->bytes, (size_t)got - n);
 		total += (size_t)got;
 		/* Less than asked for: there is no more at present. */
-		if (read_pauses(conn) || (size_t)got < direct + room)
+		if (tcp_conn_pauses(conn) || (size_t)got < direct + room)
 			break;
 	}
 	return reads;

@@ -7,7 +7,7 @@
 #include <sys/param.h>
 
 #include "net/fabric/tcp_ring.h"
-#include "net/fabric/tcp_tls.h"
+#include "net/fabric/tls/tcp_tls.h"
 
 static const uint8_t zeros[16 * 1024];
 
@@ -160,6 +160,26 @@ item_sent(struct tcp_conn *conn, struct tcp_item *item)
 	}
 }
 
+/* n bytes of the queue have left. */
+static void
+queue_advance(struct tcp_conn *conn, size_t n)
+{
+	struct tcp_item *item;
+
+	while ((item = list_first(&conn->txq, struct tcp_item, link)) != NULL &&
+	       item_advance(item, &n))
+		item_sent(conn, item);
+}
+
+bool
+tcp_conn_finish_sealing(struct tcp_conn *conn)
+{
+	const size_t taken = conn->tls != NULL ? tcp_tls_finish_sealing(conn) : 0;
+
+	queue_advance(conn, taken);
+	return taken > 0 || conn->closed;
+}
+
 /* The pieces that are to leave next; returns how many. */
 static uint32_t
 queue_gather(struct tcp_conn *conn, struct iovec iov[TCP_TX_IOV])
@@ -182,10 +202,8 @@ tcp_conn_flush(struct tcp_conn *conn)
 {
 	struct iovec iov[TCP_TX_IOV];
 	uint32_t nr;
-	struct tcp_item *item;
 	size_t total = 0;
 	ssize_t sent;
-	size_t n;
 
 	list_del(&conn->flush_link);
 	if (conn->connecting || (conn->local && conn->undecided))
@@ -202,6 +220,8 @@ tcp_conn_flush(struct tcp_conn *conn)
 		}
 		sent = conn->tls != NULL ? tcp_tls_write(conn, iov, nr)
 					 : tcp_stream_write(conn, iov, nr);
+		if (sent == 0 && conn->tls != NULL) /* workers have the next bytes */
+			break;
 		if (sent < 0 && errno == EINTR)
 			continue;
 		if (sent < 0) {
@@ -213,13 +233,8 @@ tcp_conn_flush(struct tcp_conn *conn)
 		}
 		if (!conn->closed)
 			conn->ep->expected = conn;
-		n = (size_t)sent;
-		total += n;
-		while ((item = list_first(&conn->txq, struct tcp_item, link)) != NULL) {
-			if (!item_advance(item, &n))
-				break;
-			item_sent(conn, item);
-		}
+		total += (size_t)sent;
+		queue_advance(conn, (size_t)sent);
 	}
 	tcp_conn_pollout(conn, false);
 }

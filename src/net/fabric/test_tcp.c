@@ -396,6 +396,27 @@ test_access(void **state)
 	pair_close(&p, false);
 }
 
+/* Keys are the HMAC-SHA256 of a counter, under a secret of the endpoint. */
+static void
+test_keys(void **state)
+{
+	static const uint64_t expected[] = {0xb81e5be950881b39, 0x6223796335e263bb,
+					    0xd8a1b46e0964ad4b, 0x9946a7dfb9320e34,
+					    0x2f33a7dbf243f4c2, 0x1a55cec06faf81};
+	struct pair p;
+
+	pair_open(&p);
+	assert_memory_not_equal(tcp_ep(p.a.ep)->memory_keys.secret,
+				tcp_ep(p.b.ep)->memory_keys.secret, MAC_KEY_BYTES);
+	tcp_ep(p.b.ep)->memory_keys = (struct memory_keys){.secret = {1}};
+	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++) {
+		fab_mr_close(p.b.ep, p.mr);
+		assert_int_equal(fab_mr_open(p.b.ep, p.b_mem, SIZE, FAB_REMOTE_READ, &p.mr), 0);
+		assert_int_equal(p.mr->key, expected[i]);
+	}
+	pair_close(&p, false);
+}
+
 /* The target closes its registration while the bytes are leaving or arriving. */
 static void
 test_revoke(void **state)
@@ -779,7 +800,7 @@ main(void)
 	    cmocka_unit_test(test_taken),       cmocka_unit_test(test_toward),
 	    cmocka_unit_test(test_child_holds), cmocka_unit_test(test_borrowed),
 	    cmocka_unit_test(test_switch),      cmocka_unit_test(test_unconfirmed),
-	    cmocka_unit_test(test_send_pieces),
+	    cmocka_unit_test(test_send_pieces), cmocka_unit_test(test_keys),
 	};
 	const struct CMUnitTest ring_tests[] = {
 	    cmocka_unit_test(test_move),        cmocka_unit_test(test_pieces),

@@ -100,6 +100,30 @@ fabric_key_bind(struct fabric_key *key, const char *uri)
 	return ok ? 0 : -DER_MISC;
 }
 
+/* --- keys of memory --- */
+
+void
+memory_keys_init(struct memory_keys *keys, const struct env *env)
+{
+	*keys = (struct memory_keys){};
+	env_rand_fill(env, keys->secret, sizeof(keys->secret));
+}
+
+bool
+memory_key_next(struct memory_keys *keys, uint64_t *ret_key)
+{
+	const size_t idx = keys->counter % (sizeof(keys->next) / sizeof(keys->next[0]));
+
+	if (idx == 0 &&
+	    !hmac(keys->secret, &keys->counter, sizeof(keys->counter), (uint8_t *)keys->next))
+		return false;
+	keys->counter++;
+	*ret_key = keys->next[idx];
+	return true;
+}
+
+/* --- core dumps --- */
+
 void
 keys_stay_out_of_dumps(void)
 {

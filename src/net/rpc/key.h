@@ -69,6 +69,20 @@ int fabric_key_find(const struct mac_key *system, struct fabric_key *key);
 /* Change the bytes to those for connections to one address. */
 int fabric_key_bind(struct fabric_key *key, const char *uri);
 
+/*
+ * The keys by which peers name an endpoint's registered memory. They are the HMAC of a counter, so
+ * a peer learns nothing about the others from those that it gets.
+ */
+struct memory_keys {
+	uint8_t secret[MAC_KEY_BYTES];
+	uint64_t counter; /* of the keys that have been used */
+	uint64_t next[MAC_BYTES / sizeof(uint64_t)];
+};
+
+void memory_keys_init(struct memory_keys *keys, const struct env *env);
+/* False: the cryptographic library has failed. */
+[[nodiscard]] bool memory_key_next(struct memory_keys *keys, uint64_t *ret_key);
+
 /* Turn core dumps off, because OpenSSL keeps keys in ordinary memory. */
 void keys_stay_out_of_dumps(void);
 

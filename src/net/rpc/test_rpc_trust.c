@@ -262,7 +262,7 @@ reused_port(void)
 	struct rpc_ep *server, *other;
 	union ip_addr addr;
 
-	/* With local sockets, it would not even get the refusal (fabric/test_tls.c). */
+	/* With local sockets, it would not even get the refusal (fabric/tls/test_tls.c). */
 	container_of(w.net, struct tcp_net, net)->no_local = true;
 	server = ep_open(&system_key, true, 0);
 	other = ep_open(&system_key, true, 0);

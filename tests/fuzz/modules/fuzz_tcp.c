@@ -159,7 +159,7 @@ fuzz_stream(struct fuzz *f, struct tcp_conn *conn, const uint8_t *data, size_t s
 			size_t m = iov[i].iov_len < left ? iov[i].iov_len : left;
 
 			memcpy(iov[i].iov_base, data + pos, m);
-			direct_advance(conn, m);
+			tcp_conn_placed(conn, m);
 			pos += m;
 			n -= m;
 			left -= m;

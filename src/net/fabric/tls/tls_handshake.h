@@ -8,7 +8,7 @@
 #ifndef NET_FABRIC_TLS_HANDSHAKE_H
 #define NET_FABRIC_TLS_HANDSHAKE_H
 
-#include "net/fabric/tls_record.h"
+#include "net/fabric/tls/tls_record.h"
 #include "net/rpc/key.h"
 
 struct tls_handshake;

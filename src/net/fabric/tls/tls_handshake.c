@@ -1,7 +1,7 @@
 /* See tls_handshake.h. */
 #define LOG_FACILITY "net"
 
-#include "net/fabric/tls_handshake.h"
+#include "net/fabric/tls/tls_handshake.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -255,8 +255,8 @@ tls_handshake_step(struct tls_handshake *hs, const uint8_t *record, size_t len,
 	}
 	*ret_why = "no keys came of it";
 	return hs->in_len == 0 && hs->has_secret[0] && hs->has_secret[1] &&
-		       tls_cipher_init(tx, hs->secrets[hs->connects], true) &&
-		       tls_cipher_init(rx, hs->secrets[!hs->connects], false)
+		       tls_cipher_init(tx, hs->secrets[hs->connects], AES_ENCRYPT) &&
+		       tls_cipher_init(rx, hs->secrets[!hs->connects], AES_DECRYPT)
 		   ? 0
 		   : -DER_NO_PERM;
 }

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "net/fabric/tcp_sock.h"
-#include "net/fabric/tls_record.h"
+#include "net/fabric/tls/tls_record.h"
 
 enum relay_harm {
 	HARM_NONE,

@@ -1,47 +1,24 @@
-/*
- * See tcp_tls.h.
- *
- * The connections of an endpoint share one buffer for each direction. A connection has memory of
- * its own only for a record that has partly arrived, and for bytes that its socket did not take.
- * Nothing of a record is used before its tag has been verified.
- */
+/* The keys and the start of a connection with TLS; see tcp_tls.h. */
 #define LOG_FACILITY "net"
 
-#include "net/fabric/tcp_tls.h"
+#include "net/fabric/tls/tcp_tls.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/socket.h>
 
 #include <openssl/crypto.h>
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "net/fabric/tls_handshake.h"
+#include "net/fabric/tls/tls_handshake.h"
+#include "net/fabric/tls/tls_internal.h"
 
 enum {
-	BATCH_RECORDS = 8, /* of one system call; the peer decrypts while this side goes on */
-	BUF_BYTES = (BATCH_RECORDS + 1) * TLS_RECORD_MAX,
-	KEY_UPDATE = 24, /* the type of that message */
-	KEY_UPDATE_BYTES = 5,
 	ALERT_INSUFFICIENT_SECURITY = 71,
 	RETRY_NS = 100000000, /* after a failed handshake */
-};
-static_assert((int)TLS_RECORD_MAX <= (int)TCP_RX_BLOCK, "a record is decrypted into a block");
-
-struct tcp_tls {
-	struct tls_handshake *handshake; /* NULL after its end */
-	struct tls_cipher rx, tx;
-	bool refused;      /* the handshake has failed, and the log says why */
-	bool invited;      /* the next record is an engine's invitation */
-	bool update_asked; /* the peer wants this side to change its key */
-	uint8_t *partial;  /* the start of the next record */
-	size_t partial_len;
-	uint8_t *unsent;
-	size_t unsent_off, unsent_len;
 };
 
 /* --- keys --- */
@@ -188,116 +165,10 @@ proof_take(struct tcp_conn *conn)
 	return !conn->closed;
 }
 
-/* --- sending --- */
+/* --- the start and the end of a connection --- */
 
-static bool
-unsent_add(void *arg, const void *bytes, size_t len)
-{
-	struct tcp_tls *tls = ((struct tcp_conn *)arg)->tls;
-	uint8_t *more = mem_realloc(tls->unsent, tls->unsent_len + len, 1);
-
-	if (more == NULL)
-		return false;
-	memcpy(more + tls->unsent_len, bytes, len);
-	tls->unsent = more;
-	tls->unsent_len += len;
-	return true;
-}
-
-/* The bytes that the socket has taken, or -1 if the connection is broken. */
-static ssize_t
-send_some(const struct tcp_conn *conn, const void *bytes, size_t len)
-{
-	ssize_t sent = send(conn->fd, bytes, len, MSG_NOSIGNAL | MSG_DONTWAIT);
-
-	return sent < 0 &&
-		       (errno == EAGAIN || errno == EINTR || errno == ENOBUFS || errno == ENOMEM)
-		   ? 0
-		   : sent;
-}
-
-bool
-tcp_tls_flush(struct tcp_conn *conn)
-{
-	struct tcp_tls *tls = conn->tls;
-	ssize_t sent;
-
-	if (tls->unsent != NULL) {
-		sent = send_some(conn, tls->unsent + tls->unsent_off,
-				 tls->unsent_len - tls->unsent_off);
-		if (sent < 0) {
-			tcp_conn_close(conn, true);
-			return false;
-		}
-		tls->unsent_off += (size_t)sent;
-		if (tls->unsent_off < tls->unsent_len) {
-			tcp_conn_pollout(conn, true);
-			return false;
-		}
-		free(tls->unsent);
-		tls->unsent = NULL;
-		tls->unsent_off = tls->unsent_len = 0;
-	}
-	if (tls->handshake != NULL)
-		tcp_conn_pollout(conn, false);
-	return tls->handshake == NULL;
-}
-
-bool
-tcp_tls_idle(const struct tcp_conn *conn)
-{
-	return conn->tls->unsent == NULL && conn->tls->partial == NULL;
-}
-
-static bool
-key_update_seal(struct tcp_tls *tls, uint8_t *record)
-{
-	uint8_t message[KEY_UPDATE_BYTES] = {KEY_UPDATE, 0, 0, 1, 0};
-	struct iovec iov = {.iov_base = message, .iov_len = sizeof(message)};
-	struct iov_iter it;
-
-	tls->update_asked = false;
-	iov_iter_init(&it, &iov, 1);
-	return tls_seal(&tls->tx, TLS_HANDSHAKE, &it, sizeof(message), record) &&
-	       tls_cipher_update(&tls->tx);
-}
-
-ssize_t
-tcp_tls_write(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr)
-{
-	uint64_t offered = iov_total(iov, (int)nr);
-	/* The block's header and trailer go along with a payload of whole records. */
-	size_t total = offered <= BATCH_RECORDS * TLS_PLAIN_MAX + TLS_PLAIN_MAX / 2
-			   ? offered
-			   : BATCH_RECORDS * TLS_PLAIN_MAX;
-	struct tcp_tls *tls = conn->tls;
-	uint8_t *buf = conn->ep->tls_out;
-	size_t len = 0, part;
-	struct iov_iter it;
-	bool ok = true;
-	ssize_t sent;
-
-	if (tls->update_asked || tls->tx.seq >= conn->ep->net->keys.records_per_key) {
-		ok = key_update_seal(tls, buf);
-		len = KEY_UPDATE_BYTES + TLS_OVERHEAD;
-	}
-	iov_iter_init(&it, iov, (int)nr);
-	for (size_t done = 0; ok && done < total; done += part) {
-		part = MIN(total - done, TLS_PLAIN_MAX);
-		ok = tls_seal(&tls->tx, TLS_DATA, &it, part, buf + len);
-		len += part + TLS_OVERHEAD;
-	}
-	sent = ok ? send_some(conn, buf, len) : -1;
-	if (sent >= 0 && ((size_t)sent == len || unsent_add(conn, buf + sent, len - (size_t)sent)))
-		return (ssize_t)total;
-	errno = EPIPE; /* records are missing from the stream, so it must end */
-	return -1;
-}
-
-/* --- receiving --- */
-
-static void
-handshake_step(struct tcp_conn *conn, const uint8_t *record, size_t len)
+void
+tcp_tls_handshake(struct tcp_conn *conn, const uint8_t *record, size_t len)
 {
 	struct tcp_tls *tls = conn->tls;
 	const char *why = "";
@@ -317,116 +188,31 @@ handshake_step(struct tcp_conn *conn, const uint8_t *record, size_t len)
 		return;
 	}
 	if (tls->unsent != NULL && tls->unsent_off == 0)
-		(void)send_some(conn, tls->unsent, tls->unsent_len); /* the alert */
+		(void)tls_send_some(conn, tls->unsent, tls->unsent_len, 0); /* the alert */
 	snprintf(text, sizeof(text),
 		 "no TLS handshake; is it of this system, with the same server.key? (%s)", why);
 	tls->refused = true;
 	tcp_conn_bad(conn, text);
 }
 
-static bool
-key_update_take(struct tcp_tls *tls, const uint8_t *message, size_t len)
-{
-	if (len != KEY_UPDATE_BYTES || memcmp(message, (uint8_t[]){KEY_UPDATE, 0, 0, 1}, 4) != 0 ||
-	    message[4] > 1)
-		return false;
-	tls->update_asked |= message[4] == 1;
-	return tls_cipher_update(&tls->rx);
-}
-
-static void
-record_take(struct tcp_conn *conn, const uint8_t *record)
-{
-	uint8_t *plain = tcp_block_ready(conn->ep) ? conn->ep->rx->bytes : NULL;
-	enum tls_type type;
-	size_t len;
-
-	if (plain == NULL)
-		tcp_conn_close(conn, true);
-	else if (!tls_open(&conn->tls->rx, record, plain, &len, &type))
-		tcp_conn_bad(conn, "its bytes were changed on the way");
-	else if (type == TLS_DATA)
-		tcp_conn_parse(conn, plain, len);
-	else if (type != TLS_HANDSHAKE || !key_update_take(conn->tls, plain, len))
-		tcp_conn_close(conn, true);
-}
-
-/* Returns the bytes of the whole records. */
-static size_t
-records_take(struct tcp_conn *conn, const uint8_t *buf, size_t have)
-{
-	size_t off = 0, len;
-
-	for (; !conn->closed && have - off >= TLS_HEAD; off += len) {
-		len = tls_record_len(buf + off);
-		if (len > TLS_RECORD_MAX || buf[off] > TLS_DATA || buf[off + 1] != 3) {
-			tcp_conn_bad(conn, "its bytes are no record of TLS");
-			break;
-		}
-		if (len > have - off)
-			break;
-		if (conn->tls->handshake != NULL)
-			handshake_step(conn, buf + off, len);
-		else
-			record_take(conn, buf + off);
-	}
-	return off;
-}
-
-uint32_t
-tcp_tls_read(struct tcp_conn *conn)
-{
-	struct tcp_tls *tls = conn->tls;
-	uint8_t *buf = conn->ep->tls_in;
-	size_t have = tls->partial_len, total = 0, used;
-	uint32_t reads = 0;
-	bool more = true;
-	ssize_t got;
-
-	if (have > 0)
-		memcpy(buf, tls->partial, have);
-	while (more && total < TCP_TURN && !conn->closed) {
-		got = recv(conn->fd, buf + have, BUF_BYTES - have, 0);
-		if (got < 0 && (errno == EAGAIN || errno == EINTR))
-			break;
-		reads++;
-		if (got <= 0) {
-			tcp_conn_close(conn, true);
-			break;
-		}
-		total += (size_t)got;
-		have += (size_t)got;
-		more = have == BUF_BYTES;
-		used = records_take(conn, buf, have);
-		have -= used;
-		memmove(buf, buf + used, have);
-	}
-	free(tls->partial);
-	tls->partial = have > 0 && !conn->closed ? mem_dup(buf, have) : NULL;
-	tls->partial_len = have;
-	if (have > 0 && tls->partial == NULL)
-		tcp_conn_close(conn, true);
-	return reads;
-}
-
-/* --- the start and the end of a connection --- */
-
 /* leads: this side is the client of the handshake, and names its key. */
 static bool
 tls_begin(struct tcp_conn *conn, bool leads)
 {
-	static const struct tls_handshake_ops ops = {.send = unsent_add, .find_key = key_find};
+	static const struct tls_handshake_ops ops = {.send = tls_unsent_add, .find_key = key_find};
 	struct tcp_ep *ep = conn->ep;
 	struct fabric_key key;
 
-	if (ep->tls_in == NULL)
-		ep->tls_in = mem_alloc(BUF_BYTES);
-	if (ep->tls_out == NULL)
-		ep->tls_out = mem_alloc(BUF_BYTES);
+	if (ep->tls.in == NULL)
+		ep->tls.in = mem_alloc(TLS_BATCH_BYTES);
+	if (ep->tls.out == NULL)
+		ep->tls.out = mem_alloc(TLS_BATCH_BYTES);
 	conn->undecided = false;
-	conn->tls = ep->tls_in != NULL && ep->tls_out != NULL ? mem_new(struct tcp_tls) : NULL;
+	conn->tls = ep->tls.in != NULL && ep->tls.out != NULL ? mem_new(struct tcp_tls) : NULL;
 	if (conn->tls == NULL)
 		return false;
+	tls_queue_init(&conn->tls->opening, conn);
+	tls_queue_init(&conn->tls->sealing, conn);
 	if (!leads || own_key(ep, conn->accepted ? NULL : &conn->sin, &key))
 		conn->tls->handshake = tls_handshake_create(leads ? &key : NULL, &ops, conn);
 	OPENSSL_cleanse(&key, sizeof(key));
@@ -451,8 +237,8 @@ tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer, bool insists)
 		return -DER_UNREACH;
 	conn->unproven = peer->token != 0;
 	if (conn->unproven)
-		return unsent_add(conn, invitation, sizeof(invitation)) ? 0 : -DER_NOMEM;
-	handshake_step(conn, NULL, 0);
+		return tls_unsent_add(conn, invitation, sizeof(invitation)) ? 0 : -DER_NOMEM;
+	tcp_tls_handshake(conn, NULL, 0);
 	return conn->closed ? -DER_UNREACH : 0;
 }
 
@@ -463,7 +249,7 @@ accepted_decide(struct tcp_conn *conn, uint8_t first)
 	const struct tcp_ep *ep = conn->ep;
 
 	if (first != TLS_HANDSHAKE && ep->net->net.encrypts) {
-		(void)send_some(conn, alert, sizeof(alert));
+		(void)tls_send_some(conn, alert, sizeof(alert), 0);
 		tcp_conn_refuse(conn, "it is not encrypted, and may try again with TLS");
 	} else if (first == TLS_HANDSHAKE && !ep->has_key && !ep->is_client) {
 		tcp_conn_bad(conn, "it is encrypted, and this program has no system key");
@@ -518,6 +304,12 @@ tcp_tls_lost(struct tcp_conn *conn)
 		log_every(60000, LOG_LVL_WARN, "%s did not finish the TLS handshake", conn->uri);
 }
 
+bool
+tcp_tls_idle(const struct tcp_conn *conn)
+{
+	return conn->tls->unsent == NULL && conn->tls->unopened == NULL;
+}
+
 void
 tcp_tls_free(struct tcp_tls *tls)
 {
@@ -526,7 +318,7 @@ tcp_tls_free(struct tcp_tls *tls)
 	tls_handshake_destroy(tls->handshake);
 	tls_cipher_fini(&tls->rx);
 	tls_cipher_fini(&tls->tx);
-	free(tls->partial);
+	free(tls->unopened);
 	free(tls->unsent);
 	free(tls);
 }

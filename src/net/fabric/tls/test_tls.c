@@ -9,9 +9,10 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "net/fabric/tcp_tls.h"
-#include "net/fabric/test_relay.h"
+#include "net/fabric/tls/tcp_tls.h"
+#include "net/fabric/tls/test_relay.h"
 #include "net/rpc/rpc_internal.h"
+#include "runtime/workers.h"
 
 #define MARKER "the marker of this test"
 
@@ -170,6 +171,15 @@ transfers(void *arg)
 	assert_int_equal(t_number(&c.t, T_GARBAGE), 0);
 	client_close(&c);
 	server_close(&s);
+	return 0;
+}
+
+static int
+transfers_with_workers(void *arg)
+{
+	workers_begin(xs, 3);
+	transfers(nullptr);
+	workers_end(xs);
 	return 0;
 }
 
@@ -674,6 +684,7 @@ main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(transfers),
+	    TEST(transfers_with_workers),
 	    TEST(a_relay_reads_nothing),
 	    TEST(a_relay_changes_nothing),
 	    TEST(other_keys_are_refused),

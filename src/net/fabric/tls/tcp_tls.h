@@ -55,15 +55,31 @@ bool tcp_tls_decide(struct tcp_conn *conn);
 void tcp_tls_lost(struct tcp_conn *conn);
 void tcp_tls_free(struct tcp_tls *tls);
 
+void tcp_tls_ep_init(struct tcp_ep *ep);
+void tcp_tls_ep_fini(struct tcp_ep *ep);
+/* Go on with the connections for which a worker has sealed or opened records. Returns how many. */
+uint32_t tcp_tls_poll(struct tcp_ep *ep);
+/* False: a connection was waiting for a worker, which has finished now. */
+bool tcp_tls_prepare_sleep(struct tcp_ep *ep);
+
 /* The rest is for connections with conn->tls. */
 
 /* As tcp_conn_read(). */
 uint32_t tcp_tls_read(struct tcp_conn *conn);
-/* As tcp_stream_write(), after tcp_tls_flush() has returned true. It may keep encrypted bytes. */
+/* As tcp_stream_write(), after tcp_tls_flush() has returned true. It may keep encrypted bytes.
+ * Workers may read the bytes beyond those that it has taken, so those must not move or change until
+ * tcp_tls_finish_sealing(). 0: the connection will be flushed again when they are sealed. */
 ssize_t tcp_tls_write(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr);
 /* Send the bytes that were kept. False: no blocks can be written now, and the connection will be
  * flushed again when that changes. */
 bool tcp_tls_flush(struct tcp_conn *conn);
 bool tcp_tls_idle(const struct tcp_conn *conn);
+/* Wait until no worker reads the connection's queue. Returns how many more of its bytes have been
+ * taken. It may close the connection. */
+size_t tcp_tls_finish_sealing(struct tcp_conn *conn);
+/* Wait until no worker writes to the payload's place, and erase what its owner has not heard of. */
+void tcp_tls_erase_unreported(struct tcp_conn *conn);
+/* Take all memory back from the workers, before the owners hear that the connection is closed. */
+void tcp_tls_close(struct tcp_conn *conn);
 
 #endif
