@@ -25,8 +25,8 @@ int quota_props_set(struct cli *cli, struct target *t, const struct quota_settin
  * value, text}]. */
 json_t *quota_props_get(struct target *t, const struct quota_setting *s, bool all);
 
-/* Reports (toolkit/reports/quota.h) of the open container, and of the connected pool's containers. NULL
- * if the servers cannot tell. */
+/* Reports (toolkit/reports/quota.h) of the open container, and of the connected pool's containers.
+ * NULL if the servers cannot tell. */
 json_t *cont_usage_fetch(struct target *t, bool overhead);
 /* Say what the quota in a POSIX container's row leaves for files. */
 void quota_usable_print(FILE *out, const struct target *t, const json_t *row);

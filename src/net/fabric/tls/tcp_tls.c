@@ -223,7 +223,7 @@ tls_begin(struct tcp_conn *conn, bool leads)
 int
 tcp_tls_connect(struct tcp_conn *conn, struct fab_peer *peer, bool insists)
 {
-	/* The HelloRequest of TLS 1.2. A client of release 9 closes the connection on it. */
+	/* The HelloRequest of TLS 1.2. */
 	static const uint8_t invitation[] = {TLS_HANDSHAKE, 3, 3, 0, 4, 0, 0, 0, 0};
 	struct tcp_ep *ep = conn->ep;
 	bool encrypt = ep->net->net.encrypts || peer->wants_tls || insists;

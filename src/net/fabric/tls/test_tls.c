@@ -551,7 +551,7 @@ a_neighbour_needs_no_tls(void *arg)
 		assert_true(conn_of(&c)->local && conn_of(&c)->tls == NULL);
 		client_close(&c);
 
-		/* A server of release 9 has no socket that proves. */
+		/* Without a socket that proves, the client uses TLS. */
 		tcp_listen_watch(tcp_ep(s.t.ep->fab), false);
 		close_fdp(&tcp_ep(s.t.ep->fab)->proof_fd);
 		tcp_listen_watch(tcp_ep(s.t.ep->fab), true);

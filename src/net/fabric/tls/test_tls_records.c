@@ -38,6 +38,7 @@ static struct {
 	uint8_t plain[2 * BLOCK]; /* what the endpoint has sent */
 	size_t plain_len;
 	uint32_t key_update_nr;
+	uint32_t short_record_nr; /* of data */
 } t;
 
 /* --- the endpoint's owner --- */
@@ -186,6 +187,7 @@ plain_recv(size_t len)
 		assert_true(tls_open(&t.rx, record, nullptr, 0, t.plain + t.plain_len, &content));
 		if (content.type == TLS_DATA) {
 			t.plain_len += content.len;
+			t.short_record_nr += content.len < TLS_PLAIN_MAX;
 			continue;
 		}
 		assert_true(tls_cipher_update(&t.rx, AES_DECRYPT));
@@ -462,7 +464,39 @@ answers_across_key_updates(void *arg)
 	for (int i = 0; i < 2; i++)
 		assert_true(t_pattern_is(t.plain + i * BLOCK + TCP_HEAD_LONG, 0, PAYLOAD));
 	assert_in_range(t.key_update_nr, 3, 4);
+	assert_int_equal(t.short_record_nr, 3); /* before, between and behind the payloads */
 	check_workers_took_part();
+	session_end();
+	return 0;
+}
+
+/* Their headers, pieces and trailers meet the ends of records and batches in many ways. */
+static int co_fn
+answers_of_many_lengths(void *arg)
+{
+	unsigned seed = 1;
+
+	session_begin();
+	sending_prepare(100);
+	for (int round = 0; round < 30; round++) {
+		uint32_t lens[60];
+		size_t nr = 0, total = 0;
+
+		for (; nr < sizeof(lens) / sizeof(lens[0]) && total < BLOCK; nr++) {
+			const uint32_t records = rand_r(&seed) % (1 + round % 10);
+			const uint32_t extra = 1 + rand_r(&seed) % 100;
+
+			lens[nr] = records == 0 ? extra : records * TLS_PLAIN_MAX - 50 + extra;
+			tcp_read_serve(t.conn, nr, t.mr->key, nr, lens[nr]);
+			total += TCP_HEAD_LONG + lens[nr] + TCP_TRAILER;
+		}
+		plain_recv(total);
+		for (size_t i = 0, off = 0; i < nr; i++) {
+			assert_int_equal(get64(t.plain + off + 8), i);
+			assert_true(t_pattern_is(t.plain + off + TCP_HEAD_LONG, i, lens[i]));
+			off += TCP_HEAD_LONG + lens[i] + TCP_TRAILER;
+		}
+	}
 	session_end();
 	return 0;
 }
@@ -567,6 +601,7 @@ main(int argc, char **argv)
 	    TEST(memory_closed_while_it_is_written),
 	    TEST(connection_closed_while_it_is_read),
 	    TEST(answers_across_key_updates),
+	    TEST(answers_of_many_lengths),
 	    TEST(memory_closed_while_it_is_sent),
 	    TEST(put_cancelled_while_it_is_sent),
 	};

@@ -7,7 +7,6 @@
  * sleeps it waits for a job that holds up a connection.
  */
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "base/mem.h"
 #include "net/fabric/tls/tls_internal.h"
@@ -67,8 +66,8 @@ tls_batch_start(struct tls_queue *q, struct tls_batch *batch, struct tls_cipher 
 {
 	batch->cipher.key = cipher->key;
 	batch->cipher.seq = cipher->seq;
-	cipher->seq += howmany(batch->plain_len, TLS_PLAIN_MAX);
-	q->plain_len += batch->plain_len;
+	cipher->seq += batch->records.nr;
+	q->plain_len += batch->records.plain_len;
 	workers_start(&batch->job, fn, batch);
 }
 
@@ -76,7 +75,7 @@ void
 tls_batch_remove(struct tls_queue *q, struct tls_batch *batch)
 {
 	q->nr--;
-	q->plain_len -= batch->plain_len;
+	q->plain_len -= batch->records.plain_len;
 	list_del(&q->wait_link);
 	list_del(&batch->link);
 	list_push_front(&q->conn->ep->tls.spare, &batch->link);

@@ -8,25 +8,31 @@
 
 /* Full records in one system call. The peer decrypts them while this side goes on. */
 constexpr size_t TLS_BATCH_RECORDS = 8;
-constexpr size_t TLS_BATCH_BYTES = (TLS_BATCH_RECORDS + 1) * TLS_RECORD_MAX;
+constexpr size_t TLS_BATCH_BYTES = (TLS_BATCH_RECORDS + 2) * TLS_RECORD_MAX;
 /* For fewer records, waking a worker costs as much as their cipher. */
 constexpr size_t TLS_JOB_RECORDS_MIN = 2;
-constexpr uint32_t TLS_JOB_PIECES = 32;
 
 constexpr uint8_t TLS_KEY_UPDATE = 24; /* the type of that message */
 constexpr size_t TLS_KEY_UPDATE_BYTES = 5;
+
+/* The records of one system call, of which some may be short. */
+struct tls_records {
+	uint32_t nr;
+	size_t plain_len; /* of all */
+	uint16_t plain_lens[2 * TLS_BATCH_RECORDS];
+};
 
 /* Records that follow each other, and that a worker seals or opens. */
 struct tls_batch {
 	struct list link; /* in a tls_queue, or in ep->tls.spare */
 	struct workers_job job;
 	struct tls_cipher cipher; /* a copy of the connection's, at the first record */
-	size_t plain_len;
-	struct iovec plain[TLS_JOB_PIECES]; /* the owner's memory */
-	uint32_t plain_nr;                  /* 0: that memory must not be touched again */
-	uint8_t *buf;                       /* of TLS_BATCH_BYTES */
-	uint8_t *records;                   /* in buf */
-	bool ok;                            /* the result of the job */
+	struct tls_records records;
+	struct iovec plain[TCP_TX_IOV]; /* the owner's memory */
+	uint32_t plain_nr;              /* 0: that memory must not be touched again */
+	uint8_t *buf;                   /* of TLS_BATCH_BYTES */
+	const uint8_t *first;           /* the first record to open, in buf */
+	bool ok;                        /* the result of the job */
 };
 
 /* The batches of one direction of a connection, in the order of the stream. */

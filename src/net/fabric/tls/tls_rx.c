@@ -65,11 +65,11 @@ static void
 open_job(void *arg)
 {
 	struct tls_batch *batch = arg;
-	const uint8_t *record = batch->records;
+	const uint8_t *record = batch->first;
 	uint8_t *to = batch->plain[0].iov_base;
 
 	batch->ok = tls_cipher_load(&batch->cipher, AES_DECRYPT);
-	for (size_t off = 0; batch->ok && off < batch->plain_len; off += TLS_PLAIN_MAX) {
+	for (size_t off = 0; batch->ok && off < batch->records.plain_len; off += TLS_PLAIN_MAX) {
 		const struct iovec place = {.iov_base = to + off, .iov_len = TLS_PLAIN_MAX};
 		uint8_t rest[TLS_RECORD_MAX];
 		struct tls_content content;
@@ -114,10 +114,10 @@ job_start(struct tcp_conn *conn, uint8_t *records, size_t len)
 		return 0;
 	conn->ep->tls.in = batch->buf;
 	batch->buf = buf;
-	batch->records = records;
-	batch->plain_len = nr * TLS_PLAIN_MAX;
+	batch->first = records;
+	batch->records = (struct tls_records){.nr = nr, .plain_len = nr * TLS_PLAIN_MAX};
 	batch->plain[0].iov_base = (uint8_t *)place.iov_base + q->plain_len;
-	batch->plain[0].iov_len = batch->plain_len;
+	batch->plain[0].iov_len = batch->records.plain_len;
 	batch->plain_nr = 1;
 	tls_batch_start(q, batch, &conn->tls->rx, open_job);
 	return nr * FULL_RECORD;
@@ -131,7 +131,7 @@ jobs_collect(struct tcp_conn *conn)
 	struct tls_batch *batch;
 
 	while ((batch = tls_queue_ended(q)) != nullptr) {
-		const size_t len = batch->plain_len;
+		const size_t len = batch->records.plain_len;
 
 		if (!batch->ok) {
 			tcp_conn_bad(conn, "its bytes were changed on the way");
@@ -150,7 +150,7 @@ tcp_tls_erase_unreported(struct tcp_conn *conn)
 	tls_queue_finish(q);
 	list_for_each_entry (batch, struct tls_batch, link, &q->batches) {
 		if (batch->plain_nr > 0)
-			memset(batch->plain[0].iov_base, 0, batch->plain_len);
+			memset(batch->plain[0].iov_base, 0, batch->records.plain_len);
 		batch->plain_nr = 0;
 	}
 }
@@ -203,15 +203,18 @@ records_take(struct tcp_conn *conn, size_t *len)
 	return !waits;
 }
 
-/* How much to read behind `have` bytes of a record. A read that ends with a record, and soon after
- * the payload, leaves little to keep and lets the owner of the next payload prepare its place. */
+/* How much to read behind `have` bytes of a record. A read that ends soon after the payload leaves
+ * little to keep, and lets the owner of the next payload prepare its place. */
 static size_t
 read_len(const struct tcp_conn *conn, size_t have, bool first)
 {
-	const uint64_t plain_len = tcp_conn_wanted(conn, first) - conn->tls->opening.plain_len;
-	const size_t len = MIN(howmany(plain_len, TLS_PLAIN_MAX), TLS_BATCH_RECORDS) * FULL_RECORD;
+	const uint64_t wanted = tcp_conn_wanted(conn, first) - conn->tls->opening.plain_len;
+	const size_t full_nr = wanted / TLS_PLAIN_MAX;
+	size_t len = TLS_BATCH_RECORDS * FULL_RECORD;
 
-	return len > have ? len - have : FULL_RECORD;
+	if (wanted <= TLS_BATCH_RECORDS * TLS_PLAIN_MAX + TCP_RX_HEADS)
+		len = wanted + (full_nr + 1) * TLS_OVERHEAD;
+	return MAX(len, have + FULL_RECORD) - have; /* enough to complete a record */
 }
 
 static void

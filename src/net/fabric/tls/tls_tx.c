@@ -83,36 +83,66 @@ records_send(struct tcp_conn *conn, const uint8_t *records, size_t len, bool mor
 
 /* --- sealing --- */
 
-/* How many of the offered bytes go into the next batch. A block's header and trailer go along with
- * a payload of whole records. */
-static size_t
-batch_plain_len(uint64_t offered)
-{
-	constexpr size_t FULL = TLS_BATCH_RECORDS * TLS_PLAIN_MAX;
+/* A payload begins a record, so that the receiver knows its place before it decrypts any of it. A
+ * shorter one is copied in less time than another record takes. */
+constexpr size_t OWN_RECORD_BYTES = 4 * TLS_PLAIN_MAX;
 
-	return offered <= FULL + TLS_PLAIN_MAX / 2 ? offered : FULL;
+/* Step over the bytes of the next record, and return how many they are. */
+static size_t
+record_cut(struct iov_iter *it)
+{
+	size_t len = 0;
+
+	while (len < TLS_PLAIN_MAX) {
+		struct iov_iter next = *it;
+		size_t piece_len;
+		void *piece;
+
+		if (!iov_iter_next(&next, OWN_RECORD_BYTES, &piece, &piece_len))
+			break;
+		if (len > 0 && piece_len == OWN_RECORD_BYTES)
+			break;
+		len += iov_iter_skip(it, MIN(piece_len, TLS_PLAIN_MAX - len));
+	}
+	return len;
+}
+
+/* Cut the records of one system call from the next `left` bytes. A short rest, such as a block's
+ * trailer, goes along. */
+static struct tls_records
+records_cut(struct iov_iter it, uint64_t left)
+{
+	constexpr size_t RECORDS_MAX = 2 * TLS_BATCH_RECORDS;
+	struct tls_records records = {};
+
+	while (left > 0 && records.nr < RECORDS_MAX) {
+		size_t len;
+
+		if (records.plain_len >= TLS_BATCH_RECORDS * TLS_PLAIN_MAX &&
+		    left > TLS_PLAIN_MAX / 2)
+			break;
+		len = record_cut(&it);
+		records.plain_lens[records.nr++] = (uint16_t)len;
+		records.plain_len += len;
+		left -= len;
+	}
+	return records;
 }
 
 static size_t
-sealed_len(size_t plain_len)
+sealed_len(const struct tls_records *records)
 {
-	return plain_len + howmany(plain_len, TLS_PLAIN_MAX) * TLS_OVERHEAD;
+	return records->plain_len + (size_t)records->nr * TLS_OVERHEAD;
 }
 
 static bool
-records_seal(struct tls_cipher *cipher, const struct iovec *iov, uint32_t nr, size_t len,
-	     uint8_t *records)
+records_seal(struct tls_cipher *cipher, const struct tls_records *records, struct iov_iter it,
+	     uint8_t *out)
 {
-	struct iov_iter it;
-
-	iov_iter_init(&it, iov, (int)nr);
-	while (len > 0) {
-		const size_t part = MIN(len, TLS_PLAIN_MAX);
-
-		if (!tls_seal(cipher, TLS_DATA, &it, part, records))
+	for (uint32_t i = 0; i < records->nr; i++) {
+		if (!tls_seal(cipher, TLS_DATA, &it, records->plain_lens[i], out))
 			return false;
-		records += part + TLS_OVERHEAD;
-		len -= part;
+		out += records->plain_lens[i] + TLS_OVERHEAD;
 	}
 	return true;
 }
@@ -136,9 +166,9 @@ key_update_seal(struct tcp_tls *tls, uint8_t *record)
 	       tls_cipher_update(&tls->tx, AES_ENCRYPT);
 }
 
-/* Seal the first len bytes on this thread, and send them. */
+/* Seal records on this thread, and send them. */
 static bool
-seal_and_send(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr, size_t len,
+seal_and_send(struct tcp_conn *conn, const struct tls_records *records, struct iov_iter it,
 	      bool more_follows)
 {
 	uint8_t *buf = conn->ep->tls.out;
@@ -147,10 +177,10 @@ seal_and_send(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr, size_
 	if (key_update_is_due(conn)) {
 		if (!key_update_seal(conn->tls, buf))
 			return false;
-		update_len = sealed_len(TLS_KEY_UPDATE_BYTES);
+		update_len = TLS_KEY_UPDATE_BYTES + TLS_OVERHEAD;
 	}
-	return records_seal(&conn->tls->tx, iov, nr, len, buf + update_len) &&
-	       records_send(conn, buf, update_len + sealed_len(len), more_follows);
+	return records_seal(&conn->tls->tx, records, it, buf + update_len) &&
+	       records_send(conn, buf, update_len + sealed_len(records), more_follows);
 }
 
 /* --- workers --- */
@@ -159,24 +189,11 @@ static void
 seal_job(void *arg)
 {
 	struct tls_batch *batch = arg;
+	struct iov_iter it;
 
+	iov_iter_init(&it, batch->plain, (int)batch->plain_nr);
 	batch->ok = tls_cipher_load(&batch->cipher, AES_ENCRYPT) &&
-		    records_seal(&batch->cipher, batch->plain, batch->plain_nr, batch->plain_len,
-				 batch->buf);
-}
-
-/* Take up to len bytes, as far as the batch has room for their pieces. */
-static void
-batch_fill(struct tls_batch *batch, struct iov_iter *it, size_t len)
-{
-	batch->plain_len = 0;
-	batch->plain_nr = 0;
-	while (batch->plain_len < len && batch->plain_nr < TLS_JOB_PIECES) {
-		struct iovec *piece = &batch->plain[batch->plain_nr++];
-
-		(void)iov_iter_next(it, len - batch->plain_len, &piece->iov_base, &piece->iov_len);
-		batch->plain_len += piece->iov_len;
-	}
+		    records_seal(&batch->cipher, &batch->records, it, batch->buf);
 }
 
 /* Give the workers those of the offered bytes that they do not have yet. */
@@ -194,7 +211,10 @@ jobs_start(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr, uint64_t
 
 		if (batch == nullptr)
 			return;
-		batch_fill(batch, &it, batch_plain_len(offered - q->plain_len));
+		batch->records = records_cut(it, offered - q->plain_len);
+		batch->plain_nr = (uint32_t)iov_slice(
+		    iov, (int)nr, q->plain_len, batch->records.plain_len, batch->plain, TCP_TX_IOV);
+		iov_iter_skip(&it, batch->records.plain_len);
 		tls_batch_start(q, batch, &conn->tls->tx, seal_job);
 	}
 }
@@ -208,7 +228,7 @@ tcp_tls_finish_sealing(struct tcp_conn *conn)
 
 	tls_queue_finish(q);
 	while ((batch = tls_queue_ended(q)) != nullptr) {
-		if (!batch->ok || !tls_unsent_add(conn, batch->buf, sealed_len(batch->plain_len))) {
+		if (!batch->ok || !tls_unsent_add(conn, batch->buf, sealed_len(&batch->records))) {
 			tcp_conn_close(conn, true);
 			return 0;
 		}
@@ -232,12 +252,18 @@ tcp_tls_write(struct tcp_conn *conn, const struct iovec *iov, uint32_t nr)
 	jobs_start(conn, iov, nr, offered);
 	batch = tls_queue_ended(q);
 	if (batch != nullptr) {
-		len = batch->plain_len;
-		ok = batch->ok && records_send(conn, batch->buf, sealed_len(len), len < offered);
+		len = batch->records.plain_len;
+		ok = batch->ok &&
+		     records_send(conn, batch->buf, sealed_len(&batch->records), len < offered);
 		tls_batch_remove(q, batch);
 	} else if (q->nr == 0) {
-		len = batch_plain_len(offered);
-		ok = seal_and_send(conn, iov, nr, len, len < offered);
+		struct tls_records records;
+		struct iov_iter it;
+
+		iov_iter_init(&it, iov, (int)nr);
+		records = records_cut(it, offered);
+		len = records.plain_len;
+		ok = seal_and_send(conn, &records, it, len < offered);
 	} else {
 		tls_queue_await(q);
 		return 0;
