@@ -179,7 +179,8 @@ enum proto_opc {
 	OPC_OBJ_SUMMARY = 0x0430, /* proto/object/wide_proto.h */
 	OPC_OBJ_APPEND_LOCK,
 	OPC_OBJ_SPREAD,
-	OPC_OBJ_PIECE,
+	OPC_OBJ_PIECE,  /* only leaders of release 10 send it, and it is refused */
+	OPC_OBJ_STAGED, /* proto/object/window_proto.h */
 
 	OPC_OBJ_EXECUTED = 0x0460, /* proto/object/executed.h */
 	OPC_OBJ_RESET = 0x0468,    /* proto/object/reset_defs.h */
@@ -188,7 +189,7 @@ enum proto_opc {
 	OPC_DTX_UPDATE = 0x0481,
 	OPC_DTX_PUNCH,
 	OPC_DTX_RESOLVE,
-	OPC_DTX_STAGE,
+	OPC_DTX_STAGE, /* only leaders of release 10 send it, and it is refused */
 
 	/* transactions (proto/object/tx_proto.h): tags of targets */
 	OPC_TX_COMMIT = 0x0501, /* client to coordinator */

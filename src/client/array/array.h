@@ -13,6 +13,7 @@ struct array {
 	_Atomic uint64_t chunk_cells; /* changed only by daos_array_update_chunk_size() */
 	_Atomic uint64_t end_seen;    /* a digest of the last size query of a read; 0: none */
 	_Atomic bool extends;         /* the last write across a chunk's end has added cells */
+	_Atomic uint32_t window_max;  /* not 0: a window of more pieces has been too large */
 };
 
 #define ARRAY_PIN(var, client, hdl)                                                                \

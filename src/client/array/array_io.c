@@ -18,12 +18,12 @@
 #include "client/array/order.h"
 #include "client/event/event.h"
 #include "client/lib/writes.h"
+#include "client/tx/window.h"
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/invariant.h"
 #include "base/iov.h"
 #include "base/mem.h"
-#include "proto/feature.h"
 #include "proto/object/wide_proto.h"
 
 /* --- cutting --- */
@@ -235,19 +235,42 @@ req_check(const struct array_io *io, const struct chunk_req *req)
 		INVARIANT(req->span.first <= first && req->span.end == first + req->recxs[0].rx_nr);
 }
 
-static int co_fn
-chunk_send(struct array_io *io, struct chunk_req *req)
+daos_iod_t
+array_req_iod(const struct chunk_req *req)
 {
-	struct chunk_fetch cf = {.req = req};
-	uint64_t dkey_val = req->chunk + 1;
-	const bool has_data = io->args->sgl != NULL;
 	daos_iod_t iod = {.iod_type = DAOS_IOD_ARRAY,
-			  .iod_size = has_data ? io->array->cell_bytes : 0,
+			  .iod_size = req->io->args->sgl != NULL ? req->io->array->cell_bytes : 0,
 			  .iod_nr = req->recx_nr,
 			  .iod_recxs = req->recxs};
-	uint64_t bytes = has_data ? req->bytes : 0;
+
+	array_akey(&iod.iod_name);
+	return iod;
+}
+
+uint64_t
+array_req_name(const struct chunk_req *req)
+{
+	return req->io->op->tx == NULL && obj_has_append(req->io->array->obj) ? req->name : 0;
+}
+
+uint64_t
+array_io_call_cells(const struct array_io *io)
+{
+	const daos_array_iod_t *iod = io->args->iod;
+
+	return io->args->kind == IO_WRITE && iod->arr_nr == 1 ? iod->arr_rgs->rg_len : 0;
+}
+
+int co_fn
+array_req_send(struct chunk_req *req, struct req_terms terms)
+{
+	struct array_io *io = req->io;
+	struct chunk_fetch cf = {.req = req};
+	uint64_t dkey_val = req->chunk + 1;
+	daos_iod_t iod = array_req_iod(req);
+	uint64_t bytes = io->args->sgl != NULL ? req->bytes : 0;
 	daos_key_t dkey;
-	struct obj_io oio = {.flags = req->if_inside ? OBJ_COND_INSIDE : 0,
+	struct obj_io oio = {.flags = terms.if_inside ? OBJ_COND_INSIDE : 0,
 			     .dkey = &dkey,
 			     .iod_nr = 1,
 			     .iods = &iod,
@@ -255,11 +278,10 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 			     .iov = req->vec.iov,
 			     .iov_nr = req->vec.nr,
 			     .span = req->span,
-			     .order = req->order,
-			     .uncut_since = io->args->uncut_since,
-			     .call_rec = io->args->kind == IO_WRITE && io->args->iod->arr_nr == 1
-					     ? io->args->iod->arr_rgs->rg_len
-					     : 0,
+			     .stage_id = terms.stage_id,
+			     .uncut_since = terms.uncut_since,
+			     .call_rec = array_io_call_cells(io),
+			     .name = array_req_name(req),
 			     .abandons = io->args->kind == IO_ABANDON,
 			     .on_reply = chunk_on_reply,
 			     .arg = &cf};
@@ -268,14 +290,15 @@ chunk_send(struct array_io *io, struct chunk_req *req)
 	if (invariants_are_checked())
 		req_check(io, req);
 	d_iov_set(&dkey, &dkey_val, sizeof(dkey_val));
-	array_akey(&iod.iod_name);
-	if (io->undoable)
+	if (io->undoable || io->in_order)
 		oio.ret_stored = &req->stored;
-	if (req->name != 0 && io->op->tx == NULL && obj_has_append(io->array->obj))
-		oio.name = req->name;
+	/* A window can commit a piece whose answer is lost. */
+	if (terms.stage_id != 0)
+		req->stored = (struct obj_stored){.former_end = UINT64_MAX};
 	if (io->args->kind != IO_READ) {
 		rc = obj_update(io->op, io->array->obj, &oio);
-		req->written = oio.abandons ? req->stored.epoch != 0 : rc == 0;
+		req->written =
+		    oio.abandons || terms.stage_id != 0 ? req->stored.epoch != 0 : rc == 0;
 		return rc;
 	}
 	rc = obj_fetch(io->op, io->array->obj, &oio);
@@ -332,7 +355,7 @@ chunk_do(struct array_io *io, struct chunk_req *req)
 	uint64_t cell_bytes = io->array->cell_bytes;
 	uint64_t half = req->bytes / cell_bytes / 2 * cell_bytes;
 	struct chunk_req *a, *b;
-	int rc = chunk_send(io, req);
+	int rc = array_req_send(req, (struct req_terms){.uncut_since = io->args->uncut_since});
 
 	if (rc != -DER_OVERFLOW || io->args->kind != IO_READ || half == 0)
 		return rc;
@@ -433,107 +456,24 @@ array_io_take_back(void *arg, uint32_t i)
 	return 0;
 }
 
+/* A single range that is stored in order has added nothing behind a missing part. */
 static void co_fn
 write_undo(struct array_io *io)
 {
+	if (io->in_order && io->args->iod->arr_nr == 1)
+		return;
 	for (const struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++)
 		if (!req->written)
 			io->cells = MIN(io->cells, req_first(req));
 	(void)op_for_each(io->req_nr, CHUNK_PAR_MAX, array_io_take_back, io);
 }
 
-/* --- the order of a write: the array grows only by what follows its stored cells --- */
-
-/* Only files need the order of longer calls, which costs a commit of its own for each chunk. */
+/* Only files need the order of longer calls, which costs a transaction for each window. */
 static bool
 order_is_wanted(const struct array_io *io)
 {
 	return (io->array->obj->mode & DC_OO_IN_ORDER) != 0 ||
 	       sgl_data_bytes(io->args->sgl) / io->array->cell_bytes <= io->chunk_cells;
-}
-
-/* Does the request continue the one before it, so that it may extend the array only after that? */
-static bool
-req_follows(const struct array_io *io, const struct chunk_req *req)
-{
-	return io->in_order && req > io->reqs && req < io->reqs + io->req_nr &&
-	       req_end(req - 1) == req_first(req);
-}
-
-static bool
-req_has_extended(const struct chunk_req *req)
-{
-	return req->stored.former_end < req_end(req) - req->chunk * req->io->chunk_cells;
-}
-
-/* Send a request that follows none, and then those that follow it. */
-static int co_fn
-run_send(void *arg, uint32_t i)
-{
-	struct array_io *io = arg;
-	struct chunk_req *req = &io->reqs[i];
-	int rc = 0;
-
-	if (req_follows(io, req))
-		return 0;
-	do
-		rc = req->written ? 0 : chunk_do(io, req);
-	while (rc == 0 && req_follows(io, ++req));
-	return rc;
-}
-
-static int co_fn
-inside_send(void *arg, uint32_t i)
-{
-	struct array_io *io = arg;
-	struct chunk_req *req = &io->reqs[i];
-	int rc;
-
-	req->if_inside = req_follows(io, req);
-	rc = chunk_do(io, req);
-	req->if_inside = false;
-	return rc;
-}
-
-/* Send a request at once, and have its leader wait for the one that it continues. */
-static int co_fn
-ordered_send(void *arg, uint32_t i)
-{
-	struct array_io *io = arg;
-	struct chunk_req *req = &io->reqs[i];
-	int rc;
-
-	while (io->written_nr < i && io->reqs[io->written_nr].written)
-		io->written_nr++;
-	if (req_follows(io, req + 1))
-		req->order.ticket = io->ticket + i;
-	if (req_follows(io, req) && io->written_nr < i)
-		req->order.after = (struct obj_piece){io->ticket + i - 1, req[-1].chunk + 1};
-	rc = chunk_do(io, req);
-	req->order = (struct obj_order){0};
-	return rc;
-}
-
-/*
- * All pieces go at once, until a leader refuses one. The rest then go one by one. Leaders of level
- * 9 accept only overwrites at once, so a handle does not try after a write that has added cells.
- */
-static int co_fn
-writes_send(struct array_io *io)
-{
-	int rc = -DER_NONEXIST;
-
-	if ((pool_features(io->array->obj->cont->pool) & FEAT_LEVEL_10) != 0) {
-		io->ticket = env_rand_below(xs_env(io->op->ctx->xs), INT64_MAX) + 1;
-		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, ordered_send, io);
-	} else if (io->undoable && !atomic_load(&io->array->extends)) {
-		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, inside_send, io);
-	}
-	if (rc == -DER_NONEXIST)
-		rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, run_send, io);
-	if (rc == 0)
-		atomic_store(&io->array->extends, req_has_extended(&io->reqs[io->req_nr - 1]));
-	return rc;
 }
 
 /* --- a write that a truncation has overtaken --- */
@@ -582,36 +522,54 @@ overtaken_unmark(struct array_io *io, uint64_t truncated)
 	bool any = false;
 
 	for (struct chunk_req *req = io->reqs; req < io->reqs + io->req_nr; req++) {
-		req->written = req->stored.epoch == 0 || req->stored.epoch > truncated;
+		if (req->stored.epoch != 0 && req->stored.earliest <= truncated)
+			req->written = false;
 		any |= !req->written;
 	}
 	return any;
 }
 
-/* The write then counts as the later call. Truncations take the lock too, so one round is enough
- * unless a client has stalled. */
+/* Truncations take the lock too, so one repetition is enough unless a client has stalled. */
 static int co_fn
-overtaken_repeat(struct array_io *io)
+store_locked(struct array_io *io)
 {
 	const uint64_t hold_ms = OBJ_APPEND_LOCK_MS + (uint64_t)io->req_nr * LOCK_MS_PER_REQ;
-	uint64_t owner = 0, pause_ms = 0, truncated;
-	int rc;
+	uint64_t owner = 0;
+	int rc = obj_append_lock(io->op, io->array->obj, MIN(hold_ms, APPEND_LOCK_MAX_MS), &owner);
 
-	while ((rc = truncated_get(io, &truncated)) == 0 && overtaken_unmark(io, truncated)) {
+	if (rc == 0)
+		rc = io_announce(io) ?: array_io_store(io);
+	obj_append_unlock(io->op, io->array->obj, owner);
+	return rc;
+}
+
+/* Store a write of several requests, and repeat what a truncation may have removed of it. The write
+ * then counts as the later call. The servers refuse a step that would follow a truncation, but
+ * only the replies show one that came between requests which did not wait for each other. */
+static int co_fn
+write_store(struct array_io *io)
+{
+	uint64_t pause_ms = 0;
+	int rc = array_io_store(io);
+
+	for (;;) {
+		uint64_t truncated = UINT64_MAX;
+
+		if (rc == WINDOW_CUT && io->args->uncut_since != 0)
+			return -DER_NONEXIST;
+		if (rc == 0 && !io->undoable)
+			return 0;
+		if (rc == 0)
+			rc = truncated_get(io, &truncated);
+		if (rc != 0 && rc != WINDOW_CUT)
+			return rc;
+		if (!overtaken_unmark(io, truncated))
+			return 0;
 		rc = pause_ms > 0 ? op_sleep(io->op, pause_ms * 1000000) : 0;
 		pause_ms = MIN(4 * pause_ms + 1, OBJ_APPEND_LOCK_MS);
 		if (rc == 0)
-			rc = obj_append_lock(io->op, io->array->obj,
-					     MIN(hold_ms, APPEND_LOCK_MAX_MS), &owner);
-		if (rc == 0)
-			rc = io_announce(io);
-		if (rc == 0)
-			rc = op_for_each(io->req_nr, CHUNK_PAR_MAX, run_send, io);
-		obj_append_unlock(io->op, io->array->obj, owner);
-		if (rc != 0)
-			break;
+			rc = store_locked(io);
 	}
-	return rc;
 }
 
 /* --- public calls --- */
@@ -692,12 +650,10 @@ array_io_run(struct op *op, struct array *array, struct array_io_args *args)
 	}
 	if (rc == 0 && args->dense)
 		rc = op_for_each(io.req_nr + 1, CHUNK_PAR_MAX, dense_part, &io);
-	else if (rc == 0 && io.in_order)
-		rc = writes_send(&io);
+	else if (rc == 0 && (io.in_order || io.undoable))
+		rc = write_store(&io);
 	else if (rc == 0 && io.req_nr > 0)
 		rc = op_for_each(io.req_nr, CHUNK_PAR_MAX, array_io_send, &io);
-	if (rc == 0 && io.undoable)
-		rc = overtaken_repeat(&io);
 	for (uint32_t i = 0; invariants_are_checked() && rc == 0 && i < io.req_nr; i++)
 		INVARIANT(args->kind == IO_READ || io.reqs[i].written);
 	if (rc != 0 && io.undoable)

@@ -38,8 +38,6 @@ struct chunk_req {
 	uint64_t data_end; /* reads: cell behind the last one that had data */
 	uint64_t name;     /* of its write, or 0 */
 	bool written;
-	bool if_inside; /* it is sent with OBJ_COND_INSIDE */
-	struct obj_order order;
 	struct obj_span span;
 	struct obj_stored stored; /* its epoch is 0 if the write cannot be taken back */
 	struct sgl_vec vec;
@@ -59,11 +57,9 @@ struct array_io {
 	struct array *array;
 	uint64_t chunk_cells;
 	struct array_io_args *args;
-	uint64_t cells;      /* from here on the ranges mean nothing */
-	bool undoable;       /* a write of several requests */
-	bool in_order;       /* none of them extends the array before the one that it continues */
-	uint64_t ticket;     /* in_order: that of request 0, to which the others add their index */
-	uint32_t written_nr; /* in_order: so many requests at the beginning are written, or more */
+	uint64_t cells; /* from here on the ranges mean nothing */
+	bool undoable;  /* a write of several requests */
+	bool in_order;  /* none of them extends the array before the one that it continues */
 	struct chunk_req *reqs;
 	uint32_t req_nr;
 	uint32_t req_max;
@@ -90,6 +86,13 @@ req_end(const struct chunk_req *req)
 	return req->chunk * req->io->chunk_cells + last->rx_idx + last->rx_nr;
 }
 
+/* How a request of a write is sent. */
+struct req_terms {
+	bool if_inside;       /* with OBJ_COND_INSIDE */
+	uint64_t stage_id;    /* as in struct obj_io */
+	uint64_t uncut_since; /* the same */
+};
+
 struct iov_iter;
 
 /* Add the requests for these ranges. it is their memory, or NULL. */
@@ -103,6 +106,16 @@ int co_fn array_io_take_back(void *arg, uint32_t i);
 int array_io_add_hole(struct array_io *io, const struct hole *hole, uint64_t cells);
 /* Send request i. The argument is a struct array_io. */
 int co_fn array_io_send(void *arg, uint32_t i);
+/* Send a request. It counts as written afterwards if it is stored, and not only staged. */
+int co_fn array_req_send(struct chunk_req *req, struct req_terms terms);
+/* Return its extents, and its name for struct obj_io. */
+daos_iod_t array_req_iod(const struct chunk_req *req);
+uint64_t array_req_name(const struct chunk_req *req);
+/* Return obj_io.call_rec. */
+uint64_t array_io_call_cells(const struct array_io *io);
+/* Store the requests of a write that are not yet written, in order if io->in_order is set.
+ * WINDOW_CUT: a truncation may have removed some that were written. */
+int co_fn array_io_store(struct array_io *io);
 void array_io_fini(struct array_io *io);
 
 /* Fill the holes of a read that lie inside the array, and count the cells beyond its end. end_seen

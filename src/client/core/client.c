@@ -63,6 +63,7 @@ struct client {
 	_Atomic uint64_t evicted_ns; /* when it last told of a handle that was evicted */
 	bool (*give_up)(void);       /* NULL: never */
 	struct handle_tbl *handles;
+	uint32_t window_pieces;
 	const struct hold_ops *hold_ops; /* NULL: handles have no lease */
 	void *hold_arg;
 	char before[CACHE_LINE]; /* every reply changes the clock, and every call reads the rest */
@@ -297,6 +298,7 @@ client_create(const struct client_conf *conf, struct client **ret_client)
 	client->serial = ++live_serial;
 	list_push_back(&live_clients, &client->live_link);
 	pthread_mutex_unlock(&live_lock);
+	client->window_pieces = conf->window_pieces;
 	client->hold_ops = conf->ms_uri_nr > 0 ? conf->hold_ops : &agent_hold_ops;
 	client->hold_arg = conf->hold_arg;
 	client->net = conf->net;
@@ -358,6 +360,12 @@ client_destroy(struct client *client)
 	free(client->group);
 	pthread_mutex_destroy(&client->lock);
 	free(client);
+}
+
+uint32_t
+client_window_pieces(const struct client *client)
+{
+	return client->window_pieces;
 }
 
 struct env *

@@ -50,6 +50,8 @@ struct client_conf {
 	    *agent_key; /* with ms_uris: signs the credential; not owned; or NULL */
 	const struct hold_ops *hold_ops; /* with ms_uris: NULL = handles have no lease */
 	void *hold_arg;
+	uint32_t
+	    window_pieces; /* for tests: a write's windows have so many at most; 0 = no limit */
 };
 
 int client_create(const struct client_conf *conf, struct client **ret_client);
@@ -66,6 +68,7 @@ struct client *client_default(void);
 struct client *client_set_default(struct client *client);
 
 struct env *client_env(const struct client *client);
+uint32_t client_window_pieces(const struct client *client);
 /* How long operations may take, from $DAOS_OP_TIMEOUT; 0 = for ever. */
 uint64_t client_op_timeout_ns(const struct client *client);
 /* Who has been silent for so long is gone, and nobody waits for him any more:

@@ -84,7 +84,8 @@ enum obj_from {
 
 /* What is needed to take back an update that has extended its array. */
 struct obj_stored {
-	uint64_t epoch;
+	uint64_t epoch;      /* never too low */
+	uint64_t earliest;   /* the same epoch, but never too high */
 	uint64_t former_end; /* never too low */
 	/* An epoch above all that the group's last truncation has removed, or 0. UINT64_MAX: it is
 	 * still in progress. */
@@ -113,7 +114,7 @@ struct obj_io {
 	uint64_t uncut_since;     /* update: as in struct obj_rw; older pools ignore it */
 	struct obj_stored *ret_stored; /* update of one array, with obj_has_append(); may be NULL */
 	struct obj_span span;          /* update of an array */
-	struct obj_order order;        /* update of an array */
+	uint64_t stage_id;             /* update, with ret_stored: as in struct obj_stage */
 	uint64_t call_rec;             /* update: records of its whole call, if that has more */
 	uint64_t name;                 /* not 0: OBJ_RW_NAMED */
 	bool abandons;                 /* OBJ_RW_ABANDON */

@@ -58,8 +58,6 @@ struct obj_rpc {
 	int (*build)(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w);
 	int (*reply)(struct obj_rpc *r, int status, const uint8_t *buf, size_t len);
 	void (*end)(struct obj_rpc *r);
-	/* May be NULL. It has been put off for a while, and will be repeated. */
-	void co_fn (*stuck)(struct obj_rpc *r);
 	const struct iovec *tail;
 	uint32_t tail_nr;
 	struct rpc_bulk *bulk; /* set by build(), for rpc_call.bulk */
@@ -67,6 +65,10 @@ struct obj_rpc {
 	 * -DER_CSUM); and so the next attempt is to be read from the device (for build()). */
 	bool mismatch;
 	bool distrust;
+	/* Not 0: an attempt that got no final answer may have been executed, at this epoch or
+	 * later. The reply to a later attempt then has only an upper bound of the change's epoch.
+	 */
+	uint64_t doubt_epoch;
 	uint64_t data_bytes; /* for the metrics: sent, or received (set by reply()) */
 };
 int co_fn obj_rpc_run(struct obj_rpc *r);

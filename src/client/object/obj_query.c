@@ -337,15 +337,11 @@ obj_query(struct op *op, struct obj *obj, uint64_t flags, const daos_key_t *dkey
 	  const daos_key_t *akey, struct obj_found *ret_found)
 {
 	struct tx_rw *rw = tx_rw_of(op);
-	uint64_t pause_ms = PAUSE_MIN_MS;
 	int rc;
 
 	if (rw != NULL && flags != 0 && tx_changed(rw, obj, dkey))
 		return tx_result(rw, tx_query_merged(op, obj, flags, dkey, akey, ret_found));
-	while ((rc = query_once(op, obj, flags, dkey, akey, ret_found)) == -DER_BUSY &&
-	       (rc = op_sleep(op, pause_ms * 1000000)) == 0)
-		if (pause_ms < PAUSE_MAX_MS / 2)
-			pause_ms *= 2;
+	rc = query_once(op, obj, flags, dkey, akey, ret_found);
 	return rw != NULL ? tx_result(rw, rc) : rc;
 }
 

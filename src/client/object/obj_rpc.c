@@ -42,7 +42,6 @@ enum {
 	WAIT_LOG_NEXT_MS = 60000,
 	WITNESS_WAIT_MS = 10000,
 	IMPATIENT_MS = 1000,
-	STUCK_MS = 100,
 	LOCKED_PAUSE_NS = 1000000,
 	SHORT_BYTES = 384,
 	TAIL_MAX = 64,  /* pieces of inline data sent without a copy */
@@ -858,14 +857,15 @@ obj_rpc_run(struct obj_rpc *r)
 		at.ident = &ident;
 	}
 	for (;;) {
+		const uint64_t earliest = client_hlc(r->op->ctx->client) + 1;
+
 		rc = attempt_run(&at, &verdict);
+		if (r->doubt_epoch == 0 && (verdict == V_AGAIN || verdict == V_REFRESH))
+			r->doubt_epoch = earliest;
 		if (rc == -DER_DATA_LOSS && attempt_lost(&at))
 			continue;
 		if (verdict == V_FINAL)
 			break;
-		if (r->stuck != NULL && (verdict == V_AGAIN || verdict == V_LOCKED) &&
-		    xs_now_ns(r->op->ctx->xs) - at.begin_ns > STUCK_MS * 1000000ull)
-			r->stuck(r);
 		rc2 = attempt_recover(&at, verdict, rc);
 		if (rc2 != 0) {
 			rc = rc2;

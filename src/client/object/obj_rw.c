@@ -36,7 +36,6 @@
 enum {
 	INLINE_PIECES_MAX = 48, /* more are gathered before they are sent */
 	SEND_FIRST_BYTES = 512 << 10,
-	WITHDRAW_MS = 250,
 };
 
 /* One update or fetch on its way. */
@@ -181,7 +180,7 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 	    .data_sizes = r->change ? NULL : io->sizes,
 	    .span = io->span,
 	    .name = io->name,
-	    .order = io->order,
+	    .stage.id = io->stage_id,
 	    .deltas = io->deltas,
 	};
 	int rc;
@@ -214,8 +213,6 @@ rw_build(struct obj_rpc *r, const struct obj_head *head, struct codec_wr *w)
 		m.rw_flags |= OBJ_RW_NAMED;
 	if (io->abandons)
 		m.rw_flags |= OBJ_RW_ABANDON;
-	if (io->order.ticket != 0 || io->order.after.ticket != 0)
-		m.rw_flags |= OBJ_RW_ORDERED;
 	if (io->unchanged_since != 0)
 		m.head.epoch = io->unchanged_since;
 	m.uncut_since = io->uncut_since;
@@ -423,6 +420,7 @@ update_reply(struct obj_rpc *r, int status, const uint8_t *buf, size_t len)
 		if (stored != NULL && rep.iod_nr >= 1)
 			*stored =
 			    (struct obj_stored){.epoch = rep.epoch,
+						.earliest = r->doubt_epoch ?: rep.epoch,
 						.former_end = rep.sizes[0],
 						.truncated = rep.iod_nr > 1 ? rep.sizes[1] : 0};
 	}
@@ -513,45 +511,6 @@ rw_fits(const struct rw *rw)
 		   : rw->bytes <= OBJ_INLINE_MAX && obj_io_recx_nr(io) <= INLINE_RECX_MAX;
 }
 
-struct withdrawal {
-	struct obj *obj;
-	const struct obj_io *io;
-};
-
-/* The later pieces give up by themselves in the end, so this does not wait for a silent leader. */
-static int co_fn
-withdrawal_send(struct op *part, uint32_t i, void *arg)
-{
-	const struct withdrawal *w = arg;
-	daos_iod_t iod = *w->io->iods;
-	struct obj_io io = {.dkey = w->io->dkey,
-			    .iod_nr = 1,
-			    .iods = &iod,
-			    .sizes = &(uint64_t){0},
-			    .order.ticket = w->io->order.ticket,
-			    .abandons = true};
-
-	iod.iod_size = 0;
-	part->deadline_ns = xs_now_ns(part->ctx->xs) + WITHDRAW_MS * 1000000ull;
-	return obj_rw_send(part, w->obj, &io, true);
-}
-
-/* Have the later pieces of a write refused, if any may wait for this one. */
-static void co_fn
-ticket_withdraw(struct op *op, struct obj *obj, const struct obj_io *io)
-{
-	if (io->order.ticket != 0 && !io->abandons)
-		(void)op_in_parts(op, 1, withdrawal_send, &(struct withdrawal){obj, io});
-}
-
-/* The later pieces may hold what this one lacks. */
-static void co_fn
-rw_stuck(struct obj_rpc *r)
-{
-	r->stuck = NULL;
-	ticket_withdraw(r->op, r->obj, container_of(r, struct rw, rpc)->io);
-}
-
 int co_fn
 obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 {
@@ -572,7 +531,6 @@ obj_rw_send(struct op *op, struct obj *obj, struct obj_io *io, bool change)
 		    .build = rw_build,
 		    .reply = change ? update_reply : fetch_reply,
 		    .end = rw_end,
-		    .stuck = rw_stuck,
 		},
 	    .io = io,
 	};
@@ -654,7 +612,7 @@ static int co_fn
 halves_update(struct op *op, struct obj *obj, struct obj_io io)
 {
 	struct obj_stored *const ret_stored = io.ret_stored, second = {0};
-	const uint64_t name = io.name, ticket = io.order.ticket;
+	const uint64_t name = io.name;
 	uint64_t nr = 0;
 	int rc;
 
@@ -665,16 +623,16 @@ halves_update(struct op *op, struct obj *obj, struct obj_io io)
 		nr += io.iods->iod_recxs[i].rx_nr;
 	if (nr < 2)
 		return -DER_REC2BIG;
-	/* They stand for all of the update, so only its last part has them. */
-	io.name = io.order.ticket = 0;
+	/* The name stands for all of the update, so only its last part has it. */
+	io.name = 0;
 	rc = part_update(op, obj, io, 0, nr / 2);
 	io.name = name;
-	io.order.ticket = ticket;
 	io.ret_stored = ret_stored != NULL ? &second : NULL;
 	rc = rc ?: part_update(op, obj, io, nr / 2, nr - nr / 2);
-	if (second.epoch != 0)
-		*ret_stored =
-		    (struct obj_stored){second.epoch, ret_stored->former_end, second.truncated};
+	if (second.epoch != 0) {
+		ret_stored->epoch = second.epoch;
+		ret_stored->truncated = second.truncated;
+	}
 	return rc;
 }
 
@@ -687,11 +645,7 @@ obj_update(struct op *op, struct obj *obj, struct obj_io *io)
 		return tx_update(op, obj, io);
 	rc = obj_is_ec(obj) && !io->abandons ? obj_ec_update(op, obj, io)
 					     : obj_rw_send(op, obj, io, true);
-	if (rc == -DER_REC2BIG)
-		rc = halves_update(op, obj, *io);
-	if (rc != 0)
-		ticket_withdraw(op, obj, io);
-	return rc;
+	return rc == -DER_REC2BIG && io->stage_id == 0 ? halves_update(op, obj, *io) : rc;
 }
 
 int co_fn

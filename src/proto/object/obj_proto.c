@@ -717,7 +717,8 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 		bits |= RW_SPAN;
 	obj_head_encode(w, &m->head);
 	codec_wr_u8(w, bits);
-	wr_var(w, m->rw_flags | (m->uncut_since != 0 ? OBJ_RW_UNCUT : 0));
+	wr_var(w, m->rw_flags | (m->uncut_since != 0 ? OBJ_RW_UNCUT : 0) |
+		      (m->stage.id != 0 ? OBJ_RW_STAGE : 0));
 	if (bits & RW_PROOF)
 		codec_wr_u64(w, m->proof);
 	if (bits & RW_SPAN)
@@ -725,9 +726,13 @@ obj_rw_encode(struct codec_wr *w, const struct obj_rw *m)
 	if (m->rw_flags & OBJ_RW_NAMED)
 		codec_wr_u64(w, m->name);
 	if (m->rw_flags & OBJ_RW_ORDERED) {
-		codec_wr_u64(w, m->order.ticket);
-		codec_wr_u64(w, m->order.after.ticket);
-		wr_var(w, m->order.after.dkey);
+		codec_wr_u64(w, m->tickets.own);
+		codec_wr_u64(w, m->tickets.before);
+		wr_var(w, m->tickets.before_dkey);
+	}
+	if (m->stage.id != 0) {
+		codec_wr_u64(w, m->stage.id);
+		wr_var(w, m->stage.epoch);
 	}
 	if (m->uncut_since != 0)
 		codec_wr_u64(w, m->uncut_since);
@@ -773,16 +778,23 @@ obj_rw_decode(const uint8_t *buf, size_t len, struct obj_scratch *s, struct obj_
 	m->proof = (bits & RW_PROOF) ? codec_rd_u64(&rd) : 0;
 	m->span = rd_span_if(&rd, bits & RW_SPAN, false);
 	m->name = (m->rw_flags & OBJ_RW_NAMED) ? codec_rd_u64(&rd) : 0;
-	m->order = (struct obj_order){0};
+	m->tickets = (struct obj_tickets){0};
 	if (m->rw_flags & OBJ_RW_ORDERED) {
-		m->order.ticket = codec_rd_u64(&rd);
-		m->order.after.ticket = codec_rd_u64(&rd);
-		m->order.after.dkey = rd_var(&rd);
+		m->tickets.own = codec_rd_u64(&rd);
+		m->tickets.before = codec_rd_u64(&rd);
+		m->tickets.before_dkey = rd_var(&rd);
+	}
+	m->stage = (struct obj_stage){0};
+	if (m->rw_flags & OBJ_RW_STAGE) {
+		m->stage.id = codec_rd_u64(&rd);
+		m->stage.epoch = rd_var(&rd);
+		if (m->stage.id == 0)
+			codec_rd_fail(&rd);
 	}
 	m->uncut_since = 0;
 	if ((m->rw_flags & OBJ_RW_UNCUT) != 0 && (m->uncut_since = codec_rd_u64(&rd)) == 0)
 		codec_rd_fail(&rd);
-	m->rw_flags &= ~(uint32_t)OBJ_RW_UNCUT;
+	m->rw_flags &= ~(uint32_t)(OBJ_RW_UNCUT | OBJ_RW_STAGE);
 	m->members = 0;
 	if (m->rw_flags & (OBJ_RW_RECONSTRUCT | OBJ_RW_PARTS))
 		m->members = (uint32_t)rd_var_max(&rd, UINT32_MAX);

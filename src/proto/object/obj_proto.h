@@ -154,9 +154,10 @@ enum obj_rw_flags {
 	OBJ_RW_ABANDON = 1 << 17,
 	/* Update of one extent of an erasure-coded array: see struct obj_deltas. */
 	OBJ_RW_DELTAS = 1 << 24,
-	/* Update of one array, without conditions: see struct obj_order. */
+	/* Update from a client of release 10: see struct obj_tickets. */
 	OBJ_RW_ORDERED = 1 << 25,
 	OBJ_RW_UNCUT = 1 << 26, /* only in the encoding: uncut_since follows */
+	OBJ_RW_STAGE = 1 << 27, /* only in the encoding: stage follows */
 };
 /* Whose memory a member pulls from, if not its leader's. */
 struct obj_origin {
@@ -196,13 +197,17 @@ struct obj_span {
 	uint64_t first, end; /* end 0: there is none */
 };
 
-/* The place of an update among the pieces of its write (server/object/wide/README.md). */
-struct obj_order {
-	uint64_t ticket; /* a random name for its result; 0: no piece asks for that */
-	/* It may extend the array only after this piece. A ticket of 0 stands for none. */
-	struct obj_piece {
-		uint64_t ticket, dkey;
-	} after;
+/* A client of release 10 asks the leaders to order the pieces of a write by these. The leaders
+ * refuse a piece that would have to wait, and the client then sends its pieces one by one. */
+struct obj_tickets {
+	uint64_t own;
+	uint64_t before, before_dkey; /* of the piece that it follows; 0: it follows none */
+};
+
+/* What names the staged data of a piece (server/object/window/README.md). It needs level 11. */
+struct obj_stage {
+	uint64_t id;    /* random, from the client; 0: the update is an ordinary one */
+	uint64_t epoch; /* from the leader: its clock when it began to stage the piece */
 };
 
 /*
@@ -247,9 +252,13 @@ struct obj_rw { /* OPC_OBJ_UPDATE, OPC_OBJ_FETCH request */
 	/* Mask of members of the group. RECONSTRUCT: which cannot be asked; PARTS: which take part,
 	 * the leader included. */
 	uint32_t members;
-	struct obj_span span;   /* update: what its call writes without a gap, up to this request */
-	uint64_t name;          /* OBJ_RW_NAMED: of that call */
-	struct obj_order order; /* OBJ_RW_ORDERED; else zeros */
+	struct obj_span span; /* update: what its call writes without a gap, up to this request */
+	uint64_t name;        /* OBJ_RW_NAMED: of that call */
+	struct obj_tickets tickets; /* OBJ_RW_ORDERED; else zeros */
+	/* From a client: stage the update if OBJ_COND_INSIDE fails; the reply's epoch is then 0.
+	 * From a leader: stage it. In a transaction: it has no data, and stands for what is staged.
+	 */
+	struct obj_stage stage;
 	/* Update of an array. If not 0, each member refuses it with -DER_NONEXIST
 	 * if a truncation may have ended after this epoch. */
 	uint64_t uncut_since;

@@ -229,7 +229,9 @@ test_rw(void **state)
 		struct obj_rw m = {.deltas = &deltas}, got;
 
 		rnd_head(&m.head);
-		m.rw_flags = (uint32_t)rnd_any() & ~(uint32_t)OBJ_RW_UNCUT;
+		m.rw_flags = (uint32_t)rnd_any() & ~(uint32_t)(OBJ_RW_UNCUT | OBJ_RW_STAGE);
+		m.stage.id = rnd_any();
+		m.stage.epoch = m.stage.id != 0 ? rnd_any() : 0;
 		m.uncut_since = rnd_any();
 		for (uint32_t i = 0; i < deltas.nr; i++)
 			deltas.v[i] =
@@ -285,6 +287,7 @@ test_rw(void **state)
 		check_head(&m.head, &got.head);
 		assert_int_equal(m.rw_flags, got.rw_flags);
 		assert_int_equal(m.uncut_since, got.uncut_since);
+		assert_memory_equal(&m.stage, &got.stage, sizeof(m.stage));
 		assert_int_equal(m.proof, got.proof);
 		assert_int_equal(m.members, got.members);
 		assert_int_equal(got.deltas != NULL, (m.rw_flags & OBJ_RW_DELTAS) != 0);

@@ -11,6 +11,7 @@
 
 #include "base/iov.h"
 #include "proto/object/tx_proto.h"
+#include "proto/object/window_proto.h"
 
 static uint8_t who[TX_WHO_MAX + 1];
 
@@ -72,6 +73,43 @@ test_message(void **state)
 	assert_int_equal(tx_msg_decode(w.base, w.len, &back), 0);
 	assert_true(back.list == NULL && back.list_len == TX_BYTES_MAX && back.bulk_len == 5);
 	codec_wr_fini(&w);
+}
+
+static void
+test_window(void **state)
+{
+	const struct piece_state states[] = {{true, 1ull << 60, 0x7ffff}, {false, 5, 0}};
+	struct staged_req req = {.verb = STAGED_DROP, .nr = WINDOW_PIECES_MAX}, got;
+	struct piece_state got_states[2];
+	struct tx_msg m = sample(), back;
+	uint8_t buf[STAGED_MSG_BYTES];
+	struct codec_wr w;
+
+	m.window = TX_WINDOW_EARLY;
+	codec_wr_init(&w, 0);
+	tx_msg_encode(&w, &m);
+	assert_int_equal(tx_msg_decode(w.base, w.len, &back), 0);
+	assert_true(back.window == TX_WINDOW_EARLY && back.bulk == NULL && back.direct.nr == 0);
+	assert_memory_equal(back.list, "the list", 8);
+	codec_wr_fini(&w);
+
+	req.ids[WINDOW_PIECES_MAX - 1] = UINT64_MAX;
+	codec_wr_init_fixed(&w, buf, sizeof(buf));
+	staged_req_encode(&w, &req);
+	assert_int_equal(staged_req_decode(buf, w.len, &got), 0);
+	assert_true(got.verb == STAGED_DROP && got.nr == WINDOW_PIECES_MAX);
+	assert_memory_equal(got.ids, req.ids, sizeof(req.ids));
+	for (size_t cut = 0; cut < w.len; cut++)
+		assert_int_equal(staged_req_decode(buf, cut, &got), -DER_PROTO);
+	buf[0] = STAGED_VERB_NR;
+	assert_int_equal(staged_req_decode(buf, w.len, &got), -DER_PROTO);
+
+	codec_wr_init_fixed(&w, buf, sizeof(buf));
+	piece_states_encode(&w, states, 2);
+	assert_int_equal(piece_states_decode(buf, w.len, got_states, 1), -DER_PROTO);
+	assert_int_equal(piece_states_decode(buf, w.len, got_states, 2), 0);
+	assert_true(got_states[0].is_staged && got_states[0].members == 0x7ffff);
+	assert_true(!got_states[1].is_staged && got_states[1].epoch == 5);
 }
 
 /* "the list" is what is left of "the[one] list[two]". */
@@ -190,9 +228,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(test_message),
-	    cmocka_unit_test(test_direct),
-	    cmocka_unit_test(test_limits),
+	    cmocka_unit_test(test_message), cmocka_unit_test(test_window),
+	    cmocka_unit_test(test_direct),  cmocka_unit_test(test_limits),
 	    cmocka_unit_test(test_list),
 	};
 

@@ -15,7 +15,7 @@
 #include "net/rpc/rpc.h"
 #include "proto/object/blob.h"
 
-enum { MSG_BULK = 1, MSG_DIRECT = 2, MSG_ALL = 3 };
+enum { MSG_BULK = 1, MSG_DIRECT = 2, MSG_WINDOW_SHIFT = 2, MSG_ALL = 15 };
 enum { READ_DKEY = 1, READ_AKEY = 2, READ_FENCE = 4, READ_ALL = 7 };
 
 uint32_t
@@ -94,7 +94,7 @@ tx_msg_encode(struct codec_wr *w, const struct tx_msg *m)
 	codec_wr_blob(w, m->who, m->who_len);
 	codec_wr_varint(w, m->op_nr);
 	codec_wr_varint(w, m->read_nr);
-	codec_wr_u8(w, bits);
+	codec_wr_u8(w, bits | m->window << MSG_WINDOW_SHIFT);
 	codec_wr_varint(w, m->list_len);
 	if (bits & MSG_DIRECT)
 		wr_direct(w, &m->direct);
@@ -123,6 +123,8 @@ tx_msg_decode(const uint8_t *buf, size_t len, struct tx_msg *ret_m)
 	bits = codec_rd_u8(&rd);
 	if ((bits & ~MSG_ALL) != 0)
 		codec_rd_fail(&rd);
+	m->window = bits >> MSG_WINDOW_SHIFT;
+	bits &= MSG_BULK | MSG_DIRECT;
 	m->list_len = (uint32_t)codec_rd_varint_max(&rd, TX_BYTES_MAX);
 	if (bits & MSG_DIRECT)
 		rd_direct(&rd, m->list_len, &m->direct);

@@ -40,6 +40,14 @@ struct tx_direct {
 	uint32_t bulk_len;
 };
 
+/* The changes of a window all name staged data (proto/object/window_proto.h). */
+enum tx_window : uint8_t {
+	TX_WINDOW_NONE,
+	TX_WINDOW_COMMIT, /* the client knows that they are all staged */
+	TX_WINDOW_EARLY,  /* they may still be on their way, and some may be stored at once */
+	TX_WINDOW_DROP,   /* it commits nothing, and only frees the staged data */
+};
+
 struct tx_msg { /* OPC_TX_COMMIT, OPC_TX_PREPARE */
 	/* Object and shard of the first change as it is at the coordinator. epoch: of the
 	 * transaction (PREPARE). */
@@ -48,6 +56,7 @@ struct tx_msg { /* OPC_TX_COMMIT, OPC_TX_PREPARE */
 	/* PREPARE: who keeps changes, as it is stored with them (server/dtx/tx/tx_who.h). */
 	const uint8_t *who;
 	uint32_t who_len;
+	enum tx_window window; /* COMMIT */
 	uint32_t op_nr;
 	uint32_t read_nr;
 	/* The list, without its direct runs: the last bytes of the message, or (list NULL) in the

@@ -207,28 +207,6 @@ summary_rep_decode(const uint8_t *buf, size_t len, struct summary *ret_s)
 /* --- the append lock --- */
 
 void
-piece_rep_encode(struct codec_wr *w, const struct piece_rep *m)
-{
-	codec_wr_u64(w, m->epoch);
-	codec_wr_u64(w, m->quiet_ns);
-	codec_wr_u64(w, m->open.ticket);
-	codec_wr_u64(w, m->open.dkey);
-}
-
-int
-piece_rep_decode(const uint8_t *buf, size_t len, struct piece_rep *ret_m)
-{
-	struct codec_rd rd;
-
-	codec_rd_init(&rd, buf, len);
-	ret_m->epoch = codec_rd_u64(&rd);
-	ret_m->quiet_ns = codec_rd_u64(&rd);
-	ret_m->open.ticket = codec_rd_u64(&rd);
-	ret_m->open.dkey = codec_rd_u64(&rd);
-	return codec_rd_end(&rd);
-}
-
-void
 append_lock_req_encode(struct codec_wr *w, const struct append_lock_req *m)
 {
 	obj_head_encode(w, &m->head);

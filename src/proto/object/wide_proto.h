@@ -29,7 +29,6 @@
  * - A query that names a truncation ends it if its span has no end, and an epoch as its beginning.
  * - The reply to OBJ_RW_FORMER_END may have that epoch in sizes[1], or UINT64_MAX before the end.
  *   The replies to OPC_OBJ_SUMMARY and OPC_OBJ_GROUPS end with the same on request.
- * - OBJ_RW_ABANDON with a span holds up the shard's queries for a dkey, and without one ends that.
  *
  * A call may have to outlast the lease of a failed engine. Others wait as long for a client that
  * has died in its call.
@@ -83,17 +82,6 @@ struct append_lock_req {
 };
 void append_lock_req_encode(struct codec_wr *w, const struct append_lock_req *m);
 int append_lock_req_decode(const uint8_t *buf, size_t len, struct append_lock_req *ret_m);
-
-/* --- OPC_OBJ_PIECE, between leaders. The request is a ticket. -DER_BUSY: ask again. --- */
-
-enum { PIECE_REP_BYTES = 32 };
-struct piece_rep {
-	uint64_t epoch;        /* at or above the piece's; 0: it has failed */
-	uint64_t quiet_ns;     /* so long ago, its client was still alive */
-	struct obj_piece open; /* it is an overwrite, and has not waited for this piece */
-};
-void piece_rep_encode(struct codec_wr *w, const struct piece_rep *m);
-int piece_rep_decode(const uint8_t *buf, size_t len, struct piece_rep *ret_m);
 
 /* --- OPC_OBJ_SPREAD, to any target of the pool --- */
 

@@ -29,6 +29,7 @@
 #include "proto/session.h"
 #include "runtime/xs.h"
 #include "server/pool/cont_list.h"
+#include "store/vos/vos_staged.h"
 
 struct cap_ent {
 	struct hnode node;
@@ -142,12 +143,21 @@ cont_losses_fini(struct cont_losses *losses)
 }
 
 static void
+cont_vos_close(struct cont_shard *cont)
+{
+	if (cont->vos == NULL)
+		return;
+	vos_staged_drop(cont->vos, 0);
+	vos_cont_close(cont->vos);
+	cont->vos = NULL;
+}
+
+static void
 cont_put(struct cont_shard *cont)
 {
 	if (--cont->refs > 0)
 		return;
-	if (cont->vos != NULL)
-		vos_cont_close(cont->vos);
+	cont_vos_close(cont);
 	for (int i = 0; i < CONT_WORK_NR; i++)
 		cont_work_set(cont, i, false);
 	list_del(&cont->age);
@@ -288,6 +298,8 @@ cap_forget(struct cont_tab *tab, struct cap_ent *e)
 	htable_remove(&tab->caps, &e->node);
 	list_del(&e->age);
 	tab->cap_nr--;
+	if (e->cont->vos != NULL)
+		vos_staged_drop(e->cont->vos, cont_cap_owner(e->id));
 	cont_put(e->cont);
 	free(e);
 }
@@ -599,9 +611,7 @@ cont_tab_let_go(struct cont_tab *tab, struct pool_shard *pool)
 	htable_for_each (cont, struct cont_shard, node, &tab->conts) {
 		if (cont->pool != pool)
 			continue;
-		if (cont->vos != NULL)
-			vos_cont_close(cont->vos);
-		cont->vos = NULL;
+		cont_vos_close(cont);
 		/* The survey finds that work again, except for the end of a view. */
 		for (int i = 0; !cont->viewed && i < CONT_WORK_NR; i++)
 			cont_work_set(cont, i, false);

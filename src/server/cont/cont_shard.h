@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <uuid/uuid.h>
 
+#include "base/hash.h"
 #include "base/htable.h"
 #include "base/list.h"
 #include "proto/object/reset_defs.h"
@@ -171,6 +172,13 @@ bool cont_cap_may_write(struct cont_tab *tab, const uint8_t cap_id[16]);
 void cont_leave(struct cont_shard *cont);
 /* The session of a capability that cont_enter() has accepted, or 0. */
 uint64_t cont_cap_session(struct cont_tab *tab, const uint8_t cap_id[16]);
+/* Return the owner of what is staged under a capability. That is dropped when this target forgets
+ * the capability. */
+static inline uint64_t
+cont_cap_owner(const uint8_t cap_id[16])
+{
+	return hash_bytes(cap_id, 16, 0) | 1;
+}
 /* It, or its pool, is on the way out: long work in the background should leave. */
 static inline bool
 cont_closing(const struct cont_shard *cont)

@@ -187,8 +187,7 @@ struct dtx_change {
 	 * what was encoded, at most *tail_nr of them. */
 	int (*build)(struct dtx_change *c, const struct obj_head *head, struct codec_wr *w,
 		     const struct iovec **ret_tail, uint32_t *ret_tail_nr);
-	struct rpc_bulk *bulk;   /* set by build(): what the member is to pull, or NULL */
-	struct dtx_stage *stage; /* update/dtx_stage.h; may be NULL */
+	struct rpc_bulk *bulk; /* set by build(): what the member is to pull, or NULL */
 	/* Do the conditions hold at epoch? NULL when there are none. */
 	int co_fn (*would)(struct dtx_change *c, uint64_t epoch);
 	/* Keep this target's own part as members do (dtx_keep(), with vos_op.led); head has the
@@ -212,6 +211,13 @@ struct dtx_change {
  * else is final: it did not happen and never will.
  */
 int co_fn dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch);
+
+/*
+ * Send the members their parts as dtx_lead() would, but without an epoch, so that they only stage
+ * them. keep() does the same for this target's part. Nothing is decided, and a failure may leave
+ * some parts staged. The codes are those of dtx_lead(). -DER_NONEXIST: this leader has no part.
+ */
+[[nodiscard]] int co_fn dtx_stage(struct dtx_svc *svc, struct dtx_change *c);
 
 /* --- member --- */
 

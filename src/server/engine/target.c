@@ -637,6 +637,7 @@ target_close(struct target *t)
 	share_target_fini(&t->objs.share);
 	obj_delegs_fini(&t->objs.delegs);
 	obj_wide_fini(&t->objs.wide);
+	obj_staging_fini(&t->objs.staging);
 	while ((n = pool_tab_first(&t->pools)) != NULL) {
 		uuid_t uuid;
 

@@ -24,13 +24,13 @@
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_credit.h"
 #include "proto/object/dtx_proto.h"
-#include "server/dtx/update/dtx_stage.h"
 #include "server/ec/request/obj_ec.h"
 #include "server/object/directory/directory.h"
 #include "server/ec/request/stream.h"
-#include "server/object/wide/order.h"
 #include "server/object/wide/wide_internal.h"
+#include "server/object/window/window.h"
 #include "server/quota/quota.h"
+#include "store/vos/vos_staged.h"
 #include "store/vos/vos_stream.h"
 
 enum { TAIL_MAX = 64 }; /* pieces of data sent along; more are pulled */
@@ -113,6 +113,10 @@ obj_update_keep(struct obj_svc *svc, const struct dtx_change *c, struct vos_upda
 	    .led = true,
 	};
 
+	if (vos_update_io(up)->stages) {
+		vos_update_write_ahead(up);
+		return 0;
+	}
 	return obj_keep(svc, c->cont, head, c->map_ver, c->parts, &op, ret_clock);
 }
 
@@ -241,6 +245,7 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	    .iods = m->iods,
 	    .iod_nr = m->iod_nr,
 	    .gives_back = obj_locks_have_room(in, cont, m),
+	    .stages = m->stage.id != 0,
 	};
 	struct vos_cont *vos;
 	int rc;
@@ -262,17 +267,15 @@ obj_update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		return rc;
 	}
 	rc = update_expose(&u, vos);
-	if (rc == 0 && m->order.after.ticket != 0) {
-		dtx_stage_start(svc->dtx, &u.c);
-		rc = own_pull(&u) ?: obj_order_wait(svc, in, cont, m, u.up);
-	}
 	if (rc == 0)
-		rc = dtx_lead(svc->dtx, &u.c, ret_epoch);
-	dtx_stage_end(svc->dtx, &u.c, rc);
+		rc = io.stages ? dtx_stage(svc->dtx, &u.c) : dtx_lead(svc->dtx, &u.c, ret_epoch);
 	if (u.origin.uri != NULL)
 		obj_direct_ended(svc, in, u.m, rc);
 	rpc_bulk_destroy(u.bulk);
 	free(u.own_iov);
+	if (rc == 0 && io.stages)
+		rc = obj_staged_add(svc, m, u.c.map_ver, (struct staged_lead){.is_leader = true},
+				    steal_ptr(u.up));
 	if (u.up != NULL)
 		vos_update_cancel(u.up);
 	obj_sums_end(&u.sums);
@@ -415,7 +418,8 @@ is_parity_member(const struct cont_shard *cont, const struct obj_head *head)
 	       ec_is_parity(&l, head->shard % (l.k + l.p));
 }
 
-int
+/* Check the update that a leader has sent, and take the leader's flags off it. */
+static int
 obj_keep_check(struct obj_rw *m, uint8_t *ret_hold, uint64_t *ret_bytes)
 {
 	*ret_hold = obj_hold_of(m->rw_flags);
@@ -424,7 +428,8 @@ obj_keep_check(struct obj_rw *m, uint8_t *ret_hold, uint64_t *ret_bytes)
 	return update_check(m, ret_bytes);
 }
 
-int co_fn
+/* Get its data. On success, the caller ends *ret_up and sums. */
+static int co_fn
 obj_keep_receive(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		 struct cont_shard *cont, uint64_t bytes, uint8_t hold, struct obj_sums_in *sums,
 		 struct vos_update **ret_up)
@@ -437,6 +442,7 @@ obj_keep_receive(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	    .iods = m->iods,
 	    .iod_nr = m->iod_nr,
 	    .gives_back = obj_locks_have_room(in, cont, m),
+	    .stages = m->stage.id != 0,
 	};
 	struct vos_update *up = NULL;
 	struct vos_cont *vos;
@@ -492,10 +498,28 @@ keep_update(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 	int rc = obj_keep_receive(svc, in, m, cont, bytes, hold, &sums, &up);
 
 	if (rc == 0) {
-		rc = keep_received(svc, in, m, cont, up, ret_clock);
+		rc = m->stage.id != 0
+			 ? obj_staged_add(svc, m, in->map_ver, (struct staged_lead){0}, up)
+			 : keep_received(svc, in, m, cont, up, ret_clock);
 		obj_sums_end(&sums);
 	}
 	byte_sem_put(&svc->member_bufs, taken);
+	return rc;
+}
+
+int co_fn
+obj_plain_stage(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+		struct cont_shard *cont, uint64_t bytes)
+{
+	struct obj_sums_in sums;
+	struct vos_update *up;
+	int rc = obj_keep_receive(svc, in, m, cont, bytes, 0, &sums, &up);
+
+	if (rc != 0)
+		return rc;
+	rc = obj_staged_add(svc, m, cont->pool->map_ver, (struct staged_lead){.is_leader = true},
+			    up);
+	obj_sums_end(&sums);
 	return rc;
 }
 
@@ -520,6 +544,20 @@ keep_fence(struct obj_svc *svc, struct cont_shard *cont, const struct obj_head *
 	return head->flags != 0 ? obj_fence_here(svc, cont, head, dkey, NULL) : 0;
 }
 
+/* What a prepare needs, but not the staging of a piece. */
+static int co_fn
+keep_admit(struct obj_svc *svc, struct cont_shard *cont, const struct obj_rw *m)
+{
+	/* The leader of a punch may have told nobody else. */
+	const int rc =
+	    obj_span_is_cut(svc, cont, m) ? -DER_NONEXIST : obj_span_update(svc, cont, m);
+
+	if (rc != 0)
+		return rc;
+	obj_groups_admitted(svc, &m->head);
+	return keep_fence(svc, cont, &m->head, &m->dkey);
+}
+
 void
 obj_keep_update_handle(struct rpc_in *in, void *arg)
 {
@@ -527,9 +565,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	struct obj_svc *svc = arg;
 	struct cont_shard *cont = NULL;
 	struct obj_scratch scratch;
-	struct staged *staged = NULL;
 	uint64_t bytes, clock = 0;
-	struct vos_update *up;
 	struct obj_rw m;
 	uint8_t hold;
 	struct dtx_commits commits;
@@ -543,7 +579,7 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 	frame->of_locks = rc == 0 && obj_locks_are_all(&m);
 	frame->keeps_inode = frame->of_locks && m.iod_nr == 1;
 	frame->has_body = rc == 0 && obj_rw_has_body(&m);
-	if (rc == 0)
+	if (rc == 0 && m.stage.id == 0) /* a staged piece has no epoch yet */
 		rc = keep_check(&m.head);
 	if (rc == 0)
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
@@ -557,21 +593,10 @@ obj_keep_update_handle(struct rpc_in *in, void *arg)
 		rc = -DER_EXIST;
 	if (rc == 0)
 		rc = obj_dir_layout_admit(svc, in, cont, &m.head, &m);
-	if (rc == 0) /* the leader of a punch may have told nobody else */
-		rc =
-		    obj_span_is_cut(svc, cont, &m) ? -DER_NONEXIST : obj_span_update(svc, cont, &m);
-	if (rc == 0) {
-		obj_groups_admitted(svc, &m.head);
-		rc = keep_fence(svc, cont, &m.head, &m.dkey);
-	}
+	if (rc == 0 && m.stage.id == 0)
+		rc = keep_admit(svc, cont, &m);
 	if (rc == 0)
-		staged = obj_staged_get(svc, cont, commits.rest, commits.rest_len, &up);
-	if (staged != NULL) {
-		rc = keep_received(svc, in, &m, cont, up, &clock);
-		obj_staged_put(staged);
-	} else if (rc == 0) {
 		rc = keep_update(svc, in, &m, cont, bytes, hold, &clock);
-	}
 	if (rc == 0)
 		obj_count_bytes(in, cont, bytes);
 	obj_scratch_fini(&scratch);

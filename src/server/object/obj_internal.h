@@ -23,7 +23,6 @@ struct obj_frame {
 	struct cont_update update;
 	struct delegs_pass pass;
 	const daos_key_t *dkey;
-	struct obj_charge *unpaid; /* obj_order_wait() takes it from the quotas */
 };
 
 /* Before obj_begin(): the request changes nothing else, so it recalls fewer delegations. */
@@ -286,12 +285,9 @@ int co_fn obj_update_would(struct obj_svc *svc, const struct dtx_change *c, stru
 /* dtx_change.keep of one. */
 int co_fn obj_update_keep(struct obj_svc *svc, const struct dtx_change *c, struct vos_update *up,
 			  const struct obj_head *head, uint64_t *ret_clock);
-/* A member checks the update that its leader has sent, and takes the leader's flags off it. */
-int obj_keep_check(struct obj_rw *m, uint8_t *ret_hold, uint64_t *ret_bytes);
-/* It then gets the data. On success, the caller ends *ret_up and sums. */
-int co_fn obj_keep_receive(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
-			   struct cont_shard *cont, uint64_t bytes, uint8_t hold,
-			   struct obj_sums_in *sums, struct vos_update **ret_up);
+/* Receive and stage a piece of an object without redundancy. */
+int co_fn obj_plain_stage(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
+			  struct cont_shard *cont, uint64_t bytes);
 /* Answer a leader; leaves the container. clock: for -DER_TX_RESTART. */
 void keep_reply(struct obj_svc *svc, struct rpc_in *in, struct cont_shard *cont, int rc,
 		uint64_t clock);

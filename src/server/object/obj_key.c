@@ -267,9 +267,6 @@ query_begin(struct obj_svc *svc, struct rpc_in *in, struct obj_query *m,
 	    obj_begin(svc, in, &m->head,
 		      m->revoke != 0 || m->punches ? CAP_READ | CAP_WRITE : CAP_READ, ret_cont);
 
-	if (rc == 0 && (~m->query_flags & (DAOS_GET_DKEY | DAOS_GET_RECX)) == 0 &&
-	    obj_span_is_held(svc, *ret_cont, &m->head))
-		rc = -DER_BUSY;
 	if (rc == 0 && m->punches)
 		rc = obj_truncation_note(svc, in, *ret_cont, m);
 	if (rc != 0)

@@ -32,8 +32,8 @@
 #include "server/object/obj_quota.h"
 #include "cluster/map/ec_layout.h"
 #include "server/object/directory/directory.h"
-#include "server/object/wide/order.h"
 #include "server/object/wide/wide_internal.h"
+#include "server/object/window/window.h"
 #include "server/pool/fill.h"
 #include "store/vos/vos_stream.h"
 
@@ -198,8 +198,6 @@ update_run(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, struc
 		rc = obj_wanted_check(svc, in);
 	if (rc == 0)
 		rc = obj_sums_pull(&sums, in, m);
-	if (rc == 0 && m->order.after.ticket != 0)
-		rc = obj_order_wait(svc, in, cont, m, up);
 	if (rc == 0)
 		rc = rpc_caller_has_left(in) ? -DER_AGAIN : obj_flight_begin(svc, &flight, &epoch);
 	if (rc == 0) {
@@ -261,6 +259,8 @@ update_admitted(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 		rc = obj_ec_update_lead(svc, in, m, cont, bytes, refusal, ret_epoch);
 	else if (rc == 0 && redundant)
 		rc = obj_update_lead(svc, in, m, cont, bytes, refusal, ret_epoch);
+	else if (rc == 0 && m->stage.id != 0)
+		rc = obj_plain_stage(svc, in, m, cont, bytes);
 	else if (rc == 0)
 		rc = update_run(svc, in, m, cont, bytes, ret_epoch);
 	byte_sem_put(&svc->bufs, taken);
@@ -274,16 +274,6 @@ update_charged(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m,
 	struct obj_charge charge = {.head = &m->head};
 	int verdict = obj_charge_update(svc, cont, m, &charge), rc;
 
-	/* It must not hold the allowance that an earlier piece needs. */
-	if (verdict == 0 && m->order.after.ticket != 0) {
-		struct obj_frame *frame = in->priv;
-
-		frame->unpaid = &charge;
-		rc = update_admitted(svc, in, m, cont, bytes, 0, ret_epoch);
-		obj_charge_end(&charge, frame->unpaid == NULL);
-		frame->unpaid = NULL;
-		return rc;
-	}
 	if (verdict == 0)
 		verdict = obj_charge_take(svc, in, cont, &charge);
 	rc = verdict == 0 || verdict == -DER_QUOTA_LIMIT
@@ -312,7 +302,9 @@ obj_update_entered(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *
 		return rc;
 	if (!redundant)
 		map_ver = pool_plain_begin(cont->pool);
-	rc = quota_applies(cont) && !obj_locks_exempt(in, m) && !oid_is_mark(m->head.oid)
+	/* A staged piece is charged with its window. */
+	rc = quota_applies(cont) && !obj_locks_exempt(in, m) && !oid_is_mark(m->head.oid) &&
+		     m->stage.id == 0
 		 ? update_charged(svc, in, m, cont, bytes, ret_epoch)
 		 : update_admitted(svc, in, m, cont, bytes, 0, ret_epoch);
 	if (!redundant)
@@ -331,27 +323,29 @@ obj_rw_from_client(struct obj_rw *m)
 		m->iods[i].iod_flags &= DAOS_COND_MASK;
 }
 
-/* Serve an update that may extend its array only after another piece. Its data moves meanwhile,
- * unless that is small, depends on the state of a stripe, or finds no room. */
+/* Store an update, unless it has OBJ_COND_INSIDE and reaches beyond this end of its chunk. A piece
+ * of a window is staged in that case, and *ret_epoch is 0. */
 static int co_fn
-update_following(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct cont_shard *cont,
-		 uint64_t *ret_epoch)
+update_store_or_stage(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m,
+		      struct cont_shard *cont, uint64_t end, uint64_t *ret_epoch)
 {
-	const uint64_t bytes = obj_share(in)->bytes, room = MAX(bytes, OBJ_BUF_BYTES / OBJ_LED_MAX);
+	struct obj_stage stage = {.id = m->stage.id};
 	int rc;
 
-	if (m->head.flags != 0)
+	if (stage.id != 0 && (m->head.flags != OBJ_COND_INSIDE || m->deltas != NULL))
 		return -DER_INVAL;
-	if (m->bulk != NULL && (m->deltas == NULL || m->deltas->nr == 0) &&
-	    obj_order_room_take(svc, room)) {
-		rc = obj_update_entered(svc, in, m, cont, ret_epoch);
-		obj_order_room_put(svc, room);
-	} else {
-		rc = obj_order_wait(svc, in, cont, m, NULL);
-		m->order.after.ticket = 0;
-		rc = rc ?: obj_update_entered(svc, in, m, cont, ret_epoch);
-	}
-	return rc == -DER_NONEXIST ? obj_refuse(svc, cont, &m->head, rc, ret_epoch) : rc;
+	m->stage = (struct obj_stage){0};
+	rc = obj_inside_check(svc, cont, m, end, ret_epoch);
+	if (rc == 1)
+		return obj_update_entered(svc, in, m, cont, ret_epoch);
+	/* After this refusal, no late copy of the request can be stored as an overwrite. */
+	if (rc != -DER_NONEXIST || stage.id == 0)
+		return rc;
+	rc = obj_epoch_next(svc, &stage.epoch);
+	if (rc != 0)
+		return rc;
+	m->stage = stage;
+	return obj_update_entered(svc, in, m, cont, ret_epoch);
 }
 
 static int co_fn
@@ -368,13 +362,11 @@ update_serve(struct obj_svc *svc, struct rpc_in *in, struct obj_rw *m, struct co
 	m->rw_flags &= ~(uint32_t)(OBJ_RW_FORMER_END | OBJ_RW_NAMED | OBJ_RW_ORDERED);
 	if ((asked & OBJ_RW_FORMER_END) != 0)
 		*ret_former_end = obj_end_at(svc, in, cont, m, DAOS_EPOCH_MAX);
-	rc = obj_locks_bypassed(m) ? -DER_NONEXIST
-				   : obj_inside_check(svc, cont, m, *ret_former_end, ret_epoch);
-	if (m->order.after.ticket != 0 && obj_is_inside(m, *ret_former_end))
-		m->order.after = (struct obj_piece){0};
-	if (rc == 1)
-		rc = m->order.after.ticket != 0 ? update_following(svc, in, m, cont, ret_epoch)
-						: obj_update_entered(svc, in, m, cont, ret_epoch);
+	if (m->tickets.before != 0)
+		m->head.flags |= OBJ_COND_INSIDE;
+	rc = obj_locks_bypassed(m)
+		 ? -DER_NONEXIST
+		 : update_store_or_stage(svc, in, m, cont, *ret_former_end, ret_epoch);
 	if (refused_for_room(rc) && (m->head.flags & OBJ_COND_UNCHANGED) != 0)
 		obj_chunk_keep(svc, m);
 	obj_named_end(named, rc == 0 ? *ret_epoch : 0, *ret_former_end);
@@ -388,7 +380,7 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	struct cont_shard *cont = NULL;
 	uint64_t sizes[2] = {0};
 	struct obj_rw_rep rep = {.sizes = sizes};
-	struct obj_order order = {0};
+	uint64_t piece_id = 0;
 	struct obj_scratch scratch;
 	uint8_t buf[48];
 	struct codec_wr wr;
@@ -398,14 +390,14 @@ obj_update_handle(struct rpc_in *in, void *arg)
 	obj_scratch_init(&scratch);
 	rc = obj_rw_decode(in->body, in->body_len, &scratch, &m);
 	if (rc == 0) {
-		order = m.order;
+		piece_id = m.stage.id;
 		obj_rw_from_client(&m);
 		(void)obj_rw_bytes(&m, &obj_share(in)->bytes);
 		obj_changes_only(in, &m.dkey);
 		((struct obj_frame *)in->priv)->has_body = obj_rw_has_body(&m);
 		rc = obj_begin(svc, in, &m.head, CAP_WRITE, &cont);
 	}
-	if (rc == 0 && order.ticket != 0 && (m.rw_flags & OBJ_RW_ABANDON) != 0)
+	if (rc == 0 && m.tickets.own != 0 && (m.rw_flags & OBJ_RW_ABANDON) != 0)
 		rc = -DER_NONEXIST; /* the client withdraws the ticket */
 	if (rc == 0)
 		rc = obj_class_admit_update(svc, cont, &m);
@@ -433,14 +425,13 @@ obj_update_handle(struct rpc_in *in, void *arg)
 		(void)dtx_self_of(svc->dtx, cont->pool, NULL);
 		rep.target_id = cont->pool->self_id;
 	}
-	if (rc == 0 && order.after.ticket != 0 && !obj_is_inside(&m, sizes[0]))
-		order.after = (struct obj_piece){0}; /* it has waited for that */
+	/* After another error, the client repeats the request. */
+	if (piece_id != 0 && (rc == 0 ? rep.epoch != 0 : refused_is_final(rc)))
+		obj_piece_ended(svc, piece_id, rc == 0 ? rep.epoch : 0);
 	obj_scratch_fini(&scratch);
 	codec_wr_init_fixed(&wr, buf, sizeof(buf));
 	obj_rw_rep_encode(&wr, &rep);
 	obj_finish(svc, in, cont, rc, &wr);
-	if (cont != NULL)
-		obj_order_post(svc, obj_share(in), &order, rep.epoch);
 }
 
 /* --- fetch --- */

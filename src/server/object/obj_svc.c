@@ -504,6 +504,14 @@ aggregate_handle(struct rpc_in *in, void *arg)
 	obj_finish(svc, in, cont, rc, NULL);
 }
 
+/* A leader of release 10 then refuses the piece that waits for one of ours, and sends a member's
+ * data with the prepare. */
+static void
+ticket_refuse(struct rpc_in *in, void *arg)
+{
+	rpc_reply(in, -DER_NONEXIST, NULL, 0);
+}
+
 int
 obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, struct dtx_svc *dtx,
 	     const struct obj_svc_ops *ops, void *ops_arg)
@@ -535,8 +543,9 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	    {OPC_OBJ_LOCK, obj_lock_handle},
 	    {OPC_OBJ_SUMMARY, obj_summary_handle},
 	    {OPC_OBJ_SPREAD, obj_spread_handle},
-	    {OPC_OBJ_PIECE, obj_piece_handle},
-	    {OPC_DTX_STAGE, obj_stage_handle},
+	    {OPC_OBJ_STAGED, obj_staged_handle},
+	    {OPC_OBJ_PIECE, ticket_refuse},
+	    {OPC_DTX_STAGE, ticket_refuse},
 	    {OPC_OBJ_APPEND_LOCK, obj_append_lock_handle, true},
 	    {OPC_OBJ_RESERVE, obj_reserve_handle},
 	    {OPC_OBJ_EXECUTED, obj_executed_handle},
@@ -560,6 +569,7 @@ obj_svc_init(struct obj_svc *svc, struct rpc_ep *ep, struct cont_tab *conts, str
 	obj_group_tab_init(&svc->groups);
 	htable_init(&svc->locks.files);
 	obj_wide_init(&svc->wide);
+	obj_staging_init(&svc->staging);
 	obj_repair_init(&svc->repair);
 	obj_delegs_init(&svc->delegs);
 	dtx->hand_over = obj_delegs_before_move;

@@ -20,6 +20,7 @@
 #include "server/object/obj_repair.h"
 #include "server/object/delegation/delegation.h"
 #include "server/object/wide/wide.h"
+#include "server/object/window/table.h"
 #include "server/share/share.h"
 
 enum {
@@ -96,6 +97,7 @@ struct obj_svc {
 	struct obj_direct_slot direct[OBJ_DIRECT_SLOTS];
 	struct obj_locks locks;
 	struct obj_wide wide;
+	struct obj_staging staging;
 	struct obj_dirs dirs;
 	struct obj_repair repair;
 	struct obj_delegs delegs;

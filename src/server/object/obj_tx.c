@@ -16,6 +16,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <daos_errno.h>
 
@@ -35,6 +36,7 @@
 #include "server/object/obj_quota.h"
 #include "server/object/wide/short.h"
 #include "server/object/wide/wide_internal.h"
+#include "server/object/window/window.h"
 
 enum { TX_BYTES_SMALL = 8 * 1024 * 1024 }; /* the data of a longer list bypasses the cache */
 
@@ -51,11 +53,13 @@ struct change {
 	struct obj_sums_in sums;
 	struct obj_ec_parts *parts; /* coordinator, coded data: NULL otherwise */
 	uint8_t hold;               /* participant: enum vos_hold */
+	uint32_t members;           /* coordinator of a window: as in struct piece_state */
+	struct staged_lead lead;    /* participant of a window */
 };
 struct tx_list {
 	const struct tx_msg *m;
 	const struct cont_shard *cont;
-	struct quota_target *quota;
+	struct obj_svc *svc;
 	bool whole;   /* the client's: we are the coordinator */
 	uint8_t *own; /* what was pulled */
 	uint64_t taken;
@@ -98,6 +102,12 @@ change_dkey(const struct tx_list *l, uint32_t i)
 	if (l->ops[i].kind == TX_OP_UPDATE)
 		return &c->rw.dkey;
 	return c->punch.has_dkey ? &c->punch.dkey : NULL;
+}
+
+static bool
+is_staged(const struct change *c)
+{
+	return c->rw.stage.id != 0;
 }
 
 static bool
@@ -156,6 +166,8 @@ update_decode(const struct tx_list *l, struct change *c)
 	const uint32_t holds = l->whole ? 0 : OBJ_RW_HOLD | OBJ_RW_HOLD_HOLES;
 	int rc;
 
+	if (is_staged(c))
+		return obj_window_change_check(&c->rw);
 	if ((c->rw.rw_flags & ~(OBJ_RW_PROOF | OBJ_RW_SUMS | holds)) != 0 || c->rw.sums.in_bulk)
 		return -DER_INVAL;
 	rc = obj_sums_begin(&c->sums, &c->rw, 0);
@@ -199,6 +211,8 @@ change_decode(struct tx_list *l, uint32_t i)
 		if (rc == 0)
 			rc = update_decode(l, c);
 	}
+	if (rc == 0 && l->whole && is_staged(c) != (l->m->window != TX_WINDOW_NONE))
+		return -DER_INVAL;
 	return rc == 0 && !conditions_valid(change_head(l, i), change_dkey(l, i)) ? -DER_INVAL : rc;
 }
 
@@ -257,7 +271,7 @@ list_get(struct obj_svc *svc, struct tx_list *l, struct rpc_in *in, const struct
 	const uint8_t *buf = m->list;
 	int rc = 0;
 
-	*l = (struct tx_list){.m = m, .cont = cont, .quota = svc->quota, .whole = whole};
+	*l = (struct tx_list){.m = m, .cont = cont, .svc = svc, .whole = whole};
 	obj_scratch_init(&l->scratch);
 	l->taken = byte_sem_get(sem, m->list_len * 2ull);
 	l->sem = sem;
@@ -348,6 +362,10 @@ work_update(const struct tx_list *l, struct rpc_in *in, struct change *c, struct
 	struct obj_ec_part *part = c->parts != NULL ? part_of(c, oid->shard) : NULL;
 	int rc = 0;
 
+	op->kind = VOS_OP_UPDATE;
+	if (is_staged(c))
+		return obj_staged_take(l->svc, l->cont, &l->m->head, &c->rw, oid->shard, &op->up,
+				       &c->lead);
 	c->io = (struct vos_io){
 	    .oid = *oid,
 	    .epoch = 1, /* that of the transaction replaces it */
@@ -365,9 +383,8 @@ work_update(const struct tx_list *l, struct rpc_in *in, struct change *c, struct
 		c->io.iod_nr = part->iod_nr;
 		rc = obj_ec_part_sums(part, &c->io.sums);
 	}
-	op->kind = VOS_OP_UPDATE;
 	if (rc == 0)
-		rc = quota_update_begin(l->quota, l->cont, &l->m->head, vos, &c->io, &op->up);
+		rc = quota_update_begin(l->svc->quota, l->cont, &l->m->head, vos, &c->io, &op->up);
 	if (rc != 0)
 		return rc;
 	return part != NULL ? obj_ec_part_fill(part, op->up)
@@ -420,15 +437,18 @@ static int co_fn
 work_at_epoch(struct obj_svc *svc, struct work *w, const struct tx_list *l, const struct rpc_in *in,
 	      struct cont_shard *cont, const struct obj_head *tx, uint32_t i, uint32_t shard)
 {
-	const int rc = is_short_punch(l, i)
-			   ? obj_short_punch_check(svc, in, cont, tx, &l->changes[i].punch, shard)
-			   : work_directory(svc, w, l, cont, tx, i, shard);
+	const struct change *c = &l->changes[i];
+	int rc = is_short_punch(l, i) ? obj_short_punch_check(svc, in, cont, tx, &c->punch, shard)
+				      : work_directory(svc, w, l, cont, tx, i, shard);
 
 	if (rc == 0 && l->ops[i].kind == TX_OP_UPDATE) {
-		struct obj_rw rw = l->changes[i].rw;
+		struct obj_rw rw = c->rw;
 
 		rw.head.shard = shard;
-		return obj_mark_admit_update(svc, in, cont, &rw) ?: obj_span_update(svc, cont, &rw);
+		rc = obj_mark_admit_update(svc, in, cont, &rw);
+		if (rc == 0 && is_staged(c))
+			rc = obj_window_admit(svc, cont, tx, &rw, c->lead.is_leader);
+		return rc ?: obj_span_update(svc, cont, &rw);
 	}
 	if (rc == -DER_CSUM && dtx_mend_used(svc->dtx, cont, change_head(l, i)->oid, shard))
 		return -DER_AGAIN;
@@ -493,10 +513,13 @@ static void
 note_coded(struct obj_svc *svc, const struct tx_list *l)
 {
 	for (uint32_t i = 0; i < l->m->op_nr; i++) {
-		const struct obj_rw *rw = &l->changes[i].rw;
+		const struct change *c = &l->changes[i];
+		const struct obj_rw *rw = &c->rw;
 		struct dtx_group g;
 		uint32_t lead;
 
+		if (is_staged(c) && c->lead.replica_bytes == 0)
+			continue;
 		if (l->ops[i].kind != TX_OP_UPDATE || !obj_is_ec(rw->head.oid) ||
 		    dtx_group_of(l->cont, rw->head.oid, rw->head.shard, &g) != 0)
 			continue;
@@ -504,7 +527,7 @@ note_coded(struct obj_svc *svc, const struct tx_list *l)
 		if (lead != PLACE_NONE && lead >= g.shape.data_nr &&
 		    dtx_is_self(svc->dtx, l->cont, g.members[lead].target_id))
 			ec_note(svc->ec, l->cont, rw->head.oid, g.members[lead].shard, &rw->dkey,
-				l->changes[i].bytes);
+				is_staged(c) ? c->lead.replica_bytes : c->bytes);
 	}
 }
 
@@ -516,7 +539,7 @@ struct commit {
 	struct tx_list list;
 	bool direct; /* somebody was sent to the client */
 	struct obj_charge charge;
-	int refusal; /* by a quota */
+	int refusal; /* by a quota, or WINDOW_LOST */
 };
 
 /* A member's part of coded data. */
@@ -774,6 +797,8 @@ commit_plan(struct commit *cm, struct obj_svc *svc)
 			items[i].among = l->changes[i].parts->among;
 		else if (is_short_punch(l, i))
 			items[i].among = l->changes[i].punch.members;
+		else
+			items[i].among = l->changes[i].members;
 	}
 	for (uint32_t i = 0; i < l->m->read_nr; i++) {
 		const struct tx_read *read = &l->reads[i];
@@ -832,9 +857,67 @@ early(int rc)
 	}
 }
 
+/* Leave only the staged pieces in the list of a window. The others must not be truncated either. */
+static void
+window_reduce(struct tx_list *l, struct tx_msg *m, const struct piece_state *states)
+{
+	uint64_t stored_epoch = UINT64_MAX;
+	uint32_t nr = 0;
+
+	for (uint32_t i = 0; i < m->op_nr; i++)
+		if (!states[i].is_staged)
+			stored_epoch = MIN(stored_epoch, states[i].epoch);
+	for (uint32_t i = 0; i < m->op_nr; i++) {
+		struct change *c = &l->changes[nr];
+
+		if (!states[i].is_staged)
+			continue;
+		l->ops[nr++] = l->ops[i];
+		*c = l->changes[i];
+		c->members = states[i].members;
+		c->rw.stage.epoch = states[i].epoch;
+		c->rw.uncut_since = MIN(c->rw.uncut_since ?: UINT64_MAX, stored_epoch);
+	}
+	m->op_nr = nr;
+}
+
+/* Find out whether a window can be attempted. It gets its epoch only after this, so a client that
+ * stalls holds up nobody. 1: there is nothing to commit. */
 static int co_fn
-commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
-	     struct cont_shard *cont, uint64_t *ret_epoch)
+window_begin(struct commit *cm, struct tx_msg *m)
+{
+	const bool is_early = m->window == TX_WINDOW_EARLY;
+	const struct obj_rw *changes[WINDOW_PIECES_MAX];
+	struct piece_state states[WINDOW_PIECES_MAX];
+	int rc;
+
+	if (m->op_nr > WINDOW_PIECES_MAX || m->read_nr != 0)
+		return -DER_INVAL;
+	for (uint32_t i = 0; i < m->op_nr; i++)
+		changes[i] = &cm->list.changes[i].rw;
+	if (m->window == TX_WINDOW_DROP) {
+		obj_window_drop(cm->svc, cm->list.cont, changes, m->op_nr);
+		return 1;
+	}
+	rc = obj_window_ask(cm->svc, cm->list.cont, changes, m->op_nr, is_early, states);
+	/* The coordinator needs a part of its own. And since a repeated commit may meet an earlier
+	 * attempt, it must not have fewer participants than that. */
+	for (uint32_t i = 0; rc == 0 && i < (is_early ? 1 : m->op_nr); i++)
+		if (!states[i].is_staged)
+			rc = WINDOW_NOT_READY;
+	if (rc == 0) {
+		window_reduce(&cm->list, m, states);
+		return obj_wanted_check(cm->svc, cm->tx.c.in);
+	}
+	if (is_early)
+		return WINDOW_NOT_READY;
+	cm->refusal = WINDOW_LOST; /* unless it has been committed before */
+	return rc == WINDOW_NOT_READY ? 0 : -DER_AGAIN;
+}
+
+static int co_fn
+commit_serve(struct obj_svc *svc, struct rpc_in *in, struct tx_msg *m, struct cont_shard *cont,
+	     uint64_t *ret_epoch)
 {
 	struct commit *cm;
 	int rc;
@@ -854,7 +937,9 @@ commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	    .keep = commit_keep,
 	};
 	rc = early(list_get(svc, &cm->list, in, m, cont, true));
-	if (rc == 0 && quota_applies(cont))
+	if (rc == 0 && m->window != TX_WINDOW_NONE)
+		rc = window_begin(cm, m);
+	if (rc == 0 && cm->refusal == 0 && quota_applies(cont))
 		rc = early(commit_charge(cm));
 	if (rc == 0)
 		rc = early(commit_plan(cm, svc));
@@ -866,7 +951,9 @@ commit_serve(struct obj_svc *svc, struct rpc_in *in, const struct tx_msg *m,
 	tx_plan_destroy((struct tx_plan *)cm->tx.plan);
 	list_fini(&cm->list);
 	free(cm);
-	return rc;
+	if (m->window != TX_WINDOW_NONE && rc == -DER_TX_RESTART)
+		return WINDOW_LOST;
+	return rc == 1 ? 0 : rc;
 }
 
 void

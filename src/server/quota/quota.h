@@ -100,6 +100,9 @@ bool quota_take_reserved(struct quota_target *qt, const struct cont_shard *cont,
 int co_fn quota_update_begin(struct quota_target *qt, const struct cont_shard *cont,
 			     const struct obj_head *head, struct vos_cont *vos,
 			     const struct vos_io *io, struct vos_update **ret_up);
+/* Check again when a staged update has been taken back, because its blocks have counted as free. */
+int quota_staged_check(struct quota_target *qt, const struct cont_shard *cont,
+		       const struct obj_head *head, const struct vos_io *staged);
 
 /* --- room for the changes that mounts delay (quota_grant.c) --- */
 

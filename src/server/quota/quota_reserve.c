@@ -165,6 +165,8 @@ update_check(struct quota_target *qt, const struct cont_shard *cont, const struc
 	vos_pool_space(cont->pool->vos, &space);
 	space.nvme_free += space.nvme_freeing;
 	taken = space_taken(io, cont->pool, space.nvme_total > 0);
+	if (own != NULL && io->stages)
+		return 0;
 	if (own != NULL) {
 		own->left.heap_bytes = sub_or_zero(own->left.heap_bytes, taken.heap_bytes);
 		own->left.large_bytes = sub_or_zero(own->left.large_bytes, taken.large_bytes);
@@ -217,6 +219,16 @@ quota_update_begin(struct quota_target *qt, const struct cont_shard *cont,
 		}
 	}
 	return rc == -DER_NOSPACE && is_put_off(qt, cont, io, true) ? -DER_UPDATE_AGAIN : rc;
+}
+
+int
+quota_staged_check(struct quota_target *qt, const struct cont_shard *cont,
+		   const struct obj_head *head, const struct vos_io *staged)
+{
+	struct vos_io io = *staged;
+
+	io.stages = false;
+	return update_check(qt, cont, head, &io);
 }
 
 /* Nobody may keep more space from others than the quotas would let them fill. */

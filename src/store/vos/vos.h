@@ -307,6 +307,7 @@ struct vos_io {
 	bool lost;
 	/* updates: one of many that are held at a time, and together too large for the cache */
 	bool uncached;
+	bool stages; /* updates: it will be staged, and stored later or never (vos_staged.h) */
 	const struct vos_order *order; /* NULL = plain */
 };
 

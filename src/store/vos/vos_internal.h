@@ -156,6 +156,9 @@ struct vos_pool {
 	uint32_t cache_tx_nr;                         /* may be more than there is room for */
 	struct list update_free;                      /* contexts for reuse */
 	struct list fetch_free;
+	struct list staged; /* vos_staged.h */
+	uint64_t staged_blk_nr;
+	uint32_t large_nr, overlap_pause_nr; /* of updates (vos_update_write.c) */
 	uint32_t update_free_nr;
 	uint32_t fetch_free_nr;
 	struct vos_long_key long_keys[VOS_LONG_KEYS]; /* a ring */

@@ -651,6 +651,7 @@ vos_pool_open(struct dev_dir *dir, struct xs *xs, const struct vos_pool_conf *co
 	htable_init(&pool->conts_by_uuid);
 	vos_refusal_init(pool);
 	list_init(&pool->update_free);
+	list_init(&pool->staged);
 	list_init(&pool->fetch_free);
 	list_init(&pool->reclaim);
 	list_init(&pool->reclaim_long);
@@ -775,6 +776,8 @@ vos_pool_space(struct vos_pool *pool, struct vos_space *ret_space)
 		space_stats(pool->space, &ss);
 	ss.total_blk -= stamp_blk_nr;
 	ss.used_blk -= stamp_blk_nr;
+	ss.reserved_blk -= pool->staged_blk_nr;
+	ss.free_blk += pool->staged_blk_nr;
 	*ret_space = (struct vos_space){
 	    .scm_total = hs.room_bytes,
 	    .scm_free = hs.room_free_bytes,

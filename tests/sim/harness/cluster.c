@@ -516,6 +516,7 @@ client_open(struct sc *sc, uint32_t idx)
 	conf.ms_uri_nr = sc_uris(sc, NULL, uris);
 	conf.hold_ops = sc->conf.hold_ops;
 	conf.hold_arg = c;
+	conf.window_pieces = sc->conf.window_pieces;
 	if (sc->conf.users != NULL)
 		conf.user = sc->conf.users[idx];
 	c->sc = sc;

@@ -96,6 +96,7 @@ struct sc_conf {
 	bool keep_copies;         /* of the service's state, on every engine */
 	uint32_t snapshot_every, snapshot_trailing; /* entries of the service's log; 0 = default */
 	uint64_t log_bytes;                         /* of a pool on each target; 0 = default */
+	uint32_t window_pieces;                     /* of a long write; 0 = default */
 
 	bool shares_handle;          /* sc_connect() ends with sc_share_handle() */
 	uint64_t features_held_back; /* until an upgrade, as if an older release had formatted it */

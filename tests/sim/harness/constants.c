@@ -41,6 +41,14 @@ constant_draw(struct sc_conf *conf, enum constant which)
 }
 
 void
+window_draw(struct sc_conf *conf)
+{
+	static const uint32_t lengths[] = {0, 2, 3};
+
+	conf->window_pieces = lengths[seed_draw(conf->seed, "pieces of a window", 3)];
+}
+
+void
 constants_draw(struct sc_conf *conf)
 {
 	const uint32_t mask = seed_draw(conf->seed, "constants", 2u << CONSTANT_LOG);
@@ -48,4 +56,5 @@ constants_draw(struct sc_conf *conf)
 	for (enum constant which = 0; which <= CONSTANT_LOG; which++)
 		if ((mask >> which & 1) != 0)
 			constant_draw(conf, which);
+	window_draw(conf);
 }

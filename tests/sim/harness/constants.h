@@ -19,7 +19,9 @@ enum constant {
 uint32_t seed_draw(uint64_t seed, const char *choice, uint32_t below);
 /* Draw a value of the constant for conf->seed. conf must have its numbers of targets. */
 void constant_draw(struct sc_conf *conf, enum constant which);
-/* Do that for about half of the constants. */
+/* Draw the length of windows: mostly so short that a small write has several. */
+void window_draw(struct sc_conf *conf);
+/* Draw that, and about half of the constants. */
 void constants_draw(struct sc_conf *conf);
 
 #endif

@@ -270,6 +270,7 @@ process_start(struct process *p, struct node *node, bool leased)
 	    .agent_key = node->sc->conf.secure ? &node->sc->agent_key : NULL,
 	    .hold_ops = leased ? &node_hold_ops : NULL,
 	    .hold_arg = node,
+	    .window_pieces = node->sc->conf.window_pieces,
 	};
 
 	*p = (struct process){.sc = node->sc, .node_idx = node->id - SC_CLIENT_NODE};

@@ -220,6 +220,7 @@ cluster_draw(struct plan *p, uint64_t seed)
 	for (enum constant which = 0; which <= CONSTANT_LOG; which++)
 		if (plan_has(p, constants[which]))
 			constant_draw(c, which);
+	window_draw(c);
 }
 
 void

@@ -104,7 +104,7 @@ obj_ec_update(struct op *op, struct obj *obj, struct obj_io *io)
 			parity += nr * obj->ec.p * cell;
 		}
 	}
-	if (ec_deltas_wanted(obj, io))
+	if (ec_deltas_wanted(obj, io) && io->stage_id == 0)
 		return update_with_deltas(op, obj, io, parity);
 	if (parity == 0 || !ec_iods_plain(io->iods, io->iod_nr))
 		return obj_rw_send(op, obj, io, true);

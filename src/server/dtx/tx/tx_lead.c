@@ -17,6 +17,7 @@
 #include "base/coding/crc.h"
 #include "net/rpc/rpc_alive.h"
 #include "net/rpc/rpc_credit.h"
+#include "proto/object/window_proto.h"
 #include "server/dtx/dtx_absence.h"
 #include "server/dtx/dtx_internal.h"
 #include "server/dtx/dtx_vote.h"
@@ -59,6 +60,7 @@ answer_of(int rc)
 	case -DER_KEY2BIG:
 	case -DER_OVERFLOW:
 	case -DER_NOSYS:
+	case WINDOW_CUT:
 		return ANS_NO;
 	default:
 		return ANS_UNSURE;

@@ -219,7 +219,7 @@ member_start(struct member *m, struct rpc_peer *peer)
 		    .body = body,
 		    .body_nr = 1,
 		    .deadline_ns = at->until_ns,
-		    .bulk = c->stage == NULL ? c->bulk : NULL, /* else it has gone ahead */
+		    .bulk = c->bulk,
 		};
 		body[0] = (struct iovec){.iov_base = w.base, .iov_len = w.len};
 		for (uint32_t i = 0; tail != NULL && i < tail_nr; i++)
@@ -536,6 +536,16 @@ not_if_mended(struct dtx_svc *svc, const struct dtx_change *c, int rc)
 		   : rc;
 }
 
+static void
+attempt_limit(struct attempt *at, uint64_t begin_ns)
+{
+	const uint64_t deadline_ns = at->c->in->deadline_ns;
+
+	at->until_ns = begin_ns + DTX_AGE_MS * 1000000ull;
+	if (deadline_ns != 0 && deadline_ns < at->until_ns)
+		at->until_ns = deadline_ns;
+}
+
 /*
  * Conditions are looked at before the members are asked, and cannot change until the decision
  * (excludes()): so a new leader may commit what all members hold without knowing of them.
@@ -545,7 +555,7 @@ attempt_begin(struct attempt *at)
 {
 	struct dtx_svc *svc = at->svc;
 	struct dtx_change *c = at->c;
-	uint64_t age_end = xs_now_fresh_ns(svc->xs) + DTX_AGE_MS * 1000000ull;
+	const uint64_t begin_ns = xs_now_fresh_ns(svc->xs);
 	const struct vos_dtx_id id = dtx_change_id(c);
 	int rc;
 
@@ -561,10 +571,15 @@ attempt_begin(struct attempt *at)
 	if (rc == 0 && c->cont->pool->map_ver != at->map_ver)
 		rc = -DER_AGAIN;
 	at->clock = 0;
-	at->until_ns = age_end;
-	if (c->in->deadline_ns != 0 && c->in->deadline_ns < age_end)
-		at->until_ns = c->in->deadline_ns;
+	attempt_limit(at, begin_ns);
 	return rc;
+}
+
+/* Return what the client is told, who then repeats its request. */
+static int
+status_of_unsure(int rc)
+{
+	return rc == -DER_STALE || rc == -DER_NO_HDL || rc == -DER_NOTAPPLICABLE ? rc : -DER_AGAIN;
 }
 
 static int co_fn
@@ -594,9 +609,7 @@ attempts_run(struct attempt *at)
 		case ANS_NO:
 			return refuse(at, rc);
 		case ANS_UNSURE:
-			return rc == -DER_STALE || rc == -DER_NO_HDL || rc == -DER_NOTAPPLICABLE
-				   ? rc
-				   : -DER_AGAIN;
+			return status_of_unsure(rc);
 		case ANS_EPOCH:
 			rc = svc->ops->clock(svc->ops_arg, at->clock);
 			if (rc != 0)
@@ -775,6 +788,28 @@ dtx_lead(struct dtx_svc *svc, struct dtx_change *c, uint64_t *ret_epoch)
 	}
 	leave_undecided(at);
 	dtx_active_leave(svc, c);
+	free(at->members);
+	return rc;
+}
+
+int co_fn
+dtx_stage(struct dtx_svc *svc, struct dtx_change *c)
+{
+	struct attempt attempt = {.svc = svc, .c = c}, *at = &attempt;
+	enum dtx_answer answer;
+	int rc;
+
+	list_init(&at->votes);
+	rc = members_find(at);
+	if (rc == 0 && at->outsider)
+		rc = -DER_NONEXIST;
+	if (rc == 0) {
+		attempt_limit(at, xs_now_fresh_ns(svc->xs));
+		votes_collect(at);
+		rc = dtx_verdict(&at->votes, &answer);
+		if (answer != ANS_YES && answer != ANS_NO)
+			rc = status_of_unsure(rc);
+	}
 	free(at->members);
 	return rc;
 }

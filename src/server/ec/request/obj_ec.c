@@ -20,6 +20,7 @@
 
 #include <daos_errno.h>
 
+#include "base/cleanup.h"
 #include "base/code_probe.h"
 #include "base/coding/csum.h"
 #include "base/err.h"
@@ -28,13 +29,12 @@
 #include "base/mem.h"
 #include "cluster/map/ec_layout.h"
 #include "net/rpc/rpc_credit.h"
-#include "server/dtx/update/dtx_stage.h"
 #include "server/ec/ec_svc.h"
 #include "server/ec/request/obj_ec.h"
 #include "server/ec/request/obj_ec_parts.h"
 #include "server/ec/request/stream.h"
-#include "server/object/wide/order.h"
 #include "server/object/wide/wide_internal.h"
+#include "server/object/window/window.h"
 #include "server/quota/quota.h"
 #include "store/vos/vos_stream.h"
 
@@ -207,6 +207,7 @@ update_build(struct dtx_change *c, const struct obj_head *head, struct codec_wr 
 	    .rw_flags = OBJ_RW_PARTS | obj_ec_hold(&u->cut, member),
 	    .members = c->parts,
 	    .span = u->m->span,
+	    .stage = u->m->stage,
 	    .uncut_since = u->m->uncut_since,
 	};
 	struct obj_deltas deltas;
@@ -386,6 +387,7 @@ own_ready(struct update *u, struct vos_cont *vos)
 	    .iods = own->iods,
 	    .iod_nr = own->iod_nr,
 	    .hold = obj_hold_of(obj_ec_hold(&u->cut, u->leader)),
+	    .stages = u->m->stage.id != 0,
 	};
 	rc = obj_ec_part_sums(own, &u->io.sums);
 	if (rc == 0)
@@ -527,6 +529,18 @@ leaves_parts(const struct update *u, uint64_t *ret_bytes)
 }
 
 static int co_fn
+update_stage(struct update *u)
+{
+	struct staged_lead lead = {.is_leader = true, .members = u->c.parts};
+	const int rc = dtx_stage(u->svc->dtx, &u->c);
+
+	if (rc != 0)
+		return rc;
+	(void)leaves_parts(u, &lead.replica_bytes);
+	return obj_staged_add(u->svc, u->m, u->c.map_ver, lead, steal_ptr(u->up));
+}
+
+static int co_fn
 update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 {
 	struct vos_cont *vos;
@@ -555,13 +569,9 @@ update_run(struct update *u, uint64_t bytes, uint64_t *ret_epoch)
 		u->c.refusal = rc;
 		rc = 0;
 	}
-	if (rc == 0 && u->c.refusal == 0 && u->m->order.after.ticket != 0) {
-		dtx_stage_start(u->svc->dtx, &u->c);
-		rc = own_pull_late(u) ?: obj_order_wait(u->svc, u->c.in, u->c.cont, u->m, u->up);
-	}
-	rc = rc ?: dtx_lead(u->svc->dtx, &u->c, ret_epoch);
-	dtx_stage_end(u->svc->dtx, &u->c, rc);
-	return rc;
+	if (rc == 0 && u->c.refusal == 0 && u->m->stage.id != 0)
+		return update_stage(u);
+	return rc ?: dtx_lead(u->svc->dtx, &u->c, ret_epoch);
 }
 
 static void
@@ -680,7 +690,8 @@ update_lead(struct obj_svc *svc, struct rpc_in *in, const struct obj_rw *m, stru
 		m->deltas->overwrites = false;
 	if (u->direct)
 		obj_direct_ended(svc, in, u->m, rc);
-	if (rc == 0 && ec_is_parity(&u->cut.ec, u->leader) && leaves_parts(u, &part_bytes)) {
+	if (rc == 0 && m->stage.id == 0 && ec_is_parity(&u->cut.ec, u->leader) &&
+	    leaves_parts(u, &part_bytes)) {
 		ec_note(svc->ec, cont, m->head.oid, m->head.shard, &m->dkey, part_bytes);
 		parity_drop_if_empty(u, cont);
 	}

@@ -41,7 +41,6 @@ obj_wide_init(struct obj_wide *wide)
 	list_init(&wide->locks);
 	list_init(&wide->shared);
 	list_init(&wide->cuts);
-	list_init(&wide->staged);
 }
 
 static void
@@ -58,7 +57,6 @@ obj_wide_fini(struct obj_wide *wide)
 
 	free(wide->spans);
 	free(wide->named);
-	free(wide->order);
 	if (wide->locks.next == NULL)
 		return;
 	list_for_each_safe (pos, next, &wide->locks)

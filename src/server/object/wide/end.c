@@ -94,7 +94,7 @@ obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont
 										  : UINT64_MAX;
 }
 
-bool
+static bool
 obj_is_inside(const struct obj_rw *m, uint64_t end)
 {
 	bool inside = end != UINT64_MAX && m->iod_nr == 1 && m->iods[0].iod_type == DAOS_IOD_ARRAY;

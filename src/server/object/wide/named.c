@@ -18,7 +18,9 @@ struct named_update {
 	uint64_t serial; /* 0: the entry is free */
 	uint64_t epoch;  /* 0: it is not stored */
 	uint64_t former_end;
-	struct rpc_peer *writer; /* of a running request, or NULL */
+	uint64_t window_epoch;    /* not 0: a window that may have stored it, */
+	struct vos_dtx_id window; /* and its request id */
+	struct rpc_peer *writer;  /* of a running request, or NULL */
 	uint32_t running_nr;
 	bool abandoned;
 	bool is_kept; /* after its end; nobody takes back the only update of a write */
@@ -30,8 +32,8 @@ struct named_table {
 	uint64_t kept[SET_NR * WAY_NR]; /* by the hash of a chunk: up to which epoch */
 };
 
-static bool
-is_chunk_update(const struct obj_rw *m)
+bool
+obj_is_chunk_update(const struct obj_rw *m)
 {
 	return m->iod_nr == 1 && m->iods[0].iod_type == DAOS_IOD_ARRAY && m->iods[0].iod_nr > 0;
 }
@@ -94,7 +96,7 @@ obj_named_begin(struct obj_svc *svc, const struct rpc_in *in, const struct obj_r
 {
 	struct named_update *u;
 
-	if (!is_chunk_update(m))
+	if (!obj_is_chunk_update(m))
 		return -DER_INVAL;
 	u = entry_get(svc, m);
 	if (u != NULL && u->abandoned)
@@ -125,6 +127,43 @@ obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end)
 		update->serial = 0;
 }
 
+bool
+obj_named_prepare(struct obj_svc *svc, const struct obj_rw *m, const struct obj_head *window)
+{
+	struct named_update *u = entry_get(svc, m);
+
+	if (u == NULL || u->abandoned)
+		return u == NULL;
+	u->window_epoch = window->epoch;
+	u->window = (struct vos_dtx_id){.client = {window->client[0], window->client[1]},
+					.seq = window->seq};
+	return true;
+}
+
+/* Wait for the outcome of the window that has the update, and enter it in *u. The read also makes
+ * this target refuse a prepare that is still on its way to the log. */
+static int co_fn
+window_settle(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
+	      const struct obj_rw *m, struct named_update *u)
+{
+	const daos_recx_t *last = &m->iods[0].iod_recxs[m->iods[0].iod_nr - 1];
+	struct vos_dtx_info info;
+	uint64_t now, end;
+
+	if (obj_epoch_next(svc, &now) != 0)
+		return -DER_AGAIN;
+	end = obj_end_at(svc, in, cont, m, now);
+	if (u->window_epoch == 0) /* perhaps this target has restarted since its prepare */
+		return 0;
+	if (end == UINT64_MAX || vos_dtx_status(cont->vos, &u->window, &info) != 0)
+		return -DER_AGAIN;
+	/* A target forgets an outcome that the client has heard. The chunk's end then shows it. */
+	if (info.state == VOS_DTX_COMMITTED ||
+	    (info.state == VOS_DTX_FORGOTTEN && end >= last->rx_idx + last->rx_nr))
+		u->epoch = u->window_epoch;
+	return 0;
+}
+
 int co_fn
 obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 		  const struct obj_rw *m, uint64_t *ret_epoch, uint64_t *ret_former_end)
@@ -132,9 +171,8 @@ obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shar
 	struct named_update *u, result;
 	uint64_t end = 0;
 
-	if (!is_chunk_update(m))
+	if (!obj_is_chunk_update(m))
 		return -DER_INVAL;
-	obj_span_hold(svc, cont, m);
 	u = entry_get(svc, m);
 	if (u == NULL)
 		return -DER_AGAIN;
@@ -145,6 +183,8 @@ obj_named_abandon(struct obj_svc *svc, const struct rpc_in *in, struct cont_shar
 	if (u->running_nr > 0)
 		return -DER_AGAIN;
 	result = *u;
+	if (result.epoch == 0 && window_settle(svc, in, cont, m, &result) != 0)
+		return -DER_AGAIN;
 	/* Another client's update may have come between the look at the end and the epoch. That
 	 * shows while the target still has the older versions. */
 	if (result.epoch != 0)

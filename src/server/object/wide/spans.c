@@ -36,8 +36,7 @@ struct span_entry {
 	struct obj_span span;
 };
 
-/* With the key of TRUNCATION, one is in progress. With that of WHOLE_SHARD, a client is cutting the
- * array after the death of a writer. */
+/* A truncation that is in progress. */
 struct hold {
 	uint64_t key, name;
 	uint64_t until_ns;
@@ -214,20 +213,6 @@ obj_span_is_cut(struct obj_svc *svc, const struct cont_shard *cont, const struct
 {
 	return m->uncut_since != 0 &&
 	       MAX(svc->groups.floor, obj_span_truncated(svc, cont, &m->head)) > m->uncut_since;
-}
-
-/* A full table only lets queries pass. */
-void
-obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m)
-{
-	(void)hold_set(svc, key_of(cont, &m->head, WHOLE_SHARD), m->name, m->span.end != 0);
-}
-
-bool
-obj_span_is_held(const struct obj_svc *svc, const struct cont_shard *cont,
-		 const struct obj_head *head)
-{
-	return is_held(svc, key_of(cont, head, WHOLE_SHARD));
 }
 
 void

@@ -14,9 +14,6 @@ struct obj_wide {
 	uint32_t spread_nr;        /* under way, or waiting for a shared answer */
 	struct span_table *spans;  /* NULL before the first span */
 	struct named_table *named; /* NULL before the first named update */
-	struct order_table *order; /* NULL before the first ticket */
-	struct list staged;        /* data that waits for its prepare */
-	uint64_t waiting_bytes;    /* of that, and of updates that wait for another piece */
 	struct list cuts;          /* truncations that this target leads */
 	uint32_t cut_nr, cut_waiter_nr;
 	uint64_t cut_fail_nr; /* of those that have ended, and may have left their mark */
@@ -35,7 +32,5 @@ int co_fn obj_marks_exclude(struct obj_svc *svc, struct cont_shard *cont, uint64
 void obj_summary_handle(struct rpc_in *in, void *arg);
 void obj_append_lock_handle(struct rpc_in *in, void *arg);
 void obj_spread_handle(struct rpc_in *in, void *arg);
-void obj_piece_handle(struct rpc_in *in, void *arg);
-void obj_stage_handle(struct rpc_in *in, void *arg);
 
 #endif

@@ -40,8 +40,6 @@ int co_fn obj_end_holds(struct obj_svc *svc, const struct rpc_in *in, struct con
 /* Return where the array of an update ends at an epoch. UINT64_MAX: that is not known. */
 uint64_t co_fn obj_end_at(struct obj_svc *svc, const struct rpc_in *in, struct cont_shard *cont,
 			  const struct obj_rw *m, uint64_t epoch);
-/* Does an update of one array stay below this result of obj_end_at()? */
-bool obj_is_inside(const struct obj_rw *m, uint64_t end);
 /* Take OBJ_COND_INSIDE off an update whose chunk has this end. Returns 1 if the update is to be
  * stored, and otherwise its result. */
 int co_fn obj_inside_check(struct obj_svc *svc, struct cont_shard *cont, struct obj_rw *m,
@@ -53,6 +51,10 @@ int obj_named_begin(struct obj_svc *svc, const struct rpc_in *in, const struct o
 		    struct named_update **ret_update);
 /* Record its result. epoch is 0 if it has failed. */
 void obj_named_end(struct named_update *update, uint64_t epoch, uint64_t former_end);
+/* Record that a window is about to prepare it. Returns false if it was abandoned. */
+bool obj_named_prepare(struct obj_svc *svc, const struct obj_rw *m, const struct obj_head *window);
+/* Does the update write extents of one array? */
+bool obj_is_chunk_update(const struct obj_rw *m);
 /* An update with OBJ_COND_UNCHANGED has found no room. Nothing that its chunk has now may be taken
  * back, because the client may rely on it. */
 void obj_chunk_keep(struct obj_svc *svc, const struct obj_rw *m);
@@ -81,10 +83,6 @@ uint64_t obj_span_truncated(struct obj_svc *svc, const struct cont_shard *cont,
 			    const struct obj_head *head);
 /* Does obj_rw.uncut_since refuse this update? */
 bool obj_span_is_cut(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
-/* Begin, renew or end the hold of an update with OBJ_RW_ABANDON. */
-void obj_span_hold(struct obj_svc *svc, const struct cont_shard *cont, const struct obj_rw *m);
-bool obj_span_is_held(const struct obj_svc *svc, const struct cont_shard *cont,
-		      const struct obj_head *head);
 
 /* Take, renew or release an append lock. -DER_BUSY: ask again. */
 int co_fn obj_append_lock_serve(struct obj_svc *svc, const struct cont_shard *cont,

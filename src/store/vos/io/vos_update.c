@@ -57,10 +57,23 @@ vos_update_alloc(struct vos_cont *cont)
 	up->sums_bytes = 0;
 	up->sums_filled = false;
 	up->nvme_bytes = 0;
+	up->is_large = false;
 	up->overlapped = false;
 	up->resv = (struct heap_resv){0};
 	up->found.seq = UINT64_MAX;
 	return up;
+}
+
+void
+vos_update_views_put(struct vos_update *up)
+{
+	for (uint32_t i = 0; i < up->view_nr; i++) {
+		if (up->evicts && up->written && up->views[i].own == NULL)
+			data_view_evict(&up->views[i].view);
+		free(up->views[i].own);
+		data_view_put(&up->views[i].view);
+	}
+	up->view_nr = 0;
 }
 
 void
@@ -69,12 +82,8 @@ vos_update_release(struct vos_update *up)
 	struct vos_pool *pool = up->cont->pool;
 	uint32_t i, j;
 
-	for (i = 0; i < up->view_nr; i++) {
-		if (up->evicts && up->written && up->views[i].own == NULL)
-			data_view_evict(&up->views[i].view);
-		free(up->views[i].own);
-		data_view_put(&up->views[i].view);
-	}
+	vos_update_views_put(up);
+	pool->large_nr -= up->is_large;
 	for (i = 0; i < up->piece_nr; i++) {
 		const struct vos_piece *piece = &up->pieces[i];
 
@@ -198,7 +207,8 @@ ext_add(struct vos_update *up, uint64_t blk_nr, uint32_t flags, bool last, uint3
 		do
 			rc = blocks_reserve(up, blk_nr, flags, &ext);
 		while (heap_retry(pool->heap, &rc));
-	} while (rc == -DER_NOSPACE && last && vos_space_comes(pool, &tries));
+	} while (rc == -DER_NOSPACE && last &&
+		 (vos_staged_make_room(pool) || vos_space_comes(pool, &tries)));
 	if (rc != 0)
 		return rc;
 	up->exts[up->ext_nr++] = ext;
@@ -627,6 +637,7 @@ update_begin(struct vos_cont *cont, const struct vos_io *io, bool overflows,
 		vos_update_release(up);
 		return rc;
 	}
+	vos_update_count(up);
 	*ret_up = up;
 	return 0;
 }

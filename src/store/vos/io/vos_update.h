@@ -67,6 +67,7 @@ struct vos_update {
 	struct heap_resv resv;
 	struct vos_found found;
 	/* written beside its transaction (vos_update_write.c): */
+	bool is_large; /* it counts in its pool's large_nr */
 	bool overlapped;
 	struct dev_ticket ticket;
 	uint32_t writes_left;
@@ -86,6 +87,10 @@ struct vos_update {
 struct vos_update *vos_update_alloc(struct vos_cont *cont);
 /* Give everything back: memory, and blocks that no transaction took. */
 void vos_update_release(struct vos_update *up);
+/* Give back only the memory of its data in the NVMe tier. */
+void vos_update_views_put(struct vos_update *up);
+/* Drop the oldest staged update that has blocks. False: there is none. */
+bool vos_staged_make_room(struct vos_pool *pool);
 /* The arrays have their final sizes: let the pieces point into them. */
 void vos_update_link(struct vos_update *up);
 /* Room for the checksums of all pieces; vos_update_check() fills them in when the data are there.
@@ -102,6 +107,8 @@ uint64_t vos_update_usual_bytes(const struct vos_update *up);
 uint64_t vos_update_log_bytes(const struct vos_update *up);
 /* Fill in the checksums and bring the data to the device, once. */
 int co_fn vos_update_write(struct vos_update *up);
+/* Note an update that has begun, for vos_update_overlaps(). */
+void vos_update_count(struct vos_update *up);
 /*
  * Whether its data are to be written beside the transaction that names them. Then: start the
  * writes, which fills in the checksums; run the transaction, with vos_update_depend() in it; if it

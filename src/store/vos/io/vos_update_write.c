@@ -7,7 +7,10 @@
  * blocks, the record counts only when both are durable, and recovery looks at the blocks of the
  * last records (heap_tx_dep). The price: if the data cannot be written the whole pool fails, for
  * what was committed behind it may build on it. So it is not done where a write may fail for lack
- * of space below; nor for large data, for which all later records would wait.
+ * of space below.
+ *
+ * All later records wait for that data. So a large update overlaps only up to 1 MiB, and only while
+ * no small updates come beside the large ones.
  */
 #define LOG_FACILITY "vos"
 #include "store/vos/io/vos_update.h"
@@ -15,6 +18,8 @@
 enum {
 	WRITERS_MAX = 64,        /* pieces of one update written at the same time */
 	OVERLAP_MAX = 256 << 10, /* bytes of an update written beside its log record */
+	LARGE_OVERLAP_MAX = 1 << 20,
+	OVERLAP_PAUSE_NR = 64, /* large updates that do not overlap after one has met a small one */
 };
 
 /* --- before the transaction ------------------------------------------------------------------ */
@@ -73,11 +78,30 @@ vos_update_write(struct vos_update *up)
 
 /* --- beside the transaction ------------------------------------------------------------------ */
 
+void
+vos_update_count(struct vos_update *up)
+{
+	struct vos_pool *pool = up->cont->pool;
+
+	if (up->io.stages || up->nvme_bytes > LARGE_OVERLAP_MAX)
+		return;
+	up->is_large = up->nvme_bytes > OVERLAP_MAX;
+	if (up->is_large) {
+		pool->large_nr++;
+		pool->overlap_pause_nr -= pool->overlap_pause_nr > 0;
+	} else if (pool->large_nr > 0) {
+		pool->overlap_pause_nr = OVERLAP_PAUSE_NR;
+	}
+}
+
 bool
 vos_update_overlaps(const struct vos_update *up)
 {
-	return up->cont->pool->overlap && !up->written && up->view_nr > 0 &&
-	       up->nvme_bytes <= OVERLAP_MAX && !up->io.uncached;
+	const struct vos_pool *pool = up->cont->pool;
+
+	if (!pool->overlap || up->written || up->view_nr == 0 || up->io.uncached)
+		return false;
+	return up->nvme_bytes <= OVERLAP_MAX || (up->is_large && pool->overlap_pause_nr == 0);
 }
 
 void

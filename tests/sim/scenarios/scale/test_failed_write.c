@@ -512,6 +512,7 @@ run(uint64_t seed, daos_oclass_id_t class, uint32_t mode,
 				       .engine_nr = ENGINE_NR,
 				       .target_nr = 2,
 				       .client_nr = 1,
+				       .window_pieces = 2 + seed % 2,
 				       .features_held_back = seed % 3 == 2 ? FEAT_LEVEL_11 : 0},
 		     SCM_BYTES, 0);
 	sc_connect(&sc, "tank", "home", NULL);
