@@ -10,6 +10,7 @@ base_src = files(
   'os/cores.c',
   'codec.c',
   'coding/aes_gcm.c',
+  'coding/base64.c',
   'coding/crc.c',
   'coding/csum.c',
   'coding/ec.c',

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/limits.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -133,18 +132,15 @@ stat_take(struct stat *st, const char *text)
 static bool
 xattrs_take(struct s3_head *head, const char *text)
 {
-	const size_t len = strlen(text);
-	int bytes;
+	const size_t len = base64_length(text);
 
 	head->xattrs_outside = strcmp(text, OUTSIDE) == 0;
 	if (head->xattrs_outside)
 		return true;
-	if (len < 4 || len % 4 != 0 || len / 4 * 3 > sizeof(head->xattrs))
+	if (len == 0 || len > sizeof(head->xattrs) || !base64_decode(text, head->xattrs, len))
 		return false;
-	bytes = EVP_DecodeBlock(head->xattrs, (const uint8_t *)text, (int)len);
-	if (bytes > 0)
-		head->xattrs_len = (size_t)bytes - (text[len - 1] == '=') - (text[len - 2] == '=');
-	return bytes > 0;
+	head->xattrs_len = len;
+	return true;
 }
 
 static bool

@@ -76,7 +76,7 @@ struct s3_head {
 	char name[NAME_MAX + 1]; /* "" unless its key has a hash instead */
 	bool xattrs_outside;
 	size_t xattrs_len;
-	uint8_t xattrs[INLINE_XATTRS_BYTES + 2];
+	uint8_t xattrs[INLINE_XATTRS_BYTES];
 	int unknown, lacks; /* as in struct fs_facts; what our own metadata says of that */
 	bool damaged;
 	bool is_ours;

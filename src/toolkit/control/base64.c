@@ -3,19 +3,20 @@
 
 #include <limits.h>
 #include <stdlib.h>
-#include <openssl/evp.h>
 
 #include <daos_errno.h>
+
+#include "base/coding/base64.h"
 
 json_t *
 base64_json(const void *data, size_t len)
 {
-	unsigned char *text = len < INT_MAX / 2 ? malloc(len / 3 * 4 + 5) : NULL;
+	char *text = len < INT_MAX / 2 ? malloc(len / 3 * 4 + 5) : NULL;
 	json_t *string;
 
 	if (text == NULL)
 		return NULL;
-	string = json_stringn_nocheck((char *)text, EVP_EncodeBlock(text, data, (int)len));
+	string = json_string_nocheck(base64_encode(data, len, text));
 	free(text);
 	return string;
 }
@@ -24,24 +25,20 @@ int
 base64_bytes(const json_t *string, uint8_t **ret_data, size_t *ret_len)
 {
 	const char *text = json_string_value(string);
-	size_t text_len = json_string_length(string);
 	uint8_t *data;
-	int len;
+	size_t len;
 
-	if (text == NULL || text_len % 4 != 0 || text_len > INT_MAX)
+	if (text == NULL)
 		return -DER_PROTO;
-	data = malloc(text_len / 4 * 3 + 1);
+	len = base64_length(text);
+	data = malloc(len + 1);
 	if (data == NULL)
 		return -DER_NOMEM;
-	len = EVP_DecodeBlock(data, (const unsigned char *)text, (int)text_len);
-	if (len < 0) {
+	if (!base64_decode(text, data, len)) {
 		free(data);
 		return -DER_PROTO;
 	}
-	/* OpenSSL counts the padding. */
-	for (size_t i = 1; i <= 2 && len > 0 && text[text_len - i] == '='; i++)
-		len--;
 	*ret_data = data;
-	*ret_len = (size_t)len;
+	*ret_len = len;
 	return 0;
 }

@@ -1,4 +1,4 @@
-s3_wire_deps = [base_dep, dependency('expat')]
+s3_wire_deps = [base_dep, curl_dep, dependency('expat')]
 s3_wire_lib = static_library('s3_wire', 'chunked.c', 'digest.c', 'sigv2.c', 'sigv4.c', 'text.c', 'xml.c',
   c_args: warm_args,
   dependencies: s3_wire_deps)

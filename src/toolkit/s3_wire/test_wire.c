@@ -1,6 +1,7 @@
 /* Known answers of checksums, ranges and dates. tests/cluster/s3/test_s3.sh has the signatures. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stddef.h>
 
@@ -53,7 +54,7 @@ ranges_are_cut_to_the_object(void **state)
 	    {"bytes=0-1,3-", RANGE_MALFORMED}, {"bytes=18446744073709551617-", RANGE_MALFORMED},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		uint64_t off = 0, len = 0;
 
 		assert_int_equal(range_parse(cases[i].text, 10, &off, &len), cases[i].kind);
@@ -76,12 +77,75 @@ dates_have_three_forms(void **state)
 	}
 	assert_string_equal(http_date(time, text), dates[2]);
 	assert_false(date_parse("2001-09-09T01:46:40+02:00", &time));
+	assert_false(date_parse("yesterday", &time));
+	assert_false(date_parse("", &time));
+}
+
+static void
+http_dates_have_their_older_forms(void **state)
+{
+	static const char *const dates[] = {"Sunday, 09-Sep-01 01:46:40 GMT",
+					    "Sun Sep  9 01:46:40 2001",
+					    "Sun, 09 Sep 2001 01:46:40 +0000"};
+	time_t time;
+
+	for (int i = 0; i < 3; i++) {
+		assert_true(date_parse(dates[i], &time));
+		assert_int_equal(time, 1000000000);
+	}
+}
+
+static void
+expect_text(char *got, const char *wanted)
+{
+	assert_string_equal(got ?: "refused", wanted);
+	free(got);
+}
+
+static void
+urls_are_escaped(void **state)
+{
+	expect_text(url_encode("/a b//+~\xc3\xa4/", true), "/a%20b//%2B~%C3%A4/");
+	expect_text(url_encode("a/b", false), "a%2Fb");
+	expect_text(url_encode("", false), "");
+	expect_text(url_decode("a+%2b%20&", 8, true), "a + ");
+	expect_text(url_decode("a+b", 3, false), "a+b");
+	expect_text(url_decode("=", 0, true), "");
+	expect_text(url_decode("%41", 2, true), "refused");
+	expect_text(url_decode("%4g", 3, true), "refused");
+	expect_text(url_decode("a%00", 4, true), "refused");
+}
+
+static void
+bytes_have_one_text(void **state)
+{
+	uint8_t bytes[4];
+	char text[9];
+
+	assert_true(hex_decode("00aB7fFF", bytes, 4));
+	assert_string_equal(hex_encode(bytes, 4, text), "00ab7fff");
+	assert_string_equal(hex_encode(bytes, 0, text), "");
+	assert_false(hex_decode("00:b7fff", bytes, 4));
+	for (size_t len = 0; len <= 4; len++) {
+		base64_encode((const uint8_t *)"\xfb\xff\x00z", len, text);
+		assert_int_equal(base64_length(text), len);
+		assert_true(base64_decode(text, bytes, len));
+		assert_memory_equal(bytes, "\xfb\xff\x00z", len);
+	}
+	assert_false(base64_decode("QQ==", bytes, 2));
+	assert_false(base64_decode("QR==", bytes, 1)); /* its spare bits are set */
+	assert_false(base64_decode("Q!==", bytes, 1));
+	assert_false(base64_decode("    QQ==", bytes, 4));
+	assert_false(base64_decode("QQ==QQ==", bytes, 4));
 }
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(http_dates_have_their_older_forms),
+	    cmocka_unit_test(urls_are_escaped),
+	    cmocka_unit_test(bytes_have_one_text),
 	    cmocka_unit_test(crcs_have_their_check_values_and_join),
 	    cmocka_unit_test(ranges_are_cut_to_the_object),
 	    cmocka_unit_test(dates_have_three_forms),

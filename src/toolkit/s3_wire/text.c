@@ -5,11 +5,14 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
-#include <openssl/evp.h>
+#include <curl/curl.h>
+#include <openssl/crypto.h>
+#include <openssl/err.h>
 
-enum { PAIRS_MAX = 512, BASE64_BYTES_MAX = 48 };
+enum { PAIRS_MAX = 512 };
 
 void *
 must(void *p)
@@ -79,28 +82,22 @@ text_printf(struct text *t, const char *fmt, ...)
 	free(s);
 }
 
-static bool
-is_unreserved(uint8_t c)
-{
-	return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '-' ||
-	       c == '_' || c == '.' || c == '~';
-}
-
 void
 text_url(struct text *t, const char *s, bool keep_slash)
 {
-	static const char digits[] = "0123456789ABCDEF";
+	text_str(t, "");
+	while (*s != '\0') {
+		size_t len = keep_slash ? strcspn(s, "/") : strlen(s);
 
-	for (;; s++) {
-		size_t len = 0;
+		if (len == 0) {
+			text_add(t, s++, 1);
+		} else {
+			char *escaped = must(curl_easy_escape(NULL, s, (int)len));
 
-		while (is_unreserved(s[len]) || (keep_slash && s[len] == '/'))
-			len++;
-		text_add(t, s, len);
-		s += len;
-		if (*s == '\0')
-			return;
-		text_add(t, (char[]){'%', digits[(uint8_t)*s >> 4], digits[*s & 15]}, 3);
+			text_str(t, escaped);
+			curl_free(escaped);
+			s += len;
+		}
 	}
 }
 
@@ -215,22 +212,6 @@ text_fini(struct text *t)
 
 /* --- encodings --- */
 
-static int
-hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
-/* -1 unless s begins with two hexadecimal digits. */
-static int
-hex_byte(const char *s)
-{
-	return hex_digit(s[0]) < 0 || hex_digit(s[1]) < 0 ? -1
-							  : hex_digit(s[0]) * 16 + hex_digit(s[1]);
-}
-
 char *
 url_encode(const char *s, bool keep_slash)
 {
@@ -243,71 +224,40 @@ url_encode(const char *s, bool keep_slash)
 char *
 url_decode(const char *s, size_t len, bool query)
 {
-	char *out = must(malloc(len + 1)), *p = out;
+	CLEANUP(freep)
+	char *spaced = must(strndup(s, len));
+	char *bytes, *out;
+	int byte_nr;
 
-	for (size_t i = 0; i < len; i++) {
-		int c = query && s[i] == '+' ? ' ' : (uint8_t)s[i];
-
-		if (c == '%') {
-			c = i + 2 < len ? hex_byte(s + i + 1) : -1;
-			i += 2;
-		}
-		if (c <= 0) {
-			free(out);
+	/* libcurl would let a bad escape pass, and knows no + for a space. */
+	for (char *p = spaced; *p != '\0'; p++) {
+		if (*p == '%' && !(isxdigit((uint8_t)p[1]) && isxdigit((uint8_t)p[2])))
 			return NULL;
-		}
-		*p++ = (char)c;
+		if (*p == '+' && query)
+			*p = ' ';
 	}
-	*p = '\0';
+	bytes = must(curl_easy_unescape(NULL, spaced, 0, &byte_nr));
+	out =
+	    strlen(spaced) == len && strlen(bytes) == (size_t)byte_nr ? must(strdup(bytes)) : NULL;
+	curl_free(bytes);
 	return out;
 }
 
 char *
 hex_encode(const uint8_t *bytes, size_t len, char *out)
 {
-	static const char digits[] = "0123456789abcdef";
-
-	for (size_t i = 0; i < len; i++) {
-		out[2 * i] = digits[bytes[i] >> 4];
-		out[2 * i + 1] = digits[bytes[i] & 15];
-	}
-	out[2 * len] = '\0';
-	return out;
+	OPENSSL_buf2hexstr_ex(out, 2 * len + 1, NULL, bytes, len, '\0');
+	return lower_case(out);
 }
 
 bool
 hex_decode(const char *s, uint8_t *out, size_t len)
 {
-	if (s == NULL || strlen(s) != 2 * len)
-		return false;
-	for (size_t i = 0; i < len; i++) {
-		int byte = hex_byte(s + 2 * i);
+	const bool is_hex = s != NULL && strlen(s) == 2 * len &&
+			    OPENSSL_hexstr2buf_ex(out, len, NULL, s, '\0') == 1;
 
-		if (byte < 0)
-			return false;
-		out[i] = byte;
-	}
-	return true;
-}
-
-char *
-base64_encode(const uint8_t *bytes, size_t len, char *out)
-{
-	EVP_EncodeBlock((uint8_t *)out, bytes, (int)len);
-	return out;
-}
-
-bool
-base64_decode(const char *s, uint8_t *out, size_t len)
-{
-	uint8_t bytes[BASE64_BYTES_MAX] = {0};
-	char again[2 * BASE64_BYTES_MAX];
-
-	if (s == NULL || strlen(s) != (len + 2) / 3 * 4 ||
-	    EVP_DecodeBlock(bytes, (const uint8_t *)s, (int)strlen(s)) < 0)
-		return false;
-	memcpy(out, bytes, len);
-	return equal(base64_encode(out, len, again), s);
+	ERR_clear_error(); /* or this thread's next call of TLS would report it */
+	return is_hex;
 }
 
 /* Moves *s past the digits. */
@@ -347,18 +297,23 @@ http_date(time_t time, char out[HTTP_DATE_BYTES])
 bool
 date_parse(const char *s, time_t *ret_time)
 {
-	static const char *const formats[] = {"%Y%m%dT%H%M%S", "%a, %d %b %Y %H:%M:%S",
-					      "%Y-%m-%dT%H:%M:%S", NULL};
-	static const char *const zones[] = {"Z",      " GMT",   " UTC", " +0000",
-					    " -0000", "+00:00", NULL};
+	static const char *const iso_formats[] = {"%Y%m%dT%H%M%S", "%Y-%m-%dT%H:%M:%S"};
+	static const char *const utc[] = {"Z", " GMT", " UTC", " +0000", " -0000", "+00:00", NULL};
 
-	for (const char *const *f = formats; s != NULL && *f != NULL; f++) {
+	if (s == NULL)
+		return false;
+	/* The dates of HTTP begin with the day of the week. An entity tag has no space. */
+	if (isalpha((uint8_t)s[0]) && strchr(s, ' ') != NULL) {
+		*ret_time = curl_getdate(s, NULL);
+		return *ret_time != -1;
+	}
+	for (size_t i = 0; i < countof(iso_formats); i++) {
 		struct tm tm = {0};
-		const char *rest = strptime(s, *f, &tm);
+		const char *rest = strptime(s, iso_formats[i], &tm);
 
 		if (rest != NULL && *rest == '.')
 			rest += 1 + strspn(rest + 1, "0123456789");
-		if (is_among(rest, zones)) {
+		if (is_among(rest, utc)) {
 			*ret_time = timegm(&tm);
 			return true;
 		}

@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "base/coding/base64.h"
 
 /* Return the pointer, which comes from an allocation. NULL ends the process. */
 void *must(void *p) __attribute__((returns_nonnull));
@@ -68,10 +69,8 @@ char *url_encode(const char *s, bool keep_slash);
 char *url_decode(const char *s, size_t len, bool query);
 /* Write bytes as hexadecimal text to out, which needs 2 * len + 1 bytes. */
 char *hex_encode(const uint8_t *bytes, size_t len, char *out);
-/* Decode text that must give exactly len bytes, at most 48. */
+/* Decode text that must give exactly len bytes. */
 bool hex_decode(const char *s, uint8_t *out, size_t len);
-bool base64_decode(const char *s, uint8_t *out, size_t len);
-char *base64_encode(const uint8_t *bytes, size_t len, char *out);
 /* Parse decimal digits only, below 2^63. s may be NULL. */
 bool decimal_parse(const char *s, uint64_t *ret_value);
 

@@ -88,7 +88,7 @@ fuzz_value(const char *value)
 		assert(len > 0 && off < 1000 && len <= 1000 - off);
 	date_parse(value, &time);
 	etag_matches(value, "0123");
-	base64_decode(value, bytes, MD5_BYTES);
+	(void)base64_decode(value, bytes, MD5_BYTES);
 	hex_decode(value, bytes, MD5_BYTES);
 	text_str(&t, "<a>");
 	exact = text_xml(&t, value);
